@@ -10,7 +10,7 @@ enum vs_err trail_init(struct trail *t, uint32_t entries_max, uint32_t runs_max)
 	vs_assert(entries_max > 0 && (entries_max & (entries_max - 1)) == 0);
 	vs_assert(runs_max > 0);
 	*t = (struct trail){.entries_max = entries_max, .runs_max = runs_max};
-	t->meta = calloc(entries_max, sizeof t->meta[0]);
+	t->meta = malloc(entries_max * sizeof t->meta[0]);
 	t->runs = calloc(runs_max, sizeof t->runs[0]);
 	if (!t->meta || !t->runs) {
 		trail_fini(t);

@@ -20,7 +20,7 @@ enum vs_err tcache_init(struct tcache *c, uint64_t frames)
 	c->frames = (uint32_t)frames;
 	c->shift = 64 - bits;
 	c->frame = calloc(frames, sizeof *c->frame);
-	c->pool = calloc(frames, TREE_PAGE); /* the kernel's zero pages until a frame is used */
+	c->pool = malloc((size_t)frames * TREE_PAGE); /* not resident until a frame is used */
 	c->table = calloc(1ull << bits, sizeof *c->table);
 	c->free = calloc(frames, sizeof *c->free);
 	if (!c->frame || !c->pool || !c->table || !c->free) {

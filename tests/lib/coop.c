@@ -67,6 +67,7 @@ _Static_assert(sizeof(struct lock) <= sizeof(pthread_rwlock_t), "fits");
 static struct fiber fiber[FIBERS] = {{.used = true, .wake_ns = NEVER}};
 static uint32_t fibers = 1; /* entries that were ever used */
 static struct fiber *self = fiber;
+static uint64_t awake[FIBERS / 64] = {1}; /* a bit for each that waits for nothing */
 static uint64_t now_ns = START_NS, next_wake_ns = NEVER;
 static uint64_t trace, turns;
 static struct rnd rnd;
@@ -77,6 +78,7 @@ static uint32_t calm, left;        /* locks until the turn ends; 0: it does not 
 int __wrap_pthread_create(pthread_t *out, const pthread_attr_t *attr, void *(*entry)(void *),
 			  void *arg);
 int __wrap_pthread_join(pthread_t t, void **result);
+pthread_t __wrap_pthread_self(void);
 int __wrap_pthread_mutex_init(pthread_mutex_t *m, const pthread_mutexattr_t *attr);
 int __wrap_pthread_mutex_destroy(pthread_mutex_t *m);
 int __wrap_pthread_mutex_lock(pthread_mutex_t *m);
@@ -122,8 +124,16 @@ static void enter_stack(void)
 #endif
 }
 
+static void set_awake(const struct fiber *f, bool is)
+{
+	uint64_t *word = &awake[(f - fiber) / 64], bit = UINT64_C(1) << (f - fiber) % 64;
+
+	*word = is ? *word | bit : *word & ~bit;
+}
+
 static void wake(struct fiber *f)
 {
+	set_awake(f, true);
 	f->waits = NULL;
 	f->wake_ns = NEVER;
 }
@@ -157,22 +167,31 @@ static void deadlock(void)
 	abort();
 }
 
-static bool can_go(const struct fiber *f)
+/* Those that can go on; returns how many. */
+static uint32_t list_ready(uint32_t ready[FIBERS])
 {
-	return f->used && !f->ended && !f->waits && paused_ns[f->group] <= now_ns;
+	uint32_t count = 0;
+
+	for (uint32_t word = 0; word < FIBERS / 64; word++) {
+		for (uint64_t bits = awake[word]; bits; bits &= bits - 1) {
+			uint32_t i = 64 * word + (uint32_t)__builtin_ctzll(bits);
+
+			if (paused_ns[fiber[i].group] <= now_ns)
+				ready[count++] = i;
+		}
+	}
+	return count;
 }
 
 static struct fiber *choose(void)
 {
 	for (;;) {
-		uint32_t ready[FIBERS], count = 0;
+		uint32_t ready[FIBERS], count;
 
 		now_ns += TURN_NS;
 		if (next_wake_ns <= now_ns)
 			wake_due();
-		for (uint32_t i = 0; i < fibers; i++)
-			if (can_go(&fiber[i]))
-				ready[count++] = i;
+		count = list_ready(ready);
 		if (count)
 			return &fiber[ready[rnd_below(&rnd, count)]];
 		if (next_wake_ns == NEVER)
@@ -212,6 +231,7 @@ void coop_pass(void)
 /* Until somebody wakes it, or the time comes: then false. */
 static bool wait_for(const void *what, uint64_t until_ns)
 {
+	set_awake(self, false);
 	self->waits = what;
 	self->wake_ns = until_ns;
 	self->timed_out = false;
@@ -291,6 +311,7 @@ static void run(void)
 	enter_stack();
 	self->result = self->entry(self->arg);
 	self->ended = true;
+	set_awake(self, false);
 	wake_waiting(self, true);
 	turn();
 	abort(); /* nobody comes back */
@@ -357,6 +378,11 @@ int __wrap_pthread_join(pthread_t t, void **result)
 		*result = f->result;
 	f->used = false;
 	return 0;
+}
+
+pthread_t __wrap_pthread_self(void)
+{
+	return (pthread_t)(self - fiber);
 }
 
 /* --- locks --- */

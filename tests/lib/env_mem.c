@@ -14,6 +14,8 @@ struct env_mem {
 	struct rnd user_rnd; /* what the store sees; faults do not shift it */
 	uint64_t life;       /* crashes so far; handles of an earlier life are dead */
 	uint64_t now_ns;
+	uint64_t looked_ns; /* the system's time when now_ns was right */
+	uint32_t speed;     /* in percent of the system's clock */
 	uint64_t capacity;
 	uint64_t io_count, fail_k;
 	enum env_mem_fail fail;
@@ -541,12 +543,25 @@ static enum vs_err mem_space(struct env *e, struct env_space *out)
 #define START_MONO_NS UINT64_C(1000000000)
 #define START_REAL_NS UINT64_C(1600000000000000000)
 
+static void follow_clock(struct env_mem *m)
+{
+	struct timespec t;
+	uint64_t ns;
+
+	clock_gettime(CLOCK_MONOTONIC, &t);
+	ns = (uint64_t)t.tv_sec * 1000000000u + (uint64_t)t.tv_nsec;
+	m->now_ns += (ns - m->looked_ns) * m->speed / 100;
+	m->looked_ns = ns;
+}
+
 static uint64_t mem_now_mono_ns(struct env *e)
 {
 	struct env_mem *m = self(e);
 	uint64_t ns;
 
 	mutex_lock(&m->lock);
+	if (m->speed)
+		follow_clock(m);
 	ns = m->now_ns;
 	mutex_unlock(&m->lock);
 	return START_MONO_NS + ns;
@@ -854,5 +869,13 @@ void env_mem_advance(struct env_mem *m, uint64_t ns)
 {
 	mutex_lock(&m->lock);
 	m->now_ns += ns;
+	mutex_unlock(&m->lock);
+}
+
+void env_mem_set_speed(struct env_mem *m, uint32_t percent)
+{
+	mutex_lock(&m->lock);
+	follow_clock(m);
+	m->speed = percent;
 	mutex_unlock(&m->lock);
 }

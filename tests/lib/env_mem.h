@@ -160,7 +160,9 @@ struct env_mem_stats {
 /* Of one file, or of all that ever were when name is NULL. */
 bool env_mem_stats(struct env_mem *m, const char *name, struct env_mem_stats *out);
 
-/* Both clocks move only here.  They start at 1 s and 1600000000 s. */
+/* Move both clocks.  They start at 1 s and 1600000000 s, and stand still. */
 void env_mem_advance(struct env_mem *m, uint64_t ns);
+/* Let them run at so many percent of the speed of clock_gettime. */
+void env_mem_set_speed(struct env_mem *m, uint32_t percent);
 
 #endif

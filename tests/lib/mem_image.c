@@ -89,8 +89,11 @@ void image_write(struct image *im, const void *buf, size_t len, uint64_t off)
 	while (len) {
 		size_t at = off % IMAGE_PIECE;
 		size_t n = len < IMAGE_PIECE - at ? len : IMAGE_PIECE - at;
+		size_t i = off / IMAGE_PIECE;
 
-		memcpy(piece_own(im, off / IMAGE_PIECE)->b + at, from, n);
+		/* a missing piece is zeros, and segments are made by writing those */
+		if ((i < im->count && im->piece[i]) || *from || memcmp(from, from + 1, n - 1) != 0)
+			memcpy(piece_own(im, i)->b + at, from, n);
 		from += n;
 		off += n;
 		len -= n;

@@ -213,36 +213,16 @@ void mesh_renew(struct mesh *m, uint32_t id)
 	mesh_start(m, id);
 }
 
-/* The disk's clock follows the real one. */
-static void *clock_main(void *arg)
-{
-	struct mesh_node *n = arg;
-	uint64_t last = mesh_now_ns();
-
-	while (!atomic_load(&n->ending)) {
-		uint64_t now;
-
-		usleep(1000);
-		now = mesh_now_ns();
-		env_mem_advance(n->disk, (now - last) * atomic_load(&n->speed) / 100);
-		last = now;
-	}
-	return NULL;
-}
-
 static void init_node(struct mesh *m, uint32_t id)
 {
 	struct mesh_node *n = &m->node[id];
-	uint32_t before = work_for(id);
 
 	n->mesh = m;
 	n->id = id;
 	n->disk = env_mem_new(m->config.seed + id);
 	mutex_init(&n->mutex);
 	cond_init(&n->cond);
-	atomic_store(&n->speed, 100);
-	vs_assert(!pthread_create(&n->clock, NULL, clock_main, n));
-	work_for(before);
+	env_mem_set_speed(n->disk, 100);
 }
 
 void mesh_new_with(const struct mesh_config *config, struct mesh **out)
@@ -288,8 +268,6 @@ void mesh_free(struct mesh *m)
 	for (uint32_t id = 1; id <= MESH_NODES; id++) {
 		struct mesh_node *n = &m->node[id];
 
-		atomic_store(&n->ending, true);
-		vs_assert(!pthread_join(n->clock, NULL));
 		env_mem_free(n->disk);
 		mutex_fini(&n->mutex);
 		cond_fini(&n->cond);
@@ -318,11 +296,6 @@ void mesh_set_link(struct mesh *m, uint32_t from, uint32_t to, const struct mesh
 	mutex_lock(&m->mutex);
 	m->link[from][to] = *l;
 	mutex_unlock(&m->mutex);
-}
-
-void mesh_set_speed(struct mesh *m, uint32_t id, uint32_t percent)
-{
-	atomic_store(&m->node[id].speed, percent);
 }
 
 uint32_t mesh_leader(struct mesh *m)

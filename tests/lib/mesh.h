@@ -50,9 +50,6 @@ struct mesh_link {
 };
 void mesh_set_link(struct mesh *m, uint32_t from, uint32_t to, const struct mesh_link *l);
 
-/* Speed of the node's clock in percent. */
-void mesh_set_speed(struct mesh *m, uint32_t id, uint32_t percent);
-
 /*
  * The replica of a node that is up, which then stays until mesh_leave; else NULL.  In a
  * program with coop.h the thread belongs to the node meanwhile.

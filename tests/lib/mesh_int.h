@@ -17,10 +17,8 @@ struct mesh_node {
 	struct store *store;
 	struct replica *replica;
 	atomic_bool cut;
-	atomic_bool renew;  /* a copy of the others' state is complete */
-	atomic_uint speed;  /* of its clock, in percent */
-	atomic_bool ending; /* the clock's */
-	pthread_t clock, postman;
+	atomic_bool renew; /* a copy of the others' state is complete */
+	pthread_t postman;
 
 	struct mutex mutex; /* of what follows */
 	struct cond cond;

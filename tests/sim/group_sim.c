@@ -251,7 +251,7 @@ bool group_sim_run(const struct group_sim_options *o, struct group_sim_result *r
 
 	vs_assert(s && o->users <= USERS_MAX);
 	s->o = *o;
-	s->object = calloc(GROUP_TAGS, sizeof *s->object);
+	s->object = calloc(o->ops + GM_FIRST_TAG, sizeof *s->object);
 	vs_assert(s->object);
 	s->next = GM_FIRST_TAG;
 	s->o.nodes = rnd_chance(&rnd, 1, 4) ? 5 : 3;

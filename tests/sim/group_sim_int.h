@@ -10,8 +10,7 @@
 enum {
 	GROUP_ROUND = 120,    /* operations */
 	GROUP_HISTORY = 1000, /* of one round, with those that belong to others */
-	GROUP_TAGS = 1 << 20,
-	GROUP_LATELY = 12, /* objects that users remember */
+	GROUP_LATELY = 12,    /* objects that users remember */
 	GROUP_EVENTS = 400,
 	GROUP_EVENT_LEN = 200,
 };

@@ -103,9 +103,9 @@ static uint32_t tag_of(const struct vfs_attr *a)
 static void learn(struct group_sim *s, const struct vfs_attr *a)
 {
 	uint32_t tag = tag_of(a);
-	struct group_object *o = &s->object[tag < GROUP_TAGS ? tag : 0];
+	struct group_object *o = &s->object[tag < s->next ? tag : 0];
 
-	if (tag >= GROUP_TAGS || !tag || (o->id && o->id != a->id)) {
+	if (tag >= s->next || !tag || (o->id && o->id != a->id)) {
 		group_wrong(s, "object %llu says it is #%u, which is %llu",
 			    (unsigned long long)a->id, tag, (unsigned long long)o->id);
 		return;

@@ -11,7 +11,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define SLOTS (1u << 20) /* of the memory */
+#define SLOTS_MIN (1u << 11) /* of the memory; a search that fills it begins again with more */
+#define SLOTS_MAX (1u << 23)
 
 struct step {
 	struct gm before;
@@ -30,7 +31,7 @@ struct search {
 	} * s;
 	size_t key_len;
 	uint64_t *seen;
-	uint32_t tried;
+	uint32_t slots, tried;
 };
 
 static uint64_t first_answer(const struct search *s)
@@ -47,10 +48,10 @@ static uint64_t first_answer(const struct search *s)
 static bool is_new(struct search *s)
 {
 	uint64_t h = checksum_xxh3(s->s, s->key_len) | 1;
-	uint32_t at = (uint32_t)(h >> 40) % SLOTS;
+	uint32_t at = (uint32_t)(h >> 40) % s->slots;
 
 	while (s->seen[at] && s->seen[at] != h)
-		at = (at + 1) % SLOTS;
+		at = (at + 1) % s->slots;
 	if (s->seen[at])
 		return false;
 	s->seen[at] = h;
@@ -119,7 +120,7 @@ static enum linear_verdict look(struct search *s, struct gm *end, uint32_t *stuc
 				return LINEAR_YES;
 			*stuck = next_answer(s);
 		}
-		if (s->tried > SLOTS / 2)
+		if (s->tried > s->slots / 2)
 			return LINEAR_TOO_LONG;
 		if (go_on(s, at))
 			at = 0;
@@ -146,13 +147,12 @@ enum linear_verdict linear_check(const struct gm *start, const struct linear_op 
 				 uint32_t count, struct gm *end, uint32_t *stuck)
 {
 	struct search s = {.ops = ops, .count = count, .key_len = sizeof *s.s + count};
-	enum linear_verdict verdict;
+	enum linear_verdict verdict = LINEAR_TOO_LONG;
 
 	s.order = calloc(count + 1, sizeof *s.order);
 	s.step = calloc(count + 1, sizeof *s.step);
 	s.s = calloc(1, s.key_len);
-	s.seen = calloc(SLOTS, sizeof *s.seen);
-	vs_assert(s.order && s.step && s.s && s.seen);
+	vs_assert(s.order && s.step && s.s);
 	for (uint32_t i = 0; i < count; i++) {
 		s.order[i] = i;
 		s.left += ops[i].op.known;
@@ -160,10 +160,18 @@ enum linear_verdict linear_check(const struct gm *start, const struct linear_op 
 	sorted = ops;
 	qsort(s.order, count, sizeof *s.order, by_answer);
 	s.s->now = *start;
-	verdict = look(&s, end, stuck);
+	for (s.slots = SLOTS_MIN; verdict == LINEAR_TOO_LONG && s.slots <= SLOTS_MAX;
+	     s.slots *= 16) {
+		while (s.depth)
+			(void)go_back(&s);
+		s.tried = 0;
+		s.seen = calloc(s.slots, sizeof *s.seen);
+		vs_assert(s.seen);
+		verdict = look(&s, end, stuck);
+		free(s.seen);
+	}
 	free(s.order);
 	free(s.step);
 	free(s.s);
-	free(s.seen);
 	return verdict;
 }

@@ -150,7 +150,7 @@ static void fault_clock(struct weather *w)
 	uint32_t id = any(w), percent = (uint32_t)rnd_between(&w->rnd, 60, 150);
 
 	say(w, "the clock of node %u has speed %u", id, percent);
-	mesh_set_speed(w->m, id, percent);
+	env_mem_set_speed(mesh_disk(w->m, id), percent);
 }
 
 static void fault_slow(struct weather *w)
@@ -250,7 +250,7 @@ void weather_end(struct weather *w)
 	say(w, "everything is good from now on");
 	for (uint32_t id = 1; id <= w->nodes; id++) {
 		heal(w, id);
-		mesh_set_speed(w->m, id, 100);
+		env_mem_set_speed(mesh_disk(w->m, id), 100);
 		w->node[id].sync_ms = 0;
 		coop_pause(id, 0);
 		if (!env_mem_is_off(mesh_disk(w->m, id)))
