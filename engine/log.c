@@ -150,9 +150,6 @@ static int by_value(const void *a, const void *b)
 
 void log_stats(struct log *l, struct log_stats *out)
 {
-	uint32_t us[LOG_SYNC_SAMPLES];
-	uint32_t n;
-
 	mutex_lock(&l->mutex);
 	*out = l->stats;
 	out->stopped = l->stopped;
@@ -169,6 +166,14 @@ void log_stats(struct log *l, struct log_stats *out)
 		if (s->state == LOG_SEG_ACTIVE)
 			out->blank_bytes += l->config.segment_bytes - s->used_bytes;
 	}
+	mutex_unlock(&l->mutex);
+}
+
+void log_sync_times(struct log *l, struct log_stats *out)
+{
+	uint32_t us[LOG_SYNC_SAMPLES], n;
+
+	mutex_lock(&l->mutex);
 	n = l->stats.syncs < LOG_SYNC_SAMPLES ? (uint32_t)l->stats.syncs : LOG_SYNC_SAMPLES;
 	memcpy(us, l->sync_us, sizeof us);
 	mutex_unlock(&l->mutex);

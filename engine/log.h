@@ -282,5 +282,7 @@ struct log_stats {
 	enum vs_err stopped;               /* VS_OK while it works */
 };
 void log_stats(struct log *l, struct log_stats *out);
+/* The percentiles, which that leaves 0: they take a sort. */
+void log_sync_times(struct log *l, struct log_stats *out);
 
 #endif

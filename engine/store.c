@@ -738,6 +738,7 @@ void store_stats(struct store *s, struct store_stats *out)
 	tree_stats(s->tree, &out->tree);
 	rwlock_unlock(&s->lock);
 	log_stats(s->log, &out->log);
+	log_sync_times(s->log, &out->log);
 	out->garbage_bytes = garbage(s, &out->log, out->live_bytes);
 	mutex_lock(&s->ckpt_mutex);
 	out->checkpoints = s->ckpt_done;

@@ -56,7 +56,7 @@ void tpage_init(void *page, enum tpage_kind kind, uint32_t level, uint64_t id, u
 
 	vs_assert(id && birth && level < 256);
 	vs_assert((kind == TPAGE_BRANCH) == (level > 0));
-	memset(p, 0, TPAGE_HEAD);
+	memset(p, 0, TREE_PAGE); /* all of it goes to the disk */
 	memcpy(p, magic, sizeof magic);
 	p[OFF_KIND] = (uint8_t)kind;
 	p[OFF_LEVEL] = (uint8_t)level;
@@ -67,11 +67,8 @@ void tpage_init(void *page, enum tpage_kind kind, uint32_t level, uint64_t id, u
 
 void tpage_copy(void *to, const void *from, uint64_t id, uint64_t birth)
 {
-	uint32_t low = TPAGE_HEAD + 2 * tpage_count(from), high = cells_off(from);
-
-	vs_assert(to != from && low <= high && birth > tpage_birth(from));
-	memcpy(to, from, low);
-	memcpy((uint8_t *)to + high, (const uint8_t *)from + high, TREE_PAGE - high);
+	vs_assert(to != from && birth > tpage_birth(from));
+	memcpy(to, from, TREE_PAGE);
 	put_le64((uint8_t *)to + OFF_ID, id);
 	put_le64((uint8_t *)to + OFF_BIRTH, birth);
 }

@@ -253,6 +253,16 @@ static enum vs_err write_locked(struct env_file *f, const uint8_t *buf, size_t l
 	return err_of(v, VS_ERR_IO_WRITE);
 }
 
+static enum vs_err write_one(struct env_file *f, const uint8_t *buf, size_t len, uint64_t off)
+{
+	enum vs_err err;
+
+	mutex_lock(&f->m->lock);
+	err = write_locked(f, buf, len, off);
+	mutex_unlock(&f->m->lock);
+	return err;
+}
+
 static enum vs_err mem_pwritev(struct env_file *f, const struct iovec *iov, int n, uint64_t off)
 {
 	uint8_t *buf, *to;
@@ -260,6 +270,8 @@ static enum vs_err mem_pwritev(struct env_file *f, const struct iovec *iov, int 
 	size_t len = 0;
 
 	vs_assert(f->writable && n >= 0);
+	if (n == 1)
+		return write_one(f, iov->iov_base, iov->iov_len, off);
 	for (int i = 0; i < n; i++)
 		len += iov[i].iov_len;
 	buf = to = malloc(len ? len : 1);
@@ -269,9 +281,7 @@ static enum vs_err mem_pwritev(struct env_file *f, const struct iovec *iov, int 
 			memcpy(to, iov[i].iov_base, iov[i].iov_len);
 		to += iov[i].iov_len;
 	}
-	mutex_lock(&f->m->lock);
-	err = write_locked(f, buf, len, off);
-	mutex_unlock(&f->m->lock);
+	err = write_one(f, buf, len, off);
 	free(buf);
 	return err;
 }

@@ -135,6 +135,7 @@ static void group_commit(bool async)
 	log_stats(sh.l, &stats);
 	assert_int_equal(stats.records, THREADS * EACH);
 	assert_int_equal(stats.batch_records_total, THREADS * EACH);
+	log_sync_times(sh.l, &stats);
 	assert_true(stats.syncs <= THREADS * EACH && stats.sync_us_p50 <= stats.sync_us_p99);
 	log_close(sh.l);
 	assert_int_equal(log_open(&config, &pos, NULL, 0, count, &n, &report, &sh.l), VS_OK);
