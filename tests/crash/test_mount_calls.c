@@ -17,6 +17,13 @@ enum { PAGE = 4096, MANY = 64 * PAGE };
 
 static char buf[MANY];
 
+static int try_map(int prot, int flags, int fd)
+{
+	void *p = mmap(NULL, PAGE, prot, flags, fd, 0);
+
+	return p == MAP_FAILED ? -1 : munmap(p, PAGE);
+}
+
 /* A sum of the file's bytes and its size: contents are the same. */
 static long sum(const char *name)
 {
@@ -110,9 +117,9 @@ static void case_mmap(void)
 	int d = open("f", O_RDWR | O_DIRECT);
 	char *m = mmap(NULL, 8 * PAGE, PROT_READ | PROT_WRITE, MAP_SHARED, fd, 0), *p;
 
-	R(mmap(NULL, PAGE, PROT_READ | PROT_WRITE, MAP_SHARED, r, 0) == MAP_FAILED ? -1 : 0);
-	R(mmap(NULL, PAGE, PROT_READ, MAP_SHARED, w, 0) == MAP_FAILED ? -1 : 0);
-	R(mmap(NULL, PAGE, PROT_READ, MAP_PRIVATE, w, 0) == MAP_FAILED ? -1 : 0);
+	R(try_map(PROT_READ | PROT_WRITE, MAP_SHARED, r));
+	R(try_map(PROT_READ, MAP_SHARED, w));
+	R(try_map(PROT_READ, MAP_PRIVATE, w));
 	p = mmap(NULL, 8 * PAGE, PROT_READ | PROT_WRITE, MAP_PRIVATE, r, 0);
 	if (m == MAP_FAILED || p == MAP_FAILED)
 		abort();
@@ -275,7 +282,7 @@ static void case_directories(void)
 		R(readahead(d, 0, 1));
 	R(fsync(d)), R(fdatasync(d)), R(flock(d, LOCK_SH)),
 		R(posix_fadvise(d, 0, 0, POSIX_FADV_NORMAL));
-	R(mmap(NULL, PAGE, PROT_READ, MAP_PRIVATE, d, 0) == MAP_FAILED ? -1 : 0);
+	R(try_map(PROT_READ, MAP_PRIVATE, d));
 	R(linkat(d, "f", d, "g/", 0)), R(linkat(d, "f/", d, "g", 0)), R(mkdirat(d, "n/", 0755));
 	R(mkdirat(d, "n/", 0755)), R(unlinkat(d, "n/", 0)), R(renameat(d, "n", d, "m/")),
 		R(renameat(d, "f", d, "k/"));

@@ -324,6 +324,7 @@ static void make_stack(struct fiber *f)
 
 	if (!f->stack) {
 		f->stack = mmap(NULL, STACK_BYTES, PROT_READ | PROT_WRITE,
+				/* cppcheck-suppress invalidFunctionArg ; -1 is no file */
 				MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE, -1, 0);
 		vs_assert(f->stack != MAP_FAILED);
 	}
@@ -331,10 +332,12 @@ static void make_stack(struct fiber *f)
 	ASAN_UNPOISON_MEMORY_REGION(f->stack, STACK_BYTES);
 #endif
 	u = f->stack;
+	/* cppcheck-suppress getcontextCalled */
 	vs_assert(!getcontext(u));
 	u->uc_stack.ss_sp = (uint8_t *)f->stack + sizeof *u;
 	u->uc_stack.ss_size = STACK_BYTES - sizeof *u;
 	u->uc_link = NULL;
+	/* cppcheck-suppress makecontextCalled */
 	makecontext(u, run, 0);
 	f->stack_low = f->stack;
 	f->stack_bytes = STACK_BYTES;

@@ -160,6 +160,7 @@ static bool listen_at(struct links *l, uint32_t id)
 struct links *links_new(uint32_t count)
 {
 	struct links *l =
+		/* cppcheck-suppress invalidFunctionArg ; -1 is no file */
 		mmap(NULL, sizeof *l, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
 	struct timespec now;
 	bool good = true;

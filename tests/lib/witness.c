@@ -278,6 +278,7 @@ work(struct witness *c, uint32_t node, uint32_t who, uint64_t seed)
 struct witness *witness_new(uint32_t nodes)
 {
 	struct witness *c =
+		/* cppcheck-suppress invalidFunctionArg ; -1 is no file */
 		mmap(NULL, sizeof *c, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
 
 	if (c == MAP_FAILED)

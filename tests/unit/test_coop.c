@@ -175,6 +175,7 @@ static void *meet(void *arg)
 	if (++s->ready == THREADS) {
 		mutex_unlock(&s->mutex);
 		for (int i = 0; i < 24 * 3600 / 50; i++)
+			/* cppcheck-suppress invalidFunctionArg ; Linux takes more than a second */
 			usleep(50000000);
 		mutex_lock(&s->mutex);
 		s->value = 1;
