@@ -11,6 +11,8 @@
  *
  * A follower asks the leader.  Its request number is used once: a retry has a
  * fresh one, and numbers of an earlier life differ by the boot's nonce (F35).
+ * The request itself says that the follower was in this term after its reads began:
+ * where the two are a majority, as in a group of three, no round is needed.
  */
 #include "consensus/quorum.h"
 #include "consensus/raft_int.h"
@@ -37,10 +39,35 @@ void read_request(struct raft *r, struct raft_update *up, uint64_t token)
 		up->verdict = RAFT_BUSY;
 }
 
+static void answer_peer(struct raft *r, struct raft_update *up, uint32_t to, uint64_t token,
+			uint64_t index)
+{
+	struct raft_msg *m = raft_send(r, up, to, MESSAGE_READ_RESP);
+
+	m->index = index;
+	m->ctx = token;
+	m->era = r->hard.era;
+}
+
+/* C11: this leader knows what is committed, and is a majority together with peer. */
+static bool confirmed_by(const struct raft *r, uint32_t peer)
+{
+	return r->role == RAFT_LEADER && r->commit >= r->term_first &&
+	       membership_is_voter(&r->members, r->cfg.id) &&
+	       membership_is_voter(&r->members, peer) &&
+	       quorum_size(membership_voters(&r->members)) <= 2;
+}
+
 void read_on_request(struct raft *r, struct raft_update *up, const struct raft_msg *m)
 {
 	struct raft_msg *no;
 
+	if (confirmed_by(r, m->from)) {
+		if (r->wanted < r->commit)
+			r->wanted = r->commit;
+		answer_peer(r, up, m->from, m->ctx, r->commit);
+		return;
+	}
 	if (r->role == RAFT_LEADER && wait_add(r, m->from, m->ctx))
 		return;
 	no = raft_send(r, up, m->from, MESSAGE_READ_RESP);
@@ -81,18 +108,12 @@ void read_role_changed(struct raft *r)
 
 static bool keep_unanswered(struct raft *r, struct raft_update *up, const struct raft_read_wait *w)
 {
-	struct raft_msg *m;
-
 	if (w->round == 0 || w->round > r->read_round)
 		return true;
-	if (w->from == 0) {
+	if (w->from == 0)
 		answer(up, w->token, true, r->read_round_index);
-		return false;
-	}
-	m = raft_send(r, up, w->from, MESSAGE_READ_RESP);
-	m->index = r->read_round_index;
-	m->ctx = w->token;
-	m->era = r->hard.era;
+	else
+		answer_peer(r, up, w->from, w->token, r->read_round_index);
 	return false;
 }
 

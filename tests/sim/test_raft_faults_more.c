@@ -149,6 +149,10 @@ static void F36_read_quorum_is_a_majority(void **state)
 	assert_int_equal(solo.up.read_count, 0);
 	solo_heartbeat_resp(4, 1);
 	assert_int_equal(solo.up.read_count, 1);
+	/* nor are the leader and a follower that asks */
+	assert_int_equal(solo_msg((struct raft_msg){.type = MESSAGE_READ, .from = 2, .term = 2}),
+			 VS_OK);
+	assert_null(sent(MESSAGE_READ_RESP, 0));
 }
 
 /* F37: there are no leases: elect_heard only withholds votes; no read depends on a clock. */
