@@ -2,6 +2,7 @@
 #include "tools/bench_alone.h"
 #include "tools/bench_client.h"
 #include "tools/bench_etcd.h"
+#include "tools/bench_libraft.h"
 #include "tools/bench_machine.h"
 #include "tools/bench_mount.h"
 #include "tools/bench_nodes.h"
@@ -18,9 +19,9 @@
 #define WARM_UP 100u
 #define ALONE_TIMES 100u
 
-enum kind { ALONE, ETCD, VERISTORE, KINDS };
-static const char *const kind_words[KINDS] = {"plain", "etcd", "veristore"};
-static const char *const kind_labels[KINDS] = {"disk alone", "etcd", "VeriStore"};
+enum kind { ALONE, ETCD, LIBRAFT, VERISTORE, KINDS };
+static const char *const kind_words[KINDS] = {"plain", "etcd", "libraft", "veristore"};
+static const char *const kind_labels[KINDS] = {"disk alone", "etcd", "libraft", "VeriStore"};
 
 /* What a turn has: one of the two clusters, or none. */
 struct cluster {
@@ -87,13 +88,24 @@ static void name_rows(void)
 
 /* --- groups ---------------------------------------------------------------------------- */
 
-static bool do_puts(struct cluster *c, const struct puts *p, struct puts_result *r)
+static bool do_puts(struct bench *b, const struct puts *p, struct puts_result *r)
 {
-	return c->kind == ETCD ? etcd_puts(&c->etcd, p, r) : nodes_puts(&c->nodes, p, r);
+	if (b->c.kind == LIBRAFT)
+		return libraft_puts(b->work, p->clients, r);
+	return b->c.kind == ETCD ? etcd_puts(&b->c.etcd, p, r) : nodes_puts(&b->c.nodes, p, r);
+}
+
+static bool do_failover(struct bench *b, double *ms)
+{
+	if (b->c.kind == LIBRAFT)
+		return libraft_failover(b->work, ms);
+	return b->c.kind == ETCD ? etcd_failover(&b->c.etcd, ms) : nodes_failover(&b->c.nodes, ms);
 }
 
 static const char *why(const struct cluster *c)
 {
+	if (c->kind == LIBRAFT)
+		return "its driver gave no figures";
 	return c->kind == ETCD ? c->etcd.why : c->nodes.why;
 }
 
@@ -131,9 +143,10 @@ static void group_puts(struct bench *b)
 	struct puts warm = {.value_bytes = sizes[0].bytes, .clients = 1, .count = WARM_UP};
 	struct puts_result r;
 
-	if (b->c.kind != ALONE)
-		do_puts(&b->c, &warm, &r);
-	for (size_t s = 0; s < SIZES; s++) {
+	if (b->c.kind == ETCD || b->c.kind == VERISTORE)
+		do_puts(b, &warm, &r);
+	/* libraft's driver knows the first size only */
+	for (size_t s = 0; s < (b->c.kind == LIBRAFT ? 1 : SIZES); s++) {
 		if (b->c.kind == ALONE)
 			alone_put(b, s);
 		for (size_t n = 0; n < CLIENTS && b->c.kind != ALONE; n++) {
@@ -144,7 +157,7 @@ static void group_puts(struct bench *b)
 
 			if (proc_interrupted())
 				return;
-			if (!do_puts(&b->c, &p, &r)) {
+			if (!do_puts(b, &p, &r)) {
 				failed(b, &row[RATE], why(&b->c));
 				continue;
 			}
@@ -230,8 +243,7 @@ static void group_failover(struct bench *b)
 	for (unsigned i = 0; i < b->s->kills && !proc_interrupted(); i++) {
 		double ms;
 
-		if (b->c.kind == ETCD ? etcd_failover(&b->c.etcd, &ms)
-				      : nodes_failover(&b->c.nodes, &ms))
+		if (do_failover(b, &ms))
 			table_add(b->table, &row_failover, b->c.variant, ms, -1);
 		else
 			failed(b, &row_failover, why(&b->c));
@@ -244,10 +256,10 @@ static const struct group {
 	unsigned kinds; /* bit set of enum kind */
 	const char *what;
 } groups[] = {
-	{"puts", group_puts, 7, "256 B, 4 KiB and 1 MiB by 1, 16, 64 and 256 clients"},
+	{"puts", group_puts, ~0u, "256 B, 4 KiB and 1 MiB by 1, 16, 64 and 256 clients"},
 	{"files", group_files, 1 << ALONE | 1 << VERISTORE, "4 KiB files through one mount"},
 	{"stream", group_stream, 1 << ALONE | 1 << VERISTORE, "a large file through one mount"},
-	{"failover", group_failover, 1 << ETCD | 1 << VERISTORE, "kill -9 of the leader"},
+	{"failover", group_failover, ~(1u << ALONE), "kill -9 of the leader"},
 };
 
 #define GROUPS (sizeof groups / sizeof *groups)
@@ -311,7 +323,7 @@ static bool usable(struct bench *b, enum kind k)
 		return false;
 	}
 	if (k != VERISTORE)
-		return true;
+		return k != LIBRAFT || libraft_installed();
 	if (access("/dev/fuse", R_OK | W_OK)) {
 		fprintf(stderr, "veristore-bench: no mounts: /dev/fuse: %s\n", strerror(errno));
 		return false;

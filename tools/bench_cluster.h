@@ -19,7 +19,7 @@ struct bench_cluster_settings {
 	const char *programs; /* where veristore lies; NULL: beside this program */
 	const char *options;  /* -o for each daemon, "" for none */
 	const char *only;     /* groups, separated by commas; "" = all */
-	const char *variants; /* of "plain,etcd,veristore"; "" = all */
+	const char *variants; /* of "plain,etcd,libraft,veristore"; "" = all */
 	unsigned rounds;
 	uint64_t put_count;   /* of one client; more clients do up to 16 times as many */
 	uint64_t large_count; /* puts of 1 MiB, all clients together */

@@ -15,7 +15,7 @@
 #include <stdbool.h>
 #include <stdio.h>
 
-#define TABLE_VARIANTS_MAX 3u
+#define TABLE_VARIANTS_MAX 4u
 #define TABLE_ROUNDS_MAX 50u
 #define TABLE_ROWS_MAX 64u
 

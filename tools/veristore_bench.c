@@ -63,7 +63,7 @@ static void print_help(void)
 	     "1000)\n"
 	     "      --big            also one million names, and a restart with 10 GiB\n"
 	     "      --only GROUPS    of the mount and the cluster, separated by commas\n"
-	     "      --variants LIST  of plain,pass,etcd,veristore\n"
+	     "      --variants LIST  of plain,pass,etcd,libraft,veristore\n"
 	     "  -o, --options LIST   options for veristore (as after its -o)\n"
 	     "      --programs DIR   where veristore lies (default: beside this program)\n"
 	     "      --markdown       print tables for a README\n"
