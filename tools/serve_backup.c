@@ -96,8 +96,10 @@ enum vs_err serve_backup(void *arg, struct bytes request, struct admin_stream *s
 	struct losses *l = calloc(1, sizeof *l);
 	struct store_stats st;
 	struct store_pin *pin;
-	enum vs_err err = l ? store_pin(c->store, true, &pin) : VS_ERR_NOMEM;
+	enum vs_err err = l ? replica_barrier(c->replica) : VS_ERR_NOMEM;
 
+	if (!err)
+		err = store_pin(c->store, true, &pin);
 	if (err) {
 		free(l);
 		return err;

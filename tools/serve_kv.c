@@ -115,6 +115,8 @@ enum vs_err serve_kv_get(void *arg, struct bytes request, const struct store_pro
 	enum vs_err err = buf ? key_of(request, &key, why) : VS_ERR_NOMEM;
 
 	(void)progress;
+	if (!err)
+		err = replica_barrier(c->replica);
 	if (!err) {
 		key_text(&k, KEY_KV, key);
 		err = object_value_get(c->store, &k, buf, KV_VALUE_MAX, &len);
@@ -141,6 +143,8 @@ enum vs_err serve_kv_del(void *arg, struct bytes request, const struct store_pro
 
 	(void)progress;
 	(void)w;
+	if (!err)
+		err = replica_barrier(c->replica);
 	if (err)
 		return err;
 	key_text(&k, KEY_KV, key);
@@ -234,9 +238,12 @@ enum vs_err serve_kv_scan(void *arg, struct bytes request, const struct store_pr
 	key_text(&k, KEY_KV, prefix);
 	if (after.len)
 		key_text(&p->after, KEY_KV, after);
-	err = store_scan(c->store, NULL, &k,
-			 bytes_cmp(key_bytes(&p->after), key_bytes(&k)) > 0 ? &p->after : &k,
-			 take_key, p);
+	err = replica_barrier(c->replica);
+	if (!err)
+		err = store_scan(c->store, NULL, &k,
+				 bytes_cmp(key_bytes(&p->after), key_bytes(&k)) > 0 ? &p->after
+										    : &k,
+				 take_key, p);
 	if (!err)
 		err = put_pairs(c->store, p, w);
 	admin_put_number(w, "more", p->more);
@@ -273,7 +280,7 @@ enum vs_err serve_kv_size(void *arg, struct bytes request, const struct store_pr
 	const struct admin_commands *c = arg;
 	struct counting n = {.more = true};
 	struct key all;
-	enum vs_err err = VS_OK;
+	enum vs_err err = replica_barrier(c->replica);
 
 	(void)request;
 	(void)why;

@@ -64,7 +64,9 @@ static enum vs_err VS_MUST_USE find(const struct admin_commands *c, struct bytes
 	enum vs_err err;
 
 	*path = field(request, "path");
-	err = object_api_find(c->store, *path, p);
+	err = replica_barrier(c->replica);
+	if (!err)
+		err = object_api_find(c->store, *path, p);
 	if (err == VS_ERR_NOENT)
 		return say(why, err, above(*path),
 			   "no such bucket; make it with: veristore-admin bucket create");
