@@ -69,16 +69,17 @@ HAVE_MAINS := $(patsubst tools/%.c,%,$(wildcard $(MAINS:%=tools/%.c)))
 PROGS := $(subst _,-,$(if $(FUSE_LIBS),$(HAVE_MAINS),$(filter-out veristore,$(HAVE_MAINS))))
 PROG_FILES := $(PROGS:%=$(B)/%)
 TESTS := $(call progs,tests/unit/test_*.c tests/crash/test_*.c tests/sim/test_*.c)
-TESTS := $(filter-out $(if $(FUSE_LIBS),,$(B)/tests/unit/test_fs_% $(B)/tests/crash/test_mount_plug%) \
+TESTS := $(filter-out $(if $(FUSE_LIBS),,$(B)/tests/unit/test_fs_% $(B)/tests/crash/test_mount_%) \
 	$(if $(SSL_LIBS),,$(B)/tests/unit/test_tls),$(TESTS))
 TESTS_TOOLS := $(filter $(B)/tests/unit/test_tools_% $(B)/tests/sim/test_tools_%,$(TESTS))
 TESTS_FS := $(filter $(B)/tests/unit/test_fs_% $(B)/tests/crash/test_fs_% \
-	$(B)/tests/sim/test_fs_% $(B)/tests/crash/test_mount_plug%,$(TESTS))
+	$(B)/tests/sim/test_fs_% $(B)/tests/crash/test_mount_%,$(TESTS))
 TESTS_LOW := $(filter-out $(TESTS_FS) $(TESTS_TOOLS),$(TESTS))
 SIM := $(if $(FUSE_LIBS),$(B)/veristore-sim)
 FUZZERS := $(call progs,tests/fuzz/fuzz_*.c)
 # Programs whose threads take turns by a seed (tests/lib/coop.h), and the calls that go there.
-COOP := $(SIM) $(addprefix $(B)/tests/,unit/test_coop sim/test_group_counters sim/test_fs_group)
+COOP := $(SIM) $(addprefix $(B)/tests/,unit/test_coop sim/test_group_counters sim/test_fs_group \
+	sim/test_fs_scenario sim/test_node sim/test_node_mend)
 COOP_CALLS := $(addprefix pthread_,create join self mutex_init mutex_destroy mutex_lock mutex_unlock \
 	rwlock_init rwlock_destroy rwlock_rdlock rwlock_wrlock rwlock_unlock cond_init \
 	cond_destroy cond_wait cond_timedwait cond_signal cond_broadcast) clock_gettime usleep

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 
 #define TIMEOUT_MS 30000u
+#define LEASE_MS 30000u
 #define FORM_STEP_MS 20u
 
 void cluster_say(const struct cluster *c, enum node_news what, const char *text)
@@ -66,13 +67,6 @@ static void node_renew(void *arg)
 	c->owner.renew(c->owner.arg);
 }
 
-static void node_passes(void *arg)
-{
-	const struct cluster *c = arg;
-
-	c->cfg.pass(c->cfg.arg);
-}
-
 static enum vs_err order(void *arg, const struct txn *t, const uint8_t *table,
 			 struct store_result *out)
 {
@@ -93,7 +87,6 @@ static enum vs_err make_node(struct cluster *c)
 				 .absent_ms = c->cfg.absent_ms,
 				 .mark_ms = c->cfg.mark_ms,
 				 .version = c->cfg.version,
-				 .pass = c->cfg.pass ? node_passes : NULL,
 				 .renew = c->owner.renew ? node_renew : NULL,
 				 .failed = node_failed,
 				 .news = node_told,
@@ -148,8 +141,11 @@ enum vs_err cluster_open(const struct cluster_config *config, const struct clust
 	c->store = owner->store;
 	if (!c->cfg.timeout_ms)
 		c->cfg.timeout_ms = TIMEOUT_MS;
+	if (!c->cfg.lease_ms)
+		c->cfg.lease_ms = LEASE_MS;
 	mutex_init(&c->mutex);
 	cond_init(&c->cond);
+	c->session = config->session;
 	while (!c->session)
 		owner->env->ops->random(owner->env, &c->session, sizeof c->session);
 	err = set_up(c);
@@ -195,9 +191,10 @@ enum vs_err cluster_barrier(struct cluster *c)
 	 * Before the first leader made the root directory there is nothing to read; and
 	 * what a session took before it was entered, nobody would release.
 	 */
-	while (!err && !(cluster_formed(c) && atomic_load(&c->entered))) {
+	while (!err && !cluster_in_session(c)) {
 		if (!left--)
 			return VS_ERR_NO_QUORUM;
+		c->owner.kick(c->owner.arg);
 		node_sleep(n, FORM_STEP_MS);
 		err = node_barrier(n);
 	}

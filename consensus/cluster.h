@@ -5,9 +5,11 @@
  * Duties, done by cluster_tend in the thread that calls it:
  *   - the first leader forms the group: root directory, key "cluster";
  *   - each node enters its record: key 'S' "node/ID", {u64 store id, u64
- *     session, u64 lanes, u64 lanes of the life before, u32 0...}: it tells an
- *     emptied data directory, and whose leftovers may be swept;
- *   - the leader ends the session of a node that was silent for LEASE_MS;
+ *     session, u64 lanes, the latter two of the life before}: it tells an emptied
+ *     data directory, and whose leftovers may be swept;
+ *   - the leader ends the session of a node that was silent for its lease or is
+ *     no member any more: key 'S' "ended/SESSION".  While that key is there what
+ *     the session holds is swept; a node that comes back takes it away;
  *   - the log is kept as far back as others need it, within limits;
  *   - key 'S' "rebuild" names the node that takes a new copy; it removes the key.
  *
@@ -28,14 +30,15 @@ struct cluster_config {
 	const char *cert, *key, *ca; /* TLS; NULL: plain, on loopback only */
 	bool insecure;               /* plain anywhere */
 	uint32_t timeout_ms;         /* of a call without a majority; 0: 30 s */
+	uint32_t lease_ms;           /* the session of a silent node ends after this; 0: 30 s */
 	uint32_t absent_ms, mark_ms; /* see node_config */
+	uint64_t session;            /* to go on with after a renewal; 0: a new one */
 	const char *version;         /* of the program; static */
 	/* One sentence for the log; from any thread, must be quick. */
 	void (*news)(void *arg, enum node_news what, const char *text);
 	void *arg;
-	/* A network and a world of its own, without threads; NULL: TCP (tests/sim). */
+	/* A network of the caller's (tests); NULL: TCP. */
 	const struct node_net *net;
-	void (*pass)(void *arg);
 };
 
 struct cluster_owner {
@@ -66,8 +69,6 @@ enum vs_err VS_MUST_USE cluster_forget(struct store *s);
 
 struct node *cluster_node(struct cluster *c);
 uint64_t cluster_session(const struct cluster *c);
-/* False once the others ended the session of this life. */
-bool cluster_session_valid(struct cluster *c);
 
 /* node_barrier; waits for the group to be formed and this node to be entered, too. */
 enum vs_err VS_MUST_USE cluster_barrier(struct cluster *c);

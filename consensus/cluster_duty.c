@@ -8,9 +8,9 @@
 #include "engine/object.h"
 
 #include <stdio.h>
+#include <stdlib.h>
 
-#define LEASE_MS 30000u
-#define RECORD_LEN 32u
+#define RECORD_LEN 40u
 #define SWEEP_LANES 16u /* in one transaction */
 
 static void system_key(struct key *k, const char *name)
@@ -18,27 +18,41 @@ static void system_key(struct key *k, const char *name)
 	key_text(k, KEY_SYSTEM, bytes_of(name, strlen(name)));
 }
 
-/* --- forming the group --- */
-
-bool cluster_formed(struct cluster *c)
+/* VS_ERR_NOENT: it is not. */
+static enum vs_err is_there(struct cluster *c, const struct key *k)
 {
-	uint8_t id[8];
-	struct key k;
+	uint8_t none[1];
 	size_t len;
 
-	if (atomic_load(&c->formed))
-		return true;
+	return store_get(c->store, k, none, 0, &len);
+}
+
+/* Duties go on when the disk is full (P7).  Ends t. */
+static enum vs_err propose(struct cluster *c, struct txn *t)
+{
+	struct store_result r;
+	enum vs_err err;
+
+	t->use_reserve = true;
+	err = store_propose(c->store, t, &r);
+	txn_fini(t);
+	return err;
+}
+
+/* --- forming the group --- */
+
+/* Whether the first leader has made the root directory. */
+static enum vs_err is_formed(struct cluster *c)
+{
+	struct key k;
+
 	system_key(&k, "cluster");
-	if (store_get(c->store, &k, id, sizeof id, &len))
-		return false;
-	atomic_store(&c->formed, true);
-	return true;
+	return is_there(c, &k);
 }
 
 /* A single node's store may become a group's: what its last mount left goes. */
 static enum vs_err form(struct cluster *c)
 {
-	struct store_result r;
 	uint8_t id[8];
 	struct key k;
 	struct txn t;
@@ -53,8 +67,7 @@ static enum vs_err form(struct cluster *c)
 	txn_init(&t);
 	txn_if_absent(&t, &k);
 	txn_put(&t, &k, bytes_of(id, sizeof id));
-	err = store_propose(c->store, &t, &r);
-	txn_fini(&t);
+	err = propose(c, &t);
 	return err == VS_ERR_COND ? VS_OK : err;
 }
 
@@ -73,7 +86,8 @@ static void record_encode(const struct node_record *r, uint8_t out[RECORD_LEN])
 	put_le64(out, r->store_id);
 	put_le64(out + 8, r->session);
 	put_le64(out + 16, r->lanes);
-	put_le64(out + 24, r->old_lanes);
+	put_le64(out + 24, r->old_session);
+	put_le64(out + 32, r->old_lanes);
 }
 
 enum vs_err cluster_record(struct cluster *c, uint32_t id, struct node_record *out)
@@ -90,33 +104,32 @@ enum vs_err cluster_record(struct cluster *c, uint32_t id, struct node_record *o
 	if (len != sizeof v)
 		return VS_ERR_CORRUPT_VALUE;
 	*out = (struct node_record){get_le64(v), get_le64(v + 8), get_le64(v + 16),
-				    get_le64(v + 24)};
+				    get_le64(v + 24), get_le64(v + 32)};
 	return VS_OK;
 }
 
-/* old NULL: there was none. */
-static enum vs_err record_replace(struct cluster *c, uint32_t id, const struct node_record *old,
-				  const struct node_record *new)
+/* Begin t on the condition that node id has this record; NULL: none. */
+static void txn_if_record(struct txn *t, uint32_t id, const struct node_record *r)
 {
-	uint8_t was[RECORD_LEN], is[RECORD_LEN];
-	struct store_result r;
+	uint8_t v[RECORD_LEN];
 	struct key k;
-	struct txn t;
-	enum vs_err err;
 
 	record_key(&k, id);
-	record_encode(new, is);
-	txn_init(&t);
-	if (old) {
-		record_encode(old, was);
-		txn_if_value(&t, &k, bytes_of(was, sizeof was));
+	txn_init(t);
+	if (r) {
+		record_encode(r, v);
+		txn_if_value(t, &k, bytes_of(v, sizeof v));
 	} else {
-		txn_if_absent(&t, &k);
+		txn_if_absent(t, &k);
 	}
-	txn_put(&t, &k, bytes_of(is, sizeof is));
-	err = store_propose(c->store, &t, &r);
-	txn_fini(&t);
-	return err;
+}
+
+static void ended_key(struct key *k, uint64_t session)
+{
+	char name[32];
+
+	snprintf(name, sizeof name, "ended/%016llx", (unsigned long long)session);
+	system_key(k, name);
 }
 
 /*
@@ -125,22 +138,19 @@ static enum vs_err record_replace(struct cluster *c, uint32_t id, const struct n
  */
 static enum vs_err sweep_lanes(struct cluster *c, uint64_t lanes)
 {
-	struct store_result r;
 	enum vs_err err = VS_OK;
 	struct txn t;
 
 	txn_init(&t);
 	for (uint32_t i = 0; i < NODE_LANES && lanes && !err; i++) {
 		struct key k;
-		uint8_t v[16];
-		size_t len;
 
 		key_u64(&k, KEY_SESSION, lanes + i);
-		if (!store_get(c->store, &k, v, sizeof v, &len))
+		if (!is_there(c, &k))
 			txn_del(&t, &k);
 		if (t.items && (t.items == SWEEP_LANES || i + 1 == NODE_LANES)) {
-			err = store_propose(c->store, &t, &r);
-			txn_reset(&t);
+			err = propose(c, &t);
+			txn_init(&t);
 		}
 	}
 	txn_fini(&t);
@@ -149,107 +159,99 @@ static enum vs_err sweep_lanes(struct cluster *c, uint64_t lanes)
 
 /* --- out of a group --- */
 
-#define RECORDS 64u
-
-struct records {
-	struct key key[RECORDS];
-	uint32_t count;
-};
-
-static bool take_key(void *arg, struct bytes key, struct bytes value)
-{
-	struct records *r = arg;
-	struct key *k = &r->key[r->count++];
-
-	(void)value;
-	k->len = (uint16_t)key.len;
-	memcpy(k->b, key.p, key.len);
-	return r->count < RECORDS;
-}
-
 enum vs_err cluster_forget(struct store *s)
 {
-	static const char *const names[] = {"members", "cluster", "rebuild"};
+	static const char *const names[] = {"members", "cluster", "rebuild", "node/", "ended/"};
+	enum vs_err err = VS_ERR_END;
 	struct store_result res;
-	struct records r;
-	struct key k;
+	struct key prefix, k;
 	struct txn t;
-	enum vs_err err;
 
 	txn_init(&t);
-	for (size_t i = 0; i < sizeof names / sizeof *names; i++) {
-		system_key(&k, names[i]);
-		txn_del(&t, &k);
-	}
-	system_key(&k, "node/");
-	do {
-		r.count = 0;
-		err = store_scan(s, NULL, &k, &k, take_key, &r);
-		for (uint32_t i = 0; i < r.count; i++)
-			txn_del(&t, &r.key[i]);
-		if (!err)
+	for (size_t i = 0; i < sizeof names / sizeof *names && err == VS_ERR_END; i++) {
+		system_key(&prefix, names[i]);
+		k = prefix;
+		for (err = VS_OK; !err && !(err = object_first_key(s, &prefix, &k));
+		     txn_reset(&t)) {
+			txn_del(&t, &k);
 			err = store_propose(s, &t, &res);
-		txn_reset(&t);
-	} while (!err && r.count);
+		}
+	}
 	txn_fini(&t);
-	return err;
+	return err == VS_ERR_END ? VS_OK : err;
 }
 
-/* --- the duties --- */
+/* --- sessions --- */
 
 /* This life begins: what the last one left is undone, others are told. */
 static enum vs_err enter(struct cluster *c)
 {
-	struct node_record old, new = {.store_id = c->identity.store,
-				       .session = c->session,
-				       .lanes = node_lanes(cluster_node(c))};
+	struct node_record old = {0}, new = {.store_id = c->identity.store,
+					     .session = c->session,
+					     .lanes = node_lanes(cluster_node(c))};
+	uint8_t v[RECORD_LEN];
+	struct key k;
+	struct txn t;
 	/* what the last life was doing may be in the log and not yet applied here */
 	enum vs_err err = node_barrier(cluster_node(c));
-	bool first;
 
 	if (!err)
-		err = cluster_record(c, c->cfg.id, &old);
-	first = err == VS_ERR_NOENT;
-	if (err && !first)
+		err = is_formed(c);
+	if (err == VS_ERR_NOENT && node_leads(cluster_node(c)))
+		err = form(c);
+	if (err)
 		return err;
-	if (!first && old.store_id != new.store_id) {
+	err = cluster_record(c, c->cfg.id, &old);
+	if (err && err != VS_ERR_NOENT)
+		return err;
+	if (!err && old.store_id != new.store_id) {
 		cluster_say_foreign(c);
 		return VS_ERR_CONFIG;
 	}
-	if (!first && old.session && old.session != c->session) {
-		err = object_sweep_session(c->store, old.session);
-		if (!err)
-			err = sweep_lanes(c, old.old_lanes);
-		new.old_lanes = old.lanes;
-	}
-	if (!err || first)
-		err = record_replace(c, c->cfg.id, first ? NULL : &old, &new);
-	return err;
-}
-
-bool cluster_session_valid(struct cluster *c)
-{
-	struct node_record r;
-
-	/* before it is entered nobody can have ended it */
-	return !atomic_load(&c->entered) ||
-	       (!cluster_record(c, c->cfg.id, &r) && r.session == c->session);
-}
-
-/*
- * The others ended this session while the node was away.  It goes on: what it
- * takes from now on must be released again when the node dies.
- */
-static enum vs_err enter_again(struct cluster *c)
-{
-	struct node_record old, new;
-	enum vs_err err = cluster_record(c, c->cfg.id, &old);
-
+	if (old.lanes == new.lanes)
+		return VS_OK; /* the answer was lost */
+	new.old_session = old.session == c->session ? old.old_session : old.session;
+	new.old_lanes = old.lanes;
+	err = object_sweep_session(c->store, old.old_session, NULL);
+	if (!err)
+		err = object_sweep_session(c->store, new.old_session, NULL);
+	if (!err)
+		err = sweep_lanes(c, old.old_lanes);
 	if (err)
 		return err;
-	new = old;
-	new.session = c->session;
-	err = record_replace(c, c->cfg.id, &old, &new);
+	txn_if_record(&t, c->cfg.id, old.store_id ? &old : NULL);
+	record_key(&k, c->cfg.id);
+	record_encode(&new, v);
+	txn_put(&t, &k, bytes_of(v, sizeof v));
+	ended_key(&k, new.old_session);
+	txn_del(&t, &k);
+	return propose(c, &t);
+}
+
+static bool has_ended(struct cluster *c, uint64_t session)
+{
+	struct key k;
+
+	ended_key(&k, session);
+	return !is_there(c, &k);
+}
+
+bool cluster_in_session(struct cluster *c)
+{
+	return atomic_load(&c->entered) && !has_ended(c, c->session);
+}
+
+/* The others ended this session while the node was away.  It goes on, without what it held. */
+static enum vs_err enter_again(struct cluster *c)
+{
+	struct key k;
+	struct txn t;
+	enum vs_err err;
+
+	ended_key(&k, c->session);
+	txn_init(&t);
+	txn_del(&t, &k);
+	err = propose(c, &t);
 	if (!err)
 		cluster_say(c, NODE_NEWS_MEMBERS,
 			    "this node was away too long: others released its locks and the files "
@@ -257,29 +259,64 @@ static enum vs_err enter_again(struct cluster *c)
 	return err;
 }
 
-/* The leader ends the sessions of nodes that stay away. */
-static void end_sessions(struct cluster *c)
+static bool stays_away(struct cluster *c, uint32_t id)
 {
 	struct node_status st;
 
 	node_status(cluster_node(c), &st);
-	for (uint32_t i = 0; i < st.count && st.role == RAFT_LEADER; i++) {
-		struct node_record old, new;
-		char text[96];
+	for (uint32_t i = 0; i < st.count; i++)
+		if (st.peer[i].id == id)
+			return st.role == RAFT_LEADER && id != st.id &&
+			       st.peer[i].contact_ms >= c->cfg.lease_ms;
+	return true;
+}
 
-		if (st.peer[i].id == c->cfg.id || st.peer[i].contact_ms < LEASE_MS ||
-		    cluster_record(c, st.peer[i].id, &old) || !old.session)
-			continue;
-		new = old;
-		new.session = 0;
-		/* first the record: its node must see that it may not go on */
-		if (record_replace(c, st.peer[i].id, &old, &new) ||
-		    object_sweep_session(c->store, old.session))
-			continue;
-		snprintf(text, sizeof text,
-			 "node %u stays away: its locks and open files are released",
-			 st.peer[i].id);
-		cluster_say(c, NODE_NEWS_MEMBERS, text);
+static enum vs_err end_session(struct cluster *c, uint32_t id, const struct node_record *r)
+{
+	char text[96];
+	struct key k;
+	struct txn t;
+
+	snprintf(text, sizeof text, "node %u stays away: its locks and open files are released",
+		 id);
+	cluster_say(c, NODE_NEWS_MEMBERS, text);
+	ended_key(&k, r->session);
+	txn_if_record(&t, id, r);
+	txn_put(&t, &k, bytes_of(NULL, 0));
+	return propose(c, &t);
+}
+
+/*
+ * Sweep what is over of node id.  Each time again: a leader may die half-way, and a
+ * proposal of an ended session may arrive late.
+ */
+static enum vs_err tend_sessions_of(struct cluster *c, uint32_t id)
+{
+	struct node_record r;
+	struct key ended;
+	enum vs_err err = cluster_record(c, id, &r);
+
+	if (!err && !has_ended(c, r.session) && stays_away(c, id))
+		err = end_session(c, id, &r);
+	if (!err && has_ended(c, r.session)) {
+		ended_key(&ended, r.session);
+		err = object_sweep_session(c->store, r.session, &ended);
+	}
+	return err ? err : object_sweep_session(c->store, r.old_session, NULL);
+}
+
+/* The leader's duty. */
+static void tend_sessions(struct cluster *c)
+{
+	struct key prefix, k;
+
+	system_key(&prefix, "node/");
+	for (k = prefix; !object_first_key(c->store, &prefix, &k); key_advance(&k)) {
+		char id[16];
+
+		snprintf(id, sizeof id, "%.*s", k.len - prefix.len, (const char *)k.b + prefix.len);
+		if (tend_sessions_of(c, (uint32_t)strtoul(id, NULL, 10)))
+			return;
 	}
 }
 
@@ -296,16 +333,14 @@ static uint32_t rebuilding(struct cluster *c)
 	return store_get(c->store, &k, id, sizeof id, &len) ? 0 : get_le32(id);
 }
 
-/* Enter this node as the one, or take it out. */
-static enum vs_err set_rebuilding(struct cluster *c, bool begin)
+/* Enter a node as the one, or take it out. */
+static enum vs_err set_rebuilding(struct cluster *c, uint32_t node, bool begin)
 {
-	struct store_result r;
 	uint8_t id[4];
 	struct key k;
 	struct txn t;
-	enum vs_err err;
 
-	put_le32(id, c->cfg.id);
+	put_le32(id, node);
 	system_key(&k, "rebuild");
 	txn_init(&t);
 	if (begin) {
@@ -315,9 +350,18 @@ static enum vs_err set_rebuilding(struct cluster *c, bool begin)
 		txn_if_value(&t, &k, bytes_of(id, sizeof id));
 		txn_del(&t, &k);
 	}
-	err = store_propose(c->store, &t, &r);
-	txn_fini(&t);
-	return err;
+	return propose(c, &t);
+}
+
+/* It is over when this node is whole again, or the one that was at it has left the group. */
+static enum vs_err tend_rebuilding(struct cluster *c)
+{
+	struct node *n = cluster_node(c);
+	uint32_t node = rebuilding(c);
+
+	if (!node || (node == c->cfg.id ? !node_is_whole(n) : node_knows(n, node)))
+		return VS_OK;
+	return set_rebuilding(c, node, false);
 }
 
 enum vs_err cluster_rebuild(struct cluster *c)
@@ -325,7 +369,7 @@ enum vs_err cluster_rebuild(struct cluster *c)
 	enum vs_err err = cluster_barrier(c);
 
 	if (!err && rebuilding(c) != c->cfg.id)
-		err = set_rebuilding(c, true);
+		err = set_rebuilding(c, c->cfg.id, true);
 	if (err)
 		return err == VS_ERR_COND ? VS_ERR_BUSY : err;
 	return node_rebuild(cluster_node(c));
@@ -343,19 +387,20 @@ void cluster_tend(struct cluster *c)
 	}
 	store_set_leader(c->store, node_leads(n));
 	node_keep_log(n);
-	if (!cluster_formed(c) && node_leads(n))
-		err = form(c);
-	if (!err && cluster_formed(c) && !atomic_load(&c->entered)) {
+	/* the rest would wait for a majority, and keep this thread from the store's own work */
+	if (!node_keeps_up(n))
+		return;
+	if (!atomic_load(&c->entered)) {
 		err = enter(c);
 		if (!err)
 			atomic_store(&c->entered, true);
-		if (err == VS_ERR_CONFIG)
+		if (err == VS_ERR_CONFIG || err == VS_ERR_CORRUPT_PAGE)
 			c->owner.failed(c->owner.arg, err);
 	}
-	if (!err && atomic_load(&c->entered) && !cluster_session_valid(c))
+	if (!err && has_ended(c, c->session))
 		err = enter_again(c);
-	if (!err && rebuilding(c) == c->cfg.id && node_is_whole(n))
-		err = set_rebuilding(c, false);
+	if (!err)
+		err = tend_rebuilding(c);
 	if (!err && node_leads(n))
-		end_sessions(c);
+		tend_sessions(c);
 }

@@ -21,7 +21,6 @@ struct cluster {
 	struct transport *transport; /* NULL: the network is the caller's */
 	struct node *_Atomic node;   /* NULL while joining */
 	uint64_t session;
-	atomic_bool formed;  /* the group has a root directory */
 	atomic_bool entered; /* this life is in the node's record */
 	atomic_bool foreign; /* the others know this id with another data directory */
 
@@ -40,7 +39,7 @@ struct cluster {
 
 /* What the group remembers of a node; see cluster.h. */
 struct node_record {
-	uint64_t store_id, session, lanes, old_lanes;
+	uint64_t store_id, session, lanes, old_session, old_lanes;
 };
 
 void cluster_say(const struct cluster *c, enum node_news what, const char *text);
@@ -53,8 +52,8 @@ void cluster_say_foreign(const struct cluster *c);
 enum vs_err VS_MUST_USE cluster_connect(struct cluster *c);
 void cluster_disconnect(struct cluster *c);
 
-/* Whether the first leader has made the root directory; needs no lock. */
-bool cluster_formed(struct cluster *c);
+/* This life is entered, and the others have not ended its session; needs no lock. */
+bool cluster_in_session(struct cluster *c);
 /* VS_ERR_NOENT: it never took part. */
 enum vs_err VS_MUST_USE cluster_record(struct cluster *c, uint32_t id, struct node_record *out);
 

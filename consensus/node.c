@@ -93,13 +93,7 @@ bool node_pause(struct node *n, struct cond *cond, uint64_t until_ms)
 
 	if (now >= until_ms)
 		return false;
-	if (n->cfg.pass) {
-		mutex_unlock(&n->mutex);
-		n->cfg.pass(n->cfg.arg);
-		mutex_lock(&n->mutex);
-	} else {
-		(void)cond_wait_ms(cond, &n->mutex, (uint32_t)(until_ms - now));
-	}
+	(void)cond_wait_ms(cond, &n->mutex, (uint32_t)(until_ms - now));
 	return true;
 }
 
@@ -161,6 +155,7 @@ static enum vs_err restore(struct node *n, const struct replog_boot *b) REQUIRES
 					    .members = n->cfg.members},
 			       .base_index = b->base_index,
 			       .base_term = b->base_term,
+			       .torn = b->torn,
 			       .nonce = n->random >> 1,
 			       .damage_from = b->damage_from,
 			       .damage_to = b->damage_to};
@@ -178,7 +173,7 @@ static enum vs_err restore(struct node *n, const struct replog_boot *b) REQUIRES
 
 static enum vs_err boot(struct node *n) REQUIRES(n->mutex)
 {
-	struct replog_boot *b = malloc(sizeof *b);
+	struct replog_boot *b = calloc(1, sizeof *b);
 	struct raft_config rc = {.cluster = n->cluster,
 				 .id = n->cfg.id,
 				 .election_ms = n->cfg.election_ms,
@@ -233,6 +228,7 @@ static void init(struct node *n, const struct node_config *config)
 		cond_init(&n->lane[i].cond);
 		n->lane[i].next_free = i + 1;
 	}
+	n->room_end = NODE_ROOM_ANY;
 	n->writes_end = &n->writes;
 	n->queue_end = &n->queue;
 	window_init(&n->window, 0, WINDOW_BYTES);
@@ -336,7 +332,7 @@ enum vs_err node_start(struct node *n)
 		node_settle(n, false);
 	}
 	mutex_unlock(&n->mutex);
-	while (!err && !n->cfg.pass && n->threads < sizeof mains / sizeof *mains) {
+	while (!err && n->threads < sizeof mains / sizeof *mains) {
 		if (pthread_create(&n->thread[n->threads], NULL, mains[n->threads], n))
 			err = VS_ERR_NOMEM;
 		else
@@ -353,7 +349,7 @@ static void hand_over(struct node *n) REQUIRES(n->mutex)
 	struct raft_event ev = {.type = RAFT_TRANSFER};
 	uint64_t until = node_now(n) + n->cfg.election_ms;
 
-	if (n->cfg.pass || n->stop || n->failed || n->st.role != RAFT_LEADER ||
+	if (n->stop || n->failed || n->st.role != RAFT_LEADER ||
 	    node_step(n, &ev, NULL) != RAFT_ACCEPTED)
 		return;
 	node_settle(n, false);
@@ -419,22 +415,11 @@ void node_tick(struct node *n)
 		(void)node_step(n, &ev, NULL);
 		if (figures)
 			node_group_tell(n, &own);
+		n->read_refused = false;
 		node_resend(n);
 		node_settle(n, false);
 	}
 	mutex_unlock(&n->mutex);
-}
-
-bool node_work(struct node *n)
-{
-	bool did;
-
-	mutex_lock(&n->mutex);
-	did = node_write_some(n) || node_apply_some(n) || node_copy_some(n);
-	if (did)
-		node_settle(n, false);
-	mutex_unlock(&n->mutex);
-	return did;
 }
 
 void node_set_observer(struct node *n, node_seen_fn seen, void *arg)
@@ -453,17 +438,6 @@ void node_sleep(struct node *n, uint32_t ms)
 	until = node_now(n) + ms;
 	while (!n->stop && !n->failed && node_pause(n, &n->ask_cond, until))
 		;
-	mutex_unlock(&n->mutex);
-}
-
-void node_set_full(struct node *n, bool full)
-{
-	mutex_lock(&n->mutex);
-	if (full != n->full)
-		node_say(n, NODE_NEWS_DISK,
-			 full ? "the disk is full: only deleting works"
-			      : "there is room on the disk again");
-	n->full = full;
 	mutex_unlock(&n->mutex);
 }
 

@@ -5,8 +5,7 @@
  * What it is: a monitor.  Whoever has news (a message, a proposal, a finished
  * write, time) enters, steps the core and takes its update: messages leave at
  * once, writes and committed entries are queued as work.  The work is done by
- * two threads of the node, or by node_work in the caller's thread when the
- * node was asked to have none.
+ * who brought the news when it is short, else by threads of the node.
  *
  * What it is not: it opens no connection and reads no file.  Clock and random
  * bits come from an env, the network from a table of functions.
@@ -68,8 +67,8 @@ enum node_news {
 
 /* Kinds of requests between nodes. */
 enum node_request_kind {
-	NODE_PROPOSE = 1, /* token: 1 = may use the reserve; body: a payload */
-	NODE_REFUSE,      /* token: the error; body: u64 session, u64 sequence */
+	NODE_PROPOSE = 1, /* body: a payload */
+	NODE_REFUSE,      /* it does not lead; body: u64 session, u64 sequence */
 	NODE_INFO,        /* figures of the sender */
 	NODE_CHANGE,      /* body: u8 remove, a membership with the one member */
 	NODE_TRANSFER,    /* body: u32 to */
@@ -98,12 +97,6 @@ struct node_config {
 	uint32_t absent_ms;   /* the log is kept so long for a silent node; 0: 10 minutes */
 	uint32_t mark_ms;     /* states are compared so often; 0: 10 s */
 	const char *version;  /* of the program, for status; static */
-	/*
-	 * NULL: the node has threads.  Else it has none: the caller calls node_tick
-	 * and node_work, and a call that has to wait calls this again and again,
-	 * without a lock, to let the world go on.
-	 */
-	void (*pass)(void *arg);
 	/*
 	 * For a node that is too far behind: a whole copy is complete beside the
 	 * store (engine/install.h): close this node and its store and start again.
@@ -139,8 +132,6 @@ void node_contact(struct node *n, uint32_t peer, bool up);
 
 /* Time passed; at least every election_ms / 20. */
 void node_tick(struct node *n);
-/* Do one piece of queued work: a batch of writes with its sync, or of applies.  False: none. */
-bool node_work(struct node *n);
 
 /* --- using the group ------------------------------------------------------------ */
 
@@ -159,7 +150,7 @@ enum vs_err VS_MUST_USE node_barrier(struct node *n);
 
 /* Wait until this node applied index. */
 enum vs_err VS_MUST_USE node_wait(struct node *n, uint64_t index);
-/* Let ms milliseconds pass, or the world go on. */
+/* Let ms milliseconds pass. */
 void node_sleep(struct node *n, uint32_t ms);
 
 /*
@@ -184,8 +175,13 @@ uint64_t node_lanes(const struct node *n);
  */
 void node_keep_log(struct node *n);
 
-/* There is room in the log for what needs space, or not: such proposals fail then. */
-void node_set_full(struct node *n, bool full);
+/*
+ * So many more bytes fit this node's disk; ten times a second.  node_room: so many fit
+ * those of all nodes that keep up.  A proposal that needs more fails before it is sent, so
+ * that each has room left for those that free some (F56).
+ */
+void node_set_room(struct node *n, uint64_t bytes);
+uint64_t node_room(struct node *n);
 
 /* --- the group ------------------------------------------------------------------ */
 
@@ -213,6 +209,8 @@ void node_scrub_done(struct node *n, uint64_t scrub, uint64_t errors, uint64_t m
 /* Whether id is a member, as far as this node knows; who knows no members takes all. */
 bool node_knows(struct node *n, uint32_t id);
 bool node_leads(struct node *n);
+/* It knows who leads, and nothing keeps it from writing and applying entries. */
+bool node_keeps_up(struct node *n);
 /* It has all that it ever acknowledged. */
 bool node_is_whole(struct node *n);
 

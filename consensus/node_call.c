@@ -80,14 +80,9 @@ static void send_call(struct node *n, struct call *c) REQUIRES(n->mutex)
 
 	c->sent_term = 0;
 	if (n->st.role == RAFT_LEADER) {
-		if (n->full && !c->use_reserve) {
-			c->err = VS_ERR_NOSPC;
-			c->done = true;
-			return;
-		}
 		node_queue(n, c->p);
-	} else if (!n->st.leader || !n->cfg.net.request(n->cfg.net.arg, n->st.leader, NODE_PROPOSE,
-							c->use_reserve, &body, 1)) {
+	} else if (!n->st.leader ||
+		   !n->cfg.net.request(n->cfg.net.arg, n->st.leader, NODE_PROPOSE, 0, &body, 1)) {
 		return; /* the next tick tries again */
 	}
 	c->sent_term = n->st.hard.term;
@@ -96,7 +91,7 @@ static void send_call(struct node *n, struct call *c) REQUIRES(n->mutex)
 
 void node_resend(struct node *n)
 {
-	for (uint32_t i = 0; i < NODE_LANES; i++) {
+	for (uint32_t i = 0; i < NODE_LANES && n->flying_bytes; i++) {
 		struct call *c = n->lane[i].call;
 
 		if (!c || c->done)
@@ -106,8 +101,6 @@ void node_resend(struct node *n)
 		    (n->st.role == RAFT_LEADER || n->now_ms - c->sent_ms < RESEND_MS))
 			continue;
 		send_call(n, c);
-		if (c->done)
-			cond_signal(&n->lane[i].cond);
 	}
 }
 
@@ -147,19 +140,13 @@ void node_answer(struct node *n)
 	mutex_lock(&n->mutex);
 }
 
-void node_refused(struct node *n, uint64_t session, uint64_t sequence, enum vs_err err)
+void node_refused(struct node *n, uint64_t session, uint64_t sequence)
 {
 	struct lane *l = lane_of(n, session, sequence);
 
-	if (!l || l->call->done)
-		return;
-	if (err == VS_ERR_NOSPC) {
-		l->call->err = err;
-		l->call->done = true;
-		cond_signal(&l->cond);
-	} else {
-		l->call->sent_term = 0; /* it leads no more: the next tick tries again */
-	}
+	/* the next tick tries again; unless this is late, and it is in this leader's own queue */
+	if (l && n->st.role != RAFT_LEADER)
+		l->call->sent_term = 0;
 }
 
 /* A free lane with its next sequence taken; NODE_LANES when the time is over. */
@@ -167,7 +154,7 @@ static uint32_t lane_take(struct node *n, uint64_t len, uint64_t until) REQUIRES
 {
 	uint32_t i;
 
-	while (n->lane_free == NODE_LANES || n->suspect ||
+	while (n->lane_free == NODE_LANES || n->suspect || n->failed || n->stop ||
 	       (n->flying_bytes && n->flying_bytes + len > NODE_FLYING_MAX)) {
 		if (n->failed || n->stop || !node_pause(n, &n->lane_cond, until))
 			return NODE_LANES;
@@ -228,15 +215,20 @@ static enum vs_err follow(struct node *n, struct lane *l, struct call *c, uint64
 enum vs_err node_propose(struct node *n, const struct txn *t, const uint8_t *table,
 			 struct store_result *out)
 {
-	struct call c = {.use_reserve = t->use_reserve};
+	struct call c = {.p = NULL};
 	uint64_t len = t->len + t->data.len, until;
 	enum vs_err err;
-	uint32_t i;
+	uint32_t i, who;
 
 	mutex_lock(&n->mutex);
 	until = node_now(n) + n->cfg.timeout_ms;
 	i = lane_take(n, len, until);
 	err = i == NODE_LANES ? gave_up(n) : VS_OK;
+	/* only here is it sure that a refused proposal has not happened */
+	if (!err && !t->use_reserve && node_room_least(n, &who) < node_room_cost(len)) {
+		lane_give(n, i, len);
+		err = VS_ERR_NOSPC;
+	}
 	mutex_unlock(&n->mutex);
 	if (err)
 		return err;
@@ -257,7 +249,7 @@ void node_read_ask(struct node *n)
 {
 	struct raft_event ev = {.type = RAFT_READ};
 
-	if (n->read_open || n->read_wanted <= n->read_done || n->failed)
+	if (n->read_open || n->read_refused || n->read_wanted <= n->read_done || n->failed)
 		return;
 	n->read_open = true;
 	n->read_asked++;
@@ -271,8 +263,9 @@ void node_read_answer(struct node *n, const struct raft_read_answer *a)
 	if (a->token != n->read_asked)
 		return;
 	n->read_open = false;
+	n->read_refused = !a->ok;
 	if (!a->ok)
-		return; /* the next tick asks again */
+		return;
 	n->read_done = a->token;
 	n->read_index = a->index;
 	cond_broadcast(&n->applied_cond);

@@ -20,11 +20,13 @@
 
 #include <stdlib.h>
 
-#define IDLE_MS 10000u /* a peer that did not ask for so long makes room for another */
+#define CACHE_BYTES (8u << 20) /* of the store that is being made; keys come in order */
+#define IDLE_MS 10000u         /* a peer that is silent for so long makes room for another */
 
 struct node_copy {
 	/* Asked for by the core; guarded by the node's mutex. */
 	bool wanted;
+	uint32_t refused; /* a peer whose piece could not be read */
 	struct raft_msg msg;
 	struct membership members;
 	/* Came in; likewise. */
@@ -36,7 +38,7 @@ struct node_copy {
 
 	/* The thread's. */
 	uint32_t to;
-	uint64_t index, asked_ms, next; /* next: where the stream goes on */
+	uint64_t index, next; /* next: where the stream goes on */
 	struct store_pin *pin;
 	struct snapshot *out;
 	uint64_t chunk_off;
@@ -87,17 +89,41 @@ void node_copy_free(struct node *n)
 
 /* --- sending --- */
 
+static bool is_sent_to(struct node *n, uint32_t id) REQUIRES(n->mutex)
+{
+	struct raft_peer_status p[MEMBERS_MAX];
+
+	for (uint32_t i = raft_peers(n->raft, p); i--;)
+		if (p[i].id == id)
+			return p[i].snapshot_index && n->now_ms - p[i].contact_ms < IDLE_MS;
+	return false;
+}
+
 void node_copy_send(struct node *n, const struct raft_msg *m)
 {
 	struct node_copy *c = n->copy;
 
-	if (c->wanted || (c->to && c->to != m->to && n->now_ms - c->asked_ms < IDLE_MS))
+	if (c->wanted || (c->to && c->to != m->to) || !is_sent_to(n, m->to))
 		return;
 	c->msg = *m;
 	c->members = *m->members;
 	c->msg.members = &c->members;
 	c->wanted = true;
 	cond_signal(&n->copy_cond);
+}
+
+void node_copy_tend(struct node *n)
+{
+	struct node_copy *c = n->copy;
+	struct raft_event ev = {.type = RAFT_SNAPSHOT_ABORTED, .u.aborted.target = c->refused};
+
+	/* a pin keeps every segment from being freed (F72) */
+	if (!c->wanted && c->to && !is_sent_to(n, c->to))
+		close_out(n, c);
+	/* not at once: the core would offer the same checkpoint again, and again */
+	c->refused = 0;
+	if (ev.u.aborted.target)
+		(void)node_step(n, &ev, NULL);
 }
 
 /* Begin the stream of the present checkpoint for who asked. */
@@ -137,9 +163,21 @@ static enum vs_err read_piece(struct node *n, struct node_copy *c, const struct 
 	return err;
 }
 
+static void refuse(struct node *n, uint32_t to, enum vs_err err) REQUIRES(n->mutex)
+{
+	struct raft_event ev = {.type = RAFT_TRANSFER};
+
+	n->copy->refused = to;
+	if (err == VS_ERR_STALE)
+		return;
+	node_say(n, NODE_NEWS_DISK,
+		 "the copy for node %u cannot be read (%s): another node has to lead", to,
+		 vs_err_text(err));
+	(void)node_step(n, &ev, NULL);
+}
+
 static void send_piece(struct node *n, struct node_copy *c) REQUIRES(n->mutex)
 {
-	struct raft_event ev = {.type = RAFT_SNAPSHOT_ABORTED};
 	struct raft_msg m = c->msg;
 	struct iovec iov;
 	enum vs_err err;
@@ -150,11 +188,8 @@ static void send_piece(struct node *n, struct node_copy *c) REQUIRES(n->mutex)
 		close_out(n, c);
 	mutex_lock(&n->mutex);
 	c->wanted = false;
-	c->asked_ms = node_now(n);
 	if (err) {
-		ev.u.aborted.target = m.to;
-		(void)node_step(n, &ev, NULL);
-		node_settle(n, false);
+		refuse(n, m.to, err);
 		return;
 	}
 	if (!m.offset)
@@ -175,16 +210,13 @@ void node_copy_take(struct node *n, struct bytes payload)
 	struct raft_event ev = {.type = RAFT_SNAPSHOT_ABORTED, .u.aborted.target = n->cfg.id};
 	struct node_copy *c = n->copy;
 
-	if (!c->piece && n->cfg.renew)
-		c->piece = malloc(payload.len + 1);
-	else
-		payload.len = 0;
-	if (!c->piece || !payload.len) {
+	if (c->piece || !n->cfg.renew || !(c->piece = malloc(payload.len + 1))) {
 		/* the leader begins again */
 		(void)node_step(n, &ev, NULL);
 		return;
 	}
-	memcpy(c->piece, payload.p, payload.len);
+	if (payload.len) /* the last piece may be empty */
+		memcpy(c->piece, payload.p, payload.len);
 	c->piece_len = (uint32_t)payload.len;
 	c->piece_off = n->up.store_offset;
 	c->from = n->up.incoming;
@@ -208,7 +240,7 @@ static enum vs_err begin_place(struct node *n, struct node_copy *c)
 
 static enum vs_err store_piece(struct node *n, struct node_copy *c)
 {
-	struct snapshot_import_config ic = {.hard = &c->hard};
+	struct snapshot_import_config ic = {.hard = &c->hard, .cache_bytes = CACHE_BYTES};
 	enum vs_err err = VS_OK;
 
 	if (!c->piece_off) {
@@ -261,6 +293,18 @@ static struct replog_hard stored(const struct raft_hard *h)
 				    .damage_term = h->damage_term};
 }
 
+/* The hard state for a store that lacks entries which this node may have acknowledged. */
+static struct replog_hard damaged(const struct node *n)
+{
+	struct replog_hard hard = stored(&n->st.hard);
+
+	hard.era++;
+	hard.damage_term = hard.term;
+	if (n->st.last > hard.damage_to)
+		hard.damage_to = n->st.last;
+	return hard;
+}
+
 static enum vs_err finish(struct node_copy *c)
 {
 	struct snapshot_import_result result;
@@ -274,7 +318,10 @@ static enum vs_err finish(struct node_copy *c)
 /* A store without anything but the hard state. */
 static enum vs_err make_empty(struct node *n, struct env *env, const struct replog_hard *hard)
 {
-	struct store_config sc = {.env = env, .member = true, .create = true};
+	struct store_config sc = {.env = env,
+				  .cache_bytes = CACHE_BYTES,
+				  .member = true,
+				  .create = true};
 	struct replog_write w = {.hard_set = true, .hard = *hard};
 	struct store_report report;
 	struct store_stats st;
@@ -305,11 +352,7 @@ static void begin_anew(struct node *n, struct node_copy *c) REQUIRES(n->mutex)
 
 	c->rebuild = false;
 	node_retire(n);
-	hard = stored(&n->st.hard);
-	hard.era++;
-	hard.damage_term = hard.term;
-	if (n->st.last > hard.damage_to)
-		hard.damage_to = n->st.last;
+	hard = damaged(n);
 	mutex_unlock(&n->mutex);
 	err = begin_place(n, c);
 	if (!err)
@@ -346,11 +389,15 @@ enum vs_err node_rebuild(struct node *n)
 /* From here on this node says nothing more, so the hard state is final. */
 static void install(struct node *n, struct node_copy *c) REQUIRES(n->mutex)
 {
+	uint64_t term = 0;
 	enum vs_err err;
 
 	c->complete = false;
 	node_retire(n);
-	c->hard = stored(&n->st.hard);
+	/* entries behind the copy go with the old store, though they may continue it (F68) */
+	(void)raft_term_of(n->raft, c->from.index, &term);
+	c->hard = term == c->from.term && n->st.last > c->from.index ? damaged(n)
+								     : stored(&n->st.hard);
 	mutex_unlock(&n->mutex);
 	err = finish(c);
 	mutex_lock(&n->mutex);
@@ -358,7 +405,7 @@ static void install(struct node *n, struct node_copy *c) REQUIRES(n->mutex)
 		node_say(n, NODE_NEWS_SNAPSHOT, "the copy cannot be used: %s", vs_err_text(err));
 	else
 		node_say(n, NODE_NEWS_SNAPSHOT,
-			 "the copy as of index %llu is complete: starting again from it",
+			 "the copy as of index %llu is complete: it takes the place of the store",
 			 (unsigned long long)c->from.index);
 	/* without a copy it starts again, too, and asks for another */
 	n->cfg.renew(n->cfg.arg);

@@ -9,7 +9,6 @@
 #include <stdio.h>
 
 #define INFO_MS 1000u
-#define SILENT_MS 4000u /* not heard of for so long: something is wrong with it */
 #define ANSWER_MS 2000u
 #define RETRY_MS 50u
 
@@ -55,6 +54,16 @@ bool node_leads(struct node *n)
 	leads = n->st.role == RAFT_LEADER && !n->failed;
 	mutex_unlock(&n->mutex);
 	return leads;
+}
+
+bool node_keeps_up(struct node *n)
+{
+	bool does;
+
+	mutex_lock(&n->mutex);
+	does = n->st.leader && !n->stuck && !n->no_room && !n->close_hole;
+	mutex_unlock(&n->mutex);
+	return does;
 }
 
 bool node_is_whole(struct node *n)
@@ -160,14 +169,15 @@ void node_suspect(struct node *n, uint64_t index)
  * Compare states at the last mark.  A majority that agrees is right, whoever
  * leads: who differs from it begins anew.
  */
-static void judge(struct node *n, const struct node_info *own) REQUIRES(n->mutex)
+static void judge(struct node *n) REQUIRES(n->mutex)
 {
+	const struct node_info *own = info_of(n, n->cfg.id);
 	const struct membership *m = raft_members(n->raft);
 	uint32_t with = 0, against = 0, quorum;
 	uint64_t other = 0;
 
 	/* who joins knows no members yet */
-	if (!own->mark_index || !membership_voters(m))
+	if (!own || own->id != n->cfg.id || !own->mark_index || !membership_voters(m))
 		return;
 	quorum = quorum_size(membership_voters(m));
 	for (uint32_t i = 0; i < MEMBERS_MAX; i++) {
@@ -207,23 +217,24 @@ static void keep_info(struct node *n, const struct node_info *info) REQUIRES(n->
 	vs_assert(to); /* there are as many places as members */
 	*to = *info;
 	to->heard_ms = n->now_ms;
+	judge(n);
 }
 
 void node_group_tell(struct node *n, const struct node_info *own)
 {
 	struct node_info info = *own;
-	uint8_t buf[104 + NODE_VERSION_MAX];
+	uint8_t buf[128 + NODE_VERSION_MAX];
 	struct writer w = writer_of(buf, sizeof buf);
 	struct iovec body = {buf, 0};
 
 	n->info_ms = n->now_ms;
+	n->told_end = n->room_end;
 	info.applied = n->applied;
 	info.role = n->st.role;
 	info.scrub = n->scrub_done;
 	info.scrub_errors = n->scrub_errors;
 	info.scrub_mended = n->scrub_mended;
 	keep_info(n, &info);
-	judge(n, &info);
 	writer_le64(&w, info.mark_index);
 	writer_le64(&w, info.mark_hash);
 	writer_le64(&w, info.applied);
@@ -232,6 +243,9 @@ void node_group_tell(struct node *n, const struct node_info *own)
 	writer_le64(&w, info.scrub);
 	writer_le64(&w, info.scrub_errors);
 	writer_le64(&w, info.scrub_mended);
+	writer_le64(&w, node_room_until(n, n->room_end));
+	writer_le64(&w, n->st.last);
+	writer_le32(&w, n->no_room);
 	writer_le32(&w, info.sync_p50_us);
 	writer_le32(&w, info.sync_p99_us);
 	writer_le32(&w, (uint32_t)info.role);
@@ -247,7 +261,7 @@ static void on_info(struct node *n, uint32_t from, struct bytes body) REQUIRES(n
 	struct reader r = reader_of(body.p, body.len);
 	struct node_info info = {.id = from};
 	const uint8_t *version;
-	uint64_t keep;
+	uint64_t keep, room;
 	uint32_t role;
 
 	info.mark_index = reader_le64(&r);
@@ -258,6 +272,9 @@ static void on_info(struct node *n, uint32_t from, struct bytes body) REQUIRES(n
 	info.scrub = reader_le64(&r);
 	info.scrub_errors = reader_le64(&r);
 	info.scrub_mended = reader_le64(&r);
+	room = reader_le64(&r);
+	info.room_end = node_room_end(n, room, reader_le64(&r));
+	info.blocked = reader_le32(&r);
 	info.sync_p50_us = reader_le32(&r);
 	info.sync_p99_us = reader_le32(&r);
 	role = reader_le32(&r);
@@ -274,14 +291,12 @@ static void on_info(struct node *n, uint32_t from, struct bytes body) REQUIRES(n
 
 /* --- forwarded proposals --- */
 
-static void on_propose(struct node *n, uint32_t from, uint64_t token, struct bytes body)
-	EXCLUDES(n->mutex)
+static void on_propose(struct node *n, uint32_t from, struct bytes body) EXCLUDES(n->mutex)
 {
 	struct raft_entry e = {.term = 1,
 			       .type = RAFT_ENTRY_DATA,
 			       .len = (uint32_t)body.len,
 			       .data = body.p};
-	enum vs_err err = VS_OK;
 	struct txn_reader txn;
 	struct payload *p;
 	uint8_t buf[16];
@@ -295,17 +310,12 @@ static void on_propose(struct node *n, uint32_t from, uint64_t token, struct byt
 	}
 	p->foreign = true;
 	mutex_lock(&n->mutex);
-	if (n->st.role != RAFT_LEADER)
-		err = VS_ERR_BUSY;
-	else if (n->full && token != 1)
-		err = VS_ERR_NOSPC;
-	else
-		node_queue(n, p);
-	if (err) {
+	if (n->st.role != RAFT_LEADER) {
 		put_le64(buf, txn.session);
 		put_le64(buf + 8, txn.sequence);
-		(void)n->cfg.net.request(n->cfg.net.arg, from, NODE_REFUSE, err, &no, 1);
-	} else {
+		(void)n->cfg.net.request(n->cfg.net.arg, from, NODE_REFUSE, 0, &no, 1);
+	} else if (n->queue_bytes < 4 * NODE_FLYING_MAX) { /* else it is sent again (P8) */
+		node_queue(n, p);
 		node_settle(n, false);
 	}
 	mutex_unlock(&n->mutex);
@@ -405,7 +415,7 @@ void node_request(struct node *n, uint32_t from, uint16_t kind, uint64_t token, 
 	const uint8_t *b = body.p;
 
 	if (kind == NODE_PROPOSE) {
-		on_propose(n, from, token, body);
+		on_propose(n, from, body);
 		return;
 	}
 	mutex_lock(&n->mutex);
@@ -413,8 +423,8 @@ void node_request(struct node *n, uint32_t from, uint16_t kind, uint64_t token, 
 		mutex_unlock(&n->mutex);
 		return;
 	}
-	if (kind == NODE_REFUSE && body.len == 16 && token < VS_ERR_COUNT)
-		node_refused(n, get_le64(b), get_le64(b + 8), (enum vs_err)token);
+	if (kind == NODE_REFUSE && body.len == 16)
+		node_refused(n, get_le64(b), get_le64(b + 8));
 	else if (kind == NODE_INFO)
 		on_info(n, from, body);
 	else if (kind == NODE_CHANGE || kind == NODE_TRANSFER)
@@ -473,7 +483,8 @@ static bool is_so(struct node *n, bool remove, const struct member *want) REQUIR
 		return false;
 	if (remove)
 		return !have;
-	return have && have->role == want->role && !strcmp(have->addr, want->addr);
+	return have && (have->role == want->role || want->promote) &&
+	       !strcmp(have->addr, want->addr);
 }
 
 /*
@@ -589,7 +600,7 @@ static void fill_peer(struct node *n, const struct member *m, struct node_peer *
 	memcpy(p->addr, m->addr, sizeof p->addr);
 	/* a node that has just started has not missed anybody yet */
 	p->contact_ms = n->now_ms - (heard > n->start_ms ? heard : n->start_ms);
-	p->known = p->contact_ms < SILENT_MS;
+	p->known = p->contact_ms < NODE_SILENT_MS;
 	if (!heard)
 		return;
 	p->role = i->role;
@@ -630,7 +641,7 @@ static void explain(struct node *n, struct node_status *s) REQUIRES(n->mutex)
 			 "veristore-admin rebuild on the one that is wrong",
 			 s->id);
 	else if (n->full)
-		snprintf(s->why, sizeof s->why, "the disk of node %u is full", s->id);
+		snprintf(s->why, sizeof s->why, "the disk of node %u is full", n->full);
 }
 
 void node_status(struct node *n, struct node_status *out)
@@ -668,7 +679,7 @@ void node_status(struct node *n, struct node_status *out)
 				continue;
 			to->match = p[k].match;
 			to->contact_ms = n->now_ms - p[k].contact_ms;
-			to->known = to->contact_ms < SILENT_MS;
+			to->known = to->contact_ms < NODE_SILENT_MS;
 		}
 		to->lag = out->commit > to->applied ? out->commit - to->applied : 0;
 	}

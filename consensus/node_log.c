@@ -38,11 +38,15 @@ static const struct node_members *config_at(const struct node *n, uint64_t index
 static uint64_t wanted_above(struct node *n, uint64_t log_bytes) REQUIRES(n->mutex)
 {
 	uint64_t keep = n->applied;
+	uint32_t who, absent_ms = n->cfg.absent_ms;
 
+	/* a log that is kept cannot be cleaned: it must not take the last room */
+	if (log_bytes > node_room_least(n, &who) / 2 && absent_ms > n->cfg.election_ms)
+		absent_ms = n->cfg.election_ms;
 	if (log_bytes > KEEP_BYTES)
 		return keep;
 	if (n->st.role == RAFT_LEADER)
-		keep = n->keep = raft_needless(n->raft, node_now(n), n->cfg.absent_ms);
+		keep = n->keep = raft_needless(n->raft, node_now(n), absent_ms);
 	else if (n->keep < keep)
 		keep = n->keep;
 	return n->st.last - keep > KEEP_ENTRIES ? n->st.last - KEEP_ENTRIES : keep;
@@ -114,7 +118,9 @@ void node_keep_log(struct node *n)
 	/* what the core was told of is applied */
 	if (n->started && !n->stop && st.checkpoint_index <= n->st.applied)
 		tell_core(n, st.checkpoint_index, close ? UINT64_MAX : base);
-	if (n->started && !n->stop)
+	if (n->started && !n->stop) {
+		node_copy_tend(n);
 		mark(n);
+	}
 	mutex_unlock(&n->mutex);
 }

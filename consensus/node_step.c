@@ -35,11 +35,17 @@ static void put_entries(struct node *n, const struct raft_write *w, const struct
 			return;
 		}
 		if (p->type == RAFT_ENTRY_CONFIG) {
+			struct membership m;
+
+			/* the core has decoded it; but one message may bring several */
+			vs_assert(!membership_decode(&m, bytes_of(w->entries[i].data,
+								  w->entries[i].len)));
 			n->members_changed = true;
-			node_config_add(n, w->first + i, raft_members(n->raft));
+			node_config_add(n, w->first + i, &m);
 		}
 		job->e[job->repair_count + job->count++] = (struct window_slot){term, p};
 		window_put(&n->window, term, p);
+		n->logged += node_room_cost(p->len);
 	}
 }
 
@@ -237,7 +243,7 @@ void node_settle(struct node *n, bool self)
 		node_group_peers(n);
 	}
 	if (n->leader_changed) {
-		n->leader_changed = false;
+		n->leader_changed = n->read_refused = false;
 		/* Proposers everywhere see the change, too, and turn to who leads now. */
 		node_queue_drop(n);
 		node_resend(n);

@@ -57,6 +57,7 @@ enum vs_err raft_restore(struct raft *r, const struct raft_boot *boot)
 	vs_assert(s->config_index <= s->index);
 	r->hard = boot->hard;
 	r->nonce = boot->nonce;
+	r->torn = boot->torn;
 	r->snapshot = *s;
 	r->members = s->members;
 	r->members_index = s->config_index;
@@ -157,6 +158,11 @@ enum vs_err raft_start(struct raft *r, uint64_t now_ms, uint64_t random, struct 
 		trail_compact(t, to < s->index ? to : s->index);
 	if (from && to > s->index)
 		damage_mark(r, up, from > s->index ? from : s->index + 1, to);
+	if (r->torn && membership_voters(&r->members) > 1) {
+		r->abstain_ms = now_ms + 5ull * r->cfg.election_ms;
+		r->hard.era++;
+		raft_write_hard(r, up);
+	}
 	elect_timer(r);
 	update_finish(r, up);
 	raft_check(r);

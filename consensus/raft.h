@@ -53,6 +53,11 @@
  * damage_term itself it may stay until the log has grown that far.  hard.era counts
  * incidents; leaders forget what earlier eras acknowledged.
  *
+ * The last write before a crash may be unfinished, or acknowledged and damaged since:
+ * nothing tells which (F60).  A mark would stop a group for good whose power failed
+ * everywhere.  So the node begins a new era and stays out of elections for five election_ms:
+ * whoever else has those entries wins meanwhile.
+ *
  * Thread rule: pure; one owner per struct raft.
  */
 #ifndef VS_CONSENSUS_RAFT_H
@@ -97,6 +102,7 @@ struct raft_boot {
 	 * that are restored says how far the log once reached.
 	 */
 	uint64_t damage_from, damage_to;
+	bool torn; /* the last write was dropped; see "Damage" */
 };
 
 /* VS_ERR_CONFIG, VS_ERR_NOMEM.  *out is owned by the caller until raft_free. */

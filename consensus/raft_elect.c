@@ -80,13 +80,18 @@ static bool has_part(const struct raft *r)
 	       (r->members_index > r->commit && membership_is_voter(&r->members_prev, r->cfg.id));
 }
 
+static bool abstains(const struct raft *r)
+{
+	return raft_damaged(r) || r->now_ms < r->abstain_ms;
+}
+
 /*
  * F43 needs no test here: a configuration is in force from the moment it is in
  * the log (thesis 4.1), not from when it is applied.
  */
 static bool may_campaign(const struct raft *r)
 {
-	return has_part(r) && !raft_damaged(r) && !raft_disk_waits(r, r->cfg.disk_ms) &&
+	return has_part(r) && !abstains(r) && !raft_disk_waits(r, r->cfg.disk_ms) &&
 	       !r->installing && trail_room(&r->trail, r->hard.term + 1);
 }
 
@@ -261,7 +266,7 @@ void elect_on_prevote(struct raft *r, struct raft_update *up, const struct raft_
 	struct raft_msg *answer;
 	bool yes;
 
-	if (raft_damaged(r))
+	if (abstains(r))
 		return; /* C12: its log looks shorter than what it acknowledged */
 	yes = !elect_heard(r) && up_to_date(r, m) &&
 	      (m->term > r->hard.term || r->hard.vote == 0 || r->hard.vote == m->from);
@@ -278,7 +283,7 @@ void elect_on_vote(struct raft *r, struct raft_update *up, const struct raft_msg
 	bool yes;
 
 	vs_assert(m->term == r->hard.term);
-	if (raft_damaged(r))
+	if (abstains(r))
 		return; /* C12 */
 	yes = up_to_date(r, m) &&
 	      (r->hard.vote == m->from || (r->hard.vote == 0 && r->leader == 0));

@@ -35,11 +35,18 @@ struct replica {
 	pthread_t follow, maintain;
 };
 
+static void fail(void *arg, enum vs_err err)
+{
+	struct replica *r = arg;
+
+	if (!atomic_exchange(&r->failed, true) && r->config.failed)
+		r->config.failed(r->config.arg, err);
+}
+
 static enum vs_err check(struct replica *r, enum vs_err err)
 {
-	if (vs_err_class(err) == VS_CLASS_FATAL && !atomic_exchange(&r->failed, true) &&
-	    r->config.failed)
-		r->config.failed(r->config.arg, err);
+	if (vs_err_class(err) == VS_CLASS_FATAL)
+		fail(r, err);
 	return err;
 }
 
@@ -52,7 +59,7 @@ void replica_step_follow(struct replica *r)
 	store_prepare(r->config.store);
 	/* what needs space fails before the writer of the log runs out of it */
 	if (r->cluster && !store_space(r->config.store, &space))
-		node_set_full(cluster_node(r->cluster), !space.avail_bytes);
+		node_set_room(cluster_node(r->cluster), space.sure_bytes);
 }
 
 bool replica_step_maintain(struct replica *r)
@@ -64,7 +71,9 @@ bool replica_step_maintain(struct replica *r)
 		cluster_tend(r->cluster);
 	more = store_maintain(r->config.store);
 	store_stats(r->config.store, &st);
-	check(r, st.stopped);
+	/* a checkpoint that failed stops the store, whatever the reason was */
+	if (st.stopped)
+		fail(r, st.stopped);
 	return more;
 }
 
@@ -123,15 +132,6 @@ static void kick(void *arg)
 	replica_kick(arg);
 }
 
-static void cluster_failed(void *arg, enum vs_err err)
-{
-	struct replica *r = arg;
-
-	/* whatever it was: this node has no part in the group any more */
-	if (!atomic_exchange(&r->failed, true) && r->config.failed)
-		r->config.failed(r->config.arg, err);
-}
-
 static void renew(void *arg)
 {
 	struct replica *r = arg;
@@ -145,7 +145,7 @@ static enum vs_err begin_cluster(struct replica *r)
 				      .env = r->config.env,
 				      .uid = r->config.uid,
 				      .gid = r->config.gid,
-				      .failed = cluster_failed,
+				      .failed = fail,
 				      .kick = kick,
 				      .renew = r->config.renew ? renew : NULL,
 				      .arg = r};
@@ -237,9 +237,18 @@ enum vs_err replica_barrier(struct replica *r)
 	return r->cluster ? cluster_barrier(r->cluster) : VS_OK;
 }
 
-bool replica_session_valid(struct replica *r)
+enum vs_err replica_space(struct replica *r, struct store_space *out)
 {
-	return !r->cluster || cluster_session_valid(r->cluster);
+	uint64_t room = r->cluster ? node_room(cluster_node(r->cluster)) : UINT64_MAX;
+	enum vs_err err = store_space(r->config.store, out);
+
+	if (!err && room < out->avail_bytes) {
+		out->total_bytes -= out->avail_bytes - room;
+		out->avail_bytes = room;
+	}
+	if (!err && room < out->sure_bytes)
+		out->sure_bytes = room;
+	return err;
 }
 
 void replica_set_observer(struct replica *r, node_seen_fn seen, void *arg)

@@ -56,8 +56,7 @@ void replica_close(struct replica *r);
 /*
  * What the threads do, once; for a stepped replica.  follow: sync what was
  * ordered, prepare a segment.  maintain: one round of store_maintain and of the
- * cluster's duties, true when there is more to do at once.  The node's own work
- * is node_tick and node_work.
+ * cluster's duties, true when there is more to do at once.
  */
 void replica_step_follow(struct replica *r);
 bool replica_step_maintain(struct replica *r);
@@ -84,8 +83,8 @@ bool replica_clustered(const struct replica *r);
  * before the call.  At once for a group of one.  VS_ERR_NO_QUORUM, _STOPPED.
  */
 enum vs_err VS_MUST_USE replica_barrier(struct replica *r);
-/* False once the others ended this session: the node was away too long. */
-bool replica_session_valid(struct replica *r);
+/* store_space, with no more available than the other nodes have (node_room). */
+enum vs_err VS_MUST_USE replica_space(struct replica *r, struct store_space *out);
 /* See node_set_observer; before the first call of a user.  Never called in a group of one. */
 void replica_set_observer(struct replica *r, node_seen_fn seen, void *arg);
 /* The group as this node sees it.  False for a group of one. */

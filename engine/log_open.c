@@ -533,12 +533,11 @@ static bool something_behind(struct opening *o)
 {
 	uint32_t at[2] = {o->scan.off, record_align(o->scan.off)};
 	uint8_t head[LOG_RECORD_HEADER];
-	struct record r;
 	size_t got = 0;
 
 	for (int i = 0; i < 2; i++)
 		if (!o->l->env->ops->pread(o->at->file, head, sizeof head, at[i], &got) &&
-		    got == sizeof head && record_decode(head, &r) && r.segment == o->at->info.id)
+		    got == sizeof head && record_begun(head, o->at->info.id))
 			return true;
 	return false;
 }

@@ -170,7 +170,8 @@ enum vs_err segment_pin(struct log *l, struct segment *s)
 	cond_broadcast(&l->changed);
 	if (err) {
 		s->pins--;
-		return err;
+		return err == VS_ERR_NOENT ? VS_ERR_IO_READ
+					   : err; /* F82: damage, not "no such chunk" */
 	}
 	s->file = file;
 	l->open_count++;

@@ -245,7 +245,15 @@ enum vs_err VS_MUST_USE object_gc_step(struct store *s, bool *more, uint64_t *co
  * end of a session.
  */
 enum vs_err VS_MUST_USE object_sweep_sessions(struct store *s, uint64_t keep);
-enum vs_err VS_MUST_USE object_sweep_session(struct store *s, uint64_t session);
+/* Of one session, and only while the key guard is there (NULL: anyhow); else VS_ERR_STALE. */
+enum vs_err VS_MUST_USE object_sweep_session(struct store *s, uint64_t session,
+					     const struct key *guard);
+/* One attempt at what key k stands for, which is of one of these kinds; k may stay. */
+#define OBJECT_SESSION_KINDS "MPNU"
+enum vs_err VS_MUST_USE object_sweep_key(struct store *s, const struct key *k,
+					 const struct key *guard);
+/* *k becomes the first key with prefix at or behind it.  VS_ERR_END: there is none. */
+enum vs_err VS_MUST_USE object_first_key(struct store *s, const struct key *prefix, struct key *k);
 
 /* Make the root bucket (id 1) of a new store. */
 enum vs_err VS_MUST_USE object_format(struct store *s, uint32_t uid, uint32_t gid, uint32_t mode);

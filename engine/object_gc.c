@@ -11,27 +11,25 @@
 
 #define STEP_EXTENTS 512u /* removed per transaction */
 #define STEP_LESS 8u      /* divides that, on a full disk */
-#define SWEEP_BATCH 64u
-
-struct first_keys {
-	struct key k[SWEEP_BATCH];
-	struct bytes value; /* of the first, copied */
-	uint8_t b[16 + KEY_NAME_MAX];
-	uint32_t count, max;
-};
 
 static bool take_key(void *arg, struct bytes key, struct bytes value)
 {
-	struct first_keys *f = arg;
+	struct key *k = arg;
 
-	if (!f->count && value.len <= sizeof f->b) {
-		if (value.len)
-			memcpy(f->b, value.p, value.len);
-		f->value = bytes_of(f->b, value.len);
-	}
-	memcpy(f->k[f->count].b, key.p, key.len);
-	f->k[f->count++].len = (uint16_t)key.len;
-	return f->count < f->max;
+	(void)value;
+	memcpy(k->b, key.p, key.len);
+	k->len = (uint16_t)key.len;
+	return false;
+}
+
+enum vs_err object_first_key(struct store *s, const struct key *prefix, struct key *k)
+{
+	struct key from = *k;
+	enum vs_err err;
+
+	k->len = 0;
+	err = store_scan(s, NULL, prefix, &from, take_key, k);
+	return err || k->len ? err : VS_ERR_END;
 }
 
 struct drop {
@@ -51,6 +49,9 @@ static bool drop_extent(void *arg, struct bytes key, struct bytes value)
 		return false;
 	memcpy(k.b, key.p, key.len);
 	k.len = (uint16_t)key.len;
+	/* two collectors that saw the same extents must not both drop their references */
+	if (!d->count)
+		txn_if_present(d->t, &k);
 	txn_del(d->t, &k);
 	key_chunk(&k, e.index, e.data_off);
 	txn_ref(d->t, &k, -1);
@@ -60,26 +61,26 @@ static bool drop_extent(void *arg, struct bytes key, struct bytes value)
 static enum vs_err gc_step(struct store *s, uint32_t max, bool *more, uint64_t *contents,
 			   uint64_t *bytes)
 {
-	struct first_keys f = {.max = 1};
 	struct drop d = {.max = max};
 	struct store_stats before, after;
 	struct store_result res;
-	struct key prefix, extents;
+	struct key prefix, queued, extents;
 	struct txn t;
 	enum vs_err err;
 
 	*more = false;
 	key_kind(&prefix, KEY_GARBAGE);
-	err = store_scan(s, NULL, &prefix, &prefix, take_key, &f);
-	if (err || !f.count)
-		return err;
-	vs_assert(f.k[0].len == 9);
+	queued = prefix;
+	err = object_first_key(s, &prefix, &queued);
+	if (err)
+		return err == VS_ERR_END ? VS_OK : err;
+	vs_assert(queued.len == 9);
 	txn_init(&t);
 	t.use_reserve = true;
 	d.t = &t;
 	/* another collector may be at it: only while it is still queued */
-	txn_if_present(&t, &f.k[0]);
-	key_u64(&extents, KEY_EXTENT, get_be64(f.k[0].b + 1));
+	txn_if_present(&t, &queued);
+	key_u64(&extents, KEY_EXTENT, get_be64(queued.b + 1));
 	err = store_scan(s, NULL, &extents, &extents, drop_extent, &d);
 	if (!err)
 		err = d.err;
@@ -87,12 +88,12 @@ static enum vs_err gc_step(struct store *s, uint32_t max, bool *more, uint64_t *
 		/* the id is that of a content, or of an object that had many xattrs */
 		uint32_t xattrs;
 
-		err = object_txn_drop_xattrs(s, &t, get_be64(f.k[0].b + 1), d.max - d.count,
+		err = object_txn_drop_xattrs(s, &t, get_be64(queued.b + 1), d.max - d.count,
 					     &xattrs);
 		d.count += xattrs;
 	}
 	if (!err && d.count < d.max)
-		txn_del(&t, &f.k[0]);
+		txn_del(&t, &queued);
 	store_stats(s, &before);
 	if (!err)
 		err = store_propose(s, &t, &res);
@@ -123,9 +124,10 @@ enum vs_err object_gc_step(struct store *s, bool *more, uint64_t *contents, uint
 /* --- sessions --- */
 
 /* Take back a pending object: entry, record, content; as if it had never been. */
-static enum vs_err sweep_pending(struct store *s, struct txn *t, const struct key *k,
-				 struct bytes value)
+static enum vs_err sweep_pending(struct store *s, struct txn *t, const struct key *k)
 {
+	uint8_t v[16 + KEY_NAME_MAX];
+	size_t len = 0;
 	uint64_t id = get_be64(k->b + 9);
 	struct object_entry e;
 	struct object_raw raw;
@@ -135,18 +137,20 @@ static enum vs_err sweep_pending(struct store *s, struct txn *t, const struct ke
 
 	txn_if_present(t, k);
 	txn_del(t, k);
-	err = object_get(s, id, &raw, &o);
+	err = store_get(s, k, v, sizeof v, &len);
+	if (!err)
+		err = object_get(s, id, &raw, &o);
 	if (err)
 		return err == VS_ERR_NOENT ? VS_OK : err;
 	err = object_txn_delete(s, t, id, &raw, &o);
-	if (err || value.len < 17)
+	if (err || len < 17 || len > sizeof v)
 		return err;
-	name = bytes_of((const uint8_t *)value.p + 16, value.len - 16);
-	err = object_lookup(s, get_le64(value.p), name, &e);
+	name = bytes_of(v + 16, len - 16);
+	err = object_lookup(s, get_le64(v), name, &e);
 	if (err)
 		return err == VS_ERR_NOENT ? VS_OK : err;
 	if (e.object == id)
-		object_txn_unlink(t, get_le64(value.p), name, &e, 0);
+		object_txn_unlink(t, get_le64(v), name, &e, 0);
 	return VS_OK;
 }
 
@@ -176,75 +180,80 @@ static enum vs_err sweep_unlinked(struct store *s, struct txn *t, const struct k
 	return object_txn_let_go(s, t, id, &raw, &o);
 }
 
-static enum vs_err sweep_content(struct store *s, struct txn *t, const struct key *k)
+/* By the queue: a transaction that adds extents to it may still be on its way. */
+static void sweep_content(struct txn *t, const struct key *k)
 {
+	struct key queued;
+
 	txn_if_present(t, k);
 	txn_del(t, k);
-	return object_txn_drop_content(s, t, get_be64(k->b + 9));
+	key_u64(&queued, KEY_GARBAGE, get_be64(k->b + 9));
+	txn_put(t, &queued, bytes_of(NULL, 0));
 }
 
-/* Undo one leftover of kind under prefix, behind *from; VS_ERR_END when there is none. */
-static enum vs_err sweep_one(struct store *s, enum key_kind kind, const struct key *prefix,
-			     uint64_t keep, struct key *from)
+enum vs_err object_sweep_key(struct store *s, const struct key *k, const struct key *guard)
 {
-	struct first_keys f = {.max = 1};
-	struct store_result res;
+	enum vs_err err = VS_OK;
+	struct store_result res = {0};
 	struct txn t;
-	enum vs_err err = store_scan(s, NULL, prefix, from, take_key, &f);
 
-	if (err || !f.count)
-		return err ? err : VS_ERR_END;
-	vs_assert(f.k[0].len == 17);
-	if (keep && get_be64(f.k[0].b + 1) == keep) {
-		key_u64(from, kind, keep + 1);
-		return VS_OK;
-	}
+	vs_assert(k->len == 17);
 	txn_init(&t);
 	t.use_reserve = true;
-	if (kind == KEY_PENDING)
-		err = sweep_pending(s, &t, &f.k[0], f.value);
-	else if (kind == KEY_UNLINKED)
-		err = sweep_unlinked(s, &t, &f.k[0]);
-	else if (kind == KEY_LOCK_HOLDER)
-		err = object_txn_unlock_session(s, &t, get_be64(f.k[0].b + 9),
-						get_be64(f.k[0].b + 1));
+	if (guard)
+		txn_if_present(&t, guard);
+	if (k->b[0] == KEY_PENDING)
+		err = sweep_pending(s, &t, k);
+	else if (k->b[0] == KEY_UNLINKED)
+		err = sweep_unlinked(s, &t, k);
+	else if (k->b[0] == KEY_LOCK_HOLDER)
+		err = object_txn_unlock_session(s, &t, get_be64(k->b + 9), get_be64(k->b + 1));
 	else
-		err = sweep_content(s, &t, &f.k[0]);
+		sweep_content(&t, k);
 	if (!err)
 		err = store_propose(s, &t, &res);
 	txn_fini(&t);
-	return err == VS_ERR_COND ? VS_OK : err;
+	if (err == VS_ERR_COND)
+		return guard && !res.failed_item ? VS_ERR_STALE : VS_OK;
+	return err;
 }
 
-static enum vs_err sweep(struct store *s, bool one, uint64_t session, uint64_t keep)
+/* Everything under prefix but what is of session keep. */
+static enum vs_err sweep_kind(struct store *s, const struct key *prefix, uint64_t keep,
+			      const struct key *guard)
 {
-	static const enum key_kind kinds[] = {KEY_PENDING, KEY_PENDING_CONTENT, KEY_UNLINKED,
-					      KEY_LOCK_HOLDER};
+	struct key k = *prefix;
 	enum vs_err err = VS_OK;
 
-	for (size_t i = 0; i < sizeof kinds / sizeof *kinds && !err; i++) {
-		struct key prefix, from;
-
-		if (one)
-			key_u64(&prefix, kinds[i], session);
+	while (!err && !(err = object_first_key(s, prefix, &k))) {
+		if (keep && get_be64(k.b + 1) == keep)
+			key_advance(&k);
 		else
-			key_kind(&prefix, kinds[i]);
-		from = prefix;
-		do
-			err = sweep_one(s, kinds[i], &prefix, keep, &from);
-		while (!err);
-		if (err == VS_ERR_END)
-			err = VS_OK;
+			err = object_sweep_key(s, &k, guard);
 	}
-	return err;
+	return err == VS_ERR_END ? VS_OK : err;
 }
 
 enum vs_err object_sweep_sessions(struct store *s, uint64_t keep)
 {
-	return sweep(s, false, 0, keep);
+	enum vs_err err = VS_OK;
+	struct key prefix;
+
+	for (const char *kind = OBJECT_SESSION_KINDS; *kind && !err; kind++) {
+		key_kind(&prefix, (enum key_kind)kind[0]);
+		err = sweep_kind(s, &prefix, keep, NULL);
+	}
+	return err;
 }
 
-enum vs_err object_sweep_session(struct store *s, uint64_t session)
+enum vs_err object_sweep_session(struct store *s, uint64_t session, const struct key *guard)
 {
-	return sweep(s, true, session, 0);
+	enum vs_err err = VS_OK;
+	struct key prefix;
+
+	for (const char *kind = OBJECT_SESSION_KINDS; *kind && !err; kind++) {
+		key_u64(&prefix, (enum key_kind)kind[0], session);
+		err = sweep_kind(s, &prefix, 0, guard);
+	}
+	return err;
 }

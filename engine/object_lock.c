@@ -131,6 +131,24 @@ enum vs_err object_lock_test(struct store *s, uint64_t object, const struct obje
 	return err;
 }
 
+enum vs_err object_lock_find(struct store *s, uint64_t object,
+			     bool (*is)(void *arg, const struct object_lock *l), void *arg,
+			     struct object_lock *out)
+{
+	struct locks all = {0};
+	uint32_t i = 0;
+	enum vs_err err = load(s, object, &all);
+
+	while (i < all.count && !is(arg, &all.v[i]))
+		i++;
+	if (!err && i == all.count)
+		err = VS_ERR_NOENT;
+	if (!err)
+		*out = all.v[i];
+	free(all.v);
+	return err;
+}
+
 /* The transaction is about the locks as they were read. */
 static void change(struct txn *t, uint64_t object, const struct locks *all)
 {

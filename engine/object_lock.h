@@ -36,6 +36,11 @@ struct object_lock {
 enum vs_err VS_MUST_USE object_lock_test(struct store *s, uint64_t object,
 					 const struct object_lock *want, struct object_lock *there);
 
+/* The first lock on object that `is` says yes to.  VS_ERR_NOENT: there is none. */
+enum vs_err VS_MUST_USE object_lock_find(struct store *s, uint64_t object,
+					 bool (*is)(void *arg, const struct object_lock *l),
+					 void *arg, struct object_lock *out);
+
 /*
  * Add to t what gives want to its owner, or with `unlock` takes the range from
  * it; nothing is added when that changes nothing.  VS_ERR_BUSY,

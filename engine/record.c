@@ -80,6 +80,14 @@ bool record_decode(const uint8_t *in, struct record *out)
 	return true;
 }
 
+bool record_begun(const uint8_t *in, uint64_t segment)
+{
+	struct record r;
+
+	return get_le64(in + 16) == segment ||
+	       (get_le32(in) == RECORD_MAGIC && !record_decode(in, &r));
+}
+
 bool record_body_ok(const struct record *r, const uint8_t *body)
 {
 	vs_assert(r->meta_len <= LOG_META_MAX);

@@ -100,6 +100,9 @@ void record_encode(struct record *r, uint8_t *out);
  * magic, version, CRC, type, lengths within the limits, synced sound.
  */
 bool record_decode(const uint8_t *in, struct record *out);
+/* Whether these bytes are a header of that segment, or may have been one before they were damaged.
+ */
+bool record_begun(const uint8_t *in, uint64_t segment);
 /* Whether meta and table (which stand behind each other at body) verify. */
 bool record_body_ok(const struct record *r, const uint8_t *body);
 

@@ -50,7 +50,8 @@ struct replog_boot {
 	uint64_t base_index, base_term;       /* entries start behind it; base <= applied */
 	uint64_t last_index, last_term;
 	uint64_t damage_from, damage_to; /* lost entries, 0: none; to UINT64_MAX: unknown */
-	uint64_t config_index;           /* the entry that set members, 0: none yet */
+	bool torn;             /* the last write was dropped: unfinished, or damaged since */
+	uint64_t config_index; /* the entry that set members, 0: none yet */
 	uint32_t members_len;
 	uint8_t members[REPLOG_MEMBERS_MAX]; /* encoded, as of applied */
 };

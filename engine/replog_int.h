@@ -52,7 +52,7 @@ struct replog {
 	uint64_t keep GUARDED_BY(mutex);
 	uint64_t mark_index GUARDED_BY(mutex), mark_hash GUARDED_BY(mutex);
 	struct replog_state state GUARDED_BY(mutex);
-	bool lossy; /* fixed */
+	bool lossy, torn; /* fixed */
 	/* of the thread that applies */
 	uint8_t *head;
 	uint32_t head_cap;

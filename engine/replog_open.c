@@ -190,6 +190,7 @@ enum vs_err replog_recover(struct store *s, const struct log_config *config,
 		err = read_from(s, &lc, &sb->log, sb, segs, report);
 	if (err)
 		return err;
+	r->torn = report->torn_tail;
 	mutex_lock(&r->mutex);
 	if (report->lost_from)
 		lose(r, report);
@@ -313,6 +314,7 @@ enum vs_err replog_boot(struct store *s, struct replog_boot *out)
 	mutex_lock(&r->mutex);
 	applied = behind(r, s->applied);
 	out->hard = r->state.hard;
+	out->torn = r->torn;
 	out->base_index = r->base.index;
 	out->base_term = r->base.term;
 	out->last_index = r->last;

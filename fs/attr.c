@@ -1,4 +1,5 @@
 /* attr: attributes of objects, and of the file system. */
+#include "fs/merge.h"
 #include "fs/reserve.h"
 
 /* Laid over the record: what the draft has changed, and the access time not yet written. */
@@ -43,7 +44,9 @@ enum vs_err vfs_getattr(struct fs *fs, uint64_t id, struct vfs_attr *out)
 
 	if (claim)
 		inode_claim(&fs->table, i);
-	err = fs_get(fs, id, &raw, &o);
+	err = claim ? merge_refresh(fs, i) : VS_OK;
+	if (!err)
+		err = fs_get(fs, id, &raw, &o);
 	if (err == VS_ERR_NOENT && !claim) {
 		/* being removed, or a removed directory that is still in use */
 		if (!i)
@@ -197,21 +200,27 @@ static enum vs_err VS_MUST_USE set_build(struct fs *fs, struct vfs_call *c, stru
 	return VS_OK;
 }
 
+struct truncation {
+	struct fs *fs;
+	struct vfs_call *c;
+	struct inode *i;
+	uint64_t size;
+};
+
 /*
  * Truncation.  A file that is not current yet only changes its draft; else it
  * acts at once, with all that is dirty: in one transaction.
  */
-static enum vs_err VS_MUST_USE set_size(struct fs *fs, struct vfs_call *c, struct inode *i,
-					uint64_t size)
+static enum vs_err resize(void *arg)
 {
+	const struct truncation *to = arg;
+	struct vfs_call *c = to->c;
+	struct inode *i = to->i;
+	struct fs *fs = to->fs;
+	uint64_t size = to->size;
 	struct draft *d;
-	enum vs_err err;
+	enum vs_err err = draft_open(fs, i, &d);
 
-	if (size > OBJECT_SIZE_MAX)
-		return VS_ERR_FBIG;
-	err = attr_kill_priv(fs, i, c);
-	if (!err)
-		err = draft_open(fs, i, &d);
 	if (err)
 		return err;
 	if (i->pending || draft_replaces(d))
@@ -224,6 +233,15 @@ static enum vs_err VS_MUST_USE set_size(struct fs *fs, struct vfs_call *c, struc
 	if (!err && !size)
 		err = draft_replace(fs, i, c);
 	return err || i->unlinked ? err : commit_all(fs, i, c);
+}
+
+static enum vs_err VS_MUST_USE set_size(struct fs *fs, struct vfs_call *c, struct inode *i,
+					uint64_t size)
+{
+	struct truncation to = {fs, c, i, size};
+	enum vs_err err = size > OBJECT_SIZE_MAX ? VS_ERR_FBIG : attr_kill_priv(fs, i, c);
+
+	return err ? err : merge_at_once(fs, i, c, resize, &to);
 }
 
 enum vs_err vfs_setattr(struct fs *fs, struct vfs_call *c, uint64_t id, const struct vfs_setattr *s,
@@ -267,7 +285,7 @@ enum vs_err vfs_statfs(struct fs *fs, struct vfs_statfs *out)
 	struct store_space space;
 	struct store_stats stats;
 	uint64_t kept = 0;
-	enum vs_err err = store_space(fs->store, &space);
+	enum vs_err err = replica_space(fs->replica, &space);
 
 	if (!err)
 		err = object_reserve_sum(fs->store, &kept);

@@ -29,7 +29,8 @@ bool fs_is_foreign(struct fs *fs, uint64_t id)
 	return fs->shared && !object_get(fs->store, id, &raw, &o) && !fs_visible(fs, &o);
 }
 
-enum vs_err fs_settle_foreign(struct fs *fs, uint64_t id)
+/* Make it a file like others, as if its maker had committed it empty. */
+static enum vs_err VS_MUST_USE settle_foreign(struct fs *fs, uint64_t id)
 {
 	struct object_raw raw;
 	struct object o;
@@ -55,10 +56,18 @@ enum vs_err fs_settle_foreign(struct fs *fs, uint64_t id)
 	return err;
 }
 
+enum vs_err fs_make_way(struct fs *fs, uint64_t id)
+{
+	enum vs_err err = settle_foreign(fs, id);
+
+	/* it may have gone with its session */
+	return err && err != VS_ERR_NOENT ? err : VS_ERR_COND;
+}
+
 enum vs_err vfs_reveal(struct fs *fs, uint64_t dir, struct bytes name)
 {
 	struct object_entry e;
 	enum vs_err err = fs->shared ? object_lookup(fs->store, dir, name, &e) : VS_ERR_EXIST;
 
-	return err ? err : fs_settle_foreign(fs, e.object);
+	return err ? err : settle_foreign(fs, e.object);
 }

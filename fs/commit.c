@@ -10,6 +10,8 @@
  * the content into the record and drops the old one (P2, V2).  A draft in place
  * that one step cannot carry becomes such a replacement first (draft_shadow).
  */
+#include "fs/merge.h"
+#include "fs/orphan.h"
 #include "fs/reserve.h"
 
 #include <stdlib.h>
@@ -29,6 +31,7 @@ struct step {
 	const struct object_extent *clone; /* extents of chunks that are there already */
 	uint32_t clones;
 	bool final;             /* the commit: everything dirty is in it */
+	bool settle;            /* and a pending file becomes a real one */
 	bool cut;               /* remove extents behind the end of the file, too */
 	uint64_t fresh;         /* a new content id for the record; 0: none needed so far */
 	uint64_t dropped_bytes; /* of the content it replaces */
@@ -143,7 +146,12 @@ static enum vs_err VS_MUST_USE step_clones(const struct step *s, struct txn *t, 
 	for (uint32_t n = 0; n < s->clones && !err; n++) {
 		const struct object_extent *e = &s->clone[n];
 		struct key k;
+		uint32_t len;
 
+		/* another node may have written over the source */
+		if (s->fs->shared &&
+		    store_chunk_len(s->fs->store, e->index, e->data_off, &len) == VS_ERR_NOENT)
+			return VS_ERR_CHANGED;
 		key_chunk(&k, e->index, e->data_off);
 		txn_ref(t, &k, 1);
 		err = object_txn_extent(s->fs->store, t, content, e->start, block_up(e->end), e,
@@ -186,23 +194,15 @@ static bool fits_inline(const struct step *s, const struct object *o)
 	return s->final && s->d->size <= OBJECT_INLINE_MAX && draft_unstored(s->d, o);
 }
 
-/*
- * A commit whose answer was lost may have happened: then the record has the draft's
- * content already, which must not be dropped as the old one.
- */
-static bool is_current(const struct draft *d, const struct object *o)
-{
-	return d->replace && d->content && d->content == o->content;
-}
-
 /* The content the runs go to; the record's old one is dropped when it is another. */
 static enum vs_err VS_MUST_USE step_content(struct step *s, struct txn *t, struct object *o)
 {
 	struct draft *d = s->d;
+	bool has_readers = s->fs->shared && o->size && o->content; /* maybe, elsewhere */
 	uint64_t old = o->content;
 	struct key k;
 
-	if (!d->replace || is_current(d, o) || (fits_inline(s, o) && !o->alloc_bytes))
+	if (!d->replace || (fits_inline(s, o) && !o->alloc_bytes && !has_readers))
 		return VS_OK;
 	if (!d->content && !s->fresh) {
 		enum vs_err err = store_new_ids(s->fs->store, 1, &s->fresh);
@@ -210,11 +210,15 @@ static enum vs_err VS_MUST_USE step_content(struct step *s, struct txn *t, struc
 		if (err)
 			return err;
 	}
+	if (s->final && has_readers) {
+		orphan_txn_version(s->fs, t, s->i->id, o);
+		old = 0;
+	}
 	o->content = d->content ? d->content : s->fresh;
 	key_u64_u64(&k, KEY_PENDING_CONTENT, s->fs->session, o->content);
 	if (!s->final) {
 		if (!d->listed)
-			txn_put(t, &k, bytes_of(NULL, 0));
+			orphan_txn_hold(s->fs, t, KEY_PENDING_CONTENT, o->content, s->i->id, false);
 		return VS_OK;
 	}
 	if (d->listed)
@@ -223,16 +227,15 @@ static enum vs_err VS_MUST_USE step_content(struct step *s, struct txn *t, struc
 	return old ? object_txn_drop_content(s->fs->store, t, old) : VS_OK;
 }
 
-/* Size, times, flags of the record after the step; replaced: its content is another now. */
-static void step_record(const struct step *s, struct txn *t, struct object *o, int64_t delta,
-			bool replaced)
+/* Size, times, flags of the record after the step. */
+static void step_record(const struct step *s, struct txn *t, struct object *o, int64_t delta)
 {
 	const struct draft *d = s->d;
 	uint64_t end = s->count ? s->run[s->count - 1].off + s->run[s->count - 1].len : 0;
 
 	if (s->clones)
 		end = s->clone[s->clones - 1].end;
-	if (replaced)
+	if (d->replace)
 		o->alloc_bytes = d->alloc_bytes;
 	o->alloc_bytes += (uint64_t)delta;
 	if (s->final)
@@ -247,7 +250,7 @@ static void step_record(const struct step *s, struct txn *t, struct object *o, i
 		o->ctime_ns = d->ctime_ns;
 	if (d->atime_ns)
 		o->atime_ns = d->atime_ns;
-	if (s->final)
+	if (s->final && s->settle)
 		fs_txn_settle(s->fs, t, s->i->id, o);
 	o->change++;
 }
@@ -257,13 +260,14 @@ static enum vs_err VS_MUST_USE step_build(struct step *s, struct txn *t, struct 
 {
 	uint8_t small[OBJECT_INLINE_MAX];
 	struct object o;
-	bool inl, replaced;
+	bool inl;
 	enum vs_err err = object_get(s->fs->store, s->i->id, raw, &o);
 
+	if (!err)
+		err = merge_txn_guard(s->fs, t, s->i, &o);
 	if (err)
 		return err;
 	inl = fits_inline(s, &o);
-	replaced = s->d->replace && !is_current(s->d, &o);
 	err = step_content(s, t, &o);
 	if (!err && !inl)
 		err = step_data(s, t, own);
@@ -280,7 +284,7 @@ static enum vs_err VS_MUST_USE step_build(struct step *s, struct txn *t, struct 
 	/* Works on a full disk, too: it takes next to nothing, or gives back more. */
 	if (s->final && (!s->count || (o.size > s->d->size && t->data.len <= WBUF_BLOCK)))
 		t->use_reserve = true;
-	step_record(s, t, &o, *delta, replaced);
+	step_record(s, t, &o, *delta);
 	if (inl && s->d->size) {
 		memset(small, 0, sizeof small);
 		wbuf_read(&s->d->buf, 0, small, s->d->size);
@@ -292,7 +296,7 @@ static enum vs_err VS_MUST_USE step_build(struct step *s, struct txn *t, struct 
 	return VS_OK;
 }
 
-/* Build and propose until the conditions hold.  VS_ERR_TOOBIG: take fewer runs. */
+/* Build and propose until the conditions hold.  VS_ERR_TOOBIG: take fewer runs; _CHANGED. */
 static enum vs_err VS_MUST_USE step_do(struct step *s, struct vfs_call *c)
 {
 	struct object_raw raw;
@@ -309,7 +313,7 @@ static enum vs_err VS_MUST_USE step_do(struct step *s, struct vfs_call *c)
 		t.data = bytes_of(NULL, 0);
 		t.use_reserve = false;
 		err = step_build(s, &t, &raw, &own, &delta);
-		if (!err && t.items)
+		if (!err && t.changes)
 			err = fs_propose(s->fs, &t, c, s->i);
 		if (!err && s->d->replace && !s->final) {
 			if (!s->d->content)
@@ -320,11 +324,16 @@ static enum vs_err VS_MUST_USE step_do(struct step *s, struct vfs_call *c)
 		free(own);
 	} while (fs_again(&err, &rounds));
 	txn_fini(&t);
-	if (!err)
-		fs_dropped(s->fs, s->dropped_bytes);
-	if (!err && s->change && !s->i->pending && !draft_replaces(s->d))
+	if (err)
+		return merge_outcome(s->fs, s->i, err);
+	s->d->base = s->change;
+	fs_dropped(s->fs, s->dropped_bytes);
+	if (s->change && !s->i->pending && !draft_replaces(s->d))
 		tidy_note(s->fs, s->i->id, s->change, s->count);
-	return err;
+	if (!s->count)
+		return VS_OK;
+	return spans_set(&s->d->written, s->run->off,
+			 s->run[s->count - 1].off + s->run[s->count - 1].len, false);
 }
 
 /* --- choosing runs */
@@ -376,14 +385,22 @@ static bool step_less(struct step *s, uint32_t *max, uint32_t *len_max)
 	return true;
 }
 
+enum reach {
+	REACH_BYTES, /* commit_early */
+	REACH_DRAFT, /* commit_draft */
+	REACH_ALL,   /* commit_all */
+};
+
 /* Store from the front of the buffer: one step; *done when nothing is left. */
 static enum vs_err VS_MUST_USE store_front(struct fs *fs, struct inode *i, struct vfs_call *c,
-					   bool final, bool *done)
+					   enum reach reach, bool *done)
 {
+	bool final = reach != REACH_BYTES;
 	struct run run[FS_BATCH_RUNS];
 	uint32_t max = FS_BATCH_RUNS, len_max = FS_BATCH_BYTES, pieces;
 	struct draft *d = inode_draft(i);
-	struct step s = {.fs = fs, .i = i, .d = d, .run = run, .cut = true};
+	struct step s = {
+		.fs = fs, .i = i, .d = d, .run = run, .cut = true, .settle = reach == REACH_ALL};
 	enum vs_err err = VS_OK;
 
 	for (;;) {
@@ -395,8 +412,12 @@ static enum vs_err VS_MUST_USE store_front(struct fs *fs, struct inode *i, struc
 		if (err)
 			return err;
 		err = step_do(&s, c);
-		/* Short of tree pages: a smaller transaction needs fewer. */
-		if ((err != VS_ERR_TOOBIG && err != VS_ERR_NOSPC) || !step_less(&s, &max, &len_max))
+		if (err == VS_ERR_CHANGED)
+			return merge_outcome(fs, i, merge_refresh(fs, i));
+		/* Short of tree pages: a smaller transaction needs fewer; in a group they are not
+		 * asked for. */
+		if ((err != VS_ERR_TOOBIG && (err != VS_ERR_NOSPC || fs->shared)) ||
+		    !step_less(&s, &max, &len_max))
 			break;
 	}
 	if (err)
@@ -410,7 +431,7 @@ static enum vs_err VS_MUST_USE store_front(struct fs *fs, struct inode *i, struc
 	/* Too much lay behind the new end: it goes now, unseen. */
 	if (!err && s.final && !s.cut && !d->replace)
 		err = commit_cut(fs, i, d, c, block_up(d->size), UINT64_MAX);
-	return err;
+	return err == VS_ERR_CHANGED ? VS_OK : err;
 }
 
 enum vs_err commit_early(struct fs *fs, struct inode *i, struct vfs_call *c)
@@ -420,7 +441,7 @@ enum vs_err commit_early(struct fs *fs, struct inode *i, struct vfs_call *c)
 	enum vs_err err = VS_OK;
 
 	while (!done && !err)
-		err = store_front(fs, i, c, false, &done);
+		err = store_front(fs, i, c, REACH_BYTES, &done);
 	return err;
 }
 
@@ -449,8 +470,9 @@ enum vs_err commit_window(struct fs *fs, struct inode *i, struct draft *d, struc
 	d->changed = true;
 	d->mtime_ns = d->ctime_ns = fs_now(fs);
 	err = step_do(&s, c);
-	/* Many small extents stand there: it is stored from the buffer, in parts. */
-	if (err == VS_ERR_TOOBIG)
+	/* Many small extents stand there: it is stored from the buffer, in parts.  So it is merged,
+	 * too. */
+	if (err == VS_ERR_TOOBIG || err == VS_ERR_CHANGED)
 		return buf ? draft_write(fs, i, d, c, off, buf, run.len) : VS_OK;
 	if (err)
 		return err;
@@ -501,34 +523,42 @@ static enum vs_err VS_MUST_USE settle(struct fs *fs, struct inode *i, struct vfs
 		}
 	} while (fs_again(&err, &rounds));
 	txn_fini(&t);
-	return err;
+	return merge_outcome(fs, i, err);
 }
 
-enum vs_err commit_all(struct fs *fs, struct inode *i, struct vfs_call *c)
+static enum vs_err VS_MUST_USE commit(struct fs *fs, struct inode *i, struct vfs_call *c,
+				      enum reach reach)
 {
 	struct draft *d = inode_draft(i);
 	bool done = false;
 	enum vs_err err = VS_OK;
 
-	if (d && !d->changed) {
-		if (i->pending)
-			err = settle(fs, i, c);
-	} else if (d) {
-		while (!done && !err)
-			err = store_front(fs, i, c, true, &done);
-	} else if (i->pending) {
+	while (d && d->changed && !done && !err)
+		err = store_front(fs, i, c, reach, &done);
+	if (!err && !done && i->pending && reach == REACH_ALL)
 		err = settle(fs, i, c);
-	}
 	if (err)
 		return err;
-	if (d && d->changed)
-		atomic_fetch_add(&fs->commits, 1);
-	i->pending = false;
+	atomic_fetch_add(&fs->commits, done);
+	if (reach == REACH_ALL)
+		i->pending = false;
 	/* The record has it all now: forget the draft, not what is stored. */
 	if (d)
 		d->listed = false;
 	draft_forget(fs, i);
+	if (i->pending)
+		inode_dirty(&fs->table, i);
 	return VS_OK;
+}
+
+enum vs_err commit_all(struct fs *fs, struct inode *i, struct vfs_call *c)
+{
+	return commit(fs, i, c, REACH_ALL);
+}
+
+enum vs_err commit_draft(struct fs *fs, struct inode *i, struct vfs_call *c)
+{
+	return commit(fs, i, c, REACH_DRAFT);
 }
 
 /* --- holes */
@@ -550,6 +580,8 @@ static enum vs_err VS_MUST_USE cut_once(struct fs *fs, struct inode *i, struct d
 		t.use_reserve = true;
 		err = object_get(fs->store, i->id, &raw, &o);
 		if (!err)
+			err = merge_txn_guard(fs, &t, i, &o);
+		if (!err)
 			err = object_txn_extent(fs->store, &t, draft_content(d, &o), from, stop,
 						NULL, FS_CUT_EXTENTS, &delta);
 		if (!err && !d->replace && (o.flags & OBJECT_RESERVED))
@@ -559,13 +591,15 @@ static enum vs_err VS_MUST_USE cut_once(struct fs *fs, struct inode *i, struct d
 			o.change++;
 			object_txn_put(&t, i->id, &o, &raw);
 		}
-		if (!err && t.items)
+		if (!err && t.changes)
 			err = fs_propose(fs, &t, c, i);
 		if (!err && d->replace)
 			d->alloc_bytes += (uint64_t)delta;
+		if (!err)
+			d->base = o.change;
 	} while (fs_again(&err, &rounds));
 	txn_fini(&t);
-	return err;
+	return merge_outcome(fs, i, err);
 }
 
 enum vs_err commit_cut(struct fs *fs, struct inode *i, struct draft *d, struct vfs_call *c,

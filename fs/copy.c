@@ -1,7 +1,8 @@
 /*
  * copy: copy_file_range: whole blocks share their chunks, the rest is copied.
  */
-#include "fs/fs_int.h"
+#include "fs/merge.h"
+#include "fs/orphan.h"
 
 #include <stdlib.h>
 
@@ -13,7 +14,10 @@ struct copying {
 	struct fs *fs;
 	struct vfs_call *c;
 	struct inode *from, *to;
-	uint64_t from_off, to_off, len;
+	struct vfs_handle *reader; /* of from */
+	uint64_t start;            /* the first from_off */
+	uint64_t from_off, to_off, len, copied;
+	struct object_raw raw;
 	struct object o; /* of from */
 	uint64_t from_size;
 	struct draft *d; /* of to */
@@ -22,11 +26,9 @@ struct copying {
 static enum vs_err VS_MUST_USE load_source(struct copying *k)
 {
 	struct draft *d = inode_draft(k->from);
-	struct object_raw raw;
-	enum vs_err err = fs_get(k->fs, k->from->id, &raw, &k->o);
+	enum vs_err err = orphan_version(k->fs, k->reader, k->start, &k->raw, &k->o);
 
 	k->from_size = d ? d->size : k->o.size;
-	k->o.tail = bytes_of(NULL, 0);
 	return err;
 }
 
@@ -117,14 +119,15 @@ static enum vs_err VS_MUST_USE copy_bytes(struct copying *k, uint64_t len, uint6
 
 	while (!err && *copied < len) {
 		uint64_t n = len - *copied < COPY_BYTES ? len - *copied : COPY_BYTES;
-		struct object_raw raw;
-		struct object o;
 
 		err = fs_space_check(k->fs, n);
+		/* what was copied so far may have changed how it is stored */
+		if (!err && k->from == k->to)
+			err = load_source(k);
 		if (!err)
-			err = fs_get(k->fs, k->from->id, &raw, &o);
-		if (!err)
-			err = draft_read(k->fs, k->from, &o, k->from_off + *copied, buf, n);
+			err = draft_read(k->fs, k->from, &k->o, k->from_off + *copied, buf, n);
+		if (err == VS_ERR_STALE && k->fs->shared)
+			err = VS_ERR_CHANGED;
 		if (!err)
 			err = draft_write(k->fs, k->to, k->d, k->c, k->to_off + *copied, buf, n);
 		if (!err && k->d->buf.alloc_bytes >= 4 * COPY_BYTES)
@@ -133,14 +136,16 @@ static enum vs_err VS_MUST_USE copy_bytes(struct copying *k, uint64_t len, uint6
 			*copied += n;
 	}
 	free(buf);
-	return *copied ? VS_OK : err;
+	return err;
 }
 
 /* Make both sides ready and clip the range to the source. */
 static enum vs_err VS_MUST_USE prepare(struct copying *k)
 {
-	enum vs_err err = load_source(k);
+	enum vs_err err = merge_refresh(k->fs, k->from);
 
+	if (!err)
+		err = load_source(k);
 	if (err)
 		return err;
 	if (k->from_off >= k->from_size)
@@ -153,9 +158,13 @@ static enum vs_err VS_MUST_USE prepare(struct copying *k)
 		return VS_OK;
 	err = draft_open(k->fs, k->to, &k->d);
 	/* The source's dirty bytes become extents; the record is read again. */
-	if (!err && inode_draft(k->from) && inode_draft(k->from)->changed && k->len >= OBJECT_BLOCK)
+	if (!err && inode_draft(k->from) && inode_draft(k->from)->changed &&
+	    k->len >= OBJECT_BLOCK) {
 		err = commit_early(k->fs, k->from, k->c);
-	return err ? err : load_source(k);
+		if (!err)
+			err = load_source(k);
+	}
+	return err;
 }
 
 /* The next part that goes one way: bytes up to a block, whole blocks, bytes behind them. */
@@ -174,26 +183,43 @@ static enum vs_err VS_MUST_USE copy_part(struct copying *k, uint64_t *copied)
 	return copy_bytes(k, k->len < head ? k->len : head, copied);
 }
 
-static enum vs_err VS_MUST_USE copy(struct copying *k, uint64_t *copied)
+/* The source was replaced, and its old version dropped while it was copied: holes were read (V7).
+ */
+static enum vs_err VS_MUST_USE check_source(struct copying *k)
 {
-	enum vs_err err = prepare(k);
+	uint64_t content = k->o.content;
+	enum vs_err err = fs_get(k->fs, k->from->id, &k->raw, &k->o);
 
-	while (!err && k->len && *copied < COPY_MAX) {
+	if (!err && k->o.content != content)
+		err = fs_get(k->fs, content, &k->raw, &k->o);
+	return err == VS_ERR_NOENT ? VS_ERR_STALE : err;
+}
+
+/* Leaves *arg as it is but for `copied`, so that it can be done again. */
+static enum vs_err copy(void *arg)
+{
+	struct copying *asked = arg, k = *asked;
+	enum vs_err err = prepare(&k);
+
+	for (k.copied = 0; !err && k.len && k.copied < COPY_MAX;) {
 		uint64_t n = 0;
 
-		err = copy_part(k, &n);
-		k->from_off += n;
-		k->to_off += n;
-		k->len -= n;
-		*copied += n;
+		err = copy_part(&k, &n);
+		k.from_off += n;
+		k.to_off += n;
+		k.len -= n;
+		k.copied += n;
 	}
-	return *copied ? VS_OK : err;
+	asked->copied = k.copied;
+	if (k.fs->shared)
+		return err || !k.copied ? err : check_source(&k);
+	return k.copied ? VS_OK : err;
 }
 
 enum vs_err vfs_copy(struct fs *fs, struct vfs_call *c, struct vfs_handle *from, uint64_t from_off,
 		     struct vfs_handle *to, uint64_t to_off, uint64_t len, uint64_t *copied)
 {
-	struct copying k = {.fs = fs, .c = c, .from = from->inode, .to = to->inode};
+	struct copying k = {.fs = fs, .c = c, .from = from->inode, .to = to->inode, .reader = from};
 	struct inode *a = from->inode, *b = to->inode;
 	enum vs_err err;
 
@@ -208,7 +234,7 @@ enum vs_err vfs_copy(struct fs *fs, struct vfs_call *c, struct vfs_handle *from,
 		return VS_ERR_FBIG;
 	if (a == b && from_off < to_off + len && to_off < from_off + len)
 		return VS_ERR_INVAL;
-	k.from_off = from_off;
+	k.from_off = k.start = from_off;
 	k.to_off = to_off;
 	k.len = len;
 	inode_claim(&fs->table, a->id < b->id ? a : b);
@@ -216,7 +242,11 @@ enum vs_err vfs_copy(struct fs *fs, struct vfs_call *c, struct vfs_handle *from,
 		inode_claim(&fs->table, a->id < b->id ? b : a);
 	err = c->kill_priv || !b->caps_gone ? attr_kill_priv(fs, b, c) : VS_OK;
 	if (!err)
-		err = copy(&k, copied);
+		err = to->lost ? VS_ERR_LOST : merge_at_once(fs, b, c, copy, &k);
+	if (!err) {
+		*copied = k.copied;
+		orphan_read(fs, from, from_off, k.copied);
+	}
 	inode_unclaim(&fs->table, a);
 	if (a != b)
 		inode_unclaim(&fs->table, b);

@@ -4,7 +4,7 @@
  * Pending objects ('P' session object -> bucket, cookie, name) are those of
  * create; everything else acts at once.
  */
-#include "fs/fs_int.h"
+#include "fs/orphan.h"
 
 #include <stdlib.h>
 
@@ -41,7 +41,16 @@ enum vs_err vfs_lookup(struct fs *fs, uint64_t dir, struct bytes name, struct vf
 		return err ? err : vfs_getattr(fs, o.parent, out);
 	}
 	err = object_lookup(fs->store, dir, name, &e);
-	return err ? err : vfs_getattr(fs, e.object, out);
+	while (!err) {
+		uint64_t id = e.object;
+		enum vs_err attr_err = vfs_getattr(fs, id, out);
+
+		/* another node may have given the name to something else meanwhile */
+		err = fs->shared ? object_lookup(fs->store, dir, name, &e) : VS_OK;
+		if (!err && e.object == id)
+			return attr_err;
+	}
+	return err;
 }
 
 enum vs_err vfs_readlink(struct fs *fs, uint64_t id, char *buf)
@@ -71,6 +80,7 @@ struct making {
 	bool pending;
 	bool nameless;   /* O_TMPFILE */
 	uint64_t ids[3]; /* object, cookie, content */
+	struct inode *i; /* pending, nameless: claimed before its key can be seen (orphan.h) */
 };
 
 static void pending_value(const struct making *m, uint8_t *v, size_t *len)
@@ -123,8 +133,7 @@ static enum vs_err VS_MUST_USE make_build(struct fs *fs, struct vfs_call *c, con
 	}
 	object_txn_put(t, m->ids[0], o, NULL);
 	if (m->nameless) {
-		fs_key_unlinked(fs, &k, m->ids[0]);
-		txn_put(t, &k, bytes_of(NULL, 0));
+		orphan_txn_hold(fs, t, KEY_UNLINKED, m->ids[0], m->ids[0], false);
 		return VS_OK;
 	}
 	object_txn_link(t, m->dir, m->name, &e, now);
@@ -148,6 +157,8 @@ static enum vs_err VS_MUST_USE make(struct fs *fs, struct vfs_call *c, struct ma
 	if (err)
 		return err;
 	err = store_new_ids(fs->store, 3, &m->ids[0]);
+	if (!err && (m->pending || m->nameless))
+		err = inode_take(&fs->table, m->ids[0], &m->i);
 	if (err)
 		return err;
 	m->ids[1] = m->ids[0] + 1;
@@ -162,6 +173,8 @@ static enum vs_err VS_MUST_USE make(struct fs *fs, struct vfs_call *c, struct ma
 			err = fs_propose(fs, &t, c, NULL);
 	} while (fs_again(&err, &rounds));
 	txn_fini(&t);
+	if (err && m->i)
+		inode_give(&fs->table, m->i);
 	return err;
 }
 
@@ -196,17 +209,20 @@ enum vs_err vfs_symlink(struct fs *fs, struct vfs_call *c, uint64_t dir, struct 
 }
 
 /* Open a file that was just made. */
-static enum vs_err VS_MUST_USE open_made(struct fs *fs, const struct vfs_call *c,
-					 const struct making *m, uint32_t open_flags,
-					 struct vfs_handle **h)
+static enum vs_err VS_MUST_USE open_made(struct fs *fs, struct vfs_call *c, const struct making *m,
+					 uint32_t open_flags, struct vfs_handle **h)
 {
-	struct inode *i;
-	enum vs_err err = inode_take(&fs->table, m->ids[0], &i);
+	struct inode *i = m->i;
+	enum vs_err err = VS_OK;
 
-	if (err)
-		return err;
-	err = handle_new(fs, i, open_flags, h);
+	/* another node may make it real and write it, too: one of the two wins as a whole (F94) */
+	if (fs->shared && m->pending && (open_flags & VFS_OPEN_TRUNC) &&
+	    !(open_flags & VFS_OPEN_APPEND))
+		err = draft_replace(fs, i, c);
+	if (!err)
+		err = handle_new(fs, i, open_flags, h);
 	if (err) {
+		draft_forget(fs, i);
 		inode_give(&fs->table, i);
 		return err;
 	}
@@ -264,20 +280,18 @@ enum vs_err dir_txn_drop_name(struct fs *fs, struct txn *t, struct inode *i,
 			      bool keep)
 {
 	struct draft *d = inode_draft(i);
-	struct key k;
 	enum vs_err err;
 
 	t->use_reserve = true;
 	fs_txn_settle(fs, t, i->id, o);
+	keep |= fs->shared; /* another node may have it open */
 	if (o->nlink > 1 || i->opens || keep) {
 		o->nlink -= o->nlink ? 1 : 0;
 		o->ctime_ns = now;
 		o->change++;
 		object_txn_put(t, i->id, o, raw);
-		if (!o->nlink) {
-			fs_key_unlinked(fs, &k, i->id);
-			txn_put(t, &k, bytes_of(NULL, 0));
-		}
+		if (!o->nlink)
+			orphan_txn_hold(fs, t, KEY_UNLINKED, i->id, i->id, true);
 		return VS_OK;
 	}
 	o->nlink = 0;
@@ -327,13 +341,12 @@ static enum vs_err VS_MUST_USE unlink_claimed(struct fs *fs, struct vfs_call *c,
 		return VS_ERR_ISDIR;
 	txn_init(&t);
 	object_txn_unlink(&t, dir, name, e, now);
-	/* Another node may have it open: orphan.c. */
-	err = dir_txn_drop_name(fs, &t, i, &raw, &o, now, fs->shared);
+	err = dir_txn_drop_name(fs, &t, i, &raw, &o, now, false);
 	if (!err)
 		err = fs_propose(fs, &t, c, i);
 	txn_fini(&t);
 	if (!err)
-		dir_name_dropped(fs, i, &o, fs->shared);
+		dir_name_dropped(fs, i, &o, false);
 	return err;
 }
 
@@ -381,6 +394,8 @@ enum vs_err dir_remove_pending(struct fs *fs, uint64_t id)
 		txn_reset(&t);
 		t.use_reserve = true;
 		err = object_get(fs->store, id, &raw, &o);
+		if (!err && !o.session) /* another node made it a real one */
+			break;
 		if (!err)
 			err = object_lookup(fs->store, get_le64(v), name, &e);
 		if (!err)
@@ -522,7 +537,9 @@ enum vs_err vfs_link(struct fs *fs, struct vfs_call *c, uint64_t id, uint64_t di
 		err = inode_take(&fs->table, id, &i);
 	if (err)
 		return err;
-	if (i->pending || i->nameless)
+	if (i->nameless && i->handles && i->handles->lost)
+		err = VS_ERR_LOST;
+	else if (i->pending || i->nameless)
 		err = commit_all(fs, i, c);
 	txn_init(&t);
 	if (!err) {

@@ -7,6 +7,8 @@
  * transaction leaves extents behind the end for a moment (or for ever, after a
  * crash): so before a file grows they are looked for and removed.
  */
+#include "fs/merge.h"
+#include "fs/orphan.h"
 #include "fs/reserve.h"
 
 static const uint8_t zeros[WBUF_BLOCK];
@@ -51,6 +53,15 @@ bool draft_unstored(const struct draft *d, const struct object *o)
 	return (o->flags & OBJECT_INLINE) || !o->alloc_bytes;
 }
 
+enum vs_err draft_load(struct draft *d, const struct object *o)
+{
+	d->size = o->size;
+	d->base = o->change;
+	if (!(o->flags & OBJECT_INLINE) || !o->tail.len)
+		return VS_OK;
+	return wbuf_write(&d->buf, 0, o->tail.p, o->tail.len, zeros, zeros);
+}
+
 enum vs_err draft_open(struct fs *fs, struct inode *i, struct draft **out)
 {
 	struct object_raw raw;
@@ -60,7 +71,7 @@ enum vs_err draft_open(struct fs *fs, struct inode *i, struct draft **out)
 
 	*out = d;
 	if (d)
-		return VS_OK;
+		return merge_refresh(fs, i);
 	err = fs_get(fs, i->id, &raw, &o);
 	if (err)
 		return err;
@@ -69,14 +80,13 @@ enum vs_err draft_open(struct fs *fs, struct inode *i, struct draft **out)
 	err = inode_draft_new(i, fs->chunk_bytes, &d);
 	if (err)
 		return err;
-	d->size = o.size;
-	if ((o.flags & OBJECT_INLINE) && o.tail.len) {
-		err = wbuf_write(&d->buf, 0, o.tail.p, o.tail.len, zeros, zeros);
-		if (err) {
-			inode_draft_drop(i);
-			return err;
-		}
+	err = draft_load(d, &o);
+	if (err) {
+		inode_draft_drop(i);
+		return err;
 	}
+	if (fs->shared)
+		orphan_release(i);
 	draft_count(fs, i);
 	*out = d;
 	return VS_OK;
@@ -102,7 +112,8 @@ static enum vs_err VS_MUST_USE drop_stored(struct fs *fs, struct draft *d)
 	struct txn t;
 	enum vs_err err = VS_OK;
 
-	if (d->listed) {
+	/* with other nodes it is swept (orphan.h) */
+	if (d->listed && !fs->shared) {
 		txn_init(&t);
 		err = draft_txn_drop(fs, &t, d);
 		if (!err)
@@ -170,7 +181,8 @@ enum vs_err draft_shadow(struct fs *fs, struct inode *i, struct draft *d, struct
 	struct object o;
 	enum vs_err err;
 
-	if (d->replace || d->in_steps || i->pending || i->unlinked)
+	/* a shadow would take the place of what other nodes write meanwhile */
+	if (fs->shared || d->replace || d->in_steps || i->pending || i->unlinked)
 		return VS_OK;
 	err = fs_get(fs, i->id, &raw, &o);
 	if (err || off >= block_of(o.size) || draft_unstored(d, &o))
@@ -208,7 +220,7 @@ enum vs_err draft_replace(struct fs *fs, struct inode *i, struct vfs_call *c)
 	struct draft *d = inode_draft(i);
 	enum vs_err err;
 
-	if (i->pending || (d && d->replace)) {
+	if ((i->pending && !fs->shared) || (d && d->replace)) {
 		err = draft_open(fs, i, &d);
 		if (!err)
 			err = draft_resize(fs, i, d, c, 0);
@@ -219,7 +231,10 @@ enum vs_err draft_replace(struct fs *fs, struct inode *i, struct vfs_call *c)
 	err = inode_draft_new(i, fs->chunk_bytes, &d);
 	if (err)
 		return err;
+	if (fs->shared)
+		orphan_release(i);
 	wbuf_clear(&d->buf);
+	spans_clear(&d->written);
 	d->replace = true;
 	d->changed = true;
 	d->size = 0;
@@ -251,6 +266,13 @@ enum vs_err draft_read(struct fs *fs, struct inode *i, const struct object *o, u
 	return err;
 }
 
+/* Another node came between: the draft is made anew before it is read or stored (V10). */
+static enum vs_err VS_MUST_USE unless_overtaken(struct fs *fs, const struct draft *d,
+						enum vs_err err)
+{
+	return merge_needed(fs, d) && (err == VS_ERR_CHANGED || err == VS_ERR_STALE) ? VS_OK : err;
+}
+
 /* The bytes of the block at off as the draft has them, zeros behind the end. */
 static enum vs_err VS_MUST_USE fetch(struct fs *fs, struct inode *i, const struct draft *d,
 				     const struct object *o, uint64_t off, uint8_t *block)
@@ -260,7 +282,7 @@ static enum vs_err VS_MUST_USE fetch(struct fs *fs, struct inode *i, const struc
 	if (off < d->size)
 		n = d->size - off < WBUF_BLOCK ? (size_t)(d->size - off) : WBUF_BLOCK;
 	memset(block + n, 0, WBUF_BLOCK - n);
-	return n ? draft_read(fs, i, o, off, block, n) : VS_OK;
+	return n ? unless_overtaken(fs, d, draft_read(fs, i, o, off, block, n)) : VS_OK;
 }
 
 /* Whether stored bytes stand in the block at off. */
@@ -305,7 +327,8 @@ static enum vs_err VS_MUST_USE grow(struct fs *fs, struct inode *i, struct draft
 	enum vs_err err;
 
 	if (!d->tail_clean && !draft_unstored(d, o)) {
-		err = commit_cut(fs, i, d, c, block_up(d->size), UINT64_MAX);
+		err = unless_overtaken(fs, d,
+				       commit_cut(fs, i, d, c, block_up(d->size), UINT64_MAX));
 		if (err)
 			return err;
 	}
@@ -335,6 +358,8 @@ enum vs_err draft_write(struct fs *fs, struct inode *i, struct draft *d, struct 
 		err = fetch(fs, i, d, &o, last, tail);
 	if (!err)
 		err = wbuf_write(&d->buf, off, buf, len, head, tail);
+	if (!err && merge_needed(fs, d))
+		err = spans_set(&d->written, off, end, true);
 	/* what came in before memory ran out must not show when the file grows (V6) */
 	if (err && end > d->size)
 		wbuf_cut(&d->buf, d->size);

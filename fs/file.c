@@ -2,6 +2,8 @@
  * file: open files: open, release, read, write, commit on close and fsync,
  * allocation and holes.  What a draft is: inode.h.
  */
+#include "fs/merge.h"
+#include "fs/orphan.h"
 #include "fs/reserve.h"
 
 #include <stdlib.h>
@@ -12,14 +14,13 @@ enum { READ_ROUNDS_MAX = 1000 };
 
 enum vs_err handle_new(struct fs *fs, struct inode *i, uint32_t flags, struct vfs_handle **out)
 {
-	struct vfs_handle *h = malloc(sizeof *h);
+	struct vfs_handle *h = calloc(1, sizeof *h);
 
 	if (!h)
 		return VS_ERR_NOMEM;
 	h->inode = i;
 	h->flags = flags;
 	atomic_init(&h->err_seen, atomic_load(&i->err_count));
-	h->prev = NULL;
 	h->next = i->handles;
 	if (h->next)
 		h->next->prev = h;
@@ -57,6 +58,18 @@ uint32_t vfs_handle_flags(const struct vfs_handle *h)
 	return h->flags;
 }
 
+/* With other nodes the record may say what this one was never told, or got no answer for. */
+static enum vs_err VS_MUST_USE open_shared(struct fs *fs, struct inode *i, const struct object *o,
+					   uint32_t flags)
+{
+	if (!o->nlink)
+		return orphan_claim(fs, i, i->id);
+	i->unlinked = i->nameless = false;
+	if (o->session && (flags & VFS_OPEN_WRITE))
+		i->pending = true;
+	return VS_OK;
+}
+
 enum vs_err vfs_open(struct fs *fs, struct vfs_call *c, uint64_t id, uint32_t open_flags,
 		     struct vfs_handle **h)
 {
@@ -72,8 +85,8 @@ enum vs_err vfs_open(struct fs *fs, struct vfs_call *c, uint64_t id, uint32_t op
 		err = VS_ERR_STALE;
 	if (!err && !S_ISREG(o.mode))
 		err = S_ISDIR(o.mode) ? VS_ERR_ISDIR : VS_ERR_NXIO;
-	if (!err && fs->shared && !o.nlink && !i->unlinked)
-		err = orphan_claim(fs, i);
+	if (!err && fs->shared)
+		err = open_shared(fs, i, &o, open_flags);
 	if (!err)
 		err = handle_new(fs, i, open_flags, h);
 	if (!err && (open_flags & VFS_OPEN_TRUNC)) {
@@ -92,11 +105,8 @@ enum vs_err vfs_open(struct fs *fs, struct vfs_call *c, uint64_t id, uint32_t op
 	return err;
 }
 
-/*
- * The last handle of an object without name is gone: so is the object.  Failing
- * leaves it to the end of the session.
- */
-static void delete_unlinked(struct fs *fs, struct inode *i)
+/* Failing leaves it to the end of the session. */
+static void delete_now(struct fs *fs, struct inode *i)
 {
 	struct draft *d = inode_draft(i);
 	struct object_raw raw;
@@ -126,6 +136,13 @@ static void delete_unlinked(struct fs *fs, struct inode *i)
 		fs_dropped(fs, o.alloc_bytes);
 	if (!err && d)
 		d->listed = false;
+}
+
+/* The last user of an object without name is gone: so is the object, or it is swept (orphan.h). */
+static void delete_unlinked(struct fs *fs, struct inode *i)
+{
+	if (!fs->shared)
+		delete_now(fs, i);
 	(void)committer_drop_atime(fs, i);
 	draft_forget(fs, i);
 }
@@ -168,17 +185,7 @@ void vfs_release(struct fs *fs, struct vfs_handle *h)
 
 void vfs_forget(struct fs *fs, uint64_t id)
 {
-	if (!atomic_load(&fs->known))
-		return;
-	if (fs->orphans)
-		orphan_forgotten(fs, id);
-	else
-		inode_forgotten(fs, id);
-}
-
-void inode_forgotten(struct fs *fs, uint64_t id)
-{
-	struct inode *i = inode_find(&fs->table, id);
+	struct inode *i = atomic_load(&fs->known) ? inode_find(&fs->table, id) : NULL;
 
 	if (!i)
 		return;
@@ -212,7 +219,7 @@ static enum vs_err VS_MUST_USE read_clean(struct fs *fs, struct vfs_handle *h, u
 {
 	struct object_raw raw;
 	struct object o, after;
-	enum vs_err err = fs_get(fs, h->inode->id, &raw, &o);
+	enum vs_err err = orphan_version(fs, h, off, &raw, &o);
 
 	for (uint32_t round = 0; round < READ_ROUNDS_MAX && !err; round++) {
 		enum vs_err read_err;
@@ -225,7 +232,7 @@ static enum vs_err VS_MUST_USE read_clean(struct fs *fs, struct vfs_handle *h, u
 			committer_read_at(fs, h->inode->id, &o, h->inode);
 		if (o.flags & OBJECT_INLINE)
 			return read_err;
-		err = fs_get(fs, h->inode->id, &raw, &after);
+		err = orphan_version(fs, h, off, &raw, &after);
 		if (err || (after.content == o.content && after.size >= o.size &&
 			    (read_err != VS_ERR_STALE || after.change == o.change)))
 			return err ? err : read_err;
@@ -234,34 +241,54 @@ static enum vs_err VS_MUST_USE read_clean(struct fs *fs, struct vfs_handle *h, u
 	return err ? err : VS_ERR_INTERNAL;
 }
 
+/* Read the draft of the claimed inode; again when another node changed what lies under it. */
+static enum vs_err VS_MUST_USE read_dirty(struct fs *fs, struct inode *i, uint64_t off, void *buf,
+					  size_t len, size_t *got)
+{
+	const struct draft *d = inode_draft(i);
+	struct object_raw raw;
+	struct object o;
+	enum vs_err err, read_err;
+
+	do {
+		err = merge_refresh(fs, i);
+		if (!err)
+			err = fs_get(fs, i->id, &raw, &o);
+		if (err)
+			return err;
+		*got = clip(d->size, off, len);
+		read_err = *got ? draft_read(fs, i, &o, off, buf, *got) : VS_OK;
+		err = merge_check(fs, i);
+	} while (err == VS_ERR_CHANGED);
+	return err ? err : read_err;
+}
+
 enum vs_err vfs_read(struct fs *fs, struct vfs_handle *h, uint64_t off, void *buf, size_t len,
 		     size_t *got)
 {
 	struct inode *i = h->inode;
-	struct object_raw raw;
-	struct object o;
-	struct draft *d;
-	enum vs_err err;
+	bool dirty = inode_draft(i);
+	enum vs_err err = VS_OK;
 
 	*got = 0;
 	if (off > OBJECT_SIZE_MAX || len > OBJECT_SIZE_MAX - off)
 		return VS_ERR_INVAL;
-	if (!inode_draft(i))
-		return read_clean(fs, h, off, buf, len, got);
-	inode_claim(&fs->table, i);
-	d = inode_draft(i);
-	if (!d) {
+	if (dirty) {
+		inode_claim(&fs->table, i);
+		dirty = inode_draft(i) && inode_draft(i)->changed;
+		if (dirty)
+			err = read_dirty(fs, i, off, buf, len, got);
 		inode_unclaim(&fs->table, i);
-		return read_clean(fs, h, off, buf, len, got);
 	}
-	err = fs_get(fs, i->id, &raw, &o);
-	if (!err) {
-		size_t n = clip(d->size, off, len);
-
-		err = n ? draft_read(fs, i, &o, off, buf, n) : VS_OK;
-		*got = err ? 0 : n;
-	}
-	inode_unclaim(&fs->table, i);
+	if (!dirty)
+		err = read_clean(fs, h, off, buf, len, got);
+	/* what it wrote is missing */
+	if (h->lost && (h->flags & VFS_OPEN_WRITE))
+		err = VS_ERR_LOST;
+	if (err)
+		*got = 0;
+	else
+		orphan_read(fs, h, off, *got);
 	return err;
 }
 
@@ -275,6 +302,13 @@ static enum vs_err VS_MUST_USE place_bytes(struct fs *fs, struct inode *i, struc
 	uint32_t window = fs->chunk_bytes;
 	enum vs_err err = VS_OK;
 
+	/* not by windows: another node's append would come between the parts of this one */
+	if (d->appends && merge_needed(fs, d)) {
+		uint64_t most = window < FS_BATCH_BYTES / 4 ? window : FS_BATCH_BYTES / 4;
+
+		err = draft_write(fs, i, d, c, off, buf, len);
+		return err || d->size - d->written.v->start < most ? err : commit_early(fs, i, c);
+	}
 	while (len && !err) {
 		uint64_t room = window - off % window;
 		size_t n = len < room ? len : (size_t)room;
@@ -301,7 +335,7 @@ static enum vs_err VS_MUST_USE place_bytes(struct fs *fs, struct inode *i, struc
 static enum vs_err VS_MUST_USE limit_dirty(struct fs *fs, struct inode *i, struct draft *d,
 					   struct vfs_call *c)
 {
-	if (d->buf.count > WBUF_PIECES_MAX / 2)
+	if (d->buf.count > WBUF_PIECES_MAX / 2 || d->written.count > WBUF_PIECES_MAX / 2)
 		return commit_early(fs, i, c);
 	if (atomic_load(&fs->dirty_bytes) <= fs->dirty_limit)
 		return VS_OK;
@@ -314,15 +348,21 @@ static enum vs_err VS_MUST_USE write_claimed(struct fs *fs, struct vfs_call *c,
 {
 	struct inode *i = h->inode;
 	struct draft *d = NULL;
+	bool appends = (h->flags & VFS_OPEN_APPEND) && !place;
 	enum vs_err err = VS_OK;
 
+	if (h->lost)
+		return VS_ERR_LOST;
 	if (!i->caps_gone || c->kill_priv)
 		err = attr_kill_priv(fs, i, c);
 	if (!err)
 		err = draft_open(fs, i, &d);
+	if (!err && d->written.count && d->appends != appends)
+		err = commit_early(fs, i, c);
 	if (err)
 		return err;
-	if ((h->flags & VFS_OPEN_APPEND) && !place)
+	d->appends = appends;
+	if (appends)
 		off = d->size;
 	if (len > OBJECT_SIZE_MAX - off)
 		return VS_ERR_FBIG;
@@ -351,6 +391,7 @@ enum vs_err vfs_write(struct fs *fs, struct vfs_call *c, struct vfs_handle *h, u
 		return err;
 	inode_claim(&fs->table, i);
 	err = write_claimed(fs, c, h, off, buf, len, place, err == VS_ERR_NOSPC);
+	err = merge_outcome(fs, i, err);
 	inode_unclaim(&fs->table, i);
 	if (!err && atomic_load(&fs->dirty_bytes) > fs->dirty_limit)
 		committer_relieve(fs);
@@ -375,11 +416,13 @@ static enum vs_err VS_MUST_USE commit_handle(struct fs *fs, struct vfs_call *c,
 	struct inode *i = h->inode;
 	enum vs_err err = VS_OK, old;
 
-	if (inode_draft(i) || i->pending) {
+	if (inode_draft(i) || i->pending || fs->shared) {
 		inode_claim(&fs->table, i);
-		if (!i->unlinked)
+		if (h->lost)
+			err = VS_ERR_LOST;
+		else if (!i->unlinked)
 			err = commit_all(fs, i, c);
-		if (err)
+		if (err && !h->lost)
 			fs_note_error(fs, i, err);
 		inode_unclaim(&fs->table, i);
 	}
@@ -436,12 +479,36 @@ static enum vs_err VS_MUST_USE zero_range(struct fs *fs, struct inode *i, struct
 	return err;
 }
 
+struct allocation {
+	struct fs *fs;
+	struct vfs_call *c;
+	struct inode *i;
+	uint32_t mode;
+	uint64_t off, end;
+};
+
+static enum vs_err allocate(void *arg)
+{
+	const struct allocation *a = arg;
+	struct draft *d;
+	enum vs_err err = draft_open(a->fs, a->i, &d);
+
+	if (!err)
+		err = reserve_change(a->fs, a->i, a->c, a->off, a->end,
+				     !(a->mode & VFS_FALLOC_PUNCH_HOLE));
+	if (!err && (a->mode & (VFS_FALLOC_PUNCH_HOLE | VFS_FALLOC_ZERO_RANGE)))
+		err = zero_range(a->fs, a->i, d, a->c, a->off, a->end);
+	if (!err && !(a->mode & VFS_FALLOC_KEEP_SIZE) && a->end > d->size)
+		err = draft_resize(a->fs, a->i, d, a->c, a->end);
+	return err;
+}
+
 enum vs_err vfs_fallocate(struct fs *fs, struct vfs_call *c, struct vfs_handle *h, uint32_t mode,
 			  uint64_t off, uint64_t len)
 {
 	struct inode *i = h->inode;
 	bool keep = mode & VFS_FALLOC_KEEP_SIZE, punch = mode & VFS_FALLOC_PUNCH_HOLE;
-	struct draft *d;
+	struct allocation a = {fs, c, i, mode, off, off + len};
 	enum vs_err err;
 
 	if (mode &
@@ -456,13 +523,7 @@ enum vs_err vfs_fallocate(struct fs *fs, struct vfs_call *c, struct vfs_handle *
 	inode_claim(&fs->table, i);
 	err = c->kill_priv ? attr_kill_priv(fs, i, c) : VS_OK;
 	if (!err)
-		err = draft_open(fs, i, &d);
-	if (!err)
-		err = reserve_change(fs, i, c, off, off + len, !punch);
-	if (!err && (mode & (VFS_FALLOC_PUNCH_HOLE | VFS_FALLOC_ZERO_RANGE)))
-		err = zero_range(fs, i, d, c, off, off + len);
-	if (!err && !keep && off + len > d->size)
-		err = draft_resize(fs, i, d, c, off + len);
+		err = h->lost ? VS_ERR_LOST : merge_at_once(fs, i, c, allocate, &a);
 	inode_unclaim(&fs->table, i);
 	return err;
 }
@@ -479,6 +540,8 @@ enum vs_err vfs_seek(struct fs *fs, struct vfs_handle *h, uint64_t off, bool hol
 	inode_claim(&fs->table, i);
 	d = inode_draft(i);
 	err = d && d->changed ? commit_early(fs, i, NULL) : VS_OK;
+	if (!err)
+		err = merge_refresh(fs, i);
 	if (!err)
 		err = fs_get(fs, i->id, &raw, &o);
 	if (!err) {

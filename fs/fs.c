@@ -1,9 +1,11 @@
 /* fs: see fs.h; and the helpers of every operation, see fs_int.h. */
 #include "engine/object_reserve.h"
-#include "fs/fs_int.h"
 #include "fs/lock.h"
+#include "fs/orphan.h"
 
 #include <stdlib.h>
+
+#define GRACE_MS 10000u
 
 enum vs_err fs_new(const struct fs_config *config, struct fs **out)
 {
@@ -13,9 +15,9 @@ enum vs_err fs_new(const struct fs_config *config, struct fs **out)
 
 	if (!fs)
 		return VS_ERR_NOMEM;
-	fs->replica = config->replica;
-	fs->store = replica_store(config->replica);
 	fs->session = replica_session(config->replica);
+	fs_attach(fs, config->replica);
+	fs->grace_ms = config->grace_ms ? config->grace_ms : GRACE_MS;
 	fs->shared = config->shared || replica_clustered(config->replica);
 	fs->durability = config->durability;
 	fs->commit_ms = config->commit_ms;
@@ -38,14 +40,11 @@ enum vs_err fs_new(const struct fs_config *config, struct fs **out)
 	mutex_init(&fs->lock);
 	opstats_init(&fs->ops);
 	cond_init(&fs->wake);
-	err = config->stepped ? VS_OK : committer_start(fs);
-	if (!err && fs->shared && !config->stepped) {
-		err = orphans_start(fs);
-		if (err)
-			committer_stop(fs);
-	}
+	cond_init(&fs->gate);
+	err = config->stepped ? VS_OK : fs_resume(fs);
 	if (err) {
 		cond_fini(&fs->wake);
+		cond_fini(&fs->gate);
 		mutex_fini(&fs->lock);
 		opstats_fini(&fs->ops);
 		inode_table_fini(&fs->table);
@@ -55,6 +54,61 @@ enum vs_err fs_new(const struct fs_config *config, struct fs **out)
 	}
 	*out = fs;
 	return VS_OK;
+}
+
+void fs_pause(struct fs *fs)
+{
+	mutex_lock(&fs->lock);
+	fs->paused = true;
+	while (fs->users)
+		cond_wait(&fs->gate, &fs->lock);
+	mutex_unlock(&fs->lock);
+	committer_stop(fs);
+	orphans_stop(fs);
+}
+
+void fs_attach(struct fs *fs, struct replica *replica)
+{
+	vs_assert(fs->session == replica_session(replica));
+	fs->replica = replica;
+	fs->store = replica_store(replica);
+}
+
+enum vs_err fs_resume(struct fs *fs)
+{
+	enum vs_err err;
+
+	mutex_lock(&fs->lock);
+	fs->paused = fs->stop = false;
+	cond_broadcast(&fs->gate);
+	mutex_unlock(&fs->lock);
+	err = committer_start(fs);
+	if (!err && fs->shared)
+		err = orphans_start(fs);
+	if (err)
+		committer_stop(fs);
+	return err;
+}
+
+bool fs_enter(struct fs *fs, uint32_t wait_ms)
+{
+	bool in;
+
+	mutex_lock(&fs->lock);
+	if (fs->paused)
+		(void)cond_wait_ms(&fs->gate, &fs->lock, wait_ms);
+	in = !fs->paused;
+	fs->users += in;
+	mutex_unlock(&fs->lock);
+	return in;
+}
+
+void fs_leave(struct fs *fs)
+{
+	mutex_lock(&fs->lock);
+	if (!--fs->users && fs->paused)
+		cond_broadcast(&fs->gate);
+	mutex_unlock(&fs->lock);
 }
 
 static void release_all(struct fs *fs)
@@ -99,6 +153,7 @@ enum vs_err fs_free(struct fs *fs)
 	sync_err = replica_sync(fs->replica, store_last_index(fs->store));
 	inode_table_fini(&fs->table);
 	cond_fini(&fs->wake);
+	cond_fini(&fs->gate);
 	mutex_fini(&fs->lock);
 	opstats_fini(&fs->ops);
 	lock_table_free(fs->locks);
@@ -182,7 +237,7 @@ enum vs_err fs_space_check(struct fs *fs, uint64_t len)
 	if (atomic_fetch_sub_explicit(&fs->space_budget, (int64_t)len, memory_order_relaxed) >=
 	    (int64_t)len)
 		return VS_OK;
-	err = store_space(fs->store, &space);
+	err = replica_space(fs->replica, &space);
 	if (!err)
 		err = object_reserve_sum(fs->store, &kept);
 	if (err)
@@ -253,6 +308,15 @@ void fs_key_pending(struct fs *fs, struct key *k, uint64_t id)
 void fs_key_unlinked(struct fs *fs, struct key *k, uint64_t id)
 {
 	key_u64_u64(k, KEY_UNLINKED, fs->session, id);
+}
+
+enum vs_err fs_session_key(struct fs *fs, struct key *k, enum key_kind kind, uint64_t id)
+{
+	uint8_t none[1];
+	size_t len;
+
+	key_u64_u64(k, kind, fs->session, id);
+	return store_get(fs->store, k, none, 0, &len);
 }
 
 void fs_txn_settle(struct fs *fs, struct txn *t, uint64_t id, struct object *o)

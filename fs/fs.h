@@ -43,8 +43,9 @@ struct fs_config {
 	uint32_t commit_ms;   /* files updated in place are committed this often; 0: never */
 	uint64_t dirty_bytes; /* memory for data not yet stored; 0 = default, at least FS_DIRTY_MIN
 			       */
-	bool stepped;         /* start no thread: the owner calls fs_step */
-	bool shared;          /* others change the same store, also without a cluster */
+	uint32_t grace_ms; /* what is removed or replaced waits so long for other nodes; 0: 10 s */
+	bool stepped;      /* start no thread: the owner calls fs_step */
+	bool shared;       /* others change the same store, also without a cluster */
 };
 
 /* VS_ERR_NOMEM, VS_ERR_CONFIG. */
@@ -57,6 +58,18 @@ enum vs_err VS_MUST_USE fs_new(const struct fs_config *config, struct fs **out);
  * returned.  No operation is under way.  Blocks.
  */
 enum vs_err fs_free(struct fs *fs);
+
+/*
+ * A node of a cluster changes its replica for one with a copy of the others' state, and
+ * open files stay open.  fs_pause returns when nobody uses the old one any more; the new
+ * one has the same session; fs_resume (VS_ERR_NOMEM) follows when it has caught up.
+ */
+void fs_pause(struct fs *fs);
+void fs_attach(struct fs *fs, struct replica *replica);
+enum vs_err VS_MUST_USE fs_resume(struct fs *fs);
+/* Around operations that a pause may meet.  False: it is paused, after wait_ms at most. */
+bool fs_enter(struct fs *fs, uint32_t wait_ms);
+void fs_leave(struct fs *fs);
 
 /* Commit everything dirty, pending and replaced files too, and wait for durability.  Blocks. */
 enum vs_err VS_MUST_USE fs_sync(struct fs *fs);

@@ -51,7 +51,7 @@ struct fs {
 	struct lock_table *locks; /* with shared only */
 	struct orphans *orphans;  /* likewise */
 	enum fs_durability durability;
-	uint32_t commit_ms, chunk_bytes;
+	uint32_t commit_ms, grace_ms, chunk_bytes;
 	uint64_t dirty_limit;
 	struct inode_table table;
 	_Atomic bool noatime, writing_atimes;
@@ -66,7 +66,9 @@ struct fs {
 	bool committer_runs;
 	struct mutex lock; /* of what follows */
 	struct cond wake;
-	bool stop;
+	bool stop, paused;
+	uint32_t users; /* between fs_enter and fs_leave */
+	struct cond gate;
 	uint32_t notifying; /* calls under way */
 	struct vfs_notify notify;
 	struct notify_word word[FS_NOTIFY_MAX]; /* from word_done to word_next */
@@ -80,6 +82,10 @@ struct vfs_handle {
 	struct vfs_handle *prev, *next; /* of the same inode, under its claim */
 	uint32_t flags;                 /* enum vfs_open_flags */
 	_Atomic uint32_t err_seen;
+	_Atomic bool lost; /* it writes no more (merge.h) */
+	/* It reads this content (0: any) from the start, is so far, met the end then (0: not). */
+	_Atomic uint64_t content, next_off;
+	_Atomic int64_t ended_ns;
 };
 
 /* --- for every operation (fs.c) */
@@ -116,11 +122,16 @@ void fs_txn_settle(struct fs *fs, struct txn *t, uint64_t id, struct object *o);
 /* 'U' key: the object has no name and is open. */
 void fs_key_unlinked(struct fs *fs, struct key *k, uint64_t id);
 void fs_key_pending(struct fs *fs, struct key *k, uint64_t id);
+/* *k = this session's key of that kind for id; VS_ERR_NOENT when it is not in the store. */
+enum vs_err VS_MUST_USE fs_session_key(struct fs *fs, struct key *k, enum key_kind kind,
+				       uint64_t id);
 
 /* --- drafts (draft.c, commit.c); the inode is claimed */
 
 /* The draft, in place when there was none.  The object is a regular file. */
 enum vs_err VS_MUST_USE draft_open(struct fs *fs, struct inode *i, struct draft **out);
+/* An empty draft begins as the record is.  VS_ERR_NOMEM. */
+enum vs_err VS_MUST_USE draft_load(struct draft *d, const struct object *o);
 /* O_TRUNC: an empty next version beside the present one. */
 enum vs_err VS_MUST_USE draft_replace(struct fs *fs, struct inode *i, struct vfs_call *c);
 /* Bytes of the draft (or of the record o when there is none), clipped by the caller. */
@@ -169,6 +180,8 @@ enum vs_err VS_MUST_USE commit_window(struct fs *fs, struct inode *i, struct dra
 				      struct vfs_call *c, uint64_t off, const void *buf);
 /* The commit: everything becomes current, the pending mark goes, the draft is gone. */
 enum vs_err VS_MUST_USE commit_all(struct fs *fs, struct inode *i, struct vfs_call *c);
+/* The same, but what is pending stays so. */
+enum vs_err VS_MUST_USE commit_draft(struct fs *fs, struct inode *i, struct vfs_call *c);
 /* Put extents of chunks that exist, at places of the file where nothing is stored; at most
  * commit_clones_max(). */
 enum vs_err VS_MUST_USE commit_clone(struct fs *fs, struct inode *i, struct draft *d,
@@ -228,8 +241,8 @@ enum vs_err committer_run(struct fs *fs, bool all);
 
 /* Whether another session has the object pending: it is not to be seen, but its name is taken. */
 bool fs_is_foreign(struct fs *fs, uint64_t id);
-/* Make it a file like others, as if its maker had committed it empty. */
-enum vs_err VS_MUST_USE fs_settle_foreign(struct fs *fs, uint64_t id);
+/* Such a file is to be replaced: it becomes a real one.  VS_ERR_COND: now look again. */
+enum vs_err VS_MUST_USE fs_make_way(struct fs *fs, uint64_t id);
 
 /* --- files in pieces (tidy.c) */
 
@@ -237,17 +250,6 @@ enum vs_err VS_MUST_USE fs_settle_foreign(struct fs *fs, uint64_t id);
 void tidy_note(struct fs *fs, uint64_t id, uint64_t change, uint32_t runs);
 /* Put a few windows of torn files together; no claim is held. */
 void tidy_run(struct fs *fs);
-
-/* --- removed files that other nodes may have open (orphan.c) */
-
-enum vs_err VS_MUST_USE orphans_start(struct fs *fs);
-void orphans_stop(struct fs *fs);
-/* The claimed inode has no name and is open here: it stays as long as that lasts. */
-enum vs_err VS_MUST_USE orphan_claim(struct fs *fs, struct inode *i);
-/* The kernel forgot what is kept for it; inode_forgotten follows when others had time to claim. */
-void orphan_forgotten(struct fs *fs, uint64_t id);
-/* Let go of what is kept for the kernel (file.c). */
-void inode_forgotten(struct fs *fs, uint64_t id);
 
 /* --- words to the kernel (notify.c) */
 

@@ -58,9 +58,12 @@ static bool try(struct fuse_glue *g, struct waiting_lock *w)
 		fuse_reply_err(w->req, EINTR);
 		return true;
 	}
+	if (!fs_enter(g->fs, 0))
+		return false;
 	err = lock_test(g->fs, w->ino, &w->want, &there);
 	if (!err)
 		err = lock_take(g->fs, &c, w->ino, &w->want);
+	fs_leave(g->fs);
 	if (err == VS_ERR_BUSY)
 		return false;
 	answer(g, w->req, w->ino, err);

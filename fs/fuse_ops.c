@@ -239,6 +239,16 @@ static void op_getattr(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi
 		fuse_reply_attr_of(req, &a);
 }
 
+/* Times before 1678 and after 2262 become those years, as other file systems have their limits. */
+static int64_t ns_of(struct timespec t)
+{
+	const int64_t most = INT64_MAX / NS_PER_S;
+
+	if (t.tv_sec >= most || t.tv_sec <= -most)
+		return (t.tv_sec > 0 ? most : -most) * NS_PER_S;
+	return t.tv_sec * NS_PER_S + t.tv_nsec;
+}
+
 static void op_setattr(fuse_req_t req, fuse_ino_t ino, struct stat *st, int to_set,
 		       struct fuse_file_info *fi)
 {
@@ -263,8 +273,8 @@ static void op_setattr(fuse_req_t req, fuse_ino_t ino, struct stat *st, int to_s
 		if (to_set & map[i].fuse)
 			s.set |= map[i].vfs;
 	s.size = (uint64_t)st->st_size;
-	s.atime_ns = (int64_t)st->st_atim.tv_sec * NS_PER_S + st->st_atim.tv_nsec;
-	s.mtime_ns = (int64_t)st->st_mtim.tv_sec * NS_PER_S + st->st_mtim.tv_nsec;
+	s.atime_ns = ns_of(st->st_atim);
+	s.mtime_ns = ns_of(st->st_mtim);
 	err = vfs_setattr(fs_of(req), &c, ino, &s, &a);
 	answer_name(req, &c, err, LATER_ATTR, &a);
 }
@@ -381,9 +391,10 @@ static void cache_flags(fuse_req_t req, struct fuse_file_info *fi, bool created)
 		fi->direct_io = g->direct_writes;
 	/*
 	 * A file that another node changes has a new size here before the kernel drops
-	 * its pages: their rest would be read as zeros (F95).
+	 * its pages: their rest would be read as zeros (F95).  And where an append lands
+	 * only the commit tells.
 	 */
-	if (g->direct_reads && (fi->flags & O_ACCMODE) != O_WRONLY && !(fi->flags & O_APPEND))
+	if (g->direct_reads)
 		fi->direct_io = true;
 }
 
@@ -392,7 +403,7 @@ static void op_create(fuse_req_t req, fuse_ino_t parent, const char *name, mode_
 {
 	struct vfs_call c = call_of(req);
 	struct later l = {.req = req, .kind = LATER_CREATE};
-	uint32_t flags = open_flags(fi->flags);
+	uint32_t flags = open_flags(fi->flags) | (fi->flags & O_EXCL ? VFS_OPEN_TRUNC : 0);
 	enum vs_err err =
 		raw.tmpfile ? vfs_tmpfile(fs_of(req), &c, parent, mode, flags, &l.handle, &l.attr)
 			    : vfs_create(fs_of(req), &c, parent, text(name), mode, flags, &l.handle,

@@ -322,6 +322,7 @@ void inode_draft_drop(struct inode *i)
 	if (d) {
 		atomic_store_explicit(&i->draft, NULL, memory_order_release);
 		wbuf_fini(&d->buf);
+		spans_clear(&d->written);
 		free(d);
 	}
 }

@@ -37,6 +37,7 @@
 
 #include "engine/base/thread.h"
 #include "engine/object.h"
+#include "fs/spans.h"
 #include "fs/wbuf.h"
 
 #include <stdatomic.h>
@@ -57,6 +58,11 @@ struct draft {
 	uint64_t counted;     /* memory counted in fs->dirty_bytes */
 	bool changed;         /* a commit has something to do */
 	bool tail_clean;      /* no extents behind the end of the file: looked and removed */
+	/* In place, with other nodes (merge.h): */
+	uint64_t base;        /* `change` of the record that size and buffer are laid over */
+	struct spans written; /* the bytes of the buffer that users wrote; the rest fills blocks */
+	bool appends;         /* they belong at the end of the file, wherever that is */
+	bool once; /* it holds more than writes, and cannot be laid over another record */
 };
 
 /* A place in the dirty list, under its mutex: an inode's, or where a walk is. */
@@ -77,6 +83,7 @@ struct inode {
 	bool nameless;              /* [claim] unlinked because it was made so: may get a name */
 	bool known;                 /* [claim] and not before the kernel forgets it */
 	_Atomic bool pending;       /* [claim] to change; made by create and not committed yet */
+	bool locked;                /* [claim] the session has locks on it, for all it knows */
 	bool append;                /* [claim] pending may be committed in the background */
 	_Atomic(struct draft *) draft; /* [claim] to change; anyone may ask whether there is one */
 	_Atomic uint64_t index;        /* last log index that concerns the object; 0 none */

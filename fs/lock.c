@@ -1,6 +1,7 @@
 #include "fs/lock.h"
 
-#include "fs/fs_int.h"
+#include "fs/merge.h"
+#include "fs/orphan.h"
 
 #include <stdlib.h>
 
@@ -89,10 +90,12 @@ static bool forget(struct lock_table *t, uint64_t id, uint64_t owner, bool flock
 	return h != NULL;
 }
 
-static enum vs_err VS_MUST_USE change(struct fs *fs, struct vfs_call *c, uint64_t id,
+/* i is claimed. */
+static enum vs_err VS_MUST_USE change(struct fs *fs, struct vfs_call *c, struct inode *i,
 				      struct object_lock *want, bool unlock)
 {
 	uint32_t rounds = 0;
+	struct key k;
 	struct txn t;
 	enum vs_err err;
 
@@ -101,12 +104,50 @@ static enum vs_err VS_MUST_USE change(struct fs *fs, struct vfs_call *c, uint64_
 	do {
 		txn_reset(&t);
 		t.use_reserve = true;
-		err = object_txn_lock(fs->store, &t, id, want, unlock);
-		if (!err && t.items)
+		err = object_txn_lock(fs->store, &t, i->id, want, unlock);
+		if (!err)
+			err = merge_outcome(fs, i, merge_txn_locks(fs, &t, i));
+		if (!err && t.changes)
 			err = fs_propose(fs, &t, c, NULL);
 	} while (fs_again(&err, &rounds));
 	txn_fini(&t);
+	/* after no answer the last lock may go at any time: that is no loss */
+	if (unlock && (err || fs_session_key(fs, &k, KEY_LOCK_HOLDER, i->id)))
+		i->locked = false;
+	else if (!unlock && !err)
+		i->locked = true;
 	return err;
+}
+
+/* Others are about to get a lock: what was written in place is committed now or never. */
+static enum vs_err VS_MUST_USE hand_on(struct fs *fs, struct vfs_call *c, struct inode *i)
+{
+	const struct draft *d = inode_draft(i);
+	enum vs_err err;
+
+	if (!i->locked || !d || d->replace)
+		return VS_OK;
+	err = commit_draft(fs, i, c);
+	if (err)
+		merge_give_up(fs, i, err);
+	return err;
+}
+
+static enum vs_err VS_MUST_USE change_id(struct fs *fs, struct vfs_call *c, uint64_t id,
+					 struct object_lock *want, bool unlock)
+{
+	struct inode *i;
+	enum vs_err err = inode_take(&fs->table, id, &i), commit_err;
+
+	if (err)
+		return err;
+	commit_err = unlock || !want->write ? hand_on(fs, c, i) : VS_OK;
+	if (unlock || !commit_err)
+		err = change(fs, c, i, want, unlock);
+	if (!unlock && !err)
+		orphan_release(i);
+	inode_give(&fs->table, i);
+	return commit_err ? commit_err : err;
 }
 
 enum vs_err lock_test(struct fs *fs, uint64_t id, struct object_lock *want,
@@ -121,7 +162,13 @@ enum vs_err lock_take(struct fs *fs, struct vfs_call *c, uint64_t id, struct obj
 	/* First, or a close that comes at once would not find it. */
 	enum vs_err err = remember(fs->locks, id, want);
 
-	return err ? err : change(fs, c, id, want, false);
+	if (!err)
+		err = change_id(fs, c, id, want, false);
+	if (err != VS_ERR_BUSY)
+		return err;
+	/* it may have been given up before this call, which this node has yet to hear (P4) */
+	err = vfs_fresh(fs);
+	return err ? err : change_id(fs, c, id, want, false);
 }
 
 enum vs_err lock_drop(struct fs *fs, struct vfs_call *c, uint64_t id, struct object_lock *want,
@@ -129,7 +176,7 @@ enum vs_err lock_drop(struct fs *fs, struct vfs_call *c, uint64_t id, struct obj
 {
 	enum vs_err err = h ? vfs_flush(fs, c, h) : VS_OK, unlock_err;
 
-	unlock_err = change(fs, c, id, want, true);
+	unlock_err = change_id(fs, c, id, want, true);
 	return err ? err : unlock_err;
 }
 
@@ -139,6 +186,36 @@ void lock_close(struct fs *fs, uint64_t id, uint64_t owner, bool flock)
 
 	if (!fs->locks || !forget(fs->locks, id, owner, flock))
 		return;
-	/* Failing leaves it to the end of the session. */
-	(void)!change(fs, NULL, id, &all, true);
+	/* Failing leaves it to lock_sweep. */
+	(void)!change_id(fs, NULL, id, &all, true);
+}
+
+struct sweep {
+	struct fs *fs;
+	uint64_t id;
+};
+
+static bool is_left(void *arg, const struct object_lock *l)
+{
+	const struct sweep *s = arg;
+	struct lock_table *t = s->fs->locks;
+	bool left;
+
+	mutex_lock(&t->mutex);
+	left = l->session == s->fs->session && !*find(t, s->id, l->owner, l->flock);
+	mutex_unlock(&t->mutex);
+	return left;
+}
+
+enum vs_err lock_sweep(struct fs *fs, struct inode *i)
+{
+	struct sweep s = {fs, i->id};
+	struct object_lock l;
+	enum vs_err err = VS_OK;
+
+	while (!err && !(err = object_lock_find(fs->store, i->id, is_left, &s, &l))) {
+		(void)!hand_on(fs, NULL, i);
+		err = change(fs, NULL, i, &l, true);
+	}
+	return err == VS_ERR_NOENT ? VS_OK : err;
 }

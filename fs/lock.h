@@ -4,7 +4,8 @@
  *
  * A lock is replicated state (engine/object_lock.h).  Taking one is a
  * transaction that this node has applied when it returns, so whoever has a lock
- * sees what the one before did under it: giving a lock up commits the file.
+ * sees what the one before did under it: giving a lock up commits the file.  A
+ * node that lost a lock with its session commits nothing under it (merge.h).
  *
  * Thread rule: thread-safe.  Nothing waits for a lock here; fuse_lock.c does.
  */
@@ -14,6 +15,7 @@
 #include "engine/object_lock.h"
 #include "fs/vfs.h"
 
+struct inode;
 struct lock_table;
 
 enum vs_err VS_MUST_USE lock_table_new(struct lock_table **out);
@@ -30,5 +32,7 @@ enum vs_err VS_MUST_USE lock_drop(struct fs *fs, struct vfs_call *c, uint64_t id
 				  struct object_lock *want, struct vfs_handle *h);
 /* The owner closed the file: all its locks there go.  Costs nothing when it has none. */
 void lock_close(struct fs *fs, uint64_t id, uint64_t owner, bool flock);
+/* Give up the locks on the claimed inode whose owners have closed it. */
+enum vs_err VS_MUST_USE lock_sweep(struct fs *fs, struct inode *i);
 
 #endif

@@ -43,7 +43,7 @@ struct mount {
 	struct fuse_session *se;
 	struct fuse_glue glue;
 	char *mountpoint; /* absolute */
-	uint32_t threads, read_ahead_kib;
+	uint32_t threads, read_ahead_kib, timeout_ms;
 	void (*ready)(void *arg);
 	void *arg;
 	pthread_t worker[THREADS_MAX];
@@ -173,6 +173,7 @@ enum vs_err mount_new(const struct mount_config *config, char *text, size_t cap,
 		m->readers = READERS_MAX;
 	m->read_ahead_kib =
 		config->read_ahead_kib ? config->read_ahead_kib : READ_AHEAD_KIB_DEFAULT;
+	m->timeout_ms = config->timeout_ms;
 	m->ready = config->ready;
 	m->arg = config->arg;
 	m->mountpoint = realpath(config->mountpoint, NULL);
@@ -295,18 +296,38 @@ static void leave(struct mount *m)
 	mutex_unlock(&m->lock);
 }
 
-/* What other nodes did before this request is to be seen by it; else it fails. */
-static bool catch_up(const struct mount *m, const struct rawreq *raw)
+/* fs_enter, with all that other nodes did before this request if it is to be seen. */
+static enum vs_err VS_MUST_USE enter(struct mount *m, const struct rawreq *raw)
 {
-	enum vs_err err = vfs_fresh(m->glue.fs);
-	uint8_t answer[RAWREQ_ERROR_LEN];
+	uint64_t until = mono_ns() + m->timeout_ms * UINT64_C(1000000);
+	enum vs_err err = VS_ERR_NO_QUORUM;
 
-	if (!err)
-		return true;
+	do {
+		if (!fs_enter(m->glue.fs, WATCH_MS))
+			continue;
+		err = raw->looks ? vfs_fresh(m->glue.fs) : VS_OK;
+		if (!err)
+			break;
+		/* a replica that is about to be changed fails before the time is over */
+		fs_leave(m->glue.fs);
+		usleep(WAKE_MS * 1000);
+	} while ((raw->ends || mono_ns() < until) && !atomic_load(&m->force));
+	return err;
+}
+
+static void serve_shared(struct mount *m, const struct rawreq *raw, const struct fuse_buf *b)
+{
+	uint8_t answer[RAWREQ_ERROR_LEN];
+	enum vs_err err = enter(m, raw);
+
+	if (!err) {
+		fuse_session_process_buf(m->se, b);
+		fs_leave(m->glue.fs);
+		return;
+	}
 	rawreq_error(raw->unique, vs_err_errno(err), answer);
 	/* fails when the asker is gone */
 	(void)!write(fuse_session_fd(m->se), answer, sizeof answer);
-	return false;
 }
 
 static void serve(struct mount *m)
@@ -329,7 +350,9 @@ static void serve(struct mount *m)
 		}
 		rawreq_take(b.mem, &b.size, &raw);
 		fuse_ops_begin(&raw);
-		if (!raw.looks || catch_up(m, &raw))
+		if (vfs_shared(m->glue.fs))
+			serve_shared(m, &raw, &b);
+		else
 			fuse_session_process_buf(m->se, &b);
 		fuse_ops_end(m->glue.fs);
 	}

@@ -38,6 +38,7 @@ struct mount_config {
 	char **argv;
 	uint32_t threads;        /* 0 = default (10) */
 	uint32_t read_ahead_kib; /* 0 = default (1024) */
+	uint32_t timeout_ms;     /* a request waits so long for a paused file system (fs_pause) */
 	/* Called once from mount_run when the mount answers; may be NULL. */
 	void (*ready)(void *arg);
 	void *arg;

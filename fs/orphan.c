@@ -1,174 +1,281 @@
-/*
- * orphan: files without a name, when there are other nodes.
- *
- * Who removes the last name cannot know who else has the file open.  So the file
- * stays for GRACE_MS after the kernel forgot it here; meanwhile every node that
- * has it open sees the removal arrive and enters itself as a holder ('U' key, and
- * a count in the record's parent).  Each holder lets go when its last handle is
- * closed, or with its session; the last one deletes the file.
- *
- * The thread does both: it claims what others removed, and lets go of what was
- * removed here.
- */
-#include "fs/fs_int.h"
+/* The value of 'U' and 'N' keys: u64 file, i64 until when it is held anyhow; empty on a single
+ * node. */
+#include "fs/orphan.h"
+
+#include "fs/lock.h"
 
 #include <stdlib.h>
 
-#define GRACE_MS 10000u
-#define WAITING_MAX 65536u /* removed files that wait; the oldest goes when there are more */
+#define SWEEP_MS 1000u
+#define HOLD_LEN 16u
+#define MS INT64_C(1000000)
+/* Who still reads so long after he met the end follows the file, as tail -f does. */
+#define FOLLOW_NS (1000 * MS)
 
-struct orphan {
-	struct orphan *next;
-	uint64_t id;
-	uint64_t due_ns; /* 0: claim it */
+struct claim {
+	struct claim *next;
+	uint64_t id, file;
 };
 
 struct orphans {
 	pthread_t thread;
 	struct mutex mutex;
 	struct cond changed;
-	struct orphan *claims;       /* any order */
-	struct orphan *first, *last; /* to let go of, oldest first */
-	uint32_t count;
+	struct claim *claims; /* to be made, in any order */
 	bool stop;
 };
 
-enum vs_err orphan_claim(struct fs *fs, struct inode *i)
+/* --- holding --- */
+
+void orphan_txn_hold(struct fs *fs, struct txn *t, enum key_kind kind, uint64_t id, uint64_t file,
+		     bool grace)
+{
+	uint8_t v[HOLD_LEN];
+	struct key k;
+
+	key_u64_u64(&k, kind, fs->session, id);
+	put_le64(v, file);
+	put_le64(v + 8, fs->shared && grace ? (uint64_t)(fs_now(fs) + fs->grace_ms * MS) : 0);
+	txn_put(t, &k, bytes_of(v, fs->shared ? sizeof v : 0));
+}
+
+void orphan_txn_version(struct fs *fs, struct txn *t, uint64_t id, const struct object *o)
+{
+	struct object old = *o;
+
+	old.flags &= OBJECT_INLINE;
+	old.nlink = old.session = old.parent = 0;
+	object_txn_put(t, o->content, &old, NULL);
+	orphan_txn_hold(fs, t, KEY_UNLINKED, o->content, id, true);
+}
+
+static enum vs_err VS_MUST_USE claim_build(struct fs *fs, struct txn *t, uint64_t id, uint64_t file)
 {
 	struct object_raw raw;
 	struct object o;
-	uint32_t rounds = 0;
 	struct key k;
+	enum vs_err err = object_get(fs->store, id, &raw, &o);
+
+	if (err || o.nlink)
+		return err;
+	err = fs_session_key(fs, &k, KEY_UNLINKED, id);
+	if (err != VS_ERR_NOENT)
+		return err;
+	t->use_reserve = true;
+	o.parent = o.parent > 1 ? o.parent + 1 : 2;
+	o.change++;
+	object_txn_put(t, id, &o, &raw);
+	orphan_txn_hold(fs, t, KEY_UNLINKED, id, file, false);
+	return VS_OK;
+}
+
+enum vs_err orphan_claim(struct fs *fs, struct inode *i, uint64_t id)
+{
+	uint32_t rounds = 0;
 	struct txn t;
 	enum vs_err err;
 
 	txn_init(&t);
 	do {
 		txn_reset(&t);
-		t.use_reserve = true;
-		err = object_get(fs->store, i->id, &raw, &o);
-		if (err || o.nlink || i->unlinked)
-			break;
-		o.parent = o.parent > 1 ? o.parent + 1 : 2;
-		o.change++;
-		object_txn_put(&t, i->id, &o, &raw);
-		fs_key_unlinked(fs, &k, i->id);
-		txn_put(&t, &k, bytes_of(NULL, 0));
-		err = fs_propose(fs, &t, NULL, i);
-		if (!err)
-			i->unlinked = true;
+		err = claim_build(fs, &t, id, i->id);
+		if (!err && t.items)
+			err = fs_propose(fs, &t, NULL, NULL);
 	} while (fs_again(&err, &rounds));
 	txn_fini(&t);
 	return err;
 }
 
-/* What is open here lost its last name elsewhere. */
-static void claim(struct fs *fs, uint64_t id)
-{
-	struct inode *i = inode_find(&fs->table, id);
+/* --- readers --- */
 
-	if (!i)
-		return;
-	inode_claim(&fs->table, i);
-	/* Failing shows as ESTALE at the next read. */
-	if (i->opens)
-		(void)!orphan_claim(fs, i);
-	inode_give(&fs->table, i);
+/* The content that h is to read to its end; 0: none. */
+static uint64_t bound_to(struct fs *fs, struct vfs_handle *h)
+{
+	int64_t ended = h->ended_ns;
+
+	return ended && fs_now(fs) - ended > FOLLOW_NS ? 0 : h->content;
 }
 
-static void add(struct orphans *os, uint64_t id, uint64_t due_ns) EXCLUDES(os->mutex)
+enum vs_err orphan_version(struct fs *fs, struct vfs_handle *h, uint64_t off,
+			   struct object_raw *raw, struct object *o)
 {
-	struct orphan *o = malloc(sizeof *o);
+	enum vs_err err = fs_get(fs, h->inode->id, raw, o);
+	uint64_t content;
 
-	if (!o)
-		return; /* the end of the session does it */
-	*o = (struct orphan){.id = id, .due_ns = due_ns};
-	mutex_lock(&os->mutex);
-	if (!due_ns) {
-		o->next = os->claims;
-		os->claims = o;
-	} else {
-		if (os->last)
-			os->last->next = o;
-		else
-			os->first = o;
-		os->last = o;
-		os->count++;
+	if (err || !fs->shared || (h->flags & VFS_OPEN_WRITE))
+		return err;
+	if (!off) {
+		h->ended_ns = 0;
+		h->content = o->content;
+	} else if (off != h->next_off) {
+		h->content = 0;
 	}
-	cond_signal(&os->changed);
-	mutex_unlock(&os->mutex);
+	content = bound_to(fs, h);
+	if (!off || !content || content == o->content)
+		return VS_OK;
+	err = object_get(fs->store, content, raw, o);
+	return err == VS_ERR_NOENT ? VS_ERR_STALE : err;
 }
+
+void orphan_read(struct fs *fs, struct vfs_handle *h, uint64_t off, uint64_t got)
+{
+	if (!fs->shared)
+		return;
+	h->next_off = off + got;
+	if (!got && !h->ended_ns)
+		h->ended_ns = fs_now(fs);
+}
+
+void orphan_release(struct inode *i)
+{
+	for (struct vfs_handle *h = i->handles; h; h = h->next)
+		h->content = 0;
+}
+
+/* Whether the claimed inode needs id: itself, an old version, or the next. */
+static bool needs(struct fs *fs, struct inode *i, uint64_t id)
+{
+	const struct draft *d = inode_draft(i);
+
+	if (id == i->id)
+		return i->opens || i->known;
+	for (struct vfs_handle *h = i->handles; h; h = h->next)
+		if (bound_to(fs, h) == id)
+			return true;
+	return d && d->content == id;
+}
+
+/* --- what others removed or replaced --- */
 
 /* From the thread that applies what other nodes did: only notes. */
 static void seen(void *arg, const struct log_record *rec)
 {
 	struct fs *fs = arg;
+	struct orphans *os = fs->orphans;
 	struct txn_reader r;
 	struct txn_item it;
 
-	if (rec->type != LOG_TXN || txn_reader_init(&r, rec->meta))
+	if (txn_reader_init(&r, rec->meta))
 		return;
 	while (!txn_reader_next(&r, &it)) {
 		const uint8_t *k = it.key.p;
+		struct claim *c;
 		struct inode *i;
 
-		if (it.kind != TXN_PUT || it.key.len != 17 || k[0] != KEY_UNLINKED)
+		if (it.kind != TXN_PUT || it.key.len != 17 || k[0] != KEY_UNLINKED ||
+		    it.value.len != HOLD_LEN)
 			continue;
-		i = inode_find(&fs->table, get_be64(k + 9));
+		i = inode_find(&fs->table, get_le64(it.value.p));
 		if (!i)
 			continue;
-		add(fs->orphans, i->id, 0);
+		c = malloc(sizeof *c);
+		if (c) {
+			mutex_lock(&os->mutex);
+			*c = (struct claim){os->claims, get_be64(k + 9), i->id};
+			os->claims = c;
+			cond_signal(&os->changed);
+			mutex_unlock(&os->mutex);
+		}
 		inode_put(&fs->table, i);
 	}
 }
 
-void orphan_forgotten(struct fs *fs, uint64_t id)
+/* Make the claims that were noted; one that fails shows at a later read.  False: the thread is to
+ * end. */
+static bool make_claims(struct fs *fs)
 {
-	add(fs->orphans, id, store_now_ns(fs->store) + GRACE_MS * UINT64_C(1000000));
+	struct orphans *os = fs->orphans;
+	struct claim *c, *next;
+	bool stop;
+
+	mutex_lock(&os->mutex);
+	next = os->claims;
+	os->claims = NULL;
+	stop = os->stop;
+	mutex_unlock(&os->mutex);
+	while ((c = next)) {
+		struct inode *i;
+
+		if (!stop && !inode_take(&fs->table, c->file, &i)) {
+			if (needs(fs, i, c->id))
+				(void)!orphan_claim(fs, i, c->id);
+			inode_give(&fs->table, i);
+		}
+		next = c->next;
+		free(c);
+	}
+	return !stop;
 }
 
-/* The next thing to do, taken off its list; NULL: nothing is due. */
-static struct orphan *next(struct fs *fs, struct orphans *os) REQUIRES(os->mutex)
-{
-	struct orphan *o = os->claims;
+/* --- letting go --- */
 
-	if (o) {
-		os->claims = o->next;
-		return o;
+static enum vs_err VS_MUST_USE sweep_key(struct fs *fs, const struct key *k)
+{
+	uint64_t id = get_be64(k->b + 9), file = id;
+	enum vs_err err;
+	struct inode *i;
+
+	if (k->b[0] == KEY_UNLINKED || k->b[0] == KEY_PENDING_CONTENT) {
+		uint8_t v[HOLD_LEN] = {0};
+		int64_t left;
+		size_t len;
+
+		err = store_get(fs->store, k, v, sizeof v, &len);
+		left = (int64_t)get_le64(v + 8) - fs_now(fs);
+		/* more than that is left when the clock was set back */
+		if (err || (left > 0 && left <= fs->grace_ms * MS))
+			return err == VS_ERR_NOENT ? VS_OK : err;
+		file = get_le64(v);
 	}
-	o = os->first;
-	if (!o || (o->due_ns > store_now_ns(fs->store) && os->count <= WAITING_MAX))
-		return NULL;
-	os->first = o->next;
-	if (!os->first)
-		os->last = NULL;
-	os->count--;
-	return o;
+	err = inode_take(&fs->table, file, &i);
+	if (err)
+		return err;
+	if (k->b[0] == KEY_LOCK_HOLDER)
+		err = lock_sweep(fs, i);
+	else if (!needs(fs, i, id))
+		err = object_sweep_key(fs->store, k, NULL);
+	inode_give(&fs->table, i);
+	return err;
+}
+
+/* What fails is met again the next time. */
+static void sweep(struct fs *fs)
+{
+	for (const char *kind = OBJECT_SESSION_KINDS; *kind; kind++) {
+		struct key prefix, k;
+
+		key_u64(&prefix, (enum key_kind)kind[0], fs->session);
+		for (k = prefix; !object_first_key(fs->store, &prefix, &k); key_advance(&k))
+			if (!make_claims(fs) || sweep_key(fs, &k))
+				return;
+	}
 }
 
 static void *orphan_main(void *arg)
 {
 	struct fs *fs = arg;
 	struct orphans *os = fs->orphans;
+	int64_t swept_ns = fs_now(fs);
 
-	mutex_lock(&os->mutex);
-	while (!os->stop) {
-		struct orphan *o = next(fs, os);
-
-		if (!o) {
-			cond_wait_ms(&os->changed, &os->mutex, 1000);
-			continue;
+	while (make_claims(fs)) {
+		if (llabs(fs_now(fs) - swept_ns) >= SWEEP_MS * MS) {
+			sweep(fs);
+			swept_ns = fs_now(fs);
 		}
-		mutex_unlock(&os->mutex);
-		if (o->due_ns)
-			inode_forgotten(fs, o->id);
-		else
-			claim(fs, o->id);
-		free(o);
 		mutex_lock(&os->mutex);
+		if (!os->claims && !os->stop)
+			cond_wait_ms(&os->changed, &os->mutex, SWEEP_MS);
+		mutex_unlock(&os->mutex);
 	}
-	mutex_unlock(&os->mutex);
 	return NULL;
+}
+
+static void orphans_free(struct fs *fs)
+{
+	cond_fini(&fs->orphans->changed);
+	mutex_fini(&fs->orphans->mutex);
+	free(fs->orphans);
+	fs->orphans = NULL;
 }
 
 enum vs_err orphans_start(struct fs *fs)
@@ -181,22 +288,11 @@ enum vs_err orphans_start(struct fs *fs)
 	cond_init(&os->changed);
 	fs->orphans = os;
 	if (pthread_create(&os->thread, NULL, orphan_main, fs)) {
-		fs->orphans = NULL;
-		free(os);
+		orphans_free(fs);
 		return VS_ERR_NOMEM;
 	}
 	replica_set_observer(fs->replica, seen, fs);
 	return VS_OK;
-}
-
-static void drop(struct orphan *o)
-{
-	while (o) {
-		struct orphan *gone = o;
-
-		o = o->next;
-		free(gone);
-	}
 }
 
 void orphans_stop(struct fs *fs)
@@ -211,11 +307,5 @@ void orphans_stop(struct fs *fs)
 	cond_signal(&os->changed);
 	mutex_unlock(&os->mutex);
 	pthread_join(os->thread, NULL);
-	/* What waits is kept for the kernel still: fs_free lets go of it. */
-	drop(os->claims);
-	drop(os->first);
-	cond_fini(&os->changed);
-	mutex_fini(&os->mutex);
-	free(os);
-	fs->orphans = NULL;
+	orphans_free(fs);
 }

@@ -43,7 +43,7 @@ static enum vs_err VS_MUST_USE place_build(struct fs *fs, struct inode *i, struc
 	if (!err && p->there) {
 		err = fs_get(fs, p->e.object, &p->raw, &p->o);
 		if (err == VS_ERR_NOENT)
-			err = VS_ERR_COND;
+			err = fs_make_way(fs, p->e.object);
 	}
 	if (err)
 		return err;
@@ -95,7 +95,7 @@ enum vs_err vfs_place(struct fs *fs, struct vfs_call *c, struct vfs_handle *h, u
 {
 	struct place p = {.dir = dir, .name = name};
 	uint32_t rounds = 0;
-	enum vs_err err = fs_name_check(name);
+	enum vs_err err = h->lost ? VS_ERR_LOST : fs_name_check(name);
 
 	if (!err)
 		err = store_new_ids(fs->store, 1, &p.cookie);

@@ -178,6 +178,12 @@ void rawreq_take(void *req, size_t *len, struct rawreq *out)
 		/* the kernel leaves it to us and does not say who has CAP_FSETID */
 		out->kill_priv = head.uid != 0;
 		break;
+	case FUSE_FORGET:
+	case FUSE_BATCH_FORGET:
+	case FUSE_RELEASE:
+	case FUSE_RELEASEDIR:
+		out->ends = true;
+		break;
 	default:
 		break;
 	}

@@ -36,6 +36,7 @@ struct rawreq {
 	uint32_t opcode;
 	uint64_t inode, unique;
 	bool looks;   /* depends on what others may have changed since the system call began */
+	bool ends;    /* gives something up, and is not asked again when it fails */
 	bool tmpfile; /* TMPFILE, which looks like CREATE to libfuse */
 	bool statx;   /* STATX, which looks like GETATTR */
 };

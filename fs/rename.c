@@ -43,15 +43,6 @@ static enum vs_err VS_MUST_USE look(struct fs *fs, struct side *s)
 	return err == VS_ERR_NOENT ? VS_OK : err;
 }
 
-/* What another session has pending is replaced like a file: it becomes one.  Then look again. */
-static enum vs_err VS_MUST_USE settle(struct fs *fs, const struct side *s)
-{
-	enum vs_err err = fs_settle_foreign(fs, s->e.object);
-
-	/* it may have gone with its session */
-	return err && err != VS_ERR_NOENT ? err : VS_ERR_COND;
-}
-
 /* The object, and for what may be open the claim on it; VS_ERR_COND: it went meanwhile. */
 static enum vs_err VS_MUST_USE load(struct fs *fs, struct side *s, bool moves)
 {
@@ -61,7 +52,7 @@ static enum vs_err VS_MUST_USE load(struct fs *fs, struct side *s, bool moves)
 		return VS_OK;
 	err = fs_get(fs, s->e.object, s->raw, &s->o);
 	if (err == VS_ERR_NOENT && fs_is_foreign(fs, s->e.object))
-		return moves ? VS_ERR_NOENT : settle(fs, s);
+		return moves ? VS_ERR_NOENT : fs_make_way(fs, s->e.object);
 	if (!err && S_ISDIR(s->o.mode) != is_dir(s))
 		err = VS_ERR_CORRUPT_VALUE;
 	return err == VS_ERR_NOENT ? VS_ERR_COND : err;

@@ -206,7 +206,10 @@ enum vfs_open_flags {
 	VFS_OPEN_SYNC = 8, /* O_SYNC, O_DSYNC: every write is a commit */
 	VFS_OPEN_WRITE = 16,
 };
-/* Make a pending file and open it.  VS_ERR_EXIST. */
+/*
+ * Make a pending file and open it.  With VFS_OPEN_TRUNC its first commit replaces what
+ * other nodes wrote meanwhile.  VS_ERR_EXIST.
+ */
 enum vs_err VS_MUST_USE vfs_create(struct fs *fs, struct vfs_call *c, uint64_t dir,
 				   struct bytes name, uint32_t mode, uint32_t open_flags,
 				   struct vfs_handle **h, struct vfs_attr *out);

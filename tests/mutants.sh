@@ -5,7 +5,8 @@
 #
 # Builds a copy of the sources below build/mutants with every mutation in it; the
 # environment variable VS_MUTANT chooses the one that acts.  Prints a line for each:
-# its name, the test that failed and after how long; exit 1 when one was noticed by
+# its name, the test that failed, with which seed, and after how long;
+# exit 1 when one was noticed by
 # none, or its text is not in the code any more.  MUTANT_SECONDS (300) is what one
 # test may take; one that does not end has noticed.  SEEDS (60): for the simulated
 # node.  TESTS: these instead of those of the mutation's layer.
@@ -22,6 +23,7 @@ engine='sim/test_fs_sim unit/test_store unit/test_log unit/test_record unit/test
 consensus='unit/test_raft_parts sim/test_raft_faults sim/test_raft_faults_more
 	sim/test_raft_faults_disk sim/test_raft_sim sim/test_raft_exhaust'
 fs='sim/test_fs_sim unit/test_fs_names unit/test_fs_data unit/test_fs_mount'
+group='sim/test_fs_scenario sim/test_node sim/test_fs_group'
 posix='unit/test_env_posix crash/test_mount_plug'
 
 # Copy the sources with all mutations to $dir/src; prints "NAME FILE" for each.
@@ -81,7 +83,7 @@ build()
 	END
 	# shellcheck disable=SC2046,SC2086
 	make -C "$dir/src" -j"$(nproc)" CFLAGS="-w -include $dir/mutant.h" \
-		programs $(printf 'build/release/tests/%s\n' $engine $consensus $fs $posix ${TESTS:-} |
+		programs $(printf 'build/release/tests/%s\n' $engine $consensus $fs $group $posix ${TESTS:-} |
 			sort -u) >"$dir/build.log" 2>&1 ||
 		{ tail -n 20 "$dir/build.log"; return 1; }
 }
@@ -92,18 +94,16 @@ notice()
 	local t n=$1
 	shift
 	for t; do
-		# the simulated node does not make a failing run short then
-		if [ "$t" = sim/test_fs_sim ]; then
-			export VS_SEEDS=$seeds VS_KEEP=1
-		else
-			unset VS_SEEDS VS_KEEP
-		fi
+		unset VS_SEEDS
+		[ "$t" != sim/test_fs_sim ] || export VS_SEEDS=$seeds
+		# a simulator does not make a failing run short then
+		[[ $t == sim/* ]] && export VS_KEEP=1 || unset VS_KEEP
 		VS_MUTANT=$n TMPDIR=$dir/tmp VS_BIN=$dir/src/build/release timeout -k 5 "$limit" \
 			"$dir/src/build/release/tests/$t" >"$dir/test.log" 2>&1 </dev/null
 		case $? in
 		0 | 77) ;;
 		124 | 137) echo "$t (does not end)"; return ;;
-		*) echo "$t"; return ;;
+		*) echo "$t$(grep -m1 -aoE 'seed [0-9]+' "$dir/test.log" | sed 's/^/, /;q')"; return ;;
 		esac
 	done
 }
@@ -114,8 +114,9 @@ n=0 done=0 survived=0
 while read -r name file; do
 	n=$((n + 1))
 	[ $# = 0 ] || [[ " $* " == *" $name "* ]] || continue
-	case $file in
-	engine/base/env_posix.c) tests=$posix ;;
+	case $file:$name in
+	*:group-*) tests=$group ;;
+	engine/base/env_posix.c:*) tests=$posix ;;
 	engine/*) tests=$engine ;;
 	consensus/*) tests=$consensus ;;
 	*) tests=$fs ;;

@@ -153,6 +153,7 @@ count()
 
 on_the_clock() # whether test $1 depends on real time
 {
+	[[ $1 != sim/* ]] || return 1
 	[[ $1 == mount/* || $1 == crash/test_mount_* ]] ||
 		grep -q 'pthread_create\|usleep\|mesh_new\|world_new\|struct transport' "tests/$1.c"
 }

@@ -13,7 +13,7 @@ cd "${TIDY_ROOT:-$(dirname "$self")/..}" || exit 2
 # Modules that touch nothing outside: no OS header, lock, clock or errno.
 PURE='engine/base/bytes engine/base/checksum engine/record engine/frame engine/keys engine/txn
 	engine/tree_page consensus/raft consensus/raft_* consensus/quorum consensus/progress
-	consensus/membership consensus/message consensus/frame'
+	consensus/membership consensus/message consensus/frame fs/spans'
 PURE_HEADERS='^(stdbool|stddef|stdint|inttypes|limits|string|stdlib|stdalign|isa-l/crc|xxhash)[.]h$'
 # Where the errno of the system comes in or goes out.
 ERRNO='^((engine/base/(err|env_posix)|consensus/(transport|tls|socket)[a-z_]*|fs/(fuse|mount)[a-z_]*|tools/[a-z_]*)[.]c|tests/.*)$'

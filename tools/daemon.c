@@ -10,6 +10,7 @@
 #include "tools/clustering.h"
 #include "tools/keeper.h"
 #include "tools/logfile.h"
+#include "tools/mountinfo.h"
 #include "tools/mountpoint.h"
 #include "tools/systemd.h"
 #include "tools/version.h"
@@ -46,9 +47,9 @@ struct daemon {
 	struct keeper *keeper;
 	pthread_t signal_thread;
 	bool signals;
-	bool made; /* the store is new */
 	atomic_bool ending;
-	atomic_bool again; /* the copy is complete: start over with it */
+	atomic_bool renew; /* a copy of the others' state waits to take the store's place */
+	uint64_t session;  /* of the replica before that; 0: none */
 	char options[OPTIONS_MAX];
 };
 
@@ -99,6 +100,11 @@ static bool refuse_locked(const struct daemon *d, int pid)
 /* text: what the store says itself, which is all there is to say; or "". */
 static bool store_unusable(const struct daemon *d, const char *text, enum vs_err err)
 {
+	if (d->config->cluster.node && vs_err_class(err) == VS_CLASS_DAMAGE)
+		return cannot_start(
+			"data directory %s: %s; if the other nodes are well, start this "
+			"one with an empty directory, a new id and join=",
+			d->place.data_dir, vs_err_text(err));
 	if (*text)
 		return cannot_start("data directory %s: %s", d->place.data_dir, text);
 	return cannot_start("data directory %s: %s%s", d->place.data_dir, vs_err_text(err),
@@ -114,7 +120,7 @@ static bool open_store(struct daemon *d, struct store_report *report)
 				  .create = true,
 				  .member = c->cluster.node != 0};
 	int waited = 0, pid = 0;
-	enum vs_err err = env_posix_open(d->place.data_dir, true, &d->env);
+	enum vs_err err = d->env ? VS_OK : env_posix_open(d->place.data_dir, true, &d->env);
 
 	if (err)
 		return store_unusable(d, "", err);
@@ -132,7 +138,6 @@ static bool open_store(struct daemon *d, struct store_report *report)
 		return refuse_locked(d, pid);
 	if (err)
 		return store_unusable(d, report->text, err);
-	d->made = report->created;
 	return true;
 }
 
@@ -238,6 +243,7 @@ static bool make_mount(struct daemon *d)
 	struct mount_config mc = {.fs = d->fs,
 				  /* they wait for other nodes */
 				  .threads = c->cluster.node ? 64 : 0,
+				  .timeout_ms = c->cluster.timeout_s * 1000,
 				  .mountpoint = d->place.path,
 				  .argc = c->debug ? 4 : 3,
 				  .argv = argv,
@@ -280,6 +286,14 @@ static void start_admin(struct daemon *d)
 			vs_err_text(err));
 }
 
+static void stop_admin(struct daemon *d)
+{
+	admin_server_stop(d->admin);
+	keeper_stop(d->keeper);
+	d->admin = NULL;
+	d->keeper = NULL;
+}
+
 /* --- ends ----------------------------------------------------------------------------------- */
 
 /* Nothing may be acknowledged any more, so not even an orderly exit. */
@@ -288,7 +302,7 @@ static void device_failed(void *arg, enum vs_err err)
 	const struct daemon *d = arg;
 	char text[256];
 
-	if (vs_err_class(err) == VS_CLASS_FATAL)
+	if (err != VS_ERR_CONFIG)
 		snprintf(
 			text, sizeof text,
 			"the device under the data directory failed (%s): the daemon ends, nothing "
@@ -302,7 +316,8 @@ static void device_failed(void *arg, enum vs_err err)
 	_exit(DAEMON_DEVICE_FAILED);
 }
 
-static sigset_t end_signals(void)
+/* SIGUSR1 wakes the signal thread for a renewal; the others end the daemon. */
+static sigset_t own_signals(void)
 {
 	sigset_t set;
 
@@ -310,23 +325,108 @@ static sigset_t end_signals(void)
 	sigaddset(&set, SIGTERM);
 	sigaddset(&set, SIGINT);
 	sigaddset(&set, SIGHUP);
+	sigaddset(&set, SIGUSR1);
 	return set;
 }
+
+/* --- the replica --------------------------------------------------------------------------- */
+
+/* Taken by the signal thread, also when that is yet to start. */
+static void renew(void *arg)
+{
+	struct daemon *d = arg;
+
+	atomic_store(&d->renew, true);
+	kill(getpid(), SIGUSR1);
+}
+
+static bool open_replica(struct daemon *d)
+{
+	struct cluster_config cc = {0};
+	struct replica_config rc = {.store = d->store,
+				    .uid = geteuid(),
+				    .gid = getegid(),
+				    .failed = device_failed,
+				    .arg = d,
+				    .env = d->env,
+				    .renew = renew};
+	enum vs_err err;
+
+	if (d->config->cluster.node) {
+		clustering_config(d->config, &cc);
+		cc.session = d->session;
+		rc.cluster = &cc;
+	}
+	err = replica_open(&rc, &d->replica);
+	if (err && rc.cluster && *clustering_why())
+		return cannot_start("node %u cannot take part: %s", cc.id, clustering_why());
+	if (err)
+		return store_unusable(d, "", err);
+	d->session = replica_session(d->replica);
+	return true;
+}
+
+/* The copy takes the place of the store.  The file system, if there is one yet, is paused. */
+static void reopen(struct daemon *d)
+{
+	struct store_report report;
+
+	stop_admin(d);
+	replica_close(d->replica);
+	(void)store_close(d->store); /* it is of no use any more */
+	atomic_store(&d->renew, false);
+	if (!open_store(d, &report) || !open_replica(d))
+		_exit(DAEMON_DEVICE_FAILED);
+	if (d->fs) {
+		fs_attach(d->fs, d->replica);
+		start_admin(d);
+	}
+}
+
+static bool is_to_end(void)
+{
+	sigset_t pending;
+
+	return sigpending(&pending) || sigismember(&pending, SIGTERM) ||
+	       sigismember(&pending, SIGINT) || sigismember(&pending, SIGHUP);
+}
+
+/* Until this node has what the others have, or a signal comes. */
+static void catch_up(struct daemon *d)
+{
+	while (replica_barrier(d->replica) && !is_to_end()) {
+		if (atomic_load(&d->renew))
+			reopen(d);
+		else
+			usleep(LOCK_STEP_MS * 1000);
+	}
+}
+
+/* The mount stays, and so do open files: calls wait as they do for a majority. */
+static void take_copy(struct daemon *d)
+{
+	enum vs_err err;
+
+	fs_pause(d->fs);
+	catch_up(d);
+	err = fs_resume(d->fs);
+	if (err)
+		device_failed(d, err);
+}
+
+/* --- start and end ------------------------------------------------------------------------- */
 
 static void *wait_for_signal(void *arg)
 {
 	struct daemon *d = arg;
-	sigset_t set = end_signals();
+	sigset_t set = own_signals();
 	int sig = 0;
 
-	while (sigwait(&set, &sig))
-		;
+	while (sigwait(&set, &sig) || sig == SIGUSR1)
+		if (atomic_load(&d->renew))
+			take_copy(d);
 	if (!atomic_load(&d->ending)) {
-		if (atomic_load(&d->again))
-			sig = 0;
-		logfile(LOG_ID_STOPPING, "%s: committing and unmounting",
-			sig ? strsignal(sig)
-			    : "a copy from another node takes the place of the store");
+		logfile(LOG_ID_STOPPING, "%s: committing and unmounting", strsignal(sig));
 		if (d->mount)
 			mount_stop(d->mount);
 	}
@@ -361,53 +461,6 @@ static void limits(void)
 	umask(077);
 }
 
-/* Taken by the signal thread, also when that is yet to start. */
-static void renew(void *arg)
-{
-	struct daemon *d = arg;
-
-	atomic_store(&d->again, true);
-	kill(getpid(), SIGHUP);
-}
-
-/* A new node has nothing to show before it has its copy; a signal ends the waiting. */
-static void catch_up(struct daemon *d)
-{
-	sigset_t pending, set = end_signals();
-
-	while (replica_barrier(d->replica) && !sigpending(&pending)) {
-		for (int sig = 1; sig < NSIG; sig++)
-			if (sigismember(&set, sig) == 1 && sigismember(&pending, sig) == 1)
-				return;
-	}
-}
-
-static bool open_replica(struct daemon *d)
-{
-	struct cluster_config cc = {0};
-	struct replica_config rc = {.store = d->store,
-				    .uid = geteuid(),
-				    .gid = getegid(),
-				    .failed = device_failed,
-				    .arg = d,
-				    .env = d->env,
-				    .renew = renew};
-	enum vs_err err;
-
-	if (d->config->cluster.node) {
-		clustering_config(d->config, &cc);
-		rc.cluster = &cc;
-	}
-	err = replica_open(&rc, &d->replica);
-	if (err && rc.cluster && *clustering_why())
-		return cannot_start("node %u cannot take part: %s", cc.id, clustering_why());
-	if (err)
-		return store_unusable(d, "", err);
-	if (d->made && d->config->cluster.node && !d->config->cluster.members.count)
-		catch_up(d);
-	return true;
-}
-
 /* Everything up to serving.  False: it was said why; take_down undoes the rest. */
 static bool set_up(struct daemon *d)
 {
@@ -416,7 +469,7 @@ static bool set_up(struct daemon *d)
 	struct fs_config fc = {.durability = d->config->durability,
 			       .commit_ms = d->config->commit_s * 1000,
 			       .dirty_bytes = d->config->dirty_bytes};
-	sigset_t set = end_signals();
+	sigset_t set = own_signals();
 	enum vs_err err;
 
 	if (mountpoint_prepare(d->config, &d->place, why))
@@ -431,11 +484,17 @@ static bool set_up(struct daemon *d)
 	pthread_sigmask(SIG_BLOCK, &set, NULL);
 	if (!open_replica(d))
 		return false;
+	/* a node that joins has nothing to show before it has its copy */
+	if (report.created && *d->config->cluster.join)
+		catch_up(d);
 	fc.replica = d->replica;
 	err = fs_new(&fc, &d->fs);
 	if (err)
 		return store_unusable(d, "", err);
-	return (d->config->no_mount || make_mount(d)) && start_signals(d);
+	if (!d->config->no_mount && !make_mount(d))
+		return false;
+	start_admin(d);
+	return start_signals(d);
 }
 
 /* The opposite of set_up, from wherever it came; the first error. */
@@ -444,9 +503,8 @@ static enum vs_err take_down(struct daemon *d)
 	enum vs_err err = VS_OK, e;
 
 	systemd_notify("STOPPING=1");
-	admin_server_stop(d->admin);
-	keeper_stop(d->keeper);
 	stop_signals(d);
+	stop_admin(d);
 	if (d->mount)
 		mount_free(d->mount);
 	if (d->fs)
@@ -473,14 +531,12 @@ static enum vs_err serve(struct daemon *d)
 	return VS_OK;
 }
 
-/* From start to end, once. */
 static enum daemon_exit run(struct daemon *d)
 {
 	enum daemon_exit rc = DAEMON_OK;
 	enum vs_err err;
 
 	if (set_up(d)) {
-		start_admin(d);
 		err = serve(d);
 		if (err) {
 			logfile(LOG_ID_STOP_FAILED, "%s: %s", d->place.path, vs_err_text(err));
@@ -493,7 +549,7 @@ static enum daemon_exit run(struct daemon *d)
 		rc = DAEMON_CANNOT_START;
 	}
 	err = take_down(d);
-	if (err && !atomic_load(&d->again)) {
+	if (err) {
 		logfile(LOG_ID_STOP_FAILED, "the last commit failed: %s", vs_err_text(err));
 		rc = rc ? rc : DAEMON_CANNOT_STOP;
 	} else {
@@ -503,30 +559,26 @@ static enum daemon_exit run(struct daemon *d)
 	return rc;
 }
 
-/* The working directory has changed since the start: the same paths, absolute. */
-static void keep_places(struct config *c, const struct mountpoint *place)
+/* The daemon leaves its working directory, and reads this file again at a renewal. */
+static void make_absolute(char file[CONFIG_TLS_MAX])
 {
-	memcpy(c->data_dir, place->data_dir, sizeof c->data_dir);
-	memcpy(c->mountpoint, place->path, sizeof c->mountpoint);
-	if (c->log == CONFIG_LOG_FILE)
-		memcpy(c->log_file, place->log_file, sizeof c->log_file);
+	char path[MOUNTINFO_PATH_MAX];
+
+	if (*file && !mountinfo_absolute(file, path) && strlen(path) < CONFIG_TLS_MAX)
+		memcpy(file, path, strlen(path) + 1);
 }
 
 enum daemon_exit daemon_run(const struct config *config)
 {
 	static struct daemon d; /* large, and a failing device may ask for it at any time */
 	static struct config own;
-	enum daemon_exit rc;
 
 	vs_assert(!d.config);
 	own = *config;
+	make_absolute(own.cluster.cert);
+	make_absolute(own.cluster.key);
+	make_absolute(own.cluster.ca);
+	d.config = &own;
 	limits();
-	for (;;) {
-		d.config = &own;
-		rc = run(&d);
-		if (rc == DAEMON_CANNOT_START || !atomic_load(&d.again))
-			return rc;
-		keep_places(&own, &d.place);
-		memset(&d, 0, sizeof d);
-	}
+	return run(&d);
 }

@@ -160,7 +160,7 @@ static enum vs_err do_scrub(void)
 }
 static enum vs_err do_sweep(void)
 {
-	return object_sweep_session(s, 7);
+	return object_sweep_session(s, 7, NULL);
 }
 static enum vs_err do_gc(void)
 {

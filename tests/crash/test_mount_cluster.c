@@ -1,6 +1,6 @@
 /*
  * Three real daemons, each with a mount, and processes that write, rename and
- * read on all of them while nodes die, stop or cannot hear each other.  What was
+ * read on all of them while nodes die, stop, lag or cannot hear each other.  What was
  * acknowledged is there on every node, one order explains what everybody saw, a
  * healthy node fails no call, the trees are equal and nothing is damaged (F06, F11,
  * F34, F57, F64, F94, F95, F96; P1, P2, P4, P6).
@@ -9,6 +9,7 @@
  * VS_CASE: a pattern of cases to run, as in "test_leader_*".
  */
 #include "tests/lib/links.h"
+#include "tests/lib/plug.h"
 #include "tests/lib/rand.h"
 #include "tests/lib/testfs.h"
 #include "tests/lib/witness.h"
@@ -24,16 +25,32 @@
 
 enum {
 	NODES = 3,
+	SLOW = 3,
 	WAIT_SECONDS = 300, /* for what has to happen; as a rule it takes one */
 	TURNS = 5,          /* calls of each process that show that a node works */
 	OUT_MAX = 16384,
 };
 
 static struct testfs node[NODES + 1];
+static struct plug disk; /* of node SLOW */
 static struct links *links;
 static struct witness *witness;
 static uint64_t seed, round_number;
 static char out[OUT_MAX];
+
+static int shell(const char *format, ...) __attribute__((format(printf, 1, 2)));
+
+static int shell(const char *format, ...)
+{
+	char sh[] = "sh", dash_c[] = "-c", text[2048];
+	char *argv[] = {sh, dash_c, text, NULL};
+	va_list ap;
+
+	va_start(ap, format);
+	vsnprintf(text, sizeof text, format, ap);
+	va_end(ap);
+	return testfs_run(argv, NULL, WAIT_SECONDS);
+}
 
 /* --- nodes --- */
 
@@ -270,6 +287,63 @@ static void one_cut_one_killed(void)
 	links_set_all(links, LINK_GOOD);
 }
 
+static void let_lead(uint32_t id)
+{
+	assert_int_equal(shell("'%s/veristore-admin' -s '%s' transfer-leader %u", node[id].bin,
+			       node[id].data, id),
+			 0);
+}
+
+/* F58 */
+static void slow_disk(void)
+{
+	assert_true(plug_slow(&disk, 50));
+	let_lead(after(SLOW));
+	work_goes_on();
+	let_lead(SLOW);
+	work_goes_on();
+	assert_true(plug_slow(&disk, 0));
+}
+
+/* F57 */
+static void leader_disk_hangs(void)
+{
+	let_lead(SLOW);
+	trouble(SLOW);
+	assert_true(plug_slow(&disk, UINT32_MAX));
+	work_goes_on();
+	assert_true(plug_slow(&disk, 0));
+	kill_node(SLOW); /* it may have ended by itself */
+	start(SLOW);
+}
+
+/* Further behind than what the leader has in memory, beside bulk data (F86). */
+static void follower_lags(void)
+{
+	uint32_t id = after(leader_now());
+
+	kill_node(id);
+	assert_int_equal(shell("head -c 100M /dev/zero >'%s/bulk'", node[leader].mnt), 0);
+	start(id);
+}
+
+static bool has_copy(const void *id)
+{
+	return !shell("grep -q 'takes the place of the store' '%s/veristore.log'",
+		      node[*(const uint32_t *)id].data);
+}
+
+/* Beyond the log: it gets a whole copy, and its mount stays. */
+static void follower_rebuilt(void)
+{
+	uint32_t id = after(leader_now());
+
+	assert_int_equal(testfs_admin(&node[leader], "snapshot", out, sizeof out), 0);
+	trouble(id);
+	assert_int_equal(testfs_admin(&node[id], "rebuild", out, sizeof out), 0);
+	await("a copy", has_copy, &id);
+}
+
 /* --- a round --- */
 
 static void rounds(void (*fault)(void))
@@ -312,6 +386,10 @@ ROUNDS(leader_deaf)
 ROUNDS(bridge)
 ROUNDS(slow_links)
 ROUNDS(one_cut_one_killed)
+ROUNDS(slow_disk)
+ROUNDS(leader_disk_hangs)
+ROUNDS(follower_lags)
+ROUNDS(follower_rebuilt)
 
 /* --- the end --- */
 
@@ -324,20 +402,6 @@ static bool same_index(const void *arg)
 		if (ask(i, "applied_index") != first)
 			return false;
 	return first != UINT64_MAX;
-}
-
-static int shell(const char *format, ...) __attribute__((format(printf, 1, 2)));
-
-static int shell(const char *format, ...)
-{
-	char sh[] = "sh", dash_c[] = "-c", text[2048];
-	char *argv[] = {sh, dash_c, text, NULL};
-	va_list ap;
-
-	va_start(ap, format);
-	vsnprintf(text, sizeof text, format, ap);
-	va_end(ap);
-	return testfs_run(argv, NULL, WAIT_SECONDS);
 }
 
 /* Names, attributes and contents are the same everywhere; nothing is damaged. */
@@ -378,6 +442,8 @@ static int setup(void **state)
 	for (uint32_t i = 1; i <= NODES; i++)
 		if (!testfs_init(&node[i]))
 			return -1;
+	if (!plug_start(&disk, node[SLOW].data, seed))
+		return -1;
 	for (uint32_t i = 1; i <= NODES; i++)
 		start(i);
 	return 0;
@@ -387,6 +453,9 @@ static int setup(void **state)
 static int tidy(void **state)
 {
 	(void)state;
+	if (testfs_missing())
+		return 0;
+	(void)plug_slow(&disk, 0);
 	witness_free(witness);
 	witness = NULL;
 	links_set_all(links, LINK_GOOD);
@@ -401,6 +470,9 @@ static int tidy(void **state)
 static int teardown(void **state)
 {
 	(void)state;
+	if (node[SLOW].pid)
+		(void)testfs_kill(&node[SLOW]);
+	plug_end(&disk);
 	for (uint32_t i = 1; i <= NODES; i++)
 		if (node[i].top[0])
 			testfs_fini(&node[i]);
@@ -423,6 +495,10 @@ int main(void)
 		CASE(test_bridge),
 		CASE(test_slow_links),
 		CASE(test_one_cut_one_killed),
+		CASE(test_slow_disk),
+		CASE(test_leader_disk_hangs),
+		CASE(test_follower_lags),
+		CASE(test_follower_rebuilt),
 		cmocka_unit_test(test_all_is_equal),
 	};
 

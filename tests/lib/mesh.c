@@ -1,5 +1,6 @@
 #include "tests/lib/mesh_int.h"
 
+#include "consensus/identity.h"
 #include "engine/base/assert.h"
 #include "tests/lib/coop.h"
 
@@ -41,8 +42,11 @@ static void failed(void *arg, enum vs_err err)
 static void news(void *arg, enum node_news what, const char *text)
 {
 	const struct mesh_node *n = arg;
+	const struct mesh_config *c = &n->mesh->config;
 
-	if (getenv("TRACE"))
+	if (c->news)
+		c->news(c->arg, n->id, text);
+	else if (getenv("TRACE"))
 		fprintf(stderr, "  node %u (%d): %s\n", n->id, (int)what, text);
 }
 
@@ -56,10 +60,11 @@ static void renew(void *arg)
 static enum vs_err open_node(struct mesh_node *n)
 {
 	struct node_net net = mesh_net(n);
-	struct cluster_config cc = {.id = n->id,
+	struct cluster_config cc = {.id = n->member,
 				    .members = n->mesh->members,
 				    .timeout_ms = n->mesh->config.timeout_ms,
-				    .absent_ms = ABSENT_MS,
+				    .lease_ms = n->mesh->config.lease_ms,
+				    .absent_ms = n->mesh->config.absent_ms,
 				    .mark_ms = 100,
 				    .version = "test",
 				    .news = news,
@@ -78,6 +83,9 @@ static enum vs_err open_node(struct mesh_node *n)
 
 	if (err)
 		return err;
+	if (n->member != n->id)
+		cc.members.count = 0;
+	atomic_store(&n->renew, false);
 	rc.store = n->store;
 	err = replica_open(&rc, &n->replica);
 	if (err)
@@ -194,6 +202,39 @@ void mesh_kill_process(struct mesh *m, uint32_t id)
 {
 	switch_off(&m->node[id]);
 	env_mem_kill(m->node[id].disk);
+	mesh_hang_up(&m->node[id]);
+}
+
+static void new_disk(struct mesh_node *n)
+{
+	n->disk = env_mem_new(n->mesh->config.seed + n->member);
+	env_mem_set_speed(n->disk, 100);
+}
+
+void mesh_replace(struct mesh *m, uint32_t id)
+{
+	struct mesh_node *n = &m->node[id];
+	struct identity who = {.node = n->member + MESH_NODES,
+			       .cluster = node_cluster_of(&m->members)};
+
+	vs_assert(!n->up);
+	env_mem_free(n->disk);
+	n->member = who.node;
+	new_disk(n);
+	vs_assert(identity_write(env_mem_env(n->disk), &who) == VS_OK);
+}
+
+uint32_t mesh_member(struct mesh *m, uint32_t id)
+{
+	return m->node[id].member;
+}
+
+void mesh_stop(struct mesh *m, uint32_t id)
+{
+	struct mesh_node *n = &m->node[id];
+
+	stop(n);
+	(void)!store_close(n->store); /* it may have stopped */
 }
 
 bool mesh_wants_renewal(struct mesh *m, uint32_t id)
@@ -207,9 +248,7 @@ void mesh_renew(struct mesh *m, uint32_t id)
 
 	while (!atomic_load(&n->renew))
 		usleep(1000);
-	stop(n);
-	(void)!store_close(n->store); /* it may have stopped */
-	atomic_store(&n->renew, false);
+	mesh_stop(m, id);
 	mesh_start(m, id);
 }
 
@@ -218,11 +257,10 @@ static void init_node(struct mesh *m, uint32_t id)
 	struct mesh_node *n = &m->node[id];
 
 	n->mesh = m;
-	n->id = id;
-	n->disk = env_mem_new(m->config.seed + id);
+	n->id = n->member = id;
+	new_disk(n);
 	mutex_init(&n->mutex);
 	cond_init(&n->cond);
-	env_mem_set_speed(n->disk, 100);
 }
 
 void mesh_new_with(const struct mesh_config *config, struct mesh **out)
@@ -233,6 +271,8 @@ void mesh_new_with(const struct mesh_config *config, struct mesh **out)
 	m->config = *config;
 	if (!config->timeout_ms)
 		m->config.timeout_ms = TIMEOUT_MS;
+	if (!config->absent_ms)
+		m->config.absent_ms = ABSENT_MS;
 	m->rnd = rnd_of(config->seed);
 	mutex_init(&m->mutex);
 	for (uint32_t id = 1; id <= config->count; id++) {
@@ -379,6 +419,7 @@ void mesh_fill(struct mesh *m, uint32_t id, uint32_t bytes)
 	for (uint32_t done = 0; done < bytes; done += PIECE) {
 		txn_reset(&t);
 		t.data = bytes_of(data, PIECE);
+		t.use_reserve = true; /* whether there is room or not */
 		txn_chunk(&t, 0, PIECE, 1);
 		vs_assert(replica_propose(r, &t, &res) == VS_OK);
 	}

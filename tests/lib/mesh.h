@@ -18,6 +18,8 @@ struct mesh;
 struct mesh_config {
 	uint32_t count;      /* nodes 1..count are the first members */
 	uint32_t timeout_ms; /* of calls; 0: 60 s */
+	uint32_t lease_ms;   /* see cluster_config */
+	uint32_t absent_ms;  /* see node_config; 0: half a second */
 	uint64_t seed;       /* of disks and network */
 	/*
 	 * What stands on a node: made when it is up, ended when no call is under way
@@ -27,6 +29,10 @@ struct mesh_config {
 	void (*down)(void *arg, uint32_t id);
 	/* The node cannot go on; NULL: then the program ends, unless its disk is off. */
 	void (*failed)(void *arg, uint32_t id, enum vs_err err);
+	/* Sees each message of the Raft core that leaves a node, and what nodes log.  May be NULL.
+	 */
+	void (*sent)(void *arg, const struct raft_msg *msg);
+	void (*news)(void *arg, uint32_t id, const char *text);
 	void *arg;
 };
 
@@ -69,10 +75,19 @@ enum vs_err VS_MUST_USE mesh_try_start(struct mesh *m, uint32_t id);
 bool mesh_is_up(struct mesh *m, uint32_t id);
 
 /*
+ * A node that is down gets an empty disk, and with it another number in the group, under
+ * which somebody has to make it a member.  The functions here go on calling it id.
+ */
+void mesh_replace(struct mesh *m, uint32_t id);
+uint32_t mesh_member(struct mesh *m, uint32_t id);
+
+/*
  * Wait until the node has a whole copy of the others' state, as when it was away
  * longer than the log reaches (half a second), and start it from there.
  */
 void mesh_renew(struct mesh *m, uint32_t id);
+/* The first half of that: the node ends in order. */
+void mesh_stop(struct mesh *m, uint32_t id);
 /* Whether it has that copy. */
 bool mesh_wants_renewal(struct mesh *m, uint32_t id);
 

@@ -13,6 +13,7 @@ struct parcel;
 struct mesh_node {
 	struct mesh *mesh;
 	uint32_t id;
+	uint32_t member; /* its number in the group: id, and MESH_NODES more with each new disk */
 	struct env_mem *disk;
 	struct store *store;
 	struct replica *replica;
@@ -49,6 +50,8 @@ static inline uint64_t mesh_now_ns(void)
 
 /* The network as node n sees it. */
 struct node_net mesh_net(struct mesh_node *n);
+/* The process of n ended: the others see their connections to it close. */
+void mesh_hang_up(struct mesh_node *n);
 /* Hands over what arrives, in a thread of its own, until n->stop. */
 void *mesh_postman(void *node);
 

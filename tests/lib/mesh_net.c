@@ -14,7 +14,7 @@ struct parcel {
 	struct parcel *next;
 	uint64_t due_ns;
 	uint32_t from;
-	bool request;
+	bool request, hang_up; /* or a message */
 	uint16_t kind;
 	uint64_t token;
 	size_t head_len; /* of the message; the rest is payload */
@@ -29,9 +29,9 @@ static struct parcel *pack(const void *head, size_t head_len, const struct iovec
 
 	for (int i = 0; i < n; i++)
 		len += v[i].iov_len;
-	p = calloc(1, sizeof *p + len);
+	p = malloc(sizeof *p + len);
 	vs_assert(p);
-	p->head_len = p->len = head_len;
+	*p = (struct parcel){.head_len = head_len, .len = head_len};
 	if (head_len)
 		memcpy(p->bytes, head, head_len);
 	for (int i = 0; i < n; i++) {
@@ -91,33 +91,40 @@ static bool put(struct mesh_node *n, struct parcel *p, uint64_t late_ns)
 	return ok;
 }
 
-static bool post(struct mesh_node *from, uint32_t to, struct parcel *p)
+static bool post(struct mesh_node *from, uint32_t member, struct parcel *p)
 {
+	uint32_t to = (member - 1) % MESH_NODES + 1;
 	struct mesh_node *n = &from->mesh->node[to];
 	uint64_t late_ns[2];
 	uint32_t times;
 
 	/* the sender cannot know what is lost on the way */
-	if (to > MESH_NODES || atomic_load(&from->cut) || atomic_load(&n->cut) ||
+	if (member != n->member || atomic_load(&from->cut) || atomic_load(&n->cut) ||
 	    env_mem_is_off(from->disk)) {
 		free(p);
 		return false;
 	}
-	p->from = from->id;
+	p->from = from->member;
 	times = fate(from->mesh, from->id, to, late_ns);
-	if (!times)
+	if (!times) {
 		free(p);
+		return true;
+	}
 	if (times == 2)
 		(void)put(n, copy(p), late_ns[1]);
-	return !times || put(n, p, late_ns[0]);
+	return put(n, p, late_ns[0]);
 }
 
 static bool net_message(void *arg, const struct raft_msg *m, const struct iovec *payload, int n)
 {
+	const struct mesh_node *from = arg;
+	const struct mesh_config *c = &from->mesh->config;
 	uint8_t head[MESSAGE_LEN_MAX];
 	struct parcel *p = pack(head, message_encode(m, head, sizeof head), payload, n);
 
 	vs_assert(p->len == p->head_len + m->data_len);
+	if (c->sent && !env_mem_is_off(from->disk))
+		c->sent(c->arg, m);
 	return post(arg, m->to, p);
 }
 
@@ -155,12 +162,27 @@ struct node_net mesh_net(struct mesh_node *n)
 	return (struct node_net){net_message, net_request, net_peer, net_more, n};
 }
 
+void mesh_hang_up(struct mesh_node *n)
+{
+	for (uint32_t id = 1; id <= MESH_NODES; id++) {
+		struct parcel *p = pack(NULL, 0, NULL, 0);
+
+		p->from = n->member;
+		p->hang_up = true;
+		(void)put(&n->mesh->node[id], p, 0);
+	}
+}
+
 static void hand_over(struct mesh_node *n, struct parcel *p)
 {
 	struct node *node = replica_node(n->replica);
 	struct message_store store;
 	struct raft_msg m;
 
+	if (p->hang_up) {
+		node_contact(node, p->from, false);
+		return;
+	}
 	if (p->request) {
 		node_request(node, p->from, p->kind, p->token, bytes_of(p->bytes, p->len));
 		return;

@@ -22,12 +22,12 @@
 
 enum { PAUSE_US = 3000 };
 
-enum order_kind { ORDER_PULL, ORDER_IS_OFF, ORDER_RESTORE, ORDER_IGNORE_SYNCS };
+enum order_kind { ORDER_PULL, ORDER_IS_OFF, ORDER_RESTORE, ORDER_IGNORE_SYNCS, ORDER_SLOW };
 
 struct order {
 	enum order_kind kind;
 	enum env_mem_crash mode;
-	uint64_t number; /* k or seed */
+	uint64_t number; /* k, seed or milliseconds */
 };
 
 /* In the process that serves: its disk. */
@@ -35,6 +35,7 @@ static struct {
 	struct env_mem *m;
 	struct env *e;
 	atomic_bool ignore_syncs;
+	atomic_uint slow_ms;
 	struct mutex lock;
 	struct rnd rnd;                    /* [lock] */
 	char socket[ENV_MEM_NAME_MAX + 1]; /* [lock] the one name that is no plain file */
@@ -199,6 +200,8 @@ static int op_fsync(const char *path, int datasync, struct fuse_file_info *fi)
 	(void)path;
 	(void)datasync;
 	pause_sometimes();
+	for (uint32_t ms = 0; ms < disk.slow_ms; ms += 10)
+		usleep(10000);
 	if (!disk.ignore_syncs)
 		err = disk.e->ops->sync(file_of(fi));
 	pause_sometimes();
@@ -381,6 +384,9 @@ static bool obey(const struct order *o)
 	case ORDER_RESTORE:
 		env_mem_crash(disk.m, o->mode, o->number);
 		return true;
+	case ORDER_SLOW:
+		disk.slow_ms = (uint32_t)o->number;
+		return true;
 	case ORDER_IGNORE_SYNCS:
 		disk.ignore_syncs = true;
 		return true;
@@ -422,7 +428,7 @@ static _Noreturn void serve(const char *dir, uint64_t seed, int fd)
 		_exit(1);
 	rc = fuse_loop_mt(fuse, 0);
 	fuse_unmount(fuse);
-	_exit(rc != 0);
+	_exit(rc ? 1 : 0);
 }
 
 bool plug_start(struct plug *p, const char *dir, uint64_t seed)
@@ -479,6 +485,11 @@ bool plug_restore(struct plug *p, enum env_mem_crash mode, uint64_t seed)
 bool plug_ignore_syncs(struct plug *p)
 {
 	return tell(p, (struct order){.kind = ORDER_IGNORE_SYNCS});
+}
+
+bool plug_slow(struct plug *p, uint32_t ms)
+{
+	return tell(p, (struct order){.kind = ORDER_SLOW, .number = ms});
 }
 
 void plug_end(struct plug *p)

@@ -42,5 +42,7 @@ bool plug_restore(struct plug *p, enum env_mem_crash mode, uint64_t seed);
 /* From now on syncs of files report success and do nothing: as for a daemon that leaves them out.
  */
 bool plug_ignore_syncs(struct plug *p);
+/* Syncs of files take so much longer, also those under way. */
+bool plug_slow(struct plug *p, uint32_t ms);
 
 #endif

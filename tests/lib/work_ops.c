@@ -592,7 +592,7 @@ static enum vs_err end_session(struct work *w)
 	if (!p)
 		return VS_OK;
 	session = get_be64(p->k.b + 1);
-	err = object_sweep_session(w->s, session);
+	err = object_sweep_session(w->s, session, NULL);
 	w->index = store_last_index(w->s);
 	if (vs_err_class(err) == VS_CLASS_FATAL && err != VS_ERR_IO_READ && !w->stopped)
 		w->stopped = err;

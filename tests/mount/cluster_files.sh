@@ -16,6 +16,26 @@ for n in $(seq 9); do
 	[ "$(stat -c %s "$T/m$j/now")" = "$(stat -c %s "$T/m$k/now")" ] || fail "sizes differ"
 done
 
+# --- so it is for the admin tool
+for n in $(seq 9); do
+	i=$((n % 3 + 1)) j=$(((n + 1) % 3 + 1))
+	cl_admin "$i" kv put key "$n" >/dev/null || fail "kv put on node $i"
+	[ "$(cl_admin "$j" kv get key)" = "$n" ] || fail "kv get on node $j gives something old"
+	echo "$n" >"$T/m$i/now"
+	[ "$(cl_admin "$j" object get now)" = "$n" ] || fail "object get gives something old"
+done
+
+# --- F94: all append to one file at once, and no line is lost
+for i in 1 2 3; do
+	for n in $(seq 200); do
+		echo "$i $n" >>"$T/m$i/log"
+	done &
+done
+wait
+for i in 1 2 3; do
+	[ "$(sed -n "s/^$i //p" "$T/m1/log")" = "$(seq 200)" ] || fail "lines of node $i are lost"
+done
+
 # --- a file that is being made is nobody else's yet, and its name is taken
 # make FILE: write it and close it when $T/close is there (a shell would close a copy at once)
 make()

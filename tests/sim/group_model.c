@@ -272,15 +272,17 @@ static enum vs_err reveal(struct gm *s, const struct gm_op *op)
 	return VS_OK;
 }
 
-static enum vs_err end_session(struct gm *s, const struct gm_op *op)
+static enum vs_err discard(struct gm *s, const struct gm_op *op)
 {
-	for (int i = GM_ENTRIES; i--;) {
+	for (int i = 0; i < GM_ENTRIES; i++) {
 		const struct gm_entry e = s->entry[i];
 
-		if (e.dir && find(s, e.object)->session == op->session)
+		if (e.dir && e.object == op->tag && find(s, e.object)->session) {
 			lose(s, e.dir, e.name);
+			return VS_OK;
+		}
 	}
-	return VS_OK;
+	return VS_ERR_NOENT;
 }
 
 /* --- operations on one object --- */
@@ -412,8 +414,8 @@ bool gm_step(struct gm *s, const struct gm_op *op)
 	case GM_REVEAL:
 		err = reveal(s, op);
 		break;
-	case GM_END:
-		err = end_session(s, op);
+	case GM_DISCARD:
+		err = discard(s, op);
 		break;
 	case GM_LOOKUP:
 		return step_lookup(s, op);
@@ -465,8 +467,8 @@ bool gm_which(const uint8_t *buf, size_t len, uint32_t *content)
 /* --- text --- */
 
 static const char *const kinds[GM_KINDS] = {
-	"make",  "create",   "commit", "replace", "reveal", "unlink",   "rmdir", "rename", "link",
-	"chmod", "setxattr", "lookup", "look",    "read",   "getxattr", "list",  "end",    "tree",
+	"make",  "create",   "commit", "replace", "reveal", "unlink",   "rmdir", "rename",  "link",
+	"chmod", "setxattr", "lookup", "look",    "read",   "getxattr", "list",  "discard", "tree",
 };
 
 void gm_print(const struct gm_op *op, char *to, size_t cap)

@@ -65,7 +65,7 @@ enum gm_kind {
 	GM_READ,     /* tag has content value */
 	GM_GETXATTR, /* tag has value */
 	GM_LIST,     /* dir has `list` */
-	GM_END,      /* session is over: what it was making is gone */
+	GM_DISCARD,  /* tag, which is still being made, is gone */
 	GM_TREE,     /* everything is `tree` */
 	GM_KINDS
 };

@@ -7,9 +7,13 @@
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #define TIMEOUT_MS 2000u
+#define LEASE_MS 3000u
+#define GRACE_MS 1500u
+#define COMMIT_MS 500u
 #define PATIENCE_NS UINT64_C(60000000000)
 #define USERS_MAX 16u
 
@@ -54,7 +58,10 @@ static void node_up(void *arg, uint32_t id)
 {
 	struct group_sim *s = arg;
 	struct group_node *n = &s->node[id];
-	struct fs_config fc = {.replica = mesh_replica(s->m, id), .dirty_bytes = FS_DIRTY_MIN};
+	struct fs_config fc = {.replica = mesh_replica(s->m, id),
+			       .dirty_bytes = FS_DIRTY_MIN,
+			       .commit_ms = COMMIT_MS,
+			       .grace_ms = GRACE_MS};
 
 	vs_assert(fs_new(&fc, &n->fs) == VS_OK);
 	n->session = ++s->sessions ? s->sessions : ++s->sessions;
@@ -67,84 +74,93 @@ static void node_down(void *arg, uint32_t id)
 
 	(void)fs_free(n->fs);
 	n->fs = NULL;
-	if (!n->making)
-		return;
-	vs_assert(s->count < GROUP_HISTORY);
-	s->history[s->count] = (struct linear_op){.op = {.kind = GM_END, .session = n->session},
-						  .begin = ++s->moment,
-						  .end = UINT64_MAX};
-	n->end = ++s->count;
-	n->making = 0;
 }
 
 static void node_failed(void *arg, uint32_t id, enum vs_err err)
 {
-	group_wrong(arg, "node %u cannot go on: %s, and no fault", id, vs_err_name(err));
+	struct group_sim *s = arg;
+
+	group_event(s, "node %u cannot go on: %s", id, vs_err_name(err));
+	if (err == VS_ERR_INTERNAL || !weather_excuses(&s->weather, id))
+		group_wrong(s, "P6: node %u ends without a fault: %s", id, vs_err_name(err));
+	weather_node_failed(&s->weather, id);
+}
+
+static void node_says(void *arg, uint32_t id, const char *text)
+{
+	group_event(arg, "node %u says: %s", id, text);
+	if (strstr(text, "state at index"))
+		group_wrong(arg, "F75: node %u: %s", id, text);
 }
 
 /* --- between the rounds --- */
 
-/* Until node id has all that was acknowledged. */
-static void catch_up(struct group_sim *s, uint32_t id)
+/* Without faults step succeeds on node id before long; what: the promise that says so. */
+static void insist(struct group_sim *s, uint32_t id, enum vs_err (*step)(struct call *u),
+		   const char *what)
 {
 	uint64_t until = coop_now_ns() + PATIENCE_NS;
-	enum vs_err err = VS_ERR_STOPPED;
 
-	while (err && !s->failed) {
-		if (mesh_enter(s->m, id)) {
-			err = vfs_fresh(s->node[id].fs);
-			if (!err)
-				group_session_ended(s, id);
-			mesh_leave(s->m, id);
-		}
-		weather_tend(&s->weather);
-		if (err && coop_now_ns() > until)
-			group_wrong(s, "P6: node %u does not serve though all is good: %s", id,
-				    vs_err_name(err));
-		if (err)
-			usleep(10000);
-	}
-}
-
-/* Nothing is under way any more, and no file is left half-made. */
-static void settle(struct group_sim *s)
-{
-	weather_end(&s->weather);
-	for (uint32_t id = 1; id <= s->o.nodes; id++) {
-		if (!s->node[id].making)
-			continue;
-		mesh_kill_process(s->m, id);
-		mesh_start(s->m, id);
-	}
-	for (int round = 0; round < 2; round++) {
-		for (uint32_t id = 1; id <= s->o.nodes; id++)
-			catch_up(s, id);
-		usleep(500000);
-	}
-}
-
-static bool load_all(struct group_sim *s, struct gm *tree)
-{
-	char why[200];
-
-	for (uint32_t id = 1; id <= s->o.nodes && !s->failed; id++) {
+	while (!s->failed) {
 		enum vs_err err = VS_ERR_STOPPED;
-		struct gm have = {0};
 
+		weather_tend(&s->weather);
 		if (mesh_enter(s->m, id)) {
-			err = group_load(s, id, &have);
+			struct call u = {.s = s,
+					 .node = id,
+					 .fs = s->node[id].fs,
+					 .begin = ++s->moment};
+
+			err = vfs_fresh(u.fs);
+			if (!err)
+				err = step(&u);
 			mesh_leave(s->m, id);
 		}
-		if (err)
-			group_wrong(s, "P5: node %u: the tree cannot be read: %s", id,
+		if (!err)
+			return;
+		if (vs_err_class(err) == VS_CLASS_DAMAGE)
+			node_failed(s, id, err);
+		if (coop_now_ns() > until)
+			group_wrong(s, "%s: node %u, though all is good: %s", what, id,
 				    vs_err_name(err));
-		else if (id > 1 && memcmp(&have, tree, sizeof have) != 0) {
-			gm_difference(tree, &have, why, sizeof why);
-			group_wrong(s, "P4: nodes 1 and %u have different trees: %s", id, why);
-		}
-		*tree = have;
+		usleep(100000);
 	}
-	return !s->failed;
+}
+
+static void insist_on_all(struct group_sim *s, enum vs_err (*step)(struct call *u),
+			  const char *what)
+{
+	for (uint32_t id = 1; id <= s->o.nodes; id++)
+		insist(s, id, step, what);
+}
+
+static enum vs_err make_root(struct call *u)
+{
+	struct vfs_attr a;
+	enum vs_err err;
+
+	u->c.uid = GM_ROOT;
+	err = vfs_make(u->fs, &u->c, OBJECT_ROOT, bytes_of("root", 4), S_IFDIR | 0755, 0, &a);
+	if (!err)
+		u->s->root = a.id;
+	return err;
+}
+
+static enum vs_err load_tree(struct call *u)
+{
+	struct group_sim *s = u->s;
+	struct gm have;
+	char why[200];
+	enum vs_err err = group_load(u, &have);
+
+	if (err)
+		return err;
+	if (u->node > 1 && memcmp(&have, &s->end, sizeof have) != 0) {
+		gm_difference(&s->end, &have, why, sizeof why);
+		group_wrong(s, "P4: nodes 1 and %u have different trees: %s", u->node, why);
+	}
+	s->end = have;
+	return VS_OK;
 }
 
 /* The answers of this round and the tree that came of it have to make sense. */
@@ -200,15 +216,15 @@ static void round_of_work(struct group_sim *s)
 {
 	uint32_t busy = s->o.users;
 	struct user user[USERS_MAX];
-	pthread_t thread[USERS_MAX];
-	struct gm tree;
+	pthread_t thread[USERS_MAX] = {0};
 
+	insist(s, 1, group_data_begin, "P7: no new file");
 	s->count = 0;
 	s->room = gm_room(&s->start);
 	s->until = s->next + GROUP_ROUND;
 	if (s->until > s->o.ops + GM_FIRST_TAG)
 		s->until = s->o.ops + GM_FIRST_TAG;
-	weather_begin(&s->weather, s->m, s->o.nodes, s->o.seed + s->next, s->o.faults);
+	weather_begin(&s->weather, s->o.seed << 20 ^ s->next, s->o.faults);
 	for (uint32_t i = 0; i < s->o.users; i++) {
 		user[i] = (struct user){s, rnd_of(s->o.seed ^ (s->next + i)), &busy};
 		vs_assert(!pthread_create(&thread[i], NULL, use, &user[i]));
@@ -219,11 +235,29 @@ static void round_of_work(struct group_sim *s)
 	}
 	for (uint32_t i = 0; i < s->o.users; i++)
 		vs_assert(!pthread_join(thread[i], NULL));
-	settle(s);
-	if (s->failed || !load_all(s, &tree))
-		return;
-	check(s, &tree);
-	s->start = tree;
+	weather_end(&s->weather);
+	usleep(200000); /* what is late arrives */
+	insist_on_all(s, group_forget_all, "P6: no service");
+	for (int twice = 0; twice < 2; twice++)
+		insist_on_all(s, group_check_settled, "P6: not back in order");
+	insist_on_all(s, load_tree, "P5: the tree cannot be read");
+	insist(s, 1 + s->next / GROUP_ROUND % s->o.nodes, group_data_check,
+	       "P5: a file cannot be read");
+	if (!s->failed)
+		check(s, &s->end);
+	s->start = s->end;
+}
+
+static void all_rounds(struct group_sim *s)
+{
+	gm_init(&s->start);
+	insist(s, 1, make_root, "P6: the group does not form");
+	while (s->next < s->o.ops + GM_FIRST_TAG && !s->failed)
+		round_of_work(s);
+	insist_on_all(s, group_check_store, "E5: the store is not in order");
+	insist(s, 1, group_delete_all, "P7: deleting fails");
+	insist_on_all(s, group_forget_all, "P6: no service");
+	insist_on_all(s, group_check_empty, "F85: something is left");
 }
 
 static char *last_events(const struct group_sim *s)
@@ -243,7 +277,10 @@ bool group_sim_run(const struct group_sim_options *o, struct group_sim_result *r
 	struct group_sim *s = calloc(1, sizeof *s);
 	struct rnd rnd = rnd_of(o->seed);
 	struct mesh_config mc = {.timeout_ms = TIMEOUT_MS,
+				 .lease_ms = LEASE_MS,
 				 .seed = o->seed,
+				 .sent = group_check_message,
+				 .news = node_says,
 				 .up = node_up,
 				 .down = node_down,
 				 .failed = node_failed,
@@ -260,14 +297,15 @@ bool group_sim_run(const struct group_sim_options *o, struct group_sim_result *r
 	s->o.users = o->users ? o->users : s->o.users;
 	s->weather.say = weather_says;
 	s->weather.arg = s;
+	s->weather.nodes = s->o.nodes;
+	s->weather.victim = (uint32_t)rnd_between(&rnd, 1, s->o.nodes);
 	coop_begin(o->seed, calms[rnd_below(&rnd, 4)]);
 	for (uint32_t id = 1; id <= MESH_NODES; id++)
 		rwlock_init(&s->node[id].moving);
 	mc.count = s->o.nodes;
 	mesh_new_with(&mc, &s->m);
-	gm_init(&s->start);
-	while (s->next < o->ops + GM_FIRST_TAG && !s->failed)
-		round_of_work(s);
+	s->weather.m = s->m;
+	all_rounds(s);
 	memcpy(r->why, s->why, sizeof r->why);
 	r->last = last_events(s);
 	r->trace = coop_trace();
@@ -276,6 +314,8 @@ bool group_sim_run(const struct group_sim_options *o, struct group_sim_result *r
 	r->known = s->known;
 	r->unknown = s->unknown;
 	r->crashes = (uint32_t)s->weather.crashes;
+	for (uint32_t id = 1; id <= s->o.nodes; id++)
+		mesh_kill_process(s->m, id);
 	mesh_free(s->m);
 	for (uint32_t id = 1; id <= MESH_NODES; id++)
 		rwlock_fini(&s->node[id].moving);

@@ -11,7 +11,10 @@
  *   - P2: the content of a file is what one writer wrote, as a whole;
  *   - P3, P4: operations on names are atomic, and seen by all that begins later;
  *   - an operation without an answer happened once or not at all (F29, F97).
- * At the end everything is deleted, and nothing may be left (F85).
+ * Beside that users append to one file, update another in place and count in a third
+ * under a lock, from all nodes at once (group_sim_data.c).  Every message is checked as it
+ * leaves its node, and every store after the last round (group_sim_check.c).  Then
+ * everything is deleted, and nothing may be left (F85).
  *
  * Thread rule: one owner.
  */

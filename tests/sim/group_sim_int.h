@@ -11,6 +11,8 @@ enum {
 	GROUP_ROUND = 120,    /* operations */
 	GROUP_HISTORY = 1000, /* of one round, with those that belong to others */
 	GROUP_LATELY = 12,    /* objects that users remember */
+	GROUP_SLOTS = 8,      /* parts of the file that is updated in place */
+	GROUP_PROMISES = 4096,
 	GROUP_EVENTS = 400,
 	GROUP_EVENT_LEN = 200,
 };
@@ -24,9 +26,25 @@ struct group_object {
 struct group_node {
 	struct fs *fs;
 	uint8_t session;
-	uint32_t making;      /* files that may be left half-made */
-	uint32_t end;         /* of the session before, in the history, plus 1; 0: nothing to end */
 	struct rwlock moving; /* held for writing by who writes a file or moves a name */
+};
+
+/* The files of group_sim_data.c in this round; its operations by number % GROUP_ROUND. */
+struct group_data {
+	uint64_t log, table, counter;
+	struct group_write {
+		uint64_t file;       /* 0: no write has this number */
+		uint64_t begin, end; /* moments; end 0: not acknowledged */
+		uint32_t slot;
+	} write[GROUP_ROUND];
+	bool slot_busy[GROUP_SLOTS];
+	uint64_t count;                /* the highest that was acknowledged */
+	bool counted[GROUP_ROUND + 1]; /* all of them */
+};
+
+/* What a message said, and no later one may contradict. */
+struct group_promise {
+	uint64_t term, about, value; /* term 0: free */
 };
 
 struct group_sim {
@@ -35,8 +53,13 @@ struct group_sim {
 	struct weather weather;
 	struct group_node node[MESH_NODES + 1];
 	uint8_t sessions;
+	uint64_t root; /* the directory that the model is about */
+	struct group_data data;
+	struct group_promise promise[GROUP_PROMISES];
+	uint64_t second, messages; /* sent in that second */
 
-	struct gm start; /* of the round */
+	struct gm start, end;      /* of the round */
+	uint64_t hash, hash_index; /* a node's state after it */
 	struct linear_op history[GROUP_HISTORY];
 	uint32_t number[GROUP_HISTORY]; /* of the user's operation, for reports */
 	uint32_t count;
@@ -54,6 +77,16 @@ struct group_sim {
 	uint32_t known, unknown;
 };
 
+/* One user's operation: who, where, and its place in the history. */
+struct call {
+	struct group_sim *s;
+	struct rnd rnd;
+	uint32_t node, number;
+	uint64_t begin; /* before its node caught up with the others */
+	struct fs *fs;
+	struct vfs_call c;
+};
+
 /* --- group_sim.c */
 
 void group_event(struct group_sim *s, const char *format, ...)
@@ -66,9 +99,35 @@ void group_wrong(struct group_sim *s, const char *format, ...)
 
 /* Operation number s->next, by whoever calls; several at once. */
 void group_operation(struct group_sim *s);
-/* Node id serves: what its last session was making is gone. */
-void group_session_ended(struct group_sim *s, uint32_t id);
-/* The whole tree as node id shows it.  An error of the file system, or group_wrong. */
-enum vs_err VS_MUST_USE group_load(struct group_sim *s, uint32_t id, struct gm *out);
+/* The whole tree as the node shows it.  An error of the file system, or group_wrong. */
+enum vs_err VS_MUST_USE group_load(struct call *u, struct gm *out);
+/* False when a fault came between: the operation may have happened or not. */
+bool group_is_answer(const struct call *u, enum vs_err err);
+/* Let a moment pass between two calls, and now and then seconds. */
+void group_dawdle(struct call *u);
+
+/* --- group_sim_data.c */
+
+/* New, empty files for a round. */
+enum vs_err VS_MUST_USE group_data_begin(struct call *u);
+void group_op_append(struct call *u);
+void group_op_update(struct call *u);
+void group_op_count(struct call *u);
+/* Read the files: they have all that was acknowledged before u->begin, or group_wrong. */
+enum vs_err VS_MUST_USE group_data_check(struct call *u);
+
+/* --- group_sim_check.c; VS_ERR_BUSY: not so yet */
+
+/* For mesh_config. */
+void group_check_message(void *sim, const struct raft_msg *m);
+/* The node votes, and no session has left a half-made file or a lock. */
+enum vs_err VS_MUST_USE group_check_settled(struct call *u);
+/* Accounts of its store, checksums, and the same state as the others. */
+enum vs_err VS_MUST_USE group_check_store(struct call *u);
+enum vs_err VS_MUST_USE group_delete_all(struct call *u);
+/* As a kernel that is short of memory does. */
+enum vs_err VS_MUST_USE group_forget_all(struct call *u);
+/* After these two nothing is left. */
+enum vs_err VS_MUST_USE group_check_empty(struct call *u);
 
 #endif

@@ -6,19 +6,10 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
 static const char *const names[GM_NAMES] = {"a", "b", "c", "d", "e", "f"};
 static const char xattr[] = "user.x";
-
-/* One user's call: who, where, and its place in the history. */
-struct call {
-	struct group_sim *s;
-	struct rnd rnd;
-	uint32_t node, number;
-	uint64_t begin; /* before its node caught up with the others */
-	struct fs *fs;
-	struct vfs_call c;
-};
 
 static struct bytes text(const char *s)
 {
@@ -52,11 +43,35 @@ static bool take_room(struct group_sim *s)
 	return s->room;
 }
 
-/* The node may have died before its answer left, or not know. */
-static bool is_answer(const struct call *u, enum vs_err err)
+bool group_is_answer(const struct call *u, enum vs_err err)
 {
-	return err != VS_ERR_STOPPED && err != VS_ERR_NO_QUORUM && err != VS_ERR_TIMEOUT &&
-	       !env_mem_is_off(mesh_disk(u->s->m, u->node));
+	struct group_sim *s = u->s;
+	enum vs_err_class class = vs_err_class(err);
+	bool excused;
+
+	/* the node died before its answer left */
+	if (env_mem_is_off(mesh_disk(s->m, u->node)))
+		return false;
+	if (err == VS_ERR_NO_QUORUM || err == VS_ERR_LOST || err == VS_ERR_STOPPED)
+		excused = s->o.faults;
+	else if (class == VS_CLASS_SPACE)
+		excused = s->o.faults & WEATHER_FULL;
+	else if (class == VS_CLASS_DAMAGE || class == VS_CLASS_FATAL)
+		excused = err != VS_ERR_INTERNAL && weather_excuses(&s->weather, u->node);
+	else
+		return true;
+	if (!excused)
+		group_wrong(s, "P6: operation %u fails without a fault: %s", u->number,
+			    vs_err_name(err));
+	return false;
+}
+
+void group_dawdle(struct call *u)
+{
+	uint64_t most_us = rnd_chance(&u->rnd, 1, 40) ? 5000000 : 30000;
+
+	if (!u->s->weather.calm)
+		usleep((useconds_t)rnd_below(&u->rnd, most_us));
 }
 
 /* True: it is known what came of it. */
@@ -66,7 +81,7 @@ static bool end(struct call *u, uint32_t at, enum vs_err err)
 	struct linear_op *o = &s->history[at];
 	char line[GROUP_EVENT_LEN];
 
-	if (is_answer(u, err)) {
+	if (group_is_answer(u, err)) {
 		o->op.known = true;
 		o->op.err = err;
 		o->end = ++s->moment;
@@ -76,7 +91,11 @@ static bool end(struct call *u, uint32_t at, enum vs_err err)
 		s->unknown++;
 	}
 	gm_print(&o->op, line, sizeof line);
-	group_event(s, "%u node %u %s", u->number, u->node, line);
+	group_event(s, "%u node %u %s %s", u->number, u->node, line,
+		    o->op.known ? "" : vs_err_name(err));
+	/* P7: what is refused for want of space has not happened; but a close tries again */
+	if (err == VS_ERR_NOSPC && o->op.kind != GM_COMMIT && o->op.kind != GM_REPLACE)
+		o->op.kind = GM_KINDS;
 	return o->op.known;
 }
 
@@ -96,7 +115,7 @@ static uint8_t type_of(uint32_t mode)
 
 static uint32_t tag_of(const struct vfs_attr *a)
 {
-	return a->id == OBJECT_ROOT ? GM_ROOT : a->uid;
+	return a->uid;
 }
 
 /* Somebody saw an object. */
@@ -152,7 +171,7 @@ static uint32_t pick_name(struct call *u)
 
 static uint64_t id_of(const struct call *u, uint32_t tag)
 {
-	return tag == GM_ROOT ? OBJECT_ROOT : u->s->object[tag].id;
+	return tag == GM_ROOT ? u->s->root : u->s->object[tag].id;
 }
 
 /* --- making --- */
@@ -194,6 +213,7 @@ static enum vs_err write_file(struct call *u, struct vfs_handle *h, uint32_t at)
 	vs_assert(buf);
 	gm_fill(op->value, buf);
 	err = vfs_write(u->fs, &u->c, h, 0, buf, half, false);
+	group_dawdle(u);
 	if (!err)
 		err = vfs_write(u->fs, &u->c, h, half, buf + half, len - half, false);
 	if (err)
@@ -215,32 +235,31 @@ static void reveal(struct call *u, uint32_t dir, uint32_t name)
 static void op_create(struct call *u)
 {
 	struct gm_op op = {.kind = GM_CREATE, .tag = u->number, .type = GM_FILE, .mode = 0644};
-	struct group_node *n = &u->s->node[u->node];
 	struct vfs_handle *h;
 	struct vfs_attr a;
 	enum vs_err err;
 	uint32_t at;
+	bool known;
 
 	op.dir = pick_dir(u);
 	op.name = pick_name(u);
 	if (!take_room(u->s))
 		return;
 	at = begin(u, &op);
-	n->making++;
-	err = vfs_create(u->fs, &u->c, id_of(u, op.dir), name_of(op.name), op.mode, VFS_OPEN_WRITE,
-			 &h, &a);
-	if (end(u, at, err) && err) {
-		n->making--;
-		if (err == VS_ERR_EXIST && rnd_chance(&u->rnd, 1, 2))
-			reveal(u, op.dir, op.name);
+	err = vfs_create(u->fs, &u->c, id_of(u, op.dir), name_of(op.name), op.mode,
+			 VFS_OPEN_WRITE | VFS_OPEN_TRUNC, &h, &a);
+	known = end(u, at, err);
+	if (known && err == VS_ERR_EXIST && rnd_chance(&u->rnd, 1, 2))
+		reveal(u, op.dir, op.name);
+	if (!err) {
+		learn(u->s, &a);
+		u->begin = ++u->s->moment;
+		at = begin(u, &(struct gm_op){.kind = GM_COMMIT, .tag = op.tag, .value = op.tag});
+		err = write_file(u, h, at);
+		known = end(u, at, err) && !err;
 	}
-	if (err)
-		return;
-	learn(u->s, &a);
-	u->begin = ++u->s->moment;
-	at = begin(u, &(struct gm_op){.kind = GM_COMMIT, .tag = op.tag, .value = op.tag});
-	if (end(u, at, write_file(u, h, at)))
-		n->making--;
+	if (!known)
+		(void)begin(u, &(struct gm_op){.kind = GM_DISCARD, .tag = op.tag});
 }
 
 static void op_replace(struct call *u)
@@ -400,20 +419,57 @@ static void op_look(struct call *u)
 	end_look(u, at, err);
 }
 
+/* As cat does: in two parts, between which another node may replace or remove it (F92, F95). */
+static enum vs_err VS_MUST_USE read_parts(struct call *u, struct vfs_handle *h, uint8_t *buf,
+					  size_t *got)
+{
+	size_t more = 0;
+	enum vs_err err = vfs_read(u->fs, h, 0, buf, rnd_between(&u->rnd, 1, 20000), got);
+
+	group_dawdle(u);
+	if (!err)
+		err = vfs_read(u->fs, h, *got, buf + *got, GM_CONTENT_MAX + 1 - *got, &more);
+	*got += more;
+	return err;
+}
+
+/* As cp does, into a file without a name. */
+static enum vs_err VS_MUST_USE read_copy(struct call *u, struct vfs_handle *h, uint8_t *buf,
+					 size_t *got)
+{
+	uint64_t at = 0, n = 1;
+	struct vfs_handle *to;
+	struct vfs_attr a;
+	enum vs_err err = vfs_tmpfile(u->fs, &u->c, OBJECT_ROOT, 0600, VFS_OPEN_WRITE, &to, &a);
+
+	if (err)
+		return err;
+	for (; !err && n; at += n) {
+		err = vfs_copy(u->fs, &u->c, h, at, to, at, 1 << 17, &n);
+		group_dawdle(u);
+	}
+	if (!err)
+		err = vfs_read(u->fs, to, 0, buf, GM_CONTENT_MAX + 1, got);
+	vfs_release(u->fs, to);
+	return err;
+}
+
 /* The whole content, which somebody must have written. */
-static enum vs_err VS_MUST_USE read_file(struct group_sim *s, struct fs *fs, uint64_t id,
-					 uint32_t *content)
+static enum vs_err VS_MUST_USE read_file(struct call *u, uint64_t id, uint32_t *content)
 {
 	uint8_t *buf = malloc(GM_CONTENT_MAX + 1);
-	struct vfs_call c = {0};
+	struct group_sim *s = u->s;
 	struct vfs_handle *h;
 	size_t got = 0;
-	enum vs_err err = vfs_open(fs, &c, id, 0, &h);
+	enum vs_err err = vfs_open(u->fs, &u->c, id, 0, &h);
 
 	vs_assert(buf);
 	if (!err) {
-		err = vfs_read(fs, h, 0, buf, GM_CONTENT_MAX + 1, &got);
-		vfs_release(fs, h);
+		err = (u->number % 4 == 1 ? read_copy : read_parts)(u, h, buf, &got);
+		vfs_release(u->fs, h);
+		/* only a fault keeps a node from telling the others what it has open */
+		if (err == VS_ERR_STALE || err == VS_ERR_NOENT)
+			err = VS_ERR_LOST;
 	}
 	if (!err && !gm_which(buf, got, content))
 		group_wrong(s, "P2: object %llu has %zu bytes, as of number %u, that nobody wrote",
@@ -432,7 +488,7 @@ static void op_read(struct call *u)
 	if (!op.tag)
 		return;
 	at = begin(u, &op);
-	err = read_file(u->s, u->fs, id_of(u, op.tag), &op.value);
+	err = read_file(u, id_of(u, op.tag), &op.value);
 	u->s->history[at].op.value = op.value;
 	end_look(u, at, err);
 }
@@ -499,6 +555,14 @@ static void op_list(struct call *u)
 	end_look(u, at, err);
 }
 
+static void op_check_data(struct call *u)
+{
+	enum vs_err err = group_data_check(u);
+
+	if (group_is_answer(u, err) && err)
+		group_wrong(u->s, "P4: operation %u cannot read: %s", u->number, vs_err_name(err));
+}
+
 /* --- one operation --- */
 
 static const struct {
@@ -506,11 +570,12 @@ static const struct {
 	uint32_t weight;
 	bool moves; /* alone among the users of its node */
 } ops[] = {
-	{op_make, 14, false},   {op_create, 14, true},   {op_replace, 10, true},
-	{op_remove, 14, true},  {op_rename, 16, true},   {op_link, 5, true},
-	{op_chmod, 4, false},   {op_setxattr, 3, false}, {op_getxattr, 3, false},
-	{op_lookup, 14, false}, {op_look, 8, false},     {op_read, 10, false},
-	{op_list, 8, false},
+	{op_make, 14, false},       {op_create, 14, true},        {op_replace, 10, true},
+	{op_remove, 14, true},      {op_rename, 16, true},        {op_link, 5, true},
+	{op_chmod, 4, false},       {op_setxattr, 3, false},      {op_getxattr, 3, false},
+	{op_lookup, 14, false},     {op_look, 8, false},          {op_read, 10, false},
+	{op_list, 8, false},        {group_op_append, 14, false}, {group_op_update, 14, false},
+	{group_op_count, 8, false}, {op_check_data, 3, false},
 };
 enum { OPS = sizeof ops / sizeof *ops };
 
@@ -525,19 +590,6 @@ static uint32_t choose(struct rnd *r)
 	while (at >= ops[i].weight)
 		at -= ops[i++].weight;
 	return i;
-}
-
-/* What the last session on this node was making is gone when the node serves again. */
-void group_session_ended(struct group_sim *s, uint32_t id)
-{
-	struct group_node *n = &s->node[id];
-	struct linear_op *o = n->end ? &s->history[n->end - 1] : NULL;
-
-	if (!o)
-		return;
-	o->op.known = true;
-	o->end = ++s->moment;
-	n->end = 0;
 }
 
 static void take(struct rwlock *l, bool alone) NO_TSA
@@ -569,10 +621,8 @@ void group_operation(struct group_sim *s)
 	if (mesh_enter(s->m, u.node)) {
 		u.fs = n->fs;
 		u.begin = ++s->moment;
-		if (!vfs_fresh(u.fs)) {
-			group_session_ended(s, u.node);
+		if (!vfs_fresh(u.fs))
 			ops[what].run(&u);
-		}
 		mesh_leave(s->m, u.node);
 	}
 	give(&n->moving);
@@ -580,36 +630,34 @@ void group_operation(struct group_sim *s)
 
 /* --- everything --- */
 
-static enum vs_err VS_MUST_USE load_object(struct group_sim *s, struct fs *fs, uint64_t id,
-					   struct gm_object *o)
+static enum vs_err VS_MUST_USE load_object(struct call *u, uint64_t id, struct gm_object *o)
 {
 	struct vfs_attr a;
-	enum vs_err err = vfs_getattr(fs, id, &a);
+	enum vs_err err = vfs_getattr(u->fs, id, &a);
 
 	if (err)
 		return err;
 	*o = (struct gm_object){.tag = tag_of(&a), .mode = a.mode & 07777, .type = type_of(a.mode)};
-	learn(s, &a);
+	learn(u->s, &a);
 	if (o->type != GM_SYMLINK)
-		err = get_xattr(fs, id, &o->xattr);
+		err = get_xattr(u->fs, id, &o->xattr);
 	if (!err && o->type == GM_FILE)
-		err = read_file(s, fs, id, &o->content);
+		err = read_file(u, id, &o->content);
 	return err;
 }
 
 /* The entries of directory `tag` and their objects. */
-static enum vs_err VS_MUST_USE load_dir(struct group_sim *s, struct fs *fs, uint32_t tag,
-					struct gm *out)
+static enum vs_err VS_MUST_USE load_dir(struct call *u, uint32_t tag, struct gm *out)
 {
-	struct listing l = {.s = s, .fs = fs};
-	enum vs_err err = list(&l, tag == GM_ROOT ? OBJECT_ROOT : s->object[tag].id);
+	struct listing l = {.s = u->s, .fs = u->fs};
+	enum vs_err err = list(&l, id_of(u, tag));
 
 	for (uint32_t i = 0; i < GM_NAMES && !err; i++) {
 		struct gm_object o;
 
 		if (!l.id[i])
 			continue;
-		err = load_object(s, fs, l.id[i], &o);
+		err = load_object(u, l.id[i], &o);
 		if (err)
 			break;
 		gm_add_entry(out, tag, i, o.tag);
@@ -617,22 +665,19 @@ static enum vs_err VS_MUST_USE load_dir(struct group_sim *s, struct fs *fs, uint
 			continue;
 		gm_add_object(out, &o);
 		if (o.type == GM_DIR)
-			err = load_dir(s, fs, o.tag, out);
+			err = load_dir(u, o.tag, out);
 	}
 	return err;
 }
 
-enum vs_err group_load(struct group_sim *s, uint32_t id, struct gm *out)
+enum vs_err group_load(struct call *u, struct gm *out)
 {
-	struct fs *fs = s->node[id].fs;
 	struct gm_object o;
-	enum vs_err err = vfs_fresh(fs);
+	enum vs_err err = load_object(u, u->s->root, &o);
 
 	memset(out, 0, sizeof *out);
-	if (!err)
-		err = load_object(s, fs, OBJECT_ROOT, &o);
 	if (err)
 		return err;
 	gm_add_object(out, &o);
-	return load_dir(s, fs, GM_ROOT, out);
+	return load_dir(u, GM_ROOT, out);
 }

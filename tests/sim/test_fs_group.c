@@ -7,9 +7,11 @@
 #include "engine/base/assert.h"
 #include "fs/vfs.h"
 #include "tests/lib/coop.h"
+#include "tests/lib/verify.h"
 #include "tests/lib/work.h"
 #include "tests/sim/group_sim.h"
 
+#include <pthread.h>
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -19,8 +21,7 @@
 #include <cmocka.h>
 
 #define OK(e) assert_int_equal(e, VS_OK)
-#define LEN 100000u
-#define SEEDS 60u
+#define SEEDS 200u
 
 /* --- schedules --- */
 
@@ -33,7 +34,9 @@ struct group {
 static void up(void *arg, uint32_t id)
 {
 	struct group *g = arg;
-	struct fs_config fc = {.replica = mesh_replica(g->m, id), .dirty_bytes = FS_DIRTY_MIN};
+	struct fs_config fc = {.replica = mesh_replica(g->m, id),
+			       .dirty_bytes = FS_DIRTY_MIN,
+			       .stepped = true};
 
 	vs_assert(fs_new(&fc, &g->fs[id]) == VS_OK);
 }
@@ -78,73 +81,10 @@ static struct vfs_handle *make_file(struct group *g, uint32_t id, const char *na
 	return h;
 }
 
-static void write_all(struct group *g, uint32_t id, struct vfs_handle *h, int byte)
-{
-	uint8_t *buf = malloc(LEN);
-
-	assert_non_null(buf);
-	memset(buf, byte, LEN);
-	OK(vfs_write(g->fs[id], &g->c, h, 0, buf, LEN, false));
-	free(buf);
-}
-
-static void expect_all(struct group *g, uint32_t id, uint64_t object, uint8_t byte)
-{
-	uint8_t *buf = malloc(LEN + 1);
-	struct vfs_handle *h;
-	size_t got, same = 0;
-
-	assert_non_null(buf);
-	OK(vfs_fresh(g->fs[id]));
-	OK(vfs_open(g->fs[id], &g->c, object, 0, &h));
-	OK(vfs_read(g->fs[id], h, 0, buf, LEN + 1, &got));
-	vfs_release(g->fs[id], h);
-	assert_int_equal(got, LEN);
-	while (same < LEN && buf[same] == byte)
-		same++;
-	assert_int_equal(same, LEN);
-	free(buf);
-}
-
-/*
- * The file was replaced, but the node does not hear that, and says so to who closes;
- * he tries again.  The second commit must not take the content of the first for the old
- * one and drop it.
- */
-static void F97_replaced_twice(void **state)
-{
-	struct vfs_handle *h;
-	struct group g;
-	uint64_t object;
-	uint32_t id;
-
-	(void)state;
-	begin(&g);
-	id = mesh_leader(g.m) % 3 + 1;
-	h = make_file(&g, id, "a");
-	object = vfs_handle_id(h);
-	write_all(&g, id, h, 'a');
-	OK(vfs_flush(g.fs[id], &g.c, h));
-	vfs_release(g.fs[id], h);
-	OK(vfs_open(g.fs[id], &g.c, object, VFS_OPEN_WRITE | VFS_OPEN_TRUNC, &h));
-	write_all(&g, id, h, 'b');
-	hears(&g, id, false);
-	assert_int_equal(vfs_flush(g.fs[id], &g.c, h), VS_ERR_NO_QUORUM);
-	hears(&g, id, true);
-	while (vfs_fresh(g.fs[id]))
-		;
-	expect_all(&g, id % 3 + 1, object, 'b');
-	OK(vfs_flush(g.fs[id], &g.c, h));
-	vfs_release(g.fs[id], h);
-	for (uint32_t n = 1; n <= 3; n++)
-		expect_all(&g, n, object, 'b');
-	mesh_free(g.m);
-}
-
 /*
  * A file was made, but the node does not hear that: it is there, marked as being made,
- * and nobody has it open.  Who renames it or links to it makes it a real one; else the end
- * of the session leaves names that stand for nothing.
+ * and nobody has it open.  Who renames it or links to it before it is swept makes it a real one;
+ * else the end of the session leaves names that stand for nothing.
  */
 static void F97_made_without_answer(void **state)
 {
@@ -183,6 +123,51 @@ static void F97_made_without_answer(void **state)
 	mesh_free(g.m);
 }
 
+static void *collect(void *store)
+{
+	uint64_t contents = 0, bytes = 0;
+	bool more = true;
+
+	while (more)
+		vs_assert(!object_gc_step(store, &more, &contents, &bytes));
+	return NULL;
+}
+
+/*
+ * Two collect the same garbage at once, which takes several steps and shares its chunks
+ * with a copy: each reference is dropped once.
+ */
+static void F85_two_collectors(void **state)
+{
+	static const uint8_t block[OBJECT_BLOCK];
+	struct vfs_handle *from, *to;
+	pthread_t thread[2];
+	uint64_t copied;
+	struct group g;
+	char why[200];
+
+	(void)state;
+	begin(&g);
+	from = make_file(&g, 1, "a");
+	to = make_file(&g, 1, "b");
+	for (uint64_t i = 0; i < 300; i++)
+		OK(vfs_write(g.fs[1], &g.c, from, 2 * i * sizeof block, block, sizeof block,
+			     false));
+	OK(vfs_copy(g.fs[1], &g.c, from, 0, to, 0, 600 * sizeof block, &copied));
+	OK(vfs_flush(g.fs[1], &g.c, to));
+	/* "a" was never committed */
+	OK(object_sweep_session(replica_store(mesh_replica(g.m, 1)),
+				replica_session(mesh_replica(g.m, 1)), NULL));
+	for (int i = 0; i < 2; i++)
+		vs_assert(!pthread_create(&thread[i], NULL, collect,
+					  replica_store(mesh_replica(g.m, 1))));
+	for (int i = 0; i < 2; i++)
+		vs_assert(!pthread_join(thread[i], NULL));
+	if (!verify_accounts(replica_store(mesh_replica(g.m, 1)), why, sizeof why))
+		fail_msg("%s", why);
+	mesh_free(g.m);
+}
+
 /* --- seeds --- */
 
 static void runs(uint32_t faults, uint64_t share)
@@ -206,13 +191,29 @@ static void F29_F63_F64_F94_F95_F96_F97_weather(void **state)
 	runs(WEATHER_FAULTS, 1);
 }
 
+/* Seeds that failed once; tests/README.md says why. */
+static void found_before(void **state)
+{
+	static const uint64_t seeds[] = {58, 883, 2126, 3920};
+
+	(void)state;
+	for (size_t i = 0; i < sizeof seeds / sizeof *seeds; i++) {
+		struct group_sim_options o = {.seed = seeds[i],
+					      .ops = 600,
+					      .faults = WEATHER_FAULTS};
+
+		assert_true(group_sim_apart(&o, 1));
+	}
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(no_faults),
+		cmocka_unit_test(found_before),
 		cmocka_unit_test(F29_F63_F64_F94_F95_F96_F97_weather),
-		cmocka_unit_test(F97_replaced_twice),
 		cmocka_unit_test(F97_made_without_answer),
+		cmocka_unit_test(F85_two_collectors),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

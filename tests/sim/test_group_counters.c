@@ -115,7 +115,9 @@ static uint64_t run(uint64_t seed, struct count *c)
 					    .timeout_ms = TIMEOUT_MS,
 					    .seed = seed},
 		      &c->m);
-	weather_begin(&w, c->m, c->nodes, seed, WEATHER_FAULTS);
+	w.m = c->m;
+	w.nodes = w.victim = c->nodes;
+	weather_begin(&w, seed, WEATHER_FAIL - 1); /* disks that fail are for test_fs_group */
 	for (uint32_t i = 0; i < USERS; i++) {
 		user[i] = (struct user){c, rnd_of(seed * USERS + i)};
 		vs_assert(!pthread_create(&thread[i], NULL, use, &user[i]));
@@ -131,9 +133,11 @@ static uint64_t run(uint64_t seed, struct count *c)
 	for (uint32_t id = 1; id <= c->nodes; id++) {
 		enum vs_err err;
 
-		while (is_unknown(err = mesh_value(c->m, id, "sum", &have)))
+		while (is_unknown(err = mesh_value(c->m, id, "sum", &have))) {
+			weather_tend(&w);
 			if (coop_now_ns() > UINT64_C(100000000000))
 				wrong(c, "P6: no quorum with all nodes there", (int64_t)err, 0, 0);
+		}
 		if (err || have < c->done || have > c->done + c->unknown || (id > 1 && have != end))
 			wrong(c, "at the end", have, c->done, c->done + c->unknown);
 		end = have;

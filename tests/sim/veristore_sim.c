@@ -44,6 +44,12 @@ static const struct fault group_faults[] = {
 	{"pause", WEATHER_PAUSE},
 	{"clock", WEATHER_CLOCK},
 	{"slow", WEATHER_SLOW},
+	{"fail", WEATHER_FAIL},
+	{"full", WEATHER_FULL},
+	{"read", WEATHER_READ},
+	{"rot", WEATHER_ROT},
+	{"gone", WEATHER_GONE},
+	{"admin", WEATHER_ADMIN},
 	{"all", WEATHER_FAULTS},
 	{"none", 0},
 	{NULL, 0},
@@ -60,6 +66,7 @@ static const char usage[] =
 	"  --faults LIST  those allowed, with commas, all or none (all), or their sum\n"
 	"                 one node: kill power read garble write sync space memory rot hang\n"
 	"                 a group: kill power together cut parts loss pause clock slow\n"
+	"                 fail full read rot gone admin\n"
 	"  --only LIST    only these operations, as a failing run prints them\n"
 	"  --trace        print every operation\n"
 	"  --keep         do not make a failing run shorter\n";

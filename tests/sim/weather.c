@@ -1,6 +1,8 @@
 #include "tests/sim/weather.h"
 
+#include "consensus/identity.h"
 #include "engine/base/assert.h"
+#include "engine/record.h"
 #include "tests/lib/coop.h"
 
 #include <stdarg.h>
@@ -8,6 +10,7 @@
 #include <unistd.h>
 
 #define MS UINT64_C(1000000)
+#define FAILURES_MAX 2u /* of the victim, until its disk is replaced */
 
 static void say(struct weather *w, const char *format, ...) __attribute__((format(printf, 2, 3)));
 
@@ -16,8 +19,6 @@ static void say(struct weather *w, const char *format, ...)
 	char text[120];
 	va_list ap;
 
-	if (!w->say)
-		return;
 	va_start(ap, format);
 	vsnprintf(text, sizeof text, format, ap);
 	va_end(ap);
@@ -37,6 +38,36 @@ static uint64_t a_while(struct weather *w, uint64_t ms_max)
 
 /* --- nodes that end and begin --- */
 
+static void sync_takes(void *arg, const char *name)
+{
+	struct weather_node *n = arg;
+
+	(void)name;
+	if (n->sync_ms)
+		usleep((useconds_t)rnd_below(&n->w->rnd, n->sync_ms * 1000));
+}
+
+/* One of the next calls of these kinds (enum env_mem_io) fails. */
+static void fail_soon(struct weather *w, uint32_t id, int calls, enum env_mem_fail how)
+{
+	struct env_mem *disk = mesh_disk(w->m, id);
+
+	env_mem_fail_at(disk, 0, ENV_MEM_FAIL_NONE);
+	env_mem_fail_mask(disk, calls);
+	env_mem_fail_at(disk, rnd_between(&w->rnd, 1, 40), how);
+}
+
+bool weather_excuses(const struct weather *w, uint32_t id)
+{
+	return w->node[id].hurt || (id == w->victim && w->rotten);
+}
+
+void weather_node_failed(struct weather *w, uint32_t id)
+{
+	w->node[id].failed = true;
+	w->failures += id == w->victim && w->rotten;
+}
+
 static void end_node(struct weather *w, uint32_t id, bool power)
 {
 	static const enum env_mem_crash modes[] = {ENV_MEM_LOSE, ENV_MEM_BLOCKS, ENV_MEM_TORN,
@@ -49,22 +80,34 @@ static void end_node(struct weather *w, uint32_t id, bool power)
 	else
 		mesh_kill_process(w->m, id);
 	w->node[id].begin_ns = coop_now_ns() + a_while(w, 4000);
+	w->node[id].hurt = w->node[id].failed = false;
 	w->crashes++;
 }
 
-static void begin_node(struct weather *w, uint32_t id, bool calm)
+static void replace_victim(struct weather *w)
 {
-	struct env_mem *disk = mesh_disk(w->m, id);
-	bool dies = !calm && w->every[0] + w->every[1] && rnd_chance(&w->rnd, 1, 6);
+	mesh_replace(w->m, w->victim);
+	say(w, "node %u has a new disk and is %u now", w->victim, mesh_member(w->m, w->victim));
+	env_mem_set_sync_hook(mesh_disk(w->m, w->victim), sync_takes, &w->node[w->victim]);
+	w->rotten = false;
+	w->failures = 0;
+}
+
+static void begin_node(struct weather *w, uint32_t id)
+{
 	enum vs_err err;
 
-	if (dies)
-		env_mem_fail_at(disk, rnd_between(&w->rnd, 1, 60), ENV_MEM_FAIL_POWER);
+	if (id == w->victim && w->failures >= FAILURES_MAX)
+		replace_victim(w);
+	if (!w->calm && w->every[0] + w->every[1] && rnd_chance(&w->rnd, 1, 6))
+		fail_soon(w, id, ENV_MEM_CHANGES, ENV_MEM_FAIL_POWER);
 	err = mesh_try_start(w->m, id);
 	say(w, "node %u starts: %s", id, vs_err_name(err));
-	vs_assert(!err || env_mem_is_off(disk));
-	if (err)
-		end_node(w, id, w->every[1] && rnd_chance(&w->rnd, 1, 2));
+	if (!err)
+		return;
+	vs_assert(env_mem_is_off(mesh_disk(w->m, id)) || weather_excuses(w, id)); /* P7, P9 */
+	weather_node_failed(w, id);
+	end_node(w, id, w->every[1] && rnd_chance(&w->rnd, 1, 2));
 }
 
 /* --- faults, one function each, in the order of enum weather_fault --- */
@@ -76,8 +119,7 @@ static void fault_kill(struct weather *w)
 
 	w->node[id].power = false;
 	if (mesh_is_up(w->m, id))
-		env_mem_fail_at(mesh_disk(w->m, id), rnd_between(&w->rnd, 1, 30),
-				ENV_MEM_FAIL_POWER);
+		fail_soon(w, id, ENV_MEM_CHANGES, ENV_MEM_FAIL_POWER);
 }
 
 static void fault_power(struct weather *w)
@@ -86,15 +128,15 @@ static void fault_power(struct weather *w)
 
 	w->node[id].power = true;
 	if (mesh_is_up(w->m, id))
-		env_mem_fail_at(mesh_disk(w->m, id), rnd_between(&w->rnd, 1, 30),
-				ENV_MEM_FAIL_POWER);
+		fail_soon(w, id, ENV_MEM_CHANGES, ENV_MEM_FAIL_POWER);
 }
 
 static void fault_all(struct weather *w)
 {
 	say(w, "the power of all nodes goes");
 	for (uint32_t id = 1; id <= w->nodes; id++)
-		env_mem_power_off(mesh_disk(w->m, id));
+		if (mesh_is_up(w->m, id))
+			env_mem_power_off(mesh_disk(w->m, id));
 	for (uint32_t id = 1; id <= w->nodes; id++)
 		if (mesh_is_up(w->m, id))
 			end_node(w, id, true);
@@ -106,7 +148,7 @@ static void fault_cut(struct weather *w)
 
 	say(w, "node %u is cut off", id);
 	mesh_cut(w->m, id, true);
-	w->node[id].heal_ns = coop_now_ns() + a_while(w, 5000);
+	w->node[id].heal_ns = coop_now_ns() + a_while(w, 10000);
 }
 
 static void fault_parts(struct weather *w)
@@ -139,7 +181,7 @@ static void fault_loss(struct weather *w)
 static void fault_pause(struct weather *w)
 {
 	uint32_t id = any(w);
-	uint64_t ns = a_while(w, 3000);
+	uint64_t ns = a_while(w, 6000);
 
 	say(w, "node %u stands still for %u ms", id, (unsigned)(ns / MS));
 	coop_pause(id, ns);
@@ -159,44 +201,242 @@ static void fault_slow(struct weather *w)
 	struct weather_node *n = &w->node[any(w)];
 
 	n->sync_ms = ms[rnd_below(&w->rnd, 5)];
+	n->hurt |= n->sync_ms > 1000; /* many such in a row are a disk that hangs */
 	say(w, "syncs of node %u take up to %u ms", (unsigned)(n - w->node), (unsigned)n->sync_ms);
 }
 
-static void (*const fault[WEATHER_KINDS])(struct weather *w) = {
-	fault_kill, fault_power, fault_all,   fault_cut,  fault_parts,
-	fault_loss, fault_pause, fault_clock, fault_slow,
+static void fault_fail(struct weather *w)
+{
+	uint32_t id = any(w);
+	int calls = rnd_chance(&w->rnd, 1, 2) ? ENV_MEM_SYNC : ENV_MEM_CHANGES;
+
+	say(w, "the disk of node %u is about to fail", id);
+	w->node[id].hurt = true;
+	fail_soon(w, id, calls, rnd_chance(&w->rnd, 1, 2) ? ENV_MEM_FAIL_ONCE : ENV_MEM_FAIL_ON);
+}
+
+/* Something else takes all that is free. */
+static void fault_full(struct weather *w)
+{
+	uint32_t id = any(w);
+
+	if (!mesh_is_up(w->m, id))
+		return;
+	say(w, "the disk of node %u is full", id);
+	env_mem_set_capacity(mesh_disk(w->m, id), 1);
+	w->node[id].room_ns = coop_now_ns() + a_while(w, 4000);
+}
+
+static void fault_read(struct weather *w)
+{
+	/* at a start a wrong bit is as good as one at rest: see is_vouched */
+	bool garble = mesh_is_up(w->m, w->victim) && rnd_chance(&w->rnd, 1, 2);
+
+	say(w, "a read of node %u is about to go wrong", w->victim);
+	w->node[w->victim].hurt = true;
+	fail_soon(w, w->victim, ENV_MEM_READ, garble ? ENV_MEM_FAIL_GARBLE : ENV_MEM_FAIL_ONCE);
+}
+
+struct pick {
+	struct rnd *rnd;
+	uint32_t seen;
+	uint64_t size;
+	char name[ENV_MEM_NAME_MAX + 1];
 };
+
+static void pick_file(void *arg, const char *name, uint64_t size)
+{
+	struct pick *p = arg;
+
+	if (!size || !strcmp(name, IDENTITY_FILE) || rnd_below(p->rnd, ++p->seen))
+		return;
+	snprintf(p->name, sizeof p->name, "%s", name);
+	p->size = size;
+}
+
+/* Most of a file is not in use: a byte that is not zero, if one is found. */
+static uint64_t pick_byte(struct env_mem *disk, const struct pick *p)
+{
+	uint64_t off = 0;
+	uint8_t byte = 0;
+
+	for (int i = 0; i < 200 && !byte; i++) {
+		off = rnd_below(p->rnd, p->size);
+		(void)env_mem_peek(disk, p->name, &byte, 1, off);
+	}
+	return off;
+}
+
+/*
+ * Whether durable records behind this byte of a log file say that it was synced.  Damage to
+ * the very last write is survived only while the others are there (F60 in tests/scenario).
+ */
+static bool is_vouched(struct env_mem *disk, const struct pick *p, uint64_t off)
+{
+	struct record r, last = {.segment = 0};
+	uint32_t syncs = 0;
+
+	for (uint64_t at = RECORD_BLOCK; at < p->size; at += RECORD_BLOCK) {
+		uint8_t head[LOG_RECORD_HEADER];
+
+		if (env_mem_peek(disk, p->name, head, sizeof head, at) < sizeof head ||
+		    !record_decode(head, &r) || r.segment < last.segment)
+			continue;
+		syncs += at > off && (r.synced != last.synced || r.type == LOG_VALUE);
+		last = r;
+	}
+	return syncs >= 3;
+}
+
+static void fault_rot(struct weather *w)
+{
+	struct env_mem *disk = mesh_disk(w->m, w->victim);
+	uint64_t what = rnd_below(&w->rnd, 16);
+	struct pick p = {.rnd = &w->rnd};
+
+	env_mem_each_file(disk, pick_file, &p);
+	if (!p.seen)
+		return;
+	w->rotten = true;
+	if (what == 0) {
+		say(w, "node %u: a write to its tree will be lost", w->victim);
+		(void)env_mem_lose_next(disk, "tree");
+	} else if (what == 1) {
+		say(w, "node %u: a write to its tree will go elsewhere", w->victim);
+		(void)env_mem_misdirect_next(disk, "tree", TREE_PAGE);
+	} else if (what == 2) {
+		say(w, "node %u: %s is missing", w->victim, p.name);
+		(void)!env_mem_env(disk)->ops->unlink(env_mem_env(disk), p.name);
+	} else {
+		uint64_t off = pick_byte(disk, &p);
+
+		if (!strncmp(p.name, "log/", 4) && !is_vouched(disk, &p, off))
+			return;
+		say(w, "node %u: a bit of %s flips at %llu", w->victim, p.name,
+		    (unsigned long long)off);
+		(void)env_mem_flip(disk, p.name, off, (uint8_t)(1u << what % 8));
+	}
+}
+
+static void fault_gone(struct weather *w)
+{
+	w->failures = FAILURES_MAX;
+	end_node(w, w->victim, true);
+}
+
+static void fault_admin(struct weather *w)
+{
+	w->chores += 3;
+}
+
+static const struct {
+	void (*strike)(struct weather *w);
+	uint32_t every; /* steps, when it is most frequent */
+} fault[WEATHER_KINDS] = {
+	{fault_kill, 30},  {fault_power, 30}, {fault_all, 120},  {fault_cut, 30},
+	{fault_parts, 30}, {fault_loss, 30},  {fault_pause, 30}, {fault_clock, 30},
+	{fault_slow, 30},  {fault_fail, 60},  {fault_full, 60},  {fault_read, 15},
+	{fault_rot, 15},   {fault_gone, 240}, {fault_admin, 8},
+};
+
+/* --- the operator: a thread, since his commands wait --- */
+
+static void chore(struct weather *w, uint32_t id, struct replica *r)
+{
+	uint64_t what = rnd_below(&w->rnd, 8);
+	struct store_scrub_result scrub;
+	struct store_gc_result gc;
+	enum vs_err err;
+
+	if (what == 0) {
+		err = node_transfer(replica_node(r), mesh_member(w->m, any(w)));
+		say(w, "node %u: transfer-leader: %s", id, vs_err_name(err));
+	} else if (what == 1) {
+		err = store_gc(replica_store(r), NULL, &gc);
+		say(w, "node %u: gc: %s", id, vs_err_name(err));
+		vs_assert(!gc.leaked_chunks); /* F85 */
+	} else if (what == 2) {
+		err = store_scrub(replica_store(r), NULL, &scrub);
+		say(w, "node %u: scrub: %s", id, err ? vs_err_name(err) : scrub.first_error);
+		vs_assert(err || !scrub.errors || weather_excuses(w, id)); /* P5 */
+	} else if (what == 3 && id == w->victim) {
+		say(w, "node %u: rebuild: %s", id, vs_err_name(replica_rebuild(r)));
+	} else {
+		say(w, "node %u: snapshot: %s", id,
+		    vs_err_name(store_checkpoint(replica_store(r), NULL)));
+	}
+}
+
+static bool is_enrolled(struct weather *w)
+{
+	return w->enrolled == mesh_member(w->m, w->victim);
+}
+
+/* The victim's earlier numbers leave the group, its present one enters. */
+static void enrol(struct weather *w, struct node *n)
+{
+	struct member m = {.id = mesh_member(w->m, w->victim),
+			   .role = MEMBER_LEARNER,
+			   .promote = true};
+	enum vs_err err = node_barrier(n);
+
+	for (uint32_t old = w->victim; old < m.id && !err; old += MESH_NODES)
+		err = node_member_remove(n, old);
+	if (!err)
+		err = node_member_set(n, &m);
+	say(w, "member add %u: %s", m.id, vs_err_name(err));
+	if (!err)
+		w->enrolled = m.id;
+}
+
+static void operate(struct weather *w)
+{
+	uint32_t id = any(w);
+	struct replica *r = mesh_enter(w->m, id);
+
+	if (!r)
+		return;
+	if (!is_enrolled(w) && id != w->victim) {
+		enrol(w, replica_node(r));
+	} else if (w->chores && !w->calm) {
+		w->chores--;
+		chore(w, id, r);
+	}
+	mesh_leave(w->m, id);
+}
+
+static void *operator_main(void *arg)
+{
+	struct weather *w = arg;
+
+	while (!w->calm) {
+		operate(w);
+		usleep(50000);
+	}
+	return NULL;
+}
 
 /* --- the course of things --- */
 
-static void sync_takes(void *arg, const char *name)
+void weather_begin(struct weather *w, uint64_t seed, uint32_t faults)
 {
-	struct weather_node *n = arg;
-
-	(void)name;
-	if (n->sync_ms)
-		usleep((useconds_t)rnd_below(&n->w->rnd, n->sync_ms * 1000));
-}
-
-void weather_begin(struct weather *w, struct mesh *m, uint32_t nodes, uint64_t seed,
-		   uint32_t faults)
-{
-	w->m = m;
-	w->nodes = nodes;
 	w->rnd = rnd_of(seed ^ 0x7ea7);
 	for (int i = 0; i < WEATHER_KINDS; i++) {
 		bool on = rnd_chance(&w->rnd, 1, 2);
-		uint32_t every = (uint32_t)30 << rnd_below(&w->rnd, 6);
+		uint32_t every = fault[i].every << rnd_below(&w->rnd, 6);
 
 		/* the others are as they would be with all of them */
 		w->every[i] = on && faults & 1u << i ? every : 0;
 	}
-	w->every[2] *= 4;
-	memset(w->node, 0, sizeof w->node);
-	for (uint32_t id = 1; id <= nodes; id++) {
+	for (uint32_t id = 1; id <= w->nodes; id++) {
 		w->node[id].w = w;
-		env_mem_set_sync_hook(mesh_disk(m, id), sync_takes, &w->node[id]);
+		env_mem_set_sync_hook(mesh_disk(w->m, id), sync_takes, &w->node[id]);
 	}
+	if (!w->enrolled)
+		w->enrolled = w->victim;
+	w->chores = 0;
+	w->calm = false;
+	vs_assert(!pthread_create(&w->operator_thread, NULL, operator_main, w));
 }
 
 static void heal(struct weather *w, uint32_t id)
@@ -210,56 +450,57 @@ static void heal(struct weather *w, uint32_t id)
 }
 
 /* What goes on by itself. */
-static void tend(struct weather *w, uint32_t id, bool calm)
+static void tend(struct weather *w, uint32_t id)
 {
 	struct weather_node *n = &w->node[id];
-	uint64_t now = coop_now_ns();
+	uint64_t now = w->calm ? UINT64_MAX : coop_now_ns();
 
 	if (n->heal_ns && n->heal_ns <= now) {
 		say(w, "node %u is connected again", id);
 		heal(w, id);
 	}
+	if (n->room_ns && n->room_ns <= now) {
+		say(w, "the disk of node %u has room again", id);
+		env_mem_set_capacity(mesh_disk(w->m, id), 0);
+		n->room_ns = 0;
+	}
 	if (!mesh_is_up(w->m, id)) {
-		if (n->begin_ns <= now || calm)
-			begin_node(w, id, calm);
-	} else if (env_mem_is_off(mesh_disk(w->m, id))) {
+		if (n->begin_ns <= now)
+			begin_node(w, id);
+	} else if (n->failed || env_mem_is_off(mesh_disk(w->m, id))) {
 		end_node(w, id, n->power);
 	} else if (mesh_wants_renewal(w->m, id)) {
-		say(w, "node %u takes a copy of the others' state", id);
-		mesh_renew(w->m, id);
+		mesh_stop(w->m, id);
+		begin_node(w, id);
 	}
 }
 
 void weather_tend(struct weather *w)
 {
 	for (uint32_t id = 1; id <= w->nodes; id++)
-		tend(w, id, true);
+		tend(w, id);
+	if (w->calm && !is_enrolled(w))
+		operate(w);
 }
 
 void weather_step(struct weather *w)
 {
-	for (uint32_t id = 1; id <= w->nodes; id++)
-		tend(w, id, false);
+	weather_tend(w);
 	for (int i = 0; i < WEATHER_KINDS; i++)
 		if (w->every[i] && rnd_chance(&w->rnd, 1, w->every[i]))
-			fault[i](w);
+			fault[i].strike(w);
 }
 
 void weather_end(struct weather *w)
 {
 	say(w, "everything is good from now on");
+	w->calm = true;
 	for (uint32_t id = 1; id <= w->nodes; id++) {
-		heal(w, id);
-		env_mem_set_speed(mesh_disk(w->m, id), 100);
-		w->node[id].sync_ms = 0;
 		coop_pause(id, 0);
-		if (!env_mem_is_off(mesh_disk(w->m, id)))
-			env_mem_fail_at(mesh_disk(w->m, id), 0, ENV_MEM_FAIL_NONE);
+		env_mem_set_speed(mesh_disk(w->m, id), 100);
+		env_mem_fail_at(mesh_disk(w->m, id), 0, ENV_MEM_FAIL_NONE);
+		w->node[id].sync_ms = 0;
+		tend(w, id);
 	}
-	for (uint32_t id = 1; id <= w->nodes; id++) {
-		if (mesh_is_up(w->m, id) && env_mem_is_off(mesh_disk(w->m, id)))
-			end_node(w, id, false);
-		while (!mesh_is_up(w->m, id) || mesh_wants_renewal(w->m, id))
-			tend(w, id, true);
-	}
+	vs_assert(!pthread_join(w->operator_thread, NULL));
 }

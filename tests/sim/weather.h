@@ -1,6 +1,11 @@
 /*
  * weather: what happens to the nodes of a mesh, drawn from a seed: they die,
- * stand still and come back, their network and clocks are bad.
+ * stand still and come back, their network, disks and clocks are bad, and an
+ * operator works on them meanwhile.
+ *
+ * Faults that destroy what a disk holds strike one node only, the victim, so that
+ * a majority keeps what it acknowledged.  When the victim cannot go on it is
+ * replaced as the manual says: an empty disk, a new number.
  *
  * How often each fault comes is drawn, too, so that some runs have none of a
  * kind and some have many.
@@ -13,6 +18,8 @@
 #include "tests/lib/mesh.h"
 #include "tests/lib/rand.h"
 
+#include <pthread.h>
+
 enum weather_fault {
 	WEATHER_KILL = 1,    /* a process ends at some call of its disk */
 	WEATHER_POWER = 2,   /* the power of a node goes: unsynced blocks are kept, lost or torn */
@@ -23,35 +30,56 @@ enum weather_fault {
 	WEATHER_PAUSE = 64,  /* a node stands still for a while */
 	WEATHER_CLOCK = 128, /* clocks are fast or slow */
 	WEATHER_SLOW = 256,  /* disks are slow, some hang for seconds */
-	WEATHER_FAULTS = 511,
+	WEATHER_FAIL = 512,  /* a write or a sync fails, once or from then on */
+	WEATHER_FULL = 1024, /* a disk is full for a while */
+	WEATHER_READ = 2048, /* the victim: a read fails, or gives a wrong bit */
+	WEATHER_ROT = 4096, /* the victim: bits flip at rest, writes go astray, a file is missing */
+	WEATHER_GONE = 8192,   /* the victim: its disk is lost */
+	WEATHER_ADMIN = 16384, /* checkpoint, gc, scrub, transfer of leadership, rebuild */
+	WEATHER_FAULTS = 32767,
 };
-#define WEATHER_KINDS 9
+#define WEATHER_KINDS 15
 
 struct weather {
+	/* The owner sets these, and the rest to zero. */
 	struct mesh *m;
-	uint32_t nodes;
+	uint32_t nodes, victim;
+	void (*say)(void *arg, const char *text); /* what happens */
+	void *arg;
+
 	struct rnd rnd;
 	uint32_t every[WEATHER_KINDS]; /* one step in so many; 0: never */
 	struct weather_node {
 		struct weather *w;
-		uint64_t begin_ns,
-			heal_ns;  /* when it starts again, when its links are good again */
-		uint64_t sync_ms; /* how long a sync takes, at most */
-		bool power;       /* what happens when its disk goes off */
+		uint64_t begin_ns; /* when it starts again */
+		uint64_t heal_ns;  /* when its links are good again */
+		uint64_t room_ns;  /* when its disk has room again; 0: it has */
+		uint64_t sync_ms;  /* how long a sync takes, at most */
+		bool power;        /* what happens when its disk goes off */
+		bool hurt;         /* its disk gave it a reason to end, in this life */
+		bool failed;       /* it cannot go on */
 	} node[MESH_NODES + 1];
+	bool rotten;       /* the victim's disk may hold damage */
+	uint32_t failures; /* of the victim with that disk */
+	uint32_t chores;   /* for the operator to do */
+	uint32_t enrolled; /* the victim's number in the group as the operator last made it */
+	bool calm;
+	pthread_t operator_thread;
 	uint64_t crashes;
-	void (*say)(void *arg, const char *text); /* what happens, NULL: nobody listens */
-	void *arg;
 };
 
 /* faults: those allowed. */
-void weather_begin(struct weather *w, struct mesh *m, uint32_t nodes, uint64_t seed,
-		   uint32_t faults);
+void weather_begin(struct weather *w, uint64_t seed, uint32_t faults);
 /* The next thing happens, or none; every 10 ms or so. */
 void weather_step(struct weather *w);
 /* Only what goes on by itself: nodes that want to be started again are. */
 void weather_tend(struct weather *w);
-/* Everything is good from now on, and all nodes are up. */
+/* No more faults: weather_tend brings all nodes back. */
 void weather_end(struct weather *w);
+
+/* Whether the disk of node id may be the reason for an error of input, output or damage. */
+bool weather_excuses(const struct weather *w, uint32_t id);
+/* Node id cannot go on: it is ended and started again. */
+void weather_node_failed(struct weather *w, uint32_t id);
 
 #endif

@@ -122,7 +122,7 @@ static void locks_end_with_session(void **state)
 	l.flock = true;
 	OK(lock_take(w.fs, &w.c, 77, &l));
 	l.flock = false;
-	OK(object_sweep_session(w.store, replica_session(*state)));
+	OK(object_sweep_session(w.store, replica_session(*state), NULL));
 	OK(lock_test(w.fs, 77, &l, &there));
 	OK(lock_take(w.fs, &w.c, 77, &l));
 	lock_close(w.fs, 77, 1, false);

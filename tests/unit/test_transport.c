@@ -102,7 +102,7 @@ static void sizes(void **state)
  * A peer that does not read: sending never blocks, is refused at some point,
  * and what was accepted arrives in order once the peer goes on.
  */
-static void slow_peer(void **state)
+static void F86_slow_peer(void **state)
 {
 	static uint8_t body[TRANSPORT_SMALL + 1000];
 	struct raft_msg m = {
@@ -349,6 +349,34 @@ static void bad_peers(void **state)
 	END_WAIT(&a, a.requests == 1);
 }
 
+/* Nodes that would apply an entry differently never exchange one. */
+static void F88_other_version(void **state)
+{
+	(void)state;
+	for (int protocol = 0; protocol < 2; protocol++) {
+		struct frame_hello h = {.cluster = 99,
+					.from = 3,
+					.to = 1,
+					.store_id = 4,
+					.format = SUPERBLOCK_FORMAT + !protocol,
+					.addr = "127.0.0.1:1"};
+		uint8_t buf[FRAME_HELLO_MAX];
+		size_t len = frame_hello_encode(&h, buf);
+		int fd = raw();
+		ssize_t got;
+
+		buf[4] = (uint8_t)(buf[4] + protocol);
+		put_le32(buf + 92, checksum_crc32c(buf, 92));
+		assert_int_equal(write(fd, buf, len), len);
+		got = recv(fd, buf, sizeof buf, MSG_WAITALL); /* until it hangs up */
+		assert_true(got > 0);
+		assert_int_equal(frame_hello_decode(bytes_of(buf, (size_t)got), &h), VS_OK);
+		assert_int_equal(h.verdict, FRAME_OTHER_VERSION);
+		close(fd);
+	}
+	end_said(&a, "another protocol version or disk format");
+}
+
 /* More silent callers than there is room: a node still gets in. */
 static void crowd(void **state)
 {
@@ -368,12 +396,13 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		T(messages_and_requests),
 		T(sizes),
-		T(slow_peer),
+		T(F86_slow_peer),
 		T(peer_restarts),
 		T(seed),
 		T(refused),
 		T(bad_config),
 		T(bad_peers),
+		T(F88_other_version),
 		T(crowd),
 	};
 #undef T

@@ -32,9 +32,12 @@ static void expect(struct mesh *m, uint32_t id, int64_t want)
 	int64_t have = -1;
 	enum vs_err err;
 
-	do
+	err = mesh_value(m, id, "a", &have);
+	/* whether entries come or a whole copy depends on who leads */
+	if (err == VS_ERR_NO_QUORUM) {
+		mesh_renew(m, id);
 		err = mesh_value(m, id, "a", &have);
-	while (err == VS_ERR_NO_QUORUM); /* a busy machine */
+	}
 	OK(err);
 	assert_int_equal(have, want);
 }

@@ -1,5 +1,5 @@
 /*
- * test_node: three nodes in one process, with their threads, on disks in
+ * test_node: three nodes in one process, with threads that take turns, on disks in
  * memory: what a group promises while nodes are cut off, killed and come back.
  */
 #include "engine/base/assert.h"
@@ -372,14 +372,44 @@ static void diverged(void **state)
 	mesh_free(m);
 }
 
+static void note_grant(void *granted, const struct raft_msg *msg)
+{
+	if (msg->type == MESSAGE_VOTE_RESP && !(msg->flags & MESSAGE_REJECT) && msg->from == 1)
+		((bool *)granted)[msg->to] = true;
+}
+
+/* Two candidates of one term ask node 1, which loses power between them. */
+static void F01_vote_is_kept(void **state)
+{
+	struct raft_msg ask = {.type = MESSAGE_VOTE, .to = 1, .term = 7};
+	bool granted[MESH_NODES + 1] = {false};
+	struct node_status st;
+	struct mesh *m;
+
+	(void)state;
+	mesh_new_with(&(struct mesh_config){.count = 3, .sent = note_grant, .arg = granted}, &m);
+	mesh_cut(m, 1, true);
+	assert_true(replica_cluster_status(mesh_replica(m, 1), &st));
+	ask.cluster = st.cluster;
+	for (ask.from = 2; ask.from <= 3; ask.from++) {
+		node_message(replica_node(mesh_replica(m, 1)), &ask, bytes_of(NULL, 0));
+		usleep(100000);
+		mesh_kill(m, 1, ENV_MEM_LOSE);
+		mesh_start(m, 1);
+	}
+	assert_true(granted[2] && !granted[3]);
+	mesh_free(m);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-		cmocka_unit_test(through_all), cmocka_unit_test(applied_once),
-		cmocka_unit_test(minority),    cmocka_unit_test(all_killed),
-		cmocka_unit_test(one_killed),  cmocka_unit_test(handed_over),
-		cmocka_unit_test(left_behind), cmocka_unit_test(rebuilt),
-		cmocka_unit_test(diverged),    cmocka_unit_test(weather),
+		cmocka_unit_test(through_all),      cmocka_unit_test(applied_once),
+		cmocka_unit_test(minority),         cmocka_unit_test(all_killed),
+		cmocka_unit_test(one_killed),       cmocka_unit_test(handed_over),
+		cmocka_unit_test(left_behind),      cmocka_unit_test(rebuilt),
+		cmocka_unit_test(diverged),         cmocka_unit_test(weather),
+		cmocka_unit_test(F01_vote_is_kept),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,0 +1,197 @@
+/* What must hold of the nodes themselves: of their messages, and of their stores. */
+#include "tests/sim/group_sim_int.h"
+
+#include "fs/fs_int.h"
+#include "tests/lib/coop.h"
+#include "tests/lib/verify.h"
+
+#define MESSAGES_MAX 20000u /* in a second, in which users do some hundred operations */
+#define SEGMENTS_EMPTY 3u   /* the log's, the one before it, the cleaner's */
+
+/* --- messages --- */
+
+enum about { LEADER, VOTE_OF, COMMITTED_AT };
+
+/* False when something else was said about it.  New promises push old ones out. */
+static bool agrees(struct group_sim *s, uint64_t term, enum about what, uint64_t whom,
+		   uint64_t value)
+{
+	uint64_t about = whom * 3 + what;
+	struct group_promise *p = &s->promise[(term * 67 + about) % GROUP_PROMISES];
+	bool same = p->term != term || p->about != about || p->value == value;
+
+	*p = (struct group_promise){term, about, value};
+	return same;
+}
+
+void group_check_message(void *sim, const struct raft_msg *m)
+{
+	struct group_sim *s = sim;
+	uint64_t second = coop_now_ns() / 1000000000;
+	bool leads = m->type == MESSAGE_APPEND || m->type == MESSAGE_HEARTBEAT;
+	bool grants = m->type == MESSAGE_VOTE_RESP && !(m->flags & MESSAGE_REJECT);
+
+	if (leads && !agrees(s, m->term, LEADER, 0, m->from))
+		group_wrong(s, "C1: two lead in term %llu", (unsigned long long)m->term);
+	if ((grants || m->type == MESSAGE_VOTE) &&
+	    !agrees(s, m->term, VOTE_OF, m->from, grants ? m->to : m->from))
+		group_wrong(s, "C2: %u votes twice in term %llu", m->from,
+			    (unsigned long long)m->term);
+	if (m->type == MESSAGE_APPEND && m->index <= m->commit &&
+	    !agrees(s, 1, COMMITTED_AT, m->index, m->log_term))
+		group_wrong(s, "C6: another entry is committed at %llu",
+			    (unsigned long long)m->index);
+	s->messages = second == s->second ? s->messages + 1 : 0;
+	s->second = second;
+	if (s->messages > MESSAGES_MAX)
+		group_wrong(s, "C14: a storm of messages, as of type %d from %u to %u",
+			    (int)m->type, m->from, m->to);
+}
+
+/* --- stores --- */
+
+static bool found(void *arg, struct bytes key, struct bytes value)
+{
+	(void)key;
+	(void)value;
+	*(bool *)arg = true;
+	return false;
+}
+
+/* There is no key of these kinds (engine/keys.h). */
+static enum vs_err VS_MUST_USE none_of(struct call *u, const char *kinds)
+{
+	enum vs_err err = VS_OK;
+
+	for (; *kinds && !err; kinds++) {
+		bool any = false;
+		struct key k;
+
+		key_kind(&k, (enum key_kind)kinds[0]);
+		err = store_scan(u->fs->store, NULL, &k, &k, found, &any);
+		if (any) {
+			group_event(u->s, "node %u still has a key '%c'", u->node, *kinds);
+			err = VS_ERR_BUSY;
+		}
+	}
+	return err;
+}
+
+enum vs_err group_check_settled(struct call *u)
+{
+	struct node *n = replica_node(u->fs->replica);
+	struct node_status st;
+	struct fs_stats fs;
+	struct vfs_attr a;
+	bool votes = false;
+	/* a proposal that nobody waits for any more is ordered before this one, or never */
+	enum vs_err err = vfs_setattr(u->fs, &u->c, OBJECT_ROOT, &(struct vfs_setattr){0}, &a);
+
+	if (err)
+		return err;
+	node_status(n, &st);
+	fs_stats(u->fs, &fs);
+	for (uint32_t i = 0; i < st.count; i++)
+		votes |= st.peer[i].id == st.id && st.peer[i].member == MEMBER_VOTER;
+	if (votes && node_is_whole(n) && st.applied == st.last && !fs.dirty_bytes) /* P8 */
+		return none_of(u, "PNLM");
+	group_event(u->s, "node %u: votes %d, whole %d, applied %llu of %llu, dirty %llu", u->node,
+		    votes, node_is_whole(n), (unsigned long long)st.applied,
+		    (unsigned long long)st.last, (unsigned long long)fs.dirty_bytes);
+	return VS_ERR_BUSY;
+}
+
+enum vs_err group_check_store(struct call *u)
+{
+	struct group_sim *s = u->s;
+	struct store_scrub_result scrub;
+	struct store_stats st;
+	char why[200];
+	enum vs_err err = store_scrub(u->fs->store, NULL, &scrub);
+
+	if (err || scrub.errors)
+		return err ? err : VS_ERR_CORRUPT_RECORD;
+	/* it may have changed while it was counted: only what stays wrong is */
+	if (!verify_accounts(u->fs->store, why, sizeof why)) {
+		group_event(s, "node %u: %s", u->node, why);
+		return VS_ERR_BUSY;
+	}
+	store_stats(u->fs->store, &st);
+	if (st.applied_index == s->hash_index && st.state_hash != s->hash)
+		group_wrong(s, "F75: node %u has another state than the one before", u->node);
+	s->hash_index = st.applied_index;
+	s->hash = st.state_hash;
+	return VS_OK;
+}
+
+/* --- the end --- */
+
+struct first {
+	struct vfs_dirent d;
+	char name[KEY_NAME_MAX];
+};
+
+static bool take_first(void *arg, const struct vfs_dirent *d)
+{
+	struct first *f = arg;
+
+	if (((const char *)d->name.p)[0] == '.')
+		return true;
+	f->d = *d;
+	f->d.name.p = memcpy(f->name, d->name.p, d->name.len);
+	return false;
+}
+
+static enum vs_err VS_MUST_USE delete_below(struct call *u, uint64_t dir)
+{
+	for (;;) {
+		struct first f = {.d.id = 0};
+		enum vs_err err = vfs_readdir(u->fs, dir, 0, UINT64_MAX, 1, false, take_first, &f);
+		bool is_dir = f.d.type == S_IFDIR >> 12;
+
+		if (!err && is_dir)
+			err = delete_below(u, f.d.id);
+		if (!err && f.d.id)
+			err = (is_dir ? vfs_rmdir : vfs_unlink)(u->fs, &u->c, dir, f.d.name);
+		if (err || !f.d.id)
+			return err;
+	}
+}
+
+enum vs_err group_delete_all(struct call *u)
+{
+	return delete_below(u, OBJECT_ROOT);
+}
+
+enum vs_err group_forget_all(struct call *u)
+{
+	struct inode *i;
+
+	while ((i = inode_any_open(&u->fs->table))) {
+		vfs_forget(u->fs, i->id);
+		inode_put(&u->fs->table, i);
+	}
+	return VS_OK;
+}
+
+enum vs_err group_check_empty(struct call *u)
+{
+	struct store_stats st;
+	struct fs_stats fs;
+	enum vs_err err = none_of(u, "UEDXCAPNLMGR");
+
+	if (!err)
+		err = store_checkpoint(u->fs->store, NULL);
+	if (err)
+		return err;
+	store_stats(u->fs->store, &st);
+	fs_stats(u->fs, &fs);
+	if (st.objects == 1 && !st.live_bytes && st.log.segments <= SEGMENTS_EMPTY && !fs.inodes)
+		return VS_OK;
+	group_event(
+		u->s,
+		"node %u still has %llu objects, %llu bytes, %llu segments, %llu inodes in memory",
+		u->node, (unsigned long long)st.objects, (unsigned long long)st.live_bytes,
+		(unsigned long long)st.log.segments, (unsigned long long)fs.inodes);
+	return VS_ERR_BUSY;
+}

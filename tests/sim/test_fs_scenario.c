@@ -1,0 +1,416 @@
+/*
+ * test_fs_scenario: the scripts of tests/scenario, each on three simulated nodes.  The
+ * README there has the language.  Runs from the top of the source tree; VS_CASE: a pattern
+ * of the files to run.
+ */
+#include "fs/fs_int.h"
+#include "fs/lock.h"
+#include "tests/lib/coop.h"
+#include "tests/lib/mesh.h"
+#include "tests/sim/apart.h"
+
+#include <glob.h>
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+#include <cmocka.h>
+
+enum { NODES = 3, WORDS = 5, LINE_MAX_LEN = 200, FILE_MAX = 16 << 20, SCHEDULES = 8 };
+
+/* An open file; the script calls it by a letter. */
+struct file {
+	struct fs *fs;
+	struct vfs_handle *h;
+	uint64_t off;
+};
+
+struct scene {
+	struct mesh *m;
+	struct fs *fs[NODES + 1];
+	struct file file[26];
+	struct vfs_call c;
+	uint8_t *buf; /* FILE_MAX */
+	/* Of the line at hand: its words, the node or file that the second names, its result. */
+	const char *word[WORDS];
+	uint32_t id;
+	struct file *f;
+	char result[LINE_MAX_LEN];
+};
+
+static uint64_t number(const struct scene *s, int n)
+{
+	return strtoull(s->word[n], NULL, 10);
+}
+
+static struct bytes name(const struct scene *s, int n)
+{
+	return bytes_of(s->word[n], strlen(s->word[n]));
+}
+
+static enum vs_err answer(struct scene *s, uint64_t value)
+{
+	snprintf(s->result, sizeof s->result, "%llu", (unsigned long long)value);
+	return VS_OK;
+}
+
+/* --- nodes --- */
+
+static void up(void *arg, uint32_t id)
+{
+	struct scene *s = arg;
+	struct fs_config fc = {.replica = mesh_replica(s->m, id), .dirty_bytes = FS_DIRTY_MIN};
+
+	vs_assert(fs_new(&fc, &s->fs[id]) == VS_OK);
+}
+
+static void down(void *arg, uint32_t id)
+{
+	struct scene *s = arg;
+
+	(void)fs_free(s->fs[id]);
+}
+
+static enum vs_err do_sleep(struct scene *s)
+{
+	for (uint64_t tenths = number(s, 1) * 10; tenths; tenths--) {
+		usleep(100000);
+		for (uint32_t id = 1; id <= NODES; id++)
+			if (mesh_is_up(s->m, id) && mesh_wants_renewal(s->m, id))
+				mesh_renew(s->m, id);
+	}
+	return VS_OK;
+}
+
+static enum vs_err do_links(struct scene *s)
+{
+	struct mesh_link in = {.cut = !strcmp(s->word[0], "deaf")};
+
+	mesh_cut(s->m, s->id, !strcmp(s->word[0], "cut"));
+	for (uint32_t from = 1; from <= NODES; from++)
+		mesh_set_link(s->m, from, s->id, &in);
+	return VS_OK;
+}
+
+static enum vs_err do_kill(struct scene *s)
+{
+	mesh_kill(s->m, s->id, ENV_MEM_LOSE);
+	return VS_OK;
+}
+
+static enum vs_err do_start(struct scene *s)
+{
+	return mesh_try_start(s->m, s->id);
+}
+
+static enum vs_err do_disk(struct scene *s)
+{
+	env_mem_set_capacity(mesh_disk(s->m, s->id), number(s, 2) << 20);
+	return VS_OK;
+}
+
+/* Flip a bit in the last run of that letter in the node's first log file, or lose the file. */
+static enum vs_err do_rot(struct scene *s)
+{
+	static const char file[] = "log/00000000";
+	struct env_mem *disk = mesh_disk(s->m, s->id);
+	size_t at = env_mem_peek(disk, file, s->buf, FILE_MAX, 0), same = 0;
+
+	if (!*s->word[2])
+		return env_mem_env(disk)->ops->unlink(env_mem_env(disk), file);
+	while (at && same < 100)
+		same = s->buf[--at] == s->word[2][0] ? same + 1 : 0;
+	return at && env_mem_flip(disk, file, at, 1) ? VS_OK : VS_ERR_NOENT;
+}
+
+static enum vs_err do_expel(struct scene *s)
+{
+	return node_member_remove(replica_node(mesh_replica(s->m, s->id)), (uint32_t)number(s, 2));
+}
+
+static enum vs_err do_snapshot(struct scene *s)
+{
+	return store_checkpoint(s->fs[s->id]->store, NULL);
+}
+
+static enum vs_err do_live(struct scene *s)
+{
+	struct store_stats st;
+
+	store_stats(s->fs[s->id]->store, &st);
+	return answer(s, st.live_bytes);
+}
+
+static enum vs_err do_segments(struct scene *s)
+{
+	struct store_stats st;
+
+	store_stats(s->fs[s->id]->store, &st);
+	return answer(s, st.log.segments);
+}
+
+/* --- names --- */
+
+static enum vs_err look_up(struct scene *s, struct vfs_attr *a)
+{
+	enum vs_err err = vfs_fresh(s->fs[s->id]);
+
+	return err ? err : vfs_lookup(s->fs[s->id], OBJECT_ROOT, name(s, 2), a);
+}
+
+static enum vs_err do_rm(struct scene *s)
+{
+	struct vfs_attr a;
+	enum vs_err err = look_up(s, &a);
+
+	if (!err)
+		err = vfs_unlink(s->fs[s->id], &s->c, OBJECT_ROOT, name(s, 2));
+	if (!err)
+		vfs_forget(s->fs[s->id], a.id);
+	return err;
+}
+
+static enum vs_err do_truncate(struct scene *s)
+{
+	struct vfs_setattr to = {.set = VFS_SET_SIZE, .size = number(s, 3)};
+	struct vfs_attr a;
+	enum vs_err err = look_up(s, &a);
+
+	return err ? err : vfs_setattr(s->fs[s->id], &s->c, a.id, &to, &a);
+}
+
+/* --- open files --- */
+
+static enum vs_err open_as(struct scene *s, char mode, char letter)
+{
+	uint32_t flags = (mode != 'r' ? VFS_OPEN_WRITE : 0) | (mode == 'w' ? VFS_OPEN_TRUNC : 0) |
+			 (mode == 'a' ? VFS_OPEN_APPEND : 0);
+	struct vfs_attr a;
+	enum vs_err err = mode == 'x' ? VS_ERR_NOENT : look_up(s, &a);
+
+	vs_assert(letter >= 'a' && letter <= 'z');
+	s->f = &s->file[letter - 'a'];
+	*s->f = (struct file){.fs = s->fs[s->id]};
+	if (err == VS_ERR_NOENT && mode != 'r') {
+		err = vfs_create(s->f->fs, &s->c, OBJECT_ROOT, name(s, 2), 0644, flags, &s->f->h,
+				 &a);
+		if (err != VS_ERR_EXIST || mode == 'x' ||
+		    vfs_reveal(s->f->fs, OBJECT_ROOT, name(s, 2)))
+			return err;
+		err = look_up(s, &a);
+	}
+	return err ? err : vfs_open(s->f->fs, &s->c, a.id, flags, &s->f->h);
+}
+
+static enum vs_err do_open(struct scene *s)
+{
+	return open_as(s, s->word[3][0], s->word[4][0]);
+}
+
+static enum vs_err do_sync(struct scene *s)
+{
+	return vfs_flush(s->f->fs, &s->c, s->f->h);
+}
+
+static enum vs_err do_close(struct scene *s)
+{
+	enum vs_err err = do_sync(s);
+
+	lock_close(s->f->fs, vfs_handle_id(s->f->h), (uint64_t)(s->f - s->file), false);
+	vfs_release(s->f->fs, s->f->h);
+	return err;
+}
+
+static enum vs_err do_seek(struct scene *s)
+{
+	s->f->off = number(s, 2);
+	return VS_OK;
+}
+
+/* run: a letter and how often. */
+static enum vs_err write_run(struct scene *s, const char *run)
+{
+	size_t len = strtoull(run + 1, NULL, 10);
+
+	vs_assert(len <= FILE_MAX);
+	memset(s->buf, run[0], len);
+	s->f->off += len;
+	return vfs_write(s->f->fs, &s->c, s->f->h, s->f->off - len, s->buf, len, false);
+}
+
+static enum vs_err do_write(struct scene *s)
+{
+	return write_run(s, s->word[2]);
+}
+
+static enum vs_err read_runs(struct scene *s, size_t len)
+{
+	size_t got = 0, used = 0;
+	enum vs_err err = vfs_read(s->f->fs, s->f->h, s->f->off, s->buf, len, &got);
+
+	s->f->off += got;
+	snprintf(s->result, sizeof s->result, "nothing");
+	for (size_t at = 0, end = 0; at < got && used < sizeof s->result; at = end) {
+		while (end < got && s->buf[end] == s->buf[at])
+			end++;
+		used += (size_t)snprintf(s->result + used, sizeof s->result - used, "%s%c%zu",
+					 at ? " " : "", s->buf[at] ? s->buf[at] : '_', end - at);
+	}
+	return err;
+}
+
+static enum vs_err do_read(struct scene *s)
+{
+	return read_runs(s, *s->word[2] ? number(s, 2) : FILE_MAX);
+}
+
+static enum vs_err do_copy(struct scene *s)
+{
+	struct file *to = &s->file[s->word[2][0] - 'a'];
+	uint64_t copied = 0;
+	enum vs_err err =
+		vfs_copy(to->fs, &s->c, s->f->h, s->f->off, to->h, to->off, FILE_MAX, &copied);
+
+	s->f->off += copied;
+	to->off += copied;
+	return err ? err : answer(s, copied);
+}
+
+static enum vs_err do_lock(struct scene *s)
+{
+	struct object_lock l = {.write = !strcmp(s->word[0], "lock"),
+				.owner = (uint64_t)(s->f - s->file),
+				.end = UINT64_MAX};
+
+	if (!strcmp(s->word[0], "unlock"))
+		return lock_drop(s->f->fs, &s->c, vfs_handle_id(s->f->h), &l, s->f->h);
+	return lock_take(s->f->fs, &s->c, vfs_handle_id(s->f->h), &l);
+}
+
+/* put and cat: open, one call, close. */
+static enum vs_err do_whole(struct scene *s)
+{
+	bool put = !strcmp(s->word[0], "put");
+	enum vs_err err = open_as(s, put ? 'w' : 'r', 'z'), closed;
+
+	if (err)
+		return err;
+	err = put ? write_run(s, s->word[3]) : read_runs(s, FILE_MAX);
+	closed = do_close(s);
+	return err ? err : closed;
+}
+
+/* --- scripts --- */
+
+static const struct {
+	const char *name;
+	enum vs_err (*run)(struct scene *s);
+} commands[] = {
+	{"sleep", do_sleep},       {"cut", do_links},         {"deaf", do_links},
+	{"heal", do_links},        {"kill", do_kill},         {"start", do_start},
+	{"disk", do_disk},         {"expel", do_expel},       {"snapshot", do_snapshot},
+	{"live", do_live},         {"segments", do_segments}, {"rm", do_rm},
+	{"truncate", do_truncate}, {"open", do_open},         {"sync", do_sync},
+	{"close", do_close},       {"seek", do_seek},         {"write", do_write},
+	{"read", do_read},         {"lock", do_lock},         {"share", do_lock},
+	{"unlock", do_lock},       {"put", do_whole},         {"cat", do_whole},
+	{"rot", do_rot},           {"copy", do_copy},
+};
+
+/* Carry out the command in line; its result is in s->result. */
+static void perform(struct scene *s, char *line)
+{
+	enum vs_err err = VS_ERR_CONFIG;
+	char *rest = NULL;
+
+	for (int n = 0; n < WORDS; n++) {
+		const char *word = strtok_r(n ? NULL : line, " \t", &rest);
+
+		s->word[n] = word ? word : "";
+	}
+	s->id = (uint32_t)number(s, 1);
+	s->f = s->word[1][0] >= 'a' ? &s->file[s->word[1][0] - 'a'] : NULL;
+	s->result[0] = 0;
+	for (size_t i = 0; i < sizeof commands / sizeof *commands; i++)
+		if (!strcmp(commands[i].name, s->word[0]))
+			err = commands[i].run(s);
+	if (err || !s->result[0])
+		snprintf(s->result, sizeof s->result, "%s", vs_err_name(err));
+}
+
+static bool follow(struct scene *s, const char *path)
+{
+	FILE *script = fopen(path, "r");
+	char line[LINE_MAX_LEN];
+	bool same = true;
+
+	vs_assert(script);
+	for (int n = 1; same && fgets(line, sizeof line, script); n++) {
+		char *arrow = strstr(line, "-> ");
+		const char *want = arrow ? arrow + 3 : "OK";
+
+		line[strcspn(line, "\n")] = 0;
+		if (!line[0] || line[0] == '#')
+			continue;
+		if (arrow)
+			*arrow = 0;
+		perform(s, line);
+		same = !strcmp(s->result, want);
+		if (!same)
+			printf("%s:%d: %s gives %s, not %s\n", path, n, s->word[0], s->result,
+			       want);
+	}
+	fclose(script);
+	return same;
+}
+
+static bool run(const void *path, uint64_t seed, volatile uint64_t *at)
+{
+	struct scene s = {.buf = malloc(FILE_MAX)};
+	struct mesh_config mc = {.count = NODES,
+				 .timeout_ms = 5000,
+				 .seed = seed,
+				 .up = up,
+				 .down = down,
+				 .arg = &s};
+	bool same;
+
+	(void)at;
+	vs_assert(s.buf);
+	coop_begin(seed, 30);
+	mesh_new_with(&mc, &s.m);
+	for (uint32_t id = 1; id <= NODES; id++)
+		vs_assert(vfs_fresh(s.fs[id]) == VS_OK);
+	vs_assert(node_transfer(replica_node(mesh_replica(s.m, 1)), 1) == VS_OK);
+	same = follow(&s, path);
+	mesh_free(s.m);
+	free(s.buf);
+	return same;
+}
+
+static void scenario(void **path)
+{
+	assert_true(apart(run, *path, 1, SCHEDULES, false, NULL, NULL));
+}
+
+int main(void)
+{
+	struct CMUnitTest *tests;
+	glob_t files;
+	int failed;
+
+	vs_assert(!glob("tests/scenario/*.txt", 0, NULL, &files));
+	tests = calloc(files.gl_pathc, sizeof *tests);
+	vs_assert(tests);
+	for (size_t i = 0; i < files.gl_pathc; i++)
+		tests[i] = (struct CMUnitTest){.name = files.gl_pathv[i],
+					       .test_func = scenario,
+					       .initial_state = files.gl_pathv[i]};
+	cmocka_set_test_filter(getenv("VS_CASE"));
+	failed = _cmocka_run_group_tests("scenarios", tests, files.gl_pathc, NULL, NULL);
+	free(tests);
+	globfree(&files);
+	return failed;
+}
