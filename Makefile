@@ -177,6 +177,10 @@ test: tests ## all tests; ONLY="name..." selects
 	@sh tests/deps.sh mount
 	@VARIANT=$(VARIANT) bash tests/run.sh $(ONLY)
 
+# Minutes under the thread sanitizer, which has nothing to see in them.
+ONE_THREAD := unit/test_tree unit/test_log_crash
+UNIT := $(patsubst tests/%.c,%,$(wildcard tests/unit/test_*.c))
+
 check: ## tests under sanitizers, and every linter
 	@sh tests/deps.sh check
 	$(MAKE) tidy
@@ -184,7 +188,7 @@ check: ## tests under sanitizers, and every linter
 	$(MAKE) VARIANT=asan tests
 	VARIANT=asan bash tests/run.sh unit crash sim fuzz
 	$(MAKE) VARIANT=tsan tests
-	VARIANT=tsan bash tests/run.sh unit
+	VARIANT=tsan bash tests/run.sh $(filter-out $(ONE_THREAD),$(UNIT))
 
 tidy: ## house rules (tests/tidy.sh)
 	@sh tests/tidy.sh selftest
