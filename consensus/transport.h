@@ -64,7 +64,7 @@ struct transport_config {
 
 	/*
 	 * A message of the core from node m->from.  entries[].data point into
-	 * payload.  All is borrowed for the call; see transport_keep.
+	 * payload.  All is borrowed for the call.
 	 */
 	void (*message)(void *arg, const struct raft_msg *m, struct bytes payload);
 	/* Everything else; kind, token and body mean what the node loop wants. */
@@ -128,13 +128,6 @@ bool transport_send_request(struct transport *t, uint32_t to, uint16_t kind, uin
 
 /* The peer sent nonsense inside valid frames: cut its connections to here. */
 void transport_cut(struct transport *t, uint32_t peer, const char *why);
-
-/*
- * Inside message() or request(): keep the payload or body after the call, if
- * possible without a copy.  *b then points to the same bytes at their new
- * place; the caller ends them with free() of the result.  NULL: no memory.
- */
-void *VS_MUST_USE transport_keep(struct bytes *b);
 
 /* Inside message() or request(): whether more has arrived by the same connection. */
 bool transport_more(void);

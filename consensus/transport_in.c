@@ -18,25 +18,6 @@
 
 /* --- frames --- */
 
-/* Where the frame lies that this thread is delivering; see transport_keep. */
-static _Thread_local void *frame_memory;
-
-void *transport_keep(struct bytes *b)
-{
-	void *p = frame_memory;
-
-	if (p) {
-		frame_memory = NULL; /* the caller's now */
-		return p;
-	}
-	p = malloc(b->len ? b->len : 1);
-	if (p && b->len)
-		memcpy(p, b->p, b->len);
-	if (p)
-		b->p = p;
-	return p;
-}
-
 /* Bytes that arrived and were not delivered: buf[off..len). */
 struct inbox {
 	uint8_t *buf;
@@ -124,7 +105,7 @@ static bool fill(struct inbox *in, size_t need)
 	return true;
 }
 
-/* A frame too large for the inbox, in memory of its own that transport_keep can give away. */
+/* A frame too large for the inbox, in memory of its own. */
 static const char *receive_large(struct transport *t, uint32_t from, struct inbox *in,
 				 enum frame_type type, size_t len)
 {
@@ -140,10 +121,8 @@ static const char *receive_large(struct transport *t, uint32_t from, struct inbo
 		free(p);
 		return "";
 	}
-	frame_memory = p;
 	ok = deliver(t, from, type, p, len);
-	free(frame_memory);
-	frame_memory = NULL;
+	free(p);
 	return ok ? NULL : "broke the protocol";
 }
 

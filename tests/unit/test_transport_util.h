@@ -51,8 +51,9 @@ static inline void end_remember(struct end *e, struct bytes b) REQUIRES(e->mutex
 	memcpy(e->data, b.p, b.len < sizeof e->data ? b.len : sizeof e->data);
 	if (e->keep) {
 		free(e->kept);
-		e->kept = transport_keep(&b);
-		e->kept_bytes = b;
+		e->kept = malloc(b.len + 1);
+		vs_assert(e->kept);
+		e->kept_bytes = bytes_of(memcpy(e->kept, b.p, b.len), b.len);
 	}
 	cond_broadcast(&e->cond);
 }
