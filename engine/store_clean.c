@@ -252,16 +252,22 @@ static bool worth(const struct log_segment *g, bool force)
 	return g->live_bytes <= g->used_bytes / (force ? 8 : 2) * (force ? 7 : 1);
 }
 
+struct log_segment *store_segments(struct store *s, uint32_t *count)
+{
+	uint32_t cap = log_segments(s->log, NULL, 0), n;
+	struct log_segment *segs = malloc((cap + 1) * sizeof *segs);
+
+	n = segs ? log_segments(s->log, segs, cap) : 0;
+	*count = n < cap ? n : cap;
+	return segs;
+}
+
 uint64_t store_winnable(struct store *s)
 {
-	uint32_t cap = 4096, n;
-	struct log_segment *segs = malloc(cap * sizeof *segs);
+	uint32_t n;
+	struct log_segment *segs = store_segments(s, &n);
 	uint64_t bytes = 0;
 
-	if (!segs)
-		return 0;
-	n = log_segments(s->log, segs, cap);
-	n = n < cap ? n : cap;
 	for (uint32_t i = 0; i < n; i++)
 		if (segs[i].state != LOG_SEG_ACTIVE && worth(&segs[i], true))
 			bytes += segs[i].used_bytes - segs[i].live_bytes;
@@ -275,15 +281,11 @@ uint64_t store_winnable(struct store *s)
  */
 static uint64_t choose(struct store *s, bool force, uint64_t *live)
 {
-	uint32_t cap = 4096, n;
-	struct log_segment *segs = malloc(cap * sizeof *segs);
+	uint32_t n;
+	struct log_segment *segs = store_segments(s, &n);
 	uint64_t best = 0, used = 0, alive = 0;
 
 	*live = 0;
-	if (!segs)
-		return 0;
-	n = log_segments(s->log, segs, cap);
-	n = n < cap ? n : cap;
 	for (uint32_t i = 0; i < n; i++) {
 		const struct log_segment *g = &segs[i];
 

@@ -169,6 +169,9 @@ enum vs_err VS_MUST_USE store_ckpt_relieve(struct store *s);
 
 /* --- store_clean.c --- */
 
+/* The segments in use; the caller frees them.  No memory: NULL, and none. */
+struct log_segment *store_segments(struct store *s, uint32_t *count);
+
 /* What cleaning for space's sake can win. */
 uint64_t store_winnable(struct store *s);
 

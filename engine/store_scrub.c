@@ -65,12 +65,11 @@ static enum vs_err each_record(void *arg, const struct log_record *rec)
 
 static enum vs_err scrub_segments(struct scrub *c)
 {
-	uint32_t cap = 1u << 16, n;
-	struct log_segment *segs = malloc(cap * sizeof *segs);
+	uint32_t n;
+	struct log_segment *segs = store_segments(c->s, &n);
 	enum vs_err err = segs ? VS_OK : VS_ERR_NOMEM;
 
-	n = err ? 0 : log_segments(c->s->log, segs, cap);
-	for (uint32_t i = 0; i < n && i < cap && !err; i++) {
+	for (uint32_t i = 0; i < n && !err; i++) {
 		uint32_t bad_off = 0;
 
 		if (segs[i].state != LOG_SEG_SEALED && segs[i].state != LOG_SEG_ADOPTED)
