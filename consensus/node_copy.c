@@ -229,9 +229,12 @@ void node_copy_install(struct node *n)
 	cond_signal(&n->copy_cond);
 }
 
-/* An empty place beside the store. */
+/* An empty place beside the store; a copy that was coming in there is given up. */
 static enum vs_err begin_place(struct node *n, struct node_copy *c)
 {
+	if (c->in)
+		snapshot_import_close(c->in);
+	c->in = NULL;
 	if (c->env)
 		install_close(c->env);
 	c->env = NULL;
@@ -244,9 +247,6 @@ static enum vs_err store_piece(struct node *n, struct node_copy *c)
 	enum vs_err err = VS_OK;
 
 	if (!c->piece_off) {
-		if (c->in)
-			snapshot_import_close(c->in);
-		c->in = NULL;
 		err = begin_place(n, c);
 		ic.env = c->env;
 		if (!err)
