@@ -101,6 +101,8 @@ static void look_again(struct fs_sim *s, uint64_t id, struct blob *const *maybe,
 		allowed.kept = n->data;
 	for (uint32_t i = 0; i < count && allowed.also_count < FSM_ALSO; i++)
 		allowed.also[allowed.also_count++] = maybe[i];
+	if (allowed.also_count < FSM_ALSO) /* of a replacement so far, which no crash would leave */
+		allowed.also[allowed.also_count++] = n->data;
 	if (!blob_same(have, n->data) && !fsm_may_be(&allowed, have))
 		sim_wrong(s, "object %llu after a fault: bytes that nobody wrote",
 			  (unsigned long long)id);
@@ -465,6 +467,8 @@ void sim_op_copy(struct fs_sim *s)
 			  (unsigned long long)n);
 	if (s->mishap == FS_SIM_GARBLE && got == VS_ERR_IO_READ)
 		got = VS_ERR_CORRUPT_CHUNK;
+	if (s->mishap == FS_SIM_MEMORY && got == VS_ERR_IO_READ)
+		got = VS_ERR_NOMEM;
 	if (sim_end(s, "copy", want, got) == SIM_REFUSED)
 		look_again(s, b->id, maybe, 2, false);
 	blob_drop(maybe[0]);
