@@ -76,6 +76,12 @@ struct txn {
 	uint8_t local[512]; /* small transactions need no heap */
 };
 
+/* Nothing to propose.  One that could not be built is not empty: proposing it gives the error. */
+static inline bool txn_is_empty(const struct txn *t)
+{
+	return !t->changes && !t->bad;
+}
+
 void txn_init(struct txn *t);
 void txn_fini(struct txn *t);
 void txn_reset(struct txn *t); /* empty again, keeps the buffer */

@@ -313,7 +313,7 @@ static enum vs_err VS_MUST_USE step_do(struct step *s, struct vfs_call *c)
 		t.data = bytes_of(NULL, 0);
 		t.use_reserve = false;
 		err = step_build(s, &t, &raw, &own, &delta);
-		if (!err && t.changes)
+		if (!err && !txn_is_empty(&t))
 			err = fs_propose(s->fs, &t, c, s->i);
 		if (!err && s->d->replace && !s->final) {
 			if (!s->d->content)
@@ -591,7 +591,7 @@ static enum vs_err VS_MUST_USE cut_once(struct fs *fs, struct inode *i, struct d
 			o.change++;
 			object_txn_put(&t, i->id, &o, &raw);
 		}
-		if (!err && t.changes)
+		if (!err && !txn_is_empty(&t))
 			err = fs_propose(fs, &t, c, i);
 		if (!err && d->replace)
 			d->alloc_bytes += (uint64_t)delta;

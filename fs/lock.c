@@ -107,7 +107,7 @@ static enum vs_err VS_MUST_USE change(struct fs *fs, struct vfs_call *c, struct 
 		err = object_txn_lock(fs->store, &t, i->id, want, unlock);
 		if (!err)
 			err = merge_outcome(fs, i, merge_txn_locks(fs, &t, i));
-		if (!err && t.changes)
+		if (!err && !txn_is_empty(&t))
 			err = fs_propose(fs, &t, c, NULL);
 	} while (fs_again(&err, &rounds));
 	txn_fini(&t);

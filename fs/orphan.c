@@ -79,7 +79,7 @@ enum vs_err orphan_claim(struct fs *fs, struct inode *i, uint64_t id)
 	do {
 		txn_reset(&t);
 		err = claim_build(fs, &t, id, i->id);
-		if (!err && t.items)
+		if (!err && !txn_is_empty(&t))
 			err = fs_propose(fs, &t, NULL, NULL);
 	} while (fs_again(&err, &rounds));
 	txn_fini(&t);

@@ -176,7 +176,7 @@ enum vs_err reserve_change(struct fs *fs, struct inode *i, struct vfs_call *c, u
 	do {
 		txn_reset(&t);
 		err = build(fs, i, &t, from, to, keep);
-		if (!err && t.items)
+		if (!err && !txn_is_empty(&t))
 			err = fs_propose(fs, &t, c, i);
 	} while (fs_again(&err, &rounds));
 	txn_fini(&t);

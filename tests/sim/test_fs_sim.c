@@ -42,6 +42,19 @@ static void test_F89_kill(void **state)
 	runs(FS_SIM_KILL | FS_SIM_POWER, 4);
 }
 
+/* Seeds that failed once; tests/README.md says why. */
+static void test_found_before(void **state)
+{
+	static const uint64_t seeds[] = {1366, 4614, 50212};
+
+	(void)state;
+	for (size_t i = 0; i < sizeof seeds / sizeof *seeds; i++) {
+		struct fs_sim_options o = {.seed = seeds[i], .ops = 600, .faults = FS_SIM_FAULTS};
+
+		assert_int_equal(fs_sim_seeds(&o, 1, 1), 0);
+	}
+}
+
 /* --- the model itself */
 
 static struct fsm_node *file_of(struct fsm *m, const char *text)
@@ -108,6 +121,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(test_what_a_crash_may_leave),
 		cmocka_unit_test(test_no_faults),
+		cmocka_unit_test(test_found_before),
 		cmocka_unit_test(test_F89_kill),
 		cmocka_unit_test(test_F26_F54_F55_F56_F63_F74_F89_F92_all_faults),
 	};
