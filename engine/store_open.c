@@ -395,6 +395,9 @@ static enum vs_err recover(struct store *s, const struct store_config *config,
 	uint32_t valid;
 	enum vs_err err = s->env->ops->sync_reread(s->super);
 
+	/* a mark that a killed process removed must not come back and disown the store (F66) */
+	if (!err)
+		err = s->env->ops->dir_sync(s->env, "");
 	if (!err)
 		err = superblock_read(s->env, s->super, &sb, &valid);
 	if (!err && (config->member || sb.member))
