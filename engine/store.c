@@ -174,15 +174,12 @@ static enum vs_err collect_all(struct store *s)
  */
 static enum vs_err help_log(struct store *s, enum vs_err why, bool frees)
 {
-	enum vs_err err = why;
+	enum vs_err err = log_prepare(s->log); /* also after "no space", which may be old news */
 
-	if (why == VS_ERR_BUSY) {
-		err = log_prepare(s->log);
-		/* even so: ask log_room again, the reserve may do */
-		return err == VS_ERR_NOSPC ? VS_OK : err;
-	}
 	if (err != VS_ERR_NOSPC)
 		return err;
+	if (why == VS_ERR_BUSY) /* even so: ask log_room again, the reserve may do */
+		return VS_OK;
 	err = frees ? VS_OK : collect_all(s);
 	/* one step may win less than a segment; it fails when there is nothing more to win */
 	return err ? err : store_relieve(s);
