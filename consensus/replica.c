@@ -45,7 +45,8 @@ static void fail(void *arg, enum vs_err err)
 
 static enum vs_err check(struct replica *r, enum vs_err err)
 {
-	if (vs_err_class(err) == VS_CLASS_FATAL)
+	/* a read that failed changed nothing: the store goes on, and so does the replica */
+	if (vs_err_class(err) == VS_CLASS_FATAL && err != VS_ERR_IO_READ)
 		fail(r, err);
 	return err;
 }
