@@ -111,6 +111,9 @@ static void look_again(struct fs_sim *s, uint64_t id, struct blob *const *maybe,
 	else
 		blob_drop(have);
 	sim_note(s, false);
+	/* the background commits such a file only if something was changed, which is not known */
+	if (n->stage == FSM_PENDING && n->append)
+		sim_maybe_committed(s, id);
 }
 
 /* --- open files */
