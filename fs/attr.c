@@ -219,10 +219,12 @@ static enum vs_err resize(void *arg)
 	struct fs *fs = to->fs;
 	uint64_t size = to->size;
 	struct draft *d;
+	bool alone; /* this is all that is not committed */
 	enum vs_err err = draft_open(fs, i, &d);
 
 	if (err)
 		return err;
+	alone = !d->changed && !i->unlinked;
 	if (i->pending || draft_replaces(d))
 		return draft_resize(fs, i, d, c, size);
 	/* To nothing: an empty content takes the place of the old one. */
@@ -232,7 +234,11 @@ static enum vs_err resize(void *arg)
 		err = reserve_change(fs, i, c, 0, UINT64_MAX, false);
 	if (!err && !size)
 		err = draft_replace(fs, i, c);
-	return err || i->unlinked ? err : commit_all(fs, i, c);
+	if (!err && !i->unlinked)
+		err = commit_all(fs, i, c);
+	if (alone && vs_err_class(err) == VS_CLASS_SPACE)
+		draft_forget(fs, i);
+	return err;
 }
 
 static enum vs_err VS_MUST_USE set_size(struct fs *fs, struct vfs_call *c, struct inode *i,

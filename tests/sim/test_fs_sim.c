@@ -45,7 +45,7 @@ static void test_F89_kill(void **state)
 /* Seeds that failed once; tests/README.md says why. */
 static void test_found_before(void **state)
 {
-	static const uint64_t seeds[] = {1366, 4614, 7030, 11240, 50212, 53631, 60037};
+	static const uint64_t seeds[] = {1366, 4614, 7030, 11240, 19123, 50212, 53631, 60037};
 
 	(void)state;
 	for (size_t i = 0; i < sizeof seeds / sizeof *seeds; i++) {
