@@ -129,7 +129,9 @@ static bool run_node(const struct command *c, uint64_t first, uint64_t seeds)
 				   .skip = c->skip,
 				   .trace = c->trace};
 
-	return c->keep ? fs_sim_apart(&o, seeds, false, NULL, NULL) : !fs_sim_seeds(&o, seeds, 5);
+	if (c->keep || c->trace) /* the search for failures is silent */
+		return fs_sim_apart(&o, seeds, false, NULL, NULL);
+	return !fs_sim_seeds(&o, seeds, 5);
 }
 
 static bool run_group(const struct command *c, uint64_t first, uint64_t seeds)
