@@ -45,8 +45,7 @@ static void fail(void *arg, enum vs_err err)
 
 static enum vs_err check(struct replica *r, enum vs_err err)
 {
-	/* a read that failed changed nothing: the store goes on, and so does the replica */
-	if (vs_err_class(err) == VS_CLASS_FATAL && err != VS_ERR_IO_READ)
+	if (vs_err_stops(err))
 		fail(r, err);
 	return err;
 }

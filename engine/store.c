@@ -43,7 +43,7 @@ static enum vs_err judge_page(struct tree_ref miss, enum vs_err err)
 
 enum vs_err store_judge(struct store *s, enum vs_err err)
 {
-	if (vs_err_class(err) == VS_CLASS_FATAL && err != VS_ERR_IO_READ)
+	if (vs_err_stops(err))
 		store_stop(s, err);
 	return err;
 }

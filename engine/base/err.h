@@ -12,6 +12,8 @@
 #ifndef VS_BASE_ERR_H
 #define VS_BASE_ERR_H
 
+#include <stdbool.h>
+
 #define VS_MUST_USE __attribute__((warn_unused_result))
 
 /*
@@ -111,5 +113,11 @@ enum vs_err_class vs_err_class(enum vs_err e);
 
 /* The errno a system call answers with (0 for VS_OK).  For the FUSE glue. */
 int vs_err_errno(enum vs_err e);
+
+/* Whether a store cannot go on after it.  A read that failed has changed nothing. */
+static inline bool vs_err_stops(enum vs_err err)
+{
+	return vs_err_class(err) == VS_CLASS_FATAL && err != VS_ERR_IO_READ;
+}
 
 #endif
