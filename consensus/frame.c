@@ -9,7 +9,7 @@
 #define MAGIC_MESSAGE 0x4d525356u /* "VSRM" */
 #define MAGIC_HELLO 0x48525356u   /* "VSRH" */
 #define MAGIC_REQUEST 0x51525356u /* "VSRQ" */
-#define PROTOCOL 1u
+#define PROTOCOL 2u
 
 enum { BODY_LEN_OFF = 80, BODY_CRC_OFF = 88, HEADER_CRC_OFF = 92 };
 

@@ -8,7 +8,7 @@
  *   "VSRQ"  request: bytes of the node loop
  *
  * Hello, little-endian:
- *     0 u32 magic "VSRH"   4 u8 protocol 1   5 u8 lane    6 u16 verdict
+ *     0 u32 magic "VSRH"   4 u8 protocol 2   5 u8 lane    6 u16 verdict
  *     8 u64 cluster       16 u32 from       20 u32 to    24 u64 store_id
  *    32 u32 disk format   36 zero ...       80 u32 body_len
  *    84 u32 zero          88 u32 CRC32C of the body     92 u32 CRC32C of bytes 0..91

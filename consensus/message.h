@@ -27,7 +27,7 @@
  * match (it restarted); an APPEND, if only an empty one, is wanted.
  *
  * term is the sender's, but in PREVOTE and a granted PREVOTE_RESP the term that
- * would follow.  era (responses) is the number of times the sender lost
+ * would follow.  era (responses, HEARTBEAT) is the number of times the follower lost
  * entries it had acknowledged; see raft.h, "Damage".
  *
  * Wire form, little-endian, MESSAGE_HEADER_LEN bytes:

@@ -182,6 +182,7 @@ static void heartbeat_to(struct raft *r, struct raft_update *up, struct progress
 	/* Nothing beyond what the peer is known to hold (F17). */
 	m->commit = min_u64(r->commit, p->match);
 	m->ctx = r->read_round;
+	m->era = p->era;
 	if (m->commit > p->commit_sent)
 		p->commit_sent = m->commit;
 }
@@ -522,6 +523,11 @@ void repl_on_heartbeat(struct raft *r, struct raft_update *up, const struct raft
 	/* After a restart nothing is verified: a heartbeat then commits nothing (F17). */
 	if (!r->installing)
 		repl_advance(r, max_u64(r->commit, min_u64(m->commit, r->verified)));
+	/* A crash took back an era that the leader has heard of: it would not listen any more. */
+	if (m->era > r->hard.era) {
+		r->hard.era = m->era + 1;
+		raft_write_hard(r, up);
+	}
 	answer = raft_send(r, up, m->from, MESSAGE_HEARTBEAT_RESP);
 	answer->ctx = m->ctx;
 	answer->era = r->hard.era;

@@ -88,6 +88,13 @@ static bool same_snapshot(const struct raft_snapshot *s, uint64_t index, uint64_
 	return s->index == index && s->term == term && s->id == id;
 }
 
+/* Whether the own log leads to the state of s. */
+static bool log_has(const struct raft *r, const struct raft_snapshot *s)
+{
+	return s->index <= raft_sound(r) &&
+	       (s->index <= r->commit || trail_match(&r->trail, s->index, s->term));
+}
+
 void snap_on_chunk(struct raft *r, struct raft_update *up, const struct raft_msg *m)
 {
 	struct raft_snapshot offered = {.index = m->index, .term = m->log_term, .id = m->ctx};
@@ -98,14 +105,15 @@ void snap_on_chunk(struct raft *r, struct raft_update *up, const struct raft_msg
 		up->verdict = RAFT_DROPPED;
 		return;
 	}
-	if (m->index <= r->commit && m->index <= raft_sound(r)) {
-		/* Late or needless (F68): the leader has all that is committed here. */
+	if (log_has(r, &offered)) {
+		/* Late or needless (F68): it only says that so much is committed. */
+		repl_advance(r, m->index);
 		r->verified = r->verified > r->commit ? r->verified : r->commit;
 		if (repl_ackable(r) >= m->index)
 			answer(r, up, &offered, m->offset, true);
 		return;
 	}
-	if (m->index <= r->apply_sent)
+	if (m->index <= r->applied)
 		return; /* applied never goes back: a snapshot of its own will close the hole */
 	if (!same_snapshot(&r->incoming, m->index, m->log_term, m->ctx)) {
 		r->incoming_offset = 0;
@@ -139,7 +147,7 @@ void snap_stored(struct raft *r, struct raft_update *up, const struct raft_event
 		answer(r, up, &r->incoming, r->incoming_offset, false);
 		return;
 	}
-	if (r->incoming.index <= r->apply_sent)
+	if (log_has(r, &r->incoming) || r->incoming.index <= r->applied)
 		return; /* overtaken by entries meanwhile (F69) */
 	r->installing = true;
 	up->install = true;

@@ -200,41 +200,6 @@ static void F59_repair_under_way_is_not_asked_for_again(void **state)
 	assert_false(raft_damaged(solo.r));
 }
 
-/* Found by seed 25601: a snapshot that replaces the log also ends the hole beyond it. */
-static void F68_snapshot_replaces_a_log_with_a_hole(void **state)
-{
-	struct raft_boot b = boot_of(3, 4);
-	const uint64_t mine[] = {1, 1, 2, 2, 2, 2, 2};
-	struct raft_snapshot snap = {.index = 4,
-				     .term = 3,
-				     .id = 99,
-				     .members = b.snapshot.members};
-	struct raft_event stored = {.type = RAFT_SNAPSHOT_STORED};
-	struct raft_event done = {.type = RAFT_SNAPSHOT_DONE, .u.snapshot = &snap};
-
-	(void)state;
-	b.damage_from = 3;
-	b.damage_to = 6;
-	solo_open(1, &b, mine, 7);
-	assert_int_equal(solo_msg((struct raft_msg){.type = MESSAGE_SNAPSHOT,
-						    .from = 2,
-						    .term = 4,
-						    .index = 4,
-						    .log_term = 3,
-						    .ctx = 99,
-						    .flags = MESSAGE_DONE,
-						    .members = &snap.members}),
-			 VS_OK);
-	stored.u.stored.index = 4;
-	stored.u.stored.term = 3;
-	stored.u.stored.id = 99;
-	assert_int_equal(solo_step(&stored), VS_OK);
-	assert_int_equal(solo_step(&done), VS_OK);
-	assert_int_equal(solo.r->trail.last, 4);
-	assert_int_equal(solo.r->hole_from, 0);
-	assert_true(raft_damaged(solo.r)); /* the mark stays until entry 6, or a later term */
-}
-
 static void F60_lost_tail_is_not_a_shorter_log(void **state)
 {
 	struct raft_boot b = boot_of(3, 2);
@@ -341,48 +306,132 @@ static void F67_crash_around_the_snapshot(void **state)
 	}
 }
 
+/* Node 2, which leads in term 4, sends all of a snapshot as of entry 4 in one chunk. */
+static struct raft_snapshot offer(uint64_t term)
+{
+	struct raft_snapshot s = {.index = 4, .term = term, .id = 99, .members = solo.r->members};
+
+	assert_int_equal(solo_msg((struct raft_msg){.type = MESSAGE_SNAPSHOT,
+						    .from = 2,
+						    .term = 4,
+						    .index = s.index,
+						    .log_term = term,
+						    .ctx = s.id,
+						    .flags = MESSAGE_DONE,
+						    .members = &s.members}),
+			 VS_OK);
+	return s;
+}
+
+/* The chunk is on the disk; returns whether the snapshot is installed then. */
+static bool installs(const struct raft_snapshot *s)
+{
+	struct raft_event stored = {.type = RAFT_SNAPSHOT_STORED,
+				    .u.stored = {.index = s->index, .term = s->term, .id = s->id}};
+	struct raft_event done = {.type = RAFT_SNAPSHOT_DONE, .u.snapshot = s};
+
+	assert_int_equal(solo_step(&stored), VS_OK);
+	if (!solo.up.install)
+		return false;
+	assert_int_equal(solo_step(&done), VS_OK);
+	return true;
+}
+
+static const uint64_t seven[] = {1, 1, 2, 2, 2, 2, 2};
+
 static void F68_snapshot_against_a_conflicting_log(void **state)
 {
 	struct raft_boot b = boot_of(3, 4);
-	const uint64_t mine[] = {1, 1, 2, 2, 2, 2};
-	struct raft_snapshot snap = {.index = 4,
-				     .term = 3,
-				     .id = 99,
-				     .members = b.snapshot.members};
-	struct raft_event stored = {.type = RAFT_SNAPSHOT_STORED};
-	struct raft_event done = {.type = RAFT_SNAPSHOT_DONE, .u.snapshot = &snap};
-	struct raft_msg chunk = {.type = MESSAGE_SNAPSHOT,
-				 .from = 2,
-				 .term = 4,
-				 .index = 4,
-				 .log_term = 3,
-				 .ctx = 99,
-				 .flags = MESSAGE_DONE,
-				 .members = &snap.members};
+	struct raft_snapshot snap;
 
 	(void)state;
-	for (uint64_t term = 2; term <= 3; term++) {
-		/* Term 3 conflicts with entry 4 here: all goes. Term 2 matches: 5 and 6 stay. */
-		chunk.log_term = snap.term = term;
-		stored.u.stored.index = 4;
-		stored.u.stored.term = term;
-		stored.u.stored.id = 99;
-		stored.u.stored.offset = 10;
-		solo_open(1, &b, mine, 6);
-		assert_int_equal(solo_msg(chunk), VS_OK);
-		assert_true(solo.up.store);
-		assert_int_equal(solo_step(&stored), VS_OK);
-		assert_true(solo.up.install);
-		assert_int_equal(solo_step(&done), VS_OK);
-		assert_int_equal(solo.up.write.reset, term == 3);
-		assert_int_equal(solo.r->trail.last, term == 3 ? 4 : 6);
-		assert_int_equal(solo.r->trail.base_index, 4);
-		assert_int_equal(sent(MESSAGE_SNAPSHOT_RESP, 0)->flags, MESSAGE_DONE);
-		/* The same again, late: answered, nothing changes. */
-		assert_int_equal(solo_msg(chunk), VS_OK);
-		assert_false(solo.up.store);
-		assert_int_equal(sent(MESSAGE_SNAPSHOT_RESP, 0)->flags, MESSAGE_DONE);
-	}
+	solo_open(1, &b, seven, 6);
+	snap = offer(3);
+	assert_true(solo.up.store && installs(&snap));
+	assert_true(solo.up.write.reset);
+	assert_int_equal(solo.r->trail.last, 4);
+	assert_int_equal(solo.r->trail.base_index, 4);
+	assert_int_equal(sent(MESSAGE_SNAPSHOT_RESP, 0)->flags, MESSAGE_DONE);
+	/* The same again, late: answered, nothing changes. */
+	offer(3);
+	assert_false(solo.up.store);
+	assert_int_equal(sent(MESSAGE_SNAPSHOT_RESP, 0)->flags, MESSAGE_DONE);
+}
+
+/* Found by the simulator: a sound node gave up its log for the copy, and with it its vote. */
+static void F68_snapshot_that_the_log_has_is_not_taken(void **state)
+{
+	struct raft_boot b = boot_of(3, 4);
+	struct raft_snapshot snap;
+
+	(void)state;
+	solo_open(1, &b, seven, 6);
+	offer(2);
+	assert_false(solo.up.store);
+	assert_int_equal(solo.up.apply_last, 4);
+	assert_int_equal(sent(MESSAGE_SNAPSHOT_RESP, 0)->commit, 4);
+	/* nor when the entries come while it is being stored */
+	solo_open(1, &b, seven, 2);
+	snap = offer(2);
+	assert_true(solo.up.store);
+	assert_int_equal(solo_append(2, 4, 2, 1, seven + 2, 4, 0), VS_OK);
+	assert_false(installs(&snap));
+	assert_int_equal(solo.r->trail.last, 6);
+}
+
+/* Found by the simulator: entries that are handed out may turn out to be damaged. */
+static void F59_snapshot_closes_a_hole_that_cannot_be_applied(void **state)
+{
+	struct raft_event damage = {.type = RAFT_DAMAGE, .u.damage = {.from = 3, .to = 3}};
+	struct raft_boot b = boot_of(3, 4);
+	struct raft_snapshot snap;
+
+	(void)state;
+	solo_open(1, &b, seven, 6);
+	assert_int_equal(solo_append(2, 4, 6, 2, NULL, 0, 6), VS_OK);
+	assert_int_equal(solo.up.apply_last, 6);
+	assert_int_equal(solo_step(&damage), VS_OK);
+	snap = offer(2);
+	assert_true(solo.up.store && installs(&snap));
+	assert_false(raft_damaged(solo.r));
+	assert_int_equal(solo.r->trail.last, 6);
+}
+
+/* Found by the simulator: the leader heard of an era that a power loss took back. */
+static void F60_forgotten_era_is_overtaken(void **state)
+{
+	struct raft_boot b = boot_of(3, 1);
+	struct raft_msg beat;
+
+	(void)state;
+	solo_open(1, &b, NULL, 0);
+	solo_lead();
+	assert_int_equal(solo_msg((struct raft_msg){
+				 .type = MESSAGE_HEARTBEAT_RESP, .from = 2, .term = 2, .era = 3}),
+			 VS_OK);
+	solo_tick(solo_config.heartbeat_ms);
+	beat = *sent_to(MESSAGE_HEARTBEAT, 2);
+	solo_open(2, &b, NULL, 0);
+	assert_int_equal(solo_msg(beat), VS_OK);
+	assert_int_equal(solo.up.write.hard.era, 4);
+	assert_int_equal(sent(MESSAGE_HEARTBEAT_RESP, 0)->era, 4);
+}
+
+/* Found by seed 25601: a snapshot that replaces the log also ends the hole beyond it. */
+static void F68_snapshot_replaces_a_log_with_a_hole(void **state)
+{
+	struct raft_boot b = boot_of(3, 4);
+	struct raft_snapshot snap;
+
+	(void)state;
+	b.damage_from = 3;
+	b.damage_to = 6;
+	solo_open(1, &b, seven, 7);
+	snap = offer(3);
+	assert_true(installs(&snap));
+	assert_int_equal(solo.r->trail.last, 4);
+	assert_int_equal(solo.r->hole_from, 0);
+	assert_true(raft_damaged(solo.r)); /* the mark stays until entry 6, or a later term */
 }
 
 /* A follower far behind, and its leader's log compacted. */
@@ -625,6 +674,9 @@ int main(void)
 		cmocka_unit_test(F65_lost_segment_does_not_rejoin_as_voter),
 		cmocka_unit_test(F67_crash_around_the_snapshot),
 		cmocka_unit_test(F68_snapshot_against_a_conflicting_log),
+		cmocka_unit_test(F68_snapshot_that_the_log_has_is_not_taken),
+		cmocka_unit_test(F59_snapshot_closes_a_hole_that_cannot_be_applied),
+		cmocka_unit_test(F60_forgotten_era_is_overtaken),
 		cmocka_unit_test(F69_two_snapshots_and_applies_interleaved),
 		cmocka_unit_test(F70_transfer_resumes),
 		cmocka_unit_test(F71_slow_install_is_recognised),
