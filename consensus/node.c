@@ -228,7 +228,7 @@ static void init(struct node *n, const struct node_config *config)
 		cond_init(&n->lane[i].cond);
 		n->lane[i].next_free = i + 1;
 	}
-	n->room_end = NODE_ROOM_ANY;
+	n->room = (struct node_room){NODE_ROOM_ANY, NODE_ROOM_ANY};
 	n->writes_end = &n->writes;
 	n->queue_end = &n->queue;
 	window_init(&n->window, 0, WINDOW_BYTES);

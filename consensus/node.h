@@ -176,11 +176,11 @@ uint64_t node_lanes(const struct node *n);
 void node_keep_log(struct node *n);
 
 /*
- * So many more bytes fit this node's disk; ten times a second.  node_room: so many fit
+ * Look how much fits this node's disk; ten times a second.  node_room: so many bytes fit
  * those of all nodes that keep up.  A proposal that needs more fails before it is sent, so
  * that each has room left for those that free some (F56).
  */
-void node_set_room(struct node *n, uint64_t bytes);
+void node_watch_room(struct node *n);
 uint64_t node_room(struct node *n);
 
 /* --- the group ------------------------------------------------------------------ */

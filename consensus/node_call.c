@@ -216,18 +216,18 @@ enum vs_err node_propose(struct node *n, const struct txn *t, const uint8_t *tab
 			 struct store_result *out)
 {
 	struct call c = {.p = NULL};
-	uint64_t len = t->len + t->data.len, until;
-	enum vs_err err;
-	uint32_t i, who;
+	uint64_t len = t->len + t->data.len, cost = t->use_reserve ? 0 : node_room_cost(len), until;
+	enum vs_err err = VS_OK;
+	uint32_t i = NODE_LANES;
 
 	mutex_lock(&n->mutex);
 	until = node_now(n) + n->cfg.timeout_ms;
-	i = lane_take(n, len, until);
-	err = i == NODE_LANES ? gave_up(n) : VS_OK;
 	/* only here is it sure that a refused proposal has not happened */
-	if (!err && !t->use_reserve && node_room_least(n, &who) < node_room_cost(len)) {
-		lane_give(n, i, len);
+	if (cost && !node_room_admit(n, cost, until)) {
 		err = VS_ERR_NOSPC;
+	} else if ((i = lane_take(n, len, until)) == NODE_LANES) {
+		n->admitted -= cost;
+		err = gave_up(n);
 	}
 	mutex_unlock(&n->mutex);
 	if (err)
@@ -236,6 +236,7 @@ enum vs_err node_propose(struct node *n, const struct txn *t, const uint8_t *tab
 	mutex_lock(&n->mutex);
 	err = c.p ? follow(n, &n->lane[i], &c, until) : VS_ERR_NOMEM;
 	lane_give(n, i, len);
+	n->admitted -= cost;
 	mutex_unlock(&n->mutex);
 	if (c.p)
 		payload_drop(c.p);

@@ -228,7 +228,7 @@ void node_group_tell(struct node *n, const struct node_info *own)
 	struct iovec body = {buf, 0};
 
 	n->info_ms = n->now_ms;
-	n->told_end = n->room_end;
+	n->told = n->room;
 	info.applied = n->applied;
 	info.role = n->st.role;
 	info.scrub = n->scrub_done;
@@ -243,7 +243,8 @@ void node_group_tell(struct node *n, const struct node_info *own)
 	writer_le64(&w, info.scrub);
 	writer_le64(&w, info.scrub_errors);
 	writer_le64(&w, info.scrub_mended);
-	writer_le64(&w, node_room_until(n, n->room_end));
+	writer_le64(&w, n->room.bytes);
+	writer_le64(&w, node_room_until(n, n->room.end));
 	writer_le64(&w, n->st.last);
 	writer_le32(&w, n->no_room);
 	writer_le32(&w, info.sync_p50_us);
@@ -272,8 +273,9 @@ static void on_info(struct node *n, uint32_t from, struct bytes body) REQUIRES(n
 	info.scrub = reader_le64(&r);
 	info.scrub_errors = reader_le64(&r);
 	info.scrub_mended = reader_le64(&r);
+	info.room.bytes = reader_le64(&r);
 	room = reader_le64(&r);
-	info.room_end = node_room_end(n, room, reader_le64(&r));
+	info.room.end = node_room_end(n, room, reader_le64(&r));
 	info.blocked = reader_le32(&r);
 	info.sync_p50_us = reader_le32(&r);
 	info.sync_p99_us = reader_le32(&r);

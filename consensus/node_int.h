@@ -133,8 +133,13 @@ uint64_t node_room_cost(uint64_t len);
 uint64_t node_room_until(const struct node *n, uint64_t end);
 /* The end for a node that had room bytes left when its log reached to index written. */
 uint64_t node_room_end(struct node *n, uint64_t room, uint64_t written) REQUIRES(n->mutex);
-/* node_room; *who has least. */
-uint64_t node_room_least(struct node *n, uint32_t *who) REQUIRES(n->mutex);
+/* The least of the nodes that keep up; *who has fewest bytes. */
+struct node_room node_room_least(struct node *n, uint32_t *who) REQUIRES(n->mutex);
+/*
+ * Count cost as admitted, until the caller takes it off again.  Waits some seconds, at most
+ * to until_ms, for nodes that have to clean first.  False: there is no room.
+ */
+bool node_room_admit(struct node *n, uint64_t cost, uint64_t until_ms) REQUIRES(n->mutex);
 
 /* --- node_group.c --- */
 

@@ -41,7 +41,8 @@ static uint64_t wanted_above(struct node *n, uint64_t log_bytes) REQUIRES(n->mut
 	uint32_t who, absent_ms = n->cfg.absent_ms;
 
 	/* a log that is kept cannot be cleaned: it must not take the last room */
-	if (log_bytes > node_room_least(n, &who) / 2 && absent_ms > n->cfg.election_ms)
+	if (log_bytes > node_room_until(n, node_room_least(n, &who).end) / 2 &&
+	    absent_ms > n->cfg.election_ms)
 		absent_ms = n->cfg.election_ms;
 	if (log_bytes > KEEP_BYTES)
 		return keep;

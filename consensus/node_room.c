@@ -5,6 +5,8 @@
  * Every entry behind that takes some of it, and all nodes see all entries: so each can
  * tell what the others have left between two of their reports.
  *
+ * Garbage is room, too, but only once it is cleaned: a proposal that needs it waits.
+ *
  * The least counts.  A node that is silent or cannot write at all does not, as long as a
  * majority can do without it (P6).
  */
@@ -13,10 +15,13 @@
 
 #define FULL_BYTES (1u << 20) /* with less no file is written any more */
 #define BACKLOG_MAX 4096u     /* entries; who lags more does not keep up anyhow */
+#define CLEAN_MS 10000u       /* for the nodes to clean, and to say so */
+#define LOOK_MS 10u
 
 uint64_t node_room_cost(uint64_t len)
 {
-	return LOG_RECORD_HEADER + len + CHECKSUM_BLOCK; /* a batch begins a block */
+	/* a batch begins a block; of the largest records only three fit a segment of four chunks */
+	return LOG_RECORD_HEADER + CHECKSUM_BLOCK + len + len / 3;
 }
 
 uint64_t node_room_until(const struct node *n, uint64_t end)
@@ -39,11 +44,11 @@ uint64_t node_room_end(struct node *n, uint64_t room, uint64_t written)
 	return end;
 }
 
-uint64_t node_room_least(struct node *n, uint32_t *who)
+struct node_room node_room_least(struct node *n, uint32_t *who)
 {
 	const struct membership *m = raft_members(n->raft);
 	uint32_t able = membership_is_voter(m, n->cfg.id), blocked = 0;
-	uint64_t end = n->room_end;
+	struct node_room least = n->room;
 
 	*who = n->cfg.id;
 	for (uint32_t i = 0; i < MEMBERS_MAX; i++) {
@@ -55,15 +60,39 @@ uint64_t node_room_least(struct node *n, uint32_t *who)
 		able += !info->blocked;
 		if (info->blocked) {
 			blocked = info->id;
-		} else if (info->room_end < end) {
-			end = info->room_end;
+			continue;
+		}
+		if (info->room.end < least.end)
+			least.end = info->room.end;
+		if (info->room.bytes < least.bytes) {
+			least.bytes = info->room.bytes;
 			*who = info->id;
 		}
 	}
 	if (!blocked || able >= quorum_size(membership_voters(m)))
-		return node_room_until(n, end);
+		return least;
 	*who = blocked;
-	return 0;
+	return (struct node_room){0, 0};
+}
+
+bool node_room_admit(struct node *n, uint64_t cost, uint64_t until_ms)
+{
+	if (until_ms > n->now_ms + CLEAN_MS)
+		until_ms = n->now_ms + CLEAN_MS;
+	while (!n->failed && !n->stop) {
+		uint32_t who;
+		struct node_room room = node_room_least(n, &who);
+
+		/* the others may have as much under way */
+		if (cost + n->admitted * raft_members(n->raft)->count <=
+		    node_room_until(n, room.end))
+			break;
+		if (cost > room.bytes || node_now(n) >= until_ms)
+			return false;
+		(void)node_pause(n, &n->ask_cond, n->now_ms + LOOK_MS);
+	}
+	n->admitted += cost;
+	return true;
 }
 
 uint64_t node_room(struct node *n)
@@ -72,23 +101,35 @@ uint64_t node_room(struct node *n)
 	uint32_t who;
 
 	mutex_lock(&n->mutex);
-	room = node_room_least(n, &who);
+	room = node_room_least(n, &who).bytes;
 	mutex_unlock(&n->mutex);
 	return room;
 }
 
-void node_set_room(struct node *n, uint64_t bytes)
+static bool differ(uint64_t a, uint64_t b)
 {
-	uint64_t have, told;
+	return a > b + b / 8 || b > a + a / 8;
+}
+
+void node_watch_room(struct node *n)
+{
+	struct store_space space;
+	uint64_t written;
 	uint32_t full;
 
+	/* first: what is written during the look counts twice rather than not at all */
 	mutex_lock(&n->mutex);
-	n->room_end = node_room_end(n, bytes, n->written);
-	have = node_room_until(n, n->room_end);
-	told = node_room_until(n, n->told_end);
-	if (have > told + told / 8 || told > have + have / 8)
+	written = n->written;
+	mutex_unlock(&n->mutex);
+	if (store_space(n->store, &space))
+		return;
+	mutex_lock(&n->mutex);
+	n->room =
+		(struct node_room){space.sure_bytes, node_room_end(n, space.ready_bytes, written)};
+	if (differ(n->room.bytes, n->told.bytes) ||
+	    differ(node_room_until(n, n->room.end), node_room_until(n, n->told.end)))
 		n->info_ms = 0; /* tell it now */
-	if (node_room_least(n, &full) >= FULL_BYTES)
+	if (node_room_least(n, &full).bytes >= FULL_BYTES)
 		full = 0;
 	if (full && !n->full)
 		node_say(n, NODE_NEWS_DISK, "the disk of node %u is full: only deleting works",

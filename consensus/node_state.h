@@ -59,11 +59,17 @@ struct fetch {
 	uint32_t from, data_off;
 };
 
+/* What fits a disk. */
+struct node_room {
+	uint64_t bytes; /* once its garbage is cleaned */
+	uint64_t end;   /* without that it is full when this node's `logged` gets here */
+};
+
 /* What a node last said of itself. */
 struct node_info {
 	uint64_t heard_ms; /* 0: never */
 	uint64_t applied, free_bytes;
-	uint64_t room_end;              /* as struct node's, in this node's count */
+	struct node_room room;
 	bool blocked;                   /* its disk has no room even for what frees some */
 	uint64_t mark_index, mark_hash; /* of its state at the last mark */
 	uint64_t scrub, scrub_errors, scrub_mended; /* the last that was asked for and is done */
@@ -138,10 +144,10 @@ struct node {
 	uint64_t queue_bytes;
 
 	/* Room. */
-	uint64_t logged;   /* bytes that entries took in this life */
-	uint64_t room_end; /* at that count this node's disk is full */
-	uint64_t told_end; /* room_end as the others know it */
-	uint32_t full;     /* a node whose disk is; 0: none */
+	uint64_t logged;             /* bytes that entries took in this life */
+	struct node_room room, told; /* of this node; and as the others know it */
+	uint64_t admitted;           /* what the proposals under way will take */
+	uint32_t full;               /* a node whose disk is; 0: none */
 
 	/* Reads: one round at a time; who comes meanwhile shares the next. */
 	uint64_t read_asked, read_wanted, read_done, read_index;

@@ -26,13 +26,15 @@ bool node_can_write(const struct node *n)
  */
 static enum vs_err make_room(struct node *n, const struct write *w) EXCLUDES(n->mutex)
 {
-	uint64_t bytes = 0;
+	uint64_t bytes = 0, data = 0;
 	bool said = false;
 
-	for (uint32_t i = 0; i < w->count; i++)
+	for (uint32_t i = 0; i < w->count; i++) {
 		bytes += w->e[w->repair_count + i].p->len;
+		data += w->e[w->repair_count + i].p->e.data.len;
+	}
 	for (;;) {
-		enum vs_err err = replog_room(n->store, bytes, w->count, true);
+		enum vs_err err = replog_room(n->store, bytes, w->count, !data);
 		uint64_t until;
 
 		if (err != VS_ERR_NOSPC)

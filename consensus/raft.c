@@ -654,7 +654,7 @@ bool raft_term_of(const struct raft *r, uint64_t index, uint64_t *term)
 
 uint64_t raft_needless(const struct raft *r, uint64_t now_ms, uint64_t within_ms)
 {
-	uint64_t least = r->snapshot.index;
+	uint64_t least = r->applied;
 
 	for (uint32_t i = 0; r->role == RAFT_LEADER && i < r->peer_count; i++) {
 		const struct progress *p = &r->peers[i];
@@ -662,7 +662,6 @@ uint64_t raft_needless(const struct raft *r, uint64_t now_ms, uint64_t within_ms
 		if (now_ms - p->contact_ms <= within_ms && p->match < least)
 			least = p->match;
 	}
-	vs_assert(least <= r->snapshot.index);
 	return least;
 }
 

@@ -163,7 +163,7 @@ const struct membership *raft_members(const struct raft *r);
 bool raft_term_of(const struct raft *r, uint64_t index, uint64_t *term);
 
 /*
- * Entries up to this index are not needed by any peer that answered within
+ * Entries up to this index are applied, and not needed by any peer that answered within
  * within_ms; compaction beyond it sends the others a snapshot (F72).
  */
 uint64_t raft_needless(const struct raft *r, uint64_t now_ms, uint64_t within_ms);

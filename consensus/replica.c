@@ -52,14 +52,12 @@ static enum vs_err check(struct replica *r, enum vs_err err)
 
 void replica_step_follow(struct replica *r)
 {
-	struct store_space space;
-
 	if (!r->cluster)
 		check(r, store_sync(r->config.store, store_last_index(r->config.store)));
 	store_prepare(r->config.store);
 	/* what needs space fails before the writer of the log runs out of it */
-	if (r->cluster && !store_space(r->config.store, &space))
-		node_set_room(cluster_node(r->cluster), space.sure_bytes);
+	if (r->cluster)
+		node_watch_room(cluster_node(r->cluster));
 }
 
 bool replica_step_maintain(struct replica *r)

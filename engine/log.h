@@ -231,7 +231,9 @@ enum vs_err VS_MUST_USE log_prepare(struct log *l);
  * can be ordered one after the other; prepares what it can.  The disk's free
  * space counts for segments that are not prepared yet.  VS_ERR_NOSPC, _STOPPED, _IO_*.
  */
-enum vs_err VS_MUST_USE log_room_for(struct log *l, uint64_t bytes, bool use_reserve);
+enum vs_err VS_MUST_USE log_room_for(struct log *l, uint64_t bytes);
+/* Whether they would leave the reserve alone. */
+bool log_reserve_stays(struct log *l, uint64_t bytes);
 /* Whether a spare is missing, so that log_prepare had better run before it is needed. */
 bool log_wants_prepare(struct log *l);
 

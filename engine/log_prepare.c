@@ -207,30 +207,46 @@ static uint64_t missing_spares(struct log *l, uint64_t bytes, bool use_reserve) 
 	return need > l->spare_count ? need - l->spare_count : 0;
 }
 
-enum vs_err log_room_for(struct log *l, uint64_t bytes, bool use_reserve)
+/* Whether so many spares could be made. */
+static bool could_make(struct log *l, uint64_t spares) REQUIRES(l->mutex)
+{
+	struct env_space disk = {0};
+	uint64_t have = l->free_count;
+
+	if (spares > have) {
+		mutex_unlock(&l->mutex);
+		(void)!l->env->ops->space(l->env, &disk);
+		mutex_lock(&l->mutex);
+	}
+	return spares <= have + disk.free_bytes / l->config.segment_bytes;
+}
+
+enum vs_err log_room_for(struct log *l, uint64_t bytes)
 {
 	enum vs_err err = VS_OK;
-	struct env_space disk;
-	uint64_t missing, have;
+	uint64_t missing;
 
 	mutex_lock(&l->mutex);
-	missing = missing_spares(l, bytes, use_reserve);
-	if (missing) {
+	if (missing_spares(l, bytes, true))
 		err = alone(l, prepare);
-		missing = missing_spares(l, bytes, use_reserve);
-	}
-	have = l->free_count;
-	if (!err && l->stopped)
-		err = VS_ERR_STOPPED;
-	mutex_unlock(&l->mutex);
-	if (!missing || (err && err != VS_ERR_NOSPC))
-		return err == VS_ERR_NOSPC ? VS_OK : err;
-	if (!err)
-		err = l->env->ops->space(l->env, &disk);
+	missing = missing_spares(l, bytes, true);
+	if (err == VS_ERR_NOSPC && !missing)
+		err = VS_OK;
 	/* one more, for what else grows */
-	if (!err && have + disk.free_bytes / l->config.segment_bytes < missing + 1)
+	if (!err && missing && !could_make(l, missing + 1))
 		err = VS_ERR_NOSPC;
+	mutex_unlock(&l->mutex);
 	return err;
+}
+
+bool log_reserve_stays(struct log *l, uint64_t bytes)
+{
+	bool stays;
+
+	mutex_lock(&l->mutex);
+	stays = could_make(l, missing_spares(l, bytes, false));
+	mutex_unlock(&l->mutex);
+	return stays;
 }
 
 bool log_wants_prepare(struct log *l)

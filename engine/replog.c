@@ -79,6 +79,8 @@ enum vs_err replog_info(struct store *s, uint64_t index, uint64_t *term, uint8_t
 void replog_keep(struct store *s, uint64_t index)
 {
 	mutex_lock(&s->replog->mutex);
+	if (index != s->replog->keep)
+		atomic_store(&s->relief_freed, 0); /* more segments may be cleaned now */
 	s->replog->keep = index;
 	mutex_unlock(&s->replog->mutex);
 }
@@ -368,9 +370,12 @@ enum vs_err replog_sync(struct store *s)
 enum vs_err replog_room(struct store *s, uint64_t bytes, uint32_t entries, bool use_reserve)
 {
 	uint64_t all = bytes + (uint64_t)entries * (LOG_RECORD_HEADER + 8);
-	enum vs_err err = log_room_for(s->log, all, use_reserve);
+	enum vs_err err = VS_OK;
 
-	if (err == VS_ERR_NOSPC && !(err = store_relieve(s)))
-		err = log_room_for(s->log, all, use_reserve);
+	/* cleaning comes first: once the reserve is used up it has nowhere to write (F84) */
+	while (!err && !log_reserve_stays(s->log, all))
+		err = store_relieve(s);
+	if (!err || (err == VS_ERR_NOSPC && (use_reserve || !store_winnable(s))))
+		err = log_room_for(s->log, all);
 	return store_judge(s, err);
 }

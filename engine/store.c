@@ -698,8 +698,10 @@ enum vs_err store_space(struct store *s, struct store_space *out)
 	out->avail_bytes = disk.free_bytes + out->garbage_bytes + log.blank_bytes +
 			   (log.free_segments + log.spare_segments) * s->segment_bytes +
 			   (tree.file_pages - tree.used_pages) * TREE_PAGE;
-	out->sure_bytes = disk.free_bytes + store_winnable(s) +
-			  (log.free_segments + log.spare_segments) * s->segment_bytes;
+	out->ready_bytes =
+		disk.free_bytes + (log.free_segments + log.spare_segments) * s->segment_bytes;
+	out->sure_bytes = out->ready_bytes + store_winnable(s);
+	out->ready_bytes = out->ready_bytes > reserve ? out->ready_bytes - reserve : 0;
 	out->sure_bytes = out->sure_bytes > reserve ? out->sure_bytes - reserve : 0;
 	out->avail_bytes = out->avail_bytes > reserve ? out->avail_bytes - reserve : 0;
 	out->total_bytes = out->used_bytes + out->avail_bytes;

@@ -223,6 +223,7 @@ struct store_space {
 	uint64_t used_bytes;  /* live data + tree pages */
 	uint64_t avail_bytes; /* what can still be written */
 	uint64_t sure_bytes;  /* of that, without ends of segments that nothing fits in */
+	uint64_t ready_bytes; /* of that, without garbage that has to be cleaned first */
 	uint64_t live_bytes, garbage_bytes; /* data in segments */
 };
 enum vs_err VS_MUST_USE store_space(struct store *s, struct store_space *out);

@@ -272,7 +272,7 @@ uint64_t store_winnable(struct store *s)
 		if (segs[i].state != LOG_SEG_ACTIVE && worth(&segs[i], true))
 			bytes += segs[i].used_bytes - segs[i].live_bytes;
 	free(segs);
-	return bytes;
+	return bytes - bytes % s->segment_bytes;
 }
 
 /*

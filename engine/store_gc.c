@@ -29,6 +29,17 @@ void store_set_leader(struct store *s, bool leads)
 	atomic_store(&s->follows, !leads);
 }
 
+/*
+ * A store of its own cleans for the proposal that finds no room.  A member cannot refuse
+ * what the group ordered, so it cleans ahead: when most of its room is garbage.
+ */
+static bool cleans_ahead(struct store *s)
+{
+	struct store_space space;
+
+	return s->replog && !store_space(s, &space) && space.ready_bytes < space.sure_bytes / 2;
+}
+
 bool store_maintain(struct store *s)
 {
 	uint64_t contents = 0, bytes = 0, cleaned = 0, moved = 0;
@@ -42,6 +53,8 @@ bool store_maintain(struct store *s)
 		err = store_checkpoint(s, NULL);
 	if (!err && !atomic_load(&s->follows))
 		err = object_gc_step(s, &more, &contents, &bytes);
+	if (!err && cleans_ahead(s))
+		more |= store_judge(s, store_relieve(s)) == VS_OK;
 	if (!err && !more)
 		err = store_clean_step(s, false, &cleaned, &moved);
 	store_judge(s, err);

@@ -172,7 +172,7 @@ enum vs_err VS_MUST_USE store_ckpt_relieve(struct store *s);
 /* The segments in use; the caller frees them.  No memory: NULL, and none. */
 struct log_segment *store_segments(struct store *s, uint32_t *count);
 
-/* What cleaning for space's sake can win. */
+/* What cleaning for space's sake can win: bytes of whole segments. */
 uint64_t store_winnable(struct store *s);
 
 /*

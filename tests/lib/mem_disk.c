@@ -123,7 +123,7 @@ uint64_t disk_used_blocks(const struct disk *d)
 	uint64_t n = 0;
 
 	for (size_t i = 0; i < d->file_count; i++)
-		n += d->file[i]->used_count;
+		n += d->file[i]->gone ? 0 : d->file[i]->used_count;
 	return n;
 }
 
@@ -580,6 +580,8 @@ void disk_collect(struct disk *d)
 
 	vs_assert(seen);
 	mark_names(&d->live, seen);
+	for (size_t i = 0; i < d->file_count; i++)
+		d->file[i]->gone = !seen[i] && !d->file[i]->opens;
 	mark_names(&d->durable, seen);
 	for (size_t i = 0; i < d->op_count; i++) {
 		if (d->op[i].file)

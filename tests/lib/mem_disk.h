@@ -32,6 +32,7 @@ struct disk_file {
 	uint8_t *used; /* one per block: has space on the device */
 	uint64_t used_cap, used_count;
 	uint32_t opens;
+	bool gone;            /* its space is free, though a crash may bring it back */
 	bool lose, misdirect; /* the next write */
 	int64_t delta;
 	struct env_mem_stats stats;

@@ -559,7 +559,7 @@ static void F72_lagging_peer_does_not_pin_the_log(void **state)
 	assert_int_equal(raft_needless(solo.r, solo.now, 1000), 0);
 	solo.now += 2000;
 	solo_heartbeat_resp(2, 0);
-	assert_int_equal(raft_needless(solo.r, solo.now, 1000), 20);
+	assert_int_equal(raft_needless(solo.r, solo.now, 1000), 21);
 	ev = (struct raft_event){.type = RAFT_COMPACT};
 	ev.u.compact.index = 20;
 	assert_int_equal(solo_step(&ev), VS_OK);

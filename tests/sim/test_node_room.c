@@ -1,0 +1,195 @@
+/*
+ * test_node_room: a group on small disks (P7, F56), and whole copies that are
+ * interrupted or have no room (F70).
+ */
+#include "engine/base/assert.h"
+#include "engine/install.h"
+#include "tests/lib/coop.h"
+#include "tests/lib/mesh.h"
+#include "tests/lib/rand.h"
+#include "tests/lib/work.h"
+
+#include <pthread.h>
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+#include <cmocka.h>
+
+#define OK(e) assert_int_equal(e, VS_OK)
+#define MIB (UINT64_C(1) << 20)
+#define CHUNK (64u << 10)
+#define CHUNKS 2048u
+
+static struct {
+	struct mesh *m;
+	uint64_t index[CHUNKS]; /* of the entry that brought each chunk; 0: it is gone */
+	uint32_t count;
+	uint64_t copied; /* bytes of whole copies that were sent */
+	bool blocked;    /* some node could not write its log */
+} g;
+
+static void sent(void *arg, const struct raft_msg *m)
+{
+	(void)arg;
+	if (m->type == MESSAGE_SNAPSHOT)
+		g.copied += m->data_len;
+}
+
+static void news(void *arg, uint32_t id, const char *text)
+{
+	(void)arg;
+	g.blocked |= strstr(text, "writes nothing") != NULL;
+	if (getenv("TRACE"))
+		printf("%8.3f node %u: %s\n", (double)coop_now_ns() / 1e9, id, text);
+}
+
+static struct store *store_of(uint32_t id)
+{
+	return replica_store(mesh_replica(g.m, id));
+}
+
+/* Node 1 leads. */
+static void begin(uint64_t seed)
+{
+	struct mesh_config mc = {.count = 3, .seed = seed, .sent = sent, .news = news};
+
+	memset(&g, 0, sizeof g);
+	coop_begin(seed, 30);
+	mesh_new_with(&mc, &g.m);
+	for (uint32_t id = 1; id <= 3; id++)
+		OK(replica_barrier(mesh_replica(g.m, id)));
+	OK(node_transfer(replica_node(mesh_replica(g.m, 1)), 1));
+}
+
+/* --- chunks --- */
+
+static void fill(uint32_t number, uint8_t data[CHUNK])
+{
+	struct rnd r = rnd_of(number);
+
+	rnd_fill(&r, data, CHUNK);
+}
+
+static enum vs_err put(uint32_t id)
+{
+	uint32_t number = g.count++;
+	struct store_result res;
+	uint8_t data[CHUNK];
+	enum vs_err err;
+	struct txn t;
+
+	vs_assert(number < CHUNKS);
+	fill(number, data);
+	txn_init(&t);
+	t.data = bytes_of(data, CHUNK);
+	txn_chunk(&t, 0, CHUNK, 1);
+	err = replica_propose(mesh_replica(g.m, id), &t, &res);
+	txn_fini(&t);
+	g.index[number] = err ? 0 : res.index;
+	return err;
+}
+
+/* Change the references of every step-th chunk; those that lose one must have had one. */
+static void refer(uint32_t id, uint32_t first, uint32_t step, int32_t refs)
+{
+	for (uint32_t i = first; i < g.count; i += step) {
+		struct store_result res;
+		struct txn t;
+		struct key k;
+
+		if (!g.index[i])
+			continue;
+		key_chunk(&k, g.index[i], 0);
+		txn_init(&t);
+		t.use_reserve = true;
+		txn_ref(&t, &k, refs);
+		OK(replica_propose(mesh_replica(g.m, id), &t, &res));
+		txn_fini(&t);
+		if (refs < 0)
+			g.index[i] = 0;
+	}
+}
+
+/* The node has all chunks on its own disk, and no others; returns their bytes. */
+static uint64_t has_all(uint32_t id)
+{
+	uint8_t want[CHUNK], have[CHUNK];
+	struct store_stats st;
+	uint64_t bytes = 0;
+
+	OK(replica_barrier(mesh_replica(g.m, id)));
+	for (uint32_t i = 0; i < g.count; i++) {
+		if (!g.index[i])
+			continue;
+		fill(i, want);
+		OK(store_chunk_read_own(store_of(id), g.index[i], 0, 0, have, CHUNK));
+		assert_true(!memcmp(have, want, CHUNK));
+		bytes += CHUNK;
+	}
+	store_stats(store_of(id), &st);
+	assert_int_equal(st.live_bytes, bytes);
+	return bytes;
+}
+
+/* --- full disks --- */
+
+static void *put_until_full(void *id)
+{
+	enum vs_err err;
+
+	while (!(err = put((uint32_t)(uintptr_t)id)))
+		;
+	vs_assert(err == VS_ERR_NOSPC);
+	return NULL;
+}
+
+static void slow_sync(void *arg, const char *name)
+{
+	(void)arg;
+	(void)name;
+	usleep(3000);
+}
+
+/* Garbage in every segment is room only after cleaning, which needs room itself. */
+static void fill_again_and_again(uint64_t seed)
+{
+	pthread_t thread[12];
+
+	begin(seed);
+	for (uint32_t id = 1; id <= 3; id++)
+		if ((seed % 7 + 1) >> (id - 1) & 1)
+			env_mem_set_capacity(mesh_disk(g.m, id), 32 * MIB);
+	env_mem_set_sync_hook(mesh_disk(g.m, 1 + seed % 3), slow_sync, NULL);
+	for (uint32_t round = 0; round < 4; round++) {
+		usleep(2000000); /* the nodes tell each other */
+		for (uintptr_t i = 0; i < 12; i++)
+			vs_assert(!pthread_create(&thread[i], NULL, put_until_full,
+						  (void *)(1 + i % 3)));
+		for (uint32_t i = 0; i < 12; i++)
+			vs_assert(!pthread_join(thread[i], NULL));
+		assert_false(g.blocked);
+		for (uint32_t id = 1; id <= 3; id++)
+			assert_true(has_all(id) > 16 * MIB);
+		refer(1 + round % 3, round, 2 + round % 2, -1);
+	}
+	mesh_free(g.m);
+}
+
+static void F56_F84_no_node_is_overfilled(void **state)
+{
+	(void)state;
+	for (uint64_t i = 0; i < work_number("VS_SEEDS", 7); i++)
+		fill_again_and_again(work_number("VS_SEED_FIRST", 0) + i);
+}
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(F56_F84_no_node_is_overfilled),
+	};
+
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}
