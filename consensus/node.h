@@ -78,6 +78,7 @@ enum node_request_kind {
 	NODE_FETCH,       /* body: u64 index, u32 data_off of a chunk */
 	NODE_CHUNK,       /* token of the request; body: its data, or nothing */
 	NODE_SCRUB,       /* token: which one; the result is in NODE_INFO */
+	NODE_BASE,        /* token: the base_index that a copy for the sender should have */
 };
 
 struct node_config {

@@ -11,6 +11,10 @@
  * complete this node ends: it gets the hard state, which must not be forgotten
  * (F01), then a mark that makes it count, and the owner starts again from it.
  * A crash before the mark leaves the old store in force, after it the new one.
+ *
+ * Resuming (F70): within the lives of both nodes the core goes on at its offset.  After
+ * a restart or a change of leader the stream begins again; the receiver answers its first
+ * piece with NODE_BASE, and the next attempt leaves out the data that it has.
  */
 #include "consensus/node_int.h"
 
@@ -21,12 +25,15 @@
 #include <stdlib.h>
 
 #define CACHE_BYTES (8u << 20) /* of the store that is being made; keys come in order */
-#define IDLE_MS 10000u         /* a peer that is silent for so long makes room for another */
+#define SMALL_SEGMENTS 4u
+#define IDLE_MS 10000u /* a peer that is silent for so long makes room for another */
 
 struct node_copy {
 	/* Asked for by the core; guarded by the node's mutex. */
 	bool wanted;
-	uint32_t refused; /* a peer whose piece could not be read */
+	uint32_t refused;  /* a peer whose piece could not be read */
+	uint32_t base_for; /* the last NODE_BASE */
+	uint64_t base;
 	struct raft_msg msg;
 	struct membership members;
 	/* Came in; likewise. */
@@ -34,7 +41,9 @@ struct node_copy {
 	uint32_t piece_len;
 	uint64_t piece_off;
 	struct raft_snapshot from;
+	uint64_t piece_ms, piece_applied; /* when it came; or the start of this life */
 	bool complete, rebuild;
+	bool remains, discard; /* of a copy may be there; they are of no use any more */
 
 	/* The thread's. */
 	uint32_t to;
@@ -47,6 +56,8 @@ struct node_copy {
 	uint8_t *chunk;
 	struct env *env;
 	struct snapshot_import *in;
+	bool begun;              /* it has taken bytes */
+	struct frame_head head;  /* of those */
 	struct replog_hard hard; /* for the import; set before it is finished */
 };
 
@@ -55,6 +66,8 @@ enum vs_err node_copy_new(struct node *n)
 	n->copy = calloc(1, sizeof *n->copy);
 	if (!n->copy)
 		return VS_ERR_NOMEM;
+	n->copy->remains = true;
+	n->copy->piece_applied = n->applied;
 	n->copy->chunk = malloc(NODE_COPY_CHUNK);
 	return n->copy->chunk ? VS_OK : VS_ERR_NOMEM;
 }
@@ -70,6 +83,15 @@ static void close_out(struct node *n, struct node_copy *c)
 	c->to = 0;
 }
 
+static void close_in(struct node_copy *c, bool save)
+{
+	if (c->begun && save)
+		snapshot_import_save(c->in);
+	snapshot_import_close(c->in);
+	c->in = NULL;
+	c->begun = false;
+}
+
 void node_copy_free(struct node *n)
 {
 	struct node_copy *c = n->copy;
@@ -77,10 +99,8 @@ void node_copy_free(struct node *n)
 	if (!c)
 		return;
 	close_out(n, c);
-	if (c->in)
-		snapshot_import_close(c->in);
-	if (c->env)
-		install_close(c->env);
+	close_in(c, true);
+	install_close(c->env);
 	free(c->piece);
 	free(c->chunk);
 	free(c);
@@ -112,6 +132,12 @@ void node_copy_send(struct node *n, const struct raft_msg *m)
 	cond_signal(&n->copy_cond);
 }
 
+void node_copy_base(struct node *n, uint32_t id, uint64_t index)
+{
+	n->copy->base_for = id;
+	n->copy->base = index;
+}
+
 void node_copy_tend(struct node *n)
 {
 	struct node_copy *c = n->copy;
@@ -120,6 +146,12 @@ void node_copy_tend(struct node *n)
 	/* a pin keeps every segment from being freed (F72) */
 	if (!c->wanted && c->to && !is_sent_to(n, c->to))
 		close_out(n, c);
+	/* the log has helped after all */
+	if (c->remains && n->applied > c->piece_applied && n->now_ms - c->piece_ms > IDLE_MS) {
+		c->remains = false;
+		c->discard = true;
+		cond_signal(&n->copy_cond);
+	}
 	/* not at once: the core would offer the same checkpoint again, and again */
 	c->refused = 0;
 	if (ev.u.aborted.target)
@@ -127,16 +159,22 @@ void node_copy_tend(struct node *n)
 }
 
 /* Begin the stream of the present checkpoint for who asked. */
-static enum vs_err open_out(struct node *n, struct node_copy *c, const struct raft_msg *m)
+static enum vs_err open_out(struct node *n, struct node_copy *c, const struct raft_msg *m,
+			    uint64_t base)
 {
-	enum vs_err err;
+	enum vs_err err = VS_OK;
 
-	close_out(n, c);
-	err = store_pin(n->store, false, &c->pin);
+	if (c->index != m->index)
+		close_out(n, c);
+	snapshot_close(c->out);
+	c->out = NULL;
+	if (!c->pin)
+		err = store_pin(n->store, false, &c->pin);
 	if (!err && store_pin_index(c->pin) != m->index)
 		err = VS_ERR_STALE; /* there is a newer one */
 	if (!err)
-		err = snapshot_open(n->store, c->pin, NULL, &c->out);
+		err = snapshot_open(n->store, c->pin, &(struct snapshot_config){.base_index = base},
+				    &c->out);
 	if (!err && m->offset)
 		err = snapshot_skip(c->out, m->offset);
 	c->to = m->to;
@@ -147,14 +185,16 @@ static enum vs_err open_out(struct node *n, struct node_copy *c, const struct ra
 }
 
 /* Make c->chunk the piece that is asked for. */
-static enum vs_err read_piece(struct node *n, struct node_copy *c, const struct raft_msg *m)
+static enum vs_err read_piece(struct node *n, struct node_copy *c, const struct raft_msg *m,
+			      uint64_t base)
 {
+	bool goes_on = m->offset && c->to == m->to && c->index == m->index;
 	enum vs_err err = VS_OK;
 
-	if (c->to == m->to && c->index == m->index && c->chunk_len && c->chunk_off == m->offset)
+	if (goes_on && c->chunk_off == m->offset)
 		return VS_OK; /* the last one again */
-	if (c->to != m->to || c->index != m->index || c->next != m->offset || !c->out)
-		err = open_out(n, c, m);
+	if (!goes_on || c->next != m->offset)
+		err = open_out(n, c, m, base);
 	if (!err)
 		err = snapshot_read(c->out, c->chunk, NODE_COPY_CHUNK, &c->chunk_len);
 	c->chunk_off = m->offset;
@@ -168,7 +208,7 @@ static void refuse(struct node *n, uint32_t to, enum vs_err err) REQUIRES(n->mut
 	struct raft_event ev = {.type = RAFT_TRANSFER};
 
 	n->copy->refused = to;
-	if (err == VS_ERR_STALE)
+	if (err == VS_ERR_STALE || err == VS_ERR_RANGE)
 		return;
 	node_say(n, NODE_NEWS_DISK,
 		 "the copy for node %u cannot be read (%s): another node has to lead", to,
@@ -179,11 +219,12 @@ static void refuse(struct node *n, uint32_t to, enum vs_err err) REQUIRES(n->mut
 static void send_piece(struct node *n, struct node_copy *c) REQUIRES(n->mutex)
 {
 	struct raft_msg m = c->msg;
+	uint64_t base = c->base_for == m.to && c->base <= m.index ? c->base : 0;
 	struct iovec iov;
 	enum vs_err err;
 
 	mutex_unlock(&n->mutex);
-	err = read_piece(n, c, &m);
+	err = read_piece(n, c, &m, base);
 	if (err)
 		close_out(n, c);
 	mutex_lock(&n->mutex);
@@ -220,6 +261,10 @@ void node_copy_take(struct node *n, struct bytes payload)
 	c->piece_len = (uint32_t)payload.len;
 	c->piece_off = n->up.store_offset;
 	c->from = n->up.incoming;
+	c->piece_ms = n->now_ms;
+	c->piece_applied = n->applied;
+	c->remains = true;
+	c->discard = false;
 	cond_signal(&n->copy_cond);
 }
 
@@ -229,56 +274,102 @@ void node_copy_install(struct node *n)
 	cond_signal(&n->copy_cond);
 }
 
-/* An empty place beside the store; a copy that was coming in there is given up. */
-static enum vs_err begin_place(struct node *n, struct node_copy *c)
+/* A copy that was coming in is given up. */
+static enum vs_err discard(struct node *n, struct node_copy *c)
 {
-	if (c->in)
-		snapshot_import_close(c->in);
-	c->in = NULL;
-	if (c->env)
-		install_close(c->env);
-	c->env = NULL;
-	return install_begin(n->cfg.env, &c->env);
+	close_in(c, false);
+	return install_discard(n->cfg.env);
 }
 
+static enum vs_err open_place(struct node *n, struct node_copy *c)
+{
+	return c->env ? VS_OK : install_begin(n->cfg.env, &c->env);
+}
+
+/* An import that has taken nothing yet; with what an earlier one left, if that is of use. */
+static enum vs_err open_in(struct node *n, struct node_copy *c)
+{
+	enum vs_err err = open_place(n, c);
+	struct snapshot_import_config ic = {.env = c->env,
+					    .hard = &c->hard,
+					    .cache_bytes = CACHE_BYTES,
+					    .resume = true};
+
+	close_in(c, true);
+	if (err ||
+	    (!snapshot_import_open(&ic, &c->in) && snapshot_import_base(c->in) <= c->from.index))
+		return err;
+	ic.resume = false;
+	err = discard(n, c);
+	return err ? err : snapshot_import_open(&ic, &c->in);
+}
+
+/* A copy found no room and is discarded: whether it would fit without the old store (P7). */
+static bool store_is_in_the_way(struct node *n, const struct frame_head *h)
+{
+	uint64_t need = h->counters.live_bytes;
+	struct env_space disk;
+	struct store_stats st;
+
+	store_stats(n->store, &st);
+	/* the vote goes with it for a while: not for a store that is hardly more than an empty one
+	 */
+	return st.log.segments > SMALL_SEGMENTS && !n->cfg.env->ops->space(n->cfg.env, &disk) &&
+	       need < disk.total_bytes &&
+	       need < disk.free_bytes + st.log.segments * st.segment_bytes;
+}
+
+/* VS_ERR_STALE: the stream has to begin again, with c->in's base. */
 static enum vs_err store_piece(struct node *n, struct node_copy *c)
 {
-	struct snapshot_import_config ic = {.hard = &c->hard, .cache_bytes = CACHE_BYTES};
-	enum vs_err err = VS_OK;
+	enum vs_err err;
 
 	if (!c->piece_off) {
-		err = begin_place(n, c);
-		ic.env = c->env;
+		err = frame_head_peek(bytes_of(c->piece, c->piece_len), &c->head);
 		if (!err)
-			err = snapshot_import_open(&ic, &c->in);
+			err = open_in(n, c);
+		if (err)
+			return err;
+		c->begun = c->head.base_index == snapshot_import_base(c->in);
 	}
-	if (!err && !c->in)
-		err = VS_ERR_STALE;
-	return err ? err : snapshot_import_write(c->in, c->piece, c->piece_len);
+	if (!c->begun)
+		return VS_ERR_STALE;
+	err = snapshot_import_write(c->in, c->piece, c->piece_len);
+	if (err)
+		(void)!discard(n, c);
+	return err;
 }
 
 static void take_piece(struct node *n, struct node_copy *c) REQUIRES(n->mutex)
 {
-	struct raft_event ev = {.type = RAFT_SNAPSHOT_STORED};
+	struct raft_event ev = {.type = RAFT_SNAPSHOT_ABORTED, .u.aborted.target = n->cfg.id};
+	bool in_the_way;
 	enum vs_err err;
 
-	if (!c->piece_off)
-		node_say(n, NODE_NEWS_SNAPSHOT, "a whole copy as of index %llu comes in",
-			 (unsigned long long)c->from.index);
 	mutex_unlock(&n->mutex);
 	err = store_piece(n, c);
+	in_the_way = err == VS_ERR_NOSPC && store_is_in_the_way(n, &c->head);
 	mutex_lock(&n->mutex);
 	free(c->piece);
 	c->piece = NULL;
-	if (err) {
-		node_say(n, NODE_NEWS_SNAPSHOT, "the copy cannot be stored: %s", vs_err_text(err));
-		ev.type = RAFT_SNAPSHOT_ABORTED;
-		ev.u.aborted.target = n->cfg.id;
-	} else {
-		ev.u.stored.index = c->from.index;
-		ev.u.stored.term = c->from.term;
-		ev.u.stored.id = c->from.id;
-		ev.u.stored.offset = c->piece_off + c->piece_len;
+	if (!err) {
+		ev = (struct raft_event){.type = RAFT_SNAPSHOT_STORED,
+					 .u.stored = {.index = c->from.index,
+						      .term = c->from.term,
+						      .id = c->from.id,
+						      .offset = c->piece_off + c->piece_len}};
+		if (!c->piece_off)
+			node_say(n, NODE_NEWS_SNAPSHOT, "a whole copy as of index %llu %s",
+				 (unsigned long long)c->from.index,
+				 c->head.base_index ? "goes on where the last one ended"
+						    : "comes in");
+	} else if (err != VS_ERR_STALE) {
+		node_say(n, NODE_NEWS_SNAPSHOT, "the copy cannot be stored%s: %s",
+			 in_the_way ? " beside the old store" : "", vs_err_text(err));
+		c->rebuild |= in_the_way;
+	} else if (c->in && n->st.leader) {
+		(void)n->cfg.net.request(n->cfg.net.arg, n->st.leader, NODE_BASE,
+					 snapshot_import_base(c->in), NULL, 0);
 	}
 	(void)node_step(n, &ev, NULL);
 	node_settle(n, false);
@@ -305,13 +396,14 @@ static struct replog_hard damaged(const struct node *n)
 	return hard;
 }
 
-static enum vs_err finish(struct node_copy *c)
+static enum vs_err finish(struct node *n, struct node_copy *c)
 {
 	struct snapshot_import_result result;
 	enum vs_err err = snapshot_import_finish(c->in, &result);
 
-	snapshot_import_close(c->in);
-	c->in = NULL;
+	close_in(c, false);
+	if (err)
+		(void)!discard(n, c);
 	return err ? err : install_complete(c->env);
 }
 
@@ -354,7 +446,9 @@ static void begin_anew(struct node *n, struct node_copy *c) REQUIRES(n->mutex)
 	node_retire(n);
 	hard = damaged(n);
 	mutex_unlock(&n->mutex);
-	err = begin_place(n, c);
+	err = discard(n, c);
+	if (!err)
+		err = open_place(n, c);
 	if (!err)
 		err = make_empty(n, c->env, &hard);
 	if (!err)
@@ -399,7 +493,7 @@ static void install(struct node *n, struct node_copy *c) REQUIRES(n->mutex)
 	c->hard = term == c->from.term && n->st.last > c->from.index ? damaged(n)
 								     : stored(&n->st.hard);
 	mutex_unlock(&n->mutex);
-	err = finish(c);
+	err = finish(n, c);
 	mutex_lock(&n->mutex);
 	if (err)
 		node_say(n, NODE_NEWS_SNAPSHOT, "the copy cannot be used: %s", vs_err_text(err));
@@ -409,6 +503,14 @@ static void install(struct node *n, struct node_copy *c) REQUIRES(n->mutex)
 			 (unsigned long long)c->from.index);
 	/* without a copy it starts again, too, and asks for another */
 	n->cfg.renew(n->cfg.arg);
+}
+
+static void discard_remains(struct node *n, struct node_copy *c) REQUIRES(n->mutex)
+{
+	c->discard = false;
+	mutex_unlock(&n->mutex);
+	(void)!discard(n, c); /* else at the next start */
+	mutex_lock(&n->mutex);
 }
 
 bool node_copy_some(struct node *n)
@@ -428,6 +530,8 @@ bool node_copy_some(struct node *n)
 		install(n, c);
 	else if (c->wanted)
 		send_piece(n, c);
+	else if (c->discard)
+		discard_remains(n, c);
 	else
 		return false;
 	return true;

@@ -439,6 +439,8 @@ void node_request(struct node *n, uint32_t from, uint16_t kind, uint64_t token, 
 		node_fetch_asked(n, from, token, body);
 	else if (kind == NODE_CHUNK)
 		node_fetch_came(n, token, body);
+	else if (kind == NODE_BASE)
+		node_copy_base(n, from, token);
 	else if (kind == NODE_SCRUB)
 		n->scrub_wanted = token;
 	mutex_unlock(&n->mutex);

@@ -97,6 +97,8 @@ enum vs_err VS_MUST_USE node_copy_new(struct node *n);
 void node_copy_free(struct node *n);
 /* Send the piece that m asks for, soon. */
 void node_copy_send(struct node *n, const struct raft_msg *m) REQUIRES(n->mutex);
+/* Node id has the data of entries up to index from a copy that was interrupted. */
+void node_copy_base(struct node *n, uint32_t id, uint64_t index) REQUIRES(n->mutex);
 /* The piece that n->up says is to be stored; n->up.install: it was the last. */
 void node_copy_take(struct node *n, struct bytes payload) REQUIRES(n->mutex);
 void node_copy_install(struct node *n) REQUIRES(n->mutex);

@@ -31,6 +31,11 @@ void snap_send(struct raft *r, struct raft_update *up, struct progress *p)
 	vs_assert(p->state == PROGRESS_SNAPSHOT);
 	if (p->snap_sent_ms && r->now_ms - p->snap_sent_ms < 2ull * r->cfg.election_ms)
 		return;
+	if (p->snap_index < r->trail.base_index) {
+		/* the log does not go on from there any more: another one would have to follow */
+		progress_probe(p, p->match + 1);
+		snap_start_sending(r, p);
+	}
 	p->snap_sent_ms = r->now_ms;
 	m = raft_send(r, up, p->id, MESSAGE_SNAPSHOT);
 	m->index = p->snap_index;

@@ -190,6 +190,19 @@ enum vs_err frame_head_decode(struct bytes meta, struct frame_head *out)
 	return reader_done(&r) && out->base_index <= out->index ? VS_OK : VS_ERR_BAD_SNAPSHOT;
 }
 
+enum vs_err frame_head_peek(struct bytes stream, struct frame_head *out)
+{
+	struct frame_parser p = {.buf = NULL};
+	struct frame f = {.type = 0};
+	bool whole;
+	enum vs_err err = frame_parse(&p, &stream, &f, &whole);
+
+	if (!err)
+		err = f.type == FRAME_HEAD ? frame_head_decode(f.meta, out) : VS_ERR_BAD_SNAPSHOT;
+	frame_parser_fini(&p);
+	return err;
+}
+
 enum vs_err frame_totals_decode(struct bytes meta, struct frame_totals *out)
 {
 	struct reader r = reader_of(meta.p, meta.len);

@@ -116,6 +116,8 @@ enum vs_err VS_MUST_USE frame_parse(struct frame_parser *p, struct bytes *in, st
 
 /* VS_ERR_BAD_SNAPSHOT, VS_ERR_NEWER_FORMAT. */
 enum vs_err VS_MUST_USE frame_head_decode(struct bytes meta, struct frame_head *out);
+/* The same from the first bytes of a stream. */
+enum vs_err VS_MUST_USE frame_head_peek(struct bytes stream, struct frame_head *out);
 enum vs_err VS_MUST_USE frame_totals_decode(struct bytes meta, struct frame_totals *out);
 /* The table is borrowed. */
 enum vs_err VS_MUST_USE frame_chunk_decode(struct bytes meta, struct store_chunk *out);

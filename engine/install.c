@@ -209,20 +209,25 @@ enum vs_err install_begin(struct env *top, struct env **out)
 	err = top->ops->mkdir(top, INSTALL_DIR);
 	if (!err)
 		err = top->ops->dir_sync(top, "");
+	if (err)
+		free(p);
+	else
+		*out = &p->env;
+	return err;
+}
+
+enum vs_err install_discard(struct env *top)
+{
 	/* the mark goes first: what follows is no complete store any more */
-	if (!err)
-		err = unlink_if_there(top, INSTALL_DIR "/" INSTALL_MARK);
+	enum vs_err err = unlink_if_there(top, INSTALL_DIR "/" INSTALL_MARK);
+
 	if (!err)
 		err = top->ops->dir_sync(top, INSTALL_DIR);
 	if (!err)
 		err = walk(top, INSTALL_LOG, NULL);
 	if (!err)
 		err = walk(top, INSTALL_DIR, NULL);
-	if (err)
-		free(p);
-	else
-		*out = &p->env;
-	return err;
+	return err == VS_ERR_NOENT ? VS_OK : err;
 }
 
 void install_close(struct env *e)

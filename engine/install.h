@@ -30,13 +30,15 @@
 #define INSTALL_LOG "incoming.log"
 
 /*
- * An empty place for a new store beside the one in top, which stays as it is;
- * remains of an earlier attempt are removed.  The caller owns *out and closes it
+ * The place for a new store beside the one in top, which stays as it is;
+ * it has the remains of an earlier attempt.  The caller owns *out and closes it
  * after every file it opened; top outlives it.  Its lock is that of top.
  * VS_ERR_NOMEM, _IO_*.
  */
 enum vs_err VS_MUST_USE install_begin(struct env *top, struct env **out);
 void install_close(struct env *e);
+/* Empty that place, in which no file is open.  VS_ERR_IO_*. */
+enum vs_err VS_MUST_USE install_discard(struct env *top);
 
 /* The store made in e is closed and complete: from now on it counts.  VS_ERR_NOSPC, _IO_*. */
 enum vs_err VS_MUST_USE install_complete(struct env *e);

@@ -18,6 +18,11 @@
  * and only when, snapshot_import_finish returned VS_OK; until then store_open
  * answers VS_ERR_UNFINISHED, after a crash, too, and an import may start over.
  *
+ * Or it resumes, with the same or any later snapshot of the same history, whoever
+ * sends it.  Chunks never change and come in the order of their entries, so what an
+ * interrupted import has is a base (snapshot_import_base): only the data behind it
+ * comes again, and the keys.
+ *
  * Thread rule: one thread per object; exports run beside everything else on
  * the store.
  */
@@ -84,6 +89,7 @@ struct snapshot_import_config {
 	 */
 	enum vs_err (*base)(void *arg, const struct store_chunk *c, void *buf);
 	void *arg;
+	bool resume; /* go on with an interrupted import, which is the base */
 };
 
 struct snapshot_import_result {
@@ -91,13 +97,18 @@ struct snapshot_import_result {
 	uint64_t lost; /* chunks without data: reading them fails */
 };
 
-/* Touches nothing yet.  VS_ERR_NOMEM. */
+/* Writes nothing yet.  VS_ERR_NOMEM; to resume: VS_ERR_NOENT, and the errors of store_open. */
 enum vs_err VS_MUST_USE snapshot_import_open(const struct snapshot_import_config *config,
 					     struct snapshot_import **out);
+/* The highest base_index that a resumed import can take; 0 for others. */
+uint64_t snapshot_import_base(const struct snapshot_import *im);
+/* Make what has come so far durable, for an import that resumes; else some of it comes again. */
+void snapshot_import_save(struct snapshot_import *im);
 /*
  * Take the next bytes.  VS_ERR_EXIST, _NOT_STORE, _LOCKED: the directory is no
  * place for a new store; VS_ERR_BAD_SNAPSHOT, _NEWER_FORMAT; _NOSPC, _IO_*,
- * _NOMEM.  After an error only close remains.
+ * _NOMEM; _NOENT: a resumed import is no base for this snapshot.  After an error only
+ * save and close remain.
  */
 enum vs_err VS_MUST_USE snapshot_import_write(struct snapshot_import *im, const void *buf,
 					      size_t len);

@@ -287,16 +287,30 @@ static void apply_chunk(struct store *s, const struct txn_item *it, const struct
 	log_segment_live(s->log, rec->data.segment, it->len, 1);
 }
 
-void store_load(struct store *s, struct bytes key, struct bytes value)
+/* Count the chunk that key may be in (1) or out (-1). */
+static void count_chunk(struct store *s, struct bytes key, int d) REQUIRES(s->lock)
 {
 	struct chunk_record c;
+	struct bytes v;
 
-	apply_put(s, key, value);
-	if (((const uint8_t *)key.p)[0] != KEY_CHUNK || chunk_decode(value, &c))
+	if (((const uint8_t *)key.p)[0] != KEY_CHUNK || !present(s, key, &v) || chunk_decode(v, &c))
 		return;
-	s->counters.chunks++;
-	s->counters.live_bytes += c.len;
-	log_segment_live(s->log, c.place.segment, c.len, 1);
+	s->counters.chunks += (uint64_t)d;
+	s->counters.live_bytes += (uint64_t)d * c.len;
+	log_segment_live(s->log, c.place.segment, d * (int64_t)c.len, d);
+}
+
+void store_load(struct store *s, struct bytes key, struct bytes value)
+{
+	count_chunk(s, key, -1);
+	apply_put(s, key, value);
+	count_chunk(s, key, 1);
+}
+
+void store_unload(struct store *s, struct bytes key)
+{
+	count_chunk(s, key, -1);
+	apply_del(s, key);
 }
 
 static void apply_ref(struct store *s, const struct txn_item *it) REQUIRES(s->lock)
@@ -309,11 +323,8 @@ static void apply_ref(struct store *s, const struct txn_item *it) REQUIRES(s->lo
 	if (!v || chunk_decode(bytes_of(v, len), &c))
 		return;
 	if (c.refs + it->refs == 0) { /* E2, E5 */
-		apply_del(s, it->key);
-		s->counters.chunks--;
-		s->counters.live_bytes -= c.len;
+		store_unload(s, it->key);
 		s->freed_bytes += c.len;
-		log_segment_live(s->log, c.place.segment, -(int64_t)c.len, -1);
 		return;
 	}
 	s->counters.state_hash -= store_pair_hash(it->key, bytes_of(v, len));

@@ -1,12 +1,14 @@
 #include "engine/store_build.h"
 
 #include "engine/base/assert.h"
+#include "engine/object.h"
 #include "engine/replog_int.h"
 
 #include <stdlib.h>
 
 struct store_build {
 	struct store *s;
+	bool resumed;
 };
 
 enum vs_err store_build_open(const struct store_build_config *config, struct store_build **out)
@@ -16,8 +18,13 @@ enum vs_err store_build_open(const struct store_build_config *config, struct sto
 				  .chunk_bytes = config->chunk_bytes,
 				  .segment_bytes = config->segment_bytes};
 	struct store_build *b = calloc(1, sizeof *b);
-	enum vs_err err = b ? store_build_begin(&sc, config->cluster_id, &b->s) : VS_ERR_NOMEM;
+	enum vs_err err;
 
+	if (!b)
+		return VS_ERR_NOMEM;
+	b->resumed = config->resume;
+	err = b->resumed ? store_build_again(&sc, &b->s)
+			 : store_build_begin(&sc, config->cluster_id, &b->s);
 	if (err)
 		free(b);
 	else
@@ -25,25 +32,29 @@ enum vs_err store_build_open(const struct store_build_config *config, struct sto
 	return err;
 }
 
-/* The pair goes in, or says what is missing. */
-static enum vs_err put_once(struct store *s, struct bytes key, struct bytes value,
-			    struct tree_ref *miss) REQUIRES(s->lock)
+/* The pair goes in (value NULL: out), or says what is missing. */
+static enum vs_err put_once(struct store *s, bool replace, struct bytes key,
+			    const struct bytes *value, struct tree_ref *miss) REQUIRES(s->lock)
 {
 	struct bytes old;
 	enum vs_err err = tree_touch(s->tree, key, miss);
 
+	if (!err && !replace && !tree_get(s->tree, key, &old, miss))
+		err = VS_ERR_EXIST;
 	if (!err)
-		err = tree_get(s->tree, key, &old, miss);
-	if (err != VS_ERR_NOENT)
-		return err ? err : VS_ERR_EXIST;
-	err = tree_reserve(s->tree, 1, 0);
-	if (!err)
-		store_load(s, key, value);
-	return err;
+		err = tree_reserve(s->tree, 1, 0);
+	if (err)
+		return err;
+	if (value)
+		store_load(s, key, *value);
+	else
+		store_unload(s, key);
+	return VS_OK;
 }
 
-static enum vs_err put(struct store *s, struct bytes key, struct bytes value)
+static enum vs_err put(struct store_build *b, struct bytes key, const struct bytes *value)
 {
+	struct store *s = b->s;
 	bool relieved = false;
 
 	for (;;) {
@@ -51,7 +62,7 @@ static enum vs_err put(struct store *s, struct bytes key, struct bytes value)
 		enum vs_err err;
 
 		rwlock_wrlock(&s->lock);
-		err = put_once(s, key, value, &miss);
+		err = put_once(s, b->resumed, key, value, &miss);
 		/* what store_help asks before it takes a checkpoint to free pages */
 		s->since_records += !err;
 		rwlock_unlock(&s->lock);
@@ -68,7 +79,7 @@ enum vs_err store_build_put(struct store_build *b, struct bytes key, struct byte
 	if (!key.len || key.len > TREE_KEY_MAX || value.len > TREE_VALUE_MAX ||
 	    !key_replicated(key) || *(const uint8_t *)key.p == KEY_CHUNK)
 		return VS_ERR_CORRUPT_VALUE;
-	return put(b->s, key, value);
+	return put(b, key, &value);
 }
 
 /* Write the data; a full set of spares is prepared when they are used up. */
@@ -89,21 +100,14 @@ static enum vs_err append(struct store *s, const struct store_chunk *c, const vo
 	return log_value_append(s->log, bytes_of(meta, sizeof meta), data, c->len, c->table, place);
 }
 
-enum vs_err store_build_chunk(struct store_build *b, const struct store_chunk *c, const void *data)
+static enum vs_err put_chunk(struct store_build *b, const struct store_chunk *c,
+			     struct log_place place)
 {
-	struct log_place place = {0, 0};
 	uint8_t v[CHUNK_VALUE_MAX];
 	uint32_t table = 4 * checksum_blocks(c->len);
+	struct bytes value = {v, CHUNK_FIXED + table};
 	struct key k;
-	enum vs_err err;
 
-	if (!c->len || !c->refs || c->len > b->s->chunk_bytes)
-		return VS_ERR_CORRUPT_VALUE;
-	if (data) {
-		err = append(b->s, c, data, &place);
-		if (err)
-			return store_judge(b->s, err);
-	}
 	put_le64(v, place.segment);
 	put_le32(v + 8, place.off);
 	put_le32(v + 12, 0);
@@ -111,7 +115,56 @@ enum vs_err store_build_chunk(struct store_build *b, const struct store_chunk *c
 	put_le32(v + 20, c->refs);
 	memcpy(v + CHUNK_FIXED, c->table, table);
 	key_chunk(&k, c->index, c->data_off);
-	return put(b->s, key_bytes(&k), bytes_of(v, CHUNK_FIXED + table));
+	return put(b, key_bytes(&k), &value);
+}
+
+enum vs_err store_build_chunk(struct store_build *b, const struct store_chunk *c, const void *data)
+{
+	struct log_place place = {0, 0};
+	struct store *s = b->s;
+	enum vs_err err;
+
+	if (!c->len || !c->refs || c->len > s->chunk_bytes)
+		return VS_ERR_CORRUPT_VALUE;
+	err = data ? store_judge(s, append(s, c, data, &place)) : VS_OK;
+	if (!err)
+		err = put_chunk(b, c, place);
+	rwlock_wrlock(&s->lock);
+	s->since_bytes += c->len;
+	rwlock_unlock(&s->lock);
+	return !err && store_ckpt_due(s) ? store_checkpoint(s, NULL) : err;
+}
+
+enum vs_err store_build_keep(struct store_build *b, const struct store_chunk *c)
+{
+	uint8_t v[CHUNK_VALUE_MAX];
+	struct chunk_record old;
+	struct key k;
+	size_t len;
+	enum vs_err err;
+
+	key_chunk(&k, c->index, c->data_off);
+	err = store_get(b->s, &k, v, sizeof v, &len);
+	if (err)
+		return err;
+	if (chunk_decode(bytes_of(v, len), &old) || old.len != c->len ||
+	    memcmp(old.table, c->table, len - CHUNK_FIXED) != 0)
+		return VS_ERR_NOENT;
+	return old.refs == c->refs ? VS_OK : put_chunk(b, c, old.place);
+}
+
+enum vs_err store_build_drop(struct store_build *b, const struct key *after, struct bytes before)
+{
+	struct key all = {.len = 0}, k = *after;
+	enum vs_err err = VS_OK;
+
+	key_advance(&k);
+	while (!err && !(err = object_first_key(b->s, &all, &k))) {
+		if (before.len && bytes_cmp(key_bytes(&k), before) >= 0)
+			break;
+		err = put(b, key_bytes(&k), NULL);
+	}
+	return err == VS_ERR_END ? VS_OK : err;
 }
 
 struct store *store_build_store(struct store_build *b)

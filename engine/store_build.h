@@ -12,7 +12,7 @@
  *
  * Crash story: until store_build_finish returned, the file "building" says
  * that the directory holds nothing of use; store_open refuses it, and the next
- * store_build_open starts over.
+ * store_build_open starts over, or goes on with what the last checkpoint has.
  *
  * Thread rule: one thread per object.
  */
@@ -30,6 +30,11 @@ struct store_build_config {
 	uint64_t cache_bytes;   /* 0: the default */
 	uint32_t chunk_bytes;   /* as in struct store_config */
 	uint32_t segment_bytes; /* as in struct store_config */
+	/*
+	 * Go on with the unfinished store that is there (else VS_ERR_NOENT), which keeps its id
+	 * and sizes.  What is put then replaces what it has.
+	 */
+	bool resume;
 };
 
 /* A chunk without its place. */
@@ -60,6 +65,12 @@ enum vs_err VS_MUST_USE store_build_put(struct store_build *b, struct bytes key,
  */
 enum vs_err VS_MUST_USE store_build_chunk(struct store_build *b, const struct store_chunk *c,
 					  const void *data);
+
+/* Of a store that was resumed: the same with the data it has.  VS_ERR_NOENT: it has none. */
+enum vs_err VS_MUST_USE store_build_keep(struct store_build *b, const struct store_chunk *c);
+/* Remove what is behind key `after` and before `before`; an empty one is no limit. */
+enum vs_err VS_MUST_USE store_build_drop(struct store_build *b, const struct key *after,
+					 struct bytes before);
 
 /* For scans of what has been put so far; its counters. */
 struct store *store_build_store(struct store_build *b);

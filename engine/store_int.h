@@ -134,10 +134,12 @@ void store_apply_refused(struct store *s, const struct log_record *rec, uint32_t
 	REQUIRES(s->lock);
 
 /*
- * Put a pair that no transaction brought and that is not there yet, chunk
+ * Put a pair that no transaction brought, chunk
  * records with their place included; room was made sure of under this hold.
  */
 void store_load(struct store *s, struct bytes key, struct bytes value) REQUIRES(s->lock);
+/* The reverse, if the key is there. */
+void store_unload(struct store *s, struct bytes key) REQUIRES(s->lock);
 
 /* --- store_open.c --- */
 
@@ -148,6 +150,8 @@ void store_load(struct store *s, struct bytes key, struct bytes value) REQUIRES(
  */
 enum vs_err VS_MUST_USE store_build_begin(const struct store_config *config, uint64_t cluster_id,
 					  struct store **out);
+/* An unfinished store as of its last checkpoint.  VS_ERR_NOENT, and the errors of store_open. */
+enum vs_err VS_MUST_USE store_build_again(const struct store_config *config, struct store **out);
 /* Make everything durable and take the mark off. */
 enum vs_err VS_MUST_USE store_build_end(struct store *s);
 /* Drop the object without a last checkpoint. */

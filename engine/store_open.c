@@ -581,8 +581,35 @@ enum vs_err store_build_begin(const struct store_config *config, uint64_t cluste
 		err = create(s, config, BUILDING_FILE);
 	if (!err)
 		err = s->env->ops->unlink(s->env, CREATING_FILE);
-	if (err == VS_ERR_NOENT)
-		err = VS_OK;
+	/* the files' names, for store_build_again */
+	if (!err || err == VS_ERR_NOENT)
+		err = s->env->ops->dir_sync(s->env, "");
+	if (err)
+		store_free(s);
+	else
+		*out = s;
+	return err;
+}
+
+enum vs_err store_build_again(const struct store_config *config, struct store **out)
+{
+	struct store *s = store_new(config);
+	struct store_report report;
+	struct contents c;
+	enum vs_err err;
+
+	if (!s)
+		return VS_ERR_NOMEM;
+	s->building = true;
+	err = survey(config, &c) == VS_ERR_UNFINISHED ? s->env->ops->lock(s->env, LOCK_FILE)
+						      : VS_ERR_NOENT;
+	if (!err)
+		err = s->env->ops->open(s->env, SUPERBLOCK_FILE, ENV_WRITE, &s->super);
+	if (!err)
+		err = recover(s, config, &report);
+	/* only the mark was left to take off: its log has begun */
+	if (!err && s->super_now.applied_index)
+		err = VS_ERR_NOENT;
 	if (err)
 		store_free(s);
 	else

@@ -10,7 +10,8 @@ static struct env *place_in(struct env_mem *m)
 {
 	struct env *place = NULL;
 
-	return install_begin(env_mem_env(m), &place) ? NULL : place;
+	return install_discard(env_mem_env(m)) || install_begin(env_mem_env(m), &place) ? NULL
+											: place;
 }
 
 static enum vs_err put_one(struct store *s, const char *value)

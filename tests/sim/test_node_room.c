@@ -21,6 +21,7 @@
 #define OK(e) assert_int_equal(e, VS_OK)
 #define MIB (UINT64_C(1) << 20)
 #define CHUNK (64u << 10)
+#define PATIENCE_NS UINT64_C(60000000000)
 #define CHUNKS 2048u
 
 static struct {
@@ -185,10 +186,157 @@ static void F56_F84_no_node_is_overfilled(void **state)
 		fill_again_and_again(work_number("VS_SEED_FIRST", 0) + i);
 }
 
+/* --- whole copies --- */
+
+static void put_mib(uint32_t id, uint64_t mib)
+{
+	for (uint64_t i = 0; i < mib * MIB / CHUNK; i++)
+		OK(put(id));
+}
+
+/* Nodes 1 and 2 give up the log that node 3 lacks. */
+static void drop_log(void)
+{
+	usleep(3000000);
+	for (uint32_t id = 1; id <= 2; id++)
+		OK(store_checkpoint(store_of(id), NULL));
+	usleep(2000000);
+}
+
+/* Node 3 is connected, until so many bytes of a copy were sent. */
+static void let_copy(uint64_t bytes)
+{
+	uint64_t until = coop_now_ns() + PATIENCE_NS;
+
+	mesh_cut(g.m, 3, false);
+	for (; g.copied < bytes; usleep(20))
+		assert_true(coop_now_ns() < until);
+}
+
+/* A copy of so many MiB has come three quarters of its way to node 3, which is cut off. */
+static void begin_copy(uint64_t seed, uint64_t mib)
+{
+	begin(seed);
+	mesh_cut(g.m, 3, true);
+	put_mib(1, mib);
+	drop_log();
+	let_copy(mib * MIB / 4 * 3);
+	mesh_cut(g.m, 3, true);
+}
+
+static void end_copy(void)
+{
+	uint64_t until = coop_now_ns() + PATIENCE_NS;
+
+	mesh_cut(g.m, 3, false);
+	for (; !mesh_wants_renewal(g.m, 3); usleep(10000))
+		assert_true(coop_now_ns() < until);
+	mesh_renew(g.m, 3);
+}
+
+/* Meanwhile chunks go, come and get more references: the rest is of a later state. */
+static void F70_copy_goes_on_after_a_restart(void **state)
+{
+	(void)state;
+	for (uint32_t how = 0; how < 6; how++) {
+		uint32_t id = how % 2 ? 1 : 3;
+
+		begin_copy(how, 40);
+		if (how < 2)
+			mesh_stop(g.m, id);
+		else
+			mesh_kill(g.m, id, how < 4 ? ENV_MEM_LOSE : ENV_MEM_TORN);
+		mesh_start(g.m, id);
+		refer(2, 0, 10, -1);
+		refer(2, 1, 10, 1);
+		put_mib(2, 1);
+		drop_log();
+		g.copied = 0;
+		end_copy();
+		/* a power loss takes back what came since the last checkpoint: 8 segments */
+		assert_in_range(g.copied, 10 * MIB, (id == 3 && how ? 22 : 14) * MIB);
+		has_all(3);
+		mesh_free(g.m);
+	}
+}
+
+/* The next leader offers an earlier state, with chunks that the first copy has passed over. */
+static void F70_copy_of_an_earlier_state_begins_anew(void **state)
+{
+	(void)state;
+	begin(1);
+	mesh_cut(g.m, 3, true);
+	put_mib(1, 8);
+	drop_log();
+	refer(1, 0, 10, -1);
+	OK(store_checkpoint(store_of(1), NULL));
+	usleep(2000000);
+	let_copy(5 * MIB);
+	mesh_cut(g.m, 1, true);
+	end_copy();
+	has_all(3);
+	mesh_free(g.m);
+}
+
+static void count_incoming(void *bytes, const char *name, uint64_t size)
+{
+	if (!strncmp(name, INSTALL_DIR, strlen(INSTALL_DIR)))
+		*(uint64_t *)bytes += size;
+}
+
+static uint64_t incoming_bytes(void)
+{
+	uint64_t bytes = 0;
+
+	env_mem_each_file(mesh_disk(g.m, 3), count_incoming, &bytes);
+	return bytes;
+}
+
+/* The next leader still has the log. */
+static void F70_needless_remains_are_removed(void **state)
+{
+	(void)state;
+	begin(1);
+	mesh_cut(g.m, 3, true);
+	put_mib(1, 6);
+	usleep(3000000);
+	OK(store_checkpoint(store_of(1), NULL));
+	usleep(2000000);
+	let_copy(4 * MIB);
+	mesh_cut(g.m, 1, true);
+	has_all(3);
+	assert_true(incoming_bytes() > 3 * MIB);
+	usleep(15000000);
+	assert_int_equal(incoming_bytes(), 0);
+	mesh_free(g.m);
+}
+
+static void F56_copy_without_room_beside_the_store(void **state)
+{
+	(void)state;
+	begin(1);
+	for (uint32_t id = 1; id <= 3; id++)
+		env_mem_set_capacity(mesh_disk(g.m, id), 64 * MIB);
+	put_mib(1, 36);
+	has_all(3);
+	mesh_cut(g.m, 3, true);
+	put_mib(1, 4);
+	drop_log();
+	end_copy(); /* the old store goes */
+	end_copy();
+	has_all(3);
+	assert_true(node_is_whole(replica_node(mesh_replica(g.m, 3))));
+	mesh_free(g.m);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(F56_F84_no_node_is_overfilled),
+		cmocka_unit_test(F70_copy_goes_on_after_a_restart),
+		cmocka_unit_test(F70_copy_of_an_earlier_state_begins_anew),
+		cmocka_unit_test(F70_needless_remains_are_removed),
+		cmocka_unit_test(F56_copy_without_room_beside_the_store),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
