@@ -74,12 +74,6 @@ struct env_ops {
 	enum vs_err (*sync_reread)(struct env_file *f);
 
 	/*
-	 * Start writing dirty bytes of the range to the device without waiting
-	 * for them and without a promise.  A hint; never fails.
-	 */
-	void (*write_hint)(struct env_file *f, uint64_t off, uint64_t len);
-
-	/*
 	 * Give [off, off+len) blocks of its own (and extend the size), contents
 	 * zero where nothing was written; later writes there do not fail for
 	 * lack of space.  VS_ERR_NOSPC, _IO_WRITE.

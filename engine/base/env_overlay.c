@@ -399,13 +399,6 @@ static enum vs_err overlay_sync(struct env_file *f)
 	return VS_OK;
 }
 
-static void overlay_hint(struct env_file *f, uint64_t off, uint64_t len)
-{
-	(void)f;
-	(void)off;
-	(void)len;
-}
-
 static enum vs_err overlay_allocate(struct env_file *f, uint64_t off, uint64_t len)
 {
 	mutex_lock(&f->o->mutex);
@@ -494,7 +487,6 @@ static const struct env_ops overlay_ops = {
 	.pwritev = overlay_pwritev,
 	.sync = overlay_sync,
 	.sync_reread = overlay_sync,
-	.write_hint = overlay_hint,
 	.allocate = overlay_allocate,
 	.truncate = overlay_truncate,
 	.size = overlay_size,

@@ -222,11 +222,6 @@ static enum vs_err posix_sync_reread(struct env_file *f)
 	return err;
 }
 
-static void posix_write_hint(struct env_file *f, uint64_t off, uint64_t len)
-{
-	(void)sync_file_range(f->fd, (off_t)off, (off_t)len, SYNC_FILE_RANGE_WRITE);
-}
-
 /*
  * Where the file system cannot reserve: write zeros over the holes.  Data in
  * the range stays; a block is skipped when SEEK_DATA finds it.
@@ -470,7 +465,6 @@ static const struct env_ops posix_ops = {
 	.pwritev = posix_pwritev,
 	.sync = posix_sync,
 	.sync_reread = posix_sync_reread,
-	.write_hint = posix_write_hint,
 	.allocate = posix_allocate,
 	.truncate = posix_truncate,
 	.size = posix_size,

@@ -25,7 +25,7 @@
 
 /* --- steps --- */
 
-static struct env *quiet;
+static struct env *disk;
 static struct store *s;
 static uint64_t content, other, synced;
 static uint8_t data[CHUNK], back[CHUNK];
@@ -33,7 +33,7 @@ static char sentence[300];
 
 static enum vs_err open_it(bool create)
 {
-	struct store_config c = {.env = quiet,
+	struct store_config c = {.env = disk,
 				 .cache_bytes = 1u << 20,
 				 .chunk_bytes = CHUNK,
 				 .segment_bytes = 256u << 10,
@@ -290,7 +290,7 @@ static bool one(uint64_t k, bool *stopped)
 	bool reached;
 	size_t i = 0;
 
-	quiet = alloc_fail_env(env_mem_env(m));
+	disk = env_mem_env(m);
 	alloc_fail_count = synced = 0;
 	alloc_fail_at = k;
 	*stopped = false;

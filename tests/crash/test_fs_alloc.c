@@ -123,7 +123,7 @@ static void check(struct play *p, const struct change *c, uint64_t k, bool done)
 /* False: the change needs fewer than k allocations. */
 static bool once(const struct change *c, uint64_t k)
 {
-	struct play p = {.w = {.env = env_mem_new(k), .through = alloc_fail_env}};
+	struct play p = {.w = {.env = env_mem_new(k), .stepped = true}};
 	enum vs_err err;
 
 	assert_non_null(p.w.env);

@@ -2,6 +2,7 @@
 
 #include "engine/base/assert.h"
 #include "engine/base/thread.h"
+#include "tests/lib/alloc_sure.h"
 #include "tests/lib/mem_disk.h"
 
 #include <stdlib.h>
@@ -168,8 +169,7 @@ static enum vs_err mem_open(struct env *e, const char *name, int flags, struct e
 	mutex_lock(&m->lock);
 	err = find_or_create(m, name, flags, &file);
 	if (!err) {
-		f = calloc(1, sizeof *f);
-		vs_assert(f);
+		f = alloc_zeroed(1, sizeof *f);
 		*f = (struct env_file){m, file, m->life, flags & ENV_WRITE, ""};
 		memcpy(f->name, name, strlen(name) + 1);
 		file->opens++;
@@ -274,8 +274,7 @@ static enum vs_err mem_pwritev(struct env_file *f, const struct iovec *iov, int 
 		return write_one(f, iov->iov_base, iov->iov_len, off);
 	for (int i = 0; i < n; i++)
 		len += iov[i].iov_len;
-	buf = to = malloc(len ? len : 1);
-	vs_assert(buf);
+	buf = to = alloc_sure(len);
 	for (int i = 0; i < n; i++) {
 		if (iov[i].iov_len)
 			memcpy(to, iov[i].iov_base, iov[i].iov_len);
@@ -323,13 +322,6 @@ static enum vs_err mem_sync(struct env_file *f)
 static enum vs_err mem_sync_reread(struct env_file *f)
 {
 	return sync_file(f, true);
-}
-
-static void mem_write_hint(struct env_file *f, uint64_t off, uint64_t len)
-{
-	(void)f;
-	(void)off;
-	(void)len;
 }
 
 static enum vs_err mem_allocate(struct env_file *f, uint64_t off, uint64_t len)
@@ -485,8 +477,7 @@ static enum vs_err mem_list(struct env *e, const char *dir,
 	mutex_lock(&m->lock);
 	n = *dir ? disk_find(&m->disk, dir) : NULL;
 	count = m->disk.live.count;
-	copy = calloc(count + 1, sizeof *copy);
-	vs_assert(copy);
+	copy = alloc_zeroed(count + 1, sizeof *copy);
 	if (count)
 		memcpy(copy, m->disk.live.v, count * sizeof *copy);
 	if (m->off)
@@ -598,7 +589,6 @@ static const struct env_ops mem_ops = {
 	.pwritev = mem_pwritev,
 	.sync = mem_sync,
 	.sync_reread = mem_sync_reread,
-	.write_hint = mem_write_hint,
 	.allocate = mem_allocate,
 	.truncate = mem_truncate,
 	.size = mem_size,
@@ -619,9 +609,8 @@ static const struct env_ops mem_ops = {
 
 struct env_mem *env_mem_new(uint64_t seed)
 {
-	struct env_mem *m = calloc(1, sizeof *m);
+	struct env_mem *m = alloc_zeroed(1, sizeof *m);
 
-	vs_assert(m);
 	m->env.ops = &mem_ops;
 	mutex_init(&m->lock);
 	m->rnd = rnd_of(seed);
@@ -646,9 +635,8 @@ struct env *env_mem_env(struct env_mem *m)
 
 struct env_mem *env_mem_clone(struct env_mem *m)
 {
-	struct env_mem *c = calloc(1, sizeof *c);
+	struct env_mem *c = alloc_zeroed(1, sizeof *c);
 
-	vs_assert(c);
 	mutex_lock(&m->lock);
 	*c = *m;
 	disk_clone(&c->disk, &m->disk);

@@ -1,6 +1,7 @@
 #include "tests/lib/mem_disk.h"
 
 #include "engine/base/assert.h"
+#include "tests/lib/alloc_sure.h"
 
 #include <stdlib.h>
 
@@ -12,16 +13,14 @@ static void *room_for_one(void *v, size_t count, size_t *cap, size_t each)
 	if (count < *cap)
 		return v;
 	*cap = *cap ? *cap * 2 : 8;
-	v = realloc(v, *cap * each);
-	vs_assert(v);
+	v = alloc_again(v, *cap * each);
 	return v;
 }
 
 static void *copy_of(const void *p, size_t len)
 {
-	void *q = calloc(1, len ? len : 1);
+	void *q = alloc_zeroed(1, len);
 
-	vs_assert(q);
 	if (len)
 		memcpy(q, p, len);
 	return q;
@@ -73,8 +72,7 @@ static void dirty_mark(struct disk_file *f, uint64_t block)
 		memmove(d->version, d->version + 1, sizeof d->version - sizeof *d->version);
 		d->count--;
 	}
-	d->version[d->count] = malloc(BLOCK);
-	vs_assert(d->version[d->count]);
+	d->version[d->count] = alloc_sure(BLOCK);
 	image_read(&f->live, d->version[d->count++], BLOCK, block * BLOCK);
 }
 
@@ -90,8 +88,7 @@ static void use_blocks(struct disk_file *f, uint64_t off, uint64_t len)
 	if (end > f->used_cap) {
 		uint64_t cap = end + end / 2;
 
-		f->used = realloc(f->used, cap);
-		vs_assert(f->used);
+		f->used = alloc_again(f->used, cap);
 		memset(f->used + f->used_cap, 0, cap - f->used_cap);
 		f->used_cap = cap;
 	}
@@ -407,9 +404,8 @@ static void op_add(struct disk *d, const char *from, const char *to, struct disk
 
 struct disk_file *disk_create(struct disk *d, const char *name)
 {
-	struct disk_file *f = calloc(1, sizeof *f);
+	struct disk_file *f = alloc_zeroed(1, sizeof *f);
 
-	vs_assert(f);
 	f->cut = UINT64_MAX;
 	f->at = d->file_count;
 	d->file = room_for_one(d->file, d->file_count, &d->file_cap, sizeof *d->file);
@@ -575,7 +571,7 @@ static void mark_names(const struct names *t, bool *seen)
 
 void disk_collect(struct disk *d)
 {
-	bool *seen = calloc(d->file_count + 1, sizeof *seen);
+	bool *seen = alloc_zeroed(d->file_count + 1, sizeof *seen);
 	size_t left = 0;
 
 	vs_assert(seen);

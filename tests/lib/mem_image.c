@@ -1,6 +1,7 @@
 #include "tests/lib/mem_image.h"
 
 #include "engine/base/assert.h"
+#include "tests/lib/alloc_sure.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -31,8 +32,7 @@ static void grow(struct image *im, size_t count)
 		return;
 	while (cap < count)
 		cap *= 2;
-	im->piece = realloc(im->piece, cap * sizeof *im->piece);
-	vs_assert(im->piece);
+	im->piece = alloc_again(im->piece, cap * sizeof *im->piece);
 	memset(im->piece + im->count, 0, (cap - im->count) * sizeof *im->piece);
 	im->count = cap;
 }
@@ -46,8 +46,7 @@ static struct image_piece *piece_own(struct image *im, size_t i)
 	old = im->piece[i];
 	if (old && __atomic_load_n(&old->refs, __ATOMIC_ACQUIRE) == 1)
 		return old;
-	p = old ? malloc(sizeof *p) : calloc(1, sizeof *p);
-	vs_assert(p);
+	p = old ? alloc_sure(sizeof *p) : alloc_zeroed(1, sizeof *p);
 	if (old)
 		memcpy(p->b, old->b, sizeof p->b);
 	p->refs = 1;

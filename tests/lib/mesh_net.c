@@ -5,6 +5,7 @@
 #include "tests/lib/mesh_int.h"
 
 #include "engine/base/assert.h"
+#include "tests/lib/alloc_sure.h"
 
 #include <stdlib.h>
 
@@ -29,8 +30,7 @@ static struct parcel *pack(const void *head, size_t head_len, const struct iovec
 
 	for (int i = 0; i < n; i++)
 		len += v[i].iov_len;
-	p = malloc(sizeof *p + len);
-	vs_assert(p);
+	p = alloc_sure(sizeof *p + len);
 	*p = (struct parcel){.head_len = head_len, .len = head_len};
 	if (head_len)
 		memcpy(p->bytes, head, head_len);
@@ -44,9 +44,8 @@ static struct parcel *pack(const void *head, size_t head_len, const struct iovec
 
 static struct parcel *copy(const struct parcel *p)
 {
-	struct parcel *twin = malloc(sizeof *p + p->len);
+	struct parcel *twin = alloc_sure(sizeof *p + p->len);
 
-	vs_assert(twin);
 	memcpy(twin, p, sizeof *p + p->len);
 	return twin;
 }

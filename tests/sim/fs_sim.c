@@ -295,7 +295,7 @@ static void failed(void *arg, enum vs_err err)
 /* *last: where the log ended, as far as the store was opened. */
 static enum vs_err up(struct fs_sim *s, uint64_t *last)
 {
-	struct store_config sc = {.env = alloc_fail_env(env_mem_env(s->env)),
+	struct store_config sc = {.env = env_mem_env(s->env),
 				  .cache_bytes = CACHE_BYTES,
 				  .chunk_bytes = CHUNK_BYTES,
 				  .segment_bytes = CHUNK_BYTES * (s->o.seed % 2 ? 4 : 16),

@@ -2,7 +2,7 @@
 #include "tests/sim/fs_sim_int.h"
 
 #include "engine/base/assert.h"
-#include "tests/lib/alloc_fail.h"
+#include "tests/lib/alloc_sure.h"
 
 #include <stdlib.h>
 #include <string.h>

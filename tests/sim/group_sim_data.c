@@ -12,6 +12,7 @@
 
 #include "engine/base/assert.h"
 #include "fs/lock.h"
+#include "tests/lib/alloc_sure.h"
 
 #include <stdlib.h>
 
@@ -85,8 +86,7 @@ static enum vs_err VS_MUST_USE write_marks(struct call *u, uint64_t file, uint32
 
 	if (err)
 		return err;
-	words = malloc(count * 4);
-	vs_assert(words);
+	words = alloc_sure(count * 4);
 	for (uint32_t i = 0; i < count; i++)
 		words[i] = mark_of(u);
 	if (!(flags & VFS_OPEN_APPEND) && rnd_chance(&u->rnd, 1, 5))
@@ -247,11 +247,10 @@ static enum vs_err VS_MUST_USE read_words(struct call *u, uint64_t file, uint32_
 
 enum vs_err group_data_check(struct call *u)
 {
-	uint32_t *word = malloc(LOG_WORDS_MAX * sizeof *word);
+	uint32_t *word = alloc_sure(LOG_WORDS_MAX * sizeof *word);
 	size_t count = 0;
 	enum vs_err err;
 
-	vs_assert(word);
 	err = read_words(u, u->s->data.log, word, &count);
 	if (!err) {
 		check_log(u, word, count);

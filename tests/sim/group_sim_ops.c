@@ -2,6 +2,7 @@
 #include "tests/sim/group_sim_int.h"
 
 #include "engine/base/assert.h"
+#include "tests/lib/alloc_sure.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -206,11 +207,10 @@ static void op_make(struct call *u)
 static enum vs_err write_file(struct call *u, struct vfs_handle *h, uint32_t at)
 {
 	struct gm_op *op = &u->s->history[at].op;
-	uint8_t *buf = malloc(GM_CONTENT_MAX);
+	uint8_t *buf = alloc_sure(GM_CONTENT_MAX);
 	uint32_t len = gm_size(op->value), half = (uint32_t)rnd_between(&u->rnd, 8, len);
 	enum vs_err err;
 
-	vs_assert(buf);
 	gm_fill(op->value, buf);
 	err = vfs_write(u->fs, &u->c, h, 0, buf, half, false);
 	group_dawdle(u);
@@ -457,13 +457,12 @@ static enum vs_err VS_MUST_USE read_copy(struct call *u, struct vfs_handle *h, u
 /* The whole content, which somebody must have written. */
 static enum vs_err VS_MUST_USE read_file(struct call *u, uint64_t id, uint32_t *content)
 {
-	uint8_t *buf = malloc(GM_CONTENT_MAX + 1);
+	uint8_t *buf = alloc_sure(GM_CONTENT_MAX + 1);
 	struct group_sim *s = u->s;
 	struct vfs_handle *h;
 	size_t got = 0;
 	enum vs_err err = vfs_open(u->fs, &u->c, id, 0, &h);
 
-	vs_assert(buf);
 	if (!err) {
 		err = (u->number % 4 == 1 ? read_copy : read_parts)(u, h, buf, &got);
 		vfs_release(u->fs, h);

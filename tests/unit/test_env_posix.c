@@ -92,7 +92,6 @@ static void pwritev_writes_more_than_iov_max(void **state)
 	assert_int_equal(e->ops->pread(f, back, 1, 1 << 30, &got), VS_OK);
 	assert_int_equal(got, 0);
 	assert_int_equal(e->ops->pwritev(f, iov, 0, 0), VS_OK);
-	e->ops->write_hint(f, 0, 4096);
 	assert_int_equal(e->ops->sync(f), VS_OK);
 	e->ops->close(f);
 }

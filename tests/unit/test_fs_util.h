@@ -27,9 +27,9 @@ struct world {
 	struct replica *replica;
 	struct fs *fs;
 	struct vfs_call c;
-	uint64_t cache_bytes;                 /* 0: enough; may be changed before a start */
-	enum vs_err device;                   /* what the replica reported */
-	struct env *(*through)(struct env *); /* not NULL: one thread, and its env */
+	uint64_t cache_bytes; /* 0: enough; may be changed before a start */
+	enum vs_err device;   /* what the replica reported */
+	bool stepped;         /* one thread */
 };
 
 static inline void world_failed(void *arg, enum vs_err err)
@@ -45,13 +45,13 @@ static inline struct bytes nm(const char *name)
 static inline void world_up(struct world *w)
 {
 	struct env *disk = env_mem_env(w->env);
-	struct store_config sc = {.env = w->through ? w->through(disk) : disk,
+	struct store_config sc = {.env = disk,
 				  .cache_bytes = w->cache_bytes ? w->cache_bytes : 8u << 20,
 				  .chunk_bytes = CHUNK,
 				  .segment_bytes = 1u << 20,
 				  .create = true};
-	struct replica_config rc = {.failed = world_failed, .arg = w, .stepped = w->through};
-	struct fs_config fc = {.dirty_bytes = FS_DIRTY_MIN, .stepped = w->through};
+	struct replica_config rc = {.failed = world_failed, .arg = w, .stepped = w->stepped};
+	struct fs_config fc = {.dirty_bytes = FS_DIRTY_MIN, .stepped = w->stepped};
 	struct store_report report;
 
 	w->device = VS_OK;
