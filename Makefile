@@ -233,8 +233,7 @@ coverage: ## lines and branches the tests reach, per file; ONLY="name..." select
 	$(MAKE) VARIANT=coverage tests
 	find build/coverage -name '*.gcda' -delete
 	VARIANT=coverage bash tests/run.sh $(ONLY)
-	@find build/coverage/obj -name '*.gcda' ! -path '*/tests/*' -exec gcov -b -n {} + 2>/dev/null | awk -F"[':% ]+" \
-		'/^File/ {f = $$2} /^Lines/ {l = $$3} /^Taken/ && f !~ /^\// {printf "%6s %% lines %6s %% branches  %s\n", l, $$5, f; f = "/"}' | sort -k4n
+	@sh tests/coverage.sh
 
 install: programs ## install to $(DESTDIR)$(prefix)
 	install -d $(DESTDIR)$(bindir) $(DESTDIR)$(mandir)/man1 $(DESTDIR)$(mandir)/man8

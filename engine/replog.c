@@ -151,7 +151,7 @@ enum vs_err replog_read(struct store *s, uint64_t index, void *buf, uint32_t cap
 	struct replog_entry e;
 	struct replog_slot slot;
 	uint8_t *p = buf;
-	uint32_t meta_crc;
+	uint32_t meta_crc, header_crc;
 	enum vs_err err;
 
 	if (!replog_find(s->replog, index, &slot))
@@ -163,12 +163,14 @@ enum vs_err replog_read(struct store *s, uint64_t index, void *buf, uint32_t cap
 	if (err)
 		return err == VS_ERR_STALE ? VS_ERR_NOENT : err;
 	meta_crc = get_le32(p + 60 - skip);
+	header_crc = get_le32(p + 68 - skip);
 	put_le32(p, slot.meta_len);
 	put_le32(p + 4, slot.data_len);
 	put_le32(p + 8, meta_crc);
 	put_le32(p + 12, slot.type == LOG_TXN ? 0 : slot.type);
 	err = replog_decode(bytes_of(buf, *len), (uint8_t)slot.type, index, slot.term, &e);
-	if (err == VS_OK)
+	/* a read that went astray may bring another sound record of this length */
+	if (!err && header_crc == slot.crc)
 		return VS_OK;
 	/* its segment may have been used again since the look at the table */
 	return replog_find(s->replog, index, &slot) ? VS_ERR_CORRUPT_RECORD : VS_ERR_NOENT;

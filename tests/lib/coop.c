@@ -32,7 +32,7 @@
 #endif
 
 #define FIBERS 256u
-#define GROUPS 16u
+#define GROUPS 8u
 #define STACK_BYTES (1u << 20)
 #define TURN_NS 1000u
 #define START_NS UINT64_C(1000000000)
@@ -41,7 +41,6 @@
 
 struct fiber {
 	const void *waits; /* for a lock, a condition, an end or the time; NULL: it can go on */
-	uint64_t wake_ns;
 	bool used, fresh, ended, timed_out;
 	uint32_t group;
 	sigjmp_buf at;
@@ -64,8 +63,9 @@ struct condition {
 _Static_assert(sizeof(struct lock) <= sizeof(pthread_mutex_t), "fits");
 _Static_assert(sizeof(struct lock) <= sizeof(pthread_rwlock_t), "fits");
 
-static struct fiber fiber[FIBERS] = {{.used = true, .wake_ns = NEVER}};
-static uint32_t fibers = 1; /* entries that were ever used */
+static struct fiber fiber[FIBERS] = {{.used = true}};
+static uint64_t wake_ns[FIBERS] = {NEVER}; /* apart from the rest: it is searched often */
+static uint32_t fibers = 1;                /* entries that were ever used */
 static struct fiber *self = fiber;
 static uint64_t awake[FIBERS / 64] = {1}; /* a bit for each that waits for nothing */
 static uint64_t now_ns = START_NS, next_wake_ns = NEVER;
@@ -135,23 +135,22 @@ static void wake(struct fiber *f)
 {
 	set_awake(f, true);
 	f->waits = NULL;
-	f->wake_ns = NEVER;
+	wake_ns[f - fiber] = NEVER;
 }
 
 /* Who waited long enough can go on. */
 static void wake_due(void)
 {
-	next_wake_ns = NEVER;
-	for (uint32_t i = 0; i < fibers; i++) {
-		struct fiber *f = &fiber[i];
+	uint64_t next = NEVER;
 
-		if (f->wake_ns <= now_ns) {
-			wake(f);
-			f->timed_out = true;
+	for (uint32_t i = 0; i < fibers; i++) {
+		if (wake_ns[i] <= now_ns) {
+			wake(&fiber[i]);
+			fiber[i].timed_out = true;
 		}
-		if (f->wake_ns < next_wake_ns)
-			next_wake_ns = f->wake_ns;
+		next = wake_ns[i] < next ? wake_ns[i] : next;
 	}
+	next_wake_ns = next;
 	for (uint32_t g = 0; g < GROUPS; g++)
 		if (paused_ns[g] > now_ns && paused_ns[g] < next_wake_ns)
 			next_wake_ns = paused_ns[g];
@@ -233,7 +232,7 @@ static bool wait_for(const void *what, uint64_t until_ns)
 {
 	set_awake(self, false);
 	self->waits = what;
-	self->wake_ns = until_ns;
+	wake_ns[self - fiber] = until_ns;
 	self->timed_out = false;
 	if (until_ns < next_wake_ns)
 		next_wake_ns = until_ns;
@@ -279,6 +278,11 @@ uint32_t coop_group(uint32_t group)
 	if (paused_ns[group] > now_ns)
 		turn();
 	return old;
+}
+
+uint32_t coop_own_group(void)
+{
+	return self->group;
 }
 
 void coop_pause(uint32_t group, uint64_t ns)

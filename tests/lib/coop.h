@@ -33,11 +33,12 @@ void coop_begin(uint64_t seed, uint32_t calm);
 uint64_t coop_now_ns(void);
 
 /*
- * Threads belong to a group, 1 to 15, or to none (0), as who made them.  Join one;
+ * Threads belong to a group, 1 to 7, or to none (0), as who made them.  Join one;
  * returns the one before.  While a group is paused none of its threads goes on, as
  * after SIGSTOP; they may hold locks.
  */
 uint32_t coop_group(uint32_t group);
+uint32_t coop_own_group(void);
 void coop_pause(uint32_t group, uint64_t ns);
 
 /* Let others go on, maybe. */

@@ -190,26 +190,43 @@ static void mem_close(struct env_file *f)
 	free(f);
 }
 
+/* The *got bytes of a read are not what they should be. */
+static void misread(struct env_mem *m, const struct disk_file *f, uint8_t *buf, uint64_t off,
+		    size_t *got)
+{
+	uint64_t n = rnd_below(&m->rnd, *got), back = (1 + n % 4) * ENV_MEM_BLOCK;
+
+	if (m->fail == ENV_MEM_FAIL_GARBLE)
+		buf[n] ^= (uint8_t)(1u << rnd_below(&m->rnd, 8));
+	else if (m->fail == ENV_MEM_FAIL_SHORT)
+		memset(buf + n, 0, *got - n);
+	else if (m->fail == ENV_MEM_FAIL_ASTRAY)
+		image_read(&f->live, buf, *got, off >= back ? off - back : off + back);
+	else
+		image_read(&f->stale, buf, *got, off);
+	if (m->fail == ENV_MEM_FAIL_SHORT)
+		*got = n;
+}
+
 static enum vs_err mem_pread(struct env_file *f, void *buf, size_t len, uint64_t off, size_t *got)
 {
 	struct env_mem *m = f->m;
 	enum verdict v;
-	bool garble;
+	bool silent;
 
 	mutex_lock(&m->lock);
 	v = judge_file(f, ENV_MEM_READ);
 	v = v == FAIL_SPACE ? FAIL : v;
-	garble = v == FAIL && m->fail == ENV_MEM_FAIL_GARBLE;
-	if (v == GO || garble) {
+	silent = v == FAIL && m->fail >= ENV_MEM_FAIL_GARBLE;
+	v = silent ? GO : v;
+	if (v == GO) {
 		uint64_t size = f->file->size;
 
 		*got = off >= size ? 0 : len < size - off ? len : (size_t)(size - off);
 		image_read(&f->file->live, buf, *got, off);
 	}
-	if (garble && *got)
-		((uint8_t *)buf)[rnd_below(&m->rnd, *got)] ^=
-			(uint8_t)(1u << rnd_below(&m->rnd, 8));
-	v = garble ? GO : v;
+	if (silent && *got)
+		misread(m, f->file, buf, off, got);
 	mutex_unlock(&m->lock);
 	return err_of(v, VS_ERR_IO_READ);
 }
@@ -701,6 +718,8 @@ void env_mem_fail_at(struct env_mem *m, uint64_t k, enum env_mem_fail kind)
 	mutex_lock(&m->lock);
 	m->fail_k = kind == ENV_MEM_FAIL_NONE ? 0 : k;
 	m->fail = kind;
+	for (size_t i = 0; kind == ENV_MEM_FAIL_STALE && i < m->disk.file_count; i++)
+		image_share(&m->disk.file[i]->stale, &m->disk.file[i]->durable);
 	mutex_unlock(&m->lock);
 }
 

@@ -103,6 +103,9 @@ enum env_mem_fail {
 	ENV_MEM_FAIL_NOSPC,  /* this call gives VS_ERR_NOSPC (reads, syncs: as ONCE) */
 	ENV_MEM_FAIL_POWER,  /* from here on every call gives VS_ERR_STOPPED */
 	ENV_MEM_FAIL_GARBLE, /* a read succeeds with one bit wrong; nothing at rest changes */
+	ENV_MEM_FAIL_SHORT,  /* likewise: with only the first part, as if the file ended */
+	ENV_MEM_FAIL_ASTRAY, /* with what stands some blocks earlier */
+	ENV_MEM_FAIL_STALE,  /* with what was durable at env_mem_fail_at */
 };
 
 /*

@@ -545,6 +545,7 @@ static void file_free(struct disk_file *f)
 	dirty_drop_from(f, 0);
 	image_fini(&f->live);
 	image_fini(&f->durable);
+	image_fini(&f->stale);
 	free(f->dirty);
 	free(f->used);
 	free(f);
@@ -601,7 +602,7 @@ static struct disk_file *file_clone(const struct disk_file *f)
 {
 	struct disk_file *c = copy_of(f, sizeof *f);
 
-	c->live = c->durable = (struct image){0};
+	c->live = c->durable = c->stale = (struct image){0};
 	image_share(&c->live, &f->live);
 	image_share(&c->durable, &f->durable);
 	c->dirty = copy_of(f->dirty, f->dirty_count * sizeof *f->dirty);

@@ -22,7 +22,7 @@ struct dirty {
 };
 
 struct disk_file {
-	struct image live, durable;
+	struct image live, durable, stale;
 	uint64_t size, durable_size;
 	uint64_t cut;        /* smallest size truncated to since the last sync, or UINT64_MAX */
 	bool resized;        /* truncate or allocate changed the size since the last sync */

@@ -14,7 +14,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#define IMAGE_PIECE 16384u
+#define IMAGE_PIECE 4096u
 
 struct image {
 	struct image_piece **piece; /* owned array, shared pieces */

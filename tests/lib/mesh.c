@@ -73,7 +73,7 @@ static enum vs_err open_node(struct mesh_node *n)
 	struct store_config sc = {.env = env_mem_env(n->disk),
 				  .cache_bytes = 8u << 20,
 				  .chunk_bytes = 64u << 10,
-				  .segment_bytes = 1u << 20,
+				  .segment_bytes = n->mesh->config.segment_bytes,
 				  .create = true,
 				  .member = true};
 	struct replica_config rc = {
@@ -271,6 +271,8 @@ void mesh_new_with(const struct mesh_config *config, struct mesh **out)
 	m->config = *config;
 	if (!config->timeout_ms)
 		m->config.timeout_ms = TIMEOUT_MS;
+	if (!config->segment_bytes)
+		m->config.segment_bytes = 1u << 20;
 	if (!config->absent_ms)
 		m->config.absent_ms = ABSENT_MS;
 	m->rnd = rnd_of(config->seed);

@@ -16,11 +16,12 @@
 struct mesh;
 
 struct mesh_config {
-	uint32_t count;      /* nodes 1..count are the first members */
-	uint32_t timeout_ms; /* of calls; 0: 60 s */
-	uint32_t lease_ms;   /* see cluster_config */
-	uint32_t absent_ms;  /* see node_config; 0: half a second */
-	uint64_t seed;       /* of disks and network */
+	uint32_t count;         /* nodes 1..count are the first members */
+	uint32_t timeout_ms;    /* of calls; 0: 60 s */
+	uint32_t lease_ms;      /* see cluster_config */
+	uint32_t absent_ms;     /* see node_config; 0: half a second */
+	uint32_t segment_bytes; /* 0: 1 MiB */
+	uint64_t seed;          /* of disks and network */
 	/*
 	 * What stands on a node: made when it is up, ended when no call is under way
 	 * any more.  May be NULL.
@@ -55,6 +56,11 @@ struct mesh_link {
 	uint32_t late_ms;     /* at most; late ones overtake each other */
 };
 void mesh_set_link(struct mesh *m, uint32_t from, uint32_t to, const struct mesh_link *l);
+/*
+ * The connection breaks in the middle of the next frame.  As with the transport that frame is
+ * lost with all that are still on their way, and both ends hear of it.
+ */
+void mesh_break(struct mesh *m, uint32_t from, uint32_t to);
 
 /*
  * The replica of a node that is up, which then stays until mesh_leave; else NULL.  In a

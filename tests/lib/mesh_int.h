@@ -36,6 +36,7 @@ struct mesh {
 	struct mutex mutex; /* of what follows */
 	struct rnd rnd;
 	struct mesh_link link[MESH_NODES + 1][MESH_NODES + 1]; /* from, to */
+	atomic_bool breaks[MESH_NODES + 1][MESH_NODES + 1];
 };
 
 static inline uint64_t mesh_now_ns(void)

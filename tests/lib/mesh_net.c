@@ -90,6 +90,36 @@ static bool put(struct mesh_node *n, struct parcel *p, uint64_t late_ns)
 	return ok;
 }
 
+static void hang_up(const struct mesh_node *from, struct mesh_node *to)
+{
+	struct parcel *p = pack(NULL, 0, NULL, 0);
+
+	p->from = from->member;
+	p->hang_up = true;
+	(void)put(to, p, 0);
+}
+
+static void break_off(const struct mesh_node *from, struct mesh_node *to)
+{
+	mutex_lock(&to->mutex);
+	for (struct parcel **at = &to->first, *p; (p = *at);) {
+		if (p->from != from->member) {
+			at = &p->next;
+			continue;
+		}
+		*at = p->next;
+		to->queued_bytes -= p->len;
+		free(p);
+	}
+	mutex_unlock(&to->mutex);
+	hang_up(from, to);
+}
+
+void mesh_break(struct mesh *m, uint32_t from, uint32_t to)
+{
+	atomic_store(&m->breaks[from][to], true);
+}
+
 static bool post(struct mesh_node *from, uint32_t member, struct parcel *p)
 {
 	uint32_t to = (member - 1) % MESH_NODES + 1;
@@ -105,6 +135,12 @@ static bool post(struct mesh_node *from, uint32_t member, struct parcel *p)
 	}
 	p->from = from->member;
 	times = fate(from->mesh, from->id, to, late_ns);
+	if (atomic_load(&from->mesh->breaks[from->id][to])) {
+		atomic_store(&from->mesh->breaks[from->id][to], false);
+		break_off(from, n);
+		break_off(n, from);
+		times = 0;
+	}
 	if (!times) {
 		free(p);
 		return true;
@@ -163,13 +199,8 @@ struct node_net mesh_net(struct mesh_node *n)
 
 void mesh_hang_up(struct mesh_node *n)
 {
-	for (uint32_t id = 1; id <= MESH_NODES; id++) {
-		struct parcel *p = pack(NULL, 0, NULL, 0);
-
-		p->from = n->member;
-		p->hang_up = true;
-		(void)put(&n->mesh->node[id], p, 0);
-	}
+	for (uint32_t id = 1; id <= MESH_NODES; id++)
+		hang_up(n, &n->mesh->node[id]);
 }
 
 static void hand_over(struct mesh_node *n, struct parcel *p)

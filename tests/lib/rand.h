@@ -51,11 +51,15 @@ static inline bool rnd_chance(struct rnd *r, uint32_t num, uint32_t den)
 static inline void rnd_fill(struct rnd *r, void *buf, size_t len)
 {
 	uint8_t *p = buf;
+	uint64_t v;
 
-	for (; len; len -= len < 8 ? len : 8, p += 8) {
-		uint64_t v = rnd_next(r);
-
-		memcpy(p, &v, len < 8 ? len : 8);
+	for (; len >= 8; len -= 8, p += 8) {
+		v = rnd_next(r);
+		memcpy(p, &v, 8);
+	}
+	if (len) {
+		v = rnd_next(r);
+		memcpy(p, &v, len);
 	}
 }
 

@@ -303,6 +303,7 @@ static enum vs_err up(struct fs_sim *s, uint64_t *last)
 	struct replica_config rc = {.failed = failed, .arg = s, .stepped = true};
 	struct fs_config fc = {.dirty_bytes = FS_DIRTY_MIN, .stepped = true};
 	struct store_report report;
+	struct store_stats st;
 	enum vs_err err = store_open(&sc, &report, &s->store);
 
 	if (err) {
@@ -312,6 +313,10 @@ static enum vs_err up(struct fs_sim *s, uint64_t *last)
 	}
 	/* the last entry is the new term's */
 	*last = store_last_index(s->store) - 1;
+	store_stats(s->store, &st);
+	if (!report.created && report.replayed != *last - st.checkpoint_index)
+		sim_wrong(s, "P9: a start reads %llu records, not those behind the checkpoint",
+			  (unsigned long long)report.replayed);
 	rc.store = s->store;
 	err = replica_open(&rc, &s->replica);
 	if (err) {

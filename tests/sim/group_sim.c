@@ -16,6 +16,7 @@
 #define COMMIT_MS 500u
 #define PATIENCE_NS UINT64_C(60000000000)
 #define USERS_MAX 16u
+#define RUIN_STEPS 12u
 
 /* --- saying what happens --- */
 
@@ -62,8 +63,10 @@ static void node_up(void *arg, uint32_t id)
 			       .dirty_bytes = FS_DIRTY_MIN,
 			       .commit_ms = COMMIT_MS,
 			       .grace_ms = GRACE_MS};
+	enum vs_err err;
 
-	vs_assert(fs_new(&fc, &n->fs) == VS_OK);
+	while ((err = fs_new(&fc, &n->fs)))
+		vs_assert(err == VS_ERR_NOMEM);
 	n->session = ++s->sessions ? s->sessions : ++s->sessions;
 }
 
@@ -248,6 +251,37 @@ static void round_of_work(struct group_sim *s)
 	s->start = s->end;
 }
 
+/* P5: whatever a node still serves is what was there. */
+static void serve_from_ruins(struct group_sim *s, uint32_t id)
+{
+	struct call u = {.s = s, .node = id, .fs = s->node[id].fs, .begin = ++s->moment};
+	enum vs_err err = vfs_fresh(u.fs);
+	struct gm have;
+
+	if (!err)
+		err = group_load(&u, &have);
+	if (!err && memcmp(&have, &s->end, sizeof have) != 0)
+		group_wrong(s, "P5: node %u serves another tree from a damaged disk", id);
+	if (!err)
+		err = group_data_check(&u);
+	group_event(s, "node %u reads everything: %s", id, vs_err_name(err));
+	if (group_is_answer(&u, err) && err)
+		group_wrong(s, "P5: node %u takes damage for an answer: %s", id, vs_err_name(err));
+}
+
+static void ruin(struct group_sim *s)
+{
+	for (uint32_t i = 0; i < RUIN_STEPS && !s->failed; i++) {
+		uint32_t id = 1 + i % s->o.nodes;
+
+		weather_ruin(&s->weather);
+		if (mesh_enter(s->m, id)) {
+			serve_from_ruins(s, id);
+			mesh_leave(s->m, id);
+		}
+	}
+}
+
 static void all_rounds(struct group_sim *s)
 {
 	gm_init(&s->start);
@@ -255,6 +289,10 @@ static void all_rounds(struct group_sim *s)
 	while (s->next < s->o.ops + GM_FIRST_TAG && !s->failed)
 		round_of_work(s);
 	insist_on_all(s, group_check_store, "E5: the store is not in order");
+	if (s->o.faults & WEATHER_RUIN && s->o.seed % 8 == 0) {
+		ruin(s);
+		return;
+	}
 	insist(s, 1, group_delete_all, "P7: deleting fails");
 	insist_on_all(s, group_forget_all, "P6: no service");
 	insist_on_all(s, group_check_empty, "F85: something is left");
@@ -278,6 +316,7 @@ bool group_sim_run(const struct group_sim_options *o, struct group_sim_result *r
 	struct rnd rnd = rnd_of(o->seed);
 	struct mesh_config mc = {.timeout_ms = TIMEOUT_MS,
 				 .lease_ms = LEASE_MS,
+				 .segment_bytes = LOG_SEGMENT_MIN,
 				 .seed = o->seed,
 				 .sent = group_check_message,
 				 .news = node_says,

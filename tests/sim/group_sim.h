@@ -14,7 +14,8 @@
  * Beside that users append to one file, update another in place and count in a third
  * under a lock, from all nodes at once (group_sim_data.c).  Every message is checked as it
  * leaves its node, and every store after the last round (group_sim_check.c).  Then
- * everything is deleted, and nothing may be left (F85).
+ * everything is deleted, and nothing may be left (F85).  One run in eight ends otherwise:
+ * the disks of all nodes are damaged, and only nothing wrong may be served (P5).
  *
  * Thread rule: one owner.
  */

@@ -48,6 +48,19 @@ void group_check_message(void *sim, const struct raft_msg *m)
 			    (int)m->type, m->from, m->to);
 }
 
+/* --- memory --- */
+
+void group_check_memory(struct call *u)
+{
+	struct fs_stats fs;
+
+	fs_stats(u->fs, &fs);
+	/* a user has two files open at most */
+	if (fs.dirty_bytes > fs.dirty_limit_bytes || fs.open_files > 2ull * u->s->o.users)
+		group_wrong(u->s, "P8: node %u has %llu dirty bytes and %llu open files", u->node,
+			    (unsigned long long)fs.dirty_bytes, (unsigned long long)fs.open_files);
+}
+
 /* --- stores --- */
 
 static bool found(void *arg, struct bytes key, struct bytes value)

@@ -228,6 +228,8 @@ static void check_slot(struct call *u, uint32_t slot, const uint32_t *word, size
 		if (w ? w->slot != slot || came_before(w, last) : mark || last)
 			group_wrong(u->s, "P1: node %u: slot %u has mark %u at %u", u->node, slot,
 				    mark, at);
+		while (at + 1 < slot_at[slot + 1] && (at + 1 < count ? word[at + 1] : 0) == mark)
+			at++;
 	}
 }
 

@@ -120,6 +120,8 @@ enum vs_err VS_MUST_USE group_data_check(struct call *u);
 
 /* For mesh_config. */
 void group_check_message(void *sim, const struct raft_msg *m);
+/* After each operation. */
+void group_check_memory(struct call *u);
 /* The node votes, and no session has left a half-made file or a lock. */
 enum vs_err VS_MUST_USE group_check_settled(struct call *u);
 /* Accounts of its store, checksums, and the same state as the others. */

@@ -2,6 +2,8 @@
 #include "tests/sim/group_sim_int.h"
 
 #include "engine/base/assert.h"
+#include "engine/object_api.h"
+#include "fs/fs_int.h"
 #include "tests/lib/alloc_sure.h"
 
 #include <stdio.h>
@@ -55,6 +57,8 @@ bool group_is_answer(const struct call *u, enum vs_err err)
 		return false;
 	if (err == VS_ERR_NO_QUORUM || err == VS_ERR_LOST || err == VS_ERR_STOPPED)
 		excused = s->o.faults;
+	else if (err == VS_ERR_NOMEM)
+		excused = s->o.faults & WEATHER_MEMORY;
 	else if (class == VS_CLASS_SPACE)
 		excused = s->o.faults & WEATHER_FULL;
 	else if (class == VS_CLASS_DAMAGE || class == VS_CLASS_FATAL)
@@ -492,6 +496,29 @@ static void op_read(struct call *u)
 	end_look(u, at, err);
 }
 
+/* As `veristore-admin object get root/NAME` does, past the file system. */
+static void op_object_get(struct call *u)
+{
+	struct gm_op op = {.kind = GM_READ};
+	struct object_path p;
+	char path[16];
+	uint8_t *buf;
+	enum vs_err err;
+
+	snprintf(path, sizeof path, "/root/%s", names[pick_name(u)]);
+	if (object_api_find(u->fs->store, text(path), &p) || !p.id || !S_ISREG(p.o.mode))
+		return;
+	op.tag = p.o.uid;
+	buf = alloc_sure(p.o.size);
+	group_dawdle(u);
+	err = object_api_read(u->fs->store, p.id, &p.o, 0, buf, p.o.size);
+	if (!err && !gm_which(buf, p.o.size, &op.value))
+		group_wrong(u->s, "P2: the object %s has bytes that nobody wrote", path);
+	if (err != VS_ERR_STALE) /* else it was replaced meanwhile */
+		end_look(u, begin(u, &op), err);
+	free(buf);
+}
+
 struct listing {
 	struct group_sim *s;
 	struct fs *fs;
@@ -574,7 +601,7 @@ static const struct {
 	{op_chmod, 4, false},       {op_setxattr, 3, false},      {op_getxattr, 3, false},
 	{op_lookup, 14, false},     {op_look, 8, false},          {op_read, 10, false},
 	{op_list, 8, false},        {group_op_append, 14, false}, {group_op_update, 14, false},
-	{group_op_count, 8, false}, {op_check_data, 3, false},
+	{group_op_count, 8, false}, {op_check_data, 3, false},    {op_object_get, 6, false},
 };
 enum { OPS = sizeof ops / sizeof *ops };
 
@@ -622,6 +649,7 @@ void group_operation(struct group_sim *s)
 		u.begin = ++s->moment;
 		if (!vfs_fresh(u.fs))
 			ops[what].run(&u);
+		group_check_memory(&u);
 		mesh_leave(s->m, u.node);
 	}
 	give(&n->moving);
@@ -645,12 +673,36 @@ static enum vs_err VS_MUST_USE load_object(struct call *u, uint64_t id, struct g
 	return err;
 }
 
+/* The object API lists the same, page by page. */
+static enum vs_err VS_MUST_USE list_objects(const struct listing *l, uint64_t dir)
+{
+	struct object_listed page[2];
+	uint64_t id[GM_NAMES] = {0};
+	enum vs_err err = VS_OK;
+	char after[2] = "";
+	uint32_t count;
+
+	for (bool more = true; more && !err;) {
+		err = object_api_list(l->fs->store, dir, text(""), text(after), page, 2, &count,
+				      &more);
+		for (uint32_t i = 0; !err && i < count; i++) {
+			after[0] = page[i].name[0];
+			id[(uint32_t)(after[0] - 'a') % GM_NAMES] = page[i].id;
+		}
+	}
+	if (!err && memcmp(id, l->id, sizeof id) != 0)
+		group_wrong(l->s, "P3: bucket %llu is not its directory", (unsigned long long)dir);
+	return err;
+}
+
 /* The entries of directory `tag` and their objects. */
 static enum vs_err VS_MUST_USE load_dir(struct call *u, uint32_t tag, struct gm *out)
 {
 	struct listing l = {.s = u->s, .fs = u->fs};
 	enum vs_err err = list(&l, id_of(u, tag));
 
+	if (!err)
+		err = list_objects(&l, id_of(u, tag));
 	for (uint32_t i = 0; i < GM_NAMES && !err; i++) {
 		struct gm_object o;
 

@@ -3,6 +3,7 @@
 #include "consensus/identity.h"
 #include "engine/base/assert.h"
 #include "engine/record.h"
+#include "tests/lib/alloc_fail.h"
 #include "tests/lib/coop.h"
 
 #include <stdarg.h>
@@ -59,7 +60,7 @@ static void fail_soon(struct weather *w, uint32_t id, int calls, enum env_mem_fa
 
 bool weather_excuses(const struct weather *w, uint32_t id)
 {
-	return w->node[id].hurt || (id == w->victim && w->rotten);
+	return w->ruined || w->node[id].hurt || (id == w->victim && w->rotten);
 }
 
 void weather_node_failed(struct weather *w, uint32_t id)
@@ -97,7 +98,7 @@ static void begin_node(struct weather *w, uint32_t id)
 {
 	enum vs_err err;
 
-	if (id == w->victim && w->failures >= FAILURES_MAX)
+	if (id == w->victim && w->failures >= FAILURES_MAX && !w->ruined)
 		replace_victim(w);
 	if (!w->calm && w->every[0] + w->every[1] && rnd_chance(&w->rnd, 1, 6))
 		fail_soon(w, id, ENV_MEM_CHANGES, ENV_MEM_FAIL_POWER);
@@ -230,11 +231,15 @@ static void fault_full(struct weather *w)
 static void fault_read(struct weather *w)
 {
 	/* at a start a wrong bit is as good as one at rest: see is_vouched */
-	bool garble = mesh_is_up(w->m, w->victim) && rnd_chance(&w->rnd, 1, 2);
+	bool silent = mesh_is_up(w->m, w->victim) && rnd_chance(&w->rnd, 3, 4);
+	enum env_mem_fail how =
+		silent ? (enum env_mem_fail)rnd_between(&w->rnd, ENV_MEM_FAIL_GARBLE,
+							ENV_MEM_FAIL_STALE)
+		       : ENV_MEM_FAIL_ONCE;
 
-	say(w, "a read of node %u is about to go wrong", w->victim);
+	say(w, "a read of node %u is about to go wrong (%d)", w->victim, (int)how);
 	w->node[w->victim].hurt = true;
-	fail_soon(w, w->victim, ENV_MEM_READ, garble ? ENV_MEM_FAIL_GARBLE : ENV_MEM_FAIL_ONCE);
+	fail_soon(w, w->victim, ENV_MEM_READ, how);
 }
 
 struct pick {
@@ -288,34 +293,41 @@ static bool is_vouched(struct env_mem *disk, const struct pick *p, uint64_t off)
 	return syncs >= 3;
 }
 
-static void fault_rot(struct weather *w)
+static void rot(struct weather *w, uint32_t id)
 {
-	struct env_mem *disk = mesh_disk(w->m, w->victim);
+	struct env_mem *disk = mesh_disk(w->m, id);
 	uint64_t what = rnd_below(&w->rnd, 16);
 	struct pick p = {.rnd = &w->rnd};
+	bool careful;
 
 	env_mem_each_file(disk, pick_file, &p);
 	if (!p.seen)
 		return;
-	w->rotten = true;
-	if (what == 0) {
-		say(w, "node %u: a write to its tree will be lost", w->victim);
-		(void)env_mem_lose_next(disk, "tree");
-	} else if (what == 1) {
-		say(w, "node %u: a write to its tree will go elsewhere", w->victim);
-		(void)env_mem_misdirect_next(disk, "tree", TREE_PAGE);
+	careful = !w->ruined && strstr(p.name, "log/");
+	if (what < 2) {
+		const char *name = careful ? "tree" : p.name;
+
+		say(w, "node %u: a write to %s will %s", id, name,
+		    what ? "go elsewhere" : "be lost");
+		(void)(what ? env_mem_misdirect_next(disk, name, TREE_PAGE)
+			    : env_mem_lose_next(disk, name));
 	} else if (what == 2) {
-		say(w, "node %u: %s is missing", w->victim, p.name);
+		say(w, "node %u: %s is missing", id, p.name);
 		(void)!env_mem_env(disk)->ops->unlink(env_mem_env(disk), p.name);
 	} else {
 		uint64_t off = pick_byte(disk, &p);
 
-		if (!strncmp(p.name, "log/", 4) && !is_vouched(disk, &p, off))
+		if (careful && !is_vouched(disk, &p, off))
 			return;
-		say(w, "node %u: a bit of %s flips at %llu", w->victim, p.name,
-		    (unsigned long long)off);
+		say(w, "node %u: a bit of %s flips at %llu", id, p.name, (unsigned long long)off);
 		(void)env_mem_flip(disk, p.name, off, (uint8_t)(1u << what % 8));
 	}
+}
+
+static void fault_rot(struct weather *w)
+{
+	w->rotten = true;
+	rot(w, w->victim);
 }
 
 static void fault_gone(struct weather *w)
@@ -329,6 +341,36 @@ static void fault_admin(struct weather *w)
 	w->chores += 3;
 }
 
+static void fault_break(struct weather *w)
+{
+	uint32_t from = any(w), to = any(w);
+
+	say(w, "the connection from node %u to %u is about to break", from, to);
+	mesh_break(w->m, from, to);
+}
+
+static struct weather *starving; /* for allocation_fails */
+
+static bool allocation_fails(void)
+{
+	struct weather_node *n = &starving->node[coop_own_group()];
+
+	if (!n->allocations || --n->allocations)
+		return false;
+	say(starving, "node %u gets no memory", coop_own_group());
+	n->hurt = true;
+	return true;
+}
+
+static void fault_memory(struct weather *w)
+{
+	uint32_t id = any(w);
+
+	w->node[id].allocations = (uint32_t)rnd_between(&w->rnd, 1, 60);
+	starving = w;
+	alloc_fail_ask = allocation_fails;
+}
+
 static const struct {
 	void (*strike)(struct weather *w);
 	uint32_t every; /* steps, when it is most frequent */
@@ -336,7 +378,8 @@ static const struct {
 	{fault_kill, 30},  {fault_power, 30}, {fault_all, 120},  {fault_cut, 30},
 	{fault_parts, 30}, {fault_loss, 30},  {fault_pause, 30}, {fault_clock, 30},
 	{fault_slow, 30},  {fault_fail, 60},  {fault_full, 60},  {fault_read, 15},
-	{fault_rot, 15},   {fault_gone, 240}, {fault_admin, 8},
+	{fault_rot, 15},   {fault_gone, 240}, {fault_admin, 8},  {fault_break, 8},
+	{fault_memory, 8},
 };
 
 /* --- the operator: a thread, since his commands wait --- */
@@ -453,7 +496,7 @@ static void heal(struct weather *w, uint32_t id)
 static void tend(struct weather *w, uint32_t id)
 {
 	struct weather_node *n = &w->node[id];
-	uint64_t now = w->calm ? UINT64_MAX : coop_now_ns();
+	uint64_t now = w->calm && !w->ruined ? UINT64_MAX : coop_now_ns();
 
 	if (n->heal_ns && n->heal_ns <= now) {
 		say(w, "node %u is connected again", id);
@@ -495,6 +538,7 @@ void weather_end(struct weather *w)
 {
 	say(w, "everything is good from now on");
 	w->calm = true;
+	alloc_fail_ask = NULL;
 	for (uint32_t id = 1; id <= w->nodes; id++) {
 		coop_pause(id, 0);
 		env_mem_set_speed(mesh_disk(w->m, id), 100);
@@ -503,4 +547,18 @@ void weather_end(struct weather *w)
 		tend(w, id);
 	}
 	vs_assert(!pthread_join(w->operator_thread, NULL));
+}
+
+void weather_ruin(struct weather *w)
+{
+	uint32_t id = any(w);
+
+	w->ruined = true;
+	for (uint64_t i = rnd_between(&w->rnd, 1, 8); i; i--)
+		rot(w, any(w));
+	if (mesh_is_up(w->m, id) && rnd_chance(&w->rnd, 1, 2)) {
+		end_node(w, id, true);
+		begin_node(w, id);
+	}
+	weather_tend(w);
 }

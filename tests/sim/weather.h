@@ -32,13 +32,16 @@ enum weather_fault {
 	WEATHER_SLOW = 256,  /* disks are slow, some hang for seconds */
 	WEATHER_FAIL = 512,  /* a write or a sync fails, once or from then on */
 	WEATHER_FULL = 1024, /* a disk is full for a while */
-	WEATHER_READ = 2048, /* the victim: a read fails, or gives a wrong bit */
+	WEATHER_READ = 2048, /* the victim: a read fails, or is wrong, short, astray, stale */
 	WEATHER_ROT = 4096, /* the victim: bits flip at rest, writes go astray, a file is missing */
-	WEATHER_GONE = 8192,   /* the victim: its disk is lost */
-	WEATHER_ADMIN = 16384, /* checkpoint, gc, scrub, transfer of leadership, rebuild */
-	WEATHER_FAULTS = 32767,
+	WEATHER_GONE = 8192,    /* the victim: its disk is lost */
+	WEATHER_ADMIN = 16384,  /* checkpoint, gc, scrub, transfer of leadership, rebuild */
+	WEATHER_BREAK = 32768,  /* a connection breaks in the middle of a frame */
+	WEATHER_MEMORY = 65536, /* an allocation fails */
+	WEATHER_RUIN = 131072,  /* weather_ruin */
+	WEATHER_FAULTS = 262143,
 };
-#define WEATHER_KINDS 15
+#define WEATHER_KINDS 17 /* that come by themselves */
 
 struct weather {
 	/* The owner sets these, and the rest to zero. */
@@ -51,19 +54,20 @@ struct weather {
 	uint32_t every[WEATHER_KINDS]; /* one step in so many; 0: never */
 	struct weather_node {
 		struct weather *w;
-		uint64_t begin_ns; /* when it starts again */
-		uint64_t heal_ns;  /* when its links are good again */
-		uint64_t room_ns;  /* when its disk has room again; 0: it has */
-		uint64_t sync_ms;  /* how long a sync takes, at most */
-		bool power;        /* what happens when its disk goes off */
-		bool hurt;         /* its disk gave it a reason to end, in this life */
-		bool failed;       /* it cannot go on */
+		uint64_t begin_ns;    /* when it starts again */
+		uint64_t heal_ns;     /* when its links are good again */
+		uint64_t room_ns;     /* when its disk has room again; 0: it has */
+		uint64_t sync_ms;     /* how long a sync takes, at most */
+		uint32_t allocations; /* until one fails; 0: none will */
+		bool power;           /* what happens when its disk goes off */
+		bool hurt;            /* its disk gave it a reason to end, in this life */
+		bool failed;          /* it cannot go on */
 	} node[MESH_NODES + 1];
 	bool rotten;       /* the victim's disk may hold damage */
 	uint32_t failures; /* of the victim with that disk */
 	uint32_t chores;   /* for the operator to do */
 	uint32_t enrolled; /* the victim's number in the group as the operator last made it */
-	bool calm;
+	bool calm, ruined;
 	pthread_t operator_thread;
 	uint64_t crashes;
 };
@@ -76,6 +80,11 @@ void weather_step(struct weather *w);
 void weather_tend(struct weather *w);
 /* No more faults: weather_tend brings all nodes back. */
 void weather_end(struct weather *w);
+/*
+ * After weather_end, beyond every promise of keeping: any file of any node is damaged, and
+ * some node starts again from what is left, if it can.  Nobody is replaced any more.
+ */
+void weather_ruin(struct weather *w);
 
 /* Whether the disk of node id may be the reason for an error of input, output or damage. */
 bool weather_excuses(const struct weather *w, uint32_t id);
