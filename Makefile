@@ -147,7 +147,7 @@ ifeq ($(VARIANT),release)
 	@ln -sf ../release/veristore-sim build/bin/veristore-sim
 endif
 $(COOP) $(addprefix $(B)/tests/,crash/test_alloc_fail crash/test_fs_alloc sim/test_fs_sim): \
-	LINK_FLAGS += -Wl,--wrap=malloc,--wrap=calloc,--wrap=realloc
+	LINK_FLAGS += -Wl,-u,__wrap_malloc,--wrap=malloc,--wrap=calloc,--wrap=realloc
 $(COOP): LINK_FLAGS += $(COOP_CALLS:%=-Wl,--wrap=%)
 $(TESTS_FS): $(B)/%: $(OBJ)/%.o $(TEST) $(B)/libfs.a $(LOW)
 	$(link) -lcmocka $(FUSE_LIBS) $(LIBS)

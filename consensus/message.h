@@ -15,7 +15,7 @@
  *   VOTE_RESP                                                              REJECT
  *   APPEND          prev index     prev term  leader's
  *   APPEND_RESP     ack, or prev   hint term  hint index                   REJECT
- *   HEARTBEAT                                 known there  round
+ *   HEARTBEAT       last index                known there  round
  *   HEARTBEAT_RESP                                         round            REJECT
  *   SNAPSHOT        snapshot's     snapshot's config index id      chunk's DONE
  *   SNAPSHOT_RESP   snapshot's     snapshot's ack, or 0    id      stored  DONE

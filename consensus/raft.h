@@ -49,9 +49,9 @@
  * With either, the node grants no vote, asks for none, leads nothing,
  * acknowledges and applies nothing at or above the hole.  The mark goes when
  * the verified log reaches damage_to or an entry of a term above damage_term:
- * then it has all that was committed (leader completeness).  Under a leader of
- * damage_term itself it may stay until the log has grown that far.  hard.era counts
- * incidents; leaders forget what earlier eras acknowledged.
+ * then it has all that was committed (leader completeness).  hard.era counts
+ * incidents; leaders forget what earlier eras acknowledged.  A leader that knows the
+ * present era has all that still matters: damage_to comes down to the end of its log.
  *
  * The last write before a crash may be unfinished, or acknowledged and damaged since:
  * nothing tells which (F60).  A mark would stop a group for good whose power failed

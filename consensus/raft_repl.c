@@ -183,6 +183,7 @@ static void heartbeat_to(struct raft *r, struct raft_update *up, struct progress
 	m->commit = min_u64(r->commit, p->match);
 	m->ctx = r->read_round;
 	m->era = p->era;
+	m->index = r->trail.last;
 	if (m->commit > p->commit_sent)
 		p->commit_sent = m->commit;
 }
@@ -526,6 +527,11 @@ void repl_on_heartbeat(struct raft *r, struct raft_update *up, const struct raft
 	/* A crash took back an era that the leader has heard of: it would not listen any more. */
 	if (m->era > r->hard.era) {
 		r->hard.era = m->era + 1;
+		raft_write_hard(r, up);
+	}
+	/* Sent after the damage: nothing of what was lost matters beyond this leader's log. */
+	if (m->era == r->hard.era && !r->hole_from && m->index < r->hard.damage_to) {
+		r->hard.damage_to = m->index;
 		raft_write_hard(r, up);
 	}
 	answer = raft_send(r, up, m->from, MESSAGE_HEARTBEAT_RESP);

@@ -417,6 +417,25 @@ static void F60_forgotten_era_is_overtaken(void **state)
 	assert_int_equal(sent(MESSAGE_HEARTBEAT_RESP, 0)->era, 4);
 }
 
+/* Found by the simulator: a mark without an end stayed as long as the leader did. */
+static void F65_mark_ends_where_the_log_of_the_leader_does(void **state)
+{
+	struct raft_msg beat = {.type = MESSAGE_HEARTBEAT, .from = 2, .term = 2, .index = 4};
+	struct raft_boot b = boot_of(3, 2);
+
+	(void)state;
+	b.damage_from = 3;
+	b.damage_to = UINT64_MAX;
+	solo_open(1, &b, seven, 2);
+	assert_int_equal(solo_append(2, 2, 2, 1, seven + 2, 2, 0), VS_OK);
+	/* the first may be from before the damage */
+	for (; beat.era < 2; beat.era++) {
+		assert_int_equal(solo_msg(beat), VS_OK);
+		solo_durable();
+		assert_int_equal(raft_damaged(solo.r), !beat.era);
+	}
+}
+
 /* Found by seed 25601: a snapshot that replaces the log also ends the hole beyond it. */
 static void F68_snapshot_replaces_a_log_with_a_hole(void **state)
 {
@@ -677,6 +696,7 @@ int main(void)
 		cmocka_unit_test(F68_snapshot_that_the_log_has_is_not_taken),
 		cmocka_unit_test(F59_snapshot_closes_a_hole_that_cannot_be_applied),
 		cmocka_unit_test(F60_forgotten_era_is_overtaken),
+		cmocka_unit_test(F65_mark_ends_where_the_log_of_the_leader_does),
 		cmocka_unit_test(F69_two_snapshots_and_applies_interleaved),
 		cmocka_unit_test(F70_transfer_resumes),
 		cmocka_unit_test(F71_slow_install_is_recognised),
