@@ -59,7 +59,7 @@ static void wake_all(struct node *n) REQUIRES(n->mutex)
 void node_fail(struct node *n, enum vs_err err)
 {
 	vs_assert(err != VS_OK);
-	if (n->failed || n->stop)
+	if (node_has_ended(n))
 		return;
 	n->failed = err;
 	wake_all(n);
@@ -262,7 +262,7 @@ static void *writer_main(void *arg)
 	struct node *n = arg;
 
 	mutex_lock(&n->mutex);
-	while (!n->stop && !n->failed) {
+	while (!node_has_ended(n)) {
 		if (node_write_some(n))
 			node_settle(n, false);
 		else
@@ -277,7 +277,7 @@ static void *apply_main(void *arg)
 	struct node *n = arg;
 
 	mutex_lock(&n->mutex);
-	while (!n->stop && !n->failed) {
+	while (!node_has_ended(n)) {
 		if (node_apply_some(n))
 			node_settle(n, false);
 		else
@@ -292,7 +292,7 @@ static void *copy_main(void *arg)
 	struct node *n = arg;
 
 	mutex_lock(&n->mutex);
-	while (!n->stop && !n->failed)
+	while (!node_has_ended(n))
 		if (!node_copy_some(n))
 			cond_wait(&n->copy_cond, &n->mutex);
 	mutex_unlock(&n->mutex);
@@ -305,7 +305,7 @@ static void *tick_main(void *arg)
 	uint32_t ms = n->cfg.election_ms / HEARTBEATS / 2;
 
 	mutex_lock(&n->mutex);
-	while (!n->stop && !n->failed) {
+	while (!node_has_ended(n)) {
 		mutex_unlock(&n->mutex);
 		node_tick(n);
 		mutex_lock(&n->mutex);
@@ -324,7 +324,7 @@ enum vs_err node_start(struct node *n)
 	mutex_lock(&n->mutex);
 	vs_assert(!n->started);
 	err = raft_start(n->raft, node_now(n), n->random, &n->up);
-	n->leaderless_ms = n->start_ms = n->now_ms;
+	n->start_ms = n->now_ms;
 	n->members_changed = true;
 	if (!err) {
 		n->started = true;
@@ -349,7 +349,7 @@ static void hand_over(struct node *n) REQUIRES(n->mutex)
 	struct raft_event ev = {.type = RAFT_TRANSFER};
 	uint64_t until = node_now(n) + n->cfg.election_ms;
 
-	if (n->stop || n->failed || n->st.role != RAFT_LEADER ||
+	if (node_has_ended(n) || n->st.role != RAFT_LEADER ||
 	    node_step(n, &ev, NULL) != RAFT_ACCEPTED)
 		return;
 	node_settle(n, false);
@@ -411,7 +411,7 @@ void node_tick(struct node *n)
 	if (figures)
 		node_group_figures(n, &own);
 	mutex_lock(&n->mutex);
-	if (n->started && !n->stop && !n->failed) {
+	if (n->started && !node_has_ended(n)) {
 		(void)node_step(n, &ev, NULL);
 		if (figures)
 			node_group_tell(n, &own);
@@ -436,7 +436,7 @@ void node_sleep(struct node *n, uint32_t ms)
 
 	mutex_lock(&n->mutex);
 	until = node_now(n) + ms;
-	while (!n->stop && !n->failed && node_pause(n, &n->ask_cond, until))
+	while (!node_has_ended(n) && node_pause(n, &n->ask_cond, until))
 		;
 	mutex_unlock(&n->mutex);
 }

@@ -44,9 +44,9 @@ struct node_net {
 	/* Add a peer or change its address; NULL: forget it. */
 	void (*peer)(void *arg, uint32_t id, const char *addr);
 	/*
-	 * Within node_message: whether more has arrived from the same node.  With it
+	 * Within node_message: whether more has arrived from the same node.  If not,
 	 * the thread that brings a message does the work that follows, when that is
-	 * short.  NULL: it only queues it.
+	 * short.
 	 */
 	bool (*more)(void *arg);
 	void *arg;

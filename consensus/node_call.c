@@ -154,9 +154,9 @@ static uint32_t lane_take(struct node *n, uint64_t len, uint64_t until) REQUIRES
 {
 	uint32_t i;
 
-	while (n->lane_free == NODE_LANES || n->suspect || n->failed || n->stop ||
+	while (n->lane_free == NODE_LANES || n->suspect || node_has_ended(n) ||
 	       (n->flying_bytes && n->flying_bytes + len > NODE_FLYING_MAX)) {
-		if (n->failed || n->stop || !node_pause(n, &n->lane_cond, until))
+		if (node_has_ended(n) || !node_pause(n, &n->lane_cond, until))
 			return NODE_LANES;
 	}
 	i = n->lane_free;
@@ -198,7 +198,7 @@ static enum vs_err follow(struct node *n, struct lane *l, struct call *c, uint64
 	l->call = c;
 	send_call(n, c);
 	node_settle(n, true);
-	while (!c->done && !n->failed && !n->stop) {
+	while (!c->done && !node_has_ended(n)) {
 		if (!helped && node_can_write(n)) {
 			helped = node_write_some(n);
 			node_settle(n, true);
@@ -261,8 +261,7 @@ void node_read_ask(struct node *n)
 
 void node_read_answer(struct node *n, const struct raft_read_answer *a)
 {
-	if (a->token != n->read_asked)
-		return;
+	vs_assert(a->token == n->read_asked); /* one at a time */
 	n->read_open = false;
 	n->read_refused = !a->ok;
 	if (!a->ok)
@@ -275,7 +274,7 @@ void node_read_answer(struct node *n, const struct raft_read_answer *a)
 static enum vs_err wait_applied(struct node *n, uint64_t index, uint64_t until) REQUIRES(n->mutex)
 {
 	while (n->applied < index) {
-		if (n->failed || n->stop)
+		if (node_has_ended(n))
 			return gave_up(n);
 		if (!node_apply_here(n) && !node_pause(n, &n->applied_cond, until))
 			return gave_up(n);
@@ -296,7 +295,7 @@ enum vs_err node_barrier(struct node *n)
 		n->read_wanted = want;
 	node_settle(n, false);
 	while ((n->read_done < want || n->suspect) && !err)
-		if (n->failed || n->stop || !node_pause(n, &n->applied_cond, until))
+		if (node_has_ended(n) || !node_pause(n, &n->applied_cond, until))
 			err = gave_up(n);
 	if (!err)
 		err = wait_applied(n, n->read_index, until);

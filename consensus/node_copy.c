@@ -188,7 +188,7 @@ static enum vs_err open_out(struct node *n, struct node_copy *c, const struct ra
 static enum vs_err read_piece(struct node *n, struct node_copy *c, const struct raft_msg *m,
 			      uint64_t base)
 {
-	bool goes_on = m->offset && c->to == m->to && c->index == m->index;
+	bool goes_on = m->offset && c->out && c->index == m->index;
 	enum vs_err err = VS_OK;
 
 	if (goes_on && c->chunk_off == m->offset)
@@ -517,8 +517,6 @@ bool node_copy_some(struct node *n)
 {
 	struct node_copy *c = n->copy;
 
-	if (n->failed || n->stop)
-		return false;
 	/* somebody waits for it in the middle of a read */
 	if (node_fetch_serve(n))
 		return true;

@@ -421,7 +421,7 @@ void node_request(struct node *n, uint32_t from, uint16_t kind, uint64_t token, 
 		return;
 	}
 	mutex_lock(&n->mutex);
-	if (!n->started || n->stop || n->failed) {
+	if (!n->started || node_has_ended(n)) {
 		mutex_unlock(&n->mutex);
 		return;
 	}
@@ -452,7 +452,7 @@ void node_await(struct node *n, struct ask *a, uint64_t until_ms) REQUIRES(n->mu
 
 	a->next = n->asks;
 	n->asks = a;
-	while (!a->done && !n->stop && !n->failed && node_pause(n, &n->ask_cond, until_ms))
+	while (!a->done && !node_has_ended(n) && node_pause(n, &n->ask_cond, until_ms))
 		;
 	while (*at != a)
 		at = &(*at)->next;
@@ -513,7 +513,7 @@ static enum vs_err change(struct node *n, bool remove, const struct member *m)
 					   : ask_leader(n, NODE_CHANGE, bytes_of(buf, len));
 		if (err && err != VS_ERR_BUSY && !is_so(n, remove, m))
 			break;
-		err = n->stop || n->failed ? VS_ERR_STOPPED : VS_ERR_TIMEOUT;
+		err = node_has_ended(n) ? VS_ERR_STOPPED : VS_ERR_TIMEOUT;
 		if (err == VS_ERR_STOPPED || node_now(n) >= until)
 			break;
 		(void)node_pause(n, &n->ask_cond, n->now_ms + RETRY_MS);
@@ -552,7 +552,7 @@ enum vs_err node_transfer(struct node *n, uint32_t to)
 		err = ask_leader(n, NODE_TRANSFER, bytes_of(buf, sizeof buf));
 		if (err && err != VS_ERR_BUSY && n->st.leader != to)
 			break;
-		err = n->stop || n->failed ? VS_ERR_STOPPED : VS_ERR_TIMEOUT;
+		err = node_has_ended(n) ? VS_ERR_STOPPED : VS_ERR_TIMEOUT;
 		if (err == VS_ERR_STOPPED || node_now(n) >= until)
 			break;
 		(void)node_pause(n, &n->ask_cond, n->now_ms + RETRY_MS);

@@ -24,6 +24,11 @@
 
 /* --- node.c --- */
 
+static inline bool node_has_ended(const struct node *n)
+{
+	return n->stop || n->failed;
+}
+
 /* Milliseconds, 1 or more, never falling. */
 uint64_t node_now(struct node *n) REQUIRES(n->mutex);
 /* Nothing is promised any more; the first error counts. */

@@ -21,7 +21,8 @@ void node_config_add(struct node *n, uint64_t index, const struct membership *m)
 
 void node_config_cut(struct node *n, uint64_t index)
 {
-	while (n->config_count && n->configs[n->config_count - 1].index >= index)
+	/* the core takes back one at most (C10) */
+	if (n->configs[n->config_count - 1].index >= index)
 		n->config_count--;
 }
 
@@ -60,7 +61,8 @@ static void tell_core(struct node *n, uint64_t checkpoint, uint64_t base) REQUIR
 	struct raft_snapshot s = {.index = checkpoint, .id = n->lane_base};
 	struct raft_event ev = {.type = RAFT_SNAPSHOT_TAKEN, .u.snapshot = &s};
 
-	if (c && checkpoint > n->checkpoint && raft_term_of(n->raft, checkpoint, &s.term)) {
+	if (c && checkpoint > n->checkpoint) {
+		vs_assert(raft_term_of(n->raft, checkpoint, &s.term));
 		s.config_index = c->index;
 		s.members = c->m;
 		n->checkpoint = checkpoint;
@@ -117,9 +119,9 @@ void node_keep_log(struct node *n)
 	base = replog_base(n->store);
 	mutex_lock(&n->mutex);
 	/* what the core was told of is applied */
-	if (n->started && !n->stop && st.checkpoint_index <= n->st.applied)
+	if (!n->stop && st.checkpoint_index <= n->st.applied)
 		tell_core(n, st.checkpoint_index, close ? UINT64_MAX : base);
-	if (n->started && !n->stop) {
+	if (!n->stop) {
 		node_copy_tend(n);
 		mark(n);
 	}

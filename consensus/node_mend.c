@@ -70,7 +70,7 @@ enum vs_err node_fetch(void *arg, uint64_t index, uint32_t data_off, void *buf, 
 	mutex_lock(&n->mutex);
 	count = n->peer_count;
 	memcpy(peers, n->peers, sizeof peers);
-	for (uint32_t i = 0; i < count && err && !n->stop && !n->failed; i++)
+	for (uint32_t i = 0; i < count && err && !node_has_ended(n); i++)
 		err = fetch_from(n, peers[i], &body, buf, len);
 	mutex_unlock(&n->mutex);
 	return err;

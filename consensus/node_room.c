@@ -79,7 +79,7 @@ bool node_room_admit(struct node *n, uint64_t cost, uint64_t until_ms)
 {
 	if (until_ms > n->now_ms + CLEAN_MS)
 		until_ms = n->now_ms + CLEAN_MS;
-	while (!n->failed && !n->stop) {
+	while (!node_has_ended(n)) {
 		uint32_t who;
 		struct node_room room = node_room_least(n, &who);
 

@@ -101,7 +101,6 @@ struct node {
 	uint64_t now_ms, random;
 	bool members_changed, leader_changed;
 	uint64_t scrub_wanted, scrub_done, scrub_errors, scrub_mended;
-	uint64_t leaderless_ms; /* since when; 0: there is one */
 
 	/* Configurations of the log and one before them, the latest last. */
 	struct node_members configs[NODE_CONFIGS];

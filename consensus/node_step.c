@@ -101,7 +101,7 @@ static void take_write(struct node *n, const struct source *src) REQUIRES(n->mut
 static struct payload *read_old(struct node *n, uint64_t index, uint64_t *term) REQUIRES(n->mutex)
 {
 	struct payload *p;
-	uint32_t len, got = 0;
+	uint32_t len;
 	enum vs_err err;
 	uint8_t type;
 
@@ -115,10 +115,10 @@ static struct payload *read_old(struct node *n, uint64_t index, uint64_t *term) 
 	p->type = type == LOG_NOOP     ? RAFT_ENTRY_NOOP
 		  : type == LOG_CONFIG ? RAFT_ENTRY_CONFIG
 				       : RAFT_ENTRY_DATA;
-	err = replog_read(n->store, index, p->bytes, len, &got);
+	err = replog_read(n->store, index, p->bytes, len, &len);
 	if (err == VS_ERR_CORRUPT_RECORD || err == VS_ERR_IO_READ)
 		node_damage(n, index);
-	if (err || got != len) {
+	if (err) {
 		payload_drop(p);
 		return NULL;
 	}
@@ -176,14 +176,9 @@ static void note_role(struct node *n, const struct raft_status *was)
 	if (n->st.leader == was->leader && n->st.hard.term == was->hard.term)
 		return;
 	n->leader_changed = true;
-	if (n->st.leader) {
-		if (n->st.leader != was->leader || n->leaderless_ms)
-			node_say(n, NODE_NEWS_LEADER, "node %u leads in term %llu", n->st.leader,
-				 (unsigned long long)n->st.hard.term);
-		n->leaderless_ms = 0;
-	} else if (!n->leaderless_ms) {
-		n->leaderless_ms = n->now_ms;
-	}
+	if (n->st.leader)
+		node_say(n, NODE_NEWS_LEADER, "node %u leads in term %llu", n->st.leader,
+			 (unsigned long long)n->st.hard.term);
 }
 
 void node_take(struct node *n, const struct source *src)
@@ -223,12 +218,11 @@ enum raft_verdict node_step(struct node *n, struct raft_event *ev, const struct 
 	ev->random = n->random;
 	err = raft_step(n->raft, ev, &n->up);
 	if (err) {
-		if (n->up.evidence.type != RAFT_EVIDENCE_NONE)
-			node_say(n, NODE_NEWS_DIVERGED,
-				 "nodes %u and %u contradict each other in term %llu at index %llu",
-				 n->up.evidence.a, n->up.evidence.b,
-				 (unsigned long long)n->up.evidence.term,
-				 (unsigned long long)n->up.evidence.index);
+		node_say(n, NODE_NEWS_DIVERGED,
+			 "nodes %u and %u contradict each other in term %llu at index %llu",
+			 n->up.evidence.a, n->up.evidence.b,
+			 (unsigned long long)n->up.evidence.term,
+			 (unsigned long long)n->up.evidence.index);
 		node_fail(n, err);
 		return RAFT_REFUSED;
 	}
@@ -319,14 +313,13 @@ void node_message(struct node *n, const struct raft_msg *m, struct bytes payload
 	}
 	mutex_lock(&n->mutex);
 	/* a damaged or unaffordable message counts as lost: its sender will try again */
-	if (got == m->count && n->started && !n->stop &&
+	if (got == m->count && n->started && !node_has_ended(n) &&
 	    (!got || window_room(&n->window, n->written, got))) {
 		(void)node_step(n, &ev, got ? &src : NULL);
-		if (n->up.store && !n->failed)
+		if (n->up.store)
 			node_copy_take(n, payload);
-		node_settle(n, n->cfg.net.more);
-		if (n->cfg.net.more)
-			follow_up(n, m);
+		node_settle(n, true);
+		follow_up(n, m);
 	}
 	mutex_unlock(&n->mutex);
 	while (got)

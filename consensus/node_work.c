@@ -45,9 +45,9 @@ static enum vs_err make_room(struct node *n, const struct write *w) EXCLUDES(n->
 		mutex_lock(&n->mutex);
 		n->no_room = true;
 		until = node_now(n) + FULL_WAIT_MS;
-		while (!n->stop && !n->failed && node_pause(n, &n->write_cond, until))
+		while (!node_has_ended(n) && node_pause(n, &n->write_cond, until))
 			;
-		err = n->stop || n->failed ? VS_ERR_STOPPED : VS_OK;
+		err = node_has_ended(n) ? VS_ERR_STOPPED : VS_OK;
 		mutex_unlock(&n->mutex);
 		if (err)
 			return err;
@@ -161,8 +161,10 @@ static void on_seen(void *arg, const struct log_record *rec, bool happened)
 
 	/* the applying thread's own; all nodes compare their state at this place now */
 	n->at_mark |= rec->type == LOG_CHECKPOINT;
-	if (!happened || rec->type != LOG_TXN || txn_reader_init(&r, rec->meta) ||
-	    r.session - n->lane_base < NODE_LANES)
+	if (!happened || rec->type != LOG_TXN)
+		return;
+	vs_assert(!txn_reader_init(&r, rec->meta));
+	if (r.session - n->lane_base < NODE_LANES)
 		return;
 	mutex_lock(&n->seen_mutex);
 	if (n->seen)

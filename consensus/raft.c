@@ -622,7 +622,8 @@ uint32_t raft_peers(const struct raft *r, struct raft_peer_status *out)
 
 	if (r->role != RAFT_LEADER)
 		return 0;
-	for (uint32_t i = 0; i < r->peer_count && n < MEMBERS_MAX; i++) {
+	vs_assert(r->peer_count <= MEMBERS_MAX);
+	for (uint32_t i = 0; i < r->peer_count; i++) {
 		const struct progress *p = &r->peers[i];
 		bool snap = p->state == PROGRESS_SNAPSHOT;
 
@@ -656,7 +657,7 @@ uint64_t raft_needless(const struct raft *r, uint64_t now_ms, uint64_t within_ms
 {
 	uint64_t least = r->applied;
 
-	for (uint32_t i = 0; r->role == RAFT_LEADER && i < r->peer_count; i++) {
+	for (uint32_t i = 0; i < r->peer_count; i++) {
 		const struct progress *p = &r->peers[i];
 
 		if (now_ms - p->contact_ms <= within_ms && p->match < least)

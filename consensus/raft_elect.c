@@ -240,7 +240,8 @@ static void vote_settle(struct raft *r, struct raft_update *up)
 void elect_hard_durable(struct raft *r, struct raft_update *up)
 {
 	vs_assert(raft_hard_durable(r));
-	if (r->role == RAFT_CANDIDATE && !r->vote_asked) {
+	if (r->role == RAFT_CANDIDATE) {
+		vs_assert(!r->vote_asked);
 		/* C2: own vote counts, and is asked for, only now that it cannot be forgotten. */
 		r->vote_asked = true;
 		vote_add(r, r->cfg.id, true);
@@ -314,7 +315,7 @@ void elect_on_answer(struct raft *r, struct raft_update *up, const struct raft_m
 	if (m->type == MESSAGE_PREVOTE_RESP) {
 		if (r->role != RAFT_PRECANDIDATE || m->term != r->hard.term + yes)
 			return;
-	} else if (r->role != RAFT_CANDIDATE || !r->vote_asked || m->term != r->hard.term) {
+	} else if (r->role != RAFT_CANDIDATE || !r->vote_asked) {
 		return;
 	}
 	vote_add(r, m->from, yes);

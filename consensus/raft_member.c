@@ -108,7 +108,7 @@ void member_change(struct raft *r, struct raft_update *up, const struct raft_eve
 		up->verdict = RAFT_REFUSED;
 		return;
 	}
-	if (!change_possible(r) || up->write.count) {
+	if (!change_possible(r)) {
 		up->verdict = RAFT_BUSY;
 		return;
 	}
@@ -132,7 +132,7 @@ static bool caught_up(struct raft *r, struct progress *p)
 
 void member_promote(struct raft *r, struct raft_update *up)
 {
-	if (r->role != RAFT_LEADER || !change_possible(r) || up->write.count)
+	if (!change_possible(r))
 		return;
 	for (uint32_t i = 0; i < r->members.count; i++) {
 		struct member node = r->members.m[i];
@@ -176,7 +176,7 @@ void member_transfer(struct raft *r, struct raft_update *up, const struct raft_e
 	}
 	if (to == 0)
 		to = member_heir(r);
-	if (to == r->cfg.id || !raft_peer(r, to) || !membership_is_voter(&r->members, to)) {
+	if (to == r->cfg.id || !membership_is_voter(&r->members, to)) {
 		up->verdict = RAFT_REFUSED;
 		return;
 	}
@@ -194,10 +194,11 @@ void member_transfer_step(struct raft *r, struct raft_update *up)
 {
 	struct progress *p;
 
-	if (r->role != RAFT_LEADER || !r->transfer_to)
+	if (!r->transfer_to)
 		return;
 	p = raft_peer(r, r->transfer_to);
-	if (!p || r->now_ms >= r->transfer_due_ms) {
+	vs_assert(p); /* the members stay meanwhile */
+	if (r->now_ms >= r->transfer_due_ms) {
 		r->transfer_to = 0; /* it did not take over: go on leading (F13) */
 		return;
 	}

@@ -108,7 +108,7 @@ void read_role_changed(struct raft *r)
 
 static bool keep_unanswered(struct raft *r, struct raft_update *up, const struct raft_read_wait *w)
 {
-	if (w->round == 0 || w->round > r->read_round)
+	if (w->round == 0)
 		return true;
 	if (w->from == 0)
 		answer(up, w->token, true, r->read_round_index);
@@ -129,19 +129,14 @@ static bool round_confirmed(const struct raft *r)
 
 static void round_begin(struct raft *r, struct raft_update *up)
 {
-	uint32_t n = 0;
-
-	for (uint32_t i = 0; i < r->read_count; i++)
-		n += r->reads[i].round == 0;
-	if (n == 0)
+	if (!r->read_count)
 		return;
 	vs_assert(r->commit >= r->term_first); /* C11 */
 	r->read_round++;
 	r->read_round_index = r->commit;
 	r->read_open = true;
 	for (uint32_t i = 0; i < r->read_count; i++) {
-		if (r->reads[i].round != 0)
-			continue;
+		vs_assert(!r->reads[i].round);
 		r->reads[i].round = r->read_round;
 		if (r->reads[i].from && r->wanted < r->read_round_index)
 			r->wanted = r->read_round_index;
@@ -152,13 +147,7 @@ static void round_begin(struct raft *r, struct raft_update *up)
 /* Follower: all waiting reads ride on one request; a new number for each attempt. */
 static void ask_leader(struct raft *r, struct raft_update *up)
 {
-	bool waiting = false;
-
-	if (!r->leader || r->leader == r->cfg.id || r->read_count == 0 || r->read_sent_ms)
-		return;
-	for (uint32_t i = 0; i < r->read_count; i++)
-		waiting |= r->reads[i].round == 0;
-	if (!waiting)
+	if (!r->leader || r->read_count == 0 || r->read_sent_ms)
 		return;
 	r->read_seq++;
 	for (uint32_t i = 0; i < r->read_count; i++)
@@ -190,14 +179,13 @@ void read_on_resp(struct raft *r, struct raft_update *up, const struct raft_msg 
 	uint64_t seq = m->ctx - r->nonce;
 	uint32_t n = 0;
 
-	if (r->role == RAFT_LEADER || m->from != r->leader || seq == 0 || seq != r->read_seq ||
-	    !r->read_sent_ms)
+	if (m->from != r->leader || seq != r->read_seq || !r->read_sent_ms)
 		return; /* of an earlier attempt (F35) */
 	r->read_sent_ms = 0;
 	for (uint32_t i = 0; i < r->read_count; i++) {
 		struct raft_read_wait *w = &r->reads[i];
 
-		if (w->round == seq && w->from == 0)
+		if (w->round == seq)
 			answer(up, w->token, !(m->flags & MESSAGE_REJECT), m->index);
 		else
 			r->reads[n++] = *w;

@@ -44,7 +44,7 @@ static void write_entries(struct raft *r, struct raft_update *up, const struct r
 	up->write.entries = e;
 	up->write.term = term;
 	for (uint32_t i = 0; i < count; i++)
-		trail_append(&r->trail, term ? term : e[i].term, e[i].type, e[i].len);
+		trail_append(&r->trail, term, e[i].type, e[i].len);
 }
 
 void repl_append_own(struct raft *r, struct raft_update *up, enum raft_entry_type type,
@@ -133,13 +133,11 @@ void repl_commit(struct raft *r)
 	vs_assert(r->role == RAFT_LEADER);
 	for (uint32_t i = 0; i < r->members.count; i++) {
 		const struct member *node = &r->members.m[i];
-		const struct progress *p;
 
 		if (node->role != MEMBER_VOTER)
 			continue;
-		p = raft_peer(r, node->id);
 		/* C8: the leader counts itself only for what its disk has (F25). */
-		match[n++] = node->id == r->cfg.id ? r->durable : p ? p->match : 0;
+		match[n++] = node->id == r->cfg.id ? r->durable : raft_peer(r, node->id)->match;
 	}
 	index = quorum_index(match, n);
 	/* C8: only entries of its own term commit by counting (F15, thesis 3.6.2). */
@@ -350,7 +348,7 @@ void repl_ack(struct raft *r, struct raft_update *up)
 
 static void reject(struct raft *r, struct raft_update *up, const struct raft_msg *in)
 {
-	uint64_t limit = min_u64(in->index ? in->index - 1 : 0, raft_sound(r));
+	uint64_t limit = min_u64(in->index - 1, raft_sound(r));
 	struct raft_msg *m = raft_send(r, up, in->from, MESSAGE_APPEND_RESP);
 	uint64_t hint = trail_find_term(&r->trail, limit, in->log_term);
 
@@ -437,8 +435,9 @@ static void repair(struct raft *r, struct raft_update *up, const struct raft_msg
 	uint64_t next = r->repair_seq ? r->repair_to + 1 : r->hole_from;
 	uint64_t first = m->index + 1 + from, last = m->index + to;
 
-	if (!r->hole_from || next > r->hole_to || first > next || last < next)
+	if (!r->hole_from || next > r->hole_to || last < next)
 		return;
+	vs_assert(first <= next); /* else it was rejected */
 	last = min_u64(last, r->hole_to);
 	raft_write_open(r, up);
 	up->write.repair_first = next;
@@ -483,9 +482,8 @@ void repl_on_append(struct raft *r, struct raft_update *up, const struct raft_ms
 		uint64_t prev = m->index + skip;
 
 		/* A hole begins at or below prev: ask again from there (F59, F60). */
-		if (prev > raft_sound(r) &&
-		    !(skip == 0 && trail_match(&r->trail, prev, m->log_term) && r->repair_seq &&
-		      prev <= r->repair_to)) {
+		if (prev > raft_sound(r) && !(trail_match(&r->trail, prev, m->log_term) &&
+					      r->repair_seq && prev <= r->repair_to)) {
 			reject(r, up, m);
 			return;
 		}
@@ -498,7 +496,7 @@ void repl_on_append(struct raft *r, struct raft_update *up, const struct raft_ms
 		}
 		have = merge(r, up, m, skip);
 	}
-	if (have == UINT32_MAX || skip == UINT32_MAX) {
+	if (have == UINT32_MAX) {
 		raft_stop(r, up, RAFT_EVIDENCE_COMMITTED, r->commit, m->from); /* C6 */
 		return;
 	}

@@ -177,7 +177,7 @@ static void hole_cut(struct raft *r, uint64_t base)
 {
 	if (r->hole_to <= base)
 		r->hole_from = r->hole_to = 0;
-	else if (r->hole_from && r->hole_from <= base)
+	else if (r->hole_from <= base)
 		r->hole_from = base + 1;
 	if (!r->hole_from || r->repair_to < r->hole_from)
 		r->repair_to = r->repair_seq = 0;
@@ -243,7 +243,7 @@ void snap_aborted(struct raft *r, uint32_t target)
 {
 	struct progress *p;
 
-	if (target == r->cfg.id || target == 0) {
+	if (target == r->cfg.id) {
 		if (!r->installing) {
 			r->incoming = (struct raft_snapshot){0};
 			r->incoming_offset = 0;

@@ -361,7 +361,7 @@ static void lose(struct opening *o, const struct log_behind *b)
 	uint64_t from = o->scan.chain.index + 1;
 	uint64_t to = b->last_index >= from ? b->last_index : UINT64_MAX;
 
-	r->lost_from = r->lost_from && r->lost_from < from ? r->lost_from : from;
+	r->lost_from = from; /* the second pass ends no later than the first */
 	r->lost_to = to > r->lost_to ? to : r->lost_to;
 	r->lost_term = b->last_term > r->lost_term ? b->last_term : r->lost_term;
 	if (get_le64(b->hard) > get_le64(r->lost_hard))

@@ -44,9 +44,9 @@ static enum vs_err fetch(struct log_scan *s, uint32_t off, uint32_t len, const u
 	size_t got;
 
 	*p = NULL;
-	if (off > s->bytes || len > s->bytes - off)
+	if ((uint64_t)off + len > s->bytes)
 		return VS_OK;
-	if (off < s->buf_off || off + len > s->buf_off + s->buf_len || !s->buf_len) {
+	if (off < s->buf_off || off + len > s->buf_off + s->buf_len) {
 		bool close = s->buf_len && off <= s->buf_off + s->buf_len;
 
 		want = close ? WINDOW : GLANCE;
@@ -106,7 +106,7 @@ static enum vs_err try_at(struct log_scan *s, uint32_t off, struct record *r,
 	err = fetch(s, off, head, &p);
 	if (err)
 		return err;
-	if (!p || !record_body_ok(r, p + LOG_RECORD_HEADER))
+	if (!record_body_ok(r, p + LOG_RECORD_HEADER))
 		return VS_ERR_END;
 	*out = (struct log_record){
 		.type = r->type,
@@ -214,7 +214,7 @@ enum vs_err log_scan_behind(struct log_scan *s, bool probe, struct log_behind *b
 	for (uint32_t off = s->off; off + LOG_RECORD_HEADER <= s->bytes;) {
 		len = s->bytes - off < WINDOW ? s->bytes - off : WINDOW;
 		err = fetch(s, off, len, &p);
-		if (err || !p)
+		if (err)
 			return err;
 		if (!own_records(s, p, len, b) && probe)
 			return VS_OK;

@@ -178,24 +178,6 @@ enum vs_err replog_read(struct store *s, uint64_t index, void *buf, uint32_t cap
 
 /* --- writing --- */
 
-/* Order a record; makes room first.  The caller is the only one who orders. */
-static enum vs_err put(struct store *s, const struct log_append *a, uint64_t *index,
-		       struct log_place *place)
-{
-	for (;;) {
-		enum vs_err err = log_room(s->log, a->meta.len, a->data.len, true);
-
-		if (!err)
-			return log_order(s->log, a, index, place);
-		if (err != VS_ERR_BUSY)
-			return err;
-		err = log_prepare(s->log);
-		/* without space for more, what is there may do */
-		if (err && err != VS_ERR_NOSPC)
-			return err;
-	}
-}
-
 void replog_state_encode(const struct replog_state *st, uint64_t nonce, uint8_t out[LOG_HARD_LEN])
 {
 	struct writer w = writer_of(out, LOG_HARD_LEN);
@@ -229,7 +211,7 @@ void replog_state_decode(const uint8_t in[LOG_HARD_LEN], struct replog_state *ou
 enum vs_err replog_put_state(struct store *s, const struct replog_state *st)
 {
 	struct replog *r = s->replog;
-	uint8_t meta[LOG_HARD_LEN];
+	uint8_t meta[LOG_HARD_LEN] = {0};
 	struct replog_state next = *st;
 	struct log_append a = {.type = LOG_HARD, .meta = bytes_of(meta, sizeof meta)};
 	struct log_position now;
@@ -244,7 +226,7 @@ enum vs_err replog_put_state(struct store *s, const struct replog_state *st)
 	log_position_now(s->log, &now);
 	a.term = now.term;
 	replog_state_encode(&next, nonce, meta);
-	err = put(s, &a, &index, &place);
+	err = store_order(s, &a, &index, &place);
 	if (err)
 		return err;
 	mutex_lock(&r->mutex);
@@ -264,7 +246,7 @@ static enum vs_err cut(struct store *s, uint64_t index)
 	mutex_lock(&r->mutex);
 	r->last = index;
 	mutex_unlock(&r->mutex);
-	return put(s, &a, &index, &place);
+	return store_order(s, &a, &index, &place);
 }
 
 /* Order e, which follows entry last, and note where it stands. */
@@ -282,7 +264,7 @@ static enum vs_err append(struct store *s, const struct replog_entry *e, uint64_
 	err = replog_grow(r, last);
 	mutex_unlock(&r->mutex);
 	if (!err)
-		err = put(s, &a, &index, &place);
+		err = store_order(s, &a, &index, &place);
 	if (err)
 		return err;
 	vs_assert(index == e->index);

@@ -30,8 +30,7 @@ static enum vs_err read_head(struct store *s, uint64_t index, const struct replo
 	err = log_read(s->log, 0, (struct log_place){slot->segment, slot->off}, 0, r->head, len);
 	if (err)
 		return err;
-	if (!record_decode(r->head, &h) || h.index != index || h.term != slot->term ||
-	    h.meta_len != slot->meta_len || h.data_len != slot->data_len ||
+	if (!record_decode(r->head, &h) || h.header_crc != slot->crc ||
 	    !record_body_ok(&h, r->head + LOG_RECORD_HEADER))
 		return VS_ERR_CORRUPT_RECORD;
 	*rec = (struct log_record){

@@ -59,8 +59,9 @@ void replog_free(struct store *s)
 
 static enum vs_err take_entry(struct replog *r, const struct log_record *rec) REQUIRES(r->mutex)
 {
-	enum vs_err err = rec->index == r->last + 1 ? replog_grow(r, r->last) : VS_ERR_CORRUPT_LOG;
+	enum vs_err err = replog_grow(r, r->last);
 
+	vs_assert(rec->index == r->last + 1); /* E28 */
 	if (err)
 		return err;
 	r->slot[rec->index & (r->cap - 1)] = (struct replog_slot){
@@ -85,7 +86,7 @@ static enum vs_err take(void *arg, const struct log_record *rec)
 	mutex_lock(&r->mutex);
 	if (record_is_entry(rec->type)) {
 		err = take_entry(r, rec);
-	} else if (rec->type == LOG_CUT && rec->index >= r->base.index && rec->index <= r->last) {
+	} else if (rec->type == LOG_CUT && rec->index >= r->base.index) {
 		r->last = rec->index;
 	} else if (rec->type == LOG_HARD) {
 		replog_state_decode(rec->meta.p, &st);

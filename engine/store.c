@@ -185,6 +185,23 @@ static enum vs_err help_log(struct store *s, enum vs_err why, bool frees)
 	return err ? err : store_relieve(s);
 }
 
+enum vs_err store_order(struct store *s, const struct log_append *a, uint64_t *index,
+			struct log_place *place)
+{
+	for (;;) {
+		enum vs_err err = log_room(s->log, a->meta.len, a->data.len, true);
+
+		if (!err)
+			return log_order(s->log, a, index, place);
+		if (err != VS_ERR_BUSY)
+			return err;
+		err = log_prepare(s->log);
+		/* without space for more, what is there may do */
+		if (err && err != VS_ERR_NOSPC)
+			return err;
+	}
+}
+
 /* Evaluate, order and apply under one hold of the lock; what is missing comes back as an error. */
 static enum vs_err propose_once(struct store *s, const struct txn *t, const uint8_t *table,
 				struct store_result *out, struct tree_ref *miss, bool *in_log)

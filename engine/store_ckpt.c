@@ -114,12 +114,9 @@ static void order_mark(struct store *s) REQUIRES(s->lock)
 	s->applied = index;
 }
 
-/* Step 1; VS_ERR_RANGE when f->segs is too small (nothing happened). */
+/* Step 1; VS_ERR_RANGE when f->segs is too small (nothing is frozen). */
 static enum vs_err freeze(struct store *s, bool clean, struct frozen *f) REQUIRES(s->lock)
 {
-	f->count = log_segments(s->log, f->segs, f->cap);
-	if (f->count > f->cap)
-		return VS_ERR_RANGE;
 	if (!s->replog)
 		order_mark(s);
 	/* the mark may have rolled the log into its next segment */

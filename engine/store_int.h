@@ -102,6 +102,9 @@ enum vs_err VS_MUST_USE store_fault(struct store *s, struct tree_ref miss);
  */
 enum vs_err VS_MUST_USE store_help(struct store *s, enum vs_err why, struct tree_ref miss,
 				   bool *relieved);
+/* Order a record, from the reserve if need be.  The caller is the only one who orders. */
+enum vs_err VS_MUST_USE store_order(struct store *s, const struct log_append *a, uint64_t *index,
+				    struct log_place *place);
 /* The log finds no room: free segments.  VS_ERR_NOSPC when nothing helps. */
 enum vs_err VS_MUST_USE store_relieve(struct store *s);
 uint64_t store_tree_reserve(const struct store *s, bool use_reserve);

@@ -22,7 +22,6 @@
 #define GROW_PAGES 256u
 #define RESERVE_SEGS 2u
 #define KEEP_FREE 4u
-#define CACHE_DOUBLES 8
 
 static struct log_config log_config_of(struct store *s)
 {
@@ -404,12 +403,8 @@ static enum vs_err recover(struct store *s, const struct store_config *config,
 		err = replog_new(s, config->member);
 	if (err)
 		return err;
-	for (int i = 0; i < CACHE_DOUBLES; i++) {
-		err = recover_once(s, &sb, report);
-		if (err != VS_ERR_BUSY)
-			break;
+	while ((err = recover_once(s, &sb, report)) == VS_ERR_BUSY)
 		s->cache_bytes *= 2;
-	}
 	if (err)
 		return err;
 	report->replayed = report->log.records;
@@ -468,17 +463,7 @@ static enum vs_err begin_term(struct store *s)
 
 	s->term++;
 	a.term = s->term;
-	do {
-		err = log_room(s->log, 0, 0, true);
-		if (err == VS_ERR_BUSY) {
-			err = log_prepare(s->log);
-			/* the reserve may do where no more can be prepared */
-			if (!err || err == VS_ERR_NOSPC)
-				err = VS_ERR_BUSY;
-		}
-	} while (err == VS_ERR_BUSY);
-	if (!err)
-		err = log_order(s->log, &a, &index, &place);
+	err = store_order(s, &a, &index, &place);
 	if (err)
 		return err;
 	rwlock_wrlock(&s->lock);

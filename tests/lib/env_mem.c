@@ -86,6 +86,11 @@ static enum vs_err err_of(enum verdict v, enum vs_err site)
 	}
 }
 
+static enum vs_err look(struct env_mem *m, enum vs_err site)
+{
+	return err_of(judge(m, ENV_MEM_LOOK), site);
+}
+
 /* True when the effect takes place although the call may not have returned. */
 static bool takes_effect(struct env_mem *m, enum verdict v)
 {
@@ -147,7 +152,7 @@ static enum vs_err find_or_create(struct env_mem *m, const char *name, int flags
 		return VS_ERR_EXIST;
 	if (n) {
 		*out = n->file;
-		return VS_OK;
+		return look(m, VS_ERR_IO_OPEN);
 	}
 	if (!(flags & ENV_CREATE) || !disk_has_dir_of(&m->disk, name))
 		return VS_ERR_NOENT;
@@ -379,7 +384,7 @@ static enum vs_err mem_size(struct env_file *f, uint64_t *bytes)
 	mutex_lock(&f->m->lock);
 	if (!f->m->off && f->life == f->m->life) {
 		*bytes = f->file->size;
-		err = VS_OK;
+		err = look(f->m, VS_ERR_IO_READ);
 	}
 	mutex_unlock(&f->m->lock);
 	return err;
@@ -449,7 +454,7 @@ static enum vs_err mem_mkdir(struct env *e, const char *name)
 	if (m->off) {
 		err = VS_ERR_STOPPED;
 	} else if (n) {
-		err = n->file ? VS_ERR_NOTDIR : VS_OK;
+		err = n->file ? VS_ERR_NOTDIR : look(m, VS_ERR_IO_DIR);
 	} else {
 		v = judge(m, ENV_MEM_CREATE);
 		if (takes_effect(m, v))
@@ -503,6 +508,8 @@ static enum vs_err mem_list(struct env *e, const char *dir,
 		err = VS_ERR_NOENT;
 	else if (n && n->file)
 		err = VS_ERR_NOTDIR;
+	else
+		err = look(m, VS_ERR_IO_DIR);
 	mutex_unlock(&m->lock);
 	/* each may call us: it runs on a copy and without the lock */
 	for (size_t i = 0; i < count && !err; i++) {
@@ -547,7 +554,7 @@ static enum vs_err mem_space(struct env *e, struct env_space *out)
 	enum vs_err err;
 
 	mutex_lock(&m->lock);
-	err = m->off ? VS_ERR_STOPPED : VS_OK;
+	err = look(m, VS_ERR_IO_DIR);
 	if (!err) {
 		out->total_bytes = m->capacity ? m->capacity : UINT64_C(1) << 40;
 		out->free_bytes = free_bytes(m);

@@ -93,7 +93,8 @@ enum env_mem_io {
 	ENV_MEM_DIR_SYNC = 64,
 	ENV_MEM_CREATE = 128, /* an open that creates, and mkdir */
 	ENV_MEM_READ = 256,
-	ENV_MEM_CHANGES = 255, /* the default: all but reads */
+	ENV_MEM_LOOK = 512,    /* open and mkdir of what is there, list, size, space */
+	ENV_MEM_CHANGES = 255, /* the default: all but reads and looks */
 };
 
 enum env_mem_fail {
