@@ -79,7 +79,8 @@ SIM := $(if $(FUSE_LIBS),$(B)/veristore-sim)
 FUZZERS := $(call progs,tests/fuzz/fuzz_*.c)
 # Programs whose threads take turns by a seed (tests/lib/coop.h), and the calls that go there.
 COOP := $(SIM) $(addprefix $(B)/tests/,sim/test_coop sim/test_group_counters sim/test_fs_group \
-	sim/test_fs_scenario sim/test_node sim/test_node_mend sim/test_node_room)
+	sim/test_fs_scenario sim/test_store_clean sim/test_store_recover) \
+	$(call progs,tests/sim/test_node*.c)
 COOP_CALLS := $(addprefix pthread_,create join self mutex_init mutex_destroy mutex_lock mutex_unlock \
 	rwlock_init rwlock_destroy rwlock_rdlock rwlock_wrlock rwlock_unlock cond_init \
 	cond_destroy cond_wait cond_timedwait cond_signal cond_broadcast) clock_gettime usleep

@@ -240,6 +240,10 @@ bool log_wants_prepare(struct log *l);
 /* data in a segment gained (+) or lost (-) bytes that somebody refers to; unknown ids are ignored.
  */
 void log_segment_live(struct log *l, uint64_t segment, int64_t bytes, int32_t count);
+/* Note that not all live data of a segment can be read, so that cleaning passes it over. */
+void log_segment_spoilt(struct log *l, uint64_t segment);
+/* log_value_append writes to no segment with a lower id from now on. */
+uint64_t log_value_floor(struct log *l);
 
 /* Copy of the entry of segment id.  VS_ERR_NOENT. */
 enum vs_err VS_MUST_USE log_segment_get(struct log *l, uint64_t id, struct log_segment *out);

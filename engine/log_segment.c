@@ -250,6 +250,17 @@ void log_segment_live(struct log *l, uint64_t segment, int64_t bytes, int32_t co
 	mutex_unlock(&l->mutex);
 }
 
+void log_segment_spoilt(struct log *l, uint64_t segment)
+{
+	struct segment *s;
+
+	mutex_lock(&l->mutex);
+	s = segment_find(l, segment);
+	if (s)
+		s->info.spoilt = true;
+	mutex_unlock(&l->mutex);
+}
+
 enum vs_err log_segment_get(struct log *l, uint64_t id, struct log_segment *out)
 {
 	struct segment *s;

@@ -52,6 +52,7 @@ struct log_segment {
 	uint64_t id;
 	uint32_t slot;
 	uint8_t kind, state;
+	bool spoilt;                      /* see log_segment_spoilt; not stored */
 	uint64_t first_index, last_index; /* of its records; 0, 0 when none */
 	uint32_t used_bytes;              /* end of the last record */
 	uint64_t live_bytes;              /* data bytes that somebody refers to */

@@ -138,6 +138,16 @@ enum vs_err log_value_append(struct log *l, struct bytes meta, const void *data,
 	return err;
 }
 
+uint64_t log_value_floor(struct log *l)
+{
+	uint64_t id;
+
+	mutex_lock(&l->mutex);
+	id = l->value ? l->value->info.id : l->next_id;
+	mutex_unlock(&l->mutex);
+	return id;
+}
+
 enum vs_err log_value_sync(struct log *l)
 {
 	enum vs_err err;

@@ -145,7 +145,7 @@ static enum vs_err load_data(struct snapshot *x)
 	if (frame_chunk_decode(bytes_of(x->meta.p, x->meta.len), &c))
 		return VS_ERR_CORRUPT_VALUE;
 	rec = (struct chunk_record){x->place, c.len, c.refs, c.table};
-	err = store_chunk_verify(x->s, 0, c.data_off, &rec, x->data);
+	err = store_chunk_verify(x->s, 0, &rec, x->data);
 	if (err) {
 		other = store_chunk_read(x->s, c.index, c.data_off, 0, x->data, c.len);
 		err = other ? err : VS_OK;

@@ -139,16 +139,11 @@ enum vs_err store_build_keep(struct store_build *b, const struct store_chunk *c)
 {
 	uint8_t v[CHUNK_VALUE_MAX];
 	struct chunk_record old;
-	struct key k;
-	size_t len;
-	enum vs_err err;
+	enum vs_err err = store_chunk_get(b->s, c->index, c->data_off, v, &old);
 
-	key_chunk(&k, c->index, c->data_off);
-	err = store_get(b->s, &k, v, sizeof v, &len);
 	if (err)
 		return err;
-	if (chunk_decode(bytes_of(v, len), &old) || old.len != c->len ||
-	    memcmp(old.table, c->table, len - CHUNK_FIXED) != 0)
+	if (old.len != c->len || memcmp(old.table, c->table, record_table_len(c->len)) != 0)
 		return VS_ERR_NOENT;
 	return old.refs == c->refs ? VS_OK : put_chunk(b, c, old.place);
 }

@@ -70,19 +70,22 @@ static uint64_t first_segment(const struct superblock *sb)
 	return sb->member ? sb->group.base.segment : sb->log.segment;
 }
 
-/* Whether a segment is of no use once checkpoint sb is durable. */
-static bool is_dead(const struct log_segment *g, const struct superblock *sb)
-{
-	return (g->state == LOG_SEG_SEALED || g->state == LOG_SEG_ADOPTED) && !g->live_count &&
-	       (g->kind == LOG_KIND_VALUE || g->id < first_segment(sb));
-}
-
 struct frozen {
 	struct superblock sb;
 	struct log_segment *segs; /* all at the moment of the freeze */
 	uint32_t count, cap;
-	uint64_t records, meta, bytes;
+	uint64_t records, meta, bytes, copying;
 };
+
+/* Whether a segment is of no use once checkpoint f is durable. */
+static bool is_dead(const struct log_segment *g, const struct frozen *f)
+{
+	if (g->state == LOG_SEG_ACTIVE || g->live_count)
+		return false;
+	if (g->kind == LOG_KIND_VALUE)
+		return !f->copying || g->id < f->copying; /* F81 */
+	return g->id < first_segment(&f->sb);
+}
 
 static enum vs_err grow_segs(struct frozen *f)
 {
@@ -105,10 +108,14 @@ static void order_mark(struct store *s) REQUIRES(s->lock)
 	struct log_append a = {.type = LOG_CHECKPOINT, .term = s->term};
 	struct log_place place;
 	uint64_t index;
+	enum vs_err err;
 
 	if (s->building)
 		return;
-	if (log_room(s->log, 0, 0, true) || log_order(s->log, &a, &index, &place))
+	err = log_room(s->log, 0, 0, true);
+	if (!err)
+		err = log_order(s->log, &a, &index, &place);
+	if (err)
 		return;
 	vs_assert(index == s->applied + 1);
 	s->applied = index;
@@ -135,6 +142,7 @@ static enum vs_err freeze(struct store *s, bool clean, struct frozen *f) REQUIRE
 	log_position_now(s->log, &f->sb.log);
 	if (s->replog)
 		replog_freeze(s, &f->sb);
+	f->copying = s->copying;
 	f->records = s->since_records;
 	f->meta = s->since_meta;
 	f->bytes = s->since_bytes;
@@ -151,7 +159,7 @@ static enum vs_err write_segments(struct store *s, struct frozen *f)
 		return VS_ERR_NOMEM;
 	/* what this checkpoint does not need is free for whoever opens it */
 	for (uint32_t i = 0; i < f->count; i++)
-		if (!is_dead(&f->segs[i], &f->sb))
+		if (!is_dead(&f->segs[i], f))
 			live[n++] = f->segs[i];
 	err = segtable_write(s->env, f->sb.generation, live, n, &f->sb.segments);
 	free(live);
@@ -198,7 +206,7 @@ static uint64_t give_back(struct store *s, const struct frozen *f)
 	log_adopt(s->log, first_segment(&f->sb));
 	/* a pinned root of an older checkpoint may still be read: later, then */
 	for (uint32_t i = 0; i < f->count && !pinned; i++) {
-		if (!is_dead(&f->segs[i], &f->sb))
+		if (!is_dead(&f->segs[i], f))
 			continue;
 		if (log_free(s->log, f->segs[i].id) == VS_OK)
 			freed += s->segment_bytes;

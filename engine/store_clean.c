@@ -10,7 +10,8 @@
  * (F78-F80), and the log module alone changes files (F79).
  *
  * A chunk that was deleted or moved while it was copied is noticed when the
- * place is switched: the copy is garbage then.
+ * place is switched: the copy is garbage then.  Until then nothing counts as live
+ * in the value segments, so s->copying keeps checkpoints from freeing them.
  */
 #include "engine/store_int.h"
 
@@ -18,60 +19,95 @@
 
 #include <stdlib.h>
 
-#define SWITCH_BATCH 1024u /* places changed per hold of the lock */
+#define SWITCH_BATCH 1024u                            /* places changed per hold of the lock */
+#define COPY_HEAD (LOG_RECORD_HEADER + 12u + 4u + 7u) /* meta, first checksum, padding */
 
 struct moved {
 	uint64_t index;
 	uint32_t data_off, len;
-	struct log_place to;
+	struct log_place from, to;
 };
 
 struct victim {
 	uint64_t id;
 	struct moved *chunks;
 	uint32_t count, cap;
-	bool nomem;
 };
 
-static void victim_add(struct victim *v, uint64_t index, uint32_t data_off)
+/* A chunk was written at off of this segment. */
+static enum vs_err victim_add(struct victim *v, uint64_t index, uint32_t data_off, uint32_t off)
 {
 	if (v->count == v->cap) {
 		uint32_t cap = v->cap ? v->cap * 2 : 256;
 		struct moved *p = realloc(v->chunks, cap * sizeof *p);
 
-		if (!p) {
-			v->nomem = true;
-			return;
-		}
+		if (!p)
+			return VS_ERR_NOMEM;
 		v->chunks = p;
 		v->cap = cap;
 	}
-	v->chunks[v->count++] = (struct moved){.index = index, .data_off = data_off};
+	v->chunks[v->count++] =
+		(struct moved){.index = index, .data_off = data_off, .from = {v->id, off}};
+	return VS_OK;
 }
 
 /* Note which chunks a record brought; whether they still live here is asked later. */
 static enum vs_err collect(void *arg, const struct log_record *rec)
 {
-	struct victim *v = arg;
+	const uint8_t *meta = rec->meta.p;
+	enum vs_err err = VS_OK;
 	struct txn_reader r;
 	struct txn_item it;
 
 	if (rec->type == LOG_VALUE && rec->meta.len == 12)
-		victim_add(v, get_le64(rec->meta.p), get_le32((const uint8_t *)rec->meta.p + 8));
+		return victim_add(arg, get_le64(meta), get_le32(meta + 8), rec->data.off);
 	if (rec->type != LOG_TXN || !rec->data_len || txn_reader_init(&r, rec->meta))
 		return VS_OK;
-	while (txn_reader_next(&r, &it) == VS_OK)
+	while (!err && txn_reader_next(&r, &it) == VS_OK)
 		if (it.kind == TXN_CHUNK)
-			victim_add(v, rec->index, it.data_off);
-	return v->nomem ? VS_ERR_NOMEM : VS_OK;
+			err = victim_add(arg, rec->index, it.data_off, rec->data.off + it.data_off);
+	return err;
 }
 
-enum vs_err store_chunk_verify(struct store *s, uint64_t index, uint32_t data_off,
-			       const struct chunk_record *c, uint8_t *buf)
+static bool same_place(struct log_place a, struct log_place b)
+{
+	return a.segment == b.segment && a.off == b.off;
+}
+
+/* From here to copying_end only this thread moves chunks. */
+static void copying_begin(struct store *s) TSA(acquire_capability(s->copy_mutex))
+{
+	mutex_lock(&s->copy_mutex);
+	rwlock_wrlock(&s->lock);
+	s->copying = log_value_floor(s->log);
+	rwlock_unlock(&s->lock);
+}
+
+static void copying_end(struct store *s) TSA(release_capability(s->copy_mutex))
+{
+	rwlock_wrlock(&s->lock);
+	s->copying = 0;
+	rwlock_unlock(&s->lock);
+	mutex_unlock(&s->copy_mutex);
+}
+
+enum vs_err store_chunk_get(struct store *s, uint64_t index, uint32_t data_off,
+			    uint8_t value[CHUNK_VALUE_MAX], struct chunk_record *out)
+{
+	struct key k;
+	size_t len;
+	enum vs_err err;
+
+	key_chunk(&k, index, data_off);
+	err = store_get(s, &k, value, CHUNK_VALUE_MAX, &len);
+	return err ? err : chunk_decode(bytes_of(value, len), out);
+}
+
+enum vs_err store_chunk_verify(struct store *s, uint64_t index, const struct chunk_record *c,
+			       uint8_t *buf)
 {
 	enum vs_err err = log_read(s->log, index, c->place, 0, buf, c->len);
 
-	(void)data_off;
 	if (err)
 		return err;
 	for (uint32_t done = 0, i = 0; done < c->len; done += CHECKSUM_BLOCK, i++) {
@@ -103,28 +139,16 @@ static enum vs_err append_copy(struct store *s, struct moved *m, const struct ch
 	return log_value_append(s->log, bytes_of(meta, sizeof meta), buf, c->len, c->table, &m->to);
 }
 
-/*
- * Copy one chunk if it lives in segment id.  Damaged ones stay where they are:
- * the segment is kept and the damage is reported by reads and scrub.
- */
-static enum vs_err move_chunk(struct store *s, uint64_t id, struct moved *m, uint8_t *buf,
-			      uint64_t *bytes)
+/* Copy one chunk if it still lives at m->from. */
+static enum vs_err move_chunk(struct store *s, struct moved *m, uint8_t *buf, uint64_t *bytes)
 {
 	uint8_t value[CHUNK_VALUE_MAX];
 	struct chunk_record c;
-	struct key k;
-	size_t len;
-	enum vs_err err;
+	enum vs_err err = store_chunk_get(s, m->index, m->data_off, value, &c);
 
-	m->to.segment = 0;
-	key_chunk(&k, m->index, m->data_off);
-	err = store_get(s, &k, value, sizeof value, &len);
-	if (err)
+	if (err || !same_place(c.place, m->from))
 		return err == VS_ERR_NOENT ? VS_OK : err;
-	err = chunk_decode(bytes_of(value, len), &c);
-	if (err || c.place.segment != id)
-		return err;
-	err = store_chunk_verify(s, m->index, m->data_off, &c, buf);
+	err = store_chunk_verify(s, m->index, &c, buf);
 	if (err)
 		return err;
 	err = append_copy(s, m, &c, buf);
@@ -189,18 +213,10 @@ enum vs_err store_chunk_mend(struct store *s, uint64_t index, uint32_t data_off,
 	struct moved m = {.index = index, .data_off = data_off};
 	struct victim v = {.id = bad.segment, .chunks = &m, .count = 1};
 	struct chunk_record c = {.len = 0};
-	struct key k;
-	size_t len;
-	enum vs_err err;
+	enum vs_err err = s->fetch ? store_chunk_get(s, index, data_off, value, &c) : VS_ERR_NOENT;
 
-	if (!s->fetch)
-		return VS_ERR_NOENT;
-	key_chunk(&k, index, data_off);
-	err = store_get(s, &k, value, sizeof value, &len);
-	if (!err)
-		err = chunk_decode(bytes_of(value, len), &c);
 	/* somebody else has seen to it */
-	if (err || c.place.segment != bad.segment || c.place.off != bad.off)
+	if (err || !same_place(c.place, bad))
 		return err;
 	buf = malloc(c.len);
 	table = malloc(4u * checksum_blocks(c.len));
@@ -210,12 +226,14 @@ enum vs_err store_chunk_mend(struct store *s, uint64_t index, uint32_t data_off,
 		if (memcmp(table, c.table, 4u * checksum_blocks(c.len)) != 0)
 			err = VS_ERR_CORRUPT_CHUNK;
 	}
+	copying_begin(s);
 	if (!err)
 		err = append_copy(s, &m, &c, buf);
 	if (!err)
 		err = log_value_sync(s->log);
 	if (!err)
 		err = switch_places(s, &v);
+	copying_end(s);
 	free(buf);
 	free(table);
 	return err;
@@ -232,7 +250,7 @@ static enum vs_err clean_segment(struct store *s, uint64_t id, uint64_t *moved)
 	if (!err)
 		err = log_walk(s->log, id, collect, &v, &bad_off);
 	for (uint32_t i = 0; i < v.count && !err && !full; i++) {
-		err = move_chunk(s, id, &v.chunks[i], buf, moved);
+		err = move_chunk(s, &v.chunks[i], buf, moved);
 		full = err == VS_ERR_NOSPC;
 		err = full ? VS_OK : err;
 	}
@@ -246,10 +264,18 @@ static enum vs_err clean_segment(struct store *s, uint64_t id, uint64_t *moved)
 	return !err && full ? VS_ERR_NOSPC : err;
 }
 
+/* What the live chunks of a segment take elsewhere. */
+static uint64_t needed(const struct log_segment *g)
+{
+	return g->live_bytes + (uint64_t)g->live_count * COPY_HEAD;
+}
+
 /* Whether cleaning a segment wins enough: at least an eighth when space is needed. */
 static bool worth(const struct log_segment *g, bool force)
 {
-	return g->live_bytes <= g->used_bytes / (force ? 8 : 2) * (force ? 7 : 1);
+	if (g->spoilt)
+		return !g->live_count;
+	return needed(g) <= g->used_bytes / (force ? 8 : 2) * (force ? 7 : 1);
 }
 
 struct log_segment *store_segments(struct store *s, uint32_t *count)
@@ -270,7 +296,7 @@ uint64_t store_winnable(struct store *s)
 
 	for (uint32_t i = 0; i < n; i++)
 		if (segs[i].state != LOG_SEG_ACTIVE && worth(&segs[i], true))
-			bytes += segs[i].used_bytes - segs[i].live_bytes;
+			bytes += segs[i].used_bytes - needed(&segs[i]);
 	free(segs);
 	return bytes - bytes % s->segment_bytes;
 }
@@ -308,16 +334,22 @@ static uint64_t choose(struct store *s, bool force, uint64_t *live)
 
 enum vs_err store_clean_step(struct store *s, bool force, uint64_t *cleaned, uint64_t *moved)
 {
-	uint64_t live, id = choose(s, force, &live);
-	enum vs_err err;
+	enum vs_err err = VS_OK;
+	uint64_t live, id;
 
-	if (!id)
-		return VS_OK;
-	err = clean_segment(s, id, moved);
-	/* a damaged record or chunk keeps its segment; that is for scrub to report */
-	if (vs_err_class(err) == VS_CLASS_DAMAGE)
-		return VS_OK;
-	if (!err)
-		++*cleaned;
+	copying_begin(s);
+	while ((id = choose(s, force, &live))) {
+		err = clean_segment(s, id, moved);
+		if (vs_err_class(err) != VS_CLASS_DAMAGE && err != VS_ERR_IO_READ)
+			break;
+		/* damage keeps its segment; that is for reads and scrub to report */
+		log_segment_spoilt(s->log, id);
+		err = VS_OK;
+	}
+	copying_end(s);
+	/* its last chunk was deleted meanwhile, and a checkpoint has freed it */
+	if (err == VS_ERR_STALE)
+		err = VS_OK;
+	*cleaned += id && !err;
 	return err;
 }

@@ -1,9 +1,9 @@
 /*
  * store_int: what the files of the store share.  Private to engine/store*.c.
  *
- * Locks, in order: `ckpt` (a flag, not a lock: one checkpoint or cleaning
- * switch at a time), `lock` (tree, counters, pins), then the log's own mutex.
- * None is held across I/O.
+ * Locks, in order: `copy_mutex` (one copier of chunks at a time), `ckpt` (a flag: one
+ * checkpoint at a time), `lock` (tree, counters, pins), then the log's own mutex.
+ * The last two are not held across I/O.
  */
 #ifndef VS_ENGINE_STORE_INT_H
 #define VS_ENGINE_STORE_INT_H
@@ -63,6 +63,10 @@ struct store {
 	_Atomic bool follows; /* somebody else collects garbage */
 	store_fetch_fn fetch; /* where other copies of damaged chunks are; or NULL */
 	void *fetch_arg;
+
+	struct mutex copy_mutex;
+	/* Value segments from this id on may have copies that no place names yet; 0: none. */
+	uint64_t copying GUARDED_BY(lock);
 
 	struct mutex ckpt_mutex;
 	struct cond ckpt_cond;
@@ -195,8 +199,11 @@ enum vs_err VS_MUST_USE store_clean_step(struct store *s, bool force, uint64_t *
  */
 enum vs_err VS_MUST_USE store_chunk_mend(struct store *s, uint64_t index, uint32_t data_off,
 					 struct log_place bad);
+/* A chunk's record; its table points into value.  VS_ERR_NOENT, _CORRUPT_*, _IO_READ. */
+enum vs_err VS_MUST_USE store_chunk_get(struct store *s, uint64_t index, uint32_t data_off,
+					uint8_t value[CHUNK_VALUE_MAX], struct chunk_record *out);
 /* Read and verify a whole chunk by its record's place; buf has room for len. */
-enum vs_err VS_MUST_USE store_chunk_verify(struct store *s, uint64_t index, uint32_t data_off,
+enum vs_err VS_MUST_USE store_chunk_verify(struct store *s, uint64_t index,
 					   const struct chunk_record *c, uint8_t *buf);
 
 #endif

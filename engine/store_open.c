@@ -57,6 +57,7 @@ static struct store *store_new(const struct store_config *config)
 	rwlock_init(&s->lock);
 	mutex_init(&s->ckpt_mutex);
 	cond_init(&s->ckpt_cond);
+	mutex_init(&s->copy_mutex);
 	mutex_init(&s->id_mutex);
 	mutex_init(&s->scrub_mutex);
 	return s;
@@ -74,6 +75,7 @@ void store_free(struct store *s)
 	rwlock_fini(&s->lock);
 	mutex_fini(&s->ckpt_mutex);
 	cond_fini(&s->ckpt_cond);
+	mutex_fini(&s->copy_mutex);
 	mutex_fini(&s->id_mutex);
 	mutex_fini(&s->scrub_mutex);
 	s->env->ops->unlock(s->env);

@@ -371,6 +371,7 @@ static bool run(const void *path, uint64_t seed, volatile uint64_t *at)
 	struct scene s = {.buf = malloc(FILE_MAX)};
 	struct mesh_config mc = {.count = NODES,
 				 .timeout_ms = 5000,
+				 .absent_ms = 60000,
 				 .seed = seed,
 				 .up = up,
 				 .down = down,
