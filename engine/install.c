@@ -249,20 +249,21 @@ enum vs_err install_complete(struct env *e)
 
 /* --- the switch --- */
 
-static bool exists(struct env *e, const char *name)
+/* VS_ERR_NOENT: it does not.  Any other error leaves open which store counts. */
+static enum vs_err exists(struct env *e, const char *name)
 {
 	struct env_file *f;
+	enum vs_err err = e->ops->open(e, name, ENV_READ, &f);
 
-	if (e->ops->open(e, name, ENV_READ, &f))
-		return false;
-	e->ops->close(f);
-	return true;
+	if (!err)
+		e->ops->close(f);
+	return err;
 }
 
 bool install_pending(struct env *top)
 {
-	return exists(top, INSTALL_DIR "/" INSTALL_MARK) ||
-	       exists(top, INSTALL_DIR "/" INSTALL_MOVING);
+	return !exists(top, INSTALL_DIR "/" INSTALL_MARK) ||
+	       !exists(top, INSTALL_DIR "/" INSTALL_MOVING);
 }
 
 /* The old store goes; the mark then says that what is in the top is the new one's. */
@@ -301,13 +302,17 @@ static enum vs_err move_up(struct env *top)
 	return err ? err : top->ops->dir_sync(top, INSTALL_DIR);
 }
 
+static enum vs_err if_marked(struct env *top, const char *mark,
+			     enum vs_err (*step)(struct env *top))
+{
+	enum vs_err err = exists(top, mark);
+
+	return !err ? step(top) : err == VS_ERR_NOENT ? VS_OK : err;
+}
+
 enum vs_err install_switch(struct env *top)
 {
-	enum vs_err err = VS_OK;
+	enum vs_err err = if_marked(top, INSTALL_DIR "/" INSTALL_MARK, remove_old);
 
-	if (exists(top, INSTALL_DIR "/" INSTALL_MARK))
-		err = remove_old(top);
-	if (!err && exists(top, INSTALL_DIR "/" INSTALL_MOVING))
-		err = move_up(top);
-	return err;
+	return err ? err : if_marked(top, INSTALL_DIR "/" INSTALL_MOVING, move_up);
 }

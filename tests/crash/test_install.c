@@ -155,11 +155,32 @@ static void test_again(void **state)
 	env_mem_free(m);
 }
 
+/* The old store must not go on because the mark could not be opened: it would be replaced later. */
+static void test_mark_cannot_be_read(void **state)
+{
+	(void)state;
+	for (uint64_t k = 1; k < 12; k++) {
+		struct env_mem *m = with_old(3);
+		struct store_report report;
+		struct store *s;
+		bool complete;
+		char buf[16];
+
+		make_new(m, &complete);
+		env_mem_fail_mask(m, ENV_MEM_LOOK);
+		env_mem_fail_at(m, k, ENV_MEM_FAIL_ONCE);
+		assert_int_not_equal(member_try(m, false, &report, &s), VS_OK);
+		assert_string_equal(who(m, buf), "new");
+		env_mem_free(m);
+	}
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(test_power_cut_everywhere_F67_F70),
 		cmocka_unit_test(test_again),
+		cmocka_unit_test(test_mark_cannot_be_read),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
