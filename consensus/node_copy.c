@@ -32,6 +32,8 @@ struct node_copy {
 	/* Asked for by the core; guarded by the node's mutex. */
 	bool wanted;
 	uint32_t refused;  /* a peer whose piece could not be read */
+	bool unfit;        /* nor will it be: another node has to lead */
+	uint64_t unfit_ms; /* when that was last tried */
 	uint32_t base_for; /* the last NODE_BASE */
 	uint64_t base;
 	struct raft_msg msg;
@@ -156,6 +158,12 @@ void node_copy_tend(struct node *n)
 	c->refused = 0;
 	if (ev.u.aborted.target)
 		(void)node_step(n, &ev, NULL);
+	/* nor this: the next one may be no better */
+	if (c->unfit && n->now_ms - c->unfit_ms >= n->cfg.election_ms) {
+		c->unfit = false;
+		c->unfit_ms = n->now_ms;
+		(void)node_step(n, &(struct raft_event){.type = RAFT_TRANSFER}, NULL);
+	}
 }
 
 /* Begin the stream of the present checkpoint for who asked. */
@@ -205,15 +213,12 @@ static enum vs_err read_piece(struct node *n, struct node_copy *c, const struct 
 
 static void refuse(struct node *n, uint32_t to, enum vs_err err) REQUIRES(n->mutex)
 {
-	struct raft_event ev = {.type = RAFT_TRANSFER};
-
 	n->copy->refused = to;
-	if (err == VS_ERR_STALE || err == VS_ERR_RANGE)
-		return;
-	node_say(n, NODE_NEWS_DISK,
-		 "the copy for node %u cannot be read (%s): another node has to lead", to,
-		 vs_err_text(err));
-	(void)node_step(n, &ev, NULL);
+	n->copy->unfit = err != VS_ERR_STALE && err != VS_ERR_RANGE;
+	if (n->copy->unfit)
+		node_say(n, NODE_NEWS_DISK,
+			 "the copy for node %u cannot be read (%s): another node has to lead", to,
+			 vs_err_text(err));
 }
 
 static void send_piece(struct node *n, struct node_copy *c) REQUIRES(n->mutex)
@@ -236,8 +241,7 @@ static void send_piece(struct node *n, struct node_copy *c) REQUIRES(n->mutex)
 	if (!m.offset)
 		node_say(n, NODE_NEWS_SNAPSHOT, "node %u is sent a whole copy as of index %llu",
 			 m.to, (unsigned long long)m.index);
-	if (n->st.role != RAFT_LEADER || m.term != n->st.hard.term)
-		return;
+	/* if this node leads no more, it is a message that comes late */
 	m.data_len = (uint32_t)c->chunk_len;
 	m.flags = c->last ? MESSAGE_DONE : 0;
 	iov = (struct iovec){c->chunk, c->chunk_len};

@@ -248,7 +248,7 @@ void raft_stop(struct raft *r, struct raft_update *up, enum raft_evidence_type t
 		.type = type,
 		.term = r->hard.term,
 		.index = index,
-		.a = r->leader ? r->leader : r->cfg.id,
+		.a = r->leader,
 		.b = other,
 	};
 	r->role = RAFT_STOPPED;

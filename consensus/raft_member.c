@@ -67,8 +67,8 @@ void member_committed(struct raft *r, struct raft_update *up)
 		return;
 	repl_flush(r, up);
 	heir = member_heir(r);
-	if (heir)
-		raft_send(r, up, heir, MESSAGE_TIMEOUT_NOW);
+	vs_assert(heir); /* the one whose answer has just committed the change, at least */
+	raft_send(r, up, heir, MESSAGE_TIMEOUT_NOW);
 	elect_follow(r, up, r->hard.term, 0);
 }
 

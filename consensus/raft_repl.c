@@ -281,11 +281,14 @@ void repl_on_append_resp(struct raft *r, struct raft_update *up, const struct ra
 	if (p->state == PROGRESS_SNAPSHOT) {
 		if (progress_ack(p, m->index) && p->match >= p->snap_index)
 			progress_probe(p, p->match + 1);
-	} else if (progress_ack(p, m->index) ||
-		   (p->state == PROGRESS_PROBE && m->index + 1 >= p->next)) {
+	} else if (progress_ack(p, m->index) || p->state == PROGRESS_PROBE) {
 		p->nudge_ms = r->now_ms;
-		if (p->state == PROGRESS_PROBE)
-			progress_replicate(p); /* also when nothing is missing (F32) */
+		/*
+		 * Also when nothing is missing (F32).  But less is no answer to the probe: to go
+		 * on from there would send what it has, or a snapshot.
+		 */
+		if (p->state == PROGRESS_PROBE && m->index + 1 >= p->next)
+			progress_replicate(p);
 	}
 	repl_commit(r);
 	member_transfer_step(r, up);

@@ -255,5 +255,5 @@ void snap_aborted(struct raft *r, uint32_t target)
 		return;
 	p = raft_peer(r, target);
 	if (p && p->state == PROGRESS_SNAPSHOT)
-		progress_probe(p, p->match + 1);
+		progress_probe(p, r->trail.last + 1);
 }

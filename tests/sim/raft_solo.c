@@ -172,6 +172,35 @@ void solo_ack(uint32_t from, uint64_t index)
 			 VS_OK);
 }
 
+struct raft_snapshot solo_offer(uint64_t term)
+{
+	struct raft_snapshot s = {.index = 4, .term = term, .id = 99, .members = solo.r->members};
+
+	assert_int_equal(solo_msg((struct raft_msg){.type = MESSAGE_SNAPSHOT,
+						    .from = 2,
+						    .term = 4,
+						    .index = s.index,
+						    .log_term = term,
+						    .ctx = s.id,
+						    .flags = MESSAGE_DONE,
+						    .members = &s.members}),
+			 VS_OK);
+	return s;
+}
+
+bool solo_installs(const struct raft_snapshot *s)
+{
+	struct raft_event stored = {.type = RAFT_SNAPSHOT_STORED,
+				    .u.stored = {.index = s->index, .term = s->term, .id = s->id}};
+	struct raft_event done = {.type = RAFT_SNAPSHOT_DONE, .u.snapshot = s};
+
+	assert_int_equal(solo_step(&stored), VS_OK);
+	if (!solo.up.install)
+		return false;
+	assert_int_equal(solo_step(&done), VS_OK);
+	return true;
+}
+
 enum vs_err solo_read(uint64_t token)
 {
 	struct raft_event ev = {.type = RAFT_READ};

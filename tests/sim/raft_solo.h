@@ -44,6 +44,11 @@ enum vs_err solo_read(uint64_t token);
 void solo_heartbeat_resp(uint32_t from, uint64_t round);
 enum raft_verdict solo_change(bool remove, uint32_t id, enum member_role role);
 
+/* Node 2, which leads in term 4, sends all of a snapshot as of entry 4 in one chunk. */
+struct raft_snapshot solo_offer(uint64_t term);
+/* The chunk is on the disk; returns whether the snapshot is installed then. */
+bool solo_installs(const struct raft_snapshot *s);
+
 /* ---- clusters; assert_* and finish end the test on a violation ---- */
 
 struct sim *cluster(uint64_t seed, uint32_t nodes);

@@ -306,37 +306,6 @@ static void F67_crash_around_the_snapshot(void **state)
 	}
 }
 
-/* Node 2, which leads in term 4, sends all of a snapshot as of entry 4 in one chunk. */
-static struct raft_snapshot offer(uint64_t term)
-{
-	struct raft_snapshot s = {.index = 4, .term = term, .id = 99, .members = solo.r->members};
-
-	assert_int_equal(solo_msg((struct raft_msg){.type = MESSAGE_SNAPSHOT,
-						    .from = 2,
-						    .term = 4,
-						    .index = s.index,
-						    .log_term = term,
-						    .ctx = s.id,
-						    .flags = MESSAGE_DONE,
-						    .members = &s.members}),
-			 VS_OK);
-	return s;
-}
-
-/* The chunk is on the disk; returns whether the snapshot is installed then. */
-static bool installs(const struct raft_snapshot *s)
-{
-	struct raft_event stored = {.type = RAFT_SNAPSHOT_STORED,
-				    .u.stored = {.index = s->index, .term = s->term, .id = s->id}};
-	struct raft_event done = {.type = RAFT_SNAPSHOT_DONE, .u.snapshot = s};
-
-	assert_int_equal(solo_step(&stored), VS_OK);
-	if (!solo.up.install)
-		return false;
-	assert_int_equal(solo_step(&done), VS_OK);
-	return true;
-}
-
 static const uint64_t seven[] = {1, 1, 2, 2, 2, 2, 2};
 
 static void F68_snapshot_against_a_conflicting_log(void **state)
@@ -346,14 +315,14 @@ static void F68_snapshot_against_a_conflicting_log(void **state)
 
 	(void)state;
 	solo_open(1, &b, seven, 6);
-	snap = offer(3);
-	assert_true(solo.up.store && installs(&snap));
+	snap = solo_offer(3);
+	assert_true(solo.up.store && solo_installs(&snap));
 	assert_true(solo.up.write.reset);
 	assert_int_equal(solo.r->trail.last, 4);
 	assert_int_equal(solo.r->trail.base_index, 4);
 	assert_int_equal(sent(MESSAGE_SNAPSHOT_RESP, 0)->flags, MESSAGE_DONE);
 	/* The same again, late: answered, nothing changes. */
-	offer(3);
+	solo_offer(3);
 	assert_false(solo.up.store);
 	assert_int_equal(sent(MESSAGE_SNAPSHOT_RESP, 0)->flags, MESSAGE_DONE);
 }
@@ -366,16 +335,16 @@ static void F68_snapshot_that_the_log_has_is_not_taken(void **state)
 
 	(void)state;
 	solo_open(1, &b, seven, 6);
-	offer(2);
+	solo_offer(2);
 	assert_false(solo.up.store);
 	assert_int_equal(solo.up.apply_last, 4);
 	assert_int_equal(sent(MESSAGE_SNAPSHOT_RESP, 0)->commit, 4);
 	/* nor when the entries come while it is being stored */
 	solo_open(1, &b, seven, 2);
-	snap = offer(2);
+	snap = solo_offer(2);
 	assert_true(solo.up.store);
 	assert_int_equal(solo_append(2, 4, 2, 1, seven + 2, 4, 0), VS_OK);
-	assert_false(installs(&snap));
+	assert_false(solo_installs(&snap));
 	assert_int_equal(solo.r->trail.last, 6);
 }
 
@@ -391,8 +360,8 @@ static void F59_snapshot_closes_a_hole_that_cannot_be_applied(void **state)
 	assert_int_equal(solo_append(2, 4, 6, 2, NULL, 0, 6), VS_OK);
 	assert_int_equal(solo.up.apply_last, 6);
 	assert_int_equal(solo_step(&damage), VS_OK);
-	snap = offer(2);
-	assert_true(solo.up.store && installs(&snap));
+	snap = solo_offer(2);
+	assert_true(solo.up.store && solo_installs(&snap));
 	assert_false(raft_damaged(solo.r));
 	assert_int_equal(solo.r->trail.last, 6);
 }
@@ -446,8 +415,8 @@ static void F68_snapshot_replaces_a_log_with_a_hole(void **state)
 	b.damage_from = 3;
 	b.damage_to = 6;
 	solo_open(1, &b, seven, 7);
-	snap = offer(3);
-	assert_true(installs(&snap));
+	snap = solo_offer(3);
+	assert_true(solo_installs(&snap));
 	assert_int_equal(solo.r->trail.last, 4);
 	assert_int_equal(solo.r->hole_from, 0);
 	assert_true(raft_damaged(solo.r)); /* the mark stays until entry 6, or a later term */

@@ -209,7 +209,7 @@ static void fault_slow(struct weather *w)
 static void fault_fail(struct weather *w)
 {
 	uint32_t id = any(w);
-	int calls = rnd_chance(&w->rnd, 1, 2) ? ENV_MEM_SYNC : ENV_MEM_CHANGES;
+	int calls = rnd_chance(&w->rnd, 1, 2) ? ENV_MEM_SYNC : ENV_MEM_CHANGES | ENV_MEM_LOOK;
 
 	say(w, "the disk of node %u is about to fail", id);
 	w->node[id].hurt = true;
