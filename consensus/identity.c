@@ -6,6 +6,8 @@
 
 #define IDENTITY_LEN 36u
 
+#define NEW_FILE IDENTITY_FILE ".new" /* so that a crash leaves no half of one */
+
 static const char magic[8] = "VSNODE1";
 
 enum vs_err identity_read(struct env *env, struct identity *out)
@@ -21,8 +23,6 @@ enum vs_err identity_read(struct env *env, struct identity *out)
 	env->ops->close(f);
 	if (err)
 		return err;
-	if (!got)
-		return VS_ERR_NOENT; /* a crash came between making and writing it */
 	if (got != sizeof buf || memcmp(buf, magic, sizeof magic) != 0 ||
 	    get_le32(buf + 32) != checksum_crc32c(buf, 32))
 		return VS_ERR_CORRUPT_VALUE;
@@ -49,12 +49,14 @@ enum vs_err identity_write(struct env *env, struct identity *id)
 	writer_le64(&w, id->store);
 	writer_le32(&w, checksum_crc32c(buf, w.len));
 	vs_assert(!w.bad && w.len == sizeof buf);
-	err = env->ops->open(env, IDENTITY_FILE, ENV_WRITE | ENV_CREATE, &f);
+	err = env->ops->open(env, NEW_FILE, ENV_WRITE | ENV_CREATE, &f);
 	if (err)
 		return err;
 	err = env_pwrite(env, f, buf, sizeof buf, 0);
 	if (!err)
 		err = env->ops->sync(f);
 	env->ops->close(f);
+	if (!err)
+		err = env->ops->rename(env, NEW_FILE, IDENTITY_FILE);
 	return err ? err : env->ops->dir_sync(env, "");
 }
