@@ -76,7 +76,7 @@ enum vs_err log_walk(struct log *l, uint64_t segment, log_replay_fn each, void *
 		     uint32_t *bad_off)
 {
 	struct log_segment info;
-	struct log_scan scan;
+	struct log_scan scan = {.buf = NULL};
 	enum vs_err err = VS_OK;
 	struct segment *s;
 	uint32_t bytes;
@@ -95,8 +95,12 @@ enum vs_err log_walk(struct log *l, uint64_t segment, log_replay_fn each, void *
 	}
 	info = s->info;
 	bytes = s->bytes;
+	/* it is sealed when its last record is ordered, and written later */
+	if (info.state == LOG_SEG_SEALED)
+		err = write_until(l, l->ordered);
 	mutex_unlock(&l->mutex);
-	err = log_scan_init(&scan, l->env, l->config.cluster_id);
+	if (!err)
+		err = log_scan_init(&scan, l->env, l->config.cluster_id);
 	if (!err) {
 		log_scan_seek(&scan, s->file, info.id, info.kind, bytes, RECORD_BLOCK);
 		scan.chain.any = true;

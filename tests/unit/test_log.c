@@ -357,6 +357,21 @@ static void written_during_a_sync_E20_E25(void **state)
 	rig_free(r);
 }
 
+/* Found by the simulator: a scrub took records that were still in the queue for damaged ones. */
+static void test_walk_of_a_segment_just_sealed(void **state)
+{
+	struct rig *r = rig_new(1);
+	uint32_t bad_off;
+
+	(void)state;
+	assert_int_equal(rig_create(r), VS_OK);
+	for (int i = 0; i < 3; i++)
+		assert_int_equal(rig_append(r, LOG_TXN, 10, 100000, true), VS_OK);
+	assert_int_equal(log_walk(r->l, 1, rig_each, r, &bad_off), VS_OK);
+	assert_true(r->replayed == 2 && !r->wrong);
+	rig_free(r);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -371,6 +386,7 @@ int main(void)
 		cmocka_unit_test(walk_log_segment),
 		cmocka_unit_test(checkpoint_may_be_missing_freed_segments),
 		cmocka_unit_test(written_during_a_sync_E20_E25),
+		cmocka_unit_test(test_walk_of_a_segment_just_sealed),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
