@@ -35,6 +35,8 @@ static struct testfs node[NODES + 1];
 static struct plug disk; /* of node SLOW */
 static struct links *links;
 static struct witness *witness;
+static bool shrinkable = true; /* the disks of the others */
+static bool was_full;          /* room may be short for a moment afterwards */
 static uint64_t seed, round_number;
 static char out[OUT_MAX];
 
@@ -344,6 +346,47 @@ static void follower_rebuilt(void)
 	await("a copy", has_copy, &id);
 }
 
+/* F56: nobody is in trouble: all go on reading, and writes give ENOSPC or succeed. */
+static void disks_full(uint32_t leads, uint32_t count)
+{
+	struct goal g = {0};
+
+	if (!shrinkable)
+		skip();
+	let_lead(leads);
+	witness->full = was_full = true;
+	for (uint32_t i = 1; i <= count; i++)
+		assert_int_equal(
+			shell("d='%s'; mount -o remount,size=$(($(du -sm $d | cut -f1) + 64))M $d",
+			      node[i].data),
+			0);
+	assert_int_equal(shell("cat /dev/zero 2>&1 >'%s/filler' | grep -q 'No space'",
+			       node[SLOW].mnt),
+			 0);
+	for (uint32_t i = 1; i <= NODES; i++)
+		g.turns[i][1] = atomic_load(&witness->turns[i][1]) + 10 * TURNS;
+	await("reading on a full disk", reached, &g);
+	assert_int_equal(shell("rm -f '%s/filler'", node[SLOW].mnt), 0);
+	work_goes_on();
+	for (uint32_t i = 1; i <= count; i++)
+		assert_int_equal(shell("mount -o remount,size=50%% '%s'", node[i].data), 0);
+}
+
+static void leader_full(void)
+{
+	disks_full(1, 1);
+}
+
+static void follower_full(void)
+{
+	disks_full(2, 1);
+}
+
+static void majority_full(void)
+{
+	disks_full(SLOW, 2);
+}
+
 /* --- a round --- */
 
 static void rounds(void (*fault)(void))
@@ -352,6 +395,7 @@ static void rounds(void (*fault)(void))
 		witness = witness_new(NODES);
 		assert_non_null(witness);
 		round_number++;
+		witness->full = was_full;
 		for (uint32_t i = 1; i <= NODES; i++)
 			snprintf(witness->dir[i], WITNESS_PATH, "%s/%llu", node[i].mnt,
 				 (unsigned long long)round_number);
@@ -390,6 +434,9 @@ ROUNDS(slow_disk)
 ROUNDS(leader_disk_hangs)
 ROUNDS(follower_lags)
 ROUNDS(follower_rebuilt)
+ROUNDS(leader_full)
+ROUNDS(follower_full)
+ROUNDS(majority_full)
 
 /* --- the end --- */
 
@@ -442,6 +489,9 @@ static int setup(void **state)
 	for (uint32_t i = 1; i <= NODES; i++)
 		if (!testfs_init(&node[i]))
 			return -1;
+	for (uint32_t i = 1; i < SLOW; i++)
+		shrinkable &= !shell("mkdir -p '%s' && mount -t tmpfs -o mode=700 small '%s'",
+				     node[i].data, node[i].data);
 	if (!plug_start(&disk, node[SLOW].data, seed))
 		return -1;
 	for (uint32_t i = 1; i <= NODES; i++)
@@ -470,8 +520,11 @@ static int tidy(void **state)
 static int teardown(void **state)
 {
 	(void)state;
-	if (node[SLOW].pid)
-		(void)testfs_kill(&node[SLOW]);
+	for (uint32_t i = 1; i <= NODES; i++)
+		if (node[i].pid)
+			(void)testfs_kill(&node[i]);
+	for (uint32_t i = 1; i < SLOW && node[i].top[0] && shrinkable; i++)
+		(void)shell("umount -l '%s'", node[i].data);
 	plug_end(&disk);
 	for (uint32_t i = 1; i <= NODES; i++)
 		if (node[i].top[0])
@@ -485,21 +538,15 @@ static int teardown(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-		CASE(test_leader_killed),
-		CASE(test_follower_killed),
-		CASE(test_all_killed),
-		CASE(test_leader_stopped),
-		CASE(test_leader_alone),
-		CASE(test_leader_mute),
-		CASE(test_leader_deaf),
-		CASE(test_bridge),
-		CASE(test_slow_links),
-		CASE(test_one_cut_one_killed),
-		CASE(test_slow_disk),
-		CASE(test_leader_disk_hangs),
-		CASE(test_follower_lags),
-		CASE(test_follower_rebuilt),
-		cmocka_unit_test(test_all_is_equal),
+		CASE(test_leader_killed), CASE(test_follower_killed),
+		CASE(test_all_killed),    CASE(test_leader_stopped),
+		CASE(test_leader_alone),  CASE(test_leader_mute),
+		CASE(test_leader_deaf),   CASE(test_bridge),
+		CASE(test_slow_links),    CASE(test_one_cut_one_killed),
+		CASE(test_slow_disk),     CASE(test_leader_disk_hangs),
+		CASE(test_follower_lags), CASE(test_follower_rebuilt),
+		CASE(test_leader_full),   CASE(test_follower_full),
+		CASE(test_majority_full), cmocka_unit_test(test_all_is_equal),
 	};
 
 	cmocka_set_test_filter(getenv("VS_CASE"));

@@ -81,7 +81,10 @@ static int write_words(int fd, const uint64_t *buf, size_t count)
 	while (!err && left) {
 		ssize_t n = write(fd, p, left);
 
-		if (n <= 0) {
+		/* to close it now would commit a part */
+		if (n < 0 && errno == ENOSPC) {
+			testfs_sleep_ms(PAUSE_MS);
+		} else if (n <= 0) {
 			err = n ? errno : ENOSPC;
 		} else {
 			p += n;
@@ -247,7 +250,8 @@ static void turn(struct member *m)
 	o.begin = now_ns();
 	err = o.write ? change(m, o.reg, o.value) : look(m, o.reg, &o.value, &sure);
 	o.end = err ? HISTORY_UNKNOWN : now_ns();
-	if (err && !(trouble & 1) && trouble == atomic_load(&c->trouble[m->node]))
+	if (err && !(err == ENOSPC && o.write && atomic_load(&c->full)) && !(trouble & 1) &&
+	    trouble == atomic_load(&c->trouble[m->node]))
 		say_bad(c, m->what, strerror(err));
 	if (o.write || (!err && sure)) {
 		at = atomic_fetch_add(&c->count, 1);

@@ -35,6 +35,7 @@ struct witness {
 	_Atomic uint64_t turns[WITNESS_NODES + 1][WITNESS_EACH]; /* calls that went well */
 	_Atomic uint32_t trouble[WITNESS_NODES + 1];             /* odd: it is in trouble */
 	_Atomic uint32_t writing[WITNESS_NODES + 1];             /* odd: a file is open for that */
+	_Atomic bool full;                                       /* who writes may get ENOSPC */
 	_Atomic bool stop, bad;
 	char why[WITNESS_PATH * 2]; /* of the first that was bad */
 	_Atomic uint64_t count;

@@ -390,6 +390,28 @@ static void crowd(void **state)
 		close(fd[i]);
 }
 
+/* The connection ends behind each byte of a frame: only the whole one arrives. */
+static void broken_within_a_frame(void **state)
+{
+	struct raft_msg m = {
+		.type = MESSAGE_HEARTBEAT, .cluster = 99, .from = 3, .to = 1, .term = 1};
+	uint8_t buf[MESSAGE_LEN_MAX], byte;
+	size_t len = message_encode(&m, buf, sizeof buf);
+
+	(void)state;
+	ends_join(&a, 1, &b, 2);
+	for (size_t part = 1; part <= len; part++) {
+		int fd = raw();
+
+		raw_hello(fd);
+		assert_int_equal(write(fd, buf, part), part);
+		shutdown(fd, SHUT_WR);
+		assert_true(read(fd, &byte, 1) <= 0);
+		close(fd);
+		END_WAIT(&a, a.messages == (part == len));
+	}
+}
+
 int main(void)
 {
 #define T(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
@@ -404,6 +426,7 @@ int main(void)
 		T(bad_peers),
 		T(F88_other_version),
 		T(crowd),
+		T(broken_within_a_frame),
 	};
 #undef T
 
