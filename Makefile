@@ -79,8 +79,8 @@ SIM := $(if $(FUSE_LIBS),$(B)/veristore-sim)
 FUZZERS := $(call progs,tests/fuzz/fuzz_*.c)
 # Programs whose threads take turns by a seed (tests/lib/coop.h), and the calls that go there.
 COOP := $(SIM) $(addprefix $(B)/tests/,sim/test_coop sim/test_group_counters sim/test_fs_group \
-	sim/test_fs_scenario sim/test_store_clean sim/test_store_recover) \
-	$(call progs,tests/sim/test_node*.c)
+	sim/test_fs_scenario) \
+	$(call progs,tests/sim/test_node*.c tests/sim/test_store_*.c)
 COOP_CALLS := $(addprefix pthread_,create join self mutex_init mutex_destroy mutex_lock mutex_unlock \
 	rwlock_init rwlock_destroy rwlock_rdlock rwlock_wrlock rwlock_unlock cond_init \
 	cond_destroy cond_wait cond_timedwait cond_signal cond_broadcast) clock_gettime usleep
@@ -149,6 +149,7 @@ ifeq ($(VARIANT),release)
 endif
 $(COOP) $(addprefix $(B)/tests/,crash/test_alloc_fail crash/test_fs_alloc sim/test_fs_sim): \
 	LINK_FLAGS += -Wl,-u,__wrap_malloc,--wrap=malloc,--wrap=calloc,--wrap=realloc
+$(B)/tests/unit/test_env_posix: LINK_FLAGS += -Wl,--wrap=pread64,--wrap=pwritev64
 $(COOP): LINK_FLAGS += $(COOP_CALLS:%=-Wl,--wrap=%)
 $(TESTS_FS): $(B)/%: $(OBJ)/%.o $(TEST) $(B)/libfs.a $(LOW)
 	$(link) -lcmocka $(FUSE_LIBS) $(LIBS)

@@ -87,7 +87,7 @@ static enum vs_err make_node(struct cluster *c)
 				 .absent_ms = c->cfg.absent_ms,
 				 .mark_ms = c->cfg.mark_ms,
 				 .version = c->cfg.version,
-				 .renew = c->owner.renew ? node_renew : NULL,
+				 .renew = node_renew,
 				 .failed = node_failed,
 				 .news = node_told,
 				 .arg = c};

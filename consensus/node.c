@@ -78,13 +78,10 @@ void node_retire(struct node *n)
 		(void)node_pause(n, &n->copy_cond, node_now(n) + 10);
 }
 
-bool node_begin_again(struct node *n)
+void node_begin_again(struct node *n)
 {
-	if (!n->cfg.renew)
-		return false;
 	node_retire(n);
 	n->cfg.renew(n->cfg.arg);
-	return true;
 }
 
 bool node_pause(struct node *n, struct cond *cond, uint64_t until_ms)

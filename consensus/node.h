@@ -101,7 +101,7 @@ struct node_config {
 	/*
 	 * For a node that is too far behind: a whole copy is complete beside the
 	 * store (engine/install.h): close this node and its store and start again.
-	 * Only tells somebody to do that.  NULL: it stays behind.
+	 * Only tells somebody to do that.
 	 */
 	void (*renew)(void *arg);
 	/* The node cannot go on; called once, from any thread. */
@@ -192,7 +192,7 @@ enum vs_err VS_MUST_USE node_member_remove(struct node *n, uint32_t id);
 /*
  * Forget this node's copy of the state and begin with that of the others; what
  * it promised is kept.  Returns at once, renew follows.  VS_ERR_NOTSUP: there is
- * nobody else, or no place for a copy.
+ * nobody else.
  */
 enum vs_err VS_MUST_USE node_rebuild(struct node *n);
 /* to 0: whoever is best. */

@@ -230,7 +230,7 @@ enum vs_err node_propose(struct node *n, const struct txn *t, const uint8_t *tab
 		err = gave_up(n);
 	}
 	mutex_unlock(&n->mutex);
-	if (err)
+	if (i == NODE_LANES)
 		return err;
 	c.p = payload_txn(t, table, n->lane_base + i, n->lane[i].sequence);
 	mutex_lock(&n->mutex);

@@ -43,6 +43,7 @@ struct node_copy {
 	uint32_t piece_len;
 	uint64_t piece_off;
 	struct raft_snapshot from;
+	uint32_t sender;
 	uint64_t piece_ms, piece_applied; /* when it came; or the start of this life */
 	bool complete, rebuild;
 	bool remains, discard; /* of a copy may be there; they are of no use any more */
@@ -59,7 +60,8 @@ struct node_copy {
 	struct env *env;
 	struct snapshot_import *in;
 	bool begun;              /* it has taken bytes */
-	struct frame_head head;  /* of those */
+	uint64_t have;           /* its base */
+	struct frame_head head;  /* of its stream */
 	struct replog_hard hard; /* for the import; set before it is finished */
 };
 
@@ -255,7 +257,7 @@ void node_copy_take(struct node *n, struct bytes payload)
 	struct raft_event ev = {.type = RAFT_SNAPSHOT_ABORTED, .u.aborted.target = n->cfg.id};
 	struct node_copy *c = n->copy;
 
-	if (c->piece || !n->cfg.renew || !(c->piece = malloc(payload.len + 1))) {
+	if (c->piece || !(c->piece = malloc(payload.len + 1))) {
 		/* the leader begins again */
 		(void)node_step(n, &ev, NULL);
 		return;
@@ -265,6 +267,7 @@ void node_copy_take(struct node *n, struct bytes payload)
 	c->piece_len = (uint32_t)payload.len;
 	c->piece_off = n->up.store_offset;
 	c->from = n->up.incoming;
+	c->sender = n->st.leader;
 	c->piece_ms = n->now_ms;
 	c->piece_applied = n->applied;
 	c->remains = true;
@@ -312,14 +315,13 @@ static enum vs_err open_in(struct node *n, struct node_copy *c)
 static bool store_is_in_the_way(struct node *n, const struct frame_head *h)
 {
 	uint64_t need = h->counters.live_bytes;
-	struct env_space disk;
+	struct env_space disk = {0};
 	struct store_stats st;
 
 	store_stats(n->store, &st);
-	/* the vote goes with it for a while: not for a store that is hardly more than an empty one
-	 */
-	return st.log.segments > SMALL_SEGMENTS && !n->cfg.env->ops->space(n->cfg.env, &disk) &&
-	       need < disk.total_bytes &&
+	(void)!n->cfg.env->ops->space(n->cfg.env, &disk);
+	/* the vote goes with it for a while: too dear for a small one */
+	return st.log.segments > SMALL_SEGMENTS && need < disk.total_bytes &&
 	       need < disk.free_bytes + st.log.segments * st.segment_bytes;
 }
 
@@ -334,7 +336,8 @@ static enum vs_err store_piece(struct node *n, struct node_copy *c)
 			err = open_in(n, c);
 		if (err)
 			return err;
-		c->begun = c->head.base_index == snapshot_import_base(c->in);
+		c->have = snapshot_import_base(c->in);
+		c->begun = c->head.base_index == c->have;
 	}
 	if (!c->begun)
 		return VS_ERR_STALE;
@@ -371,9 +374,8 @@ static void take_piece(struct node *n, struct node_copy *c) REQUIRES(n->mutex)
 		node_say(n, NODE_NEWS_SNAPSHOT, "the copy cannot be stored%s: %s",
 			 in_the_way ? " beside the old store" : "", vs_err_text(err));
 		c->rebuild |= in_the_way;
-	} else if (c->in && n->st.leader) {
-		(void)n->cfg.net.request(n->cfg.net.arg, n->st.leader, NODE_BASE,
-					 snapshot_import_base(c->in), NULL, 0);
+	} else {
+		(void)n->cfg.net.request(n->cfg.net.arg, c->sender, NODE_BASE, c->have, NULL, 0);
 	}
 	(void)node_step(n, &ev, NULL);
 	node_settle(n, false);
@@ -467,7 +469,7 @@ static void begin_anew(struct node *n, struct node_copy *c) REQUIRES(n->mutex)
 
 bool node_copy_rebuild(struct node *n)
 {
-	if (!n->cfg.renew || membership_voters(raft_members(n->raft)) < 2)
+	if (membership_voters(raft_members(n->raft)) < 2)
 		return false;
 	n->copy->rebuild = true;
 	cond_signal(&n->copy_cond);
@@ -494,8 +496,7 @@ static void install(struct node *n, struct node_copy *c) REQUIRES(n->mutex)
 	node_retire(n);
 	/* entries behind the copy go with the old store, though they may continue it (F68) */
 	(void)raft_term_of(n->raft, c->from.index, &term);
-	c->hard = term == c->from.term && n->st.last > c->from.index ? damaged(n)
-								     : stored(&n->st.hard);
+	c->hard = term == c->from.term ? damaged(n) : stored(&n->st.hard);
 	mutex_unlock(&n->mutex);
 	err = finish(n, c);
 	mutex_lock(&n->mutex);

@@ -672,6 +672,8 @@ void node_status(struct node *n, struct node_status *out)
 		struct node_peer *to = &out->peer[out->count++];
 
 		fill_peer(n, &m->m[i], to);
+		if (to->id == n->st.leader)
+			to->role = RAFT_LEADER; /* before it says so itself */
 		if (to->id == n->cfg.id) {
 			to->known = true;
 			to->role = n->st.role;

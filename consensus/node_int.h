@@ -37,8 +37,8 @@ void node_fail(struct node *n, enum vs_err err) REQUIRES(n->mutex);
 void node_retire(struct node *n) REQUIRES(n->mutex);
 void node_say(struct node *n, enum node_news what, const char *format, ...)
 	__attribute__((format(printf, 3, 4)));
-/* End this life of the node and begin the next; false: nobody can do that. */
-bool node_begin_again(struct node *n) REQUIRES(n->mutex);
+/* End this life of the node and begin the next. */
+void node_begin_again(struct node *n) REQUIRES(n->mutex);
 /* Wait for cond, at most until the time until_ms.  False: it is over. */
 bool node_pause(struct node *n, struct cond *cond, uint64_t until_ms) REQUIRES(n->mutex);
 
@@ -107,7 +107,7 @@ void node_copy_base(struct node *n, uint32_t id, uint64_t index) REQUIRES(n->mut
 /* The piece that n->up says is to be stored; n->up.install: it was the last. */
 void node_copy_take(struct node *n, struct bytes payload) REQUIRES(n->mutex);
 void node_copy_install(struct node *n) REQUIRES(n->mutex);
-/* Begin anew, soon; false: there is no place or nobody to learn from. */
+/* Begin anew, soon; false: there is nobody to learn from. */
 bool node_copy_rebuild(struct node *n) REQUIRES(n->mutex);
 /* Every second, after the core heard of the last checkpoint. */
 void node_copy_tend(struct node *n) REQUIRES(n->mutex);
@@ -119,6 +119,8 @@ bool node_copy_some(struct node *n) REQUIRES(n->mutex);
 /* A configuration entered the log at index; entries from index on left it. */
 void node_config_add(struct node *n, uint64_t index, const struct membership *m) REQUIRES(n->mutex);
 void node_config_cut(struct node *n, uint64_t index) REQUIRES(n->mutex);
+/* Entries above this index are to be kept for others, when the log has so many bytes. */
+uint64_t node_log_wanted(struct node *n, uint64_t log_bytes) REQUIRES(n->mutex);
 
 /* --- node_mend.c --- */
 

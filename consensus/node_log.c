@@ -36,7 +36,7 @@ static const struct node_members *config_at(const struct node *n, uint64_t index
 
 /* --- what may go --- */
 
-static uint64_t wanted_above(struct node *n, uint64_t log_bytes) REQUIRES(n->mutex)
+uint64_t node_log_wanted(struct node *n, uint64_t log_bytes)
 {
 	uint64_t keep = n->applied;
 	uint32_t who, absent_ms = n->cfg.absent_ms;
@@ -113,7 +113,7 @@ void node_keep_log(struct node *n)
 	close = close && !store_checkpoint(n->store, NULL);
 	store_stats(n->store, &st);
 	mutex_lock(&n->mutex);
-	keep = wanted_above(n, st.log.log_bytes);
+	keep = node_log_wanted(n, st.log.log_bytes);
 	mutex_unlock(&n->mutex);
 	replog_keep(n->store, keep);
 	base = replog_base(n->store);

@@ -176,6 +176,7 @@ static void note_role(struct node *n, const struct raft_status *was)
 	if (n->st.leader == was->leader && n->st.hard.term == was->hard.term)
 		return;
 	n->leader_changed = true;
+	n->info_ms = 0; /* its role, for the status of the others */
 	if (n->st.leader)
 		node_say(n, NODE_NEWS_LEADER, "node %u leads in term %llu", n->st.leader,
 			 (unsigned long long)n->st.hard.term);

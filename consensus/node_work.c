@@ -133,7 +133,9 @@ bool node_write_some(struct node *n)
 	n->writing = n->no_room = false;
 	if (err) {
 		/* what is left of a damaged entry is read at a start, which ends the log there */
-		if (!n->stop && (err != VS_ERR_CORRUPT_RECORD || !node_begin_again(n)))
+		if (!n->stop && err == VS_ERR_CORRUPT_RECORD)
+			node_begin_again(n);
+		else
 			node_fail(n, err);
 		return true;
 	}
@@ -220,7 +222,7 @@ bool node_apply_some(struct node *n)
 		return false;
 	n->applying = true;
 	while (n->applied < end && n->applied < n->apply_to && n->applied < n->written &&
-	       !n->stop && apply_one(n))
+	       apply_one(n))
 		;
 	n->applying = false;
 	ev.u.applied.index = n->applied;

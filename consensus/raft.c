@@ -352,7 +352,7 @@ static void dispatch(struct raft *r, struct raft_update *up, const struct raft_m
 	case MESSAGE_TIMEOUT_NOW:
 		elect_on_timeout_now(r, up, m);
 		break;
-	case MESSAGE_TYPE_END:
+	default:
 		up->verdict = RAFT_DROPPED;
 		break;
 	}
@@ -509,6 +509,9 @@ static void on_event(struct raft *r, struct raft_update *up, const struct raft_e
 		break;
 	case RAFT_DAMAGE:
 		on_damage(r, up, ev->u.damage.from, ev->u.damage.to);
+		break;
+	default:
+		up->verdict = RAFT_DROPPED;
 		break;
 	}
 }

@@ -145,7 +145,7 @@ static enum vs_err begin_cluster(struct replica *r)
 				      .gid = r->config.gid,
 				      .failed = fail,
 				      .kick = kick,
-				      .renew = r->config.renew ? renew : NULL,
+				      .renew = renew,
 				      .arg = r};
 	enum vs_err err = cluster_open(r->config.cluster, &owner, &r->cluster);
 

@@ -39,7 +39,7 @@ struct replica_config {
 	/*
 	 * A whole copy of the others' state is complete beside the store: close
 	 * everything and start again; store_open puts it in place.  Only tells somebody
-	 * to do that.  NULL: a node that is too far behind stays so.
+	 * to do that.  A cluster needs it.
 	 */
 	void (*renew)(void *arg);
 };

@@ -327,7 +327,6 @@ static enum vs_err fill_table(struct opening *o)
 static enum vs_err enter(struct opening *o, uint64_t id, uint32_t off)
 {
 	struct segment *s;
-	enum vs_err err;
 
 	mutex_lock(&o->l->mutex);
 	s = segment_find(o->l, id);
@@ -335,12 +334,10 @@ static enum vs_err enter(struct opening *o, uint64_t id, uint32_t off)
 	if (!s || s->info.kind != LOG_KIND_LOG || s->info.id < o->pos->segment)
 		return damaged(o, id, s ? s->info.slot : UINT32_MAX, 0, VS_ERR_CORRUPT_SEGMENT,
 			       "the log goes on in a segment that is missing");
-	if (off < RECORD_BLOCK || off % 8 || off > s->bytes)
+	if (off < RECORD_BLOCK || off % 8 || off > s->bytes - RECORD_BLOCK)
 		return damaged(o, id, s->info.slot, off, VS_ERR_CORRUPT_SEGMENT,
 			       "the checkpoint's position is not in its segment");
-	err = pin(o, s);
-	if (err)
-		return err;
+	vs_assert(s->file && !pin(o, s)); /* it is open since its header was read */
 	if (o->at)
 		unpin(o, o->at);
 	o->at = s;
@@ -386,9 +383,8 @@ static enum vs_err check_end(struct opening *o, bool damage)
 
 	b.vouched = damage || o->synced > b.place;
 	for (id = first; !err && (!b.vouched || b.all) && more;) {
-		err = id == first ? VS_OK : enter(o, id, RECORD_BLOCK);
-		if (!err)
-			err = log_scan_behind(&o->scan, id != first, &b);
+		vs_assert(id == first || !enter(o, id, RECORD_BLOCK));
+		err = log_scan_behind(&o->scan, id != first, &b);
 		more = false;
 		mutex_lock(&o->l->mutex);
 		for (uint32_t i = 0; i < o->l->table_count && !more; i++) {
@@ -475,7 +471,7 @@ static void take(struct opening *o, const struct log_record *rec)
 	mutex_unlock(&o->l->mutex);
 }
 
-/* The segment just entered is the active one now. */
+/* The segment that is being read is the active one. */
 static void activate(struct opening *o)
 {
 	mutex_lock(&o->l->mutex);
@@ -493,9 +489,8 @@ static enum vs_err replay(struct opening *o)
 	enum vs_err err = start_pass(o);
 	struct record r;
 
-	if (!err)
-		activate(o);
 	while (!err) {
+		activate(o);
 		before = o->scan;
 		err = here(o) == o->measured ? VS_ERR_END : log_scan_next(&o->scan, &r, &rec);
 		if (!err && r.type != LOG_ROLL && here(o) > o->synced && r.index > o->synced_index)
@@ -510,13 +505,8 @@ static enum vs_err replay(struct opening *o)
 		if (err)
 			break;
 		take(o, &rec);
-		if (r.type != LOG_ROLL) {
-			err = o->each(o->arg, &rec);
-			continue;
-		}
-		err = enter(o, get_le64(rec.meta.p), RECORD_BLOCK);
-		if (!err)
-			activate(o);
+		err = r.type == LOG_ROLL ? enter(o, get_le64(rec.meta.p), RECORD_BLOCK)
+					 : o->each(o->arg, &rec);
 	}
 	if (err == VS_ERR_IO_READ)
 		return damaged(o, o->at->info.id, o->at->info.slot, o->scan.off, err,

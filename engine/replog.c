@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #define TABLE_FIRST 1024u
+#define VOTES_BYTES (16u * RECORD_BLOCK) /* entries leave it for votes and starts (P7) */
 
 _Static_assert(LOG_RECORD_HEADER >= REPLOG_HEADER, "a payload is read over a record's header");
 
@@ -80,7 +81,7 @@ void replog_keep(struct store *s, uint64_t index)
 {
 	mutex_lock(&s->replog->mutex);
 	if (index != s->replog->keep)
-		atomic_store(&s->relief_freed, 0); /* more segments may be cleaned now */
+		atomic_fetch_add(&s->releases, 1);
 	s->replog->keep = index;
 	mutex_unlock(&s->replog->mutex);
 }
@@ -170,10 +171,7 @@ enum vs_err replog_read(struct store *s, uint64_t index, void *buf, uint32_t cap
 	put_le32(p + 12, slot.type == LOG_TXN ? 0 : slot.type);
 	err = replog_decode(bytes_of(buf, *len), (uint8_t)slot.type, index, slot.term, &e);
 	/* a read that went astray may bring another sound record of this length */
-	if (!err && header_crc == slot.crc)
-		return VS_OK;
-	/* its segment may have been used again since the look at the table */
-	return replog_find(s->replog, index, &slot) ? VS_ERR_CORRUPT_RECORD : VS_ERR_NOENT;
+	return err || header_crc != slot.crc ? VS_ERR_CORRUPT_RECORD : VS_OK;
 }
 
 /* --- writing --- */
@@ -360,6 +358,6 @@ enum vs_err replog_room(struct store *s, uint64_t bytes, uint32_t entries, bool 
 	while (!err && !log_reserve_stays(s->log, all))
 		err = store_relieve(s);
 	if (!err || (err == VS_ERR_NOSPC && (use_reserve || !store_winnable(s))))
-		err = log_room_for(s->log, all);
+		err = log_room_for(s->log, all + VOTES_BYTES);
 	return store_judge(s, err);
 }

@@ -197,7 +197,7 @@ enum vs_err replog_recover(struct store *s, const struct log_config *config,
 		lose(r, report);
 	/* entries ordered by a store of its own: their term is over, and nobody voted in the next
 	 */
-	if (!sb->member && report->last_term >= r->state.hard.term && report->last_term)
+	if (!sb->member && report->last_term >= r->state.hard.term)
 		r->state.hard = (struct replog_hard){.term = report->last_term + 1,
 						     .era = r->state.hard.era};
 	mutex_unlock(&r->mutex);

@@ -106,7 +106,7 @@ enum vs_err store_relieve(struct store *s)
 	enum vs_err err;
 
 	rwlock_rdlock(&s->lock);
-	freed = s->freed_bytes + 1;
+	freed = s->freed_bytes + atomic_load(&s->releases) + 1;
 	rwlock_unlock(&s->lock);
 	if (atomic_load(&s->relief_freed) == freed)
 		return VS_ERR_NOSPC;
@@ -673,6 +673,7 @@ void store_unpin(struct store *s, struct store_pin *p)
 	tree_unpin(s->tree, p->pin);
 	vs_assert(s->pins > 0);
 	s->pins--;
+	atomic_fetch_add(&s->releases, 1);
 	rwlock_unlock(&s->lock);
 	free(p);
 }

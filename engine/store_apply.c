@@ -292,12 +292,14 @@ static void count_chunk(struct store *s, struct bytes key, int d) REQUIRES(s->lo
 {
 	struct chunk_record c;
 	struct bytes v;
+	int64_t bytes;
 
 	if (((const uint8_t *)key.p)[0] != KEY_CHUNK || !present(s, key, &v) || chunk_decode(v, &c))
 		return;
+	bytes = d < 0 ? -(int64_t)c.len : c.len;
 	s->counters.chunks += (uint64_t)d;
-	s->counters.live_bytes += (uint64_t)d * c.len;
-	log_segment_live(s->log, c.place.segment, d * (int64_t)c.len, d);
+	s->counters.live_bytes += (uint64_t)bytes;
+	log_segment_live(s->log, c.place.segment, bytes, d);
 }
 
 void store_load(struct store *s, struct bytes key, struct bytes value)

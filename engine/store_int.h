@@ -74,7 +74,8 @@ struct store {
 	uint64_t ckpt_done GUARDED_BY(ckpt_mutex); /* how many finished */
 	struct superblock super_now; /* last durable one; owner of the ckpt flag only */
 	_Atomic uint64_t ckpt_index, ckpt_generation, ckpt_ns, ckpt_at_ns;
-	_Atomic uint64_t relief_freed; /* freed_bytes at the last vain relief, + 1 */
+	_Atomic uint64_t releases;     /* how often a pin or the kept log let go of something */
+	_Atomic uint64_t relief_freed; /* freed_bytes + releases at the last vain relief, + 1 */
 
 	struct mutex id_mutex;
 	uint64_t id_next GUARDED_BY(id_mutex), id_end GUARDED_BY(id_mutex);

@@ -53,6 +53,7 @@ static struct store *store_new(const struct store_config *config)
 	s->env = config->env;
 	s->cache_bytes = config->cache_bytes ? config->cache_bytes : STORE_CACHE_DEFAULT;
 	s->started_ns = config->env->ops->now_mono_ns(config->env);
+	atomic_init(&s->ckpt_at_ns, s->started_ns);
 	s->read_only = config->read_only;
 	rwlock_init(&s->lock);
 	mutex_init(&s->ckpt_mutex);
@@ -392,7 +393,7 @@ static void explain(struct store_report *report, enum vs_err err)
 static enum vs_err recover(struct store *s, const struct store_config *config,
 			   struct store_report *report)
 {
-	struct superblock sb;
+	struct superblock sb = {.member = false};
 	uint32_t valid;
 	enum vs_err err = s->env->ops->sync_reread(s->super);
 
@@ -401,6 +402,9 @@ static enum vs_err recover(struct store *s, const struct store_config *config,
 		err = s->env->ops->dir_sync(s->env, "");
 	if (!err)
 		err = superblock_read(s->env, s->super, &sb, &valid);
+	/* the newer generation is lost, and this one is from half-way through building */
+	if (!err && !s->building && !(sb.applied_index | sb.member | sb.clean))
+		err = VS_ERR_CORRUPT_SUPER;
 	if (!err && (config->member || sb.member))
 		err = replog_new(s, config->member);
 	if (err)
@@ -466,6 +470,9 @@ static enum vs_err begin_term(struct store *s)
 	s->term++;
 	a.term = s->term;
 	err = store_order(s, &a, &index, &place);
+	/* the last life used up the reserve, and ended before a checkpoint gave it back (P7) */
+	if (err == VS_ERR_NOSPC && !(err = store_checkpoint(s, NULL)))
+		err = store_order(s, &a, &index, &place);
 	if (err)
 		return err;
 	rwlock_wrlock(&s->lock);

@@ -110,16 +110,8 @@ static enum vs_err scrub_chunk(struct scrub *c, uint64_t index, uint32_t off, ui
 {
 	uint8_t v[CHUNK_VALUE_MAX];
 	struct chunk_record rec = {.len = 0};
-	struct key k;
-	size_t len;
-	enum vs_err err;
+	enum vs_err err = store_chunk_get(c->s, index, off, v, &rec);
 
-	key_chunk(&k, index, off);
-	err = store_get(c->s, &k, v, sizeof v, &len);
-	if (!err)
-		err = chunk_decode(bytes_of(v, len), &rec);
-	if (err == VS_ERR_NOENT)
-		return VS_OK;
 	if (!err) {
 		c->r.chunks++;
 		c->r.bytes += rec.len;

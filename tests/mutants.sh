@@ -20,10 +20,11 @@ seeds=${SEEDS:-60}
 engine='sim/test_fs_sim unit/test_store unit/test_log unit/test_record unit/test_superblock
 	unit/test_tree crash/test_fail_io crash/test_flip unit/test_log_crash crash/test_random
 	crash/test_full_disk crash/test_crash_enum'
+store='sim/test_store_member sim/test_store_recover sim/test_store_clean'
 consensus='unit/test_raft_parts sim/test_raft_faults sim/test_raft_faults_more
-	sim/test_raft_faults_disk sim/test_raft_sim sim/test_raft_exhaust'
+	sim/test_raft_faults_disk sim/test_raft_edges sim/test_raft_sim sim/test_raft_exhaust'
 fs='sim/test_fs_sim unit/test_fs_names unit/test_fs_data unit/test_fs_mount'
-group='sim/test_fs_scenario sim/test_node sim/test_fs_group'
+group='sim/test_fs_scenario sim/test_node sim/test_node_room sim/test_fs_group'
 posix='unit/test_env_posix crash/test_mount_plug'
 
 # Copy the sources with all mutations to $dir/src; prints "NAME FILE" for each.
@@ -83,7 +84,7 @@ build()
 	END
 	# shellcheck disable=SC2046,SC2086
 	make -C "$dir/src" -j"$(nproc)" CFLAGS="-w -include $dir/mutant.h" \
-		programs $(printf 'build/release/tests/%s\n' $engine $consensus $fs $group $posix ${TESTS:-} |
+		programs $(printf 'build/release/tests/%s\n' $engine $store $consensus $fs $group $posix ${TESTS:-} |
 			sort -u) >"$dir/build.log" 2>&1 ||
 		{ tail -n 20 "$dir/build.log"; return 1; }
 }
@@ -116,6 +117,7 @@ while read -r name file; do
 	[ $# = 0 ] || [[ " $* " == *" $name "* ]] || continue
 	case $file:$name in
 	*:group-*) tests=$group ;;
+	*:edge-*) tests=$store ;;
 	engine/base/env_posix.c:*) tests=$posix ;;
 	engine/*) tests=$engine ;;
 	consensus/*) tests=$consensus ;;

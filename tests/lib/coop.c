@@ -566,6 +566,11 @@ int __wrap_clock_gettime(clockid_t id, struct timespec *t)
 	return 0;
 }
 
+void coop_sleep(uint32_t seconds)
+{
+	(void)wait_for(&now_ns, now_ns + seconds * UINT64_C(1000000000));
+}
+
 int __wrap_usleep(useconds_t us)
 {
 	(void)wait_for(&now_ns, now_ns + (uint64_t)us * 1000);

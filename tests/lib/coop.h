@@ -31,6 +31,7 @@ void coop_begin(uint64_t seed, uint32_t calm);
 
 /* Virtual time; it begins at 1 s. */
 uint64_t coop_now_ns(void);
+void coop_sleep(uint32_t seconds);
 
 /*
  * Threads belong to a group, 1 to 7, or to none (0), as who made them.  Join one;

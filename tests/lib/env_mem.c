@@ -236,22 +236,6 @@ static enum vs_err mem_pread(struct env_file *f, void *buf, size_t len, uint64_t
 	return err_of(v, VS_ERR_IO_READ);
 }
 
-/* One write as the device does it: as asked, nowhere, or somewhere else. */
-static void put(struct disk_file *f, const uint8_t *buf, size_t len, uint64_t off)
-{
-	uint64_t end = off + len;
-
-	if (f->lose || f->misdirect) {
-		if (f->misdirect && (f->delta >= 0 || off >= (uint64_t)-f->delta))
-			disk_write(f, buf, len, off + (uint64_t)f->delta);
-		f->lose = f->misdirect = false;
-		if (end > f->size)
-			disk_allocate(f, off, len);
-		return;
-	}
-	disk_write(f, buf, len, off);
-}
-
 static enum vs_err write_locked(struct env_file *f, const uint8_t *buf, size_t len, uint64_t off)
 {
 	struct env_mem *m = f->m;
@@ -265,7 +249,7 @@ static enum vs_err write_locked(struct env_file *f, const uint8_t *buf, size_t l
 	len = fitting(m, f->file, off, n);
 	if (v == GO && len < n)
 		v = FAIL_SPACE;
-	put(f->file, buf, len, off);
+	disk_put(f->file, buf, len, off);
 	if (v == GO) {
 		f->file->stats.writes++;
 		f->file->stats.bytes_written += len;

@@ -32,7 +32,7 @@
 
 #define ENV_MEM_BLOCK 4096u
 #define ENV_MEM_SECTOR 512u
-#define ENV_MEM_NAME_MAX 63u
+#define ENV_MEM_NAME_MAX 79u
 
 struct env_mem;
 

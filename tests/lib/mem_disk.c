@@ -165,6 +165,21 @@ void disk_allocate(struct disk_file *f, uint64_t off, uint64_t len)
 	}
 }
 
+void disk_put(struct disk_file *f, const uint8_t *buf, size_t len, uint64_t off)
+{
+	uint64_t end = off + len;
+
+	if (f->lose || f->misdirect) {
+		if (f->misdirect && (f->delta >= 0 || off >= (uint64_t)-f->delta))
+			disk_write(f, buf, len, off + (uint64_t)f->delta);
+		f->lose = f->misdirect = false;
+		if (end > f->size)
+			disk_allocate(f, off, len);
+		return;
+	}
+	disk_write(f, buf, len, off);
+}
+
 static void all_clean(struct disk_file *f)
 {
 	dirty_drop_from(f, 0);

@@ -93,6 +93,9 @@ void disk_truncate(struct disk_file *f, uint64_t size);
 void disk_allocate(struct disk_file *f, uint64_t off, uint64_t len);
 void disk_sync(struct disk_file *f);
 
+/* One write as the device does it: as asked, nowhere, or somewhere else. */
+void disk_put(struct disk_file *f, const uint8_t *buf, size_t len, uint64_t off);
+
 /* After a sync: the live image becomes what is on disk, also where a sync had failed. */
 void disk_reread(struct disk_file *f);
 

@@ -165,7 +165,7 @@ static void fill_again_and_again(uint64_t seed)
 			env_mem_set_capacity(mesh_disk(g.m, id), 32 * MIB);
 	env_mem_set_sync_hook(mesh_disk(g.m, 1 + seed % 3), slow_sync, NULL);
 	for (uint32_t round = 0; round < 4; round++) {
-		usleep(2000000); /* the nodes tell each other */
+		coop_sleep(2); /* the nodes tell each other */
 		for (uintptr_t i = 0; i < 12; i++)
 			vs_assert(!pthread_create(&thread[i], NULL, put_until_full,
 						  (void *)(1 + i % 3)));
@@ -197,10 +197,10 @@ static void put_mib(uint32_t id, uint64_t mib)
 /* Nodes 1 and 2 give up the log that node 3 lacks. */
 static void drop_log(void)
 {
-	usleep(3000000);
+	coop_sleep(3);
 	for (uint32_t id = 1; id <= 2; id++)
 		OK(store_checkpoint(store_of(id), NULL));
-	usleep(2000000);
+	coop_sleep(2);
 }
 
 /* Node 3 is connected, until so many bytes of a copy were sent. */
@@ -270,7 +270,7 @@ static void F70_copy_of_an_earlier_state_begins_anew(void **state)
 	drop_log();
 	refer(1, 0, 10, -1);
 	OK(store_checkpoint(store_of(1), NULL));
-	usleep(2000000);
+	coop_sleep(2);
 	let_copy(5 * MIB);
 	mesh_cut(g.m, 1, true);
 	end_copy();
@@ -299,14 +299,14 @@ static void F70_needless_remains_are_removed(void **state)
 	begin(1);
 	mesh_cut(g.m, 3, true);
 	put_mib(1, 6);
-	usleep(3000000);
+	coop_sleep(3);
 	OK(store_checkpoint(store_of(1), NULL));
-	usleep(2000000);
+	coop_sleep(2);
 	let_copy(4 * MIB);
 	mesh_cut(g.m, 1, true);
 	has_all(3);
 	assert_true(incoming_bytes() > 3 * MIB);
-	usleep(15000000);
+	coop_sleep(15);
 	assert_int_equal(incoming_bytes(), 0);
 	mesh_free(g.m);
 }

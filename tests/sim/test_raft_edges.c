@@ -234,6 +234,9 @@ static void F44_messages_that_make_no_sense(void **state)
 	leader();
 	solo_ack(3, 2);
 	assert_int_equal(solo.up.verdict, RAFT_DROPPED);
+	OK(MSG(.type = MESSAGE_TIMEOUT_NOW, .from = 2, .term = 5));
+	assert_int_equal(solo_change(false, 2, MEMBER_VOTER),
+			 RAFT_REFUSED); /* it leads, and that is so */
 }
 
 static void stops(enum vs_err err, enum raft_evidence_type why)
@@ -308,6 +311,8 @@ static void answers_about_another_snapshot(void **state)
 		       .ctx = 1 + (wrong == 2), .commit = wrong == 3 ? 8 : 4));
 	}
 	assert_int_equal(raft_peer(solo.r, 3)->match, 4);
+	OK(EVENT(.type = RAFT_SNAPSHOT_ABORTED, .u.aborted.target = 3));
+	assert_int_equal(raft_peer(solo.r, 3)->next, 5);
 }
 
 static void F40_removed_leader_names_an_heir(void **state)
@@ -334,7 +339,10 @@ static void F73_nothing_comes_between_an_install(void **state)
 
 	(void)state;
 	follower(2);
+	stored(2);
 	snap = solo_offer(2);
+	OK(EVENT(.type = RAFT_SNAPSHOT_STORED, .u.stored = {.index = 4, .term = 2, .id = 98}));
+	assert_false(solo.up.install);
 	stored(3);
 	assert_false(solo.up.install);
 	stored(2);

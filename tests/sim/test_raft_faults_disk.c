@@ -557,6 +557,12 @@ static void F72_lagging_peer_does_not_pin_the_log(void **state)
 	ev = (struct raft_event){.type = RAFT_SNAPSHOT_ABORTED};
 	ev.u.aborted.target = 3;
 	assert_int_equal(solo_step(&ev), VS_OK);
+	assert_int_equal(solo_msg((struct raft_msg){.type = MESSAGE_APPEND_RESP,
+						    .from = 3,
+						    .term = 2,
+						    .flags = MESSAGE_REJECT,
+						    .index = sent_to(MESSAGE_APPEND, 3)->index}),
+			 VS_OK);
 	assert_int_equal(sent_to(MESSAGE_SNAPSHOT, 3)->offset, 0);
 }
 

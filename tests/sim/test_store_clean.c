@@ -1,4 +1,6 @@
 /* test_store_clean: cleaning and checkpoints beside each other, at their limits, and failing. */
+#include "engine/tree_int.h"
+#include "tests/lib/alloc_fail.h"
 #include "tests/lib/coop.h"
 #include "tests/sim/shelf.h"
 
@@ -251,7 +253,7 @@ static void segment_table_on_a_full_disk(void **state)
 	shelf_free(f);
 }
 
-/* Even the reserve is used up: a checkpoint needs no record, and frees segments (P7). */
+/* Even the reserve is used up: a start takes a checkpoint, which needs no record (P7). */
 static void checkpoint_without_room_in_the_log(void **state)
 {
 	struct log_append a = {.type = LOG_NOOP, .term = 1};
@@ -266,8 +268,9 @@ static void checkpoint_without_room_in_the_log(void **state)
 	while (!store_order(f->s, &a, &index, &place))
 		f->s->applied = index;
 	rwlock_unlock(&f->s->lock);
-	shelf_close(f);
-	shelf_check(f);
+	OK(store_sync(f->s, index));
+	shelf_crash(f);
+	shelf_sweep(f, ENV_MEM_SYNC, shelf_open);
 	shelf_free(f);
 }
 
@@ -299,6 +302,113 @@ static void thousands_of_segments(void **state)
 	shelf_free(f);
 }
 
+/* Sound pages, but of another level or a later time than what refers to them. */
+static void pages_out_of_place(void **state)
+{
+	struct shelf *f = shelf_new(false);
+	struct store_pin *pin;
+	uint64_t good, bad;
+
+	(void)state;
+	shelf_put(f, 1, 100);
+	OK(store_pin(f->s, true, &pin));
+	for (uint32_t i = 0; i < 2; i++) {
+		struct tree_pin wrong = *pin->pin;
+
+		wrong.root.height += i;
+		wrong.gen -= !i;
+		OK(tree_verify(f->s->tree, &wrong, NULL, NULL, &good, &bad));
+		assert_true(good == 0 && bad == 1);
+	}
+	store_unpin(f->s, pin);
+	shelf_free(f);
+}
+
+/* --- between two steps of a move --- */
+
+static struct shelf *interrupted;
+
+/* The second allocation of a step comes between the choice of a segment and its reading. */
+static bool drop_everything(void)
+{
+	if (++alloc_fail_count == 2) {
+		shelf_drop(interrupted, 0, 0, 1);
+		OK(store_checkpoint(interrupted->s, NULL));
+	}
+	return false;
+}
+
+static void the_chosen_segment_is_freed_meanwhile(void **state)
+{
+	struct shelf *f = interrupted = shelf_new(false);
+	uint64_t cleaned = 0, moved = 0;
+
+	(void)state;
+	shelf_put(f, 4, SHELF_CHUNK);
+	shelf_drop(f, 0, 1, 3);
+	OK(store_checkpoint(f->s, NULL));
+	alloc_fail_count = 0;
+	alloc_fail_ask = drop_everything;
+	OK(store_clean_step(f->s, true, &cleaned, &moved));
+	alloc_fail_ask = NULL;
+	assert_true(cleaned == 1 && moved == 0);
+	shelf_free(f);
+}
+
+static bool pass(void *arg, struct bytes key, struct bytes value)
+{
+	(void)arg;
+	(void)key;
+	(void)value;
+	return true;
+}
+
+static struct log_place damaged;
+
+/* Meanwhile somebody else mends the chunk, and its record leaves the cache. */
+static enum vs_err slow_fetch(void *arg, uint64_t index, uint32_t data_off, void *buf, uint32_t len)
+{
+	struct shelf *f = arg;
+	enum vs_err err;
+	struct key k;
+
+	store_set_fetch(f->s, shelf_fetch, f);
+	err = store_chunk_mend(f->s, index, data_off, damaged);
+	if (!err)
+		err = store_checkpoint(f->s, NULL);
+	key_u64(&k, KEY_KV, 20);
+	if (!err)
+		err = store_scan(f->s, NULL, &(struct key){.len = 0}, &k, pass, NULL);
+	return err ? err : shelf_fetch(f, index, data_off, buf, len);
+}
+
+static enum vs_err mend_slowly(struct shelf *f)
+{
+	enum vs_err err = shelf_open(f);
+
+	if (err)
+		return err;
+	store_set_fetch(f->s, slow_fetch, f);
+	return store_chunk_mend(f->s, f->chunk[0].index, 0, damaged);
+}
+
+static void mending_fails_anywhere(void **state)
+{
+	struct shelf *f = shelf_new(false);
+	struct key k;
+
+	(void)state;
+	shelf_put(f, 1, 100);
+	damaged = shelf_place(f, 0);
+	for (uint64_t i = 0; i < 1200; i++) {
+		key_u64(&k, KEY_KV, i);
+		OK(shelf_set(f, &k, 4000));
+	}
+	shelf_close(f);
+	shelf_sweep(f, SHELF_ALL, mend_slowly);
+	shelf_free(f);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -313,6 +423,9 @@ int main(void)
 		cmocka_unit_test(segment_table_on_a_full_disk),
 		cmocka_unit_test(checkpoint_without_room_in_the_log),
 		cmocka_unit_test(thousands_of_segments),
+		cmocka_unit_test(pages_out_of_place),
+		cmocka_unit_test(the_chosen_segment_is_freed_meanwhile),
+		cmocka_unit_test(mending_fails_anywhere),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

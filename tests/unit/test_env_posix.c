@@ -1,6 +1,7 @@
 /* test_env_posix: the environment on a real directory. */
 #include "engine/base/env_posix.h"
 
+#include <errno.h>
 #include <limits.h>
 #include <setjmp.h>
 #include <stdarg.h>
@@ -94,6 +95,40 @@ static void pwritev_writes_more_than_iov_max(void **state)
 	assert_int_equal(e->ops->pwritev(f, iov, 0, 0), VS_OK);
 	assert_int_equal(e->ops->sync(f), VS_OK);
 	e->ops->close(f);
+}
+
+/* The linker sends the system calls here; every second one is interrupted, the others are short. */
+static unsigned short_calls; /* 0: they are left alone */
+ssize_t __real_pread64(int fd, void *buf, size_t len, off_t off);
+ssize_t __real_pwritev64(int fd, const struct iovec *iov, int n, off_t off);
+ssize_t __wrap_pread64(int fd, void *buf, size_t len, off_t off);
+ssize_t __wrap_pwritev64(int fd, const struct iovec *iov, int n, off_t off);
+
+ssize_t __wrap_pread64(int fd, void *buf, size_t len, off_t off)
+{
+	if (!short_calls)
+		return __real_pread64(fd, buf, len, off);
+	errno = EINTR;
+	return ++short_calls % 2 ? -1 : __real_pread64(fd, buf, (len + 1) / 2, off);
+}
+
+ssize_t __wrap_pwritev64(int fd, const struct iovec *iov, int n, off_t off)
+{
+	struct iovec part[2] = {iov[0], iov[n > 1]};
+
+	if (!short_calls)
+		return __real_pwritev64(fd, iov, n, off);
+	part[1].iov_len /= 2;
+	errno = EINTR;
+	return ++short_calls % 2 ? -1 : __real_pwritev64(fd, part, n > 1 ? 2 : 1, off);
+}
+
+static void F55_short_reads_and_writes(void **state)
+{
+	short_calls = 1;
+	pwritev_writes_more_than_iov_max(state);
+	assert_true(short_calls > 3000);
+	short_calls = 0;
 }
 
 static void allocate_keeps_data_and_extends(void **state)
@@ -205,6 +240,7 @@ int main(void)
 		T(open_modes),
 		T(pwritev_writes_more_than_iov_max),
 		T(allocate_keeps_data_and_extends),
+		T(F55_short_reads_and_writes),
 		T(names),
 		T(lock_excludes_a_second_env),
 		T(open_of_the_directory),
