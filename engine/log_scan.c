@@ -106,6 +106,7 @@ static enum vs_err try_at(struct log_scan *s, uint32_t off, struct record *r,
 	err = fetch(s, off, head, &p);
 	if (err)
 		return err;
+	vs_assert(p); /* it fits the segment */
 	if (!record_body_ok(r, p + LOG_RECORD_HEADER))
 		return VS_ERR_END;
 	*out = (struct log_record){
@@ -216,6 +217,7 @@ enum vs_err log_scan_behind(struct log_scan *s, bool probe, struct log_behind *b
 		err = fetch(s, off, len, &p);
 		if (err)
 			return err;
+		vs_assert(p);
 		if (!own_records(s, p, len, b) && probe)
 			return VS_OK;
 		probe = false;

@@ -50,6 +50,9 @@ static const struct fault group_faults[] = {
 	{"rot", WEATHER_ROT},
 	{"gone", WEATHER_GONE},
 	{"admin", WEATHER_ADMIN},
+	{"break", WEATHER_BREAK},
+	{"memory", WEATHER_MEMORY},
+	{"ruin", WEATHER_RUIN},
 	{"all", WEATHER_FAULTS},
 	{"none", 0},
 	{NULL, 0},
@@ -66,7 +69,7 @@ static const char usage[] =
 	"  --faults LIST  those allowed, with commas, all or none (all), or their sum\n"
 	"                 one node: kill power read garble write sync space memory rot hang\n"
 	"                 a group: kill power together cut parts loss pause clock slow\n"
-	"                 fail full read rot gone admin\n"
+	"                 fail full read rot gone admin break memory ruin\n"
 	"  --only LIST    only these operations, as a failing run prints them\n"
 	"  --trace        print every operation\n"
 	"  --keep         do not make a failing run shorter\n";
