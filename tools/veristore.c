@@ -6,6 +6,7 @@
 #include "tools/daemon.h"
 #include "tools/version.h"
 
+#include <malloc.h>
 #include <stdio.h>
 
 static void print_help(void)
@@ -68,6 +69,10 @@ int main(int argc, char **argv)
 		puts("veristore " VS_VERSION);
 		return DAEMON_OK;
 	}
+#ifdef M_ARENA_MAX
+	/* each of glibc's arenas, eight a processor, keeps the most that it ever held (P8) */
+	mallopt(M_ARENA_MAX, 2);
+#endif
 	/* a node may have to wait for the others before its mount answers */
 	background_start(config.foreground, config.cluster.node ? NULL : config.mountpoint);
 	return (int)daemon_run(&config);
