@@ -143,6 +143,9 @@ static void test_again(void **state)
 	place = place_in(m); /* thinks better of it */
 	assert_non_null(place);
 	assert_false(install_pending(env_mem_env(m)));
+	/* the old store's names are none of the place, its room is */
+	assert_int_equal(place->ops->rename(place, "tree", "bush"), VS_ERR_NOENT);
+	assert_int_equal(place->ops->space(place, &(struct env_space){0}), VS_OK);
 	install_close(place);
 	assert_int_equal(store_space(s, &after), VS_OK);
 	assert_int_equal(before.avail_bytes, after.avail_bytes);

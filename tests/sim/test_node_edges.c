@@ -613,6 +613,20 @@ static void F41_identity_is_whole_or_not_there(void **state)
 	}
 }
 
+static void F59_leader_finds_damage_while_proposals_wait(void **state)
+{
+	(void)state;
+	begin();
+	flood(2, 0); /* the second waits for the write of the first */
+	mutex_lock(&node(1)->mutex);
+	node_damage(node(1), node(1)->applied);
+	node_settle(node(1), false);
+	mutex_unlock(&node(1)->mutex);
+	expect(2, 2);
+	assert_null(node(1)->queue);
+	end();
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -639,6 +653,7 @@ int main(void)
 		cmocka_unit_test(pieces_that_are_of_no_use),
 		cmocka_unit_test(F56_copy_that_would_not_fit_anyhow),
 		cmocka_unit_test(F41_identity_is_whole_or_not_there),
+		cmocka_unit_test(F59_leader_finds_damage_while_proposals_wait),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -422,6 +422,16 @@ static void repair_meets_compaction_and_truncation(void **state)
 	assert_true(!solo.r->repair_to && solo.r->hole_from == 4 && solo.r->hole_to == 5);
 }
 
+static void F20_completion_that_names_another_entry(void **state)
+{
+	(void)state;
+	follower(0);
+	OK(solo_append(2, 4, 0, 0, terms, 1, 0));
+	OK(EVENT(.type = RAFT_DURABLE,
+		 .u.durable = {.seq = solo.r->write_seq, .last_index = 1, .last_term = 2}));
+	assert_int_equal(solo.r->durable, 0);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -442,6 +452,7 @@ int main(void)
 		cmocka_unit_test(F69_applied_while_the_snapshot_came),
 		cmocka_unit_test(snapshot_covers_a_part_of_the_hole),
 		cmocka_unit_test(repair_meets_compaction_and_truncation),
+		cmocka_unit_test(F20_completion_that_names_another_entry),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, close_solo);

@@ -206,7 +206,10 @@ static void cleaning_fails_anywhere(void **state)
 	(void)state;
 	shelf_put(f, 16, SHELF_CHUNK);
 	shelf_drop(f, 0, 2, 3);
-	shelf_close(f);
+	shelf_put(f, 21, SHELF_CHUNK); /* more than are kept for use again */
+	OK(store_checkpoint(f->s, NULL));
+	shelf_drop(f, 16, 0, 1);
+	shelf_crash(f);
 	shelf_sweep(f, SHELF_ALL, clean_all);
 	shelf_free(f);
 }

@@ -616,6 +616,22 @@ static void records_in_the_last_block(void **state)
 	shelf_free(f);
 }
 
+/* E22: the log never goes on in a segment with a lower id. */
+static void a_spare_that_the_log_has_passed(void **state)
+{
+	struct shelf *f = shelf_new(false);
+	struct log *second;
+	uint8_t id[8];
+
+	(void)state;
+	assert_int_equal(log_create(&f->s->log->config, &second), VS_ERR_EXIST);
+	put_le64(id, 3);
+	OK(shelf_open(with_record(f, (struct record){.type = LOG_ROLL}, bytes_of(id, 8))));
+	shelf_put(f, 4, SHELF_CHUNK);
+	assert_true(shelf_place(f, 0).segment == 3 && shelf_place(f, 3).segment > 3);
+	shelf_free(f);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -640,6 +656,7 @@ int main(void)
 		cmocka_unit_test(building_fails_anywhere),
 		cmocka_unit_test(no_way_back_into_building),
 		cmocka_unit_test(records_in_the_last_block),
+		cmocka_unit_test(a_spare_that_the_log_has_passed),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
