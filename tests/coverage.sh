@@ -17,7 +17,7 @@ find build/coverage/obj -name '*.gcda' ! -path '*/tests/*' | sort | xargs gcov -
 			add("sum: critical", what, hit)
 	}
 	function add(name, what, hit) { names[name]; all[name, what]++; hits[name, what] += hit }
-	function share(name, what) { return all[name, what] ? 100 * hits[name, what] / all[name, what] : 100 }
+	function share(name, what) { return all[name, what] ? int(1000 * hits[name, what] / all[name, what]) / 10 : 100 }
 	/^ *-: *0:Source:/ { file = $0; sub(/.*Source:/, "", file); next }
 	file !~ /\.c$/ { next }
 	/^ *[-#=0-9*]+: *[0-9]+:/ {

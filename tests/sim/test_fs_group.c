@@ -194,7 +194,8 @@ static void F29_F63_F64_F94_F95_F96_F97_weather(void **state)
 /* Seeds that failed once; tests/README.md says why. */
 static void found_before(void **state)
 {
-	static const uint64_t seeds[] = {58, 883, 2126, 3920, 6992};
+	static const uint64_t seeds[] = {58,   95,   112,  883,  2102, 2126, 3920, 5736,
+					 6242, 6488, 6992, 7566, 7689, 7945, 8635, 67167};
 
 	(void)state;
 	for (size_t i = 0; i < sizeof seeds / sizeof *seeds; i++) {

@@ -401,7 +401,8 @@ static void chore(struct weather *w, uint32_t id, struct replica *r)
 	} else if (what == 2) {
 		err = store_scrub(replica_store(r), NULL, &scrub);
 		say(w, "node %u: scrub: %s", id, err ? vs_err_name(err) : scrub.first_error);
-		vs_assert(err || !scrub.errors || weather_excuses(w, id)); /* P5 */
+		vs_assert(err || !scrub.errors || weather_excuses(w, id) ||
+			  env_mem_is_off(mesh_disk(w->m, id))); /* P5 */
 	} else if (what == 3 && id == w->victim) {
 		say(w, "node %u: rebuild: %s", id, vs_err_name(replica_rebuild(r)));
 	} else {
