@@ -72,7 +72,7 @@ static void say_bad(struct witness *c, const char *what, const char *why)
 
 /* --- writing; 0 or an errno --- */
 
-static int write_words(int fd, const uint64_t *buf, size_t count)
+static int write_words(struct member *m, int fd, const uint64_t *buf, size_t count)
 {
 	const char *p = (const char *)buf;
 	size_t left = count * sizeof *buf;
@@ -82,7 +82,7 @@ static int write_words(int fd, const uint64_t *buf, size_t count)
 		ssize_t n = write(fd, p, left);
 
 		/* to close it now would commit a part */
-		if (n < 0 && errno == ENOSPC) {
+		if (n < 0 && errno == ENOSPC && atomic_load(&m->c->full)) {
 			testfs_sleep_ms(PAUSE_MS);
 		} else if (n <= 0) {
 			err = n ? errno : ENOSPC;
@@ -110,7 +110,7 @@ static int put(struct member *m, const char *path, int flags, enum kind k, uint6
 		m->buf[i] = value;
 	atomic_fetch_add(&m->c->writing[m->node], 1);
 	fd = open(path, O_WRONLY | O_CREAT | O_CLOEXEC | flags, 0644);
-	err = finish(fd, write_words(fd, m->buf, count));
+	err = finish(fd, write_words(m, fd, m->buf, count));
 	atomic_fetch_add(&m->c->writing[m->node], 1);
 	return err;
 }
@@ -131,7 +131,7 @@ static int grow(struct member *m, const char *path, uint64_t value)
 
 	atomic_fetch_add(&m->c->writing[m->node], 1);
 	fd = open(path, O_WRONLY | O_APPEND | O_CLOEXEC);
-	err = write_words(fd, &value, 1);
+	err = write_words(m, fd, &value, 1);
 	err = finish(fd, err ? err : fsync(fd) ? errno : 0);
 	atomic_fetch_add(&m->c->writing[m->node], 1);
 	return err;
