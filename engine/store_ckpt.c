@@ -124,7 +124,7 @@ static void order_mark(struct store *s) REQUIRES(s->lock)
 /* Step 1; VS_ERR_RANGE when f->segs is too small (nothing is frozen). */
 static enum vs_err freeze(struct store *s, bool clean, struct frozen *f) REQUIRES(s->lock)
 {
-	if (!s->replog)
+	if (!s->replog && log_segments(s->log, NULL, 0) <= f->cap)
 		order_mark(s);
 	/* the mark may have rolled the log into its next segment */
 	f->count = log_segments(s->log, f->segs, f->cap);
