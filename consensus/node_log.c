@@ -62,7 +62,9 @@ static void tell_core(struct node *n, uint64_t checkpoint, uint64_t base) REQUIR
 	struct raft_event ev = {.type = RAFT_SNAPSHOT_TAKEN, .u.snapshot = &s};
 
 	if (c && checkpoint > n->checkpoint) {
-		vs_assert(raft_term_of(n->raft, checkpoint, &s.term));
+		bool known = raft_term_of(n->raft, checkpoint, &s.term);
+
+		vs_assert(known);
 		s.config_index = c->index;
 		s.members = c->m;
 		n->checkpoint = checkpoint;

@@ -160,12 +160,14 @@ static void on_seen(void *arg, const struct log_record *rec, bool happened)
 {
 	struct node *n = arg;
 	struct txn_reader r;
+	enum vs_err err;
 
 	/* the applying thread's own; all nodes compare their state at this place now */
 	n->at_mark |= rec->type == LOG_CHECKPOINT;
 	if (!happened || rec->type != LOG_TXN)
 		return;
-	vs_assert(!txn_reader_init(&r, rec->meta));
+	err = txn_reader_init(&r, rec->meta);
+	vs_assert(!err);
 	if (r.session - n->lane_base < NODE_LANES)
 		return;
 	mutex_lock(&n->seen_mutex);

@@ -327,6 +327,7 @@ static enum vs_err fill_table(struct opening *o)
 static enum vs_err enter(struct opening *o, uint64_t id, uint32_t off)
 {
 	struct segment *s;
+	enum vs_err err;
 
 	mutex_lock(&o->l->mutex);
 	s = segment_find(o->l, id);
@@ -337,7 +338,9 @@ static enum vs_err enter(struct opening *o, uint64_t id, uint32_t off)
 	if (off < RECORD_BLOCK || off % 8 || off > s->bytes - RECORD_BLOCK)
 		return damaged(o, id, s->info.slot, off, VS_ERR_CORRUPT_SEGMENT,
 			       "the checkpoint's position is not in its segment");
-	vs_assert(s->file && !pin(o, s)); /* it is open since its header was read */
+	vs_assert(s->file); /* it is open since its header was read */
+	err = pin(o, s);
+	vs_assert(!err);
 	if (o->at)
 		unpin(o, o->at);
 	o->at = s;
@@ -383,7 +386,9 @@ static enum vs_err check_end(struct opening *o, bool damage)
 
 	b.vouched = damage || o->synced > b.place;
 	for (id = first; !err && (!b.vouched || b.all) && more;) {
-		vs_assert(id == first || !enter(o, id, RECORD_BLOCK));
+		if (id != first)
+			err = enter(o, id, RECORD_BLOCK);
+		vs_assert(!err);
 		err = log_scan_behind(&o->scan, id != first, &b);
 		more = false;
 		mutex_lock(&o->l->mutex);

@@ -305,13 +305,12 @@ uint64_t store_winnable(struct store *s)
  * The segment with the least live data, if that is worth it: less than half
  * live, and either much garbage in all or space needed.  0: none.
  */
-static uint64_t choose(struct store *s, bool force, uint64_t *live)
+static uint64_t choose(struct store *s, bool force)
 {
 	uint32_t n;
 	struct log_segment *segs = store_segments(s, &n);
-	uint64_t best = 0, used = 0, alive = 0;
+	uint64_t best = 0, least = 0, used = 0, alive = 0;
 
-	*live = 0;
 	for (uint32_t i = 0; i < n; i++) {
 		const struct log_segment *g = &segs[i];
 
@@ -321,9 +320,9 @@ static uint64_t choose(struct store *s, bool force, uint64_t *live)
 		alive += g->live_bytes;
 		if (!g->live_count || !worth(g, force))
 			continue;
-		if (!best || g->live_bytes < *live) {
+		if (!best || g->live_bytes < least) {
 			best = g->id;
-			*live = g->live_bytes;
+			least = g->live_bytes;
 		}
 	}
 	free(segs);
@@ -335,10 +334,10 @@ static uint64_t choose(struct store *s, bool force, uint64_t *live)
 enum vs_err store_clean_step(struct store *s, bool force, uint64_t *cleaned, uint64_t *moved)
 {
 	enum vs_err err = VS_OK;
-	uint64_t live, id;
+	uint64_t id;
 
 	copying_begin(s);
-	while ((id = choose(s, force, &live))) {
+	while ((id = choose(s, force))) {
 		err = clean_segment(s, id, moved);
 		if (vs_err_class(err) != VS_CLASS_DAMAGE && err != VS_ERR_IO_READ)
 			break;

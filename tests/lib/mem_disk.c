@@ -590,7 +590,6 @@ void disk_collect(struct disk *d)
 	bool *seen = alloc_zeroed(d->file_count + 1, sizeof *seen);
 	size_t left = 0;
 
-	vs_assert(seen);
 	mark_names(&d->live, seen);
 	for (size_t i = 0; i < d->file_count; i++)
 		d->file[i]->gone = !seen[i] && !d->file[i]->opens;
