@@ -69,9 +69,14 @@ static bool __attribute__((format(printf, 1, 2))) cannot_start(const char *forma
 
 /* --- the store ---------------------------------------------------------------------- */
 
-/* Who holds data_dir: true and its process when a daemon answers there. */
+/*
+ * Who holds data_dir: true and its process when a daemon is there and stays.  A dying one
+ * still takes connections; only a living one refuses an empty request, or hangs.
+ */
 static bool holder_of(const char *data_dir, int *pid)
 {
+	static struct admin_frame answer;
+	enum vs_err err;
 	uint32_t uid;
 	int fd;
 
@@ -79,8 +84,11 @@ static bool holder_of(const char *data_dir, int *pid)
 		return false;
 	if (!admin_peer(fd, &uid, pid))
 		*pid = 0;
+	err = admin_send(fd, ADMIN_REQUEST, bytes_of("", 0), 1000);
+	if (!err)
+		err = admin_receive(fd, LOCK_WAIT_MS, NULL, &answer);
 	close(fd);
-	return true;
+	return err != VS_ERR_END;
 }
 
 static bool refuse_locked(const struct daemon *d, int pid)

@@ -36,6 +36,19 @@ vs_mount
 vs_unmount
 MNT=$old
 
+# one that is slow to die still takes connections, but does not answer them
+vs_mount
+pid=$(vs_pid)
+kill -STOP "$pid"
+vs_wait 10 grep -q '^State:.T' "/proc/$pid/status" || fail "the daemon does not stop"
+(sleep 1 && kill -KILL "$pid") &
+MNT=$T/mnt2
+vs_mount
+wait
+[ "$(cat "$MNT/f5")" = 5 ] || fail "f5 after a slow death"
+vs_unmount
+MNT=$old
+
 # through a link
 ln -s mnt "$T/link"
 timeout 60 veristore "$DATA" "$T/link" 2>"$T/start.err" || fail "link: $(cat "$T/start.err")"
