@@ -6,7 +6,7 @@
 #
 # Environment: VARIANT (release), TEST_SECONDS per program (900), JOBS (2).
 # Each test gets TMPDIR, a directory of its own, and VS_BIN, the directory of
-# the programs.  A daemon a test starts must have its pid in a file *.pid below
+# the programs.  A daemon a test starts must have its data directory below
 # TMPDIR: that is how a later run cleans up after one that was killed (on a disk of
 # tests/lib/plug.h it ends with its mount).  cmocka
 # tests count one by one, other programs as one each; exit 77 = skipped.
@@ -46,15 +46,14 @@ kill_tree()
 # Take down mounts and daemons below directory $1, then the directory.
 sweep()
 {
-	local f pid dir
-	find "$1" -xdev -name '*.pid' -type f 2>/dev/null | while read -r f; do
-		pid=$(head -n1 "$f" | tr -cd 0-9)
-		[ -n "$pid" ] || continue
+	local pid dir
+	# by their open files: a look into the directory could hang on a mount
+	find /proc/[0-9]*/fd -lname "$1/*" 2>/dev/null | cut -d/ -f3 | uniq | while read -r pid; do
 		case $(readlink "/proc/$pid/exe" 2>/dev/null) in
 		*/veristore | */veristore' (deleted)') kill -KILL "$pid" ;;
 		esac
 	done
-	awk '$3 ~ /^fuse\.veristore/ {print $2}' /proc/self/mounts | while read -r dir; do
+	awk '{print $2}' /proc/self/mounts | tac | while read -r dir; do
 		dir=$(printf '%b' "$dir")
 		case $dir in
 		"$1"/*) fusermount3 -u -z "$dir" 2>/dev/null || umount -l "$dir" ;;
