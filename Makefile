@@ -57,7 +57,7 @@ progs = $(patsubst %.c,$(B)/%,$(wildcard $(1)))
 MAINS := veristore veristore_admin veristore_bench
 TLS_SRC := $(if $(SSL_LIBS),consensus/tls_none.c,consensus/tls.c)
 SRC_base := $(wildcard engine/base/*.c)
-SRC_engine := $(wildcard engine/*.c)
+SRC_engine := $(filter-out $(SRC_base),$(wildcard engine/*/*.c))
 SRC_consensus := $(filter-out $(TLS_SRC),$(wildcard consensus/*.c))
 SRC_fs := $(if $(FUSE_LIBS),$(wildcard fs/*.c))
 SRC_tools := $(filter-out $(MAINS:%=tools/%.c),$(wildcard tools/*.c))
@@ -89,8 +89,7 @@ LOW := $(B)/libconsensus.a $(B)/libengine.a $(B)/libbase.a
 TEST := $(B)/libsim.a $(B)/libtest.a
 
 # What the linters and the formatter read; C_FILES only what can be compiled here.
-ALL_SRC := $(wildcard engine/base/*.[ch] engine/*.[ch] consensus/*.[ch] fs/*.[ch] tools/*.[ch] \
-	tests/*/*.[ch])
+ALL_SRC := $(wildcard consensus/*.[ch] $(addsuffix /*/*.[ch],engine consensus fs tools tests))
 C_FILES = $(filter-out $(TLS_SRC) $(if $(FUSE_LIBS),,fs/% tests/lib/plug.c tests/unit/test_fs_% tools/veristore.c), \
 	$(filter %.c,$(ALL_SRC)))
 

@@ -5,7 +5,7 @@
 #include "consensus/cluster_int.h"
 
 #include "engine/base/assert.h"
-#include "engine/object.h"
+#include "engine/object/object.h"
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -1,6 +1,6 @@
 /*
  * node: one member of a group: the Raft core (raft.h) driven with the store as
- * its log and state machine (engine/replog.h).
+ * its log and state machine (engine/store/replog.h).
  *
  * What it is: a monitor.  Whoever has news (a message, a proposal, a finished
  * write, time) enters, steps the core and takes its update: messages leave at
@@ -26,7 +26,7 @@
 
 #include "consensus/message.h"
 #include "consensus/raft.h"
-#include "engine/replog.h"
+#include "engine/store/replog.h"
 
 #include <sys/uio.h>
 
@@ -100,7 +100,7 @@ struct node_config {
 	const char *version;  /* of the program, for status; static */
 	/*
 	 * For a node that is too far behind: a whole copy is complete beside the
-	 * store (engine/install.h): close this node and its store and start again.
+	 * store (engine/store/install.h): close this node and its store and start again.
 	 * Only tells somebody to do that.
 	 */
 	void (*renew)(void *arg);

@@ -1,5 +1,5 @@
 /*
- * Whole copies of the state (engine/snapshot.h) on their way between nodes, for
+ * Whole copies of the state (engine/snapshot/snapshot.h) on their way between nodes, for
  * one whose missing entries have left the log.  One thread does it: reading and
  * storing a copy takes long.
  *
@@ -19,8 +19,8 @@
 #include "consensus/node_int.h"
 
 #include "engine/base/assert.h"
-#include "engine/install.h"
-#include "engine/snapshot.h"
+#include "engine/snapshot/snapshot.h"
+#include "engine/store/install.h"
 
 #include <stdlib.h>
 

@@ -18,7 +18,7 @@
 #define VS_CONSENSUS_REPLICA_H
 
 #include "consensus/cluster.h"
-#include "engine/object.h"
+#include "engine/object/object.h"
 
 struct replica;
 

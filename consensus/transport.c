@@ -2,7 +2,7 @@
 
 #include "engine/base/assert.h"
 #include "engine/base/checksum.h"
-#include "engine/superblock.h"
+#include "engine/store/superblock.h"
 
 #include <signal.h>
 #include <stdio.h>

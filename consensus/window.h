@@ -17,7 +17,7 @@
 #define VS_CONSENSUS_WINDOW_H
 
 #include "consensus/message.h"
-#include "engine/replog.h"
+#include "engine/store/replog.h"
 
 #include <stdatomic.h>
 

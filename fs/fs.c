@@ -1,5 +1,5 @@
 /* fs: see fs.h; and the helpers of every operation, see fs_int.h. */
-#include "engine/object_reserve.h"
+#include "engine/object/object_reserve.h"
 #include "fs/lock.h"
 #include "fs/orphan.h"
 

@@ -36,7 +36,7 @@
 #define VS_FS_INODE_H
 
 #include "engine/base/thread.h"
-#include "engine/object.h"
+#include "engine/object/object.h"
 #include "fs/spans.h"
 #include "fs/wbuf.h"
 

@@ -2,7 +2,7 @@
  * lock: flock and fcntl locks of a file system with several nodes; on a single
  * node the kernel keeps them itself and nothing here is called.
  *
- * A lock is replicated state (engine/object_lock.h).  Taking one is a
+ * A lock is replicated state (engine/object/object_lock.h).  Taking one is a
  * transaction that this node has applied when it returns, so whoever has a lock
  * sees what the one before did under it: giving a lock up commits the file.  A
  * node that lost a lock with its session commits nothing under it (merge.h).
@@ -12,7 +12,7 @@
 #ifndef VS_FS_LOCK_H
 #define VS_FS_LOCK_H
 
-#include "engine/object_lock.h"
+#include "engine/object/object_lock.h"
 #include "fs/vfs.h"
 
 struct inode;

@@ -1,13 +1,13 @@
 /*
  * reserve: space that fallocate keeps for a file, as the operations on files
- * see it; the rules and what is stored: engine/object_reserve.h.
+ * see it; the rules and what is stored: engine/object/object_reserve.h.
  *
  * Thread rule: the inode is claimed.
  */
 #ifndef VS_FS_RESERVE_H
 #define VS_FS_RESERVE_H
 
-#include "engine/object_reserve.h"
+#include "engine/object/object_reserve.h"
 #include "fs/fs_int.h"
 
 /*

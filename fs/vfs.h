@@ -22,7 +22,7 @@
 #ifndef VS_FS_VFS_H
 #define VS_FS_VFS_H
 
-#include "engine/object.h"
+#include "engine/object/object.h"
 #include "fs/fs.h"
 
 /* Who asks, and what comes of it. */

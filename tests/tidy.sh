@@ -11,8 +11,8 @@ self=$(cd "$(dirname "$0")" && pwd)/$(basename "$0")
 cd "${TIDY_ROOT:-$(dirname "$self")/..}" || exit 2
 
 # Modules that touch nothing outside: no OS header, lock, clock or errno.
-PURE='engine/base/bytes engine/base/checksum engine/record engine/frame engine/keys engine/txn
-	engine/tree_page consensus/raft consensus/raft_* consensus/quorum consensus/progress
+PURE='engine/base/bytes engine/base/checksum engine/log/record engine/snapshot/snapshot_format engine/store/keys engine/store/txn
+	engine/tree/tree_page consensus/raft consensus/raft_* consensus/quorum consensus/progress
 	consensus/membership consensus/message consensus/frame fs/spans'
 PURE_HEADERS='^(stdbool|stddef|stdint|inttypes|limits|string|stdlib|stdalign|isa-l/crc|xxhash)[.]h$'
 # Where the errno of the system comes in or goes out.
@@ -210,7 +210,7 @@ selftest()
 	seed engine/a.c '#include "consensus/b.h"' '#include "a.h"' '#include <errno.h>' \
 		'/* strcpy(1) */ char *s = "sprintf(";' '	strcpy(a, b);' '	system(a);' \
 		'	assert(a);' '	printf(a);' '	x->system(a); vs_assert(a); snprintf(a);'
-	seed engine/record.c '#include <unistd.h>' '/* TO''DO */'
+	seed engine/log/record.c '#include <unistd.h>' '/* TO''DO */'
 	seed consensus/b.h 'int x;'
 	{ echo 'int f(void)'; echo '{'; yes '	x();' | head -n $((FUNCTION_LINES + 1)); echo '}'; } \
 		>"$dir/engine/long.c"
@@ -228,8 +228,8 @@ selftest()
 	expect 'engine/a.c:6: shell call'
 	expect 'engine/a.c:7: libc assert'
 	expect 'engine/a.c:8: a library logs'
-	expect 'engine/record.c:1: pure file'
-	expect 'engine/record.c:2: unfinished'
+	expect 'engine/log/record.c:1: pure file'
+	expect 'engine/log/record.c:2: unfinished'
 	expect 'consensus/b.h:1: header without'
 	expect 'consensus/b.h:1: no include guard'
 	expect 'engine/long.c:2: function has 101'

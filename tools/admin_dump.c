@@ -3,10 +3,10 @@
  * must understand a damaged one.  Reads the files as they are, opens no store.
  */
 #include "engine/base/env_posix.h"
-#include "engine/log_scan.h"
-#include "engine/superblock.h"
-#include "engine/tree_page.h"
-#include "engine/txn.h"
+#include "engine/log/log_scan.h"
+#include "engine/store/superblock.h"
+#include "engine/store/txn.h"
+#include "engine/tree/tree_page.h"
 #include "tools/admin_options.h"
 #include "tools/human.h"
 

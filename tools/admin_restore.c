@@ -1,7 +1,7 @@
 /* veristore-admin restore: a new store from a backup, and those it builds on. */
 #include "consensus/cluster.h"
 #include "engine/base/env_posix.h"
-#include "engine/snapshot.h"
+#include "engine/snapshot/snapshot.h"
 #include "tools/admin_options.h"
 #include "tools/backup_chain.h"
 #include "tools/bar.h"

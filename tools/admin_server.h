@@ -25,7 +25,7 @@
 #ifndef VS_TOOLS_ADMIN_SERVER_H
 #define VS_TOOLS_ADMIN_SERVER_H
 
-#include "engine/store.h"
+#include "engine/store/store.h"
 #include "tools/admin_io.h"
 
 #define ADMIN_THREADS 32u

@@ -1,6 +1,6 @@
 #include "tools/backup_list.h"
 
-#include "engine/object_names.h"
+#include "engine/object/object_names.h"
 #include "tools/human.h"
 #include "tools/zfile.h"
 

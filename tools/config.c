@@ -1,8 +1,8 @@
 #include "tools/config.h"
 
 #include "engine/base/assert.h"
-#include "engine/log.h"
-#include "engine/store.h"
+#include "engine/log/log.h"
+#include "engine/store/store.h"
 
 #include <stdarg.h>
 #include <stdio.h>

@@ -1,7 +1,7 @@
 #include "tools/serve_backup.h"
 
-#include "engine/object_names.h"
-#include "engine/snapshot.h"
+#include "engine/object/object_names.h"
+#include "engine/snapshot/snapshot.h"
 #include "tools/admin_commands.h"
 
 #include <stdio.h>

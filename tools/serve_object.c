@@ -1,7 +1,7 @@
 #include "tools/serve_object.h"
 
 #include "engine/base/assert.h"
-#include "engine/object_api.h"
+#include "engine/object/object_api.h"
 #include "fs/vfs.h"
 #include "tools/advice.h"
 

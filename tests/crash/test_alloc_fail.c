@@ -7,7 +7,7 @@
  *
  * They fail only inside a step, and never inside the simulated disk.
  */
-#include "engine/object.h"
+#include "engine/object/object.h"
 #include "tests/lib/alloc_fail.h"
 #include "tests/lib/env_mem.h"
 #include "tests/lib/rand.h"

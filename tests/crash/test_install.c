@@ -3,7 +3,7 @@
  * at every change of the disk.  The directory always holds one of the two, whole;
  * the new one as soon as install_complete returned.  F67, F70.
  */
-#include "engine/install.h"
+#include "engine/store/install.h"
 #include "tests/unit/test_replog_util.h"
 
 static struct env *place_in(struct env_mem *m)

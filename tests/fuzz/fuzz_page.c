@@ -5,7 +5,7 @@
  */
 #include "engine/base/assert.h"
 #include "engine/base/checksum.h"
-#include "engine/tree_page.h"
+#include "engine/tree/tree_page.h"
 
 #include <stdlib.h>
 

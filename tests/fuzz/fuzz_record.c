@@ -4,7 +4,7 @@
  * record made to fit; both are scanned to the end.
  */
 #include "engine/base/assert.h"
-#include "engine/log_scan.h"
+#include "engine/log/log_scan.h"
 #include "tests/lib/env_mem.h"
 
 #include <stdlib.h>

@@ -4,7 +4,7 @@
  * frames whose checksums are made to fit, so that what reads them is reached:
  * u8 type, u16 meta length, meta, and for a CHUNK as much data as it says.
  */
-#include "engine/snapshot.h"
+#include "engine/snapshot/snapshot.h"
 
 #include "engine/base/assert.h"
 #include "tests/lib/env_mem.h"

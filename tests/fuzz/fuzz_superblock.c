@@ -2,7 +2,7 @@
  * fuzz_superblock: any bytes as a superblock slot, as they are and with a
  * checksum made to fit, so that the decoder is reached; and as a segment table.
  */
-#include "engine/superblock.h"
+#include "engine/store/superblock.h"
 
 #include "engine/base/assert.h"
 #include "engine/base/checksum.h"

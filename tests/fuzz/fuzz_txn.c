@@ -1,5 +1,5 @@
 /* fuzz_txn: any bytes as an encoded transaction: items or an error, nothing read outside. */
-#include "engine/txn.h"
+#include "engine/store/txn.h"
 
 #include "engine/base/assert.h"
 

@@ -7,9 +7,9 @@
 #include "consensus/membership.h"
 #include "engine/base/assert.h"
 #include "engine/base/checksum.h"
-#include "engine/object.h"
-#include "engine/record.h"
-#include "engine/replog.h"
+#include "engine/log/record.h"
+#include "engine/object/object.h"
+#include "engine/store/replog.h"
 #include "fs/acl.h"
 
 #include <stdlib.h>

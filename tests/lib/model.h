@@ -12,7 +12,7 @@
 #ifndef VS_TESTS_MODEL_H
 #define VS_TESTS_MODEL_H
 
-#include "engine/object.h"
+#include "engine/object/object.h"
 
 #define MODEL_FILE_MAX (512u << 10) /* bytes of one content */
 

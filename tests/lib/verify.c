@@ -2,8 +2,8 @@
 
 #include "engine/base/assert.h"
 #include "engine/base/checksum.h"
-#include "engine/object_reserve.h"
-#include "engine/store_int.h"
+#include "engine/object/object_reserve.h"
+#include "engine/store/store_int.h"
 
 #include <stdio.h>
 #include <stdlib.h>

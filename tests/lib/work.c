@@ -1,7 +1,7 @@
 #include "tests/lib/work.h"
 
 #include "engine/base/assert.h"
-#include "engine/store_int.h"
+#include "engine/store/store_int.h"
 #include "tests/lib/verify.h"
 
 #include <stdarg.h>

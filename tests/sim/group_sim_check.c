@@ -71,7 +71,7 @@ static bool found(void *arg, struct bytes key, struct bytes value)
 	return false;
 }
 
-/* There is no key of these kinds (engine/keys.h). */
+/* There is no key of these kinds (engine/store/keys.h). */
 static enum vs_err VS_MUST_USE none_of(struct call *u, const char *kinds)
 {
 	enum vs_err err = VS_OK;

@@ -2,7 +2,7 @@
 #include "tests/sim/group_sim_int.h"
 
 #include "engine/base/assert.h"
-#include "engine/object_api.h"
+#include "engine/object/object_api.h"
 #include "fs/fs_int.h"
 #include "tests/lib/alloc_sure.h"
 

@@ -8,7 +8,7 @@
 #ifndef VS_TESTS_SHELF_H
 #define VS_TESTS_SHELF_H
 
-#include "engine/replog_int.h"
+#include "engine/store/replog_int.h"
 #include "tests/lib/env_mem.h"
 
 #define SHELF_CHUNK (64u << 10) /* three fill a segment */

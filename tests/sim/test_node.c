@@ -4,7 +4,7 @@
  */
 #include "engine/base/assert.h"
 #include "engine/base/thread.h"
-#include "engine/store_int.h"
+#include "engine/store/store_int.h"
 #include "tests/lib/mesh.h"
 #include "tests/lib/rand.h"
 #include "tests/lib/work.h"

@@ -3,7 +3,7 @@
  * the others; and a full one is waited for.
  */
 #include "consensus/node_int.h"
-#include "engine/replog_int.h"
+#include "engine/store/replog_int.h"
 #include "tests/lib/mesh.h"
 
 #include <setjmp.h>

@@ -3,7 +3,7 @@
  * interrupted or have no room (F70).
  */
 #include "engine/base/assert.h"
-#include "engine/install.h"
+#include "engine/store/install.h"
 #include "tests/lib/coop.h"
 #include "tests/lib/mesh.h"
 #include "tests/lib/rand.h"

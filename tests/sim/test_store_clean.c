@@ -1,5 +1,5 @@
 /* test_store_clean: cleaning and checkpoints beside each other, at their limits, and failing. */
-#include "engine/tree_int.h"
+#include "engine/tree/tree_int.h"
 #include "tests/lib/alloc_fail.h"
 #include "tests/lib/coop.h"
 #include "tests/sim/shelf.h"

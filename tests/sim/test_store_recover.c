@@ -2,10 +2,10 @@
  * test_store_recover: starts that fail anywhere, and starts on what no crash leaves: foreign
  * files, and structures whose checksums are right and whose contents are not.
  */
-#include "engine/install.h"
-#include "engine/log_int.h"
-#include "engine/log_scan.h"
-#include "engine/store_build.h"
+#include "engine/log/log_int.h"
+#include "engine/log/log_scan.h"
+#include "engine/store/install.h"
+#include "engine/store/store_build.h"
 #include "tests/sim/shelf.h"
 
 #include <setjmp.h>

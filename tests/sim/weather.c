@@ -2,7 +2,7 @@
 
 #include "consensus/identity.h"
 #include "engine/base/assert.h"
-#include "engine/record.h"
+#include "engine/log/record.h"
 #include "tests/lib/alloc_fail.h"
 #include "tests/lib/coop.h"
 

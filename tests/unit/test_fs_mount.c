@@ -3,7 +3,7 @@
  * process: what only the kernel's side shows.  Skipped where FUSE cannot mount.
  */
 #include "engine/base/env_posix.h"
-#include "engine/object.h"
+#include "engine/object/object.h"
 #include "fs/mount.h"
 #include "tests/lib/rand.h"
 

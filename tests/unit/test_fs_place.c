@@ -3,7 +3,7 @@
  * construction is not there, who has the old one open keeps it, a crash at any
  * moment leaves the old file or the new one.
  */
-#include "engine/object_api.h"
+#include "engine/object/object_api.h"
 #include "tests/unit/test_fs_util.h"
 
 #define BIG (CHUNK * 2 + 777)

@@ -3,7 +3,7 @@
  * against a model of single bytes, files that another session is making, what
  * the end of a session takes with it.
  */
-#include "engine/object_lock.h"
+#include "engine/object/object_lock.h"
 #include "fs/lock.h"
 #include "tests/unit/test_fs_util.h"
 

@@ -2,7 +2,7 @@
  * test_fs_space: space that fallocate keeps for a file: what was promised can be
  * written on a full disk, is not offered to others, and comes back. P7.
  */
-#include "engine/object_reserve.h"
+#include "engine/object/object_reserve.h"
 #include "tests/lib/rand.h"
 #include "tests/unit/test_fs_util.h"
 

@@ -6,8 +6,8 @@
 #define VS_TESTS_TEST_LOG_UTIL_H
 
 #include "engine/base/assert.h"
-#include "engine/log.h"
-#include "engine/record.h"
+#include "engine/log/log.h"
+#include "engine/log/record.h"
 #include "tests/lib/env_mem.h"
 
 #include <setjmp.h>

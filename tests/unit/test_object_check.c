@@ -2,8 +2,8 @@
  * test_object_check: a store is broken in many small ways, one transaction
  * each; each is found and mended, and what was not broken stays as it is.
  */
-#include "engine/object_check.h"
-#include "engine/store_count.h"
+#include "engine/repair/object_check.h"
+#include "engine/store/store_count.h"
 #include "tests/lib/verify.h"
 #include "tests/lib/work.h"
 

@@ -1,5 +1,5 @@
 /* Records, entries, extents and attribute values: round trips and senseless bytes. */
-#include "engine/object.h"
+#include "engine/object/object.h"
 #include "tests/lib/rand.h"
 
 #include <setjmp.h>

@@ -6,7 +6,7 @@
 #define VS_TESTS_TEST_REPLOG_UTIL_H
 
 #include "engine/base/assert.h"
-#include "engine/replog.h"
+#include "engine/store/replog.h"
 #include "tests/lib/env_mem.h"
 #include "tests/lib/rand.h"
 

@@ -4,8 +4,8 @@
  * wrong byte.
  */
 #include "engine/base/env_overlay.h"
-#include "engine/object_check.h"
-#include "engine/salvage.h"
+#include "engine/repair/object_check.h"
+#include "engine/repair/salvage.h"
 #include "tests/lib/verify.h"
 #include "tests/lib/work.h"
 

@@ -2,7 +2,7 @@
  * test_snapshot: a store that was filled by a random workload, written as a
  * snapshot and made again from it: whole, in pieces, damaged, interrupted.
  */
-#include "engine/snapshot.h"
+#include "engine/snapshot/snapshot.h"
 #include "tests/lib/verify.h"
 #include "tests/lib/work.h"
 

@@ -1,5 +1,5 @@
 /* The store and the object layer on a simulated disk, one thread. */
-#include "engine/object.h"
+#include "engine/object/object.h"
 #include "tests/lib/env_mem.h"
 #include "tests/lib/rand.h"
 

@@ -1,6 +1,6 @@
 /* Superblock slots and segment tables: round trip, each copy damaged in turn, all of them. */
 #include "engine/base/checksum.h"
-#include "engine/superblock.h"
+#include "engine/store/superblock.h"
 #include "tests/lib/env_mem.h"
 #include "tests/lib/rand.h"
 

@@ -1,5 +1,5 @@
 /* test_tools_config: the daemon's command line, good, wrong and hostile (F99). */
-#include "engine/store.h"
+#include "engine/store/store.h"
 #include "tools/config.h"
 
 #include <setjmp.h>

@@ -5,7 +5,7 @@
  */
 #include "consensus/socket.h"
 #include "engine/base/checksum.h"
-#include "engine/superblock.h"
+#include "engine/store/superblock.h"
 #include "tests/unit/test_transport_util.h"
 
 #include <netinet/in.h>

@@ -2,7 +2,7 @@
  * test_tree: the tree against a model, with every page read through the miss
  * protocol and checkpoints cut into their steps at random moments.
  */
-#include "engine/tree.h"
+#include "engine/tree/tree.h"
 #include "tests/lib/env_mem.h"
 #include "tests/lib/rand.h"
 

@@ -1,5 +1,5 @@
 /* test_tree_page: the page format against a sorted model, and hostile pages. */
-#include "engine/tree_page.h"
+#include "engine/tree/tree_page.h"
 #include "tests/lib/rand.h"
 
 #include <setjmp.h>

@@ -1,6 +1,6 @@
 /* test_tree_threads: the thread rule of tree.h, for TSan: a writer, readers and checkpoints. */
 #include "engine/base/thread.h"
-#include "engine/tree.h"
+#include "engine/tree/tree.h"
 #include "tests/lib/env_mem.h"
 #include "tests/lib/rand.h"
 

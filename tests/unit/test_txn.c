@@ -1,5 +1,5 @@
 /* The transaction codec: what is built comes back, limits hold, hostile bytes are refused. */
-#include "engine/txn.h"
+#include "engine/store/txn.h"
 #include "tests/lib/rand.h"
 
 #include <setjmp.h>

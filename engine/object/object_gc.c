@@ -1,0 +1,259 @@
+/*
+ * Garbage: contents that lost their object, xattrs of objects that are gone,
+ * and what sessions left behind.
+ */
+#include "engine/object/object.h"
+#include "engine/object/object_lock.h"
+
+#include "engine/base/assert.h"
+
+#include <sys/stat.h>
+
+#define STEP_EXTENTS 512u /* removed per transaction */
+#define STEP_LESS 8u      /* divides that, on a full disk */
+
+static bool take_key(void *arg, struct bytes key, struct bytes value)
+{
+	struct key *k = arg;
+
+	(void)value;
+	memcpy(k->b, key.p, key.len);
+	k->len = (uint16_t)key.len;
+	return false;
+}
+
+enum vs_err object_first_key(struct store *s, const struct key *prefix, struct key *k)
+{
+	struct key from = *k;
+	enum vs_err err;
+
+	k->len = 0;
+	err = store_scan(s, NULL, prefix, &from, take_key, k);
+	return err || k->len ? err : VS_ERR_END;
+}
+
+struct drop {
+	struct txn *t;
+	uint32_t count, max;
+	enum vs_err err;
+};
+
+static bool drop_extent(void *arg, struct bytes key, struct bytes value)
+{
+	struct drop *d = arg;
+	struct object_extent e;
+	struct key k;
+
+	d->err = object_extent_decode(key, value, &e);
+	if (d->err)
+		return false;
+	memcpy(k.b, key.p, key.len);
+	k.len = (uint16_t)key.len;
+	/* two collectors that saw the same extents must not both drop their references */
+	if (!d->count)
+		txn_if_present(d->t, &k);
+	txn_del(d->t, &k);
+	key_chunk(&k, e.index, e.data_off);
+	txn_ref(d->t, &k, -1);
+	return ++d->count < d->max && !d->t->bad;
+}
+
+static enum vs_err gc_step(struct store *s, uint32_t max, bool *more, uint64_t *contents,
+			   uint64_t *bytes)
+{
+	struct drop d = {.max = max};
+	struct store_stats before, after;
+	struct store_result res;
+	struct key prefix, queued, extents;
+	struct txn t;
+	enum vs_err err;
+
+	*more = false;
+	key_kind(&prefix, KEY_GARBAGE);
+	queued = prefix;
+	err = object_first_key(s, &prefix, &queued);
+	if (err)
+		return err == VS_ERR_END ? VS_OK : err;
+	vs_assert(queued.len == 9);
+	txn_init(&t);
+	t.use_reserve = true;
+	d.t = &t;
+	/* another collector may be at it: only while it is still queued */
+	txn_if_present(&t, &queued);
+	key_u64(&extents, KEY_EXTENT, get_be64(queued.b + 1));
+	err = store_scan(s, NULL, &extents, &extents, drop_extent, &d);
+	if (!err)
+		err = d.err;
+	if (!err && d.count < d.max) {
+		/* the id is that of a content, or of an object that had many xattrs */
+		uint32_t xattrs;
+
+		err = object_txn_drop_xattrs(s, &t, get_be64(queued.b + 1), d.max - d.count,
+					     &xattrs);
+		d.count += xattrs;
+	}
+	if (!err && d.count < d.max)
+		txn_del(&t, &queued);
+	store_stats(s, &before);
+	if (!err)
+		err = store_propose(s, &t, &res);
+	store_stats(s, &after);
+	if (!err && before.live_bytes > after.live_bytes)
+		*bytes += before.live_bytes - after.live_bytes;
+	if (!err && d.count < d.max)
+		++*contents;
+	txn_fini(&t);
+	*more = err == VS_OK || err == VS_ERR_COND;
+	return err == VS_ERR_COND ? VS_OK : err;
+}
+
+enum vs_err object_gc_step(struct store *s, bool *more, uint64_t *contents, uint64_t *bytes)
+{
+	uint32_t most = (store_changes_max(s) - 2) / 2;
+	uint32_t max = most < STEP_EXTENTS ? most : STEP_EXTENTS;
+	enum vs_err err;
+
+	/* A tree that cannot grow may have room for a small transaction only (F84). */
+	do {
+		err = gc_step(s, max, more, contents, bytes);
+		max /= STEP_LESS;
+	} while (err == VS_ERR_NOSPC && max);
+	return err;
+}
+
+/* --- sessions --- */
+
+/* Take back a pending object: entry, record, content; as if it had never been. */
+static enum vs_err sweep_pending(struct store *s, struct txn *t, const struct key *k)
+{
+	uint8_t v[16 + KEY_NAME_MAX];
+	size_t len = 0;
+	uint64_t id = get_be64(k->b + 9);
+	struct object_entry e;
+	struct object_raw raw;
+	struct object o;
+	struct bytes name;
+	enum vs_err err;
+
+	txn_if_present(t, k);
+	txn_del(t, k);
+	err = store_get(s, k, v, sizeof v, &len);
+	if (!err)
+		err = object_get(s, id, &raw, &o);
+	if (err)
+		return err == VS_ERR_NOENT ? VS_OK : err;
+	err = object_txn_delete(s, t, id, &raw, &o);
+	if (err || len < 17 || len > sizeof v)
+		return err;
+	name = bytes_of(v + 16, len - 16);
+	err = object_lookup(s, get_le64(v), name, &e);
+	if (err)
+		return err == VS_ERR_NOENT ? VS_OK : err;
+	if (e.object == id)
+		object_txn_unlink(t, get_le64(v), name, &e, 0);
+	return VS_OK;
+}
+
+enum vs_err object_txn_let_go(struct store *s, struct txn *t, uint64_t id,
+			      const struct object_raw *raw, struct object *o)
+{
+	if (o->parent <= 1)
+		return object_txn_delete(s, t, id, raw, o);
+	o->parent--;
+	o->change++;
+	object_txn_put(t, id, o, raw);
+	return VS_OK;
+}
+
+static enum vs_err sweep_unlinked(struct store *s, struct txn *t, const struct key *k)
+{
+	uint64_t id = get_be64(k->b + 9);
+	struct object_raw raw;
+	struct object o;
+	enum vs_err err;
+
+	txn_if_present(t, k);
+	txn_del(t, k);
+	err = object_get(s, id, &raw, &o);
+	if (err || o.nlink)
+		return err == VS_ERR_NOENT ? VS_OK : err;
+	return object_txn_let_go(s, t, id, &raw, &o);
+}
+
+/* By the queue: a transaction that adds extents to it may still be on its way. */
+static void sweep_content(struct txn *t, const struct key *k)
+{
+	struct key queued;
+
+	txn_if_present(t, k);
+	txn_del(t, k);
+	key_u64(&queued, KEY_GARBAGE, get_be64(k->b + 9));
+	txn_put(t, &queued, bytes_of(NULL, 0));
+}
+
+enum vs_err object_sweep_key(struct store *s, const struct key *k, const struct key *guard)
+{
+	enum vs_err err = VS_OK;
+	struct store_result res = {0};
+	struct txn t;
+
+	vs_assert(k->len == 17);
+	txn_init(&t);
+	t.use_reserve = true;
+	if (guard)
+		txn_if_present(&t, guard);
+	if (k->b[0] == KEY_PENDING)
+		err = sweep_pending(s, &t, k);
+	else if (k->b[0] == KEY_UNLINKED)
+		err = sweep_unlinked(s, &t, k);
+	else if (k->b[0] == KEY_LOCK_HOLDER)
+		err = object_txn_unlock_session(s, &t, get_be64(k->b + 9), get_be64(k->b + 1));
+	else
+		sweep_content(&t, k);
+	if (!err)
+		err = store_propose(s, &t, &res);
+	txn_fini(&t);
+	if (err == VS_ERR_COND)
+		return guard && !res.failed_item ? VS_ERR_STALE : VS_OK;
+	return err;
+}
+
+/* Everything under prefix but what is of session keep. */
+static enum vs_err sweep_kind(struct store *s, const struct key *prefix, uint64_t keep,
+			      const struct key *guard)
+{
+	struct key k = *prefix;
+	enum vs_err err = VS_OK;
+
+	while (!err && !(err = object_first_key(s, prefix, &k))) {
+		if (keep && get_be64(k.b + 1) == keep)
+			key_advance(&k);
+		else
+			err = object_sweep_key(s, &k, guard);
+	}
+	return err == VS_ERR_END ? VS_OK : err;
+}
+
+enum vs_err object_sweep_sessions(struct store *s, uint64_t keep)
+{
+	enum vs_err err = VS_OK;
+	struct key prefix;
+
+	for (const char *kind = OBJECT_SESSION_KINDS; *kind && !err; kind++) {
+		key_kind(&prefix, (enum key_kind)kind[0]);
+		err = sweep_kind(s, &prefix, keep, NULL);
+	}
+	return err;
+}
+
+enum vs_err object_sweep_session(struct store *s, uint64_t session, const struct key *guard)
+{
+	enum vs_err err = VS_OK;
+	struct key prefix;
+
+	for (const char *kind = OBJECT_SESSION_KINDS; *kind && !err; kind++) {
+		key_u64(&prefix, (enum key_kind)kind[0], session);
+		err = sweep_kind(s, &prefix, 0, guard);
+	}
+	return err;
+}

@@ -1,0 +1,318 @@
+#include "engine/object/object_lock.h"
+
+#include "engine/base/assert.h"
+
+#include <stdlib.h>
+
+enum {
+	VERSION_KEY_LEN = 9,
+	LOCK_KEY_LEN = 34,
+	LOCK_VALUE_LEN = 13,
+	SWEEP_MAX =
+		16, /* locks that one transaction of a sweep removes; it fits the smallest cache */
+};
+
+/* All locks of an object, as of one moment or not: the version tells. */
+struct locks {
+	struct object_lock *v;
+	uint32_t count, cap;
+	uint8_t version[8];
+	bool any; /* there is a version */
+	enum vs_err err;
+};
+
+static void lock_key(struct key *k, uint64_t object, const struct object_lock *l)
+{
+	key_u64(k, KEY_LOCK, object);
+	k->b[9] = l->flock;
+	put_be64(k->b + 10, l->session);
+	put_be64(k->b + 18, l->owner);
+	put_be64(k->b + 26, l->start);
+	k->len = LOCK_KEY_LEN;
+}
+
+static void lock_put(struct txn *t, uint64_t object, const struct object_lock *l)
+{
+	uint8_t v[LOCK_VALUE_LEN];
+	struct key k;
+
+	lock_key(&k, object, l);
+	put_le64(v, l->end);
+	put_le32(v + 8, l->pid);
+	v[12] = l->write;
+	txn_put(t, &k, bytes_of(v, sizeof v));
+}
+
+static void lock_del(struct txn *t, uint64_t object, const struct object_lock *l)
+{
+	struct key k;
+
+	lock_key(&k, object, l);
+	txn_del(t, &k);
+}
+
+static bool take(void *arg, struct bytes key, struct bytes value)
+{
+	struct locks *all = arg;
+	const uint8_t *k = key.p, *v = value.p;
+
+	if (key.len == VERSION_KEY_LEN && value.len == sizeof all->version) {
+		memcpy(all->version, v, sizeof all->version);
+		all->any = true;
+		return true;
+	}
+	if (key.len != LOCK_KEY_LEN || value.len != LOCK_VALUE_LEN) {
+		all->err = VS_ERR_CORRUPT_VALUE;
+		return false;
+	}
+	if (all->count == all->cap) {
+		uint32_t cap = all->cap ? all->cap * 2 : 16;
+		struct object_lock *more = realloc(all->v, cap * sizeof *more);
+
+		if (!more) {
+			all->err = VS_ERR_NOMEM;
+			return false;
+		}
+		all->v = more;
+		all->cap = cap;
+	}
+	all->v[all->count++] = (struct object_lock){.flock = k[9],
+						    .session = get_be64(k + 10),
+						    .owner = get_be64(k + 18),
+						    .start = get_be64(k + 26),
+						    .end = get_le64(v),
+						    .pid = get_le32(v + 8),
+						    .write = v[12]};
+	return true;
+}
+
+/* all->v is the caller's, also after an error. */
+static enum vs_err VS_MUST_USE load(struct store *s, uint64_t object, struct locks *all)
+{
+	struct key prefix;
+	enum vs_err err;
+
+	key_u64(&prefix, KEY_LOCK, object);
+	err = store_scan(s, NULL, &prefix, &prefix, take, all);
+	return err ? err : all->err;
+}
+
+static bool is_owner(const struct object_lock *a, const struct object_lock *b)
+{
+	return a->session == b->session && a->owner == b->owner && a->flock == b->flock;
+}
+
+/* The lock that excludes want, or NULL. */
+static const struct object_lock *rival(const struct locks *all, const struct object_lock *want)
+{
+	for (uint32_t i = 0; i < all->count; i++) {
+		const struct object_lock *l = &all->v[i];
+
+		if (l->flock == want->flock && !is_owner(l, want) && (l->write || want->write) &&
+		    l->start <= want->end && want->start <= l->end)
+			return l;
+	}
+	return NULL;
+}
+
+enum vs_err object_lock_test(struct store *s, uint64_t object, const struct object_lock *want,
+			     struct object_lock *there)
+{
+	const struct object_lock *l;
+	struct locks all = {0};
+	enum vs_err err = load(s, object, &all);
+
+	l = err ? NULL : rival(&all, want);
+	if (l) {
+		*there = *l;
+		err = VS_ERR_BUSY;
+	}
+	free(all.v);
+	return err;
+}
+
+enum vs_err object_lock_find(struct store *s, uint64_t object,
+			     bool (*is)(void *arg, const struct object_lock *l), void *arg,
+			     struct object_lock *out)
+{
+	struct locks all = {0};
+	uint32_t i = 0;
+	enum vs_err err = load(s, object, &all);
+
+	while (i < all.count && !is(arg, &all.v[i]))
+		i++;
+	if (!err && i == all.count)
+		err = VS_ERR_NOENT;
+	if (!err)
+		*out = all.v[i];
+	free(all.v);
+	return err;
+}
+
+/* The transaction is about the locks as they were read. */
+static void change(struct txn *t, uint64_t object, const struct locks *all)
+{
+	static const uint8_t self[8];
+	struct key k;
+
+	key_u64(&k, KEY_LOCK, object);
+	if (all->any)
+		txn_if_value(t, &k, bytes_of(all->version, sizeof all->version));
+	else
+		txn_if_absent(t, &k);
+	txn_put_self(t, &k, bytes_of(self, sizeof self), 0);
+}
+
+/* Say that the session has locks on the object, or has none any more. */
+static void mark(struct txn *t, uint64_t object, uint64_t session, bool before, bool after)
+{
+	struct key k;
+
+	key_u64_u64(&k, KEY_LOCK_HOLDER, session, object);
+	if (after && !before)
+		txn_put(t, &k, bytes_of(NULL, 0));
+	else if (before && !after)
+		txn_del(t, &k);
+}
+
+/* Nobody locks the object any more: nothing is left of it.  ABA is harmless: no locks are no locks.
+ */
+static void forget(struct txn *t, uint64_t object)
+{
+	struct key k;
+
+	key_u64(&k, KEY_LOCK, object);
+	txn_del(t, &k);
+}
+
+/*
+ * Cut [want->start, want->end] out of l, which its owner has; what it has beside
+ * stays.  Returns how many locks are left of it.
+ */
+static uint32_t cut(struct txn *t, uint64_t object, const struct object_lock *l,
+		    const struct object_lock *want)
+{
+	struct object_lock part = *l;
+	uint32_t left = 0;
+
+	lock_del(t, object, l);
+	if (l->start < want->start) {
+		part.end = want->start - 1;
+		lock_put(t, object, &part);
+		left++;
+	}
+	if (l->end > want->end) {
+		part.start = want->end + 1;
+		part.end = l->end;
+		lock_put(t, object, &part);
+		left++;
+	}
+	return left;
+}
+
+/* Neighbours of the same kind become one lock with want: else an owner's locks would only grow. */
+static void merge(const struct locks *all, struct object_lock *want)
+{
+	for (bool again = true; again;) {
+		again = false;
+		for (uint32_t i = 0; i < all->count; i++) {
+			const struct object_lock *l = &all->v[i];
+
+			if (!is_owner(l, want) || l->write != want->write ||
+			    (l->end < want->start && l->end + 1 != want->start) ||
+			    (l->start > want->end && want->end + 1 != l->start))
+				continue;
+			if (l->start < want->start) {
+				want->start = l->start;
+				again = true;
+			}
+			if (l->end > want->end) {
+				want->end = l->end;
+				again = true;
+			}
+		}
+	}
+}
+
+static enum vs_err VS_MUST_USE lock_build(struct txn *t, uint64_t object, const struct locks *all,
+					  const struct object_lock *ask, bool unlock)
+{
+	struct object_lock want = *ask;
+	uint32_t mine = 0, others = 0, left = 0;
+	bool touched = false;
+
+	if (!unlock && rival(all, &want))
+		return VS_ERR_BUSY;
+	if (!unlock && all->count >= OBJECT_LOCKS_MAX)
+		return VS_ERR_RANGE;
+	if (!unlock)
+		merge(all, &want);
+	change(t, object, all);
+	for (uint32_t i = 0; i < all->count; i++) {
+		const struct object_lock *l = &all->v[i];
+
+		others += l->session != want.session;
+		mine += l->session == want.session;
+		if (!is_owner(l, &want) || l->end < want.start || l->start > want.end) {
+			left += l->session == want.session;
+			continue;
+		}
+		touched = true;
+		left += cut(t, object, l, &want);
+	}
+	if (unlock && !touched) {
+		txn_reset(t); /* it had none there */
+		return VS_OK;
+	}
+	if (!unlock) {
+		lock_put(t, object, &want);
+		left++;
+	}
+	mark(t, object, want.session, mine != 0, left != 0);
+	if (!left && !others)
+		forget(t, object);
+	return VS_OK;
+}
+
+enum vs_err object_txn_lock(struct store *s, struct txn *t, uint64_t object,
+			    const struct object_lock *want, bool unlock)
+{
+	struct locks all = {0};
+	enum vs_err err;
+
+	vs_assert(want->start <= want->end && !t->items);
+	err = load(s, object, &all);
+	if (!err)
+		err = lock_build(t, object, &all, want, unlock);
+	free(all.v);
+	return err;
+}
+
+enum vs_err object_txn_unlock_session(struct store *s, struct txn *t, uint64_t object,
+				      uint64_t session)
+{
+	uint32_t gone = 0, others = 0;
+	struct locks all = {0};
+	enum vs_err err = load(s, object, &all);
+	bool more = false;
+
+	if (!err) {
+		change(t, object, &all);
+		for (uint32_t i = 0; i < all.count; i++) {
+			others += all.v[i].session != session;
+			if (all.v[i].session != session)
+				continue;
+			if (gone == SWEEP_MAX) {
+				more = true;
+				continue;
+			}
+			lock_del(t, object, &all.v[i]);
+			gone++;
+		}
+		mark(t, object, session, true, more);
+		if (!others && !more)
+			forget(t, object);
+	}
+	free(all.v);
+	return err;
+}

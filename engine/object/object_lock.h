@@ -1,0 +1,56 @@
+/*
+ * object_lock: locks on files (flock, fcntl) as part of the replicated state,
+ * for groups of several nodes.
+ *
+ * A lock belongs to an owner (a number the kernel gives) of a session and
+ * covers a range of bytes; those of flock cover everything and do not meet those
+ * of fcntl.  An owner's ranges are apart; taking a range replaces what the owner
+ * had there, as POSIX says.
+ *
+ *   'L' object64                                      {u64 index of the last change}
+ *   'L' object64 flock8 session64 owner64 start64     {u64 end, u32 pid, u8 write}
+ *   'M' session64 object64                            the session has locks there
+ *
+ * Each change is conditional on the first key, so evaluating without a lock is
+ * safe: VS_ERR_COND means evaluate again.  When a session ends its locks go
+ * (object_sweep_session).
+ *
+ * Thread rule: thread-safe.
+ */
+#ifndef VS_ENGINE_OBJECT_LOCK_H
+#define VS_ENGINE_OBJECT_LOCK_H
+
+#include "engine/store/store.h"
+
+#define OBJECT_LOCKS_MAX 4096u /* on one object */
+
+struct object_lock {
+	bool flock;
+	bool write; /* excludes everybody else; otherwise only writers */
+	uint64_t session, owner;
+	uint64_t start, end; /* end: the last byte */
+	uint32_t pid;        /* for whoever asks who holds it */
+};
+
+/* VS_ERR_BUSY: another owner has *there, which excludes want. */
+enum vs_err VS_MUST_USE object_lock_test(struct store *s, uint64_t object,
+					 const struct object_lock *want, struct object_lock *there);
+
+/* The first lock on object that `is` says yes to.  VS_ERR_NOENT: there is none. */
+enum vs_err VS_MUST_USE object_lock_find(struct store *s, uint64_t object,
+					 bool (*is)(void *arg, const struct object_lock *l),
+					 void *arg, struct object_lock *out);
+
+/*
+ * Add to t what gives want to its owner, or with `unlock` takes the range from
+ * it; nothing is added when that changes nothing.  VS_ERR_BUSY,
+ * VS_ERR_NOMEM, VS_ERR_RANGE (too many locks).
+ */
+enum vs_err VS_MUST_USE object_txn_lock(struct store *s, struct txn *t, uint64_t object,
+					const struct object_lock *want, bool unlock);
+
+/* Add the loss of all locks that session has on object, at most a bounded number at a time. */
+enum vs_err VS_MUST_USE object_txn_unlock_session(struct store *s, struct txn *t, uint64_t object,
+						  uint64_t session);
+
+#endif

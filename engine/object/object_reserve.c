@@ -1,0 +1,217 @@
+/* object_reserve: see object_reserve.h. */
+#include "engine/object/object_reserve.h"
+
+#include "engine/base/assert.h"
+
+#define RANGE_BYTES 16u
+#define VALUE_MAX (8u + RESERVE_RANGES * RANGE_BYTES)
+
+_Static_assert(VALUE_MAX <= TREE_VALUE_MAX, "one value");
+
+/* --- ranges --- */
+
+static void take_out(struct reserve *r, uint32_t i, uint32_t n)
+{
+	memmove(r->range + i, r->range + i + n, (r->count - i - n) * sizeof *r->range);
+	r->count -= n;
+}
+
+static void put_in(struct reserve *r, uint32_t i, uint64_t start, uint64_t end)
+{
+	memmove(r->range + i + 1, r->range + i, (r->count - i) * sizeof *r->range);
+	r->range[i] = (struct reserve_range){start, end};
+	r->count++;
+}
+
+void reserve_add(struct reserve *r, uint64_t start, uint64_t end)
+{
+	uint32_t i = 0, n = 0, best = 0;
+
+	vs_assert(start < end && r->count <= RESERVE_RANGES);
+	while (i < r->count && r->range[i].end < start)
+		i++;
+	for (; i + n < r->count && r->range[i + n].start <= end; n++) {
+		start = r->range[i + n].start < start ? r->range[i + n].start : start;
+		end = r->range[i + n].end > end ? r->range[i + n].end : end;
+	}
+	take_out(r, i, n);
+	put_in(r, i, start, end);
+	if (r->count <= RESERVE_RANGES)
+		return;
+	for (i = 1; i + 1 < r->count; i++)
+		if (r->range[i + 1].start - r->range[i].end <
+		    r->range[best + 1].start - r->range[best].end)
+			best = i;
+	r->range[best].end = r->range[best + 1].end;
+	take_out(r, best + 1, 1);
+}
+
+void reserve_cut(struct reserve *r, uint64_t start, uint64_t end)
+{
+	uint32_t shortest = 0;
+
+	vs_assert(start < end && r->count <= RESERVE_RANGES);
+	for (uint32_t i = 0; i < r->count; i++) {
+		struct reserve_range *x = &r->range[i], old = *x;
+
+		if (old.end <= start || old.start >= end)
+			continue;
+		if (old.start < start) {
+			x->end = start;
+			if (old.end > end)
+				put_in(r, i + 1, end, old.end);
+		} else if (old.end > end) {
+			x->start = end;
+		} else {
+			take_out(r, i--, 1);
+		}
+	}
+	if (r->count <= RESERVE_RANGES)
+		return;
+	for (uint32_t i = 1; i < r->count; i++)
+		if (r->range[i].end - r->range[i].start <
+		    r->range[shortest].end - r->range[shortest].start)
+			shortest = i;
+	take_out(r, shortest, 1);
+}
+
+/* --- stored --- */
+
+enum vs_err reserve_decode(struct bytes v, struct reserve *out)
+{
+	const uint8_t *p = v.p;
+	uint64_t end = 0;
+
+	if (v.len < 8 + RANGE_BYTES || v.len > VALUE_MAX || (v.len - 8) % RANGE_BYTES)
+		return VS_ERR_CORRUPT_VALUE;
+	out->held = get_le64(p);
+	out->count = (uint32_t)(v.len - 8) / RANGE_BYTES;
+	for (uint32_t i = 0; i < out->count; i++) {
+		struct reserve_range *x = &out->range[i];
+
+		x->start = get_le64(p + 8 + i * RANGE_BYTES);
+		x->end = get_le64(p + 16 + i * RANGE_BYTES);
+		if (x->start >= x->end || (i && x->start <= end))
+			return VS_ERR_CORRUPT_VALUE;
+		end = x->end;
+	}
+	return VS_OK;
+}
+
+static struct bytes encode(const struct reserve *r, uint8_t v[VALUE_MAX])
+{
+	vs_assert(r->count && r->count <= RESERVE_RANGES);
+	put_le64(v, r->held);
+	for (uint32_t i = 0; i < r->count; i++) {
+		put_le64(v + 8 + i * RANGE_BYTES, r->range[i].start);
+		put_le64(v + 16 + i * RANGE_BYTES, r->range[i].end);
+	}
+	return bytes_of(v, 8 + r->count * RANGE_BYTES);
+}
+
+enum vs_err object_reserve_get(struct store *s, uint64_t id, struct reserve *out)
+{
+	uint8_t v[VALUE_MAX];
+	struct key k;
+	size_t len;
+	enum vs_err err;
+
+	out->held = 0;
+	out->count = 0;
+	key_u64(&k, KEY_RESERVE, id);
+	err = store_get(s, &k, v, sizeof v, &len);
+	if (err == VS_ERR_NOENT)
+		return VS_OK;
+	return err ? err : reserve_decode(bytes_of(v, len), out);
+}
+
+static void sum_key(struct key *k)
+{
+	key_text(k, KEY_SYSTEM, bytes_of("reserved", 8));
+}
+
+static enum vs_err get_sum(struct store *s, bool *there, uint64_t *bytes)
+{
+	uint8_t v[8];
+	struct key k;
+	size_t len;
+	enum vs_err err;
+
+	sum_key(&k);
+	err = store_get(s, &k, v, sizeof v, &len);
+	if (!err && len != sizeof v)
+		return VS_ERR_CORRUPT_VALUE;
+	*there = !err;
+	*bytes = err ? 0 : get_le64(v);
+	return err == VS_ERR_NOENT ? VS_OK : err;
+}
+
+enum vs_err object_reserve_sum(struct store *s, uint64_t *bytes)
+{
+	bool there;
+
+	return get_sum(s, &there, bytes);
+}
+
+void object_txn_reserve_sum(struct txn *t, uint64_t bytes)
+{
+	uint8_t v[8];
+	struct key k;
+
+	sum_key(&k);
+	put_le64(v, bytes);
+	txn_put(t, &k, bytes_of(v, sizeof v));
+}
+
+/* Files that come and go at once do not wait for each other: the sum is added to. */
+static enum vs_err change_sum(struct store *s, struct txn *t, uint64_t less, uint64_t more)
+{
+	uint64_t sum;
+	struct key k;
+	bool there;
+	enum vs_err err;
+
+	if (less == more)
+		return VS_OK;
+	err = get_sum(s, &there, &sum);
+	if (err)
+		return err;
+	sum_key(&k);
+	if (there) {
+		/* a sum that is wrong must not hinder a deletion */
+		txn_add(t, &k, 0, (int64_t)(more - (less < sum + more ? less : sum + more)));
+	} else {
+		txn_if_absent(t, &k);
+		object_txn_reserve_sum(t, more > less ? more - less : 0);
+	}
+	return VS_OK;
+}
+
+enum vs_err object_txn_reserve(struct store *s, struct txn *t, uint64_t id,
+			       const struct reserve *old, const struct reserve *now)
+{
+	uint8_t v[VALUE_MAX];
+	struct key k;
+
+	if (!old->count && !now->count)
+		return VS_OK;
+	key_u64(&k, KEY_RESERVE, id);
+	if (old->count)
+		txn_if_value(t, &k, encode(old, v));
+	else
+		txn_if_absent(t, &k);
+	if (now->count)
+		txn_put(t, &k, encode(now, v));
+	else
+		txn_del(t, &k);
+	return change_sum(s, t, old->held, now->held);
+}
+
+enum vs_err object_txn_unreserve(struct store *s, struct txn *t, uint64_t id)
+{
+	static const struct reserve none;
+	struct reserve old;
+	enum vs_err err = object_reserve_get(s, id, &old);
+
+	return err ? err : object_txn_reserve(s, t, id, &old, &none);
+}

@@ -1,0 +1,41 @@
+/*
+ * object_check: whether the objects of a store fit together: names, links,
+ * directories, extents, references, attributes and the marks of sessions; and,
+ * when asked for, making them fit again.
+ *
+ * What it is: the part of fsck above pages, records and checksums.  It reads
+ * everything but file data.  Memory: about 150 bytes for each object and 40 for
+ * each chunk.
+ *
+ * What mending does: a name without an object goes; an object without a name
+ * gets one in "lost+found"; numbers that can be counted are counted anew;
+ * contents and references without an owner are collected.  Data is never made
+ * up: what is lost stays lost, and reading it goes on failing.
+ *
+ * Thread rule: the caller is alone with the store.
+ */
+#ifndef VS_ENGINE_OBJECT_CHECK_H
+#define VS_ENGINE_OBJECT_CHECK_H
+
+#include "engine/object/object.h"
+
+struct object_check_config {
+	bool mend;
+	/* One sentence for each thing that is wrong, without an end of line. */
+	void (*say)(void *arg, const char *text);
+	void *arg;
+	const struct store_progress *progress; /* may be NULL */
+};
+
+struct object_check_result {
+	uint64_t objects, entries, extents, chunks;
+	uint64_t errors; /* found at first */
+	uint64_t left;   /* still there at the end */
+};
+
+/* VS_ERR_CORRUPT_PAGE, _IO_READ, _NOMEM, _INTR; with mend also those of
+ * store_propose. */
+enum vs_err VS_MUST_USE object_check(struct store *s, const struct object_check_config *config,
+				     struct object_check_result *out);
+
+#endif

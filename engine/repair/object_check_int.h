@@ -1,0 +1,32 @@
+/*
+ * object_check_int: what is found (object_check.c) and how it is mended
+ * (object_repair.c).
+ */
+#ifndef VS_ENGINE_OBJECT_CHECK_INT_H
+#define VS_ENGINE_OBJECT_CHECK_INT_H
+
+#include "engine/repair/object_check.h"
+
+enum mend {
+	MEND_NOTHING,  /* it can only be said */
+	MEND_NUMBER,   /* field `off` of object a is to be b */
+	MEND_KEY,      /* key k is to go */
+	MEND_LISTING,  /* the listing of bucket a is to be that of its names */
+	MEND_NAMELESS, /* object a is to have a name */
+	MEND_REFS,     /* chunk k has b references more than it should (two's complement)
+			*/
+	MEND_UNOWNED,  /* content a is garbage */
+	MEND_RESERVED, /* the sum of what is kept for files is a */
+};
+
+struct flaw {
+	enum mend mend;
+	uint64_t a, b;
+	uint16_t off;
+	struct key k;
+};
+
+/* Do it, in transactions of its own.  A flaw that is gone meanwhile is fine. */
+enum vs_err VS_MUST_USE object_mend(struct store *s, const struct flaw *f);
+
+#endif

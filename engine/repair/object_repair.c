@@ -1,0 +1,266 @@
+#include "engine/repair/object_check_int.h"
+
+#include "engine/base/assert.h"
+#include "engine/object/object_reserve.h"
+
+#include <stdio.h>
+#include <sys/stat.h>
+
+static const char lost_found[] = "lost+found";
+
+static enum vs_err propose(struct store *s, struct txn *t)
+{
+	struct store_result res;
+	enum vs_err err;
+
+	t->use_reserve = true;
+	err = store_propose(s, t, &res);
+	txn_fini(t);
+	return err == VS_ERR_COND ? VS_OK : err;
+}
+
+static enum vs_err mend_number(struct store *s, const struct flaw *f)
+{
+	uint8_t now[OBJECT_RECORD_MAX];
+	struct key k;
+	struct txn t;
+	size_t len;
+	enum vs_err err;
+
+	key_u64(&k, KEY_OBJECT, f->a);
+	err = store_get(s, &k, now, sizeof now, &len);
+	if (err || len > sizeof now || len < OBJECT_FIXED)
+		return err == VS_ERR_NOENT ? VS_OK : err;
+	txn_init(&t);
+	txn_if_value(&t, &k, bytes_of(now, len));
+	put_le64(now + f->off, f->b);
+	txn_put(&t, &k, bytes_of(now, len));
+	return propose(s, &t);
+}
+
+static enum vs_err mend_key(struct store *s, const struct key *k)
+{
+	struct txn t;
+
+	txn_init(&t);
+	txn_del(&t, k);
+	return propose(s, &t);
+}
+
+/* --- listings --- */
+
+struct pair {
+	struct key k;
+	size_t len;
+	uint8_t value[32 + KEY_NAME_MAX];
+	bool found;
+};
+
+static bool take_pair(void *arg, struct bytes key, struct bytes value)
+{
+	struct pair *p = arg;
+
+	memcpy(p->k.b, key.p, key.len);
+	p->k.len = (uint16_t)key.len;
+	p->len = value.len < sizeof p->value ? value.len : sizeof p->value;
+	memcpy(p->value, value.p, p->len);
+	p->found = true;
+	return false;
+}
+
+/* What the listing should say of an entry. */
+static size_t listed_as(const struct pair *p, const struct object_entry *e, uint8_t *out)
+{
+	size_t len = p->k.len - 9u;
+
+	put_le64(out, e->object);
+	out[8] = e->type;
+	memcpy(out + 9, p->k.b + 9, len);
+	return 9 + len;
+}
+
+static enum vs_err list_entry(struct store *s, uint64_t bucket, const struct pair *p)
+{
+	uint8_t want[9 + KEY_NAME_MAX], have[9 + KEY_NAME_MAX];
+	struct object_entry e;
+	struct key k;
+	struct txn t;
+	size_t len, n;
+	enum vs_err err;
+
+	if (object_entry_decode(bytes_of(p->value, p->len), &e))
+		return VS_OK;
+	len = listed_as(p, &e, want);
+	key_u64_u64(&k, KEY_DIRENT, bucket, e.cookie);
+	err = store_get(s, &k, have, sizeof have, &n);
+	if (err && err != VS_ERR_NOENT)
+		return err;
+	if (!err && n == len && !memcmp(want, have, len))
+		return VS_OK;
+	txn_init(&t);
+	txn_put(&t, &k, bytes_of(want, len));
+	return propose(s, &t);
+}
+
+/* A line of the listing that no name stands for goes. */
+static enum vs_err unlist_entry(struct store *s, uint64_t bucket, const struct pair *p)
+{
+	struct object_entry d, e;
+	struct bytes name;
+	enum vs_err err;
+
+	if (object_dirent_decode(key_bytes(&p->k), bytes_of(p->value, p->len), &d, &name))
+		return mend_key(s, &p->k);
+	err = object_lookup(s, bucket, name, &e);
+	if (err && err != VS_ERR_NOENT)
+		return err;
+	return err || e.cookie != d.cookie ? mend_key(s, &p->k) : VS_OK;
+}
+
+static enum vs_err each_pair(struct store *s, enum key_kind kind, uint64_t bucket,
+			     enum vs_err (*each)(struct store *s, uint64_t bucket,
+						 const struct pair *p))
+{
+	struct key prefix, next;
+	enum vs_err err = VS_OK;
+
+	key_u64(&prefix, kind, bucket);
+	next = prefix;
+	while (!err) {
+		struct pair p = {.found = false};
+
+		err = store_scan(s, NULL, &prefix, &next, take_pair, &p);
+		if (err || !p.found)
+			break;
+		next = p.k;
+		key_advance(&next);
+		err = each(s, bucket, &p);
+	}
+	return err;
+}
+
+static enum vs_err mend_listing(struct store *s, uint64_t bucket)
+{
+	enum vs_err err = each_pair(s, KEY_ENTRY, bucket, list_entry);
+
+	return err ? err : each_pair(s, KEY_DIRENT, bucket, unlist_entry);
+}
+
+/* --- objects without a name --- */
+
+static enum vs_err make_lost_found(struct store *s, uint64_t *id)
+{
+	int64_t now = (int64_t)store_now_ns(s);
+	struct object o = {.mode = S_IFDIR | 0700,
+			   .nlink = 2,
+			   .atime_ns = now,
+			   .mtime_ns = now,
+			   .ctime_ns = now,
+			   .btime_ns = now,
+			   .parent = OBJECT_ROOT};
+	struct object_entry e = {.type = S_IFDIR >> 12};
+	struct key root;
+	struct txn t;
+	uint64_t first;
+	enum vs_err err = store_new_ids(s, 2, &first);
+
+	if (err)
+		return err;
+	*id = e.object = first;
+	e.cookie = first + 1;
+	txn_init(&t);
+	object_txn_put(&t, first, &o, NULL);
+	object_txn_link(&t, OBJECT_ROOT, bytes_of(lost_found, sizeof lost_found - 1), &e, now);
+	key_u64(&root, KEY_OBJECT, OBJECT_ROOT);
+	txn_add(&t, &root, OBJECT_OFF_NLINK, 1);
+	return propose(s, &t);
+}
+
+static enum vs_err mend_nameless(struct store *s, uint64_t id)
+{
+	struct object_entry e;
+	struct object_raw raw;
+	struct object o;
+	char name[32];
+	uint64_t bucket;
+	struct txn t;
+	enum vs_err err =
+		object_lookup(s, OBJECT_ROOT, bytes_of(lost_found, sizeof lost_found - 1), &e);
+
+	bucket = e.object;
+	if (err == VS_ERR_NOENT)
+		err = make_lost_found(s, &bucket);
+	if (!err)
+		err = object_get(s, id, &raw, &o);
+	if (!err)
+		err = store_new_ids(s, 1, &e.cookie);
+	if (err)
+		return err == VS_ERR_NOENT ? VS_OK : err;
+	e.object = id;
+	e.type = (uint8_t)((o.mode & S_IFMT) >> 12);
+	o.change++;
+	o.session = 0;
+	if (S_ISDIR(o.mode))
+		o.parent = bucket;
+	else
+		o.nlink = 1;
+	snprintf(name, sizeof name, "#%llu", (unsigned long long)id);
+	txn_init(&t);
+	object_txn_put(&t, id, &o, &raw);
+	object_txn_link(&t, bucket, bytes_of(name, strlen(name)), &e, (int64_t)store_now_ns(s));
+	return propose(s, &t);
+}
+
+/* --- the rest --- */
+
+static enum vs_err mend_refs(struct store *s, const struct flaw *f)
+{
+	struct txn t;
+
+	txn_init(&t);
+	txn_ref(&t, &f->k, -(int32_t)f->b);
+	return propose(s, &t);
+}
+
+static enum vs_err mend_unowned(struct store *s, uint64_t content)
+{
+	struct key k;
+	struct txn t;
+
+	key_u64(&k, KEY_GARBAGE, content);
+	txn_init(&t);
+	txn_put(&t, &k, bytes_of("", 0));
+	return propose(s, &t);
+}
+
+static enum vs_err mend_reserved(struct store *s, uint64_t bytes)
+{
+	struct txn t;
+
+	txn_init(&t);
+	object_txn_reserve_sum(&t, bytes);
+	return propose(s, &t);
+}
+
+enum vs_err object_mend(struct store *s, const struct flaw *f)
+{
+	switch (f->mend) {
+	case MEND_NUMBER:
+		return mend_number(s, f);
+	case MEND_KEY:
+		return mend_key(s, &f->k);
+	case MEND_LISTING:
+		return mend_listing(s, f->a);
+	case MEND_NAMELESS:
+		return mend_nameless(s, f->a);
+	case MEND_REFS:
+		return mend_refs(s, f);
+	case MEND_UNOWNED:
+		return mend_unowned(s, f->a);
+	case MEND_RESERVED:
+		return mend_reserved(s, f->a);
+	case MEND_NOTHING:
+		break;
+	}
+	return VS_OK;
+}

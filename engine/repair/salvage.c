@@ -1,0 +1,77 @@
+#include "engine/repair/salvage_int.h"
+
+#include "engine/base/assert.h"
+#include "engine/snapshot/snapshot_format.h"
+
+#include <stdarg.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+void salvage_say(struct salvage *s, const char *format, ...)
+{
+	char text[512];
+	va_list ap;
+
+	va_start(ap, format);
+	vsnprintf(text, sizeof text, format, ap);
+	va_end(ap);
+	s->config->say(s->config->arg, text);
+}
+
+enum vs_err salvage_step(struct salvage *s, uint64_t bytes)
+{
+	const struct store_progress *p = s->config->progress;
+
+	s->done += bytes;
+	if (s->done > s->total)
+		s->total = s->done;
+	return p && !p->step(p->arg, s->done, s->total) ? VS_ERR_INTR : VS_OK;
+}
+
+static enum vs_err build(struct salvage *s)
+{
+	const struct store_build_config bc = {.env = s->config->to,
+					      .chunk_bytes = s->sb.chunk_bytes,
+					      .segment_bytes = s->sb.segment_bytes};
+	/* the log's entries are written into the new store as a member of a group
+	 * would */
+	const struct replog_hard hard = {.term = s->sb.term};
+	enum vs_err err = store_build_open(&bc, &s->build);
+
+	if (!err)
+		err = salvage_tree(s);
+	if (!err)
+		err = store_build_finish(s->build, s->sb.applied_index, s->sb.term,
+					 s->found ? NULL : &hard);
+	store_build_close(s->build);
+	s->build = NULL;
+	return err;
+}
+
+enum vs_err salvage(const struct salvage_config *config, struct salvage_result *out)
+{
+	struct salvage *s = calloc(1, sizeof *s);
+	enum vs_err err = VS_ERR_NOMEM;
+
+	if (!s)
+		return err;
+	s->config = config;
+	s->data = malloc(FRAME_DATA_MAX);
+	if (s->data)
+		err = salvage_find(s);
+	s->total = s->sb.counters.live_bytes + s->sb.tree.used_pages * TREE_PAGE;
+	if (!err)
+		err = build(s);
+	s->r.index = s->sb.applied_index;
+	if (!err && !s->found)
+		err = salvage_log(s);
+	*out = s->r;
+	if (s->tree)
+		config->from->ops->close(s->tree);
+	if (s->log)
+		config->from->ops->close(s->log);
+	free(s->segment);
+	free(s->data);
+	free(s);
+	return err;
+}

@@ -1,0 +1,47 @@
+/*
+ * salvage: everything that verifies in a damaged store, into a new one.
+ *
+ * What it is: the last resort of a store of its own (a member of a group takes
+ * the group's state instead).  It reads the files directly and needs none of
+ * them whole:
+ *   1. the tree of the newest checkpoint, or of the one before it when that has
+ *      fewer damaged pages; without a valid superblock the newest root that the
+ *      tree file holds;
+ *   2. the data of every chunk, found by the headers of the log's files;
+ *   3. the entries of the log behind the checkpoint, up to the first damage.
+ * Names, attributes and extents in damaged pages are lost; data that is lost
+ * stays referred to, so that reading it fails instead of giving zeros.  The
+ * result is a sound store whose objects may not fit together: see
+ * object_check.h.
+ *
+ * What it is not: a judge.  Nothing is used whose checksum does not match.
+ *
+ * Thread rule: one thread.
+ */
+#ifndef VS_ENGINE_SALVAGE_H
+#define VS_ENGINE_SALVAGE_H
+
+#include "engine/store/store.h"
+
+struct salvage_config {
+	struct env *from; /* the damaged store; the caller has its lock; not written to */
+	struct env *to;   /* an empty directory */
+	void (*say)(void *arg, const char *text); /* one sentence for each loss */
+	void *arg;
+	const struct store_progress *progress; /* may be NULL */
+};
+
+struct salvage_result {
+	uint64_t index; /* the state is as of this entry, but for what is lost */
+	uint64_t pairs, chunks, bytes;
+	uint64_t lost_pages, lost_chunks;
+	uint64_t entries; /* of the log, applied behind the checkpoint */
+};
+
+/*
+ * VS_ERR_CORRUPT_SUPER: no root was found; VS_ERR_EXIST, _NOT_STORE: `to` is no
+ * place for a store; VS_ERR_INTR; _NOSPC, _IO_* (of `to`), _NOMEM.
+ */
+enum vs_err VS_MUST_USE salvage(const struct salvage_config *config, struct salvage_result *out);
+
+#endif

@@ -1,0 +1,214 @@
+#include "engine/repair/salvage_int.h"
+
+#include "engine/base/assert.h"
+#include "engine/log/record.h"
+#include "engine/snapshot/snapshot_format.h"
+#include "engine/tree/tree_page.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+/* --- segments --- */
+
+/*
+ * What a file of the log holds, by its header or, when that is damaged, by its
+ * first record.
+ */
+static bool identify(struct salvage *s, const char *name, struct record_segment *out)
+{
+	const struct env_ops *ops = s->config->from->ops;
+	uint8_t b[RECORD_BLOCK + LOG_RECORD_HEADER];
+	struct env_file *f;
+	struct record r;
+	size_t got = 0;
+
+	if (ops->open(s->config->from, name, ENV_READ, &f))
+		return false;
+	if (ops->pread(f, b, sizeof b, 0, &got))
+		got = 0;
+	ops->close(f);
+	if (got >= RECORD_BLOCK && !record_segment_decode(b, out))
+		return true;
+	if (got < sizeof b || !record_decode(b + RECORD_BLOCK, &r))
+		return false;
+	*out = (struct record_segment){.kind = r.type == LOG_VALUE ? LOG_KIND_VALUE : LOG_KIND_LOG,
+				       .cluster_id = r.cluster_id,
+				       .id = r.segment};
+	return true;
+}
+
+static enum vs_err add_file(void *arg, const char *file)
+{
+	struct salvage *s = arg;
+	struct salvage_segment *p;
+	struct record_segment h;
+	char name[300], *end;
+	uint32_t slot = (uint32_t)strtoul(file, &end, 16);
+
+	if (*end || end != file + 8)
+		return VS_OK;
+	snprintf(name, sizeof name, "log/%s", file);
+	if (!identify(s, name, &h)) {
+		salvage_say(s, "%s: nothing says what this file holds", name);
+		return VS_OK;
+	}
+	if (s->segments == s->segment_cap) {
+		s->segment_cap = s->segment_cap ? 2 * s->segment_cap : 64;
+		p = realloc(s->segment, s->segment_cap * sizeof *p);
+		if (!p)
+			return VS_ERR_NOMEM;
+		s->segment = p;
+	}
+	s->segment[s->segments++] = (struct salvage_segment){h.id, slot, h.kind};
+	/* for a store without a superblock */
+	if (s->found && h.bytes) {
+		s->sb.cluster_id = h.cluster_id;
+		s->sb.segment_bytes = h.bytes;
+	}
+	return VS_OK;
+}
+
+bool salvage_read(struct salvage *s, struct log_place place, void *buf, uint32_t len)
+{
+	const struct env_ops *ops = s->config->from->ops;
+	size_t got = 0;
+
+	if (!place.segment)
+		return false;
+	if (place.segment != s->log_id || !s->log) {
+		char name[32];
+		uint32_t i = 0;
+
+		while (i < s->segments && s->segment[i].id != place.segment)
+			i++;
+		if (i == s->segments)
+			return false;
+		if (s->log)
+			ops->close(s->log);
+		snprintf(name, sizeof name, "log/%08x", s->segment[i].slot);
+		s->log_id = place.segment;
+		if (ops->open(s->config->from, name, ENV_READ, &s->log)) {
+			s->log = NULL;
+			return false;
+		}
+	}
+	return !ops->pread(s->log, buf, len, place.off, &got) && got == len;
+}
+
+/* --- roots --- */
+
+bool salvage_page(struct salvage *s, struct tree_ref ref, uint32_t level, uint8_t *page)
+{
+	size_t got = 0;
+
+	if (!ref.page || ref.page >= s->tree_pages)
+		return false;
+	if (s->config->from->ops->pread(s->tree, page, TREE_PAGE, ref.page * TREE_PAGE, &got) ||
+	    got != TREE_PAGE)
+		return false;
+	return tpage_sum(page) == ref.sum && !tpage_verify(page, ref.page) &&
+	       tpage_level(page) == level;
+}
+
+/* Of the valid superblocks that whose tree has the fewest damaged pages, the
+ * newest of equals. */
+static enum vs_err choose_super(struct salvage *s, bool *any)
+{
+	const struct env_ops *ops = s->config->from->ops;
+	uint64_t best = UINT64_MAX, tried = 0;
+	struct env_file *f;
+	enum vs_err err = VS_OK;
+
+	*any = false;
+	if (ops->open(s->config->from, SUPERBLOCK_FILE, ENV_READ, &f))
+		return VS_OK;
+	for (uint32_t i = 0; i < SUPERBLOCK_SLOTS && !err; i++) {
+		uint8_t b[SUPERBLOCK_BYTES];
+		struct superblock sb;
+		uint64_t bad = 0;
+		size_t got = 0;
+
+		if (ops->pread(f, b, sizeof b, (uint64_t)i * sizeof b, &got) || got != sizeof b ||
+		    superblock_decode(b, &sb) || sb.generation == tried ||
+		    (*any && sb.generation == s->sb.generation))
+			continue;
+		err = salvage_count(s, sb.tree.root, sb.tree.height, best, &bad);
+		if (!err && (bad < best || (bad == best && sb.generation > s->sb.generation))) {
+			tried = s->sb.generation;
+			best = bad;
+			s->sb = sb;
+			*any = true;
+		} else {
+			tried = sb.generation;
+		}
+	}
+	ops->close(f);
+	return err;
+}
+
+/*
+ * Without a superblock: every change makes a new root, so the root of the last
+ * checkpoint is among the newest pages, and it is the highest of them.  The
+ * sums in it vouch for all below it.
+ */
+static enum vs_err search_root(struct salvage *s)
+{
+	uint8_t *page = malloc(TREE_PAGE);
+	uint64_t birth = 0;
+	size_t got;
+	bool any = false;
+
+	if (!page)
+		return VS_ERR_NOMEM;
+	for (uint64_t id = 1; id < s->tree_pages; id++) {
+		uint32_t height;
+
+		if (s->config->from->ops->pread(s->tree, page, TREE_PAGE, id * TREE_PAGE, &got) ||
+		    got != TREE_PAGE || tpage_verify(page, id))
+			continue;
+		height = tpage_level(page) + 1;
+		if (any && (tpage_birth(page) < birth ||
+			    (tpage_birth(page) == birth && height <= s->sb.tree.height)))
+			continue;
+		any = true;
+		birth = tpage_birth(page);
+		s->sb.tree.root = (struct tree_ref){id, tpage_sum(page)};
+		s->sb.tree.height = height;
+	}
+	free(page);
+	return any ? VS_OK : VS_ERR_CORRUPT_SUPER;
+}
+
+enum vs_err salvage_find(struct salvage *s)
+{
+	struct env *env = s->config->from;
+	bool any = false;
+	uint64_t bytes = 0;
+	enum vs_err err = env->ops->open(env, "tree", ENV_READ, &s->tree);
+
+	if (err) {
+		s->tree = NULL;
+		salvage_say(s, "the file tree is missing: nothing says what belongs where");
+		return VS_ERR_CORRUPT_SUPER;
+	}
+	err = env->ops->size(s->tree, &bytes);
+	s->tree_pages = bytes / TREE_PAGE;
+	if (!err)
+		err = choose_super(s, &any);
+	s->found = !any;
+	if (!err && s->found) {
+		s->sb = (struct superblock){.cluster_id = 0};
+		salvage_say(s,
+			    "no superblock is valid: changes since the last checkpoint are lost");
+		err = search_root(s);
+	}
+	if (!err)
+		err = env->ops->list(env, "log", add_file, s);
+	if (s->found) {
+		/* how large chunks were is not known: as large as may be */
+		s->sb.chunk_bytes = FRAME_DATA_MAX;
+		while (s->sb.segment_bytes && s->sb.chunk_bytes > s->sb.segment_bytes / 4)
+			s->sb.chunk_bytes /= 2;
+	}
+	return err == VS_ERR_NOENT ? VS_OK : err;
+}

@@ -1,0 +1,165 @@
+/*
+ * Extents that are lost leave a hole, and a hole reads as zeros.  A file says
+ * how many bytes it has on disk; when its extents have less, whatever stands in
+ * none of them is marked as lost.  A file with holes loses these, too: nothing
+ * tells one from the other.
+ */
+#include "engine/repair/salvage_int.h"
+
+#include "engine/object/object.h"
+#include "engine/snapshot/snapshot_format.h"
+
+#include <stdlib.h>
+
+/*
+ * Chunks that no entry has: the data of an entry ends before that offset.  One
+ * for each length, because an extent may end inside a block only where its chunk
+ * ends.
+ */
+#define LOST_INDEX 1u
+#define LOST_OFF 0x80000000u
+
+typedef unsigned long long ull;
+
+struct content {
+	uint64_t id, object, size, alloc, present;
+};
+
+struct gaps {
+	struct content *content;
+	size_t count, cap, at; /* at: where the scan of extents is */
+	enum vs_err err;
+	/* of one content */
+	struct object_extent *gap;
+	size_t gaps, gap_cap;
+	uint64_t end, step;
+};
+
+static bool see_object(void *arg, struct bytes key, struct bytes value)
+{
+	struct gaps *g = arg;
+	struct object o;
+
+	if (object_decode(value, &o) || !o.content || !o.alloc_bytes)
+		return true;
+	if (g->count == g->cap) {
+		size_t cap = g->cap ? 2 * g->cap : 1024;
+		struct content *p = realloc(g->content, cap * sizeof *p);
+
+		if (!p) {
+			g->err = VS_ERR_NOMEM;
+			return false;
+		}
+		g->content = p;
+		g->cap = cap;
+	}
+	g->content[g->count++] = (struct content){o.content, get_be64((const uint8_t *)key.p + 1),
+						  o.size, o.alloc_bytes, 0};
+	return true;
+}
+
+static int by_id(const void *a, const void *b)
+{
+	const struct content *x = a, *y = b;
+
+	return (x->id > y->id) - (x->id < y->id);
+}
+
+static bool see_extent(void *arg, struct bytes key, struct bytes value)
+{
+	struct gaps *g = arg;
+	uint64_t id = get_be64((const uint8_t *)key.p + 1);
+	struct object_extent e;
+
+	while (g->at < g->count && g->content[g->at].id < id)
+		g->at++;
+	if (g->at < g->count && g->content[g->at].id == id && !object_extent_decode(key, value, &e))
+		g->content[g->at].present += e.end - e.start;
+	return true;
+}
+
+/* --- one content --- */
+
+/* [start, end) is in no extent. */
+static bool add_gap(struct gaps *g, uint64_t start, uint64_t end)
+{
+	for (; start < end && !g->err; start += g->step) {
+		uint64_t to = end - start < g->step ? end : start + g->step;
+
+		if (g->gaps == g->gap_cap) {
+			size_t cap = g->gap_cap ? 2 * g->gap_cap : 64;
+			struct object_extent *p = realloc(g->gap, cap * sizeof *p);
+
+			if (!p) {
+				g->err = VS_ERR_NOMEM;
+				return false;
+			}
+			g->gap = p;
+			g->gap_cap = cap;
+		}
+		g->gap[g->gaps++] = (struct object_extent){start, to, LOST_INDEX,
+							   LOST_OFF + (uint32_t)(to - start), 0};
+	}
+	return !g->err;
+}
+
+static bool see_gap(void *arg, struct bytes key, struct bytes value)
+{
+	struct gaps *g = arg;
+	struct object_extent e;
+	bool more = true;
+
+	if (object_extent_decode(key, value, &e))
+		return true;
+	if (e.start > g->end)
+		more = add_gap(g, g->end, e.start);
+	g->end = e.end;
+	return more;
+}
+
+static enum vs_err fill(struct salvage *s, struct gaps *g, const struct content *c)
+{
+	struct key k;
+	enum vs_err err;
+
+	g->gaps = 0;
+	g->end = 0;
+	key_u64(&k, KEY_EXTENT, c->id);
+	err = store_scan(store_build_store(s->build), NULL, &k, &k, see_gap, g);
+	if (!err && g->end < c->size)
+		(void)add_gap(g, g->end, c->size);
+	err = err ? err : g->err;
+	for (size_t i = 0; i < g->gaps && !err; i++) {
+		uint8_t v[OBJECT_EXTENT_BYTES];
+
+		object_extent_encode(&g->gap[i], v);
+		key_u64_u64(&k, KEY_EXTENT, c->id, g->gap[i].end);
+		err = store_build_put(s->build, key_bytes(&k), bytes_of(v, sizeof v));
+	}
+	if (!err)
+		salvage_say(s, "object %llu has lost places of its data", (ull)c->object);
+	return err;
+}
+
+enum vs_err salvage_gaps(struct salvage *s)
+{
+	struct gaps g = {.step = s->sb.chunk_bytes};
+	struct store *built = store_build_store(s->build);
+	struct key k;
+	enum vs_err err;
+
+	key_kind(&k, KEY_OBJECT);
+	err = store_scan(built, NULL, &k, &k, see_object, &g);
+	if (g.count)
+		qsort(g.content, g.count, sizeof *g.content, by_id);
+	key_kind(&k, KEY_EXTENT);
+	if (!err && !g.err)
+		err = store_scan(built, NULL, &k, &k, see_extent, &g);
+	err = err ? err : g.err;
+	for (size_t i = 0; i < g.count && !err; i++)
+		if (g.content[i].present < g.content[i].alloc)
+			err = fill(s, &g, &g.content[i]);
+	free(g.content);
+	free(g.gap);
+	return err;
+}

@@ -1,0 +1,72 @@
+/*
+ * salvage_int: what the files of salvage share.
+ *
+ *   salvage.c       the order of things
+ *   salvage_find.c  where things are: checkpoints, roots, segments
+ *   salvage_tree.c  what the tree has, into the new store
+ *   salvage_gaps.c  files that lost places of their data
+ *   salvage_log.c   the entries behind the checkpoint
+ */
+#ifndef VS_ENGINE_SALVAGE_INT_H
+#define VS_ENGINE_SALVAGE_INT_H
+
+#include "engine/repair/salvage.h"
+#include "engine/store/store_build.h"
+
+/* A file of the log, by the segment it holds. */
+struct salvage_segment {
+	uint64_t id;
+	uint32_t slot;
+	uint8_t kind;
+};
+
+struct salvage {
+	const struct salvage_config *config;
+	struct salvage_result r;
+	struct superblock sb; /* the checkpoint that is used; found: made up */
+	bool found;           /* without a superblock: there is no place in the log */
+	struct env_file *tree;
+	uint64_t tree_pages;
+	struct salvage_segment *segment;
+	uint32_t segments, segment_cap;
+	struct env_file *log; /* the file of log_id, open */
+	uint64_t log_id;
+	struct store_build *build;
+	uint8_t *data; /* FRAME_DATA_MAX and more */
+	uint64_t done, total;
+};
+
+void salvage_say(struct salvage *s, const char *format, ...) __attribute__((format(printf, 2, 3)));
+/* Some bytes more are done.  VS_ERR_INTR. */
+enum vs_err VS_MUST_USE salvage_step(struct salvage *s, uint64_t bytes);
+
+/* --- salvage_find.c --- */
+
+/* Sets sb, found, tree and the segments.  VS_ERR_CORRUPT_SUPER; _NOMEM. */
+enum vs_err VS_MUST_USE salvage_find(struct salvage *s);
+/* Read len bytes of a segment; false when they cannot be had. */
+bool salvage_read(struct salvage *s, struct log_place place, void *buf, uint32_t len);
+/* Read page ref (of that level) and verify it. */
+bool salvage_page(struct salvage *s, struct tree_ref ref, uint32_t level, uint8_t *page);
+
+/* --- salvage_tree.c --- */
+
+/* Count pages that fail below ref; stops at max. */
+enum vs_err VS_MUST_USE salvage_count(struct salvage *s, struct tree_ref ref, uint32_t height,
+				      uint64_t max, uint64_t *bad);
+enum vs_err VS_MUST_USE salvage_tree(struct salvage *s);
+/* Whether the data matches its table. */
+bool salvage_matches(const uint8_t *data, uint32_t len, const uint8_t *table);
+
+/* --- salvage_gaps.c --- */
+
+/* Have lost extents read as errors, not as zeros; before what is referred to is counted. */
+enum vs_err VS_MUST_USE salvage_gaps(struct salvage *s);
+
+/* --- salvage_log.c --- */
+
+/* Apply what is behind the checkpoint to the new store, which is complete by
+ * itself. */
+enum vs_err VS_MUST_USE salvage_log(struct salvage *s);
+
+#endif

@@ -1,0 +1,118 @@
+/*
+ * The entries behind the checkpoint, written and applied as a member of a group
+ * does it, so that they keep their numbers: chunks are called by them.
+ */
+#include "engine/repair/salvage_int.h"
+
+#include "engine/base/assert.h"
+#include "engine/log/record.h"
+
+#include <stdlib.h>
+
+typedef unsigned long long ull;
+
+struct tail {
+	struct salvage *s;
+	struct store *store;
+	uint8_t *data;
+	bool cut; /* by an entry that a group took back */
+};
+
+static enum vs_err apply(struct tail *t, const struct replog_entry *e)
+{
+	const struct replog_write w = {.entries = e, .count = 1};
+	struct replog_outcome out;
+	enum vs_err err;
+
+	err = replog_room(t->store,
+			  replog_payload_len((uint32_t)e->meta.len, (uint32_t)e->data.len), 1,
+			  false);
+	if (!err)
+		err = replog_write(t->store, &w);
+	if (!err)
+		err = replog_apply(t->store, e->index, NULL, NULL, &out);
+	return err;
+}
+
+static enum vs_err take(void *arg, const struct log_record *rec)
+{
+	struct tail *t = arg;
+	struct replog_entry e = {.index = rec->index,
+				 .term = rec->term,
+				 .type = rec->type,
+				 .meta = rec->meta,
+				 .data = bytes_of(t->data, rec->data_len),
+				 .table = rec->table};
+	enum vs_err err;
+
+	if (rec->type == LOG_CUT)
+		t->cut = true;
+	if (t->cut || !record_is_entry(rec->type) || rec->index <= t->s->r.index)
+		return VS_OK;
+	/* damaged data is taken along: its checksums make reading it fail */
+	if (rec->data_len && !salvage_read(t->s, rec->data, t->data, rec->data_len))
+		memset(t->data, 0, rec->data_len);
+	if (!salvage_matches(t->data, rec->data_len, rec->table)) {
+		t->s->r.lost_chunks++;
+		salvage_say(t->s, "the data of entry %llu is damaged", (ull)rec->index);
+	}
+	err = apply(t, &e);
+	if (!err) {
+		t->s->r.entries++;
+		t->s->r.index = rec->index;
+		err = salvage_step(t->s, rec->data_len);
+	}
+	return err;
+}
+
+static enum vs_err read_log(struct tail *t)
+{
+	const struct superblock *sb = &t->s->sb;
+	const struct log_config config = {.env = t->s->config->from,
+					  .cluster_id = sb->cluster_id,
+					  .segment_bytes = sb->segment_bytes,
+					  .reserve_segments = 2,
+					  .lossy = true};
+	struct log_segment at = {.id = sb->log.segment,
+				 .kind = LOG_KIND_LOG,
+				 .state = LOG_SEG_ACTIVE,
+				 .used_bytes = sb->log.off};
+	struct log_report report;
+	struct log *log = NULL;
+	uint32_t i = 0;
+	enum vs_err err;
+
+	while (i < t->s->segments && t->s->segment[i].id != at.id)
+		i++;
+	if (i == t->s->segments) {
+		salvage_say(t->s, "the log behind the checkpoint is missing");
+		return VS_OK;
+	}
+	at.slot = t->s->segment[i].slot;
+	err = log_open(&config, &sb->log, &at, 1, take, t, &report, &log);
+	log_close(log);
+	if (report.lost_from)
+		salvage_say(t->s, "the log is damaged behind entry %llu: later changes are lost",
+			    (ull)report.lost_from - 1);
+	if (vs_err_class(err) != VS_CLASS_DAMAGE && err != VS_ERR_IO_READ)
+		return err;
+	salvage_say(t->s, "the log behind the checkpoint is damaged: %s",
+		    report.text[0] ? report.text : vs_err_text(err));
+	return VS_OK;
+}
+
+enum vs_err salvage_log(struct salvage *s)
+{
+	struct store_config config = {.env = s->config->to, .member = true};
+	struct tail t = {.s = s, .data = malloc(LOG_DATA_MAX)};
+	struct store_report report;
+	enum vs_err err = t.data ? store_open(&config, &report, &t.store) : VS_ERR_NOMEM, closed;
+
+	if (!err) {
+		err = read_log(&t);
+		closed = store_close(t.store);
+		err = err ? err : closed;
+	}
+	free(t.data);
+	return err;
+}

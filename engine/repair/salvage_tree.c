@@ -1,0 +1,291 @@
+/* Walks the old tree, page by page past the damaged ones. */
+#include "engine/repair/salvage_int.h"
+
+#include "engine/base/assert.h"
+#include "engine/object/object.h"
+#include "engine/snapshot/snapshot_format.h"
+#include "engine/store/store_int.h"
+#include "engine/tree/tree_page.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+#define HEIGHT_MAX 24u
+
+typedef unsigned long long ull;
+
+bool salvage_matches(const uint8_t *data, uint32_t len, const uint8_t *table)
+{
+	for (uint32_t done = 0; done < len; done += CHECKSUM_BLOCK, table += 4) {
+		uint32_t n = len - done < CHECKSUM_BLOCK ? len - done : CHECKSUM_BLOCK;
+
+		if (checksum_crc32c(data + done, n) != get_le32(table))
+			return false;
+	}
+	return true;
+}
+
+/* --- the walk --- */
+
+struct walk {
+	struct salvage *s;
+	uint8_t *pages; /* one per level */
+	enum vs_err (*leaf)(struct salvage *s, const uint8_t *page);
+	void (*lost)(struct salvage *s, uint32_t level, struct bytes first);
+	uint64_t bad, max;
+};
+
+static enum vs_err walk(struct walk *w, struct tree_ref ref, uint32_t level, struct bytes first)
+{
+	uint8_t *p = w->pages + (size_t)level * TREE_PAGE;
+	enum vs_err err = VS_OK;
+
+	if (!salvage_page(w->s, ref, level, p)) {
+		w->bad++;
+		if (w->lost)
+			w->lost(w->s, level, first);
+		return VS_OK;
+	}
+	if (!level)
+		return w->leaf ? w->leaf(w->s, p) : VS_OK;
+	for (uint32_t i = 0; i < tpage_count(p) && !err && w->bad <= w->max; i++)
+		err = walk(w, tpage_child(p, i), level - 1, i ? tpage_key(p, i) : first);
+	return err;
+}
+
+static enum vs_err walk_all(struct walk *w, struct tree_ref root, uint32_t height)
+{
+	enum vs_err err;
+
+	if (!height)
+		return VS_OK;
+	if (height > HEIGHT_MAX) {
+		w->bad++;
+		return VS_OK;
+	}
+	w->pages = malloc((size_t)height * TREE_PAGE);
+	if (!w->pages)
+		return VS_ERR_NOMEM;
+	err = walk(w, root, height - 1, bytes_of("", 0));
+	free(w->pages);
+	return err;
+}
+
+enum vs_err salvage_count(struct salvage *s, struct tree_ref ref, uint32_t height, uint64_t max,
+			  uint64_t *bad)
+{
+	struct walk w = {.s = s, .max = max};
+	enum vs_err err = walk_all(&w, ref, height);
+
+	*bad = w.bad;
+	return err;
+}
+
+/* --- into the new store --- */
+
+static void lost_page(struct salvage *s, uint32_t level, struct bytes first)
+{
+	static const struct {
+		char kind;
+		const char *what;
+	} kinds[] = {{KEY_XATTR, "extended attributes"},
+		     {KEY_CHUNK, "places of data"},
+		     {KEY_DIRENT, "listings"},
+		     {KEY_ENTRY, "names"},
+		     {KEY_KV, "keys of the shell"},
+		     {KEY_OBJECT, "files"},
+		     {KEY_EXTENT, "extents"}};
+	char kind = first.len ? *(const char *)first.p : KEY_XATTR;
+	const char *what = "other things";
+
+	for (size_t i = 0; i < sizeof kinds / sizeof *kinds; i++)
+		if (kinds[i].kind == kind)
+			what = kinds[i].what;
+	s->r.lost_pages++;
+	salvage_say(s, "a page of level %u of the tree is damaged; it began with %s", level, what);
+}
+
+static enum vs_err take_chunk(struct salvage *s, struct bytes key, struct bytes value)
+{
+	const uint8_t *k = key.p;
+	struct chunk_record rec;
+	struct store_chunk c;
+	enum vs_err err;
+	bool good;
+
+	if (key.len != 13 || chunk_decode(value, &rec) || !rec.len || !rec.refs ||
+	    rec.len > s->sb.chunk_bytes)
+		return VS_OK;
+	c = (struct store_chunk){get_be64(k + 1), get_be32(k + 9), rec.len, rec.refs, rec.table};
+	good = salvage_read(s, rec.place, s->data, rec.len) &&
+	       salvage_matches(s->data, rec.len, rec.table);
+	if (!good) {
+		s->r.lost_chunks++;
+		salvage_say(s, "chunk %llu/%u of %u bytes is damaged", (ull)c.index, c.data_off,
+			    c.len);
+	}
+	err = store_build_chunk(s->build, &c, good ? s->data : NULL);
+	if (!err) {
+		s->r.chunks += good;
+		s->r.bytes += good ? c.len : 0;
+		/* a store without a superblock: new entries must not have the numbers of
+		 * these */
+		if (s->found && c.index > s->sb.applied_index)
+			s->sb.applied_index = c.index;
+		err = salvage_step(s, c.len);
+	}
+	return err == VS_ERR_EXIST ? VS_OK : err;
+}
+
+static enum vs_err take_leaf(struct salvage *s, const uint8_t *page)
+{
+	enum vs_err err = salvage_step(s, TREE_PAGE);
+
+	for (uint32_t i = 0; i < tpage_count(page) && !err; i++) {
+		struct bytes key = tpage_key(page, i), value = tpage_value(page, i);
+
+		if (*(const uint8_t *)key.p == KEY_CHUNK) {
+			err = take_chunk(s, key, value);
+			continue;
+		}
+		err = store_build_put(s->build, key, value);
+		s->r.pairs += !err;
+		if (err == VS_ERR_EXIST || err == VS_ERR_CORRUPT_VALUE)
+			err = VS_OK;
+	}
+	return err;
+}
+
+/* --- data that is referred to, but whose record is lost --- */
+
+struct ref {
+	uint64_t index;
+	uint32_t off, len, count;
+};
+
+struct refs {
+	struct ref *ref;
+	size_t count, cap;
+	enum vs_err err;
+};
+
+static bool add_ref(struct refs *r, uint64_t index, uint32_t off, uint64_t end)
+{
+	if (r->count == r->cap) {
+		size_t cap = r->cap ? 2 * r->cap : 1024;
+		struct ref *p = realloc(r->ref, cap * sizeof *p);
+
+		if (!p) {
+			r->err = VS_ERR_NOMEM;
+			return false;
+		}
+		r->ref = p;
+		r->cap = cap;
+	}
+	r->ref[r->count++] =
+		(struct ref){index, off, end < FRAME_DATA_MAX ? (uint32_t)end : FRAME_DATA_MAX, 1};
+	return true;
+}
+
+static bool see_extent(void *arg, struct bytes key, struct bytes value)
+{
+	struct object_extent e;
+
+	return object_extent_decode(key, value, &e) ||
+	       add_ref(arg, e.index, e.data_off, e.skip + (e.end - e.start));
+}
+
+static bool see_value(void *arg, struct bytes key, struct bytes value)
+{
+	uint64_t index;
+	uint32_t off;
+
+	(void)key;
+	return !object_xattr_chunk(value, &index, &off) ||
+	       add_ref(arg, index, off, get_le32((const uint8_t *)value.p + 13));
+}
+
+static int by_place(const void *a, const void *b)
+{
+	const struct ref *x = a, *y = b;
+
+	return x->index != y->index ? (x->index > y->index ? 1 : -1)
+				    : (x->off > y->off) - (x->off < y->off);
+}
+
+/* Each chunk once, with its references counted. */
+static void merge(struct refs *r)
+{
+	size_t n = 0;
+
+	if (r->count)
+		qsort(r->ref, r->count, sizeof *r->ref, by_place);
+	for (size_t i = 0; i < r->count; i++) {
+		struct ref *last = n ? &r->ref[n - 1] : NULL;
+
+		if (!last || by_place(last, &r->ref[i]) != 0) {
+			r->ref[n++] = r->ref[i];
+			continue;
+		}
+		last->count++;
+		last->len = last->len > r->ref[i].len ? last->len : r->ref[i].len;
+	}
+	r->count = n;
+}
+
+static enum vs_err put_lost(struct salvage *s, const struct refs *r)
+{
+	static const uint8_t table[4 * (FRAME_DATA_MAX / CHECKSUM_BLOCK)];
+	enum vs_err err = VS_OK;
+
+	for (size_t i = 0; i < r->count && !err; i++) {
+		const struct ref *f = &r->ref[i];
+		struct store_chunk c = {f->index, f->off, f->len, f->count, table};
+
+		if (!c.len || c.len > s->sb.chunk_bytes)
+			continue;
+		err = store_build_chunk(s->build, &c, NULL);
+		if (!err) {
+			s->r.lost_chunks++;
+			salvage_say(s, "where chunk %llu/%u stood is lost", (ull)c.index,
+				    c.data_off);
+		}
+		err = err == VS_ERR_EXIST ? VS_OK : err;
+	}
+	return err;
+}
+
+/* Reading a chunk that has no record would look like a file that just changed.
+ */
+static enum vs_err mark_lost(struct salvage *s)
+{
+	static const enum key_kind kinds[] = {KEY_EXTENT, KEY_XATTR, KEY_KV};
+	struct refs r = {.err = VS_OK};
+	enum vs_err err = VS_OK;
+
+	for (size_t i = 0; i < sizeof kinds / sizeof *kinds && !err; i++) {
+		struct key prefix;
+
+		key_kind(&prefix, kinds[i]);
+		err = store_scan(store_build_store(s->build), NULL, &prefix, &prefix,
+				 kinds[i] == KEY_EXTENT ? see_extent : see_value, &r);
+		err = err ? err : r.err;
+	}
+	merge(&r);
+	if (!err)
+		err = put_lost(s, &r);
+	free(r.ref);
+	return err;
+}
+
+enum vs_err salvage_tree(struct salvage *s)
+{
+	struct walk w = {.s = s, .leaf = take_leaf, .lost = lost_page, .max = UINT64_MAX};
+	enum vs_err err = walk_all(&w, s->sb.tree.root, s->sb.tree.height);
+
+	/* only damage makes records missing, and the scans take memory */
+	if (err || !s->r.lost_pages)
+		return err;
+	err = salvage_gaps(s);
+	return err ? err : mark_lost(s);
+}

@@ -1,0 +1,275 @@
+/* Writing a snapshot: a walk over the pinned tree, one frame in memory at a time. */
+#include "engine/snapshot/snapshot.h"
+
+#include "engine/base/assert.h"
+#include "engine/store/store_int.h"
+
+#include <stdlib.h>
+
+enum stage { AT_HEAD, AT_KEYS, AT_TAIL, AT_END };
+
+struct snapshot {
+	struct store *s;
+	const struct store_pin *pin;
+	struct snapshot_config config;
+	struct frame_head head;
+	struct frame_totals totals;
+	enum stage stage;
+	struct key next; /* the first key that no frame has yet */
+	struct frame_chain chain;
+
+	/* the frame under way: header and meta in buf, its data, how much was given out */
+	uint8_t buf[FRAME_HEADER + FRAME_META_MAX];
+	uint32_t buf_len, data_len;
+	uint64_t pos;
+	uint8_t *data; /* room for the largest chunk */
+	bool loaded;
+	uint8_t type;
+	struct writer meta;
+	struct log_place place; /* of a chunk's data in the pinned state */
+};
+
+enum vs_err snapshot_open(struct store *s, const struct store_pin *pin,
+			  const struct snapshot_config *config, struct snapshot **out)
+{
+	struct snapshot *x = calloc(1, sizeof *x);
+
+	if (!x)
+		return VS_ERR_NOMEM;
+	x->s = s;
+	x->pin = pin;
+	if (config)
+		x->config = *config;
+	vs_assert(x->config.base_index <= pin->state.index);
+	x->head = (struct frame_head){.cluster_id = s->cluster_id,
+				      .chunk_bytes = s->chunk_bytes,
+				      .segment_bytes = s->segment_bytes,
+				      .index = pin->state.index,
+				      .term = pin->state.term,
+				      .base_index = x->config.base_index,
+				      .counters = pin->state.counters};
+	x->next.len = 1; /* the zero byte: no key is before it */
+	x->data = malloc(s->chunk_bytes);
+	if (!x->data) {
+		free(x);
+		return VS_ERR_NOMEM;
+	}
+	*out = x;
+	return VS_OK;
+}
+
+void snapshot_close(struct snapshot *x)
+{
+	if (!x)
+		return;
+	free(x->data);
+	free(x);
+}
+
+const struct frame_head *snapshot_head(const struct snapshot *x)
+{
+	return &x->head;
+}
+
+/* --- frames --- */
+
+static void begin_frame(struct snapshot *x, enum frame_type type)
+{
+	x->type = (uint8_t)type;
+	x->meta = writer_of(x->buf + FRAME_HEADER, FRAME_META_MAX);
+	x->data_len = 0;
+	x->loaded = false;
+	x->pos = 0;
+}
+
+static void end_frame(struct snapshot *x)
+{
+	struct bytes meta = bytes_of(x->meta.p, x->meta.len);
+
+	vs_assert(!x->meta.bad);
+	frame_encode(&x->chain, x->type, meta, x->data_len, x->buf);
+	x->buf_len = (uint32_t)(FRAME_HEADER + meta.len);
+}
+
+/* A chunk's frame is begun; whether it keeps its data is decided outside the scan. */
+static void take_chunk(struct snapshot *x, struct bytes key, struct bytes value)
+{
+	const uint8_t *k = key.p;
+	struct chunk_record rec;
+	struct store_chunk c;
+
+	begin_frame(x, FRAME_CHUNK);
+	if (key.len != 13 || chunk_decode(value, &rec) || rec.len > x->s->chunk_bytes) {
+		x->meta.bad = true;
+		return;
+	}
+	c = (struct store_chunk){get_be64(k + 1), get_be32(k + 9), rec.len, rec.refs, rec.table};
+	frame_chunk_encode(&c, &x->meta);
+	x->place = rec.place;
+	x->data_len = rec.len;
+}
+
+/* Add a pair to the frame under way; false when the frame is complete. */
+static bool take(void *arg, struct bytes key, struct bytes value)
+{
+	struct snapshot *x = arg;
+	bool chunk = *(const uint8_t *)key.p == KEY_CHUNK;
+	bool first = !x->meta.len;
+
+	if (!key_replicated(key))
+		return true;
+	if (!first && (chunk || x->meta.cap - x->meta.len < 4 + key.len + value.len))
+		return false;
+	memcpy(x->next.b, key.p, key.len);
+	x->next.len = (uint16_t)key.len;
+	key_advance(&x->next);
+	if (chunk) {
+		take_chunk(x, key, value);
+		return false;
+	}
+	writer_le16(&x->meta, (uint16_t)key.len);
+	writer_le16(&x->meta, (uint16_t)value.len);
+	writer_bytes(&x->meta, key.p, key.len);
+	writer_bytes(&x->meta, value.p, value.len);
+	x->totals.pairs++;
+	return true;
+}
+
+/* The cleaner may have moved a damaged chunk's data before it was damaged, or after. */
+static enum vs_err load_data(struct snapshot *x)
+{
+	struct store_chunk c;
+	struct chunk_record rec;
+	enum vs_err err, other;
+
+	if (frame_chunk_decode(bytes_of(x->meta.p, x->meta.len), &c))
+		return VS_ERR_CORRUPT_VALUE;
+	rec = (struct chunk_record){x->place, c.len, c.refs, c.table};
+	err = store_chunk_verify(x->s, 0, &rec, x->data);
+	if (err) {
+		other = store_chunk_read(x->s, c.index, c.data_off, 0, x->data, c.len);
+		err = other ? err : VS_OK;
+	}
+	/* the pinned place names no segment: it was lost before this store was made */
+	if (err == VS_ERR_STALE)
+		err = VS_ERR_CORRUPT_CHUNK;
+	if (!err)
+		x->loaded = true;
+	return err;
+}
+
+static enum vs_err finish_chunk(struct snapshot *x)
+{
+	struct store_chunk c;
+	enum vs_err err = VS_OK;
+
+	if (x->meta.bad || frame_chunk_decode(bytes_of(x->meta.p, x->meta.len), &c))
+		return VS_ERR_CORRUPT_VALUE;
+	if (c.index <= x->config.base_index) {
+		x->type = FRAME_BASE;
+		x->totals.based++;
+	} else if (x->config.lost) {
+		err = load_data(x);
+		if (err == VS_ERR_CORRUPT_CHUNK || err == VS_ERR_IO_READ) {
+			x->config.lost(x->config.arg, &c, err);
+			x->type = FRAME_LOST;
+			x->totals.lost++;
+			err = VS_OK;
+		}
+	}
+	if (x->type == FRAME_CHUNK) {
+		x->totals.chunks++;
+		x->totals.data_bytes += c.len;
+	} else {
+		x->data_len = 0;
+	}
+	return err;
+}
+
+static enum vs_err next_keys(struct snapshot *x)
+{
+	struct key all = {.len = 0}, first = x->next;
+	enum vs_err err;
+
+	begin_frame(x, FRAME_PAIRS);
+	err = store_scan(x->s, x->pin, &all, &first, take, x);
+	if (!err && x->type == FRAME_CHUNK)
+		err = finish_chunk(x);
+	else if (!err && !x->meta.len)
+		x->stage = AT_TAIL;
+	return err;
+}
+
+static enum vs_err next_frame(struct snapshot *x)
+{
+	enum vs_err err = VS_OK;
+
+	if (x->stage == AT_HEAD) {
+		begin_frame(x, FRAME_HEAD);
+		frame_head_encode(&x->head, writer_take(&x->meta, FRAME_HEAD_LEN));
+		x->stage = AT_KEYS;
+	} else if (x->stage == AT_KEYS) {
+		err = next_keys(x);
+	}
+	if (!err && x->stage == AT_TAIL) {
+		begin_frame(x, FRAME_TAIL);
+		frame_totals_encode(&x->totals, writer_take(&x->meta, FRAME_TAIL_LEN));
+		x->stage = AT_END;
+	}
+	if (!err)
+		end_frame(x);
+	return err;
+}
+
+/* --- giving them out --- */
+
+static bool frame_done(const struct snapshot *x)
+{
+	return x->pos == (uint64_t)x->buf_len + x->data_len;
+}
+
+enum vs_err snapshot_read(struct snapshot *x, void *buf, size_t cap, size_t *got)
+{
+	uint8_t *to = buf;
+	size_t done = 0;
+
+	while (done < cap && !(frame_done(x) && x->stage == AT_END)) {
+		bool head = x->pos < x->buf_len;
+		const uint8_t *from;
+		enum vs_err err = VS_OK;
+		size_t n;
+
+		if (frame_done(x)) {
+			err = next_frame(x);
+			if (err)
+				return err;
+			continue;
+		}
+		if (!head && !x->loaded)
+			err = load_data(x);
+		if (err)
+			return err;
+		from = head ? x->buf + x->pos : x->data + (x->pos - x->buf_len);
+		n = head ? x->buf_len - x->pos : x->buf_len + x->data_len - x->pos;
+		n = n < cap - done ? n : cap - done;
+		memcpy(to + done, from, n);
+		done += n;
+		x->pos += n;
+	}
+	*got = done;
+	return VS_OK;
+}
+
+enum vs_err snapshot_skip(struct snapshot *x, uint64_t off)
+{
+	while (x->chain.off < off) {
+		enum vs_err err = x->stage == AT_END ? VS_ERR_RANGE : next_frame(x);
+
+		if (err)
+			return err;
+	}
+	/* chain.off is the end of the frame under way */
+	vs_assert(x->chain.off - off <= (uint64_t)x->buf_len + x->data_len - x->pos);
+	x->pos = x->buf_len + x->data_len - (x->chain.off - off);
+	return VS_OK;
+}

@@ -1,0 +1,259 @@
+/* Making a store from a snapshot.  Nothing in the stream is trusted beyond its checksums. */
+#include "engine/snapshot/snapshot.h"
+
+#include "engine/base/assert.h"
+
+#include <stdlib.h>
+
+struct snapshot_import {
+	struct snapshot_import_config config;
+	struct frame_parser parser;
+	struct store_build *build; /* NULL before the HEAD frame, unless it was resumed */
+	uint64_t base;
+	struct frame_head head;
+	struct frame_totals totals;
+	uint64_t lost_in_base;
+	bool ended;
+	enum vs_err failed;
+	struct key last;
+	uint8_t *data; /* of a chunk from the base */
+};
+
+/* Of the last entry some chunks may be missing. */
+static bool note_base(void *base, struct bytes key, struct bytes value)
+{
+	(void)value;
+	*(uint64_t *)base = get_be64((const uint8_t *)key.p + 1) - 1;
+	return true;
+}
+
+static enum vs_err resume(struct snapshot_import *im)
+{
+	struct store_build_config bc = {.env = im->config.env,
+					.cache_bytes = im->config.cache_bytes,
+					.resume = true};
+	enum vs_err err = store_build_open(&bc, &im->build);
+	struct key k;
+
+	key_kind(&k, KEY_CHUNK);
+	return err ? err
+		   : store_scan(store_build_store(im->build), NULL, &k, &k, note_base, &im->base);
+}
+
+enum vs_err snapshot_import_open(const struct snapshot_import_config *config,
+				 struct snapshot_import **out)
+{
+	struct snapshot_import *im = calloc(1, sizeof *im);
+	enum vs_err err;
+
+	if (!im)
+		return VS_ERR_NOMEM;
+	im->config = *config;
+	err = config->resume ? resume(im) : VS_OK;
+	if (err)
+		snapshot_import_close(im);
+	else
+		*out = im;
+	return err;
+}
+
+uint64_t snapshot_import_base(const struct snapshot_import *im)
+{
+	return im->base;
+}
+
+void snapshot_import_save(struct snapshot_import *im)
+{
+	if (im->build)
+		(void)!store_checkpoint(store_build_store(im->build), NULL);
+}
+
+void snapshot_import_close(struct snapshot_import *im)
+{
+	if (!im)
+		return;
+	store_build_close(im->build);
+	frame_parser_fini(&im->parser);
+	free(im->data);
+	free(im);
+}
+
+static enum vs_err take_head(struct snapshot_import *im, struct bytes meta)
+{
+	struct store_build_config bc = {.env = im->config.env,
+					.cache_bytes = im->config.cache_bytes};
+	enum vs_err err = frame_head_decode(meta, &im->head);
+
+	if (err)
+		return err;
+	if (!im->head.cluster_id || !im->head.chunk_bytes || !im->head.segment_bytes ||
+	    im->head.chunk_bytes > FRAME_DATA_MAX ||
+	    (im->head.base_index > im->base && !im->config.base))
+		return VS_ERR_BAD_SNAPSHOT;
+	im->data = malloc(im->head.chunk_bytes);
+	if (!im->data)
+		return VS_ERR_NOMEM;
+	if (im->build)
+		return VS_OK;
+	bc.cluster_id = im->config.cluster_id ? im->config.cluster_id : im->head.cluster_id;
+	bc.chunk_bytes = im->head.chunk_bytes;
+	bc.segment_bytes = im->head.segment_bytes;
+	err = store_build_open(&bc, &im->build);
+	return err == VS_ERR_CONFIG ? VS_ERR_BAD_SNAPSHOT : err;
+}
+
+/* What an earlier snapshot had between the last key and this one is gone. */
+static enum vs_err drop_until(struct snapshot_import *im, struct bytes key)
+{
+	return im->config.resume ? store_build_drop(im->build, &im->last, key) : VS_OK;
+}
+
+/* Keys come in ascending order, each once. */
+static enum vs_err follow(struct snapshot_import *im, struct bytes key)
+{
+	enum vs_err err;
+
+	if (im->last.len && bytes_cmp(key, key_bytes(&im->last)) <= 0)
+		return VS_ERR_BAD_SNAPSHOT;
+	err = drop_until(im, key);
+	memcpy(im->last.b, key.p, key.len);
+	im->last.len = (uint16_t)key.len;
+	return err;
+}
+
+static enum vs_err take_pairs(struct snapshot_import *im, struct bytes meta)
+{
+	struct reader r = reader_of(meta.p, meta.len);
+	enum vs_err err = VS_OK;
+
+	while (!err) {
+		struct bytes key, value;
+
+		err = frame_pair(&r, &key, &value);
+		if (!err)
+			err = follow(im, key);
+		if (!err)
+			err = store_build_put(im->build, key, value);
+		im->totals.pairs += !err;
+	}
+	return err == VS_ERR_END ? VS_OK : err;
+}
+
+/* The data of a chunk that is only referred to; *data stays NULL when it is lost. */
+static enum vs_err from_base(struct snapshot_import *im, const struct store_chunk *c,
+			     const void **data)
+{
+	uint8_t table[4 * (FRAME_DATA_MAX / CHECKSUM_BLOCK)];
+	enum vs_err err;
+
+	if (c->index > im->head.base_index || !im->config.base)
+		return VS_ERR_BAD_SNAPSHOT;
+	err = im->config.base(im->config.arg, c, im->data);
+	if (err)
+		return err == VS_ERR_NOENT ? VS_OK : err;
+	checksum_table(im->data, c->len, table);
+	if (memcmp(table, c->table, 4u * (size_t)checksum_blocks(c->len)) != 0)
+		return VS_ERR_BAD_SNAPSHOT;
+	*data = im->data;
+	return VS_OK;
+}
+
+static enum vs_err take_chunk(struct snapshot_import *im, const struct frame *f)
+{
+	const void *data = f->type == FRAME_CHUNK ? f->data.p : NULL;
+	bool kept = f->type == FRAME_BASE && im->config.resume;
+	struct store_chunk c;
+	struct key k;
+	enum vs_err err = frame_chunk_decode(f->meta, &c);
+
+	if (!err && (c.len > im->head.chunk_bytes || c.index > im->head.index))
+		err = VS_ERR_BAD_SNAPSHOT;
+	if (err)
+		return err;
+	key_chunk(&k, c.index, c.data_off);
+	err = follow(im, key_bytes(&k));
+	if (!err && f->type == FRAME_BASE && !kept)
+		err = from_base(im, &c, &data);
+	if (!err)
+		err = kept ? store_build_keep(im->build, &c)
+			   : store_build_chunk(im->build, &c, data);
+	if (err)
+		return err;
+	im->totals.chunks += f->type == FRAME_CHUNK;
+	im->totals.based += f->type == FRAME_BASE;
+	im->totals.data_bytes += f->data.len;
+	im->totals.lost += f->type == FRAME_LOST;
+	im->lost_in_base += f->type == FRAME_BASE && !kept && !data;
+	return VS_OK;
+}
+
+static enum vs_err take_tail(struct snapshot_import *im, struct bytes meta)
+{
+	struct frame_totals t;
+	enum vs_err err = frame_totals_decode(meta, &t);
+
+	if (!err && memcmp(&t, &im->totals, sizeof t) != 0)
+		err = VS_ERR_BAD_SNAPSHOT;
+	if (!err)
+		err = drop_until(im, bytes_of(NULL, 0));
+	im->ended = !err;
+	return err;
+}
+
+static enum vs_err take(struct snapshot_import *im, const struct frame *f)
+{
+	if (im->ended || (f->type == FRAME_HEAD) != !im->data)
+		return VS_ERR_BAD_SNAPSHOT;
+	switch (f->type) {
+	case FRAME_HEAD:
+		return take_head(im, f->meta);
+	case FRAME_PAIRS:
+		return take_pairs(im, f->meta);
+	case FRAME_CHUNK:
+	case FRAME_LOST:
+	case FRAME_BASE:
+		return take_chunk(im, f);
+	case FRAME_TAIL:
+		return take_tail(im, f->meta);
+	default:
+		return VS_ERR_BAD_SNAPSHOT;
+	}
+}
+
+enum vs_err snapshot_import_write(struct snapshot_import *im, const void *buf, size_t len)
+{
+	struct bytes in = bytes_of(buf, len);
+	bool whole = true;
+
+	vs_assert(!im->failed);
+	while (!im->failed && whole) {
+		struct frame f;
+
+		im->failed = frame_parse(&im->parser, &in, &f, &whole);
+		if (!im->failed && whole)
+			im->failed = take(im, &f);
+	}
+	/* what the store calls an impossible pair is damage of the snapshot here */
+	if (im->build && (im->failed == VS_ERR_EXIST || im->failed == VS_ERR_CORRUPT_VALUE))
+		im->failed = VS_ERR_BAD_SNAPSHOT;
+	return im->failed;
+}
+
+enum vs_err snapshot_import_finish(struct snapshot_import *im, struct snapshot_import_result *out)
+{
+	struct superblock_counters c;
+	enum vs_err err;
+
+	vs_assert(!im->failed);
+	im->failed = VS_ERR_BAD_SNAPSHOT; /* nothing may come behind */
+	if (!im->ended || !frame_parser_idle(&im->parser))
+		return VS_ERR_BAD_SNAPSHOT;
+	store_build_counters(im->build, &c);
+	if (memcmp(&c, &im->head.counters, sizeof c) != 0)
+		return VS_ERR_BAD_SNAPSHOT;
+	err = store_build_finish(im->build, im->head.index, im->head.term, im->config.hard);
+	if (!err)
+		*out = (struct snapshot_import_result){im->head,
+						       im->totals.lost + im->lost_in_base};
+	return err;
+}

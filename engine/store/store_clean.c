@@ -1,0 +1,354 @@
+/*
+ * Cleaning: copy the live chunks of a segment that is mostly garbage into the
+ * value segment, then let the segment go.
+ *
+ * Order, and what it survives: copies are written and synced before any place
+ * in the tree names them (F83); the old segment stays until a checkpoint that
+ * names only the copies is durable (F81: checkpoint step 5), so a crash in
+ * between finds the old places and the old bytes.  Only segments below the
+ * checkpoint are cleaned, so truncation of the log never meets the cleaner
+ * (F78-F80), and the log module alone changes files (F79).
+ *
+ * A chunk that was deleted or moved while it was copied is noticed when the
+ * place is switched: the copy is garbage then.  Until then nothing counts as live
+ * in the value segments, so s->copying keeps checkpoints from freeing them.
+ */
+#include "engine/store/store_int.h"
+
+#include "engine/base/assert.h"
+
+#include <stdlib.h>
+
+#define SWITCH_BATCH 1024u                            /* places changed per hold of the lock */
+#define COPY_HEAD (LOG_RECORD_HEADER + 12u + 4u + 7u) /* meta, first checksum, padding */
+
+struct moved {
+	uint64_t index;
+	uint32_t data_off, len;
+	struct log_place from, to;
+};
+
+struct victim {
+	uint64_t id;
+	struct moved *chunks;
+	uint32_t count, cap;
+};
+
+/* A chunk was written at off of this segment. */
+static enum vs_err victim_add(struct victim *v, uint64_t index, uint32_t data_off, uint32_t off)
+{
+	if (v->count == v->cap) {
+		uint32_t cap = v->cap ? v->cap * 2 : 256;
+		struct moved *p = realloc(v->chunks, cap * sizeof *p);
+
+		if (!p)
+			return VS_ERR_NOMEM;
+		v->chunks = p;
+		v->cap = cap;
+	}
+	v->chunks[v->count++] =
+		(struct moved){.index = index, .data_off = data_off, .from = {v->id, off}};
+	return VS_OK;
+}
+
+/* Note which chunks a record brought; whether they still live here is asked later. */
+static enum vs_err collect(void *arg, const struct log_record *rec)
+{
+	const uint8_t *meta = rec->meta.p;
+	enum vs_err err = VS_OK;
+	struct txn_reader r;
+	struct txn_item it;
+
+	if (rec->type == LOG_VALUE && rec->meta.len == 12)
+		return victim_add(arg, get_le64(meta), get_le32(meta + 8), rec->data.off);
+	if (rec->type != LOG_TXN || !rec->data_len || txn_reader_init(&r, rec->meta))
+		return VS_OK;
+	while (!err && txn_reader_next(&r, &it) == VS_OK)
+		if (it.kind == TXN_CHUNK)
+			err = victim_add(arg, rec->index, it.data_off, rec->data.off + it.data_off);
+	return err;
+}
+
+static bool same_place(struct log_place a, struct log_place b)
+{
+	return a.segment == b.segment && a.off == b.off;
+}
+
+/* From here to copying_end only this thread moves chunks. */
+static void copying_begin(struct store *s) TSA(acquire_capability(s->copy_mutex))
+{
+	mutex_lock(&s->copy_mutex);
+	rwlock_wrlock(&s->lock);
+	s->copying = log_value_floor(s->log);
+	rwlock_unlock(&s->lock);
+}
+
+static void copying_end(struct store *s) TSA(release_capability(s->copy_mutex))
+{
+	rwlock_wrlock(&s->lock);
+	s->copying = 0;
+	rwlock_unlock(&s->lock);
+	mutex_unlock(&s->copy_mutex);
+}
+
+enum vs_err store_chunk_get(struct store *s, uint64_t index, uint32_t data_off,
+			    uint8_t value[CHUNK_VALUE_MAX], struct chunk_record *out)
+{
+	struct key k;
+	size_t len;
+	enum vs_err err;
+
+	key_chunk(&k, index, data_off);
+	err = store_get(s, &k, value, CHUNK_VALUE_MAX, &len);
+	return err ? err : chunk_decode(bytes_of(value, len), out);
+}
+
+enum vs_err store_chunk_verify(struct store *s, uint64_t index, const struct chunk_record *c,
+			       uint8_t *buf)
+{
+	enum vs_err err = log_read(s->log, index, c->place, 0, buf, c->len);
+
+	if (err)
+		return err;
+	for (uint32_t done = 0, i = 0; done < c->len; done += CHECKSUM_BLOCK, i++) {
+		uint32_t n = c->len - done < CHECKSUM_BLOCK ? c->len - done : CHECKSUM_BLOCK;
+
+		if (checksum_crc32c(buf + done, n) != get_le32(c->table + 4 * i))
+			return VS_ERR_CORRUPT_CHUNK;
+	}
+	return VS_OK;
+}
+
+/* Write a copy of a chunk whose data is in buf, verified. */
+static enum vs_err append_copy(struct store *s, struct moved *m, const struct chunk_record *c,
+			       const uint8_t *buf)
+{
+	uint8_t meta[12];
+	enum vs_err err;
+
+	put_le64(meta, m->index);
+	put_le32(meta + 8, m->data_off);
+	m->len = c->len;
+	err = log_value_append(s->log, bytes_of(meta, sizeof meta), buf, c->len, c->table, &m->to);
+	if (err != VS_ERR_NOSPC)
+		return err;
+	/* the spares are used up, which need not mean the disk is; one more is enough */
+	err = log_prepare(s->log);
+	if (err && err != VS_ERR_NOSPC)
+		return err;
+	return log_value_append(s->log, bytes_of(meta, sizeof meta), buf, c->len, c->table, &m->to);
+}
+
+/* Copy one chunk if it still lives at m->from. */
+static enum vs_err move_chunk(struct store *s, struct moved *m, uint8_t *buf, uint64_t *bytes)
+{
+	uint8_t value[CHUNK_VALUE_MAX];
+	struct chunk_record c;
+	enum vs_err err = store_chunk_get(s, m->index, m->data_off, value, &c);
+
+	if (err || !same_place(c.place, m->from))
+		return err == VS_ERR_NOENT ? VS_OK : err;
+	err = store_chunk_verify(s, m->index, &c, buf);
+	if (err)
+		return err;
+	err = append_copy(s, m, &c, buf);
+	*bytes += err ? 0 : c.len;
+	return err;
+}
+
+/* Point the tree at the copies; under one hold of the lock from *i on. */
+static enum vs_err switch_run(struct store *s, const struct victim *v, uint32_t *i,
+			      struct tree_ref *miss) REQUIRES(s->lock)
+{
+	for (uint32_t n = 0; *i < v->count && n < SWITCH_BATCH; n++, ++*i) {
+		const struct moved *m = &v->chunks[*i];
+		struct key k;
+		size_t len;
+		uint8_t *p;
+		enum vs_err err;
+
+		if (!m->to.segment)
+			continue;
+		key_chunk(&k, m->index, m->data_off);
+		err = tree_touch(s->tree, key_bytes(&k), miss);
+		if (!err)
+			err = tree_reserve(s->tree, 1, 0);
+		if (err)
+			return err;
+		p = tree_edit(s->tree, key_bytes(&k), &len);
+		if (!p || get_le64(p) != v->id)
+			continue;
+		put_le64(p, m->to.segment);
+		put_le32(p + 8, m->to.off);
+		log_segment_live(s->log, v->id, -(int64_t)m->len, -1);
+		log_segment_live(s->log, m->to.segment, m->len, 1);
+	}
+	return VS_OK;
+}
+
+static enum vs_err switch_places(struct store *s, const struct victim *v)
+{
+	uint32_t i = 0;
+	bool relieved = true;
+
+	while (i < v->count) {
+		struct tree_ref miss = {0, 0};
+		enum vs_err err;
+
+		rwlock_wrlock(&s->lock);
+		err = switch_run(s, v, &i, &miss);
+		rwlock_unlock(&s->lock);
+		if (err)
+			err = store_help(s, err, miss, &relieved);
+		if (err)
+			return err;
+	}
+	return VS_OK;
+}
+
+enum vs_err store_chunk_mend(struct store *s, uint64_t index, uint32_t data_off,
+			     struct log_place bad)
+{
+	uint8_t value[CHUNK_VALUE_MAX], *buf = NULL, *table = NULL;
+	struct moved m = {.index = index, .data_off = data_off};
+	struct victim v = {.id = bad.segment, .chunks = &m, .count = 1};
+	struct chunk_record c = {.len = 0};
+	enum vs_err err = s->fetch ? store_chunk_get(s, index, data_off, value, &c) : VS_ERR_NOENT;
+
+	/* somebody else has seen to it */
+	if (err || !same_place(c.place, bad))
+		return err;
+	buf = malloc(c.len);
+	table = malloc(4u * checksum_blocks(c.len));
+	err = buf && table ? s->fetch(s->fetch_arg, index, data_off, buf, c.len) : VS_ERR_NOMEM;
+	if (!err) {
+		checksum_table(buf, c.len, table);
+		if (memcmp(table, c.table, 4u * checksum_blocks(c.len)) != 0)
+			err = VS_ERR_CORRUPT_CHUNK;
+	}
+	copying_begin(s);
+	if (!err)
+		err = append_copy(s, &m, &c, buf);
+	if (!err)
+		err = log_value_sync(s->log);
+	if (!err)
+		err = switch_places(s, &v);
+	copying_end(s);
+	free(buf);
+	free(table);
+	return err;
+}
+
+static enum vs_err clean_segment(struct store *s, uint64_t id, uint64_t *moved)
+{
+	struct victim v = {.id = id};
+	uint8_t *buf = malloc(s->chunk_bytes);
+	uint32_t bad_off;
+	bool full = false;
+	enum vs_err err = buf ? VS_OK : VS_ERR_NOMEM;
+
+	if (!err)
+		err = log_walk(s->log, id, collect, &v, &bad_off);
+	for (uint32_t i = 0; i < v.count && !err && !full; i++) {
+		err = move_chunk(s, &v.chunks[i], buf, moved);
+		full = err == VS_ERR_NOSPC;
+		err = full ? VS_OK : err;
+	}
+	/* what was moved before the disk was full stays moved: the next attempt has less to do */
+	if (!err)
+		err = log_value_sync(s->log);
+	if (!err)
+		err = switch_places(s, &v);
+	free(v.chunks);
+	free(buf);
+	return !err && full ? VS_ERR_NOSPC : err;
+}
+
+/* What the live chunks of a segment take elsewhere. */
+static uint64_t needed(const struct log_segment *g)
+{
+	return g->live_bytes + (uint64_t)g->live_count * COPY_HEAD;
+}
+
+/* Whether cleaning a segment wins enough: at least an eighth when space is needed. */
+static bool worth(const struct log_segment *g, bool force)
+{
+	if (g->spoilt)
+		return !g->live_count;
+	return needed(g) <= g->used_bytes / (force ? 8 : 2) * (force ? 7 : 1);
+}
+
+struct log_segment *store_segments(struct store *s, uint32_t *count)
+{
+	uint32_t cap = log_segments(s->log, NULL, 0), n;
+	struct log_segment *segs = malloc((cap + 1) * sizeof *segs);
+
+	n = segs ? log_segments(s->log, segs, cap) : 0;
+	*count = n < cap ? n : cap;
+	return segs;
+}
+
+uint64_t store_winnable(struct store *s)
+{
+	uint32_t n;
+	struct log_segment *segs = store_segments(s, &n);
+	uint64_t bytes = 0;
+
+	for (uint32_t i = 0; i < n; i++)
+		if (segs[i].state != LOG_SEG_ACTIVE && worth(&segs[i], true))
+			bytes += segs[i].used_bytes - needed(&segs[i]);
+	free(segs);
+	return bytes - bytes % s->segment_bytes;
+}
+
+/*
+ * The segment with the least live data, if that is worth it: less than half
+ * live, and either much garbage in all or space needed.  0: none.
+ */
+static uint64_t choose(struct store *s, bool force)
+{
+	uint32_t n;
+	struct log_segment *segs = store_segments(s, &n);
+	uint64_t best = 0, least = 0, used = 0, alive = 0;
+
+	for (uint32_t i = 0; i < n; i++) {
+		const struct log_segment *g = &segs[i];
+
+		if (g->state != LOG_SEG_ADOPTED)
+			continue;
+		used += g->used_bytes;
+		alive += g->live_bytes;
+		if (!g->live_count || !worth(g, force))
+			continue;
+		if (!best || g->live_bytes < least) {
+			best = g->id;
+			least = g->live_bytes;
+		}
+	}
+	free(segs);
+	if (!force && (used - alive < used / 5 || used - alive < 4ull * s->segment_bytes))
+		return 0;
+	return best;
+}
+
+enum vs_err store_clean_step(struct store *s, bool force, uint64_t *cleaned, uint64_t *moved)
+{
+	enum vs_err err = VS_OK;
+	uint64_t id;
+
+	copying_begin(s);
+	while ((id = choose(s, force))) {
+		err = clean_segment(s, id, moved);
+		if (vs_err_class(err) != VS_CLASS_DAMAGE && err != VS_ERR_IO_READ)
+			break;
+		/* damage keeps its segment; that is for reads and scrub to report */
+		log_segment_spoilt(s->log, id);
+		err = VS_OK;
+	}
+	copying_end(s);
+	/* its last chunk was deleted meanwhile, and a checkpoint has freed it */
+	if (err == VS_ERR_STALE)
+		err = VS_OK;
+	*cleaned += id && !err;
+	return err;
+}
