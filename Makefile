@@ -55,10 +55,10 @@ objs = $(patsubst %.c,$(OBJ)/%.o,$(1))
 progs = $(patsubst %.c,$(B)/%,$(wildcard $(1)))
 
 MAINS := veristore veristore_admin veristore_bench
-TLS_SRC := $(if $(SSL_LIBS),consensus/tls_none.c,consensus/tls.c)
+TLS_SRC := $(if $(SSL_LIBS),consensus/net/tls_none.c,consensus/net/tls.c)
 SRC_base := $(wildcard engine/base/*.c)
 SRC_engine := $(filter-out $(SRC_base),$(wildcard engine/*/*.c))
-SRC_consensus := $(filter-out $(TLS_SRC),$(wildcard consensus/*.c))
+SRC_consensus := $(filter-out $(TLS_SRC),$(wildcard consensus/*.c consensus/*/*.c))
 SRC_fs := $(if $(FUSE_LIBS),$(wildcard fs/*.c))
 SRC_tools := $(filter-out $(MAINS:%=tools/%.c),$(wildcard tools/*.c))
 SRC_test := $(filter-out tests/lib/fuzz_main.c $(if $(FUSE_LIBS),,tests/lib/plug.c),$(wildcard tests/lib/*.c))

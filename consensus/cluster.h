@@ -18,7 +18,7 @@
 #ifndef VS_CONSENSUS_CLUSTER_H
 #define VS_CONSENSUS_CLUSTER_H
 
-#include "consensus/node.h"
+#include "consensus/node/node.h"
 
 struct cluster;
 

@@ -1,5 +1,5 @@
 /*
- * cluster_int: what cluster.c, cluster_tcp.c and cluster_duty.c share.
+ * cluster_int: what cluster.c, cluster_tcp.c and cluster_maintenance.c share.
  */
 #ifndef VS_CONSENSUS_CLUSTER_INT_H
 #define VS_CONSENSUS_CLUSTER_INT_H

@@ -2,7 +2,7 @@
  * The cluster over TCP: the transport's callbacks, who is let in, and joining.
  */
 #include "consensus/cluster_int.h"
-#include "consensus/transport.h"
+#include "consensus/net/transport.h"
 #include "engine/base/assert.h"
 
 #define JOIN_STEP_MS 200u

@@ -4,7 +4,7 @@
 # those with a branch that was never taken go to build/coverage/missed.txt.  Branches within
 # an assertion do not count: no test may take them.
 set -e
-critical='engine/[a-z]*/(log_(open|scan)|store_(open|ckpt|clean)|tree_ckpt|superblock|segtable|replog|install)|consensus/(raft|node_(call|copy|log|mend|room|step|work))'
+critical='engine/[a-z]*/(log_(open|scan)|store_(open|ckpt|clean)|tree_ckpt|superblock|segtable|replog|install)|consensus/[a-z]*/(raft|node_(proposal|snapshot|log|repair|space|step|work))'
 
 find build/coverage/obj -name '*.gcda' ! -path '*/tests/*' | sort | xargs gcov -b -c -t 2>/dev/null |
 	awk -v critical="$critical" -v missed=build/coverage/missed.txt '

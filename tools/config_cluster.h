@@ -9,7 +9,7 @@
 #ifndef VS_TOOLS_CONFIG_CLUSTER_H
 #define VS_TOOLS_CONFIG_CLUSTER_H
 
-#include "consensus/membership.h"
+#include "consensus/raft/membership.h"
 #include "engine/base/err.h"
 
 #define CONFIG_TLS_MAX 1024u /* bytes of a path, with the NUL */

@@ -8,7 +8,7 @@
 #ifndef VS_TOOLS_KEEPER_H
 #define VS_TOOLS_KEEPER_H
 
-#include "consensus/node.h"
+#include "consensus/node/node.h"
 
 struct keeper;
 

@@ -1,5 +1,5 @@
 /* fuzz_frame: any bytes as frames of a connection: decoded within bounds, or refused. */
-#include "consensus/frame.h"
+#include "consensus/net/frame.h"
 
 #include "engine/base/assert.h"
 #include "engine/base/checksum.h"

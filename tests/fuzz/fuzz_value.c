@@ -4,7 +4,7 @@
  * members of a group, an entry of the log on its way, an ACL.  What is accepted is
  * written again as the same bytes.
  */
-#include "consensus/membership.h"
+#include "consensus/raft/membership.h"
 #include "engine/base/assert.h"
 #include "engine/base/checksum.h"
 #include "engine/log/record.h"

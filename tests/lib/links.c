@@ -19,7 +19,7 @@
 
 #define ADDR_PORT 7000u
 #define OWN_PORT 8000u
-#define FROM_OFF 16u /* of the sender's number in a hello (consensus/frame.h) */
+#define FROM_OFF 16u /* of the sender's number in a hello (consensus/net/frame.h) */
 #define PIECE 32768u
 #define LOOK_MS 10 /* how often a cut link is looked at */
 #define SLOW_MS 20

@@ -19,8 +19,8 @@
 #ifndef VS_TESTS_SIM_RAFT_SIM_H
 #define VS_TESTS_SIM_RAFT_SIM_H
 
-#include "consensus/raft.h"
-#include "consensus/raft_int.h"
+#include "consensus/raft/raft.h"
+#include "consensus/raft/raft_int.h"
 
 #include <stdbool.h>
 #include <stdint.h>

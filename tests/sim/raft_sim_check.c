@@ -3,7 +3,7 @@
  * head of FAULTS.md).  Each checker has memory of its own and reads the
  * nodes' disks and logs, not the core's opinion of them, where it can.
  */
-#include "consensus/quorum.h"
+#include "consensus/raft/quorum.h"
 #include "engine/base/assert.h"
 #include "tests/sim/raft_sim.h"
 

@@ -3,8 +3,8 @@
  * and with a disk that hangs or fails at a chosen moment.
  */
 #include "consensus/identity.h"
-#include "consensus/node_int.h"
-#include "consensus/raft_int.h"
+#include "consensus/node/node_int.h"
+#include "consensus/raft/raft_int.h"
 #include "engine/snapshot/snapshot.h"
 #include "engine/store/install.h"
 #include "engine/store/store_int.h"

@@ -2,7 +2,7 @@
  * test_node_mend: what the disk of one node of three spoils is had again from
  * the others; and a full one is waited for.
  */
-#include "consensus/node_int.h"
+#include "consensus/node/node_int.h"
 #include "engine/store/replog_int.h"
 #include "tests/lib/mesh.h"
 

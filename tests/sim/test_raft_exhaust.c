@@ -12,8 +12,8 @@
  *   EXHAUST_DEPTH=n       steps per schedule after each start (default below)
  *   EXHAUST_CRASHES=n     (default 2)
  */
-#include "consensus/quorum.h"
-#include "consensus/raft_int.h"
+#include "consensus/raft/quorum.h"
+#include "consensus/raft/raft_int.h"
 #include "engine/base/assert.h"
 #include "engine/base/checksum.h"
 

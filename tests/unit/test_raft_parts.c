@@ -2,11 +2,11 @@
  * test_raft_parts: the pieces of the core that stand alone: quorum, trail,
  * membership, progress, and the message codec with hostile bytes.
  */
-#include "consensus/membership.h"
-#include "consensus/message.h"
-#include "consensus/progress.h"
-#include "consensus/quorum.h"
-#include "consensus/trail.h"
+#include "consensus/raft/membership.h"
+#include "consensus/raft/message.h"
+#include "consensus/raft/progress.h"
+#include "consensus/raft/quorum.h"
+#include "consensus/raft/trail.h"
 #include "engine/base/bytes.h"
 #include "engine/base/checksum.h"
 

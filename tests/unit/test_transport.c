@@ -3,7 +3,7 @@
  * connections come back, a slow peer costs nothing but its own messages, and
  * whoever does not play by the rules is cut off without harm.
  */
-#include "consensus/socket.h"
+#include "consensus/net/socket.h"
 #include "engine/base/checksum.h"
 #include "engine/store/superblock.h"
 #include "tests/unit/test_transport_util.h"

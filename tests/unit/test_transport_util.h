@@ -5,7 +5,7 @@
 #ifndef VS_TESTS_UNIT_TEST_TRANSPORT_UTIL_H
 #define VS_TESTS_UNIT_TEST_TRANSPORT_UTIL_H
 
-#include "consensus/transport.h"
+#include "consensus/net/transport.h"
 #include "engine/base/thread.h"
 
 #include <setjmp.h>

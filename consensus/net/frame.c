@@ -1,0 +1,178 @@
+#include "consensus/net/frame.h"
+
+#include "engine/base/assert.h"
+#include "engine/base/bytes.h"
+#include "engine/base/checksum.h"
+
+#include <string.h>
+
+#define MAGIC_MESSAGE 0x4d525356u /* "VSRM" */
+#define MAGIC_HELLO 0x48525356u   /* "VSRH" */
+#define MAGIC_REQUEST 0x51525356u /* "VSRQ" */
+#define PROTOCOL 2u
+
+enum { BODY_LEN_OFF = 80, BODY_CRC_OFF = 88, HEADER_CRC_OFF = 92 };
+
+static bool header_ok(const uint8_t *h)
+{
+	return get_le32(h + HEADER_CRC_OFF) == checksum_crc32c(h, HEADER_CRC_OFF);
+}
+
+enum vs_err frame_peek(const void *header, enum frame_type *type, uint32_t *rest_len)
+{
+	const uint8_t *h = header;
+	uint32_t magic = get_le32(h), body, data, limit;
+	enum vs_err err;
+
+	if (magic == MAGIC_MESSAGE) {
+		err = message_peek(h, &body, &data);
+		if (err)
+			return err;
+		*type = FRAME_MESSAGE;
+		*rest_len = body + data;
+		return VS_OK;
+	}
+	if ((magic != MAGIC_HELLO && magic != MAGIC_REQUEST) || !header_ok(h))
+		return VS_ERR_BAD_FRAME;
+	limit = magic == MAGIC_HELLO ? FRAME_HELLO_MAX - FRAME_HEADER_LEN : FRAME_REQUEST_MAX;
+	body = get_le32(h + BODY_LEN_OFF);
+	if (body > limit)
+		return VS_ERR_BAD_FRAME;
+	*type = magic == MAGIC_HELLO ? FRAME_HELLO : FRAME_REQUEST;
+	*rest_len = body;
+	return VS_OK;
+}
+
+/* Fill in what both own headers have at their end. */
+static void header_seal(uint8_t *h, uint32_t body_len, uint32_t body_crc)
+{
+	put_le32(h + BODY_LEN_OFF, body_len);
+	put_le32(h + BODY_CRC_OFF, body_crc);
+	put_le32(h + HEADER_CRC_OFF, checksum_crc32c(h, HEADER_CRC_OFF));
+}
+
+size_t frame_hello_encode(const struct frame_hello *hello, void *buf)
+{
+	uint8_t *h = buf, *body = h + FRAME_HEADER_LEN;
+	struct writer w = writer_of(h, FRAME_HEADER_LEN);
+	size_t len = strnlen(hello->addr, sizeof hello->addr);
+
+	vs_assert(len < sizeof hello->addr);
+	vs_assert(hello->lane < FRAME_LANES && hello->verdict < FRAME_VERDICTS);
+	memset(h, 0, FRAME_HEADER_LEN);
+	writer_le32(&w, MAGIC_HELLO);
+	writer_u8(&w, PROTOCOL);
+	writer_u8(&w, (uint8_t)hello->lane);
+	writer_le16(&w, (uint16_t)hello->verdict);
+	writer_le64(&w, hello->cluster);
+	writer_le32(&w, hello->from);
+	writer_le32(&w, hello->to);
+	writer_le64(&w, hello->store_id);
+	writer_le32(&w, hello->format);
+	vs_assert(!w.bad);
+	memcpy(body, hello->addr, len);
+	header_seal(h, (uint32_t)len, checksum_crc32c(body, len));
+	return FRAME_HEADER_LEN + len;
+}
+
+/* Whole frame of a type: header and body verify.  *body points into b. */
+static enum vs_err frame_split(struct bytes b, uint32_t magic, struct bytes *body)
+{
+	const uint8_t *h = b.p;
+
+	if (b.len < FRAME_HEADER_LEN || get_le32(h) != magic || !header_ok(h) ||
+	    get_le32(h + BODY_LEN_OFF) != b.len - FRAME_HEADER_LEN)
+		return VS_ERR_BAD_FRAME;
+	*body = bytes_of(h + FRAME_HEADER_LEN, b.len - FRAME_HEADER_LEN);
+	if (get_le32(h + BODY_CRC_OFF) != checksum_crc32c(body->p, body->len))
+		return VS_ERR_BAD_FRAME;
+	return VS_OK;
+}
+
+enum vs_err frame_hello_decode(struct bytes b, struct frame_hello *out)
+{
+	struct frame_hello hello = {0};
+	struct reader r = reader_of(b.p, FRAME_HEADER_LEN);
+	struct bytes body;
+	uint16_t verdict;
+	uint8_t lane;
+	enum vs_err err = frame_split(b, MAGIC_HELLO, &body);
+
+	if (err)
+		return err;
+	reader_le32(&r);
+	if (reader_u8(&r) != PROTOCOL)
+		return VS_ERR_NEWER_FORMAT;
+	lane = reader_u8(&r);
+	verdict = reader_le16(&r);
+	hello.cluster = reader_le64(&r);
+	hello.from = reader_le32(&r);
+	hello.to = reader_le32(&r);
+	hello.store_id = reader_le64(&r);
+	hello.format = reader_le32(&r);
+	if (body.len >= sizeof hello.addr || memchr(body.p, 0, body.len) || lane >= FRAME_LANES ||
+	    verdict >= FRAME_VERDICTS || !hello.from)
+		return VS_ERR_BAD_FRAME;
+	hello.lane = lane;
+	hello.verdict = verdict;
+	memcpy(hello.addr, body.p, body.len);
+	*out = hello;
+	return VS_OK;
+}
+
+void frame_request_encode(const struct frame_request *q, void *header)
+{
+	struct writer w = writer_of(header, FRAME_HEADER_LEN);
+
+	vs_assert(q->from && q->body_len <= FRAME_REQUEST_MAX);
+	memset(header, 0, FRAME_HEADER_LEN);
+	writer_le32(&w, MAGIC_REQUEST);
+	writer_u8(&w, PROTOCOL);
+	writer_u8(&w, 0);
+	writer_le16(&w, q->kind);
+	writer_le64(&w, q->token);
+	writer_le32(&w, q->from);
+	writer_le32(&w, q->to);
+	header_seal(header, q->body_len, q->body_crc);
+}
+
+enum vs_err frame_request_decode(struct bytes b, struct frame_request *out, struct bytes *body)
+{
+	struct frame_request q = {0};
+	struct reader r = reader_of(b.p, FRAME_HEADER_LEN);
+	struct bytes rest;
+	enum vs_err err = frame_split(b, MAGIC_REQUEST, &rest);
+
+	if (err)
+		return err;
+	reader_le32(&r);
+	if (reader_u8(&r) != PROTOCOL || reader_u8(&r) != 0)
+		return VS_ERR_BAD_FRAME;
+	q.kind = reader_le16(&r);
+	q.token = reader_le64(&r);
+	q.from = reader_le32(&r);
+	q.to = reader_le32(&r);
+	q.body_len = (uint32_t)rest.len;
+	q.body_crc = get_le32((const uint8_t *)b.p + BODY_CRC_OFF);
+	if (!q.from)
+		return VS_ERR_BAD_FRAME;
+	*out = q;
+	*body = rest;
+	return VS_OK;
+}
+
+const char *frame_verdict_text(enum frame_verdict v)
+{
+	static const char *const text[FRAME_VERDICTS] = {
+		[FRAME_WELCOME] = "welcome",
+		[FRAME_OTHER_CLUSTER] = "belongs to another cluster",
+		[FRAME_OTHER_NODE] = "is another node than expected there, or its id is used twice",
+		[FRAME_OTHER_VERSION] = "speaks another protocol version or disk format",
+		[FRAME_BAD_NAME] = "has a certificate that does not name it",
+		[FRAME_STRANGER] = "is not a member",
+		[FRAME_OTHER_STORE] =
+			"has another data directory than before; it must join under a new id",
+	};
+
+	return v < FRAME_VERDICTS ? text[v] : "?";
+}

@@ -1,0 +1,91 @@
+/*
+ * frame: what travels on a connection between nodes.
+ *
+ * Each frame is a header of FRAME_HEADER_LEN bytes, then body and payload.
+ * The first four bytes say which of three it is:
+ *   "VSRM"  a message of the core, see message.h
+ *   "VSRH"  hello: the first frame in either direction, and only that
+ *   "VSRQ"  request: bytes of the node loop
+ *
+ * Hello, little-endian:
+ *     0 u32 magic "VSRH"   4 u8 protocol 2   5 u8 lane    6 u16 verdict
+ *     8 u64 cluster       16 u32 from       20 u32 to    24 u64 store_id
+ *    32 u32 disk format   36 zero ...       80 u32 body_len
+ *    84 u32 zero          88 u32 CRC32C of the body     92 u32 CRC32C of bytes 0..91
+ *    body: the address it listens at
+ * Request:
+ *     0 u32 magic "VSRQ"   4 u8 version 1    5 u8 zero    6 u16 kind
+ *     8 u64 token         16 u32 from       20 u32 to    24 zero ...
+ *    80 u32 body_len      84 u32 zero       88, 92 as above
+ *
+ * A length is believed only after the header's checksum verified.
+ *
+ * Thread rule: pure.
+ */
+#ifndef VS_CONSENSUS_FRAME_H
+#define VS_CONSENSUS_FRAME_H
+
+#include "consensus/raft/message.h"
+
+#define FRAME_HEADER_LEN MESSAGE_HEADER_LEN
+#define FRAME_ADDR_MAX MEMBER_ADDR_MAX /* with the final zero */
+#define FRAME_HELLO_MAX (FRAME_HEADER_LEN + FRAME_ADDR_MAX)
+#define FRAME_REQUEST_MAX MESSAGE_DATA_MAX /* bytes of a request's body */
+#define FRAME_LEN_MAX ((size_t)MESSAGE_LEN_MAX + MESSAGE_DATA_MAX)
+
+enum frame_type { FRAME_MESSAGE, FRAME_HELLO, FRAME_REQUEST };
+
+enum frame_lane { FRAME_CONTROL, FRAME_BULK, FRAME_LANES };
+
+/* The answer to a hello. */
+enum frame_verdict {
+	FRAME_WELCOME,
+	FRAME_OTHER_CLUSTER, /* belongs to another cluster */
+	FRAME_OTHER_NODE,    /* another node than the one that was dialled, or the same id twice */
+	FRAME_OTHER_VERSION, /* protocol or disk format */
+	FRAME_BAD_NAME,      /* the certificate does not name the node */
+	FRAME_STRANGER,      /* no member, or removed */
+	FRAME_OTHER_STORE,   /* the id belonged to another data directory: join under a new id */
+	FRAME_VERDICTS,
+};
+
+/* What a node says of itself. */
+struct frame_hello {
+	uint64_t cluster; /* 0: joins */
+	uint32_t from;
+	uint32_t to; /* 0: whoever answers */
+	uint64_t store_id;
+	uint32_t format; /* of disk and log entries */
+	enum frame_lane lane;
+	enum frame_verdict verdict;
+	char addr[FRAME_ADDR_MAX]; /* where it listens */
+};
+
+struct frame_request {
+	uint16_t kind;
+	uint64_t token;
+	uint32_t from, to;
+	uint32_t body_len, body_crc;
+};
+
+/*
+ * Type of the frame that begins with this header, and how many bytes follow
+ * it.  VS_ERR_BAD_FRAME when it does not verify or exceeds a limit.
+ */
+enum vs_err VS_MUST_USE frame_peek(const void *header, enum frame_type *type, uint32_t *rest_len);
+
+/* Encode to buf (FRAME_HELLO_MAX bytes are enough); returns the length. */
+size_t frame_hello_encode(const struct frame_hello *h, void *buf);
+/* b is the whole frame.  VS_ERR_BAD_FRAME, VS_ERR_NEWER_FORMAT (another protocol version). */
+enum vs_err VS_MUST_USE frame_hello_decode(struct bytes b, struct frame_hello *out);
+
+/* Header of FRAME_HEADER_LEN bytes; the body follows. */
+void frame_request_encode(const struct frame_request *r, void *header);
+/* b is the whole frame; *body points into it. */
+enum vs_err VS_MUST_USE frame_request_decode(struct bytes b, struct frame_request *out,
+					     struct bytes *body);
+
+/* "belongs to another cluster"; static. */
+const char *frame_verdict_text(enum frame_verdict v);
+
+#endif

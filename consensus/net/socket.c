@@ -1,0 +1,270 @@
+#include "consensus/net/socket.h"
+
+#include "engine/base/assert.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <netinet/in.h>
+#include <netinet/tcp.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/ioctl.h>
+#include <sys/socket.h>
+#include <sys/time.h>
+#include <unistd.h>
+
+#define BACKLOG 64
+#define DEAD_MS 5000 /* sent bytes that nobody acknowledged for so long: the peer is gone */
+
+enum vs_err socket_split(const char *addr, char host[SOCKET_HOST_MAX], uint16_t *port)
+{
+	const char *colon = strrchr(addr, ':'), *from = addr, *to = colon;
+	unsigned long n;
+	char *end;
+
+	if (!colon || colon[1] < '0' || colon[1] > '9')
+		return VS_ERR_CONFIG;
+	if (*addr == '[') {
+		from++;
+		to--;
+		if (to < from || *to != ']')
+			return VS_ERR_CONFIG;
+	}
+	n = strtoul(colon + 1, &end, 10);
+	if (*end || n > UINT16_MAX || (size_t)(to - from) >= SOCKET_HOST_MAX ||
+	    (*addr != '[' && memchr(from, ':', (size_t)(to - from))))
+		return VS_ERR_CONFIG;
+	memcpy(host, from, (size_t)(to - from));
+	host[to - from] = 0;
+	*port = (uint16_t)n;
+	return VS_OK;
+}
+
+enum vs_err socket_resolve(const char *host, uint16_t port, struct addrinfo **out)
+{
+	struct addrinfo hint = {.ai_family = AF_UNSPEC, .ai_socktype = SOCK_STREAM};
+	char service[8];
+
+	hint.ai_flags = AI_NUMERICSERV | (*host ? 0 : AI_PASSIVE);
+	snprintf(service, sizeof service, "%u", port);
+	return getaddrinfo(*host ? host : NULL, service, &hint, out) ? VS_ERR_NOENT : VS_OK;
+}
+
+bool socket_is_loopback(const struct sockaddr *sa)
+{
+	struct sockaddr_in v4;
+	struct sockaddr_in6 v6;
+
+	if (sa->sa_family == AF_INET) {
+		memcpy(&v4, sa, sizeof v4);
+		return ntohl(v4.sin_addr.s_addr) >> 24 == 127;
+	}
+	if (sa->sa_family != AF_INET6)
+		return false;
+	memcpy(&v6, sa, sizeof v6);
+	return IN6_IS_ADDR_LOOPBACK(&v6.sin6_addr) ||
+	       (IN6_IS_ADDR_V4MAPPED(&v6.sin6_addr) && v6.sin6_addr.s6_addr[12] == 127);
+}
+
+/* An address somebody wrote down as numbers, or localhost: then exactly that is meant. */
+static bool is_exact(const char *host)
+{
+	struct addrinfo hint = {.ai_flags = AI_NUMERICHOST}, *ai;
+
+	if (!strcmp(host, "localhost"))
+		return true;
+	if (getaddrinfo(host, NULL, &hint, &ai))
+		return false;
+	freeaddrinfo(ai);
+	return true;
+}
+
+static uint16_t port_of(int fd)
+{
+	struct sockaddr_storage sa = {.ss_family = AF_UNSPEC};
+	struct sockaddr_in v4;
+	struct sockaddr_in6 v6;
+	socklen_t len = sizeof sa;
+
+	if (getsockname(fd, (struct sockaddr *)&sa, &len))
+		return 0;
+	memcpy(&v4, &sa, sizeof v4);
+	memcpy(&v6, &sa, sizeof v6);
+	return ntohs(sa.ss_family == AF_INET ? v4.sin_port : v6.sin6_port);
+}
+
+static int listen_at(const struct addrinfo *ai)
+{
+	int fd = socket(ai->ai_family, SOCK_STREAM | SOCK_CLOEXEC, 0), on = 1;
+
+	if (fd < 0)
+		return -1;
+	/* A restarted node takes its port back at once. */
+	setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof on);
+	if (!bind(fd, ai->ai_addr, ai->ai_addrlen) && !listen(fd, BACKLOG))
+		return fd;
+	close(fd);
+	return -1;
+}
+
+enum vs_err socket_listen(const char *host, uint16_t port, bool wide, int *fd, uint16_t *bound)
+{
+	struct addrinfo *list;
+	enum vs_err err;
+
+	if (wide && *host && !is_exact(host))
+		host = "";
+	err = socket_resolve(host, port, &list);
+	if (err)
+		return err;
+	err = VS_ERR_IO_OPEN;
+	for (struct addrinfo *ai = list; ai && err == VS_ERR_IO_OPEN; ai = ai->ai_next) {
+		if (!wide && !socket_is_loopback(ai->ai_addr)) {
+			err = VS_ERR_CONFIG;
+			break;
+		}
+		*fd = listen_at(ai);
+		if (*fd >= 0)
+			err = VS_OK;
+	}
+	freeaddrinfo(list);
+	if (!err)
+		*bound = port_of(*fd);
+	return err;
+}
+
+void socket_timeout(int fd, uint32_t ms)
+{
+	struct timeval tv = {.tv_sec = ms / 1000, .tv_usec = (suseconds_t)(ms % 1000) * 1000};
+
+	setsockopt(fd, SOL_SOCKET, SO_RCVTIMEO, &tv, sizeof tv);
+	setsockopt(fd, SOL_SOCKET, SO_SNDTIMEO, &tv, sizeof tv);
+}
+
+void socket_tune(int fd)
+{
+	int on = 1, idle = 5, interval = 2, count = 3;
+	unsigned dead = DEAD_MS;
+
+	setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
+	setsockopt(fd, SOL_SOCKET, SO_KEEPALIVE, &on, sizeof on);
+	setsockopt(fd, IPPROTO_TCP, TCP_KEEPIDLE, &idle, sizeof idle);
+	setsockopt(fd, IPPROTO_TCP, TCP_KEEPINTVL, &interval, sizeof interval);
+	setsockopt(fd, IPPROTO_TCP, TCP_KEEPCNT, &count, sizeof count);
+	setsockopt(fd, IPPROTO_TCP, TCP_USER_TIMEOUT, &dead, sizeof dead);
+}
+
+bool socket_met_itself(int fd)
+{
+	struct sockaddr_storage near = {0}, far = {0};
+	socklen_t near_len = sizeof near, far_len = sizeof far;
+
+	return !getsockname(fd, (struct sockaddr *)&near, &near_len) &&
+	       !getpeername(fd, (struct sockaddr *)&far, &far_len) && near_len == far_len &&
+	       !memcmp(&near, &far, near_len);
+}
+
+void stream_cut(const struct stream *s)
+{
+	if (s->fd >= 0)
+		shutdown(s->fd, SHUT_RDWR);
+}
+
+void stream_close(struct stream *s)
+{
+	if (s->tls)
+		tls_session_free(s->tls);
+	if (s->fd >= 0)
+		close(s->fd);
+	*s = (struct stream){.fd = -1};
+}
+
+size_t stream_read(struct stream *s, void *buf, size_t cap)
+{
+	ssize_t n;
+
+	if (s->tls) {
+		long got = tls_read(s->tls, buf, cap);
+
+		return got > 0 ? (size_t)got : 0;
+	}
+	do
+		n = recv(s->fd, buf, cap, 0);
+	while (n < 0 && errno == EINTR);
+	return n > 0 ? (size_t)n : 0;
+}
+
+bool stream_read_all(struct stream *s, void *buf, size_t len)
+{
+	for (size_t off = 0, n; off < len; off += n) {
+		n = stream_read(s, (uint8_t *)buf + off, len - off);
+		if (!n)
+			return false;
+	}
+	return true;
+}
+
+bool stream_waiting(const struct stream *s)
+{
+	int n = 0;
+
+	return !ioctl(s->fd, FIONREAD, &n) && n > 0;
+}
+
+bool stream_write_all(struct stream *s, const void *buf, size_t len)
+{
+	const uint8_t *p = buf;
+
+	while (len) {
+		long n = s->tls ? tls_write(s->tls, p, len) : send(s->fd, p, len, MSG_NOSIGNAL);
+
+		if (n < 0 && !s->tls && errno == EINTR)
+			continue;
+		if (n <= 0)
+			return false;
+		p += n;
+		len -= (size_t)n;
+	}
+	return true;
+}
+
+void stream_sender(struct stream *s)
+{
+	fcntl(s->fd, F_SETFL, fcntl(s->fd, F_GETFL) | O_NONBLOCK);
+}
+
+bool stream_silent(struct stream *s)
+{
+	uint8_t b;
+
+	if (s->tls)
+		return tls_read(s->tls, &b, 1) == TLS_AGAIN;
+	return recv(s->fd, &b, 1, MSG_DONTWAIT) < 0 && (errno == EAGAIN || errno == EINTR);
+}
+
+long stream_writev_now(struct stream *s, const struct iovec *iov, int n)
+{
+	struct msghdr m = {.msg_iovlen = (size_t)n};
+	ssize_t sent;
+
+	vs_assert(!s->tls);
+	m.msg_iov = (struct iovec *)(uintptr_t)iov;
+	do
+		sent = sendmsg(s->fd, &m, MSG_NOSIGNAL | MSG_DONTWAIT);
+	while (sent < 0 && errno == EINTR);
+	if (sent < 0)
+		return errno == EAGAIN || errno == EWOULDBLOCK ? 0 : -1;
+	return sent;
+}
+
+long stream_write_now(struct stream *s, const void *buf, size_t len)
+{
+	struct iovec iov = {(void *)(uintptr_t)buf, len};
+	long n;
+
+	if (!s->tls)
+		return stream_writev_now(s, &iov, 1);
+	n = tls_write(s->tls, buf, len);
+	return n == TLS_AGAIN ? 0 : n > 0 ? n : -1;
+}

@@ -1,0 +1,80 @@
+/*
+ * socket: TCP for the transport: addresses, and byte streams that are plain
+ * or TLS.  Knows no frames.
+ *
+ * Thread rule: a stream is used by one thread at a time; stream_cut may be
+ * called by any while the stream is open.
+ */
+#ifndef VS_CONSENSUS_SOCKET_H
+#define VS_CONSENSUS_SOCKET_H
+
+#include "consensus/net/tls.h"
+#include "engine/base/err.h"
+
+#include <netdb.h>
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <sys/uio.h>
+
+#define SOCKET_HOST_MAX 64u
+
+/* "HOST:PORT", "[v6]:PORT" or ":PORT" into its parts.  VS_ERR_CONFIG. */
+enum vs_err VS_MUST_USE socket_split(const char *addr, char host[SOCKET_HOST_MAX], uint16_t *port);
+
+/* May ask a name server, and wait for it.  *out ends with freeaddrinfo.  VS_ERR_NOENT. */
+enum vs_err VS_MUST_USE socket_resolve(const char *host, uint16_t port, struct addrinfo **out);
+
+bool socket_is_loopback(const struct sockaddr *sa);
+
+/*
+ * Listen.  A host name other than localhost means every interface when `wide`:
+ * many machines map their own name to 127.0.1.1, where nobody else arrives.
+ * VS_ERR_CONFIG: beyond loopback without `wide`.  VS_ERR_IO_OPEN, VS_ERR_NOENT.
+ */
+enum vs_err VS_MUST_USE socket_listen(const char *host, uint16_t port, bool wide, int *fd,
+				      uint16_t *bound);
+
+/* Each blocking read, write and connect on fd ends after ms (0: never). */
+void socket_timeout(int fd, uint32_t ms);
+/* Send at once; notice a dead peer within seconds. */
+void socket_tune(int fd);
+
+/*
+ * A connect to a free port of this machine can meet itself: the kernel may
+ * choose that port for the near end, and both ends open at once.
+ */
+bool socket_met_itself(int fd);
+
+struct stream {
+	int fd; /* -1: closed */
+	struct tls_session *tls;
+};
+
+/* End what is under way on the stream, from any thread; it still must be closed. */
+void stream_cut(const struct stream *s);
+void stream_close(struct stream *s);
+
+/* Blocking.  At least one byte, at most cap; 0 at the end or on any failure. */
+size_t stream_read(struct stream *s, void *buf, size_t cap);
+/* Blocking.  All or false. */
+bool stream_read_all(struct stream *s, void *buf, size_t len);
+/* Whether something more has arrived; a hint. */
+bool stream_waiting(const struct stream *s);
+bool stream_write_all(struct stream *s, const void *buf, size_t len);
+
+/* From now on the stream is only written to, without blocking. */
+void stream_sender(struct stream *s);
+/* When a sender becomes readable: false when the other side closed or spoke. */
+bool stream_silent(struct stream *s);
+
+/*
+ * What the socket takes now, 0 when it is full, -1 when it is
+ * broken.  After 0 or less than len, a repeated call begins with the bytes not
+ * taken and has at least as many.
+ */
+long stream_write_now(struct stream *s, const void *buf, size_t len);
+/* The same for a plain stream, from several places. */
+long stream_writev_now(struct stream *s, const struct iovec *iov, int n);
+
+#endif

@@ -1,0 +1,434 @@
+#include "consensus/net/transport_int.h"
+
+#include "engine/base/assert.h"
+#include "engine/base/checksum.h"
+#include "engine/store/superblock.h"
+
+#include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/eventfd.h>
+#include <time.h>
+#include <unistd.h>
+
+#define QUEUE_BYTES (64u << 20)
+
+_Static_assert(SOCKET_HOST_MAX >= FRAME_ADDR_MAX, "the host of any address fits");
+
+uint64_t transport_now_ms(void)
+{
+	struct timespec t;
+
+	clock_gettime(CLOCK_MONOTONIC, &t);
+	return (uint64_t)t.tv_sec * 1000 + (uint64_t)t.tv_nsec / 1000000;
+}
+
+void transport_wake(int eventfd)
+{
+	eventfd_t one = 1;
+
+	/* fails only when the counter is full, and then there is a wake-up waiting */
+	(void)!write(eventfd, &one, sizeof one);
+}
+
+bool transport_thread(pthread_t *thread, void *(*entry)(void *), void *arg)
+{
+	sigset_t all, old;
+	bool ok;
+
+	sigfillset(&all);
+	pthread_sigmask(SIG_SETMASK, &all, &old);
+	ok = !pthread_create(thread, NULL, entry, arg);
+	pthread_sigmask(SIG_SETMASK, &old, NULL);
+	return ok;
+}
+
+/* Remember text as said about p or strangers; false when it was known. */
+static bool is_news(struct transport *t, struct peer *p, const char *text) REQUIRES(t->mutex)
+{
+	if (!p) {
+		for (uint32_t i = 0; i < STRANGERS_MAX; i++)
+			if (!strcmp(t->said[i], text))
+				return false;
+		snprintf(t->said[t->said_next++ % STRANGERS_MAX], NOTICE_MAX, "%s", text);
+		return true;
+	}
+	if (!strcmp(p->said, text))
+		return false;
+	snprintf(p->said, NOTICE_MAX, "%s", text);
+	return true;
+}
+
+void transport_say(struct transport *t, struct peer *p, const char *who, const char *what)
+{
+	char text[NOTICE_MAX];
+	bool news;
+
+	mutex_lock(&t->mutex);
+	if (!p)
+		snprintf(text, sizeof text, "%s: %s", who, what);
+	else if (p->id)
+		snprintf(text, sizeof text, "node %u (%s): %s", p->id, p->addr, what);
+	else
+		snprintf(text, sizeof text, "%s: %s", p->addr, what);
+	news = is_news(t, p, text);
+	mutex_unlock(&t->mutex);
+	if (news)
+		t->config.notice(t->config.arg, text);
+}
+
+/* --- introductions --- */
+
+struct frame_hello transport_hello(struct transport *t, uint32_t to, enum frame_lane lane)
+{
+	struct frame_hello h = {.cluster = atomic_load(&t->cluster),
+				.from = t->config.id,
+				.to = to,
+				.store_id = t->config.store_id,
+				.format = SUPERBLOCK_FORMAT,
+				.lane = lane};
+
+	memcpy(h.addr, t->config.listen, sizeof h.addr);
+	return h;
+}
+
+enum vs_err transport_read_hello(struct stream *s, struct frame_hello *out)
+{
+	uint8_t buf[FRAME_HELLO_MAX];
+	enum frame_type type;
+	uint32_t rest;
+	enum vs_err err;
+
+	if (!stream_read_all(s, buf, FRAME_HEADER_LEN))
+		return VS_ERR_IO_READ;
+	err = frame_peek(buf, &type, &rest);
+	if (err || type != FRAME_HELLO)
+		return VS_ERR_BAD_FRAME;
+	vs_assert(FRAME_HEADER_LEN + rest <= sizeof buf);
+	if (!stream_read_all(s, buf + FRAME_HEADER_LEN, rest))
+		return VS_ERR_IO_READ;
+	return frame_hello_decode(bytes_of(buf, FRAME_HEADER_LEN + rest), out);
+}
+
+enum frame_verdict transport_judge(struct transport *t, const struct frame_hello *h,
+				   struct tls_session *tls, uint32_t expected, const char *host)
+{
+	uint64_t cluster = atomic_load(&t->cluster);
+
+	if (cluster && h->cluster && h->cluster != cluster)
+		return FRAME_OTHER_CLUSTER;
+	if (h->from == t->config.id || (h->to && h->to != t->config.id) ||
+	    (expected && h->from != expected))
+		return FRAME_OTHER_NODE;
+	if (h->format != SUPERBLOCK_FORMAT)
+		return FRAME_OTHER_VERSION;
+	if (tls && !tls_names(tls, h->from, host))
+		return FRAME_BAD_NAME;
+	return t->config.admit(t->config.arg, h);
+}
+
+/* --- life --- */
+
+static bool addr_ok(const char *addr)
+{
+	char host[SOCKET_HOST_MAX];
+	uint16_t port;
+
+	return strnlen(addr, FRAME_ADDR_MAX) < FRAME_ADDR_MAX && !socket_split(addr, host, &port);
+}
+
+static enum vs_err open_tls(struct transport *t)
+{
+	const struct transport_config *c = &t->config;
+	char why[TLS_WHY_MAX];
+	enum vs_err err;
+
+	if (!c->tls_cert && !c->tls_key && !c->tls_ca)
+		return VS_OK;
+	if (!c->tls_cert || !c->tls_key || !c->tls_ca) {
+		c->notice(c->arg, "TLS takes a certificate, its key and an authority");
+		return VS_ERR_CONFIG;
+	}
+	/* OpenSSL writes with write(2): a peer that hangs up must not end the program. */
+	signal(SIGPIPE, SIG_IGN);
+	err = tls_new(c->tls_cert, c->tls_key, c->tls_ca, &t->tls, why);
+	if (err && err != VS_ERR_NOMEM) {
+		c->notice(c->arg, why);
+		err = VS_ERR_CONFIG;
+	}
+	return err;
+}
+
+static enum vs_err open_listener(struct transport *t)
+{
+	const struct transport_config *c = &t->config;
+	char host[SOCKET_HOST_MAX], text[NOTICE_MAX];
+	const char *why = "cannot listen there; is the port in use?";
+	uint16_t port;
+	enum vs_err err = VS_ERR_CONFIG;
+
+	if (addr_ok(c->listen))
+		err = socket_split(c->listen, host, &port);
+	if (err)
+		why = "is not HOST:PORT";
+	else
+		err = socket_listen(host, port, t->tls || c->insecure, &t->listener, &t->port);
+	if (!err)
+		return VS_OK;
+	if (err == VS_ERR_NOENT) {
+		why = "no such host";
+		err = VS_ERR_CONFIG;
+	} else if (err == VS_ERR_CONFIG && addr_ok(c->listen)) {
+		why = "other machines are talked to with TLS only (or with insecure-plaintext)";
+	}
+	snprintf(text, sizeof text, "%.64s: %s", c->listen, why);
+	c->notice(c->arg, text);
+	return err;
+}
+
+enum vs_err transport_new(const struct transport_config *config, struct transport **out)
+{
+	struct transport *t = calloc(1, sizeof *t);
+	enum vs_err err;
+
+	vs_assert(config->id && config->message && config->request && config->admit &&
+		  config->notice);
+	if (!t)
+		return VS_ERR_NOMEM;
+	t->config = *config;
+	if (!t->config.queue_bytes)
+		t->config.queue_bytes = QUEUE_BYTES;
+	atomic_init(&t->cluster, config->cluster);
+	mutex_init(&t->mutex);
+	mutex_init(&t->changing);
+	t->listener = -1;
+	t->wake = eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC);
+	err = t->wake < 0 ? VS_ERR_NOMEM : open_tls(t);
+	if (!err)
+		err = open_listener(t);
+	if (err) {
+		transport_free(t);
+		return err;
+	}
+	/* Files are only for transport_new, and the caller's. */
+	t->config.tls_cert = t->config.tls_key = t->config.tls_ca = NULL;
+	*out = t;
+	return VS_OK;
+}
+
+enum vs_err transport_start(struct transport *t)
+{
+	vs_assert(!t->started);
+	if (!transport_thread(&t->accept, accept_main, t))
+		return VS_ERR_NOMEM;
+	mutex_lock(&t->mutex);
+	t->started = true;
+	for (uint32_t i = 0; i < t->peer_count; i++)
+		for (uint32_t k = 0; k < FRAME_LANES; k++)
+			transport_wake(t->peers[i].lines[k].wake);
+	mutex_unlock(&t->mutex);
+	return VS_OK;
+}
+
+void transport_free(struct transport *t)
+{
+	for (uint32_t i = 0; i < t->peer_count; i++)
+		for (uint32_t k = 0; k < FRAME_LANES; k++)
+			line_stop(&t->peers[i].lines[k]);
+	atomic_store(&t->stop, true);
+	if (t->started) {
+		transport_wake(t->wake);
+		pthread_join(t->accept, NULL);
+	}
+	for (uint32_t i = 0; i < t->peer_count; i++)
+		for (uint32_t k = 0; k < FRAME_LANES; k++)
+			line_join(&t->peers[i].lines[k]);
+	for (uint32_t i = 0; i < t->peer_count; i++)
+		for (uint32_t k = 0; k < FRAME_LANES; k++)
+			line_fini(&t->peers[i].lines[k]);
+	if (t->listener >= 0)
+		close(t->listener);
+	if (t->wake >= 0)
+		close(t->wake);
+	tls_free(t->tls);
+	mutex_fini(&t->mutex);
+	mutex_fini(&t->changing);
+	free(t);
+}
+
+uint16_t transport_port(const struct transport *t)
+{
+	return t->port;
+}
+
+void transport_set_cluster(struct transport *t, uint64_t cluster)
+{
+	atomic_store(&t->cluster, cluster);
+}
+
+/* --- peers --- */
+
+/* The slot of id, or with `make` a free one; NULL: none. */
+static struct peer *peer_find(struct transport *t, uint32_t id, bool make) REQUIRES(t->mutex)
+{
+	struct peer *free_slot = NULL;
+
+	for (uint32_t i = 0; i < t->peer_count; i++) {
+		struct peer *p = &t->peers[i];
+
+		if (p->used && p->id == id)
+			return p;
+		if (!p->used)
+			free_slot = p;
+	}
+	return make ? free_slot : NULL;
+}
+
+/* One more slot with its threads, which sleep until it is used. */
+static enum vs_err peer_more(struct transport *t) REQUIRES(t->changing)
+{
+	struct peer *p = &t->peers[t->peer_count];
+
+	if (t->peer_count == PEERS_MAX)
+		return VS_ERR_RANGE;
+	for (uint32_t i = 0; i < FRAME_LANES; i++) {
+		if (line_init(&p->lines[i], t, p, i))
+			continue;
+		while (i--) {
+			line_stop(&p->lines[i]);
+			line_join(&p->lines[i]);
+			line_fini(&p->lines[i]);
+		}
+		return VS_ERR_NOMEM;
+	}
+	mutex_lock(&t->mutex);
+	t->peer_count++;
+	mutex_unlock(&t->mutex);
+	return VS_OK;
+}
+
+/* Give id this address, or none; the slot when that is news. */
+static struct peer *peer_set(struct transport *t, uint32_t id, const char *addr)
+{
+	struct peer *p;
+
+	mutex_lock(&t->mutex);
+	p = peer_find(t, id, addr != NULL);
+	if (p && addr && p->used && !strcmp(p->addr, addr))
+		p = NULL;
+	if (p) {
+		p->used = addr != NULL;
+		p->id = id;
+		p->generation++;
+		p->said[0] = 0;
+		snprintf(p->addr, sizeof p->addr, "%s", addr ? addr : "");
+	}
+	mutex_unlock(&t->mutex);
+	return p;
+}
+
+/* Whether peer_set has a slot for id. */
+static bool peer_fits(struct transport *t, uint32_t id)
+{
+	bool fits;
+
+	mutex_lock(&t->mutex);
+	fits = peer_find(t, id, true) != NULL;
+	mutex_unlock(&t->mutex);
+	return fits;
+}
+
+enum vs_err transport_peer(struct transport *t, uint32_t id, const char *addr)
+{
+	struct peer *p = NULL;
+	enum vs_err err = VS_OK;
+
+	vs_assert(id != t->config.id);
+	if (addr && !addr_ok(addr))
+		return VS_ERR_CONFIG;
+	mutex_lock(&t->changing);
+	if (addr && !peer_fits(t, id))
+		err = peer_more(t);
+	if (!err)
+		p = peer_set(t, id, addr);
+	mutex_unlock(&t->changing);
+	for (uint32_t i = 0; p && i < FRAME_LANES; i++)
+		line_cut(&p->lines[i]);
+	if (!addr)
+		guests_cut(t, id);
+	return err;
+}
+
+void transport_cut(struct transport *t, uint32_t id, const char *why)
+{
+	struct peer *p;
+
+	mutex_lock(&t->mutex);
+	p = peer_find(t, id, false);
+	mutex_unlock(&t->mutex);
+	transport_say(t, p, "a stranger", why);
+	guests_cut(t, id);
+}
+
+/* --- sending --- */
+
+static bool send_to(struct transport *t, uint32_t id, enum frame_lane lane,
+		    const struct iovec *frame, int n)
+{
+	struct peer *p;
+
+	mutex_lock(&t->mutex);
+	p = peer_find(t, id, false);
+	mutex_unlock(&t->mutex);
+	return p && line_send(&p->lines[lane], id, frame, n);
+}
+
+/* Head and body as one list; false when there are too many parts. */
+static bool join(struct iovec out[SEND_PARTS], const void *head, size_t head_len,
+		 const struct iovec *body, int n)
+{
+	if (n >= SEND_PARTS)
+		return false;
+	out[0] = (struct iovec){(void *)(uintptr_t)head, head_len};
+	if (n)
+		memcpy(out + 1, body, (size_t)n * sizeof *body);
+	return true;
+}
+
+bool transport_send(struct transport *t, const struct raft_msg *m, const struct iovec *payload,
+		    int n)
+{
+	/* Appends stay in order, or the follower sees gaps; votes do not wait behind them. */
+	bool bulk = m->type == MESSAGE_APPEND || m->type == MESSAGE_SNAPSHOT;
+	uint8_t head[MESSAGE_LEN_MAX];
+	struct iovec frame[SEND_PARTS];
+	size_t len = 0;
+
+	for (int i = 0; i < n; i++)
+		len += payload[i].iov_len;
+	vs_assert(len == m->data_len && m->to);
+	if (!join(frame, head, message_encode(m, head, sizeof head), payload, n))
+		return false;
+	return send_to(t, m->to, bulk ? FRAME_BULK : FRAME_CONTROL, frame, n + 1);
+}
+
+bool transport_send_request(struct transport *t, uint32_t to, uint16_t kind, uint64_t token,
+			    const struct iovec *body, int n)
+{
+	struct frame_request q = {.kind = kind, .token = token, .from = t->config.id, .to = to};
+	uint8_t head[FRAME_HEADER_LEN];
+	struct iovec frame[SEND_PARTS];
+	size_t len = 0;
+
+	q.body_crc = checksum_crc32c(NULL, 0);
+	for (int i = 0; i < n; i++) {
+		q.body_crc = checksum_crc32c_more(q.body_crc, body[i].iov_base, body[i].iov_len);
+		len += body[i].iov_len;
+	}
+	if (len > FRAME_REQUEST_MAX || !join(frame, head, sizeof head, body, n))
+		return false;
+	q.body_len = (uint32_t)len;
+	frame_request_encode(&q, head);
+	return send_to(t, to, len > TRANSPORT_SMALL ? FRAME_BULK : FRAME_CONTROL, frame, n + 1);
+}

@@ -1,0 +1,135 @@
+/*
+ * transport: frames between the nodes of a group over TCP.
+ *
+ * What it is: listens, dials, introduces itself, checks who is at the other
+ * end, and carries the messages of the core and the requests of the node
+ * loop.  What it is not: it knows nothing of terms, logs or who may lead.
+ *
+ * Connections.  A node dials each peer twice and only sends there; it only
+ * receives on connections it accepted.  So nobody has to agree on who dials,
+ * and a link that works one way shows as exactly that.
+ *   control   all that is small and must not wait
+ *   bulk      APPEND and SNAPSHOT (in order), requests above TRANSPORT_SMALL
+ *
+ *   dialer                         listener
+ *     | --- TLS 1.3, both sides --- |   (plain TCP: loopback, or `insecure`)
+ *     | ------- hello ------------> |   admit()
+ *     | <------ hello, verdict ---- |
+ *   admit()                         |
+ *     | ------- frames -----------> |   message(), request()
+ *
+ * A peer that breaks the rules of frame.h, or speaks for another, is cut off;
+ * it may dial again.  Broken connections are dialled again with a growing
+ * pause.  What was under way is lost: nothing here is a promise of delivery,
+ * the core and the node loop repeat what matters.
+ *
+ * With TLS the certificate of a node must name it: a common name or
+ * alternative name "node-ID", or the host of the node's address.
+ *
+ * Thread rule: thread-safe.  Callbacks come from the transport's threads,
+ * several at once, in order for one connection; they must not block for long
+ * (a blocked one holds up that peer's connection) and may call anything here
+ * but transport_free.
+ */
+#ifndef VS_CONSENSUS_TRANSPORT_H
+#define VS_CONSENSUS_TRANSPORT_H
+
+#include "consensus/net/frame.h"
+#include "consensus/raft/message.h"
+#include "engine/base/err.h"
+
+#include <stdbool.h>
+#include <stdint.h>
+#include <sys/uio.h>
+
+#define TRANSPORT_SMALL 16384u /* bytes of a request that still goes by the control connection */
+
+struct transport;
+
+struct transport_config {
+	uint32_t id;       /* this node */
+	uint64_t cluster;  /* 0: not known yet (a node that joins) */
+	uint64_t store_id; /* random number of this data directory, kept in it */
+	/*
+	 * Where others reach this node: HOST:PORT or [IPv6]:PORT, port 0 any free
+	 * one.  A host name other than localhost only says it to the others, then
+	 * every interface is listened on; without TLS that takes `insecure`.
+	 */
+	char listen[FRAME_ADDR_MAX];
+	/* Files in PEM form, read by transport_new; all three or none.  With them SIGPIPE is
+	 * ignored. */
+	const char *tls_cert, *tls_key, *tls_ca;
+	bool insecure;        /* plain TCP also beyond loopback */
+	uint32_t queue_bytes; /* waiting to be sent, per connection; 0: 64 MiB */
+
+	/*
+	 * A message of the core from node m->from.  entries[].data point into
+	 * payload.  All is borrowed for the call.
+	 */
+	void (*message)(void *arg, const struct raft_msg *m, struct bytes payload);
+	/* Everything else; kind, token and body mean what the node loop wants. */
+	void (*request)(void *arg, uint32_t from, uint16_t kind, uint64_t token, struct bytes body);
+	/*
+	 * Whether to talk to who says this of itself (either side asks).  Ids,
+	 * cluster, versions and certificate have been checked; a cluster of 0 is
+	 * a node that joins.  FRAME_WELCOME or the reason to refuse.
+	 */
+	enum frame_verdict (*admit)(void *arg, const struct frame_hello *h);
+	/*
+	 * Both connections to peer are up: what is sent now arrives if nothing
+	 * breaks; or one of them is down.  In order, from one thread per peer.
+	 * May be NULL.
+	 */
+	void (*contact)(void *arg, uint32_t peer, bool up);
+	/* Another node refuses this one, each time it does.  May be NULL. */
+	void (*refused)(void *arg, enum frame_verdict why);
+	/*
+	 * One line for the log, each time things change, not at each attempt:
+	 * "node 2 (10.0.0.2:7000): belongs to another cluster".
+	 */
+	void (*notice)(void *arg, const char *text);
+	void *arg;
+};
+
+/*
+ * Read certificates, bind.  VS_ERR_CONFIG (address, certificate, plain TCP
+ * beyond loopback without `insecure`; notice() has the reason),
+ * VS_ERR_IO_OPEN (port in use), VS_ERR_NOMEM.  Nothing is accepted yet.
+ */
+enum vs_err VS_MUST_USE transport_new(const struct transport_config *config,
+				      struct transport **out);
+enum vs_err VS_MUST_USE transport_start(struct transport *t);
+/* Cuts all connections and waits for callbacks under way. */
+void transport_free(struct transport *t);
+
+/* The port that is listened on. */
+uint16_t transport_port(const struct transport *t);
+
+/* A node that joined has learned its cluster. */
+void transport_set_cluster(struct transport *t, uint64_t cluster);
+
+/*
+ * Add a peer, change its address, or forget it (addr NULL).  id 0 is "whoever
+ * answers there", for a node that joins and knows only an address; requests
+ * can be sent to it, messages cannot.  VS_ERR_NOMEM, VS_ERR_CONFIG (address),
+ * VS_ERR_RANGE (too many).
+ */
+enum vs_err VS_MUST_USE transport_peer(struct transport *t, uint32_t id, const char *addr);
+
+/*
+ * Send m, whose entries are filled in as message_encode wants, and
+ * m->data_len bytes of payload.  Never blocks.  False: dropped, because the
+ * peer is not connected or its queue is full.
+ */
+bool transport_send(struct transport *t, const struct raft_msg *m, const struct iovec *payload,
+		    int n);
+bool transport_send_request(struct transport *t, uint32_t to, uint16_t kind, uint64_t token,
+			    const struct iovec *body, int n);
+
+/* The peer sent nonsense inside valid frames: cut its connections to here. */
+void transport_cut(struct transport *t, uint32_t peer, const char *why);
+
+/* Inside message() or request(): whether more has arrived by the same connection. */
+bool transport_more(void);
+
+#endif

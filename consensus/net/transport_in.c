@@ -1,0 +1,385 @@
+#include "consensus/net/transport_int.h"
+
+#include "engine/base/assert.h"
+
+#include <arpa/inet.h>
+#include <netinet/in.h>
+#include <poll.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/eventfd.h>
+#include <sys/socket.h>
+#include <unistd.h>
+
+#define INBOX_BYTES (64u << 10) /* frames up to this size are read many at a time */
+#define STRANGER_MS 15000u      /* longest that an introduction may take in all */
+#define SWEEP_MS 1000
+
+/* --- frames --- */
+
+/* Bytes that arrived and were not delivered: buf[off..len). */
+struct inbox {
+	uint8_t *buf;
+	size_t off, len;
+	struct stream *stream;
+};
+
+/* What this thread delivers from. */
+static _Thread_local const struct inbox *delivering;
+
+bool transport_more(void)
+{
+	const struct inbox *in = delivering;
+
+	return in && (in->off < in->len || stream_waiting(in->stream));
+}
+
+/* The entries' bytes follow each other in the payload, which has nothing else. */
+static bool place_entries(struct message_store *store, const struct raft_msg *m,
+			  const uint8_t *data)
+{
+	size_t at = 0;
+
+	if (m->type != MESSAGE_APPEND)
+		return true;
+	for (uint32_t i = 0; i < m->count; i++) {
+		if (store->entries[i].len > m->data_len - at)
+			return false;
+		store->entries[i].data = data + at;
+		at += store->entries[i].len;
+	}
+	return at == m->data_len;
+}
+
+/* False: the peer broke the rules. */
+static bool deliver_message(struct transport *t, uint32_t from, const uint8_t *p, size_t len)
+{
+	uint64_t cluster = atomic_load(&t->cluster);
+	struct message_store store;
+	struct raft_msg m;
+	uint32_t body, data;
+
+	if (message_peek(p, &body, &data))
+		return false;
+	vs_assert(len == (size_t)FRAME_HEADER_LEN + body + data);
+	if (message_decode(bytes_of(p, len - data), &store, &m) || m.from != from ||
+	    m.to != t->config.id || (cluster && m.cluster != cluster) ||
+	    !place_entries(&store, &m, p + len - data))
+		return false;
+	t->config.message(t->config.arg, &m, bytes_of(p + len - data, data));
+	return true;
+}
+
+static bool deliver(struct transport *t, uint32_t from, enum frame_type type, const uint8_t *p,
+		    size_t len)
+{
+	struct frame_request q;
+	struct bytes body;
+
+	if (type == FRAME_MESSAGE)
+		return deliver_message(t, from, p, len);
+	if (type != FRAME_REQUEST || frame_request_decode(bytes_of(p, len), &q, &body) ||
+	    q.from != from || (q.to && q.to != t->config.id))
+		return false;
+	t->config.request(t->config.arg, from, q.kind, q.token, body);
+	return true;
+}
+
+/* Have at least need bytes (at most INBOX_BYTES) in a row.  False: the stream ended. */
+static bool fill(struct inbox *in, size_t need)
+{
+	vs_assert(need <= INBOX_BYTES);
+	if (in->off + need > INBOX_BYTES || in->off == in->len) {
+		memmove(in->buf, in->buf + in->off, in->len - in->off);
+		in->len -= in->off;
+		in->off = 0;
+	}
+	while (in->len - in->off < need) {
+		size_t n = stream_read(in->stream, in->buf + in->len, INBOX_BYTES - in->len);
+
+		if (!n)
+			return false;
+		in->len += n;
+	}
+	return true;
+}
+
+/* A frame too large for the inbox, in memory of its own. */
+static const char *receive_large(struct transport *t, uint32_t from, struct inbox *in,
+				 enum frame_type type, size_t len)
+{
+	uint8_t *p = malloc(len);
+	size_t have = in->len - in->off;
+	bool ok;
+
+	if (!p)
+		return "no memory for what it sends";
+	memcpy(p, in->buf + in->off, have);
+	in->off = in->len = 0;
+	if (!stream_read_all(in->stream, p + have, len - have)) {
+		free(p);
+		return "";
+	}
+	ok = deliver(t, from, type, p, len);
+	free(p);
+	return ok ? NULL : "broke the protocol";
+}
+
+/* One frame.  NULL, or why it was the last; "": the stream ended. */
+static const char *receive(struct transport *t, uint32_t from, struct inbox *in)
+{
+	enum frame_type type;
+	uint32_t rest;
+	size_t len;
+
+	if (!fill(in, FRAME_HEADER_LEN))
+		return "";
+	if (frame_peek(in->buf + in->off, &type, &rest))
+		return "broke the protocol";
+	len = (size_t)FRAME_HEADER_LEN + rest;
+	if (len > INBOX_BYTES)
+		return receive_large(t, from, in, type, len);
+	if (!fill(in, len))
+		return "";
+	in->off += len;
+	return deliver(t, from, type, in->buf + in->off - len, len) ? NULL : "broke the protocol";
+}
+
+/* --- introduction --- */
+
+/* Host part of the address that id has here, or else says it has. */
+static void host_of(struct transport *t, const struct frame_hello *h, char host[SOCKET_HOST_MAX])
+{
+	char addr[FRAME_ADDR_MAX];
+	uint16_t port;
+
+	memcpy(addr, h->addr, sizeof addr);
+	mutex_lock(&t->mutex);
+	for (uint32_t i = 0; i < t->peer_count; i++)
+		if (t->peers[i].used && t->peers[i].id == h->from)
+			memcpy(addr, t->peers[i].addr, sizeof addr);
+	mutex_unlock(&t->mutex);
+	if (socket_split(addr, host, &port))
+		host[0] = 0;
+}
+
+/*
+ * Enter g as the connection of its peer and lane.  An older one is dead, only
+ * nobody noticed yet; one from another data directory is another node with the
+ * same id, and came first.
+ */
+static enum frame_verdict enter(struct guest *g, const struct frame_hello *h)
+{
+	struct transport *t = g->t;
+	enum frame_verdict v = FRAME_WELCOME;
+
+	mutex_lock(&t->mutex);
+	for (uint32_t i = 0; i < GUESTS_MAX; i++) {
+		struct guest *o = &t->guests[i];
+
+		if (!o->used || o->done || !o->introduced || o->hello.from != h->from)
+			continue;
+		if (o->hello.store_id != h->store_id)
+			v = FRAME_OTHER_NODE;
+		else if (o->hello.lane == h->lane)
+			stream_cut(&o->stream);
+	}
+	if (!v) {
+		g->introduced = true;
+		g->hello = *h;
+	}
+	mutex_unlock(&t->mutex);
+	return v;
+}
+
+/* It is there again: no need to wait before the next dial. */
+static void call_back(struct transport *t, uint32_t id)
+{
+	mutex_lock(&t->mutex);
+	for (uint32_t i = 0; i < t->peer_count; i++)
+		for (uint32_t k = 0; t->peers[i].id == id && k < FRAME_LANES; k++)
+			transport_wake(t->peers[i].lines[k].wake);
+	mutex_unlock(&t->mutex);
+}
+
+/* Who calls?  NULL when welcome, else why not; *h is filled as far as known. */
+static const char *introduce(struct guest *g, bool loopback, struct stream *s,
+			     struct frame_hello *h, char text[TLS_WHY_MAX])
+{
+	struct transport *t = g->t;
+	char host[SOCKET_HOST_MAX];
+	uint8_t buf[FRAME_HELLO_MAX];
+	struct frame_hello answer;
+	enum vs_err err;
+
+	if (!t->tls && !t->config.insecure && !loopback)
+		return "came without TLS from another machine";
+	socket_timeout(s->fd, INTRODUCTION_MS);
+	socket_tune(s->fd);
+	if (t->tls && tls_handshake(t->tls, s->fd, true, &s->tls, text))
+		return text;
+	err = transport_read_hello(s, h);
+	if (err == VS_ERR_IO_READ)
+		return "said nothing, or half of it";
+	if (err == VS_ERR_BAD_FRAME)
+		return "is no node: it speaks another protocol";
+	answer = transport_hello(t, h->from, h->lane);
+	if (err) {
+		answer.verdict = FRAME_OTHER_VERSION;
+	} else {
+		host_of(t, h, host);
+		answer.verdict = transport_judge(t, h, s->tls, 0, host);
+	}
+	if (!answer.verdict)
+		answer.verdict = enter(g, h);
+	if (!stream_write_all(s, buf, frame_hello_encode(&answer, buf)))
+		return "hung up";
+	return answer.verdict ? frame_verdict_text(answer.verdict) : NULL;
+}
+
+/* "10.0.0.1", and whether that is this machine. */
+static bool caller(int fd, char text[INET6_ADDRSTRLEN])
+{
+	struct sockaddr_storage sa = {0};
+	struct sockaddr_in v4;
+	struct sockaddr_in6 v6;
+	socklen_t len = sizeof sa;
+
+	snprintf(text, INET6_ADDRSTRLEN, "?");
+	if (getpeername(fd, (struct sockaddr *)&sa, &len))
+		return false;
+	memcpy(&v4, &sa, sizeof v4);
+	memcpy(&v6, &sa, sizeof v6);
+	if (sa.ss_family == AF_INET)
+		inet_ntop(AF_INET, &v4.sin_addr, text, INET6_ADDRSTRLEN);
+	else
+		inet_ntop(AF_INET6, &v6.sin6_addr, text, INET6_ADDRSTRLEN);
+	return socket_is_loopback((const struct sockaddr *)&sa);
+}
+
+static void *guest_main(void *arg)
+{
+	struct guest *g = arg;
+	struct transport *t = g->t;
+	struct stream s = {.fd = g->stream.fd};
+	struct inbox in = {.buf = malloc(INBOX_BYTES), .stream = &s};
+	struct frame_hello h = {0};
+	char text[TLS_WHY_MAX] = "no TLS", from[INET6_ADDRSTRLEN], who[INET6_ADDRSTRLEN + 24];
+	bool near = caller(s.fd, from);
+	const char *why = in.buf ? introduce(g, near, &s, &h, text) : "no memory";
+
+	if (!why) {
+		call_back(t, h.from);
+		socket_timeout(s.fd, 0);
+		delivering = &in;
+		while (!why)
+			why = receive(t, h.from, &in);
+	}
+	delivering = NULL;
+	snprintf(who, sizeof who, h.from ? "%s, node %u" : "%s", from, h.from);
+	if (*why && !atomic_load(&t->stop))
+		transport_say(t, NULL, who, why);
+	free(in.buf);
+	mutex_lock(&t->mutex);
+	g->stream.fd = -1;
+	g->done = true;
+	mutex_unlock(&t->mutex);
+	stream_close(&s);
+	return NULL;
+}
+
+/* --- the door --- */
+
+void guests_cut(struct transport *t, uint32_t id)
+{
+	mutex_lock(&t->mutex);
+	for (uint32_t i = 0; i < GUESTS_MAX; i++) {
+		struct guest *g = &t->guests[i];
+
+		if (g->used && !g->done && (!id || (g->introduced && g->hello.from == id)))
+			stream_cut(&g->stream);
+	}
+	mutex_unlock(&t->mutex);
+}
+
+/* Join threads that ended, all with `wait`; hang up on who takes too long to say who it is. */
+static void sweep(struct transport *t, bool wait)
+{
+	uint64_t now = transport_now_ms();
+
+	for (uint32_t i = 0; i < GUESTS_MAX; i++) {
+		struct guest *g = &t->guests[i];
+		bool ended;
+
+		mutex_lock(&t->mutex);
+		ended = g->used && (g->done || wait);
+		if (g->used && !g->introduced && now - g->since_ms > STRANGER_MS)
+			stream_cut(&g->stream);
+		mutex_unlock(&t->mutex);
+		if (!ended)
+			continue;
+		pthread_join(g->thread, NULL);
+		mutex_lock(&t->mutex);
+		g->used = false;
+		mutex_unlock(&t->mutex);
+	}
+}
+
+/*
+ * Let fd in.  When all places are taken, the stranger that is silent for the
+ * longest goes, and so does fd: who is honest calls again.
+ */
+static void welcome(struct transport *t, int fd)
+{
+	struct guest *g = NULL, *oldest = NULL;
+
+	mutex_lock(&t->mutex);
+	for (uint32_t i = 0; i < GUESTS_MAX && !g; i++) {
+		struct guest *o = &t->guests[i];
+
+		if (!o->used)
+			g = o;
+		else if (!o->introduced && (!oldest || o->since_ms < oldest->since_ms))
+			oldest = o;
+	}
+	if (g)
+		*g = (struct guest){.t = t,
+				    .used = true,
+				    .since_ms = transport_now_ms(),
+				    .stream = {.fd = fd}};
+	else if (oldest)
+		stream_cut(&oldest->stream);
+	mutex_unlock(&t->mutex);
+	if (g && transport_thread(&g->thread, guest_main, g))
+		return;
+	close(fd);
+	if (g) {
+		mutex_lock(&t->mutex);
+		g->used = false;
+		mutex_unlock(&t->mutex);
+	}
+}
+
+void *accept_main(void *arg)
+{
+	struct transport *t = arg;
+
+	while (!atomic_load(&t->stop)) {
+		struct pollfd p[2] = {{.fd = t->listener, .events = POLLIN},
+				      {.fd = t->wake, .events = POLLIN}};
+
+		if (poll(p, 2, SWEEP_MS) > 0 && p[0].revents) {
+			int fd = accept4(t->listener, NULL, NULL, SOCK_CLOEXEC);
+
+			if (fd >= 0)
+				welcome(t, fd);
+			else
+				poll(&p[1], 1, 10); /* out of files: do not spin */
+		}
+		sweep(t, false);
+	}
+	guests_cut(t, 0);
+	sweep(t, true);
+	return NULL;
+}

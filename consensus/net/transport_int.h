@@ -1,0 +1,139 @@
+/*
+ * transport_int: what the files of the transport share.
+ *
+ *   transport.c      life cycle, peers, sending
+ *   transport_out.c  a thread per outgoing connection: dial, flush, dial again
+ *   transport_in.c   a thread that accepts, a thread per accepted connection
+ *
+ * Peers and their threads stay until transport_free: a peer that is forgotten
+ * leaves a free slot with two sleeping threads.  So nothing here is counted,
+ * and a pointer to a slot is always good.
+ *
+ * Locks: transport.changing (one transport_peer at a time), inside it
+ * transport.mutex (who the peers are, notices, accepted connections) or a
+ * line.mutex (one outgoing connection and its queue), never both.  A line's
+ * mutex is held while the kernel takes bytes without blocking.
+ */
+#ifndef VS_CONSENSUS_TRANSPORT_INT_H
+#define VS_CONSENSUS_TRANSPORT_INT_H
+
+#include "consensus/net/socket.h"
+#include "consensus/net/transport.h"
+#include "engine/base/thread.h"
+
+#include <stdatomic.h>
+
+#define PEERS_MAX (MEMBERS_MAX + 1u)  /* the members and the seed */
+#define GUESTS_MAX (4u * MEMBERS_MAX) /* accepted connections */
+#define INTRODUCTION_MS 5000u         /* for TLS and hello, each step */
+#define NOTICE_MAX 320u
+#define STRANGERS_MAX 8u /* last notices about strangers, so that they are not repeated */
+#define SEND_PARTS 300   /* buffers of one frame: one for each entry, and some */
+
+/* Bytes the kernel did not take yet. */
+struct waiting {
+	struct waiting *next;
+	size_t off, len;
+	uint8_t data[];
+};
+
+/* An outgoing connection. */
+struct line {
+	struct transport *t;
+	struct peer *peer;
+	enum frame_lane lane;
+	int wake; /* eventfd: something to do for the thread */
+	pthread_t thread;
+	_Atomic bool stop;
+
+	struct mutex mutex;
+	struct stream stream GUARDED_BY(mutex); /* fd -1: none; changed by the thread only */
+	bool up GUARDED_BY(mutex);              /* introduced; bytes can be sent */
+	uint32_t id GUARDED_BY(mutex);          /* the peer that was dialled */
+	struct waiting *first GUARDED_BY(mutex), *last GUARDED_BY(mutex);
+	size_t queued GUARDED_BY(mutex); /* bytes from first to last */
+};
+
+struct peer {
+	struct line lines[FRAME_LANES];
+	/* All under transport.mutex. */
+	bool used;
+	uint32_t id;
+	uint64_t generation; /* grows when the slot gets another meaning */
+	char addr[FRAME_ADDR_MAX];
+	char said[NOTICE_MAX]; /* last notice about it, so that it is not repeated */
+};
+
+/* Whom a line is to reach, as of a moment. */
+struct target {
+	uint32_t id;
+	uint64_t generation;
+	char addr[FRAME_ADDR_MAX];
+};
+
+/* An accepted connection. */
+struct guest {
+	struct transport *t;
+	pthread_t thread;
+	/* All under transport.mutex. */
+	bool used, done; /* done: the thread can be joined */
+	bool introduced;
+	uint64_t since_ms;
+	struct stream stream; /* others only cut it */
+	struct frame_hello hello;
+};
+
+struct transport {
+	struct transport_config config;
+	struct tls *tls;
+	int listener, wake;
+	uint16_t port;
+	pthread_t accept;
+	bool started;
+	_Atomic bool stop;
+	_Atomic uint64_t cluster;
+
+	struct mutex changing, mutex;
+	uint32_t peer_count; /* slots that have threads */
+	struct peer peers[PEERS_MAX];
+	struct guest guests[GUESTS_MAX];
+	char said[STRANGERS_MAX][NOTICE_MAX];
+	uint32_t said_next;
+};
+
+/* transport.c */
+struct frame_hello transport_hello(struct transport *t, uint32_t to, enum frame_lane lane);
+/*
+ * Judge who is at the other end: it says h; expected is the id that was
+ * dialled (0: any), host the name the certificate may have instead of node-ID.
+ */
+enum frame_verdict transport_judge(struct transport *t, const struct frame_hello *h,
+				   struct tls_session *tls, uint32_t expected, const char *host);
+/*
+ * A sentence for the log about a peer, or (p NULL) about who, unless it repeats
+ * one of the last.
+ */
+void transport_say(struct transport *t, struct peer *p, const char *who, const char *what);
+void transport_wake(int eventfd);
+uint64_t transport_now_ms(void);
+/* pthread_create without signals: they are for the threads of the program. */
+bool transport_thread(pthread_t *thread, void *(*main)(void *), void *arg);
+/* Read a hello, the first frame.  VS_ERR_BAD_FRAME, VS_ERR_NEWER_FORMAT, VS_ERR_IO_READ. */
+enum vs_err transport_read_hello(struct stream *s, struct frame_hello *out);
+
+/* transport_out.c */
+/* Make a line and its thread; false: no memory, nothing is left. */
+bool line_init(struct line *l, struct transport *t, struct peer *p, enum frame_lane lane);
+void line_stop(struct line *l); /* tell the thread to end */
+void line_join(struct line *l); /* wait for it */
+void line_fini(struct line *l); /* after both lines of the peer were joined */
+/* Queue a frame for peer id; false when the line does not lead there now, or is full. */
+bool line_send(struct line *l, uint32_t id, const struct iovec *frame, int n);
+/* Break the connection, if any, and look again whom to reach. */
+void line_cut(struct line *l);
+
+/* transport_in.c */
+void *accept_main(void *transport);
+void guests_cut(struct transport *t, uint32_t id); /* 0: all */
+
+#endif

@@ -1,0 +1,399 @@
+#include "consensus/net/transport_int.h"
+
+#include "engine/base/assert.h"
+
+#include <errno.h>
+#include <poll.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/eventfd.h>
+#include <sys/socket.h>
+#include <unistd.h>
+
+#define CONNECT_MS 2000u
+#define PAUSE_MIN_MS 20u
+#define PAUSE_MAX_MS 1000u
+#define FLUSH_BYTES (1u << 20) /* at once, so that senders do not wait long for the mutex */
+
+/* --- the queue --- */
+
+static void queue_clear(struct line *l) REQUIRES(l->mutex)
+{
+	while (l->first) {
+		struct waiting *w = l->first;
+
+		l->first = w->next;
+		free(w);
+	}
+	l->last = NULL;
+	l->queued = 0;
+}
+
+/* Keep what comes after the first `done` bytes of a frame. */
+static bool queue_add(struct line *l, const struct iovec *frame, int n, size_t len, size_t done)
+	REQUIRES(l->mutex)
+{
+	struct waiting *w = malloc(sizeof *w + len - done);
+	size_t at = 0;
+
+	if (!w)
+		return false;
+	*w = (struct waiting){.len = len - done};
+	for (int i = 0; i < n; i++) {
+		size_t part = frame[i].iov_len, skip = done < part ? done : part;
+
+		done -= skip;
+		if (part > skip)
+			memcpy(w->data + at, (const uint8_t *)frame[i].iov_base + skip,
+			       part - skip);
+		at += part - skip;
+	}
+	vs_assert(at == w->len);
+	if (l->last)
+		l->last->next = w;
+	else
+		l->first = w;
+	l->last = w;
+	l->queued += w->len;
+	return true;
+}
+
+/* Give the kernel what it takes.  False: the connection is broken. */
+static bool queue_flush(struct line *l) REQUIRES(l->mutex)
+{
+	size_t left = FLUSH_BYTES;
+
+	while (l->first && left) {
+		struct waiting *w = l->first;
+		size_t len = w->len - w->off;
+		long n = stream_write_now(&l->stream, w->data + w->off, len);
+
+		if (n <= 0)
+			return n == 0;
+		w->off += (size_t)n;
+		l->queued -= (size_t)n;
+		left -= (size_t)n < left ? (size_t)n : left;
+		if (w->off < w->len)
+			continue;
+		l->first = w->next;
+		if (!l->first)
+			l->last = NULL;
+		free(w);
+	}
+	return true;
+}
+
+bool line_send(struct line *l, uint32_t id, const struct iovec *frame, int n)
+{
+	size_t len = 0, done = 0;
+	bool ok = false, wake = false;
+
+	for (int i = 0; i < n; i++)
+		len += frame[i].iov_len;
+	mutex_lock(&l->mutex);
+	/* A frame larger than the whole queue goes when nothing else waits. */
+	if (!l->up || l->id != id || (l->queued && l->queued + len > l->t->config.queue_bytes))
+		goto out;
+	if (!l->queued && !l->stream.tls) {
+		long sent = stream_writev_now(&l->stream, frame, n);
+
+		if (sent < 0) {
+			stream_cut(&l->stream);
+			goto out;
+		}
+		done = (size_t)sent;
+	}
+	if (done < len && !queue_add(l, frame, n, len, done)) {
+		if (done) { /* a frame without its end: nothing can follow it */
+			stream_cut(&l->stream);
+			l->up = false;
+		}
+		goto out;
+	}
+	ok = true;
+	/* Small frames are worth encrypting here: no thread has to wake up. */
+	if (l->stream.tls && l->queued == len && len <= TRANSPORT_SMALL && !queue_flush(l))
+		stream_cut(&l->stream);
+	wake = l->queued != 0;
+out:
+	mutex_unlock(&l->mutex);
+	if (wake)
+		transport_wake(l->wake);
+	return ok;
+}
+
+/* --- dialling --- */
+
+/* Whom to reach now; false: nobody. */
+static bool target_now(struct line *l, struct target *to)
+{
+	struct transport *t = l->t;
+	struct peer *p = l->peer;
+	bool ok;
+
+	mutex_lock(&t->mutex);
+	ok = t->started && p->used;
+	to->id = p->id;
+	to->generation = p->generation;
+	memcpy(to->addr, p->addr, sizeof to->addr);
+	mutex_unlock(&t->mutex);
+	return ok;
+}
+
+/*
+ * Let line_cut see the socket, so that it can end what blocks on it.  False when
+ * the target changed before: line_cut came too early then.
+ */
+static bool publish(struct line *l, const struct target *to, int fd)
+{
+	struct target now;
+
+	mutex_lock(&l->mutex);
+	l->stream.fd = fd;
+	mutex_unlock(&l->mutex);
+	return !atomic_load(&l->stop) && target_now(l, &now) && now.generation == to->generation;
+}
+
+static void hang_up(struct line *l, struct stream *s)
+{
+	mutex_lock(&l->mutex);
+	l->up = false;
+	queue_clear(l);
+	l->stream = (struct stream){.fd = -1};
+	mutex_unlock(&l->mutex);
+	stream_close(s);
+}
+
+/* A connected socket in *s, or why not. */
+static const char *reach(struct line *l, const struct target *to, const struct addrinfo *list,
+			 struct stream *s)
+{
+	const struct transport *t = l->t;
+	const char *why = "no address";
+
+	for (const struct addrinfo *ai = list; ai; ai = ai->ai_next) {
+		if (!t->tls && !t->config.insecure && !socket_is_loopback(ai->ai_addr))
+			return "other machines are talked to with TLS only "
+			       "(or with insecure-plaintext)";
+		s->fd = socket(ai->ai_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
+		if (s->fd < 0)
+			return "no socket";
+		socket_timeout(s->fd, CONNECT_MS);
+		socket_tune(s->fd);
+		errno = 0;
+		if (publish(l, to, s->fd) && !connect(s->fd, ai->ai_addr, ai->ai_addrlen) &&
+		    !socket_met_itself(s->fd))
+			return NULL;
+		why = !errno || errno == ECONNREFUSED ? "nobody listens there" : "does not answer";
+		hang_up(l, s);
+	}
+	return why;
+}
+
+/* Introduce both sides.  NULL, or why not. */
+static const char *greet(struct line *l, const struct target *to, const char *host,
+			 struct stream *s, char text[TLS_WHY_MAX])
+{
+	struct frame_hello h = transport_hello(l->t, to->id, l->lane);
+	uint8_t buf[FRAME_HELLO_MAX];
+	enum frame_verdict v;
+	enum vs_err err;
+
+	socket_timeout(s->fd, INTRODUCTION_MS);
+	if (l->t->tls && tls_handshake(l->t->tls, s->fd, false, &s->tls, text))
+		return text;
+	if (!stream_write_all(s, buf, frame_hello_encode(&h, buf)))
+		return "hung up (its log may say why)";
+	err = transport_read_hello(s, &h);
+	if (err == VS_ERR_NEWER_FORMAT)
+		return frame_verdict_text(FRAME_OTHER_VERSION);
+	if (err)
+		return err == VS_ERR_IO_READ ? "hung up, or does not answer (its log may say why)"
+					     : "something else than a node listens there";
+	if (h.verdict) {
+		if (l->t->config.refused)
+			l->t->config.refused(l->t->config.arg, h.verdict);
+		snprintf(text, TLS_WHY_MAX, "it refuses: this node %s",
+			 frame_verdict_text(h.verdict));
+		return text;
+	}
+	v = transport_judge(l->t, &h, s->tls, to->id, host);
+	return v ? frame_verdict_text(v) : NULL;
+}
+
+/* True: the line is up, and *s its stream. */
+static bool dial(struct line *l, const struct target *to, struct stream *s)
+{
+	char host[SOCKET_HOST_MAX], text[TLS_WHY_MAX] = "refused";
+	struct addrinfo *list;
+	const char *why;
+	uint16_t port;
+
+	*s = (struct stream){.fd = -1};
+	if (socket_split(to->addr, host, &port) || socket_resolve(host, port, &list)) {
+		why = "no such host";
+	} else {
+		why = reach(l, to, list, s);
+		freeaddrinfo(list);
+		if (!why)
+			why = greet(l, to, host, s, text);
+	}
+	if (!why) {
+		stream_sender(s);
+		mutex_lock(&l->mutex);
+		l->stream = *s;
+		l->id = to->id;
+		l->up = true;
+		mutex_unlock(&l->mutex);
+		return true;
+	}
+	if (s->fd >= 0)
+		hang_up(l, s);
+	if (l->lane == FRAME_CONTROL && !atomic_load(&l->stop))
+		transport_say(l->t, l->peer, NULL, why);
+	return false;
+}
+
+/* --- the thread --- */
+
+static bool line_up(struct line *l, uint32_t id)
+{
+	bool up;
+
+	mutex_lock(&l->mutex);
+	up = l->up && l->id == id;
+	mutex_unlock(&l->mutex);
+	return up;
+}
+
+/*
+ * Tell when the peer can be reached or no longer.  The control line's thread
+ * speaks for both lines, so that the news keep their order.
+ */
+static void report(struct line *l, uint32_t id, bool *told)
+{
+	const struct transport_config *c = &l->t->config;
+	bool up;
+
+	if (l->lane != FRAME_CONTROL) {
+		transport_wake(l->peer->lines[FRAME_CONTROL].wake);
+		return;
+	}
+	up = line_up(l, id) && line_up(&l->peer->lines[FRAME_BULK], id);
+	if (up == *told)
+		return;
+	*told = up;
+	if (!atomic_load(&l->stop))
+		transport_say(l->t, l->peer, NULL, up ? "connected" : "connection lost");
+	if (id && c->contact)
+		c->contact(c->arg, id, up);
+}
+
+/* Sleep until woken, or ms (-1: no limit); with fd >= 0 until that is ready for events, too. */
+static short rest(struct line *l, int fd, short events, int ms)
+{
+	struct pollfd p[2] = {{.fd = l->wake, .events = POLLIN}, {.fd = fd, .events = events}};
+	eventfd_t n;
+
+	if (poll(p, 2, ms) <= 0)
+		return 0;
+	if (p[0].revents)
+		(void)!read(l->wake, &n, sizeof n);
+	return p[1].revents;
+}
+
+/* Send what waits until the connection ends. */
+static void serve(struct line *l, uint32_t id, int fd, bool *told)
+{
+	bool ok = true;
+
+	while (ok && !atomic_load(&l->stop)) {
+		short events = POLLIN;
+
+		mutex_lock(&l->mutex);
+		ok = l->up && queue_flush(l);
+		if (l->first)
+			events |= POLLOUT;
+		mutex_unlock(&l->mutex);
+		if (l->lane == FRAME_CONTROL)
+			report(l, id, told);
+		if (!ok || !(rest(l, fd, events, -1) & ~POLLOUT))
+			continue;
+		mutex_lock(&l->mutex);
+		ok = stream_silent(&l->stream);
+		mutex_unlock(&l->mutex);
+	}
+}
+
+static void *line_main(void *arg)
+{
+	struct line *l = arg;
+	struct stream s;
+	struct target to;
+	uint32_t pause = 0;
+	bool told = false;
+
+	while (!atomic_load(&l->stop)) {
+		if (!target_now(l, &to)) {
+			rest(l, -1, 0, -1);
+			pause = 0;
+			continue;
+		}
+		if (dial(l, &to, &s)) {
+			report(l, to.id, &told);
+			serve(l, to.id, s.fd, &told);
+			hang_up(l, &s);
+			report(l, to.id, &told);
+			pause = 0;
+		}
+		pause = pause ? pause * 2 : PAUSE_MIN_MS;
+		if (pause > PAUSE_MAX_MS)
+			pause = PAUSE_MAX_MS;
+		if (!atomic_load(&l->stop))
+			rest(l, -1, 0, (int)pause);
+	}
+	return NULL;
+}
+
+/* --- life --- */
+
+bool line_init(struct line *l, struct transport *t, struct peer *p, enum frame_lane lane)
+{
+	*l = (struct line){.t = t, .peer = p, .lane = lane, .stream = {.fd = -1}};
+	l->wake = eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC);
+	if (l->wake < 0)
+		return false;
+	mutex_init(&l->mutex);
+	if (transport_thread(&l->thread, line_main, l))
+		return true;
+	mutex_fini(&l->mutex);
+	close(l->wake);
+	return false;
+}
+
+void line_cut(struct line *l)
+{
+	mutex_lock(&l->mutex);
+	stream_cut(&l->stream);
+	mutex_unlock(&l->mutex);
+	transport_wake(l->wake);
+}
+
+void line_stop(struct line *l)
+{
+	atomic_store(&l->stop, true);
+	line_cut(l);
+}
+
+void line_join(struct line *l)
+{
+	pthread_join(l->thread, NULL);
+}
+
+void line_fini(struct line *l)
+{
+	vs_assert(l->stream.fd < 0 && !l->first);
+	mutex_fini(&l->mutex);
+	close(l->wake);
+}

@@ -1,0 +1,245 @@
+/*
+ * node: one member of a group: the Raft core (raft.h) driven with the store as
+ * its log and state machine (engine/store/replog.h).
+ *
+ * What it is: a monitor.  Whoever has news (a message, a proposal, a finished
+ * write, time) enters, steps the core and takes its update: messages leave at
+ * once, writes and committed entries are queued as work.  The work is done by
+ * who brought the news when it is short, else by threads of the node.
+ *
+ * What it is not: it opens no connection and reads no file.  Clock and random
+ * bits come from an env, the network from a table of functions.
+ *
+ * A transaction happens once.  Each node has lanes, numbered sessions with one
+ * proposal under way; the proposal carries (lane, sequence) and is sent again
+ * until this node has applied it: after a lost message, a refusal, a change of
+ * leader.  The state machine ignores the second copy.  The proposer gets the
+ * outcome that its own node saw, so what it reads next contains it.
+ *
+ * Calls wait at most timeout_ms, then answer VS_ERR_NO_QUORUM: the outcome of a
+ * proposal is then unknown (F29).
+ *
+ * Thread rule: thread-safe, but for node_new, node_start and node_free.
+ */
+#ifndef VS_CONSENSUS_NODE_H
+#define VS_CONSENSUS_NODE_H
+
+#include "consensus/raft/message.h"
+#include "consensus/raft/raft.h"
+#include "engine/store/replog.h"
+
+#include <sys/uio.h>
+
+#define NODE_VERSION_MAX 24u /* bytes with the NUL */
+#define NODE_LANES 256u      /* proposals under way at once */
+
+struct node;
+
+/* The network as the node uses it.  Nothing blocks; false: dropped. */
+struct node_net {
+	/* entries and members of m are set; payload is m->data_len bytes, borrowed. */
+	bool (*message)(void *arg, const struct raft_msg *m, const struct iovec *payload, int n);
+	bool (*request)(void *arg, uint32_t to, uint16_t kind, uint64_t token,
+			const struct iovec *body, int n);
+	/* Add a peer or change its address; NULL: forget it. */
+	void (*peer)(void *arg, uint32_t id, const char *addr);
+	/*
+	 * Within node_message: whether more has arrived from the same node.  If not,
+	 * the thread that brings a message does the work that follows, when that is
+	 * short.
+	 */
+	bool (*more)(void *arg);
+	void *arg;
+};
+
+/* What an operator may want to know. */
+enum node_news {
+	NODE_NEWS_LEADER,   /* somebody began to lead */
+	NODE_NEWS_ALONE,    /* no leader: calls wait */
+	NODE_NEWS_TIMEOUT,  /* a call gave up */
+	NODE_NEWS_REFUSED,  /* this node may not take part */
+	NODE_NEWS_DISK,     /* disk full, slow or hung */
+	NODE_NEWS_MEMBERS,  /* the membership changed */
+	NODE_NEWS_SNAPSHOT, /* a snapshot is sent or received */
+	NODE_NEWS_DIVERGED, /* the state differs from that of the others */
+	NODE_NEWS_PEER,     /* a connection to another node came, went or was refused */
+};
+
+/* Kinds of requests between nodes. */
+enum node_request_kind {
+	NODE_PROPOSE = 1, /* body: a payload */
+	NODE_REFUSE,      /* it does not lead; body: u64 session, u64 sequence */
+	NODE_INFO,        /* figures of the sender */
+	NODE_CHANGE,      /* body: u8 remove, a membership with the one member */
+	NODE_TRANSFER,    /* body: u32 to */
+	NODE_ANSWER,      /* token of the request; body: u32 error */
+	NODE_JOIN,        /* body: address of the sender, who wants to be a member */
+	NODE_WELCOME,     /* to who is one: u64 cluster id, the membership */
+	NODE_FETCH,       /* body: u64 index, u32 data_off of a chunk */
+	NODE_CHUNK,       /* token of the request; body: its data, or nothing */
+	NODE_SCRUB,       /* token: which one; the result is in NODE_INFO */
+	NODE_BASE,        /* token: the base_index that a copy for the sender should have */
+};
+
+struct node_config {
+	uint32_t id;
+	struct store *store; /* member = true; outlives the node */
+	struct env *env;     /* clock and random bits; outlives the node */
+	/*
+	 * The first members, equal on all of them; a store that knows its group
+	 * ignores it.  Empty: this node joins a group, whose id is cluster.
+	 */
+	struct membership members;
+	uint64_t cluster;
+	struct membership seeds; /* whom a node that joins talks to until it knows the members */
+	struct node_net net;
+	uint32_t timeout_ms;  /* 0: 30 s */
+	uint32_t election_ms; /* 0: 1000; heartbeats come ten times as often */
+	uint32_t absent_ms;   /* the log is kept so long for a silent node; 0: 10 minutes */
+	uint32_t mark_ms;     /* states are compared so often; 0: 10 s */
+	const char *version;  /* of the program, for status; static */
+	/*
+	 * For a node that is too far behind: a whole copy is complete beside the
+	 * store (engine/store/install.h): close this node and its store and start again.
+	 * Only tells somebody to do that.
+	 */
+	void (*renew)(void *arg);
+	/* The node cannot go on; called once, from any thread. */
+	void (*failed)(void *arg, enum vs_err err);
+	/* One sentence; from any thread, must be quick and not call the node. */
+	void (*news)(void *arg, enum node_news what, const char *text);
+	void *arg; /* of the functions above */
+};
+
+/* The id of a group that begins with these members. */
+uint64_t node_cluster_of(const struct membership *m);
+
+/* Read back what the store knows.  VS_ERR_NOMEM, _CONFIG, _CORRUPT_*. */
+enum vs_err VS_MUST_USE node_new(const struct node_config *config, struct node **out);
+/* Take part from now on.  VS_ERR_NOMEM. */
+enum vs_err VS_MUST_USE node_start(struct node *n);
+/* Give up leadership, end the threads; calls under way answer VS_ERR_NO_QUORUM. */
+void node_stop(struct node *n);
+void node_free(struct node *n);
+
+/* --- news from outside -------------------------------------------------------- */
+
+/* From the network; everything is borrowed for the call.  Hostile input is fine. */
+void node_message(struct node *n, const struct raft_msg *m, struct bytes payload);
+void node_request(struct node *n, uint32_t from, uint16_t kind, uint64_t token, struct bytes body);
+
+/* Connections to peer came up or are all gone. */
+void node_contact(struct node *n, uint32_t peer, bool up);
+
+/* Time passed; at least every election_ms / 20. */
+void node_tick(struct node *n);
+
+/* --- using the group ------------------------------------------------------------ */
+
+/*
+ * Have t ordered and wait until this node applied it.  table: checksums of
+ * t->data's blocks.  VS_ERR_COND, _NOSPC, _NO_QUORUM, _STOPPED, _NOMEM.
+ */
+enum vs_err VS_MUST_USE node_propose(struct node *n, const struct txn *t, const uint8_t *table,
+				     struct store_result *out);
+
+/*
+ * Return when the store holds everything that was acknowledged anywhere before
+ * the call.  Concurrent calls share a round trip.  VS_ERR_NO_QUORUM, _STOPPED.
+ */
+enum vs_err VS_MUST_USE node_barrier(struct node *n);
+
+/* Wait until this node applied index. */
+enum vs_err VS_MUST_USE node_wait(struct node *n, uint64_t index);
+/* Let ms milliseconds pass. */
+void node_sleep(struct node *n, uint32_t ms);
+
+/*
+ * Called for each transaction that another node proposed and that happened,
+ * in log order, from the thread that applies: it must be quick and call neither
+ * the node nor the store's changes.  After setting another (or NULL) the old one
+ * is not called any more.
+ */
+typedef void (*node_seen_fn)(void *arg, const struct log_record *rec);
+void node_set_observer(struct node *n, node_seen_fn seen, void *arg);
+
+/* For store_set_fetch, arg is the node: data of a damaged chunk from another node. */
+enum vs_err VS_MUST_USE node_fetch(void *arg, uint64_t index, uint32_t data_off, void *buf,
+				   uint32_t len);
+
+/* Session of lane 0 in this life; lane i has the i-th after it. */
+uint64_t node_lanes(const struct node *n);
+
+/*
+ * Tell the store how far back others need the log, and the core what left it
+ * and which checkpoint could be sent.  Every second or so.
+ */
+void node_keep_log(struct node *n);
+
+/*
+ * Look how much fits this node's disk; ten times a second.  node_room: so many bytes fit
+ * those of all nodes that keep up.  A proposal that needs more fails before it is sent, so
+ * that each has room left for those that free some (F56).
+ */
+void node_watch_room(struct node *n);
+uint64_t node_room(struct node *n);
+
+/* --- the group ------------------------------------------------------------------ */
+
+/* Any node: it asks the leader.  VS_ERR_INVAL, _BUSY, _NOENT, _TIMEOUT, _STOPPED. */
+enum vs_err VS_MUST_USE node_member_set(struct node *n, const struct member *m);
+enum vs_err VS_MUST_USE node_member_remove(struct node *n, uint32_t id);
+/*
+ * Forget this node's copy of the state and begin with that of the others; what
+ * it promised is kept.  Returns at once, renew follows.  VS_ERR_NOTSUP: there is
+ * nobody else.
+ */
+enum vs_err VS_MUST_USE node_rebuild(struct node *n);
+/* to 0: whoever is best. */
+enum vs_err VS_MUST_USE node_transfer(struct node *n, uint32_t to);
+
+/*
+ * A scrub of all nodes.  Who wants it asks the others and does its own; they see
+ * it in node_scrub_wanted (0: there is none) and say when it is done.  Figures of
+ * node_status tell how far they are.  scrub: any number but 0 that no other has.
+ */
+void node_scrub(struct node *n, uint64_t scrub);
+uint64_t node_scrub_wanted(struct node *n);
+void node_scrub_done(struct node *n, uint64_t scrub, uint64_t errors, uint64_t mended);
+
+/* Whether id is a member, as far as this node knows; who knows no members takes all. */
+bool node_knows(struct node *n, uint32_t id);
+bool node_leads(struct node *n);
+/* It knows who leads, and nothing keeps it from writing and applying entries. */
+bool node_keeps_up(struct node *n);
+/* It has all that it ever acknowledged. */
+bool node_is_whole(struct node *n);
+
+struct node_peer {
+	uint32_t id;
+	char addr[MEMBER_ADDR_MAX];
+	enum member_role member;
+	enum raft_role role;
+	bool known; /* it was heard of lately; else the figures are old or 0 */
+	uint64_t match, applied, lag;
+	uint64_t contact_ms; /* since it was last heard of */
+	uint64_t free_bytes;
+	uint32_t sync_p50_us, sync_p99_us;
+	/* The last node_scrub it did, 0: none; see struct store_scrub_result. */
+	uint64_t scrub, scrub_errors, scrub_mended;
+	char version[NODE_VERSION_MAX];
+};
+
+struct node_status {
+	uint32_t id, leader; /* 0: none known */
+	uint64_t cluster, term, commit, applied, last;
+	uint64_t base; /* entries that can be sent begin behind it */
+	enum raft_role role;
+	char why[160]; /* one sentence why it is degraded or waiting; empty: it is not */
+	uint32_t count;
+	struct node_peer peer[MEMBERS_MAX]; /* this node included */
+};
+
+void node_status(struct node *n, struct node_status *out);
+
+#endif
