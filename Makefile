@@ -59,7 +59,7 @@ TLS_SRC := $(if $(SSL_LIBS),consensus/net/tls_none.c,consensus/net/tls.c)
 SRC_base := $(wildcard engine/base/*.c)
 SRC_engine := $(filter-out $(SRC_base),$(wildcard engine/*/*.c))
 SRC_consensus := $(filter-out $(TLS_SRC),$(wildcard consensus/*.c consensus/*/*.c))
-SRC_fs := $(if $(FUSE_LIBS),$(wildcard fs/*.c))
+SRC_fs := $(if $(FUSE_LIBS),$(wildcard fs/*/*.c))
 SRC_tools := $(filter-out $(MAINS:%=tools/%.c),$(wildcard tools/*.c))
 SRC_test := $(filter-out tests/lib/fuzz_main.c $(if $(FUSE_LIBS),,tests/lib/plug.c),$(wildcard tests/lib/*.c))
 SRC_sim := $(filter-out tests/sim/test_% tests/sim/veristore_sim.c,$(wildcard tests/sim/*.c))
@@ -116,7 +116,7 @@ $(B)/flags: FORCE
 	@mkdir -p $(@D)
 	@echo '$(CC) $(ALL_CFLAGS) $(LDFLAGS)' | cmp -s - $@ || echo '$(CC) $(ALL_CFLAGS) $(LDFLAGS)' >$@
 
-$(OBJ)/fs/%.o $(OBJ)/tests/lib/plug.o $(OBJ)/tests/unit/test_fs_%.o: PART_CFLAGS = $(FUSE_CFLAGS)
+$(OBJ)/fs/fuse/%.o $(OBJ)/tests/lib/plug.o $(OBJ)/tests/unit/test_fs_%.o: PART_CFLAGS = $(FUSE_CFLAGS)
 
 $(OBJ)/%.o: %.c $(B)/flags
 	@mkdir -p $(@D)

@@ -15,7 +15,7 @@
 #ifndef VS_TOOLS_ADMIN_COMMANDS_H
 #define VS_TOOLS_ADMIN_COMMANDS_H
 
-#include "fs/fs.h"
+#include "fs/vfs/fs.h"
 #include "tools/admin_server.h"
 
 /* The arg of the commands; everything outlives the server. */

@@ -6,7 +6,7 @@
 #ifndef VS_TOOLS_ADMIN_OPS_H
 #define VS_TOOLS_ADMIN_OPS_H
 
-#include "fs/opstats.h"
+#include "fs/vfs/opstats.h"
 #include "tools/admin_io.h"
 
 struct admin_ops {

@@ -17,7 +17,7 @@
 #define VS_TOOLS_CONFIG_H
 
 #include "engine/base/err.h"
-#include "fs/fs.h"
+#include "fs/vfs/fs.h"
 #include "tools/config_cluster.h"
 
 #include <stdbool.h>

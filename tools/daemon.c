@@ -2,7 +2,7 @@
 
 #include "engine/base/assert.h"
 #include "engine/base/env_posix.h"
-#include "fs/mount.h"
+#include "fs/fuse/mount.h"
 #include "tools/admin_commands.h"
 #include "tools/admin_io.h"
 #include "tools/advice.h"

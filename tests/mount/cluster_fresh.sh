@@ -1,5 +1,5 @@
 # A node catches up with the others when the kernel asks for attributes, and
-# relies on that for names (fs/rawreq.c): so whatever a system call does with a
+# relies on that for names (fs/fuse/rawreq.c): so whatever a system call does with a
 # name, the kernel must have asked for attributes in the same call.
 . "$(dirname "$0")/lib.sh"
 . "$SRC/tests/mount/lib_cluster.sh"

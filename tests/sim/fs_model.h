@@ -20,7 +20,7 @@
 #ifndef VS_TESTS_FS_MODEL_H
 #define VS_TESTS_FS_MODEL_H
 
-#include "fs/vfs.h"
+#include "fs/vfs/vfs.h"
 
 enum {
 	FSM_NODES = 40,

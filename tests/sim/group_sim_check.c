@@ -1,7 +1,7 @@
 /* What must hold of the nodes themselves: of their messages, and of their stores. */
 #include "tests/sim/group_sim_int.h"
 
-#include "fs/fs_int.h"
+#include "fs/vfs/fs_int.h"
 #include "tests/lib/coop.h"
 #include "tests/lib/verify.h"
 

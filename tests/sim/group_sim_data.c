@@ -11,7 +11,7 @@
 #include "tests/sim/group_sim_int.h"
 
 #include "engine/base/assert.h"
-#include "fs/lock.h"
+#include "fs/vfs/lock.h"
 #include "tests/lib/alloc_sure.h"
 
 #include <stdlib.h>

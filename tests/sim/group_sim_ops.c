@@ -3,7 +3,7 @@
 
 #include "engine/base/assert.h"
 #include "engine/object/object_api.h"
-#include "fs/fs_int.h"
+#include "fs/vfs/fs_int.h"
 #include "tests/lib/alloc_sure.h"
 
 #include <stdio.h>

@@ -5,7 +5,7 @@
  * VS_SEEDS and VS_SEED_FIRST say which seeds.
  */
 #include "engine/base/assert.h"
-#include "fs/vfs.h"
+#include "fs/vfs/vfs.h"
 #include "tests/lib/coop.h"
 #include "tests/lib/verify.h"
 #include "tests/lib/work.h"

@@ -3,8 +3,8 @@
  * README there has the language.  Runs from the top of the source tree; VS_CASE: a pattern
  * of the files to run.
  */
-#include "fs/fs_int.h"
-#include "fs/lock.h"
+#include "fs/vfs/fs_int.h"
+#include "fs/vfs/lock.h"
 #include "tests/lib/coop.h"
 #include "tests/lib/mesh.h"
 #include "tests/sim/apart.h"

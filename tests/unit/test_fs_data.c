@@ -2,7 +2,7 @@
  * test_fs_data: bytes of files against plain arrays, through every way to
  * change them; replacement and crash (P2); a full disk (F93).
  */
-#include "fs/fs_int.h"
+#include "fs/vfs/fs_int.h"
 #include "tests/unit/test_fs_util.h"
 
 #include <unistd.h>

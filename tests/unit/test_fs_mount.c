@@ -4,7 +4,7 @@
  */
 #include "engine/base/env_posix.h"
 #include "engine/object/object.h"
-#include "fs/mount.h"
+#include "fs/fuse/mount.h"
 #include "tests/lib/rand.h"
 
 #include <dirent.h>

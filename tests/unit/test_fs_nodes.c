@@ -4,7 +4,7 @@
  * moves, and each byte is there in the end.
  */
 #include "engine/base/assert.h"
-#include "fs/lock.h"
+#include "fs/vfs/lock.h"
 #include "tests/lib/mesh.h"
 
 #include <pthread.h>

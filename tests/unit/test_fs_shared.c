@@ -4,7 +4,7 @@
  * the end of a session takes with it.
  */
 #include "engine/object/object_lock.h"
-#include "fs/lock.h"
+#include "fs/vfs/lock.h"
 #include "tests/unit/test_fs_util.h"
 
 #define BYTES 24u

@@ -4,7 +4,7 @@
  * update works with the smallest cache.  Files that were torn into pieces are
  * put together.
  */
-#include "fs/fs_int.h"
+#include "fs/vfs/fs_int.h"
 #include "tests/unit/test_fs_util.h"
 
 #define ROOT OBJECT_ROOT

@@ -5,7 +5,7 @@
 #ifndef VS_TESTS_FS_UTIL_H
 #define VS_TESTS_FS_UTIL_H
 
-#include "fs/vfs.h"
+#include "fs/vfs/vfs.h"
 #include "tests/lib/env_mem.h"
 #include "tests/lib/rand.h"
 #include "tests/lib/verify.h"

@@ -1,6 +1,6 @@
 /* test_fs_wbuf: the write buffer against a plain array. */
 #include "engine/base/assert.h"
-#include "fs/wbuf.h"
+#include "fs/vfs/wbuf.h"
 #include "tests/lib/rand.h"
 
 #include <setjmp.h>

@@ -1,5 +1,5 @@
 /* test_tools_stats: what is counted, the slowest, and how long the space lasts. */
-#include "fs/opstats.h"
+#include "fs/vfs/opstats.h"
 #include "tools/keeper.h"
 
 #include <linux/fuse.h>

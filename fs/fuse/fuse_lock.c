@@ -1,0 +1,242 @@
+/*
+ * fuse_lock: locks for FUSE, when there are other nodes.
+ *
+ * Who has to wait for a lock holds no thread: the request is put aside, and one
+ * thread looks again and again whether the lock is free, which costs a look at
+ * this node's own state.  A lock that another node gives up is seen when its
+ * transaction arrives here.
+ */
+#include "fs/fuse/fuse_ops.h"
+#include "fs/vfs/lock.h"
+
+#include "engine/base/thread.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdlib.h>
+#include <sys/file.h>
+
+#define LOOK_MS 10u
+
+struct waiting_lock {
+	struct waiting_lock *next;
+	fuse_req_t req;
+	fuse_ino_t ino;
+	struct object_lock want;
+};
+
+struct fuse_locks {
+	struct fuse_glue *glue;
+	pthread_t thread;
+	struct mutex mutex;
+	struct cond changed;
+	struct waiting_lock *first;
+	bool stop;
+};
+
+static struct fuse_glue *glue_of(fuse_req_t req)
+{
+	return fuse_req_userdata(req);
+}
+
+static void answer(struct fuse_glue *g, fuse_req_t req, fuse_ino_t ino, enum vs_err err)
+{
+	/* Pages from before the lock may be older than what its last holder wrote. */
+	if (!err)
+		(void)fuse_lowlevel_notify_inval_inode(g->se, ino, 0, 0);
+	fuse_reply_err(req, err == VS_ERR_BUSY ? EAGAIN : vs_err_errno(err));
+}
+
+/* Try once.  False: somebody else has it. */
+static bool try(struct fuse_glue *g, struct waiting_lock *w)
+{
+	struct vfs_call c = {0};
+	struct object_lock there;
+	enum vs_err err;
+
+	if (fuse_req_interrupted(w->req)) {
+		fuse_reply_err(w->req, EINTR);
+		return true;
+	}
+	if (!fs_enter(g->fs, 0))
+		return false;
+	err = lock_test(g->fs, w->ino, &w->want, &there);
+	if (!err)
+		err = lock_take(g->fs, &c, w->ino, &w->want);
+	fs_leave(g->fs);
+	if (err == VS_ERR_BUSY)
+		return false;
+	answer(g, w->req, w->ino, err);
+	return true;
+}
+
+/* Those that wait, in the order they came; the lock is taken without the mutex. */
+static void look(struct fuse_locks *l) REQUIRES(l->mutex)
+{
+	struct waiting_lock *list = l->first, **end = &list;
+
+	l->first = NULL;
+	mutex_unlock(&l->mutex);
+	while (*end) {
+		struct waiting_lock *w = *end;
+
+		if (try(l->glue, w)) {
+			*end = w->next;
+			free(w);
+		} else {
+			end = &w->next;
+		}
+	}
+	mutex_lock(&l->mutex);
+	*end = l->first;
+	l->first = list;
+}
+
+static void *wait_main(void *arg)
+{
+	struct fuse_locks *l = arg;
+
+	mutex_lock(&l->mutex);
+	while (!l->stop) {
+		if (l->first)
+			cond_wait_ms(&l->changed, &l->mutex, LOOK_MS);
+		else
+			cond_wait(&l->changed, &l->mutex);
+		look(l);
+	}
+	while (l->first) {
+		struct waiting_lock *w = l->first;
+
+		l->first = w->next;
+		fuse_reply_err(w->req, EIO);
+		free(w);
+	}
+	mutex_unlock(&l->mutex);
+	return NULL;
+}
+
+enum vs_err fuse_locks_start(struct fuse_glue *g)
+{
+	struct fuse_locks *l;
+
+	if (!vfs_shared(g->fs))
+		return VS_OK;
+	l = calloc(1, sizeof *l);
+	if (!l)
+		return VS_ERR_NOMEM;
+	l->glue = g;
+	mutex_init(&l->mutex);
+	cond_init(&l->changed);
+	if (pthread_create(&l->thread, NULL, wait_main, l)) {
+		free(l);
+		return VS_ERR_NOMEM;
+	}
+	g->locks = l;
+	return VS_OK;
+}
+
+void fuse_locks_stop(struct fuse_glue *g)
+{
+	struct fuse_locks *l = g->locks;
+
+	if (!l)
+		return;
+	mutex_lock(&l->mutex);
+	l->stop = true;
+	cond_broadcast(&l->changed);
+	mutex_unlock(&l->mutex);
+	pthread_join(l->thread, NULL);
+	cond_fini(&l->changed);
+	mutex_fini(&l->mutex);
+	free(l);
+	g->locks = NULL;
+}
+
+static void put_aside(fuse_req_t req, fuse_ino_t ino, const struct object_lock *want)
+{
+	struct fuse_locks *l = glue_of(req)->locks;
+	struct waiting_lock *w = malloc(sizeof *w), **end;
+
+	if (!w) {
+		fuse_reply_err(req, ENOMEM);
+		return;
+	}
+	*w = (struct waiting_lock){.req = req, .ino = ino, .want = *want};
+	mutex_lock(&l->mutex);
+	for (end = &l->first; *end;)
+		end = &(*end)->next;
+	*end = w;
+	cond_broadcast(&l->changed);
+	mutex_unlock(&l->mutex);
+}
+
+static void set(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi, struct object_lock *want,
+		bool unlock, bool sleep)
+{
+	struct fuse_glue *g = glue_of(req);
+	struct vfs_call c = {0};
+	enum vs_err err;
+
+	if (unlock) {
+		err = lock_drop(g->fs, &c, ino, want, (struct vfs_handle *)(uintptr_t)fi->fh);
+		fuse_reply_vs(req, err);
+		return;
+	}
+	err = lock_take(g->fs, &c, ino, want);
+	if (err == VS_ERR_BUSY && sleep)
+		put_aside(req, ino, want);
+	else
+		answer(g, req, ino, err);
+}
+
+/* libfuse gives l_len 0 for "to the end". */
+static struct object_lock lock_of(const struct fuse_file_info *fi, const struct flock *f)
+{
+	struct object_lock l = {.write = f->l_type == F_WRLCK,
+				.owner = fi->lock_owner,
+				.start = (uint64_t)f->l_start,
+				.end = UINT64_MAX,
+				.pid = (uint32_t)f->l_pid};
+
+	if (f->l_len)
+		l.end = l.start + (uint64_t)f->l_len - 1;
+	return l;
+}
+
+void fuse_op_getlk(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi, struct flock *lock)
+{
+	struct object_lock want = lock_of(fi, lock), there;
+	enum vs_err err = lock_test(glue_of(req)->fs, ino, &want, &there);
+	struct flock f = {.l_type = F_UNLCK, .l_whence = SEEK_SET};
+
+	if (err && err != VS_ERR_BUSY) {
+		fuse_reply_vs(req, err);
+		return;
+	}
+	if (err) {
+		f.l_type = there.write ? F_WRLCK : F_RDLCK;
+		f.l_start = (off_t)there.start;
+		f.l_len = there.end >= INT64_MAX ? 0 : (off_t)(there.end - there.start + 1);
+		f.l_pid = (pid_t)there.pid;
+	}
+	fuse_reply_lock(req, &f);
+}
+
+void fuse_op_setlk(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi, struct flock *lock,
+		   int sleep)
+{
+	struct object_lock want = lock_of(fi, lock);
+
+	set(req, ino, fi, &want, lock->l_type == F_UNLCK, sleep);
+}
+
+void fuse_op_flock(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi, int op)
+{
+	struct object_lock want = {.flock = true,
+				   .write = (op & LOCK_EX) != 0,
+				   .owner = fi->lock_owner,
+				   .end = UINT64_MAX,
+				   .pid = (uint32_t)fuse_req_ctx(req)->pid};
+
+	set(req, ino, fi, &want, op & LOCK_UN, !(op & LOCK_NB));
+}

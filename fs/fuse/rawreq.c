@@ -1,0 +1,190 @@
+/* rawreq: see rawreq.h. */
+#include "fs/fuse/rawreq.h"
+
+#include "engine/base/assert.h"
+
+#include <linux/fuse.h>
+#include <string.h>
+
+#ifndef FATTR_KILL_SUIDGID
+#define FATTR_KILL_SUIDGID (1 << 11)
+#endif
+#ifndef FUSE_DIRECT_IO_ALLOW_MMAP
+#define FUSE_DIRECT_IO_ALLOW_MMAP (1ULL << 36) /* Linux 6.6 */
+#endif
+
+enum {
+	RAWREQ_STATX = 52, /* FUSE_STATX since 7.39: younger than the headers we build with */
+	MINOR_MIN = 36,    /* flags2, SETXATTR_EXT, HANDLE_KILLPRIV_V2 */
+	MINOR = 38,        /* what we answer */
+	BACKGROUND = 64,
+	PAGE = 4096,
+};
+
+/*
+ * No writeback cache: the kernel would own sizes and times.  No auto
+ * invalidation by mtime: every change of this mount goes through this kernel,
+ * and a writer's own pages would go with each stat.
+ */
+#define WANTED                                                                           \
+	(FUSE_ASYNC_READ | FUSE_ATOMIC_O_TRUNC | FUSE_EXPORT_SUPPORT | FUSE_BIG_WRITES | \
+	 FUSE_DONT_MASK | FUSE_DO_READDIRPLUS | FUSE_READDIRPLUS_AUTO | FUSE_ASYNC_DIO | \
+	 FUSE_PARALLEL_DIROPS | FUSE_POSIX_ACL | FUSE_MAX_PAGES | FUSE_CACHE_SYMLINKS |  \
+	 FUSE_EXPLICIT_INVAL_DATA | FUSE_HANDLE_KILLPRIV_V2 | FUSE_SETXATTR_EXT | FUSE_INIT_EXT)
+
+size_t rawreq_init(const void *req, size_t len, bool shared, void *out,
+		   struct rawreq_kernel *kernel)
+{
+	struct fuse_in_header head;
+	struct fuse_init_in in = {0};
+	struct fuse_out_header answer = {0};
+	struct fuse_init_out init = {0};
+
+	if (len < sizeof head + 16)
+		return 0;
+	memcpy(&head, req, sizeof head);
+	len -= sizeof head;
+	memcpy(&in, (const uint8_t *)req + sizeof head, len < sizeof in ? len : sizeof in);
+	if (head.opcode != FUSE_INIT || in.major != FUSE_KERNEL_VERSION || in.minor < MINOR_MIN)
+		return 0;
+	*kernel = (struct rawreq_kernel){.major = in.major, .minor = in.minor, .flags = in.flags};
+	init.major = FUSE_KERNEL_VERSION;
+	init.minor = MINOR;
+	init.max_readahead = in.max_readahead;
+	init.flags = in.flags & (WANTED | (shared ? FUSE_POSIX_LOCKS | FUSE_FLOCK_LOCKS : 0));
+	if (shared)
+		init.flags2 = in.flags2 & (uint32_t)(FUSE_DIRECT_IO_ALLOW_MMAP >> 32);
+	kernel->direct_mmap = init.flags2;
+	init.max_background = BACKGROUND;
+	init.congestion_threshold = BACKGROUND * 3 / 4;
+	init.max_write = RAWREQ_MAX_WRITE;
+	init.max_pages = RAWREQ_MAX_WRITE / PAGE;
+	init.time_gran = 1;
+	answer.len = sizeof answer + sizeof init;
+	answer.unique = head.unique;
+	vs_assert(answer.len <= RAWREQ_INIT_ANSWER_MAX);
+	memcpy(out, &answer, sizeof answer);
+	memcpy((uint8_t *)out + sizeof answer, &init, sizeof init);
+	return answer.len;
+}
+
+/* Take the eight bytes that FUSE_SETXATTR_EXT added out of the request. */
+static void shorten_setxattr(uint8_t *req, size_t *len)
+{
+	size_t head = sizeof(struct fuse_in_header), in = sizeof(struct fuse_setxattr_in);
+	struct fuse_in_header h;
+
+	memmove(req + head + FUSE_COMPAT_SETXATTR_IN_SIZE, req + head + in, *len - head - in);
+	*len -= in - FUSE_COMPAT_SETXATTR_IN_SIZE;
+	memcpy(&h, req, sizeof h);
+	h.len = (uint32_t)*len;
+	memcpy(req, &h, sizeof h);
+}
+
+/* The argument behind the header, zeros when the request is shorter. */
+static void argument(const void *req, size_t len, void *arg, size_t arg_len)
+{
+	size_t head = sizeof(struct fuse_in_header);
+
+	memset(arg, 0, arg_len);
+	if (len >= head + arg_len)
+		memcpy(arg, (const uint8_t *)req + head, arg_len);
+}
+
+/* A name that no path leads to: an NFS server asks whether a file is still there. */
+static bool names_itself(const uint8_t *name, size_t len)
+{
+	return len >= 2 && name[0] == '.' && (!name[1] || (len >= 3 && name[1] == '.' && !name[2]));
+}
+
+/*
+ * Whether a system call may begin with this request and see what others changed.
+ * The kernel checks permissions itself and keeps no attributes: before it looks
+ * a name up, makes, moves or removes one it has asked for those of the directory
+ * in the same call, and before it opens something for those of that.  So what
+ * was there when the call began has come with GETATTR.
+ */
+static bool looks(uint32_t opcode, const uint8_t *arg, size_t len)
+{
+	static const uint32_t those[] = {
+		FUSE_GETATTR, FUSE_READLINK, FUSE_GETXATTR, FUSE_LISTXATTR,
+		FUSE_READDIR, FUSE_GETLK,    FUSE_LSEEK,    FUSE_READDIRPLUS,
+	};
+
+	for (size_t i = 0; i < sizeof those / sizeof *those; i++)
+		if (those[i] == opcode)
+			return true;
+	return opcode == FUSE_LOOKUP && names_itself(arg, len);
+}
+
+void rawreq_error(uint64_t unique, int eno, void *out)
+{
+	struct fuse_out_header h = {.len = sizeof h, .error = -eno, .unique = unique};
+
+	_Static_assert(sizeof h == RAWREQ_ERROR_LEN, "linux/fuse.h");
+	memcpy(out, &h, sizeof h);
+}
+
+void rawreq_take(void *req, size_t *len, struct rawreq *out)
+{
+	union {
+		struct fuse_open_in open;
+		struct fuse_create_in create;
+		struct fuse_write_in write;
+		struct fuse_setattr_in setattr;
+		struct fuse_setxattr_in setxattr;
+	} a;
+	struct fuse_in_header head;
+
+	*out = (struct rawreq){0};
+	if (*len < sizeof head)
+		return;
+	memcpy(&head, req, sizeof head);
+	out->tmpfile = head.opcode == FUSE_TMPFILE;
+	out->statx = head.opcode == RAWREQ_STATX;
+	if (out->tmpfile || out->statx) {
+		head.opcode = out->tmpfile ? FUSE_CREATE : FUSE_GETATTR;
+		memcpy(req, &head, sizeof head);
+	}
+	out->opcode = head.opcode;
+	out->inode = head.nodeid;
+	out->unique = head.unique;
+	out->looks = looks(head.opcode, (const uint8_t *)req + sizeof head, *len - sizeof head);
+	switch (head.opcode) {
+	case FUSE_OPEN:
+		argument(req, *len, &a.open, sizeof a.open);
+		out->kill_priv = a.open.open_flags & FUSE_OPEN_KILL_SUIDGID;
+		break;
+	case FUSE_CREATE:
+		argument(req, *len, &a.create, sizeof a.create);
+		out->kill_priv = a.create.open_flags & FUSE_OPEN_KILL_SUIDGID;
+		break;
+	case FUSE_WRITE:
+		argument(req, *len, &a.write, sizeof a.write);
+		out->kill_priv = a.write.write_flags & FUSE_WRITE_KILL_SUIDGID;
+		break;
+	case FUSE_SETATTR:
+		argument(req, *len, &a.setattr, sizeof a.setattr);
+		out->kill_priv = a.setattr.valid & FATTR_KILL_SUIDGID;
+		break;
+	case FUSE_SETXATTR:
+		argument(req, *len, &a.setxattr, sizeof a.setxattr);
+		out->acl_kill_sgid = a.setxattr.setxattr_flags & FUSE_SETXATTR_ACL_KILL_SGID;
+		if (*len >= sizeof head + sizeof a.setxattr)
+			shorten_setxattr(req, len);
+		break;
+	case FUSE_FALLOCATE:
+	case FUSE_COPY_FILE_RANGE:
+		/* the kernel leaves it to us and does not say who has CAP_FSETID */
+		out->kill_priv = head.uid != 0;
+		break;
+	case FUSE_FORGET:
+	case FUSE_BATCH_FORGET:
+	case FUSE_RELEASE:
+	case FUSE_RELEASEDIR:
+		out->ends = true;
+		break;
+	default:
+		break;
+	}
+}

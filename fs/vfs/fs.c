@@ -1,0 +1,346 @@
+/* fs: see fs.h; and the helpers of every operation, see fs_int.h. */
+#include "engine/object/object_reserve.h"
+#include "fs/vfs/lock.h"
+#include "fs/vfs/orphan.h"
+
+#include <stdlib.h>
+
+#define GRACE_MS 10000u
+
+enum vs_err fs_new(const struct fs_config *config, struct fs **out)
+{
+	struct fs *fs = calloc(1, sizeof *fs);
+	struct store_stats stats;
+	enum vs_err err;
+
+	if (!fs)
+		return VS_ERR_NOMEM;
+	fs->session = replica_session(config->replica);
+	fs_attach(fs, config->replica);
+	fs->grace_ms = config->grace_ms ? config->grace_ms : GRACE_MS;
+	fs->shared = config->shared || replica_clustered(config->replica);
+	fs->durability = config->durability;
+	fs->commit_ms = config->commit_ms;
+	fs->dirty_limit = config->dirty_bytes ? config->dirty_bytes : FS_DIRTY_DEFAULT;
+	if (fs->dirty_limit < FS_DIRTY_MIN) {
+		free(fs);
+		return VS_ERR_CONFIG;
+	}
+	store_stats(fs->store, &stats);
+	fs->chunk_bytes = stats.chunk_bytes;
+	vs_assert(fs->chunk_bytes <= FS_BATCH_BYTES && fs->chunk_bytes % WBUF_BLOCK == 0);
+	err = fs->shared ? lock_table_new(&fs->locks) : VS_OK;
+	if (!err)
+		err = inode_table_init(&fs->table);
+	if (err) {
+		lock_table_free(fs->locks);
+		free(fs);
+		return err;
+	}
+	mutex_init(&fs->lock);
+	opstats_init(&fs->ops);
+	cond_init(&fs->wake);
+	cond_init(&fs->gate);
+	err = config->stepped ? VS_OK : fs_resume(fs);
+	if (err) {
+		cond_fini(&fs->wake);
+		cond_fini(&fs->gate);
+		mutex_fini(&fs->lock);
+		opstats_fini(&fs->ops);
+		inode_table_fini(&fs->table);
+		lock_table_free(fs->locks);
+		free(fs);
+		return err;
+	}
+	*out = fs;
+	return VS_OK;
+}
+
+void fs_pause(struct fs *fs)
+{
+	mutex_lock(&fs->lock);
+	fs->paused = true;
+	while (fs->users)
+		cond_wait(&fs->gate, &fs->lock);
+	mutex_unlock(&fs->lock);
+	committer_stop(fs);
+	orphans_stop(fs);
+}
+
+void fs_attach(struct fs *fs, struct replica *replica)
+{
+	vs_assert(fs->session == replica_session(replica));
+	fs->replica = replica;
+	fs->store = replica_store(replica);
+}
+
+enum vs_err fs_resume(struct fs *fs)
+{
+	enum vs_err err;
+
+	mutex_lock(&fs->lock);
+	fs->paused = fs->stop = false;
+	cond_broadcast(&fs->gate);
+	mutex_unlock(&fs->lock);
+	err = committer_start(fs);
+	if (!err && fs->shared)
+		err = orphans_start(fs);
+	if (err)
+		committer_stop(fs);
+	return err;
+}
+
+bool fs_enter(struct fs *fs, uint32_t wait_ms)
+{
+	bool in;
+
+	mutex_lock(&fs->lock);
+	if (fs->paused)
+		(void)cond_wait_ms(&fs->gate, &fs->lock, wait_ms);
+	in = !fs->paused;
+	fs->users += in;
+	mutex_unlock(&fs->lock);
+	return in;
+}
+
+void fs_leave(struct fs *fs)
+{
+	mutex_lock(&fs->lock);
+	if (!--fs->users && fs->paused)
+		cond_broadcast(&fs->gate);
+	mutex_unlock(&fs->lock);
+}
+
+static void release_all(struct fs *fs)
+{
+	struct inode *i;
+
+	for (;;) {
+		i = inode_any_open(&fs->table);
+		if (!i)
+			return;
+		if (i->handles)
+			vfs_release(fs, i->handles);
+		else
+			vfs_forget(fs, i->id);
+		inode_put(&fs->table, i);
+	}
+}
+
+enum vs_err fs_free(struct fs *fs)
+{
+	enum vs_err err, sync_err;
+	struct inode_walk w = {0};
+	struct inode *i;
+
+	committer_stop(fs);
+	/*
+	 * Files that a user holds although the mount is gone: what was written in
+	 * place is committed; a new or replaced file whose user did not come to its
+	 * close is half-written and goes (P2).
+	 */
+	orphans_stop(fs);
+	fs->ending = true;
+	err = committer_run(fs, false);
+	release_all(fs);
+	/* What could not be committed was reported; here it ends. */
+	while ((i = inode_next_dirty(&fs->table, &w))) {
+		inode_claim(&fs->table, i);
+		(void)committer_drop_atime(fs, i);
+		draft_forget(fs, i);
+		inode_give(&fs->table, i);
+	}
+	sync_err = replica_sync(fs->replica, store_last_index(fs->store));
+	inode_table_fini(&fs->table);
+	cond_fini(&fs->wake);
+	cond_fini(&fs->gate);
+	mutex_fini(&fs->lock);
+	opstats_fini(&fs->ops);
+	lock_table_free(fs->locks);
+	free(fs);
+	return err ? err : sync_err;
+}
+
+enum vs_err fs_sync(struct fs *fs)
+{
+	enum vs_err err = committer_run(fs, true);
+	enum vs_err sync_err = replica_sync(fs->replica, store_last_index(fs->store));
+
+	return err ? err : sync_err;
+}
+
+void fs_stats(struct fs *fs, struct fs_stats *out)
+{
+	*out = (struct fs_stats){
+		.open_files = atomic_load(&fs->handles),
+		.inodes = atomic_load(&fs->table.count),
+		.dirty_bytes = atomic_load(&fs->dirty_bytes),
+		.dirty_limit_bytes = fs->dirty_limit,
+		.commits = atomic_load(&fs->commits),
+		.errors = atomic_load(&fs->errors),
+	};
+}
+
+struct opstats *fs_ops(struct fs *fs)
+{
+	return &fs->ops;
+}
+
+enum fs_durability fs_durability(const struct fs *fs)
+{
+	return fs->durability;
+}
+
+bool fs_again(enum vs_err *err, uint32_t *rounds)
+{
+	if (*err != VS_ERR_COND)
+		return false;
+	if (++*rounds < FS_ROUNDS_MAX)
+		return true;
+	*err = VS_ERR_INTERNAL;
+	return false;
+}
+
+enum vs_err fs_propose(struct fs *fs, const struct txn *t, struct vfs_call *c, struct inode *i)
+{
+	struct store_result r = {0};
+	enum vs_err err = replica_propose(fs->replica, t, &r);
+
+	if (err)
+		return err;
+	if (c)
+		c->index = r.index;
+	if (i)
+		atomic_store_explicit(&i->index, r.index, memory_order_relaxed);
+	return VS_OK;
+}
+
+enum vs_err fs_name_check(struct bytes name)
+{
+	const char *p = name.p;
+
+	if (name.len > KEY_NAME_MAX)
+		return VS_ERR_NAMETOOLONG;
+	if (!name.len || memchr(p, '/', name.len) || memchr(p, 0, name.len))
+		return name.len ? VS_ERR_INVAL : VS_ERR_NOENT;
+	if (p[0] == '.' && (name.len == 1 || (name.len == 2 && p[1] == '.')))
+		return VS_ERR_EXIST;
+	return VS_OK;
+}
+
+enum vs_err fs_space_check(struct fs *fs, uint64_t len)
+{
+	struct store_space space;
+	uint64_t dirty, kept;
+	enum vs_err err;
+
+	if (atomic_fetch_sub_explicit(&fs->space_budget, (int64_t)len, memory_order_relaxed) >=
+	    (int64_t)len)
+		return VS_OK;
+	err = replica_space(fs->replica, &space);
+	if (!err)
+		err = object_reserve_sum(fs->store, &kept);
+	if (err)
+		return err;
+	dirty = atomic_load_explicit(&fs->dirty_bytes, memory_order_relaxed) + FS_SPACE_MARGIN;
+	if (kept) { /* a promise: it goes by what is sure, and by how it fills segments */
+		dirty += kept + kept / 16;
+		space.avail_bytes = space.sure_bytes;
+	}
+	if (space.avail_bytes < dirty || space.avail_bytes - dirty < len) {
+		atomic_store_explicit(&fs->space_budget, 0, memory_order_relaxed);
+		replica_kick(fs->replica);
+		return VS_ERR_NOSPC;
+	}
+	dirty = (space.avail_bytes - dirty - len) / 2;
+	atomic_store_explicit(&fs->space_budget,
+			      (int64_t)(dirty < FS_SPACE_STEP ? dirty : FS_SPACE_STEP),
+			      memory_order_relaxed);
+	return VS_OK;
+}
+
+void fs_dropped(struct fs *fs, uint64_t bytes)
+{
+	/* Less is removed by the transaction itself. */
+	if (bytes > 4 * (uint64_t)fs->chunk_bytes)
+		replica_kick(fs->replica);
+}
+
+void fs_note_error(struct fs *fs, struct inode *i, enum vs_err err)
+{
+	atomic_store(&i->err, (int)err);
+	atomic_fetch_add(&i->err_count, 1);
+	atomic_fetch_add(&fs->errors, 1);
+}
+
+enum vs_err fs_get(struct fs *fs, uint64_t id, struct object_raw *raw, struct object *o)
+{
+	enum vs_err err = object_get(fs->store, id, raw, o);
+
+	return !err && !fs_visible(fs, o) ? VS_ERR_NOENT : err;
+}
+
+void fs_attr(const struct object *o, uint64_t id, struct vfs_attr *out)
+{
+	bool inl = o->flags & OBJECT_INLINE;
+
+	*out = (struct vfs_attr){
+		.id = id,
+		.size = S_ISDIR(o->mode) ? o->entries : o->size,
+		.nlink = o->nlink,
+		.blocks = ((inl ? o->size : o->alloc_bytes) + 511) / 512,
+		.mode = o->mode,
+		.uid = o->uid,
+		.gid = o->gid,
+		.rdev = o->rdev,
+		.atime_ns = o->atime_ns,
+		.mtime_ns = o->mtime_ns,
+		.ctime_ns = o->ctime_ns,
+		.btime_ns = o->btime_ns,
+	};
+}
+
+void fs_key_pending(struct fs *fs, struct key *k, uint64_t id)
+{
+	key_u64_u64(k, KEY_PENDING, fs->session, id);
+}
+
+void fs_key_unlinked(struct fs *fs, struct key *k, uint64_t id)
+{
+	key_u64_u64(k, KEY_UNLINKED, fs->session, id);
+}
+
+enum vs_err fs_session_key(struct fs *fs, struct key *k, enum key_kind kind, uint64_t id)
+{
+	uint8_t none[1];
+	size_t len;
+
+	key_u64_u64(k, kind, fs->session, id);
+	return store_get(fs->store, k, none, 0, &len);
+}
+
+void fs_txn_settle(struct fs *fs, struct txn *t, uint64_t id, struct object *o)
+{
+	struct key k;
+
+	if (!o->session)
+		return;
+	o->session = 0;
+	fs_key_pending(fs, &k, id);
+	txn_del(t, &k);
+}
+
+void vfs_set_noatime(struct fs *fs, bool noatime)
+{
+	atomic_store(&fs->noatime, noatime);
+}
+
+void vfs_wait(struct fs *fs, struct log_waiter *w)
+{
+	replica_sync_async(fs->replica, w);
+}
+
+uint64_t vfs_last_index(struct fs *fs)
+{
+	return store_last_index(fs->store);
+}

@@ -1,0 +1,183 @@
+#include "fs/vfs/merge.h"
+
+#define NO_BASE UINT64_MAX
+#define PART (4 * WBUF_BLOCK) /* bytes laid over at a time */
+
+/* Make d empty and in place; *old has what it had, for drop. */
+static void take_out(struct fs *fs, struct draft *d, struct draft *old)
+{
+	*old = *d;
+	*d = (struct draft){.base = NO_BASE, .counted = old->counted};
+	wbuf_init(&d->buf, fs->chunk_bytes);
+}
+
+static void drop(struct fs *fs, struct inode *i, struct draft *old)
+{
+	wbuf_fini(&old->buf);
+	spans_clear(&old->written);
+	draft_count(fs, i);
+}
+
+static void end_writing(struct inode *i)
+{
+	for (struct vfs_handle *h = i->handles; h; h = h->next)
+		h->lost = true;
+}
+
+void merge_give_up(struct fs *fs, struct inode *i, enum vs_err err)
+{
+	struct draft *d = inode_draft(i), old;
+
+	/* what is stored of it is swept when nothing here stands for it (orphan.c) */
+	if ((i->pending && !i->append) || i->nameless || (d && d->replace)) {
+		end_writing(i);
+		i->pending = false;
+	}
+	if (d) {
+		take_out(fs, d, &old);
+		drop(fs, i, &old);
+	} else if (!i->pending) {
+		committer_clean(fs, i);
+	}
+	fs_note_error(fs, i, err);
+}
+
+enum vs_err merge_outcome(struct fs *fs, struct inode *i, enum vs_err err)
+{
+	if (!fs->shared)
+		return err;
+	if (err == VS_ERR_NOENT)
+		err = VS_ERR_LOST;
+	if (err == VS_ERR_LOST || err == VS_ERR_NO_QUORUM || err == VS_ERR_DIVERGED)
+		merge_give_up(fs, i, err); /* V11 */
+	return err;
+}
+
+/* --- conditions --- */
+
+static enum vs_err VS_MUST_USE require(struct fs *fs, struct txn *t, enum key_kind kind,
+				       uint64_t id)
+{
+	struct key k;
+	enum vs_err err = fs_session_key(fs, &k, kind, id);
+
+	txn_if_present(t, &k);
+	return err == VS_ERR_NOENT ? VS_ERR_LOST : err;
+}
+
+enum vs_err merge_txn_locks(struct fs *fs, struct txn *t, struct inode *i)
+{
+	enum vs_err err = i->locked ? require(fs, t, KEY_LOCK_HOLDER, i->id) : VS_OK;
+
+	if (err == VS_ERR_LOST) {
+		end_writing(i);
+		i->locked = false;
+	}
+	return err;
+}
+
+enum vs_err merge_txn_guard(struct fs *fs, struct txn *t, struct inode *i, const struct object *o)
+{
+	const struct draft *d = inode_draft(i);
+	enum vs_err err = merge_txn_locks(fs, t, i);
+
+	if (err || !fs->shared)
+		return err;
+	if (!d->replace)
+		return o->change == d->base ? VS_OK : VS_ERR_CHANGED; /* V10 */
+	return d->listed ? require(fs, t, KEY_PENDING_CONTENT, d->content) : VS_OK;
+}
+
+enum vs_err merge_check(struct fs *fs, struct inode *i)
+{
+	struct object_raw raw;
+	struct object o;
+	struct txn unused;
+	enum vs_err err;
+
+	if (!fs->shared)
+		return VS_OK;
+	txn_init(&unused);
+	err = fs_get(fs, i->id, &raw, &o);
+	if (!err)
+		err = merge_txn_guard(fs, &unused, i, &o);
+	txn_fini(&unused);
+	return merge_outcome(fs, i, err);
+}
+
+/* --- a draft over another record --- */
+
+static enum vs_err VS_MUST_USE write_again(struct fs *fs, struct inode *i, struct draft *d,
+					   const struct draft *old)
+{
+	uint8_t buf[PART];
+	enum vs_err err = VS_OK;
+
+	for (uint32_t n = 0; n < old->written.count; n++) {
+		const struct span *s = &old->written.v[n];
+
+		for (uint64_t off = s->start; off < s->end && !err; off += PART) {
+			size_t len = s->end - off < PART ? (size_t)(s->end - off) : PART;
+			uint64_t to = old->appends ? d->size : off;
+
+			wbuf_read(&old->buf, off, buf, len);
+			err = len > OBJECT_SIZE_MAX - to
+				      ? VS_ERR_FBIG
+				      : draft_write(fs, i, d, NULL, to, buf, len);
+		}
+	}
+	return err;
+}
+
+enum vs_err merge_refresh(struct fs *fs, struct inode *i)
+{
+	struct draft *d = inode_draft(i), old;
+	struct object_raw raw;
+	struct object o;
+	enum vs_err err;
+
+	if (!d || !merge_needed(fs, d))
+		return VS_OK;
+	err = fs_get(fs, i->id, &raw, &o);
+	if (err || o.change == d->base)
+		return err;
+	if (d->once)
+		return VS_ERR_CHANGED;
+	take_out(fs, d, &old);
+	err = draft_load(d, &o);
+	if (!err)
+		err = write_again(fs, i, d, &old);
+	d->appends = old.appends;
+	d->atime_ns = old.atime_ns;
+	d->mtime_ns = d->changed ? old.mtime_ns : 0;
+	drop(fs, i, &old);
+	if (err)
+		merge_give_up(fs, i, err);
+	return err;
+}
+
+enum vs_err merge_at_once(struct fs *fs, struct inode *i, struct vfs_call *c,
+			  enum vs_err (*change)(void *arg), void *arg)
+{
+	struct draft *d = inode_draft(i);
+	enum vs_err err;
+
+	if (!fs->shared || (d && d->replace)) {
+		while ((err = change(arg)) == VS_ERR_CHANGED)
+			;
+		return err;
+	}
+	err = commit_draft(fs, i, c);
+	while (!err && !(err = draft_open(fs, i, &d))) {
+		d->once = true;
+		err = change(arg);
+		if (!err)
+			err = commit_draft(fs, i, c);
+		if (err)
+			draft_forget(fs, i);
+		if (err != VS_ERR_CHANGED)
+			break;
+		err = VS_OK;
+	}
+	return err;
+}

@@ -1,0 +1,143 @@
+#include "fs/vfs/opstats.h"
+
+#include <linux/fuse.h>
+#include <stdlib.h>
+
+#define NS_PER_S UINT64_C(1000000000)
+
+const char *opstats_name(enum opstats_kind kind)
+{
+	static const char *const names[] = {
+#define X(name, text) text,
+		OPSTATS_TABLE(X)
+#undef X
+	};
+
+	vs_assert(kind < OPSTATS_KINDS);
+	return names[kind];
+}
+
+enum opstats_kind opstats_kind_of(uint32_t opcode)
+{
+	static const uint8_t kinds[] = {
+		[FUSE_LOOKUP] = 1 + OPSTATS_LOOKUP,
+		[FUSE_GETATTR] = 1 + OPSTATS_GETATTR,
+		[FUSE_SETATTR] = 1 + OPSTATS_SETATTR,
+		[FUSE_OPEN] = 1 + OPSTATS_OPEN,
+		[FUSE_CREATE] = 1 + OPSTATS_CREATE,
+		[FUSE_READ] = 1 + OPSTATS_READ,
+		[FUSE_WRITE] = 1 + OPSTATS_WRITE,
+		[FUSE_FLUSH] = 1 + OPSTATS_CLOSE,
+		[FUSE_FSYNC] = 1 + OPSTATS_FSYNC,
+		[FUSE_FSYNCDIR] = 1 + OPSTATS_FSYNC,
+		[FUSE_OPENDIR] = 1 + OPSTATS_LIST,
+		[FUSE_READDIR] = 1 + OPSTATS_LIST,
+		[FUSE_READDIRPLUS] = 1 + OPSTATS_LIST,
+		[FUSE_MKNOD] = 1 + OPSTATS_MAKE,
+		[FUSE_MKDIR] = 1 + OPSTATS_MAKE,
+		[FUSE_SYMLINK] = 1 + OPSTATS_MAKE,
+		[FUSE_LINK] = 1 + OPSTATS_MAKE,
+		[FUSE_UNLINK] = 1 + OPSTATS_REMOVE,
+		[FUSE_RMDIR] = 1 + OPSTATS_REMOVE,
+		[FUSE_RENAME] = 1 + OPSTATS_RENAME,
+		[FUSE_RENAME2] = 1 + OPSTATS_RENAME,
+		[FUSE_SETXATTR] = 1 + OPSTATS_XATTR,
+		[FUSE_GETXATTR] = 1 + OPSTATS_XATTR,
+		[FUSE_LISTXATTR] = 1 + OPSTATS_XATTR,
+		[FUSE_REMOVEXATTR] = 1 + OPSTATS_XATTR,
+		[FUSE_FORGET] = 1 + OPSTATS_KINDS,
+		[FUSE_BATCH_FORGET] = 1 + OPSTATS_KINDS,
+		[FUSE_INTERRUPT] = 1 + OPSTATS_KINDS,
+		/* nobody waits for these */
+		[FUSE_RELEASE] = 1 + OPSTATS_KINDS,
+		[FUSE_RELEASEDIR] = 1 + OPSTATS_KINDS,
+	};
+
+	if (opcode >= sizeof kinds || !kinds[opcode])
+		return OPSTATS_OTHER;
+	return (enum opstats_kind)(kinds[opcode] - 1);
+}
+
+void opstats_init(struct opstats *s)
+{
+	mutex_init(&s->lock);
+}
+
+void opstats_fini(struct opstats *s)
+{
+	mutex_fini(&s->lock);
+}
+
+uint64_t opstats_now_ns(void)
+{
+	struct timespec t = {0, 0};
+
+	clock_gettime(CLOCK_MONOTONIC, &t);
+	return (uint64_t)t.tv_sec * NS_PER_S + (uint64_t)t.tv_nsec;
+}
+
+static bool expired(const struct opstats_slow *e, uint64_t now_ns)
+{
+	return !e->ended_ns || now_ns > e->ended_ns + OPSTATS_SLOW_S * NS_PER_S;
+}
+
+/* In place of an old one, else of the fastest; then the limits for the next. */
+static void remember(struct opstats *s, const struct opstats_slow *e) REQUIRES(s->lock)
+{
+	uint64_t least = UINT64_MAX, oldest = UINT64_MAX;
+	unsigned victim = 0;
+
+	for (unsigned i = 0; i < OPSTATS_SLOW; i++) {
+		if (expired(&s->slow[i], e->ended_ns))
+			s->slow[i] = (struct opstats_slow){.ended_ns = 0};
+		if (s->slow[i].duration_ns < s->slow[victim].duration_ns)
+			victim = i;
+	}
+	if (s->slow[victim].duration_ns >= e->duration_ns)
+		return;
+	s->slow[victim] = *e;
+	for (unsigned i = 0; i < OPSTATS_SLOW; i++) {
+		least = s->slow[i].duration_ns < least ? s->slow[i].duration_ns : least;
+		oldest = s->slow[i].ended_ns < oldest ? s->slow[i].ended_ns : oldest;
+	}
+	atomic_store(&s->slow_ns, least);
+	atomic_store(&s->slow_until_ns, oldest + OPSTATS_SLOW_S * NS_PER_S);
+}
+
+void opstats_add(struct opstats *s, const struct opstats_op *op, uint64_t now_ns)
+{
+	uint64_t ns = now_ns > op->began_ns ? now_ns - op->began_ns : 0;
+
+	if (op->kind >= OPSTATS_KINDS)
+		return;
+	hist_add(&s->latency[op->kind], ns);
+	if (ns > atomic_load_explicit(&s->slow_ns, memory_order_relaxed) ||
+	    now_ns > atomic_load_explicit(&s->slow_until_ns, memory_order_relaxed)) {
+		struct opstats_slow e = {op->kind, op->inode, ns, now_ns};
+
+		mutex_lock(&s->lock);
+		remember(s, &e);
+		mutex_unlock(&s->lock);
+	}
+}
+
+static int slower_first(const void *a, const void *b)
+{
+	const struct opstats_slow *x = a, *y = b;
+
+	return (x->duration_ns < y->duration_ns) - (x->duration_ns > y->duration_ns);
+}
+
+unsigned opstats_slowest(struct opstats *s, uint64_t now_ns, struct opstats_slow out[OPSTATS_SLOW])
+{
+	unsigned count = 0;
+
+	mutex_lock(&s->lock);
+	for (unsigned i = 0; i < OPSTATS_SLOW; i++) {
+		if (!expired(&s->slow[i], now_ns))
+			out[count++] = s->slow[i];
+	}
+	mutex_unlock(&s->lock);
+	qsort(out, count, sizeof *out, slower_first);
+	return count;
+}

@@ -1,0 +1,311 @@
+/* The value of 'U' and 'N' keys: u64 file, i64 until when it is held anyhow; empty on a single
+ * node. */
+#include "fs/vfs/orphan.h"
+
+#include "fs/vfs/lock.h"
+
+#include <stdlib.h>
+
+#define SWEEP_MS 1000u
+#define HOLD_LEN 16u
+#define MS INT64_C(1000000)
+/* Who still reads so long after he met the end follows the file, as tail -f does. */
+#define FOLLOW_NS (1000 * MS)
+
+struct claim {
+	struct claim *next;
+	uint64_t id, file;
+};
+
+struct orphans {
+	pthread_t thread;
+	struct mutex mutex;
+	struct cond changed;
+	struct claim *claims; /* to be made, in any order */
+	bool stop;
+};
+
+/* --- holding --- */
+
+void orphan_txn_hold(struct fs *fs, struct txn *t, enum key_kind kind, uint64_t id, uint64_t file,
+		     bool grace)
+{
+	uint8_t v[HOLD_LEN];
+	struct key k;
+
+	key_u64_u64(&k, kind, fs->session, id);
+	put_le64(v, file);
+	put_le64(v + 8, fs->shared && grace ? (uint64_t)(fs_now(fs) + fs->grace_ms * MS) : 0);
+	txn_put(t, &k, bytes_of(v, fs->shared ? sizeof v : 0));
+}
+
+void orphan_txn_version(struct fs *fs, struct txn *t, uint64_t id, const struct object *o)
+{
+	struct object old = *o;
+
+	old.flags &= OBJECT_INLINE;
+	old.nlink = old.session = old.parent = 0;
+	object_txn_put(t, o->content, &old, NULL);
+	orphan_txn_hold(fs, t, KEY_UNLINKED, o->content, id, true);
+}
+
+static enum vs_err VS_MUST_USE claim_build(struct fs *fs, struct txn *t, uint64_t id, uint64_t file)
+{
+	struct object_raw raw;
+	struct object o;
+	struct key k;
+	enum vs_err err = object_get(fs->store, id, &raw, &o);
+
+	if (err || o.nlink)
+		return err;
+	err = fs_session_key(fs, &k, KEY_UNLINKED, id);
+	if (err != VS_ERR_NOENT)
+		return err;
+	t->use_reserve = true;
+	o.parent = o.parent > 1 ? o.parent + 1 : 2;
+	o.change++;
+	object_txn_put(t, id, &o, &raw);
+	orphan_txn_hold(fs, t, KEY_UNLINKED, id, file, false);
+	return VS_OK;
+}
+
+enum vs_err orphan_claim(struct fs *fs, struct inode *i, uint64_t id)
+{
+	uint32_t rounds = 0;
+	struct txn t;
+	enum vs_err err;
+
+	txn_init(&t);
+	do {
+		txn_reset(&t);
+		err = claim_build(fs, &t, id, i->id);
+		if (!err && !txn_is_empty(&t))
+			err = fs_propose(fs, &t, NULL, NULL);
+	} while (fs_again(&err, &rounds));
+	txn_fini(&t);
+	return err;
+}
+
+/* --- readers --- */
+
+/* The content that h is to read to its end; 0: none. */
+static uint64_t bound_to(struct fs *fs, struct vfs_handle *h)
+{
+	int64_t ended = h->ended_ns;
+
+	return ended && fs_now(fs) - ended > FOLLOW_NS ? 0 : h->content;
+}
+
+enum vs_err orphan_version(struct fs *fs, struct vfs_handle *h, uint64_t off,
+			   struct object_raw *raw, struct object *o)
+{
+	enum vs_err err = fs_get(fs, h->inode->id, raw, o);
+	uint64_t content;
+
+	if (err || !fs->shared || (h->flags & VFS_OPEN_WRITE))
+		return err;
+	if (!off) {
+		h->ended_ns = 0;
+		h->content = o->content;
+	} else if (off != h->next_off) {
+		h->content = 0;
+	}
+	content = bound_to(fs, h);
+	if (!off || !content || content == o->content)
+		return VS_OK;
+	err = object_get(fs->store, content, raw, o);
+	return err == VS_ERR_NOENT ? VS_ERR_STALE : err;
+}
+
+void orphan_read(struct fs *fs, struct vfs_handle *h, uint64_t off, uint64_t got)
+{
+	if (!fs->shared)
+		return;
+	h->next_off = off + got;
+	if (!got && !h->ended_ns)
+		h->ended_ns = fs_now(fs);
+}
+
+void orphan_release(struct inode *i)
+{
+	for (struct vfs_handle *h = i->handles; h; h = h->next)
+		h->content = 0;
+}
+
+/* Whether the claimed inode needs id: itself, an old version, or the next. */
+static bool needs(struct fs *fs, struct inode *i, uint64_t id)
+{
+	const struct draft *d = inode_draft(i);
+
+	if (id == i->id)
+		return i->opens || i->known;
+	for (struct vfs_handle *h = i->handles; h; h = h->next)
+		if (bound_to(fs, h) == id)
+			return true;
+	return d && d->content == id;
+}
+
+/* --- what others removed or replaced --- */
+
+/* From the thread that applies what other nodes did: only notes. */
+static void seen(void *arg, const struct log_record *rec)
+{
+	struct fs *fs = arg;
+	struct orphans *os = fs->orphans;
+	struct txn_reader r;
+	struct txn_item it;
+
+	if (txn_reader_init(&r, rec->meta))
+		return;
+	while (!txn_reader_next(&r, &it)) {
+		const uint8_t *k = it.key.p;
+		struct claim *c;
+		struct inode *i;
+
+		if (it.kind != TXN_PUT || it.key.len != 17 || k[0] != KEY_UNLINKED ||
+		    it.value.len != HOLD_LEN)
+			continue;
+		i = inode_find(&fs->table, get_le64(it.value.p));
+		if (!i)
+			continue;
+		c = malloc(sizeof *c);
+		if (c) {
+			mutex_lock(&os->mutex);
+			*c = (struct claim){os->claims, get_be64(k + 9), i->id};
+			os->claims = c;
+			cond_signal(&os->changed);
+			mutex_unlock(&os->mutex);
+		}
+		inode_put(&fs->table, i);
+	}
+}
+
+/* Make the claims that were noted; one that fails shows at a later read.  False: the thread is to
+ * end. */
+static bool make_claims(struct fs *fs)
+{
+	struct orphans *os = fs->orphans;
+	struct claim *c, *next;
+	bool stop;
+
+	mutex_lock(&os->mutex);
+	next = os->claims;
+	os->claims = NULL;
+	stop = os->stop;
+	mutex_unlock(&os->mutex);
+	while ((c = next)) {
+		struct inode *i;
+
+		if (!stop && !inode_take(&fs->table, c->file, &i)) {
+			if (needs(fs, i, c->id))
+				(void)!orphan_claim(fs, i, c->id);
+			inode_give(&fs->table, i);
+		}
+		next = c->next;
+		free(c);
+	}
+	return !stop;
+}
+
+/* --- letting go --- */
+
+static enum vs_err VS_MUST_USE sweep_key(struct fs *fs, const struct key *k)
+{
+	uint64_t id = get_be64(k->b + 9), file = id;
+	enum vs_err err;
+	struct inode *i;
+
+	if (k->b[0] == KEY_UNLINKED || k->b[0] == KEY_PENDING_CONTENT) {
+		uint8_t v[HOLD_LEN] = {0};
+		int64_t left;
+		size_t len;
+
+		err = store_get(fs->store, k, v, sizeof v, &len);
+		left = (int64_t)get_le64(v + 8) - fs_now(fs);
+		/* more than that is left when the clock was set back */
+		if (err || (left > 0 && left <= fs->grace_ms * MS))
+			return err == VS_ERR_NOENT ? VS_OK : err;
+		file = get_le64(v);
+	}
+	err = inode_take(&fs->table, file, &i);
+	if (err)
+		return err;
+	if (k->b[0] == KEY_LOCK_HOLDER)
+		err = lock_sweep(fs, i);
+	else if (!needs(fs, i, id))
+		err = object_sweep_key(fs->store, k, NULL);
+	inode_give(&fs->table, i);
+	return err;
+}
+
+/* What fails is met again the next time. */
+static void sweep(struct fs *fs)
+{
+	for (const char *kind = OBJECT_SESSION_KINDS; *kind; kind++) {
+		struct key prefix, k;
+
+		key_u64(&prefix, (enum key_kind)kind[0], fs->session);
+		for (k = prefix; !object_first_key(fs->store, &prefix, &k); key_advance(&k))
+			if (!make_claims(fs) || sweep_key(fs, &k))
+				return;
+	}
+}
+
+static void *orphan_main(void *arg)
+{
+	struct fs *fs = arg;
+	struct orphans *os = fs->orphans;
+	int64_t swept_ns = fs_now(fs);
+
+	while (make_claims(fs)) {
+		if (llabs(fs_now(fs) - swept_ns) >= SWEEP_MS * MS) {
+			sweep(fs);
+			swept_ns = fs_now(fs);
+		}
+		mutex_lock(&os->mutex);
+		if (!os->claims && !os->stop)
+			cond_wait_ms(&os->changed, &os->mutex, SWEEP_MS);
+		mutex_unlock(&os->mutex);
+	}
+	return NULL;
+}
+
+static void orphans_free(struct fs *fs)
+{
+	cond_fini(&fs->orphans->changed);
+	mutex_fini(&fs->orphans->mutex);
+	free(fs->orphans);
+	fs->orphans = NULL;
+}
+
+enum vs_err orphans_start(struct fs *fs)
+{
+	struct orphans *os = calloc(1, sizeof *os);
+
+	if (!os)
+		return VS_ERR_NOMEM;
+	mutex_init(&os->mutex);
+	cond_init(&os->changed);
+	fs->orphans = os;
+	if (pthread_create(&os->thread, NULL, orphan_main, fs)) {
+		orphans_free(fs);
+		return VS_ERR_NOMEM;
+	}
+	replica_set_observer(fs->replica, seen, fs);
+	return VS_OK;
+}
+
+void orphans_stop(struct fs *fs)
+{
+	struct orphans *os = fs->orphans;
+
+	if (!os)
+		return;
+	replica_set_observer(fs->replica, NULL, NULL);
+	mutex_lock(&os->mutex);
+	os->stop = true;
+	cond_signal(&os->changed);
+	mutex_unlock(&os->mutex);
+	pthread_join(os->thread, NULL);
+	orphans_free(fs);
+}

@@ -1,0 +1,123 @@
+/*
+ * place: whole files that appear at once: written without a name (vfs_tmpfile),
+ * then given one.  For writers that are no FUSE user and may stop half-way
+ * (objects put by the admin tool): a reader finds the old file or the new one,
+ * whole.
+ */
+#include "fs/vfs/fs_int.h"
+
+/* The name that is to be given, and what has it. */
+struct place {
+	uint64_t dir, cookie;
+	struct bytes name;
+	struct object_entry e;
+	bool there;
+	struct inode *i; /* of what is there, claimed */
+	struct object_raw raw;
+	struct object o;
+};
+
+/* The new file takes over what belongs to the name: owner and permissions. */
+static void inherit(struct object *o, const struct object *old)
+{
+	if (!S_ISREG(old->mode))
+		return;
+	o->uid = old->uid;
+	o->gid = old->gid;
+	o->mode = S_IFREG | (old->mode & 0777);
+	/* with an ACL these bits were its mask: the group itself may have had less */
+	if (old->flags & OBJECT_HAS_ACL)
+		o->mode &= ~(uint32_t)S_IRWXG;
+}
+
+static enum vs_err VS_MUST_USE place_build(struct fs *fs, struct inode *i, struct place *p,
+					   struct txn *t)
+{
+	struct object_entry e = {i->id, p->cookie, S_IFREG >> 12};
+	int64_t now = fs_now(fs);
+	struct object_raw raw;
+	struct object o;
+	struct key k;
+	enum vs_err err = fs_get(fs, i->id, &raw, &o);
+
+	if (!err && p->there) {
+		err = fs_get(fs, p->e.object, &p->raw, &p->o);
+		if (err == VS_ERR_NOENT)
+			err = fs_make_way(fs, p->e.object);
+	}
+	if (err)
+		return err;
+	if (p->there) {
+		inherit(&o, &p->o);
+		object_txn_relink(t, p->dir, p->name, &p->e, i->id, e.type, now);
+		err = dir_txn_drop_name(fs, t, p->i, &p->raw, &p->o, now, false);
+	} else {
+		object_txn_link(t, p->dir, p->name, &e, now);
+	}
+	o.nlink = 1;
+	o.ctime_ns = now;
+	o.change++;
+	object_txn_put(t, i->id, &o, &raw);
+	fs_key_unlinked(fs, &k, i->id);
+	txn_del(t, &k);
+	return err;
+}
+
+static enum vs_err VS_MUST_USE place_once(struct fs *fs, struct vfs_call *c, uint64_t id,
+					  struct place *p)
+{
+	struct inode *i;
+	struct txn t;
+	enum vs_err err = inode_take2(&fs->table, id, p->there ? p->e.object : 0, &i, &p->i);
+
+	if (err)
+		return err;
+	txn_init(&t);
+	err = commit_all(fs, i, c);
+	if (!err)
+		err = place_build(fs, i, p, &t);
+	if (!err)
+		err = fs_propose(fs, &t, c, i);
+	txn_fini(&t);
+	if (!err) {
+		i->unlinked = i->nameless = false;
+		if (p->there)
+			dir_name_dropped(fs, p->i, &p->o, false);
+	}
+	inode_give(&fs->table, i);
+	if (p->there)
+		inode_give(&fs->table, p->i);
+	return err;
+}
+
+enum vs_err vfs_place(struct fs *fs, struct vfs_call *c, struct vfs_handle *h, uint64_t dir,
+		      struct bytes name, uint64_t *replaced)
+{
+	struct place p = {.dir = dir, .name = name};
+	uint32_t rounds = 0;
+	enum vs_err err = h->lost ? VS_ERR_LOST : fs_name_check(name);
+
+	if (!err)
+		err = store_new_ids(fs->store, 1, &p.cookie);
+	if (err)
+		return err;
+	do {
+		struct object_raw raw;
+		struct object o;
+
+		err = fs_get(fs, dir, &raw, &o);
+		if (!err && !S_ISDIR(o.mode))
+			err = VS_ERR_NOTDIR;
+		if (err)
+			return err;
+		err = object_lookup(fs->store, dir, name, &p.e);
+		p.there = !err;
+		if (err && err != VS_ERR_NOENT)
+			return err;
+		if (p.there && p.e.type == S_IFDIR >> 12)
+			return VS_ERR_ISDIR;
+		err = place_once(fs, c, vfs_handle_id(h), &p);
+	} while (fs_again(&err, &rounds));
+	*replaced = p.there ? p.e.object : 0;
+	return err;
+}

@@ -1,0 +1,55 @@
+#include "fs/vfs/spans.h"
+
+#include "engine/base/assert.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+/* v[first..behind) give way to with[0..count). */
+static enum vs_err replace(struct spans *s, uint32_t first, uint32_t behind,
+			   const struct span *with, uint32_t count)
+{
+	uint32_t total = s->count - (behind - first) + count;
+
+	if (total > s->cap) {
+		struct span *v = realloc(s->v, 2 * sizeof *v * total);
+
+		if (!v)
+			return VS_ERR_NOMEM;
+		s->v = v;
+		s->cap = 2 * total;
+	}
+	if (total) {
+		memmove(s->v + first + count, s->v + behind, (s->count - behind) * sizeof *s->v);
+		memcpy(s->v + first, with, count * sizeof *s->v);
+	}
+	s->count = total;
+	return VS_OK;
+}
+
+enum vs_err spans_set(struct spans *s, uint64_t start, uint64_t end, bool in)
+{
+	struct span all = {start, end}, rest[2] = {{0, 0}, {0, 0}};
+	uint32_t behind = s->count, first, count = 0;
+
+	vs_assert(start < end);
+	while (behind && s->v[behind - 1].start > end)
+		behind--;
+	for (first = behind; first && s->v[first - 1].end >= start;)
+		first--;
+	if (first < behind && s->v[first].start < start) {
+		all.start = s->v[first].start;
+		rest[count++] = (struct span){all.start, start};
+	}
+	if (first < behind && s->v[behind - 1].end > end) {
+		all.end = s->v[behind - 1].end;
+		rest[count++] = (struct span){end, all.end};
+	}
+	return in ? replace(s, first, behind, &all, 1) : replace(s, first, behind, rest, count);
+}
+
+void spans_clear(struct spans *s)
+{
+	free(s->v);
+	*s = (struct spans){0};
+}
