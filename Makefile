@@ -7,7 +7,7 @@ mandir ?= $(prefix)/share/man
 helperdir ?= /sbin# where mount(8) looks for mount.veristore
 unitdir ?= $(prefix)/lib/systemd/system
 completiondir ?= $(prefix)/share/bash-completion/completions
-COMPLETIONS := $(wildcard tools/completion/*)
+COMPLETIONS := $(wildcard tools/packaging/completion/*)
 SEEDS ?= 1000
 FUZZ_SECONDS ?= 600
 
@@ -54,19 +54,17 @@ LIBS = $(SSL_LIBS) -lisal $(LDLIBS)
 objs = $(patsubst %.c,$(OBJ)/%.o,$(1))
 progs = $(patsubst %.c,$(B)/%,$(wildcard $(1)))
 
-MAINS := veristore veristore_admin veristore_bench
 TLS_SRC := $(if $(SSL_LIBS),consensus/net/tls_none.c,consensus/net/tls.c)
 SRC_base := $(wildcard engine/base/*.c)
 SRC_engine := $(filter-out $(SRC_base),$(wildcard engine/*/*.c))
 SRC_consensus := $(filter-out $(TLS_SRC),$(wildcard consensus/*.c consensus/*/*.c))
 SRC_fs := $(if $(FUSE_LIBS),$(wildcard fs/*/*.c))
-SRC_tools := $(filter-out $(MAINS:%=tools/%.c),$(wildcard tools/*.c))
+SRC_tools := $(filter-out %/main.c,$(wildcard tools/*/*.c))
 SRC_test := $(filter-out tests/lib/fuzz_main.c $(if $(FUSE_LIBS),,tests/lib/plug.c),$(wildcard tests/lib/*.c))
 SRC_sim := $(filter-out tests/sim/test_% tests/sim/veristore_sim.c,$(wildcard tests/sim/*.c))
 ARCHIVES := base engine consensus fs tools test sim
 
-HAVE_MAINS := $(patsubst tools/%.c,%,$(wildcard $(MAINS:%=tools/%.c)))
-PROGS := $(subst _,-,$(if $(FUSE_LIBS),$(HAVE_MAINS),$(filter-out veristore,$(HAVE_MAINS))))
+PROGS := veristore veristore-admin veristore-bench
 PROG_FILES := $(PROGS:%=$(B)/%)
 TESTS := $(call progs,tests/unit/test_*.c tests/crash/test_*.c tests/sim/test_*.c)
 TESTS := $(filter-out $(if $(FUSE_LIBS),,$(B)/tests/unit/test_fs_% $(B)/tests/crash/test_mount_%) \
@@ -90,7 +88,7 @@ TEST := $(B)/libsim.a $(B)/libtest.a
 
 # What the linters and the formatter read; C_FILES only what can be compiled here.
 ALL_SRC := $(wildcard consensus/*.[ch] $(addsuffix /*/*.[ch],engine consensus fs tools tests))
-C_FILES = $(filter-out $(TLS_SRC) $(if $(FUSE_LIBS),,fs/% tests/lib/plug.c tests/unit/test_fs_% tools/veristore.c), \
+C_FILES = $(filter-out $(TLS_SRC) $(if $(FUSE_LIBS),,fs/% tests/lib/plug.c tests/unit/test_fs_% tools/daemon/main.c), \
 	$(filter %.c,$(ALL_SRC)))
 
 # --- building
@@ -137,7 +135,9 @@ endef
 
 $(PROG_FILES): $(B)/%: $(B)/libtools.a $(B)/libfs.a $(LOW)
 	$(CC) $(LINK_FLAGS) -o $@ $(filter %.o,$^) $(filter %.a,$^) $(FUSE_LIBS) $(JSON_LIBS) $(EDIT_LIBS) $(ZSTD_LIBS) $(LIBS)
-$(foreach p,$(PROGS),$(eval $(B)/$(p): $(OBJ)/tools/$(subst -,_,$(p)).o))
+$(B)/veristore: $(OBJ)/tools/daemon/main.o
+$(B)/veristore-admin: $(OBJ)/tools/admin/main.o
+$(B)/veristore-bench: $(OBJ)/tools/bench/main.o
 $(TESTS_LOW): $(B)/%: $(OBJ)/%.o $(TEST) $(LOW)
 	$(link) -lcmocka $(LIBS)
 $(SIM): $(OBJ)/tests/sim/veristore_sim.o $(TEST) $(B)/libfs.a $(LOW)
@@ -239,19 +239,19 @@ coverage: ## lines and branches the tests reach, per file; ONLY="name..." select
 install: programs ## install to $(DESTDIR)$(prefix)
 	install -d $(DESTDIR)$(bindir) $(DESTDIR)$(mandir)/man1 $(DESTDIR)$(mandir)/man8
 	for p in $(PROGS); do install -m 755 $(B)/$$p $(DESTDIR)$(bindir)/$$p || exit 1; done
-	for m in $(wildcard tools/*.1 tools/*.8); do \
+	for m in $(wildcard tools/man/*); do \
 		install -m 644 $$m $(DESTDIR)$(mandir)/man$${m##*.}/ || exit 1; done
 	install -d $(DESTDIR)$(helperdir) $(DESTDIR)$(unitdir) $(DESTDIR)$(completiondir)
-	install -m 755 tools/mount.veristore $(DESTDIR)$(helperdir)/
+	install -m 755 tools/packaging/mount.veristore $(DESTDIR)$(helperdir)/
 	install -m 644 $(COMPLETIONS) $(DESTDIR)$(completiondir)/
-	sed 's|@bindir@|$(bindir)|' tools/veristore@.service >$(DESTDIR)$(unitdir)/veristore@.service
+	sed 's|@bindir@|$(bindir)|' tools/packaging/veristore@.service >$(DESTDIR)$(unitdir)/veristore@.service
 
 uninstall: ## remove what install put there
-	rm -f $(MAINS:%=$(DESTDIR)$(bindir)/%) $(subst _,-,$(MAINS:%=$(DESTDIR)$(bindir)/%))
-	for m in $(notdir $(wildcard tools/*.1 tools/*.8)); do \
+	rm -f $(PROGS:%=$(DESTDIR)$(bindir)/%)
+	for m in $(notdir $(wildcard tools/man/*)); do \
 		rm -f $(DESTDIR)$(mandir)/man$${m##*.}/$$m; done
 	rm -f $(DESTDIR)$(helperdir)/mount.veristore $(DESTDIR)$(unitdir)/veristore@.service
-	rm -f $(patsubst tools/completion/%,$(DESTDIR)$(completiondir)/%,$(COMPLETIONS))
+	rm -f $(patsubst tools/packaging/completion/%,$(DESTDIR)$(completiondir)/%,$(COMPLETIONS))
 
 deps: build/deps.mk ## install the Debian packages that are missing
 	@sh tests/deps.sh mount

@@ -16,7 +16,7 @@ PURE='engine/base/bytes engine/base/checksum engine/log/record engine/snapshot/s
 	consensus/net/frame fs/vfs/spans'
 PURE_HEADERS='^(stdbool|stddef|stdint|inttypes|limits|string|stdlib|stdalign|isa-l/crc|xxhash)[.]h$'
 # Where the errno of the system comes in or goes out.
-ERRNO='^((engine/base/(err|env_posix)|consensus/net/(transport|tls|socket)[a-z_]*|fs/fuse/[a-z_]*|tools/[a-z_]*)[.]c|tests/.*)$'
+ERRNO='^((engine/base/(err|env_posix)|consensus/net/(transport|tls|socket)[a-z_]*|fs/fuse/[a-z_]*|tools/[a-z_/]*)[.]c|tests/.*)$'
 FUNCTION_LINES=100
 C_LINES=900
 H_LINES=300

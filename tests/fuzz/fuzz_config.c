@@ -3,8 +3,8 @@
  * after each.  Whatever is accepted is within the limits.
  */
 #include "engine/base/assert.h"
-#include "tools/config.c"         // NOLINT(bugprone-suspicious-include)
-#include "tools/config_cluster.c" // NOLINT(bugprone-suspicious-include)
+#include "tools/common/config.c"         // NOLINT(bugprone-suspicious-include)
+#include "tools/common/config_cluster.c" // NOLINT(bugprone-suspicious-include)
 
 #include <stdlib.h>
 

@@ -3,7 +3,7 @@
  * again is read as the same words.
  */
 #include "engine/base/assert.h"
-#include "tools/words.c" // NOLINT(bugprone-suspicious-include)
+#include "tools/common/words.c" // NOLINT(bugprone-suspicious-include)
 
 #include <stdlib.h>
 

@@ -27,7 +27,7 @@ ends 1 "" $A --no-such-option status
 commands=$($A --help | sed -n '/^commands:/,/^$/s/^  \([a-z]*\) .*/\1/p')
 [ "$(echo "$commands" | wc -l)" -ge 5 ] || fail "--help names no commands"
 for c in $commands; do
-	grep -q "^\.It Cm $c\( .*\)*$" "$SRC/tools/veristore-admin.8" || fail "the man page lacks $c"
+	grep -q "^\.It Cm $c\( .*\)*$" "$SRC/tools/man/veristore-admin.8" || fail "the man page lacks $c"
 done
 
 # --- no daemon

@@ -1,7 +1,7 @@
 # bash completion of the tools: commands, words, options, objects of the store.
 . "$(dirname "$0")/lib.sh"
-. "$SRC/tools/completion/veristore-admin"
-. "$SRC/tools/completion/veristore"
+. "$SRC/tools/packaging/completion/veristore-admin"
+. "$SRC/tools/packaging/completion/veristore"
 
 # completes WANT FUNCTION WORD...: what the last word can become, blank between
 completes()

@@ -64,7 +64,7 @@ vs_admin status --json | grep -q '"durability": "fsync"' || fail "own option los
 off
 
 # the helper
-helper=$SRC/tools/mount.veristore
+helper=$SRC/tools/packaging/mount.veristore
 "$helper" "$DATA" "$MNT" -o rw,nodev,noatime || fail "mount.veristore"
 mounted_with nodev noatime
 off

@@ -2,10 +2,10 @@
  * test_tools_admin: admin frames (good, cut, flipped, hostile: F87), and a
  * server with made-up commands: progress, hang-up, busy, stop.
  */
-#include "tools/admin_client.h"
-#include "tools/admin_io.h"
-#include "tools/admin_server.h"
-#include "tools/json.h"
+#include "tools/admin/admin_client.h"
+#include "tools/common/admin_io.h"
+#include "tools/common/json.h"
+#include "tools/server/admin_server.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

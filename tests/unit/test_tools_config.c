@@ -1,6 +1,6 @@
 /* test_tools_config: the daemon's command line, good, wrong and hostile (F99). */
 #include "engine/store/store.h"
-#include "tools/config.h"
+#include "tools/common/config.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

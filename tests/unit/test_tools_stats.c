@@ -1,6 +1,6 @@
 /* test_tools_stats: what is counted, the slowest, and how long the space lasts. */
 #include "fs/vfs/opstats.h"
-#include "tools/keeper.h"
+#include "tools/server/maintenance.h"
 
 #include <linux/fuse.h>
 #include <setjmp.h>

@@ -1,8 +1,8 @@
 /* test_tools_text: log lines, mountinfo lines, paths and numbers for people. */
-#include "tools/human.h"
-#include "tools/logfile.h"
-#include "tools/mountinfo.h"
-#include "tools/probe.h"
+#include "tools/common/human.h"
+#include "tools/common/logfile.h"
+#include "tools/common/mountinfo.h"
+#include "tools/common/probe.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

@@ -1,7 +1,7 @@
 /* test_tools_words: the notation of the key-value shell, and histograms. */
 #include "engine/base/hist.h"
 #include "tests/lib/rand.h"
-#include "tools/words.h"
+#include "tools/common/words.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

@@ -1,0 +1,155 @@
+/* veristore-admin backup: everything as of one moment into one file, while writes go on. */
+#include "tools/admin/admin_options.h"
+#include "tools/admin/backup_list.h"
+#include "tools/admin/output_file.h"
+#include "tools/admin/progress_bar.h"
+#include "tools/admin/zfile.h"
+#include "tools/common/human.h"
+#include "tools/common/json.h"
+
+#include <errno.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <unistd.h>
+
+#define USAGE                                                                                   \
+	"backup FILE              everything, as of now; -: to standard output\n"               \
+	"  backup --since OLD FILE     only what is new since backup OLD; restore wants both\n" \
+	"  backup --list FILE          what is in a backup"
+
+static enum admin_exit no_backup(const char *name, enum vs_err err)
+{
+	if (err == VS_ERR_BAD_SNAPSHOT)
+		admin_say("%s is no VeriStore backup, or damaged at its beginning", name);
+	else
+		admin_say("%s: %s", name, vs_err_text(err));
+	return err == VS_ERR_NOENT ? ADMIN_NOT_FOUND : ADMIN_FAILED;
+}
+
+/* Of which store and moment the earlier backup is. */
+static enum admin_exit put_base(struct admin_request *r, const char *name)
+{
+	struct zreader *z;
+	enum vs_err err = zreader_open(name, &z);
+
+	if (err)
+		return no_backup(name, err);
+	admin_put_number(&r->w, "base_cluster", zreader_head(z)->cluster_id);
+	admin_put_number(&r->w, "base_index", zreader_head(z)->index);
+	zreader_close(z);
+	return ADMIN_OK;
+}
+
+static enum admin_exit write_failed(struct admin_client *c, const struct target *t)
+{
+	admin_break(c);
+	return target_cannot("written", t->name ? t->name : "standard output");
+}
+
+/* What the daemon sends, through zstd to the file; *out is its answer. */
+static enum admin_exit receive(struct admin_client *c, const struct admin_request *r,
+			       const struct target *t, uint64_t total, struct admin_frame *out)
+{
+	enum admin_exit rc = ADMIN_OK;
+	uint64_t done = 0;
+	struct zwriter *z;
+	struct bar bar;
+	bool last = false;
+
+	if (zwriter_open(t->fd, &z)) {
+		errno = ENOMEM;
+		return write_failed(c, t);
+	}
+	out->len = 0;
+	bar_init(&bar, "backup");
+	bar.bytes = true;
+	while (!rc && !last) {
+		rc = admin_take(c, r, out, &last);
+		if (rc || last || out->type != ADMIN_DATA)
+			continue;
+		if (zwriter_put(z, bytes_of(out->buf, out->len)))
+			rc = write_failed(c, t);
+		done += out->len;
+		bar_update(&bar, done, total);
+	}
+	bar_fini(&bar);
+	if (!rc && zwriter_finish(z))
+		rc = target_cannot("written", t->name ? t->name : "standard output");
+	zwriter_close(z);
+	return rc;
+}
+
+/* Damage in the source is no reason to have no backup, but it must be heard of. */
+static enum admin_exit report(const struct admin_client *c, const struct admin_frame *f,
+			      const char *name)
+{
+	struct reader r = reader_of(f->buf, f->len);
+	uint64_t lost = admin_number(f, "lost"), unnamed = admin_number(f, "unnamed");
+	struct admin_field field;
+
+	if (c->json && strcmp(name, "-") != 0)
+		json_fields(stdout, bytes_of(f->buf, f->len));
+	else if (!c->json)
+		fprintf(stderr, "%s: the state as of index %" PRIu64 "\n", name,
+			admin_number(f, "index"));
+	if (!lost)
+		return ADMIN_OK;
+	admin_say("%" PRIu64 " damaged pieces of data were left out; they belong to:", lost);
+	while (!admin_next(&r, &field))
+		if (!strcmp(field.name, "damaged"))
+			fprintf(stderr, "  %s\n", field.text);
+	if (unnamed)
+		fprintf(stderr, "  and %" PRIu64 " more\n", unnamed);
+	return ADMIN_FAILED;
+}
+
+static enum admin_exit backup(struct admin_client *c, const char *name, const char *since)
+{
+	struct admin_request r;
+	struct admin_frame f;
+	struct target t;
+	uint64_t total;
+	enum admin_exit rc;
+
+	if (!strcmp(name, "-") && isatty(STDOUT_FILENO)) {
+		admin_say("a backup is not for a terminal; name a file or a pipe");
+		return ADMIN_USAGE;
+	}
+	admin_request_init(&r, "backup", true);
+	r.reads = true;
+	rc = since ? put_base(&r, since) : ADMIN_OK;
+	if (!rc)
+		rc = admin_begin(c, &r, &total);
+	if (rc)
+		return rc;
+	f.len = 0;
+	rc = target_open(&t, name);
+	if (rc) {
+		admin_break(c);
+		return rc;
+	}
+	rc = target_close(&t, receive(c, &r, &t, total, &f), true);
+	return rc ? rc : report(c, &f, name);
+}
+
+enum admin_exit admin_backup(struct admin_client *c, int argc, char **argv)
+{
+	const char *since = NULL;
+	bool list = false;
+	const struct admin_option own[] = {{"since", NULL, &since},
+					   {"list", &list, NULL},
+					   {NULL, NULL, NULL}};
+	enum admin_exit rc;
+	enum vs_err err;
+
+	if (admin_usage(c, &argc, &argv, own, 1, 1, USAGE, &rc))
+		return rc;
+	if (!list)
+		return backup(c, argv[0], since);
+	err = backup_list(argv[0], c->stop, stdout);
+	if (err == VS_ERR_INTR)
+		return ADMIN_INTERRUPTED;
+	if (err)
+		admin_say("%s: %s", argv[0], vs_err_text(err));
+	return err == VS_ERR_NOENT ? ADMIN_NOT_FOUND : err ? ADMIN_FAILED : ADMIN_OK;
+}

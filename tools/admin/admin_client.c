@@ -1,0 +1,341 @@
+#include "tools/admin/admin_client.h"
+
+#include "engine/base/assert.h"
+#include "tools/admin/admin_direct.h"
+#include "tools/admin/admin_options.h"
+#include "tools/admin/progress_bar.h"
+#include "tools/common/advice.h"
+#include "tools/common/mountinfo.h"
+#include "tools/common/probe.h"
+
+#include <stdarg.h>
+#include <stdio.h>
+#include <string.h>
+#include <unistd.h>
+
+#define LOCK_STEP_MS 20u
+
+void admin_say(const char *format, ...)
+{
+	va_list ap;
+
+	fputs("veristore-admin: ", stderr);
+	va_start(ap, format);
+	vfprintf(stderr, format, ap);
+	va_end(ap);
+	fputc('\n', stderr);
+}
+
+/* --- finding the daemon -------------------------------------------------------------- */
+
+/* Whether path (absolute) is in a veristore mount; then its source. */
+static bool in_mount(const char *path, char *data_dir)
+{
+	struct mountinfo m;
+
+	if (mountinfo_find(path, &m) || strcmp(m.type, "fuse.veristore") != 0 || m.source[0] != '/')
+		return false;
+	memcpy(data_dir, m.source, sizeof m.source);
+	return true;
+}
+
+/* The data directory that path stands for, to data_dir (MOUNTINFO_PATH_MAX bytes). */
+static enum admin_exit locate(const struct admin_client *c, char *data_dir)
+{
+	char path[MOUNTINFO_PATH_MAX], name[MOUNTINFO_PATH_MAX + 16];
+	enum vs_err err = mountinfo_absolute(c->path, path);
+
+	if (!err && in_mount(path, data_dir))
+		return ADMIN_OK;
+	if (!err)
+		err = probe_realpath(c->path, c->timeout_ms, path);
+	if (err == VS_ERR_TIMEOUT) {
+		admin_say("%s does not answer within %u s: its file system hangs", c->path,
+			  c->timeout_ms / 1000);
+		return ADMIN_UNREACHABLE;
+	}
+	if (err) {
+		admin_say("%s: %s%s", c->path, vs_err_text(err), advice(err));
+		return ADMIN_UNREACHABLE;
+	}
+	if (in_mount(path, data_dir))
+		return ADMIN_OK;
+	snprintf(name, sizeof name, "%s/super", path);
+	if (access(name, F_OK) < 0) {
+		admin_say("%s is no VeriStore data directory that you may look into, and not "
+			  "inside a "
+			  "mounted one; name it with -s PATH",
+			  c->path);
+		return ADMIN_UNREACHABLE;
+	}
+	memcpy(data_dir, path, sizeof path);
+	return ADMIN_OK;
+}
+
+static enum admin_exit unreachable(const struct admin_client *c, enum vs_err err)
+{
+	const char *dir = c->data_dir;
+
+	if (err == VS_ERR_NOENT)
+		admin_say("no daemon runs on %s; start it with: veristore %s MOUNTPOINT", dir, dir);
+	else if (err == VS_ERR_ACCES)
+		admin_say("%s: permission denied; only the daemon's user and root may ask it", dir);
+	else if (err == VS_ERR_TIMEOUT)
+		admin_say("the daemon of %s does not take a request within %u s; it hangs or is "
+			  "stopped",
+			  dir, c->timeout_ms / 1000);
+	else if (err == VS_ERR_LOCKED)
+		admin_say("%s is in use by another process; try again when it is done", dir);
+	else
+		admin_say("%s/" ADMIN_SOCKET ": cannot connect", dir);
+	return ADMIN_UNREACHABLE;
+}
+
+/* The daemon, or else this process.  A store that somebody just lets go of is waited for. */
+static enum admin_exit connect_to(struct admin_client *c, const struct admin_request *r)
+{
+	char text[512] = "";
+	uint32_t waited = 0;
+	enum vs_err err;
+
+	for (;;) {
+		err = admin_connect(c->data_dir, c->timeout_ms, &c->fd);
+		if (err != VS_ERR_NOENT || !r->direct)
+			break;
+		err = admin_direct_open(c->data_dir, r->reads, &c->direct, text, sizeof text);
+		if (!err)
+			err = admin_direct_connect(c->direct, &c->fd);
+		if (err != VS_ERR_LOCKED || waited >= c->timeout_ms || atomic_load(c->stop))
+			break;
+		usleep(LOCK_STEP_MS * 1000);
+		waited += LOCK_STEP_MS;
+	}
+	if (err && err != VS_ERR_LOCKED && text[0]) {
+		admin_say("%s: %s", c->data_dir, text);
+		return vs_err_class(err) == VS_CLASS_USER ? ADMIN_UNREACHABLE : ADMIN_FAILED;
+	}
+	return err ? unreachable(c, err) : ADMIN_OK;
+}
+
+/* --- the exchange --------------------------------------------------------------------- */
+
+uint64_t admin_number(const struct admin_frame *f, const char *name)
+{
+	struct bytes payload = bytes_of(f->buf, f->len);
+	struct admin_field field;
+
+	if (!admin_find(payload, name, ADMIN_NUMBER, &field) ||
+	    !admin_find(payload, name, ADMIN_MILLI, &field))
+		return field.number;
+	return 0;
+}
+
+const char *admin_text(const struct admin_frame *f, const char *name, struct admin_field *field)
+{
+	return admin_find(bytes_of(f->buf, f->len), name, ADMIN_TEXT, field) ? "" : field->text;
+}
+
+/* No answer; version: of the frame that came instead. */
+static enum admin_exit lost(const struct admin_client *c, enum vs_err err, unsigned version)
+{
+	const char *dir = c->data_dir;
+	uint32_t uid;
+	int pid = 0;
+
+	switch (err) {
+	case VS_ERR_INTR:
+		admin_say("interrupted; the work stops");
+		return ADMIN_INTERRUPTED;
+	case VS_ERR_TIMEOUT:
+		if (!admin_peer(c->fd, &uid, &pid))
+			pid = 0;
+		admin_say("the daemon of %s (process %d) does not answer within %u s; it hangs or "
+			  "is stopped, or its disk does",
+			  dir, pid, c->timeout_ms / 1000);
+		break;
+	case VS_ERR_NOTSUP:
+		admin_say("the daemon of %s speaks protocol version %u, this program version %u; "
+			  "use the veristore-admin that belongs to it",
+			  dir, version, ADMIN_VERSION);
+		break;
+	case VS_ERR_END:
+		admin_say("the daemon of %s closed the connection; it may have stopped", dir);
+		break;
+	default:
+		admin_say("the daemon of %s sent something else than an answer", dir);
+		break;
+	}
+	return ADMIN_UNREACHABLE;
+}
+
+/* The answer is an error: say it. */
+static enum admin_exit refused(const struct admin_client *c, const char *command,
+			       const struct admin_frame *f)
+{
+	struct admin_field name, text;
+	enum vs_err err = VS_OK;
+
+	admin_text(f, "name", &name);
+	while (err < VS_ERR_COUNT && strcmp(name.text, vs_err_name(err)) != 0)
+		err++;
+	admin_text(f, "text", &text);
+	if (admin_number(f, "sentence"))
+		admin_say("%s", text.text);
+	else
+		admin_say("%s of %s failed: %s%s", command, c->data_dir, text.text,
+			  err < VS_ERR_COUNT ? advice(err) : "");
+	if (err == VS_ERR_NOENT)
+		return ADMIN_NOT_FOUND;
+	if (err == VS_ERR_NOTSUP || err == VS_ERR_ACCES)
+		return ADMIN_UNREACHABLE;
+	return ADMIN_FAILED;
+}
+
+void admin_request_init(struct admin_request *r, const char *command, bool direct)
+{
+	r->command = command;
+	r->direct = direct;
+	r->reads = false;
+	r->w = writer_of(r->buf, sizeof r->buf);
+	admin_put_text(&r->w, "command", command);
+}
+
+void admin_break(struct admin_client *c)
+{
+	close(c->fd);
+	c->fd = -1;
+}
+
+static enum admin_exit send_request(struct admin_client *c, const struct admin_request *r)
+{
+	enum admin_exit rc = ADMIN_OK;
+	enum vs_err err;
+
+	vs_assert(!r->w.bad);
+	/* so far it was only read: open it again */
+	if (c->direct && !r->reads && admin_direct_reads(c->direct))
+		rc = admin_close(c);
+	if (rc)
+		return rc;
+	if (c->direct) {
+		err = admin_direct_connect(c->direct, &c->fd);
+		rc = err ? unreachable(c, err) : ADMIN_OK;
+	} else {
+		rc = locate(c, c->data_dir);
+		if (!rc)
+			rc = connect_to(c, r);
+	}
+	if (rc)
+		return rc;
+	err = admin_send(c->fd, ADMIN_REQUEST, bytes_of(r->buf, r->w.len), c->timeout_ms);
+	/* when sending fails the daemon may still have said why */
+	if (err && err != VS_ERR_END) {
+		rc = lost(c, err, 0);
+		admin_break(c);
+	}
+	return rc;
+}
+
+static bool busy(const struct admin_frame *f)
+{
+	struct admin_field name;
+
+	return f->type == ADMIN_ERROR &&
+	       !strcmp(admin_text(f, "name", &name), vs_err_name(VS_ERR_BUSY));
+}
+
+/* There is room for so many streams only: others wait here. */
+enum admin_exit admin_begin(struct admin_client *c, const struct admin_request *r, uint64_t *total)
+{
+	struct admin_frame f;
+	uint32_t waited = 0;
+
+	for (;;) {
+		enum admin_exit rc = send_request(c, r);
+		enum vs_err err;
+
+		if (rc)
+			return rc;
+		err = admin_receive(c->fd, c->timeout_ms, c->stop, &f);
+		if (!err && busy(&f) && waited < c->timeout_ms) {
+			admin_break(c);
+			usleep(LOCK_STEP_MS * 1000);
+			waited += LOCK_STEP_MS;
+			continue;
+		}
+		if (!err && f.type == ADMIN_PROGRESS) {
+			*total = admin_number(&f, "total");
+			return ADMIN_OK;
+		}
+		rc = !err && f.type == ADMIN_ERROR ? refused(c, r->command, &f)
+						   : lost(c, err, f.version);
+		admin_break(c);
+		return rc;
+	}
+}
+
+enum admin_exit admin_take(struct admin_client *c, const struct admin_request *r,
+			   struct admin_frame *out, bool *last)
+{
+	enum admin_exit rc = ADMIN_OK;
+	enum vs_err err = admin_receive(c->fd, c->timeout_ms, c->stop, out);
+
+	*last = err || out->type == ADMIN_RESULT || out->type == ADMIN_ERROR;
+	if (!err && out->type == ADMIN_REQUEST)
+		err = VS_ERR_BAD_FRAME;
+	if (err)
+		rc = lost(c, err, out->version);
+	else if (out->type == ADMIN_ERROR)
+		rc = refused(c, r->command, out);
+	if (*last || rc)
+		admin_break(c);
+	return rc;
+}
+
+enum admin_exit admin_end(struct admin_client *c, const struct admin_request *r,
+			  struct admin_frame *out)
+{
+	enum admin_exit rc;
+	struct bar bar;
+	bool last;
+
+	bar_init(&bar, r->command);
+	do {
+		rc = admin_take(c, r, out, &last);
+		if (!rc && out->type == ADMIN_PROGRESS)
+			bar_update(&bar, admin_number(out, "done"), admin_number(out, "total"));
+	} while (!rc && !last);
+	bar_fini(&bar);
+	return rc;
+}
+
+enum admin_exit admin_call(struct admin_client *c, const struct admin_request *r,
+			   struct admin_frame *out)
+{
+	enum admin_exit rc = send_request(c, r);
+
+	return rc ? rc : admin_end(c, r, out);
+}
+
+enum admin_exit admin_plain(struct admin_client *c, int argc, char **argv, struct admin_frame *out)
+{
+	const char *command = argv[0];
+	struct admin_request r;
+	enum admin_exit rc;
+
+	if (admin_usage(c, &argc, &argv, NULL, 0, 0, command, &rc))
+		return rc;
+	admin_request_init(&r, command, false);
+	return admin_call(c, &r, out);
+}
+
+enum admin_exit admin_close(struct admin_client *c)
+{
+	enum vs_err err = admin_direct_close(c->direct);
+
+	c->direct = NULL;
+	if (!err)
+		return ADMIN_OK;
+	admin_say("%s: the end was not in order: %s", c->data_dir, vs_err_text(err));
+	return ADMIN_FAILED;
+}

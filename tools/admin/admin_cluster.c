@@ -1,0 +1,167 @@
+/* veristore-admin member, transfer-leader, wait; and the cluster's table of status. */
+#include "tools/admin/admin_cluster.h"
+
+#include "tools/admin/admin_options.h"
+#include "tools/common/human.h"
+#include "tools/common/json.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+/* --- the table --- */
+
+uint64_t admin_cluster_number(const struct admin_frame *f, const char *id, const char *what)
+{
+	char name[ADMIN_NAME_MAX];
+
+	snprintf(name, sizeof name, "node%s_%s", id, what);
+	return admin_number(f, name);
+}
+
+const char *admin_cluster_text(const struct admin_frame *f, const char *id, const char *what,
+			       struct admin_field *field)
+{
+	char name[ADMIN_NAME_MAX];
+
+	snprintf(name, sizeof name, "node%s_%s", id, what);
+	return admin_text(f, name, field);
+}
+
+static void print_node(const struct admin_frame *f, const char *id)
+{
+	struct admin_field a, b;
+	char space[HUMAN_MAX], sync[HUMAN_MAX], heard[HUMAN_MAX] = "-";
+
+	if (strtoull(id, NULL, 10) != admin_number(f, "node"))
+		human_ns(admin_cluster_number(f, id, "contact_ms") * 1000000, heard);
+	printf("  %-4s %-9s %-24s %10" PRIu64 " %10" PRIu64 " %8" PRIu64 " %9s %9s %9s  %s\n", id,
+	       admin_cluster_text(f, id, "role", &a), admin_cluster_text(f, id, "addr", &b),
+	       admin_cluster_number(f, id, "match"), admin_cluster_number(f, id, "applied"),
+	       admin_cluster_number(f, id, "lag"), heard,
+	       human_bytes(admin_cluster_number(f, id, "free_bytes"), space),
+	       human_ns(admin_cluster_number(f, id, "fsync_p99_us") * 1000, sync), "");
+}
+
+void admin_cluster_print(const struct admin_frame *f)
+{
+	static struct admin_field ids;
+	char *at, *id;
+
+	if (!*admin_text(f, "node_ids", &ids))
+		return;
+	printf("\n  %-4s %-9s %-24s %10s %10s %8s %9s %9s %9s\n", "node", "role", "address",
+	       "match", "applied", "lag", "heard", "free", "fsync p99");
+	for (id = strtok_r(ids.text, " ", &at); id; id = strtok_r(NULL, " ", &at))
+		print_node(f, id);
+}
+
+/* --- commands --- */
+
+static enum admin_exit member_list(struct admin_client *c)
+{
+	struct admin_request r;
+	struct admin_frame f;
+	enum admin_exit rc;
+
+	admin_request_init(&r, "status", false);
+	rc = admin_call(c, &r, &f);
+	if (rc)
+		return rc;
+	if (c->json)
+		json_fields(stdout, bytes_of(f.buf, f.len));
+	else
+		admin_cluster_print(&f);
+	return ADMIN_OK;
+}
+
+enum admin_exit admin_member(struct admin_client *c, int argc, char **argv)
+{
+	static const char use[] = "member list | add ID@HOST:PORT | promote ID | remove ID";
+	struct admin_request r;
+	struct admin_frame f;
+	enum admin_exit rc;
+	char *addr = NULL;
+	uint64_t id;
+
+	if (admin_usage(c, &argc, &argv, NULL, 1, 2, use, &rc))
+		return rc;
+	if (argc == 1 && !strcmp(argv[0], "list"))
+		return member_list(c);
+	if (argc == 2 && !strcmp(argv[0], "add"))
+		addr = strchr(argv[1], '@');
+	if (addr)
+		*addr++ = 0;
+	if (argc != 2 ||
+	    (!strcmp(argv[0], "add")
+		     ? !addr
+		     : strcmp(argv[0], "promote") != 0 && strcmp(argv[0], "remove") != 0) ||
+	    !admin_digits(argv[1], UINT32_MAX, &id) || !id) {
+		admin_say("usage: veristore-admin %s", use);
+		return ADMIN_USAGE;
+	}
+	admin_request_init(&r, "member", false);
+	admin_put_text(&r.w, "op", argv[0]);
+	admin_put_number(&r.w, "id", id);
+	if (addr)
+		admin_put_text(&r.w, "addr", addr);
+	return admin_call(c, &r, &f);
+}
+
+enum admin_exit admin_transfer_leader(struct admin_client *c, int argc, char **argv)
+{
+	struct admin_request r;
+	struct admin_frame f;
+	enum admin_exit rc;
+	uint64_t to = 0;
+
+	if (admin_usage(c, &argc, &argv, NULL, 0, 1, "transfer-leader [ID]", &rc))
+		return rc;
+	if (argc && !admin_digits(argv[0], UINT32_MAX, &to)) {
+		admin_say("%s is no number of a node", argv[0]);
+		return ADMIN_USAGE;
+	}
+	admin_request_init(&r, "transfer", false);
+	admin_put_number(&r.w, "to", to);
+	rc = admin_call(c, &r, &f);
+	if (rc)
+		return rc;
+	if (c->json)
+		json_fields(stdout, bytes_of(f.buf, f.len));
+	else
+		printf("node %" PRIu64 " leads in term %" PRIu64 "\n", admin_number(&f, "leader"),
+		       admin_number(&f, "term"));
+	return ADMIN_OK;
+}
+
+enum admin_exit admin_rebuild(struct admin_client *c, int argc, char **argv)
+{
+	struct admin_frame f;
+	enum admin_exit rc = admin_plain(c, argc, argv, &f);
+
+	if (!rc && !c->json)
+		puts("the node starts again and takes a new copy; see its status");
+	return rc;
+}
+
+enum admin_exit admin_wait(struct admin_client *c, int argc, char **argv)
+{
+	struct admin_request r;
+	struct admin_frame f;
+	enum admin_exit rc;
+	uint64_t index;
+
+	if (admin_usage(c, &argc, &argv, NULL, 1, 1, "wait INDEX", &rc))
+		return rc;
+	if (!admin_digits(argv[0], UINT64_MAX, &index)) {
+		admin_say("%s is no index", argv[0]);
+		return ADMIN_USAGE;
+	}
+	admin_request_init(&r, "wait", false);
+	admin_put_number(&r.w, "index", index);
+	rc = admin_call(c, &r, &f);
+	if (!rc && c->json)
+		json_fields(stdout, bytes_of(f.buf, f.len));
+	return rc;
+}

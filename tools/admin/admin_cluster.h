@@ -1,0 +1,24 @@
+/*
+ * admin_cluster: veristore-admin's commands for a cluster.
+ *
+ * Thread rule: one thread.
+ */
+#ifndef VS_TOOLS_ADMIN_CLUSTER_H
+#define VS_TOOLS_ADMIN_CLUSTER_H
+
+#include "tools/admin/admin_client.h"
+
+/* One line a node, from an answer of "status"; nothing when it has none. */
+void admin_cluster_print(const struct admin_frame *f);
+
+/* The field nodeID_what of an answer; 0 and "" when it has none. */
+uint64_t admin_cluster_number(const struct admin_frame *f, const char *id, const char *what);
+const char *admin_cluster_text(const struct admin_frame *f, const char *id, const char *what,
+			       struct admin_field *field);
+
+enum admin_exit admin_member(struct admin_client *c, int argc, char **argv);
+enum admin_exit admin_transfer_leader(struct admin_client *c, int argc, char **argv);
+enum admin_exit admin_rebuild(struct admin_client *c, int argc, char **argv);
+enum admin_exit admin_wait(struct admin_client *c, int argc, char **argv);
+
+#endif

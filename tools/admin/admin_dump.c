@@ -1,0 +1,390 @@
+/*
+ * veristore-admin dump: what stands in the files of a store, for a person who
+ * must understand a damaged one.  Reads the files as they are, opens no store.
+ */
+#include "engine/base/env_posix.h"
+#include "engine/log/log_scan.h"
+#include "engine/store/superblock.h"
+#include "engine/store/txn.h"
+#include "engine/tree/tree_page.h"
+#include "tools/admin/admin_options.h"
+#include "tools/common/human.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#define USAGE                                                                        \
+	"dump [DATA_DIR]               superblocks, segments, and a summary of the " \
+	"tree\n"                                                                     \
+	"  dump DATA_DIR segment SLOT    the records of file log/SLOT "              \
+	"(hexadecimal)\n"                                                            \
+	"  dump DATA_DIR page NUMBER     a page of the tree"
+
+struct dump {
+	struct env *env;
+	const struct env_ops *ops;
+	const atomic_int *stop;
+	uint64_t damaged;
+};
+
+static void print_bytes(struct bytes b)
+{
+	const uint8_t *p = b.p;
+
+	for (size_t i = 0; i < b.len; i++)
+		printf(p[i] > ' ' && p[i] < 0x7f && p[i] != '\\' ? "%c" : "\\x%02x", p[i]);
+}
+
+/* A key as its kind, numbers and name (keys.h). */
+static void print_key(struct bytes key)
+{
+	const uint8_t *p = key.p;
+	size_t off = 1;
+
+	if (!key.len)
+		return;
+	printf("%c", p[0]);
+	if (p[0] != KEY_KV && p[0] != KEY_SYSTEM && key.len >= 9) {
+		printf(" %" PRIu64, get_be64(p + 1));
+		off = 9;
+	}
+	if (p[0] == KEY_CHUNK && key.len == 13) {
+		printf(" %" PRIu32, get_be32(p + 9));
+		off = 13;
+	} else if (key.len == 17 && strchr("DXPNU", p[0])) {
+		printf(" %" PRIu64, get_be64(p + 9));
+		off = 17;
+	}
+	if (off < key.len)
+		printf(" ");
+	print_bytes(bytes_of(p + off, key.len - off));
+}
+
+/* --- superblocks --- */
+
+static void print_super(const struct superblock *sb, uint32_t slot)
+{
+	char when[HUMAN_MAX];
+
+	printf("super %" PRIu32 ": generation %" PRIu64 ", store %016" PRIx64 ", %s, %s\n"
+	       "  state of index %" PRIu64 ", term %" PRIu64 "; %" PRIu64 " objects, %" PRIu64
+	       " keys, %" PRIu64 " chunks, %" PRIu64 " bytes, hash %016" PRIx64 "\n"
+	       "  tree: root page %" PRIu64 ", height %" PRIu32 ", %" PRIu64 " of %" PRIu64
+	       " pages used\n"
+	       "  log goes on in segment %" PRIu64 " at %" PRIu32 "; %" PRIu32 " segments listed\n",
+	       slot, sb->generation, sb->cluster_id,
+	       human_time(sb->checkpoint_ns / 1000000000, when),
+	       sb->clean ? "closed in order" : "in use", sb->applied_index, sb->term,
+	       sb->counters.objects, sb->counters.keys, sb->counters.chunks,
+	       sb->counters.live_bytes, sb->counters.state_hash, sb->tree.root.page,
+	       sb->tree.height, sb->tree.used_pages, sb->tree.file_pages, sb->log.segment,
+	       sb->log.off, sb->segments.count);
+}
+
+/* *newest: generation 0 when there is none. */
+static enum vs_err dump_supers(struct dump *d, struct superblock *newest)
+{
+	uint8_t b[SUPERBLOCK_BYTES];
+	struct superblock sb;
+	struct env_file *f;
+	enum vs_err err = d->ops->open(d->env, SUPERBLOCK_FILE, ENV_READ, &f);
+
+	newest->generation = 0;
+	if (err) {
+		printf("super: %s\n", vs_err_text(err));
+		return err == VS_ERR_NOENT ? VS_OK : err;
+	}
+	for (uint32_t i = 0; i < SUPERBLOCK_SLOTS; i++) {
+		size_t got = 0;
+
+		err = d->ops->pread(f, b, sizeof b, (uint64_t)i * sizeof b, &got);
+		if (!err && got == sizeof b && !get_le64(b)) {
+			printf("super %" PRIu32 ": never written\n", i);
+			continue;
+		}
+		if (!err)
+			err = got == sizeof b ? superblock_decode(b, &sb) : VS_ERR_CORRUPT_SUPER;
+		if (err) {
+			d->damaged++;
+			printf("super %" PRIu32 ": %s\n", i, vs_err_text(err));
+			continue;
+		}
+		print_super(&sb, i);
+		if (sb.generation > newest->generation)
+			*newest = sb;
+	}
+	d->ops->close(f);
+	return VS_OK;
+}
+
+/* --- the log --- */
+
+static const char *type_name(uint8_t type)
+{
+	static const char *const names[] = {
+		[LOG_NOOP] = "noop", [LOG_TXN] = "txn",     [LOG_CHECKPOINT] = "checkpoint",
+		[LOG_ROLL] = "roll", [LOG_VALUE] = "value", [LOG_CONFIG] = "config",
+		[LOG_HARD] = "hard", [LOG_CUT] = "cut"};
+
+	return type < sizeof names / sizeof *names && names[type] ? names[type] : "?";
+}
+
+/* What a transaction does, in one line. */
+static void print_txn(struct bytes meta)
+{
+	static const char *const names[] = {[TXN_IF_ABSENT] = "if-absent",
+					    [TXN_IF_PRESENT] = "if-present",
+					    [TXN_IF_VALUE] = "if-value",
+					    [TXN_IF_EMPTY] = "if-empty",
+					    [TXN_PUT] = "put",
+					    [TXN_PUT_SELF] = "put",
+					    [TXN_DEL] = "del",
+					    [TXN_ADD] = "add",
+					    [TXN_MAX] = "max",
+					    [TXN_CHUNK] = "chunk",
+					    [TXN_REF] = "ref"};
+	struct txn_reader r;
+	struct txn_item it;
+
+	if (txn_reader_init(&r, meta))
+		return;
+	while (!txn_reader_next(&r, &it)) {
+		printf("      %s ", names[it.kind]);
+		if (it.kind == TXN_CHUNK)
+			printf("%" PRIu32 "+%" PRIu32 " x%" PRIu32, it.data_off, it.len, it.refs);
+		else
+			print_key(it.key);
+		if (it.value.len)
+			printf(" (%zu bytes)", it.value.len);
+		printf("\n");
+	}
+}
+
+struct segment_sum {
+	uint64_t records, first, last;
+};
+
+/* Walk the records of an open segment file; detail prints them. */
+static enum vs_err walk(struct dump *d, struct env_file *f, const struct record_segment *h,
+			uint32_t bytes, bool detail, struct segment_sum *sum)
+{
+	struct log_scan scan;
+	struct log_record rec;
+	struct record r;
+	enum vs_err err = log_scan_init(&scan, d->env, h->cluster_id);
+
+	if (err)
+		return err;
+	log_scan_seek(&scan, f, h->id, h->kind, bytes, RECORD_BLOCK);
+	scan.chain.any = true;
+	while (!err && !atomic_load(d->stop)) {
+		err = log_scan_next(&scan, &r, &rec);
+		if (err)
+			break;
+		sum->records++;
+		sum->first = sum->first ? sum->first : r.index;
+		sum->last = r.index;
+		if (!detail)
+			continue;
+		printf("  %10" PRIu32 "  %-10s term %" PRIu64 " index %" PRIu64 "  meta %" PRIu32
+		       " data %" PRIu32 "%s\n",
+		       rec.record_off, type_name(r.type), r.term, r.index, r.meta_len, r.data_len,
+		       log_scan_data(&scan, &rec) ? "  DATA DAMAGED" : "");
+		if (r.type == LOG_TXN)
+			print_txn(rec.meta);
+	}
+	if (detail)
+		printf("  %10" PRIu32 "  no further record\n", scan.off);
+	log_scan_fini(&scan);
+	return err == VS_ERR_END ? VS_OK : err;
+}
+
+static enum vs_err dump_segment(struct dump *d, const char *slot, bool detail)
+{
+	uint8_t b[RECORD_BLOCK];
+	struct segment_sum sum = {0, 0, 0};
+	struct record_segment h;
+	struct env_file *f;
+	char name[64];
+	uint64_t bytes = 0;
+	size_t got = 0;
+	enum vs_err err;
+
+	if (snprintf(name, sizeof name, "log/%s", slot) >= (int)sizeof name)
+		return VS_OK;
+	err = d->ops->open(d->env, name, ENV_READ, &f);
+	if (err)
+		return err;
+	err = d->ops->pread(f, b, sizeof b, 0, &got);
+	if (!err)
+		err = d->ops->size(f, &bytes);
+	if (!err && (got != sizeof b || record_segment_decode(b, &h))) {
+		d->damaged++;
+		printf("%s: no valid header\n", name);
+	} else if (!err) {
+		err = bytes > RECORD_BLOCK && bytes <= LOG_SEGMENT_MAX
+			      ? walk(d, f, &h, (uint32_t)bytes, detail, &sum)
+			      : VS_ERR_CORRUPT_SEGMENT;
+		printf("%s: segment %" PRIu64 ", %s, %" PRIu64 " records", name, h.id,
+		       h.kind == LOG_KIND_VALUE ? "moved data" : "log", sum.records);
+		if (sum.last)
+			printf(", index %" PRIu64 " to %" PRIu64, sum.first, sum.last);
+		printf("\n");
+	}
+	d->ops->close(f);
+	return err;
+}
+
+static enum vs_err each_file(void *arg, const char *name)
+{
+	struct dump *d = arg;
+	enum vs_err err = atomic_load(d->stop) ? VS_ERR_INTR : dump_segment(d, name, false);
+
+	if (err && err != VS_ERR_INTR && err != VS_ERR_NOMEM) {
+		d->damaged++;
+		printf("log/%s: %s\n", name, vs_err_text(err));
+		err = VS_OK;
+	}
+	return err;
+}
+
+/* --- the tree --- */
+
+static enum vs_err dump_page(struct dump *d, uint64_t id)
+{
+	uint8_t *p = calloc(1, TREE_PAGE);
+	struct env_file *f = NULL;
+	size_t got = 0;
+	enum vs_err err = p ? d->ops->open(d->env, "tree", ENV_READ, &f) : VS_ERR_NOMEM;
+
+	if (!err)
+		err = d->ops->pread(f, p, TREE_PAGE, id * TREE_PAGE, &got);
+	if (!err && (got != TREE_PAGE || tpage_verify(p, id))) {
+		d->damaged++;
+		printf("page %" PRIu64 ": no leaf or branch\n", id);
+	} else if (!err) {
+		printf("page %" PRIu64 ": level %" PRIu32 ", of generation %" PRIu64 ", %" PRIu32
+		       " entries, sum %016" PRIx64 "\n",
+		       id, tpage_level(p), tpage_birth(p), tpage_count(p), tpage_sum(p));
+		for (uint32_t i = 0; i < tpage_count(p); i++) {
+			printf("  ");
+			print_key(tpage_key(p, i));
+			if (tpage_level(p))
+				printf("  -> page %" PRIu64 " sum %016" PRIx64 "\n",
+				       tpage_child(p, i).page, tpage_child(p, i).sum);
+			else
+				printf("  (%zu bytes)\n", tpage_value(p, i).len);
+		}
+	}
+	if (f)
+		d->ops->close(f);
+	free(p);
+	return err;
+}
+
+struct levels {
+	uint64_t pages[256], bad;
+};
+
+/* Count the pages below ref; each reference's sum vouches for its page. */
+static enum vs_err count_pages(struct dump *d, struct env_file *f, struct tree_ref ref,
+			       uint32_t level, struct levels *l)
+{
+	uint8_t *p = malloc(TREE_PAGE);
+	size_t got = 0;
+	enum vs_err err = p ? VS_OK : VS_ERR_NOMEM;
+
+	if (!err &&
+	    (d->ops->pread(f, p, TREE_PAGE, ref.page * TREE_PAGE, &got) || got != TREE_PAGE ||
+	     tpage_sum(p) != ref.sum || tpage_verify(p, ref.page) || tpage_level(p) != level)) {
+		l->bad++;
+		printf("tree: page %" PRIu64 " of level %" PRIu32 " is damaged\n", ref.page, level);
+		free(p);
+		return VS_OK;
+	}
+	if (!err)
+		l->pages[level & 255]++;
+	for (uint32_t i = 0; !err && level && i < tpage_count(p); i++)
+		err = atomic_load(d->stop) ? VS_ERR_INTR
+					   : count_pages(d, f, tpage_child(p, i), level - 1, l);
+	free(p);
+	return err;
+}
+
+static enum vs_err dump_tree(struct dump *d, const struct superblock *sb)
+{
+	struct levels l = {.bad = 0};
+	struct env_file *f;
+	enum vs_err err = d->ops->open(d->env, "tree", ENV_READ, &f);
+
+	if (err) {
+		d->damaged++;
+		printf("tree: %s\n", vs_err_text(err));
+		return VS_OK;
+	}
+	if (sb->generation && sb->tree.height)
+		err = count_pages(d, f, sb->tree.root, sb->tree.height - 1, &l);
+	for (uint32_t i = sb->generation ? sb->tree.height : 0; i-- > 0;)
+		printf("tree: level %" PRIu32 ": %" PRIu64 " pages\n", i, l.pages[i & 255]);
+	d->damaged += l.bad;
+	d->ops->close(f);
+	return err;
+}
+
+/* --- */
+
+static enum vs_err dump_all(struct dump *d)
+{
+	struct superblock sb;
+	enum vs_err err = dump_supers(d, &sb);
+
+	if (!err)
+		err = d->ops->list(d->env, "log", each_file, d);
+	if (err == VS_ERR_NOENT) {
+		d->damaged++;
+		printf("log: missing\n");
+		err = VS_OK;
+	}
+	return err ? err : dump_tree(d, &sb);
+}
+
+static enum vs_err choose(struct dump *d, int argc, char **argv)
+{
+	uint64_t page;
+
+	if (argc < 2)
+		return dump_all(d);
+	if (argc == 3 && !strcmp(argv[1], "segment"))
+		return dump_segment(d, argv[2], true);
+	if (argc == 3 && !strcmp(argv[1], "page") && admin_digits(argv[2], UINT32_MAX, &page))
+		return dump_page(d, page);
+	return VS_ERR_CONFIG;
+}
+
+enum admin_exit admin_dump(struct admin_client *c, int argc, char **argv)
+{
+	struct dump d = {.stop = c->stop};
+	const char *dir;
+	enum admin_exit rc;
+	enum vs_err err;
+
+	if (admin_usage(c, &argc, &argv, NULL, 0, 3, USAGE, &rc))
+		return rc;
+	dir = argc ? argv[0] : c->path;
+	err = env_posix_open(dir, false, &d.env);
+	if (!err) {
+		d.ops = d.env->ops;
+		err = choose(&d, argc, argv);
+		env_posix_close(d.env);
+	}
+	if (err == VS_ERR_CONFIG) {
+		fputs("usage: veristore-admin " USAGE "\n", stderr);
+		return ADMIN_USAGE;
+	}
+	if (err)
+		admin_say("%s: %s", dir, vs_err_text(err));
+	if (atomic_load(c->stop))
+		return ADMIN_INTERRUPTED;
+	return err == VS_ERR_NOENT ? ADMIN_NOT_FOUND : err || d.damaged ? ADMIN_FAILED : ADMIN_OK;
+}

@@ -1,0 +1,355 @@
+/* veristore-admin fsck and repair: a store that no daemon holds, looked at,
+ * mended, salvaged. */
+#include "engine/base/env_overlay.h"
+#include "engine/base/env_posix.h"
+#include "engine/object/object_names.h"
+#include "engine/repair/object_check.h"
+#include "engine/repair/salvage.h"
+#include "engine/snapshot/snapshot.h"
+#include "engine/store/store_count.h"
+#include "tools/admin/admin_options.h"
+#include "tools/admin/progress_bar.h"
+#include "tools/common/human.h"
+
+#include <errno.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#define FSCK_USAGE                                                               \
+	"fsck [DATA_DIR]            check a store that no daemon has open\n"     \
+	"  fsck --repair [DATA_DIR]   and mend what can be mended; the report\n" \
+	"                             is kept in DATA_DIR/veristore.fsck"
+#define REPAIR_USAGE                                                              \
+	"repair DATA_DIR NEW_DIR   save what verifies of a damaged store into a " \
+	"new\n"                                                                   \
+	"                            one; the report is kept in "                 \
+	"NEW_DIR/veristore.fsck"
+#define REPORT "veristore.fsck"
+#define LOST_MAX 65536u
+
+struct work {
+	const struct admin_client *c;
+	const char *dir;
+	FILE *report; /* NULL: none is kept */
+	struct bar bar;
+	uint64_t findings;
+	struct object_chunk *lost;
+	uint32_t losts;
+};
+
+static void say(void *arg, const char *text)
+{
+	struct work *w = arg;
+
+	w->findings++;
+	bar_fini(&w->bar);
+	printf("%s\n", text);
+	if (w->report)
+		fprintf(w->report, "%s\n", text);
+}
+
+static void say_path(void *arg, const char *path)
+{
+	char text[4200];
+
+	snprintf(text, sizeof text, "damaged file: %s", path);
+	say(arg, text);
+}
+
+static bool step(void *arg, uint64_t done, uint64_t total)
+{
+	struct work *w = arg;
+
+	bar_update(&w->bar, done, total);
+	return !atomic_load(w->c->stop);
+}
+
+static enum admin_exit failed(const char *dir, enum vs_err err)
+{
+	if (err == VS_ERR_INTR) {
+		admin_say("interrupted");
+		return ADMIN_INTERRUPTED;
+	}
+	if (err == VS_ERR_LOCKED) {
+		admin_say("%s is in use; unmount it first", dir);
+		return ADMIN_UNREACHABLE;
+	}
+	admin_say("%s: %s", dir, vs_err_text(err));
+	return err == VS_ERR_NOENT ? ADMIN_NOT_FOUND : ADMIN_FAILED;
+}
+
+/* The report of a repair is kept beside what it is about. */
+static enum admin_exit open_report(struct work *w)
+{
+	char name[4096 + 32];
+
+	snprintf(name, sizeof name, "%s/" REPORT, w->dir);
+	w->report = fopen(name, "we");
+	if (w->report)
+		return ADMIN_OK;
+	admin_say("%s: cannot be written: %s", name, strerror(errno));
+	return ADMIN_FAILED;
+}
+
+static enum admin_exit close_report(struct work *w, enum admin_exit rc)
+{
+	if (w->report && (fflush(w->report) || fsync(fileno(w->report)) < 0) && !rc) {
+		admin_say("%s/" REPORT ": cannot be written: %s", w->dir, strerror(errno));
+		rc = ADMIN_FAILED;
+	}
+	if (w->report)
+		fclose(w->report);
+	return rc;
+}
+
+/* --- which files are damaged --- */
+
+static void note_loss(void *arg, const struct store_chunk *c, enum vs_err err)
+{
+	struct work *w = arg;
+
+	(void)err;
+	if (w->losts < LOST_MAX)
+		w->lost[w->losts++] = (struct object_chunk){c->index, c->data_off};
+}
+
+/* Read all data once more to learn which pieces are damaged, and whose they
+ * are. */
+static enum vs_err name_damaged(struct work *w, struct store *s)
+{
+	const struct snapshot_config config = {.lost = note_loss, .arg = w};
+	uint8_t *buf = malloc(1u << 20);
+	struct store_pin *pin;
+	struct snapshot *x;
+	size_t got = 1u << 20;
+	enum vs_err err;
+
+	w->lost = malloc(LOST_MAX * sizeof *w->lost);
+	err = w->lost && buf ? store_pin(s, true, &pin) : VS_ERR_NOMEM;
+	if (!err) {
+		err = snapshot_open(s, pin, &config, &x);
+		while (!err && got == 1u << 20)
+			err = atomic_load(w->c->stop) ? VS_ERR_INTR
+						      : snapshot_read(x, buf, 1u << 20, &got);
+		if (!err)
+			err = object_names(s, pin, w->lost, w->losts, say_path, w);
+		snapshot_close(x);
+		store_unpin(s, pin);
+	}
+	free(w->lost);
+	free(buf);
+	return err;
+}
+
+/* --- fsck --- */
+
+static enum vs_err check_disk(struct work *w, struct store *s)
+{
+	const struct store_progress p = {step, w};
+	struct store_scrub_result r;
+	char text[256];
+	enum vs_err err;
+
+	bar_init(&w->bar, "fsck");
+	w->bar.bytes = true;
+	err = store_scrub(s, &p, &r);
+	bar_fini(&w->bar);
+	if (err || !r.errors)
+		return err;
+	snprintf(text, sizeof text, "%" PRIu64 " damaged pieces on disk; the first: %s", r.errors,
+		 r.first_error);
+	say(w, text);
+	/* damaged pages are no reason to stop: object_check says what it cannot read
+	 */
+	err = name_damaged(w, s);
+	return vs_err_class(err) == VS_CLASS_DAMAGE ? VS_OK : err;
+}
+
+static enum vs_err check(struct work *w, struct store *s, bool mend, struct object_check_result *r)
+{
+	const struct store_progress p = {step, w};
+	const struct object_check_config config = {.mend = mend,
+						   .say = say,
+						   .arg = w,
+						   .progress = &p};
+	enum vs_err err;
+
+	bar_init(&w->bar, "fsck");
+	err = object_check(s, &config, r);
+	if (!err)
+		err = store_count(s, say, w);
+	bar_fini(&w->bar);
+	return err;
+}
+
+static enum admin_exit summary(const struct work *w, const struct object_check_result *r, bool mend)
+{
+	char a[HUMAN_MAX], b[HUMAN_MAX];
+	uint64_t mended = r->errors - (r->left < r->errors ? r->left : r->errors);
+
+	if (!w->findings) {
+		printf("%s: clean: %s objects, %s chunks\n", w->dir, human_count(r->objects, a),
+		       human_count(r->chunks, b));
+		return ADMIN_OK;
+	}
+	if (mend && mended)
+		printf("%s: %" PRIu64 " things were mended\n", w->dir, mended);
+	if (mend && mended == w->findings)
+		return ADMIN_OK;
+	admin_say("%s: %" PRIu64 " things are wrong%s", w->dir, w->findings - mended,
+		  mend ? "; see " REPORT " in it"
+		       : "; veristore-admin fsck --repair mends what can be mended");
+	return ADMIN_FAILED;
+}
+
+static enum admin_exit fsck_store(struct work *w, struct env *env, bool mend)
+{
+	const struct store_config config = {.env = env};
+	struct object_check_result r = {.errors = 0};
+	struct store_report report;
+	struct store *s;
+	enum vs_err err = store_open(&config, &report, &s), closed;
+
+	if (err && report.text[0] && err != VS_ERR_LOCKED) {
+		admin_say("%s: %s", w->dir, report.text);
+		return ADMIN_FAILED;
+	}
+	if (err)
+		return failed(w->dir, err);
+	if (report.log.torn_tail)
+		printf("the end of the log was not written whole: normal after a power "
+		       "loss\n");
+	err = check_disk(w, s);
+	if (!err)
+		err = check(w, s, mend, &r);
+	closed = store_close(s);
+	err = err ? err : closed;
+	if (vs_err_class(err) == VS_CLASS_DAMAGE) {
+		admin_say("%s: %s; veristore-admin repair saves what verifies into a new store",
+			  w->dir, vs_err_text(err));
+		return ADMIN_FAILED;
+	}
+	return err ? failed(w->dir, err) : summary(w, &r, mend);
+}
+
+enum admin_exit admin_fsck(struct admin_client *c, int argc, char **argv)
+{
+	bool mend = false;
+	const struct admin_option own[] = {{"repair", &mend, NULL}, {NULL, NULL, NULL}};
+	struct work w = {.c = c};
+	struct env *env, *overlay = NULL;
+	enum admin_exit rc;
+	enum vs_err err;
+
+	if (admin_usage(c, &argc, &argv, own, 0, 1, FSCK_USAGE, &rc))
+		return rc;
+	w.dir = argc ? argv[0] : c->path;
+	err = env_posix_open(w.dir, false, &env);
+	if (err)
+		return failed(w.dir, err);
+	if (!mend)
+		err = env_overlay_open(env, &overlay);
+	if (!err && mend)
+		rc = open_report(&w);
+	else
+		rc = err ? failed(w.dir, err) : ADMIN_OK;
+	if (!rc)
+		rc = close_report(&w, fsck_store(&w, mend ? env : overlay, mend));
+	env_overlay_close(overlay);
+	env_posix_close(env);
+	return rc;
+}
+
+/* --- repair --- */
+
+/* The new store is sound by itself; make its files fit together, too. */
+static enum vs_err mend_new(struct work *w, struct env *env)
+{
+	const struct store_config config = {.env = env};
+	struct object_check_result r;
+	struct store_report report;
+	struct store *s;
+	enum vs_err err = store_open(&config, &report, &s), closed;
+
+	if (err)
+		return err;
+	err = object_sweep_sessions(s, 0);
+	if (!err)
+		err = check(w, s, true, &r);
+	if (!err)
+		err = name_damaged(w, s);
+	closed = store_close(s);
+	return err ? err : closed;
+}
+
+static enum vs_err salvage_into(struct work *w, struct env *from, struct env *to,
+				struct salvage_result *r)
+{
+	const struct store_progress p = {step, w};
+	const struct salvage_config config = {
+		.from = from, .to = to, .say = say, .arg = w, .progress = &p};
+	enum vs_err err = from->ops->lock(from, "lock");
+
+	bar_init(&w->bar, "repair");
+	w->bar.bytes = true;
+	if (!err)
+		err = salvage(&config, r);
+	bar_fini(&w->bar);
+	return err ? err : mend_new(w, to);
+}
+
+static enum admin_exit repaired(const struct work *w, const char *from,
+				const struct salvage_result *r, enum vs_err err)
+{
+	char size[HUMAN_MAX];
+
+	if (err == VS_ERR_CORRUPT_SUPER) {
+		admin_say("%s: nothing in it says what belongs where; nothing can be saved", from);
+		return ADMIN_FAILED;
+	}
+	if (err == VS_ERR_EXIST) {
+		admin_say("%s holds a store already; name a new directory", w->dir);
+		return ADMIN_FAILED;
+	}
+	if (err)
+		return failed(err == VS_ERR_LOCKED ? from : w->dir, err);
+	printf("%s: the state as of index %" PRIu64 ", %s of data; %" PRIu64 " pages and %" PRIu64
+	       " pieces of data were damaged\n",
+	       w->dir, r->index, human_bytes(r->bytes, size), r->lost_pages, r->lost_chunks);
+	if (!w->findings)
+		return ADMIN_OK;
+	admin_say("what could not be saved is in %s/" REPORT, w->dir);
+	return ADMIN_FAILED;
+}
+
+enum admin_exit admin_repair(struct admin_client *c, int argc, char **argv)
+{
+	struct salvage_result r = {.index = 0};
+	struct env *from = NULL, *overlay = NULL, *to = NULL;
+	struct work w = {.c = c};
+	enum admin_exit rc;
+	enum vs_err err;
+
+	if (admin_usage(c, &argc, &argv, NULL, 2, 2, REPAIR_USAGE, &rc))
+		return rc;
+	w.dir = argv[1];
+	err = env_posix_open(argv[0], false, &from);
+	if (err)
+		return failed(argv[0], err);
+	err = env_overlay_open(from, &overlay);
+	if (!err)
+		err = env_posix_open(argv[1], true, &to);
+	rc = err ? failed(argv[1], err) : open_report(&w);
+	if (!rc) {
+		err = salvage_into(&w, overlay, to, &r);
+		rc = close_report(&w, repaired(&w, argv[0], &r, err));
+	}
+	if (to)
+		env_posix_close(to);
+	env_overlay_close(overlay);
+	env_posix_close(from);
+	return rc;
+}

@@ -1,0 +1,119 @@
+#include "tools/admin/admin_options.h"
+
+#include "engine/base/assert.h"
+
+#include <getopt.h>
+#include <stdio.h>
+#include <string.h>
+
+#define TIMEOUT_S_MAX 3600u
+#define OWN 256 /* getopt's value of the first own option */
+
+static const struct option common[] = {{"store", required_argument, NULL, 's'},
+				       {"json", no_argument, NULL, 'j'},
+				       {"timeout", required_argument, NULL, 't'},
+				       {"help", no_argument, NULL, 'h'},
+				       {"version", no_argument, NULL, 'V'}};
+#define COMMON (sizeof common / sizeof *common)
+
+bool admin_digits(const char *text, uint64_t max, uint64_t *out)
+{
+	uint64_t v = 0;
+	const char *p;
+
+	for (p = text; *p >= '0' && *p <= '9'; p++) {
+		unsigned digit = (unsigned)(*p - '0');
+
+		if (v > (max - digit) / 10)
+			return false;
+		v = v * 10 + digit;
+	}
+	if (*p || p == text)
+		return false;
+	*out = v;
+	return true;
+}
+
+static bool wrong(const char *what, const char *arg)
+{
+	fprintf(stderr, "veristore-admin: %s%s; see veristore-admin --help\n", what, arg);
+	return false;
+}
+
+static bool take_common(struct admin_client *c, int o)
+{
+	uint64_t s = 0;
+
+	switch (o) {
+	case 's':
+		c->path = optarg;
+		return *c->path || wrong("-s needs a path", "");
+	case 'j':
+		c->json = true;
+		return true;
+	case 't':
+		if (!admin_digits(optarg, TIMEOUT_S_MAX, &s) || !s)
+			return wrong("--timeout wants seconds from 1 to 3600, not ", optarg);
+		c->timeout_ms = (uint32_t)s * 1000;
+		return true;
+	case 'h':
+		c->help = true;
+		return true;
+	case 'V':
+		c->version = true;
+		return true;
+	default: /* getopt has said it */
+		return false;
+	}
+}
+
+int admin_options(struct admin_client *c, int argc, char **argv, const struct admin_option *own,
+		  bool ordered)
+{
+	struct option all[COMMON + ADMIN_OPTIONS_MAX + 1];
+	int n = 0, o;
+
+	memset(all, 0, sizeof all);
+	memcpy(all, common, sizeof common);
+	for (; own && own[n].name; n++) {
+		vs_assert(n < (int)ADMIN_OPTIONS_MAX);
+		all[COMMON + (size_t)n] =
+			(struct option){own[n].name, own[n].text ? required_argument : no_argument,
+					NULL, OWN + n};
+	}
+	optind = 0; /* GNU getopt: begin anew */
+	while ((o = getopt_long(argc, argv, ordered ? "+s:hV" : "s:hV", all, NULL)) != -1) {
+		if (o >= OWN && own && own[o - OWN].text)
+			*own[o - OWN].text = optarg;
+		else if (o >= OWN && own)
+			*own[o - OWN].flag = true;
+		else if (!take_common(c, o))
+			return -1;
+	}
+	return argc - optind;
+}
+
+bool admin_usage(struct admin_client *c, int *argc, char ***argv, const struct admin_option *own,
+		 int min, int max, const char *usage, enum admin_exit *rc)
+{
+	int words = admin_options(c, *argc, *argv, own, false);
+
+	*rc = ADMIN_USAGE;
+	if (words < 0)
+		return true;
+	*argv += *argc - words;
+	*argc = words;
+	if (c->help) {
+		printf("usage: veristore-admin [-s PATH] %s\n", usage);
+		*rc = ADMIN_OK;
+		return true;
+	}
+	if (words > max)
+		fprintf(stderr, "veristore-admin: too many arguments: %s\n", (*argv)[max]);
+	else if (words < min)
+		fputs("veristore-admin: something is missing\n", stderr);
+	else
+		return false;
+	fprintf(stderr, "usage: veristore-admin [-s PATH] %s\n", usage);
+	return true;
+}

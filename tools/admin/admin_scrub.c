@@ -1,0 +1,59 @@
+/* veristore-admin scrub: verify everything that is stored. */
+#include "tools/admin/admin_client.h"
+#include "tools/admin/admin_cluster.h"
+#include "tools/common/human.h"
+#include "tools/common/json.h"
+
+#include <inttypes.h>
+#include <string.h>
+
+/* The other nodes, when there are; returns how many errors they found. */
+static uint64_t others(const struct admin_frame *f, bool print)
+{
+	static struct admin_field ids;
+	uint64_t sum = 0;
+	char *at, *id;
+
+	(void)admin_text(f, "node_ids", &ids);
+	for (id = strtok_r(ids.text, " ", &at); id; id = strtok_r(NULL, " ", &at)) {
+		uint64_t errors = admin_cluster_number(f, id, "scrub_errors");
+		struct admin_field did;
+		bool done = !strcmp(admin_cluster_text(f, id, "scrub", &did), "done");
+
+		sum += done ? errors : 0;
+		if (print && done)
+			printf("node %s: %" PRIu64 " errors, %" PRIu64
+			       " replaced from another node\n",
+			       id, errors, admin_cluster_number(f, id, "scrub_mended"));
+		else if (print)
+			printf("node %s: not verified: it is not heard of\n", id);
+	}
+	return sum;
+}
+
+enum admin_exit admin_scrub(struct admin_client *c, int argc, char **argv)
+{
+	struct admin_field first;
+	struct admin_frame f;
+	char t[HUMAN_MAX];
+	enum admin_exit rc = admin_plain(c, argc, argv, &f);
+	uint64_t errors;
+
+	if (rc)
+		return rc;
+	errors = admin_number(&f, "scrub_errors");
+	if (c->json) {
+		errors += others(&f, false);
+		json_fields(stdout, bytes_of(f.buf, f.len));
+	} else {
+		printf("%s: %" PRIu64 " pages, %" PRIu64 " records, %" PRIu64 " chunks, %s read, ",
+		       errors ? "DAMAGED" : "clean", admin_number(&f, "scrub_pages"),
+		       admin_number(&f, "scrub_records"), admin_number(&f, "scrub_chunks"),
+		       human_bytes(admin_number(&f, "scrub_bytes"), t));
+		printf("%" PRIu64 " errors\n", errors);
+		if (*admin_text(&f, "scrub_first_error", &first))
+			printf("the first: %s\n", first.text);
+		errors += others(&f, true);
+	}
+	return errors ? ADMIN_FAILED : ADMIN_OK;
+}

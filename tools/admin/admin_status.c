@@ -1,0 +1,209 @@
+/*
+ * veristore-admin status: a page a person can read, or JSON; and health: one
+ * line and an exit status for scripts.
+ */
+#include "tools/admin/admin_cluster.h"
+#include "tools/admin/admin_options.h"
+#include "tools/common/human.h"
+#include "tools/common/json.h"
+
+#include <inttypes.h>
+#include <string.h>
+#include <unistd.h>
+
+#define WATCH_S 2u
+
+static void print_state(const struct admin_frame *f)
+{
+	struct admin_field a, b;
+
+	printf("%s", admin_text(f, "state", &a));
+	printf("  %s on %s\n", admin_text(f, "data_dir", &a), admin_text(f, "mountpoint", &b));
+	if (*admin_text(f, "reason", &a))
+		printf("  because  %s\n", a.text);
+	if (*admin_text(f, "advice", &a))
+		printf("  to do    %s\n", a.text);
+}
+
+static void print_node(const struct admin_frame *f)
+{
+	uint64_t last = admin_number(f, "last_index"), applied = admin_number(f, "applied_index");
+	struct admin_field a;
+	char t[HUMAN_MAX];
+
+	printf("\n  daemon       version %s, ", admin_text(f, "version", &a));
+	printf("process %" PRIu64 ", up %s, ", admin_number(f, "pid"),
+	       human_seconds(admin_number(f, "uptime_s"), t));
+	printf("durability %s\n", admin_text(f, "durability", &a));
+	printf("  role         %s, term %" PRIu64 "\n", admin_text(f, "role", &a),
+	       admin_number(f, "term"));
+	printf("  indexes      last %" PRIu64 ", committed %" PRIu64 ", applied %" PRIu64
+	       " (%" PRIu64 " behind)\n",
+	       last, admin_number(f, "committed_index"), applied,
+	       last > applied ? last - applied : 0);
+	printf("  checkpoints  %" PRIu64 ", the last at index %" PRIu64 " took %s\n",
+	       admin_number(f, "checkpoints"), admin_number(f, "checkpoint_index"),
+	       human_ns(admin_number(f, "last_checkpoint_ns"), t));
+}
+
+static void print_disk(const struct admin_frame *f)
+{
+	char a[HUMAN_MAX], b[HUMAN_MAX];
+
+	printf("  fsync        p50 %s", human_ns(admin_number(f, "fsync_p50_us") * 1000, a));
+	printf(", p99 %s", human_ns(admin_number(f, "fsync_p99_us") * 1000, a));
+	printf(", max %s; ", human_ns(admin_number(f, "fsync_max_us") * 1000, a));
+	printf("%.1f records each in the mean\n",
+	       (double)admin_number(f, "fsync_batch_mean") / 1000);
+	printf("  log          %s in %" PRIu64 " segments, %" PRIu64 " more free\n",
+	       human_bytes(admin_number(f, "log_bytes"), a), admin_number(f, "log_segments"),
+	       admin_number(f, "free_segments"));
+	printf("  data         %s live, %s garbage", human_bytes(admin_number(f, "live_bytes"), a),
+	       human_bytes(admin_number(f, "garbage_bytes"), b));
+	if (admin_number(f, "garbage_contents"))
+		printf(", %" PRIu64 " contents to be collected",
+		       admin_number(f, "garbage_contents"));
+	printf("\n  space        %s used, %s free", human_bytes(admin_number(f, "used_bytes"), a),
+	       human_bytes(admin_number(f, "free_bytes"), b));
+	if (admin_number(f, "runway_s"))
+		printf("; %s more each hour: full in %s",
+		       human_bytes(admin_number(f, "growth_bytes_per_hour"), a),
+		       human_seconds(admin_number(f, "runway_s"), b));
+	putchar('\n');
+}
+
+static void print_memory(const struct admin_frame *f)
+{
+	char a[HUMAN_MAX], b[HUMAN_MAX];
+
+	printf("  inodes       %s, %" PRIu64 " open files\n",
+	       human_count(admin_number(f, "inodes"), a), admin_number(f, "open_files"));
+	printf("  cache        %s of %s, ", human_bytes(admin_number(f, "cache_bytes"), a),
+	       human_bytes(admin_number(f, "cache_limit_bytes"), b));
+	printf("%.1f %% hits\n", (double)admin_number(f, "cache_hit_percent") / 1000);
+	printf("  dirty        %s of %s\n", human_bytes(admin_number(f, "dirty_bytes"), a),
+	       human_bytes(admin_number(f, "dirty_limit_bytes"), b));
+}
+
+static void print_scrub(const struct admin_frame *f)
+{
+	struct admin_field a;
+	char t[HUMAN_MAX];
+
+	printf("  last scrub   %s", human_time(admin_number(f, "scrub_finished_s"), t));
+	if (admin_number(f, "scrub_finished_s"))
+		printf(", %s read, %" PRIu64 " errors",
+		       human_bytes(admin_number(f, "scrub_bytes"), t),
+		       admin_number(f, "scrub_errors"));
+	if (*admin_text(f, "scrub_first_error", &a))
+		printf("; the first: %s", a.text);
+	putchar('\n');
+}
+
+static void print_slowest(const struct admin_frame *f)
+{
+	for (int i = 1; i <= 3; i++) {
+		struct admin_field a;
+		char name[32], t[HUMAN_MAX], ago[HUMAN_MAX];
+
+		snprintf(name, sizeof name, "slow%d_operation", i);
+		if (!*admin_text(f, name, &a))
+			return;
+		snprintf(name, sizeof name, "slow%d_ns", i);
+		printf("  %-12s %s %s", i == 1 ? "slowest" : "", a.text,
+		       human_ns(admin_number(f, name), t));
+		snprintf(name, sizeof name, "slow%d_inode", i);
+		printf(", inode %" PRIu64, admin_number(f, name));
+		snprintf(name, sizeof name, "slow%d_ago_s", i);
+		printf(", %s ago\n", human_seconds(admin_number(f, name), ago));
+	}
+}
+
+/* The state is also known when there is nobody to ask; the reason is on stderr. */
+static void print_unavailable(const struct admin_client *c)
+{
+	if (c->json)
+		puts("{\n  \"state\": \"unavailable\",\n  \"attention\": 1\n}");
+	else
+		printf("unavailable  %s\n", c->path);
+}
+
+static enum admin_exit once(struct admin_client *c)
+{
+	struct admin_request r;
+	struct admin_frame f;
+	enum admin_exit rc;
+
+	admin_request_init(&r, "status", false);
+	rc = admin_call(c, &r, &f);
+	if (rc == ADMIN_UNREACHABLE)
+		print_unavailable(c);
+	if (rc)
+		return rc;
+	if (c->json) {
+		json_fields(stdout, bytes_of(f.buf, f.len));
+	} else {
+		print_state(&f);
+		admin_cluster_print(&f);
+		print_node(&f);
+		print_disk(&f);
+		print_memory(&f);
+		print_scrub(&f);
+		print_slowest(&f);
+	}
+	return admin_number(&f, "attention") ? ADMIN_FAILED : ADMIN_OK;
+}
+
+bool admin_pause(const struct admin_client *c, unsigned seconds)
+{
+	/* short sleeps: a signal may come between the look at stop and the sleep */
+	for (unsigned i = 0; i < seconds * 10 && !atomic_load(c->stop); i++)
+		usleep(100000);
+	return !atomic_load(c->stop);
+}
+
+enum admin_exit admin_status(struct admin_client *c, int argc, char **argv)
+{
+	bool watch = false;
+	const struct admin_option own[] = {{"watch", &watch, NULL}, {NULL, NULL, NULL}};
+	enum admin_exit rc;
+
+	if (admin_usage(c, &argc, &argv, own, 0, 0, "status [--watch] [--json]", &rc))
+		return rc;
+	if (!watch)
+		return once(c);
+	do {
+		if (isatty(STDOUT_FILENO))
+			fputs("\033[H\033[2J", stdout);
+		rc = once(c);
+		/* a reader that went away ends it */
+	} while (!fflush(stdout) && rc != ADMIN_INTERRUPTED && admin_pause(c, WATCH_S));
+	return ADMIN_OK;
+}
+
+enum admin_exit admin_health(struct admin_client *c, int argc, char **argv)
+{
+	struct admin_field state, reason;
+	struct admin_request r;
+	struct admin_frame f;
+	enum admin_exit rc;
+
+	if (admin_usage(c, &argc, &argv, NULL, 0, 0, "health [--json]", &rc))
+		return rc;
+	admin_request_init(&r, "status", false);
+	rc = admin_call(c, &r, &f);
+	if (rc == ADMIN_UNREACHABLE)
+		print_unavailable(c);
+	if (rc)
+		return rc;
+	admin_text(&f, "state", &state);
+	admin_text(&f, "reason", &reason);
+	if (c->json) {
+		printf("{\"state\": \"%s\", \"reason\": ", state.text);
+		json_text(stdout, reason.text);
+		printf(", \"attention\": %" PRIu64 "}\n", admin_number(&f, "attention"));
+	} else {
+		printf("%s%s%s\n", state.text, *reason.text ? ": " : "", reason.text);
+	}
+	return admin_number(&f, "attention") ? ADMIN_FAILED : ADMIN_OK;
+}

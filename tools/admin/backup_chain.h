@@ -1,0 +1,32 @@
+/*
+ * backup_chain: a complete backup and those that build on it, read as one.
+ *
+ * Each holds its chunks in ascending order, and what a later one takes from an
+ * earlier one is asked for in that order, too: every file is read once, from
+ * front to back.
+ *
+ * Thread rule: one thread.
+ */
+#ifndef VS_TOOLS_BACKUP_CHAIN_H
+#define VS_TOOLS_BACKUP_CHAIN_H
+
+#include "tools/admin/zfile.h"
+
+#define BACKUP_CHAIN_MAX 64
+
+struct backup_chain;
+
+/*
+ * Open names[0..count), in any order.  An error is said in why (cap bytes), with
+ * the file concerned.  VS_ERR_INVAL: they do not belong together; those of
+ * zreader_open.
+ */
+enum vs_err VS_MUST_USE backup_chain_open(char *const *names, int count, char *why, size_t cap,
+					  struct backup_chain **out);
+void backup_chain_close(struct backup_chain *c);
+/* The last one: what is restored. */
+struct zreader *backup_chain_last(struct backup_chain *c);
+/* For snapshot_import_config.base; arg is the chain. */
+enum vs_err backup_chain_chunk(void *arg, const struct store_chunk *want, void *buf);
+
+#endif

@@ -1,0 +1,132 @@
+/*
+ * veristore-admin: asks a running daemon.  One file per command
+ * (admin_<command>.c); what the commands do is in the daemon
+ * (admin_commands.c).
+ */
+#include "tools/admin/admin_cluster.h"
+#include "tools/admin/admin_options.h"
+#include "tools/common/version.h"
+
+#include <signal.h>
+#include <stdio.h>
+#include <string.h>
+
+/* One line a command; the name is also what --help and the man page list. */
+static const struct command {
+	const char *name;
+	enum admin_exit (*run)(struct admin_client *c, int argc, char **argv);
+	const char *help;
+} commands[] = {
+	{"status", admin_status, "state in one word, and the figures"},
+	{"health", admin_health,
+	 "the state in one line, for scripts: exit status 0 when all is well"},
+	{"top", admin_top, "operations a second and their latency by kind, live"},
+	{"metrics", admin_metrics, "all figures in the text format of Prometheus"},
+	{"snapshot", admin_snapshot, "take a checkpoint now and free what the log no longer needs"},
+	{"gc", admin_gc, "collect garbage and clean segments"},
+	{"scrub", admin_scrub, "verify everything that is stored"},
+	{"kv", admin_kv, "key-value shell: PUT, GET, DEL, SCAN, BENCH, ..."},
+	{"object", admin_object,
+	 "put, get, head, delete or list objects: the files, without a mount"},
+	{"bucket", admin_bucket, "create, delete or list buckets: the directories"},
+	{"backup", admin_backup, "write everything to a file, while the daemon works on"},
+	{"restore", admin_restore, "make a new store from a backup"},
+	{"member", admin_member, "nodes of the cluster: list, add, promote, remove"},
+	{"transfer-leader", admin_transfer_leader, "let another node lead the cluster"},
+	{"rebuild", admin_rebuild, "take a new copy of everything from the other nodes"},
+	{"wait", admin_wait, "until this node has applied an index"},
+	{"fsck", admin_fsck, "check a store that no daemon has open"},
+	{"repair", admin_repair, "save what verifies of a damaged store into a new one"},
+	{"dump", admin_dump, "list what stands in the files of a store"},
+};
+
+#define COMMANDS (sizeof commands / sizeof *commands)
+
+static atomic_int stop;
+
+static void on_signal(int sig)
+{
+	(void)sig;
+	atomic_store(&stop, 1);
+}
+
+static void print_help(void)
+{
+	puts("usage: veristore-admin [-s PATH] COMMAND [ARGUMENTS] [--json] [--timeout SECONDS]\n"
+	     "\n"
+	     "Ask a running veristore daemon.\n"
+	     "\n"
+	     "commands:");
+	for (size_t i = 0; i < COMMANDS; i++)
+		printf("  %-16s %s\n", commands[i].name, commands[i].help);
+	puts("\n"
+	     "options:\n"
+	     "  -s, --store PATH   data directory, mount point or a path in the mount (default: "
+	     ".)\n"
+	     "  --json             print the answer as one JSON object\n"
+	     "  --timeout SECONDS  give up when the daemon is silent that long (default: 10)\n"
+	     "  -h, --help         print this and exit\n"
+	     "  -V, --version      print the version and exit\n"
+	     "\n"
+	     "exit status: 0 done, 1 wrong usage, 2 the daemon cannot be reached,\n"
+	     "  3 it reported damage or a failure, 4 not found, 130 interrupted");
+}
+
+static enum admin_exit usage(const char *what, const char *arg)
+{
+	fprintf(stderr, "veristore-admin: %s%s; see veristore-admin --help\n", what, arg);
+	return ADMIN_USAGE;
+}
+
+static void catch_signals(void)
+{
+	static const int signals[] = {SIGINT, SIGTERM, SIGHUP};
+	struct sigaction a;
+
+	memset(&a, 0, sizeof a);
+	a.sa_handler = on_signal;
+	a.sa_flags = (int)SA_RESETHAND; /* a second one ends the program at once */
+	sigemptyset(&a.sa_mask);
+	for (size_t i = 0; i < sizeof signals / sizeof *signals; i++)
+		sigaction(signals[i], &a, NULL);
+}
+
+static enum admin_exit perform(struct admin_client *c, int argc, char **argv)
+{
+	enum admin_exit rc, closed;
+
+	for (size_t i = 0; i < COMMANDS; i++) {
+		if (strcmp(commands[i].name, argv[0]) != 0)
+			continue;
+		catch_signals();
+		rc = commands[i].run(c, argc, argv);
+		closed = admin_close(c);
+		rc = rc ? rc : closed;
+		if (fflush(stdout) || ferror(stdout)) {
+			fputs("veristore-admin: the answer cannot be written\n", stderr);
+			rc = rc ? rc : ADMIN_FAILED;
+		}
+		return rc;
+	}
+	return usage("unknown command ", argv[0]);
+}
+
+int main(int argc, char **argv)
+{
+	struct admin_client c = {.path = ".", .timeout_ms = ADMIN_TIMEOUT_MS, .stop = &stop};
+	int words = admin_options(&c, argc, argv, NULL, true);
+
+	if (words < 0)
+		return ADMIN_USAGE;
+	if (c.help) {
+		print_help();
+		return ADMIN_OK;
+	}
+	if (c.version) {
+		puts("veristore-admin " VS_VERSION);
+		return ADMIN_OK;
+	}
+	if (!words)
+		return usage("no command", "");
+	return (int)perform(&c, words, argv + argc - words);
+}

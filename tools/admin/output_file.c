@@ -1,0 +1,84 @@
+#include "tools/admin/output_file.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+enum admin_exit target_cannot(const char *what, const char *name)
+{
+	admin_say("%s: cannot be %s: %s", name, what, strerror(errno));
+	return ADMIN_FAILED;
+}
+
+enum admin_exit target_open(struct target *t, const char *name)
+{
+	struct stat st;
+
+	t->name = name && strcmp(name, "-") != 0 ? name : NULL;
+	t->part[0] = 0;
+	t->fd = STDOUT_FILENO;
+	if (!t->name)
+		return ADMIN_OK;
+	if (stat(t->name, &st) == 0 && !S_ISREG(st.st_mode)) {
+		t->fd = open(t->name, O_WRONLY | O_CLOEXEC);
+	} else if (snprintf(t->part, sizeof t->part, "%s.%d.part", t->name, (int)getpid()) >=
+		   (int)sizeof t->part) {
+		errno = ENAMETOOLONG;
+		t->fd = -1;
+	} else {
+		t->fd = open(t->part, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0666);
+	}
+	return t->fd < 0 ? target_cannot("written", t->name) : ADMIN_OK;
+}
+
+bool target_write(const struct target *t, const void *data, size_t len)
+{
+	const uint8_t *p = data;
+
+	while (len) {
+		ssize_t n = write(t->fd, p, len);
+
+		if (n < 0 && errno == EINTR)
+			continue;
+		if (n <= 0)
+			return false;
+		p += n;
+		len -= (size_t)n;
+	}
+	return true;
+}
+
+/* The name of the file that was renamed survives a power loss, too. */
+static bool sync_dir_of(const char *name)
+{
+	char dir[4096];
+	const char *slash = strrchr(name, '/');
+	int fd, rc;
+
+	snprintf(dir, sizeof dir, "%.*s", slash ? (int)(slash - name) + 1 : 1, slash ? name : ".");
+	fd = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+	if (fd < 0)
+		return false;
+	rc = fsync(fd);
+	close(fd);
+	return rc == 0;
+}
+
+enum admin_exit target_close(struct target *t, enum admin_exit rc, bool durable)
+{
+	if (!t->name)
+		return rc;
+	if (!rc && durable && t->part[0] && fsync(t->fd) < 0)
+		rc = target_cannot("written", t->name);
+	if (close(t->fd) < 0 && !rc)
+		rc = target_cannot("written", t->name);
+	if (t->part[0] && !rc &&
+	    (rename(t->part, t->name) < 0 || (durable && !sync_dir_of(t->name))))
+		rc = target_cannot("written", t->name);
+	if (t->part[0] && rc)
+		unlink(t->part);
+	return rc;
+}

@@ -1,0 +1,30 @@
+/*
+ * output_file: where a command writes what it got: a file that is there as a whole
+ * or not at all, a device or pipe, or standard output.
+ *
+ * Thread rule: one thread per object.
+ */
+#ifndef VS_TOOLS_OUTPUT_FILE_H
+#define VS_TOOLS_OUTPUT_FILE_H
+
+#include "tools/admin/admin_client.h"
+
+struct target {
+	const char *name; /* NULL: standard output */
+	char part[4096];  /* beside it, until it is whole; "": written to as it is */
+	int fd;
+};
+
+/* name "-" or NULL: standard output.  Errors are printed. */
+enum admin_exit target_open(struct target *t, const char *name);
+bool target_write(const struct target *t, const void *p, size_t len);
+/*
+ * The file has it all, durably if asked, or (rc is an error) is as it was
+ * before; returns rc, or the error of this.
+ */
+enum admin_exit target_close(struct target *t, enum admin_exit rc, bool durable);
+
+/* "NAME: cannot be WHAT: why errno says"; ADMIN_FAILED. */
+enum admin_exit target_cannot(const char *what, const char *name);
+
+#endif

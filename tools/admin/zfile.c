@@ -1,0 +1,256 @@
+#include "tools/admin/zfile.h"
+
+#include "engine/base/assert.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdlib.h>
+#include <sys/stat.h>
+#include <unistd.h>
+#include <zstd.h>
+
+#define LEVEL 3
+
+/* --- writing --- */
+
+struct zwriter {
+	ZSTD_CCtx *ctx;
+	uint8_t *buf;
+	size_t cap;
+	int fd;
+};
+
+enum vs_err zwriter_open(int fd, struct zwriter **out)
+{
+	struct zwriter *z = calloc(1, sizeof *z);
+
+	if (!z)
+		return VS_ERR_NOMEM;
+	z->fd = fd;
+	z->cap = ZSTD_CStreamOutSize();
+	z->buf = malloc(z->cap);
+	z->ctx = ZSTD_createCCtx();
+	if (!z->buf || !z->ctx ||
+	    ZSTD_isError(ZSTD_CCtx_setParameter(z->ctx, ZSTD_c_compressionLevel, LEVEL)) ||
+	    ZSTD_isError(ZSTD_CCtx_setParameter(z->ctx, ZSTD_c_checksumFlag, 1))) {
+		zwriter_close(z);
+		return VS_ERR_NOMEM;
+	}
+	*out = z;
+	return VS_OK;
+}
+
+void zwriter_close(struct zwriter *z)
+{
+	if (!z)
+		return;
+	ZSTD_freeCCtx(z->ctx);
+	free(z->buf);
+	free(z);
+}
+
+static enum vs_err write_out(const struct zwriter *z, size_t len)
+{
+	for (size_t done = 0; done < len;) {
+		ssize_t n = write(z->fd, z->buf + done, len - done);
+
+		if (n < 0 && errno == EINTR)
+			continue;
+		if (n <= 0)
+			return errno == ENOSPC ? VS_ERR_NOSPC : VS_ERR_IO_WRITE;
+		done += (size_t)n;
+	}
+	return VS_OK;
+}
+
+static enum vs_err compress(struct zwriter *z, struct bytes data, ZSTD_EndDirective how)
+{
+	ZSTD_inBuffer in = {data.p, data.len, 0};
+	size_t left;
+
+	do {
+		ZSTD_outBuffer out = {z->buf, z->cap, 0};
+		enum vs_err err;
+
+		left = ZSTD_compressStream2(z->ctx, &out, &in, how);
+		if (ZSTD_isError(left))
+			return VS_ERR_NOMEM;
+		err = write_out(z, out.pos);
+		if (err)
+			return err;
+	} while (how == ZSTD_e_end ? left != 0 : in.pos < in.size);
+	return VS_OK;
+}
+
+enum vs_err zwriter_put(struct zwriter *z, struct bytes data)
+{
+	return compress(z, data, ZSTD_e_continue);
+}
+
+enum vs_err zwriter_finish(struct zwriter *z)
+{
+	return compress(z, bytes_of(NULL, 0), ZSTD_e_end);
+}
+
+/* --- reading --- */
+
+struct zreader {
+	int fd;
+	ZSTD_DCtx *ctx;
+	uint8_t *in_buf, *out_buf;
+	size_t in_cap, out_cap;
+	ZSTD_inBuffer in;
+	bool end, middle; /* of the file; within a compressed frame */
+	uint64_t done, total;
+	struct bytes first; /* what was read to find the head: given out again */
+	struct bytes rest;  /* not parsed yet */
+	struct frame_parser parser;
+	struct frame_head head;
+};
+
+static enum vs_err fill(struct zreader *z)
+{
+	ssize_t n = read(z->fd, z->in_buf, z->in_cap);
+
+	/* a pipe may be silent for ever: whoever sent the signal wants it to end */
+	if (n < 0)
+		return errno == EINTR ? VS_ERR_INTR : VS_ERR_IO_READ;
+	z->end = n == 0;
+	z->done += (uint64_t)n;
+	z->in = (ZSTD_inBuffer){z->in_buf, (size_t)n, 0};
+	return VS_OK;
+}
+
+/* At least min bytes, unless it ends. */
+static enum vs_err decompress(struct zreader *z, size_t min, struct bytes *out)
+{
+	ZSTD_outBuffer buf = {z->out_buf, z->out_cap, 0};
+
+	while (buf.pos < min) {
+		size_t more;
+
+		if (z->in.pos == z->in.size) {
+			enum vs_err err = fill(z);
+
+			if (err)
+				return err;
+			if (z->end && z->middle)
+				return VS_ERR_BAD_SNAPSHOT; /* the file was cut */
+			if (z->end)
+				break;
+		}
+		more = ZSTD_decompressStream(z->ctx, &buf, &z->in);
+		if (ZSTD_isError(more))
+			return VS_ERR_BAD_SNAPSHOT;
+		z->middle = more != 0;
+	}
+	*out = bytes_of(z->out_buf, buf.pos);
+	return VS_OK;
+}
+
+enum vs_err zreader_read(struct zreader *z, struct bytes *out)
+{
+	if (!z->first.len)
+		return decompress(z, 1, out);
+	*out = z->first;
+	z->first.len = 0;
+	return VS_OK;
+}
+
+enum vs_err zreader_next(struct zreader *z, struct frame *out)
+{
+	bool whole = false;
+	enum vs_err err = VS_OK;
+
+	z->first.len = 0;
+	while (!err && !whole) {
+		if (!z->rest.len) {
+			err = zreader_read(z, &z->rest);
+			if (!err && !z->rest.len)
+				err = frame_parser_idle(&z->parser) ? VS_ERR_END
+								    : VS_ERR_BAD_SNAPSHOT;
+		}
+		if (!err)
+			err = frame_parse(&z->parser, &z->rest, out, &whole);
+	}
+	return err;
+}
+
+static enum vs_err open_fd(struct zreader *z, const char *name)
+{
+	struct stat st;
+
+	z->fd = strcmp(name, "-") != 0 ? open(name, O_RDONLY | O_CLOEXEC) : dup(STDIN_FILENO);
+	if (z->fd < 0)
+		return errno == ENOENT   ? VS_ERR_NOENT
+		       : errno == EACCES ? VS_ERR_ACCES
+					 : VS_ERR_IO_OPEN;
+	if (!fstat(z->fd, &st) && S_ISREG(st.st_mode))
+		z->total = (uint64_t)st.st_size;
+	return VS_OK;
+}
+
+static enum vs_err read_head(struct zreader *z)
+{
+	struct frame f = {.type = 0};
+	struct bytes first;
+	enum vs_err err = decompress(z, FRAME_HEADER + FRAME_HEAD_LEN, &first);
+
+	z->rest = first;
+	if (!err)
+		err = zreader_next(z, &f);
+	if (err == VS_ERR_END || (!err && f.type != FRAME_HEAD))
+		err = VS_ERR_BAD_SNAPSHOT;
+	if (!err)
+		err = frame_head_decode(f.meta, &z->head);
+	z->first = first;
+	return err;
+}
+
+enum vs_err zreader_open(const char *name, struct zreader **out)
+{
+	struct zreader *z = calloc(1, sizeof *z);
+	enum vs_err err;
+
+	if (!z)
+		return VS_ERR_NOMEM;
+	z->in_cap = ZSTD_DStreamInSize();
+	z->out_cap = ZSTD_DStreamOutSize();
+	z->in_buf = malloc(z->in_cap);
+	z->out_buf = malloc(z->out_cap);
+	z->ctx = ZSTD_createDCtx();
+	err = open_fd(z, name);
+	if (!err && (!z->in_buf || !z->out_buf || !z->ctx))
+		err = VS_ERR_NOMEM;
+	if (!err)
+		err = read_head(z);
+	if (err)
+		zreader_close(z);
+	else
+		*out = z;
+	return err;
+}
+
+void zreader_close(struct zreader *z)
+{
+	if (!z)
+		return;
+	if (z->fd >= 0)
+		close(z->fd);
+	ZSTD_freeDCtx(z->ctx);
+	frame_parser_fini(&z->parser);
+	free(z->in_buf);
+	free(z->out_buf);
+	free(z);
+}
+
+const struct frame_head *zreader_head(const struct zreader *z)
+{
+	return &z->head;
+}
+
+void zreader_progress(const struct zreader *z, uint64_t *done, uint64_t *total)
+{
+	*done = z->done;
+	*total = z->total;
+}

@@ -1,0 +1,34 @@
+#include "tools/common/advice.h"
+
+const char *advice(enum vs_err err)
+{
+	switch (err) {
+	case VS_ERR_NOENT:
+		return "; check the path, or make the directory above it";
+	case VS_ERR_NOTDIR:
+		return "; name a directory";
+	case VS_ERR_ACCES:
+	case VS_ERR_PERM:
+		return "; become its owner or root, or change its permissions";
+	case VS_ERR_ROFS:
+		return "; mount that file system for writing";
+	case VS_ERR_NOSPC:
+	case VS_ERR_DQUOT:
+		return "; delete something there, then try again";
+	case VS_ERR_NOMEM:
+		return "; free some memory, or use smaller cache= and dirty=";
+	case VS_ERR_MFILE:
+		return "; raise the limit of open files (ulimit -n)";
+	case VS_ERR_IO_OPEN:
+	case VS_ERR_IO_READ:
+	case VS_ERR_IO_WRITE:
+	case VS_ERR_IO_SYNC:
+	case VS_ERR_IO_DIR:
+	case VS_ERR_STOPPED:
+		return "; check the disk and the kernel log";
+	default:
+		return vs_err_class(err) == VS_CLASS_DAMAGE
+			       ? "; check the disk, and run veristore-admin scrub"
+			       : "";
+	}
+}

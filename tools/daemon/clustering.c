@@ -1,0 +1,62 @@
+#include "tools/daemon/clustering.h"
+
+#include "engine/base/assert.h"
+#include "engine/base/thread.h"
+#include "tools/common/logfile.h"
+#include "tools/common/version.h"
+
+#include <stdio.h>
+
+/* The last refusal; start-up reads it when it failed, then there is one thread. */
+static struct mutex lock = {PTHREAD_MUTEX_INITIALIZER};
+static char refusal[CONFIG_WHY_MAX], heard[CONFIG_WHY_MAX / 2];
+
+static void news(void *arg, enum node_news what, const char *text)
+{
+	static const enum logfile_id ids[] = {
+		[NODE_NEWS_LEADER] = LOG_ID_CLUSTER_LEADER,
+		[NODE_NEWS_ALONE] = LOG_ID_CLUSTER_ALONE,
+		[NODE_NEWS_TIMEOUT] = LOG_ID_CLUSTER_TIMEOUT,
+		[NODE_NEWS_REFUSED] = LOG_ID_CLUSTER_REFUSED,
+		[NODE_NEWS_DISK] = LOG_ID_CLUSTER_DISK,
+		[NODE_NEWS_MEMBERS] = LOG_ID_CLUSTER_MEMBERS,
+		[NODE_NEWS_SNAPSHOT] = LOG_ID_CLUSTER_COPY,
+		[NODE_NEWS_DIVERGED] = LOG_ID_CLUSTER_DIVERGED,
+		[NODE_NEWS_PEER] = LOG_ID_CLUSTER_PEER,
+	};
+
+	(void)arg;
+	vs_assert(what < sizeof ids / sizeof *ids);
+	logfile(ids[what], "%s", text);
+	mutex_lock(&lock);
+	/* what another node said of this one explains the most */
+	if (what == NODE_NEWS_PEER)
+		snprintf(heard, sizeof heard, "%s", text);
+	if (what == NODE_NEWS_REFUSED)
+		snprintf(refusal, sizeof refusal, "%s%s%s", text, *heard ? "; the last word: " : "",
+			 heard);
+	mutex_unlock(&lock);
+}
+
+void clustering_config(const struct config *c, struct cluster_config *out)
+{
+	const struct config_cluster *cc = &c->cluster;
+
+	vs_assert(cc->node);
+	*out = (struct cluster_config){.id = cc->node,
+				       .members = cc->members,
+				       .join = *cc->join ? cc->join : NULL,
+				       .cert = *cc->cert ? cc->cert : NULL,
+				       .key = *cc->key ? cc->key : NULL,
+				       .ca = *cc->ca ? cc->ca : NULL,
+				       .insecure = cc->insecure,
+				       .timeout_ms = cc->timeout_s * 1000,
+				       .version = VS_VERSION,
+				       .news = news};
+	memcpy(out->addr, cc->addr, sizeof out->addr);
+}
+
+const char *clustering_why(void)
+{
+	return refusal;
+}

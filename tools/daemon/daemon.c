@@ -1,0 +1,592 @@
+#include "tools/daemon/daemon.h"
+
+#include "engine/base/assert.h"
+#include "engine/base/env_posix.h"
+#include "fs/fuse/mount.h"
+#include "tools/common/admin_io.h"
+#include "tools/common/advice.h"
+#include "tools/common/logfile.h"
+#include "tools/common/mountinfo.h"
+#include "tools/common/version.h"
+#include "tools/daemon/background.h"
+#include "tools/daemon/clustering.h"
+#include "tools/daemon/mountpoint.h"
+#include "tools/daemon/systemd.h"
+#include "tools/server/admin_commands.h"
+#include "tools/server/maintenance.h"
+
+#include <fcntl.h>
+#include <pthread.h>
+#include <signal.h>
+#include <stdarg.h>
+#include <stdatomic.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/resource.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#define PID_FILE "veristore.pid"
+#define LOG_FILE "veristore.log"
+/* A killed daemon holds its lock until its last I/O is done. */
+#define LOCK_WAIT_MS 10000
+#define LOCK_STEP_MS 50
+#define OPTIONS_MAX (CONFIG_FUSE_MAX + 2 * CONFIG_PATH_MAX + 64)
+
+struct daemon {
+	const struct config *config;
+	struct mountpoint place;
+	struct env *env;
+	struct store *store;
+	struct replica *replica;
+	struct fs *fs;
+	struct mount *mount;
+	struct admin_server *admin;
+	struct admin_commands commands;
+	struct keeper *keeper;
+	pthread_t signal_thread;
+	bool signals;
+	atomic_bool ending;
+	atomic_bool renew; /* a copy of the others' state waits to take the store's place */
+	uint64_t session;  /* of the replica before that; 0: none */
+	char options[OPTIONS_MAX];
+};
+
+/* Say why it cannot start, to the user and to the log. */
+static bool __attribute__((format(printf, 1, 2))) cannot_start(const char *format, ...)
+{
+	char text[CONFIG_WHY_MAX + CONFIG_PATH_MAX];
+	va_list ap;
+
+	va_start(ap, format);
+	vsnprintf(text, sizeof text, format, ap);
+	va_end(ap);
+	logfile(LOG_ID_START_FAILED, "%s", text);
+	background_failed(text);
+	return false;
+}
+
+/* --- the store ---------------------------------------------------------------------- */
+
+/*
+ * Who holds data_dir: true and its process when a daemon is there and stays.  A dying one
+ * still takes connections; only a living one refuses an empty request, or hangs.
+ */
+static bool holder_of(const char *data_dir, int *pid)
+{
+	static struct admin_frame answer;
+	enum vs_err err;
+	uint32_t uid;
+	int fd;
+
+	if (admin_connect(data_dir, 1000, &fd))
+		return false;
+	if (!admin_peer(fd, &uid, pid))
+		*pid = 0;
+	err = admin_send(fd, ADMIN_REQUEST, bytes_of("", 0), 1000);
+	if (!err)
+		err = admin_receive(fd, LOCK_WAIT_MS, NULL, &answer);
+	close(fd);
+	return err != VS_ERR_END;
+}
+
+static bool refuse_locked(const struct daemon *d, int pid)
+{
+	char where[CONFIG_PATH_MAX];
+
+	if (mountpoint_of(d->place.data_dir, where))
+		return cannot_start("data directory %s is in use by process %d and mounted on %s",
+				    d->place.data_dir, pid, where);
+	if (pid)
+		return cannot_start("data directory %s is in use by process %d", d->place.data_dir,
+				    pid);
+	return cannot_start("data directory %s is in use by another veristore process",
+			    d->place.data_dir);
+}
+
+/* text: what the store says itself, which is all there is to say; or "". */
+static bool store_unusable(const struct daemon *d, const char *text, enum vs_err err)
+{
+	if (d->config->cluster.node && vs_err_class(err) == VS_CLASS_DAMAGE)
+		return cannot_start(
+			"data directory %s: %s; if the other nodes are well, start this "
+			"one with an empty directory, a new id and join=",
+			d->place.data_dir, vs_err_text(err));
+	if (*text)
+		return cannot_start("data directory %s: %s", d->place.data_dir, text);
+	return cannot_start("data directory %s: %s%s", d->place.data_dir, vs_err_text(err),
+			    advice(err));
+}
+
+static bool open_store(struct daemon *d, struct store_report *report)
+{
+	const struct config *c = d->config;
+	struct store_config sc = {.cache_bytes = c->cache_bytes,
+				  .chunk_bytes = c->chunk_bytes,
+				  .segment_bytes = c->segment_bytes,
+				  .create = true,
+				  .member = c->cluster.node != 0};
+	int waited = 0, pid = 0;
+	enum vs_err err = d->env ? VS_OK : env_posix_open(d->place.data_dir, true, &d->env);
+
+	if (err)
+		return store_unusable(d, "", err);
+	sc.env = d->env;
+	for (;;) {
+		memset(report, 0, sizeof *report);
+		err = store_open(&sc, report, &d->store);
+		if (err != VS_ERR_LOCKED || waited >= LOCK_WAIT_MS ||
+		    holder_of(d->place.data_dir, &pid))
+			break;
+		usleep(LOCK_STEP_MS * 1000);
+		waited += LOCK_STEP_MS;
+	}
+	if (err == VS_ERR_LOCKED)
+		return refuse_locked(d, pid);
+	if (err)
+		return store_unusable(d, report->text, err);
+	return true;
+}
+
+static void log_report(const struct daemon *d, const struct store_report *r)
+{
+	const char *dir = d->place.data_dir;
+
+	if (r->created)
+		logfile(LOG_ID_CREATED, "new store in %s", dir);
+	else if (r->clean)
+		logfile(LOG_ID_OPENED, "store in %s opened; the last run ended in order", dir);
+	else
+		logfile(LOG_ID_RECOVERED,
+			"store in %s recovered: %llu records behind the checkpoint, last index "
+			"%llu",
+			dir, (unsigned long long)r->replayed,
+			(unsigned long long)r->log.last_index);
+	if (r->log.torn_tail)
+		logfile(LOG_ID_TORN_TAIL, "an unfinished record at the end of the log was dropped");
+}
+
+/* --- files beside the store ----------------------------------------------------------- */
+
+static void write_pid(const struct daemon *d)
+{
+	char path[CONFIG_PATH_MAX + 32], text[32];
+	int fd, n;
+
+	snprintf(path, sizeof path, "%s/" PID_FILE, d->place.data_dir);
+	n = snprintf(text, sizeof text, "%d\n", (int)getpid());
+	fd = open(path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC | O_NOFOLLOW, 0644);
+	/* for people and scripts only; a full disk must not keep the store closed */
+	if (fd < 0 || write(fd, text, (size_t)n) != n)
+		logfile(LOG_ID_NO_PID_FILE, "%s cannot be written", path);
+	if (fd >= 0)
+		close(fd);
+}
+
+static void remove_pid(const struct daemon *d)
+{
+	char path[CONFIG_PATH_MAX + 32];
+
+	snprintf(path, sizeof path, "%s/" PID_FILE, d->place.data_dir);
+	unlink(path);
+}
+
+static bool open_log(struct daemon *d)
+{
+	const struct config *c = d->config;
+	enum config_log kind = c->log;
+	char path[CONFIG_PATH_MAX + 32];
+	enum vs_err err;
+
+	if (kind == CONFIG_LOG_DEFAULT)
+		kind = c->foreground ? CONFIG_LOG_STDERR : CONFIG_LOG_FILE;
+	if (*d->place.log_file)
+		snprintf(path, sizeof path, "%s", d->place.log_file);
+	else
+		snprintf(path, sizeof path, "%s/" LOG_FILE, d->place.data_dir);
+	err = logfile_open(kind, path, c->debug ? CONFIG_LEVEL_DEBUG : c->loglevel);
+	if (err && c->log == CONFIG_LOG_FILE && err != VS_ERR_NOSPC)
+		return cannot_start("log file %s: %s%s", path, vs_err_text(err), advice(err));
+	/* a full disk, or a data directory that takes no new file: rather syslog than no mount */
+	return !err || logfile_open(CONFIG_LOG_SYSLOG, "", c->loglevel) == VS_OK;
+}
+
+/* --- the mount --------------------------------------------------------------------------- */
+
+/* Append name=value with the commas and backslashes of value escaped. */
+static void add_option(char *options, const char *name, const char *value)
+{
+	size_t n = strlen(options);
+
+	n += (size_t)snprintf(options + n, OPTIONS_MAX - n, "%s%s", n ? "," : "", name);
+	for (const char *p = value; *p; p++) {
+		vs_assert(n + 3 < OPTIONS_MAX);
+		if (*p == ',' || *p == '\\')
+			options[n++] = '\\';
+		options[n++] = *p;
+	}
+	options[n] = 0;
+}
+
+static void ready(void *arg)
+{
+	struct daemon *d = arg;
+
+	if (d->config->no_mount)
+		logfile(LOG_ID_STARTED, "version " VS_VERSION ": %s is kept as node %u",
+			d->place.data_dir, d->config->cluster.node);
+	else
+		logfile(LOG_ID_STARTED, "version " VS_VERSION ": %s is mounted on %s",
+			d->place.data_dir, d->place.path);
+	background_ready(logfile_fd());
+	systemd_notify("READY=1");
+}
+
+static bool make_mount(struct daemon *d)
+{
+	static char name[] = "veristore", dash_o[] = "-o", dash_d[] = "-d";
+	const struct config *c = d->config;
+	char *argv[] = {name, dash_o, d->options, c->debug ? dash_d : NULL, NULL};
+	struct mount_config mc = {.fs = d->fs,
+				  /* they wait for other nodes */
+				  .threads = c->cluster.node ? 64 : 0,
+				  .timeout_ms = c->cluster.timeout_s * 1000,
+				  .mountpoint = d->place.path,
+				  .argc = c->debug ? 4 : 3,
+				  .argv = argv,
+				  .ready = ready,
+				  .arg = d};
+	char text[CONFIG_WHY_MAX] = "";
+	enum vs_err err;
+
+	snprintf(d->options, sizeof d->options, "%s", c->fuse_options);
+	add_option(d->options, "fsname=", d->place.data_dir);
+	/* what root mounts, everybody expects to see; permissions decide */
+	if (geteuid() == 0 && !c->allow_other && !c->no_allow_other)
+		add_option(d->options, "allow_other", "");
+	err = mount_new(&mc, text, sizeof text, &d->mount);
+	if (err)
+		return cannot_start("%s cannot be mounted on %s: %s", d->place.data_dir,
+				    d->place.path, text[0] ? text : vs_err_text(err));
+	return true;
+}
+
+static void start_admin(struct daemon *d)
+{
+	struct admin_server_config ac = {d->place.data_dir, vs_admin_commands, &d->commands};
+	enum vs_err err =
+		keeper_start(d->store, replica_node(d->replica), d->config->scrub_s, &d->keeper);
+
+	if (err)
+		logfile(LOG_ID_SCRUBBED, "there will be no periodic scrub: %s", vs_err_text(err));
+	d->commands = (struct admin_commands){.store = d->store,
+					      .keeper = d->keeper,
+					      .replica = d->replica,
+					      .fs = d->fs,
+					      .data_dir = d->place.data_dir,
+					      .mountpoint = d->place.path,
+					      .read_only = d->config->read_only};
+	err = admin_server_start(&ac, &d->admin);
+	/* the files are served all the same */
+	if (err)
+		logfile(LOG_ID_ADMIN_UNAVAILABLE, "veristore-admin cannot be served: %s",
+			vs_err_text(err));
+}
+
+static void stop_admin(struct daemon *d)
+{
+	admin_server_stop(d->admin);
+	keeper_stop(d->keeper);
+	d->admin = NULL;
+	d->keeper = NULL;
+}
+
+/* --- ends ----------------------------------------------------------------------------------- */
+
+/* Nothing may be acknowledged any more, so not even an orderly exit. */
+static void device_failed(void *arg, enum vs_err err)
+{
+	const struct daemon *d = arg;
+	char text[256];
+
+	if (err != VS_ERR_CONFIG)
+		snprintf(
+			text, sizeof text,
+			"the device under the data directory failed (%s): the daemon ends, nothing "
+			"more is acknowledged; check the disk, then mount again",
+			vs_err_text(err));
+	else
+		snprintf(text, sizeof text, "this node has no part in its cluster any more: %s",
+			 *clustering_why() ? clustering_why() : vs_err_text(err));
+	logfile(LOG_ID_DEVICE_FAILED, "%s: %s", d->place.data_dir, text);
+	background_failed(text);
+	_exit(DAEMON_DEVICE_FAILED);
+}
+
+/* SIGUSR1 wakes the signal thread for a renewal; the others end the daemon. */
+static sigset_t own_signals(void)
+{
+	sigset_t set;
+
+	sigemptyset(&set);
+	sigaddset(&set, SIGTERM);
+	sigaddset(&set, SIGINT);
+	sigaddset(&set, SIGHUP);
+	sigaddset(&set, SIGUSR1);
+	return set;
+}
+
+/* --- the replica --------------------------------------------------------------------------- */
+
+/* Taken by the signal thread, also when that is yet to start. */
+static void renew(void *arg)
+{
+	struct daemon *d = arg;
+
+	atomic_store(&d->renew, true);
+	kill(getpid(), SIGUSR1);
+}
+
+static bool open_replica(struct daemon *d)
+{
+	struct cluster_config cc = {0};
+	struct replica_config rc = {.store = d->store,
+				    .uid = geteuid(),
+				    .gid = getegid(),
+				    .failed = device_failed,
+				    .arg = d,
+				    .env = d->env,
+				    .renew = renew};
+	enum vs_err err;
+
+	if (d->config->cluster.node) {
+		clustering_config(d->config, &cc);
+		cc.session = d->session;
+		rc.cluster = &cc;
+	}
+	err = replica_open(&rc, &d->replica);
+	if (err && rc.cluster && *clustering_why())
+		return cannot_start("node %u cannot take part: %s", cc.id, clustering_why());
+	if (err)
+		return store_unusable(d, "", err);
+	d->session = replica_session(d->replica);
+	return true;
+}
+
+/* The copy takes the place of the store.  The file system, if there is one yet, is paused. */
+static void reopen(struct daemon *d)
+{
+	struct store_report report;
+
+	stop_admin(d);
+	replica_close(d->replica);
+	(void)store_close(d->store); /* it is of no use any more */
+	atomic_store(&d->renew, false);
+	if (!open_store(d, &report) || !open_replica(d))
+		_exit(DAEMON_DEVICE_FAILED);
+	if (d->fs) {
+		fs_attach(d->fs, d->replica);
+		start_admin(d);
+	}
+}
+
+static bool is_to_end(void)
+{
+	sigset_t pending;
+
+	return sigpending(&pending) || sigismember(&pending, SIGTERM) ||
+	       sigismember(&pending, SIGINT) || sigismember(&pending, SIGHUP);
+}
+
+/* Until this node has what the others have, or a signal comes. */
+static void catch_up(struct daemon *d)
+{
+	while (replica_barrier(d->replica) && !is_to_end()) {
+		if (atomic_load(&d->renew))
+			reopen(d);
+		else
+			usleep(LOCK_STEP_MS * 1000);
+	}
+}
+
+/* The mount stays, and so do open files: calls wait as they do for a majority. */
+static void take_copy(struct daemon *d)
+{
+	enum vs_err err;
+
+	fs_pause(d->fs);
+	catch_up(d);
+	err = fs_resume(d->fs);
+	if (err)
+		device_failed(d, err);
+}
+
+/* --- start and end ------------------------------------------------------------------------- */
+
+static void *wait_for_signal(void *arg)
+{
+	struct daemon *d = arg;
+	sigset_t set = own_signals();
+	int sig = 0;
+
+	while (sigwait(&set, &sig) || sig == SIGUSR1)
+		if (atomic_load(&d->renew))
+			take_copy(d);
+	if (!atomic_load(&d->ending)) {
+		logfile(LOG_ID_STOPPING, "%s: committing and unmounting", strsignal(sig));
+		if (d->mount)
+			mount_stop(d->mount);
+	}
+	return NULL;
+}
+
+static bool start_signals(struct daemon *d)
+{
+	d->signals = !pthread_create(&d->signal_thread, NULL, wait_for_signal, d);
+	return d->signals || cannot_start("no thread to be had");
+}
+
+static void stop_signals(struct daemon *d)
+{
+	atomic_store(&d->ending, true);
+	if (!d->signals)
+		return;
+	/* the thread may be past its wait already: the signal then stays pending, blocked */
+	pthread_kill(d->signal_thread, SIGINT);
+	vs_assert(!pthread_join(d->signal_thread, NULL));
+}
+
+static void limits(void)
+{
+	struct rlimit r;
+
+	if (getrlimit(RLIMIT_NOFILE, &r) == 0 && r.rlim_cur < r.rlim_max) {
+		r.rlim_cur = r.rlim_max;
+		setrlimit(RLIMIT_NOFILE, &r);
+	}
+	signal(SIGPIPE, SIG_IGN);
+	umask(077);
+}
+
+/* Everything up to serving.  False: it was said why; take_down undoes the rest. */
+static bool set_up(struct daemon *d)
+{
+	char why[CONFIG_WHY_MAX] = "";
+	struct store_report report = {0};
+	struct fs_config fc = {.durability = d->config->durability,
+			       .commit_ms = d->config->commit_s * 1000,
+			       .dirty_bytes = d->config->dirty_bytes};
+	sigset_t set = own_signals();
+	enum vs_err err;
+
+	if (mountpoint_prepare(d->config, &d->place, why))
+		return cannot_start("%s", why);
+	if (!open_store(d, &report) || !open_log(d))
+		return false;
+	if (d->place.stale)
+		logfile(LOG_ID_STALE_MOUNT, "a dead mount was taken away from %s", d->place.path);
+	log_report(d, &report);
+	write_pid(d);
+	/* until here a signal just ends the process; from here on there are threads */
+	pthread_sigmask(SIG_BLOCK, &set, NULL);
+	if (!open_replica(d))
+		return false;
+	/* a node that joins has nothing to show before it has its copy */
+	if (report.created && *d->config->cluster.join)
+		catch_up(d);
+	fc.replica = d->replica;
+	err = fs_new(&fc, &d->fs);
+	if (err)
+		return store_unusable(d, "", err);
+	if (!d->config->no_mount && !make_mount(d))
+		return false;
+	start_admin(d);
+	return start_signals(d);
+}
+
+/* The opposite of set_up, from wherever it came; the first error. */
+static enum vs_err take_down(struct daemon *d)
+{
+	enum vs_err err = VS_OK, e;
+
+	systemd_notify("STOPPING=1");
+	stop_signals(d);
+	stop_admin(d);
+	if (d->mount)
+		mount_free(d->mount);
+	if (d->fs)
+		err = fs_free(d->fs);
+	if (d->replica)
+		replica_close(d->replica);
+	if (d->store) {
+		remove_pid(d);
+		e = store_close(d->store);
+		err = err ? err : e;
+	}
+	env_posix_close(d->env);
+	return err;
+}
+
+/* Until the file system is unmounted, or without a mount until a signal comes. */
+static enum vs_err serve(struct daemon *d)
+{
+	if (d->mount)
+		return mount_run(d->mount);
+	ready(d);
+	vs_assert(!pthread_join(d->signal_thread, NULL));
+	d->signals = false;
+	return VS_OK;
+}
+
+static enum daemon_exit run(struct daemon *d)
+{
+	enum daemon_exit rc = DAEMON_OK;
+	enum vs_err err;
+
+	if (set_up(d)) {
+		err = serve(d);
+		if (err) {
+			logfile(LOG_ID_STOP_FAILED, "%s: %s", d->place.path, vs_err_text(err));
+			background_failed(vs_err_text(err));
+			rc = DAEMON_CANNOT_STOP;
+		}
+		if (d->mount)
+			logfile(LOG_ID_STOPPING, "%s is unmounted", d->place.path);
+	} else {
+		rc = DAEMON_CANNOT_START;
+	}
+	err = take_down(d);
+	if (err) {
+		logfile(LOG_ID_STOP_FAILED, "the last commit failed: %s", vs_err_text(err));
+		rc = rc ? rc : DAEMON_CANNOT_STOP;
+	} else {
+		logfile(LOG_ID_STOPPED, "%s is closed", d->place.data_dir);
+	}
+	logfile_close();
+	return rc;
+}
+
+/* The daemon leaves its working directory, and reads this file again at a renewal. */
+static void make_absolute(char file[CONFIG_TLS_MAX])
+{
+	char path[MOUNTINFO_PATH_MAX];
+
+	if (*file && !mountinfo_absolute(file, path) && strlen(path) < CONFIG_TLS_MAX)
+		memcpy(file, path, strlen(path) + 1);
+}
+
+enum daemon_exit daemon_run(const struct config *config)
+{
+	static struct daemon d; /* large, and a failing device may ask for it at any time */
+	static struct config own;
+
+	vs_assert(!d.config);
+	own = *config;
+	make_absolute(own.cluster.cert);
+	make_absolute(own.cluster.key);
+	make_absolute(own.cluster.ca);
+	d.config = &own;
+	limits();
+	return run(&d);
+}

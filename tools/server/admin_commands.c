@@ -1,0 +1,127 @@
+#include "tools/server/admin_commands.h"
+
+#include "tools/common/logfile.h"
+#include "tools/server/serve_backup.h"
+#include "tools/server/serve_cluster.h"
+#include "tools/server/serve_object.h"
+#include "tools/server/serve_status.h"
+
+/* --- long work leaves the machine usable: it rests as long as it worked ------------------ */
+
+#define REST_NS_MAX 50000000u
+
+struct paced {
+	const struct store_progress *progress;
+	uint64_t worked_from_ns;
+};
+
+static bool paced_step(void *arg, uint64_t done, uint64_t total)
+{
+	struct paced *p = arg;
+	uint64_t worked = opstats_now_ns() - p->worked_from_ns;
+	struct timespec rest = {0, (long)(worked < REST_NS_MAX ? worked : REST_NS_MAX)};
+
+	nanosleep(&rest, NULL);
+	p->worked_from_ns = opstats_now_ns();
+	return p->progress->step(p->progress->arg, done, total);
+}
+
+/* --- work ------------------------------------------------------------------------------ */
+
+static enum vs_err snapshot(void *arg, struct bytes request, const struct store_progress *progress,
+			    struct writer *w, char *why)
+{
+	const struct admin_commands *c = arg;
+	struct store_checkpoint_result r = {0};
+	enum vs_err err;
+
+	(void)request;
+	(void)progress;
+	(void)why;
+	err = store_checkpoint(c->store, &r);
+	if (err)
+		return err;
+	admin_put_number(w, "index", r.index);
+	admin_put_number(w, "duration_ns", r.duration_ns);
+	admin_put_number(w, "written_bytes", r.bytes_written);
+	admin_put_number(w, "freed_bytes", r.bytes_freed);
+	return VS_OK;
+}
+
+static enum vs_err gc(void *arg, struct bytes request, const struct store_progress *progress,
+		      struct writer *w, char *why)
+{
+	const struct admin_commands *c = arg;
+	struct store_gc_result r = {0};
+	struct paced p = {progress, opstats_now_ns()};
+	struct store_progress slow = {paced_step, &p};
+	enum vs_err err;
+
+	(void)request;
+	(void)why;
+	err = store_gc(c->store, &slow, &r);
+	if (err)
+		return err;
+	admin_put_number(w, "contents", r.contents);
+	admin_put_number(w, "chunks_freed", r.chunks_freed);
+	admin_put_number(w, "freed_bytes", r.bytes_freed);
+	admin_put_number(w, "segments_cleaned", r.segments_cleaned);
+	admin_put_number(w, "moved_bytes", r.bytes_moved);
+	admin_put_number(w, "leaked_chunks", r.leaked_chunks);
+	return VS_OK;
+}
+
+static enum vs_err scrub(void *arg, struct bytes request, const struct store_progress *progress,
+			 struct writer *w, char *why)
+{
+	const struct admin_commands *c = arg;
+	struct store_scrub_result r = {0};
+	struct paced p = {progress, opstats_now_ns()};
+	struct store_progress slow = {paced_step, &p};
+	struct node *n = replica_node(c->replica);
+	uint64_t id = store_now_ns(c->store);
+	enum vs_err err;
+
+	(void)request;
+	(void)why;
+	if (n)
+		node_scrub(n, id);
+	err = store_scrub(c->store, &slow, &r);
+	if (err)
+		return err;
+	if (r.errors)
+		logfile(LOG_ID_DAMAGE, "scrub found %llu damaged pieces; the first: %s",
+			(unsigned long long)r.errors, r.first_error);
+	serve_put_scrub(&r, w);
+	return n ? serve_put_scrubs(n, id, &r, progress, w) : VS_OK;
+}
+
+/* clang-format off: one line a command */
+const struct admin_command vs_admin_commands[] = {
+	{"status", false, false, serve_status, NULL},
+	{"ops", false, false, serve_ops, NULL},
+	{"snapshot", true, false, snapshot, NULL},
+	{"gc", true, true, gc, NULL},
+	{"scrub", true, true, scrub, NULL},
+	{"kv_put", false, false, serve_kv_put, NULL},
+	{"kv_get", false, false, serve_kv_get, NULL},
+	{"kv_del", false, false, serve_kv_del, NULL},
+	{"kv_scan", false, false, serve_kv_scan, NULL},
+	{"kv_size", true, false, serve_kv_size, NULL},
+	{"kv_flush", true, false, serve_kv_flush, NULL},
+	{"kv_bench", true, true, serve_kv_bench, NULL},
+	{"object_put", false, false, NULL, serve_object_put},
+	{"object_get", false, false, NULL, serve_object_get},
+	{"object_head", false, false, serve_object_head, NULL},
+	{"object_delete", false, false, serve_object_delete, NULL},
+	{"object_list", false, false, serve_object_list, NULL},
+	{"bucket_create", false, false, serve_bucket_create, NULL},
+	{"bucket_delete", false, false, serve_bucket_delete, NULL},
+	{"backup", false, false, NULL, serve_backup},
+	{"member", true, false, serve_member, NULL},
+	{"transfer", true, false, serve_transfer, NULL},
+	{"wait", true, false, serve_wait, NULL},
+	{"rebuild", true, false, serve_rebuild, NULL},
+	{NULL, false, false, NULL, NULL},
+};
+/* clang-format on */

@@ -1,0 +1,34 @@
+/*
+ * admin_commands: what the daemon answers to each command of veristore-admin.
+ *
+ * status     the state in one word, and figures (serve_status.h)
+ * snapshot   take a checkpoint now
+ * gc         collect garbage and clean segments   (exclusive)
+ * scrub      verify everything stored             (exclusive)
+ * member, transfer, wait: see serve_cluster.h
+ *
+ * Others: serve_kv.h, serve_object.h.  Names of fields end in their unit: _bytes,
+ * _ns, _us, _s.
+ *
+ * Thread rule: thread-safe.
+ */
+#ifndef VS_TOOLS_ADMIN_COMMANDS_H
+#define VS_TOOLS_ADMIN_COMMANDS_H
+
+#include "fs/vfs/fs.h"
+#include "tools/server/admin_server.h"
+
+/* The arg of the commands; everything outlives the server. */
+struct admin_commands {
+	struct store *store;
+	struct replica *replica;
+	struct fs *fs;
+	struct keeper *keeper; /* NULL: none */
+	const char *data_dir, *mountpoint;
+	bool read_only;
+};
+
+/* Ends with an entry without a name. */
+extern const struct admin_command vs_admin_commands[];
+
+#endif

@@ -1,0 +1,220 @@
+#include "tools/server/maintenance.h"
+
+#include "engine/base/thread.h"
+#include "tools/common/logfile.h"
+
+#include <stdatomic.h>
+#include <stdlib.h>
+
+#define NS_PER_S UINT64_C(1000000000)
+#define TICK_MS 1000u
+#define SAMPLE_S 60u
+#define DELAY_S 600u /* a daemon that starts has other things to do */
+#define SAMPLES 61u  /* an hour */
+/* A scrub works a fifth of the time. */
+#define REST 4u
+#define REST_MS_MAX 500u
+
+struct sample {
+	uint64_t mono_ns, avail_bytes;
+};
+
+struct keeper {
+	struct store *store;
+	struct node *node; /* NULL: there are no others */
+	uint32_t scrub_s;
+	uint64_t tried_ns; /* real time of the last try of ours */
+	uint64_t started_ns;
+	uint64_t worked_ns; /* when the scrub last rested */
+	bool full;
+	pthread_t thread;
+	struct mutex lock;
+	struct cond wake;
+	bool stop;                     /* under lock */
+	struct sample sample[SAMPLES]; /* under lock, a ring */
+	uint64_t samples;              /* under lock, taken so far */
+};
+
+static uint64_t mono_ns(void)
+{
+	struct timespec t = {0, 0};
+
+	clock_gettime(CLOCK_MONOTONIC, &t);
+	return (uint64_t)t.tv_sec * NS_PER_S + (uint64_t)t.tv_nsec;
+}
+
+/* Sleep, unless it is over; false then. */
+static bool rest(struct keeper *k, uint32_t ms)
+{
+	bool go;
+
+	mutex_lock(&k->lock);
+	if (!k->stop && ms)
+		(void)cond_wait_ms(&k->wake, &k->lock, ms);
+	go = !k->stop;
+	mutex_unlock(&k->lock);
+	return go;
+}
+
+/* --- scrub --- */
+
+static bool step(void *arg, uint64_t done, uint64_t total)
+{
+	struct keeper *k = arg;
+	uint64_t worked = mono_ns() - k->worked_ns, ms = worked * REST / 1000000;
+	bool go = rest(k, ms < REST_MS_MAX ? (uint32_t)ms : REST_MS_MAX);
+
+	(void)done;
+	(void)total;
+	k->worked_ns = mono_ns();
+	return go;
+}
+
+static bool scrub_is_due(const struct keeper *k)
+{
+	struct store_stats st;
+	uint64_t now = store_now_ns(k->store), every = k->scrub_s * NS_PER_S, last;
+	uint64_t delay = every < DELAY_S * NS_PER_S ? every : DELAY_S * NS_PER_S;
+
+	store_stats(k->store, &st);
+	last = st.scrub.finished_real_ns > k->tried_ns ? st.scrub.finished_real_ns : k->tried_ns;
+	/* after a clock was set back last lies ahead: that puts nothing off */
+	return every && mono_ns() - k->started_ns >= delay && (now < last || now - last >= every);
+}
+
+static void scrub_if_due(struct keeper *k)
+{
+	uint64_t wanted = k->node ? node_scrub_wanted(k->node) : 0;
+	struct store_progress p = {step, k};
+	struct store_scrub_result r = {0};
+	enum vs_err err;
+
+	if (!wanted && !scrub_is_due(k))
+		return;
+	k->worked_ns = mono_ns();
+	err = store_scrub(k->store, &p, &r);
+	k->tried_ns = store_now_ns(k->store);
+	if (err == VS_ERR_INTR)
+		return;
+	if (wanted && !err)
+		node_scrub_done(k->node, wanted, r.errors, r.mended);
+	if (err)
+		logfile(LOG_ID_SCRUBBED, "the scrub could not be done: %s", vs_err_text(err));
+	else if (r.errors)
+		logfile(LOG_ID_DAMAGE, "scrub found %llu damaged pieces; the first: %s",
+			(unsigned long long)r.errors, r.first_error);
+	else
+		logfile(LOG_ID_SCRUBBED,
+			"scrub found nothing wrong in %llu chunks; %llu were replaced from "
+			"another node",
+			(unsigned long long)r.chunks, (unsigned long long)r.mended);
+}
+
+/* --- space --- */
+
+static void look_at_space(struct keeper *k)
+{
+	struct store_space space;
+	uint64_t now = mono_ns();
+	const struct sample *last;
+
+	if (store_space(k->store, &space))
+		return;
+	if (k->full != !space.avail_bytes) {
+		k->full = !space.avail_bytes;
+		if (k->full)
+			logfile(LOG_ID_FULL, "there is no room for writing; delete files, or free "
+					     "space under the data directory");
+		else
+			logfile(LOG_ID_ROOM, "there is room for writing again");
+	}
+	mutex_lock(&k->lock);
+	last = &k->sample[(k->samples + SAMPLES - 1) % SAMPLES];
+	if (!k->samples || now - last->mono_ns >= SAMPLE_S * NS_PER_S)
+		k->sample[k->samples++ % SAMPLES] = (struct sample){now, space.avail_bytes};
+	mutex_unlock(&k->lock);
+}
+
+struct keeper_growth keeper_growth_of(uint64_t from_ns, uint64_t from_avail, uint64_t to_ns,
+				      uint64_t to_avail)
+{
+	struct keeper_growth g = {.known = to_ns >= from_ns + SAMPLE_S * NS_PER_S};
+	double lost = (double)from_avail - (double)to_avail;
+	double per_s = g.known ? lost / ((double)(to_ns - from_ns) / 1e9) : 0;
+
+	g.bytes_per_h = (int64_t)(per_s * 3600);
+	if (g.bytes_per_h > 0)
+		g.runway_s = (uint64_t)((double)to_avail / per_s);
+	return g;
+}
+
+void keeper_growth(struct keeper *k, struct keeper_growth *out)
+{
+	struct store_space space;
+	struct sample first = {0};
+	uint64_t samples;
+
+	*out = (struct keeper_growth){.known = false};
+	if (!k || store_space(k->store, &space))
+		return;
+	mutex_lock(&k->lock);
+	samples = k->samples;
+	if (samples)
+		first = k->sample[samples > SAMPLES ? samples % SAMPLES : 0];
+	mutex_unlock(&k->lock);
+	if (samples)
+		*out = keeper_growth_of(first.mono_ns, first.avail_bytes, mono_ns(),
+					space.avail_bytes);
+}
+
+/* --- the thread --- */
+
+static void *keep(void *arg)
+{
+	struct keeper *k = arg;
+
+	do {
+		look_at_space(k);
+		scrub_if_due(k);
+	} while (rest(k, TICK_MS));
+	return NULL;
+}
+
+static void free_keeper(struct keeper *k)
+{
+	cond_fini(&k->wake);
+	mutex_fini(&k->lock);
+	free(k);
+}
+
+enum vs_err keeper_start(struct store *s, struct node *node, uint32_t scrub_s, struct keeper **out)
+{
+	struct keeper *k = calloc(1, sizeof *k);
+
+	if (!k)
+		return VS_ERR_NOMEM;
+	k->store = s;
+	k->node = node;
+	k->scrub_s = scrub_s;
+	k->started_ns = mono_ns();
+	mutex_init(&k->lock);
+	cond_init(&k->wake);
+	if (pthread_create(&k->thread, NULL, keep, k)) {
+		free_keeper(k);
+		return VS_ERR_NOMEM;
+	}
+	*out = k;
+	return VS_OK;
+}
+
+void keeper_stop(struct keeper *k)
+{
+	if (!k)
+		return;
+	mutex_lock(&k->lock);
+	k->stop = true;
+	cond_signal(&k->wake);
+	mutex_unlock(&k->lock);
+	vs_assert(!pthread_join(k->thread, NULL));
+	free_keeper(k);
+}

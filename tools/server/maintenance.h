@@ -1,0 +1,36 @@
+/*
+ * maintenance: the daemon's own look at its store: a scrub every so often and when
+ * another node asks for one, paced so that others hardly notice, and how fast the
+ * free space goes.
+ *
+ * Thread rule: start and stop by one thread; the rest from any.
+ */
+#ifndef VS_TOOLS_MAINTENANCE_H
+#define VS_TOOLS_MAINTENANCE_H
+
+#include "consensus/node/node.h"
+
+struct keeper;
+
+struct keeper_growth {
+	bool known;          /* there are a minute's figures */
+	int64_t bytes_per_h; /* by which the free space shrinks; negative: it grows */
+	uint64_t runway_s;   /* until it is gone at this rate; 0: it does not shrink */
+};
+
+/* node: NULL without a cluster.  scrub_s: seconds between scrubs, 0: never.  VS_ERR_NOMEM. */
+enum vs_err VS_MUST_USE keeper_start(struct store *s, struct node *node, uint32_t scrub_s,
+				     struct keeper **out);
+/* Ends a scrub that is under way.  k may be NULL. */
+void keeper_stop(struct keeper *k);
+
+/* k may be NULL: nothing is known. */
+void keeper_growth(struct keeper *k, struct keeper_growth *out);
+
+/*
+ * From free space at two moments, the first one first; pure.
+ */
+struct keeper_growth keeper_growth_of(uint64_t from_ns, uint64_t from_avail, uint64_t to_ns,
+				      uint64_t to_avail);
+
+#endif

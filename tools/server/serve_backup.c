@@ -1,0 +1,128 @@
+#include "tools/server/serve_backup.h"
+
+#include "engine/object/object_names.h"
+#include "engine/snapshot/snapshot.h"
+#include "tools/server/admin_commands.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+#define PIECE (64u << 10)
+#define LOST_MAX 4096u /* chunks whose files are looked for */
+
+struct losses {
+	struct object_chunk chunk[LOST_MAX];
+	uint32_t count;
+	uint64_t all, unnamed;
+	struct writer *w;
+};
+
+static void note_loss(void *arg, const struct store_chunk *c, enum vs_err err)
+{
+	struct losses *l = arg;
+
+	(void)err;
+	l->all++;
+	if (l->count < LOST_MAX)
+		l->chunk[l->count++] = (struct object_chunk){c->index, c->data_off};
+}
+
+static void put_path(void *arg, const char *path)
+{
+	struct losses *l = arg;
+
+	/* room for the figures must stay */
+	if (l->w->cap - l->w->len > strlen(path) + 256)
+		admin_put_text(l->w, "damaged", path);
+	else
+		l->unnamed++;
+}
+
+static uint64_t number(struct bytes request, const char *name)
+{
+	struct admin_field f;
+
+	return admin_find(request, name, ADMIN_NUMBER, &f) ? 0 : f.number;
+}
+
+static enum vs_err send_all(struct snapshot *x, struct admin_stream *s)
+{
+	uint8_t *buf = malloc(PIECE);
+	size_t got = PIECE;
+	enum vs_err err = buf ? VS_OK : VS_ERR_NOMEM;
+
+	while (!err && got == PIECE) {
+		err = snapshot_read(x, buf, PIECE, &got);
+		if (!err && got)
+			err = admin_stream_send(s, bytes_of(buf, got));
+	}
+	free(buf);
+	return err;
+}
+
+/* The answer to begin with: about how much is to come. */
+static uint64_t expected(const struct frame_head *h)
+{
+	return h->base_index ? 0 : h->counters.live_bytes + h->counters.keys * 128;
+}
+
+static enum vs_err backup_pin(struct store *store, const struct store_pin *pin, uint64_t base_index,
+			      struct admin_stream *s, struct losses *l)
+{
+	struct snapshot_config config = {.base_index = base_index, .lost = note_loss, .arg = l};
+	struct snapshot *x;
+	enum vs_err err = snapshot_open(store, pin, &config, &x);
+
+	if (err)
+		return err;
+	err = admin_stream_begin(s, expected(snapshot_head(x)));
+	if (!err)
+		err = send_all(x, s);
+	/* the client waits for the names */
+	if (!err)
+		err = admin_stream_begin(s, 0);
+	if (!err)
+		err = object_names(store, pin, l->chunk, l->count, put_path, l);
+	admin_put_number(l->w, "index", snapshot_head(x)->index);
+	snapshot_close(x);
+	return err;
+}
+
+enum vs_err serve_backup(void *arg, struct bytes request, struct admin_stream *s, struct writer *w,
+			 char *why)
+{
+	const struct admin_commands *c = arg;
+	uint64_t base_index = number(request, "base_index");
+	struct losses *l = calloc(1, sizeof *l);
+	struct store_stats st;
+	struct store_pin *pin;
+	enum vs_err err = l ? replica_barrier(c->replica) : VS_ERR_NOMEM;
+
+	if (!err)
+		err = store_pin(c->store, true, &pin);
+	if (err) {
+		free(l);
+		return err;
+	}
+	l->w = w;
+	store_stats(c->store, &st);
+	if (base_index && (number(request, "base_cluster") != st.cluster_id ||
+			   base_index > store_pin_index(pin))) {
+		snprintf(why, ADMIN_WHY_MAX,
+			 "the earlier backup is of another store than %s; make one without --since",
+			 c->data_dir);
+		err = VS_ERR_INVAL;
+	}
+	if (!err)
+		err = backup_pin(c->store, pin, base_index, s, l);
+	if (vs_err_class(err) == VS_CLASS_DAMAGE && !why[0])
+		snprintf(why, ADMIN_WHY_MAX,
+			 "names or attributes in %s are damaged (%s); see veristore-admin fsck and "
+			 "repair",
+			 c->data_dir, vs_err_text(err));
+	store_unpin(c->store, pin);
+	admin_put_number(w, "lost", l->all);
+	admin_put_number(w, "unnamed", l->unnamed);
+	free(l);
+	return err;
+}

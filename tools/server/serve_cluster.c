@@ -1,0 +1,242 @@
+#include "tools/server/serve_cluster.h"
+
+#include "engine/base/assert.h"
+#include "tools/server/admin_commands.h"
+
+#include <stdio.h>
+
+#define SHOWN_MAX 12u /* nodes whose figures fit an answer */
+#define LOOK_MS 200u
+
+/* --- status --- */
+
+static void put_number(struct writer *w, uint32_t id, const char *what, uint64_t v)
+{
+	char name[ADMIN_NAME_MAX];
+
+	snprintf(name, sizeof name, "node%u_%s", id, what);
+	admin_put_number(w, name, v);
+}
+
+static void put_text(struct writer *w, uint32_t id, const char *what, const char *text)
+{
+	char name[ADMIN_NAME_MAX];
+
+	snprintf(name, sizeof name, "node%u_%s", id, what);
+	admin_put_text(w, name, text);
+}
+
+static const char *role_of(const struct node_peer *p)
+{
+	if (!p->known)
+		return "silent";
+	return p->member == MEMBER_LEARNER ? "learner" : raft_role_name(p->role);
+}
+
+const char *serve_put_cluster(struct replica *r, struct writer *w, char *why)
+{
+	struct node_status st;
+	char ids[256] = "";
+	size_t len = 0;
+
+	*why = 0;
+	if (!replica_cluster_status(r, &st))
+		return why;
+	admin_put_number(w, "node", st.id);
+	admin_put_number(w, "leader", st.leader);
+	admin_put_number(w, "nodes", st.count);
+	for (uint32_t i = 0; i < st.count && i < SHOWN_MAX; i++) {
+		const struct node_peer *p = &st.peer[i];
+
+		len += (size_t)snprintf(ids + len, sizeof ids - len, "%s%u", i ? " " : "", p->id);
+		put_text(w, p->id, "role", role_of(p));
+		put_text(w, p->id, "addr", p->addr);
+		put_number(w, p->id, "match", p->match);
+		put_number(w, p->id, "applied", p->applied);
+		put_number(w, p->id, "lag", p->lag);
+		put_number(w, p->id, "contact_ms", p->contact_ms);
+		put_number(w, p->id, "free_bytes", p->free_bytes);
+		put_number(w, p->id, "fsync_p99_us", p->sync_p99_us);
+		put_text(w, p->id, "version", p->version);
+	}
+	admin_put_text(w, "node_ids", ids);
+	snprintf(why, ADMIN_WHY_MAX, "%s", st.why);
+	return why;
+}
+
+const char *serve_role(struct replica *r)
+{
+	struct node_status st;
+
+	return replica_cluster_status(r, &st) ? raft_role_name(st.role) : "single";
+}
+
+/* --- scrub --- */
+
+/* How many of the others that are there have not done it yet. */
+static uint32_t still_scrubbing(const struct node_status *st, uint64_t scrub)
+{
+	uint32_t count = 0;
+
+	for (uint32_t i = 0; i < st->count; i++)
+		count +=
+			st->peer[i].id != st->id && st->peer[i].known && st->peer[i].scrub != scrub;
+	return count;
+}
+
+enum vs_err serve_put_scrubs(struct node *n, uint64_t scrub, const struct store_scrub_result *own,
+			     const struct store_progress *progress, struct writer *w)
+{
+	struct node_status st;
+	uint32_t left;
+	char ids[256] = "";
+	size_t len = 0;
+
+	node_scrub_done(n, scrub, own->errors, own->mended);
+	for (;;) {
+		node_status(n, &st);
+		left = still_scrubbing(&st, scrub);
+		if (!progress->step(progress->arg, st.count - left, st.count))
+			return VS_ERR_INTR;
+		if (!left)
+			break;
+		node_sleep(n, LOOK_MS);
+	}
+	for (uint32_t i = 0; i < st.count && i < SHOWN_MAX; i++) {
+		const struct node_peer *p = &st.peer[i];
+		bool self = p->id == st.id;
+
+		len += (size_t)snprintf(ids + len, sizeof ids - len, "%s%u", i ? " " : "", p->id);
+		put_text(w, p->id, "scrub", self || p->scrub == scrub ? "done" : "silent");
+		put_number(w, p->id, "scrub_errors", self ? own->errors : p->scrub_errors);
+		put_number(w, p->id, "scrub_mended", self ? own->mended : p->scrub_mended);
+	}
+	admin_put_text(w, "node_ids", ids);
+	return VS_OK;
+}
+
+/* --- changes --- */
+
+/* The node of this daemon; NULL with a sentence when there is none. */
+static struct node *node_of(void *arg, char *why)
+{
+	const struct admin_commands *c = arg;
+	struct node *n = replica_node(c->replica);
+
+	if (!n)
+		snprintf(why, ADMIN_WHY_MAX, "this file system is not one of a cluster");
+	return n;
+}
+
+static uint64_t number_of(struct bytes request, const char *name)
+{
+	struct admin_field f;
+
+	return admin_find(request, name, ADMIN_NUMBER, &f) ? 0 : f.number;
+}
+
+/* The member as the group knows it; false with a sentence when there is none. */
+static bool find(struct node *n, uint32_t id, struct member *out, char *why)
+{
+	struct node_status st;
+
+	node_status(n, &st);
+	for (uint32_t i = 0; i < st.count; i++) {
+		if (st.peer[i].id != id)
+			continue;
+		*out = (struct member){.id = id, .role = st.peer[i].member};
+		memcpy(out->addr, st.peer[i].addr, sizeof out->addr);
+		return true;
+	}
+	snprintf(why, ADMIN_WHY_MAX, "there is no node %u in this cluster", id);
+	return false;
+}
+
+enum vs_err serve_member(void *arg, struct bytes request, const struct store_progress *progress,
+			 struct writer *out, char *why)
+{
+	struct node *n = node_of(arg, why);
+	struct member m = {.id = (uint32_t)number_of(request, "id")};
+	struct admin_field op, addr;
+
+	(void)progress;
+	(void)out;
+	if (!n || !m.id || admin_find(request, "op", ADMIN_TEXT, &op))
+		return n ? VS_ERR_INVAL : VS_ERR_NOTSUP;
+	if (!strcmp(op.text, "remove"))
+		return find(n, m.id, &m, why) ? node_member_remove(n, m.id) : VS_ERR_NOENT;
+	if (!strcmp(op.text, "promote")) {
+		if (!find(n, m.id, &m, why))
+			return VS_ERR_NOENT;
+		m.role = MEMBER_VOTER;
+		return node_member_set(n, &m);
+	}
+	if (strcmp(op.text, "add") != 0 || admin_find(request, "addr", ADMIN_TEXT, &addr) ||
+	    strlen(addr.text) >= sizeof m.addr)
+		return VS_ERR_INVAL;
+	memcpy(m.addr, addr.text, strlen(addr.text));
+	m.role = MEMBER_LEARNER;
+	m.promote = true;
+	return node_member_set(n, &m);
+}
+
+enum vs_err serve_transfer(void *arg, struct bytes request, const struct store_progress *progress,
+			   struct writer *out, char *why)
+{
+	struct node *n = node_of(arg, why);
+	uint32_t to = (uint32_t)number_of(request, "to");
+	struct node_status st;
+	struct member m;
+	enum vs_err err;
+
+	(void)progress;
+	if (!n || (to && !find(n, to, &m, why)))
+		return n ? VS_ERR_NOENT : VS_ERR_NOTSUP;
+	err = node_transfer(n, to);
+	if (err)
+		return err;
+	node_status(n, &st);
+	admin_put_number(out, "leader", st.leader);
+	admin_put_number(out, "term", st.term);
+	return VS_OK;
+}
+
+enum vs_err serve_rebuild(void *arg, struct bytes request, const struct store_progress *progress,
+			  struct writer *out, char *why)
+{
+	struct node *n = node_of(arg, why);
+	enum vs_err err;
+
+	(void)request;
+	(void)progress;
+	(void)out;
+	if (!n)
+		return VS_ERR_NOTSUP;
+	err = replica_rebuild(((const struct admin_commands *)arg)->replica);
+	if (err == VS_ERR_BUSY)
+		snprintf(why, ADMIN_WHY_MAX, "another node is taking a new copy: one at a time");
+	if (err == VS_ERR_NOTSUP)
+		snprintf(why, ADMIN_WHY_MAX, "no other node has a copy");
+	return err;
+}
+
+enum vs_err serve_wait(void *arg, struct bytes request, const struct store_progress *progress,
+		       struct writer *out, char *why)
+{
+	struct node *n = node_of(arg, why);
+	uint64_t index = number_of(request, "index");
+	struct node_status st;
+	enum vs_err err;
+
+	if (!n)
+		return VS_ERR_NOTSUP;
+	do {
+		node_status(n, &st);
+		if (!progress->step(progress->arg, st.applied, index))
+			return VS_ERR_INTR;
+		err = st.applied < index ? node_wait(n, index) : VS_OK;
+	} while (err == VS_ERR_NO_QUORUM);
+	node_status(n, &st);
+	admin_put_number(out, "applied_index", st.applied);
+	return err;
+}
