@@ -60,7 +60,7 @@ SRC_engine := $(filter-out $(SRC_base),$(wildcard engine/*/*.c))
 SRC_consensus := $(filter-out $(TLS_SRC),$(wildcard consensus/*.c consensus/*/*.c))
 SRC_fs := $(if $(FUSE_LIBS),$(wildcard fs/*/*.c))
 SRC_tools := $(filter-out %/main.c,$(wildcard tools/*/*.c))
-SRC_test := $(filter-out tests/lib/fuzz_main.c $(if $(FUSE_LIBS),,tests/lib/plug.c),$(wildcard tests/lib/*.c))
+SRC_test := $(filter-out tests/lib/fuzz_main.c $(if $(FUSE_LIBS),,tests/lib/power_loss_disk.c),$(wildcard tests/lib/*.c))
 SRC_sim := $(filter-out tests/sim/test_% tests/sim/veristore_sim.c,$(wildcard tests/sim/*.c))
 ARCHIVES := base engine consensus fs tools test sim
 
@@ -88,7 +88,7 @@ TEST := $(B)/libsim.a $(B)/libtest.a
 
 # What the linters and the formatter read; C_FILES only what can be compiled here.
 ALL_SRC := $(wildcard consensus/*.[ch] $(addsuffix /*/*.[ch],engine consensus fs tools tests))
-C_FILES = $(filter-out $(TLS_SRC) $(if $(FUSE_LIBS),,fs/% tests/lib/plug.c tests/unit/test_fs_% tools/daemon/main.c), \
+C_FILES = $(filter-out $(TLS_SRC) $(if $(FUSE_LIBS),,fs/% tests/lib/power_loss_disk.c tests/unit/test_fs_% tools/daemon/main.c), \
 	$(filter %.c,$(ALL_SRC)))
 
 # --- building
@@ -114,7 +114,7 @@ $(B)/flags: FORCE
 	@mkdir -p $(@D)
 	@echo '$(CC) $(ALL_CFLAGS) $(LDFLAGS)' | cmp -s - $@ || echo '$(CC) $(ALL_CFLAGS) $(LDFLAGS)' >$@
 
-$(OBJ)/fs/fuse/%.o $(OBJ)/tests/lib/plug.o $(OBJ)/tests/unit/test_fs_%.o: PART_CFLAGS = $(FUSE_CFLAGS)
+$(OBJ)/fs/fuse/%.o $(OBJ)/tests/lib/power_loss_disk.o $(OBJ)/tests/unit/test_fs_%.o: PART_CFLAGS = $(FUSE_CFLAGS)
 
 $(OBJ)/%.o: %.c $(B)/flags
 	@mkdir -p $(@D)
@@ -211,7 +211,7 @@ soak: tests ## simulators with SEEDS=n seeds from FIRST=seed on, on all processo
 	@VS_SEEDS=$(SEEDS) VS_SEED_FIRST=$(or $(FIRST),1) VARIANT=$(VARIANT) TEST_SECONDS=86400 \
 		bash tests/run.sh $(or $(ONLY),test_raft_sim test_group_counters test_random test_mount_cluster)
 	@$(if $(ONLY),,VS_MOUNT_SECONDS=$(SEEDS) VARIANT=$(VARIANT) TEST_SECONDS=86400 \
-		bash tests/run.sh 'test_mount_plug*')
+		bash tests/run.sh 'test_mount_power_loss*')
 
 mutants: build/deps.mk ## break the code in one place at a time: which test notices? ONLY="name..."
 	@bash tests/mutants.sh $(ONLY)

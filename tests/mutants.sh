@@ -24,8 +24,8 @@ store='sim/test_store_member sim/test_store_recover sim/test_store_clean'
 consensus='unit/test_raft_parts sim/test_raft_faults sim/test_raft_faults_more
 	sim/test_raft_faults_disk sim/test_raft_edges sim/test_raft_sim sim/test_raft_exhaust'
 fs='sim/test_fs_sim unit/test_fs_names unit/test_fs_data unit/test_fs_mount'
-group='sim/test_fs_scenario sim/test_node sim/test_node_room sim/test_fs_group'
-posix='unit/test_env_posix crash/test_mount_plug'
+group='sim/test_fs_scenario sim/test_node sim/test_node_space sim/test_fs_group'
+posix='unit/test_env_posix crash/test_mount_power_loss'
 
 # Copy the sources with all mutations to $dir/src; prints "NAME FILE" for each.
 mutate()

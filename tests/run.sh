@@ -8,7 +8,7 @@
 # Each test gets TMPDIR, a directory of its own, and VS_BIN, the directory of
 # the programs.  A daemon a test starts must have its data directory below
 # TMPDIR: that is how a later run cleans up after one that was killed (on a disk of
-# tests/lib/plug.h it ends with its mount).  cmocka
+# tests/lib/power_loss_disk.h it ends with its mount).  cmocka
 # tests count one by one, other programs as one each; exit 77 = skipped.
 #
 # Tests with real daemons, or with threads and time limits, share the machine with

@@ -9,7 +9,7 @@
  * VS_CASE: a pattern of cases to run, as in "test_leader_*".
  */
 #include "tests/lib/links.h"
-#include "tests/lib/plug.h"
+#include "tests/lib/power_loss_disk.h"
 #include "tests/lib/rand.h"
 #include "tests/lib/testfs.h"
 #include "tests/lib/witness.h"

@@ -1,7 +1,7 @@
 /*
  * group_sim: three or five whole nodes (file system, replica, store) with all
  * their threads, which take turns by a seed (coop.h), on simulated disks and a
- * simulated network, in bad weather (weather.h), while users on all nodes work on
+ * simulated network, in bad weather (fault_schedule.h), while users on all nodes work on
  * the same few names.  From one seed always the same run.
  *
  * A run has rounds.  In each there are faults and users at once; then everything is
@@ -22,7 +22,7 @@
 #ifndef VS_TESTS_GROUP_SIM_H
 #define VS_TESTS_GROUP_SIM_H
 
-#include "tests/sim/weather.h"
+#include "tests/sim/fault_schedule.h"
 
 struct group_sim_options {
 	uint64_t seed;

@@ -11,7 +11,7 @@
 #include "engine/base/assert.h"
 #include "engine/base/thread.h"
 #include "tests/lib/coop.h"
-#include "tests/sim/weather.h"
+#include "tests/sim/fault_schedule.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

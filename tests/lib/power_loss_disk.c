@@ -1,6 +1,6 @@
 #define FUSE_USE_VERSION 31
 
-#include "tests/lib/plug.h"
+#include "tests/lib/power_loss_disk.h"
 
 #include "engine/base/thread.h"
 #include "tests/lib/rand.h"

@@ -1,6 +1,6 @@
 /*
  * Power loss under the real daemon: its data directory is on a disk that forgets
- * what was not synced (tests/lib/plug.h).  The plug is pulled at a random moment under
+ * what was not synced (tests/lib/power_loss_disk.h).  The plug is pulled at a random moment under
  * nine kinds of clients; after the restart everything acknowledged is there, every
  * file is old or new, and scrub finds nothing wrong (F45, F46, F47, F63; P1, P2, P3).
  *
@@ -8,7 +8,7 @@
  * VS_SEED_FIRST: the seed of the first round.
  */
 #include "tests/lib/crowd.h"
-#include "tests/lib/plug.h"
+#include "tests/lib/power_loss_disk.h"
 #include "tests/lib/rand.h"
 
 #include <errno.h>

@@ -1,6 +1,6 @@
 /*
  * Power loss in a group of three real nodes, each on a disk that forgets what was not
- * synced (tests/lib/plug.h), under nine kinds of clients on one of the mounts.
+ * synced (tests/lib/power_loss_disk.h), under nine kinds of clients on one of the mounts.
  *
  *   one node    a node without clients loses power: no call fails, it comes back (F64, P6)
  *   all nodes   at the same moment: everything acknowledged is there afterwards (F63, P1)
@@ -9,7 +9,7 @@
  * VS_SEED_FIRST: the seed of the first round.
  */
 #include "tests/lib/crowd.h"
-#include "tests/lib/plug.h"
+#include "tests/lib/power_loss_disk.h"
 #include "tests/lib/rand.h"
 
 #include <setjmp.h>

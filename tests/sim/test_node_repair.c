@@ -1,5 +1,5 @@
 /*
- * test_node_mend: what the disk of one node of three spoils is had again from
+ * test_node_repair: what the disk of one node of three spoils is had again from
  * the others; and a full one is waited for.
  */
 #include "consensus/node/node_int.h"

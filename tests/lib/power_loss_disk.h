@@ -1,5 +1,5 @@
 /*
- * plug: a disk for the real daemon whose plug can be pulled.
+ * power_loss_disk: a disk for the real daemon whose plug can be pulled.
  *
  * What it is: a file system mounted on a directory, served by a process of its own
  * from the simulated disk of env_mem.h.  It takes what the daemon's system calls
@@ -14,8 +14,8 @@
  *
  * Thread rule: one owner; a single-threaded process (it forks).
  */
-#ifndef VS_TESTS_PLUG_H
-#define VS_TESTS_PLUG_H
+#ifndef VS_TESTS_POWER_LOSS_DISK_H
+#define VS_TESTS_POWER_LOSS_DISK_H
 
 #include "tests/lib/env_mem.h"
 

@@ -1,5 +1,5 @@
 /*
- * test_node_room: a group on small disks (P7, F56), and whole copies that are
+ * test_node_space: a group on small disks (P7, F56), and whole copies that are
  * interrupted or have no room (F70).
  */
 #include "engine/base/assert.h"

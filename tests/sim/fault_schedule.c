@@ -1,4 +1,4 @@
-#include "tests/sim/weather.h"
+#include "tests/sim/fault_schedule.h"
 
 #include "consensus/identity.h"
 #include "engine/base/assert.h"

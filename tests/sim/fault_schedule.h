@@ -1,5 +1,5 @@
 /*
- * weather: what happens to the nodes of a mesh, drawn from a seed: they die,
+ * fault_schedule: what happens to the nodes of a mesh, drawn from a seed: they die,
  * stand still and come back, their network, disks and clocks are bad, and an
  * operator works on them meanwhile.
  *
@@ -12,8 +12,8 @@
  *
  * Thread rule: one owner; the nodes and their users go on meanwhile.
  */
-#ifndef VS_TESTS_WEATHER_H
-#define VS_TESTS_WEATHER_H
+#ifndef VS_TESTS_FAULT_SCHEDULE_H
+#define VS_TESTS_FAULT_SCHEDULE_H
 
 #include "tests/lib/mesh.h"
 #include "tests/lib/rand.h"
