@@ -1,15 +1,5 @@
 /*
- * node_int: what the files of the node share.  Private to consensus/node*.c.
- *
- *   node.c        life cycle, threads, clock
- *   node_step.c   events into the core; its updates out: messages, writes, applies
- *   node_work.c   the queued work: the log's writer, the state machine
- *   node_proposal.c   proposals on their lanes, and read barriers
- *   node_snapshot.c   whole copies for who is too far behind
- *   node_log.c    how far back the log is kept; configurations
- *   node_repair.c   damaged log entries and file data, from other nodes
- *   node_space.c   how much more fits the disks of the group
- *   node_group.c  requests between nodes: membership, figures, status
+ * node_int: what the files of the node share.  Private to this folder.
  *
  * One mutex guards everything.  It is never held across the store's I/O, but
  * for reading old entries that a peer lacks; the network's functions are called
@@ -150,17 +140,28 @@ struct node_room node_room_least(struct node *n, uint32_t *who) REQUIRES(n->mute
  */
 bool node_room_admit(struct node *n, uint64_t cost, uint64_t until_ms) REQUIRES(n->mutex);
 
-/* --- node_group.c --- */
+/* --- node_request.c --- */
 
 /* Wait until a is answered, or until_ms. */
 void node_await(struct node *n, struct ask *a, uint64_t until_ms) REQUIRES(n->mutex);
 
+/* --- node_status.c --- */
+
+/* Handle NODE_INFO. */
+void node_on_info(struct node *n, uint32_t from, struct bytes body) REQUIRES(n->mutex);
 /* Every second: gather this node's figures (without the mutex), tell the others. */
 bool node_group_due(struct node *n) REQUIRES(n->mutex);
 void node_group_figures(struct node *n, struct node_info *out) EXCLUDES(n->mutex);
 void node_group_tell(struct node *n, const struct node_info *own) REQUIRES(n->mutex);
 /* A mark says that this node and the leader have different states. */
 void node_suspect(struct node *n, uint64_t index) REQUIRES(n->mutex);
+
+/* --- node_member.c --- */
+
+/* Handle NODE_CHANGE or NODE_TRANSFER, and NODE_JOIN. */
+void node_on_ask(struct node *n, uint32_t from, uint16_t kind, uint64_t token, struct bytes body)
+	REQUIRES(n->mutex);
+void node_on_join(struct node *n, uint32_t from, struct bytes addr) REQUIRES(n->mutex);
 /* Tell the network about new and gone members. */
 void node_group_peers(struct node *n) REQUIRES(n->mutex);
 
