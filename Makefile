@@ -18,6 +18,13 @@ ifeq ($(VARIANT),fuzz)
 CC = clang
 endif
 
+# Parallel unless -j is given, or goals depend on their order.  V=1 shows the commands.
+ifeq ($(MAKELEVEL)$(word 2,$(MAKECMDGOALS)),0)
+MAKEFLAGS += -j$(shell nproc)
+endif
+MAKEFLAGS += --no-print-directory
+show = $(if $(filter 1,$(V)),,@echo '  $(1) $(2)';)
+
 B := build/$(VARIANT)
 OBJ := $(B)/obj
 
@@ -99,7 +106,7 @@ C_FILES = $(filter-out $(TLS_SRC) $(if $(FUSE_LIBS),,fs/% tests/lib/power_loss_d
 .SECONDARY:
 
 all: programs ## build the programs (build/bin)
-programs: $(PROG_FILES) $(ARCHIVES:%=$(B)/lib%.a)
+programs: $(PROG_FILES)
 ifeq ($(VARIANT),release)
 	@mkdir -p build/bin
 	@for p in $(PROGS); do ln -sf ../release/$$p build/bin/$$p; done
@@ -114,11 +121,11 @@ $(B)/flags: FORCE
 	@mkdir -p $(@D)
 	@echo '$(CC) $(ALL_CFLAGS) $(LDFLAGS)' | cmp -s - $@ || echo '$(CC) $(ALL_CFLAGS) $(LDFLAGS)' >$@
 
-$(OBJ)/fs/fuse/%.o $(OBJ)/tests/lib/power_loss_disk.o $(OBJ)/tests/unit/test_fs_%.o: PART_CFLAGS = $(FUSE_CFLAGS)
+$(OBJ)/fs/fuse/%.o $(OBJ)/tests/lib/power_loss_disk.o $(OBJ)/tests/unit/test_fs_%.o: private PART_CFLAGS = $(FUSE_CFLAGS)
 
 $(OBJ)/%.o: %.c $(B)/flags
 	@mkdir -p $(@D)
-	$(CC) $(ALL_CFLAGS) -MMD -MP -c $< -o $@
+	$(call show,CC,$<)$(CC) $(ALL_CFLAGS) -MMD -MP -c $< -o $@
 
 define archive
 $(B)/lib$(1).a: $$(call objs,$$(SRC_$(1))) $(B)/flags
@@ -130,11 +137,11 @@ $(foreach a,$(ARCHIVES),$(eval $(call archive,$(a))))
 # An archive sees the ones to its right only, so an upward call does not link.
 define link
 @mkdir -p $(@D)
-$(CC) $(LINK_FLAGS) -o $@ $(filter %.o %.a,$^)
+$(call show,LD,$@)$(CC) $(LINK_FLAGS) -o $@ $(filter %.o %.a,$^)
 endef
 
 $(PROG_FILES): $(B)/%: $(B)/libtools.a $(B)/libfs.a $(LOW)
-	$(CC) $(LINK_FLAGS) -o $@ $(filter %.o,$^) $(filter %.a,$^) $(FUSE_LIBS) $(JSON_LIBS) $(EDIT_LIBS) $(ZSTD_LIBS) $(LIBS)
+	$(call show,LD,$@)$(CC) $(LINK_FLAGS) -o $@ $(filter %.o,$^) $(filter %.a,$^) $(FUSE_LIBS) $(JSON_LIBS) $(EDIT_LIBS) $(ZSTD_LIBS) $(LIBS)
 $(B)/veristore: $(OBJ)/tools/daemon/main.o
 $(B)/veristore-admin: $(OBJ)/tools/admin/main.o
 $(B)/veristore-bench: $(OBJ)/tools/bench/main.o
