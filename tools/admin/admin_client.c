@@ -7,6 +7,7 @@
 #include "tools/common/advice.h"
 #include "tools/common/mountinfo.h"
 #include "tools/common/probe.h"
+#include "tools/common/words.h"
 
 #include <stdarg.h>
 #include <stdio.h>
@@ -21,9 +22,8 @@ void admin_say(const char *format, ...)
 
 	fputs("veristore-admin: ", stderr);
 	va_start(ap, format);
-	vfprintf(stderr, format, ap);
+	words_vline(stderr, format, ap);
 	va_end(ap);
-	fputc('\n', stderr);
 }
 
 /* --- finding the daemon -------------------------------------------------------------- */

@@ -79,7 +79,7 @@ enum admin_exit admin_close(struct admin_client *c);
 /* Sleep; false when it was interrupted. */
 bool admin_pause(const struct admin_client *c, unsigned seconds);
 
-/* One line on stderr, after the program's name. */
+/* One line on stderr, after the program's name; control characters are escaped. */
 void admin_say(const char *format, ...) __attribute__((format(printf, 1, 2)));
 
 /* A number or text of the answer; 0 or "" when it is not there. */

@@ -121,6 +121,38 @@ unsigned words_utf8(const unsigned char *p, size_t left)
 	return n;
 }
 
+/* Length of the printable character at p; 0 for a control character or invalid UTF-8. */
+static unsigned printable(const unsigned char *p, size_t left)
+{
+	unsigned len = words_utf8(p, left);
+
+	if (p[0] < 0x20 || p[0] == 0x7f || (len == 2 && p[0] == 0xc2 && p[1] < 0xa0))
+		return 0;
+	/* U+2028 to U+202E and U+2066 to U+2069 break the line or reorder the text after them. */
+	if (len == 3 && p[0] == 0xe2 &&
+	    ((p[1] == 0x80 && p[2] >= 0xa8 && p[2] <= 0xae) ||
+	     (p[1] == 0x81 && p[2] >= 0xa6 && p[2] <= 0xa9)))
+		return 0;
+	return len;
+}
+
+void words_write_escaped(FILE *f, struct bytes text, const char *special)
+{
+	const unsigned char *p = text.p;
+
+	for (size_t i = 0; i < text.len;) {
+		unsigned len = printable(p + i, text.len - i);
+
+		if (!len)
+			fprintf(f, "\\x%02x", p[i]);
+		else if (strchr(special, p[i]))
+			fprintf(f, "\\%c", p[i]);
+		else
+			fwrite(p + i, 1, len, f);
+		i += len ? len : 1;
+	}
+}
+
 void words_write(FILE *f, struct bytes word, bool quote)
 {
 	const unsigned char *p = word.p;
@@ -130,19 +162,25 @@ void words_write(FILE *f, struct bytes word, bool quote)
 		quotes = quotes || p[i] == ' ' || p[i] == '\'' || p[i] == '"';
 	if (quotes)
 		fputc('"', f);
-	for (size_t i = 0; i < word.len; i++) {
-		unsigned n = words_utf8(p + i, word.len - i);
-
-		if (n > 1) {
-			fwrite(p + i, 1, n, f);
-			i += n - 1;
-		} else if (p[i] == '\\' || (quotes && p[i] == '"'))
-			fprintf(f, "\\%c", p[i]);
-		else if (p[i] < 0x20 || p[i] >= 0x7f)
-			fprintf(f, "\\x%02x", p[i]);
-		else
-			fputc(p[i], f);
-	}
+	words_write_escaped(f, word, quotes ? "\\\"" : "\\");
 	if (quotes)
 		fputc('"', f);
+}
+
+void words_vline(FILE *f, const char *format, va_list ap)
+{
+	char line[WORDS_LINE_MAX];
+
+	vsnprintf(line, sizeof line, format, ap);
+	words_write_escaped(f, bytes_of(line, strlen(line)), "");
+	fputc('\n', f);
+}
+
+void words_line(FILE *f, const char *format, ...)
+{
+	va_list ap;
+
+	va_start(ap, format);
+	words_vline(f, format, ap);
+	va_end(ap);
 }

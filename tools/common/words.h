@@ -14,7 +14,10 @@
 #include "engine/base/bytes.h"
 #include "engine/base/err.h"
 
+#include <stdarg.h>
 #include <stdio.h>
+
+#define WORDS_LINE_MAX 16384u /* bytes of a formatted line; the rest is cut */
 
 /*
  * Split line in place into at most max words, which point into it.  VS_ERR_INVAL:
@@ -28,6 +31,16 @@ enum vs_err VS_MUST_USE words_unescape(char *text, struct bytes *word);
 
 /* What words_split takes back; quote: also quotes where a word needs them. */
 void words_write(FILE *f, struct bytes word, bool quote);
+
+/*
+ * Write untrusted text so that it cannot control a terminal or forge a line: control
+ * characters and invalid UTF-8 become \xNN.  The ASCII characters in special get a backslash.
+ */
+void words_write_escaped(FILE *f, struct bytes text, const char *special);
+
+/* Format one line, write it escaped as above, and add the newline.  For lines with file names. */
+void words_line(FILE *f, const char *format, ...) __attribute__((format(printf, 2, 3)));
+void words_vline(FILE *f, const char *format, va_list ap) __attribute__((format(printf, 2, 0)));
 
 /* Length of the well-formed UTF-8 sequence at p, of at most left bytes; 0 when there is none. */
 unsigned words_utf8(const unsigned char *p, size_t left);
