@@ -55,6 +55,7 @@ STD := -std=c11 -D_GNU_SOURCE -D_FILE_OFFSET_BITS=64 -I. -pthread
 ALL_CFLAGS = $(STD) $(WARN) $(WERROR) $(OPT_$(VARIANT)) $(SAN_$(VARIANT)) $(PART_CFLAGS) $(CFLAGS)
 LINK_FLAGS = $(SAN_$(VARIANT)) -pthread -Wl,--as-needed $(LDFLAGS)
 LIBS = $(SSL_LIBS) -lisal $(LDLIBS)
+TOOL_LIBS = $(FUSE_LIBS) $(JSON_LIBS) $(HTTP_LIBS) $(EDIT_LIBS) $(ZSTD_LIBS)
 
 # --- what there is
 
@@ -141,7 +142,7 @@ $(call show,LD,$@)$(CC) $(LINK_FLAGS) -o $@ $(filter %.o %.a,$^)
 endef
 
 $(PROG_FILES): $(B)/%: $(B)/libtools.a $(B)/libfs.a $(LOW)
-	$(call show,LD,$@)$(CC) $(LINK_FLAGS) -o $@ $(filter %.o,$^) $(filter %.a,$^) $(FUSE_LIBS) $(JSON_LIBS) $(EDIT_LIBS) $(ZSTD_LIBS) $(LIBS)
+	$(call show,LD,$@)$(CC) $(LINK_FLAGS) -o $@ $(filter %.o,$^) $(filter %.a,$^) $(TOOL_LIBS) $(LIBS)
 $(B)/veristore: $(OBJ)/tools/daemon/main.o
 $(B)/veristore-admin: $(OBJ)/tools/admin/main.o
 $(B)/veristore-bench: $(OBJ)/tools/bench/main.o
@@ -160,7 +161,7 @@ $(COOP): LINK_FLAGS += $(COOP_CALLS:%=-Wl,--wrap=%)
 $(TESTS_FS): $(B)/%: $(OBJ)/%.o $(TEST) $(B)/libfs.a $(LOW)
 	$(link) -lcmocka $(FUSE_LIBS) $(LIBS)
 $(TESTS_TOOLS): $(B)/%: $(OBJ)/%.o $(TEST) $(B)/libtools.a $(B)/libfs.a $(LOW)
-	$(link) -lcmocka $(FUSE_LIBS) $(JSON_LIBS) $(EDIT_LIBS) $(ZSTD_LIBS) $(LIBS)
+	$(link) -lcmocka $(TOOL_LIBS) $(LIBS)
 ifeq ($(VARIANT),fuzz)
 $(FUZZERS): LINK_FLAGS = -fsanitize=fuzzer,address,undefined -pthread $(LDFLAGS)
 $(FUZZERS): $(B)/%: $(OBJ)/%.o $(TEST) $(B)/libfs.a $(LOW)

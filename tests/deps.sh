@@ -10,9 +10,9 @@
 set -eu
 
 BUILD='gcc make pkg-config libfuse3-dev fuse3 libcmocka-dev libisal-dev libxxhash-dev
-	libssl-dev libcjson-dev libedit-dev libzstd-dev'
-MOUNT='acl attr sqlite3 git openssl'
-CHECK='clang clang-format clang-tidy cppcheck libclang-rt-14-dev'
+	libssl-dev libjansson-dev libmicrohttpd-dev libedit-dev libzstd-dev'
+MOUNT='acl attr sqlite3 git openssl curl jq iproute2'
+CHECK='clang clang-format clang-tidy cppcheck shellcheck libclang-rt-14-dev'
 
 missing()
 {
@@ -49,7 +49,7 @@ need()
 
 flags()
 {
-	for row in FUSE:fuse3 SSL:openssl JSON:libcjson EDIT:libedit ZSTD:libzstd; do
+	for row in FUSE:fuse3 SSL:openssl JSON:jansson HTTP:libmicrohttpd EDIT:libedit ZSTD:libzstd; do
 		pc=${row#*:}
 		if pkg-config --exists "$pc"; then
 			echo "${row%%:*}_CFLAGS := $(pkg-config --cflags "$pc")"

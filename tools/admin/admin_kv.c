@@ -88,11 +88,8 @@ static enum admin_exit del(struct shell *s, const struct line *l)
 static void print_pair(const struct shell *s, struct bytes key, struct bytes value, bool both)
 {
 	if (s->client->json) {
-		fputs("{\"key\": ", stdout);
-		json_bytes(stdout, key);
-		fputs(", \"value\": ", stdout);
-		json_bytes(stdout, value);
-		puts("}");
+		json_line(stdout, json_pack("{s:o, s:o}", "key", json_of_bytes(key), "value",
+					    json_of_bytes(value)));
 		return;
 	}
 	if (both) {

@@ -184,10 +184,9 @@ static void print_entry(const struct admin_client *c, const struct admin_field *
 	bool bucket = !strcmp(type, "bucket");
 
 	if (c->json) {
-		fputs("{\"name\": ", stdout);
-		json_bytes(stdout, name->bytes);
-		printf(", \"type\": \"%s\", \"%s\": %" PRIu64 "}\n", type,
-		       bucket ? "entries" : "size", size);
+		json_line(stdout,
+			  json_pack("{s:o, s:s, s:I}", "name", json_of_bytes(name->bytes), "type",
+				    type, bucket ? "entries" : "size", (json_int_t)size));
 		return;
 	}
 	if (bucket)

@@ -6,43 +6,72 @@
 #include <stdlib.h>
 #include <string.h>
 
-void json_text(FILE *f, const char *text)
-{
-	const unsigned char *p = (const unsigned char *)text;
-
-	fputc('"', f);
-	while (*p) {
-		unsigned n = words_utf8(p, strlen((const char *)p));
-
-		if (n == 0) {
-			fputs("\\ufffd", f);
-			n = 1;
-		} else if (*p == '"' || *p == '\\') {
-			fprintf(f, "\\%c", *p);
-		} else if (*p < 0x20 || *p == 0x7f) {
-			fprintf(f, "\\u%04x", *p);
-		} else {
-			fwrite(p, 1, n, f);
-		}
-		p += n;
-	}
-	fputc('"', f);
-}
-
-void json_bytes(FILE *f, struct bytes word)
+static json_t *string_from(void (*encode)(FILE *f, struct bytes input), struct bytes input)
 {
 	char *text = NULL;
 	size_t len = 0;
-	FILE *m = open_memstream(&text, &len);
+	FILE *f = open_memstream(&text, &len);
+	json_t *string;
 
-	if (m) {
-		words_write(m, word, false);
-		fclose(m);
-	}
-	json_text(f, text ? text : "");
+	if (!f)
+		return NULL;
+	encode(f, input);
+	string = fclose(f) ? NULL : json_stringn(text, len);
 	free(text);
+	return string;
 }
 
+static void replace_invalid(FILE *f, struct bytes text)
+{
+	const unsigned char *p = text.p;
+
+	for (size_t i = 0; i < text.len;) {
+		unsigned len = words_utf8(p + i, text.len - i);
+
+		if (len)
+			fwrite(p + i, 1, len, f);
+		else
+			fputs(u8"\ufffd", f);
+		i += len ? len : 1;
+	}
+}
+
+json_t *json_of_text(const char *text)
+{
+	return string_from(replace_invalid, bytes_of(text, strlen(text)));
+}
+
+static void escape_word(FILE *f, struct bytes word)
+{
+	words_write(f, word, false);
+}
+
+json_t *json_of_bytes(struct bytes word)
+{
+	return string_from(escape_word, word);
+}
+
+static void dump(FILE *f, json_t *value)
+{
+	json_dumpf(value ? value : json_null(), f, JSON_ENCODE_ANY);
+	json_decref(value);
+}
+
+void json_line(FILE *f, json_t *value)
+{
+	dump(f, value);
+	fputc('\n', f);
+}
+
+void json_text(FILE *f, const char *text)
+{
+	dump(f, json_of_text(text));
+}
+
+/*
+ * Field by field, because a json_t object cannot hold what a reply can: repeated
+ * names, integers above INT64_MAX and numbers with exactly three decimals.
+ */
 void json_fields(FILE *f, struct bytes payload)
 {
 	struct reader r = reader_of(payload.p, payload.len);
@@ -52,7 +81,7 @@ void json_fields(FILE *f, struct bytes payload)
 	while (admin_next(&r, &field) == VS_OK) {
 		fprintf(f, "%s  \"%s\": ", before, field.name);
 		if (field.kind == ADMIN_BYTES)
-			json_bytes(f, field.bytes);
+			dump(f, json_of_bytes(field.bytes));
 		else if (field.kind == ADMIN_TEXT)
 			json_text(f, field.text);
 		else if (field.kind == ADMIN_MILLI)

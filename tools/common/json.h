@@ -1,26 +1,31 @@
 /*
- * json: the fields of an answer as one flat JSON object (RFC 8259).
+ * json: admin replies as JSON, encoded by jansson.
  *
- * Written out by hand: numbers here are whole 64-bit values, which a library
- * that keeps numbers as doubles would round.  Bytes that are not UTF-8 (names
- * of files may be anything) become U+FFFD.
+ * The json_of_* functions return a new reference, or NULL without memory.
  *
- * Thread rule: pure but for the stream.
+ * Thread rule: no shared state but the stream.
  */
 #ifndef VS_TOOLS_JSON_H
 #define VS_TOOLS_JSON_H
 
 #include "tools/common/admin_proto.h"
 
+#include <jansson.h>
 #include <stdio.h>
 
-/* A text with quotes, to f. */
+/* A string; bytes that are not UTF-8 become U+FFFD. */
+json_t *json_of_text(const char *text);
+
+/* Arbitrary bytes, such as a file name, as a string in the reversible notation of words.h. */
+json_t *json_of_bytes(struct bytes word);
+
+/* Print value on one line and release it.  NULL is printed as null. */
+void json_line(FILE *f, json_t *value);
+
+/* Print json_of_text(text), without a newline. */
 void json_text(FILE *f, const char *text);
 
-/* Any bytes in the notation of words.h, as a text. */
-void json_bytes(FILE *f, struct bytes word);
-
-/* All fields of a checked payload in their order, one a line. */
+/* Print the fields of a checked payload as one object, in order, one field a line. */
 void json_fields(FILE *f, struct bytes payload);
 
 #endif
