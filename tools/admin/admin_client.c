@@ -132,7 +132,9 @@ uint64_t admin_number(const struct admin_frame *f, const char *name)
 
 const char *admin_text(const struct admin_frame *f, const char *name, struct admin_field *field)
 {
-	return admin_find(bytes_of(f->buf, f->len), name, ADMIN_TEXT, field) ? "" : field->text;
+	if (admin_find(bytes_of(f->buf, f->len), name, ADMIN_TEXT, field))
+		field->text[0] = 0;
+	return field->text;
 }
 
 /* No answer; version: of the frame that came instead. */
