@@ -144,6 +144,8 @@ endef
 $(PROG_FILES): $(B)/%: $(B)/libtools.a $(B)/libfs.a $(LOW)
 	$(call show,LD,$@)$(CC) $(LINK_FLAGS) -o $@ $(filter %.o,$^) $(filter %.a,$^) $(TOOL_LIBS) $(LIBS)
 $(B)/veristore: $(OBJ)/tools/daemon/main.o
+$(B)/veristore: LINK_FLAGS += -rdynamic # function names in backtraces
+$(OBJ)/tools/daemon/http_page.o: $(wildcard tools/daemon/status_page.*)
 $(B)/veristore-admin: $(OBJ)/tools/admin/main.o
 $(B)/veristore-bench: $(OBJ)/tools/bench/main.o
 $(TESTS_LOW): $(B)/%: $(OBJ)/%.o $(TEST) $(LOW)
