@@ -2,6 +2,7 @@
 
 #include "engine/base/assert.h"
 
+#include <arpa/inet.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <netinet/in.h>
@@ -45,26 +46,85 @@ enum vs_err socket_resolve(const char *host, uint16_t port, struct addrinfo **ou
 {
 	struct addrinfo hint = {.ai_family = AF_UNSPEC, .ai_socktype = SOCK_STREAM};
 	char service[8];
+	int rc;
 
 	hint.ai_flags = AI_NUMERICSERV | (*host ? 0 : AI_PASSIVE);
 	snprintf(service, sizeof service, "%u", port);
-	return getaddrinfo(*host ? host : NULL, service, &hint, out) ? VS_ERR_NOENT : VS_OK;
+	rc = getaddrinfo(*host ? host : NULL, service, &hint, out);
+	if (rc && rc != EAI_SYSTEM)
+		errno = rc == EAI_AGAIN ? EAGAIN : rc == EAI_MEMORY ? ENOMEM : ENOENT;
+	return rc ? VS_ERR_NOENT : VS_OK;
+}
+
+const char *socket_error(enum vs_err err)
+{
+	if (err == VS_ERR_NOENT && errno == ENOENT)
+		return "unknown host";
+	if (err == VS_ERR_NOENT && errno == EAGAIN)
+		return "unknown host (temporary failure in name resolution)";
+	switch (errno) {
+	case EADDRINUSE:
+		return "the port is already in use";
+	case EADDRNOTAVAIL:
+		return "the address is not available on this machine";
+	case EINPROGRESS: /* a blocking connect reached its timeout */
+		return "connection timed out";
+	default:
+		return strerror(errno);
+	}
+}
+
+/* An IPv4 address in its mapped form, as a dual-stack listener reports it. */
+static struct in6_addr as_ipv6(const struct sockaddr *sa)
+{
+	struct sockaddr_in6 v6 = {0};
+	struct sockaddr_in v4;
+
+	if (sa->sa_family == AF_INET6) {
+		memcpy(&v6, sa, sizeof v6);
+	} else if (sa->sa_family == AF_INET) {
+		memcpy(&v4, sa, sizeof v4);
+		memset(&v6.sin6_addr.s6_addr[10], 0xff, 2);
+		memcpy(&v6.sin6_addr.s6_addr[12], &v4.sin_addr, sizeof v4.sin_addr);
+	}
+	return v6.sin6_addr;
+}
+
+static bool is_loopback(const struct in6_addr *a)
+{
+	return IN6_IS_ADDR_LOOPBACK(a) || (IN6_IS_ADDR_V4MAPPED(a) && a->s6_addr[12] == 127);
 }
 
 bool socket_is_loopback(const struct sockaddr *sa)
 {
-	struct sockaddr_in v4;
-	struct sockaddr_in6 v6;
+	const struct in6_addr a = as_ipv6(sa);
 
-	if (sa->sa_family == AF_INET) {
-		memcpy(&v4, sa, sizeof v4);
-		return ntohl(v4.sin_addr.s_addr) >> 24 == 127;
-	}
-	if (sa->sa_family != AF_INET6)
+	return is_loopback(&a);
+}
+
+static bool peer_address(int fd, struct in6_addr *out)
+{
+	struct sockaddr_storage sa = {0};
+	socklen_t len = sizeof sa;
+
+	if (getpeername(fd, (struct sockaddr *)&sa, &len))
 		return false;
-	memcpy(&v6, sa, sizeof v6);
-	return IN6_IS_ADDR_LOOPBACK(&v6.sin6_addr) ||
-	       (IN6_IS_ADDR_V4MAPPED(&v6.sin6_addr) && v6.sin6_addr.s6_addr[12] == 127);
+	*out = as_ipv6((const struct sockaddr *)&sa);
+	return true;
+}
+
+bool socket_peer(int fd, char text[INET6_ADDRSTRLEN])
+{
+	struct in6_addr a;
+
+	snprintf(text, INET6_ADDRSTRLEN, "?");
+	if (!peer_address(fd, &a))
+		return false;
+	if (IN6_IS_ADDR_V4MAPPED(&a))
+		inet_ntop(AF_INET, &a.s6_addr[12], text, INET6_ADDRSTRLEN);
+	else
+		inet_ntop(AF_INET6, &a, text, INET6_ADDRSTRLEN);
+	return is_loopback(&a);
 }
 
 /* An address somebody wrote down as numbers, or localhost: then exactly that is meant. */
@@ -94,41 +154,59 @@ static uint16_t port_of(int fd)
 	return ntohs(sa.ss_family == AF_INET ? v4.sin_port : v6.sin6_port);
 }
 
+/* The listening socket, or -1 with errno set. */
 static int listen_at(const struct addrinfo *ai)
 {
-	int fd = socket(ai->ai_family, SOCK_STREAM | SOCK_CLOEXEC, 0), on = 1;
+	int fd = socket(ai->ai_family, SOCK_STREAM | SOCK_CLOEXEC, 0), on = 1, off = 0, error;
 
 	if (fd < 0)
 		return -1;
 	/* A restarted node takes its port back at once. */
 	setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof on);
+	/* Let "::" accept IPv4 too, whatever net.ipv6.bindv6only says. */
+	if (ai->ai_family == AF_INET6)
+		setsockopt(fd, IPPROTO_IPV6, IPV6_V6ONLY, &off, sizeof off);
 	if (!bind(fd, ai->ai_addr, ai->ai_addrlen) && !listen(fd, BACKLOG))
 		return fd;
+	error = errno;
 	close(fd);
+	errno = error;
 	return -1;
 }
 
-enum vs_err socket_listen(const char *host, uint16_t port, bool wide, int *fd, uint16_t *bound)
+/* Listen on the first address of host that this machine has. */
+static enum vs_err listen_on_host(const char *host, uint16_t port, bool wide, int *fd)
 {
 	struct addrinfo *list;
-	enum vs_err err;
+	enum vs_err err = socket_resolve(host, port, &list);
+	int error = 0;
 
-	if (wide && *host && !is_exact(host))
-		host = "";
-	err = socket_resolve(host, port, &list);
 	if (err)
 		return err;
 	err = VS_ERR_IO_OPEN;
-	for (struct addrinfo *ai = list; ai && err == VS_ERR_IO_OPEN; ai = ai->ai_next) {
+	/* Do not step around a port in use: peers would reach the program that holds it. */
+	for (struct addrinfo *ai = list; ai && err && error != EADDRINUSE; ai = ai->ai_next) {
 		if (!wide && !socket_is_loopback(ai->ai_addr)) {
 			err = VS_ERR_CONFIG;
 			break;
 		}
 		*fd = listen_at(ai);
+		error = errno;
 		if (*fd >= 0)
 			err = VS_OK;
 	}
 	freeaddrinfo(list);
+	errno = error;
+	return err;
+}
+
+enum vs_err socket_listen(const char *host, uint16_t port, bool wide, int *fd, uint16_t *bound)
+{
+	const bool everywhere = wide && (!*host || !is_exact(host));
+	enum vs_err err = listen_on_host(everywhere ? "::" : host, port, wide, fd);
+
+	if (err && everywhere && errno != EADDRINUSE) /* a kernel without IPv6 */
+		err = listen_on_host("0.0.0.0", port, wide, fd);
 	if (!err)
 		*bound = port_of(*fd);
 	return err;
@@ -163,6 +241,25 @@ bool socket_met_itself(int fd)
 	return !getsockname(fd, (struct sockaddr *)&near, &near_len) &&
 	       !getpeername(fd, (struct sockaddr *)&far, &far_len) && near_len == far_len &&
 	       !memcmp(&near, &far, near_len);
+}
+
+bool stream_proves_host(const struct stream *s, const char *host)
+{
+	struct addrinfo *list;
+	struct in6_addr peer;
+	bool found = false;
+
+	/* The certificate comes first, so that only names signed by the CA are looked up. */
+	if (!s->tls || !tls_names_host(s->tls, host) || !peer_address(s->fd, &peer) ||
+	    socket_resolve(host, 0, &list))
+		return false;
+	for (const struct addrinfo *ai = list; ai && !found; ai = ai->ai_next) {
+		const struct in6_addr a = as_ipv6(ai->ai_addr);
+
+		found = IN6_ARE_ADDR_EQUAL(&a, &peer) || (is_loopback(&a) && is_loopback(&peer));
+	}
+	freeaddrinfo(list);
+	return found;
 }
 
 void stream_cut(const struct stream *s)

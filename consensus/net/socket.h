@@ -12,6 +12,7 @@
 #include "engine/base/err.h"
 
 #include <netdb.h>
+#include <netinet/in.h>
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
@@ -25,11 +26,19 @@ enum vs_err VS_MUST_USE socket_split(const char *addr, char host[SOCKET_HOST_MAX
 /* May ask a name server, and wait for it.  *out ends with freeaddrinfo.  VS_ERR_NOENT. */
 enum vs_err VS_MUST_USE socket_resolve(const char *host, uint16_t port, struct addrinfo **out);
 
+/*
+ * The cause of the failure that socket_resolve or socket_listen just returned as err;
+ * pass VS_ERR_IO_OPEN after socket(2) or connect(2).  Reads errno, so call it at once.
+ */
+const char *socket_error(enum vs_err err);
+
 bool socket_is_loopback(const struct sockaddr *sa);
+/* The remote address of fd as text.  Returns whether it is a loopback address. */
+bool socket_peer(int fd, char text[INET6_ADDRSTRLEN]);
 
 /*
- * Listen.  A host name other than localhost means every interface when `wide`:
- * many machines map their own name to 127.0.1.1, where nobody else arrives.
+ * Listen.  With `wide`, a host name other than localhost means every IPv4 and IPv6
+ * address: many machines map their own name to 127.0.1.1, which peers cannot reach.
  * VS_ERR_CONFIG: beyond loopback without `wide`.  VS_ERR_IO_OPEN, VS_ERR_NOENT.
  */
 enum vs_err VS_MUST_USE socket_listen(const char *host, uint16_t port, bool wide, int *fd,
@@ -50,6 +59,12 @@ struct stream {
 	int fd; /* -1: closed */
 	struct tls_session *tls;
 };
+
+/*
+ * Check a host that the peer claims for itself: its certificate must name the host,
+ * and the connection must come from one of the host's addresses.  May wait for DNS.
+ */
+bool stream_proves_host(const struct stream *s, const char *host);
 
 /* End what is under way on the stream, from any thread; it still must be closed. */
 void stream_cut(const struct stream *s);

@@ -1,160 +1,374 @@
 #include "consensus/net/tls.h"
 
+#include "consensus/net/tls_credentials.h"
+#include "engine/base/thread.h"
+
 #include <errno.h>
 #include <limits.h>
 #include <openssl/err.h>
-#include <openssl/ssl.h>
 #include <openssl/x509v3.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/stat.h>
+#include <time.h>
 
 struct tls {
-	SSL_CTX *ctx;
+	char *path[TLS_FILES];
+	bool reloadable; /* false if a file is a pipe, which can be read only once */
+
+	/* Used by tls_poll only. */
+	struct tls_digest loaded, seen;
+	int64_t polled_at, warned_at;
+
+	struct mutex mutex;
+	struct tls_credentials current GUARDED_BY(mutex);
+	char problem[TLS_WHY_MAX] GUARDED_BY(mutex);
 };
 
-/* A session is the SSL object itself. */
-static SSL *ssl_of(struct tls_session *s)
-{
-	return (SSL *)(void *)s;
-}
-
-/* "what: the library's last reason"; empties its queue. */
-static void explain(char why[TLS_WHY_MAX], const char *what)
-{
-	unsigned long e = ERR_peek_last_error();
-	const char *reason = e ? ERR_reason_error_string(e) : NULL;
-
-	if (e && !reason && ERR_SYSTEM_ERROR(e))
-		reason = strerror(ERR_GET_REASON(e));
-	snprintf(why, TLS_WHY_MAX, "%s%s%s", what, reason ? ": " : "", reason ? reason : "");
-	ERR_clear_error();
-}
-
-/* Sizes of OpenSSL are int; a part is done at once, the caller goes on. */
-static int int_len(size_t len)
-{
-	return len > INT_MAX ? INT_MAX : (int)len;
-}
+struct tls_session {
+	SSL *ssl;
+	unsigned long error; /* OpenSSL's code of the last failure */
+};
 
 enum vs_err tls_new(const char *cert, const char *key, const char *ca, struct tls **out,
 		    char why[TLS_WHY_MAX])
 {
+	const char *const path[TLS_FILES] = {cert, key, ca};
 	struct tls *t = calloc(1, sizeof *t);
-	const char *bad = NULL;
-	char what[TLS_WHY_MAX];
+	struct tls_credentials first;
+	struct tls_files files;
+	bool ok;
 
 	if (!t)
 		return VS_ERR_NOMEM;
-	ERR_clear_error();
-	t->ctx = SSL_CTX_new(TLS_method());
-	if (!t->ctx) {
-		free(t);
-		return VS_ERR_NOMEM;
+	mutex_init(&t->mutex);
+	t->reloadable = true;
+	for (enum tls_file i = 0; i < TLS_FILES; i++) {
+		struct stat st;
+
+		if (!stat(path[i], &st) && !S_ISREG(st.st_mode))
+			t->reloadable = false;
+		t->path[i] = strdup(path[i]);
+		if (!t->path[i]) {
+			tls_free(t);
+			return VS_ERR_NOMEM;
+		}
 	}
-	SSL_CTX_set_verify(t->ctx, SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT, NULL);
-	/* One way only: neither tickets nor a closing word would be read by anybody. */
-	SSL_CTX_set_num_tickets(t->ctx, 0);
-	SSL_CTX_set_session_cache_mode(t->ctx, SSL_SESS_CACHE_OFF);
-	SSL_CTX_set_mode(t->ctx,
-			 SSL_MODE_ENABLE_PARTIAL_WRITE | SSL_MODE_ACCEPT_MOVING_WRITE_BUFFER);
-	if (SSL_CTX_set_min_proto_version(t->ctx, TLS1_3_VERSION) != 1)
-		bad = "TLS 1.3";
-	else if (SSL_CTX_use_certificate_chain_file(t->ctx, cert) != 1)
-		bad = cert;
-	else if (SSL_CTX_use_PrivateKey_file(t->ctx, key, SSL_FILETYPE_PEM) != 1)
-		bad = key;
-	else if (SSL_CTX_load_verify_file(t->ctx, ca) != 1)
-		bad = ca;
-	if (bad) {
-		snprintf(what, sizeof what, "cannot use %.100s", bad);
-		explain(why, what);
+	ok = tls_files_read(&files, t->path, why) && tls_credentials_parse(&files, &first, why);
+	t->loaded = t->seen = files.digest;
+	tls_files_fini(&files);
+	if (!ok) {
 		tls_free(t);
 		return VS_ERR_CONFIG;
 	}
+	mutex_lock(&t->mutex);
+	t->current = first;
+	mutex_unlock(&t->mutex);
 	*out = t;
 	return VS_OK;
+}
+
+/* The context in the copy is valid until the next reload. */
+static struct tls_credentials current_credentials(struct tls *t)
+{
+	struct tls_credentials c;
+
+	mutex_lock(&t->mutex);
+	c = t->current;
+	mutex_unlock(&t->mutex);
+	return c;
 }
 
 void tls_free(struct tls *t)
 {
 	if (!t)
 		return;
-	SSL_CTX_free(t->ctx);
+	SSL_CTX_free(current_credentials(t).ctx);
+	for (enum tls_file i = 0; i < TLS_FILES; i++)
+		free(t->path[i]);
+	mutex_fini(&t->mutex);
 	free(t);
+}
+
+static bool names_host(X509 *cert, const char *host)
+{
+	const unsigned flags = X509_CHECK_FLAG_ALWAYS_CHECK_SUBJECT | X509_CHECK_FLAG_NO_WILDCARDS;
+
+	/* X509_check_host takes a leading dot to mean any subdomain. */
+	return cert && *host && *host != '.' &&
+	       (X509_check_host(cert, host, 0, flags, NULL) == 1 ||
+		X509_check_ip_asc(cert, host, 0) == 1);
+}
+
+static bool names_node(X509 *cert, uint32_t id, const char *host)
+{
+	char name[24];
+
+	snprintf(name, sizeof name, "node-%u", id);
+	return names_host(cert, name) || names_host(cert, host);
+}
+
+static const char *expiring_part(const struct tls_credentials *c)
+{
+	return c->ca_expires_first ? "CA certificate" : "certificate";
+}
+
+/* Whether peers would accept c.  False: why. */
+static bool acceptable(const struct tls_credentials *c, int64_t now, uint32_t id, const char *host,
+		       char why[TLS_WHY_MAX])
+{
+	char date[TLS_DATE_MAX];
+
+	if (c->chain_error != X509_V_OK)
+		snprintf(why, TLS_WHY_MAX, "the certificate does not verify against tls-ca: %s",
+			 X509_verify_cert_error_string(c->chain_error));
+	else if (!names_node(SSL_CTX_get0_certificate(c->ctx), id, host))
+		snprintf(why, TLS_WHY_MAX, "the certificate names neither node-%u nor %s", id,
+			 host);
+	else if (now < c->valid_from)
+		snprintf(why, TLS_WHY_MAX,
+			 "the certificate is not valid before %s; check the clock",
+			 tls_date(c->valid_from, date));
+	else if (now >= c->expires_at)
+		snprintf(why, TLS_WHY_MAX, "the %s expired on %s", expiring_part(c),
+			 tls_date(c->expires_at, date));
+	else
+		return true;
+	return false;
+}
+
+static bool reload(struct tls *t, const struct tls_files *files, int64_t now, uint32_t id,
+		   const char *host, char why[TLS_WHY_MAX])
+{
+	struct tls_credentials next;
+	SSL_CTX *old;
+
+	if (!tls_credentials_parse(files, &next, why))
+		return false;
+	if (!acceptable(&next, now, id, host, why)) {
+		SSL_CTX_free(next.ctx);
+		return false;
+	}
+	mutex_lock(&t->mutex);
+	old = t->current.ctx;
+	t->current = next;
+	mutex_unlock(&t->mutex);
+	SSL_CTX_free(old); /* each session holds its own reference */
+	t->loaded = files->digest;
+	t->warned_at = 0;
+	return true;
+}
+
+/* True if the problem is new. */
+static bool set_problem(struct tls *t, const char *problem)
+{
+	bool changed;
+
+	mutex_lock(&t->mutex);
+	changed = strcmp(t->problem, problem) != 0;
+	snprintf(t->problem, sizeof t->problem, "%s", problem);
+	mutex_unlock(&t->mutex);
+	return changed && *problem;
+}
+
+static bool poll_files(struct tls *t, int64_t now, uint32_t id, const char *host,
+		       char message[TLS_WHY_MAX])
+{
+	const struct tls_credentials current = current_credentials(t);
+	char why[TLS_WHY_MAX] = "", date[TLS_DATE_MAX];
+	struct tls_files files;
+	bool readable = tls_files_read(&files, t->path, why);
+	bool stable = !memcmp(&files.digest, &t->seen, sizeof t->seen);
+	bool changed = memcmp(&files.digest, &t->loaded, sizeof t->loaded) != 0;
+	bool reloaded = readable && stable && changed && reload(t, &files, now, id, host, why);
+
+	t->seen = files.digest;
+	tls_files_fini(&files);
+	/* A bundle cut between two certificates parses, so wait until the writer is done. */
+	if (!stable)
+		return false;
+	if (!changed)
+		acceptable(&current, now, id, host, why);
+	if (set_problem(t, why)) {
+		snprintf(message, TLS_WHY_MAX, "TLS%s: %.225s",
+			 changed ? " files not reloaded" : "", why);
+		return true;
+	}
+	if (reloaded)
+		snprintf(message, TLS_WHY_MAX, "TLS files reloaded; valid until %s",
+			 tls_date(current_credentials(t).expires_at, date));
+	return reloaded;
+}
+
+static bool warn_of_expiry(struct tls *t, int64_t now, char message[TLS_WHY_MAX])
+{
+	const struct tls_credentials c = current_credentials(t);
+	char date[TLS_DATE_MAX];
+
+	if (c.expires_at - now > TLS_EXPIRY_WARNING_S || llabs(now - t->warned_at) < TLS_DAY_S)
+		return false;
+	t->warned_at = now;
+	snprintf(message, TLS_WHY_MAX, "TLS: the %s %s on %s; renew it with veristore-admin cert%s",
+		 expiring_part(&c), now < c.expires_at ? "expires" : "expired",
+		 tls_date(c.expires_at, date), c.ca_expires_first ? " --renew-ca" : "");
+	return true;
+}
+
+bool tls_poll(struct tls *t, int64_t now, uint32_t id, const char *host, char message[TLS_WHY_MAX])
+{
+	if (now == t->polled_at)
+		return false;
+	t->polled_at = now;
+	return (t->reloadable && poll_files(t, now, id, host, message)) ||
+	       warn_of_expiry(t, now, message);
+}
+
+void tls_status(struct tls *t, struct tls_status *out)
+{
+	memset(out, 0, sizeof *out);
+	if (!t)
+		return;
+	mutex_lock(&t->mutex);
+	out->expires_at = t->current.expires_at;
+	out->ca_expires_first = t->current.ca_expires_first;
+	memcpy(out->problem, t->problem, sizeof out->problem);
+	mutex_unlock(&t->mutex);
+}
+
+const char *tls_date(int64_t time, char out[TLS_DATE_MAX])
+{
+	const time_t seconds = (time_t)time;
+	struct tm tm;
+
+	if (!gmtime_r(&seconds, &tm) || !strftime(out, TLS_DATE_MAX, "%Y-%m-%d %H:%M UTC", &tm))
+		snprintf(out, TLS_DATE_MAX, "an invalid date");
+	return out;
+}
+
+static bool explain_alert(unsigned long error, char why[TLS_WHY_MAX])
+{
+	int alert = ERR_GET_REASON(error) - SSL_AD_REASON_OFFSET;
+
+	if (ERR_GET_LIB(error) != ERR_LIB_SSL || alert <= 0 || alert > UINT8_MAX)
+		return false;
+	snprintf(why, TLS_WHY_MAX, "the peer rejected this node's TLS handshake: %s",
+		 alert == SSL_AD_DECRYPT_ERROR ? "bad signature; is its tls-ca a different one?"
+					       : SSL_alert_desc_string_long(alert));
+	return true;
+}
+
+static enum vs_err explain_handshake(SSL *ssl, int rc, char why[TLS_WHY_MAX])
+{
+	const int system_error = errno, kind = SSL_get_error(ssl, rc);
+	const bool timeout = kind == SSL_ERROR_WANT_READ || kind == SSL_ERROR_WANT_WRITE;
+	const unsigned long error = ERR_peek_last_error();
+	const long verify = SSL_get_verify_result(ssl);
+	const char *cause = ERR_reason_error_string(error);
+
+	ERR_clear_error();
+	if (timeout)
+		cause = "the handshake timed out";
+	else if (ERR_GET_REASON(error) == SSL_R_WRONG_VERSION_NUMBER)
+		cause = "the peer does not use TLS";
+	else if (ERR_GET_REASON(error) == SSL_R_UNEXPECTED_EOF_WHILE_READING ||
+		 system_error == ECONNRESET)
+		cause = "the peer closed the connection; is it configured for TLS?";
+	else if (!error || !cause)
+		cause = system_error ? strerror(system_error) : "the peer closed the connection";
+	if (verify != X509_V_OK)
+		snprintf(why, TLS_WHY_MAX, "certificate refused: %s",
+			 X509_verify_cert_error_string(verify));
+	else if (!explain_alert(error, why))
+		snprintf(why, TLS_WHY_MAX, "no TLS connection: %s", cause);
+	return timeout ? VS_ERR_TIMEOUT : VS_ERR_ACCES;
 }
 
 enum vs_err tls_handshake(struct tls *t, int fd, bool server, struct tls_session **out,
 			  char why[TLS_WHY_MAX])
 {
-	SSL *ssl = SSL_new(t->ctx);
-	enum vs_err err = VS_ERR_ACCES;
-	long verify;
+	struct tls_session *s = calloc(1, sizeof *s);
+	enum vs_err err;
 	int rc;
 
-	if (!ssl || SSL_set_fd(ssl, fd) != 1) {
-		SSL_free(ssl);
+	if (s) {
+		mutex_lock(&t->mutex);
+		s->ssl = SSL_new(t->current.ctx);
+		mutex_unlock(&t->mutex);
+	}
+	if (!s || !s->ssl || SSL_set_fd(s->ssl, fd) != 1) {
+		snprintf(why, TLS_WHY_MAX, "no TLS connection: out of memory");
+		tls_session_free(s);
 		return VS_ERR_NOMEM;
 	}
 	ERR_clear_error();
-	rc = server ? SSL_accept(ssl) : SSL_connect(ssl);
+	errno = 0;
+	rc = server ? SSL_accept(s->ssl) : SSL_connect(s->ssl);
 	if (rc == 1) {
-		*out = (struct tls_session *)(void *)ssl;
+		*out = s;
 		return VS_OK;
 	}
-	verify = SSL_get_verify_result(ssl);
-	if (SSL_get_error(ssl, rc) == SSL_ERROR_WANT_READ)
-		err = VS_ERR_TIMEOUT; /* the socket's timeout ran out */
-	if (verify != X509_V_OK)
-		snprintf(why, TLS_WHY_MAX, "certificate refused: %s",
-			 X509_verify_cert_error_string(verify));
-	else
-		explain(why, "no TLS connection");
-	ERR_clear_error();
-	SSL_free(ssl);
+	err = explain_handshake(s->ssl, rc, why);
+	tls_session_free(s);
 	return err;
 }
 
 void tls_session_free(struct tls_session *s)
 {
-	SSL_free(ssl_of(s));
+	if (s)
+		SSL_free(s->ssl);
+	free(s);
+}
+
+bool tls_rejected(struct tls_session *s, char why[TLS_WHY_MAX])
+{
+	uint8_t byte;
+
+	/* After a failed write the alert is still unread.  A read that timed out is not repeated.
+	 */
+	if (!s->error && !SSL_want_read(s->ssl))
+		(void)tls_read(s, &byte, 1);
+	return explain_alert(s->error, why);
+}
+
+bool tls_names_host(struct tls_session *s, const char *host)
+{
+	return names_host(SSL_get0_peer_certificate(s->ssl), host);
 }
 
 bool tls_names(struct tls_session *s, uint32_t id, const char *host)
 {
-	X509 *cert = SSL_get0_peer_certificate(ssl_of(s));
-	const unsigned flags = X509_CHECK_FLAG_ALWAYS_CHECK_SUBJECT | X509_CHECK_FLAG_NO_WILDCARDS;
-	char node[24];
+	return names_node(SSL_get0_peer_certificate(s->ssl), id, host);
+}
 
-	if (!cert)
-		return false;
-	snprintf(node, sizeof node, "node-%u", id);
-	if (X509_check_host(cert, node, 0, flags, NULL) == 1)
-		return true;
-	return *host && (X509_check_host(cert, host, 0, flags, NULL) == 1 ||
-			 X509_check_ip_asc(cert, host, 0) == 1);
+/* OpenSSL takes int lengths; callers continue after a partial transfer. */
+static int int_len(size_t len)
+{
+	return len > INT_MAX ? INT_MAX : (int)len;
 }
 
 /* Result of a read or write that moved nothing. */
-static long outcome(SSL *ssl, int rc)
+static long outcome(struct tls_session *s, int rc)
 {
-	int e = SSL_get_error(ssl, rc);
+	int e = SSL_get_error(s->ssl, rc);
 
 	if (e == SSL_ERROR_WANT_READ || e == SSL_ERROR_WANT_WRITE)
 		return TLS_AGAIN;
+	if (e == SSL_ERROR_SSL)
+		s->error = ERR_peek_last_error();
 	ERR_clear_error();
 	return e == SSL_ERROR_ZERO_RETURN ? 0 : -1;
 }
 
 long tls_read(struct tls_session *s, void *buf, size_t len)
 {
-	int n = SSL_read(ssl_of(s), buf, int_len(len));
+	int n = SSL_read(s->ssl, buf, int_len(len));
 
-	return n > 0 ? n : outcome(ssl_of(s), n);
+	return n > 0 ? n : outcome(s, n);
 }
 
 long tls_write(struct tls_session *s, const void *buf, size_t len)
 {
-	int n = SSL_write(ssl_of(s), buf, int_len(len));
+	int n = SSL_write(s->ssl, buf, int_len(len));
 
-	return n > 0 ? n : outcome(ssl_of(s), n);
+	return n > 0 ? n : outcome(s, n);
 }

@@ -1,12 +1,11 @@
 /*
- * tls: TLS 1.3 between nodes, both sides with a certificate (OpenSSL).
+ * tls: mutual TLS 1.3 between nodes.  Keeps OpenSSL out of the transport.
  *
- * A thin layer: one context per node, one session per connected socket.  It
- * keeps OpenSSL out of the transport.  tls_none.c takes its place where the
- * library is missing.
+ * A node has one struct tls and one session per connection.  When the PEM files
+ * change, new sessions use the new credentials and established ones continue.
  *
- * Thread rule: a context may be used by several threads, a session by one at
- * a time.
+ * Thread rule: struct tls is thread-safe, but only one thread calls tls_poll.  A
+ * session is used by one thread at a time.
  */
 #ifndef VS_CONSENSUS_TLS_H
 #define VS_CONSENSUS_TLS_H
@@ -17,38 +16,66 @@
 #include <stddef.h>
 #include <stdint.h>
 
-struct tls;         /* certificate, key, and whom to trust */
+struct tls;         /* certificate, key and trusted authorities */
 struct tls_session; /* one connection */
 
-#define TLS_WHY_MAX 160u
+#define TLS_WHY_MAX 256u
+#define TLS_DATE_MAX 32u
+#define TLS_DAY_S INT64_C(86400)
+#define TLS_EXPIRY_WARNING_S (30 * TLS_DAY_S)
+
+struct tls_status {
+	int64_t expires_at;        /* Unix seconds; the earliest in the chain in use.  0: no TLS */
+	bool ca_expires_first;     /* expires_at belongs to an authority */
+	char problem[TLS_WHY_MAX]; /* why the files on disk are unusable; "" if they are fine */
+};
 
 /*
- * Read PEM files: own certificate (with its chain), its key, the authorities
- * that sign peers.  VS_ERR_CONFIG with one line in why; VS_ERR_NOMEM;
- * VS_ERR_NOTSUP when built without TLS.
+ * Load PEM files: the node's certificate (with its chain), its key, and the
+ * authorities that sign peers.  An expired certificate is accepted, so that the
+ * node can wait for a renewed one.  VS_ERR_CONFIG with one line in why; VS_ERR_NOMEM.
  */
 enum vs_err VS_MUST_USE tls_new(const char *cert, const char *key, const char *ca, struct tls **out,
 				char why[TLS_WHY_MAX]);
 void tls_free(struct tls *t);
 
 /*
- * Shake hands on a connected, blocking socket; its timeouts bound each step.
- * VS_ERR_ACCES: refused by either side (why says so), VS_ERR_TIMEOUT.
+ * Reload the files if they changed, have been stable since the previous call, and
+ * are valid at `now` (Unix seconds) for node `id` on `host`.  Call about once a
+ * second; further calls with the same `now` do nothing.  Blocks on file reads.
+ * True: message is a line for the log (reloaded, rejected, or about to expire).
+ */
+bool tls_poll(struct tls *t, int64_t now, uint32_t id, const char *host, char message[TLS_WHY_MAX]);
+
+/* Does no I/O.  t may be NULL. */
+void tls_status(struct tls *t, struct tls_status *out);
+
+/* Formats Unix seconds as "2030-01-31 12:00 UTC" and returns out. */
+const char *tls_date(int64_t time, char out[TLS_DATE_MAX]);
+
+/*
+ * Handshake on a connected, blocking socket, whose timeouts bound each step.
+ * VS_ERR_ACCES (rejected by either side), VS_ERR_TIMEOUT, VS_ERR_NOMEM; why has the cause.
  */
 enum vs_err VS_MUST_USE tls_handshake(struct tls *t, int fd, bool server, struct tls_session **out,
 				      char why[TLS_WHY_MAX]);
 void tls_session_free(struct tls_session *s);
 
 /*
- * Whether the peer's certificate names the node: "node-ID" as common name or
- * DNS name, or host (a DNS name or an IP address; "" matches nothing).
+ * After a failed read or write: true, with the cause in why, if the peer sent an
+ * alert.  A TLS 1.3 client learns only then that its certificate was rejected.
  */
+bool tls_rejected(struct tls_session *s, char why[TLS_WHY_MAX]);
+
+/* Whether the peer's certificate has host as a name or an IP address; "" matches nothing. */
+bool tls_names_host(struct tls_session *s, const char *host);
+/* Whether it has the name "node-ID", or host. */
 bool tls_names(struct tls_session *s, uint32_t id, const char *host);
 
 /*
- * Move bytes as read(2) and write(2) do: more than 0 done, 0 end, -1 failed,
- * TLS_AGAIN not now (non-blocking socket).  A write that is repeated after
- * TLS_AGAIN has the same bytes again, and may have more behind them.
+ * Like read(2) and write(2): the byte count, 0 at the end, -1 on failure, or
+ * TLS_AGAIN on a non-blocking socket.  A write that is repeated after TLS_AGAIN
+ * must begin with the same bytes.
  */
 #define TLS_AGAIN (-2)
 long tls_read(struct tls_session *s, void *buf, size_t len);

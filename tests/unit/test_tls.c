@@ -138,7 +138,8 @@ static void not_named(void **state)
 		{"one", "ca", "node 2: has a certificate that does not name it",
 		 "this node has a certificate that does not name it"},
 		{"foreign", "ca", "certificate refused", "hung up"},
-		{"two", "other", "no TLS connection", "certificate refused"},
+		{"two", "other", "rejected this node's TLS handshake: unknown CA",
+		 "certificate refused"},
 		{NULL, NULL, "no TLS connection", "hung up"},
 	};
 
@@ -185,7 +186,7 @@ static void bad_files(void **state)
 	run("cp one.crt odd.crt && cp two.key odd.key");
 	run("cp two.crt none.crt");
 	assert_false(open_node(&e, 1, "odd", "ca"));
-	end_said(&e, "odd.key: key values mismatch");
+	end_said(&e, "odd.key: the key does not match the certificate");
 	end_close(&e);
 	assert_false(open_node(&e, 1, "none", "ca"));
 	end_said(&e, "none.key");

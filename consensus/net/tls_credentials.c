@@ -1,0 +1,239 @@
+#include "consensus/net/tls_credentials.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <openssl/err.h>
+#include <openssl/x509v3.h>
+#include <stdio.h>
+#include <string.h>
+#include <time.h>
+#include <unistd.h>
+
+#define FILE_BYTES_MAX (4u << 20)
+#define NOT_CERTIFICATES "not a complete certificate in PEM format"
+
+static bool reject(const struct tls_files *f, enum tls_file file, const char *cause,
+		   char why[TLS_WHY_MAX])
+{
+	static const char *const option[TLS_FILES] = {"tls-cert", "tls-key", "tls-ca"};
+	const size_t shown = 120, len = strlen(f->path[file]);
+
+	snprintf(why, TLS_WHY_MAX, "cannot use %s=%s%s: %s", option[file], len > shown ? "..." : "",
+		 f->path[file] + (len > shown ? len - shown : 0),
+		 cause ? cause : "invalid contents");
+	ERR_clear_error();
+	return false;
+}
+
+/* Returns 0 or an errno value. */
+static int read_file(const char *path, BIO *to)
+{
+	int fd = open(path, O_RDONLY | O_CLOEXEC), error = 0;
+	char buf[4096];
+	ssize_t n;
+
+	if (fd < 0)
+		return errno;
+	while (!error && (n = read(fd, buf, sizeof buf)) != 0) {
+		if (n < 0)
+			error = errno == EINTR ? 0 : errno;
+		else if (BIO_write(to, buf, (int)n) != n)
+			error = ENOMEM;
+		else if (BIO_ctrl_pending(to) > FILE_BYTES_MAX)
+			error = EFBIG;
+	}
+	OPENSSL_cleanse(buf, sizeof buf);
+	close(fd);
+	return error;
+}
+
+bool tls_files_read(struct tls_files *f, char *const path[TLS_FILES], char why[TLS_WHY_MAX])
+{
+	*f = (struct tls_files){.path = path};
+	for (enum tls_file i = 0; i < TLS_FILES; i++) {
+		char *data = NULL;
+		long len;
+		int error;
+
+		f->content[i] = BIO_new(BIO_s_secmem());
+		error = f->content[i] ? read_file(path[i], f->content[i]) : ENOMEM;
+		if (error)
+			return reject(f, i, strerror(error), why);
+		BIO_set_mem_eof_return(f->content[i], 0);
+		len = BIO_get_mem_data(f->content[i], &data);
+		if (len <= 0)
+			return reject(f, i, "the file is empty", why);
+		if (!SHA256((const uint8_t *)data, (size_t)len, f->digest.file[i]))
+			return reject(f, i, strerror(ENOMEM), why);
+	}
+	return true;
+}
+
+void tls_files_fini(struct tls_files *f)
+{
+	for (enum tls_file i = 0; i < TLS_FILES; i++)
+		BIO_free(f->content[i]);
+}
+
+/* Without this callback OpenSSL would prompt on the terminal. */
+static int refuse_passphrase(char *buf, int size, int writing, void *asked)
+{
+	(void)writing;
+	memset(buf, 0, (size_t)size);
+	if (asked)
+		*(bool *)asked = true;
+	return -1;
+}
+
+STACK_OF(X509) * tls_read_certificates(BIO *pem)
+{
+	STACK_OF(X509) *list = sk_X509_new_null();
+	X509 *cert = NULL;
+
+	ERR_clear_error();
+	while (list && (cert = PEM_read_bio_X509_AUX(pem, NULL, refuse_passphrase, NULL)))
+		if (!sk_X509_push(list, cert))
+			break;
+	if (cert || sk_X509_num(list) <= 0 ||
+	    ERR_GET_REASON(ERR_peek_last_error()) != PEM_R_NO_START_LINE) {
+		X509_free(cert);
+		sk_X509_pop_free(list, X509_free);
+		list = NULL;
+	}
+	ERR_clear_error();
+	return list;
+}
+
+EVP_PKEY *tls_read_key(BIO *pem, const char **why)
+{
+	bool encrypted = false;
+	EVP_PKEY *key = PEM_read_bio_PrivateKey(pem, NULL, refuse_passphrase, &encrypted);
+
+	if (!key)
+		*why = encrypted ? "the key is protected by a passphrase"
+				 : "not a complete private key in PEM format";
+	ERR_clear_error();
+	return key;
+}
+
+int64_t tls_unix_time(const ASN1_TIME *time)
+{
+	struct tm tm;
+
+	return ASN1_TIME_to_tm(time, &tm) == 1 ? (int64_t)timegm(&tm) : 0;
+}
+
+static bool use_certificates(SSL_CTX *ctx, const struct tls_files *f, enum tls_file file,
+			     char why[TLS_WHY_MAX])
+{
+	STACK_OF(X509) *list = tls_read_certificates(f->content[file]);
+	bool ok = true;
+
+	if (!list)
+		return reject(f, file, NOT_CERTIFICATES, why);
+	for (int i = 0; ok && i < sk_X509_num(list); i++) {
+		X509 *cert = sk_X509_value(list, i);
+
+		if (file == TLS_FILE_CA)
+			ok = X509_STORE_add_cert(SSL_CTX_get_cert_store(ctx), cert) == 1;
+		else if (i == 0)
+			ok = SSL_CTX_use_certificate(ctx, cert) == 1;
+		else
+			ok = SSL_CTX_add1_chain_cert(ctx, cert) == 1;
+	}
+	sk_X509_pop_free(list, X509_free);
+	return ok || reject(f, file, ERR_reason_error_string(ERR_peek_last_error()), why);
+}
+
+static bool use_key(SSL_CTX *ctx, const struct tls_files *f, char why[TLS_WHY_MAX])
+{
+	const char *cause = "the key does not match the certificate";
+	EVP_PKEY *key = tls_read_key(f->content[TLS_FILE_KEY], &cause);
+	/* SSL_CTX_use_PrivateKey alone accepts any key of a different algorithm. */
+	bool ok = key && X509_check_private_key(SSL_CTX_get0_certificate(ctx), key) == 1 &&
+		  SSL_CTX_use_PrivateKey(ctx, key) == 1;
+
+	EVP_PKEY_free(key);
+	return ok || reject(f, TLS_FILE_KEY, cause, why);
+}
+
+/* Unlike X509_V_FLAG_NO_CHECK_TIME, this keeps the preference for an issuer that is valid now. */
+static int ignore_dates(int ok, X509_STORE_CTX *verify)
+{
+	int error = X509_STORE_CTX_get_error(verify);
+
+	return ok || error == X509_V_ERR_CERT_HAS_EXPIRED || error == X509_V_ERR_CERT_NOT_YET_VALID;
+}
+
+static void narrow_validity(struct tls_credentials *c, const X509 *cert, bool is_ca)
+{
+	int64_t from = tls_unix_time(X509_get0_notBefore(cert));
+	int64_t until = tls_unix_time(X509_get0_notAfter(cert));
+
+	if (from > c->valid_from)
+		c->valid_from = from;
+	if (until < c->expires_at) {
+		c->expires_at = until;
+		c->ca_expires_first = is_ca;
+	}
+}
+
+/* Verify our own certificate as a peer with the same CA file would. */
+static int verify_chain(struct tls_credentials *c, int purpose)
+{
+	X509_STORE_CTX *verify = X509_STORE_CTX_new();
+	STACK_OF(X509) *chain = NULL;
+	int error = X509_V_ERR_OUT_OF_MEM;
+
+	SSL_CTX_get0_chain_certs(c->ctx, &chain);
+	if (verify &&
+	    X509_STORE_CTX_init(verify, SSL_CTX_get_cert_store(c->ctx),
+				SSL_CTX_get0_certificate(c->ctx), chain) == 1 &&
+	    X509_STORE_CTX_set_purpose(verify, purpose) == 1) {
+		X509_STORE_CTX_set_verify_cb(verify, ignore_dates);
+		error = X509_verify_cert(verify) == 1 ? X509_V_OK
+						      : X509_STORE_CTX_get_error(verify);
+		chain = X509_STORE_CTX_get0_chain(verify);
+		for (int i = 1; i < sk_X509_num(chain); i++)
+			narrow_validity(c, sk_X509_value(chain, i), true);
+	}
+	X509_STORE_CTX_free(verify);
+	ERR_clear_error();
+	return error;
+}
+
+static SSL_CTX *new_context(void)
+{
+	SSL_CTX *ctx = SSL_CTX_new(TLS_method());
+
+	if (!ctx || SSL_CTX_set_min_proto_version(ctx, TLS1_3_VERSION) != 1) {
+		SSL_CTX_free(ctx);
+		return NULL;
+	}
+	SSL_CTX_set_verify(ctx, SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT, NULL);
+	/* Connections carry data one way, so nobody would read a session ticket. */
+	SSL_CTX_set_num_tickets(ctx, 0);
+	SSL_CTX_set_session_cache_mode(ctx, SSL_SESS_CACHE_OFF);
+	SSL_CTX_set_mode(ctx, SSL_MODE_ENABLE_PARTIAL_WRITE | SSL_MODE_ACCEPT_MOVING_WRITE_BUFFER);
+	return ctx;
+}
+
+bool tls_credentials_parse(const struct tls_files *f, struct tls_credentials *out,
+			   char why[TLS_WHY_MAX])
+{
+	struct tls_credentials c = {.ctx = new_context(), .expires_at = INT64_MAX};
+
+	if (!c.ctx)
+		return reject(f, TLS_FILE_CERT, "OpenSSL cannot set up TLS 1.3", why);
+	if (!use_certificates(c.ctx, f, TLS_FILE_CERT, why) || !use_key(c.ctx, f, why) ||
+	    !use_certificates(c.ctx, f, TLS_FILE_CA, why)) {
+		SSL_CTX_free(c.ctx);
+		return false;
+	}
+	narrow_validity(&c, SSL_CTX_get0_certificate(c.ctx), false);
+	c.chain_error = verify_chain(&c, X509_PURPOSE_SSL_SERVER);
+	if (c.chain_error == X509_V_OK)
+		c.chain_error = verify_chain(&c, X509_PURPOSE_SSL_CLIENT);
+	*out = c;
+	return true;
+}

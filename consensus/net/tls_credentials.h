@@ -1,0 +1,51 @@
+/*
+ * tls_credentials: reads a node's three PEM files and turns them into an OpenSSL
+ * context.  The files are parsed from a copy in memory, so what was validated is
+ * what is used, even while they are being rewritten.
+ *
+ * Thread rule: no shared state.
+ */
+#ifndef VS_CONSENSUS_TLS_CREDENTIALS_H
+#define VS_CONSENSUS_TLS_CREDENTIALS_H
+
+#include "consensus/net/tls.h"
+
+#include <openssl/sha.h>
+#include <openssl/ssl.h>
+
+enum tls_file { TLS_FILE_CERT, TLS_FILE_KEY, TLS_FILE_CA, TLS_FILES };
+
+struct tls_digest {
+	uint8_t file[TLS_FILES][SHA256_DIGEST_LENGTH];
+};
+
+struct tls_files {
+	char *const *path; /* borrowed */
+	BIO *content[TLS_FILES];
+	struct tls_digest digest;
+};
+
+struct tls_credentials {
+	SSL_CTX *ctx;
+	int64_t valid_from, expires_at; /* Unix seconds in which the whole chain is valid */
+	bool ca_expires_first;
+	int chain_error; /* X509_V_OK, or why the CA file rejects the certificate, dates aside */
+};
+
+/* Blocks.  False: why names the file and the cause.  Call tls_files_fini in either case. */
+bool tls_files_read(struct tls_files *f, char *const path[TLS_FILES], char why[TLS_WHY_MAX]);
+void tls_files_fini(struct tls_files *f);
+
+/* Consumes the contents of f.  The caller frees out->ctx.  False: why. */
+bool tls_credentials_parse(const struct tls_files *f, struct tls_credentials *out,
+			   char why[TLS_WHY_MAX]);
+
+/* All certificates of a PEM stream; NULL if there is none or one is damaged.  The caller frees. */
+STACK_OF(X509) * tls_read_certificates(BIO *pem);
+/* The private key of a PEM stream, or NULL with a static text in *why.  The caller frees. */
+EVP_PKEY *tls_read_key(BIO *pem, const char **why);
+
+/* Unix seconds; 0 if the time is malformed. */
+int64_t tls_unix_time(const ASN1_TIME *time);
+
+#endif
