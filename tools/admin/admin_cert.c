@@ -1,0 +1,339 @@
+/* veristore-admin cert: create the certificate authority, and create or renew node certificates. */
+#include "tools/admin/admin_cert.h"
+
+#include "consensus/net/tls_credentials.h"
+#include "tools/admin/admin_options.h"
+#include "tools/admin/certificate.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <openssl/err.h>
+#include <openssl/x509v3.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/file.h>
+#include <sys/stat.h>
+#include <time.h>
+#include <unistd.h>
+
+#define NODE_DAYS 3650u
+#define CA_DAYS 7300u
+#define DAYS_MAX 36500u
+#define IDS_MAX 256
+#define FILE_NAME_MAX 40u
+#define CA_CERT "ca.crt"
+#define CA_KEY "ca.key"
+
+static const char usage[] =
+	"cert [--dir DIR] [--days N] [--new-key] [--renew-ca] [ID...]\n"
+	"\n"
+	"Create or renew node-ID.crt and node-ID.key for each node ID. The first run\n"
+	"also creates the certificate authority, ca.crt and ca.key.\n"
+	"\n"
+	"  --dir DIR   directory of these files (default: the current directory)\n"
+	"  --days N    lifetime of the node certificates (default: 3650)\n"
+	"  --new-key   replace the nodes' keys instead of keeping them\n"
+	"  --renew-ca  extend ca.crt; the certificates it has signed stay valid";
+
+struct issuer {
+	const char *dir;
+	uint32_t days, ids[IDS_MAX], id_count;
+	bool new_key, renew_ca, json;
+
+	int dir_fd;
+	EVP_PKEY *ca_key;
+	STACK_OF(X509) * bundle; /* all of ca.crt */
+	X509 *ca;                /* the certificate in bundle that belongs to ca_key */
+	uint32_t reported;
+};
+
+static bool fail(const struct issuer *is, const char *name, const char *cause)
+{
+	admin_say("%s/%s: %s", is->dir, name, cause);
+	return false;
+}
+
+static bool fail_crypto(const struct issuer *is, const char *name)
+{
+	const char *reason = ERR_reason_error_string(ERR_peek_last_error());
+
+	return fail(is, name, reason ? reason : "OpenSSL cannot create it");
+}
+
+/* True also when in doubt, so that nothing is overwritten by mistake. */
+static bool exists(const struct issuer *is, const char *name)
+{
+	struct stat st;
+
+	return !fstatat(is->dir_fd, name, &st, AT_SYMLINK_NOFOLLOW) || errno != ENOENT;
+}
+
+static BIO *open_pem(const struct issuer *is, const char *name)
+{
+	int fd = openat(is->dir_fd, name, O_RDONLY | O_CLOEXEC);
+	BIO *pem = fd < 0 ? NULL : BIO_new_fd(fd, BIO_CLOSE);
+
+	if (!pem)
+		fail(is, name, strerror(errno));
+	if (!pem && fd >= 0)
+		close(fd);
+	return pem;
+}
+
+static EVP_PKEY *read_key(const struct issuer *is, const char *name)
+{
+	BIO *pem = open_pem(is, name);
+	const char *why = "";
+	EVP_PKEY *key = pem ? tls_read_key(pem, &why) : NULL;
+
+	if (pem && !key)
+		fail(is, name, why);
+	BIO_free(pem);
+	return key;
+}
+
+/* A daemon that could read the old file must be able to read its replacement. */
+static bool copy_permissions(const struct issuer *is, const char *name, int fd)
+{
+	struct stat old;
+
+	if (fstatat(is->dir_fd, name, &old, 0))
+		return errno == ENOENT;
+	return !fchown(fd, old.st_uid, old.st_gid) && !fchmod(fd, old.st_mode & 0777);
+}
+
+/* Replace a file atomically and durably with a key, a certificate or a bundle (two are NULL). */
+static bool write_pem(const struct issuer *is, const char *name, const EVP_PKEY *key,
+		      const X509 *cert, const STACK_OF(X509) * bundle)
+{
+	char temporary[FILE_NAME_MAX + 8];
+	BIO *pem;
+	bool ok;
+	int fd;
+
+	snprintf(temporary, sizeof temporary, ".%s.tmp", name);
+	unlinkat(is->dir_fd, temporary, 0);
+	fd = openat(is->dir_fd, temporary, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC,
+		    key ? 0600 : 0644);
+	if (fd < 0)
+		return fail(is, name, strerror(errno));
+	pem = BIO_new_fd(fd, BIO_NOCLOSE);
+	ok = pem && copy_permissions(is, name, fd) &&
+	     (!key || PEM_write_bio_PrivateKey(pem, key, NULL, NULL, 0, NULL, NULL)) &&
+	     (!cert || PEM_write_bio_X509(pem, cert));
+	for (int i = 0; ok && i < sk_X509_num(bundle); i++)
+		ok = PEM_write_bio_X509(pem, sk_X509_value(bundle, i));
+	ok = ok && !fsync(fd) && !renameat(is->dir_fd, temporary, is->dir_fd, name) &&
+	     !fsync(is->dir_fd);
+	if (!ok) {
+		fail(is, name, errno ? strerror(errno) : "short write; is the disk full?");
+		unlinkat(is->dir_fd, temporary, 0);
+	}
+	BIO_free(pem);
+	close(fd);
+	return ok;
+}
+
+static int64_t expiry(const X509 *cert)
+{
+	return tls_unix_time(X509_get0_notAfter(cert));
+}
+
+/* key_name is NULL if the key was kept. */
+static void report(struct issuer *is, const char *action, const char *name, const char *key_name,
+		   const X509 *cert)
+{
+	char date[TLS_DATE_MAX];
+
+	if (is->json)
+		printf("%s\n  \"%s\": {\"action\": \"%s\", \"new_key\": %s, \"expires_at\": "
+		       "%" PRId64 "}",
+		       is->reported++ ? "," : "{", name, action, key_name ? "true" : "false",
+		       expiry(cert));
+	else
+		printf("%s %s%s%s, valid until %s\n", action, name, key_name ? " and " : "",
+		       key_name ? key_name : "", tls_date(expiry(cert), date));
+}
+
+static uint32_t ca_days(const struct issuer *is)
+{
+	return is->days < CA_DAYS ? CA_DAYS : is->days + 1;
+}
+
+static void node_file(uint32_t id, const char *suffix, char out[FILE_NAME_MAX])
+{
+	snprintf(out, FILE_NAME_MAX, "node-%" PRIu32 ".%s", id, suffix);
+}
+
+/* Whether an authority exists, here or elsewhere.  Its nodes would not trust a new one. */
+static bool expects_ca(const struct issuer *is)
+{
+	char name[FILE_NAME_MAX];
+
+	for (uint32_t i = 0; i < is->id_count; i++) {
+		node_file(is->ids[i], "crt", name);
+		if (exists(is, name))
+			return true;
+	}
+	return is->renew_ca || exists(is, CA_CERT) || exists(is, CA_KEY);
+}
+
+static bool create_ca(struct issuer *is)
+{
+	EVP_PKEY *key = EVP_EC_gen("P-256");
+	X509 *cert = key ? certificate_new_ca(key, ca_days(is)) : NULL;
+	bool ok = cert ? write_pem(is, CA_KEY, key, NULL, NULL) : fail_crypto(is, CA_CERT);
+
+	if (ok && !write_pem(is, CA_CERT, NULL, cert, NULL)) {
+		unlinkat(is->dir_fd, CA_KEY, 0); /* it has signed nothing yet */
+		ok = false;
+	}
+	if (ok)
+		report(is, "created", CA_CERT, CA_KEY, cert);
+	X509_free(cert);
+	EVP_PKEY_free(key);
+	return ok;
+}
+
+static bool load_ca(struct issuer *is)
+{
+	BIO *pem;
+
+	if (!exists(is, CA_KEY))
+		return fail(is, CA_KEY, "not found; run this command where the CA's key is kept");
+	is->ca_key = read_key(is, CA_KEY);
+	pem = is->ca_key ? open_pem(is, CA_CERT) : NULL;
+	if (!pem)
+		return false;
+	is->bundle = tls_read_certificates(pem);
+	BIO_free(pem);
+	if (!is->bundle)
+		return fail(is, CA_CERT, "not a complete certificate in PEM format");
+	for (int i = 0; i < sk_X509_num(is->bundle); i++)
+		if (X509_check_private_key(sk_X509_value(is->bundle, i), is->ca_key) == 1)
+			is->ca = sk_X509_value(is->bundle, i);
+	if (!is->ca)
+		return fail(is, CA_KEY, "the key does not match " CA_CERT);
+	if (!X509_check_ca(is->ca))
+		return fail(is, CA_CERT, "not the certificate of an authority");
+	if (!is->renew_ca && expiry(is->ca) <= time(NULL))
+		return fail(is, CA_CERT, "the certificate has expired; add --renew-ca");
+	return true;
+}
+
+static bool renew_ca(struct issuer *is)
+{
+	X509 *cert;
+
+	if (X509_self_signed(is->ca, 1) != 1)
+		return fail(is, CA_CERT, "not self-signed; only its issuer can renew it");
+	cert = certificate_renew_ca(is->ca, is->ca_key, ca_days(is));
+	if (!cert)
+		return fail_crypto(is, CA_CERT);
+	(void)sk_X509_set(is->bundle, sk_X509_find(is->bundle, is->ca), cert);
+	X509_free(is->ca);
+	is->ca = cert;
+	if (!write_pem(is, CA_CERT, NULL, NULL, is->bundle))
+		return false;
+	report(is, "renewed", CA_CERT, NULL, cert);
+	return true;
+}
+
+/* A renewal keeps the key by default, so that it is a single atomic rename. */
+static bool issue(struct issuer *is, uint32_t id)
+{
+	char name[FILE_NAME_MAX], key_name[FILE_NAME_MAX];
+	bool new_key, renewal, ok;
+	EVP_PKEY *key;
+	X509 *cert;
+
+	node_file(id, "crt", name);
+	node_file(id, "key", key_name);
+	renewal = exists(is, name);
+	new_key = is->new_key || !exists(is, key_name);
+	key = new_key ? EVP_EC_gen("P-256") : read_key(is, key_name);
+	if (!key)
+		return new_key ? fail_crypto(is, key_name) : false;
+	cert = certificate_new_node(id, key, is->ca, is->ca_key, is->days);
+	ok = (cert || fail_crypto(is, name)) &&
+	     (!new_key || write_pem(is, key_name, key, NULL, NULL)) &&
+	     write_pem(is, name, NULL, cert, NULL);
+	if (ok)
+		report(is, renewal ? "renewed" : "created", name, new_key ? key_name : NULL, cert);
+	X509_free(cert);
+	EVP_PKEY_free(key);
+	return ok;
+}
+
+/* The lock keeps concurrent runs from creating two authorities. */
+static bool lock_directory(struct issuer *is)
+{
+	if (is->renew_ca || !mkdir(is->dir, 0755) || errno == EEXIST)
+		is->dir_fd = open(is->dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+	if (is->dir_fd >= 0 && !flock(is->dir_fd, LOCK_EX))
+		return true;
+	admin_say("cannot use directory '%s': %s", is->dir, strerror(errno));
+	return false;
+}
+
+static bool run(struct issuer *is)
+{
+	char date[TLS_DATE_MAX];
+
+	if (!lock_directory(is) || (!expects_ca(is) && !create_ca(is)) || !load_ca(is) ||
+	    (is->renew_ca && !renew_ca(is)))
+		return false;
+	for (uint32_t i = 0; i < is->id_count; i++)
+		if (!issue(is, is->ids[i]))
+			return false;
+	if (expiry(is->ca) < time(NULL) + is->days * TLS_DAY_S)
+		admin_say("warning: " CA_CERT " expires earlier, on %s; extend it with --renew-ca",
+			  tls_date(expiry(is->ca), date));
+	return true;
+}
+
+static bool parse_number(const char *what, const char *text, uint32_t max, uint32_t *out)
+{
+	uint64_t value = 0;
+
+	if (!admin_digits(text, max, &value) || !value) {
+		admin_say("invalid %s '%s': expected 1 to %" PRIu32, what, text, max);
+		return false;
+	}
+	*out = (uint32_t)value;
+	return true;
+}
+
+enum admin_exit admin_cert(struct admin_client *c, int argc, char **argv)
+{
+	struct issuer is = {.dir = ".", .days = NODE_DAYS, .dir_fd = -1};
+	const char *days = NULL;
+	const struct admin_option options[] = {{.name = "dir", .text = &is.dir},
+					       {.name = "days", .text = &days},
+					       {.name = "new-key", .flag = &is.new_key},
+					       {.name = "renew-ca", .flag = &is.renew_ca},
+					       {0}};
+	enum admin_exit rc;
+
+	if (admin_usage(c, &argc, &argv, options, 0, IDS_MAX, usage, &rc))
+		return rc;
+	if (!argc && (!is.renew_ca || is.new_key)) {
+		admin_say("no node ID given; for example: veristore-admin cert 1 2 3");
+		return ADMIN_USAGE;
+	}
+	if (days && !parse_number("number of days", days, DAYS_MAX, &is.days))
+		return ADMIN_USAGE;
+	for (int i = 0; i < argc; i++)
+		if (!parse_number("node ID", argv[i], UINT32_MAX, &is.ids[is.id_count++]))
+			return ADMIN_USAGE;
+	is.json = c->json;
+	rc = run(&is) ? ADMIN_OK : ADMIN_FAILED;
+	if (is.reported)
+		puts("\n}");
+	sk_X509_pop_free(is.bundle, X509_free);
+	EVP_PKEY_free(is.ca_key);
+	if (is.dir_fd >= 0)
+		close(is.dir_fd);
+	return rc;
+}

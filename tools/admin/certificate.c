@@ -1,0 +1,101 @@
+#include "tools/admin/certificate.h"
+
+#include <inttypes.h>
+#include <openssl/rand.h>
+#include <openssl/x509v3.h>
+#include <stdbool.h>
+#include <stdio.h>
+
+#define SERIAL_BITS 127
+#define BACKDATE_DAYS 1 /* for nodes whose clock is behind */
+
+static bool set_subject(X509 *cert, const char *name, EVP_PKEY *key)
+{
+	return X509_set_version(cert, X509_VERSION_3) && X509_set_pubkey(cert, key) &&
+	       X509_NAME_add_entry_by_NID(X509_get_subject_name(cert), NID_commonName, MBSTRING_ASC,
+					  (const unsigned char *)name, -1, -1, 0);
+}
+
+static bool add_extension(X509 *cert, X509 *issuer, int nid, const char *value)
+{
+	X509_EXTENSION *extension;
+	X509V3_CTX ctx = {0};
+	bool ok;
+
+	X509V3_set_ctx(&ctx, issuer, cert, NULL, NULL, 0);
+	extension = X509V3_EXT_nconf_nid(NULL, &ctx, nid, value);
+	ok = extension && X509_add_ext(cert, extension, -1);
+	X509_EXTENSION_free(extension);
+	return ok;
+}
+
+static bool sign(X509 *cert, const X509 *issuer, EVP_PKEY *issuer_key, uint32_t days)
+{
+	BIGNUM *serial = BN_new();
+	bool ok = serial && BN_rand(serial, SERIAL_BITS, BN_RAND_TOP_ONE, BN_RAND_BOTTOM_ANY) &&
+		  BN_to_ASN1_INTEGER(serial, X509_get_serialNumber(cert)) &&
+		  X509_set_issuer_name(cert, X509_get_subject_name(issuer)) &&
+		  X509_time_adj_ex(X509_getm_notBefore(cert), -BACKDATE_DAYS, 0, NULL) &&
+		  X509_time_adj_ex(X509_getm_notAfter(cert), (int)days, 0, NULL) &&
+		  X509_sign(cert, issuer_key, NULL) > 0; /* with the key type's default digest */
+
+	BN_free(serial);
+	return ok;
+}
+
+X509 *certificate_new_ca(EVP_PKEY *key, uint32_t days)
+{
+	uint32_t suffix = 0;
+	char name[32];
+	X509 *cert;
+
+	/* Distinct names let an old and a new authority share one CA file. */
+	if (RAND_bytes((unsigned char *)&suffix, sizeof suffix) != 1)
+		return NULL;
+	snprintf(name, sizeof name, "veristore-ca-%08" PRIx32, suffix);
+	cert = X509_new();
+	if (cert && set_subject(cert, name, key) &&
+	    add_extension(cert, cert, NID_basic_constraints, "critical,CA:TRUE,pathlen:0") &&
+	    add_extension(cert, cert, NID_key_usage, "critical,keyCertSign,cRLSign") &&
+	    add_extension(cert, cert, NID_subject_key_identifier, "hash") &&
+	    sign(cert, cert, key, days))
+		return cert;
+	X509_free(cert);
+	return NULL;
+}
+
+X509 *certificate_renew_ca(const X509 *ca, EVP_PKEY *key, uint32_t days)
+{
+	X509 *cert = X509_dup(ca);
+
+	if (!cert)
+		return NULL;
+	/* This extension is optional in a root, and may hold the old serial number. */
+	X509_EXTENSION_free(
+		X509_delete_ext(cert, X509_get_ext_by_NID(cert, NID_authority_key_identifier, -1)));
+	if (sign(cert, ca, key, days))
+		return cert;
+	X509_free(cert);
+	return NULL;
+}
+
+X509 *certificate_new_node(uint32_t id, EVP_PKEY *key, X509 *ca, EVP_PKEY *ca_key, uint32_t days)
+{
+	X509 *cert = X509_new();
+	char name[24], alt_name[32];
+
+	snprintf(name, sizeof name, "node-%" PRIu32, id);
+	snprintf(alt_name, sizeof alt_name, "DNS:%s", name);
+	if (cert && set_subject(cert, name, key) &&
+	    add_extension(cert, ca, NID_basic_constraints, "critical,CA:FALSE") &&
+	    add_extension(cert, ca, NID_key_usage, "critical,digitalSignature") &&
+	    add_extension(cert, ca, NID_ext_key_usage, "serverAuth,clientAuth") &&
+	    add_extension(cert, ca, NID_subject_alt_name, alt_name) &&
+	    add_extension(cert, ca, NID_subject_key_identifier, "hash") &&
+	    (!X509_get0_subject_key_id(ca) ||
+	     add_extension(cert, ca, NID_authority_key_identifier, "keyid")) &&
+	    sign(cert, ca, ca_key, days))
+		return cert;
+	X509_free(cert);
+	return NULL;
+}

@@ -1,0 +1,21 @@
+/*
+ * certificate: issues X.509 certificates (RFC 5280) with libcrypto.  Does no I/O.
+ * Each function returns an object that the caller frees, or NULL with the cause
+ * in OpenSSL's error queue.
+ *
+ * Thread rule: no shared state.
+ */
+#ifndef VS_TOOLS_CERTIFICATE_H
+#define VS_TOOLS_CERTIFICATE_H
+
+#include <openssl/x509.h>
+#include <stdint.h>
+
+/* A self-signed authority. */
+X509 *certificate_new_ca(EVP_PKEY *key, uint32_t days);
+/* The same authority with a new expiry; the certificates it has signed stay valid. */
+X509 *certificate_renew_ca(const X509 *ca, EVP_PKEY *key, uint32_t days);
+/* A client and server certificate for the name "node-ID". */
+X509 *certificate_new_node(uint32_t id, EVP_PKEY *key, X509 *ca, EVP_PKEY *ca_key, uint32_t days);
+
+#endif
