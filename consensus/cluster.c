@@ -108,6 +108,8 @@ static enum vs_err set_up(struct cluster *c)
 	uint64_t cluster;
 	enum vs_err err = identify(c);
 
+	if (!err)
+		err = cluster_feature_check(c);
 	if (err)
 		return err;
 	cluster = c->identity.cluster;
@@ -143,6 +145,8 @@ enum vs_err cluster_open(const struct cluster_config *config, const struct clust
 		c->cfg.timeout_ms = TIMEOUT_MS;
 	if (!c->cfg.lease_ms)
 		c->cfg.lease_ms = LEASE_MS;
+	if (!c->cfg.feature_level || c->cfg.feature_level > CLUSTER_FEATURE_LATEST)
+		c->cfg.feature_level = CLUSTER_FEATURE_LATEST;
 	mutex_init(&c->mutex);
 	cond_init(&c->cond);
 	c->session = config->session;

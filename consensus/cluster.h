@@ -22,6 +22,13 @@
 
 struct cluster;
 
+/* A feature level names the replicated formats that may be written (docs/upgrade.md). */
+enum cluster_feature {
+	CLUSTER_FEATURE_BASE = 1,
+	CLUSTER_FEATURE_SNAPSHOTS = 2, /* named snapshots */
+	CLUSTER_FEATURE_LATEST = CLUSTER_FEATURE_SNAPSHOTS,
+};
+
 struct cluster_config {
 	uint32_t id;
 	char addr[MEMBER_ADDR_MAX];  /* where others reach this node */
@@ -32,6 +39,7 @@ struct cluster_config {
 	uint32_t timeout_ms;         /* of a call without a majority; 0: 30 s */
 	uint32_t lease_ms;           /* the session of a silent node ends after this; 0: 30 s */
 	uint32_t absent_ms, mark_ms; /* see node_config */
+	uint32_t feature_level;      /* the highest this node agrees to; 0: the latest */
 	uint64_t session;            /* to go on with after a renewal; 0: a new one */
 	const char *version;         /* of the program; static */
 	/* One sentence for the log; from any thread, must be quick. */
@@ -78,6 +86,15 @@ enum vs_err VS_MUST_USE cluster_barrier(struct cluster *c);
  * majority that remembers.  VS_ERR_BUSY, and those of store_propose.
  */
 enum vs_err VS_MUST_USE cluster_rebuild(struct cluster *c);
+
+/*
+ * Call before writing a format of this level.  VS_ERR_NOTSUP: member *blocker does not
+ * support it yet, or is unreachable; and the errors of store_propose.  May block.
+ */
+enum vs_err VS_MUST_USE cluster_require_feature(struct cluster *c, enum cluster_feature level,
+						uint32_t *blocker);
+/* The level in force according to a member's store.  It never falls. */
+uint32_t cluster_feature_level(struct store *s);
 
 /* Do what is due; every second, and when kicked. */
 void cluster_tend(struct cluster *c);

@@ -57,4 +57,18 @@ bool cluster_in_session(struct cluster *c);
 /* VS_ERR_NOENT: it never took part. */
 enum vs_err VS_MUST_USE cluster_record(struct cluster *c, uint32_t id, struct node_record *out);
 
+/* The system key of this name. */
+void cluster_key(struct key *k, const char *name);
+/* Propose t, using the space reserve if necessary, and finalize it. */
+enum vs_err VS_MUST_USE cluster_propose(struct cluster *c, struct txn *t);
+
+/* --- cluster_feature.c --- */
+
+/* VS_ERR_CONFIG, logged: the cluster's level is above this node's. */
+enum vs_err VS_MUST_USE cluster_feature_check(struct cluster *c);
+/* Add the level that this node supports to t. */
+void cluster_feature_declare(const struct cluster *c, struct txn *t);
+/* Raise the level if every member allows it; stop this node if the level is too high. */
+enum vs_err VS_MUST_USE cluster_feature_tend(struct cluster *c);
+
 #endif

@@ -13,7 +13,7 @@
 #define RECORD_LEN 40u
 #define SWEEP_LANES 16u /* in one transaction */
 
-static void system_key(struct key *k, const char *name)
+void cluster_key(struct key *k, const char *name)
 {
 	key_text(k, KEY_SYSTEM, bytes_of(name, strlen(name)));
 }
@@ -28,7 +28,7 @@ static enum vs_err is_there(struct cluster *c, const struct key *k)
 }
 
 /* Duties go on when the disk is full (P7).  Ends t. */
-static enum vs_err propose(struct cluster *c, struct txn *t)
+enum vs_err cluster_propose(struct cluster *c, struct txn *t)
 {
 	struct store_result r;
 	enum vs_err err;
@@ -46,7 +46,7 @@ static enum vs_err is_formed(struct cluster *c)
 {
 	struct key k;
 
-	system_key(&k, "cluster");
+	cluster_key(&k, "cluster");
 	return is_there(c, &k);
 }
 
@@ -63,11 +63,11 @@ static enum vs_err form(struct cluster *c)
 	if (err)
 		return err;
 	put_le64(id, c->identity.cluster);
-	system_key(&k, "cluster");
+	cluster_key(&k, "cluster");
 	txn_init(&t);
 	txn_if_absent(&t, &k);
 	txn_put(&t, &k, bytes_of(id, sizeof id));
-	err = propose(c, &t);
+	err = cluster_propose(c, &t);
 	return err == VS_ERR_COND ? VS_OK : err;
 }
 
@@ -78,7 +78,7 @@ static void record_key(struct key *k, uint32_t id)
 	char name[32];
 
 	snprintf(name, sizeof name, "node/%u", id);
-	system_key(k, name);
+	cluster_key(k, name);
 }
 
 static void record_encode(const struct node_record *r, uint8_t out[RECORD_LEN])
@@ -129,7 +129,7 @@ static void ended_key(struct key *k, uint64_t session)
 	char name[32];
 
 	snprintf(name, sizeof name, "ended/%016llx", (unsigned long long)session);
-	system_key(k, name);
+	cluster_key(k, name);
 }
 
 /*
@@ -149,7 +149,7 @@ static enum vs_err sweep_lanes(struct cluster *c, uint64_t lanes)
 		if (!is_there(c, &k))
 			txn_del(&t, &k);
 		if (t.items && (t.items == SWEEP_LANES || i + 1 == NODE_LANES)) {
-			err = propose(c, &t);
+			err = cluster_propose(c, &t);
 			txn_init(&t);
 		}
 	}
@@ -161,7 +161,8 @@ static enum vs_err sweep_lanes(struct cluster *c, uint64_t lanes)
 
 enum vs_err cluster_forget(struct store *s)
 {
-	static const char *const names[] = {"members", "cluster", "rebuild", "node/", "ended/"};
+	static const char *const names[] = {"members", "cluster", "rebuild",
+					    "node/",   "ended/",  "supports/"};
 	enum vs_err err = VS_ERR_END;
 	struct store_result res;
 	struct key prefix, k;
@@ -169,7 +170,7 @@ enum vs_err cluster_forget(struct store *s)
 
 	txn_init(&t);
 	for (size_t i = 0; i < sizeof names / sizeof *names && err == VS_ERR_END; i++) {
-		system_key(&prefix, names[i]);
+		cluster_key(&prefix, names[i]);
 		k = prefix;
 		for (err = VS_OK; !err && !(err = object_first_key(s, &prefix, &k));
 		     txn_reset(&t)) {
@@ -223,9 +224,10 @@ static enum vs_err enter(struct cluster *c)
 	record_key(&k, c->cfg.id);
 	record_encode(&new, v);
 	txn_put(&t, &k, bytes_of(v, sizeof v));
+	cluster_feature_declare(c, &t);
 	ended_key(&k, new.old_session);
 	txn_del(&t, &k);
-	return propose(c, &t);
+	return cluster_propose(c, &t);
 }
 
 static bool has_ended(struct cluster *c, uint64_t session)
@@ -251,7 +253,7 @@ static enum vs_err enter_again(struct cluster *c)
 	ended_key(&k, c->session);
 	txn_init(&t);
 	txn_del(&t, &k);
-	err = propose(c, &t);
+	err = cluster_propose(c, &t);
 	if (!err)
 		cluster_say(c, NODE_NEWS_MEMBERS,
 			    "this node was away too long: others released its locks and the files "
@@ -283,7 +285,7 @@ static enum vs_err end_session(struct cluster *c, uint32_t id, const struct node
 	ended_key(&k, r->session);
 	txn_if_record(&t, id, r);
 	txn_put(&t, &k, bytes_of(NULL, 0));
-	return propose(c, &t);
+	return cluster_propose(c, &t);
 }
 
 /*
@@ -310,7 +312,7 @@ static void tend_sessions(struct cluster *c)
 {
 	struct key prefix, k;
 
-	system_key(&prefix, "node/");
+	cluster_key(&prefix, "node/");
 	for (k = prefix; !object_first_key(c->store, &prefix, &k); key_advance(&k)) {
 		char id[16];
 
@@ -329,7 +331,7 @@ static uint32_t rebuilding(struct cluster *c)
 	struct key k;
 	size_t len;
 
-	system_key(&k, "rebuild");
+	cluster_key(&k, "rebuild");
 	return store_get(c->store, &k, id, sizeof id, &len) ? 0 : get_le32(id);
 }
 
@@ -341,7 +343,7 @@ static enum vs_err set_rebuilding(struct cluster *c, uint32_t node, bool begin)
 	struct txn t;
 
 	put_le32(id, node);
-	system_key(&k, "rebuild");
+	cluster_key(&k, "rebuild");
 	txn_init(&t);
 	if (begin) {
 		txn_if_absent(&t, &k);
@@ -350,7 +352,7 @@ static enum vs_err set_rebuilding(struct cluster *c, uint32_t node, bool begin)
 		txn_if_value(&t, &k, bytes_of(id, sizeof id));
 		txn_del(&t, &k);
 	}
-	return propose(c, &t);
+	return cluster_propose(c, &t);
 }
 
 /* It is over when this node is whole again, or the one that was at it has left the group. */
@@ -401,6 +403,8 @@ void cluster_tend(struct cluster *c)
 		err = enter_again(c);
 	if (!err)
 		err = tend_rebuilding(c);
+	if (!err)
+		err = cluster_feature_tend(c);
 	if (!err && node_leads(n))
 		tend_sessions(c);
 }

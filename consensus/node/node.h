@@ -24,33 +24,14 @@
 #ifndef VS_CONSENSUS_NODE_H
 #define VS_CONSENSUS_NODE_H
 
-#include "consensus/raft/message.h"
+#include "consensus/node/node_net.h"
 #include "consensus/raft/raft.h"
 #include "engine/store/replog.h"
-
-#include <sys/uio.h>
 
 #define NODE_VERSION_MAX 24u /* bytes with the NUL */
 #define NODE_LANES 256u      /* proposals under way at once */
 
 struct node;
-
-/* The network as the node uses it.  Nothing blocks; false: dropped. */
-struct node_net {
-	/* entries and members of m are set; payload is m->data_len bytes, borrowed. */
-	bool (*message)(void *arg, const struct raft_msg *m, const struct iovec *payload, int n);
-	bool (*request)(void *arg, uint32_t to, uint16_t kind, uint64_t token,
-			const struct iovec *body, int n);
-	/* Add a peer or change its address; NULL: forget it. */
-	void (*peer)(void *arg, uint32_t id, const char *addr);
-	/*
-	 * Within node_message: whether more has arrived from the same node.  If not,
-	 * the thread that brings a message does the work that follows, when that is
-	 * short.
-	 */
-	bool (*more)(void *arg);
-	void *arg;
-};
 
 /* What an operator may want to know. */
 enum node_news {
@@ -63,22 +44,6 @@ enum node_news {
 	NODE_NEWS_SNAPSHOT, /* a snapshot is sent or received */
 	NODE_NEWS_DIVERGED, /* the state differs from that of the others */
 	NODE_NEWS_PEER,     /* a connection to another node came, went or was refused */
-};
-
-/* Kinds of requests between nodes. */
-enum node_request_kind {
-	NODE_PROPOSE = 1, /* body: a payload */
-	NODE_REFUSE,      /* it does not lead; body: u64 session, u64 sequence */
-	NODE_INFO,        /* figures of the sender */
-	NODE_CHANGE,      /* body: u8 remove, a membership with the one member */
-	NODE_TRANSFER,    /* body: u32 to */
-	NODE_ANSWER,      /* token of the request; body: u32 error */
-	NODE_JOIN,        /* body: address of the sender, who wants to be a member */
-	NODE_WELCOME,     /* to who is one: u64 cluster id, the membership */
-	NODE_FETCH,       /* body: u64 index, u32 data_off of a chunk */
-	NODE_CHUNK,       /* token of the request; body: its data, or nothing */
-	NODE_SCRUB,       /* token: which one; the result is in NODE_INFO */
-	NODE_BASE,        /* token: the base_index that a copy for the sender should have */
 };
 
 struct node_config {
@@ -108,6 +73,9 @@ struct node_config {
 	void (*failed)(void *arg, enum vs_err err);
 	/* One sentence; from any thread, must be quick and not call the node. */
 	void (*news)(void *arg, enum node_news what, const char *text);
+	/* Receives NODE_ANNOUNCE and NODE_ANNOUNCED, without the node's mutex.  May be NULL. */
+	void (*lease_request)(void *arg, uint32_t from, uint16_t kind, uint64_t token,
+			      struct bytes body);
 	void *arg; /* of the functions above */
 };
 
@@ -148,6 +116,19 @@ enum vs_err VS_MUST_USE node_propose(struct node *n, const struct txn *t, const 
  * the call.  Concurrent calls share a round trip.  VS_ERR_NO_QUORUM, _STOPPED.
  */
 enum vs_err VS_MUST_USE node_barrier(struct node *n);
+
+/* The same, but returns VS_ERR_INTR once cancel->wanted is true. */
+struct node_cancel {
+	bool (*wanted)(void *arg);
+	void *arg;
+};
+enum vs_err VS_MUST_USE node_barrier_cancellable(struct node *n, const struct node_cancel *cancel);
+
+/* Calls since the node started. */
+struct node_counts {
+	uint64_t proposals, barriers;
+};
+void node_counts(struct node *n, struct node_counts *out);
 
 /* Wait until this node applied index. */
 enum vs_err VS_MUST_USE node_wait(struct node *n, uint64_t index);

@@ -48,6 +48,11 @@ void node_request(struct node *n, uint32_t from, uint16_t kind, uint64_t token, 
 {
 	const uint8_t *b = body.p;
 
+	if (kind == NODE_ANNOUNCE || kind == NODE_ANNOUNCED) {
+		if (n->cfg.lease_request)
+			n->cfg.lease_request(n->cfg.arg, from, kind, token, body);
+		return;
+	}
 	if (kind == NODE_PROPOSE) {
 		on_propose(n, from, body);
 		return;

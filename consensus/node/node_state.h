@@ -141,6 +141,7 @@ struct node {
 	uint64_t flying_bytes;
 	struct payload *queue, **queue_end;
 	uint64_t queue_bytes;
+	struct node_counts counts;
 
 	/* Room. */
 	uint64_t logged;             /* bytes that entries took in this life */

@@ -1,0 +1,135 @@
+/*
+ * The replicated feature level.  System key "features" holds the level in force and
+ * "supports/ID" the highest level of each node, written at every start.  Both are a
+ * little-endian u32; a missing key means CLUSTER_FEATURE_BASE.
+ */
+#include "consensus/cluster_int.h"
+
+#include <stdio.h>
+
+static void supports_key(struct key *k, uint32_t id)
+{
+	char name[32];
+
+	snprintf(name, sizeof name, "supports/%u", id);
+	cluster_key(k, name);
+}
+
+/* Read a level.  If t is given, it becomes conditional on what was read. */
+static uint32_t read_level(struct store *s, const struct key *k, struct txn *t)
+{
+	uint8_t value[4];
+	size_t len = 0;
+	bool found = !store_get(s, k, value, sizeof value, &len) && len == sizeof value;
+
+	if (t && found)
+		txn_if_value(t, k, bytes_of(value, sizeof value));
+	else if (t)
+		txn_if_absent(t, k);
+	return found ? get_le32(value) : CLUSTER_FEATURE_BASE;
+}
+
+static void put_level(struct txn *t, const struct key *k, uint32_t level)
+{
+	uint8_t value[4];
+
+	put_le32(value, level);
+	txn_put(t, k, bytes_of(value, sizeof value));
+}
+
+uint32_t cluster_feature_level(struct store *s)
+{
+	struct key k;
+
+	cluster_key(&k, "features");
+	return read_level(s, &k, NULL);
+}
+
+void cluster_feature_declare(const struct cluster *c, struct txn *t)
+{
+	struct key k;
+
+	supports_key(&k, c->cfg.id);
+	put_level(t, &k, c->cfg.feature_level);
+}
+
+enum vs_err cluster_feature_check(struct cluster *c)
+{
+	uint32_t level = cluster_feature_level(c->store);
+	char text[192];
+
+	if (level <= c->cfg.feature_level)
+		return VS_OK;
+	snprintf(text, sizeof text,
+		 "the cluster uses feature level %u and this node supports only %u; "
+		 "upgrade it or remove the option feature-level=",
+		 level, c->cfg.feature_level);
+	cluster_say(c, NODE_NEWS_REFUSED, text);
+	return VS_ERR_CONFIG;
+}
+
+/* Raise the level to the lowest that a member supports.  *blocker is that member. */
+static enum vs_err raise_level(struct cluster *c, uint32_t *blocker)
+{
+	uint32_t lowest = c->cfg.feature_level;
+	struct node_status st;
+	struct key k;
+	struct txn t;
+	enum vs_err err;
+
+	*blocker = c->cfg.id;
+	node_status(cluster_node(c), &st);
+	txn_init(&t);
+	for (uint32_t i = 0; i < st.count; i++) {
+		uint32_t level;
+
+		supports_key(&k, st.peer[i].id);
+		/* An unreachable member may be in the middle of a downgrade. */
+		level = st.peer[i].known ? read_level(c->store, &k, &t) : CLUSTER_FEATURE_BASE;
+		if (level < lowest) {
+			lowest = level;
+			*blocker = st.peer[i].id;
+		}
+	}
+	cluster_key(&k, "features");
+	if (!st.count || lowest <= read_level(c->store, &k, &t)) {
+		txn_fini(&t);
+		return VS_OK;
+	}
+	put_level(&t, &k, lowest);
+	err = cluster_propose(c, &t);
+	if (!err) {
+		char text[64];
+
+		snprintf(text, sizeof text, "the cluster now uses feature level %u", lowest);
+		cluster_say(c, NODE_NEWS_MEMBERS, text);
+	}
+	return err == VS_ERR_COND ? VS_OK : err;
+}
+
+enum vs_err cluster_feature_tend(struct cluster *c)
+{
+	uint32_t blocker;
+	enum vs_err err = cluster_feature_check(c);
+
+	if (err)
+		c->owner.failed(c->owner.arg, err);
+	else if (cluster_feature_level(c->store) < c->cfg.feature_level)
+		err = raise_level(c, &blocker);
+	return err;
+}
+
+enum vs_err cluster_require_feature(struct cluster *c, enum cluster_feature level,
+				    uint32_t *blocker)
+{
+	enum vs_err err;
+
+	if (cluster_feature_level(c->store) >= level)
+		return VS_OK;
+	err = cluster_barrier(c);
+	if (!err)
+		err = raise_level(c, blocker);
+	if (err)
+		return err;
+	return cluster_feature_level(c->store) >= level ? VS_OK : VS_ERR_NOTSUP;
+}
