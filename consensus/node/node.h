@@ -24,6 +24,7 @@
 #ifndef VS_CONSENSUS_NODE_H
 #define VS_CONSENSUS_NODE_H
 
+#include "consensus/node/node_health.h"
 #include "consensus/node/node_net.h"
 #include "consensus/raft/raft.h"
 #include "engine/store/replog.h"
@@ -201,7 +202,9 @@ struct node_peer {
 	char addr[MEMBER_ADDR_MAX];
 	enum member_role member;
 	enum raft_role role;
-	bool known; /* it was heard of lately; else the figures are old or 0 */
+	bool known;    /* it was heard of lately; else the figures are old or 0 */
+	bool reported; /* a report has arrived since this node started */
+	struct node_health health;
 	uint64_t match, applied, lag;
 	uint64_t contact_ms; /* since it was last heard of */
 	uint64_t free_bytes;

@@ -45,6 +45,9 @@ void node_contact(struct node *n, uint32_t peer, bool up)
 	mutex_lock(&n->mutex);
 	if (up)
 		n->info_ms = 0;
+	for (uint32_t i = 0; i < MEMBERS_MAX; i++)
+		if (!up && n->info[i].id == peer)
+			n->info[i].watch.disconnected = true;
 	if (!up && n->started && !n->stop) {
 		(void)node_step(n, &ev, NULL);
 		node_settle(n, false);

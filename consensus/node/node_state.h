@@ -75,6 +75,8 @@ struct node_info {
 	uint64_t scrub, scrub_errors, scrub_mended; /* the last that was asked for and is done */
 	uint32_t id, sync_p50_us, sync_p99_us;
 	enum raft_role role;
+	struct node_health health;
+	struct node_watch watch;
 	char version[NODE_VERSION_MAX];
 };
 
@@ -163,6 +165,7 @@ struct node {
 	uint64_t keep;    /* entries above it are wanted by others, as the leader said */
 	uint64_t info_ms; /* when this node last told the others; 0: at once */
 	uint64_t start_ms;
+	struct node_monitor monitor;
 	uint32_t peers[MEMBERS_MAX * 2], peer_count; /* that the network knows */
 
 	struct node_copy *copy;

@@ -141,6 +141,7 @@ struct raft_status {
 	uint32_t leader; /* 0: unknown */
 	struct raft_hard hard;
 	uint64_t commit, applied, durable, last, last_term, base;
+	bool restored; /* its disk may be an old copy; it has not caught up yet */
 	bool damaged, hung, config_pending, transferring;
 };
 

@@ -5,7 +5,6 @@
 
 #include <stdio.h>
 
-#define SHOWN_MAX 12u /* nodes whose figures fit an answer */
 #define LOOK_MS 200u
 
 /* --- status --- */
@@ -45,7 +44,7 @@ const char *serve_put_cluster(struct replica *r, struct writer *w, char *why)
 	admin_put_number(w, "node", st.id);
 	admin_put_number(w, "leader", st.leader);
 	admin_put_number(w, "nodes", st.count);
-	for (uint32_t i = 0; i < st.count && i < SHOWN_MAX; i++) {
+	for (uint32_t i = 0; i < st.count; i++) {
 		const struct node_peer *p = &st.peer[i];
 
 		len += (size_t)snprintf(ids + len, sizeof ids - len, "%s%u", i ? " " : "", p->id);
@@ -102,7 +101,7 @@ enum vs_err serve_put_scrubs(struct node *n, uint64_t scrub, const struct store_
 			break;
 		node_sleep(n, LOOK_MS);
 	}
-	for (uint32_t i = 0; i < st.count && i < SHOWN_MAX; i++) {
+	for (uint32_t i = 0; i < st.count; i++) {
 		const struct node_peer *p = &st.peer[i];
 		bool self = p->id == st.id;
 
