@@ -18,6 +18,7 @@
 #ifndef VS_CONSENSUS_CLUSTER_H
 #define VS_CONSENSUS_CLUSTER_H
 
+#include "consensus/net/tls.h"
 #include "consensus/node/node.h"
 
 struct cluster;
@@ -74,6 +75,9 @@ void cluster_close(struct cluster *c);
  * be used alone, or be the first node of another group.
  */
 enum vs_err VS_MUST_USE cluster_forget(struct store *s);
+
+/* The state of this node's certificate; all zero without TLS.  Does no I/O. */
+void cluster_tls_status(struct cluster *c, struct tls_status *out);
 
 struct node *cluster_node(struct cluster *c);
 uint64_t cluster_session(const struct cluster *c);

@@ -97,7 +97,10 @@ static void on_refused(void *arg, enum frame_verdict why)
 
 static void on_notice(void *arg, const char *text)
 {
-	cluster_say(arg, NODE_NEWS_PEER, text);
+	const struct cluster *c = arg;
+
+	/* A notice from within transport_new is the reason why this node cannot start. */
+	cluster_say(c, c->transport ? NODE_NEWS_PEER : NODE_NEWS_REFUSED, text);
 }
 
 static bool net_message(void *arg, const struct raft_msg *m, const struct iovec *payload, int n)
@@ -197,6 +200,11 @@ enum vs_err cluster_connect(struct cluster *c)
 		err = transport_start(c->transport);
 	c->net = (struct node_net){net_message, net_request, net_peer, net_more, c->transport};
 	return err ? err : meet(c);
+}
+
+void cluster_tls_status(struct cluster *c, struct tls_status *out)
+{
+	transport_tls_status(c->transport, out);
 }
 
 void cluster_disconnect(struct cluster *c)

@@ -147,7 +147,7 @@ static enum vs_err open_tls(struct transport *t)
 	if (!c->tls_cert && !c->tls_key && !c->tls_ca)
 		return VS_OK;
 	if (!c->tls_cert || !c->tls_key || !c->tls_ca) {
-		c->notice(c->arg, "TLS takes a certificate, its key and an authority");
+		c->notice(c->arg, "TLS needs a certificate, its key and a CA certificate");
 		return VS_ERR_CONFIG;
 	}
 	/* OpenSSL writes with write(2): a peer that hangs up must not end the program. */
@@ -164,27 +164,19 @@ static enum vs_err open_listener(struct transport *t)
 {
 	const struct transport_config *c = &t->config;
 	char host[SOCKET_HOST_MAX], text[NOTICE_MAX];
-	const char *why = "cannot listen there; is the port in use?";
+	const char *why = "expected HOST:PORT";
 	uint16_t port;
 	enum vs_err err = VS_ERR_CONFIG;
 
-	if (addr_ok(c->listen))
-		err = socket_split(c->listen, host, &port);
-	if (err)
-		why = "is not HOST:PORT";
-	else
+	if (addr_ok(c->listen) && !socket_split(c->listen, host, &port)) {
 		err = socket_listen(host, port, t->tls || c->insecure, &t->listener, &t->port);
-	if (!err)
-		return VS_OK;
-	if (err == VS_ERR_NOENT) {
-		why = "no such host";
-		err = VS_ERR_CONFIG;
-	} else if (err == VS_ERR_CONFIG && addr_ok(c->listen)) {
-		why = "other machines are talked to with TLS only (or with insecure-plaintext)";
+		if (!err)
+			return VS_OK;
+		why = err == VS_ERR_CONFIG ? NEEDS_TLS : socket_error(err);
 	}
-	snprintf(text, sizeof text, "%.64s: %s", c->listen, why);
+	snprintf(text, sizeof text, "cannot listen on %.64s: %s", c->listen, why);
 	c->notice(c->arg, text);
-	return err;
+	return err == VS_ERR_NOENT ? VS_ERR_CONFIG : err;
 }
 
 enum vs_err transport_new(const struct transport_config *config, struct transport **out)
@@ -260,6 +252,11 @@ void transport_free(struct transport *t)
 uint16_t transport_port(const struct transport *t)
 {
 	return t->port;
+}
+
+void transport_tls_status(struct transport *t, struct tls_status *out)
+{
+	tls_status(t ? t->tls : NULL, out);
 }
 
 void transport_set_cluster(struct transport *t, uint64_t cluster)

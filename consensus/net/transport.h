@@ -24,7 +24,8 @@
  * the core and the node loop repeat what matters.
  *
  * With TLS the certificate of a node must name it: a common name or
- * alternative name "node-ID", or the host of the node's address.
+ * alternative name "node-ID", or the host of the node's address.  A node whose
+ * address is not known here must also connect from that host.
  *
  * Thread rule: thread-safe.  Callbacks come from the transport's threads,
  * several at once, in order for one connection; they must not block for long
@@ -35,6 +36,7 @@
 #define VS_CONSENSUS_TRANSPORT_H
 
 #include "consensus/net/frame.h"
+#include "consensus/net/tls.h"
 #include "consensus/raft/message.h"
 #include "engine/base/err.h"
 
@@ -56,8 +58,7 @@ struct transport_config {
 	 * every interface is listened on; without TLS that takes `insecure`.
 	 */
 	char listen[FRAME_ADDR_MAX];
-	/* Files in PEM form, read by transport_new; all three or none.  With them SIGPIPE is
-	 * ignored. */
+	/* PEM files, all three or none; reloaded when they change.  SIGPIPE is then ignored. */
 	const char *tls_cert, *tls_key, *tls_ca;
 	bool insecure;        /* plain TCP also beyond loopback */
 	uint32_t queue_bytes; /* waiting to be sent, per connection; 0: 64 MiB */
@@ -104,6 +105,9 @@ void transport_free(struct transport *t);
 
 /* The port that is listened on. */
 uint16_t transport_port(const struct transport *t);
+
+/* All zero without TLS, or if t is NULL. */
+void transport_tls_status(struct transport *t, struct tls_status *out);
 
 /* A node that joined has learned its cluster. */
 void transport_set_cluster(struct transport *t, uint64_t cluster);

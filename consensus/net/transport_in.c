@@ -2,7 +2,6 @@
 
 #include "engine/base/assert.h"
 
-#include <arpa/inet.h>
 #include <netinet/in.h>
 #include <poll.h>
 #include <stdio.h>
@@ -10,6 +9,7 @@
 #include <string.h>
 #include <sys/eventfd.h>
 #include <sys/socket.h>
+#include <time.h>
 #include <unistd.h>
 
 #define INBOX_BYTES (64u << 10) /* frames up to this size are read many at a time */
@@ -148,19 +148,23 @@ static const char *receive(struct transport *t, uint32_t from, struct inbox *in)
 
 /* --- introduction --- */
 
-/* Host part of the address that id has here, or else says it has. */
-static void host_of(struct transport *t, const struct frame_hello *h, char host[SOCKET_HOST_MAX])
+/* The host by which the caller's certificate may name it; "" if only node-ID will do. */
+static void host_of(struct transport *t, const struct stream *s, const struct frame_hello *h,
+		    char host[SOCKET_HOST_MAX])
 {
 	char addr[FRAME_ADDR_MAX];
+	bool known = false;
 	uint16_t port;
 
-	memcpy(addr, h->addr, sizeof addr);
 	mutex_lock(&t->mutex);
-	for (uint32_t i = 0; i < t->peer_count; i++)
-		if (t->peers[i].used && t->peers[i].id == h->from)
+	for (uint32_t i = 0; i < t->peer_count && !known; i++) {
+		known = t->peers[i].used && t->peers[i].id == h->from;
+		if (known)
 			memcpy(addr, t->peers[i].addr, sizeof addr);
+	}
 	mutex_unlock(&t->mutex);
-	if (socket_split(addr, host, &port))
+	if (socket_split(known ? addr : h->addr, host, &port) ||
+	    (!known && !stream_proves_host(s, host)))
 		host[0] = 0;
 }
 
@@ -228,7 +232,7 @@ static const char *introduce(struct guest *g, bool loopback, struct stream *s,
 	if (err) {
 		answer.verdict = FRAME_OTHER_VERSION;
 	} else {
-		host_of(t, h, host);
+		host_of(t, s, h, host);
 		answer.verdict = transport_judge(t, h, s->tls, 0, host);
 	}
 	if (!answer.verdict)
@@ -236,26 +240,6 @@ static const char *introduce(struct guest *g, bool loopback, struct stream *s,
 	if (!stream_write_all(s, buf, frame_hello_encode(&answer, buf)))
 		return "hung up";
 	return answer.verdict ? frame_verdict_text(answer.verdict) : NULL;
-}
-
-/* "10.0.0.1", and whether that is this machine. */
-static bool caller(int fd, char text[INET6_ADDRSTRLEN])
-{
-	struct sockaddr_storage sa = {0};
-	struct sockaddr_in v4;
-	struct sockaddr_in6 v6;
-	socklen_t len = sizeof sa;
-
-	snprintf(text, INET6_ADDRSTRLEN, "?");
-	if (getpeername(fd, (struct sockaddr *)&sa, &len))
-		return false;
-	memcpy(&v4, &sa, sizeof v4);
-	memcpy(&v6, &sa, sizeof v6);
-	if (sa.ss_family == AF_INET)
-		inet_ntop(AF_INET, &v4.sin_addr, text, INET6_ADDRSTRLEN);
-	else
-		inet_ntop(AF_INET6, &v6.sin6_addr, text, INET6_ADDRSTRLEN);
-	return socket_is_loopback((const struct sockaddr *)&sa);
 }
 
 static void *guest_main(void *arg)
@@ -266,7 +250,7 @@ static void *guest_main(void *arg)
 	struct inbox in = {.buf = malloc(INBOX_BYTES), .stream = &s};
 	struct frame_hello h = {0};
 	char text[TLS_WHY_MAX] = "no TLS", from[INET6_ADDRSTRLEN], who[INET6_ADDRSTRLEN + 24];
-	bool near = caller(s.fd, from);
+	bool near = socket_peer(s.fd, from);
 	const char *why = in.buf ? introduce(g, near, &s, &h, text) : "no memory";
 
 	if (!why) {
@@ -361,6 +345,16 @@ static void welcome(struct transport *t, int fd)
 	}
 }
 
+static void poll_certificates(struct transport *t)
+{
+	char host[SOCKET_HOST_MAX], message[TLS_WHY_MAX];
+	uint16_t port;
+
+	if (t->tls && !socket_split(t->config.listen, host, &port) &&
+	    tls_poll(t->tls, time(NULL), t->config.id, host, message))
+		t->config.notice(t->config.arg, message);
+}
+
 void *accept_main(void *arg)
 {
 	struct transport *t = arg;
@@ -369,6 +363,7 @@ void *accept_main(void *arg)
 		struct pollfd p[2] = {{.fd = t->listener, .events = POLLIN},
 				      {.fd = t->wake, .events = POLLIN}};
 
+		poll_certificates(t);
 		if (poll(p, 2, SWEEP_MS) > 0 && p[0].revents) {
 			int fd = accept4(t->listener, NULL, NULL, SOCK_CLOEXEC);
 

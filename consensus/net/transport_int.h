@@ -30,6 +30,8 @@
 #define STRANGERS_MAX 8u /* last notices about strangers, so that they are not repeated */
 #define SEND_PARTS 300   /* buffers of one frame: one for each entry, and some */
 
+#define NEEDS_TLS "a non-loopback address needs tls-cert, tls-key and tls-ca, or insecure-plaintext"
+
 /* Bytes the kernel did not take yet. */
 struct waiting {
 	struct waiting *next;

@@ -174,18 +174,18 @@ static const char *reach(struct line *l, const struct target *to, const struct a
 
 	for (const struct addrinfo *ai = list; ai; ai = ai->ai_next) {
 		if (!t->tls && !t->config.insecure && !socket_is_loopback(ai->ai_addr))
-			return "other machines are talked to with TLS only "
-			       "(or with insecure-plaintext)";
+			return NEEDS_TLS;
 		s->fd = socket(ai->ai_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
 		if (s->fd < 0)
-			return "no socket";
+			return socket_error(VS_ERR_IO_OPEN);
 		socket_timeout(s->fd, CONNECT_MS);
 		socket_tune(s->fd);
 		errno = 0;
 		if (publish(l, to, s->fd) && !connect(s->fd, ai->ai_addr, ai->ai_addrlen) &&
 		    !socket_met_itself(s->fd))
 			return NULL;
-		why = !errno || errno == ECONNREFUSED ? "nobody listens there" : "does not answer";
+		why = !errno || errno == ECONNREFUSED ? "connection refused"
+						      : socket_error(VS_ERR_IO_OPEN);
 		hang_up(l, s);
 	}
 	return why;
@@ -203,9 +203,10 @@ static const char *greet(struct line *l, const struct target *to, const char *ho
 	socket_timeout(s->fd, INTRODUCTION_MS);
 	if (l->t->tls && tls_handshake(l->t->tls, s->fd, false, &s->tls, text))
 		return text;
-	if (!stream_write_all(s, buf, frame_hello_encode(&h, buf)))
-		return "hung up (its log may say why)";
-	err = transport_read_hello(s, &h);
+	err = stream_write_all(s, buf, frame_hello_encode(&h, buf)) ? transport_read_hello(s, &h)
+								    : VS_ERR_IO_READ;
+	if (err == VS_ERR_IO_READ && s->tls && tls_rejected(s->tls, text))
+		return text;
 	if (err == VS_ERR_NEWER_FORMAT)
 		return frame_verdict_text(FRAME_OTHER_VERSION);
 	if (err)
@@ -232,7 +233,7 @@ static bool dial(struct line *l, const struct target *to, struct stream *s)
 
 	*s = (struct stream){.fd = -1};
 	if (socket_split(to->addr, host, &port) || socket_resolve(host, port, &list)) {
-		why = "no such host";
+		why = socket_error(VS_ERR_NOENT);
 	} else {
 		why = reach(l, to, list, s);
 		freeaddrinfo(list);

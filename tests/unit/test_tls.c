@@ -137,7 +137,7 @@ static void not_named(void **state)
 	} rows[] = {
 		{"one", "ca", "node 2: has a certificate that does not name it",
 		 "this node has a certificate that does not name it"},
-		{"foreign", "ca", "certificate refused", "hung up"},
+		{"foreign", "ca", "certificate refused", "TLS handshake: unknown CA"},
 		{"two", "other", "rejected this node's TLS handshake: unknown CA",
 		 "certificate refused"},
 		{NULL, NULL, "no TLS connection", "hung up"},

@@ -155,7 +155,7 @@ static void peer_restarts(void **state)
 	assert_int_equal(transport_peer(a.t, 2, NULL), VS_OK);
 	END_WAIT(&a, !a.up[2]);
 	assert_int_equal(transport_peer(a.t, 2, "127.0.0.1:1"), VS_OK);
-	end_said(&a, "node 2 (127.0.0.1:1): nobody listens there");
+	end_said(&a, "node 2 (127.0.0.1:1): connection refused");
 	assert_int_equal(transport_peer(a.t, 2, b.addr), VS_OK);
 	END_WAIT(&a, a.up[2]);
 }
@@ -247,12 +247,12 @@ static void bad_config(void **state)
 		snprintf(c.listen, sizeof c.listen, "%s", listen[i]);
 		assert_int_equal(transport_new(&c, &t), VS_ERR_CONFIG);
 	}
-	end_said(&a, "0.0.0.0:0: other machines are talked to with TLS only");
+	end_said(&a, "0.0.0.0:0: a non-loopback address needs tls-cert");
 	memcpy(c.listen, a.addr, sizeof c.listen);
 	assert_int_equal(transport_new(&c, &t), VS_ERR_IO_OPEN);
 	assert_int_equal(transport_peer(a.t, 5, "nonsense"), VS_ERR_CONFIG);
 	assert_int_equal(transport_peer(a.t, 5, "192.0.2.1:7000"), VS_OK);
-	end_said(&a, "node 5 (192.0.2.1:7000): other machines are talked to with TLS only");
+	end_said(&a, "node 5 (192.0.2.1:7000): a non-loopback address needs tls-cert");
 	snprintf(c.listen, sizeof c.listen, ":0");
 	c.insecure = true;
 	assert_int_equal(transport_new(&c, &t), VS_OK);
