@@ -38,6 +38,20 @@ void fuse_ops_end(struct fs *fs);
 /* The request of this thread is answered later: who does it counts it (opstats_add). */
 struct opstats_op fuse_ops_defer(void);
 
+/* The request that this thread serves. */
+const struct rawreq *fuse_ops_request(void);
+struct vfs_call fuse_call_of(fuse_req_t req);
+
+static inline struct fs *fuse_fs_of(fuse_req_t req)
+{
+	return ((struct fuse_glue *)fuse_req_userdata(req))->fs;
+}
+
+static inline struct vfs_handle *fuse_handle_of(const struct fuse_file_info *fi)
+{
+	return (struct vfs_handle *)(uintptr_t)fi->fh;
+}
+
 /* fuse_reply.c: the answers. */
 
 enum later_kind { LATER_ERR, LATER_ENTRY, LATER_ATTR, LATER_WRITE, LATER_CREATE };
@@ -66,6 +80,30 @@ void fuse_reply_no_entry(fuse_req_t req); /* a negative entry */
 /* For the answer of req: what may be remembered depends on the mount. */
 void fuse_entry_of(fuse_req_t req, const struct vfs_attr *a, struct fuse_entry_param *e);
 void fuse_stat_of(const struct vfs_attr *a, struct stat *st);
+
+/* Answer an operation on names or attributes. */
+void fuse_answer_name(fuse_req_t req, const struct vfs_call *c, enum vs_err err,
+		      enum later_kind kind, const struct vfs_attr *attr);
+
+/* fuse_file.c: open files. */
+void fuse_op_create(fuse_req_t req, fuse_ino_t parent, const char *name, mode_t mode,
+		    struct fuse_file_info *fi);
+void fuse_op_open(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi);
+void fuse_op_release(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi);
+void fuse_op_read(fuse_req_t req, fuse_ino_t ino, size_t size, off_t off,
+		  struct fuse_file_info *fi);
+void fuse_op_write(fuse_req_t req, fuse_ino_t ino, const char *buf, size_t size, off_t off,
+		   struct fuse_file_info *fi);
+void fuse_op_flush(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi);
+void fuse_op_fsync(fuse_req_t req, fuse_ino_t ino, int datasync, struct fuse_file_info *fi);
+void fuse_op_fsyncdir(fuse_req_t req, fuse_ino_t ino, int datasync, struct fuse_file_info *fi);
+void fuse_op_fallocate(fuse_req_t req, fuse_ino_t ino, int mode, off_t off, off_t len,
+		       struct fuse_file_info *fi);
+void fuse_op_lseek(fuse_req_t req, fuse_ino_t ino, off_t off, int whence,
+		   struct fuse_file_info *fi);
+void fuse_op_copy_file_range(fuse_req_t req, fuse_ino_t ino_in, off_t off_in,
+			     struct fuse_file_info *fi_in, fuse_ino_t ino_out, off_t off_out,
+			     struct fuse_file_info *fi_out, size_t len, int flags);
 
 /* fuse_dir.c: listing. */
 void fuse_op_opendir(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi);

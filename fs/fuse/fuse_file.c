@@ -1,0 +1,226 @@
+/* fuse_file: requests that open a file or use an open one. */
+#include "fs/fuse/fuse_ops.h"
+#include "fs/vfs/lock.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+/*
+ * A write cleared suid or sgid: the answer does not carry the mode, and the
+ * kernel would go by the old one.  Takes no lock of the kernel's that a request
+ * holds (attributes only, no pages).
+ */
+static void tell_mode(fuse_req_t req, fuse_ino_t ino, const struct vfs_call *c)
+{
+	const struct fuse_glue *g = fuse_req_userdata(req);
+
+	if (c->killed)
+		(void)fuse_lowlevel_notify_inval_inode(g->se, ino, -1, 0);
+}
+
+static uint32_t open_flags(int flags)
+{
+	return (flags & O_TRUNC ? VFS_OPEN_TRUNC : 0) | (flags & O_APPEND ? VFS_OPEN_APPEND : 0) |
+	       (flags & O_NOATIME ? VFS_OPEN_NOATIME : 0) | (flags & O_DSYNC ? VFS_OPEN_SYNC : 0) |
+	       ((flags & O_ACCMODE) != O_RDONLY ? VFS_OPEN_WRITE : 0);
+}
+
+/*
+ * What the kernel may do with its cache (PERFORMANCE.md, fact 6).  A close has
+ * nothing to commit when the handle is for reading only and its opening changed
+ * nothing; O_CREAT and O_TRUNC go with O_RDONLY, too.
+ */
+static void cache_flags(fuse_req_t req, struct fuse_file_info *fi, bool created)
+{
+	const struct fuse_glue *g = fuse_req_userdata(req);
+
+	bool shared = vfs_shared(g->fs);
+
+	/* With other nodes pages are good from open to open, and a close gives up locks. */
+	fi->keep_cache = !shared;
+	if ((fi->flags & O_ACCMODE) == O_RDONLY)
+		fi->noflush = !shared && !created && !(fi->flags & O_TRUNC);
+	else if ((fi->flags & O_ACCMODE) == O_WRONLY && !(fi->flags & O_APPEND))
+		fi->direct_io = g->direct_writes;
+	/*
+	 * A file that another node changes has a new size here before the kernel drops
+	 * its pages: their rest would be read as zeros (F95).  And where an append lands
+	 * only the commit tells.
+	 */
+	if (g->direct_reads)
+		fi->direct_io = true;
+}
+
+void fuse_op_create(fuse_req_t req, fuse_ino_t parent, const char *name, mode_t mode,
+		    struct fuse_file_info *fi)
+{
+	struct vfs_call c = fuse_call_of(req);
+	struct later l = {.req = req, .kind = LATER_CREATE};
+	uint32_t flags = open_flags(fi->flags) | (fi->flags & O_EXCL ? VFS_OPEN_TRUNC : 0);
+	enum vs_err err =
+		fuse_ops_request()->tmpfile
+			? vfs_tmpfile(fuse_fs_of(req), &c, parent, mode, flags, &l.handle, &l.attr)
+			: vfs_create(fuse_fs_of(req), &c, parent, bytes_of(name, strlen(name)),
+				     mode, flags, &l.handle, &l.attr);
+
+	/* The kernel saw no such name; another node made it meanwhile: have it look again. */
+	if (err == VS_ERR_EXIST && !(fi->flags & O_EXCL) &&
+	    !vfs_reveal(fuse_fs_of(req), parent, bytes_of(name, strlen(name))))
+		err = VS_ERR_STALE;
+	if (err) {
+		fuse_reply_vs(req, err);
+		return;
+	}
+	l.fi = *fi;
+	l.fi.fh = (uintptr_t)l.handle;
+	cache_flags(req, &l.fi, true);
+	fuse_reply_later(fuse_fs_of(req), &l, c.index, PROMISE_NAME);
+}
+
+void fuse_op_open(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
+{
+	struct vfs_call c = fuse_call_of(req);
+	struct vfs_handle *h;
+	enum vs_err err = vfs_open(fuse_fs_of(req), &c, ino, open_flags(fi->flags), &h);
+
+	if (err) {
+		fuse_reply_vs(req, err);
+		return;
+	}
+	fi->fh = (uintptr_t)h;
+	cache_flags(req, fi, false);
+	if (fuse_reply_open(req, fi) == -ENOENT)
+		vfs_release(fuse_fs_of(req), h);
+}
+
+void fuse_op_release(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
+{
+	lock_close(fuse_fs_of(req), ino, fi->lock_owner, true);
+	vfs_release(fuse_fs_of(req), fuse_handle_of(fi));
+	fuse_reply_err(req, 0);
+}
+
+void fuse_op_read(fuse_req_t req, fuse_ino_t ino, size_t size, off_t off, struct fuse_file_info *fi)
+{
+	size_t got = 0;
+	void *own, *buf = fuse_ops_buffer(size, &own);
+	enum vs_err err = VS_ERR_NOMEM;
+
+	(void)ino;
+	if (buf)
+		err = vfs_read(fuse_fs_of(req), fuse_handle_of(fi), (uint64_t)off, buf, size, &got);
+	if (err)
+		fuse_reply_vs(req, err);
+	else
+		fuse_reply_buf(req, buf, got);
+	free(own);
+}
+
+void fuse_op_write(fuse_req_t req, fuse_ino_t ino, const char *buf, size_t size, off_t off,
+		   struct fuse_file_info *fi)
+{
+	struct vfs_call c = fuse_call_of(req);
+	struct later l = {.req = req, .kind = LATER_WRITE, .count = size};
+	struct vfs_handle *h = fuse_handle_of(fi);
+	enum vs_err err =
+		vfs_write(fuse_fs_of(req), &c, h, (uint64_t)off, buf, size, fi->writepage);
+	bool sync = vfs_handle_flags(h) & VFS_OPEN_SYNC;
+
+	tell_mode(req, ino, &c);
+	if (err)
+		fuse_reply_vs(req, err);
+	else
+		fuse_reply_later(fuse_fs_of(req), &l, sync ? c.index : 0, PROMISE_SYNC);
+}
+
+void fuse_op_flush(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
+{
+	struct vfs_call c = fuse_call_of(req);
+	struct later l = {.req = req, .kind = LATER_ERR};
+	enum vs_err err = vfs_flush(fuse_fs_of(req), &c, fuse_handle_of(fi));
+
+	lock_close(fuse_fs_of(req), ino, fi->lock_owner, false);
+	if (err)
+		fuse_reply_vs(req, err);
+	else
+		fuse_reply_later(fuse_fs_of(req), &l, c.index, PROMISE_CLOSE);
+}
+
+void fuse_op_fsync(fuse_req_t req, fuse_ino_t ino, int datasync, struct fuse_file_info *fi)
+{
+	struct vfs_call c = fuse_call_of(req);
+	struct later l = {.req = req, .kind = LATER_ERR};
+	enum vs_err err = vfs_fsync(fuse_fs_of(req), &c, fuse_handle_of(fi));
+
+	(void)ino;
+	(void)datasync;
+	if (err)
+		fuse_reply_vs(req, err);
+	else
+		fuse_reply_later(fuse_fs_of(req), &l, c.index, PROMISE_SYNC);
+}
+
+/* Everything ordered so far becomes durable, and that is more than the directory. */
+void fuse_op_fsyncdir(fuse_req_t req, fuse_ino_t ino, int datasync, struct fuse_file_info *fi)
+{
+	struct later l = {.req = req, .kind = LATER_ERR};
+
+	(void)ino;
+	(void)datasync;
+	(void)fi;
+	fuse_reply_later(fuse_fs_of(req), &l, vfs_last_index(fuse_fs_of(req)), PROMISE_SYNC);
+}
+
+void fuse_op_fallocate(fuse_req_t req, fuse_ino_t ino, int mode, off_t off, off_t len,
+		       struct fuse_file_info *fi)
+{
+	struct vfs_call c = fuse_call_of(req);
+	enum vs_err err = VS_ERR_INVAL;
+
+	if (off >= 0 && len > 0)
+		err = vfs_fallocate(fuse_fs_of(req), &c, fuse_handle_of(fi), (uint32_t)mode,
+				    (uint64_t)off, (uint64_t)len);
+	tell_mode(req, ino, &c);
+	fuse_answer_name(req, &c, err, LATER_ERR, NULL);
+}
+
+void fuse_op_lseek(fuse_req_t req, fuse_ino_t ino, off_t off, int whence, struct fuse_file_info *fi)
+{
+	uint64_t at;
+	enum vs_err err = VS_ERR_INVAL;
+
+	(void)ino;
+	if (off < 0)
+		err = VS_ERR_NXIO;
+	else if (whence == SEEK_DATA || whence == SEEK_HOLE)
+		err = vfs_seek(fuse_fs_of(req), fuse_handle_of(fi), (uint64_t)off,
+			       whence == SEEK_HOLE, &at);
+	if (err)
+		fuse_reply_vs(req, err);
+	else
+		fuse_reply_lseek(req, (off_t)at);
+}
+
+void fuse_op_copy_file_range(fuse_req_t req, fuse_ino_t ino_in, off_t off_in,
+			     struct fuse_file_info *fi_in, fuse_ino_t ino_out, off_t off_out,
+			     struct fuse_file_info *fi_out, size_t len, int flags)
+{
+	struct vfs_call c = fuse_call_of(req);
+	uint64_t copied = 0;
+	enum vs_err err = VS_ERR_INVAL;
+
+	(void)ino_in;
+	/* The answer's count has 32 bits. */
+	if (len > INT32_MAX)
+		len = INT32_MAX;
+	if (!flags && off_in >= 0 && off_out >= 0)
+		err = vfs_copy(fuse_fs_of(req), &c, fuse_handle_of(fi_in), (uint64_t)off_in,
+			       fuse_handle_of(fi_out), (uint64_t)off_out, len, &copied);
+	tell_mode(req, ino_out, &c);
+	if (err)
+		fuse_reply_vs(req, err);
+	else
+		fuse_reply_write(req, copied);
+}
