@@ -20,7 +20,7 @@ size_t object_encode(const struct object *o, uint8_t out[OBJECT_RECORD_MAX])
 
 	writer_u8(&w, RECORD_VERSION);
 	writer_u8(&w, (uint8_t)o->flags);
-	writer_le16(&w, 0);
+	writer_le16(&w, (uint16_t)(o->flags >> 8));
 	writer_le32(&w, o->mode);
 	writer_le32(&w, o->uid);
 	writer_le32(&w, o->gid);
@@ -56,7 +56,7 @@ enum vs_err object_decode(struct bytes v, struct object *out)
 	if (reader_u8(&r) != RECORD_VERSION)
 		return VS_ERR_CORRUPT_VALUE;
 	out->flags = reader_u8(&r);
-	reader_le16(&r);
+	out->flags |= (uint32_t)reader_le16(&r) << 8;
 	out->mode = reader_le32(&r);
 	out->uid = reader_le32(&r);
 	out->gid = reader_le32(&r);

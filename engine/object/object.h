@@ -44,12 +44,18 @@
 #define OBJECT_VALUE_MAX (1u << 20) /* bytes of the value of any other key */
 
 enum object_flags {
-	OBJECT_INLINE = 1,     /* the data is the record's tail; there are no extents */
-	OBJECT_HAS_XATTR = 2,  /* some 'A' key exists or existed */
-	OBJECT_HAS_ACL = 4,    /* system.posix_acl_access exists */
-	OBJECT_HAS_DEFACL = 8, /* system.posix_acl_default exists */
-	OBJECT_RESERVED = 16,  /* an 'R' key exists or existed */
+	OBJECT_INLINE = 1,         /* the data is the record's tail; there are no extents */
+	OBJECT_HAS_XATTR = 2,      /* some 'A' key exists or existed */
+	OBJECT_HAS_ACL = 4,        /* system.posix_acl_access exists */
+	OBJECT_HAS_DEFACL = 8,     /* system.posix_acl_default exists */
+	OBJECT_RESERVED = 16,      /* an 'R' key exists or existed */
+	OBJECT_IMMUTABLE = 1 << 5, /* this and the next three are set by chattr(1) */
+	OBJECT_APPEND_ONLY = 1 << 6,
+	OBJECT_NODUMP = 1 << 7,
+	OBJECT_NOATIME = 1 << 8,
 };
+#define OBJECT_PROTECTED (OBJECT_IMMUTABLE | OBJECT_APPEND_ONLY)
+#define OBJECT_USER_FLAGS (OBJECT_PROTECTED | OBJECT_NODUMP | OBJECT_NOATIME)
 
 /* The decoded record; the encoding is fixed fields at the offsets below. */
 struct object {

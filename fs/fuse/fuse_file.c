@@ -85,6 +85,8 @@ void fuse_op_open(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 	struct vfs_handle *h;
 	enum vs_err err = vfs_open(fuse_fs_of(req), &c, ino, open_flags(fi->flags), &h);
 
+	tell_mode(req, ino, &c);
+
 	if (err) {
 		fuse_reply_vs(req, err);
 		return;
@@ -109,6 +111,7 @@ void fuse_op_read(fuse_req_t req, fuse_ino_t ino, size_t size, off_t off, struct
 	enum vs_err err = VS_ERR_NOMEM;
 
 	(void)ino;
+	vfs_handle_noatime(fuse_handle_of(fi), fi->flags & O_NOATIME);
 	if (buf)
 		err = vfs_read(fuse_fs_of(req), fuse_handle_of(fi), (uint64_t)off, buf, size, &got);
 	if (err)
@@ -118,21 +121,35 @@ void fuse_op_read(fuse_req_t req, fuse_ino_t ino, size_t size, off_t off, struct
 	free(own);
 }
 
+/* Answer a change of a file's content; with VFS_OPEN_SYNC, when it is durable. */
+static void answer_write(struct later *l, fuse_ino_t ino, const struct vfs_call *c, enum vs_err err,
+			 uint32_t flags)
+{
+	tell_mode(l->req, ino, c);
+	if (err)
+		fuse_reply_vs(l->req, err);
+	else if (flags & VFS_OPEN_SYNC)
+		fuse_reply_later(fuse_fs_of(l->req), l, c->index, PROMISE_SYNC);
+	else
+		fuse_reply_later(fuse_fs_of(l->req), l, l->kind == LATER_WRITE ? 0 : c->index,
+				 PROMISE_NAME);
+}
+
+/* The request's flags include F_SETFL, RWF_DSYNC and a sync mount; those of the open do not. */
 void fuse_op_write(fuse_req_t req, fuse_ino_t ino, const char *buf, size_t size, off_t off,
 		   struct fuse_file_info *fi)
 {
+	struct fs *fs = fuse_fs_of(req);
 	struct vfs_call c = fuse_call_of(req);
 	struct later l = {.req = req, .kind = LATER_WRITE, .count = size};
-	struct vfs_handle *h = fuse_handle_of(fi);
-	enum vs_err err =
-		vfs_write(fuse_fs_of(req), &c, h, (uint64_t)off, buf, size, fi->writepage);
-	bool sync = vfs_handle_flags(h) & VFS_OPEN_SYNC;
+	uint32_t flags = fi->writepage ? 0 : open_flags(fi->flags);
+	enum vs_err err;
 
-	tell_mode(req, ino, &c);
-	if (err)
-		fuse_reply_vs(req, err);
-	else
-		fuse_reply_later(fuse_fs_of(req), &l, sync ? c.index : 0, PROMISE_SYNC);
+	/* On one node the kernel knows the size, and its offset also honours RWF_NOAPPEND. */
+	if (!vfs_shared(fs))
+		flags &= ~(uint32_t)VFS_OPEN_APPEND;
+	err = vfs_write_with(fs, &c, fuse_handle_of(fi), (uint64_t)off, bytes_of(buf, size), flags);
+	answer_write(&l, ino, &c, err, flags);
 }
 
 void fuse_op_flush(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
@@ -182,8 +199,8 @@ void fuse_op_fallocate(fuse_req_t req, fuse_ino_t ino, int mode, off_t off, off_
 	if (off >= 0 && len > 0)
 		err = vfs_fallocate(fuse_fs_of(req), &c, fuse_handle_of(fi), (uint32_t)mode,
 				    (uint64_t)off, (uint64_t)len);
-	tell_mode(req, ino, &c);
-	fuse_answer_name(req, &c, err, LATER_ERR, NULL);
+	answer_write(&(struct later){.req = req, .kind = LATER_ERR}, ino, &c, err,
+		     vfs_handle_flags(fuse_handle_of(fi)));
 }
 
 void fuse_op_lseek(fuse_req_t req, fuse_ino_t ino, off_t off, int whence, struct fuse_file_info *fi)
@@ -218,9 +235,6 @@ void fuse_op_copy_file_range(fuse_req_t req, fuse_ino_t ino_in, off_t off_in,
 	if (!flags && off_in >= 0 && off_out >= 0)
 		err = vfs_copy(fuse_fs_of(req), &c, fuse_handle_of(fi_in), (uint64_t)off_in,
 			       fuse_handle_of(fi_out), (uint64_t)off_out, len, &copied);
-	tell_mode(req, ino_out, &c);
-	if (err)
-		fuse_reply_vs(req, err);
-	else
-		fuse_reply_write(req, copied);
+	answer_write(&(struct later){.req = req, .kind = LATER_WRITE, .count = copied}, ino_out, &c,
+		     err, vfs_handle_flags(fuse_handle_of(fi_out)));
 }

@@ -66,6 +66,19 @@ static struct bytes text(const char *s)
 	return bytes_of(s, strlen(s));
 }
 
+static bool in_group(void *req, uint32_t gid)
+{
+	int room = fuse_req_getgroups(req, 0, NULL);
+	gid_t *groups = room > 0 ? calloc((size_t)room, sizeof *groups) : NULL;
+	int count = groups ? fuse_req_getgroups(req, room, groups) : 0;
+	bool found = false;
+
+	for (int n = 0; n < count && n < room; n++)
+		found |= groups[n] == gid;
+	free(groups);
+	return found;
+}
+
 struct vfs_call fuse_call_of(fuse_req_t req)
 {
 	const struct fuse_ctx *ctx = fuse_req_ctx(req);
@@ -73,6 +86,8 @@ struct vfs_call fuse_call_of(fuse_req_t req)
 	return (struct vfs_call){.uid = ctx->uid,
 				 .gid = ctx->gid,
 				 .umask = ctx->umask,
+				 .in_group = in_group,
+				 .caller = req,
 				 .kill_priv = raw.kill_priv};
 }
 
@@ -382,6 +397,7 @@ const struct fuse_lowlevel_ops fuse_ops = {
 	.fallocate = fuse_op_fallocate,
 	.lseek = fuse_op_lseek,
 	.copy_file_range = fuse_op_copy_file_range,
+	.ioctl = fuse_op_ioctl,
 	.getlk = fuse_op_getlk,
 	.setlk = fuse_op_setlk,
 	.flock = fuse_op_flock,

@@ -54,7 +54,7 @@ static inline struct vfs_handle *fuse_handle_of(const struct fuse_file_info *fi)
 
 /* fuse_reply.c: the answers. */
 
-enum later_kind { LATER_ERR, LATER_ENTRY, LATER_ATTR, LATER_WRITE, LATER_CREATE };
+enum later_kind { LATER_ERR, LATER_ENTRY, LATER_ATTR, LATER_WRITE, LATER_CREATE, LATER_IOCTL };
 struct later {
 	struct log_waiter w;
 	fuse_req_t req;
@@ -104,6 +104,11 @@ void fuse_op_lseek(fuse_req_t req, fuse_ino_t ino, off_t off, int whence,
 void fuse_op_copy_file_range(fuse_req_t req, fuse_ino_t ino_in, off_t off_in,
 			     struct fuse_file_info *fi_in, fuse_ino_t ino_out, off_t off_out,
 			     struct fuse_file_info *fi_out, size_t len, int flags);
+
+/* fuse_ioctl.c: inode flags. */
+void fuse_op_ioctl(fuse_req_t req, fuse_ino_t ino, unsigned cmd, void *arg,
+		   struct fuse_file_info *fi, unsigned flags, const void *in, size_t in_len,
+		   size_t out_len);
 
 /* fuse_dir.c: listing. */
 void fuse_op_opendir(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi);

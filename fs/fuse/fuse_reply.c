@@ -168,6 +168,12 @@ static void give(const struct later *l, enum vs_err err)
 	case LATER_ATTR:
 		fuse_reply_attr_of(l->req, &l->attr);
 		break;
+	case LATER_IOCTL:
+		/* the reply does not carry the new ctime */
+		(void)fuse_lowlevel_notify_inval_inode(
+			((struct fuse_glue *)fuse_req_userdata(l->req))->se, l->attr.id, -1, 0);
+		fuse_reply_ioctl(l->req, 0, NULL, 0);
+		break;
 	case LATER_WRITE:
 		fuse_reply_write(l->req, l->count);
 		break;

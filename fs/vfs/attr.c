@@ -8,11 +8,11 @@ static void overlay(const struct draft *d, const struct object *o, struct vfs_at
 	uint64_t base = d->replace ? d->alloc_bytes : o->alloc_bytes;
 
 	out->size = d->size;
-	if (d->mtime_ns)
+	if (d->mtime_ns != DRAFT_NO_TIME)
 		out->mtime_ns = d->mtime_ns;
-	if (d->ctime_ns)
+	if (d->ctime_ns != DRAFT_NO_TIME)
 		out->ctime_ns = d->ctime_ns;
-	if (d->atime_ns)
+	if (d->atime_ns != DRAFT_NO_TIME)
 		out->atime_ns = d->atime_ns;
 	if (draft_unstored(d, o) && d->size <= OBJECT_INLINE_MAX) {
 		out->blocks = (d->size + 511) / 512;
@@ -30,7 +30,7 @@ static void add_atime(struct inode *i, struct vfs_attr *out)
 {
 	int64_t at = atomic_load_explicit(&i->atime_ns, memory_order_relaxed);
 
-	if (at > out->atime_ns)
+	if (at && at > out->atime_ns)
 		out->atime_ns = at;
 }
 
@@ -79,11 +79,17 @@ enum vs_err vfs_getattr(struct fs *fs, uint64_t id, struct vfs_attr *out)
 
 /* --- suid and sgid */
 
-bool attr_kill_mode(struct object *o)
+bool attr_in_group(const struct vfs_call *c, uint32_t gid)
+{
+	return c->gid == gid || (c->in_group && c->in_group(c->caller, gid));
+}
+
+/* Linux keeps set-gid only without group execute, and only for root and the group's members. */
+static bool kill_mode(const struct vfs_call *c, struct object *o)
 {
 	uint32_t kill = o->mode & S_ISUID;
 
-	if ((o->mode & (S_ISGID | S_IXGRP)) == (S_ISGID | S_IXGRP))
+	if ((o->mode & S_ISGID) && ((o->mode & S_IXGRP) || (c->uid && !attr_in_group(c, o->gid))))
 		kill |= S_ISGID;
 	if (S_ISDIR(o->mode) || !kill)
 		return false;
@@ -91,11 +97,8 @@ bool attr_kill_mode(struct object *o)
 	return true;
 }
 
-/*
- * Content changes: suid and sgid go when the caller may not keep them,
- * security.capability always.
- */
-enum vs_err attr_kill_priv(struct fs *fs, struct inode *i, struct vfs_call *c)
+enum vs_err attr_before_write(struct fs *fs, struct inode *i, struct vfs_call *c,
+			      uint32_t forbidden)
 {
 	uint32_t rounds = 0;
 	struct object_raw raw;
@@ -110,10 +113,12 @@ enum vs_err attr_kill_priv(struct fs *fs, struct inode *i, struct vfs_call *c)
 
 		txn_reset(&t);
 		err = fs_get(fs, i->id, &raw, &o);
+		if (!err && (o.flags & forbidden))
+			err = VS_ERR_PERM;
 		if (err)
 			break;
 		caps = xattr_has_caps(fs, i->id, &o);
-		killed = c->kill_priv && attr_kill_mode(&o);
+		killed = c->kill_priv && kill_mode(c, &o);
 		if (!killed && !caps)
 			break;
 		if (caps)
@@ -129,8 +134,6 @@ enum vs_err attr_kill_priv(struct fs *fs, struct inode *i, struct vfs_call *c)
 	txn_fini(&t);
 	if (!err && killed)
 		c->killed = true;
-	if (!err)
-		i->caps_gone = true;
 	return err;
 }
 
@@ -168,14 +171,23 @@ static bool chowns(const struct vfs_setattr *s)
 
 static void set_owner(const struct vfs_call *c, const struct vfs_setattr *s, struct object *o)
 {
+	if (chowns(s) && (c->kill_priv || !s->set))
+		(void)kill_mode(c, o);
 	if (s->set & VFS_SET_UID)
 		o->uid = s->uid;
 	if (s->set & VFS_SET_GID)
 		o->gid = s->gid;
 	if (s->set & VFS_SET_MODE)
 		o->mode = (o->mode & S_IFMT) | (s->mode & 07777);
-	else if (chowns(s) && (c->kill_priv || !s->set))
-		(void)attr_kill_mode(o);
+}
+
+/* An append-only file accepts touch(1) and nothing else. */
+static bool forbids(const struct object *o, const struct vfs_setattr *s)
+{
+	uint32_t now = VFS_SET_ATIME_NOW | VFS_SET_MTIME_NOW;
+	bool touch = (s->set & ~(uint32_t)(VFS_SET_ATIME | VFS_SET_MTIME)) == now;
+
+	return o->flags & (touch || !s->set ? OBJECT_IMMUTABLE : OBJECT_PROTECTED);
 }
 
 static enum vs_err VS_MUST_USE set_build(struct fs *fs, struct vfs_call *c, struct inode *i,
@@ -187,6 +199,8 @@ static enum vs_err VS_MUST_USE set_build(struct fs *fs, struct vfs_call *c, stru
 
 	if (err)
 		return err;
+	if (forbids(&o, s))
+		return VS_ERR_PERM;
 	set_owner(c, s, &o);
 	if (chowns(s) && xattr_has_caps(fs, i->id, &o))
 		err = xattr_txn_drop_caps(fs, t, i->id);
@@ -245,7 +259,8 @@ static enum vs_err VS_MUST_USE set_size(struct fs *fs, struct vfs_call *c, struc
 					uint64_t size)
 {
 	struct truncation to = {fs, c, i, size};
-	enum vs_err err = size > OBJECT_SIZE_MAX ? VS_ERR_FBIG : attr_kill_priv(fs, i, c);
+	enum vs_err err = size > OBJECT_SIZE_MAX ? VS_ERR_FBIG
+						 : attr_before_write(fs, i, c, OBJECT_PROTECTED);
 
 	return err ? err : merge_at_once(fs, i, c, resize, &to);
 }
@@ -282,6 +297,47 @@ enum vs_err vfs_setattr(struct fs *fs, struct vfs_call *c, uint64_t id, const st
 	}
 	inode_give(&fs->table, i);
 	return err ? err : vfs_getattr(fs, id, out);
+}
+
+static enum vs_err VS_MUST_USE store_flags(struct fs *fs, struct vfs_call *c, struct inode *i,
+					   uint32_t flags)
+{
+	struct object_raw raw;
+	struct object o;
+	struct txn t;
+	enum vs_err err = fs_get(fs, i->id, &raw, &o);
+
+	if (err)
+		return err;
+	o.flags = (o.flags & ~(uint32_t)OBJECT_USER_FLAGS) | flags;
+	set_times(fs, inode_draft(i), &(struct vfs_setattr){0}, &o);
+	o.change++;
+	txn_init(&t);
+	t.use_reserve = true; /* a protected file must be removable from a full disk (P7) */
+	object_txn_put(&t, i->id, &o, &raw);
+	err = fs_propose(fs, &t, c, i);
+	txn_fini(&t);
+	return err;
+}
+
+enum vs_err vfs_set_flags(struct fs *fs, struct vfs_call *c, uint64_t id, uint32_t flags)
+{
+	uint32_t rounds = 0;
+	struct inode *i;
+	enum vs_err err = inode_take(&fs->table, id, &i);
+
+	vs_assert(!(flags & ~(uint32_t)OBJECT_USER_FLAGS));
+	if (err)
+		return err;
+	if ((flags & OBJECT_PROTECTED) && !i->unlinked)
+		err = commit_all(fs, i, c);
+	if (!err) {
+		do
+			err = store_flags(fs, c, i, flags);
+		while (fs_again(&err, &rounds));
+	}
+	inode_give(&fs->table, i);
+	return err;
 }
 
 /* --- the file system */

@@ -244,11 +244,11 @@ static void step_record(const struct step *s, struct txn *t, struct object *o, i
 		o->size = end;
 	o->flags &= ~(uint32_t)OBJECT_INLINE;
 	o->tail = bytes_of(NULL, 0);
-	if (d->mtime_ns)
+	if (d->mtime_ns != DRAFT_NO_TIME)
 		o->mtime_ns = d->mtime_ns;
-	if (d->ctime_ns)
+	if (d->ctime_ns != DRAFT_NO_TIME)
 		o->ctime_ns = d->ctime_ns;
-	if (d->atime_ns)
+	if (d->atime_ns != DRAFT_NO_TIME)
 		o->atime_ns = d->atime_ns;
 	if (s->final && s->settle)
 		fs_txn_settle(s->fs, t, s->i->id, o);

@@ -15,7 +15,7 @@ void committer_read_at(struct fs *fs, uint64_t id, const struct object *o, struc
 	int64_t now;
 
 	if ((i && atomic_load_explicit(&i->atime_ns, memory_order_relaxed)) ||
-	    atomic_load(&fs->noatime))
+	    atomic_load(&fs->noatime) || (o->flags & OBJECT_NOATIME))
 		return;
 	now = fs_now(fs);
 	if (o->atime_ns > o->mtime_ns && o->atime_ns > o->ctime_ns && now - o->atime_ns < DAY_NS)
@@ -59,12 +59,14 @@ static enum vs_err VS_MUST_USE write_atimes(struct fs *fs, struct inode *const *
 
 	txn_init(&t);
 	for (uint32_t n = 0; n < count; n++) {
+		int64_t at = atomic_load(&v[n]->atime_ns);
 		struct key k;
 
 		key_u64(&k, KEY_OBJECT, v[n]->id);
-		txn_max(&t, &k, OBJECT_OFF_ATIME, atomic_load(&v[n]->atime_ns));
+		if (at)
+			txn_max(&t, &k, OBJECT_OFF_ATIME, at);
 	}
-	err = fs_propose(fs, &t, NULL, NULL);
+	err = txn_is_empty(&t) ? VS_OK : fs_propose(fs, &t, NULL, NULL);
 	txn_fini(&t);
 	return err;
 }

@@ -240,9 +240,11 @@ enum vs_err vfs_copy(struct fs *fs, struct vfs_call *c, struct vfs_handle *from,
 	inode_claim(&fs->table, a->id < b->id ? a : b);
 	if (a != b)
 		inode_claim(&fs->table, a->id < b->id ? b : a);
-	err = c->kill_priv || !b->caps_gone ? attr_kill_priv(fs, b, c) : VS_OK;
+	err = attr_before_write(fs, b, c, OBJECT_PROTECTED);
 	if (!err)
 		err = to->lost ? VS_ERR_LOST : merge_at_once(fs, b, c, copy, &k);
+	if (!err && (to->flags & VFS_OPEN_SYNC) && !b->unlinked)
+		err = commit_all(fs, b, c);
 	if (!err) {
 		*copied = k.copied;
 		orphan_read(fs, from, from_off, k.copied);

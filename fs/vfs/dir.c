@@ -22,6 +22,28 @@ void dir_txn_nlink(struct txn *t, uint64_t dir, int64_t delta)
 		txn_add(t, &k, OBJECT_OFF_NLINK, delta);
 }
 
+enum vs_err dir_txn_change(struct fs *fs, struct txn *t, uint64_t dir, uint32_t change, int64_t now)
+{
+	struct object_raw raw;
+	struct object o;
+	struct key k;
+	enum vs_err err = fs_get(fs, dir, &raw, &o);
+
+	if (err)
+		return err;
+	if (!S_ISDIR(o.mode))
+		return VS_ERR_NOTDIR;
+	if (o.flags & (change & DIR_REMOVE ? OBJECT_PROTECTED : OBJECT_IMMUTABLE))
+		return VS_ERR_PERM;
+	/* A change of entries only raises the mtime, so one that a user set ahead is taken back. */
+	if (o.mtime_ns > o.ctime_ns && o.mtime_ns > now) {
+		key_u64(&k, KEY_OBJECT, dir);
+		txn_add(t, &k, OBJECT_OFF_MTIME, now - o.mtime_ns);
+		txn_max(t, &k, OBJECT_OFF_MTIME, now);
+	}
+	return VS_OK;
+}
+
 /* --- looking */
 
 enum vs_err vfs_lookup(struct fs *fs, uint64_t dir, struct bytes name, struct vfs_attr *out)
@@ -111,6 +133,12 @@ static enum vs_err VS_MUST_USE make_build(struct fs *fs, struct vfs_call *c, con
 	err = m->nameless ? VS_ERR_NOENT : object_lookup(fs->store, m->dir, m->name, &there);
 	if (err != VS_ERR_NOENT)
 		return err ? err : VS_ERR_EXIST;
+	if (m->nameless)
+		err = dir.flags & OBJECT_IMMUTABLE ? VS_ERR_PERM : VS_OK;
+	else
+		err = dir_txn_change(fs, t, m->dir, DIR_ADD, now);
+	if (err)
+		return err;
 	if (S_ISDIR(m->mode) && dir.nlink >= OBJECT_LINK_MAX)
 		return VS_ERR_MLINK;
 	*o = (struct object){.mode = m->mode, .uid = c->uid, .gid = c->gid, .rdev = m->rdev};
@@ -119,6 +147,7 @@ static enum vs_err VS_MUST_USE make_build(struct fs *fs, struct vfs_call *c, con
 	o->content = S_ISREG(m->mode) ? m->ids[2] : 0;
 	o->session = m->pending ? fs->session : 0;
 	o->parent = S_ISDIR(m->mode) ? m->dir : 0;
+	o->flags = dir.flags & (OBJECT_NODUMP | OBJECT_NOATIME);
 	o->tail = m->target;
 	o->size = m->target.len;
 	if (dir.mode & S_ISGID) {
@@ -220,7 +249,7 @@ static enum vs_err VS_MUST_USE open_made(struct fs *fs, struct vfs_call *c, cons
 	    !(open_flags & VFS_OPEN_APPEND))
 		err = draft_replace(fs, i, c);
 	if (!err)
-		err = handle_new(fs, i, open_flags, h);
+		err = handle_new(fs, i, open_flags | VFS_OPEN_CREATED, h);
 	if (err) {
 		draft_forget(fs, i);
 		inode_give(&fs->table, i);
@@ -229,7 +258,6 @@ static enum vs_err VS_MUST_USE open_made(struct fs *fs, struct vfs_call *c, cons
 	i->pending = m->pending;
 	i->unlinked = i->nameless = m->nameless;
 	i->append = open_flags & VFS_OPEN_APPEND;
-	i->caps_gone = true;
 	atomic_store_explicit(&i->index, c->index, memory_order_relaxed);
 	if (i->pending) /* a sync of everything finds it there though nothing was written */
 		inode_dirty(&fs->table, i);
@@ -284,19 +312,17 @@ static enum vs_err VS_MUST_USE link_build(struct fs *fs, struct txn *t, uint64_t
 	struct object_raw raw;
 	struct object o;
 	struct key k;
-	enum vs_err err = fs_get(fs, dir, &raw, &o);
+	enum vs_err err = dir_txn_change(fs, t, dir, DIR_ADD, now);
 
 	if (err)
 		return err;
-	if (!S_ISDIR(o.mode))
-		return VS_ERR_NOTDIR;
 	err = object_lookup(fs->store, dir, name, &there);
 	if (err != VS_ERR_NOENT)
 		return err ? err : VS_ERR_EXIST;
 	err = fs_get(fs, e->object, &raw, &o);
 	if (err)
 		return err;
-	if (S_ISDIR(o.mode))
+	if (S_ISDIR(o.mode) || (o.flags & OBJECT_PROTECTED))
 		return VS_ERR_PERM;
 	if (!o.nlink && !nameless)
 		return VS_ERR_NOENT;

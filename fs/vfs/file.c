@@ -154,19 +154,17 @@ static enum vs_err VS_MUST_USE limit_dirty(struct fs *fs, struct inode *i, struc
 
 static enum vs_err VS_MUST_USE write_claimed(struct fs *fs, struct vfs_call *c,
 					     const struct vfs_handle *h, uint64_t off,
-					     const void *buf, size_t len, bool place, bool full)
+					     const void *buf, size_t len, uint32_t flags, bool full)
 {
 	struct inode *i = h->inode;
 	struct draft *d = NULL;
-	bool appends = (h->flags & VFS_OPEN_APPEND) && !place;
-	enum vs_err err = VS_OK;
+	bool appends = flags & VFS_OPEN_APPEND;
+	enum vs_err err = h->lost ? VS_ERR_LOST : draft_open(fs, i, &d);
 
-	if (h->lost)
-		return VS_ERR_LOST;
-	if (!i->caps_gone || c->kill_priv)
-		err = attr_kill_priv(fs, i, c);
 	if (!err)
-		err = draft_open(fs, i, &d);
+		err = attr_before_write(fs, i, c,
+					appends || off == d->size ? OBJECT_IMMUTABLE
+								  : OBJECT_PROTECTED);
 	if (!err && d->written.count && d->appends != appends)
 		err = commit_early(fs, i, c);
 	if (err)
@@ -181,7 +179,7 @@ static enum vs_err VS_MUST_USE write_claimed(struct fs *fs, struct vfs_call *c,
 	err = place_bytes(fs, i, d, c, off, buf, len);
 	if (!err)
 		err = limit_dirty(fs, i, d, c);
-	if (!err && (h->flags & VFS_OPEN_SYNC) && !i->unlinked)
+	if (!err && (flags & VFS_OPEN_SYNC) && !i->unlinked)
 		err = commit_all(fs, i, c);
 	return err;
 }
@@ -189,6 +187,14 @@ static enum vs_err VS_MUST_USE write_claimed(struct fs *fs, struct vfs_call *c,
 enum vs_err vfs_write(struct fs *fs, struct vfs_call *c, struct vfs_handle *h, uint64_t off,
 		      const void *buf, size_t len, bool place)
 {
+	return vfs_write_with(fs, c, h, off, bytes_of(buf, len),
+			      h->flags & ~(uint32_t)(place ? VFS_OPEN_APPEND : 0));
+}
+
+enum vs_err vfs_write_with(struct fs *fs, struct vfs_call *c, struct vfs_handle *h, uint64_t off,
+			   struct bytes data, uint32_t flags)
+{
+	size_t len = data.len;
 	struct inode *i = h->inode;
 	enum vs_err err;
 
@@ -200,7 +206,7 @@ enum vs_err vfs_write(struct fs *fs, struct vfs_call *c, struct vfs_handle *h, u
 	if (err && err != VS_ERR_NOSPC)
 		return err;
 	inode_claim(&fs->table, i);
-	err = write_claimed(fs, c, h, off, buf, len, place, err == VS_ERR_NOSPC);
+	err = write_claimed(fs, c, h, off, data.p, len, flags, err == VS_ERR_NOSPC);
 	err = merge_outcome(fs, i, err);
 	inode_unclaim(&fs->table, i);
 	if (!err && atomic_load(&fs->dirty_bytes) > fs->dirty_limit)
@@ -244,7 +250,7 @@ enum vs_err vfs_flush(struct fs *fs, struct vfs_call *c, struct vfs_handle *h)
 {
 	enum vs_err err;
 
-	if (!(h->flags & (VFS_OPEN_WRITE | VFS_OPEN_TRUNC)) && !h->inode->pending)
+	if (!(h->flags & (VFS_OPEN_WRITE | VFS_OPEN_TRUNC | VFS_OPEN_CREATED)))
 		return VS_OK;
 	err = commit_handle(fs, c, h);
 	c->index = atomic_load_explicit(&h->inode->index, memory_order_relaxed);
@@ -310,6 +316,10 @@ static enum vs_err allocate(void *arg)
 		err = zero_range(a->fs, a->i, d, a->c, a->off, a->end);
 	if (!err && !(a->mode & VFS_FALLOC_KEEP_SIZE) && a->end > d->size)
 		err = draft_resize(a->fs, a->i, d, a->c, a->end);
+	if (!err) {
+		d->changed = true;
+		d->mtime_ns = d->ctime_ns = fs_now(a->fs);
+	}
 	return err;
 }
 
@@ -331,9 +341,13 @@ enum vs_err vfs_fallocate(struct fs *fs, struct vfs_call *c, struct vfs_handle *
 	if (len > OBJECT_SIZE_MAX - off)
 		return VS_ERR_FBIG;
 	inode_claim(&fs->table, i);
-	err = c->kill_priv ? attr_kill_priv(fs, i, c) : VS_OK;
+	err = attr_before_write(fs, i, c,
+				mode & ~(uint32_t)VFS_FALLOC_KEEP_SIZE ? OBJECT_PROTECTED
+								       : OBJECT_IMMUTABLE);
 	if (!err)
 		err = h->lost ? VS_ERR_LOST : merge_at_once(fs, i, c, allocate, &a);
+	if (!err && (h->flags & VFS_OPEN_SYNC) && !i->unlinked)
+		err = commit_all(fs, i, c);
 	inode_unclaim(&fs->table, i);
 	return err;
 }

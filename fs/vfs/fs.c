@@ -292,6 +292,7 @@ void fs_attr(const struct object *o, uint64_t id, struct vfs_attr *out)
 		.mode = o->mode,
 		.uid = o->uid,
 		.gid = o->gid,
+		.flags = o->flags & OBJECT_USER_FLAGS,
 		.rdev = o->rdev,
 		.atime_ns = o->atime_ns,
 		.mtime_ns = o->mtime_ns,

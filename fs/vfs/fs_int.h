@@ -79,7 +79,7 @@ struct fs {
 struct vfs_handle {
 	struct inode *inode;
 	struct vfs_handle *prev, *next; /* of the same inode, under its claim */
-	uint32_t flags;                 /* enum vfs_open_flags */
+	_Atomic uint32_t flags;         /* enum vfs_open_flags */
 	_Atomic uint32_t err_seen;
 	_Atomic bool lost; /* it writes no more (merge.h) */
 	/* It reads this content (0: any) from the start, is so far, met the end then (0: not). */
@@ -146,6 +146,10 @@ enum vs_err VS_MUST_USE dir_txn_drop_name(struct fs *fs, struct txn *t, struct i
 void dir_removed(struct fs *fs, struct inode *i, const struct object *o);
 /* After the transaction of dir_txn_drop_name succeeded. */
 void dir_name_dropped(struct fs *fs, struct inode *i, const struct object *o, bool keep);
+enum dir_change { DIR_ADD = 1, DIR_REMOVE = 2 };
+/* Begin a change (enum dir_change) of the entries of dir in t.  VS_ERR_NOTDIR, _PERM. */
+enum vs_err VS_MUST_USE dir_txn_change(struct fs *fs, struct txn *t, uint64_t dir, uint32_t change,
+				       int64_t now);
 /* Adds delta to the link count of a directory. */
 void dir_txn_nlink(struct txn *t, uint64_t dir, int64_t delta);
 
@@ -189,9 +193,15 @@ void notify_run(struct fs *fs) REQUIRES(fs->lock);
 
 /* --- attributes (attr.c, xattr.c) */
 
-/* Clear suid, sgid as the mode demands and security.capability; adds to t.  True: o changed. */
-bool attr_kill_mode(struct object *o);
-enum vs_err VS_MUST_USE attr_kill_priv(struct fs *fs, struct inode *i, struct vfs_call *c);
+/* Whether the caller belongs to the group. */
+bool attr_in_group(const struct vfs_call *c, uint32_t gid);
+/*
+ * Call before the content of the claimed inode changes.  Removes security.capability, and
+ * the set-id bits that the caller may not keep.  VS_ERR_PERM: the object has one of the
+ * flags in `forbidden`.
+ */
+enum vs_err VS_MUST_USE attr_before_write(struct fs *fs, struct inode *i, struct vfs_call *c,
+					  uint32_t forbidden);
 /* ACL of a new object in a directory: sets o's mode and flags, adds xattrs to t. */
 enum vs_err VS_MUST_USE xattr_inherit(struct fs *fs, struct txn *t, uint64_t dir,
 				      const struct object *dir_o, uint64_t id, uint32_t umask,

@@ -51,6 +51,14 @@ uint32_t vfs_handle_flags(const struct vfs_handle *h)
 	return h->flags;
 }
 
+void vfs_handle_noatime(struct vfs_handle *h, bool noatime)
+{
+	if (noatime)
+		h->flags |= VFS_OPEN_NOATIME;
+	else
+		h->flags &= ~(uint32_t)VFS_OPEN_NOATIME;
+}
+
 /* With other nodes the record may say what this one was never told, or got no answer for. */
 static enum vs_err VS_MUST_USE open_shared(struct fs *fs, struct inode *i, const struct object *o,
 					   uint32_t flags)
@@ -78,12 +86,15 @@ enum vs_err vfs_open(struct fs *fs, struct vfs_call *c, uint64_t id, uint32_t op
 		err = VS_ERR_STALE;
 	if (!err && !S_ISREG(o.mode))
 		err = S_ISDIR(o.mode) ? VS_ERR_ISDIR : VS_ERR_NXIO;
+	if (!err && (open_flags & VFS_OPEN_WRITE) &&
+	    (o.flags & (open_flags & VFS_OPEN_APPEND ? OBJECT_IMMUTABLE : OBJECT_PROTECTED)))
+		err = VS_ERR_PERM;
 	if (!err && fs->shared)
 		err = open_shared(fs, i, &o, open_flags);
 	if (!err)
 		err = handle_new(fs, i, open_flags, h);
 	if (!err && (open_flags & VFS_OPEN_TRUNC)) {
-		err = c->kill_priv ? attr_kill_priv(fs, i, c) : VS_OK;
+		err = attr_before_write(fs, i, c, OBJECT_PROTECTED);
 		if (!err && (o.flags & OBJECT_RESERVED))
 			err = reserve_change(fs, i, c, 0, UINT64_MAX, false);
 		if (!err)

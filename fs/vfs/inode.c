@@ -300,6 +300,14 @@ struct inode *inode_any_open(struct inode_table *t)
 	return NULL;
 }
 
+void inode_draft_init(struct draft *d, uint32_t window_bytes)
+{
+	*d = (struct draft){.atime_ns = DRAFT_NO_TIME,
+			    .mtime_ns = DRAFT_NO_TIME,
+			    .ctime_ns = DRAFT_NO_TIME};
+	wbuf_init(&d->buf, window_bytes);
+}
+
 enum vs_err inode_draft_new(struct inode *i, uint32_t window_bytes, struct draft **out)
 {
 	struct draft *d = inode_draft(i);
@@ -308,7 +316,7 @@ enum vs_err inode_draft_new(struct inode *i, uint32_t window_bytes, struct draft
 		d = calloc(1, sizeof *d);
 		if (!d)
 			return VS_ERR_NOMEM;
-		wbuf_init(&d->buf, window_bytes);
+		inode_draft_init(d, window_bytes);
 		atomic_store_explicit(&i->draft, d, memory_order_release);
 	}
 	*out = d;

@@ -44,12 +44,13 @@
 
 struct fs;
 
+#define DRAFT_NO_TIME INT64_MIN /* as in the record */
+
 struct draft {
 	struct wbuf buf;
 	uint64_t size;
-	int64_t mtime_ns, ctime_ns; /* 0: as in the record */
-	int64_t atime_ns;           /* set explicitly while in state replace; 0: as in the record */
-	bool replace;               /* stores to a content of its own */
+	int64_t atime_ns, mtime_ns, ctime_ns; /* or DRAFT_NO_TIME */
+	bool replace;                         /* stores to a content of its own */
 	bool shadow;          /* and that is the record's, changed: nobody truncated the file */
 	bool in_steps;        /* no shadow can be made: what is too large changes in steps */
 	bool listed;          /* replace: content is listed under 'N' */
@@ -93,7 +94,6 @@ struct inode {
 	struct dirty_link dirty;
 	struct object
 		*ghost; /* [claim] a directory that was removed: its attributes, while known */
-	bool caps_gone; /* [claim] security.capability was looked for and removed */
 };
 
 #define INODE_STRIPES 64u
@@ -159,6 +159,8 @@ static inline struct draft *inode_draft(struct inode *i)
  * else is at work. */
 struct inode *inode_any_open(struct inode_table *t);
 
+/* Make d an empty draft in place. */
+void inode_draft_init(struct draft *d, uint32_t window_bytes);
 /* [claim] The draft, made empty when there is none.  VS_ERR_NOMEM. */
 enum vs_err VS_MUST_USE inode_draft_new(struct inode *i, uint32_t window_bytes, struct draft **out);
 /* [claim] Forget the draft and its bytes. */

@@ -7,8 +7,9 @@
 static void take_out(struct fs *fs, struct draft *d, struct draft *old)
 {
 	*old = *d;
-	*d = (struct draft){.base = NO_BASE, .counted = old->counted};
-	wbuf_init(&d->buf, fs->chunk_bytes);
+	inode_draft_init(d, fs->chunk_bytes);
+	d->base = NO_BASE;
+	d->counted = old->counted;
 }
 
 static void drop(struct fs *fs, struct inode *i, struct draft *old)
@@ -149,7 +150,7 @@ enum vs_err merge_refresh(struct fs *fs, struct inode *i)
 		err = write_again(fs, i, d, &old);
 	d->appends = old.appends;
 	d->atime_ns = old.atime_ns;
-	d->mtime_ns = d->changed ? old.mtime_ns : 0;
+	d->mtime_ns = d->changed ? old.mtime_ns : DRAFT_NO_TIME;
 	drop(fs, i, &old);
 	if (err)
 		merge_give_up(fs, i, err);

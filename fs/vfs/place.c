@@ -40,6 +40,8 @@ static enum vs_err VS_MUST_USE place_build(struct fs *fs, struct inode *i, struc
 	struct key k;
 	enum vs_err err = fs_get(fs, i->id, &raw, &o);
 
+	if (!err)
+		err = dir_txn_change(fs, t, p->dir, DIR_ADD | (p->there ? DIR_REMOVE : 0), now);
 	if (!err && p->there) {
 		err = fs_get(fs, p->e.object, &p->raw, &p->o);
 		if (err == VS_ERR_NOENT)

@@ -10,6 +10,8 @@ enum vs_err dir_txn_drop_name(struct fs *fs, struct txn *t, struct inode *i,
 	struct draft *d = inode_draft(i);
 	enum vs_err err;
 
+	if (o->flags & OBJECT_PROTECTED)
+		return VS_ERR_PERM;
 	t->use_reserve = true;
 	fs_txn_settle(fs, t, i->id, o);
 	keep |= fs->shared; /* another node may have it open */
@@ -69,7 +71,9 @@ static enum vs_err VS_MUST_USE unlink_claimed(struct fs *fs, struct vfs_call *c,
 		return VS_ERR_ISDIR;
 	txn_init(&t);
 	object_txn_unlink(&t, dir, name, e, now);
-	err = dir_txn_drop_name(fs, &t, i, &raw, &o, now, false);
+	err = dir_txn_change(fs, &t, dir, DIR_REMOVE, now);
+	if (!err)
+		err = dir_txn_drop_name(fs, &t, i, &raw, &o, now, false);
 	if (!err)
 		err = fs_propose(fs, &t, c, i);
 	txn_fini(&t);
@@ -170,14 +174,19 @@ static enum vs_err VS_MUST_USE rmdir_claimed(struct fs *fs, struct vfs_call *c, 
 	/* It went between the look at the name and the claim, or is not to be seen. */
 	if (err)
 		return err == VS_ERR_NOENT && !fs_is_foreign(fs, e->object) ? VS_ERR_COND : err;
-	if (!S_ISDIR(o.mode) || o.entries)
-		return S_ISDIR(o.mode) ? VS_ERR_NOTEMPTY : VS_ERR_NOTDIR;
+	if (!S_ISDIR(o.mode))
+		return VS_ERR_NOTDIR;
 	txn_init(&t);
+	err = o.flags & OBJECT_PROTECTED ? VS_ERR_PERM
+					 : dir_txn_change(fs, &t, dir, DIR_REMOVE, fs_now(fs));
+	if (!err && o.entries)
+		err = VS_ERR_NOTEMPTY;
 	key_u64(&k, KEY_ENTRY, e->object);
 	txn_if_empty(&t, &k);
 	object_txn_unlink(&t, dir, name, e, fs_now(fs));
 	dir_txn_nlink(&t, dir, -1);
-	err = object_txn_delete(fs->store, &t, e->object, &raw, &o);
+	if (!err)
+		err = object_txn_delete(fs->store, &t, e->object, &raw, &o);
 	if (!err)
 		err = fs_propose(fs, &t, c, NULL);
 	txn_fini(&t);

@@ -25,7 +25,7 @@ struct renaming {
 	struct fs *fs;
 	struct vfs_call *c;
 	struct side from, to;
-	uint64_t cookie; /* of the new name */
+	uint64_t cookie; /* of the new name; the next id is that of a whiteout */
 	uint32_t flags;
 	int64_t now;
 };
@@ -58,14 +58,14 @@ static enum vs_err VS_MUST_USE load(struct fs *fs, struct side *s, bool moves)
 	return err == VS_ERR_NOENT ? VS_ERR_COND : err;
 }
 
-/* Names are put into directories only; when one is gone, trying again would not end. */
-static enum vs_err VS_MUST_USE check_dir(struct fs *fs, uint64_t dir)
+static enum vs_err VS_MUST_USE begin_dirs(const struct renaming *r, struct txn *t)
 {
-	struct object_raw raw;
-	struct object o;
-	enum vs_err err = fs_get(fs, dir, &raw, &o);
+	bool across = r->from.dir != r->to.dir;
+	enum vs_err err =
+		dir_txn_change(r->fs, t, r->to.dir,
+			       DIR_ADD | (r->to.there || !across ? DIR_REMOVE : 0), r->now);
 
-	return !err && !S_ISDIR(o.mode) ? VS_ERR_NOTDIR : err;
+	return err || !across ? err : dir_txn_change(r->fs, t, r->from.dir, DIR_REMOVE, r->now);
 }
 
 static uint64_t claim_id(const struct side *s, bool replaced)
@@ -132,6 +132,8 @@ static enum vs_err VS_MUST_USE check_types(const struct renaming *r)
 {
 	bool a = is_dir(&r->from), b = is_dir(&r->to);
 
+	if ((r->from.o.flags | (r->to.there ? r->to.o.flags : 0)) & OBJECT_PROTECTED)
+		return VS_ERR_PERM;
 	if (!r->to.there)
 		return r->flags & VFS_RENAME_EXCHANGE ? VS_ERR_NOENT : VS_OK;
 	if (r->flags & VFS_RENAME_NOREPLACE)
@@ -172,6 +174,23 @@ static enum vs_err VS_MUST_USE drop_replaced(struct renaming *r, struct txn *t)
 	return object_txn_delete(r->fs->store, t, s->e.object, s->raw, &s->o);
 }
 
+/* Leave under the old name what overlayfs takes for a deleted file. */
+static enum vs_err VS_MUST_USE put_whiteout(const struct renaming *r, struct txn *t)
+{
+	struct object dir, o = {.mode = S_IFCHR, .uid = r->c->uid, .nlink = 1};
+	struct object_raw raw;
+	enum vs_err err = fs_get(r->fs, r->from.dir, &raw, &dir);
+
+	if (err)
+		return err;
+	o.gid = dir.mode & S_ISGID ? dir.gid : r->c->gid;
+	o.atime_ns = o.mtime_ns = o.ctime_ns = o.btime_ns = r->now;
+	object_txn_put(t, r->cookie + 1, &o, NULL);
+	object_txn_relink(t, r->from.dir, r->from.name, &r->from.e, r->cookie + 1, S_IFCHR >> 12,
+			  r->now);
+	return VS_OK;
+}
+
 static enum vs_err VS_MUST_USE build(struct renaming *r, struct txn *t)
 {
 	struct side *from = &r->from, *to = &r->to;
@@ -181,6 +200,8 @@ static enum vs_err VS_MUST_USE build(struct renaming *r, struct txn *t)
 
 	if (across && (is_dir(from) || back))
 		err = order_move(r, t);
+	if (!err && (r->flags & VFS_RENAME_WHITEOUT))
+		err = put_whiteout(r, t);
 	if (err)
 		return err;
 	if (exchange) {
@@ -190,7 +211,8 @@ static enum vs_err VS_MUST_USE build(struct renaming *r, struct txn *t)
 				  r->now);
 		put_moved(r, t, to, from->dir);
 	} else {
-		object_txn_unlink(t, from->dir, from->name, &from->e, r->now);
+		if (!(r->flags & VFS_RENAME_WHITEOUT))
+			object_txn_unlink(t, from->dir, from->name, &from->e, r->now);
 		if (to->there) {
 			object_txn_relink(t, to->dir, to->name, &to->e, from->e.object,
 					  from->e.type, r->now);
@@ -264,11 +286,11 @@ enum vs_err vfs_rename(struct fs *fs, struct vfs_call *c, uint64_t dir, struct b
 	struct txn t;
 	enum vs_err err = fs_name_check(new_name);
 
-	if (flags & ~(uint32_t)(VFS_RENAME_NOREPLACE | VFS_RENAME_EXCHANGE) ||
-	    flags == (VFS_RENAME_NOREPLACE | VFS_RENAME_EXCHANGE))
+	if (flags != VFS_RENAME_EXCHANGE &&
+	    (flags & ~(uint32_t)(VFS_RENAME_NOREPLACE | VFS_RENAME_WHITEOUT)))
 		return VS_ERR_INVAL;
 	if (!err)
-		err = store_new_ids(fs->store, 1, &r.cookie);
+		err = store_new_ids(fs->store, flags & VFS_RENAME_WHITEOUT ? 2 : 1, &r.cookie);
 	if (err)
 		return err;
 	r.from.raw = &raw[0];
@@ -295,7 +317,7 @@ enum vs_err vfs_rename(struct fs *fs, struct vfs_call *c, uint64_t dir, struct b
 				err = VS_ERR_NOENT;
 			break;
 		}
-		err = new_dir != dir ? check_dir(fs, new_dir) : VS_OK;
+		err = begin_dirs(&r, &t);
 		if (!err)
 			err = attempt(&r, &t);
 	} while (fs_again(&err, &rounds));

@@ -31,11 +31,15 @@ struct vfs_call {
 	bool kill_priv; /* in: the caller may not keep suid and sgid of what it changes */
 	bool killed;    /* out: it lost them, which a kernel that caches the mode has to hear */
 	uint64_t index; /* out: last log index of this operation; 0 when it changed nothing */
+	/* Whether gid is a supplementary group of the caller; NULL: it has none. */
+	bool (*in_group)(void *caller, uint32_t gid);
+	void *caller;
 };
 
 struct vfs_attr {
 	uint64_t id, size, nlink, blocks; /* blocks of 512 bytes */
 	uint32_t mode, uid, gid;
+	uint32_t flags; /* OBJECT_USER_FLAGS */
 	uint64_t rdev;
 	int64_t atime_ns, mtime_ns, ctime_ns, btime_ns;
 	bool volatile_; /* has data not yet stored: blocks is an estimate, do not cache */
@@ -104,6 +108,7 @@ enum vs_err VS_MUST_USE vfs_rmdir(struct fs *fs, struct vfs_call *c, uint64_t di
 enum vfs_rename_flags {
 	VFS_RENAME_NOREPLACE = 1,
 	VFS_RENAME_EXCHANGE = 2,
+	VFS_RENAME_WHITEOUT = 4, /* the old name becomes a character device 0:0 */
 };
 /* VS_ERR_INVAL: other flags, or a directory into itself. */
 enum vs_err VS_MUST_USE vfs_rename(struct fs *fs, struct vfs_call *c, uint64_t dir,
@@ -167,6 +172,10 @@ struct vfs_setattr {
 enum vs_err VS_MUST_USE vfs_setattr(struct fs *fs, struct vfs_call *c, uint64_t id,
 				    const struct vfs_setattr *s, struct vfs_attr *out);
 
+/* Replace the object's OBJECT_USER_FLAGS.  Protecting a file commits it first. */
+enum vs_err VS_MUST_USE vfs_set_flags(struct fs *fs, struct vfs_call *c, uint64_t id,
+				      uint32_t flags);
+
 struct vfs_statfs {
 	uint64_t total_bytes, free_bytes, files, free_files;
 };
@@ -205,6 +214,7 @@ enum vfs_open_flags {
 	VFS_OPEN_NOATIME = 4,
 	VFS_OPEN_SYNC = 8, /* O_SYNC, O_DSYNC: every write is a commit */
 	VFS_OPEN_WRITE = 16,
+	VFS_OPEN_CREATED = 32, /* set by vfs_create */
 };
 /*
  * Make a pending file and open it.  With VFS_OPEN_TRUNC its first commit replaces what
@@ -228,6 +238,8 @@ void vfs_release(struct fs *fs, struct vfs_handle *h);
 void vfs_forget(struct fs *fs, uint64_t id);
 uint64_t vfs_handle_id(const struct vfs_handle *h);
 uint32_t vfs_handle_flags(const struct vfs_handle *h);
+/* F_SETFL can change O_NOATIME after the open. */
+void vfs_handle_noatime(struct vfs_handle *h, bool noatime);
 
 enum vs_err VS_MUST_USE vfs_read(struct fs *fs, struct vfs_handle *h, uint64_t off, void *buf,
 				 size_t len, size_t *got);
@@ -237,6 +249,9 @@ enum vs_err VS_MUST_USE vfs_read(struct fs *fs, struct vfs_handle *h, uint64_t o
  */
 enum vs_err VS_MUST_USE vfs_write(struct fs *fs, struct vfs_call *c, struct vfs_handle *h,
 				  uint64_t off, const void *buf, size_t len, bool place);
+/* The same with this write's own VFS_OPEN_APPEND and VFS_OPEN_SYNC in place of the handle's. */
+enum vs_err VS_MUST_USE vfs_write_with(struct fs *fs, struct vfs_call *c, struct vfs_handle *h,
+				       uint64_t off, struct bytes data, uint32_t flags);
 /*
  * close, fsync: commit the object; wait for c->index to have it durable.
  * Errors of earlier background work are reported once for each handle.

@@ -195,6 +195,8 @@ static enum vs_err VS_MUST_USE check_place(struct vfs_call *c, struct bytes name
 {
 	bool file = S_ISREG(o->mode), dir = S_ISDIR(o->mode);
 
+	if (o->flags & OBJECT_PROTECTED)
+		return VS_ERR_PERM;
 	if (starts(name, "user.")) {
 		if (!file && !dir)
 			return VS_ERR_PERM;
@@ -269,7 +271,7 @@ static enum vs_err VS_MUST_USE change_build(struct fs *fs, struct vfs_call *c, s
 	if (err)
 		return err;
 	o.ctime_ns = fs_now(fs);
-	if (inode_draft(i) && inode_draft(i)->ctime_ns)
+	if (inode_draft(i) && inode_draft(i)->ctime_ns != DRAFT_NO_TIME)
 		inode_draft(i)->ctime_ns = o.ctime_ns;
 	o.change++;
 	object_txn_put(t, i->id, &o, &raw);
@@ -299,8 +301,6 @@ static enum vs_err VS_MUST_USE change(struct fs *fs, struct vfs_call *c, uint64_
 			err = fs_propose(fs, &t, c, i);
 	} while (fs_again(&err, &rounds));
 	txn_fini(&t);
-	if (!err && is(name, CAPS))
-		i->caps_gone = false;
 	inode_give(&fs->table, i);
 	return err;
 }

@@ -182,7 +182,7 @@ void sim_op_create(struct fs_sim *s)
 		fsm_name(&s->now, dir, name)->id = n->id = got ? FSM_UNKNOWN : a.id;
 	}
 	if (!got && !want)
-		took(s, h, v, flags);
+		took(s, h, v, flags | VFS_OPEN_CREATED);
 	(void)sim_end(s, "create", want, got);
 }
 
@@ -222,12 +222,12 @@ static bool is_told(enum vs_err err)
 static bool commit_handle(struct fs_sim *s, struct sim_handle *h, bool sync)
 {
 	struct fsm_node *n = fsm_node(&s->now, h->id);
-	bool writes = h->flags & (VFS_OPEN_WRITE | VFS_OPEN_TRUNC);
+	bool writes = h->flags & (VFS_OPEN_WRITE | VFS_OPEN_TRUNC | VFS_OPEN_CREATED);
 	enum sim_end end;
 	enum vs_err got;
 
 	sim_begin(s);
-	if (sim_needs_commit(n) && (sync || writes || n->stage == FSM_PENDING))
+	if (sim_needs_commit(n) && (sync || writes))
 		sim_commits(s, n);
 	got = (sync ? vfs_fsync : vfs_flush)(s->fs, &s->call, h->h);
 	if (h->owed && is_told(got)) {
@@ -418,11 +418,15 @@ void sim_op_allocate(struct fs_sim *s)
 	data = blob_edit(n->data, to, zeros ? off : 0, NULL,
 			 zeros ? (end < size ? end : size) - off : 0);
 	sim_begin(s);
-	if (zeros || to > size)
-		fsm_write(n, blob_hold(data), sim_now_ns(s));
+	fsm_write(n, blob_hold(data), sim_now_ns(s));
+	if (h->flags & VFS_OPEN_SYNC && n->nlink)
+		sim_commits(s, n);
 	got = vfs_fallocate(s->fs, &s->call, h->h, mode, off, len);
-	if (sim_end(s, "fallocate", VS_OK, got) == SIM_REFUSED)
+	if (sim_end(s, "fallocate", VS_OK, got) == SIM_REFUSED) {
 		look_again(s, h->id, &data, 1, false);
+		if (h->flags & VFS_OPEN_SYNC)
+			sim_maybe_committed(s, h->id);
+	}
 	blob_drop(data);
 }
 
@@ -460,6 +464,8 @@ void sim_op_copy(struct fs_sim *s)
 		fsm_write(to, blob_hold(maybe[0]), sim_now_ns(s));
 		fsm_write(to, blob_hold(maybe[1]), sim_now_ns(s));
 	}
+	if (!want && b->flags & VFS_OPEN_SYNC && sim_needs_commit(to))
+		sim_commits(s, to);
 	got = vfs_copy(s->fs, &s->call, a->h, from_off, b->h, to_off, len, &copied);
 	if (!got && copied < n && (s->full || s->mishap))
 		got = s->full ? VS_ERR_NOSPC : VS_ERR_IO_READ;
@@ -472,8 +478,11 @@ void sim_op_copy(struct fs_sim *s)
 		got = VS_ERR_CORRUPT_CHUNK;
 	if (s->mishap == FS_SIM_MEMORY && got == VS_ERR_IO_READ)
 		got = VS_ERR_NOMEM;
-	if (sim_end(s, "copy", want, got) == SIM_REFUSED)
+	if (sim_end(s, "copy", want, got) == SIM_REFUSED) {
 		look_again(s, b->id, maybe, 2, false);
+		if (b->flags & VFS_OPEN_SYNC)
+			sim_maybe_committed(s, b->id);
+	}
 	blob_drop(maybe[0]);
 	blob_drop(maybe[1]);
 }

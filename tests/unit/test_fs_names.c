@@ -252,7 +252,7 @@ static void rename_matrix(void **state)
 	assert_int_equal(mv(&w, a, "no", b, "g", 0), VS_ERR_NOENT);
 	assert_int_equal(mv(&w, a, "f", b, "g", VFS_RENAME_NOREPLACE), VS_ERR_EXIST);
 	assert_int_equal(mv(&w, a, "f", b, "none", VFS_RENAME_EXCHANGE), VS_ERR_NOENT);
-	assert_int_equal(mv(&w, a, "f", b, "x", 4), VS_ERR_INVAL);
+	assert_int_equal(mv(&w, a, "f", b, "x", 8), VS_ERR_INVAL);
 	assert_int_equal(mv(&w, a, "f", ROOT, "b", 0), VS_ERR_ISDIR);
 	assert_int_equal(mv(&w, ROOT, "a", b, "g", 0), VS_ERR_NOTDIR);
 	assert_int_equal(mv(&w, ROOT, "a", ROOT, "b", 0), VS_ERR_NOTEMPTY);
