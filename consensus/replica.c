@@ -193,6 +193,7 @@ enum vs_err replica_open(const struct replica_config *config, struct replica **o
 	mutex_init(&r->mutex);
 	cond_init(&r->follow_cond);
 	cond_init(&r->maintain_cond);
+	store_set_collector(config->store, object_gc_step);
 	err = config->cluster ? begin_cluster(r) : begin_alone(r);
 	if (!err && !config->stepped)
 		err = start_threads(r);

@@ -72,6 +72,8 @@ struct env_ops {
 	 * bytes that are not on disk, and no later sync will bring them there.
 	 */
 	enum vs_err (*sync_reread)(struct env_file *f);
+	/* Evict the file's synced data from the page cache, so that reads go to the device. */
+	void (*drop_cache)(struct env_file *f);
 
 	/*
 	 * Give [off, off+len) blocks of its own (and extend the size), contents

@@ -480,13 +480,26 @@ static void overlay_random(struct env *e, void *buf, size_t len)
 	self(e)->below->ops->random(self(e)->below, buf, len);
 }
 
+static void overlay_drop_cache(struct env_file *f)
+{
+	if (f->n->below)
+		f->o->below->ops->drop_cache(f->n->below);
+}
+
+static enum vs_err overlay_sync_reread(struct env_file *f)
+{
+	overlay_drop_cache(f);
+	return VS_OK;
+}
+
 static const struct env_ops overlay_ops = {
 	.open = overlay_open,
 	.close = overlay_close,
 	.pread = overlay_pread,
 	.pwritev = overlay_pwritev,
 	.sync = overlay_sync,
-	.sync_reread = overlay_sync,
+	.sync_reread = overlay_sync_reread,
+	.drop_cache = overlay_drop_cache,
 	.allocate = overlay_allocate,
 	.truncate = overlay_truncate,
 	.size = overlay_size,

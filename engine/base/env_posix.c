@@ -212,6 +212,12 @@ static enum vs_err posix_sync(struct env_file *f)
 	return rc < 0 ? VS_ERR_IO_SYNC : VS_OK;
 }
 
+static void posix_drop_cache(struct env_file *f)
+{
+	/* This fails only for a descriptor that is not a regular file. */
+	(void)posix_fadvise(f->fd, 0, 0, POSIX_FADV_DONTNEED);
+}
+
 /* Nothing is dirty after the sync, so the system can forget all it has cached of the file. */
 static enum vs_err posix_sync_reread(struct env_file *f)
 {
@@ -433,7 +439,7 @@ static uint64_t clock_ns(clockid_t id)
 static uint64_t posix_now_mono_ns(struct env *e)
 {
 	(void)e;
-	return clock_ns(CLOCK_MONOTONIC);
+	return clock_ns(CLOCK_BOOTTIME);
 }
 
 static uint64_t posix_now_real_ns(struct env *e)
@@ -465,6 +471,7 @@ static const struct env_ops posix_ops = {
 	.pwritev = posix_pwritev,
 	.sync = posix_sync,
 	.sync_reread = posix_sync_reread,
+	.drop_cache = posix_drop_cache,
 	.allocate = posix_allocate,
 	.truncate = posix_truncate,
 	.size = posix_size,
@@ -481,10 +488,30 @@ static const struct env_ops posix_ops = {
 	.random = posix_random,
 };
 
+/*
+ * Make the directory's own name durable.  It may exist already and still be new, made by the
+ * operator or by a run that was killed.
+ */
+static enum vs_err sync_parent(struct env *e)
+{
+	struct stat own, parent;
+	enum vs_err err;
+
+	/* The parent of a mount point is another file system, possibly one without fsync. */
+	if (!fstat(self(e)->dir_fd, &own) && !fstatat(self(e)->dir_fd, "..", &parent, 0) &&
+	    own.st_dev != parent.st_dev)
+		return VS_OK;
+	err = posix_dir_sync(e, "..");
+	if (err == VS_ERR_ACCES)
+		err = syncfs(self(e)->dir_fd) < 0 ? VS_ERR_IO_SYNC : VS_OK;
+	return err;
+}
+
 enum vs_err env_posix_open(const char *path, bool create, struct env **out)
 {
 	struct env_posix *p;
 	int fd;
+	enum vs_err err;
 
 	vs_assert(path && out);
 	if (create && mkdir(path, 0700) < 0 && errno != EEXIST)
@@ -500,8 +527,12 @@ enum vs_err env_posix_open(const char *path, bool create, struct env **out)
 		return VS_ERR_NOMEM;
 	}
 	*p = (struct env_posix){{&posix_ops}, fd, -1};
-	*out = &p->env;
-	return VS_OK;
+	err = create ? sync_parent(&p->env) : VS_OK;
+	if (err)
+		env_posix_close(&p->env);
+	else
+		*out = &p->env;
+	return err;
 }
 
 void env_posix_close(struct env *e)

@@ -216,6 +216,9 @@ enum vs_err VS_MUST_USE log_rewrite(struct log *l, struct log_place place, const
 enum vs_err VS_MUST_USE log_walk(struct log *l, uint64_t segment, log_replay_fn each, void *arg,
 				 uint32_t *bad_off);
 
+/* Make the next reads of a segment go to the device.  A missing segment is ignored. */
+void log_drop_cache(struct log *l, uint64_t segment);
+
 /* --- segments ------------------------------------------------------------- */
 
 /*

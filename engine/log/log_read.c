@@ -112,3 +112,18 @@ enum vs_err log_walk(struct log *l, uint64_t segment, log_replay_fn each, void *
 	mutex_unlock(&l->mutex);
 	return err;
 }
+
+void log_drop_cache(struct log *l, uint64_t segment)
+{
+	struct segment *s;
+
+	mutex_lock(&l->mutex);
+	s = segment_find(l, segment);
+	if (s && segment_pin(l, s) == VS_OK) {
+		mutex_unlock(&l->mutex);
+		l->env->ops->drop_cache(s->file);
+		mutex_lock(&l->mutex);
+		segment_unpin(l, s);
+	}
+	mutex_unlock(&l->mutex);
+}

@@ -371,7 +371,7 @@ static void judge_node(struct check *c, const struct node *n)
 	bool dir = S_ISDIR(n->mode);
 	uint64_t links = dir ? 2 + n->buckets : n->names;
 
-	if (!n->names && n->id != OBJECT_ROOT && !n->excused) {
+	if (!n->names && n->id > OBJECT_ROOT + 1 && !n->excused) {
 		found(c, &nameless, "object %llu has no name", (ull)n->id);
 		return;
 	}

@@ -42,6 +42,7 @@ enum vs_err snapshot_open(struct store *s, const struct store_pin *pin,
 		x->config = *config;
 	vs_assert(x->config.base_index <= pin->state.index);
 	x->head = (struct frame_head){.cluster_id = s->cluster_id,
+				      .features = x->config.features,
 				      .chunk_bytes = s->chunk_bytes,
 				      .segment_bytes = s->segment_bytes,
 				      .index = pin->state.index,

@@ -42,6 +42,11 @@ struct snapshot_config {
 	 */
 	uint64_t base_index;
 	/*
+	 * Feature bits that a reader must know: FRAME_FEATURES for a backup.  A transfer between
+	 * nodes sets none, because the cluster's feature level already limits what the state holds.
+	 */
+	uint32_t features;
+	/*
 	 * Called for each chunk that is damaged; it is left out.  NULL: reading the
 	 * snapshot fails at it.  snapshot_skip then reads all data that it skips.
 	 */

@@ -29,7 +29,7 @@ void frame_head_encode(const struct frame_head *h, uint8_t out[FRAME_HEAD_LEN])
 	struct writer w = writer_of(out, FRAME_HEAD_LEN);
 
 	writer_le32(&w, FRAME_FORMAT);
-	writer_le32(&w, 0);
+	writer_le32(&w, h->features);
 	writer_le64(&w, h->cluster_id);
 	writer_le32(&w, h->chunk_bytes);
 	writer_le32(&w, h->segment_bytes);
@@ -173,8 +173,9 @@ enum vs_err frame_head_decode(struct bytes meta, struct frame_head *out)
 	struct reader r = reader_of(meta.p, meta.len);
 	uint32_t format = reader_le32(&r), features = reader_le32(&r);
 
-	if (!r.bad && (format != FRAME_FORMAT || features))
+	if (!r.bad && (format != FRAME_FORMAT || features & ~FRAME_FEATURES))
 		return format ? VS_ERR_NEWER_FORMAT : VS_ERR_BAD_SNAPSHOT;
+	out->features = features;
 	out->cluster_id = reader_le64(&r);
 	out->chunk_bytes = reader_le32(&r);
 	out->segment_bytes = reader_le32(&r);

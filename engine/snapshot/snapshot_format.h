@@ -36,6 +36,7 @@
 #define FRAME_META_MAX FRAME_PAIRS_BYTES
 #define FRAME_DATA_MAX (4u << 20)
 #define FRAME_FORMAT 1u
+#define FRAME_FEATURES 1u /* 1: may hold named snapshots, recovered files, leases, file flags */
 
 enum frame_type {
 	FRAME_HEAD = 1,
@@ -53,6 +54,7 @@ enum frame_type {
  */
 struct frame_head {
 	uint64_t cluster_id;
+	uint32_t features;
 	uint32_t chunk_bytes, segment_bytes;
 	uint64_t index, term; /* what the state is as of */
 	uint64_t base_index;  /* chunks of entries up to here are in the base; 0: there is none */

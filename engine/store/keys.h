@@ -19,6 +19,8 @@
  *   'M' session64 object64  the session has locks there
  *   'G' id64                content, or xattrs of an object that is gone, to be collected
  *   'R' object64            space kept for a file        (object_reserve.h)
+ *   'V' session64 id64      unfinished version of a file, recovered if the session dies
+ *   'Q'                     read leases
  *   'Z' session64           session: {sequence64le, ...}
  *   'K' bytes               keys of the key-value shell
  *   'S' text                system values
@@ -47,6 +49,8 @@ enum key_kind {
 	KEY_LOCK_HOLDER = 'M',
 	KEY_GARBAGE = 'G',
 	KEY_RESERVE = 'R',
+	KEY_RECOVERED = 'V',
+	KEY_LEASE = 'Q',
 	KEY_SESSION = 'Z',
 	KEY_KV = 'K',
 	KEY_SYSTEM = 'S',
@@ -61,6 +65,12 @@ struct key {
 static inline struct bytes key_bytes(const struct key *k)
 {
 	return bytes_of(k->b, k->len);
+}
+
+static inline void key_set(struct key *k, struct bytes from)
+{
+	memcpy(k->b, from.p, from.len);
+	k->len = (uint16_t)from.len;
 }
 
 /* Make k the first key behind itself in key order. */
@@ -127,6 +137,30 @@ static inline void key_text(struct key *k, enum key_kind kind, struct bytes text
 static inline bool key_replicated(struct bytes k)
 {
 	return k.len && !(((const uint8_t *)k.p)[0] >= 'a');
+}
+
+/* A chunk is identified by the log entry that brought it and its offset in the entry's data. */
+struct chunk_id {
+	uint64_t index;
+	uint32_t data_off;
+};
+
+/*
+ * Whether a pair holds a reference to a chunk, and to which.  This is all that the store knows
+ * about the values of extents, extended attributes and shell keys.
+ */
+static inline bool key_references(struct bytes key, struct bytes value, struct chunk_id *out)
+{
+	const uint8_t *k = key.p, *v = value.p;
+
+	if (k[0] == KEY_EXTENT && value.len == 24)
+		v += 8;
+	else if ((k[0] == KEY_XATTR || k[0] == KEY_KV) && value.len == 17 && v[0] == 1)
+		v += 1;
+	else
+		return false;
+	*out = (struct chunk_id){get_le64(v), get_le32(v + 8)};
+	return true;
 }
 
 #endif

@@ -6,7 +6,6 @@
  * after kill -9, and nobody was answered; after log_write it survives kill -9;
  * after log_sync it survives power loss.
  */
-#include "engine/object/object.h"
 #include "engine/store/replog_int.h"
 
 #include "engine/base/assert.h"
@@ -164,7 +163,7 @@ static enum vs_err collect_all(struct store *s)
 	enum vs_err err = VS_OK;
 
 	while (!err && more)
-		err = object_gc_step(s, &more, &contents, &bytes);
+		err = store_collect_step(s, &more, &contents, &bytes);
 	return err;
 }
 
@@ -768,4 +767,9 @@ void store_stats(struct store *s, struct store_stats *out)
 uint64_t store_now_ns(struct store *s)
 {
 	return s->env->ops->now_real_ns(s->env);
+}
+
+uint64_t store_mono_ns(struct store *s)
+{
+	return s->env->ops->now_mono_ns(s->env);
 }

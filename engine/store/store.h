@@ -178,6 +178,14 @@ uint64_t store_pin_index(const struct store_pin *pin);
  * once.  One thread calls it.
  */
 bool store_maintain(struct store *s);
+/*
+ * One bounded step of the garbage collection of the layer above (object_gc_step); it adds to
+ * *contents and *bytes.  The store calls it from maintenance, from store_gc and when space is
+ * short.  Set it before the first proposal.
+ */
+typedef enum vs_err (*store_collect_fn)(struct store *s, bool *more, uint64_t *contents,
+					uint64_t *bytes);
+void store_set_collector(struct store *s, store_collect_fn fn);
 /* In a group one node collects garbage contents, the leader; a new member does not. */
 void store_set_leader(struct store *s, bool leads);
 /* Prepare segments only; another thread may call it, so that it never waits for a checkpoint. */
@@ -237,7 +245,7 @@ struct store_stats {
 	uint64_t keys, chunks, live_bytes, garbage_bytes;
 	uint64_t garbage_contents;
 	uint64_t state_hash;
-	uint64_t corrupt_chunks; /* found by reads since start */
+	uint64_t corrupt_chunks; /* unrepaired, found by reads since the last scrub */
 	uint64_t mended_chunks;  /* and replaced from another replica */
 	uint64_t uptime_ns;
 	enum vs_err stopped;
@@ -249,5 +257,7 @@ void store_stats(struct store *s, struct store_stats *out);
 
 /* The environment's wall clock. */
 uint64_t store_now_ns(struct store *s);
+/* Its monotonic clock, which keeps running while the machine is suspended. */
+uint64_t store_mono_ns(struct store *s);
 
 #endif

@@ -1,7 +1,6 @@
 #include "engine/store/store_build.h"
 
 #include "engine/base/assert.h"
-#include "engine/object/object.h"
 #include "engine/store/replog_int.h"
 
 #include <stdlib.h>
@@ -148,18 +147,27 @@ enum vs_err store_build_keep(struct store_build *b, const struct store_chunk *c)
 	return old.refs == c->refs ? VS_OK : put_chunk(b, c, old.place);
 }
 
+static bool take_key(void *arg, struct bytes key, struct bytes value)
+{
+	(void)value;
+	key_set(arg, key);
+	return false;
+}
+
 enum vs_err store_build_drop(struct store_build *b, const struct key *after, struct bytes before)
 {
-	struct key all = {.len = 0}, k = *after;
+	struct key all = {.len = 0}, from = *after, k;
 	enum vs_err err = VS_OK;
 
-	key_advance(&k);
-	while (!err && !(err = object_first_key(b->s, &all, &k))) {
-		if (before.len && bytes_cmp(key_bytes(&k), before) >= 0)
+	key_advance(&from);
+	while (!err) {
+		k.len = 0;
+		err = store_scan(b->s, NULL, &all, &from, take_key, &k);
+		if (err || !k.len || (before.len && bytes_cmp(key_bytes(&k), before) >= 0))
 			break;
 		err = put(b, key_bytes(&k), NULL);
 	}
-	return err == VS_ERR_END ? VS_OK : err;
+	return err;
 }
 
 struct store *store_build_store(struct store_build *b)

@@ -6,7 +6,6 @@
  * against what really refers to chunks, over a pinned root, and frees chunks
  * that nobody refers to (F85).
  */
-#include "engine/object/object.h"
 #include "engine/store/store_int.h"
 
 #include "engine/base/assert.h"
@@ -22,6 +21,17 @@ void store_prepare(struct store *s)
 	if (!atomic_load(&s->stopped) && log_wants_prepare(s->log))
 		err = log_prepare(s->log);
 	store_judge(s, err);
+}
+
+void store_set_collector(struct store *s, store_collect_fn fn)
+{
+	s->collect = fn;
+}
+
+enum vs_err store_collect_step(struct store *s, bool *more, uint64_t *contents, uint64_t *bytes)
+{
+	*more = false;
+	return s->collect ? s->collect(s, more, contents, bytes) : VS_OK;
 }
 
 void store_set_leader(struct store *s, bool leads)
@@ -52,7 +62,7 @@ bool store_maintain(struct store *s)
 	if (store_ckpt_due(s))
 		err = store_checkpoint(s, NULL);
 	if (!err && !atomic_load(&s->follows))
-		err = object_gc_step(s, &more, &contents, &bytes);
+		err = store_collect_step(s, &more, &contents, &bytes);
 	if (!err && cleans_ahead(s))
 		more |= store_judge(s, store_relieve(s)) == VS_OK;
 	if (!err && !more)
@@ -111,24 +121,12 @@ static struct mark *find_mark(struct marks *m, uint64_t index, uint32_t off)
 	return NULL;
 }
 
-static bool mark_extent(void *arg, struct bytes key, struct bytes value)
-{
-	struct object_extent e;
-	struct mark *x;
-
-	if (!object_extent_decode(key, value, &e) && (x = find_mark(arg, e.index, e.data_off)))
-		x->found++;
-	return true;
-}
-
 static bool mark_value(void *arg, struct bytes key, struct bytes value)
 {
-	uint64_t index;
-	uint32_t off;
+	struct chunk_id id;
 	struct mark *x;
 
-	(void)key;
-	if (object_xattr_chunk(value, &index, &off) && (x = find_mark(arg, index, off)))
+	if (key_references(key, value, &id) && (x = find_mark(arg, id.index, id.data_off)))
 		x->found++;
 	return true;
 }
@@ -173,7 +171,7 @@ static enum vs_err mark_window(struct store *s, struct store_pin *pin, struct ma
 	m->end = true;
 	err = store_scan(s, pin, &chunks, &first, take_chunk, m);
 	if (!err && m->count)
-		err = store_scan(s, pin, &extents, &extents, mark_extent, m);
+		err = store_scan(s, pin, &extents, &extents, mark_value, m);
 	if (!err && m->count)
 		err = store_scan(s, pin, &xattrs, &xattrs, mark_value, m);
 	if (!err && m->count)
@@ -230,7 +228,7 @@ enum vs_err store_gc(struct store *s, const struct store_progress *p, struct sto
 	memset(out, 0, sizeof *out);
 	store_stats(s, &before);
 	while (!err && more) {
-		err = object_gc_step(s, &more, &out->contents, &out->bytes_freed);
+		err = store_collect_step(s, &more, &out->contents, &out->bytes_freed);
 		done++;
 		if (!err && !step(p, done, done + 1))
 			err = VS_ERR_INTR;

@@ -60,8 +60,9 @@ struct store {
 	struct replog *replog; /* of a member of a group, else NULL; fixed after open */
 	store_order_fn order;  /* who orders for a member; fixed before the first proposal */
 	void *order_arg;
-	_Atomic bool follows; /* somebody else collects garbage */
-	store_fetch_fn fetch; /* where other copies of damaged chunks are; or NULL */
+	store_collect_fn collect; /* or NULL */
+	_Atomic bool follows;     /* somebody else collects garbage */
+	store_fetch_fn fetch;     /* where other copies of damaged chunks are; or NULL */
 	void *fetch_arg;
 
 	struct mutex copy_mutex;
@@ -178,6 +179,12 @@ bool store_ckpt_due(struct store *s);
  * or take one.
  */
 enum vs_err VS_MUST_USE store_ckpt_relieve(struct store *s);
+
+/* --- store_gc.c --- */
+
+/* One bounded step of garbage collection; see store_collect_fn. */
+enum vs_err VS_MUST_USE store_collect_step(struct store *s, bool *more, uint64_t *contents,
+					   uint64_t *bytes);
 
 /* --- store_clean.c --- */
 

@@ -72,6 +72,7 @@ static enum vs_err scrub_segments(struct scrub *c)
 	for (uint32_t i = 0; i < n && !err; i++) {
 		uint32_t bad_off = 0;
 
+		log_drop_cache(c->s->log, segs[i].id);
 		if (segs[i].state != LOG_SEG_SEALED && segs[i].state != LOG_SEG_ADOPTED)
 			continue;
 		err = log_walk(c->s->log, segs[i].id, each_record, c, &bad_off);
@@ -174,6 +175,7 @@ enum vs_err store_scrub(struct store *s, const struct store_progress *p,
 	c.r.finished_real_ns = s->env->ops->now_real_ns(s->env);
 	mutex_lock(&s->scrub_mutex);
 	s->scrub = c.r;
+	atomic_store(&s->corrupt_chunks, 0);
 	mutex_unlock(&s->scrub_mutex);
 	store_ckpt_acquire(s);
 	s->super_now.scrub =

@@ -40,7 +40,8 @@
 #define SUPERBLOCK_BYTES 4096u
 #define SUPERBLOCK_SLOTS 4u
 #define SUPERBLOCK_FORMAT 1u
-#define SUPERBLOCK_FEATURES 1u /* 1: log records of version 2 */
+/* 1: log records of version 2; 2: named snapshots, recovered files, leases, file flags */
+#define SUPERBLOCK_FEATURES 3u
 #define SUPERBLOCK_FILE "super"
 
 /* Replicated counters; every replica has the same at the same index. */

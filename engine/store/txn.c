@@ -39,6 +39,7 @@ void txn_reset(struct txn *t)
 	t->data = bytes_of(NULL, 0);
 	t->use_reserve = false;
 	t->lazy = false;
+	t->visible = false;
 }
 
 void txn_stamp(uint8_t *meta, uint64_t session, uint64_t sequence)
@@ -194,6 +195,39 @@ void txn_ref(struct txn *t, const struct key *chunk, int32_t delta)
 	p = item(t, TXN_REF, key_bytes(chunk), 4);
 	if (p)
 		put_le32(p, (uint32_t)delta);
+}
+
+void txn_item(struct txn *t, const struct txn_item *it)
+{
+	struct key k;
+	uint8_t *p;
+
+	key_set(&k, it->key);
+	switch (it->kind) {
+	case TXN_IF_VALUE:
+		p = item(t, TXN_IF_VALUE, it->key, 8);
+		if (p)
+			put_le64(p, it->number);
+		break;
+	case TXN_PUT:
+		txn_put(t, &k, it->value);
+		break;
+	case TXN_PUT_SELF:
+		txn_put_self(t, &k, it->value, it->off);
+		break;
+	case TXN_ADD:
+	case TXN_MAX:
+		field(t, it->kind, &k, it->off, it->number);
+		break;
+	case TXN_CHUNK:
+		txn_chunk(t, it->data_off, it->len, it->refs);
+		break;
+	case TXN_REF:
+		txn_ref(t, &k, (int32_t)it->refs);
+		break;
+	default:
+		item(t, it->kind, it->key, 0);
+	}
 }
 
 /* --- reading --- */

@@ -73,6 +73,7 @@ struct txn {
 	struct bytes data;
 	bool use_reserve;   /* frees space: may use what is reserved for that */
 	bool lazy;          /* promises nothing yet: need not be in the kernel when answered */
+	bool visible;       /* readers on the proposing node already see its effects */
 	uint8_t local[512]; /* small transactions need no heap */
 };
 
@@ -123,6 +124,9 @@ struct txn_reader {
 enum vs_err VS_MUST_USE txn_reader_init(struct txn_reader *r, struct bytes meta);
 /* Next item, borrowed from meta.  VS_ERR_END, VS_ERR_CORRUPT_VALUE. */
 enum vs_err VS_MUST_USE txn_reader_next(struct txn_reader *r, struct txn_item *out);
+
+/* Append an item that txn_reader_next returned. */
+void txn_item(struct txn *t, const struct txn_item *it);
 
 static inline bool txn_is_condition(uint8_t kind)
 {

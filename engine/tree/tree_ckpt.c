@@ -187,6 +187,7 @@ enum vs_err tree_verify(struct tree *t, const struct tree_pin *pin,
 	enum vs_err e = VS_OK;
 
 	vs_assert(pin->gen && pin->root.height <= TREE_HEIGHT_MAX);
+	t->env->ops->drop_cache(t->file);
 	if (pin->root.height) {
 		v.buf = malloc((size_t)pin->root.height * TREE_PAGE);
 		if (!v.buf)

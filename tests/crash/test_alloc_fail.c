@@ -41,6 +41,9 @@ static enum vs_err open_it(bool create)
 	struct store_report r;
 	enum vs_err err = store_open(&c, &r, &s);
 
+	if (!err)
+		store_set_collector(s, object_gc_step);
+
 	snprintf(sentence, sizeof sentence, "%s", r.text);
 	return err;
 }

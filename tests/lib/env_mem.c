@@ -590,6 +590,12 @@ static void mem_random(struct env *e, void *buf, size_t len)
 	mutex_unlock(&m->lock);
 }
 
+/* Simulated damage is visible to reads at once, so there is nothing to evict. */
+static void mem_drop_cache(struct env_file *f)
+{
+	(void)f;
+}
+
 static const struct env_ops mem_ops = {
 	.open = mem_open,
 	.close = mem_close,
@@ -597,6 +603,7 @@ static const struct env_ops mem_ops = {
 	.pwritev = mem_pwritev,
 	.sync = mem_sync,
 	.sync_reread = mem_sync_reread,
+	.drop_cache = mem_drop_cache,
 	.allocate = mem_allocate,
 	.truncate = mem_truncate,
 	.size = mem_size,

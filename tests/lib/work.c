@@ -33,7 +33,11 @@ static enum vs_err open_store(struct work *w, bool create)
 
 	vs_assert(!w->s);
 	w->stopped = VS_OK;
-	return store_open(&c, &w->report, &w->s);
+	enum vs_err err = store_open(&c, &w->report, &w->s);
+
+	if (!err)
+		store_set_collector(w->s, object_gc_step);
+	return err;
 }
 
 struct work *work_new(uint64_t seed)

@@ -24,6 +24,9 @@ static struct store *open_store(struct env_mem *m, bool create)
 	struct store *s = NULL;
 	enum vs_err err = store_open(&c, &r, &s);
 
+	if (!err)
+		store_set_collector(s, object_gc_step);
+
 	if (err)
 		fprintf(stderr, "open: %s: %s\n", vs_err_name(err), r.text);
 	assert_int_equal(err, VS_OK);

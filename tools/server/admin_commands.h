@@ -18,6 +18,8 @@
 #include "fs/vfs/fs.h"
 #include "tools/server/admin_server.h"
 
+#include <stdatomic.h>
+
 /* The arg of the commands; everything outlives the server. */
 struct admin_commands {
 	struct store *store;
@@ -25,7 +27,9 @@ struct admin_commands {
 	struct fs *fs;
 	struct keeper *keeper; /* NULL: none */
 	const char *data_dir, *mountpoint;
-	bool read_only;
+	const struct config *config; /* NULL without a daemon */
+	atomic_bool read_only;       /* a remount changes it */
+	bool never_writable;         /* opened for inspection: remount,rw is refused */
 };
 
 /* Ends with an entry without a name. */

@@ -69,7 +69,10 @@ static uint64_t expected(const struct frame_head *h)
 static enum vs_err backup_pin(struct store *store, const struct store_pin *pin, uint64_t base_index,
 			      struct admin_stream *s, struct losses *l)
 {
-	struct snapshot_config config = {.base_index = base_index, .lost = note_loss, .arg = l};
+	struct snapshot_config config = {.base_index = base_index,
+					 .features = FRAME_FEATURES,
+					 .lost = note_loss,
+					 .arg = l};
 	struct snapshot *x;
 	enum vs_err err = snapshot_open(store, pin, &config, &x);
 
