@@ -83,6 +83,8 @@ struct env_ops {
 	enum vs_err (*allocate)(struct env_file *f, uint64_t off, uint64_t len);
 	enum vs_err (*truncate)(struct env_file *f, uint64_t size);
 	enum vs_err (*size)(struct env_file *f, uint64_t *bytes);
+	/* A value that no copy of the file has and that is stable while the file is untouched. */
+	enum vs_err (*change_id)(struct env_file *f, uint64_t *out);
 
 	/* Names.  dir is "" for the top or a directory name. */
 	enum vs_err (*unlink)(struct env *e, const char *name);

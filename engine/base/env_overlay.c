@@ -1,18 +1,20 @@
 #include "engine/base/env_overlay.h"
 
 #include "engine/base/assert.h"
+#include "engine/base/checksum.h"
 #include "engine/base/thread.h"
 
 #include <stdlib.h>
 #include <string.h>
 
 #define BLOCK 4096u
+#define BUCKETS 8192u
 #define LEAF 1024u /* blocks per leaf of the block table */
 #define NAME_MAX_LEN 255u
 
 /* A name as it is now: a file, or (gone) none where below has one. */
 struct node {
-	struct node *next;
+	struct node *next, *next_in_bucket;
 	char name[NAME_MAX_LEN + 1];
 	bool gone;
 	uint64_t size;
@@ -29,6 +31,7 @@ struct env_overlay {
 	bool locked;
 	struct mutex mutex; /* all nodes; held across reads below, which is slow and simple */
 	struct node *nodes;
+	struct node *buckets[BUCKETS]; /* the same nodes by the hash of their names */
 };
 
 struct env_file {
@@ -45,12 +48,17 @@ static struct env_overlay *self(struct env *e)
 
 /* --- names --- */
 
+static struct node **bucket_of(struct env_overlay *o, const char *name)
+{
+	return &o->buckets[checksum_xxh3(name, strlen(name)) % BUCKETS];
+}
+
 static struct node *find(struct env_overlay *o, const char *name)
 {
-	struct node *n = o->nodes;
+	struct node *n = *bucket_of(o, name);
 
 	while (n && strcmp(n->name, name) != 0)
-		n = n->next;
+		n = n->next_in_bucket;
 	return n;
 }
 
@@ -91,6 +99,8 @@ static enum vs_err node_of(struct env_overlay *o, const char *name, struct node 
 	n->size = n->below_size;
 	n->next = o->nodes;
 	o->nodes = n;
+	n->next_in_bucket = *bucket_of(o, name);
+	*bucket_of(o, name) = n;
 	*out = n;
 	return VS_OK;
 }
@@ -492,6 +502,12 @@ static enum vs_err overlay_sync_reread(struct env_file *f)
 	return VS_OK;
 }
 
+static enum vs_err overlay_change_id(struct env_file *f, uint64_t *out)
+{
+	*out = 0;
+	return f->n->below ? f->o->below->ops->change_id(f->n->below, out) : VS_OK;
+}
+
 static const struct env_ops overlay_ops = {
 	.open = overlay_open,
 	.close = overlay_close,
@@ -503,6 +519,7 @@ static const struct env_ops overlay_ops = {
 	.allocate = overlay_allocate,
 	.truncate = overlay_truncate,
 	.size = overlay_size,
+	.change_id = overlay_change_id,
 	.unlink = overlay_unlink,
 	.rename = overlay_rename,
 	.mkdir = overlay_mkdir,

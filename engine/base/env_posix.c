@@ -300,6 +300,16 @@ static enum vs_err posix_size(struct env_file *f, uint64_t *bytes)
 	return VS_OK;
 }
 
+static enum vs_err posix_change_id(struct env_file *f, uint64_t *out)
+{
+	struct stat st;
+
+	if (fstat(f->fd, &st) < 0)
+		return VS_ERR_IO_READ;
+	*out = (uint64_t)st.st_ctim.tv_sec * 1000000000u + (uint64_t)st.st_ctim.tv_nsec;
+	return VS_OK;
+}
+
 static enum vs_err posix_unlink(struct env *e, const char *name)
 {
 	return unlinkat(self(e)->dir_fd, name, 0) < 0 ? err_of(errno, VS_ERR_IO_DIR) : VS_OK;
@@ -475,6 +485,7 @@ static const struct env_ops posix_ops = {
 	.allocate = posix_allocate,
 	.truncate = posix_truncate,
 	.size = posix_size,
+	.change_id = posix_change_id,
 	.unlink = posix_unlink,
 	.rename = posix_rename,
 	.mkdir = posix_mkdir,

@@ -57,8 +57,11 @@ enum vs_err store_fault(struct store *s, struct tree_ref miss)
 	err = tree_page_read(s->tree, miss, buf);
 	if (err == VS_ERR_CORRUPT_PAGE) {
 		free(buf);
-		return judge_page(miss, err);
+		err = judge_page(miss, err);
+		atomic_fetch_add(&s->corrupt_pages, err != VS_OK);
+		return err;
 	}
+	atomic_fetch_add(&s->corrupt_pages, err == VS_ERR_IO_READ);
 	(void)judge_page(miss, VS_OK);
 	while (!err) {
 		rwlock_wrlock(&s->lock);
@@ -753,6 +756,7 @@ void store_stats(struct store *s, struct store_stats *out)
 	out->state_hash = s->counters.state_hash;
 	tree_stats(s->tree, &out->tree);
 	rwlock_unlock(&s->lock);
+	out->tree.corrupt_pages = atomic_load(&s->corrupt_pages);
 	log_stats(s->log, &out->log);
 	log_sync_times(s->log, &out->log);
 	out->garbage_bytes = garbage(s, &out->log, out->live_bytes);

@@ -83,7 +83,7 @@ struct store {
 
 	struct mutex scrub_mutex;
 	struct store_scrub_result scrub GUARDED_BY(scrub_mutex);
-	_Atomic uint64_t corrupt_chunks, mended_chunks;
+	_Atomic uint64_t corrupt_chunks, mended_chunks, corrupt_pages;
 };
 
 struct store_pin {

@@ -49,6 +49,7 @@ static enum vs_err each_page(void *arg, struct tree_ref ref, enum vs_err state)
 
 	c->r.pages++;
 	c->r.bytes += TREE_PAGE;
+	atomic_fetch_add(&c->s->corrupt_pages, state != VS_OK);
 	if (state)
 		note(c, "tree page", ref.page, 0, state);
 	return advance(c, TREE_PAGE);
@@ -143,6 +144,10 @@ static enum vs_err scrub_chunks(struct scrub *c, struct store_pin *pin)
 		c->chunks = 0;
 		c->end = true;
 		err = store_scan(c->s, pin, &prefix, &first, take, c);
+		if (err == VS_ERR_CORRUPT_PAGE) {
+			note(c, "chunk index", 0, 0, err);
+			err = VS_OK;
+		}
 		for (uint32_t i = 0; i < c->chunks && !err; i++)
 			err = scrub_chunk(c, c->chunk[i].index, c->chunk[i].off, buf);
 	}

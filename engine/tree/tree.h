@@ -83,6 +83,7 @@ struct tree_stats {
 	uint64_t file_pages, used_pages, dirty_pages, frozen_pages, cached_pages, frames;
 	uint64_t free_pages; /* allocatable now without growing the file */
 	uint64_t hits, misses, evictions, pages_written;
+	uint64_t corrupt_pages; /* confirmed failures of page reads; filled in by store_stats */
 };
 
 /*

@@ -1,4 +1,4 @@
-#include "tests/lib/env_mem.h"
+#include "tests/lib/env_mem_int.h"
 
 #include "engine/base/assert.h"
 #include "engine/base/thread.h"
@@ -6,26 +6,6 @@
 #include "tests/lib/mem_disk.h"
 
 #include <stdlib.h>
-
-struct env_mem {
-	struct env env;
-	struct mutex lock;
-	struct disk disk;
-	struct rnd rnd;      /* faults */
-	struct rnd user_rnd; /* what the store sees; faults do not shift it */
-	uint64_t life;       /* crashes so far; handles of an earlier life are dead */
-	uint64_t now_ns;
-	uint64_t looked_ns; /* the system's time when now_ns was right */
-	uint32_t speed;     /* in percent of the system's clock */
-	uint64_t capacity;
-	uint64_t io_count, fail_k;
-	enum env_mem_fail fail;
-	int mask;
-	bool off, locked;
-	struct env_mem_stats stats;
-	void (*sync_hook)(void *arg, const char *name);
-	void *sync_arg;
-};
 
 struct env_file {
 	struct env_mem *m;
@@ -596,6 +576,14 @@ static void mem_drop_cache(struct env_file *f)
 	(void)f;
 }
 
+static enum vs_err mem_change_id(struct env_file *f, uint64_t *out)
+{
+	mutex_lock(&f->m->lock);
+	*out = f->m->copies + 1;
+	mutex_unlock(&f->m->lock);
+	return VS_OK;
+}
+
 static const struct env_ops mem_ops = {
 	.open = mem_open,
 	.close = mem_close,
@@ -607,6 +595,7 @@ static const struct env_ops mem_ops = {
 	.allocate = mem_allocate,
 	.truncate = mem_truncate,
 	.size = mem_size,
+	.change_id = mem_change_id,
 	.unlink = mem_unlink,
 	.rename = mem_rename,
 	.mkdir = mem_mkdir,
@@ -668,6 +657,13 @@ static void crash(struct env_mem *m, enum env_mem_crash mode, uint64_t seed, uin
 	m->life++;
 	m->off = m->locked = false;
 	m->fail_k = 0;
+	mutex_unlock(&m->lock);
+}
+
+void env_mem_mark_copied(struct env_mem *m)
+{
+	mutex_lock(&m->lock);
+	m->copies++;
 	mutex_unlock(&m->lock);
 }
 
@@ -768,116 +764,6 @@ void env_mem_set_sync_hook(struct env_mem *m, void (*hook)(void *arg, const char
 	m->sync_hook = hook;
 	m->sync_arg = arg;
 	mutex_unlock(&m->lock);
-}
-
-static struct disk_file *file_of(struct env_mem *m, const char *name)
-{
-	struct disk_name *n = disk_find(&m->disk, name);
-
-	return n ? n->file : NULL;
-}
-
-bool env_mem_flip(struct env_mem *m, const char *name, uint64_t off, uint8_t xor)
-{
-	struct disk_file *f;
-	uint8_t b;
-	bool ok;
-
-	mutex_lock(&m->lock);
-	f = file_of(m, name);
-	ok = f && off < f->size;
-	if (ok) {
-		image_read(&f->live, &b, 1, off);
-		b ^= xor;
-		image_write(&f->live, &b, 1, off);
-		image_read(&f->durable, &b, 1, off);
-		b ^= xor;
-		image_write(&f->durable, &b, 1, off);
-	}
-	mutex_unlock(&m->lock);
-	return ok;
-}
-
-bool env_mem_lose_next(struct env_mem *m, const char *name)
-{
-	struct disk_file *f;
-
-	mutex_lock(&m->lock);
-	f = file_of(m, name);
-	if (f)
-		f->lose = true;
-	mutex_unlock(&m->lock);
-	return f != NULL;
-}
-
-bool env_mem_misdirect_next(struct env_mem *m, const char *name, int64_t delta)
-{
-	struct disk_file *f;
-
-	mutex_lock(&m->lock);
-	f = file_of(m, name);
-	if (f) {
-		f->misdirect = true;
-		f->delta = delta;
-	}
-	mutex_unlock(&m->lock);
-	return f != NULL;
-}
-
-size_t env_mem_peek(struct env_mem *m, const char *name, void *buf, size_t len, uint64_t off)
-{
-	struct disk_file *f;
-	size_t n = 0;
-
-	mutex_lock(&m->lock);
-	f = file_of(m, name);
-	if (f && off < f->size) {
-		n = len < f->size - off ? len : (size_t)(f->size - off);
-		image_read(&f->live, buf, n, off);
-	}
-	mutex_unlock(&m->lock);
-	return n;
-}
-
-bool env_mem_poke(struct env_mem *m, const char *name, const void *buf, size_t len, uint64_t off)
-{
-	struct disk_file *f;
-
-	mutex_lock(&m->lock);
-	f = file_of(m, name);
-	if (f) {
-		disk_write(f, buf, len, off);
-		image_write(&f->durable, buf, len, off);
-		if (off + len > f->durable_size)
-			f->durable_size = off + len;
-	}
-	mutex_unlock(&m->lock);
-	return f != NULL;
-}
-
-void env_mem_each_file(struct env_mem *m, void (*each)(void *arg, const char *name, uint64_t size),
-		       void *arg)
-{
-	mutex_lock(&m->lock);
-	for (size_t i = 0; i < m->disk.live.count; i++) {
-		const struct disk_name *n = &m->disk.live.v[i];
-
-		if (n->file)
-			each(arg, n->name, n->file->size);
-	}
-	mutex_unlock(&m->lock);
-}
-
-bool env_mem_stats(struct env_mem *m, const char *name, struct env_mem_stats *out)
-{
-	struct disk_file *f;
-
-	mutex_lock(&m->lock);
-	f = name ? file_of(m, name) : NULL;
-	if (!name || f)
-		*out = name ? f->stats : m->stats;
-	mutex_unlock(&m->lock);
-	return !name || f;
 }
 
 void env_mem_advance(struct env_mem *m, uint64_t ns)

@@ -169,4 +169,7 @@ void env_mem_advance(struct env_mem *m, uint64_t ns);
 /* Let them run at so many percent of the speed of clock_gettime. */
 void env_mem_set_speed(struct env_mem *m, uint32_t percent);
 
+/* Give every file a new change_id, as `cp -a` of the directory would. */
+void env_mem_mark_copied(struct env_mem *m);
+
 #endif

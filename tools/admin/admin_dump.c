@@ -28,6 +28,16 @@ struct dump {
 	uint64_t damaged;
 };
 
+/* Show what the disk holds, not what the page cache remembers. */
+static enum vs_err open_uncached(const struct dump *d, const char *name, struct env_file **out)
+{
+	enum vs_err err = d->ops->open(d->env, name, ENV_READ, out);
+
+	if (!err)
+		d->ops->drop_cache(*out);
+	return err;
+}
+
 static void print_bytes(struct bytes b)
 {
 	const uint8_t *p = b.p;
@@ -52,7 +62,7 @@ static void print_key(struct bytes key)
 	if (p[0] == KEY_CHUNK && key.len == 13) {
 		printf(" %" PRIu32, get_be32(p + 9));
 		off = 13;
-	} else if (key.len == 17 && strchr("DXPNU", p[0])) {
+	} else if (key.len == 17 && strchr("DXPNUV", p[0])) {
 		printf(" %" PRIu64, get_be64(p + 9));
 		off = 17;
 	}
@@ -88,7 +98,7 @@ static enum vs_err dump_supers(struct dump *d, struct superblock *newest)
 	uint8_t b[SUPERBLOCK_BYTES];
 	struct superblock sb;
 	struct env_file *f;
-	enum vs_err err = d->ops->open(d->env, SUPERBLOCK_FILE, ENV_READ, &f);
+	enum vs_err err = open_uncached(d, SUPERBLOCK_FILE, &f);
 
 	newest->generation = 0;
 	if (err) {
@@ -213,7 +223,7 @@ static enum vs_err dump_segment(struct dump *d, const char *slot, bool detail)
 
 	if (snprintf(name, sizeof name, "log/%s", slot) >= (int)sizeof name)
 		return VS_OK;
-	err = d->ops->open(d->env, name, ENV_READ, &f);
+	err = open_uncached(d, name, &f);
 	if (err)
 		return err;
 	err = d->ops->pread(f, b, sizeof b, 0, &got);
@@ -256,7 +266,7 @@ static enum vs_err dump_page(struct dump *d, uint64_t id)
 	uint8_t *p = calloc(1, TREE_PAGE);
 	struct env_file *f = NULL;
 	size_t got = 0;
-	enum vs_err err = p ? d->ops->open(d->env, "tree", ENV_READ, &f) : VS_ERR_NOMEM;
+	enum vs_err err = p ? open_uncached(d, "tree", &f) : VS_ERR_NOMEM;
 
 	if (!err)
 		err = d->ops->pread(f, p, TREE_PAGE, id * TREE_PAGE, &got);
@@ -316,7 +326,7 @@ static enum vs_err dump_tree(struct dump *d, const struct superblock *sb)
 {
 	struct levels l = {.bad = 0};
 	struct env_file *f;
-	enum vs_err err = d->ops->open(d->env, "tree", ENV_READ, &f);
+	enum vs_err err = open_uncached(d, "tree", &f);
 
 	if (err) {
 		d->damaged++;

@@ -1,5 +1,6 @@
 /* veristore-admin fsck and repair: a store that no daemon holds, looked at,
  * mended, salvaged. */
+#include "consensus/cluster.h"
 #include "engine/base/env_overlay.h"
 #include "engine/base/env_posix.h"
 #include "engine/object/object_names.h"
@@ -276,7 +277,9 @@ static enum vs_err mend_new(struct work *w, struct env *env)
 
 	if (err)
 		return err;
-	err = object_sweep_sessions(s, 0);
+	err = cluster_forget(s);
+	if (!err)
+		err = object_sweep_sessions(s, 0);
 	if (!err)
 		err = check(w, s, true, &r);
 	if (!err)

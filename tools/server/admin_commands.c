@@ -48,6 +48,18 @@ static enum vs_err snapshot(void *arg, struct bytes request, const struct store_
 	return VS_OK;
 }
 
+static enum vs_err sync_all(void *arg, struct bytes request, const struct store_progress *progress,
+			    struct writer *w, char *why)
+{
+	const struct admin_commands *c = arg;
+
+	(void)request;
+	(void)progress;
+	(void)w;
+	(void)why;
+	return fs_sync(c->fs);
+}
+
 static enum vs_err gc(void *arg, struct bytes request, const struct store_progress *progress,
 		      struct writer *w, char *why)
 {
@@ -101,6 +113,7 @@ const struct admin_command vs_admin_commands[] = {
 	{"status", false, false, serve_status, NULL},
 	{"ops", false, false, serve_ops, NULL},
 	{"snapshot", true, false, snapshot, NULL},
+	{"sync", true, false, sync_all, NULL},
 	{"gc", true, true, gc, NULL},
 	{"scrub", true, true, scrub, NULL},
 	{"kv_put", false, false, serve_kv_put, NULL},

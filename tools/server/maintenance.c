@@ -96,8 +96,8 @@ static void scrub_if_due(struct keeper *k)
 	k->tried_ns = store_now_ns(k->store);
 	if (err == VS_ERR_INTR)
 		return;
-	if (wanted && !err)
-		node_scrub_done(k->node, wanted, r.errors, r.mended);
+	if (wanted)
+		node_scrub_done(k->node, wanted, err ? 1 : r.errors, r.mended);
 	if (err)
 		logfile(LOG_ID_SCRUBBED, "the scrub could not be done: %s", vs_err_text(err));
 	else if (r.errors)
