@@ -3,6 +3,7 @@
  * (admin_<command>.c); what the commands do is in the daemon
  * (admin_commands.c).
  */
+#include "tools/admin/admin_cert.h"
 #include "tools/admin/admin_cluster.h"
 #include "tools/admin/admin_options.h"
 #include "tools/common/version.h"
@@ -17,27 +18,26 @@ static const struct command {
 	enum admin_exit (*run)(struct admin_client *c, int argc, char **argv);
 	const char *help;
 } commands[] = {
-	{"status", admin_status, "state in one word, and the figures"},
-	{"health", admin_health,
-	 "the state in one line, for scripts: exit status 0 when all is well"},
-	{"top", admin_top, "operations a second and their latency by kind, live"},
-	{"metrics", admin_metrics, "all figures in the text format of Prometheus"},
-	{"snapshot", admin_snapshot, "take a checkpoint now and free what the log no longer needs"},
-	{"gc", admin_gc, "collect garbage and clean segments"},
-	{"scrub", admin_scrub, "verify everything that is stored"},
-	{"kv", admin_kv, "key-value shell: PUT, GET, DEL, SCAN, BENCH, ..."},
-	{"object", admin_object,
-	 "put, get, head, delete or list objects: the files, without a mount"},
-	{"bucket", admin_bucket, "create, delete or list buckets: the directories"},
-	{"backup", admin_backup, "write everything to a file, while the daemon works on"},
-	{"restore", admin_restore, "make a new store from a backup"},
-	{"member", admin_member, "nodes of the cluster: list, add, promote, remove"},
-	{"transfer-leader", admin_transfer_leader, "let another node lead the cluster"},
-	{"rebuild", admin_rebuild, "take a new copy of everything from the other nodes"},
-	{"wait", admin_wait, "until this node has applied an index"},
-	{"fsck", admin_fsck, "check a store that no daemon has open"},
-	{"repair", admin_repair, "save what verifies of a damaged store into a new one"},
-	{"dump", admin_dump, "list what stands in the files of a store"},
+	{"status", admin_status, "show the state and statistics"},
+	{"health", admin_health, "show the state in one line; exit 0 if no action is needed"},
+	{"top", admin_top, "show live operation rates and latencies"},
+	{"metrics", admin_metrics, "print metrics in the Prometheus text format"},
+	{"snapshot", admin_snapshot, "take a checkpoint and release log space"},
+	{"gc", admin_gc, "collect garbage and compact log segments"},
+	{"scrub", admin_scrub, "verify all stored data"},
+	{"kv", admin_kv, "run the key-value shell: PUT, GET, DEL, SCAN, BENCH, ..."},
+	{"object", admin_object, "put, get, head, delete or list files without a mount"},
+	{"bucket", admin_bucket, "create, delete or list directories without a mount"},
+	{"backup", admin_backup, "write a full or incremental backup, or list one"},
+	{"restore", admin_restore, "create a new store from backups"},
+	{"cert", admin_cert, "create or renew TLS certificates for nodes"},
+	{"member", admin_member, "list, add, promote or remove cluster members"},
+	{"transfer-leader", admin_transfer_leader, "make another node the leader"},
+	{"rebuild", admin_rebuild, "replace this node's data with a copy from its peers"},
+	{"wait", admin_wait, "wait until this node has applied a log index"},
+	{"fsck", admin_fsck, "check a stopped store"},
+	{"repair", admin_repair, "copy the intact parts of a damaged store to a new one"},
+	{"dump", admin_dump, "print the on-disk structures of a store"},
 };
 
 #define COMMANDS (sizeof commands / sizeof *commands)
@@ -58,7 +58,7 @@ static void print_help(void)
 	     "\n"
 	     "commands:");
 	for (size_t i = 0; i < COMMANDS; i++)
-		printf("  %-16s %s\n", commands[i].name, commands[i].help);
+		printf("  %-18s %s\n", commands[i].name, commands[i].help);
 	puts("\n"
 	     "options:\n"
 	     "  -s, --store PATH   data directory, mount point or a path in the mount (default: "
