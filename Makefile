@@ -62,10 +62,9 @@ TOOL_LIBS = $(FUSE_LIBS) $(JSON_LIBS) $(HTTP_LIBS) $(EDIT_LIBS) $(ZSTD_LIBS)
 objs = $(patsubst %.c,$(OBJ)/%.o,$(1))
 progs = $(patsubst %.c,$(B)/%,$(wildcard $(1)))
 
-TLS_SRC := $(if $(SSL_LIBS),consensus/net/tls_none.c,consensus/net/tls.c)
 SRC_base := $(wildcard engine/base/*.c)
 SRC_engine := $(filter-out $(SRC_base),$(wildcard engine/*/*.c))
-SRC_consensus := $(filter-out $(TLS_SRC),$(wildcard consensus/*.c consensus/*/*.c))
+SRC_consensus := $(wildcard consensus/*.c consensus/*/*.c)
 SRC_fs := $(if $(FUSE_LIBS),$(wildcard fs/*/*.c))
 SRC_tools := $(filter-out %/main.c,$(wildcard tools/*/*.c))
 SRC_test := $(filter-out tests/lib/fuzz_main.c $(if $(FUSE_LIBS),,tests/lib/power_loss_disk.c),$(wildcard tests/lib/*.c))
@@ -75,8 +74,7 @@ ARCHIVES := base engine consensus fs tools test sim
 PROGS := veristore veristore-admin veristore-bench
 PROG_FILES := $(PROGS:%=$(B)/%)
 TESTS := $(call progs,tests/unit/test_*.c tests/crash/test_*.c tests/sim/test_*.c)
-TESTS := $(filter-out $(if $(FUSE_LIBS),,$(B)/tests/unit/test_fs_% $(B)/tests/crash/test_mount_%) \
-	$(if $(SSL_LIBS),,$(B)/tests/unit/test_tls),$(TESTS))
+TESTS := $(filter-out $(if $(FUSE_LIBS),,$(B)/tests/unit/test_fs_% $(B)/tests/crash/test_mount_%),$(TESTS))
 TESTS_TOOLS := $(filter $(B)/tests/unit/test_tools_% $(B)/tests/sim/test_tools_%,$(TESTS))
 TESTS_FS := $(filter $(B)/tests/unit/test_fs_% $(B)/tests/crash/test_fs_% \
 	$(B)/tests/sim/test_fs_% $(B)/tests/crash/test_mount_%,$(TESTS))
@@ -94,10 +92,7 @@ COOP_CALLS := $(addprefix pthread_,create join self mutex_init mutex_destroy mut
 LOW := $(B)/libconsensus.a $(B)/libengine.a $(B)/libbase.a
 TEST := $(B)/libsim.a $(B)/libtest.a
 
-# What the linters and the formatter read; C_FILES only what can be compiled here.
 ALL_SRC := $(wildcard consensus/*.[ch] $(addsuffix /*/*.[ch],engine consensus fs tools tests))
-C_FILES = $(filter-out $(TLS_SRC) $(if $(FUSE_LIBS),,fs/% tests/lib/power_loss_disk.c tests/unit/test_fs_% tools/daemon/main.c), \
-	$(filter %.c,$(ALL_SRC)))
 
 # --- building
 
@@ -172,7 +167,7 @@ $(FUZZERS): $(B)/%: $(OBJ)/%.o $(OBJ)/tests/lib/fuzz_main.o $(TEST) $(B)/libfs.a
 endif
 	$(link) $(FUSE_LIBS) $(LIBS)
 
--include $(wildcard $(OBJ)/*/*.d $(OBJ)/*/*/*.d)
+-include $(wildcard $(foreach d,$(OBJ) build/lint,$(d)/*/*.d $(d)/*/*/*.d))
 
 # --- using
 
@@ -188,9 +183,9 @@ test: tests ## all tests; ONLY="name..." selects
 	@sh tests/deps.sh mount
 	@VARIANT=$(VARIANT) bash tests/run.sh $(ONLY)
 
-# Minutes under the thread sanitizer, which has nothing to see in them.
+# These have one thread, and would take minutes under the thread sanitizer.
 ONE_THREAD := unit/test_tree unit/test_log_crash
-UNIT := $(patsubst tests/%.c,%,$(wildcard tests/unit/test_*.c))
+THREADED := $(filter-out $(ONE_THREAD),$(patsubst tests/%.c,%,$(wildcard tests/unit/test_*.c)))
 
 check: ## tests under sanitizers, and every linter
 	@sh tests/deps.sh check
@@ -198,22 +193,32 @@ check: ## tests under sanitizers, and every linter
 	$(MAKE) lint
 	$(MAKE) VARIANT=asan tests
 	VARIANT=asan bash tests/run.sh unit crash sim fuzz
-	$(MAKE) VARIANT=tsan tests
-	VARIANT=tsan bash tests/run.sh $(filter-out $(ONE_THREAD),$(UNIT))
+	$(MAKE) VARIANT=tsan programs $(THREADED:%=build/tsan/tests/%)
+	VARIANT=tsan bash tests/run.sh $(THREADED)
 
 tidy: ## house rules (tests/tidy.sh)
 	@sh tests/tidy.sh selftest
 	@sh tests/tidy.sh
 
-lint: build/deps.mk ## formatter and static analysers (clang-tidy: what ships)
-	@clang-format --dry-run -Werror $(ALL_SRC)
-	@clang -fsyntax-only -Wthread-safety $(STD) $(WARN) -Werror $(FUSE_CFLAGS) $(C_FILES)
-	@mkdir -p build/cppcheck
-	@cppcheck -q -j2 --error-exitcode=1 --std=c11 --enable=warning,portability,performance \
-		--inline-suppr --suppress=missingIncludeSystem --suppress=readdirCalled --suppress=ctunullpointer --library=posix \
-		--cppcheck-build-dir=build/cppcheck -D_GNU_SOURCE -D__GNUC__ -I. $(C_FILES)
-	@printf '%s\n' $(filter-out tests/%,$(C_FILES)) | xargs -P2 -n2 sh -c 'clang-tidy --quiet "$$@" -- $(STD) \
-		$(FUSE_CFLAGS) 2>build/tidy.$$$$ || { cat build/tidy.$$$$; exit 1; }; rm build/tidy.$$$$' -
+# One stamp a file, so that lint runs in parallel and repeats only what changed.
+LINT_EXEMPT := $(shell grep ^t tests/lint-exempt.txt)
+SCRIPTS := .ci/run $(wildcard tests/*.sh tests/*/*.sh tools/*.sh tools/*/*.sh)
+FILES ?= $(ALL_SRC) $(filter-out $(LINT_EXEMPT),$(SCRIPTS))
+lint: $(FILES:%=build/lint/%.ok) ## formatter and static analysers; FILES="path..." selects
+	$(if $(filter %.c,$(FILES)),$(call show,LINT,cppcheck)cppcheck -q -j$$(nproc) --error-exitcode=1 \
+		--std=c11 --enable=warning,portability,performance --inline-suppr --library=posix \
+		--suppress=missingIncludeSystem --suppress=readdirCalled --suppress=ctunullpointer \
+		--cppcheck-build-dir=build/lint -D_GNU_SOURCE -D__GNUC__ -I. $(filter %.c,$(FILES)))
+build/lint/%.c.ok: %.c .clang-format .clang-tidy tests/lint-exempt.txt
+	@mkdir -p $(@D)
+	$(call show,LINT,$<)clang-format --dry-run -Werror $<
+	@clang -fsyntax-only -Wthread-safety $(STD) $(WARN) -Werror $(FUSE_CFLAGS) -MMD -MP -MT $@ -MF $@.d $<
+	@$(if $(filter $<,$(LINT_EXEMPT)),,clang-tidy --quiet $< -- $(STD) $(FUSE_CFLAGS) -fno-caret-diagnostics)
+	@touch $@
+build/lint/%.h.ok: %.h .clang-format
+	@clang-format --dry-run -Werror $< && mkdir -p $(@D) && touch $@
+build/lint/%.ok: % .shellcheckrc $(wildcard tests/mount/lib*.sh)
+	$(call show,LINT,$<)shellcheck -x $< && mkdir -p $(@D) && touch $@
 
 soak: tests ## simulators with SEEDS=n seeds from FIRST=seed on, on all processors; power loss for n seconds
 	build/$(VARIANT)/veristore-sim --seed $(or $(FIRST),1) --seeds $(SEEDS) --jobs $$(nproc)
