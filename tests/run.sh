@@ -4,24 +4,24 @@
 #   run.sh [NAME...]    NAME: a folder (unit crash sim fuzz mount), a program
 #                       (test_base, unit/test_base) or a glob of them
 #
-# Environment: VARIANT (release), TEST_SECONDS per program (900), JOBS (2).
+# Environment: VARIANT (release), TEST_SECONDS per program (900), JOBS (processors + 1, at most 8).
 # Each test gets TMPDIR, a directory of its own, and VS_BIN, the directory of
 # the programs.  A daemon a test starts must have its data directory below
 # TMPDIR: that is how a later run cleans up after one that was killed (on a disk of
 # tests/lib/power_loss_disk.h it ends with its mount).  cmocka
 # tests count one by one, other programs as one each; exit 77 = skipped.
 #
-# Tests with real daemons, or with threads and time limits, share the machine with
-# whatever else runs on it.  One that failed there is run again alone, at the end: a
-# second failure counts, a pass is shown as UNSTEADY with what the first run said,
-# and is a bug to look at.  Everything deterministic has one try, and so has what a
-# sanitizer found.  The end repeats what failed.
+# Every test runs once, beside others, unless a comment in its source says otherwise:
+#   test-schedule: slow     start it early, so that the run does not end waiting for it
+#   test-schedule: alone    run it at the end, with no other test running
 set -u
+export LC_ALL=C TZ=UTC
+umask 022
 cd "$(dirname "$0")/.." || exit 1
 
 build=$PWD/build/${VARIANT:=release}
 limit=${TEST_SECONDS:-900}
-jobs=${JOBS:-2}
+jobs=${JOBS:-$(($(nproc) < 8 ? $(nproc) + 1 : 8))}
 top=${TMPDIR:-/tmp}
 run=$top/veristore-test.$$
 
@@ -150,17 +150,21 @@ count()
 	}' "$2"
 }
 
-on_the_clock() # whether test $1 depends on real time
+# Print the selected tests whose schedule is $1: slow, alone, or "" for the others.
+scheduled()
 {
-	[[ $1 != sim/* ]] || return 1
-	[[ $1 == mount/* || $1 == crash/test_mount_* ]] ||
-		grep -q 'pthread_create\|usleep\|mesh_new\|world_new\|struct transport' "tests/$1.c"
+	local t file
+	for t in "${tests[@]}"; do
+		[[ $t == mount/* ]] && file=tests/$t.sh || file=tests/$t.c
+		[ "$(sed -nE '/test-schedule: (slow|alone)/ {s/.*: (slow|alone).*/\1/p; q}' "$file")" != "$1" ] ||
+			echo "$t"
+	done
 }
 
-# Run test $1, print its line, leave its counts in the results.  $2 = again: its second try.
+# Run test $1, print its line, leave its counts in the results.
 one()
 {
-	local t=$1 try=${2:-first} id=${1//\//.} rc began=$EPOCHREALTIME secs p f s word note=
+	local t=$1 id=${1//\//.} rc began=$EPOCHREALTIME secs p f s word note=
 	local out=$run/$id.out
 	mkdir -p "$run/tmp/$id"
 	local me=$BASHPID
@@ -173,21 +177,14 @@ one()
 	word=PASS
 	[ "$s" -gt 0 ] && [ "$p" = 0 ] && word=SKIP && note=": $(tail -n1 "$out")"
 	[ "$f" -gt 0 ] && word=FAIL && note="$note exit $rc"
-	if [ $word = FAIL ] && [ "$try" = first ] && on_the_clock "$t" &&
-		! grep -q 'Sanitizer\|runtime error:' "$out"; then
-		word=RETRY
-	elif [ $word = PASS ] && [ "$try" = again ]; then
-		word=UNSTEADY note=": failed beside other tests, passed alone"
-	fi
 	{
 		flock 9
 		echo "$word $t $secs$note"
-		case $word in FAIL | RETRY) sed 's/^/    /' "$out" ;; esac
-		case $word in
-		RETRY) echo "$t" >>"$run/again" ;;
-		*) echo "$p $f $s" >>"$run/counts" ;;
-		esac
-		case $word in FAIL | UNSTEADY) echo "$word $t$note" >>"$run/bad" ;; esac
+		echo "$p $f $s" >>"$run/counts"
+		if [ $word = FAIL ]; then
+			sed 's/^/    /' "$out"
+			echo "$word $t$note" >>"$run/bad"
+		fi
 	} 9>>"$run/lock"
 	rm -f "$run/$id.running"
 	sweep "$run/tmp/$id"
@@ -215,27 +212,17 @@ if [ $# -gt 0 ] && [ ${#tests[@]} = 0 ]; then
 	echo "no test matches: $*" >&2
 fi
 : >"$run/counts"
-for t in "${tests[@]}"; do
-	[[ $t == mount/* ]] && continue
+for t in $(scheduled slow) $(scheduled ''); do
 	while [ "$(jobs -pr | wc -l)" -ge "$jobs" ]; do
 		wait -n
 	done
 	one "$t" &
 done
 wait
-for t in "${tests[@]}"; do
-	if [[ $t == mount/* ]]; then
-		one "$t" &
-		wait
-	fi
+for t in $(scheduled alone); do
+	one "$t" &
+	wait
 done
-
-if [ -f "$run/again" ]; then
-	while read -r t; do
-		one "$t" again &
-		wait
-	done <"$run/again"
-fi
 
 [ ! -f "$run/bad" ] || cat "$run/bad"
 read -r p f s <<<"$(awk '{p += $1; f += $2; s += $3} END {print p + 0, f + 0, s + 0}' "$run/counts")"

@@ -1,6 +1,7 @@
 # What every command of veristore-admin must stand: no daemon, a hung one, one of
 # another version, a store in use, no permission, no room, a closed pipe, Ctrl-C,
 # a thousand at once.
+# test-schedule: alone (a thousand processes would starve the heartbeats of other tests)
 . "$(dirname "$0")/lib.sh"
 
 A=veristore-admin
@@ -91,11 +92,16 @@ seq 1000 | xargs -P 1000 -I{} $A -s "$DATA" --timeout 200 kv put 'many{}' '{}' >
 [ "$($A -s "$DATA" kv scan many | wc -l)" = 1000 ] || fail "not all of a thousand"
 
 # --- Ctrl-C
+started() # PID: it has connected, printed something or finished
+{
+	vs_gone "$1" || { [ "/proc/$1/exe" -ef "$VS_BIN/$A" ] &&
+		{ [ -s "$T/out" ] || find "/proc/$1/fd" -lname 'socket:*' | grep -q .; }; }
+}
 for words in 'kv bench 1000000' scrub 'top --count 100000' 'status --watch'; do
 	# shellcheck disable=SC2086
 	$A -s "$DATA" $words >"$T/out" 2>&1 </dev/null &
 	client=$!
-	sleep 0.3
+	vs_wait 60 started "$client" || fail "$words does not start"
 	kill -INT "$client" 2>/dev/null
 	vs_wait 60 vs_gone "$client" || fail "Ctrl-C does not end $words"
 	wait "$client"

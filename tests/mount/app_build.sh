@@ -29,8 +29,7 @@ END
 make -s -j2 >"$T/make.out" 2>&1 || fail "make: $(cat "$T/make.out")"
 [ "$(./prog)" = 230 ] || fail "the program says $(./prog)"
 make -q || fail "built, and make would build again"
-sleep 0.01
-touch all.h
+vs_wait 60 sh -c 'touch all.h && test all.h -nt prog' || fail "touch does not advance the time"
 make -q && fail "make does not see the touched header"
 make -s -j2 >"$T/make.out" 2>&1 || fail "make again: $(cat "$T/make.out")"
 cd / || exit 1
@@ -39,11 +38,13 @@ cd "$MNT/src" || fail "cd"
 make -q || fail "make would build again after kill -9: times are not kept"
 [ "$(./prog)" = 230 ] || fail "the program after kill -9"
 # a running program cannot be written, but replaced
-cp /bin/sleep s && ./s 5 &
-sleep 0.3
+cp /bin/sleep s || fail "cp"
+./s 600 &
+program=$!
+vs_wait 60 test "/proc/$program/exe" -ef s || fail "the program does not start"
 (: >>s) 2>/dev/null && fail "a running program can be written"
 cp /bin/true s.new && mv s.new s || fail "a running program cannot be replaced"
-kill %1 2>/dev/null
+kill "$program"
 cd / || exit 1
 wait
 vs_scrub_clean

@@ -122,13 +122,13 @@ for i in 1 2 3 4; do
 done
 wait
 [ "$(cat count)" = 40 ] || fail "flock: $(cat count) instead of 40"
-(flock 9; exec sleep 100) 9>lock &
+(flock 9; touch "$T/held"; exec sleep 600) 9>lock &
 holder=$!
-sleep 0.3
+vs_wait 60 test -e "$T/held" || fail "flock: not granted"
 flock -n lock true && fail "flock: two at once"
 kill $holder
 wait $holder 2>/dev/null
-flock -w 5 lock true || fail "flock: not free when the holder died"
+flock -w 60 lock true || fail "flock: not free when the holder died"
 
 cd / || exit 1
 vs_scrub_clean

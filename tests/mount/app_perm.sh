@@ -95,11 +95,11 @@ if command -v setfacl >/dev/null; then
 	may 1001 cat acl >/dev/null
 	mkdir acldir && setfacl -d -m u:1001:rwx,g::r-x,o::--- acldir || fail "default ACL"
 	(umask 077; echo x >acldir/f; mkdir acldir/sub)
-	getfacl -c acldir/f 2>/dev/null | grep -q '^user:1001:rwx' || fail "not inherited: $(getfacl acldir/f)"
-	getfacl -c acldir/sub 2>/dev/null | grep -q '^default:user:1001:rwx' || fail "not handed down"
+	getfacl -nc acldir/f 2>/dev/null | grep -q '^user:1001:rwx' || fail "not inherited: $(getfacl acldir/f)"
+	getfacl -nc acldir/sub 2>/dev/null | grep -q '^default:user:1001:rwx' || fail "not handed down"
 	chmod o+x acldir && setfacl -m u:1001:rwx acldir
 	may 1001 cat acldir/f >/dev/null
-	setfacl -b acldir/f && [ "$(getfacl -c acldir/f | grep -c 1001)" = 0 ] || fail "setfacl -b"
+	setfacl -b acldir/f && [ "$(getfacl -nc acldir/f | grep -c 1001)" = 0 ] || fail "setfacl -b"
 fi
 
 # --- a few special cases
@@ -114,13 +114,13 @@ if command -v capsh >/dev/null && command -v setcap >/dev/null; then
 fi
 
 find . -printf '%p %m %U:%G %n\n' | sort >"$T/want"
-! command -v getfacl >/dev/null || getfacl -R . >"$T/acl.want" 2>/dev/null
+! command -v getfacl >/dev/null || getfacl -nR . >"$T/acl.want" 2>/dev/null
 cd / || exit 1
 vs_remount
 cd "$MNT/open" || fail "cd"
 find . -printf '%p %m %U:%G %n\n' | sort | cmp - "$T/want" || fail "attributes after kill -9"
 if [ -e "$T/acl.want" ]; then
-	getfacl -R . 2>/dev/null | cmp - "$T/acl.want" || fail "ACLs after kill -9"
+	getfacl -nR . 2>/dev/null | cmp - "$T/acl.want" || fail "ACLs after kill -9"
 fi
 ! command -v getfattr >/dev/null || [ "$(getfattr --only-values -n trusted.a f)" = two ] ||
 	fail "xattr after kill -9"

@@ -51,10 +51,10 @@ rm -f big hard hole sparse
 vs_admin gc >/dev/null # contents are collected a little later
 between "an unlinked open file counts" 19900000 21500000 $(($(used) - u0))
 exec 5<&-
-sleep 0.2
+released() { [ "$(inodes)" = "$i0" ]; } # the kernel sends the release asynchronously
+vs_wait 60 released || fail "inodes when all is gone: $(inodes), not $i0"
 vs_admin gc >/dev/null
 between "df when all is gone" -200000 200000 $(($(used) - u0))
-[ "$(inodes)" = "$i0" ] || fail "inodes when all is gone: $(inodes), not $i0"
 
 # an unlinked open file dies with the daemon
 head -c 5000000 /dev/urandom >gone

@@ -20,7 +20,7 @@ grep -q ' VS2003 ' "$DATA/veristore.log" || fail "the recovery is not in the log
 # at once, while the kernel may still be taking the old process apart
 pid=$(vs_pid)
 dd if=/dev/zero of="$MNT/big" bs=1M count=2000 status=none 2>/dev/null &
-vs_wait 10 test -s "$MNT/big" || fail "big does not grow"
+vs_wait 60 test -s "$MNT/big" || fail "big does not grow"
 kill -KILL "$pid"
 vs_mount
 wait
@@ -40,8 +40,12 @@ MNT=$old
 vs_mount
 pid=$(vs_pid)
 kill -STOP "$pid"
-vs_wait 10 grep -q '^State:.T' "/proc/$pid/status" || fail "the daemon does not stop"
-(sleep 1 && kill -KILL "$pid") &
+vs_wait 60 grep -q '^State:.T' "/proc/$pid/status" || fail "the daemon does not stop"
+connected() # a connection waits in the queue of the daemon's socket
+{
+	ss -Hxlp | awk -v pid="pid=$pid," 'index($0, pid) && $3 > 0 {found = 1} END {exit !found}'
+}
+(vs_wait 60 connected && kill -KILL "$pid") &
 MNT=$T/mnt2
 vs_mount
 wait
@@ -61,7 +65,7 @@ vs_scrub_clean
 # a stopped daemon is not a dead one: said so in time, nothing taken away
 pid=$(vs_pid)
 kill -STOP "$pid"
-vs_wait 10 grep -q '^State:.T' "/proc/$pid/status" || fail "the daemon does not stop"
+vs_wait 60 grep -q '^State:.T' "/proc/$pid/status" || fail "the daemon does not stop"
 timeout 60 veristore "$DATA" "$MNT" 2>"$T/stopped.err" && fail "started over a stopped daemon"
 kill -CONT "$pid"
 grep -q 'does not answer' "$T/stopped.err" || fail "stopped: $(cat "$T/stopped.err")"

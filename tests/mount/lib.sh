@@ -16,7 +16,8 @@
 #   vs_wait SECONDS CMD...   until CMD succeeds; fails when the time is over
 #   vs_admin ARGS...         veristore-admin -s $DATA ARGS
 #   vs_scrub_clean           fail unless scrub finds nothing
-#   vs_unshare               go on in a mount name space of our own (as root), from the top
+#   vs_unshare [--net]       restart the case in its own mount (and network) namespace; as root
+#   vs_expect STATUS TEXT CMD...  CMD exits with STATUS and prints TEXT (kept in $T/out)
 #   fail TEXT                end the case as failed
 #   skip TEXT                end the case as skipped
 #
@@ -24,6 +25,8 @@
 # long as they stay below $T.  Daemons are ended by the pid in DATA's
 # veristore.pid, never by name.
 set -u
+export LC_ALL=C TZ=UTC
+umask 022
 
 skip()
 {
@@ -116,7 +119,7 @@ vs_unmount()
 {
 	local pid
 	pid=$(vs_pid)
-	vs_wait 10 fusermount3 -u "$MNT" 2>"$T/umount.err" ||
+	vs_wait 60 fusermount3 -u "$MNT" 2>"$T/umount.err" ||
 		fail "unmount failed: $(cat "$T/umount.err")"
 	[ -z "$pid" ] || vs_wait 60 vs_gone "$pid" || fail "the daemon does not end after the unmount"
 }
@@ -132,6 +135,15 @@ vs_admin()
 	veristore-admin -s "$DATA" "$@"
 }
 
+vs_expect()
+{
+	local status
+	"${@:3}" >"$T/out" 2>&1
+	status=$?
+	[ $status = "$1" ] || fail "${*:3}: status $status instead of $1: $(cat "$T/out")"
+	[ -z "$2" ] || grep -qF -- "$2" "$T/out" || fail "${*:3}: no \"$2\" in: $(cat "$T/out")"
+}
+
 vs_scrub_clean()
 {
 	vs_admin scrub >"$T/scrub.out" 2>&1 || fail "scrub is not clean: $(cat "$T/scrub.out")"
@@ -140,11 +152,14 @@ vs_scrub_clean()
 # What the case mounts over /dev or /sbin is then seen by nobody else.
 vs_unshare()
 {
-	[ -z "${VS_UNSHARED:-}" ] || return 0
-	unshare -m true 2>/dev/null || skip "no mount name spaces here"
+	if [ -n "${VS_UNSHARED:-}" ]; then
+		[ "${1:-}" != --net ] || ip link set lo up || fail "cannot enable loopback"
+		return 0
+	fi
+	unshare -m "$@" true 2>/dev/null || skip "cannot create namespaces"
 	trap - EXIT
 	rm -rf "$T"
-	VS_UNSHARED=1 exec unshare -m --propagation private bash "$SELF"
+	VS_UNSHARED=1 exec unshare -m "$@" --propagation private bash "$SELF"
 }
 
 # Everything of this case, found by pid files and by mount points below $T.
