@@ -1,9 +1,10 @@
 /*
- * test_tls: nodes with certificates, made by the openssl program as the README
- * says: who is named by one is let in, nobody else is.
+ * test_tls: which certificates admit a node, and when changed files replace the
+ * loaded ones.  The certificates come from the openssl program.
  */
 #include "tests/unit/test_transport_util.h"
 
+#include <time.h>
 #include <unistd.h>
 
 static char dir[128];
@@ -196,6 +197,109 @@ static void bad_files(void **state)
 	end_close(&e);
 }
 
+static struct tls *open_live_files(void)
+{
+	char cert[200], key[200], ca[200], why[TLS_WHY_MAX];
+	struct tls *t = NULL;
+
+	run("cp one.crt live.crt && cp one.key live.key && cp ca.crt live.ca");
+	snprintf(cert, sizeof cert, "%s/live.crt", dir);
+	snprintf(key, sizeof key, "%s/live.key", dir);
+	snprintf(ca, sizeof ca, "%s/live.ca", dir);
+	assert_int_equal(tls_new(cert, key, ca, &t, why), VS_OK);
+	return t;
+}
+
+/* Poll for five simulated seconds and count the messages that contain text. */
+static unsigned count_messages(struct tls *t, int64_t from, const char *text)
+{
+	char message[TLS_WHY_MAX];
+	unsigned count = 0;
+
+	for (int64_t now = from; now < from + 5; now++)
+		count += tls_poll(t, now, 1, "alpha", message) && strstr(message, text);
+	return count;
+}
+
+static void bad_files_never_replace_good_ones(void **state)
+{
+	static const struct {
+		const char *change, *problem;
+		int days_ahead;
+	} rows[] = {
+		{"head -c 300 next.crt >live.crt", "live.crt: not a complete certificate", 0},
+		{"head -c 300 ca.crt >>live.crt", "live.crt: not a complete certificate", 0},
+		{"head -c 300 other.crt >>live.ca", "live.ca: not a complete certificate", 0},
+		{"head -c 100 next.key >live.key", "live.key: not a complete private key", 0},
+		{": >live.crt", "the file is empty", 0},
+		{"rm live.key", "No such file", 0},
+		{"cp one.key live.key", "does not match", 0},
+		{"openssl genpkey -algorithm ed25519 >live.key", "does not match", 0},
+		{"openssl pkey -in next.key -aes128 -passout pass:test >live.key", "passphrase", 0},
+		{"cp other.crt live.ca", "does not verify", 0},
+		{"cp two.crt live.crt && cp two.key live.key", "neither node-1 nor alpha", 0},
+		{"true", "expired on", 1},
+		{"true", "not valid before", -1},
+	};
+	const char *const install =
+		"cp next.crt live.crt && cp next.key live.key && cp ca.crt live.ca";
+
+	(void)state;
+	certificate("next", "node-1", "DNS:node-1", "ca");
+	run("openssl x509 -req -in next.csr -days 1 -CA ca.crt -CAkey ca.key -out next.crt");
+	for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+		struct tls *t = open_live_files();
+		const int64_t now = time(NULL);
+		struct tls_status before, after;
+
+		tls_status(t, &before);
+		run("%s && %s", install, rows[i].change);
+		if (count_messages(t, now + rows[i].days_ahead * TLS_DAY_S, rows[i].problem) != 1)
+			fail_msg("%s: expected one message with '%s'", rows[i].change,
+				 rows[i].problem);
+		tls_status(t, &after);
+		assert_non_null(strstr(after.problem, rows[i].problem));
+		assert_int_equal(after.expires_at, before.expires_at);
+
+		run("%s", install);
+		assert_int_equal(count_messages(t, now + 10, "files reloaded"), 1);
+		tls_status(t, &after);
+		assert_string_equal(after.problem, "");
+		assert_true(after.expires_at < before.expires_at);
+		tls_free(t);
+	}
+}
+
+static void expiry_is_announced_daily_from_30_days(void **state)
+{
+	struct tls *t = open_live_files();
+	struct tls_status status;
+	int64_t first;
+
+	(void)state;
+	tls_status(t, &status);
+	first = status.expires_at - 30 * TLS_DAY_S;
+	assert_int_equal(count_messages(t, first - 10, "expires on"), 0);
+	assert_int_equal(count_messages(t, first, "expires on"), 1);
+	assert_int_equal(count_messages(t, first + 3600, "expires on"), 0);
+	assert_int_equal(count_messages(t, first + TLS_DAY_S, "expires on"), 1);
+	tls_free(t);
+}
+
+static void expiry_includes_the_ca(void **state)
+{
+	struct tls *t = open_live_files();
+	struct tls_status status;
+
+	(void)state;
+	run("openssl x509 -req -in one.csr -days 90 -CA ca.crt -CAkey ca.key -out live.crt");
+	assert_int_equal(count_messages(t, time(NULL), "files reloaded"), 1);
+	tls_status(t, &status);
+	assert_true(status.ca_expires_first);
+	assert_in_range(status.expires_at - time(NULL), TLS_DAY_S, 2 * TLS_DAY_S);
+	tls_free(t);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -203,6 +307,9 @@ int main(void)
 		cmocka_unit_test(not_named),
 		cmocka_unit_test(by_host),
 		cmocka_unit_test(bad_files),
+		cmocka_unit_test(bad_files_never_replace_good_ones),
+		cmocka_unit_test(expiry_is_announced_daily_from_30_days),
+		cmocka_unit_test(expiry_includes_the_ca),
 	};
 
 	if (system("openssl version >/dev/null 2>&1")) {

@@ -4,6 +4,7 @@
 #include "consensus/net/tls_credentials.h"
 #include "tools/admin/admin_options.h"
 #include "tools/admin/certificate.h"
+#include "tools/common/json.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -39,13 +40,13 @@ static const char usage[] =
 struct issuer {
 	const char *dir;
 	uint32_t days, ids[IDS_MAX], id_count;
-	bool new_key, renew_ca, json;
+	bool new_key, renew_ca;
 
 	int dir_fd;
 	EVP_PKEY *ca_key;
 	STACK_OF(X509) * bundle; /* all of ca.crt */
 	X509 *ca;                /* the certificate in bundle that belongs to ca_key */
-	uint32_t reported;
+	json_t *json;            /* the report; NULL without --json */
 };
 
 static bool fail(const struct issuer *is, const char *name, const char *cause)
@@ -147,10 +148,10 @@ static void report(struct issuer *is, const char *action, const char *name, cons
 	char date[TLS_DATE_MAX];
 
 	if (is->json)
-		printf("%s\n  \"%s\": {\"action\": \"%s\", \"new_key\": %s, \"expires_at\": "
-		       "%" PRId64 "}",
-		       is->reported++ ? "," : "{", name, action, key_name ? "true" : "false",
-		       expiry(cert));
+		json_object_set_new(is->json, name,
+				    json_pack("{s:s, s:b, s:I}", "action", action, "new_key",
+					      key_name != NULL, "expires_at",
+					      (json_int_t)expiry(cert)));
 	else
 		printf("%s %s%s%s, valid until %s\n", action, name, key_name ? " and " : "",
 		       key_name ? key_name : "", tls_date(expiry(cert), date));
@@ -327,10 +328,10 @@ enum admin_exit admin_cert(struct admin_client *c, int argc, char **argv)
 	for (int i = 0; i < argc; i++)
 		if (!parse_number("node ID", argv[i], UINT32_MAX, &is.ids[is.id_count++]))
 			return ADMIN_USAGE;
-	is.json = c->json;
+	is.json = c->json ? json_object() : NULL;
 	rc = run(&is) ? ADMIN_OK : ADMIN_FAILED;
-	if (is.reported)
-		puts("\n}");
+	if (is.json)
+		json_line(stdout, is.json);
 	sk_X509_pop_free(is.bundle, X509_free);
 	EVP_PKEY_free(is.ca_key);
 	if (is.dir_fd >= 0)

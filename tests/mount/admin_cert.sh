@@ -1,0 +1,86 @@
+#!/bin/bash
+# veristore-admin cert, checked with the openssl program.
+# shellcheck source=tests/mount/lib.sh
+. "$(dirname "$0")/lib.sh"
+
+command -v openssl >/dev/null || skip "openssl is not installed"
+
+cert()
+{
+	veristore-admin cert "$@" >"$T/cert.err" 2>&1 || fail "cert $* failed"
+}
+
+verify() # CA CERTIFICATE...
+{
+	local purpose
+	for purpose in sslclient sslserver; do
+		openssl verify -purpose $purpose -CAfile "$@" >/dev/null || fail "invalid: $*"
+	done
+}
+
+valid_for() # DAYS CERTIFICATE
+{
+	openssl x509 -noout -checkend $(($1 * 86400)) -in "$2" >/dev/null
+}
+
+refused() # STATUS TEXT ARGUMENT...
+{
+	local before
+	before=$(cksum ./*)
+	veristore-admin cert "${@:3}" >"$T/cert.err" 2>&1
+	[ $? = "$1" ] || fail "cert ${*:3}: expected exit status $1"
+	grep -qF -- "$2" "$T/cert.err" || fail "cert ${*:3}: expected '$2'"
+	[ "$(cksum ./*)" = "$before" ] || fail "cert ${*:3} changed files"
+}
+
+cert --dir "$T/pki" --days 10 1 2
+cd "$T/pki" || exit 1
+verify ca.crt -x509_strict -verify_hostname node-2 node-2.crt
+[ "$(stat -c %a ./*.key | sort -u)" = 600 ] || fail "others can read a key"
+valid_for 9 node-1.crt || fail "the lifetime is too short"
+valid_for 11 node-1.crt && fail "the lifetime is too long"
+
+cp -a . ../old
+cert --json 1
+jq -e '."node-1.crt" | .action == "renewed" and (.new_key | not) and .expires_at > now' \
+	"$T/cert.err" >/dev/null || fail "wrong JSON"
+valid_for 3000 node-1.crt || fail "not renewed"
+diff -r -x node-1.crt . ../old || fail "a renewal changed other files"
+chmod 640 node-1.key
+cert --new-key 1
+cmp -s node-1.key ../old/node-1.key && fail "--new-key kept the key"
+[ "$(stat -c %a node-1.key)" = 640 ] || fail "the key lost its permissions"
+
+refused 1 "no node ID"
+refused 1 "invalid node ID 'x'" 3 x
+refused 1 "invalid node ID '0'" 0
+refused 1 "invalid number of days" --days 0 1
+refused 3 "Not a directory" --dir ca.crt 1
+echo damaged >node-2.key
+refused 3 "node-2.key: not a complete private key" 2
+cp node-1.key ca.key
+refused 3 "does not match ca.crt" 1
+rm ca.key
+refused 3 "ca.key: not found" 3
+rm ca.crt
+refused 3 "ca.key: not found" 1
+
+# An authority made with openssl can sign, and can be extended.
+for algorithm in rsa:2048 ed25519; do
+	mkdir "$T/$algorithm" && cd "$T/$algorithm" || exit 1
+	openssl req -x509 -newkey $algorithm -nodes -days 5 -subj /CN=veristore-ca \
+		-keyout ca.key -out ca.crt 2>/dev/null
+	cert 1
+	grep -q "ca.crt expires earlier" "$T/cert.err" || fail "no warning about the CA"
+	cp ca.crt old.crt
+	cert --renew-ca 2
+	valid_for 3000 ca.crt || fail "the CA was not extended"
+	verify ca.crt node-1.crt node-2.crt
+	verify old.crt node-1.crt node-2.crt
+done
+
+for id in 1 2 3 4; do
+	veristore-admin cert --dir "$T/parallel" $id >/dev/null &
+done
+wait
+verify "$T/parallel/ca.crt" "$T"/parallel/node-{1,2,3,4}.crt
