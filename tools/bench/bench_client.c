@@ -1,32 +1,24 @@
-#include "tools/bench/bench_client.h"
+#include "tools/bench/bench_client_int.h"
 #include "tools/bench/bench_proc.h"
 
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
-#include <poll.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/mman.h>
 #include <sys/prctl.h>
 #include <sys/stat.h>
-#include <sys/wait.h>
 #include <sys/xattr.h>
 #include <time.h>
 #include <unistd.h>
 
 #define BIG_STEP (1u << 20)
-#define RUN_MS 900000u
 #define TREE_FANOUT 100u
+#define SOURCE_FANOUT 10u
+#define APPEND_BYTES 256
 #define NAME_CAP 64u
-
-/* What a child tells its parent, in shared memory. */
-struct slot {
-	uint64_t start_ns, end_ns, cpu_ns, write_bytes;
-	char why[CLIENT_WHY_MAX];
-};
 
 struct client {
 	const struct client_job *job;
@@ -37,12 +29,10 @@ struct client {
 	uint8_t *buf; /* BIG_STEP bytes, page aligned, not zeros */
 };
 
-/* --- in the child ---------------------------------------------------------------- */
-
 static bool fail(struct client *c, const char *what, const char *name)
 {
 	snprintf(c->slot->why, sizeof c->slot->why, "%.40s %.100s: %.100s", what, name,
-		 errno ? strerror(errno) : "not what was expected");
+		 errno ? strerror(errno) : "unexpected result");
 	return false;
 }
 
@@ -289,6 +279,19 @@ bool client_rename(struct client *c)
 	return for_small(c, rename_one);
 }
 
+static bool unlink_renamed_one(struct client *c, const char *name)
+{
+	char renamed[NAME_CAP];
+
+	snprintf(renamed, sizeof renamed, "renamed-%.40s", name);
+	return unlink_one(c, renamed);
+}
+
+bool client_unlink_renamed(struct client *c)
+{
+	return for_small(c, unlink_renamed_one);
+}
+
 static bool mkdir_one(struct client *c, const char *name)
 {
 	char dir[NAME_CAP];
@@ -438,9 +441,81 @@ bool client_find(struct client *c)
 	return true;
 }
 
-/* --- in the parent ----------------------------------------------------------------- */
+bool client_append(struct client *c)
+{
+	int fd = open("log", O_CREAT | O_WRONLY | O_APPEND, 0644);
 
-static void child(const struct client_job *j, struct slot *slot, unsigned who, int ready, int gate)
+	if (fd < 0)
+		return fail(c, "create", "log");
+	go(c);
+	for (uint64_t i = 0; i < c->job->count; i++)
+		if (write(fd, c->buf, APPEND_BYTES) != APPEND_BYTES || fsync(fd))
+			return fail(c, "append to", "log");
+	return !close(fd) || fail(c, "close", "log");
+}
+
+bool client_source_tree(struct client *c)
+{
+	char name[NAME_CAP];
+
+	go(c);
+	if (mkdir("tree", 0755))
+		return fail(c, "mkdir", "tree");
+	for (uint64_t i = 0; i < c->job->count; i++) {
+		const unsigned dir = (unsigned)(i / SOURCE_FANOUT);
+		const uint64_t least = UINT64_C(256) << random_below(c, 8);
+		const uint64_t len = least + random_below(c, least);
+		int fd;
+
+		snprintf(name, sizeof name, "tree/%u", dir);
+		if (i % SOURCE_FANOUT == 0 && mkdir(name, 0755))
+			return fail(c, "mkdir", name);
+		for (uint64_t k = 0; k < len; k++)
+			c->buf[k] = (uint8_t)('a' + random_below(c, 16));
+		snprintf(name, sizeof name, "tree/%u/%u.txt", dir, (unsigned)i);
+		fd = open(name, O_CREAT | O_WRONLY, 0644);
+		if (fd < 0 || !write_all(c, fd, len, name) || close(fd))
+			return fail(c, "create", name);
+	}
+	return true;
+}
+
+/* Keep the user's locale and settings, such as GIT_DIR or TAR_OPTIONS, out of a script. */
+static bool reset_environment(void)
+{
+	const char *inherited = getenv("PATH");
+	char *path = strdup(inherited ? inherited : "/usr/bin:/bin");
+	bool ok = path && !clearenv() && !setenv("PATH", path, 1) &&
+		  !setenv("GIT_CONFIG_NOSYSTEM", "1", 1);
+
+	free(path);
+	return ok;
+}
+
+bool client_script(struct client *c)
+{
+	char log[PROC_PATH_MAX], count[NAME_CAP], line[CLIENT_WHY_MAX] = "";
+	const char *const argv[] = {"sh", "-c", c->job->script, "sh", c->job->source, count, NULL};
+	FILE *output;
+
+	snprintf(count, sizeof count, "%llu", (unsigned long long)c->job->count);
+	if (!proc_format(log, sizeof log, "%s/script.log", c->job->source) ||
+	    (truncate(log, 0) && errno != ENOENT) || !reset_environment())
+		return fail(c, "prepare", c->job->script);
+	go(c);
+	if (proc_run(argv, log, RUN_MS))
+		return true;
+	output = fopen(log, "re");
+	if (output && fgets(line, sizeof line, output))
+		line[strcspn(line, "\n")] = 0;
+	if (output)
+		fclose(output);
+	snprintf(c->slot->why, sizeof c->slot->why, "%s", *line ? line : c->job->script);
+	return false;
+}
+
+_Noreturn void client_main(const struct client_job *j, struct slot *slot, unsigned who, int ready,
+			   int gate)
 {
 	struct client c = {.job = j, .slot = slot, .who = who, .ready = ready, .gate = gate};
 	struct sigaction dfl = {.sa_handler = SIG_DFL};
@@ -469,105 +544,4 @@ static void child(const struct client_job *j, struct slot *slot, unsigned who, i
 	slot->cpu_ns = proc_cpu_ns(getpid()) - slot->cpu_ns;
 	slot->write_bytes = proc_write_bytes(getpid()) - slot->write_bytes;
 	_exit(ok ? 0 : 1);
-}
-
-/* Wait until every child stands at the gate. */
-static bool all_ready(int ready, unsigned processes)
-{
-	struct pollfd p = {.fd = ready, .events = POLLIN};
-	char byte;
-
-	for (unsigned n = 0; n < processes; n++)
-		if (poll(&p, 1, (int)RUN_MS) != 1 || read(ready, &byte, 1) != 1)
-			return false;
-	return true;
-}
-
-/* Let them go and wait for all; after a failure the rest are killed. */
-static bool finish(const pid_t *pid, unsigned processes, bool ok)
-{
-	for (unsigned i = 0; i < processes; i++) {
-		int status = -1;
-
-		if (!ok || !proc_wait(pid[i], RUN_MS, &status)) {
-			kill(pid[i], SIGKILL);
-			waitpid(pid[i], &status, 0);
-			ok = false;
-		} else if (!WIFEXITED(status) || WEXITSTATUS(status)) {
-			ok = false;
-		}
-	}
-	return ok;
-}
-
-static void collect(const struct slot *slot, unsigned processes, pid_t daemon,
-		    struct client_result *out)
-{
-	uint64_t start = UINT64_MAX, end = 0, cpu = 0, written = 0;
-
-	for (unsigned i = 0; i < processes; i++) {
-		start = slot[i].start_ns < start ? slot[i].start_ns : start;
-		end = slot[i].end_ns > end ? slot[i].end_ns : end;
-		cpu += slot[i].cpu_ns;
-		written += slot[i].write_bytes;
-	}
-	/* behind a daemon the device is written by the daemon alone */
-	out->write_bytes += daemon ? 0 : written;
-	out->seconds = end > start ? (double)(end - start) * 1e-9 : 1e-9;
-	out->cpu_s += (double)cpu * 1e-9;
-}
-
-static void explain(const struct slot *slot, unsigned processes, struct client_result *out)
-{
-	snprintf(out->why, sizeof out->why, "%s",
-		 proc_interrupted() ? "interrupted" : "it did not end in time");
-	for (unsigned i = 0; i < processes; i++)
-		if (slot[i].why[0])
-			memcpy(out->why, slot[i].why, sizeof out->why);
-}
-
-bool client_run(const struct client_job *j, pid_t daemon, struct client_result *out)
-{
-	size_t size = sizeof(struct slot) * CLIENT_PROCESSES_MAX;
-	struct slot *slot;
-	int ready[2], gate[2];
-	pid_t pid[CLIENT_PROCESSES_MAX];
-	uint64_t cpu, written;
-	char go_bytes[CLIENT_PROCESSES_MAX] = {0};
-	unsigned n = 0;
-	bool ok;
-
-	memset(out, 0, sizeof *out);
-	/* cppcheck-suppress invalidFunctionArg ; -1 is no file */
-	slot = mmap(NULL, size, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
-	if (slot == MAP_FAILED || pipe2(ready, O_CLOEXEC) || pipe2(gate, O_CLOEXEC)) {
-		snprintf(out->why, sizeof out->why, "no memory or files for a client");
-		return false;
-	}
-	for (; n < j->processes; n++) {
-		pid[n] = fork();
-		if (pid[n] == 0) {
-			close(ready[0]);
-			close(gate[1]);
-			child(j, &slot[n], n, ready[1], gate[0]);
-		}
-		if (pid[n] < 0)
-			break;
-	}
-	close(ready[1]);
-	close(gate[0]);
-	ok = n == j->processes && all_ready(ready[0], n);
-	cpu = proc_cpu_ns(daemon);
-	written = proc_write_bytes(daemon);
-	ok = ok && write(gate[1], go_bytes, n) == (ssize_t)n;
-	close(gate[1]);
-	ok = finish(pid, n, ok);
-	close(ready[0]);
-	out->cpu_s = (double)(proc_cpu_ns(daemon) - cpu) * 1e-9;
-	out->write_bytes = proc_write_bytes(daemon) - written;
-	collect(slot, n, daemon, out);
-	if (!ok)
-		explain(slot, n, out);
-	munmap(slot, size);
-	return ok;
 }

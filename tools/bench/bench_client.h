@@ -32,6 +32,9 @@ struct client_job {
 	uint64_t bytes;  /* size of a file */
 	bool sync;       /* fsync before close: the file system does not promise it at close */
 	bool forget;     /* take the file out of the client's page cache first */
+
+	const char *script; /* for client_script */
+	const char *source; /* directory of the script's input, outside the target */
 };
 
 struct client_result {
@@ -64,5 +67,10 @@ bool client_ls(struct client *c);      /* names only: ls -U */
 bool client_ls_long(struct client *c); /* names, lstat, ACL xattr of each: ls -l */
 bool client_tree(struct client *c);    /* "tree": directories of 100 empty files */
 bool client_find(struct client *c);    /* all names below "tree" */
+
+bool client_unlink_renamed(struct client *c); /* the files that client_rename left */
+bool client_append(struct client *c);         /* count appends of 256 bytes, fsync each */
+bool client_source_tree(struct client *c);    /* "tree": count text files of 256 B to 64 KiB */
+bool client_script(struct client *c);         /* sh -c script, with source as $1 and count as $2 */
 
 #endif

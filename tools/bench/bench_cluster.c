@@ -264,10 +264,12 @@ static const struct group {
 
 #define GROUPS (sizeof groups / sizeof *groups)
 
-void bench_cluster_groups(void)
+const char *bench_cluster_group(size_t i, const char **what)
 {
-	for (size_t i = 0; i < GROUPS; i++)
-		printf("  %-10s %s\n", groups[i].name, groups[i].what);
+	if (i >= GROUPS)
+		return NULL;
+	*what = groups[i].what;
+	return groups[i].name;
 }
 
 /* --- rounds ---------------------------------------------------------------------------- */
@@ -318,7 +320,7 @@ static bool usable(struct bench *b, enum kind k)
 	char own[PROC_PATH_MAX];
 
 	if (k == ETCD && !etcd_installed()) {
-		fprintf(stderr, "veristore-bench: no etcd beside it: it needs packages "
+		fprintf(stderr, "veristore-bench: skipping etcd, which needs the packages "
 				"etcd-server, etcd-client and nghttp2-client\n");
 		return false;
 	}

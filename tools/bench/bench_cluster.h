@@ -12,6 +12,7 @@
 #define VS_TOOLS_BENCH_CLUSTER_H
 
 #include <stdbool.h>
+#include <stddef.h>
 #include <stdint.h>
 
 struct bench_cluster_settings {
@@ -32,7 +33,7 @@ struct bench_cluster_settings {
 /* Measure and print; false when nothing could be measured. */
 bool bench_cluster(const struct bench_cluster_settings *s);
 
-/* Print the groups, one a line. */
-void bench_cluster_groups(void);
+/* The name of group i, with its description in *what; NULL after the last one. */
+const char *bench_cluster_group(size_t i, const char **what);
 
 #endif

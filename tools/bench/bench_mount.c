@@ -412,10 +412,12 @@ static const struct group {
 
 #define GROUPS (sizeof groups / sizeof *groups)
 
-void bench_mount_groups(void)
+const char *bench_mount_group(size_t i, const char **what)
 {
-	for (size_t i = 0; i < GROUPS; i++)
-		printf("  %-10s %s\n", groups[i].name, groups[i].what);
+	if (i >= GROUPS)
+		return NULL;
+	*what = groups[i].what;
+	return groups[i].name;
 }
 
 /* --- rounds --------------------------------------------------------------------------- */

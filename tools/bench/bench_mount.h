@@ -16,6 +16,7 @@
 #define VS_TOOLS_BENCH_MOUNT_H
 
 #include <stdbool.h>
+#include <stddef.h>
 #include <stdint.h>
 
 struct bench_settings {
@@ -40,8 +41,8 @@ struct bench_settings {
 /* Measure and print; false when nothing could be measured. */
 bool bench_mount(const struct bench_settings *s);
 
-/* Print the groups, one a line. */
-void bench_mount_groups(void);
+/* The name of group i, with its description in *what; NULL after the last one. */
+const char *bench_mount_group(size_t i, const char **what);
 
 /* A fresh directory below dir for one run, to out (PROC_PATH_MAX bytes). */
 bool bench_work_dir(const char *dir, char *out);

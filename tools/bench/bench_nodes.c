@@ -11,6 +11,8 @@
 #define WAIT_MS 120000u   /* for a leader, and for a node that catches up */
 #define STEP_MS 10u
 
+_Static_assert(NODES == NETWORK_HOSTS, "one host for each node");
+
 void nodes_address(char ip[16])
 {
 	static unsigned turns;
@@ -93,16 +95,19 @@ bool nodes_find_leader(struct nodes *n)
 			}
 		proc_sleep_ms(STEP_MS);
 	}
-	return fail(n, "no node leads");
+	return fail(n, "no leader was elected");
 }
 
-static bool prepare(struct nodes *n, unsigned i, const char *work, const char *options)
+static bool prepare(struct nodes *n, const struct network *net, unsigned i, const char *work,
+		    const char *options)
 {
 	char home[PROC_PATH_MAX];
 
 	return proc_format(n->options[i], sizeof n->options[i],
-			   "node=%u,cluster=1@%s:%u+2@%s:%u+3@%s:%u%s%s", i + 1, n->ip, PORT, n->ip,
-			   PORT + 1, n->ip, PORT + 2, *options ? "," : "", options) &&
+			   "node=%u,cluster=1@%s:%u+2@%s:%u+3@%s:%u%s%s%s", i + 1,
+			   net ? net->ip[0] : n->ip, PORT, net ? net->ip[1] : n->ip, PORT + 1,
+			   net ? net->ip[2] : n->ip, PORT + 2, net ? ",insecure-plaintext" : "",
+			   *options ? "," : "", options) &&
 	       proc_format(home, sizeof home, "%s/node%u", work, i + 1) &&
 	       (!mkdir(home, 0700) || !access(home, W_OK)) &&
 	       target_init(&n->node[i], TARGET_VERISTORE, home, n->program, n->options[i]) &&
@@ -111,12 +116,20 @@ static bool prepare(struct nodes *n, unsigned i, const char *work, const char *o
 
 bool nodes_up(struct nodes *n, const char *work, const char *program, const char *options)
 {
+	return nodes_up_on(n, NULL, work, program, options);
+}
+
+bool nodes_up_on(struct nodes *n, const struct network *net, const char *work, const char *program,
+		 const char *options)
+{
 	memset(n, 0, sizeof *n);
 	n->program = program;
 	nodes_address(n->ip);
 	for (unsigned i = 0; i < NODES; i++)
-		if (!prepare(n, i, work, options))
+		if (!prepare(n, net, i, work, options))
 			return fail(n, "cannot make the directories of a node");
+	for (unsigned i = 0; net && i < NODES; i++)
+		n->node[i].netns = net->netns[i];
 	for (unsigned i = 0; i < NODES; i++)
 		if (!target_launch(&n->node[i]))
 			return fail(n, n->node[i].why);
@@ -191,7 +204,23 @@ static bool catch_up(struct nodes *n, unsigned i, unsigned of)
 			return true;
 		proc_sleep_ms(STEP_MS);
 	}
-	return fail(n, "a node that was started again does not catch up");
+	return fail(n, "a node did not catch up with the leader");
+}
+
+bool nodes_set_leader(struct nodes *n, unsigned i)
+{
+	static struct admin_frame f;
+	static uint8_t buf[ADMIN_PAYLOAD_MAX];
+	struct writer w = request(buf, "transfer");
+
+	/* A write through each node shows that it is connected and up to date. */
+	for (unsigned k = 0; k < NODES; k++)
+		if (!put_one(n, k))
+			return false;
+	admin_put_number(&w, "to", i + 1);
+	return nodes_find_leader(n) &&
+	       (n->leader == i ||
+		(ask(n, n->leader, bytes_of(buf, w.len), &f) && nodes_find_leader(n)));
 }
 
 bool nodes_failover(struct nodes *n, double *ms)

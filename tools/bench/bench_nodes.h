@@ -12,6 +12,7 @@
 #ifndef VS_TOOLS_BENCH_NODES_H
 #define VS_TOOLS_BENCH_NODES_H
 
+#include "tools/bench/bench_network.h"
 #include "tools/bench/bench_target.h"
 
 #define NODES 3u
@@ -43,7 +44,12 @@ void nodes_address(char ip[16]);
 
 /* options: more of them for each daemon, "" for none.  False: n->why. */
 bool nodes_up(struct nodes *n, const char *work, const char *program, const char *options);
+/* The same with one node on each host of net; NULL: on loopback. */
+bool nodes_up_on(struct nodes *n, const struct network *net, const char *work, const char *program,
+		 const char *options);
 bool nodes_find_leader(struct nodes *n);
+/* Wait until every node has caught up, then transfer leadership to node[i]. */
+bool nodes_set_leader(struct nodes *n, unsigned i);
 /* Durable puts by clients inside the leader's daemon, as its mount does them. */
 bool nodes_puts(struct nodes *n, const struct puts *p, struct puts_result *out);
 /*

@@ -4,6 +4,7 @@
 #include <ftw.h>
 #include <inttypes.h>
 #include <poll.h>
+#include <sched.h>
 #include <signal.h>
 #include <stdlib.h>
 #include <string.h>
@@ -55,7 +56,7 @@ void proc_sleep_ms(unsigned ms)
 	nanosleep(&t, NULL);
 }
 
-static void child(const char *const *argv, const char *log, pid_t parent)
+static void child(const char *const *argv, const char *log, int netns, pid_t parent)
 {
 	struct sigaction dfl = {.sa_handler = SIG_DFL};
 	int null = open("/dev/null", O_RDWR | O_CLOEXEC);
@@ -73,17 +74,23 @@ static void child(const char *const *argv, const char *log, pid_t parent)
 		dup2(out, 1);
 		dup2(out, 2);
 	}
-	execvp(argv[0], (char *const *)(uintptr_t)argv);
+	if (netns < 0 || !setns(netns, CLONE_NEWNET))
+		execvp(argv[0], (char *const *)(uintptr_t)argv);
 	dprintf(2, "%s: cannot run: %m\n", argv[0]);
 	_exit(127);
 }
 
 bool proc_start(const char *const *argv, const char *log, pid_t *out)
 {
+	return proc_start_in(-1, argv, log, out);
+}
+
+bool proc_start_in(int netns, const char *const *argv, const char *log, pid_t *out)
+{
 	pid_t parent = getpid(), pid = fork();
 
 	if (pid == 0)
-		child(argv, log, parent);
+		child(argv, log, netns, parent);
 	if (pid > 0)
 		*out = pid;
 	return pid > 0;

@@ -34,6 +34,8 @@ void proc_sleep_ms(unsigned ms);
  * when it could not be forked; an exec that fails ends with status 127.
  */
 bool proc_start(const char *const *argv, const char *log, pid_t *out);
+/* The same in the network namespace that descriptor netns refers to; -1: our own. */
+bool proc_start_in(int netns, const char *const *argv, const char *log, pid_t *out);
 
 /*
  * Wait at most ms for the child to end.  False: it still runs (time-out or

@@ -53,6 +53,11 @@ static struct series *find(struct table *t, const struct table_row *row, unsigne
 	return variant < t->variant_count ? &t->series[i][variant] : NULL;
 }
 
+void table_add_row(struct table *t, const struct table_row *row)
+{
+	find(t, row, 0);
+}
+
 void table_add(struct table *t, const struct table_row *row, unsigned variant, double value,
 	       double cpu_us)
 {
@@ -139,7 +144,7 @@ static void ratio_cell(const struct table_row *row, const struct series *subject
 	up = row->better == TABLE_MORE ? s.median : b.median;
 	down = row->better == TABLE_MORE ? b.median : s.median;
 	if (down > 0)
-		snprintf(buf, CELL_MAX, "%.2f", up / down);
+		snprintf(buf, CELL_MAX, "%.*f", up < down / 10 ? 3 : 2, up / down);
 	else
 		snprintf(buf, CELL_MAX, "-");
 }
@@ -237,6 +242,53 @@ void table_print(const struct table *t, bool markdown, FILE *out)
 		print_markdown(t, out);
 	else
 		print_text(t, out);
+	print_failures(t, out);
+	fflush(out);
+}
+
+static void print_line(const struct table *t, const char *name, const char *unit,
+		       const char *const *cells, bool markdown, FILE *out)
+{
+	fprintf(out, markdown ? "| %s | %s |" : "%-32s %-7s", name, unit);
+	for (unsigned v = 0; v < t->variant_count; v++)
+		fprintf(out, markdown ? " %s |" : " %20s", cells[v]);
+	fputc('\n', out);
+}
+
+/* The ratios to variant *base, or the values if base is NULL. */
+static void print_grid(const struct table *t, const unsigned *base, bool markdown, FILE *out)
+{
+	char text[TABLE_VARIANTS_MAX][CELL_MAX];
+	const char *cells[TABLE_VARIANTS_MAX];
+
+	for (unsigned v = 0; v < TABLE_VARIANTS_MAX; v++)
+		cells[v] = "---:";
+	print_line(t, "work", "unit", t->variants, markdown, out);
+	if (markdown)
+		print_line(t, "---", "---", cells, markdown, out);
+	for (unsigned r = 0; r < t->row_count; r++) {
+		const struct table_row *row = t->row[r];
+
+		if (base && row->better == TABLE_FIGURE)
+			continue;
+		for (unsigned v = 0; v < t->variant_count; v++) {
+			if (base)
+				ratio_cell(row, &t->series[r][v], &t->series[r][*base], text[v]);
+			else
+				value_cell(&t->series[r][v], markdown, text[v]);
+			cells[v] = text[v];
+		}
+		print_line(t, row->name, base ? "ratio" : row->unit, cells, markdown, out);
+	}
+}
+
+void table_print_relative(const struct table *t, unsigned base, bool markdown, FILE *out)
+{
+	print_grid(t, NULL, markdown, out);
+	if (t->variant_count > 1) {
+		fprintf(out, "\nRelative to \"%s\" (above 1 is faster):\n\n", t->variants[base]);
+		print_grid(t, &base, markdown, out);
+	}
 	print_failures(t, out);
 	fflush(out);
 }

@@ -15,7 +15,7 @@
 #include <stdbool.h>
 #include <stdio.h>
 
-#define TABLE_VARIANTS_MAX 4u
+#define TABLE_VARIANTS_MAX 6u
 #define TABLE_ROUNDS_MAX 50u
 #define TABLE_ROWS_MAX 64u
 
@@ -38,6 +38,8 @@ struct table;
 struct table *table_new(const char *const *variants, unsigned count);
 void table_free(struct table *t);
 
+/* Rows are printed in order of first use; this places one before it has a sample. */
+void table_add_row(struct table *t, const struct table_row *row);
 /* One sample; cpu_us < 0: not known.  Samples beyond TABLE_ROUNDS_MAX are dropped. */
 void table_add(struct table *t, const struct table_row *row, unsigned variant, double value,
 	       double cpu_us);
@@ -45,5 +47,7 @@ void table_add(struct table *t, const struct table_row *row, unsigned variant, d
 void table_failed(struct table *t, const struct table_row *row, unsigned variant, const char *why);
 
 void table_print(const struct table *t, bool markdown, FILE *out);
+/* For several subjects: the values, then a table of each variant's ratio to variant `base`. */
+void table_print_relative(const struct table *t, unsigned base, bool markdown, FILE *out);
 
 #endif

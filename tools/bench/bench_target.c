@@ -25,6 +25,7 @@ bool target_init(struct target *t, enum target_kind kind, const char *work, cons
 
 	memset(t, 0, sizeof *t);
 	t->kind = kind;
+	t->netns = -1;
 	t->options = options;
 	return proc_format(t->home, sizeof t->home, "%s/%s", work, names[kind]) &&
 	       proc_format(t->store, sizeof t->store, "%s/%s/store", work, names[kind]) &&
@@ -69,7 +70,7 @@ bool target_launch(struct target *t)
 	if (t->kind == TARGET_PLAIN)
 		return true;
 	if (!proc_format(source, sizeof source, "source=%s,cache=always,no_writeback", t->store) ||
-	    !proc_start(t->kind == TARGET_PASS ? pass : veristore, t->log, &t->daemon))
+	    !proc_start_in(t->netns, t->kind == TARGET_PASS ? pass : veristore, t->log, &t->daemon))
 		return fail(t, "cannot start the daemon");
 	return true;
 }
@@ -85,7 +86,8 @@ bool target_ready(struct target *t)
 			return fail(t, "the daemon ended before it mounted");
 		}
 		if (proc_interrupted() || proc_now_ns() > end)
-			return fail(t, proc_interrupted() ? "interrupted" : "no mount in time");
+			return fail(t, proc_interrupted() ? "interrupted"
+							  : "timed out waiting for the mount");
 		proc_sleep_ms(1);
 	}
 	return true;
@@ -139,7 +141,7 @@ bool target_stop(struct target *t)
 	}
 	t->daemon = 0;
 	if (!ok || !WIFEXITED(status))
-		return fail(t, "the daemon did not end in order");
+		return fail(t, "the daemon did not shut down cleanly");
 	return true;
 }
 

@@ -32,6 +32,7 @@ struct target {
 	char log[PROC_PATH_MAX];     /* output of the daemon */
 	char program[PROC_PATH_MAX]; /* of the daemon */
 	const char *options;         /* -o for the daemon, "" for none; borrowed */
+	int netns;                   /* network namespace of the daemon, borrowed; -1: our own */
 	pid_t daemon;                /* 0: none */
 	char why[TARGET_WHY_MAX];    /* one sentence after a failure */
 };

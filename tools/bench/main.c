@@ -1,6 +1,7 @@
-/* veristore-bench: how fast, beside what is there without VeriStore. */
+/* veristore-bench: command line and choice of benchmark suites. */
 #include "tools/bench/bench_cluster.h"
 #include "tools/bench/bench_engine.h"
+#include "tools/bench/bench_everyday.h"
 #include "tools/bench/bench_mount.h"
 #include "tools/bench/bench_proc.h"
 #include "tools/bench/bench_table.h"
@@ -17,6 +18,8 @@
 #define SIZE_MAX_BYTES ((uint64_t)1 << 40)
 #define COUNT_MIN 100u
 #define COUNT_MAX 10000000u
+#define DELAY_MS_MAX 50
+#define WORD_MAX 64u
 
 enum {
 	OPT_QUICK = 256,
@@ -24,6 +27,7 @@ enum {
 	OPT_MARKDOWN,
 	OPT_SIZE,
 	OPT_FILES,
+	OPT_DELAY,
 	OPT_ONLY,
 	OPT_VARIANTS,
 	OPT_PROGRAMS
@@ -36,6 +40,7 @@ static const struct option options[] = {
 	{"markdown", no_argument, NULL, OPT_MARKDOWN},
 	{"size", required_argument, NULL, OPT_SIZE},
 	{"files", required_argument, NULL, OPT_FILES},
+	{"delay", required_argument, NULL, OPT_DELAY},
 	{"only", required_argument, NULL, OPT_ONLY},
 	{"variants", required_argument, NULL, OPT_VARIANTS},
 	{"programs", required_argument, NULL, OPT_PROGRAMS},
@@ -46,44 +51,86 @@ static const struct option options[] = {
 	{NULL, 0, NULL, 0},
 };
 
-static void print_help(void)
-{
-	puts("usage: veristore-bench [engine | mount | cluster | all] [OPTIONS] [DIR]\n"
-	     "\n"
-	     "Measure the engine and the mount against the same work on the plain file system\n"
-	     "and on libfuse's pass-through example, and three nodes on this machine against\n"
-	     "three of etcd, in turns, in one run.  Works in a fresh directory below DIR\n"
-	     "(default: $TMPDIR, else the present directory) and removes it.\n"
-	     "\n"
-	     "options:\n"
-	     "  -n, --rounds N       rounds; medians are printed (default 5)\n"
-	     "      --quick          small sizes, 3 rounds\n"
-	     "      --size SIZE      of the large file (default 1G)\n"
-	     "      --files N        small files; ten times as many names are listed (default "
-	     "1000)\n"
-	     "      --big            also one million names, and a restart with 10 GiB\n"
-	     "      --only GROUPS    of the mount and the cluster, separated by commas\n"
-	     "      --variants LIST  of plain,pass,etcd,libraft,veristore\n"
-	     "  -o, --options LIST   options for veristore (as after its -o)\n"
-	     "      --programs DIR   where veristore lies (default: beside this program)\n"
-	     "      --markdown       print tables for a README\n"
-	     "  -q, --quiet          no progress on standard error\n"
-	     "  -h, --help           print this and exit\n"
-	     "  -V, --version        print the version and exit\n"
-	     "\n"
-	     "groups of the mount:");
-	bench_mount_groups();
-	puts("\ngroups of the cluster:");
-	bench_cluster_groups();
-}
-
-/* Everything the command line says. */
 struct arguments {
-	bool engine, mount, cluster;
+	const struct suite *suite; /* NULL: all */
 	struct bench_settings m;
 	struct bench_engine_settings e;
 	struct bench_cluster_settings c;
+	struct bench_everyday_settings everyday;
 };
+
+static bool run_engine(const struct arguments *a)
+{
+	return bench_engine(&a->e);
+}
+
+static bool run_mount(const struct arguments *a)
+{
+	return bench_mount(&a->m);
+}
+
+static bool run_cluster(const struct arguments *a)
+{
+	return bench_cluster(&a->c);
+}
+
+static bool run_everyday(const struct arguments *a)
+{
+	return bench_everyday(&a->m, &a->everyday);
+}
+
+static const struct suite {
+	const char *name, *what;
+	bool (*run)(const struct arguments *a);
+	/* Both NULL if the suite ignores --only and --variants. */
+	const char *(*group)(size_t i, const char **what);
+	const char *variants;
+} suites[] = {
+	{"engine", "the storage engine, compared with a plain file", run_engine, NULL, NULL},
+	{"mount", "one node, compared with the plain file system and a FUSE pass-through",
+	 run_mount, bench_mount_group, "plain,pass,veristore"},
+	{"cluster", "replication on three nodes, compared with etcd", run_cluster,
+	 bench_cluster_group, "plain,etcd,libraft,veristore"},
+	{"everyday", "common programs on one node and on three, also with network delay",
+	 run_everyday, bench_everyday_group, EVERYDAY_VARIANTS},
+};
+
+#define SUITES_END (suites + sizeof suites / sizeof *suites)
+
+static void print_help(void)
+{
+	puts("usage: veristore-bench [SUITE | all] [OPTIONS] [DIR]\n"
+	     "\n"
+	     "Run the same workloads on VeriStore and on other systems, and compare them.\n"
+	     "Uses a temporary directory in DIR (default: $TMPDIR or the current directory).\n"
+	     "\n"
+	     "options:\n"
+	     "  -n, --rounds N       print the median of N rounds (default 5; everyday 3)\n"
+	     "      --quick          use small sizes and 3 rounds (everyday: 1 round)\n"
+	     "      --size SIZE      size of the large file (default 1G)\n"
+	     "      --files N        number of small files (default 1000)\n"
+	     "      --delay MS       round-trip delay of the -delay variants (default 1)\n"
+	     "      --big            add one million names and a restart with 10 GiB\n"
+	     "      --only GROUPS    run only these groups of rows (comma-separated)\n"
+	     "      --variants LIST  run only these columns (comma-separated)\n"
+	     "  -o, --options LIST   mount options for the daemons\n"
+	     "      --programs DIR   directory of veristore (default: that of this program)\n"
+	     "      --markdown       print Markdown tables\n"
+	     "  -q, --quiet          do not print progress\n"
+	     "  -h, --help           print this help and exit\n"
+	     "  -V, --version        print the version and exit\n"
+	     "\n"
+	     "suites, with their groups and variants:");
+	for (const struct suite *s = suites; s < SUITES_END; s++) {
+		const char *name, *what = "";
+
+		printf("\n%s: %s\n", s->name, s->what);
+		for (size_t i = 0; s->group && (name = s->group(i, &what)); i++)
+			printf("  %-10s %s\n", name, what);
+		if (s->variants)
+			printf("  variants:  %s\n", s->variants);
+	}
+}
 
 static void defaults(struct arguments *a, bool quick)
 {
@@ -106,14 +153,32 @@ static void defaults(struct arguments *a, bool quick)
 	a->c.put_count = m->small_count;
 	a->c.large_count = quick ? 64 : 512;
 	a->c.kills = quick ? 2 : 4;
+	a->everyday.rounds = quick ? 1 : 3;
+	a->everyday.file_count = quick ? 200 : 1000;
+	a->everyday.big_bytes = (quick ? 64 : 1024) * MIB;
+	a->everyday.round_trip_us = 1000;
 }
 
 static bool number(const char *text, uint64_t min, uint64_t max, uint64_t *out)
 {
 	if (config_size(text, min, max, out) == VS_OK)
 		return true;
-	fprintf(stderr, "veristore-bench: %s is not between %llu and %llu\n", text,
+	fprintf(stderr, "veristore-bench: invalid value '%s': expected %llu to %llu\n", text,
 		(unsigned long long)min, (unsigned long long)max);
+	return false;
+}
+
+static bool parse_delay(const char *text, uint32_t *us)
+{
+	char *end;
+	double ms = strtod(text, &end);
+
+	if (end != text && (!*end || !strcmp(end, "ms")) && ms >= 0 && ms <= DELAY_MS_MAX) {
+		*us = (uint32_t)(ms * 1000);
+		return true;
+	}
+	fprintf(stderr, "veristore-bench: invalid delay '%s': expected 0 to %d ms\n", text,
+		DELAY_MS_MAX);
 	return false;
 }
 
@@ -125,20 +190,23 @@ static bool take(struct arguments *a, int opt, const char *arg)
 	case 'n':
 		if (!number(arg, 1, TABLE_ROUNDS_MAX, &v))
 			return false;
-		a->m.rounds = a->e.rounds = a->c.rounds = (unsigned)v;
+		a->m.rounds = a->e.rounds = a->c.rounds = a->everyday.rounds = (unsigned)v;
 		return true;
 	case OPT_SIZE:
 		if (!number(arg, 4 * SIZE_MIN, SIZE_MAX_BYTES, &a->m.big_bytes))
 			return false;
 		a->e.stream_bytes = a->m.big_bytes / 4;
 		a->c.large_count = a->m.big_bytes / 2 / MIB;
+		a->everyday.big_bytes = a->m.big_bytes;
 		return true;
 	case OPT_FILES:
 		if (!number(arg, COUNT_MIN, COUNT_MAX, &a->m.small_count))
 			return false;
 		a->m.list_count = a->m.small_count * 10;
-		a->c.put_count = a->m.small_count;
+		a->c.put_count = a->everyday.file_count = a->m.small_count;
 		return true;
+	case OPT_DELAY:
+		return parse_delay(arg, &a->everyday.round_trip_us);
 	case OPT_BIG:
 		a->m.big = true;
 		return true;
@@ -179,15 +247,72 @@ static void share(struct arguments *a)
 	a->c.quiet = a->m.quiet;
 }
 
-/* The word that says what to measure; false when it is not one. */
-static bool take_word(struct arguments *a, const char *word)
+/* False if word does not name a suite. */
+static bool take_suite(struct arguments *a, const char *word)
 {
-	bool all = !strcmp(word, "all");
+	for (const struct suite *s = suites; s < SUITES_END; s++)
+		if (!strcmp(word, s->name))
+			a->suite = s;
+	return a->suite || !strcmp(word, "all");
+}
 
-	a->engine = all || !strcmp(word, "engine");
-	a->mount = all || !strcmp(word, "mount");
-	a->cluster = all || !strcmp(word, "cluster");
-	return a->engine || a->mount || a->cluster;
+/* Copy the first word of a comma-separated list and advance the list.  False at its end. */
+static bool next_word(const char **list, char word[WORD_MAX])
+{
+	size_t len;
+
+	*list += strspn(*list, ",");
+	len = strcspn(*list, ",");
+	snprintf(word, WORD_MAX, "%.*s", (int)len, *list);
+	*list += len;
+	return len != 0;
+}
+
+static bool has_group(const struct suite *s, const char *list)
+{
+	const char *name, *what;
+
+	for (size_t i = 0; s->group && (name = s->group(i, &what)); i++)
+		if (bench_chosen(list, name))
+			return true;
+	return false;
+}
+
+static bool has_variant(const struct suite *s, const char *list)
+{
+	char name[WORD_MAX];
+
+	for (const char *rest = s->variants; rest && next_word(&rest, name);)
+		if (bench_chosen(list, name))
+			return true;
+	return false;
+}
+
+/* Every word of the list must be known to some suite. */
+static bool check_list(const char *kind, const char *list,
+		       bool (*has)(const struct suite *s, const char *list))
+{
+	char word[WORD_MAX];
+
+	while (next_word(&list, word)) {
+		const struct suite *s = suites;
+
+		while (s < SUITES_END && !has(s, word))
+			s++;
+		if (s == SUITES_END) {
+			fprintf(stderr, "veristore-bench: unknown %s '%s'; see --help\n", kind,
+				word);
+			return false;
+		}
+	}
+	return true;
+}
+
+static bool selected(const struct arguments *a, const struct suite *s)
+{
+	if (a->suite && a->suite != s)
+		return false;
+	return !s->group || (has_group(s, a->m.only) && has_variant(s, a->m.variants));
 }
 
 /* 0: go on; else the exit status + 1. */
@@ -218,10 +343,8 @@ static int parse(int argc, char **argv, struct arguments *a)
 	while ((opt = getopt_long(argc, argv, "n:o:qhV", options, NULL)) != -1)
 		if (!take(a, opt, optarg))
 			return 2;
-	if (optind < argc && take_word(a, argv[optind]))
+	if (optind < argc && take_suite(a, argv[optind]))
 		optind++;
-	else
-		take_word(a, "all");
 	a->m.dir = optind < argc ? argv[optind++] : tmp && *tmp ? tmp : ".";
 	a->e.dir = a->m.dir;
 	share(a);
@@ -230,6 +353,9 @@ static int parse(int argc, char **argv, struct arguments *a)
 			argv[optind]);
 		return 2;
 	}
+	if (!check_list("group", a->m.only, has_group) ||
+	    !check_list("variant", a->m.variants, has_variant))
+		return 2;
 	return 0;
 }
 
@@ -237,22 +363,23 @@ int main(int argc, char **argv)
 {
 	struct arguments a;
 	int status = parse(argc, argv, &a);
-	bool ok = true;
+	bool ok = true, ran = false;
 
 	if (status)
 		return status - 1;
 	proc_catch_signals();
-	if (a.engine)
-		ok = bench_engine(&a.e);
-	if (a.engine && a.mount)
-		putchar('\n');
-	if (a.mount && !proc_interrupted())
-		ok = bench_mount(&a.m) && ok;
-	if (a.mount && a.cluster)
-		putchar('\n');
-	if (a.cluster && !proc_interrupted())
-		ok = bench_cluster(&a.c) && ok;
+	for (const struct suite *s = suites; s < SUITES_END && !proc_interrupted(); s++) {
+		if (!selected(&a, s))
+			continue;
+		if (ran)
+			putchar('\n');
+		ok = s->run(&a) && ok;
+		ran = true;
+	}
 	if (proc_interrupted())
 		return 130;
-	return ok ? 0 : 1;
+	if (!ran)
+		fputs("veristore-bench: this suite has no such group or variant; see --help\n",
+		      stderr);
+	return ok && ran ? 0 : 1;
 }
