@@ -7,9 +7,21 @@
 #
 # Prints one line per breach ("file:line: text"); exit 1 when there is one.
 set -u
+export LC_ALL=C
 self=$(cd "$(dirname "$0")" && pwd)/$(basename "$0")
 cd "${TIDY_ROOT:-$(dirname "$self")/..}" || exit 2
 
+# A folder includes only folders listed before it.  A comma joins folders of equal rank.
+FOLDERS='engine/base engine/log engine/tree engine/store engine/object engine/snapshot engine/repair
+	consensus/raft consensus/net consensus/node consensus/lease consensus
+	fs/vfs fs/fuse
+	tools/common tools/server tools/daemon,tools/admin,tools/bench
+	tests'
+# All that the file system may include from the consensus layer.
+FS_API='^consensus/(replica|lease/lease)[.]h$'
+# A *_int.h header is private to its folder, except that export and repair walk the store's tree.
+SHARED_PRIVATE='^engine/(snapshot|repair) engine/store/store_int[.]h$'
+FOLDER_FILES=28
 # Modules that touch nothing outside: no OS header, lock, clock or errno.
 PURE='engine/base/bytes engine/base/checksum engine/log/record engine/snapshot/snapshot_format engine/store/keys engine/store/txn
 	engine/tree/tree_page consensus/raft/*
@@ -48,33 +60,57 @@ code()
 			} else if (match(s, /^\047([^\047\\]|\\.)*\047/)) {
 				out = out "0"; s = substr(s, RLENGTH + 1)
 			} else {
-				out = out substr(s, 1, 1); s = substr(s, 2)
+				match(s, /^.[^\/"\047]*/)
+				out = out substr(s, 1, RLENGTH); s = substr(s, RLENGTH + 1)
 			}
 		}
 		print FILENAME ":" FNR ":" out
 	}'
 }
 
-# engine/base < engine < consensus < fs < tools; tests see all.
 check_includes()
 {
-	awk -F: '
-	function rank(p) {
-		if (p ~ /^engine\/base\//) return 1
-		if (p ~ /^engine\//) return 2
-		if (p ~ /^consensus\//) return 3
-		if (p ~ /^fs\//) return 4
-		if (p ~ /^tools\//) return 5
-		if (p ~ /^tests\//) return 6
-		return 0
+	awk -F: -v folders="$(echo $FOLDERS)" -v fs_api="$FS_API" -v shared="$SHARED_PRIVATE" '
+	function folder(path) {
+		sub(/\/?[^\/]*$/, "", path)
+		return path ~ /^tests\// ? "tests" : path
+	}
+	function report(text) {print $1 ":" $2 ": " text}
+	BEGIN {
+		for (level = split(folders, levels, " "); level; level--)
+			for (i = split(levels[level], peers, ","); i; i--)
+				rank[peers[i]] = level
+	}
+	$2 == 1 {
+		from = folder($1)
+		if (!rank[from])
+			report("folder is not in FOLDERS of tests/tidy.sh")
+	}
+	$3 ~ /^[ \t]*#[ \t]*include[ \t]*<fuse/ && from != "fs/fuse" && from != "tests" {
+		report("includes libfuse outside fs/fuse")
 	}
 	$3 ~ /^[ \t]*#[ \t]*include[ \t]*"/ {
 		split($3, q, "\"")
-		if (!rank(q[2]))
-			print $1 ":" $2 ": include \"" q[2] "\" is not a path from the top"
-		else if (rank(q[2]) > rank($1))
-			print $1 ":" $2 ": includes the higher layer " q[2]
+		to = folder(q[2])
+		if (!rank[to])
+			report("include \"" q[2] "\" is not a path from the top")
+		else if (to == from || from == "tests")
+			next
+		else if (rank[to] >= rank[from])
+			report("includes " q[2] ", which is not in a lower folder")
+		else if (q[2] ~ /_int\.h$/ && (from " " q[2]) !~ shared)
+			report("includes the private header " q[2])
+		else if (from ~ /^fs\// && to ~ /^consensus/ && q[2] !~ fs_api)
+			report("includes " q[2] ", which is not in FS_API")
+		else if (from == "consensus/raft" && to ~ /^engine\/(tree|store|object|snapshot|repair)$/)
+			report("includes " q[2] ", but must not know the store")
 	}' "$1"
+}
+
+check_folders()
+{
+	sources | sed -n '/^tests\//d; s|/[^/]*\.c$||p' | sort | uniq -c |
+		awk -v max="$FOLDER_FILES" '$1 > max {print $2 ":1: folder has more than " max " .c files"}'
 }
 
 check_pure()
@@ -183,6 +219,7 @@ all()
 	check_pure "$tmp"
 	check_calls "$tmp"
 	check_sizes
+	check_folders
 	check_text
 	check_invariants
 	check_faults tests/FAULTS.md
@@ -207,36 +244,49 @@ selftest()
 {
 	dir=$(mktemp -d) || exit 2
 	trap 'rm -rf "$dir"' EXIT
-	seed engine/a.c '#include "consensus/b.h"' '#include "a.h"' '#include <errno.h>' \
+	seed engine/log/a.c '#include "consensus/b.h"' '#include "a.h"' '#include <errno.h>' \
 		'/* strcpy(1) */ char *s = "sprintf(";' '	strcpy(a, b);' '	system(a);' \
 		'	assert(a);' '	printf(a);' '	x->system(a); vs_assert(a); snprintf(a);'
 	seed engine/log/record.c '#include <unistd.h>' '/* TO''DO */'
 	seed consensus/b.h 'int x;'
 	{ echo 'int f(void)'; echo '{'; yes '	x();' | head -n $((FUNCTION_LINES + 1)); echo '}'; } \
-		>"$dir/engine/long.c"
-	yes '' | head -n $((C_LINES + 1)) >"$dir/engine/big.c"
+		>"$dir/engine/log/long.c"
+	yes '' | head -n $((C_LINES + 1)) >"$dir/engine/log/big.c"
 	seed engine/README.md '- E1 has all' '- E2 has no test' '- E3 has no code'
 	seed engine/inv.c '/* E1 E2 */'
 	seed tests/unit/t.c '/* E1 E3 F07 */'
+	seed engine/store/a.c '#include "engine/object/a.h"' '#include "engine/log/log_int.h"'
+	seed fs/vfs/a.c '#include <fuse.h>' '#include "consensus/b.h"' '#include "consensus/replica.h"'
+	seed consensus/raft/a.c '#include "engine/store/store.h"'
+	seed tools/admin/a.c '#include "tools/daemon/a.h"'
+	for i in $(seq $FOLDER_FILES); do seed "tools/admin/$i.c" ''; done
 	seed faults.md '- F07 a' '- F08 b'
 
 	TIDY_ROOT=$dir sh "$self" >"$dir/report" && { echo 'selftest: exit 0'; exit 1; }
-	expect 'engine/a.c:1: includes the higher layer'
-	expect 'engine/a.c:2: include "a.h" is not a path'
-	expect 'engine/a.c:3: errno outside'
-	expect 'engine/a.c:5: banned call'
-	expect 'engine/a.c:6: shell call'
-	expect 'engine/a.c:7: libc assert'
-	expect 'engine/a.c:8: a library logs'
+	expect 'engine/log/a.c:1: includes consensus/b.h, which is not in a lower'
+	expect 'engine/log/a.c:2: include "a.h" is not a path'
+	expect 'engine/log/a.c:3: errno outside'
+	expect 'engine/log/a.c:5: banned call'
+	expect 'engine/log/a.c:6: shell call'
+	expect 'engine/log/a.c:7: libc assert'
+	expect 'engine/log/a.c:8: a library logs'
 	expect 'engine/log/record.c:1: pure file'
 	expect 'engine/log/record.c:2: unfinished'
 	expect 'consensus/b.h:1: header without'
 	expect 'consensus/b.h:1: no include guard'
-	expect 'engine/long.c:2: function has 101'
-	expect 'engine/big.c:901: file has more'
+	expect 'engine/log/long.c:2: function has 101'
+	expect 'engine/log/big.c:901: file has more'
+	expect 'engine/inv.c:1: folder is not in'
+	expect 'engine/store/a.c:1: includes engine/object'
+	expect 'engine/store/a.c:2: includes the private'
+	expect 'fs/vfs/a.c:1: includes libfuse'
+	expect 'fs/vfs/a.c:2: includes consensus/b.h'
+	expect 'consensus/raft/a.c:1: includes engine/store'
+	expect 'tools/admin/a.c:1: includes tools/daemon'
+	expect 'tools/admin:1: folder has more'
 	expect 'invariant E2 has no test'
 	expect 'invariant E3 has no assert'
-	[ "$(wc -l <"$dir/report")" = 15 ] || { echo 'selftest: too much reported:'; cat "$dir/report"; exit 1; }
+	[ "$(wc -l <"$dir/report")" = 23 ] || { echo 'selftest: too much reported:'; cat "$dir/report"; exit 1; }
 	TIDY_ROOT=$dir sh "$self" faults "$dir/faults.md" >"$dir/report"
 	expect 'fault F08 has no test'
 	[ "$(wc -l <"$dir/report")" = 1 ] || { echo 'selftest: faults'; exit 1; }
