@@ -23,13 +23,14 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t len)
 		return 0;
 	memcpy(line, data, len);
 	line[len] = 0;
-	if (words_split(line, word, WORDS, &count) == VS_OK && (f = open_memstream(&text, &size))) {
+	if (words_split(line, NULL, word, WORDS, &count) == VS_OK &&
+	    (f = open_memstream(&text, &size))) {
 		for (unsigned i = 0; i < count; i++) {
 			words_write(f, word[i], true);
 			fputc(' ', f);
 		}
 		fclose(f);
-		vs_assert(!words_split(text, again, WORDS, &same) && same == count);
+		vs_assert(!words_split(text, NULL, again, WORDS, &same) && same == count);
 		for (unsigned i = 0; i < count; i++)
 			vs_assert(!bytes_cmp(word[i], again[i]));
 	}

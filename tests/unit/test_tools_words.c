@@ -38,7 +38,7 @@ static void lines_become_words(void **state)
 		unsigned count;
 
 		snprintf(line, sizeof line, "%s", rows[i].line);
-		assert_int_equal(words_split(line, word, 3, &count), rows[i].err);
+		assert_int_equal(words_split(line, NULL, word, 3, &count), rows[i].err);
 		for (unsigned n = 0; n < count && !rows[i].err; n++)
 			snprintf(got + strlen(got), sizeof got - strlen(got), "%.*s|",
 				 (int)word[n].len, (const char *)word[n].p);
@@ -66,7 +66,7 @@ static void any_bytes_survive(void **state)
 						: (uint8_t) " \"'\\ax\n\xc3\xa4"[rnd_below(&r, 9)];
 		words_write(f, bytes_of(b, len), true);
 		fclose(f);
-		assert_int_equal(words_split(text, &word, 1, &count), VS_OK);
+		assert_int_equal(words_split(text, NULL, &word, 1, &count), VS_OK);
 		assert_true(count == 1 && word.len == len);
 		assert_true(!len || !memcmp(word.p, b, len));
 		free(text);

@@ -12,6 +12,9 @@
 #include <unistd.h>
 
 #define WORDS_MAX 5u
+#define UTF8_BOM "\xef\xbb\xbf"
+#define TOO_MANY_WORDS "too many arguments; quote a value that contains spaces"
+#define BAD_ESCAPE "invalid escape: expected \\xNN, \\n, \\t, \\r, \\\\ or an escaped quote"
 #define USAGE                                                                                     \
 	"kv [PUT KEY VALUE | GET KEY | DEL KEY | SCAN [PREFIX [LIMIT]] | SIZE | SNAP | FLUSH |\n" \
 	"         SETBATCH N | BENCH N [VALUE-BYTES [CLIENTS]] | HELP | EXIT] [--json]"
@@ -39,14 +42,17 @@ static bool number(const struct line *l, unsigned i, uint64_t max, uint64_t *out
 		memcpy(text, l->word[i].p, l->word[i].len);
 	if (admin_digits(text, max, out))
 		return true;
-	admin_say("%.*s is not a number up to %" PRIu64, (int)l->word[i].len,
+	admin_say("invalid number '%.*s': expected at most %" PRIu64, (int)l->word[i].len,
 		  (const char *)l->word[i].p, max);
 	return false;
 }
 
 static enum admin_exit done(const struct shell *s)
 {
-	puts(s->client->json ? "{\"ok\": true}" : "OK");
+	if (s->client->json)
+		json_line(stdout, json_pack("{s:b}", "ok", true));
+	else
+		puts("OK");
 	return ADMIN_OK;
 }
 
@@ -60,7 +66,8 @@ static enum admin_exit change(struct shell *s, const struct line *l, const char 
 	enum admin_exit rc;
 
 	if (l->word[1].len > KV_KEY_MAX || l->word[2].len > KV_VALUE_MAX) {
-		admin_say("a key has at most %u bytes, a value %u", KV_KEY_MAX, KV_VALUE_MAX);
+		admin_say("too long: the limit is %u bytes for a key and %u for a value",
+			  KV_KEY_MAX, KV_VALUE_MAX);
 		return ADMIN_FAILED;
 	}
 	admin_request_init(&r, command, true);
@@ -180,9 +187,10 @@ static enum admin_exit size(struct shell *s, const struct line *l)
 	admin_request_init(&r, "kv_size", true);
 	r.reads = true;
 	rc = admin_call(s->client, &r, &f);
-	if (!rc)
-		printf(s->client->json ? "{\"keys\": %" PRIu64 "}\n" : "%" PRIu64 "\n",
-		       admin_number(&f, "keys"));
+	if (!rc && s->client->json)
+		json_line(stdout, json_pack("{s:I}", "keys", (json_int_t)admin_number(&f, "keys")));
+	else if (!rc)
+		printf("%" PRIu64 "\n", admin_number(&f, "keys"));
 	return rc;
 }
 
@@ -223,7 +231,7 @@ static enum admin_exit setbatch(struct shell *s, const struct line *l)
 	if (!number(l, 1, KV_BATCH_MAX, &n))
 		return ADMIN_USAGE;
 	if (!n) {
-		admin_say("SETBATCH wants 1 (each put is durable before OK) or more");
+		admin_say("invalid batch size: expected 1 or more");
 		return ADMIN_USAGE;
 	}
 	s->batch = n;
@@ -270,24 +278,25 @@ static enum admin_exit leave(struct shell *s, const struct line *l)
 
 static enum admin_exit help(struct shell *s, const struct line *l);
 
-static const struct {
+static const struct command {
 	const char *name;
 	unsigned min, max; /* words behind it */
 	enum admin_exit (*run)(struct shell *s, const struct line *l);
 	const char *help;
 } commands[] = {
-	{"PUT", 2, 2, put, "PUT key value           store; durable as SETBATCH says"},
+	{"PUT", 2, 2, put, "PUT key value           store a value"},
 	{"GET", 1, 1, get, "GET key                 print the value"},
-	{"DEL", 1, 1, del, "DEL key                 remove"},
-	{"SCAN", 0, 2, scan, "SCAN [prefix [limit]]   keys in order, with their values"},
-	{"SIZE", 0, 0, size, "SIZE                    number of keys"},
+	{"DEL", 1, 1, del, "DEL key                 delete a key"},
+	{"SCAN", 0, 2, scan, "SCAN [prefix [limit]]   print keys and values in key order"},
+	{"SIZE", 0, 0, size, "SIZE                    print the number of keys"},
 	{"SNAP", 0, 0, snap, "SNAP                    take a checkpoint now"},
-	{"FLUSH", 0, 0, flush, "FLUSH                   everything so far becomes durable"},
+	{"FLUSH", 0, 0, flush, "FLUSH                   make all earlier changes durable"},
 	{"SETBATCH", 1, 1, setbatch,
 	 "SETBATCH n              n puts share one fsync; 1: each is durable before OK"},
-	{"BENCH", 1, 3, bench, "BENCH n [bytes [clients]]  n puts, measured"},
-	{"HELP", 0, 0, help, "HELP                    this list"},
-	{"EXIT", 0, 0, leave, "EXIT                    end; so does the end of the input"},
+	{"BENCH", 1, 3, bench, "BENCH n [bytes [clients]]  time n puts"},
+	{"HELP", 0, 0, help, "HELP                    print this list"},
+	{"EXIT", 0, 0, leave, "EXIT                    leave the shell"},
+	{"QUIT", 0, 0, leave, "QUIT                    the same as EXIT"},
 };
 #define COMMANDS (sizeof commands / sizeof *commands)
 
@@ -297,61 +306,93 @@ static enum admin_exit help(struct shell *s, const struct line *l)
 	(void)l;
 	for (size_t i = 0; i < COMMANDS; i++)
 		printf("%s\n", commands[i].help);
-	puts("Words with blanks stand in quotes; \\xNN is any byte.");
+	puts("Quote words that contain spaces. \\xNN is any byte. # starts a comment.");
 	return ADMIN_OK;
 }
 
 /* --- where lines come from --- */
 
+static const struct command *find_command(struct bytes name)
+{
+	for (size_t i = 0; i < COMMANDS; i++)
+		if (strlen(commands[i].name) == name.len &&
+		    !strncasecmp(commands[i].name, name.p, name.len))
+			return &commands[i];
+	return NULL;
+}
+
 static enum admin_exit perform(struct shell *s, const struct line *l)
 {
-	char name[16] = "";
+	const struct command *command;
 
 	if (!l->count)
 		return ADMIN_OK;
-	if (l->word[0].len < sizeof name)
-		memcpy(name, l->word[0].p, l->word[0].len);
-	for (size_t i = 0; i < COMMANDS; i++) {
-		if (strcasecmp(commands[i].name, name) != 0)
-			continue;
-		if (l->count - 1 >= commands[i].min && l->count - 1 <= commands[i].max)
-			return commands[i].run(s, l);
-		admin_say("usage: %s", commands[i].help);
-		return ADMIN_USAGE;
-	}
-	admin_say("%.*s: no such command; HELP lists them", (int)l->word[0].len,
-		  (const char *)l->word[0].p);
+	command = find_command(l->word[0]);
+	if (!command)
+		admin_say("%.*s: no such command; HELP lists them", (int)l->word[0].len,
+			  (const char *)l->word[0].p);
+	else if (l->count - 1 < command->min || l->count - 1 > command->max)
+		admin_say("usage: %s", command->help);
+	else
+		return command->run(s, l);
 	return ADMIN_USAGE;
+}
+
+/* Whether the words include all the arguments that their command requires. */
+static bool complete(const struct bytes *word, unsigned count)
+{
+	const struct command *command = count ? find_command(word[0]) : NULL;
+
+	return !command || count > command->min;
+}
+
+/* Keys and values may begin with #, so it starts a comment only where neither can stand. */
+static bool starts_comment(const struct bytes *word, unsigned count, const char *rest)
+{
+	const struct command *command = count == 1 ? find_command(word[0]) : NULL;
+
+	if (*rest != '#' || !complete(word, count))
+		return false;
+	if (!command || command->run != scan)
+		return true;
+	/* "SCAN #tag" and "SCAN # 10" name a prefix; "SCAN # all keys" does not. */
+	return (rest[1] == ' ' || rest[1] == '\t') && rest[1 + strspn(rest + 1, " \t0123456789")];
 }
 
 static enum admin_exit perform_text(struct shell *s, char *text)
 {
 	struct line l = {.count = 0};
-	enum vs_err err = words_split(text, l.word, WORDS_MAX, &l.count);
+	enum vs_err err;
 
+	if (!strncmp(text, UTF8_BOM, strlen(UTF8_BOM)))
+		text += strlen(UTF8_BOM);
+	err = words_split(text, starts_comment, l.word, WORDS_MAX, &l.count);
 	if (!err)
 		return perform(s, &l);
-	admin_say(err == VS_ERR_TOOBIG ? "too many words; put a value with blanks into quotes"
-				       : "a quote does not end, or \\ stands before something "
-					 "else than x and two digits, n, t, r, a quote or \\");
+	admin_say(err == VS_ERR_TOOBIG ? TOO_MANY_WORDS : "unterminated quote or " BAD_ESCAPE);
 	return ADMIN_USAGE;
 }
 
-/* The first failure counts; a store that cannot be reached ends it. */
+/* The exit status is that of the first failure.  An unreachable store ends the script. */
 static enum admin_exit from_pipe(struct shell *s)
 {
 	enum admin_exit first = ADMIN_OK, rc = ADMIN_OK;
-	char *text = NULL;
-	size_t cap = 0;
+	struct line_reader in = {.file = stdin};
 
-	while (!s->exit && rc != ADMIN_UNREACHABLE && rc != ADMIN_INTERRUPTED &&
-	       !atomic_load(s->client->stop) && getline(&text, &cap, stdin) > 0) {
-		rc = perform_text(s, text);
+	while (!s->exit && rc != ADMIN_UNREACHABLE && !atomic_load(s->client->stop) &&
+	       line_read(&in)) {
+		rc = perform_text(s, in.text);
+		if (rc == ADMIN_USAGE)
+			admin_say("line %lu was skipped", in.number);
 		first = first ? first : rc;
 		fflush(stdout);
 	}
-	free(text);
-	return first;
+	free(in.text);
+	if (atomic_load(s->client->stop))
+		return ADMIN_INTERRUPTED;
+	if (in.error)
+		admin_say("cannot read line %lu: %s", in.number, in.error);
+	return first || !in.error ? first : ADMIN_USAGE;
 }
 
 static enum admin_exit from_terminal(struct shell *s)
@@ -371,14 +412,14 @@ static enum admin_exit from_arguments(struct shell *s, int argc, char **argv)
 	struct line l = {.count = 0};
 
 	if (argc > (int)WORDS_MAX) {
-		admin_say("too many words; put a value with blanks into quotes");
+		admin_say(TOO_MANY_WORDS);
 		return ADMIN_USAGE;
 	}
 	for (int i = 0; i < argc; i++) {
-		if (words_unescape(argv[i], &l.word[l.count++])) {
-			admin_say("%s: \\ stands before something else than x and two digits, n, "
-				  "t, r, a quote or \\",
-				  argv[i]);
+		if (i == argc - 1 && complete(l.word, l.count) && !strcmp(argv[i], "--json")) {
+			s->client->json = true;
+		} else if (words_unescape(argv[i], &l.word[l.count++])) {
+			admin_say("argument %d: " BAD_ESCAPE, i + 1);
 			return ADMIN_USAGE;
 		}
 	}

@@ -66,7 +66,8 @@ static enum vs_err take(const char **from, char **to, bool plain)
 	return quote ? VS_ERR_INVAL : VS_OK;
 }
 
-enum vs_err words_split(char *line, struct bytes *word, unsigned max, unsigned *count)
+enum vs_err words_split(char *line, words_comment_fn comment, struct bytes *word, unsigned max,
+			unsigned *count)
 {
 	const char *p = line;
 	char *out = line;
@@ -78,7 +79,7 @@ enum vs_err words_split(char *line, struct bytes *word, unsigned max, unsigned *
 
 		while (blank(*p))
 			p++;
-		if (!*p)
+		if (!*p || (comment && comment(word, *count, p)))
 			return VS_OK;
 		if (*count == max)
 			return VS_ERR_TOOBIG;

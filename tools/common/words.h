@@ -19,12 +19,16 @@
 
 #define WORDS_LINE_MAX 16384u /* bytes of a formatted line; the rest is cut */
 
+/* Whether rest, which follows the first count words of a line, is a comment. */
+typedef bool (*words_comment_fn)(const struct bytes *word, unsigned count, const char *rest);
+
 /*
  * Split line in place into at most max words, which point into it.  VS_ERR_INVAL:
  * a quote that does not end or a backslash before something else; VS_ERR_TOOBIG:
- * more words.
+ * more words.  comment may be NULL.
  */
-enum vs_err VS_MUST_USE words_split(char *line, struct bytes *word, unsigned max, unsigned *count);
+enum vs_err VS_MUST_USE words_split(char *line, words_comment_fn comment, struct bytes *word,
+				    unsigned max, unsigned *count);
 
 /* One word that is quoted already by somebody else: only backslashes are read.  In place. */
 enum vs_err VS_MUST_USE words_unescape(char *text, struct bytes *word);

@@ -33,7 +33,8 @@ static enum vs_err VS_MUST_USE key_of(struct bytes request, struct bytes *key, c
 	*key = value_of(request, "key");
 	if (key->len && key->len <= KV_KEY_MAX)
 		return VS_OK;
-	snprintf(why, ADMIN_WHY_MAX, "a key has 1 to %u bytes, this one %zu", KV_KEY_MAX, key->len);
+	snprintf(why, ADMIN_WHY_MAX, "invalid key: expected 1 to %u bytes, got %zu", KV_KEY_MAX,
+		 key->len);
 	return VS_ERR_INVAL;
 }
 
@@ -96,7 +97,7 @@ enum vs_err serve_kv_put(void *arg, struct bytes request, const struct store_pro
 	(void)progress;
 	(void)w;
 	if (!err && value.len > KV_VALUE_MAX) {
-		snprintf(why, ADMIN_WHY_MAX, "a value has at most %u bytes, this one %zu",
+		snprintf(why, ADMIN_WHY_MAX, "invalid value: expected at most %u bytes, got %zu",
 			 KV_VALUE_MAX, value.len);
 		err = VS_ERR_TOOBIG;
 	}
