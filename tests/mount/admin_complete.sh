@@ -29,6 +29,9 @@ completes '--watch' $A veristore-admin status --w
 completes 'photos/' $A veristore-admin -s "$DATA" object get ph
 completes 'photos/old/ photos/one' $A veristore-admin -s "$DATA" object get photos/o
 completes 'photos/two three' $A veristore-admin -s "$DATA" object head photos/tw
+echo x >"$MNT/photos/"'x$(echo expanded)'
+completes 'photos/x$(echo expanded)' $A veristore-admin -s "$DATA" object get photos/x
+completes 'transfer-leader' $A veristore-admin tra
 completes "$DATA" $A veristore-admin -s "${DATA%a}"
 (cd "$T" && completes 'mnt' $A veristore-admin object put photos/new mn) || exit 1
 completes 'durability=close durability=strict durability=fsync' _veristore veristore a b -o dura
