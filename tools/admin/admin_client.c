@@ -1,6 +1,5 @@
 #include "tools/admin/admin_client.h"
 
-#include "engine/base/assert.h"
 #include "tools/admin/admin_direct.h"
 #include "tools/admin/admin_options.h"
 #include "tools/admin/progress_bar.h"
@@ -62,9 +61,8 @@ static enum admin_exit locate(const struct admin_client *c, char *data_dir)
 		return ADMIN_OK;
 	snprintf(name, sizeof name, "%s/super", path);
 	if (access(name, F_OK) < 0) {
-		admin_say("%s is no VeriStore data directory that you may look into, and not "
-			  "inside a "
-			  "mounted one; name it with -s PATH",
+		admin_say("%s is not an accessible VeriStore data directory or mount; name one "
+			  "with -s PATH",
 			  c->path);
 		return ADMIN_UNREACHABLE;
 	}
@@ -79,11 +77,13 @@ static enum admin_exit unreachable(const struct admin_client *c, enum vs_err err
 	if (err == VS_ERR_NOENT)
 		admin_say("no daemon runs on %s; start it with: veristore %s MOUNTPOINT", dir, dir);
 	else if (err == VS_ERR_ACCES)
-		admin_say("%s: permission denied; only the daemon's user and root may ask it", dir);
+		admin_say("%s: permission denied; only the daemon's user and root may connect",
+			  dir);
 	else if (err == VS_ERR_TIMEOUT)
-		admin_say("the daemon of %s does not take a request within %u s; it hangs or is "
-			  "stopped",
-			  dir, c->timeout_ms / 1000);
+		admin_say(
+			"the daemon of %s does not accept a connection within %u s; it hangs or is "
+			"stopped",
+			dir, c->timeout_ms / 1000);
 	else if (err == VS_ERR_LOCKED)
 		admin_say("%s is in use by another process; try again when it is done", dir);
 	else
@@ -146,7 +146,7 @@ static enum admin_exit lost(const struct admin_client *c, enum vs_err err, unsig
 
 	switch (err) {
 	case VS_ERR_INTR:
-		admin_say("interrupted; the work stops");
+		admin_say("interrupted; the operation is cancelled");
 		return ADMIN_INTERRUPTED;
 	case VS_ERR_TIMEOUT:
 		if (!admin_peer(c->fd, &uid, &pid))
@@ -157,14 +157,14 @@ static enum admin_exit lost(const struct admin_client *c, enum vs_err err, unsig
 		break;
 	case VS_ERR_NOTSUP:
 		admin_say("the daemon of %s speaks protocol version %u, this program version %u; "
-			  "use the veristore-admin that belongs to it",
+			  "use the matching veristore-admin",
 			  dir, version, ADMIN_VERSION);
 		break;
 	case VS_ERR_END:
 		admin_say("the daemon of %s closed the connection; it may have stopped", dir);
 		break;
 	default:
-		admin_say("the daemon of %s sent something else than an answer", dir);
+		admin_say("the daemon of %s sent an invalid reply", dir);
 		break;
 	}
 	return ADMIN_UNREACHABLE;
@@ -213,7 +213,10 @@ static enum admin_exit send_request(struct admin_client *c, const struct admin_r
 	enum admin_exit rc = ADMIN_OK;
 	enum vs_err err;
 
-	vs_assert(!r->w.bad);
+	if (r->w.bad) {
+		admin_say("argument too long: a request has at most %u bytes", ADMIN_PAYLOAD_MAX);
+		return ADMIN_USAGE;
+	}
 	/* so far it was only read: open it again */
 	if (c->direct && !r->reads && admin_direct_reads(c->direct))
 		rc = admin_close(c);
@@ -338,6 +341,6 @@ enum admin_exit admin_close(struct admin_client *c)
 	c->direct = NULL;
 	if (!err)
 		return ADMIN_OK;
-	admin_say("%s: the end was not in order: %s", c->data_dir, vs_err_text(err));
+	admin_say("%s: cannot close the store: %s", c->data_dir, vs_err_text(err));
 	return ADMIN_FAILED;
 }

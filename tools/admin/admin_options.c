@@ -36,11 +36,11 @@ bool admin_digits(const char *text, uint64_t max, uint64_t *out)
 
 static bool wrong(const char *what, const char *arg)
 {
-	fprintf(stderr, "veristore-admin: %s%s; see veristore-admin --help\n", what, arg);
+	admin_say("%s%s; see veristore-admin --help", what, arg);
 	return false;
 }
 
-static bool take_common(struct admin_client *c, int o)
+static bool take_common(struct admin_client *c, int o, const char *word)
 {
 	uint64_t s = 0;
 
@@ -53,7 +53,7 @@ static bool take_common(struct admin_client *c, int o)
 		return true;
 	case 't':
 		if (!admin_digits(optarg, TIMEOUT_S_MAX, &s) || !s)
-			return wrong("--timeout wants seconds from 1 to 3600, not ", optarg);
+			return wrong("invalid --timeout: expected 1 to 3600 seconds, got ", optarg);
 		c->timeout_ms = (uint32_t)s * 1000;
 		return true;
 	case 'h':
@@ -62,8 +62,12 @@ static bool take_common(struct admin_client *c, int o)
 	case 'V':
 		c->version = true;
 		return true;
-	default: /* getopt has said it */
-		return false;
+	case ':':
+		return wrong("missing value for option ", word);
+	default:
+		if (optopt && strncmp(word, "--", 2) != 0)
+			return wrong("invalid option -", (char[]){(char)optopt, 0});
+		return wrong("unrecognized option ", word);
 	}
 }
 
@@ -82,12 +86,12 @@ int admin_options(struct admin_client *c, int argc, char **argv, const struct ad
 					NULL, OWN + n};
 	}
 	optind = 0; /* GNU getopt: begin anew */
-	while ((o = getopt_long(argc, argv, ordered ? "+s:hV" : "s:hV", all, NULL)) != -1) {
+	while ((o = getopt_long(argc, argv, ordered ? "+:s:hV" : ":s:hV", all, NULL)) != -1) {
 		if (o >= OWN && own && own[o - OWN].text)
 			*own[o - OWN].text = optarg;
 		else if (o >= OWN && own)
 			*own[o - OWN].flag = true;
-		else if (!take_common(c, o))
+		else if (!take_common(c, o, argv[optind - 1]))
 			return -1;
 	}
 	return argc - optind;
@@ -109,9 +113,9 @@ bool admin_usage(struct admin_client *c, int *argc, char ***argv, const struct a
 		return true;
 	}
 	if (words > max)
-		fprintf(stderr, "veristore-admin: too many arguments: %s\n", (*argv)[max]);
+		admin_say("too many arguments: %s", (*argv)[max]);
 	else if (words < min)
-		fputs("veristore-admin: something is missing\n", stderr);
+		admin_say("missing argument");
 	else
 		return false;
 	fprintf(stderr, "usage: veristore-admin [-s PATH] %s\n", usage);

@@ -22,6 +22,7 @@ static const struct command {
 	{"health", admin_health, "show the state in one line; exit 0 if no action is needed"},
 	{"top", admin_top, "show live operation rates and latencies"},
 	{"metrics", admin_metrics, "print metrics in the Prometheus text format"},
+	{"sync", admin_sync, "make the data of all open files durable"},
 	{"snapshot", admin_snapshot, "take a checkpoint and release log space"},
 	{"gc", admin_gc, "collect garbage and compact log segments"},
 	{"scrub", admin_scrub, "verify all stored data"},
@@ -54,7 +55,7 @@ static void print_help(void)
 {
 	puts("usage: veristore-admin [-s PATH] COMMAND [ARGUMENTS] [--json] [--timeout SECONDS]\n"
 	     "\n"
-	     "Ask a running veristore daemon.\n"
+	     "Inspect and manage a VeriStore file system.\n"
 	     "\n"
 	     "commands:");
 	for (size_t i = 0; i < COMMANDS; i++)
@@ -63,18 +64,18 @@ static void print_help(void)
 	     "options:\n"
 	     "  -s, --store PATH   data directory, mount point or a path in the mount (default: "
 	     ".)\n"
-	     "  --json             print the answer as one JSON object\n"
-	     "  --timeout SECONDS  give up when the daemon is silent that long (default: 10)\n"
-	     "  -h, --help         print this and exit\n"
+	     "  --json             print the result as JSON\n"
+	     "  --timeout SECONDS  time limit for a reply from the daemon (default: 10)\n"
+	     "  -h, --help         print this help and exit\n"
 	     "  -V, --version      print the version and exit\n"
 	     "\n"
-	     "exit status: 0 done, 1 wrong usage, 2 the daemon cannot be reached,\n"
-	     "  3 it reported damage or a failure, 4 not found, 130 interrupted");
+	     "exit status: 0 success, 1 usage error, 2 daemon unreachable,\n"
+	     "  3 damage or failure, 4 not found, 130 interrupted");
 }
 
 static enum admin_exit usage(const char *what, const char *arg)
 {
-	fprintf(stderr, "veristore-admin: %s%s; see veristore-admin --help\n", what, arg);
+	admin_say("%s%s; see veristore-admin --help", what, arg);
 	return ADMIN_USAGE;
 }
 
@@ -103,7 +104,7 @@ static enum admin_exit perform(struct admin_client *c, int argc, char **argv)
 		closed = admin_close(c);
 		rc = rc ? rc : closed;
 		if (fflush(stdout) || ferror(stdout)) {
-			fputs("veristore-admin: the answer cannot be written\n", stderr);
+			fputs("veristore-admin: cannot write to standard output\n", stderr);
 			rc = rc ? rc : ADMIN_FAILED;
 		}
 		return rc;
