@@ -76,8 +76,8 @@ $B delete photos/old || fail "bucket delete"
 # --- wrong
 refuses 4 "nowhere: no such bucket; make it with" $O put nowhere/x "$T/small"
 refuses 3 "is a bucket" $O put photos "$T/small"
-refuses 3 "is there already" $B create photos
-refuses 3 "photos/small/x: a name before the last is an object" $O put photos/small/x "$T/small"
+refuses 3 "already exists" $B create photos
+refuses 3 "photos/small/x: a path component is an object" $O put photos/small/x "$T/small"
 refuses 3 "cannot be opened" $O put photos/x "$T/nothing"
 refuses 1 "usage:" $O frobnicate x
 refuses 0 "usage:" $O --help

@@ -1,34 +1,39 @@
 /* veristore-admin backup: everything as of one moment into one file, while writes go on. */
 #include "tools/admin/admin_options.h"
+#include "tools/admin/backup_chain.h"
 #include "tools/admin/backup_list.h"
+#include "tools/admin/output_check.h"
 #include "tools/admin/output_file.h"
 #include "tools/admin/progress_bar.h"
 #include "tools/admin/zfile.h"
 #include "tools/common/human.h"
 #include "tools/common/json.h"
+#include "tools/common/words.h"
 
 #include <errno.h>
 #include <inttypes.h>
 #include <stdio.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
-#define USAGE                                                                                   \
-	"backup FILE              everything, as of now; -: to standard output\n"               \
-	"  backup --since OLD FILE     only what is new since backup OLD; restore wants both\n" \
-	"  backup --list FILE          what is in a backup"
+#define USAGE                                                                                    \
+	"backup FILE              write a full backup (-: to standard output)\n"                 \
+	"  backup --since OLD FILE     write the changes since backup OLD; restore needs both\n" \
+	"  backup --list FILE          verify a backup and list its files"
 
 static enum admin_exit no_backup(const char *name, enum vs_err err)
 {
 	if (err == VS_ERR_BAD_SNAPSHOT)
-		admin_say("%s is no VeriStore backup, or damaged at its beginning", name);
+		admin_say("%s is not a VeriStore backup, or its header is damaged", name);
 	else
 		admin_say("%s: %s", name, vs_err_text(err));
 	return err == VS_ERR_NOENT ? ADMIN_NOT_FOUND : ADMIN_FAILED;
 }
 
-/* Of which store and moment the earlier backup is. */
-static enum admin_exit put_base(struct admin_request *r, const char *name)
+/* Identify the base backup in the request, unless writing output would destroy its chain. */
+static enum admin_exit put_base(struct admin_request *r, const char *name, const char *output)
 {
+	bool needed;
 	struct zreader *z;
 	enum vs_err err = zreader_open(name, &z);
 
@@ -36,8 +41,15 @@ static enum admin_exit put_base(struct admin_request *r, const char *name)
 		return no_backup(name, err);
 	admin_put_number(&r->w, "base_cluster", zreader_head(z)->cluster_id);
 	admin_put_number(&r->w, "base_index", zreader_head(z)->index);
+	needed =
+		output_same_file(name, output) || backup_chain_needs(name, zreader_head(z), output);
 	zreader_close(z);
-	return ADMIN_OK;
+	if (!needed)
+		return ADMIN_OK;
+	admin_say("writing to %s would overwrite the input %s or a backup that it builds on; "
+		  "choose another file name",
+		  output, name);
+	return ADMIN_FAILED;
 }
 
 static enum admin_exit write_failed(struct admin_client *c, const struct target *t)
@@ -90,14 +102,14 @@ static enum admin_exit report(const struct admin_client *c, const struct admin_f
 	if (c->json && strcmp(name, "-") != 0)
 		json_fields(stdout, bytes_of(f->buf, f->len));
 	else if (!c->json)
-		fprintf(stderr, "%s: the state as of index %" PRIu64 "\n", name,
-			admin_number(f, "index"));
+		words_line(stderr, "%s: the state as of index %" PRIu64, name,
+			   admin_number(f, "index"));
 	if (!lost)
 		return ADMIN_OK;
-	admin_say("%" PRIu64 " damaged pieces of data were left out; they belong to:", lost);
+	admin_say("%" PRIu64 " damaged chunks were left out of these files:", lost);
 	while (!admin_next(&r, &field))
 		if (!strcmp(field.name, "damaged"))
-			fprintf(stderr, "  %s\n", field.text);
+			words_line(stderr, "  %s", field.text);
 	if (unnamed)
 		fprintf(stderr, "  and %" PRIu64 " more\n", unnamed);
 	return ADMIN_FAILED;
@@ -108,16 +120,17 @@ static enum admin_exit backup(struct admin_client *c, const char *name, const ch
 	struct admin_request r;
 	struct admin_frame f;
 	struct target t;
+	struct stat st;
 	uint64_t total;
 	enum admin_exit rc;
 
 	if (!strcmp(name, "-") && isatty(STDOUT_FILENO)) {
-		admin_say("a backup is not for a terminal; name a file or a pipe");
+		admin_say("refusing to write a backup to a terminal; name a file or a pipe");
 		return ADMIN_USAGE;
 	}
 	admin_request_init(&r, "backup", true);
 	r.reads = true;
-	rc = since ? put_base(&r, since) : ADMIN_OK;
+	rc = since ? put_base(&r, since, output_path(name)) : ADMIN_OK;
 	if (!rc)
 		rc = admin_begin(c, &r, &total);
 	if (rc)
@@ -128,6 +141,9 @@ static enum admin_exit backup(struct admin_client *c, const char *name, const ch
 		admin_break(c);
 		return rc;
 	}
+	/* A file that the shell opened for us has the mode of the umask. */
+	if (!fstat(t.fd, &st) && S_ISREG(st.st_mode))
+		(void)fchmod(t.fd, st.st_mode & 0600);
 	rc = target_close(&t, receive(c, &r, &t, total, &f), true);
 	return rc ? rc : report(c, &f, name);
 }

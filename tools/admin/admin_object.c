@@ -1,9 +1,12 @@
 /* veristore-admin object and bucket: the files of a store without a mount. */
 #include "tools/admin/admin_options.h"
+#include "tools/admin/output_check.h"
 #include "tools/admin/output_file.h"
 #include "tools/admin/progress_bar.h"
 #include "tools/common/human.h"
 #include "tools/common/json.h"
+#include "tools/common/mountinfo.h"
+#include "tools/common/words.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -15,21 +18,38 @@
 
 #define PIECE (64u << 10) /* bytes of a DATA frame */
 #define OBJECT_USAGE                                                           \
-	"object put PATH [FILE]      store FILE (default: what comes in)\n"    \
+	"object put PATH [FILE]      store FILE (default: standard input)\n"   \
 	"  object get PATH [FILE]      to FILE (default: standard output)\n"   \
 	"  object head PATH            size, times, owner\n"                   \
 	"  object delete PATH\n"                                               \
 	"  object list BUCKET [--prefix P] [--start-after NAME] [--limit N]\n" \
 	"PATH is BUCKET/NAME; buckets are directories of the mount, objects files"
-#define BUCKET_USAGE                                      \
-	"bucket create PATH\n"                            \
-	"  bucket delete PATH         when it is empty\n" \
+#define BUCKET_USAGE                                         \
+	"bucket create PATH\n"                               \
+	"  bucket delete PATH         only if it is empty\n" \
 	"  bucket list [PATH]         buckets in a bucket (default: the root)"
 
 static void path_request(struct admin_request *r, const char *command, const char *path)
 {
 	admin_request_init(r, command, true);
 	admin_put_bytes(&r->w, "path", bytes_of(path, strlen(path)));
+}
+
+/* Refuse a file that is the object itself, reached through the store's mount. */
+static enum admin_exit check_distinct(const struct admin_client *c, const char *object,
+				      const char *file)
+{
+	char path[2 * MOUNTINFO_PATH_MAX];
+	struct mountinfo m;
+
+	if (!realpath(file, path) || mountinfo_find(path, &m) ||
+	    strcmp(m.type, "fuse.veristore") != 0 || !output_same_file(m.source, c->data_dir))
+		return ADMIN_OK;
+	snprintf(path, sizeof path, "%s/%s", m.point, object);
+	if (!output_same_file(path, file))
+		return ADMIN_OK;
+	admin_say("%s and the object %s are the same file", file, object);
+	return ADMIN_FAILED;
 }
 
 /* --- put --- */
@@ -92,16 +112,22 @@ static enum admin_exit put(struct admin_client *c, int argc, char **argv)
 	struct admin_frame f;
 	uint64_t total;
 	struct stat st;
+	bool regular;
 	char size[HUMAN_MAX];
 	enum admin_exit rc;
 
 	if (fd < 0)
 		return target_cannot("opened", name);
 	path_request(&r, "object_put", argv[0]);
+	regular = fstat(fd, &st) == 0 && S_ISREG(st.st_mode);
+	if (name && regular)
+		admin_put_number(&r.w, "mode", st.st_mode);
 	rc = admin_begin(c, &r, &total);
 	if (!rc) {
-		total = fstat(fd, &st) == 0 && S_ISREG(st.st_mode) ? (uint64_t)st.st_size : 0;
-		rc = send_file(c, fd, name ? name : "standard input", total);
+		total = regular ? (uint64_t)st.st_size : 0;
+		rc = check_distinct(c, argv[0], name ? name : "/proc/self/fd/0");
+		if (!rc)
+			rc = send_file(c, fd, name ? name : "standard input", total);
 		/* without the empty frame at the end the daemon forgets it all */
 		if (rc)
 			admin_break(c);
@@ -115,7 +141,7 @@ static enum admin_exit put(struct admin_client *c, int argc, char **argv)
 	if (!rc && c->json)
 		json_fields(stdout, bytes_of(f.buf, f.len));
 	else if (!rc)
-		printf("%s: %s\n", argv[0], human_bytes(admin_number(&f, "size"), size));
+		words_line(stdout, "%s: %s", argv[0], human_bytes(admin_number(&f, "size"), size));
 	return rc;
 }
 
@@ -145,11 +171,14 @@ static enum admin_exit receive_file(struct admin_client *c, const struct admin_r
 		bar_update(&bar, done, total);
 	}
 	bar_fini(&bar);
+	if (!rc)
+		target_share(t, (mode_t)admin_number(&f, "mode"));
 	return rc;
 }
 
 static enum admin_exit get(struct admin_client *c, int argc, char **argv)
 {
+	const char *name = argc > 1 ? argv[1] : NULL;
 	struct target t;
 	struct admin_request r;
 	uint64_t total;
@@ -160,7 +189,9 @@ static enum admin_exit get(struct admin_client *c, int argc, char **argv)
 	rc = admin_begin(c, &r, &total);
 	if (rc)
 		return rc;
-	rc = target_open(&t, argc > 1 ? argv[1] : NULL);
+	rc = check_distinct(c, argv[0], output_path(name));
+	if (!rc)
+		rc = target_open(&t, name);
 	if (rc) {
 		admin_break(c);
 		return rc;
@@ -193,7 +224,7 @@ static void print_entry(const struct admin_client *c, const struct admin_field *
 		printf("%14s  ", "bucket");
 	else
 		printf("%14" PRIu64 "  ", size);
-	fwrite(name->bytes.p, 1, name->bytes.len, stdout);
+	words_write_escaped(stdout, name->bytes, "");
 	puts(bucket ? "/" : "");
 }
 
@@ -227,12 +258,13 @@ static enum admin_exit list_bucket(struct admin_client *c, const char *path, str
 
 	l->left = UINT64_MAX;
 	if (l->limit && !admin_digits(l->limit, UINT64_MAX - 1, &l->left)) {
-		admin_say("--limit wants a number, not %s", l->limit);
+		admin_say("invalid --limit '%s': expected a number", l->limit);
 		return ADMIN_USAGE;
 	}
 	l->last_len = l->after ? strlen(l->after) : 0;
 	if (l->last_len >= sizeof l->last) {
-		admin_say("--start-after: a name has at most %zu bytes", sizeof l->last - 1);
+		admin_say("invalid --start-after: a name has at most %zu bytes",
+			  sizeof l->last - 1);
 		return ADMIN_USAGE;
 	}
 	if (l->after)
@@ -275,7 +307,8 @@ static enum admin_exit head(struct admin_client *c, const char *path)
 		json_fields(stdout, bytes_of(f.buf, f.len));
 		return ADMIN_OK;
 	}
-	printf("%s\n  size      %" PRIu64 " bytes\n", path, admin_number(&f, "size"));
+	words_line(stdout, "%s", path);
+	printf("  size      %" PRIu64 " bytes\n", admin_number(&f, "size"));
 	printf("  modified  %s, version %" PRIu64 "\n",
 	       human_time(admin_number(&f, "modified_ns") / 1000000000, a),
 	       admin_number(&f, "version"));

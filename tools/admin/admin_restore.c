@@ -4,15 +4,17 @@
 #include "engine/snapshot/snapshot.h"
 #include "tools/admin/admin_options.h"
 #include "tools/admin/backup_chain.h"
+#include "tools/admin/output_check.h"
 #include "tools/admin/progress_bar.h"
 #include "tools/common/human.h"
+#include "tools/common/words.h"
 
 #include <inttypes.h>
 #include <stdio.h>
 
-#define USAGE                                                                          \
-	"restore FILE... DATA_DIR   make the new store DATA_DIR from a backup; with\n" \
-	"                             backups --since, name all from the complete one on"
+#define USAGE                                                                       \
+	"restore FILE... DATA_DIR   create the store DATA_DIR from a full backup\n" \
+	"                             and its incremental backups, in any order"
 
 static enum vs_err push_all(const struct admin_client *c, struct zreader *z,
 			    struct snapshot_import *im, struct snapshot_import_result *result)
@@ -83,17 +85,17 @@ static enum admin_exit failed(const char *dir, enum vs_err err, const char *why)
 {
 	switch (err) {
 	case VS_ERR_INTR:
-		admin_say("interrupted; %s is no store yet; restore into it again, or remove it",
+		admin_say("interrupted; %s is incomplete; restore into it again, or remove it",
 			  dir);
 		return ADMIN_INTERRUPTED;
 	case VS_ERR_EXIST:
 		admin_say("%s holds a store already; name a new directory", dir);
 		return ADMIN_FAILED;
 	case VS_ERR_BAD_SNAPSHOT:
-		admin_say("the backup is damaged or incomplete; %s is no store", dir);
+		admin_say("the backup is damaged or incomplete; %s is not usable", dir);
 		return ADMIN_FAILED;
 	case VS_ERR_NOSPC:
-		admin_say("%s: the disk is full; it is no store yet", dir);
+		admin_say("%s: the disk is full; the restore is incomplete", dir);
 		return ADMIN_FAILED;
 	default:
 		admin_say("%s: %s", dir, why[0] ? why : vs_err_text(err));
@@ -113,6 +115,11 @@ enum admin_exit admin_restore(struct admin_client *c, int argc, char **argv)
 	if (admin_usage(c, &argc, &argv, NULL, 2, BACKUP_CHAIN_MAX + 1, USAGE, &rc))
 		return rc;
 	dir = argv[argc - 1];
+	for (int i = 0; i < argc - 1; i++) {
+		rc = output_check_new_store(dir, argv[i]);
+		if (rc)
+			return rc;
+	}
 	err = backup_chain_open(argv, argc - 1, why, sizeof why, &chain);
 	if (err) {
 		admin_say("%s", why);
@@ -122,12 +129,12 @@ enum admin_exit admin_restore(struct admin_client *c, int argc, char **argv)
 	backup_chain_close(chain);
 	if (err)
 		return failed(dir, err, why);
-	printf("%s: the state as of index %" PRIu64 ", %" PRIu64 " objects, %s of data\n", dir,
-	       result.head.index, result.head.counters.objects,
-	       human_bytes(result.head.counters.live_bytes, size));
+	words_line(stdout, "%s: the state as of index %" PRIu64 ", %" PRIu64 " objects, %s of data",
+		   dir, result.head.index, result.head.counters.objects,
+		   human_bytes(result.head.counters.live_bytes, size));
 	if (!result.lost)
 		return ADMIN_OK;
-	admin_say("%" PRIu64 " pieces of data were damaged when the backup was made; reading them "
+	admin_say("%" PRIu64 " chunks were damaged when the backup was made; reading them "
 		  "fails; veristore-admin backup --list names the files",
 		  result.lost);
 	return ADMIN_FAILED;

@@ -2,9 +2,13 @@
 
 #include "engine/base/assert.h"
 
+#include <dirent.h>
 #include <inttypes.h>
+#include <libgen.h>
+#include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/stat.h>
 
 struct link {
 	const char *name;
@@ -21,10 +25,13 @@ struct backup_chain {
 
 static int by_index(const void *a, const void *b)
 {
-	uint64_t x = zreader_head(((const struct link *)a)->z)->index;
-	uint64_t y = zreader_head(((const struct link *)b)->z)->index;
+	const struct frame_head *x = zreader_head(((const struct link *)a)->z);
+	const struct frame_head *y = zreader_head(((const struct link *)b)->z);
 
-	return (x > y) - (x < y);
+	if (x->index != y->index)
+		return x->index > y->index ? 1 : -1;
+	/* An incremental backup of an idle store has the index of its base. */
+	return (x->base_index > y->base_index) - (x->base_index < y->base_index);
 }
 
 static enum vs_err fit(const struct backup_chain *c, char *why, size_t cap)
@@ -38,10 +45,10 @@ static enum vs_err fit(const struct backup_chain *c, char *why, size_t cap)
 		if (h->base_index)
 			snprintf(why, cap,
 				 "%s builds on the backup of store %016" PRIx64
-				 " as of index %" PRIu64 "; name that one, too",
+				 " as of index %" PRIu64 "; add that backup to the command",
 				 c->link[i].name, h->cluster_id, h->base_index);
 		else
-			snprintf(why, cap, "%s does not build on %s; restore one of them",
+			snprintf(why, cap, "%s does not build on %s; restore only one of them",
 				 c->link[i].name, c->link[i - 1].name);
 		return VS_ERR_INVAL;
 	}
@@ -65,7 +72,7 @@ enum vs_err backup_chain_open(char *const *names, int count, char *why, size_t c
 		c->count += !err;
 		if (err)
 			snprintf(why, cap, "%s: %s", names[i],
-				 err == VS_ERR_BAD_SNAPSHOT ? "no VeriStore backup, or damaged"
+				 err == VS_ERR_BAD_SNAPSHOT ? "not a VeriStore backup, or damaged"
 							    : vs_err_text(err));
 	}
 	if (!err) {
@@ -141,4 +148,57 @@ enum vs_err backup_chain_chunk(void *arg, const struct store_chunk *want, void *
 	struct backup_chain *c = arg;
 
 	return chunk_of(c, c->count - 2, want, buf);
+}
+
+/* Whether name is a regular file that holds a backup of this store. */
+static bool read_head(const char *name, uint64_t cluster_id, struct frame_head *head)
+{
+	struct zreader *z;
+	struct stat st;
+
+	if (stat(name, &st) < 0 || !S_ISREG(st.st_mode) || zreader_open(name, &z))
+		return false;
+	*head = *zreader_head(z);
+	zreader_close(z);
+	return head->cluster_id == cluster_id;
+}
+
+/* Replace *head by that of its base, if the base is in the same directory as the file sibling. */
+static bool find_base(const char *sibling, struct frame_head *head)
+{
+	char copy[PATH_MAX], path[PATH_MAX + NAME_MAX + 1];
+	const struct dirent *entry;
+	struct frame_head other;
+	const char *parent;
+	bool found = false;
+	DIR *dir;
+
+	snprintf(copy, sizeof copy, "%s", sibling);
+	parent = dirname(copy);
+	dir = opendir(parent);
+	if (!dir)
+		return false;
+	while (!found && (entry = readdir(dir))) {
+		snprintf(path, sizeof path, "%s/%s", parent, entry->d_name);
+		found = read_head(path, head->cluster_id, &other) &&
+			other.index == head->base_index && other.base_index < other.index;
+	}
+	closedir(dir);
+	if (found)
+		*head = other;
+	return found;
+}
+
+bool backup_chain_needs(const char *last_name, const struct frame_head *last, const char *name)
+{
+	struct frame_head head, link = *last;
+
+	if (!read_head(name, last->cluster_id, &head))
+		return false;
+	if (head.index == last->index && head.base_index == last->base_index)
+		return true;
+	while (head.index < link.base_index)
+		if (!find_base(last_name, &link) && !find_base(name, &link))
+			return true;
+	return head.index == link.base_index && head.base_index < head.index;
 }

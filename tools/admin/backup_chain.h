@@ -29,4 +29,11 @@ struct zreader *backup_chain_last(struct backup_chain *c);
 /* For snapshot_import_config.base; arg is the chain. */
 enum vs_err backup_chain_chunk(void *arg, const struct store_chunk *want, void *buf);
 
+/*
+ * Whether restoring the backup last_name, whose head is last, may need the file name.
+ * The chain is followed through the directories of both.  If a link is not found
+ * there, every older backup of the same store counts as needed.
+ */
+bool backup_chain_needs(const char *last_name, const struct frame_head *last, const char *name);
+
 #endif

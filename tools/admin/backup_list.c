@@ -3,6 +3,7 @@
 #include "engine/object/object_names.h"
 #include "tools/admin/zfile.h"
 #include "tools/common/human.h"
+#include "tools/common/words.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -222,12 +223,14 @@ static void print_file(const struct contents *c, const struct file *f, const cha
 	fprintf(c->out, "%s %5" PRIu32 " %5" PRIu32 " %12" PRIu64 " %s  %s", mode, f->uid, f->gid,
 		f->size, human_time((uint64_t)(f->mtime_ns / 1000000000), when),
 		damaged ? "DAMAGED " : "");
-	/* a name may hold anything; one line stays one line */
-	for (size_t i = 0; i < len; i++) {
-		if ((unsigned char)path[i] < ' ' || path[i] == 0x7f || path[i] == '\\')
-			fprintf(c->out, "\\x%02x", (unsigned char)path[i]);
-		else
-			fputc(path[i], c->out);
+	/* This listing writes a backslash as \x5c. */
+	for (size_t start = 0, i = 0; i <= len; i++) {
+		if (i < len && path[i] != '\\')
+			continue;
+		words_write_escaped(c->out, bytes_of(path + start, i - start), "");
+		if (i < len)
+			fputs("\\x5c", c->out);
+		start = i + 1;
 	}
 	fputc('\n', c->out);
 }

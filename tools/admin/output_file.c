@@ -1,8 +1,11 @@
 #include "tools/admin/output_file.h"
 
+#include "tools/admin/output_check.h"
+
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -13,25 +16,60 @@ enum admin_exit target_cannot(const char *what, const char *name)
 	return ADMIN_FAILED;
 }
 
+/* The temporary file has an unpredictable name and mode 0600 from the start. */
+static int create_part(struct target *t)
+{
+	const char *slash = strrchr(t->name, '/');
+
+	if (snprintf(t->part, sizeof t->part, "%.*s.veristore-XXXXXX.part",
+		     slash ? (int)(slash - t->name) + 1 : 0, t->name) >= (int)sizeof t->part) {
+		errno = ENAMETOOLONG;
+		return -1;
+	}
+	return mkostemps(t->part, strlen(".part"), O_CLOEXEC);
+}
+
+/* Whether name is a link such as /dev/stdout, which must be written through, not replaced. */
+static bool names_descriptor(const char *name)
+{
+	struct stat st;
+
+	return !lstat(name, &st) && S_ISLNK(st.st_mode) &&
+	       (output_same_file(name, "/proc/self/fd/1") ||
+		output_same_file(name, "/proc/self/fd/2"));
+}
+
 enum admin_exit target_open(struct target *t, const char *name)
 {
+	enum admin_exit rc = output_check_file(name);
 	struct stat st;
 
 	t->name = name && strcmp(name, "-") != 0 ? name : NULL;
 	t->part[0] = 0;
 	t->fd = STDOUT_FILENO;
-	if (!t->name)
-		return ADMIN_OK;
-	if (stat(t->name, &st) == 0 && !S_ISREG(st.st_mode)) {
+	if (rc || !t->name)
+		return rc;
+	if (stat(t->name, &st) == 0 && !S_ISREG(st.st_mode))
 		t->fd = open(t->name, O_WRONLY | O_CLOEXEC);
-	} else if (snprintf(t->part, sizeof t->part, "%s.%d.part", t->name, (int)getpid()) >=
-		   (int)sizeof t->part) {
-		errno = ENAMETOOLONG;
-		t->fd = -1;
-	} else {
-		t->fd = open(t->part, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0666);
-	}
+	else if (names_descriptor(t->name))
+		t->fd = open(t->name, O_WRONLY | O_APPEND | O_CLOEXEC);
+	else
+		t->fd = create_part(t);
 	return t->fd < 0 ? target_cannot("written", t->name) : ADMIN_OK;
+}
+
+void target_share(const struct target *t, mode_t mode)
+{
+	mode_t mask = umask(077);
+	struct stat old;
+
+	umask(mask);
+	if (!t->part[0])
+		return;
+	if (!stat(t->name, &old))
+		mode &= old.st_mode;
+	/* If the file system has no modes, the file is left as it was created. */
+	(void)fchmod(t->fd, 0600 | (mode & 0066 & ~mask));
 }
 
 bool target_write(const struct target *t, const void *data, size_t len)

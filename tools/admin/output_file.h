@@ -9,14 +9,18 @@
 
 #include "tools/admin/admin_client.h"
 
+#include <sys/types.h>
+
 struct target {
 	const char *name; /* NULL: standard output */
 	char part[4096];  /* beside it, until it is whole; "": written to as it is */
 	int fd;
 };
 
-/* name "-" or NULL: standard output.  Errors are printed. */
+/* name "-" or NULL: standard output.  A new file has mode 0600.  Errors are printed. */
 enum admin_exit target_open(struct target *t, const char *name);
+/* Give group and others the access that mode, the umask and the replaced file all allow. */
+void target_share(const struct target *t, mode_t mode);
 bool target_write(const struct target *t, const void *p, size_t len);
 /*
  * The file has it all, durably if asked, or (rc is an error) is as it was

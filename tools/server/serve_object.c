@@ -71,7 +71,7 @@ static enum vs_err VS_MUST_USE find(const struct admin_commands *c, struct bytes
 		return say(why, err, above(*path),
 			   "no such bucket; make it with: veristore-admin bucket create");
 	if (err == VS_ERR_NOTDIR)
-		return say(why, err, *path, "a name before the last is an object, not a bucket");
+		return say(why, err, *path, "a path component is an object, not a bucket");
 	return err ? say(why, err, *path, vs_err_text(err)) : VS_OK;
 }
 
@@ -127,6 +127,15 @@ static enum vs_err VS_MUST_USE take_data(const struct admin_commands *c, struct 
 	return err;
 }
 
+/* A new object is no more accessible than the file that it is copied from. */
+static uint32_t new_mode(struct bytes request)
+{
+	struct admin_field mode;
+
+	return admin_find(request, "mode", ADMIN_NUMBER, &mode) ? 0666
+								: 0600 | (mode.number & 0066);
+}
+
 enum vs_err serve_object_put(void *arg, struct bytes request, struct admin_stream *s,
 			     struct writer *w, char *why)
 {
@@ -145,7 +154,7 @@ enum vs_err serve_object_put(void *arg, struct bytes request, struct admin_strea
 		err = say(why, VS_ERR_ISDIR, path, "is a bucket; name the object in it");
 		goto out;
 	}
-	err = vfs_tmpfile(c->fs, &call, p->bucket, 0666, VFS_OPEN_WRITE, &h, &attr);
+	err = vfs_tmpfile(c->fs, &call, p->bucket, new_mode(request), VFS_OPEN_WRITE, &h, &attr);
 	if (err)
 		goto out;
 	err = take_data(c, s, h, &call, &size);
@@ -209,9 +218,11 @@ enum vs_err serve_object_get(void *arg, struct bytes request, struct admin_strea
 		vfs_release(c->fs, h);
 	}
 	if (err == VS_ERR_STALE)
-		err = say(why, err, path, "was written to while it was read; get it again");
-	if (!err)
+		err = say(why, err, path, "was modified during the read; try again");
+	if (!err) {
 		admin_put_number(w, "size", p->o.size);
+		admin_put_number(w, "mode", p->o.mode);
+	}
 out:
 	free(p);
 	return err;
@@ -278,7 +289,7 @@ enum vs_err serve_bucket_create(void *arg, struct bytes request,
 	if (err)
 		return err;
 	if (p.id)
-		return say(why, VS_ERR_EXIST, path, "is there already");
+		return say(why, VS_ERR_EXIST, path, "already exists");
 	err = vfs_make(c->fs, &call, p.bucket, p.name, S_IFDIR | 0777, 0, &attr);
 	return err ? failed(why, err, path) : settle(c, &call, &p, 0);
 }
@@ -299,10 +310,10 @@ enum vs_err serve_bucket_delete(void *arg, struct bytes request,
 	if (!p.id)
 		return say(why, VS_ERR_NOENT, path, "no such bucket");
 	if (!p.bucket)
-		return say(why, VS_ERR_BUSY, path, "the root bucket stays");
+		return say(why, VS_ERR_BUSY, path, "the root bucket cannot be deleted");
 	err = vfs_rmdir(c->fs, &call, p.bucket, p.name);
 	if (err == VS_ERR_NOTEMPTY)
-		return say(why, err, path, "is not empty; delete what is in it first");
+		return say(why, err, path, "is not empty; delete its contents first");
 	if (err == VS_ERR_NOTDIR)
 		return say(why, err, path, "is an object, not a bucket");
 	return err ? failed(why, err, path) : settle(c, &call, &p, 0);
