@@ -25,68 +25,71 @@
  *   DAMAGE   stored bytes failed verification
  *   FATAL    the device or the process cannot go on acknowledging
  */
-#define VS_ERR_TABLE(X)                                                                 \
-	X(OK, NONE, 0, "success")                                                       \
-	/* requests */                                                                  \
-	X(NOENT, USER, ENOENT, "no such file or directory")                             \
-	X(EXIST, USER, EEXIST, "file exists")                                           \
-	X(NOTDIR, USER, ENOTDIR, "not a directory")                                     \
-	X(ISDIR, USER, EISDIR, "is a directory")                                        \
-	X(NOTEMPTY, USER, ENOTEMPTY, "directory not empty")                             \
-	X(INVAL, USER, EINVAL, "invalid argument")                                      \
-	X(NAMETOOLONG, USER, ENAMETOOLONG, "name too long")                             \
-	X(MLINK, USER, EMLINK, "too many links")                                        \
-	X(FBIG, USER, EFBIG, "file too large")                                          \
-	X(PERM, USER, EPERM, "operation not permitted")                                 \
-	X(ACCES, USER, EACCES, "permission denied")                                     \
-	X(NODATA, USER, ENODATA, "no such attribute")                                   \
-	X(RANGE, USER, ERANGE, "result does not fit the buffer")                        \
-	X(TOOBIG, USER, E2BIG, "value too large")                                       \
-	X(NXIO, USER, ENXIO, "no such address")                                         \
-	X(NOTSUP, USER, EOPNOTSUPP, "operation not supported")                          \
-	X(STALE, USER, ESTALE, "stale file handle")                                     \
-	X(LOOP, USER, ELOOP, "too many levels of symbolic links")                       \
-	X(ROFS, USER, EROFS, "read-only file system")                                   \
-	X(INTR, USER, EINTR, "interrupted")                                             \
-	X(MFILE, USER, ENFILE, "too many open files")                                   \
-	/* space */                                                                     \
-	X(NOSPC, SPACE, ENOSPC, "no space left")                                        \
-	X(DQUOT, SPACE, EDQUOT, "quota exceeded")                                       \
-	/* retry */                                                                     \
-	X(COND, RETRY, EAGAIN, "a transaction condition does not hold")                 \
-	X(MISS, RETRY, EAGAIN, "tree page not resident")                                \
-	X(BUSY, RETRY, EBUSY, "resource busy")                                          \
-	X(TIMEOUT, RETRY, ETIMEDOUT, "timed out")                                       \
-	X(NO_QUORUM, RETRY, EIO, "no majority of the nodes answered in time")           \
-	X(CHANGED, RETRY, EAGAIN, "another node changed the file meanwhile")            \
-	X(LOST, RETRY, EIO, "not committed before the node lost touch with the others") \
-	X(END, RETRY, ENODATA, "end of sequence")                                       \
-	X(NOMEM, RETRY, ENOMEM, "out of memory")                                        \
-	/* damage */                                                                    \
-	X(CORRUPT_PAGE, DAMAGE, EIO, "tree page fails its checksum")                    \
-	X(CORRUPT_SUPER, DAMAGE, EIO, "no valid superblock")                            \
-	X(CORRUPT_RECORD, DAMAGE, EIO, "log record fails its checksum")                 \
-	X(CORRUPT_LOG, DAMAGE, EIO, "log damaged below its synced end")                 \
-	X(CORRUPT_CHUNK, DAMAGE, EIO, "chunk data fails its checksum")                  \
-	X(CORRUPT_SEGMENT, DAMAGE, EIO, "log segment missing or its header damaged")    \
-	X(CORRUPT_VALUE, DAMAGE, EIO, "stored value does not decode")                   \
-	X(BAD_FRAME, DAMAGE, EPROTO, "malformed message")                               \
-	X(DIVERGED, DAMAGE, EIO, "state differs from that of the other replicas")       \
-	X(BAD_SNAPSHOT, DAMAGE, EIO, "snapshot is damaged or incomplete")               \
-	/* start-up */                                                                  \
-	X(LOCKED, USER, EBUSY, "store is in use by another process")                    \
-	X(UNFINISHED, USER, EINVAL, "store is half made: an import was interrupted")    \
-	X(NOT_STORE, USER, EINVAL, "directory is not empty and not a VeriStore store")  \
-	X(NEWER_FORMAT, USER, EINVAL, "store was written by a newer version")           \
-	X(CONFIG, USER, EINVAL, "invalid option")                                       \
-	/* the device or process cannot go on */                                        \
-	X(IO_OPEN, FATAL, EIO, "cannot open file")                                      \
-	X(IO_READ, FATAL, EIO, "read failed")                                           \
-	X(IO_WRITE, FATAL, EIO, "write failed")                                         \
-	X(IO_SYNC, FATAL, EIO, "sync failed")                                           \
-	X(IO_DIR, FATAL, EIO, "directory operation failed")                             \
-	X(STOPPED, FATAL, EIO, "store stopped after a device error")                    \
-	X(INTERNAL, FATAL, EIO, "internal invariant broken")
+#define VS_ERR_TABLE(X)                                                                     \
+	X(OK, NONE, 0, "success")                                                           \
+	/* requests */                                                                      \
+	X(NOENT, USER, ENOENT, "no such file or directory")                                 \
+	X(EXIST, USER, EEXIST, "file exists")                                               \
+	X(NOTDIR, USER, ENOTDIR, "not a directory")                                         \
+	X(ISDIR, USER, EISDIR, "is a directory")                                            \
+	X(NOTEMPTY, USER, ENOTEMPTY, "directory not empty")                                 \
+	X(INVAL, USER, EINVAL, "invalid argument")                                          \
+	X(NAMETOOLONG, USER, ENAMETOOLONG, "name too long")                                 \
+	X(MLINK, USER, EMLINK, "too many links")                                            \
+	X(FBIG, USER, EFBIG, "file too large")                                              \
+	X(PERM, USER, EPERM, "operation not permitted")                                     \
+	X(ACCES, USER, EACCES, "permission denied")                                         \
+	X(NODATA, USER, ENODATA, "no such attribute")                                       \
+	X(RANGE, USER, ERANGE, "result does not fit the buffer")                            \
+	X(TOOBIG, USER, E2BIG, "value too large")                                           \
+	X(NXIO, USER, ENXIO, "no such address")                                             \
+	X(NOTSUP, USER, EOPNOTSUPP, "operation not supported")                              \
+	X(STALE, USER, ESTALE, "stale file handle")                                         \
+	X(LOOP, USER, ELOOP, "too many levels of symbolic links")                           \
+	X(ROFS, USER, EROFS, "read-only file system")                                       \
+	X(INTR, USER, EINTR, "interrupted")                                                 \
+	X(MFILE, USER, ENFILE, "too many open files")                                       \
+	/* space */                                                                         \
+	X(NOSPC, SPACE, ENOSPC, "no space left")                                            \
+	X(DQUOT, SPACE, EDQUOT, "quota exceeded")                                           \
+	/* retry */                                                                         \
+	X(COND, RETRY, EAGAIN, "transaction condition failed")                              \
+	X(MISS, RETRY, EAGAIN, "tree page not resident")                                    \
+	X(BUSY, RETRY, EBUSY, "resource busy")                                              \
+	X(TIMEOUT, RETRY, ETIMEDOUT, "timed out")                                           \
+	X(NO_QUORUM, RETRY, EIO, "no majority of the nodes responded in time")              \
+	X(CHANGED, RETRY, EAGAIN, "file was changed concurrently by another node")          \
+	X(LOST, RETRY, EIO, "uncommitted changes were lost when the node was disconnected") \
+	X(END, RETRY, ENODATA, "end of sequence")                                           \
+	X(NOMEM, RETRY, ENOMEM, "out of memory")                                            \
+	/* damage */                                                                        \
+	X(CORRUPT_PAGE, DAMAGE, EIO, "tree page fails its checksum")                        \
+	X(CORRUPT_SUPER, DAMAGE, EIO, "no valid superblock")                                \
+	X(CORRUPT_RECORD, DAMAGE, EIO, "log record fails its checksum")                     \
+	X(CORRUPT_LOG, DAMAGE, EIO, "log damaged below its synced end")                     \
+	X(CORRUPT_CHUNK, DAMAGE, EIO, "chunk data fails its checksum")                      \
+	X(CORRUPT_SEGMENT, DAMAGE, EIO, "log segment missing or its header damaged")        \
+	X(CORRUPT_VALUE, DAMAGE, EIO, "stored value is malformed")                          \
+	X(BAD_FRAME, DAMAGE, EPROTO, "malformed message")                                   \
+	X(DIVERGED, DAMAGE, EIO, "state differs from that of the other replicas")           \
+	X(BAD_SNAPSHOT, DAMAGE, EIO, "snapshot is damaged or incomplete")                   \
+	/* start-up */                                                                      \
+	X(LOCKED, USER, EBUSY, "store is in use by another process")                        \
+	X(UNFINISHED, USER, EINVAL, "store is incomplete: an import was interrupted")       \
+	X(NOT_STORE, USER, EINVAL, "directory is not empty and not a VeriStore store")      \
+	X(NEWER_FORMAT, USER, EINVAL, "store was written by a newer version")               \
+	X(CONFIG, USER, EINVAL, "invalid option")                                           \
+	/* the device or process cannot go on */                                            \
+	X(IO_OPEN, FATAL, EIO, "cannot open file")                                          \
+	X(IO_READ, FATAL, EIO, "read failed")                                               \
+	X(IO_WRITE, FATAL, EIO, "write failed")                                             \
+	X(IO_SYNC, FATAL, EIO, "sync failed")                                               \
+	X(IO_DIR, FATAL, EIO, "directory operation failed")                                 \
+	X(STOPPED, FATAL, EIO, "store stopped after a device error")                        \
+	X(INTERNAL, FATAL, EIO, "internal error")                                           \
+	/* Nodes exchange codes by number: add new ones at the end. */                      \
+	X(XDEV, USER, EXDEV, "invalid cross-device link")                                   \
+	X(TXTBSY, USER, ETXTBSY, "text file busy")
 
 enum vs_err {
 #define X(name, class, eno, text) VS_ERR_##name,

@@ -5,6 +5,10 @@
 #include "engine/base/assert.h"
 #include "tools/common/config.c"         // NOLINT(bugprone-suspicious-include)
 #include "tools/common/config_cluster.c" // NOLINT(bugprone-suspicious-include)
+#include "tools/common/config_mount.c"   // NOLINT(bugprone-suspicious-include)
+#include "tools/common/config_options.c" // NOLINT(bugprone-suspicious-include)
+#include "tools/common/suggest.c"        // NOLINT(bugprone-suspicious-include)
+#include "tools/common/units.c"          // NOLINT(bugprone-suspicious-include)
 
 #include <stdlib.h>
 
@@ -19,9 +23,9 @@ static void check_accepted(const struct config *c)
 
 	vs_assert(memchr(c->fuse_options, 0, sizeof c->fuse_options));
 	vs_assert(memchr(c->log_file, 0, sizeof c->log_file));
-	vs_assert(c->cache_bytes >= CACHE_MIN && c->cache_bytes <= CACHE_MAX);
-	vs_assert(c->dirty_bytes >= DIRTY_MIN && c->dirty_bytes <= DIRTY_MAX);
-	vs_assert(c->commit_s >= COMMIT_MIN && c->commit_s <= COMMIT_MAX);
+	vs_assert(c->cache_bytes >= 4 * UNITS_MIB && c->cache_bytes <= UNITS_TIB);
+	vs_assert(c->dirty_bytes >= FS_DIRTY_MIN && c->dirty_bytes <= UNITS_TIB);
+	vs_assert(c->commit_s >= 1 && c->commit_s <= 3600);
 	vs_assert(c->durability <= FS_DURABILITY_FSYNC && c->loglevel <= CONFIG_LEVEL_DEBUG);
 	if (c->help || c->version)
 		return;

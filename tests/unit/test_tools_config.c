@@ -1,11 +1,13 @@
 /* test_tools_config: the daemon's command line, good, wrong and hostile (F99). */
 #include "engine/store/store.h"
 #include "tools/common/config.h"
+#include "tools/common/units.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/mount.h>
 
 #include <cmocka.h>
 
@@ -48,18 +50,21 @@ static void sizes(void **state)
 		{"1T", VS_OK, (uint64_t)1 << 40},
 		{"007", VS_OK, 7},
 		{"18446744073709551615", VS_OK, UINT64_MAX},
-		{"18446744073709551616", VS_ERR_CONFIG, 0},
-		{"99999999999999999999999999", VS_ERR_CONFIG, 0},
+		{"18446744073709551616", VS_ERR_RANGE, 0},
+		{"99999999999999999999999999", VS_ERR_RANGE, 0},
 		{"16777216T", VS_ERR_RANGE, 0},
 		{"17179869184G", VS_ERR_RANGE, 0},
 		{"", VS_ERR_CONFIG, 0},
 		{"K", VS_ERR_CONFIG, 0},
 		{"-1", VS_ERR_CONFIG, 0},
 		{"+1", VS_ERR_CONFIG, 0},
-		{" 1", VS_ERR_CONFIG, 0},
-		{"1 ", VS_ERR_CONFIG, 0},
-		{"1KB", VS_ERR_CONFIG, 0},
-		{"1.5M", VS_ERR_CONFIG, 0},
+		{" 1 ", VS_OK, 1},
+		{"1KB", VS_OK, 1024},
+		{"1 GiB", VS_OK, 1 << 30},
+		{"2mi", VS_OK, 2 << 20},
+		{"1.5M", VS_OK, 3 << 19},
+		{"1G2M", VS_ERR_CONFIG, 0},
+		{"1.2.3", VS_ERR_CONFIG, 0},
 		{"0x10", VS_ERR_CONFIG, 0},
 		{"1e3", VS_ERR_CONFIG, 0},
 		{"M1", VS_ERR_CONFIG, 0},
@@ -69,7 +74,7 @@ static void sizes(void **state)
 	for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
 		uint64_t v = 77;
 
-		assert_int_equal(config_size(rows[i].text, 0, UINT64_MAX, &v), rows[i].err);
+		assert_int_equal(units_size(rows[i].text, 0, UINT64_MAX, &v), rows[i].err);
 		assert_true(v == (rows[i].err ? 77 : rows[i].bytes));
 	}
 }
@@ -85,14 +90,76 @@ static void size_limits_and_text(void **state)
 	char buf[32];
 
 	(void)state;
-	assert_int_equal(config_size("4K", 4096, 8192, &v), VS_OK);
-	assert_int_equal(config_size("8K", 4096, 8192, &v), VS_OK);
-	assert_int_equal(config_size("4095", 4096, 8192, &v), VS_ERR_RANGE);
-	assert_int_equal(config_size("8193", 4096, 8192, &v), VS_ERR_RANGE);
+	assert_int_equal(units_size("4K", 4096, 8192, &v), VS_OK);
+	assert_int_equal(units_size("8K", 4096, 8192, &v), VS_OK);
+	assert_int_equal(units_size("4095", 4096, 8192, &v), VS_ERR_RANGE);
+	assert_int_equal(units_size("8193", 4096, 8192, &v), VS_ERR_RANGE);
 	for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
-		config_size_text(rows[i].bytes, buf, sizeof buf);
+		units_size_text(rows[i].bytes, buf);
 		assert_string_equal(buf, rows[i].text);
 	}
+}
+
+static void durations(void **state)
+{
+	static const struct {
+		const char *text;
+		uint64_t ms;
+	} valid[] = {{"5", 5000},           {"5s", 5000},
+		     {".25", 250},          {"300MS", 300},
+		     {"2 min", 120000},     {"1h30m", 5400000},
+		     {"1h 30min", 5400000}, {"1week", 604800000},
+		     {"0.00000001", 1},     {"0d", 0}};
+	static const char *const invalid[] = {"", "s", "-1s", "1h30", "1 2", "5x", "1.s", "1e3"};
+	char text[UNITS_TEXT_MAX];
+	uint64_t ms = 0;
+
+	(void)state;
+	for (size_t i = 0; i < sizeof valid / sizeof *valid; i++) {
+		assert_int_equal(units_duration(valid[i].text, 1000, 0, UINT64_MAX, &ms), VS_OK);
+		assert_int_equal(ms, valid[i].ms);
+		assert_int_equal(units_duration(units_duration_text(ms, text), 7, ms, ms, &ms),
+				 VS_OK);
+	}
+	for (size_t i = 0; i < sizeof invalid / sizeof *invalid; i++)
+		assert_int_equal(units_duration(invalid[i], 1000, 0, UINT64_MAX, &ms),
+				 VS_ERR_CONFIG);
+	assert_int_equal(units_duration("99999999999999w", 1, 0, UINT64_MAX, &ms), VS_ERR_RANGE);
+}
+
+static void usual_spellings(void **state)
+{
+	char why[CONFIG_WHY_MAX];
+	struct config c;
+
+	(void)state;
+	assert_int_equal(parse_options("commit=2m,scrub=never,loglevel=WARN,lease=500,attr-timeout="
+				       "0.5,recovered=1d,http=9100,dirsync",
+				       &c, why),
+			 VS_OK);
+	assert_int_equal(c.commit_s, 120);
+	assert_int_equal(c.scrub_s, 0);
+	assert_int_equal(c.loglevel, CONFIG_LEVEL_WARNING);
+	assert_int_equal(c.lease_ms, 500);
+	assert_int_equal(c.attr_timeout_ms, 500);
+	assert_int_equal(c.recovered_s, 86400);
+	assert_string_equal(c.http, "127.0.0.1:9100");
+	assert_int_equal(c.durability, FS_DURABILITY_STRICT);
+}
+
+static void remount_changes_only_flags(void **state)
+{
+	unsigned long flags = MS_NOEXEC;
+	char why[CONFIG_WHY_MAX];
+	struct config c;
+
+	(void)state;
+	assert_int_equal(parse_options("cache=1G", &c, why), VS_OK);
+	assert_int_equal(config_remount(&c, "remount,ro,user_id=0,cache=1024M", &flags, why),
+			 VS_OK);
+	assert_int_equal(flags, MS_NOEXEC | MS_RDONLY);
+	assert_int_equal(config_remount(&c, "remount,cache=2G", &flags, why), VS_ERR_CONFIG);
+	assert_non_null(strstr(why, "option cache"));
 }
 
 static void defaults(void **state)
@@ -157,13 +224,14 @@ static void mount_options(void **state)
 		{"defaults,noauto,nofail,_netdev,user,users,nouser,owner,group,auto", ""},
 		{"x-systemd.automount,x-systemd.requires=a.mount,X-mount.mkdir,comment=hi", ""},
 		{"user=bob,uhelper=x,setuid=bob", ""},
-		{"rw,nosuid,nodev,noatime,dev,suid,exec", "nosuid,nodev,noatime,dev,suid,exec"},
+		{"rw,nosuid,nodev,noatime,dev,suid,exec", "suid,dev,noatime"},
 		{"allow_other,max_read=4096", "allow_other,max_read=4096"},
 		{"context=a\\,b,ro", "context=a\\,b,ro"},
 		{",,ro,,", "ro"},
 		{"", ""},
-		{"noncached", "noncached"},
-		{"cachet=1", "cachet=1"},
+		{"ro,rw,noatime,atime", ""},
+		{"relatime,lazytime,acl,user_xattr,errors=remount-ro,strictatime", ""},
+		{"max_read=128k, NoExec", "noexec,max_read=131072"},
 	};
 	struct config c;
 	char why[CONFIG_WHY_MAX];
@@ -226,9 +294,22 @@ static void wrong_options(void **state)
 		{"durability", "needs a value"},
 		{"commit=0", "commit=0"},
 		{"commit=-1", "commit=-1"},
-		{"commit=5s", "commit=5s"},
+		{"commit=5x", "commit=5x"},
+		{"cahce=1G", "'cahce' (did you mean 'cache'?)"},
+		{"noatmie", "'noatime'"},
+		{"cert=x", "'tls-cert'"},
+		{"readonly", "'ro'"},
+		{"durability=strcit", "'strict'"},
+		{"a\033[2J", "'a?[2J'"},
+		{"ro=1", "takes no value"},
+		{"noacl", "always on"},
+		{"lease=50", "100ms to 10s"},
+		{"http=65536", "http=65536"},
+		{"http=host", "HOST:PORT"},
+		{"node=1,cluster=1@a:1,2@b:1", "with '+'"},
+		{"node=1,cluster=1@a:1+2@a:1", "address a:1"},
 		{"commit=99999999999999999999", "commit="},
-		{"commit=3601", "3600"},
+		{"commit=3601", "1s to 1h"},
 		{"cache=1M", "4M"},
 		{"cache=2T", "1T"},
 		{"cache=lots", "cache=lots"},
@@ -268,7 +349,7 @@ static void wrong_options(void **state)
 		{"node=1,join=a:1", "node=1@HOST:PORT"},
 		{"node=1,cluster=1@a:1,join=a:1", "one of cluster="},
 		{"node=1,cluster=1@a:1,timeout=0", "timeout=0"},
-		{"node=1,cluster=1@a:1,tls-cert=x", "belong together"},
+		{"node=1,cluster=1@a:1,tls-cert=x", "given together"},
 		{"node=1,cluster=1@a:1,tls-key=", "tls-key="},
 		{"insecure-plaintext", "node="},
 	};
@@ -373,7 +454,8 @@ int main(void)
 		cmocka_unit_test(defaults),        cmocka_unit_test(own_options),
 		cmocka_unit_test(mount_options),   cmocka_unit_test(wrong_options),
 		cmocka_unit_test(arguments),       cmocka_unit_test(too_long),
-		cmocka_unit_test(cluster_options),
+		cmocka_unit_test(cluster_options), cmocka_unit_test(durations),
+		cmocka_unit_test(usual_spellings), cmocka_unit_test(remount_changes_only_flags),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

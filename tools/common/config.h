@@ -4,12 +4,9 @@
  *   veristore DATA_DIR MOUNTPOINT [-f] [-d] [-o OPTION[,OPTION...]]...
  *   veristore DATA_DIR --no-mount -o node=...
  *
- * Options with a name of our own are taken here, the ones that only mean
- * something to mount(8), fstab or systemd are dropped, everything else goes to
- * libfuse unread.  A comma inside a value is written \, and a backslash \\.
- *
- * Sizes are digits with an optional K, M, G or T (powers of 1024).  Every
- * limit is in the table in config.c.
+ * Every option is validated here, before anything is created.  A comma inside a
+ * value is written \, and a backslash \\.  To add an option, add a field below, a row
+ * in config_options.c, and entries in veristore(8) and docs/options.md.
  *
  * Thread rule: pure: no files, no globals; hostile input is fine.
  */
@@ -23,10 +20,12 @@
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
+#include <stdio.h>
 
-#define CONFIG_PATH_MAX 4096u /* bytes with the NUL */
-#define CONFIG_FUSE_MAX 4096u /* bytes of options for libfuse, with the NUL */
-#define CONFIG_WHY_MAX 512u   /* bytes of the sentence, with the NUL */
+#define CONFIG_PATH_MAX 4096u  /* bytes with the NUL */
+#define CONFIG_FUSE_MAX 4096u  /* bytes of options for libfuse, with the NUL */
+#define CONFIG_WHY_MAX 512u    /* bytes of the sentence, with the NUL */
+#define CONFIG_GIVEN_MAX 8192u /* bytes of all options, with the NUL */
 
 enum config_log {
 	CONFIG_LOG_DEFAULT, /* stderr with -f, else DATA_DIR/veristore.log */
@@ -46,19 +45,28 @@ struct config {
 	char data_dir[CONFIG_PATH_MAX];
 	char mountpoint[CONFIG_PATH_MAX];
 	bool foreground, debug, help, version;
-	bool no_mount;       /* a node that keeps a copy and serves no files */
-	bool read_only;      /* ro; is among fuse_options as well */
-	bool allow_other;    /* allow_other; likewise */
-	bool no_allow_other; /* root asks for a private mount */
+	bool no_mount;               /* a node that keeps a copy and serves no files */
+	bool read_only;              /* ro; is among fuse_options as well */
+	bool allow_other;            /* allow_other; likewise */
+	bool no_allow_other;         /* root asks for a private mount */
+	bool remount;                /* change the flags of a running mount */
+	unsigned long mount_flags;   /* MS_* of mount(2) */
+	const char *reserved_option; /* one that is valid only with remount; static */
+	uint32_t max_read_bytes;     /* 0: no limit */
 	enum fs_durability durability;
 	uint32_t commit_s;
-	uint32_t scrub_s; /* between two scrubs; 0: never */
+	uint32_t scrub_s;     /* between two scrubs; 0: never */
+	uint32_t recovered_s; /* lifetime of /.recovered entries; 0: none are kept */
+	uint32_t lease_ms;    /* read lease in a cluster; 0: a read barrier per request */
+	uint32_t attr_timeout_ms, entry_timeout_ms, negative_timeout_ms; /* accepted staleness */
 	uint64_t cache_bytes, dirty_bytes;
 	uint32_t chunk_bytes, segment_bytes; /* 0: not given */
 	enum config_log log;
 	char log_file[CONFIG_PATH_MAX];
 	enum config_loglevel loglevel;
 	char fuse_options[CONFIG_FUSE_MAX]; /* comma separated, still escaped */
+	char given[CONFIG_GIVEN_MAX];       /* all options as they were written */
+	char http[MEMBER_ADDR_MAX];         /* HOST:PORT; empty: no HTTP server */
 	struct config_cluster cluster;
 };
 
@@ -72,12 +80,25 @@ enum vs_err VS_MUST_USE config_parse(int argc, const char *const *argv, struct c
 				     char *why);
 
 /*
- * A size as described above: min <= *out <= max.  VS_ERR_CONFIG: not a size;
- * VS_ERR_RANGE: outside the limits.
+ * Apply the options of a remount to *flags (MS_*).  VS_ERR_CONFIG: they are invalid, or
+ * would change a setting that is fixed while the daemon runs.
  */
-enum vs_err VS_MUST_USE config_size(const char *text, uint64_t min, uint64_t max, uint64_t *out);
+enum vs_err VS_MUST_USE config_remount(const struct config *running, const char *options,
+				       unsigned long *flags, char *why);
 
-/* A size for people, shortest exact form: "64M", "1000". */
-void config_size_text(uint64_t bytes, char *buf, size_t cap);
+/* Whether some mount flags are unknown to libfuse and must be set after mounting. */
+bool config_needs_remount(const struct config *c);
+
+/* Format a one-line message into why (CONFIG_WHY_MAX bytes); returns VS_ERR_CONFIG. */
+enum vs_err config_error(char *why, const char *format, ...) __attribute__((format(printf, 2, 3)));
+
+/* Parse the value of cluster=.  VS_ERR_CONFIG, with a message in why. */
+enum vs_err VS_MUST_USE config_members(const char *value, struct membership *out, char *why);
+
+/* The option list of --help. */
+void config_print_options(FILE *out);
+
+/* The same as units_size. */
+enum vs_err VS_MUST_USE config_size(const char *text, uint64_t min, uint64_t max, uint64_t *out);
 
 #endif

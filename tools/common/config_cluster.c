@@ -1,24 +1,7 @@
-#include "tools/common/config_cluster.h"
+/* Parsers and checks for node ids and network addresses. */
+#include "tools/common/config_int.h"
 
-#include "engine/base/assert.h"
-#include "tools/common/config.h"
-
-#include <stdarg.h>
-#include <stdio.h>
 #include <string.h>
-
-#define TIMEOUT_DEFAULT 30u
-#define TIMEOUT_MAX 3600u
-
-static enum vs_err __attribute__((format(printf, 2, 3))) wrong(char *why, const char *format, ...)
-{
-	va_list ap;
-
-	va_start(ap, format);
-	vsnprintf(why, CONFIG_WHY_MAX, format, ap);
-	va_end(ap);
-	return VS_ERR_CONFIG;
-}
 
 /* Digits up to one of the characters in stop (or the end); min <= *out <= max. */
 static bool number(const char **text, const char *stop, uint32_t min, uint32_t max, uint32_t *out)
@@ -55,24 +38,25 @@ static bool address(const char *text, size_t len, char *out)
 	return number(&port, "", 1, 65535, &n);
 }
 
-static enum vs_err take_node(const char *value, struct config_cluster *c, char *why)
+enum vs_err config_parse_node(const char *value, struct config *config, char *why)
 {
+	struct config_cluster *c = &config->cluster;
 	const char *p = value;
 
 	if (!number(&p, "@", 1, UINT32_MAX, &c->node) ||
 	    (*p && !address(p + 1, strlen(p + 1), c->addr)))
-		return wrong(why,
-			     "option node=%.64s: a number, or with join= NUMBER@HOST:PORT, is "
-			     "wanted",
-			     value);
+		return config_error(why,
+				    "invalid option node=%.64s: expected ID or ID@HOST:PORT, with "
+				    "an id of 1 or more",
+				    value);
 	return VS_OK;
 }
 
-static enum vs_err take_members(const char *value, struct config_cluster *c, char *why)
+enum vs_err config_members(const char *value, struct membership *out, char *why)
 {
 	const char *p = value;
 
-	c->members.count = 0;
+	out->count = 0;
 	for (;;) {
 		struct member m = {.role = MEMBER_VOTER};
 		size_t len = 0;
@@ -80,15 +64,21 @@ static enum vs_err take_members(const char *value, struct config_cluster *c, cha
 		if (number(&p, "@", 1, UINT32_MAX, &m.id) && *p == '@')
 			len = strcspn(++p, "+");
 		if (!len || !address(p, len, m.addr))
-			return wrong(
-				why,
-				"option cluster=%.128s: ID@HOST:PORT+ID@HOST:PORT... is wanted, "
-				"as in cluster=1@a:7000+2@b:7000+3@c:7000",
-				value);
-		if (membership_find(&c->members, m.id))
-			return wrong(why, "option cluster=: node %u is named twice", m.id);
-		if (membership_set(&c->members, &m))
-			return wrong(why, "option cluster=: more than %u nodes", MEMBERS_MAX);
+			return config_error(why,
+					    "invalid option cluster=%.128s: expected "
+					    "ID@HOST:PORT+ID@HOST:PORT..., as in "
+					    "cluster=1@a:7000+2@b:7000+3@c:7000",
+					    value);
+		if (membership_find(out, m.id))
+			return config_error(why, "option cluster=: node %u is named twice", m.id);
+		for (uint32_t i = 0; i < out->count; i++)
+			if (!strcmp(out->m[i].addr, m.addr))
+				return config_error(
+					why, "option cluster=: two nodes have the address %s",
+					m.addr);
+		if (membership_set(out, &m))
+			return config_error(why, "option cluster=: more than %u nodes",
+					    MEMBERS_MAX);
 		p += len;
 		if (!*p)
 			return VS_OK;
@@ -96,77 +86,49 @@ static enum vs_err take_members(const char *value, struct config_cluster *c, cha
 	}
 }
 
-static enum vs_err take_join(const char *value, struct config_cluster *c, char *why)
+enum vs_err config_parse_members(const char *value, struct config *c, char *why)
 {
+	return config_members(value, &c->cluster.members, why);
+}
+
+enum vs_err config_parse_feature_level(const char *value, struct config *c, char *why)
+{
+	if (!number(&value, "", 1, UINT8_MAX, &c->cluster.feature_level))
+		return config_error(why, "invalid option feature-level=%.64s: expected 1 to 255",
+				    value);
+	return VS_OK;
+}
+
+enum vs_err config_parse_join(const char *value, struct config *config, char *why)
+{
+	struct config_cluster *c = &config->cluster;
+
 	if (!address(value, strlen(value), c->join))
-		return wrong(why,
-			     "option join=%.64s: HOST:PORT of any node of the cluster is wanted",
-			     value);
+		return config_error(
+			why, "invalid option join=%.64s: expected HOST:PORT of a cluster member",
+			value);
 	return VS_OK;
 }
 
-static enum vs_err take_timeout(const char *value, struct config_cluster *c, char *why)
+enum vs_err config_parse_http(const char *value, struct config *c, char *why)
 {
-	const char *p = value;
+	char text[2 * MEMBER_ADDR_MAX];
 
-	if (!number(&p, "", 1, TIMEOUT_MAX, &c->timeout_s))
-		return wrong(why, "option timeout=%.64s: seconds from 1 to %u are wanted", value,
-			     TIMEOUT_MAX);
-	return VS_OK;
-}
-
-static enum vs_err take_file(const char *name, const char *value, char *out, char *why)
-{
-	if (!*value || strlen(value) >= CONFIG_TLS_MAX)
-		return wrong(why, "option %s=: a file name of at most %u bytes is wanted", name,
-			     CONFIG_TLS_MAX - 1);
-	memcpy(out, value, strlen(value) + 1);
-	return VS_OK;
-}
-
-void config_cluster_init(struct config_cluster *c)
-{
-	memset(c, 0, sizeof *c);
-	c->timeout_s = TIMEOUT_DEFAULT;
-}
-
-enum vs_err config_cluster_take(const char *option, struct config_cluster *c, bool *taken,
-				char *why)
-{
-	static const char *const names[] = {"node",     "cluster", "join",   "timeout",
-					    "tls-cert", "tls-key", "tls-ca", NULL};
-	size_t len = strcspn(option, "=");
-	const char *value = option[len] ? option + len + 1 : NULL;
-	int i = 0;
-
-	*taken = true;
-	if (!strcmp(option, "insecure-plaintext")) {
-		c->insecure = true;
+	if (config_same_name(value, "off")) {
+		*c->http = 0;
 		return VS_OK;
 	}
-	while (names[i] && (strlen(names[i]) != len || strncmp(option, names[i], len) != 0))
-		i++;
-	*taken = names[i];
-	if (!names[i])
-		return VS_OK;
-	if (!value)
-		return wrong(why, "option %s needs a value, as in %s=...", names[i], names[i]);
-	switch (i) {
-	case 0:
-		return take_node(value, c, why);
-	case 1:
-		return take_members(value, c, why);
-	case 2:
-		return take_join(value, c, why);
-	case 3:
-		return take_timeout(value, c, why);
-	case 4:
-		return take_file(names[i], value, c->cert, why);
-	case 5:
-		return take_file(names[i], value, c->key, why);
-	default:
-		return take_file(names[i], value, c->ca, why);
-	}
+	/* Without a host, stay on loopback. */
+	if (*value == ':' || !strchr(value, ':'))
+		snprintf(text, sizeof text, "127.0.0.1:%s", value + (*value == ':'));
+	else
+		snprintf(text, sizeof text, "%s", value);
+	if (!address(text, strlen(text), c->http) || strchr(text, '/'))
+		return config_error(why,
+				    "invalid option http=%.64s: expected PORT or HOST:PORT, with a "
+				    "port from 1 to 65535",
+				    value);
+	return VS_OK;
 }
 
 enum vs_err config_cluster_check(struct config_cluster *c, char *why)
@@ -175,26 +137,25 @@ enum vs_err config_cluster_check(struct config_cluster *c, char *why)
 	int tls = !!*c->cert + !!*c->key + !!*c->ca;
 
 	if (!c->node) {
-		if (c->members.count || *c->join || tls || c->insecure)
-			return wrong(why,
-				     "option node= is missing: which node of the cluster is this?");
+		if (c->members.count || *c->join || tls || c->insecure || c->feature_level)
+			return config_error(why, "option node= is missing: cluster options need "
+						 "the id of this node");
 		return VS_OK;
 	}
 	if (!c->members.count == !*c->join)
-		return wrong(why,
-			     "with node= one of cluster= (its first nodes) and join= (a node of a "
-			     "running cluster) is wanted");
+		return config_error(why, "option node= needs exactly one of cluster= (the initial "
+					 "members) and join= (a member of a running cluster)");
 	if (c->members.count && !self)
-		return wrong(why, "option cluster=: node %u, which this is, is not among the nodes",
-			     c->node);
+		return config_error(why, "option cluster= does not list this node (node %u)",
+				    c->node);
 	if (self && !*c->addr)
 		memcpy(c->addr, self->addr, sizeof c->addr);
 	if (!*c->addr)
-		return wrong(why,
-			     "with join= the node's own address is wanted, as in node=%u@HOST:PORT",
-			     c->node);
+		return config_error(
+			why, "option join= needs the address of this node: node=%u@HOST:PORT",
+			c->node);
 	if (tls && tls != 3)
-		return wrong(why, "options tls-cert=, tls-key= and tls-ca= belong together");
-	vs_assert(c->timeout_s);
+		return config_error(
+			why, "options tls-cert=, tls-key= and tls-ca= must be given together");
 	return VS_OK;
 }

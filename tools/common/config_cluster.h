@@ -2,7 +2,7 @@
  * config_cluster: the options that make a daemon one node of a cluster.
  *
  *   node=ID[@HOST:PORT]  cluster=ID@HOST:PORT+ID@HOST:PORT...  join=HOST:PORT
- *   timeout=SECONDS  tls-cert= tls-key= tls-ca=FILE  insecure-plaintext
+ *   timeout=DURATION  tls-cert= tls-key= tls-ca=FILE  insecure-plaintext
  *
  * Thread rule: pure; hostile input is fine.
  */
@@ -10,7 +10,6 @@
 #define VS_TOOLS_CONFIG_CLUSTER_H
 
 #include "consensus/raft/membership.h"
-#include "engine/base/err.h"
 
 #define CONFIG_TLS_MAX 1024u /* bytes of a path, with the NUL */
 
@@ -20,19 +19,9 @@ struct config_cluster {
 	struct membership members;  /* of cluster=; empty: join */
 	char join[MEMBER_ADDR_MAX];
 	uint32_t timeout_s;
+	uint32_t feature_level; /* the highest that this node agrees to; 0: no limit */
 	char cert[CONFIG_TLS_MAX], key[CONFIG_TLS_MAX], ca[CONFIG_TLS_MAX];
 	bool insecure;
 };
-
-void config_cluster_init(struct config_cluster *c);
-
-/*
- * Take one option when it is one of these; *taken says so.  VS_ERR_CONFIG: why
- * (CONFIG_WHY_MAX bytes) has the sentence.
- */
-enum vs_err VS_MUST_USE config_cluster_take(const char *option, struct config_cluster *c,
-					    bool *taken, char *why);
-/* What only all options together can tell; fills in addr. */
-enum vs_err VS_MUST_USE config_cluster_check(struct config_cluster *c, char *why);
 
 #endif

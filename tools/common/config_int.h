@@ -1,0 +1,45 @@
+/*
+ * config_int: shared by the parts of the command line parser.
+ *
+ *   config.c          arguments, option lists, checks across options
+ *   config_options.c  the table of VeriStore's own options
+ *   config_cluster.c  node ids and addresses
+ *   config_mount.c    the options of mount(8) and libfuse
+ */
+#ifndef VS_TOOLS_CONFIG_INT_H
+#define VS_TOOLS_CONFIG_INT_H
+
+#include "tools/common/config.h"
+#include "tools/common/suggest.h"
+
+#include <sys/mount.h>
+
+#define CONFIG_MOUNT_DEFAULT (MS_NOSUID | MS_NODEV) /* as in libfuse */
+
+/* Compare option names, ignoring case and the difference between - and _. */
+bool config_same_name(const char *a, const char *b);
+
+/* value is NULL if the option has no '='.  VS_ERR_NOENT: the name is not in this table. */
+enum vs_err VS_MUST_USE config_options_take(const char *name, const char *value, struct config *c,
+					    char *why);
+enum vs_err VS_MUST_USE config_mount_take(const char *name, const char *value, struct config *c,
+					  char *why);
+
+void config_options_suggest(struct suggestion *s);
+void config_mount_suggest(struct suggestion *s);
+
+void config_options_defaults(struct config *c);
+/* The name of an own option whose values differ, or NULL. */
+const char *config_options_difference(const struct config *a, const struct config *b);
+
+/* After the last option: derive read_only and fuse_options from the flags. */
+enum vs_err VS_MUST_USE config_mount_finish(struct config *c, char *why);
+
+typedef enum vs_err config_parser(const char *value, struct config *c, char *why);
+config_parser config_parse_node, config_parse_members, config_parse_join,
+	config_parse_feature_level, config_parse_http;
+
+/* Check the cluster options against each other, and fill in addr. */
+enum vs_err VS_MUST_USE config_cluster_check(struct config_cluster *c, char *why);
+
+#endif
