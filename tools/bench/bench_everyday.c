@@ -45,6 +45,7 @@ struct step {
 	struct table_row row;
 	bool (*work)(struct client *c); /* NULL: run the script */
 	const char *script;             /* see client_script */
+	uint64_t count;                 /* operations; 0: the number of files */
 	enum cache cache;
 	unsigned processes; /* 0: one; several work in a directory of their own */
 	bool megabytes;     /* the rate is of the large file, not of operations */
@@ -87,7 +88,8 @@ static const struct step stream_steps[] = {
 	 .cache = COLD},
 	{ROW("sequential read, warm", "MB/s"), .work = client_big_read, .megabytes = true,
 	 .cache = WARM},
-	{ROW("4 KiB random read, warm", "ops/s"), .work = client_big_random, .cache = WARM},
+	{ROW("4 KiB random read, warm", "ops/s"), .work = client_big_random, .count = 5000,
+	 .cache = WARM},
 };
 
 static const struct step append_steps[] = {
@@ -225,6 +227,8 @@ static bool measure(struct bench *b, const struct step *step)
 
 	job.work = step->work ? step->work : client_script;
 	job.script = step->script;
+	if (step->count)
+		job.count = step->count;
 	if (step->processes) {
 		job.processes = step->processes;
 		job.count = job.count * 2 / step->processes;

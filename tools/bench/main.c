@@ -154,7 +154,7 @@ static void defaults(struct arguments *a, bool quick)
 	a->c.large_count = quick ? 64 : 512;
 	a->c.kills = quick ? 2 : 4;
 	a->everyday.rounds = quick ? 1 : 3;
-	a->everyday.file_count = quick ? 200 : 1000;
+	a->everyday.file_count = quick ? 100 : 1000;
 	a->everyday.big_bytes = (quick ? 64 : 1024) * MIB;
 	a->everyday.round_trip_us = 1000;
 }
