@@ -61,7 +61,7 @@ static enum admin_exit locate(const struct admin_client *c, char *data_dir)
 		return ADMIN_OK;
 	snprintf(name, sizeof name, "%s/super", path);
 	if (access(name, F_OK) < 0) {
-		admin_say("%s is not an accessible VeriStore data directory or mount; name one "
+		admin_say("no VeriStore data directory or mount is accessible at %s; name one "
 			  "with -s PATH",
 			  c->path);
 		return ADMIN_UNREACHABLE;
