@@ -1,13 +1,6 @@
 # VeriStore: `make help` lists the targets.  Everything is built under build/.
 
 VARIANT ?= release
-prefix ?= /usr/local
-bindir ?= $(prefix)/bin
-mandir ?= $(prefix)/share/man
-helperdir ?= /sbin# where mount(8) looks for mount.veristore
-unitdir ?= $(prefix)/lib/systemd/system
-completiondir ?= $(prefix)/share/bash-completion/completions
-COMPLETIONS := $(wildcard tools/packaging/completion/*)
 SEEDS ?= 1000
 FUZZ_SECONDS ?= 600
 
@@ -97,7 +90,7 @@ ALL_SRC := $(wildcard consensus/*.[ch] $(addsuffix /*/*.[ch],engine consensus fs
 # --- building
 
 .PHONY: all programs tests run stop demo test check lint soak mutants fuzz bench coverage install uninstall \
-	help clean deps format tidy FORCE
+	deb help clean deps format tidy FORCE
 .DELETE_ON_ERROR:
 .SECONDARY:
 
@@ -196,19 +189,19 @@ check: ## tests under sanitizers, and every linter
 	$(MAKE) VARIANT=tsan programs $(THREADED:%=build/tsan/tests/%)
 	VARIANT=tsan bash tests/run.sh $(THREADED)
 
-tidy: ## house rules (tests/tidy.sh)
+tidy: ## include and style rules (tests/tidy.sh)
 	@sh tests/tidy.sh selftest
 	@sh tests/tidy.sh
 
 # One stamp a file, so that lint runs in parallel and repeats only what changed.
 LINT_EXEMPT := $(shell grep ^t tests/lint-exempt.txt)
-SCRIPTS := .ci/run $(wildcard tests/*.sh tests/*/*.sh tools/*.sh tools/*/*.sh)
+SCRIPTS := .ci/run $(wildcard tests/*.sh tests/*/*.sh tools/*.sh tools/*/*.sh tools/packaging/debian/p*)
 FILES ?= $(ALL_SRC) $(filter-out $(LINT_EXEMPT),$(SCRIPTS))
+CPPCHECK := cppcheck -q -j$$(nproc) --error-exitcode=1 --std=c11 --enable=warning,portability,performance \
+	--inline-suppr --library=posix --suppress=missingIncludeSystem --suppress=readdirCalled \
+	--suppress=ctunullpointer --cppcheck-build-dir=build/lint -D_GNU_SOURCE -D__GNUC__ -I.
 lint: $(FILES:%=build/lint/%.ok) ## formatter and static analysers; FILES="path..." selects
-	$(if $(filter %.c,$(FILES)),$(call show,LINT,cppcheck)cppcheck -q -j$$(nproc) --error-exitcode=1 \
-		--std=c11 --enable=warning,portability,performance --inline-suppr --library=posix \
-		--suppress=missingIncludeSystem --suppress=readdirCalled --suppress=ctunullpointer \
-		--cppcheck-build-dir=build/lint -D_GNU_SOURCE -D__GNUC__ -I. $(filter %.c,$(FILES)))
+	$(if $(filter %.c,$(FILES)),$(call show,LINT,cppcheck)$(CPPCHECK) $(filter %.c,$(FILES)))
 build/lint/%.c.ok: %.c .clang-format .clang-tidy tests/lint-exempt.txt
 	@mkdir -p $(@D)
 	$(call show,LINT,$<)clang-format --dry-run -Werror $<
@@ -228,7 +221,7 @@ soak: tests ## simulators with SEEDS=n seeds from FIRST=seed on, on all processo
 	@$(if $(ONLY),,VS_MOUNT_SECONDS=$(SEEDS) VARIANT=$(VARIANT) TEST_SECONDS=86400 \
 		bash tests/run.sh 'test_mount_power_loss*')
 
-mutants: build/deps.mk ## break the code in one place at a time: which test notices? ONLY="name..."
+mutants: build/deps.mk ## mutation testing; ONLY="name..."
 	@bash tests/mutants.sh $(ONLY)
 
 fuzz: ## libFuzzer on every parser, FUZZ_SECONDS each
@@ -251,22 +244,14 @@ coverage: ## lines and branches the tests reach, per file; ONLY="name..." select
 	VARIANT=coverage bash tests/run.sh $(ONLY)
 	@sh tests/coverage.sh
 
-install: programs ## install to $(DESTDIR)$(prefix)
-	install -d $(DESTDIR)$(bindir) $(DESTDIR)$(mandir)/man1 $(DESTDIR)$(mandir)/man8
-	for p in $(PROGS); do install -m 755 $(B)/$$p $(DESTDIR)$(bindir)/$$p || exit 1; done
-	for m in $(wildcard tools/man/*); do \
-		install -m 644 $$m $(DESTDIR)$(mandir)/man$${m##*.}/ || exit 1; done
-	install -d $(DESTDIR)$(helperdir) $(DESTDIR)$(unitdir) $(DESTDIR)$(completiondir)
-	install -m 755 tools/packaging/mount.veristore $(DESTDIR)$(helperdir)/
-	install -m 644 $(COMPLETIONS) $(DESTDIR)$(completiondir)/
-	sed 's|@bindir@|$(bindir)|' tools/packaging/veristore@.service >$(DESTDIR)$(unitdir)/veristore@.service
+install: programs ## install to /usr/local, or to prefix=DIR
+	@bash tools/packaging/install.sh install $(B)
+uninstall: ## remove the installed files
+	@bash tools/packaging/install.sh uninstall $(B)
 
-uninstall: ## remove what install put there
-	rm -f $(PROGS:%=$(DESTDIR)$(bindir)/%)
-	for m in $(notdir $(wildcard tools/man/*)); do \
-		rm -f $(DESTDIR)$(mandir)/man$${m##*.}/$$m; done
-	rm -f $(DESTDIR)$(helperdir)/mount.veristore $(DESTDIR)$(unitdir)/veristore@.service
-	rm -f $(patsubst tools/packaging/completion/%,$(DESTDIR)$(completiondir)/%,$(COMPLETIONS))
+deb: programs ## build a Debian package in build/
+	@sh tests/deps.sh deb
+	@bash tools/packaging/deb.sh $(B) build
 
 deps: build/deps.mk ## install the Debian packages that are missing
 	@sh tests/deps.sh mount

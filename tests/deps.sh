@@ -4,6 +4,7 @@
 #   deps.sh FILE    packages for building; writes FILE, the make fragment that
 #                   says which libraries there are (FILE is the stamp)
 #   deps.sh mount   packages for the mount tests, and promtool
+#   deps.sh deb     packages for make deb
 #   deps.sh check   packages for make check and make fuzz
 #
 # DEPS=skip installs nothing: parts whose library is missing are left out.
@@ -11,7 +12,7 @@ set -eu
 
 BUILD='gcc make pkg-config libfuse3-dev fuse3 libcmocka-dev libisal-dev libxxhash-dev
 	libssl-dev libjansson-dev libmicrohttpd-dev libedit-dev libzstd-dev'
-MOUNT='acl attr sqlite3 git openssl curl jq iproute2 chromium zstd'
+MOUNT='acl attr sqlite3 git openssl curl jq iproute2 chromium zstd dpkg-dev lintian systemd'
 CHECK='clang clang-format clang-tidy cppcheck shellcheck libclang-rt-14-dev'
 
 missing()
@@ -86,11 +87,12 @@ once()
 }
 
 # shellcheck disable=SC2086
-case ${1:?usage: deps.sh FILE|mount|check} in
+case ${1:?usage: deps.sh FILE|mount|deb|check} in
 mount)
 	once mount $MOUNT
 	promtool
 	;;
+deb) once package dpkg-dev ;;
 check) once check $CHECK ;;
 *)
 	need $BUILD

@@ -1,0 +1,76 @@
+#!/bin/bash
+# make install stays in its prefix; the Debian package is clean, mounts from fstab, and its
+# systemd unit refuses to run without the data disk.
+# test-schedule: slow
+. "$(dirname "$0")/lib.sh"
+. "$SRC/tests/mount/lib_package.sh"
+
+make_built() # ARGUMENTS...: with the programs that are under test
+{
+	vs_expect 0 '' env -u MAKEFLAGS make -C "$SRC" -o programs -o build/deps.mk B="$VS_BIN" "$@"
+}
+
+system_changes()
+{
+	find "$T/overlay" -path '*/upper/*' -printf '%p %T@\n' | sort
+}
+
+expect_daemon() # PROGRAM
+{
+	[ "/proc/$(vs_pid)/exe" -ef "$1" ] || fail "the daemon is not $1"
+}
+
+# Run the unit's command line $1 with the variables and specifiers that systemd would expand.
+unit_command()
+{
+	DATA_DIR=$DATA MOUNTPOINT=$MNT OPTIONS=defaults sh -c "exec $(
+		sed -n "s|%S|/var/lib|; s|%i|files|; s|^$1=||p" /lib/systemd/system/veristore@.service)"
+}
+
+prefix="$T/my r&d prefix"
+system_changes >"$T/before"
+make_built install prefix="$prefix"
+system_changes | diff "$T/before" - || fail "make install wrote outside its prefix"
+vs_expect 0 '' env -i "$prefix/sbin/mount.veristore" "$DATA" "$MNT" -o segment=4M
+expect_daemon "$prefix/bin/veristore"
+echo kept >"$MNT/file"
+vs_unmount
+make_built uninstall prefix="$prefix"
+[ -z "$(find "$prefix" ! -type d)" ] || fail "make uninstall left $(find "$prefix" ! -type d)"
+make_built install DESTDIR="$T/stage"
+vs_expect 0 '' ls "$T"/stage/{sbin/mount.veristore,usr/local/bin/veristore}
+
+package_install
+vs_expect 0 '' lintian --fail-on error,warning "$T"/veristore_*.deb
+for type in veristore fuse.veristore; do
+	echo "$DATA $MNT $type defaults,nofail,_netdev,x-systemd.requires-mounts-for=$T 0 0" >/etc/fstab
+	vs_expect 0 '' mount -a
+	expect_daemon /usr/bin/veristore
+	vs_expect 0 '' dpkg --no-triggers --install "$T"/veristore_*.deb # an upgrade while mounted
+	vs_expect 0 kept cat "$MNT/file"
+	vs_unmount
+done
+
+printf '%s\n' '#DATA_DIR=/old' 'DATA_DIR="/srv/disk 1/store"' MOUNTPOINT=/mnt/files >/etc/veristore/files.conf
+vs_expect 0 '' /lib/systemd/system-generators/veristore-generator /run/systemd/system
+SYSTEMD_LOG_LEVEL=debug vs_expect 0 'RequiresMountsFor: /srv/disk 1/store' \
+	systemd-analyze verify --man=no veristore@files.service
+grep -q 'After: network-online.target' "$T/out" || fail "the unit does not wait for the network"
+grep -q 'TimeoutStartSec: infinity' "$T/out" || fail "the unit limits the time of a join"
+
+mkdir /var/lib/veristore-units
+DATA=$T/disk/store
+vs_expect 1 'does not exist' unit_command ExecStartPre
+mkdir -p "$DATA"
+vs_expect 0 '' unit_command ExecStartPre
+unit_command ExecStart 2>"$T/daemon.err" &
+vs_wait 60 vs_mounted || fail "the unit does not mount"
+vs_expect 0 '' unit_command ExecStartPost
+vs_unmount
+vs_expect 0 '' unit_command ExecStartPre
+mv "$DATA" "$T/unplugged" && mkdir "$DATA"
+vs_expect 1 'is missing' unit_command ExecStartPre
+
+vs_expect 0 '' dpkg --no-triggers --purge veristore
+[ ! -e /sbin/mount.veristore ] && [ ! -e /var/lib/veristore-units ] || fail "the purge left files"
+[ -e /etc/veristore/files.conf ] || fail "the purge removed the operator's configuration"

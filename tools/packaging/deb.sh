@@ -1,0 +1,32 @@
+#!/bin/bash
+# deb.sh BUILD_DIR OUTPUT_DIR: package the built programs for Debian.  Does not need root.
+set -euo pipefail
+umask 022
+build=$1 output=$(realpath "$2") source=$PWD/tools/packaging/debian
+
+work=$(mktemp -d)
+trap 'rm -rf "$work"' EXIT
+root=$work/debian/veristore
+doc=$root/usr/share/doc/veristore
+
+version=$(dpkg-parsechangelog -l "$source/changelog" -S Version)
+if ! grep -qF "\"$version\"" tools/common/version.h; then
+	echo "version $version in $source/changelog differs from tools/common/version.h" >&2
+	exit 1
+fi
+
+env -i PATH="$PATH" DESTDIR="$root" prefix=/usr helperdir=/sbin unitdir=/lib/systemd/system \
+	bash tools/packaging/install.sh install "$build"
+cp "$source"/{control,changelog} "$work/debian/"
+install -d "$root/DEBIAN" "$root/etc/veristore"
+install -m 755 "$source"/{postinst,prerm,postrm} "$root/DEBIAN/"
+install -m 644 "$source"/{copyright,changelog} "$doc/"
+strip --remove-section=.comment "$root"/usr/bin/*
+gzip -9n "$doc/changelog" "$root"/usr/share/man/*/*
+ln -s veristore.8.gz "$root/usr/share/man/man8/mount.veristore.8.gz"
+
+cd "$work"
+(cd "$root" && find lib sbin usr -type f -print0 | sort -z | xargs -0 md5sum >DEBIAN/md5sums)
+dpkg-shlibdeps "$root"/usr/bin/*
+dpkg-gencontrol -P"$root"
+dpkg-deb --root-owner-group --build "$root" "$output"
