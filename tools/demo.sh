@@ -57,7 +57,7 @@ leader_of()
 		sleep 0.1
 		i=$((i + 1))
 	done
-	[ $i -lt 600 ] || { echo "no node leads" >&2; exit 1; }
+	[ $i -lt 600 ] || { echo "no leader was elected" >&2; exit 1; }
 	echo "$l"
 }
 

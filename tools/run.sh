@@ -87,7 +87,7 @@ stop()
 		return
 	fi
 	fusermount3 -u "$mnt" 2>/dev/null || umount "$mnt" || {
-		echo "veristore: $mnt is in use; look for who with: fuser -vm $mnt" >&2
+		echo "veristore: $mnt is in use; list its users with: fuser -vm $mnt" >&2
 		exit 1
 	}
 	i=0
