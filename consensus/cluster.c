@@ -2,7 +2,6 @@
 
 #include "engine/base/assert.h"
 
-#include <stdio.h>
 #include <stdlib.h>
 
 #define TIMEOUT_MS 30000u
@@ -15,31 +14,10 @@ void cluster_say(const struct cluster *c, enum node_news what, const char *text)
 		c->cfg.news(c->cfg.arg, what, text);
 }
 
-void cluster_say_foreign(const struct cluster *c)
+enum vs_err cluster_refuse(const struct cluster *c, const char *text)
 {
-	cluster_say(c, NODE_NEWS_REFUSED,
-		    "this node id belonged to another data directory, which is lost or emptied: "
-		    "start it under a new id with join=");
-}
-
-/* --- who this is --- */
-
-static enum vs_err identify(struct cluster *c)
-{
-	char text[160];
-	enum vs_err err = identity_read(c->owner.env, &c->identity);
-
-	if (err == VS_ERR_NOENT) {
-		c->identity = (struct identity){.node = c->cfg.id};
-		return identity_write(c->owner.env, &c->identity);
-	}
-	if (!err && c->identity.node != c->cfg.id) {
-		snprintf(text, sizeof text, "the data directory belongs to node %u, not to node %u",
-			 c->identity.node, c->cfg.id);
-		cluster_say(c, NODE_NEWS_REFUSED, text);
-		return VS_ERR_CONFIG;
-	}
-	return err;
+	cluster_say(c, NODE_NEWS_REFUSED, text);
+	return VS_ERR_CONFIG;
 }
 
 /* --- what the node says --- */
@@ -56,7 +34,7 @@ static void node_told(void *arg, enum node_news what, const char *text)
 	const struct cluster *c = arg;
 
 	cluster_say(c, what, text);
-	if (what == NODE_NEWS_LEADER && c->owner.kick)
+	if ((what == NODE_NEWS_LEADER || what == NODE_NEWS_MEMBERS) && c->owner.kick)
 		c->owner.kick(c->owner.arg);
 }
 
@@ -80,7 +58,7 @@ static enum vs_err make_node(struct cluster *c)
 	struct node_config nc = {.id = c->cfg.id,
 				 .store = c->store,
 				 .env = c->owner.env,
-				 .members = c->cfg.members,
+
 				 .net = c->net,
 				 .cluster = c->identity.cluster,
 				 .timeout_ms = c->cfg.timeout_ms,
@@ -88,15 +66,20 @@ static enum vs_err make_node(struct cluster *c)
 				 .mark_ms = c->cfg.mark_ms,
 				 .version = c->cfg.version,
 				 .renew = node_renew,
+				 .rebuild_request = cluster_rebuild_request,
 				 .failed = node_failed,
 				 .news = node_told,
 				 .arg = c};
 	struct node *n = NULL;
 	enum vs_err err;
 
-	mutex_lock(&c->mutex);
-	nc.seeds = c->members;
-	mutex_unlock(&c->mutex);
+	mutex_lock(&c->identity_mutex);
+	nc.members = c->identity.founders;
+	nc.seeds = c->identity.members;
+	nc.seeds_index = c->identity.members_index;
+	nc.moved = c->identity.moved;
+	nc.restored = c->identity.flags & IDENTITY_RESTORED;
+	mutex_unlock(&c->identity_mutex);
 	err = node_new(&nc, &n);
 	if (!err)
 		atomic_store(&c->node, n);
@@ -105,39 +88,32 @@ static enum vs_err make_node(struct cluster *c)
 
 static enum vs_err set_up(struct cluster *c)
 {
-	uint64_t cluster;
-	enum vs_err err = identify(c);
+	enum vs_err err = cluster_identity_begin(c);
 
 	if (!err)
 		err = cluster_feature_check(c);
 	if (err)
 		return err;
-	cluster = c->identity.cluster;
-	if (!cluster && c->cfg.members.count)
-		c->identity.cluster = node_cluster_of(&c->cfg.members);
 	if (c->cfg.net)
 		c->net = *c->cfg.net;
 	else
 		err = cluster_connect(c);
-	if (!err && c->identity.cluster != cluster)
-		err = identity_write(c->owner.env, &c->identity);
 	if (!err)
 		err = make_node(c);
 	if (err)
 		return err;
 	store_set_order(c->store, order, atomic_load(&c->node));
 	store_set_fetch(c->store, node_fetch, atomic_load(&c->node));
-	return node_start(atomic_load(&c->node));
+	err = node_start(atomic_load(&c->node));
+	return err ? err : cluster_accept(c);
 }
 
-enum vs_err cluster_open(const struct cluster_config *config, const struct cluster_owner *owner,
-			 struct cluster **out)
+struct cluster *cluster_new(const struct cluster_config *config, const struct cluster_owner *owner)
 {
 	struct cluster *c = calloc(1, sizeof *c);
-	enum vs_err err;
 
 	if (!c)
-		return VS_ERR_NOMEM;
+		return NULL;
 	c->cfg = *config;
 	c->owner = *owner;
 	c->store = owner->store;
@@ -148,10 +124,23 @@ enum vs_err cluster_open(const struct cluster_config *config, const struct clust
 	if (!c->cfg.feature_level || c->cfg.feature_level > CLUSTER_FEATURE_LATEST)
 		c->cfg.feature_level = CLUSTER_FEATURE_LATEST;
 	mutex_init(&c->mutex);
+	mutex_init(&c->identity_mutex);
 	cond_init(&c->cond);
 	c->session = config->session;
 	while (!c->session)
 		owner->env->ops->random(owner->env, &c->session, sizeof c->session);
+	owner->env->ops->random(owner->env, &c->rebuild.token, sizeof c->rebuild.token);
+	return c;
+}
+
+enum vs_err cluster_open(const struct cluster_config *config, const struct cluster_owner *owner,
+			 struct cluster **out)
+{
+	struct cluster *c = cluster_new(config, owner);
+	enum vs_err err;
+
+	if (!c)
+		return VS_ERR_NOMEM;
 	err = set_up(c);
 	if (err)
 		cluster_close(c);
@@ -167,10 +156,13 @@ void cluster_close(struct cluster *c)
 	if (n)
 		node_stop(n);
 	cluster_disconnect(c);
-	store_set_order(c->store, NULL, NULL);
-	store_set_fetch(c->store, NULL, NULL);
+	if (n) {
+		store_set_order(c->store, NULL, NULL);
+		store_set_fetch(c->store, NULL, NULL);
+	}
 	node_free(n);
 	mutex_fini(&c->mutex);
+	mutex_fini(&c->identity_mutex);
 	cond_fini(&c->cond);
 	free(c);
 }

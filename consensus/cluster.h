@@ -33,8 +33,8 @@ enum cluster_feature {
 struct cluster_config {
 	uint32_t id;
 	char addr[MEMBER_ADDR_MAX];  /* where others reach this node */
-	struct membership members;   /* the first ones; empty: join */
-	const char *join;            /* address of any member; NULL: none */
+	struct membership members;   /* the founders; used on the first start only */
+	const char *join;            /* likewise: address of any member, or NULL */
 	const char *cert, *key, *ca; /* TLS; NULL: plain, on loopback only */
 	bool insecure;               /* plain anywhere */
 	uint32_t timeout_ms;         /* of a call without a majority; 0: 30 s */
@@ -90,6 +90,15 @@ enum vs_err VS_MUST_USE cluster_barrier(struct cluster *c);
  * majority that remembers.  VS_ERR_BUSY, and those of store_propose.
  */
 enum vs_err VS_MUST_USE cluster_rebuild(struct cluster *c);
+
+/*
+ * For a member whose store is closed and too damaged to run: wait until the leader has verified
+ * that a majority of the other voters hold good copies, then replace the store by an empty one,
+ * which the next cluster_open fills.  On error the store is untouched.  VS_ERR_NO_QUORUM: no
+ * such majority within timeout_ms; _NOTSUP: fewer than three voters; _INTR; as cluster_open.
+ */
+enum vs_err VS_MUST_USE cluster_heal(const struct cluster_config *config, struct env *env,
+				     const struct node_cancel *cancel);
 
 /*
  * Call before writing a format of this level.  VS_ERR_NOTSUP: member *blocker does not

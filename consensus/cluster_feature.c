@@ -64,8 +64,7 @@ enum vs_err cluster_feature_check(struct cluster *c)
 		 "the cluster uses feature level %u and this node supports only %u; "
 		 "upgrade it or remove the option feature-level=",
 		 level, c->cfg.feature_level);
-	cluster_say(c, NODE_NEWS_REFUSED, text);
-	return VS_ERR_CONFIG;
+	return cluster_refuse(c, text);
 }
 
 /* Raise the level to the lowest that a member supports.  *blocker is that member. */

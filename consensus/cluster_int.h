@@ -1,5 +1,5 @@
 /*
- * cluster_int: what cluster.c, cluster_tcp.c and cluster_maintenance.c share.
+ * cluster_int: what the cluster*.c files share.
  */
 #ifndef VS_CONSENSUS_CLUSTER_INT_H
 #define VS_CONSENSUS_CLUSTER_INT_H
@@ -10,31 +10,64 @@
 
 #include <stdatomic.h>
 
+#define CLUSTER_STORE_LOCK "lock" /* the file that an open store holds (store.h) */
+#define CLUSTER_JOIN_ANEW "start this node with an empty directory, a new id and join="
+#define CLUSTER_FOREIGN                                                      \
+	"this node id belonged to another data directory, which is lost or " \
+	"emptied; " CLUSTER_JOIN_ANEW
+#define CLUSTER_FENCED \
+	"this node is fenced: its cluster was replaced with force-new-cluster; " CLUSTER_JOIN_ANEW
+
 struct transport;
+
+/* The leader's check of the other copies, on behalf of one damaged node. */
+struct rebuild_check {
+	uint32_t node;
+	uint64_t token;         /* of its request */
+	uint64_t scrub, commit; /* a copy counts if it has applied commit and passes this scrub */
+	uint64_t retry_ms;      /* when to begin again after a scrub found damage; 0: none did */
+	uint32_t attempt, clean_count, done_count, done[MEMBERS_MAX];
+};
+
+/* State of cluster_rebuild.c. */
+struct rebuild {
+	/* Under the cluster's mutex: the request being served, and the answers to this node's. */
+	uint32_t asker;
+	uint64_t asker_token, asked_ms;
+	uint64_t token, answered_ms;
+	bool granted;
+	struct replog_hard hard; /* for the empty store */
+	struct store_config sizes;
+	/* The maintenance thread's. */
+	struct rebuild_check check;
+	bool wanted;
+};
 
 struct cluster {
 	struct cluster_config cfg;
 	struct cluster_owner owner;
-	struct identity identity;
 	struct store *store;
 	struct node_net net;
 	struct transport *transport; /* NULL: the network is the caller's */
 	struct node *_Atomic node;   /* NULL while joining */
 	uint64_t session;
-	atomic_bool entered; /* this life is in the node's record */
-	atomic_bool foreign; /* the others know this id with another data directory */
+	atomic_bool entered;  /* this life is in the node's record */
+	atomic_bool expelled; /* a peer refused this node for good; the reason is logged */
+	bool must_join;
+
+	/* Guards these once the transport runs; held while the file is written. */
+	struct mutex identity_mutex;
+	struct identity identity;
+	bool identity_dirty;
+	bool rolled_back; /* a peer said so; the node is about to restart */
 
 	struct mutex mutex;
 	struct cond cond;
 	bool welcome GUARDED_BY(mutex); /* this node was taken in; the group is: */
 	uint64_t cluster GUARDED_BY(mutex);
 	struct membership members GUARDED_BY(mutex);
-	/* Data directories of the nodes met last, a ring; id 0: free. */
-	struct met {
-		uint32_t id;
-		uint64_t store_id;
-	} met[MEMBERS_MAX] GUARDED_BY(mutex);
-	uint32_t met_next GUARDED_BY(mutex);
+	uint64_t members_index GUARDED_BY(mutex);
+	struct rebuild rebuild;
 };
 
 /* What the group remembers of a node; see cluster.h. */
@@ -43,13 +76,17 @@ struct node_record {
 };
 
 void cluster_say(const struct cluster *c, enum node_news what, const char *text);
-/* Why a node that the others know with another data directory may not take part. */
-void cluster_say_foreign(const struct cluster *c);
+/* Log why this node may not take part.  Returns VS_ERR_CONFIG. */
+enum vs_err cluster_refuse(const struct cluster *c, const char *text);
+/* A cluster without a network or a node, for cluster_close.  NULL: out of memory. */
+struct cluster *cluster_new(const struct cluster_config *config, const struct cluster_owner *owner);
 /*
  * cluster_tcp.c: listen, and join when this store knows no group; sets net and
  * the cluster's id.  Errors as cluster_open.
  */
 enum vs_err VS_MUST_USE cluster_connect(struct cluster *c);
+/* Begin to talk to peers, once the node that checks them exists. */
+enum vs_err VS_MUST_USE cluster_accept(struct cluster *c);
 void cluster_disconnect(struct cluster *c);
 
 /* This life is entered, and the others have not ended its session; needs no lock. */
@@ -61,6 +98,33 @@ enum vs_err VS_MUST_USE cluster_record(struct cluster *c, uint32_t id, struct no
 void cluster_key(struct key *k, const char *name);
 /* Propose t, using the space reserve if necessary, and finalize it. */
 enum vs_err VS_MUST_USE cluster_propose(struct cluster *c, struct txn *t);
+
+/* How many nodes have ever taken part, according to this store. */
+uint32_t cluster_record_count(struct store *s);
+
+/* --- cluster_identity.c --- */
+
+/* Read the identity and check it against the options.  VS_ERR_NOENT, _CONFIG (logged), _IO_*. */
+enum vs_err VS_MUST_USE cluster_identity_load(struct cluster *c);
+/* Load or create it, and begin a new incarnation. */
+enum vs_err VS_MUST_USE cluster_identity_begin(struct cluster *c);
+/* Write it if the node's standing or the membership has changed. */
+void cluster_identity_save(struct cluster *c);
+/* Put the addresses from datadir_readdress into the log, one a call. */
+enum vs_err VS_MUST_USE cluster_publish_addresses(struct cluster *c);
+/* Compare a peer's data directory with the one seen before; *met: there was one. */
+enum frame_verdict cluster_check_peer(struct cluster *c, const struct frame_hello *h, bool *met);
+/* Record what a peer found.  A node that was rolled back restarts. */
+void cluster_mark_rolled_back(struct cluster *c);
+void cluster_mark_fenced(struct cluster *c);
+
+/* --- cluster_rebuild.c --- */
+
+/* Handle NODE_REBUILD_*; arg is the cluster. */
+void cluster_rebuild_request(void *arg, uint32_t from, uint16_t kind, uint64_t token,
+			     struct bytes body);
+/* Ask for a rebuild if this store is damaged; as the leader, answer those who ask. */
+enum vs_err VS_MUST_USE cluster_rebuild_tend(struct cluster *c);
 
 /* --- cluster_feature.c --- */
 

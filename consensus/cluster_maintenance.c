@@ -108,6 +108,17 @@ enum vs_err cluster_record(struct cluster *c, uint32_t id, struct node_record *o
 	return VS_OK;
 }
 
+uint32_t cluster_record_count(struct store *s)
+{
+	struct key prefix, k;
+	uint32_t count = 0;
+
+	cluster_key(&prefix, "node/");
+	for (k = prefix; !object_first_key(s, &prefix, &k); key_advance(&k))
+		count++;
+	return count;
+}
+
 /* Begin t on the condition that node id has this record; NULL: none. */
 static void txn_if_record(struct txn *t, uint32_t id, const struct node_record *r)
 {
@@ -174,6 +185,7 @@ enum vs_err cluster_forget(struct store *s)
 		k = prefix;
 		for (err = VS_OK; !err && !(err = object_first_key(s, &prefix, &k));
 		     txn_reset(&t)) {
+			t.use_reserve = true;
 			txn_del(&t, &k);
 			err = store_propose(s, &t, &res);
 		}
@@ -205,10 +217,8 @@ static enum vs_err enter(struct cluster *c)
 	err = cluster_record(c, c->cfg.id, &old);
 	if (err && err != VS_ERR_NOENT)
 		return err;
-	if (!err && old.store_id != new.store_id) {
-		cluster_say_foreign(c);
-		return VS_ERR_CONFIG;
-	}
+	if (!err && old.store_id != new.store_id)
+		return cluster_refuse(c, CLUSTER_FOREIGN);
 	if (old.lanes == new.lanes)
 		return VS_OK; /* the answer was lost */
 	new.old_session = old.session == c->session ? old.old_session : old.session;
@@ -322,71 +332,16 @@ static void tend_sessions(struct cluster *c)
 	}
 }
 
-/* --- one rebuild at a time --- */
-
-/* The node that is at it, 0: none. */
-static uint32_t rebuilding(struct cluster *c)
-{
-	uint8_t id[4];
-	struct key k;
-	size_t len;
-
-	cluster_key(&k, "rebuild");
-	return store_get(c->store, &k, id, sizeof id, &len) ? 0 : get_le32(id);
-}
-
-/* Enter a node as the one, or take it out. */
-static enum vs_err set_rebuilding(struct cluster *c, uint32_t node, bool begin)
-{
-	uint8_t id[4];
-	struct key k;
-	struct txn t;
-
-	put_le32(id, node);
-	cluster_key(&k, "rebuild");
-	txn_init(&t);
-	if (begin) {
-		txn_if_absent(&t, &k);
-		txn_put(&t, &k, bytes_of(id, sizeof id));
-	} else {
-		txn_if_value(&t, &k, bytes_of(id, sizeof id));
-		txn_del(&t, &k);
-	}
-	return cluster_propose(c, &t);
-}
-
-/* It is over when this node is whole again, or the one that was at it has left the group. */
-static enum vs_err tend_rebuilding(struct cluster *c)
-{
-	struct node *n = cluster_node(c);
-	uint32_t node = rebuilding(c);
-
-	if (!node || (node == c->cfg.id ? !node_is_whole(n) : node_knows(n, node)))
-		return VS_OK;
-	return set_rebuilding(c, node, false);
-}
-
-enum vs_err cluster_rebuild(struct cluster *c)
-{
-	enum vs_err err = cluster_barrier(c);
-
-	if (!err && rebuilding(c) != c->cfg.id)
-		err = set_rebuilding(c, c->cfg.id, true);
-	if (err)
-		return err == VS_ERR_COND ? VS_ERR_BUSY : err;
-	return node_rebuild(cluster_node(c));
-}
-
 void cluster_tend(struct cluster *c)
 {
 	struct node *n = cluster_node(c);
 	enum vs_err err = VS_OK;
 
-	if (atomic_load(&c->foreign)) {
-		cluster_say_foreign(c);
+	if (atomic_load(&c->expelled)) {
 		c->owner.failed(c->owner.arg, VS_ERR_CONFIG);
 		return;
 	}
+	cluster_identity_save(c);
 	store_set_leader(c->store, node_leads(n));
 	node_keep_log(n);
 	/* the rest would wait for a majority, and keep this thread from the store's own work */
@@ -402,7 +357,9 @@ void cluster_tend(struct cluster *c)
 	if (!err && has_ended(c, c->session))
 		err = enter_again(c);
 	if (!err)
-		err = tend_rebuilding(c);
+		err = cluster_rebuild_tend(c);
+	if (!err)
+		err = cluster_publish_addresses(c);
 	if (!err)
 		err = cluster_feature_tend(c);
 	if (!err && node_leads(n))

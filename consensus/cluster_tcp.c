@@ -21,12 +21,13 @@ static void on_welcome(struct cluster *c, struct bytes body)
 {
 	struct membership m;
 
-	if (body.len < 8 ||
-	    membership_decode(&m, bytes_of((const uint8_t *)body.p + 8, body.len - 8)))
+	if (body.len < 16 ||
+	    membership_decode(&m, bytes_of((const uint8_t *)body.p + 16, body.len - 16)))
 		return;
 	mutex_lock(&c->mutex);
 	c->cluster = get_le64(body.p);
 	c->members = m;
+	c->members_index = get_le64((const uint8_t *)body.p + 8);
 	c->welcome = true;
 	cond_broadcast(&c->cond);
 	mutex_unlock(&c->mutex);
@@ -41,26 +42,35 @@ static void on_request(void *arg, uint32_t from, uint16_t kind, uint64_t token, 
 		node_request(n, from, kind, token, body);
 	else if (kind == NODE_WELCOME)
 		on_welcome(c, body);
+	else
+		cluster_rebuild_request(c, from, kind, token, body);
 }
 
-/*
- * False: this id came with another data directory before.  The node's record says
- * so as well, but is entered a moment after it began to vote (F41).
- */
-static bool same_as_before(struct cluster *c, uint32_t id, uint64_t store_id)
+/* This node must not go on. */
+static void expel(struct cluster *c, const char *why)
 {
-	const struct met *m = NULL;
-	bool same;
+	(void)cluster_refuse(c, why);
+	atomic_store(&c->expelled, true);
+	if (cluster_node(c))
+		c->owner.failed(c->owner.arg, VS_ERR_CONFIG);
+}
 
-	mutex_lock(&c->mutex);
-	for (uint32_t i = 0; i < MEMBERS_MAX && !m; i++)
-		if (c->met[i].id == id)
-			m = &c->met[i];
-	same = !m || m->store_id == store_id;
-	if (!m)
-		c->met[c->met_next++ % MEMBERS_MAX] = (struct met){id, store_id};
-	mutex_unlock(&c->mutex);
-	return same;
+/* A node of this cluster calls that has never taken part, as far as this store knows. */
+static enum frame_verdict admit_unknown(struct cluster *c, const struct frame_hello *h, bool met)
+{
+	struct node *n = cluster_node(c);
+	struct node_view view;
+
+	node_view(n, &view);
+	/* A sole member adds every other one itself: this directory has replaced the real one. */
+	if (!met && !view.restored && !view.index && view.members.count == 1 && node_is_whole(n)) {
+		expel(c, CLUSTER_FOREIGN);
+		return FRAME_STRANGER;
+	}
+	if (node_leads(n))
+		return FRAME_STRANGER;
+	node_add_peer(n, h->from, h->addr);
+	return FRAME_WELCOME;
 }
 
 static enum frame_verdict on_admit(void *arg, const struct frame_hello *h)
@@ -68,14 +78,17 @@ static enum frame_verdict on_admit(void *arg, const struct frame_hello *h)
 	struct cluster *c = arg;
 	struct node *n = atomic_load(&c->node);
 	struct node_record r;
+	bool met, recorded = c->store && !cluster_record(c, h->from, &r);
+	enum frame_verdict verdict;
 
-	if (!n)
-		return FRAME_WELCOME;
-	if (!cluster_record(c, h->from, &r) && r.store_id != h->store_id)
+	if (recorded && r.store_id != h->store_id)
 		return FRAME_OTHER_STORE;
-	if (h->cluster && !node_knows(n, h->from))
-		return FRAME_STRANGER;
-	return same_as_before(c, h->from, h->store_id) ? FRAME_WELCOME : FRAME_OTHER_STORE;
+	if (c->store && h->feature_level < cluster_feature_level(c->store))
+		return FRAME_LOW_FEATURES;
+	verdict = cluster_check_peer(c, h, &met);
+	if (verdict || !n || !h->cluster || node_knows(n, h->from))
+		return verdict;
+	return recorded ? FRAME_STRANGER : admit_unknown(c, h, met);
 }
 
 static void on_contact(void *arg, uint32_t peer, bool up)
@@ -91,8 +104,17 @@ static void on_refused(void *arg, enum frame_verdict why)
 {
 	struct cluster *c = arg;
 
-	if (why == FRAME_OTHER_STORE)
-		atomic_store(&c->foreign, true);
+	if (why == FRAME_OTHER_STORE) {
+		expel(c, CLUSTER_FOREIGN);
+	} else if (why == FRAME_LOW_FEATURES) {
+		expel(c, "the cluster uses a feature level that this node does not support; "
+			 "upgrade it or remove the option feature-level=");
+	} else if (why == FRAME_FENCED) {
+		cluster_mark_fenced(c);
+		expel(c, CLUSTER_FENCED);
+	} else if (why == FRAME_ROLLED_BACK) {
+		cluster_mark_rolled_back(c);
+	}
 }
 
 static void on_notice(void *arg, const char *text)
@@ -133,6 +155,8 @@ static enum vs_err listen_there(struct cluster *c)
 	struct transport_config tc = {.id = c->cfg.id,
 				      .cluster = c->identity.cluster,
 				      .store_id = c->identity.store,
+				      .fenced_cluster = c->identity.fenced_cluster,
+				      .feature_level = (uint8_t)c->cfg.feature_level,
 				      .tls_cert = c->cfg.cert,
 				      .tls_key = c->cfg.key,
 				      .tls_ca = c->cfg.ca,
@@ -147,7 +171,27 @@ static enum vs_err listen_there(struct cluster *c)
 
 	_Static_assert(sizeof tc.listen == sizeof c->cfg.addr, "one address");
 	memcpy(tc.listen, c->cfg.addr, sizeof tc.listen);
+	memcpy(tc.incarnations, c->identity.incarnations, sizeof tc.incarnations);
 	return transport_new(&tc, &c->transport);
+}
+
+/* With the members on disk, later starts do not need the node that was joined. */
+static enum vs_err save_welcome(struct cluster *c)
+{
+	enum vs_err err;
+
+	mutex_lock(&c->identity_mutex);
+	mutex_lock(&c->mutex);
+	c->identity.cluster = c->cluster;
+	c->identity.members = c->members;
+	c->identity.members_index = c->members_index;
+	if (!c->members_index)
+		c->identity.founders = c->members;
+	c->identity.flags &= ~(uint32_t)IDENTITY_LEGACY;
+	mutex_unlock(&c->mutex);
+	err = identity_write(c->owner.env, &c->identity);
+	mutex_unlock(&c->identity_mutex);
+	return err;
 }
 
 /* Ask a member to be taken in until one says that this node belongs. */
@@ -158,48 +202,43 @@ static enum vs_err join(struct cluster *c)
 	enum vs_err err = transport_peer(c->transport, 0, c->cfg.join);
 	bool in = false;
 
-	while (!err && !in && !atomic_load(&c->foreign) && left--) {
+	while (!err && !in && !atomic_load(&c->expelled) && left--) {
 		(void)transport_send_request(c->transport, 0, NODE_JOIN, 0, &body, 1);
 		mutex_lock(&c->mutex);
 		if (!c->welcome)
 			(void)cond_wait_ms(&c->cond, &c->mutex, JOIN_STEP_MS);
 		in = c->welcome;
-		c->identity.cluster = c->cluster;
 		mutex_unlock(&c->mutex);
 	}
 	if (err)
 		return err;
-	if (!in && atomic_load(&c->foreign)) {
-		cluster_say_foreign(c);
+	if (atomic_load(&c->expelled))
 		return VS_ERR_CONFIG;
-	}
 	if (!in) {
-		cluster_say(c, NODE_NEWS_REFUSED, "no node of the group took this one in");
+		cluster_say(c, NODE_NEWS_REFUSED, "timed out joining the cluster");
 		return VS_ERR_TIMEOUT;
 	}
+	err = save_welcome(c);
+	if (err)
+		return err;
 	transport_set_cluster(c->transport, c->identity.cluster);
 	return transport_peer(c->transport, 0, NULL);
-}
-
-/* A store that has yet to hear of its group asks to be taken in. */
-static enum vs_err meet(struct cluster *c)
-{
-	struct replog_boot b;
-	enum vs_err err = replog_boot(c->store, &b);
-
-	if (err || b.members_len || c->cfg.members.count)
-		return err;
-	return c->cfg.join ? join(c) : VS_ERR_CONFIG;
 }
 
 enum vs_err cluster_connect(struct cluster *c)
 {
 	enum vs_err err = listen_there(c);
 
-	if (!err)
-		err = transport_start(c->transport);
 	c->net = (struct node_net){net_message, net_request, net_peer, net_more, c->transport};
-	return err ? err : meet(c);
+	if (err || !c->must_join)
+		return err;
+	err = c->cfg.join ? transport_start(c->transport) : VS_ERR_CONFIG;
+	return err ? err : join(c);
+}
+
+enum vs_err cluster_accept(struct cluster *c)
+{
+	return c->transport && !c->must_join ? transport_start(c->transport) : VS_OK;
 }
 
 void cluster_tls_status(struct cluster *c, struct tls_status *out)

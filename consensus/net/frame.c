@@ -9,9 +9,8 @@
 #define MAGIC_MESSAGE 0x4d525356u /* "VSRM" */
 #define MAGIC_HELLO 0x48525356u   /* "VSRH" */
 #define MAGIC_REQUEST 0x51525356u /* "VSRQ" */
-#define PROTOCOL 2u
 
-enum { BODY_LEN_OFF = 80, BODY_CRC_OFF = 88, HEADER_CRC_OFF = 92 };
+enum { PROTOCOL_MAX_OFF = 36, BODY_LEN_OFF = 80, BODY_CRC_OFF = 88, HEADER_CRC_OFF = 92 };
 
 static bool header_ok(const uint8_t *h)
 {
@@ -61,7 +60,7 @@ size_t frame_hello_encode(const struct frame_hello *hello, void *buf)
 	vs_assert(hello->lane < FRAME_LANES && hello->verdict < FRAME_VERDICTS);
 	memset(h, 0, FRAME_HEADER_LEN);
 	writer_le32(&w, MAGIC_HELLO);
-	writer_u8(&w, PROTOCOL);
+	writer_u8(&w, FRAME_PROTOCOL_MIN);
 	writer_u8(&w, (uint8_t)hello->lane);
 	writer_le16(&w, (uint16_t)hello->verdict);
 	writer_le64(&w, hello->cluster);
@@ -69,6 +68,11 @@ size_t frame_hello_encode(const struct frame_hello *hello, void *buf)
 	writer_le32(&w, hello->to);
 	writer_le64(&w, hello->store_id);
 	writer_le32(&w, hello->format);
+	writer_u8(&w, FRAME_PROTOCOL_MAX);
+	writer_u8(&w, hello->feature_level);
+	writer_le16(&w, 0);
+	for (uint32_t i = 0; i < FRAME_INCARNATIONS; i++)
+		writer_le64(&w, hello->incarnations[i]);
 	vs_assert(!w.bad);
 	memcpy(body, hello->addr, len);
 	header_seal(h, (uint32_t)len, checksum_crc32c(body, len));
@@ -101,7 +105,10 @@ enum vs_err frame_hello_decode(struct bytes b, struct frame_hello *out)
 	if (err)
 		return err;
 	reader_le32(&r);
-	if (reader_u8(&r) != PROTOCOL)
+	hello.protocol = r.p[PROTOCOL_MAX_OFF];
+	if (hello.protocol > FRAME_PROTOCOL_MAX)
+		hello.protocol = FRAME_PROTOCOL_MAX;
+	if (hello.protocol < reader_u8(&r) || hello.protocol < FRAME_PROTOCOL_MIN)
 		return VS_ERR_NEWER_FORMAT;
 	lane = reader_u8(&r);
 	verdict = reader_le16(&r);
@@ -110,6 +117,11 @@ enum vs_err frame_hello_decode(struct bytes b, struct frame_hello *out)
 	hello.to = reader_le32(&r);
 	hello.store_id = reader_le64(&r);
 	hello.format = reader_le32(&r);
+	reader_u8(&r);
+	hello.feature_level = reader_u8(&r);
+	reader_le16(&r);
+	for (uint32_t i = 0; i < FRAME_INCARNATIONS; i++)
+		hello.incarnations[i] = reader_le64(&r);
 	if (body.len >= sizeof hello.addr || memchr(body.p, 0, body.len) || lane >= FRAME_LANES ||
 	    verdict >= FRAME_VERDICTS || !hello.from)
 		return VS_ERR_BAD_FRAME;
@@ -127,7 +139,7 @@ void frame_request_encode(const struct frame_request *q, void *header)
 	vs_assert(q->from && q->body_len <= FRAME_REQUEST_MAX);
 	memset(header, 0, FRAME_HEADER_LEN);
 	writer_le32(&w, MAGIC_REQUEST);
-	writer_u8(&w, PROTOCOL);
+	writer_u8(&w, FRAME_PROTOCOL_MIN);
 	writer_u8(&w, 0);
 	writer_le16(&w, q->kind);
 	writer_le64(&w, q->token);
@@ -146,7 +158,7 @@ enum vs_err frame_request_decode(struct bytes b, struct frame_request *out, stru
 	if (err)
 		return err;
 	reader_le32(&r);
-	if (reader_u8(&r) != PROTOCOL || reader_u8(&r) != 0)
+	if (reader_u8(&r) != FRAME_PROTOCOL_MIN || reader_u8(&r) != 0)
 		return VS_ERR_BAD_FRAME;
 	q.kind = reader_le16(&r);
 	q.token = reader_le64(&r);
@@ -167,11 +179,15 @@ const char *frame_verdict_text(enum frame_verdict v)
 		[FRAME_WELCOME] = "welcome",
 		[FRAME_OTHER_CLUSTER] = "belongs to another cluster",
 		[FRAME_OTHER_NODE] = "is another node than expected there, or its id is used twice",
-		[FRAME_OTHER_VERSION] = "speaks another protocol version or disk format",
+		[FRAME_OTHER_VERSION] = "speaks another protocol version or disk format; "
+					"stop all nodes, upgrade them and start them again",
 		[FRAME_BAD_NAME] = "has a certificate that does not name it",
 		[FRAME_STRANGER] = "is not a member",
 		[FRAME_OTHER_STORE] =
 			"has another data directory than before; it must join under a new id",
+		[FRAME_FENCED] = "belongs to a cluster that force-new-cluster has replaced",
+		[FRAME_ROLLED_BACK] = "has an older data directory than before",
+		[FRAME_LOW_FEATURES] = "does not support the cluster's feature level",
 	};
 
 	return v < FRAME_VERDICTS ? text[v] : "?";

@@ -8,15 +8,18 @@
  *   "VSRQ"  request: bytes of the node loop
  *
  * Hello, little-endian:
- *     0 u32 magic "VSRH"   4 u8 protocol 2   5 u8 lane    6 u16 verdict
+ *     0 u32 magic "VSRH"   4 u8 lowest protocol   5 u8 lane   6 u16 verdict
  *     8 u64 cluster       16 u32 from       20 u32 to    24 u64 store_id
- *    32 u32 disk format   36 zero ...       80 u32 body_len
+ *    32 u32 disk format   36 u8 highest protocol  37 u8 feature level   38 u16 zero
+ *    40 4 u64 incarnations   72 u64 zero    80 u32 body_len
  *    84 u32 zero          88 u32 CRC32C of the body     92 u32 CRC32C of bytes 0..91
  *    body: the address it listens at
  * Request:
- *     0 u32 magic "VSRQ"   4 u8 version 1    5 u8 zero    6 u16 kind
+ *     0 u32 magic "VSRQ"   4 u8 protocol     5 u8 zero    6 u16 kind
  *     8 u64 token         16 u32 from       20 u32 to    24 zero ...
  *    80 u32 body_len      84 u32 zero       88, 92 as above
+ *
+ * Two nodes use the highest protocol in both their ranges, and refuse each other if there is none.
  *
  * A length is believed only after the header's checksum verified.
  *
@@ -33,6 +36,10 @@
 #define FRAME_REQUEST_MAX MESSAGE_DATA_MAX /* bytes of a request's body */
 #define FRAME_LEN_MAX ((size_t)MESSAGE_LEN_MAX + MESSAGE_DATA_MAX)
 
+#define FRAME_PROTOCOL_MIN 3u
+#define FRAME_PROTOCOL_MAX 3u
+#define FRAME_INCARNATIONS 4u
+
 enum frame_type { FRAME_MESSAGE, FRAME_HELLO, FRAME_REQUEST };
 
 enum frame_lane { FRAME_CONTROL, FRAME_BULK, FRAME_LANES };
@@ -46,6 +53,9 @@ enum frame_verdict {
 	FRAME_BAD_NAME,      /* the certificate does not name the node */
 	FRAME_STRANGER,      /* no member, or removed */
 	FRAME_OTHER_STORE,   /* the id belonged to another data directory: join under a new id */
+	FRAME_FENCED,        /* its cluster was replaced by force-new-cluster */
+	FRAME_ROLLED_BACK,   /* its data directory is older than one seen before */
+	FRAME_LOW_FEATURES,  /* it does not support the cluster's feature level */
 	FRAME_VERDICTS,
 };
 
@@ -55,7 +65,11 @@ struct frame_hello {
 	uint32_t from;
 	uint32_t to; /* 0: whoever answers */
 	uint64_t store_id;
-	uint32_t format; /* of disk and log entries */
+	uint32_t format;       /* of disk and log entries */
+	uint8_t protocol;      /* set by decoding: the one to use with this node */
+	uint8_t feature_level; /* the highest it supports */
+	bool dialed;           /* set for admit(): it answered at the address known for its id */
+	uint64_t incarnations[FRAME_INCARNATIONS]; /* consensus/identity.h */
 	enum frame_lane lane;
 	enum frame_verdict verdict;
 	char addr[FRAME_ADDR_MAX]; /* where it listens */
@@ -76,7 +90,7 @@ enum vs_err VS_MUST_USE frame_peek(const void *header, enum frame_type *type, ui
 
 /* Encode to buf (FRAME_HELLO_MAX bytes are enough); returns the length. */
 size_t frame_hello_encode(const struct frame_hello *h, void *buf);
-/* b is the whole frame.  VS_ERR_BAD_FRAME, VS_ERR_NEWER_FORMAT (another protocol version). */
+/* b is the whole frame.  VS_ERR_BAD_FRAME, VS_ERR_NEWER_FORMAT (no protocol in common). */
 enum vs_err VS_MUST_USE frame_hello_decode(struct bytes b, struct frame_hello *out);
 
 /* Header of FRAME_HEADER_LEN bytes; the body follows. */

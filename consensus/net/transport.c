@@ -87,8 +87,10 @@ struct frame_hello transport_hello(struct transport *t, uint32_t to, enum frame_
 				.to = to,
 				.store_id = t->config.store_id,
 				.format = SUPERBLOCK_FORMAT,
+				.feature_level = t->config.feature_level,
 				.lane = lane};
 
+	memcpy(h.incarnations, t->config.incarnations, sizeof h.incarnations);
 	memcpy(h.addr, t->config.listen, sizeof h.addr);
 	return h;
 }
@@ -117,7 +119,7 @@ enum frame_verdict transport_judge(struct transport *t, const struct frame_hello
 	uint64_t cluster = atomic_load(&t->cluster);
 
 	if (cluster && h->cluster && h->cluster != cluster)
-		return FRAME_OTHER_CLUSTER;
+		return h->cluster == t->config.fenced_cluster ? FRAME_FENCED : FRAME_OTHER_CLUSTER;
 	if (h->from == t->config.id || (h->to && h->to != t->config.id) ||
 	    (expected && h->from != expected))
 		return FRAME_OTHER_NODE;

@@ -49,9 +49,12 @@
 struct transport;
 
 struct transport_config {
-	uint32_t id;       /* this node */
-	uint64_t cluster;  /* 0: not known yet (a node that joins) */
-	uint64_t store_id; /* random number of this data directory, kept in it */
+	uint32_t id;             /* this node */
+	uint64_t cluster;        /* 0: not known yet (a node that joins) */
+	uint64_t store_id;       /* random number of this data directory, kept in it */
+	uint64_t fenced_cluster; /* its members are answered FRAME_FENCED; 0: none */
+	uint64_t incarnations[FRAME_INCARNATIONS]; /* see frame_hello */
+	uint8_t feature_level;
 	/*
 	 * Where others reach this node: HOST:PORT or [IPv6]:PORT, port 0 any free
 	 * one.  A host name other than localhost only says it to the others, then

@@ -170,8 +170,8 @@ static void host_of(struct transport *t, const struct stream *s, const struct fr
 
 /*
  * Enter g as the connection of its peer and lane.  An older one is dead, only
- * nobody noticed yet; one from another data directory is another node with the
- * same id, and came first.
+ * nobody noticed yet; one from another data directory or address is another
+ * node with the same id, and came first.
  */
 static enum frame_verdict enter(struct guest *g, const struct frame_hello *h)
 {
@@ -184,7 +184,7 @@ static enum frame_verdict enter(struct guest *g, const struct frame_hello *h)
 
 		if (!o->used || o->done || !o->introduced || o->hello.from != h->from)
 			continue;
-		if (o->hello.store_id != h->store_id)
+		if (o->hello.store_id != h->store_id || strcmp(o->hello.addr, h->addr) != 0)
 			v = FRAME_OTHER_NODE;
 		else if (o->hello.lane == h->lane)
 			stream_cut(&o->stream);

@@ -213,12 +213,15 @@ static const char *greet(struct line *l, const struct target *to, const char *ho
 		return err == VS_ERR_IO_READ ? "hung up, or does not answer (its log may say why)"
 					     : "something else than a node listens there";
 	if (h.verdict) {
-		if (l->t->config.refused)
+		/* A refusal can stop this node, so it must come from the node that was dialed. */
+		if (l->t->config.refused && (!to->id || h.from == to->id) &&
+		    (!s->tls || tls_names(s->tls, h.from, host)))
 			l->t->config.refused(l->t->config.arg, h.verdict);
 		snprintf(text, TLS_WHY_MAX, "it refuses: this node %s",
 			 frame_verdict_text(h.verdict));
 		return text;
 	}
+	h.dialed = to->id != 0;
 	v = transport_judge(l->t, &h, s->tls, to->id, host);
 	return v ? frame_verdict_text(v) : NULL;
 }

@@ -153,6 +153,7 @@ static enum vs_err restore(struct node *n, const struct replog_boot *b) REQUIRES
 			       .base_index = b->base_index,
 			       .base_term = b->base_term,
 			       .torn = b->torn,
+			       .restored = n->cfg.restored,
 			       .nonce = n->random >> 1,
 			       .damage_from = b->damage_from,
 			       .damage_to = b->damage_to};
@@ -207,6 +208,7 @@ static void init(struct node *n, const struct node_config *config)
 	n->cfg.absent_ms = config->absent_ms ? config->absent_ms : ABSENT_MS;
 	n->cfg.mark_ms = config->mark_ms ? config->mark_ms : MARK_MS;
 	n->cluster = config->cluster;
+	n->st.restored = config->restored;
 	config->env->ops->random(config->env, &n->random, sizeof n->random);
 	config->env->ops->random(config->env, &n->lane_base, sizeof n->lane_base);
 	n->random |= 1;

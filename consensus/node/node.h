@@ -57,7 +57,11 @@ struct node_config {
 	 */
 	struct membership members;
 	uint64_t cluster;
-	struct membership seeds; /* whom a node that joins talks to until it knows the members */
+	/* The members as of seeds_index, to talk to until the log reaches that entry. */
+	struct membership seeds;
+	uint64_t seeds_index;
+	struct membership moved; /* addresses that override those in the log */
+	bool restored;           /* see raft_boot */
 	struct node_net net;
 	uint32_t timeout_ms;  /* 0: 30 s */
 	uint32_t election_ms; /* 0: 1000; heartbeats come ten times as often */
@@ -77,6 +81,9 @@ struct node_config {
 	/* Receives NODE_ANNOUNCE and NODE_ANNOUNCED, without the node's mutex.  May be NULL. */
 	void (*lease_request)(void *arg, uint32_t from, uint16_t kind, uint64_t token,
 			      struct bytes body);
+	/* The same for NODE_REBUILD_*. */
+	void (*rebuild_request)(void *arg, uint32_t from, uint16_t kind, uint64_t token,
+				struct bytes body);
 	void *arg; /* of the functions above */
 };
 
@@ -186,11 +193,26 @@ enum vs_err VS_MUST_USE node_transfer(struct node *n, uint32_t to);
  * node_status tell how far they are.  scrub: any number but 0 that no other has.
  */
 void node_scrub(struct node *n, uint64_t scrub);
+/* Ask one node, which may be this one.  Asking again does not repeat the scrub. */
+void node_scrub_ask(struct node *n, uint32_t id, uint64_t scrub);
 uint64_t node_scrub_wanted(struct node *n);
 void node_scrub_done(struct node *n, uint64_t scrub, uint64_t errors, uint64_t mended);
 
 /* Whether id is a member, as far as this node knows; who knows no members takes all. */
 bool node_knows(struct node *n, uint32_t id);
+/* Talk to a node that may have joined while this one was away. */
+void node_add_peer(struct node *n, uint32_t id, const char *addr);
+/* The log has the addresses of node_config.moved now. */
+void node_clear_moved(struct node *n);
+
+/* The configuration in force, and this node's standing in it. */
+struct node_view {
+	struct membership members;
+	uint64_t index;
+	bool committed, restored;
+};
+void node_view(struct node *n, struct node_view *out);
+
 bool node_leads(struct node *n);
 /* It knows who leads, and nothing keeps it from writing and applying entries. */
 bool node_keeps_up(struct node *n);

@@ -14,6 +14,54 @@ static bool network_knows(const struct node *n, uint32_t id)
 	return false;
 }
 
+static uint64_t members_index(const struct node *n)
+{
+	return n->configs[n->config_count - 1].index;
+}
+
+/* The newest membership known: a node that replays the log passes through outdated ones. */
+static const struct membership *newest_members(const struct node *n)
+{
+	return members_index(n) < n->cfg.seeds_index ? &n->cfg.seeds : raft_members(n->raft);
+}
+
+static void add_peer(struct node *n, uint32_t id, const char *addr)
+{
+	const struct member *moved = membership_find(&n->cfg.moved, id);
+
+	if (!network_knows(n, id)) {
+		if (n->peer_count == MEMBERS_MAX * 2)
+			return;
+		n->peers[n->peer_count++] = id;
+	}
+	n->cfg.net.peer(n->cfg.net.arg, id, moved ? moved->addr : addr);
+}
+
+void node_add_peer(struct node *n, uint32_t id, const char *addr)
+{
+	mutex_lock(&n->mutex);
+	if (!node_has_ended(n) && !network_knows(n, id))
+		add_peer(n, id, addr);
+	mutex_unlock(&n->mutex);
+}
+
+void node_clear_moved(struct node *n)
+{
+	mutex_lock(&n->mutex);
+	n->cfg.moved.count = 0;
+	mutex_unlock(&n->mutex);
+}
+
+void node_view(struct node *n, struct node_view *out)
+{
+	mutex_lock(&n->mutex);
+	*out = (struct node_view){.members = *raft_members(n->raft),
+				  .index = members_index(n),
+				  .committed = !n->st.config_pending,
+				  .restored = n->st.restored};
+	mutex_unlock(&n->mutex);
+}
+
 /* A removed member is still told so; it is forgotten when the leader forgot it. */
 static bool still_wanted(const struct node *n, uint32_t id)
 {
@@ -23,7 +71,7 @@ static bool still_wanted(const struct node *n, uint32_t id)
 	for (uint32_t i = 0; i < count; i++)
 		if (p[i].id == id)
 			return true;
-	return membership_find(raft_members(n->raft), id) != NULL;
+	return membership_find(newest_members(n), id) != NULL;
 }
 
 bool node_knows(struct node *n, uint32_t id)
@@ -32,7 +80,7 @@ bool node_knows(struct node *n, uint32_t id)
 	bool known;
 
 	mutex_lock(&n->mutex);
-	m = raft_members(n->raft);
+	m = newest_members(n);
 	known = !m->count || membership_find(m, id);
 	mutex_unlock(&n->mutex);
 	return known;
@@ -57,7 +105,7 @@ void node_contact(struct node *n, uint32_t peer, bool up)
 
 void node_group_peers(struct node *n)
 {
-	const struct membership *m = raft_members(n->raft);
+	const struct membership *m = newest_members(n);
 	uint32_t kept = 0;
 
 	for (uint32_t i = 0; i < n->peer_count; i++) {
@@ -67,16 +115,10 @@ void node_group_peers(struct node *n)
 			n->cfg.net.peer(n->cfg.net.arg, n->peers[i], NULL);
 	}
 	n->peer_count = kept;
-	if (!m->count)
-		m = &n->cfg.seeds;
-	for (uint32_t i = 0; i < m->count; i++) {
-		if (m->m[i].id == n->cfg.id)
-			continue;
-		/* also for known ones: the address may have changed */
-		n->cfg.net.peer(n->cfg.net.arg, m->m[i].id, m->m[i].addr);
-		if (!network_knows(n, m->m[i].id) && n->peer_count < MEMBERS_MAX * 2)
-			n->peers[n->peer_count++] = m->m[i].id;
-	}
+	/* also for known ones: the address may have changed */
+	for (uint32_t i = 0; i < m->count; i++)
+		if (m->m[i].id != n->cfg.id)
+			add_peer(n, m->m[i].id, m->m[i].addr);
 }
 
 /* --- changes of the group --- */
@@ -133,7 +175,7 @@ void node_on_join(struct node *n, uint32_t from, struct bytes addr) REQUIRES(n->
 	const struct membership *members = raft_members(n->raft);
 	const struct member *have = membership_find(members, from);
 	struct member m = {.id = from, .role = MEMBER_LEARNER, .promote = true};
-	uint8_t buf[8 + MEMBERSHIP_ENCODED_MAX] = {0};
+	uint8_t buf[16 + MEMBERSHIP_ENCODED_MAX] = {0};
 	struct iovec body = {buf, sizeof buf};
 	struct membership one = {0};
 
@@ -142,7 +184,8 @@ void node_on_join(struct node *n, uint32_t from, struct bytes addr) REQUIRES(n->
 	memcpy(m.addr, addr.p, addr.len);
 	if (have && !strcmp(have->addr, m.addr) && !n->st.config_pending) {
 		put_le64(buf, n->cluster);
-		body.iov_len = 8 + membership_encode(members, buf + 8, sizeof buf - 8);
+		put_le64(buf + 8, members_index(n));
+		body.iov_len = 16 + membership_encode(members, buf + 16, sizeof buf - 16);
 		(void)n->cfg.net.request(n->cfg.net.arg, from, NODE_WELCOME, 0, &body, 1);
 	} else if (!have && !membership_set(&one, &m)) {
 		body.iov_len = 1 + membership_encode(&one, buf + 1, sizeof buf - 1);

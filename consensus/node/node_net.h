@@ -36,13 +36,16 @@ enum node_request_kind {
 	NODE_TRANSFER,    /* body: u32 to */
 	NODE_ANSWER,      /* token of the request; body: u32 error */
 	NODE_JOIN,        /* body: address of the sender, who wants to be a member */
-	NODE_WELCOME,     /* to who is one: u64 cluster id, the membership */
+	NODE_WELCOME,     /* to who is one: u64 cluster id, u64 index, the membership */
 	NODE_FETCH,       /* body: u64 index, u32 data_off of a chunk */
 	NODE_CHUNK,       /* token of the request; body: its data, or nothing */
 	NODE_SCRUB,       /* token: which one; the result is in NODE_INFO */
 	NODE_BASE,        /* token: the base_index that a copy for the sender should have */
 	NODE_ANNOUNCE,    /* read leases: passed to node_config.lease_request */
 	NODE_ANNOUNCED,
+	NODE_REBUILD_ASK, /* these three go to node_config.rebuild_request (cluster_rebuild.c) */
+	NODE_REBUILD_WAIT,
+	NODE_REBUILD_GRANT,
 };
 
 #endif

@@ -53,6 +53,11 @@ void node_request(struct node *n, uint32_t from, uint16_t kind, uint64_t token, 
 			n->cfg.lease_request(n->cfg.arg, from, kind, token, body);
 		return;
 	}
+	if (kind >= NODE_REBUILD_ASK && kind <= NODE_REBUILD_GRANT) {
+		if (n->cfg.rebuild_request)
+			n->cfg.rebuild_request(n->cfg.arg, from, kind, token, body);
+		return;
+	}
 	if (kind == NODE_PROPOSE) {
 		on_propose(n, from, body);
 		return;
@@ -80,6 +85,16 @@ void node_request(struct node *n, uint32_t from, uint16_t kind, uint64_t token, 
 		node_copy_base(n, from, token);
 	else if (kind == NODE_SCRUB)
 		n->scrub_wanted = token;
+	mutex_unlock(&n->mutex);
+}
+
+void node_scrub_ask(struct node *n, uint32_t id, uint64_t scrub)
+{
+	mutex_lock(&n->mutex);
+	if (id == n->cfg.id)
+		n->scrub_wanted = scrub;
+	else
+		(void)n->cfg.net.request(n->cfg.net.arg, id, NODE_SCRUB, scrub, NULL, 0);
 	mutex_unlock(&n->mutex);
 }
 

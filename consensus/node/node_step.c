@@ -173,6 +173,12 @@ static void send_all(struct node *n) REQUIRES(n->mutex)
 
 static void note_role(struct node *n, const struct raft_status *was)
 {
+	if (n->st.restored != was->restored)
+		node_say(n, NODE_NEWS_MEMBERS,
+			 n->st.restored
+				 ? "the data directory lacks entries that this node acknowledged; "
+				   "it catches up without a vote"
+				 : "this node has caught up and votes again");
 	if (n->st.leader == was->leader && n->st.hard.term == was->hard.term)
 		return;
 	n->leader_changed = true;

@@ -58,6 +58,8 @@ enum vs_err raft_restore(struct raft *r, const struct raft_boot *boot)
 	r->hard = boot->hard;
 	r->nonce = boot->nonce;
 	r->torn = boot->torn;
+	if (boot->restored)
+		rejoin_begin(r);
 	r->snapshot = *s;
 	r->members = s->members;
 	r->members_index = s->config_index;
@@ -163,6 +165,9 @@ enum vs_err raft_start(struct raft *r, uint64_t now_ms, uint64_t random, struct 
 		r->hard.era++;
 		raft_write_hard(r, up);
 	}
+	/* The copy may predate the other members: give them time to connect. */
+	if (r->rejoin && membership_voters(&r->members) == 1)
+		r->abstain_ms = now_ms + 2ull * r->cfg.election_ms;
 	elect_timer(r);
 	update_finish(r, up);
 	raft_check(r);
@@ -347,6 +352,7 @@ static void dispatch(struct raft *r, struct raft_update *up, const struct raft_m
 		read_on_request(r, up, m);
 		break;
 	case MESSAGE_READ_RESP:
+		rejoin_on_read_resp(r, up, m);
 		read_on_resp(r, up, m);
 		break;
 	case MESSAGE_TIMEOUT_NOW:
@@ -552,6 +558,7 @@ enum vs_err raft_step(struct raft *r, const struct raft_event *ev, struct raft_u
 		return VS_ERR_STOPPED;
 	if (r->role == RAFT_LEADER)
 		member_committed(r, up);
+	rejoin_advance(r);
 	read_advance(r, up);
 	update_finish(r, up);
 	vs_assert(r->hard.term >= was.term && r->commit >= commit &&
@@ -612,6 +619,7 @@ void raft_status(const struct raft *r, struct raft_status *out)
 		.last = r->trail.last,
 		.last_term = trail_last_term(&r->trail),
 		.base = r->trail.base_index,
+		.restored = r->rejoin != REJOIN_NONE,
 		.damaged = raft_damaged(r),
 		.hung = raft_disk_waits(r, r->cfg.disk_ms),
 		.config_pending = r->members_index > r->commit,

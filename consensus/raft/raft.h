@@ -58,6 +58,15 @@
  * everywhere.  So the node begins a new era and stays out of elections for five election_ms:
  * whoever else has those entries wins meanwhile.
  *
+ * Restored disks
+ * --------------
+ * A disk that is a copy may lack votes and entries that the node acknowledged (F41).  The
+ * caller says so in raft_boot, at every start until raft_status.restored is false; the core
+ * also notices when a heartbeat commits more than the log holds.  Such a node acknowledges
+ * nothing until its leader is proven current, and until it has caught up its vote counts only
+ * in a unanimous election.  That winner has the best log that still exists, so a cluster
+ * whose disks were all moved starts again.
+ *
  * Thread rule: pure; one owner per struct raft.
  */
 #ifndef VS_CONSENSUS_RAFT_H
@@ -102,7 +111,8 @@ struct raft_boot {
 	 * that are restored says how far the log once reached.
 	 */
 	uint64_t damage_from, damage_to;
-	bool torn; /* the last write was dropped; see "Damage" */
+	bool restored; /* see "Restored disks" */
+	bool torn;     /* the last write was dropped; see "Damage" */
 };
 
 /* VS_ERR_CONFIG, VS_ERR_NOMEM.  *out is owned by the caller until raft_free. */

@@ -95,7 +95,13 @@ static bool may_campaign(const struct raft *r)
 	       !r->installing && trail_room(&r->trail, r->hard.term + 1);
 }
 
-static void vote_add(struct raft *r, uint32_t id, bool yes)
+/* The flags of a vote that this node grants. */
+static uint32_t grant_flags(const struct raft *r)
+{
+	return r->rejoin ? MESSAGE_RESTORED : 0;
+}
+
+static void vote_add(struct raft *r, uint32_t id, uint32_t flags)
 {
 	if (!membership_is_voter(&r->members, id))
 		return; /* strangers and learners do not count (F10) */
@@ -105,7 +111,8 @@ static void vote_add(struct raft *r, uint32_t id, bool yes)
 	}
 	vs_assert(r->vote_count < MEMBERS_MAX); /* C14 */
 	r->votes[r->vote_count].id = id;
-	r->votes[r->vote_count].yes = yes;
+	r->votes[r->vote_count].yes = !(flags & MESSAGE_REJECT);
+	r->votes[r->vote_count].restored = flags & MESSAGE_RESTORED;
 	r->vote_count++;
 }
 
@@ -114,9 +121,12 @@ static enum quorum_result vote_result(const struct raft *r)
 	uint32_t yes = 0, no = 0;
 
 	for (uint32_t i = 0; i < r->vote_count; i++) {
-		yes += r->votes[i].yes;
+		yes += r->votes[i].yes && !r->votes[i].restored;
 		no += !r->votes[i].yes;
 	}
+	/* C15: votes from restored disks count only when every voter agrees. */
+	if (!no && r->vote_count == membership_voters(&r->members))
+		return QUORUM_WON;
 	return quorum_vote(membership_voters(&r->members), yes, no);
 }
 
@@ -159,7 +169,7 @@ static void begin_prevote(struct raft *r, struct raft_update *up)
 	r->leader = 0;
 	r->vote_count = 0;
 	elect_timer(r);
-	vote_add(r, r->cfg.id, true);
+	vote_add(r, r->cfg.id, grant_flags(r));
 	if (vote_result(r) == QUORUM_WON)
 		begin_vote(r, up, false);
 	else
@@ -244,12 +254,16 @@ void elect_hard_durable(struct raft *r, struct raft_update *up)
 		vs_assert(!r->vote_asked);
 		/* C2: own vote counts, and is asked for, only now that it cannot be forgotten. */
 		r->vote_asked = true;
-		vote_add(r, r->cfg.id, true);
+		vote_add(r, r->cfg.id, grant_flags(r));
 		ask_voters(r, up, MESSAGE_VOTE);
 		vote_settle(r, up);
 	} else if (r->vote_reply) {
+		struct raft_msg *answer = raft_send(r, up, r->vote_reply, MESSAGE_VOTE_RESP);
+
 		vs_assert(r->vote_reply == r->hard.vote); /* C2 */
-		raft_send(r, up, r->vote_reply, MESSAGE_VOTE_RESP)->era = r->hard.era;
+		answer->era = r->hard.era;
+		answer->flags = grant_flags(r);
+		r->rejoin_vote_term = r->hard.term;
 		r->vote_reply = 0;
 	}
 }
@@ -275,8 +289,7 @@ void elect_on_prevote(struct raft *r, struct raft_update *up, const struct raft_
 	answer->era = r->hard.era;
 	if (yes)
 		answer->term = m->term;
-	else
-		answer->flags = MESSAGE_REJECT;
+	answer->flags = yes ? grant_flags(r) : MESSAGE_REJECT;
 }
 
 void elect_on_vote(struct raft *r, struct raft_update *up, const struct raft_msg *m)
@@ -318,7 +331,7 @@ void elect_on_answer(struct raft *r, struct raft_update *up, const struct raft_m
 	} else if (r->role != RAFT_CANDIDATE || !r->vote_asked) {
 		return;
 	}
-	vote_add(r, m->from, yes);
+	vote_add(r, m->from, m->flags);
 	vote_settle(r, up);
 }
 

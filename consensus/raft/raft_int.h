@@ -24,6 +24,8 @@ struct raft_read_wait {
 	uint64_t since_ms; /* when it arrived */
 };
 
+enum raft_rejoin { REJOIN_NONE, REJOIN_ISOLATED, REJOIN_CATCHING_UP };
+
 struct raft {
 	struct raft_config cfg;
 	enum raft_role role;
@@ -47,6 +49,12 @@ struct raft {
 	uint64_t hole_from, hole_to;
 	uint64_t repair_to, repair_seq; /* rewritten up to here, by that write (0: none) */
 
+	/* A restored disk (raft_rejoin.c). */
+	enum raft_rejoin rejoin;
+	uint64_t rejoin_request;   /* number of the READ whose answer proves a leader current */
+	uint64_t rejoin_vote_term; /* last term in which it voted since the restore */
+	uint64_t rejoin_index;     /* it has caught up once it holds this entry */
+
 	/* Configuration in force, and the one before it; only the former can be rolled back. */
 	struct membership members, members_prev;
 	uint64_t members_index, members_prev_index;
@@ -61,7 +69,7 @@ struct raft {
 	uint32_t vote_count;
 	struct {
 		uint32_t id;
-		bool yes;
+		bool yes, restored;
 	} votes[MEMBERS_MAX];
 
 	/* Leader. */
@@ -135,7 +143,7 @@ void repl_heartbeat(struct raft *r, struct raft_update *up);
 void repl_flush(struct raft *r, struct raft_update *up);
 void repl_ack(struct raft *r, struct raft_update *up);
 uint64_t repl_ackable(const struct raft *r);
-/* Takes the sender as this term's leader; false when that stopped the node. */
+/* Takes the sender as this term's leader; false when the message is to be ignored. */
 bool repl_accept_leader(struct raft *r, struct raft_update *up, const struct raft_msg *m);
 void repl_on_append(struct raft *r, struct raft_update *up, const struct raft_msg *m);
 void repl_on_append_resp(struct raft *r, struct raft_update *up, const struct raft_msg *m);
@@ -167,6 +175,13 @@ void snap_compact(struct raft *r, struct raft_update *up, uint64_t index);
 void snap_stored(struct raft *r, struct raft_update *up, const struct raft_event *ev);
 void snap_done(struct raft *r, struct raft_update *up, const struct raft_snapshot *s);
 void snap_aborted(struct raft *r, uint32_t target);
+
+/* raft_rejoin.c */
+void rejoin_begin(struct raft *r);
+/* Whether the node may act on this message from a leader. */
+bool rejoin_accepts(struct raft *r, struct raft_update *up, const struct raft_msg *m);
+void rejoin_on_read_resp(struct raft *r, struct raft_update *up, const struct raft_msg *m);
+void rejoin_advance(struct raft *r);
 
 /* raft_read.c */
 void read_request(struct raft *r, struct raft_update *up, uint64_t token);

@@ -62,7 +62,7 @@ void read_on_request(struct raft *r, struct raft_update *up, const struct raft_m
 {
 	struct raft_msg *no;
 
-	if (confirmed_by(r, m->from)) {
+	if (!(m->flags & MESSAGE_RESTORED) && confirmed_by(r, m->from)) {
 		if (r->wanted < r->commit)
 			r->wanted = r->commit;
 		answer_peer(r, up, m->from, m->ctx, r->commit);

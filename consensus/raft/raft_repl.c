@@ -329,6 +329,8 @@ bool repl_accept_leader(struct raft *r, struct raft_update *up, const struct raf
 		raft_stop(r, up, RAFT_EVIDENCE_TWO_LEADERS, 0, m->from); /* C1, F14 */
 		return false;
 	}
+	if (!rejoin_accepts(r, up, m))
+		return false;
 	if (r->role != RAFT_FOLLOWER || r->leader != m->from)
 		elect_follow(r, up, m->term, m->from);
 	r->heard_ms = r->now_ms;
@@ -345,6 +347,7 @@ void repl_ack(struct raft *r, struct raft_update *up)
 		return;
 	m = raft_send(r, up, r->leader, MESSAGE_APPEND_RESP);
 	m->index = repl_ackable(r);
+	vs_assert(r->rejoin != REJOIN_ISOLATED); /* C15 */
 	m->era = r->hard.era;
 	vs_assert(m->index <= r->durable && m->index <= raft_sound(r)); /* C7 */
 }

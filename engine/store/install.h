@@ -43,6 +43,15 @@ enum vs_err VS_MUST_USE install_discard(struct env *top);
 /* The store made in e is closed and complete: from now on it counts.  VS_ERR_NOSPC, _IO_*. */
 enum vs_err VS_MUST_USE install_complete(struct env *e);
 
+/*
+ * Make an empty member store with this hard state take the place of the one in top.  Only the
+ * chunk and segment sizes of `sizes` are used.  VS_ERR_NOSPC, _NOMEM, _IO_*.
+ */
+struct store_config;
+struct replog_hard;
+enum vs_err VS_MUST_USE install_empty(struct env *top, const struct store_config *sizes,
+				      const struct replog_hard *hard);
+
 /* --- for store_open --- */
 
 /* Whether a complete store waits to take this one's place. */

@@ -119,7 +119,7 @@ enum admin_exit admin_transfer_leader(struct admin_client *c, int argc, char **a
 	if (admin_usage(c, &argc, &argv, NULL, 0, 1, "transfer-leader [ID]", &rc))
 		return rc;
 	if (argc && !admin_digits(argv[0], UINT32_MAX, &to)) {
-		admin_say("%s is no number of a node", argv[0]);
+		admin_say("invalid node id '%s': expected a number", argv[0]);
 		return ADMIN_USAGE;
 	}
 	admin_request_init(&r, "transfer", false);
@@ -141,7 +141,7 @@ enum admin_exit admin_rebuild(struct admin_client *c, int argc, char **argv)
 	enum admin_exit rc = admin_plain(c, argc, argv, &f);
 
 	if (!rc && !c->json)
-		puts("the node starts again and takes a new copy; see its status");
+		puts("the node is rebuilding from its peers; see veristore-admin status");
 	return rc;
 }
 
@@ -155,7 +155,7 @@ enum admin_exit admin_wait(struct admin_client *c, int argc, char **argv)
 	if (admin_usage(c, &argc, &argv, NULL, 1, 1, "wait INDEX", &rc))
 		return rc;
 	if (!admin_digits(argv[0], UINT64_MAX, &index)) {
-		admin_say("%s is no index", argv[0]);
+		admin_say("invalid index '%s': expected a number", argv[0]);
 		return ADMIN_USAGE;
 	}
 	admin_request_init(&r, "wait", false);

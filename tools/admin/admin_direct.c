@@ -1,5 +1,6 @@
 #include "tools/admin/admin_direct.h"
 
+#include "consensus/datadir.h"
 #include "engine/base/assert.h"
 #include "engine/base/env_overlay.h"
 #include "engine/base/env_posix.h"
@@ -118,6 +119,8 @@ enum vs_err admin_direct_open(const char *data_dir, bool reads, struct admin_dir
 	err = env_posix_open(data_dir, false, &d->env);
 	if (!err && reads)
 		err = env_overlay_open(d->env, &d->overlay);
+	else if (!err)
+		err = datadir_check_standalone(d->env, report.text, sizeof report.text);
 	sc.env = reads ? d->overlay : d->env;
 	if (!err)
 		err = store_open(&sc, &report, &d->store);

@@ -33,8 +33,8 @@ static void news(void *arg, enum node_news what, const char *text)
 	if (what == NODE_NEWS_PEER)
 		snprintf(heard, sizeof heard, "%s", text);
 	if (what == NODE_NEWS_REFUSED)
-		snprintf(refusal, sizeof refusal, "%s%s%s", text, *heard ? "; the last word: " : "",
-			 heard);
+		snprintf(refusal, sizeof refusal, "%s%s%s", text,
+			 *heard ? "; last peer message: " : "", heard);
 	mutex_unlock(&lock);
 }
 
@@ -54,6 +54,36 @@ void clustering_config(const struct config *c, struct cluster_config *out)
 				       .version = VS_VERSION,
 				       .news = news};
 	memcpy(out->addr, cc->addr, sizeof out->addr);
+}
+
+bool clustering_heal(const struct config *c, struct env *env, enum vs_err damage, bool wait,
+		     const struct node_cancel *cancel, char *why)
+{
+	struct cluster_config cc;
+	const char *reason;
+	enum vs_err err;
+
+	clustering_config(c, &cc);
+	if (wait)
+		cc.timeout_ms = UINT32_MAX;
+	logfile(LOG_ID_DAMAGE, "%s; asking the other nodes to verify their copies",
+		vs_err_text(damage));
+	err = cluster_heal(&cc, env, cancel);
+	if (!err) {
+		logfile(LOG_ID_CLUSTER_COPY, "rebuilding the store from the other nodes");
+		return true;
+	}
+	if (err == VS_ERR_NO_QUORUM)
+		reason = "no healthy majority answered; start the other nodes, then this one";
+	else if (err == VS_ERR_NOTSUP)
+		reason = "the other known members are not a majority";
+	else
+		reason = *refusal ? refusal : vs_err_text(err);
+	snprintf(why, CONFIG_WHY_MAX,
+		 "%s, and the store cannot be rebuilt: %.300s; "
+		 "if this is the last copy, use veristore-admin repair",
+		 vs_err_text(damage), reason);
+	return false;
 }
 
 const char *clustering_why(void)

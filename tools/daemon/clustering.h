@@ -16,4 +16,11 @@ void clustering_config(const struct config *c, struct cluster_config *out);
 /* Why the node could not start, as far as it said so; "" when it did not. */
 const char *clustering_why(void);
 
+/*
+ * cluster_heal for a store that failed with `damage`; with `wait`, without a time limit.
+ * False: why (CONFIG_WHY_MAX bytes) has the reason and what to do.
+ */
+bool clustering_heal(const struct config *c, struct env *env, enum vs_err damage, bool wait,
+		     const struct node_cancel *cancel, char *why);
+
 #endif

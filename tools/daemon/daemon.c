@@ -1,6 +1,8 @@
 #include "tools/daemon/daemon.h"
 
+#include "consensus/datadir.h"
 #include "engine/base/assert.h"
+#include "engine/base/env_overlay.h"
 #include "engine/base/env_posix.h"
 #include "fs/fuse/mount.h"
 #include "tools/common/admin_io.h"
@@ -38,6 +40,7 @@ struct daemon {
 	const struct config *config;
 	struct mountpoint place;
 	struct env *env;
+	struct env *overlay; /* keeps a member that is mounted alone unchanged; else NULL */
 	struct store *store;
 	struct replica *replica;
 	struct fs *fs;
@@ -46,10 +49,11 @@ struct daemon {
 	struct admin_commands commands;
 	struct keeper *keeper;
 	pthread_t signal_thread;
-	bool signals;
+	bool signals, logging;
 	atomic_bool ending;
 	atomic_bool renew; /* a copy of the others' state waits to take the store's place */
-	uint64_t session;  /* of the replica before that; 0: none */
+	_Atomic enum vs_err damage; /* that stopped a member, which is to be rebuilt */
+	uint64_t session;           /* of the replica before that; 0: none */
 	char options[OPTIONS_MAX];
 };
 
@@ -108,15 +112,60 @@ static bool refuse_locked(const struct daemon *d, int pid)
 /* text: what the store says itself, which is all there is to say; or "". */
 static bool store_unusable(const struct daemon *d, const char *text, enum vs_err err)
 {
-	if (d->config->cluster.node && vs_err_class(err) == VS_CLASS_DAMAGE)
-		return cannot_start(
-			"data directory %s: %s; if the other nodes are well, start this "
-			"one with an empty directory, a new id and join=",
-			d->place.data_dir, vs_err_text(err));
 	if (*text)
 		return cannot_start("data directory %s: %s", d->place.data_dir, text);
 	return cannot_start("data directory %s: %s%s", d->place.data_dir, vs_err_text(err),
 			    advice(err));
+}
+
+static bool is_to_end(void)
+{
+	sigset_t pending;
+
+	return sigpending(&pending) || sigismember(&pending, SIGTERM) ||
+	       sigismember(&pending, SIGINT) || sigismember(&pending, SIGHUP);
+}
+
+static bool open_log(struct daemon *d);
+
+/* Whether a rebuild from the other nodes would cure err. */
+static bool is_curable(const struct daemon *d, enum vs_err err)
+{
+	return d->config->cluster.node &&
+	       (vs_err_class(err) == VS_CLASS_DAMAGE || err == VS_ERR_IO_READ);
+}
+
+static bool heal_cancelled(void *arg)
+{
+	(void)arg;
+	return is_to_end();
+}
+
+/* Replace the closed store by an empty one.  Once mounted, wait for as long as that takes. */
+static bool heal(struct daemon *d, enum vs_err damage)
+{
+	const struct node_cancel cancel = {heal_cancelled, NULL};
+	char why[CONFIG_WHY_MAX];
+
+	if (!open_log(d))
+		return false;
+	return clustering_heal(d->config, d->env, damage, d->fs != NULL, &cancel, why) ||
+	       cannot_start("data directory %s: %s", d->place.data_dir, why);
+}
+
+/* Outside its cluster, a member's store can only be read. */
+static enum vs_err open_checked(struct daemon *d, struct store_config sc,
+				struct store_report *report)
+{
+	enum vs_err err = VS_OK;
+
+	if (!sc.member && !d->overlay)
+		err = datadir_check_standalone(d->env, report->text, sizeof report->text);
+	if (err == VS_ERR_CONFIG && d->config->read_only)
+		err = env_overlay_open(d->env, &d->overlay);
+	if (d->overlay)
+		sc.env = d->overlay;
+	return err ? err : store_open(&sc, report, &d->store);
 }
 
 static bool open_store(struct daemon *d, struct store_report *report)
@@ -135,12 +184,17 @@ static bool open_store(struct daemon *d, struct store_report *report)
 	sc.env = d->env;
 	for (;;) {
 		memset(report, 0, sizeof *report);
-		err = store_open(&sc, report, &d->store);
+		err = open_checked(d, sc, report);
 		if (err != VS_ERR_LOCKED || waited >= LOCK_WAIT_MS ||
 		    holder_of(d->place.data_dir, &pid))
 			break;
 		usleep(LOCK_STEP_MS * 1000);
 		waited += LOCK_STEP_MS;
+	}
+	if (is_curable(d, err)) {
+		if (!heal(d, err))
+			return false;
+		err = store_open(&sc, report, &d->store);
 	}
 	if (err == VS_ERR_LOCKED)
 		return refuse_locked(d, pid);
@@ -199,6 +253,9 @@ static bool open_log(struct daemon *d)
 	char path[CONFIG_PATH_MAX + 32];
 	enum vs_err err;
 
+	if (d->logging)
+		return true;
+	d->logging = true;
 	if (kind == CONFIG_LOG_DEFAULT)
 		kind = c->foreground ? CONFIG_LOG_STDERR : CONFIG_LOG_FILE;
 	if (*d->place.log_file)
@@ -317,7 +374,7 @@ static void device_failed(void *arg, enum vs_err err)
 			"more is acknowledged; check the disk, then mount again",
 			vs_err_text(err));
 	else
-		snprintf(text, sizeof text, "this node has no part in its cluster any more: %s",
+		snprintf(text, sizeof text, "this node cannot take part in its cluster: %s",
 			 *clustering_why() ? clustering_why() : vs_err_text(err));
 	logfile(LOG_ID_DEVICE_FAILED, "%s: %s", d->place.data_dir, text);
 	background_failed(text);
@@ -348,26 +405,57 @@ static void renew(void *arg)
 	kill(getpid(), SIGUSR1);
 }
 
-static bool open_replica(struct daemon *d)
+static void replica_failed(void *arg, enum vs_err err)
+{
+	struct daemon *d = arg;
+
+	if (!is_curable(d, err))
+		device_failed(d, err);
+	atomic_store(&d->damage, err);
+	renew(d);
+}
+
+static enum vs_err try_replica(struct daemon *d)
 {
 	struct cluster_config cc = {0};
 	struct replica_config rc = {.store = d->store,
 				    .uid = geteuid(),
 				    .gid = getegid(),
-				    .failed = device_failed,
+				    .failed = replica_failed,
 				    .arg = d,
 				    .env = d->env,
 				    .renew = renew};
-	enum vs_err err;
 
 	if (d->config->cluster.node) {
 		clustering_config(d->config, &cc);
 		cc.session = d->session;
 		rc.cluster = &cc;
 	}
-	err = replica_open(&rc, &d->replica);
-	if (err && rc.cluster && *clustering_why())
-		return cannot_start("node %u cannot take part: %s", cc.id, clustering_why());
+	return replica_open(&rc, &d->replica);
+}
+
+/* Close the store, which is of no use any more, and open the one that takes its place. */
+static bool replace_store(struct daemon *d, enum vs_err damage)
+{
+	struct store_report report;
+
+	(void)store_close(d->store);
+	d->store = NULL;
+	return (!damage || heal(d, damage)) && open_store(d, &report);
+}
+
+static bool open_replica(struct daemon *d)
+{
+	uint32_t node = d->config->cluster.node;
+	enum vs_err err = try_replica(d);
+
+	if (is_curable(d, err)) {
+		if (!replace_store(d, err))
+			return false;
+		err = try_replica(d);
+	}
+	if (err && node && *clustering_why())
+		return cannot_start("node %u cannot take part: %s", node, clustering_why());
 	if (err)
 		return store_unusable(d, "", err);
 	d->session = replica_session(d->replica);
@@ -377,13 +465,10 @@ static bool open_replica(struct daemon *d)
 /* The copy takes the place of the store.  The file system, if there is one yet, is paused. */
 static void reopen(struct daemon *d)
 {
-	struct store_report report;
-
 	stop_admin(d);
 	replica_close(d->replica);
-	(void)store_close(d->store); /* it is of no use any more */
 	atomic_store(&d->renew, false);
-	if (!open_store(d, &report) || !open_replica(d))
+	if (!replace_store(d, atomic_exchange(&d->damage, VS_OK)) || !open_replica(d))
 		_exit(DAEMON_DEVICE_FAILED);
 	if (d->fs) {
 		fs_attach(d->fs, d->replica);
@@ -391,18 +476,10 @@ static void reopen(struct daemon *d)
 	}
 }
 
-static bool is_to_end(void)
-{
-	sigset_t pending;
-
-	return sigpending(&pending) || sigismember(&pending, SIGTERM) ||
-	       sigismember(&pending, SIGINT) || sigismember(&pending, SIGHUP);
-}
-
 /* Until this node has what the others have, or a signal comes. */
 static void catch_up(struct daemon *d)
 {
-	while (replica_barrier(d->replica) && !is_to_end()) {
+	while ((atomic_load(&d->renew) || replica_barrier(d->replica)) && !is_to_end()) {
 		if (atomic_load(&d->renew))
 			reopen(d);
 		else
@@ -444,7 +521,7 @@ static void *wait_for_signal(void *arg)
 static bool start_signals(struct daemon *d)
 {
 	d->signals = !pthread_create(&d->signal_thread, NULL, wait_for_signal, d);
-	return d->signals || cannot_start("no thread to be had");
+	return d->signals || cannot_start("cannot create a thread");
 }
 
 static void stop_signals(struct daemon *d)
@@ -524,6 +601,7 @@ static enum vs_err take_down(struct daemon *d)
 		e = store_close(d->store);
 		err = err ? err : e;
 	}
+	env_overlay_close(d->overlay);
 	env_posix_close(d->env);
 	return err;
 }

@@ -43,6 +43,7 @@ const char *serve_put_cluster(struct replica *r, struct writer *w, char *why)
 		return why;
 	admin_put_number(w, "node", st.id);
 	admin_put_number(w, "leader", st.leader);
+	admin_put_number(w, "feature_level", cluster_feature_level(replica_store(r)));
 	admin_put_number(w, "nodes", st.count);
 	for (uint32_t i = 0; i < st.count; i++) {
 		const struct node_peer *p = &st.peer[i];
@@ -72,14 +73,30 @@ const char *serve_role(struct replica *r)
 
 /* --- scrub --- */
 
-/* How many of the others that are there have not done it yet. */
-static uint32_t still_scrubbing(const struct node_status *st, uint64_t scrub)
+/*
+ * Update the peers in st that have no result for this scrub, and return how many are still
+ * working.  A result is kept, since the check before a rebuild may begin another scrub.
+ */
+static uint32_t collect_scrubs(struct node *n, struct node_status *st, uint64_t scrub)
 {
+	struct node_status now;
 	uint32_t count = 0;
 
-	for (uint32_t i = 0; i < st->count; i++)
-		count +=
-			st->peer[i].id != st->id && st->peer[i].known && st->peer[i].scrub != scrub;
+	node_status(n, &now);
+	for (uint32_t i = 0; i < st->count; i++) {
+		struct node_peer *p = &st->peer[i];
+
+		if (p->id == st->id || p->scrub == scrub)
+			continue;
+		p->known = false;
+		for (uint32_t k = 0; k < now.count; k++)
+			if (now.peer[k].id == p->id)
+				*p = now.peer[k];
+		if (p->known && p->scrub != scrub) {
+			node_scrub_ask(n, p->id, scrub);
+			count++;
+		}
+	}
 	return count;
 }
 
@@ -92,9 +109,9 @@ enum vs_err serve_put_scrubs(struct node *n, uint64_t scrub, const struct store_
 	size_t len = 0;
 
 	node_scrub_done(n, scrub, own->errors, own->mended);
+	node_status(n, &st);
 	for (;;) {
-		node_status(n, &st);
-		left = still_scrubbing(&st, scrub);
+		left = collect_scrubs(n, &st, scrub);
 		if (!progress->step(progress->arg, st.count - left, st.count))
 			return VS_ERR_INTR;
 		if (!left)
@@ -123,7 +140,7 @@ static struct node *node_of(void *arg, char *why)
 	struct node *n = replica_node(c->replica);
 
 	if (!n)
-		snprintf(why, ADMIN_WHY_MAX, "this file system is not one of a cluster");
+		snprintf(why, ADMIN_WHY_MAX, "this file system is not part of a cluster");
 	return n;
 }
 
@@ -200,6 +217,25 @@ enum vs_err serve_transfer(void *arg, struct bytes request, const struct store_p
 	return VS_OK;
 }
 
+/* Whether enough other voters are reachable for this node to give up its copy. */
+static bool others_suffice(struct node *n)
+{
+	uint32_t voters = 0, others = 0, reachable = 0;
+	struct node_status st;
+
+	node_status(n, &st);
+	for (uint32_t i = 0; i < st.count; i++) {
+		const struct node_peer *p = &st.peer[i];
+
+		if (p->member != MEMBER_VOTER)
+			continue;
+		voters++;
+		others += p->id != st.id;
+		reachable += p->id != st.id && p->known;
+	}
+	return reachable == others || reachable > voters / 2;
+}
+
 enum vs_err serve_rebuild(void *arg, struct bytes request, const struct store_progress *progress,
 			  struct writer *out, char *why)
 {
@@ -211,9 +247,16 @@ enum vs_err serve_rebuild(void *arg, struct bytes request, const struct store_pr
 	(void)out;
 	if (!n)
 		return VS_ERR_NOTSUP;
+	if (!others_suffice(n)) {
+		snprintf(why, ADMIN_WHY_MAX,
+			 "the other reachable nodes are not a majority; "
+			 "start the missing ones first");
+		return VS_ERR_BUSY;
+	}
 	err = replica_rebuild(((const struct admin_commands *)arg)->replica);
 	if (err == VS_ERR_BUSY)
-		snprintf(why, ADMIN_WHY_MAX, "another node is taking a new copy: one at a time");
+		snprintf(why, ADMIN_WHY_MAX,
+			 "another node is rebuilding; wait until it has finished");
 	if (err == VS_ERR_NOTSUP)
 		snprintf(why, ADMIN_WHY_MAX, "no other node has a copy");
 	return err;

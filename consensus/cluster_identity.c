@@ -1,0 +1,266 @@
+/*
+ * Checks the options against the data directory's identity at start, and keeps the identity
+ * up to date while the node runs.  Stored membership always wins over options.
+ */
+#include "consensus/cluster_int.h"
+
+#include <stdio.h>
+
+/* --- start --- */
+
+enum vs_err cluster_identity_load(struct cluster *c)
+{
+	struct identity *id = &c->identity;
+	enum vs_err err = identity_read(c->owner.env, id);
+
+	if (err == VS_ERR_CORRUPT_VALUE)
+		return cluster_refuse(c,
+				      "the file " IDENTITY_FILE " is damaged; " CLUSTER_JOIN_ANEW);
+	if (err)
+		return err;
+	if (id->node != c->cfg.id) {
+		char text[96];
+
+		snprintf(text, sizeof text, "the data directory belongs to node %u, not to node %u",
+			 id->node, c->cfg.id);
+		return cluster_refuse(c, text);
+	}
+	if (id->flags & IDENTITY_FORCING)
+		return cluster_refuse(c, "veristore-admin force-new-cluster was interrupted; "
+					 "run it again");
+	if (id->flags & IDENTITY_FENCED)
+		return cluster_refuse(c, CLUSTER_FENCED);
+	return identity_check_stamp(c->owner.env, id);
+}
+
+static bool has_configuration(struct store *s, const struct replog_boot *b)
+{
+	uint8_t type = LOG_NOOP;
+
+	for (uint64_t i = b->applied_index + 1; i <= b->last_index; i++)
+		if (!replog_info(s, i, NULL, &type, NULL) && type == LOG_CONFIG)
+			return true;
+	return b->members_len != 0;
+}
+
+static enum vs_err first_start(struct cluster *c, const struct replog_boot *b)
+{
+	/* A standalone store begins as a member in a term after that of its last entry. */
+	if (b->members_len || b->hard.vote || (b->last_index && b->last_term == b->hard.term) ||
+	    cluster_record_count(c->store))
+		return cluster_refuse(c,
+				      "the store belongs to a cluster, but its file " IDENTITY_FILE
+				      " is missing; " CLUSTER_JOIN_ANEW);
+	c->identity.flags = 0;
+	c->identity.founders = c->cfg.members;
+	if (c->cfg.members.count)
+		c->identity.cluster = node_cluster_of(&c->cfg.members);
+	return VS_OK;
+}
+
+/* Whether cluster= names exactly the nodes that have ever taken part. */
+static bool options_match_records(struct cluster *c)
+{
+	const struct membership *m = &c->cfg.members;
+	struct node_record record;
+
+	for (uint32_t i = 0; i < m->count; i++)
+		if (cluster_record(c, m->m[i].id, &record))
+			return false;
+	return m->count && m->count == cluster_record_count(c->store);
+}
+
+/* Version 1 stored only the hash of the founders, as the cluster id. */
+static enum vs_err upgrade_legacy(struct cluster *c, const struct replog_boot *b)
+{
+	bool configured = has_configuration(c->store, b);
+
+	if (node_cluster_of(&c->cfg.members) == c->identity.cluster ||
+	    (!configured && options_match_records(c)))
+		c->identity.founders = c->cfg.members;
+	else if (!configured && !c->cfg.join)
+		return cluster_refuse(c,
+				      "the data directory belongs to a cluster with other members; "
+				      "start it with its original cluster= option");
+	c->must_join = !configured && c->cfg.join;
+	if (!c->must_join)
+		c->identity.flags &= ~(uint32_t)IDENTITY_LEGACY;
+	return VS_OK;
+}
+
+/* cluster= may change where the founders are, but never who they are. */
+static void take_addresses(struct cluster *c)
+{
+	struct membership *founders = &c->identity.founders;
+
+	for (uint32_t i = 0; i < founders->count; i++) {
+		struct member *stored = &founders->m[i];
+		const struct member *given = membership_find(&c->cfg.members, stored->id);
+
+		if (given)
+			*stored = *given;
+		else if (founders->count == 1)
+			memcpy(stored->addr, c->cfg.addr, sizeof stored->addr);
+	}
+	if (c->cfg.members.count && !membership_equal(founders, &c->cfg.members))
+		cluster_say(c, NODE_NEWS_MEMBERS,
+			    "the membership stored in the data directory "
+			    "takes precedence over the option cluster=");
+}
+
+enum vs_err cluster_identity_begin(struct cluster *c)
+{
+	struct identity *id = &c->identity;
+	struct replog_boot b;
+	bool first;
+	enum vs_err err = cluster_identity_load(c);
+
+	if (err == VS_ERR_NOENT)
+		*id = (struct identity){.node = c->cfg.id};
+	else if (err)
+		return err;
+	first = !id->cluster;
+	err = replog_boot(c->store, &b);
+	if (!err && first)
+		err = first_start(c, &b);
+	else if (!err && (id->flags & IDENTITY_LEGACY))
+		err = upgrade_legacy(c, &b);
+	if (err)
+		return err;
+	take_addresses(c);
+	if ((id->flags & IDENTITY_ACTIVE) && !b.hard.term)
+		id->flags |= IDENTITY_RESTORED;
+	if (id->flags & IDENTITY_RESTORED)
+		cluster_say(c, NODE_NEWS_MEMBERS,
+			    "the data directory was copied or restored; this node catches up "
+			    "without a vote, unless all voters are running");
+	err = identity_advance(c->owner.env, id);
+	/* P7: on a full disk the node keeps its last incarnation. */
+	if (err && (first || vs_err_class(err) != VS_CLASS_SPACE))
+		return err;
+	if (!id->cluster && b.last_index)
+		return cluster_refuse(c, "join= needs an empty data directory, "
+					 "and this one holds a file system of its own");
+	c->must_join |= !id->cluster;
+	return VS_OK;
+}
+
+/* --- while the node runs --- */
+
+/* The first member whose address in m is not yet the one in moved, or NULL. */
+static const struct member *first_unmoved(const struct membership *m,
+					  const struct membership *moved)
+{
+	for (uint32_t i = 0; i < m->count; i++) {
+		const struct member *to = membership_find(moved, m->m[i].id);
+
+		if (to && strcmp(to->addr, m->m[i].addr) != 0)
+			return &m->m[i];
+	}
+	return NULL;
+}
+
+void cluster_identity_save(struct cluster *c)
+{
+	struct identity *id = &c->identity;
+	struct node_view view;
+	uint32_t flags;
+
+	mutex_lock(&c->identity_mutex);
+	node_view(cluster_node(c), &view);
+	flags = id->flags & ~(uint32_t)IDENTITY_RESTORED;
+	if (view.restored || c->rolled_back)
+		flags |= IDENTITY_RESTORED;
+	if (atomic_load(&c->entered))
+		flags |= IDENTITY_ACTIVE;
+	c->identity_dirty |= flags != id->flags;
+	id->flags = flags;
+	if (view.committed && view.index > id->members_index) {
+		id->members = view.members;
+		id->members_index = view.index;
+		c->identity_dirty = true;
+	}
+	/* After an error, such as a full disk, the next call tries again. */
+	if (c->identity_dirty && !identity_write(c->owner.env, id))
+		c->identity_dirty = false;
+	mutex_unlock(&c->identity_mutex);
+}
+
+enum vs_err cluster_publish_addresses(struct cluster *c)
+{
+	struct membership *moved = &c->identity.moved; /* only this thread changes it */
+	struct node *n = cluster_node(c);
+	const struct member *stale;
+	struct node_view view;
+
+	if (!moved->count)
+		return VS_OK;
+	node_view(n, &view);
+	stale = first_unmoved(&view.members, moved);
+	if (stale && node_leads(n)) {
+		struct member m = *stale;
+
+		memcpy(m.addr, membership_find(moved, m.id)->addr, sizeof m.addr);
+		c->owner.kick(c->owner.arg);
+		return node_member_set(n, &m);
+	}
+	if (!stale && view.committed) {
+		node_clear_moved(n);
+		mutex_lock(&c->identity_mutex);
+		moved->count = 0;
+		c->identity_dirty = true;
+		mutex_unlock(&c->identity_mutex);
+	}
+	return VS_OK;
+}
+
+enum frame_verdict cluster_check_peer(struct cluster *c, const struct frame_hello *h, bool *met)
+{
+	struct identity_peer now = {h->from, h->store_id, h->incarnations[0]};
+	enum frame_verdict verdict = FRAME_WELCOME;
+	const struct identity_peer *before;
+
+	mutex_lock(&c->identity_mutex);
+	before = identity_peer(&c->identity, h->from);
+	*met = before != NULL;
+	if (before && before->store != now.store) {
+		verdict = FRAME_OTHER_STORE;
+	} else if (before && identity_rolled_back(h->incarnations, before->incarnation)) {
+		verdict = FRAME_ROLLED_BACK;
+	} else if (h->dialed && (!before || before->incarnation != now.incarnation)) {
+		/* Only when dialed: a copy that runs elsewhere must not displace the member. */
+		identity_set_peer(&c->identity, &now);
+		c->identity_dirty = identity_write(c->owner.env, &c->identity) != VS_OK;
+	}
+	mutex_unlock(&c->identity_mutex);
+	return verdict;
+}
+
+void cluster_mark_rolled_back(struct cluster *c)
+{
+	enum vs_err err;
+
+	mutex_lock(&c->identity_mutex);
+	if (c->rolled_back) {
+		mutex_unlock(&c->identity_mutex);
+		return;
+	}
+	c->rolled_back = true;
+	c->identity.flags |= IDENTITY_RESTORED;
+	err = identity_write(c->owner.env, &c->identity);
+	mutex_unlock(&c->identity_mutex);
+	if (!cluster_node(c))
+		return;
+	if (err)
+		c->owner.failed(c->owner.arg, err);
+	else
+		c->owner.renew(c->owner.arg);
+}
+
+void cluster_mark_fenced(struct cluster *c)
+{
+	mutex_lock(&c->identity_mutex);
+	c->identity.flags |= IDENTITY_FENCED;
+	c->identity_dirty = identity_write(c->owner.env, &c->identity) != VS_OK;
+	mutex_unlock(&c->identity_mutex);
+}

@@ -1,0 +1,348 @@
+/*
+ * Rebuilding a damaged member from its peers, under its own id.
+ *
+ * A damaged store may still hold the last good copy of something, so it is given up only
+ * with the leader's consent:
+ *   1. The node sends NODE_REBUILD_ASK every second.
+ *   2. The leader has the other voters scrub their stores, and answers NODE_REBUILD_WAIT.
+ *   3. Once those without damage are a majority of all voters, it commits the system key
+ *      "rebuild", which admits one node at a time, and answers NODE_REBUILD_GRANT:
+ *      u64 term, u32 chunk bytes, u32 segment bytes.
+ *   4. The node restarts with an empty store, catches up without a vote and removes the key.
+ */
+#include "consensus/cluster_int.h"
+#include "consensus/raft/quorum.h"
+#include "engine/store/install.h"
+
+#include <stdio.h>
+
+#define GRANT_LEN 16u
+#define ASK_MS 250u
+#define ASKER_SILENT_MS 10000u
+#define RETRY_MS UINT64_C(60000) /* doubles with each failed check, since scrubs are expensive */
+#define RETRY_DOUBLINGS 10u
+
+static uint64_t now_ms(const struct cluster *c)
+{
+	return c->owner.env->ops->now_mono_ns(c->owner.env) / 1000000;
+}
+
+/* --- one rebuild at a time --- */
+
+/* The node that is being rebuilt; 0: none. */
+static uint32_t rebuilding(struct cluster *c)
+{
+	uint8_t id[4];
+	struct key k;
+	size_t len;
+
+	cluster_key(&k, "rebuild");
+	return store_get(c->store, &k, id, sizeof id, &len) ? 0 : get_le32(id);
+}
+
+/* Take or release the right to rebuild on behalf of a node. */
+static enum vs_err set_rebuilding(struct cluster *c, uint32_t node, bool begin)
+{
+	uint8_t id[4];
+	struct key k;
+	struct txn t;
+
+	put_le32(id, node);
+	cluster_key(&k, "rebuild");
+	txn_init(&t);
+	if (begin) {
+		txn_if_absent(&t, &k);
+		txn_put(&t, &k, bytes_of(id, sizeof id));
+	} else {
+		txn_if_value(&t, &k, bytes_of(id, sizeof id));
+		txn_del(&t, &k);
+	}
+	return cluster_propose(c, &t);
+}
+
+/* VS_ERR_BUSY: another node is being rebuilt. */
+static enum vs_err claim_rebuild(struct cluster *c, uint32_t node)
+{
+	enum vs_err err = rebuilding(c) == node ? VS_OK : set_rebuilding(c, node, true);
+
+	return err == VS_ERR_COND ? VS_ERR_BUSY : err;
+}
+
+/* A rebuild ends when this node has caught up, or when the node has left the cluster. */
+static enum vs_err release_rebuild(struct cluster *c)
+{
+	struct node *n = cluster_node(c);
+	uint32_t node = rebuilding(c);
+
+	if (!node ||
+	    (node == c->cfg.id ? c->rebuild.wanted || !node_is_whole(n) : node_knows(n, node)))
+		return VS_OK;
+	return set_rebuilding(c, node, false);
+}
+
+enum vs_err cluster_rebuild(struct cluster *c)
+{
+	enum vs_err err = cluster_barrier(c);
+
+	if (!err)
+		err = claim_rebuild(c, c->cfg.id);
+	return err ? err : node_rebuild(cluster_node(c));
+}
+
+/* --- messages --- */
+
+void cluster_rebuild_request(void *arg, uint32_t from, uint16_t kind, uint64_t token,
+			     struct bytes body)
+{
+	struct cluster *c = arg;
+	struct rebuild *r = &c->rebuild;
+	const uint8_t *p = body.p;
+
+	mutex_lock(&c->mutex);
+	if (kind == NODE_REBUILD_ASK && (!r->asker || r->asker == from)) {
+		r->asker = from;
+		r->asker_token = token;
+		r->asked_ms = now_ms(c);
+	} else if (kind == NODE_REBUILD_WAIT && token == r->token) {
+		r->answered_ms = now_ms(c);
+	} else if (kind == NODE_REBUILD_GRANT && token == r->token && body.len == GRANT_LEN) {
+		r->granted = true;
+		r->hard = (struct replog_hard){.term = get_le64(p),
+					       .vote = from,
+					       .damage_to = UINT64_MAX,
+					       .damage_term = get_le64(p)};
+		r->sizes.chunk_bytes = get_le32(p + 8);
+		r->sizes.segment_bytes = get_le32(p + 12);
+		cond_broadcast(&c->cond);
+	}
+	mutex_unlock(&c->mutex);
+}
+
+static void send_to(struct cluster *c, uint32_t to, uint16_t kind, uint64_t token,
+		    struct iovec body)
+{
+	if (to == c->cfg.id)
+		cluster_rebuild_request(c, to, kind, token, bytes_of(body.iov_base, body.iov_len));
+	else
+		(void)c->net.request(c->net.arg, to, kind, token, &body, body.iov_len ? 1 : 0);
+}
+
+/* --- the leader --- */
+
+static bool has_result(const struct rebuild_check *check, uint32_t id)
+{
+	for (uint32_t i = 0; i < check->done_count; i++)
+		if (check->done[i] == id)
+			return true;
+	return false;
+}
+
+static void take_result(struct cluster *c, const struct node_peer *p)
+{
+	struct rebuild_check *check = &c->rebuild.check;
+	char text[128];
+
+	check->done[check->done_count++] = p->id;
+	if (!p->scrub_errors) {
+		check->clean_count++;
+		return;
+	}
+	check->retry_ms = now_ms(c) + (RETRY_MS << check->attempt);
+	snprintf(text, sizeof text, "node %u cannot be rebuilt from node %u, which is damaged too",
+		 check->node, p->id);
+	cluster_say(c, NODE_NEWS_DISK, text);
+}
+
+/* VS_OK: a majority is clean.  VS_ERR_BUSY: it may still be.  VS_ERR_NO_QUORUM: it is not. */
+static enum vs_err check_copies(struct cluster *c, const struct node_status *st)
+{
+	const struct rebuild_check *check = &c->rebuild.check;
+	uint32_t voters = 0, reachable = 0, pending = 0, quorum;
+
+	for (uint32_t i = 0; i < st->count; i++) {
+		const struct node_peer *p = &st->peer[i];
+
+		voters += p->member == MEMBER_VOTER;
+		if (p->member != MEMBER_VOTER || p->id == check->node || !p->known)
+			continue;
+		reachable++;
+		if (has_result(check, p->id) || check->done_count == MEMBERS_MAX)
+			continue;
+		if (p->scrub == check->scrub) {
+			take_result(c, p);
+			continue;
+		}
+		pending++;
+		if (p->applied >= check->commit)
+			node_scrub_ask(cluster_node(c), p->id, check->scrub);
+	}
+	quorum = quorum_size(voters);
+	if (reachable < quorum || check->clean_count + pending < quorum)
+		return VS_ERR_NO_QUORUM;
+	return check->clean_count >= quorum ? VS_OK : VS_ERR_BUSY;
+}
+
+static void begin_check(struct cluster *c, struct rebuild_check check)
+{
+	c->owner.env->ops->random(c->owner.env, &check.scrub, sizeof check.scrub);
+	check.scrub |= 1;
+	c->rebuild.check = check;
+}
+
+static void grant(struct cluster *c, uint64_t term)
+{
+	const struct rebuild_check *check = &c->rebuild.check;
+	uint8_t body[GRANT_LEN];
+	struct store_stats stats;
+
+	store_stats(c->store, &stats);
+	put_le64(body, term);
+	put_le32(body + 8, stats.chunk_bytes);
+	put_le32(body + 12, stats.segment_bytes);
+	send_to(c, check->node, NODE_REBUILD_GRANT, check->token,
+		(struct iovec){body, sizeof body});
+}
+
+static void serve_asker(struct cluster *c, const struct node_status *st)
+{
+	struct rebuild *r = &c->rebuild;
+	struct rebuild_check fresh = {.commit = st->commit};
+	enum vs_err err;
+
+	mutex_lock(&c->mutex);
+	if (st->role != RAFT_LEADER || now_ms(c) - r->asked_ms > ASKER_SILENT_MS)
+		r->asker = 0;
+	fresh.node = r->asker;
+	fresh.token = r->asker_token;
+	mutex_unlock(&c->mutex);
+	if (!fresh.node) {
+		r->check.node = 0;
+		return;
+	}
+	if (fresh.node != r->check.node || fresh.token != r->check.token)
+		begin_check(c, fresh);
+	err = check_copies(c, st);
+	if (!err)
+		err = claim_rebuild(c, fresh.node);
+	if (!err) {
+		grant(c, st->term);
+		mutex_lock(&c->mutex);
+		r->asker = 0;
+		mutex_unlock(&c->mutex);
+	} else if (err == VS_ERR_BUSY) {
+		send_to(c, fresh.node, NODE_REBUILD_WAIT, fresh.token, (struct iovec){0});
+	} else if (r->check.retry_ms && now_ms(c) >= r->check.retry_ms) {
+		fresh.attempt = r->check.attempt + (r->check.attempt < RETRY_DOUBLINGS);
+		begin_check(c, fresh);
+	}
+}
+
+/* --- a damaged node that still runs --- */
+
+enum vs_err cluster_rebuild_tend(struct cluster *c)
+{
+	struct rebuild *r = &c->rebuild;
+	struct store_stats stats;
+	struct node_status st;
+	bool damaged, granted;
+
+	store_stats(c->store, &stats);
+	node_status(cluster_node(c), &st);
+	damaged = st.count > 1 && (stats.scrub.errors || stats.tree.corrupt_pages);
+	if (damaged && !r->wanted)
+		cluster_say(c, NODE_NEWS_DISK,
+			    "the store is damaged; it will be rebuilt once a majority "
+			    "of the other nodes have verified their copies");
+	r->wanted = damaged;
+	mutex_lock(&c->mutex);
+	granted = r->granted;
+	r->granted = false;
+	mutex_unlock(&c->mutex);
+	if (damaged && granted)
+		return node_rebuild(cluster_node(c));
+	if (damaged && st.leader)
+		send_to(c, st.leader, NODE_REBUILD_ASK, r->token, (struct iovec){0});
+	serve_asker(c, &st);
+	return release_rebuild(c);
+}
+
+/* --- a damaged node that cannot run --- */
+
+static enum vs_err await_grant(struct cluster *c, const struct membership *members,
+			       const struct node_cancel *cancel)
+{
+	struct rebuild *r = &c->rebuild;
+	enum vs_err err = VS_ERR_BUSY;
+
+	while (err == VS_ERR_BUSY) {
+		if (atomic_load(&c->expelled))
+			return VS_ERR_CONFIG;
+		if (cancel->wanted(cancel->arg))
+			return VS_ERR_INTR;
+		for (uint32_t i = 0; i < members->count; i++) {
+			const struct member *m = &members->m[i];
+			const struct member *moved = membership_find(&c->identity.moved, m->id);
+
+			if (m->id == c->cfg.id)
+				continue;
+			c->net.peer(c->net.arg, m->id, moved ? moved->addr : m->addr);
+			send_to(c, m->id, NODE_REBUILD_ASK, r->token, (struct iovec){0});
+		}
+		mutex_lock(&c->mutex);
+		if (!r->granted)
+			(void)cond_wait_ms(&c->cond, &c->mutex, ASK_MS);
+		if (r->granted)
+			err = VS_OK;
+		else if (now_ms(c) - r->answered_ms > c->cfg.timeout_ms)
+			err = VS_ERR_NO_QUORUM;
+		mutex_unlock(&c->mutex);
+	}
+	return err;
+}
+
+static enum vs_err heal(struct cluster *c, const struct node_cancel *cancel)
+{
+	struct identity *id = &c->identity;
+	const struct membership *members;
+	uint32_t voters;
+	enum vs_err err = cluster_identity_load(c);
+
+	if (err)
+		return err == VS_ERR_NOENT ? VS_ERR_NOTSUP : err;
+	members = id->flags & IDENTITY_LEGACY ? &c->cfg.members : identity_members(id);
+	voters = membership_voters(members);
+	if (!voters || voters - membership_is_voter(members, id->node) < quorum_size(voters))
+		return VS_ERR_NOTSUP;
+	c->rebuild.answered_ms = now_ms(c);
+	err = identity_advance(c->owner.env, id);
+	if (!err)
+		err = cluster_connect(c);
+	if (!err)
+		err = cluster_accept(c);
+	if (!err)
+		err = await_grant(c, members, cancel);
+	cluster_disconnect(c);
+	if (err)
+		return err;
+	/* The hard state is lost with the store, exactly as on a restored disk. */
+	id->flags |= IDENTITY_RESTORED;
+	err = identity_write(c->owner.env, id);
+	return err ? err : install_empty(c->owner.env, &c->rebuild.sizes, &c->rebuild.hard);
+}
+
+enum vs_err cluster_heal(const struct cluster_config *config, struct env *env,
+			 const struct node_cancel *cancel)
+{
+	struct cluster *c = cluster_new(config, &(struct cluster_owner){.env = env});
+	enum vs_err err;
+
+	if (!c)
+		return VS_ERR_NOMEM;
+	err = env->ops->lock(env, CLUSTER_STORE_LOCK);
+	if (!err) {
+		err = heal(c, cancel);
+		env->ops->unlock(env);
+	}
+	cluster_close(c);
+	return err;
+}

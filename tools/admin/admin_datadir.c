@@ -1,0 +1,172 @@
+/* veristore-admin force-new-cluster, readdress and confirm-move. */
+#include "consensus/datadir.h"
+#include "engine/base/env_posix.h"
+#include "tools/admin/admin_cluster.h"
+#include "tools/admin/admin_options.h"
+#include "tools/common/config.h"
+#include "tools/common/json.h"
+#include "tools/common/words.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <strings.h>
+
+struct target {
+	const char *dir;
+	struct env *env;
+	struct datadir_info info;
+};
+
+static enum vs_err open_target(struct target *t, const char *dir)
+{
+	enum vs_err err = env_posix_open(dir, false, &t->env);
+
+	t->dir = dir;
+	return err ? err : datadir_inspect(t->env, &t->info);
+}
+
+/* Close the target and report the outcome.  VS_ERR_INVAL has been explained already. */
+static enum admin_exit finish(const struct admin_client *c, struct target *t, enum vs_err err,
+			      const char *done)
+{
+	env_posix_close(t->env);
+	if (!err) {
+		if (c->json)
+			json_line(stdout,
+				  json_pack("{sI}", "node", (json_int_t)t->info.identity.node));
+		else
+			printf("node %u %s\n", t->info.identity.node, done);
+		return ADMIN_OK;
+	}
+	if (err == VS_ERR_INVAL)
+		return ADMIN_USAGE;
+	if (err == VS_ERR_LOCKED)
+		admin_say("%s is in use; stop its daemon first", t->dir);
+	else if (err == VS_ERR_NOENT)
+		admin_say("%s is not the data directory of a cluster member", t->dir);
+	else if (vs_err_class(err) == VS_CLASS_DAMAGE)
+		admin_say("%s is damaged or incomplete (%s); use another node's directory, "
+			  "or veristore-admin repair",
+			  t->dir, vs_err_text(err));
+	else
+		admin_say("%s: %s", t->dir, vs_err_text(err));
+	return vs_err_class(err) == VS_CLASS_USER ? ADMIN_UNREACHABLE : ADMIN_FAILED;
+}
+
+static bool confirmed(void)
+{
+	char answer[16];
+
+	fputs("Type 'yes' to continue: ", stderr);
+	if (fgets(answer, sizeof answer, stdin)) {
+		answer[strcspn(answer, "\r\n")] = 0;
+		if (!strcasecmp(answer, "yes") || !strcasecmp(answer, "y"))
+			return true;
+	} else {
+		fputc('\n', stderr);
+	}
+	admin_say("not confirmed, nothing was changed; --yes skips the question");
+	return false;
+}
+
+static void warn_of_force(const struct datadir_info *info)
+{
+	fprintf(stderr,
+		"Node %u will become the only member of a new cluster.\n"
+		"Its log ends at index %" PRIu64 ". Acknowledged writes that it had not received\n"
+		"will be lost, and writes that were never acknowledged may appear.\n"
+		"The other members will be fenced. Keep them stopped: they can return only\n"
+		"with empty data directories.\n",
+		info->identity.node, info->last_index);
+	for (uint32_t i = 0; i < info->members.count; i++)
+		if (info->members.m[i].id != info->identity.node)
+			words_line(stderr, "  node %u (%s)", info->members.m[i].id,
+				   info->members.m[i].addr);
+}
+
+enum admin_exit admin_force_new_cluster(struct admin_client *c, int argc, char **argv)
+{
+	bool yes = false;
+	const struct admin_option options[] = {{"yes", &yes, NULL}, {0}};
+	struct target t = {0};
+	enum admin_exit rc;
+	enum vs_err err;
+
+	if (admin_usage(c, &argc, &argv, options, 1, 1, "force-new-cluster DATA_DIR [--yes]", &rc))
+		return rc;
+	err = open_target(&t, argv[0]);
+	if (!err) {
+		warn_of_force(&t.info);
+		err = yes || confirmed() ? datadir_force_new_cluster(t.env) : VS_ERR_INVAL;
+	}
+	return finish(c, &t, err,
+		      "is now a cluster of one; start it as before and add nodes with join=");
+}
+
+enum admin_exit admin_confirm_move(struct admin_client *c, int argc, char **argv)
+{
+	bool yes = false;
+	const struct admin_option options[] = {{"yes", &yes, NULL}, {0}};
+	struct target t = {0};
+	enum admin_exit rc;
+	enum vs_err err;
+
+	if (admin_usage(c, &argc, &argv, options, 1, 1, "confirm-move DATA_DIR [--yes]", &rc))
+		return rc;
+	err = open_target(&t, argv[0]);
+	if (!err) {
+		fprintf(stderr,
+			"If node %u has run anywhere else since this copy was made,\n"
+			"acknowledged writes may be lost.\n",
+			t.info.identity.node);
+		err = yes || confirmed() ? datadir_confirm_move(t.env) : VS_ERR_INVAL;
+	}
+	return finish(c, &t, err, "will vote from its next start on");
+}
+
+static bool parse_addresses(const char *text, struct membership *out)
+{
+	char option[MEMBERS_MAX * (MEMBER_ADDR_MAX + 16)], why[CONFIG_WHY_MAX];
+	struct config_cluster parsed;
+	bool taken;
+
+	config_cluster_init(&parsed);
+	if (snprintf(option, sizeof option, "cluster=%s", text) >= (int)sizeof option ||
+	    config_cluster_take(option, &parsed, &taken, why)) {
+		admin_say("invalid addresses '%s': expected ID@HOST:PORT+ID@HOST:PORT..., "
+			  "each id and address once",
+			  text);
+		return false;
+	}
+	*out = parsed.members;
+	return true;
+}
+
+enum admin_exit admin_readdress(struct admin_client *c, int argc, char **argv)
+{
+	struct membership addresses;
+	struct target t = {0};
+	enum admin_exit rc;
+	enum vs_err err;
+
+	if (admin_usage(c, &argc, &argv, NULL, 2, 2,
+			"readdress DATA_DIR ID@HOST:PORT[+ID@HOST:PORT...]", &rc))
+		return rc;
+	if (!parse_addresses(argv[1], &addresses))
+		return ADMIN_USAGE;
+	err = open_target(&t, argv[0]);
+	/* A damaged store needs the addresses too, in order to be rebuilt. */
+	if (vs_err_class(err) == VS_CLASS_DAMAGE)
+		err = VS_OK;
+	for (uint32_t i = 0; i < addresses.count && t.info.members.count && !err; i++) {
+		if (membership_find(&t.info.members, addresses.m[i].id))
+			continue;
+		admin_say("%s: there is no node %u in this cluster", t.dir, addresses.m[i].id);
+		err = VS_ERR_INVAL;
+	}
+	if (!err)
+		err = datadir_readdress(t.env, &addresses);
+	return finish(c, &t, err,
+		      "has the new addresses; do the same on every node, "
+		      "then start each with its new address in its options");
+}
