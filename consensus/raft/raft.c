@@ -65,10 +65,6 @@ enum vs_err raft_restore(struct raft *r, const struct raft_boot *boot)
 	r->members_index = s->config_index;
 	r->members_prev = s->members;
 	r->members_prev_index = s->config_index;
-	r->incoming.index = boot->partial_index;
-	r->incoming.term = boot->partial_term;
-	r->incoming.id = boot->partial_id;
-	r->incoming_offset = boot->partial_offset;
 	r->hole_from = boot->damage_from;
 	r->hole_to = boot->damage_to;
 	trail_reset(&r->trail, boot->base_index, boot->base_term);
@@ -475,12 +471,6 @@ static void on_event(struct raft *r, struct raft_update *up, const struct raft_e
 	case RAFT_DURABLE:
 		on_durable(r, up, ev);
 		break;
-	case RAFT_DISK_FAILED:
-		if (r->role == RAFT_LEADER)
-			up->lost = true;
-		r->role = RAFT_STOPPED;
-		r->leader = 0;
-		break;
 	case RAFT_APPLIED:
 		vs_assert(ev->u.applied.index <= r->apply_sent); /* C5 */
 		if (ev->u.applied.index > r->applied)
@@ -503,9 +493,6 @@ static void on_event(struct raft *r, struct raft_update *up, const struct raft_e
 		break;
 	case RAFT_SNAPSHOT_STORED:
 		snap_stored(r, up, ev);
-		break;
-	case RAFT_SNAPSHOT_DONE:
-		snap_done(r, up, ev->u.snapshot);
 		break;
 	case RAFT_SNAPSHOT_ABORTED:
 		snap_aborted(r, ev->u.aborted.target);
@@ -554,8 +541,6 @@ enum vs_err raft_step(struct raft *r, const struct raft_event *ev, struct raft_u
 	on_event(r, up, ev);
 	if (up->evidence.type != RAFT_EVIDENCE_NONE)
 		return VS_ERR_INTERNAL;
-	if (r->role == RAFT_STOPPED)
-		return VS_ERR_STOPPED;
 	if (r->role == RAFT_LEADER)
 		member_committed(r, up);
 	rejoin_advance(r);

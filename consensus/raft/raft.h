@@ -32,8 +32,7 @@
  * with its own write (thesis 10.2.1).
  *
  * A term is written before the entries that came with it (F24), and (term,
- * vote) is one record (F02).  A failed write is reported as RAFT_DISK_FAILED
- * and ends the node's part in the group.
+ * vote) is one record (F02).  After a failed write the caller steps no more.
  *
  * What raft_restore is given must have been synced after it was read (F66).
  *
@@ -104,8 +103,6 @@ struct raft_boot {
 	struct raft_snapshot snapshot;
 	uint64_t base_index, base_term; /* the log's entries start after it */
 	uint64_t nonce;                 /* random; read requests of this life carry it */
-	/* A partly received snapshot: bytes that are durable; index 0: none. */
-	uint64_t partial_index, partial_term, partial_id, partial_offset;
 	/*
 	 * Entries whose bytes are lost (0: none).  damage_to beyond the entries
 	 * that are restored says how far the log once reached.
@@ -136,8 +133,8 @@ enum vs_err VS_MUST_USE raft_start(struct raft *r, uint64_t now_ms, uint64_t ran
 
 /*
  * One event.  *up is overwritten; messages in it point into r and into the
- * event and are good until the next step.  VS_ERR_STOPPED after RAFT_DISK_FAILED
- * or evidence; VS_ERR_INTERNAL when evidence turns up in this step.  Refusals
+ * event and are good until the next step.  VS_ERR_STOPPED after
+ * evidence; VS_ERR_INTERNAL when evidence turns up in this step.  Refusals
  * are verdicts, not errors.
  */
 enum vs_err VS_MUST_USE raft_step(struct raft *r, const struct raft_event *ev,

@@ -38,7 +38,6 @@ enum raft_event_type {
 	RAFT_MESSAGE,          /* from a peer */
 	RAFT_PROPOSE,          /* append entries, leader only */
 	RAFT_DURABLE,          /* writes up to seq are on disk */
-	RAFT_DISK_FAILED,      /* a write failed: the core stops for good */
 	RAFT_APPLIED,          /* the state machine has applied up to index */
 	RAFT_READ,             /* ask for a read index; any node */
 	RAFT_TRANSFER,         /* hand leadership to target (0: best), leader only */
@@ -46,7 +45,6 @@ enum raft_event_type {
 	RAFT_SNAPSHOT_TAKEN,   /* a snapshot that can be sent exists, at an applied index */
 	RAFT_COMPACT,          /* entries up to index left the log; a snapshot covers them */
 	RAFT_SNAPSHOT_STORED,  /* a received chunk is durable */
-	RAFT_SNAPSHOT_DONE,    /* update.install happened and is durable */
 	RAFT_SNAPSHOT_ABORTED, /* the transfer to or from target cannot go on */
 	RAFT_LOST,             /* the connections of a peer ended: its process may have, too */
 	RAFT_DAMAGE,           /* entries from..to fail verification (a scrub found it) */
@@ -80,7 +78,7 @@ struct raft_event {
 			bool remove;
 			struct member node; /* remove: only id counts */
 		} change;
-		const struct raft_snapshot *snapshot; /* TAKEN, DONE; copied */
+		const struct raft_snapshot *snapshot; /* TAKEN; copied */
 		struct {
 			uint64_t index, term, id;
 			uint64_t offset; /* bytes durable so far */
@@ -156,7 +154,7 @@ struct raft_update {
 	bool store;
 	/*
 	 * incoming is complete: after the applies handed out so far, switch to
-	 * it, then RAFT_SNAPSHOT_DONE.
+	 * it and start a new core from it.
 	 */
 	bool install;
 	uint64_t store_offset;

@@ -173,7 +173,6 @@ void snap_on_resp(struct raft *r, struct raft_update *up, const struct raft_msg 
 void snap_taken(struct raft *r, const struct raft_snapshot *s);
 void snap_compact(struct raft *r, struct raft_update *up, uint64_t index);
 void snap_stored(struct raft *r, struct raft_update *up, const struct raft_event *ev);
-void snap_done(struct raft *r, struct raft_update *up, const struct raft_snapshot *s);
 void snap_aborted(struct raft *r, uint32_t target);
 
 /* raft_rejoin.c */

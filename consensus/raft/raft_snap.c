@@ -6,11 +6,11 @@
  * for a chunk to be stored; the caller fills and stores it.  One chunk is in
  * flight per peer.  The receiver answers with the offset it has durable, and
  * the sender goes on from there, whatever either thought before: that is how a
- * transfer resumes after a restart of either side (F70), as long as the sender
+ * transfer resumes after lost messages (F70), as long as the sender
  * still offers the same (index, term, id).
  *
  *   sender    SNAPSHOT(index, offset) ->          <- SNAPSHOT_RESP(offset durable)
- *   receiver  chunk -> store -> durable ... last chunk -> install -> DONE
+ *   receiver  chunk -> store -> durable ... last chunk -> install, restart
  */
 #include "consensus/raft/raft_int.h"
 #include "engine/base/assert.h"
@@ -159,20 +159,6 @@ void snap_stored(struct raft *r, struct raft_update *up, const struct raft_event
 	up->incoming = r->incoming;
 }
 
-/* The configuration after a snapshot took the place of the log up to its index. */
-static void adopt_members(struct raft *r, const struct raft_snapshot *s, bool kept)
-{
-	if (!kept || r->members_index <= s->index) {
-		r->members = s->members;
-		r->members_index = s->config_index;
-	}
-	if (!kept || r->members_prev_index <= s->index) {
-		r->members_prev = s->members;
-		r->members_prev_index = s->config_index;
-	}
-	vs_assert(r->members_prev_index <= r->members_index);
-}
-
 static void hole_cut(struct raft *r, uint64_t base)
 {
 	if (r->hole_to <= base)
@@ -181,43 +167,6 @@ static void hole_cut(struct raft *r, uint64_t base)
 		r->hole_from = base + 1;
 	if (!r->hole_from || r->repair_to < r->hole_from)
 		r->repair_to = r->repair_seq = 0;
-}
-
-void snap_done(struct raft *r, struct raft_update *up, const struct raft_snapshot *s)
-{
-	bool kept = trail_match(&r->trail, s->index, s->term);
-
-	vs_assert(r->installing && same_snapshot(&r->incoming, s->index, s->term, s->id));
-	vs_assert(s->index > r->applied && s->config_index <= s->index); /* C5, F69 */
-	r->installing = false;
-	r->incoming = (struct raft_snapshot){0};
-	r->incoming_offset = 0;
-	if (kept) {
-		trail_compact(&r->trail, s->index);
-	} else {
-		/* F68, F77: what is left is another history; the log restarts after the snapshot.
-		 */
-		raft_write_open(r, up);
-		trail_reset(&r->trail, s->index, s->term);
-		up->write.reset = true;
-		up->write.reset_index = s->index;
-		up->write.reset_term = s->term;
-		r->trunc_seq = up->write.seq;
-		r->durable = s->index;
-		r->verified = s->index;
-	}
-	r->durable = r->durable > s->index ? r->durable : s->index;
-	r->verified = r->verified > s->index ? r->verified : s->index;
-	adopt_members(r, s, kept);
-	hole_cut(r, kept ? s->index : UINT64_MAX);
-	if (s->index > r->commit)
-		r->commit = s->index;
-	r->applied = s->index;
-	if (r->apply_sent < s->index)
-		r->apply_sent = s->index;
-	r->snapshot = *s;
-	raft_mend(r, up);
-	answer(r, up, s, 0, true);
 }
 
 void snap_taken(struct raft *r, const struct raft_snapshot *s)

@@ -201,15 +201,10 @@ void sim_disk_apply(struct sim_node *n, const struct sim_write *w, uint32_t keep
 	case SIM_INSTALL:
 		if (keep == UINT32_MAX && w->state.applied > d->snapshot.applied)
 			d->snapshot = w->state;
-		if (keep == UINT32_MAX && w->kind == SIM_INSTALL)
-			d->part_index = 0;
 		break;
 	case SIM_STORE:
 		if (keep != UINT32_MAX)
 			return;
-		d->part_index = w->index;
-		d->part_term = w->term;
-		d->part_id = w->id;
 		d->part_offset = w->offset;
 		break;
 	case SIM_COMPACT:
@@ -694,9 +689,6 @@ static void on_done(struct sim *s, struct sim_node *n, struct sim_write *w)
 		return;
 	}
 	case SIM_INSTALL:
-		snap = sim_snapshot_of(&w->state);
-		ev.type = RAFT_SNAPSHOT_DONE;
-		ev.u.snapshot = &snap;
 		if (w->state.applied < n->state.applied)
 			sim_fail(s, "C5: n%u installs %llu over %llu", n->id,
 				 (unsigned long long)w->state.applied,
@@ -704,9 +696,10 @@ static void on_done(struct sim *s, struct sim_node *n, struct sim_write *w)
 		n->state = w->state;
 		n->installs++;
 		sim_check_apply(s, n);
-		/* The part of the log that stays is what the core says; the rest is compacted. */
-		sim_log_compact(&n->log, w->state.applied);
-		break;
+		/* A node restarts from the snapshot that it has received. */
+		sim_crash(s, n->id);
+		sim_start(s, n->id);
+		return;
 	case SIM_COMPACT:
 		return;
 	}

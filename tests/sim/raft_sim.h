@@ -58,7 +58,7 @@ struct sim_state {
 struct sim_disk {
 	struct raft_hard hard;
 	struct sim_state snapshot;
-	uint64_t part_index, part_term, part_id, part_offset;
+	uint64_t part_offset;
 	struct sim_log log;
 };
 
@@ -196,7 +196,6 @@ void sim_snapshot(struct sim *s, uint32_t node);
 void sim_compact(struct sim *s, uint32_t node, uint64_t index);
 /* Lose entries: of a running node (found by a scrub), or on the disk of a stopped one. */
 void sim_damage(struct sim *s, uint32_t node, uint64_t from, uint64_t to);
-void sim_disk_fail(struct sim *s, uint32_t node);
 
 /* All running members have the same log, commit and state. */
 bool sim_converged(struct sim *s, uint64_t arg);

@@ -93,10 +93,6 @@ void sim_start(struct sim *s, uint32_t node)
 	b.base_index = d->log.base;
 	b.base_term = d->log.base_term;
 	b.nonce = sim_rand(s, 0) >> 1;
-	b.partial_index = d->part_index;
-	b.partial_term = d->part_term;
-	b.partial_id = d->part_id;
-	b.partial_offset = d->part_offset;
 	find_damage(n, &b);
 	vs_assert(raft_new(&c, &n->raft) == VS_OK);
 	vs_assert(raft_restore(n->raft, &b) == VS_OK);
@@ -380,13 +376,6 @@ void sim_damage(struct sim *s, uint32_t node, uint64_t from, uint64_t to)
 		n->log.e[i].lost = true;
 	ev.u.damage.from = from;
 	ev.u.damage.to = to;
-	(void)sim_step(s, node, &ev);
-}
-
-void sim_disk_fail(struct sim *s, uint32_t node)
-{
-	struct raft_event ev = {.type = RAFT_DISK_FAILED};
-
 	(void)sim_step(s, node, &ev);
 }
 

@@ -192,12 +192,15 @@ bool solo_installs(const struct raft_snapshot *s)
 {
 	struct raft_event stored = {.type = RAFT_SNAPSHOT_STORED,
 				    .u.stored = {.index = s->index, .term = s->term, .id = s->id}};
-	struct raft_event done = {.type = RAFT_SNAPSHOT_DONE, .u.snapshot = s};
+	struct raft_boot boot = {.hard = solo.r->hard,
+				 .snapshot = *s,
+				 .base_index = s->index,
+				 .base_term = s->term};
 
 	assert_int_equal(solo_step(&stored), VS_OK);
 	if (!solo.up.install)
 		return false;
-	assert_int_equal(solo_step(&done), VS_OK);
+	solo_open(solo.r->cfg.id, &boot, NULL, 0);
 	return true;
 }
 

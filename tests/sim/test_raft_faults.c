@@ -583,7 +583,7 @@ static void F23_local_write_fails_while_sends_are_out(void **state)
 	assert_int_not_equal(w, UINT32_MAX);
 	assert_true(sim_run(s, 20 * SIM_MS)); /* the followers have it and it committed */
 	assert_int_equal(s->ops[w].state, SIM_OP_OK);
-	sim_disk_fail(s, l);
+	sim_crash_keeping(s, l, 0);
 	assert_false(s->node[l].up);
 	assert_leads(s);
 	assert_int_not_equal(sim_leader(s), l);

@@ -317,11 +317,9 @@ static void F68_snapshot_against_a_conflicting_log(void **state)
 	solo_open(1, &b, seven, 6);
 	snap = solo_offer(3);
 	assert_true(solo.up.store && solo_installs(&snap));
-	assert_true(solo.up.write.reset);
 	assert_int_equal(solo.r->trail.last, 4);
 	assert_int_equal(solo.r->trail.base_index, 4);
-	assert_int_equal(sent(MESSAGE_SNAPSHOT_RESP, 0)->flags, MESSAGE_DONE);
-	/* The same again, late: answered, nothing changes. */
+	/* The leader asks again: answered, nothing changes. */
 	solo_offer(3);
 	assert_false(solo.up.store);
 	assert_int_equal(sent(MESSAGE_SNAPSHOT_RESP, 0)->flags, MESSAGE_DONE);
@@ -362,6 +360,7 @@ static void F59_snapshot_closes_a_hole_that_cannot_be_applied(void **state)
 	assert_int_equal(solo_step(&damage), VS_OK);
 	snap = solo_offer(2);
 	assert_true(solo.up.store && solo_installs(&snap));
+	assert_int_equal(solo_append(2, 4, 4, 2, seven + 4, 2, 6), VS_OK);
 	assert_false(raft_damaged(solo.r));
 	assert_int_equal(solo.r->trail.last, 6);
 }
@@ -477,17 +476,14 @@ static void F70_transfer_resumes(void **state)
 {
 	uint32_t f, l;
 	struct sim *s = lagging(70, &f);
-	uint64_t stored;
 
 	(void)state;
 	l = sim_leader(s);
 	sim_start(s, f);
 	wait_stored(s, f);
-	stored = s->node[f].disk.part_offset;
 	sim_crash(s, f); /* the receiver */
 	sim_drop_messages(s);
 	sim_start(s, f);
-	assert_int_equal(s->node[f].raft->incoming_offset, stored);
 	assert_true(sim_until(s, 3000 * SIM_MS, sim_converged, 0));
 	assert_int_equal(s->node[f].installs, 1);
 	finish(s);
