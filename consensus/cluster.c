@@ -157,6 +157,7 @@ void cluster_close(struct cluster *c)
 		node_stop(n);
 	cluster_disconnect(c);
 	if (n) {
+		cluster_identity_save(c);
 		store_set_order(c->store, NULL, NULL);
 		store_set_fetch(c->store, NULL, NULL);
 	}

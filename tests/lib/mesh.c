@@ -85,6 +85,8 @@ static enum vs_err open_node(struct mesh_node *n)
 		return err;
 	if (n->member != n->id)
 		cc.members.count = 0;
+	if (n->claims_alone)
+		cc.members = (struct membership){1, {{.id = n->member, .role = MEMBER_VOTER}}};
 	atomic_store(&n->renew, false);
 	rc.store = n->store;
 	err = replica_open(&rc, &n->replica);
@@ -211,6 +213,48 @@ static void new_disk(struct mesh_node *n)
 	env_mem_set_speed(n->disk, 100);
 }
 
+static void drop_saved(struct mesh_node *n)
+{
+	if (n->saved)
+		env_mem_free(n->saved);
+	n->saved = NULL;
+}
+
+void mesh_save_disk(struct mesh *m, uint32_t id)
+{
+	struct mesh_node *n = &m->node[id];
+
+	vs_assert(!n->up);
+	drop_saved(n);
+	n->saved = env_mem_clone(n->disk);
+	env_mem_kill(n->saved);
+	env_mem_set_capacity(n->saved, 0);
+	env_mem_mark_copied(n->saved);
+}
+
+bool mesh_restore_disk(struct mesh *m, uint32_t id)
+{
+	struct mesh_node *n = &m->node[id];
+	uint8_t skipped[8192];
+	struct env *env;
+
+	vs_assert(!n->up);
+	if (!n->saved)
+		return false;
+	/* A restored machine does not draw the same random numbers again. */
+	env = env_mem_env(n->saved);
+	env->ops->random(env, skipped, sizeof skipped);
+	env_mem_free(n->disk);
+	n->disk = env_mem_clone(n->saved);
+	env_mem_set_speed(n->disk, 100);
+	return true;
+}
+
+void mesh_claim_alone(struct mesh *m, uint32_t id, bool alone)
+{
+	m->node[id].claims_alone = alone;
+}
+
 void mesh_replace(struct mesh *m, uint32_t id)
 {
 	struct mesh_node *n = &m->node[id];
@@ -219,6 +263,7 @@ void mesh_replace(struct mesh *m, uint32_t id)
 
 	vs_assert(!n->up);
 	env_mem_free(n->disk);
+	drop_saved(n);
 	n->member = who.node;
 	new_disk(n);
 	vs_assert(identity_write(env_mem_env(n->disk), &who) == VS_OK);
@@ -311,6 +356,7 @@ void mesh_free(struct mesh *m)
 		struct mesh_node *n = &m->node[id];
 
 		env_mem_free(n->disk);
+		drop_saved(n);
 		mutex_fini(&n->mutex);
 		cond_fini(&n->cond);
 	}

@@ -87,6 +87,12 @@ bool mesh_is_up(struct mesh *m, uint32_t id);
 void mesh_replace(struct mesh *m, uint32_t id);
 uint32_t mesh_member(struct mesh *m, uint32_t id);
 
+/* Copy the disk of a node that is down; and put that copy back, if there is one. */
+void mesh_save_disk(struct mesh *m, uint32_t id);
+bool mesh_restore_disk(struct mesh *m, uint32_t id);
+/* Whether the node's next starts have a cluster= option that lists only itself. */
+void mesh_claim_alone(struct mesh *m, uint32_t id, bool alone);
+
 /*
  * Wait until the node has a whole copy of the others' state, as when it was away
  * longer than the log reaches (half a second), and start it from there.

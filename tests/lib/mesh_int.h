@@ -15,6 +15,8 @@ struct mesh_node {
 	uint32_t id;
 	uint32_t member; /* its number in the group: id, and MESH_NODES more with each new disk */
 	struct env_mem *disk;
+	struct env_mem *saved; /* see mesh_save_disk; NULL: none */
+	bool claims_alone;
 	struct store *store;
 	struct replica *replica;
 	atomic_bool cut;

@@ -7,6 +7,11 @@
 #   cl_start ID [OPTIONS]    start node ID (again)
 #   cl_join ID [OPTIONS]     start a new node that joins the running cluster
 #   cl_kill ID               kill -9 and wait until it is gone
+#   cl_stop ID...            SIGTERM and wait until they are gone
+#   cl_refused ID OPTIONS TEXT  the node does not start, or ends at once, and says TEXT
+#   cl_holds ID FILE TEXT    wait until FILE can be read on node ID; it must hold TEXT
+#   cl_logged ID TEXT        wait until the node's log has TEXT
+#   cl_voters ID COUNT       wait until node ID sees so many running voters
 #   cl_pause ID, cl_go ID    SIGSTOP, SIGCONT
 #   cl_leader                print who leads, as most nodes see it; waits for one
 #   cl_admin ID ARGS...      veristore-admin of node ID
@@ -119,4 +124,48 @@ cl_is_same()
 cl_same()
 {
 	vs_wait 120 cl_is_same "$@" || fail "the nodes do not come to the same state"
+}
+
+cl_stop()
+{
+	local i pid pids=()
+	for i; do
+		pids+=("$(cl_pid "$i")")
+	done
+	kill -TERM "${pids[@]}" || fail "one of the nodes $* is not running"
+	for pid in "${pids[@]}"; do
+		vs_wait 60 vs_gone "$pid" || fail "one of the nodes $* does not stop"
+	done
+}
+
+cl_refused()
+{
+	local status
+	mkdir -p "$T/m$1" 2>/dev/null
+	timeout 60 veristore "$T/d$1" "$T/m$1" -f -o "$CL_OPTIONS${2:+,$2}" >"$T/out" 2>&1 </dev/null
+	status=$?
+	if [ $status = 0 ] || [ $status = 124 ] || ! grep -qF -- "$3" "$T/out"; then
+		fail "node $1 with '$2': status $status, expected '$3': $(cat "$T/out")"
+	fi
+}
+
+cl_holds()
+{
+	vs_wait 60 cp "$T/m$1/$2" "$T/content" 2>"$T/out" || fail "node $1: $(tail -n1 "$T/out")"
+	[ "$(cat "$T/content")" = "$3" ] || fail "node $1: $2 holds '$(cat "$T/content")', not '$3'"
+}
+
+cl_logged()
+{
+	vs_wait 90 grep -qF -- "$2" "$T/d$1/veristore.log" || fail "node $1 does not log '$2'"
+}
+
+cl_has_voters()
+{
+	[ "$(cl_admin "$1" member list 2>/dev/null | grep -cE ' (leader|follower) ')" = "$2" ]
+}
+
+cl_voters()
+{
+	vs_wait 90 cl_has_voters "$@" || fail "not $2 voters: $(cl_admin "$1" member list)"
 }

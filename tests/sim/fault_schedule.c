@@ -1,6 +1,6 @@
 #include "tests/sim/fault_schedule.h"
 
-#include "consensus/identity.h"
+#include "consensus/datadir.h"
 #include "engine/base/assert.h"
 #include "engine/log/record.h"
 #include "tests/lib/alloc_fail.h"
@@ -371,15 +371,44 @@ static void fault_memory(struct weather *w)
 	alloc_fail_ask = allocation_fails;
 }
 
+static void fault_options(struct weather *w)
+{
+	uint32_t id = any(w);
+	bool alone = rnd_chance(&w->rnd, 3, 4);
+	char why[256];
+
+	if (!mesh_is_up(w->m, id))
+		return;
+	end_node(w, id, false);
+	say(w, "node %u is tried without node=, then with %s cluster=", id,
+	    alone ? "another" : "its own");
+	vs_assert(datadir_check_standalone(env_mem_env(mesh_disk(w->m, id)), why, sizeof why) !=
+		  VS_OK); /* P6 */
+	mesh_claim_alone(w->m, id, alone);
+}
+
+static void fault_restore(struct weather *w)
+{
+	if (!mesh_is_up(w->m, w->victim))
+		return;
+	end_node(w, w->victim, false);
+	if (rnd_chance(&w->rnd, 3, 4) && mesh_restore_disk(w->m, w->victim)) {
+		say(w, "the directory of node %u is put back from its copy", w->victim);
+	} else {
+		say(w, "the directory of node %u is copied", w->victim);
+		mesh_save_disk(w->m, w->victim);
+	}
+}
+
 static const struct {
 	void (*strike)(struct weather *w);
 	uint32_t every; /* steps, when it is most frequent */
 } fault[WEATHER_KINDS] = {
-	{fault_kill, 30},  {fault_power, 30}, {fault_all, 120},  {fault_cut, 30},
-	{fault_parts, 30}, {fault_loss, 30},  {fault_pause, 30}, {fault_clock, 30},
-	{fault_slow, 30},  {fault_fail, 60},  {fault_full, 60},  {fault_read, 15},
-	{fault_rot, 15},   {fault_gone, 240}, {fault_admin, 8},  {fault_break, 8},
-	{fault_memory, 8},
+	{fault_kill, 30},  {fault_power, 30},   {fault_all, 120},    {fault_cut, 30},
+	{fault_parts, 30}, {fault_loss, 30},    {fault_pause, 30},   {fault_clock, 30},
+	{fault_slow, 30},  {fault_fail, 60},    {fault_full, 60},    {fault_read, 15},
+	{fault_rot, 15},   {fault_gone, 240},   {fault_admin, 8},    {fault_break, 8},
+	{fault_memory, 8}, {fault_options, 60}, {fault_restore, 30},
 };
 
 /* --- the operator: a thread, since his commands wait --- */

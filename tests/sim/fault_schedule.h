@@ -34,14 +34,16 @@ enum weather_fault {
 	WEATHER_FULL = 1024, /* a disk is full for a while */
 	WEATHER_READ = 2048, /* the victim: a read fails, or is wrong, short, astray, stale */
 	WEATHER_ROT = 4096, /* the victim: bits flip at rest, writes go astray, a file is missing */
-	WEATHER_GONE = 8192,    /* the victim: its disk is lost */
-	WEATHER_ADMIN = 16384,  /* checkpoint, gc, scrub, transfer of leadership, rebuild */
-	WEATHER_BREAK = 32768,  /* a connection breaks in the middle of a frame */
-	WEATHER_MEMORY = 65536, /* an allocation fails */
-	WEATHER_RUIN = 131072,  /* weather_ruin */
-	WEATHER_FAULTS = 262143,
+	WEATHER_GONE = 8192,      /* the victim: its disk is lost */
+	WEATHER_ADMIN = 16384,    /* checkpoint, gc, scrub, transfer of leadership, rebuild */
+	WEATHER_BREAK = 32768,    /* a connection breaks in the middle of a frame */
+	WEATHER_MEMORY = 65536,   /* an allocation fails */
+	WEATHER_OPTIONS = 131072, /* a node restarts with options that name only itself */
+	WEATHER_RESTORE = 262144, /* the victim: its directory is put back from an older copy */
+	WEATHER_RUIN = 524288,    /* weather_ruin */
+	WEATHER_FAULTS = 1048575,
 };
-#define WEATHER_KINDS 17 /* that come by themselves */
+#define WEATHER_KINDS 19 /* that come by themselves */
 
 struct weather {
 	/* The owner sets these, and the rest to zero. */

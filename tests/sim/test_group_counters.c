@@ -117,7 +117,8 @@ static uint64_t run(uint64_t seed, struct count *c)
 		      &c->m);
 	w.m = c->m;
 	w.nodes = w.victim = c->nodes;
-	weather_begin(&w, seed, WEATHER_FAIL - 1); /* disks that fail are for test_fs_group */
+	/* disks that fail are for test_fs_group */
+	weather_begin(&w, seed, (WEATHER_FAIL - 1) | WEATHER_OPTIONS | WEATHER_RESTORE);
 	for (uint32_t i = 0; i < USERS; i++) {
 		user[i] = (struct user){c, rnd_of(seed * USERS + i)};
 		vs_assert(!pthread_create(&thread[i], NULL, use, &user[i]));

@@ -52,6 +52,8 @@ static const struct fault group_faults[] = {
 	{"admin", WEATHER_ADMIN},
 	{"break", WEATHER_BREAK},
 	{"memory", WEATHER_MEMORY},
+	{"options", WEATHER_OPTIONS},
+	{"restore", WEATHER_RESTORE},
 	{"ruin", WEATHER_RUIN},
 	{"all", WEATHER_FAULTS},
 	{"none", 0},
