@@ -6,6 +6,7 @@
 
 #include "consensus/cluster.h"
 #include "consensus/identity.h"
+#include "consensus/net/frame.h"
 #include "engine/base/thread.h"
 
 #include <stdatomic.h>
@@ -17,6 +18,8 @@
 	"emptied; " CLUSTER_JOIN_ANEW
 #define CLUSTER_FENCED \
 	"this node is fenced: its cluster was replaced with force-new-cluster; " CLUSTER_JOIN_ANEW
+
+_Static_assert(FRAME_INCARNATIONS == IDENTITY_INCARNATIONS, "a hello carries them all");
 
 struct transport;
 

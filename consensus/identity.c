@@ -60,7 +60,7 @@ static enum vs_err decode(const uint8_t *buf, size_t len, struct identity *id)
 	id->fenced_cluster = reader_le64(&r);
 	id->stamp = reader_le64(&r);
 	id->members_index = reader_le64(&r);
-	for (uint32_t i = 0; i < FRAME_INCARNATIONS; i++)
+	for (uint32_t i = 0; i < IDENTITY_INCARNATIONS; i++)
 		id->incarnations[i] = reader_le64(&r);
 	for (uint32_t i = 0; i < IDENTITY_PEERS; i++) {
 		id->peers[i].id = reader_le32(&r);
@@ -85,7 +85,7 @@ static void encode(const struct identity *id, uint8_t buf[RECORD_LEN])
 	writer_le64(&w, id->fenced_cluster);
 	writer_le64(&w, id->stamp);
 	writer_le64(&w, id->members_index);
-	for (uint32_t i = 0; i < FRAME_INCARNATIONS; i++)
+	for (uint32_t i = 0; i < IDENTITY_INCARNATIONS; i++)
 		writer_le64(&w, id->incarnations[i]);
 	for (uint32_t i = 0; i < IDENTITY_PEERS; i++) {
 		writer_le32(&w, id->peers[i].id);
@@ -205,7 +205,7 @@ enum vs_err identity_advance(struct env *env, struct identity *id)
 
 	env->ops->random(env, &bits, sizeof bits);
 	next.incarnations[0] = starts << 32 | bits;
-	for (uint32_t i = 1; i < FRAME_INCARNATIONS; i++)
+	for (uint32_t i = 1; i < IDENTITY_INCARNATIONS; i++)
 		next.incarnations[i] = restored ? 0 : id->incarnations[i - 1];
 	err = make_stamp(env, &next);
 	if (!err)
@@ -235,9 +235,9 @@ void identity_set_peer(struct identity *id, const struct identity_peer *peer)
 	id->peers[0] = *peer;
 }
 
-bool identity_rolled_back(const uint64_t incarnations[FRAME_INCARNATIONS], uint64_t seen)
+bool identity_rolled_back(const uint64_t incarnations[IDENTITY_INCARNATIONS], uint64_t seen)
 {
-	for (uint32_t i = 0; i < FRAME_INCARNATIONS && incarnations[i]; i++)
+	for (uint32_t i = 0; i < IDENTITY_INCARNATIONS && incarnations[i]; i++)
 		if (incarnations[i] >> 32 <= seen >> 32)
 			return incarnations[i] != seen;
 	return false; /* older than the node remembers */

@@ -21,10 +21,11 @@
 #ifndef VS_CONSENSUS_IDENTITY_H
 #define VS_CONSENSUS_IDENTITY_H
 
-#include "consensus/net/frame.h"
+#include "consensus/raft/membership.h"
 #include "engine/base/env.h"
 
 #define IDENTITY_FILE "veristore.node"
+#define IDENTITY_INCARNATIONS 4u
 #define IDENTITY_PEERS 32u
 
 enum identity_flag {
@@ -46,8 +47,8 @@ struct identity {
 	uint64_t store;          /* random, never 0 */
 	uint64_t fenced_cluster; /* the cluster that this one replaced; 0: none */
 	uint64_t stamp;
-	uint64_t incarnations[FRAME_INCARNATIONS];  /* newest first; 0: none */
-	struct identity_peer peers[IDENTITY_PEERS]; /* most recently started first */
+	uint64_t incarnations[IDENTITY_INCARNATIONS]; /* newest first; 0: none */
+	struct identity_peer peers[IDENTITY_PEERS];   /* most recently started first */
 	struct membership founders; /* the configuration at index 0; empty if the node joined */
 	struct membership members;  /* the last one known committed, if members_index is not 0 */
 	uint64_t members_index;
@@ -74,6 +75,6 @@ enum vs_err VS_MUST_USE identity_advance(struct env *env, struct identity *id);
 const struct identity_peer *identity_peer(const struct identity *id, uint32_t node);
 void identity_set_peer(struct identity *id, const struct identity_peer *peer);
 /* Whether a node with these incarnations has forgotten the one that was seen. */
-bool identity_rolled_back(const uint64_t incarnations[FRAME_INCARNATIONS], uint64_t seen);
+bool identity_rolled_back(const uint64_t incarnations[IDENTITY_INCARNATIONS], uint64_t seen);
 
 #endif

@@ -83,7 +83,7 @@ enum message_flags {
 	MESSAGE_REJECT = 1,
 	MESSAGE_TRANSFER = 2, /* the leader asked for this election (thesis 3.10) */
 	MESSAGE_DONE = 4,     /* last chunk; in the answer: installed */
-	MESSAGE_RESTORED = 8, /* in granted votes and READ: raft.h, "Restored disks" */
+	MESSAGE_RESTORED = 8, /* in elections and READ: raft.h, "Restored disks" */
 };
 
 enum raft_entry_type {

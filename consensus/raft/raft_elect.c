@@ -95,7 +95,7 @@ static bool may_campaign(const struct raft *r)
 	       !r->installing && trail_room(&r->trail, r->hard.term + 1);
 }
 
-/* The flags of a vote that this node grants. */
+/* The flags of a vote that this node grants or asks for. */
 static uint32_t grant_flags(const struct raft *r)
 {
 	return r->rejoin ? MESSAGE_RESTORED : 0;
@@ -142,8 +142,9 @@ static void ask_voters(struct raft *r, struct raft_update *up, enum message_type
 		m->term = type == MESSAGE_PREVOTE ? r->hard.term + 1 : r->hard.term;
 		m->index = r->trail.last;
 		m->log_term = trail_last_term(&r->trail);
+		m->flags = grant_flags(r);
 		if (type == MESSAGE_VOTE && r->by_transfer)
-			m->flags = MESSAGE_TRANSFER;
+			m->flags |= MESSAGE_TRANSFER;
 	}
 }
 
@@ -285,6 +286,9 @@ void elect_on_prevote(struct raft *r, struct raft_update *up, const struct raft_
 		return; /* C12: its log looks shorter than what it acknowledged */
 	yes = !elect_heard(r) && up_to_date(r, m) &&
 	      (m->term > r->hard.term || r->hard.vote == 0 || r->hard.vote == m->from);
+	/* A restored node may have led in this term already, and must not do so twice. */
+	if ((m->flags & MESSAGE_RESTORED) && m->term == r->hard.term)
+		yes = false;
 	answer = raft_send(r, up, m->from, MESSAGE_PREVOTE_RESP);
 	answer->era = r->hard.era;
 	if (yes)

@@ -51,7 +51,7 @@ bool rejoin_accepts(struct raft *r, struct raft_update *up, const struct raft_ms
 	if (r->rejoin != REJOIN_ISOLATED)
 		return true;
 	/* A leader elected since the restore needs no proof. */
-	if (r->rejoin_vote_term == m->term) {
+	if (r->rejoin_vote_term == m->term && r->hard.vote == m->from) {
 		begin_catch_up(r, up);
 		return true;
 	}

@@ -33,7 +33,8 @@ void group_check_message(void *sim, const struct raft_msg *m)
 
 	if (leads && !agrees(s, m->term, LEADER, 0, m->from))
 		group_wrong(s, "C1: two lead in term %llu", (unsigned long long)m->term);
-	if ((grants || m->type == MESSAGE_VOTE) &&
+	/* A restored node has forgotten its votes, and says so. */
+	if ((grants || m->type == MESSAGE_VOTE) && !(m->flags & MESSAGE_RESTORED) &&
 	    !agrees(s, m->term, VOTE_OF, m->from, grants ? m->to : m->from))
 		group_wrong(s, "C2: %u votes twice in term %llu", m->from,
 			    (unsigned long long)m->term);

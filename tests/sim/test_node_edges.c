@@ -607,8 +607,8 @@ static void F41_identity_is_whole_or_not_there(void **state)
 		assert_true(!err || (written && err == VS_ERR_NOENT));
 		env_mem_fail_mask(disk, ENV_MEM_READ);
 		env_mem_fail_at(disk, 1, ENV_MEM_FAIL_SHORT);
-		assert_int_equal(identity_read(env_mem_env(disk), &who),
-				 err ? err : VS_ERR_CORRUPT_VALUE);
+		/* the second copy answers */
+		assert_int_equal(identity_read(env_mem_env(disk), &who), err);
 		env_mem_free(disk);
 	}
 }

@@ -52,6 +52,16 @@ static void unanimous_restored_votes_elect(void **state)
 	assert_int_equal(solo.r->rejoin, REJOIN_NONE);
 }
 
+static void cannot_win_a_term_again(void **state)
+{
+	(void)state;
+	open_node(false);
+	RECEIVE(.type = MESSAGE_VOTE, .from = 2, .term = 2, .index = 2, .log_term = 1);
+	RECEIVE(.type = MESSAGE_PREVOTE, .from = 2, .term = 2, .index = 2, .log_term = 1,
+		.flags = MESSAGE_RESTORED);
+	assert_int_equal(sent(MESSAGE_PREVOTE_RESP, 0)->flags, MESSAGE_REJECT);
+}
+
 static void follows_the_leader_it_voted_for(void **state)
 {
 	(void)state;
@@ -105,6 +115,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(restored_vote_makes_no_majority),
 		cmocka_unit_test(unanimous_restored_votes_elect),
+		cmocka_unit_test(cannot_win_a_term_again),
 		cmocka_unit_test(follows_the_leader_it_voted_for),
 		cmocka_unit_test(notices_lost_entries_and_catches_up),
 		cmocka_unit_test(leader_proves_itself_without_the_asker),

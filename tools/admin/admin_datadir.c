@@ -124,27 +124,10 @@ enum admin_exit admin_confirm_move(struct admin_client *c, int argc, char **argv
 	return finish(c, &t, err, "will vote from its next start on");
 }
 
-static bool parse_addresses(const char *text, struct membership *out)
-{
-	char option[MEMBERS_MAX * (MEMBER_ADDR_MAX + 16)], why[CONFIG_WHY_MAX];
-	struct config_cluster parsed;
-	bool taken;
-
-	config_cluster_init(&parsed);
-	if (snprintf(option, sizeof option, "cluster=%s", text) >= (int)sizeof option ||
-	    config_cluster_take(option, &parsed, &taken, why)) {
-		admin_say("invalid addresses '%s': expected ID@HOST:PORT+ID@HOST:PORT..., "
-			  "each id and address once",
-			  text);
-		return false;
-	}
-	*out = parsed.members;
-	return true;
-}
-
 enum admin_exit admin_readdress(struct admin_client *c, int argc, char **argv)
 {
-	struct membership addresses;
+	char why[CONFIG_WHY_MAX];
+	struct membership addresses = {0};
 	struct target t = {0};
 	enum admin_exit rc;
 	enum vs_err err;
@@ -152,8 +135,10 @@ enum admin_exit admin_readdress(struct admin_client *c, int argc, char **argv)
 	if (admin_usage(c, &argc, &argv, NULL, 2, 2,
 			"readdress DATA_DIR ID@HOST:PORT[+ID@HOST:PORT...]", &rc))
 		return rc;
-	if (!parse_addresses(argv[1], &addresses))
+	if (config_members(argv[1], &addresses, why)) {
+		admin_say("invalid addresses: %s", why);
 		return ADMIN_USAGE;
+	}
 	err = open_target(&t, argv[0]);
 	/* A damaged store needs the addresses too, in order to be rebuilt. */
 	if (vs_err_class(err) == VS_CLASS_DAMAGE)

@@ -50,6 +50,7 @@ void clustering_config(const struct config *c, struct cluster_config *out)
 				       .key = *cc->key ? cc->key : NULL,
 				       .ca = *cc->ca ? cc->ca : NULL,
 				       .insecure = cc->insecure,
+				       .feature_level = cc->feature_level,
 				       .timeout_ms = cc->timeout_s * 1000,
 				       .version = VS_VERSION,
 				       .news = news};
