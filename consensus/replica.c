@@ -273,6 +273,11 @@ struct node *replica_node(struct replica *r)
 	return r->cluster ? cluster_node(r->cluster) : NULL;
 }
 
+struct cluster *replica_cluster(struct replica *r)
+{
+	return r->cluster;
+}
+
 struct store *replica_store(struct replica *r)
 {
 	return r->config.store;

@@ -93,6 +93,7 @@ bool replica_cluster_status(struct replica *r, struct node_status *out);
 enum vs_err VS_MUST_USE replica_rebuild(struct replica *r);
 /* For changes of the group; NULL for a group of one. */
 struct node *replica_node(struct replica *r);
+struct cluster *replica_cluster(struct replica *r);
 
 /* Tell the maintenance thread that there is something to do. */
 void replica_kick(struct replica *r);

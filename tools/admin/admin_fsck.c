@@ -1,6 +1,7 @@
 /* veristore-admin fsck and repair: a store that no daemon holds, looked at,
  * mended, salvaged. */
 #include "consensus/cluster.h"
+#include "consensus/datadir.h"
 #include "engine/base/env_overlay.h"
 #include "engine/base/env_posix.h"
 #include "engine/object/object_names.h"
@@ -9,19 +10,22 @@
 #include "engine/snapshot/snapshot.h"
 #include "engine/store/store_count.h"
 #include "tools/admin/admin_options.h"
+#include "tools/admin/output_check.h"
 #include "tools/admin/progress_bar.h"
 #include "tools/common/human.h"
+#include "tools/common/words.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
-#define FSCK_USAGE                                                               \
-	"fsck [DATA_DIR]            check a store that no daemon has open\n"     \
-	"  fsck --repair [DATA_DIR]   and mend what can be mended; the report\n" \
+#define FSCK_USAGE                                                           \
+	"fsck [DATA_DIR]            check a store that no daemon has open\n" \
+	"  fsck --repair [DATA_DIR]   also repair what it can; the report\n" \
 	"                             is kept in DATA_DIR/veristore.fsck"
 #define REPAIR_USAGE                                                              \
 	"repair DATA_DIR NEW_DIR   save what verifies of a damaged store into a " \
@@ -47,9 +51,9 @@ static void say(void *arg, const char *text)
 
 	w->findings++;
 	bar_fini(&w->bar);
-	printf("%s\n", text);
+	words_line(stdout, "%s", text);
 	if (w->report)
-		fprintf(w->report, "%s\n", text);
+		words_line(w->report, "%s", text);
 }
 
 static void say_path(void *arg, const char *path)
@@ -86,12 +90,16 @@ static enum admin_exit failed(const char *dir, enum vs_err err)
 static enum admin_exit open_report(struct work *w)
 {
 	char name[4096 + 32];
+	int fd;
 
 	snprintf(name, sizeof name, "%s/" REPORT, w->dir);
-	w->report = fopen(name, "we");
+	fd = open(name, O_WRONLY | O_CREAT | O_TRUNC | O_NOFOLLOW | O_CLOEXEC, 0600);
+	w->report = fd < 0 ? NULL : fdopen(fd, "w");
 	if (w->report)
 		return ADMIN_OK;
 	admin_say("%s: cannot be written: %s", name, strerror(errno));
+	if (fd >= 0)
+		close(fd);
 	return ADMIN_FAILED;
 }
 
@@ -192,17 +200,17 @@ static enum admin_exit summary(const struct work *w, const struct object_check_r
 	uint64_t mended = r->errors - (r->left < r->errors ? r->left : r->errors);
 
 	if (!w->findings) {
-		printf("%s: clean: %s objects, %s chunks\n", w->dir, human_count(r->objects, a),
-		       human_count(r->chunks, b));
+		words_line(stdout, "%s: clean: %s objects, %s chunks", w->dir,
+			   human_count(r->objects, a), human_count(r->chunks, b));
 		return ADMIN_OK;
 	}
 	if (mend && mended)
-		printf("%s: %" PRIu64 " things were mended\n", w->dir, mended);
+		words_line(stdout, "%s: %" PRIu64 " errors were repaired", w->dir, mended);
 	if (mend && mended == w->findings)
 		return ADMIN_OK;
-	admin_say("%s: %" PRIu64 " things are wrong%s", w->dir, w->findings - mended,
+	admin_say("%s: %" PRIu64 " errors found%s", w->dir, w->findings - mended,
 		  mend ? "; see " REPORT " in it"
-		       : "; veristore-admin fsck --repair mends what can be mended");
+		       : "; veristore-admin fsck --repair repairs what it can");
 	return ADMIN_FAILED;
 }
 
@@ -242,6 +250,7 @@ enum admin_exit admin_fsck(struct admin_client *c, int argc, char **argv)
 	const struct admin_option own[] = {{"repair", &mend, NULL}, {NULL, NULL, NULL}};
 	struct work w = {.c = c};
 	struct env *env, *overlay = NULL;
+	char why[512] = "";
 	enum admin_exit rc;
 	enum vs_err err;
 
@@ -251,8 +260,13 @@ enum admin_exit admin_fsck(struct admin_client *c, int argc, char **argv)
 	err = env_posix_open(w.dir, false, &env);
 	if (err)
 		return failed(w.dir, err);
-	if (!mend)
-		err = env_overlay_open(env, &overlay);
+	err = mend ? datadir_check_standalone(env, why, sizeof why)
+		   : env_overlay_open(env, &overlay);
+	if (err && err != VS_ERR_LOCKED && why[0]) {
+		admin_say("%s: %s", w.dir, why);
+		env_posix_close(env);
+		return ADMIN_FAILED;
+	}
 	if (!err && mend)
 		rc = open_report(&w);
 	else
@@ -319,9 +333,10 @@ static enum admin_exit repaired(const struct work *w, const char *from,
 	}
 	if (err)
 		return failed(err == VS_ERR_LOCKED ? from : w->dir, err);
-	printf("%s: the state as of index %" PRIu64 ", %s of data; %" PRIu64 " pages and %" PRIu64
-	       " pieces of data were damaged\n",
-	       w->dir, r->index, human_bytes(r->bytes, size), r->lost_pages, r->lost_chunks);
+	words_line(stdout,
+		   "%s: the state as of index %" PRIu64 ", %s of data; %" PRIu64
+		   " pages and %" PRIu64 " pieces of data were damaged",
+		   w->dir, r->index, human_bytes(r->bytes, size), r->lost_pages, r->lost_chunks);
 	if (!w->findings)
 		return ADMIN_OK;
 	admin_say("what could not be saved is in %s/" REPORT, w->dir);
@@ -337,6 +352,9 @@ enum admin_exit admin_repair(struct admin_client *c, int argc, char **argv)
 	enum vs_err err;
 
 	if (admin_usage(c, &argc, &argv, NULL, 2, 2, REPAIR_USAGE, &rc))
+		return rc;
+	rc = output_check_new_store(argv[1], argv[0]);
+	if (rc)
 		return rc;
 	w.dir = argv[1];
 	err = env_posix_open(argv[0], false, &from);
