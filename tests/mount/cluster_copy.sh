@@ -26,7 +26,7 @@ vs_wait 60 test -e "$T/half" || fail "the user does not get half-way"
 # until the leader's log has lost its beginning a rebuild gets entries, not a copy
 copied()
 {
-	cl_admin 1 snapshot >/dev/null && sleep 2 && cl_admin 3 rebuild >/dev/null 2>&1
+	cl_admin 1 snapshot >/dev/null && cl_admin 3 rebuild >/dev/null 2>&1
 	vs_wait 5 grep -q 'takes the place of the store' "$T/d3/veristore.log"
 }
 vs_wait 120 copied || fail "node 3 gets no copy"

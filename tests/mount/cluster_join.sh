@@ -19,12 +19,7 @@ mkdir "$T/m1/dir" && cp "$SRC"/tests/mount/*.sh "$T/m1/dir/" || fail "cannot wri
 # --- the disk of node 3 is gone
 cl_kill 3
 rm -rf "$T/d3"
-mkdir -p "$T/m3"
-timeout 120 veristore "$T/d3" "$T/m3" -o "$CL_OPTIONS,node=3,cluster=$CL_MEMBERS,timeout=5" \
-	>"$T/out" 2>&1 && sleep 1 && ls "$T/m3" >/dev/null 2>&1 &&
-	fail "an emptied data directory takes part under its old number"
-grep -rq 'belonged to another data directory' "$T/out" "$T/d3/veristore.log" ||
-	fail "the refusal does not say why: $(cat "$T/out" "$T/d3/veristore.log")"
+cl_refused 3 "node=3,cluster=$CL_MEMBERS" 'belonged to another data directory'
 cl_join 4
 vs_wait 120 member 4 follower || fail "node 4 gets no vote: $(cl_admin 1 member list)"
 cl_admin 1 member remove 3 || fail "node 3 cannot be removed"

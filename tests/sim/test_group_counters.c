@@ -139,8 +139,11 @@ static uint64_t run(uint64_t seed, struct count *c)
 			if (coop_now_ns() > UINT64_C(100000000000))
 				wrong(c, "P6: no quorum with all nodes there", (int64_t)err, 0, 0);
 		}
-		if (err || have < c->done || have > c->done + c->unknown || (id > 1 && have != end))
+		if (err || have < c->done || have > c->done + c->unknown || have < end)
 			wrong(c, "at the end", have, c->done, c->done + c->unknown);
+		/* An addition that timed out may commit only now: ask every node again. */
+		if (id > 1 && have > end)
+			id = 0;
 		end = have;
 	}
 	mesh_free(c->m);

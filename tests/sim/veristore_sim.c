@@ -71,7 +71,7 @@ static const char usage[] =
 	"  --faults LIST  those allowed, with commas, all or none (all), or their sum\n"
 	"                 one node: kill power read garble write sync space memory rot hang\n"
 	"                 a group: kill power together cut parts loss pause clock slow\n"
-	"                 fail full read rot gone admin break memory ruin\n"
+	"                 fail full read rot gone admin break memory options restore ruin\n"
 	"  --only LIST    only these operations, as a failing run prints them\n"
 	"  --trace        print every operation\n"
 	"  --keep         do not make a failing run shorter\n";
