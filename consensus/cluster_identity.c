@@ -214,7 +214,8 @@ enum vs_err cluster_publish_addresses(struct cluster *c)
 	return VS_OK;
 }
 
-enum frame_verdict cluster_check_peer(struct cluster *c, const struct frame_hello *h, bool *met)
+enum frame_verdict cluster_check_peer(struct cluster *c, const struct frame_hello *h, bool recorded,
+				      bool *met)
 {
 	struct identity_peer now = {h->from, h->store_id, h->incarnations[0]};
 	enum frame_verdict verdict = FRAME_WELCOME;
@@ -223,6 +224,8 @@ enum frame_verdict cluster_check_peer(struct cluster *c, const struct frame_hell
 	mutex_lock(&c->identity_mutex);
 	before = identity_peer(&c->identity, h->from);
 	*met = before != NULL;
+	if (recorded && before && before->store != now.store)
+		before = NULL;
 	if (before && before->store != now.store) {
 		verdict = FRAME_OTHER_STORE;
 	} else if (before && identity_rolled_back(h->incarnations, before->incarnation)) {

@@ -115,8 +115,12 @@ enum vs_err VS_MUST_USE cluster_identity_begin(struct cluster *c);
 void cluster_identity_save(struct cluster *c);
 /* Put the addresses from datadir_readdress into the log, one a call. */
 enum vs_err VS_MUST_USE cluster_publish_addresses(struct cluster *c);
-/* Compare a peer's data directory with the one seen before; *met: there was one. */
-enum frame_verdict cluster_check_peer(struct cluster *c, const struct frame_hello *h, bool *met);
+/*
+ * Compare a peer's data directory with the one seen before; *met: there was one.  recorded: the
+ * replicated record names this directory, which outweighs what this node saw.
+ */
+enum frame_verdict cluster_check_peer(struct cluster *c, const struct frame_hello *h, bool recorded,
+				      bool *met);
 /* Record what a peer found.  A node that was rolled back restarts. */
 void cluster_mark_rolled_back(struct cluster *c);
 void cluster_mark_fenced(struct cluster *c);

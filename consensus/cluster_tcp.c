@@ -85,7 +85,7 @@ static enum frame_verdict on_admit(void *arg, const struct frame_hello *h)
 		return FRAME_OTHER_STORE;
 	if (c->store && h->feature_level < cluster_feature_level(c->store))
 		return FRAME_LOW_FEATURES;
-	verdict = cluster_check_peer(c, h, &met);
+	verdict = cluster_check_peer(c, h, recorded, &met);
 	if (verdict || !n || !h->cluster || node_knows(n, h->from))
 		return verdict;
 	return recorded ? FRAME_STRANGER : admit_unknown(c, h, met);
