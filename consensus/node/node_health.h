@@ -11,15 +11,22 @@
 #include <stdint.h>
 
 struct node;
+struct store_stats;
 
-/* These values are sent to other nodes. */
 enum node_fault {
+	/* Reported by the node itself; these values are sent over the network. */
 	NODE_FAULT_DISK_FULL = 1 << 0,
 	NODE_FAULT_DISK_HUNG = 1 << 1,
-	NODE_FAULT_STALLED = 1 << 2,    /* committed entries are not being applied */
-	NODE_FAULT_DIVERGED = 1 << 3,   /* its state hash differs from the leader's */
-	NODE_FAULT_RECOVERING = 1 << 4, /* it lacks entries that it once acknowledged */
+	NODE_FAULT_DIVERGED = 1 << 2,   /* its state hash differs from the leader's */
+	NODE_FAULT_RECOVERING = 1 << 3, /* it lacks entries that it once acknowledged */
+	NODE_FAULT_RESTORED = 1 << 4,   /* its data directory may be an old copy */
 	NODE_FAULT_NO_LEADER = 1 << 5,
+	NODE_FAULT_TLS_FILES = 1 << 6, /* the files on disk cannot be loaded */
+	NODE_FAULT_CA_FIRST = 1 << 7,  /* not a fault: cert_expiry_s is that of the CA */
+	/* Added by the observer, in node_status. */
+	NODE_FAULT_UNREACHABLE = 1 << 16,
+	NODE_FAULT_BEHIND = 1 << 17,   /* it has not applied what was committed seconds ago */
+	NODE_FAULT_ISOLATED = 1 << 18, /* it has had no leader for seconds, unlike the observer */
 };
 
 /* All zero for a node of a version that does not report it. */
@@ -31,18 +38,23 @@ struct node_health {
 
 /* What a node observes about one member; private to node_status.c. */
 struct node_watch {
-	uint64_t progress_ms; /* when it was last seen up to date or advancing */
-	bool disconnected;    /* its connections closed after its last report */
+	uint64_t target, target_ms; /* an index that was committed at that time */
+	uint64_t led_ms;            /* when it last had a leader, or the observer had none */
+	bool disconnected;          /* its connections closed after its last report */
 };
 
 /* What a node observes about itself; private to node_status.c. */
 struct node_monitor {
 	uint64_t cert_expiry_s;
+	uint32_t cert_faults;
 	uint64_t elections, leader_term;
 };
 
-/* The earliest expiry in this node's certificate chain, as Unix time. */
-void node_set_cert_expiry(struct node *n, uint64_t expiry_s);
+/* The state of this node's certificate, as in struct tls_status. */
+void node_set_certificate(struct node *n, int64_t expires_at, bool ca_first, bool files_unusable);
+
+/* Unrepaired damage, as far as reads and the last scrub have found it.  Pure. */
+uint64_t node_damaged_items(const struct store_stats *stats);
 
 /* How many terms with a leader this node has seen since it started. */
 uint64_t node_elections(struct node *n);

@@ -6,6 +6,8 @@
 #include <stdio.h>
 
 #define INFO_MS 1000u
+#define OVERDUE_MS (2 * INFO_MS + INFO_MS / 2) /* two reports were missed */
+#define BEHIND_MS 5000u
 
 bool node_leads(struct node *n)
 {
@@ -37,10 +39,94 @@ bool node_is_whole(struct node *n)
 	return whole;
 }
 
-/* --- figures --- */
+/* --- health --- */
+
+void node_set_certificate(struct node *n, int64_t expires_at, bool ca_first, bool files_unusable)
+{
+	mutex_lock(&n->mutex);
+	n->monitor.cert_expiry_s = expires_at > 0 ? (uint64_t)expires_at : 0;
+	n->monitor.cert_faults =
+		(ca_first ? NODE_FAULT_CA_FIRST : 0) | (files_unusable ? NODE_FAULT_TLS_FILES : 0);
+	mutex_unlock(&n->mutex);
+}
+
+uint64_t node_damaged_items(const struct store_stats *stats)
+{
+	uint64_t by_reads = stats->corrupt_chunks + stats->tree.corrupt_pages;
+
+	/* Reads and the scrub may have found the same items. */
+	return stats->scrub.errors > by_reads ? stats->scrub.errors : by_reads;
+}
+
+static void count_election(struct node *n) REQUIRES(n->mutex)
+{
+	if (!n->st.leader || n->st.hard.term == n->monitor.leader_term)
+		return;
+	n->monitor.leader_term = n->st.hard.term;
+	n->monitor.elections++;
+}
+
+uint64_t node_elections(struct node *n)
+{
+	uint64_t elections;
+
+	mutex_lock(&n->mutex);
+	count_election(n);
+	elections = n->monitor.elections;
+	mutex_unlock(&n->mutex);
+	return elections;
+}
+
+/* Everything but the damage, which comes from the store. */
+static void own_health(const struct node *n, struct node_health *h) REQUIRES(n->mutex)
+{
+	h->cert_expiry_s = n->monitor.cert_expiry_s;
+	h->faults = n->monitor.cert_faults;
+	h->faults |= n->no_room || n->full == n->cfg.id ? NODE_FAULT_DISK_FULL : 0;
+	h->faults |= n->st.hung && !n->no_room ? NODE_FAULT_DISK_HUNG : 0;
+	h->faults |= n->suspect ? NODE_FAULT_DIVERGED : 0;
+	h->faults |= n->st.damaged ? NODE_FAULT_RECOVERING : 0;
+	h->faults |= n->st.restored ? NODE_FAULT_RESTORED : 0;
+	h->faults |= n->st.leader ? 0 : NODE_FAULT_NO_LEADER;
+}
+
+/* A follower that is stuck has an old commit index, but still receives reports. */
+static uint64_t highest_commit(const struct node *n) REQUIRES(n->mutex)
+{
+	uint64_t commit = n->st.commit;
+
+	for (uint32_t i = 0; i < MEMBERS_MAX; i++)
+		if (n->info[i].applied > commit)
+			commit = n->info[i].applied;
+	return commit;
+}
+
+/*
+ * Lag is judged in time, not in entries: one entry can be stuck for ever, and thousands
+ * are normal under load.
+ */
+static struct node_watch watch_member(const struct node *n, const struct node_info *old,
+				      const struct node_info *info) REQUIRES(n->mutex)
+{
+	bool returned = old->id != info->id || old->watch.disconnected ||
+			n->now_ms - old->heard_ms >= NODE_SILENT_MS;
+	struct node_watch watch = old->watch;
+
+	if (old->id != info->id || info->applied >= watch.target) {
+		watch.target = highest_commit(n);
+		watch.target_ms = n->now_ms;
+	}
+	if (returned || !n->st.leader || !(info->health.faults & NODE_FAULT_NO_LEADER))
+		watch.led_ms = n->now_ms;
+	watch.disconnected = false;
+	return watch;
+}
+
+/* --- reports --- */
 
 bool node_group_due(struct node *n)
 {
+	count_election(n);
 	return n->started && (!n->info_ms || node_now(n) - n->info_ms >= INFO_MS);
 }
 
@@ -58,6 +144,7 @@ void node_group_figures(struct node *n, struct node_info *out)
 				  .mark_index = get_le64(mark),
 				  .mark_hash = get_le64(mark + 8),
 				  .free_bytes = space.free_bytes,
+				  .health.damaged = node_damaged_items(&st),
 				  .sync_p50_us = st.log.sync_us_p50,
 				  .sync_p99_us = st.log.sync_us_p99};
 	snprintf(out->version, sizeof out->version, "%s", n->cfg.version ? n->cfg.version : "");
@@ -82,8 +169,8 @@ void node_suspect(struct node *n, uint64_t index)
 {
 	if (!n->suspect)
 		node_say(n, NODE_NEWS_DIVERGED,
-			 "the state at index %llu is not that of the leader: this node serves "
-			 "nothing until it is known which is wrong",
+			 "the state at index %llu differs from the leader's: this node stops "
+			 "serving until a majority decides",
 			 (unsigned long long)index);
 	n->suspect = true;
 }
@@ -120,11 +207,12 @@ static void judge(struct node *n) REQUIRES(n->mutex)
 		cond_broadcast(&n->applied_cond);
 		cond_broadcast(&n->lane_cond);
 		node_say(n, NODE_NEWS_DIVERGED,
-			 "a majority has the state of this node: it goes on");
+			 "a majority confirms this node's state: serving again");
 	}
 	if (against >= quorum) {
 		node_say(n, NODE_NEWS_DIVERGED,
-			 "a majority agrees on another state at index %llu: this one is wrong",
+			 "a majority agrees on another state at index %llu: this node will be "
+			 "rebuilt",
 			 (unsigned long long)own->mark_index);
 		node_copy_rebuild(n);
 	}
@@ -132,13 +220,16 @@ static void judge(struct node *n) REQUIRES(n->mutex)
 
 static void keep_info(struct node *n, const struct node_info *info) REQUIRES(n->mutex)
 {
+	struct node_watch watch;
 	struct node_info *to;
 
 	if (!membership_find(raft_members(n->raft), info->id))
 		return;
 	to = info_of(n, info->id);
 	vs_assert(to); /* there are as many places as members */
+	watch = watch_member(n, to, info);
 	*to = *info;
+	to->watch = watch;
 	to->heard_ms = n->now_ms;
 	judge(n);
 }
@@ -157,6 +248,7 @@ void node_group_tell(struct node *n, const struct node_info *own)
 	info.scrub = n->scrub_done;
 	info.scrub_errors = n->scrub_errors;
 	info.scrub_mended = n->scrub_mended;
+	own_health(n, &info.health);
 	keep_info(n, &info);
 	writer_le64(&w, info.mark_index);
 	writer_le64(&w, info.mark_hash);
@@ -174,6 +266,9 @@ void node_group_tell(struct node *n, const struct node_info *own)
 	writer_le32(&w, info.sync_p99_us);
 	writer_le32(&w, (uint32_t)info.role);
 	writer_bytes(&w, info.version, sizeof info.version);
+	writer_le32(&w, info.health.faults);
+	writer_le64(&w, info.health.damaged);
+	writer_le64(&w, info.health.cert_expiry_s);
 	vs_assert(!w.bad);
 	body.iov_len = w.len;
 	for (uint32_t i = 0; i < n->peer_count; i++)
@@ -206,6 +301,10 @@ void node_on_info(struct node *n, uint32_t from, struct bytes body) REQUIRES(n->
 	version = reader_take(&r, sizeof info.version);
 	if (r.bad || role > RAFT_STOPPED)
 		return;
+	/* Older versions end here; the reader then yields zeros. */
+	info.health.faults = reader_le32(&r) & (NODE_FAULT_UNREACHABLE - 1);
+	info.health.damaged = reader_le64(&r);
+	info.health.cert_expiry_s = reader_le64(&r);
 	info.role = (enum raft_role)role;
 	memcpy(info.version, version, sizeof info.version - 1);
 	if (from == n->st.leader)
@@ -259,6 +358,8 @@ static void fill_peer(struct node *n, const struct member *m, struct node_peer *
 	p->known = p->contact_ms < NODE_SILENT_MS;
 	if (!heard)
 		return;
+	p->reported = true;
+	p->health = i->health;
 	p->role = i->role;
 	p->applied = p->match = i->applied;
 	p->free_bytes = i->free_bytes;
@@ -270,40 +371,39 @@ static void fill_peer(struct node *n, const struct member *m, struct node_peer *
 	memcpy(p->version, i->version, sizeof p->version);
 }
 
-/* One sentence; the worst that applies. */
-static void explain(struct node *n, struct node_status *s) REQUIRES(n->mutex)
+static bool is_reachable(const struct node *n, const struct node_peer *p,
+			 const struct node_info *info) REQUIRES(n->mutex)
 {
-	uint32_t voters = 0, heard = 0;
-	const struct node_peer *silent = NULL;
+	if (p->id == n->cfg.id)
+		return true;
+	if (info && info->watch.disconnected)
+		return false;
+	/* Without a leader, silence is the likely cause: allow less of it. */
+	if (!n->st.leader)
+		return info && p->contact_ms < OVERDUE_MS;
+	/* A new leader restarts its contact times, but the age of a report stays true. */
+	return p->known && n->now_ms - (info ? info->heard_ms : n->start_ms) < NODE_SILENT_MS;
+}
 
-	for (uint32_t i = 0; i < s->count; i++) {
-		const struct node_peer *p = &s->peer[i];
+static void add_observed_faults(struct node *n, struct node_peer *p) REQUIRES(n->mutex)
+{
+	const struct node_info *info = p->reported ? info_of(n, p->id) : NULL;
 
-		voters += p->member == MEMBER_VOTER;
-		heard += p->member == MEMBER_VOTER && p->known;
-		if (!p->known && !silent)
-			silent = p;
+	if (!is_reachable(n, p, info)) {
+		p->health.faults |= NODE_FAULT_UNREACHABLE;
+	} else if (info && n->st.leader) {
+		if (info->heard_ms - info->watch.target_ms >= BEHIND_MS)
+			p->health.faults |= NODE_FAULT_BEHIND;
+		if (info->heard_ms - info->watch.led_ms >= OVERDUE_MS)
+			p->health.faults |= NODE_FAULT_ISOLATED;
 	}
-	if (!s->leader)
-		snprintf(s->why, sizeof s->why,
-			 "no node leads: %u of %u voting nodes are heard of, %u are needed", heard,
-			 voters, voters / 2 + 1);
-	else if (silent)
-		snprintf(s->why, sizeof s->why, "node %u (%s) is not heard of", silent->id,
-			 silent->addr);
-	else if (n->suspect)
-		snprintf(s->why, sizeof s->why,
-			 "the state of node %u is not that of the leader; if it stays so: "
-			 "veristore-admin rebuild on the one that is wrong",
-			 s->id);
-	else if (n->full)
-		snprintf(s->why, sizeof s->why, "the disk of node %u is full", n->full);
 }
 
 void node_status(struct node *n, struct node_status *out)
 {
 	struct raft_peer_status p[MEMBERS_MAX];
 	const struct membership *m;
+	uint64_t commit;
 	uint32_t peers;
 
 	memset(out, 0, sizeof *out);
@@ -319,6 +419,7 @@ void node_status(struct node *n, struct node_status *out)
 	out->base = n->st.base;
 	out->role = n->st.role;
 	m = raft_members(n->raft);
+	commit = highest_commit(n);
 	peers = raft_peers(n->raft, p);
 	for (uint32_t i = 0; i < m->count; i++) {
 		struct node_peer *to = &out->peer[out->count++];
@@ -331,6 +432,7 @@ void node_status(struct node *n, struct node_status *out)
 			to->role = n->st.role;
 			to->applied = n->applied;
 			to->match = n->st.durable;
+			own_health(n, &to->health);
 		}
 		for (uint32_t k = 0; k < peers; k++) {
 			if (p[k].id != to->id)
@@ -339,8 +441,8 @@ void node_status(struct node *n, struct node_status *out)
 			to->contact_ms = n->now_ms - p[k].contact_ms;
 			to->known = to->contact_ms < NODE_SILENT_MS;
 		}
-		to->lag = out->commit > to->applied ? out->commit - to->applied : 0;
+		to->lag = commit > to->applied ? commit - to->applied : 0;
+		add_observed_faults(n, to);
 	}
-	explain(n, out);
 	mutex_unlock(&n->mutex);
 }

@@ -3,6 +3,7 @@
 #include "tools/admin/admin_cluster.h"
 #include "tools/common/human.h"
 #include "tools/common/json.h"
+#include "tools/common/words.h"
 
 #include <inttypes.h>
 #include <string.h>
@@ -14,7 +15,8 @@ static uint64_t others(const struct admin_frame *f, bool print)
 	uint64_t sum = 0;
 	char *at, *id;
 
-	(void)admin_text(f, "node_ids", &ids);
+	if (!*admin_text(f, "node_ids", &ids))
+		return 0;
 	for (id = strtok_r(ids.text, " ", &at); id; id = strtok_r(NULL, " ", &at)) {
 		uint64_t errors = admin_cluster_number(f, id, "scrub_errors");
 		struct admin_field did;
@@ -26,7 +28,7 @@ static uint64_t others(const struct admin_frame *f, bool print)
 			       " replaced from another node\n",
 			       id, errors, admin_cluster_number(f, id, "scrub_mended"));
 		else if (print)
-			printf("node %s: not verified: it is not heard of\n", id);
+			printf("node %s: not verified: it is unreachable\n", id);
 	}
 	return sum;
 }
@@ -47,12 +49,13 @@ enum admin_exit admin_scrub(struct admin_client *c, int argc, char **argv)
 		json_fields(stdout, bytes_of(f.buf, f.len));
 	} else {
 		printf("%s: %" PRIu64 " pages, %" PRIu64 " records, %" PRIu64 " chunks, %s read, ",
-		       errors ? "DAMAGED" : "clean", admin_number(&f, "scrub_pages"),
-		       admin_number(&f, "scrub_records"), admin_number(&f, "scrub_chunks"),
+		       errors || others(&f, false) ? "DAMAGED" : "clean",
+		       admin_number(&f, "scrub_pages"), admin_number(&f, "scrub_records"),
+		       admin_number(&f, "scrub_chunks"),
 		       human_bytes(admin_number(&f, "scrub_bytes"), t));
 		printf("%" PRIu64 " errors\n", errors);
 		if (*admin_text(&f, "scrub_first_error", &first))
-			printf("the first: %s\n", first.text);
+			words_line(stdout, "the first: %s", first.text);
 		errors += others(&f, true);
 	}
 	return errors ? ADMIN_FAILED : ADMIN_OK;

@@ -6,6 +6,8 @@
 #include "tools/admin/admin_options.h"
 #include "tools/common/human.h"
 #include "tools/common/json.h"
+#include "tools/common/words.h"
+#include "tools/server/serve_status.h"
 
 #include <inttypes.h>
 #include <string.h>
@@ -13,16 +15,35 @@
 
 #define WATCH_S 2u
 
+static void print_problem(const struct admin_frame *f, const char *prefix)
+{
+	char name[ADMIN_NAME_MAX];
+	struct admin_field a;
+
+	snprintf(name, sizeof name, "%sreason", prefix);
+	if (*admin_text(f, name, &a))
+		words_line(stdout, "  because  %s", a.text);
+	snprintf(name, sizeof name, "%sadvice", prefix);
+	if (*admin_text(f, name, &a))
+		words_line(stdout, "  to do    %s", a.text);
+}
+
 static void print_state(const struct admin_frame *f)
 {
+	uint64_t problems = admin_number(f, "problems");
 	struct admin_field a, b;
+	char prefix[32];
 
 	printf("%s", admin_text(f, "state", &a));
-	printf("  %s on %s\n", admin_text(f, "data_dir", &a), admin_text(f, "mountpoint", &b));
-	if (*admin_text(f, "reason", &a))
-		printf("  because  %s\n", a.text);
-	if (*admin_text(f, "advice", &a))
-		printf("  to do    %s\n", a.text);
+	words_line(stdout, "  %s on %s", admin_text(f, "data_dir", &a),
+		   admin_text(f, "mountpoint", &b));
+	/* An older daemon reports one problem, without a number. */
+	if (!problems)
+		print_problem(f, "");
+	for (unsigned i = 1; i <= problems; i++) {
+		snprintf(prefix, sizeof prefix, "problem%u_", i);
+		print_problem(f, prefix);
+	}
 }
 
 static void print_node(const struct admin_frame *f)
@@ -53,8 +74,7 @@ static void print_disk(const struct admin_frame *f)
 	printf("  fsync        p50 %s", human_ns(admin_number(f, "fsync_p50_us") * 1000, a));
 	printf(", p99 %s", human_ns(admin_number(f, "fsync_p99_us") * 1000, a));
 	printf(", max %s; ", human_ns(admin_number(f, "fsync_max_us") * 1000, a));
-	printf("%.1f records each in the mean\n",
-	       (double)admin_number(f, "fsync_batch_mean") / 1000);
+	printf("%.1f records per sync\n", (double)admin_number(f, "fsync_batch_mean") / 1000);
 	printf("  log          %s in %" PRIu64 " segments, %" PRIu64 " more free\n",
 	       human_bytes(admin_number(f, "log_bytes"), a), admin_number(f, "log_segments"),
 	       admin_number(f, "free_segments"));
@@ -96,8 +116,9 @@ static void print_scrub(const struct admin_frame *f)
 		       human_bytes(admin_number(f, "scrub_bytes"), t),
 		       admin_number(f, "scrub_errors"));
 	if (*admin_text(f, "scrub_first_error", &a))
-		printf("; the first: %s", a.text);
-	putchar('\n');
+		words_line(stdout, "; the first: %s", a.text);
+	else
+		putchar('\n');
 }
 
 static void print_slowest(const struct admin_frame *f)
@@ -125,7 +146,7 @@ static void print_unavailable(const struct admin_client *c)
 	if (c->json)
 		puts("{\n  \"state\": \"unavailable\",\n  \"attention\": 1\n}");
 	else
-		printf("unavailable  %s\n", c->path);
+		words_line(stdout, "unavailable  %s", c->path);
 }
 
 static enum admin_exit once(struct admin_client *c)
@@ -198,12 +219,9 @@ enum admin_exit admin_health(struct admin_client *c, int argc, char **argv)
 		return rc;
 	admin_text(&f, "state", &state);
 	admin_text(&f, "reason", &reason);
-	if (c->json) {
-		printf("{\"state\": \"%s\", \"reason\": ", state.text);
-		json_text(stdout, reason.text);
-		printf(", \"attention\": %" PRIu64 "}\n", admin_number(&f, "attention"));
-	} else {
-		printf("%s%s%s\n", state.text, *reason.text ? ": " : "", reason.text);
-	}
+	if (c->json)
+		serve_print_health_json(stdout, bytes_of(f.buf, f.len));
+	else
+		words_line(stdout, "%s%s%s", state.text, *reason.text ? ": " : "", reason.text);
 	return admin_number(&f, "attention") ? ADMIN_FAILED : ADMIN_OK;
 }

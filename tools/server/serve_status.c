@@ -1,141 +1,146 @@
 #include "tools/server/serve_status.h"
 
-#include "engine/base/assert.h"
+#include "tools/common/json.h"
 #include "tools/common/version.h"
+#include "tools/server/health.h"
 #include "tools/server/maintenance.h"
 #include "tools/server/serve_cluster.h"
+#include "tools/server/statistics.h"
 
 #include <stdio.h>
 #include <unistd.h>
 
-struct figures {
-	struct store_stats store;
-	struct store_space space;
-	struct fs_stats fs;
-	enum vs_err space_err;
-};
-
-/* attention: somebody has to do something. */
-static void put_state(struct writer *w, const char *state, bool attention, const char *reason,
-		      const char *advice)
+/* Gather everything that statistics.h refers to, and the facts for the health check. */
+static void collect(const struct admin_commands *c, struct statistics *s,
+		    struct health_facts *facts)
 {
-	admin_put_text(w, "state", state);
-	admin_put_text(w, "reason", reason);
-	admin_put_text(w, "advice", advice);
-	admin_put_number(w, "attention", attention);
+	const struct opstats *ops = fs_ops(c->fs);
+	struct store_space shared;
+
+	memset(s, 0, sizeof *s);
+	store_stats(c->store, &s->store);
+	fs_stats(c->fs, &s->fs);
+	for (enum opstats_kind kind = 0; kind < OPSTATS_KINDS; kind++) {
+		uint64_t count = atomic_load(&ops->latency[kind].count);
+		uint64_t ns = atomic_load(&ops->latency[kind].sum);
+
+		s->operations += count;
+		s->operation_ns += ns;
+		if (kind == OPSTATS_CLOSE || kind == OPSTATS_FSYNC) {
+			s->sync_operations += count;
+			s->sync_operation_ns += ns;
+		}
+	}
+	s->clustered = replica_cluster_status(c->replica, &s->cluster);
+	if (s->clustered) {
+		s->elections = node_elections(replica_node(c->replica));
+	}
+	*facts = (struct health_facts){.device_error = s->store.stopped,
+				       .space_error = store_space(c->store, &s->space),
+
+				       .full = !c->never_writable &&
+					       !replica_space(c->replica, &shared) &&
+					       shared.avail_bytes < s->store.chunk_bytes,
+				       .read_only = c->read_only,
+				       .damaged = node_damaged_items(&s->store),
+				       .now_s = store_now_ns(c->store) / 1000000000,
+				       .cluster = s->clustered ? &s->cluster : NULL};
 }
 
-static void put_damage(const struct store_stats *s, struct writer *w)
+/* A field name such as node3_lag. */
+static const char *numbered(char name[ADMIN_NAME_MAX], const char *prefix, uint32_t number,
+			    const char *key)
 {
-	char reason[ADMIN_WHY_MAX];
-
-	snprintf(reason, sizeof reason,
-		 "%llu damaged pieces found by reads since the start, %llu by the last scrub%s%s",
-		 (unsigned long long)s->corrupt_chunks, (unsigned long long)s->scrub.errors,
-		 s->scrub.first_error[0] ? "; the first: " : "", s->scrub.first_error);
-	put_state(w, "degraded", true, reason,
-		  "check the disk; restore the files that answer EIO from a copy, then scrub");
+	snprintf(name, ADMIN_NAME_MAX, "%s%u_%s", prefix, number, key);
+	return name;
 }
 
-/* The state in one word; the worst that applies. */
-static void put_health(const struct admin_commands *c, const struct figures *f,
-		       const char *cluster_why, struct writer *w)
+/* "reason" lists all problems; "advice" and "cause" are those of the most urgent. */
+static void put_health(const struct health *h, struct writer *w)
 {
-	const struct store_stats *s = &f->store;
-	char reason[ADMIN_WHY_MAX];
+	char reasons[HEALTH_PROBLEMS_MAX * (HEALTH_REASON_MAX + 2)], name[ADMIN_NAME_MAX];
+	size_t len = 0;
 
-	if (s->stopped) {
-		snprintf(reason, sizeof reason, "the device failed: %s", vs_err_text(s->stopped));
-		put_state(w, "unavailable", true, reason,
-			  "check the disk and the kernel log, then mount again");
-	} else if (s->corrupt_chunks || s->scrub.errors) {
-		put_damage(s, w);
-	} else if (f->fs.errors) {
-		snprintf(reason, sizeof reason, "%llu commits of file data failed since the start",
-			 (unsigned long long)f->fs.errors);
-		put_state(w, "degraded", true, reason,
-			  "the programs concerned were told; look at the log of the daemon");
-	} else if (f->space_err) {
-		snprintf(reason, sizeof reason, "free space is not known: %s",
-			 vs_err_text(f->space_err));
-		put_state(w, "degraded", true, reason, "look at the log of the daemon");
-	} else if (*cluster_why) {
-		put_state(w, "degraded", true, cluster_why,
-			  "start the nodes that are missing, or look at their logs");
-	} else if (!f->space.avail_bytes) {
-		put_state(w, "read-only", true,
-			  "there is no room for writing; reading and deleting go on",
-			  "delete files in the mount, or free space under the data directory");
-	} else if (c->read_only) {
-		put_state(w, "read-only", false, "it was mounted with -o ro",
-			  "mount it without ro to write");
-	} else {
-		admin_put_text(w, "state", "healthy");
-		admin_put_number(w, "attention", 0);
+	for (uint32_t i = 0; i < h->count; i++)
+		len += (size_t)snprintf(reasons + len, sizeof reasons - len, "%s%s", i ? "; " : "",
+					h->problem[i].reason);
+	admin_put_text(w, "state", health_state_name(h->state));
+	if (h->count) {
+		admin_put_text(w, "reason", reasons);
+		admin_put_text(w, "advice", h->problem[0].advice);
+		admin_put_text(w, "cause", h->problem[0].cause);
+	}
+	admin_put_number(w, "attention", h->attention);
+	admin_put_number(w, "problems", h->count);
+	for (uint32_t i = 0; i < h->count; i++) {
+		const struct health_problem *p = &h->problem[i];
+
+		admin_put_text(w, numbered(name, "problem", i + 1, "cause"), p->cause);
+		admin_put_number(w, numbered(name, "problem", i + 1, "node"), p->node);
+		admin_put_text(w, numbered(name, "problem", i + 1, "reason"), p->reason);
+		admin_put_text(w, numbered(name, "problem", i + 1, "advice"), p->advice);
 	}
 }
 
-static void put_indexes(const struct store_stats *s, const char *role, struct writer *w)
+static json_t *json_of_field(struct bytes status, const char *key)
 {
-	char id[32];
+	struct admin_field field;
 
-	snprintf(id, sizeof id, "%016llx", (unsigned long long)s->cluster_id);
-	admin_put_text(w, "cluster_id", id);
-	admin_put_text(w, "role", role);
-	admin_put_number(w, "term", s->term);
-	admin_put_number(w, "last_index", s->last_index);
-	/* in a group of one what is durable is committed */
-	admin_put_number(w, "committed_index", s->synced_index);
-	admin_put_number(w, "applied_index", s->applied_index);
-	admin_put_number(w, "checkpoint_index", s->checkpoint_index);
-	admin_put_number(w, "checkpoints", s->checkpoints);
-	admin_put_number(w, "last_checkpoint_ns", s->last_checkpoint_ns);
+	return json_of_text(admin_find(status, key, ADMIN_TEXT, &field) ? "" : field.text);
 }
 
-static void put_space(const struct figures *f, struct writer *w)
+void serve_print_health_json(FILE *out, struct bytes status)
 {
-	const struct store_stats *s = &f->store;
+	struct admin_field field;
+	int attention = admin_find(status, "attention", ADMIN_NUMBER, &field) || field.number;
+	json_t *json = json_pack("{s:o, s:o, s:i}", "state", json_of_field(status, "state"),
+				 "reason", json_of_field(status, "reason"), "attention", attention);
 
-	admin_put_number(w, "log_bytes", s->log.log_bytes);
-	admin_put_number(w, "log_segments", s->log.segments);
-	admin_put_number(w, "free_segments", s->log.free_segments + s->log.spare_segments);
-	admin_put_number(w, "live_bytes", s->live_bytes);
-	admin_put_number(w, "garbage_bytes", s->garbage_bytes);
-	admin_put_number(w, "garbage_contents", s->garbage_contents);
-	admin_put_number(w, "total_bytes", f->space.total_bytes);
-	admin_put_number(w, "used_bytes", f->space.used_bytes);
-	admin_put_number(w, "free_bytes", f->space.avail_bytes);
-	admin_put_number(w, "inodes", s->objects);
-	admin_put_number(w, "chunks", s->chunks);
-	admin_put_number(w, "keys", s->keys);
-	admin_put_number(w, "tree_bytes", s->tree.used_pages * TREE_PAGE);
-	admin_put_number(w, "chunk_bytes", s->chunk_bytes);
-	admin_put_number(w, "segment_bytes", s->segment_bytes);
+	if (attention) {
+		json_object_set_new(json, "cause", json_of_field(status, "cause"));
+		json_object_set_new(json, "advice", json_of_field(status, "advice"));
+	}
+	json_line(out, json);
 }
 
-static void put_work(const struct figures *f, struct writer *w)
-{
-	const struct store_stats *s = &f->store;
-	uint64_t looks = s->tree.hits + s->tree.misses;
+#define PUT_FIELD(key, value) admin_put_number(w, key, value);
+#define PUT_METRIC(key, value, metric, help) PUT_FIELD(key, value)
 
-	admin_put_number(w, "cache_bytes", s->tree.cached_pages * TREE_PAGE);
-	admin_put_number(w, "cache_limit_bytes", s->tree.frames * TREE_PAGE);
-	admin_put_number(w, "cache_hits", s->tree.hits);
-	admin_put_number(w, "cache_misses", s->tree.misses);
-	admin_put_milli(w, "cache_hit_percent", looks ? s->tree.hits * 100000 / looks : 0);
-	admin_put_number(w, "dirty_bytes", f->fs.dirty_bytes);
-	admin_put_number(w, "dirty_limit_bytes", f->fs.dirty_limit_bytes);
-	admin_put_number(w, "open_files", f->fs.open_files);
-	admin_put_number(w, "commits", f->fs.commits);
-	admin_put_number(w, "commit_errors", f->fs.errors);
-	admin_put_number(w, "fsyncs", s->log.syncs);
-	admin_put_number(w, "fsync_p50_us", s->log.sync_us_p50);
-	admin_put_number(w, "fsync_p99_us", s->log.sync_us_p99);
-	admin_put_number(w, "fsync_max_us", s->log.sync_ns_max / 1000);
+static void put_statistics(const struct statistics *s, struct writer *w)
+{
+	const struct log_stats *log = &s->store.log;
+	uint64_t lookups = s->store.tree.hits + s->store.tree.misses;
+
+	STATISTICS(PUT_FIELD, PUT_METRIC)
+	admin_put_milli(w, "cache_hit_percent",
+			lookups ? s->store.tree.hits * 100000 / lookups : 0);
 	admin_put_milli(w, "fsync_batch_mean",
-			s->log.syncs ? s->log.batch_records_total * 1000 / s->log.syncs : 0);
-	admin_put_number(w, "written_bytes", s->log.bytes_written);
-	admin_put_number(w, "mended_chunks", s->mended_chunks);
+			log->syncs ? log->batch_records_total * 1000 / log->syncs : 0);
+}
+
+static void put_cluster(const struct admin_commands *c, const struct statistics *s,
+			struct writer *w)
+{
+	char name[ADMIN_NAME_MAX], unused[ADMIN_WHY_MAX];
+
+	serve_put_cluster(c->replica, w, unused);
+	CLUSTER_STATISTICS(PUT_FIELD, PUT_METRIC)
+	for (uint32_t i = 0; i < s->cluster.count; i++) {
+		const struct node_health *h = &s->cluster.peer[i].health;
+		uint32_t id = s->cluster.peer[i].id;
+
+		admin_put_number(w, numbered(name, "node", id, "reachable"),
+				 !(h->faults & NODE_FAULT_UNREACHABLE));
+		admin_put_number(w, numbered(name, "node", id, "behind"),
+				 !!(h->faults & NODE_FAULT_BEHIND));
+		admin_put_number(w, numbered(name, "node", id, "damaged"), h->damaged);
+		if (!h->cert_expiry_s)
+			continue;
+		admin_put_number(w, numbered(name, "node", id, "certificate_expiry_s"),
+				 h->cert_expiry_s);
+		if (id == s->cluster.id)
+			admin_put_number(w, "certificate_expiry_s", h->cert_expiry_s);
+	}
 }
 
 void serve_put_scrub(const struct store_scrub_result *r, struct writer *w)
@@ -184,46 +189,53 @@ static void put_slowest(struct fs *fs, struct writer *w)
 	}
 }
 
-enum vs_err serve_status(void *arg, struct bytes request, const struct store_progress *progress,
-			 struct writer *w, char *why)
+static void put_status(const struct admin_commands *c, bool with_names, struct writer *w)
 {
 	static const char *const durability[] = {"close", "strict", "fsync"};
-	const struct admin_commands *c = arg;
-	struct figures f = {0};
-	uint8_t buf[ADMIN_PAYLOAD_MAX / 2];
-	struct writer cluster = writer_of(buf, sizeof buf);
+	struct health_facts facts;
+	struct statistics s;
+	struct health health;
+	char id[32];
 
-	(void)request;
-	(void)progress;
-	store_stats(c->store, &f.store);
-	fs_stats(c->fs, &f.fs);
-	f.space_err = store_space(c->store, &f.space);
-	put_health(c, &f, serve_put_cluster(c->replica, &cluster, why), w);
+	collect(c, &s, &facts);
+	if (!with_names)
+		s.store.scrub.first_error[0] = 0;
+	health_assess(&facts, &health);
+	put_health(&health, w);
 	admin_put_text(w, "version", VS_VERSION);
 	admin_put_number(w, "pid", (uint64_t)getpid());
-	admin_put_number(w, "uptime_s", f.store.uptime_ns / 1000000000);
+	admin_put_number(w, "time_s", facts.now_s);
 	admin_put_text(w, "data_dir", c->data_dir);
 	admin_put_text(w, "mountpoint", c->mountpoint);
 	admin_put_text(w, "durability", durability[fs_durability(c->fs)]);
-	put_indexes(&f.store, serve_role(c->replica), w);
-	put_space(&f, w);
-	put_work(&f, w);
-	serve_put_scrub(&f.store.scrub, w);
+	snprintf(id, sizeof id, "%016llx", (unsigned long long)s.store.cluster_id);
+	admin_put_text(w, "cluster_id", id);
+	admin_put_text(w, "role", serve_role(c->replica));
+	put_statistics(&s, w);
+	serve_put_scrub(&s.store.scrub, w);
 	put_growth(c, w);
 	put_slowest(c->fs, w);
-	writer_bytes(w, buf, cluster.len);
-	return VS_OK;
+	if (s.clustered)
+		put_cluster(c, &s, w);
 }
 
-enum vs_err serve_ops(void *arg, struct bytes request, const struct store_progress *progress,
-		      struct writer *w, char *why)
+void serve_put_public_status(const struct admin_commands *c, struct writer *w)
 {
-	const struct admin_commands *c = arg;
+	struct health health;
+
+	if (c) {
+		put_status(c, false, w);
+		return;
+	}
+	health_starting(&health);
+	put_health(&health, w);
+	admin_put_text(w, "version", VS_VERSION);
+}
+
+void serve_put_ops(const struct admin_commands *c, struct writer *w)
+{
 	const struct opstats *ops = fs_ops(c->fs);
 
-	(void)request;
-	(void)progress;
-	(void)why;
 	for (unsigned kind = 0; kind < OPSTATS_KINDS; kind++) {
 		const struct hist *h = &ops->latency[kind];
 		uint8_t buckets[8 * HIST_BUCKETS];
@@ -240,5 +252,24 @@ enum vs_err serve_ops(void *arg, struct bytes request, const struct store_progre
 		snprintf(name, sizeof name, "%s_sum", opstats_name((enum opstats_kind)kind));
 		admin_put_number(w, name, atomic_load(&h->sum));
 	}
+}
+
+enum vs_err serve_status(void *arg, struct bytes request, const struct store_progress *progress,
+			 struct writer *w, char *why)
+{
+	(void)request;
+	(void)progress;
+	(void)why;
+	put_status(arg, true, w);
+	return VS_OK;
+}
+
+enum vs_err serve_ops(void *arg, struct bytes request, const struct store_progress *progress,
+		      struct writer *w, char *why)
+{
+	(void)request;
+	(void)progress;
+	(void)why;
+	serve_put_ops(arg, w);
 	return VS_OK;
 }

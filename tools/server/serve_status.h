@@ -1,32 +1,31 @@
 /*
- * serve_status: the figures of the daemon, and what they mean.
+ * serve_status: the daemon's health and statistics.
  *
- *   status  state, reason, advice, attention, figures
- *   ops     how many operations of each kind took how long: for every kind of
- *           opstats.h a field of its name with the buckets of its histogram
- *           (u64 little-endian each, up to the last that is not zero), and
- *           name_sum in nanoseconds
+ *   status  health (health.h) and statistics (statistics.h).  Field names end in their
+ *           unit.  Members of a cluster appear as nodeID_..., problems as problemN_...
+ *   ops     for each kind in opstats.h, a field of that name with its histogram buckets
+ *           (u64 little-endian, without trailing zeros), and NAME_sum in nanoseconds
  *
- * State:
- *   healthy      everything works
- *   degraded     damage was found, or commits failed; the rest works
- *   read-only    nothing can be written: mounted so, or no room
- *   unavailable  the device failed; the process is about to end.  Without a
- *                daemon veristore-admin says it itself.
- * attention: 0 as it should be, 1 somebody has to do something.
- *
- * Names of fields end in their unit: _bytes, _ns, _us, _s.  The figures are of
- * this node; those of others in a cluster are to be nodeN_..., N from 1.
+ * Neither waits for other nodes.
  *
  * Thread rule: thread-safe.
  */
 #ifndef VS_TOOLS_SERVE_STATUS_H
 #define VS_TOOLS_SERVE_STATUS_H
 
+#include "tools/server/admin_commands.h"
 #include "tools/server/serve_kv.h"
+
+#include <stdio.h>
 
 serve_fn serve_status, serve_ops;
 
+/* The status without any text that may name a stored file.  c is NULL while starting. */
+void serve_put_public_status(const struct admin_commands *c, struct writer *w);
+void serve_put_ops(const struct admin_commands *c, struct writer *w);
 void serve_put_scrub(const struct store_scrub_result *r, struct writer *w);
+
+/* The health fields of a status reply as one line of JSON. */
+void serve_print_health_json(FILE *out, struct bytes status);
 
 #endif

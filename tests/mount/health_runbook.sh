@@ -1,0 +1,149 @@
+#!/bin/bash
+# The runbook on real nodes: cause each fault, check state, cause and advice, follow the
+# advice, and expect health to return.  unit/test_tools_health covers the remaining causes.
+# test-schedule: slow
+# shellcheck disable=SC2317 # faults and cures are called from the tables
+# shellcheck source=tests/mount/lib.sh
+. "$(dirname "$0")/lib.sh"
+# shellcheck source=tests/mount/lib_cluster.sh
+. "$SRC/tests/mount/lib_cluster.sh"
+
+grep -oP '\] = \{"\K[a-z-]+' "$SRC/tools/server/health.c" >"$T/causes" || fail "no causes found"
+while read -r cause; do
+	grep -q "^|.*\`$cause\`" "$SRC/docs/runbook.md" || fail "$cause is not in the runbook"
+done <"$T/causes"
+
+for id in 3 9; do
+	mkdir "$T/d$id"
+	mount -t tmpfs -o size=512M small "$T/d$id" 2>/dev/null || skip "cannot mount a small disk"
+done
+CL_OPTIONS=segment=4M,cache=16M,dirty=16M
+CL_MEMBERS=1@$(cl_addr 1)+2@$(cl_addr 2)+3@$(cl_addr 3)
+
+# --- faults and cures
+
+start()
+{
+	local id
+	for id; do
+		cl_start "$id" "tls-ca=$T/tls/ca.crt,tls-cert=$T/tls/node-$id.crt,tls-key=$T/tls/node-$id.key"
+	done
+}
+
+crash()
+{
+	local id
+	for id; do cl_kill "$id"; done
+}
+
+cert()
+{
+	vs_expect 0 '' veristore-admin cert --dir "$T/tls" "$@"
+}
+
+spoil_cert()
+{
+	echo garbage >"$T/tls/node-$1.crt"
+}
+
+restart_expired()
+{
+	local crt=$T/tls/node-$1.crt
+	crash "$1"
+	vs_expect 0 '' openssl x509 -in "$crt" -CA "$T/tls/ca.crt" -CAkey "$T/tls/ca.key" -days 0 -out "$T/expired"
+	mv "$T/expired" "$crt"
+	start "$1"
+}
+
+fill_disk() # ID
+{
+	local n
+	mount -o "remount,size=$(($(df -m --output=used "$T/d$1" | tail -n1) + 32))M" "$T/d$1" ||
+		fail "cannot shrink the disk"
+	for n in $(seq 200); do
+		dd if=/dev/urandom of="$T/m$1/fill.$n" bs=700K count=1 2>"$T/fill" || break
+	done
+	grep -q 'No space left' "$T/fill" || fail "no ENOSPC: $(cat "$T/fill")"
+}
+
+delete_files()
+{
+	rm "$T/m$1"/fill.* || fail "cannot delete"
+}
+
+damage() # ID...: the same chunk on each
+{
+	local id file offset
+	{ head -c 100000 /dev/urandom && echo needle && head -c 100000 /dev/urandom; } >"$T/backup"
+	cp "$T/backup" "$T/m$1/victim" || fail "cannot write"
+	for id; do
+		vs_wait 60 grep -rq needle "$T/d$id/log" || fail "node $id lacks the chunk"
+		vs_expect 0 '' cl_admin "$id" snapshot
+		grep -raboH needle "$T/d$id/log" | while IFS=: read -r file offset _; do
+			printf X | dd of="$file" bs=1 seek="$offset" conv=notrunc,fsync status=none
+		done
+	done
+	vs_expect 3 DAMAGED cl_admin "$1" --timeout 100 scrub
+	[ "$(grep -c '^node ' "$T/out")" = $(($# > 1 ? $# : 0)) ] || fail "nodes in the report: $(cat "$T/out")"
+}
+
+restore()
+{
+	cp "$T/backup" "$T/m$1/victim" || fail "cannot restore"
+	vs_expect 0 '' cl_admin "$1" gc
+	vs_expect 0 clean cl_admin "$1" --timeout 100 scrub
+}
+
+# --- the tables
+
+reports() # ID STATE CAUSE REASON ADVICE
+{
+	cl_admin "$1" health --json >"$T/health"
+	[ $? = 3 ] && jq -e --arg state "$2" --arg cause "$3" --arg reason "$4" --arg advice "$5" \
+		'.state == $state and .cause == $cause and (.reason | contains($reason)) and (.advice | contains($advice))' \
+		"$T/health" >/dev/null
+}
+
+expect_healthy() # WHEN ID...
+{
+	local id
+	for id in "${@:2}"; do
+		vs_wait 120 cl_admin "$id" health >"$T/health" || fail "$1, node $id: $(tail -n1 "$T/health")"
+		echo "$1" >"$T/m$id/probe" || fail "$1, node $id is healthy but cannot write"
+	done
+}
+
+# Reads rows of: fault | nodes to ask | state | cause | in the reason | in the advice | cure
+run_table() # ID...
+{
+	local fault asked state cause reason advice cure id
+	expect_healthy "at the start" "$@"
+	while IFS='|' read -r fault asked state cause reason advice cure; do
+		$fault </dev/null
+		for id in $asked; do
+			vs_wait 60 reports "$id" "$state" "$cause" "$reason" "$advice" ||
+				fail "after $fault, node $id: $(cat "$T/health")"
+		done
+		$cure </dev/null
+		expect_healthy "after $cure" "$@"
+	done
+}
+
+cl_launch 9 ''
+run_table 9 <<'END'
+fill_disk 9|9|read-only|no-space|full|delete files|delete_files 9
+damage 9|9|degraded|data-damaged|damaged|from a backup|restore 9
+END
+
+cert 1 2 3
+start 1 2 3
+run_table 1 2 3 <<'END'
+crash 3|1 2|degraded|node-unreachable|node 3|start that node|start 3
+cl_pause 2|1 3|degraded|node-unreachable|node 2|network|cl_go 2
+crash 2 3|1|unavailable|no-majority|1 of 3|start the missing|start 2 3
+cert --days 10 3|1 2 3|degraded|certificate-expiring|node 3|cert ID|cert 3
+spoil_cert 2|1 2 3|degraded|certificate-unusable|node 2|correct the files|cert 2
+restart_expired 3|3|unavailable|certificate-expired|node 3|cert ID|cert 3
+fill_disk 3|1 2 3|read-only|no-space|node 3|delete files|delete_files 1
+damage 1 2 3|1 2|degraded|data-damaged|node 3|from a backup|restore 1
+END

@@ -1,0 +1,335 @@
+#include "tools/server/health.h"
+
+#include "consensus/net/tls.h"
+
+#include <inttypes.h>
+#include <stdarg.h>
+#include <stdio.h>
+
+enum cause {
+	DEVICE_FAILED,
+	STARTING,
+	NOT_MEMBER,
+	CERT_EXPIRED,
+	CA_EXPIRED,
+	NO_MAJORITY,
+	UNCONFIRMED_COPY,
+	NO_LEADER,
+	NO_SPACE,
+	DIVERGED,
+	DISK_HUNG,
+	DISK_FULL,
+	UNREACHABLE,
+	RECOVERING,
+	ISOLATED,
+	BEHIND,
+	REPLICA_DAMAGE,
+	DAMAGE,
+	IO_ERRORS,
+	CERT_UNUSABLE,
+	CERT_EXPIRING,
+	CA_EXPIRING,
+	MOUNTED_READ_ONLY,
+};
+
+static const char renew_certificate[] =
+	"renew it with 'veristore-admin cert ID' in the directory that holds ca.key, and copy "
+	"node-ID.crt to that node; no restart is needed";
+static const char renew_authority[] =
+	"renew it with 'veristore-admin cert --renew-ca' in the directory that holds ca.key, and "
+	"copy ca.crt to every node; no restart is needed";
+
+static const struct {
+	const char *name;
+	enum health_state state;
+	const char *advice;
+} causes[] = {
+	[DEVICE_FAILED] = {"device-failed", HEALTH_UNAVAILABLE,
+			   "check the disk and the kernel log, then mount again"},
+	[STARTING] = {"starting", HEALTH_UNAVAILABLE,
+		      "wait; if this lasts, read the daemon's log and check that a majority of the "
+		      "nodes is running"},
+	[NOT_MEMBER] = {"not-member", HEALTH_UNAVAILABLE,
+			"if it was removed, stop it; to add it again, start it with an empty data "
+			"directory, a new id and join="},
+	[CERT_EXPIRED] = {"certificate-expired", HEALTH_DEGRADED, renew_certificate},
+	[CA_EXPIRED] = {"ca-expired", HEALTH_DEGRADED, renew_authority},
+	[NO_MAJORITY] =
+		{"no-majority", HEALTH_UNAVAILABLE,
+		 "start the missing nodes or repair the network; only if they are lost for good, "
+		 "stop a surviving node and run 'veristore-admin force-new-cluster DATA_DIR'"},
+	[UNCONFIRMED_COPY] = {"unconfirmed-copy", HEALTH_UNAVAILABLE,
+			      "start all voting nodes; or, if the copy is known to be current, "
+			      "stop that node and run 'veristore-admin confirm-move DATA_DIR'"},
+	[NO_LEADER] = {"no-leader", HEALTH_UNAVAILABLE,
+		       "an election takes a few seconds; if this lasts, start any missing nodes "
+		       "and check the network and the disks"},
+	[NO_SPACE] = {"no-space", HEALTH_READ_ONLY,
+		      "delete files or snapshots, or free space on the disk that holds the data "
+		      "directory"},
+	[DIVERGED] = {"node-diverged", HEALTH_DEGRADED,
+		      "start all nodes, so that the majority can decide; if this lasts, run "
+		      "'veristore-admin rebuild' on the node that is wrong"},
+	[DISK_HUNG] = {"disk-hung", HEALTH_DEGRADED,
+		       "check the disk and the kernel log of that node"},
+	[DISK_FULL] =
+		{"disk-full", HEALTH_DEGRADED,
+		 "free space on the disk that holds that node's data directory, or enlarge it"},
+	[UNREACHABLE] = {"node-unreachable", HEALTH_DEGRADED,
+			 "start that node, or check its log and the network; if it is lost for "
+			 "good, join a new node and run 'veristore-admin member remove ID'"},
+	[RECOVERING] = {"node-recovering", HEALTH_DEGRADED,
+			"keep the other nodes running until it has caught up"},
+	[ISOLATED] = {"node-isolated", HEALTH_DEGRADED,
+		      "check the network and the firewall between that node and the leader"},
+	[BEHIND] = {"node-behind", HEALTH_DEGRADED,
+		    "wait if it is catching up or receiving a snapshot; otherwise check its disk "
+		    "and its log, and restart it"},
+	[REPLICA_DAMAGE] = {"replica-damaged", HEALTH_DEGRADED,
+			    "keep all nodes running and run 'veristore-admin scrub': the node "
+			    "repairs or rebuilds itself from intact peers; then check its disk"},
+	[DAMAGE] = {"data-damaged", HEALTH_DEGRADED,
+		    "check the disk; restore the files that fail with EIO from a backup, then run "
+		    "'veristore-admin gc' and 'veristore-admin scrub'; if damage remains, unmount "
+		    "and use 'veristore-admin repair'"},
+	[IO_ERRORS] = {"io-errors", HEALTH_DEGRADED,
+		       "check the daemon's log, the disk and free memory, then repeat the write"},
+	[CERT_UNUSABLE] =
+		{"certificate-unusable", HEALTH_DEGRADED,
+		 "correct the files before that node restarts; its log names the problem"},
+	[CERT_EXPIRING] = {"certificate-expiring", HEALTH_DEGRADED, renew_certificate},
+	[CA_EXPIRING] = {"ca-expiring", HEALTH_DEGRADED, renew_authority},
+	[MOUNTED_READ_ONLY] = {"mounted-read-only", HEALTH_READ_ONLY,
+			       "mount it without ro to write"},
+};
+
+/* Only a member's first match is reported: the later ones tend to be its consequences. */
+static const struct {
+	uint32_t fault;
+	enum cause cause;
+	const char *text;
+} member_faults[] = {
+	{NODE_FAULT_UNREACHABLE, UNREACHABLE, "is unreachable"},
+	{NODE_FAULT_DIVERGED, DIVERGED, "has a different state than the leader"},
+	{NODE_FAULT_DISK_FULL, DISK_FULL, "cannot write: its disk is full"},
+	{NODE_FAULT_DISK_HUNG, DISK_HUNG, "cannot write: its disk does not respond"},
+	{NODE_FAULT_RESTORED, RECOVERING,
+	 "runs on a copied data directory and is catching up without a vote"},
+	{NODE_FAULT_RECOVERING, RECOVERING, "is rebuilding its data from the other nodes"},
+	{NODE_FAULT_ISOLATED, ISOLATED, "cannot reach the leader"},
+	{NODE_FAULT_BEHIND, BEHIND, "is behind the leader"},
+};
+
+const char *health_state_name(enum health_state state)
+{
+	static const char *const names[] = {"healthy", "degraded", "read-only", "unavailable"};
+
+	return names[state];
+}
+
+static void __attribute__((format(printf, 4, 5)))
+report(struct health *h, enum cause cause, uint32_t node, const char *format, ...)
+{
+	struct health_problem *p;
+	va_list ap;
+
+	/* A mount that is read-only on purpose must not hide a fault. */
+	if (causes[cause].state > h->state && !(cause == MOUNTED_READ_ONLY && h->attention))
+		h->state = causes[cause].state;
+	h->attention |= cause != MOUNTED_READ_ONLY;
+	if (h->count == HEALTH_PROBLEMS_MAX)
+		return;
+	p = &h->problem[h->count++];
+	*p = (struct health_problem){.cause = causes[cause].name,
+				     .node = node,
+				     .advice = causes[cause].advice};
+	va_start(ap, format);
+	vsnprintf(p->reason, sizeof p->reason, format, ap);
+	va_end(ap);
+}
+
+static bool has(const struct node_peer *p, uint32_t fault)
+{
+	return p->health.faults & fault;
+}
+
+static const struct node_peer *member(const struct node_status *s, uint32_t id)
+{
+	for (uint32_t i = 0; i < s->count; i++)
+		if (s->peer[i].id == id)
+			return &s->peer[i];
+	return NULL;
+}
+
+/* Report the certificates that have expired, or else those that soon will. */
+static void check_certificates(const struct health_facts *f, bool expired, struct health *h)
+{
+	uint64_t reported_ca = 0;
+
+	for (uint32_t i = 0; i < f->cluster->count; i++) {
+		const struct node_peer *p = &f->cluster->peer[i];
+		uint64_t expiry = p->health.cert_expiry_s;
+		const char *verb = expired ? "expired" : "expires";
+		char date[TLS_DATE_MAX];
+
+		if (!expiry || expiry > f->now_s + TLS_EXPIRY_WARNING_S ||
+		    expired != (expiry <= f->now_s))
+			continue;
+		tls_date((int64_t)expiry, date);
+		if (!has(p, NODE_FAULT_CA_FIRST)) {
+			report(h, expired ? CERT_EXPIRED : CERT_EXPIRING, p->id,
+			       "the certificate of node %u %s on %s", p->id, verb, date);
+		} else if (expiry != reported_ca) {
+			reported_ca = expiry;
+			report(h, expired ? CA_EXPIRED : CA_EXPIRING, p->id,
+			       "the CA certificate on node %u %s on %s", p->id, verb, date);
+		}
+	}
+}
+
+static void check_majority(const struct node_status *s, struct health *h)
+{
+	const struct node_peer *leader = member(s, s->leader);
+	bool led = leader && !has(leader, NODE_FAULT_UNREACHABLE);
+	uint32_t voters = 0, reachable = 0, copied = 0, needed;
+
+	for (uint32_t i = 0; i < s->count; i++) {
+		const struct node_peer *p = &s->peer[i];
+
+		voters += p->member == MEMBER_VOTER;
+		if (p->member != MEMBER_VOTER || has(p, NODE_FAULT_UNREACHABLE))
+			continue;
+		reachable++;
+		if (has(p, NODE_FAULT_RESTORED))
+			copied = p->id;
+	}
+	needed = voters / 2 + 1;
+	/* A follower needs only its leader, which steps down if it loses the majority. */
+	if (reachable < needed && (!led || s->leader == s->id))
+		report(h, NO_MAJORITY, 0, "no majority: %u of %u voting nodes reachable, %u needed",
+		       reachable, voters, needed);
+	else if (!led && copied)
+		report(h, UNCONFIRMED_COPY, copied,
+		       "no leader: node %u runs on a copied data directory and may not vote yet",
+		       copied);
+	else if (!led)
+		report(h, NO_LEADER, 0, "no leader: no node has the votes of a majority");
+}
+
+/* The reachable voter with the least free space. */
+static uint32_t fullest_node(const struct node_status *s)
+{
+	const struct node_peer *fullest = NULL;
+
+	for (uint32_t i = 0; i < s->count; i++) {
+		const struct node_peer *p = &s->peer[i];
+
+		if (p->reported && p->member == MEMBER_VOTER && !has(p, NODE_FAULT_UNREACHABLE) &&
+		    (!fullest || p->free_bytes < fullest->free_bytes))
+			fullest = p;
+	}
+	return fullest ? fullest->id : s->id;
+}
+
+static uint64_t damage_of(const struct health_facts *f, const struct node_peer *p)
+{
+	return p->id == f->cluster->id ? f->damaged : p->health.damaged;
+}
+
+static bool has_intact_peer(const struct health_facts *f, uint32_t id)
+{
+	for (uint32_t i = 0; i < f->cluster->count; i++)
+		if (f->cluster->peer[i].id != id && !damage_of(f, &f->cluster->peer[i]))
+			return true;
+	return false;
+}
+
+/* skip: faults of this member that have already been reported in other words. */
+static void check_member(const struct health_facts *f, const struct node_peer *p, uint32_t skip,
+			 struct health *h)
+{
+	bool self = p->id == f->cluster->id;
+	uint64_t damaged = damage_of(f, p);
+
+	for (size_t i = 0; i < sizeof member_faults / sizeof *member_faults; i++) {
+		if (has(p, member_faults[i].fault & ~skip)) {
+			report(h, member_faults[i].cause, p->id, "node %u (%s) %s", p->id, p->addr,
+			       member_faults[i].text);
+			break;
+		}
+	}
+	if (self && has(p, NODE_FAULT_DIVERGED | NODE_FAULT_DISK_HUNG))
+		h->state = HEALTH_UNAVAILABLE;
+	if (has(p, NODE_FAULT_UNREACHABLE))
+		return;
+	if (damaged)
+		report(h, has_intact_peer(f, p->id) ? REPLICA_DAMAGE : DAMAGE, p->id,
+		       "node %u has damaged data (checksum errors: %" PRIu64 ")", p->id, damaged);
+	if (has(p, NODE_FAULT_TLS_FILES))
+		report(h, CERT_UNUSABLE, p->id,
+		       "node %u cannot use the certificate files on its disk", p->id);
+}
+
+static void check_cluster(const struct health_facts *f, struct health *h)
+{
+	const struct node_status *s = f->cluster;
+	uint32_t full = f->full ? fullest_node(s) : 0;
+
+	if (!s->count) {
+		report(h, STARTING, s->id, "node %u is joining the cluster", s->id);
+		return;
+	}
+	if (!member(s, s->id)) {
+		report(h, NOT_MEMBER, s->id, "node %u is not a member of the cluster", s->id);
+		return;
+	}
+	/* First, because an expired certificate may be why nodes cannot connect. */
+	check_certificates(f, true, h);
+	check_majority(s, h);
+	if (full)
+		report(h, NO_SPACE, full,
+		       "no space left: the disk of node %u is full; reading and deleting still "
+		       "work",
+		       full);
+	for (uint32_t i = 0; i < s->count; i++)
+		check_member(f, &s->peer[i], s->peer[i].id == full ? NODE_FAULT_DISK_FULL : 0, h);
+	check_certificates(f, false, h);
+}
+
+static void check_single_node(const struct health_facts *f, struct health *h)
+{
+	if (f->full)
+		report(h, NO_SPACE, 0,
+		       "no space left: the disk is full; reading and deleting still work");
+	if (f->damaged)
+		report(h, DAMAGE, 0, "stored data is damaged (checksum errors: %" PRIu64 ")",
+		       f->damaged);
+}
+
+void health_assess(const struct health_facts *f, struct health *out)
+{
+	*out = (struct health){.state = HEALTH_HEALTHY};
+	if (f->device_error)
+		report(out, DEVICE_FAILED, 0, "the device failed: %s",
+		       vs_err_text(f->device_error));
+	if (f->cluster)
+		check_cluster(f, out);
+	else
+		check_single_node(f, out);
+	if (f->space_error)
+		report(out, IO_ERRORS, 0, "cannot determine the free space: %s",
+		       vs_err_text(f->space_error));
+	/* Other commit errors have causes that are reported above for as long as they last. */
+	if (vs_err_class(f->commit_error) == VS_CLASS_FATAL || f->commit_error == VS_ERR_NOMEM ||
+	    (vs_err_class(f->commit_error) == VS_CLASS_DAMAGE && !f->damaged))
+		report(out, IO_ERRORS, 0, "the last commit failed: %s",
+		       vs_err_text(f->commit_error));
+	if (f->read_only)
+		report(out, MOUNTED_READ_ONLY, 0, "it was mounted with -o ro");
+}
+
+void health_starting(struct health *out)
+{
+	*out = (struct health){.state = HEALTH_HEALTHY};
+	report(out, STARTING, 0, "the node is starting, joining or installing a snapshot");
+}

@@ -1,0 +1,61 @@
+/*
+ * health: turn facts about a node and its cluster into a state, reasons and advice.
+ *
+ *   healthy      everything works
+ *   degraded     files can be read and written, but something needs attention
+ *   read-only    writes are refused
+ *   unavailable  this node cannot serve files
+ *
+ * Every cause has a row in docs/runbook.md.  The texts never contain file names.
+ *
+ * Thread rule: pure.
+ */
+#ifndef VS_TOOLS_HEALTH_H
+#define VS_TOOLS_HEALTH_H
+
+#include "consensus/node/node.h"
+
+#define HEALTH_PROBLEMS_MAX 16u /* the least urgent beyond this are dropped */
+#define HEALTH_REASON_MAX 256u
+
+enum health_state {
+	HEALTH_HEALTHY,
+	HEALTH_DEGRADED,
+	HEALTH_READ_ONLY,
+	HEALTH_UNAVAILABLE,
+	HEALTH_STATES
+};
+
+struct health_facts {
+	enum vs_err device_error;          /* the store has stopped */
+	enum vs_err space_error;           /* free space could not be determined */
+	enum vs_err commit_error;          /* of the most recent commit */
+	bool full;                         /* writes fail with ENOSPC */
+	bool read_only;                    /* mounted with ro */
+	uint64_t damaged;                  /* unrepaired items on this node */
+	uint64_t now_s;                    /* Unix time */
+	const struct node_status *cluster; /* NULL: a single node */
+};
+
+struct health_problem {
+	const char *cause; /* a stable word, such as "node-unreachable"; static */
+	uint32_t node;     /* 0: not about one member */
+	char reason[HEALTH_REASON_MAX];
+	const char *advice; /* static */
+};
+
+struct health {
+	enum health_state state;
+	bool attention; /* false if healthy, or only mounted read-only */
+	uint32_t count;
+	struct health_problem problem[HEALTH_PROBLEMS_MAX]; /* in the order to fix them */
+};
+
+void health_assess(const struct health_facts *facts, struct health *out);
+
+/* The health of a daemon whose store is not open yet, or is being replaced. */
+void health_starting(struct health *out);
+
+const char *health_state_name(enum health_state state);
+
+#endif

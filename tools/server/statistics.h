@@ -1,0 +1,103 @@
+/*
+ * statistics: the numbers that the daemon reports.  One row adds a number to
+ * `status --json`, /status.json and the Prometheus metrics.
+ *
+ *   FIELD(key, value)                  status only
+ *   METRIC(key, value, metric, help)   status and metrics
+ *
+ * value is an expression over `const struct statistics *s`.  A metric that ends in _total
+ * is a counter, any other a gauge.  Keys that end in _ms, _us or _ns become seconds.
+ */
+#ifndef VS_TOOLS_STATISTICS_H
+#define VS_TOOLS_STATISTICS_H
+
+#include "consensus/node/node.h"
+#include "fs/vfs/fs.h"
+
+/* Filled by collect() in serve_status.c. */
+struct statistics {
+	struct store_stats store;
+	struct store_space space;
+	struct fs_stats fs;
+	uint64_t operations, operation_ns;
+	uint64_t sync_operations, sync_operation_ns; /* close and fsync */
+	bool clustered;                              /* the rest is zero on a single node */
+	struct node_status cluster;
+	struct node_counts counts;
+	uint64_t elections;
+};
+
+#define STATISTICS(FIELD, METRIC)                                                               \
+	METRIC("uptime_s", s->store.uptime_ns / 1000000000, "uptime_seconds",                   \
+	       "Time since the store was opened.")                                              \
+	METRIC("term", s->store.term, "term", "Current Raft term.")                             \
+	METRIC("last_index", s->store.last_index, "last_index", "Last index in the log.")       \
+	METRIC("committed_index", s->clustered ? s->cluster.commit : s->store.synced_index,     \
+	       "committed_index", "Last index committed.")                                      \
+	METRIC("applied_index", s->store.applied_index, "applied_index", "Last index applied.") \
+	METRIC("checkpoint_index", s->store.checkpoint_index, "checkpoint_index",               \
+	       "Index of the last checkpoint.")                                                 \
+	METRIC("checkpoints", s->store.checkpoints, "checkpoints_total", "Checkpoints taken.")  \
+	FIELD("last_checkpoint_ns", s->store.last_checkpoint_ns)                                \
+	METRIC("log_bytes", s->store.log.log_bytes, "log_size_bytes", "Size of the log.")       \
+	FIELD("log_segments", s->store.log.segments)                                            \
+	FIELD("free_segments", s->store.log.free_segments + s->store.log.spare_segments)        \
+	METRIC("live_bytes", s->store.live_bytes, "live_bytes", "File data in use.")            \
+	METRIC("garbage_bytes", s->store.garbage_bytes, "garbage_bytes",                        \
+	       "File data not yet freed.")                                                      \
+	FIELD("garbage_contents", s->store.garbage_contents)                                    \
+	FIELD("total_bytes", s->space.total_bytes)                                              \
+	METRIC("used_bytes", s->space.used_bytes, "used_bytes", "Space in use.")                \
+	METRIC("free_bytes", s->space.avail_bytes, "free_bytes",                                \
+	       "Space that can still be written.")                                              \
+	METRIC("inodes", s->store.objects, "inodes", "Files, directories and other objects.")   \
+	FIELD("chunks", s->store.chunks)                                                        \
+	FIELD("keys", s->store.keys)                                                            \
+	FIELD("tree_bytes", (s->store.tree.used_pages * TREE_PAGE))                             \
+	FIELD("chunk_bytes", s->store.chunk_bytes)                                              \
+	FIELD("segment_bytes", s->store.segment_bytes)                                          \
+	METRIC("cache_bytes", (s->store.tree.cached_pages * TREE_PAGE), "cache_bytes",          \
+	       "Tree pages in memory.")                                                         \
+	FIELD("cache_limit_bytes", (s->store.tree.frames * TREE_PAGE))                          \
+	METRIC("cache_hits", s->store.tree.hits, "cache_hits_total",                            \
+	       "Tree pages found in memory.")                                                   \
+	METRIC("cache_misses", s->store.tree.misses, "cache_misses_total",                      \
+	       "Tree pages read from disk.")                                                    \
+	METRIC("dirty_bytes", s->fs.dirty_bytes, "dirty_bytes", "File data not yet stored.")    \
+	METRIC("dirty_limit_bytes", s->fs.dirty_limit_bytes, "dirty_limit_bytes",               \
+	       "Limit of dirty_bytes.")                                                         \
+	METRIC("open_files", s->fs.open_files, "open_files", "Files open in the mount.")        \
+	METRIC("commits", s->fs.commits, "commits_total", "Commits of file data.")              \
+	METRIC("commit_errors", s->fs.errors, "commit_errors_total", "Commits that failed.")    \
+	METRIC("fsyncs", s->store.log.syncs, "fsyncs_total", "Syncs of the log.")               \
+	METRIC("fsync_p50_us", s->store.log.sync_us_p50, "fsync_p50_seconds",                   \
+	       "Median of recent syncs.")                                                       \
+	METRIC("fsync_p99_us", s->store.log.sync_us_p99, "fsync_p99_seconds",                   \
+	       "99th percentile of recent syncs.")                                              \
+	METRIC("fsync_max_us", s->store.log.sync_ns_max / 1000, "fsync_max_seconds",            \
+	       "Longest sync since the start.")                                                 \
+	METRIC("written_bytes", s->store.log.bytes_written, "written_bytes_total",              \
+	       "Bytes written to the log.")                                                     \
+	METRIC("mended_chunks", s->store.mended_chunks, "mended_chunks_total",                  \
+	       "Damaged chunks repaired from another node.")                                    \
+	METRIC("damaged", node_damaged_items(&s->store), "damaged_items",                       \
+	       "Unrepaired damage found by reads or the last scrub.")                           \
+	FIELD("operations", s->operations)                                                      \
+	FIELD("operation_ns", s->operation_ns)                                                  \
+	FIELD("sync_operations", s->sync_operations)                                            \
+	FIELD("sync_operation_ns", s->sync_operation_ns)
+
+/* Reported only by the nodes of a cluster. */
+#define CLUSTER_STATISTICS(FIELD, METRIC)                                     \
+	METRIC("has_leader", s->cluster.leader != 0, "has_leader",            \
+	       "1 if this node knows a leader.")                              \
+	METRIC("is_leader", s->cluster.role == RAFT_LEADER, "is_leader",      \
+	       "1 if this node is the leader.")                               \
+	METRIC("elections", s->elections, "elections_total",                  \
+	       "Completed leader elections seen by this node.")               \
+	METRIC("raft_proposals", s->counts.proposals, "raft_proposals_total", \
+	       "Raft rounds started by this node.")                           \
+	METRIC("read_barriers", s->counts.barriers, "read_barriers_total",    \
+	       "Read barriers requested by this node.")
+
+#endif
