@@ -1,0 +1,111 @@
+#include "tools/daemon/http_page.h"
+
+#include "engine/base/assert.h"
+#include "tools/common/json.h"
+#include "tools/server/metrics.h"
+#include "tools/server/serve_status.h"
+
+#include <microhttpd.h>
+#include <stdlib.h>
+#include <string.h>
+
+/* Define name as the NUL-terminated contents of a source file. */
+#define EMBED(name, path)                                                                       \
+	__asm__(".pushsection .rodata\n" #name ": .incbin \"" path "\"\n.byte 0\n.popsection"); \
+	extern const char name[] __attribute__((visibility("hidden")))
+
+EMBED(status_page_html, "tools/daemon/status_page.html");
+EMBED(status_page_css, "tools/daemon/status_page.css");
+EMBED(status_page_js, "tools/daemon/status_page.js");
+
+/* Write the template up to the marker; returns what follows it. */
+static const char *write_until(FILE *out, const char *html, const char *marker)
+{
+	const char *at = strstr(html, marker);
+
+	vs_assert(at);
+	fwrite(html, 1, (size_t)(at - html), out);
+	return at + strlen(marker);
+}
+
+/* Inside a script element only '<' can begin markup, and JSON has it only in strings. */
+static bool write_inline_json(FILE *out, struct bytes status)
+{
+	char *json = NULL;
+	size_t len = 0;
+	FILE *buffer = open_memstream(&json, &len);
+	bool complete;
+
+	if (!buffer)
+		return false;
+	json_fields(buffer, status);
+	complete = !fclose(buffer) && json;
+	for (size_t i = 0; complete && i < len; i++) {
+		if (json[i] == '<')
+			fputs("\\u003c", out);
+		else
+			fputc(json[i], out);
+	}
+	free(json);
+	return complete;
+}
+
+static unsigned write_page(FILE *out, const struct http_report *report)
+{
+	const char *rest = write_until(out, status_page_html, "@STYLE@");
+
+	fputs(status_page_css, out);
+	rest = write_until(out, rest, "@STATUS@");
+	if (!write_inline_json(out, report->status))
+		return MHD_HTTP_INTERNAL_SERVER_ERROR;
+	rest = write_until(out, rest, "@SCRIPT@");
+	fputs(status_page_js, out);
+	fputs(rest, out);
+	return MHD_HTTP_OK;
+}
+
+static bool text_is(struct bytes status, const char *key, const char *text)
+{
+	struct admin_field field;
+
+	return !admin_find(status, key, ADMIN_TEXT, &field) && !strcmp(field.text, text);
+}
+
+/* A degraded node still serves files, so a load balancer or supervisor should keep it. */
+static unsigned write_health(FILE *out, const struct http_report *report)
+{
+	struct bytes s = report->status;
+
+	serve_print_health_json(out, s);
+	if (text_is(s, "state", "unavailable") ||
+	    (text_is(s, "state", "read-only") && !text_is(s, "cause", "mounted-read-only")))
+		return MHD_HTTP_SERVICE_UNAVAILABLE;
+	return MHD_HTTP_OK;
+}
+
+static unsigned write_metrics(FILE *out, const struct http_report *report)
+{
+	metrics_write(out, report->status, report->ops);
+	return MHD_HTTP_OK;
+}
+
+static unsigned write_status(FILE *out, const struct http_report *report)
+{
+	json_fields(out, report->status);
+	return MHD_HTTP_OK;
+}
+
+const struct http_page *http_page_find(const char *path)
+{
+	static const struct http_page pages[] = {
+		{"/", "text/html; charset=utf-8", write_page},
+		{"/health", "application/json", write_health},
+		{"/metrics", "text/plain; version=0.0.4; charset=utf-8", write_metrics},
+		{"/status.json", "application/json", write_status},
+	};
+
+	for (size_t i = 0; i < sizeof pages / sizeof *pages; i++)
+		if (!strcmp(path, pages[i].path))
+			return &pages[i];
+	return NULL;
+}

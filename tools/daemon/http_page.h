@@ -1,0 +1,27 @@
+/*
+ * http_page: the resources of the monitoring server: /, /health, /metrics, /status.json.
+ *
+ * Thread rule: no shared state but the stream.
+ */
+#ifndef VS_TOOLS_HTTP_PAGE_H
+#define VS_TOOLS_HTTP_PAGE_H
+
+#include "engine/base/bytes.h"
+
+#include <stdio.h>
+
+/* Admin protocol payloads; see serve_status.h. */
+struct http_report {
+	struct bytes status, ops;
+};
+
+struct http_page {
+	const char *path, *content_type;
+	/* Writes the body and returns the HTTP status code. */
+	unsigned (*write)(FILE *out, const struct http_report *report);
+};
+
+/* NULL: no such resource. */
+const struct http_page *http_page_find(const char *path);
+
+#endif

@@ -1,0 +1,94 @@
+# Prometheus alert rules for VeriStore.  The scrape job must be named "veristore".
+groups:
+  - name: veristore
+    rules:
+      - alert: VeriStoreDown
+        expr: up{job="veristore"} == 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "The daemon on {{ $labels.instance }} does not respond."
+
+      - alert: VeriStoreUnavailable
+        expr: veristore_state{state="unavailable"} == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} cannot serve files."
+
+      - alert: VeriStoreFull
+        expr: veristore_state{state="read-only"} == 1 and ignoring (state) veristore_attention == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "Writes on {{ $labels.instance }} fail for lack of space."
+
+      - alert: VeriStoreDegraded
+        expr: veristore_state{state="degraded"} == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} reports a problem; its status page says what to do."
+
+      - alert: VeriStorePeerUnreachable
+        expr: veristore_peer_up == 0
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} cannot reach node {{ $labels.peer }}."
+
+      - alert: VeriStorePeerBehind
+        expr: veristore_peer_behind == 1
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "Node {{ $labels.peer }} is behind the leader, as seen from {{ $labels.instance }}."
+
+      - alert: VeriStoreFrequentElections
+        expr: increase(veristore_elections_total[15m]) > 4
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} saw more than four elections in 15 minutes."
+
+      - alert: VeriStoreDamage
+        expr: veristore_damaged_items > 0
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} has damaged data that has not been repaired."
+
+      - alert: VeriStoreSpaceLow
+        expr: veristore_free_bytes / (veristore_free_bytes + veristore_used_bytes) < 0.1
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "Less than 10% of the space on {{ $labels.instance }} is free."
+
+      - alert: VeriStoreSlowDisk
+        expr: veristore_fsync_p99_seconds > 0.5
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "Syncs on {{ $labels.instance }} take longer than 500 ms."
+
+      - alert: VeriStoreScrubOverdue
+        expr: time() - veristore_scrub_finished_timestamp_seconds > 14 * 86400 and veristore_uptime_seconds > 86400
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has not finished a scrub in 14 days."
+
+      - alert: VeriStoreCertificateExpiring
+        expr: veristore_certificate_expiry_timestamp_seconds - time() < 30 * 86400
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The certificate or CA of {{ $labels.instance }} expires within 30 days."
+
+      - alert: VeriStoreCertificateCritical
+        expr: veristore_certificate_expiry_timestamp_seconds - time() < 3 * 86400
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "The certificate or CA of {{ $labels.instance }} has expired or expires within 3 days."
