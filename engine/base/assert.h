@@ -12,6 +12,10 @@
 
 _Noreturn void vs_assert_failed(const char *file, int line, const char *text);
 
+/* Report failures there instead of on stderr.  Set it before there are threads. */
+typedef void vs_assert_reporter(const char *file, int line, const char *text);
+void vs_assert_set_reporter(vs_assert_reporter *report);
+
 #define vs_assert(cond)                                              \
 	do {                                                         \
 		if (__builtin_expect(!(cond), 0))                    \

@@ -106,10 +106,15 @@ kill -CONT "$pid"
 vs_wait 10 $A -s "$DATA" status >/dev/null || fail "does not answer after SIGCONT"
 
 # --- Ctrl-C and death of the client: the daemon goes on
+scrub_started_or_refused() # LOG_LINES_BEFORE
+{
+	tail -n "+$(($1 + 1))" "$DATA/veristore.log" | grep -q 'scrub started' || vs_gone "$client"
+}
 for sig in INT TERM KILL; do
+	lines=$(wc -l <"$DATA/veristore.log")
 	$A -s "$DATA" scrub >"$T/out" 2>&1 &
 	client=$!
-	sleep 0.05
+	vs_wait 60 scrub_started_or_refused "$lines" || fail "the scrub does not start"
 	kill "-$sig" "$client" 2>/dev/null
 	wait "$client" 2>/dev/null
 done

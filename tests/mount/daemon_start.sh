@@ -19,8 +19,9 @@ refused()
 veristore --help >"$T/help" || fail "--help fails"
 grep -q 'durability=close' "$T/help" || fail "--help is short"
 # the man page knows every option that --help names, and every message id
-sed -n 's/^    \([a-z_]*\).*/\1/p' "$T/help" | sort -u | while read -r o; do
+sed -n 's/^    \([a-z][a-z_-]*\).*/\1/p' "$T/help" | sort -u | while read -r o; do
 	grep -q "^\.It Cm $o\b" "$SRC/tools/man/veristore.8" || echo "$o"
+	grep -q "^|.*\`$o[=\`]" "$SRC/docs/options.md" || echo "$o (docs/options.md)"
 done >"$T/lacks"
 sed -n 's/.*"\(VS[0-9]*\)".*/\1/p' "$SRC/tools/common/logfile.h" | while read -r o; do
 	grep -q "^\.It $o\$" "$SRC/tools/man/veristore.8" || echo "$o"
@@ -60,9 +61,9 @@ refused "does not exist" "$DATA" "$T/nowhere"
 : >"$T/plain"
 refused "is not a directory" "$DATA" "$T/plain"
 refused "is both DATA_DIR and MOUNTPOINT" "$MNT" "$MNT"
-refused "lies below the mount point" "$MNT/data" "$MNT"
+refused "is inside the mount point" "$MNT/data" "$MNT"
 mkdir -p "$T/d2/inside"
-refused "lies below the data directory" "$T/d2" "$T/d2/inside"
+refused "is inside the data directory" "$T/d2" "$T/d2/inside"
 
 # --- data directories
 refused "no such file" "$T/a/b/c" "$MNT"
@@ -86,7 +87,10 @@ fi
 
 # --- log files
 refused "log file" "$DATA" "$MNT" -o "log=$T/no/such/dir/log"
-refused "lies below the mount point" "$DATA" "$MNT" -o "log=$MNT/log"
+refused "is inside the mount point" "$DATA" "$MNT" -o "log=$MNT/log"
+refused "belongs to the store" "$DATA" "$MNT" -o "log=$DATA/super"
+refused "one of the TLS files" "$DATA" "$MNT" \
+	-o "node=1,cluster=1@localhost:1,tls-cert=c,tls-ca=a,tls-key=$T/plain,log=$T/plain"
 refused "needs -f" "$DATA" "$MNT" -o log=stderr
 
 # --- options
@@ -110,6 +114,17 @@ cache needs a value
 fsname=x fsname
 auto_unmount auto_unmount
 no_such_option_at_all no_such_option_at_all
+END
+while read -r options text; do
+	refused "$text" "$T/new" "$MNT" -o "$options"
+	[ ! -e "$T/new" ] || fail "-o $options left a store behind"
+done <<END
+cahce=1G did you mean 'cache'
+node=1,cluster=1@localhost:1,2@localhost:2 not with commas
+node=1,cluster=1@localhost:1,tls-cert=$T/no.crt,tls-key=$T/no.key,tls-ca=$T/no.ca $T/no.
+node=1,cluster=1@0.0.0.0:1 needs TLS
+log=$T is a directory
+remount no VeriStore file system is mounted
 END
 refused "MOUNTPOINT is missing" "$DATA"
 refused "DATA_DIR and MOUNTPOINT are missing"

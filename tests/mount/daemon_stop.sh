@@ -54,7 +54,7 @@ for how in TERM unmount lazy; do
 		writer "$how$i" &
 		writers="$writers $!"
 	done
-	sleep 1
+	vs_wait 120 awk 'END {exit NR < 20}' "$T/acked" || fail "the writers make no progress"
 	case $how in
 	TERM) kill -TERM "$pid" ;;
 	unmount)
@@ -101,3 +101,12 @@ exec 5>&-
 vs_mount
 vs_scrub_clean
 vs_unmount
+
+# --- a background daemon logs a fatal signal
+ulimit -c 0
+vs_mount
+pid=$(vs_pid)
+kill -SEGV "$pid"
+vs_wait 60 vs_gone "$pid" || fail "the daemon survives SIGSEGV"
+grep -q "VS1008 fatal signal 11 (SIGSEGV) from process $$" "$DATA/veristore.log" || fail "no signal in the log"
+grep -q 'VS1008 backtrace .*veristore(+0x' "$DATA/veristore.log" || fail "no backtrace in the log"

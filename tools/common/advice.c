@@ -4,17 +4,17 @@ const char *advice(enum vs_err err)
 {
 	switch (err) {
 	case VS_ERR_NOENT:
-		return "; check the path, or make the directory above it";
+		return "; check the path, or create its parent directory";
 	case VS_ERR_NOTDIR:
-		return "; name a directory";
+		return "; specify a directory";
 	case VS_ERR_ACCES:
 	case VS_ERR_PERM:
-		return "; become its owner or root, or change its permissions";
+		return "; run as its owner or as root, or change its permissions";
 	case VS_ERR_ROFS:
-		return "; mount that file system for writing";
+		return "; remount that file system read-write";
 	case VS_ERR_NOSPC:
 	case VS_ERR_DQUOT:
-		return "; delete something there, then try again";
+		return "; free some space, then try again";
 	case VS_ERR_NOMEM:
 		return "; free some memory, or use smaller cache= and dirty=";
 	case VS_ERR_MFILE:

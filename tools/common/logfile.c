@@ -9,7 +9,9 @@
 #include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/socket.h>
 #include <sys/stat.h>
+#include <sys/un.h>
 #include <syslog.h>
 #include <time.h>
 #include <unistd.h>
@@ -60,17 +62,41 @@ static size_t append_visible(char *buf, size_t cap, size_t len, const char *text
 	return len;
 }
 
+static int days_in_month(const struct tm *tm)
+{
+	static const int days[] = {31, 28, 31, 30, 31, 30, 31, 31, 30, 31, 30, 31};
+	int year = tm->tm_year + 1900;
+
+	return days[tm->tm_mon] +
+	       (tm->tm_mon == 1 && year % 4 == 0 && (year % 100 || year % 400 == 0));
+}
+
+/* gmtime_r takes a lock and may allocate, which a crash report cannot afford. */
+static struct tm utc_of(uint64_t s)
+{
+	struct tm tm = {.tm_year = 70,
+			.tm_mday = (int)(s / 86400) + 1,
+			.tm_hour = (int)(s / 3600 % 24),
+			.tm_min = (int)(s / 60 % 60),
+			.tm_sec = (int)(s % 60)};
+
+	while (tm.tm_mday > days_in_month(&tm)) {
+		tm.tm_mday -= days_in_month(&tm);
+		tm.tm_mon = (tm.tm_mon + 1) % 12;
+		tm.tm_year += tm.tm_mon == 0;
+	}
+	return tm;
+}
+
 size_t logfile_line(enum logfile_id id, uint64_t real_ns, const char *text, char *buf, size_t cap)
 {
 	static const char *const levels[] = {"error", "warning", "info", "debug"};
-	time_t s = (time_t)(real_ns / 1000000000);
-	struct tm tm = {0};
+	struct tm tm = utc_of(real_ns / 1000000000);
 	size_t len;
 	int n;
 
 	vs_assert(id < LOG_ID_COUNT);
 	vs_assert(cap >= 128);
-	gmtime_r(&s, &tm);
 	n = snprintf(buf, cap, "%04d-%02d-%02dT%02d:%02d:%02d.%03uZ %s %s %s ", tm.tm_year + 1900,
 		     tm.tm_mon + 1, tm.tm_mday, tm.tm_hour, tm.tm_min, tm.tm_sec,
 		     (unsigned)(real_ns / 1000000 % 1000), levels[messages[id].level],
@@ -262,8 +288,8 @@ void logfile(enum logfile_id id, const char *format, ...)
 	n = vsnprintf(text, sizeof text, format, ap);
 	va_end(ap);
 	if (left_out && n >= 0 && (size_t)n < sizeof text)
-		snprintf(text + n, sizeof text - (size_t)n, " (%llu like this were left out)",
-			 (unsigned long long)left_out);
+		snprintf(text + n, sizeof text - (size_t)n,
+			 " (%llu similar messages were left out)", (unsigned long long)left_out);
 	if (job.syslog) {
 		len = append_visible(line, sizeof line, 0, text);
 		syslog(priorities[messages[id].level], "%s %s %.*s", messages[id].component,
@@ -272,4 +298,35 @@ void logfile(enum logfile_id id, const char *format, ...)
 	}
 	len = logfile_line(id, clock_ns(CLOCK_REALTIME), text, line, sizeof line);
 	put(&job, line, len);
+}
+
+/* syslog(3) locks and allocates, so send the datagram directly. */
+static void syslog_fatal(const char *text)
+{
+	const struct sockaddr_un to = {.sun_family = AF_UNIX, .sun_path = _PATH_LOG};
+	const struct message *m = &messages[LOG_ID_CRASHED];
+	char line[LINE_MAX_BYTES];
+	int fd = socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0);
+	int len = snprintf(line, sizeof line, "<%d>veristore[%d]: %s %s %s", LOG_DAEMON | LOG_ERR,
+			   (int)getpid(), m->component, m->id, text);
+
+	if (fd < 0)
+		return;
+	(void)sendto(fd, line, (size_t)len, MSG_NOSIGNAL, (const struct sockaddr *)&to, sizeof to);
+	close(fd);
+}
+
+void logfile_fatal(const char *format, ...)
+{
+	char text[LOGFILE_TEXT_MAX], line[LINE_MAX_BYTES];
+	size_t len;
+	va_list ap;
+
+	va_start(ap, format);
+	vsnprintf(text, sizeof text, format, ap);
+	va_end(ap);
+	len = logfile_line(LOG_ID_CRASHED, clock_ns(CLOCK_REALTIME), text, line, sizeof line);
+	(void)!write(self.fd >= 0 ? self.fd : STDERR_FILENO, line, len);
+	if (self.open && self.kind == CONFIG_LOG_SYSLOG)
+		syslog_fatal(text);
 }

@@ -39,6 +39,8 @@
 	X(STOP_FAILED, "VS1005", ERROR, "daemon")       \
 	X(STALE_MOUNT, "VS1006", WARNING, "daemon")     \
 	X(NO_PID_FILE, "VS1007", WARNING, "daemon")     \
+	X(CRASHED, "VS1008", ERROR, "daemon")           \
+	X(MOUNT_FLAGS, "VS1009", WARNING, "daemon")     \
 	X(OPENED, "VS2001", INFO, "store")              \
 	X(CREATED, "VS2002", INFO, "store")             \
 	X(RECOVERED, "VS2003", INFO, "store")           \
@@ -84,6 +86,12 @@ int logfile_fd(void);
 
 /* One line, if the level asks for it and the rate allows. */
 void logfile(enum logfile_id id, const char *format, ...) __attribute__((format(printf, 2, 3)));
+
+/*
+ * One CRASHED line from a process that is about to die: no lock, allocation or rate
+ * limit.  Goes to stderr if the log is not open.
+ */
+void logfile_fatal(const char *format, ...) __attribute__((format(printf, 1, 2)));
 
 /*
  * The same line as text: what logfile would write at real time real_ns

@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/mount.h>
 #include <unistd.h>
 
 static bool octal(char c)
@@ -34,26 +35,58 @@ static bool word(const char **p, char *out, size_t cap)
 	return n > 0;
 }
 
+/* The MS_* flags in a list of options, which is split in place. */
+static unsigned long flags_of(char *list)
+{
+	static const struct {
+		const char *name;
+		unsigned long flag;
+	} known[] = {{"ro", MS_RDONLY},         {"nosuid", MS_NOSUID},
+		     {"nodev", MS_NODEV},       {"noexec", MS_NOEXEC},
+		     {"noatime", MS_NOATIME},   {"nodiratime", MS_NODIRATIME},
+		     {"relatime", MS_RELATIME}, {"nosymfollow", MS_NOSYMFOLLOW},
+		     {"sync", MS_SYNCHRONOUS},  {"dirsync", MS_DIRSYNC},
+		     {"lazytime", MS_LAZYTIME}};
+	unsigned long flags = 0;
+
+	for (const char *name; (name = strsep(&list, ",")) != NULL;)
+		for (size_t i = 0; i < sizeof known / sizeof *known; i++)
+			if (!strcmp(name, known[i].name))
+				flags |= known[i].flag;
+	return flags;
+}
+
 enum vs_err mountinfo_line(const char *line, struct mountinfo *out)
 {
 	char skip[MOUNTINFO_PATH_MAX];
 	const char *p = line;
 
 	vs_assert(line && out);
+	out->flags = out->minor = 0;
 	for (int i = 0; i < 4; i++) {
+		const char *colon;
+
 		if (!word(&p, skip, sizeof skip))
 			return VS_ERR_CORRUPT_VALUE;
+		colon = strchr(skip, ':');
+		if (i == 2 && colon)
+			out->minor = (unsigned)strtoul(colon + 1, NULL, 10);
 	}
 	if (!word(&p, out->point, sizeof out->point))
 		return VS_ERR_CORRUPT_VALUE;
 	do {
 		if (!word(&p, skip, sizeof skip))
 			return VS_ERR_CORRUPT_VALUE;
+		out->flags |= flags_of(skip);
 	} while (strcmp(skip, "-") != 0);
 	if (!word(&p, out->type, sizeof out->type))
 		return VS_ERR_CORRUPT_VALUE;
 	if (!word(&p, out->source, sizeof out->source))
 		*out->source = 0; /* some file systems have none */
+	if (word(&p, skip, sizeof skip))
+		out->flags |= flags_of(skip);
+	if (!(out->flags & (MS_NOATIME | MS_RELATIME)))
+		out->flags |= MS_STRICTATIME;
 	return VS_OK;
 }
 
@@ -88,6 +121,12 @@ enum vs_err mountinfo_find(const char *path, struct mountinfo *out)
 	free(line);
 	fclose(f);
 	return err;
+}
+
+bool mountinfo_veristore(const char *path, struct mountinfo *out)
+{
+	return *path == '/' && !mountinfo_find(path, out) && !strcmp(out->point, path) &&
+	       !strcmp(out->type, "fuse.veristore");
 }
 
 enum vs_err mountinfo_absolute(const char *path, char *out)

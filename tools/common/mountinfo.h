@@ -21,6 +21,8 @@ struct mountinfo {
 	char point[MOUNTINFO_PATH_MAX];
 	char source[MOUNTINFO_PATH_MAX];
 	char type[MOUNTINFO_TYPE_MAX];
+	unsigned long flags; /* MS_* of mount(2) */
+	unsigned minor;      /* of the device; for FUSE, the number of the connection */
 };
 
 /* Take one line apart.  VS_ERR_CORRUPT_VALUE. */
@@ -32,6 +34,9 @@ enum vs_err VS_MUST_USE mountinfo_line(const char *line, struct mountinfo *out);
  * VS_ERR_NOENT when the list cannot be read.
  */
 enum vs_err VS_MUST_USE mountinfo_find(const char *path, struct mountinfo *out);
+
+/* Whether the top mount on exactly this path is a VeriStore file system. */
+bool mountinfo_veristore(const char *path, struct mountinfo *out);
 
 /* Whether path is dir or below it; both absolute and without . and .. */
 bool mountinfo_below(const char *path, const char *dir);

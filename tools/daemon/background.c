@@ -1,6 +1,7 @@
 #include "tools/daemon/background.h"
 
 #include "tools/common/probe.h"
+#include "tools/common/words.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -21,7 +22,7 @@ static atomic_bool told;
 static _Noreturn void end_parent(const char *sentence)
 {
 	if (sentence)
-		fprintf(stderr, "veristore: %s\n", sentence);
+		words_line(stderr, "veristore: %s", sentence);
 	/* no atexit handlers: they are the child's */
 	_exit(sentence ? 1 : 0);
 }
@@ -49,16 +50,16 @@ static _Noreturn void be_parent(int fd, pid_t child, const char *mountpoint)
 		end_parent(said + 1);
 	if (said[0] == 'R') {
 		if (mountpoint && probe_stat(mountpoint, ANSWER_MS, &is_dir) == VS_ERR_TIMEOUT)
-			end_parent("the mount does not answer");
+			end_parent("the mount does not respond");
 		end_parent(NULL);
 	}
 	while (waitpid(child, &status, 0) < 0 && errno == EINTR)
 		;
 	if (WIFSIGNALED(status))
-		snprintf(sentence, sizeof sentence, "the daemon was ended by signal %d (%s)",
+		snprintf(sentence, sizeof sentence, "the daemon was killed by signal %d (%s)",
 			 WTERMSIG(status), strsignal(WTERMSIG(status)));
 	else
-		snprintf(sentence, sizeof sentence, "the daemon ended with status %d",
+		snprintf(sentence, sizeof sentence, "the daemon exited with status %d",
 			 WEXITSTATUS(status));
 	end_parent(sentence);
 }
@@ -71,10 +72,10 @@ void background_start(bool foreground, const char *mountpoint)
 	if (foreground)
 		return;
 	if (pipe2(fd, O_CLOEXEC) < 0)
-		end_parent("no pipe to be had");
+		end_parent("cannot create a pipe: too many open files");
 	pid = fork();
 	if (pid < 0)
-		end_parent("no process to be had");
+		end_parent("cannot fork: out of memory or processes");
 	if (pid) {
 		close(fd[1]);
 		be_parent(fd[0], pid, mountpoint);
@@ -116,7 +117,7 @@ void background_ready(int messages_fd)
 		return;
 	setsid();
 	if (chdir("/") < 0)
-		fputs("veristore: cannot leave the directory\n", stderr);
+		fputs("veristore: cannot change to the root directory\n", stderr);
 	null = open("/dev/null", O_RDWR);
 	if (null >= 0) {
 		dup2(null, STDIN_FILENO);
@@ -133,7 +134,7 @@ void background_failed(const char *sentence)
 	if (atomic_exchange(&told, true))
 		return;
 	if (to_parent < 0) {
-		fprintf(stderr, "veristore: %s\n", sentence);
+		words_line(stderr, "veristore: %s", sentence);
 		return;
 	}
 	tell('E', sentence);

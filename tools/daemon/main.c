@@ -3,8 +3,11 @@
  * daemon.c is the life of the process.
  */
 #include "tools/common/version.h"
+#include "tools/common/words.h"
 #include "tools/daemon/background.h"
+#include "tools/daemon/crash.h"
 #include "tools/daemon/daemon.h"
+#include "tools/daemon/remount.h"
 
 #include <malloc.h>
 #include <stdio.h>
@@ -38,7 +41,7 @@ int main(int argc, char **argv)
 	char why[CONFIG_WHY_MAX];
 
 	if (config_parse(argc, (const char *const *)argv, &config, why)) {
-		fprintf(stderr, "veristore: %s; see veristore --help\n", why);
+		words_line(stderr, "veristore: %s; see veristore --help", why);
 		return DAEMON_CANNOT_START;
 	}
 	if (config.help) {
@@ -49,11 +52,14 @@ int main(int argc, char **argv)
 		puts("veristore " VS_VERSION);
 		return DAEMON_OK;
 	}
+	if (config.remount)
+		return remount_request(&config) ? DAEMON_OK : DAEMON_CANNOT_START;
 #ifdef M_ARENA_MAX
 	/* each of glibc's arenas, eight a processor, keeps the most that it ever held (P8) */
 	mallopt(M_ARENA_MAX, 2);
 #endif
 	/* a node may have to wait for the others before its mount answers */
 	background_start(config.foreground, config.cluster.node ? NULL : config.mountpoint);
+	crash_handler_install();
 	return (int)daemon_run(&config);
 }

@@ -3,6 +3,7 @@
 #include "engine/base/assert.h"
 #include "tools/common/mountinfo.h"
 #include "tools/common/probe.h"
+#include "tools/daemon/preflight.h"
 
 #include <errno.h>
 #include <stdarg.h>
@@ -14,6 +15,7 @@
 #include <unistd.h>
 
 #define ANSWER_MS 10000u
+#define FIRST_ANSWER_MS 1000u
 #define STALE_MAX 16 /* dead mounts on top of each other */
 
 _Static_assert(CONFIG_PATH_MAX == MOUNTINFO_PATH_MAX && CONFIG_PATH_MAX == PROBE_PATH_MAX,
@@ -65,23 +67,68 @@ static bool detach(const char *path)
 	return errno == EPERM && run_fusermount(path) == 0;
 }
 
+static bool read_first_line(const char *path, char *line, int cap)
+{
+	FILE *f = fopen(path, "re");
+	bool found = f && fgets(line, cap, f);
+
+	if (f)
+		fclose(f);
+	return found;
+}
+
+/* Whether the main thread of the daemon of data_dir is a zombie. */
+static bool daemon_is_dying(const char *data_dir)
+{
+	char path[CONFIG_PATH_MAX + 32], line[64];
+
+	snprintf(path, sizeof path, "%s/veristore.pid", data_dir);
+	if (!read_first_line(path, line, sizeof line))
+		return false;
+	snprintf(path, sizeof path, "/proc/%lu/stat", strtoul(line, NULL, 10));
+	return read_first_line(path, line, sizeof line) && strstr(line, "(veristore) Z");
+}
+
+/*
+ * A killed daemon cannot exit while one of its threads waits in the kernel for a page that
+ * an unanswered request has locked.  Aborting the connection ends those requests.
+ */
+static void abort_if_dying(const char *point)
+{
+	struct mountinfo m;
+	char path[64];
+	FILE *f;
+
+	if (!mountinfo_veristore(point, &m) || !daemon_is_dying(m.source))
+		return;
+	snprintf(path, sizeof path, "/sys/fs/fuse/connections/%u/abort", m.minor);
+	f = fopen(path, "we");
+	if (f) {
+		fputc('1', f);
+		fclose(f);
+	} else {
+		/* This aborts even if the mount is busy, but needs root. */
+		umount2(point, MNT_FORCE | UMOUNT_NOFOLLOW);
+	}
+}
+
 static enum vs_err explain(const char *given, enum vs_err err, char *why)
 {
 	switch (err) {
 	case VS_ERR_NOENT:
-		return refuse(why, err, "mount point %.256s does not exist; make it with mkdir",
+		return refuse(why, err, "mount point %.256s does not exist; create it with mkdir",
 			      given);
 	case VS_ERR_NOTDIR:
 		return refuse(why, err, "mount point %.256s is not a directory", given);
 	case VS_ERR_TIMEOUT:
 		return refuse(why, err,
-			      "mount point %.128s: a file system that does not answer is mounted "
-			      "there; take it away with fusermount3 -u -z %.128s",
+			      "mount point %.128s: the file system mounted there does not answer; "
+			      "unmount it with fusermount3 -u -z %.128s",
 			      given, given);
 	case VS_ERR_STALE:
 		return refuse(why, err,
-			      "mount point %.128s: a dead mount is there and cannot be taken away; "
-			      "try fusermount3 -u -z %.128s",
+			      "mount point %.128s: cannot remove the stale mount; try fusermount3 "
+			      "-u -z %.128s",
 			      given, given);
 	default:
 		return refuse(why, err, "mount point %.256s: %s", given, vs_err_text(err));
@@ -96,7 +143,11 @@ static enum vs_err free_point(const char *given, struct mountpoint *out, char *w
 	enum vs_err err;
 
 	for (;;) {
-		err = probe_stat(out->path, ANSWER_MS, &is_dir);
+		err = probe_stat(out->path, FIRST_ANSWER_MS, &is_dir);
+		if (err == VS_ERR_TIMEOUT) {
+			abort_if_dying(out->path);
+			err = probe_stat(out->path, ANSWER_MS - FIRST_ANSWER_MS, &is_dir);
+		}
 		if (err != VS_ERR_STALE || out->stale >= STALE_MAX || !mounted_on(out->path, &m) ||
 		    !is_fuse(m.type) || !detach(out->path))
 			break;
@@ -148,15 +199,15 @@ static enum vs_err check_places(const struct mountpoint *m, char *why)
 			      m->path);
 	if (mountinfo_below(m->data_dir, m->path))
 		return refuse(why, VS_ERR_CONFIG,
-			      "data directory %.192s lies below the mount point %.192s",
-			      m->data_dir, m->path);
+			      "data directory %.192s is inside the mount point %.192s", m->data_dir,
+			      m->path);
 	if (mountinfo_below(m->path, m->data_dir))
 		return refuse(why, VS_ERR_CONFIG,
-			      "mount point %.192s lies below the data directory %.192s", m->path,
+			      "mount point %.192s is inside the data directory %.192s", m->path,
 			      m->data_dir);
 	if (*m->log_file && mountinfo_below(m->log_file, m->path))
 		return refuse(why, VS_ERR_CONFIG,
-			      "log file %.192s lies below the mount point %.192s", m->log_file,
+			      "log file %.192s is inside the mount point %.192s", m->log_file,
 			      m->path);
 	return VS_OK;
 }
@@ -184,7 +235,8 @@ enum vs_err mountpoint_prepare(const struct config *c, struct mountpoint *out, c
 			return refuse(why, err, "log file %.256s: %s", c->log_file,
 				      vs_err_text(err));
 	}
-	return c->no_mount ? VS_OK : check_places(out, why);
+	err = c->no_mount ? VS_OK : check_places(out, why);
+	return err ? err : preflight_check(c, out, why);
 }
 
 bool mountpoint_of(const char *data_dir, char *out)

@@ -207,7 +207,7 @@ static void run_stream(struct admin_server *s, int fd, struct job *j)
 					    &stream, &j->out, j->why);
 	} else {
 		j->err = VS_ERR_BUSY;
-		snprintf(j->why, sizeof j->why, "%u others are at it; try again",
+		snprintf(j->why, sizeof j->why, "%u transfers are already running; try again",
 			 ADMIN_STREAMS_MAX);
 	}
 	atomic_fetch_sub(&s->streams, 1);
@@ -222,7 +222,7 @@ static void perform(struct admin_server *s, int fd, struct job *j)
 	if (j->command->stream) {
 		run_stream(s, fd, j);
 	} else if (j->command->exclusive) {
-		logfile(LOG_ID_ADMIN_REQUEST, "%s begins", j->command->name);
+		logfile(LOG_ID_ADMIN_REQUEST, "%s started", j->command->name);
 		run_watched(s, fd, j);
 		logfile(LOG_ID_ADMIN_REQUEST, "%s ended: %s", j->command->name,
 			j->why[0] ? j->why : vs_err_text(j->err));
@@ -243,7 +243,7 @@ static void serve_request(struct admin_server *s, int fd, const struct admin_fra
 
 	if (request->type != ADMIN_REQUEST ||
 	    admin_find(bytes_of(request->buf, request->len), "command", ADMIN_TEXT, &f)) {
-		answer_error(fd, VS_ERR_BAD_FRAME, "this is no request");
+		answer_error(fd, VS_ERR_BAD_FRAME, "malformed request");
 		return;
 	}
 	j = calloc(1, sizeof *j);
@@ -280,7 +280,7 @@ void admin_server_serve(struct admin_server *s, int fd)
 
 	if (!admin_peer(fd, &uid, &pid) || (uid != 0 && uid != geteuid())) {
 		logfile(LOG_ID_ADMIN_REFUSED, "process %d of user %u was refused", pid, uid);
-		answer_error(fd, VS_ERR_ACCES, "only the daemon's user and root may ask");
+		answer_error(fd, VS_ERR_ACCES, "only the daemon's user and root have access");
 		return;
 	}
 	err = admin_receive(fd, ADMIN_IO_MS, &s->stop, &request);
@@ -293,7 +293,7 @@ void admin_server_serve(struct admin_server *s, int fd)
 	else if (!err)
 		serve_request(s, fd, &request);
 	if (err == VS_ERR_NOTSUP || err == VS_ERR_BAD_FRAME)
-		logfile(LOG_ID_ADMIN_BAD_FRAME, "process %d sent a frame of another kind: %s", pid,
+		logfile(LOG_ID_ADMIN_BAD_FRAME, "process %d sent an invalid frame: %s", pid,
 			vs_err_text(err));
 }
 

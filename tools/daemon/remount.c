@@ -1,0 +1,55 @@
+#include "tools/daemon/remount.h"
+
+#include "tools/common/admin_io.h"
+#include "tools/common/mountinfo.h"
+#include "tools/common/probe.h"
+#include "tools/common/words.h"
+
+#include <unistd.h>
+
+#define TIMEOUT_MS 30000u
+
+static bool failed(const struct config *c, const char *reason)
+{
+	words_line(stderr, "veristore: cannot remount %s: %s", c->mountpoint, reason);
+	return false;
+}
+
+static enum vs_err call_daemon(const char *data_dir, const char *options, struct admin_frame *frame)
+{
+	struct writer w = writer_of(frame->buf, sizeof frame->buf);
+	int fd;
+	enum vs_err err = admin_connect(data_dir, TIMEOUT_MS, &fd);
+
+	if (err)
+		return err;
+	admin_put_text(&w, "command", "remount");
+	admin_put_text(&w, "options", options);
+	err = admin_send(fd, ADMIN_REQUEST, bytes_of(frame->buf, w.len), TIMEOUT_MS);
+	for (frame->type = ADMIN_PROGRESS; !err && frame->type == ADMIN_PROGRESS;)
+		err = admin_receive(fd, TIMEOUT_MS, NULL, frame);
+	close(fd);
+	return err;
+}
+
+bool remount_request(const struct config *c)
+{
+	static struct admin_frame reply;
+	char path[PROBE_PATH_MAX];
+	struct admin_field text;
+	struct mountinfo m;
+	enum vs_err err = probe_realpath(c->mountpoint, TIMEOUT_MS, path);
+
+	if (err)
+		return failed(c, vs_err_text(err));
+	if (!mountinfo_veristore(path, &m))
+		return failed(c, "no VeriStore file system is mounted there");
+	err = call_daemon(m.source, c->given, &reply);
+	if (err)
+		return failed(c,
+			      err == VS_ERR_NOENT ? "its daemon is not running" : vs_err_text(err));
+	if (reply.type == ADMIN_RESULT)
+		return true;
+	err = admin_find(bytes_of(reply.buf, reply.len), "text", ADMIN_TEXT, &text);
+	return failed(c, err ? vs_err_text(VS_ERR_BAD_FRAME) : text.text);
+}
