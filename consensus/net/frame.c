@@ -179,8 +179,8 @@ const char *frame_verdict_text(enum frame_verdict v)
 		[FRAME_WELCOME] = "welcome",
 		[FRAME_OTHER_CLUSTER] = "belongs to another cluster",
 		[FRAME_OTHER_NODE] = "is another node than expected there, or its id is used twice",
-		[FRAME_OTHER_VERSION] = "speaks another protocol version or disk format; "
-					"stop all nodes, upgrade them and start them again",
+		[FRAME_OTHER_VERSION] = ("speaks another protocol version or disk format; "
+					 "stop all nodes, upgrade them and start them again"),
 		[FRAME_BAD_NAME] = "has a certificate that does not name it",
 		[FRAME_STRANGER] = "is not a member",
 		[FRAME_OTHER_STORE] =
