@@ -336,7 +336,10 @@ void cluster_tend(struct cluster *c)
 {
 	struct node *n = cluster_node(c);
 	enum vs_err err = VS_OK;
+	struct tls_status tls;
 
+	cluster_tls_status(c, &tls);
+	node_set_certificate(n, tls.expires_at, tls.ca_expires_first, *tls.problem != 0);
 	if (atomic_load(&c->expelled)) {
 		c->owner.failed(c->owner.arg, VS_ERR_CONFIG);
 		return;

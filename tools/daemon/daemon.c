@@ -12,10 +12,12 @@
 #include "tools/common/version.h"
 #include "tools/daemon/background.h"
 #include "tools/daemon/clustering.h"
+#include "tools/daemon/http.h"
 #include "tools/daemon/mountpoint.h"
 #include "tools/daemon/systemd.h"
 #include "tools/server/admin_commands.h"
 #include "tools/server/maintenance.h"
+#include "tools/server/serve_remount.h"
 
 #include <fcntl.h>
 #include <pthread.h>
@@ -47,6 +49,7 @@ struct daemon {
 	struct mount *mount;
 	struct admin_server *admin;
 	struct admin_commands commands;
+	struct http_server *http; /* NULL: none */
 	struct keeper *keeper;
 	pthread_t signal_thread;
 	bool signals, logging;
@@ -210,7 +213,7 @@ static void log_report(const struct daemon *d, const struct store_report *r)
 	if (r->created)
 		logfile(LOG_ID_CREATED, "new store in %s", dir);
 	else if (r->clean)
-		logfile(LOG_ID_OPENED, "store in %s opened; the last run ended in order", dir);
+		logfile(LOG_ID_OPENED, "store in %s opened; the last shutdown was clean", dir);
 	else
 		logfile(LOG_ID_RECOVERED,
 			"store in %s recovered: %llu records behind the checkpoint, last index "
@@ -291,11 +294,13 @@ static void ready(void *arg)
 	struct daemon *d = arg;
 
 	if (d->config->no_mount)
-		logfile(LOG_ID_STARTED, "version " VS_VERSION ": %s is kept as node %u",
+		logfile(LOG_ID_STARTED, "version " VS_VERSION ": %s is running as node %u",
 			d->place.data_dir, d->config->cluster.node);
 	else
 		logfile(LOG_ID_STARTED, "version " VS_VERSION ": %s is mounted on %s",
 			d->place.data_dir, d->place.path);
+	if (d->mount)
+		serve_remount_initial(d->config, d->fs, d->place.path);
 	background_ready(logfile_fd());
 	systemd_notify("READY=1");
 }
@@ -331,6 +336,9 @@ static bool make_mount(struct daemon *d)
 
 static void start_admin(struct daemon *d)
 {
+	/* A remount outlives the replacement of the store. */
+	bool read_only =
+		d->commands.config ? atomic_load(&d->commands.read_only) : d->config->read_only;
 	struct admin_server_config ac = {d->place.data_dir, vs_admin_commands, &d->commands};
 	enum vs_err err =
 		keeper_start(d->store, replica_node(d->replica), d->config->scrub_s, &d->keeper);
@@ -343,16 +351,20 @@ static void start_admin(struct daemon *d)
 					      .fs = d->fs,
 					      .data_dir = d->place.data_dir,
 					      .mountpoint = d->place.path,
-					      .read_only = d->config->read_only};
+					      .config = d->config,
+					      .read_only = read_only,
+					      .never_writable = d->overlay != NULL};
+	http_attach(d->http, &d->commands);
 	err = admin_server_start(&ac, &d->admin);
 	/* the files are served all the same */
 	if (err)
-		logfile(LOG_ID_ADMIN_UNAVAILABLE, "veristore-admin cannot be served: %s",
+		logfile(LOG_ID_ADMIN_UNAVAILABLE, "cannot create the admin socket: %s",
 			vs_err_text(err));
 }
 
 static void stop_admin(struct daemon *d)
 {
+	http_attach(d->http, NULL);
 	admin_server_stop(d->admin);
 	keeper_stop(d->keeper);
 	d->admin = NULL;
@@ -368,11 +380,10 @@ static void device_failed(void *arg, enum vs_err err)
 	char text[256];
 
 	if (err != VS_ERR_CONFIG)
-		snprintf(
-			text, sizeof text,
-			"the device under the data directory failed (%s): the daemon ends, nothing "
-			"more is acknowledged; check the disk, then mount again",
-			vs_err_text(err));
+		snprintf(text, sizeof text,
+			 "the device under the data directory failed (%s): the daemon ends, "
+			 "nothing more is acknowledged; check the disk, then mount again",
+			 vs_err_text(err));
 	else
 		snprintf(text, sizeof text, "this node cannot take part in its cluster: %s",
 			 *clustering_why() ? clustering_why() : vs_err_text(err));
@@ -562,11 +573,13 @@ static bool set_up(struct daemon *d)
 	if (!open_store(d, &report) || !open_log(d))
 		return false;
 	if (d->place.stale)
-		logfile(LOG_ID_STALE_MOUNT, "a dead mount was taken away from %s", d->place.path);
+		logfile(LOG_ID_STALE_MOUNT, "removed a stale mount from %s", d->place.path);
 	log_report(d, &report);
 	write_pid(d);
 	/* until here a signal just ends the process; from here on there are threads */
 	pthread_sigmask(SIG_BLOCK, &set, NULL);
+	if (*d->config->http && http_start(d->config->http, &d->http, why))
+		return cannot_start("%s", why);
 	if (!open_replica(d))
 		return false;
 	/* a node that joins has nothing to show before it has its copy */
@@ -589,6 +602,8 @@ static enum vs_err take_down(struct daemon *d)
 
 	systemd_notify("STOPPING=1");
 	stop_signals(d);
+	http_stop(d->http);
+	d->http = NULL;
 	stop_admin(d);
 	if (d->mount)
 		mount_free(d->mount);
