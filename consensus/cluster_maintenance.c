@@ -174,14 +174,18 @@ enum vs_err cluster_forget(struct store *s)
 {
 	static const char *const names[] = {"members", "cluster", "rebuild",
 					    "node/",   "ended/",  "supports/"};
+	const size_t count = sizeof names / sizeof *names;
 	enum vs_err err = VS_ERR_END;
 	struct store_result res;
 	struct key prefix, k;
 	struct txn t;
 
 	txn_init(&t);
-	for (size_t i = 0; i < sizeof names / sizeof *names && err == VS_ERR_END; i++) {
-		cluster_key(&prefix, names[i]);
+	for (size_t i = 0; i <= count && err == VS_ERR_END; i++) {
+		if (i < count)
+			cluster_key(&prefix, names[i]);
+		else
+			key_kind(&prefix, KEY_LEASE);
 		k = prefix;
 		for (err = VS_OK; !err && !(err = object_first_key(s, &prefix, &k));
 		     txn_reset(&t)) {

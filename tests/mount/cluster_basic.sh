@@ -48,7 +48,7 @@ new=$(cl_leader)
 [ "$new" != "$leader" ] || fail "the dead node still leads"
 degraded()
 {
-	cl_admin "$other" status 2>&1 | grep -q "node $leader .* is \(not heard of\|unreachable\)"
+	cl_admin "$other" status 2>&1 | grep -q "node $leader .* is unreachable"
 }
 vs_wait 60 degraded || fail "status does not miss node $leader"
 
