@@ -35,6 +35,7 @@
 #include "engine/store/store.h"
 
 #define OBJECT_ROOT 1u
+#define OBJECT_RECOVERED_ROOT 2u /* optional, and without an entry */
 #define OBJECT_BLOCK 4096u
 #define OBJECT_INLINE_MAX 2048u /* bytes of file data kept in the record */
 #define OBJECT_TARGET_MAX 4095u /* bytes of a symlink's target */
@@ -53,6 +54,8 @@ enum object_flags {
 	OBJECT_APPEND_ONLY = 1 << 6,
 	OBJECT_NODUMP = 1 << 7,
 	OBJECT_NOATIME = 1 << 8,
+	OBJECT_SHOWN = 1 << 9,         /* pending, but visible to other sessions */
+	OBJECT_IN_RECOVERED = 1 << 10, /* a directory of /.recovered (object_recover.h) */
 };
 #define OBJECT_PROTECTED (OBJECT_IMMUTABLE | OBJECT_APPEND_ONLY)
 #define OBJECT_USER_FLAGS (OBJECT_PROTECTED | OBJECT_NODUMP | OBJECT_NOATIME)
@@ -67,8 +70,8 @@ struct object {
 	uint64_t session; /* pending: the session that made it; 0 = committed */
 	uint64_t parent;  /* buckets: the bucket that holds it; others: see object_txn_let_go */
 	uint64_t entries; /* buckets: number of entries */
-	uint64_t rdev;
-	uint64_t change;   /* counts changes */
+	uint64_t rdev;   /* regular files: the session whose unfinished version readers see, or 0 */
+	uint64_t change; /* counts changes */
 	struct bytes tail; /* inline data or symlink target; borrowed */
 };
 
@@ -255,9 +258,14 @@ enum vs_err VS_MUST_USE object_sweep_sessions(struct store *s, uint64_t keep);
 enum vs_err VS_MUST_USE object_sweep_session(struct store *s, uint64_t session,
 					     const struct key *guard);
 /* One attempt at what key k stands for, which is of one of these kinds; k may stay. */
-#define OBJECT_SESSION_KINDS "MPNU"
+#define OBJECT_SESSION_KINDS "MVPNU"
 enum vs_err VS_MUST_USE object_sweep_key(struct store *s, const struct key *k,
 					 const struct key *guard);
+/* Add that attempt to t. */
+enum vs_err VS_MUST_USE object_txn_sweep(struct store *s, struct txn *t, const struct key *k);
+/* The same for a 'P' key; with keep_content the caller takes the object's content. */
+enum vs_err VS_MUST_USE object_txn_drop_pending(struct store *s, struct txn *t, const struct key *k,
+						bool keep_content);
 /* *k becomes the first key with prefix at or behind it.  VS_ERR_END: there is none. */
 enum vs_err VS_MUST_USE object_first_key(struct store *s, const struct key *prefix, struct key *k);
 

@@ -4,6 +4,7 @@
  */
 #include "engine/object/object.h"
 #include "engine/object/object_lock.h"
+#include "engine/object/object_recover.h"
 
 #include "engine/base/assert.h"
 
@@ -124,7 +125,8 @@ enum vs_err object_gc_step(struct store *s, bool *more, uint64_t *contents, uint
 /* --- sessions --- */
 
 /* Take back a pending object: entry, record, content; as if it had never been. */
-static enum vs_err sweep_pending(struct store *s, struct txn *t, const struct key *k)
+enum vs_err object_txn_drop_pending(struct store *s, struct txn *t, const struct key *k,
+				    bool keep_content)
 {
 	uint8_t v[16 + KEY_NAME_MAX];
 	size_t len = 0;
@@ -142,6 +144,8 @@ static enum vs_err sweep_pending(struct store *s, struct txn *t, const struct ke
 		err = object_get(s, id, &raw, &o);
 	if (err)
 		return err == VS_ERR_NOENT ? VS_OK : err;
+	if (keep_content)
+		o.content = 0;
 	err = object_txn_delete(s, t, id, &raw, &o);
 	if (err || len < 17 || len > sizeof v)
 		return err;
@@ -191,31 +195,56 @@ static void sweep_content(struct txn *t, const struct key *k)
 	txn_put(t, &queued, bytes_of(NULL, 0));
 }
 
-enum vs_err object_sweep_key(struct store *s, const struct key *k, const struct key *guard)
+enum vs_err object_txn_sweep(struct store *s, struct txn *t, const struct key *k)
 {
-	enum vs_err err = VS_OK;
-	struct store_result res = {0};
-	struct txn t;
+	uint64_t session = get_be64(k->b + 1), id = get_be64(k->b + 9);
 
 	vs_assert(k->len == 17);
+	t->use_reserve = true;
+	switch (k->b[0]) {
+	case KEY_PENDING:
+		return object_txn_drop_pending(s, t, k, false);
+	case KEY_UNLINKED:
+		return sweep_unlinked(s, t, k);
+	case KEY_LOCK_HOLDER:
+		return object_txn_unlock_session(s, t, id, session);
+	case KEY_RECOVERED:
+		return object_txn_recover(s, t, session, id, true);
+	default:
+		sweep_content(t, k);
+		return VS_OK;
+	}
+}
+
+/* With `discard`, k is a 'V' key whose version is not to be kept. */
+static enum vs_err sweep_once(struct store *s, const struct key *k, const struct key *guard,
+			      bool discard)
+{
+	struct store_result res = {.failed_item = UINT32_MAX};
+	struct txn t;
+	enum vs_err err;
+
 	txn_init(&t);
 	t.use_reserve = true;
 	if (guard)
 		txn_if_present(&t, guard);
-	if (k->b[0] == KEY_PENDING)
-		err = sweep_pending(s, &t, k);
-	else if (k->b[0] == KEY_UNLINKED)
-		err = sweep_unlinked(s, &t, k);
-	else if (k->b[0] == KEY_LOCK_HOLDER)
-		err = object_txn_unlock_session(s, &t, get_be64(k->b + 9), get_be64(k->b + 1));
-	else
-		sweep_content(&t, k);
+	err = discard ? object_txn_recover(s, &t, get_be64(k->b + 1), get_be64(k->b + 9), false)
+		      : object_txn_sweep(s, &t, k);
 	if (!err)
 		err = store_propose(s, &t, &res);
 	txn_fini(&t);
 	if (err == VS_ERR_COND)
 		return guard && !res.failed_item ? VS_ERR_STALE : VS_OK;
 	return err;
+}
+
+enum vs_err object_sweep_key(struct store *s, const struct key *k, const struct key *guard)
+{
+	enum vs_err err = sweep_once(s, k, guard, false);
+
+	/* A node has to start on a full disk (P7). */
+	return err == VS_ERR_NOSPC && k->b[0] == KEY_RECOVERED ? sweep_once(s, k, guard, true)
+							       : err;
 }
 
 /* Everything under prefix but what is of session keep. */

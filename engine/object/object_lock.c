@@ -21,10 +21,19 @@ struct locks {
 	enum vs_err err;
 };
 
+enum lock_class { CLASS_FCNTL, CLASS_FLOCK, CLASS_USAGE };
+
+static enum lock_class class_of(const struct object_lock *l)
+{
+	if (l->usage)
+		return CLASS_USAGE;
+	return l->flock ? CLASS_FLOCK : CLASS_FCNTL;
+}
+
 static void lock_key(struct key *k, uint64_t object, const struct object_lock *l)
 {
 	key_u64(k, KEY_LOCK, object);
-	k->b[9] = l->flock;
+	k->b[9] = (uint8_t)class_of(l);
 	put_be64(k->b + 10, l->session);
 	put_be64(k->b + 18, l->owner);
 	put_be64(k->b + 26, l->start);
@@ -76,7 +85,8 @@ static bool take(void *arg, struct bytes key, struct bytes value)
 		all->v = more;
 		all->cap = cap;
 	}
-	all->v[all->count++] = (struct object_lock){.flock = k[9],
+	all->v[all->count++] = (struct object_lock){.flock = k[9] == CLASS_FLOCK,
+						    .usage = k[9] == CLASS_USAGE,
 						    .session = get_be64(k + 10),
 						    .owner = get_be64(k + 18),
 						    .start = get_be64(k + 26),
@@ -99,20 +109,37 @@ static enum vs_err VS_MUST_USE load(struct store *s, uint64_t object, struct loc
 
 static bool is_owner(const struct object_lock *a, const struct object_lock *b)
 {
-	return a->session == b->session && a->owner == b->owner && a->flock == b->flock;
+	return a->session == b->session && a->owner == b->owner && class_of(a) == class_of(b);
 }
 
-/* The lock that excludes want, or NULL. */
+static bool is_mapping(const struct object_lock *l)
+{
+	return l->usage && l->owner == USAGE_MAP;
+}
+
+/*
+ * The lock that excludes want, or NULL.  A session with an fcntl write lock maps first: it
+ * would otherwise wait for a mapping whose owner waits for that lock.
+ */
 static const struct object_lock *rival(const struct locks *all, const struct object_lock *want)
 {
+	const struct object_lock *writer = NULL;
+	bool writes = false;
+
 	for (uint32_t i = 0; i < all->count; i++) {
 		const struct object_lock *l = &all->v[i];
 
-		if (l->flock == want->flock && !is_owner(l, want) && (l->write || want->write) &&
-		    l->start <= want->end && want->start <= l->end)
+		if (class_of(l) == class_of(want) && !is_owner(l, want) &&
+		    (l->write || want->write) && l->start <= want->end && want->start <= l->end)
 			return l;
+		if (is_mapping(l) && l->session != want->session && class_of(want) == CLASS_FCNTL)
+			return l;
+		if (class_of(l) == CLASS_FCNTL && l->write) {
+			writer = l;
+			writes |= l->session == want->session;
+		}
 	}
-	return NULL;
+	return is_mapping(want) && !writes ? writer : NULL;
 }
 
 enum vs_err object_lock_test(struct store *s, uint64_t object, const struct object_lock *want,

@@ -8,8 +8,10 @@
  * had there, as POSIX says.
  *
  *   'L' object64                                      {u64 index of the last change}
- *   'L' object64 flock8 session64 owner64 start64     {u64 end, u32 pid, u8 write}
+ *   'L' object64 class8 session64 owner64 start64     {u64 end, u32 pid, u8 write}
  *   'M' session64 object64                            the session has locks there
+ *
+ * The class is 0 for fcntl, 1 for flock, and 2 for a use of the file by a whole session.
  *
  * Each change is conditional on the first key, so evaluating without a lock is
  * safe: VS_ERR_COND means evaluate again.  When a session ends its locks go
@@ -24,8 +26,16 @@
 
 #define OBJECT_LOCKS_MAX 4096u /* on one object */
 
+enum object_usage {
+	USAGE_NONE,
+	USAGE_MAP,     /* also excludes the fcntl locks of other sessions */
+	USAGE_MAY_MAP, /* excludes only other sessions' mappings */
+	USAGE_EXECUTE,
+};
+
 struct object_lock {
 	bool flock;
+	bool usage; /* the owner is an enum object_usage */
 	bool write; /* excludes everybody else; otherwise only writers */
 	uint64_t session, owner;
 	uint64_t start, end; /* end: the last byte */

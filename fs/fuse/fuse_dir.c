@@ -32,14 +32,16 @@ void fuse_op_opendir(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 	struct dir_handle *h = malloc(sizeof *h);
 	enum vs_err err = h ? vfs_dir_end(glue_of(req)->fs, &h->end) : VS_ERR_NOMEM;
 
-	(void)ino;
+	struct vfs_attr a;
+
 	if (err) {
 		free(h);
 		fuse_reply_vs(req, err);
 		return;
 	}
 	fi->fh = (uintptr_t)h;
-	fi->cache_readdir = !vfs_shared(glue_of(req)->fs);
+	fi->cache_readdir = !vfs_shared(glue_of(req)->fs) &&
+			    !vfs_getattr(glue_of(req)->fs, ino, &a) && !a.volatile_;
 	fi->keep_cache = fi->cache_readdir;
 	if (fuse_reply_open(req, fi))
 		free(h);

@@ -1,11 +1,13 @@
 /* fuse_file: requests that open a file or use an open one. */
 #include "fs/fuse/fuse_ops.h"
-#include "fs/vfs/lock.h"
+#include "fs/vfs/usage.h"
 
 #include <errno.h>
 #include <fcntl.h>
 #include <stdlib.h>
 #include <unistd.h>
+
+#define OPEN_FOR_EXEC 0x20 /* the kernel's __FMODE_EXEC */
 
 /*
  * A write cleared suid or sgid: the answer does not carry the mode, and the
@@ -49,8 +51,33 @@ static void cache_flags(fuse_req_t req, struct fuse_file_info *fi, bool created)
 	 * its pages: their rest would be read as zeros (F95).  And where an append lands
 	 * only the commit tells.
 	 */
-	if (g->direct_reads)
+	if (g->direct_reads || (shared && (fi->flags & O_APPEND)))
 		fi->direct_io = true;
+	/*
+	 * Before Linux 6.6 a mapping cannot be told from a read, but direct I/O refuses a shared
+	 * one. So only the first node that opens the file for reading and writing may map it.
+	 */
+	else if ((fi->flags & O_ACCMODE) == O_RDWR)
+		fi->direct_io = usage_begin(g->fs, fuse_handle_of(fi), USAGE_MAY_MAP) != VS_OK;
+}
+
+/* Other nodes may create and remove the name at any time; the kernel retries only once. */
+static enum vs_err VS_MUST_USE create(struct fs *fs, struct vfs_call *c, fuse_ino_t parent,
+				      struct bytes name, mode_t mode, int how, struct later *l)
+{
+	uint32_t flags = open_flags(how) | (how & O_EXCL ? VFS_OPEN_TRUNC : 0);
+	enum vs_err err;
+
+	if (fuse_ops_request()->tmpfile)
+		return vfs_tmpfile(fs, c, parent, mode, flags, &l->handle, &l->attr);
+	do {
+		err = vfs_create(fs, c, parent, name, mode, flags, &l->handle, &l->attr);
+		if (err != VS_ERR_EXIST || (how & O_EXCL))
+			break;
+		err = vfs_open_existing(fs, c, parent, name, flags, (how & O_ACCMODE) != O_WRONLY,
+					&l->handle, &l->attr);
+	} while (err == VS_ERR_NOENT);
+	return err;
 }
 
 void fuse_op_create(fuse_req_t req, fuse_ino_t parent, const char *name, mode_t mode,
@@ -58,17 +85,9 @@ void fuse_op_create(fuse_req_t req, fuse_ino_t parent, const char *name, mode_t 
 {
 	struct vfs_call c = fuse_call_of(req);
 	struct later l = {.req = req, .kind = LATER_CREATE};
-	uint32_t flags = open_flags(fi->flags) | (fi->flags & O_EXCL ? VFS_OPEN_TRUNC : 0);
-	enum vs_err err =
-		fuse_ops_request()->tmpfile
-			? vfs_tmpfile(fuse_fs_of(req), &c, parent, mode, flags, &l.handle, &l.attr)
-			: vfs_create(fuse_fs_of(req), &c, parent, bytes_of(name, strlen(name)),
-				     mode, flags, &l.handle, &l.attr);
+	enum vs_err err = create(fuse_fs_of(req), &c, parent, bytes_of(name, strlen(name)), mode,
+				 fi->flags, &l);
 
-	/* The kernel saw no such name; another node made it meanwhile: have it look again. */
-	if (err == VS_ERR_EXIST && !(fi->flags & O_EXCL) &&
-	    !vfs_reveal(fuse_fs_of(req), parent, bytes_of(name, strlen(name))))
-		err = VS_ERR_STALE;
 	if (err) {
 		fuse_reply_vs(req, err);
 		return;
@@ -86,6 +105,11 @@ void fuse_op_open(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 	enum vs_err err = vfs_open(fuse_fs_of(req), &c, ino, open_flags(fi->flags), &h);
 
 	tell_mode(req, ino, &c);
+	if (!err && (fi->flags & OPEN_FOR_EXEC)) {
+		err = usage_begin(fuse_fs_of(req), h, USAGE_EXECUTE);
+		if (err)
+			vfs_release(fuse_fs_of(req), h);
+	}
 
 	if (err) {
 		fuse_reply_vs(req, err);
@@ -99,26 +123,48 @@ void fuse_op_open(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 
 void fuse_op_release(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 {
-	lock_close(fuse_fs_of(req), ino, fi->lock_owner, true);
+	(void)ino;
 	vfs_release(fuse_fs_of(req), fuse_handle_of(fi));
 	fuse_reply_err(req, 0);
 }
 
-void fuse_op_read(fuse_req_t req, fuse_ino_t ino, size_t size, off_t off, struct fuse_file_info *fi)
+void fuse_answer_read(fuse_req_t req, struct vfs_handle *h, size_t size, off_t off)
 {
 	size_t got = 0;
 	void *own, *buf = fuse_ops_buffer(size, &own);
-	enum vs_err err = VS_ERR_NOMEM;
+	enum vs_err err =
+		buf ? vfs_read(fuse_fs_of(req), h, (uint64_t)off, buf, size, &got) : VS_ERR_NOMEM;
 
-	(void)ino;
-	vfs_handle_noatime(fuse_handle_of(fi), fi->flags & O_NOATIME);
-	if (buf)
-		err = vfs_read(fuse_fs_of(req), fuse_handle_of(fi), (uint64_t)off, buf, size, &got);
 	if (err)
 		fuse_reply_vs(req, err);
 	else
 		fuse_reply_buf(req, buf, got);
 	free(own);
+}
+
+/* A writable handle uses direct I/O, so page I/O through it comes from a mapping. */
+static enum vs_err VS_MUST_USE note_mapping(fuse_req_t req, struct vfs_handle *h)
+{
+	const struct fuse_glue *g = fuse_req_userdata(req);
+
+	return g->direct_reads && (vfs_handle_flags(h) & VFS_OPEN_WRITE)
+		       ? usage_begin(g->fs, h, USAGE_MAP)
+		       : VS_OK;
+}
+
+void fuse_op_read(fuse_req_t req, fuse_ino_t ino, size_t size, off_t off, struct fuse_file_info *fi)
+{
+	struct vfs_handle *h = fuse_handle_of(fi);
+	enum vs_err err = fuse_ops_request()->fills_pages ? note_mapping(req, h) : VS_OK;
+
+	(void)ino;
+	vfs_handle_noatime(h, fi->flags & O_NOATIME);
+	if (err == VS_ERR_BUSY)
+		fuse_locks_await_mapping(req, h, size, off);
+	else if (err)
+		fuse_reply_vs(req, err);
+	else
+		fuse_answer_read(req, h, size, off);
 }
 
 /* Answer a change of a file's content; with VFS_OPEN_SYNC, when it is durable. */
@@ -148,7 +194,10 @@ void fuse_op_write(fuse_req_t req, fuse_ino_t ino, const char *buf, size_t size,
 	/* On one node the kernel knows the size, and its offset also honours RWF_NOAPPEND. */
 	if (!vfs_shared(fs))
 		flags &= ~(uint32_t)VFS_OPEN_APPEND;
-	err = vfs_write_with(fs, &c, fuse_handle_of(fi), (uint64_t)off, bytes_of(buf, size), flags);
+	err = fi->writepage ? note_mapping(req, fuse_handle_of(fi)) : VS_OK;
+	if (!err)
+		err = vfs_write_with(fs, &c, fuse_handle_of(fi), (uint64_t)off, bytes_of(buf, size),
+				     flags);
 	answer_write(&l, ino, &c, err, flags);
 }
 

@@ -7,7 +7,7 @@
  * transaction arrives here.
  */
 #include "fs/fuse/fuse_ops.h"
-#include "fs/vfs/lock.h"
+#include "fs/vfs/usage.h"
 
 #include "engine/base/thread.h"
 
@@ -22,7 +22,12 @@ struct waiting_lock {
 	struct waiting_lock *next;
 	fuse_req_t req;
 	fuse_ino_t ino;
+	struct vfs_handle *handle;
 	struct object_lock want;
+	/* A page fault, when size is not 0: */
+	size_t size;
+	off_t off;
+	uint64_t until_ns;
 };
 
 struct fuse_locks {
@@ -47,6 +52,19 @@ static void answer(struct fuse_glue *g, fuse_req_t req, fuse_ino_t ino, enum vs_
 	fuse_reply_err(req, err == VS_ERR_BUSY ? EAGAIN : vs_err_errno(err));
 }
 
+static bool try_fault(struct fuse_glue *g, const struct waiting_lock *w)
+{
+	enum vs_err err = usage_begin(g->fs, w->handle, USAGE_MAP);
+
+	if (err == VS_ERR_BUSY && opstats_now_ns() < w->until_ns)
+		return false;
+	if (err)
+		fuse_reply_err(w->req, EIO);
+	else
+		fuse_answer_read(w->req, w->handle, w->size, w->off);
+	return true;
+}
+
 /* Try once.  False: somebody else has it. */
 static bool try(struct fuse_glue *g, struct waiting_lock *w)
 {
@@ -54,15 +72,21 @@ static bool try(struct fuse_glue *g, struct waiting_lock *w)
 	struct object_lock there;
 	enum vs_err err;
 
-	if (fuse_req_interrupted(w->req)) {
+	if (!w->size && fuse_req_interrupted(w->req)) {
 		fuse_reply_err(w->req, EINTR);
 		return true;
 	}
 	if (!fs_enter(g->fs, 0))
 		return false;
+	if (w->size) {
+		bool answered = try_fault(g, w);
+
+		fs_leave(g->fs);
+		return answered;
+	}
 	err = lock_test(g->fs, w->ino, &w->want, &there);
 	if (!err)
-		err = lock_take(g->fs, &c, w->ino, &w->want);
+		err = lock_take_with(g->fs, &c, w->handle, &w->want);
 	fs_leave(g->fs);
 	if (err == VS_ERR_BUSY)
 		return false;
@@ -152,7 +176,7 @@ void fuse_locks_stop(struct fuse_glue *g)
 	g->locks = NULL;
 }
 
-static void put_aside(fuse_req_t req, fuse_ino_t ino, const struct object_lock *want)
+static void put_aside(fuse_req_t req, const struct waiting_lock *what)
 {
 	struct fuse_locks *l = glue_of(req)->locks;
 	struct waiting_lock *w = malloc(sizeof *w), **end;
@@ -161,13 +185,22 @@ static void put_aside(fuse_req_t req, fuse_ino_t ino, const struct object_lock *
 		fuse_reply_err(req, ENOMEM);
 		return;
 	}
-	*w = (struct waiting_lock){.req = req, .ino = ino, .want = *want};
+	*w = *what;
+	w->req = req;
 	mutex_lock(&l->mutex);
 	for (end = &l->first; *end;)
 		end = &(*end)->next;
 	*end = w;
 	cond_broadcast(&l->changed);
 	mutex_unlock(&l->mutex);
+}
+
+void fuse_locks_await_mapping(fuse_req_t req, struct vfs_handle *h, size_t size, off_t off)
+{
+	uint64_t until_ns = opstats_now_ns() + glue_of(req)->timeout_ms * UINT64_C(1000000);
+
+	put_aside(req, &(struct waiting_lock){
+			       .handle = h, .size = size, .off = off, .until_ns = until_ns});
 }
 
 static void set(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi, struct object_lock *want,
@@ -182,9 +215,11 @@ static void set(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi, struc
 		fuse_reply_vs(req, err);
 		return;
 	}
-	err = lock_take(g->fs, &c, ino, want);
+	err = lock_take_with(g->fs, &c, fuse_handle_of(fi), want);
 	if (err == VS_ERR_BUSY && sleep)
-		put_aside(req, ino, want);
+		put_aside(req, &(struct waiting_lock){.ino = ino,
+						      .handle = fuse_handle_of(fi),
+						      .want = *want});
 	else
 		answer(g, req, ino, err);
 }
@@ -216,7 +251,9 @@ void fuse_op_getlk(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi, st
 	if (err) {
 		f.l_type = there.write ? F_WRLCK : F_RDLCK;
 		f.l_start = (off_t)there.start;
-		f.l_len = there.end >= INT64_MAX ? 0 : (off_t)(there.end - there.start + 1);
+		f.l_len = there.usage || there.end >= INT64_MAX
+				  ? 0
+				  : (off_t)(there.end - there.start + 1);
 		f.l_pid = (pid_t)there.pid;
 	}
 	fuse_reply_lock(req, &f);

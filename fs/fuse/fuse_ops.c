@@ -109,7 +109,7 @@ void fuse_answer_name(fuse_req_t req, const struct vfs_call *c, enum vs_err err,
 
 static void op_init(void *userdata, struct fuse_conn_info *conn)
 {
-	(void)userdata;
+	conn->max_read = ((const struct fuse_glue *)userdata)->max_read;
 	/* INIT was answered by hand (rawreq.h); this is for libfuse's own state. */
 	conn->want &=
 		~(unsigned)(FUSE_CAP_SPLICE_READ | FUSE_CAP_SPLICE_WRITE | FUSE_CAP_SPLICE_MOVE);
@@ -265,7 +265,8 @@ static void op_setattr(fuse_req_t req, fuse_ino_t ino, struct stat *st, int to_s
 	struct vfs_attr a;
 	enum vs_err err;
 
-	(void)fi;
+	if (fi && (to_set & FUSE_SET_ATTR_SIZE))
+		s.handle = fuse_handle_of(fi);
 	for (size_t i = 0; i < sizeof map / sizeof *map; i++)
 		if (to_set & map[i].fuse)
 			s.set |= map[i].vfs;

@@ -23,6 +23,8 @@ struct fuse_glue {
 	struct fs *fs;
 	struct fuse_session *se;
 	struct fuse_locks *locks; /* with other nodes only */
+	uint32_t timeout_ms;      /* how long a request waits for other nodes */
+	uint32_t max_read;        /* the mount option, which libfuse wants repeated; 0: none */
 	bool direct_writes; /* the kernel keeps cached pages coherent with direct writes (6.6) */
 	bool direct_reads;  /* with other nodes, whose changes a page would show in part */
 };
@@ -86,6 +88,7 @@ void fuse_answer_name(fuse_req_t req, const struct vfs_call *c, enum vs_err err,
 		      enum later_kind kind, const struct vfs_attr *attr);
 
 /* fuse_file.c: open files. */
+void fuse_answer_read(fuse_req_t req, struct vfs_handle *h, size_t size, off_t off);
 void fuse_op_create(fuse_req_t req, fuse_ino_t parent, const char *name, mode_t mode,
 		    struct fuse_file_info *fi);
 void fuse_op_open(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi);
@@ -120,6 +123,8 @@ void fuse_op_releasedir(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *f
 /* fuse_lock.c: flock and fcntl locks, and who waits for them. */
 enum vs_err VS_MUST_USE fuse_locks_start(struct fuse_glue *g);
 void fuse_locks_stop(struct fuse_glue *g);
+/* Answer a page fault when no other node maps the file any more, or with EIO after timeout_ms. */
+void fuse_locks_await_mapping(fuse_req_t req, struct vfs_handle *h, size_t size, off_t off);
 void fuse_op_getlk(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi, struct flock *lock);
 void fuse_op_setlk(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi, struct flock *lock,
 		   int sleep);

@@ -63,7 +63,7 @@ void fuse_entry_of(fuse_req_t req, const struct vfs_attr *a, struct fuse_entry_p
 		.ino = a->id,
 		.generation = 1,
 		.attr_timeout = attr_timeout(req, a),
-		.entry_timeout = name_timeout(req),
+		.entry_timeout = a->volatile_name ? 0 : name_timeout(req),
 	};
 	fuse_stat_of(a, &e->attr);
 }

@@ -43,7 +43,7 @@ struct mount {
 	struct fuse_session *se;
 	struct fuse_glue glue;
 	char *mountpoint; /* absolute */
-	uint32_t threads, read_ahead_kib, timeout_ms;
+	uint32_t threads, read_ahead_kib;
 	void (*ready)(void *arg);
 	void *arg;
 	pthread_t worker[THREADS_MAX];
@@ -96,8 +96,8 @@ static void log_to(char *text, size_t cap)
 
 /* --- mounting */
 
-/* Whether one of the -o options is word. */
-static bool has_option(const struct mount_config *config, const char *word)
+/* The text after a -o option, or after its "=" when word ends in one.  NULL: not given. */
+static const char *find_option(const struct mount_config *config, const char *word)
 {
 	size_t len = strlen(word);
 
@@ -111,12 +111,12 @@ static bool has_option(const struct mount_config *config, const char *word)
 		while (*p) {
 			size_t n = strcspn(p, ",");
 
-			if (n == len && !strncmp(p, word, n))
-				return true;
+			if ((n == len || word[len - 1] == '=') && !strncmp(p, word, len))
+				return p + len;
 			p += n + (p[n] == ',');
 		}
 	}
-	return false;
+	return NULL;
 }
 
 static enum vs_err VS_MUST_USE make_session(struct mount *m, const struct mount_config *config)
@@ -152,6 +152,7 @@ static void mount_drop(struct mount *m)
 
 enum vs_err mount_new(const struct mount_config *config, char *text, size_t cap, struct mount **out)
 {
+	const char *max_read = find_option(config, "max_read=");
 	struct mount *m = calloc(1, sizeof *m);
 	enum vs_err err;
 
@@ -173,7 +174,7 @@ enum vs_err mount_new(const struct mount_config *config, char *text, size_t cap,
 		m->readers = READERS_MAX;
 	m->read_ahead_kib =
 		config->read_ahead_kib ? config->read_ahead_kib : READ_AHEAD_KIB_DEFAULT;
-	m->timeout_ms = config->timeout_ms;
+	m->glue.timeout_ms = config->timeout_ms;
 	m->ready = config->ready;
 	m->arg = config->arg;
 	m->mountpoint = realpath(config->mountpoint, NULL);
@@ -183,7 +184,9 @@ enum vs_err mount_new(const struct mount_config *config, char *text, size_t cap,
 		mount_drop(m);
 		return VS_ERR_IO_OPEN;
 	}
-	vfs_set_noatime(config->fs, has_option(config, "ro") || has_option(config, "noatime"));
+	if (find_option(config, "ro") || find_option(config, "noatime"))
+		vfs_set_atime(config->fs, VFS_ATIME_NEVER, false);
+	m->glue.max_read = max_read ? (uint32_t)strtoul(max_read, NULL, 10) : 0;
 	log_to(text, cap);
 	err = make_session(m, config);
 	if (!err && fuse_session_mount(m->se, m->mountpoint))
@@ -299,7 +302,7 @@ static void leave(struct mount *m)
 /* fs_enter, with all that other nodes did before this request if it is to be seen. */
 static enum vs_err VS_MUST_USE enter(struct mount *m, const struct rawreq *raw)
 {
-	uint64_t until = mono_ns() + m->timeout_ms * UINT64_C(1000000);
+	uint64_t until = mono_ns() + m->glue.timeout_ms * UINT64_C(1000000);
 	enum vs_err err = VS_ERR_NO_QUORUM;
 
 	do {

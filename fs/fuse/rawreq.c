@@ -130,6 +130,7 @@ void rawreq_take(void *req, size_t *len, struct rawreq *out)
 	union {
 		struct fuse_open_in open;
 		struct fuse_create_in create;
+		struct fuse_read_in read;
 		struct fuse_write_in write;
 		struct fuse_setattr_in setattr;
 		struct fuse_setxattr_in setxattr;
@@ -158,6 +159,10 @@ void rawreq_take(void *req, size_t *len, struct rawreq *out)
 	case FUSE_CREATE:
 		argument(req, *len, &a.create, sizeof a.create);
 		out->kill_priv = a.create.open_flags & FUSE_OPEN_KILL_SUIDGID;
+		break;
+	case FUSE_READ:
+		argument(req, *len, &a.read, sizeof a.read);
+		out->fills_pages = !(a.read.read_flags & FUSE_READ_LOCKOWNER);
 		break;
 	case FUSE_WRITE:
 		argument(req, *len, &a.write, sizeof a.write);

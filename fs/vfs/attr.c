@@ -1,6 +1,8 @@
 /* attr: attributes of objects, and of the file system. */
+#include "fs/vfs/aside.h"
 #include "fs/vfs/merge.h"
 #include "fs/vfs/reserve.h"
+#include "fs/vfs/usage.h"
 
 /* Laid over the record: what the draft has changed, and the access time not yet written. */
 static void overlay(const struct draft *d, const struct object *o, struct vfs_attr *out)
@@ -47,6 +49,8 @@ enum vs_err vfs_getattr(struct fs *fs, uint64_t id, struct vfs_attr *out)
 	err = claim ? merge_refresh(fs, i) : VS_OK;
 	if (!err)
 		err = fs_get(fs, id, &raw, &o);
+	if (!err && !(claim && inode_draft(i)))
+		err = aside_view(fs, id, &raw, &o);
 	if (err == VS_ERR_NOENT && !claim) {
 		/* being removed, or a removed directory that is still in use */
 		if (!i)
@@ -105,7 +109,10 @@ enum vs_err attr_before_write(struct fs *fs, struct inode *i, struct vfs_call *c
 	struct object o;
 	bool killed = false;
 	struct txn t;
-	enum vs_err err;
+	enum vs_err err = usage_check_write(fs, i->id, false);
+
+	if (err)
+		return err;
 
 	txn_init(&t);
 	do {
@@ -280,6 +287,8 @@ enum vs_err vfs_setattr(struct fs *fs, struct vfs_call *c, uint64_t id, const st
 		set_times(fs, NULL, s, i->ghost);
 		rest = 0;
 	} else if (s->set & VFS_SET_SIZE) {
+		if (!s->size && s->handle && !s->handle->previous && !i->truncator)
+			i->truncator = s->handle;
 		err = set_size(fs, c, i, s->size);
 	}
 	if (!err && (rest || !s->set) && !i->ghost) {
@@ -309,6 +318,8 @@ static enum vs_err VS_MUST_USE store_flags(struct fs *fs, struct vfs_call *c, st
 
 	if (err)
 		return err;
+	if (o.flags & OBJECT_IN_RECOVERED)
+		return VS_ERR_PERM;
 	o.flags = (o.flags & ~(uint32_t)OBJECT_USER_FLAGS) | flags;
 	set_times(fs, inode_draft(i), &(struct vfs_setattr){0}, &o);
 	o.change++;

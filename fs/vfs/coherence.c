@@ -5,9 +5,8 @@
  * applied all that was acknowledged anywhere (P4).  The kernel keeps no names
  * and no attributes, and pages only from open to open.
  *
- * What another session has pending is invisible, but its name is taken.  Who
- * wants the name without insisting on a new file makes it real: from then on it
- * is an empty file that somebody is writing.
+ * What another session has pending is invisible until it is saved (aside.h) or an
+ * operation collides with it.  So no call fails because of a name that cannot be seen.
  */
 #include "fs/vfs/fs_int.h"
 
@@ -29,13 +28,11 @@ bool fs_is_foreign(struct fs *fs, uint64_t id)
 	return fs->shared && !object_get(fs->store, id, &raw, &o) && !fs_visible(fs, &o);
 }
 
-/* Make it a file like others, as if its maker had committed it empty. */
-static enum vs_err VS_MUST_USE settle_foreign(struct fs *fs, uint64_t id)
+enum vs_err fs_reveal(struct fs *fs, uint64_t id, bool settle)
 {
 	struct object_raw raw;
 	struct object o;
 	uint32_t rounds = 0;
-	struct key k;
 	struct txn t;
 	enum vs_err err;
 
@@ -43,11 +40,13 @@ static enum vs_err VS_MUST_USE settle_foreign(struct fs *fs, uint64_t id)
 	do {
 		txn_reset(&t);
 		err = object_get(fs->store, id, &raw, &o);
-		if (err || !o.session || o.session == fs->session)
+		if (err || !o.session || o.session == fs->session ||
+		    (!settle && fs_visible(fs, &o)))
 			break;
-		key_u64_u64(&k, KEY_PENDING, o.session, id);
-		txn_del(&t, &k);
-		o.session = 0;
+		t.use_reserve = true;
+		o.flags |= OBJECT_SHOWN;
+		if (settle)
+			fs_txn_settle(&t, id, &o);
 		o.change++;
 		object_txn_put(&t, id, &o, &raw);
 		err = fs_propose(fs, &t, NULL, NULL);
@@ -56,9 +55,39 @@ static enum vs_err VS_MUST_USE settle_foreign(struct fs *fs, uint64_t id)
 	return err;
 }
 
+enum vs_err fs_refuse_existing(struct fs *fs, uint64_t id)
+{
+	enum vs_err err = fs->shared ? fs_reveal(fs, id, false) : VS_OK;
+
+	if (!err)
+		return VS_ERR_EXIST;
+	return err == VS_ERR_NOENT ? VS_ERR_COND : err;
+}
+
+enum vs_err fs_refuse_not_empty(struct fs *fs, uint64_t dir)
+{
+	struct object_entry e;
+	struct key prefix, k;
+	enum vs_err err;
+
+	if (!fs->shared)
+		return VS_ERR_NOTEMPTY;
+	key_u64(&prefix, KEY_ENTRY, dir);
+	k = prefix;
+	err = object_first_key(fs->store, &prefix, &k);
+	if (!err)
+		err = object_lookup(fs->store, dir, bytes_of(k.b + prefix.len, k.len - prefix.len),
+				    &e);
+	if (!err)
+		err = fs_reveal(fs, e.object, false);
+	if (!err)
+		return VS_ERR_NOTEMPTY;
+	return err == VS_ERR_NOENT || err == VS_ERR_END ? VS_ERR_COND : err;
+}
+
 enum vs_err fs_make_way(struct fs *fs, uint64_t id)
 {
-	enum vs_err err = settle_foreign(fs, id);
+	enum vs_err err = fs_reveal(fs, id, false);
 
 	/* it may have gone with its session */
 	return err && err != VS_ERR_NOENT ? err : VS_ERR_COND;
@@ -69,5 +98,5 @@ enum vs_err vfs_reveal(struct fs *fs, uint64_t dir, struct bytes name)
 	struct object_entry e;
 	enum vs_err err = fs->shared ? object_lookup(fs->store, dir, name, &e) : VS_ERR_EXIST;
 
-	return err ? err : settle_foreign(fs, e.object);
+	return err ? err : fs_reveal(fs, e.object, true);
 }

@@ -10,6 +10,7 @@
  * the content into the record and drops the old one (P2, V2).  A draft in place
  * that one step cannot carry becomes such a replacement first (draft_shadow).
  */
+#include "fs/vfs/aside.h"
 #include "fs/vfs/merge.h"
 #include "fs/vfs/orphan.h"
 #include "fs/vfs/reserve.h"
@@ -202,6 +203,8 @@ static enum vs_err VS_MUST_USE step_content(struct step *s, struct txn *t, struc
 	uint64_t old = o->content;
 	struct key k;
 
+	if (s->final && draft_replaces(d))
+		has_readers |= aside_txn_previous(s->fs, t, s->i, o);
 	if (!d->replace || (fits_inline(s, o) && !o->alloc_bytes && !has_readers))
 		return VS_OK;
 	if (!d->content && !s->fresh) {
@@ -251,7 +254,10 @@ static void step_record(const struct step *s, struct txn *t, struct object *o, i
 	if (d->atime_ns != DRAFT_NO_TIME)
 		o->atime_ns = d->atime_ns;
 	if (s->final && s->settle)
-		fs_txn_settle(s->fs, t, s->i->id, o);
+		fs_txn_settle(t, s->i->id, o);
+	if (s->final && s->settle && s->i->aside)
+		object_txn_aside(t, s->fs->session, s->i->id, NULL);
+	o->rdev = 0; /* readers see this commit, not an older unfinished version (P4) */
 	o->change++;
 }
 
@@ -461,6 +467,12 @@ enum vs_err commit_window(struct fs *fs, struct inode *i, struct draft *d, struc
 		if (!err && !buf)
 			return VS_OK;
 	}
+	/* The record's size must not grow over bytes that are only in the buffer. */
+	if (!err && !d->replace && off + run.len > o.size && d->buf.count && d->buf.v->off < off) {
+		err = commit_early(fs, i, c);
+		if (!err && !buf)
+			return VS_OK;
+	}
 	if (!err)
 		err = draft_shadow(fs, i, d, c, off);
 	if (err)
@@ -515,8 +527,10 @@ static enum vs_err VS_MUST_USE settle(struct fs *fs, struct inode *i, struct vfs
 	do {
 		txn_reset(&t);
 		err = object_get(fs->store, i->id, &raw, &o);
-		if (!err && o.session) {
-			fs_txn_settle(fs, &t, i->id, &o);
+		if (!err && (o.session || i->aside)) {
+			if (i->aside)
+				object_txn_aside(&t, fs->session, i->id, NULL);
+			fs_txn_settle(&t, i->id, &o);
 			o.change++;
 			object_txn_put(&t, i->id, &o, &raw);
 			err = fs_propose(fs, &t, c, i);
@@ -540,8 +554,12 @@ static enum vs_err VS_MUST_USE commit(struct fs *fs, struct inode *i, struct vfs
 	if (err)
 		return err;
 	atomic_fetch_add(&fs->commits, done);
+	if (done) {
+		atomic_store(&fs->last_error, VS_OK);
+		i->truncator = NULL;
+	}
 	if (reach == REACH_ALL)
-		i->pending = false;
+		i->pending = i->aside = false;
 	/* The record has it all now: forget the draft, not what is stored. */
 	if (d)
 		d->listed = false;

@@ -2,23 +2,26 @@
  * committer: the thread that commits files updated in place every few seconds,
  * writes access times, and what stores data early when too much is dirty.
  */
-#include "fs/vfs/fs_int.h"
+#include "fs/vfs/aside.h"
 
 #define DAY_NS (86400 * INT64_C(1000000000))
 
 /* --- access times */
 
-/* relatime: noted in memory, written some time later. */
+/* Noted in memory, written some time later. */
 void committer_read_at(struct fs *fs, uint64_t id, const struct object *o, struct inode *i)
 {
 	struct inode *own = NULL;
+	enum vfs_atime mode = S_ISDIR(o->mode) ? fs->dir_atime : fs->file_atime;
 	int64_t now;
 
-	if ((i && atomic_load_explicit(&i->atime_ns, memory_order_relaxed)) ||
-	    atomic_load(&fs->noatime) || (o->flags & OBJECT_NOATIME))
+	if (mode == VFS_ATIME_NEVER || (o->flags & (OBJECT_NOATIME | OBJECT_IN_RECOVERED)))
 		return;
 	now = fs_now(fs);
-	if (o->atime_ns > o->mtime_ns && o->atime_ns > o->ctime_ns && now - o->atime_ns < DAY_NS)
+	if (mode == VFS_ATIME_RELATIVE &&
+	    ((i && atomic_load_explicit(&i->atime_ns, memory_order_relaxed)) ||
+	     (o->atime_ns > o->mtime_ns && o->atime_ns > o->ctime_ns &&
+	      o->atime_ns > now - DAY_NS)))
 		return;
 	if (!i) {
 		if (inode_get(&fs->table, id, &own))
@@ -100,6 +103,11 @@ static bool due(const struct inode *i, const struct draft *d, bool all)
 	return d && d->changed && !draft_replaces(d) && (!i->pending || i->append);
 }
 
+bool committer_commits(struct inode *i)
+{
+	return due(i, inode_draft(i), false);
+}
+
 enum vs_err committer_run(struct fs *fs, bool all)
 {
 	struct inode *v[FS_ATIME_BATCH];
@@ -167,36 +175,43 @@ void committer_relieve(struct fs *fs)
 
 /* --- the thread */
 
+static void commit_due(struct fs *fs)
+{
+	(void)committer_run(fs, false);
+	tidy_run(fs);
+	recovered_expire(fs);
+}
+
 void fs_step(struct fs *fs)
 {
 	mutex_lock(&fs->lock);
 	notify_run(fs);
 	mutex_unlock(&fs->lock);
-	(void)committer_run(fs, false);
-	tidy_run(fs);
+	commit_due(fs);
+	aside_run(fs);
 }
 
 static void *committer(void *arg)
 {
 	struct fs *fs = arg;
-	bool due_now = false;
+	uint32_t tick_ms = (fs->commit_ms + FS_TICKS - 1) / FS_TICKS, ticks = 0;
+	uint64_t last_ms = fs_now_ms(fs);
 
 	mutex_lock(&fs->lock);
-	while (!fs->stop) {
-		/* words that came while nobody waited here go at once */
-		if (fs->word_done != fs->word_next)
-			due_now = false;
-		else if (!fs->commit_ms)
+	for (notify_run(fs); !fs->stop; notify_run(fs)) {
+		if (!tick_ms) {
 			cond_wait(&fs->wake, &fs->lock);
-		else if (!cond_wait_ms(&fs->wake, &fs->lock, fs->commit_ms))
-			due_now = true;
-		notify_run(fs);
-		if (!due_now)
 			continue;
-		due_now = false;
+		}
+		/* Frequent wake-ups must not put the commits off. */
+		if (cond_wait_ms(&fs->wake, &fs->lock, tick_ms) &&
+		    fs_now_ms(fs) - last_ms < tick_ms)
+			continue;
 		mutex_unlock(&fs->lock);
-		(void)committer_run(fs, false);
-		tidy_run(fs);
+		if (++ticks % FS_TICKS == 0)
+			commit_due(fs);
+		aside_run(fs);
+		last_ms = fs_now_ms(fs);
 		mutex_lock(&fs->lock);
 	}
 	mutex_unlock(&fs->lock);

@@ -26,7 +26,8 @@ struct copying {
 static enum vs_err VS_MUST_USE load_source(struct copying *k)
 {
 	struct draft *d = inode_draft(k->from);
-	enum vs_err err = orphan_version(k->fs, k->reader, k->start, &k->raw, &k->o);
+	enum vs_err err = d ? fs_get(k->fs, k->from->id, &k->raw, &k->o)
+			    : orphan_version(k->fs, k->reader, k->start, &k->raw, &k->o);
 
 	k->from_size = d ? d->size : k->o.size;
 	return err;
@@ -142,7 +143,10 @@ static enum vs_err VS_MUST_USE copy_bytes(struct copying *k, uint64_t len, uint6
 /* Make both sides ready and clip the range to the source. */
 static enum vs_err VS_MUST_USE prepare(struct copying *k)
 {
-	enum vs_err err = merge_refresh(k->fs, k->from);
+	enum vs_err err = merge_fix_appends(k->fs, k->from);
+
+	if (!err)
+		err = merge_refresh(k->fs, k->from);
 
 	if (!err)
 		err = load_source(k);
@@ -187,12 +191,7 @@ static enum vs_err VS_MUST_USE copy_part(struct copying *k, uint64_t *copied)
  */
 static enum vs_err VS_MUST_USE check_source(struct copying *k)
 {
-	uint64_t content = k->o.content;
-	enum vs_err err = fs_get(k->fs, k->from->id, &k->raw, &k->o);
-
-	if (!err && k->o.content != content)
-		err = fs_get(k->fs, content, &k->raw, &k->o);
-	return err == VS_ERR_NOENT ? VS_ERR_STALE : err;
+	return orphan_find_version(k->fs, k->from->id, k->o.content, &k->raw, &k->o);
 }
 
 /* Leaves *arg as it is but for `copied`, so that it can be done again. */
@@ -247,6 +246,8 @@ enum vs_err vfs_copy(struct fs *fs, struct vfs_call *c, struct vfs_handle *from,
 		err = commit_all(fs, b, c);
 	if (!err) {
 		*copied = k.copied;
+		to->written = true;
+		to->closed = false;
 		orphan_read(fs, from, from_off, k.copied);
 	}
 	inode_unclaim(&fs->table, a);

@@ -4,6 +4,7 @@
  * Pending objects ('P' session object -> bucket, cookie, name) are those of
  * create; everything else acts at once.
  */
+#include "fs/vfs/aside.h"
 #include "fs/vfs/orphan.h"
 
 #include <stdlib.h>
@@ -35,6 +36,8 @@ enum vs_err dir_txn_change(struct fs *fs, struct txn *t, uint64_t dir, uint32_t 
 		return VS_ERR_NOTDIR;
 	if (o.flags & (change & DIR_REMOVE ? OBJECT_PROTECTED : OBJECT_IMMUTABLE))
 		return VS_ERR_PERM;
+	if ((o.flags & OBJECT_IN_RECOVERED) && (change & DIR_ADD))
+		return VS_ERR_PERM;
 	/* A change of entries only raises the mtime, so one that a user set ahead is taken back. */
 	if (o.mtime_ns > o.ctime_ns && o.mtime_ns > now) {
 		key_u64(&k, KEY_OBJECT, dir);
@@ -63,10 +66,17 @@ enum vs_err vfs_lookup(struct fs *fs, uint64_t dir, struct bytes name, struct vf
 		return err ? err : vfs_getattr(fs, o.parent, out);
 	}
 	err = object_lookup(fs->store, dir, name, &e);
+	if (err == VS_ERR_NOENT && recovered_is_named(fs, dir, name)) {
+		err = vfs_getattr(fs, OBJECT_RECOVERED_ROOT, out);
+		out->volatile_name = true;
+		return err;
+	}
 	while (!err) {
 		uint64_t id = e.object;
 		enum vs_err attr_err = vfs_getattr(fs, id, out);
 
+		aside_note_dir(fs, id, dir);
+		out->volatile_name = !fs_get(fs, dir, &raw, &o) && (o.flags & OBJECT_IN_RECOVERED);
 		/* another node may have given the name to something else meanwhile */
 		err = fs->shared ? object_lookup(fs->store, dir, name, &e) : VS_OK;
 		if (!err && e.object == id)
@@ -132,7 +142,7 @@ static enum vs_err VS_MUST_USE make_build(struct fs *fs, struct vfs_call *c, con
 		return VS_ERR_NOTDIR;
 	err = m->nameless ? VS_ERR_NOENT : object_lookup(fs->store, m->dir, m->name, &there);
 	if (err != VS_ERR_NOENT)
-		return err ? err : VS_ERR_EXIST;
+		return err ? err : fs_refuse_existing(fs, there.object);
 	if (m->nameless)
 		err = dir.flags & OBJECT_IMMUTABLE ? VS_ERR_PERM : VS_OK;
 	else
@@ -141,7 +151,10 @@ static enum vs_err VS_MUST_USE make_build(struct fs *fs, struct vfs_call *c, con
 		return err;
 	if (S_ISDIR(m->mode) && dir.nlink >= OBJECT_LINK_MAX)
 		return VS_ERR_MLINK;
-	*o = (struct object){.mode = m->mode, .uid = c->uid, .gid = c->gid, .rdev = m->rdev};
+	*o = (struct object){.mode = m->mode,
+			     .uid = c->uid,
+			     .gid = c->gid,
+			     .rdev = S_ISREG(m->mode) ? 0 : m->rdev};
 	o->nlink = S_ISDIR(m->mode) ? 2 : !m->nameless;
 	o->atime_ns = o->mtime_ns = o->ctime_ns = o->btime_ns = now;
 	o->content = S_ISREG(m->mode) ? m->ids[2] : 0;
@@ -255,6 +268,8 @@ static enum vs_err VS_MUST_USE open_made(struct fs *fs, struct vfs_call *c, cons
 		inode_give(&fs->table, i);
 		return err;
 	}
+	aside_note_dir(fs, i->id, m->dir);
+	i->saved_ms = fs_now_ms(fs);
 	i->pending = m->pending;
 	i->unlinked = i->nameless = m->nameless;
 	i->append = open_flags & VFS_OPEN_APPEND;
@@ -318,7 +333,7 @@ static enum vs_err VS_MUST_USE link_build(struct fs *fs, struct txn *t, uint64_t
 		return err;
 	err = object_lookup(fs->store, dir, name, &there);
 	if (err != VS_ERR_NOENT)
-		return err ? err : VS_ERR_EXIST;
+		return err ? err : fs_refuse_existing(fs, there.object);
 	err = fs_get(fs, e->object, &raw, &o);
 	if (err)
 		return err;
@@ -333,7 +348,7 @@ static enum vs_err VS_MUST_USE link_build(struct fs *fs, struct txn *t, uint64_t
 	if (o.nlink >= OBJECT_LINK_MAX)
 		return VS_ERR_MLINK;
 	e->type = type_of(o.mode);
-	fs_txn_settle(fs, t, e->object, &o); /* its create may have got no answer */
+	fs_txn_settle(t, e->object, &o); /* its create may have got no answer */
 	o.nlink++;
 	o.ctime_ns = now;
 	o.change++;

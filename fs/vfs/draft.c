@@ -7,6 +7,7 @@
  * transaction leaves extents behind the end for a moment (or for ever, after a
  * crash): so before a file grows they are looked for and removed.
  */
+#include "fs/vfs/aside.h"
 #include "fs/vfs/merge.h"
 #include "fs/vfs/orphan.h"
 #include "fs/vfs/reserve.h"
@@ -220,6 +221,8 @@ enum vs_err draft_replace(struct fs *fs, struct inode *i, struct vfs_call *c)
 	struct draft *d = inode_draft(i);
 	enum vs_err err;
 
+	if (!i->pending && !(d && draft_replaces(d)))
+		i->saved_ms = fs_now_ms(fs);
 	if ((i->pending && !fs->shared) || (d && d->replace)) {
 		err = draft_open(fs, i, &d);
 		if (!err)
@@ -376,8 +379,10 @@ enum vs_err draft_write(struct fs *fs, struct inode *i, struct draft *d, struct 
 static enum vs_err VS_MUST_USE shrink(struct fs *fs, struct inode *i, struct draft *d,
 				      struct vfs_call *c, const struct object *o, uint64_t size)
 {
-	enum vs_err err = VS_OK;
+	enum vs_err err = aside_end(fs, i, false); /* it would show zeros for what is cut */
 
+	if (err)
+		return err;
 	if (!size && d->replace) {
 		err = drop_stored(fs, d);
 		if (!err)

@@ -2,6 +2,7 @@
  * file: open files: read, write, commit on close and fsync,
  * allocation and holes.  What a draft is: inode.h.
  */
+#include "fs/vfs/aside.h"
 #include "fs/vfs/merge.h"
 #include "fs/vfs/orphan.h"
 #include "fs/vfs/reserve.h"
@@ -85,8 +86,9 @@ enum vs_err vfs_read(struct fs *fs, struct vfs_handle *h, uint64_t off, void *bu
 		return VS_ERR_INVAL;
 	if (dirty) {
 		inode_claim(&fs->table, i);
-		dirty = inode_draft(i) && inode_draft(i)->changed;
-		if (dirty)
+		err = merge_fix_appends(fs, i);
+		dirty = err || (inode_draft(i) && inode_draft(i)->changed);
+		if (dirty && !err)
 			err = read_dirty(fs, i, off, buf, len, got);
 		inode_unclaim(&fs->table, i);
 	}
@@ -206,6 +208,8 @@ enum vs_err vfs_write_with(struct fs *fs, struct vfs_call *c, struct vfs_handle 
 	if (err && err != VS_ERR_NOSPC)
 		return err;
 	inode_claim(&fs->table, i);
+	h->written = true;
+	h->closed = false;
 	err = write_claimed(fs, c, h, off, data.p, len, flags, err == VS_ERR_NOSPC);
 	err = merge_outcome(fs, i, err);
 	inode_unclaim(&fs->table, i);
@@ -253,6 +257,7 @@ enum vs_err vfs_flush(struct fs *fs, struct vfs_call *c, struct vfs_handle *h)
 	if (!(h->flags & (VFS_OPEN_WRITE | VFS_OPEN_TRUNC | VFS_OPEN_CREATED)))
 		return VS_OK;
 	err = commit_handle(fs, c, h);
+	h->closed = h->written && !err;
 	c->index = atomic_load_explicit(&h->inode->index, memory_order_relaxed);
 	return err;
 }
@@ -368,6 +373,8 @@ enum vs_err vfs_seek(struct fs *fs, struct vfs_handle *h, uint64_t off, bool hol
 		err = merge_refresh(fs, i);
 	if (!err)
 		err = fs_get(fs, i->id, &raw, &o);
+	if (!err && !d)
+		err = aside_view(fs, i->id, &raw, &o);
 	if (!err) {
 		size = d ? d->size : o.size;
 		if (off >= size) {

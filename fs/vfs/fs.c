@@ -1,11 +1,13 @@
 /* fs: see fs.h; and the helpers of every operation, see fs_int.h. */
 #include "engine/object/object_reserve.h"
+#include "fs/vfs/aside.h"
 #include "fs/vfs/lock.h"
 #include "fs/vfs/orphan.h"
 
 #include <stdlib.h>
 
 #define GRACE_MS 10000u
+#define EVICT_AHEAD_MAX (256u << 20)
 
 enum vs_err fs_new(const struct fs_config *config, struct fs **out)
 {
@@ -21,6 +23,7 @@ enum vs_err fs_new(const struct fs_config *config, struct fs **out)
 	fs->shared = config->shared || replica_clustered(config->replica);
 	fs->durability = config->durability;
 	fs->commit_ms = config->commit_ms;
+	fs->recovered_s = config->recovered_s;
 	fs->dirty_limit = config->dirty_bytes ? config->dirty_bytes : FS_DIRTY_DEFAULT;
 	if (fs->dirty_limit < FS_DIRTY_MIN) {
 		free(fs);
@@ -171,7 +174,13 @@ enum vs_err fs_sync(struct fs *fs)
 
 void fs_stats(struct fs *fs, struct fs_stats *out)
 {
+	struct object_raw raw;
+	struct object recovered;
+
 	*out = (struct fs_stats){
+		.recovered =
+			fs_get(fs, OBJECT_RECOVERED_ROOT, &raw, &recovered) ? 0 : recovered.entries,
+		.last_error = atomic_load(&fs->last_error),
 		.open_files = atomic_load(&fs->handles),
 		.inodes = atomic_load(&fs->table.count),
 		.dirty_bytes = atomic_load(&fs->dirty_bytes),
@@ -189,6 +198,18 @@ struct opstats *fs_ops(struct fs *fs)
 enum fs_durability fs_durability(const struct fs *fs)
 {
 	return fs->durability;
+}
+
+void fs_sleep(struct fs *fs, uint32_t ms)
+{
+	mutex_lock(&fs->lock);
+	(void)cond_wait_ms(&fs->gate, &fs->lock, ms);
+	mutex_unlock(&fs->lock);
+}
+
+bool fs_has_leader(struct fs *fs)
+{
+	return !replica_clustered(fs->replica) || node_keeps_up(replica_node(fs->replica));
 }
 
 bool fs_again(enum vs_err *err, uint32_t *rounds)
@@ -228,33 +249,62 @@ enum vs_err fs_name_check(struct bytes name)
 	return VS_OK;
 }
 
+/* Bytes that can be written beside what is dirty or reserved; negative when that does not fit. */
+static enum vs_err VS_MUST_USE space_left(struct fs *fs, const struct store_space *space,
+					  int64_t *left)
+{
+	uint64_t kept = 0, taken = atomic_load(&fs->dirty_bytes) + FS_SPACE_MARGIN;
+	enum vs_err err = object_reserve_sum(fs->store, &kept);
+
+	/* A reservation is a promise: count only space that is certain, and how segments fill. */
+	*left = (int64_t)(kept ? space->sure_bytes : space->avail_bytes) -
+		(int64_t)(taken + kept + kept / 16);
+	return err;
+}
+
+bool fs_is_full(struct fs *fs)
+{
+	struct store_space space;
+	int64_t left;
+
+	return !replica_space(fs->replica, &space) && !space_left(fs, &space, &left) &&
+	       left < fs->chunk_bytes;
+}
+
+/* Other nodes report freed space with a delay, so a cluster evicts before the disk is full. */
+static bool space_is_short(const struct fs *fs, const struct store_space *space, int64_t left,
+			   uint64_t len)
+{
+	uint64_t ahead = fs->shared ? space->total_bytes / 8 : 0;
+
+	return left < 0 ||
+	       (uint64_t)left < len + (ahead < EVICT_AHEAD_MAX ? ahead : EVICT_AHEAD_MAX);
+}
+
 enum vs_err fs_space_check(struct fs *fs, uint64_t len)
 {
 	struct store_space space;
-	uint64_t dirty, kept;
+	int64_t left = 0;
 	enum vs_err err;
 
 	if (atomic_fetch_sub_explicit(&fs->space_budget, (int64_t)len, memory_order_relaxed) >=
 	    (int64_t)len)
 		return VS_OK;
-	err = replica_space(fs->replica, &space);
-	if (!err)
-		err = object_reserve_sum(fs->store, &kept);
+	do {
+		err = replica_space(fs->replica, &space);
+		if (!err)
+			err = space_left(fs, &space, &left);
+	} while (!err && len < space.total_bytes && space_is_short(fs, &space, left, len) &&
+		 recovered_evict(fs));
 	if (err)
 		return err;
-	dirty = atomic_load_explicit(&fs->dirty_bytes, memory_order_relaxed) + FS_SPACE_MARGIN;
-	if (kept) { /* a promise: it goes by what is sure, and by how it fills segments */
-		dirty += kept + kept / 16;
-		space.avail_bytes = space.sure_bytes;
-	}
-	if (space.avail_bytes < dirty || space.avail_bytes - dirty < len) {
+	if (left < 0 || (uint64_t)left < len) {
 		atomic_store_explicit(&fs->space_budget, 0, memory_order_relaxed);
 		replica_kick(fs->replica);
 		return VS_ERR_NOSPC;
 	}
-	dirty = (space.avail_bytes - dirty - len) / 2;
-	atomic_store_explicit(&fs->space_budget,
-			      (int64_t)(dirty < FS_SPACE_STEP ? dirty : FS_SPACE_STEP),
+	left = (left - (int64_t)len) / 2;
+	atomic_store_explicit(&fs->space_budget, left < FS_SPACE_STEP ? left : FS_SPACE_STEP,
 			      memory_order_relaxed);
 	return VS_OK;
 }
@@ -268,6 +318,7 @@ void fs_dropped(struct fs *fs, uint64_t bytes)
 
 void fs_note_error(struct fs *fs, struct inode *i, enum vs_err err)
 {
+	atomic_store(&fs->last_error, err);
 	atomic_store(&i->err, (int)err);
 	atomic_fetch_add(&i->err_count, 1);
 	atomic_fetch_add(&fs->errors, 1);
@@ -277,6 +328,12 @@ enum vs_err fs_get(struct fs *fs, uint64_t id, struct object_raw *raw, struct ob
 {
 	enum vs_err err = object_get(fs->store, id, raw, o);
 
+	if (err == VS_ERR_NOENT && id == OBJECT_RECOVERED_ROOT) {
+		*o = object_recovered_root();
+		o->flags |= OBJECT_IMMUTABLE; /* there is no record to change */
+		raw->len = 0;
+		return VS_OK;
+	}
 	return !err && !fs_visible(fs, o) ? VS_ERR_NOENT : err;
 }
 
@@ -293,7 +350,8 @@ void fs_attr(const struct object *o, uint64_t id, struct vfs_attr *out)
 		.uid = o->uid,
 		.gid = o->gid,
 		.flags = o->flags & OBJECT_USER_FLAGS,
-		.rdev = o->rdev,
+		.rdev = S_ISREG(o->mode) || S_ISDIR(o->mode) ? 0 : o->rdev,
+		.volatile_ = o->flags & OBJECT_IN_RECOVERED,
 		.atime_ns = o->atime_ns,
 		.mtime_ns = o->mtime_ns,
 		.ctime_ns = o->ctime_ns,
@@ -320,20 +378,22 @@ enum vs_err fs_session_key(struct fs *fs, struct key *k, enum key_kind kind, uin
 	return store_get(fs->store, k, none, 0, &len);
 }
 
-void fs_txn_settle(struct fs *fs, struct txn *t, uint64_t id, struct object *o)
+void fs_txn_settle(struct txn *t, uint64_t id, struct object *o)
 {
 	struct key k;
 
 	if (!o->session)
 		return;
+	key_u64_u64(&k, KEY_PENDING, o->session, id);
 	o->session = 0;
-	fs_key_pending(fs, &k, id);
+	o->flags &= ~(uint32_t)OBJECT_SHOWN;
 	txn_del(t, &k);
 }
 
-void vfs_set_noatime(struct fs *fs, bool noatime)
+void vfs_set_atime(struct fs *fs, enum vfs_atime mode, bool directories)
 {
-	atomic_store(&fs->noatime, noatime);
+	atomic_store(&fs->file_atime, mode);
+	atomic_store(&fs->dir_atime, directories ? mode : VFS_ATIME_NEVER);
 }
 
 void vfs_wait(struct fs *fs, struct log_waiter *w)

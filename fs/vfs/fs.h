@@ -44,8 +44,9 @@ struct fs_config {
 	uint64_t dirty_bytes; /* memory for data not yet stored; 0 = default, at least FS_DIRTY_MIN
 			       */
 	uint32_t grace_ms; /* what is removed or replaced waits so long for other nodes; 0: 10 s */
-	bool stepped;      /* start no thread: the owner calls fs_step */
-	bool shared;       /* others change the same store, also without a cluster */
+	uint32_t recovered_s; /* entries of /.recovered expire after this; 0: nothing is saved */
+	bool stepped;         /* start no thread: the owner calls fs_step */
+	bool shared;          /* others change the same store, also without a cluster */
 };
 
 /* VS_ERR_NOMEM, VS_ERR_CONFIG. */
@@ -85,10 +86,15 @@ struct fs_stats {
 	uint64_t inodes;      /* objects kept in memory: open or dirty */
 	uint64_t dirty_bytes; /* memory of data not yet stored */
 	uint64_t dirty_limit_bytes;
-	uint64_t commits; /* commits of file data since the start */
-	uint64_t errors;  /* commits that failed */
+	uint64_t commits;       /* commits of file data since the start */
+	uint64_t errors;        /* commits that failed */
+	enum vs_err last_error; /* of the latest commit */
+	uint64_t recovered;     /* entries of /.recovered, one for each time of recovery */
 };
 void fs_stats(struct fs *fs, struct fs_stats *out);
+
+/* Whether a write of one more chunk would be refused.  Does not block. */
+bool fs_is_full(struct fs *fs);
 
 /* What the kernel asked for; counted by the mount. */
 struct opstats *fs_ops(struct fs *fs);

@@ -24,6 +24,8 @@ enum {
 	FS_ATIME_BATCH = 128,
 	FS_ATIMES_MAX = 4096,
 	FS_TIDY_MAX = 16,
+	FS_TICKS = 8, /* of the committer in one commit_ms */
+	FS_DIR_HINTS = 16384,
 	FS_NOTIFY_MAX = 32, /* words to the kernel that wait */
 };
 #define FS_BATCH_BYTES (4u << 20)    /* data in one transaction; at least a chunk */
@@ -50,10 +52,13 @@ struct fs {
 	struct lock_table *locks; /* with shared only */
 	struct orphans *orphans;  /* likewise */
 	enum fs_durability durability;
-	uint32_t commit_ms, grace_ms, chunk_bytes;
+	uint32_t commit_ms, grace_ms, chunk_bytes, recovered_s;
 	uint64_t dirty_limit;
 	struct inode_table table;
-	_Atomic bool noatime, writing_atimes;
+	_Atomic uint64_t dir_hint[FS_DIR_HINTS]; /* aside_note_dir */
+	_Atomic(enum vfs_atime) file_atime, dir_atime;
+	_Atomic(enum vs_err) last_error;
+	_Atomic bool writing_atimes;
 	_Atomic uint32_t atimes; /* inodes with an access time to be written */
 	bool ending; /* [fs_free] a last handle that goes now was not closed by its user */
 	_Atomic uint64_t dirty_bytes;
@@ -80,6 +85,10 @@ struct vfs_handle {
 	struct inode *inode;
 	struct vfs_handle *prev, *next; /* of the same inode, under its claim */
 	_Atomic uint32_t flags;         /* enum vfs_open_flags */
+	uint64_t previous; /* [claim] the version before its truncation (aside.h), or 0 */
+	_Atomic bool written, closed; /* closed: it was flushed after its last write */
+	_Atomic uint8_t usage;        /* [claim] to change; enum object_usage */
+	_Atomic bool locks;           /* a lock was asked for through it */
 	_Atomic uint32_t err_seen;
 	_Atomic bool lost; /* it writes no more (merge.h) */
 	/* It reads this content (0: any) from the start, is so far, met the end then (0: not). */
@@ -94,6 +103,14 @@ static inline int64_t fs_now(struct fs *fs)
 	return (int64_t)store_now_ns(fs->store);
 }
 
+static inline uint64_t fs_now_ms(struct fs *fs)
+{
+	return store_mono_ns(fs->store) / 1000000;
+}
+
+void fs_sleep(struct fs *fs, uint32_t ms);
+/* Whether a proposal can expect an answer. */
+bool fs_has_leader(struct fs *fs);
 /* Whether to evaluate once more: err is VS_ERR_COND and it was not tried too often. */
 bool fs_again(enum vs_err *err, uint32_t *rounds);
 /* Propose and note the index in the call and the inode (either may be NULL). */
@@ -109,7 +126,7 @@ void fs_note_error(struct fs *fs, struct inode *i, enum vs_err err);
 
 static inline bool fs_visible(const struct fs *fs, const struct object *o)
 {
-	return !o->session || o->session == fs->session;
+	return !o->session || o->session == fs->session || (o->flags & OBJECT_SHOWN);
 }
 
 /* object_get, and VS_ERR_NOENT for what other sessions have pending. */
@@ -117,7 +134,7 @@ enum vs_err VS_MUST_USE fs_get(struct fs *fs, uint64_t id, struct object_raw *ra
 			       struct object *o);
 void fs_attr(const struct object *o, uint64_t id, struct vfs_attr *out);
 /* Take the pending mark off o: adds to t. */
-void fs_txn_settle(struct fs *fs, struct txn *t, uint64_t id, struct object *o);
+void fs_txn_settle(struct txn *t, uint64_t id, struct object *o);
 /* 'U' key: the object has no name and is open. */
 void fs_key_unlinked(struct fs *fs, struct key *k, uint64_t id);
 void fs_key_pending(struct fs *fs, struct key *k, uint64_t id);
@@ -167,6 +184,8 @@ void committer_clean(struct fs *fs, struct inode *i);
 bool committer_drop_atime(struct fs *fs, struct inode *i);
 /* Write access times when there are many. */
 void committer_limit_atimes(struct fs *fs);
+/* Whether the claimed inode has changes that are committed in the background. */
+bool committer_commits(struct inode *i);
 /* Commit every dirty inode; all: pending and replaced ones too. */
 enum vs_err committer_run(struct fs *fs, bool all);
 
@@ -174,6 +193,14 @@ enum vs_err committer_run(struct fs *fs, bool all);
 
 /* Whether another session has the object pending: it is not to be seen, but its name is taken. */
 bool fs_is_foreign(struct fs *fs, uint64_t id);
+/* Make such a file visible.  With `settle` it also stops being pending. */
+enum vs_err VS_MUST_USE fs_reveal(struct fs *fs, uint64_t id, bool settle);
+/*
+ * Return VS_ERR_EXIST for the name of object id, or VS_ERR_NOTEMPTY for dir, after making
+ * the cause visible.  VS_ERR_COND: it is gone.
+ */
+enum vs_err VS_MUST_USE fs_refuse_existing(struct fs *fs, uint64_t id);
+enum vs_err VS_MUST_USE fs_refuse_not_empty(struct fs *fs, uint64_t dir);
 /* Such a file is to be replaced: it becomes a real one.  VS_ERR_COND: now look again. */
 enum vs_err VS_MUST_USE fs_make_way(struct fs *fs, uint64_t id);
 

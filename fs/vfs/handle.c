@@ -1,7 +1,9 @@
 /* handle: opening and releasing files. */
+#include "fs/vfs/aside.h"
 #include "fs/vfs/merge.h"
 #include "fs/vfs/orphan.h"
 #include "fs/vfs/reserve.h"
+#include "fs/vfs/usage.h"
 
 #include <stdlib.h>
 
@@ -30,6 +32,8 @@ static void handle_end(struct fs *fs, struct vfs_handle *h)
 	struct inode *i = h->inode;
 
 	vs_assert(i->opens > 0);
+	if (i->truncator == h)
+		i->truncator = NULL;
 	if (h->prev)
 		h->prev->next = h->next;
 	else
@@ -66,8 +70,12 @@ static enum vs_err VS_MUST_USE open_shared(struct fs *fs, struct inode *i, const
 	if (!o->nlink)
 		return orphan_claim(fs, i, i->id);
 	i->unlinked = i->nameless = false;
-	if (o->session && (flags & VFS_OPEN_WRITE))
-		i->pending = true;
+	if (!o->session || !(flags & VFS_OPEN_WRITE))
+		return VS_OK;
+	/* What this node writes must not vanish with the session of the file's creator. */
+	if (o->session != fs->session)
+		return fs_reveal(fs, i->id, true);
+	i->pending = true;
 	return VS_OK;
 }
 
@@ -89,6 +97,8 @@ enum vs_err vfs_open(struct fs *fs, struct vfs_call *c, uint64_t id, uint32_t op
 	if (!err && (open_flags & VFS_OPEN_WRITE) &&
 	    (o.flags & (open_flags & VFS_OPEN_APPEND ? OBJECT_IMMUTABLE : OBJECT_PROTECTED)))
 		err = VS_ERR_PERM;
+	if (!err && (open_flags & VFS_OPEN_WRITE))
+		err = usage_check_write(fs, id, true);
 	if (!err && fs->shared)
 		err = open_shared(fs, i, &o, open_flags);
 	if (!err)
@@ -101,12 +111,55 @@ enum vs_err vfs_open(struct fs *fs, struct vfs_call *c, uint64_t id, uint32_t op
 			err = draft_replace(fs, i, c);
 		if (err)
 			handle_end(fs, *h);
+		else if (!i->truncator)
+			i->truncator = *h;
 	}
 	if (err)
 		inode_give(&fs->table, i);
 	else
 		inode_unclaim(&fs->table, i);
 	return err;
+}
+
+/* The kernel checks no permissions after a create.  True only where its check is sure to pass. */
+static bool surely_permitted(const struct vfs_call *c, const struct object *dir,
+			     const struct object *o, uint32_t access)
+{
+	if (c->uid == o->uid)
+		return (o->mode >> 6 & access) == access;
+	if ((dir->mode & S_ISVTX) || (o->flags & OBJECT_HAS_ACL))
+		return false;
+	if (attr_in_group(c, o->gid))
+		return (o->mode >> 3 & access) == access;
+	return (o->mode >> 3 & o->mode & access) == access;
+}
+
+enum vs_err vfs_open_existing(struct fs *fs, struct vfs_call *c, uint64_t dir, struct bytes name,
+			      uint32_t open_flags, bool reads, struct vfs_handle **h,
+			      struct vfs_attr *out)
+{
+	uint32_t access = (reads ? S_IROTH : 0) |
+			  (open_flags & (VFS_OPEN_WRITE | VFS_OPEN_TRUNC) ? S_IWOTH : 0);
+	struct object_raw raw;
+	struct object parent, o;
+	enum vs_err err = vfs_reveal(fs, dir, name);
+
+	if (!err)
+		err = vfs_fresh(fs);
+	if (!err)
+		err = vfs_lookup(fs, dir, name, out);
+	if (!err)
+		err = fs_get(fs, dir, &raw, &parent);
+	if (!err)
+		err = fs_get(fs, out->id, &raw, &o);
+	if (err)
+		return err;
+	if (!S_ISREG(o.mode) || !surely_permitted(c, &parent, &o, access))
+		return VS_ERR_STALE;
+	if (open_flags & VFS_OPEN_TRUNC)
+		out->size = 0;
+	out->volatile_ = true;
+	return vfs_open(fs, c, out->id, open_flags, h);
 }
 
 /* Failing leaves it to the end of the session. */
@@ -145,6 +198,7 @@ static void delete_now(struct fs *fs, struct inode *i)
 /* The last user of an object without name is gone: so is the object, or it is swept (orphan.h). */
 static void delete_unlinked(struct fs *fs, struct inode *i)
 {
+	(void)!aside_end(fs, i, false); /* or the sweep does it */
 	if (!fs->shared)
 		delete_now(fs, i);
 	(void)committer_drop_atime(fs, i);
@@ -156,6 +210,9 @@ static void give_up(struct fs *fs, struct inode *i)
 {
 	bool pending = i->pending;
 
+	(void)!aside_end(fs, i, fs->ending || fs->shared); /* or the sweep does it */
+	i->aside = false;
+
 	draft_forget(fs, i);
 	i->pending = false;
 	if (pending && dir_remove_pending(fs, i->id))
@@ -164,14 +221,25 @@ static void give_up(struct fs *fs, struct inode *i)
 	notify_inode(fs, i->id);
 }
 
+/* The mount ends, and the file's writer has not finished. */
+static bool is_cut_short(struct fs *fs, struct vfs_handle *h)
+{
+	return fs->ending && !h->closed;
+}
+
 void vfs_release(struct fs *fs, struct vfs_handle *h)
 {
 	struct inode *i = h->inode;
+	enum object_usage usage = h->usage;
 	struct draft *d;
 	enum vs_err err = VS_OK;
 
+	lock_release(fs, h);
 	inode_claim(&fs->table, i);
+	if (h->previous && !is_cut_short(fs, h))
+		(void)aside_drop_previous(fs, h->previous);
 	handle_end(fs, h);
+	usage_end(fs, i, usage);
 	d = inode_draft(i);
 	if (!i->opens && i->unlinked) {
 		if (!i->known)

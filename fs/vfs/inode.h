@@ -50,6 +50,7 @@ struct draft {
 	struct wbuf buf;
 	uint64_t size;
 	int64_t atime_ns, mtime_ns, ctime_ns; /* or DRAFT_NO_TIME */
+	int64_t saved_ctime_ns;               /* ctime_ns when it was last saved (aside.h) */
 	bool replace;                         /* stores to a content of its own */
 	bool shadow;          /* and that is the record's, changed: nobody truncated the file */
 	bool in_steps;        /* no shadow can be made: what is too large changes in steps */
@@ -78,7 +79,7 @@ struct inode {
 	struct inode *next;         /* [stripe] */
 	uint32_t refs;              /* [stripe] calls under way, handles, one for the dirty list */
 	bool claimed;               /* [stripe] */
-	uint32_t opens;             /* [claim] handles */
+	_Atomic uint32_t opens;     /* [claim] to change; handles */
 	struct vfs_handle *handles; /* [claim] list of them */
 	bool unlinked;              /* [claim] no name left; deleted by the last release */
 	bool nameless;              /* [claim] unlinked because it was made so: may get a name */
@@ -91,6 +92,9 @@ struct inode {
 	_Atomic int64_t atime_ns;      /* read since; not yet in the record; 0 none */
 	_Atomic uint32_t err_count;    /* failures of commits nobody waited for */
 	_Atomic int err;               /* the last of them (enum vs_err) */
+	bool aside;                    /* [claim] an unfinished version may be saved (aside.h) */
+	uint64_t saved_ms;             /* [claim] when that version was begun or last saved */
+	struct vfs_handle *truncator;  /* [claim] keeps the version that the next commit replaces */
 	struct dirty_link dirty;
 	struct object
 		*ghost; /* [claim] a directory that was removed: its attributes, while known */

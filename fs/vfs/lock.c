@@ -2,6 +2,7 @@
 
 #include "fs/vfs/merge.h"
 #include "fs/vfs/orphan.h"
+#include "fs/vfs/usage.h"
 
 #include <stdlib.h>
 
@@ -10,6 +11,7 @@
 /* An owner that may have locks on an object, so that other closes cost nothing. */
 struct holder {
 	struct holder *next;
+	const struct vfs_handle *handle; /* of its first lock; may be NULL */
 	uint64_t id, owner;
 	bool flock;
 };
@@ -46,11 +48,16 @@ void lock_table_free(struct lock_table *t)
 	free(t);
 }
 
+static struct holder **bucket_of(struct lock_table *t, uint64_t id)
+{
+	return &t->bucket[id * 0x9e3779b97f4a7c15u >> 56];
+}
+
 /* Where the holder stands, or the end of its bucket. */
 static struct holder **find(struct lock_table *t, uint64_t id, uint64_t owner, bool flock)
 	REQUIRES(t->mutex)
 {
-	struct holder **p = &t->bucket[(id ^ owner) * 0x9e3779b97f4a7c15u >> 56];
+	struct holder **p = bucket_of(t, id);
 
 	while (*p && ((*p)->id != id || (*p)->owner != owner || (*p)->flock != flock))
 		p = &(*p)->next;
@@ -58,13 +65,14 @@ static struct holder **find(struct lock_table *t, uint64_t id, uint64_t owner, b
 }
 
 static enum vs_err VS_MUST_USE remember(struct lock_table *t, uint64_t id,
+					const struct vfs_handle *handle,
 					const struct object_lock *l)
 {
 	struct holder *h = malloc(sizeof *h), **at;
 
 	if (!h)
 		return VS_ERR_NOMEM;
-	*h = (struct holder){.id = id, .owner = l->owner, .flock = l->flock};
+	*h = (struct holder){.handle = handle, .id = id, .owner = l->owner, .flock = l->flock};
 	mutex_lock(&t->mutex);
 	at = find(t, id, l->owner, l->flock);
 	if (!*at) {
@@ -133,21 +141,28 @@ static enum vs_err VS_MUST_USE hand_on(struct fs *fs, struct vfs_call *c, struct
 	return err;
 }
 
+enum vs_err lock_change(struct fs *fs, struct vfs_call *c, struct inode *i,
+			struct object_lock *want, bool unlock)
+{
+	enum vs_err commit_err = unlock || !want->write ? hand_on(fs, c, i) : VS_OK;
+	enum vs_err err = unlock || !commit_err ? change(fs, c, i, want, unlock) : VS_OK;
+
+	return commit_err ? commit_err : err;
+}
+
 static enum vs_err VS_MUST_USE change_id(struct fs *fs, struct vfs_call *c, uint64_t id,
 					 struct object_lock *want, bool unlock)
 {
 	struct inode *i;
-	enum vs_err err = inode_take(&fs->table, id, &i), commit_err;
+	enum vs_err err = inode_take(&fs->table, id, &i);
 
 	if (err)
 		return err;
-	commit_err = unlock || !want->write ? hand_on(fs, c, i) : VS_OK;
-	if (unlock || !commit_err)
-		err = change(fs, c, i, want, unlock);
+	err = lock_change(fs, c, i, want, unlock);
 	if (!unlock && !err)
 		orphan_release(i);
 	inode_give(&fs->table, i);
-	return commit_err ? commit_err : err;
+	return err;
 }
 
 enum vs_err lock_test(struct fs *fs, uint64_t id, struct object_lock *want,
@@ -160,7 +175,7 @@ enum vs_err lock_test(struct fs *fs, uint64_t id, struct object_lock *want,
 enum vs_err lock_take(struct fs *fs, struct vfs_call *c, uint64_t id, struct object_lock *want)
 {
 	/* First, or a close that comes at once would not find it. */
-	enum vs_err err = remember(fs->locks, id, want);
+	enum vs_err err = remember(fs->locks, id, NULL, want);
 
 	if (!err)
 		err = change_id(fs, c, id, want, false);
@@ -169,6 +184,32 @@ enum vs_err lock_take(struct fs *fs, struct vfs_call *c, uint64_t id, struct obj
 	/* it may have been given up before this call, which this node has yet to hear (P4) */
 	err = vfs_fresh(fs);
 	return err ? err : change_id(fs, c, id, want, false);
+}
+
+enum vs_err lock_take_with(struct fs *fs, struct vfs_call *c, struct vfs_handle *h,
+			   struct object_lock *want)
+{
+	enum vs_err err = remember(fs->locks, h->inode->id, h, want);
+
+	h->locks = true;
+	return err ? err : lock_take(fs, c, h->inode->id, want);
+}
+
+void lock_release(struct fs *fs, const struct vfs_handle *h)
+{
+	while (h->locks) {
+		struct holder found = {0};
+
+		mutex_lock(&fs->locks->mutex);
+		for (const struct holder *at = *bucket_of(fs->locks, h->inode->id); at;
+		     at = at->next)
+			if (at->handle == h)
+				found = *at;
+		mutex_unlock(&fs->locks->mutex);
+		if (!found.handle)
+			return;
+		lock_close(fs, found.id, found.owner, found.flock);
+	}
 }
 
 enum vs_err lock_drop(struct fs *fs, struct vfs_call *c, uint64_t id, struct object_lock *want,
@@ -192,7 +233,7 @@ void lock_close(struct fs *fs, uint64_t id, uint64_t owner, bool flock)
 
 struct sweep {
 	struct fs *fs;
-	uint64_t id;
+	const struct inode *i;
 };
 
 static bool is_left(void *arg, const struct object_lock *l)
@@ -202,14 +243,15 @@ static bool is_left(void *arg, const struct object_lock *l)
 	bool left;
 
 	mutex_lock(&t->mutex);
-	left = l->session == s->fs->session && !*find(t, s->id, l->owner, l->flock);
+	left = l->session == s->fs->session &&
+	       (l->usage ? !usage_held(s->i, l->owner) : !*find(t, s->i->id, l->owner, l->flock));
 	mutex_unlock(&t->mutex);
 	return left;
 }
 
 enum vs_err lock_sweep(struct fs *fs, struct inode *i)
 {
-	struct sweep s = {fs, i->id};
+	struct sweep s = {fs, i};
 	struct object_lock l;
 	enum vs_err err = VS_OK;
 

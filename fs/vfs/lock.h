@@ -27,6 +27,14 @@ enum vs_err VS_MUST_USE lock_test(struct fs *fs, uint64_t id, struct object_lock
 /* VS_ERR_BUSY: somebody else has it. */
 enum vs_err VS_MUST_USE lock_take(struct fs *fs, struct vfs_call *c, uint64_t id,
 				  struct object_lock *want);
+/* The same through a handle.  Locks that no lock_close removes go with it: OFD locks. */
+enum vs_err VS_MUST_USE lock_take_with(struct fs *fs, struct vfs_call *c, struct vfs_handle *h,
+				       struct object_lock *want);
+/* Call before h is released. */
+void lock_release(struct fs *fs, const struct vfs_handle *h);
+/* Take or give up a lock on the claimed inode, committing first where others may follow. */
+enum vs_err VS_MUST_USE lock_change(struct fs *fs, struct vfs_call *c, struct inode *i,
+				    struct object_lock *want, bool unlock);
 /* What h wrote is committed before; NULL: nothing. */
 enum vs_err VS_MUST_USE lock_drop(struct fs *fs, struct vfs_call *c, uint64_t id,
 				  struct object_lock *want, struct vfs_handle *h);

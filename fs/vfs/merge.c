@@ -32,7 +32,7 @@ void merge_give_up(struct fs *fs, struct inode *i, enum vs_err err)
 	/* what is stored of it is swept when nothing here stands for it (orphan.c) */
 	if ((i->pending && !i->append) || i->nameless || (d && d->replace)) {
 		end_writing(i);
-		i->pending = false;
+		i->pending = i->aside = false;
 	}
 	if (d) {
 		take_out(fs, d, &old);
@@ -155,6 +155,16 @@ enum vs_err merge_refresh(struct fs *fs, struct inode *i)
 	if (err)
 		merge_give_up(fs, i, err);
 	return err;
+}
+
+enum vs_err merge_fix_appends(struct fs *fs, struct inode *i)
+{
+	const struct draft *d = inode_draft(i);
+	enum vs_err err = d && merge_needed(fs, d) && d->appends && d->written.count
+				  ? commit_early(fs, i, NULL)
+				  : VS_OK;
+
+	return err == VS_ERR_NOSPC ? VS_OK : err; /* reads go on (P7) */
 }
 
 enum vs_err merge_at_once(struct fs *fs, struct inode *i, struct vfs_call *c,

@@ -29,6 +29,9 @@ static inline bool merge_needed(const struct fs *fs, const struct draft *d)
  */
 enum vs_err VS_MUST_USE merge_refresh(struct fs *fs, struct inode *i);
 
+/* Call before reading the draft.  Appended bytes get their final offset when they are stored. */
+enum vs_err VS_MUST_USE merge_fix_appends(struct fs *fs, struct inode *i);
+
 /*
  * Have change(arg) do something to the draft that is no write: a new size, holes, shared
  * chunks.  It is stored at once, and called again as often as another node comes between

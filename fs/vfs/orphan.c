@@ -2,6 +2,7 @@
  * node. */
 #include "fs/vfs/orphan.h"
 
+#include "fs/vfs/aside.h"
 #include "fs/vfs/lock.h"
 
 #include <stdlib.h>
@@ -44,7 +45,7 @@ void orphan_txn_version(struct fs *fs, struct txn *t, uint64_t id, const struct 
 	struct object old = *o;
 
 	old.flags &= OBJECT_INLINE;
-	old.nlink = old.session = old.parent = 0;
+	old.nlink = old.session = old.parent = old.rdev = 0;
 	object_txn_put(t, o->content, &old, NULL);
 	orphan_txn_hold(fs, t, KEY_UNLINKED, o->content, id, true);
 }
@@ -96,25 +97,32 @@ static uint64_t bound_to(struct fs *fs, struct vfs_handle *h)
 	return ended && fs_now(fs) - ended > FOLLOW_NS ? 0 : h->content;
 }
 
+enum vs_err orphan_find_version(struct fs *fs, uint64_t id, uint64_t content,
+				struct object_raw *raw, struct object *o)
+{
+	enum vs_err err = fs_get(fs, id, raw, o);
+
+	if (!err && o->content != content)
+		err = aside_view(fs, id, raw, o);
+	if (!err && content && o->content != content)
+		err = object_get(fs->store, content, raw, o);
+	return err == VS_ERR_NOENT && content ? VS_ERR_STALE : err;
+}
+
 enum vs_err orphan_version(struct fs *fs, struct vfs_handle *h, uint64_t off,
 			   struct object_raw *raw, struct object *o)
 {
-	enum vs_err err = fs_get(fs, h->inode->id, raw, o);
-	uint64_t content;
+	bool binds = fs->shared && !(h->flags & VFS_OPEN_WRITE);
+	enum vs_err err;
 
-	if (err || !fs->shared || (h->flags & VFS_OPEN_WRITE))
-		return err;
-	if (!off) {
+	if (binds && (!off || off != h->next_off))
+		h->content = 0;
+	err = orphan_find_version(fs, h->inode->id, binds ? bound_to(fs, h) : 0, raw, o);
+	if (!err && binds && !off) {
 		h->ended_ns = 0;
 		h->content = o->content;
-	} else if (off != h->next_off) {
-		h->content = 0;
 	}
-	content = bound_to(fs, h);
-	if (!off || !content || content == o->content)
-		return VS_OK;
-	err = object_get(fs->store, content, raw, o);
-	return err == VS_ERR_NOENT ? VS_ERR_STALE : err;
+	return err;
 }
 
 void orphan_read(struct fs *fs, struct vfs_handle *h, uint64_t off, uint64_t got)
@@ -209,12 +217,46 @@ static bool make_claims(struct fs *fs)
 
 /* --- letting go --- */
 
+/* A saved version whose draft was given up is recovered; a previous version is dropped. */
+static enum vs_err VS_MUST_USE sweep_aside(struct fs *fs, const struct key *k)
+{
+	uint64_t id = get_be64(k->b + 9);
+	const struct vfs_handle *h;
+	struct object_aside a;
+	struct inode *i;
+	enum vs_err err = object_aside_get(fs->store, fs->session, id, &a);
+
+	if (!err)
+		err = inode_take(&fs->table, a.file, &i);
+	if (err)
+		return err == VS_ERR_NOENT ? VS_OK : err;
+	for (h = i->handles; h && h->previous != id;)
+		h = h->next;
+	if (a.kind == ASIDE_PREVIOUS && !h)
+		err = aside_drop_previous(fs, id);
+	else if (a.kind != ASIDE_PREVIOUS && !i->aside)
+		err = object_sweep_key(fs->store, k, NULL);
+	inode_give(&fs->table, i);
+	return err;
+}
+
+/* Whether a 'V' key still refers to the object or content id of the file. */
+static bool is_aside(struct fs *fs, uint64_t file, uint64_t id)
+{
+	struct object_aside a;
+
+	return !object_aside_get(fs->store, fs->session, id, &a) ||
+	       (!object_aside_get(fs->store, fs->session, file, &a) && a.content == id);
+}
+
 static enum vs_err VS_MUST_USE sweep_key(struct fs *fs, const struct key *k)
 {
 	uint64_t id = get_be64(k->b + 9), file = id;
 	enum vs_err err;
 	struct inode *i;
 
+	if (k->b[0] == KEY_RECOVERED)
+		return sweep_aside(fs, k);
 	if (k->b[0] == KEY_UNLINKED || k->b[0] == KEY_PENDING_CONTENT) {
 		uint8_t v[HOLD_LEN] = {0};
 		int64_t left;
@@ -232,7 +274,7 @@ static enum vs_err VS_MUST_USE sweep_key(struct fs *fs, const struct key *k)
 		return err;
 	if (k->b[0] == KEY_LOCK_HOLDER)
 		err = lock_sweep(fs, i);
-	else if (!needs(fs, i, id))
+	else if (!needs(fs, i, id) && !is_aside(fs, file, id))
 		err = object_sweep_key(fs->store, k, NULL);
 	inode_give(&fs->table, i);
 	return err;

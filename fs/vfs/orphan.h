@@ -35,6 +35,9 @@ void orphan_txn_version(struct fs *fs, struct txn *t, uint64_t id, const struct 
 /* Hold object id, if it has no name, for the claimed inode: it is that, or an old version of it. */
 enum vs_err VS_MUST_USE orphan_claim(struct fs *fs, struct inode *i, uint64_t id);
 
+/* The record of the version of file id with that content (0: the present one).  VS_ERR_STALE. */
+enum vs_err VS_MUST_USE orphan_find_version(struct fs *fs, uint64_t id, uint64_t content,
+					    struct object_raw *raw, struct object *o);
 /* The record of the version that h reads at off.  VS_ERR_STALE: it could not be held. */
 enum vs_err VS_MUST_USE orphan_version(struct fs *fs, struct vfs_handle *h, uint64_t off,
 				       struct object_raw *raw, struct object *o);

@@ -6,7 +6,7 @@
  * listing ends at the highest cookie there was when it began; else renaming
  * what is listed would make it endless.  "." and ".." stand at 1 and 2.
  */
-#include "fs/vfs/fs_int.h"
+#include "fs/vfs/aside.h"
 
 #include <stdlib.h>
 
@@ -84,7 +84,7 @@ static bool give_dots(uint64_t dir, uint64_t parent, uint64_t *off,
 }
 
 /* Give the entries of a batch.  False: the reader has enough. */
-static bool give(struct fs *fs, const struct batch *b, bool plus,
+static bool give(struct fs *fs, uint64_t dir, const struct batch *b, bool plus,
 		 bool (*each)(void *arg, const struct vfs_dirent *d), void *arg)
 {
 	for (uint32_t n = 0; n < b->count; n++) {
@@ -95,6 +95,7 @@ static bool give(struct fs *fs, const struct batch *b, bool plus,
 		d.name = bytes_of(b->names + b->v[n].name_off, b->v[n].name_len);
 		if (d.type == S_IFREG >> 12 && fs_is_foreign(fs, e->object))
 			continue;
+		aside_note_dir(fs, e->object, dir);
 		if (plus && vfs_getattr(fs, e->object, &attr) == VS_OK)
 			d.attr = &attr;
 		if (!each(arg, &d))
@@ -134,7 +135,7 @@ enum vs_err vfs_readdir(struct fs *fs, uint64_t dir, uint64_t off, uint64_t end,
 		if (off >= end)
 			break;
 		err = fill(fs, dir, off, b);
-		if (err || !give(fs, b, plus, each, arg))
+		if (err || !give(fs, dir, b, plus && !(o.flags & OBJECT_IN_RECOVERED), each, arg))
 			break;
 		if (b->count)
 			off = b->v[b->count - 1].e.cookie;

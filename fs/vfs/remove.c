@@ -13,7 +13,7 @@ enum vs_err dir_txn_drop_name(struct fs *fs, struct txn *t, struct inode *i,
 	if (o->flags & OBJECT_PROTECTED)
 		return VS_ERR_PERM;
 	t->use_reserve = true;
-	fs_txn_settle(fs, t, i->id, o);
+	fs_txn_settle(t, i->id, o);
 	keep |= fs->shared; /* another node may have it open */
 	if (o->nlink > 1 || i->opens || keep) {
 		o->nlink -= o->nlink ? 1 : 0;
@@ -118,6 +118,8 @@ enum vs_err dir_remove_pending(struct fs *fs, uint64_t id)
 
 	fs_key_pending(fs, &k, id);
 	err = store_get(fs->store, &k, v, sizeof v, &len);
+	if (err == VS_ERR_NOENT) /* it was recovered, or another node committed it */
+		return VS_OK;
 	if (err || len <= 16 || len > sizeof v)
 		return err ? err : VS_ERR_CORRUPT_VALUE;
 	name = bytes_of(v + 16, len - 16);
@@ -180,7 +182,7 @@ static enum vs_err VS_MUST_USE rmdir_claimed(struct fs *fs, struct vfs_call *c, 
 	err = o.flags & OBJECT_PROTECTED ? VS_ERR_PERM
 					 : dir_txn_change(fs, &t, dir, DIR_REMOVE, fs_now(fs));
 	if (!err && o.entries)
-		err = VS_ERR_NOTEMPTY;
+		err = fs_refuse_not_empty(fs, e->object);
 	key_u64(&k, KEY_ENTRY, e->object);
 	txn_if_empty(&t, &k);
 	object_txn_unlink(&t, dir, name, e, fs_now(fs));

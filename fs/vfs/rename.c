@@ -6,7 +6,7 @@
  * ordered: each is conditional on the system value "dir-rename" being what it
  * was before the ancestors were looked at, and changes it (V8).
  */
-#include "fs/vfs/fs_int.h"
+#include "fs/vfs/aside.h"
 
 enum { DEPTH_MAX = 1 << 20 };
 
@@ -65,7 +65,13 @@ static enum vs_err VS_MUST_USE begin_dirs(const struct renaming *r, struct txn *
 		dir_txn_change(r->fs, t, r->to.dir,
 			       DIR_ADD | (r->to.there || !across ? DIR_REMOVE : 0), r->now);
 
-	return err || !across ? err : dir_txn_change(r->fs, t, r->from.dir, DIR_REMOVE, r->now);
+	return err || !across
+		       ? err
+		       : dir_txn_change(r->fs, t, r->from.dir,
+					DIR_REMOVE | (r->flags & ~(uint32_t)VFS_RENAME_NOREPLACE
+							      ? DIR_ADD
+							      : 0),
+					r->now);
 }
 
 static uint64_t claim_id(const struct side *s, bool replaced)
@@ -134,6 +140,8 @@ static enum vs_err VS_MUST_USE check_types(const struct renaming *r)
 
 	if ((r->from.o.flags | (r->to.there ? r->to.o.flags : 0)) & OBJECT_PROTECTED)
 		return VS_ERR_PERM;
+	if (r->from.o.flags & OBJECT_IN_RECOVERED)
+		return VS_ERR_XDEV; /* mv(1) copies it */
 	if (!r->to.there)
 		return r->flags & VFS_RENAME_EXCHANGE ? VS_ERR_NOENT : VS_OK;
 	if (r->flags & VFS_RENAME_NOREPLACE)
@@ -144,7 +152,7 @@ static enum vs_err VS_MUST_USE check_types(const struct renaming *r)
 		return VS_ERR_NOTDIR;
 	if (b && !a)
 		return VS_ERR_ISDIR;
-	return b && r->to.o.entries ? VS_ERR_NOTEMPTY : VS_OK;
+	return b && r->to.o.entries ? fs_refuse_not_empty(r->fs, r->to.e.object) : VS_OK;
 }
 
 /*
@@ -153,7 +161,8 @@ static enum vs_err VS_MUST_USE check_types(const struct renaming *r)
  */
 static void put_moved(const struct renaming *r, struct txn *t, struct side *s, uint64_t dir)
 {
-	fs_txn_settle(r->fs, t, s->e.object, &s->o);
+	fs_txn_settle(t, s->e.object, &s->o);
+	aside_note_dir(r->fs, s->e.object, dir);
 	s->o.ctime_ns = r->now;
 	s->o.change++;
 	if (is_dir(s))
@@ -307,6 +316,9 @@ enum vs_err vfs_rename(struct fs *fs, struct vfs_call *c, uint64_t dir, struct b
 		err = look(fs, &r.from);
 		if (!err)
 			err = look(fs, &r.to);
+		if (!err && ((!r.from.there && recovered_is_named(fs, dir, name)) ||
+			     (!r.to.there && recovered_is_named(fs, new_dir, new_name))))
+			err = VS_ERR_PERM;
 		if (!err && !r.from.there)
 			err = VS_ERR_NOENT;
 		if (err)

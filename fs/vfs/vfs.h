@@ -42,7 +42,8 @@ struct vfs_attr {
 	uint32_t flags; /* OBJECT_USER_FLAGS */
 	uint64_t rdev;
 	int64_t atime_ns, mtime_ns, ctime_ns, btime_ns;
-	bool volatile_; /* has data not yet stored: blocks is an estimate, do not cache */
+	bool volatile_;     /* may change without the kernel's knowledge: do not cache */
+	bool volatile_name; /* likewise the name that it was found under */
 };
 
 /*
@@ -168,6 +169,7 @@ struct vfs_setattr {
 	uint32_t mode, uid, gid;
 	uint64_t size;
 	int64_t atime_ns, mtime_ns;
+	struct vfs_handle *handle; /* of ftruncate, else NULL */
 };
 enum vs_err VS_MUST_USE vfs_setattr(struct fs *fs, struct vfs_call *c, uint64_t id,
 				    const struct vfs_setattr *s, struct vfs_attr *out);
@@ -181,8 +183,9 @@ struct vfs_statfs {
 };
 enum vs_err VS_MUST_USE vfs_statfs(struct fs *fs, struct vfs_statfs *out);
 
-/* Reading does not change access times (a mount with noatime or ro). */
-void vfs_set_noatime(struct fs *fs, bool noatime);
+/* When a read changes the access time, as the mount options say. */
+enum vfs_atime { VFS_ATIME_RELATIVE, VFS_ATIME_STRICT, VFS_ATIME_NEVER };
+void vfs_set_atime(struct fs *fs, enum vfs_atime mode, bool directories);
 
 /* --- extended attributes (xattr.c) */
 
@@ -229,6 +232,13 @@ enum vs_err VS_MUST_USE vfs_tmpfile(struct fs *fs, struct vfs_call *c, uint64_t 
 				    struct vfs_attr *out);
 enum vs_err VS_MUST_USE vfs_open(struct fs *fs, struct vfs_call *c, uint64_t id,
 				 uint32_t open_flags, struct vfs_handle **h);
+/*
+ * open(O_CREAT) found that another node created the name first: open that file.
+ * VS_ERR_NOENT: it is gone again.  VS_ERR_STALE: the kernel has to check the access itself.
+ */
+enum vs_err VS_MUST_USE vfs_open_existing(struct fs *fs, struct vfs_call *c, uint64_t dir,
+					  struct bytes name, uint32_t open_flags, bool reads,
+					  struct vfs_handle **h, struct vfs_attr *out);
 /* Ends h.  What is still dirty when the last handle goes is committed. */
 void vfs_release(struct fs *fs, struct vfs_handle *h);
 /*

@@ -133,7 +133,7 @@ uint32_t gm_room(const struct gm *s)
 
 static bool hidden(const struct gm_object *o, const struct gm_op *op)
 {
-	return o->session && o->session != op->session;
+	return o->session && o->session != op->session && o->session != GM_SHOWN;
 }
 
 static enum vs_err check_place(struct gm *s, uint32_t dir, uint32_t name)
@@ -265,11 +265,20 @@ static enum vs_err reveal(struct gm *s, const struct gm_op *op)
 
 	if (!o)
 		return VS_ERR_NOENT;
-	if (!op->known && !hidden(o, op))
-		return VS_ERR_NOENT; /* it would change nothing */
+	if (!o->session || o->session == op->session)
+		return op->known ? VS_OK : VS_ERR_NOENT; /* it changes nothing */
+	/* Who made a visible file is not kept, so the file may still be discarded. */
 	if (hidden(o, op))
 		o->session = 0;
 	return VS_OK;
+}
+
+static bool show(struct gm_object *o)
+{
+	if (!o || !o->session)
+		return false;
+	o->session = GM_SHOWN;
+	return true;
 }
 
 static enum vs_err discard(struct gm *s, const struct gm_op *op)
@@ -421,6 +430,8 @@ bool gm_step(struct gm *s, const struct gm_op *op)
 		return step_lookup(s, op);
 	case GM_LIST:
 		return step_list(s, op);
+	case GM_SHOW:
+		return show(find(s, op->tag));
 	case GM_TREE:
 		return gm_is(s, op->tree);
 	default:
@@ -467,8 +478,9 @@ bool gm_which(const uint8_t *buf, size_t len, uint32_t *content)
 /* --- text --- */
 
 static const char *const kinds[GM_KINDS] = {
-	"make",  "create",   "commit", "replace", "reveal", "unlink",   "rmdir", "rename",  "link",
-	"chmod", "setxattr", "lookup", "look",    "read",   "getxattr", "list",  "discard", "tree",
+	"make",     "create", "commit",  "replace",  "reveal", "unlink", "rmdir",
+	"rename",   "link",   "chmod",   "setxattr", "lookup", "look",   "read",
+	"getxattr", "list",   "discard", "show",     "tree",
 };
 
 void gm_print(const struct gm_op *op, char *to, size_t cap)

@@ -25,6 +25,7 @@ enum {
 	GM_ENTRIES = 60,
 	GM_ROOT = 1, /* tag */
 	GM_FIRST_TAG = 2,
+	GM_SHOWN = UINT8_MAX,       /* in place of the session that is making a file */
 	GM_CONTENT_MAX = 200 << 10, /* bytes */
 };
 /* Of a content: its writer failed on the way and closed; there may be any part from the start. */
@@ -66,6 +67,7 @@ enum gm_kind {
 	GM_GETXATTR, /* tag has value */
 	GM_LIST,     /* dir has `list` */
 	GM_DISCARD,  /* tag, which is still being made, is gone */
+	GM_SHOW,     /* tag, which is still being made, becomes visible to other sessions */
 	GM_TREE,     /* everything is `tree` */
 	GM_KINDS
 };

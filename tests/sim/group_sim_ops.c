@@ -253,6 +253,9 @@ static void op_create(struct call *u)
 	err = vfs_create(u->fs, &u->c, id_of(u, op.dir), name_of(op.name), op.mode,
 			 VFS_OPEN_WRITE | VFS_OPEN_TRUNC, &h, &a);
 	known = end(u, at, err);
+	/* any operation of another node that collides with the file shows it */
+	if (!known || !err)
+		(void)begin(u, &(struct gm_op){.kind = GM_SHOW, .tag = op.tag});
 	if (known && err == VS_ERR_EXIST && rnd_chance(&u->rnd, 1, 2))
 		reveal(u, op.dir, op.name);
 	if (!err) {
@@ -308,8 +311,6 @@ static void op_rename(struct call *u)
 	op.name = pick_name(u);
 	op.to_dir = pick_dir(u);
 	op.to_name = pick_name(u);
-	/* a file that another node makes under that name becomes a real one first */
-	(void)begin(u, &(struct gm_op){.kind = GM_REVEAL, .dir = op.to_dir, .name = op.to_name});
 	at = begin(u, &op);
 	(void)end(u, at,
 		  vfs_rename(u->fs, &u->c, id_of(u, op.dir), name_of(op.name), id_of(u, op.to_dir),

@@ -1,0 +1,375 @@
+#include "engine/object/object_recover.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/stat.h>
+#include <time.h>
+
+#define ASIDE_LEN 41u
+#define DEPTH_MAX 256u
+#define SEARCH_MAX 2000000u /* entries read to find one name; bounds the restart time (P9) */
+
+/* --- the key --- */
+
+enum vs_err object_aside_get(struct store *s, uint64_t session, uint64_t id,
+			     struct object_aside *out)
+{
+	uint8_t v[ASIDE_LEN];
+	struct key k;
+	size_t len;
+	enum vs_err err;
+
+	key_u64_u64(&k, KEY_RECOVERED, session, id);
+	err = store_get(s, &k, v, sizeof v, &len);
+	if (err)
+		return err;
+	if (len != sizeof v || v[0] < ASIDE_PENDING || v[0] > ASIDE_PREVIOUS)
+		return VS_ERR_CORRUPT_VALUE;
+	*out = (struct object_aside){.kind = (enum aside_kind)v[0],
+				     .file = get_le64(v + 1),
+				     .dir = get_le64(v + 9),
+				     .content = get_le64(v + 17),
+				     .size = get_le64(v + 25),
+				     .mtime_ns = (int64_t)get_le64(v + 33)};
+	return VS_OK;
+}
+
+void object_txn_aside(struct txn *t, uint64_t session, uint64_t id, const struct object_aside *a)
+{
+	uint8_t v[ASIDE_LEN];
+	struct key k;
+
+	key_u64_u64(&k, KEY_RECOVERED, session, id);
+	if (!a) {
+		txn_del(t, &k);
+		return;
+	}
+	v[0] = (uint8_t)a->kind;
+	put_le64(v + 1, a->file);
+	put_le64(v + 9, a->dir);
+	put_le64(v + 17, a->content);
+	put_le64(v + 25, a->size);
+	put_le64(v + 33, (uint64_t)a->mtime_ns);
+	txn_put(t, &k, bytes_of(v, sizeof v));
+}
+
+enum vs_err object_aside_view(struct store *s, uint64_t session, const struct object_aside *a,
+			      struct object *o)
+{
+	uint8_t none[1];
+	struct key k;
+	size_t len;
+	enum vs_err err;
+
+	key_u64_u64(&k, KEY_PENDING_CONTENT, session, a->content);
+	err = a->content ? store_get(s, &k, none, 0, &len) : VS_OK;
+	if (err)
+		return err;
+	o->flags &= ~(uint32_t)OBJECT_INLINE;
+	o->tail = bytes_of(NULL, 0);
+	o->content = a->content;
+	o->size = o->alloc_bytes = a->size;
+	o->mtime_ns = a->mtime_ns;
+	return VS_OK;
+}
+
+/* --- the path of a file --- */
+
+struct component {
+	uint64_t id, dir;
+	uint32_t budget; /* entries that the search may still read */
+	uint16_t len;
+	char name[KEY_NAME_MAX];
+};
+
+/* From the file up to the root, whose name is left to the caller. */
+struct path {
+	uint32_t count;
+	struct component at[DEPTH_MAX];
+};
+
+static bool match_entry(void *arg, struct bytes key, struct bytes value)
+{
+	struct component *c = arg;
+	struct object_entry e;
+	struct bytes name;
+
+	if (object_dirent_decode(key, value, &e, &name) || e.object != c->id)
+		return --c->budget;
+	c->dir = get_be64((const uint8_t *)key.p + 1);
+	c->len = (uint16_t)name.len;
+	memcpy(c->name, name.p, name.len);
+	return false;
+}
+
+/* Look where an entry that was never renamed stands, then in all of dir, then anywhere. */
+static bool find_name(struct store *s, uint64_t id, uint64_t dir, struct component *c)
+{
+	struct key prefix[3];
+
+	key_u64_u64(&prefix[0], KEY_DIRENT, dir, id + 1);
+	key_u64(&prefix[1], KEY_DIRENT, dir);
+	key_kind(&prefix[2], KEY_DIRENT);
+	*c = (struct component){.id = id, .budget = SEARCH_MAX};
+	for (size_t n = 0; n < 3 && !c->len && c->budget; n++)
+		if (store_scan(s, NULL, &prefix[n], &prefix[n], match_entry, c))
+			return false;
+	return c->len;
+}
+
+/* False: there is none, and *p names the file by its inode number. */
+static bool find_path(struct store *s, const struct object_aside *a, struct path *p)
+{
+	uint64_t id = a->file;
+	struct object dir = {.parent = a->dir};
+	struct object_raw raw;
+
+	for (p->count = 0; id != OBJECT_ROOT && p->count < DEPTH_MAX - 1; p->count++) {
+		struct component *c = &p->at[p->count];
+
+		if (!find_name(s, id, dir.parent, c) || object_get(s, c->dir, &raw, &dir))
+			break;
+		id = c->dir;
+	}
+	if (id != OBJECT_ROOT) {
+		p->count = 1;
+		p->at->len = (uint16_t)snprintf(p->at->name, sizeof p->at->name, "inode-%llu",
+						(unsigned long long)a->file);
+	}
+	p->at[p->count++] = (struct component){.id = OBJECT_ROOT};
+	return id == OBJECT_ROOT;
+}
+
+/* --- directories of /.recovered --- */
+
+struct object object_recovered_root(void)
+{
+	return (struct object){.flags = OBJECT_IN_RECOVERED,
+			       .mode = S_IFDIR | 0755,
+			       .nlink = 2,
+			       .parent = OBJECT_ROOT};
+}
+
+/* Add a new object o under c's name in dir, with the ACL of c's object if o has the flag. */
+static enum vs_err txn_create(struct store *s, struct txn *t, uint64_t dir,
+			      const struct component *c, struct object *o)
+{
+	static const char acl[] = "system.posix_acl_access";
+	struct bytes name = bytes_of(acl, sizeof acl - 1);
+	struct object_entry e = {.type = (uint8_t)(o->mode >> 12)};
+	uint8_t value[TREE_VALUE_MAX - 16];
+	size_t len = 0;
+	enum vs_err err = store_new_ids(s, 3, &e.object);
+
+	if (!err && (o->flags & OBJECT_HAS_ACL)) {
+		if (object_xattr_get(s, c->id, name, value, sizeof value, &len) ||
+		    len > sizeof value) {
+			o->flags &= ~(uint32_t)OBJECT_HAS_ACL;
+			o->mode &= S_IFMT | S_IRWXU;
+		} else {
+			err = object_txn_xattr(s, t, e.object, name, bytes_of(value, len));
+		}
+	}
+	if (err)
+		return err;
+	e.cookie = e.object + 1;
+	if (S_ISREG(o->mode) && !o->content)
+		o->content = e.object + 2;
+	o->ctime_ns = o->btime_ns = (int64_t)store_now_ns(s);
+	object_txn_put(t, e.object, o, NULL);
+	object_txn_link(t, dir, bytes_of(c->name, c->len), &e, o->ctime_ns);
+	return VS_OK;
+}
+
+/* Add the directory that stands for c, or first /.recovered itself when that is missing. */
+static enum vs_err txn_mirror(struct store *s, struct txn *t, uint64_t parent,
+			      const struct component *c)
+{
+	struct object_raw raw;
+	struct object o;
+	struct key k;
+	enum vs_err err = object_get(s, parent, &raw, &o);
+
+	key_u64(&k, KEY_OBJECT, parent);
+	if (err == VS_ERR_NOENT && parent == OBJECT_RECOVERED_ROOT) {
+		o = object_recovered_root();
+		txn_if_absent(t, &k);
+		object_txn_put(t, parent, &o, NULL);
+		return VS_OK;
+	}
+	if (!err)
+		err = object_get(s, c->id, &raw, &o);
+	if (err)
+		return err == VS_ERR_NOENT ? VS_ERR_COND : err;
+	o.flags = (o.flags & OBJECT_HAS_ACL) | OBJECT_IN_RECOVERED;
+	o.nlink = 2;
+	o.entries = 0;
+	o.parent = parent;
+	o.rdev = c->id;
+	txn_add(t, &k, OBJECT_OFF_NLINK, 1);
+	return txn_create(s, t, parent, c, &o);
+}
+
+/* Step from *dir into the directory that stands for c.  VS_ERR_EXIST: its name is taken. */
+static enum vs_err enter_mirror(struct store *s, uint64_t *dir, const struct component *c)
+{
+	struct object_entry e;
+	struct object_raw raw;
+	struct object o;
+	enum vs_err err;
+
+	while ((err = object_lookup(s, *dir, bytes_of(c->name, c->len), &e)) == VS_ERR_NOENT) {
+		struct store_result result;
+		struct txn t;
+
+		txn_init(&t);
+		t.use_reserve = true;
+		err = txn_mirror(s, &t, *dir, c);
+		if (!err)
+			err = store_propose(s, &t, &result);
+		txn_fini(&t);
+		if (err)
+			return err;
+	}
+	if (!err)
+		err = object_get(s, e.object, &raw, &o);
+	if (err)
+		return err == VS_ERR_NOENT ? VS_ERR_COND : err;
+	*dir = e.object;
+	return S_ISDIR(o.mode) && o.rdev == c->id ? VS_OK : VS_ERR_EXIST;
+}
+
+/* Create TIME/PATH without its last component.  If the path is taken, TIME gets a suffix. */
+static enum vs_err make_dirs(struct store *s, struct path *p, uint64_t *dir)
+{
+	struct component *top = &p->at[p->count - 1];
+	time_t now = (time_t)(store_now_ns(s) / 1000000000u);
+	enum vs_err err = VS_ERR_EXIST;
+	struct object_entry e;
+	struct tm utc;
+
+	for (uint32_t suffix = 0; err == VS_ERR_EXIST; suffix++) {
+		top->len = (uint16_t)strftime(top->name, sizeof top->name, "%Y-%m-%dT%H-%M-%SZ",
+					      gmtime_r(&now, &utc));
+		if (suffix)
+			top->len += (uint16_t)snprintf(top->name + top->len,
+						       sizeof top->name - top->len, ".%u", suffix);
+		*dir = OBJECT_RECOVERED_ROOT;
+		err = VS_OK;
+		for (uint32_t n = p->count - 1; n && !err; n--)
+			err = enter_mirror(s, dir, &p->at[n]);
+		if (!err && !object_lookup(s, *dir, bytes_of(p->at->name, p->at->len), &e))
+			err = VS_ERR_EXIST;
+	}
+	return err;
+}
+
+/* --- recovery --- */
+
+struct recovery {
+	uint64_t session, id;
+	struct object_aside aside;
+	struct object_raw file_raw, version_raw;
+	struct object file, version;
+	struct path path;
+};
+
+static bool add_extent(void *arg, struct bytes key, struct bytes value)
+{
+	struct object *o = arg;
+	struct object_extent e;
+
+	if (!object_extent_decode(key, value, &e))
+		o->alloc_bytes += e.end - e.start;
+	return true;
+}
+
+/* Take r->version's content away from what holds it.  VS_ERR_NOENT: nothing to recover. */
+static enum vs_err txn_detach(struct store *s, struct txn *t, struct recovery *r)
+{
+	enum vs_err err = VS_OK;
+	struct key k;
+
+	r->version = r->file;
+	if (r->aside.kind == ASIDE_PREVIOUS)
+		err = object_get(s, r->id, &r->version_raw, &r->version);
+	else if (r->aside.kind == ASIDE_NEXT)
+		err = object_aside_view(s, r->session, &r->aside, &r->version);
+	else if (r->file.session != r->session)
+		err = VS_ERR_NOENT;
+	if (err || !r->version.size)
+		return err ? err : VS_ERR_NOENT;
+	if (r->aside.kind == ASIDE_PREVIOUS) {
+		key_u64(&k, KEY_OBJECT, r->id);
+		txn_if_present(t, &k);
+		txn_del(t, &k);
+		return VS_OK;
+	}
+	if (r->aside.kind == ASIDE_PENDING) {
+		key_u64(&k, KEY_OBJECT, r->id);
+		txn_if_value(t, &k, bytes_of(r->file_raw.b, r->file_raw.len));
+		key_u64_u64(&k, KEY_PENDING, r->session, r->id);
+		return object_txn_drop_pending(s, t, &k, true);
+	}
+	r->version.alloc_bytes = 0;
+	if (!r->aside.content)
+		return VS_OK;
+	key_u64_u64(&k, KEY_PENDING_CONTENT, r->session, r->aside.content);
+	txn_if_present(t, &k);
+	txn_del(t, &k);
+	key_u64(&k, KEY_EXTENT, r->aside.content);
+	return store_scan(s, NULL, &k, &k, add_extent, &r->version);
+}
+
+static enum vs_err txn_keep(struct store *s, struct txn *t, struct recovery *r)
+{
+	struct object *o = &r->version;
+	uint64_t dir;
+	enum vs_err err = txn_detach(s, t, r);
+
+	if (err)
+		return err == VS_ERR_NOENT ? VS_OK : err;
+	o->flags &= OBJECT_INLINE | OBJECT_HAS_ACL;
+	o->mode &= S_IFREG | 0777;
+	o->nlink = 1;
+	o->session = o->parent = o->rdev = 0;
+	if (!find_path(s, &r->aside, &r->path)) {
+		o->flags &= OBJECT_INLINE;
+		o->mode = S_IFREG | 0600;
+		o->uid = o->gid = 0;
+	} else if (r->aside.kind == ASIDE_PREVIOUS &&
+		   (r->path.at->dir != r->aside.dir || o->mode != r->file.mode ||
+		    (r->file.flags & OBJECT_HAS_ACL))) {
+		/* It is not known who else could read the old version. */
+		o->mode &= S_IFREG | S_IRWXU;
+	}
+	err = make_dirs(s, &r->path, &dir);
+	return err ? err : txn_create(s, t, dir, r->path.at, o);
+}
+
+enum vs_err object_txn_recover(struct store *s, struct txn *t, uint64_t session, uint64_t id,
+			       bool keep)
+{
+	struct recovery *r = malloc(sizeof *r);
+	enum vs_err err = r ? object_aside_get(s, session, id, &r->aside) : VS_ERR_NOMEM;
+	struct key k;
+
+	key_u64_u64(&k, KEY_RECOVERED, session, id);
+	txn_if_present(t, &k);
+	txn_del(t, &k);
+	if (!err) {
+		r->session = session;
+		r->id = id;
+		err = object_get(s, r->aside.file, &r->file_raw, &r->file);
+	}
+	if (!err && keep && r->file.nlink)
+		err = txn_keep(s, t, r);
+	if (!err && r->aside.kind == ASIDE_NEXT) {
+		if (r->file.rdev == session)
+			r->file.rdev = 0;
+		r->file.change++;
+		object_txn_put(t, r->aside.file, &r->file, &r->file_raw);
+	}
+	free(r);
+	return err == VS_ERR_NOENT ? VS_OK : err;
+}

@@ -1,0 +1,54 @@
+/*
+ * object_recover: versions of open files that a session keeps aside, and the directory
+ * /.recovered, where they go when the session ends before the file is closed.
+ *
+ *   'V' session64 id64 -> {u8 kind, u64 file, u64 dir, u64 content, u64 size, i64 mtime}
+ *
+ * id is the file, or for ASIDE_PREVIOUS the nameless object that holds the old version.
+ *
+ * /.recovered is object OBJECT_RECOVERED_ROOT.  No entry names it, and it is created by the
+ * first recovery.  It holds one directory per time of recovery, which stands for the root.
+ * Each directory below it has the owner, mode and ACL of the one it stands for, and that
+ * one's id in rdev.  So it gives no user more access than the original path did.
+ *
+ * Thread rule: thread-safe.
+ */
+#ifndef VS_ENGINE_OBJECT_RECOVER_H
+#define VS_ENGINE_OBJECT_RECOVER_H
+
+#include "engine/object/object.h"
+
+enum aside_kind {
+	ASIDE_PENDING = 1, /* the data is in the record of a pending file */
+	ASIDE_NEXT,        /* an unfinished replacement, in a content listed under 'N' */
+	ASIDE_PREVIOUS,    /* the version before a truncation whose handle is still open */
+};
+
+struct object_aside {
+	enum aside_kind kind;
+	uint64_t file;
+	uint64_t dir;           /* where the search for the file's name begins; 0: unknown */
+	uint64_t content, size; /* ASIDE_NEXT, as is the time */
+	int64_t mtime_ns;
+};
+
+/* VS_ERR_NOENT. */
+enum vs_err VS_MUST_USE object_aside_get(struct store *s, uint64_t session, uint64_t id,
+					 struct object_aside *out);
+/* Add the put of the key to t, or with a NULL its removal. */
+void object_txn_aside(struct txn *t, uint64_t session, uint64_t id, const struct object_aside *a);
+/* Change record o to show the unfinished version.  VS_ERR_NOENT: its content is gone. */
+enum vs_err VS_MUST_USE object_aside_view(struct store *s, uint64_t session,
+					  const struct object_aside *a, struct object *o);
+
+/*
+ * Add the removal of a 'V' key to t, and with `keep` the move of its version to /.recovered.
+ * Missing directories are created by transactions of their own.
+ */
+enum vs_err VS_MUST_USE object_txn_recover(struct store *s, struct txn *t, uint64_t session,
+					   uint64_t id, bool keep);
+
+/* The record of /.recovered before its first entry. */
+struct object object_recovered_root(void);
+
+#endif
