@@ -22,8 +22,10 @@ static void tell_mode(fuse_req_t req, fuse_ino_t ino, const struct vfs_call *c)
 		(void)fuse_lowlevel_notify_inval_inode(g->se, ino, -1, 0);
 }
 
-static uint32_t open_flags(int flags)
+static uint32_t open_flags(fuse_req_t req, int flags)
 {
+	if (((const struct fuse_glue *)fuse_req_userdata(req))->sync)
+		flags |= O_DSYNC;
 	return (flags & O_TRUNC ? VFS_OPEN_TRUNC : 0) | (flags & O_APPEND ? VFS_OPEN_APPEND : 0) |
 	       (flags & O_NOATIME ? VFS_OPEN_NOATIME : 0) | (flags & O_DSYNC ? VFS_OPEN_SYNC : 0) |
 	       ((flags & O_ACCMODE) != O_RDONLY ? VFS_OPEN_WRITE : 0);
@@ -65,7 +67,7 @@ static void cache_flags(fuse_req_t req, struct fuse_file_info *fi, bool created)
 static enum vs_err VS_MUST_USE create(struct fs *fs, struct vfs_call *c, fuse_ino_t parent,
 				      struct bytes name, mode_t mode, int how, struct later *l)
 {
-	uint32_t flags = open_flags(how) | (how & O_EXCL ? VFS_OPEN_TRUNC : 0);
+	uint32_t flags = open_flags(l->req, how) | (how & O_EXCL ? VFS_OPEN_TRUNC : 0);
 	enum vs_err err;
 
 	if (fuse_ops_request()->tmpfile)
@@ -102,7 +104,7 @@ void fuse_op_open(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 {
 	struct vfs_call c = fuse_call_of(req);
 	struct vfs_handle *h;
-	enum vs_err err = vfs_open(fuse_fs_of(req), &c, ino, open_flags(fi->flags), &h);
+	enum vs_err err = vfs_open(fuse_fs_of(req), &c, ino, open_flags(req, fi->flags), &h);
 
 	tell_mode(req, ino, &c);
 	if (!err && (fi->flags & OPEN_FOR_EXEC)) {
@@ -188,9 +190,11 @@ void fuse_op_write(fuse_req_t req, fuse_ino_t ino, const char *buf, size_t size,
 	struct fs *fs = fuse_fs_of(req);
 	struct vfs_call c = fuse_call_of(req);
 	struct later l = {.req = req, .kind = LATER_WRITE, .count = size};
-	uint32_t flags = fi->writepage ? 0 : open_flags(fi->flags);
+	uint32_t flags = fi->writepage ? 0 : open_flags(req, fi->flags);
 	enum vs_err err;
 
+	if (fuse_ops_request()->fills_pages)
+		flags |= VFS_WRITE_CACHED;
 	/* On one node the kernel knows the size, and its offset also honours RWF_NOAPPEND. */
 	if (!vfs_shared(fs))
 		flags &= ~(uint32_t)VFS_OPEN_APPEND;

@@ -25,6 +25,7 @@ struct fuse_glue {
 	struct fuse_locks *locks; /* with other nodes only */
 	uint32_t timeout_ms;      /* how long a request waits for other nodes */
 	uint32_t max_read;        /* the mount option, which libfuse wants repeated; 0: none */
+	bool sync;                /* the mount option, which only WRITE requests carry */
 	bool direct_writes; /* the kernel keeps cached pages coherent with direct writes (6.6) */
 	bool direct_reads;  /* with other nodes, whose changes a page would show in part */
 };

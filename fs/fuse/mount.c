@@ -186,6 +186,7 @@ enum vs_err mount_new(const struct mount_config *config, char *text, size_t cap,
 	}
 	if (find_option(config, "ro") || find_option(config, "noatime"))
 		vfs_set_atime(config->fs, VFS_ATIME_NEVER, false);
+	m->glue.sync = find_option(config, "sync");
 	m->glue.max_read = max_read ? (uint32_t)strtoul(max_read, NULL, 10) : 0;
 	log_to(text, cap);
 	err = make_session(m, config);

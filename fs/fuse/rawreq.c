@@ -166,6 +166,7 @@ void rawreq_take(void *req, size_t *len, struct rawreq *out)
 		break;
 	case FUSE_WRITE:
 		argument(req, *len, &a.write, sizeof a.write);
+		out->fills_pages = !(a.write.write_flags & FUSE_WRITE_LOCKOWNER);
 		out->kill_priv = a.write.write_flags & FUSE_WRITE_KILL_SUIDGID;
 		break;
 	case FUSE_SETATTR:

@@ -33,7 +33,7 @@ size_t rawreq_init(const void *req, size_t len, bool shared, void *out,
 struct rawreq {
 	bool kill_priv;     /* OPEN, CREATE, WRITE, SETATTR: clear suid and sgid */
 	bool acl_kill_sgid; /* SETXATTR */
-	bool fills_pages;   /* READ: for the page cache, not for a direct read */
+	bool fills_pages;   /* READ, WRITE: through the page cache, not direct */
 	uint32_t opcode;
 	uint64_t inode, unique;
 	bool looks;   /* depends on what others may have changed since the system call began */

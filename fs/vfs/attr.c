@@ -12,7 +12,7 @@ static void overlay(const struct draft *d, const struct object *o, struct vfs_at
 	out->size = d->size;
 	if (d->mtime_ns != DRAFT_NO_TIME)
 		out->mtime_ns = d->mtime_ns;
-	if (d->ctime_ns != DRAFT_NO_TIME)
+	if (d->ctime_ns > out->ctime_ns)
 		out->ctime_ns = d->ctime_ns;
 	if (d->atime_ns != DRAFT_NO_TIME)
 		out->atime_ns = d->atime_ns;
@@ -208,6 +208,9 @@ static enum vs_err VS_MUST_USE set_build(struct fs *fs, struct vfs_call *c, stru
 		return err;
 	if (forbids(&o, s))
 		return VS_ERR_PERM;
+	/* The kernel sends an empty request for any user; a write removes privileges by itself. */
+	if (!s->set && c->uid && c->uid != o.uid)
+		return VS_OK;
 	set_owner(c, s, &o);
 	if (chowns(s) && xattr_has_caps(fs, i->id, &o))
 		err = xattr_txn_drop_caps(fs, t, i->id);
@@ -296,7 +299,7 @@ enum vs_err vfs_setattr(struct fs *fs, struct vfs_call *c, uint64_t id, const st
 		do {
 			txn_reset(&t);
 			err = set_build(fs, c, i, s, &t);
-			if (!err)
+			if (!err && !txn_is_empty(&t))
 				err = fs_propose(fs, &t, c, i);
 		} while (fs_again(&err, &rounds));
 		txn_fini(&t);

@@ -249,7 +249,7 @@ static void step_record(const struct step *s, struct txn *t, struct object *o, i
 	o->tail = bytes_of(NULL, 0);
 	if (d->mtime_ns != DRAFT_NO_TIME)
 		o->mtime_ns = d->mtime_ns;
-	if (d->ctime_ns != DRAFT_NO_TIME)
+	if (d->ctime_ns > o->ctime_ns)
 		o->ctime_ns = d->ctime_ns;
 	if (d->atime_ns != DRAFT_NO_TIME)
 		o->atime_ns = d->atime_ns;

@@ -213,6 +213,8 @@ enum vs_err vfs_write_with(struct fs *fs, struct vfs_call *c, struct vfs_handle 
 	err = write_claimed(fs, c, h, off, data.p, len, flags, err == VS_ERR_NOSPC);
 	err = merge_outcome(fs, i, err);
 	inode_unclaim(&fs->table, i);
+	if (err && (flags & VFS_WRITE_CACHED))
+		notify_inode(fs, i->id); /* the kernel keeps refused bytes in its pages */
 	if (!err && atomic_load(&fs->dirty_bytes) > fs->dirty_limit)
 		committer_relieve(fs);
 	return err;

@@ -44,9 +44,13 @@ struct fs_config {
 	uint64_t dirty_bytes; /* memory for data not yet stored; 0 = default, at least FS_DIRTY_MIN
 			       */
 	uint32_t grace_ms; /* what is removed or replaced waits so long for other nodes; 0: 10 s */
-	uint32_t recovered_s; /* entries of /.recovered expire after this; 0: nothing is saved */
-	bool stepped;         /* start no thread: the owner calls fs_step */
-	bool shared;          /* others change the same store, also without a cluster */
+	uint32_t recovered_s; /* entries of /.recovered expire after this; 0: none are made or
+				 expire */
+	uint32_t lease_ms;    /* read lease in a cluster; 0: a barrier for each read */
+	/* Staleness that the user accepts in a cluster. */
+	uint32_t attr_timeout_ms, entry_timeout_ms, negative_timeout_ms;
+	bool stepped; /* start no thread: the owner calls fs_step */
+	bool shared;  /* others change the same store, also without a cluster */
 };
 
 /* VS_ERR_NOMEM, VS_ERR_CONFIG. */

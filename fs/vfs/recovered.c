@@ -95,7 +95,7 @@ void recovered_expire(struct fs *fs)
 {
 	int64_t before_ns = fs_now(fs) - fs->recovered_s * INT64_C(1000000000);
 
-	for (uint32_t n = 0; n < EXPIRE_MAX && fs_has_leader(fs); n++)
+	for (uint32_t n = 0; n < EXPIRE_MAX && fs->recovered_s && fs_has_leader(fs); n++)
 		if (delete_oldest(fs, before_ns))
 			break;
 }

@@ -218,6 +218,7 @@ enum vfs_open_flags {
 	VFS_OPEN_SYNC = 8, /* O_SYNC, O_DSYNC: every write is a commit */
 	VFS_OPEN_WRITE = 16,
 	VFS_OPEN_CREATED = 32, /* set by vfs_create */
+	VFS_WRITE_CACHED = 64, /* vfs_write_with: the bytes are in the kernel's page cache */
 };
 /*
  * Make a pending file and open it.  With VFS_OPEN_TRUNC its first commit replaces what

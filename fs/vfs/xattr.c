@@ -271,8 +271,6 @@ static enum vs_err VS_MUST_USE change_build(struct fs *fs, struct vfs_call *c, s
 	if (err)
 		return err;
 	o.ctime_ns = fs_now(fs);
-	if (inode_draft(i) && inode_draft(i)->ctime_ns != DRAFT_NO_TIME)
-		inode_draft(i)->ctime_ns = o.ctime_ns;
 	o.change++;
 	object_txn_put(t, i->id, &o, &raw);
 	return VS_OK;
