@@ -7,6 +7,8 @@
 
 #define RESEND_MS 2000u /* an answer that did not come by then: the proposal may be lost */
 
+#define CANCEL_POLL_MS 20u
+
 /* --- the leader's queue --- */
 
 void node_queue(struct node *n, struct payload *p)
@@ -195,6 +197,7 @@ static enum vs_err follow(struct node *n, struct lane *l, struct call *c, uint64
 {
 	bool helped = false;
 
+	n->counts.proposals++;
 	l->call = c;
 	send_call(n, c);
 	node_settle(n, true);
@@ -271,34 +274,64 @@ void node_read_answer(struct node *n, const struct raft_read_answer *a)
 	cond_broadcast(&n->applied_cond);
 }
 
-static enum vs_err wait_applied(struct node *n, uint64_t index, uint64_t until) REQUIRES(n->mutex)
+/* Wait once for progress of reads.  The cancel function runs without the mutex. */
+static enum vs_err await_progress(struct node *n, uint64_t until, const struct node_cancel *cancel)
+	REQUIRES(n->mutex)
 {
-	while (n->applied < index) {
-		if (node_has_ended(n))
-			return gave_up(n);
-		if (!node_apply_here(n) && !node_pause(n, &n->applied_cond, until))
-			return gave_up(n);
-	}
-	return VS_OK;
+	uint64_t poll = node_now(n) + CANCEL_POLL_MS;
+	bool cancelled;
+
+	if (node_has_ended(n) || n->now_ms >= until)
+		return gave_up(n);
+	(void)node_pause(n, &n->applied_cond, cancel && poll < until ? poll : until);
+	if (!cancel)
+		return VS_OK;
+	mutex_unlock(&n->mutex);
+	cancelled = cancel->wanted(cancel->arg);
+	mutex_lock(&n->mutex);
+	return cancelled ? VS_ERR_INTR : VS_OK;
+}
+
+static enum vs_err wait_applied(struct node *n, uint64_t index, uint64_t until,
+				const struct node_cancel *cancel) REQUIRES(n->mutex)
+{
+	enum vs_err err = VS_OK;
+
+	while (n->applied < index && !err)
+		if (node_has_ended(n) || !node_apply_here(n))
+			err = await_progress(n, until, cancel);
+	return err;
+}
+
+void node_counts(struct node *n, struct node_counts *out)
+{
+	mutex_lock(&n->mutex);
+	*out = n->counts;
+	mutex_unlock(&n->mutex);
 }
 
 enum vs_err node_barrier(struct node *n)
+{
+	return node_barrier_cancellable(n, NULL);
+}
+
+enum vs_err node_barrier_cancellable(struct node *n, const struct node_cancel *cancel)
 {
 	uint64_t until, want;
 	enum vs_err err = VS_OK;
 
 	mutex_lock(&n->mutex);
 	until = node_now(n) + n->cfg.timeout_ms;
+	n->counts.barriers++;
 	/* A round that is under way may have begun before this call. */
 	want = n->read_asked + 1;
 	if (n->read_wanted < want)
 		n->read_wanted = want;
 	node_settle(n, false);
 	while ((n->read_done < want || n->suspect) && !err)
-		if (node_has_ended(n) || !node_pause(n, &n->applied_cond, until))
-			err = gave_up(n);
+		err = await_progress(n, until, cancel);
 	if (!err)
-		err = wait_applied(n, n->read_index, until);
+		err = wait_applied(n, n->read_index, until, cancel);
 	mutex_unlock(&n->mutex);
 	return err;
 }
@@ -308,7 +341,7 @@ enum vs_err node_wait(struct node *n, uint64_t index)
 	enum vs_err err;
 
 	mutex_lock(&n->mutex);
-	err = wait_applied(n, index, node_now(n) + n->cfg.timeout_ms);
+	err = wait_applied(n, index, node_now(n) + n->cfg.timeout_ms, NULL);
 	mutex_unlock(&n->mutex);
 	return err;
 }

@@ -1,0 +1,335 @@
+/* holder: marks, and the thread that takes, renews and returns this node's lease. */
+#include "consensus/lease/lease_int.h"
+
+#include <stdlib.h>
+
+#define IDLE_MS 10000u /* an unused lease is returned, so that writers need not announce */
+#define EPOCH_MS 500u  /* marks that cost barriers are cleared this often */
+#define TICK_MS 250u
+#define RETRY_MS 20u
+#define BACKOFF_MIN_MS 1000u
+#define BACKOFF_MAX_MS 32000u
+
+enum vs_err lease_new(const struct lease_config *config, struct lease **out)
+{
+	struct lease *l = calloc(1, sizeof *l);
+
+	if (!l)
+		return VS_ERR_NOMEM;
+	l->cfg = *config;
+	l->ended_ms = lease_now(l);
+	l->token =
+		node_lanes(config->node); /* random: answers to an earlier process do not match */
+	l->backoff_ms = BACKOFF_MIN_MS;
+	mutex_init(&l->mutex);
+	cond_init(&l->wake);
+	cond_init(&l->answered);
+	*out = l;
+	return VS_OK;
+}
+
+void lease_stop(struct lease *l)
+{
+	if (!l)
+		return;
+	mutex_lock(&l->mutex);
+	l->stop = true;
+	cond_signal(&l->wake);
+	mutex_unlock(&l->mutex);
+	if (l->running)
+		pthread_join(l->thread, NULL);
+	l->running = false;
+}
+
+void lease_free(struct lease *l)
+{
+	if (!l)
+		return;
+	vs_assert(!l->running && !l->proposed && !l->exchanges);
+	cond_fini(&l->wake);
+	cond_fini(&l->answered);
+	mutex_fini(&l->mutex);
+	free(l);
+}
+
+void lease_stats(struct lease *l, struct lease_stats *out)
+{
+	mutex_lock(&l->mutex);
+	*out = l->stats;
+	mutex_unlock(&l->mutex);
+}
+
+/* --- the lease --- */
+
+static void stop_using(struct lease *l) REQUIRES(l->mutex)
+{
+	uint64_t now = lease_now(l);
+
+	if (l->valid_ms)
+		l->ended_ms = l->valid_ms < now ? l->valid_ms : now;
+	l->joined = l->valid_ms = 0;
+}
+
+/* Each revocation stalls the writers, so a node on a bad link waits longer each time. */
+static void check_revoked(struct lease *l) REQUIRES(l->mutex)
+{
+	const struct roster_holder *h = roster_find(&l->roster, l->cfg.id);
+	uint64_t now = lease_now(l);
+
+	if (!l->joined || l->roster.epoch < l->joined ||
+	    (h && h->joined == l->joined && !h->revoked))
+		return;
+	stop_using(l);
+	if (now > l->retry_ms + BACKOFF_MAX_MS)
+		l->backoff_ms = BACKOFF_MIN_MS;
+	l->retry_ms = now + l->backoff_ms;
+	if (l->backoff_ms < BACKOFF_MAX_MS)
+		l->backoff_ms *= 2;
+}
+
+enum vs_err lease_read_roster(struct lease *l, struct roster *out, uint64_t *since_ms)
+{
+	enum vs_err err = roster_load(l->cfg.store, out);
+
+	if (err)
+		return err;
+	mutex_lock(&l->mutex);
+	if (out->epoch > l->roster.epoch) {
+		l->roster = *out;
+		l->roster_ms = lease_now(l);
+		l->mark_hit = false;
+	}
+	check_revoked(l);
+	if (since_ms)
+		*since_ms = l->roster_ms;
+	mutex_unlock(&l->mutex);
+	return VS_OK;
+}
+
+enum vs_err lease_barrier(struct lease *l, const struct node_cancel *cancel)
+{
+	uint64_t began_ms = lease_now(l);
+	struct roster r;
+	enum vs_err err = l->cfg.barrier(l->cfg.arg, cancel);
+
+	if (!err)
+		err = lease_read_roster(l, &r, NULL);
+	if (err)
+		return err;
+	mutex_lock(&l->mutex);
+	check_revoked(l);
+	if (l->joined && r.epoch >= l->joined && began_ms + l->lease_ms * 2 / 3 > l->valid_ms)
+		l->valid_ms = began_ms + l->lease_ms * 2 / 3;
+	mutex_unlock(&l->mutex);
+	return VS_OK;
+}
+
+/* --- marks --- */
+
+static void mark_slot(struct lease *l, struct lease_slot *table, uint64_t id, uint64_t epoch)
+{
+	struct lease_slot *s = &table[lease_slot_of(id)];
+
+	s->id = s->epoch && s->epoch >= l->roster.epoch && s->id != id ? 0 : id;
+	if (epoch > s->epoch)
+		s->epoch = epoch;
+}
+
+static bool is_marked(const struct lease *l, const struct lease_slot *table, uint64_t id)
+{
+	const struct lease_slot *s = &table[lease_slot_of(id)];
+
+	return s->epoch >= l->roster.epoch && (!s->id || s->id == id);
+}
+
+void lease_mark(struct lease *l, const struct lease_change *c, uint64_t epoch)
+{
+	mark_slot(l, l->marks, c->id, epoch);
+	if (c->dir)
+		mark_slot(l, l->name_marks, c->id, epoch);
+}
+
+/* A kernel may still cache what it was given under an earlier lease, which nobody can recall. */
+static bool earlier_lease_lingers(const struct lease *l)
+{
+	const struct roster_holder *h = roster_find(&l->roster, l->cfg.id);
+
+	return h && !l->joined && lease_now(l) < l->ended_ms + h->lease_ms / 3;
+}
+
+bool lease_recall(struct lease *l, const struct lease_change *c, bool own)
+{
+	lease_recall_fn recall = l->recall;
+	bool done = !earlier_lease_lingers(l);
+
+	if (!recall || !done)
+		return done;
+	l->recalls++;
+	mutex_unlock(&l->mutex);
+	done = recall(l->recall_arg, c, own);
+	mutex_lock(&l->mutex);
+	if (!--l->recalls && !l->recall)
+		cond_broadcast(&l->answered);
+	return done;
+}
+
+void lease_on_announce(struct lease *l, uint32_t from, uint64_t token, struct bytes body)
+{
+	struct reader r = reader_of(body.p, body.len);
+	uint64_t epoch = reader_le64(&r);
+	uint8_t done = true;
+	struct iovec answer = {&done, sizeof done};
+	struct roster roster;
+
+	if (r.bad || (r.len - r.off) % LEASE_CHANGE_LEN || lease_read_roster(l, &roster, NULL))
+		return;
+	mutex_lock(&l->mutex);
+	/* After a restart the replica may not show this node's earlier lease yet. */
+	if (!l->joined && roster.epoch < epoch)
+		done = false;
+	while (r.off < r.len) {
+		struct lease_change c = {.id = reader_le64(&r)};
+
+		c.dir = reader_le64(&r);
+		lease_mark(l, &c, epoch);
+		done &= lease_recall(l, &c, false);
+	}
+	mutex_unlock(&l->mutex);
+	(void)l->cfg.net.request(l->cfg.net.arg, from, NODE_ANNOUNCED, token, &answer, 1);
+}
+
+/* --- the thread --- */
+
+enum task { TASK_NONE, TASK_JOIN, TASK_RENEW, TASK_NEW_EPOCH, TASK_LEAVE };
+
+static enum task next_task(const struct lease *l, uint64_t now)
+{
+	bool idle = !l->recall || !l->used_ms || now - l->used_ms >= IDLE_MS;
+
+	if (now < l->retry_ms)
+		return TASK_NONE;
+	if (!l->joined)
+		return idle || earlier_lease_lingers(l) ? TASK_NONE : TASK_JOIN;
+	if (idle)
+		return TASK_LEAVE;
+	if (l->mark_hit && now - l->roster_ms >= EPOCH_MS)
+		return TASK_NEW_EPOCH;
+	return l->used_ms + l->lease_ms / 4 > l->valid_ms ? TASK_RENEW : TASK_NONE;
+}
+
+struct lease_cover lease_covers(struct lease *l, uint64_t id)
+{
+	struct lease_cover cover = {0};
+
+	mutex_lock(&l->mutex);
+	l->used_ms = lease_now(l);
+	if (l->used_ms < l->valid_ms) {
+		cover = (struct lease_cover){.object = !is_marked(l, l->marks, id),
+					     .names = !is_marked(l, l->name_marks, id),
+					     .until_ms = l->valid_ms,
+					     .epoch = l->roster.epoch};
+		l->mark_hit |= !cover.object;
+	}
+	/* Another node may already see a change of this one that is not applied here. */
+	for (const struct lease_changes *p = l->proposed; p; p = p->next) {
+		for (uint32_t i = 0; i < p->count; i++) {
+			cover.object &= p->v[i].id != id;
+			cover.names &= p->v[i].id != id || !p->v[i].dir;
+		}
+	}
+	if (next_task(l, l->used_ms))
+		cond_signal(&l->wake);
+	mutex_unlock(&l->mutex);
+	return cover;
+}
+
+static enum vs_err join(struct lease *l, const struct roster *r) EXCLUDES(l->mutex)
+{
+	struct roster_holder h = {.node = l->cfg.id, .joined = r->epoch + 1};
+	enum vs_err err;
+
+	mutex_lock(&l->mutex);
+	h.lease_ms = l->lease_ms;
+	err = earlier_lease_lingers(l) ? VS_ERR_COND : VS_OK;
+	mutex_unlock(&l->mutex);
+	if (!err)
+		err = roster_change(l->cfg.store, r, h.node, &h);
+	mutex_lock(&l->mutex);
+	if (!err && l->recall)
+		l->joined = h.joined;
+	mutex_unlock(&l->mutex);
+	return err;
+}
+
+static enum vs_err perform(struct lease *l, enum task task) EXCLUDES(l->mutex)
+{
+	struct roster r;
+	enum vs_err err = node_keeps_up(l->cfg.node) ? lease_barrier(l, NULL) : VS_ERR_NO_QUORUM;
+
+	if (!err)
+		err = lease_read_roster(l, &r, NULL);
+	if (err || task == TASK_RENEW)
+		return err;
+	/* A new epoch would restart the writers' wait for a revoked lease. */
+	for (uint32_t i = 0; i < r.count; i++)
+		if (r.holder[i].revoked)
+			return lease_remove_revoked(l);
+	if (task == TASK_JOIN)
+		return join(l, &r);
+	while ((err = roster_change(l->cfg.store, &r, task == TASK_LEAVE ? l->cfg.id : 0, NULL)) ==
+		       VS_ERR_COND &&
+	       task == TASK_LEAVE)
+		if (lease_read_roster(l, &r, NULL))
+			break;
+	return err && err != VS_ERR_COND ? err : lease_read_roster(l, &r, NULL);
+}
+
+static void *holder_main(void *arg)
+{
+	struct lease *l = arg;
+
+	mutex_lock(&l->mutex);
+	while (!l->stop) {
+		enum task task = next_task(l, lease_now(l));
+		enum vs_err err;
+
+		if (!task) {
+			(void)cond_wait_ms(&l->wake, &l->mutex, TICK_MS);
+			continue;
+		}
+		if (task == TASK_LEAVE)
+			stop_using(l);
+		l->stats.renewals++;
+		mutex_unlock(&l->mutex);
+		err = perform(l, task);
+		mutex_lock(&l->mutex);
+		if (err && err != VS_ERR_COND && l->retry_ms < lease_now(l))
+			l->retry_ms = lease_now(l) + RETRY_MS;
+	}
+	mutex_unlock(&l->mutex);
+	return NULL;
+}
+
+enum vs_err lease_attach(struct lease *l, uint32_t lease_ms, lease_recall_fn recall, void *arg)
+{
+	vs_assert(lease_ms && recall);
+	if (!l->running && pthread_create(&l->thread, NULL, holder_main, l))
+		return VS_ERR_NOMEM;
+	l->running = true;
+	mutex_lock(&l->mutex);
+	l->lease_ms = lease_ms;
+	l->recall = recall;
+	l->recall_arg = arg;
+	mutex_unlock(&l->mutex);
+	return VS_OK;
+}
+
+void lease_detach(struct lease *l)
+{
+	mutex_lock(&l->mutex);
+	stop_using(l);
+	l->recall = NULL;
+	while (l->recalls)
+		cond_wait(&l->answered, &l->mutex);
+	mutex_unlock(&l->mutex);
+}

@@ -1,0 +1,95 @@
+/*
+ * lease: read leases, which let a node read its replica without a barrier and still keep P4.
+ *
+ * The roster (roster.h) lists the nodes that hold a lease, and an epoch.
+ *
+ *   1. Before a node proposes a change of an object, it announces the object to every holder
+ *      and waits for the acknowledgements.  The transaction is conditional on the roster, so it
+ *      cannot take effect in another epoch.
+ *   2. A holder marks the object until it has applied a later epoch.  So it has applied every
+ *      committed change of each object that is not marked: the lease covers that object.
+ *   3. A barrier that begins at time t, and finds the holder in the roster, renews the lease
+ *      until t + 2/3 of lease_ms.
+ *   4. A writer that gets no acknowledgement commits the lease's revocation, waits lease_ms, and
+ *      removes the holder.
+ *
+ * Only reads depend on clocks.  They can be stale if a holder's clock runs at less than 2/3 of
+ * the rate of a writer's.
+ *
+ * Thread rule: thread-safe, but for new and free, and attach and detach among themselves.
+ */
+#ifndef VS_CONSENSUS_LEASE_H
+#define VS_CONSENSUS_LEASE_H
+
+#include "consensus/node/node.h"
+
+struct lease;
+
+/* An object that a transaction changes. */
+struct lease_change {
+	uint64_t id;
+	uint64_t dir; /* the directory where it loses a name; 0: none; or LEASE_ACL */
+};
+#define LEASE_ACL UINT64_MAX /* its ACL changes, which a kernel keeps as long as its name */
+
+struct lease_config {
+	uint32_t id;
+	struct node *node;
+	struct store *store;
+	struct node_net net;
+	uint32_t timeout_ms;
+	enum vs_err (*barrier)(void *arg, const struct node_cancel *cancel);
+	void *arg;
+};
+
+/* Every node needs one to write, whether or not it holds a lease.  VS_ERR_NOMEM. */
+enum vs_err VS_MUST_USE lease_new(const struct lease_config *config, struct lease **out);
+/* Call after node_stop, while the network still exists.  l may be NULL. */
+void lease_stop(struct lease *l);
+void lease_free(struct lease *l);
+
+/* --- writers --- */
+
+/* node_propose, after announcing what t changes. */
+enum vs_err VS_MUST_USE lease_propose(struct lease *l, const struct txn *t, const uint8_t *table,
+				      struct store_result *out);
+/* Announce an object ahead of a change.  *epoch: the one in which it is announced. */
+enum vs_err VS_MUST_USE lease_announce(struct lease *l, uint64_t id, uint64_t *epoch);
+/* Handle NODE_ANNOUNCE and NODE_ANNOUNCED.  Malformed requests are ignored. */
+void lease_request(struct lease *l, uint32_t from, uint16_t kind, uint64_t token,
+		   struct bytes body);
+
+/* --- holders --- */
+
+/*
+ * Withdraw what was derived from an object that the lease no longer covers.  False: not done
+ * yet; it is called again.  It may block and propose only for this node's own changes, for
+ * which it runs in the proposing thread.  It is not called for an own txn.visible.
+ */
+typedef bool (*lease_recall_fn)(void *arg, const struct lease_change *change, bool own);
+
+/* Hold a lease whenever it is used.  VS_ERR_NOMEM. */
+enum vs_err VS_MUST_USE lease_attach(struct lease *l, uint32_t lease_ms, lease_recall_fn recall,
+				     void *arg);
+/* Stop using the lease.  Returns when no recall is under way. */
+void lease_detach(struct lease *l);
+
+struct lease_cover {
+	bool object;       /* the replica has every committed change of the object */
+	bool names;        /* and at least every loss of one of its names */
+	uint64_t until_ms; /* a later change is recalled first, until then (store_mono_ns) */
+	uint64_t epoch;
+};
+/* Does not block; counts as a use of the lease. */
+struct lease_cover lease_covers(struct lease *l, uint64_t id);
+/* A read barrier that also renews the lease.  cancel may be NULL. */
+enum vs_err VS_MUST_USE lease_barrier(struct lease *l, const struct node_cancel *cancel);
+
+struct lease_stats {
+	uint64_t renewals;      /* barriers in the background */
+	uint64_t announcements; /* round trips to the other holders */
+	uint64_t revocations;   /* of other nodes' leases, by this node */
+};
+void lease_stats(struct lease *l, struct lease_stats *out);
+
+#endif

@@ -1,0 +1,81 @@
+/*
+ * lease_int: the state that holder.c and writer.c share, all under one mutex.
+ *
+ *   NODE_ANNOUNCE   u64 epoch, then {u64 id, u64 dir} for each change
+ *   NODE_ANNOUNCED  u8 1: marked and recalled; 0: marked, ask again
+ */
+#ifndef VS_CONSENSUS_LEASE_INT_H
+#define VS_CONSENSUS_LEASE_INT_H
+
+#include "consensus/lease/lease.h"
+#include "consensus/lease/roster.h"
+#include "engine/base/thread.h"
+
+#define LEASE_SLOT_BITS 12u
+#define LEASE_CHANGE_LEN 16u
+
+struct lease_slot {
+	uint64_t id, epoch;
+};
+
+/* The changes of one transaction. */
+struct lease_changes {
+	struct lease_changes *next;
+	uint32_t count;
+	struct lease_change v[];
+};
+
+struct lease {
+	struct lease_config cfg;
+	struct mutex mutex;
+	struct cond wake;     /* of the holder's thread */
+	struct cond answered; /* an acknowledgement came, or the last recall ended */
+	struct lease_stats stats;
+	bool stop;
+
+	struct roster roster; /* as last read from the replica */
+	uint64_t roster_ms;   /* when this epoch was first read */
+
+	/* The holder. */
+	lease_recall_fn recall; /* NULL: detached */
+	void *recall_arg;
+	uint32_t recalls; /* under way */
+	uint32_t lease_ms, backoff_ms;
+	uint64_t joined; /* of the lease in use; 0: none */
+	uint64_t valid_ms, used_ms, retry_ms;
+	uint64_t ended_ms; /* no earlier lease of this node was used after this */
+	bool mark_hit;     /* a read found a mark in this epoch */
+	bool running;
+	pthread_t thread;
+	/* Objects that collide in a slot make its id 0, which marks all objects of the slot. */
+	struct lease_slot marks[1u << LEASE_SLOT_BITS], name_marks[1u << LEASE_SLOT_BITS];
+
+	/* The writer. */
+	struct lease_changes *proposed; /* this node's transactions without an outcome */
+	struct exchange *exchanges;
+	uint64_t token;
+	struct lease_slot announced[1u << LEASE_SLOT_BITS]; /* a collision replaces the slot */
+};
+
+static inline uint32_t lease_slot_of(uint64_t id)
+{
+	return (uint32_t)(id * 0x9e3779b97f4a7c15u >> (64 - LEASE_SLOT_BITS));
+}
+
+static inline uint64_t lease_now(const struct lease *l)
+{
+	return store_mono_ns(l->cfg.store) / 1000000 + 1;
+}
+
+/* Read the roster from the replica; *since_ms (may be NULL): when its epoch was first read. */
+enum vs_err VS_MUST_USE lease_read_roster(struct lease *l, struct roster *out, uint64_t *since_ms)
+	EXCLUDES(l->mutex);
+void lease_mark(struct lease *l, const struct lease_change *c, uint64_t epoch) REQUIRES(l->mutex);
+/* Releases the mutex meanwhile.  False: not done yet. */
+bool lease_recall(struct lease *l, const struct lease_change *c, bool own) REQUIRES(l->mutex);
+/* Wait until a revoked lease, if there is one, has run out, and remove its holder. */
+enum vs_err VS_MUST_USE lease_remove_revoked(struct lease *l) EXCLUDES(l->mutex);
+void lease_on_announce(struct lease *l, uint32_t from, uint64_t token, struct bytes body)
+	EXCLUDES(l->mutex);
+
+#endif

@@ -1,0 +1,353 @@
+/* writer: announcing the changes of a transaction, and revoking the leases of silent holders. */
+#include "consensus/lease/lease_int.h"
+
+#include "engine/object/object.h"
+
+#include <stdlib.h>
+
+#define SILENCE_MS 400u /* without an answer for so long, a holder loses its lease */
+#define RESEND_MS 20u
+#define POLL_MS 1u
+#define RECALL_MS 1500u /* a holder that answers has so long, and its lease time, to recall */
+
+/* One announcement to all holders; on the stack of the thread that waits for it. */
+struct exchange {
+	struct exchange *next;
+	uint64_t token;
+	const struct roster *roster;
+	struct {
+		bool done;
+		uint64_t heard_ms, send_ms;
+	} holder[MEMBERS_MAX];
+};
+
+/* --- what a transaction changes --- */
+
+static void add_change(struct lease_changes *c, uint64_t id, uint64_t dir)
+{
+	for (uint32_t i = c->count; i--;) {
+		if (c->v[i].id == id && (!dir || !c->v[i].dir || c->v[i].dir == dir)) {
+			c->v[i].dir |= dir;
+			return;
+		}
+	}
+	c->v[c->count++] = (struct lease_change){id, dir};
+}
+
+/* Extents and listings change only together with a record.  Access times are not covered. */
+static enum vs_err add_item(struct store *s, struct lease_changes *c, const struct txn_item *it,
+			    bool conditional)
+{
+	const uint8_t *k = it->key.p;
+	struct bytes name = bytes_of(k + 9, it->key.len - 9);
+	uint64_t id = get_be64(k + 1);
+	struct object_entry e;
+	struct object_raw raw;
+	struct object o;
+	enum vs_err err = VS_OK;
+
+	if (k[0] == KEY_ENTRY) {
+		add_change(c, id, 0);
+		err = object_lookup(s, id, name, &e);
+		if (!err)
+			add_change(c, e.object, id);
+	} else if (k[0] == KEY_LOCK) {
+		add_change(c, id, 0);
+	} else if (k[0] == KEY_XATTR ||
+		   (k[0] == KEY_OBJECT && (it->kind != TXN_MAX || it->off != OBJECT_OFF_ATIME))) {
+		/* No holder knows an object before it has applied its creation. */
+		if (!conditional && it->kind == TXN_PUT)
+			err = object_get(s, id, &raw, &o);
+		if (!err)
+			add_change(c, id,
+				   bytes_starts(name, bytes_of("system.", 7)) ? LEASE_ACL : 0);
+	}
+	return err == VS_ERR_NOENT ? VS_OK : err;
+}
+
+static enum vs_err find_changes(struct store *s, const struct txn *t, struct lease_changes *c)
+{
+	struct txn_item it, last = {0};
+	struct txn_reader r;
+	enum vs_err err = txn_reader_init(&r, bytes_of(t->buf, t->len));
+
+	for (c->count = 0; !err && !(err = txn_reader_next(&r, &it)); last = it) {
+		if (!txn_is_condition(it.kind) && it.key.len >= 9)
+			err = add_item(s, c, &it,
+				       last.kind == TXN_IF_VALUE ||
+					       (last.kind == TXN_IF_ABSENT &&
+						((const uint8_t *)last.key.p)[0] == KEY_OBJECT));
+	}
+	return err == VS_ERR_END ? VS_OK : err;
+}
+
+/* --- revocation --- */
+
+static const struct roster_holder *find_revoked(const struct roster *r)
+{
+	for (uint32_t i = 0; i < r->count; i++)
+		if (r->holder[i].revoked)
+			return &r->holder[i];
+	return NULL;
+}
+
+/* A renewal that did not see the revocation began before it was committed. */
+enum vs_err lease_remove_revoked(struct lease *l)
+{
+	uint64_t joined = 0, until_ms = 0, since_ms, now;
+
+	for (;;) {
+		struct roster r;
+		enum vs_err err = lease_read_roster(l, &r, &since_ms);
+		const struct roster_holder *h = err ? NULL : find_revoked(&r);
+
+		if (!h)
+			return err;
+		if (h->joined != joined)
+			until_ms = since_ms + h->lease_ms;
+		joined = h->joined;
+		now = lease_now(l);
+		if (now < until_ms) {
+			mutex_lock(&l->mutex);
+			(void)cond_wait_ms(&l->answered, &l->mutex,
+					   until_ms - now < RESEND_MS ? (uint32_t)(until_ms - now)
+								      : RESEND_MS);
+			mutex_unlock(&l->mutex);
+		} else if ((err = roster_change(l->cfg.store, &r, h->node, NULL)) != VS_ERR_COND) {
+			return err;
+		}
+	}
+}
+
+static enum vs_err revoke(struct lease *l, const struct roster *r, struct roster_holder h)
+{
+	enum vs_err err;
+
+	h.revoked = true;
+	err = roster_change(l->cfg.store, r, h.node, &h);
+	mutex_lock(&l->mutex);
+	l->stats.revocations += !err;
+	mutex_unlock(&l->mutex);
+	return err == VS_ERR_COND ? VS_OK : err;
+}
+
+/* --- announcing --- */
+
+static void on_announced(struct lease *l, uint32_t from, uint64_t token, bool done)
+{
+	mutex_lock(&l->mutex);
+	for (struct exchange *x = l->exchanges; x; x = x->next) {
+		for (uint32_t i = 0; x->token == token && i < x->roster->count; i++) {
+			if (x->roster->holder[i].node != from)
+				continue;
+			x->holder[i].done |= done;
+			x->holder[i].heard_ms = lease_now(l);
+			x->holder[i].send_ms = x->holder[i].heard_ms + POLL_MS;
+		}
+	}
+	mutex_unlock(&l->mutex);
+	cond_broadcast(&l->answered);
+}
+
+void lease_request(struct lease *l, uint32_t from, uint16_t kind, uint64_t token, struct bytes body)
+{
+	if (kind == NODE_ANNOUNCE)
+		lease_on_announce(l, from, token, body);
+	else if (body.len == 1)
+		on_announced(l, from, token, *(const uint8_t *)body.p);
+}
+
+/* Send until all have acknowledged.  Returns the first holder that fails to, or NULL. */
+static const struct roster_holder *await_holders(struct lease *l, struct exchange *x,
+						 const struct iovec *body) REQUIRES(l->mutex)
+{
+	uint64_t began_ms = lease_now(l);
+
+	for (uint32_t i = 0; i < x->roster->count; i++) {
+		x->holder[i].done = x->roster->holder[i].node == l->cfg.id;
+		x->holder[i].heard_ms = began_ms;
+	}
+	for (;;) {
+		uint64_t now = lease_now(l), next_ms = UINT64_MAX;
+		bool sent = false;
+
+		for (uint32_t i = 0; i < x->roster->count && !sent; i++) {
+			const struct roster_holder *h = &x->roster->holder[i];
+
+			if (x->holder[i].done)
+				continue;
+			if (now > x->holder[i].heard_ms + SILENCE_MS ||
+			    now > began_ms + RECALL_MS + h->lease_ms)
+				return h;
+			if (now >= x->holder[i].send_ms) {
+				x->holder[i].send_ms = now + RESEND_MS;
+				mutex_unlock(&l->mutex);
+				sent = l->cfg.net.request(l->cfg.net.arg, h->node, NODE_ANNOUNCE,
+							  x->token, body, 1);
+				mutex_lock(&l->mutex);
+				if (!sent)
+					return h;
+			}
+			if (x->holder[i].send_ms < next_ms)
+				next_ms = x->holder[i].send_ms;
+		}
+		if (next_ms == UINT64_MAX)
+			return NULL;
+		if (!sent)
+			(void)cond_wait_ms(&l->answered, &l->mutex, (uint32_t)(next_ms - now));
+	}
+}
+
+/* Announce what is not announced in this epoch yet; buf has room for all.  As await_holders. */
+static const struct roster_holder *tell_holders(struct lease *l, const struct roster *r,
+						const struct lease_change *v, uint32_t count,
+						uint8_t *buf) REQUIRES(l->mutex)
+{
+	struct exchange x = {.next = l->exchanges, .token = ++l->token, .roster = r}, **at;
+	struct iovec body = {buf, 8};
+	const struct roster_holder *failed;
+
+	put_le64(buf, r->epoch);
+	for (uint32_t i = 0; i < count; i++) {
+		const struct lease_slot *s = &l->announced[lease_slot_of(v[i].id)];
+
+		if (!v[i].dir && s->id == v[i].id && s->epoch == r->epoch)
+			continue;
+		put_le64(buf + body.iov_len, v[i].id);
+		put_le64(buf + body.iov_len + 8, v[i].dir);
+		body.iov_len += LEASE_CHANGE_LEN;
+	}
+	if (body.iov_len == 8)
+		return NULL;
+	l->stats.announcements++;
+	l->exchanges = &x;
+	failed = await_holders(l, &x, &body);
+	for (at = &l->exchanges; *at != &x;)
+		at = &(*at)->next;
+	*at = x.next;
+	for (uint32_t i = 0; i < count && !failed; i++)
+		l->announced[lease_slot_of(v[i].id)] = (struct lease_slot){v[i].id, r->epoch};
+	return failed;
+}
+
+/* On success every other holder in *r has marked and recalled the objects. */
+static enum vs_err announce(struct lease *l, const struct lease_change *v, uint32_t count,
+			    struct roster *r)
+{
+	enum vs_err err;
+
+	while (!(err = lease_read_roster(l, r, NULL)) &&
+	       r->count > (roster_find(r, l->cfg.id) ? 1u : 0u)) {
+		const struct roster_holder *failed = find_revoked(r);
+
+		if (!failed) {
+			uint8_t *buf = malloc(8 + (size_t)count * LEASE_CHANGE_LEN);
+
+			if (!buf)
+				return VS_ERR_NOMEM;
+			mutex_lock(&l->mutex);
+			failed = tell_holders(l, r, v, count, buf);
+			mutex_unlock(&l->mutex);
+			free(buf);
+		}
+		if (!failed)
+			break;
+		err = failed->revoked ? lease_remove_revoked(l) : revoke(l, r, *failed);
+		if (err)
+			break;
+	}
+	return err;
+}
+
+enum vs_err lease_announce(struct lease *l, uint64_t id, uint64_t *epoch)
+{
+	struct roster r;
+	enum vs_err err = announce(l, &(struct lease_change){.id = id}, 1, &r);
+
+	*epoch = r.epoch;
+	return err;
+}
+
+/* --- proposing --- */
+
+static enum vs_err recall_own(struct lease *l, const struct lease_changes *c, uint64_t until_ms)
+{
+	uint32_t i = 0;
+
+	mutex_lock(&l->mutex);
+	while (i < c->count && lease_now(l) < until_ms) {
+		if (lease_recall(l, &c->v[i], true))
+			i++;
+		else
+			(void)cond_wait_ms(&l->answered, &l->mutex, POLL_MS);
+	}
+	mutex_unlock(&l->mutex);
+	return i == c->count ? VS_OK : VS_ERR_NO_QUORUM;
+}
+
+/* VS_ERR_CHANGED: the roster is no longer r. */
+static enum vs_err propose_in_epoch(struct lease *l, const struct roster *r, const struct txn *t,
+				    const uint8_t *table, struct store_result *out)
+{
+	struct txn_reader items;
+	struct txn_item it;
+	struct txn guarded;
+	enum vs_err err = txn_reader_init(&items, bytes_of(t->buf, t->len));
+
+	vs_assert(!err);
+	txn_init(&guarded);
+	guarded.data = t->data;
+	guarded.use_reserve = t->use_reserve;
+	while (!txn_reader_next(&items, &it))
+		txn_item(&guarded, &it);
+	roster_txn_require(&guarded, r);
+	err = guarded.bad ? guarded.bad : node_propose(l->cfg.node, &guarded, table, out);
+	txn_fini(&guarded);
+	return err == VS_ERR_COND && out->failed_item == t->items ? VS_ERR_CHANGED : err;
+}
+
+static enum vs_err propose_changes(struct lease *l, struct lease_changes *c, const struct txn *t,
+				   const uint8_t *table, struct store_result *out)
+{
+	uint64_t until_ms = lease_now(l) + l->cfg.timeout_ms;
+	struct roster r = {0};
+	enum vs_err err;
+
+	mutex_lock(&l->mutex);
+	c->next = l->proposed;
+	if (!t->visible)
+		l->proposed = c;
+	mutex_unlock(&l->mutex);
+	do {
+		err = announce(l, c->v, c->count, &r);
+		if (!err && !t->visible)
+			err = recall_own(l, c, until_ms);
+		if (!err)
+			err = propose_in_epoch(l, &r, t, table, out);
+	} while (err == VS_ERR_CHANGED);
+	mutex_lock(&l->mutex);
+	/* Without an outcome it may still happen, as long as the epoch lasts. */
+	for (uint32_t i = 0; err && err != VS_ERR_COND && i < c->count; i++)
+		lease_mark(l, &c->v[i], r.epoch);
+	for (struct lease_changes **at = &l->proposed; *at; at = &(*at)->next) {
+		if (*at == c) {
+			*at = c->next;
+			break;
+		}
+	}
+	mutex_unlock(&l->mutex);
+	return err;
+}
+
+enum vs_err lease_propose(struct lease *l, const struct txn *t, const uint8_t *table,
+			  struct store_result *out)
+{
+	struct lease_changes *c = malloc(sizeof *c + 2 * (size_t)t->items * sizeof *c->v);
+	enum vs_err err = c ? find_changes(l->cfg.store, t, c) : VS_ERR_NOMEM;
+
+	if (!err)
+		err = c->count ? propose_changes(l, c, t, table, out)
+			       : node_propose(l->cfg.node, t, table, out);
+	free(c);
+	return err;
+}
