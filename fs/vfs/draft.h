@@ -6,7 +6,7 @@
 #ifndef VS_FS_DRAFT_H
 #define VS_FS_DRAFT_H
 
-#include "fs/vfs/inode.h"
+#include "fs/state/inode.h"
 #include "fs/vfs/vfs.h"
 
 /* The draft, in place when there was none.  The object is a regular file. */

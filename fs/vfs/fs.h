@@ -20,7 +20,7 @@
 #define VS_FS_FS_H
 
 #include "consensus/replica.h"
-#include "fs/vfs/opstats.h"
+#include "fs/state/opstats.h"
 
 #include <stdbool.h>
 #include <stdint.h>

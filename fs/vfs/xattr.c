@@ -5,7 +5,7 @@
  * question (getxattr of something that is not there) costs one look at the
  * record.
  */
-#include "fs/vfs/acl.h"
+#include "fs/state/acl.h"
 #include "fs/vfs/fs_int.h"
 
 #include <stdlib.h>

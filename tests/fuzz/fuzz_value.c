@@ -10,7 +10,7 @@
 #include "engine/log/record.h"
 #include "engine/object/object.h"
 #include "engine/store/replog.h"
-#include "fs/vfs/acl.h"
+#include "fs/state/acl.h"
 
 #include <stdlib.h>
 

@@ -1,5 +1,5 @@
 /* test_fs_acl: decoding of hostile ACLs, mode bits, chmod, inheritance. */
-#include "fs/vfs/acl.h"
+#include "fs/state/acl.h"
 #include "tests/lib/rand.h"
 
 #include <setjmp.h>

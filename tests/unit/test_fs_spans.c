@@ -1,5 +1,5 @@
 /* test_fs_spans: random changes against one flag for each byte. */
-#include "fs/vfs/spans.h"
+#include "fs/state/spans.h"
 #include "tests/lib/rand.h"
 
 #include <setjmp.h>

@@ -1,6 +1,6 @@
 /* test_fs_wbuf: the write buffer against a plain array. */
 #include "engine/base/assert.h"
-#include "fs/vfs/wbuf.h"
+#include "fs/state/wbuf.h"
 #include "tests/lib/rand.h"
 
 #include <setjmp.h>

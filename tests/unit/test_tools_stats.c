@@ -1,5 +1,5 @@
 /* test_tools_stats: what is counted, the slowest, and how long the space lasts. */
-#include "fs/vfs/opstats.h"
+#include "fs/state/opstats.h"
 #include "tools/server/maintenance.h"
 
 #include <linux/fuse.h>

@@ -6,7 +6,7 @@
 #ifndef VS_TOOLS_ADMIN_OPS_H
 #define VS_TOOLS_ADMIN_OPS_H
 
-#include "fs/vfs/opstats.h"
+#include "fs/state/opstats.h"
 #include "tools/common/admin_io.h"
 
 struct admin_ops {

@@ -1,6 +1,6 @@
 #include "tools/server/metrics.h"
 
-#include "fs/vfs/opstats.h"
+#include "fs/state/opstats.h"
 #include "tools/common/admin_proto.h"
 #include "tools/server/health.h"
 #include "tools/server/statistics.h"

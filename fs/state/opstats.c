@@ -1,4 +1,4 @@
-#include "fs/vfs/opstats.h"
+#include "fs/state/opstats.h"
 
 #include <linux/fuse.h>
 #include <stdlib.h>

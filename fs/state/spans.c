@@ -1,4 +1,4 @@
-#include "fs/vfs/spans.h"
+#include "fs/state/spans.h"
 
 #include "engine/base/assert.h"
 

@@ -1,5 +1,5 @@
 /* acl: see acl.h. */
-#include "fs/vfs/acl.h"
+#include "fs/state/acl.h"
 
 #include "engine/base/assert.h"
 

@@ -37,8 +37,8 @@
 
 #include "engine/base/thread.h"
 #include "engine/object/object.h"
-#include "fs/vfs/spans.h"
-#include "fs/vfs/wbuf.h"
+#include "fs/state/spans.h"
+#include "fs/state/wbuf.h"
 
 #include <stdatomic.h>
 

@@ -1,5 +1,5 @@
 /* inode: see inode.h. */
-#include "fs/vfs/inode.h"
+#include "fs/state/inode.h"
 
 #include <stdlib.h>
 

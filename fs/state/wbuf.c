@@ -1,5 +1,5 @@
 /* wbuf: see wbuf.h. */
-#include "fs/vfs/wbuf.h"
+#include "fs/state/wbuf.h"
 
 #include "engine/base/assert.h"
 
