@@ -48,7 +48,36 @@ static void node_renew(void *arg)
 static enum vs_err order(void *arg, const struct txn *t, const uint8_t *table,
 			 struct store_result *out)
 {
-	return node_propose(arg, t, table, out);
+	return lease_propose(arg, t, table, out);
+}
+
+static void on_lease_request(void *arg, uint32_t from, uint16_t kind, uint64_t token,
+			     struct bytes body)
+{
+	lease_request(cluster_lease(arg), from, kind, token, body);
+}
+
+static enum vs_err barrier(void *arg, const struct node_cancel *cancel)
+{
+	struct cluster *c = arg;
+	struct node *n = atomic_load(&c->node);
+	uint32_t left = c->cfg.timeout_ms / FORM_STEP_MS;
+	enum vs_err err = node_barrier_cancellable(n, cancel);
+
+	/*
+	 * Before the first leader made the root directory there is nothing to read; and
+	 * what a session took before it was entered, nobody would release.
+	 */
+	while (!err && !cluster_in_session(c)) {
+		if (!left--)
+			return VS_ERR_NO_QUORUM;
+		if (cancel && cancel->wanted(cancel->arg))
+			return VS_ERR_INTR;
+		c->owner.kick(c->owner.arg);
+		node_sleep(n, FORM_STEP_MS);
+		err = node_barrier_cancellable(n, cancel);
+	}
+	return err;
 }
 
 /* --- life --- */
@@ -69,8 +98,14 @@ static enum vs_err make_node(struct cluster *c)
 				 .rebuild_request = cluster_rebuild_request,
 				 .failed = node_failed,
 				 .news = node_told,
+				 .lease_request = on_lease_request,
 				 .arg = c};
-	struct node *n = NULL;
+	struct lease_config lc = {.id = c->cfg.id,
+				  .store = c->store,
+				  .net = c->net,
+				  .timeout_ms = c->cfg.timeout_ms,
+				  .barrier = barrier,
+				  .arg = c};
 	enum vs_err err;
 
 	mutex_lock(&c->identity_mutex);
@@ -80,9 +115,13 @@ static enum vs_err make_node(struct cluster *c)
 	nc.moved = c->identity.moved;
 	nc.restored = c->identity.flags & IDENTITY_RESTORED;
 	mutex_unlock(&c->identity_mutex);
-	err = node_new(&nc, &n);
+	err = node_new(&nc, &lc.node);
 	if (!err)
-		atomic_store(&c->node, n);
+		err = lease_new(&lc, &c->lease);
+	if (err)
+		node_free(lc.node);
+	else
+		atomic_store(&c->node, lc.node);
 	return err;
 }
 
@@ -102,7 +141,7 @@ static enum vs_err set_up(struct cluster *c)
 		err = make_node(c);
 	if (err)
 		return err;
-	store_set_order(c->store, order, atomic_load(&c->node));
+	store_set_order(c->store, order, c->lease);
 	store_set_fetch(c->store, node_fetch, atomic_load(&c->node));
 	err = node_start(atomic_load(&c->node));
 	return err ? err : cluster_accept(c);
@@ -155,6 +194,7 @@ void cluster_close(struct cluster *c)
 
 	if (n)
 		node_stop(n);
+	lease_stop(c->lease);
 	cluster_disconnect(c);
 	if (n) {
 		cluster_identity_save(c);
@@ -162,6 +202,7 @@ void cluster_close(struct cluster *c)
 		store_set_fetch(c->store, NULL, NULL);
 	}
 	node_free(n);
+	lease_free(c->lease);
 	mutex_fini(&c->mutex);
 	mutex_fini(&c->identity_mutex);
 	cond_fini(&c->cond);
@@ -178,22 +219,12 @@ uint64_t cluster_session(const struct cluster *c)
 	return c->session;
 }
 
+struct lease *cluster_lease(struct cluster *c)
+{
+	return c->lease;
+}
+
 enum vs_err cluster_barrier(struct cluster *c)
 {
-	struct node *n = atomic_load(&c->node);
-	uint32_t left = c->cfg.timeout_ms / FORM_STEP_MS;
-	enum vs_err err = node_barrier(n);
-
-	/*
-	 * Before the first leader made the root directory there is nothing to read; and
-	 * what a session took before it was entered, nobody would release.
-	 */
-	while (!err && !cluster_in_session(c)) {
-		if (!left--)
-			return VS_ERR_NO_QUORUM;
-		c->owner.kick(c->owner.arg);
-		node_sleep(n, FORM_STEP_MS);
-		err = node_barrier(n);
-	}
-	return err;
+	return barrier(c, NULL);
 }

@@ -18,8 +18,8 @@
 #ifndef VS_CONSENSUS_CLUSTER_H
 #define VS_CONSENSUS_CLUSTER_H
 
+#include "consensus/lease/lease.h"
 #include "consensus/net/tls.h"
-#include "consensus/node/node.h"
 
 struct cluster;
 
@@ -80,6 +80,7 @@ enum vs_err VS_MUST_USE cluster_forget(struct store *s);
 void cluster_tls_status(struct cluster *c, struct tls_status *out);
 
 struct node *cluster_node(struct cluster *c);
+struct lease *cluster_lease(struct cluster *c);
 uint64_t cluster_session(const struct cluster *c);
 
 /* node_barrier; waits for the group to be formed and this node to be entered, too. */

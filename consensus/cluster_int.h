@@ -53,6 +53,7 @@ struct cluster {
 	struct node_net net;
 	struct transport *transport; /* NULL: the network is the caller's */
 	struct node *_Atomic node;   /* NULL while joining */
+	struct lease *lease;         /* set before node */
 	uint64_t session;
 	atomic_bool entered;  /* this life is in the node's record */
 	atomic_bool expelled; /* a peer refused this node for good; the reason is logged */
