@@ -23,6 +23,9 @@ vs_expect 1 'NUL byte' vs_admin kv < <(printf 'PUT a cut\0off\n')
 vs_expect 1 'Is a directory' vs_admin kv <.
 vs_expect 0 '{"key": "a", "value": "1"}' vs_admin kv GET a --json
 vs_expect 1 'too long' vs_admin object head "$(printf %0100000d 0)"
+vs_expect 1 'did you mean status?' vs_admin stauts
+vs_expect 1 'did you mean --since?' vs_admin backup --snice=a b
+vs_expect 0 '' vs_admin --timeout 2min kv SIZE
 
 # An escape sequence, a newline, a C1 control, a right-to-left override and invalid UTF-8.
 shown='größe\x1b[2J\x0a\xc2\x9b\xe2\x80\xae\xff'

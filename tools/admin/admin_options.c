@@ -1,12 +1,13 @@
 #include "tools/admin/admin_options.h"
 
 #include "engine/base/assert.h"
+#include "tools/common/suggest.h"
+#include "tools/common/units.h"
 
 #include <getopt.h>
 #include <stdio.h>
 #include <string.h>
 
-#define TIMEOUT_S_MAX 3600u
 #define OWN 256 /* getopt's value of the first own option */
 
 static const struct option common[] = {{"store", required_argument, NULL, 's'},
@@ -24,7 +25,7 @@ bool admin_digits(const char *text, uint64_t max, uint64_t *out)
 	for (p = text; *p >= '0' && *p <= '9'; p++) {
 		unsigned digit = (unsigned)(*p - '0');
 
-		if (v > (max - digit) / 10)
+		if (digit > max || v > (max - digit) / 10)
 			return false;
 		v = v * 10 + digit;
 	}
@@ -40,9 +41,25 @@ static bool wrong(const char *what, const char *arg)
 	return false;
 }
 
-static bool take_common(struct admin_client *c, int o, const char *word)
+static bool unknown_option(const char *word, const struct option *all)
 {
-	uint64_t s = 0;
+	char name[64];
+	struct suggestion s = {.typed = name};
+
+	if (optopt && strncmp(word, "--", 2) != 0)
+		return wrong("invalid option -", (char[]){(char)optopt, 0});
+	snprintf(name, sizeof name, "%.*s", (int)strcspn(word + 2, "="), word + 2);
+	for (; all->name; all++)
+		suggest_offer(&s, all->name);
+	if (!s.best)
+		return wrong("unrecognized option ", word);
+	admin_say("unrecognized option %s; did you mean --%s?", word, s.best);
+	return false;
+}
+
+static bool take_common(struct admin_client *c, int o, const char *word, const struct option *all)
+{
+	uint64_t ms = 0;
 
 	switch (o) {
 	case 's':
@@ -52,9 +69,9 @@ static bool take_common(struct admin_client *c, int o, const char *word)
 		c->json = true;
 		return true;
 	case 't':
-		if (!admin_digits(optarg, TIMEOUT_S_MAX, &s) || !s)
-			return wrong("invalid --timeout: expected 1 to 3600 seconds, got ", optarg);
-		c->timeout_ms = (uint32_t)s * 1000;
+		if (units_duration(optarg, UNITS_SECOND, UNITS_SECOND, UNITS_HOUR, &ms))
+			return wrong("invalid --timeout: expected 1s to 1h, got ", optarg);
+		c->timeout_ms = (uint32_t)ms;
 		return true;
 	case 'h':
 		c->help = true;
@@ -65,9 +82,7 @@ static bool take_common(struct admin_client *c, int o, const char *word)
 	case ':':
 		return wrong("missing value for option ", word);
 	default:
-		if (optopt && strncmp(word, "--", 2) != 0)
-			return wrong("invalid option -", (char[]){(char)optopt, 0});
-		return wrong("unrecognized option ", word);
+		return unknown_option(word, all);
 	}
 }
 
@@ -91,7 +106,7 @@ int admin_options(struct admin_client *c, int argc, char **argv, const struct ad
 			*own[o - OWN].text = optarg;
 		else if (o >= OWN && own)
 			*own[o - OWN].flag = true;
-		else if (!take_common(c, o, argv[optind - 1]))
+		else if (!take_common(c, o, argv[optind - 1], all))
 			return -1;
 	}
 	return argc - optind;

@@ -6,6 +6,7 @@
 #include "tools/admin/admin_cert.h"
 #include "tools/admin/admin_cluster.h"
 #include "tools/admin/admin_options.h"
+#include "tools/common/suggest.h"
 #include "tools/common/version.h"
 
 #include <signal.h>
@@ -83,6 +84,18 @@ static enum admin_exit usage(const char *what, const char *arg)
 	return ADMIN_USAGE;
 }
 
+static enum admin_exit unknown_command(const char *name)
+{
+	struct suggestion s = {.typed = name};
+
+	for (size_t i = 0; i < COMMANDS; i++)
+		suggest_offer(&s, commands[i].name);
+	if (!s.best)
+		return usage("unknown command ", name);
+	admin_say("unknown command %s; did you mean %s?", name, s.best);
+	return ADMIN_USAGE;
+}
+
 static void catch_signals(void)
 {
 	static const int signals[] = {SIGINT, SIGTERM, SIGHUP};
@@ -113,7 +126,7 @@ static enum admin_exit perform(struct admin_client *c, int argc, char **argv)
 		}
 		return rc;
 	}
-	return usage("unknown command ", argv[0]);
+	return unknown_command(argv[0]);
 }
 
 int main(int argc, char **argv)
