@@ -135,6 +135,7 @@ static uint64_t run(uint64_t seed, struct count *c)
 		enum vs_err err;
 
 		while (is_unknown(err = mesh_value(c->m, id, "sum", &have))) {
+			usleep(1000); /* a node that installs a snapshot fails calls at once */
 			weather_tend(&w);
 			if (coop_now_ns() > UINT64_C(100000000000))
 				wrong(c, "P6: no quorum with all nodes there", (int64_t)err, 0, 0);
