@@ -60,7 +60,7 @@ flags()
 }
 
 # promtool alone: its package would start a server.  One test does without it.
-promtool()
+fetch_promtool()
 {
 	if [ "${DEPS:-}" = skip ] || [ -x build/promtool ] || command -v promtool >/dev/null; then
 		return 0
@@ -68,7 +68,7 @@ promtool()
 	dir=$(mktemp -d)
 	(cd "$dir" && apt-get -qq download prometheus && dpkg-deb -x prometheus_*.deb .) >/dev/null 2>&1 &&
 		mkdir -p build && cp "$dir/usr/bin/promtool" build/promtool ||
-		echo "promtool cannot be had: metrics are tested without it" >&2
+		echo "cannot download promtool: its checks will be skipped" >&2
 	rm -rf "$dir"
 }
 
@@ -90,7 +90,7 @@ once()
 case ${1:?usage: deps.sh FILE|mount|deb|check} in
 mount)
 	once mount $MOUNT
-	promtool
+	fetch_promtool
 	;;
 deb) once package dpkg-dev ;;
 check) once check $CHECK ;;
