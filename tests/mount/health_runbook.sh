@@ -48,10 +48,10 @@ spoil_cert()
 
 restart_expired()
 {
-	local crt=$T/tls/node-$1.crt
 	crash "$1"
-	vs_expect 0 '' openssl x509 -in "$crt" -CA "$T/tls/ca.crt" -CAkey "$T/tls/ca.key" -days 0 -out "$T/expired"
-	mv "$T/expired" "$crt"
+	vs_expect 0 '' openssl req -new -subj "/CN=node-$1" -key "$T/tls/node-$1.key" -out "$T/request"
+	vs_expect 0 '' openssl x509 -req -in "$T/request" -CA "$T/tls/ca.crt" -CAkey "$T/tls/ca.key" \
+		-days 0 -out "$T/tls/node-$1.crt"
 	start "$1"
 }
 

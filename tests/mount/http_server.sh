@@ -9,6 +9,7 @@
 
 command -v chromium >/dev/null || skip "chromium is not installed"
 vs_unshare --net
+export DBUS_SYSTEM_BUS_ADDRESS=disabled: DBUS_SESSION_BUS_ADDRESS=disabled:
 
 get() # ID PATH [CURL_OPTION...]: prints the status code; the body is in $T/body
 {
@@ -29,6 +30,7 @@ page_shows() # ID REGEX...: in the rendered page, after a few polls
 {
 	local pattern
 	HOME=$T timeout 180 chromium --headless --no-sandbox --disable-gpu --no-proxy-server \
+		--disable-background-networking --disable-component-update --log-level=3 \
 		--user-data-dir="$T/browser" --virtual-time-budget=3500 --dump-dom \
 		"http://127.0.0.1:800$1/" 2>"$T/chromium.err" | sed -n '/<body>/,/<\/main>/p' >"$T/dom"
 	for pattern in "${@:2}"; do
@@ -61,7 +63,8 @@ vs_expect 0 405 get 0 / -X DELETE
 page_shows 0 '"state">healthy<' 'single node' '&lt;/script&gt;&lt;i&gt;x' '<path [^>]*d="M[0-9.,]*h0L'
 
 for options in http=8000 node=1,cluster=1@127.0.0.1:8000; do
-	vs_expect 1 '127.0.0.1:8000: Address already in use' veristore "$T/new" "$T/mnt" -o $options
+	vs_expect 1 '127.0.0.1:8000' veristore "$T/new" "$T/mnt" -o $options
+	grep -q 'already in use' "$T/out" || fail "no cause: $(cat "$T/out")"
 	[ ! -e "$T/new" ] || fail "-o $options left a store behind"
 done
 
