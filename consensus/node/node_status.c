@@ -371,25 +371,24 @@ static void fill_peer(struct node *n, const struct member *m, struct node_peer *
 	memcpy(p->version, i->version, sizeof p->version);
 }
 
-static bool is_reachable(const struct node *n, const struct node_peer *p,
-			 const struct node_info *info) REQUIRES(n->mutex)
+/*
+ * Judged by reports, not by Raft's contact times: a new leader restarts those, and a node
+ * with a hung disk may stop replying to appends while it still reports.
+ */
+static bool is_reachable(const struct node *n, const struct node_info *info) REQUIRES(n->mutex)
 {
-	if (p->id == n->cfg.id)
-		return true;
-	if (info && info->watch.disconnected)
-		return false;
+	if (!info)
+		return n->st.leader && n->now_ms - n->start_ms < NODE_SILENT_MS;
 	/* Without a leader, silence is the likely cause: allow less of it. */
-	if (!n->st.leader)
-		return info && p->contact_ms < OVERDUE_MS;
-	/* A new leader restarts its contact times, but the age of a report stays true. */
-	return p->known && n->now_ms - (info ? info->heard_ms : n->start_ms) < NODE_SILENT_MS;
+	return !info->watch.disconnected &&
+	       n->now_ms - info->heard_ms < (n->st.leader ? NODE_SILENT_MS : OVERDUE_MS);
 }
 
 static void add_observed_faults(struct node *n, struct node_peer *p) REQUIRES(n->mutex)
 {
 	const struct node_info *info = p->reported ? info_of(n, p->id) : NULL;
 
-	if (!is_reachable(n, p, info)) {
+	if (p->id != n->cfg.id && !is_reachable(n, info)) {
 		p->health.faults |= NODE_FAULT_UNREACHABLE;
 	} else if (info && n->st.leader) {
 		if (info->heard_ms - info->watch.target_ms >= BEHIND_MS)

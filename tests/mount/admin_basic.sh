@@ -86,7 +86,7 @@ $A -s "$DATA" status | true
 [ "${PIPESTATUS[0]}" -le 141 ] || fail "closed pipe"
 if [ -e /dev/full ]; then
 	$A -s "$DATA" status >/dev/full 2>"$T/out" && fail "/dev/full: success"
-	grep -q 'cannot be written' "$T/out" || fail "/dev/full: $(cat "$T/out")"
+	grep -q 'cannot write to standard output' "$T/out" || fail "/dev/full: $(cat "$T/out")"
 fi
 
 # --- many at once

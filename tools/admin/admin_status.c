@@ -170,6 +170,10 @@ static enum admin_exit once(struct admin_client *c)
 		print_disk(&f);
 		print_memory(&f);
 		print_scrub(&f);
+		if (admin_number(&f, "recovered"))
+			printf("  recovered    %" PRIu64
+			       " in /.recovered: file versions saved after a crash\n",
+			       admin_number(&f, "recovered"));
 		print_slowest(&f);
 	}
 	return admin_number(&f, "attention") ? ADMIN_FAILED : ADMIN_OK;

@@ -2,6 +2,7 @@
 
 #include "engine/base/assert.h"
 #include "engine/base/thread.h"
+#include "tools/common/words.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -51,13 +52,18 @@ static struct {
 /* Append text with control characters and invalid bytes made visible. */
 static size_t append_visible(char *buf, size_t cap, size_t len, const char *text)
 {
-	for (const char *p = text; *p && len + 5 < cap; p++) {
-		unsigned char c = (unsigned char)*p;
+	const unsigned char *p = (const unsigned char *)text, *end = p + strlen(text);
 
-		if (c < 0x20 || c == 0x7f)
-			len += (size_t)snprintf(buf + len, cap - len, "\\x%02x", c);
-		else
-			buf[len++] = (char)c;
+	while (p < end && len + 5 < cap) {
+		unsigned n = words_utf8(p, (size_t)(end - p));
+		bool is_c1 = n == 2 && p[0] == 0xc2 && p[1] < 0xa0;
+
+		if (!n || is_c1 || *p < 0x20 || *p == 0x7f) {
+			len += (size_t)snprintf(buf + len, cap - len, "\\x%02x", *p++);
+			continue;
+		}
+		while (n--)
+			buf[len++] = (char)*p++;
 	}
 	return len;
 }

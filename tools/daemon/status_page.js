@@ -123,6 +123,7 @@ function showStore(status) {
     Free: bytes(status.free_bytes),
     "Full at this rate in": status.runway_s && duration(status.runway_s),
     Inodes: count(status.inodes),
+    "Entries in /.recovered": status.recovered && count(status.recovered),
   });
   fillList("scrub", {
     "Last finished": scrubbed ? `${duration(status.time_s - scrubbed)} ago` : "never",

@@ -20,6 +20,7 @@ enum cause {
 	DISK_HUNG,
 	DISK_FULL,
 	UNREACHABLE,
+	MISSING,
 	RECOVERING,
 	ISOLATED,
 	BEHIND,
@@ -78,6 +79,8 @@ static const struct {
 	[UNREACHABLE] = {"node-unreachable", HEALTH_DEGRADED,
 			 "start that node, or check its log and the network; if it is lost for "
 			 "good, join a new node and run 'veristore-admin member remove ID'"},
+	[MISSING] = {"node-unreachable", HEALTH_DEGRADED,
+		     "start that node, or check its log and the network"},
 	[RECOVERING] = {"node-recovering", HEALTH_DEGRADED,
 			"keep the other nodes running until it has caught up"},
 	[ISOLATED] = {"node-isolated", HEALTH_DEGRADED,
@@ -133,6 +136,9 @@ report(struct health *h, enum cause cause, uint32_t node, const char *format, ..
 	struct health_problem *p;
 	va_list ap;
 
+	/* Replacing a member needs a working cluster. */
+	if (cause == UNREACHABLE && h->state == HEALTH_UNAVAILABLE)
+		cause = MISSING;
 	/* A mount that is read-only on purpose must not hide a fault. */
 	if (causes[cause].state > h->state && !(cause == MOUNTED_READ_ONLY && h->attention))
 		h->state = causes[cause].state;

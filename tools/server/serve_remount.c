@@ -8,6 +8,17 @@
 #include <string.h>
 #include <sys/mount.h>
 
+static void set_atime(struct fs *fs, unsigned long flags)
+{
+	enum vfs_atime mode = VFS_ATIME_RELATIVE;
+
+	if (flags & (MS_RDONLY | MS_NOATIME))
+		mode = VFS_ATIME_NEVER;
+	else if (flags & MS_STRICTATIME)
+		mode = VFS_ATIME_STRICT;
+	vfs_set_atime(fs, mode, !(flags & MS_NODIRATIME));
+}
+
 /* Returns 0 or an errno value. */
 static int set_kernel_flags(const char *mountpoint, unsigned long flags)
 {
@@ -22,7 +33,7 @@ void serve_remount_initial(const struct config *config, struct fs *fs, const cha
 	int error = config_needs_remount(config) ? set_kernel_flags(mountpoint, config->mount_flags)
 						 : 0;
 
-	(void)fs;
+	set_atime(fs, config->mount_flags);
 	/* The daemon keeps access times itself, so those flags work without privileges. */
 	if (error && (error != EPERM || config->mount_flags & MS_NOSYMFOLLOW))
 		logfile(LOG_ID_MOUNT_FLAGS, "cannot set the mount flags of %s: %s", mountpoint,
@@ -67,6 +78,7 @@ enum vs_err serve_remount(void *arg, struct bytes request, const struct store_pr
 	if (error)
 		return refuse(why, error == EPERM ? "only a mount made by root can be remounted"
 						  : strerror(error));
+	set_atime(c->fs, flags);
 	c->read_only = flags & MS_RDONLY;
 	return VS_OK;
 }

@@ -15,7 +15,6 @@ static void collect(const struct admin_commands *c, struct statistics *s,
 		    struct health_facts *facts)
 {
 	const struct opstats *ops = fs_ops(c->fs);
-	struct store_space shared;
 
 	memset(s, 0, sizeof *s);
 	store_stats(c->store, &s->store);
@@ -33,14 +32,14 @@ static void collect(const struct admin_commands *c, struct statistics *s,
 	}
 	s->clustered = replica_cluster_status(c->replica, &s->cluster);
 	if (s->clustered) {
+		node_counts(replica_node(c->replica), &s->counts);
+		lease_stats(cluster_lease(replica_cluster(c->replica)), &s->lease);
 		s->elections = node_elections(replica_node(c->replica));
 	}
 	*facts = (struct health_facts){.device_error = s->store.stopped,
 				       .space_error = store_space(c->store, &s->space),
-
-				       .full = !c->never_writable &&
-					       !replica_space(c->replica, &shared) &&
-					       shared.avail_bytes < s->store.chunk_bytes,
+				       .commit_error = s->fs.last_error,
+				       .full = !c->never_writable && fs_is_full(c->fs),
 				       .read_only = c->read_only,
 				       .damaged = node_damaged_items(&s->store),
 				       .now_s = store_now_ns(c->store) / 1000000000,

@@ -11,6 +11,7 @@
 #ifndef VS_TOOLS_STATISTICS_H
 #define VS_TOOLS_STATISTICS_H
 
+#include "consensus/lease/lease.h"
 #include "consensus/node/node.h"
 #include "fs/vfs/fs.h"
 
@@ -24,6 +25,7 @@ struct statistics {
 	bool clustered;                              /* the rest is zero on a single node */
 	struct node_status cluster;
 	struct node_counts counts;
+	struct lease_stats lease;
 	uint64_t elections;
 };
 
@@ -67,6 +69,7 @@ struct statistics {
 	METRIC("dirty_limit_bytes", s->fs.dirty_limit_bytes, "dirty_limit_bytes",               \
 	       "Limit of dirty_bytes.")                                                         \
 	METRIC("open_files", s->fs.open_files, "open_files", "Files open in the mount.")        \
+	METRIC("recovered", s->fs.recovered, "recovered_entries", "Entries in /.recovered.")    \
 	METRIC("commits", s->fs.commits, "commits_total", "Commits of file data.")              \
 	METRIC("commit_errors", s->fs.errors, "commit_errors_total", "Commits that failed.")    \
 	METRIC("fsyncs", s->store.log.syncs, "fsyncs_total", "Syncs of the log.")               \
@@ -88,16 +91,22 @@ struct statistics {
 	FIELD("sync_operation_ns", s->sync_operation_ns)
 
 /* Reported only by the nodes of a cluster. */
-#define CLUSTER_STATISTICS(FIELD, METRIC)                                     \
-	METRIC("has_leader", s->cluster.leader != 0, "has_leader",            \
-	       "1 if this node knows a leader.")                              \
-	METRIC("is_leader", s->cluster.role == RAFT_LEADER, "is_leader",      \
-	       "1 if this node is the leader.")                               \
-	METRIC("elections", s->elections, "elections_total",                  \
-	       "Completed leader elections seen by this node.")               \
-	METRIC("raft_proposals", s->counts.proposals, "raft_proposals_total", \
-	       "Raft rounds started by this node.")                           \
-	METRIC("read_barriers", s->counts.barriers, "read_barriers_total",    \
+#define CLUSTER_STATISTICS(FIELD, METRIC)                                                  \
+	METRIC("has_leader", s->cluster.leader != 0, "has_leader",                         \
+	       "1 if this node knows a leader.")                                           \
+	METRIC("is_leader", s->cluster.role == RAFT_LEADER, "is_leader",                   \
+	       "1 if this node is the leader.")                                            \
+	METRIC("elections", s->elections, "elections_total",                               \
+	       "Completed leader elections seen by this node.")                            \
+	METRIC("raft_proposals", s->counts.proposals, "raft_proposals_total",              \
+	       "Raft rounds started by this node.")                                        \
+	METRIC("lease_renewals", s->lease.renewals, "lease_renewals_total",                \
+	       "Renewals of the read lease.")                                              \
+	METRIC("lease_announcements", s->lease.announcements, "lease_announcements_total", \
+	       "Changes announced to lease holders.")                                      \
+	METRIC("lease_revocations", s->lease.revocations, "lease_revocations_total",       \
+	       "Read leases revoked.")                                                     \
+	METRIC("read_barriers", s->counts.barriers, "read_barriers_total",                 \
 	       "Read barriers requested by this node.")
 
 #endif
