@@ -35,12 +35,14 @@ strictatime,sync,dirsync -relatime -noatime sync dirsync
 max_read=64K,noatime max_read=65536 noatime
 END
 
-# An access time that is newer than the last change is updated only with strictatime.
-for row in relatime:1 strictatime:0; do
+# The file has not been read since it was written.  Each row: does a read update its atime?
+for row in noatime:no relatime:yes relatime:no strictatime:yes; do
 	vs_mount "${row%:*}"
-	touch -a -d @4000000000 "$MNT/file"
+	before=$(stat -c %x "$MNT/file")
 	cat "$MNT/file" >/dev/null
-	[ $(($(stat --cached=never -c %X "$MNT/file") == 4000000000)) = "${row#*:}" ] || fail "atime with $row"
+	updated=yes
+	[ "$(stat --cached=never -c %x "$MNT/file")" != "$before" ] || updated=no
+	[ $updated = "${row#*:}" ] || fail "atime with $row"
 	vs_unmount
 done
 

@@ -87,10 +87,16 @@ damage() # ID...: the same chunk on each
 	[ "$(grep -c '^node ' "$T/out")" = $(($# > 1 ? $# : 0)) ] || fail "nodes in the report: $(cat "$T/out")"
 }
 
+old_version_collected()
+{
+	cl_admin "$1" gc >/dev/null && [ "$(cl_number "$1" live_bytes)" -lt 300000 ]
+}
+
 restore()
 {
 	cp "$T/backup" "$T/m$1/victim" || fail "cannot restore"
-	vs_expect 0 '' cl_admin "$1" gc
+	vs_wait 120 old_version_collected "$1" || fail "the damaged version stays"
+	[ $# = 1 ] || cl_same "$@"
 	vs_expect 0 clean cl_admin "$1" --timeout 100 scrub
 }
 
@@ -145,5 +151,5 @@ cert --days 10 3|1 2 3|degraded|certificate-expiring|node 3|cert ID|cert 3
 spoil_cert 2|1 2 3|degraded|certificate-unusable|node 2|correct the files|cert 2
 restart_expired 3|3|unavailable|certificate-expired|node 3|cert ID|cert 3
 fill_disk 3|1 2 3|read-only|no-space|node 3|delete files|delete_files 1
-damage 1 2 3|1 2|degraded|data-damaged|node 3|from a backup|restore 1
+damage 1 2 3|1 2|degraded|data-damaged|node 3|from a backup|restore 1 2 3
 END

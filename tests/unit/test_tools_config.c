@@ -149,15 +149,15 @@ static void usual_spellings(void **state)
 
 static void remount_changes_only_flags(void **state)
 {
-	unsigned long flags = MS_NOEXEC;
+	unsigned long flags = 0;
 	char why[CONFIG_WHY_MAX];
 	struct config c;
 
 	(void)state;
-	assert_int_equal(parse_options("cache=1G", &c, why), VS_OK);
+	assert_int_equal(parse_options("noexec,cache=1G", &c, why), VS_OK);
 	assert_int_equal(config_remount(&c, "remount,ro,user_id=0,cache=1024M", &flags, why),
 			 VS_OK);
-	assert_int_equal(flags, MS_NOEXEC | MS_RDONLY);
+	assert_int_equal(flags, MS_NOSUID | MS_NODEV | MS_RDONLY);
 	assert_int_equal(config_remount(&c, "remount,cache=2G", &flags, why), VS_ERR_CONFIG);
 	assert_non_null(strstr(why, "option cache"));
 }

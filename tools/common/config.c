@@ -134,7 +134,7 @@ enum vs_err config_remount(const struct config *running, const char *options, un
 	const char *changed;
 	enum vs_err err;
 
-	c.mount_flags = *flags;
+	c.mount_flags = CONFIG_MOUNT_DEFAULT;
 	err = take_options(options, &c, why);
 	if (err)
 		return err;

@@ -80,7 +80,7 @@ enum vs_err VS_MUST_USE config_parse(int argc, const char *const *argv, struct c
 				     char *why);
 
 /*
- * Apply the options of a remount to *flags (MS_*).  VS_ERR_CONFIG: they are invalid, or
+ * The flags (MS_*) for the options of a remount.  VS_ERR_CONFIG: they are invalid, or
  * would change a setting that is fixed while the daemon runs.
  */
 enum vs_err VS_MUST_USE config_remount(const struct config *running, const char *options,

@@ -5,7 +5,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/mount.h>
 #include <unistd.h>
 
 static bool octal(char c)
@@ -35,34 +34,13 @@ static bool word(const char **p, char *out, size_t cap)
 	return n > 0;
 }
 
-/* The MS_* flags in a list of options, which is split in place. */
-static unsigned long flags_of(char *list)
-{
-	static const struct {
-		const char *name;
-		unsigned long flag;
-	} known[] = {{"ro", MS_RDONLY},         {"nosuid", MS_NOSUID},
-		     {"nodev", MS_NODEV},       {"noexec", MS_NOEXEC},
-		     {"noatime", MS_NOATIME},   {"nodiratime", MS_NODIRATIME},
-		     {"relatime", MS_RELATIME}, {"nosymfollow", MS_NOSYMFOLLOW},
-		     {"sync", MS_SYNCHRONOUS},  {"dirsync", MS_DIRSYNC},
-		     {"lazytime", MS_LAZYTIME}};
-	unsigned long flags = 0;
-
-	for (const char *name; (name = strsep(&list, ",")) != NULL;)
-		for (size_t i = 0; i < sizeof known / sizeof *known; i++)
-			if (!strcmp(name, known[i].name))
-				flags |= known[i].flag;
-	return flags;
-}
-
 enum vs_err mountinfo_line(const char *line, struct mountinfo *out)
 {
 	char skip[MOUNTINFO_PATH_MAX];
 	const char *p = line;
 
 	vs_assert(line && out);
-	out->flags = out->minor = 0;
+	out->minor = 0;
 	for (int i = 0; i < 4; i++) {
 		const char *colon;
 
@@ -77,16 +55,11 @@ enum vs_err mountinfo_line(const char *line, struct mountinfo *out)
 	do {
 		if (!word(&p, skip, sizeof skip))
 			return VS_ERR_CORRUPT_VALUE;
-		out->flags |= flags_of(skip);
 	} while (strcmp(skip, "-") != 0);
 	if (!word(&p, out->type, sizeof out->type))
 		return VS_ERR_CORRUPT_VALUE;
 	if (!word(&p, out->source, sizeof out->source))
 		*out->source = 0; /* some file systems have none */
-	if (word(&p, skip, sizeof skip))
-		out->flags |= flags_of(skip);
-	if (!(out->flags & (MS_NOATIME | MS_RELATIME)))
-		out->flags |= MS_STRICTATIME;
 	return VS_OK;
 }
 

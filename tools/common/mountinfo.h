@@ -21,8 +21,7 @@ struct mountinfo {
 	char point[MOUNTINFO_PATH_MAX];
 	char source[MOUNTINFO_PATH_MAX];
 	char type[MOUNTINFO_TYPE_MAX];
-	unsigned long flags; /* MS_* of mount(2) */
-	unsigned minor;      /* of the device; for FUSE, the number of the connection */
+	unsigned minor; /* of the device; for FUSE, the number of the connection */
 };
 
 /* Take one line apart.  VS_ERR_CORRUPT_VALUE. */

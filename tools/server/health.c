@@ -92,9 +92,9 @@ static const struct {
 			    "keep all nodes running and run 'veristore-admin scrub': the node "
 			    "repairs or rebuilds itself from intact peers; then check its disk"},
 	[DAMAGE] = {"data-damaged", HEALTH_DEGRADED,
-		    "check the disk; restore the files that fail with EIO from a backup, then run "
-		    "'veristore-admin gc' and 'veristore-admin scrub'; if damage remains, unmount "
-		    "and use 'veristore-admin repair'"},
+		    "check the disk; restore the files that fail with EIO from a backup, wait half "
+		    "a minute, then run 'veristore-admin gc' and 'veristore-admin scrub'; if "
+		    "damage remains, unmount and use 'veristore-admin repair'"},
 	[IO_ERRORS] = {"io-errors", HEALTH_DEGRADED,
 		       "check the daemon's log, the disk and free memory, then repeat the write"},
 	[CERT_UNUSABLE] =

@@ -62,14 +62,12 @@ enum vs_err serve_remount(void *arg, struct bytes request, const struct store_pr
 		return VS_ERR_INVAL;
 	if (!mountinfo_veristore(c->mountpoint, &m) || strcmp(m.source, c->data_dir) != 0)
 		return refuse(why, "the file system is no longer on its original mount point");
-	flags = m.flags;
 	if (config_remount(c->config, options.text, &flags, why))
 		return VS_ERR_CONFIG;
 	if (c->never_writable && !(flags & MS_RDONLY))
 		return refuse(why,
 			      "the store was opened for reading only; unmount and mount again");
-	if ((flags & ~m.flags & (MS_SYNCHRONOUS | MS_DIRSYNC)) &&
-	    fs_durability(c->fs) != FS_DURABILITY_STRICT)
+	if ((flags & (MS_SYNCHRONOUS | MS_DIRSYNC)) && fs_durability(c->fs) != FS_DURABILITY_STRICT)
 		return refuse(why,
 			      "sync and dirsync need durability=strict; unmount and mount again");
 	error = set_kernel_flags(c->mountpoint, flags);

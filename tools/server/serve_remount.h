@@ -1,7 +1,8 @@
 /*
  * serve_remount: change the flags of the daemon's mount.
  *
- *   remount  "options": as given to -o.  Flags that are not named keep their value.
+ *   remount  "options": as given to -o.  They replace all flags: mount(8) merges in the
+ *            current ones itself, and expresses "exec" by leaving out "noexec".
  *
  * The daemon calls mount(2) itself, so that it and the kernel agree on ro and atime.
  *
