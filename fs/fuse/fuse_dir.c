@@ -12,9 +12,10 @@ struct dir_handle {
 
 struct filling {
 	fuse_req_t req;
+	uint64_t dir;
 	char *buf;
 	size_t size, used;
-	bool plus;
+	bool plus, grants;
 };
 
 static struct fuse_glue *glue_of(fuse_req_t req)
@@ -54,6 +55,18 @@ void fuse_op_releasedir(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *f
 	fuse_reply_err(req, 0);
 }
 
+/* In a cluster, attributes are of use only if the kernel may cache them. */
+static void add_granted(const struct filling *f, const struct vfs_dirent *d,
+			struct fuse_entry_param *e)
+{
+	struct fs *fs = fuse_fs_of(f->req);
+	struct vfs_attr a;
+
+	if (d->off > 2 && !cache_lookup(fs, f->dir, d->name, true, &a) && a.id == d->id &&
+	    !view_attr(fs, VIEW_LOOKUP, &a))
+		fuse_entry_of(f->req, &a, e);
+}
+
 static bool add(void *arg, const struct vfs_dirent *d)
 {
 	struct filling *f = arg;
@@ -67,9 +80,14 @@ static bool add(void *arg, const struct vfs_dirent *d)
 		struct fuse_entry_param e = {
 			.attr = {.st_ino = d->id, .st_mode = (mode_t)d->type << 12}};
 
+		/* A grant must reach the kernel, or its recall has to wait it out. */
+		if (fuse_add_direntry_plus(f->req, NULL, 0, name, &e, 0) > f->size - f->used)
+			return false;
 		/* Without attributes the kernel takes the name alone. */
 		if (d->attr)
 			fuse_entry_of(f->req, d->attr, &e);
+		else if (f->grants)
+			add_granted(f, d, &e);
 		n = fuse_add_direntry_plus(f->req, f->buf + f->used, f->size - f->used, name, &e,
 					   (off_t)d->off);
 	} else {
@@ -89,7 +107,9 @@ static void list(fuse_req_t req, fuse_ino_t ino, size_t size, off_t off, struct 
 {
 	struct fs *fs = glue_of(req)->fs;
 	struct dir_handle *h = handle_of(fi);
-	struct filling f = {.req = req, .size = size, .plus = plus};
+	struct filling f = {.req = req, .size = size, .plus = plus, .dir = ino};
+	const struct fs_config *config = fs_config(fs);
+	uint64_t began_ns = opstats_now_ns();
 	uint32_t room = (uint32_t)(size / (plus ? 160 : 32));
 	void *own;
 	enum vs_err err = VS_OK;
@@ -99,8 +119,17 @@ static void list(fuse_req_t req, fuse_ino_t ino, size_t size, off_t off, struct 
 		err = off < 0 ? VS_ERR_INVAL : VS_ERR_NOMEM;
 	if (!err && !off)
 		err = vfs_dir_end(fs, &h->end);
+	f.grants = plus && vfs_shared(fs) && (config->lease_ms || config->entry_timeout_ms);
 	if (!err)
-		err = vfs_readdir(fs, ino, (uint64_t)off, h->end, room, plus, add, &f);
+		err = vfs_readdir(fs, ino, (uint64_t)off, h->end, room, plus && !vfs_shared(fs),
+				  add, &f);
+	/* The first timeouts in the reply have run out while it was built. */
+	if (!err && f.grants && config->lease_ms &&
+	    (opstats_now_ns() - began_ns) / 1000000 > config->lease_ms / 4) {
+		f.grants = false;
+		f.used = 0;
+		err = vfs_readdir(fs, ino, (uint64_t)off, h->end, room, false, add, &f);
+	}
 	if (err)
 		fuse_reply_vs(req, err);
 	else

@@ -4,6 +4,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <stdatomic.h>
 #include <stdlib.h>
 #include <unistd.h>
 
@@ -31,36 +32,42 @@ static uint32_t open_flags(fuse_req_t req, int flags)
 	       ((flags & O_ACCMODE) != O_RDONLY ? VFS_OPEN_WRITE : 0);
 }
 
-/*
- * What the kernel may do with its cache (PERFORMANCE.md, fact 6).  A close has
- * nothing to commit when the handle is for reading only and its opening changed
- * nothing; O_CREAT and O_TRUNC go with O_RDONLY, too.
- */
-static void cache_flags(fuse_req_t req, struct fuse_file_info *fi, bool created)
+/* In a cluster, writable handles bypass the page cache: only a commit places an append. */
+static bool uses_direct_io(const struct fuse_glue *g, struct vfs_handle *h, int flags)
 {
-	const struct fuse_glue *g = fuse_req_userdata(req);
-
-	bool shared = vfs_shared(g->fs);
-
-	/* With other nodes pages are good from open to open, and a close gives up locks. */
-	fi->keep_cache = !shared;
-	if ((fi->flags & O_ACCMODE) == O_RDONLY)
-		fi->noflush = !shared && !created && !(fi->flags & O_TRUNC);
-	else if ((fi->flags & O_ACCMODE) == O_WRONLY && !(fi->flags & O_APPEND))
-		fi->direct_io = g->direct_writes;
-	/*
-	 * A file that another node changes has a new size here before the kernel drops
-	 * its pages: their rest would be read as zeros (F95).  And where an append lands
-	 * only the commit tells.
-	 */
-	if (g->direct_reads || (shared && (fi->flags & O_APPEND)))
-		fi->direct_io = true;
+	if ((flags & O_ACCMODE) == O_RDONLY)
+		return false;
+	if (!vfs_shared(g->fs))
+		return g->direct_writes && (flags & (O_ACCMODE | O_APPEND)) == O_WRONLY;
 	/*
 	 * Before Linux 6.6 a mapping cannot be told from a read, but direct I/O refuses a shared
-	 * one. So only the first node that opens the file for reading and writing may map it.
+	 * one.  So only the first node that opens the file for reading and writing may map it.
 	 */
-	else if ((fi->flags & O_ACCMODE) == O_RDWR)
-		fi->direct_io = usage_begin(g->fs, fuse_handle_of(fi), USAGE_MAY_MAP) != VS_OK;
+	return g->direct_mmap || (flags & (O_ACCMODE | O_APPEND)) != O_RDWR ||
+	       usage_begin(g->fs, h, USAGE_MAY_MAP);
+}
+
+/* Fill in the reply for a new handle, which is released on failure. */
+static enum vs_err VS_MUST_USE finish_open(fuse_req_t req, struct vfs_handle *h, uint32_t view,
+					   bool by_name, struct fuse_file_info *fi)
+{
+	const struct fuse_glue *g = fuse_req_userdata(req);
+	enum vs_err err = fi->flags & OPEN_FOR_EXEC ? usage_begin(g->fs, h, USAGE_EXECUTE) : VS_OK;
+	bool keep_pages = false;
+
+	if (!err)
+		err = view_open(g->fs, h, view, by_name, &keep_pages);
+	if (err) {
+		vfs_release(g->fs, h);
+		return err;
+	}
+	fi->fh = (uintptr_t)h;
+	fi->keep_cache = keep_pages;
+	fi->direct_io = uses_direct_io(g, h, fi->flags);
+	/* Such a close has nothing to commit; but in a cluster it gives up locks. */
+	fi->noflush = !vfs_shared(g->fs) &&
+		      !(vfs_handle_flags(h) & (VFS_OPEN_WRITE | VFS_OPEN_TRUNC | VFS_OPEN_CREATED));
+	return VS_OK;
 }
 
 /* Other nodes may create and remove the name at any time; the kernel retries only once. */
@@ -90,36 +97,33 @@ void fuse_op_create(fuse_req_t req, fuse_ino_t parent, const char *name, mode_t 
 	enum vs_err err = create(fuse_fs_of(req), &c, parent, bytes_of(name, strlen(name)), mode,
 				 fi->flags, &l);
 
+	l.fi = *fi;
+	if (!err) {
+		(void)!view_attr(fuse_fs_of(req), VIEW_LOOKUP, &l.attr);
+		err = finish_open(req, l.handle, l.attr.view, false, &l.fi);
+	}
 	if (err) {
 		fuse_reply_vs(req, err);
 		return;
 	}
-	l.fi = *fi;
-	l.fi.fh = (uintptr_t)l.handle;
-	cache_flags(req, &l.fi, true);
 	fuse_reply_later(fuse_fs_of(req), &l, c.index, PROMISE_NAME);
 }
 
 void fuse_op_open(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 {
 	struct vfs_call c = fuse_call_of(req);
+	uint32_t view = fuse_ops_request()->view;
+	bool by_name = atomic_exchange(fuse_looked_up(req), 0) == fuse_node_of(ino, view) ||
+		       fs_config(fuse_fs_of(req))->entry_timeout_ms;
 	struct vfs_handle *h;
 	enum vs_err err = vfs_open(fuse_fs_of(req), &c, ino, open_flags(req, fi->flags), &h);
 
 	tell_mode(req, ino, &c);
-	if (!err && (fi->flags & OPEN_FOR_EXEC)) {
-		err = usage_begin(fuse_fs_of(req), h, USAGE_EXECUTE);
-		if (err)
-			vfs_release(fuse_fs_of(req), h);
-	}
-
-	if (err) {
+	if (!err)
+		err = finish_open(req, h, view, by_name, fi);
+	if (err)
 		fuse_reply_vs(req, err);
-		return;
-	}
-	fi->fh = (uintptr_t)h;
-	cache_flags(req, fi, false);
-	if (fuse_reply_open(req, fi) == -ENOENT)
+	else if (fuse_reply_open(req, fi) == -ENOENT)
 		vfs_release(fuse_fs_of(req), h);
 }
 
@@ -149,7 +153,7 @@ static enum vs_err VS_MUST_USE note_mapping(fuse_req_t req, struct vfs_handle *h
 {
 	const struct fuse_glue *g = fuse_req_userdata(req);
 
-	return g->direct_reads && (vfs_handle_flags(h) & VFS_OPEN_WRITE)
+	return g->direct_mmap && (vfs_handle_flags(h) & VFS_OPEN_WRITE)
 		       ? usage_begin(g->fs, h, USAGE_MAP)
 		       : VS_OK;
 }
@@ -160,6 +164,8 @@ void fuse_op_read(fuse_req_t req, fuse_ino_t ino, size_t size, off_t off, struct
 	enum vs_err err = fuse_ops_request()->fills_pages ? note_mapping(req, h) : VS_OK;
 
 	(void)ino;
+	if (fuse_ops_request()->fills_pages)
+		view_fill(fuse_fs_of(req), h);
 	vfs_handle_noatime(h, fi->flags & O_NOATIME);
 	if (err == VS_ERR_BUSY)
 		fuse_locks_await_mapping(req, h, size, off);

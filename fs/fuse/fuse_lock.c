@@ -44,11 +44,10 @@ static struct fuse_glue *glue_of(fuse_req_t req)
 	return fuse_req_userdata(req);
 }
 
-static void answer(struct fuse_glue *g, fuse_req_t req, fuse_ino_t ino, enum vs_err err)
+static void answer(struct fuse_glue *g, fuse_req_t req, struct vfs_handle *h, enum vs_err err)
 {
-	/* Pages from before the lock may be older than what its last holder wrote. */
 	if (!err)
-		(void)fuse_lowlevel_notify_inval_inode(g->se, ino, 0, 0);
+		view_locked(g->fs, h);
 	fuse_reply_err(req, err == VS_ERR_BUSY ? EAGAIN : vs_err_errno(err));
 }
 
@@ -87,11 +86,10 @@ static bool try(struct fuse_glue *g, struct waiting_lock *w)
 	err = lock_test(g->fs, w->ino, &w->want, &there);
 	if (!err)
 		err = lock_take_with(g->fs, &c, w->handle, &w->want);
+	if (err != VS_ERR_BUSY)
+		answer(g, w->req, w->handle, err);
 	fs_leave(g->fs);
-	if (err == VS_ERR_BUSY)
-		return false;
-	answer(g, w->req, w->ino, err);
-	return true;
+	return err != VS_ERR_BUSY;
 }
 
 /* Those that wait, in the order they came; the lock is taken without the mutex. */
@@ -221,7 +219,7 @@ static void set(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi, struc
 						      .handle = fuse_handle_of(fi),
 						      .want = *want});
 	else
-		answer(g, req, ino, err);
+		answer(g, req, fuse_handle_of(fi), err);
 }
 
 /* libfuse gives l_len 0 for "to the end". */

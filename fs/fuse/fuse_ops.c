@@ -28,10 +28,10 @@ void fuse_ops_thread_end(void)
 	answer = NULL;
 }
 
-void fuse_ops_begin(const struct rawreq *r)
+void fuse_ops_begin(const struct rawreq *r, uint64_t since_ns)
 {
 	raw = *r;
-	op = (struct opstats_op){opstats_kind_of(r->opcode), r->inode, opstats_now_ns()};
+	op = (struct opstats_op){opstats_kind_of(r->opcode), r->inode, since_ns};
 }
 
 void fuse_ops_end(struct fs *fs)
@@ -121,9 +121,14 @@ static void op_init(void *userdata, struct fuse_conn_info *conn)
 static void op_lookup(fuse_req_t req, fuse_ino_t parent, const char *name)
 {
 	struct vfs_attr a;
-	enum vs_err err = vfs_lookup(fuse_fs_of(req), parent, text(name), &a);
+	enum vs_err err = cache_lookup(fuse_fs_of(req), parent, text(name), false, &a);
 	bool self = !strcmp(name, ".") || !strcmp(name, "..");
 
+	a.view = self ? raw.view : 0;
+	if (!err)
+		err = view_attr(fuse_fs_of(req), self ? VIEW_STAT : VIEW_LOOKUP, &a);
+	if (!err)
+		*fuse_looked_up(req) = fuse_node_of(a.id, a.view);
 	if (!err)
 		fuse_reply_entry_of(req, &a);
 	else if (err == VS_ERR_NOENT && !self)
@@ -142,7 +147,7 @@ static void op_forget(fuse_req_t req, fuse_ino_t ino, uint64_t count)
 static void op_forget_multi(fuse_req_t req, size_t count, struct fuse_forget_data *forgets)
 {
 	for (size_t i = 0; i < count; i++)
-		vfs_forget(fuse_fs_of(req), forgets[i].ino);
+		vfs_forget(fuse_fs_of(req), rawreq_object_of(forgets[i].ino));
 	fuse_reply_none(req);
 }
 
@@ -178,25 +183,36 @@ static void op_link(fuse_req_t req, fuse_ino_t ino, fuse_ino_t parent, const cha
 {
 	struct vfs_call c = fuse_call_of(req);
 	struct vfs_attr a;
-	enum vs_err err = vfs_link(fuse_fs_of(req), &c, ino, parent, text(name), &a);
+	enum vs_err err =
+		vfs_link(fuse_fs_of(req), &c, rawreq_object_of(ino), parent, text(name), &a);
+
+	if (!err)
+		err = view_attr(fuse_fs_of(req), VIEW_LOOKUP, &a);
 
 	fuse_answer_name(req, &c, err, LATER_ENTRY, &a);
+}
+
+/* Answer a request that removes names. */
+static void answer_removal(fuse_req_t req, const struct vfs_call *c, enum vs_err err)
+{
+	struct fs *fs = fuse_fs_of(req);
+
+	fuse_answer_name(req, c, err, LATER_ERR, NULL);
+	cache_answered(fs, err ? 0 : raw.caller);
 }
 
 static void op_unlink(fuse_req_t req, fuse_ino_t parent, const char *name)
 {
 	struct vfs_call c = fuse_call_of(req);
 
-	fuse_answer_name(req, &c, vfs_unlink(fuse_fs_of(req), &c, parent, text(name)), LATER_ERR,
-			 NULL);
+	answer_removal(req, &c, vfs_unlink(fuse_fs_of(req), &c, parent, text(name)));
 }
 
 static void op_rmdir(fuse_req_t req, fuse_ino_t parent, const char *name)
 {
 	struct vfs_call c = fuse_call_of(req);
 
-	fuse_answer_name(req, &c, vfs_rmdir(fuse_fs_of(req), &c, parent, text(name)), LATER_ERR,
-			 NULL);
+	answer_removal(req, &c, vfs_rmdir(fuse_fs_of(req), &c, parent, text(name)));
 }
 
 static void op_rename(fuse_req_t req, fuse_ino_t parent, const char *name, fuse_ino_t new_parent,
@@ -206,7 +222,7 @@ static void op_rename(fuse_req_t req, fuse_ino_t parent, const char *name, fuse_
 	enum vs_err err = vfs_rename(fuse_fs_of(req), &c, parent, text(name), new_parent,
 				     text(new_name), flags);
 
-	fuse_answer_name(req, &c, err, LATER_ERR, NULL);
+	answer_removal(req, &c, err);
 }
 
 static void op_readlink(fuse_req_t req, fuse_ino_t ino)
@@ -225,9 +241,25 @@ static void op_readlink(fuse_req_t req, fuse_ino_t ino)
 static void op_getattr(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 {
 	struct vfs_attr a;
-	enum vs_err err = vfs_getattr(fuse_fs_of(req), ino, &a);
+	enum view_request request = VIEW_STAT;
+	enum vs_err err = (raw.view ? vfs_getattr : cache_getattr)(fuse_fs_of(req), ino, &a);
 
-	(void)fi;
+	/* A cluster that has never had a majority has no root yet. */
+	if (err == VS_ERR_NOENT && ino == OBJECT_ROOT) {
+		a = (struct vfs_attr){.id = ino,
+				      .mode = S_IFDIR | 0755,
+				      .nlink = 2,
+				      .uid = geteuid(),
+				      .gid = getegid(),
+				      .volatile_ = true};
+		err = VS_OK;
+	}
+	if (fi)
+		request = vfs_handle_flags(fuse_handle_of(fi)) & VFS_OPEN_WRITE ? VIEW_WRITER
+										: VIEW_READ;
+	a.view = raw.view;
+	if (!err)
+		err = view_attr(fuse_fs_of(req), request, &a);
 	if (err)
 		fuse_reply_vs(req, err);
 	else if (raw.statx)
@@ -274,6 +306,10 @@ static void op_setattr(fuse_req_t req, fuse_ino_t ino, struct stat *st, int to_s
 	s.atime_ns = ns_of(st->st_atim);
 	s.mtime_ns = ns_of(st->st_mtim);
 	err = vfs_setattr(fuse_fs_of(req), &c, ino, &s, &a);
+	a.view = raw.view;
+	if (!err)
+		err = view_attr(fuse_fs_of(req), s.set & VFS_SET_SIZE ? VIEW_RESIZE : VIEW_SETATTR,
+				&a);
 	fuse_answer_name(req, &c, err, LATER_ATTR, &a);
 }
 

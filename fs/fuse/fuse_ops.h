@@ -14,9 +14,12 @@
 
 #define FUSE_USE_VERSION 312
 #include "fs/fuse/rawreq.h"
-#include "fs/vfs/vfs.h"
+#include "fs/vfs/cache.h"
+#include "fs/vfs/view.h"
 
 #include <fuse_lowlevel.h>
+
+#define FUSE_LOOKUP_SLOTS 1024u
 
 /* The session's userdata. */
 struct fuse_glue {
@@ -27,7 +30,10 @@ struct fuse_glue {
 	uint32_t max_read;        /* the mount option, which libfuse wants repeated; 0: none */
 	bool sync;                /* the mount option, which only WRITE requests carry */
 	bool direct_writes; /* the kernel keeps cached pages coherent with direct writes (6.6) */
-	bool direct_reads;  /* with other nodes, whose changes a page would show in part */
+	bool direct_mmap;   /* in a cluster: a handle with direct I/O can be mapped (6.6) */
+	_Atomic uint32_t page_drops; /* notifications under way */
+	_Atomic uint64_t
+		looked_up[FUSE_LOOKUP_SLOTS]; /* by caller: the node id, until it is opened */
 };
 
 extern const struct fuse_lowlevel_ops fuse_ops;
@@ -36,7 +42,7 @@ extern const struct fuse_lowlevel_ops fuse_ops;
 enum vs_err VS_MUST_USE fuse_ops_thread_begin(void);
 void fuse_ops_thread_end(void);
 /* Around each request of this thread: its flags; its time, unless the answer is still to come. */
-void fuse_ops_begin(const struct rawreq *raw);
+void fuse_ops_begin(const struct rawreq *raw, uint64_t since_ns);
 void fuse_ops_end(struct fs *fs);
 /* The request of this thread is answered later: who does it counts it (opstats_add). */
 struct opstats_op fuse_ops_defer(void);
@@ -44,6 +50,18 @@ struct opstats_op fuse_ops_defer(void);
 /* The request that this thread serves. */
 const struct rawreq *fuse_ops_request(void);
 struct vfs_call fuse_call_of(fuse_req_t req);
+
+static inline fuse_ino_t fuse_node_of(uint64_t id, uint32_t view)
+{
+	return id | (uint64_t)view << RAWREQ_VIEW_SHIFT;
+}
+
+static inline _Atomic uint64_t *fuse_looked_up(fuse_req_t req)
+{
+	struct fuse_glue *g = fuse_req_userdata(req);
+
+	return &g->looked_up[fuse_ops_request()->caller % FUSE_LOOKUP_SLOTS];
+}
 
 static inline struct fs *fuse_fs_of(fuse_req_t req)
 {

@@ -8,11 +8,6 @@
 #include <string.h>
 #include <sys/sysmacros.h>
 
-/*
- * Without other nodes every change goes through this mount, so what the kernel
- * knows stays true.  With them it asks each time.
- */
-#define TIMEOUT_S 86400.0
 #define BLOCK_SIZE 131072 /* st_blksize: what cp and others read and write at a time */
 #define NS_PER_S INT64_C(1000000000)
 
@@ -45,25 +40,15 @@ void fuse_stat_of(const struct vfs_attr *a, struct stat *st)
 	};
 }
 
-static double name_timeout(fuse_req_t req)
-{
-	const struct fuse_glue *g = fuse_req_userdata(req);
-
-	return vfs_shared(g->fs) ? 0 : TIMEOUT_S;
-}
-
-static double attr_timeout(fuse_req_t req, const struct vfs_attr *a)
-{
-	return a->volatile_ ? 0 : name_timeout(req);
-}
-
 void fuse_entry_of(fuse_req_t req, const struct vfs_attr *a, struct fuse_entry_param *e)
 {
+	struct cache_timeouts t = cache_timeouts(fuse_fs_of(req), a);
+
 	*e = (struct fuse_entry_param){
-		.ino = a->id,
+		.ino = fuse_node_of(a->id, a->view),
 		.generation = 1,
-		.attr_timeout = attr_timeout(req, a),
-		.entry_timeout = a->volatile_name ? 0 : name_timeout(req),
+		.attr_timeout = t.attr_ms / 1e3,
+		.entry_timeout = t.name_ms / 1e3,
 	};
 	fuse_stat_of(a, &e->attr);
 }
@@ -78,7 +63,7 @@ void fuse_reply_attr_of(fuse_req_t req, const struct vfs_attr *a)
 	struct stat st;
 
 	fuse_stat_of(a, &st);
-	fuse_reply_attr(req, &st, attr_timeout(req, a));
+	fuse_reply_attr(req, &st, cache_timeouts(fuse_fs_of(req), a).attr_ms / 1e3);
 }
 
 /* struct fuse_statx_out of linux/fuse.h 7.39. */
@@ -111,8 +96,10 @@ static struct statx_time statx_time_of(int64_t ns)
 
 void fuse_reply_statx_of(fuse_req_t req, const struct vfs_attr *a)
 {
+	uint32_t valid_ms = cache_timeouts(fuse_fs_of(req), a).attr_ms;
 	struct statx_out s = {
-		.valid_sec = (uint64_t)attr_timeout(req, a),
+		.valid_sec = valid_ms / 1000,
+		.valid_nsec = valid_ms % 1000 * 1000000,
 		.mask = STATX_BASIC_STATS | STATX_BTIME,
 		.blksize = BLOCK_SIZE,
 		.nlink = (uint32_t)a->nlink,
@@ -143,7 +130,8 @@ void fuse_reply_entry_of(fuse_req_t req, const struct vfs_attr *a)
 
 void fuse_reply_no_entry(fuse_req_t req)
 {
-	struct fuse_entry_param e = {.entry_timeout = name_timeout(req)};
+	struct fuse_entry_param e = {.entry_timeout =
+					     cache_timeouts(fuse_fs_of(req), NULL).name_ms / 1e3};
 
 	fuse_reply_entry(req, &e);
 }

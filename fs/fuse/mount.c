@@ -8,7 +8,8 @@
 #include "fs/fuse/mount.h"
 
 #include "engine/base/thread.h"
-#include "fs/fuse/fuse_ops.h"
+#include "fs/fuse/gate.h"
+#include "fs/fuse/kernel.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -42,7 +43,8 @@ enum {
 struct mount {
 	struct fuse_session *se;
 	struct fuse_glue glue;
-	char *mountpoint; /* absolute */
+	struct gate *gate; /* in a cluster, while it serves */
+	char *mountpoint;  /* absolute */
 	uint32_t threads, read_ahead_kib;
 	void (*ready)(void *arg);
 	void *arg;
@@ -223,7 +225,7 @@ static enum vs_err VS_MUST_USE answer_init(struct mount *m)
 		len = rawreq_init(b.mem, (size_t)n, vfs_shared(m->glue.fs), out, &kernel);
 		if (len && write(fuse_session_fd(m->se), out, len) == (ssize_t)len) {
 			m->glue.direct_writes = kernel.minor >= DIRECT_WRITES_MINOR;
-			m->glue.direct_reads = kernel.direct_mmap;
+			m->glue.direct_mmap = kernel.direct_mmap;
 			fuse_session_process_buf(m->se, &b);
 			err = VS_OK;
 		}
@@ -300,40 +302,6 @@ static void leave(struct mount *m)
 	mutex_unlock(&m->lock);
 }
 
-/* fs_enter, with all that other nodes did before this request if it is to be seen. */
-static enum vs_err VS_MUST_USE enter(struct mount *m, const struct rawreq *raw)
-{
-	uint64_t until = mono_ns() + m->glue.timeout_ms * UINT64_C(1000000);
-	enum vs_err err = VS_ERR_NO_QUORUM;
-
-	do {
-		if (!fs_enter(m->glue.fs, WATCH_MS))
-			continue;
-		err = raw->looks ? vfs_fresh(m->glue.fs) : VS_OK;
-		if (!err)
-			break;
-		/* a replica that is about to be changed fails before the time is over */
-		fs_leave(m->glue.fs);
-		usleep(WAKE_MS * 1000);
-	} while ((raw->ends || mono_ns() < until) && !atomic_load(&m->force));
-	return err;
-}
-
-static void serve_shared(struct mount *m, const struct rawreq *raw, const struct fuse_buf *b)
-{
-	uint8_t answer[RAWREQ_ERROR_LEN];
-	enum vs_err err = enter(m, raw);
-
-	if (!err) {
-		fuse_session_process_buf(m->se, b);
-		fs_leave(m->glue.fs);
-		return;
-	}
-	rawreq_error(raw->unique, vs_err_errno(err), answer);
-	/* fails when the asker is gone */
-	(void)!write(fuse_session_fd(m->se), answer, sizeof answer);
-}
-
 static void serve(struct mount *m)
 {
 	struct fuse_buf b = {0};
@@ -353,9 +321,9 @@ static void serve(struct mount *m)
 			break;
 		}
 		rawreq_take(b.mem, &b.size, &raw);
-		fuse_ops_begin(&raw);
-		if (vfs_shared(m->glue.fs))
-			serve_shared(m, &raw, &b);
+		fuse_ops_begin(&raw, opstats_now_ns());
+		if (m->gate)
+			gate_serve(m->gate, &raw, &b);
 		else
 			fuse_session_process_buf(m->se, &b);
 		fuse_ops_end(m->glue.fs);
@@ -409,21 +377,6 @@ static void raise_read_ahead(const struct mount *m)
 	close(fd);
 }
 
-/* What the kernel does not know it need not forget: errors do not matter. */
-static void tell_inode(void *se, uint64_t id)
-{
-	(void)fuse_lowlevel_notify_inval_inode(se, id, 0, 0);
-}
-
-static void tell_entry(void *se, uint64_t dir, struct bytes name)
-{
-	char text[KEY_NAME_MAX + 1];
-
-	memcpy(text, name.p, name.len);
-	text[name.len] = 0;
-	(void)fuse_lowlevel_notify_inval_entry(se, dir, text, name.len);
-}
-
 /*
  * Requests that block, or wait for each other, must not hold all readers:
  * another one comes when nobody was idle for a while.  Returns when to look again.
@@ -457,6 +410,10 @@ enum vs_err mount_run(struct mount *m)
 	err = answer_init(m);
 	if (!err)
 		err = fuse_locks_start(&m->glue);
+	if (!err && vfs_shared(m->glue.fs))
+		err = gate_start(&m->glue, &m->gate);
+	if (!err)
+		kernel_attach(&m->glue);
 	while (!err && started < m->threads) {
 		mutex_lock(&m->lock);
 		m->serving++;
@@ -472,24 +429,25 @@ enum vs_err mount_run(struct mount *m)
 	if (!err && !started)
 		err = VS_ERR_NOMEM;
 	if (!err) {
-		struct vfs_notify n = {tell_inode, tell_entry, m->se};
-
-		vfs_set_notify(m->glue.fs, &n);
 		raise_read_ahead(m);
 		if (m->ready)
 			m->ready(m->arg);
 	}
 	mutex_lock(&m->lock);
 	while (m->serving) {
+		if (m->leaving && m->gate)
+			gate_close(m->gate);
 		if (atomic_load(&m->force))
 			for (uint32_t i = 0; i < started; i++)
 				pthread_kill(m->worker[i], SIGUSR2);
 		cond_wait_ms(&m->changed, &m->lock, watch(m));
 	}
 	mutex_unlock(&m->lock);
-	vfs_set_notify(m->glue.fs, NULL);
+	kernel_detach(&m->glue);
 	for (uint32_t i = 0; i < started; i++)
 		pthread_join(m->worker[i], NULL);
+	if (m->gate)
+		gate_stop(m->gate);
 	fuse_locks_stop(&m->glue);
 	mutex_lock(&m->lock);
 	m->ended = true;
@@ -550,7 +508,7 @@ void mount_stop(struct mount *m)
 			cond_wait_ms(&m->changed, &m->lock, WAKE_MS);
 		mutex_unlock(&m->lock);
 		/* Before the threads go: a word to the kernel may wait for one of them. */
-		vfs_set_notify(m->glue.fs, NULL);
+		kernel_detach(&m->glue);
 		mutex_lock(&m->lock);
 		atomic_store(&m->force, true);
 		m->leaving = true;

@@ -22,15 +22,15 @@ enum {
 };
 
 /*
- * No writeback cache: the kernel would own sizes and times.  No auto
- * invalidation by mtime: every change of this mount goes through this kernel,
+ * No writeback cache: the kernel would own sizes and times.  Only in a cluster does
+ * it drop pages by itself: on one node every change goes through this kernel,
  * and a writer's own pages would go with each stat.
  */
 #define WANTED                                                                           \
 	(FUSE_ASYNC_READ | FUSE_ATOMIC_O_TRUNC | FUSE_EXPORT_SUPPORT | FUSE_BIG_WRITES | \
 	 FUSE_DONT_MASK | FUSE_DO_READDIRPLUS | FUSE_READDIRPLUS_AUTO | FUSE_ASYNC_DIO | \
 	 FUSE_PARALLEL_DIROPS | FUSE_POSIX_ACL | FUSE_MAX_PAGES | FUSE_CACHE_SYMLINKS |  \
-	 FUSE_EXPLICIT_INVAL_DATA | FUSE_HANDLE_KILLPRIV_V2 | FUSE_SETXATTR_EXT | FUSE_INIT_EXT)
+	 FUSE_HANDLE_KILLPRIV_V2 | FUSE_SETXATTR_EXT | FUSE_INIT_EXT)
 
 size_t rawreq_init(const void *req, size_t len, bool shared, void *out,
 		   struct rawreq_kernel *kernel)
@@ -51,7 +51,9 @@ size_t rawreq_init(const void *req, size_t len, bool shared, void *out,
 	init.major = FUSE_KERNEL_VERSION;
 	init.minor = MINOR;
 	init.max_readahead = in.max_readahead;
-	init.flags = in.flags & (WANTED | (shared ? FUSE_POSIX_LOCKS | FUSE_FLOCK_LOCKS : 0));
+	init.flags = in.flags &
+		     (WANTED | (shared ? FUSE_POSIX_LOCKS | FUSE_FLOCK_LOCKS | FUSE_AUTO_INVAL_DATA
+				       : FUSE_EXPLICIT_INVAL_DATA));
 	if (shared)
 		init.flags2 = in.flags2 & (uint32_t)(FUSE_DIRECT_IO_ALLOW_MMAP >> 32);
 	kernel->direct_mmap = init.flags2;
@@ -97,24 +99,49 @@ static bool names_itself(const uint8_t *name, size_t len)
 	return len >= 2 && name[0] == '.' && (!name[1] || (len >= 3 && name[1] == '.' && !name[2]));
 }
 
-/*
- * Whether a system call may begin with this request and see what others changed.
- * The kernel checks permissions itself and keeps no attributes: before it looks
- * a name up, makes, moves or removes one it has asked for those of the directory
- * in the same call, and before it opens something for those of that.  So what
- * was there when the call began has come with GETATTR.
- */
-static bool looks(uint32_t opcode, const uint8_t *arg, size_t len)
+static enum rawreq_needs needs(uint32_t opcode, const uint8_t *arg, size_t len)
 {
-	static const uint32_t those[] = {
-		FUSE_GETATTR, FUSE_READLINK, FUSE_GETXATTR, FUSE_LISTXATTR,
-		FUSE_READDIR, FUSE_GETLK,    FUSE_LSEEK,    FUSE_READDIRPLUS,
-	};
+	switch (opcode) {
+	case FUSE_LOOKUP:
+		return names_itself(arg, len) ? RAWREQ_ALL : RAWREQ_ENTRY;
+	case FUSE_GETATTR:
+	case FUSE_READLINK:
+	case FUSE_GETXATTR:
+	case FUSE_LISTXATTR:
+	case FUSE_READDIR:
+	case FUSE_READDIRPLUS:
+	case FUSE_GETLK:
+	case FUSE_LSEEK:
+	case FUSE_IOCTL:
+		return RAWREQ_OBJECT;
+	case FUSE_OPEN:
+		return RAWREQ_CHECKED;
+	case FUSE_CREATE:
+	case FUSE_MKNOD:
+	case FUSE_MKDIR:
+	case FUSE_SYMLINK:
+	case FUSE_LINK:
+	case FUSE_UNLINK:
+	case FUSE_RMDIR:
+	case FUSE_RENAME:
+	case FUSE_RENAME2:
+	case FUSE_FALLOCATE:
+	case FUSE_COPY_FILE_RANGE:
+	case FUSE_FSYNC:
+	case FUSE_SETLK:
+	case FUSE_SETLKW:
+	case FUSE_SETATTR:
+	case FUSE_SETXATTR:
+	case FUSE_REMOVEXATTR:
+		return RAWREQ_LEADER;
+	default:
+		return RAWREQ_NOTHING;
+	}
+}
 
-	for (size_t i = 0; i < sizeof those / sizeof *those; i++)
-		if (those[i] == opcode)
-			return true;
-	return opcode == FUSE_LOOKUP && names_itself(arg, len);
+const char *rawreq_name(const void *req)
+{
+	return (const char *)req + sizeof(struct fuse_in_header);
 }
 
 void rawreq_error(uint64_t unique, int eno, void *out)
@@ -130,6 +157,7 @@ void rawreq_take(void *req, size_t *len, struct rawreq *out)
 	union {
 		struct fuse_open_in open;
 		struct fuse_create_in create;
+		struct fuse_getattr_in getattr;
 		struct fuse_read_in read;
 		struct fuse_write_in write;
 		struct fuse_setattr_in setattr;
@@ -143,15 +171,26 @@ void rawreq_take(void *req, size_t *len, struct rawreq *out)
 	memcpy(&head, req, sizeof head);
 	out->tmpfile = head.opcode == FUSE_TMPFILE;
 	out->statx = head.opcode == RAWREQ_STATX;
-	if (out->tmpfile || out->statx) {
+	if (out->tmpfile || out->statx)
 		head.opcode = out->tmpfile ? FUSE_CREATE : FUSE_GETATTR;
-		memcpy(req, &head, sizeof head);
-	}
+	out->inode = rawreq_object_of(head.nodeid);
+	out->view = (uint32_t)((head.nodeid - out->inode) >> RAWREQ_VIEW_SHIFT);
+	head.nodeid = out->inode;
+	memcpy(req, &head, sizeof head);
 	out->opcode = head.opcode;
-	out->inode = head.nodeid;
 	out->unique = head.unique;
-	out->looks = looks(head.opcode, (const uint8_t *)req + sizeof head, *len - sizeof head);
+	out->caller = head.pid;
+	out->needs = needs(head.opcode, (const uint8_t *)req + sizeof head, *len - sizeof head);
+	out->mount_point = head.nodeid == FUSE_ROOT_ID &&
+			   (head.opcode == FUSE_GETATTR || head.opcode == FUSE_GETXATTR);
 	switch (head.opcode) {
+	case FUSE_GETATTR:
+		argument(req, *len, &a.getattr, sizeof a.getattr);
+		out->handle = a.getattr.getattr_flags & FUSE_GETATTR_FH ? a.getattr.fh : 0;
+		break;
+	case FUSE_INTERRUPT:
+		argument(req, *len, &out->interrupts, sizeof out->interrupts);
+		break;
 	case FUSE_OPEN:
 		argument(req, *len, &a.open, sizeof a.open);
 		out->kill_priv = a.open.open_flags & FUSE_OPEN_KILL_SUIDGID;

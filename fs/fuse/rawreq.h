@@ -29,6 +29,24 @@ struct rawreq_kernel {
 size_t rawreq_init(const void *req, size_t len, bool shared, void *out,
 		   struct rawreq_kernel *kernel);
 
+/* A node id is an object id and a view (view.h), unless its highest bit is set (snapshots). */
+#define RAWREQ_VIEW_SHIFT 48u
+
+static inline uint64_t rawreq_object_of(uint64_t node)
+{
+	return node >> 63 ? node : node & ((UINT64_C(1) << RAWREQ_VIEW_SHIFT) - 1);
+}
+
+/* What a cluster node has to make sure of before it serves a request. */
+enum rawreq_needs {
+	RAWREQ_NOTHING,
+	RAWREQ_CHECKED, /* only what the kernel's permission check has made sure of */
+	RAWREQ_LEADER,  /* and that a proposal can be answered */
+	RAWREQ_ENTRY,   /* and that the object which it looks up is up to date */
+	RAWREQ_OBJECT,  /* a system call can begin with it: its object is up to date */
+	RAWREQ_ALL,     /* everything is up to date */
+};
+
 /* What libfuse leaves out of the request of this thread. */
 struct rawreq {
 	bool kill_priv;     /* OPEN, CREATE, WRITE, SETATTR: clear suid and sgid */
@@ -36,10 +54,15 @@ struct rawreq {
 	bool fills_pages;   /* READ, WRITE: through the page cache, not direct */
 	uint32_t opcode;
 	uint64_t inode, unique;
-	bool looks;   /* depends on what others may have changed since the system call began */
-	bool ends;    /* gives something up, and is not asked again when it fails */
-	bool tmpfile; /* TMPFILE, which looks like CREATE to libfuse */
-	bool statx;   /* STATX, which looks like GETATTR */
+	uint32_t view;       /* of the node id; inode is the object */
+	uint32_t caller;     /* thread id; 0: in another PID namespace */
+	uint64_t handle;     /* GETATTR: of a read or seek; else 0 */
+	uint64_t interrupts; /* INTERRUPT: which request */
+	enum rawreq_needs needs;
+	bool mount_point; /* asks for the attributes of the root */
+	bool ends;        /* gives something up, and is not asked again when it fails */
+	bool tmpfile;     /* TMPFILE, which looks like CREATE to libfuse */
+	bool statx;       /* STATX, which looks like GETATTR */
 };
 
 /*
@@ -48,6 +71,9 @@ struct rawreq {
  * know become the ones they are variants of.  *len may shrink.
  */
 void rawreq_take(void *req, size_t *len, struct rawreq *out);
+
+/* The name in a LOOKUP. */
+const char *rawreq_name(const void *req);
 
 #define RAWREQ_ERROR_LEN 16u
 /* The answer "errno eno" to request unique. */

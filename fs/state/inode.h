@@ -81,6 +81,7 @@ struct inode {
 	bool claimed;               /* [stripe] */
 	_Atomic uint32_t opens;     /* [claim] to change; handles */
 	struct vfs_handle *handles; /* [claim] list of them */
+	struct view *views;         /* [claim] list (view.h) */
 	bool unlinked;              /* [claim] no name left; deleted by the last release */
 	bool nameless;              /* [claim] unlinked because it was made so: may get a name */
 	bool known;                 /* [claim] and not before the kernel forgets it */

@@ -75,7 +75,7 @@ void aside_run(struct fs *fs)
 	struct inode *i;
 
 	/* A save without an answer would cost the writer its draft (V11). */
-	if (!fs->recovered_s || !fs_has_leader(fs))
+	if (!fs->config.recovered_s || !fs_has_leader(fs))
 		return;
 	while ((i = inode_next_dirty(&fs->table, &w))) {
 		const struct draft *d;
@@ -84,7 +84,8 @@ void aside_run(struct fs *fs)
 		d = inode_draft(i);
 		if (!i->unlinked && (i->pending || (d && draft_replaces(d))) &&
 		    !committer_commits(i) &&
-		    fs_now_ms(fs) - i->saved_ms >= fs->commit_ms - fs->commit_ms / FS_TICKS) {
+		    fs_now_ms(fs) - i->saved_ms >=
+			    fs->config.commit_ms - fs->config.commit_ms / FS_TICKS) {
 			i->saved_ms = fs_now_ms(fs);
 			/* After a failure the data is still in the draft; the close reports errors.
 			 */
@@ -149,7 +150,8 @@ bool aside_txn_previous(struct fs *fs, struct txn *t, struct inode *i, const str
 {
 	struct object_aside a = aside_of(fs, ASIDE_PREVIOUS, i->id);
 
-	if (!i->truncator || !fs->recovered_s || !o->size || !o->content || !o->nlink || o->session)
+	if (!i->truncator || !fs->config.recovered_s || !o->size || !o->content || !o->nlink ||
+	    o->session)
 		return false;
 	i->truncator->previous = o->content;
 	object_txn_aside(t, fs->session, o->content, &a);

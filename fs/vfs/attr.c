@@ -1,5 +1,6 @@
 /* attr: attributes of objects, and of the file system. */
 #include "fs/vfs/aside.h"
+#include "fs/vfs/deferred.h"
 #include "fs/vfs/merge.h"
 #include "fs/vfs/reserve.h"
 #include "fs/vfs/usage.h"
@@ -10,6 +11,8 @@ static void overlay(const struct draft *d, const struct object *o, struct vfs_at
 	uint64_t base = d->replace ? d->alloc_bytes : o->alloc_bytes;
 
 	out->size = d->size;
+	if (d->replace)
+		out->content = 0;
 	if (d->mtime_ns != DRAFT_NO_TIME)
 		out->mtime_ns = d->mtime_ns;
 	if (d->ctime_ns > out->ctime_ns)
@@ -36,46 +39,55 @@ static void add_atime(struct inode *i, struct vfs_attr *out)
 		out->atime_ns = at;
 }
 
+/* d: the draft of the claimed inode, or NULL. */
+static enum vs_err VS_MUST_USE read_attr(struct fs *fs, uint64_t id, const struct draft *d,
+					 struct vfs_attr *out)
+{
+	int64_t created_ns = deferred_dir_time(fs, id);
+	struct object_raw raw;
+	struct object o;
+	enum vs_err err = fs_get(fs, id, &raw, &o);
+
+	if (!err && !d)
+		err = aside_view(fs, id, &raw, &o);
+	if (err)
+		return err;
+	if (created_ns > o.ctime_ns)
+		o.mtime_ns = o.ctime_ns = created_ns;
+	fs_attr(&o, id, out);
+	if (d)
+		overlay(d, &o, out);
+	reserve_attr(fs, id, &o, d && d->replace ? d->alloc_bytes : o.alloc_bytes, out);
+	return VS_OK;
+}
+
+enum vs_err attr_get_claimed(struct fs *fs, struct inode *i, struct vfs_attr *out)
+{
+	enum vs_err err = merge_refresh(fs, i);
+
+	if (!err)
+		err = read_attr(fs, i->id, inode_draft(i), out);
+	if (!err)
+		add_atime(i, out);
+	if (err != VS_ERR_NOENT || !i->ghost)
+		return err;
+	fs_attr(i->ghost, i->id, out);
+	return VS_OK;
+}
+
 enum vs_err vfs_getattr(struct fs *fs, uint64_t id, struct vfs_attr *out)
 {
 	struct inode *i = inode_find(&fs->table, id);
-	bool claim = i && inode_draft(i);
-	struct object_raw raw;
-	struct object o;
-	enum vs_err err;
+	enum vs_err err = i && inode_draft(i) ? VS_ERR_NOENT : read_attr(fs, id, NULL, out);
 
-	if (claim)
+	/* It has a draft, is being removed, or is a removed directory that is still in use. */
+	if (err == VS_ERR_NOENT && (i || (i = inode_find(&fs->table, id)))) {
 		inode_claim(&fs->table, i);
-	err = claim ? merge_refresh(fs, i) : VS_OK;
-	if (!err)
-		err = fs_get(fs, id, &raw, &o);
-	if (!err && !(claim && inode_draft(i)))
-		err = aside_view(fs, id, &raw, &o);
-	if (err == VS_ERR_NOENT && !claim) {
-		/* being removed, or a removed directory that is still in use */
-		if (!i)
-			i = inode_find(&fs->table, id);
-		claim = i;
-		if (i)
-			inode_claim(&fs->table, i);
-	}
-	if (err == VS_ERR_NOENT && i && i->ghost) {
-		fs_attr(i->ghost, id, out);
-		err = VS_OK;
-	} else if (!err) {
-		fs_attr(&o, id, out);
-		if (claim && inode_draft(i))
-			overlay(inode_draft(i), &o, out);
-		reserve_attr(fs, id, &o,
-			     claim && inode_draft(i) && inode_draft(i)->replace
-				     ? inode_draft(i)->alloc_bytes
-				     : o.alloc_bytes,
-			     out);
-		if (i)
-			add_atime(i, out);
-	}
-	if (claim)
+		err = attr_get_claimed(fs, i, out);
 		inode_unclaim(&fs->table, i);
+	} else if (!err && i) {
+		add_atime(i, out);
+	}
 	if (i)
 		inode_put(&fs->table, i);
 	return err;

@@ -2,8 +2,8 @@
  * coherence: what is different when other nodes change the same file system.
  *
  * Before an operation looks at anything, vfs_fresh makes sure that this node has
- * applied all that was acknowledged anywhere (P4).  The kernel keeps no names
- * and no attributes, and pages only from open to open.
+ * applied all that was acknowledged anywhere (P4).  A mount avoids most
+ * of these barriers with a read lease (cache.h).
  *
  * What another session has pending is invisible until it is saved (aside.h) or an
  * operation collides with it.  So no call fails because of a name that cannot be seen.
@@ -39,7 +39,9 @@ enum vs_err fs_reveal(struct fs *fs, uint64_t id, bool settle)
 	txn_init(&t);
 	do {
 		txn_reset(&t);
-		err = object_get(fs->store, id, &raw, &o);
+		err = fs_get(fs, id, &raw, &o);
+		if (err == VS_ERR_NOENT)
+			err = object_get(fs->store, id, &raw, &o);
 		if (err || !o.session || o.session == fs->session ||
 		    (!settle && fs_visible(fs, &o)))
 			break;
@@ -96,7 +98,7 @@ enum vs_err fs_make_way(struct fs *fs, uint64_t id)
 enum vs_err vfs_reveal(struct fs *fs, uint64_t dir, struct bytes name)
 {
 	struct object_entry e;
-	enum vs_err err = fs->shared ? object_lookup(fs->store, dir, name, &e) : VS_ERR_EXIST;
+	enum vs_err err = fs->shared ? fs_lookup(fs, dir, name, &e) : VS_ERR_EXIST;
 
 	return err ? err : fs_reveal(fs, e.object, true);
 }

@@ -267,7 +267,7 @@ static enum vs_err VS_MUST_USE step_build(struct step *s, struct txn *t, struct 
 	uint8_t small[OBJECT_INLINE_MAX];
 	struct object o;
 	bool inl;
-	enum vs_err err = object_get(s->fs->store, s->i->id, raw, &o);
+	enum vs_err err = fs_get(s->fs, s->i->id, raw, &o);
 
 	if (!err)
 		err = merge_txn_guard(s->fs, t, s->i, &o);
@@ -458,7 +458,7 @@ enum vs_err commit_window(struct fs *fs, struct inode *i, struct draft *d, struc
 	struct step s = {.fs = fs, .i = i, .d = d, .run = &run, .count = 1};
 	struct object_raw raw;
 	struct object o;
-	enum vs_err err = object_get(fs->store, i->id, &raw, &o);
+	enum vs_err err = fs_get(fs, i->id, &raw, &o);
 
 	vs_assert(off % fs->chunk_bytes == 0);
 	/* A file that is in its record becomes one of extents as a whole. */
@@ -526,7 +526,7 @@ static enum vs_err VS_MUST_USE settle(struct fs *fs, struct inode *i, struct vfs
 	txn_init(&t);
 	do {
 		txn_reset(&t);
-		err = object_get(fs->store, i->id, &raw, &o);
+		err = fs_get(fs, i->id, &raw, &o);
 		if (!err && (o.session || i->aside)) {
 			if (i->aside)
 				object_txn_aside(&t, fs->session, i->id, NULL);
@@ -596,7 +596,7 @@ static enum vs_err VS_MUST_USE cut_once(struct fs *fs, struct inode *i, struct d
 
 		txn_reset(&t);
 		t.use_reserve = true;
-		err = object_get(fs->store, i->id, &raw, &o);
+		err = fs_get(fs, i->id, &raw, &o);
 		if (!err)
 			err = merge_txn_guard(fs, &t, i, &o);
 		if (!err)
@@ -627,7 +627,7 @@ enum vs_err commit_cut(struct fs *fs, struct inode *i, struct draft *d, struct v
 	uint32_t max = FS_CUT_EXTENTS;
 	struct object_raw raw;
 	struct object o;
-	enum vs_err err = object_get(fs->store, i->id, &raw, &o);
+	enum vs_err err = fs_get(fs, i->id, &raw, &o);
 
 	vs_assert(from % WBUF_BLOCK == 0);
 	while (!err && from < to) {

@@ -194,7 +194,7 @@ void fs_step(struct fs *fs)
 static void *committer(void *arg)
 {
 	struct fs *fs = arg;
-	uint32_t tick_ms = (fs->commit_ms + FS_TICKS - 1) / FS_TICKS, ticks = 0;
+	uint32_t tick_ms = (fs->config.commit_ms + FS_TICKS - 1) / FS_TICKS, ticks = 0;
 	uint64_t last_ms = fs_now_ms(fs);
 
 	mutex_lock(&fs->lock);

@@ -145,6 +145,8 @@ static enum vs_err VS_MUST_USE prepare(struct copying *k)
 {
 	enum vs_err err = merge_fix_appends(k->fs, k->from);
 
+	if (!err && inode_draft(k->from) && view_hides_draft(k->fs, k->reader))
+		err = VS_ERR_NOTSUP; /* the kernel reads and writes instead */
 	if (!err)
 		err = merge_refresh(k->fs, k->from);
 

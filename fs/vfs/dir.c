@@ -5,6 +5,7 @@
  * create; everything else acts at once.
  */
 #include "fs/vfs/aside.h"
+#include "fs/vfs/deferred.h"
 #include "fs/vfs/orphan.h"
 
 #include <stdlib.h>
@@ -65,7 +66,7 @@ enum vs_err vfs_lookup(struct fs *fs, uint64_t dir, struct bytes name, struct vf
 			err = VS_ERR_NOTDIR;
 		return err ? err : vfs_getattr(fs, o.parent, out);
 	}
-	err = object_lookup(fs->store, dir, name, &e);
+	err = fs_lookup(fs, dir, name, &e);
 	if (err == VS_ERR_NOENT && recovered_is_named(fs, dir, name)) {
 		err = vfs_getattr(fs, OBJECT_RECOVERED_ROOT, out);
 		out->volatile_name = true;
@@ -78,7 +79,7 @@ enum vs_err vfs_lookup(struct fs *fs, uint64_t dir, struct bytes name, struct vf
 		aside_note_dir(fs, id, dir);
 		out->volatile_name = !fs_get(fs, dir, &raw, &o) && (o.flags & OBJECT_IN_RECOVERED);
 		/* another node may have given the name to something else meanwhile */
-		err = fs->shared ? object_lookup(fs->store, dir, name, &e) : VS_OK;
+		err = fs->shared ? fs_lookup(fs, dir, name, &e) : VS_OK;
 		if (!err && e.object == id)
 			return attr_err;
 	}
@@ -115,6 +116,11 @@ struct making {
 	struct inode *i; /* pending, nameless: claimed before its key can be seen (orphan.h) */
 };
 
+static struct object_entry entry_of(const struct making *m)
+{
+	return (struct object_entry){m->ids[0], m->ids[1], type_of(m->mode)};
+}
+
 static void pending_value(const struct making *m, uint8_t *v, size_t *len)
 {
 	put_le64(v, m->dir);
@@ -126,7 +132,7 @@ static void pending_value(const struct making *m, uint8_t *v, size_t *len)
 static enum vs_err VS_MUST_USE make_build(struct fs *fs, struct vfs_call *c, const struct making *m,
 					  struct txn *t, struct object *o)
 {
-	struct object_entry e = {m->ids[0], m->ids[1], type_of(m->mode)};
+	struct object_entry e = entry_of(m);
 	uint8_t v[16 + KEY_NAME_MAX];
 	int64_t now = fs_now(fs);
 	struct object_entry there;
@@ -140,7 +146,7 @@ static enum vs_err VS_MUST_USE make_build(struct fs *fs, struct vfs_call *c, con
 		return err;
 	if (!S_ISDIR(dir.mode))
 		return VS_ERR_NOTDIR;
-	err = m->nameless ? VS_ERR_NOENT : object_lookup(fs->store, m->dir, m->name, &there);
+	err = m->nameless ? VS_ERR_NOENT : fs_lookup(fs, m->dir, m->name, &there);
 	if (err != VS_ERR_NOENT)
 		return err ? err : fs_refuse_existing(fs, there.object);
 	if (m->nameless)
@@ -194,7 +200,11 @@ static enum vs_err VS_MUST_USE make(struct fs *fs, struct vfs_call *c, struct ma
 {
 	uint32_t rounds = 0;
 	struct txn t;
+	uint64_t epoch = 0;
 	enum vs_err err = m->nameless ? VS_OK : fs_name_check(m->name);
+
+	if (!err && m->pending)
+		err = deferred_prepare(fs, m->dir, &epoch);
 
 	if (err)
 		return err;
@@ -207,11 +217,13 @@ static enum vs_err VS_MUST_USE make(struct fs *fs, struct vfs_call *c, struct ma
 	m->ids[2] = m->ids[0] + 2;
 	txn_init(&t);
 	do {
+		struct object_entry e = entry_of(m);
+
 		txn_reset(&t);
 		err = make_build(fs, c, m, &t, o);
 		/* a crash takes such a file back anyhow: it reaches the log with its commit */
 		t.lazy = (m->pending || m->nameless) && !t.data.len;
-		if (!err)
+		if (!err && !deferred_add(fs, epoch, m->dir, m->name, &e, &t))
 			err = fs_propose(fs, &t, c, NULL);
 	} while (fs_again(&err, &rounds));
 	txn_fini(&t);
@@ -331,7 +343,7 @@ static enum vs_err VS_MUST_USE link_build(struct fs *fs, struct txn *t, uint64_t
 
 	if (err)
 		return err;
-	err = object_lookup(fs->store, dir, name, &there);
+	err = fs_lookup(fs, dir, name, &there);
 	if (err != VS_ERR_NOENT)
 		return err ? err : fs_refuse_existing(fs, there.object);
 	err = fs_get(fs, e->object, &raw, &o);

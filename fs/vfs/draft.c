@@ -223,6 +223,7 @@ enum vs_err draft_replace(struct fs *fs, struct inode *i, struct vfs_call *c)
 
 	if (!i->pending && !(d && draft_replaces(d)))
 		i->saved_ms = fs_now_ms(fs);
+	view_replacing(fs, i);
 	if ((i->pending && !fs->shared) || (d && d->replace)) {
 		err = draft_open(fs, i, &d);
 		if (!err)

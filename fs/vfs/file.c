@@ -2,7 +2,6 @@
  * file: open files: read, write, commit on close and fsync,
  * allocation and holes.  What a draft is: inode.h.
  */
-#include "fs/vfs/aside.h"
 #include "fs/vfs/merge.h"
 #include "fs/vfs/orphan.h"
 #include "fs/vfs/reserve.h"
@@ -87,7 +86,8 @@ enum vs_err vfs_read(struct fs *fs, struct vfs_handle *h, uint64_t off, void *bu
 	if (dirty) {
 		inode_claim(&fs->table, i);
 		err = merge_fix_appends(fs, i);
-		dirty = err || (inode_draft(i) && inode_draft(i)->changed);
+		dirty = err ||
+			(inode_draft(i) && inode_draft(i)->changed && !view_hides_draft(fs, h));
 		if (dirty && !err)
 			err = read_dirty(fs, i, off, buf, len, got);
 		inode_unclaim(&fs->table, i);
@@ -208,6 +208,7 @@ enum vs_err vfs_write_with(struct fs *fs, struct vfs_call *c, struct vfs_handle 
 	if (err && err != VS_ERR_NOSPC)
 		return err;
 	inode_claim(&fs->table, i);
+	view_unbind(h);
 	h->written = true;
 	h->closed = false;
 	err = write_claimed(fs, c, h, off, data.p, len, flags, err == VS_ERR_NOSPC);
@@ -365,18 +366,18 @@ enum vs_err vfs_seek(struct fs *fs, struct vfs_handle *h, uint64_t off, bool hol
 	struct object_raw raw;
 	struct object o;
 	struct draft *d;
-	uint64_t size;
+	uint64_t size, content = 0;
 	enum vs_err err;
 
 	inode_claim(&fs->table, i);
-	d = inode_draft(i);
+	d = view_hides_draft(fs, h) ? NULL : inode_draft(i);
+	(void)view_content(h, &content);
 	err = d && d->changed ? commit_early(fs, i, NULL) : VS_OK;
 	if (!err)
 		err = merge_refresh(fs, i);
 	if (!err)
-		err = fs_get(fs, i->id, &raw, &o);
-	if (!err && !d)
-		err = aside_view(fs, i->id, &raw, &o);
+		err = d ? fs_get(fs, i->id, &raw, &o)
+			: orphan_find_version(fs, i->id, content, &raw, &o);
 	if (!err) {
 		size = d ? d->size : o.size;
 		if (off >= size) {

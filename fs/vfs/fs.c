@@ -1,6 +1,7 @@
 /* fs: see fs.h; and the helpers of every operation, see fs_int.h. */
 #include "engine/object/object_reserve.h"
 #include "fs/vfs/aside.h"
+#include "fs/vfs/deferred.h"
 #include "fs/vfs/lock.h"
 #include "fs/vfs/orphan.h"
 
@@ -9,54 +10,78 @@
 #define GRACE_MS 10000u
 #define EVICT_AHEAD_MAX (256u << 20)
 
+static enum vs_err VS_MUST_USE allocate_shared(struct fs *fs)
+{
+	bool leases = fs->lease && fs->config.lease_ms && !fs->config.stepped;
+
+	fs->page_version = calloc(FS_PAGE_VERSIONS, sizeof *fs->page_version);
+	fs->seen_dir = calloc(FS_SEEN_DIRS, sizeof *fs->seen_dir);
+	fs->grants = leases ? grants_new(fs->config.lease_ms) : NULL;
+	if (!fs->page_version || !fs->seen_dir || (leases && !fs->grants))
+		return VS_ERR_NOMEM;
+	return lock_table_new(&fs->locks);
+}
+
+static void deallocate(struct fs *fs)
+{
+	deferred_free(fs);
+	grants_free(fs->grants);
+	lock_table_free(fs->locks);
+	inode_table_fini(&fs->table);
+	cond_fini(&fs->wake);
+	cond_fini(&fs->gate);
+	cond_fini(&fs->notified);
+	cond_fini(&fs->timer);
+	mutex_fini(&fs->lock);
+	opstats_fini(&fs->ops);
+	free(fs->page_version);
+	free(fs->seen_dir);
+	free(fs);
+}
+
 enum vs_err fs_new(const struct fs_config *config, struct fs **out)
 {
-	struct fs *fs = calloc(1, sizeof *fs);
 	struct store_stats stats;
+	struct fs *fs;
 	enum vs_err err;
 
-	if (!fs)
+	if (config->dirty_bytes && config->dirty_bytes < FS_DIRTY_MIN)
+		return VS_ERR_CONFIG;
+	fs = calloc(1, sizeof *fs);
+	if (!fs || inode_table_init(&fs->table)) {
+		free(fs);
 		return VS_ERR_NOMEM;
+	}
+	fs->config = *config;
 	fs->session = replica_session(config->replica);
 	fs_attach(fs, config->replica);
 	fs->grace_ms = config->grace_ms ? config->grace_ms : GRACE_MS;
 	fs->shared = config->shared || replica_clustered(config->replica);
-	fs->durability = config->durability;
-	fs->commit_ms = config->commit_ms;
-	fs->recovered_s = config->recovered_s;
 	fs->dirty_limit = config->dirty_bytes ? config->dirty_bytes : FS_DIRTY_DEFAULT;
-	if (fs->dirty_limit < FS_DIRTY_MIN) {
-		free(fs);
-		return VS_ERR_CONFIG;
-	}
 	store_stats(fs->store, &stats);
 	fs->chunk_bytes = stats.chunk_bytes;
 	vs_assert(fs->chunk_bytes <= FS_BATCH_BYTES && fs->chunk_bytes % WBUF_BLOCK == 0);
-	err = fs->shared ? lock_table_new(&fs->locks) : VS_OK;
-	if (!err)
-		err = inode_table_init(&fs->table);
-	if (err) {
-		lock_table_free(fs->locks);
-		free(fs);
-		return err;
-	}
 	mutex_init(&fs->lock);
 	opstats_init(&fs->ops);
 	cond_init(&fs->wake);
 	cond_init(&fs->gate);
-	err = config->stepped ? VS_OK : fs_resume(fs);
-	if (err) {
-		cond_fini(&fs->wake);
-		cond_fini(&fs->gate);
-		mutex_fini(&fs->lock);
-		opstats_fini(&fs->ops);
-		inode_table_fini(&fs->table);
-		lock_table_free(fs->locks);
-		free(fs);
-		return err;
-	}
-	*out = fs;
-	return VS_OK;
+	cond_init(&fs->notified);
+	cond_init(&fs->timer);
+	err = fs->shared ? allocate_shared(fs) : VS_OK;
+	if (!err && !config->stepped)
+		err = fs_resume(fs);
+	if (err)
+		deallocate(fs);
+	else
+		*out = fs;
+	return err;
+}
+
+static void stop_threads(struct fs *fs)
+{
+	committer_stop(fs);
+	orphans_stop(fs);
+	cache_stop(fs);
 }
 
 void fs_pause(struct fs *fs)
@@ -66,8 +91,7 @@ void fs_pause(struct fs *fs)
 	while (fs->users)
 		cond_wait(&fs->gate, &fs->lock);
 	mutex_unlock(&fs->lock);
-	committer_stop(fs);
-	orphans_stop(fs);
+	stop_threads(fs);
 }
 
 void fs_attach(struct fs *fs, struct replica *replica)
@@ -75,21 +99,23 @@ void fs_attach(struct fs *fs, struct replica *replica)
 	vs_assert(fs->session == replica_session(replica));
 	fs->replica = replica;
 	fs->store = replica_store(replica);
+	fs->lease = replica_clustered(replica) ? cluster_lease(replica_cluster(replica)) : NULL;
 }
 
 enum vs_err fs_resume(struct fs *fs)
 {
-	enum vs_err err;
+	enum vs_err err = cache_start(fs);
 
 	mutex_lock(&fs->lock);
 	fs->paused = fs->stop = false;
 	cond_broadcast(&fs->gate);
 	mutex_unlock(&fs->lock);
-	err = committer_start(fs);
+	if (!err)
+		err = committer_start(fs);
 	if (!err && fs->shared)
 		err = orphans_start(fs);
 	if (err)
-		committer_stop(fs);
+		stop_threads(fs);
 	return err;
 }
 
@@ -154,13 +180,8 @@ enum vs_err fs_free(struct fs *fs)
 		inode_give(&fs->table, i);
 	}
 	sync_err = replica_sync(fs->replica, store_last_index(fs->store));
-	inode_table_fini(&fs->table);
-	cond_fini(&fs->wake);
-	cond_fini(&fs->gate);
-	mutex_fini(&fs->lock);
-	opstats_fini(&fs->ops);
-	lock_table_free(fs->locks);
-	free(fs);
+	cache_stop(fs);
+	deallocate(fs);
 	return err ? err : sync_err;
 }
 
@@ -195,15 +216,20 @@ struct opstats *fs_ops(struct fs *fs)
 	return &fs->ops;
 }
 
+const struct fs_config *fs_config(const struct fs *fs)
+{
+	return &fs->config;
+}
+
 enum fs_durability fs_durability(const struct fs *fs)
 {
-	return fs->durability;
+	return fs->config.durability;
 }
 
 void fs_sleep(struct fs *fs, uint32_t ms)
 {
 	mutex_lock(&fs->lock);
-	(void)cond_wait_ms(&fs->gate, &fs->lock, ms);
+	(void)cond_wait_ms(&fs->timer, &fs->lock, ms);
 	mutex_unlock(&fs->lock);
 }
 
@@ -225,7 +251,7 @@ bool fs_again(enum vs_err *err, uint32_t *rounds)
 enum vs_err fs_propose(struct fs *fs, const struct txn *t, struct vfs_call *c, struct inode *i)
 {
 	struct store_result r = {0};
-	enum vs_err err = replica_propose(fs->replica, t, &r);
+	enum vs_err err = deferred_propose(fs, t, &r);
 
 	if (err)
 		return err;
@@ -326,7 +352,9 @@ void fs_note_error(struct fs *fs, struct inode *i, enum vs_err err)
 
 enum vs_err fs_get(struct fs *fs, uint64_t id, struct object_raw *raw, struct object *o)
 {
-	enum vs_err err = object_get(fs->store, id, raw, o);
+	enum vs_err err = deferred_record(fs, id, raw)
+				  ? object_decode(bytes_of(raw->b, raw->len), o)
+				  : object_get(fs->store, id, raw, o);
 
 	if (err == VS_ERR_NOENT && id == OBJECT_RECOVERED_ROOT) {
 		*o = object_recovered_root();
@@ -337,6 +365,12 @@ enum vs_err fs_get(struct fs *fs, uint64_t id, struct object_raw *raw, struct ob
 	return !err && !fs_visible(fs, o) ? VS_ERR_NOENT : err;
 }
 
+enum vs_err fs_lookup(struct fs *fs, uint64_t dir, struct bytes name, struct object_entry *out)
+{
+	return deferred_entry(fs, dir, name, out) ? VS_OK
+						  : object_lookup(fs->store, dir, name, out);
+}
+
 void fs_attr(const struct object *o, uint64_t id, struct vfs_attr *out)
 {
 	bool inl = o->flags & OBJECT_INLINE;
@@ -345,6 +379,8 @@ void fs_attr(const struct object *o, uint64_t id, struct vfs_attr *out)
 		.id = id,
 		.size = S_ISDIR(o->mode) ? o->entries : o->size,
 		.nlink = o->nlink,
+		.content = o->content,
+		.change = o->change,
 		.blocks = ((inl ? o->size : o->alloc_bytes) + 511) / 512,
 		.mode = o->mode,
 		.uid = o->uid,

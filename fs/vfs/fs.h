@@ -103,6 +103,8 @@ bool fs_is_full(struct fs *fs);
 /* What the kernel asked for; counted by the mount. */
 struct opstats *fs_ops(struct fs *fs);
 
+/* As given to fs_new. */
+const struct fs_config *fs_config(const struct fs *fs);
 enum fs_durability fs_durability(const struct fs *fs);
 
 #endif

@@ -11,7 +11,9 @@
 #ifndef VS_FS_INT_H
 #define VS_FS_INT_H
 
+#include "fs/vfs/cache.h"
 #include "fs/vfs/draft.h"
+#include "fs/vfs/view.h"
 
 #include <sys/stat.h>
 
@@ -26,6 +28,8 @@ enum {
 	FS_TIDY_MAX = 16,
 	FS_TICKS = 8, /* of the committer in one commit_ms */
 	FS_DIR_HINTS = 16384,
+	FS_PAGE_VERSIONS = 1 << 18,
+	FS_SEEN_DIRS = 1021,
 	FS_NOTIFY_MAX = 32, /* words to the kernel that wait */
 };
 #define FS_BATCH_BYTES (4u << 20)    /* data in one transaction; at least a chunk */
@@ -48,11 +52,15 @@ struct fs {
 	struct replica *replica;
 	struct store *store;
 	uint64_t session;
-	bool shared;              /* other nodes change the same files */
-	struct lock_table *locks; /* with shared only */
-	struct orphans *orphans;  /* likewise */
-	enum fs_durability durability;
-	uint32_t commit_ms, grace_ms, chunk_bytes, recovered_s;
+	bool shared;                    /* other nodes change the same files */
+	struct lock_table *locks;       /* with shared only */
+	struct orphans *orphans;        /* likewise */
+	_Atomic uint64_t *page_version; /* likewise; FS_PAGE_VERSIONS of them (view.c) */
+	struct lease *lease;            /* in a cluster */
+	struct grants *grants;          /* in a cluster with lease_ms */
+	struct deferred *deferred;      /* likewise */
+	struct fs_config config;
+	uint32_t grace_ms, chunk_bytes;
 	uint64_t dirty_limit;
 	struct inode_table table;
 	_Atomic uint64_t dir_hint[FS_DIR_HINTS]; /* aside_note_dir */
@@ -72,8 +80,10 @@ struct fs {
 	struct cond wake;
 	bool stop, paused;
 	uint32_t users; /* between fs_enter and fs_leave */
-	struct cond gate;
-	uint32_t notifying; /* calls under way */
+	struct cond gate, notified;
+	struct cond timer;         /* never signalled */
+	struct vfs_attr *seen_dir; /* with shared; FS_SEEN_DIRS of them (cache.c) */
+	uint32_t notifying;        /* calls under way */
 	struct vfs_notify notify;
 	struct notify_word word[FS_NOTIFY_MAX]; /* from word_done to word_next */
 	uint32_t word_done, word_next;
@@ -89,6 +99,8 @@ struct vfs_handle {
 	_Atomic bool written, closed; /* closed: it was flushed after its last write */
 	_Atomic uint8_t usage;        /* [claim] to change; enum object_usage */
 	_Atomic bool locks;           /* a lock was asked for through it */
+	struct view *view;            /* NULL: not opened through a cluster node's kernel */
+	uint64_t version;             /* of the view at the open */
 	_Atomic uint32_t err_seen;
 	_Atomic bool lost; /* it writes no more (merge.h) */
 	/* It reads this content (0: any) from the start, is so far, met the end then (0: not). */
@@ -109,8 +121,6 @@ static inline uint64_t fs_now_ms(struct fs *fs)
 }
 
 void fs_sleep(struct fs *fs, uint32_t ms);
-/* Whether a proposal can expect an answer. */
-bool fs_has_leader(struct fs *fs);
 /* Whether to evaluate once more: err is VS_ERR_COND and it was not tried too often. */
 bool fs_again(enum vs_err *err, uint32_t *rounds);
 /* Propose and note the index in the call and the inode (either may be NULL). */
@@ -132,6 +142,9 @@ static inline bool fs_visible(const struct fs *fs, const struct object *o)
 /* object_get, and VS_ERR_NOENT for what other sessions have pending. */
 enum vs_err VS_MUST_USE fs_get(struct fs *fs, uint64_t id, struct object_raw *raw,
 			       struct object *o);
+/* object_lookup.  Both also find what is created in memory (deferred.h). */
+enum vs_err VS_MUST_USE fs_lookup(struct fs *fs, uint64_t dir, struct bytes name,
+				  struct object_entry *out);
 void fs_attr(const struct object *o, uint64_t id, struct vfs_attr *out);
 /* Take the pending mark off o: adds to t. */
 void fs_txn_settle(struct txn *t, uint64_t id, struct object *o);
@@ -204,6 +217,13 @@ enum vs_err VS_MUST_USE fs_refuse_not_empty(struct fs *fs, uint64_t dir);
 /* Such a file is to be replaced: it becomes a real one.  VS_ERR_COND: now look again. */
 enum vs_err VS_MUST_USE fs_make_way(struct fs *fs, uint64_t id);
 
+/* --- the read lease (cache.c) */
+
+enum vs_err VS_MUST_USE cache_start(struct fs *fs);
+void cache_stop(struct fs *fs);
+/* cache_fresh for an object in a directory that is up to date. */
+enum vs_err VS_MUST_USE cache_fresh_child(struct fs *fs, uint64_t id);
+
 /* --- files in pieces (defrag.c) */
 
 /* An update in place stored this many runs; change: the record's counter after it. */
@@ -215,11 +235,15 @@ void tidy_run(struct fs *fs);
 
 void notify_inode(struct fs *fs, uint64_t id);
 void notify_entry(struct fs *fs, uint64_t dir, struct bytes name);
+/* Call vfs_notify.view now; with `pages`, no claim may be held. */
+void notify_view(struct fs *fs, uint64_t id, uint32_t view, bool pages, uint64_t size);
 /* Give them, with fs->lock held, which is let go meanwhile. */
 void notify_run(struct fs *fs) REQUIRES(fs->lock);
 
 /* --- attributes (attr.c, xattr.c) */
 
+/* vfs_getattr of a claimed inode. */
+enum vs_err VS_MUST_USE attr_get_claimed(struct fs *fs, struct inode *i, struct vfs_attr *out);
 /* Whether the caller belongs to the group. */
 bool attr_in_group(const struct vfs_call *c, uint32_t gid);
 /*

@@ -40,6 +40,7 @@ static void handle_end(struct fs *fs, struct vfs_handle *h)
 		i->handles = h->next;
 	if (h->next)
 		h->next->prev = h->prev;
+	view_close(i, h);
 	i->opens--;
 	atomic_fetch_sub(&fs->handles, 1);
 	free(h);

@@ -51,11 +51,11 @@ void notify_run(struct fs *fs)
 			to.inode(to.arg, w.id);
 		mutex_lock(&fs->lock);
 		fs->notifying--;
-		cond_broadcast(&fs->wake);
+		cond_broadcast(&fs->notified);
 	}
 }
 
-void vfs_changed(struct fs *fs, uint64_t dir, struct bytes name, uint64_t id)
+static struct vfs_notify begin_call(struct fs *fs)
 {
 	struct vfs_notify to;
 
@@ -63,6 +63,30 @@ void vfs_changed(struct fs *fs, uint64_t dir, struct bytes name, uint64_t id)
 	to = fs->notify;
 	fs->notifying++;
 	mutex_unlock(&fs->lock);
+	return to;
+}
+
+static void end_call(struct fs *fs)
+{
+	mutex_lock(&fs->lock);
+	fs->notifying--;
+	cond_broadcast(&fs->notified);
+	mutex_unlock(&fs->lock);
+}
+
+void notify_view(struct fs *fs, uint64_t id, uint32_t view, bool pages, uint64_t size)
+{
+	struct vfs_notify to = begin_call(fs);
+
+	if (to.view)
+		to.view(to.arg, id, view, pages, size);
+	end_call(fs);
+}
+
+void vfs_changed(struct fs *fs, uint64_t dir, struct bytes name, uint64_t id)
+{
+	struct vfs_notify to = begin_call(fs);
+
 	if (to.entry)
 		to.entry(to.arg, dir, name);
 	/* the kernel may not know the name, but have a listing without it */
@@ -70,18 +94,15 @@ void vfs_changed(struct fs *fs, uint64_t dir, struct bytes name, uint64_t id)
 		to.inode(to.arg, dir);
 	if (to.inode && id)
 		to.inode(to.arg, id);
-	mutex_lock(&fs->lock);
-	fs->notifying--;
-	cond_broadcast(&fs->wake);
-	mutex_unlock(&fs->lock);
+	end_call(fs);
 }
 
 void vfs_set_notify(struct fs *fs, const struct vfs_notify *n)
 {
 	mutex_lock(&fs->lock);
 	while (fs->notifying)
-		cond_wait(&fs->wake, &fs->lock);
-	fs->notify = n ? *n : (struct vfs_notify){NULL, NULL, NULL};
+		cond_wait(&fs->notified, &fs->lock);
+	fs->notify = n ? *n : (struct vfs_notify){0};
 	fs->word_done = fs->word_next;
 	mutex_unlock(&fs->lock);
 }

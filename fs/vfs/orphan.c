@@ -93,6 +93,10 @@ enum vs_err orphan_claim(struct fs *fs, struct inode *i, uint64_t id)
 static uint64_t bound_to(struct fs *fs, struct vfs_handle *h)
 {
 	int64_t ended = h->ended_ns;
+	uint64_t content;
+
+	if (view_content(h, &content))
+		return content;
 
 	return ended && fs_now(fs) - ended > FOLLOW_NS ? 0 : h->content;
 }

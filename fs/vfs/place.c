@@ -112,7 +112,7 @@ enum vs_err vfs_place(struct fs *fs, struct vfs_call *c, struct vfs_handle *h, u
 			err = VS_ERR_NOTDIR;
 		if (err)
 			return err;
-		err = object_lookup(fs->store, dir, name, &p.e);
+		err = fs_lookup(fs, dir, name, &p.e);
 		p.there = !err;
 		if (err && err != VS_ERR_NOENT)
 			return err;

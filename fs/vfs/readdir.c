@@ -7,6 +7,7 @@
  * what is listed would make it endless.  "." and ".." stand at 1 and 2.
  */
 #include "fs/vfs/aside.h"
+#include "fs/vfs/deferred.h"
 
 #include <stdlib.h>
 
@@ -84,7 +85,7 @@ static bool give_dots(uint64_t dir, uint64_t parent, uint64_t *off,
 }
 
 /* Give the entries of a batch.  False: the reader has enough. */
-static bool give(struct fs *fs, uint64_t dir, const struct batch *b, bool plus,
+static bool give(struct fs *fs, uint64_t dir, struct batch *b, bool plus,
 		 bool (*each)(void *arg, const struct vfs_dirent *d), void *arg)
 {
 	for (uint32_t n = 0; n < b->count; n++) {
@@ -93,8 +94,14 @@ static bool give(struct fs *fs, uint64_t dir, const struct batch *b, bool plus,
 		struct vfs_attr attr;
 
 		d.name = bytes_of(b->names + b->v[n].name_off, b->v[n].name_len);
-		if (d.type == S_IFREG >> 12 && fs_is_foreign(fs, e->object))
-			continue;
+		/* The commit of a pending file does not change its directory. */
+		if (d.type == S_IFREG >> 12 && fs_is_foreign(fs, e->object)) {
+			b->err = cache_fresh_child(fs, e->object);
+			if (b->err)
+				return false;
+			if (fs_is_foreign(fs, e->object))
+				continue;
+		}
 		aside_note_dir(fs, e->object, dir);
 		if (plus && vfs_getattr(fs, e->object, &attr) == VS_OK)
 			d.attr = &attr;
@@ -124,12 +131,14 @@ enum vs_err vfs_readdir(struct fs *fs, uint64_t dir, uint64_t off, uint64_t end,
 		return VS_ERR_NOTDIR;
 	if (!off)
 		committer_read_at(fs, dir, &o, NULL);
+	deferred_store(fs, dir);
 	if (!give_dots(dir, o.parent, &off, each, arg))
 		return VS_OK;
 	b = malloc(sizeof *b);
 	if (!b)
 		return VS_ERR_NOMEM;
 	b->end = end;
+	b->err = VS_OK;
 	b->max = room < BATCH_ENTRIES ? room + 1 : BATCH_ENTRIES;
 	do {
 		if (off >= end)
@@ -140,6 +149,8 @@ enum vs_err vfs_readdir(struct fs *fs, uint64_t dir, uint64_t off, uint64_t end,
 		if (b->count)
 			off = b->v[b->count - 1].e.cookie;
 	} while (b->full);
+	if (!err)
+		err = b->err;
 	free(b);
 	return err;
 }

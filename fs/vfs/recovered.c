@@ -93,9 +93,9 @@ static enum vs_err VS_MUST_USE delete_oldest(struct fs *fs, int64_t before_ns)
 
 void recovered_expire(struct fs *fs)
 {
-	int64_t before_ns = fs_now(fs) - fs->recovered_s * INT64_C(1000000000);
+	int64_t before_ns = fs_now(fs) - fs->config.recovered_s * INT64_C(1000000000);
 
-	for (uint32_t n = 0; n < EXPIRE_MAX && fs->recovered_s && fs_has_leader(fs); n++)
+	for (uint32_t n = 0; n < EXPIRE_MAX && fs->config.recovered_s && fs_has_leader(fs); n++)
 		if (delete_oldest(fs, before_ns))
 			break;
 }

@@ -1,4 +1,5 @@
 /* remove: unlink and rmdir, and what becomes of an object that loses a name. */
+#include "fs/vfs/deferred.h"
 #include "fs/vfs/orphan.h"
 
 #include <stdlib.h>
@@ -91,7 +92,7 @@ enum vs_err vfs_unlink(struct fs *fs, struct vfs_call *c, uint64_t dir, struct b
 		struct object_entry e;
 		struct inode *i;
 
-		err = object_lookup(fs->store, dir, name, &e);
+		err = fs_lookup(fs, dir, name, &e);
 		if (err)
 			break;
 		err = inode_take(&fs->table, e.object, &i);
@@ -116,6 +117,8 @@ enum vs_err dir_remove_pending(struct fs *fs, uint64_t id)
 	size_t len;
 	enum vs_err err;
 
+	if (deferred_cancel(fs, id))
+		return VS_OK;
 	fs_key_pending(fs, &k, id);
 	err = store_get(fs->store, &k, v, sizeof v, &len);
 	if (err == VS_ERR_NOENT) /* it was recovered, or another node committed it */
@@ -131,7 +134,7 @@ enum vs_err dir_remove_pending(struct fs *fs, uint64_t id)
 		if (!err && !o.session) /* another node made it a real one */
 			break;
 		if (!err)
-			err = object_lookup(fs->store, get_le64(v), name, &e);
+			err = fs_lookup(fs, get_le64(v), name, &e);
 		if (!err)
 			err = object_txn_delete(fs->store, &t, id, &raw, &o);
 		if (!err) {
@@ -206,13 +209,15 @@ enum vs_err vfs_rmdir(struct fs *fs, struct vfs_call *c, uint64_t dir, struct by
 		struct object_entry e;
 		struct inode *i;
 
-		err = object_lookup(fs->store, dir, name, &e);
+		err = fs_lookup(fs, dir, name, &e);
 		if (err)
 			break;
 		err = inode_take(&fs->table, e.object, &i);
 		if (err)
 			break;
-		err = rmdir_claimed(fs, c, dir, name, &e, i);
+		err = cache_fresh_child(fs, e.object);
+		if (!err)
+			err = rmdir_claimed(fs, c, dir, name, &e, i);
 		inode_give(&fs->table, i);
 	} while (fs_again(&err, &rounds));
 	return err;

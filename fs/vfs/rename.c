@@ -37,7 +37,7 @@ static bool is_dir(const struct side *s)
 
 static enum vs_err VS_MUST_USE look(struct fs *fs, struct side *s)
 {
-	enum vs_err err = object_lookup(fs->store, s->dir, s->name, &s->e);
+	enum vs_err err = fs_lookup(fs, s->dir, s->name, &s->e);
 
 	s->there = !err;
 	return err == VS_ERR_NOENT ? VS_OK : err;
@@ -50,7 +50,10 @@ static enum vs_err VS_MUST_USE load(struct fs *fs, struct side *s, bool moves)
 
 	if (!s->there)
 		return VS_OK;
-	err = fs_get(fs, s->e.object, s->raw, &s->o);
+	/* The kernel may have had a directory's name cached, and sent no lookup. */
+	err = is_dir(s) ? cache_fresh_child(fs, s->e.object) : VS_OK;
+	if (!err)
+		err = fs_get(fs, s->e.object, s->raw, &s->o);
 	if (err == VS_ERR_NOENT && fs_is_foreign(fs, s->e.object))
 		return moves ? VS_ERR_NOENT : fs_make_way(fs, s->e.object);
 	if (!err && S_ISDIR(s->o.mode) != is_dir(s))

@@ -23,6 +23,7 @@
 #define VS_FS_VFS_H
 
 #include "engine/object/object.h"
+#include "fs/state/grant.h"
 #include "fs/vfs/fs.h"
 
 /* Who asks, and what comes of it. */
@@ -42,8 +43,11 @@ struct vfs_attr {
 	uint32_t flags; /* OBJECT_USER_FLAGS */
 	uint64_t rdev;
 	int64_t atime_ns, mtime_ns, ctime_ns, btime_ns;
-	bool volatile_;     /* may change without the kernel's knowledge: do not cache */
-	bool volatile_name; /* likewise the name that it was found under */
+	bool volatile_;           /* may change without the kernel's knowledge: do not cache */
+	bool volatile_name;       /* likewise the name that it was found under */
+	struct grant grant;       /* cache.h */
+	uint32_t view;            /* view.h */
+	uint64_t content, change; /* content: 0 while this node replaces it */
 };
 
 /*
@@ -62,6 +66,9 @@ uint64_t vfs_last_index(struct fs *fs);
 struct vfs_notify {
 	void (*inode)(void *arg, uint64_t id);
 	void (*entry)(void *arg, uint64_t dir, struct bytes name);
+	/* Drop the attributes of a view, with `pages` those too, and raise its size.  May be NULL.
+	 */
+	void (*view)(void *arg, uint64_t id, uint32_t view, bool pages, uint64_t size);
 	void *arg;
 };
 void vfs_set_notify(struct fs *fs, const struct vfs_notify *n);

@@ -6,7 +6,7 @@
  * record.
  */
 #include "fs/state/acl.h"
-#include "fs/vfs/fs_int.h"
+#include "fs/vfs/deferred.h"
 
 #include <stdlib.h>
 
@@ -52,6 +52,14 @@ static bool may_have(struct bytes name, const struct object *o)
 
 /* --- reading */
 
+static enum vs_err VS_MUST_USE read_value(struct fs *fs, uint64_t id, struct bytes name, void *buf,
+					  size_t cap, size_t *len)
+{
+	return deferred_xattr(fs, id, name, buf, cap, len)
+		       ? VS_OK
+		       : object_xattr_get(fs->store, id, name, buf, cap, len);
+}
+
 enum vs_err vfs_getxattr(struct fs *fs, uint64_t id, struct bytes name, void *buf, size_t cap,
 			 size_t *len)
 {
@@ -65,7 +73,7 @@ enum vs_err vfs_getxattr(struct fs *fs, uint64_t id, struct bytes name, void *bu
 	if (!err && !may_have(name, &o))
 		err = VS_ERR_NODATA;
 	if (!err)
-		err = object_xattr_get(fs->store, id, name, cap ? buf : &none, cap, len);
+		err = read_value(fs, id, name, cap ? buf : &none, cap, len);
 	if (!err && cap && *len > cap)
 		err = VS_ERR_RANGE;
 	return err;
@@ -103,6 +111,7 @@ enum vs_err vfs_listxattr(struct fs *fs, uint64_t id, bool privileged, void *buf
 	enum vs_err err = fs_get(fs, id, &raw, &o);
 
 	if (!err && (o.flags & (OBJECT_HAS_XATTR | OBJECT_HAS_ACL | OBJECT_HAS_DEFACL))) {
+		deferred_store(fs, id);
 		key_u64(&k, KEY_XATTR, id);
 		err = store_scan(fs->store, NULL, &k, &k, list_one, &l);
 	}
@@ -118,7 +127,7 @@ static enum vs_err VS_MUST_USE acl_load(struct fs *fs, uint64_t id, const char *
 {
 	uint8_t b[ACL_BYTES_MAX];
 	size_t len;
-	enum vs_err err = object_xattr_get(fs->store, id, text(name), b, sizeof b, &len);
+	enum vs_err err = read_value(fs, id, text(name), b, sizeof b, &len);
 
 	if (!err && len > sizeof b)
 		err = VS_ERR_CORRUPT_VALUE;
@@ -180,7 +189,7 @@ bool xattr_has_caps(struct fs *fs, uint64_t id, const struct object *o)
 	size_t len;
 
 	return (o->flags & OBJECT_HAS_XATTR) &&
-	       object_xattr_get(fs->store, id, text(CAPS), b, sizeof b, &len) == VS_OK;
+	       read_value(fs, id, text(CAPS), b, sizeof b, &len) == VS_OK;
 }
 
 enum vs_err xattr_txn_drop_caps(struct fs *fs, struct txn *t, uint64_t id)
@@ -253,7 +262,7 @@ static enum vs_err VS_MUST_USE change_build(struct fs *fs, struct vfs_call *c, s
 	if (err)
 		return err;
 	if (may_have(name, &o)) {
-		err = object_xattr_get(fs->store, i->id, name, b, sizeof b, &len);
+		err = read_value(fs, i->id, name, b, sizeof b, &len);
 		if (err && err != VS_ERR_NODATA)
 			return err;
 		present = !err;

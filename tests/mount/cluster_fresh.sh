@@ -30,7 +30,7 @@ create() { : >"file$1"; }
 open_it() { : <"file$1"; }
 list() { set -- *; [ $# -ge $CALLS ]; }
 
-cl_form 1
+cl_form 1 lease=0 # so that the kernel caches no attributes
 mkdir "$T/m1/dir" && cd "$T/m1/dir" || fail "no directory"
 for call in missing create open_it list; do
 	asks $call

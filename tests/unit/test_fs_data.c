@@ -436,7 +436,7 @@ static void heard_entry(void *arg, uint64_t dir, struct bytes name)
 static void kernel_hears_of_lost_bytes(void **state)
 {
 	_Atomic uint64_t heard = 0;
-	struct vfs_notify to = {heard_inode, heard_entry, &heard};
+	struct vfs_notify to = {.inode = heard_inode, .entry = heard_entry, .arg = &heard};
 	struct vfs_handle *h;
 	struct world w;
 	uint64_t id;

@@ -564,6 +564,11 @@ static bool set_up(struct daemon *d)
 	struct store_report report = {0};
 	struct fs_config fc = {.durability = d->config->durability,
 			       .commit_ms = d->config->commit_s * 1000,
+			       .recovered_s = d->config->recovered_s,
+			       .lease_ms = d->config->lease_ms,
+			       .attr_timeout_ms = d->config->attr_timeout_ms,
+			       .entry_timeout_ms = d->config->entry_timeout_ms,
+			       .negative_timeout_ms = d->config->negative_timeout_ms,
 			       .dirty_bytes = d->config->dirty_bytes};
 	sigset_t set = own_signals();
 	enum vs_err err;

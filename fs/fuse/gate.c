@@ -1,0 +1,300 @@
+#include "fs/fuse/gate.h"
+
+#include "engine/base/thread.h"
+#include "fs/fuse/kernel.h"
+#include "fs/vfs/cache.h"
+
+#include <errno.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+#define IN_PLACE_MS 100u /* a worker waits so long before it queues a request */
+#define POLL_MS 10u
+#define OUTAGE_MS 1000u
+/* Programs do not expect EINTR from stat, so a handled signal lets an election finish. */
+#define HANDLED_SIGNAL_MS 2500u
+#define ROOT_STALE_MS 60000u
+#define QUEUE_BYTES_MAX (8u << 20)
+#define INTERRUPTS 256u
+
+struct waiter {
+	struct waiter *next;
+	struct rawreq raw;
+	uint64_t since_ms, barrier; /* the first barrier that begins after it */
+	bool interrupted;
+	size_t len;
+	uint64_t bytes[];
+};
+
+struct gate {
+	struct fuse_glue *glue;
+	pthread_t thread;
+	/* Until then the kernel may have passed the root without a barrier. */
+	_Atomic uint64_t root_stale_ms;
+	uint64_t outage_ms; /* when the thread last served the mount point without a barrier */
+	struct mutex mutex;
+	struct cond changed;
+	struct waiter *first;
+	size_t bytes;
+	uint64_t barriers; /* begun by the thread */
+	/* An interrupt may be read before its request is queued. */
+	uint64_t interrupts[INTERRUPTS];
+	uint32_t interrupt_count;
+	bool closed;
+};
+
+static uint64_t now_ms(void)
+{
+	return opstats_now_ns() / 1000000;
+}
+
+static void refuse(const struct gate *g, const struct rawreq *raw, int error)
+{
+	uint8_t answer[RAWREQ_ERROR_LEN];
+
+	rawreq_error(raw->unique, error, answer);
+	(void)!write(fuse_session_fd(g->glue->se), answer,
+		     sizeof answer); /* the caller may be gone */
+}
+
+/* --- the queue --- */
+
+static void serve_waiter(struct gate *g, struct waiter *w)
+{
+	fuse_ops_begin(&w->raw, w->since_ms * 1000000);
+	if (w->raw.needs == RAWREQ_OBJECT)
+		cache_pass_fences(g->glue->fs, w->raw.inode, w->raw.caller);
+	fuse_session_process_buf(g->glue->se, &(struct fuse_buf){.mem = w->bytes, .size = w->len});
+	fuse_ops_end(g->glue->fs);
+}
+
+enum verdict { WAIT = -1, SERVE = 0 }; /* or an errno */
+
+/* entered: the file system is not paused.  done: the last barrier that succeeded. */
+static int verdict_of(struct gate *g, const struct waiter *w, bool entered, uint64_t done)
+	REQUIRES(g->mutex)
+{
+	uint64_t now = now_ms(), waited = now - w->since_ms;
+
+	if (entered && (w->barrier <= done || w->raw.needs == RAWREQ_NOTHING))
+		return SERVE;
+	if (entered && w->raw.mount_point &&
+	    (waited >= OUTAGE_MS || now < g->outage_ms + OUTAGE_MS) &&
+	    !fs_has_leader(g->glue->fs)) {
+		g->outage_ms = now;
+		g->root_stale_ms = now + ROOT_STALE_MS;
+		return SERVE;
+	}
+	if (g->closed || (!w->raw.ends && waited >= g->glue->timeout_ms))
+		return EIO;
+	if (w->raw.needs != RAWREQ_NOTHING && w->interrupted &&
+	    (waited >= HANDLED_SIGNAL_MS || kernel_is_killing(w->raw.caller)))
+		return EINTR;
+	return WAIT;
+}
+
+/* Serve or fail the requests that need not wait any longer.  True: none is left. */
+static bool drain(struct gate *g, bool entered, uint64_t done) EXCLUDES(g->mutex)
+{
+	bool empty;
+
+	mutex_lock(&g->mutex);
+	/* Other threads only append, so the position stays valid without the mutex. */
+	for (struct waiter **at = &g->first, *w; (w = *at);) {
+		int verdict = verdict_of(g, w, entered, done);
+
+		if (verdict == WAIT) {
+			at = &w->next;
+			continue;
+		}
+		*at = w->next;
+		g->bytes -= sizeof *w + w->len;
+		cond_broadcast(&g->changed);
+		mutex_unlock(&g->mutex);
+		if (verdict == SERVE)
+			serve_waiter(g, w);
+		else
+			refuse(g, &w->raw, verdict);
+		free(w);
+		mutex_lock(&g->mutex);
+	}
+	empty = !g->first;
+	mutex_unlock(&g->mutex);
+	return empty;
+}
+
+static bool drain_meanwhile(void *arg)
+{
+	return drain(arg, true, 0);
+}
+
+/* False: the replica is paused, or the barrier failed. */
+static bool admit_queued(struct gate *g, uint64_t barrier) EXCLUDES(g->mutex)
+{
+	struct fs *fs = g->glue->fs;
+	bool entered = fs_enter(fs, 0);
+	bool fresh = entered && !cache_fresh(fs, 0, 0, &(struct node_cancel){drain_meanwhile, g});
+
+	(void)drain(g, entered, fresh ? barrier : 0);
+	if (entered)
+		fs_leave(fs);
+	return fresh;
+}
+
+static void *gate_main(void *arg)
+{
+	struct gate *g = arg;
+
+	mutex_lock(&g->mutex);
+	while (g->first || !g->closed) {
+		uint64_t barrier = ++g->barriers;
+
+		if (!g->first) {
+			cond_wait(&g->changed, &g->mutex);
+			continue;
+		}
+		mutex_unlock(&g->mutex);
+		if (!admit_queued(g, barrier))
+			usleep(POLL_MS * 1000);
+		mutex_lock(&g->mutex);
+	}
+	mutex_unlock(&g->mutex);
+	return NULL;
+}
+
+static void enqueue(struct gate *g, const struct rawreq *raw, const struct fuse_buf *b,
+		    uint64_t since_ms)
+{
+	struct waiter *w = NULL, **end = &g->first;
+
+	mutex_lock(&g->mutex);
+	while (g->bytes > QUEUE_BYTES_MAX && !g->closed)
+		cond_wait(&g->changed, &g->mutex);
+	if (!g->closed)
+		w = malloc(sizeof *w + b->size);
+	if (w) {
+		*w = (struct waiter){.raw = *raw,
+				     .since_ms = since_ms,
+				     .barrier = g->barriers + 1,
+				     .len = b->size};
+		memcpy(w->bytes, b->mem, b->size);
+		for (uint32_t n = 0; n < INTERRUPTS; n++)
+			w->interrupted |= g->interrupts[n] == raw->unique;
+		while (*end)
+			end = &(*end)->next;
+		*end = w;
+		g->bytes += sizeof *w + w->len;
+		cond_broadcast(&g->changed);
+	} else {
+		refuse(g, raw, EIO);
+	}
+	mutex_unlock(&g->mutex);
+}
+
+static void note_interrupt(struct gate *g, uint64_t unique)
+{
+	mutex_lock(&g->mutex);
+	g->interrupts[g->interrupt_count++ % INTERRUPTS] = unique;
+	for (struct waiter *w = g->first; w; w = w->next)
+		w->interrupted |= w->raw.unique == unique;
+	mutex_unlock(&g->mutex);
+}
+
+/* --- in the worker --- */
+
+static bool takes_long(void *since_ms)
+{
+	return now_ms() - *(const uint64_t *)since_ms >= IN_PLACE_MS;
+}
+
+static enum vs_err VS_MUST_USE admit(struct gate *g, const struct rawreq *raw,
+				     const struct fuse_buf *b, uint64_t since_ms)
+{
+	const struct node_cancel cancel = {takes_long, &since_ms};
+	struct fs *fs = g->glue->fs;
+	enum vs_err err = VS_OK;
+
+	if (raw->needs == RAWREQ_NOTHING)
+		return VS_OK;
+	/* Reads are close-to-open, so the check before a cached read needs no barrier. */
+	if (raw->handle && (raw->inode >> 63 ||
+			    !(vfs_handle_flags((const struct vfs_handle *)(uintptr_t)raw->handle) &
+			      VFS_OPEN_WRITE)))
+		return VS_OK;
+	if (raw->needs == RAWREQ_ALL || (raw->needs == RAWREQ_LEADER && !fs_has_leader(fs)))
+		return cache_fresh(fs, 0, 0, &cancel);
+	/* The others follow a GETATTR in the same system call, unless that may have been skipped.
+	 */
+	if (raw->needs == RAWREQ_OBJECT || fs_config(fs)->attr_timeout_ms ||
+	    (raw->inode == OBJECT_ROOT && since_ms < g->root_stale_ms))
+		err = cache_fresh(fs, raw->inode, raw->caller, &cancel);
+	if (!err && raw->needs == RAWREQ_ENTRY) {
+		const char *name = rawreq_name(b->mem);
+
+		err = cache_fresh_entry(fs, raw->inode, bytes_of(name, strlen(name)), &cancel);
+	}
+	return err;
+}
+
+void gate_serve(struct gate *g, const struct rawreq *raw, const struct fuse_buf *b)
+{
+	uint64_t since_ms = now_ms();
+	bool admitted = false;
+
+	if (raw->interrupts) {
+		note_interrupt(g, raw->interrupts);
+		fuse_session_process_buf(g->glue->se, b); /* for requests that wait for a lock */
+		return;
+	}
+	if (fs_enter(g->glue->fs, 0)) {
+		admitted = !admit(g, raw, b, since_ms);
+		if (admitted)
+			fuse_session_process_buf(g->glue->se, b);
+		fs_leave(g->glue->fs);
+	}
+	if (!admitted) {
+		(void)fuse_ops_defer();
+		enqueue(g, raw, b, since_ms);
+	}
+}
+
+/* --- life cycle --- */
+
+static void gate_free(struct gate *g)
+{
+	cond_fini(&g->changed);
+	mutex_fini(&g->mutex);
+	free(g);
+}
+
+enum vs_err gate_start(struct fuse_glue *glue, struct gate **out)
+{
+	struct gate *g = calloc(1, sizeof *g);
+
+	if (!g)
+		return VS_ERR_NOMEM;
+	g->glue = glue;
+	mutex_init(&g->mutex);
+	cond_init(&g->changed);
+	if (pthread_create(&g->thread, NULL, gate_main, g)) {
+		gate_free(g);
+		return VS_ERR_NOMEM;
+	}
+	*out = g;
+	return VS_OK;
+}
+
+void gate_close(struct gate *g)
+{
+	mutex_lock(&g->mutex);
+	g->closed = true;
+	cond_broadcast(&g->changed);
+	mutex_unlock(&g->mutex);
+}
+
+void gate_stop(struct gate *g)
+{
+	gate_close(g);
+	pthread_join(g->thread, NULL);
+	gate_free(g);
+}

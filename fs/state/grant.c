@@ -1,0 +1,207 @@
+#include "fs/state/grant.h"
+
+#include "engine/base/thread.h"
+
+#include <stdlib.h>
+
+#define SLOTS 65536u
+#define FENCES 64u
+#define SHARED_DIRS 1024u
+#define SHARED_MS 30000u /* after another node caused a fence, no names are granted there */
+
+struct slot {
+	uint64_t id;
+	uint64_t dir;              /* of the name; 0: the kernel may have moved it */
+	uint64_t attr_ms, name_ms; /* when the kernel has certainly forgotten them */
+	bool is_dir;
+};
+
+struct fence {
+	uint64_t dir, until_ms;
+	bool unanswered; /* `thread` proposes the removal */
+	pthread_t thread;
+	uint32_t caller; /* not 0: the fence also ends when this thread has returned */
+};
+
+struct grants {
+	uint32_t lease_ms;
+	struct mutex mutex;
+	struct cond answered;
+	struct grant_kernel kernel;
+	uint32_t fence_count;
+	struct fence fence[FENCES];
+	uint64_t shared_ms[SHARED_DIRS];
+	struct slot slot[SLOTS];
+};
+
+struct grants *grants_new(uint32_t lease_ms)
+{
+	struct grants *g = calloc(1, sizeof *g);
+
+	if (g) {
+		g->lease_ms = lease_ms;
+		mutex_init(&g->mutex);
+		cond_init(&g->answered);
+	}
+	return g;
+}
+
+void grants_free(struct grants *g)
+{
+	if (!g)
+		return;
+	cond_fini(&g->answered);
+	mutex_fini(&g->mutex);
+	free(g);
+}
+
+void grants_set_kernel(struct grants *g, const struct grant_kernel *kernel)
+{
+	mutex_lock(&g->mutex);
+	g->kernel = kernel ? *kernel : (struct grant_kernel){0};
+	mutex_unlock(&g->mutex);
+}
+
+/* Nodes take ids in blocks of 65536, so each block gets its own starting slot. */
+static struct slot *slot_of(struct grants *g, uint64_t id)
+{
+	return &g->slot[(id + (id >> 16) * 40503u) % SLOTS];
+}
+
+/* Also removes the fences that have ended.  A request of a thread shows that it has returned. */
+static bool is_fenced(struct grants *g, uint64_t now, uint64_t dir, uint32_t caller)
+	REQUIRES(g->mutex)
+{
+	bool fenced = false;
+
+	for (uint32_t n = g->fence_count; n--;) {
+		struct fence *f = &g->fence[n];
+
+		if (now >= f->until_ms || !g->kernel.has_returned ||
+		    (f->caller &&
+		     (f->caller == caller ||
+		      (f->dir == dir && g->kernel.has_returned(g->kernel.arg, f->caller)))))
+			*f = g->fence[--g->fence_count];
+		else
+			fenced |= f->dir == dir;
+	}
+	return fenced;
+}
+
+/* The lease is checked under the mutex, so a recall either finds the grant or prevents it. */
+struct grant grants_give(struct grants *g, struct lease *l, uint64_t now, uint64_t id, uint64_t dir,
+			 bool is_dir)
+{
+	struct slot *s = slot_of(g, id);
+	struct grant grant = {0};
+	struct lease_cover cover;
+
+	mutex_lock(&g->mutex);
+	if (now >= s->attr_ms && now >= s->name_ms)
+		*s = (struct slot){.id = id};
+	cover = s->id == id && g->kernel.drop_attributes ? lease_covers(l, id)
+							 : (struct lease_cover){0};
+	if (cover.until_ms > now + g->lease_ms / 4)
+		cover.until_ms = now + g->lease_ms / 4;
+	if (cover.object && !is_fenced(g, now, id, 0)) {
+		grant.attr_ms = cover.until_ms;
+		s->attr_ms = now + g->lease_ms;
+	}
+	if (dir && cover.names && (is_dir || cover.object) &&
+	    now >= g->shared_ms[dir % SHARED_DIRS]) {
+		grant.name_ms = cover.until_ms;
+		s->dir = now < s->name_ms && s->dir != dir ? 0 : dir;
+		s->name_ms = now + g->lease_ms;
+		s->is_dir = is_dir;
+	}
+	mutex_unlock(&g->mutex);
+	return grant;
+}
+
+static bool recall_attributes(struct grants *g, uint64_t now, uint64_t id) REQUIRES(g->mutex)
+{
+	struct slot *s = slot_of(g, id);
+
+	if (s->id != id || now >= s->attr_ms)
+		return true;
+	/* An unknown inode may be in a reply that the kernel has not processed yet. */
+	if (!g->kernel.drop_attributes(g->kernel.arg, id))
+		return false;
+	s->attr_ms = 0;
+	return true;
+}
+
+static bool fence(struct grants *g, uint64_t now, uint64_t dir, uint64_t until_ms, bool own)
+	REQUIRES(g->mutex)
+{
+	struct fence *f = g->fence;
+
+	(void)is_fenced(g, now, 0, 0);
+	while (f < g->fence + g->fence_count &&
+	       (own || f->dir != dir || f->unanswered || f->caller))
+		f++;
+	if (f == g->fence + FENCES || !recall_attributes(g, now, dir))
+		return false;
+	if (f == g->fence + g->fence_count) {
+		*f = (struct fence){.dir = dir, .unanswered = own, .thread = pthread_self()};
+		g->fence_count++;
+	}
+	if (f->until_ms < until_ms)
+		f->until_ms = until_ms;
+	if (!own)
+		g->shared_ms[dir % SHARED_DIRS] = now + SHARED_MS;
+	return true;
+}
+
+static bool recall_name(struct grants *g, uint64_t now, const struct lease_change *c, bool own)
+	REQUIRES(g->mutex)
+{
+	struct slot *s = slot_of(g, c->id);
+
+	if (s->id != c->id || now >= s->name_ms)
+		return true;
+	if (c->dir && c->dir != LEASE_ACL) {
+		s->dir = 0;
+		return fence(g, now, c->dir, s->name_ms, own);
+	}
+	/* Only a lookup refreshes an ACL, or gives a replaced file a new view (view.h). */
+	if (own || (s->is_dir && !c->dir))
+		return true;
+	return s->dir && fence(g, now, s->dir, s->name_ms, false);
+}
+
+bool grants_recall(struct grants *g, uint64_t now, const struct lease_change *c, bool own)
+{
+	bool done;
+
+	mutex_lock(&g->mutex);
+	done = !g->kernel.drop_attributes ||
+	       (recall_attributes(g, now, c->id) && recall_name(g, now, c, own));
+	mutex_unlock(&g->mutex);
+	return done;
+}
+
+void grants_answered(struct grants *g, uint32_t caller)
+{
+	mutex_lock(&g->mutex);
+	for (struct fence *f = g->fence; f < g->fence + g->fence_count; f++) {
+		if (f->unanswered && pthread_equal(f->thread, pthread_self())) {
+			f->unanswered = false;
+			f->caller = caller;
+			cond_broadcast(&g->answered);
+		}
+	}
+	mutex_unlock(&g->mutex);
+}
+
+bool grants_fenced(struct grants *g, uint64_t now, uint64_t dir, uint32_t caller)
+{
+	bool fenced;
+
+	mutex_lock(&g->mutex);
+	fenced = is_fenced(g, now, dir, caller);
+	if (fenced)
+		(void)cond_wait_ms(&g->answered, &g->mutex, 1);
+	mutex_unlock(&g->mutex);
+	return fenced;
+}

@@ -1,0 +1,57 @@
+/*
+ * grant: what the kernel of a cluster node may cache under the read lease, and its recall.
+ *
+ * Attributes are recalled by a notification, which takes no kernel lock and also voids the
+ * replies under way.  Names are never recalled: that notification waits for the directory's
+ * lock, which can deadlock two nodes and keeps a killed daemon from exiting.  Instead the
+ * directory is fenced.  Its attributes are recalled, so each path walk through it sends
+ * GETATTR, and the reply waits until the cached name has expired.
+ *
+ * The kernel counts a timeout from when it processes the reply.  A grant lasts lease_ms / 4
+ * and is taken to be gone after lease_ms; the difference is the allowed scheduling delay.
+ *
+ * Times are milliseconds of store_mono_ns.  Memory is fixed; without room nothing is granted.
+ *
+ * Thread rule: thread-safe.
+ */
+#ifndef VS_FS_GRANT_H
+#define VS_FS_GRANT_H
+
+#include "consensus/lease/lease.h"
+
+struct grants;
+
+/* Neither function may block. */
+struct grant_kernel {
+	/* Invalidate the attributes.  False: the kernel does not know the inode, or not yet. */
+	bool (*drop_attributes)(void *arg, uint64_t id);
+	/* Whether a thread is certain to have finished the call that was last answered. */
+	bool (*has_returned)(void *arg, uint32_t caller);
+	void *arg;
+};
+
+/* Until when the kernel may cache; 0: not at all. */
+struct grant {
+	uint64_t attr_ms, name_ms;
+};
+
+/* NULL: out of memory. */
+struct grants *grants_new(uint32_t lease_ms);
+void grants_free(struct grants *g);
+/* Nothing is granted without a kernel (NULL). */
+void grants_set_kernel(struct grants *g, const struct grant_kernel *kernel);
+
+/* Grant the attributes of id, and its name in dir unless that is 0.  Call before reading them. */
+struct grant grants_give(struct grants *g, struct lease *l, uint64_t now, uint64_t id, uint64_t dir,
+			 bool is_dir);
+/* See lease_recall_fn. */
+bool grants_recall(struct grants *g, uint64_t now, const struct lease_change *c, bool own);
+/*
+ * This thread has answered the kernel's own unlink, rmdir or rename.  After a success the
+ * kernel drops the names itself, so their fences end when `caller` has returned; else pass 0.
+ */
+void grants_answered(struct grants *g, uint32_t caller);
+/* Whether a request of `caller` for dir has to wait.  If so, this waits a moment. */
+bool grants_fenced(struct grants *g, uint64_t now, uint64_t dir, uint32_t caller);
+
+#endif

@@ -1,0 +1,457 @@
+#include "fs/vfs/deferred.h"
+
+#include <stdlib.h>
+
+#define DEFER_MS 100u
+#define CREATES_MAX 128u
+#define CHANGES_MAX 18u /* of one create: it fits the smallest tree cache */
+
+struct create {
+	struct create *next;
+	uint64_t dir, due_ms;
+	int64_t time_ns;
+	struct object_entry entry;
+	bool busy; /* being proposed: it does not change */
+	struct object_raw record;
+	struct txn txn; /* everything but the record */
+	size_t name_len;
+	char name[KEY_NAME_MAX];
+};
+
+struct deferred {
+	struct mutex mutex;
+	struct cond wake, done;
+	struct create *first;
+	_Atomic uint32_t count;
+	bool running, stop;
+	bool ticking; /* the thread wakes by itself */
+	pthread_t thread;
+};
+
+/* --- the list --- */
+
+static bool is_empty(const struct fs *fs)
+{
+	return !fs->deferred || !fs->deferred->count;
+}
+
+/* The create of file id, or with `or_dir` one in directory id. */
+static struct create *find(struct deferred *d, uint64_t id, bool or_dir) REQUIRES(d->mutex)
+{
+	struct create *c = d->first;
+
+	while (c && c->entry.object != id && !(or_dir && c->dir == id))
+		c = c->next;
+	return c;
+}
+
+static struct create *find_idle(struct deferred *d, uint64_t id, bool or_dir) REQUIRES(d->mutex)
+{
+	struct create *c;
+
+	while ((c = find(d, id, or_dir)) && c->busy)
+		cond_wait(&d->done, &d->mutex);
+	return c;
+}
+
+static struct create *find_name(struct deferred *d, uint64_t dir, struct bytes name)
+	REQUIRES(d->mutex)
+{
+	struct create *c = d->first;
+
+	while (c &&
+	       (c->dir != dir || c->name_len != name.len || memcmp(c->name, name.p, name.len) != 0))
+		c = c->next;
+	return c;
+}
+
+static void forget(struct deferred *d, struct create *c) REQUIRES(d->mutex)
+{
+	struct create **at = &d->first;
+
+	while (*at != c)
+		at = &(*at)->next;
+	*at = c->next;
+	d->count--;
+	txn_fini(&c->txn);
+	free(c);
+}
+
+/* --- transactions --- */
+
+static struct txn_reader items_of(const struct txn *t)
+{
+	struct txn_reader r;
+	enum vs_err err = txn_reader_init(&r, bytes_of(t->buf, t->len));
+
+	vs_assert(!err);
+	return r;
+}
+
+static uint8_t kind_of(const struct txn_item *it)
+{
+	return it->key.len >= 9 ? *(const uint8_t *)it->key.p : 0;
+}
+
+static uint64_t id_of(const struct txn_item *it)
+{
+	return get_be64((const uint8_t *)it->key.p + 1);
+}
+
+/* Append the items of `from` to `to`, but for those on the record of id, which goes to *record. */
+static void append(struct txn *to, const struct txn *from, uint64_t id, struct object_raw *record)
+{
+	struct txn_reader r = items_of(from);
+	struct txn_item it;
+
+	while (!txn_reader_next(&r, &it)) {
+		if (kind_of(&it) != KEY_OBJECT || id_of(&it) != id) {
+			txn_item(to, &it);
+		} else if (it.kind == TXN_PUT) {
+			record->len = it.value.len;
+			memcpy(record->b, it.value.p, it.value.len);
+		}
+	}
+}
+
+/*
+ * The file whose record t replaces, if t changes no other object and no entry; else 0.
+ * *attributes: t changes only the record and its xattrs, and the file stays pending.
+ */
+static uint64_t sole_file(const struct txn *t, bool *attributes)
+{
+	struct txn_reader r = items_of(t);
+	struct txn_item it;
+	uint64_t id = 0;
+
+	*attributes = true;
+	while (!txn_reader_next(&r, &it)) {
+		uint8_t kind = kind_of(&it);
+
+		if (kind == KEY_ENTRY ||
+		    (kind == KEY_OBJECT &&
+		     ((id && id_of(&it) != id) || (it.kind != TXN_IF_VALUE && it.kind != TXN_PUT))))
+			return 0;
+		if (kind == KEY_OBJECT)
+			id = id_of(&it);
+		*attributes &= kind == KEY_OBJECT || kind == KEY_XATTR;
+	}
+	return id;
+}
+
+/* Propose the create, followed by `with` unless that is NULL.  Releases the mutex meanwhile. */
+static enum vs_err propose(struct fs *fs, struct deferred *d, struct create *c,
+			   const struct txn *with, struct store_result *out) REQUIRES(d->mutex)
+{
+	struct object_raw record = c->record;
+	enum vs_err err = c->txn.bad;
+	struct key k;
+	struct txn t;
+
+	c->busy = true;
+	mutex_unlock(&d->mutex);
+	txn_init(&t);
+	t.visible = true;
+	t.use_reserve = !with || with->use_reserve;
+	append(&t, &c->txn, c->entry.object, &record);
+	if (with) {
+		t.data = with->data;
+		append(&t, with, c->entry.object, &record);
+	}
+	key_u64(&k, KEY_OBJECT, c->entry.object);
+	txn_put(&t, &k, bytes_of(record.b, record.len));
+	if (!err)
+		err = replica_propose(fs->replica, &t, out);
+	txn_fini(&t);
+	mutex_lock(&d->mutex);
+	c->busy = false;
+	/* It is tried again only when it is certain not to have happened (V11). */
+	if (!with || (err != VS_ERR_COND && err != VS_ERR_TOOBIG && err != VS_ERR_NOSPC &&
+		      err != VS_ERR_NOMEM))
+		forget(d, c);
+	cond_broadcast(&d->done);
+	return err;
+}
+
+/* The proposer has claimed the file, so t was built on the present record. */
+enum vs_err deferred_propose(struct fs *fs, const struct txn *t, struct store_result *out)
+{
+	struct deferred *d = fs->deferred;
+	bool attributes = false;
+	uint64_t id = is_empty(fs) || t->bad ? 0 : sole_file(t, &attributes);
+	enum vs_err err = VS_ERR_COND;
+	struct create *c;
+
+	if (id) {
+		mutex_lock(&d->mutex);
+		c = find_idle(d, id, false);
+		if (c && attributes && c->txn.changes + t->changes <= CHANGES_MAX) {
+			append(&c->txn, t, id, &c->record);
+			err = c->txn.bad;
+		} else if (c) {
+			err = propose(fs, d, c, t, out);
+		}
+		mutex_unlock(&d->mutex);
+	}
+	/* The recall of what t changes stores the create first. */
+	return err == VS_ERR_COND || err == VS_ERR_TOOBIG ? replica_propose(fs->replica, t, out)
+							  : err;
+}
+
+void deferred_store(struct fs *fs, uint64_t id)
+{
+	struct deferred *d = fs->deferred;
+	struct store_result result;
+	struct create *c;
+
+	if (is_empty(fs))
+		return;
+	mutex_lock(&d->mutex);
+	while ((c = find_idle(d, id, true)))
+		(void)propose(fs, d, c, NULL, &result);
+	mutex_unlock(&d->mutex);
+}
+
+bool deferred_store_soon(struct fs *fs, uint64_t id)
+{
+	struct deferred *d = fs->deferred;
+	bool none = true;
+
+	mutex_lock(&d->mutex);
+	for (struct create *c = d->first; c; c = c->next) {
+		if (c->dir == id || c->entry.object == id) {
+			c->due_ms = 0;
+			none = false;
+			cond_signal(&d->wake);
+		}
+	}
+	mutex_unlock(&d->mutex);
+	return none;
+}
+
+/* --- creating --- */
+
+enum vs_err deferred_prepare(struct fs *fs, uint64_t dir, uint64_t *epoch)
+{
+	*epoch = 0;
+	if (!fs->deferred || !lease_covers(fs->lease, dir).object ||
+	    fs_space_check(fs, OBJECT_BLOCK))
+		return VS_OK;
+	return lease_announce(fs->lease, dir, epoch);
+}
+
+bool deferred_add(struct fs *fs, uint64_t epoch, uint64_t dir, struct bytes name,
+		  const struct object_entry *e, const struct txn *t)
+{
+	struct deferred *d = fs->deferred;
+	struct create *c = epoch && !t->bad && !t->data.len ? calloc(1, sizeof *c) : NULL;
+	struct object_entry there;
+	struct lease_cover cover;
+	struct object o = {0};
+	bool added;
+
+	if (!c)
+		return false;
+	c->dir = dir;
+	c->entry = *e;
+	c->name_len = name.len;
+	memcpy(c->name, name.p, name.len);
+	c->due_ms = fs_now_ms(fs) + DEFER_MS * 3 / 4;
+	txn_init(&c->txn);
+	append(&c->txn, t, e->object, &c->record);
+	added = !c->txn.bad && !object_decode(bytes_of(c->record.b, c->record.len), &o);
+	c->time_ns = o.btime_ns;
+	mutex_lock(&d->mutex);
+	added = added && d->count < CREATES_MAX && !find_name(d, dir, name);
+	c->next = d->first;
+	d->first = c;
+	d->count++;
+	/* Checked after the insertion, so a recall either finds the create or prevents it. */
+	cover = lease_covers(fs->lease, dir);
+	added = added && cover.object && cover.epoch == epoch;
+	if (!added)
+		forget(d, c);
+	else if (!d->ticking)
+		cond_signal(&d->wake);
+	mutex_unlock(&d->mutex);
+	/* An admin command of this node takes no directory lock in the kernel. */
+	if (added && !object_lookup(fs->store, dir, name, &there) && there.object != e->object) {
+		(void)deferred_cancel(fs, e->object);
+		return false;
+	}
+	return added;
+}
+
+bool deferred_cancel(struct fs *fs, uint64_t id)
+{
+	struct deferred *d = fs->deferred;
+	struct create *c;
+	bool found;
+
+	if (is_empty(fs))
+		return false;
+	mutex_lock(&d->mutex);
+	c = find_idle(d, id, false);
+	found = c;
+	if (found)
+		forget(d, c);
+	mutex_unlock(&d->mutex);
+	return found;
+}
+
+/* --- reading --- */
+
+bool deferred_record(struct fs *fs, uint64_t id, struct object_raw *raw)
+{
+	struct deferred *d = fs->deferred;
+	const struct create *c;
+
+	if (is_empty(fs))
+		return false;
+	mutex_lock(&d->mutex);
+	c = find(d, id, false);
+	if (c) {
+		raw->len = c->record.len;
+		memcpy(raw->b, c->record.b, raw->len);
+	}
+	mutex_unlock(&d->mutex);
+	return c;
+}
+
+bool deferred_entry(struct fs *fs, uint64_t dir, struct bytes name, struct object_entry *out)
+{
+	struct deferred *d = fs->deferred;
+	const struct create *c;
+
+	if (is_empty(fs))
+		return false;
+	mutex_lock(&d->mutex);
+	c = find_name(d, dir, name);
+	if (c)
+		*out = c->entry;
+	mutex_unlock(&d->mutex);
+	return c;
+}
+
+bool deferred_xattr(struct fs *fs, uint64_t id, struct bytes name, void *buf, size_t cap,
+		    size_t *len)
+{
+	struct deferred *d = fs->deferred;
+	struct txn_reader r = {0};
+	const struct create *c;
+	struct txn_item it;
+	bool found = false;
+	struct key k;
+
+	if (is_empty(fs))
+		return false;
+	key_u64_name(&k, KEY_XATTR, id, name);
+	mutex_lock(&d->mutex);
+	c = find(d, id, false);
+	if (c)
+		r = items_of(&c->txn);
+	while (c && !txn_reader_next(&r, &it)) {
+		if (it.key.len != k.len || memcmp(it.key.p, k.b, k.len) != 0)
+			continue;
+		found = it.kind == TXN_PUT;
+		if (found) { /* an inline value follows its tag byte */
+			*len = it.value.len - 1;
+			memcpy(buf, (const uint8_t *)it.value.p + 1, *len < cap ? *len : cap);
+		}
+	}
+	mutex_unlock(&d->mutex);
+	return found;
+}
+
+int64_t deferred_dir_time(struct fs *fs, uint64_t dir)
+{
+	struct deferred *d = fs->deferred;
+	int64_t latest = INT64_MIN;
+
+	if (is_empty(fs))
+		return latest;
+	mutex_lock(&d->mutex);
+	for (const struct create *c = d->first; c; c = c->next)
+		if (c->dir == dir && c->time_ns > latest)
+			latest = c->time_ns;
+	mutex_unlock(&d->mutex);
+	return latest;
+}
+
+/* --- the thread --- */
+
+static void *store_main(void *arg)
+{
+	struct fs *fs = arg;
+	struct deferred *d = fs->deferred;
+	struct store_result result;
+	bool woken = false;
+
+	mutex_lock(&d->mutex);
+	while (!d->stop) {
+		struct create *c = d->first;
+
+		while (c && (c->busy || c->due_ms > fs_now_ms(fs)))
+			c = c->next;
+		if (c && fs_has_leader(fs)) {
+			(void)propose(fs, d, c, NULL, &result);
+			continue;
+		}
+		/* One more tick after each wake-up, so that a run of creates wakes it only once. */
+		d->ticking = d->first || woken;
+		woken = !d->ticking;
+		if (d->ticking)
+			(void)cond_wait_ms(&d->wake, &d->mutex, DEFER_MS / 4);
+		else
+			cond_wait(&d->wake, &d->mutex);
+	}
+	mutex_unlock(&d->mutex);
+	return NULL;
+}
+
+enum vs_err deferred_start(struct fs *fs)
+{
+	struct deferred *d = fs->deferred;
+
+	if (!d) {
+		d = calloc(1, sizeof *d);
+		if (!d)
+			return VS_ERR_NOMEM;
+		mutex_init(&d->mutex);
+		cond_init(&d->wake);
+		cond_init(&d->done);
+		fs->deferred = d;
+	}
+	d->stop = false;
+	d->running = !pthread_create(&d->thread, NULL, store_main, fs);
+	return d->running ? VS_OK : VS_ERR_NOMEM;
+}
+
+bool deferred_stop(struct fs *fs)
+{
+	struct deferred *d = fs->deferred;
+
+	if (!d || !d->running)
+		return false;
+	mutex_lock(&d->mutex);
+	d->stop = true;
+	cond_signal(&d->wake);
+	mutex_unlock(&d->mutex);
+	pthread_join(d->thread, NULL);
+	d->running = false;
+	return true;
+}
+
+void deferred_free(struct fs *fs)
+{
+	struct deferred *d = fs->deferred;
+
+	if (!d)
+		return;
+	while (d->first)
+		(void)deferred_cancel(fs, d->first->entry.object);
+	cond_fini(&d->wake);
+	cond_fini(&d->done);
+	mutex_fini(&d->mutex);
+	free(d);
+}

@@ -1,0 +1,292 @@
+#include "fs/vfs/view.h"
+
+#include "fs/vfs/orphan.h"
+
+#include <stdlib.h>
+
+#define PROBE_MS 100u   /* at least, between two probes of a pinned view */
+#define FOLLOW_MS 1000u /* of polling without a read */
+#define FOLLOW_STATS 4u
+#define FOLLOW_READS 2u
+
+struct view {
+	struct view *next;
+	uint32_t number, handles, readers;
+	_Atomic uint64_t content; /* 0: not bound */
+	uint64_t size;            /* no page was filled while the file was shorter */
+	uint64_t version;         /* no page is older */
+	/* Cached reads are invisible, so a probe drops the pages and waits for a READ. */
+	_Atomic bool probing;
+	uint64_t probe_ms; /* when the last one began, or the view was found pinned; 0: it is not */
+	uint32_t stats, reads;
+};
+
+static struct view *find(const struct inode *i, uint32_t number)
+{
+	struct view *v = i->views;
+
+	while (v && v->number != number)
+		v = v->next;
+	return v;
+}
+
+static bool reads_pages(const struct vfs_handle *h)
+{
+	return !(h->flags & VFS_OPEN_WRITE);
+}
+
+static bool is_pinned(const struct view *v, const struct vfs_attr *a)
+{
+	return v->content && v->content != a->content;
+}
+
+/* An empty version is not kept when it is replaced, and it cannot be part of a mixture. */
+static void bind_view(struct view *v, const struct vfs_attr *a)
+{
+	v->content = v->readers && a->size ? a->content : 0;
+	v->probing = false;
+	v->probe_ms = 0;
+}
+
+/* Identifies what the pages of a view hold. */
+static uint64_t version_of(const struct vfs_attr *a, uint32_t number)
+{
+	uint64_t fields[] = {a->id, number, a->content, a->change, a->size, (uint64_t)a->ctime_ns};
+
+	return checksum_xxh3(fields, sizeof fields);
+}
+
+static _Atomic uint64_t *cached_version(struct fs *fs, uint64_t id)
+{
+	return &fs->page_version[(id + (id >> 16) * 40503u) % FS_PAGE_VERSIONS];
+}
+
+/* --- handles --- */
+
+static enum vs_err VS_MUST_USE attach(struct inode *i, struct vfs_handle *h, uint32_t number,
+				      const struct vfs_attr *a)
+{
+	struct view *v = find(i, number);
+
+	if (!v) {
+		v = calloc(1, sizeof *v);
+		if (!v)
+			return VS_ERR_NOMEM;
+		v->number = number;
+		v->size = a->size;
+		v->version = version_of(a, number);
+		v->next = i->views;
+		i->views = v;
+	}
+	v->handles++;
+	v->readers += reads_pages(h);
+	h->view = v;
+	return VS_OK;
+}
+
+enum vs_err view_open(struct fs *fs, struct vfs_handle *h, uint32_t number, bool by_name,
+		      bool *keep_pages)
+{
+	struct inode *i = h->inode;
+	struct vfs_attr a;
+	enum vs_err err;
+
+	*keep_pages = true;
+	if (!fs->shared)
+		return VS_OK;
+	inode_claim(&fs->table, i);
+	err = attr_get_claimed(fs, i, &a);
+	if (!err)
+		err = attach(i, h, number, &a);
+	/* A lookup from just before the replacement may still open the old version. */
+	if (!err && !(is_pinned(h->view, &a) && by_name && reads_pages(h))) {
+		bool rebinds = reads_pages(h) && h->view->content != a.content;
+
+		bind_view(h->view, &a);
+		h->version = version_of(&a, number);
+		*keep_pages = *cached_version(fs, i->id) == h->version;
+		/* Void the replies under way, which may carry the size of an older version. */
+		if (rebinds && !(fs->grants && lease_covers(fs->lease, i->id).object))
+			notify_view(fs, i->id, number, false, 0);
+	}
+	inode_unclaim(&fs->table, i);
+	return err;
+}
+
+void view_close(struct inode *i, struct vfs_handle *h)
+{
+	struct view *v = h->view, **at = &i->views;
+
+	if (!v)
+		return;
+	v->readers -= reads_pages(h);
+	if (!v->readers)
+		v->content = 0;
+	if (--v->handles)
+		return;
+	while (*at != v)
+		at = &(*at)->next;
+	*at = v->next;
+	free(v);
+}
+
+/* A READ shows that the open has finished, and has dropped the pages if it was told to. */
+void view_fill(struct fs *fs, struct vfs_handle *h)
+{
+	if (!h->view)
+		return;
+	h->view->probing = false;
+	*cached_version(fs, h->inode->id) = inode_draft(h->inode) ? 0 : h->version;
+	if (!reads_pages(h))
+		view_unbind(h);
+}
+
+void view_locked(struct fs *fs, struct vfs_handle *h)
+{
+	struct view *v = h->view;
+	struct vfs_attr a;
+	uint64_t version = 0;
+	bool changed;
+
+	if (!v)
+		return;
+	inode_claim(&fs->table, h->inode);
+	if (!attr_get_claimed(fs, h->inode, &a)) {
+		bind_view(v, &a);
+		version = version_of(&a, v->number);
+	}
+	changed = !version || version != v->version;
+	inode_unclaim(&fs->table, h->inode);
+	if (!changed)
+		return;
+	notify_view(fs, h->inode->id, v->number, true, 0);
+	inode_claim(&fs->table, h->inode);
+	v->version = version;
+	inode_unclaim(&fs->table, h->inode);
+}
+
+bool view_content(const struct vfs_handle *h, uint64_t *content)
+{
+	if (!h->view || !reads_pages(h))
+		return false;
+	*content = h->view->content;
+	return true;
+}
+
+bool view_hides_draft(struct fs *fs, const struct vfs_handle *h)
+{
+	struct vfs_attr a;
+
+	return h->view && reads_pages(h) && !attr_get_claimed(fs, h->inode, &a) &&
+	       is_pinned(h->view, &a);
+}
+
+void view_unbind(struct vfs_handle *h)
+{
+	if (h->view)
+		h->view->content = 0;
+}
+
+void view_replacing(struct fs *fs, struct inode *i)
+{
+	struct vfs_attr a;
+
+	if (!i->views || attr_get_claimed(fs, i, &a))
+		return;
+	for (struct view *v = i->views; v; v = v->next)
+		if (!is_pinned(v, &a))
+			v->content = 0;
+}
+
+/* --- attributes --- */
+
+/* Prefer a view that is in use, so that local processes share their pages. */
+static uint32_t choose(const struct inode *i, const struct vfs_attr *a)
+{
+	uint32_t number = 0;
+
+	for (const struct view *v = i->views; v; v = v->next)
+		if (!is_pinned(v, a))
+			return v->number;
+	while (number < VIEW_MAX && find(i, number))
+		number++;
+	return number;
+}
+
+/* Count a request for a pinned view.  True: its readers wait for the file to change. */
+static bool only_polls(struct view *v, enum view_request request, uint64_t now, bool *drop_pages)
+{
+	if (!v->probe_ms)
+		v->probe_ms = now;
+	if (!v->probing && now - v->probe_ms >= PROBE_MS) {
+		*drop_pages = v->probing = true;
+		v->probe_ms = now;
+		v->stats = v->reads = 0;
+	}
+	v->stats += request == VIEW_STAT;
+	v->reads += request == VIEW_READ;
+	return v->probing && now - v->probe_ms >= FOLLOW_MS &&
+	       (request == VIEW_READ ? v->reads >= FOLLOW_READS : v->stats >= FOLLOW_STATS);
+}
+
+static enum vs_err VS_MUST_USE adjust(struct fs *fs, struct view *v, enum view_request request,
+				      struct vfs_attr *a, bool *drop_pages)
+{
+	struct object_raw raw;
+	struct object old;
+	enum vs_err err;
+
+	if (!is_pinned(v, a) || request == VIEW_WRITER || request == VIEW_RESIZE ||
+	    (request != VIEW_SETATTR && only_polls(v, request, fs_now_ms(fs), drop_pages))) {
+		bind_view(v, a);
+	} else {
+		err = orphan_find_version(fs, a->id, v->content, &raw, &old);
+		if (err)
+			return err;
+		a->size = old.size;
+		a->blocks = (old.size + 511) / 512;
+		a->mtime_ns = old.mtime_ns;
+		a->volatile_ = true;
+	}
+	/*
+	 * The kernel sets a new size before it drops the pages.  In between, another reader would
+	 * take the rest of the last page for zeros.
+	 */
+	if (v->readers && a->size > v->size && request < VIEW_SETATTR)
+		*drop_pages = true;
+	else
+		v->size = a->size;
+	return VS_OK;
+}
+
+enum vs_err view_attr(struct fs *fs, enum view_request request, struct vfs_attr *a)
+{
+	struct inode *i = fs->shared && S_ISREG(a->mode) ? inode_find(&fs->table, a->id) : NULL;
+	struct vfs_attr now;
+	enum vs_err err = VS_OK;
+	bool drop_pages = false;
+	struct view *v;
+
+	if (!i)
+		return VS_OK;
+	inode_claim(&fs->table, i);
+	/* Views are bound under the claim, possibly to a later version than *a has. */
+	if (i->views && !attr_get_claimed(fs, i, &now)) {
+		now.grant = a->grant;
+		now.volatile_name = a->volatile_name;
+		now.view = request == VIEW_LOOKUP ? choose(i, &now) : a->view;
+		*a = now;
+		v = find(i, a->view);
+		err = v ? adjust(fs, v, request, a, &drop_pages) : VS_OK;
+	}
+	if (drop_pages && !err) {
+		inode_unclaim(&fs->table, i);
+		notify_view(fs, a->id, a->view, true, a->size);
+		inode_claim(&fs->table, i);
+		v = find(i, a->view);
+		if (v)
+			v->size = a->size;
+	}
+	inode_give(&fs->table, i);
+	return err;
+}
