@@ -1,602 +1,50 @@
 /*
- * Differential test: the same random system calls on the mount and on a plain
- * directory of the system's file system give the same results, the same errno
- * and the same attributes; also after the daemon was killed or unmounted and
- * started again (F99, P3).
+ * Differential test: the same random system calls on the mount and in a directory of ext4 give
+ * the same results, errno and attributes, also after a crash or a remount (F99, P3).  The calls
+ * are made by four users, on one mount and spread over two nodes of a cluster (P4).
  *
- * Not compared, because there the two may differ: times (test_mount_dir.c does),
- * blocks, the size and order of directories, holes (test_mount_fsx.c).
+ * Not compared: access times, blocks, the size and order of directories, holes
+ * (test_mount_fsx.c), and the differences that docs/posix.md lists.
  *
- * VS_POSIX_SECONDS: time (12).  VS_SEEDS: that many seeds instead.
- * VS_SEED_FIRST: the first.  VS_TRACE=1 prints every call and
- * compares everything after each.
+ * VS_POSIX_SECONDS: time for each setup (10).  VS_SEEDS: that many seeds instead.
+ * VS_SEED_FIRST: the first seed.  VS_CASE: a pattern of tests to run.
+ * VS_TRACE=1 prints every call; 2 also compares the trees after each.
  */
-#include "tests/lib/rand.h"
-#include "tests/lib/testfs.h"
+#include "tests/lib/syscalls.h"
+#include "tests/lib/testcluster.h"
 
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <ftw.h>
 #include <setjmp.h>
 #include <signal.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/file.h>
-#include <sys/mman.h>
-#include <sys/stat.h>
 #include <sys/statfs.h>
-#include <sys/xattr.h>
 #include <unistd.h>
 
 #include <cmocka.h>
 
-enum {
-	FDS = 6,
-	OPS_PER_SEED = 600,
-	OPS_PER_WALK = 40,
-	PATH_CAP = 1024,
-	DATA_MAX = 70000,
-	OFF_MAX = 200000,
-	USER = 1000,
-	EXT4_MAGIC = 0xef53,
-};
+enum { OPS_PER_SEED = 600, OPS_PER_WALK = 40, OPS_PER_NODE = 8, EXT4_MAGIC = 0xef53 };
 
-enum call {
-	C_OPEN,
-	C_OPEN_NEW,
-	C_CLOSE,
-	C_PREAD,
-	C_PWRITE,
-	C_READ,
-	C_WRITE,
-	C_LSEEK,
-	C_FTRUNCATE,
-	C_FALLOCATE,
-	C_FSYNC,
-	C_FSTAT,
-	C_FCHMOD,
-	C_FCHOWN,
-	C_COPY,
-	C_MAP_WRITE,
-	C_MAP_READ,
-	C_DUP,
-	C_FLOCK,
-	C_FUTIMENS,
-	C_STAT,
-	C_LSTAT,
-	C_MKDIR,
-	C_RMDIR,
-	C_UNLINK,
-	C_LINK,
-	C_SYMLINK,
-	C_READLINK,
-	C_RENAME,
-	C_MKNOD,
-	C_CHMOD,
-	C_CHOWN,
-	C_LCHOWN,
-	C_TRUNCATE,
-	C_ACCESS,
-	C_UTIMENS,
-	C_SETXATTR,
-	C_GETXATTR,
-	C_LISTXATTR,
-	C_REMOVEXATTR,
-	C_READDIR,
-	CALLS
-};
-static const char *const call_name[CALLS] = {
-	"open",      "open new", "close",    "pread",     "pwrite",
-	"read",      "write",    "lseek",    "ftruncate", "fallocate",
-	"fsync",     "fstat",    "fchmod",   "fchown",    "copy_file_range",
-	"map write", "map read", "dup",      "flock",     "futimens",
-	"stat",      "lstat",    "mkdir",    "rmdir",     "unlink",
-	"link",      "symlink",  "readlink", "rename",    "mknod",
-	"chmod",     "chown",    "lchown",   "truncate",  "access",
-	"utimens",   "setxattr", "getxattr", "listxattr", "removexattr",
-	"readdir",
-};
-
-struct op {
-	enum call call;
-	char a[PATH_CAP], b[PATH_CAP]; /* below the root of a side */
-	const char *xattr;
-	int fd, fd2; /* slots */
-	int flags;
-	mode_t mode;
-	int64_t off;
-	size_t len;
-	uint64_t n; /* makes the data */
-	bool user;  /* not as root */
-};
-
-struct result {
-	int64_t ret;
-	int err;
-	uint64_t hash; /* of everything else that came back */
-};
-
-struct side {
-	char root[PATH_CAP];
-	int fd[FDS];
-};
-
-static struct testfs tfs;
+static struct testcluster cluster;
 static struct side mount_side, plain_side;
-static uint8_t buf[DATA_MAX], names[65536];
-
-static uint64_t hash_bytes(uint64_t h, const void *data, size_t len)
-{
-	const uint8_t *p = data;
-
-	for (size_t k = 0; k < len; k++)
-		h = (h ^ p[k]) * 0x100000001b3;
-	return h;
-}
-
-static uint64_t hash_number(uint64_t h, uint64_t n)
-{
-	return hash_bytes(h, &n, sizeof(n));
-}
-
-/*
- * Set-gid without group execute (mandatory locking, once): whether a change of
- * contents clears it depends on groups that the FUSE protocol does not tell.
- */
-static mode_t known_mode(mode_t mode)
-{
-	return !S_ISDIR(mode) && !(mode & S_IXGRP) ? mode & ~(mode_t)S_ISGID : mode;
-}
-
-static uint64_t hash_stat(const struct stat *st)
-{
-	uint64_t h = 1;
-
-	h = hash_number(h, known_mode(st->st_mode));
-	h = hash_number(h, st->st_nlink);
-	h = hash_number(h, st->st_uid);
-	h = hash_number(h, st->st_gid);
-	h = hash_number(h, st->st_rdev);
-	return S_ISDIR(st->st_mode) ? h : hash_number(h, (uint64_t)st->st_size);
-}
-
-/* --- the random call ------------------------------------------------------------ */
-
-static void random_path(struct rnd *r, char *path)
-{
-	static const char *const parts[] = {"a", "b", "c", "d"};
-	size_t at = 0;
-	uint64_t depth = rnd_between(r, 1, 3);
-
-	path[0] = '\0';
-	for (uint64_t k = 0; k < depth; k++)
-		at += (size_t)snprintf(path + at, PATH_CAP - at, "/%s", parts[rnd_below(r, 4)]);
-	if (!rnd_chance(r, 1, 25))
-		return;
-	switch (rnd_below(r, 5)) {
-	case 0:
-		snprintf(path + at, PATH_CAP - at, "/");
-		break;
-	case 1:
-		snprintf(path + at, PATH_CAP - at, "/..");
-		break;
-	case 2:
-		snprintf(path + at, PATH_CAP - at, "/.");
-		break;
-	default:
-		path[at++] = '/';
-		at += (size_t)rnd_between(r, 254, 257);
-		memset(path + strlen(path), 'L', at - strlen(path));
-		path[at] = '\0';
-		break;
-	}
-}
-
-static int random_open_flags(struct rnd *r)
-{
-	static const int more[] = {O_CREAT, O_CREAT, O_CREAT,     O_EXCL,     O_TRUNC, O_APPEND,
-				   O_SYNC,  O_DSYNC, O_DIRECTORY, O_NOFOLLOW, O_TRUNC};
-	int flags = (int)rnd_below(r, 3); /* read, write, both */
-
-	for (size_t k = 0; k < sizeof(more) / sizeof(*more); k++)
-		if (rnd_chance(r, 1, 5))
-			flags |= more[k];
-	/* what a directory and O_CREAT mean together changed with the kernel */
-	if (flags & O_CREAT)
-		flags &= ~O_DIRECTORY;
-	return flags | O_NONBLOCK | O_CLOEXEC;
-}
-
-static int random_flags(struct rnd *r, enum call call)
-{
-	static const int falloc[] = {0, 0, 1, 3, 3, 16, 17, 2, 0x80};
-	static const int locks[] = {LOCK_SH, LOCK_EX, LOCK_UN};
-	static const mode_t types[] = {S_IFREG, S_IFIFO, S_IFSOCK, 0};
-
-	switch (call) {
-	case C_OPEN:
-		return random_open_flags(r);
-	case C_OPEN_NEW:
-		return O_RDWR | O_CREAT | O_NONBLOCK | O_CLOEXEC |
-		       (rnd_chance(r, 1, 3) ? O_TRUNC : 0);
-	case C_FALLOCATE:
-		return falloc[rnd_below(r, 9)];
-	case C_FLOCK:
-		return locks[rnd_below(r, 3)] | LOCK_NB;
-	case C_RENAME:
-		return rnd_chance(r, 1, 2) ? 0 : (int)rnd_below(r, 4);
-	case C_LINK:
-		return rnd_chance(r, 1, 2) ? AT_SYMLINK_FOLLOW : 0;
-	case C_MKNOD:
-		return (int)types[rnd_below(r, 4)];
-	case C_LSEEK:
-	case C_UTIMENS:
-	case C_FUTIMENS:
-	case C_SETXATTR:
-		return (int)rnd_below(r, 3);
-	case C_ACCESS:
-		return (int)rnd_below(r, 8);
-	default:
-		return 0;
-	}
-}
-
-static void random_op(struct rnd *r, struct op *o)
-{
-	static const char *const xattrs[] = {"user.a",    "user.a",     "user.b",
-					     "trusted.a", "security.a", "system.no",
-					     "nothing",   "user.bb",    ""};
-
-	memset(o, 0, sizeof(*o));
-	o->call = (enum call)rnd_below(r, CALLS);
-	random_path(r, o->a);
-	random_path(r, o->b);
-	o->xattr = xattrs[rnd_below(r, sizeof(xattrs) / sizeof(*xattrs))];
-	o->fd = (int)rnd_below(r, FDS);
-	o->fd2 = (int)rnd_below(r, FDS);
-	o->flags = random_flags(r, o->call);
-	o->mode = (mode_t)(rnd_chance(r, 2, 3) ? 0777 : rnd_below(r, 010000));
-	o->off = rnd_chance(r, 1, 60) ? -(int64_t)rnd_below(r, 5000)
-				      : (int64_t)rnd_below(r, rnd_chance(r, 1, 2) ? 5000 : OFF_MAX);
-	o->len = (size_t)rnd_below(r, rnd_chance(r, 1, 2) ? 300 : DATA_MAX);
-	o->n = rnd_next(r);
-	o->user = geteuid() == 0 && rnd_chance(r, 1, 3);
-}
-
-/* --- one call on one side --------------------------------------------------------- */
-
-static void fill(uint64_t n, size_t len)
-{
-	struct rnd r = rnd_of(n);
-
-	rnd_fill(&r, buf, len);
-}
-
-static uint64_t hash_dir(const char *path, int64_t *ret)
-{
-	DIR *d = opendir(path);
-	struct dirent *e;
-	uint64_t h = 0;
-
-	*ret = -1;
-	if (!d)
-		return 0;
-	*ret = 0;
-	while ((e = readdir(d))) {
-		/* order does not count */
-		h += hash_number(hash_bytes(1, e->d_name, strlen(e->d_name)), e->d_type);
-		(*ret)++;
-	}
-	closedir(d);
-	return h;
-}
-
-static void map(int fd, const struct op *o, struct result *res)
-{
-	off_t from = o->off / 4096 * 4096;
-	bool write = o->call == C_MAP_WRITE;
-	struct stat st;
-	uint8_t *p;
-
-	if (o->off < 0 || o->len == 0 || fstat(fd, &st) != 0 || !S_ISREG(st.st_mode) ||
-	    st.st_size < from + (off_t)o->len)
-		return; /* a page behind the end is a signal */
-	p = mmap(NULL, o->len, write ? PROT_READ | PROT_WRITE : PROT_READ, MAP_SHARED, fd, from);
-	if (p == MAP_FAILED) {
-		res->ret = -1;
-		res->err = errno;
-		return;
-	}
-	if (write) {
-		fill(o->n, o->len);
-		memcpy(p, buf, o->len);
-		res->ret = o->n % 2 ? msync(p, o->len, MS_SYNC) : 0;
-	} else {
-		res->hash = hash_bytes(1, p, o->len);
-	}
-	munmap(p, o->len);
-}
-
-/* As far as it goes: one call may copy less than another. */
-static int64_t copy(int from, int to, const struct op *o)
-{
-	off64_t a = o->off, b = (off64_t)(o->n % OFF_MAX);
-	size_t left = o->len;
-	ssize_t got = 0;
-
-	while (left && (got = copy_file_range(from, &a, to, &b, left, 0)) > 0)
-		left -= (size_t)got;
-	return got < 0 && left == o->len ? -1 : (int64_t)(o->len - left);
-}
-
-static void set_times(struct timespec times[2], const struct op *o)
-{
-	times[0].tv_sec = (time_t)(o->n % 4000000000);
-	times[0].tv_nsec = (long)(o->n >> 8) & 0xfffffff;
-	times[1] = times[0];
-	times[1].tv_sec++;
-	if (o->flags == 1)
-		times[0].tv_nsec = UTIME_OMIT;
-	if (o->flags == 2)
-		times[0].tv_nsec = times[1].tv_nsec = UTIME_NOW;
-}
-
-static uint64_t hash_times(const struct stat *st, const struct op *o)
-{
-	uint64_t h = 1;
-
-	if (o->flags == 0)
-		h = hash_number(hash_number(h, (uint64_t)st->st_atim.tv_sec),
-				(uint64_t)st->st_atim.tv_nsec);
-	if (o->flags != 2)
-		h = hash_number(hash_number(h, (uint64_t)st->st_mtim.tv_sec),
-				(uint64_t)st->st_mtim.tv_nsec);
-	return h;
-}
-
-/* Never -1 for both: then the kernel tells a FUSE file system nothing. */
-static uid_t chown_uid(const struct op *o)
-{
-	return o->n % 2 ? USER : (uid_t)-1;
-}
-
-static gid_t chown_gid(const struct op *o)
-{
-	return o->n % 2 == 0 || o->n % 3 ? USER : (gid_t)-1;
-}
-
-static void call_fd(struct side *s, const struct op *o, struct result *res)
-{
-	int fd = s->fd[o->fd];
-	struct timespec times[2];
-	struct stat st;
-
-	switch (o->call) {
-	case C_CLOSE:
-		res->ret = close(fd);
-		s->fd[o->fd] = -1;
-		break;
-	case C_PREAD:
-	case C_READ:
-		memset(buf, 0, o->len);
-		res->ret =
-			o->call == C_READ ? read(fd, buf, o->len) : pread(fd, buf, o->len, o->off);
-		res->hash = hash_bytes(1, buf, o->len);
-		break;
-	case C_PWRITE:
-	case C_WRITE:
-		fill(o->n, o->len);
-		res->ret = o->call == C_WRITE ? write(fd, buf, o->len)
-					      : pwrite(fd, buf, o->len, o->off);
-		break;
-	case C_LSEEK:
-		if (fstat(fd, &st) == 0 && !S_ISDIR(st.st_mode))
-			res->ret = lseek(fd, o->off, o->flags);
-		break;
-	case C_FTRUNCATE:
-		res->ret = ftruncate(fd, o->off);
-		break;
-	case C_FALLOCATE:
-		res->ret = fallocate(fd, o->flags, o->off, (off_t)o->len);
-		break;
-	case C_FSYNC:
-		res->ret = o->n % 2 ? fsync(fd) : fdatasync(fd);
-		break;
-	case C_FSTAT:
-		res->ret = fstat(fd, &st);
-		res->hash = res->ret ? 0 : hash_stat(&st);
-		break;
-	case C_FCHMOD:
-		res->ret = fchmod(fd, o->mode);
-		break;
-	case C_FCHOWN:
-		res->ret = fchown(fd, chown_uid(o), chown_gid(o));
-		break;
-	case C_COPY:
-		res->ret = copy(fd, s->fd[o->fd2], o);
-		break;
-	case C_MAP_READ:
-	case C_MAP_WRITE:
-		map(fd, o, res);
-		return;
-	case C_DUP:
-		if (o->fd == o->fd2)
-			break;
-		close(s->fd[o->fd2]);
-		s->fd[o->fd2] = (int)(res->ret = dup(fd));
-		res->ret = res->ret < 0 ? -1 : 0;
-		break;
-	case C_FLOCK:
-		res->ret = flock(fd, o->flags);
-		break;
-	default:
-		set_times(times, o);
-		res->ret = futimens(fd, times);
-		res->err = errno;
-		if (res->ret == 0 && fstat(fd, &st) == 0)
-			res->hash = hash_times(&st, o);
-		errno = res->err;
-		break;
-	}
-	res->err = res->ret < 0 ? errno : 0;
-}
-
-static void call_xattr(const char *a, const struct op *o, struct result *res)
-{
-	size_t room = o->n % 8 == 0 ? o->len % 100 : sizeof(names);
-
-	memset(names, 0, sizeof(names));
-	switch (o->call) {
-	case C_SETXATTR:
-		fill(o->n, o->len % 200);
-		res->ret = setxattr(a, o->xattr, buf, o->len % 200, o->flags);
-		break;
-	case C_GETXATTR:
-		res->ret = getxattr(a, o->xattr, names, room);
-		res->hash = res->ret > 0 ? hash_bytes(1, names, (size_t)res->ret) : 0;
-		break;
-	case C_REMOVEXATTR:
-		res->ret = removexattr(a, o->xattr);
-		break;
-	default:
-		res->ret = listxattr(a, (char *)names, sizeof(names));
-		for (int64_t k = 0; k < res->ret; k += (int64_t)strlen((char *)names + k) + 1)
-			res->hash += hash_bytes(1, names + k, strlen((char *)names + k));
-		break;
-	}
-}
-
-static void call_path(struct side *s, const struct op *o, struct result *res)
-{
-	char a[2 * PATH_CAP], b[2 * PATH_CAP];
-	struct timespec times[2];
-	struct stat st;
-	int fd;
-
-	snprintf(a, sizeof(a), "%s%s", s->root, o->a);
-	snprintf(b, sizeof(b), "%s%s", s->root, o->b);
-	switch (o->call) {
-	case C_OPEN:
-	case C_OPEN_NEW:
-		fd = open(a, o->flags, o->mode);
-		res->ret = fd < 0 ? -1 : 0;
-		res->err = errno;
-		if (s->fd[o->fd] >= 0)
-			close(s->fd[o->fd]);
-		s->fd[o->fd] = fd;
-		errno = res->err;
-		break;
-	case C_STAT:
-	case C_LSTAT:
-		res->ret = o->call == C_STAT ? stat(a, &st) : lstat(a, &st);
-		res->hash = res->ret ? 0 : hash_stat(&st);
-		break;
-	case C_MKDIR:
-		res->ret = mkdir(a, o->mode);
-		break;
-	case C_RMDIR:
-		res->ret = rmdir(a);
-		break;
-	case C_UNLINK:
-		res->ret = unlink(a);
-		break;
-	case C_LINK:
-		res->ret = linkat(AT_FDCWD, a, AT_FDCWD, b, o->flags);
-		break;
-	case C_SYMLINK: /* relative, or nowhere */
-		res->ret = symlink(o->n % 5 ? o->a + 1 : o->n % 2 ? "" : "../x/y", b);
-		break;
-	case C_READLINK:
-		memset(names, 0, PATH_CAP);
-		res->ret = readlink(a, (char *)names, o->n % 4 ? PATH_CAP : 2);
-		res->hash = hash_bytes(1, names, PATH_CAP);
-		break;
-	case C_RENAME:
-		res->ret = renameat2(AT_FDCWD, a, AT_FDCWD, b, (unsigned)o->flags);
-		break;
-	case C_MKNOD:
-		res->ret = mknod(a, (mode_t)o->flags | o->mode, 0);
-		break;
-	case C_CHMOD:
-		res->ret = chmod(a, o->mode);
-		break;
-	case C_CHOWN:
-	case C_LCHOWN:
-		res->ret = fchownat(AT_FDCWD, a, chown_uid(o), chown_gid(o),
-				    o->call == C_CHOWN ? 0 : AT_SYMLINK_NOFOLLOW);
-		break;
-	case C_TRUNCATE:
-		res->ret = truncate(a, o->off);
-		break;
-	case C_ACCESS:
-		res->ret = faccessat(AT_FDCWD, a, o->flags, AT_EACCESS);
-		break;
-	case C_UTIMENS:
-		set_times(times, o);
-		res->ret = utimensat(AT_FDCWD, a, times, AT_SYMLINK_NOFOLLOW);
-		res->err = errno;
-		if (res->ret == 0 && lstat(a, &st) == 0)
-			res->hash = hash_times(&st, o);
-		errno = res->err;
-		break;
-	case C_READDIR:
-		res->hash = hash_dir(a, &res->ret);
-		break;
-	default:
-		call_xattr(a, o, res);
-		break;
-	}
-	res->err = res->ret < 0 ? errno : 0;
-}
-
-/*
- * A directory, fifo or socket that is open and has no name: FUSE has no open
- * of it (fifo, socket) or none that keeps it (directory), so it is gone.
- */
-static bool lost(const struct op *o)
-{
-	struct stat st;
-
-	return fstat(plain_side.fd[o->fd], &st) == 0 && st.st_nlink == 0 && !S_ISREG(st.st_mode) &&
-	       o->call != C_CLOSE;
-}
-
-static struct result perform(struct side *s, const struct op *o)
-{
-	struct result res = {0};
-
-	if (o->user && (setegid(USER) != 0 || seteuid(USER) != 0))
-		fail_msg("cannot become another user");
-	if (o->call == C_OPEN || o->call == C_OPEN_NEW || o->call >= C_STAT)
-		call_path(s, o, &res);
-	else if (!lost(o))
-		call_fd(s, o, &res);
-	if (o->user && (seteuid(0) != 0 || setegid(0) != 0))
-		fail_msg("cannot become root again");
-	return res;
-}
-
-/* --- comparing ------------------------------------------------------------------- */
+static uint8_t buf[DATA_MAX];
+static bool protecting; /* this seed uses the immutable and append-only flags */
 
 static void print_op(const char *what, const struct op *o)
 {
-	print_message("%s%s%s %.40s %.40s fd %d,%d flags %#x mode %#o off %lld len %zu n %llx %s\n",
-		      what, o->user ? "user " : "", call_name[o->call], o->a, o->b, o->fd, o->fd2,
-		      (unsigned)o->flags, (unsigned)o->mode, (long long)o->off, o->len,
-		      (unsigned long long)o->n, o->xattr);
+	print_message(
+		"%suid %u %s %.40s %.40s fd %d,%d flags %#x mode %#o off %lld len %zu n %llx %s\n",
+		what, o->user, syscalls_name(o->call), o->a, o->b, o->fd, o->fd2,
+		(unsigned)o->flags, (unsigned)o->mode, (long long)o->off, o->len,
+		(unsigned long long)o->n, o->xattr);
 }
 
-static bool equal(const struct op *o, const struct result *m, const struct result *p)
-{
-	/* a name space that ext4 knows and the other does not: both are right */
-	if (o->call == C_SETXATTR && strncmp(o->xattr, "user.", 5) == 0 && p->err == ENOSPC)
-		return true;
-	return m->ret == p->ret && m->err == p->err && m->hash == p->hash;
-}
-
-/* A number for everything at rel and below on a side; text says it, one line each. */
+/* Write one line for rel and for everything below it. */
 static void describe(const struct side *s, const char *rel, FILE *text)
 {
 	char path[2 * PATH_CAP], target[PATH_CAP] = "";
@@ -609,7 +57,7 @@ static void describe(const struct side *s, const char *rel, FILE *text)
 		fprintf(text, "%s: %s\n", rel, strerror(errno));
 		return;
 	}
-	fprintf(text, "%s mode %o links %lu owner %u:%u", rel, known_mode(st.st_mode),
+	fprintf(text, "%s mode %o links %lu owner %u:%u", rel, st.st_mode,
 		(unsigned long)st.st_nlink, st.st_uid, st.st_gid);
 	if (!S_ISDIR(st.st_mode))
 		fprintf(text, " size %lld", (long long)st.st_size);
@@ -621,11 +69,18 @@ static void describe(const struct side *s, const char *rel, FILE *text)
 
 		fd = open(path, O_RDONLY | O_CLOEXEC);
 		while (fd >= 0 && (got = read(fd, buf, sizeof(buf))) > 0)
-			h = hash_bytes(h, buf, (size_t)got);
+			h = syscalls_hash(h, buf, (size_t)got);
 		fprintf(text, " content %llx%s", (unsigned long long)h, got ? " unreadable" : "");
 		if (fd >= 0)
 			close(fd);
 	}
+	if (S_ISREG(st.st_mode) || S_ISDIR(st.st_mode)) {
+		fd = open(path, O_RDONLY | O_CLOEXEC);
+		fprintf(text, " flags %#x", (unsigned)syscalls_get_flags(fd));
+		close(fd);
+	}
+	if (syscalls_explicit_mtime(&st) != INT64_MAX)
+		fprintf(text, " mtime %lld", (long long)st.st_mtime);
 	fputc('\n', text);
 	if (!S_ISDIR(st.st_mode))
 		return;
@@ -653,8 +108,8 @@ static void compare_trees(uint64_t seed, uint32_t at)
 		fclose(f);
 	}
 	if (strcmp(text[0], text[1]) != 0) {
-		print_message("seed %llu, before call %u: the mount has\n%sbut should have\n%s",
-			      (unsigned long long)seed, at, text[0], text[1]);
+		printf("seed %llu, after call %u: the mount has\n%sbut should have\n%s",
+		       (unsigned long long)seed, at, text[0], text[1]);
 		fail_msg("the trees differ");
 	}
 	free(text[0]);
@@ -672,137 +127,246 @@ static void close_all(void)
 	}
 }
 
-static void restart(bool kill_it)
+static int unprotect(const char *path, const struct stat *st, int type, struct FTW *at)
 {
-	if (kill_it) {
-		assert_true(testfs_kill(&tfs));
-	} else {
-		assert_true(testfs_unmount_idle(&tfs));
-		assert_true(testfs_wait_gone(&tfs, 60));
+	int fd = S_ISREG(st->st_mode) || type == FTW_D ? open(path, O_RDONLY | O_CLOEXEC) : -1;
+
+	(void)at;
+	if (fd >= 0) {
+		(void)syscalls_set_flags(fd, 0);
+		close(fd);
 	}
-	assert_true(testfs_start(&tfs, NULL));
+	return 0;
 }
 
-static void one_seed(uint64_t seed)
+static void remove_tree(const char *root)
+{
+	if (protecting)
+		(void)nftw(root, unprotect, 16, FTW_PHYS);
+	testfs_remove(root);
+}
+
+static void restart(bool crash)
+{
+	if (crash) {
+		assert_true(testcluster_crash(&cluster));
+		return;
+	}
+	assert_true(testfs_unmount_idle(&cluster.node[0]));
+	assert_true(testfs_wait_gone(&cluster.node[0], 60));
+	assert_true(testcluster_start(&cluster, 0));
+}
+
+/* Calls that are documented to differ from ext4. */
+static bool excluded(const struct op *o)
+{
+	int fd = plain_side.fd[o->fd], flags;
+	struct stat st;
+
+	if (!syscalls_on_fd(o->call) || o->call == C_CLOSE || fstat(fd, &st))
+		return false;
+	/* The daemon is not told that a FIFO is open, so its last unlink removes it. */
+	if (!S_ISREG(st.st_mode) && !st.st_nlink)
+		return true;
+	/* Nor is it told of a write to a FIFO, which changes the times. */
+	if (S_ISFIFO(st.st_mode) && o->call == C_WRITE)
+		return true;
+	flags = syscalls_get_flags(o->call == C_COPY ? plain_side.fd[o->fd2] : fd);
+	if (flags < 0 || !(flags & PROTECTING_FLAGS))
+		return false;
+	/* Peculiar to ext4: no other flag of an immutable file changes, and no set-id bit. */
+	if (o->call == C_CHATTR ? flags & o->flags & FS_IMMUTABLE_FL
+				: o->user && (st.st_mode & 06000))
+		return true;
+	/* ext4 exempts a descriptor that was opened before the file became append-only. */
+	if (o->call == C_WRITE || o->call == C_PWRITE || o->call == C_PWRITEV2)
+		return !o->len || ((flags & FS_APPEND_FL) && !(fcntl(fd, F_GETFL) & O_APPEND));
+	/* The kernel does not know the inode flags. */
+	return o->call == C_COPY || o->call == C_SETFL || o->call == C_MAP_READ ||
+	       o->call == C_MAP_WRITE;
+}
+
+static bool equal(const struct op *o, const struct result *m, const struct result *p)
+{
+	/* ext4 has only one block for the extended attributes of a file. */
+	if (o->call == C_SETXATTR && p->err == ENOSPC)
+		return true;
+	/* The daemon checks inode flags after the kernel has made all of its checks. */
+	if (protecting && p->err == EPERM && (m->err || o->call == C_ACCESS))
+		return true;
+	return m->ret == p->ret && m->err == p->err && m->hash == p->hash;
+}
+
+/* Of the file that the call acts on, in nanoseconds; 0 if there is none. */
+static int64_t ctime_of(const struct side *s, const struct op *o)
+{
+	char path[2 * PATH_CAP];
+	struct stat st;
+
+	snprintf(path, sizeof path, "%s%s", s->root, o->a);
+	if (syscalls_on_fd(o->call) ? fstat(s->fd[o->fd], &st) : lstat(path, &st))
+		return 0;
+	return st.st_ctim.tv_sec * INT64_C(1000000000) + st.st_ctim.tv_nsec;
+}
+
+static void compare_call(uint64_t seed, uint32_t at, const struct op *o)
+{
+	/* Only for some calls, because stat refreshes the kernel's attributes. */
+	bool timed = o->n % 7 < 2 && o->call != C_CLOSE && o->call != C_MAP_WRITE;
+	int64_t mount_ctime = timed ? ctime_of(&mount_side, o) : 0;
+	int64_t plain_ctime = ctime_of(&plain_side, o);
+	struct result p = syscalls_perform(&plain_side, o), m = syscalls_perform(&mount_side, o);
+	const char *fault = equal(o, &m, &p) ? NULL : "the results differ";
+
+	/* The clock of ext4 is coarse, so an unchanged time there proves nothing. */
+	if (!fault && timed && !p.err && ctime_of(&plain_side, o) != plain_ctime &&
+	    ctime_of(&mount_side, o) == mount_ctime)
+		fault = "ctime did not change";
+	if (!fault)
+		return;
+	print_op("    ", o);
+	describe(&mount_side, "", stdout);
+	fail_msg("seed %llu, call %u: %s: mount %lld %s %llx, ext4 %lld %s %llx",
+		 (unsigned long long)seed, at, fault, (long long)m.ret, strerror(m.err),
+		 (unsigned long long)m.hash, (long long)p.ret, strerror(p.err),
+		 (unsigned long long)p.hash);
+}
+
+/* The kernel's protected_hardlinks check reads the set-id bits without revalidating them. */
+static void refresh_mode(const struct op *o)
+{
+	struct op look = *o;
+
+	look.call = syscalls_on_fd(o->call) ? C_FSTAT : C_STAT;
+	(void)syscalls_perform(&mount_side, &look);
+}
+
+/* Contents are close-to-open between nodes, so no descriptor stays open. */
+static void use_node(uint32_t n, uint64_t seed)
+{
+	close_all();
+	if (testfs_env("VS_TRACE", 0))
+		print_message("node %u\n", n + 1);
+	snprintf(mount_side.root, sizeof mount_side.root, "%s/%llu", cluster.node[n].mnt,
+		 (unsigned long long)seed);
+}
+
+static void one_seed(uint64_t seed, bool basic)
 {
 	struct rnd r = rnd_of(seed);
-	bool trace = testfs_env("VS_TRACE", 0) != 0;
+	uint64_t trace = testfs_env("VS_TRACE", 0);
+	uint32_t node = 0;
 	struct op o;
 
-	snprintf(mount_side.root, sizeof(mount_side.root), "%s/%llu", tfs.mnt,
-		 (unsigned long long)seed);
-	snprintf(plain_side.root, sizeof(plain_side.root), "%s/plain.%llu", tfs.top,
+	protecting = !basic && seed % 3 == 0;
+	use_node(node, seed);
+	snprintf(plain_side.root, sizeof plain_side.root, "%s/plain.%llu", cluster.node[0].top,
 		 (unsigned long long)seed);
 	assert_int_equal(mkdir(mount_side.root, 0777), 0);
 	assert_int_equal(mkdir(plain_side.root, 0777), 0);
 	for (uint32_t k = 0; k < OPS_PER_SEED; k++) {
-		struct result m, p;
-
-		random_op(&r, &o);
+		if (cluster.count > 1 &&
+		    rnd_chance(&r, 1, seed % 2 ? OPS_PER_NODE : 8 * OPS_PER_NODE))
+			use_node(node ^= 1, seed);
+		if (basic)
+			syscalls_draw(&r, &o);
+		else
+			syscalls_draw_all(&r, &plain_side, &o);
+		if (o.call == C_CHATTR && !protecting)
+			o.flags &= ~PROTECTING_FLAGS;
+		if (excluded(&o))
+			continue;
 		if (trace)
 			print_op("", &o);
-		m = perform(&mount_side, &o);
-		p = perform(&plain_side, &o);
-		if (!equal(&o, &m, &p)) {
-			print_message(
-				"seed %llu, call %u: mount %lld %s %llx, plain %lld %s %llx\n",
-				(unsigned long long)seed, k, (long long)m.ret, strerror(m.err),
-				(unsigned long long)m.hash, (long long)p.ret, strerror(p.err),
-				(unsigned long long)p.hash);
-			print_op("    ", &o);
-			fail_msg("results differ");
-		}
-		if (trace || k % OPS_PER_WALK == 0)
+		if (o.user && (o.call == C_LINK || o.call == C_FLINK))
+			refresh_mode(&o);
+		compare_call(seed, k, &o);
+		if (trace > 1 || k % OPS_PER_WALK == 0)
 			compare_trees(seed, k);
 	}
-	close_all();
-	if (rnd_chance(&r, 1, 3))
+	use_node(cluster.count - 1, seed);
+	if (cluster.count == 1 && rnd_chance(&r, 1, 3))
 		restart(rnd_chance(&r, 1, 2));
 	compare_trees(seed, OPS_PER_SEED);
-	testfs_remove(mount_side.root);
-	testfs_remove(plain_side.root);
+	remove_tree(mount_side.root);
+	remove_tree(plain_side.root);
 	assert_int_not_equal(access(mount_side.root, F_OK), 0);
 }
 
-/* Whether the plain side is what the results are compared with. */
-static bool comparable(void)
+static void start(uint32_t nodes)
 {
 	struct statfs sfs;
 
-	if (statfs(tfs.top, &sfs) == 0 && sfs.f_type == EXT4_MAGIC)
-		return true;
-	print_message("skipped: nothing to compare with, %s is not on ext4\n", tfs.top);
-	return false;
-}
-
-static void test_same_as_plain(void **state)
-{
-	uint64_t seconds = testfs_env("VS_POSIX_SECONDS", 12), seeds = testfs_env("VS_SEEDS", 0);
-	uint64_t begin = testfs_now_ms(), first, k;
-
-	(void)state;
-	if (testfs_missing() || !comparable())
-		skip();
-	first = testfs_env("VS_SEED_FIRST", begin % 1000000);
-	for (k = 0; seeds ? k < seeds : testfs_now_ms() - begin < seconds * 1000; k++)
-		one_seed(first + k);
-	print_message("seeds %llu to %llu\n", (unsigned long long)first,
-		      (unsigned long long)(first + k - 1));
-	if (testfs_admin(&tfs, "scrub", (char *)names, sizeof(names)) != 0)
-		fail_msg("scrub: %s", (char *)names);
-}
-
-/* Seeds that found something once. */
-static void test_seeds_of_before(void **state)
-{
-	static const uint64_t seeds[] = {
-		150610,  /* an unlinked open file, shrunk and grown, showed bytes of before */
-		1000213, /* kill -9 lost a file made with O_RDONLY | O_CREAT and closed */
-	};
-
-	(void)state;
-	if (testfs_missing() || !comparable())
-		skip();
-	for (size_t k = 0; k < sizeof(seeds) / sizeof(*seeds); k++)
-		one_seed(seeds[k]);
-}
-
-static int setup(void **state)
-{
-	(void)state;
-	umask(0);
-	signal(SIGPIPE, SIG_IGN); /* a fifo nobody reads */
-	memset(mount_side.fd, -1, sizeof(mount_side.fd));
-	memset(plain_side.fd, -1, sizeof(plain_side.fd));
+	memset(mount_side.fd, -1, sizeof mount_side.fd);
+	memset(plain_side.fd, -1, sizeof plain_side.fd);
 	if (testfs_missing()) {
 		print_message("skipped: %s\n", testfs_missing());
-		return 0;
+		skip();
 	}
-	return testfs_init(&tfs) && chmod(tfs.mnt, 0777) == 0 &&
-			       testfs_start(&tfs, "chunk=64K,segment=8M")
-		       ? 0
-		       : -1;
+	assert_true(testcluster_init(&cluster, nodes, geteuid() ? "chunk=64K" : "chunk=64K,dev"));
+	if (statfs(cluster.node[0].top, &sfs) || sfs.f_type != EXT4_MAGIC) {
+		print_message("skipped: %s is not on ext4\n", cluster.node[0].top);
+		skip();
+	}
+}
+
+static void random_seeds(uint32_t nodes)
+{
+	uint64_t seconds = testfs_env("VS_POSIX_SECONDS", 10), seeds = testfs_env("VS_SEEDS", 0);
+	uint64_t first = testfs_env("VS_SEED_FIRST", testfs_now_ms() % 1000000), begin, k;
+
+	start(nodes);
+	begin = testfs_now_ms();
+	for (k = 0; seeds ? k < seeds : testfs_now_ms() - begin < seconds * 1000; k++)
+		one_seed(first + k, false);
+	print_message("seeds %llu to %llu\n", (unsigned long long)first,
+		      (unsigned long long)(first + k - 1));
+	if (testfs_admin(&cluster.node[0], "scrub", (char *)buf, sizeof buf) != 0)
+		fail_msg("scrub: %s", (char *)buf);
+}
+
+static void test_one_node(void **state)
+{
+	(void)state;
+	random_seeds(1);
+}
+
+static void test_two_nodes(void **state)
+{
+	(void)state;
+	random_seeds(3);
+}
+
+static void test_regression_seeds(void **state)
+{
+	(void)state;
+	start(1);
+	one_seed(150610, true);  /* an unlinked open file, shrunk and grown, showed old bytes */
+	one_seed(1000213, true); /* kill -9 lost a file made with O_RDONLY | O_CREAT and closed */
 }
 
 static int teardown(void **state)
 {
 	(void)state;
-	if (seteuid(0) != 0)
-		return -1;
-	for (int k = 0; tfs.top[0] && k < FDS; k++)
-		if (mount_side.fd[k] > 2)
+	for (int k = 0; k < FDS; k++)
+		if (mount_side.fd[k] >= 0)
 			close(mount_side.fd[k]);
-	if (tfs.top[0])
-		testfs_fini(&tfs);
+	if (plain_side.root[0])
+		remove_tree(plain_side.root);
+	testcluster_fini(&cluster);
 	return 0;
 }
 
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-		cmocka_unit_test(test_seeds_of_before),
-		cmocka_unit_test(test_same_as_plain),
+		cmocka_unit_test_teardown(test_regression_seeds, teardown),
+		cmocka_unit_test_teardown(test_one_node, teardown),
+		cmocka_unit_test_teardown(test_two_nodes, teardown),
 	};
 
-	return cmocka_run_group_tests(tests, setup, teardown);
+	umask(0);
+	signal(SIGPIPE, SIG_IGN); /* a FIFO without a reader */
+	cmocka_set_test_filter(getenv("VS_CASE"));
+	return cmocka_run_group_tests(tests, NULL, NULL);
 }

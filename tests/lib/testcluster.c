@@ -1,0 +1,72 @@
+#include "tests/lib/testcluster.h"
+
+#include <signal.h>
+#include <stdio.h>
+#include <sys/mount.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+enum { WAIT_SECONDS = 120 };
+
+static bool start_all(struct testcluster *c)
+{
+	uint64_t end = testfs_now_ms() + WAIT_SECONDS * 1000;
+
+	for (uint32_t n = 0; n < c->count; n++)
+		if (!testcluster_start(c, n))
+			return false;
+	/* The first election may outlast a short timeout= option. */
+	for (uint32_t n = 0; n < c->count; n++)
+		while (chmod(c->node[n].mnt, 0755)) {
+			if (testfs_now_ms() > end)
+				return false;
+			testfs_sleep_ms(50);
+		}
+	return true;
+}
+
+bool testcluster_init(struct testcluster *c, uint32_t count, const char *options)
+{
+	uint32_t pid = (uint32_t)getpid(); /* at most 22 bits: no other test has this address */
+
+	*c = (struct testcluster){.options = options};
+	snprintf(c->host, sizeof c->host, "127.%u.%u.%u", 128 + (pid >> 16 & 63), pid >> 8 & 255,
+		 pid & 255);
+	for (; c->count < count; c->count++)
+		if (!testfs_init(&c->node[c->count]))
+			return false;
+	return start_all(c);
+}
+
+void testcluster_fini(struct testcluster *c)
+{
+	while (c->count) {
+		struct testfs *t = &c->node[--c->count];
+
+		(void)umount2(t->data, MNT_DETACH); /* a test may have mounted a small disk there */
+		testfs_fini(t);
+	}
+}
+
+bool testcluster_start(struct testcluster *c, uint32_t n)
+{
+	char members[128] = "", options[512];
+
+	if (c->count > 1)
+		snprintf(members, sizeof members, ",node=%u,cluster=1@%s:7101+2@%s:7102+3@%s:7103",
+			 n + 1, c->host, c->host, c->host);
+	snprintf(options, sizeof options, "segment=8M,cache=32M,dirty=32M%s%s%s", members,
+		 *c->options ? "," : "", c->options);
+	return testfs_start(&c->node[n], options);
+}
+
+bool testcluster_crash(struct testcluster *c)
+{
+	for (uint32_t n = 0; n < c->count; n++)
+		if (!testfs_signal(&c->node[n], SIGKILL))
+			return false;
+	for (uint32_t n = 0; n < c->count; n++)
+		if (!testfs_wait_gone(&c->node[n], WAIT_SECONDS))
+			return false;
+	return start_all(c);
+}
