@@ -54,6 +54,23 @@ uint64_t node_log_wanted(struct node *n, uint64_t log_bytes)
 	return n->st.last - keep > KEEP_ENTRIES ? n->st.last - KEEP_ENTRIES : keep;
 }
 
+/*
+ * The size by which the kept log is judged.  It may exceed KEEP_BYTES while it is smaller than
+ * the state and the disks have room: otherwise a long snapshot transfer on a busy cluster would
+ * end behind the log, and start again, every time.
+ */
+static uint64_t log_weight(struct node *n, const struct store_stats *st) REQUIRES(n->mutex)
+{
+	uint64_t bytes = st->log.log_bytes,
+		 state = st->live_bytes + st->tree.used_pages * TREE_PAGE;
+	uint32_t who;
+
+	if (bytes > KEEP_BYTES && bytes - KEEP_BYTES < state &&
+	    bytes < node_room_until(n, node_room_least(n, &who).end) / 2)
+		return KEEP_BYTES;
+	return bytes;
+}
+
 /* The checkpoint is what a peer that is too far behind would be sent. */
 static void tell_core(struct node *n, uint64_t checkpoint, uint64_t base) REQUIRES(n->mutex)
 {
@@ -115,7 +132,7 @@ void node_keep_log(struct node *n)
 	close = close && !store_checkpoint(n->store, NULL);
 	store_stats(n->store, &st);
 	mutex_lock(&n->mutex);
-	keep = node_log_wanted(n, st.log.log_bytes);
+	keep = node_log_wanted(n, log_weight(n, &st));
 	mutex_unlock(&n->mutex);
 	replog_keep(n->store, keep);
 	base = replog_base(n->store);

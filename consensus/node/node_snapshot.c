@@ -147,7 +147,7 @@ void node_copy_tend(struct node *n)
 	struct node_copy *c = n->copy;
 	struct raft_event ev = {.type = RAFT_SNAPSHOT_ABORTED, .u.aborted.target = c->refused};
 
-	/* a pin keeps every segment from being freed (F72) */
+	/* a pin keeps the segments of its checkpoint from being freed (F72) */
 	if (!c->wanted && c->to && !is_sent_to(n, c->to))
 		close_out(n, c);
 	/* the log has helped after all */
@@ -413,30 +413,15 @@ static enum vs_err finish(struct node *n, struct node_copy *c)
 	return err ? err : install_complete(c->env);
 }
 
-/* A store without anything but the hard state. */
-static enum vs_err make_empty(struct node *n, struct env *env, const struct replog_hard *hard)
+static enum vs_err make_empty(struct node *n, const struct replog_hard *hard)
 {
-	struct store_config sc = {.env = env,
-				  .cache_bytes = CACHE_BYTES,
-				  .member = true,
-				  .create = true};
-	struct replog_write w = {.hard_set = true, .hard = *hard};
-	struct store_report report;
 	struct store_stats st;
-	struct store *s;
-	enum vs_err err, e;
 
 	store_stats(n->store, &st);
-	sc.chunk_bytes = st.chunk_bytes;
-	sc.segment_bytes = st.segment_bytes;
-	err = store_open(&sc, &report, &s);
-	if (err)
-		return err;
-	err = replog_write(s, &w);
-	if (!err)
-		err = replog_sync(s);
-	e = store_close(s);
-	return err ? err : e;
+	return install_empty(n->cfg.env,
+			     &(struct store_config){.chunk_bytes = st.chunk_bytes,
+						    .segment_bytes = st.segment_bytes},
+			     hard);
 }
 
 /*
@@ -454,11 +439,7 @@ static void begin_anew(struct node *n, struct node_copy *c) REQUIRES(n->mutex)
 	mutex_unlock(&n->mutex);
 	err = discard(n, c);
 	if (!err)
-		err = open_place(n, c);
-	if (!err)
-		err = make_empty(n, c->env, &hard);
-	if (!err)
-		err = install_complete(c->env);
+		err = make_empty(n, &hard);
 	mutex_lock(&n->mutex);
 	if (err)
 		node_say(n, NODE_NEWS_SNAPSHOT, "no place for a new copy: %s", vs_err_text(err));

@@ -156,14 +156,15 @@ void log_stats(struct log *l, struct log_stats *out)
 	out->segments = l->table_count - l->spare_count;
 	out->free_segments = l->free_count;
 	out->spare_segments = l->spare_count;
-	out->log_bytes = out->blank_bytes = 0;
-	for (uint32_t i = 0; i < l->table_count; i++) {
+	out->log_bytes = 0;
+	out->blank_bytes = l->value ? l->config.segment_bytes - l->value->info.used_bytes : 0;
+	for (uint32_t i = l->table_count; i-- > 0 && l->table[i]->info.id >= l->adopted_below;) {
 		const struct log_segment *s = &l->table[i]->info;
 
 		if (s->kind == LOG_KIND_LOG &&
 		    (s->state == LOG_SEG_SEALED || s->state == LOG_SEG_ACTIVE))
 			out->log_bytes += s->used_bytes;
-		if (s->state == LOG_SEG_ACTIVE)
+		if (s->kind == LOG_KIND_LOG && s->state == LOG_SEG_ACTIVE)
 			out->blank_bytes += l->config.segment_bytes - s->used_bytes;
 	}
 	mutex_unlock(&l->mutex);

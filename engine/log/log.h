@@ -49,6 +49,7 @@ struct log_config {
 	uint64_t cluster_id;
 	uint32_t segment_bytes;
 	uint32_t reserve_segments; /* spares kept for deletes and cleaning, >= 2 */
+	uint32_t segments_max;     /* beyond it the disk counts as full; 0: no limit */
 	uint32_t keep_free;        /* free segments kept for recycling; more are deleted */
 	/*
 	 * A member of a group: where the log is damaged it ends, and the report says
@@ -216,8 +217,11 @@ enum vs_err VS_MUST_USE log_rewrite(struct log *l, struct log_place place, const
 enum vs_err VS_MUST_USE log_walk(struct log *l, uint64_t segment, log_replay_fn each, void *arg,
 				 uint32_t *bad_off);
 
-/* Make the next reads of a segment go to the device.  A missing segment is ignored. */
-void log_drop_cache(struct log *l, uint64_t segment);
+/*
+ * Make the next reads of a segment go to the device, and verify its header.  VS_ERR_STALE: no
+ * such segment; _CORRUPT_SEGMENT, _IO_*.
+ */
+enum vs_err VS_MUST_USE log_reread(struct log *l, uint64_t segment);
 
 /* --- segments ------------------------------------------------------------- */
 
@@ -243,6 +247,8 @@ bool log_wants_prepare(struct log *l);
 /* data in a segment gained (+) or lost (-) bytes that somebody refers to; unknown ids are ignored.
  */
 void log_segment_live(struct log *l, uint64_t segment, int64_t bytes, int32_t count);
+/* Record in live_from and live_until that checkpoint gen uses the data that is live now. */
+void log_mark_live(struct log *l, uint64_t gen);
 /* Note that not all live data of a segment can be read, so that cleaning passes it over. */
 void log_segment_spoilt(struct log *l, uint64_t segment);
 /* log_value_append writes to no segment with a lower id from now on. */
@@ -266,6 +272,9 @@ void log_adopt(struct log *l, uint64_t first);
  */
 enum vs_err VS_MUST_USE log_free(struct log *l, uint64_t id);
 
+/* Delete the free segments kept for recycling.  Returns whether there were any. */
+bool log_delete_free(struct log *l);
+
 /* --- value segments (written by the cleaner) -------------------------------- */
 
 /*
@@ -281,15 +290,6 @@ enum vs_err VS_MUST_USE log_value_sync(struct log *l);
 
 /* --- figures ---------------------------------------------------------------- */
 
-struct log_stats {
-	uint64_t segments, free_segments, spare_segments, log_bytes; /* log_bytes: sealed+active */
-	uint64_t blank_bytes; /* the ends of active segments, not written yet */
-	uint64_t records, syncs, bytes_written;
-	uint64_t sync_ns_total, sync_ns_max;
-	uint32_t sync_us_p50, sync_us_p99; /* of the last 1024 syncs */
-	uint64_t batch_records_total;      /* records made durable, for the mean batch */
-	enum vs_err stopped;               /* VS_OK while it works */
-};
 void log_stats(struct log *l, struct log_stats *out);
 /* The percentiles, which that leaves 0: they take a sort. */
 void log_sync_times(struct log *l, struct log_stats *out);

@@ -61,8 +61,9 @@ struct segment {
 	uint32_t bytes;        /* size of the file */
 	uint32_t cut;          /* nothing is written below it any more (E21) */
 	struct env_file *file; /* NULL: not open */
-	uint64_t used_at;      /* when it was unpinned last, in log.ticks */
-	uint32_t pins;         /* readers, writers, and one while dirty */
+	struct segment *next_open;
+	uint64_t used_at; /* when it was unpinned last, in log.ticks */
+	uint32_t pins;    /* readers, writers, and one while dirty */
 	bool opening;
 	bool dirty;           /* written since its last sync; on a dirty list */
 	bool known;           /* log_open: the checkpoint lists it */
@@ -106,7 +107,9 @@ struct log {
 	uint32_t spare_count;
 	struct segment *free;
 	uint32_t free_count;
+	struct segment *open; /* the segments whose file is open */
 	uint32_t open_count;
+	uint64_t adopted_below; /* no segment with a lower id is part of the log */
 	uint64_t ticks;
 	uint64_t next_id;
 	uint32_t next_slot;
@@ -195,6 +198,8 @@ void segment_dirty(struct log *l, struct segment_list *list, struct segment *s) 
 /* Sync every segment on the list now, oldest first.  Releases the mutex meanwhile. */
 enum vs_err VS_MUST_USE segment_sync_all(struct log *l, struct segment_list *list)
 	REQUIRES(l->mutex);
+/* s->file was opened.  If too many are open now, close the one unused for longest. */
+void segment_opened(struct log *l, struct segment *s) REQUIRES(l->mutex);
 void segment_name(uint32_t slot, char name[16]);
 /* Close and free the object; the log is going away or the file is gone. */
 void segment_release(struct log *l, struct segment *s) REQUIRES(l->mutex);

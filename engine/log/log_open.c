@@ -295,6 +295,7 @@ static enum vs_err fill_table(struct opening *o)
 	enum vs_err err = VS_OK;
 
 	mutex_lock(&l->mutex);
+	l->adopted_below = o->pos->segment;
 	if (o->slot_count) {
 		l->next_slot = o->slot[o->slot_count - 1]->info.slot + 1;
 		qsort(o->slot, o->slot_count, sizeof(struct segment *), by_id);

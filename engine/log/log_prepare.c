@@ -83,7 +83,7 @@ static void announce(struct log *l, struct segment *s, enum vs_err err, bool fre
 	REQUIRES(l->mutex)
 {
 	if (fresh && s->file)
-		l->open_count++;
+		segment_opened(l, s);
 	if (!fresh && s->pins)
 		segment_unpin(l, s);
 	if (!err) {
@@ -105,6 +105,9 @@ enum vs_err prepare_spare(struct log *l)
 	bool fresh, zero = l->small_syncs;
 	enum vs_err err;
 
+	/* One more may be out of the table while it becomes a value segment. */
+	if (l->config.segments_max && l->table_count + 1 >= l->config.segments_max)
+		return VS_ERR_NOSPC;
 	err = segment_reserve(l);
 	if (err)
 		return err;
@@ -137,14 +140,14 @@ enum vs_err prepare_spare(struct log *l)
 	return err;
 }
 
-/* Delete free segments beyond keep_free. */
-static enum vs_err trim(struct log *l) REQUIRES(l->mutex)
+/* Delete free segments until `keep` are left. */
+static enum vs_err trim_to(struct log *l, uint32_t keep) REQUIRES(l->mutex)
 {
 	enum vs_err err = VS_OK;
 	struct segment *s;
 	char name[16];
 
-	while (!err && l->free_count > l->config.keep_free && (s = segment_take_free(l, true))) {
+	while (!err && l->free_count > keep && (s = segment_take_free(l, true))) {
 		vs_assert(!s->pins && s->info.state == LOG_SEG_FREE); /* E26 */
 		segment_name(s->info.slot, name);
 		segment_release(l, s);
@@ -155,16 +158,34 @@ static enum vs_err trim(struct log *l) REQUIRES(l->mutex)
 	return err;
 }
 
-/* One run for all who ask meanwhile; the mutex is released in work. */
+static enum vs_err trim(struct log *l) REQUIRES(l->mutex)
+{
+	return trim_to(l, l->config.keep_free);
+}
+
+/* Missing spares are made from free segments, so those stay. */
+static enum vs_err trim_all(struct log *l) REQUIRES(l->mutex)
+{
+	uint32_t spares = l->config.reserve_segments + 1;
+
+	return trim_to(l, spares > l->spare_count ? spares - l->spare_count : 0);
+}
+
+/*
+ * One run at a time; the mutex is released in work.  Waiters share a failure, but not a success:
+ * that run may have only deleted segments, or its spares may be used up already.
+ */
 static enum vs_err alone(struct log *l, enum vs_err (*work)(struct log *l)) REQUIRES(l->mutex)
 {
-	uint64_t gen = l->prepare_gen;
 	enum vs_err err;
 
-	if (l->preparing) {
+	while (l->preparing) {
+		uint64_t gen = l->prepare_gen;
+
 		while (gen == l->prepare_gen)
 			cond_wait(&l->changed, &l->mutex);
-		return l->prepare_err;
+		if (l->prepare_err)
+			return l->prepare_err;
 	}
 	l->preparing = true;
 	err = l->stopped ? VS_ERR_STOPPED : work(l);
@@ -280,4 +301,16 @@ enum vs_err log_free(struct log *l, uint64_t id)
 	}
 	mutex_unlock(&l->mutex);
 	return err;
+}
+
+bool log_delete_free(struct log *l)
+{
+	uint32_t before;
+	bool any;
+
+	mutex_lock(&l->mutex);
+	before = l->free_count;
+	any = alone(l, trim_all) == VS_OK && l->free_count < before;
+	mutex_unlock(&l->mutex);
+	return any;
 }

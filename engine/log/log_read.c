@@ -113,17 +113,27 @@ enum vs_err log_walk(struct log *l, uint64_t segment, log_replay_fn each, void *
 	return err;
 }
 
-void log_drop_cache(struct log *l, uint64_t segment)
+enum vs_err log_reread(struct log *l, uint64_t segment)
 {
+	uint8_t block[RECORD_BLOCK] = {0};
+	struct record_segment header;
 	struct segment *s;
+	enum vs_err err;
+	size_t got;
 
 	mutex_lock(&l->mutex);
 	s = segment_find(l, segment);
-	if (s && segment_pin(l, s) == VS_OK) {
-		mutex_unlock(&l->mutex);
-		l->env->ops->drop_cache(s->file);
-		mutex_lock(&l->mutex);
-		segment_unpin(l, s);
-	}
+	err = s ? segment_pin(l, s) : VS_ERR_STALE;
 	mutex_unlock(&l->mutex);
+	if (err)
+		return err;
+	l->env->ops->drop_cache(s->file);
+	err = l->env->ops->pread(s->file, block, sizeof block, 0, &got);
+	if (!err && (record_segment_decode(block, &header) || header.id != segment ||
+		     header.cluster_id != l->config.cluster_id))
+		err = VS_ERR_CORRUPT_SEGMENT;
+	mutex_lock(&l->mutex);
+	segment_unpin(l, s);
+	mutex_unlock(&l->mutex);
+	return err;
 }

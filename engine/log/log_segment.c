@@ -121,35 +121,40 @@ void segment_name(uint32_t slot, char name[16])
 	snprintf(name, 16, LOG_DIR "/%08x", slot);
 }
 
-static void consider(struct segment *s, struct segment **oldest)
+/* Nothing unsynced is in the file of an unpinned segment, so closing does not wait. */
+static void close_file(struct log *l, struct segment *s) REQUIRES(l->mutex)
 {
-	if (s->file && !s->pins && (!*oldest || s->used_at < (*oldest)->used_at))
-		*oldest = s;
+	struct segment **at = &l->open;
+
+	while (*at != s)
+		at = &(*at)->next_open;
+	*at = s->next_open;
+	l->env->ops->close(s->file);
+	s->file = NULL;
+	l->open_count--;
 }
 
-/* Detach the file that was not used for longest, when there are too many. */
-static struct env_file *detach_oldest(struct log *l) REQUIRES(l->mutex)
+void segment_opened(struct log *l, struct segment *s)
 {
-	struct segment *oldest = NULL;
-	struct env_file *file;
+	while (l->open_count >= LOG_OPEN_FILES) {
+		struct segment *oldest = NULL;
 
-	if (l->open_count < LOG_OPEN_FILES)
-		return NULL;
-	for (uint32_t i = 0; i < l->table_count; i++)
-		consider(l->table[i], &oldest);
-	for (struct segment *s = l->free; s; s = s->next)
-		consider(s, &oldest);
-	if (!oldest)
-		return NULL;
-	file = oldest->file;
-	oldest->file = NULL;
-	l->open_count--;
-	return file;
+		for (struct segment *o = l->open; o; o = o->next_open)
+			if (!o->pins && (!oldest || o->used_at < oldest->used_at))
+				oldest = o;
+		if (!oldest)
+			break;
+		close_file(l, oldest);
+	}
+	s->used_at = ++l->ticks;
+	s->next_open = l->open;
+	l->open = s;
+	l->open_count++;
 }
 
 enum vs_err segment_pin(struct log *l, struct segment *s)
 {
-	struct env_file *old, *file = NULL;
+	struct env_file *file = NULL;
 	enum vs_err err;
 	char name[16];
 
@@ -159,10 +164,7 @@ enum vs_err segment_pin(struct log *l, struct segment *s)
 	if (s->file)
 		return VS_OK;
 	s->opening = true;
-	old = detach_oldest(l);
 	mutex_unlock(&l->mutex);
-	if (old)
-		l->env->ops->close(old);
 	segment_name(s->info.slot, name);
 	err = l->env->ops->open(l->env, name, ENV_WRITE, &file);
 	mutex_lock(&l->mutex);
@@ -174,7 +176,7 @@ enum vs_err segment_pin(struct log *l, struct segment *s)
 					   : err; /* F82: damage, not "no such chunk" */
 	}
 	s->file = file;
-	l->open_count++;
+	segment_opened(l, s);
 	return VS_OK;
 }
 
@@ -187,10 +189,8 @@ void segment_unpin(struct log *l, struct segment *s)
 
 void segment_release(struct log *l, struct segment *s)
 {
-	if (s->file) {
-		l->env->ops->close(s->file);
-		l->open_count--;
-	}
+	if (s->file)
+		close_file(l, s);
 	free(s);
 }
 
@@ -250,6 +250,20 @@ void log_segment_live(struct log *l, uint64_t segment, int64_t bytes, int32_t co
 	mutex_unlock(&l->mutex);
 }
 
+void log_mark_live(struct log *l, uint64_t gen)
+{
+	mutex_lock(&l->mutex);
+	for (uint32_t i = 0; i < l->table_count; i++) {
+		struct log_segment *s = &l->table[i]->info;
+
+		if (!s->live_count)
+			continue;
+		s->live_from = s->live_from ? s->live_from : gen;
+		s->live_until = gen;
+	}
+	mutex_unlock(&l->mutex);
+}
+
 void log_segment_spoilt(struct log *l, uint64_t segment)
 {
 	struct segment *s;
@@ -278,13 +292,10 @@ uint32_t log_segments(struct log *l, struct log_segment *out, uint32_t cap)
 	uint32_t n = 0;
 
 	mutex_lock(&l->mutex);
-	for (uint32_t i = 0; i < l->table_count; i++) {
-		if (l->table[i]->info.state == LOG_SEG_SPARE)
-			continue;
-		if (n < cap)
-			out[n] = l->table[i]->info;
-		n++;
-	}
+	for (uint32_t i = 0; i < l->table_count && n < cap; i++)
+		if (l->table[i]->info.state != LOG_SEG_SPARE)
+			out[n++] = l->table[i]->info;
+	n = l->table_count - l->spare_count;
 	mutex_unlock(&l->mutex);
 	return n;
 }
@@ -298,5 +309,6 @@ void log_adopt(struct log *l, uint64_t first)
 		if (s->state == LOG_SEG_SEALED && (s->kind == LOG_KIND_VALUE || s->id < first))
 			s->state = LOG_SEG_ADOPTED;
 	}
+	l->adopted_below = first < l->active->info.id ? first : l->active->info.id;
 	mutex_unlock(&l->mutex);
 }

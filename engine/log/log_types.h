@@ -8,6 +8,8 @@
 #ifndef VS_ENGINE_LOG_TYPES_H
 #define VS_ENGINE_LOG_TYPES_H
 
+#include "engine/base/err.h"
+
 #include <stdint.h>
 
 #define LOG_RECORD_HEADER 72u
@@ -16,6 +18,7 @@
 #define LOG_DATA_MAX (8u << 20) /* bytes; and a record fits a segment */
 #define LOG_SEGMENT_MIN (256u << 10)
 #define LOG_SEGMENT_MAX (1u << 30)
+#define LOG_SEGMENTS_MAX (1u << 22) /* in one store */
 
 enum log_type {
 	LOG_NOOP = 1,       /* start of a term */
@@ -57,6 +60,8 @@ struct log_segment {
 	uint32_t used_bytes;              /* end of the last record */
 	uint64_t live_bytes;              /* data bytes that somebody refers to */
 	uint32_t live_count;              /* pieces of data that somebody refers to */
+	/* The first and last checkpoint generation with live data here; 0: none.  Not stored. */
+	uint64_t live_from, live_until;
 };
 
 /* From where log_open reads on; stored in the superblock. */
@@ -68,6 +73,16 @@ struct log_position {
 	uint64_t term;            /* term of that index */
 	uint64_t next_segment_id; /* no id at or above it was given out */
 	uint64_t synced;          /* record_place up to which the log was known durable */
+};
+
+struct log_stats {
+	uint64_t segments, free_segments, spare_segments, log_bytes; /* log_bytes: sealed+active */
+	uint64_t blank_bytes; /* the ends of active segments, not written yet */
+	uint64_t records, syncs, bytes_written;
+	uint64_t sync_ns_total, sync_ns_max;
+	uint32_t sync_us_p50, sync_us_p99; /* of the last 1024 syncs */
+	uint64_t batch_records_total;      /* records made durable, for the mean batch */
+	enum vs_err stopped;               /* VS_OK while it works */
 };
 
 #endif

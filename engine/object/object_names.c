@@ -2,6 +2,7 @@
 #include "engine/object/object_names.h"
 
 #include "engine/base/assert.h"
+#include "engine/store/history.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -23,6 +24,7 @@ struct search {
 	const struct object_chunk *chunks;
 	uint32_t count;
 	struct ids contents, objects, named;
+	const char *prefix; /* of the paths */
 	struct name *name;
 	uint32_t names, name_cap;
 	enum vs_err err;
@@ -220,6 +222,10 @@ enum vs_err object_path_of(struct store *s, const struct store_pin *pin, uint64_
 	path[at] = 0;
 	fits = prepend(path, &at, name, true);
 	for (int depth = 0; !err && fits && bucket != OBJECT_ROOT && depth < DEPTH_MAX; depth++) {
+		if (bucket == OBJECT_RECOVERED_ROOT) {
+			(void)prepend(path, &at, bytes_of(".recovered", 10), false);
+			break;
+		}
 		*l = (struct lookup){.id = bucket};
 		err = find_bucket(s, pin, l);
 		if (err)
@@ -240,13 +246,14 @@ static enum vs_err tell(struct store *store, const struct store_pin *pin, struct
 			void (*each)(void *arg, const char *path), void *arg)
 {
 	char path[4096];
+	size_t at = (size_t)snprintf(path, sizeof path, "%s", s->prefix);
 	enum vs_err err = VS_OK;
 
 	for (uint32_t i = 0; i < s->names && !err; i++) {
 		const struct name *n = &s->name[i];
 
-		err = object_path_of(store, pin, n->bucket, bytes_of(n->b, n->len), path,
-				     sizeof path);
+		err = object_path_of(store, pin, n->bucket, bytes_of(n->b, n->len), path + at,
+				     sizeof path - at);
 		if (!err)
 			each(arg, path);
 	}
@@ -256,23 +263,18 @@ static enum vs_err tell(struct store *store, const struct store_pin *pin, struct
 		if (has_id(&s->named, s->objects.id[i]) ||
 		    (i && s->objects.id[i] == s->objects.id[i - 1]))
 			continue;
-		snprintf(path, sizeof path, "(object %llu)", (unsigned long long)s->objects.id[i]);
+		snprintf(path + at, sizeof path - at, "(object %llu)",
+			 (unsigned long long)s->objects.id[i]);
 		each(arg, path);
 	}
 	return err;
 }
 
-enum vs_err object_names(struct store *store, const struct store_pin *pin,
-			 struct object_chunk *chunks, uint32_t count,
-			 void (*each)(void *arg, const char *path), void *arg)
+static enum vs_err names_in(struct store *store, const struct store_pin *pin, struct search s,
+			    void (*each)(void *arg, const char *path), void *arg)
 {
-	struct search s = {.chunks = chunks, .count = count};
-	enum vs_err err;
+	enum vs_err err = scan(store, pin, KEY_EXTENT, look_at_extent, &s);
 
-	if (!count)
-		return VS_OK;
-	qsort(chunks, count, sizeof *chunks, by_chunk);
-	err = scan(store, pin, KEY_EXTENT, look_at_extent, &s);
 	if (!err)
 		err = scan(store, pin, KEY_XATTR, look_at_xattr, &s);
 	if (!err)
@@ -288,4 +290,61 @@ enum vs_err object_names(struct store *store, const struct store_pin *pin,
 	free(s.named.id);
 	free(s.name);
 	return err;
+}
+
+static bool look_at_version(void *arg, struct bytes key, struct bytes value)
+{
+	struct search *s = arg;
+	struct chunk_id id;
+
+	return !key_references(key, value, &id) || !has_chunk(s, id.index, id.data_off) ||
+	       add_id(s, &s->objects, version_tag(key));
+}
+
+/* A file that only snapshots have is named in the newest of them. */
+static enum vs_err names_in_snapshots(struct store *store, const struct store_pin *pin,
+				      struct search s, void (*each)(void *arg, const char *path),
+				      void *arg)
+{
+	char prefix[KEY_NAME_MAX + sizeof ".snapshots//"];
+	struct search tags = s;
+	struct catalog c;
+	enum vs_err err = catalog_load(store, pin, &c);
+
+	if (!err)
+		err = scan(store, pin, KEY_VERSION, look_at_version, &tags);
+	s.prefix = prefix;
+	for (uint32_t i = 0; i < c.count && !err; i++) {
+		uint64_t id = c.snapshots[i].id,
+			 next = i + 1 < c.count ? c.snapshots[i + 1].id : UINT64_MAX;
+		struct store_pin *view = NULL;
+		bool affected = false;
+
+		for (uint32_t t = 0; t < tags.objects.count; t++)
+			affected |= tags.objects.id[t] >= id && tags.objects.id[t] < next;
+		if (!affected)
+			continue;
+		snprintf(prefix, sizeof prefix, ".snapshots/%s/", c.snapshots[i].name);
+		err = history_open(store, pin, id, &view);
+		if (!err)
+			err = names_in(store, view, s, each, arg);
+		history_close(view);
+	}
+	catalog_free(&c);
+	free(tags.objects.id);
+	return err;
+}
+
+enum vs_err object_names(struct store *store, const struct store_pin *pin,
+			 struct object_chunk *chunks, uint32_t count,
+			 void (*each)(void *arg, const char *path), void *arg)
+{
+	const struct search s = {.chunks = chunks, .count = count, .prefix = ""};
+	enum vs_err err;
+
+	if (!count)
+		return VS_OK;
+	qsort(chunks, count, sizeof *chunks, by_chunk);
+	err = names_in(store, pin, s, each, arg);
+	return err ? err : names_in_snapshots(store, pin, s, each, arg);
 }

@@ -1,12 +1,10 @@
 /*
- * Scans in the order in which what they need is known: chunks and objects,
- * then what refers to them.  Findings are said at once and, to be mended, put
- * on a list, because a scan must not change what it reads.  Mending one thing
- * may uncover another, so it goes round until nothing more can be done.
+ * The check keeps nothing per object.  What a key refers to is looked up; who refers to a key is
+ * counted with a tally.  Findings are reported at once and repaired after the pass.  One repair
+ * may uncover another error, so passes repeat until nothing more can be done.
  */
 #include "engine/repair/object_check_int.h"
 
-#include "engine/base/assert.h"
 #include "engine/object/object_reserve.h"
 #include "engine/store/store_int.h"
 
@@ -16,66 +14,29 @@
 #include <sys/stat.h>
 
 #define ROUNDS 8u
-#define FLAWS_MAX 65536u /* mended per round */
-#define NO_NODE SIZE_MAX
+#define FLAWS_MAX 65536u /* repaired per round */
 
 typedef unsigned long long ull;
 
-struct node {
-	uint64_t id, nlink, size, entries, alloc, parent, content;
-	uint32_t mode;
-	bool excused; /* a mark of a session says why it has no name */
-	/* found */
-	uint64_t names, listed, buckets, blocks;
-	uint64_t name_sum, list_sum; /* of its entries, and of their listing */
-};
-
-struct owner {
-	uint64_t content;
-	size_t node; /* NO_NODE: a session or the garbage queue */
-};
-
-struct chunk {
-	uint64_t index;
-	uint32_t off, len, refs, found;
-};
-
-struct array {
-	void *p;
-	size_t count, cap;
+/* What the keys under one object add up to. */
+struct sums {
+	uint64_t entries, subdirs, bytes;
+	uint64_t names, listing; /* hashes */
 };
 
 struct check {
 	struct store *s;
 	const struct object_check_config *config;
 	struct object_check_result r;
-	struct array nodes, owners, chunks, flaws;
-	uint64_t errors, mendable, steps;
+	struct flaw *flaws;
+	size_t flaw_count, flaw_cap;
+	uint64_t errors, steps;
 	uint64_t reserved; /* bytes kept for files */
-	enum vs_err err;
-	/* of the extent scan */
-	uint64_t content, end;
-	size_t node;
+	enum vs_err err;   /* the first error of a lookup */
+	struct sums sums;
+	uint64_t content, end; /* of the previous extent */
+	struct tally tally;
 };
-
-/* --- findings --- */
-
-static bool room(struct check *c, struct array *a, size_t size)
-{
-	size_t cap = a->cap ? 2 * a->cap : 256;
-	void *p;
-
-	if (a->count < a->cap)
-		return true;
-	p = realloc(a->p, cap * size);
-	if (!p) {
-		c->err = VS_ERR_NOMEM;
-		return false;
-	}
-	a->p = p;
-	a->cap = cap;
-	return true;
-}
 
 static void __attribute__((format(printf, 3, 4)))
 found(struct check *c, const struct flaw *f, const char *format, ...)
@@ -83,386 +44,412 @@ found(struct check *c, const struct flaw *f, const char *format, ...)
 	char text[512];
 	va_list ap;
 
+	if (c->err)
+		return;
 	c->errors++;
 	va_start(ap, format);
 	vsnprintf(text, sizeof text, format, ap);
 	va_end(ap);
 	c->config->say(c->config->arg, text);
-	if (!f || f->mend == MEND_NOTHING)
+	if (!f || !c->config->mend || c->flaw_count == FLAWS_MAX)
 		return;
-	c->mendable++;
-	if (c->config->mend && c->flaws.count < FLAWS_MAX && room(c, &c->flaws, sizeof *f))
-		((struct flaw *)c->flaws.p)[c->flaws.count++] = *f;
+	if (c->flaw_count == c->flaw_cap) {
+		struct flaw *more = realloc(c->flaws, (2 * c->flaw_cap + 16) * sizeof *more);
+
+		if (!more) {
+			c->err = VS_ERR_NOMEM;
+			return;
+		}
+		c->flaws = more;
+		c->flaw_cap = 2 * c->flaw_cap + 16;
+	}
+	c->flaws[c->flaw_count++] = *f;
 }
 
-static void wrong_number(struct check *c, const struct node *n, uint16_t off, const char *what,
-			 uint64_t says, uint64_t is)
+static void expect(struct check *c, uint64_t id, uint16_t off, const char *what, uint64_t stored,
+		   uint64_t actual)
 {
-	struct flaw f = {.mend = MEND_NUMBER, .a = n->id, .b = is, .off = off};
-
-	found(c, &f, "object %llu says %s %llu, but it is %llu", (ull)n->id, what, (ull)says,
-	      (ull)is);
+	if (stored != actual)
+		found(c, &(struct flaw){.mend = MEND_NUMBER, .a = id, .b = actual, .off = off},
+		      "object %llu: %s is %llu, but should be %llu", (ull)id, what, (ull)stored,
+		      (ull)actual);
 }
 
 static void bad_key(struct check *c, struct bytes key, const char *what)
 {
 	struct flaw f = {.mend = MEND_KEY};
 
-	memcpy(f.k.b, key.p, key.len);
-	f.k.len = (uint16_t)key.len;
+	key_set(&f.k, key);
 	found(c, &f, "%s", what);
 }
 
-/* --- finding again --- */
-
-static int by_first(const void *a, const void *b)
-{
-	uint64_t x = *(const uint64_t *)a, y = *(const uint64_t *)b;
-
-	return (x > y) - (x < y);
-}
-
-static struct node *node_of(const struct check *c, uint64_t id)
-{
-	return c->nodes.count
-		       ? bsearch(&id, c->nodes.p, c->nodes.count, sizeof(struct node), by_first)
-		       : NULL;
-}
-
-static int by_place(const void *a, const void *b)
-{
-	const struct chunk *x = a, *y = b;
-
-	return x->index != y->index ? (x->index > y->index ? 1 : -1)
-				    : (x->off > y->off) - (x->off < y->off);
-}
-
-static struct chunk *chunk_of(const struct check *c, uint64_t index, uint32_t off)
-{
-	struct chunk k = {.index = index, .off = off};
-
-	return c->chunks.count ? bsearch(&k, c->chunks.p, c->chunks.count, sizeof k, by_place)
-			       : NULL;
-}
-
-/* --- scans; the callbacks of store_scan --- */
-
-static bool go_on(struct check *c)
+static enum vs_err go_on(struct check *c)
 {
 	const struct store_progress *p = c->config->progress;
 
 	if (p && ++c->steps % 4096 == 0 && !p->step(p->arg, c->steps, 0))
 		c->err = VS_ERR_INTR;
-	return !c->err;
+	return c->err;
 }
 
-static bool see_chunk(void *arg, struct bytes key, struct bytes value)
+/* Whether a lookup found something.  A value that does not decode is reported by its own scan. */
+static bool exists(struct check *c, enum vs_err err)
+{
+	if (err && err != VS_ERR_NOENT && err != VS_ERR_CORRUPT_VALUE && !c->err)
+		c->err = err;
+	return !err;
+}
+
+static bool get_object(struct check *c, uint64_t id, struct object *o)
+{
+	struct object_raw raw;
+	bool present = exists(c, object_get(c->s, id, &raw, o));
+
+	o->tail = bytes_of(NULL, 0);
+	return present;
+}
+
+static bool is_directory(struct check *c, uint64_t id)
+{
+	struct object o;
+
+	return get_object(c, id, &o) && S_ISDIR(o.mode);
+}
+
+static uint64_t entry_hash(const struct object_entry *e, struct bytes name)
+{
+	const uint64_t h[4] = {e->object, e->cookie, e->type, checksum_xxh3(name.p, name.len)};
+
+	return checksum_xxh3(h, sizeof h);
+}
+
+static void dangling(struct check *c, struct bytes key)
+{
+	char what[512];
+
+	snprintf(what, sizeof what, "entry %.*s of directory %llu refers to a missing object",
+		 (int)key_name(key).len, (const char *)key_name(key).p, (ull)key_id(key));
+	bad_key(c, key, what);
+}
+
+static enum vs_err sum_entry(void *arg, struct bytes key, struct bytes value)
 {
 	struct check *c = arg;
-	const uint8_t *k = key.p;
-	struct chunk_record rec;
+	struct bytes name = key_name(key);
+	struct object_entry e;
+	struct object o;
 
-	if (key.len != 13 || chunk_decode(value, &rec)) {
-		found(c, NULL, "a chunk record does not decode");
+	if (object_entry_decode(value, &e) || !get_object(c, e.object, &o)) {
+		dangling(c, key);
 		return go_on(c);
 	}
-	if (!room(c, &c->chunks, sizeof(struct chunk)))
-		return false;
-	((struct chunk *)c->chunks.p)[c->chunks.count++] = (struct chunk){.index = get_be64(k + 1),
-									  .off = get_be32(k + 9),
-									  .len = rec.len,
-									  .refs = rec.refs};
+	c->sums.entries++;
+	c->sums.subdirs += S_ISDIR(o.mode);
+	c->sums.names += entry_hash(&e, name);
+	if (S_ISDIR(o.mode))
+		expect(c, e.object, OBJECT_OFF_PARENT, "the parent", o.parent, key_id(key));
+	else if (!o.nlink && !o.session)
+		expect(c, e.object, OBJECT_OFF_NLINK, "the link count", 0, 1);
+	if (e.type != (o.mode & S_IFMT) >> 12)
+		found(c, NULL, "entry %.*s of directory %llu has the wrong file type",
+		      (int)name.len, (const char *)name.p, (ull)key_id(key));
 	return go_on(c);
 }
 
-static bool own(struct check *c, uint64_t content, size_t node)
-{
-	if (!room(c, &c->owners, sizeof(struct owner)))
-		return false;
-	((struct owner *)c->owners.p)[c->owners.count++] = (struct owner){content, node};
-	return go_on(c);
-}
-
-static bool see_object(void *arg, struct bytes key, struct bytes value)
+static enum vs_err sum_listed(void *arg, struct bytes key, struct bytes value)
 {
 	struct check *c = arg;
+	struct object_entry e;
+	struct bytes name;
+
+	c->sums.listing += object_dirent_decode(key, value, &e, &name) ? 1 : entry_hash(&e, name);
+	return go_on(c);
+}
+
+static enum vs_err sum_extent(void *arg, struct bytes key, struct bytes value)
+{
+	struct check *c = arg;
+	struct object_extent e;
+
+	if (!object_extent_decode(key, value, &e))
+		c->sums.bytes += e.end - e.start;
+	return go_on(c);
+}
+
+static enum vs_err check_directory(struct check *c, uint64_t id, const struct object *o)
+{
+	enum vs_err err = store_walk_id(c->s, NULL, KEY_ENTRY, id, sum_entry, c);
+
+	if (!err)
+		err = store_walk_id(c->s, NULL, KEY_DIRENT, id, sum_listed, c);
+	if (err)
+		return err;
+	expect(c, id, OBJECT_OFF_NLINK, "the link count", o->nlink, 2 + c->sums.subdirs);
+	expect(c, id, OBJECT_OFF_ENTRIES, "the entry count", o->entries, c->sums.entries);
+	if (c->sums.names != c->sums.listing)
+		found(c, &(struct flaw){.mend = MEND_LISTING, .a = id},
+		      "the listing of directory %llu does not match its entries", (ull)id);
+	return go_on(c);
+}
+
+static enum vs_err check_object(struct check *c, struct bytes key, struct bytes value)
+{
 	struct object o;
+	enum vs_err err;
 
 	if (key.len != 9 || object_decode(value, &o)) {
 		found(c, NULL, "an object record does not decode");
 		return go_on(c);
 	}
-	if (!room(c, &c->nodes, sizeof(struct node)))
-		return false;
-	((struct node *)c->nodes.p)[c->nodes.count++] =
-		(struct node){.id = get_be64((const uint8_t *)key.p + 1),
-			      .nlink = o.nlink,
-			      .size = o.size,
-			      .entries = o.entries,
-			      .alloc = o.alloc_bytes,
-			      .parent = o.parent,
-			      .content = o.content,
-			      .mode = o.mode,
-			      .excused = o.session != 0};
-	return !o.content || own(c, o.content, c->nodes.count - 1);
+	c->r.objects++;
+	c->sums = (struct sums){0};
+	if (S_ISDIR(o.mode))
+		return check_directory(c, key_id(key), &o);
+	err = o.content ? store_walk_id(c->s, NULL, KEY_EXTENT, o.content, sum_extent, c) : VS_OK;
+	if (!err)
+		expect(c, key_id(key), OBJECT_OFF_ALLOC, "the allocated size", o.alloc_bytes,
+		       c->sums.bytes);
+	return err ? err : go_on(c);
 }
 
-static bool see_mark(void *arg, struct bytes key, struct bytes value)
+/* If the pair refers to a chunk, that chunk must exist and be long enough. */
+static void check_reference(struct check *c, struct bytes key, struct bytes value, const char *who,
+			    uint64_t id)
+{
+	struct object_extent e;
+	struct chunk_id chunk;
+	uint32_t len = 0;
+
+	if (!key_references(key, value, &chunk))
+		return;
+	if (!exists(c, store_chunk_len(c->s, chunk.index, chunk.data_off, &len)))
+		found(c, NULL, "data of %s %llu is lost: there is no chunk %llu/%u", who, (ull)id,
+		      (ull)chunk.index, chunk.data_off);
+	else if (!object_extent_decode(key, value, &e) && e.skip + (e.end - e.start) > len)
+		found(c, NULL, "%s %llu has more data than chunk %llu/%u", who, (ull)id,
+		      (ull)chunk.index, chunk.data_off);
+}
+
+static void check_extent(struct check *c, struct bytes key, struct bytes value)
+{
+	struct object_extent e;
+
+	c->r.extents++;
+	if (object_extent_decode(key, value, &e)) {
+		found(c, NULL, "an extent does not decode");
+		return;
+	}
+	if (key_id(key) == c->content && e.start < c->end)
+		found(c, NULL, "extents of content %llu overlap at %llu", (ull)c->content,
+		      (ull)e.start);
+	c->content = key_id(key);
+	c->end = e.end;
+	check_reference(c, key, value, "content", c->content);
+}
+
+static void check_xattr(struct check *c, struct bytes key, struct bytes value)
+{
+	struct store_pair queued;
+	struct object o;
+	struct key k;
+
+	check_reference(c, key, value, "an attribute of object", key_id(key));
+	key_u64(&k, KEY_GARBAGE, key_id(key));
+	if (!get_object(c, key_id(key), &o) && !exists(c, store_find(c->s, NULL, &k, &queued)))
+		bad_key(c, key, "an extended attribute belongs to no object");
+}
+
+static void check_version(struct check *c, struct bytes key, struct bytes value)
+{
+	struct bytes saved = version_key(key);
+	struct object o;
+
+	if (!saved.len || !value.len)
+		bad_key(c, key, "a key of a snapshot does not decode");
+	else if (*(const uint8_t *)saved.p == KEY_OBJECT && version_value(value).p &&
+		 object_decode(version_value(value), &o))
+		found(c, NULL, "an object record of snapshot %llu does not decode",
+		      (ull)version_tag(key));
+	else
+		check_reference(c, saved, version_value(value), "snapshot", version_tag(key));
+}
+
+static enum vs_err check_pair(void *arg, struct bytes key, struct bytes value)
+{
+	struct check *c = arg;
+	struct chunk_record chunk;
+	struct reserve reserve;
+	struct object o;
+
+	switch (*(const uint8_t *)key.p) {
+	case KEY_OBJECT:
+		return check_object(c, key, value);
+	case KEY_CHUNK:
+		c->r.chunks++;
+		if (key.len != 13 || chunk_decode(value, &chunk))
+			found(c, NULL, "a chunk record does not decode");
+		break;
+	case KEY_ENTRY:
+		c->r.entries++;
+		if (!is_directory(c, key_id(key)))
+			dangling(c, key);
+		break;
+	case KEY_DIRENT:
+		if (!is_directory(c, key_id(key)))
+			bad_key(c, key, "a listing belongs to no directory");
+		break;
+	case KEY_EXTENT:
+		check_extent(c, key, value);
+		break;
+	case KEY_XATTR:
+		check_xattr(c, key, value);
+		break;
+	case KEY_KV:
+		check_reference(c, key, value, "a key", 0);
+		break;
+	case KEY_VERSION:
+		check_version(c, key, value);
+		break;
+	case KEY_RESERVE:
+		if (key.len != 9 || reserve_decode(value, &reserve) ||
+		    !get_object(c, key_id(key), &o))
+			bad_key(c, key, "space is reserved for a missing file");
+		else
+			c->reserved += reserve.held;
+		break;
+	default:
+		break;
+	}
+	return go_on(c);
+}
+
+/*
+ * The tally balances the names of each object against its link count, and each content that has
+ * extents against its owner.  `high` marks an id whose imbalance is no error.
+ */
+enum account { NAMES, OWNERS };
+
+static void book(struct check *c, enum account account, uint64_t id, int64_t count, bool excused)
+{
+	if (!c->err)
+		c->err = tally_add(&c->tally, (struct tally_item){id, account, 0, excused, count});
+}
+
+static int64_t names_expected(uint64_t id, const struct object *o)
+{
+	if (id == OBJECT_ROOT || id == OBJECT_RECOVERED_ROOT)
+		return 0;
+	return S_ISDIR(o->mode) || !o->nlink ? 1
+	       : o->nlink > UINT32_MAX       ? UINT32_MAX
+					     : (int64_t)o->nlink;
+}
+
+static enum vs_err book_pair(void *arg, struct bytes key, struct bytes value)
 {
 	struct check *c = arg;
 	const uint8_t *k = key.p;
-	struct node *n;
-
-	(void)value;
-	if (k[0] == KEY_GARBAGE)
-		return own(c, get_be64(k + 1), NO_NODE);
-	if (k[0] == KEY_PENDING_CONTENT)
-		return own(c, get_be64(k + 9), NO_NODE);
-	n = node_of(c, get_be64(k + 9));
-	if (n)
-		n->excused = true;
-	return go_on(c);
-}
-
-static bool see_reserve(void *arg, struct bytes key, struct bytes value)
-{
-	struct check *c = arg;
-	struct reserve r;
-
-	if (key.len != 9 || reserve_decode(value, &r) ||
-	    !node_of(c, get_be64((const uint8_t *)key.p + 1)))
-		bad_key(c, key, "space is kept for no file");
-	else
-		c->reserved += r.held;
-	return go_on(c);
-}
-
-static uint64_t entry_sum(const struct object_entry *e, struct bytes name)
-{
-	uint64_t h[4] = {e->object, e->cookie, e->type, checksum_xxh3(name.p, name.len)};
-
-	return checksum_xxh3(h, sizeof h);
-}
-
-static bool see_entry(void *arg, struct bytes key, struct bytes value)
-{
-	struct check *c = arg;
-	struct bytes name = bytes_of((const uint8_t *)key.p + 9, key.len - 9);
-	uint64_t bucket = get_be64((const uint8_t *)key.p + 1);
-	struct node *b = node_of(c, bucket), *n;
 	struct object_entry e;
-	char what[512];
+	struct object o;
 
-	c->r.entries++;
-	if (object_entry_decode(value, &e)) {
-		bad_key(c, key, "an entry does not decode");
-		return go_on(c);
+	if (k[0] == KEY_OBJECT && !object_decode(value, &o)) {
+		book(c, NAMES, key_id(key), -names_expected(key_id(key), &o), o.session != 0);
+		if (o.content)
+			book(c, OWNERS, o.content, o.alloc_bytes ? -1 : 0, true);
+	} else if (k[0] == KEY_ENTRY && !object_entry_decode(value, &e)) {
+		book(c, NAMES, e.object, is_directory(c, key_id(key)), false);
+	} else if (k[0] == KEY_EXTENT && key_id(key) != c->content) {
+		c->content = key_id(key);
+		book(c, OWNERS, c->content, 1, false);
+	} else if (key.len >= 9 && (k[0] == KEY_GARBAGE || k[0] == KEY_PENDING_CONTENT)) {
+		book(c, OWNERS, get_be64(k + key.len - 8), 0, true);
+	} else if (key.len >= 9 &&
+		   (k[0] == KEY_PENDING || k[0] == KEY_UNLINKED || k[0] == KEY_STAGING)) {
+		book(c, NAMES, get_be64(k + key.len - 8), 0, true);
 	}
-	n = node_of(c, e.object);
-	if (!b || !S_ISDIR(b->mode) || !n) {
-		snprintf(what, sizeof what, "the name %.*s in bucket %llu stands for nothing",
-			 (int)name.len, (const char *)name.p, (ull)bucket);
-		bad_key(c, key, what);
-		return go_on(c);
-	}
-	n->names++;
-	b->listed++;
-	b->buckets += S_ISDIR(n->mode);
-	b->name_sum += entry_sum(&e, name);
-	if (S_ISDIR(n->mode) && n->parent != bucket)
-		wrong_number(c, n, OBJECT_OFF_PARENT, "it is in bucket", n->parent, bucket);
-	if (e.type != (n->mode & S_IFMT) >> 12)
-		found(c, NULL, "the name %.*s in bucket %llu has the kind of another object",
-		      (int)name.len, (const char *)name.p, (ull)bucket);
 	return go_on(c);
 }
 
-static bool see_dirent(void *arg, struct bytes key, struct bytes value)
+static enum vs_err walk_all(struct check *c, store_walk_fn each)
+{
+	const struct key all = {.len = 0}, first = {.len = 1};
+
+	c->content = 0;
+	return store_walk(c->s, NULL, &all, &first, each, c);
+}
+
+static enum vs_err book_all(void *arg, struct tally *t)
+{
+	(void)t;
+	return walk_all(arg, book_pair);
+}
+
+static enum vs_err report_imbalance(void *arg, const struct tally_item *sum)
 {
 	struct check *c = arg;
-	struct node *b = node_of(c, get_be64((const uint8_t *)key.p + 1));
-	struct object_entry e;
-	struct bytes name;
+	struct object o;
+	uint64_t names;
 
-	if (!b)
-		bad_key(c, key, "a listing is of no bucket");
-	else if (object_dirent_decode(key, value, &e, &name))
-		b->list_sum++; /* differs from the names, then */
+	if (!sum->high && sum->sub == OWNERS)
+		found(c, &(struct flaw){.mend = MEND_UNOWNED, .a = sum->id},
+		      "content %llu belongs to nothing", (ull)sum->id);
+	if (sum->high || sum->sub != NAMES || !get_object(c, sum->id, &o))
+		return go_on(c);
+	names = (uint64_t)(names_expected(sum->id, &o) + sum->count);
+	if (!names)
+		found(c, &(struct flaw){.mend = MEND_NAMELESS, .a = sum->id},
+		      "object %llu has no name", (ull)sum->id);
+	else if (S_ISDIR(o.mode))
+		found(c, NULL, "directory %llu has %llu names", (ull)sum->id, (ull)names);
 	else
-		b->list_sum += entry_sum(&e, name);
+		expect(c, sum->id, OBJECT_OFF_NLINK, "the link count", o.nlink, names);
 	return go_on(c);
 }
 
-/* Something refers to bytes up to `end` of a chunk. */
-static void refer(struct check *c, uint64_t index, uint32_t off, uint64_t end, const char *who,
-		  uint64_t id)
-{
-	struct chunk *k = chunk_of(c, index, off);
-
-	if (!k)
-		found(c, NULL, "data of %s %llu is lost: there is no chunk %llu/%u", who, (ull)id,
-		      (ull)index, off);
-	else if (end > k->len)
-		found(c, NULL, "%s %llu has more data than chunk %llu/%u", who, (ull)id, (ull)index,
-		      off);
-	if (k)
-		k->found++;
-}
-
-static bool see_value(void *arg, struct bytes key, struct bytes value)
+static enum vs_err report_refs(void *arg, const struct tally_item *sum)
 {
 	struct check *c = arg;
-	bool xattr = *(const uint8_t *)key.p == KEY_XATTR;
-	uint64_t id = xattr && key.len > 9 ? get_be64((const uint8_t *)key.p + 1) : 0, index;
-	uint32_t off;
+	struct flaw f = {.mend = MEND_REFS, .b = (uint64_t)-sum->count};
+	struct chunk_record chunk = {.refs = 0};
+	uint8_t value[CHUNK_VALUE_MAX];
 
-	if (object_xattr_chunk(value, &index, &off))
-		refer(c, index, off, 0, xattr ? "an attribute of object" : "a key", id);
-	if (xattr && !node_of(c, id))
-		bad_key(c, key, "an attribute is of no object");
+	key_chunk(&f.k, sum->id, sum->sub);
+	if (exists(c, store_chunk_get(c->s, sum->id, sum->sub, value, &chunk)))
+		found(c, &f, "chunk %llu/%u: the reference count is %u, but should be %llu",
+		      (ull)sum->id, sum->sub, chunk.refs, (ull)(chunk.refs + sum->count));
 	return go_on(c);
 }
 
-/* The extents of another content begin. */
-static void enter_content(struct check *c, uint64_t content)
+static void check_totals(struct check *c)
 {
-	const struct owner *o = c->owners.count ? bsearch(&content, c->owners.p, c->owners.count,
-							  sizeof *o, by_first)
-						: NULL;
-	struct flaw f = {.mend = MEND_UNOWNED, .a = content};
+	struct catalog catalog;
+	uint64_t sum = 0;
 
-	c->content = content;
-	c->end = 0;
-	c->node = o ? o->node : NO_NODE;
-	if (!o)
-		found(c, &f, "content %llu belongs to nothing", (ull)content);
+	if (!is_directory(c, OBJECT_ROOT))
+		found(c, NULL, "there is no root directory");
+	if (!exists(c, object_reserve_sum(c->s, &sum)) || sum != c->reserved)
+		found(c, &(struct flaw){.mend = MEND_RESERVED, .a = c->reserved},
+		      "the reserved space is %llu bytes, but should be %llu", (ull)sum,
+		      (ull)c->reserved);
+	if (!exists(c, catalog_load(c->s, NULL, &catalog)) ||
+	    catalog.head.id != (catalog.count ? catalog.snapshots[catalog.count - 1].id : 0))
+		found(c, NULL, "the list of snapshots is inconsistent");
+	catalog_free(&catalog);
 }
 
-static bool see_extent(void *arg, struct bytes key, struct bytes value)
+static enum vs_err run_pass(struct check *c)
 {
-	struct check *c = arg;
-	struct object_extent e;
-	uint64_t content;
-
-	c->r.extents++;
-	if (key.len != 17 || object_extent_decode(key, value, &e)) {
-		found(c, NULL, "an extent does not decode");
-		return go_on(c);
-	}
-	content = get_be64((const uint8_t *)key.p + 1);
-	if (content != c->content)
-		enter_content(c, content);
-	if (e.start < c->end || e.start >= e.end)
-		found(c, NULL, "extents of content %llu overlap at %llu", (ull)content,
-		      (ull)e.start);
-	c->end = e.end;
-	if (c->node != NO_NODE)
-		((struct node *)c->nodes.p)[c->node].blocks += e.end - e.start;
-	refer(c, e.index, e.data_off, e.skip + (e.end - e.start), "content", content);
-	return go_on(c);
-}
-
-/* --- what the counts say --- */
-
-static void judge_node(struct check *c, const struct node *n)
-{
-	struct flaw nameless = {.mend = MEND_NAMELESS, .a = n->id};
-	struct flaw listing = {.mend = MEND_LISTING, .a = n->id};
-	bool dir = S_ISDIR(n->mode);
-	uint64_t links = dir ? 2 + n->buckets : n->names;
-
-	if (!n->names && n->id > OBJECT_ROOT + 1 && !n->excused) {
-		found(c, &nameless, "object %llu has no name", (ull)n->id);
-		return;
-	}
-	if (dir && n->names > 1)
-		found(c, NULL, "bucket %llu has %llu names", (ull)n->id, (ull)n->names);
-	if (n->nlink != links && !n->excused)
-		wrong_number(c, n, OBJECT_OFF_NLINK, "its links are", n->nlink, links);
-	if (dir && n->entries != n->listed)
-		wrong_number(c, n, OBJECT_OFF_ENTRIES, "its entries are", n->entries, n->listed);
-	if (dir && n->name_sum != n->list_sum)
-		found(c, &listing, "the listing of bucket %llu is not that of its names",
-		      (ull)n->id);
-	if (!dir && n->alloc != n->blocks)
-		wrong_number(c, n, OBJECT_OFF_ALLOC, "its bytes on disk are", n->alloc, n->blocks);
-}
-
-static void judge_chunk(struct check *c, const struct chunk *k)
-{
-	struct flaw f = {.mend = MEND_REFS, .b = (uint64_t)k->refs - k->found};
-
-	if (k->refs == k->found)
-		return;
-	key_chunk(&f.k, k->index, k->off);
-	found(c, &f, "chunk %llu/%u says that it has %u references, but it has %u", (ull)k->index,
-	      k->off, k->refs, k->found);
-}
-
-static void judge_reserved(struct check *c)
-{
-	struct flaw f = {.mend = MEND_RESERVED, .a = c->reserved};
-	uint64_t sum;
-	enum vs_err err = object_reserve_sum(c->s, &sum);
-
-	if (err || sum != c->reserved)
-		found(c, &f, "the space kept for files is %llu bytes, not %llu", (ull)c->reserved,
-		      err ? 0 : (ull)sum);
-}
-
-static void judge(struct check *c)
-{
-	const struct node *n = c->nodes.p;
-	const struct chunk *k = c->chunks.p;
-
-	if (!node_of(c, OBJECT_ROOT))
-		found(c, NULL, "there is no root bucket");
-	for (size_t i = 0; i < c->nodes.count && !c->err; i++)
-		judge_node(c, &n[i]);
-	for (size_t i = 0; i < c->chunks.count && !c->err; i++)
-		judge_chunk(c, &k[i]);
-	judge_reserved(c);
-}
-
-/* --- rounds --- */
-
-static enum vs_err scan(struct check *c, enum key_kind kind, store_scan_fn each)
-{
-	struct key prefix;
 	enum vs_err err;
 
-	key_kind(&prefix, kind);
-	err = store_scan(c->s, NULL, &prefix, &prefix, each, c);
-	return err ? err : c->err;
-}
-
-static enum vs_err look(struct check *c)
-{
-	static const struct {
-		enum key_kind kind;
-		store_scan_fn each;
-	} scans[] = {
-		{KEY_CHUNK, see_chunk},   {KEY_OBJECT, see_object},
-		{KEY_PENDING, see_mark},  {KEY_PENDING_CONTENT, see_mark},
-		{KEY_UNLINKED, see_mark}, {KEY_GARBAGE, see_mark},
-		{KEY_ENTRY, see_entry},   {KEY_DIRENT, see_dirent},
-		{KEY_XATTR, see_value},   {KEY_KV, see_value},
-		{KEY_EXTENT, see_extent}, {KEY_RESERVE, see_reserve},
-	};
-	enum vs_err err = VS_OK;
-
-	c->nodes.count = c->owners.count = c->chunks.count = c->flaws.count = 0;
-	c->reserved = 0;
-	c->errors = c->mendable = c->content = c->r.entries = c->r.extents = 0;
-	for (size_t i = 0; i < sizeof scans / sizeof *scans && !err; i++) {
-		if (scans[i].kind == KEY_EXTENT && c->owners.count)
-			qsort(c->owners.p, c->owners.count, sizeof(struct owner), by_first);
-		err = scan(c, scans[i].kind, scans[i].each);
-	}
+	c->r = (struct object_check_result){.errors = c->r.errors};
+	c->flaw_count = c->reserved = c->errors = 0;
+	c->tally = (struct tally){.source = book_all, .arg = c, .nonzero = true};
+	err = walk_all(c, check_pair);
 	if (!err)
-		judge(c);
-	c->r.objects = c->nodes.count;
-	c->r.chunks = c->chunks.count;
+		err = tally_each(&c->tally, report_imbalance, c);
+	if (!err)
+		err = store_check_refs(c->s, NULL, c->config->progress, report_refs, c);
+	if (!err)
+		check_totals(c);
 	return err ? err : c->err;
 }
 
@@ -470,22 +457,17 @@ enum vs_err object_check(struct store *s, const struct object_check_config *conf
 			 struct object_check_result *out)
 {
 	struct check c = {.s = s, .config = config};
-	enum vs_err err = look(&c);
+	enum vs_err err = run_pass(&c);
 
 	c.r.errors = c.errors;
-	for (uint32_t round = 0; !err && config->mend && c.mendable && round < ROUNDS; round++) {
-		const struct flaw *f = c.flaws.p;
-
-		for (size_t i = 0; i < c.flaws.count && !err; i++)
-			err = object_mend(s, &f[i]);
+	for (uint32_t round = 0; !err && c.flaw_count && round < ROUNDS; round++) {
+		for (size_t i = 0; i < c.flaw_count && !err; i++)
+			err = object_mend(s, &c.flaws[i]);
 		if (!err)
-			err = look(&c);
+			err = run_pass(&c);
 	}
 	c.r.left = c.errors;
-	free(c.nodes.p);
-	free(c.owners.p);
-	free(c.chunks.p);
-	free(c.flaws.p);
+	free(c.flaws);
 	if (!err)
 		*out = c.r;
 	return err;

@@ -4,8 +4,7 @@
  * when asked for, making them fit again.
  *
  * What it is: the part of fsck above pages, records and checksums.  It reads
- * everything but file data.  Memory: about 150 bytes for each object and 40 for
- * each chunk.
+ * everything but file data.  Its memory does not grow with the store.
  *
  * What mending does: a name without an object goes; an object without a name
  * gets one in "lost+found"; numbers that can be counted are counted anew;

@@ -92,6 +92,7 @@ static void lost_page(struct salvage *s, uint32_t level, struct bytes first)
 		     {KEY_CHUNK, "places of data"},
 		     {KEY_DIRENT, "listings"},
 		     {KEY_ENTRY, "names"},
+		     {KEY_VERSION, "snapshots"},
 		     {KEY_KV, "keys of the shell"},
 		     {KEY_OBJECT, "files"},
 		     {KEY_EXTENT, "extents"}};
@@ -102,6 +103,8 @@ static void lost_page(struct salvage *s, uint32_t level, struct bytes first)
 		if (kinds[i].kind == kind)
 			what = kinds[i].what;
 	s->r.lost_pages++;
+	if (!s->gap_kind)
+		s->gap_kind = (uint8_t)kind;
 	salvage_say(s, "a page of level %u of the tree is damaged; it began with %s", level, what);
 }
 
@@ -137,9 +140,19 @@ static enum vs_err take_chunk(struct salvage *s, struct bytes key, struct bytes 
 	return err == VS_ERR_EXIST ? VS_OK : err;
 }
 
+static void end_gap(struct salvage *s, uint8_t kind)
+{
+	if (s->gap_kind)
+		s->history_lost |= (s->gap_kind <= KEY_VERSION && kind >= KEY_VERSION) ||
+				   (s->gap_kind <= KEY_SNAPSHOT && kind >= KEY_SNAPSHOT);
+	s->gap_kind = 0;
+}
+
 static enum vs_err take_leaf(struct salvage *s, const uint8_t *page)
 {
 	enum vs_err err = salvage_step(s, TREE_PAGE);
+
+	end_gap(s, *(const uint8_t *)tpage_key(page, 0).p);
 
 	for (uint32_t i = 0; i < tpage_count(page) && !err; i++) {
 		struct bytes key = tpage_key(page, i), value = tpage_value(page, i);
@@ -205,6 +218,17 @@ static bool see_value(void *arg, struct bytes key, struct bytes value)
 	       add_ref(arg, index, off, get_le32((const uint8_t *)value.p + 13));
 }
 
+static bool see_version(void *arg, struct bytes key, struct bytes value)
+{
+	struct chunk_id id;
+
+	if (!key_references(key, value, &id))
+		return true;
+	key = version_key(key);
+	return (*(const uint8_t *)key.p == KEY_EXTENT ? see_extent
+						      : see_value)(arg, key, version_value(value));
+}
+
 static int by_place(const void *a, const void *b)
 {
 	const struct ref *x = a, *y = b;
@@ -259,7 +283,8 @@ static enum vs_err put_lost(struct salvage *s, const struct refs *r)
  */
 static enum vs_err mark_lost(struct salvage *s)
 {
-	static const enum key_kind kinds[] = {KEY_EXTENT, KEY_XATTR, KEY_KV};
+	static const enum key_kind kinds[] = {KEY_EXTENT, KEY_XATTR, KEY_KV, KEY_VERSION};
+	static const store_scan_fn see[] = {see_extent, see_value, see_value, see_version};
 	struct refs r = {.err = VS_OK};
 	enum vs_err err = VS_OK;
 
@@ -267,14 +292,36 @@ static enum vs_err mark_lost(struct salvage *s)
 		struct key prefix;
 
 		key_kind(&prefix, kinds[i]);
-		err = store_scan(store_build_store(s->build), NULL, &prefix, &prefix,
-				 kinds[i] == KEY_EXTENT ? see_extent : see_value, &r);
+		err = store_scan(store_build_store(s->build), NULL, &prefix, &prefix, see[i], &r);
 		err = err ? err : r.err;
 	}
 	merge(&r);
 	if (!err)
 		err = put_lost(s, &r);
 	free(r.ref);
+	return err;
+}
+
+/* A snapshot that lost a version would show newer data as its own (P5). */
+static enum vs_err drop_snapshots(struct salvage *s)
+{
+	static const uint8_t kinds[] = {KEY_VERSION, KEY_SNAPSHOT};
+	struct superblock_counters before, after;
+	enum vs_err err = VS_OK;
+
+	store_build_counters(s->build, &before);
+	for (size_t i = 0; i < sizeof kinds && !err; i++) {
+		const uint8_t end = (uint8_t)(kinds[i] + 1);
+		struct key last = {.len = TREE_KEY_MAX};
+
+		memset(last.b, UINT8_MAX, sizeof last.b);
+		last.b[0] = (uint8_t)(kinds[i] - 1);
+		err = store_build_drop(s->build, &last, bytes_of(&end, 1));
+	}
+	store_build_counters(s->build, &after);
+	if (after.keys < before.keys)
+		salvage_say(s,
+			    "named snapshots are left out, because some of their metadata is lost");
 	return err;
 }
 
@@ -286,6 +333,9 @@ enum vs_err salvage_tree(struct salvage *s)
 	/* only damage makes records missing, and the scans take memory */
 	if (err || !s->r.lost_pages)
 		return err;
-	err = salvage_gaps(s);
+	end_gap(s, UINT8_MAX);
+	err = s->history_lost ? drop_snapshots(s) : VS_OK;
+	if (!err)
+		err = salvage_gaps(s);
 	return err ? err : mark_lost(s);
 }

@@ -49,6 +49,8 @@ enum vs_err snapshot_open(struct store *s, const struct store_pin *pin,
 				      .term = pin->state.term,
 				      .base_index = x->config.base_index,
 				      .counters = pin->state.counters};
+	if (x->config.named)
+		named_export_head(x->config.named, &x->head);
 	x->next.len = 1; /* the zero byte: no key is before it */
 	x->data = malloc(s->chunk_bytes);
 	if (!x->data) {
@@ -166,7 +168,8 @@ static enum vs_err finish_chunk(struct snapshot *x)
 
 	if (x->meta.bad || frame_chunk_decode(bytes_of(x->meta.p, x->meta.len), &c))
 		return VS_ERR_CORRUPT_VALUE;
-	if (c.index <= x->config.base_index) {
+	if (x->config.named ? named_export_in_base(x->config.named)
+			    : c.index <= x->config.base_index) {
 		x->type = FRAME_BASE;
 		x->totals.based++;
 	} else if (x->config.lost) {
@@ -193,7 +196,8 @@ static enum vs_err next_keys(struct snapshot *x)
 	enum vs_err err;
 
 	begin_frame(x, FRAME_PAIRS);
-	err = store_scan(x->s, x->pin, &all, &first, take, x);
+	err = x->config.named ? named_export_scan(x->config.named, &first, take, x)
+			      : store_scan(x->s, x->pin, &all, &first, take, x);
 	if (!err && x->type == FRAME_CHUNK)
 		err = finish_chunk(x);
 	else if (!err && !x->meta.len)

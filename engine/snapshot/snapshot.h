@@ -29,6 +29,7 @@
 #ifndef VS_ENGINE_SNAPSHOT_H
 #define VS_ENGINE_SNAPSHOT_H
 
+#include "engine/snapshot/named_export.h"
 #include "engine/snapshot/snapshot_format.h"
 
 /* --- writing --------------------------------------------------------------- */
@@ -46,6 +47,8 @@ struct snapshot_config {
 	 * nodes sets none, because the cluster's feature level already limits what the state holds.
 	 */
 	uint32_t features;
+	struct named_export
+		*named; /* write only this named snapshot of the pin; it sets the base */
 	/*
 	 * Called for each chunk that is damaged; it is left out.  NULL: reading the
 	 * snapshot fails at it.  snapshot_skip then reads all data that it skips.

@@ -21,6 +21,8 @@
  *   'R' object64            space kept for a file        (object_reserve.h)
  *   'V' session64 id64      unfinished version of a file, recovered if the session dies
  *   'Q'                     read leases
+ *   'T', 'H', 'J'           named snapshots, their versions of keys, pruning (history.h)
+ *   'B' bucket64            staging directory of a snapshot restore (staging.h)
  *   'Z' session64           session: {sequence64le, ...}
  *   'K' bytes               keys of the key-value shell
  *   'S' text                system values
@@ -51,6 +53,10 @@ enum key_kind {
 	KEY_RESERVE = 'R',
 	KEY_RECOVERED = 'V',
 	KEY_LEASE = 'Q',
+	KEY_SNAPSHOT = 'T',
+	KEY_VERSION = 'H',
+	KEY_PRUNE = 'J',
+	KEY_STAGING = 'B',
 	KEY_SESSION = 'Z',
 	KEY_KV = 'K',
 	KEY_SYSTEM = 'S',
@@ -139,6 +145,56 @@ static inline bool key_replicated(struct bytes k)
 	return k.len && !(((const uint8_t *)k.p)[0] >= 'a');
 }
 
+/* The first number of a key; 0 if it has none. */
+static inline uint64_t key_id(struct bytes k)
+{
+	return k.len >= 9 ? get_be64((const uint8_t *)k.p + 1) : 0;
+}
+
+/* What follows that number: the name in E and A. */
+static inline struct bytes key_name(struct bytes k)
+{
+	return k.len >= 9 ? bytes_of((const uint8_t *)k.p + 9, k.len - 9) : bytes_of("", 0);
+}
+
+/* The version of key that was saved for snapshot `tag`.  Names contain no zero byte. */
+static inline void key_version(struct key *k, struct bytes key, uint64_t tag)
+{
+	key_text(k, KEY_VERSION, key);
+	k->b[k->len] = 0;
+	put_be64(k->b + k->len + 1, tag);
+	k->len += 9;
+}
+
+static inline uint64_t version_tag(struct bytes version)
+{
+	return get_be64((const uint8_t *)version.p + version.len - 8);
+}
+
+/* The key that a version belongs to; empty if it is not the key of a version. */
+static inline struct bytes version_key(struct bytes version)
+{
+	const uint8_t *p = version.p;
+
+	if (version.len <= 10 || p[0] != KEY_VERSION || p[version.len - 9] ||
+	    version_tag(version) >= UINT32_MAX)
+		return bytes_of("", 0);
+	return bytes_of(p + 1, version.len - 10);
+}
+
+static inline bool key_is_version_of(struct bytes version, struct bytes key)
+{
+	return !bytes_cmp(version_key(version), key);
+}
+
+/* The value that a version saved; p is NULL if the key was absent. */
+static inline struct bytes version_value(struct bytes value)
+{
+	const uint8_t *p = value.p;
+
+	return value.len && p[0] ? bytes_of(p + 1, value.len - 1) : bytes_of(NULL, 0);
+}
+
 /* A chunk is identified by the log entry that brought it and its offset in the entry's data. */
 struct chunk_id {
 	uint64_t index;
@@ -153,6 +209,11 @@ static inline bool key_references(struct bytes key, struct bytes value, struct c
 {
 	const uint8_t *k = key.p, *v = value.p;
 
+	if (version_key(key).len) {
+		k++;
+		value = version_value(value);
+		v = value.p;
+	}
 	if (k[0] == KEY_EXTENT && value.len == 24)
 		v += 8;
 	else if ((k[0] == KEY_XATTR || k[0] == KEY_KV) && value.len == 17 && v[0] == 1)

@@ -357,7 +357,7 @@ enum vs_err replog_room(struct store *s, uint64_t bytes, uint32_t entries, bool 
 	/* cleaning comes first: once the reserve is used up it has nowhere to write (F84) */
 	while (!err && !log_reserve_stays(s->log, all))
 		err = store_relieve(s);
-	if (!err || (err == VS_ERR_NOSPC && (use_reserve || !store_winnable(s))))
+	if (!err || (err == VS_ERR_NOSPC && (use_reserve || !store_reclaimable(s).cleanable_bytes)))
 		err = log_room_for(s->log, all + VOTES_BYTES);
 	return store_judge(s, err);
 }

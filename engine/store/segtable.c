@@ -7,7 +7,6 @@
 #include <stdlib.h>
 
 #define BLOCK 4096u
-#define COUNT_MAX (1u << 22)
 #define FIRST_BYTES (64u << 10)
 
 static const char *file_name(uint64_t gen)
@@ -69,8 +68,36 @@ enum vs_err segtable_create(struct env *env)
 	return err;
 }
 
+static enum vs_err write_changed(struct env *env, struct env_file *f, const uint8_t *buf,
+				 size_t blocks, struct segtable_blocks *written)
+{
+	/* A small table is cheapest as one write. */
+	uint64_t *sums =
+		written && blocks * BLOCK > FIRST_BYTES ? malloc(blocks * sizeof *sums) : NULL;
+	enum vs_err err = VS_OK;
+	size_t from = 0;
+
+	for (size_t i = 0; sums && i < blocks && !err; i++) {
+		sums[i] = checksum_xxh3(buf + i * BLOCK, BLOCK);
+		if (i >= written->count || sums[i] != written->sums[i])
+			continue;
+		if (from < i)
+			err = env_pwrite(env, f, buf + from * BLOCK, (i - from) * BLOCK,
+					 from * BLOCK);
+		from = i + 1;
+	}
+	if (!err && from < blocks)
+		err = env_pwrite(env, f, buf + from * BLOCK, (blocks - from) * BLOCK, from * BLOCK);
+	if (written) {
+		free(written->sums);
+		*written = (struct segtable_blocks){sums, sums && !err ? blocks : 0};
+	}
+	return err;
+}
+
 enum vs_err segtable_write(struct env *env, uint64_t gen, const struct log_segment *segs,
-			   uint32_t count, struct segtable_ref *ref)
+			   uint32_t count, struct segtable_blocks *written,
+			   struct segtable_ref *ref)
 {
 	size_t n = copy_bytes(count);
 	uint8_t *buf = calloc(2, n);
@@ -79,7 +106,7 @@ enum vs_err segtable_write(struct env *env, uint64_t gen, const struct log_segme
 	uint64_t size = 0;
 	enum vs_err err;
 
-	vs_assert(count <= COUNT_MAX);
+	vs_assert(count <= LOG_SEGMENTS_MAX);
 	if (!buf)
 		return VS_ERR_NOMEM;
 	w = writer_of(buf, n);
@@ -103,7 +130,7 @@ enum vs_err segtable_write(struct env *env, uint64_t gen, const struct log_segme
 			err = VS_OK;
 	}
 	if (!err)
-		err = env_pwrite(env, f, buf, 2 * n, 0);
+		err = write_changed(env, f, buf, 2 * n / BLOCK, written);
 	if (!err)
 		err = env->ops->sync(f);
 	env->ops->close(f);
@@ -124,7 +151,7 @@ enum vs_err segtable_read(struct env *env, uint64_t gen, struct segtable_ref ref
 	enum vs_err err;
 	bool good = false;
 
-	if (ref.count > COUNT_MAX)
+	if (ref.count > LOG_SEGMENTS_MAX)
 		return VS_ERR_CORRUPT_SUPER;
 	err = env->ops->open(env, file_name(gen), ENV_READ, &f);
 	if (err)
@@ -143,8 +170,10 @@ enum vs_err segtable_read(struct env *env, uint64_t gen, struct segtable_ref ref
 	if (good) {
 		struct reader r = reader_of(buf, len);
 
-		for (uint32_t i = 0; i < ref.count; i++)
+		for (uint32_t i = 0; i < ref.count; i++) {
 			decode(&r, &segs[i]);
+			segs[i].live_from = segs[i].live_until = segs[i].live_count ? gen : 0;
+		}
 		*out = segs;
 	} else {
 		free(segs);

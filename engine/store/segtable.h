@@ -29,11 +29,19 @@ struct segtable_ref {
 /* Make both files of a new store; their names become durable with the directory.  VS_ERR_NOSPC,
  * _IO_*. */
 enum vs_err VS_MUST_USE segtable_create(struct env *env);
-/* Write and sync the table of generation gen; *ref for the superblock.  VS_ERR_NOSPC, _IO_*,
- * _NOMEM. */
+/* The checksums of the blocks that this process last wrote to one of the files. */
+struct segtable_blocks {
+	uint64_t *sums; /* the owner frees it */
+	size_t count;   /* 0: write all blocks next time */
+};
+
+/*
+ * Write and sync the table of generation gen; *ref is for the superblock.  Blocks that `written`
+ * shows to be unchanged are skipped.  VS_ERR_NOSPC, _IO_*, _NOMEM.
+ */
 enum vs_err VS_MUST_USE segtable_write(struct env *env, uint64_t gen,
 				       const struct log_segment *segs, uint32_t count,
-				       struct segtable_ref *ref);
+				       struct segtable_blocks *written, struct segtable_ref *ref);
 /*
  * Read it back into a heap array (*out, NULL when empty) that the caller
  * frees.  VS_ERR_CORRUPT_SUPER: neither copy verifies.

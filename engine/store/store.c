@@ -6,13 +6,14 @@
  * after kill -9, and nobody was answered; after log_write it survives kill -9;
  * after log_sync it survives power loss.
  */
+#include "engine/store/history_int.h"
 #include "engine/store/replog_int.h"
+#include "engine/store/space_int.h"
 
 #include "engine/base/assert.h"
 
 #include <stdlib.h>
 
-#define TREE_GROW_PAGES 256u /* 4 MiB */
 #define ID_BLOCK 65536u
 #define FIRST_ID 1024u /* below are the root and what a format may need */
 #define GROUP_CHANGES 682u
@@ -75,12 +76,6 @@ enum vs_err store_fault(struct store *s, struct tree_ref miss)
 	return err;
 }
 
-uint64_t store_tree_reserve(const struct store *s, bool use_reserve)
-{
-	(void)s;
-	return use_reserve ? 0 : TREE_GROW_PAGES / 2;
-}
-
 static enum vs_err grow_tree(struct store *s)
 {
 	uint64_t pages;
@@ -88,6 +83,8 @@ static enum vs_err grow_tree(struct store *s)
 
 	store_ckpt_acquire(s);
 	err = tree_grow_file(s->tree, &pages);
+	if (err == VS_ERR_NOSPC && log_delete_free(s->log))
+		err = tree_grow_file(s->tree, &pages);
 	if (!err) {
 		rwlock_wrlock(&s->lock);
 		tree_grow_done(s->tree, pages);
@@ -102,9 +99,10 @@ static enum vs_err grow_tree(struct store *s)
  * cleaning step turns garbage into a free segment.  Vain attempts are not
  * repeated until something more was freed.
  */
-enum vs_err store_relieve(struct store *s)
+static enum vs_err relieve(struct store *s, bool shrink_tree)
 {
 	uint64_t freed, cleaned = 0, moved = 0;
+	bool shrunk = false;
 	enum vs_err err;
 
 	rwlock_rdlock(&s->lock);
@@ -113,8 +111,11 @@ enum vs_err store_relieve(struct store *s)
 	if (atomic_load(&s->relief_freed) == freed)
 		return VS_ERR_NOSPC;
 	err = store_checkpoint(s, NULL);
-	if (!err)
-		err = store_clean_step(s, true, &cleaned, &moved);
+	if (!err && shrink_tree)
+		err = store_shrink_tree(s, true, &shrunk);
+	if (err || shrunk)
+		return err;
+	err = store_clean_step(s, true, &cleaned, &moved);
 	/* one that ran out of room half-way has less to do next time */
 	if (err == VS_ERR_NOSPC && moved)
 		err = VS_OK;
@@ -123,6 +124,11 @@ enum vs_err store_relieve(struct store *s)
 	else if (!err)
 		atomic_store(&s->relief_freed, freed);
 	return err;
+}
+
+enum vs_err store_relieve(struct store *s)
+{
+	return relieve(s, true);
 }
 
 /* Page ids are short and the file cannot grow: a checkpoint frees what died since the last one. */
@@ -167,7 +173,19 @@ static enum vs_err collect_all(struct store *s)
 
 	while (!err && more)
 		err = store_collect_step(s, &more, &contents, &bytes);
-	return err;
+	return err == VS_ERR_NOSPC ? VS_OK : err;
+}
+
+/* As store_help, for a proposal: garbage in the log may have to make room for the tree. */
+static enum vs_err help_tree(struct store *s, const struct txn *t, enum vs_err why,
+			     struct tree_ref miss, bool *relieved)
+{
+	enum vs_err err = store_help(s, why, miss, relieved);
+
+	if (err != VS_ERR_NOSPC || t->use_reserve)
+		return err;
+	err = collect_all(s);
+	return err ? err : relieve(s, false);
 }
 
 /*
@@ -217,11 +235,18 @@ static enum vs_err propose_once(struct store *s, const struct txn *t, const uint
 				 .meta = meta,
 				 .data_len = (uint32_t)t->data.len,
 				 .table = table};
+	struct tree_stats tree;
 	uint64_t index;
 	enum vs_err err;
 
 	err = store_evaluate(s, meta, rec.index, rec.data_len, t->use_reserve, &out->failed_item,
 			     miss, &out->index);
+	tree_stats(s->tree, &tree);
+	/* With the versions that it saves, a transaction may not fit even an empty cache. */
+	if (err == VS_ERR_BUSY && s->history.planned && !tree.dirty_pages && !tree.frozen_pages)
+		return VS_ERR_TOOBIG;
+	if (!err && !t->use_reserve && store_tree_at_limit(s, tree.used_pages - tree.dead_pages))
+		return VS_ERR_FBIG;
 	if (err)
 		return err;
 	*in_log = true;
@@ -263,10 +288,12 @@ static enum vs_err propose(struct store *s, const struct txn *t, const uint8_t *
 		}
 		if (err == VS_ERR_EXIST) /* applied before: the first answer */
 			return out->failed_item == STORE_DONE ? VS_OK : VS_ERR_COND;
+		if (err == VS_ERR_FBIG) /* the tree is at its limit, where nothing helps */
+			return VS_ERR_NOSPC;
 		if (err != VS_ERR_MISS && err != VS_ERR_BUSY && err != VS_ERR_NOSPC)
 			return err;
 		err = in_log ? help_log(s, err, t->use_reserve)
-			     : store_help(s, err, miss, &relieved);
+			     : help_tree(s, t, err, miss, &relieved);
 		if (err)
 			return store_judge(s, err);
 	}
@@ -296,6 +323,9 @@ enum vs_err store_propose(struct store *s, const struct txn *t, struct store_res
 	    LOG_RECORD_HEADER + t->len + need + t->data.len + 2 * CHECKSUM_BLOCK >
 		    s->segment_bytes / 2)
 		return VS_ERR_TOOBIG;
+	err = t->use_reserve ? store_admit_delete(s, t) : VS_OK;
+	if (err)
+		return err;
 	if (need > sizeof small && !(table = malloc(need)))
 		return VS_ERR_NOMEM;
 	checksum_table(t->data.p, t->data.len, table);
@@ -357,7 +387,27 @@ uint64_t store_synced_index(struct store *s)
 
 /* --- ids --- */
 
-static const char next_id[] = "next-id";
+void store_ids_key(struct key *k)
+{
+	key_text(k, KEY_SYSTEM, bytes_of("next-id", 7));
+}
+
+enum vs_err store_txn_ids_end(struct store *s, struct txn *t, uint64_t *end)
+{
+	uint8_t value[8];
+	struct key k;
+	enum vs_err err = store_ids_end(s, end);
+
+	if (err)
+		return err;
+	store_ids_key(&k);
+	put_le64(value, *end);
+	if (*end == FIRST_ID)
+		txn_if_absent(t, &k);
+	else
+		txn_if_value(t, &k, bytes_of(value, sizeof value));
+	return VS_OK;
+}
 
 /* Take the next block of ids from the replicated counter (E6). */
 static enum vs_err next_id_block(struct store *s, uint64_t *first)
@@ -367,25 +417,16 @@ static enum vs_err next_id_block(struct store *s, uint64_t *first)
 	struct txn t;
 	enum vs_err err;
 
-	key_text(&k, KEY_SYSTEM, bytes_of(next_id, sizeof next_id - 1));
+	store_ids_key(&k);
 	txn_init(&t);
 	do {
-		uint8_t old[8], new[8];
-		size_t len = 0;
+		uint8_t new[8];
 
 		txn_reset(&t);
 		t.use_reserve = true;
-		err = store_get(s, &k, old, sizeof old, &len);
-		if (err == VS_ERR_NOENT) {
-			*first = FIRST_ID;
-			txn_if_absent(&t, &k);
-		} else if (err || len != 8) {
-			err = err ? err : VS_ERR_CORRUPT_VALUE;
+		err = store_txn_ids_end(s, &t, first);
+		if (err)
 			break;
-		} else {
-			*first = get_le64(old);
-			txn_if_value(&t, &k, bytes_of(old, sizeof old));
-		}
 		put_le64(new, *first + ID_BLOCK);
 		txn_put(&t, &k, bytes_of(new, sizeof new));
 		err = store_propose(s, &t, &res);
@@ -406,7 +447,7 @@ enum vs_err store_ids_end(struct store *s, uint64_t *end)
 	size_t len;
 	enum vs_err err;
 
-	key_text(&k, KEY_SYSTEM, bytes_of(next_id, sizeof next_id - 1));
+	store_ids_key(&k);
 	err = store_get(s, &k, v, sizeof v, &len);
 	if (err && err != VS_ERR_NOENT)
 		return err;
@@ -422,6 +463,10 @@ enum vs_err store_new_ids(struct store *s, uint32_t count, uint64_t *first)
 		enum vs_err err;
 
 		mutex_lock(&s->id_mutex);
+		/* Keys with ids from before a snapshot would each need a version: drop the block.
+		 */
+		if (s->id_next < atomic_load(&s->snapshot_ids_end))
+			s->id_next = s->id_end;
 		if (s->id_end - s->id_next >= count) {
 			*first = s->id_next;
 			s->id_next += count;
@@ -477,6 +522,8 @@ static enum vs_err scan_run(struct store *s, const struct store_pin *pin, struct
 	uint32_t burst = 256;
 	enum vs_err err;
 
+	if (pin && pin->snapshot.id)
+		return history_scan_run(s, pin, prefix, next, each, arg, miss, done);
 	tree_cursor_init(&c, s->tree, pin ? pin->pin : NULL);
 	err = tree_cursor_seek(&c, key_bytes(next), miss);
 	while (!err && burst--) {
@@ -648,9 +695,9 @@ enum vs_err store_chunk_read_own(struct store *s, uint64_t index, uint32_t data_
 
 /* --- pins --- */
 
-enum vs_err store_pin(struct store *s, bool fresh, struct store_pin **out)
+static enum vs_err pin_checkpoint(struct store *s, bool fresh, bool data, struct store_pin **out)
 {
-	struct store_pin *p = malloc(sizeof *p);
+	struct store_pin *p = calloc(1, sizeof *p);
 	enum vs_err err = p ? VS_OK : VS_ERR_NOMEM;
 
 	if (!err && fresh)
@@ -658,7 +705,9 @@ enum vs_err store_pin(struct store *s, bool fresh, struct store_pin **out)
 	if (!err) {
 		rwlock_wrlock(&s->lock);
 		err = tree_pin(s->tree, &p->pin);
-		s->pins += !err;
+		if (!err && data)
+			s->pins.gen[s->pins.count++] = tree_pin_gen(p->pin);
+		p->data = data;
 		p->state = s->done;
 		rwlock_unlock(&s->lock);
 	}
@@ -669,12 +718,45 @@ enum vs_err store_pin(struct store *s, bool fresh, struct store_pin **out)
 	return err;
 }
 
+enum vs_err store_pin(struct store *s, bool fresh, struct store_pin **out)
+{
+	return pin_checkpoint(s, fresh, true, out);
+}
+
+enum vs_err store_pin_keys(struct store *s, struct store_pin **out)
+{
+	return pin_checkpoint(s, true, false, out);
+}
+
+struct store_pins store_pins_now(struct store *s)
+{
+	struct store_pins pins;
+
+	rwlock_rdlock(&s->lock);
+	pins = s->pins;
+	rwlock_unlock(&s->lock);
+	return pins;
+}
+
+bool store_pins_hold(const struct store_pins *pins, const struct log_segment *g)
+{
+	for (uint32_t i = 0; i < pins->count; i++)
+		if (g->live_from <= pins->gen[i] && pins->gen[i] <= g->live_until)
+			return true;
+	return false;
+}
+
 void store_unpin(struct store *s, struct store_pin *p)
 {
 	rwlock_wrlock(&s->lock);
+	for (uint32_t i = 0; p->data; i++) {
+		vs_assert(i < s->pins.count);
+		if (s->pins.gen[i] == tree_pin_gen(p->pin)) {
+			s->pins.gen[i] = s->pins.gen[--s->pins.count];
+			break;
+		}
+	}
 	tree_unpin(s->tree, p->pin);
-	vs_assert(s->pins > 0);
-	s->pins--;
 	atomic_fetch_add(&s->releases, 1);
 	rwlock_unlock(&s->lock);
 	free(p);
@@ -686,47 +768,6 @@ uint64_t store_pin_index(const struct store_pin *p)
 }
 
 /* --- figures --- */
-
-/* What is neither live data nor still to be written in the segments in use. */
-static uint64_t garbage(const struct store *s, const struct log_stats *log, uint64_t live)
-{
-	uint64_t written = log->segments * s->segment_bytes - log->blank_bytes;
-
-	return written > live ? written - live : 0;
-}
-
-enum vs_err store_space(struct store *s, struct store_space *out)
-{
-	struct tree_stats tree;
-	struct log_stats log;
-	struct env_space disk;
-	uint64_t reserve;
-	enum vs_err err = s->env->ops->space(s->env, &disk);
-
-	if (err)
-		return err;
-	memset(out, 0, sizeof *out);
-	rwlock_rdlock(&s->lock);
-	out->live_bytes = s->counters.live_bytes;
-	tree_stats(s->tree, &tree);
-	rwlock_unlock(&s->lock);
-	log_stats(s->log, &log);
-	out->garbage_bytes = garbage(s, &log, out->live_bytes);
-	out->used_bytes = out->live_bytes + tree.used_pages * TREE_PAGE;
-	/* what deletes, checkpoints and cleaning need is never offered */
-	reserve = 4ull * s->segment_bytes + TREE_GROW_PAGES * (uint64_t)TREE_PAGE;
-	out->avail_bytes = disk.free_bytes + out->garbage_bytes + log.blank_bytes +
-			   (log.free_segments + log.spare_segments) * s->segment_bytes +
-			   (tree.file_pages - tree.used_pages) * TREE_PAGE;
-	out->ready_bytes =
-		disk.free_bytes + (log.free_segments + log.spare_segments) * s->segment_bytes;
-	out->sure_bytes = out->ready_bytes + store_winnable(s);
-	out->ready_bytes = out->ready_bytes > reserve ? out->ready_bytes - reserve : 0;
-	out->sure_bytes = out->sure_bytes > reserve ? out->sure_bytes - reserve : 0;
-	out->avail_bytes = out->avail_bytes > reserve ? out->avail_bytes - reserve : 0;
-	out->total_bytes = out->used_bytes + out->avail_bytes;
-	return VS_OK;
-}
 
 void store_stats(struct store *s, struct store_stats *out)
 {
@@ -759,7 +800,7 @@ void store_stats(struct store *s, struct store_stats *out)
 	out->tree.corrupt_pages = atomic_load(&s->corrupt_pages);
 	log_stats(s->log, &out->log);
 	log_sync_times(s->log, &out->log);
-	out->garbage_bytes = garbage(s, &out->log, out->live_bytes);
+	out->garbage_bytes = store_garbage(s, &out->log, out->live_bytes);
 	mutex_lock(&s->ckpt_mutex);
 	out->checkpoints = s->ckpt_done;
 	mutex_unlock(&s->ckpt_mutex);

@@ -33,9 +33,11 @@ struct store_config {
 	uint32_t chunk_bytes;   /* new stores only: 64 KiB..4 MiB, power of two; 0 = 1 MiB */
 	uint32_t segment_bytes; /* new stores only: 0 = 64 MiB, less on a small disk; at least 4
 				   chunks */
-	bool create;            /* make a new store when the directory holds none */
-	bool read_only;         /* reserved for offline tools: nothing is written */
-	bool member;            /* of a group: nothing is ordered here, see replog.h */
+	/* Limits below those of the format, for tests of the behaviour there; 0: none. */
+	uint32_t segments_max, tree_pages_max;
+	bool create;    /* make a new store when the directory holds none */
+	bool read_only; /* reserved for offline tools: nothing is written */
+	bool member;    /* of a group: nothing is ordered here, see replog.h */
 };
 
 #define STORE_CACHE_DEFAULT (128u << 20)
@@ -165,7 +167,10 @@ void store_set_fetch(struct store *s, store_fetch_fn fn, void *arg);
 enum vs_err VS_MUST_USE store_chunk_len(struct store *s, uint64_t index, uint32_t data_off,
 					uint32_t *len);
 
-/* Pin all state as of the last checkpoint (taken now when fresh is set). */
+/*
+ * Pin all state as of the last checkpoint (taken now when fresh is set).  The pin holds that
+ * checkpoint's pages and the segments with its data, and nothing written later.
+ */
 enum vs_err VS_MUST_USE store_pin(struct store *s, bool fresh, struct store_pin **out);
 void store_unpin(struct store *s, struct store_pin *pin);
 uint64_t store_pin_index(const struct store_pin *pin);
@@ -224,11 +229,16 @@ struct store_scrub_result {
 enum vs_err VS_MUST_USE store_scrub(struct store *s, const struct store_progress *p,
 				    struct store_scrub_result *out);
 
+/* Whether a scrub was interrupted, also before a restart; and the rest of that scrub. */
+bool store_scrub_interrupted(struct store *s);
+enum vs_err VS_MUST_USE store_scrub_resume(struct store *s, const struct store_progress *p,
+					   struct store_scrub_result *out);
+
 /* --- figures ------------------------------------------------------------------ */
 
 struct store_space {
 	uint64_t total_bytes; /* used + available */
-	uint64_t used_bytes;  /* live data + tree pages */
+	uint64_t used_bytes;  /* live data, tree pages, and what pins hold */
 	uint64_t avail_bytes; /* what can still be written */
 	uint64_t sure_bytes;  /* of that, without ends of segments that nothing fits in */
 	uint64_t ready_bytes; /* of that, without garbage that has to be cleaned first */

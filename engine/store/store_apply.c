@@ -3,7 +3,8 @@
  * the same entries in the same order give the same replicated state and
  * counters on every replica (F75).
  */
-#include "engine/store/store_int.h"
+#include "engine/store/history_int.h"
+#include "engine/store/space_int.h"
 
 #include "engine/base/assert.h"
 
@@ -153,6 +154,9 @@ enum vs_err store_evaluate(struct store *s, struct bytes meta, uint64_t index, u
 	uint32_t n = 0, changes = 1;
 	enum vs_err err = txn_reader_init(&r, meta);
 
+	s->history.planned = false;
+	if (!err)
+		err = history_load_head(s, miss);
 	if (!err)
 		err = evaluate_session(s, &r, miss, failed, first_index);
 	if (err)
@@ -163,13 +167,15 @@ enum vs_err store_evaluate(struct store *s, struct bytes meta, uint64_t index, u
 			break;
 		changes += !txn_is_condition(it.kind);
 		err = evaluate_item(s, &it, index, data_len, miss);
+		if (!err && s->history.head.id)
+			err = history_plan(s, &it, n, &changes, miss);
 		if (err)
 			break;
 	}
 	*failed = n;
 	if (err != VS_ERR_END)
 		return err;
-	return tree_reserve(s->tree, changes, store_tree_reserve(s, use_reserve));
+	return tree_reserve(s->tree, changes, store_tree_reserve(use_reserve));
 }
 
 /* --- application --- */
@@ -185,8 +191,7 @@ static void count_key(struct store *s, struct bytes key, int d) REQUIRES(s->lock
 		s->counters.garbage_contents += n;
 }
 
-/* The value of a key that is resident. */
-static bool present(struct store *s, struct bytes key, struct bytes *v)
+bool store_resident(struct store *s, struct bytes key, struct bytes *v)
 {
 	struct tree_ref miss;
 	enum vs_err err = tree_look(s->tree, key, v, &miss);
@@ -199,12 +204,14 @@ static void apply_put(struct store *s, struct bytes key, struct bytes value) REQ
 {
 	struct bytes old;
 
-	if (present(s, key, &old))
+	if (store_resident(s, key, &old))
 		s->counters.state_hash -= store_pair_hash(key, old);
 	else
 		count_key(s, key, 1);
 	s->counters.state_hash += store_pair_hash(key, value);
 	tree_put(s->tree, key, value);
+	if (key.len == 1 && *(const uint8_t *)key.p == KEY_SNAPSHOT)
+		history_set_head(s, value);
 }
 
 static void apply_put_self(struct store *s, const struct txn_item *it, uint64_t index)
@@ -222,10 +229,12 @@ static void apply_del(struct store *s, struct bytes key) REQUIRES(s->lock)
 {
 	struct bytes old;
 
-	if (!present(s, key, &old))
+	if (!store_resident(s, key, &old))
 		return;
 	s->counters.state_hash -= store_pair_hash(key, old);
 	count_key(s, key, -1);
+	if (strchr("AHKO", *(const char *)key.p))
+		s->freed_bytes += old.len;
 	vs_assert(tree_del(s->tree, key));
 }
 
@@ -294,7 +303,8 @@ static void count_chunk(struct store *s, struct bytes key, int d) REQUIRES(s->lo
 	struct bytes v;
 	int64_t bytes;
 
-	if (((const uint8_t *)key.p)[0] != KEY_CHUNK || !present(s, key, &v) || chunk_decode(v, &c))
+	if (((const uint8_t *)key.p)[0] != KEY_CHUNK || !store_resident(s, key, &v) ||
+	    chunk_decode(v, &c))
 		return;
 	bytes = d < 0 ? -(int64_t)c.len : c.len;
 	s->counters.chunks += (uint64_t)d;
@@ -315,23 +325,23 @@ void store_unload(struct store *s, struct bytes key)
 	apply_del(s, key);
 }
 
-static void apply_ref(struct store *s, const struct txn_item *it) REQUIRES(s->lock)
+void store_apply_ref(struct store *s, struct bytes chunk, uint32_t delta)
 {
 	struct chunk_record c;
 	size_t len;
-	uint8_t *v = tree_edit(s->tree, it->key, &len);
+	uint8_t *v = tree_edit(s->tree, chunk, &len);
 
 	/* an earlier item of the same transaction may have dropped the last reference */
 	if (!v || chunk_decode(bytes_of(v, len), &c))
 		return;
-	if (c.refs + it->refs == 0) { /* E2, E5 */
-		store_unload(s, it->key);
+	if (c.refs + delta == 0) { /* E2, E5 */
+		store_unload(s, chunk);
 		s->freed_bytes += c.len;
 		return;
 	}
-	s->counters.state_hash -= store_pair_hash(it->key, bytes_of(v, len));
-	put_le32(v + 20, c.refs + it->refs);
-	s->counters.state_hash += store_pair_hash(it->key, bytes_of(v, len));
+	s->counters.state_hash -= store_pair_hash(chunk, bytes_of(v, len));
+	put_le32(v + 20, c.refs + delta);
+	s->counters.state_hash += store_pair_hash(chunk, bytes_of(v, len));
 }
 
 static void apply_item(struct store *s, const struct txn_item *it, const struct log_record *rec,
@@ -356,7 +366,7 @@ static void apply_item(struct store *s, const struct txn_item *it, const struct 
 		apply_chunk(s, it, rec);
 		break;
 	case TXN_REF:
-		apply_ref(s, it);
+		store_apply_ref(s, it->key, it->refs);
 		break;
 	default:
 		break;
@@ -390,7 +400,8 @@ void store_apply_refused(struct store *s, const struct log_record *rec, uint32_t
 
 void store_apply(struct store *s, const struct log_record *rec)
 {
-	struct txn_reader r;
+	const uint64_t tag = s->history.head.id;
+	struct txn_reader r, items;
 	struct txn_item it;
 	struct edit edit = {.value = NULL};
 	enum vs_err err;
@@ -398,9 +409,12 @@ void store_apply(struct store *s, const struct log_record *rec)
 	vs_assert(rec->type == LOG_TXN && rec->index == s->applied + 1);
 	err = txn_reader_init(&r, rec->meta);
 	vs_assert(err == VS_OK);
+	items = r;
+	history_apply(s, items, tag, true);
 	while ((err = txn_reader_next(&r, &it)) == VS_OK)
 		apply_item(s, &it, rec, &edit);
 	vs_assert(err == VS_ERR_END);
 	edit_end(s, &edit);
+	history_apply(s, items, tag, false);
 	apply_session(s, &r, rec->index, STORE_DONE);
 }

@@ -21,6 +21,7 @@
 #define DUE_META_BYTES (24u << 20)
 #define DUE_RECORDS 400000u
 #define DUE_SEGMENTS 8u
+#define DUE_BYTES_PER_SEGMENT 512u
 #define DUE_AGE_NS (30ull * 1000000000u)
 
 void store_ckpt_acquire(struct store *s)
@@ -87,9 +88,9 @@ static bool is_dead(const struct log_segment *g, const struct frozen *f)
 	return g->id < first_segment(&f->sb);
 }
 
-static enum vs_err grow_segs(struct frozen *f)
+static enum vs_err grow_segs(struct store *s, struct frozen *f)
 {
-	uint32_t cap = f->cap ? f->cap * 2 : 256;
+	uint32_t cap = log_segments(s->log, NULL, 0) + 16;
 	struct log_segment *p = realloc(f->segs, cap * sizeof *p);
 
 	if (!p)
@@ -133,6 +134,7 @@ static enum vs_err freeze(struct store *s, bool clean, struct frozen *f) REQUIRE
 	f->sb = s->super_now;
 	tree_freeze(s->tree, &f->sb.tree);
 	f->sb.generation = f->sb.tree.gen;
+	log_mark_live(s->log, f->sb.generation);
 	f->sb.applied_index = s->applied;
 	f->sb.term = s->term;
 	f->sb.clean = clean;
@@ -161,7 +163,8 @@ static enum vs_err write_segments(struct store *s, struct frozen *f)
 	for (uint32_t i = 0; i < f->count; i++)
 		if (!is_dead(&f->segs[i], f))
 			live[n++] = f->segs[i];
-	err = segtable_write(s->env, f->sb.generation, live, n, &f->sb.segments);
+	err = segtable_write(s->env, f->sb.generation, live, n, &s->segtable[f->sb.generation % 2],
+			     &f->sb.segments);
 	free(live);
 	return err;
 }
@@ -181,6 +184,9 @@ static enum vs_err make_durable(struct store *s, struct frozen *f, uint64_t *byt
 		err = tree_write_frozen(s->tree, bytes);
 	if (!err)
 		err = write_segments(s, f);
+	mutex_lock(&s->scrub_mutex);
+	f->sb.scrub_cursor = s->scrub_cursor;
+	mutex_unlock(&s->scrub_mutex);
 	f->sb.checkpoint_ns = s->env->ops->now_real_ns(s->env);
 	if (!err)
 		err = superblock_write(s->env, s->super, &f->sb);
@@ -191,7 +197,7 @@ static enum vs_err make_durable(struct store *s, struct frozen *f, uint64_t *byt
 static uint64_t give_back(struct store *s, const struct frozen *f)
 {
 	uint64_t freed = 0;
-	bool pinned;
+	struct store_pins pins;
 
 	rwlock_wrlock(&s->lock);
 	tree_freeze_done(s->tree);
@@ -199,14 +205,13 @@ static uint64_t give_back(struct store *s, const struct frozen *f)
 	s->since_records -= f->records;
 	s->since_meta -= f->meta;
 	s->since_bytes -= f->bytes;
-	pinned = s->pins > 0;
+	pins = s->pins;
 	rwlock_unlock(&s->lock);
 	if (s->replog)
 		replog_frozen(s, &f->sb);
 	log_adopt(s->log, first_segment(&f->sb));
-	/* a pinned root of an older checkpoint may still be read: later, then */
-	for (uint32_t i = 0; i < f->count && !pinned; i++) {
-		if (!is_dead(&f->segs[i], f))
+	for (uint32_t i = 0; i < f->count; i++) {
+		if (!is_dead(&f->segs[i], f) || store_pins_hold(&pins, &f->segs[i]))
 			continue;
 		if (log_free(s->log, f->segs[i].id) == VS_OK)
 			freed += s->segment_bytes;
@@ -218,7 +223,7 @@ enum vs_err store_ckpt_locked(struct store *s, bool clean, struct store_checkpoi
 {
 	uint64_t start = s->env->ops->now_mono_ns(s->env), bytes = 0, freed;
 	struct frozen f = {.segs = NULL};
-	enum vs_err err = grow_segs(&f);
+	enum vs_err err = grow_segs(s, &f);
 
 	if (atomic_load(&s->stopped))
 		err = VS_ERR_STOPPED;
@@ -228,7 +233,7 @@ enum vs_err store_ckpt_locked(struct store *s, bool clean, struct store_checkpoi
 		rwlock_unlock(&s->lock);
 		if (err != VS_ERR_RANGE)
 			break;
-		err = grow_segs(&f);
+		err = grow_segs(s, &f);
 	}
 	if (err) {
 		free(f.segs);
@@ -269,14 +274,17 @@ enum vs_err store_checkpoint(struct store *s, struct store_checkpoint_result *ou
 bool store_ckpt_due(struct store *s)
 {
 	uint64_t age = s->env->ops->now_mono_ns(s->env) - atomic_load(&s->ckpt_at_ns);
+	/* A checkpoint visits every segment, so its cost is spread over more data in a large store.
+	 */
+	uint64_t bytes = (uint64_t)DUE_SEGMENTS * s->segment_bytes +
+			 (uint64_t)log_segments(s->log, NULL, 0) * DUE_BYTES_PER_SEGMENT;
 	struct tree_stats tree;
 	bool due;
 
 	rwlock_rdlock(&s->lock);
 	tree_stats(s->tree, &tree);
 	due = tree.dirty_pages > tree.frames / 4 || s->since_meta > DUE_META_BYTES ||
-	      s->since_records > DUE_RECORDS ||
-	      s->since_bytes > (uint64_t)DUE_SEGMENTS * s->segment_bytes ||
+	      s->since_records > DUE_RECORDS || s->since_bytes > bytes ||
 	      (s->since_records && age > DUE_AGE_NS);
 	rwlock_unlock(&s->lock);
 	return due;

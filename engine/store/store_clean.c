@@ -22,6 +22,11 @@
 #define SWITCH_BATCH 1024u                            /* places changed per hold of the lock */
 #define COPY_HEAD (LOG_RECORD_HEADER + 12u + 4u + 7u) /* meta, first checksum, padding */
 
+/* From this many segments on, a scan of the table is reused for a time in proportion to its cost.
+ */
+#define REUSE_SEGMENTS 1024u
+#define REUSE_NS_PER_SEGMENT 20000u
+
 struct moved {
 	uint64_t index;
 	uint32_t data_off, len;
@@ -288,17 +293,40 @@ struct log_segment *store_segments(struct store *s, uint32_t *count)
 	return segs;
 }
 
-uint64_t store_winnable(struct store *s)
+struct store_reclaim store_reclaimable(struct store *s)
 {
+	uint64_t epoch = atomic_load(&s->ckpt_at_ns) + atomic_load(&s->releases),
+		 now = store_mono_ns(s);
+	struct log_segment *segs;
+	struct store_reclaim r;
+	struct store_pins pins;
 	uint32_t n;
-	struct log_segment *segs = store_segments(s, &n);
-	uint64_t bytes = 0;
 
-	for (uint32_t i = 0; i < n; i++)
-		if (segs[i].state != LOG_SEG_ACTIVE && worth(&segs[i], true))
-			bytes += segs[i].used_bytes - needed(&segs[i]);
+	rwlock_rdlock(&s->lock);
+	r = s->reclaim;
+	pins = s->pins;
+	rwlock_unlock(&s->lock);
+	if (r.epoch == epoch && now < r.expires_ns)
+		return r;
+	segs = store_segments(s, &n);
+	r = (struct store_reclaim){.epoch = epoch,
+				   .expires_ns = now + (uint64_t)n * REUSE_NS_PER_SEGMENT};
+	for (uint32_t i = 0; i < n; i++) {
+		if (segs[i].state == LOG_SEG_ACTIVE)
+			continue;
+		if (store_pins_hold(&pins, &segs[i]))
+			r.pinned_bytes += segs[i].used_bytes - segs[i].live_bytes;
+		else if (worth(&segs[i], true))
+			r.cleanable_bytes += segs[i].used_bytes - needed(&segs[i]);
+	}
 	free(segs);
-	return bytes - bytes % s->segment_bytes;
+	r.cleanable_bytes -= r.cleanable_bytes % s->segment_bytes;
+	if (n >= REUSE_SEGMENTS) {
+		rwlock_wrlock(&s->lock);
+		s->reclaim = r;
+		rwlock_unlock(&s->lock);
+	}
+	return r;
 }
 
 /*
@@ -309,12 +337,14 @@ static uint64_t choose(struct store *s, bool force)
 {
 	uint32_t n;
 	struct log_segment *segs = store_segments(s, &n);
+	const struct store_pins pins = store_pins_now(s);
 	uint64_t best = 0, least = 0, used = 0, alive = 0;
 
 	for (uint32_t i = 0; i < n; i++) {
 		const struct log_segment *g = &segs[i];
 
-		if (g->state != LOG_SEG_ADOPTED)
+		/* Cleaning a pinned segment would take space and free none. */
+		if (g->state != LOG_SEG_ADOPTED || store_pins_hold(&pins, g))
 			continue;
 		used += g->used_bytes;
 		alive += g->live_bytes;
@@ -350,5 +380,50 @@ enum vs_err store_clean_step(struct store *s, bool force, uint64_t *cleaned, uin
 	if (err == VS_ERR_STALE)
 		err = VS_OK;
 	*cleaned += id && !err;
+	return err;
+}
+
+static int by_live_bytes(const void *a, const void *b)
+{
+	const struct log_segment *x = a, *y = b;
+
+	if (x->live_bytes != y->live_bytes)
+		return x->live_bytes > y->live_bytes ? 1 : -1;
+	return (x->id > y->id) - (x->id < y->id);
+}
+
+enum vs_err store_clean_all(struct store *s, const struct store_progress *p,
+			    struct store_gc_result *out)
+{
+	const struct store_pins pins = store_pins_now(s);
+	uint32_t n;
+	struct log_segment *segs = store_segments(s, &n);
+	enum vs_err err = VS_OK;
+
+	if (!segs)
+		return VS_ERR_NOMEM;
+	qsort(segs, n, sizeof *segs, by_live_bytes);
+	for (uint32_t i = 0; i < n && !err; i++) {
+		const struct log_segment *g = &segs[i];
+
+		if (g->state != LOG_SEG_ADOPTED || !g->live_count || !worth(g, true) ||
+		    store_pins_hold(&pins, g))
+			continue;
+		copying_begin(s);
+		err = clean_segment(s, g->id, &out->bytes_moved);
+		copying_end(s);
+		if (vs_err_class(err) == VS_CLASS_DAMAGE || err == VS_ERR_IO_READ ||
+		    err == VS_ERR_STALE) {
+			log_segment_spoilt(s->log, g->id);
+			err = VS_OK;
+		} else if (!err && ++out->segments_cleaned % (1 + n / 256) == 0) {
+			/* Checkpoints free the emptied segments, but each visits the whole table.
+			 */
+			err = store_checkpoint(s, NULL);
+		}
+		if (!err && p && !p->step(p->arg, i, n))
+			err = VS_ERR_INTR;
+	}
+	free(segs);
 	return err;
 }

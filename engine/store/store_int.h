@@ -8,7 +8,9 @@
 #ifndef VS_ENGINE_STORE_INT_H
 #define VS_ENGINE_STORE_INT_H
 
+#include "engine/base/tally.h"
 #include "engine/base/thread.h"
+#include "engine/store/history.h"
 #include "engine/store/store.h"
 #include "engine/store/superblock.h"
 
@@ -34,11 +36,31 @@ struct store_state {
 	struct superblock_counters counters;
 };
 
+/* What apply needs to know about named snapshots (history_save.c). */
+struct store_history {
+	bool loaded; /* head is the value of the 'T' key */
+	struct named_snapshot head;
+	bool planned; /* some item of the evaluated transaction has an action */
+	uint8_t plan[TXN_ITEMS_MAX];
+};
+
+/* The checkpoint generations whose data is pinned. */
+struct store_pins {
+	uint64_t gen[TREE_PINS];
+	uint32_t count;
+};
+
+struct store_reclaim {
+	uint64_t cleanable_bytes;   /* whole segments that cleaning can free */
+	uint64_t pinned_bytes;      /* garbage in segments that a pin holds */
+	uint64_t epoch, expires_ns; /* while these figures may be reused */
+};
+
 struct store {
 	struct env *env;
 	struct env_file *super;
 	uint64_t cluster_id;
-	uint32_t chunk_bytes, segment_bytes;
+	uint32_t chunk_bytes, segment_bytes, segments_max, tree_pages_max;
 	uint64_t cache_bytes, started_ns, made_ns;
 	bool read_only;
 	_Atomic enum vs_err stopped;
@@ -52,8 +74,11 @@ struct store {
 	uint64_t since_records GUARDED_BY(lock); /* since the last checkpoint: */
 	uint64_t since_meta GUARDED_BY(lock);
 	uint64_t since_bytes GUARDED_BY(lock);
-	uint64_t freed_bytes GUARDED_BY(lock); /* ever, by references dropped to none */
-	uint32_t pins GUARDED_BY(lock);
+	uint64_t freed_bytes GUARDED_BY(lock); /* ever, of chunks and deleted records */
+	struct store_pins pins GUARDED_BY(lock);
+	struct store_reclaim reclaim GUARDED_BY(lock);
+	struct store_history history GUARDED_BY(lock);
+	_Atomic uint64_t snapshot_ids_end; /* of the newest named snapshot; 0: none */
 	struct store_state done GUARDED_BY(lock);
 	bool building; /* store_build.c: the log has no records yet */
 
@@ -66,6 +91,7 @@ struct store {
 	void *fetch_arg;
 
 	struct mutex copy_mutex;
+	uint64_t shrink_failed_pages GUARDED_BY(copy_mutex); /* a length that did not shrink */
 	/* Value segments from this id on may have copies that no place names yet; 0: none. */
 	uint64_t copying GUARDED_BY(lock);
 
@@ -73,7 +99,8 @@ struct store {
 	struct cond ckpt_cond;
 	bool ckpt_busy GUARDED_BY(ckpt_mutex);
 	uint64_t ckpt_done GUARDED_BY(ckpt_mutex); /* how many finished */
-	struct superblock super_now; /* last durable one; owner of the ckpt flag only */
+	struct superblock super_now;        /* last durable one; owner of the ckpt flag only */
+	struct segtable_blocks segtable[2]; /* likewise */
 	_Atomic uint64_t ckpt_index, ckpt_generation, ckpt_ns, ckpt_at_ns;
 	_Atomic uint64_t releases;     /* how often a pin or the kept log let go of something */
 	_Atomic uint64_t relief_freed; /* freed_bytes + releases at the last vain relief, + 1 */
@@ -83,12 +110,15 @@ struct store {
 
 	struct mutex scrub_mutex;
 	struct store_scrub_result scrub GUARDED_BY(scrub_mutex);
+	struct superblock_cursor scrub_cursor GUARDED_BY(scrub_mutex);
 	_Atomic uint64_t corrupt_chunks, mended_chunks, corrupt_pages;
 };
 
 struct store_pin {
 	struct tree_pin *pin;
 	struct store_state state;
+	bool data;                      /* it holds segments as well as pages */
+	struct named_snapshot snapshot; /* id not 0: a view (history_open) */
 };
 
 /* --- store.c --- */
@@ -113,7 +143,13 @@ enum vs_err VS_MUST_USE store_order(struct store *s, const struct log_append *a,
 				    struct log_place *place);
 /* The log finds no room: free segments.  VS_ERR_NOSPC when nothing helps. */
 enum vs_err VS_MUST_USE store_relieve(struct store *s);
-uint64_t store_tree_reserve(const struct store *s, bool use_reserve);
+/* As store_pin with a fresh checkpoint, but only for its keys: chunks may be freed or moved. */
+enum vs_err VS_MUST_USE store_pin_keys(struct store *s, struct store_pin **out);
+struct store_pins store_pins_now(struct store *s);
+bool store_pins_hold(const struct store_pins *pins, const struct log_segment *g);
+/* As store_ids_end, and make t fail if more ids are allocated before it is applied. */
+enum vs_err VS_MUST_USE store_txn_ids_end(struct store *s, struct txn *t, uint64_t *end);
+void store_ids_key(struct key *k);
 
 /* --- store_apply.c --- */
 
@@ -149,6 +185,10 @@ void store_apply_refused(struct store *s, const struct log_record *rec, uint32_t
 void store_load(struct store *s, struct bytes key, struct bytes value) REQUIRES(s->lock);
 /* The reverse, if the key is there. */
 void store_unload(struct store *s, struct bytes key) REQUIRES(s->lock);
+
+/* Look up, and change the reference count of, a key that was touched under this lock hold. */
+bool store_resident(struct store *s, struct bytes key, struct bytes *v);
+void store_apply_ref(struct store *s, struct bytes chunk, uint32_t delta) REQUIRES(s->lock);
 
 /* --- store_open.c --- */
 
@@ -186,13 +226,21 @@ enum vs_err VS_MUST_USE store_ckpt_relieve(struct store *s);
 enum vs_err VS_MUST_USE store_collect_step(struct store *s, bool *more, uint64_t *contents,
 					   uint64_t *bytes);
 
+/* Call each for the chunks whose count is wrong: sum->count = references found - recorded. */
+enum vs_err VS_MUST_USE
+store_check_refs(struct store *s, const struct store_pin *pin, const struct store_progress *p,
+		 enum vs_err (*each)(void *arg, const struct tally_item *sum), void *arg);
+
 /* --- store_clean.c --- */
 
 /* The segments in use; the caller frees them.  No memory: NULL, and none. */
 struct log_segment *store_segments(struct store *s, uint32_t *count);
 
-/* What cleaning for space's sake can win: bytes of whole segments. */
-uint64_t store_winnable(struct store *s);
+/* With many segments the result may be slightly out of date. */
+struct store_reclaim store_reclaimable(struct store *s);
+/* Clean every segment that is worth it, adding to *out.  VS_ERR_NOSPC: take a checkpoint. */
+enum vs_err VS_MUST_USE store_clean_all(struct store *s, const struct store_progress *p,
+					struct store_gc_result *out);
 
 /*
  * Clean one segment when it is worth it (or for space's sake when force is

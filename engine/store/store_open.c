@@ -30,6 +30,7 @@ static struct log_config log_config_of(struct store *s)
 				   .segment_bytes = s->segment_bytes,
 				   .reserve_segments = RESERVE_SEGS,
 				   .keep_free = KEEP_FREE,
+				   .segments_max = s->segments_max,
 				   .streaming = s->building};
 }
 
@@ -55,6 +56,8 @@ static struct store *store_new(const struct store_config *config)
 	s->started_ns = config->env->ops->now_mono_ns(config->env);
 	atomic_init(&s->ckpt_at_ns, s->started_ns);
 	s->read_only = config->read_only;
+	s->segments_max = config->segments_max ? config->segments_max : LOG_SEGMENTS_MAX;
+	s->tree_pages_max = config->tree_pages_max;
 	rwlock_init(&s->lock);
 	mutex_init(&s->ckpt_mutex);
 	cond_init(&s->ckpt_cond);
@@ -69,6 +72,8 @@ void store_free(struct store *s)
 	if (s->log)
 		log_close(s->log);
 	replog_free(s);
+	free(s->segtable[0].sums);
+	free(s->segtable[1].sums);
 	if (s->tree)
 		tree_close(s->tree);
 	if (s->super)
@@ -300,6 +305,7 @@ static void adopt_super(struct store *s, const struct superblock *sb)
 	s->term = sb->term;
 	rwlock_wrlock(&s->lock);
 	s->counters = sb->counters;
+	s->history.loaded = false;
 	s->applied = sb->applied_index;
 	s->done = (struct store_state){sb->applied_index, sb->term, sb->counters};
 	s->since_records = s->since_meta = s->since_bytes = 0;
@@ -307,6 +313,7 @@ static void adopt_super(struct store *s, const struct superblock *sb)
 	atomic_store(&s->ckpt_index, sb->applied_index);
 	atomic_store(&s->ckpt_generation, sb->generation);
 	mutex_lock(&s->scrub_mutex);
+	s->scrub_cursor = sb->scrub_cursor;
 	s->scrub = (struct store_scrub_result){.pages = sb->scrub.pages,
 					       .records = sb->scrub.records,
 					       .chunks = sb->scrub.chunks,

@@ -3,6 +3,9 @@
  * pinned tree, the records of all sealed and adopted segments, the data of
  * every chunk.  Damage is counted and the first place is named; the scrub goes
  * on.
+ *
+ * A scrub may run for days, so it pins no data, and checkpoints record how far it has come.
+ * Every file is evicted from the page cache before it is read.
  */
 #include "engine/store/store_int.h"
 
@@ -11,22 +14,39 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#define BATCH 256u
+#define SAVE_NS (10ull * 1000000000u) /* work that a crash may lose */
+
+/* The position in a phase is nothing, a segment id, and the log index of a chunk. */
+enum phase { NONE, PAGES, SEGMENTS, CHUNKS };
 
 struct scrub {
 	struct store *s;
 	const struct store_progress *p;
 	struct store_scrub_result r;
 	uint64_t done, total;
-	/* a run of chunk keys to verify outside the scan */
-	struct {
-		uint64_t index;
-		uint32_t off;
-	} chunk[BATCH];
-	uint32_t chunks;
-	struct key next;
-	bool end;
+	uint64_t phase, position; /* everything before it is verified */
+	uint64_t last_index;      /* chunks written after the start are left to the next scrub */
+	uint8_t *buf;
 };
+
+static struct superblock_scrub figures(const struct store_scrub_result *r)
+{
+	return (struct superblock_scrub){r->pages, r->records, r->chunks,
+					 r->bytes, r->errors,  r->finished_real_ns};
+}
+
+static enum vs_err reach(struct scrub *c, enum phase phase, uint64_t position)
+{
+	struct store *s = c->s;
+
+	c->phase = phase;
+	c->position = position;
+	mutex_lock(&s->scrub_mutex);
+	s->scrub_cursor = (struct superblock_cursor){phase, position, figures(&c->r)};
+	mutex_unlock(&s->scrub_mutex);
+	return store_mono_ns(s) > atomic_load(&s->ckpt_at_ns) + SAVE_NS ? store_checkpoint(s, NULL)
+									: VS_OK;
+}
 
 static void note(struct scrub *c, const char *what, uint64_t a, uint64_t b, enum vs_err err)
 {
@@ -55,6 +75,25 @@ static enum vs_err each_page(void *arg, struct tree_ref ref, enum vs_err state)
 	return advance(c, TREE_PAGE);
 }
 
+static enum vs_err scrub_pages(struct scrub *c)
+{
+	struct store_pin *pin = NULL;
+	uint64_t good, bad;
+	enum vs_err err = reach(c, PAGES, 0);
+
+	/* The segment tables are not verified: the next checkpoints write them in full. */
+	store_ckpt_acquire(c->s);
+	c->s->segtable[0].count = c->s->segtable[1].count = 0;
+	store_ckpt_release(c->s);
+	if (!err)
+		err = store_pin_keys(c->s, &pin);
+	if (err)
+		return err;
+	err = tree_verify(c->s->tree, pin->pin, each_page, c, &good, &bad);
+	store_unpin(c->s, pin);
+	return err ? err : reach(c, SEGMENTS, 0);
+}
+
 static enum vs_err each_record(void *arg, const struct log_record *rec)
 {
 	struct scrub *c = arg;
@@ -73,10 +112,13 @@ static enum vs_err scrub_segments(struct scrub *c)
 	for (uint32_t i = 0; i < n && !err; i++) {
 		uint32_t bad_off = 0;
 
-		log_drop_cache(c->s->log, segs[i].id);
-		if (segs[i].state != LOG_SEG_SEALED && segs[i].state != LOG_SEG_ADOPTED)
+		err = log_reread(c->s->log, segs[i].id);
+		if (c->phase > SEGMENTS || segs[i].id < c->position) {
+			err = advance(c, 0); /* verified before the interruption */
 			continue;
-		err = log_walk(c->s->log, segs[i].id, each_record, c, &bad_off);
+		}
+		if (!err && segs[i].state != LOG_SEG_ACTIVE)
+			err = log_walk(c->s->log, segs[i].id, each_record, c, &bad_off);
 		if (err == VS_ERR_STALE || err == VS_ERR_NOENT) {
 			err = VS_OK; /* freed meanwhile */
 		} else if (vs_err_class(err) == VS_CLASS_DAMAGE || err == VS_ERR_IO_READ) {
@@ -84,27 +126,12 @@ static enum vs_err scrub_segments(struct scrub *c)
 			err = VS_OK;
 		}
 		if (!err)
+			err = reach(c, SEGMENTS, segs[i].id + 1);
+		if (!err)
 			err = advance(c, 0);
 	}
 	free(segs);
-	return err;
-}
-
-static bool take(void *arg, struct bytes key, struct bytes value)
-{
-	struct scrub *c = arg;
-	const uint8_t *k = key.p;
-
-	(void)value;
-	if (c->chunks == BATCH) {
-		memcpy(c->next.b, k, key.len);
-		c->next.len = (uint16_t)key.len;
-		c->end = false;
-		return false;
-	}
-	c->chunk[c->chunks].index = get_be64(k + 1);
-	c->chunk[c->chunks++].off = get_be32(k + 9);
-	return true;
+	return err || c->phase > SEGMENTS ? err : reach(c, CHUNKS, 0);
 }
 
 /* Verify by the present record: cleaning may move the chunk, deleting end it. */
@@ -129,29 +156,68 @@ static enum vs_err scrub_chunk(struct scrub *c, uint64_t index, uint32_t off, ui
 	return err ? err : advance(c, rec.len);
 }
 
-static enum vs_err scrub_chunks(struct scrub *c, struct store_pin *pin)
+static enum vs_err each_chunk(void *arg, struct bytes key, struct bytes value)
 {
-	uint8_t *buf = malloc(c->s->chunk_bytes);
-	struct key prefix;
-	enum vs_err err = buf ? VS_OK : VS_ERR_NOMEM;
+	struct scrub *c = arg;
+	enum vs_err err;
 
+	(void)value;
+	if (key.len != 13)
+		return VS_OK;
+	if (key_id(key) > c->last_index)
+		return VS_ERR_END;
+	err = key_id(key) > c->position ? reach(c, CHUNKS, key_id(key)) : VS_OK;
+	return err ? err
+		   : scrub_chunk(c, key_id(key), get_be32((const uint8_t *)key.p + 9), c->buf);
+}
+
+static enum vs_err scrub_chunks(struct scrub *c)
+{
+	struct key prefix, first;
+	enum vs_err err;
+
+	c->buf = malloc(c->s->chunk_bytes);
+	if (!c->buf)
+		return VS_ERR_NOMEM;
 	key_kind(&prefix, KEY_CHUNK);
-	c->next = prefix;
-	c->end = false;
-	while (!err && !c->end) {
-		struct key first = c->next;
+	key_chunk(&first, c->position, 0);
+	err = store_walk(c->s, NULL, &prefix, &first, each_chunk, c);
+	free(c->buf);
+	if (err != VS_ERR_CORRUPT_PAGE)
+		return err;
+	note(c, "index of the chunks after", c->position, 0, err);
+	return VS_OK;
+}
 
-		c->chunks = 0;
-		c->end = true;
-		err = store_scan(c->s, pin, &prefix, &first, take, c);
-		if (err == VS_ERR_CORRUPT_PAGE) {
-			note(c, "chunk index", 0, 0, err);
-			err = VS_OK;
-		}
-		for (uint32_t i = 0; i < c->chunks && !err; i++)
-			err = scrub_chunk(c, c->chunk[i].index, c->chunk[i].off, buf);
-	}
-	free(buf);
+static enum vs_err run(struct scrub *c, struct store_scrub_result *out)
+{
+	struct store *s = c->s;
+	struct store_stats st;
+	enum vs_err err;
+
+	store_stats(s, &st);
+	c->done = c->r.bytes;
+	c->total = st.live_bytes + st.tree.used_pages * TREE_PAGE;
+	c->last_index = st.applied_index;
+	err = c->phase <= PAGES ? scrub_pages(c) : VS_OK;
+	if (!err)
+		err = scrub_segments(c);
+	if (!err)
+		err = scrub_chunks(c);
+	if (err)
+		return err;
+	c->r.mended = atomic_load(&s->mended_chunks) - st.mended_chunks;
+	c->r.finished_real_ns = store_now_ns(s);
+	atomic_store(&s->corrupt_chunks, 0);
+	mutex_lock(&s->scrub_mutex);
+	s->scrub = c->r;
+	s->scrub_cursor = (struct superblock_cursor){.phase = NONE};
+	mutex_unlock(&s->scrub_mutex);
+	store_ckpt_acquire(s);
+	s->super_now.scrub = figures(&c->r);
+	err = store_ckpt_locked(s, false, NULL);
+	store_ckpt_release(s);
+	*out = c->r;
 	return err;
 }
 
@@ -159,34 +225,38 @@ enum vs_err store_scrub(struct store *s, const struct store_progress *p,
 			struct store_scrub_result *out)
 {
 	struct scrub c = {.s = s, .p = p};
-	struct store_stats st;
-	struct store_pin *pin;
-	uint64_t good = 0, bad = 0, mended = atomic_load(&s->mended_chunks);
-	enum vs_err err = store_pin(s, true, &pin);
 
-	if (err)
-		return err;
-	store_stats(s, &st);
-	c.total = st.live_bytes + st.tree.used_pages * TREE_PAGE;
-	err = tree_verify(s->tree, pin->pin, each_page, &c, &good, &bad);
-	if (!err)
-		err = scrub_segments(&c);
-	if (!err)
-		err = scrub_chunks(&c, pin);
-	store_unpin(s, pin);
-	if (err)
-		return err;
-	c.r.mended = atomic_load(&s->mended_chunks) - mended;
-	c.r.finished_real_ns = s->env->ops->now_real_ns(s->env);
+	return run(&c, out);
+}
+
+static struct superblock_cursor cursor_of(struct store *s)
+{
+	struct superblock_cursor cursor;
+
 	mutex_lock(&s->scrub_mutex);
-	s->scrub = c.r;
-	atomic_store(&s->corrupt_chunks, 0);
+	cursor = s->scrub_cursor;
 	mutex_unlock(&s->scrub_mutex);
-	store_ckpt_acquire(s);
-	s->super_now.scrub =
-		(struct superblock_scrub){c.r.pages, c.r.records, c.r.chunks,
-					  c.r.bytes, c.r.errors,  c.r.finished_real_ns};
-	store_ckpt_release(s);
-	*out = c.r;
-	return VS_OK;
+	return cursor;
+}
+
+bool store_scrub_interrupted(struct store *s)
+{
+	return cursor_of(s).phase != NONE;
+}
+
+enum vs_err store_scrub_resume(struct store *s, const struct store_progress *p,
+			       struct store_scrub_result *out)
+{
+	const struct superblock_cursor at = cursor_of(s);
+	struct scrub c = {.s = s, .p = p, .phase = at.phase, .position = at.position};
+
+	c.r = (struct store_scrub_result){.pages = at.found.pages,
+					  .records = at.found.records,
+					  .chunks = at.found.chunks,
+					  .bytes = at.found.bytes,
+					  .errors = at.found.errors};
+	if (c.r.errors)
+		snprintf(c.r.first_error, sizeof c.r.first_error,
+			 "found before the scrub was interrupted; run it again for the location");
+	return run(&c, out);
 }

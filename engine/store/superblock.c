@@ -7,13 +7,16 @@
 #define OFF_SEGTABLE (OFF_BITMAP + 16u * TREE_BITMAP_MAX)
 #define OFF_GROUP (OFF_SEGTABLE + 16u)
 #define GROUP_LEN (8u + LOG_HARD_LEN + 48u)
+#define OFF_CURSOR 2960u
+#define CURSOR_LEN 56u
 #define OFF_SUM (SUPERBLOCK_BYTES - 8u)
 #define FLAG_CLEAN 1u
 #define FLAG_MEMBER 2u
 
 static const uint8_t magic[8] = {'V', 'E', 'R', 'I', 'S', 'T', 'O', 'R'};
 
-_Static_assert(OFF_GROUP + GROUP_LEN <= OFF_SUM, "everything fits a slot");
+_Static_assert(OFF_GROUP + GROUP_LEN <= OFF_CURSOR && OFF_CURSOR + CURSOR_LEN <= OFF_SUM,
+	       "everything fits a slot");
 
 static void put_ref(struct writer *w, struct tree_ref r)
 {
@@ -122,6 +125,25 @@ static void get_counters(struct reader *r, struct superblock *sb)
 		*v[i] = reader_le64(r);
 }
 
+static void put_cursor(const struct superblock_cursor *c, uint8_t *out)
+{
+	const uint64_t v[CURSOR_LEN / 8] = {c->phase,         c->position,     c->found.pages,
+					    c->found.records, c->found.chunks, c->found.bytes,
+					    c->found.errors};
+
+	for (size_t i = 0; i < CURSOR_LEN / 8; i++)
+		put_le64(out + 8 * i, v[i]);
+}
+
+static struct superblock_cursor get_cursor(const uint8_t *in)
+{
+	uint64_t v[CURSOR_LEN / 8];
+
+	for (size_t i = 0; i < CURSOR_LEN / 8; i++)
+		v[i] = get_le64(in + 8 * i);
+	return (struct superblock_cursor){v[0], v[1], {v[2], v[3], v[4], v[5], v[6], 0}};
+}
+
 void superblock_encode(const struct superblock *sb, uint8_t out[SUPERBLOCK_BYTES])
 {
 	struct writer w = writer_of(out, OFF_SUM);
@@ -154,6 +176,7 @@ void superblock_encode(const struct superblock *sb, uint8_t out[SUPERBLOCK_BYTES
 	put_le32(out + OFF_SEGTABLE, sb->segments.count);
 	put_le64(out + OFF_SEGTABLE + 8, sb->segments.sum);
 	put_group(sb, out + OFF_GROUP);
+	put_cursor(&sb->scrub_cursor, out + OFF_CURSOR);
 	put_le64(out + OFF_SUM, checksum_xxh3(out, OFF_SUM));
 }
 
@@ -197,6 +220,7 @@ enum vs_err superblock_decode(const uint8_t in[SUPERBLOCK_BYTES], struct superbl
 	out->segments.count = get_le32(in + OFF_SEGTABLE);
 	out->segments.sum = get_le64(in + OFF_SEGTABLE + 8);
 	get_group(in + OFF_GROUP, out);
+	out->scrub_cursor = get_cursor(in + OFF_CURSOR);
 	return VS_OK;
 }
 

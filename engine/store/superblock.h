@@ -24,6 +24,7 @@
  * 2840 member of a group: hard state, 64 bytes (replog_int.h); where the kept
  *      log begins: u64 segment, u32 off, u32 prev_crc, u64 index, u64 term; last
  *      mark: u64 index, u64 state hash
+ * 2960 interrupted scrub: u64 phase (0: none), position; its figures as at 208
  *  256 bitmap page references, 16 bytes each: u64 page, u64 sum
  * 4088 u64 XXH3-64 of bytes 0..4087
  *
@@ -53,6 +54,12 @@ struct superblock_scrub {
 	uint64_t pages, records, chunks, bytes, errors, finished_ns;
 };
 
+/* How far an unfinished scrub has come (store_scrub.c). */
+struct superblock_cursor {
+	uint64_t phase, position;
+	struct superblock_scrub found;
+};
+
 /* What a member of a group has besides (replog.h). */
 struct superblock_group {
 	uint8_t hard[LOG_HARD_LEN];
@@ -72,6 +79,7 @@ struct superblock {
 	struct superblock_counters counters;
 	uint64_t made_ns, checkpoint_ns;
 	struct superblock_scrub scrub;
+	struct superblock_cursor scrub_cursor;
 	struct segtable_ref segments;
 };
 

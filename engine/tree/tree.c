@@ -67,6 +67,9 @@ static enum vs_err load_file(struct tree *t, const struct tree_config *c,
 		return VS_ERR_CORRUPT_PAGE;
 	e = c->env->ops->open(c->env, c->name, ENV_WRITE, &t->file);
 	if (e == VS_OK)
+		e = c->env->ops->size(t->file, &t->opened_pages);
+	t->opened_pages /= TREE_PAGE;
+	if (e == VS_OK)
 		e = tspace_new_chunks(0, im->file_pages, t->grown);
 	if (e != VS_OK)
 		return e;
@@ -502,7 +505,12 @@ uint64_t tree_pin_gen(const struct tree_pin *pin)
 
 void tree_stats(struct tree *t, struct tree_stats *out)
 {
+	uint64_t opened = __atomic_load_n(&t->opened_pages, __ATOMIC_RELAXED), gens[TREE_PINS];
+
 	*out = (struct tree_stats){
+		.stray_pages = opened > t->space.file_pages ? opened - t->space.file_pages : 0,
+		.dead_pages = t->space.dead_count,
+		.pins = tree_pin_gens(t, gens),
 		.file_pages = t->space.file_pages,
 		.used_pages = t->space.used,
 		.dirty_pages = t->cache.count[TCACHE_DIRTY],

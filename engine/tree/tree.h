@@ -53,6 +53,8 @@
 	160u /* bitmap pages, each for 8 * (TREE_PAGE - 64) tree pages: ~320 GiB \
 	      */
 
+#define TREE_PAGES_MAX (TREE_BITMAP_MAX * 8ull * (TREE_PAGE - 64))
+
 struct tree;
 struct tree_pin;
 
@@ -83,6 +85,9 @@ struct tree_stats {
 	uint64_t file_pages, used_pages, dirty_pages, frozen_pages, cached_pages, frames;
 	uint64_t free_pages; /* allocatable now without growing the file */
 	uint64_t hits, misses, evictions, pages_written;
+	uint64_t stray_pages; /* beyond file_pages, left by a crash; see tree_truncate_file */
+	uint64_t dead_pages;  /* of the used ones: freed by the next checkpoint unless pinned */
+	uint32_t pins;
 	uint64_t corrupt_pages; /* confirmed failures of page reads; filled in by store_stats */
 };
 
@@ -201,6 +206,25 @@ uint8_t *tree_edit(struct tree *t, struct bytes key, size_t *len);
 enum vs_err VS_MUST_USE tree_grow_file(struct tree *t, uint64_t *pages_after);
 void tree_grow_done(struct tree *t, uint64_t pages_after);
 
+/* --- shrinking: set a limit, checkpoint, relocate, checkpoint, shorten, checkpoint, truncate ---
+ */
+
+/* [WR] Place new pages below position `pages` while any is free there.  0: no limit. */
+void tree_set_limit(struct tree *t, uint64_t pages);
+/*
+ * [WR] Move the leaf of key and its path below the limit, and advance key to the next leaf.
+ * VS_ERR_END after the last leaf; the errors of tree_touch and tree_reserve.
+ */
+enum vs_err VS_MUST_USE tree_relocate(struct tree *t, uint8_t key[TREE_KEY_MAX], uint16_t *len,
+				      struct tree_ref *miss);
+/*
+ * [WR] Give up free positions at the end, down to the limit, but keep free_pages.  Returns whether
+ * there were any.  No growth or other checkpoint may run until the file is truncated.
+ */
+bool tree_shorten(struct tree *t, uint64_t free_pages);
+/* [IO] Cut the file to the length that the last checkpoint recorded.  VS_ERR_IO_*. */
+enum vs_err VS_MUST_USE tree_truncate_file(struct tree *t);
+
 /* --- checkpoint: freeze [WR], write [IO], done [WR]; one at a time ------- */
 
 /*
@@ -227,6 +251,7 @@ void tree_freeze_done(struct tree *t);
 enum vs_err VS_MUST_USE tree_pin(struct tree *t, struct tree_pin **out);
 void tree_unpin(struct tree *t, struct tree_pin *pin); /* [WR] */
 uint64_t tree_pin_gen(const struct tree_pin *pin);
+#define TREE_PINS 16u
 
 /*
  * [IO] Read every page of the pinned root from disk, past the cache, in depth

@@ -420,3 +420,9 @@ uint8_t *tree_edit(struct tree *t, struct bytes key, size_t *len)
 	*len = tpage_value(leaf, leaf_slot(t)).len;
 	return tpage_value_bytes(leaf, leaf_slot(t));
 }
+
+void tree_copy_path(struct tree *t, struct bytes key)
+{
+	locate(t, key);
+	path_make_dirty(t);
+}

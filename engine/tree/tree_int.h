@@ -15,8 +15,7 @@
 #include "engine/tree/tree_space.h"
 
 #define TREE_HEIGHT_MAX 24u /* a branch has 48 children or more when it first splits */
-#define TREE_PINS 16u
-#define TREE_HINTS 8u /* by the low bits of a key's first byte, its kind */
+#define TREE_HINTS 8u       /* by the low bits of a key's first byte, its kind */
 
 /* Steps of a checkpoint, in this order (E17); a failed write ends them for good. */
 enum tree_ckpt {
@@ -57,6 +56,7 @@ struct tree {
 	struct env *env;
 	struct env_file *file;
 	uint64_t grow_pages;
+	uint64_t opened_pages; /* length of the file when opened, 0 once truncated; atomic */
 	struct tree_root root;
 	uint64_t gen;     /* of the working root */
 	uint64_t version; /* changes with every change of anything resident */
@@ -143,5 +143,8 @@ void tree_sweep(struct tree *t, bool touched);
 
 /* The pins' generations, at most TREE_PINS; returns how many. */
 uint32_t tree_pin_gens(const struct tree *t, uint64_t *gens);
+
+/* Make the path of key dirty.  It was touched and room was reserved. */
+void tree_copy_path(struct tree *t, struct bytes key);
 
 #endif

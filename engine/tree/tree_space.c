@@ -64,6 +64,20 @@ void tspace_extend(struct tspace *s, uint64_t pages, struct tspace_chunk **chunk
 	s->file_pages = pages;
 }
 
+void tspace_shorten(struct tspace *s, uint64_t pages)
+{
+	vs_assert(pages > s->used && pages < s->file_pages);
+	for (uint64_t p = pages; p < s->file_pages; p++) {
+		vs_assert(!tspace_is_used(s, p)); /* E12 */
+		*used_word(s, p) |= bit(p);
+	}
+	for (uint32_t i = tspace_chunks(pages); i < tspace_chunks(s->file_pages); i++) {
+		free(s->chunk[i]);
+		s->chunk[i] = NULL;
+	}
+	s->file_pages = pages;
+}
+
 enum vs_err tspace_load(struct tspace *s, uint32_t index)
 {
 	struct tspace_chunk *c = s->chunk[index];
@@ -123,9 +137,10 @@ static void set_live(struct tspace *s, uint64_t page, bool live)
 	s->live += live ? 1 : UINT64_MAX;
 }
 
-uint64_t tspace_alloc(struct tspace *s)
+/* The first free position from the hint on, wrapping around. */
+static uint64_t find_free(struct tspace *s)
 {
-	uint64_t words = (s->file_pages + 63) / 64, w = s->hint / 64 % words, page;
+	uint64_t words = (s->file_pages + 63) / 64, w = s->hint / 64 % words;
 
 	vs_assert(tspace_free_count(s) > 0); /* E16 */
 	for (uint64_t n = 0; n <= words; n++, w = w + 1 == words ? 0 : w + 1) {
@@ -134,17 +149,26 @@ uint64_t tspace_alloc(struct tspace *s)
 		if (n == 0 &&
 		    s->hint / 64 == w) /* go on behind the hint: neighbours are written as one */
 			avail &= ~0ull << (s->hint % 64);
-		if (!avail)
-			continue;
-		page = w * 64 + (uint64_t)__builtin_ctzll(avail);
-		*used_word(s, page) |= bit(page);
-		set_live(s, page, true);
-		s->used++;
-		s->hint = page + 1;
-		return page;
+		if (avail)
+			return w * 64 + (uint64_t)__builtin_ctzll(avail);
 	}
 	vs_assert(!"free pages counted but not found");
 	return 0;
+}
+
+uint64_t tspace_alloc(struct tspace *s)
+{
+	uint64_t page = find_free(s);
+
+	if (s->limit && page >= s->limit) {
+		s->hint = 0;
+		page = find_free(s);
+	}
+	*used_word(s, page) |= bit(page);
+	set_live(s, page, true);
+	s->used++;
+	s->hint = page + 1;
+	return page;
 }
 
 static void clear_used(struct tspace *s, uint64_t page)

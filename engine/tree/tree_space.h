@@ -22,6 +22,7 @@
 #define TSPACE_PAGES_MAX ((uint64_t)TREE_BITMAP_MAX * TPAGE_BITS)
 #define TSPACE_WORDS (TPAGE_BITS / 64)
 
+_Static_assert(TSPACE_PAGES_MAX == TREE_PAGES_MAX, "the public limit is that of the bitmap");
 _Static_assert(TPAGE_BITS % 64 == 0, "bitmap pages hold whole words");
 
 struct tspace_dead {
@@ -41,6 +42,7 @@ struct tspace {
 	uint64_t file_pages;
 	uint64_t used, live; /* counts */
 	uint64_t hint;       /* where the next search starts */
+	uint64_t limit;      /* not 0: the file is being shrunk, low positions are preferred */
 	uint64_t dead_count; /* entries of the list that runs over all chunks' dead */
 };
 
@@ -59,6 +61,9 @@ enum vs_err VS_MUST_USE tspace_new_chunks(uint64_t file_pages, uint64_t pages,
 					  struct tspace_chunk **out);
 /* Take over those chunks and make the new positions free; position 0 never is. */
 void tspace_extend(struct tspace *s, uint64_t pages, struct tspace_chunk **chunks);
+
+/* Give up the positions from `pages` on, which are free. */
+void tspace_shorten(struct tspace *s, uint64_t pages);
 
 /*
  * Mark the pages that the bitmap page in chunk[index]->image says.

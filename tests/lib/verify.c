@@ -155,6 +155,15 @@ static bool mark_one(void *arg, struct bytes key, struct bytes value)
 	uint64_t index, content;
 	uint32_t off;
 
+	if (*(const uint8_t *)key.p == KEY_VERSION) {
+		key = version_key(key);
+		value = version_value(value);
+		if (*(const uint8_t *)key.p == KEY_XATTR && object_xattr_chunk(value, &index, &off))
+			refer(a, index, off, 0);
+		else if (!object_extent_decode(key, value, &e))
+			refer(a, e.index, e.data_off, e.skip + (e.end - e.start));
+		return !a->bad;
+	}
 	if (*(const uint8_t *)key.p == KEY_XATTR || *(const uint8_t *)key.p == KEY_KV) {
 		if (object_xattr_chunk(value, &index, &off))
 			refer(a, index, off, 0);
@@ -272,6 +281,8 @@ bool verify_accounts(struct store *s, char *why, size_t cap)
 		scan(&a, s, KEY_XATTR, mark_one);
 	if (!a.bad)
 		scan(&a, s, KEY_KV, mark_one);
+	if (!a.bad)
+		scan(&a, s, KEY_VERSION, mark_one);
 	if (!a.bad)
 		check_refs(&a);
 	if (!a.bad)

@@ -324,14 +324,16 @@ static void F56_garbage_that_does_not_become_room(void **state)
 
 	(void)state;
 	begin();
+	mesh_fill(m, 1, 256 * CHUNK);
 	OK(store_pin(node(1)->store, true, &pin));
-	flood(256, CHUNK);
+	OK(store_gc(node(1)->store, NULL, &(struct store_gc_result){0}));
 	coop_sleep(1);
 	OK(node(1)->cfg.env->ops->space(node(1)->cfg.env, &disk));
 	env_mem_set_capacity(mesh_disk(m, 1), disk.total_bytes - disk.free_bytes);
 	coop_sleep(5);
 	assert_int_equal(mesh_add(m, 2, "a", 1), VS_ERR_NOSPC);
 	store_unpin(node(1)->store, pin);
+	coop_sleep(1);
 	OK(mesh_add(m, 2, "a", 1));
 	end();
 }

@@ -251,8 +251,8 @@ static void segment_table_on_a_full_disk(void **state)
 	(void)state;
 	OK(segtable_create(f->config.env));
 	env_mem_set_capacity(f->disk, 1);
-	OK(segtable_write(f->config.env, 1, segs, 600, &ref));
-	assert_int_equal(segtable_write(f->config.env, 1, segs, 1000, &ref), VS_ERR_NOSPC);
+	OK(segtable_write(f->config.env, 1, segs, 600, NULL, &ref));
+	assert_int_equal(segtable_write(f->config.env, 1, segs, 1000, NULL, &ref), VS_ERR_NOSPC);
 	shelf_free(f);
 }
 

@@ -339,7 +339,7 @@ static void a_segment_listed_twice(void **state)
 
 	(void)state;
 	OK(segtable_read(f->config.env, sb.generation, sb.segments, &one));
-	OK(segtable_write(f->config.env, sb.generation, (struct log_segment[]){*one, *one}, 2,
+	OK(segtable_write(f->config.env, sb.generation, (struct log_segment[]){*one, *one}, 2, NULL,
 			  &sb.segments));
 	free(one);
 	starts(with_super(f, &sb), VS_ERR_CORRUPT_SEGMENT);

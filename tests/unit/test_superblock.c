@@ -187,7 +187,7 @@ static void test_F61_segment_table(void **state)
 		struct segtable_ref ref;
 
 		copy = copy ? copy : 4096;
-		assert_int_equal(segtable_write(env, i, g, counts[i], &ref), VS_OK);
+		assert_int_equal(segtable_write(env, i, g, counts[i], NULL, &ref), VS_OK);
 		for (int lost = 0; lost < 4; lost++) {
 			const char *name = i % 2 ? "segments.1" : "segments.0";
 			enum vs_err err;

@@ -54,6 +54,11 @@ static void print_key(struct bytes key)
 
 	if (!key.len)
 		return;
+	if (version_key(key).len) {
+		printf("%c %" PRIu64 " ", KEY_VERSION, version_tag(key));
+		key = version_key(key);
+		p = key.p;
+	}
 	printf("%c", p[0]);
 	if (p[0] != KEY_KV && p[0] != KEY_SYSTEM && key.len >= 9) {
 		printf(" %" PRIu64, get_be64(p + 1));

@@ -34,6 +34,7 @@
 	"NEW_DIR/veristore.fsck"
 #define REPORT "veristore.fsck"
 #define LOST_MAX 65536u
+#define CACHE_BYTES (32u << 20) /* most reads are sequential */
 
 struct work {
 	const struct admin_client *c;
@@ -216,7 +217,7 @@ static enum admin_exit summary(const struct work *w, const struct object_check_r
 
 static enum admin_exit fsck_store(struct work *w, struct env *env, bool mend)
 {
-	const struct store_config config = {.env = env};
+	const struct store_config config = {.env = env, .cache_bytes = CACHE_BYTES};
 	struct object_check_result r = {.errors = 0};
 	struct store_report report;
 	struct store *s;
@@ -283,7 +284,7 @@ enum admin_exit admin_fsck(struct admin_client *c, int argc, char **argv)
 /* The new store is sound by itself; make its files fit together, too. */
 static enum vs_err mend_new(struct work *w, struct env *env)
 {
-	const struct store_config config = {.env = env};
+	const struct store_config config = {.env = env, .cache_bytes = CACHE_BYTES};
 	struct object_check_result r;
 	struct store_report report;
 	struct store *s;

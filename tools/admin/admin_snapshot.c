@@ -1,24 +1,236 @@
-/* veristore-admin snapshot: take a checkpoint now. */
-#include "tools/admin/admin_client.h"
+/* veristore-admin snapshot: named snapshots, or without a subcommand a checkpoint. */
+#include "engine/snapshot/named.h"
+#include "tools/admin/admin_options.h"
 #include "tools/common/human.h"
 #include "tools/common/json.h"
+#include "tools/common/words.h"
 
 #include <inttypes.h>
 
-enum admin_exit admin_snapshot(struct admin_client *c, int argc, char **argv)
+#define ARGUMENT_MAX 4096u
+
+static const char usage[] =
+	"snapshot [SUBCOMMAND]\n"
+	"  snapshot                    take a checkpoint and release log space\n"
+	"  snapshot create NAME        keep the present state as MOUNT/.snapshots/NAME\n"
+	"  snapshot list               list the snapshots and the space they hold\n"
+	"  snapshot delete NAME        delete a snapshot and free its space\n"
+	"  snapshot diff NAME [NEWER]  list what was added, changed and removed since NAME\n"
+	"  snapshot restore NAME PATH  replace a file or tree by its version in NAME;\n"
+	"                              PATH starts at the root of the file system\n"
+	"  snapshot schedule [--hourly N] [--daily N] [--weekly N]\n"
+	"                              show or set how many automatic snapshots are kept";
+
+static struct bytes bytes_field(const struct admin_frame *f, const char *name)
+{
+	struct admin_field field;
+
+	return admin_find(bytes_of(f->buf, f->len), name, ADMIN_BYTES, &field) ? bytes_of("", 0)
+									       : field.bytes;
+}
+
+static void print_checkpoint(const struct admin_frame *f)
+{
+	char a[HUMAN_MAX], b[HUMAN_MAX], t[HUMAN_MAX];
+
+	printf("checkpoint at index %" PRIu64 " in %s: %s written, %s freed\n",
+	       admin_number(f, "index"), human_ns(admin_number(f, "duration_ns"), t),
+	       human_bytes(admin_number(f, "written_bytes"), a),
+	       human_bytes(admin_number(f, "freed_bytes"), b));
+}
+
+static void print_created(const struct admin_frame *f)
+{
+	struct admin_field name;
+
+	words_line(stdout, "created snapshot %s at index %" PRIu64, admin_text(f, "name", &name),
+		   admin_number(f, "index"));
+}
+
+static void print_deleted(const struct admin_frame *f)
+{
+	struct admin_field name;
+
+	words_line(stdout, "deleted snapshot %s", admin_text(f, "name", &name));
+}
+
+static void print_restored(const struct admin_frame *f)
+{
+	struct bytes path = bytes_field(f, "path");
+	uint64_t files = admin_number(f, "files");
+	struct admin_field name;
+	char size[HUMAN_MAX];
+
+	words_line(stdout, "restored %.*s from snapshot %s: %" PRIu64 " %s, %s", (int)path.len,
+		   (const char *)path.p, admin_text(f, "name", &name), files,
+		   files == 1 ? "entry" : "entries",
+		   human_bytes(admin_number(f, "restored_bytes"), size));
+}
+
+static void print_schedule(const struct admin_frame *f)
+{
+	for (uint32_t p = NAMED_HOURLY; p < NAMED_PERIODS; p++)
+		printf("%-6s %" PRIu64 "\n", named_period_name(p),
+		       admin_number(f, named_period_name(p)));
+}
+
+#define LIST_HEADING \
+	"NAME                      CREATED                    INDEX        HELD   EXCLUSIVE"
+
+static void print_listed(const struct admin_frame *f)
+{
+	char when[HUMAN_MAX], held[HUMAN_MAX], exclusive[HUMAN_MAX];
+	struct admin_field name;
+
+	words_line(stdout, "%-24s  %-19s  %11" PRIu64 "  %10s  %10s", admin_text(f, "name", &name),
+		   human_time(admin_number(f, "created_ns") / 1000000000, when),
+		   admin_number(f, "index"), human_bytes(admin_number(f, "held_bytes"), held),
+		   human_bytes(admin_number(f, "exclusive_bytes"), exclusive));
+}
+
+static void print_change(const struct admin_frame *f)
+{
+	struct admin_field change;
+
+	printf("%-7s ", admin_text(f, "change", &change));
+	words_write_escaped(stdout, bytes_field(f, "path"), "\\");
+	putchar('\n');
+}
+
+static const struct subcommand {
+	const char *name, *request;
+	int min, max;       /* arguments */
+	const char *second; /* the field of the second argument */
+	void (*print)(const struct admin_frame *f);
+	const char *rows, *heading; /* for an answer in rows: their JSON key, and the first line */
+} subcommands[] = {
+	{NULL, "snapshot", 0, 0, NULL, print_checkpoint, NULL, NULL},
+	{"create", "snapshot_create", 1, 1, NULL, print_created, NULL, NULL},
+	{"delete", "snapshot_delete", 1, 1, NULL, print_deleted, NULL, NULL},
+	{"restore", "snapshot_restore", 2, 2, "path", print_restored, NULL, NULL},
+	{"schedule", "snapshot_schedule", 0, 0, NULL, print_schedule, NULL, NULL},
+	{"list", "snapshot_list", 0, 0, NULL, print_listed, "snapshots", LIST_HEADING},
+	{"diff", "snapshot_diff", 1, 2, "to", print_change, "changes", NULL},
+};
+
+/* Rows are printed as they arrive: a diff may have millions. */
+static enum admin_exit print_rows(struct admin_client *c, const struct admin_request *r,
+				  const struct subcommand *sub)
 {
 	struct admin_frame f;
-	char a[HUMAN_MAX], b[HUMAN_MAX], t[HUMAN_MAX];
-	enum admin_exit rc = admin_plain(c, argc, argv, &f);
+	uint64_t total, rows = 0;
+	bool last = false;
+	enum admin_exit rc = admin_begin(c, r, &total);
 
-	if (rc)
+	if (!rc && c->json)
+		printf("{\"%s\": [\n", sub->rows);
+	else if (!rc && sub->heading)
+		puts(sub->heading);
+	while (!rc && !last) {
+		rc = admin_take(c, r, &f, &last);
+		if (rc || f.type != ADMIN_DATA)
+			continue;
+		if (c->json && rows++)
+			putchar(',');
+		if (c->json)
+			json_fields(stdout, bytes_of(f.buf, f.len));
+		else
+			sub->print(&f);
+	}
+	if (!rc && c->json)
+		puts("]}");
+	return rc;
+}
+
+static const struct subcommand *choose(int argc, char **argv)
+{
+	if (!argc)
+		return subcommands;
+	for (size_t i = 1; i < sizeof subcommands / sizeof *subcommands; i++) {
+		const struct subcommand *sub = &subcommands[i];
+
+		if (strcmp(sub->name, argv[0]) != 0)
+			continue;
+		if (argc - 1 >= sub->min && argc - 1 <= sub->max)
+			return sub;
+		admin_say("snapshot %s: %s; see veristore-admin snapshot --help", sub->name,
+			  argc - 1 < sub->min ? "missing argument" : "too many arguments");
+		return NULL;
+	}
+	admin_say("unknown subcommand '%s'; see veristore-admin snapshot --help", argv[0]);
+	return NULL;
+}
+
+static bool put_arguments(struct admin_request *r, const struct subcommand *sub, int argc,
+			  char **argv)
+{
+	for (int i = 1; i < argc; i++) {
+		struct bytes word = bytes_of(argv[i], strlen(argv[i]));
+		const char *invalid = i == 1 ? named_invalid(word) : NULL;
+
+		if (invalid) {
+			admin_say("invalid snapshot name '%.300s': %s", argv[i], invalid);
+			return false;
+		}
+		if (word.len > ARGUMENT_MAX) {
+			admin_say("argument too long: the limit is %u bytes", ARGUMENT_MAX);
+			return false;
+		}
+		admin_put_bytes(&r->w, i == 1 ? "name" : sub->second, word);
+	}
+	return true;
+}
+
+static bool put_counts(struct admin_request *r, const struct subcommand *sub,
+		       const char *const *counts)
+{
+	for (uint32_t p = NAMED_HOURLY; p < NAMED_PERIODS; p++) {
+		uint64_t count;
+
+		if (!counts[p])
+			continue;
+		if (sub->print != print_schedule) {
+			admin_say("--%s is an option of snapshot schedule", named_period_name(p));
+			return false;
+		}
+		if (!admin_digits(counts[p], HISTORY_SNAPSHOTS_MAX - 1, &count)) {
+			admin_say("invalid count '%s' for --%s: expected 0 to %u", counts[p],
+				  named_period_name(p), HISTORY_SNAPSHOTS_MAX - 1);
+			return false;
+		}
+		admin_put_number(&r->w, named_period_name(p), count);
+		r->reads = false;
+	}
+	return true;
+}
+
+enum admin_exit admin_snapshot(struct admin_client *c, int argc, char **argv)
+{
+	const char *counts[NAMED_PERIODS] = {NULL};
+	const struct admin_option own[] = {{"hourly", NULL, &counts[NAMED_HOURLY]},
+					   {"daily", NULL, &counts[NAMED_DAILY]},
+					   {"weekly", NULL, &counts[NAMED_WEEKLY]},
+					   {NULL, NULL, NULL}};
+	const struct subcommand *sub;
+	struct admin_request r;
+	struct admin_frame f;
+	enum admin_exit rc;
+
+	if (admin_usage(c, &argc, &argv, own, 0, 3, usage, &rc))
 		return rc;
-	if (c->json)
+	sub = choose(argc, argv);
+	if (!sub)
+		return ADMIN_USAGE;
+	admin_request_init(&r, sub->request, sub->name != NULL);
+	r.reads = sub->rows || sub->print == print_schedule;
+	if (!put_arguments(&r, sub, argc, argv) || !put_counts(&r, sub, counts))
+		return ADMIN_USAGE;
+	if (sub->rows)
+		return print_rows(c, &r, sub);
+	rc = admin_call(c, &r, &f);
+	if (!rc && c->json)
 		json_fields(stdout, bytes_of(f.buf, f.len));
-	else
-		printf("checkpoint at index %" PRIu64 " in %s: %s written, %s freed\n",
-		       admin_number(&f, "index"), human_ns(admin_number(&f, "duration_ns"), t),
-		       human_bytes(admin_number(&f, "written_bytes"), a),
-		       human_bytes(admin_number(&f, "freed_bytes"), b));
-	return ADMIN_OK;
+	else if (!rc)
+		sub->print(&f);
+	return rc;
 }

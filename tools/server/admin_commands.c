@@ -1,13 +1,17 @@
 #include "tools/server/admin_commands.h"
 
+#include "fs/snapshot/restore.h"
 #include "tools/common/logfile.h"
 #include "tools/server/serve_backup.h"
 #include "tools/server/serve_cluster.h"
 #include "tools/server/serve_object.h"
+#include "tools/server/serve_remount.h"
+#include "tools/server/serve_snapshot.h"
 #include "tools/server/serve_status.h"
 
 /* --- long work leaves the machine usable: it rests as long as it worked ------------------ */
 
+#define REST_NS_MIN 1000000u /* a shorter sleep takes far longer than requested */
 #define REST_NS_MAX 50000000u
 
 struct paced {
@@ -21,8 +25,10 @@ static bool paced_step(void *arg, uint64_t done, uint64_t total)
 	uint64_t worked = opstats_now_ns() - p->worked_from_ns;
 	struct timespec rest = {0, (long)(worked < REST_NS_MAX ? worked : REST_NS_MAX)};
 
-	nanosleep(&rest, NULL);
-	p->worked_from_ns = opstats_now_ns();
+	if (worked >= REST_NS_MIN) {
+		nanosleep(&rest, NULL);
+		p->worked_from_ns = opstats_now_ns();
+	}
 	return p->progress->step(p->progress->arg, done, total);
 }
 
@@ -71,7 +77,9 @@ static enum vs_err gc(void *arg, struct bytes request, const struct store_progre
 
 	(void)request;
 	(void)why;
-	err = store_gc(c->store, &slow, &r);
+	err = vfs_restore_sweep(c->fs, progress);
+	if (!err || err == VS_ERR_NOSPC)
+		err = store_gc(c->store, &slow, &r);
 	if (err)
 		return err;
 	admin_put_number(w, "contents", r.contents);
@@ -112,7 +120,14 @@ static enum vs_err scrub(void *arg, struct bytes request, const struct store_pro
 const struct admin_command vs_admin_commands[] = {
 	{"status", false, false, serve_status, NULL},
 	{"ops", false, false, serve_ops, NULL},
+	{"remount", true, false, serve_remount, NULL},
 	{"snapshot", true, false, snapshot, NULL},
+	{"snapshot_create", true, false, serve_snapshot_create, NULL},
+	{"snapshot_delete", true, false, serve_snapshot_delete, NULL},
+	{"snapshot_restore", true, false, serve_snapshot_restore, NULL},
+	{"snapshot_schedule", true, false, serve_snapshot_schedule, NULL},
+	{"snapshot_list", false, false, NULL, serve_snapshot_list},
+	{"snapshot_diff", false, false, NULL, serve_snapshot_diff},
 	{"sync", true, false, sync_all, NULL},
 	{"gc", true, true, gc, NULL},
 	{"scrub", true, true, scrub, NULL},

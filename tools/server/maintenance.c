@@ -1,6 +1,8 @@
 #include "tools/server/maintenance.h"
 
 #include "engine/base/thread.h"
+#include "engine/snapshot/named.h"
+#include "fs/snapshot/restore.h"
 #include "tools/common/logfile.h"
 
 #include <stdatomic.h>
@@ -27,6 +29,10 @@ struct keeper {
 	uint64_t started_ns;
 	uint64_t worked_ns; /* when the scrub last rested */
 	bool full;
+	bool resume; /* a scrub was under way when the daemon last stopped */
+	_Atomic(struct fs *) fs;
+	uint64_t snapshots_ns; /* when they were last attended to */
+	enum vs_err schedule_err;
 	pthread_t thread;
 	struct mutex lock;
 	struct cond wake;
@@ -56,6 +62,38 @@ static bool rest(struct keeper *k, uint32_t ms)
 	return go;
 }
 
+/* --- snapshots --- */
+
+static bool is_running(void *arg, uint64_t done, uint64_t total)
+{
+	(void)done;
+	(void)total;
+	return rest(arg, 0);
+}
+
+void keeper_manage_snapshots(struct keeper *k, struct fs *fs)
+{
+	if (k)
+		atomic_store(&k->fs, fs);
+}
+
+static void manage_snapshots(struct keeper *k)
+{
+	const struct store_progress progress = {is_running, k};
+	struct fs *fs = atomic_load(&k->fs);
+	enum vs_err err;
+
+	k->snapshots_ns = mono_ns();
+	if (!fs || (k->node && !node_leads(k->node)))
+		return;
+	err = named_schedule_run(k->store);
+	if (err && err != k->schedule_err)
+		logfile(LOG_ID_FULL, "cannot take a scheduled snapshot: %s",
+			err == VS_ERR_MLINK ? "too many snapshots" : vs_err_text(err));
+	k->schedule_err = err;
+	(void)!vfs_restore_sweep(fs, &progress); /* tried again at the next tick */
+}
+
 /* --- scrub --- */
 
 static bool step(void *arg, uint64_t done, uint64_t total)
@@ -66,7 +104,11 @@ static bool step(void *arg, uint64_t done, uint64_t total)
 
 	(void)done;
 	(void)total;
-	k->worked_ns = mono_ns();
+	/* A scrub may take days. */
+	if (go && mono_ns() - k->snapshots_ns >= NS_PER_S)
+		manage_snapshots(k);
+	if (ms)
+		k->worked_ns = mono_ns();
 	return go;
 }
 
@@ -89,10 +131,16 @@ static void scrub_if_due(struct keeper *k)
 	struct store_scrub_result r = {0};
 	enum vs_err err;
 
-	if (!wanted && !scrub_is_due(k))
+	if (!wanted && !k->resume && !scrub_is_due(k))
 		return;
 	k->worked_ns = mono_ns();
-	err = store_scrub(k->store, &p, &r);
+	if (k->resume && !wanted) {
+		logfile(LOG_ID_SCRUBBED, "resuming the interrupted scrub");
+		err = store_scrub_resume(k->store, &p, &r);
+	} else {
+		err = store_scrub(k->store, &p, &r);
+	}
+	k->resume = false;
 	k->tried_ns = store_now_ns(k->store);
 	if (err == VS_ERR_INTR)
 		return;
@@ -123,10 +171,11 @@ static void look_at_space(struct keeper *k)
 	if (k->full != !space.avail_bytes) {
 		k->full = !space.avail_bytes;
 		if (k->full)
-			logfile(LOG_ID_FULL, "there is no room for writing; delete files, or free "
-					     "space under the data directory");
+			logfile(LOG_ID_FULL,
+				"no space left for writing; delete files or snapshots, or free "
+				"space on the file system of the data directory");
 		else
-			logfile(LOG_ID_ROOM, "there is room for writing again");
+			logfile(LOG_ID_ROOM, "space is available for writing again");
 	}
 	mutex_lock(&k->lock);
 	last = &k->sample[(k->samples + SAMPLES - 1) % SAMPLES];
@@ -175,6 +224,7 @@ static void *keep(void *arg)
 
 	do {
 		look_at_space(k);
+		manage_snapshots(k);
 		scrub_if_due(k);
 	} while (rest(k, TICK_MS));
 	return NULL;
@@ -196,6 +246,7 @@ enum vs_err keeper_start(struct store *s, struct node *node, uint32_t scrub_s, s
 	k->store = s;
 	k->node = node;
 	k->scrub_s = scrub_s;
+	k->resume = scrub_s && store_scrub_interrupted(s);
 	k->started_ns = mono_ns();
 	mutex_init(&k->lock);
 	cond_init(&k->wake);

@@ -2,7 +2,7 @@
 
 #include "engine/object/object_names.h"
 #include "engine/snapshot/snapshot.h"
-#include "tools/server/admin_commands.h"
+#include "tools/server/serve_snapshot.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -67,10 +67,11 @@ static uint64_t expected(const struct frame_head *h)
 }
 
 static enum vs_err backup_pin(struct store *store, const struct store_pin *pin, uint64_t base_index,
-			      struct admin_stream *s, struct losses *l)
+			      struct named_export *named, struct admin_stream *s, struct losses *l)
 {
 	struct snapshot_config config = {.base_index = base_index,
 					 .features = FRAME_FEATURES,
+					 .named = named,
 					 .lost = note_loss,
 					 .arg = l};
 	struct snapshot *x;
@@ -91,13 +92,63 @@ static enum vs_err backup_pin(struct store *store, const struct store_pin *pin, 
 	return err;
 }
 
+/* The earlier backup must be of this store and of the same kind (named_export.h). */
+static enum vs_err check_base(const struct admin_commands *c, const struct store_pin *pin,
+			      struct bytes request, bool named, char *why)
+{
+	uint64_t id = number(request, "base_cluster"), index = number(request, "base_index");
+	struct store_stats st;
+
+	store_stats(c->store, &st);
+	if (!index)
+		return VS_OK;
+	if ((id != st.cluster_id && id != named_export_store_id(st.cluster_id)) ||
+	    index > store_pin_index(pin))
+		snprintf(why, ADMIN_WHY_MAX,
+			 "the earlier backup is of another store than %s; make one without --since",
+			 c->data_dir);
+	else if (named == (id == st.cluster_id))
+		snprintf(why, ADMIN_WHY_MAX,
+			 "with --since, either both backups or neither must be made with "
+			 "--snapshot");
+	return why[0] ? VS_ERR_INVAL : VS_OK;
+}
+
+static enum vs_err open_named(const struct admin_commands *c, const struct store_pin *pin,
+			      struct bytes name, uint64_t base_index,
+			      const struct store_progress *progress, struct named_export **out,
+			      char *why)
+{
+	struct named_snapshot snapshot;
+	struct catalog catalog;
+	uint64_t base = 0;
+	enum vs_err err = catalog_load(c->store, pin, &catalog);
+
+	if (!err)
+		err = serve_snapshot_find(c, name, &snapshot, why);
+	for (uint32_t i = 0; !err && i < catalog.count; i++)
+		if (catalog.snapshots[i].index == base_index && base_index < snapshot.index)
+			base = catalog.snapshots[i].id;
+	catalog_free(&catalog);
+	if (!err && base_index && !base) {
+		snprintf(why, ADMIN_WHY_MAX,
+			 "the snapshot of the earlier backup must still exist and be older than "
+			 "this one; make a backup without --since");
+		err = VS_ERR_INVAL;
+	}
+	return err ? err : named_export_open(c->store, pin, snapshot.id, base, progress, out);
+}
+
 enum vs_err serve_backup(void *arg, struct bytes request, struct admin_stream *s, struct writer *w,
 			 char *why)
 {
 	const struct admin_commands *c = arg;
 	uint64_t base_index = number(request, "base_index");
 	struct losses *l = calloc(1, sizeof *l);
-	struct store_stats st;
+	const struct store_progress progress = serve_keep_alive(s);
+	struct named_export *named = NULL;
+	struct admin_field name;
+	bool is_named = !admin_find(request, "snapshot", ADMIN_BYTES, &name);
 	struct store_pin *pin;
 	enum vs_err err = l ? replica_barrier(c->replica) : VS_ERR_NOMEM;
 
@@ -108,16 +159,12 @@ enum vs_err serve_backup(void *arg, struct bytes request, struct admin_stream *s
 		return err;
 	}
 	l->w = w;
-	store_stats(c->store, &st);
-	if (base_index && (number(request, "base_cluster") != st.cluster_id ||
-			   base_index > store_pin_index(pin))) {
-		snprintf(why, ADMIN_WHY_MAX,
-			 "the earlier backup is of another store than %s; make one without --since",
-			 c->data_dir);
-		err = VS_ERR_INVAL;
-	}
+	err = check_base(c, pin, request, is_named, why);
+	if (!err && is_named)
+		err = open_named(c, pin, name.bytes, base_index, &progress, &named, why);
 	if (!err)
-		err = backup_pin(c->store, pin, base_index, s, l);
+		err = backup_pin(c->store, pin, base_index, named, s, l);
+	named_export_close(named);
 	if (vs_err_class(err) == VS_CLASS_DAMAGE && !why[0])
 		snprintf(why, ADMIN_WHY_MAX,
 			 "names or attributes in %s are damaged (%s); see veristore-admin fsck and "

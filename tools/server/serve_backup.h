@@ -1,7 +1,7 @@
 /*
  * serve_backup: the daemon's side of `veristore-admin backup`.
  *
- *   backup  base_cluster base_index -> DATA* (a snapshot, snapshot.h), index,
+ *   backup  base_cluster base_index [snapshot] -> DATA* (a snapshot, snapshot.h), index,
  *           lost, damaged*, unnamed
  *
  * base_index 0: everything; else only what is new since the snapshot as of that

@@ -1,0 +1,280 @@
+/* Taking and deleting named snapshots, by hand and on a schedule. */
+#include "engine/snapshot/named.h"
+
+#include <stdio.h>
+#include <time.h>
+
+#define UNUSED_MIN_BYTES (256u << 10)
+#define UNUSED_CANDIDATES 1024u /* of each kind, so that the time is bounded */
+#define UNUSED_ATTEMPTS 4u
+#define NS_PER_S 1000000000u
+#define HOUR_S UINT64_C(3600)
+#define MONDAY_S (96 * HOUR_S) /* the first one in 1970 */
+
+static const struct {
+	const char *name, *format;
+	uint64_t seconds;
+} periods[NAMED_PERIODS] = {
+	{"manual", NULL, 0},
+	{"hourly", "YYYY-MM-DDTHH", HOUR_S},
+	{"daily", "YYYY-MM-DD", 24 * HOUR_S},
+	{"weekly", "YYYY-MM-DD", 168 * HOUR_S},
+};
+
+const char *named_period_name(uint32_t period)
+{
+	return periods[period < NAMED_PERIODS ? period : NAMED_MANUAL].name;
+}
+
+const char *named_invalid(struct bytes name)
+{
+	const uint8_t *p = name.p;
+
+	if (!name.len || name.len > KEY_NAME_MAX)
+		return "it must be 1 to 255 bytes long";
+	if (name.len <= 2 && !memcmp(p, "..", name.len))
+		return "'.' and '..' are reserved";
+	if (p[0] == '-')
+		return "it must not begin with '-'";
+	for (size_t i = 0; i < name.len; i++)
+		if (p[i] == '/' || p[i] < ' ' || p[i] == 0x7f)
+			return "it must not contain '/' or control characters";
+	return NULL;
+}
+
+static enum vs_err commit(struct store *s, const struct txn *t, uint64_t *index)
+{
+	struct store_result result;
+	enum vs_err err = store_propose(s, t, &result);
+
+	if (!err && index)
+		*index = result.index;
+	return err ? err : store_sync(s, result.index);
+}
+
+struct creation {
+	struct store *s;
+	struct txn txn;
+	struct named_snapshot *snapshot;
+	uint32_t candidates;
+};
+
+/*
+ * A large file that was just removed or replaced still has extents.  List its content as unused,
+ * or the snapshot would hold data that it does not show.
+ */
+static enum vs_err note_unused(void *arg, struct bytes key, struct bytes value)
+{
+	struct creation *c = arg;
+	struct key prefix, first, proof;
+	struct store_pair extent;
+	struct object_raw raw;
+	struct object o;
+	uint64_t content;
+	enum vs_err err;
+
+	if (c->snapshot->unused_count == HISTORY_UNUSED_MAX || !c->candidates-- || key.len < 9)
+		return VS_ERR_END;
+	key_set(&proof, key);
+	content = get_be64(proof.b + key.len - 8);
+	if (proof.b[0] == KEY_UNLINKED) {
+		err = object_get(c->s, content, &raw, &o);
+		if (err || o.nlink)
+			return err == VS_ERR_NOENT ? VS_OK : err;
+		key_u64(&proof, KEY_OBJECT, content);
+		value = bytes_of(raw.b, raw.len);
+		content = o.content;
+	}
+	key_u64(&prefix, KEY_EXTENT, content);
+	key_u64_u64(&first, KEY_EXTENT, content, UNUSED_MIN_BYTES);
+	err = store_first(c->s, NULL, &prefix, &first, &extent);
+	if (err)
+		return err == VS_ERR_END ? VS_OK : err;
+	/* Garbage stays garbage; the others may get a name before the snapshot is taken. */
+	if (proof.b[0] != KEY_GARBAGE)
+		txn_if_value(&c->txn, &proof, value);
+	c->snapshot->unused[c->snapshot->unused_count++] = content;
+	return VS_OK;
+}
+
+static enum vs_err create_once(struct creation *c, struct bytes name, uint32_t attempt)
+{
+	static const enum key_kind kinds[] = {KEY_GARBAGE, KEY_UNLINKED, KEY_PENDING_CONTENT};
+	struct catalog catalog;
+	enum vs_err err = catalog_load(c->s, NULL, &catalog);
+
+	if (!err && catalog_find(&catalog, name))
+		err = VS_ERR_EXIST;
+	txn_reset(&c->txn);
+	c->snapshot->unused_count = 0;
+	c->snapshot->created_ns = store_now_ns(c->s);
+	/* If busy files keep failing the conditions, do without them. */
+	for (uint32_t i = 0; !err && i + attempt / UNUSED_ATTEMPTS < sizeof kinds / sizeof *kinds;
+	     i++) {
+		c->candidates = UNUSED_CANDIDATES;
+		err = store_walk_kind(c->s, NULL, kinds[i], note_unused, c);
+	}
+	if (!err)
+		err = catalog_txn_add(c->s, &c->txn, &catalog, c->snapshot);
+	catalog_free(&catalog);
+	return err ? err : commit(c->s, &c->txn, &c->snapshot->index);
+}
+
+enum vs_err named_create(struct store *s, struct bytes name, enum named_period period,
+			 struct named_snapshot *out)
+{
+	struct creation c = {.s = s, .snapshot = out};
+	enum vs_err err = VS_ERR_COND;
+
+	if (named_invalid(name))
+		return VS_ERR_INVAL;
+	*out = (struct named_snapshot){.period = (uint8_t)period};
+	memcpy(out->name, name.p, name.len);
+	txn_init(&c.txn);
+	for (uint32_t attempt = 0; err == VS_ERR_COND; attempt++)
+		err = create_once(&c, name, attempt);
+	txn_fini(&c.txn);
+	return err;
+}
+
+static enum vs_err remove_snapshot(struct store *s, const struct catalog *catalog,
+				   const struct named_snapshot *snapshot)
+{
+	struct txn t;
+	enum vs_err err;
+
+	if (!snapshot)
+		return VS_ERR_NOENT;
+	txn_init(&t);
+	catalog_txn_remove(&t, catalog, snapshot->id);
+	err = commit(s, &t, NULL);
+	txn_fini(&t);
+	return err;
+}
+
+enum vs_err named_delete(struct store *s, struct bytes name)
+{
+	struct catalog catalog;
+	enum vs_err err;
+
+	do {
+		err = catalog_load(s, NULL, &catalog);
+		if (!err)
+			err = remove_snapshot(s, &catalog, catalog_find(&catalog, name));
+		catalog_free(&catalog);
+	} while (err == VS_ERR_COND);
+	return err;
+}
+
+enum vs_err named_find(struct store *s, struct bytes name, struct named_snapshot *out)
+{
+	struct catalog catalog;
+	enum vs_err err = catalog_load(s, NULL, &catalog);
+	const struct named_snapshot *found = err ? NULL : catalog_find(&catalog, name);
+
+	if (found)
+		*out = *found;
+	else if (!err)
+		err = VS_ERR_NOENT;
+	catalog_free(&catalog);
+	return err;
+}
+
+/* The value is one u32 count for each period. */
+static void schedule_key(struct key *k)
+{
+	static const char name[] = "snapshot-schedule";
+
+	key_text(k, KEY_SYSTEM, bytes_of(name, sizeof name - 1));
+}
+
+enum vs_err named_schedule_get(struct store *s, struct named_schedule *out)
+{
+	uint8_t value[4 * NAMED_PERIODS] = {0};
+	struct key k;
+	size_t len;
+	enum vs_err err;
+
+	schedule_key(&k);
+	err = store_get(s, &k, value, sizeof value, &len);
+	for (size_t p = 0; p < NAMED_PERIODS; p++)
+		out->keep[p] = get_le32(value + 4 * p);
+	return err == VS_ERR_NOENT ? VS_OK : err;
+}
+
+enum vs_err named_schedule_set(struct store *s, const struct named_schedule *schedule)
+{
+	uint8_t value[4 * NAMED_PERIODS] = {0};
+	uint64_t total = 0;
+	struct key k;
+	struct txn t;
+	enum vs_err err;
+
+	for (size_t p = NAMED_HOURLY; p < NAMED_PERIODS; p++) {
+		put_le32(value + 4 * p, schedule->keep[p]);
+		total += schedule->keep[p];
+	}
+	/* A new snapshot is taken before the oldest is deleted. */
+	if (total >= HISTORY_SNAPSHOTS_MAX)
+		return VS_ERR_MLINK;
+	schedule_key(&k);
+	txn_init(&t);
+	t.use_reserve = true; /* lowering a count is a way to free space */
+	txn_put(&t, &k, bytes_of(value, sizeof value));
+	err = commit(s, &t, NULL);
+	txn_fini(&t);
+	return err;
+}
+
+/* The name is the start of the period, so a restart or a new leader takes no second one. */
+static enum vs_err take_due(struct store *s, enum named_period period)
+{
+	uint64_t now = store_now_ns(s) / NS_PER_S, length = periods[period].seconds;
+	time_t start = (time_t)(now - (now + length - MONDAY_S % length) % length);
+	struct named_snapshot snapshot;
+	char date[32], name[64];
+	struct tm utc;
+	enum vs_err err;
+
+	if (!gmtime_r(&start, &utc) || !strftime(date, sizeof date, "%Y-%m-%dT%H", &utc))
+		return VS_ERR_RANGE;
+	snprintf(name, sizeof name, "%s-%.*s", periods[period].name,
+		 (int)strlen(periods[period].format), date);
+	err = named_create(s, bytes_of(name, strlen(name)), period, &snapshot);
+	return err == VS_ERR_EXIST ? VS_OK : err;
+}
+
+static enum vs_err expire(struct store *s, enum named_period period, uint32_t keep)
+{
+	enum vs_err err;
+
+	do {
+		const struct named_snapshot *oldest = NULL;
+		struct catalog catalog;
+		uint32_t count = 0;
+
+		err = catalog_load(s, NULL, &catalog);
+		for (uint32_t i = catalog.count; !err && i-- > 0;)
+			if (catalog.snapshots[i].period == period && ++count > keep)
+				oldest = &catalog.snapshots[i];
+		if (!err)
+			err = remove_snapshot(s, &catalog, oldest);
+		catalog_free(&catalog);
+	} while (!err || err == VS_ERR_COND);
+	return err == VS_ERR_NOENT ? VS_OK : err;
+}
+
+enum vs_err named_schedule_run(struct store *s)
+{
+	struct named_schedule schedule;
+	enum vs_err err = named_schedule_get(s, &schedule), not_taken = VS_OK;
+
+	for (enum named_period p = NAMED_HOURLY; !err && p < NAMED_PERIODS; p++) {
+		if (!schedule.keep[p])
+			continue;
+		if (!not_taken)
+			not_taken = take_due(s, p);
+		err = expire(s, p, schedule.keep[p]);
+	}
+	return err ? err : not_taken;
+}

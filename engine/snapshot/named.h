@@ -1,0 +1,94 @@
+/*
+ * named: named snapshots as users see them: taking, deleting and scheduling them, and reading
+ * their files.  How they are stored is described in engine/store/history.h.
+ *
+ * A `view` is from history_open, or any other pin, or NULL for the live state.  Files that were
+ * created but not yet committed are hidden.  Reads return the errors of store_scan, and
+ * VS_ERR_STALE once the snapshot is deleted.
+ *
+ * Thread rule: thread-safe.
+ */
+#ifndef VS_ENGINE_NAMED_H
+#define VS_ENGINE_NAMED_H
+
+#include "engine/object/object.h"
+#include "engine/store/history.h"
+
+/* --- taking and deleting (named.c); durable on return, with the errors of store_propose --- */
+
+enum named_period { NAMED_MANUAL, NAMED_HOURLY, NAMED_DAILY, NAMED_WEEKLY, NAMED_PERIODS };
+const char *named_period_name(uint32_t period);
+
+/* Why name cannot be the name of a snapshot; NULL if it can. */
+const char *named_invalid(struct bytes name);
+/* VS_ERR_INVAL, VS_ERR_EXIST and the errors of catalog_txn_add. */
+enum vs_err VS_MUST_USE named_create(struct store *s, struct bytes name, enum named_period period,
+				     struct named_snapshot *out);
+/* VS_ERR_NOENT.  The space is freed later, by maintenance or store_gc. */
+enum vs_err VS_MUST_USE named_delete(struct store *s, struct bytes name);
+/* VS_ERR_NOENT. */
+enum vs_err VS_MUST_USE named_find(struct store *s, struct bytes name, struct named_snapshot *out);
+
+struct named_schedule {
+	uint32_t keep[NAMED_PERIODS]; /* how many of each period; 0: take none, delete none */
+};
+enum vs_err VS_MUST_USE named_schedule_get(struct store *s, struct named_schedule *out);
+/* VS_ERR_MLINK: the counts do not fit HISTORY_SNAPSHOTS_MAX. */
+enum vs_err VS_MUST_USE named_schedule_set(struct store *s, const struct named_schedule *schedule);
+/* Take the snapshots that are due and delete the expired ones. */
+enum vs_err VS_MUST_USE named_schedule_run(struct store *s);
+
+/* --- reading (named_read.c) --- */
+
+struct named_file {
+	uint64_t id;     /* 0: there is none */
+	struct object o; /* its tail points into record */
+	struct store_pair record;
+};
+
+/* VS_ERR_NOENT, with out->id 0. */
+enum vs_err VS_MUST_USE named_get(struct store *s, const struct store_pin *view, uint64_t id,
+				  struct named_file *out);
+enum vs_err VS_MUST_USE named_lookup(struct store *s, const struct store_pin *view, uint64_t dir,
+				     struct bytes name, struct named_file *out);
+/* Read up to len bytes at off; *got is less only at the end.  Also as store_chunk_read. */
+enum vs_err VS_MUST_USE named_read(struct store *s, const struct store_pin *view,
+				   const struct object *o, uint64_t off, void *buf, size_t len,
+				   size_t *got);
+/* As object_seek. */
+enum vs_err VS_MUST_USE named_seek(struct store *s, const struct store_pin *view,
+				   const struct object *o, uint64_t off, bool hole, uint64_t *out);
+/* As object_xattr_get. */
+enum vs_err VS_MUST_USE named_xattr(struct store *s, const struct store_pin *view, uint64_t id,
+				    struct bytes name, void *buf, size_t cap, size_t *len);
+
+/* --- walking and comparing trees (named_walk.c) --- */
+
+struct named_visit {
+	struct bytes path, name;   /* relative to where the walk began */
+	struct named_file file[2]; /* what each side has under that path */
+	uint64_t tag; /* in: that of the directory; out: for the entries below this one */
+};
+
+struct named_walk {
+	const struct store_pin *view[2];
+	uint64_t dir[2]; /* 0: that side is empty */
+	uint64_t tag;
+	enum vs_err (*visit)(void *arg, struct named_visit *v);
+	void *arg;
+	const struct store_progress *progress; /* may be NULL */
+};
+
+/* Visit each path of two trees in name order, a directory before its entries.  VS_ERR_INTR. */
+enum vs_err VS_MUST_USE named_walk(struct store *s, const struct named_walk *w);
+
+enum named_change { NAMED_ADDED, NAMED_CHANGED, NAMED_REMOVED };
+typedef enum vs_err (*named_change_fn)(void *arg, enum named_change change, struct bytes path,
+				       uint32_t mode);
+/* Report each path that differs.  Access times and the times of directories are ignored. */
+enum vs_err VS_MUST_USE named_diff(struct store *s, const struct store_pin *from,
+				   const struct store_pin *to,
+				   const struct store_progress *progress, named_change_fn each,
+				   void *arg);
+
+#endif

@@ -1,0 +1,41 @@
+/*
+ * named_export: a named snapshot as the source of a backup.
+ *
+ * It produces the keys of a store that holds only that snapshot's files, as if it had crashed
+ * when the snapshot was taken.  Reference counts and the counters of the head are computed anew.
+ *
+ * Such a backup lacks chunks that a backup of the whole store at the same index would have, so
+ * the two kinds must not be mixed in a chain.  Its head has a store id of its own for that.
+ *
+ * Thread rule: one thread per object.
+ */
+#ifndef VS_ENGINE_NAMED_EXPORT_H
+#define VS_ENGINE_NAMED_EXPORT_H
+
+#include "engine/snapshot/snapshot_format.h"
+
+struct named_export;
+
+static inline uint64_t named_export_store_id(uint64_t cluster_id)
+{
+	return ~cluster_id;
+}
+
+/*
+ * Prepare snapshot id of the pinned state; base_id (0: none) is the snapshot of the previous
+ * backup.  pin and progress (may be NULL) outlive the object.  Reads all keys of the snapshot.
+ * The errors of history_open and store_scan; VS_ERR_INTR.
+ */
+enum vs_err VS_MUST_USE named_export_open(struct store *s, const struct store_pin *pin, uint64_t id,
+					  uint64_t base_id, const struct store_progress *progress,
+					  struct named_export **out);
+void named_export_close(struct named_export *x); /* may be NULL */
+
+/* For snapshot.c: correct the head; scan as store_scan does, with `first` never going back. */
+void named_export_head(const struct named_export *x, struct frame_head *head);
+enum vs_err VS_MUST_USE named_export_scan(struct named_export *x, const struct key *first,
+					  store_scan_fn each, void *arg);
+/* Whether the previous backup has the chunk at which the last scan stopped. */
+bool named_export_in_base(const struct named_export *x);
+
+#endif

@@ -1,0 +1,206 @@
+/* Walking two trees side by side, and listing their differences.  Memory grows with depth only. */
+#include "engine/snapshot/named.h"
+
+#include <stdlib.h>
+#include <sys/stat.h>
+
+#define PROGRESS_VISITS 1024u
+
+struct level {
+	uint64_t dir[2], tag;
+	size_t name_off, name_len; /* of the entry visited last, in the path */
+};
+
+struct walker {
+	struct store *s;
+	const struct named_walk *w;
+	struct level *levels;
+	char *path;
+	size_t depth, cap;
+	struct named_visit visit;
+};
+
+static enum vs_err descend(struct walker *k, struct level level)
+{
+	if (k->depth == k->cap) {
+		size_t cap = 2 * k->cap + 8;
+		struct level *levels = realloc(k->levels, cap * sizeof *levels);
+		char *path;
+
+		if (!levels)
+			return VS_ERR_NOMEM;
+		k->levels = levels;
+		path = realloc(k->path, cap * (KEY_NAME_MAX + 1));
+		if (!path)
+			return VS_ERR_NOMEM;
+		k->path = path;
+		k->cap = cap;
+	}
+	if (level.name_off)
+		k->path[level.name_off - 1] = '/';
+	k->levels[k->depth++] = level;
+	return VS_OK;
+}
+
+/* Move to the next name on either side, and load what it stands for.  VS_ERR_END. */
+static enum vs_err next_name(struct walker *k, struct level *l)
+{
+	struct bytes name[2] = {{"", 0}, {"", 0}}, next;
+	struct object_entry entry[2] = {{0}, {0}};
+	struct named_visit *v = &k->visit;
+	enum vs_err err;
+
+	for (int side = 0; side < 2; side++) {
+		struct store_pair *pair = &v->file[side].record;
+		struct key prefix, first;
+
+		key_u64(&prefix, KEY_ENTRY, l->dir[side]);
+		key_u64_name(&first, KEY_ENTRY, l->dir[side],
+			     bytes_of(k->path + l->name_off, l->name_len));
+		key_advance(&first);
+		err = l->dir[side] ? store_first(k->s, k->w->view[side], &prefix, &first, pair)
+				   : VS_ERR_END;
+		if (!err)
+			err = object_entry_decode(pair_value(pair), &entry[side]);
+		if (!err)
+			name[side] = key_name(key_bytes(&pair->key));
+		else if (err != VS_ERR_END)
+			return err;
+	}
+	next = name[!name[0].len || (name[1].len && bytes_cmp(name[1], name[0]) < 0)];
+	if (!next.len || next.len > KEY_NAME_MAX)
+		return next.len ? VS_ERR_CORRUPT_VALUE : VS_ERR_END;
+	memcpy(k->path + l->name_off, next.p, next.len);
+	l->name_len = next.len;
+	v->name = bytes_of(k->path + l->name_off, next.len);
+	v->path = bytes_of(k->path, l->name_off + next.len);
+	v->tag = l->tag;
+	for (int side = 0; side < 2; side++) {
+		v->file[side].id = 0;
+		if (bytes_cmp(name[side], v->name) != 0)
+			continue;
+		err = named_get(k->s, k->w->view[side], entry[side].object, &v->file[side]);
+		if (err && err != VS_ERR_NOENT)
+			return err;
+	}
+	return VS_OK;
+}
+
+static uint64_t dir_of(const struct named_file *f)
+{
+	return f->id && S_ISDIR(f->o.mode) ? f->id : 0;
+}
+
+enum vs_err named_walk(struct store *s, const struct named_walk *w)
+{
+	struct walker k = {.s = s, .w = w};
+	const struct named_file *f = k.visit.file;
+	enum vs_err err = descend(&k, (struct level){{w->dir[0], w->dir[1]}, w->tag, 0, 0});
+
+	for (uint64_t n = 1; !err && k.depth; n++) {
+		if (w->progress && n % PROGRESS_VISITS == 0 &&
+		    !w->progress->step(w->progress->arg, n, 0))
+			err = VS_ERR_INTR;
+		else
+			err = next_name(&k, &k.levels[k.depth - 1]);
+		if (err == VS_ERR_END) {
+			k.depth--;
+			err = VS_OK;
+			continue;
+		}
+		if (!err && (f[0].id || f[1].id))
+			err = w->visit(w->arg, &k.visit);
+		if (!err && (dir_of(&f[0]) || dir_of(&f[1])))
+			err = descend(&k, (struct level){{dir_of(&f[0]), dir_of(&f[1])},
+							 k.visit.tag,
+							 k.visit.path.len + 1,
+							 0});
+	}
+	free(k.levels);
+	free(k.path);
+	return err;
+}
+
+struct diff {
+	struct store *s;
+	const struct store_pin *view[2];
+	named_change_fn each;
+	void *arg;
+};
+
+static bool hash_pair(void *arg, struct bytes key, struct bytes value)
+{
+	uint64_t *hash = arg;
+	const uint64_t parts[3] = {*hash, checksum_xxh3(key_name(key).p, key_name(key).len),
+				   checksum_xxh3(value.p, value.len)};
+
+	*hash = checksum_xxh3(parts, sizeof parts);
+	return true;
+}
+
+/* Set *differ if the keys of a kind under two ids differ. */
+static enum vs_err compare_keys(const struct diff *d, enum key_kind kind, uint64_t from,
+				uint64_t to, bool *differ)
+{
+	uint64_t hash[2] = {0, 0};
+	enum vs_err err = VS_OK;
+	struct key prefix;
+
+	for (int side = 0; side < 2 && !err && !*differ; side++) {
+		key_u64(&prefix, kind, side ? to : from);
+		err = store_scan(d->s, d->view[side], &prefix, &prefix, hash_pair, &hash[side]);
+	}
+	*differ |= hash[0] != hash[1];
+	return err;
+}
+
+static enum vs_err compare_files(const struct diff *d, const struct named_file f[2], bool *differ)
+{
+	const struct object *a = &f[0].o, *b = &f[1].o;
+	enum vs_err err;
+
+	*differ = a->mode != b->mode || a->uid != b->uid || a->gid != b->gid ||
+		  ((a->flags ^ b->flags) & OBJECT_USER_FLAGS);
+	if (!S_ISDIR(a->mode))
+		*differ |= a->size != b->size || a->mtime_ns != b->mtime_ns || a->rdev != b->rdev ||
+			   bytes_cmp(a->tail, b->tail) != 0;
+	/* Defragmentation changes extents but leaves ctime alone. */
+	if (f[0].id == f[1].id && a->ctime_ns == b->ctime_ns)
+		return VS_OK;
+	err = compare_keys(d, KEY_XATTR, f[0].id, f[1].id, differ);
+	return err ? err : compare_keys(d, KEY_EXTENT, a->content, b->content, differ);
+}
+
+static enum vs_err diff_path(void *arg, struct named_visit *v)
+{
+	const struct diff *d = arg;
+	const struct named_file *f = v->file;
+	bool differ;
+	enum vs_err err;
+
+	if (!f[0].id)
+		return d->each(d->arg, NAMED_ADDED, v->path, f[1].o.mode);
+	if (!f[1].id)
+		return d->each(d->arg, NAMED_REMOVED, v->path, f[0].o.mode);
+	err = compare_files(d, f, &differ);
+	return err || !differ ? err : d->each(d->arg, NAMED_CHANGED, v->path, f[1].o.mode);
+}
+
+enum vs_err named_diff(struct store *s, const struct store_pin *from, const struct store_pin *to,
+		       const struct store_progress *progress, named_change_fn each, void *arg)
+{
+	struct diff d = {s, {from, to}, each, arg};
+	const struct named_walk w = {.view = {from, to},
+				     .dir = {OBJECT_ROOT, OBJECT_ROOT},
+				     .visit = diff_path,
+				     .arg = &d,
+				     .progress = progress};
+	struct named_visit root = {.path = {"", 0}};
+	enum vs_err err = named_get(s, from, OBJECT_ROOT, &root.file[0]);
+
+	if (!err)
+		err = named_get(s, to, OBJECT_ROOT, &root.file[1]);
+	if (!err)
+		err = diff_path(&d, &root);
+	return err ? err : named_walk(s, &w);
+}

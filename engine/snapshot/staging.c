@@ -1,0 +1,226 @@
+#include "engine/snapshot/staging.h"
+
+#include <stdio.h>
+#include <sys/stat.h>
+
+#define BATCH_CHANGES 512u
+#define BATCH_BYTES (64u << 10)
+#define STEP_CHANGES 12u     /* the most that one step and the flush after it add */
+#define KEEP_TIMES INT64_MIN /* as the time of a link: leaves the directory's times alone */
+
+static void put_record(struct staging *g)
+{
+	if (g->id)
+		object_txn_put(&g->txn, g->id, &g->o, NULL);
+}
+
+static enum vs_err flush(struct staging *g)
+{
+	struct store_result result;
+	struct key k;
+	enum vs_err err;
+
+	if (g->progress && !g->progress->step(g->progress->arg, g->files, 0))
+		return VS_ERR_INTR;
+	put_record(g);
+	key_u64(&k, KEY_SNAPSHOT, g->snapshot);
+	txn_if_present(&g->txn, &k);
+	key_u64(&k, KEY_STAGING, g->top);
+	if (get_le64(g->mark))
+		txn_if_value(&g->txn, &k, bytes_of(g->mark, sizeof g->mark));
+	put_le64(g->mark, g->session);
+	put_le64(g->mark + 8, store_now_ns(g->s));
+	txn_put(&g->txn, &k, bytes_of(g->mark, sizeof g->mark));
+	err = store_propose(g->s, &g->txn, &result);
+	txn_reset(&g->txn);
+	return err == VS_ERR_COND ? VS_ERR_STALE : err;
+}
+
+static enum vs_err flush_if_full(struct staging *g)
+{
+	uint32_t changes = g->txn.changes + STEP_CHANGES;
+
+	return changes > BATCH_CHANGES || changes > store_changes_max(g->s) / 2 ||
+			       g->txn.len > BATCH_BYTES
+		       ? flush(g)
+		       : VS_OK;
+}
+
+static void add_links(struct staging *g, uint64_t id, int64_t delta)
+{
+	struct key k;
+
+	key_u64(&k, KEY_OBJECT, id);
+	txn_add(&g->txn, &k, OBJECT_OFF_NLINK, delta);
+}
+
+static enum vs_err add_entry(struct staging *g, uint64_t dir, struct bytes name, uint64_t id,
+			     uint32_t mode)
+{
+	struct object_entry e = {.object = id, .type = (uint8_t)((mode & S_IFMT) >> 12)};
+	enum vs_err err = store_new_ids(g->s, 1, &e.cookie);
+
+	if (!err)
+		object_txn_link(&g->txn, dir, name, &e, KEEP_TIMES);
+	if (!err && S_ISDIR(mode))
+		add_links(g, dir, 1);
+	return err;
+}
+
+static enum vs_err make_dir(struct staging *g, const char *name, uint64_t *id)
+{
+	const struct object o = {.mode = S_IFDIR | 0700,
+				 .nlink = 2,
+				 .parent = name ? g->top : OBJECT_ROOT};
+	enum vs_err err = store_new_ids(g->s, 1, id);
+
+	if (!err && name)
+		err = add_entry(g, g->top, bytes_of(name, strlen(name)), *id, o.mode);
+	if (err)
+		return err;
+	object_txn_put(&g->txn, *id, &o, NULL);
+	return flush(g);
+}
+
+enum vs_err staging_begin(struct staging *g)
+{
+	enum vs_err err;
+
+	txn_init(&g->txn);
+	err = make_dir(g, NULL, &g->top);
+	if (!err)
+		err = make_dir(g, "copies", &g->copies);
+	return err ? err : make_dir(g, "replaced", &g->replaced);
+}
+
+void staging_fini(struct staging *g)
+{
+	txn_fini(&g->txn);
+}
+
+/* An extent or an extended attribute, under the id of the copy. */
+static enum vs_err copy_pair(void *arg, struct bytes key, struct bytes value)
+{
+	struct staging *g = arg;
+	struct object_extent e;
+	struct chunk_id chunk;
+	struct key k;
+
+	key_set(&k, key);
+	put_be64(k.b + 1, k.b[0] == KEY_EXTENT ? g->o.content : g->id);
+	txn_put(&g->txn, &k, value);
+	if (k.b[0] == KEY_EXTENT) {
+		if (object_extent_decode(key, value, &e))
+			return VS_ERR_CORRUPT_VALUE;
+		g->o.alloc_bytes += e.end - e.start;
+	}
+	if (key_references(key, value, &chunk)) {
+		key_chunk(&k, chunk.index, chunk.data_off);
+		txn_ref(&g->txn, &k, 1);
+	}
+	return flush_if_full(g);
+}
+
+static enum vs_err copy_object(struct staging *g, const struct named_file *from, struct bytes name,
+			       uint64_t *dir)
+{
+	bool is_dir = S_ISDIR(from->o.mode);
+	enum vs_err err = store_new_ids(g->s, 2, &g->id);
+
+	if (err)
+		return err;
+	g->o = from->o;
+	g->o.flags &= ~(uint32_t)OBJECT_RESERVED;
+	g->o.nlink = is_dir ? 2 : 1;
+	g->o.parent = is_dir ? *dir : 0;
+	g->o.content = from->o.content ? g->id + 1 : 0;
+	g->o.alloc_bytes = g->o.entries = 0;
+	g->o.ctime_ns = (int64_t)store_now_ns(g->s);
+	g->bytes += S_ISREG(g->o.mode) ? g->o.size : 0;
+	err = add_entry(g, *dir, name, g->id, g->o.mode);
+	if (!err)
+		err = store_walk_id(g->s, g->view, KEY_XATTR, from->id, copy_pair, g);
+	if (!err && from->o.content)
+		err = store_walk_id(g->s, g->view, KEY_EXTENT, from->o.content, copy_pair, g);
+	put_record(g);
+	*dir = g->id;
+	g->id = 0;
+	/* A transaction can add to the fields of a record only if it existed before. */
+	return err ? err : is_dir || from->o.nlink > 1 ? flush(g) : flush_if_full(g);
+}
+
+/* The directory "links" maps the ids of files with several names to their copies. */
+static enum vs_err copy_link(struct staging *g, const struct named_file *from, struct bytes name,
+			     uint64_t *dir)
+{
+	char text[24];
+	struct bytes old_id = {text, (size_t)snprintf(text, sizeof text, "%llx",
+						      (unsigned long long)from->id)};
+	struct object_entry e = {0};
+	enum vs_err err = g->links ? VS_OK : make_dir(g, "links", &g->links);
+
+	if (!err)
+		err = object_lookup(g->s, g->links, old_id, &e);
+	if (err == VS_ERR_NOENT) {
+		e.object = g->links;
+		err = copy_object(g, from, old_id, &e.object);
+	}
+	if (!err)
+		err = add_entry(g, *dir, name, e.object, from->o.mode);
+	if (err)
+		return err;
+	add_links(g, e.object, 1);
+	*dir = e.object;
+	return flush_if_full(g);
+}
+
+enum vs_err staging_copy(struct staging *g, const struct named_file *from, struct bytes name,
+			 uint64_t *dir)
+{
+	g->files++;
+	return !S_ISDIR(from->o.mode) && from->o.nlink > 1 ? copy_link(g, from, name, dir)
+							   : copy_object(g, from, name, dir);
+}
+
+static enum vs_err copy_visited(void *arg, struct named_visit *v)
+{
+	return staging_copy(arg, &v->file[0], v->name, &v->tag);
+}
+
+enum vs_err staging_copy_entries(struct staging *g, uint64_t from, uint64_t to)
+{
+	const struct named_walk w = {
+		.view = {g->view}, .dir = {from}, .tag = to, .visit = copy_visited, .arg = g};
+
+	return named_walk(g->s, &w);
+}
+
+static enum vs_err drop_link(void *arg, struct bytes key, struct bytes value)
+{
+	struct staging *g = arg;
+	struct object_entry e;
+	enum vs_err err = object_entry_decode(value, &e);
+
+	if (err)
+		return err;
+	object_txn_unlink(&g->txn, g->links, key_name(key), &e, KEEP_TIMES);
+	add_links(g, e.object, -1);
+	return flush_if_full(g);
+}
+
+enum vs_err staging_finish(struct staging *g)
+{
+	enum vs_err err =
+		g->links ? store_walk_id(g->s, NULL, KEY_ENTRY, g->links, drop_link, g) : VS_OK;
+
+	return err ? err : flush(g);
+}
+
+void staging_txn_release(const struct staging *g, struct txn *t)
+{
+	struct key k;
+
+	key_u64(&k, KEY_STAGING, g->top);
+	txn_if_value(t, &k, bytes_of(g->mark, sizeof g->mark));
+	txn_put(t, &k, bytes_of("", 0));
+}

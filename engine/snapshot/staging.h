@@ -1,0 +1,51 @@
+/*
+ * staging: copies files out of a named snapshot into a hidden directory, sharing their chunks.
+ *
+ * A large tree takes many transactions, and each leaves a consistent store.  The directory has
+ * no name; a 'B' key marks it.  While a restore works on it, the key's value is {u64 session,
+ * u64 time of the last transaction}, and every transaction depends on that value.  Once the
+ * value is empty, the directory and all that is in it may be removed.
+ *
+ * Thread rule: one thread per object.
+ */
+#ifndef VS_ENGINE_STAGING_H
+#define VS_ENGINE_STAGING_H
+
+#include "engine/snapshot/named.h"
+
+#define STAGING_MARK_LEN 16u
+
+struct staging {
+	struct store *s;
+	struct store_pin *view;
+	uint64_t snapshot, session;
+	const struct store_progress *progress; /* may be NULL */
+	/* Set the fields above and zero the rest. */
+	uint64_t top; /* the hidden directory, which holds the next three */
+	uint64_t copies, replaced, links;
+	uint64_t files, bytes; /* copied so far */
+	uint8_t mark[STAGING_MARK_LEN];
+	struct txn txn;
+	uint64_t id; /* the copy whose record is still to be written; 0: none */
+	struct object o;
+};
+
+/*
+ * All functions return the errors of store_propose; VS_ERR_STALE if the snapshot was deleted or
+ * the directory was taken for abandoned; VS_ERR_INTR.
+ */
+
+/* Create the directories.  Call staging_fini after an error, too. */
+enum vs_err VS_MUST_USE staging_begin(struct staging *g);
+void staging_fini(struct staging *g);
+/* Copy one file, or a directory without its entries, into *dir, which becomes the copy's id. */
+enum vs_err VS_MUST_USE staging_copy(struct staging *g, const struct named_file *from,
+				     struct bytes name, uint64_t *dir);
+/* Copy everything below directory `from` of the snapshot into `to`. */
+enum vs_err VS_MUST_USE staging_copy_entries(struct staging *g, uint64_t from, uint64_t to);
+/* Write what is still queued. */
+enum vs_err VS_MUST_USE staging_finish(struct staging *g);
+/* Add to t the release of the directory for removal; the first item checks that it is ours. */
+void staging_txn_release(const struct staging *g, struct txn *t);
+
+#endif

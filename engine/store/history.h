@@ -1,0 +1,104 @@
+/*
+ * history: named snapshots, as part of the replicated state.
+ *
+ * Taking a snapshot only adds a record to the catalog.  When a transaction first changes a key
+ * of the file system after that, apply saves the old value as a *version*, tagged with the id of
+ * the newest snapshot.  A version holds its own reference to the chunk that the value points to.
+ *
+ * The value of a key in snapshot n is its version with the lowest tag >= n, or the live value if
+ * there is none (E30).  Keys that contain an id allocated after a snapshot are not in it, so work
+ * on new files saves nothing.  After a snapshot is deleted, a background pass prunes the versions
+ * that no remaining snapshot reads (E31).
+ *
+ *   'T' id64          u64 id, u64 log index, u64 time, u64 ids_end, u8 period,
+ *                     u8 n, n * u64 unused content, name
+ *   'T'               the head, in the same format: the newest snapshot (id 0: none), with the
+ *                     index of the last catalog change, and the last id issued as its time
+ *   'H' key 0 tag64   u8 1, the old value | u8 0: the key was absent
+ *   'J'               pruning is due: u64 index of the last deletion, the last key examined
+ *
+ * Thread rule: thread-safe.
+ */
+#ifndef VS_ENGINE_HISTORY_H
+#define VS_ENGINE_HISTORY_H
+
+#include "engine/store/walk.h"
+
+#define HISTORY_SNAPSHOTS_MAX 1024u
+#define HISTORY_UNUSED_MAX 64u
+/* A snapshot id and an object id together fit the 63 low bits of an inode number. */
+#define HISTORY_ID_BITS 23u
+#define HISTORY_OBJECT_BITS 40u
+
+struct named_snapshot {
+	uint64_t id;         /* counts up from 1, never reused */
+	uint64_t index;      /* of the log entry that took it */
+	uint64_t created_ns; /* since 1970 */
+	uint64_t ids_end;    /* ids from here on were allocated later */
+	uint8_t period;      /* of the schedule that took it; 0: taken by hand */
+	uint8_t unused_count;
+	uint64_t unused[HISTORY_UNUSED_MAX]; /* contents that belonged to no named file */
+	char name[KEY_NAME_MAX + 1];
+};
+
+/* --- the catalog (history_catalog.c) --- */
+
+struct catalog {
+	struct named_snapshot *snapshots; /* oldest first */
+	uint32_t count;
+	struct named_snapshot head; /* all zero if no snapshot was ever taken */
+};
+
+static inline uint64_t catalog_last_id(const struct catalog *c)
+{
+	return c->head.created_ns;
+}
+
+/* VS_ERR_CORRUPT_VALUE. */
+enum vs_err VS_MUST_USE catalog_decode(struct bytes value, struct named_snapshot *out);
+/* Call catalog_free after an error, too.  The errors of store_walk and catalog_decode. */
+enum vs_err VS_MUST_USE catalog_load(struct store *s, const struct store_pin *pin,
+				     struct catalog *out);
+void catalog_free(struct catalog *c);
+/* NULL if there is no such snapshot. */
+const struct named_snapshot *catalog_find(const struct catalog *c, struct bytes name);
+
+/*
+ * Add to t the creation of *snapshot, whose id and ids_end are filled in, or the deletion of one
+ * of c's snapshots.  t fails with VS_ERR_COND if c is out of date.  VS_ERR_MLINK: too many
+ * snapshots; VS_ERR_RANGE: the ids are used up.
+ */
+enum vs_err VS_MUST_USE catalog_txn_add(struct store *s, struct txn *t, const struct catalog *c,
+					struct named_snapshot *snapshot);
+void catalog_txn_remove(struct txn *t, const struct catalog *c, uint64_t id);
+
+/* Whether a snapshot can contain key. */
+bool history_covers(const struct named_snapshot *snapshot, struct bytes key);
+
+/* --- reading (history_view.c) --- */
+
+/*
+ * Open a view of snapshot id, to be passed wherever a pin is.  It reads from base, which outlives
+ * it, or from the working state if base is NULL.  It holds no space: once the snapshot is
+ * deleted, reads fail with VS_ERR_STALE, as this function does.  VS_ERR_NOMEM.
+ */
+enum vs_err VS_MUST_USE history_open(struct store *s, const struct store_pin *base, uint64_t id,
+				     struct store_pin **out);
+void history_close(struct store_pin *view); /* may be NULL */
+
+/* --- space (history_prune.c) --- */
+
+/* Space that only snapshots keep allocated: data and metadata. */
+struct history_usage {
+	uint64_t held_bytes;      /* used by this snapshot, and possibly by others */
+	uint64_t exclusive_bytes; /* used by no other: deleting it frees this much */
+};
+
+/* Fill out[0..c->count).  Reads all versions; approximate while files change. */
+enum vs_err VS_MUST_USE history_usage(struct store *s, const struct catalog *c,
+				      const struct store_progress *progress,
+				      struct history_usage *out);
+/* One bounded step of pruning.  *more: call again.  The errors of store_propose. */
+enum vs_err VS_MUST_USE history_prune_step(struct store *s, bool *more);
+
+#endif

@@ -1,0 +1,186 @@
+/* The list of named snapshots, and which keys each of them can contain. */
+#include "engine/store/store_int.h"
+
+#include <stdlib.h>
+
+#define RECORD_MAX (34u + 8u * HISTORY_UNUSED_MAX + KEY_NAME_MAX)
+#define OFF_INDEX 8u
+
+static struct bytes encode(const struct named_snapshot *n, uint8_t out[RECORD_MAX])
+{
+	struct writer w = writer_of(out, RECORD_MAX);
+
+	writer_le64(&w, n->id);
+	writer_le64(&w, n->index);
+	writer_le64(&w, n->created_ns);
+	writer_le64(&w, n->ids_end);
+	writer_u8(&w, n->period);
+	writer_u8(&w, n->unused_count);
+	for (uint32_t i = 0; i < n->unused_count; i++)
+		writer_le64(&w, n->unused[i]);
+	writer_bytes(&w, n->name, strlen(n->name));
+	vs_assert(!w.bad);
+	return bytes_of(out, w.len);
+}
+
+enum vs_err catalog_decode(struct bytes value, struct named_snapshot *out)
+{
+	struct reader r = reader_of(value.p, value.len);
+
+	out->id = reader_le64(&r);
+	out->index = reader_le64(&r);
+	out->created_ns = reader_le64(&r);
+	out->ids_end = reader_le64(&r);
+	out->period = reader_u8(&r);
+	out->unused_count = reader_u8(&r);
+	if (out->unused_count > HISTORY_UNUSED_MAX || out->id >> HISTORY_ID_BITS)
+		return VS_ERR_CORRUPT_VALUE;
+	for (uint32_t i = 0; i < out->unused_count; i++)
+		out->unused[i] = reader_le64(&r);
+	if (r.bad || r.len - r.off > KEY_NAME_MAX || memchr(r.p + r.off, 0, r.len - r.off))
+		return VS_ERR_CORRUPT_VALUE;
+	memcpy(out->name, r.p + r.off, r.len - r.off);
+	out->name[r.len - r.off] = 0;
+	return VS_OK;
+}
+
+static enum vs_err load_record(void *arg, struct bytes key, struct bytes value)
+{
+	struct catalog *c = arg;
+
+	if (key.len == 1)
+		return catalog_decode(value, &c->head);
+	/* The head is read first.  Leave out what was taken since. */
+	if (key_id(key) > catalog_last_id(c))
+		return VS_ERR_END;
+	if (c->count == HISTORY_SNAPSHOTS_MAX)
+		return VS_ERR_CORRUPT_VALUE;
+	if (!(c->count & (c->count + 1))) {
+		struct named_snapshot *more =
+			realloc(c->snapshots, (2 * c->count + 1) * sizeof *more);
+
+		if (!more)
+			return VS_ERR_NOMEM;
+		c->snapshots = more;
+	}
+	return catalog_decode(value, &c->snapshots[c->count++]);
+}
+
+enum vs_err catalog_load(struct store *s, const struct store_pin *pin, struct catalog *out)
+{
+	*out = (struct catalog){.count = 0};
+	return store_walk_kind(s, pin, KEY_SNAPSHOT, load_record, out);
+}
+
+void catalog_free(struct catalog *c)
+{
+	free(c->snapshots);
+	c->snapshots = NULL;
+	c->count = 0;
+}
+
+const struct named_snapshot *catalog_find(const struct catalog *c, struct bytes name)
+{
+	for (uint32_t i = 0; i < c->count; i++)
+		if (!bytes_cmp(name, bytes_of(c->snapshots[i].name, strlen(c->snapshots[i].name))))
+			return &c->snapshots[i];
+	return NULL;
+}
+
+static bool covers_content(const struct named_snapshot *n, uint64_t content)
+{
+	for (uint32_t i = 0; i < n->unused_count; i++)
+		if (n->unused[i] == content)
+			return false;
+	return content < n->ids_end;
+}
+
+/* The head decides what apply saves, so it skips only contents that no snapshot uses. */
+static void put_head(struct txn *t, const struct catalog *c, const struct named_snapshot *newest,
+		     uint64_t removed)
+{
+	struct named_snapshot head = {.id = newest->id, .ids_end = newest->ids_end};
+	uint8_t buf[RECORD_MAX];
+	struct key k;
+
+	head.created_ns = removed ? catalog_last_id(c) : newest->id;
+	for (uint32_t u = 0; u < newest->unused_count; u++) {
+		bool used = false;
+
+		for (uint32_t i = 0; i < c->count && !used; i++)
+			used = c->snapshots[i].id != removed &&
+			       covers_content(&c->snapshots[i], newest->unused[u]);
+		if (!used)
+			head.unused[head.unused_count++] = newest->unused[u];
+	}
+	key_kind(&k, KEY_SNAPSHOT);
+	if (c->head.index)
+		txn_if_value(t, &k, encode(&c->head, buf));
+	else
+		txn_if_absent(t, &k);
+	txn_put_self(t, &k, encode(&head, buf), OFF_INDEX);
+}
+
+enum vs_err catalog_txn_add(struct store *s, struct txn *t, const struct catalog *c,
+			    struct named_snapshot *snapshot)
+{
+	uint8_t buf[RECORD_MAX];
+	struct key k;
+	enum vs_err err = store_txn_ids_end(s, t, &snapshot->ids_end);
+
+	if (err)
+		return err;
+	if (c->count >= HISTORY_SNAPSHOTS_MAX)
+		return VS_ERR_MLINK;
+	snapshot->id = catalog_last_id(c) + 1;
+	if (snapshot->id >> HISTORY_ID_BITS || snapshot->ids_end >> HISTORY_OBJECT_BITS)
+		return VS_ERR_RANGE;
+	put_head(t, c, snapshot, 0);
+	key_u64(&k, KEY_SNAPSHOT, snapshot->id);
+	txn_put_self(t, &k, encode(snapshot, buf), OFF_INDEX);
+	return VS_OK;
+}
+
+void catalog_txn_remove(struct txn *t, const struct catalog *c, uint64_t id)
+{
+	static const struct named_snapshot none;
+	static const uint8_t from_start[8];
+	const struct named_snapshot *newest = &none;
+	struct key k;
+
+	for (uint32_t i = 0; i < c->count; i++)
+		if (c->snapshots[i].id != id)
+			newest = &c->snapshots[i];
+	t->use_reserve = true;
+	put_head(t, c, newest, id);
+	key_u64(&k, KEY_SNAPSHOT, id);
+	txn_del(t, &k);
+	key_kind(&k, KEY_PRUNE);
+	txn_put_self(t, &k, bytes_of(from_start, sizeof from_start), 0);
+}
+
+bool history_covers(const struct named_snapshot *snapshot, struct bytes key)
+{
+	const uint8_t *k = key.p;
+
+	if (key.len < 9 || key.len > 9 + KEY_NAME_MAX)
+		return false;
+	switch (k[0]) {
+	case KEY_EXTENT:
+		return covers_content(snapshot, key_id(key));
+	case KEY_OBJECT:
+	case KEY_ENTRY:
+	case KEY_XATTR:
+	case KEY_GARBAGE:
+	case KEY_STAGING:
+		return key_id(key) < snapshot->ids_end;
+	case KEY_DIRENT:
+	/* With the marks of sessions, a backup of the snapshot recovers as after a crash. */
+	case KEY_PENDING:
+	case KEY_PENDING_CONTENT:
+	case KEY_UNLINKED:
+		return key.len == 17 && get_be64(k + 9) < snapshot->ids_end;
+	default:
+		return false;
+	}
+}

@@ -1,0 +1,147 @@
+/*
+ * Saving old values for named snapshots while a transaction is applied.
+ *
+ * Apply must not miss a page, so every search happens during evaluation, which leaves one action
+ * per item in s->history.plan.  The plan depends only on the replicated state (F75).
+ */
+#include "engine/store/history_int.h"
+
+enum action {
+	KEEP,   /* no snapshot reads the live value */
+	SAVE,   /* save the live value, or that there is none */
+	CANCEL, /* the key was created after the newest snapshot and is deleted again */
+};
+
+enum vs_err history_load_head(struct store *s, struct tree_ref *miss)
+{
+	struct bytes value;
+	struct key k;
+	enum vs_err err;
+
+	if (s->history.loaded)
+		return VS_OK;
+	key_kind(&k, KEY_SNAPSHOT);
+	err = tree_get(s->tree, key_bytes(&k), &value, miss);
+	if (err && err != VS_ERR_NOENT)
+		return err;
+	history_set_head(s, err ? bytes_of("", 0) : value);
+	return VS_OK;
+}
+
+void history_set_head(struct store *s, struct bytes value)
+{
+	/* Nothing can be read from a catalog that does not decode; fsck reports it. */
+	if (catalog_decode(value, &s->history.head))
+		s->history.head = (struct named_snapshot){.id = 0};
+	s->history.loaded = true;
+	atomic_store(&s->snapshot_ids_end, s->history.head.ids_end);
+}
+
+static enum vs_err choose(struct store *s, const struct txn_item *it, const struct key *version,
+			  struct tree_ref *miss, enum action *out)
+{
+	struct tree_cursor c;
+	enum vs_err err;
+
+	tree_cursor_init(&c, s->tree, NULL);
+	err = tree_cursor_seek(&c, key_bytes(version), miss);
+	*out = !err && key_is_version_of(c.key, it->key) ? KEEP : SAVE;
+	/* Without this, every temporary file would leave a version of its name behind. */
+	if (*out == KEEP && it->kind == TXN_DEL && !version_value(c.value).p &&
+	    !bytes_cmp(c.key, key_bytes(version))) {
+		err = tree_cursor_next(&c, miss);
+		if (err || !key_is_version_of(c.key, it->key))
+			*out = CANCEL;
+	}
+	return err == VS_ERR_END ? VS_OK : err;
+}
+
+enum vs_err history_plan(struct store *s, const struct txn_item *it, uint32_t item,
+			 uint32_t *changes, struct tree_ref *miss)
+{
+	struct chunk_id chunk;
+	enum action action;
+	struct bytes old;
+	struct key k;
+	enum vs_err err;
+
+	if (item >= TXN_ITEMS_MAX)
+		return VS_ERR_CORRUPT_VALUE;
+	s->history.plan[item] = KEEP;
+	if (txn_is_condition(it->kind) || !history_covers(&s->history.head, it->key))
+		return VS_OK;
+	key_version(&k, it->key, s->history.head.id);
+	err = choose(s, it, &k, miss, &action);
+	if (err || action == KEEP)
+		return err;
+	s->history.plan[item] = (uint8_t)action;
+	s->history.planned = true;
+	err = tree_touch(s->tree, key_bytes(&k), miss);
+	if (!err)
+		err = tree_look(s->tree, it->key, &old, miss);
+	/* A change in place splits no page, so the version can use the page reserved for it. */
+	*changes += err || it->kind == TXN_DEL || (it->value.p && it->value.len != old.len);
+	if (err)
+		return err == VS_ERR_NOENT ? VS_OK : err;
+	if (old.len == TREE_VALUE_MAX)
+		return VS_ERR_CORRUPT_VALUE;
+	if (!key_references(it->key, old, &chunk))
+		return VS_OK;
+	key_chunk(&k, chunk.index, chunk.data_off);
+	return tree_touch(s->tree, key_bytes(&k), miss);
+}
+
+static void save(struct store *s, struct bytes key, struct bytes version) REQUIRES(s->lock)
+{
+	uint8_t value[TREE_VALUE_MAX];
+	struct bytes old = {"", 0};
+	struct chunk_id chunk;
+	struct key k;
+
+	if (store_resident(s, version, &old))
+		return; /* saved for an earlier item */
+	value[0] = store_resident(s, key, &old);
+	memcpy(value + 1, old.p, old.len);
+	store_load(s, version, bytes_of(value, 1 + old.len));
+	if (key_references(key, bytes_of(value + 1, old.len), &chunk)) {
+		key_chunk(&k, chunk.index, chunk.data_off);
+		store_apply_ref(s, key_bytes(&k), 1);
+	}
+}
+
+void history_apply(struct store *s, struct txn_reader r, uint64_t tag, bool before)
+{
+	struct txn_item it;
+	struct bytes value;
+	struct key version;
+
+	for (uint32_t i = 0; s->history.planned && txn_reader_next(&r, &it) == VS_OK; i++) {
+		if (s->history.plan[i] != (before ? SAVE : CANCEL))
+			continue;
+		key_version(&version, it.key, tag);
+		if (before)
+			save(s, it.key, key_bytes(&version));
+		else if (!store_resident(s, it.key, &value))
+			store_unload(s, key_bytes(&version));
+	}
+}
+
+bool history_retains(struct store *s, const struct txn *t)
+{
+	bool retains = false;
+	struct txn_reader r;
+	struct txn_item it;
+
+	if (txn_reader_init(&r, bytes_of(t->buf, t->len)))
+		return false;
+	while (txn_reader_next(&r, &it) == VS_OK) {
+		uint8_t kind = it.kind == TXN_DEL ? *(const uint8_t *)it.key.p : 0;
+
+		/* Cleaning up after a session is part of starting, which must always work (P7). */
+		if (kind == KEY_PENDING || kind == KEY_PENDING_CONTENT || kind == KEY_UNLINKED ||
+		    kind == KEY_RECOVERED)
+			return false;
+		retains |= kind && kind != KEY_ENTRY && history_covers(&s->history.head, it.key);
+	}
+	return retains;
+}

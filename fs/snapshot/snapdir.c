@@ -1,0 +1,286 @@
+#include "fs/snapshot/snapdir.h"
+
+#include "engine/snapshot/named.h"
+#include "fs/vfs/fs_int.h"
+
+#define DOTS 2u /* listing positions of "." and ".." */
+
+static uint64_t ino_of(uint64_t snapshot, uint64_t object)
+{
+	return SNAPDIR_INO | snapshot << HISTORY_OBJECT_BITS | object;
+}
+
+/* An inode, for the time of one request.  Close its view after an error, too. */
+struct opened {
+	uint64_t snapshot;
+	struct store_pin *view;
+	struct named_file file;
+};
+
+static enum vs_err open_ino(struct fs *fs, uint64_t ino, struct opened *n)
+{
+	enum vs_err err;
+
+	n->snapshot = (ino & ~SNAPDIR_INO) >> HISTORY_OBJECT_BITS;
+	n->view = NULL;
+	err = history_open(fs->store, NULL, n->snapshot, &n->view);
+	return err ? err : named_get(fs->store, n->view, ino ^ ino_of(n->snapshot, 0), &n->file);
+}
+
+static void attr_of(const struct opened *n, struct vfs_attr *out)
+{
+	fs_attr(&n->file.o, ino_of(n->snapshot, n->file.id), out);
+	/* A snapshot can be deleted, and its name used again, without the kernel's knowledge. */
+	out->volatile_ = n->file.id == OBJECT_ROOT;
+}
+
+static uint64_t parent_of(const struct opened *n)
+{
+	return n->file.id == OBJECT_ROOT ? SNAPDIR_INO : ino_of(n->snapshot, n->file.o.parent);
+}
+
+bool snapdir_is_named(struct fs *fs, uint64_t dir, struct bytes name)
+{
+	struct object_entry e;
+
+	return dir == OBJECT_ROOT &&
+	       !bytes_cmp(name, bytes_of(SNAPDIR_NAME, sizeof SNAPDIR_NAME - 1)) &&
+	       object_lookup(fs->store, dir, name, &e) == VS_ERR_NOENT;
+}
+
+static enum vs_err top_attr(struct fs *fs, struct vfs_attr *out)
+{
+	struct catalog catalog;
+	enum vs_err err = catalog_load(fs->store, NULL, &catalog);
+
+	if (!err)
+		err = vfs_getattr(fs, OBJECT_ROOT, out);
+	if (!err) {
+		out->id = SNAPDIR_INO;
+		out->mode = S_IFDIR | 0755;
+		out->flags = 0;
+		out->nlink = 2 + catalog.count;
+		out->atime_ns = out->mtime_ns = out->ctime_ns =
+			catalog.count ? (int64_t)catalog.snapshots[catalog.count - 1].created_ns
+				      : out->btime_ns;
+		out->volatile_ = true;
+	}
+	catalog_free(&catalog);
+	return err;
+}
+
+enum vs_err snapdir_getattr(struct fs *fs, uint64_t ino, struct vfs_attr *out)
+{
+	struct opened n;
+	enum vs_err err;
+
+	if (ino == SNAPDIR_INO)
+		return top_attr(fs, out);
+	err = open_ino(fs, ino, &n);
+	if (!err)
+		attr_of(&n, out);
+	history_close(n.view);
+	return err;
+}
+
+static enum vs_err lookup_snapshot(struct fs *fs, struct bytes name, struct vfs_attr *out)
+{
+	struct named_snapshot snapshot;
+	/* Read leases do not cover the list of snapshots. */
+	enum vs_err err = replica_barrier(fs->replica);
+
+	if (!err)
+		err = named_find(fs->store, name, &snapshot);
+	if (!err)
+		err = snapdir_getattr(fs, ino_of(snapshot.id, OBJECT_ROOT), out);
+	return err == VS_ERR_STALE ? VS_ERR_NOENT : err;
+}
+
+enum vs_err snapdir_lookup(struct fs *fs, uint64_t dir, struct bytes name, struct vfs_attr *out)
+{
+	bool up = !bytes_cmp(name, bytes_of("..", 2));
+	struct opened n;
+	enum vs_err err;
+
+	if (!bytes_cmp(name, bytes_of(".", 1)))
+		return snapdir_getattr(fs, dir, out);
+	if (dir == SNAPDIR_INO)
+		return up ? vfs_getattr(fs, OBJECT_ROOT, out) : lookup_snapshot(fs, name, out);
+	err = open_ino(fs, dir, &n);
+	if (!err && up)
+		err = snapdir_getattr(fs, parent_of(&n), out);
+	else if (!err && !(err = named_lookup(fs->store, n.view, n.file.id, name, &n.file)))
+		attr_of(&n, out);
+	history_close(n.view);
+	return err;
+}
+
+struct listing {
+	struct fs *fs;
+	struct opened n;
+	bool (*each)(void *arg, const struct vfs_dirent *d);
+	void *arg;
+};
+
+static enum vs_err list(struct listing *l, struct bytes name, uint64_t position,
+			const struct vfs_attr *attr)
+{
+	const struct vfs_dirent d = {.id = attr->id,
+				     .off = position + DOTS,
+				     .type = (uint8_t)((attr->mode & S_IFMT) >> 12),
+				     .name = name,
+				     .attr = attr};
+
+	return l->each(l->arg, &d) ? VS_OK : VS_ERR_END;
+}
+
+static enum vs_err list_snapshot(void *arg, struct bytes key, struct bytes value)
+{
+	struct listing *l = arg;
+	struct named_snapshot snapshot;
+	struct vfs_attr attr;
+	enum vs_err err = catalog_decode(value, &snapshot);
+
+	if (!err)
+		err = snapdir_getattr(l->fs, ino_of(snapshot.id, OBJECT_ROOT), &attr);
+	if (err)
+		return err == VS_ERR_STALE ? VS_OK : err;
+	return list(l, bytes_of(snapshot.name, strlen(snapshot.name)), key_id(key), &attr);
+}
+
+static enum vs_err list_entry(void *arg, struct bytes key, struct bytes value)
+{
+	struct listing *l = arg;
+	struct object_entry e;
+	struct vfs_attr attr;
+	struct bytes name;
+	enum vs_err err = object_dirent_decode(key, value, &e, &name);
+
+	if (!err)
+		err = named_get(l->fs->store, l->n.view, e.object, &l->n.file);
+	if (err)
+		return err == VS_ERR_NOENT ? VS_OK : err;
+	attr_of(&l->n, &attr);
+	return list(l, name, e.cookie, &attr);
+}
+
+enum vs_err snapdir_readdir(struct fs *fs, uint64_t dir, uint64_t off,
+			    bool (*each)(void *arg, const struct vfs_dirent *d), void *arg)
+{
+	struct listing l = {.fs = fs, .each = each, .arg = arg};
+	bool top = dir == SNAPDIR_INO;
+	struct key prefix, first;
+	enum vs_err err = top ? replica_barrier(fs->replica) : open_ino(fs, dir, &l.n);
+
+	for (; !err && off < DOTS; off++) {
+		const struct vfs_dirent d = {.id = !off  ? dir
+						   : top ? OBJECT_ROOT
+							 : parent_of(&l.n),
+					     .off = off + 1,
+					     .type = S_IFDIR >> 12,
+					     .name = {"..", off + 1}};
+
+		err = each(arg, &d) ? VS_OK : VS_ERR_END;
+	}
+	if (top) {
+		key_kind(&prefix, KEY_SNAPSHOT);
+		key_u64(&first, KEY_SNAPSHOT, off - DOTS + 1);
+	} else {
+		key_u64(&prefix, KEY_DIRENT, l.n.file.id);
+		key_u64_u64(&first, KEY_DIRENT, l.n.file.id, off - DOTS + 1);
+	}
+	if (!err)
+		err = store_walk(fs->store, l.n.view, &prefix, &first,
+				 top ? list_snapshot : list_entry, &l);
+	history_close(l.n.view);
+	return err == VS_ERR_END ? VS_OK : err;
+}
+
+enum vs_err snapdir_readlink(struct fs *fs, uint64_t ino, char *buf)
+{
+	struct opened n;
+	enum vs_err err = open_ino(fs, ino, &n);
+
+	history_close(n.view);
+	if (err || !S_ISLNK(n.file.o.mode))
+		return err ? err : VS_ERR_INVAL;
+	memcpy(buf, n.file.o.tail.p, n.file.o.tail.len);
+	buf[n.file.o.tail.len] = 0;
+	return VS_OK;
+}
+
+enum vs_err snapdir_read(struct fs *fs, uint64_t ino, uint64_t off, void *buf, size_t len,
+			 size_t *got)
+{
+	struct opened n;
+	enum vs_err err = open_ino(fs, ino, &n);
+
+	if (!err)
+		err = named_read(fs->store, n.view, &n.file.o, off, buf, len, got);
+	history_close(n.view);
+	return err;
+}
+
+enum vs_err snapdir_seek(struct fs *fs, uint64_t ino, uint64_t off, bool hole, uint64_t *out)
+{
+	struct opened n;
+	enum vs_err err = open_ino(fs, ino, &n);
+
+	if (!err)
+		err = named_seek(fs->store, n.view, &n.file.o, off, hole, out);
+	history_close(n.view);
+	return err;
+}
+
+enum vs_err snapdir_getxattr(struct fs *fs, uint64_t ino, struct bytes name, void *buf, size_t cap,
+			     size_t *len)
+{
+	struct opened n;
+	enum vs_err err;
+
+	if (ino == SNAPDIR_INO)
+		return VS_ERR_NODATA;
+	err = open_ino(fs, ino, &n);
+	if (!err)
+		err = named_xattr(fs->store, n.view, n.file.id, name, buf, cap, len);
+	history_close(n.view);
+	return !err && cap && *len > cap ? VS_ERR_RANGE : err;
+}
+
+struct xattr_names {
+	struct writer w;
+	size_t len;
+	bool privileged;
+};
+
+static enum vs_err list_xattr(void *arg, struct bytes key, struct bytes value)
+{
+	struct xattr_names *x = arg;
+	struct bytes name = key_name(key);
+
+	(void)value;
+	if (x->privileged || !bytes_starts(name, bytes_of("trusted.", 8))) {
+		writer_bytes(&x->w, name.p, name.len);
+		writer_u8(&x->w, 0);
+		x->len += name.len + 1;
+	}
+	return VS_OK;
+}
+
+enum vs_err snapdir_listxattr(struct fs *fs, uint64_t ino, bool privileged, void *buf, size_t cap,
+			      size_t *len)
+{
+	struct xattr_names x = {writer_of(buf, cap), 0, privileged};
+	struct opened n;
+	enum vs_err err;
+
+	*len = 0;
+	if (ino == SNAPDIR_INO)
+		return VS_OK;
+	err = open_ino(fs, ino, &n);
+	if (!err)
+		err = store_walk_id(fs->store, n.view, KEY_XATTR, n.file.id, list_xattr, &x);
+	history_close(n.view);
+	*len = x.len;
+	return !err && cap && x.w.bad ? VS_ERR_RANGE : err;
+}

@@ -1,0 +1,45 @@
+/*
+ * snapdir: the read-only directory /.snapshots and everything below it.
+ *
+ * An inode number here has bit 63 set, then the snapshot's id, then the object's id.  So it is
+ * the same on every node and after a restart, hard links share it, and it differs from that of
+ * the live file and of other snapshots.  Nothing is kept in memory.
+ *
+ * The functions work as their namesakes in vfs.h.  VS_ERR_STALE: the snapshot was deleted.
+ *
+ * Thread rule: thread-safe.
+ */
+#ifndef VS_FS_SNAPDIR_H
+#define VS_FS_SNAPDIR_H
+
+#include "fs/vfs/vfs.h"
+
+#define SNAPDIR_NAME ".snapshots"
+#define SNAPDIR_INO (UINT64_C(1) << 63) /* of that directory itself */
+
+static inline bool snapdir_owns(uint64_t ino)
+{
+	return ino & SNAPDIR_INO;
+}
+
+/* Whether this is the directory's name and no real entry has it. */
+bool snapdir_is_named(struct fs *fs, uint64_t dir, struct bytes name);
+
+enum vs_err VS_MUST_USE snapdir_lookup(struct fs *fs, uint64_t dir, struct bytes name,
+				       struct vfs_attr *out);
+enum vs_err VS_MUST_USE snapdir_getattr(struct fs *fs, uint64_t ino, struct vfs_attr *out);
+/* Every entry but "." and ".." has attributes. */
+enum vs_err VS_MUST_USE snapdir_readdir(struct fs *fs, uint64_t dir, uint64_t off,
+					bool (*each)(void *arg, const struct vfs_dirent *d),
+					void *arg);
+enum vs_err VS_MUST_USE snapdir_readlink(struct fs *fs, uint64_t ino, char *buf);
+enum vs_err VS_MUST_USE snapdir_read(struct fs *fs, uint64_t ino, uint64_t off, void *buf,
+				     size_t len, size_t *got);
+enum vs_err VS_MUST_USE snapdir_seek(struct fs *fs, uint64_t ino, uint64_t off, bool hole,
+				     uint64_t *out);
+enum vs_err VS_MUST_USE snapdir_getxattr(struct fs *fs, uint64_t ino, struct bytes name, void *buf,
+					 size_t cap, size_t *len);
+enum vs_err VS_MUST_USE snapdir_listxattr(struct fs *fs, uint64_t ino, bool privileged, void *buf,
+					  size_t cap, size_t *len);
+
+#endif

@@ -1,0 +1,301 @@
+#include "tools/server/serve_snapshot.h"
+
+#include "fs/snapshot/restore.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/stat.h>
+
+#define QUOTED_MAX 260u /* bytes of a name or path in a message */
+
+static struct bytes field(struct bytes request, const char *name)
+{
+	struct admin_field f;
+
+	return admin_find(request, name, ADMIN_BYTES, &f) ? bytes_of("", 0) : f.bytes;
+}
+
+static enum vs_err explain(char *why, enum vs_err err, const char *what, struct bytes name,
+			   const char *reason)
+{
+	snprintf(why, ADMIN_WHY_MAX, "%s '%.*s': %s", what,
+		 (int)(name.len < QUOTED_MAX ? name.len : QUOTED_MAX), (const char *)name.p,
+		 reason);
+	return err;
+}
+
+static bool keep_alive(void *arg, uint64_t done, uint64_t total)
+{
+	(void)done;
+	(void)total;
+	return admin_stream_begin(arg, 0) == VS_OK;
+}
+
+struct store_progress serve_keep_alive(struct admin_stream *s)
+{
+	return (struct store_progress){keep_alive, s};
+}
+
+enum vs_err serve_snapshot_find(const struct admin_commands *c, struct bytes name,
+				struct named_snapshot *out, char *why)
+{
+	enum vs_err err = named_find(c->store, name, out);
+
+	return err == VS_ERR_NOENT ? explain(why, err, "no such snapshot", name,
+					     "see veristore-admin snapshot list")
+				   : err;
+}
+
+static enum vs_err begin_change(const struct admin_commands *c, char *why)
+{
+	struct cluster *cluster = replica_cluster(c->replica);
+	uint32_t blocker = 0;
+	enum vs_err err = c->read_only ? VS_ERR_ROFS : replica_barrier(c->replica);
+
+	if (!err && cluster)
+		err = cluster_require_feature(cluster, CLUSTER_FEATURE_SNAPSHOTS, &blocker);
+	if (err != VS_ERR_NOTSUP)
+		return err;
+	snprintf(why, ADMIN_WHY_MAX,
+		 "named snapshots need the support of every member, and node %u runs an older "
+		 "feature level or is unreachable",
+		 blocker);
+	return VS_ERR_PERM;
+}
+
+static void put_snapshot(struct writer *w, const struct named_snapshot *n)
+{
+	admin_put_text(w, "name", n->name);
+	admin_put_number(w, "index", n->index);
+	admin_put_number(w, "created_ns", n->created_ns);
+	admin_put_text(w, "kind", named_period_name(n->period));
+}
+
+enum vs_err serve_snapshot_create(void *arg, struct bytes request,
+				  const struct store_progress *progress, struct writer *w,
+				  char *why)
+{
+	const struct admin_commands *c = arg;
+	struct bytes name = field(request, "name");
+	const char *invalid = named_invalid(name);
+	struct named_snapshot snapshot;
+	enum vs_err err;
+
+	(void)progress;
+	if (invalid)
+		return explain(why, VS_ERR_INVAL, "invalid snapshot name", name, invalid);
+	err = begin_change(c, why);
+	if (!err)
+		err = named_create(c->store, name, NAMED_MANUAL, &snapshot);
+	if (!err)
+		put_snapshot(w, &snapshot);
+	else if (err == VS_ERR_EXIST)
+		explain(why, err, "cannot create snapshot", name, "it already exists");
+	else if (err == VS_ERR_MLINK)
+		snprintf(why, ADMIN_WHY_MAX,
+			 "too many snapshots: the limit is %u; delete one first",
+			 HISTORY_SNAPSHOTS_MAX);
+	else if (err == VS_ERR_RANGE)
+		explain(why, err, "cannot create snapshot", name,
+			"the store has used up the inode numbers for snapshots");
+	return err;
+}
+
+enum vs_err serve_snapshot_delete(void *arg, struct bytes request,
+				  const struct store_progress *progress, struct writer *w,
+				  char *why)
+{
+	const struct admin_commands *c = arg;
+	struct named_snapshot snapshot;
+	bool more = true;
+	enum vs_err err = begin_change(c, why);
+
+	if (!err)
+		err = serve_snapshot_find(c, field(request, "name"), &snapshot, why);
+	if (!err)
+		err = named_delete(c->store, field(request, "name"));
+	if (err)
+		return err;
+	/* The caller usually wants the space now.  Maintenance finishes what is left. */
+	for (uint64_t n = 0; more && progress->step(progress->arg, n, 0); n++)
+		if (history_prune_step(c->store, &more))
+			break;
+	replica_kick(c->replica);
+	admin_put_text(w, "name", snapshot.name);
+	return VS_OK;
+}
+
+/* A path may be given with the mount point in front. */
+static struct bytes below_root(const struct admin_commands *c, struct bytes path)
+{
+	size_t len = strlen(c->mountpoint);
+	const char *p = path.p;
+
+	if (bytes_starts(path, bytes_of(c->mountpoint, len)) && (path.len == len || p[len] == '/'))
+		return bytes_of(p + len, path.len - len);
+	return path;
+}
+
+static const char *restore_failure(enum vs_err err)
+{
+	switch (err) {
+	case VS_ERR_NOENT:
+		return "no such file or directory in the snapshot (the path starts at the root of "
+		       "the file system)";
+	case VS_ERR_INVAL:
+		return "expected a path from the root of the file system, without '.' or '..'";
+	case VS_ERR_NOTDIR:
+		return "one of its parents is no longer a directory; restore that parent instead";
+	case VS_ERR_PERM:
+		return "an immutable or append-only file or directory is in the way";
+	case VS_ERR_BUSY:
+		return "a program is creating a file in its place; try again when that is closed";
+	case VS_ERR_STALE:
+		return "the snapshot was deleted, or the restore stalled; nothing was changed";
+	case VS_ERR_TOOBIG:
+		return "too many entries to exchange in one transaction; restore them one by one";
+	default:
+		return vs_err_text(err);
+	}
+}
+
+enum vs_err serve_snapshot_restore(void *arg, struct bytes request,
+				   const struct store_progress *progress, struct writer *w,
+				   char *why)
+{
+	const struct admin_commands *c = arg;
+	struct bytes path = field(request, "path");
+	struct named_snapshot snapshot;
+	struct restore_result result;
+	enum vs_err err = begin_change(c, why);
+
+	if (!err)
+		err = serve_snapshot_find(c, field(request, "name"), &snapshot, why);
+	if (err)
+		return err;
+	/* An unset shell variable must not roll back the whole file system. */
+	err = path.len ? vfs_restore(c->fs, snapshot.id, below_root(c, path), progress, &result)
+		       : VS_ERR_INVAL;
+	if (err)
+		return explain(why, err, "cannot restore", path, restore_failure(err));
+	admin_put_text(w, "name", snapshot.name);
+	admin_put_bytes(w, "path", path);
+	admin_put_number(w, "files", result.files);
+	admin_put_number(w, "restored_bytes", result.bytes);
+	admin_put_number(w, "replaced", result.replaced);
+	return VS_OK;
+}
+
+enum vs_err serve_snapshot_schedule(void *arg, struct bytes request,
+				    const struct store_progress *progress, struct writer *w,
+				    char *why)
+{
+	const struct admin_commands *c = arg;
+	struct named_schedule schedule;
+	struct admin_field f;
+	bool change = false;
+	enum vs_err err = replica_barrier(c->replica);
+
+	(void)progress;
+	if (!err)
+		err = named_schedule_get(c->store, &schedule);
+	for (uint32_t p = NAMED_HOURLY; !err && p < NAMED_PERIODS; p++) {
+		if (!admin_find(request, named_period_name(p), ADMIN_NUMBER, &f)) {
+			schedule.keep[p] = f.number < UINT32_MAX ? (uint32_t)f.number : UINT32_MAX;
+			change = true;
+		}
+		admin_put_number(w, named_period_name(p), schedule.keep[p]);
+	}
+	if (err || !change)
+		return err;
+	err = begin_change(c, why);
+	if (!err)
+		err = named_schedule_set(c->store, &schedule);
+	if (err == VS_ERR_MLINK)
+		snprintf(why, ADMIN_WHY_MAX,
+			 "too many snapshots: the counts must add up to less than %u",
+			 HISTORY_SNAPSHOTS_MAX);
+	return err;
+}
+
+enum vs_err serve_snapshot_list(void *arg, struct bytes request, struct admin_stream *s,
+				struct writer *w, char *why)
+{
+	const struct admin_commands *c = arg;
+	const struct store_progress progress = serve_keep_alive(s);
+	struct history_usage usage[HISTORY_SNAPSHOTS_MAX];
+	struct catalog catalog = {.count = 0};
+	enum vs_err err = replica_barrier(c->replica);
+
+	(void)request;
+	(void)w;
+	(void)why;
+	if (!err)
+		err = catalog_load(c->store, NULL, &catalog);
+	if (!err)
+		err = admin_stream_begin(s, 0);
+	if (!err)
+		err = history_usage(c->store, &catalog, &progress, usage);
+	for (uint32_t i = 0; !err && i < catalog.count; i++) {
+		uint8_t buf[2 * KEY_NAME_MAX];
+		struct writer row = writer_of(buf, sizeof buf);
+
+		put_snapshot(&row, &catalog.snapshots[i]);
+		admin_put_number(&row, "held_bytes", usage[i].held_bytes);
+		admin_put_number(&row, "exclusive_bytes", usage[i].exclusive_bytes);
+		err = admin_stream_send(s, bytes_of(buf, row.len));
+	}
+	catalog_free(&catalog);
+	return err;
+}
+
+static enum vs_err send_change(void *arg, enum named_change change, struct bytes path,
+			       uint32_t mode)
+{
+	static const char *const words[] = {"added", "changed", "removed"};
+	uint8_t buf[ADMIN_PAYLOAD_MAX];
+	struct writer row = writer_of(buf, sizeof buf);
+
+	admin_put_text(&row, "change", words[change]);
+	admin_put_bytes(&row, "path", path.len ? path : bytes_of("/", 1));
+	admin_put_text(&row, "type",
+		       S_ISDIR(mode)   ? "directory"
+		       : S_ISREG(mode) ? "file"
+		       : S_ISLNK(mode) ? "symlink"
+				       : "special");
+	return row.bad ? VS_ERR_NAMETOOLONG : admin_stream_send(arg, bytes_of(buf, row.len));
+}
+
+static enum vs_err open_view(const struct admin_commands *c, struct bytes name,
+			     struct store_pin **out, char *why)
+{
+	struct named_snapshot snapshot;
+	enum vs_err err = serve_snapshot_find(c, name, &snapshot, why);
+
+	return err ? err : history_open(c->store, NULL, snapshot.id, out);
+}
+
+enum vs_err serve_snapshot_diff(void *arg, struct bytes request, struct admin_stream *s,
+				struct writer *w, char *why)
+{
+	const struct admin_commands *c = arg;
+	const struct store_progress progress = serve_keep_alive(s);
+	struct store_pin *from = NULL, *to = NULL;
+	struct admin_field f;
+	enum vs_err err = replica_barrier(c->replica);
+
+	(void)w;
+	if (!err)
+		err = open_view(c, field(request, "name"), &from, why);
+	if (!err && !admin_find(request, "to", ADMIN_BYTES, &f))
+		err = open_view(c, f.bytes, &to, why);
+	if (!err)
+		err = admin_stream_begin(s, 0);
+	if (!err)
+		err = named_diff(c->store, from, to, &progress, send_change, s);
+	if (err == VS_ERR_STALE)
+		snprintf(why, ADMIN_WHY_MAX, "the snapshot was deleted during the comparison");
+	history_close(from);
+	history_close(to);
+	return err;
+}
