@@ -176,7 +176,7 @@ step "lose the majority, and regain it"
 power_off 2
 power_off 4
 expect_state unavailable 'no majority' 1
-timeout -k 1 2 mkdir "$T/m1/minority" 2>/dev/null && fail "a minority accepted a write"
+{ timeout -k 1 2 mkdir "$T/m1/minority"; } 2>/dev/null && fail "a minority accepted a write"
 ip link set port2 up
 start 2
 expect_state degraded 'node 4 .* is unreachable' 1 2
@@ -186,7 +186,8 @@ expect_nothing_lost 1 2
 step "lose the majority for good"
 power_off 2
 expect_health unavailable force-new-cluster 1
-cl_stop 1
+cl_kill 1
+umount -l "$T/m1"
 vs_expect 0 '' veristore-admin force-new-cluster --yes "$T/d1"
 start 1
 expect_state healthy '' 1
