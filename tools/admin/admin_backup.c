@@ -19,6 +19,7 @@
 #define USAGE                                                                                    \
 	"backup FILE              write a full backup (-: to standard output)\n"                 \
 	"  backup --since OLD FILE     write the changes since backup OLD; restore needs both\n" \
+	"  backup --snapshot NAME FILE back up a named snapshot instead of the present state\n"  \
 	"  backup --list FILE          verify a backup and list its files"
 
 static enum admin_exit no_backup(const char *name, enum vs_err err)
@@ -115,7 +116,8 @@ static enum admin_exit report(const struct admin_client *c, const struct admin_f
 	return ADMIN_FAILED;
 }
 
-static enum admin_exit backup(struct admin_client *c, const char *name, const char *since)
+static enum admin_exit backup(struct admin_client *c, const char *name, const char *since,
+			      const char *snapshot)
 {
 	struct admin_request r;
 	struct admin_frame f;
@@ -130,6 +132,9 @@ static enum admin_exit backup(struct admin_client *c, const char *name, const ch
 	}
 	admin_request_init(&r, "backup", true);
 	r.reads = true;
+	if (snapshot)
+		admin_put_bytes(&r.w, "snapshot",
+				bytes_of(snapshot, strnlen(snapshot, KEY_NAME_MAX + 1)));
 	rc = since ? put_base(&r, since, output_path(name)) : ADMIN_OK;
 	if (!rc)
 		rc = admin_begin(c, &r, &total);
@@ -150,9 +155,10 @@ static enum admin_exit backup(struct admin_client *c, const char *name, const ch
 
 enum admin_exit admin_backup(struct admin_client *c, int argc, char **argv)
 {
-	const char *since = NULL;
+	const char *since = NULL, *snapshot = NULL;
 	bool list = false;
 	const struct admin_option own[] = {{"since", NULL, &since},
+					   {"snapshot", NULL, &snapshot},
 					   {"list", &list, NULL},
 					   {NULL, NULL, NULL}};
 	enum admin_exit rc;
@@ -161,7 +167,7 @@ enum admin_exit admin_backup(struct admin_client *c, int argc, char **argv)
 	if (admin_usage(c, &argc, &argv, own, 1, 1, USAGE, &rc))
 		return rc;
 	if (!list)
-		return backup(c, argv[0], since);
+		return backup(c, argv[0], since, snapshot);
 	err = backup_list(argv[0], c->stop, stdout);
 	if (err == VS_ERR_INTR)
 		return ADMIN_INTERRUPTED;
