@@ -181,6 +181,7 @@ ONE_THREAD := unit/test_tree unit/test_log_crash
 THREADED := $(filter-out $(ONE_THREAD),$(patsubst tests/%.c,%,$(wildcard tests/unit/test_*.c)))
 
 check: ## tests under sanitizers, and every linter
+	@sh tests/deps.sh mount
 	@sh tests/deps.sh check
 	$(MAKE) tidy
 	$(MAKE) lint

@@ -12,7 +12,8 @@ set -eu
 
 BUILD='gcc make pkg-config libfuse3-dev fuse3 libcmocka-dev libisal-dev libxxhash-dev
 	libssl-dev libjansson-dev libmicrohttpd-dev libedit-dev libzstd-dev'
-MOUNT='acl attr sqlite3 git openssl curl jq iproute2 chromium zstd dpkg-dev lintian systemd'
+MOUNT='acl attr sqlite3 git openssl curl jq iproute2 chromium zstd rsync e2fsprogs
+	dpkg-dev lintian systemd'
 CHECK='clang clang-format clang-tidy cppcheck shellcheck libclang-rt-14-dev'
 
 missing()

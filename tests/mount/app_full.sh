@@ -1,5 +1,6 @@
 # P7, F93: a full disk.  ENOSPC at write or close and nothing lost; reads and rm
 # go on; service resumes; a start with zero bytes free works.
+# test-schedule: slow
 . "$(dirname "$0")/lib.sh"
 [ "$(id -u)" = 0 ] || skip "only root can mount a small disk"
 command -v mkfs.ext4 >/dev/null || skip "no mkfs.ext4"

@@ -1,5 +1,6 @@
 # 20 000 entries in a directory, 20 000 files open at once, a directory that
 # changes while it is listed; memory stays bounded (P8, F98).
+# test-schedule: slow
 . "$(dirname "$0")/lib.sh"
 
 vs_mount "cache=16M,dirty=16M"
