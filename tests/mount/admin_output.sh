@@ -32,6 +32,12 @@ next_backup --since full first
 next_backup --since first second
 next_backup --since second retired # a rotation may reuse the names of an older chain
 
+# Backups of named snapshots form chains too.
+for name in a b c; do vs_expect 0 '' vs_admin snapshot create $name; done
+vs_expect 0 '' vs_admin backup --snapshot a snap-a
+vs_expect 0 '' vs_admin backup --snapshot b --since snap-a snap-b
+vs_expect 3 'would overwrite' vs_admin backup --snapshot c --since snap-b snap-a
+
 # Modes
 expect_mode 600 full
 vs_expect 0 '' append_to redirected vs_admin backup -
