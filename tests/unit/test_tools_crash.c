@@ -22,6 +22,7 @@ static void fail_an_assertion(void)
 
 static void write_to_protected_page(void)
 {
+	/* cppcheck-suppress invalidFunctionArg ; -1 is right for MAP_ANONYMOUS */
 	volatile char *page = mmap(NULL, 1, PROT_NONE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
 
 	*page = 1;
