@@ -36,15 +36,16 @@ struct node;
 
 /* What an operator may want to know. */
 enum node_news {
-	NODE_NEWS_LEADER,   /* somebody began to lead */
-	NODE_NEWS_ALONE,    /* no leader: calls wait */
-	NODE_NEWS_TIMEOUT,  /* a call gave up */
-	NODE_NEWS_REFUSED,  /* this node may not take part */
-	NODE_NEWS_DISK,     /* disk full, slow or hung */
-	NODE_NEWS_MEMBERS,  /* the membership changed */
-	NODE_NEWS_SNAPSHOT, /* a snapshot is sent or received */
-	NODE_NEWS_DIVERGED, /* the state differs from that of the others */
-	NODE_NEWS_PEER,     /* a connection to another node came, went or was refused */
+	NODE_NEWS_LEADER,      /* somebody began to lead */
+	NODE_NEWS_ALONE,       /* no leader: calls wait */
+	NODE_NEWS_TIMEOUT,     /* a call gave up */
+	NODE_NEWS_REFUSED,     /* this node may not take part */
+	NODE_NEWS_DISK,        /* disk full, slow or hung */
+	NODE_NEWS_MEMBERS,     /* the membership changed */
+	NODE_NEWS_SNAPSHOT,    /* a snapshot is sent or received */
+	NODE_NEWS_DIVERGED,    /* the state differs from that of the others */
+	NODE_NEWS_PEER,        /* a connection to another node came, went or was refused */
+	NODE_NEWS_CERTIFICATE, /* it expires soon, or new TLS files cannot be used */
 };
 
 struct node_config {
@@ -241,7 +242,6 @@ struct node_status {
 	uint64_t cluster, term, commit, applied, last;
 	uint64_t base; /* entries that can be sent begin behind it */
 	enum raft_role role;
-	char why[160]; /* one sentence why it is degraded or waiting; empty: it is not */
 	uint32_t count;
 	struct node_peer peer[MEMBERS_MAX]; /* this node included */
 };

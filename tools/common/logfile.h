@@ -31,38 +31,39 @@
 #define LOGFILE_TEXT_MAX 1024u /* bytes of the text of one line */
 
 /* name, id, level, component */
-#define LOGFILE_TABLE(X)                                \
-	X(STARTED, "VS1001", INFO, "daemon")            \
-	X(STOPPING, "VS1002", INFO, "daemon")           \
-	X(STOPPED, "VS1003", INFO, "daemon")            \
-	X(START_FAILED, "VS1004", ERROR, "daemon")      \
-	X(STOP_FAILED, "VS1005", ERROR, "daemon")       \
-	X(STALE_MOUNT, "VS1006", WARNING, "daemon")     \
-	X(NO_PID_FILE, "VS1007", WARNING, "daemon")     \
-	X(CRASHED, "VS1008", ERROR, "daemon")           \
-	X(MOUNT_FLAGS, "VS1009", WARNING, "daemon")     \
-	X(OPENED, "VS2001", INFO, "store")              \
-	X(CREATED, "VS2002", INFO, "store")             \
-	X(RECOVERED, "VS2003", INFO, "store")           \
-	X(TORN_TAIL, "VS2004", INFO, "store")           \
-	X(DEVICE_FAILED, "VS2005", ERROR, "store")      \
-	X(DAMAGE, "VS2006", ERROR, "store")             \
-	X(SCRUBBED, "VS2007", INFO, "store")            \
-	X(FULL, "VS2008", WARNING, "store")             \
-	X(ROOM, "VS2009", INFO, "store")                \
-	X(CLUSTER_LEADER, "VS3001", INFO, "cluster")    \
-	X(CLUSTER_ALONE, "VS3002", WARNING, "cluster")  \
-	X(CLUSTER_TIMEOUT, "VS3003", ERROR, "cluster")  \
-	X(CLUSTER_REFUSED, "VS3004", ERROR, "cluster")  \
-	X(CLUSTER_DISK, "VS3005", WARNING, "cluster")   \
-	X(CLUSTER_MEMBERS, "VS3006", INFO, "cluster")   \
-	X(CLUSTER_COPY, "VS3007", INFO, "cluster")      \
-	X(CLUSTER_DIVERGED, "VS3008", ERROR, "cluster") \
-	X(CLUSTER_PEER, "VS3009", INFO, "cluster")      \
-	X(ADMIN_LISTEN, "VS4001", DEBUG, "admin")       \
-	X(ADMIN_REFUSED, "VS4002", WARNING, "admin")    \
-	X(ADMIN_REQUEST, "VS4003", INFO, "admin")       \
-	X(ADMIN_BAD_FRAME, "VS4004", WARNING, "admin")  \
+#define LOGFILE_TABLE(X)                                     \
+	X(STARTED, "VS1001", INFO, "daemon")                 \
+	X(STOPPING, "VS1002", INFO, "daemon")                \
+	X(STOPPED, "VS1003", INFO, "daemon")                 \
+	X(START_FAILED, "VS1004", ERROR, "daemon")           \
+	X(STOP_FAILED, "VS1005", ERROR, "daemon")            \
+	X(STALE_MOUNT, "VS1006", WARNING, "daemon")          \
+	X(NO_PID_FILE, "VS1007", WARNING, "daemon")          \
+	X(CRASHED, "VS1008", ERROR, "daemon")                \
+	X(MOUNT_FLAGS, "VS1009", WARNING, "daemon")          \
+	X(OPENED, "VS2001", INFO, "store")                   \
+	X(CREATED, "VS2002", INFO, "store")                  \
+	X(RECOVERED, "VS2003", INFO, "store")                \
+	X(TORN_TAIL, "VS2004", INFO, "store")                \
+	X(DEVICE_FAILED, "VS2005", ERROR, "store")           \
+	X(DAMAGE, "VS2006", ERROR, "store")                  \
+	X(SCRUBBED, "VS2007", INFO, "store")                 \
+	X(FULL, "VS2008", WARNING, "store")                  \
+	X(ROOM, "VS2009", INFO, "store")                     \
+	X(CLUSTER_LEADER, "VS3001", INFO, "cluster")         \
+	X(CLUSTER_ALONE, "VS3002", WARNING, "cluster")       \
+	X(CLUSTER_TIMEOUT, "VS3003", ERROR, "cluster")       \
+	X(CLUSTER_REFUSED, "VS3004", ERROR, "cluster")       \
+	X(CLUSTER_DISK, "VS3005", WARNING, "cluster")        \
+	X(CLUSTER_MEMBERS, "VS3006", INFO, "cluster")        \
+	X(CLUSTER_COPY, "VS3007", INFO, "cluster")           \
+	X(CLUSTER_DIVERGED, "VS3008", ERROR, "cluster")      \
+	X(CLUSTER_PEER, "VS3009", INFO, "cluster")           \
+	X(CLUSTER_CERTIFICATE, "VS3010", WARNING, "cluster") \
+	X(ADMIN_LISTEN, "VS4001", DEBUG, "admin")            \
+	X(ADMIN_REFUSED, "VS4002", WARNING, "admin")         \
+	X(ADMIN_REQUEST, "VS4003", INFO, "admin")            \
+	X(ADMIN_BAD_FRAME, "VS4004", WARNING, "admin")       \
 	X(ADMIN_UNAVAILABLE, "VS4005", WARNING, "admin")
 
 enum logfile_id {

@@ -32,21 +32,17 @@ static const char *role_of(const struct node_peer *p)
 	return p->member == MEMBER_LEARNER ? "learner" : raft_role_name(p->role);
 }
 
-const char *serve_put_cluster(struct replica *r, struct writer *w, char *why)
+void serve_put_cluster(struct replica *r, const struct node_status *st, struct writer *w)
 {
-	struct node_status st;
 	char ids[256] = "";
 	size_t len = 0;
 
-	*why = 0;
-	if (!replica_cluster_status(r, &st))
-		return why;
-	admin_put_number(w, "node", st.id);
-	admin_put_number(w, "leader", st.leader);
+	admin_put_number(w, "node", st->id);
+	admin_put_number(w, "leader", st->leader);
 	admin_put_number(w, "feature_level", cluster_feature_level(replica_store(r)));
-	admin_put_number(w, "nodes", st.count);
-	for (uint32_t i = 0; i < st.count; i++) {
-		const struct node_peer *p = &st.peer[i];
+	admin_put_number(w, "nodes", st->count);
+	for (uint32_t i = 0; i < st->count; i++) {
+		const struct node_peer *p = &st->peer[i];
 
 		len += (size_t)snprintf(ids + len, sizeof ids - len, "%s%u", i ? " " : "", p->id);
 		put_text(w, p->id, "role", role_of(p));
@@ -60,8 +56,6 @@ const char *serve_put_cluster(struct replica *r, struct writer *w, char *why)
 		put_text(w, p->id, "version", p->version);
 	}
 	admin_put_text(w, "node_ids", ids);
-	snprintf(why, ADMIN_WHY_MAX, "%s", st.why);
-	return why;
 }
 
 const char *serve_role(struct replica *r)

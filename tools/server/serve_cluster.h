@@ -15,12 +15,8 @@
 
 #include "tools/server/serve_kv.h"
 
-/*
- * The part of `status` that is about the cluster; nothing for a file system of
- * its own.  Returns a sentence when the cluster is degraded or waits, else "";
- * it lives in why (ADMIN_WHY_MAX bytes).
- */
-const char *serve_put_cluster(struct replica *r, struct writer *w, char *why);
+/* The status fields of the cluster and its members. */
+void serve_put_cluster(struct replica *r, const struct node_status *st, struct writer *w);
 
 /* "single", or what this node is in its cluster; static. */
 const char *serve_role(struct replica *r);

@@ -120,9 +120,9 @@ static void put_statistics(const struct statistics *s, struct writer *w)
 static void put_cluster(const struct admin_commands *c, const struct statistics *s,
 			struct writer *w)
 {
-	char name[ADMIN_NAME_MAX], unused[ADMIN_WHY_MAX];
+	char name[ADMIN_NAME_MAX];
 
-	serve_put_cluster(c->replica, w, unused);
+	serve_put_cluster(c->replica, &s->cluster, w);
 	CLUSTER_STATISTICS(PUT_FIELD, PUT_METRIC)
 	for (uint32_t i = 0; i < s->cluster.count; i++) {
 		const struct node_health *h = &s->cluster.peer[i].health;
