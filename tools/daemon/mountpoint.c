@@ -59,8 +59,7 @@ static int run_fusermount(const char *path)
 	return status;
 }
 
-/* Take the dead mount at path away. */
-static bool detach(const char *path)
+bool mountpoint_detach(const char *path)
 {
 	if (umount2(path, MNT_DETACH | UMOUNT_NOFOLLOW) == 0)
 		return true;
@@ -149,7 +148,7 @@ static enum vs_err free_point(const char *given, struct mountpoint *out, char *w
 			err = probe_stat(out->path, ANSWER_MS - FIRST_ANSWER_MS, &is_dir);
 		}
 		if (err != VS_ERR_STALE || out->stale >= STALE_MAX || !mounted_on(out->path, &m) ||
-		    !is_fuse(m.type) || !detach(out->path))
+		    !is_fuse(m.type) || !mountpoint_detach(out->path))
 			break;
 		out->stale++;
 	}

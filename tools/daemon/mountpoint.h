@@ -21,6 +21,9 @@ struct mountpoint {
 enum vs_err VS_MUST_USE mountpoint_prepare(const struct config *c, struct mountpoint *out,
 					   char *why);
 
+/* Unmount lazily.  May also be called when there are threads. */
+bool mountpoint_detach(const char *path);
+
 /* Where data_dir is mounted now, to out (CONFIG_PATH_MAX bytes); false: nowhere. */
 bool mountpoint_of(const char *data_dir, char *out);
 
