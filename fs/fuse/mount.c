@@ -8,6 +8,7 @@
 #include "fs/fuse/mount.h"
 
 #include "engine/base/thread.h"
+#include "fs/fuse/fuse_snapdir.h"
 #include "fs/fuse/gate.h"
 #include "fs/fuse/kernel.h"
 
@@ -123,6 +124,7 @@ static const char *find_option(const struct mount_config *config, const char *wo
 
 static enum vs_err VS_MUST_USE make_session(struct mount *m, const struct mount_config *config)
 {
+	const struct fuse_lowlevel_ops ops = fuse_snapdir_ops();
 	struct fuse_args args = FUSE_ARGS_INIT(0, NULL);
 	enum vs_err err = VS_ERR_NOMEM;
 
@@ -133,7 +135,7 @@ static enum vs_err VS_MUST_USE make_session(struct mount *m, const struct mount_
 		goto out;
 	if (fuse_opt_add_arg(&args, "-odefault_permissions,subtype=veristore"))
 		goto out;
-	m->se = fuse_session_new(&args, &fuse_ops, sizeof fuse_ops, &m->glue);
+	m->se = fuse_session_new(&args, &ops, sizeof ops, &m->glue);
 	m->glue.se = m->se;
 	err = m->se ? VS_OK : VS_ERR_CONFIG;
 out:

@@ -345,6 +345,8 @@ static void start_admin(struct daemon *d)
 
 	if (err)
 		logfile(LOG_ID_SCRUBBED, "there will be no periodic scrub: %s", vs_err_text(err));
+	if (!d->overlay)
+		keeper_manage_snapshots(d->keeper, d->fs);
 	d->commands = (struct admin_commands){.store = d->store,
 					      .keeper = d->keeper,
 					      .replica = d->replica,
