@@ -261,7 +261,12 @@ enum vs_err VS_MUST_USE object_sweep_session(struct store *s, uint64_t session,
 #define OBJECT_SESSION_KINDS "MVPNU"
 enum vs_err VS_MUST_USE object_sweep_key(struct store *s, const struct key *k,
 					 const struct key *guard);
-/* Add that attempt to t. */
+/* The same for the 'U' keys of one session, in one transaction if they fit. */
+#define OBJECT_SWEEP_BATCH 32u
+enum vs_err VS_MUST_USE object_sweep_unlinked(struct store *s, uint64_t session,
+					      const uint64_t *ids, uint32_t count,
+					      const struct key *guard);
+/* Add the attempt at one key to t. */
 enum vs_err VS_MUST_USE object_txn_sweep(struct store *s, struct txn *t, const struct key *k);
 /* The same for a 'P' key; with keep_content the caller takes the object's content. */
 enum vs_err VS_MUST_USE object_txn_drop_pending(struct store *s, struct txn *t, const struct key *k,

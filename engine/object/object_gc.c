@@ -247,6 +247,56 @@ enum vs_err object_sweep_key(struct store *s, const struct key *k, const struct 
 							       : err;
 }
 
+enum vs_err object_sweep_unlinked(struct store *s, uint64_t session, const uint64_t *ids,
+				  uint32_t count, const struct key *guard)
+{
+	struct store_result res;
+	enum vs_err err = VS_OK;
+	struct key k;
+	struct txn t;
+
+	txn_init(&t);
+	if (guard)
+		txn_if_present(&t, guard);
+	for (uint32_t n = 0; n < count && !err; n++) {
+		struct object_raw raw;
+		struct object o;
+
+		key_u64_u64(&k, KEY_UNLINKED, session, ids[n]);
+		/* A transaction can change the sum of all reservations only once. */
+		if (!object_get(s, ids[n], &raw, &o) && (o.flags & OBJECT_RESERVED))
+			err = VS_ERR_TOOBIG;
+		else
+			err = object_txn_sweep(s, &t, &k);
+	}
+	if (!err && count)
+		err = store_propose(s, &t, &res);
+	txn_fini(&t);
+	if (err != VS_ERR_COND && err != VS_ERR_TOOBIG && err != VS_ERR_NOSPC)
+		return err;
+	err = VS_OK;
+	for (uint32_t n = 0; n < count && !err; n++) {
+		key_u64_u64(&k, KEY_UNLINKED, session, ids[n]);
+		err = object_sweep_key(s, &k, guard);
+	}
+	return err;
+}
+
+/* The 'U' keys of one session, from `first` on. */
+static enum vs_err sweep_batch(struct store *s, const struct key *first, const struct key *guard)
+{
+	uint64_t ids[OBJECT_SWEEP_BATCH], session = get_be64(first->b + 1);
+	struct key prefix, k = *first;
+	uint32_t count = 0;
+
+	key_u64(&prefix, KEY_UNLINKED, session);
+	do {
+		ids[count++] = get_be64(k.b + 9);
+		key_advance(&k);
+	} while (count < OBJECT_SWEEP_BATCH && !object_first_key(s, &prefix, &k));
+	return object_sweep_unlinked(s, session, ids, count, guard);
+}
+
 /* Everything under prefix but what is of session keep. */
 static enum vs_err sweep_kind(struct store *s, const struct key *prefix, uint64_t keep,
 			      const struct key *guard)
@@ -257,6 +307,8 @@ static enum vs_err sweep_kind(struct store *s, const struct key *prefix, uint64_
 	while (!err && !(err = object_first_key(s, prefix, &k))) {
 		if (keep && get_be64(k.b + 1) == keep)
 			key_advance(&k);
+		else if (k.b[0] == KEY_UNLINKED)
+			err = sweep_batch(s, &k, guard);
 		else
 			err = object_sweep_key(s, &k, guard);
 	}

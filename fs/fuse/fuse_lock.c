@@ -68,8 +68,7 @@ static bool try_fault(struct fuse_glue *g, const struct waiting_lock *w)
 static bool try(struct fuse_glue *g, struct waiting_lock *w)
 {
 	struct vfs_call c = {0};
-	struct object_lock there;
-	enum vs_err err;
+	enum vs_err err = VS_ERR_BUSY;
 
 	if (!w->size && fuse_req_interrupted(w->req)) {
 		fuse_reply_err(w->req, EINTR);
@@ -83,8 +82,7 @@ static bool try(struct fuse_glue *g, struct waiting_lock *w)
 		fs_leave(g->fs);
 		return answered;
 	}
-	err = lock_test(g->fs, w->ino, &w->want, &there);
-	if (!err)
+	if (lock_looks_free(g->fs, w->ino, &w->want))
 		err = lock_take_with(g->fs, &c, w->handle, &w->want);
 	if (err != VS_ERR_BUSY)
 		answer(g, w->req, w->handle, err);

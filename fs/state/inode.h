@@ -11,7 +11,7 @@
  *
  * Claim: exclusive ownership of an inode, held while one operation evaluates
  * the object and proposes its change.  It is a flag waited for, not a lock: it
- * may be held across I/O.  A thread claims one inode at a time, or two in
+ * may be held across I/O.  A thread claims one inode at a time, or several in
  * ascending order of id (V4).  Opening waits for the claim, so a file is never
  * opened between the look whether it is open and its deletion (V5).
  *
@@ -74,6 +74,18 @@ struct dirty_link {
 	uint64_t seq;                   /* of inodes: ascending in the list */
 };
 
+enum lock_range { LOCK_FREE, LOCK_READ, LOCK_WRITE, LOCK_RANGES };
+
+/* See fs/vfs/lock_cache.h. */
+struct lock_cache {
+	uint64_t owner;  /* of the last lock request */
+	uint32_t streak; /* its requests in a row */
+	uint32_t pid;
+	uint64_t until_ms; /* 0: the store has the real locks */
+	uint64_t shared_ms;
+	struct spans ranges[LOCK_RANGES];
+};
+
 struct inode {
 	uint64_t id;
 	struct inode *next;         /* [stripe] */
@@ -93,6 +105,7 @@ struct inode {
 	_Atomic int64_t atime_ns;      /* read since; not yet in the record; 0 none */
 	_Atomic uint32_t err_count;    /* failures of commits nobody waited for */
 	_Atomic int err;               /* the last of them (enum vs_err) */
+	struct lock_cache lock_cache;  /* [claim] */
 	bool aside;                    /* [claim] an unfinished version may be saved (aside.h) */
 	uint64_t saved_ms;             /* [claim] when that version was begun or last saved */
 	struct vfs_handle *truncator;  /* [claim] keeps the version that the next commit replaces */

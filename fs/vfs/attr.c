@@ -121,7 +121,7 @@ enum vs_err attr_before_write(struct fs *fs, struct inode *i, struct vfs_call *c
 	struct object o;
 	bool killed = false;
 	struct txn t;
-	enum vs_err err = usage_check_write(fs, i->id, false);
+	enum vs_err err = usage_check_write(fs, i->id, USAGE_ANY);
 
 	if (err)
 		return err;

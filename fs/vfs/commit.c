@@ -14,6 +14,7 @@
 #include "fs/vfs/merge.h"
 #include "fs/vfs/orphan.h"
 #include "fs/vfs/reserve.h"
+#include "fs/vfs/usage.h"
 
 #include <stdlib.h>
 
@@ -547,6 +548,9 @@ static enum vs_err VS_MUST_USE commit(struct fs *fs, struct inode *i, struct vfs
 	bool done = false;
 	enum vs_err err = VS_OK;
 
+	/* A use may have begun since the write.  A program keeps a replaced version (view.h). */
+	if (d && d->changed)
+		err = usage_check_write(fs, i->id, d->replace ? 1u << USAGE_MAP : USAGE_ANY);
 	while (d && d->changed && !done && !err)
 		err = store_front(fs, i, c, reach, &done);
 	if (!err && !done && i->pending && reach == REACH_ALL)

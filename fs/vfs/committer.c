@@ -180,6 +180,7 @@ static void commit_due(struct fs *fs)
 	(void)committer_run(fs, false);
 	tidy_run(fs);
 	recovered_expire(fs);
+	fs_space_relieve(fs);
 }
 
 void fs_step(struct fs *fs)

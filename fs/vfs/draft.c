@@ -78,6 +78,10 @@ enum vs_err draft_open(struct fs *fs, struct inode *i, struct draft **out)
 		return err;
 	if (!S_ISREG(o.mode))
 		return S_ISDIR(o.mode) ? VS_ERR_ISDIR : VS_ERR_INVAL;
+	/* Readers see another node's unfinished version, whose commit would undo this change. */
+	if (fs->shared && o.rdev && o.rdev != fs->session &&
+	    !object_aside_get(fs->store, o.rdev, i->id, &(struct object_aside){0}))
+		return VS_ERR_BUSY;
 	err = inode_draft_new(i, fs->chunk_bytes, &d);
 	if (err)
 		return err;

@@ -106,14 +106,15 @@ enum vs_err fs_resume(struct fs *fs)
 {
 	enum vs_err err = cache_start(fs);
 
+	if (!err && fs->shared)
+		err = orphans_start(fs);
+
 	mutex_lock(&fs->lock);
 	fs->paused = fs->stop = false;
 	cond_broadcast(&fs->gate);
 	mutex_unlock(&fs->lock);
 	if (!err)
 		err = committer_start(fs);
-	if (!err && fs->shared)
-		err = orphans_start(fs);
 	if (err)
 		stop_threads(fs);
 	return err;
@@ -297,31 +298,44 @@ bool fs_is_full(struct fs *fs)
 	       left < fs->chunk_bytes;
 }
 
-/* Other nodes report freed space with a delay, so a cluster evicts before the disk is full. */
-static bool space_is_short(const struct fs *fs, const struct store_space *space, int64_t left,
-			   uint64_t len)
+/*
+ * space_left, after deleting recovered files to make room for len bytes.  They go somewhat
+ * early: the store allocates whole segments, and other nodes report freed space with a delay.
+ */
+static enum vs_err VS_MUST_USE make_room(struct fs *fs, uint64_t len, int64_t *left)
 {
-	uint64_t ahead = fs->shared ? space->total_bytes / 8 : 0;
+	for (;;) {
+		struct store_space space;
+		uint64_t ahead;
+		enum vs_err err = replica_space(fs->replica, &space);
 
-	return left < 0 ||
-	       (uint64_t)left < len + (ahead < EVICT_AHEAD_MAX ? ahead : EVICT_AHEAD_MAX);
+		if (!err)
+			err = space_left(fs, &space, left);
+		if (err || len >= space.total_bytes)
+			return err;
+		ahead = space.total_bytes / 6 < EVICT_AHEAD_MAX ? space.total_bytes / 6
+								: EVICT_AHEAD_MAX;
+		if (*left >= (int64_t)(len + ahead) || !fs->config.recovered_s ||
+		    !recovered_evict(fs))
+			return VS_OK;
+	}
+}
+
+void fs_space_relieve(struct fs *fs)
+{
+	if (fs_has_leader(fs) && fs_is_full(fs))
+		(void)!make_room(fs, 0, &(int64_t){0});
 }
 
 enum vs_err fs_space_check(struct fs *fs, uint64_t len)
 {
-	struct store_space space;
 	int64_t left = 0;
 	enum vs_err err;
 
 	if (atomic_fetch_sub_explicit(&fs->space_budget, (int64_t)len, memory_order_relaxed) >=
 	    (int64_t)len)
 		return VS_OK;
-	do {
-		err = replica_space(fs->replica, &space);
-		if (!err)
-			err = space_left(fs, &space, &left);
-	} while (!err && len < space.total_bytes && space_is_short(fs, &space, left, len) &&
-		 recovered_evict(fs));
+	err = make_room(fs, len, &left);
 	if (err)
 		return err;
 	if (left < 0 || (uint64_t)left < len) {

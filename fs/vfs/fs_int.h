@@ -30,6 +30,7 @@ enum {
 	FS_DIR_HINTS = 16384,
 	FS_PAGE_VERSIONS = 1 << 18,
 	FS_SEEN_DIRS = 1021,
+	FS_LOCK_CACHES = 31,
 	FS_NOTIFY_MAX = 32, /* words to the kernel that wait */
 };
 #define FS_BATCH_BYTES (4u << 20)    /* data in one transaction; at least a chunk */
@@ -63,7 +64,8 @@ struct fs {
 	uint32_t grace_ms, chunk_bytes;
 	uint64_t dirty_limit;
 	struct inode_table table;
-	_Atomic uint64_t dir_hint[FS_DIR_HINTS]; /* aside_note_dir */
+	_Atomic uint64_t dir_hint[FS_DIR_HINTS];       /* aside_note_dir */
+	_Atomic uint64_t cached_locks[FS_LOCK_CACHES]; /* files (lock_cache.h), or 0 */
 	_Atomic(enum vfs_atime) file_atime, dir_atime;
 	_Atomic(enum vs_err) last_error;
 	_Atomic bool writing_atimes;
@@ -129,6 +131,8 @@ enum vs_err VS_MUST_USE fs_propose(struct fs *fs, const struct txn *t, struct vf
 enum vs_err VS_MUST_USE fs_name_check(struct bytes name);
 /* VS_ERR_NOSPC when len more bytes would not fit behind what is dirty already. */
 enum vs_err VS_MUST_USE fs_space_check(struct fs *fs, uint64_t len);
+/* Delete recovered files while space is short. */
+void fs_space_relieve(struct fs *fs);
 /* A content of this many bytes was dropped: have it collected soon, so that df is right. */
 void fs_dropped(struct fs *fs, uint64_t bytes);
 /* A commit nobody waits for failed: the handles of i hear of it (F93). */

@@ -1,5 +1,6 @@
 /* handle: opening and releasing files. */
 #include "fs/vfs/aside.h"
+#include "fs/vfs/lock_cache.h"
 #include "fs/vfs/merge.h"
 #include "fs/vfs/orphan.h"
 #include "fs/vfs/reserve.h"
@@ -99,7 +100,7 @@ enum vs_err vfs_open(struct fs *fs, struct vfs_call *c, uint64_t id, uint32_t op
 	    (o.flags & (open_flags & VFS_OPEN_APPEND ? OBJECT_IMMUTABLE : OBJECT_PROTECTED)))
 		err = VS_ERR_PERM;
 	if (!err && (open_flags & VFS_OPEN_WRITE))
-		err = usage_check_write(fs, id, true);
+		err = usage_check_write(fs, id, 1u << USAGE_EXECUTE);
 	if (!err && fs->shared)
 		err = open_shared(fs, i, &o, open_flags);
 	if (!err)
@@ -241,6 +242,8 @@ void vfs_release(struct fs *fs, struct vfs_handle *h)
 		(void)aside_drop_previous(fs, h->previous);
 	handle_end(fs, h);
 	usage_end(fs, i, usage);
+	if (!i->opens)
+		(void)lock_cache_end(fs, i);
 	d = inode_draft(i);
 	if (!i->opens && i->unlinked) {
 		if (!i->known)

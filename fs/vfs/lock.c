@@ -1,5 +1,6 @@
 #include "fs/vfs/lock.h"
 
+#include "fs/vfs/lock_cache.h"
 #include "fs/vfs/merge.h"
 #include "fs/vfs/orphan.h"
 #include "fs/vfs/usage.h"
@@ -98,9 +99,8 @@ static bool forget(struct lock_table *t, uint64_t id, uint64_t owner, bool flock
 	return h != NULL;
 }
 
-/* i is claimed. */
-static enum vs_err VS_MUST_USE change(struct fs *fs, struct vfs_call *c, struct inode *i,
-				      struct object_lock *want, bool unlock)
+enum vs_err lock_store(struct fs *fs, struct vfs_call *c, struct inode *i, struct object_lock *want,
+		       bool unlock)
 {
 	uint32_t rounds = 0;
 	struct key k;
@@ -145,7 +145,7 @@ enum vs_err lock_change(struct fs *fs, struct vfs_call *c, struct inode *i,
 			struct object_lock *want, bool unlock)
 {
 	enum vs_err commit_err = unlock || !want->write ? hand_on(fs, c, i) : VS_OK;
-	enum vs_err err = unlock || !commit_err ? change(fs, c, i, want, unlock) : VS_OK;
+	enum vs_err err = unlock || !commit_err ? lock_cache_change(fs, c, i, want, unlock) : VS_OK;
 
 	return commit_err ? commit_err : err;
 }
@@ -169,21 +169,31 @@ enum vs_err lock_test(struct fs *fs, uint64_t id, struct object_lock *want,
 		      struct object_lock *there)
 {
 	want->session = fs->session;
-	return object_lock_test(fs->store, id, want, there);
+	return lock_cache_test(fs, id, want, there);
+}
+
+bool lock_looks_free(struct fs *fs, uint64_t id, struct object_lock *want)
+{
+	struct object_lock there;
+
+	want->session = fs->session;
+	return object_lock_test(fs->store, id, want, &there) != VS_ERR_BUSY;
 }
 
 enum vs_err lock_take(struct fs *fs, struct vfs_call *c, uint64_t id, struct object_lock *want)
 {
+	struct object_lock there;
 	/* First, or a close that comes at once would not find it. */
 	enum vs_err err = remember(fs->locks, id, NULL, want);
 
-	if (!err)
-		err = change_id(fs, c, id, want, false);
-	if (err != VS_ERR_BUSY)
-		return err;
-	/* it may have been given up before this call, which this node has yet to hear (P4) */
-	err = vfs_fresh(fs);
-	return err ? err : change_id(fs, c, id, want, false);
+	while (!err && (err = change_id(fs, c, id, want, false)) == VS_ERR_BUSY) {
+		/* it may have been given up before this call, which this node has yet to hear (P4)
+		 */
+		err = vfs_fresh(fs);
+		if (!err)
+			err = lock_test(fs, id, want, &there);
+	}
+	return err;
 }
 
 enum vs_err lock_take_with(struct fs *fs, struct vfs_call *c, struct vfs_handle *h,
@@ -257,7 +267,8 @@ enum vs_err lock_sweep(struct fs *fs, struct inode *i)
 
 	while (!err && !(err = object_lock_find(fs->store, i->id, is_left, &s, &l))) {
 		(void)!hand_on(fs, NULL, i);
-		err = change(fs, NULL, i, &l, true);
+		(void)lock_cache_end(fs, i);
+		err = lock_store(fs, NULL, i, &l, true);
 	}
 	return err == VS_ERR_NOENT ? VS_OK : err;
 }

@@ -35,6 +35,11 @@ void lock_release(struct fs *fs, const struct vfs_handle *h);
 /* Take or give up a lock on the claimed inode, committing first where others may follow. */
 enum vs_err VS_MUST_USE lock_change(struct fs *fs, struct vfs_call *c, struct inode *i,
 				    struct object_lock *want, bool unlock);
+/* The transaction of lock_change alone. */
+enum vs_err VS_MUST_USE lock_store(struct fs *fs, struct vfs_call *c, struct inode *i,
+				   struct object_lock *want, bool unlock);
+/* Whether a waiting request should try again; does not block. */
+bool lock_looks_free(struct fs *fs, uint64_t id, struct object_lock *want);
 /* What h wrote is committed before; NULL: nothing. */
 enum vs_err VS_MUST_USE lock_drop(struct fs *fs, struct vfs_call *c, uint64_t id,
 				  struct object_lock *want, struct vfs_handle *h);

@@ -3,7 +3,7 @@
 #include "fs/vfs/orphan.h"
 
 #include "fs/vfs/aside.h"
-#include "fs/vfs/lock.h"
+#include "fs/vfs/lock_cache.h"
 
 #include <stdlib.h>
 
@@ -23,7 +23,13 @@ struct orphans {
 	struct mutex mutex;
 	struct cond changed;
 	struct claim *claims; /* to be made, in any order */
-	bool stop;
+	bool stop, woken;
+};
+
+/* Unlinked files that go in one transaction, claimed in ascending order. */
+struct batch {
+	uint32_t count;
+	struct inode *inode[OBJECT_SWEEP_BATCH];
 };
 
 /* --- holding --- */
@@ -253,7 +259,20 @@ static bool is_aside(struct fs *fs, uint64_t file, uint64_t id)
 	       (!object_aside_get(fs->store, fs->session, file, &a) && a.content == id);
 }
 
-static enum vs_err VS_MUST_USE sweep_key(struct fs *fs, const struct key *k)
+static enum vs_err VS_MUST_USE sweep_batch(struct fs *fs, struct batch *b)
+{
+	uint64_t ids[OBJECT_SWEEP_BATCH] = {0};
+	enum vs_err err;
+
+	for (uint32_t n = 0; n < b->count; n++)
+		ids[n] = b->inode[n]->id;
+	err = object_sweep_unlinked(fs->store, fs->session, ids, b->count, NULL);
+	while (b->count)
+		inode_give(&fs->table, b->inode[--b->count]);
+	return err;
+}
+
+static enum vs_err VS_MUST_USE sweep_key(struct fs *fs, const struct key *k, struct batch *b)
 {
 	uint64_t id = get_be64(k->b + 9), file = id;
 	enum vs_err err;
@@ -273,13 +292,20 @@ static enum vs_err VS_MUST_USE sweep_key(struct fs *fs, const struct key *k)
 			return err == VS_ERR_NOENT ? VS_OK : err;
 		file = get_le64(v);
 	}
-	err = inode_take(&fs->table, file, &i);
+	err = file == id ? VS_OK : sweep_batch(fs, b);
+	if (!err)
+		err = inode_take(&fs->table, file, &i);
 	if (err)
 		return err;
-	if (k->b[0] == KEY_LOCK_HOLDER)
+	if (k->b[0] == KEY_LOCK_HOLDER) {
 		err = lock_sweep(fs, i);
-	else if (!needs(fs, i, id) && !is_aside(fs, file, id))
+	} else if (!needs(fs, i, id) && !is_aside(fs, file, id)) {
+		if (k->b[0] == KEY_UNLINKED && file == id) {
+			b->inode[b->count++] = i;
+			return b->count == OBJECT_SWEEP_BATCH ? sweep_batch(fs, b) : VS_OK;
+		}
 		err = object_sweep_key(fs->store, k, NULL);
+	}
 	inode_give(&fs->table, i);
 	return err;
 }
@@ -288,12 +314,21 @@ static enum vs_err VS_MUST_USE sweep_key(struct fs *fs, const struct key *k)
 static void sweep(struct fs *fs)
 {
 	for (const char *kind = OBJECT_SESSION_KINDS; *kind; kind++) {
+		struct batch b = {0};
 		struct key prefix, k;
+		bool going = true;
 
 		key_u64(&prefix, (enum key_kind)kind[0], fs->session);
-		for (k = prefix; !object_first_key(fs->store, &prefix, &k); key_advance(&k))
-			if (!make_claims(fs) || sweep_key(fs, &k))
-				return;
+		for (k = prefix; going && !object_first_key(fs->store, &prefix, &k);
+		     key_advance(&k)) {
+			if (!b.count) {
+				(void)lock_cache_expire(fs);
+				going = make_claims(fs);
+			}
+			going = going && !sweep_key(fs, &k, &b);
+		}
+		if (sweep_batch(fs, &b) || !going)
+			return;
 	}
 }
 
@@ -304,16 +339,31 @@ static void *orphan_main(void *arg)
 	int64_t swept_ns = fs_now(fs);
 
 	while (make_claims(fs)) {
-		if (llabs(fs_now(fs) - swept_ns) >= SWEEP_MS * MS) {
+		uint32_t wait_ms = lock_cache_expire(fs) ? LOCK_CACHE_MS / 4 : SWEEP_MS;
+
+		if (llabs(fs_now(fs) - swept_ns) >= SWEEP_MS * MS && fs_has_leader(fs)) {
 			sweep(fs);
 			swept_ns = fs_now(fs);
 		}
 		mutex_lock(&os->mutex);
-		if (!os->claims && !os->stop)
-			cond_wait_ms(&os->changed, &os->mutex, SWEEP_MS);
+		if (!os->claims && !os->stop && !os->woken)
+			cond_wait_ms(&os->changed, &os->mutex, wait_ms);
+		os->woken = false;
 		mutex_unlock(&os->mutex);
 	}
 	return NULL;
+}
+
+void orphans_wake(struct fs *fs)
+{
+	struct orphans *os = fs->orphans;
+
+	if (!os)
+		return;
+	mutex_lock(&os->mutex);
+	os->woken = true;
+	cond_signal(&os->changed);
+	mutex_unlock(&os->mutex);
 }
 
 static void orphans_free(struct fs *fs)

@@ -23,6 +23,8 @@
 
 enum vs_err VS_MUST_USE orphans_start(struct fs *fs);
 void orphans_stop(struct fs *fs);
+/* The thread also ends lock caches (lock_cache.h); there is a new one. */
+void orphans_wake(struct fs *fs);
 
 /*
  * Adds this session's key of that kind (KEY_UNLINKED, KEY_PENDING_CONTENT) for id, which is

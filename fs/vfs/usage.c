@@ -49,20 +49,20 @@ void usage_end(struct fs *fs, struct inode *i, enum object_usage usage)
 
 struct writing {
 	uint64_t session;
-	bool opening;
+	uint32_t usages;
 };
 
 static bool excludes(void *arg, const struct object_lock *l)
 {
 	const struct writing *w = arg;
 
-	return l->usage && l->session != w->session &&
-	       (l->owner == USAGE_EXECUTE || (l->owner == USAGE_MAP && !w->opening));
+	return l->usage && l->session != w->session && l->owner <= USAGE_EXECUTE &&
+	       (w->usages >> l->owner & 1);
 }
 
-enum vs_err usage_check_write(struct fs *fs, uint64_t id, bool opening)
+enum vs_err usage_check_write(struct fs *fs, uint64_t id, uint32_t usages)
 {
-	struct writing w = {fs->session, opening};
+	struct writing w = {fs->session, usages};
 	struct object_lock l;
 
 	for (uint32_t ms = 0; fs->shared; ms += POLL_MS) {

@@ -18,7 +18,8 @@ enum vs_err VS_MUST_USE usage_begin(struct fs *fs, struct vfs_handle *h, enum ob
 void usage_end(struct fs *fs, struct inode *i, enum object_usage usage);
 /* Whether a handle of the inode has this use. */
 bool usage_held(const struct inode *i, uint64_t usage);
-/* VS_ERR_TXTBSY: a program runs from the file.  VS_ERR_BUSY: another node maps it. */
-enum vs_err VS_MUST_USE usage_check_write(struct fs *fs, uint64_t id, bool opening);
+#define USAGE_ANY (1u << USAGE_MAP | 1u << USAGE_EXECUTE)
+/* Fail if another node has one of these uses (a bit for each): VS_ERR_TXTBSY, VS_ERR_BUSY. */
+enum vs_err VS_MUST_USE usage_check_write(struct fs *fs, uint64_t id, uint32_t usages);
 
 #endif
