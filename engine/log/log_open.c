@@ -339,9 +339,9 @@ static enum vs_err enter(struct opening *o, uint64_t id, uint32_t off)
 	if (off < RECORD_BLOCK || off % 8 || off > s->bytes - RECORD_BLOCK)
 		return damaged(o, id, s->info.slot, off, VS_ERR_CORRUPT_SEGMENT,
 			       "the checkpoint's position is not in its segment");
-	vs_assert(s->file); /* it is open since its header was read */
 	err = pin(o, s);
-	vs_assert(!err);
+	if (err)
+		return err;
 	if (o->at)
 		unpin(o, o->at);
 	o->at = s;
@@ -389,7 +389,8 @@ static enum vs_err check_end(struct opening *o, bool damage)
 	for (id = first; !err && (!b.vouched || b.all) && more;) {
 		if (id != first)
 			err = enter(o, id, RECORD_BLOCK);
-		vs_assert(!err);
+		if (err)
+			return err;
 		err = log_scan_behind(&o->scan, id != first, &b);
 		more = false;
 		mutex_lock(&o->l->mutex);
