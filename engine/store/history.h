@@ -49,9 +49,9 @@ struct catalog {
 	struct named_snapshot head; /* all zero if no snapshot was ever taken */
 };
 
-static inline uint64_t catalog_last_id(const struct catalog *c)
+static inline uint64_t history_last_id(const struct named_snapshot *head)
 {
-	return c->head.created_ns;
+	return head->created_ns;
 }
 
 /* VS_ERR_CORRUPT_VALUE. */

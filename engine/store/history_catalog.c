@@ -51,7 +51,7 @@ static enum vs_err load_record(void *arg, struct bytes key, struct bytes value)
 	if (key.len == 1)
 		return catalog_decode(value, &c->head);
 	/* The head is read first.  Leave out what was taken since. */
-	if (key_id(key) > catalog_last_id(c))
+	if (key_id(key) > history_last_id(&c->head))
 		return VS_ERR_END;
 	if (c->count == HISTORY_SNAPSHOTS_MAX)
 		return VS_ERR_CORRUPT_VALUE;
@@ -103,7 +103,7 @@ static void put_head(struct txn *t, const struct catalog *c, const struct named_
 	uint8_t buf[RECORD_MAX];
 	struct key k;
 
-	head.created_ns = removed ? catalog_last_id(c) : newest->id;
+	head.created_ns = removed ? history_last_id(&c->head) : newest->id;
 	for (uint32_t u = 0; u < newest->unused_count; u++) {
 		bool used = false;
 
@@ -132,7 +132,7 @@ enum vs_err catalog_txn_add(struct store *s, struct txn *t, const struct catalog
 		return err;
 	if (c->count >= HISTORY_SNAPSHOTS_MAX)
 		return VS_ERR_MLINK;
-	snapshot->id = catalog_last_id(c) + 1;
+	snapshot->id = history_last_id(&c->head) + 1;
 	if (snapshot->id >> HISTORY_ID_BITS || snapshot->ids_end >> HISTORY_OBJECT_BITS)
 		return VS_ERR_RANGE;
 	put_head(t, c, snapshot, 0);

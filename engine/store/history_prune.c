@@ -138,7 +138,7 @@ static enum vs_err prune_version(void *arg, struct bytes key, struct bytes value
 	r = readers_of(&p->catalog, &p->previous, key);
 	/* E31; a higher tag belongs to a snapshot that was taken after the catalog was read. */
 	if (r.first < r.end ||
-	    (version_key(key).len && version_tag(key) > catalog_last_id(&p->catalog)))
+	    (version_key(key).len && version_tag(key) > history_last_id(&p->catalog.head)))
 		return VS_OK;
 	txn_del(&p->txn, &p->previous);
 	if (!key_references(key, value, &id))

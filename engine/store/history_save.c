@@ -41,8 +41,15 @@ static enum vs_err choose(struct store *s, const struct txn_item *it, const stru
 			  struct tree_ref *miss, enum action *out)
 {
 	struct tree_cursor c;
+	struct bytes value;
 	enum vs_err err;
 
+	/* Unless a newer snapshot was deleted there are no higher tags, and a lookup is enough. */
+	if (s->history.head.id == history_last_id(&s->history.head)) {
+		err = tree_look(s->tree, key_bytes(version), &value, miss);
+		*out = err ? SAVE : it->kind == TXN_DEL && !version_value(value).p ? CANCEL : KEEP;
+		return err == VS_ERR_NOENT ? VS_OK : err;
+	}
 	tree_cursor_init(&c, s->tree, NULL);
 	err = tree_cursor_seek(&c, key_bytes(version), miss);
 	*out = !err && key_is_version_of(c.key, it->key) ? KEEP : SAVE;

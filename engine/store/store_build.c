@@ -38,7 +38,7 @@ static enum vs_err put_once(struct store *s, bool replace, struct bytes key,
 	struct bytes old;
 	enum vs_err err = tree_touch(s->tree, key, miss);
 
-	if (!err && !replace && !tree_get(s->tree, key, &old, miss))
+	if (!err && value && !replace && !tree_get(s->tree, key, &old, miss))
 		err = VS_ERR_EXIST;
 	if (!err)
 		err = tree_reserve(s->tree, 1, 0);

@@ -318,7 +318,8 @@ static bool find_in_leaf(const struct tree *t, struct tree_path *path, struct by
 
 enum vs_err tree_locate(struct tree *t, struct bytes key, struct tree_ref *miss)
 {
-	struct tree_path *path = &t->hint[*(const uint8_t *)key.p % TREE_HINTS];
+	const uint8_t *k = key.p;
+	struct tree_path *path = &t->hint[(k[0] + (key.len > 1 ? k[1] : 0u)) % TREE_HINTS];
 	struct tree_ref ref = t->root.ref;
 
 	vs_assert(t->root.height && t->root.height <= TREE_HEIGHT_MAX);

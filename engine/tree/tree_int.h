@@ -15,7 +15,7 @@
 #include "engine/tree/tree_space.h"
 
 #define TREE_HEIGHT_MAX 24u /* a branch has 48 children or more when it first splits */
-#define TREE_HINTS 8u       /* by the low bits of a key's first byte, its kind */
+#define TREE_HINTS 32u      /* by a key's first two bytes, which tell its kind */
 
 /* Steps of a checkpoint, in this order (E17); a failed write ends them for good. */
 enum tree_ckpt {
