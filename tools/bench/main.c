@@ -2,10 +2,11 @@
 #include "tools/bench/bench_cluster.h"
 #include "tools/bench/bench_engine.h"
 #include "tools/bench/bench_everyday.h"
+#include "tools/bench/bench_growth.h"
 #include "tools/bench/bench_mount.h"
 #include "tools/bench/bench_proc.h"
 #include "tools/bench/bench_table.h"
-#include "tools/common/config.h"
+#include "tools/common/units.h"
 #include "tools/common/version.h"
 
 #include <getopt.h>
@@ -79,6 +80,11 @@ static bool run_everyday(const struct arguments *a)
 	return bench_everyday(&a->m, &a->everyday);
 }
 
+static bool run_growth(const struct arguments *a)
+{
+	return bench_growth(&a->m);
+}
+
 static const struct suite {
 	const char *name, *what;
 	bool (*run)(const struct arguments *a);
@@ -93,6 +99,8 @@ static const struct suite {
 	 bench_cluster_group, "plain,etcd,libraft,veristore"},
 	{"everyday", "common programs on one node and on three, also with network delay",
 	 run_everyday, bench_everyday_group, EVERYDAY_VARIANTS},
+	{"growth", "time and memory as a store grows tenfold, and the cost of snapshots",
+	 run_growth, bench_growth_group, "veristore"},
 };
 
 #define SUITES_END (suites + sizeof suites / sizeof *suites)
@@ -110,7 +118,8 @@ static void print_help(void)
 	     "      --size SIZE      size of the large file (default 1G)\n"
 	     "      --files N        number of small files (default 1000)\n"
 	     "      --delay MS       round-trip delay of the -delay variants (default 1)\n"
-	     "      --big            add one million names and a restart with 10 GiB\n"
+	     "      --big            add one million names and a restart with 10 GiB;\n"
+	     "                       growth: use the full sizes\n"
 	     "      --only GROUPS    run only these groups of rows (comma-separated)\n"
 	     "      --variants LIST  run only these columns (comma-separated)\n"
 	     "  -o, --options LIST   mount options for the daemons\n"
@@ -161,7 +170,7 @@ static void defaults(struct arguments *a, bool quick)
 
 static bool number(const char *text, uint64_t min, uint64_t max, uint64_t *out)
 {
-	if (config_size(text, min, max, out) == VS_OK)
+	if (units_size(text, min, max, out) == VS_OK)
 		return true;
 	fprintf(stderr, "veristore-bench: invalid value '%s': expected %llu to %llu\n", text,
 		(unsigned long long)min, (unsigned long long)max);

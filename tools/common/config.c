@@ -37,11 +37,6 @@ bool config_same_name(const char *a, const char *b)
 	return !*a && !*b;
 }
 
-enum vs_err config_size(const char *text, uint64_t min, uint64_t max, uint64_t *out)
-{
-	return units_size(text, min, max, out);
-}
-
 /* --- option lists --- */
 
 static enum vs_err unknown_option(const char *name, const struct config *c, char *why)

@@ -98,7 +98,4 @@ enum vs_err VS_MUST_USE config_members(const char *value, struct membership *out
 /* The option list of --help. */
 void config_print_options(FILE *out);
 
-/* The same as units_size. */
-enum vs_err VS_MUST_USE config_size(const char *text, uint64_t min, uint64_t max, uint64_t *out);
-
 #endif
