@@ -1,0 +1,303 @@
+/* Named snapshots at their limits: the space they hold, a full disk, their number, the schedule. */
+#include "engine/repair/salvage.h"
+#include "engine/snapshot/named.h"
+#include "fs/snapshot/restore.h"
+#include "tests/unit/test_fs_util.h"
+
+#define MIB ((size_t)1 << 20)
+#define HOUR_NS UINT64_C(3600000000000)
+
+static struct world w;
+
+static int set_up(void **state)
+{
+	(void)state;
+	w = (struct world){.env = env_mem_new(1), .stepped = true, .cache_bytes = 4 * MIB};
+	world_up(&w);
+	return 0;
+}
+
+static int tear_down(void **state)
+{
+	(void)state;
+	world_free(&w);
+	return 0;
+}
+
+static const char *number(uint32_t n)
+{
+	static char text[16];
+
+	snprintf(text, sizeof text, "%u", n);
+	return text;
+}
+
+static uint64_t take(const char *name)
+{
+	struct named_snapshot snapshot;
+
+	OK(named_create(w.store, nm(name), NAMED_MANUAL, &snapshot));
+	return snapshot.id;
+}
+
+static void make_large(const char *name, size_t mib)
+{
+	static uint8_t data[MIB] = {1};
+	struct vfs_handle *h = create(&w, OBJECT_ROOT, name);
+
+	for (size_t i = 0; i < mib; i++)
+		OK(vfs_write(w.fs, &w.c, h, i * MIB, data, MIB, false));
+	close_handle(&w, h);
+}
+
+static uint64_t make_many(uint32_t count)
+{
+	uint64_t dir = make_dir(&w, OBJECT_ROOT, "dir");
+	char text[1500] = "";
+
+	memset(text, 'x', sizeof text - 1);
+	for (uint32_t i = 0; i < count; i++)
+		make_file(&w, dir, number(i), text);
+	return dir;
+}
+
+static struct store_stats after_gc(void)
+{
+	struct store_gc_result gc;
+	struct store_stats stats;
+
+	OK(store_gc(w.store, NULL, &gc));
+	assert_int_equal(gc.leaked_chunks, 0);
+	store_stats(w.store, &stats);
+	return stats;
+}
+
+static void holds_only_what_it_shows(void **state)
+{
+	struct history_usage usage[2];
+	struct restore_result restored;
+	struct catalog catalog;
+	struct vfs_handle *open;
+	uint64_t first;
+
+	(void)state;
+	make_large("kept", 8);
+	first = take("first");
+	make_large("removed", 2);
+	make_large("open", 1);
+	open = open_id(&w, id_of(&w, OBJECT_ROOT, "open"), 0);
+	OK(vfs_unlink(w.fs, &w.c, OBJECT_ROOT, nm("kept")));
+	OK(vfs_unlink(w.fs, &w.c, OBJECT_ROOT, nm("removed")));
+	OK(vfs_unlink(w.fs, &w.c, OBJECT_ROOT, nm("open")));
+	take("second");
+	vfs_release(w.fs, open);
+	assert_int_equal(after_gc().live_bytes, 8 * MIB);
+	OK(catalog_load(w.store, NULL, &catalog));
+	OK(history_usage(w.store, &catalog, NULL, usage));
+	assert_int_equal(usage[0].exclusive_bytes / MIB, 8);
+	assert_int_equal(usage[1].held_bytes / MIB, 0);
+
+	OK(vfs_restore(w.fs, first, nm("kept"), NULL, &restored));
+	assert_int_equal(after_gc().live_bytes, 8 * MIB);
+	OK(history_usage(w.store, &catalog, NULL, usage));
+	assert_int_equal(usage[0].held_bytes / MIB, 0);
+	catalog_free(&catalog);
+	OK(vfs_unlink(w.fs, &w.c, OBJECT_ROOT, nm("kept")));
+	OK(named_delete(w.store, nm("first")));
+	assert_int_equal(after_gc().live_bytes, 0);
+}
+
+static void temporary_files_leave_no_versions(void **state)
+{
+	uint64_t keys;
+
+	(void)state;
+	take("s");
+	make_file(&w, OBJECT_ROOT, "first", "");
+	keys = after_gc().keys;
+	for (uint32_t i = 0; i < 100; i++) {
+		make_file(&w, OBJECT_ROOT, number(i), "text");
+		OK(vfs_unlink(w.fs, &w.c, OBJECT_ROOT, nm(number(i))));
+	}
+	assert_int_equal(after_gc().keys, keys);
+}
+
+static enum vs_err count_change(void *arg, enum named_change change, struct bytes path,
+				uint32_t mode)
+{
+	(void)path;
+	(void)mode;
+	((uint32_t *)arg)[change]++;
+	return VS_OK;
+}
+
+/* Removing every fifth file frees no page, while the versions take more and more (P7). */
+static void deleting_works_on_a_full_disk(void **state)
+{
+	enum { FILES = 16000 };
+	uint64_t dir = make_many(FILES), id = take("s");
+	uint32_t removed = 0, changes[3] = {0};
+	struct env *env = env_mem_env(w.env);
+	struct store_pin *view;
+	struct env_space disk;
+	enum vs_err err = VS_OK;
+
+	(void)state;
+	after_gc();
+	OK(env->ops->space(env, &disk));
+	env_mem_set_capacity(w.env, disk.total_bytes - disk.free_bytes);
+	for (uint32_t i = 0; !err; i++)
+		err = vfs_make(w.fs, &w.c, OBJECT_ROOT, nm(number(i)), S_IFREG, 0,
+			       &(struct vfs_attr){0});
+	assert_int_equal(err, VS_ERR_NOSPC);
+	while (!(err = vfs_unlink(w.fs, &w.c, dir, nm(number(5 * removed)))))
+		removed++;
+	assert_int_equal(err, VS_ERR_NOSPC);
+	world_crash(&w, ENV_MEM_KEEP);
+	OK(history_open(w.store, NULL, id, &view));
+	OK(named_diff(w.store, view, NULL, NULL, count_change, changes));
+	assert_true(removed && changes[NAMED_REMOVED] == removed && !changes[NAMED_CHANGED]);
+
+	OK(named_delete(w.store, nm("s")));
+	assert_int_equal(named_diff(w.store, view, NULL, NULL, count_change, changes),
+			 VS_ERR_STALE);
+	history_close(view);
+	while (replica_step_maintain(w.replica))
+		;
+	for (uint32_t i = 0; i < FILES; i++)
+		if (i % 5 || i >= 5 * removed)
+			OK(vfs_unlink(w.fs, &w.c, dir, nm(number(i))));
+	make_large("large", 16);
+}
+
+static bool delete_halfway(void *arg, uint64_t done, uint64_t total)
+{
+	bool *deleted = arg;
+
+	(void)total;
+	if (done > 50 && !*deleted) {
+		OK(named_delete(w.store, nm("s")));
+		*deleted = true;
+	}
+	return true;
+}
+
+static void a_refused_restore_changes_nothing(void **state)
+{
+	uint64_t dir = make_many(100), id = take("s"), file = make_file(&w, dir, "new", "text");
+	uint64_t objects = after_gc().objects;
+	bool deleted = false;
+	const struct store_progress progress = {delete_halfway, &deleted};
+	struct restore_result result;
+
+	(void)state;
+	OK(vfs_set_flags(w.fs, &w.c, file, OBJECT_IMMUTABLE));
+	assert_int_equal(vfs_restore(w.fs, id, nm("dir"), NULL, &result), VS_ERR_PERM);
+	OK(vfs_set_flags(w.fs, &w.c, file, 0));
+	assert_int_equal(vfs_restore(w.fs, id, nm("dir"), &progress, &result), VS_ERR_STALE);
+	assert_int_equal(id_of(&w, OBJECT_ROOT, "dir"), dir);
+	assert_int_equal(after_gc().objects, objects);
+}
+
+static void the_number_is_limited(void **state)
+{
+	struct named_snapshot snapshot;
+
+	(void)state;
+	for (uint32_t i = 0; i < HISTORY_SNAPSHOTS_MAX; i++)
+		take(number(i));
+	assert_int_equal(named_create(w.store, nm("more"), NAMED_MANUAL, &snapshot), VS_ERR_MLINK);
+	OK(named_delete(w.store, nm("7")));
+	take("more");
+}
+
+static void the_schedule_keeps_its_counts(void **state)
+{
+	/* The simulated clock starts on Sunday, 2020-09-13, at 12:26 UTC. */
+	static const char *const kept[] = {"manual",
+					   "weekly-2020-09-21",
+					   "daily-2020-09-22",
+					   "daily-2020-09-23",
+					   "hourly-2020-09-23T10",
+					   "hourly-2020-09-23T11",
+					   "hourly-2020-09-23T12"};
+	struct catalog catalog;
+
+	(void)state;
+	take("manual");
+	OK(named_schedule_set(w.store, &(struct named_schedule){{0, 3, 2, 1}}));
+	world_crash(&w, ENV_MEM_LOSE);
+	for (uint32_t i = 0; i < 2 * 240; i++) {
+		env_mem_advance(w.env, HOUR_NS / 2);
+		OK(named_schedule_run(w.store));
+	}
+	OK(catalog_load(w.store, NULL, &catalog));
+	assert_int_equal(catalog.count, sizeof kept / sizeof *kept);
+	for (size_t i = 0; i < sizeof kept / sizeof *kept; i++)
+		assert_string_equal(catalog.snapshots[i].name, kept[i]);
+	catalog_free(&catalog);
+}
+
+static void note_dropped(void *arg, const char *text)
+{
+	*(bool *)arg |= strstr(text, "named snapshots") != NULL;
+}
+
+/* Whichever page is lost, a salvaged snapshot never shows newer data (P5). */
+static void salvage_drops_incomplete_snapshots(void **state)
+{
+	uint64_t dir = make_many(60), id = take("s");
+	uint32_t outcomes[2] = {0};
+
+	(void)state;
+	for (uint32_t i = 0; i < 60; i++) {
+		struct vfs_handle *h = open_id(&w, id_of(&w, dir, number(i)), VFS_OPEN_WRITE);
+
+		put(&w, h, 0, "y");
+		close_handle(&w, h);
+	}
+	after_gc();
+	for (uint64_t page = 1; page < 32; page++) {
+		struct env_mem *from = env_mem_clone(w.env), *to = env_mem_new(page);
+		bool dropped = false;
+		const struct salvage_config config = {.from = env_mem_env(from),
+						      .to = env_mem_env(to),
+						      .say = note_dropped,
+						      .arg = &dropped};
+		struct store_pin *view = NULL;
+		struct named_file file;
+		struct store *s;
+
+		assert_true(env_mem_flip(from, "tree", page * TREE_PAGE + 100, 1));
+		OK(salvage(&config, &(struct salvage_result){0}));
+		OK(store_open(&(struct store_config){.env = config.to}, &(struct store_report){0},
+			      &s));
+		if (history_open(s, NULL, id, &view) == VS_OK || dropped)
+			outcomes[dropped]++;
+		for (uint32_t i = 0; view && i < 60; i++)
+			if (named_lookup(s, view, dir, nm(number(i)), &file) == VS_OK)
+				assert_int_equal(*(const char *)file.o.tail.p, 'x');
+		history_close(view);
+		OK(store_close(s));
+		env_mem_free(from);
+		env_mem_free(to);
+	}
+	assert_true(outcomes[false] && outcomes[true]);
+}
+
+#define TEST(f) cmocka_unit_test_setup_teardown(f, set_up, tear_down)
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		TEST(holds_only_what_it_shows),
+		TEST(temporary_files_leave_no_versions),
+		TEST(deleting_works_on_a_full_disk),
+		TEST(a_refused_restore_changes_nothing),
+		TEST(the_number_is_limited),
+		TEST(the_schedule_keeps_its_counts),
+		TEST(salvage_drops_incomplete_snapshots),
+	};
+
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}
