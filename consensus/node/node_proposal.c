@@ -45,7 +45,9 @@ static bool propose_some(struct node *n) REQUIRES(n->mutex)
 			break;
 		bytes += q->len;
 		n->table[src.count] = (struct raft_entry){.type = RAFT_ENTRY_DATA, .len = q->len};
-		ev.u.propose.alone &= !q->foreign;
+		if (q->origin && q->origin != ev.u.propose.origin)
+			ev.u.propose.origin = ev.u.propose.alone ? q->origin : 0;
+		ev.u.propose.alone &= !q->origin;
 		p[src.count++] = q;
 	}
 	ev.u.propose.count = src.count;

@@ -18,7 +18,7 @@ static void on_propose(struct node *n, uint32_t from, struct bytes body) EXCLUDE
 		payload_drop(p);
 		return;
 	}
-	p->foreign = true;
+	p->origin = from;
 	mutex_lock(&n->mutex);
 	if (n->st.role != RAFT_LEADER) {
 		put_le64(buf, txn.session);

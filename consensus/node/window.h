@@ -29,7 +29,7 @@ struct payload {
 	struct payload *next;  /* of the queue that it is in */
 	struct replog_entry e; /* points into bytes; index and term are set when it is ordered */
 	uint32_t len;          /* bytes on the wire */
-	bool foreign;          /* another node waits for it */
+	uint32_t origin;       /* the other node that waits for it, or 0 */
 	uint8_t bytes[];
 };
 

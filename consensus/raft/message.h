@@ -15,7 +15,7 @@
  *   VOTE_RESP                                                              REJECT
  *   APPEND          prev index     prev term  leader's
  *   APPEND_RESP     ack, or prev   hint term  hint index                   REJECT
- *   HEARTBEAT       last index                known there  round
+ *   HEARTBEAT       last index                known there  round            NOTICE
  *   HEARTBEAT_RESP                                         round            REJECT
  *   SNAPSHOT        snapshot's     snapshot's config index id      chunk's DONE
  *   SNAPSHOT_RESP   snapshot's     snapshot's ack, or 0    id      stored  DONE
@@ -84,6 +84,7 @@ enum message_flags {
 	MESSAGE_TRANSFER = 2, /* the leader asked for this election (thesis 3.10) */
 	MESSAGE_DONE = 4,     /* last chunk; in the answer: installed */
 	MESSAGE_RESTORED = 8, /* in elections and READ: raft.h, "Restored disks" */
+	MESSAGE_NOTICE = 16,  /* a HEARTBEAT that only reports a commit needs no answer */
 };
 
 enum raft_entry_type {

@@ -42,6 +42,7 @@ struct progress {
 	uint64_t match; /* durable there, as far as it told us */
 	uint64_t next;  /* first entry to send */
 	uint64_t commit_sent;
+	uint64_t wanted;     /* it waits for the commit of entries up to here */
 	bool probe_sent;     /* PROBE: one is on its way */
 	bool active;         /* answered since the last quorum check */
 	uint64_t contact_ms; /* last answer */

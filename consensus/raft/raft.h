@@ -85,7 +85,7 @@ struct raft;
 struct raft_config {
 	uint64_t cluster;
 	uint32_t id;
-	uint32_t election_ms;       /* timeouts are drawn from [election_ms, 2 * election_ms) */
+	uint32_t election_ms;       /* timeouts are drawn from [election_ms, 1.5 * election_ms] */
 	uint32_t heartbeat_ms;      /* at most a third of election_ms */
 	uint32_t disk_ms;           /* a write older than this means a hung disk (F57) */
 	uint32_t append_bytes;      /* payload bytes of one APPEND; a larger entry goes alone */

@@ -29,7 +29,7 @@ void elect_timer(struct raft *r)
 {
 	uint64_t bits = spread(r->random + 0x9e3779b97f4a7c15u * r->cfg.id);
 
-	r->election_due_ms = r->now_ms + r->cfg.election_ms + bits % r->cfg.election_ms;
+	r->election_due_ms = r->now_ms + r->cfg.election_ms + bits % (r->cfg.election_ms / 2 + 1);
 	vs_assert(r->election_due_ms > r->now_ms);
 }
 

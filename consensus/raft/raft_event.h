@@ -61,6 +61,8 @@ struct raft_event {
 			uint32_t count;                   /* 1..RAFT_PROPOSE_MAX */
 			/* Only this node waits: others hear of the commit with what comes next. */
 			bool alone;
+			uint32_t origin; /* without `alone`: the only other node that waits; 0: any
+					  */
 		} propose;
 		struct {
 			uint64_t seq, last_index, last_term;

@@ -109,7 +109,9 @@ void repl_propose(struct raft *r, struct raft_update *up, const struct raft_even
 	up->index = r->trail.last + 1;
 	up->term = r->hard.term;
 	write_entries(r, up, e, count, r->hard.term);
-	if (!ev->u.propose.alone)
+	if (raft_peer(r, ev->u.propose.origin))
+		raft_peer(r, ev->u.propose.origin)->wanted = r->trail.last;
+	else if (!ev->u.propose.alone)
 		r->wanted = r->trail.last;
 	r->uncommitted_bytes += bytes;
 }
@@ -173,12 +175,13 @@ static void send_append(struct raft *r, struct raft_update *up, struct progress 
 		progress_sent(p, prev + count, count, bytes);
 }
 
-static void heartbeat_to(struct raft *r, struct raft_update *up, struct progress *p)
+static void heartbeat_to(struct raft *r, struct raft_update *up, struct progress *p, uint32_t flags)
 {
 	struct raft_msg *m = raft_send(r, up, p->id, MESSAGE_HEARTBEAT);
 
 	/* Nothing beyond what the peer is known to hold (F17). */
 	m->commit = min_u64(r->commit, p->match);
+	m->flags = flags;
 	m->ctx = r->read_round;
 	m->era = p->era;
 	m->index = r->trail.last;
@@ -190,7 +193,7 @@ void repl_heartbeat(struct raft *r, struct raft_update *up)
 {
 	vs_assert(r->role == RAFT_LEADER);
 	for (uint32_t i = 0; i < r->peer_count; i++)
-		heartbeat_to(r, up, &r->peers[i]);
+		heartbeat_to(r, up, &r->peers[i], 0);
 	r->heartbeat_due_ms = r->now_ms + r->cfg.heartbeat_ms;
 }
 
@@ -211,8 +214,9 @@ static void flush_peer(struct raft *r, struct raft_update *up, struct progress *
 	if (p->state == PROGRESS_SNAPSHOT)
 		snap_send(r, up, p);
 	/* A commit that no entry carries goes at once when somebody there waits for it. */
-	if (min_u64(r->commit, p->match) > p->commit_sent && p->commit_sent < r->wanted)
-		heartbeat_to(r, up, p);
+	if (min_u64(r->commit, p->match) > p->commit_sent &&
+	    p->commit_sent < max_u64(r->wanted, p->wanted))
+		heartbeat_to(r, up, p, MESSAGE_NOTICE);
 }
 
 void repl_flush(struct raft *r, struct raft_update *up)
@@ -538,6 +542,8 @@ void repl_on_heartbeat(struct raft *r, struct raft_update *up, const struct raft
 		r->hard.damage_to = m->index;
 		raft_write_hard(r, up);
 	}
+	if ((m->flags & MESSAGE_NOTICE) && m->commit <= r->commit)
+		return;
 	answer = raft_send(r, up, m->from, MESSAGE_HEARTBEAT_RESP);
 	answer->ctx = m->ctx;
 	answer->era = r->hard.era;

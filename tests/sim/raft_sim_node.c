@@ -256,6 +256,7 @@ uint32_t sim_write(struct sim *s, uint32_t node)
 	ev.u.propose.entries = &e;
 	ev.u.propose.count = 1;
 	ev.u.propose.alone = op->value & 1;
+	ev.u.propose.origin = ev.u.propose.alone ? 0 : (uint32_t)(op->value >> 1 & 3);
 	if (sim_step(s, node, &ev))
 		return UINT32_MAX;
 	if (s->value_seq != op->value) {
