@@ -1,5 +1,5 @@
-# "Three nodes" of the README, line by line; then its certificates and its command
-# for three machines, with addresses and paths of this one.
+# "Three nodes" of the tutorial; then the README's commands for three machines, with local
+# addresses and paths.
 SECTION='Three nodes'
 STEPS=10
 # another test may be at the same ports
@@ -16,17 +16,16 @@ block()
 	on && seen {exit}' "$SRC/README.md"
 }
 
-command -v openssl >/dev/null || exit 0
 mkdir "$T/tls" && cd "$T/tls" || exit 1
 block certificates >"$T/certificates.sh"
 [ -s "$T/certificates.sh" ] || fail "no certificates in the README"
 sh -e "$T/certificates.sh" >"$T/out" 2>&1 || fail "certificates: $(cat "$T/out")"
 for n in 1 2 3; do
 	mkdir "$T/t$n"
-	block machine | sed "s/node=1/node=$n/; s/node-1/node-$n/g; s|/etc/veristore|$T/tls|g
+	block machine | sed "s/^n=1/n=$n/; s|/etc/veristore|$T/tls|g
 		s|/srv/veristore|$T/d$n|; s|/mnt/files|$T/t$n|
 		s/alpha:7000/$(cl_addr 1)/; s/beta:7000/$(cl_addr 2)/; s/gamma:7000/$(cl_addr 3)/" >"$T/start.sh"
-	grep -q "node=$n,cluster=1@127.*tls-key=$T" "$T/start.sh" || fail "no command for machine $n"
+	grep -q "cluster=1@127.*+2@127.*+3@127" "$T/start.sh" || fail "no command for machine $n"
 	sh -e "$T/start.sh" >"$T/out" 2>&1 || fail "machine $n: $(cat "$T/out")"
 done
 echo secret >"$T/t1/file" || fail "no write with TLS"

@@ -1,6 +1,5 @@
-# The tutorial of the README ("Ten minutes"): every command line is run, and says
-# what stands below it; "..." stands for anything, alone on a line for any lines.
-# SECTION names another part of the README, EDIT is a sed script for its commands.
+# Run each command of one SECTION of docs/tutorial.md and compare its output with the page.
+# "..." matches any text, or any lines if it stands alone.  EDIT is a sed script for the commands.
 
 # ten thousand fsyncs would take minutes on a slow disk, and are not the point here
 if [ "$(df -k --output=avail /dev/shm 2>/dev/null | tail -n 1)" -gt 4000000 ] 2>/dev/null; then
@@ -10,9 +9,8 @@ fi
 
 # Commands and their output, one file each: 001.cmd 001.want 002.cmd ...
 mkdir "$T/steps"
-awk -v dir="$T/steps" -v section="## ${SECTION:-Ten minutes}" '
+awk -v dir="$T/steps" -v section="## ${SECTION:-One node}" '
 /^## / {on = index($0, section) == 1}
-/^<!--/ {on = 0}
 !on || !/^    / {next}
 {line = substr($0, 5)}
 line ~ /^\$ / {
@@ -22,7 +20,7 @@ line ~ /^\$ / {
 	next
 }
 line ~ /^> / {print substr(line, 3) >(file ".cmd"); next}
-{print line >(file ".want")}' "$SRC/README.md"
+{print line >(file ".want")}' "$SRC/docs/tutorial.md"
 [ "$(ls "$T/steps" | wc -l)" -gt "${STEPS:-60}" ] || fail "the tutorial was not found"
 
 # Whether the lines of file $1 are those of file $2 with its dots.
