@@ -37,6 +37,7 @@ struct rebuild {
 	/* Under the cluster's mutex: the request being served, and the answers to this node's. */
 	uint32_t asker;
 	uint64_t asker_token, asked_ms;
+	bool hopeful; /* the request being served may still be granted */
 	uint64_t token, answered_ms;
 	bool granted;
 	struct replog_hard hard; /* for the empty store */

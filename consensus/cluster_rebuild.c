@@ -91,6 +91,24 @@ enum vs_err cluster_rebuild(struct cluster *c)
 
 /* --- messages --- */
 
+/* Serve one node at a time.  The one that holds the key goes first, since all wait for it. */
+static void take_ask(struct cluster *c, uint32_t from, uint64_t token)
+{
+	struct rebuild *r = &c->rebuild;
+	bool holds_key = c->store && rebuilding(c) == from, queued;
+
+	mutex_lock(&c->mutex);
+	if (!r->asker || r->asker == from || holds_key) {
+		r->asker = from;
+		r->asker_token = token;
+		r->asked_ms = now_ms(c);
+	}
+	queued = r->asker != from && r->hopeful;
+	mutex_unlock(&c->mutex);
+	if (queued && from != c->cfg.id)
+		(void)c->net.request(c->net.arg, from, NODE_REBUILD_WAIT, token, NULL, 0);
+}
+
 void cluster_rebuild_request(void *arg, uint32_t from, uint16_t kind, uint64_t token,
 			     struct bytes body)
 {
@@ -98,12 +116,12 @@ void cluster_rebuild_request(void *arg, uint32_t from, uint16_t kind, uint64_t t
 	struct rebuild *r = &c->rebuild;
 	const uint8_t *p = body.p;
 
+	if (kind == NODE_REBUILD_ASK) {
+		take_ask(c, from, token);
+		return;
+	}
 	mutex_lock(&c->mutex);
-	if (kind == NODE_REBUILD_ASK && (!r->asker || r->asker == from)) {
-		r->asker = from;
-		r->asker_token = token;
-		r->asked_ms = now_ms(c);
-	} else if (kind == NODE_REBUILD_WAIT && token == r->token) {
+	if (kind == NODE_REBUILD_WAIT && token == r->token) {
 		r->answered_ms = now_ms(c);
 	} else if (kind == NODE_REBUILD_GRANT && token == r->token && body.len == GRANT_LEN) {
 		r->granted = true;
@@ -212,6 +230,7 @@ static void serve_asker(struct cluster *c, const struct node_status *st)
 	mutex_lock(&c->mutex);
 	if (st->role != RAFT_LEADER || now_ms(c) - r->asked_ms > ASKER_SILENT_MS)
 		r->asker = 0;
+	r->hopeful &= r->asker != 0;
 	fresh.node = r->asker;
 	fresh.token = r->asker_token;
 	mutex_unlock(&c->mutex);
@@ -224,11 +243,13 @@ static void serve_asker(struct cluster *c, const struct node_status *st)
 	err = check_copies(c, st);
 	if (!err)
 		err = claim_rebuild(c, fresh.node);
+	mutex_lock(&c->mutex);
+	r->hopeful = !err || err == VS_ERR_BUSY;
+	if (!err)
+		r->asker = 0;
+	mutex_unlock(&c->mutex);
 	if (!err) {
 		grant(c, st->term);
-		mutex_lock(&c->mutex);
-		r->asker = 0;
-		mutex_unlock(&c->mutex);
 	} else if (err == VS_ERR_BUSY) {
 		send_to(c, fresh.node, NODE_REBUILD_WAIT, fresh.token, (struct iovec){0});
 	} else if (r->check.retry_ms && now_ms(c) >= r->check.retry_ms) {

@@ -6,16 +6,6 @@
 # shellcheck source=tests/mount/lib_cluster.sh
 . "$SRC/tests/mount/lib_cluster.sh"
 
-damage() # ID FILE: one byte in every 4 KiB
-{
-	: >"$T/d$1/veristore.log"
-	perl -e 'open(my $f, "+<", $ARGV[0]) or die $!;
-		for (my $at = 100; $at < -s $f; $at += 4096) {
-			sysseek($f, $at, 0); sysread($f, my $byte, 1);
-			sysseek($f, $at, 0); syswrite($f, ~$byte);
-		}' "$T/d$1/$2" || fail "cannot damage $2"
-}
-
 is_healed()
 {
 	cl_admin "$1" scrub >"$T/scrub.err" 2>&1 && diff -r "$T/files" "$T/m$1/files" >"$T/diff.err" 2>&1
@@ -33,7 +23,7 @@ cp -r "$T/files" "$T/m1/" || fail "cannot write"
 
 # Without a healthy majority the damaged store is kept.
 cl_stop 2 3
-damage 3 tree
+cl_damage 3 tree
 before=$(cat "$T"/d3/tree "$T"/d3/log/* | cksum)
 cl_refused 3 "node=3,cluster=$CL_MEMBERS,timeout=2" 'no healthy majority'
 [ "$(cat "$T"/d3/tree "$T"/d3/log/* | cksum)" = "$before" ] || fail "the store was given up"
@@ -43,7 +33,7 @@ expect_healed 3
 
 # A scrub finds damage on the running leader.
 leader=$(cl_leader)
-damage "$leader" tree
+cl_damage "$leader" tree
 cl_admin "$leader" scrub >"$T/out" 2>&1 && fail "the scrub finds nothing"
 cl_logged "$leader" 'will be rebuilt'
 expect_healed "$leader"
@@ -52,14 +42,14 @@ expect_healed "$leader"
 cl_stop 2
 cl_start 2
 vs_wait 60 test -d "$T/m2/files" || fail "node 2 does not serve"
-damage 2 tree
+cl_damage 2 tree
 chmod 600 "$T"/m1/files/* || fail "cannot write"
 cl_logged 2 'rebuilding the store'
 expect_healed 2
 
 # With two of three damaged, each may hold what the other lacks.
 cl_stop 3
-damage 3 super
+cl_damage 3 super
 vs_expect 0 '' cl_admin 1 transfer-leader 1
-damage 2 tree
+cl_damage 2 tree
 cl_refused 3 "node=3,cluster=$CL_MEMBERS,timeout=3" 'no healthy majority'

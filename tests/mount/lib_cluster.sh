@@ -12,6 +12,7 @@
 #   cl_holds ID FILE TEXT    wait until FILE can be read on node ID; it must hold TEXT
 #   cl_logged ID TEXT        wait until the node's log has TEXT
 #   cl_voters ID COUNT       wait until node ID sees so many running voters
+#   cl_damage ID FILE        invert one byte in every 4 KiB of FILE, and empty the log file
 #   cl_pause ID, cl_go ID    SIGSTOP, SIGCONT
 #   cl_leader                print who leads, as most nodes see it; waits for one
 #   cl_admin ID ARGS...      veristore-admin of node ID
@@ -168,4 +169,14 @@ cl_has_voters()
 cl_voters()
 {
 	vs_wait 90 cl_has_voters "$@" || fail "not $2 voters: $(cl_admin "$1" member list)"
+}
+
+cl_damage()
+{
+	: >"$T/d$1/veristore.log"
+	perl -e 'open(my $f, "+<", $ARGV[0]) or die $!;
+		for (my $at = 100; $at < -s $f; $at += 4096) {
+			sysseek($f, $at, 0); sysread($f, my $byte, 1);
+			sysseek($f, $at, 0); syswrite($f, ~$byte);
+		}' "$T/d$1/$2" || fail "cannot damage $2"
 }
