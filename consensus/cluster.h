@@ -46,6 +46,7 @@ struct cluster_config {
 	/* One sentence for the log; from any thread, must be quick. */
 	void (*news)(void *arg, enum node_news what, const char *text);
 	void *arg;
+	const struct node_cancel *cancel; /* ends the wait of a joining node; may be NULL */
 	/* A network of the caller's (tests); NULL: TCP. */
 	const struct node_net *net;
 };

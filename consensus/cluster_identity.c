@@ -2,7 +2,7 @@
  * Checks the options against the data directory's identity at start, and keeps the identity
  * up to date while the node runs.  Stored membership always wins over options.
  */
-#include "consensus/cluster_int.h"
+#include "consensus/cluster_origin.h"
 
 #include <stdio.h>
 
@@ -20,6 +20,9 @@ enum vs_err cluster_identity_load(struct cluster *c)
 		return err;
 	if (id->node != c->cfg.id) {
 		char text[96];
+
+		if (!id->cluster || (id->flags & IDENTITY_TENTATIVE))
+			return VS_ERR_NOENT; /* it never took part under that id */
 
 		snprintf(text, sizeof text, "the data directory belongs to node %u, not to node %u",
 			 id->node, c->cfg.id);
@@ -43,19 +46,34 @@ static bool has_configuration(struct store *s, const struct replog_boot *b)
 	return b->members_len != 0;
 }
 
+/* Until a founder has met a peer, a mistake in its options can be corrected. */
+static bool is_first_start(const struct cluster *c)
+{
+	return identity_is_standalone(&c->identity) ||
+	       ((c->identity.flags & IDENTITY_TENTATIVE) && c->cfg.members.count != 1);
+}
+
 static enum vs_err first_start(struct cluster *c, const struct replog_boot *b)
 {
+	struct identity *id = &c->identity;
+	enum vs_err err = VS_OK;
+
 	/* A standalone store begins as a member in a term after that of its last entry. */
 	if (b->members_len || b->hard.vote || (b->last_index && b->last_term == b->hard.term) ||
 	    cluster_record_count(c->store))
 		return cluster_refuse(c,
 				      "the store belongs to a cluster, but its file " IDENTITY_FILE
 				      " is missing; " CLUSTER_JOIN_ANEW);
-	c->identity.flags = 0;
-	c->identity.founders = c->cfg.members;
-	if (c->cfg.members.count)
-		c->identity.cluster = node_cluster_of(&c->cfg.members);
-	return VS_OK;
+	id->flags &= id->cluster ? IDENTITY_RESTORED : 0;
+	id->founders = c->cfg.members;
+	id->origin = 0;
+	/* Both rely on the handshake, which a caller's network does not have. */
+	if (id->founders.count > 1 && !c->cfg.net) {
+		id->flags |= IDENTITY_TENTATIVE;
+		err = cluster_origin_find(c->store, b, &id->origin);
+	}
+	id->cluster = id->founders.count ? node_cluster_of(&id->founders) ^ id->origin : 0;
+	return err;
 }
 
 /* Whether cluster= names exactly the nodes that have ever taken part. */
@@ -112,18 +130,22 @@ enum vs_err cluster_identity_begin(struct cluster *c)
 {
 	struct identity *id = &c->identity;
 	struct replog_boot b;
-	bool first;
+	bool first, offered;
 	enum vs_err err = cluster_identity_load(c);
 
 	if (err == VS_ERR_NOENT)
 		*id = (struct identity){.node = c->cfg.id};
 	else if (err)
 		return err;
-	first = !id->cluster;
 	err = replog_boot(c->store, &b);
-	if (!err && first)
+	if (err)
+		return err;
+	offered = id->offered_origin != 0;
+	cluster_origin_adopt(id, &b);
+	first = is_first_start(c);
+	if (first)
 		err = first_start(c, &b);
-	else if (!err && (id->flags & IDENTITY_LEGACY))
+	else if (id->flags & IDENTITY_LEGACY)
 		err = upgrade_legacy(c, &b);
 	if (err)
 		return err;
@@ -136,7 +158,7 @@ enum vs_err cluster_identity_begin(struct cluster *c)
 			    "without a vote, unless all voters are running");
 	err = identity_advance(c->owner.env, id);
 	/* P7: on a full disk the node keeps its last incarnation. */
-	if (err && (first || vs_err_class(err) != VS_CLASS_SPACE))
+	if (err && (first || offered || vs_err_class(err) != VS_CLASS_SPACE))
 		return err;
 	if (!id->cluster && b.last_index)
 		return cluster_refuse(c, "join= needs an empty data directory, "
@@ -214,6 +236,20 @@ enum vs_err cluster_publish_addresses(struct cluster *c)
 	return VS_OK;
 }
 
+/* The founders must be final on disk before this node votes or stores an entry. */
+static bool fix_founders(struct cluster *c)
+{
+	struct identity *id = &c->identity;
+
+	if (!(id->flags & IDENTITY_TENTATIVE))
+		return true;
+	id->flags &= ~(uint32_t)IDENTITY_TENTATIVE;
+	if (!identity_write(c->owner.env, id))
+		return true;
+	id->flags |= IDENTITY_TENTATIVE;
+	return false;
+}
+
 enum frame_verdict cluster_check_peer(struct cluster *c, const struct frame_hello *h, bool recorded,
 				      bool *met)
 {
@@ -230,6 +266,8 @@ enum frame_verdict cluster_check_peer(struct cluster *c, const struct frame_hell
 		verdict = FRAME_OTHER_STORE;
 	} else if (before && identity_rolled_back(h->incarnations, before->incarnation)) {
 		verdict = FRAME_ROLLED_BACK;
+	} else if (!fix_founders(c)) {
+		verdict = FRAME_NOT_YET;
 	} else if (h->dialed && (!before || before->incarnation != now.incarnation)) {
 		/* Only when dialed: a copy that runs elsewhere must not displace the member. */
 		identity_set_peer(&c->identity, &now);

@@ -200,6 +200,13 @@ enum vs_err cluster_forget(struct store *s)
 
 /* --- sessions --- */
 
+/* The majority may need snapshots first, and node_keep_log moves from one transfer to the next. */
+static bool keep_log_meanwhile(void *node)
+{
+	node_keep_log(node);
+	return false;
+}
+
 /* This life begins: what the last one left is undone, others are told. */
 static enum vs_err enter(struct cluster *c)
 {
@@ -210,7 +217,9 @@ static enum vs_err enter(struct cluster *c)
 	struct key k;
 	struct txn t;
 	/* what the last life was doing may be in the log and not yet applied here */
-	enum vs_err err = node_barrier(cluster_node(c));
+	enum vs_err err =
+		node_barrier_cancellable(cluster_node(c), &(struct node_cancel){keep_log_meanwhile,
+										cluster_node(c)});
 
 	if (!err)
 		err = is_formed(c);

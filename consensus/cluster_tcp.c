@@ -1,7 +1,7 @@
 /*
  * The cluster over TCP: the transport's callbacks, who is let in, and joining.
  */
-#include "consensus/cluster_int.h"
+#include "consensus/cluster_origin.h"
 #include "consensus/net/transport.h"
 #include "engine/base/assert.h"
 
@@ -12,7 +12,7 @@ static void on_message(void *arg, const struct raft_msg *m, struct bytes payload
 	struct cluster *c = arg;
 	struct node *n = atomic_load(&c->node);
 
-	if (n)
+	if (n && cluster_origin_allows(c, m))
 		node_message(n, m, payload);
 }
 
@@ -73,6 +73,16 @@ static enum frame_verdict admit_unknown(struct cluster *c, const struct frame_he
 	return FRAME_WELCOME;
 }
 
+static bool is_other_cluster(struct cluster *c, uint64_t cluster)
+{
+	bool other;
+
+	mutex_lock(&c->identity_mutex);
+	other = cluster && c->identity.cluster && cluster != c->identity.cluster;
+	mutex_unlock(&c->identity_mutex);
+	return other;
+}
+
 static enum frame_verdict on_admit(void *arg, const struct frame_hello *h)
 {
 	struct cluster *c = arg;
@@ -81,6 +91,8 @@ static enum frame_verdict on_admit(void *arg, const struct frame_hello *h)
 	bool met, recorded = c->store && !cluster_record(c, h->from, &r);
 	enum frame_verdict verdict;
 
+	if (is_other_cluster(c, h->cluster))
+		return cluster_origin_meet(c, h);
 	if (recorded && r.store_id != h->store_id)
 		return FRAME_OTHER_STORE;
 	if (c->store && h->feature_level < cluster_feature_level(c->store))
@@ -100,12 +112,24 @@ static void on_contact(void *arg, uint32_t peer, bool up)
 		node_contact(n, peer, up);
 }
 
+static bool is_standalone(struct cluster *c)
+{
+	bool standalone;
+
+	mutex_lock(&c->identity_mutex);
+	standalone = identity_is_standalone(&c->identity);
+	mutex_unlock(&c->identity_mutex);
+	return standalone;
+}
+
 static void on_refused(void *arg, enum frame_verdict why)
 {
 	struct cluster *c = arg;
 
 	if (why == FRAME_OTHER_STORE) {
 		expel(c, CLUSTER_FOREIGN);
+	} else if (why == FRAME_OTHER_ORIGIN && is_standalone(c)) {
+		expel(c, CLUSTER_OTHER_ORIGIN);
 	} else if (why == FRAME_LOW_FEATURES) {
 		expel(c, "the cluster uses a feature level that this node does not support; "
 			 "upgrade it or remove the option feature-level=");
@@ -123,6 +147,11 @@ static void on_notice(void *arg, const char *text)
 
 	/* A notice from within transport_new is the reason why this node cannot start. */
 	cluster_say(c, c->transport ? NODE_NEWS_PEER : NODE_NEWS_REFUSED, text);
+}
+
+static void on_tls_warning(void *arg, const char *text)
+{
+	cluster_say(arg, NODE_NEWS_CERTIFICATE, text);
 }
 
 static bool net_message(void *arg, const struct raft_msg *m, const struct iovec *payload, int n)
@@ -154,6 +183,7 @@ static enum vs_err listen_there(struct cluster *c)
 {
 	struct transport_config tc = {.id = c->cfg.id,
 				      .cluster = c->identity.cluster,
+				      .origin = c->identity.origin,
 				      .store_id = c->identity.store,
 				      .fenced_cluster = c->identity.fenced_cluster,
 				      .feature_level = (uint8_t)c->cfg.feature_level,
@@ -167,6 +197,7 @@ static enum vs_err listen_there(struct cluster *c)
 				      .contact = on_contact,
 				      .refused = on_refused,
 				      .notice = on_notice,
+				      .tls_warning = on_tls_warning,
 				      .arg = c};
 
 	_Static_assert(sizeof tc.listen == sizeof c->cfg.addr, "one address");
@@ -203,6 +234,10 @@ static enum vs_err join(struct cluster *c)
 	bool in = false;
 
 	while (!err && !in && !atomic_load(&c->expelled) && left--) {
+		if (c->cfg.cancel && c->cfg.cancel->wanted(c->cfg.cancel->arg)) {
+			cluster_say(c, NODE_NEWS_REFUSED, "interrupted while joining the cluster");
+			return VS_ERR_INTR;
+		}
 		(void)transport_send_request(c->transport, 0, NODE_JOIN, 0, &body, 1);
 		mutex_lock(&c->mutex);
 		if (!c->welcome)

@@ -79,7 +79,7 @@ enum vs_err datadir_check_standalone(struct env *env, char *why, size_t cap)
 	char node[16] = "ID";
 	enum vs_err err = identity_read(env, &info.identity);
 
-	if (err == VS_ERR_NOENT ? !superblock_says_member(env) : !err && !id->cluster)
+	if (err == VS_ERR_NOENT ? !superblock_says_member(env) : !err && identity_is_standalone(id))
 		return VS_OK;
 	if (!err)
 		err = datadir_inspect(env, &info);

@@ -70,6 +70,8 @@ static enum vs_err decode(const uint8_t *buf, size_t len, struct identity *id)
 	read_members(&r, &id->founders);
 	read_members(&r, &id->members);
 	read_members(&r, &id->moved);
+	id->origin = reader_le64(&r);
+	id->offered_origin = reader_le64(&r);
 	return r.bad || !id->node ? VS_ERR_CORRUPT_VALUE : VS_OK;
 }
 
@@ -95,6 +97,8 @@ static void encode(const struct identity *id, uint8_t buf[RECORD_LEN])
 	write_members(&w, &id->founders);
 	write_members(&w, &id->members);
 	write_members(&w, &id->moved);
+	writer_le64(&w, id->origin);
+	writer_le64(&w, id->offered_origin);
 	vs_assert(!w.bad);
 	put_le32(buf + CRC_OFF, checksum_crc32c(buf, CRC_OFF));
 }
@@ -141,6 +145,11 @@ enum vs_err identity_write(struct env *env, struct identity *id)
 	if (!err)
 		err = env->ops->rename(env, NEW_FILE, IDENTITY_FILE);
 	return err ? err : env->ops->dir_sync(env, "");
+}
+
+bool identity_is_standalone(const struct identity *id)
+{
+	return !id->cluster || (id->origin && (id->flags & IDENTITY_TENTATIVE));
 }
 
 const struct membership *identity_members(const struct identity *id)

@@ -13,6 +13,7 @@
  *   32 u64 fenced_cluster   40 u64 stamp   48 u64 members_index   56 4 u64 incarnations
  *   88 32 peers: u32 id, u64 store, u64 incarnation
  *  728 founders, members, moved: each a u16 length and a membership (membership.h)
+ *      u64 origin, u64 offered_origin
  * 8188 u32 CRC32C of the bytes before it
  * Version 1 ("VSNODE1\0") is still read: the first 32 bytes and their CRC32C.
  *
@@ -29,11 +30,12 @@
 #define IDENTITY_PEERS 32u
 
 enum identity_flag {
-	IDENTITY_RESTORED = 1, /* the directory is a copy and the node has not caught up */
-	IDENTITY_FENCED = 2,   /* a peer has replaced the cluster by force */
-	IDENTITY_FORCING = 4,  /* force-new-cluster has begun here and not finished */
-	IDENTITY_ACTIVE = 8,   /* the node has taken part, so its store cannot be new */
-	IDENTITY_LEGACY = 16,  /* from version 1: the founders are unknown */
+	IDENTITY_RESTORED = 1,   /* the directory is a copy and the node has not caught up */
+	IDENTITY_FENCED = 2,     /* a peer has replaced the cluster by force */
+	IDENTITY_FORCING = 4,    /* force-new-cluster has begun here and not finished */
+	IDENTITY_ACTIVE = 8,     /* the node has taken part, so its store cannot be new */
+	IDENTITY_LEGACY = 16,    /* from version 1: the founders are unknown */
+	IDENTITY_TENTATIVE = 32, /* a founder that has met no peer: its options may still change */
 };
 
 struct identity_peer {
@@ -52,7 +54,8 @@ struct identity {
 	struct membership founders; /* the configuration at index 0; empty if the node joined */
 	struct membership members;  /* the last one known committed, if members_index is not 0 */
 	uint64_t members_index;
-	struct membership moved; /* new addresses that are not in the log yet */
+	struct membership moved;         /* new addresses that are not in the log yet */
+	uint64_t origin, offered_origin; /* see cluster_origin.h */
 };
 
 /* VS_ERR_NOENT: none yet; VS_ERR_CORRUPT_VALUE; VS_ERR_IO_READ. */
@@ -60,6 +63,8 @@ enum vs_err VS_MUST_USE identity_read(struct env *env, struct identity *out);
 /* Write and make durable.  If id->store is 0, one is chosen.  VS_ERR_NOSPC, _IO_*. */
 enum vs_err VS_MUST_USE identity_write(struct env *env, struct identity *id);
 
+/* Whether the store is a file system of its own still, although it was started as a node. */
+bool identity_is_standalone(const struct identity *id);
 /* The newest membership that the file knows; may be empty.  Borrowed from id. */
 const struct membership *identity_members(const struct identity *id);
 

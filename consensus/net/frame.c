@@ -73,6 +73,7 @@ size_t frame_hello_encode(const struct frame_hello *hello, void *buf)
 	writer_le16(&w, 0);
 	for (uint32_t i = 0; i < FRAME_INCARNATIONS; i++)
 		writer_le64(&w, hello->incarnations[i]);
+	writer_le64(&w, hello->origin);
 	vs_assert(!w.bad);
 	memcpy(body, hello->addr, len);
 	header_seal(h, (uint32_t)len, checksum_crc32c(body, len));
@@ -122,6 +123,7 @@ enum vs_err frame_hello_decode(struct bytes b, struct frame_hello *out)
 	reader_le16(&r);
 	for (uint32_t i = 0; i < FRAME_INCARNATIONS; i++)
 		hello.incarnations[i] = reader_le64(&r);
+	hello.origin = reader_le64(&r);
 	if (body.len >= sizeof hello.addr || memchr(body.p, 0, body.len) || lane >= FRAME_LANES ||
 	    verdict >= FRAME_VERDICTS || !hello.from)
 		return VS_ERR_BAD_FRAME;
@@ -177,7 +179,8 @@ const char *frame_verdict_text(enum frame_verdict v)
 {
 	static const char *const text[FRAME_VERDICTS] = {
 		[FRAME_WELCOME] = "welcome",
-		[FRAME_OTHER_CLUSTER] = "belongs to another cluster",
+		[FRAME_OTHER_CLUSTER] = "belongs to another cluster, or was first started with "
+					"another cluster= list",
 		[FRAME_OTHER_NODE] = "is another node than expected there, or its id is used twice",
 		[FRAME_OTHER_VERSION] = ("speaks another protocol version or disk format; "
 					 "stop all nodes, upgrade them and start them again"),
@@ -188,6 +191,8 @@ const char *frame_verdict_text(enum frame_verdict v)
 		[FRAME_FENCED] = "belongs to a cluster that force-new-cluster has replaced",
 		[FRAME_ROLLED_BACK] = "has an older data directory than before",
 		[FRAME_LOW_FEATURES] = "does not support the cluster's feature level",
+		[FRAME_OTHER_ORIGIN] = "began with different files",
+		[FRAME_NOT_YET] = "cannot be admitted yet",
 	};
 
 	return v < FRAME_VERDICTS ? text[v] : "?";

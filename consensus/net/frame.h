@@ -11,7 +11,7 @@
  *     0 u32 magic "VSRH"   4 u8 lowest protocol   5 u8 lane   6 u16 verdict
  *     8 u64 cluster       16 u32 from       20 u32 to    24 u64 store_id
  *    32 u32 disk format   36 u8 highest protocol  37 u8 feature level   38 u16 zero
- *    40 4 u64 incarnations   72 u64 zero    80 u32 body_len
+ *    40 4 u64 incarnations   72 u64 origin  80 u32 body_len
  *    84 u32 zero          88 u32 CRC32C of the body     92 u32 CRC32C of bytes 0..91
  *    body: the address it listens at
  * Request:
@@ -56,12 +56,15 @@ enum frame_verdict {
 	FRAME_FENCED,        /* its cluster was replaced by force-new-cluster */
 	FRAME_ROLLED_BACK,   /* its data directory is older than one seen before */
 	FRAME_LOW_FEATURES,  /* it does not support the cluster's feature level */
+	FRAME_OTHER_ORIGIN,  /* a founder that began with other files */
+	FRAME_NOT_YET,       /* dial again */
 	FRAME_VERDICTS,
 };
 
 /* What a node says of itself. */
 struct frame_hello {
 	uint64_t cluster; /* 0: joins */
+	uint64_t origin;  /* cluster ^ origin identifies the founders (cluster_origin.h) */
 	uint32_t from;
 	uint32_t to; /* 0: whoever answers */
 	uint64_t store_id;

@@ -171,8 +171,8 @@ static bool set_problem(struct tls *t, const char *problem)
 	return changed && *problem;
 }
 
-static bool poll_files(struct tls *t, int64_t now, uint32_t id, const char *host,
-		       char message[TLS_WHY_MAX])
+static enum tls_event poll_files(struct tls *t, int64_t now, uint32_t id, const char *host,
+				 char message[TLS_WHY_MAX])
 {
 	const struct tls_credentials current = current_credentials(t);
 	char why[TLS_WHY_MAX] = "", date[TLS_DATE_MAX];
@@ -186,18 +186,18 @@ static bool poll_files(struct tls *t, int64_t now, uint32_t id, const char *host
 	tls_files_fini(&files);
 	/* A bundle cut between two certificates parses, so wait until the writer is done. */
 	if (!stable)
-		return false;
+		return TLS_QUIET;
 	if (!changed)
 		acceptable(&current, now, id, host, why);
 	if (set_problem(t, why)) {
 		snprintf(message, TLS_WHY_MAX, "TLS%s: %.225s",
 			 changed ? " files not reloaded" : "", why);
-		return true;
+		return TLS_WARNING;
 	}
 	if (reloaded)
 		snprintf(message, TLS_WHY_MAX, "TLS files reloaded; valid until %s",
 			 tls_date(current_credentials(t).expires_at, date));
-	return reloaded;
+	return reloaded ? TLS_RELOADED : TLS_QUIET;
 }
 
 static bool warn_of_expiry(struct tls *t, int64_t now, char message[TLS_WHY_MAX])
@@ -214,13 +214,17 @@ static bool warn_of_expiry(struct tls *t, int64_t now, char message[TLS_WHY_MAX]
 	return true;
 }
 
-bool tls_poll(struct tls *t, int64_t now, uint32_t id, const char *host, char message[TLS_WHY_MAX])
+enum tls_event tls_poll(struct tls *t, int64_t now, uint32_t id, const char *host,
+			char message[TLS_WHY_MAX])
 {
+	enum tls_event event = TLS_QUIET;
+
 	if (now == t->polled_at)
-		return false;
+		return TLS_QUIET;
 	t->polled_at = now;
-	return (t->reloadable && poll_files(t, now, id, host, message)) ||
-	       warn_of_expiry(t, now, message);
+	if (t->reloadable)
+		event = poll_files(t, now, id, host, message);
+	return event == TLS_QUIET && warn_of_expiry(t, now, message) ? TLS_WARNING : event;
 }
 
 void tls_status(struct tls *t, struct tls_status *out)

@@ -39,13 +39,20 @@ enum vs_err VS_MUST_USE tls_new(const char *cert, const char *key, const char *c
 				char why[TLS_WHY_MAX]);
 void tls_free(struct tls *t);
 
+enum tls_event {
+	TLS_QUIET,
+	TLS_RELOADED,
+	TLS_WARNING, /* files were rejected, or a certificate is about to expire */
+};
+
 /*
  * Reload the files if they changed, have been stable since the previous call, and
  * are valid at `now` (Unix seconds) for node `id` on `host`.  Call about once a
  * second; further calls with the same `now` do nothing.  Blocks on file reads.
- * True: message is a line for the log (reloaded, rejected, or about to expire).
+ * Unless it returns TLS_QUIET, message is a line for the log.
  */
-bool tls_poll(struct tls *t, int64_t now, uint32_t id, const char *host, char message[TLS_WHY_MAX]);
+enum tls_event tls_poll(struct tls *t, int64_t now, uint32_t id, const char *host,
+			char message[TLS_WHY_MAX]);
 
 /* Does no I/O.  t may be NULL. */
 void tls_status(struct tls *t, struct tls_status *out);

@@ -44,19 +44,13 @@ bool transport_thread(pthread_t *thread, void *(*entry)(void *), void *arg)
 	return ok;
 }
 
-/* Remember text as said about p or strangers; false when it was known. */
-static bool is_news(struct transport *t, struct peer *p, const char *text) REQUIRES(t->mutex)
+/* Remember text; false when it was known. */
+static bool is_news(struct notices *said, const char *text)
 {
-	if (!p) {
-		for (uint32_t i = 0; i < STRANGERS_MAX; i++)
-			if (!strcmp(t->said[i], text))
-				return false;
-		snprintf(t->said[t->said_next++ % STRANGERS_MAX], NOTICE_MAX, "%s", text);
-		return true;
-	}
-	if (!strcmp(p->said, text))
-		return false;
-	snprintf(p->said, NOTICE_MAX, "%s", text);
+	for (uint32_t i = 0; i < said->count && i < NOTICES_KEPT; i++)
+		if (!strcmp(said->text[i], text))
+			return false;
+	snprintf(said->text[said->count++ % NOTICES_KEPT], NOTICE_MAX, "%s", text);
 	return true;
 }
 
@@ -72,10 +66,18 @@ void transport_say(struct transport *t, struct peer *p, const char *who, const c
 		snprintf(text, sizeof text, "node %u (%s): %s", p->id, p->addr, what);
 	else
 		snprintf(text, sizeof text, "%s: %s", p->addr, what);
-	news = is_news(t, p, text);
+	news = is_news(p ? &p->said : &t->said, text);
 	mutex_unlock(&t->mutex);
 	if (news)
 		t->config.notice(t->config.arg, text);
+}
+
+void transport_say_contact(struct transport *t, struct peer *p, bool up)
+{
+	mutex_lock(&t->mutex);
+	p->said.count = 0;
+	mutex_unlock(&t->mutex);
+	transport_say(t, p, NULL, up ? "connected" : "connection lost");
 }
 
 /* --- introductions --- */
@@ -85,6 +87,7 @@ struct frame_hello transport_hello(struct transport *t, uint32_t to, enum frame_
 	struct frame_hello h = {.cluster = atomic_load(&t->cluster),
 				.from = t->config.id,
 				.to = to,
+				.origin = t->config.origin,
 				.store_id = t->config.store_id,
 				.format = SUPERBLOCK_FORMAT,
 				.feature_level = t->config.feature_level,
@@ -118,7 +121,8 @@ enum frame_verdict transport_judge(struct transport *t, const struct frame_hello
 {
 	uint64_t cluster = atomic_load(&t->cluster);
 
-	if (cluster && h->cluster && h->cluster != cluster)
+	if (cluster && h->cluster && h->cluster != cluster &&
+	    (h->cluster ^ h->origin) != (cluster ^ t->config.origin))
 		return h->cluster == t->config.fenced_cluster ? FRAME_FENCED : FRAME_OTHER_CLUSTER;
 	if (h->from == t->config.id || (h->to && h->to != t->config.id) ||
 	    (expected && h->from != expected))
@@ -191,6 +195,8 @@ enum vs_err transport_new(const struct transport_config *config, struct transpor
 	if (!t)
 		return VS_ERR_NOMEM;
 	t->config = *config;
+	if (!t->config.tls_warning)
+		t->config.tls_warning = config->notice;
 	if (!t->config.queue_bytes)
 		t->config.queue_bytes = QUEUE_BYTES;
 	atomic_init(&t->cluster, config->cluster);
@@ -320,7 +326,7 @@ static struct peer *peer_set(struct transport *t, uint32_t id, const char *addr)
 		p->used = addr != NULL;
 		p->id = id;
 		p->generation++;
-		p->said[0] = 0;
+		p->said.count = 0;
 		snprintf(p->addr, sizeof p->addr, "%s", addr ? addr : "");
 	}
 	mutex_unlock(&t->mutex);

@@ -51,6 +51,7 @@ struct transport;
 struct transport_config {
 	uint32_t id;             /* this node */
 	uint64_t cluster;        /* 0: not known yet (a node that joins) */
+	uint64_t origin;         /* see frame_hello */
 	uint64_t store_id;       /* random number of this data directory, kept in it */
 	uint64_t fenced_cluster; /* its members are answered FRAME_FENCED; 0: none */
 	uint64_t incarnations[FRAME_INCARNATIONS]; /* see frame_hello */
@@ -76,7 +77,8 @@ struct transport_config {
 	/*
 	 * Whether to talk to who says this of itself (either side asks).  Ids,
 	 * cluster, versions and certificate have been checked; a cluster of 0 is
-	 * a node that joins.  FRAME_WELCOME or the reason to refuse.
+	 * a node that joins, and another cluster is a founder with another origin.
+	 * FRAME_WELCOME or the reason to refuse.
 	 */
 	enum frame_verdict (*admit)(void *arg, const struct frame_hello *h);
 	/*
@@ -92,6 +94,8 @@ struct transport_config {
 	 * "node 2 (10.0.0.2:7000): belongs to another cluster".
 	 */
 	void (*notice)(void *arg, const char *text);
+	/* The certificate expires soon, or the TLS files are unusable.  NULL: use notice. */
+	void (*tls_warning)(void *arg, const char *text);
 	void *arg;
 };
 

@@ -348,10 +348,15 @@ static void welcome(struct transport *t, int fd)
 static void poll_certificates(struct transport *t)
 {
 	char host[SOCKET_HOST_MAX], message[TLS_WHY_MAX];
+	enum tls_event event;
 	uint16_t port;
 
-	if (t->tls && !socket_split(t->config.listen, host, &port) &&
-	    tls_poll(t->tls, time(NULL), t->config.id, host, message))
+	if (!t->tls || socket_split(t->config.listen, host, &port))
+		return;
+	event = tls_poll(t->tls, time(NULL), t->config.id, host, message);
+	if (event == TLS_WARNING)
+		t->config.tls_warning(t->config.arg, message);
+	else if (event == TLS_RELOADED)
 		t->config.notice(t->config.arg, message);
 }
 

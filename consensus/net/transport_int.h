@@ -27,8 +27,8 @@
 #define GUESTS_MAX (4u * MEMBERS_MAX) /* accepted connections */
 #define INTRODUCTION_MS 5000u         /* for TLS and hello, each step */
 #define NOTICE_MAX 320u
-#define STRANGERS_MAX 8u /* last notices about strangers, so that they are not repeated */
-#define SEND_PARTS 300   /* buffers of one frame: one for each entry, and some */
+#define NOTICES_KEPT 8u
+#define SEND_PARTS 300 /* buffers of one frame: one for each entry, and some */
 
 #define NEEDS_TLS "a non-loopback address needs tls-cert, tls-key and tls-ca, or insecure-plaintext"
 
@@ -56,6 +56,12 @@ struct line {
 	size_t queued GUARDED_BY(mutex); /* bytes from first to last */
 };
 
+/* The latest notices, which are not repeated. */
+struct notices {
+	char text[NOTICES_KEPT][NOTICE_MAX];
+	uint32_t count;
+};
+
 struct peer {
 	struct line lines[FRAME_LANES];
 	/* All under transport.mutex. */
@@ -63,7 +69,7 @@ struct peer {
 	uint32_t id;
 	uint64_t generation; /* grows when the slot gets another meaning */
 	char addr[FRAME_ADDR_MAX];
-	char said[NOTICE_MAX]; /* last notice about it, so that it is not repeated */
+	struct notices said; /* since it was last connected or lost */
 };
 
 /* Whom a line is to reach, as of a moment. */
@@ -99,8 +105,7 @@ struct transport {
 	uint32_t peer_count; /* slots that have threads */
 	struct peer peers[PEERS_MAX];
 	struct guest guests[GUESTS_MAX];
-	char said[STRANGERS_MAX][NOTICE_MAX];
-	uint32_t said_next;
+	struct notices said; /* about strangers */
 };
 
 /* transport.c */
@@ -116,6 +121,8 @@ enum frame_verdict transport_judge(struct transport *t, const struct frame_hello
  * one of the last.
  */
 void transport_say(struct transport *t, struct peer *p, const char *who, const char *what);
+/* Log that p is connected or lost.  Earlier notices about it may then be repeated. */
+void transport_say_contact(struct transport *t, struct peer *p, bool up);
 void transport_wake(int eventfd);
 uint64_t transport_now_ms(void);
 /* pthread_create without signals: they are for the threads of the program. */

@@ -289,7 +289,7 @@ static void report(struct line *l, uint32_t id, bool *told)
 		return;
 	*told = up;
 	if (!atomic_load(&l->stop))
-		transport_say(l->t, l->peer, NULL, up ? "connected" : "connection lost");
+		transport_say_contact(l->t, l->peer, up);
 	if (id && c->contact)
 		c->contact(c->arg, id, up);
 }

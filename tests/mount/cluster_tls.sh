@@ -85,7 +85,7 @@ for id in 1 2 3; do
 	cl_start $id "$(tls node-$id)"
 done
 replicates 1 2 ipv6
-logged 1 "the certificate expires on"
+logged 1 "warning cluster VS3010 TLS: the certificate expires on"
 logged 1 "certificate has expired"
 logged 3 "rejected this node's TLS handshake: certificate expired"
 all_reload_after cert 1 2 3

@@ -412,6 +412,43 @@ static void broken_within_a_frame(void **state)
 	}
 }
 
+static void note_refusal(void *arg, enum frame_verdict why)
+{
+	struct end *e = arg;
+
+	END_SET(e, e->refusal = why);
+}
+
+static void each_reason_is_logged_once_an_outage(void **state)
+{
+	struct end n;
+	struct transport_config c = end_config(&n, 3);
+	unsigned lines = 0;
+
+	(void)state;
+	end_init(&n);
+	c.refused = note_refusal;
+	end_open(&n, &c);
+	for (unsigned i = 0; i < 6; i++) {
+		enum frame_verdict why = i % 2 ? FRAME_STRANGER : FRAME_NOT_YET;
+
+		END_SET(&a, a.verdict = why);
+		assert_int_equal(transport_peer(n.t, 1, a.addr), VS_OK);
+		END_WAIT(&n, n.refusal == why && strstr(n.notices, frame_verdict_text(why)));
+	}
+	END_SET(&a, a.verdict = FRAME_WELCOME);
+	END_WAIT(&n, n.up[1]);
+	for (const char *p = n.notices; (p = strstr(p, "it refuses")); p++)
+		lines++;
+	assert_int_equal(lines, 2);
+
+	END_SET(&n, n.notices[0] = 0);
+	END_SET(&a, a.verdict = FRAME_STRANGER);
+	transport_cut(a.t, 3, "removed");
+	end_said(&n, "is not a member");
+	end_close(&n);
+}
+
 int main(void)
 {
 #define T(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
@@ -422,6 +459,7 @@ int main(void)
 		T(peer_restarts),
 		T(seed),
 		T(refused),
+		T(each_reason_is_logged_once_an_outage),
 		T(bad_config),
 		T(bad_peers),
 		T(F88_other_version),

@@ -37,6 +37,7 @@ struct end {
 	bool keep;
 	bool up[8];
 	enum frame_verdict verdict; /* what admit says */
+	enum frame_verdict refusal; /* the last one received */
 	char notices[4096];
 };
 

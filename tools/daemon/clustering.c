@@ -23,6 +23,7 @@ static void news(void *arg, enum node_news what, const char *text)
 		[NODE_NEWS_SNAPSHOT] = LOG_ID_CLUSTER_COPY,
 		[NODE_NEWS_DIVERGED] = LOG_ID_CLUSTER_DIVERGED,
 		[NODE_NEWS_PEER] = LOG_ID_CLUSTER_PEER,
+		[NODE_NEWS_CERTIFICATE] = LOG_ID_CLUSTER_CERTIFICATE,
 	};
 
 	(void)arg;
@@ -30,7 +31,7 @@ static void news(void *arg, enum node_news what, const char *text)
 	logfile(ids[what], "%s", text);
 	mutex_lock(&lock);
 	/* what another node said of this one explains the most */
-	if (what == NODE_NEWS_PEER)
+	if (what == NODE_NEWS_PEER || what == NODE_NEWS_CERTIFICATE)
 		snprintf(heard, sizeof heard, "%s", text);
 	if (what == NODE_NEWS_REFUSED)
 		snprintf(refusal, sizeof refusal, "%s%s%s", text,
