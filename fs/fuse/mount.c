@@ -48,6 +48,7 @@ struct mount {
 	char *mountpoint;  /* absolute */
 	uint32_t threads, read_ahead_kib;
 	void (*ready)(void *arg);
+	void (*ending)(void *arg);
 	void *arg;
 	pthread_t worker[THREADS_MAX];
 	atomic_bool force; /* leave the loop whatever the kernel thinks */
@@ -180,6 +181,7 @@ enum vs_err mount_new(const struct mount_config *config, char *text, size_t cap,
 		config->read_ahead_kib ? config->read_ahead_kib : READ_AHEAD_KIB_DEFAULT;
 	m->glue.timeout_ms = config->timeout_ms;
 	m->ready = config->ready;
+	m->ending = config->ending;
 	m->arg = config->arg;
 	m->mountpoint = realpath(config->mountpoint, NULL);
 	if (!m->mountpoint) {
@@ -302,6 +304,8 @@ static void leave(struct mount *m)
 	m->leaving = true;
 	cond_broadcast(&m->unpark);
 	mutex_unlock(&m->lock);
+	if (m->ending)
+		m->ending(m->arg);
 }
 
 static void serve(struct mount *m)

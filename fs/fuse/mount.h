@@ -41,6 +41,8 @@ struct mount_config {
 	uint32_t timeout_ms;     /* a request waits so long for a paused file system (fs_pause) */
 	/* Called once from mount_run when the mount answers; may be NULL. */
 	void (*ready)(void *arg);
+	/* The session is over, but requests may still run.  May be NULL, or called repeatedly. */
+	void (*ending)(void *arg);
 	void *arg;
 };
 

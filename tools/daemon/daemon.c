@@ -14,6 +14,7 @@
 #include "tools/daemon/clustering.h"
 #include "tools/daemon/http.h"
 #include "tools/daemon/mountpoint.h"
+#include "tools/daemon/shutdown.h"
 #include "tools/daemon/systemd.h"
 #include "tools/server/admin_commands.h"
 #include "tools/server/maintenance.h"
@@ -51,6 +52,7 @@ struct daemon {
 	struct admin_commands commands;
 	struct http_server *http; /* NULL: none */
 	struct keeper *keeper;
+	struct shutdown_guard guard;
 	pthread_t signal_thread;
 	bool signals, logging;
 	atomic_bool ending;
@@ -138,21 +140,22 @@ static bool is_curable(const struct daemon *d, enum vs_err err)
 	       (vs_err_class(err) == VS_CLASS_DAMAGE || err == VS_ERR_IO_READ);
 }
 
-static bool heal_cancelled(void *arg)
+static bool end_wanted(void *arg)
 {
 	(void)arg;
 	return is_to_end();
 }
 
+static const struct node_cancel on_signal = {end_wanted, NULL};
+
 /* Replace the closed store by an empty one.  Once mounted, wait for as long as that takes. */
 static bool heal(struct daemon *d, enum vs_err damage)
 {
-	const struct node_cancel cancel = {heal_cancelled, NULL};
 	char why[CONFIG_WHY_MAX];
 
 	if (!open_log(d))
 		return false;
-	return clustering_heal(d->config, d->env, damage, d->fs != NULL, &cancel, why) ||
+	return clustering_heal(d->config, d->env, damage, d->fs != NULL, &on_signal, why) ||
 	       cannot_start("data directory %s: %s", d->place.data_dir, why);
 }
 
@@ -305,6 +308,15 @@ static void ready(void *arg)
 	systemd_notify("READY=1");
 }
 
+/* The signal thread may be past its wait already: the signal then stays pending, blocked. */
+static void begin_ending(void *arg)
+{
+	struct daemon *d = arg;
+
+	if (!atomic_exchange(&d->ending, true) && d->signals)
+		pthread_kill(d->signal_thread, SIGINT);
+}
+
 static bool make_mount(struct daemon *d)
 {
 	static char name[] = "veristore", dash_o[] = "-o", dash_d[] = "-d";
@@ -318,6 +330,7 @@ static bool make_mount(struct daemon *d)
 				  .argc = c->debug ? 4 : 3,
 				  .argv = argv,
 				  .ready = ready,
+				  .ending = begin_ending,
 				  .arg = d};
 	char text[CONFIG_WHY_MAX] = "";
 	enum vs_err err;
@@ -442,6 +455,7 @@ static enum vs_err try_replica(struct daemon *d)
 	if (d->config->cluster.node) {
 		clustering_config(d->config, &cc);
 		cc.session = d->session;
+		cc.cancel = &on_signal;
 		rc.cluster = &cc;
 	}
 	return replica_open(&rc, &d->replica);
@@ -481,18 +495,32 @@ static void reopen(struct daemon *d)
 	stop_admin(d);
 	replica_close(d->replica);
 	atomic_store(&d->renew, false);
-	if (!replace_store(d, atomic_exchange(&d->damage, VS_OK)) || !open_replica(d))
+	if (!replace_store(d, atomic_exchange(&d->damage, VS_OK)) || !open_replica(d)) {
+		if (d->mount && is_to_end() && !atomic_load(&d->ending))
+			(void)mountpoint_detach(d->place.path);
 		_exit(DAEMON_DEVICE_FAILED);
+	}
 	if (d->fs) {
 		fs_attach(d->fs, d->replica);
 		start_admin(d);
 	}
 }
 
+static bool renew_or_end_wanted(void *arg)
+{
+	struct daemon *d = arg;
+
+	return atomic_load(&d->renew) || is_to_end();
+}
+
 /* Until this node has what the others have, or a signal comes. */
 static void catch_up(struct daemon *d)
 {
-	while ((atomic_load(&d->renew) || replica_barrier(d->replica)) && !is_to_end()) {
+	const struct node_cancel cancel = {renew_or_end_wanted, d};
+
+	while ((atomic_load(&d->renew) ||
+		lease_barrier(cluster_lease(replica_cluster(d->replica)), &cancel)) &&
+	       !is_to_end()) {
 		if (atomic_load(&d->renew))
 			reopen(d);
 		else
@@ -505,6 +533,8 @@ static void take_copy(struct daemon *d)
 {
 	enum vs_err err;
 
+	/* Calls that wait for a majority would hold up the pause. */
+	node_stop(replica_node(d->replica));
 	fs_pause(d->fs);
 	catch_up(d);
 	err = fs_resume(d->fs);
@@ -523,6 +553,7 @@ static void *wait_for_signal(void *arg)
 	while (sigwait(&set, &sig) || sig == SIGUSR1)
 		if (atomic_load(&d->renew))
 			take_copy(d);
+	shutdown_guard_start(&d->guard, replica_node(d->replica));
 	if (!atomic_load(&d->ending)) {
 		logfile(LOG_ID_STOPPING, "%s: committing and unmounting", strsignal(sig));
 		if (d->mount)
@@ -539,12 +570,9 @@ static bool start_signals(struct daemon *d)
 
 static void stop_signals(struct daemon *d)
 {
-	atomic_store(&d->ending, true);
-	if (!d->signals)
-		return;
-	/* the thread may be past its wait already: the signal then stays pending, blocked */
-	pthread_kill(d->signal_thread, SIGINT);
-	vs_assert(!pthread_join(d->signal_thread, NULL));
+	begin_ending(d);
+	if (d->signals)
+		pthread_join(d->signal_thread, NULL);
 }
 
 static void limits(void)
@@ -616,6 +644,7 @@ static enum vs_err take_down(struct daemon *d)
 		mount_free(d->mount);
 	if (d->fs)
 		err = fs_free(d->fs);
+	shutdown_guard_stop(&d->guard);
 	if (d->replica)
 		replica_close(d->replica);
 	if (d->store) {
