@@ -206,12 +206,12 @@ static enum task next_task(const struct lease *l, uint64_t now)
 {
 	bool idle = !l->recall || !l->used_ms || now - l->used_ms >= IDLE_MS;
 
-	if (now < l->retry_ms)
+	if (now < l->retry_ms || earlier_lease_lingers(l))
 		return TASK_NONE;
-	if (!l->joined)
-		return idle || earlier_lease_lingers(l) ? TASK_NONE : TASK_JOIN;
 	if (idle)
-		return TASK_LEAVE;
+		return l->recall && roster_find(&l->roster, l->cfg.id) ? TASK_LEAVE : TASK_NONE;
+	if (!l->joined)
+		return TASK_JOIN;
 	if (l->mark_hit && now - l->roster_ms >= EPOCH_MS)
 		return TASK_NEW_EPOCH;
 	return l->used_ms + l->lease_ms / 4 > l->valid_ms ? TASK_RENEW : TASK_NONE;
@@ -276,11 +276,7 @@ static enum vs_err perform(struct lease *l, enum task task) EXCLUDES(l->mutex)
 			return lease_remove_revoked(l);
 	if (task == TASK_JOIN)
 		return join(l, &r);
-	while ((err = roster_change(l->cfg.store, &r, task == TASK_LEAVE ? l->cfg.id : 0, NULL)) ==
-		       VS_ERR_COND &&
-	       task == TASK_LEAVE)
-		if (lease_read_roster(l, &r, NULL))
-			break;
+	err = roster_change(l->cfg.store, &r, task == TASK_LEAVE ? l->cfg.id : 0, NULL);
 	return err && err != VS_ERR_COND ? err : lease_read_roster(l, &r, NULL);
 }
 
