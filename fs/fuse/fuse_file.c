@@ -35,8 +35,9 @@ static uint32_t open_flags(fuse_req_t req, int flags)
 /* In a cluster, writable handles bypass the page cache: only a commit places an append. */
 static bool uses_direct_io(const struct fuse_glue *g, struct vfs_handle *h, int flags)
 {
+	/* A mapping is detected by its first READ, so a reader must not fill the pages for it. */
 	if ((flags & O_ACCMODE) == O_RDONLY)
-		return false;
+		return g->direct_mmap && view_has_writer(h);
 	if (!vfs_shared(g->fs))
 		return g->direct_writes && (flags & (O_ACCMODE | O_APPEND)) == O_WRONLY;
 	/*

@@ -257,6 +257,8 @@ static void op_getattr(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi
 	if (fi)
 		request = vfs_handle_flags(fuse_handle_of(fi)) & VFS_OPEN_WRITE ? VIEW_WRITER
 										: VIEW_READ;
+	if (request == VIEW_READ)
+		view_count_read(fuse_handle_of(fi));
 	a.view = raw.view;
 	if (!err)
 		err = view_attr(fuse_fs_of(req), request, &a);

@@ -78,19 +78,23 @@ static void drop_entry(void *arg, uint64_t dir, struct bytes name)
 	(void)fuse_lowlevel_notify_inval_entry(g->se, dir, text, name.len);
 }
 
-static void drop_view(void *arg, uint64_t id, uint32_t view, bool pages, uint64_t size)
+static void drop_view(void *arg, const struct view_update *u)
 {
 	struct fuse_glue *g = arg;
-	struct fuse_bufvec nothing = FUSE_BUFVEC_INIT(0);
-	fuse_ino_t node = fuse_node_of(id, view);
-
+	struct fuse_bufvec last = FUSE_BUFVEC_INIT(1);
+	fuse_ino_t node = fuse_node_of(u->id, u->view);
+	uint8_t byte = u->last_byte;
 	/* Beyond the limit the kernel drops the pages itself, when it sees the new attributes. */
-	pages &= atomic_fetch_add(&g->page_drops, 1) < PAGE_DROPS_MAX;
-	if (pages || !size)
+	bool pages = atomic_fetch_add(&g->page_drops, 1) < PAGE_DROPS_MAX && u->pages;
+
+	if (pages || !u->in_reply)
 		(void)fuse_lowlevel_notify_inval_inode(g->se, node, pages ? 0 : -1, 0);
-	/* That voids the size in the reply under way; storing no bytes at the end sets it. */
-	if (pages && size)
-		(void)fuse_lowlevel_notify_store(g->se, node, (off_t)size, &nothing, 0);
+	/* That voids the size in the replies under way.  Only a store can raise it then. */
+	if (pages && u->size) {
+		last.buf[0].mem = &byte;
+		(void)fuse_lowlevel_notify_store(g->se, node, (off_t)u->size - 1, &last, 0);
+		(void)fuse_lowlevel_notify_inval_inode(g->se, node, (off_t)u->size - 1, 1);
+	}
 	atomic_fetch_sub(&g->page_drops, 1);
 }
 

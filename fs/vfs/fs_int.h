@@ -103,6 +103,7 @@ struct vfs_handle {
 	_Atomic bool locks;           /* a lock was asked for through it */
 	struct view *view;            /* NULL: not opened through a cluster node's kernel */
 	uint64_t version;             /* of the view at the open */
+	_Atomic uint32_t empty_reads; /* during the probe of its view */
 	_Atomic uint32_t err_seen;
 	_Atomic bool lost; /* it writes no more (merge.h) */
 	/* It reads this content (0: any) from the start, is so far, met the end then (0: not). */
@@ -240,7 +241,7 @@ void tidy_run(struct fs *fs);
 void notify_inode(struct fs *fs, uint64_t id);
 void notify_entry(struct fs *fs, uint64_t dir, struct bytes name);
 /* Call vfs_notify.view now; with `pages`, no claim may be held. */
-void notify_view(struct fs *fs, uint64_t id, uint32_t view, bool pages, uint64_t size);
+void notify_view(struct fs *fs, const struct view_update *update);
 /* Give them, with fs->lock held, which is let go meanwhile. */
 void notify_run(struct fs *fs) REQUIRES(fs->lock);
 

@@ -74,12 +74,12 @@ static void end_call(struct fs *fs)
 	mutex_unlock(&fs->lock);
 }
 
-void notify_view(struct fs *fs, uint64_t id, uint32_t view, bool pages, uint64_t size)
+void notify_view(struct fs *fs, const struct view_update *update)
 {
 	struct vfs_notify to = begin_call(fs);
 
 	if (to.view)
-		to.view(to.arg, id, view, pages, size);
+		to.view(to.arg, update);
 	end_call(fs);
 }
 

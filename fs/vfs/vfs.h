@@ -26,6 +26,8 @@
 #include "fs/state/grant.h"
 #include "fs/vfs/fs.h"
 
+struct view_update;
+
 /* Who asks, and what comes of it. */
 struct vfs_call {
 	uint32_t uid, gid, umask;
@@ -66,9 +68,7 @@ uint64_t vfs_last_index(struct fs *fs);
 struct vfs_notify {
 	void (*inode)(void *arg, uint64_t id);
 	void (*entry)(void *arg, uint64_t dir, struct bytes name);
-	/* Drop the attributes of a view, with `pages` those too, and raise its size.  May be NULL.
-	 */
-	void (*view)(void *arg, uint64_t id, uint32_t view, bool pages, uint64_t size);
+	void (*view)(void *arg, const struct view_update *update); /* may be NULL */
 	void *arg;
 };
 void vfs_set_notify(struct fs *fs, const struct vfs_notify *n);

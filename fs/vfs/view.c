@@ -1,5 +1,6 @@
 #include "fs/vfs/view.h"
 
+#include "engine/object/object_lock.h"
 #include "fs/vfs/orphan.h"
 
 #include <stdlib.h>
@@ -11,14 +12,15 @@
 
 struct view {
 	struct view *next;
-	uint32_t number, handles, readers;
+	uint32_t number, readers;
+	_Atomic uint32_t writers, programs;
 	_Atomic uint64_t content; /* 0: not bound */
 	uint64_t size;            /* no page was filled while the file was shorter */
 	uint64_t version;         /* no page is older */
 	/* Cached reads are invisible, so a probe drops the pages and waits for a READ. */
 	_Atomic bool probing;
 	uint64_t probe_ms; /* when the last one began, or the view was found pinned; 0: it is not */
-	uint32_t stats, reads;
+	uint32_t stats;
 };
 
 static struct view *find(const struct inode *i, uint32_t number)
@@ -61,6 +63,28 @@ static _Atomic uint64_t *cached_version(struct fs *fs, uint64_t id)
 	return &fs->page_version[(id + (id >> 16) * 40503u) % FS_PAGE_VERSIONS];
 }
 
+/* Drop the pages of view a->view, which shows *a.  The claim is released meanwhile. */
+static void drop_pages(struct fs *fs, struct inode *i, const struct vfs_attr *a, bool in_reply)
+{
+	struct view_update u = {.id = a->id, .view = a->view, .pages = true, .in_reply = in_reply};
+	struct view *v = find(i, a->view);
+	bool draft = inode_draft(i) && !is_pinned(v, a);
+	struct object_raw raw;
+	struct object o;
+
+	if (v->readers && a->size &&
+	    !(draft ? fs_get(fs, i->id, &raw, &o)
+		    : orphan_find_version(fs, i->id, v->content, &raw, &o)) &&
+	    !draft_read(fs, draft ? i : NULL, &o, a->size - 1, &u.last_byte, 1))
+		u.size = a->size;
+	inode_unclaim(&fs->table, i);
+	notify_view(fs, &u);
+	inode_claim(&fs->table, i);
+	v = find(i, a->view);
+	if (v)
+		v->size = a->size;
+}
+
 /* --- handles --- */
 
 static enum vs_err VS_MUST_USE attach(struct inode *i, struct vfs_handle *h, uint32_t number,
@@ -78,7 +102,8 @@ static enum vs_err VS_MUST_USE attach(struct inode *i, struct vfs_handle *h, uin
 		v->next = i->views;
 		i->views = v;
 	}
-	v->handles++;
+	v->writers += !reads_pages(h);
+	v->programs += h->usage == USAGE_EXECUTE;
 	v->readers += reads_pages(h);
 	h->view = v;
 	return VS_OK;
@@ -99,7 +124,7 @@ enum vs_err view_open(struct fs *fs, struct vfs_handle *h, uint32_t number, bool
 	if (!err)
 		err = attach(i, h, number, &a);
 	/* A lookup from just before the replacement may still open the old version. */
-	if (!err && !(is_pinned(h->view, &a) && by_name && reads_pages(h))) {
+	if (!err && !(is_pinned(h->view, &a) && (by_name || h->view->programs) && reads_pages(h))) {
 		bool rebinds = reads_pages(h) && h->view->content != a.content;
 
 		bind_view(h->view, &a);
@@ -107,7 +132,7 @@ enum vs_err view_open(struct fs *fs, struct vfs_handle *h, uint32_t number, bool
 		*keep_pages = *cached_version(fs, i->id) == h->version;
 		/* Void the replies under way, which may carry the size of an older version. */
 		if (rebinds && !(fs->grants && lease_covers(fs->lease, i->id).object))
-			notify_view(fs, i->id, number, false, 0);
+			notify_view(fs, &(struct view_update){.id = i->id, .view = number});
 	}
 	inode_unclaim(&fs->table, i);
 	return err;
@@ -122,7 +147,9 @@ void view_close(struct inode *i, struct vfs_handle *h)
 	v->readers -= reads_pages(h);
 	if (!v->readers)
 		v->content = 0;
-	if (--v->handles)
+	v->writers -= !reads_pages(h);
+	v->programs -= h->usage == USAGE_EXECUTE;
+	if (v->readers || v->writers)
 		return;
 	while (*at != v)
 		at = &(*at)->next;
@@ -145,24 +172,28 @@ void view_locked(struct fs *fs, struct vfs_handle *h)
 {
 	struct view *v = h->view;
 	struct vfs_attr a;
-	uint64_t version = 0;
-	bool changed;
 
-	if (!v)
+	if (!v || v->programs)
 		return;
 	inode_claim(&fs->table, h->inode);
 	if (!attr_get_claimed(fs, h->inode, &a)) {
+		a.view = v->number;
 		bind_view(v, &a);
-		version = version_of(&a, v->number);
+		if (v->version != version_of(&a, a.view))
+			drop_pages(fs, h->inode, &a, false);
+		v->version = version_of(&a, a.view);
 	}
-	changed = !version || version != v->version;
 	inode_unclaim(&fs->table, h->inode);
-	if (!changed)
-		return;
-	notify_view(fs, h->inode->id, v->number, true, 0);
-	inode_claim(&fs->table, h->inode);
-	v->version = version;
-	inode_unclaim(&fs->table, h->inode);
+}
+
+bool view_has_writer(const struct vfs_handle *h)
+{
+	return h->view && h->view->writers;
+}
+
+void view_count_read(struct vfs_handle *h)
+{
+	h->empty_reads++;
 }
 
 bool view_content(const struct vfs_handle *h, uint64_t *content)
@@ -214,30 +245,42 @@ static uint32_t choose(const struct inode *i, const struct vfs_attr *a)
 }
 
 /* Count a request for a pinned view.  True: its readers wait for the file to change. */
-static bool only_polls(struct view *v, enum view_request request, uint64_t now, bool *drop_pages)
+static bool only_polls(struct inode *i, struct view *v, enum view_request request, uint64_t now,
+		       bool *drop)
 {
+	bool all_at_end = true;
+
 	if (!v->probe_ms)
 		v->probe_ms = now;
 	if (!v->probing && now - v->probe_ms >= PROBE_MS) {
-		*drop_pages = v->probing = true;
+		*drop = v->probing = true;
 		v->probe_ms = now;
-		v->stats = v->reads = 0;
+		v->stats = 0;
 	}
 	v->stats += request == VIEW_STAT;
-	v->reads += request == VIEW_READ;
+	for (struct vfs_handle *h = i->handles; h; h = h->next) {
+		if (h->view != v || !reads_pages(h))
+			continue;
+		if (*drop)
+			h->empty_reads = v->readers == 1 && request == VIEW_READ;
+		all_at_end &= h->empty_reads >= FOLLOW_READS;
+	}
+	/* fstat does not name its handle, so it counts only for a sole reader. */
 	return v->probing && now - v->probe_ms >= FOLLOW_MS &&
-	       (request == VIEW_READ ? v->reads >= FOLLOW_READS : v->stats >= FOLLOW_STATS);
+	       (all_at_end ||
+		(request == VIEW_STAT && v->readers == 1 && v->stats >= FOLLOW_STATS));
 }
 
-static enum vs_err VS_MUST_USE adjust(struct fs *fs, struct view *v, enum view_request request,
-				      struct vfs_attr *a, bool *drop_pages)
+static enum vs_err VS_MUST_USE adjust(struct fs *fs, struct inode *i, struct view *v,
+				      enum view_request request, struct vfs_attr *a, bool *drop)
 {
 	struct object_raw raw;
 	struct object old;
 	enum vs_err err;
 
 	if (!is_pinned(v, a) || request == VIEW_WRITER || request == VIEW_RESIZE ||
-	    (request != VIEW_SETATTR && only_polls(v, request, fs_now_ms(fs), drop_pages))) {
+	    (request != VIEW_SETATTR && !v->programs &&
+	     only_polls(i, v, request, fs_now_ms(fs), drop))) {
 		bind_view(v, a);
 	} else {
 		err = orphan_find_version(fs, a->id, v->content, &raw, &old);
@@ -253,7 +296,7 @@ static enum vs_err VS_MUST_USE adjust(struct fs *fs, struct view *v, enum view_r
 	 * take the rest of the last page for zeros.
 	 */
 	if (v->readers && a->size > v->size && request < VIEW_SETATTR)
-		*drop_pages = true;
+		*drop = true;
 	else
 		v->size = a->size;
 	return VS_OK;
@@ -264,7 +307,7 @@ enum vs_err view_attr(struct fs *fs, enum view_request request, struct vfs_attr 
 	struct inode *i = fs->shared && S_ISREG(a->mode) ? inode_find(&fs->table, a->id) : NULL;
 	struct vfs_attr now;
 	enum vs_err err = VS_OK;
-	bool drop_pages = false;
+	bool drop = false;
 	struct view *v;
 
 	if (!i)
@@ -277,16 +320,10 @@ enum vs_err view_attr(struct fs *fs, enum view_request request, struct vfs_attr 
 		now.view = request == VIEW_LOOKUP ? choose(i, &now) : a->view;
 		*a = now;
 		v = find(i, a->view);
-		err = v ? adjust(fs, v, request, a, &drop_pages) : VS_OK;
+		err = v ? adjust(fs, i, v, request, a, &drop) : VS_OK;
 	}
-	if (drop_pages && !err) {
-		inode_unclaim(&fs->table, i);
-		notify_view(fs, a->id, a->view, true, a->size);
-		inode_claim(&fs->table, i);
-		v = find(i, a->view);
-		if (v)
-			v->size = a->size;
-	}
+	if (drop && !err)
+		drop_pages(fs, i, a, true);
 	inode_give(&fs->table, i);
 	return err;
 }

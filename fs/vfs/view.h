@@ -6,8 +6,9 @@
  * they opened.  When another node replaces the file, the view is pinned: it goes on showing the
  * old version, and lookups return another view.  So no reader gets a mixture (F95).
  *
- * A pinned view follows the file again when it is locked or written, or when its readers have
- * polled for a second without reading anything, as tail -f does.
+ * A pinned view follows the file again when it is locked or written, or when all its readers have
+ * polled for a second without reading anything, as tail -f does.  That of a running program does
+ * not.
  *
  * Pages stay from one open to the next while the file is unchanged.  Only read-only handles read
  * through them.  For an open file the kernel drops them when it sees another size or mtime.
@@ -23,12 +24,26 @@
 
 struct inode;
 
+/* For vfs_notify.view: drop the attributes of a view, and perhaps its pages. */
+struct view_update {
+	uint64_t id;
+	uint32_t view;
+	bool pages;
+	bool in_reply; /* attributes are about to be sent */
+	uint64_t size; /* with pages, and unless 0: raise the kernel's size to this */
+	uint8_t last_byte;
+};
+
 /*
  * Attach a new handle to a view.  by_name: the open follows a lookup that returned this view.
  * *keep_pages: the kernel's pages are current.
  */
 enum vs_err VS_MUST_USE view_open(struct fs *fs, struct vfs_handle *h, uint32_t number,
 				  bool by_name, bool *keep_pages);
+/* Whether h shares its view with a writable handle. */
+bool view_has_writer(const struct vfs_handle *h);
+/* Count the check before a read through h; call before view_attr with VIEW_READ. */
+void view_count_read(struct vfs_handle *h);
 /* The kernel is about to read pages through h. */
 void view_fill(struct fs *fs, struct vfs_handle *h);
 /* A lock was taken through h: drop pages from before what its last holder wrote. */
