@@ -1,6 +1,7 @@
 /* Space as a store grows and shrinks (P7): pins, the tree file, hard limits, and a long scrub. */
 #include "engine/snapshot/snapshot.h"
 #include "engine/store/space_int.h"
+#include "engine/tree/tree_int.h"
 #include "tests/lib/rand.h"
 #include "tests/sim/shelf.h"
 
@@ -131,6 +132,29 @@ static void the_tree_shrinks_despite_a_crash_anywhere(void **state)
 	shelf_free(full);
 }
 
+/* A file of more than 2 GiB has a second bitmap page, which goes when it shrinks. */
+static void the_tree_shrinks_by_a_bitmap_page(void **state)
+{
+	struct shelf *f = shelf_new(false);
+	uint64_t pages;
+	bool shrunk;
+
+	(void)state;
+	f->s->tree->grow_pages = TPAGE_BITS + 1000;
+	OK(tree_grow_file(f->s->tree, &pages));
+	tree_grow_done(f->s->tree, pages);
+	f->s->tree->space.hint = pages - 500;
+	shelf_put(f, 1000, 100);
+	OK(store_checkpoint(f->s, NULL));
+	assert_true(f->s->tree->root.ref.page > TPAGE_BITS);
+	OK(store_shrink_tree(f->s, false, &shrunk));
+	tree_check(f->s->tree);
+	shelf_crash(f);
+	shelf_check(f);
+	assert_in_range(stats_of(f).tree.file_pages, 256, 300);
+	shelf_free(f);
+}
+
 static void the_limit_of_the_tree_is_a_full_disk(void **state)
 {
 	struct shelf *f = shelf_blank(false);
@@ -254,6 +278,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(a_pin_holds_only_its_own_segments),
 		cmocka_unit_test(the_tree_shrinks_despite_a_crash_anywhere),
+		cmocka_unit_test(the_tree_shrinks_by_a_bitmap_page),
 		cmocka_unit_test(the_limit_of_the_tree_is_a_full_disk),
 		cmocka_unit_test(the_limit_of_segments_is_a_full_disk),
 		cmocka_unit_test(the_log_tail_has_more_segments_than_stay_open),
