@@ -127,6 +127,9 @@ void node_copy_send(struct node *n, const struct raft_msg *m)
 {
 	struct node_copy *c = n->copy;
 
+	/* The maintenance thread does this too, but it may be waiting for this very peer. */
+	if (!c->wanted && c->to && !is_sent_to(n, c->to))
+		close_out(n, c);
 	if (c->wanted || (c->to && c->to != m->to) || !is_sent_to(n, m->to))
 		return;
 	c->msg = *m;

@@ -12,6 +12,7 @@
  */
 #include "consensus/node/node_int.h"
 #include "consensus/raft/quorum.h"
+#include "engine/store/history.h"
 
 #define FULL_BYTES (1u << 20) /* with less no file is written any more */
 #define BACKLOG_MAX 4096u     /* entries; who lags more does not keep up anyhow */
@@ -138,4 +139,5 @@ void node_watch_room(struct node *n)
 		node_say(n, NODE_NEWS_DISK, "there is room on the disks again");
 	n->full = full;
 	mutex_unlock(&n->mutex);
+	history_set_group_full(n->store, full != 0);
 }

@@ -98,6 +98,8 @@ struct history_usage {
 enum vs_err VS_MUST_USE history_usage(struct store *s, const struct catalog *c,
 				      const struct store_progress *progress,
 				      struct history_usage *out);
+/* Whether some member's disk is full.  Deletes that add versions are then limited. */
+void history_set_group_full(struct store *s, bool full);
 /* One bounded step of pruning.  *more: call again.  The errors of store_propose. */
 enum vs_err VS_MUST_USE history_prune_step(struct store *s, bool *more);
 

@@ -86,8 +86,8 @@ enum vs_err history_plan(struct store *s, const struct txn_item *it, uint32_t it
 	err = tree_touch(s->tree, key_bytes(&k), miss);
 	if (!err)
 		err = tree_look(s->tree, it->key, &old, miss);
-	/* A change in place splits no page, so the version can use the page reserved for it. */
-	*changes += err || it->kind == TXN_DEL || (it->value.p && it->value.len != old.len);
+	/* A put in place splits no page, so the version can use the page reserved for it. */
+	*changes += action == SAVE && (err || !it->value.p || it->value.len != old.len);
 	if (err)
 		return err == VS_ERR_NOENT ? VS_OK : err;
 	if (old.len == TREE_VALUE_MAX)

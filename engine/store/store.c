@@ -299,12 +299,18 @@ static enum vs_err propose(struct store *s, const struct txn *t, const uint8_t *
 	}
 }
 
-uint32_t store_changes_max(struct store *s)
+static uint32_t changes_that_fit(const struct store *s, uint32_t frames_each)
 {
-	uint64_t n = s->cache_bytes / TREE_PAGE / 3,
+	uint64_t n = s->cache_bytes / TREE_PAGE / frames_each,
 		 max = s->replog ? GROUP_CHANGES : TXN_ITEMS_MAX;
 
 	return (uint32_t)(n < max ? n : max);
+}
+
+uint32_t store_changes_max(struct store *s)
+{
+	/* A saved version may take a leaf and its copy as well. */
+	return changes_that_fit(s, atomic_load(&s->snapshot_ids_end) ? 6 : 3);
 }
 
 enum vs_err store_propose(struct store *s, const struct txn *t, struct store_result *out)
@@ -317,7 +323,7 @@ enum vs_err store_propose(struct store *s, const struct txn *t, struct store_res
 		  !(t->lazy && t->data.len)); /* data is borrowed until it is written */
 	if (t->bad)
 		return t->bad;
-	if (t->changes > store_changes_max(s))
+	if (t->changes > changes_that_fit(s, 3))
 		return VS_ERR_TOOBIG;
 	if (t->data.len > LOG_DATA_MAX ||
 	    LOG_RECORD_HEADER + t->len + need + t->data.len + 2 * CHECKSUM_BLOCK >

@@ -97,7 +97,8 @@ void store_set_order(struct store *s, store_order_fn fn, void *arg);
 /*
  * The most changes (t->changes) one transaction may have: they must fit the
  * tree cache together.  2730 with the default cache, 21 with the smallest; in a
- * group at most 682, which fit the caches of all nodes from 32 MiB on.
+ * group at most 682, which fit the caches of all nodes from 32 MiB on.  While there
+ * are named snapshots, the share of the cache is halved.
  */
 uint32_t store_changes_max(struct store *s);
 
@@ -240,7 +241,7 @@ struct store_space {
 	uint64_t total_bytes; /* used + available */
 	uint64_t used_bytes;  /* live data, tree pages, and what pins hold */
 	uint64_t avail_bytes; /* what can still be written */
-	uint64_t sure_bytes;  /* of that, without ends of segments that nothing fits in */
+	uint64_t sure_bytes;  /* log space that is free or can be cleaned */
 	uint64_t ready_bytes; /* of that, without garbage that has to be cleaned first */
 	uint64_t live_bytes, garbage_bytes; /* data in segments */
 };

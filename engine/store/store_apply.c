@@ -151,7 +151,7 @@ enum vs_err store_evaluate(struct store *s, struct bytes meta, uint64_t index, u
 {
 	struct txn_reader r;
 	struct txn_item it;
-	uint32_t n = 0, changes = 1;
+	uint32_t n = 0, inserts = 1, deletes = 0, versions = 0;
 	enum vs_err err = txn_reader_init(&r, meta);
 
 	s->history.planned = false;
@@ -165,17 +165,23 @@ enum vs_err store_evaluate(struct store *s, struct bytes meta, uint64_t index, u
 		err = txn_reader_next(&r, &it);
 		if (err)
 			break;
-		changes += !txn_is_condition(it.kind);
+		inserts += it.kind == TXN_PUT || it.kind == TXN_PUT_SELF || it.kind == TXN_CHUNK;
+		deletes += it.kind == TXN_DEL || it.kind == TXN_REF;
 		err = evaluate_item(s, &it, index, data_len, miss);
 		if (!err && s->history.head.id)
-			err = history_plan(s, &it, n, &changes, miss);
+			err = history_plan(s, &it, n, &versions, miss);
 		if (err)
 			break;
 	}
 	*failed = n;
 	if (err != VS_ERR_END)
 		return err;
-	return tree_reserve(s->tree, changes, store_tree_reserve(use_reserve));
+	/*
+	 * An insert may split a leaf.  A delete costs a page only if it removes a leaf and a later
+	 * insert copies the neighbour that took over; versions are inserted before all deletes.
+	 */
+	return tree_reserve(s->tree, versions + inserts + (deletes < inserts ? deletes : inserts),
+			    store_tree_reserve(use_reserve));
 }
 
 /* --- application --- */

@@ -318,6 +318,8 @@ struct store_reclaim store_reclaimable(struct store *s)
 			r.pinned_bytes += segs[i].used_bytes - segs[i].live_bytes;
 		else if (worth(&segs[i], true))
 			r.cleanable_bytes += segs[i].used_bytes - needed(&segs[i]);
+		else
+			r.tail_bytes += s->segment_bytes - segs[i].used_bytes;
 	}
 	free(segs);
 	r.cleanable_bytes -= r.cleanable_bytes % s->segment_bytes;

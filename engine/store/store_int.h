@@ -52,6 +52,7 @@ struct store_pins {
 
 struct store_reclaim {
 	uint64_t cleanable_bytes;   /* whole segments that cleaning can free */
+	uint64_t tail_bytes;        /* ends of full segments, which the next record did not fit */
 	uint64_t pinned_bytes;      /* garbage in segments that a pin holds */
 	uint64_t epoch, expires_ns; /* while these figures may be reused */
 };
@@ -78,6 +79,7 @@ struct store {
 	struct store_pins pins GUARDED_BY(lock);
 	struct store_reclaim reclaim GUARDED_BY(lock);
 	struct store_history history GUARDED_BY(lock);
+	_Atomic uint64_t full_at_pages;    /* tree size + 1 when the group became full; or 0 */
 	_Atomic uint64_t snapshot_ids_end; /* of the newest named snapshot; 0: none */
 	struct store_state done GUARDED_BY(lock);
 	bool building; /* store_build.c: the log has no records yet */

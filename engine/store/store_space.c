@@ -57,7 +57,29 @@ bool store_tree_has_room(struct store *s, uint64_t pages)
 	struct env_space disk;
 
 	return !missing || (!s->env->ops->space(s->env, &disk) &&
-			    disk.free_bytes / TREE_PAGE >= missing + TREE_SLACK_PAGES);
+			    disk.free_bytes / TREE_PAGE >= missing + SHRINK_MIN_PAGES);
+}
+
+static uint64_t live_pages(struct store *s)
+{
+	const struct tree_stats tree = tree_now(s);
+
+	return tree.used_pages - tree.dead_pages;
+}
+
+void history_set_group_full(struct store *s, bool full)
+{
+	if (full != (atomic_load(&s->full_at_pages) != 0))
+		atomic_store(&s->full_at_pages, full ? live_pages(s) + 1 : 0);
+}
+
+/* A member cannot refuse what was ordered, so versions get only a part of its reserve. */
+static bool group_has_room(struct store *s)
+{
+	uint64_t pages = atomic_load(&s->full_at_pages);
+
+	return !pages ||
+	       live_pages(s) < pages + TREE_PRUNE_PAGES + s->segment_bytes / TREE_PAGE / 4;
 }
 
 enum vs_err store_admit_delete(struct store *s, const struct txn *t)
@@ -66,13 +88,15 @@ enum vs_err store_admit_delete(struct store *s, const struct txn *t)
 	enum vs_err err;
 
 	if (!atomic_load(&s->snapshot_ids_end) ||
-	    store_tree_has_room(s, TREE_PRUNE_PAGES + 2 * t->changes))
+	    (group_has_room(s) && store_tree_has_room(s, TREE_PRUNE_PAGES + 2 * t->changes)))
 		return VS_OK;
 	rwlock_rdlock(&s->lock);
 	retains = history_retains(s, t);
 	rwlock_unlock(&s->lock);
 	if (!retains)
 		return VS_OK;
+	if (!group_has_room(s))
+		return VS_ERR_NOSPC;
 	err = tree_now(s).dirty_pages ? store_ckpt_relieve(s) : VS_OK;
 	return err || store_tree_has_room(s, TREE_PRUNE_PAGES + 2 * t->changes) ? err
 										: VS_ERR_NOSPC;
@@ -113,11 +137,15 @@ enum vs_err store_space(struct store *s, struct store_space *out)
 		out->ready_bytes = minus(ready, reserve);
 		out->sure_bytes = minus(ready + surplus + reclaim.cleanable_bytes, reserve);
 		out->avail_bytes =
-			minus(ready + surplus + minus(out->garbage_bytes, reclaim.pinned_bytes) +
+			minus(ready + surplus +
+				      minus(out->garbage_bytes,
+					    reclaim.pinned_bytes + reclaim.tail_bytes) +
 				      log.blank_bytes +
 				      least(tree.free_pages, TREE_SLACK_PAGES) * TREE_PAGE,
 			      reserve);
 	}
+	/* Because of the record headers, a segment holds one chunk less than its size suggests. */
+	out->avail_bytes -= out->avail_bytes / (s->segment_bytes / s->chunk_bytes);
 	out->total_bytes = out->used_bytes + out->avail_bytes;
 	return VS_OK;
 }

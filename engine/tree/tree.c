@@ -445,6 +445,11 @@ enum vs_err tree_grow_file(struct tree *t, uint64_t *pages_after)
 	if (to <= from)
 		return VS_ERR_NOSPC;
 	e = ops->allocate(t->file, from * TREE_PAGE, (to - from) * TREE_PAGE);
+	/* The last free blocks of a disk may be what a delete needs (P7). */
+	while (e == VS_ERR_NOSPC && from && to - from > 16) {
+		to -= (to - from) / 2;
+		e = ops->allocate(t->file, from * TREE_PAGE, (to - from) * TREE_PAGE);
+	}
 	if (e == VS_OK)
 		e = ops->sync(t->file);
 	for (uint32_t i = 0; i < TREE_BITMAP_MAX; i++) { /* of an earlier call without _done */

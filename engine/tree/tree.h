@@ -199,7 +199,7 @@ bool tree_del(struct tree *t, struct bytes key);
 uint8_t *tree_edit(struct tree *t, struct bytes key, size_t *len);
 
 /*
- * Lengthen the file by at least grow_pages.  Two steps so that no lock is held
+ * Lengthen the file by grow_pages, or less on a full disk.  Two steps so that no lock is held
  * across I/O: [IO] tree_grow_file allocates and syncs, one caller at a time;
  * [WR] tree_grow_done makes the pages usable.  VS_ERR_NOSPC, _NOMEM, _IO_*.
  */
