@@ -6,9 +6,17 @@
 
 #define PROGRESS_VISITS 1024u
 
+/* The next entry of one side.  Finding it again would skip the same hidden keys every time. */
+struct lookahead {
+	bool valid;
+	struct key key; /* empty at the end */
+	uint64_t object;
+};
+
 struct level {
 	uint64_t dir[2], tag;
 	size_t name_off, name_len; /* of the entry visited last, in the path */
+	struct lookahead next[2];
 };
 
 struct walker {
@@ -42,30 +50,37 @@ static enum vs_err descend(struct walker *k, struct level level)
 	return VS_OK;
 }
 
+static enum vs_err look_ahead(struct walker *k, struct level *l, int side)
+{
+	struct object_entry entry;
+	struct store_pair pair;
+	struct key prefix, first;
+	enum vs_err err;
+
+	key_u64(&prefix, KEY_ENTRY, l->dir[side]);
+	key_u64_name(&first, KEY_ENTRY, l->dir[side], bytes_of(k->path + l->name_off, l->name_len));
+	key_advance(&first);
+	err = l->dir[side] ? store_first(k->s, k->w->view[side], &prefix, &first, &pair)
+			   : VS_ERR_END;
+	if (!err)
+		err = object_entry_decode(pair_value(&pair), &entry);
+	l->next[side] = err ? (struct lookahead){.valid = true}
+			    : (struct lookahead){true, pair.key, entry.object};
+	return err == VS_ERR_END ? VS_OK : err;
+}
+
 /* Move to the next name on either side, and load what it stands for.  VS_ERR_END. */
 static enum vs_err next_name(struct walker *k, struct level *l)
 {
-	struct bytes name[2] = {{"", 0}, {"", 0}}, next;
-	struct object_entry entry[2] = {{0}, {0}};
 	struct named_visit *v = &k->visit;
+	struct bytes name[2], next;
 	enum vs_err err;
 
 	for (int side = 0; side < 2; side++) {
-		struct store_pair *pair = &v->file[side].record;
-		struct key prefix, first;
-
-		key_u64(&prefix, KEY_ENTRY, l->dir[side]);
-		key_u64_name(&first, KEY_ENTRY, l->dir[side],
-			     bytes_of(k->path + l->name_off, l->name_len));
-		key_advance(&first);
-		err = l->dir[side] ? store_first(k->s, k->w->view[side], &prefix, &first, pair)
-				   : VS_ERR_END;
-		if (!err)
-			err = object_entry_decode(pair_value(pair), &entry[side]);
-		if (!err)
-			name[side] = key_name(key_bytes(&pair->key));
-		else if (err != VS_ERR_END)
+		err = l->next[side].valid ? VS_OK : look_ahead(k, l, side);
+		if (err)
 			return err;
+		name[side] = key_name(key_bytes(&l->next[side].key));
 	}
 	next = name[!name[0].len || (name[1].len && bytes_cmp(name[1], name[0]) < 0)];
 	if (!next.len || next.len > KEY_NAME_MAX)
@@ -79,7 +94,8 @@ static enum vs_err next_name(struct walker *k, struct level *l)
 		v->file[side].id = 0;
 		if (bytes_cmp(name[side], v->name) != 0)
 			continue;
-		err = named_get(k->s, k->w->view[side], entry[side].object, &v->file[side]);
+		l->next[side].valid = false;
+		err = named_get(k->s, k->w->view[side], l->next[side].object, &v->file[side]);
 		if (err && err != VS_ERR_NOENT)
 			return err;
 	}
@@ -95,7 +111,7 @@ enum vs_err named_walk(struct store *s, const struct named_walk *w)
 {
 	struct walker k = {.s = s, .w = w};
 	const struct named_file *f = k.visit.file;
-	enum vs_err err = descend(&k, (struct level){{w->dir[0], w->dir[1]}, w->tag, 0, 0});
+	enum vs_err err = descend(&k, (struct level){.dir = {w->dir[0], w->dir[1]}, .tag = w->tag});
 
 	for (uint64_t n = 1; !err && k.depth; n++) {
 		if (w->progress && n % PROGRESS_VISITS == 0 &&
@@ -111,10 +127,9 @@ enum vs_err named_walk(struct store *s, const struct named_walk *w)
 		if (!err && (f[0].id || f[1].id))
 			err = w->visit(w->arg, &k.visit);
 		if (!err && (dir_of(&f[0]) || dir_of(&f[1])))
-			err = descend(&k, (struct level){{dir_of(&f[0]), dir_of(&f[1])},
-							 k.visit.tag,
-							 k.visit.path.len + 1,
-							 0});
+			err = descend(&k, (struct level){.dir = {dir_of(&f[0]), dir_of(&f[1])},
+							 .tag = k.visit.tag,
+							 .name_off = k.visit.path.len + 1});
 	}
 	free(k.levels);
 	free(k.path);

@@ -40,7 +40,7 @@ static enum vs_err flush_if_full(struct staging *g)
 {
 	uint32_t changes = g->txn.changes + STEP_CHANGES;
 
-	return changes > BATCH_CHANGES || changes > store_changes_max(g->s) / 2 ||
+	return changes > BATCH_CHANGES || changes > store_changes_max(g->s) ||
 			       g->txn.len > BATCH_BYTES
 		       ? flush(g)
 		       : VS_OK;

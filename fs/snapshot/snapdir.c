@@ -41,11 +41,15 @@ static uint64_t parent_of(const struct opened *n)
 
 bool snapdir_is_named(struct fs *fs, uint64_t dir, struct bytes name)
 {
+	static const struct bytes usual = {".snapshots", 10}, other = {".snapshots.veristore", 20};
 	struct object_entry e;
 
-	return dir == OBJECT_ROOT &&
-	       !bytes_cmp(name, bytes_of(SNAPDIR_NAME, sizeof SNAPDIR_NAME - 1)) &&
-	       object_lookup(fs->store, dir, name, &e) == VS_ERR_NOENT;
+	if (dir != OBJECT_ROOT)
+		return false;
+	if (bytes_cmp(name, usual) != 0 &&
+	    (bytes_cmp(name, other) != 0 || object_lookup(fs->store, dir, usual, &e) != VS_OK))
+		return false;
+	return object_lookup(fs->store, dir, name, &e) == VS_ERR_NOENT;
 }
 
 static enum vs_err top_attr(struct fs *fs, struct vfs_attr *out)

@@ -14,7 +14,6 @@
 
 #include "fs/vfs/vfs.h"
 
-#define SNAPDIR_NAME ".snapshots"
 #define SNAPDIR_INO (UINT64_C(1) << 63) /* of that directory itself */
 
 static inline bool snapdir_owns(uint64_t ino)
@@ -22,7 +21,7 @@ static inline bool snapdir_owns(uint64_t ino)
 	return ino & SNAPDIR_INO;
 }
 
-/* Whether this is the directory's name and no real entry has it. */
+/* Whether this is its name: ".snapshots", or ".snapshots.veristore" if a real entry has that. */
 bool snapdir_is_named(struct fs *fs, uint64_t dir, struct bytes name);
 
 enum vs_err VS_MUST_USE snapdir_lookup(struct fs *fs, uint64_t dir, struct bytes name,

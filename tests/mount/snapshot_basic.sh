@@ -93,6 +93,7 @@ vs_wait 60 compgen -G "$S/weekly-*" >/dev/null || fail "no scheduled snapshot"
 # The object commands can make a real entry, as an older release could.
 vs_expect 0 '' vs_admin bucket create .snapshots
 echo real >"$S/file" || fail "a real .snapshots is hidden"
+compgen -G "$S.veristore/weekly-*" >/dev/null || fail "the snapshots have no other name"
 rm -r "$S"
 compgen -G "$S/weekly-*" >/dev/null || fail "the snapshots do not come back"
 vs_unmount
