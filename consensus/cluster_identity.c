@@ -126,6 +126,23 @@ static void take_addresses(struct cluster *c)
 			    "takes precedence over the option cluster=");
 }
 
+/* Only a warning: the stored address may lead here through NAT or a proxy. */
+static void check_own_address(struct cluster *c)
+{
+	const struct member *m = membership_find(&c->identity.moved, c->cfg.id);
+	char text[2 * MEMBER_ADDR_MAX + 160];
+
+	if (!m)
+		m = membership_find(identity_members(&c->identity), c->cfg.id);
+	if (!m || !*c->cfg.addr || !strcmp(m->addr, c->cfg.addr))
+		return;
+	snprintf(text, sizeof text,
+		 "this node listens on %s, but the other nodes expect it at %s; "
+		 "correct the option, or use veristore-admin readdress",
+		 c->cfg.addr, m->addr);
+	cluster_say(c, NODE_NEWS_ALONE, text);
+}
+
 enum vs_err cluster_identity_begin(struct cluster *c)
 {
 	struct identity *id = &c->identity;
@@ -150,6 +167,7 @@ enum vs_err cluster_identity_begin(struct cluster *c)
 	if (err)
 		return err;
 	take_addresses(c);
+	check_own_address(c);
 	if ((id->flags & IDENTITY_ACTIVE) && !b.hard.term)
 		id->flags |= IDENTITY_RESTORED;
 	if (id->flags & IDENTITY_RESTORED)

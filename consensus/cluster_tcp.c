@@ -112,14 +112,25 @@ static void on_contact(void *arg, uint32_t peer, bool up)
 		node_contact(n, peer, up);
 }
 
-static bool is_standalone(struct cluster *c)
+/* Whether this node is a founder that has met no peer. */
+static bool is_tentative(struct cluster *c)
 {
-	bool standalone;
+	bool tentative;
 
 	mutex_lock(&c->identity_mutex);
-	standalone = identity_is_standalone(&c->identity);
+	tentative = c->identity.flags & IDENTITY_TENTATIVE;
 	mutex_unlock(&c->identity_mutex);
-	return standalone;
+	return tentative;
+}
+
+static bool has_no_term(struct cluster *c)
+{
+	struct node_status st;
+
+	if (!cluster_node(c))
+		return false;
+	node_status(cluster_node(c), &st);
+	return !st.term;
 }
 
 static void on_refused(void *arg, enum frame_verdict why)
@@ -128,8 +139,11 @@ static void on_refused(void *arg, enum frame_verdict why)
 
 	if (why == FRAME_OTHER_STORE) {
 		expel(c, CLUSTER_FOREIGN);
-	} else if (why == FRAME_OTHER_ORIGIN && is_standalone(c)) {
+	} else if (why == FRAME_OTHER_ORIGIN && c->identity.origin && is_tentative(c)) {
 		expel(c, CLUSTER_OTHER_ORIGIN);
+	} else if (why == FRAME_MUST_JOIN && has_no_term(c)) {
+		expel(c, "a node in cluster= already belongs to a cluster with other founders; "
+			 "to add this node, start it with an empty directory and join=");
 	} else if (why == FRAME_LOW_FEATURES) {
 		expel(c, "the cluster uses a feature level that this node does not support; "
 			 "upgrade it or remove the option feature-level=");
@@ -186,6 +200,7 @@ static enum vs_err listen_there(struct cluster *c)
 				      .origin = c->identity.origin,
 				      .store_id = c->identity.store,
 				      .fenced_cluster = c->identity.fenced_cluster,
+				      .listed_cluster = node_cluster_of(&c->cfg.members),
 				      .feature_level = (uint8_t)c->cfg.feature_level,
 				      .tls_cert = c->cfg.cert,
 				      .tls_key = c->cfg.key,

@@ -193,6 +193,8 @@ const char *frame_verdict_text(enum frame_verdict v)
 		[FRAME_LOW_FEATURES] = "does not support the cluster's feature level",
 		[FRAME_OTHER_ORIGIN] = "began with different files",
 		[FRAME_NOT_YET] = "cannot be admitted yet",
+		[FRAME_MUST_JOIN] =
+			"belongs to another cluster; a new member needs join=, not cluster=",
 	};
 
 	return v < FRAME_VERDICTS ? text[v] : "?";

@@ -58,6 +58,7 @@ enum frame_verdict {
 	FRAME_LOW_FEATURES,  /* it does not support the cluster's feature level */
 	FRAME_OTHER_ORIGIN,  /* a founder that began with other files */
 	FRAME_NOT_YET,       /* dial again */
+	FRAME_MUST_JOIN,     /* it founds a cluster with a node that has one already */
 	FRAME_VERDICTS,
 };
 

@@ -122,8 +122,12 @@ enum frame_verdict transport_judge(struct transport *t, const struct frame_hello
 	uint64_t cluster = atomic_load(&t->cluster);
 
 	if (cluster && h->cluster && h->cluster != cluster &&
-	    (h->cluster ^ h->origin) != (cluster ^ t->config.origin))
-		return h->cluster == t->config.fenced_cluster ? FRAME_FENCED : FRAME_OTHER_CLUSTER;
+	    (h->cluster ^ h->origin) != (cluster ^ t->config.origin)) {
+		if (h->cluster == t->config.fenced_cluster)
+			return FRAME_FENCED;
+		return h->cluster == t->config.listed_cluster ? FRAME_MUST_JOIN
+							      : FRAME_OTHER_CLUSTER;
+	}
 	if (h->from == t->config.id || (h->to && h->to != t->config.id) ||
 	    (expected && h->from != expected))
 		return FRAME_OTHER_NODE;

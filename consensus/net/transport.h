@@ -54,6 +54,7 @@ struct transport_config {
 	uint64_t origin;         /* see frame_hello */
 	uint64_t store_id;       /* random number of this data directory, kept in it */
 	uint64_t fenced_cluster; /* its members are answered FRAME_FENCED; 0: none */
+	uint64_t listed_cluster; /* likewise FRAME_MUST_JOIN: the id that cluster= would give */
 	uint64_t incarnations[FRAME_INCARNATIONS]; /* see frame_hello */
 	uint8_t feature_level;
 	/*

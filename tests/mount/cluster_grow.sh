@@ -16,12 +16,18 @@ echo one >"$T/m1/f" || fail "cannot write"
 cl_stop 1
 vs_expect 0 '' cl_admin 1 bucket create offline # a sole member splits nothing
 cp -a "$T/d1" "$T/early"
-cl_start 1
+# A longer list must not found a second, empty cluster.
+three=$CL_MEMBERS+2@$(cl_addr 2)+3@$(cl_addr 3)
+cl_launch 1 "node=1,cluster=$three"
+cl_refused 2 "node=2,cluster=$three" 'to add this node'
 start_joined 2
 start_joined 3
 cl_voters 2 3
 cl_voters 3 3
 for i in 1 2 3; do cl_kill $i; done
+cl_launch 2 "node=2@$(cl_addr 9),join=$(cl_addr 1)"
+cl_logged 2 "expect it at $(cl_addr 2)"
+cl_kill 2
 start_joined 2
 start_joined 3
 echo two >"$T/m2/f" || fail "no majority without the node that was joined"

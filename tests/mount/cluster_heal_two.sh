@@ -1,5 +1,5 @@
 #!/bin/bash
-# Two of five nodes have damaged log headers at once, and are rebuilt one after the other.
+# Two of five nodes are damaged at once, and are rebuilt one after the other.
 # test-schedule: slow
 # shellcheck source=tests/mount/lib.sh
 . "$(dirname "$0")/lib.sh"
@@ -27,7 +27,7 @@ cl_same 1 4 5
 # Neither can open its store.  The one that waits its turn must not give up.
 cl_stop 4 5
 cl_damage 4 super
-cl_damage 5 super
+rm -r "$T/d5/log"
 cl_start 4 &
 cl_start 5
 wait $! || fail "node 4 does not start"

@@ -197,6 +197,9 @@ static bool open_store(struct daemon *d, struct store_report *report)
 		usleep(LOCK_STEP_MS * 1000);
 		waited += LOCK_STEP_MS;
 	}
+	/* A missing store would have been created, so this one has lost its log directory. */
+	if (err == VS_ERR_NOENT && sc.member)
+		err = VS_ERR_CORRUPT_SEGMENT;
 	if (is_curable(d, err)) {
 		if (!heal(d, err))
 			return false;
