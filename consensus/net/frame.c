@@ -179,8 +179,7 @@ const char *frame_verdict_text(enum frame_verdict v)
 {
 	static const char *const text[FRAME_VERDICTS] = {
 		[FRAME_WELCOME] = "welcome",
-		[FRAME_OTHER_CLUSTER] = "belongs to another cluster, or was first started with "
-					"another cluster= list",
+		[FRAME_OTHER_CLUSTER] = "belongs to another cluster, or has another cluster= list",
 		[FRAME_OTHER_NODE] = "is another node than expected there, or its id is used twice",
 		[FRAME_OTHER_VERSION] = ("speaks another protocol version or disk format; "
 					 "stop all nodes, upgrade them and start them again"),
