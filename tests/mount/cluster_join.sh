@@ -20,6 +20,7 @@ mkdir "$T/m1/dir" && cp "$SRC"/tests/mount/*.sh "$T/m1/dir/" || fail "cannot wri
 cl_kill 3
 rm -rf "$T/d3"
 cl_refused 3 "node=3,cluster=$CL_MEMBERS" 'belonged to another data directory'
+vs_expect 3 'node 3 is unreachable' cl_admin 1 member remove 2
 cl_join 4
 vs_wait 120 member 4 follower || fail "node 4 gets no vote: $(cl_admin 1 member list)"
 cl_admin 1 member remove 3 || fail "node 3 cannot be removed"

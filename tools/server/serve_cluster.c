@@ -162,6 +162,34 @@ static bool find(struct node *n, uint32_t id, struct member *out, char *why)
 	return false;
 }
 
+/* A change takes effect before it commits, so one that leaves no majority cannot be undone. */
+static enum vs_err remove_member(struct node *n, uint32_t id, char *why)
+{
+	uint32_t voters = 0, reachable = 0, missing = 0;
+	struct node_status st;
+	bool needed = false;
+
+	node_status(n, &st);
+	for (const struct node_peer *p = st.peer; p < st.peer + st.count; p++) {
+		bool up = !(p->health.faults & NODE_FAULT_UNREACHABLE);
+
+		if (p->member != MEMBER_VOTER)
+			continue;
+		needed |= p->id == id && up;
+		voters += p->id != id;
+		reachable += p->id != id && up;
+		if (!up)
+			missing = p->id;
+	}
+	if (!needed || !missing || reachable > voters / 2)
+		return node_member_remove(n, id);
+	snprintf(why, ADMIN_WHY_MAX,
+		 "removing node %u would leave no majority, because node %u is unreachable; "
+		 "start or remove that node first",
+		 id, missing);
+	return VS_ERR_BUSY;
+}
+
 enum vs_err serve_member(void *arg, struct bytes request, const struct store_progress *progress,
 			 struct writer *out, char *why)
 {
@@ -174,7 +202,7 @@ enum vs_err serve_member(void *arg, struct bytes request, const struct store_pro
 	if (!n || !m.id || admin_find(request, "op", ADMIN_TEXT, &op))
 		return n ? VS_ERR_INVAL : VS_ERR_NOTSUP;
 	if (!strcmp(op.text, "remove"))
-		return find(n, m.id, &m, why) ? node_member_remove(n, m.id) : VS_ERR_NOENT;
+		return find(n, m.id, &m, why) ? remove_member(n, m.id, why) : VS_ERR_NOENT;
 	if (!strcmp(op.text, "promote")) {
 		if (!find(n, m.id, &m, why))
 			return VS_ERR_NOENT;
