@@ -253,7 +253,8 @@ static bool only_polls(struct inode *i, struct view *v, enum view_request reques
 	if (!v->probe_ms)
 		v->probe_ms = now;
 	if (!v->probing && now - v->probe_ms >= PROBE_MS) {
-		*drop = v->probing = true;
+		v->probing = true;
+		*drop = true;
 		v->probe_ms = now;
 		v->stats = 0;
 	}
