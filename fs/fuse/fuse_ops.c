@@ -240,7 +240,7 @@ static void op_readlink(fuse_req_t req, fuse_ino_t ino)
 
 static void op_getattr(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 {
-	struct vfs_attr a;
+	struct vfs_attr a = {0};
 	enum view_request request = VIEW_STAT;
 	enum vs_err err = (raw.view ? vfs_getattr : cache_getattr)(fuse_fs_of(req), ino, &a);
 

@@ -68,7 +68,7 @@ enum vs_err fs_refuse_existing(struct fs *fs, uint64_t id)
 
 enum vs_err fs_refuse_not_empty(struct fs *fs, uint64_t dir)
 {
-	struct object_entry e;
+	struct object_entry e = {0};
 	struct key prefix, k;
 	enum vs_err err;
 
@@ -97,7 +97,7 @@ enum vs_err fs_make_way(struct fs *fs, uint64_t id)
 
 enum vs_err vfs_reveal(struct fs *fs, uint64_t dir, struct bytes name)
 {
-	struct object_entry e;
+	struct object_entry e = {0};
 	enum vs_err err = fs->shared ? fs_lookup(fs, dir, name, &e) : VS_ERR_EXIST;
 
 	return err ? err : fs_reveal(fs, e.object, true);
