@@ -154,7 +154,7 @@ static bool earlier_lease_lingers(const struct lease *l)
 {
 	const struct roster_holder *h = roster_find(&l->roster, l->cfg.id);
 
-	return h && !l->joined && lease_now(l) < l->ended_ms + h->lease_ms / 3;
+	return h && !l->joined && lease_now(l) < l->ended_ms + h->lease_ms * 2 / 3;
 }
 
 bool lease_recall(struct lease *l, const struct lease_change *c, bool own)
@@ -299,7 +299,7 @@ static void *holder_main(void *arg)
 		mutex_unlock(&l->mutex);
 		err = perform(l, task);
 		mutex_lock(&l->mutex);
-		if (err && err != VS_ERR_COND && l->retry_ms < lease_now(l))
+		if (err && err != VS_ERR_COND && l->retry_ms <= lease_now(l))
 			l->retry_ms = lease_now(l) + RETRY_MS;
 	}
 	mutex_unlock(&l->mutex);

@@ -205,3 +205,16 @@ bool grants_fenced(struct grants *g, uint64_t now, uint64_t dir, uint32_t caller
 	mutex_unlock(&g->mutex);
 	return fenced;
 }
+
+uint64_t grants_fence_end(struct grants *g, uint64_t dir)
+{
+	uint64_t end_ms = 0;
+
+	mutex_lock(&g->mutex);
+	for (const struct fence *f = g->fence; f < g->fence + g->fence_count; f++)
+		if (f->dir == dir && !f->caller && f->until_ms > end_ms &&
+		    !(f->unanswered && pthread_equal(f->thread, pthread_self())))
+			end_ms = f->until_ms;
+	mutex_unlock(&g->mutex);
+	return end_ms;
+}

@@ -53,5 +53,7 @@ bool grants_recall(struct grants *g, uint64_t now, const struct lease_change *c,
 void grants_answered(struct grants *g, uint32_t caller);
 /* Whether a request of `caller` for dir has to wait.  If so, this waits a moment. */
 bool grants_fenced(struct grants *g, uint64_t now, uint64_t dir, uint32_t caller);
+/* When the fences of dir end that no request of this kernel can lift; 0: there is none. */
+uint64_t grants_fence_end(struct grants *g, uint64_t dir);
 
 #endif

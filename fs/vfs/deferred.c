@@ -163,6 +163,8 @@ static enum vs_err propose(struct fs *fs, struct deferred *d, struct create *c,
 	if (!err)
 		err = replica_propose(fs->replica, &t, out);
 	txn_fini(&t);
+	/* The kernel may have cached a size of the directory that lacks this file. */
+	(void)grants_recall(fs->grants, fs_now_ms(fs), &(struct lease_change){.id = c->dir}, true);
 	mutex_lock(&d->mutex);
 	c->busy = false;
 	/* It is tried again only when it is certain not to have happened (V11). */

@@ -102,7 +102,9 @@ static enum vs_err VS_MUST_USE check_not_below(struct fs *fs, uint64_t dir, uint
 			return VS_ERR_INVAL;
 		if (dir == OBJECT_ROOT)
 			return VS_OK;
-		err = fs_get(fs, dir, &raw, &o);
+		err = cache_fresh_child(fs, dir);
+		if (!err)
+			err = fs_get(fs, dir, &raw, &o);
 		if (!err && !S_ISDIR(o.mode))
 			err = VS_ERR_NOTDIR;
 		if (err)
@@ -289,6 +291,15 @@ static enum vs_err VS_MUST_USE attempt(struct renaming *r, struct txn *t)
 	return err;
 }
 
+/* The kernel moves a cached name with its timeout, so an outdated one would escape its fence. */
+static void outwait_fences(struct fs *fs, uint64_t dir)
+{
+	uint64_t end_ms = fs->grants ? grants_fence_end(fs->grants, dir) : 0;
+
+	while (end_ms && fs_now_ms(fs) < end_ms)
+		fs_sleep(fs, 1);
+}
+
 enum vs_err vfs_rename(struct fs *fs, struct vfs_call *c, uint64_t dir, struct bytes name,
 		       uint64_t new_dir, struct bytes new_name, uint32_t flags)
 {
@@ -337,5 +348,9 @@ enum vs_err vfs_rename(struct fs *fs, struct vfs_call *c, uint64_t dir, struct b
 			err = attempt(&r, &t);
 	} while (fs_again(&err, &rounds));
 	txn_fini(&t);
+	if (!err && dir != new_dir)
+		outwait_fences(fs, dir);
+	if (!err && dir != new_dir && flags == VFS_RENAME_EXCHANGE)
+		outwait_fences(fs, new_dir);
 	return err;
 }
