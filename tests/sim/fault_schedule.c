@@ -58,6 +58,11 @@ static void fail_soon(struct weather *w, uint32_t id, int calls, enum env_mem_fa
 	env_mem_fail_at(disk, rnd_between(&w->rnd, 1, 40), how);
 }
 
+uint32_t weather_clock_speed(const struct weather *w, uint32_t id)
+{
+	return (uint32_t)(100 + w->node[id].drift);
+}
+
 bool weather_excuses(const struct weather *w, uint32_t id)
 {
 	return w->ruined || w->node[id].hurt || (id == w->victim && w->rotten);
@@ -102,6 +107,7 @@ static void begin_node(struct weather *w, uint32_t id)
 		replace_victim(w);
 	if (!w->calm && w->every[0] + w->every[1] && rnd_chance(&w->rnd, 1, 6))
 		fail_soon(w, id, ENV_MEM_CHANGES, ENV_MEM_FAIL_POWER);
+	env_mem_set_speed(mesh_disk(w->m, id), weather_clock_speed(w, id));
 	err = mesh_try_start(w->m, id);
 	say(w, "node %u starts: %s", id, vs_err_name(err));
 	if (!err)
@@ -190,10 +196,13 @@ static void fault_pause(struct weather *w)
 
 static void fault_clock(struct weather *w)
 {
-	uint32_t id = any(w), percent = (uint32_t)rnd_between(&w->rnd, 60, 150);
+	uint32_t id = any(w);
+	bool far = rnd_chance(&w->rnd, 1, 4); /* maybe further than read leases allow */
+	uint32_t percent = (uint32_t)rnd_between(&w->rnd, far ? 40 : 85, far ? 150 : 115);
 
 	say(w, "the clock of node %u has speed %u", id, percent);
 	env_mem_set_speed(mesh_disk(w->m, id), percent);
+	w->node[id].drift = (int32_t)percent - 100;
 }
 
 static void fault_slow(struct weather *w)
@@ -574,6 +583,7 @@ void weather_end(struct weather *w)
 		env_mem_set_speed(mesh_disk(w->m, id), 100);
 		env_mem_fail_at(mesh_disk(w->m, id), 0, ENV_MEM_FAIL_NONE);
 		w->node[id].sync_ms = 0;
+		w->node[id].drift = 0;
 		tend(w, id);
 	}
 	vs_assert(!pthread_join(w->operator_thread, NULL));

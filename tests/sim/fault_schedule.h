@@ -61,6 +61,7 @@ struct weather {
 		uint64_t room_ns;     /* when its disk has room again; 0: it has */
 		uint64_t sync_ms;     /* how long a sync takes, at most */
 		uint32_t allocations; /* until one fails; 0: none will */
+		int32_t drift;        /* of its clock, in percent */
 		bool power;           /* what happens when its disk goes off */
 		bool hurt;            /* its disk gave it a reason to end, in this life */
 		bool failed;          /* it cannot go on */
@@ -88,6 +89,8 @@ void weather_end(struct weather *w);
  */
 void weather_ruin(struct weather *w);
 
+/* In percent. */
+uint32_t weather_clock_speed(const struct weather *w, uint32_t id);
 /* Whether the disk of node id may be the reason for an error of input, output or damage. */
 bool weather_excuses(const struct weather *w, uint32_t id);
 /* Node id cannot go on: it is ended and started again. */

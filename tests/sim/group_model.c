@@ -308,7 +308,7 @@ static struct gm_seen see(const struct gm *s, const struct gm_object *o)
 
 	v.links = names_of(s, o->tag);
 	if (o->type == GM_FILE)
-		v.size = o->content & GM_PART ? UINT32_MAX : gm_size(o->content);
+		v.size = o->content & GM_PART ? GM_ANY_SIZE : gm_size(o->content);
 	if (o->type == GM_DIR) {
 		v.size = entries_in(s, o->tag);
 		v.links = 2;
@@ -325,17 +325,23 @@ static bool same_content(uint32_t want, uint32_t have)
 	return have == want || (want & GM_PART && (!have || (have | GM_PART) == want));
 }
 
-static bool same_seen(const struct gm_seen *a, const struct gm_seen *b)
+/* The size of a directory does not count creates that are still in a node's memory. */
+static bool looks_like(const struct gm *s, const struct gm_object *o, const struct gm_seen *have)
 {
-	return a->tag == b->tag && a->type == b->type && a->mode == b->mode &&
-	       a->links == b->links &&
-	       (a->type == GM_SYMLINK || a->size == UINT32_MAX || a->size == b->size);
+	struct gm_seen want = see(s, o);
+	uint32_t pending = 0;
+
+	for (int i = 0; i < GM_ENTRIES && s->entry[i].dir; i++)
+		pending += s->entry[i].dir == o->tag && gm_object(s, s->entry[i].object)->session;
+	return want.tag == have->tag && want.type == have->type && want.mode == have->mode &&
+	       want.links == have->links &&
+	       (want.type == GM_SYMLINK || want.size == GM_ANY_SIZE || have->size == GM_ANY_SIZE ||
+		(have->size <= want.size && have->size + pending >= want.size));
 }
 
 static bool step_object(struct gm *s, const struct gm_op *op)
 {
 	struct gm_object *o = find(s, op->tag);
-	struct gm_seen seen;
 
 	if (!o || hidden(o, op))
 		return op->known && may_be_gone(op->err);
@@ -358,8 +364,7 @@ static bool step_object(struct gm *s, const struct gm_op *op)
 	case GM_GETXATTR:
 		return o->xattr == op->value;
 	default:
-		seen = see(s, o);
-		return same_seen(&seen, &op->seen);
+		return looks_like(s, o, &op->seen);
 	}
 }
 
@@ -368,12 +373,12 @@ static bool step_object(struct gm *s, const struct gm_op *op)
 static bool step_lookup(struct gm *s, const struct gm_op *op)
 {
 	const struct gm_object *o = named(s, op->dir, op->name);
-	struct gm_seen seen;
 
+	if (op->kind == GM_NAME)
+		return op->tag == (o && !hidden(o, op) ? o->tag : 0);
 	if (!o || hidden(o, op))
 		return op->err == VS_ERR_NOENT;
-	seen = see(s, o);
-	return !op->err && same_seen(&seen, &op->seen);
+	return !op->err && looks_like(s, o, &op->seen);
 }
 
 static bool step_list(struct gm *s, const struct gm_op *op)
@@ -399,6 +404,11 @@ bool gm_is(const struct gm *want, const struct gm *have)
 		if (same_content(want->object[i].content, have->object[i].content))
 			same.object[i].content = want->object[i].content;
 	return !memcmp(want, &same, sizeof same);
+}
+
+bool gm_only_reads(const struct gm_op *op)
+{
+	return (op->kind >= GM_LOOKUP && op->kind <= GM_LIST) || (op->known && op->err);
 }
 
 bool gm_step(struct gm *s, const struct gm_op *op)
@@ -427,6 +437,7 @@ bool gm_step(struct gm *s, const struct gm_op *op)
 		err = discard(s, op);
 		break;
 	case GM_LOOKUP:
+	case GM_NAME:
 		return step_lookup(s, op);
 	case GM_LIST:
 		return step_list(s, op);
@@ -478,9 +489,9 @@ bool gm_which(const uint8_t *buf, size_t len, uint32_t *content)
 /* --- text --- */
 
 static const char *const kinds[GM_KINDS] = {
-	"make",     "create", "commit",  "replace",  "reveal", "unlink", "rmdir",
-	"rename",   "link",   "chmod",   "setxattr", "lookup", "look",   "read",
-	"getxattr", "list",   "discard", "show",     "tree",
+	"make",   "create",   "commit", "replace",  "reveal", "unlink", "rmdir",
+	"rename", "link",     "chmod",  "setxattr", "lookup", "name",   "look",
+	"read",   "getxattr", "list",   "discard",  "show",   "tree",
 };
 
 void gm_print(const struct gm_op *op, char *to, size_t cap)

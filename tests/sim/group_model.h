@@ -62,6 +62,7 @@ enum gm_kind {
 	GM_CHMOD,    /* tag gets mode */
 	GM_SETXATTR, /* tag gets value */
 	GM_LOOKUP,   /* name in dir is `seen` */
+	GM_NAME,     /* name in dir is tag, or with tag 0 nothing */
 	GM_LOOK,     /* tag is `seen` */
 	GM_READ,     /* tag has content value */
 	GM_GETXATTR, /* tag has value */
@@ -71,6 +72,8 @@ enum gm_kind {
 	GM_TREE,     /* everything is `tree` */
 	GM_KINDS
 };
+
+#define GM_ANY_SIZE UINT32_MAX
 
 struct gm_seen {
 	uint32_t tag, links, size;
@@ -98,6 +101,7 @@ void gm_init(struct gm *s); /* a root directory */
  * whose outcome is not known must have an effect.  s is undefined then.
  */
 bool gm_step(struct gm *s, const struct gm_op *op);
+bool gm_only_reads(const struct gm_op *op);
 /* How many more objects or names there may be. */
 uint32_t gm_room(const struct gm *s);
 

@@ -13,7 +13,7 @@
 #define TIMEOUT_MS 2000u
 #define LEASE_MS 3000u
 #define GRACE_MS 1500u
-#define COMMIT_MS 500u
+#define READ_LEASE_MS 300u
 #define PATIENCE_NS UINT64_C(60000000000)
 #define USERS_MAX 16u
 #define RUIN_STEPS 12u
@@ -51,6 +51,7 @@ void group_wrong(struct group_sim *s, const char *format, ...)
 static void weather_says(void *arg, const char *text)
 {
 	group_event(arg, "%s", text);
+	group_check_clocks(arg);
 }
 
 /* --- what stands on a node --- */
@@ -61,13 +62,16 @@ static void node_up(void *arg, uint32_t id)
 	struct group_node *n = &s->node[id];
 	struct fs_config fc = {.replica = mesh_replica(s->m, id),
 			       .dirty_bytes = FS_DIRTY_MIN,
-			       .commit_ms = COMMIT_MS,
+			       .commit_ms = GROUP_COMMIT_MS,
+			       .lease_ms = n->lease_ms,
+			       .recovered_s = s->recovered_s,
 			       .grace_ms = GRACE_MS};
 	enum vs_err err;
 
 	while ((err = fs_new(&fc, &n->fs)))
 		vs_assert(err == VS_ERR_NOMEM);
-	n->session = ++s->sessions ? s->sessions : ++s->sessions;
+	group_mount(s, id);
+	n->session = s->sessions = s->sessions % (GM_SHOWN - 1) + 1;
 }
 
 static void node_down(void *arg, uint32_t id)
@@ -75,6 +79,7 @@ static void node_down(void *arg, uint32_t id)
 	struct group_sim *s = arg;
 	struct group_node *n = &s->node[id];
 
+	group_unmount(s, id);
 	(void)fs_free(n->fs);
 	n->fs = NULL;
 }
@@ -223,6 +228,7 @@ static void round_of_work(struct group_sim *s)
 
 	insist(s, 1, group_data_begin, "P7: no new file");
 	s->count = 0;
+	s->first = s->next;
 	s->room = gm_room(&s->start);
 	s->until = s->next + GROUP_ROUND;
 	if (s->until > s->o.ops + GM_FIRST_TAG)
@@ -234,6 +240,7 @@ static void round_of_work(struct group_sim *s)
 	}
 	while (busy) {
 		weather_step(&s->weather);
+		group_check_clocks(s);
 		usleep(10000);
 	}
 	for (uint32_t i = 0; i < s->o.users; i++)
@@ -288,6 +295,7 @@ static void all_rounds(struct group_sim *s)
 	insist(s, 1, make_root, "P6: the group does not form");
 	while (s->next < s->o.ops + GM_FIRST_TAG && !s->failed)
 		round_of_work(s);
+	insist(s, 1, group_check_recovered, "P5: /.recovered cannot be read");
 	insist_on_all(s, group_check_store, "E5: the store is not in order");
 	if (s->o.faults & WEATHER_RUIN && s->o.seed % 8 == 0) {
 		ruin(s);
@@ -309,6 +317,18 @@ static char *last_events(const struct group_sim *s)
 	return text;
 }
 
+/* One run in eight has no leases, and in one the nodes differ. */
+static void draw_options(struct group_sim *s, struct rnd *rnd)
+{
+	static const uint32_t mixed_ms[] = {0, READ_LEASE_MS / 2, READ_LEASE_MS};
+	static const uint32_t recovered_s[] = {0, 5, 86400, 86400};
+	uint64_t kind = rnd_below(rnd, 8);
+
+	for (uint32_t id = 1; kind && id <= MESH_NODES; id++)
+		s->node[id].lease_ms = kind == 1 ? mixed_ms[rnd_below(rnd, 3)] : READ_LEASE_MS;
+	s->recovered_s = recovered_s[rnd_below(rnd, 4)];
+}
+
 bool group_sim_run(const struct group_sim_options *o, struct group_sim_result *r)
 {
 	static const uint32_t calms[] = {0, 3, 30, 300};
@@ -328,7 +348,8 @@ bool group_sim_run(const struct group_sim_options *o, struct group_sim_result *r
 	vs_assert(s && o->users <= USERS_MAX);
 	s->o = *o;
 	s->object = calloc(o->ops + GM_FIRST_TAG, sizeof *s->object);
-	vs_assert(s->object);
+	s->version = calloc(o->ops + GM_FIRST_TAG, sizeof *s->version);
+	vs_assert(s->object && s->version);
 	s->next = GM_FIRST_TAG;
 	s->o.nodes = rnd_chance(&rnd, 1, 4) ? 5 : 3;
 	s->o.users = (uint32_t)rnd_between(&rnd, 1, 6);
@@ -341,6 +362,7 @@ bool group_sim_run(const struct group_sim_options *o, struct group_sim_result *r
 	coop_begin(o->seed, calms[rnd_below(&rnd, 4)]);
 	for (uint32_t id = 1; id <= MESH_NODES; id++)
 		rwlock_init(&s->node[id].moving);
+	draw_options(s, &rnd);
 	mc.count = s->o.nodes;
 	mesh_new_with(&mc, &s->m);
 	s->weather.m = s->m;
@@ -358,6 +380,9 @@ bool group_sim_run(const struct group_sim_options *o, struct group_sim_result *r
 	mesh_free(s->m);
 	for (uint32_t id = 1; id <= MESH_NODES; id++)
 		rwlock_fini(&s->node[id].moving);
+	r->counts = s->counts;
+	group_free_mounts(s);
+	free(s->version);
 	free(s->object);
 	free(s);
 	return !*r->why;

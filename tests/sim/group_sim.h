@@ -11,6 +11,7 @@
  *   - P2: the content of a file is what one writer wrote, as a whole;
  *   - P3, P4: operations on names are atomic, and seen by all that begins later;
  *   - an operation without an answer happened once or not at all (F29, F97).
+ * Users work through model kernels (kernel_model.h), most of them under read leases.
  * Beside that users append to one file, update another in place and count in a third
  * under a lock, from all nodes at once (group_sim_data.c).  Every message is checked as it
  * leaves its node, and every store after the last round (group_sim_check.c).  Then
@@ -23,6 +24,7 @@
 #define VS_TESTS_GROUP_SIM_H
 
 #include "tests/sim/fault_schedule.h"
+#include "tests/sim/kernel_model.h"
 
 struct group_sim_options {
 	uint64_t seed;
@@ -35,7 +37,16 @@ struct group_sim_options {
 	volatile uint64_t *at; /* NULL, or set to the operation under way */
 };
 
+/* How often a run met what it is meant to test. */
+struct group_sim_counts {
+	struct km_stats kernel;
+	uint64_t deferred_creates, revocations;
+	uint64_t excused; /* answers left unchecked because the schedule broke P4's assumption */
+	uint64_t unfinished_reads, recovered_files;
+};
+
 struct group_sim_result {
+	struct group_sim_counts counts;
 	char why[400]; /* the broken promise first */
 	char *last;    /* the last events, one a line; freed by the caller */
 	uint64_t trace, turns;

@@ -4,11 +4,22 @@
 
 #include "engine/base/assert.h"
 
+#include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #define TRIES 100u /* of making a run shorter: each takes some tenths of a second */
+
+static void print_counts(const struct group_sim_counts *c)
+{
+	printf("hits: %" PRIu64 " lease, %" PRIu64 " attribute, %" PRIu64 " name; %" PRIu64
+	       " fences, %" PRIu64 " deferred creates, %" PRIu64 " revocations, %" PRIu64
+	       " excused, %" PRIu64 " unfinished reads, %" PRIu64 " recovered files\n",
+	       c->kernel.lease_hits, c->kernel.attr_hits, c->kernel.name_hits, c->kernel.fences,
+	       c->deferred_creates, c->revocations, c->excused, c->unfinished_reads,
+	       c->recovered_files);
+}
 
 static bool run(const void *arg, uint64_t seed, volatile uint64_t *at)
 {
@@ -21,6 +32,8 @@ static bool run(const void *arg, uint64_t seed, volatile uint64_t *at)
 	ok = group_sim_run(&o, &r);
 	if (!ok)
 		printf("%sseed %llu: %s\n", r.last, (unsigned long long)seed, r.why);
+	if (o.trace)
+		print_counts(&r.counts);
 	if (o.trace)
 		printf("seed %llu: %u answers, %u unknown, %u crashes, trace %016llx\n",
 		       (unsigned long long)seed, r.known, r.unknown, r.crashes,

@@ -108,7 +108,7 @@ enum vs_err group_check_settled(struct call *u)
 	for (uint32_t i = 0; i < st.count; i++)
 		votes |= st.peer[i].id == st.id && st.peer[i].member == MEMBER_VOTER;
 	if (votes && node_is_whole(n) && st.applied == st.last && !fs.dirty_bytes) /* P8 */
-		return none_of(u, "PNLM");
+		return none_of(u, "PNLMV");
 	group_event(u->s, "node %u: votes %d, whole %d, applied %llu of %llu, dirty %llu", u->node,
 		    votes, node_is_whole(n), (unsigned long long)st.applied,
 		    (unsigned long long)st.last, (unsigned long long)fs.dirty_bytes);
@@ -174,7 +174,9 @@ static enum vs_err VS_MUST_USE delete_below(struct call *u, uint64_t dir)
 
 enum vs_err group_delete_all(struct call *u)
 {
-	return delete_below(u, OBJECT_ROOT);
+	enum vs_err err = delete_below(u, OBJECT_RECOVERED_ROOT);
+
+	return err ? err : delete_below(u, OBJECT_ROOT);
 }
 
 enum vs_err group_forget_all(struct call *u)
@@ -192,7 +194,10 @@ enum vs_err group_check_empty(struct call *u)
 {
 	struct store_stats st;
 	struct fs_stats fs;
-	enum vs_err err = none_of(u, "UEDXCAPNLMGR");
+	struct object_raw raw;
+	struct object o;
+	uint64_t roots = object_get(u->fs->store, OBJECT_RECOVERED_ROOT, &raw, &o) ? 1 : 2;
+	enum vs_err err = none_of(u, "UEDXCAPNLMGRV");
 
 	if (!err)
 		err = store_checkpoint(u->fs->store, NULL);
@@ -200,7 +205,8 @@ enum vs_err group_check_empty(struct call *u)
 		return err;
 	store_stats(u->fs->store, &st);
 	fs_stats(u->fs, &fs);
-	if (st.objects == 1 && !st.live_bytes && st.log.segments <= SEGMENTS_EMPTY && !fs.inodes)
+	if (st.objects == roots && !st.live_bytes && st.log.segments <= SEGMENTS_EMPTY &&
+	    !fs.inodes)
 		return VS_OK;
 	group_event(
 		u->s,

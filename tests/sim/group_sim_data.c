@@ -82,7 +82,9 @@ static enum vs_err VS_MUST_USE write_marks(struct call *u, uint64_t file, uint32
 {
 	struct vfs_handle *h;
 	uint32_t *words;
-	enum vs_err err = vfs_open(u->fs, &u->c, file, VFS_OPEN_WRITE | flags, &h);
+	enum vs_err err = group_access(u, file)
+				  ? vfs_open(u->fs, &u->c, file, VFS_OPEN_WRITE | flags, &h)
+				  : VS_ERR_NO_QUORUM;
 
 	if (err)
 		return err;
@@ -148,7 +150,7 @@ void group_op_count(struct call *u)
 	struct vfs_handle *h;
 	enum vs_err err;
 
-	if (vfs_open(u->fs, &u->c, d->counter, VFS_OPEN_WRITE, &h))
+	if (!group_access(u, d->counter) || vfs_open(u->fs, &u->c, d->counter, VFS_OPEN_WRITE, &h))
 		return;
 	err = lock_take(u->fs, &u->c, d->counter, &l);
 	if (!err)

@@ -9,9 +9,10 @@
 
 enum {
 	GROUP_ROUND = 120,    /* operations */
-	GROUP_HISTORY = 1000, /* of one round, with those that belong to others */
+	GROUP_HISTORY = 2000, /* of one round, with those that belong to others */
 	GROUP_LATELY = 12,    /* objects that users remember */
 	GROUP_SLOTS = 8,      /* parts of the file that is updated in place */
+	GROUP_COMMIT_MS = 500,
 	GROUP_PROMISES = 4096,
 	GROUP_EVENTS = 400,
 	GROUP_EVENT_LEN = 200,
@@ -23,8 +24,19 @@ struct group_object {
 	uint8_t type;
 };
 
+/* The content that one operation writes to a file. */
+struct group_version {
+	uint32_t tag, dir, node; /* tag 0: none; dir: of a new file, else 0 */
+	uint32_t first_len;      /* of the first of its two writes */
+	uint64_t opened_ns;
+	uint64_t end; /* the moment of its close; UINT64_MAX: not yet, or failed */
+};
+
 struct group_node {
 	struct fs *fs;
+	struct km *kernel;
+	uint32_t lease_ms;
+	uint64_t doubt_until_ns; /* see group_may_be_stale */
 	uint8_t session;
 	struct rwlock moving; /* held for writing by who writes a file or moves a name */
 };
@@ -52,6 +64,9 @@ struct group_sim {
 	struct mesh *m;
 	struct weather weather;
 	struct group_node node[MESH_NODES + 1];
+	struct group_mount *mounts;
+	struct group_sim_counts counts;
+	uint32_t recovered_s;
 	uint8_t sessions;
 	uint64_t root; /* the directory that the model is about */
 	struct group_data data;
@@ -65,7 +80,9 @@ struct group_sim {
 	uint32_t count;
 	uint64_t moment; /* of begins and ends */
 
-	struct group_object *object; /* by tag */
+	struct group_object *object;   /* by tag */
+	struct group_version *version; /* by the number of the operation */
+	uint32_t first;                /* operation of this round */
 	uint32_t lately[GROUP_LATELY];
 	uint32_t room;        /* names that may still be made in this round */
 	uint32_t next, until; /* number of the next operation, and of the first of the next round */
@@ -83,8 +100,12 @@ struct call {
 	struct rnd rnd;
 	uint32_t node, number;
 	uint64_t begin; /* before its node caught up with the others */
-	struct fs *fs;
+	uint64_t begin_ns;
+	uint8_t session;
+	struct fs *fs; /* NULL in a watcher */
 	struct vfs_call c;
+	struct km_call kc; /* without a kernel it has passed a barrier */
+	struct watcher *watcher;
 };
 
 /* --- group_sim.c */
@@ -99,12 +120,60 @@ void group_wrong(struct group_sim *s, const char *format, ...)
 
 /* Operation number s->next, by whoever calls; several at once. */
 void group_operation(struct group_sim *s);
-/* The whole tree as the node shows it.  An error of the file system, or group_wrong. */
-enum vs_err VS_MUST_USE group_load(struct call *u, struct gm *out);
+
+/* --- group_sim_history.c */
+
+#define GROUP_XATTR "user.x"
+
+/* Add an operation to the history; returns its place. */
+uint32_t group_begin(struct call *u, const struct gm_op *op);
+/* True: its outcome is known. */
+bool group_end(struct call *u, uint32_t at, enum vs_err err);
+/* Remember an object that a user has seen. */
+void group_learn(struct group_sim *s, const struct vfs_attr *a);
+struct gm_seen group_seen_of(const struct vfs_attr *a);
+/* The tag of an object of one of the types (bits); 0: none is known. */
+uint32_t group_pick(struct call *u, uint32_t types);
+uint32_t group_pick_dir(struct call *u);
+uint32_t group_pick_name(struct call *u);
+uint64_t group_id_of(const struct call *u, uint32_t tag);
+struct bytes group_name(uint32_t name);
+struct bytes group_text(const char *s);
 /* False when a fault came between: the operation may have happened or not. */
 bool group_is_answer(const struct call *u, enum vs_err err);
 /* Let a moment pass between two calls, and now and then seconds. */
 void group_dawdle(struct call *u);
+
+/* --- group_sim_read.c */
+
+void group_stat(struct call *u, uint32_t tag);
+void group_stat_name(struct call *u, uint32_t dir, uint32_t name);
+void group_op_getxattr(struct call *u);
+void group_op_lookup(struct call *u);
+void group_op_look(struct call *u);
+void group_op_read(struct call *u);
+void group_op_object_get(struct call *u);
+void group_op_list(struct call *u);
+/* The whole tree as the node shows it.  An error of the file system, or group_wrong. */
+enum vs_err VS_MUST_USE group_load(struct call *u, struct gm *out);
+/* Each file in /.recovered holds a prefix of what was written to the file it stands for. */
+enum vs_err VS_MUST_USE group_check_recovered(struct call *u);
+
+/* --- group_sim_cache.c */
+
+void group_mount(struct group_sim *s, uint32_t id);
+void group_unmount(struct group_sim *s, uint32_t id);
+void group_free_mounts(struct group_sim *s);
+/* Call whenever the speed of a clock may have changed. */
+void group_check_clocks(struct group_sim *s);
+/* Whether the schedule broke the clock or delay assumption for u's node while u ran. */
+bool group_may_be_stale(const struct call *u);
+void group_call_begin(struct call *u);
+/* Waits for the call's watcher. */
+void group_call_end(struct call *u);
+/* What a kernel asks before it sends op, or opens object id.  False: that failed. */
+bool group_prepare(struct call *u, const struct gm_op *op);
+bool group_access(struct call *u, uint64_t id);
 
 /* --- group_sim_data.c */
 

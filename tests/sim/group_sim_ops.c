@@ -1,42 +1,14 @@
 /* What users do, as the kernel would ask for it, and what the model hears of it. */
 #include "tests/sim/group_sim_int.h"
 
-#include "engine/base/assert.h"
-#include "engine/object/object_api.h"
+#include "consensus/lease/roster.h"
 #include "fs/vfs/fs_int.h"
 #include "tests/lib/alloc_sure.h"
+#include "tests/lib/coop.h"
 
-#include <stdio.h>
 #include <stdlib.h>
 #include <sys/stat.h>
 #include <unistd.h>
-
-static const char *const names[GM_NAMES] = {"a", "b", "c", "d", "e", "f"};
-static const char xattr[] = "user.x";
-
-static struct bytes text(const char *s)
-{
-	return bytes_of(s, strlen(s));
-}
-
-static struct bytes name_of(uint32_t name)
-{
-	return text(names[name]);
-}
-
-/* --- the history --- */
-
-static uint32_t begin(struct call *u, const struct gm_op *op)
-{
-	struct group_sim *s = u->s;
-	uint32_t at = s->count++;
-
-	vs_assert(at < GROUP_HISTORY);
-	s->history[at] = (struct linear_op){.op = *op, .begin = u->begin, .end = UINT64_MAX};
-	s->number[at] = u->number;
-	s->history[at].op.session = s->node[u->node].session;
-	return at;
-}
 
 /* A name is about to be made: false when there may be too many for the model. */
 static bool take_room(struct group_sim *s)
@@ -44,139 +16,6 @@ static bool take_room(struct group_sim *s)
 	if (s->room)
 		s->room--;
 	return s->room;
-}
-
-bool group_is_answer(const struct call *u, enum vs_err err)
-{
-	struct group_sim *s = u->s;
-	enum vs_err_class class = vs_err_class(err);
-	bool excused;
-
-	/* the node died before its answer left */
-	if (env_mem_is_off(mesh_disk(s->m, u->node)))
-		return false;
-	if (err == VS_ERR_NO_QUORUM || err == VS_ERR_LOST || err == VS_ERR_STOPPED)
-		excused = s->o.faults;
-	else if (err == VS_ERR_NOMEM)
-		excused = s->o.faults & WEATHER_MEMORY;
-	else if (class == VS_CLASS_SPACE)
-		excused = s->o.faults & WEATHER_FULL;
-	else if (class == VS_CLASS_DAMAGE || class == VS_CLASS_FATAL)
-		excused = err != VS_ERR_INTERNAL && weather_excuses(&s->weather, u->node);
-	else
-		return true;
-	if (!excused)
-		group_wrong(s, "P6: operation %u fails without a fault: %s", u->number,
-			    vs_err_name(err));
-	return false;
-}
-
-void group_dawdle(struct call *u)
-{
-	uint64_t most_us = rnd_chance(&u->rnd, 1, 40) ? 5000000 : 30000;
-
-	if (!u->s->weather.calm)
-		usleep((useconds_t)rnd_below(&u->rnd, most_us));
-}
-
-/* True: it is known what came of it. */
-static bool end(struct call *u, uint32_t at, enum vs_err err)
-{
-	struct group_sim *s = u->s;
-	struct linear_op *o = &s->history[at];
-	char line[GROUP_EVENT_LEN];
-
-	if (group_is_answer(u, err)) {
-		o->op.known = true;
-		o->op.err = err;
-		o->end = ++s->moment;
-		s->known++;
-		s->room += err && (o->op.kind <= GM_CREATE || o->op.kind == GM_LINK);
-	} else {
-		s->unknown++;
-	}
-	gm_print(&o->op, line, sizeof line);
-	group_event(s, "%u node %u %s %s", u->number, u->node, line,
-		    o->op.known ? "" : vs_err_name(err));
-	/* P7: what is refused for want of space has not happened; but a close tries again */
-	if (err == VS_ERR_NOSPC && o->op.kind != GM_COMMIT && o->op.kind != GM_REPLACE)
-		o->op.kind = GM_KINDS;
-	return o->op.known;
-}
-
-/* What only looked has no effect without its answer. */
-static void end_look(struct call *u, uint32_t at, enum vs_err err)
-{
-	if (!end(u, at, err))
-		u->s->history[at].op.kind = GM_KINDS;
-}
-
-/* --- objects --- */
-
-static uint8_t type_of(uint32_t mode)
-{
-	return S_ISDIR(mode) ? GM_DIR : S_ISLNK(mode) ? GM_SYMLINK : GM_FILE;
-}
-
-static uint32_t tag_of(const struct vfs_attr *a)
-{
-	return a->uid;
-}
-
-/* Somebody saw an object. */
-static void learn(struct group_sim *s, const struct vfs_attr *a)
-{
-	uint32_t tag = tag_of(a);
-	struct group_object *o = &s->object[tag < s->next ? tag : 0];
-
-	if (tag >= s->next || !tag || (o->id && o->id != a->id)) {
-		group_wrong(s, "object %llu says it is #%u, which is %llu",
-			    (unsigned long long)a->id, tag, (unsigned long long)o->id);
-		return;
-	}
-	if (!o->id && tag != GM_ROOT)
-		s->lately[tag % GROUP_LATELY] = tag;
-	*o = (struct group_object){a->id, type_of(a->mode)};
-}
-
-static struct gm_seen seen_of(const struct vfs_attr *a)
-{
-	return (struct gm_seen){.tag = tag_of(a),
-				.links = (uint32_t)a->nlink,
-				.size = (uint32_t)a->size,
-				.mode = a->mode & 07777,
-				.type = type_of(a->mode)};
-}
-
-/* An object of one of the types (bits), 0: none is known. */
-static uint32_t pick(struct call *u, uint32_t types)
-{
-	struct group_sim *s = u->s;
-
-	for (int i = 0; i < 8; i++) {
-		uint32_t tag = s->lately[rnd_below(&u->rnd, GROUP_LATELY)];
-
-		if (tag && types & 1u << s->object[tag].type)
-			return tag;
-	}
-	return 0;
-}
-
-static uint32_t pick_dir(struct call *u)
-{
-	uint32_t tag = rnd_chance(&u->rnd, 1, 2) ? 0 : pick(u, 1u << GM_DIR);
-
-	return tag ? tag : GM_ROOT;
-}
-
-static uint32_t pick_name(struct call *u)
-{
-	return (uint32_t)rnd_below(&u->rnd, GM_NAMES);
-}
-
-static uint64_t id_of(const struct call *u, uint32_t tag)
-{
-	return tag == GM_ROOT ? u->s->root : u->s->object[tag].id;
 }
 
 /* --- making --- */
@@ -188,20 +27,21 @@ static void op_make(struct call *u)
 	struct vfs_attr a;
 	enum vs_err err;
 
-	op.dir = pick_dir(u);
-	op.name = pick_name(u);
-	if (!take_room(u->s))
+	op.dir = group_pick_dir(u);
+	op.name = group_pick_name(u);
+	if (!group_prepare(u, &op) || !take_room(u->s))
 		return;
 	op.type = what < 2 ? GM_DIR : what == 2 ? GM_FILE : GM_SYMLINK;
 	op.mode = op.type == GM_SYMLINK ? 0777 : 0700 + (uint16_t)rnd_below(&u->rnd, 64);
-	at = begin(u, &op);
+	at = group_begin(u, &op);
 	if (op.type == GM_SYMLINK)
-		err = vfs_symlink(u->fs, &u->c, id_of(u, op.dir), name_of(op.name), text("to"), &a);
+		err = vfs_symlink(u->fs, &u->c, group_id_of(u, op.dir), group_name(op.name),
+				  group_text("to"), &a);
 	else
-		err = vfs_make(u->fs, &u->c, id_of(u, op.dir), name_of(op.name),
+		err = vfs_make(u->fs, &u->c, group_id_of(u, op.dir), group_name(op.name),
 			       (op.type == GM_DIR ? S_IFDIR : S_IFREG) | op.mode, 0, &a);
-	if (end(u, at, err) && !err)
-		learn(u->s, &a);
+	if (group_end(u, at, err) && !err)
+		group_learn(u->s, &a);
 }
 
 /*
@@ -211,13 +51,18 @@ static void op_make(struct call *u)
 static enum vs_err write_file(struct call *u, struct vfs_handle *h, uint32_t at)
 {
 	struct gm_op *op = &u->s->history[at].op;
+	struct group_version *v = &u->s->version[u->number];
 	uint8_t *buf = alloc_sure(GM_CONTENT_MAX);
 	uint32_t len = gm_size(op->value), half = (uint32_t)rnd_between(&u->rnd, 8, len);
 	enum vs_err err;
 
+	v->first_len = half;
 	gm_fill(op->value, buf);
 	err = vfs_write(u->fs, &u->c, h, 0, buf, half, false);
+	km_changed(u->kc.k, vfs_handle_id(h));
 	group_dawdle(u);
+	if (rnd_chance(&u->rnd, 1, 16))
+		usleep(GROUP_COMMIT_MS * 1500);
 	if (!err)
 		err = vfs_write(u->fs, &u->c, h, half, buf + half, len - half, false);
 	if (err)
@@ -225,15 +70,56 @@ static enum vs_err write_file(struct call *u, struct vfs_handle *h, uint32_t at)
 	else
 		err = vfs_flush(u->fs, &u->c, h);
 	vfs_release(u->fs, h);
+	if (!err && group_is_answer(u, err))
+		v->end = ++u->s->moment;
 	free(buf);
 	return err;
 }
 
 static void reveal(struct call *u, uint32_t dir, uint32_t name)
 {
-	uint32_t at = begin(u, &(struct gm_op){.kind = GM_REVEAL, .dir = dir, .name = name});
+	uint32_t at = group_begin(u, &(struct gm_op){.kind = GM_REVEAL, .dir = dir, .name = name});
 
-	(void)end(u, at, vfs_reveal(u->fs, id_of(u, dir), name_of(name)));
+	(void)group_end(u, at, vfs_reveal(u->fs, group_id_of(u, dir), group_name(name)));
+}
+
+static void begin_version(struct call *u, const struct gm_op *op)
+{
+	u->s->version[u->number] = (struct group_version){.tag = op->tag,
+							  .dir = op->dir,
+							  .node = u->node,
+							  .opened_ns = coop_now_ns(),
+							  .end = UINT64_MAX};
+}
+
+/* Identifies the node's lease in its replica; 0: none. */
+static uint64_t lease_of(const struct call *u)
+{
+	struct roster r;
+	const struct roster_holder *h = roster_load(u->fs->store, &r)
+						? NULL
+						: roster_find(&r, mesh_member(u->s->m, u->node));
+
+	return h && !h->revoked ? h->joined : 0;
+}
+
+/*
+ * A deferred create did not keep its name reserved.  It took effect by the time of its close,
+ * or maybe never if that failed, although its own node saw the file.
+ */
+static void postpone_create(struct call *u, uint32_t at, bool closed)
+{
+	struct group_sim *s = u->s;
+
+	s->history[at].op.known = closed;
+	s->history[at].end = closed ? ++s->moment : UINT64_MAX;
+	for (uint32_t n = 0; n < s->count; n++) {
+		struct gm_op *op = &s->history[n].op;
+
+		if (gm_only_reads(op) && op->session == u->session &&
+		    (op->tag == u->number || op->seen.tag == u->number))
+			op->kind = GM_KINDS;
+	}
 }
 
 static void op_create(struct call *u)
@@ -242,31 +128,43 @@ static void op_create(struct call *u)
 	struct vfs_handle *h;
 	struct vfs_attr a;
 	enum vs_err err;
-	uint32_t at;
-	bool known;
+	uint64_t lease = lease_of(u);
+	uint32_t at, created;
+	bool known, deferred;
 
-	op.dir = pick_dir(u);
-	op.name = pick_name(u);
-	if (!take_room(u->s))
+	op.dir = group_pick_dir(u);
+	op.name = group_pick_name(u);
+	if (!group_prepare(u, &op) || !take_room(u->s))
 		return;
-	at = begin(u, &op);
-	err = vfs_create(u->fs, &u->c, id_of(u, op.dir), name_of(op.name), op.mode,
+	at = created = group_begin(u, &op);
+	begin_version(u, &op);
+	err = vfs_create(u->fs, &u->c, group_id_of(u, op.dir), group_name(op.name), op.mode,
 			 VFS_OPEN_WRITE | VFS_OPEN_TRUNC, &h, &a);
-	known = end(u, at, err);
+	deferred = !err && !u->c.index;
+	u->s->counts.deferred_creates += deferred;
+	if (err)
+		u->s->version[u->number].tag = 0;
+	else
+		km_changed(u->kc.k, group_id_of(u, op.dir));
+	known = group_end(u, at, err);
 	/* any operation of another node that collides with the file shows it */
 	if (!known || !err)
-		(void)begin(u, &(struct gm_op){.kind = GM_SHOW, .tag = op.tag});
+		(void)group_begin(u, &(struct gm_op){.kind = GM_SHOW, .tag = op.tag});
 	if (known && err == VS_ERR_EXIST && rnd_chance(&u->rnd, 1, 2))
 		reveal(u, op.dir, op.name);
 	if (!err) {
-		learn(u->s, &a);
+		group_learn(u->s, &a);
 		u->begin = ++u->s->moment;
-		at = begin(u, &(struct gm_op){.kind = GM_COMMIT, .tag = op.tag, .value = op.tag});
+		at = group_begin(u, &(struct gm_op){.kind = GM_COMMIT,
+						    .tag = op.tag,
+						    .value = op.tag});
 		err = write_file(u, h, at);
-		known = end(u, at, err) && !err;
+		known = group_end(u, at, err) && !err;
 	}
+	if (deferred && u->s->o.faults && (!known || !lease || lease != lease_of(u)))
+		postpone_create(u, created, known);
 	if (!known)
-		(void)begin(u, &(struct gm_op){.kind = GM_DISCARD, .tag = op.tag});
+		(void)group_begin(u, &(struct gm_op){.kind = GM_DISCARD, .tag = op.tag});
 }
 
 static void op_replace(struct call *u)
@@ -276,45 +174,59 @@ static void op_replace(struct call *u)
 	enum vs_err err;
 	uint32_t at;
 
-	op.tag = pick(u, 1u << GM_FILE);
-	if (!op.tag)
+	op.tag = group_pick(u, 1u << GM_FILE);
+	if (!op.tag || !group_prepare(u, &op))
 		return;
-	at = begin(u, &op);
-	err = vfs_open(u->fs, &u->c, id_of(u, op.tag), VFS_OPEN_WRITE | VFS_OPEN_TRUNC, &h);
+	at = group_begin(u, &op);
+	begin_version(u, &op);
+	err = vfs_open(u->fs, &u->c, group_id_of(u, op.tag), VFS_OPEN_WRITE | VFS_OPEN_TRUNC, &h);
 	if (!err)
 		err = write_file(u, h, at);
-	(void)end(u, at, err);
+	else
+		u->s->version[u->number].end = ++u->s->moment;
+	(void)group_end(u, at, err);
 }
 
 /* --- names --- */
 
+static void remove_name(struct call *u, const struct gm_op *op)
+{
+	struct km_removal r = {.kind = op->kind == GM_RMDIR ? KM_RMDIR : KM_UNLINK,
+			       .dir = group_id_of(u, op->dir),
+			       .name = group_name(op->name),
+			       .flags = op->value};
+	uint32_t at;
+
+	if (op->kind == GM_RENAME) {
+		r.kind = KM_RENAME;
+		r.to_dir = group_id_of(u, op->to_dir);
+		r.to_name = group_name(op->to_name);
+	}
+	if (!group_prepare(u, op))
+		return;
+	at = group_begin(u, op);
+	(void)group_end(u, at, km_remove(&u->kc, &u->c, &r));
+}
+
 static void op_remove(struct call *u)
 {
 	struct gm_op op = {.kind = rnd_chance(&u->rnd, 1, 3) ? GM_RMDIR : GM_UNLINK};
-	uint32_t at;
 
-	op.dir = pick_dir(u);
-	op.name = pick_name(u);
-	at = begin(u, &op);
-	(void)end(u, at,
-		  (op.kind == GM_RMDIR ? vfs_rmdir : vfs_unlink)(u->fs, &u->c, id_of(u, op.dir),
-								 name_of(op.name)));
+	op.dir = group_pick_dir(u);
+	op.name = group_pick_name(u);
+	remove_name(u, &op);
 }
 
 static void op_rename(struct call *u)
 {
 	static const uint32_t flags[] = {0, 0, 0, VFS_RENAME_NOREPLACE, VFS_RENAME_EXCHANGE};
 	struct gm_op op = {.kind = GM_RENAME, .value = flags[rnd_below(&u->rnd, 5)]};
-	uint32_t at;
 
-	op.dir = pick_dir(u);
-	op.name = pick_name(u);
-	op.to_dir = pick_dir(u);
-	op.to_name = pick_name(u);
-	at = begin(u, &op);
-	(void)end(u, at,
-		  vfs_rename(u->fs, &u->c, id_of(u, op.dir), name_of(op.name), id_of(u, op.to_dir),
-			     name_of(op.to_name), op.value));
+	op.dir = group_pick_dir(u);
+	op.name = group_pick_name(u);
+	op.to_dir = group_pick_dir(u);
+	op.to_name = group_pick_name(u);
+	remove_name(u, &op);
 }
 
 static void op_link(struct call *u)
@@ -323,14 +235,15 @@ static void op_link(struct call *u)
 	struct vfs_attr a;
 	uint32_t at;
 
-	op.tag = pick(u, 1u << GM_FILE | 1u << GM_SYMLINK);
-	op.dir = pick_dir(u);
-	op.name = pick_name(u);
-	if (!op.tag || !take_room(u->s))
+	op.tag = group_pick(u, 1u << GM_FILE | 1u << GM_SYMLINK);
+	op.dir = group_pick_dir(u);
+	op.name = group_pick_name(u);
+	if (!op.tag || !group_prepare(u, &op) || !take_room(u->s))
 		return;
-	at = begin(u, &op);
-	(void)end(u, at,
-		  vfs_link(u->fs, &u->c, id_of(u, op.tag), id_of(u, op.dir), name_of(op.name), &a));
+	at = group_begin(u, &op);
+	(void)group_end(u, at,
+			vfs_link(u->fs, &u->c, group_id_of(u, op.tag), group_id_of(u, op.dir),
+				 group_name(op.name), &a));
 }
 
 /* --- attributes --- */
@@ -342,11 +255,11 @@ static void op_chmod(struct call *u)
 	struct vfs_attr out;
 	uint32_t at;
 
-	op.tag = pick(u, 1u << GM_FILE | 1u << GM_DIR);
-	if (!op.tag)
+	op.tag = group_pick(u, 1u << GM_FILE | 1u << GM_DIR);
+	if (!op.tag || !group_prepare(u, &op))
 		return;
-	at = begin(u, &op);
-	(void)end(u, at, vfs_setattr(u->fs, &u->c, id_of(u, op.tag), &a, &out));
+	at = group_begin(u, &op);
+	(void)group_end(u, at, vfs_setattr(u->fs, &u->c, group_id_of(u, op.tag), &a, &out));
 }
 
 static void op_setxattr(struct call *u)
@@ -354,238 +267,23 @@ static void op_setxattr(struct call *u)
 	struct gm_op op = {.kind = GM_SETXATTR, .value = u->number};
 	uint32_t at;
 
-	op.tag = pick(u, 1u << GM_FILE | 1u << GM_DIR);
-	if (!op.tag)
+	op.tag = group_pick(u, 1u << GM_FILE | 1u << GM_DIR);
+	if (!op.tag || !group_prepare(u, &op))
 		return;
-	at = begin(u, &op);
-	(void)end(u, at,
-		  vfs_setxattr(u->fs, &u->c, id_of(u, op.tag), text(xattr),
-			       bytes_of(&op.value, sizeof op.value), 0));
-}
-
-/* --- looking --- */
-
-static enum vs_err VS_MUST_USE get_xattr(struct fs *fs, uint64_t id, uint32_t *value)
-{
-	size_t len = 0;
-	enum vs_err err = vfs_getxattr(fs, id, text(xattr), value, sizeof *value, &len);
-
-	if (err)
-		*value = 0;
-	return err == VS_ERR_NODATA ? VS_OK : err;
-}
-
-static void op_getxattr(struct call *u)
-{
-	struct gm_op op = {.kind = GM_GETXATTR};
-	enum vs_err err;
-	uint32_t at;
-
-	op.tag = pick(u, 1u << GM_FILE | 1u << GM_DIR);
-	if (!op.tag)
-		return;
-	at = begin(u, &op);
-	err = get_xattr(u->fs, id_of(u, op.tag), &op.value);
-	u->s->history[at].op.value = op.value;
-	end_look(u, at, err);
-}
-
-static void op_lookup(struct call *u)
-{
-	struct gm_op op = {.kind = GM_LOOKUP};
-	struct vfs_attr a;
-	enum vs_err err;
-	uint32_t at;
-
-	op.dir = pick_dir(u);
-	op.name = pick_name(u);
-	at = begin(u, &op);
-	err = vfs_lookup(u->fs, id_of(u, op.dir), name_of(op.name), &a);
-	if (!err) {
-		learn(u->s, &a);
-		u->s->history[at].op.seen = seen_of(&a);
-	}
-	end_look(u, at, err);
-}
-
-static void op_look(struct call *u)
-{
-	struct gm_op op = {.kind = GM_LOOK};
-	struct vfs_attr a;
-	enum vs_err err;
-	uint32_t at;
-
-	op.tag = pick(u, ~0u);
-	op.tag = op.tag ? op.tag : GM_ROOT;
-	at = begin(u, &op);
-	err = vfs_getattr(u->fs, id_of(u, op.tag), &a);
-	if (!err)
-		u->s->history[at].op.seen = seen_of(&a);
-	end_look(u, at, err);
-}
-
-/* As cat does: in two parts, between which another node may replace or remove it (F92, F95). */
-static enum vs_err VS_MUST_USE read_parts(struct call *u, struct vfs_handle *h, uint8_t *buf,
-					  size_t *got)
-{
-	size_t more = 0;
-	enum vs_err err = vfs_read(u->fs, h, 0, buf, rnd_between(&u->rnd, 1, 20000), got);
-
-	group_dawdle(u);
-	if (!err)
-		err = vfs_read(u->fs, h, *got, buf + *got, GM_CONTENT_MAX + 1 - *got, &more);
-	*got += more;
-	return err;
-}
-
-/* As cp does, into a file without a name. */
-static enum vs_err VS_MUST_USE read_copy(struct call *u, struct vfs_handle *h, uint8_t *buf,
-					 size_t *got)
-{
-	uint64_t at = 0, n = 1;
-	struct vfs_handle *to;
-	struct vfs_attr a;
-	enum vs_err err = vfs_tmpfile(u->fs, &u->c, OBJECT_ROOT, 0600, VFS_OPEN_WRITE, &to, &a);
-
-	if (err)
-		return err;
-	for (; !err && n; at += n) {
-		err = vfs_copy(u->fs, &u->c, h, at, to, at, 1 << 17, &n);
-		group_dawdle(u);
-	}
-	if (!err)
-		err = vfs_read(u->fs, to, 0, buf, GM_CONTENT_MAX + 1, got);
-	vfs_release(u->fs, to);
-	return err;
-}
-
-/* The whole content, which somebody must have written. */
-static enum vs_err VS_MUST_USE read_file(struct call *u, uint64_t id, uint32_t *content)
-{
-	uint8_t *buf = alloc_sure(GM_CONTENT_MAX + 1);
-	struct group_sim *s = u->s;
-	struct vfs_handle *h;
-	size_t got = 0;
-	enum vs_err err = vfs_open(u->fs, &u->c, id, 0, &h);
-
-	if (!err) {
-		err = (u->number % 4 == 1 ? read_copy : read_parts)(u, h, buf, &got);
-		vfs_release(u->fs, h);
-		/* only a fault keeps a node from telling the others what it has open */
-		if (err == VS_ERR_STALE || err == VS_ERR_NOENT)
-			err = VS_ERR_LOST;
-	}
-	if (!err && !gm_which(buf, got, content))
-		group_wrong(s, "P2: object %llu has %zu bytes, as of number %u, that nobody wrote",
-			    (unsigned long long)id, got, *content & ~GM_PART);
-	free(buf);
-	return err;
-}
-
-static void op_read(struct call *u)
-{
-	struct gm_op op = {.kind = GM_READ};
-	enum vs_err err;
-	uint32_t at;
-
-	op.tag = pick(u, 1u << GM_FILE);
-	if (!op.tag)
-		return;
-	at = begin(u, &op);
-	err = read_file(u, id_of(u, op.tag), &op.value);
-	u->s->history[at].op.value = op.value;
-	end_look(u, at, err);
-}
-
-/* As `veristore-admin object get root/NAME` does, past the file system. */
-static void op_object_get(struct call *u)
-{
-	struct gm_op op = {.kind = GM_READ};
-	struct object_path p;
-	char path[16];
-	uint8_t *buf;
-	enum vs_err err;
-
-	snprintf(path, sizeof path, "/root/%s", names[pick_name(u)]);
-	if (object_api_find(u->fs->store, text(path), &p) || !p.id || !S_ISREG(p.o.mode))
-		return;
-	op.tag = p.o.uid;
-	buf = alloc_sure(p.o.size);
-	group_dawdle(u);
-	err = object_api_read(u->fs->store, p.id, &p.o, 0, buf, p.o.size);
-	if (!err && !gm_which(buf, p.o.size, &op.value))
-		group_wrong(u->s, "P2: the object %s has bytes that nobody wrote", path);
-	if (err != VS_ERR_STALE) /* else it was replaced meanwhile */
-		end_look(u, begin(u, &op), err);
-	free(buf);
-}
-
-struct listing {
-	struct group_sim *s;
-	struct fs *fs;
-	uint32_t tag[GM_NAMES];
-	uint64_t id[GM_NAMES];
-};
-
-static bool list_one(void *arg, const struct vfs_dirent *d)
-{
-	struct listing *l = arg;
-	uint32_t name = 0;
-
-	if (((const char *)d->name.p)[0] == '.')
-		return true;
-	while (name < GM_NAMES &&
-	       (d->name.len != 1 || ((const char *)d->name.p)[0] != names[name][0]))
-		name++;
-	if (name == GM_NAMES || l->id[name]) {
-		group_wrong(l->s, "P3: a listing has %.*s%s", (int)d->name.len,
-			    (const char *)d->name.p, name < GM_NAMES ? " twice" : "");
-		return false;
-	}
-	l->id[name] = d->id;
-	if (d->attr)
-		l->tag[name] = tag_of(d->attr);
-	return true;
-}
-
-/* An entry whose object went meanwhile is known if anybody saw it before. */
-static void name_unknown(struct listing *l)
-{
-	for (uint32_t i = 0; i < GM_NAMES; i++)
-		for (uint32_t t = GM_FIRST_TAG; l->id[i] && !l->tag[i] && t < l->s->next; t++)
-			if (l->s->object[t].id == l->id[i])
-				l->tag[i] = t;
-}
-
-static enum vs_err VS_MUST_USE list(struct listing *l, uint64_t dir)
-{
-	uint64_t last;
-	enum vs_err err = vfs_dir_end(l->fs, &last);
-
-	if (!err)
-		err = vfs_readdir(l->fs, dir, 0, last, 100, true, list_one, l);
-	name_unknown(l);
-	return err;
-}
-
-static void op_list(struct call *u)
-{
-	struct gm_op op = {.kind = GM_LIST};
-	struct listing l = {.s = u->s, .fs = u->fs};
-	enum vs_err err;
-	uint32_t at;
-
-	op.dir = pick_dir(u);
-	at = begin(u, &op);
-	err = list(&l, id_of(u, op.dir));
-	memcpy(u->s->history[at].op.list, l.tag, sizeof l.tag);
-	end_look(u, at, err);
+	at = group_begin(u, &op);
+	(void)group_end(u, at,
+			vfs_setxattr(u->fs, &u->c, group_id_of(u, op.tag), group_text(GROUP_XATTR),
+				     bytes_of(&op.value, sizeof op.value), 0));
 }
 
 static void op_check_data(struct call *u)
 {
-	enum vs_err err = group_data_check(u);
+	enum vs_err err;
 
+	if (!group_access(u, u->s->data.log) || !group_access(u, u->s->data.table) ||
+	    group_may_be_stale(u))
+		return;
+	err = group_data_check(u);
 	if (group_is_answer(u, err) && err)
 		group_wrong(u->s, "P4: operation %u cannot read: %s", u->number, vs_err_name(err));
 }
@@ -597,12 +295,12 @@ static const struct {
 	uint32_t weight;
 	bool moves; /* alone among the users of its node */
 } ops[] = {
-	{op_make, 14, false},       {op_create, 14, true},        {op_replace, 10, true},
-	{op_remove, 14, true},      {op_rename, 16, true},        {op_link, 5, true},
-	{op_chmod, 4, false},       {op_setxattr, 3, false},      {op_getxattr, 3, false},
-	{op_lookup, 14, false},     {op_look, 8, false},          {op_read, 10, false},
-	{op_list, 8, false},        {group_op_append, 14, false}, {group_op_update, 14, false},
-	{group_op_count, 8, false}, {op_check_data, 3, false},    {op_object_get, 6, false},
+	{op_make, 14, false},         {op_create, 14, true},        {op_replace, 10, true},
+	{op_remove, 14, true},        {op_rename, 16, true},        {op_link, 5, true},
+	{op_chmod, 4, false},         {op_setxattr, 3, false},      {group_op_getxattr, 3, false},
+	{group_op_lookup, 14, false}, {group_op_look, 8, false},    {group_op_read, 10, false},
+	{group_op_list, 8, false},    {group_op_append, 14, false}, {group_op_update, 14, false},
+	{group_op_count, 8, false},   {op_check_data, 3, false},    {group_op_object_get, 6, false},
 };
 enum { OPS = sizeof ops / sizeof *ops };
 
@@ -647,89 +345,13 @@ void group_operation(struct group_sim *s)
 	take(&n->moving, ops[what].moves);
 	if (mesh_enter(s->m, u.node)) {
 		u.fs = n->fs;
-		u.begin = ++s->moment;
-		if (!vfs_fresh(u.fs))
-			ops[what].run(&u);
+		u.session = n->session;
+		u.kc = (struct km_call){.k = n->kernel, .pid = u.number};
+		group_call_begin(&u);
+		ops[what].run(&u);
 		group_check_memory(&u);
 		mesh_leave(s->m, u.node);
 	}
 	give(&n->moving);
-}
-
-/* --- everything --- */
-
-static enum vs_err VS_MUST_USE load_object(struct call *u, uint64_t id, struct gm_object *o)
-{
-	struct vfs_attr a;
-	enum vs_err err = vfs_getattr(u->fs, id, &a);
-
-	if (err)
-		return err;
-	*o = (struct gm_object){.tag = tag_of(&a), .mode = a.mode & 07777, .type = type_of(a.mode)};
-	learn(u->s, &a);
-	if (o->type != GM_SYMLINK)
-		err = get_xattr(u->fs, id, &o->xattr);
-	if (!err && o->type == GM_FILE)
-		err = read_file(u, id, &o->content);
-	return err;
-}
-
-/* The object API lists the same, page by page. */
-static enum vs_err VS_MUST_USE list_objects(const struct listing *l, uint64_t dir)
-{
-	struct object_listed page[2];
-	uint64_t id[GM_NAMES] = {0};
-	enum vs_err err = VS_OK;
-	char after[2] = "";
-	uint32_t count;
-
-	for (bool more = true; more && !err;) {
-		err = object_api_list(l->fs->store, dir, text(""), text(after), page, 2, &count,
-				      &more);
-		for (uint32_t i = 0; !err && i < count; i++) {
-			after[0] = page[i].name[0];
-			id[(uint32_t)(after[0] - 'a') % GM_NAMES] = page[i].id;
-		}
-	}
-	if (!err && memcmp(id, l->id, sizeof id) != 0)
-		group_wrong(l->s, "P3: bucket %llu is not its directory", (unsigned long long)dir);
-	return err;
-}
-
-/* The entries of directory `tag` and their objects. */
-static enum vs_err VS_MUST_USE load_dir(struct call *u, uint32_t tag, struct gm *out)
-{
-	struct listing l = {.s = u->s, .fs = u->fs};
-	enum vs_err err = list(&l, id_of(u, tag));
-
-	if (!err)
-		err = list_objects(&l, id_of(u, tag));
-	for (uint32_t i = 0; i < GM_NAMES && !err; i++) {
-		struct gm_object o;
-
-		if (!l.id[i])
-			continue;
-		err = load_object(u, l.id[i], &o);
-		if (err)
-			break;
-		gm_add_entry(out, tag, i, o.tag);
-		if (gm_object(out, o.tag))
-			continue;
-		gm_add_object(out, &o);
-		if (o.type == GM_DIR)
-			err = load_dir(u, o.tag, out);
-	}
-	return err;
-}
-
-enum vs_err group_load(struct call *u, struct gm *out)
-{
-	struct gm_object o;
-	enum vs_err err = load_object(u, u->s->root, &o);
-
-	memset(out, 0, sizeof *out);
-	if (err)
-		return err;
-	gm_add_object(out, &o);
-	return load_dir(u, GM_ROOT, out);
+	group_call_end(&u);
 }

@@ -94,7 +94,8 @@ static uint32_t go_back(struct search *s)
 	s->s->now = last->before;
 	s->s->done[i] = 0;
 	s->left += s->ops[i].op.known;
-	return last->at + 1;
+	/* An order that has this read later would also work with it here. */
+	return gm_only_reads(&s->ops[i].op) ? s->count : last->at + 1;
 }
 
 /* The operation whose answer is the next one to be explained. */
