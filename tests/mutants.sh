@@ -59,6 +59,7 @@ mutate()
 				line[at] = substr(line[at], 1, p - 1) new[k] \
 					substr(line[at], p + length(old[k]))
 			}
+			print "#include \"../mutant.h\""
 			for (i = 1; i <= last; i++) print line[i]
 			exit bad
 		}' "$list" "$f" >"$dir/new.c" || return 1
@@ -83,8 +84,8 @@ build()
 		}
 	END
 	# shellcheck disable=SC2046,SC2086
-	make -C "$dir/src" -j"$(nproc)" CFLAGS="-w -include $dir/mutant.h" \
-		programs $(printf 'build/release/tests/%s\n' $engine $store $consensus $fs $group $posix ${TESTS:-} |
+	make -C "$dir/src" -j"$(nproc)" $([[ ${TESTS:-mount} != *mount* ]] || echo programs) \
+		$(printf 'build/release/tests/%s\n' ${TESTS:-$engine $store $consensus $fs $group $posix} |
 			sort -u) >"$dir/build.log" 2>&1 ||
 		{ tail -n 20 "$dir/build.log"; return 1; }
 }
@@ -116,7 +117,7 @@ while read -r name file; do
 	n=$((n + 1))
 	[ $# = 0 ] || [[ " $* " == *" $name "* ]] || continue
 	case $file:$name in
-	*:group-*) tests=$group ;;
+	*:group-* | *:lease-*) tests=$group ;;
 	*:edge-*) tests=$store ;;
 	engine/base/env_posix.c:*) tests=$posix ;;
 	engine/*) tests=$engine ;;

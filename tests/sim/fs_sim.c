@@ -100,6 +100,7 @@ void sim_note(struct fs_sim *s, bool between)
 	uint64_t last = s->dead ? UINT64_MAX : store_last_index(s->store);
 	struct sim_step *to = &s->step[s->steps - 1];
 
+	sim_note_versions(s);
 	if (between) {
 		vs_assert(s->steps < SIM_STEPS);
 		to = &s->step[s->steps++];
@@ -163,6 +164,7 @@ static bool excused(const struct fs_sim *s, enum vs_err err)
 void sim_refuse(struct fs_sim *s)
 {
 	s->refused++;
+	sim_note_versions(s);
 	fsm_fini(&s->now);
 	fsm_copy(&s->now, &s->before);
 	sim_note(s, false);
@@ -301,7 +303,9 @@ static enum vs_err up(struct fs_sim *s, uint64_t *last)
 				  .segment_bytes = CHUNK_BYTES * (s->o.seed % 2 ? 4 : 16),
 				  .create = true};
 	struct replica_config rc = {.failed = failed, .arg = s, .stepped = true};
-	struct fs_config fc = {.dirty_bytes = FS_DIRTY_MIN, .stepped = true};
+	struct fs_config fc = {.dirty_bytes = FS_DIRTY_MIN,
+			       .recovered_s = s->o.seed % 5 ? SIM_RECOVERED_S : 0,
+			       .stepped = true};
 	struct store_report report;
 	struct store_stats st;
 	enum vs_err err = store_open(&sc, &report, &s->store);
@@ -418,6 +422,7 @@ static void start(struct fs_sim *s)
 		fsm_fini(&have);
 		return;
 	}
+	sim_check_recovered(s);
 	if (!s->steps || find_step(s, &have, first, exact))
 		adopt(s, &have);
 	else
@@ -647,6 +652,7 @@ bool fs_sim_run(const struct fs_sim_options *o, struct fs_sim_result *r)
 	drop_steps(s, s->steps);
 	fsm_fini(&s->now);
 	fsm_fini(&s->before);
+	sim_drop_versions(s);
 	free(s->step);
 	free(s);
 	return r->ok;

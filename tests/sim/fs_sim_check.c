@@ -164,7 +164,7 @@ bool sim_load(struct fs_sim *s, struct fsm *m, enum vs_err *err)
 /* What the system counts is what there is, and within its bounds (P8). */
 static void check_figures(struct fs_sim *s)
 {
-	uint64_t handles = 0, nodes = 0;
+	uint64_t handles = 0, nodes = sim_saved_objects(s);
 	struct store_stats st;
 	struct vfs_statfs df;
 	struct fs_stats f;

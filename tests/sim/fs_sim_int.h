@@ -12,6 +12,7 @@ enum {
 	SIM_HANDLES = 12,
 	SIM_STEPS = 160, /* points of the log a crash may go back to */
 	SIM_EVENTS = 40, /* kept for the report */
+	SIM_RECOVERED_S = 120,
 	SIM_EVENT_LEN = 160,
 	SIM_FILE_MAX = 260 << 10,
 };
@@ -63,6 +64,8 @@ struct fs_sim {
 	uint32_t steps;
 	uint64_t number, promised; /* of steps */
 	struct sim_handle handle[SIM_HANDLES];
+	struct sim_version *versions;
+	uint64_t recovered_id; /* the last file of /.recovered that was checked */
 
 	struct rnd rnd;       /* of this operation */
 	uint32_t rate[RATES]; /* one operation in so many; 0 never */
@@ -156,6 +159,16 @@ void sim_op_allocate(struct fs_sim *s);
 void sim_op_copy(struct fs_sim *s);
 void sim_op_seek(struct fs_sim *s);
 void sim_op_resize(struct fs_sim *s);
+
+/* --- fs_sim_recovered.c */
+
+/* Remember what the open files hold now. */
+void sim_note_versions(struct fs_sim *s);
+void sim_drop_versions(struct fs_sim *s);
+/* After a start. */
+void sim_check_recovered(struct fs_sim *s);
+/* Objects that the model does not have: those of /.recovered, and previous versions. */
+uint64_t sim_saved_objects(struct fs_sim *s);
 
 /* --- fs_sim_check.c */
 

@@ -455,11 +455,13 @@ void sim_delete_all(struct fs_sim *s)
 				      vfs_removexattr(s->fs, &s->call, OBJECT_ROOT,
 						      sim_text(x.name)));
 	}
+	env_mem_advance(s->env, (SIM_RECOVERED_S + 1) * UINT64_C(1000000000));
+	fs_step(s->fs);
 	if (store_gc(s->store, NULL, &r))
 		sim_wrong(s, "gc fails, and no fault");
 	store_stats(s->store, &st);
 	expect(s, "leaked chunks", r.leaked_chunks, 0);
-	expect(s, "objects", st.objects, 1);
+	expect(s, "objects", st.objects, sim_saved_objects(s) ? 2 : 1);
 	expect(s, "chunks", st.chunks, 0);
 	expect(s, "live bytes", st.live_bytes, 0);
 	expect(s, "contents to collect", st.garbage_contents, 0);

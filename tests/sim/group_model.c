@@ -165,10 +165,11 @@ static enum vs_err link_to(struct gm *s, const struct gm_op *op)
 	struct gm_object *o = find(s, op->tag);
 	enum vs_err err = check_place(s, op->dir, op->name);
 
+	/* When both paths are wrong, either error may be reported. */
+	if (!o || hidden(o, op))
+		return err && op->err != VS_ERR_NOENT ? err : VS_ERR_NOENT;
 	if (err)
 		return err;
-	if (!o || hidden(o, op))
-		return VS_ERR_NOENT;
 	if (o->type == GM_DIR)
 		return VS_ERR_PERM;
 	o->session = 0;
@@ -211,7 +212,7 @@ static enum vs_err check_rename(struct gm *s, const struct gm_op *op, const stru
 {
 	bool exchange = op->value & VFS_RENAME_EXCHANGE;
 
-	if (!to && exchange)
+	if (exchange && (!to || (hidden(to, op) && op->err == VS_ERR_NOENT)))
 		return VS_ERR_NOENT;
 	if (to && op->value & VFS_RENAME_NOREPLACE)
 		return VS_ERR_EXIST;

@@ -191,6 +191,35 @@ static void F29_F63_F64_F94_F95_F96_F97_weather(void **state)
 	runs(WEATHER_FAULTS, 1);
 }
 
+/* The seeds prove something about leases and saved versions only if they meet these cases. */
+static void runs_meet_every_case(void **state)
+{
+	struct group_sim_options o = {.ops = 600, .faults = WEATHER_FAULTS};
+	uint64_t sum[sizeof(struct group_sim_counts) / sizeof(uint64_t)] = {0}, known = 0,
+						       excused = 0;
+	const size_t counters = sizeof sum / sizeof *sum;
+	size_t met = 0;
+
+	(void)state;
+	for (o.seed = 1; o.seed <= 20 || met < counters; o.seed++) {
+		uint64_t counts[sizeof sum / sizeof *sum];
+		struct group_sim_result r;
+
+		if (o.seed > 1000)
+			fail_msg("counter %zu of group_sim_counts stays 0", met);
+		assert_true(group_sim_run(&o, &r));
+		free(r.last);
+		known += r.known;
+		excused += r.counts.excused;
+		memcpy(counts, &r.counts, sizeof counts);
+		for (size_t n = 0; n < counters; n++)
+			sum[n] += counts[n];
+		while (met < counters && sum[met])
+			met++;
+	}
+	assert_true(excused < known / 10);
+}
+
 /* Seeds that failed once; tests/README.md says why. */
 static void found_before(void **state)
 {
@@ -215,6 +244,7 @@ int main(void)
 		cmocka_unit_test(F29_F63_F64_F94_F95_F96_F97_weather),
 		cmocka_unit_test(F97_made_without_answer),
 		cmocka_unit_test(F85_two_collectors),
+		cmocka_unit_test(runs_meet_every_case),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -5,9 +5,10 @@
  */
 #include "fs/vfs/fs_int.h"
 #include "fs/vfs/lock.h"
+#include "fs/vfs/view.h"
 #include "tests/lib/coop.h"
-#include "tests/lib/mesh.h"
 #include "tests/sim/apart.h"
+#include "tests/sim/scene.h"
 
 #include <glob.h>
 #include <setjmp.h>
@@ -17,28 +18,6 @@
 #include <unistd.h>
 
 #include <cmocka.h>
-
-enum { NODES = 3, WORDS = 5, LINE_MAX_LEN = 200, FILE_MAX = 16 << 20, SCHEDULES = 8 };
-
-/* An open file; the script calls it by a letter. */
-struct file {
-	struct fs *fs;
-	struct vfs_handle *h;
-	uint64_t off;
-};
-
-struct scene {
-	struct mesh *m;
-	struct fs *fs[NODES + 1];
-	struct file file[26];
-	struct vfs_call c;
-	uint8_t *buf; /* FILE_MAX */
-	/* Of the line at hand: its words, the node or file that the second names, its result. */
-	const char *word[WORDS];
-	uint32_t id;
-	struct file *f;
-	char result[LINE_MAX_LEN];
-};
 
 static uint64_t number(const struct scene *s, int n)
 {
@@ -58,21 +37,6 @@ static enum vs_err answer(struct scene *s, uint64_t value)
 
 /* --- nodes --- */
 
-static void up(void *arg, uint32_t id)
-{
-	struct scene *s = arg;
-	struct fs_config fc = {.replica = mesh_replica(s->m, id), .dirty_bytes = FS_DIRTY_MIN};
-
-	vs_assert(fs_new(&fc, &s->fs[id]) == VS_OK);
-}
-
-static void down(void *arg, uint32_t id)
-{
-	struct scene *s = arg;
-
-	(void)fs_free(s->fs[id]);
-}
-
 static enum vs_err do_sleep(struct scene *s)
 {
 	for (uint64_t tenths = number(s, 1) * 10; tenths; tenths--) {
@@ -91,6 +55,18 @@ static enum vs_err do_links(struct scene *s)
 	mesh_cut(s->m, s->id, !strcmp(s->word[0], "cut"));
 	for (uint32_t from = 1; from <= NODES; from++)
 		mesh_set_link(s->m, from, s->id, &in);
+	return VS_OK;
+}
+
+static enum vs_err do_block(struct scene *s)
+{
+	mesh_set_link(s->m, s->id, (uint32_t)number(s, 2), &(struct mesh_link){.cut = true});
+	return VS_OK;
+}
+
+static enum vs_err do_wait(struct scene *s)
+{
+	usleep((useconds_t)number(s, 1) * 1000);
 	return VS_OK;
 }
 
@@ -155,9 +131,9 @@ static enum vs_err do_segments(struct scene *s)
 
 static enum vs_err look_up(struct scene *s, struct vfs_attr *a)
 {
-	enum vs_err err = vfs_fresh(s->fs[s->id]);
+	enum vs_err err = s->mounted ? scene_walk(s, a) : vfs_fresh(s->fs[s->id]);
 
-	return err ? err : vfs_lookup(s->fs[s->id], OBJECT_ROOT, name(s, 2), a);
+	return err || s->mounted ? err : vfs_lookup(s->fs[s->id], OBJECT_ROOT, name(s, 2), a);
 }
 
 static enum vs_err do_rm(struct scene *s)
@@ -188,6 +164,7 @@ static enum vs_err open_as(struct scene *s, char mode, char letter)
 	uint32_t flags = (mode != 'r' ? VFS_OPEN_WRITE : 0) | (mode == 'w' ? VFS_OPEN_TRUNC : 0) |
 			 (mode == 'a' ? VFS_OPEN_APPEND : 0);
 	struct vfs_attr a;
+	bool keep_pages;
 	enum vs_err err = mode == 'x' ? VS_ERR_NOENT : look_up(s, &a);
 
 	vs_assert(letter >= 'a' && letter <= 'z');
@@ -201,7 +178,9 @@ static enum vs_err open_as(struct scene *s, char mode, char letter)
 			return err;
 		err = look_up(s, &a);
 	}
-	return err ? err : vfs_open(s->f->fs, &s->c, a.id, flags, &s->f->h);
+	if (!err)
+		err = vfs_open(s->f->fs, &s->c, a.id, flags, &s->f->h);
+	return err || !s->mounted ? err : view_open(s->f->fs, s->f->h, a.view, true, &keep_pages);
 }
 
 static enum vs_err do_open(struct scene *s)
@@ -283,10 +262,14 @@ static enum vs_err do_lock(struct scene *s)
 	struct object_lock l = {.write = !strcmp(s->word[0], "lock"),
 				.owner = (uint64_t)(s->f - s->file),
 				.end = UINT64_MAX};
+	enum vs_err err;
 
 	if (!strcmp(s->word[0], "unlock"))
 		return lock_drop(s->f->fs, &s->c, vfs_handle_id(s->f->h), &l, s->f->h);
-	return lock_take(s->f->fs, &s->c, vfs_handle_id(s->f->h), &l);
+	err = lock_take(s->f->fs, &s->c, vfs_handle_id(s->f->h), &l);
+	if (!err)
+		view_locked(s->f->fs, s->f->h);
+	return err;
 }
 
 /* put and cat: open, one call, close. */
@@ -302,21 +285,51 @@ static enum vs_err do_whole(struct scene *s)
 	return err ? err : closed;
 }
 
+static bool take_id(void *id, const struct vfs_dirent *d)
+{
+	*(uint64_t *)id = d->id;
+	return false;
+}
+
+static enum vs_err do_recovered(struct scene *s)
+{
+	struct fs *fs = s->fs[s->id];
+	uint64_t dir = OBJECT_RECOVERED_ROOT;
+	struct vfs_attr a;
+	enum vs_err err = vfs_readdir(fs, dir, 2, UINT64_MAX, 1, false, take_id, &dir);
+
+	s->f = &s->file['z' - 'a'];
+	*s->f = (struct file){.fs = fs};
+	if (!err)
+		err = vfs_lookup(fs, dir, name(s, 2), &a);
+	if (!err)
+		err = vfs_open(fs, &s->c, a.id, 0, &s->f->h);
+	if (err)
+		return err;
+	err = read_runs(s, FILE_MAX);
+	vfs_release(fs, s->f->h);
+	return err;
+}
+
 /* --- scripts --- */
 
 static const struct {
 	const char *name;
 	enum vs_err (*run)(struct scene *s);
 } commands[] = {
-	{"sleep", do_sleep},       {"cut", do_links},         {"deaf", do_links},
-	{"heal", do_links},        {"kill", do_kill},         {"start", do_start},
-	{"disk", do_disk},         {"expel", do_expel},       {"snapshot", do_snapshot},
-	{"live", do_live},         {"segments", do_segments}, {"rm", do_rm},
-	{"truncate", do_truncate}, {"open", do_open},         {"sync", do_sync},
-	{"close", do_close},       {"seek", do_seek},         {"write", do_write},
-	{"read", do_read},         {"lock", do_lock},         {"share", do_lock},
-	{"unlock", do_lock},       {"put", do_whole},         {"cat", do_whole},
-	{"rot", do_rot},           {"copy", do_copy},
+	{"sleep", do_sleep},       {"cut", do_links},           {"deaf", do_links},
+	{"heal", do_links},        {"kill", do_kill},           {"start", do_start},
+	{"disk", do_disk},         {"expel", do_expel},         {"snapshot", do_snapshot},
+	{"live", do_live},         {"segments", do_segments},   {"rm", do_rm},
+	{"truncate", do_truncate}, {"open", do_open},           {"sync", do_sync},
+	{"close", do_close},       {"seek", do_seek},           {"write", do_write},
+	{"read", do_read},         {"lock", do_lock},           {"share", do_lock},
+	{"unlock", do_lock},       {"put", do_whole},           {"cat", do_whole},
+	{"rot", do_rot},           {"copy", do_copy},           {"block", do_block},
+	{"wait", do_wait},         {"recovered", do_recovered}, {"lookup", scene_stat},
+	{"oldstat", scene_stat},   {"mount", scene_mount},      {"settle", scene_settle},
+	{"epoch", scene_epoch},    {"delay", scene_delay},      {"stat", scene_stat},
+	{"mkdir", scene_mkdir},    {"chmod", scene_chmod},      {"rename", scene_rename},
 };
 
 /* Carry out the command in line; its result is in s->result. */
@@ -340,30 +353,59 @@ static void perform(struct scene *s, char *line)
 		snprintf(s->result, sizeof s->result, "%s", vs_err_name(err));
 }
 
+struct step {
+	struct scene *s;
+	const char *path;
+	int number;
+	char line[LINE_MAX_LEN];
+	bool failed;
+};
+
+static void *take_step(void *arg)
+{
+	struct step *t = arg;
+	char *arrow = strstr(t->line, "-> ");
+	const char *want = arrow ? arrow + 3 : "OK";
+
+	if (arrow)
+		*arrow = 0;
+	perform(t->s, t->line + (t->line[0] == '&'));
+	t->failed = strcmp(t->s->result, want) != 0;
+	if (t->failed)
+		printf("%s:%d: %s gives %s, not %s\n", t->path, t->number, t->s->word[0],
+		       t->s->result, want);
+	return NULL;
+}
+
 static bool follow(struct scene *s, const char *path)
 {
+	struct step t = {.s = s, .path = path}, background = {0};
 	FILE *script = fopen(path, "r");
-	char line[LINE_MAX_LEN];
-	bool same = true;
+	pthread_t thread = 0;
+	struct scene copy;
 
 	vs_assert(script);
-	for (int n = 1; same && fgets(line, sizeof line, script); n++) {
-		char *arrow = strstr(line, "-> ");
-		const char *want = arrow ? arrow + 3 : "OK";
-
-		line[strcspn(line, "\n")] = 0;
-		if (!line[0] || line[0] == '#')
-			continue;
-		if (arrow)
-			*arrow = 0;
-		perform(s, line);
-		same = !strcmp(s->result, want);
-		if (!same)
-			printf("%s:%d: %s gives %s, not %s\n", path, n, s->word[0], s->result,
-			       want);
+	while (!t.failed && fgets(t.line, sizeof t.line, script)) {
+		t.number++;
+		t.line[strcspn(t.line, "\n")] = 0;
+		if (t.line[0] == '&') {
+			vs_assert(!background.s);
+			copy = *s;
+			background = t;
+			background.s = &copy;
+			vs_assert(!pthread_create(&thread, NULL, take_step, &background));
+		} else if (!strcmp(t.line, "join")) {
+			vs_assert(!pthread_join(thread, NULL));
+			t.failed = background.failed;
+			background.s = NULL;
+		} else if (t.line[0] && t.line[0] != '#') {
+			(void)take_step(&t);
+		}
 	}
+	if (background.s)
+		vs_assert(!pthread_join(thread, NULL));
 	fclose(script);
-	return same;
+	return !t.failed && !background.failed;
 }
 
 static bool run(const void *path, uint64_t seed, volatile uint64_t *at)
@@ -373,8 +415,8 @@ static bool run(const void *path, uint64_t seed, volatile uint64_t *at)
 				 .timeout_ms = 5000,
 				 .absent_ms = 60000,
 				 .seed = seed,
-				 .up = up,
-				 .down = down,
+				 .up = scene_up,
+				 .down = scene_down,
 				 .arg = &s};
 	bool same;
 
@@ -387,6 +429,7 @@ static bool run(const void *path, uint64_t seed, volatile uint64_t *at)
 	vs_assert(node_transfer(replica_node(mesh_replica(s.m, 1)), 1) == VS_OK);
 	same = follow(&s, path);
 	mesh_free(s.m);
+	scene_free_kernels(&s);
 	free(s.buf);
 	return same;
 }
