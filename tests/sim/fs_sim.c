@@ -5,6 +5,7 @@
 #include "tests/sim/fs_sim_int.h"
 
 #include "engine/base/assert.h"
+#include "engine/repair/object_check.h"
 #include "tests/lib/alloc_fail.h"
 #include "tests/lib/verify.h"
 
@@ -429,12 +430,21 @@ static void start(struct fs_sim *s)
 		fsm_fini(&have);
 }
 
+static void fsck_reports(void *sim, const char *text)
+{
+	sim_wrong(sim, "fsck: %s", text);
+}
+
 static void check_accounts(struct fs_sim *s)
 {
+	const struct object_check_config fsck = {.say = fsck_reports, .arg = s};
+	struct object_check_result result;
 	char why[200];
 
 	if (!s->failed && !verify_accounts(s->store, why, sizeof why))
 		sim_wrong(s, "E2, E5: %s", why);
+	if (!s->failed && object_check(s->store, &fsck, &result))
+		sim_wrong(s, "fsck fails, and no fault");
 }
 
 /* The process ends, or dies; then it starts again. */

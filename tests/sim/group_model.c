@@ -212,7 +212,10 @@ static enum vs_err check_rename(struct gm *s, const struct gm_op *op, const stru
 {
 	bool exchange = op->value & VFS_RENAME_EXCHANGE;
 
-	if (exchange && (!to || (hidden(to, op) && op->err == VS_ERR_NOENT)))
+	/* A call that is wrong in any case need not notice a hidden target. */
+	if (to && hidden(to, op) && (op->err == VS_ERR_NOENT || op->err == VS_ERR_INVAL))
+		to = NULL;
+	if (!to && exchange)
 		return VS_ERR_NOENT;
 	if (to && op->value & VFS_RENAME_NOREPLACE)
 		return VS_ERR_EXIST;
@@ -274,11 +277,11 @@ static enum vs_err reveal(struct gm *s, const struct gm_op *op)
 	return VS_OK;
 }
 
-static bool show(struct gm_object *o)
+static bool show(struct gm_object *o, uint8_t session)
 {
 	if (!o || !o->session)
 		return false;
-	o->session = GM_SHOWN;
+	o->session = session;
 	return true;
 }
 
@@ -443,7 +446,8 @@ bool gm_step(struct gm *s, const struct gm_op *op)
 	case GM_LIST:
 		return step_list(s, op);
 	case GM_SHOW:
-		return show(find(s, op->tag));
+	case GM_SETTLE:
+		return show(find(s, op->tag), op->kind == GM_SHOW ? GM_SHOWN : 0);
 	case GM_TREE:
 		return gm_is(s, op->tree);
 	default:
@@ -492,7 +496,7 @@ bool gm_which(const uint8_t *buf, size_t len, uint32_t *content)
 static const char *const kinds[GM_KINDS] = {
 	"make",   "create",   "commit", "replace",  "reveal", "unlink", "rmdir",
 	"rename", "link",     "chmod",  "setxattr", "lookup", "name",   "look",
-	"read",   "getxattr", "list",   "discard",  "show",   "tree",
+	"read",   "getxattr", "list",   "discard",  "show",   "settle", "tree",
 };
 
 void gm_print(const struct gm_op *op, char *to, size_t cap)

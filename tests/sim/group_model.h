@@ -69,6 +69,7 @@ enum gm_kind {
 	GM_LIST,     /* dir has `list` */
 	GM_DISCARD,  /* tag, which is still being made, is gone */
 	GM_SHOW,     /* tag, which is still being made, becomes visible to other sessions */
+	GM_SETTLE,   /* tag, which is still being made, is opened for writing and so stays */
 	GM_TREE,     /* everything is `tree` */
 	GM_KINDS
 };

@@ -103,6 +103,7 @@ void group_call_begin(struct call *u)
 static bool admitted(struct call *u, enum vs_err err)
 {
 	(void)coop_group(u->node);
+	u->kc.hit = false;
 	if (err && err != VS_ERR_NOENT) {
 		if (group_is_answer(u, err))
 			group_wrong(u->s, "P4: the path walk of operation %u fails: %s", u->number,

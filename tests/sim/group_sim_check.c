@@ -1,6 +1,7 @@
 /* What must hold of the nodes themselves: of their messages, and of their stores. */
 #include "tests/sim/group_sim_int.h"
 
+#include "engine/repair/object_check.h"
 #include "fs/vfs/fs_int.h"
 #include "tests/lib/coop.h"
 #include "tests/lib/verify.h"
@@ -115,8 +116,15 @@ enum vs_err group_check_settled(struct call *u)
 	return VS_ERR_BUSY;
 }
 
+static void fsck_reports(void *sim, const char *text)
+{
+	group_event(sim, "fsck: %s", text);
+}
+
 enum vs_err group_check_store(struct call *u)
 {
+	const struct object_check_config fsck = {.say = fsck_reports, .arg = u->s};
+	struct object_check_result result;
 	struct group_sim *s = u->s;
 	struct store_scrub_result scrub;
 	struct store_stats st;
@@ -130,6 +138,9 @@ enum vs_err group_check_store(struct call *u)
 		group_event(s, "node %u: %s", u->node, why);
 		return VS_ERR_BUSY;
 	}
+	err = object_check(u->fs->store, &fsck, &result);
+	if (err || result.errors)
+		return err ? err : VS_ERR_BUSY;
 	store_stats(u->fs->store, &st);
 	if (st.applied_index == s->hash_index && st.state_hash != s->hash)
 		group_wrong(s, "F75: node %u has another state than the one before", u->node);

@@ -11,6 +11,7 @@
 #include "tests/sim/group_sim_int.h"
 
 #include "engine/base/assert.h"
+#include "fs/vfs/fs_int.h"
 #include "fs/vfs/lock.h"
 #include "tests/lib/alloc_sure.h"
 
@@ -153,6 +154,13 @@ void group_op_count(struct call *u)
 	if (!group_access(u, d->counter) || vfs_open(u->fs, &u->c, d->counter, VFS_OPEN_WRITE, &h))
 		return;
 	err = lock_take(u->fs, &u->c, d->counter, &l);
+	/* An owner that locks again and again gets a cached lock. */
+	for (uint32_t n = rnd_chance(&u->rnd, 1, 4) ? 6 : 0; n && !err; n--) {
+		err = lock_drop(u->fs, &u->c, d->counter, &l, h);
+		if (!err)
+			err = lock_take(u->fs, &u->c, d->counter, &l);
+	}
+	u->s->counts.cached_locks += !err && h->inode->lock_cache.until_ms;
 	if (!err)
 		err = raise_count(u, h, &count);
 	if (!err)

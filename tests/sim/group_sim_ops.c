@@ -184,7 +184,8 @@ static void op_replace(struct call *u)
 		err = write_file(u, h, at);
 	else
 		u->s->version[u->number].end = ++u->s->moment;
-	(void)group_end(u, at, err);
+	if (!group_end(u, at, err))
+		(void)group_begin(u, &(struct gm_op){.kind = GM_SETTLE, .tag = op.tag});
 }
 
 /* --- names --- */

@@ -185,7 +185,7 @@ static void no_faults(void **state)
 	runs(0, 4);
 }
 
-static void F29_F63_F64_F94_F95_F96_F97_weather(void **state)
+static void F29_F37_F63_F64_F94_F95_F96_F97_weather(void **state)
 {
 	(void)state;
 	runs(WEATHER_FAULTS, 1);
@@ -241,7 +241,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(no_faults),
 		cmocka_unit_test(found_before),
-		cmocka_unit_test(F29_F63_F64_F94_F95_F96_F97_weather),
+		cmocka_unit_test(F29_F37_F63_F64_F94_F95_F96_F97_weather),
 		cmocka_unit_test(F97_made_without_answer),
 		cmocka_unit_test(F85_two_collectors),
 		cmocka_unit_test(runs_meet_every_case),
