@@ -25,6 +25,11 @@ jobs=${JOBS:-$(($(nproc) < 8 ? $(nproc) + 1 : 8))}
 top=${TMPDIR:-/tmp}
 run=$top/veristore-test.$$
 
+# A new mount namespace keeps a copy of every mount that it sees, and so keeps the daemons
+# of other tests running.  Each test therefore gets its own.
+isolate=(unshare -m --propagation private)
+"${isolate[@]}" true 2>/dev/null || isolate=()
+
 start_time() # of process $1; empty when there is none
 {
 	local s
@@ -126,7 +131,7 @@ run_test()
 		ASAN_OPTIONS=${ASAN_OPTIONS:-detect_stack_use_after_return=1} \
 		UBSAN_OPTIONS=${UBSAN_OPTIONS:-print_stacktrace=1} \
 		TSAN_OPTIONS=${TSAN_OPTIONS:-halt_on_error=1:second_deadlock_stack=1} \
-		timeout -k 10 "$limit" "${cmd[@]}" >"$out" 2>&1 </dev/null
+		timeout -k 10 "$limit" "${isolate[@]}" "${cmd[@]}" >"$out" 2>&1 </dev/null
 }
 
 # Print "passed failed skipped" from exit status $1 and output $2 of test $3.
