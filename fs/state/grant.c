@@ -7,7 +7,8 @@
 #define SLOTS 65536u
 #define FENCES 64u
 #define SHARED_DIRS 1024u
-#define SHARED_MS 30000u /* after another node caused a fence, no names are granted there */
+#define SHARED_MS 30000u    /* after another node caused a fence, no names are granted there */
+#define SHARED_ALL_MS 5000u /* nor anywhere else: it may work in many directories */
 
 struct slot {
 	uint64_t id;
@@ -30,7 +31,7 @@ struct grants {
 	struct grant_kernel kernel;
 	uint32_t fence_count;
 	struct fence fence[FENCES];
-	uint64_t shared_ms[SHARED_DIRS];
+	uint64_t shared_ms[SHARED_DIRS], shared_all_ms;
 	struct slot slot[SLOTS];
 };
 
@@ -107,7 +108,7 @@ struct grant grants_give(struct grants *g, struct lease *l, uint64_t now, uint64
 		grant.attr_ms = cover.until_ms;
 		s->attr_ms = now + g->lease_ms;
 	}
-	if (dir && cover.names && (is_dir || cover.object) &&
+	if (dir && cover.names && (is_dir || cover.object) && now >= g->shared_all_ms &&
 	    now >= g->shared_ms[dir % SHARED_DIRS]) {
 		grant.name_ms = cover.until_ms;
 		s->dir = now < s->name_ms && s->dir != dir ? 0 : dir;
@@ -148,8 +149,10 @@ static bool fence(struct grants *g, uint64_t now, uint64_t dir, uint64_t until_m
 	}
 	if (f->until_ms < until_ms)
 		f->until_ms = until_ms;
-	if (!own)
+	if (!own) {
 		g->shared_ms[dir % SHARED_DIRS] = now + SHARED_MS;
+		g->shared_all_ms = now + SHARED_ALL_MS;
+	}
 	return true;
 }
 
