@@ -11,6 +11,7 @@
 #include "fs/fuse/fuse_snapdir.h"
 #include "fs/fuse/gate.h"
 #include "fs/fuse/kernel.h"
+#include "fs/fuse/watchdog.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -363,17 +364,13 @@ static void wake(int sig)
 }
 
 /* Reads of the kernel grow with this only; not permitted for ordinary users. */
-static void raise_read_ahead(const struct mount *m)
+static void raise_read_ahead(const struct mount *m, const struct statx *st)
 {
 	char path[64], text[16];
-	struct statx st;
 	int fd, n;
 
-	/* What the kernel knows will do: a request would wait for other nodes. */
-	if (statx(AT_FDCWD, m->mountpoint, AT_STATX_DONT_SYNC, STATX_TYPE, &st))
-		return;
-	snprintf(path, sizeof path, "/sys/class/bdi/%u:%u/read_ahead_kb", st.stx_dev_major,
-		 st.stx_dev_minor);
+	snprintf(path, sizeof path, "/sys/class/bdi/%u:%u/read_ahead_kb", st->stx_dev_major,
+		 st->stx_dev_minor);
 	fd = open(path, O_WRONLY | O_CLOEXEC);
 	if (fd < 0)
 		return;
@@ -406,6 +403,8 @@ static uint32_t watch(struct mount *m) REQUIRES(m->lock)
 enum vs_err mount_run(struct mount *m)
 {
 	struct sigaction sa = {.sa_handler = wake}; /* without SA_RESTART: reads end */
+	struct watchdog *watchdog = NULL;
+	struct statx st;
 	uint32_t started = 0;
 	enum vs_err err;
 
@@ -434,11 +433,14 @@ enum vs_err mount_run(struct mount *m)
 	}
 	if (!err && !started)
 		err = VS_ERR_NOMEM;
-	if (!err) {
-		raise_read_ahead(m);
-		if (m->ready)
-			m->ready(m->arg);
+	/* What the kernel knows will do: a request would wait for other nodes. */
+	if (!err && !statx(AT_FDCWD, m->mountpoint, AT_STATX_DONT_SYNC, STATX_TYPE, &st)) {
+		raise_read_ahead(m, &st);
+		if (m->gate)
+			watchdog = watchdog_start(st.stx_dev_minor);
 	}
+	if (!err && m->ready)
+		m->ready(m->arg);
 	mutex_lock(&m->lock);
 	while (m->serving) {
 		if (m->leaving && m->gate)
@@ -455,6 +457,7 @@ enum vs_err mount_run(struct mount *m)
 	if (m->gate)
 		gate_stop(m->gate);
 	fuse_locks_stop(&m->glue);
+	watchdog_stop(watchdog);
 	mutex_lock(&m->lock);
 	m->ended = true;
 	cond_broadcast(&m->changed);

@@ -6,6 +6,7 @@
 #include "tools/daemon/preflight.h"
 
 #include <errno.h>
+#include <signal.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -76,16 +77,22 @@ static bool read_first_line(const char *path, char *line, int cap)
 	return found;
 }
 
-/* Whether the main thread of the daemon of data_dir is a zombie. */
+/* Whether the main thread of the daemon of data_dir is a zombie, or has SIGKILL pending. */
 static bool daemon_is_dying(const char *data_dir)
 {
-	char path[CONFIG_PATH_MAX + 32], line[64];
+	char path[CONFIG_PATH_MAX + 32], line[1024];
+	const char *field;
 
 	snprintf(path, sizeof path, "%s/veristore.pid", data_dir);
 	if (!read_first_line(path, line, sizeof line))
 		return false;
 	snprintf(path, sizeof path, "/proc/%lu/stat", strtoul(line, NULL, 10));
-	return read_first_line(path, line, sizeof line) && strstr(line, "(veristore) Z");
+	field = read_first_line(path, line, sizeof line) ? strstr(line, "(veristore) ") : NULL;
+	if (field && strstr(field, ") Z"))
+		return true;
+	for (int n = 2; field && n < 31; n++) /* proc(5): field 31 has the pending signals */
+		field = strchr(field + 1, ' ');
+	return field && (strtoul(field, NULL, 10) >> (SIGKILL - 1) & 1);
 }
 
 /*

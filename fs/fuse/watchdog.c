@@ -1,0 +1,136 @@
+#include "fs/fuse/watchdog.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <pthread.h>
+#include <semaphore.h>
+#include <signal.h>
+#include <spawn.h>
+#include <stdbool.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/mount.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+struct watchdog {
+	pthread_t thread;
+	sem_t started, stopping;
+	int pipe_fd;
+	bool holds_pipe;
+	pid_t child;
+};
+
+/* Root can open it even where the control file system is not mounted. */
+static int open_abort_file(uint32_t connection)
+{
+	char path[64];
+	int fd, context, root = -1;
+
+	snprintf(path, sizeof path, "/sys/fs/fuse/connections/%u/abort", connection);
+	fd = open(path, O_WRONLY | O_CLOEXEC);
+	context = fd < 0 ? fsopen("fusectl", FSOPEN_CLOEXEC) : -1;
+	if (context < 0)
+		return fd;
+	if (!fsconfig(context, FSCONFIG_CMD_CREATE, NULL, NULL, 0))
+		root = fsmount(context, FSMOUNT_CLOEXEC, 0);
+	close(context);
+	if (root < 0)
+		return -1;
+	snprintf(path, sizeof path, "%u/abort", connection);
+	fd = openat(root, path, O_WRONLY | O_CLOEXEC);
+	close(root);
+	return fd;
+}
+
+/* In a session of its own, so that it survives a kill of the process group.  0: it failed. */
+static pid_t spawn_child(int pipe_fd, int abort_fd)
+{
+	char *argv[] = {"sh", "-c", "read end; echo 1", "fuse-watchdog", NULL}, *env[] = {NULL};
+	posix_spawn_file_actions_t files;
+	posix_spawnattr_t attr;
+	pid_t pid = 0;
+
+	posix_spawn_file_actions_init(&files);
+	posix_spawnattr_init(&attr);
+	if (posix_spawn_file_actions_adddup2(&files, pipe_fd, STDIN_FILENO) ||
+	    posix_spawn_file_actions_adddup2(&files, abort_fd, STDOUT_FILENO) ||
+	    posix_spawn_file_actions_addclosefrom_np(&files, STDERR_FILENO) ||
+	    posix_spawn_file_actions_addchdir_np(&files, "/") ||
+	    posix_spawnattr_setflags(&attr, POSIX_SPAWN_SETSID) ||
+	    posix_spawn(&pid, "/bin/sh", &files, &attr, argv, env))
+		pid = 0;
+	posix_spawnattr_destroy(&attr);
+	posix_spawn_file_actions_destroy(&files);
+	return pid;
+}
+
+static void await(sem_t *s)
+{
+	while (sem_wait(s) && errno == EINTR)
+		;
+}
+
+static void *hold_pipe(void *arg)
+{
+	struct watchdog *w = arg;
+
+	w->holds_pipe = !close_range(0, (unsigned)w->pipe_fd - 1, CLOSE_RANGE_UNSHARE) &&
+			!close_range((unsigned)w->pipe_fd + 1, ~0u, 0);
+	sem_post(&w->started);
+	await(&w->stopping);
+	return NULL;
+}
+
+/* False: there is no thread. */
+static bool start(struct watchdog *w, int abort_fd)
+{
+	int fds[2];
+	bool running;
+
+	if (pipe2(fds, O_CLOEXEC))
+		return false;
+	w->pipe_fd = fds[1];
+	sem_init(&w->started, 0, 0);
+	sem_init(&w->stopping, 0, 0);
+	running = !pthread_create(&w->thread, NULL, hold_pipe, w);
+	if (running)
+		await(&w->started);
+	close(fds[1]);
+	if (w->holds_pipe)
+		w->child = spawn_child(fds[0], abort_fd);
+	close(fds[0]);
+	return running;
+}
+
+struct watchdog *watchdog_start(uint32_t connection)
+{
+	int abort_fd = open_abort_file(connection);
+	struct watchdog *w;
+
+	if (abort_fd < 0)
+		return NULL;
+	w = calloc(1, sizeof *w);
+	if (w && !start(w, abort_fd)) {
+		free(w);
+		w = NULL;
+	}
+	close(abort_fd);
+	return w;
+}
+
+void watchdog_stop(struct watchdog *w)
+{
+	if (!w)
+		return;
+	if (w->child) {
+		kill(w->child, SIGKILL);
+		while (waitpid(w->child, NULL, 0) < 0 && errno == EINTR)
+			;
+	}
+	sem_post(&w->stopping);
+	pthread_join(w->thread, NULL);
+	sem_destroy(&w->started);
+	sem_destroy(&w->stopping);
+	free(w);
+}
