@@ -160,6 +160,8 @@ static void test_stop_cont(void **state)
 static void test_nothing_is_left(void **state)
 {
 	struct statvfs before, after;
+	struct stat st;
+	bool has_recovered;
 	char out[CROWD_OUT_MAX];
 
 	(void)state;
@@ -168,6 +170,10 @@ static void test_nothing_is_left(void **state)
 	if (broken)
 		fail_msg("not run after the failure before");
 	crowd_remove(&crowd);
+	/* The directory itself stays.  It has an inode, and times, from the first recovery on. */
+	snprintf(out, sizeof(out), "%s/.recovered", tfs.mnt);
+	testfs_remove(out);
+	has_recovered = stat(out, &st) == 0 && st.st_mtime != 0;
 	crowd_check_store(&crowd);
 	if (tfs.plain)
 		return;
@@ -181,7 +187,8 @@ static void test_nothing_is_left(void **state)
 	snprintf(tfs.data, sizeof(tfs.data), "%s/data2", tfs.top);
 	assert_true(testfs_start(&tfs, NULL));
 	assert_int_equal(statvfs(tfs.mnt, &before), 0);
-	assert_int_equal(after.f_files - after.f_ffree, before.f_files - before.f_ffree);
+	assert_int_equal(after.f_files - after.f_ffree,
+			 before.f_files - before.f_ffree + has_recovered);
 }
 
 static int setup(void **state)
