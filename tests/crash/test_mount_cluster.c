@@ -218,6 +218,17 @@ static void leader_stopped(void)
 	assert_true(testfs_signal(&node[id], SIGCONT));
 }
 
+/* Its kernel keeps answering from the cache while the others revoke its read lease. */
+static void follower_stopped(void)
+{
+	uint32_t id = after(leader_now());
+
+	trouble(id);
+	assert_true(testfs_signal(&node[id], SIGSTOP));
+	work_goes_on();
+	assert_true(testfs_signal(&node[id], SIGCONT));
+}
+
 static void leader_alone(void)
 {
 	uint32_t id = leader_now();
@@ -424,6 +435,7 @@ ROUNDS(leader_killed)
 ROUNDS(follower_killed)
 ROUNDS(all_killed)
 ROUNDS(leader_stopped)
+ROUNDS(follower_stopped)
 ROUNDS(leader_alone)
 ROUNDS(leader_mute)
 ROUNDS(leader_deaf)
@@ -538,15 +550,25 @@ static int teardown(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-		CASE(test_leader_killed), CASE(test_follower_killed),
-		CASE(test_all_killed),    CASE(test_leader_stopped),
-		CASE(test_leader_alone),  CASE(test_leader_mute),
-		CASE(test_leader_deaf),   CASE(test_bridge),
-		CASE(test_slow_links),    CASE(test_one_cut_one_killed),
-		CASE(test_slow_disk),     CASE(test_leader_disk_hangs),
-		CASE(test_follower_lags), CASE(test_follower_rebuilt),
-		CASE(test_leader_full),   CASE(test_follower_full),
-		CASE(test_majority_full), cmocka_unit_test(test_all_is_equal),
+		CASE(test_follower_stopped),
+		CASE(test_leader_killed),
+		CASE(test_follower_killed),
+		CASE(test_all_killed),
+		CASE(test_leader_stopped),
+		CASE(test_leader_alone),
+		CASE(test_leader_mute),
+		CASE(test_leader_deaf),
+		CASE(test_bridge),
+		CASE(test_slow_links),
+		CASE(test_one_cut_one_killed),
+		CASE(test_slow_disk),
+		CASE(test_leader_disk_hangs),
+		CASE(test_follower_lags),
+		CASE(test_follower_rebuilt),
+		CASE(test_leader_full),
+		CASE(test_follower_full),
+		CASE(test_majority_full),
+		cmocka_unit_test(test_all_is_equal),
 	};
 
 	cmocka_set_test_filter(getenv("VS_CASE"));

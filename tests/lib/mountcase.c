@@ -1,5 +1,6 @@
 #include "tests/lib/mountcase.h"
 
+#include <sys/mount.h>
 #include <sys/resource.h>
 #include <sys/wait.h>
 
@@ -54,8 +55,10 @@ static int end_case(void **state)
 {
 	(void)state;
 	/* First, because a close or a child may be waiting for a daemon. */
-	for (uint32_t n = 0; !reusable && n < mounts.count; n++)
+	for (uint32_t n = 0; !reusable && n < mounts.count; n++) {
 		(void)testfs_signal(&mounts.node[n], SIGKILL);
+		(void)umount2(mounts.node[n].mnt, MNT_FORCE | MNT_DETACH);
+	}
 	closefrom(CASE_FD_MIN);
 	for (size_t n = 0; n < CHILDREN_MAX; n++)
 		if (children[n] && !kill(children[n], SIGKILL))
@@ -88,6 +91,11 @@ int mountcase_main(const struct mountcase *cases, size_t count)
 void mountcase_discard(void)
 {
 	discard = true;
+}
+
+const char *outcome(long result)
+{
+	return result < 0 ? strerrorname_np(errno) : "success";
 }
 
 int file_open(const char *path, int flags)

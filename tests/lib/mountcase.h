@@ -58,8 +58,9 @@ void mountcase_discard(void);
 		if ((call) < 0)                                     \
 			fail_msg("%s: %s", #call, strerror(errno)); \
 	} while (0)
-#define assert_errno(call, name) \
-	assert_string_equal((call) < 0 ? strerrorname_np(errno) : "success", #name)
+/* "success", or the name of errno if the result is negative. */
+const char *outcome(long result);
+#define assert_errno(call, name) assert_string_equal(outcome(call), #name)
 #define assert_file(path, text) assert_string_equal(file_text(path), text)
 #define assert_output(command, text) assert_string_equal(shell_output("%s", command), text)
 #define assert_quiet(command) assert_output(command, "")

@@ -4,7 +4,7 @@
 . "$(dirname "$0")/lib.sh"
 . "$SRC/tests/mount/lib_cluster.sh"
 
-cl_form 3
+cl_form 3 commit=3600 # so that an open new file stays invisible
 
 # --- no waiting: what is closed here is there at once, new, replaced and longer
 for n in $(seq 9); do

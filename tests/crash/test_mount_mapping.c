@@ -1,0 +1,237 @@
+/* Shared mappings and running programs in a cluster: another node waits or gets an error. */
+#include "tests/lib/mountcase.h"
+
+#include <sys/file.h>
+#include <sys/mman.h>
+
+enum { PAGE = 4096, TURNS = 25 };
+
+static char *map(int fd, int protection)
+{
+	char *p = mmap(NULL, PAGE, protection, MAP_SHARED, fd, 0);
+
+	if (p == MAP_FAILED)
+		fail_msg("mmap: %s", strerror(errno));
+	assert_ok(madvise(p, PAGE, MADV_DONTFORK));
+	return p;
+}
+
+/* Before Linux 6.6 the second node's mmap fails, where later its page fault waits. */
+static void need_waiting_faults(void)
+{
+	if (*shell_output("(echo 6.6; uname -r) | sort -CV"))
+		skip();
+}
+
+static void increment(const char *path)
+{
+	int fd = file_open(path, O_RDWR);
+	char *p = map(fd, PROT_READ | PROT_WRITE);
+
+	p[0]++;
+	assert_ok(munmap(p, PAGE));
+	assert_ok(close(fd));
+}
+
+static void mapping_excludes_writers(void)
+{
+	int a, b;
+	char *p;
+
+	need_waiting_faults();
+	file_put("A/f", "0");
+	a = file_open("A/f", O_RDWR);
+	b = file_open("B/f", O_RDWR);
+	p = map(a, PROT_READ | PROT_WRITE);
+	p[0]++;
+	assert_ok(close(a));
+	assert_errno(write(b, "x", 1), EBUSY);
+	assert_errno(ftruncate(b, 0), EBUSY);
+	assert_errno(open("B/f", O_WRONLY | O_TRUNC), EBUSY);
+	assert_errno(fallocate(b, FALLOC_FL_ZERO_RANGE, 0, 1), EBUSY);
+	assert_errno(fcntl(b, F_SETLK, &(struct flock){.l_type = F_WRLCK}), EAGAIN);
+	assert_int_equal(join(spawn(increment, "A/f")), 0);
+	assert_ok(msync(p, PAGE, MS_SYNC));
+	assert_file("C/f", "2");
+	assert_ok(munmap(p, PAGE));
+	wait_until(pwrite(b, "x", 1, 1) == 1);
+	assert_ok(close(b));
+	assert_file("A/f", "2x");
+}
+
+static void increment_often(const char *path)
+{
+	for (int n = 0; n < TURNS; n++)
+		increment(path);
+}
+
+static void count_on_two_nodes(void)
+{
+	pid_t a = spawn(increment_often, "A/f"), b = spawn(increment_often, "B/f");
+
+	assert_int_equal(join(a), 0);
+	assert_int_equal(join(b), 0);
+	assert_int_equal(*file_text("C/f"), '0' + 2 * TURNS);
+}
+
+static void mappings_take_turns(void)
+{
+	need_waiting_faults();
+	file_put("A/f", "0");
+	count_on_two_nodes();
+}
+
+/* A page that a reader brought into the cache is mapped without a request to the daemon. */
+static void mapping_of_cached_page(void)
+{
+	pid_t other;
+	char *p;
+	int fd;
+
+	need_waiting_faults();
+	file_put("A/f", "0");
+	fd = file_open("A/f", O_RDWR);
+	p = map(fd, PROT_READ | PROT_WRITE);
+	assert_file("A/f", "0");
+	p[0]++;
+	assert_errno(truncate("B/f", 1), EBUSY);
+	other = spawn(increment, "B/f");
+	assert_ok(munmap(p, PAGE));
+	assert_ok(close(fd));
+	assert_int_equal(join(other), 0);
+	assert_file("C/f", "2");
+}
+
+static void page_fault_times_out(void)
+{
+	char *p;
+
+	need_waiting_faults();
+	file_put("A/f", "0");
+	p = map(file_open("A/f", O_RDWR), PROT_READ | PROT_WRITE);
+	p[0]++;
+	assert_int_equal(join(spawn(increment, "B/f")), 128 + SIGBUS);
+	assert_ok(msync(p, PAGE, MS_SYNC));
+	assert_ok(munmap(p, PAGE));
+	assert_file("C/f", "1");
+}
+
+/* Two writers insert 60 rows each.  Returns how many inserts succeeded; all must be stored. */
+static long insert_rows(const char *journal, const char *dirs)
+{
+	const char *out;
+	char *end;
+	long rows;
+
+	if (*shell_output("command -v sqlite3 >/dev/null"))
+		skip();
+	out = shell_output("sqlite3 A/db 'pragma journal_mode=%s; create table t(pad)' >/dev/null;"
+			   "for d in %s; do { for n in {1..60}; do echo 'insert into t "
+			   "values(randomblob(500));';"
+			   "sleep 0.01; done; echo 'select total_changes();'; } |"
+			   "sqlite3 -cmd '.timeout 60000' $d/db >>counts 2>>errors & done; wait;"
+			   "echo $(($(paste -sd+ counts)))"
+			   " $(sqlite3 -cmd '.timeout 60000' C/db 'select count(*) from t; pragma "
+			   "integrity_check')",
+			   journal, dirs);
+	rows = strtol(out, &end, 10);
+	if (strtol(end, &end, 10) != rows || strcmp(end, " ok") != 0)
+		fail_msg("acknowledged, stored, integrity: %s", out);
+	return rows;
+}
+
+static void sqlite_wal_two_nodes(void)
+{
+	assert_in_range(insert_rows("wal", "A B"), 60, 120);
+}
+
+static void sqlite_wal_one_node(void)
+{
+	assert_int_equal(insert_rows("wal", "B B"), 120);
+}
+
+static void sqlite_journal_two_nodes(void)
+{
+	assert_int_equal(insert_rows("delete", "A B"), 120);
+}
+
+static void run_shell(const char *path)
+{
+	execl(path, path, "-c",
+	      ": >started; until [ -e go ]; do sleep 0.05; done; help >/dev/null; exit 42", NULL);
+	_exit(errno);
+}
+
+static pid_t start_program(void)
+{
+	pid_t pid = spawn(run_shell, "A/program");
+
+	wait_until(!access("started", F_OK));
+	return pid;
+}
+
+static void finish_program(pid_t pid)
+{
+	/* Pages that it has not used yet must come from the store. */
+	assert_string_equal(
+		shell_output("dd if=/proc/%d/exe iflag=nocache count=0 status=none; touch go", pid),
+		"");
+	assert_int_equal(join(pid), 42);
+}
+
+static void program_is_not_overwritten(void)
+{
+	pid_t pid;
+
+	assert_quiet("cp /bin/bash B/program");
+	pid = start_program();
+	assert_errno(open("B/program", O_WRONLY), ETXTBSY);
+	assert_errno(open("B/program", O_RDONLY | O_TRUNC), ETXTBSY);
+	assert_errno(truncate("B/program", 0), ETXTBSY);
+	assert_output("chmod 700 B/program; B/program -c 'echo runs'", "runs");
+	finish_program(pid);
+	wait_until(!truncate("C/program", 0));
+	assert_output("cp /bin/echo C/program; A/program new", "new");
+}
+
+static void program_survives_rename(void)
+{
+	pid_t pid;
+
+	assert_quiet("cp /bin/bash B/program");
+	pid = start_program();
+	assert_output("cp /bin/echo B/new; mv B/new B/program; A/program new", "new");
+	finish_program(pid);
+}
+
+/* An overwrite that began before the exec succeeds, and the program keeps its version. */
+static void program_started_during_overwrite(void)
+{
+	pid_t writer, pid;
+
+	assert_quiet("cp /bin/bash B/program");
+	writer = hold("B/program", O_WRONLY | O_TRUNC, "short");
+	pid = start_program();
+	assert_int_equal(release(writer), 0);
+	assert_int_equal(file_stat("A/program").st_size, 5);
+	assert_file("A/program", "short");
+	finish_program(pid);
+}
+
+int main(void)
+{
+	static const struct mountcase cases[] = {
+		MOUNTCASE(mapping_excludes_writers, 3, "commit=3600"),
+		MOUNTCASE(mappings_take_turns, 3, "commit=3600"),
+		MOUNTCASE(mapping_of_cached_page, 3, "commit=3600"),
+		MOUNTCASE(sqlite_wal_two_nodes, 3, "commit=3600"),
+		MOUNTCASE(sqlite_wal_one_node, 3, "commit=3600"),
+		MOUNTCASE(sqlite_journal_two_nodes, 3, "commit=3600"),
+		MOUNTCASE(program_is_not_overwritten, 3, "commit=3600"),
+		MOUNTCASE(program_survives_rename, 3, "commit=3600"),
+		MOUNTCASE(program_started_during_overwrite, 3, "commit=3600"),
+		MOUNTCASE(page_fault_times_out, 3, "timeout=2"),
+	};
+
+	return mountcase_main(cases, sizeof cases / sizeof *cases);
+}
