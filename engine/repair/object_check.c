@@ -415,7 +415,7 @@ static enum vs_err report_refs(void *arg, const struct tally_item *sum)
 	key_chunk(&f.k, sum->id, sum->sub);
 	if (exists(c, store_chunk_get(c->s, sum->id, sum->sub, value, &chunk)))
 		found(c, &f, "chunk %llu/%u: the reference count is %u, but should be %llu",
-		      (ull)sum->id, sum->sub, chunk.refs, (ull)(chunk.refs + sum->count));
+		      (ull)sum->id, sum->sub, chunk.refs, chunk.refs + (ull)sum->count);
 	return go_on(c);
 }
 

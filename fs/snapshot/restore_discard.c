@@ -28,7 +28,7 @@ static enum vs_err remove_first(struct fs *fs, uint64_t *dir)
 {
 	struct vfs_call call = {.uid = 0};
 	struct store_pair pair;
-	struct object_entry e;
+	struct object_entry e = {0};
 	struct object_raw raw;
 	struct object o;
 	struct bytes name;

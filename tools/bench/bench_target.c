@@ -168,6 +168,7 @@ void target_down(struct target *t)
 {
 	static unsigned turns;
 	char old[PROC_PATH_MAX];
+struct statfs fs; /* unlike stat, never answered from the kernel's cache */
 	struct stat st;
 
 	if (proc_interrupted())
@@ -175,7 +176,7 @@ void target_down(struct target *t)
 	else
 		target_stop(t);
 	if (t->kind != TARGET_PLAIN)
-		while (stat(t->dir, &st) ? errno == ENOTCONN : answers(t->dir))
+		while (statfs(t->dir, &fs) ? errno == ENOTCONN : answers(t->dir))
 			if (!unmount(t, true))
 				break;
 	if (stat(t->home, &st))
