@@ -222,7 +222,7 @@ static void refuse(struct node *n, uint32_t to, enum vs_err err) REQUIRES(n->mut
 	n->copy->unfit = err != VS_ERR_STALE && err != VS_ERR_RANGE;
 	if (n->copy->unfit)
 		node_say(n, NODE_NEWS_DISK,
-			 "the copy for node %u cannot be read (%s): another node has to lead", to,
+			 "cannot read the snapshot for node %u (%s); giving up leadership", to,
 			 vs_err_text(err));
 }
 
@@ -244,8 +244,9 @@ static void send_piece(struct node *n, struct node_copy *c) REQUIRES(n->mutex)
 		return;
 	}
 	if (!m.offset)
-		node_say(n, NODE_NEWS_SNAPSHOT, "node %u is sent a whole copy as of index %llu",
-			 m.to, (unsigned long long)m.index);
+		node_say(n, NODE_NEWS_SNAPSHOT,
+			 "snapshot transfer to node %u started at index %llu", m.to,
+			 (unsigned long long)m.index);
 	/* if this node leads no more, it is a message that comes late */
 	m.data_len = (uint32_t)c->chunk_len;
 	m.flags = c->last ? MESSAGE_DONE : 0;
@@ -369,12 +370,11 @@ static void take_piece(struct node *n, struct node_copy *c) REQUIRES(n->mutex)
 						      .id = c->from.id,
 						      .offset = c->piece_off + c->piece_len}};
 		if (!c->piece_off)
-			node_say(n, NODE_NEWS_SNAPSHOT, "a whole copy as of index %llu %s",
+			node_say(n, NODE_NEWS_SNAPSHOT, "snapshot transfer at index %llu %s",
 				 (unsigned long long)c->from.index,
-				 c->head.base_index ? "goes on where the last one ended"
-						    : "comes in");
+				 c->head.base_index ? "resumed" : "started");
 	} else if (err != VS_ERR_STALE) {
-		node_say(n, NODE_NEWS_SNAPSHOT, "the copy cannot be stored%s: %s",
+		node_say(n, NODE_NEWS_SNAPSHOT, "cannot store the snapshot%s: %s",
 			 in_the_way ? " beside the old store" : "", vs_err_text(err));
 		c->rebuild |= in_the_way;
 	} else {
@@ -445,9 +445,10 @@ static void begin_anew(struct node *n, struct node_copy *c) REQUIRES(n->mutex)
 		err = make_empty(n, &hard);
 	mutex_lock(&n->mutex);
 	if (err)
-		node_say(n, NODE_NEWS_SNAPSHOT, "no place for a new copy: %s", vs_err_text(err));
+		node_say(n, NODE_NEWS_SNAPSHOT, "cannot create an empty store: %s",
+			 vs_err_text(err));
 	else
-		node_say(n, NODE_NEWS_SNAPSHOT, "this node begins anew with the others' state");
+		node_say(n, NODE_NEWS_SNAPSHOT, "rebuilding this node from its peers");
 	n->cfg.renew(n->cfg.arg);
 }
 
@@ -485,10 +486,11 @@ static void install(struct node *n, struct node_copy *c) REQUIRES(n->mutex)
 	err = finish(n, c);
 	mutex_lock(&n->mutex);
 	if (err)
-		node_say(n, NODE_NEWS_SNAPSHOT, "the copy cannot be used: %s", vs_err_text(err));
+		node_say(n, NODE_NEWS_SNAPSHOT, "cannot install the snapshot: %s",
+			 vs_err_text(err));
 	else
 		node_say(n, NODE_NEWS_SNAPSHOT,
-			 "the copy as of index %llu is complete: it takes the place of the store",
+			 "the snapshot at index %llu is complete: it takes the place of the store",
 			 (unsigned long long)c->from.index);
 	/* without a copy it starts again, too, and asks for another */
 	n->cfg.renew(n->cfg.arg);

@@ -136,7 +136,7 @@ void node_watch_room(struct node *n)
 		node_say(n, NODE_NEWS_DISK, "the disk of node %u is full: only deleting works",
 			 full);
 	if (!full && n->full)
-		node_say(n, NODE_NEWS_DISK, "there is room on the disks again");
+		node_say(n, NODE_NEWS_DISK, "all disks have free space again");
 	n->full = full;
 	mutex_unlock(&n->mutex);
 	history_set_group_full(n->store, full != 0);

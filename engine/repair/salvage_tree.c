@@ -221,13 +221,12 @@ static bool see_value(void *arg, struct bytes key, struct bytes value)
 static bool see_version(void *arg, struct bytes key, struct bytes value)
 {
 	struct bytes saved = version_value(value);
-struct chunk_id id;
+	struct chunk_id id;
 
-if (!saved.p || !key_references(key, value, &id))
+	if (!saved.p || !key_references(key, value, &id))
 		return true;
 	key = version_key(key);
-	return (*(const uint8_t *)key.p == KEY_EXTENT ? see_extent
-						      : see_value)(arg, key, saved);
+	return (*(const uint8_t *)key.p == KEY_EXTENT ? see_extent : see_value)(arg, key, saved);
 }
 
 static int by_place(const void *a, const void *b)

@@ -52,7 +52,7 @@ static enum vs_err descend(struct walker *k, struct level level)
 
 static enum vs_err look_ahead(struct walker *k, struct level *l, int side)
 {
-	struct object_entry entry;
+	struct object_entry entry = {0};
 	struct store_pair pair;
 	struct key prefix, first;
 	enum vs_err err;
@@ -64,8 +64,9 @@ static enum vs_err look_ahead(struct walker *k, struct level *l, int side)
 			   : VS_ERR_END;
 	if (!err)
 		err = object_entry_decode(pair_value(&pair), &entry);
-	l->next[side] = err ? (struct lookahead){.valid = true}
-			    : (struct lookahead){true, pair.key, entry.object};
+	l->next[side] = (struct lookahead){.valid = true};
+	if (!err)
+		l->next[side] = (struct lookahead){true, pair.key, entry.object};
 	return err == VS_ERR_END ? VS_OK : err;
 }
 

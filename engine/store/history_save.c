@@ -68,7 +68,7 @@ enum vs_err history_plan(struct store *s, const struct txn_item *it, uint32_t it
 {
 	struct chunk_id chunk;
 	enum action action;
-	struct bytes old;
+	struct bytes old = {"", 0};
 	struct key k;
 	enum vs_err err;
 

@@ -90,7 +90,7 @@ enum vs_err snapdir_getattr(struct fs *fs, uint64_t ino, struct vfs_attr *out)
 static enum vs_err lookup_snapshot(struct fs *fs, struct bytes name, struct vfs_attr *out)
 {
 	struct named_snapshot snapshot = {0};
-/* Read leases do not cover the list of snapshots. */
+	/* Read leases do not cover the list of snapshots. */
 	enum vs_err err = replica_barrier(fs->replica);
 
 	if (!err)

@@ -168,7 +168,7 @@ void target_down(struct target *t)
 {
 	static unsigned turns;
 	char old[PROC_PATH_MAX];
-struct statfs fs; /* unlike stat, never answered from the kernel's cache */
+	struct statfs fs; /* unlike stat, never answered from the kernel's cache */
 	struct stat st;
 
 	if (proc_interrupted())
