@@ -29,9 +29,11 @@ static int open_abort_file(uint32_t connection)
 
 	snprintf(path, sizeof path, "/sys/fs/fuse/connections/%u/abort", connection);
 	fd = open(path, O_WRONLY | O_CLOEXEC);
-	context = fd < 0 ? fsopen("fusectl", FSOPEN_CLOEXEC) : -1;
-	if (context < 0)
+	if (fd >= 0)
 		return fd;
+	context = fsopen("fusectl", FSOPEN_CLOEXEC);
+	if (context < 0)
+		return -1;
 	if (!fsconfig(context, FSCONFIG_CMD_CREATE, NULL, NULL, 0))
 		root = fsmount(context, FSMOUNT_CLOEXEC, 0);
 	close(context);
