@@ -94,6 +94,15 @@ static void redirect(const char *path)
 	       path, NULL);
 }
 
+/* Leaves the previous version of f, "text", to be recovered. */
+static void crash_during_redirect(void)
+{
+	file_put("A/f", "text");
+	spawn(redirect, "A/f");
+	wait_until(!access("f.started", F_OK));
+	crash();
+}
+
 /* The shell closes a duplicate of the descriptor, which commits the truncation. */
 static void shell_redirect(void)
 {
@@ -135,8 +144,7 @@ static void permissions(void)
 
 static void status_and_backup(void)
 {
-	hold("A/f", REPLACE, "text");
-	save_and_crash();
+	crash_during_redirect();
 	assert_saved("f", "text");
 	assert_quiet("veristore-admin -s d1 gc >/dev/null; veristore-admin -s d1 scrub >/dev/null;"
 		     "veristore-admin -s d1 backup backup &>/dev/null; veristore-admin restore "
@@ -162,8 +170,7 @@ static void real_entry_of_that_name(void)
 	mountcase_discard();
 	assert_quiet(
 		"printf mine >mine; veristore-admin -s d1 object put .recovered mine >/dev/null");
-	hold("A/f", REPLACE, "text");
-	save_and_crash();
+	crash_during_redirect();
 	assert_file("m2/.recovered", "mine");
 	assert_output("ls -a m2/ | grep recovered", ".recovered");
 	wait_until(!strcmp(shell_output("cat m2/.recovered.veristore/*/${PWD##*/}/f"), "text"));
@@ -189,10 +196,7 @@ static void expiry(void)
 
 static void switched_off(void)
 {
-	file_put("A/f", "old");
-	spawn(redirect, "A/f");
-	wait_until(!access("f.started", F_OK));
-	crash();
+	crash_during_redirect();
 	assert_output("cat A/f; test ! -e " SAVED, "half");
 }
 

@@ -1,0 +1,273 @@
+/* What leases and caches save, counted by metrics, and mounts whose node is stopped or alone. */
+#include "tests/lib/mountcase.h"
+
+enum { FILES = 50 };
+
+#define READS "operation_duration_seconds_count{operation=\"read\"}"
+
+/* By how much the command raises a counter of node n. */
+static uint64_t cost(uint32_t n, const char *counter, const char *command)
+{
+	uint64_t before = metric(n, counter);
+
+	assert_string_equal(shell_output("here=%c; %s", 'A' + n, command), "");
+	return metric(n, counter) - before;
+}
+
+/* A lease lapses when the machine is busy, so the count is that of an undisturbed run. */
+static void assert_cost(uint32_t n, const char *counter, const char *command, uint64_t most)
+{
+	uint64_t count = UINT64_MAX;
+
+	for (int run = 0; run < 10 && count > most; run++)
+		count = cost(n, counter, command);
+	if (count > most)
+		fail_msg("node %u: `%s` adds %llu to %s", n + 1, command, (unsigned long long)count,
+			 counter);
+}
+
+static void make_source(void)
+{
+	assert_string_equal(
+		shell_output("mkdir src; for n in {1..%d}; do seq $((n * 40)) >src/$n; done;"
+			     "chown 7:8 src/*; chmod 640 src/*; tar cf src.tar src",
+			     FILES),
+		"");
+}
+
+static void one_round_per_copied_file(void)
+{
+	make_source();
+	for (uint32_t n = 0; n < 3; n++) {
+		/* The allowance is for the two directories. */
+		assert_cost(n, "raft_proposals_total", "cp -a src $(mktemp -dp $here)", FILES + 10);
+		assert_cost(n, "raft_proposals_total", "tar xf src.tar -C $(mktemp -dp $here)",
+			    FILES + 10);
+	}
+	assert_quiet("for d in B/*; do tar df src.tar -C $d; done");
+}
+
+static void no_messages_for_reading(void)
+{
+	make_source();
+	assert_quiet("cp -a src A/");
+	await_cached("B/src/1");
+	for (uint32_t n = 0; n < 3; n++)
+		assert_cost(n, BARRIERS,
+			    "ls -l $here/src >/dev/null; diff -r src $here/src; test ! -e "
+			    "$here/src/none",
+			    0);
+}
+
+static void no_requests_for_rereading(void)
+{
+	for (int version = 0; version < 2; version++) {
+		assert_quiet("head -c 1000000 /dev/urandom >f; cp f A/f");
+		for (uint32_t n = 1; n < 3; n++) {
+			assert_true(cost(n, READS, "cmp f $here/f") > 0);
+			wait_until(cost(n, READS, "cmp f $here/f") == 0);
+		}
+	}
+}
+
+static void barriers_without_leases(void)
+{
+	file_put("A/f", "text");
+	for (uint32_t n = 0; n < 3; n++)
+		assert_true(cost(n, BARRIERS, "for n in {1..100}; do test -s $here/f; done") >=
+			    100);
+}
+
+static void expect_new_state(const char *dir)
+{
+	assert_ok(chdir(dir));
+	assert_errno(access("d/f", F_OK), ENOENT);
+	assert_int_equal(file_stat("f").st_size, 5);
+	assert_file("f", "newer");
+}
+
+/* The kernel of a stopped daemon must not answer from its cache after a change has returned. */
+static void stopped_lease_holder(void)
+{
+	pid_t reader;
+
+	mountcase_discard();
+	assert_quiet("mkdir A/d; touch A/d/f; printf old >A/f");
+	await_cached("B/f");
+	assert_file("B/f", "old");
+	assert_file("B/d/f", "");
+	assert_true(testfs_signal(&mounts.node[1], SIGSTOP));
+	assert_ok(rename("A/d", "A/e"));
+	file_put("A/f", "newer");
+	reader = spawn(expect_new_state, "B");
+	testfs_sleep_ms(100); /* a stale answer needs no daemon */
+	assert_true(testfs_signal(&mounts.node[1], SIGCONT));
+	assert_int_equal(join(reader), 0);
+}
+
+/* A name that a stopped node has just created is not given to two files. */
+static void stopped_creator(void)
+{
+	pid_t holder;
+	int fd;
+
+	mountcase_discard();
+	assert_quiet("mkdir B/d; touch B/d/{1..20}");
+	holder = hold("B/d/lock", O_WRONLY | O_CREAT | O_EXCL, "first");
+	assert_true(testfs_signal(&mounts.node[1], SIGSTOP));
+	fd = open("A/d/lock", O_WRONLY | O_CREAT | O_EXCL, 0644);
+	if (fd >= 0) {
+		file_write(fd, "second");
+		assert_ok(close(fd));
+	}
+	assert_true(testfs_signal(&mounts.node[1], SIGCONT));
+	assert_int_equal(release(holder) != 0, fd >= 0);
+	assert_file("B/d/lock", fd < 0 ? "first" : "second");
+	assert_file("C/d/lock", fd < 0 ? "first" : "second");
+}
+
+static void append_forever(const char *path)
+{
+	for (int fd = file_open(path, O_WRONLY | O_APPEND | O_SYNC);;)
+		file_write(fd, "line");
+}
+
+static void read_until_error(const char *path)
+{
+	static char data[1 << 17];
+	int fd;
+
+	while ((fd = open(path, O_RDONLY)) >= 0) {
+		while (read(fd, data, sizeof data) > 0)
+			;
+		close(fd);
+	}
+}
+
+/* P9: a thread that invalidates pages waits for READ requests, which a killed daemon never answers.
+ */
+static void killed_under_readers(void)
+{
+	pid_t writer;
+
+	mountcase_discard();
+	assert_quiet("head -c 8M /dev/zero >A/f");
+	writer = spawn(append_forever, "A/f");
+	for (int round = 0; round < 8; round++) {
+		off_t size = file_stat("B/f").st_size;
+		pid_t readers[4];
+
+		for (int n = 0; n < 4; n++)
+			readers[n] = spawn(read_until_error, "B/f");
+		wait_until(file_stat("A/f").st_size > size + 200);
+		assert_true(testfs_signal(&mounts.node[1], SIGKILL));
+		for (int n = 0; n < 4; n++)
+			assert_int_equal(join(readers[n]), 0);
+		assert_true(testfs_wait_gone(&mounts.node[1], WAIT_SECONDS));
+		assert_true(testcluster_start(&mounts, 1));
+	}
+	assert_ok(kill(writer, SIGKILL));
+	assert_int_equal(join(writer), 128 + SIGKILL);
+}
+
+static void stat_cached(const char *dir)
+{
+	assert_ok(chdir(dir));
+	assert_int_equal(file_stat("f").st_size, 3);
+	assert_errno(access("none", F_OK), ENOENT);
+}
+
+static void long_kernel_timeouts(void)
+{
+	file_put("A/f", "old");
+	assert_int_equal(join(spawn(stat_cached, "B")), 0);
+	assert_true(testfs_signal(&mounts.node[1], SIGSTOP));
+	testfs_sleep_ms(500); /* longer than a lease */
+	assert_int_equal(join(spawn(stat_cached, "B")), 0);
+	assert_true(testfs_signal(&mounts.node[1], SIGCONT));
+	/* Contents stay close-to-open, and a stale size or missing name destroys nothing. */
+	file_put("A/f", "longer");
+	file_put("A/none", "one");
+	assert_file("B/f", "longer");
+	assert_output("printf + >>B/f; printf + >>B/none; cat C/f C/none", "longer+one+");
+}
+
+static void kernel_timeouts_expire(void)
+{
+	file_put("A/f", "old");
+	assert_int_equal(join(spawn(stat_cached, "B")), 0);
+	assert_ok(rename("A/f", "A/none"));
+	testfs_sleep_ms(600);
+	assert_errno(access("B/f", F_OK), ENOENT);
+	assert_file("B/none", "old");
+}
+
+/* With timeout=600, a call that waits for a majority outlasts the limit of a command. */
+static void lose_majority(bool leads)
+{
+	static const char *const commands[] = {"ls A/",      "stat A/f",    "cat A/f",
+					       "mkdir A/d",  "touch A/new", "rm A/f",
+					       "mv A/f A/g", "flock 9",     "sync m1/"};
+	int fd;
+
+	mountcase_discard();
+	file_put("A/f", "text");
+	assert_string_equal(shell_output("veristore-admin -s d1 transfer-leader %d >/dev/null",
+					 leads ? 1 : 2),
+			    "");
+	fd = file_open("A/f", O_RDONLY);
+	assert_ok(dup2(fd, 9));
+	assert_true(testfs_kill(&mounts.node[1]) && testfs_kill(&mounts.node[2]));
+	wait_until(strstr(shell_output("veristore-admin -s d1 health"), "unavailable"));
+	/* Until it steps down a leader proposes, and a proposal cannot be interrupted. */
+	wait_until(strstr(shell_output("veristore-admin -s d1 status --json | grep '.leader.:'"),
+			  ": 0"));
+	wait_until(!strcmp(shell_output("timeout 0.2 stat A/f"), " [exit 124]"));
+	for (size_t n = 0; n < sizeof commands / sizeof *commands; n++) {
+		const char *out = shell_output("timeout --foreground -s %s 0.1 %s 2>/dev/null",
+					       n % 2 ? "KILL" : "INT", commands[n]);
+
+		if (strcmp(out, n % 2 ? " [exit 137]" : " [exit 124]") != 0)
+			fail_msg("%s: %s", commands[n], out);
+	}
+	/* More waiting calls than the daemon has threads. */
+	assert_quiet("for n in {1..80}; do stat A/$n &>/dev/null & done; sleep 0.3;"
+		     "df m1/ >/dev/null; mountpoint -q m1/; kill $(jobs -p); wait");
+	assert_ok(close(fd));
+	assert_ok(close(9));
+	wait_until(!*shell_output("umount $(readlink m1)"));
+	assert_true(testfs_wait_gone(&mounts.node[0], 60));
+	assert_true(testcluster_start(&mounts, 1) && testcluster_start(&mounts, 0));
+	assert_output("ls B/", "f");
+}
+
+static void leader_without_majority(void)
+{
+	lose_majority(true);
+}
+
+static void follower_without_majority(void)
+{
+	lose_majority(false);
+}
+
+int main(void)
+{
+	static const struct mountcase cases[] = {
+		MOUNTCASE(one_round_per_copied_file, 3, ""),
+		MOUNTCASE(no_messages_for_reading, 3, ""),
+		MOUNTCASE(no_requests_for_rereading, 3, ""),
+		MOUNTCASE(stopped_lease_holder, 3, ""),
+		MOUNTCASE(stopped_creator, 3, ""),
+		MOUNTCASE(killed_under_readers, 3, ""),
+		MOUNTCASE(barriers_without_leases, 3, "lease=0"),
+		MOUNTCASE(long_kernel_timeouts, 3,
+			  "attr_timeout=600,entry_timeout=600,negative_timeout=600"),
+		MOUNTCASE(kernel_timeouts_expire, 3,
+			  "attr_timeout=0.5,entry_timeout=0.5,negative_timeout=0.5"),
+		MOUNTCASE(leader_without_majority, 3, "timeout=600"),
+		MOUNTCASE(follower_without_majority, 3, "timeout=600"),
+	};
+
+	return mountcase_main(cases, sizeof cases / sizeof *cases);
+}
