@@ -48,7 +48,7 @@ STD := -std=c11 -D_GNU_SOURCE -D_FILE_OFFSET_BITS=64 -I. -pthread
 ALL_CFLAGS = $(STD) $(WARN) $(WERROR) $(OPT_$(VARIANT)) $(SAN_$(VARIANT)) $(PART_CFLAGS) $(CFLAGS)
 LINK_FLAGS = $(SAN_$(VARIANT)) -pthread -Wl,--as-needed $(LDFLAGS)
 LIBS = $(SSL_LIBS) -lisal $(LDLIBS)
-TOOL_LIBS = $(FUSE_LIBS) $(JSON_LIBS) $(HTTP_LIBS) $(EDIT_LIBS) $(ZSTD_LIBS)
+TOOL_LIBS = $(FUSE_LIBS) $(JSON_LIBS) $(HTTP_LIBS) $(EDIT_LIBS) $(ZSTD_LIBS) $(CURL_LIBS) $(XML_LIBS)
 
 # --- what there is
 
@@ -89,7 +89,7 @@ ALL_SRC := $(wildcard consensus/*.[ch] $(addsuffix /*/*.[ch],engine consensus fs
 
 # --- building
 
-.PHONY: all programs tests run stop demo test check lint soak mutants fuzz bench coverage install uninstall \
+.PHONY: all programs tests run stop demo test test-s3 bench-s3 check lint soak mutants fuzz bench coverage install uninstall \
 	deb help clean deps format tidy FORCE
 .DELETE_ON_ERROR:
 .SECONDARY:
@@ -175,6 +175,14 @@ demo: programs ## three nodes on this machine, a killed leader (tools/demo.sh)
 test: tests ## all tests; ONLY="name..." selects
 	@sh tests/deps.sh mount
 	@VARIANT=$(VARIANT) bash tests/run.sh $(ONLY)
+
+test-s3: programs ## the tier against a real S3 server; as root
+	@sh tests/deps.sh s3
+	@for t in single cluster; do VS_BIN=$(CURDIR)/$(B) timeout 1800 bash tests/s3/$$t.sh || \
+		[ $$? = 77 ] || exit 1; done
+bench-s3: programs ## compare the tier with rclone and s3fs; as root
+	@sh tests/deps.sh s3
+	@bash tests/s3/bench.sh
 
 # These have one thread, and would take minutes under the thread sanitizer.
 ONE_THREAD := unit/test_tree unit/test_log_crash
@@ -264,5 +272,5 @@ clean: ## remove build/
 	rm -rf build
 
 help: ## this list
-	@awk -F':.*## ' '/^[a-z]+:.*## / {printf "  make %-10s %s\n", $$1, $$2}' Makefile
+	@awk -F':.*## ' '/^[a-z0-9-]+:.*## / {printf "  make %-10s %s\n", $$1, $$2}' Makefile
 	@echo '  VARIANT=release|asan|tsan|coverage|fuzz, CFLAGS, prefix, DESTDIR'

@@ -27,6 +27,7 @@ struct cluster;
 enum cluster_feature {
 	CLUSTER_FEATURE_BASE = 1,
 	CLUSTER_FEATURE_SNAPSHOTS = 2, /* named snapshots */
+	CLUSTER_FEATURE_TIER = 2,      /* data in an object store */
 	CLUSTER_FEATURE_LATEST = CLUSTER_FEATURE_SNAPSHOTS,
 };
 

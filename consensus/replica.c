@@ -23,6 +23,7 @@
 struct replica {
 	struct replica_config config;
 	struct cluster *cluster; /* NULL: a group of one */
+	struct tier *tier;
 	uint64_t session;
 	_Atomic bool failed;
 
@@ -166,6 +167,35 @@ static enum vs_err begin_alone(struct replica *r)
 	return err ? err : store_new_ids(c->store, 1, &r->session);
 }
 
+static enum vs_err prepare_tier(void *arg)
+{
+	struct replica *r = arg;
+	uint32_t blocker;
+	enum vs_err err = cluster_barrier(r->cluster);
+
+	return err ? err : cluster_require_feature(r->cluster, CLUSTER_FEATURE_TIER, &blocker);
+}
+
+static uint32_t member_ids(void *arg, uint32_t ids[TIER_MEMBERS_MAX])
+{
+	struct node_status st;
+
+	_Static_assert(MEMBERS_MAX <= TIER_MEMBERS_MAX, "every member takes part in a detach");
+	node_status(replica_node(arg), &st);
+	for (uint32_t i = 0; i < st.count; i++)
+		ids[i] = st.peer[i].id;
+	return st.count;
+}
+
+static enum vs_err open_tier(struct replica *r)
+{
+	const struct replica_config *c = &r->config;
+	const struct tier_group group = {c->cluster ? c->cluster->id : 0, prepare_tier, member_ids,
+					 r};
+
+	return c->tier ? tier_open(c->store, c->tier, c->cluster ? &group : NULL, &r->tier) : VS_OK;
+}
+
 static enum vs_err start_threads(struct replica *r)
 {
 	if (pthread_create(&r->follow, NULL, follow_main, r))
@@ -194,9 +224,13 @@ enum vs_err replica_open(const struct replica_config *config, struct replica **o
 	cond_init(&r->follow_cond);
 	cond_init(&r->maintain_cond);
 	store_set_collector(config->store, object_gc_step);
-	err = config->cluster ? begin_cluster(r) : begin_alone(r);
+	err = open_tier(r);
+	if (!err)
+		err = config->cluster ? begin_cluster(r) : begin_alone(r);
 	if (!err && !config->stepped)
 		err = start_threads(r);
+	if (!err && !config->stepped && r->tier)
+		err = tier_start(r->tier);
 	if (err)
 		replica_close(r);
 	else
@@ -211,6 +245,8 @@ void replica_close(struct replica *r)
 	cond_signal(&r->follow_cond);
 	cond_signal(&r->maintain_cond);
 	mutex_unlock(&r->mutex);
+	if (r->tier)
+		tier_cancel(r->tier);
 	/* a thread may wait for a majority that does not come */
 	if (r->cluster)
 		node_stop(cluster_node(r->cluster));
@@ -218,8 +254,12 @@ void replica_close(struct replica *r)
 		pthread_join(r->follow, NULL);
 		pthread_join(r->maintain, NULL);
 	}
+	if (r->tier)
+		tier_join(r->tier);
 	if (r->cluster)
 		cluster_close(r->cluster);
+	if (r->tier)
+		tier_close(r->tier);
 	mutex_fini(&r->mutex);
 	cond_fini(&r->follow_cond);
 	cond_fini(&r->maintain_cond);
@@ -276,6 +316,19 @@ struct node *replica_node(struct replica *r)
 struct cluster *replica_cluster(struct replica *r)
 {
 	return r->cluster;
+}
+
+struct tier *replica_tier(struct replica *r)
+{
+	return r->tier;
+}
+
+void replica_tier_status(struct replica *r, struct tier_status *out)
+{
+	if (r->tier)
+		tier_status(r->tier, out);
+	else
+		memset(out, 0, sizeof *out);
 }
 
 struct store *replica_store(struct replica *r)

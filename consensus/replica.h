@@ -19,6 +19,7 @@
 
 #include "consensus/cluster.h"
 #include "engine/object/object.h"
+#include "engine/tier/tier.h"
 
 struct replica;
 
@@ -42,6 +43,7 @@ struct replica_config {
 	 * to do that.  A cluster needs it.
 	 */
 	void (*renew)(void *arg);
+	const struct tier_config *tier; /* NULL: data in an object store cannot be read */
 };
 
 /*
@@ -94,6 +96,10 @@ enum vs_err VS_MUST_USE replica_rebuild(struct replica *r);
 /* For changes of the group; NULL for a group of one. */
 struct node *replica_node(struct replica *r);
 struct cluster *replica_cluster(struct replica *r);
+
+/* NULL, and a status of zeros, without replica_config.tier. */
+struct tier *replica_tier(struct replica *r);
+void replica_tier_status(struct replica *r, struct tier_status *out);
 
 /* Tell the maintenance thread that there is something to do. */
 void replica_kick(struct replica *r);

@@ -4,6 +4,7 @@
 #   deps.sh FILE    packages for building; writes FILE, the make fragment that
 #                   says which libraries there are (FILE is the stamp)
 #   deps.sh mount   packages for the mount tests, and promtool
+#   deps.sh s3      an S3 server and clients, for make test-s3
 #   deps.sh deb     packages for make deb
 #   deps.sh check   packages for make check and make fuzz
 #
@@ -11,9 +12,11 @@
 set -eu
 
 BUILD='gcc make pkg-config libfuse3-dev fuse3 libcmocka-dev libisal-dev libxxhash-dev
-	libssl-dev libjansson-dev libmicrohttpd-dev libedit-dev libzstd-dev'
+	libssl-dev libjansson-dev libmicrohttpd-dev libedit-dev libzstd-dev
+	libcurl4-openssl-dev libexpat1-dev'
 MOUNT='acl attr sqlite3 git openssl curl jq iproute2 chromium zstd rsync e2fsprogs
 	dpkg-dev lintian systemd'
+S3='radosgw ceph-mon ceph-osd rclone s3fs curl jq openssl iproute2'
 CHECK='clang clang-format clang-tidy cppcheck shellcheck libclang-rt-14-dev'
 
 missing()
@@ -51,7 +54,8 @@ need()
 
 flags()
 {
-	for row in FUSE:fuse3 SSL:openssl JSON:jansson HTTP:libmicrohttpd EDIT:libedit ZSTD:libzstd; do
+	for row in FUSE:fuse3 SSL:openssl JSON:jansson HTTP:libmicrohttpd EDIT:libedit ZSTD:libzstd \
+		CURL:libcurl XML:expat; do
 		pc=${row#*:}
 		if pkg-config --exists "$pc"; then
 			echo "${row%%:*}_CFLAGS := $(pkg-config --cflags "$pc")"
@@ -88,11 +92,12 @@ once()
 }
 
 # shellcheck disable=SC2086
-case ${1:?usage: deps.sh FILE|mount|deb|check} in
+case ${1:?usage: deps.sh FILE|mount|s3|deb|check} in
 mount)
 	once mount $MOUNT
 	fetch_promtool
 	;;
+s3) once s3 $S3 ;;
 deb) once package dpkg-dev ;;
 check) once check $CHECK ;;
 *)

@@ -13,14 +13,15 @@ cd "${TIDY_ROOT:-$(dirname "$self")/..}" || exit 2
 
 # A folder includes only folders listed before it.  A comma joins folders of equal rank.
 FOLDERS='engine/base engine/log engine/tree engine/store engine/object engine/snapshot engine/repair
+	engine/tier
 	consensus/raft consensus/net consensus/node consensus/lease consensus
 	fs/state fs/vfs fs/snapshot fs/fuse
-	tools/common tools/server tools/daemon,tools/admin,tools/bench
+	tools/common tools/s3 tools/server tools/daemon,tools/admin,tools/bench
 	tests'
 # All that the file system may include from the consensus layer.
 FS_API='^consensus/(replica|lease/lease)[.]h$'
-# A *_int.h header is private to its folder, except that export and repair walk the store's tree.
-SHARED_PRIVATE='^engine/(snapshot|repair) engine/store/store_int[.]h$|^fs/snapshot fs/vfs/fs_int[.]h$'
+# A *_int.h header is private to its folder, except that export, repair and the tier walk the store's tree.
+SHARED_PRIVATE='^engine/(snapshot|repair|tier) engine/store/store_int[.]h$|^fs/snapshot fs/vfs/fs_int[.]h$'
 FOLDER_FILES=28
 # Modules that touch nothing outside: no OS header, lock, clock or errno.
 PURE='engine/base/bytes engine/base/checksum engine/log/record engine/snapshot/snapshot_format engine/store/keys engine/store/txn

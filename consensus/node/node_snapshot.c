@@ -186,7 +186,9 @@ static enum vs_err open_out(struct node *n, struct node_copy *c, const struct ra
 	if (!err && store_pin_index(c->pin) != m->index)
 		err = VS_ERR_STALE; /* there is a newer one */
 	if (!err)
-		err = snapshot_open(n->store, c->pin, &(struct snapshot_config){.base_index = base},
+		err = snapshot_open(n->store, c->pin,
+				    &(struct snapshot_config){.base_index = base,
+							      .keep_tier = true},
 				    &c->out);
 	if (!err && m->offset)
 		err = snapshot_skip(c->out, m->offset);

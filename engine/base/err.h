@@ -89,7 +89,9 @@
 	X(INTERNAL, FATAL, EIO, "internal error")                                           \
 	/* Nodes exchange codes by number: add new ones at the end. */                      \
 	X(XDEV, USER, EXDEV, "invalid cross-device link")                                   \
-	X(TXTBSY, USER, ETXTBSY, "text file busy")
+	X(TXTBSY, USER, ETXTBSY, "text file busy")                                          \
+	X(TIER_DOWN, RETRY, EIO, "the object store is unreachable")                         \
+	X(TIER_REFUSED, RETRY, EIO, "the object store refuses access")
 
 enum vs_err {
 #define X(name, class, eno, text) VS_ERR_##name,

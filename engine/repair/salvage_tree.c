@@ -122,8 +122,9 @@ static enum vs_err take_chunk(struct salvage *s, struct bytes key, struct bytes 
 	c = (struct store_chunk){get_be64(k + 1), get_be32(k + 9), rec.len, rec.refs, rec.table};
 	good = salvage_read(s, rec.place, s->data, rec.len) &&
 	       salvage_matches(s->data, rec.len, rec.table);
-	if (!good) {
-		s->r.lost_chunks++;
+	s->r.lost_chunks += !good;
+	s->absent_chunks += !rec.place.segment;
+	if (!good && rec.place.segment) {
 		salvage_say(s, "chunk %llu/%u of %u bytes is damaged", (ull)c.index, c.data_off,
 			    c.len);
 	}
@@ -160,6 +161,11 @@ static enum vs_err take_leaf(struct salvage *s, const uint8_t *page)
 		if (*(const uint8_t *)key.p == KEY_CHUNK) {
 			err = take_chunk(s, key, value);
 			continue;
+		}
+		/* With a tier, a chunk without a place is evicted, not lost. */
+		if (*(const uint8_t *)key.p == KEY_TIER) {
+			s->r.lost_chunks -= s->absent_chunks;
+			s->absent_chunks = 0;
 		}
 		err = store_build_put(s->build, key, value);
 		s->r.pairs += !err;

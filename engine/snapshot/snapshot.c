@@ -24,10 +24,20 @@ struct snapshot {
 	uint64_t pos;
 	uint8_t *data; /* room for the largest chunk */
 	bool loaded;
+	bool skip_uploaded;
 	uint8_t type;
 	struct writer meta;
 	struct log_place place; /* of a chunk's data in the pinned state */
 };
+
+static bool uncount(void *arg, struct bytes key, struct bytes value)
+{
+	struct superblock_counters *counters = arg;
+
+	counters->keys--;
+	counters->state_hash -= store_pair_hash(key, value);
+	return true;
+}
 
 enum vs_err snapshot_open(struct store *s, const struct store_pin *pin,
 			  const struct snapshot_config *config, struct snapshot **out)
@@ -51,6 +61,7 @@ enum vs_err snapshot_open(struct store *s, const struct store_pin *pin,
 				      .counters = pin->state.counters};
 	if (x->config.named)
 		named_export_head(x->config.named, &x->head);
+	x->skip_uploaded = x->config.keep_tier && store_tier_active(s, pin);
 	x->next.len = 1; /* the zero byte: no key is before it */
 	x->data = malloc(s->chunk_bytes);
 	if (!x->data) {
@@ -119,7 +130,7 @@ static bool take(void *arg, struct bytes key, struct bytes value)
 	bool chunk = *(const uint8_t *)key.p == KEY_CHUNK;
 	bool first = !x->meta.len;
 
-	if (!key_replicated(key))
+	if (!key_replicated(key) || (*(const uint8_t *)key.p == KEY_TIER && !x->config.keep_tier))
 		return true;
 	if (!first && (chunk || x->meta.cap - x->meta.len < 4 + key.len + value.len))
 		return false;
@@ -150,6 +161,17 @@ static enum vs_err load_data(struct snapshot *x)
 	rec = (struct chunk_record){x->place, c.len, c.refs, c.table};
 	err = store_chunk_verify(x->s, 0, &rec, x->data);
 	if (err) {
+		other = store_tier_read(x->s, &(struct chunk_request){x->pin,
+								      {c.index, c.data_off},
+								      0,
+								      c.len,
+								      c.table,
+								      x->data,
+								      false});
+		/* An unreachable bucket fails the snapshot: its data is not lost. */
+		err = other == VS_ERR_NOENT ? err : other;
+	}
+	if (err) {
 		other = store_chunk_read(x->s, c.index, c.data_off, 0, x->data, c.len);
 		err = other ? err : VS_OK;
 	}
@@ -172,6 +194,10 @@ static enum vs_err finish_chunk(struct snapshot *x)
 			    : c.index <= x->config.base_index) {
 		x->type = FRAME_BASE;
 		x->totals.based++;
+	} else if (x->skip_uploaded &&
+		   store_tier_has(x->s, x->pin, (struct chunk_id){c.index, c.data_off})) {
+		x->type = FRAME_LOST;
+		x->totals.lost++;
 	} else if (x->config.lost) {
 		err = load_data(x);
 		if (err == VS_ERR_CORRUPT_CHUNK || err == VS_ERR_IO_READ) {
@@ -210,6 +236,11 @@ static enum vs_err next_frame(struct snapshot *x)
 	enum vs_err err = VS_OK;
 
 	if (x->stage == AT_HEAD) {
+		struct key tier;
+
+		key_kind(&tier, KEY_TIER);
+		if (!x->config.keep_tier && !x->config.named)
+			err = store_scan(x->s, x->pin, &tier, &tier, uncount, &x->head.counters);
 		begin_frame(x, FRAME_HEAD);
 		frame_head_encode(&x->head, writer_take(&x->meta, FRAME_HEAD_LEN));
 		x->stage = AT_KEYS;

@@ -47,6 +47,11 @@ struct snapshot_config {
 	 * nodes sets none, because the cluster's feature level already limits what the state holds.
 	 */
 	uint32_t features;
+	/*
+	 * For a replica of the same store: keep the records of the tier, and leave out the data
+	 * that it holds.  Otherwise the stream has all data and no trace of the tier.
+	 */
+	bool keep_tier;
 	struct named_export
 		*named; /* write only this named snapshot of the pin; it sets the base */
 	/*

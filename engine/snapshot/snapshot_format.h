@@ -17,7 +17,7 @@
  *   PAIRS   runs of u16 key length, u16 value length, key, value
  *   CHUNK   u64 index, u32 data offset, u32 length, u32 references, one CRC32C
  *           for each 4096 bytes of data; data
- *   LOST    as CHUNK without data: it was damaged where the snapshot was taken
+ *   LOST    as CHUNK without data: it is in the tier, or was damaged at the source
  *   BASE    as CHUNK without data: it is in the snapshot this one is based on
  *   TAIL    struct frame_totals
  * PAIRS and chunks are in key order, a chunk standing where its 'C' key would.

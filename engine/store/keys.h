@@ -23,6 +23,7 @@
  *   'Q'                     read leases
  *   'T', 'H', 'J'           named snapshots, their versions of keys, pruning (history.h)
  *   'B' bucket64            staging directory of a snapshot restore (staging.h)
+ *   'Y' ...                 the object store tier        (engine/tier/pack.h)
  *   'Z' session64           session: {sequence64le, ...}
  *   'K' bytes               keys of the key-value shell
  *   'S' text                system values
@@ -57,6 +58,7 @@ enum key_kind {
 	KEY_VERSION = 'H',
 	KEY_PRUNE = 'J',
 	KEY_STAGING = 'B',
+	KEY_TIER = 'Y',
 	KEY_SESSION = 'Z',
 	KEY_KV = 'K',
 	KEY_SYSTEM = 'S',

@@ -336,7 +336,9 @@ enum vs_err store_propose(struct store *s, const struct txn *t, struct store_res
 		return VS_ERR_NOMEM;
 	checksum_table(t->data.p, t->data.len, table);
 	vs_assert(!s->replog || s->order);
-	err = s->replog ? s->order(s->order_arg, t, table, out) : propose(s, t, table, out);
+	do
+		err = s->replog ? s->order(s->order_arg, t, table, out) : propose(s, t, table, out);
+	while (err == VS_ERR_NOSPC && !t->use_reserve && store_tier_wait(s));
 	if (table != small)
 		free(table);
 	return err;
@@ -605,7 +607,7 @@ static enum vs_err chunk_locate(struct store *s, const struct key *k, uint32_t o
 	}
 }
 
-static bool table_matches(const uint8_t *buf, uint32_t len, const uint8_t *table)
+bool chunk_matches(const uint8_t *buf, uint32_t len, const uint8_t *table)
 {
 	for (uint32_t done = 0; done < len; done += CHECKSUM_BLOCK, table += 4) {
 		uint32_t n = len - done < CHECKSUM_BLOCK ? len - done : CHECKSUM_BLOCK;
@@ -631,7 +633,8 @@ static enum vs_err damaged_chunk(struct store *s, uint64_t index, uint32_t data_
 		*mended = true;
 		return VS_OK;
 	}
-	atomic_fetch_add(&s->corrupt_chunks, why == VS_ERR_CORRUPT_CHUNK);
+	if (bad.segment || !store_tier_has(s, NULL, (struct chunk_id){index, data_off}))
+		atomic_fetch_add(&s->corrupt_chunks, why == VS_ERR_CORRUPT_CHUNK);
 	return why;
 }
 
@@ -651,6 +654,20 @@ enum vs_err store_chunk_len(struct store *s, uint64_t index, uint32_t data_off, 
 	return err;
 }
 
+/* From the tier, or else from another replica.  VS_ERR_STALE: look for a local copy again. */
+static enum vs_err read_evicted(struct store *s, const struct chunk_request *r, bool *mended)
+{
+	enum vs_err err = store_tier_read(s, r);
+
+	if (!err || err == VS_ERR_INTR)
+		return err;
+	*mended = true;
+	if (store_chunk_mend(s, r->id.index, r->id.data_off, (struct log_place){0, 0}))
+		return err == VS_ERR_NOENT ? VS_ERR_STALE : err;
+	atomic_fetch_add(&s->mended_chunks, 1);
+	return VS_ERR_STALE;
+}
+
 /* mended: another replica was asked before, or must not be. */
 static enum vs_err chunk_read(struct store *s, uint64_t index, uint32_t data_off, uint32_t off,
 			      void *buf, uint32_t len, bool mended)
@@ -667,6 +684,18 @@ static enum vs_err chunk_read(struct store *s, uint64_t index, uint32_t data_off
 		if (err)
 			return err;
 		vs_assert(len % CHECKSUM_BLOCK == 0 || off + len == c.chunk_len);
+		if (!c.place.segment && !mended) {
+			const struct chunk_request r = {NULL, {index, data_off}, off,
+							len,  c.table,           buf,
+							true};
+
+			err = read_evicted(s, &r, &mended);
+			if (err != VS_ERR_STALE)
+				return err;
+			continue;
+		}
+		if (s->tier)
+			s->tier->used(s->tier_arg, c.place.segment);
 		/* the same place a second time: it did not move, it is damaged */
 		if (c.place.segment == tried.segment && c.place.off == tried.off) {
 			err = damaged_chunk(s, index, data_off, tried, VS_ERR_CORRUPT_CHUNK,
@@ -677,7 +706,7 @@ static enum vs_err chunk_read(struct store *s, uint64_t index, uint32_t data_off
 		}
 		tried = c.place;
 		err = log_read(s->log, index, c.place, off, buf, len);
-		if (err == VS_OK && table_matches(buf, len, c.table))
+		if (err == VS_OK && chunk_matches(buf, len, c.table))
 			return VS_OK;
 		if (err == VS_ERR_IO_READ)
 			err = damaged_chunk(s, index, data_off, tried, err, &mended);
@@ -777,7 +806,7 @@ uint64_t store_pin_index(const struct store_pin *p)
 
 void store_stats(struct store *s, struct store_stats *out)
 {
-	uint64_t now = s->env->ops->now_mono_ns(s->env);
+	uint64_t now = s->env->ops->now_mono_ns(s->env), local;
 
 	memset(out, 0, sizeof *out);
 	out->cluster_id = s->cluster_id;
@@ -799,6 +828,7 @@ void store_stats(struct store *s, struct store_stats *out)
 	out->keys = s->counters.keys;
 	out->chunks = s->counters.chunks;
 	out->live_bytes = s->counters.live_bytes;
+	local = store_local_bytes(s);
 	out->garbage_contents = s->counters.garbage_contents;
 	out->state_hash = s->counters.state_hash;
 	tree_stats(s->tree, &out->tree);
@@ -806,7 +836,7 @@ void store_stats(struct store *s, struct store_stats *out)
 	out->tree.corrupt_pages = atomic_load(&s->corrupt_pages);
 	log_stats(s->log, &out->log);
 	log_sync_times(s->log, &out->log);
-	out->garbage_bytes = store_garbage(s, &out->log, out->live_bytes);
+	out->garbage_bytes = store_garbage(s, &out->log, local);
 	mutex_lock(&s->ckpt_mutex);
 	out->checkpoints = s->ckpt_done;
 	mutex_unlock(&s->ckpt_mutex);

@@ -315,7 +315,7 @@ static void count_chunk(struct store *s, struct bytes key, int d) REQUIRES(s->lo
 	bytes = d < 0 ? -(int64_t)c.len : c.len;
 	s->counters.chunks += (uint64_t)d;
 	s->counters.live_bytes += (uint64_t)bytes;
-	log_segment_live(s->log, c.place.segment, bytes, d);
+	store_count_place(s, c.place.segment, bytes);
 }
 
 void store_load(struct store *s, struct bytes key, struct bytes value)

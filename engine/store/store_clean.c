@@ -30,7 +30,7 @@
 struct moved {
 	uint64_t index;
 	uint32_t data_off, len;
-	struct log_place from, to;
+	struct log_place from, to; /* len 0: it stays; to.segment 0: it is evicted */
 };
 
 struct victim {
@@ -113,15 +113,7 @@ enum vs_err store_chunk_verify(struct store *s, uint64_t index, const struct chu
 {
 	enum vs_err err = log_read(s->log, index, c->place, 0, buf, c->len);
 
-	if (err)
-		return err;
-	for (uint32_t done = 0, i = 0; done < c->len; done += CHECKSUM_BLOCK, i++) {
-		uint32_t n = c->len - done < CHECKSUM_BLOCK ? c->len - done : CHECKSUM_BLOCK;
-
-		if (checksum_crc32c(buf + done, n) != get_le32(c->table + 4 * i))
-			return VS_ERR_CORRUPT_CHUNK;
-	}
-	return VS_OK;
+	return err || chunk_matches(buf, c->len, c->table) ? err : VS_ERR_CORRUPT_CHUNK;
 }
 
 /* Write a copy of a chunk whose data is in buf, verified. */
@@ -133,15 +125,16 @@ static enum vs_err append_copy(struct store *s, struct moved *m, const struct ch
 
 	put_le64(meta, m->index);
 	put_le32(meta + 8, m->data_off);
-	m->len = c->len;
 	err = log_value_append(s->log, bytes_of(meta, sizeof meta), buf, c->len, c->table, &m->to);
-	if (err != VS_ERR_NOSPC)
-		return err;
-	/* the spares are used up, which need not mean the disk is; one more is enough */
-	err = log_prepare(s->log);
-	if (err && err != VS_ERR_NOSPC)
-		return err;
-	return log_value_append(s->log, bytes_of(meta, sizeof meta), buf, c->len, c->table, &m->to);
+	if (err == VS_ERR_NOSPC) {
+		/* the spares are used up, which need not mean the disk is; one more is enough */
+		err = log_prepare(s->log);
+		if (!err || err == VS_ERR_NOSPC)
+			err = log_value_append(s->log, bytes_of(meta, sizeof meta), buf, c->len,
+					       c->table, &m->to);
+	}
+	m->len = err ? 0 : c->len;
+	return err;
 }
 
 /* Copy one chunk if it still lives at m->from. */
@@ -172,7 +165,7 @@ static enum vs_err switch_run(struct store *s, const struct victim *v, uint32_t 
 		uint8_t *p;
 		enum vs_err err;
 
-		if (!m->to.segment)
+		if (!m->len)
 			continue;
 		key_chunk(&k, m->index, m->data_off);
 		err = tree_touch(s->tree, key_bytes(&k), miss);
@@ -185,8 +178,9 @@ static enum vs_err switch_run(struct store *s, const struct victim *v, uint32_t 
 			continue;
 		put_le64(p, m->to.segment);
 		put_le32(p + 8, m->to.off);
-		log_segment_live(s->log, v->id, -(int64_t)m->len, -1);
-		log_segment_live(s->log, m->to.segment, m->len, 1);
+		store_count_place(s, v->id, -(int64_t)m->len);
+		store_count_place(s, m->to.segment, m->len);
+		atomic_fetch_add(&s->releases, !m->to.segment);
 	}
 	return VS_OK;
 }
@@ -214,23 +208,26 @@ static enum vs_err switch_places(struct store *s, const struct victim *v)
 enum vs_err store_chunk_mend(struct store *s, uint64_t index, uint32_t data_off,
 			     struct log_place bad)
 {
-	uint8_t value[CHUNK_VALUE_MAX], *buf = NULL, *table = NULL;
+	uint8_t value[CHUNK_VALUE_MAX], *buf;
 	struct moved m = {.index = index, .data_off = data_off};
 	struct victim v = {.id = bad.segment, .chunks = &m, .count = 1};
 	struct chunk_record c = {.len = 0};
-	enum vs_err err = s->fetch ? store_chunk_get(s, index, data_off, value, &c) : VS_ERR_NOENT;
+	enum vs_err err =
+		s->fetch || s->tier ? store_chunk_get(s, index, data_off, value, &c) : VS_ERR_NOENT;
 
 	/* somebody else has seen to it */
 	if (err || !same_place(c.place, bad))
 		return err;
 	buf = malloc(c.len);
-	table = malloc(4u * checksum_blocks(c.len));
-	err = buf && table ? s->fetch(s->fetch_arg, index, data_off, buf, c.len) : VS_ERR_NOMEM;
-	if (!err) {
-		checksum_table(buf, c.len, table);
-		if (memcmp(table, c.table, 4u * checksum_blocks(c.len)) != 0)
-			err = VS_ERR_CORRUPT_CHUNK;
-	}
+	if (!buf)
+		return VS_ERR_NOMEM;
+	err = s->fetch ? s->fetch(s->fetch_arg, index, data_off, buf, c.len) : VS_ERR_NOENT;
+	if (!err && !chunk_matches(buf, c.len, c.table))
+		err = VS_ERR_CORRUPT_CHUNK;
+	if (err && bad.segment && s->tier)
+		err = store_tier_read(
+			s, &(struct chunk_request){
+				   NULL, {index, data_off}, 0, c.len, c.table, buf, false});
 	copying_begin(s);
 	if (!err)
 		err = append_copy(s, &m, &c, buf);
@@ -240,7 +237,61 @@ enum vs_err store_chunk_mend(struct store *s, uint64_t index, uint32_t data_off,
 		err = switch_places(s, &v);
 	copying_end(s);
 	free(buf);
-	free(table);
+	return err;
+}
+
+/* No sync is needed: the checkpoint that makes the new place durable syncs the copy first. */
+enum vs_err store_cache_chunk(struct store *s, struct chunk_id id, struct bytes data)
+{
+	uint8_t value[CHUNK_VALUE_MAX];
+	struct moved m = {.index = id.index, .data_off = id.data_off};
+	struct chunk_record c;
+	enum vs_err err = store_chunk_get(s, id.index, id.data_off, value, &c);
+
+	if (err || c.place.segment)
+		return err;
+	if (data.len != c.len || !chunk_matches(data.p, c.len, c.table))
+		return VS_ERR_CORRUPT_CHUNK;
+	copying_begin(s);
+	err = append_copy(s, &m, &c, data.p);
+	if (!err)
+		err = switch_places(s, &(struct victim){.chunks = &m, .count = 1});
+	copying_end(s);
+	return store_judge(s, err);
+}
+
+/* segment 0: wherever the chunk is. */
+static enum vs_err evict_from(struct store *s, struct chunk_id id, uint64_t segment,
+			      uint64_t *bytes)
+{
+	uint8_t value[CHUNK_VALUE_MAX];
+	struct moved m = {.index = id.index, .data_off = id.data_off};
+	struct chunk_record c;
+	enum vs_err err = store_chunk_get(s, id.index, id.data_off, value, &c);
+
+	if (err || !c.place.segment || (segment && c.place.segment != segment) ||
+	    !store_tier_has(s, NULL, id))
+		return err == VS_ERR_NOENT ? VS_OK : err;
+	m.len = c.len;
+	*bytes += c.len;
+	return switch_places(s, &(struct victim){.id = c.place.segment, .chunks = &m, .count = 1});
+}
+
+enum vs_err store_evict_chunk(struct store *s, struct chunk_id id, uint64_t *bytes)
+{
+	return evict_from(s, id, 0, bytes);
+}
+
+enum vs_err store_evict_segment(struct store *s, uint64_t segment, uint64_t *bytes)
+{
+	struct victim v = {.id = segment};
+	uint32_t bad_off;
+	enum vs_err err = log_walk(s->log, segment, collect, &v, &bad_off);
+
+	for (uint32_t i = 0; i < v.count && !err; i++)
+		err = evict_from(s, (struct chunk_id){v.chunks[i].index, v.chunks[i].data_off},
+				 segment, bytes);
+	free(v.chunks);
 	return err;
 }
 

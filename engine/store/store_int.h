@@ -11,7 +11,7 @@
 #include "engine/base/tally.h"
 #include "engine/base/thread.h"
 #include "engine/store/history.h"
-#include "engine/store/store.h"
+#include "engine/store/store_tier.h"
 #include "engine/store/superblock.h"
 
 #include <stdatomic.h>
@@ -91,6 +91,9 @@ struct store {
 	_Atomic bool follows;     /* somebody else collects garbage */
 	store_fetch_fn fetch;     /* where other copies of damaged chunks are; or NULL */
 	void *fetch_arg;
+	const struct store_tier_ops *tier; /* or NULL */
+	void *tier_arg;
+	uint64_t absent_bytes GUARDED_BY(lock); /* of chunks without a place; valid with a tier */
 
 	struct mutex copy_mutex;
 	uint64_t shrink_failed_pages GUARDED_BY(copy_mutex); /* a length that did not shrink */
@@ -191,6 +194,12 @@ void store_unload(struct store *s, struct bytes key) REQUIRES(s->lock);
 /* Look up, and change the reference count of, a key that was touched under this lock hold. */
 bool store_resident(struct store *s, struct bytes key, struct bytes *v);
 void store_apply_ref(struct store *s, struct bytes chunk, uint32_t delta) REQUIRES(s->lock);
+
+/* --- store_tier.c --- */
+
+/* Count one chunk into a segment, or out of it if bytes is negative. */
+void store_count_place(struct store *s, uint64_t segment, int64_t bytes) REQUIRES(s->lock);
+uint64_t store_local_bytes(struct store *s) REQUIRES_RD(s->lock);
 
 /* --- store_open.c --- */
 

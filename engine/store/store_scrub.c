@@ -141,7 +141,9 @@ static enum vs_err scrub_chunk(struct scrub *c, uint64_t index, uint32_t off, ui
 	struct chunk_record rec = {.len = 0};
 	enum vs_err err = store_chunk_get(c->s, index, off, v, &rec);
 
-	if (!err) {
+	/* Packs are verified by tier_scrub. */
+	if (!err &&
+	    (rec.place.segment || !store_tier_has(c->s, NULL, (struct chunk_id){index, off}))) {
 		c->r.chunks++;
 		c->r.bytes += rec.len;
 		/* store_chunk_read looks the place up again when it moved meanwhile */

@@ -122,7 +122,7 @@ enum vs_err store_space(struct store *s, struct store_space *out)
 		return err;
 	memset(out, 0, sizeof *out);
 	rwlock_rdlock(&s->lock);
-	out->live_bytes = s->counters.live_bytes;
+	out->live_bytes = store_local_bytes(s);
 	tree_stats(s->tree, &tree);
 	rwlock_unlock(&s->lock);
 	tree = settled(tree);

@@ -41,7 +41,7 @@
 #define SUPERBLOCK_BYTES 4096u
 #define SUPERBLOCK_SLOTS 4u
 #define SUPERBLOCK_FORMAT 1u
-/* 1: log records of version 2; 2: named snapshots, recovered files, leases, file flags */
+/* 1: log records of version 2; 2: named snapshots, recovered files, leases, file flags, the tier */
 #define SUPERBLOCK_FEATURES 3u
 #define SUPERBLOCK_FILE "super"
 

@@ -1,8 +1,12 @@
 /* fuse_ops: see fuse_ops.h. */
 #include "fs/fuse/fuse_ops.h"
 
+#include "fs/fuse/caller.h"
+#include "fs/fuse/kernel.h"
+
 #include <errno.h>
 #include <fcntl.h>
+#include <signal.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/statvfs.h>
@@ -32,6 +36,17 @@ void fuse_ops_begin(const struct rawreq *r, uint64_t since_ns)
 {
 	raw = *r;
 	op = (struct opstats_op){opstats_kind_of(r->opcode), r->inode, since_ns};
+}
+
+bool caller_is_dying(void)
+{
+	if (!raw.caller || (op.kind != OPSTATS_READ && op.kind != OPSTATS_WRITE))
+		return false;
+	/* Read-ahead outlives the process that caused it. */
+	if (op.kind == OPSTATS_READ && raw.fills_pages && kill((pid_t)raw.caller, 0) &&
+	    errno == ESRCH)
+		return true;
+	return kernel_is_killing(raw.caller);
 }
 
 void fuse_ops_end(struct fs *fs)

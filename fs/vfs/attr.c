@@ -380,10 +380,12 @@ enum vs_err vfs_statfs(struct fs *fs, struct vfs_statfs *out)
 	if (err)
 		return err;
 	space.avail_bytes -= kept < space.avail_bytes ? kept : space.avail_bytes;
+	out->free_files = space.avail_bytes / 1024;
+	if (replica_tier(fs->replica))
+		tier_space(replica_tier(fs->replica), &space);
 	store_stats(fs->store, &stats);
 	out->total_bytes = space.total_bytes;
 	out->free_bytes = space.avail_bytes;
-	out->free_files = space.avail_bytes / 1024;
 	out->files = stats.objects + out->free_files;
 	return VS_OK;
 }

@@ -1,5 +1,6 @@
 /* fs: see fs.h; and the helpers of every operation, see fs_int.h. */
 #include "engine/object/object_reserve.h"
+#include "engine/store/store_tier.h"
 #include "fs/vfs/aside.h"
 #include "fs/vfs/deferred.h"
 #include "fs/vfs/lock.h"
@@ -315,6 +316,8 @@ static enum vs_err VS_MUST_USE make_room(struct fs *fs, uint64_t len, int64_t *l
 			return err;
 		ahead = space.total_bytes / 6 < EVICT_AHEAD_MAX ? space.total_bytes / 6
 								: EVICT_AHEAD_MAX;
+		if (len && *left < (int64_t)(len + ahead) && store_tier_wait(fs->store))
+			continue;
 		if (*left >= (int64_t)(len + ahead) || !fs->config.recovered_s ||
 		    !recovered_evict(fs))
 			return VS_OK;

@@ -105,5 +105,9 @@ enum admin_exit admin_restore(struct admin_client *c, int argc, char **argv);
 enum admin_exit admin_fsck(struct admin_client *c, int argc, char **argv);
 enum admin_exit admin_repair(struct admin_client *c, int argc, char **argv);
 enum admin_exit admin_dump(struct admin_client *c, int argc, char **argv);
+enum admin_exit admin_tier(struct admin_client *c, int argc, char **argv);
+
+/* The lines about the tier in a status; none without a tier. */
+void admin_tier_print(const struct admin_frame *f);
 
 #endif

@@ -5,6 +5,7 @@
 #include "engine/base/env_overlay.h"
 #include "engine/base/env_posix.h"
 #include "tools/server/admin_commands.h"
+#include "tools/server/serve_tier.h"
 
 #include <pthread.h>
 #include <stdio.h>
@@ -80,6 +81,7 @@ static enum vs_err start(struct admin_direct *d)
 				    .uid = geteuid(),
 				    .gid = getegid(),
 				    .failed = device_failed,
+				    .tier = &serve_tier_passive,
 				    .arg = d};
 	struct fs_config fc = {.durability = FS_DURABILITY_CLOSE,
 			       .commit_ms = FS_COMMIT_MS_DEFAULT};

@@ -14,6 +14,7 @@
 #include "tools/admin/progress_bar.h"
 #include "tools/common/human.h"
 #include "tools/common/words.h"
+#include "tools/server/serve_tier.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -130,7 +131,7 @@ static void note_loss(void *arg, const struct store_chunk *c, enum vs_err err)
  * are. */
 static enum vs_err name_damaged(struct work *w, struct store *s)
 {
-	const struct snapshot_config config = {.lost = note_loss, .arg = w};
+	const struct snapshot_config config = {.keep_tier = true, .lost = note_loss, .arg = w};
 	uint8_t *buf = malloc(1u << 20);
 	struct store_pin *pin;
 	struct snapshot *x;
@@ -176,6 +177,39 @@ static enum vs_err check_disk(struct work *w, struct store *s)
 	 */
 	err = name_damaged(w, s);
 	return vs_err_class(err) == VS_CLASS_DAMAGE ? VS_OK : err;
+}
+
+/* An unreachable bucket is a finding, and does not keep the rest from being checked. */
+static enum vs_err check_tier(struct work *w, struct tier *tier)
+{
+	const struct store_progress p = {step, w};
+	struct store_scrub_result r = {.errors = 0};
+	char why[ADMIN_WHY_MAX] = "";
+	enum vs_err err;
+
+	bar_init(&w->bar, "fsck");
+	w->bar.bytes = true;
+	err = serve_tier_explain(tier, tier_scrub(tier, &p, &r, say_path, w), why);
+	bar_fini(&w->bar);
+	if (r.errors)
+		say(w, r.first_error);
+	if (*why)
+		say(w, why);
+	return *why ? VS_OK : err;
+}
+
+static enum vs_err check_data(struct work *w, struct store *s)
+{
+	struct tier *tier;
+	enum vs_err err = tier_open(s, &serve_tier_passive, NULL, &tier);
+
+	if (err)
+		return err;
+	err = check_disk(w, s);
+	if (!err)
+		err = check_tier(w, tier);
+	tier_close(tier);
+	return err;
 }
 
 static enum vs_err check(struct work *w, struct store *s, bool mend, struct object_check_result *r)
@@ -232,7 +266,7 @@ static enum admin_exit fsck_store(struct work *w, struct env *env, bool mend)
 	if (report.log.torn_tail)
 		printf("the end of the log was not written whole: normal after a power "
 		       "loss\n");
-	err = check_disk(w, s);
+	err = check_data(w, s);
 	if (!err)
 		err = check(w, s, mend, &r);
 	closed = store_close(s);
@@ -297,8 +331,15 @@ static enum vs_err mend_new(struct work *w, struct env *env)
 		err = object_sweep_sessions(s, 0);
 	if (!err)
 		err = check(w, s, true, &r);
-	if (!err)
-		err = name_damaged(w, s);
+	if (!err) {
+		struct tier *tier;
+
+		err = tier_open(s, &serve_tier_passive, NULL, &tier);
+		if (!err) {
+			err = name_damaged(w, s);
+			tier_close(tier);
+		}
+	}
 	closed = store_close(s);
 	return err ? err : closed;
 }

@@ -33,6 +33,16 @@ static uint64_t others(const struct admin_frame *f, bool print)
 	return sum;
 }
 
+static void print_damaged(const struct admin_frame *f)
+{
+	struct reader r = reader_of(f->buf, f->len);
+	struct admin_field field;
+
+	while (!admin_next(&r, &field))
+		if (!strncmp(field.name, "damaged_file", strlen("damaged_file")))
+			words_line(stdout, "damaged file: %s", field.text);
+}
+
 enum admin_exit admin_scrub(struct admin_client *c, int argc, char **argv)
 {
 	struct admin_field first;
@@ -56,6 +66,7 @@ enum admin_exit admin_scrub(struct admin_client *c, int argc, char **argv)
 		printf("%" PRIu64 " errors\n", errors);
 		if (*admin_text(&f, "scrub_first_error", &first))
 			words_line(stdout, "the first: %s", first.text);
+		print_damaged(&f);
 		errors += others(&f, true);
 	}
 	return errors ? ADMIN_FAILED : ADMIN_OK;

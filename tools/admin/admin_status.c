@@ -168,6 +168,7 @@ static enum admin_exit once(struct admin_client *c)
 		admin_cluster_print(&f);
 		print_node(&f);
 		print_disk(&f);
+		admin_tier_print(&f);
 		print_memory(&f);
 		print_scrub(&f);
 		if (admin_number(&f, "recovered"))

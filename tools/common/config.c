@@ -215,6 +215,8 @@ static enum vs_err check(struct config *c, char *why)
 	if (c->log == CONFIG_LOG_STDERR && !c->foreground)
 		return config_error(
 			why, "option log=stderr needs -f: in the background there is no stderr");
+	if (config_tier_check(c, why))
+		return VS_ERR_CONFIG;
 	return config_cluster_check(&c->cluster, why);
 }
 

@@ -68,6 +68,9 @@ struct config {
 	char given[CONFIG_GIVEN_MAX];       /* all options as they were written */
 	char http[MEMBER_ADDR_MAX];         /* HOST:PORT; empty: no HTTP server */
 	struct config_cluster cluster;
+	struct objstore_address tier; /* an empty url: not given */
+	uint64_t tier_cache_bytes;    /* 0: as much as fits */
+	uint32_t tier_grace_s;
 };
 
 /*

@@ -4,6 +4,7 @@
  *   config.c          arguments, option lists, checks across options
  *   config_options.c  the table of VeriStore's own options
  *   config_cluster.c  node ids and addresses
+ *   config_tier.c     the address of the object store
  *   config_mount.c    the options of mount(8) and libfuse
  */
 #ifndef VS_TOOLS_CONFIG_INT_H
@@ -37,7 +38,10 @@ enum vs_err VS_MUST_USE config_mount_finish(struct config *c, char *why);
 
 typedef enum vs_err config_parser(const char *value, struct config *c, char *why);
 config_parser config_parse_node, config_parse_members, config_parse_join,
-	config_parse_feature_level, config_parse_http;
+	config_parse_feature_level, config_parse_http, config_parse_tier,
+	config_parse_tier_endpoint, config_parse_tier_region;
+
+enum vs_err VS_MUST_USE config_tier_check(const struct config *c, char *why);
 
 /* Check the cluster options against each other, and fill in addr. */
 enum vs_err VS_MUST_USE config_cluster_check(struct config_cluster *c, char *why);

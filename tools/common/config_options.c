@@ -46,6 +46,7 @@ static config_parser parse_log;
 /* In the order of enum fs_durability and enum config_loglevel. */
 static const char *const durabilities[] = {"close", "strict", "fsync", NULL};
 static const char *const levels[] = {"error", "warning", "info", "debug", NULL};
+static const char *const addressings[] = {"path", "virtual", NULL};
 
 static const struct option options[] = {
 	{"durability", "close|strict|fsync", "which calls wait for the disk",
@@ -82,8 +83,9 @@ static const struct option options[] = {
 	 FIELD(CUSTOM, cluster.members), .parse = config_parse_members},
 	{"join", "HOST:PORT", "join a running cluster through this member",
 	 FIELD(CUSTOM, cluster.join), .parse = config_parse_join},
-	{"timeout", "DURATION", "longest wait for a majority", FIELD(SECONDS, cluster.timeout_s),
-	 .initial = 30 * UNITS_SECOND, .min = UNITS_SECOND, .max = UNITS_HOUR},
+	{"timeout", "DURATION", "longest wait for a majority or tier",
+	 FIELD(SECONDS, cluster.timeout_s), .initial = 30 * UNITS_SECOND, .min = UNITS_SECOND,
+	 .max = UNITS_HOUR},
 	{"lease", "DURATION", "read lease in a cluster", FIELD(MILLISECONDS, lease_ms),
 	 .initial = 300, .min = 100, .max = 10 * UNITS_SECOND, .can_disable = true,
 	 .bare_ms = true},
@@ -100,6 +102,18 @@ static const struct option options[] = {
 	{"tls-ca", "FILE", "certificate authority of the cluster", FIELD(FILE, cluster.ca)},
 	{"insecure-plaintext", NULL, "no TLS: anyone on the network has full access",
 	 FIELD(FLAG, cluster.insecure)},
+	{"tier", "s3://BUCKET/PREFIX", "keep file data in an object store", FIELD(CUSTOM, tier.url),
+	 .parse = config_parse_tier},
+	{"tier-endpoint", "URL", "address of the object store", FIELD(CUSTOM, tier.endpoint),
+	 .parse = config_parse_tier_endpoint},
+	{"tier-region", "NAME", "its region (default AWS_REGION or us-east-1)",
+	 FIELD(CUSTOM, tier.region), .parse = config_parse_tier_region},
+	{"tier-addressing", "path|virtual", "bucket name in path or host",
+	 FIELD(KEYWORD, tier.virtual_host), .keywords = addressings},
+	{"tier-cache", "SIZE", "limit for local copies of uploaded data",
+	 FIELD(SIZE, tier_cache_bytes), .min = UNITS_MIB, .max = 1024 * UNITS_TIB},
+	{"tier-grace", "DURATION", "delay before deleting a pack", FIELD(SECONDS, tier_grace_s),
+	 .initial = 600 * UNITS_SECOND, .min = UNITS_SECOND, .max = 365 * UNITS_DAY},
 	{.name = NULL},
 };
 

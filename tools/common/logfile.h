@@ -64,7 +64,10 @@
 	X(ADMIN_REFUSED, "VS4002", WARNING, "admin")         \
 	X(ADMIN_REQUEST, "VS4003", INFO, "admin")            \
 	X(ADMIN_BAD_FRAME, "VS4004", WARNING, "admin")       \
-	X(ADMIN_UNAVAILABLE, "VS4005", WARNING, "admin")
+	X(ADMIN_UNAVAILABLE, "VS4005", WARNING, "admin")     \
+	X(TIER, "VS5001", INFO, "tier")                      \
+	X(TIER_FAILED, "VS5002", ERROR, "tier")              \
+	X(TIER_DAMAGE, "VS5003", ERROR, "tier")
 
 enum logfile_id {
 #define X(name, id, level, component) LOG_ID_##name,

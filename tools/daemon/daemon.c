@@ -16,6 +16,7 @@
 #include "tools/daemon/mountpoint.h"
 #include "tools/daemon/shutdown.h"
 #include "tools/daemon/systemd.h"
+#include "tools/daemon/tiering.h"
 #include "tools/server/admin_commands.h"
 #include "tools/server/maintenance.h"
 #include "tools/server/serve_remount.h"
@@ -326,8 +327,8 @@ static bool make_mount(struct daemon *d)
 	const struct config *c = d->config;
 	char *argv[] = {name, dash_o, d->options, c->debug ? dash_d : NULL, NULL};
 	struct mount_config mc = {.fs = d->fs,
-				  /* they wait for other nodes */
-				  .threads = c->cluster.node ? 64 : 0,
+				  /* they wait for other nodes or the tier */
+				  .threads = c->cluster.node || *c->tier.url ? 64 : 0,
 				  .timeout_ms = c->cluster.timeout_s * 1000,
 				  .mountpoint = d->place.path,
 				  .argc = c->debug ? 4 : 3,
@@ -447,14 +448,18 @@ static void replica_failed(void *arg, enum vs_err err)
 static enum vs_err try_replica(struct daemon *d)
 {
 	struct cluster_config cc = {0};
+	struct tier_config tc;
 	struct replica_config rc = {.store = d->store,
 				    .uid = geteuid(),
 				    .gid = getegid(),
 				    .failed = replica_failed,
 				    .arg = d,
 				    .env = d->env,
+				    .tier = &tc,
 				    .renew = renew};
 
+	tiering_config(d->config, &tc);
+	tc.passive = d->overlay != NULL;
 	if (d->config->cluster.node) {
 		clustering_config(d->config, &cc);
 		cc.session = d->session;
@@ -613,6 +618,8 @@ static bool set_up(struct daemon *d)
 	if (d->place.stale)
 		logfile(LOG_ID_STALE_MOUNT, "removed a stale mount from %s", d->place.path);
 	log_report(d, &report);
+	if (!tiering_check(d->config, d->store, why))
+		return cannot_start("%s", why);
 	write_pid(d);
 	/* until here a signal just ends the process; from here on there are threads */
 	pthread_sigmask(SIG_BLOCK, &set, NULL);

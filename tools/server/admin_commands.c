@@ -8,6 +8,7 @@
 #include "tools/server/serve_remount.h"
 #include "tools/server/serve_snapshot.h"
 #include "tools/server/serve_status.h"
+#include "tools/server/serve_tier.h"
 
 /* --- long work leaves the machine usable: it rests as long as it worked ------------------ */
 
@@ -103,10 +104,11 @@ static enum vs_err scrub(void *arg, struct bytes request, const struct store_pro
 	enum vs_err err;
 
 	(void)request;
-	(void)why;
 	if (n)
 		node_scrub(n, id);
 	err = store_scrub(c->store, &slow, &r);
+	if (!err)
+		err = serve_tier_scrub(c, progress, &r, w, why);
 	if (err)
 		return err;
 	if (r.errors)
@@ -128,6 +130,11 @@ const struct admin_command vs_admin_commands[] = {
 	{"snapshot_schedule", true, false, serve_snapshot_schedule, NULL},
 	{"snapshot_list", false, false, NULL, serve_snapshot_list},
 	{"snapshot_diff", false, false, NULL, serve_snapshot_diff},
+	{"tier_status", true, false, serve_tier_status, NULL},
+	{"tier_flush", true, false, serve_tier_flush, NULL},
+	{"tier_warm", true, false, serve_tier_warm, NULL},
+	{"tier_evict", true, false, serve_tier_evict, NULL},
+	{"tier_detach", true, false, serve_tier_detach, NULL},
 	{"sync", true, false, sync_all, NULL},
 	{"gc", true, true, gc, NULL},
 	{"scrub", true, true, scrub, NULL},

@@ -27,6 +27,9 @@ enum cause {
 	REPLICA_DAMAGE,
 	DAMAGE,
 	IO_ERRORS,
+	TIER_UNAVAILABLE,
+	TIER_DAMAGED,
+	TIER_SHARED,
 	CERT_UNUSABLE,
 	CERT_EXPIRING,
 	CA_EXPIRING,
@@ -97,6 +100,15 @@ static const struct {
 		    "damage remains, unmount and use 'veristore-admin repair'"},
 	[IO_ERRORS] = {"io-errors", HEALTH_DEGRADED,
 		       "check the daemon's log, the disk and free memory, then repeat the write"},
+	[TIER_UNAVAILABLE] = {"tier-unavailable", HEALTH_DEGRADED,
+			      "check the object store, the network and this node's credentials; "
+			      "local data can be used until the disk is full"},
+	[TIER_DAMAGED] = {"tier-damaged", HEALTH_DEGRADED,
+			  "run 'veristore-admin scrub', which repairs packs from local copies and "
+			  "names the files to restore from a backup"},
+	[TIER_SHARED] = {"tier-shared", HEALTH_DEGRADED,
+			 "detach or discard one of the copies; when it is gone for good, delete "
+			 "that marker from the bucket"},
 	[CERT_UNUSABLE] =
 		{"certificate-unusable", HEALTH_DEGRADED,
 		 "correct the files before that node restarts; its log names the problem"},
@@ -312,6 +324,23 @@ static void check_single_node(const struct health_facts *f, struct health *h)
 		       f->damaged);
 }
 
+static void check_tier(const struct tier_status *tier, struct health *h)
+{
+	char marker[PACK_NAME_MAX];
+
+	if (tier->state.mode == TIER_DETACHED)
+		return;
+	if (*tier->error)
+		report(h, TIER_UNAVAILABLE, 0, "cannot use the tier's bucket: %s", tier->error);
+	if (tier->damaged || tier->state.missing)
+		report(h, TIER_DAMAGED, 0, "packs in the tier's bucket are missing or altered");
+	pack_marker_name(tier->state.id, tier->state.rival, marker);
+	if (tier->state.rival)
+		report(h, TIER_SHARED, 0,
+		       "no packs are deleted: a copy of this store uses them too (marker %s)",
+		       marker);
+}
+
 void health_assess(const struct health_facts *f, struct health *out)
 {
 	*out = (struct health){.state = HEALTH_HEALTHY};
@@ -322,6 +351,8 @@ void health_assess(const struct health_facts *f, struct health *out)
 		check_cluster(f, out);
 	else
 		check_single_node(f, out);
+	if (f->tier)
+		check_tier(f->tier, out);
 	if (f->space_error)
 		report(out, IO_ERRORS, 0, "cannot determine the free space: %s",
 		       vs_err_text(f->space_error));

@@ -14,6 +14,7 @@
 #define VS_TOOLS_HEALTH_H
 
 #include "consensus/node/node.h"
+#include "engine/tier/tier.h"
 
 #define HEALTH_PROBLEMS_MAX 16u /* the least urgent beyond this are dropped */
 #define HEALTH_REASON_MAX 256u
@@ -35,6 +36,7 @@ struct health_facts {
 	uint64_t damaged;                  /* unrepaired items on this node */
 	uint64_t now_s;                    /* Unix time */
 	const struct node_status *cluster; /* NULL: a single node */
+	const struct tier_status *tier;    /* may be NULL */
 };
 
 struct health_problem {

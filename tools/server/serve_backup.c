@@ -3,6 +3,7 @@
 #include "engine/object/object_names.h"
 #include "engine/snapshot/snapshot.h"
 #include "tools/server/serve_snapshot.h"
+#include "tools/server/serve_tier.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -174,5 +175,5 @@ enum vs_err serve_backup(void *arg, struct bytes request, struct admin_stream *s
 	admin_put_number(w, "lost", l->all);
 	admin_put_number(w, "unnamed", l->unnamed);
 	free(l);
-	return err;
+	return serve_tier_explain(replica_tier(c->replica), err, why);
 }

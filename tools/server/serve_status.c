@@ -5,6 +5,7 @@
 #include "tools/server/health.h"
 #include "tools/server/maintenance.h"
 #include "tools/server/serve_cluster.h"
+#include "tools/server/serve_tier.h"
 #include "tools/server/statistics.h"
 
 #include <stdio.h>
@@ -19,6 +20,7 @@ static void collect(const struct admin_commands *c, struct statistics *s,
 	memset(s, 0, sizeof *s);
 	store_stats(c->store, &s->store);
 	fs_stats(c->fs, &s->fs);
+	replica_tier_status(c->replica, &s->tier);
 	for (enum opstats_kind kind = 0; kind < OPSTATS_KINDS; kind++) {
 		uint64_t count = atomic_load(&ops->latency[kind].count);
 		uint64_t ns = atomic_load(&ops->latency[kind].sum);
@@ -39,7 +41,9 @@ static void collect(const struct admin_commands *c, struct statistics *s,
 	*facts = (struct health_facts){.device_error = s->store.stopped,
 				       .space_error = store_space(c->store, &s->space),
 				       .commit_error = s->fs.last_error,
-				       .full = !c->never_writable && fs_is_full(c->fs),
+				       .full = !c->never_writable && !s->tier.writable &&
+					       fs_is_full(c->fs),
+				       .tier = &s->tier,
 				       .read_only = c->read_only,
 				       .damaged = node_damaged_items(&s->store),
 				       .now_s = store_now_ns(c->store) / 1000000000,
@@ -212,7 +216,10 @@ static void put_status(const struct admin_commands *c, bool with_names, struct w
 	admin_put_text(w, "role", serve_role(c->replica));
 	put_statistics(&s, w);
 	serve_put_scrub(&s.store.scrub, w);
-	put_growth(c, w);
+	if (s.tier.state.mode != TIER_NONE)
+		serve_put_tier(&s.tier, w);
+	if (!s.tier.writable)
+		put_growth(c, w);
 	put_slowest(c->fs, w);
 	if (s.clustered)
 		put_cluster(c, &s, w);

@@ -20,6 +20,7 @@ struct statistics {
 	struct store_stats store;
 	struct store_space space;
 	struct fs_stats fs;
+	struct tier_status tier;
 	uint64_t operations, operation_ns;
 	uint64_t sync_operations, sync_operation_ns; /* close and fsync */
 	bool clustered;                              /* the rest is zero on a single node */

@@ -1,4 +1,4 @@
-#include "tools/admin/lineedit.h"
+#include "tools/common/lineedit.h"
 
 #include <errno.h>
 #include <stdlib.h>

@@ -1,0 +1,53 @@
+/*
+ * store_tier: what the store offers to, and asks of, the object store tier (engine/tier).
+ *
+ * A chunk whose place has segment 0 has no local copy.  Places are not replicated, so each node
+ * evicts on its own.  A change of place becomes durable with the next checkpoint.
+ *
+ * Thread rule: thread-safe, except store_set_tier.
+ */
+#ifndef VS_ENGINE_STORE_TIER_H
+#define VS_ENGINE_STORE_TIER_H
+
+#include "engine/store/store.h"
+
+struct chunk_request {
+	const struct store_pin *pin; /* NULL: the working state */
+	struct chunk_id id;
+	uint32_t off, len;
+	const uint8_t *table; /* checksums of the blocks from off on */
+	void *buf;
+	bool cache; /* a user is reading: keep a local copy if there is space */
+};
+
+struct store_tier_ops {
+	/* VS_OK if the chunk is in a pack, VS_ERR_NOENT if not.  Does not contact the bucket. */
+	enum vs_err (*find)(void *arg, const struct store_pin *pin, struct chunk_id id);
+	/* Whether a replica made from pin needs no local copies of uploaded chunks. */
+	bool (*active)(void *arg, const struct store_pin *pin);
+	/* Download and verify.  VS_ERR_NOENT, _CORRUPT_CHUNK, _TIER_*, _INTR. */
+	enum vs_err (*read)(void *arg, const struct chunk_request *r);
+	void (*used)(void *arg, uint64_t segment);
+	bool (*wait)(void *arg);
+};
+
+/* Call while no other thread uses the store.  ops NULL removes the tier.  VS_ERR_NOMEM. */
+enum vs_err VS_MUST_USE store_set_tier(struct store *s, const struct store_tier_ops *ops,
+				       void *arg);
+
+/* The operations above, also for a store without a tier. */
+bool store_tier_has(struct store *s, const struct store_pin *pin, struct chunk_id id);
+bool store_tier_active(struct store *s, const struct store_pin *pin);
+enum vs_err VS_MUST_USE store_tier_read(struct store *s, const struct chunk_request *r);
+/* Space is short.  True after a brief wait if uploading and evicting may still free some. */
+bool store_tier_wait(struct store *s);
+
+/* Drop the local copies of those of these chunks, or of a segment's chunks, that are in packs. */
+enum vs_err VS_MUST_USE store_evict_chunk(struct store *s, struct chunk_id id, uint64_t *bytes);
+enum vs_err VS_MUST_USE store_evict_segment(struct store *s, uint64_t segment, uint64_t *bytes);
+/* Give a chunk a local copy if it has none.  VS_ERR_NOENT, _CORRUPT_CHUNK, _NOSPC, _IO_*. */
+enum vs_err VS_MUST_USE store_cache_chunk(struct store *s, struct chunk_id id, struct bytes data);
+
+bool chunk_matches(const uint8_t *buf, uint32_t len, const uint8_t *table);
+
+#endif

@@ -1,0 +1,56 @@
+/*
+ * objstore: all that the tier needs from an object store.  Names are relative to a prefix.
+ *
+ * Each call is one attempt, and blocks.  Errors, with a sentence in why:
+ *   VS_ERR_TIER_DOWN     a later attempt may succeed; this one may have taken effect
+ *   VS_ERR_TIER_REFUSED  credentials, bucket or endpoint are wrong
+ *
+ * Thread rule: thread-safe, except close.
+ */
+#ifndef VS_ENGINE_OBJSTORE_H
+#define VS_ENGINE_OBJSTORE_H
+
+#include "engine/base/bytes.h"
+#include "engine/base/err.h"
+
+#include <stdatomic.h>
+
+#define OBJSTORE_WHY_MAX 200u
+#define OBJSTORE_URL_MAX 512u
+#define OBJSTORE_TOKEN_MAX 2048u
+
+/* Strings; without credentials, since this is replicated. */
+struct objstore_address {
+	char url[OBJSTORE_URL_MAX];      /* s3://BUCKET/PREFIX */
+	char endpoint[OBJSTORE_URL_MAX]; /* http[s]://HOST[:PORT] */
+	char region[64];
+	uint32_t virtual_host; /* 1: the bucket is part of the host name */
+};
+
+struct objstore_listing {
+	const char *prefix;
+	char token[OBJSTORE_TOKEN_MAX]; /* empty before the first page and after the last */
+	void (*each)(void *arg, const char *name);
+	void *arg;
+};
+
+struct objstore {
+	/* *confirmed: the server returned a matching checksum of what it stored. */
+	enum vs_err (*put)(struct objstore *o, const char *name, struct bytes data, bool *confirmed,
+			   char *why);
+	/* Exactly len bytes.  VS_ERR_NOENT: the object is missing or too short. */
+	enum vs_err (*get)(struct objstore *o, const char *name, uint32_t off, void *buf,
+			   uint32_t len, char *why);
+	/* A missing object is no error. */
+	enum vs_err (*remove)(struct objstore *o, const char *name, char *why);
+	/* One page.  each may be NULL, and is called only if the request succeeds. */
+	enum vs_err (*list)(struct objstore *o, struct objstore_listing *listing, char *why);
+	void (*close)(struct objstore *o);
+};
+
+/* Sends nothing yet.  Requests end after timeout_ms without progress, or once *stop is set. */
+typedef enum vs_err objstore_open_fn(void *arg, const struct objstore_address *address,
+				     uint32_t timeout_ms, const atomic_bool *stop,
+				     struct objstore **out);
+
+#endif

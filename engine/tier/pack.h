@@ -1,0 +1,138 @@
+/*
+ * pack: the replicated records of the tier, and the names of its objects.
+ *
+ * A pack is the data of consecutive live chunks, concatenated.  Chunk ids only grow and are
+ * uploaded in order, so packs cover disjoint ranges of ids.  Values are little-endian.
+ *
+ *   'Y' 's'                 u8 version, then the fields of struct tier_state in order
+ *   'Y' 'i' index64 off32   index block, keyed by its last chunk: pack id, u32 pack length,
+ *                           u32 offset of its first chunk, {u64 index, u32 off, u32 length}...
+ *   'Y' 'd' pack id         u64 time at which the pack became garbage
+ *   'Y' 'm' nonce64         u64 epoch: this store may have written that owner marker
+ *   'Y' 'a' node64          u64 time of the detach for which this node has all data
+ *   'Y' 'h' 0               u64 time until which a backup forbids deleting packs
+ *
+ * Objects, in hexadecimal: TIER/packs/EPOCH-NONCE-INDEX-OFF and TIER/owners/NONCE.
+ *
+ * Thread rule: thread-safe.  Functions that read return the errors of store_scan.
+ */
+#ifndef VS_ENGINE_PACK_H
+#define VS_ENGINE_PACK_H
+
+#include "engine/store/walk.h"
+#include "engine/tier/objstore.h"
+
+#define PACK_BLOCK_CHUNKS 250u
+#define PACK_CHUNKS (8 * PACK_BLOCK_CHUNKS)
+#define PACK_BYTES (8u << 20)
+#define PACK_NAME_MAX 96u
+
+enum tier_record {
+	TIER_ACK = 'a',
+	TIER_DEAD = 'd',
+	TIER_HOLD = 'h',
+	TIER_INDEX = 'i',
+	TIER_MARKER = 'm',
+	TIER_STATE = 's',
+};
+
+enum tier_mode {
+	TIER_NONE,
+	TIER_ACTIVE,
+	TIER_DETACHING, /* the nodes download everything; may return to TIER_ACTIVE */
+	TIER_DETACHED,  /* they have; the packs are being deleted */
+};
+
+struct tier_state {
+	enum tier_mode mode;
+	uint64_t id;          /* random: separates stores that share a prefix */
+	uint64_t epoch;       /* a pack can be recorded only in the epoch that its name has */
+	uint64_t since_ns;    /* when the mode was entered */
+	struct chunk_id next; /* the uploader has passed all chunks before it */
+	uint64_t packs, bytes;
+	uint64_t rival;   /* the owner marker of a copy of this store; 0: none */
+	uint64_t missing; /* packs that the last listing lacked */
+	struct objstore_address address;
+};
+
+struct pack_id {
+	uint64_t epoch, nonce;
+	struct chunk_id first;
+};
+
+struct pack_entry {
+	struct chunk_id id;
+	uint32_t len;
+};
+
+/* Adjacent chunks of one pack. */
+struct pack_range {
+	struct pack_id pack;
+	uint32_t pack_bytes, off, bytes, count;
+	struct pack_entry entry[PACK_BLOCK_CHUNKS];
+};
+
+struct pack {
+	struct pack_id id;
+	uint32_t bytes, count;
+	struct pack_entry entry[PACK_CHUNKS];
+};
+
+static inline int chunk_id_cmp(struct chunk_id a, struct chunk_id b)
+{
+	if (a.index != b.index)
+		return a.index < b.index ? -1 : 1;
+	return (a.data_off > b.data_off) - (a.data_off < b.data_off);
+}
+
+static inline struct chunk_id chunk_id_after(struct chunk_id id)
+{
+	return (struct chunk_id){id.index, id.data_off + 1};
+}
+
+static inline struct chunk_id pack_end(const struct pack *p)
+{
+	return chunk_id_after(p->entry[p->count - 1].id);
+}
+
+void tier_key(struct key *k, enum tier_record record);
+/* The records that map a number to a number.  VS_ERR_NOENT. */
+enum vs_err VS_MUST_USE tier_number_get(struct store *s, enum tier_record record, uint64_t id,
+					uint64_t *out);
+void tier_number_put(struct txn *t, enum tier_record record, uint64_t id, uint64_t number);
+
+/* All zero without a tier, and after an error.  VS_ERR_NEWER_FORMAT, _CORRUPT_VALUE. */
+enum vs_err VS_MUST_USE tier_state_get(struct store *s, const struct store_pin *pin,
+				       struct tier_state *out);
+/* Make t conditional on old, and replace it unless next is NULL. */
+void tier_state_txn(struct txn *t, const struct tier_state *old, const struct tier_state *next);
+
+void pack_name(uint64_t tier, const struct pack_id *id, char name[PACK_NAME_MAX]);
+/* False for a name that pack_name does not produce. */
+bool pack_name_parse(uint64_t tier, const char *name, struct pack_id *out);
+void pack_marker_name(uint64_t tier, uint64_t nonce, char name[PACK_NAME_MAX]);
+
+/*
+ * The range with the first uploaded chunk at or after id.  Ranges divide an index block into
+ * parts of at most max_bytes, or of one larger chunk.  VS_ERR_NOENT.
+ */
+enum vs_err VS_MUST_USE pack_range_from(struct store *s, const struct store_pin *pin,
+					struct chunk_id id, uint32_t max_bytes,
+					struct pack_range *out);
+/* The entry of a chunk and its offset in the range; NULL if it has none. */
+const struct pack_entry *pack_range_find(const struct pack_range *r, struct chunk_id id,
+					 uint32_t *off);
+/* The pack with the first uploaded chunk at or after id.  VS_ERR_NOENT; _COND: it changed. */
+enum vs_err VS_MUST_USE pack_from(struct store *s, struct chunk_id id, struct pack *out);
+/* VS_OK if the index refers to this pack, else VS_ERR_NOENT. */
+enum vs_err VS_MUST_USE pack_is_recorded(struct store *s, const struct pack_id *id);
+
+/* Add a pack to the index, or move it from there to the garbage; both adjust *state. */
+void pack_txn_add(struct txn *t, const struct pack *p, struct tier_state *state);
+void pack_txn_retire(struct txn *t, const struct pack *p, uint64_t now_ns,
+		     struct tier_state *state);
+void pack_txn_dead(struct txn *t, const struct pack_id *id, uint64_t now_ns);
+void pack_dead_key(struct key *k, const struct pack_id *id);
+bool pack_dead_parse(struct bytes key, struct pack_id *out);
+
+#endif

@@ -1,0 +1,369 @@
+/* Life cycle, background threads and status of the tier. */
+#include "engine/tier/tier_int.h"
+
+#include <stdarg.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#define IDLE_MS 1000u
+#define PROBE_MS 30000u
+#define PROBE_FAILING_MS 1000u
+#define HOLD_NS (60 * TIER_NS_PER_S)
+#define DATA_PER_METADATA 400u /* bytes of large files that a byte of the tree can describe */
+
+uint64_t tier_now_ms(void)
+{
+	struct timespec now = {0, 0};
+
+	clock_gettime(CLOCK_MONOTONIC, &now);
+	return (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000;
+}
+
+bool tier_sleep(struct tier *t, uint32_t ms)
+{
+	mutex_lock(&t->mutex);
+	if (!t->stop && ms)
+		(void)cond_wait_ms(&t->stopping, &t->mutex, ms);
+	mutex_unlock(&t->mutex);
+	return !t->stop;
+}
+
+bool tier_interrupted(const struct tier *t)
+{
+	return t->config.interrupted && t->config.interrupted();
+}
+
+uint64_t tier_random(struct tier *t)
+{
+	uint64_t n = 0;
+
+	while (!n)
+		t->store->env->ops->random(t->store->env, &n, sizeof n);
+	return n;
+}
+
+void tier_say(struct tier *t, enum tier_event kind, const char *format, ...)
+{
+	char text[1024];
+	va_list ap;
+
+	va_start(ap, format);
+	vsnprintf(text, sizeof text, format, ap);
+	va_end(ap);
+	if (t->config.event)
+		t->config.event(t->config.arg, kind, text);
+}
+
+enum vs_err tier_commit(struct tier *t, struct txn *txn, const struct tier_state *old,
+			const struct tier_state *next)
+{
+	struct store_result result;
+	enum vs_err err;
+
+	vs_assert(!t->config.passive);
+	txn->use_reserve = true; /* uploading is what frees a full disk */
+	tier_state_txn(txn, old, next);
+	err = store_propose(t->store, txn, &result);
+	txn_fini(txn);
+	/* What is done to the bucket next cannot be undone by a power loss. */
+	return err ? err : store_sync(t->store, result.index);
+}
+
+enum vs_err tier_change(struct tier *t, const struct tier_state *old, const struct tier_state *next)
+{
+	struct txn txn;
+
+	txn_init(&txn);
+	return tier_commit(t, &txn, old, next);
+}
+
+/* --- the bucket step --- */
+
+static enum vs_err attach(struct tier *t)
+{
+	const struct tier_state none = {.mode = TIER_NONE};
+	const struct tier_state next = {.mode = TIER_ACTIVE,
+					.id = tier_random(t),
+					.since_ns = store_now_ns(t->store),
+					.address = t->config.address};
+	enum vs_err err = t->group.prepare ? t->group.prepare(t->group.arg) : VS_OK;
+
+	if (err == VS_ERR_NOTSUP)
+		(void)bucket_note(t, TIER_ATTACHING, VS_ERR_TIER_DOWN,
+				  "attaching needs every node to be running and upgraded, without "
+				  "feature-level=1");
+	if (!err)
+		err = tier_change(t, &none, &next);
+	if (!err)
+		tier_say(t, TIER_EVENT_INFO, "file data now goes to %s", next.address.url);
+	return err;
+}
+
+/* A backup reads a pinned state, whose packs may have become garbage since. */
+static enum vs_err hold_for_pins(struct tier *t, const struct tier_state *st)
+{
+	uint64_t until = 0, now = store_now_ns(t->store);
+	struct txn txn;
+
+	if (!store_pins_now(t->store).count ||
+	    (!tier_number_get(t->store, TIER_HOLD, 0, &until) && until > now + HOLD_NS / 2))
+		return VS_OK;
+	txn_init(&txn);
+	tier_number_put(&txn, TIER_HOLD, 0, now + HOLD_NS);
+	return tier_commit(t, &txn, st, NULL);
+}
+
+/* Keep the health of an idle node up to date. */
+static void probe(struct tier *t)
+{
+	struct objstore_listing listing = {.each = NULL};
+
+	if (t->probed_ms &&
+	    tier_now_ms() - t->probed_ms < (bucket_failing(t, NULL) ? PROBE_FAILING_MS : PROBE_MS))
+		return;
+	(void)!bucket_list(t, "owners", &listing);
+	t->probed_ms = tier_now_ms();
+}
+
+static enum vs_err lead(struct tier *t, struct tier_state *st, bool *more)
+{
+	enum vs_err collected, err;
+
+	if (st->mode == TIER_DETACHING)
+		return tier_detach_finish(t, st);
+	/* Uploads go on when collecting fails, for example without permission to delete. */
+	collected = tier_collect(t, st, more);
+	err = tier_state_get(t->store, NULL, st);
+	if (!err && st->mode == TIER_ACTIVE && st->epoch && st->epoch == t->collector.epoch)
+		err = tier_upload(t, st, more);
+	return err || *more ? err : collected;
+}
+
+enum vs_err tier_step_bucket(struct tier *t, bool *more)
+{
+	struct tier_state st;
+	enum vs_err err = tier_state_get(t->store, NULL, &st);
+
+	*more = false;
+	if (err || (st.mode == TIER_NONE && (t->attached || !*t->config.address.url)))
+		return err;
+	if (st.mode == TIER_NONE) {
+		*more = true;
+		return attach(t);
+	}
+	t->attached = true;
+	(void)bucket_note(t, TIER_ATTACHING,
+			  *t->config.address.url &&
+					  strcmp(t->config.address.url, st.address.url) != 0
+				  ? VS_ERR_TIER_REFUSED
+				  : VS_OK,
+			  "this node's tier= option is ignored: the cluster has another tier");
+	probe(t);
+	err = hold_for_pins(t, &st);
+	if (err || !t->store->follows)
+		return err ? err : lead(t, &st, more);
+	t->collector = (struct tier_collector){.phase = COLLECT_IDLE};
+	(void)bucket_note(t, TIER_WRITING, VS_OK, "");
+	return bucket_note(t, TIER_DELETING, VS_OK, "");
+}
+
+/* --- threads --- */
+
+static void run(struct tier *t, enum vs_err (*step)(struct tier *t, bool *more))
+{
+	enum vs_err reported = VS_OK;
+	uint32_t failures = 0, pause_ms = 0;
+
+	while (tier_sleep(t, pause_ms)) {
+		bool more;
+		enum vs_err err = store_judge(t->store, step(t, &more));
+
+		failures = err ? failures + 1 : 0;
+		if (err)
+			pause_ms = bucket_backoff_ms(t, failures);
+		else if (more)
+			pause_ms = 0;
+		else
+			pause_ms = t->attached || *t->config.address.url ? TIER_POLL_MS : IDLE_MS;
+		if (err && err != reported && !t->stop && t->attached &&
+		    vs_err_class(err) != VS_CLASS_RETRY) {
+			tier_say(t, TIER_EVENT_ERROR, "background work failed: %s",
+				 vs_err_text(err));
+			reported = err;
+		}
+	}
+}
+
+static void *bucket_main(void *t)
+{
+	run(t, tier_step_bucket);
+	return NULL;
+}
+
+static void *cache_main(void *t)
+{
+	run(t, tier_step_cache);
+	return NULL;
+}
+
+/* --- life cycle --- */
+
+static enum vs_err find(void *arg, const struct store_pin *pin, struct chunk_id id)
+{
+	struct tier *t = arg;
+	struct pack_range range;
+	uint32_t off;
+	enum vs_err err = pack_range_from(t->store, pin, id, 0, &range);
+
+	return err || pack_range_find(&range, id, &off) ? err : VS_ERR_NOENT;
+}
+
+static bool active(void *arg, const struct store_pin *pin)
+{
+	struct tier *t = arg;
+	struct tier_state st;
+
+	return !tier_state_get(t->store, pin, &st) && st.mode == TIER_ACTIVE;
+}
+
+static void used(void *arg, uint64_t segment)
+{
+	struct tier *t = arg;
+
+	if (t->used[segment % TIER_USE_SLOTS] != t->newest_segment)
+		t->used[segment % TIER_USE_SLOTS] = t->newest_segment;
+}
+
+enum vs_err tier_open(struct store *s, const struct tier_config *config,
+		      const struct tier_group *group, struct tier **out)
+{
+	static const struct store_tier_ops ops = {find, active, tier_download, used,
+						  tier_wait_for_space};
+	struct tier *t = calloc(1, sizeof *t);
+	enum vs_err err;
+
+	vs_assert(config->pack_bytes <= PACK_BYTES && config->timeout_ms);
+	if (!t)
+		return VS_ERR_NOMEM;
+	t->store = s;
+	t->config = *config;
+	if (!config->pack_bytes)
+		t->config.pack_bytes = PACK_BYTES;
+	if (group)
+		t->group = *group;
+	mutex_init(&t->mutex);
+	mutex_init(&t->evict_mutex);
+	cond_init(&t->stopping);
+	err = downloads_new(t);
+	if (!err)
+		err = store_set_tier(s, &ops, t);
+	if (err)
+		tier_close(t);
+	else
+		*out = t;
+	return err;
+}
+
+enum vs_err tier_start(struct tier *t)
+{
+	if (t->config.passive)
+		return VS_OK;
+	/* So that a new mount reports its tier at once.  The thread repeats a failed attempt. */
+	if (!t->group.prepare && *t->config.address.url)
+		(void)!attach(t);
+	for (; t->threads < 2; t->threads++)
+		if (pthread_create(&t->thread[t->threads], NULL,
+				   t->threads ? cache_main : bucket_main, t))
+			return VS_ERR_NOMEM;
+	return VS_OK;
+}
+
+void tier_cancel(struct tier *t)
+{
+	mutex_lock(&t->mutex);
+	t->stop = true;
+	cond_broadcast(&t->stopping);
+	mutex_unlock(&t->mutex);
+}
+
+void tier_join(struct tier *t)
+{
+	tier_cancel(t);
+	while (t->threads)
+		pthread_join(t->thread[--t->threads], NULL);
+	if (t->downloads)
+		downloads_join(t->downloads);
+}
+
+void tier_close(struct tier *t)
+{
+	tier_join(t);
+	(void)!store_set_tier(t->store, NULL, NULL);
+	if (t->downloads)
+		downloads_free(t->downloads);
+	for (struct tier_client *c; (c = t->client); free(c)) {
+		t->client = c->older;
+		c->objstore->close(c->objstore);
+	}
+	cond_fini(&t->stopping);
+	mutex_fini(&t->evict_mutex);
+	mutex_fini(&t->mutex);
+	free(t);
+}
+
+/* --- status --- */
+
+uint64_t tier_remote_bytes(struct tier *t)
+{
+	uint64_t bytes;
+
+	rwlock_rdlock(&t->store->lock);
+	bytes = t->store->absent_bytes;
+	rwlock_unlock(&t->store->lock);
+	return bytes;
+}
+
+void tier_status(struct tier *t, struct tier_status *out)
+{
+	uint64_t local;
+
+	*out = (struct tier_status){.requests = t->requests,
+				    .failures = t->failures,
+				    .uploaded_bytes = t->uploaded_bytes,
+				    .downloaded_bytes = t->downloaded_bytes};
+	if (tier_state_get(t->store, NULL, &out->state) || out->state.mode == TIER_DETACHED ||
+	    (out->state.mode == TIER_NONE && t->attached))
+		return;
+	(void)bucket_failing(t, out->error);
+	if (out->state.mode == TIER_NONE)
+		return;
+	out->writable = out->state.mode == TIER_ACTIVE && !*out->error && !tier_stalled(t);
+	out->pending_bytes = tier_pending_bytes(t, &out->state);
+	out->remote_bytes = tier_remote_bytes(t);
+	rwlock_rdlock(&t->store->lock);
+	local = store_local_bytes(t->store);
+	rwlock_unlock(&t->store->lock);
+	out->cached_bytes = local > out->pending_bytes ? local - out->pending_bytes : 0;
+	mutex_lock(&t->mutex);
+	out->damaged = t->damaged_count;
+	mutex_unlock(&t->mutex);
+}
+
+const char *tier_mode_name(enum tier_mode mode)
+{
+	static const char *const names[] = {"none", "active", "detaching", "detached"};
+
+	return names[mode];
+}
+
+void tier_space(struct tier *t, struct store_space *space)
+{
+	uint64_t remote = tier_remote_bytes(t);
+
+	space->used_bytes += remote;
+	space->total_bytes += remote;
+	if (!t->attached || !active(t, NULL) || bucket_failing(t, NULL) || tier_stalled(t))
+		return;
+	space->avail_bytes = (space->avail_bytes + space->live_bytes) * DATA_PER_METADATA;
+	space->total_bytes = space->used_bytes + space->avail_bytes;
+}

@@ -1,0 +1,97 @@
+/*
+ * tier: keeps the data of chunks in an object store, and the local disk as its cache.
+ *
+ * The leader uploads packs and deletes garbage; every node evicts and downloads by itself.  The
+ * address is part of the replicated state, so a node follows the tier even without an option.
+ * On a store without a tier nothing is contacted and nothing is written.
+ *
+ * Thread rule: thread-safe between tier_open and tier_close.
+ */
+#ifndef VS_ENGINE_TIER_H
+#define VS_ENGINE_TIER_H
+
+#include "engine/tier/pack.h"
+
+#define TIER_MEMBERS_MAX 16u
+
+struct tier;
+
+enum tier_event { TIER_EVENT_INFO, TIER_EVENT_ERROR, TIER_EVENT_DAMAGE };
+
+struct tier_config {
+	/* Attach to it if the store has no tier.  An empty url: only follow the store. */
+	struct objstore_address address;
+	uint64_t cache_bytes; /* local copies of uploaded data; 0: as many as fit */
+	uint32_t pack_bytes;  /* 0: PACK_BYTES, which is the most */
+	uint32_t timeout_ms;
+	uint32_t grace_s; /* until an unreferenced pack is deleted */
+	bool passive;     /* only read: the bucket and the local copies never change */
+	objstore_open_fn *open;
+	bool (*interrupted)(void); /* the calling thread should stop waiting; may be NULL */
+	void (*event)(void *arg, enum tier_event kind, const char *text); /* may be NULL */
+	void *arg;
+};
+
+/* The cluster, as far as the tier needs it. */
+struct tier_group {
+	uint32_t self;
+	/* Catch up, and check that all members know the tier's records.  VS_ERR_NOTSUP. */
+	enum vs_err (*prepare)(void *arg);
+	uint32_t (*members)(void *arg, uint32_t ids[TIER_MEMBERS_MAX]);
+	void *arg;
+};
+
+/* Call before other threads use s.  group is NULL on a single node.  VS_ERR_NOMEM. */
+enum vs_err VS_MUST_USE tier_open(struct store *s, const struct tier_config *config,
+				  const struct tier_group *group, struct tier **out);
+/* Start the threads that call the steps below.  VS_ERR_NOMEM. */
+enum vs_err VS_MUST_USE tier_start(struct tier *t);
+/* End all waits; then wait for the threads; then, when nothing else uses the store, free it. */
+void tier_cancel(struct tier *t);
+void tier_join(struct tier *t);
+void tier_close(struct tier *t);
+
+/* One bounded step of the work on the bucket, or on the local disk.  *more: call again. */
+enum vs_err VS_MUST_USE tier_step_bucket(struct tier *t, bool *more);
+enum vs_err VS_MUST_USE tier_step_cache(struct tier *t, bool *more);
+
+struct tier_status {
+	struct tier_state state;
+	uint64_t pending_bytes; /* not uploaded yet */
+	uint64_t cached_bytes;  /* uploaded, with a local copy */
+	uint64_t remote_bytes;  /* without a local copy */
+	uint64_t requests, failures, uploaded_bytes, downloaded_bytes; /* since the start */
+	uint64_t damaged;             /* chunks that could not be read from their packs */
+	bool writable;                /* a full disk only slows writers down */
+	char error[OBJSTORE_WHY_MAX]; /* why the bucket cannot be used; empty if it can */
+};
+/* Contacts neither the bucket nor other nodes. */
+void tier_status(struct tier *t, struct tier_status *out);
+const char *tier_mode_name(enum tier_mode mode);
+/* Turn the figures of the local disk into those of the file system. */
+void tier_space(struct tier *t, struct store_space *space);
+
+/* --- commands.  VS_ERR_NOTSUP: no active tier; _TIER_DOWN, _TIER_REFUSED, _INTR --- */
+
+/* Wait until all data that is stored now has been uploaded. */
+enum vs_err VS_MUST_USE tier_flush(struct tier *t, const struct store_progress *p);
+/* Download, or drop, this node's copy of a file or tree; adds to *bytes.  VS_ERR_NOSPC. */
+enum vs_err VS_MUST_USE tier_warm(struct tier *t, uint64_t object, const struct store_progress *p,
+				  uint64_t *bytes);
+enum vs_err VS_MUST_USE tier_evict(struct tier *t, uint64_t object, const struct store_progress *p,
+				   uint64_t *bytes);
+/*
+ * Return when every member has all data.  After an error the tier stays attached.
+ * VS_ERR_NOSPC; VS_ERR_CHANGED: a node gave up.
+ */
+enum vs_err VS_MUST_USE tier_detach(struct tier *t, const struct store_progress *p);
+
+/*
+ * Download and verify every pack, adding to *result.  A damaged pack is uploaded again if copies
+ * of its chunks exist; otherwise damaged is called for each affected file.  VS_OK without a tier.
+ */
+enum vs_err VS_MUST_USE tier_scrub(struct tier *t, const struct store_progress *p,
+				   struct store_scrub_result *result,
+				   void (*damaged)(void *arg, const char *path), void *arg);
+
+#endif

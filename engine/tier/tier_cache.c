@@ -1,0 +1,193 @@
+/*
+ * The local disk as a cache.  Whole segments are evicted, the least recently used first, so that
+ * space comes back without copying.  Only chunks that are in a pack lose their copy, and only
+ * while the tier is active (E41).
+ */
+#include "engine/tier/tier_int.h"
+
+#include <stdlib.h>
+
+#define FREE_MAX (UINT64_C(4) << 30)
+#define FUTILE_MS 200u
+
+/* The free space to keep for writers. */
+static uint64_t free_target(const struct store_space *space)
+{
+	uint64_t third = (space->avail_bytes + space->live_bytes) / 3;
+
+	return third < FREE_MAX ? third : FREE_MAX;
+}
+
+uint64_t tier_cache_capacity(struct tier *t)
+{
+	struct store_space space;
+	uint64_t fits;
+
+	if (store_space(t->store, &space))
+		return 0;
+	fits = space.avail_bytes + space.live_bytes - free_target(&space) * 5 / 4;
+	return t->config.cache_bytes && t->config.cache_bytes < fits ? t->config.cache_bytes : fits;
+}
+
+bool tier_cache_has_room(struct tier *t)
+{
+	struct store_space space;
+
+	return !store_space(t->store, &space) && space.ready_bytes > free_target(&space) / 2;
+}
+
+bool tier_stalled(struct tier *t)
+{
+	uint64_t since = t->waiting_ms;
+
+	return since && tier_now_ms() - since >= t->config.timeout_ms;
+}
+
+bool tier_wait_for_space(void *tier)
+{
+	struct tier *t = tier;
+	uint64_t none = 0;
+
+	if (t->config.passive || !store_tier_active(t->store, NULL))
+		return false;
+	atomic_compare_exchange_strong(&t->waiting_ms, &none, tier_now_ms());
+	t->hurry = true;
+	t->pressure = true;
+	t->waited_ms = tier_now_ms();
+	return !tier_stalled(t) && !tier_interrupted(t) && tier_sleep(t, TIER_POLL_MS);
+}
+
+/* Leave the store's reserve alone, since deleting and the replicated log depend on it. */
+static enum vs_err make_room(struct tier *t, uint32_t len)
+{
+	struct store_space space;
+	enum vs_err err;
+
+	while (!(err = store_space(t->store, &space)) && space.ready_bytes < len) {
+		err = store_relieve(t->store);
+		if (err && (err != VS_ERR_NOSPC || !tier_wait_for_space(t)))
+			break;
+	}
+	return err;
+}
+
+enum vs_err tier_fetch(struct tier *t, struct chunk_id id, uint32_t len)
+{
+	uint8_t *buf = malloc(len);
+	enum vs_err err = buf ? tier_load(t, id, buf, len) : VS_ERR_NOMEM;
+
+	if (!err)
+		err = make_room(t, len);
+	if (!err)
+		err = store_cache_chunk(t->store, id, bytes_of(buf, len));
+	free(buf);
+	return err == VS_ERR_NOENT ? VS_OK : err;
+}
+
+struct candidate {
+	uint64_t used, id;
+};
+
+static int by_use(const void *a, const void *b)
+{
+	const struct candidate *x = a, *y = b;
+
+	if (x->used != y->used)
+		return x->used < y->used ? -1 : 1;
+	return (x->id > y->id) - (x->id < y->id);
+}
+
+static enum vs_err evict(struct tier *t, const struct tier_state *st, uint64_t wanted,
+			 uint64_t *evicted)
+{
+	const struct store_pins pins = store_pins_now(t->store);
+	uint32_t count, candidates = 0;
+	struct log_segment *segs = store_segments(t->store, &count);
+	struct candidate *order = malloc((count + 1) * sizeof *order);
+	enum vs_err err = segs && order ? VS_OK : VS_ERR_NOMEM;
+
+	for (uint32_t i = 0; !err && i < count; i++) {
+		const struct log_segment *g = &segs[i];
+		uint64_t used = t->used[g->id % TIER_USE_SLOTS];
+
+		if (g->live_count && g->first_index <= st->next.index && !store_pins_hold(&pins, g))
+			order[candidates++] =
+				(struct candidate){used > g->id ? used : g->id, g->id};
+	}
+	if (!err)
+		qsort(order, candidates, sizeof *order, by_use);
+	for (uint32_t i = 0; !err && i < candidates && *evicted < wanted && !t->stop; i++) {
+		err = store_evict_segment(t->store, order[i].id, evicted);
+		/* Still being written, just freed, or damaged, which scrub reports. */
+		if (err == VS_ERR_BUSY || err == VS_ERR_STALE || err == VS_ERR_IO_READ ||
+		    vs_err_class(err) == VS_CLASS_DAMAGE)
+			err = VS_OK;
+	}
+	free(order);
+	free(segs);
+	return err;
+}
+
+/* The bytes to evict.  Going a little beyond the target lets one checkpoint free several segments.
+ */
+static uint64_t excess(struct tier *t, const struct tier_state *st, const struct store_space *space)
+{
+	uint64_t target = free_target(space), limit = t->config.cache_bytes, wanted = 0;
+
+	if (space->avail_bytes < target)
+		wanted = target - space->avail_bytes + target / 4;
+	else if (atomic_exchange(&t->pressure, false) && space->avail_bytes < 2 * target)
+		wanted = t->store->segment_bytes;
+	if (limit && space->live_bytes > limit + wanted) {
+		limit += tier_pending_bytes(t, st);
+		if (space->live_bytes > limit + wanted)
+			wanted = space->live_bytes - limit;
+	}
+	return wanted;
+}
+
+static enum vs_err trim(struct tier *t, const struct tier_state *st, bool *more)
+{
+	uint64_t wanted, evicted = 0, waited_ms = t->waited_ms;
+	struct log_position position;
+	struct store_space space;
+	enum vs_err err;
+
+	log_position_now(t->store->log, &position);
+	t->newest_segment = position.next_segment_id;
+	if (chunk_id_cmp(t->seen_next, st->next))
+		t->waiting_ms = t->futile_until_ms = 0;
+	t->seen_next = st->next;
+	if (tier_now_ms() < t->futile_until_ms)
+		return VS_OK;
+	err = store_space(t->store, &space);
+	if (err)
+		return err;
+	wanted = excess(t, st, &space);
+	if (wanted)
+		err = evict(t, st, wanted, &evicted);
+	if (evicted || (!wanted && tier_now_ms() - waited_ms > t->config.timeout_ms / 2))
+		t->waiting_ms = 0;
+	if (wanted && !evicted)
+		t->futile_until_ms = tier_now_ms() + FUTILE_MS;
+	*more = evicted > 0;
+	if (err || !evicted)
+		return err;
+	return store_checkpoint(t->store, NULL);
+}
+
+enum vs_err tier_step_cache(struct tier *t, bool *more)
+{
+	struct tier_state st;
+	enum vs_err err;
+
+	*more = false;
+	mutex_lock(&t->evict_mutex);
+	err = tier_state_get(t->store, NULL, &st);
+	if (!err && st.mode == TIER_ACTIVE)
+		err = trim(t, &st, more);
+	mutex_unlock(&t->evict_mutex);
+	if (!err && st.mode == TIER_DETACHING)
+		err = tier_detach_local(t, &st);
+	return err ? err : tier_name_damage(t);
+}

@@ -1,0 +1,410 @@
+/*
+ * Deleting packs.  The leader works in rounds:
+ *
+ *   fence   commit a new epoch, write an owner marker, and list the markers
+ *   delete  the packs that were garbage for the grace period before the fence
+ *   list    a pack of an earlier epoch that is not recorded never will be: it is garbage
+ *   scan    a pack without live chunks is garbage; a sparse or missing one is rewritten
+ *
+ * Garbage is recorded by a transaction and never becomes live again, so even a deposed leader
+ * deletes only what nobody needs (E42).
+ *
+ * Two copies of one data directory share their packs but not their later markers.  A store that
+ * finds a marker which it did not write deletes no pack.
+ */
+#include "engine/tier/tier_int.h"
+
+#include <stdlib.h>
+
+#define LISTING_ROUNDS 16u
+#define MARKER_EPOCHS 64u /* a deposed leader's marker is recognised for so many */
+#define BATCH 16u
+#define SCAN_PACKS 64u
+#define ABANDON_NS (86400 * TIER_NS_PER_S)
+
+struct pass {
+	struct tier *t;
+	const struct tier_state *st;
+	struct txn txn;
+	uint64_t rival;
+	bool stale_markers;
+	enum vs_err err;
+};
+
+static uint64_t grace_ns(const struct tier *t)
+{
+	return t->config.grace_s * TIER_NS_PER_S;
+}
+
+/* Walk the keys with a prefix, and commit what each added to p->txn. */
+static enum vs_err walk_and_commit(struct pass *p, const struct key *prefix,
+				   const struct key *first, store_walk_fn each, bool *more)
+{
+	enum vs_err err;
+
+	txn_init(&p->txn);
+	err = store_walk(p->t->store, NULL, prefix, first, each, p);
+	*more = p->txn.changes == BATCH;
+	if (!err && !txn_is_empty(&p->txn))
+		return tier_commit(p->t, &p->txn, p->st, NULL);
+	txn_fini(&p->txn);
+	return err;
+}
+
+static enum vs_err drop_key(void *arg, struct bytes key, struct bytes value)
+{
+	struct pass *p = arg;
+	struct key k;
+
+	(void)value;
+	key_set(&k, key);
+	txn_del(&p->txn, &k);
+	return p->txn.changes == BATCH ? VS_ERR_END : VS_OK;
+}
+
+/* --- fence --- */
+
+static void check_marker(void *arg, const char *name)
+{
+	struct pass *p = arg;
+	const char *slash = strrchr(name, '/');
+	uint64_t nonce = slash ? strtoull(slash + 1, NULL, 16) : 0, epoch;
+	char expected[PACK_NAME_MAX];
+	enum vs_err err;
+
+	pack_marker_name(p->st->id, nonce, expected);
+	if (strcmp(name, expected) != 0)
+		return;
+	err = tier_number_get(p->t->store, TIER_MARKER, nonce, &epoch);
+	if (err == VS_ERR_NOENT)
+		p->rival = nonce;
+	else if (err)
+		p->err = err;
+	else if (epoch < p->st->epoch && !p->stale_markers)
+		p->stale_markers = bucket_remove(p->t, name) != VS_OK;
+}
+
+static enum vs_err forget_marker(void *arg, struct bytes key, struct bytes value)
+{
+	const struct pass *p = arg;
+
+	if (value.len == 8 && get_le64(value.p) + MARKER_EPOCHS > p->st->epoch)
+		return VS_OK;
+	return drop_key(arg, key, value);
+}
+
+static enum vs_err check_owners(struct tier *t, const struct tier_state *st)
+{
+	struct pass p = {.t = t, .st = st};
+	struct objstore_listing listing = {.each = check_marker, .arg = &p};
+	struct tier_state next = *st;
+	struct key markers;
+	enum vs_err err;
+	bool more;
+
+	do
+		err = bucket_list(t, "owners", &listing);
+	while (!err && *listing.token);
+	if (err || p.err)
+		return err ? err : p.err;
+	tier_key(&markers, TIER_MARKER);
+	if (!p.stale_markers)
+		err = walk_and_commit(&p, &markers, &markers, forget_marker, &more);
+	next.rival = p.rival;
+	return err || next.rival == st->rival ? err : tier_change(t, st, &next);
+}
+
+static enum vs_err fence(struct tier *t, const struct tier_state *st)
+{
+	static const char text[] = "A VeriStore file system uses the packs beside this folder.\n";
+	struct tier_collector *c = &t->collector;
+	uint64_t now = store_now_ns(t->store);
+	struct tier_state next = *st;
+	char name[PACK_NAME_MAX];
+	struct txn txn;
+	enum vs_err err;
+
+	/* While the bucket is down, the same epoch is tried again. */
+	if (!c->epoch || c->epoch != st->epoch || c->fenced_ns) {
+		c->epoch = c->fenced_ns = 0;
+		c->marker = tier_random(t);
+		next.epoch++;
+		if (!strcmp(t->config.address.url, st->address.url))
+			next.address = t->config.address;
+		txn_init(&txn);
+		tier_number_put(&txn, TIER_MARKER, c->marker, next.epoch);
+		err = tier_commit(t, &txn, st, &next);
+		if (err)
+			return err;
+		c->epoch = next.epoch;
+		c->unlisted = next.packs;
+	}
+	pack_marker_name(st->id, c->marker, name);
+	err = bucket_put(t, name, bytes_of(text, sizeof text - 1));
+	if (!err)
+		err = check_owners(t, &next);
+	if (err)
+		return err;
+	c->fenced_ns = now;
+	c->began_mono_ns = store_mono_ns(t->store);
+	c->phase = COLLECT_DELETE;
+	tier_key(&c->dead, TIER_DEAD);
+	c->listing.token[0] = 0;
+	c->scan = (struct chunk_id){0, 0};
+	return VS_OK;
+}
+
+/* --- delete --- */
+
+static enum vs_err delete_pack(void *arg, struct bytes key, struct bytes value)
+{
+	struct pass *p = arg;
+	char name[PACK_NAME_MAX];
+	struct pack_id id;
+	enum vs_err err;
+
+	if (value.len != 8 || !pack_dead_parse(key, &id))
+		return VS_ERR_CORRUPT_VALUE;
+	key_set(&p->t->collector.dead, key);
+	if (get_le64(value.p) + grace_ns(p->t) > p->t->collector.fenced_ns)
+		return VS_OK;
+	pack_name(p->st->id, &id, name);
+	err = bucket_remove(p->t, name);
+	return err ? err : drop_key(p, key, value);
+}
+
+static bool is_held(struct tier *t)
+{
+	uint64_t until;
+	enum vs_err err = tier_number_get(t->store, TIER_HOLD, 0, &until);
+
+	return err ? err != VS_ERR_NOENT : until > store_now_ns(t->store);
+}
+
+static enum vs_err delete_step(struct tier *t, const struct tier_state *st)
+{
+	struct tier_collector *c = &t->collector;
+	struct pass p = {.t = t, .st = st};
+	enum vs_err err = VS_OK;
+	struct key prefix;
+	bool more = false;
+
+	tier_key(&prefix, TIER_DEAD);
+	if (!st->rival && !is_held(t))
+		err = walk_and_commit(&p, &prefix, &c->dead, delete_pack, &more);
+	if (more && !err)
+		return VS_OK;
+	if (c->rounds_to_listing && c->failed_epoch + 1 < st->epoch && !st->missing &&
+	    st->mode == TIER_ACTIVE) {
+		c->rounds_to_listing--;
+		c->phase = COLLECT_SCAN;
+	} else {
+		c->rounds_to_listing = LISTING_ROUNDS;
+		c->phase = COLLECT_LIST;
+	}
+	return err;
+}
+
+/* --- list --- */
+
+static void check_listed(void *arg, const char *name)
+{
+	struct pass *p = arg;
+	struct tier *t = p->t;
+	struct store_pair pair;
+	struct pack_id id;
+	struct key k;
+	enum vs_err err;
+
+	if (p->err || !pack_name_parse(p->st->id, name, &id) || id.epoch >= p->st->epoch)
+		return;
+	err = pack_is_recorded(t->store, &id);
+	if (!err && t->collector.unlisted)
+		t->collector.unlisted--;
+	pack_dead_key(&k, &id);
+	if (err == VS_ERR_NOENT)
+		err = p->st->rival ? VS_OK : store_find(t->store, NULL, &k, &pair);
+	if (err == VS_ERR_NOENT) {
+		txn_init(&p->txn);
+		pack_txn_dead(&p->txn, &id, store_now_ns(t->store));
+		err = tier_commit(t, &p->txn, p->st, NULL);
+	}
+	p->err = err;
+}
+
+static enum vs_err list_step(struct tier *t, const struct tier_state *st)
+{
+	struct tier_collector *c = &t->collector;
+	struct pass p = {.t = t, .st = st};
+	struct tier_state next = *st;
+	enum vs_err err;
+
+	c->listing.each = check_listed;
+	c->listing.arg = &p;
+	err = bucket_list(t, "packs", &c->listing);
+	c->listing.arg = NULL;
+	if (err || p.err) {
+		c->rounds_to_listing = 0;
+		c->phase = COLLECT_IDLE;
+		return err ? err : p.err;
+	}
+	if (*c->listing.token)
+		return VS_OK;
+	c->phase = COLLECT_SCAN;
+	next.missing = c->unlisted;
+	return next.missing == st->missing ? VS_OK : tier_change(t, st, &next);
+}
+
+/* --- scan --- */
+
+struct liveness {
+	struct chunk_id end;
+	uint64_t bytes;
+};
+
+static enum vs_err add_live(void *arg, struct chunk_id id, const struct chunk_record *c)
+{
+	struct liveness *l = arg;
+
+	if (chunk_id_cmp(id, l->end) >= 0)
+		return VS_ERR_END;
+	l->bytes += c->len;
+	return VS_OK;
+}
+
+/* *worked: it took a transaction or a request. */
+static enum vs_err scan_pack(struct tier *t, const struct tier_state *st, const struct pack *p,
+			     bool *worked)
+{
+	struct liveness live = {pack_end(p), 0};
+	struct tier_state next = *st;
+	enum vs_err err = VS_OK;
+	struct txn txn;
+	uint8_t byte;
+
+	if (st->mode == TIER_ACTIVE)
+		err = tier_walk_chunks(t, p->id.first, add_live, &live);
+	*worked = 2 * live.bytes < p->bytes || st->missing;
+	if (err || !*worked)
+		return err;
+	if (!live.bytes) {
+		txn_init(&txn);
+		pack_txn_retire(&txn, p, store_now_ns(t->store), &next);
+		return tier_commit(t, &txn, st, &next);
+	}
+	if (2 * live.bytes >= p->bytes) {
+		err = bucket_get(t, &p->id, 0, &byte, 1);
+		if (err != VS_ERR_NOENT)
+			return err;
+	}
+	err = tier_repack(t, p);
+	return err == VS_ERR_CORRUPT_CHUNK ? VS_OK : err; /* reported by the read */
+}
+
+static bool scan_is_due(struct tier *t, const struct tier_state *st)
+{
+	struct tier_collector *c = &t->collector;
+	uint64_t before = c->scanned_freed;
+	bool due = !c->scanned || st->missing || st->mode != TIER_ACTIVE;
+
+	rwlock_rdlock(&t->store->lock);
+	c->scanned_freed = t->store->freed_bytes;
+	rwlock_unlock(&t->store->lock);
+	c->scanned = true;
+	return due || before != c->scanned_freed;
+}
+
+static enum vs_err scan_step(struct tier *t, const struct tier_state *st)
+{
+	struct tier_collector *c = &t->collector;
+	struct pack *p = malloc(sizeof *p);
+	enum vs_err err = p ? VS_OK : VS_ERR_NOMEM;
+	bool worked = false;
+
+	if (!c->scan.index && !scan_is_due(t, st))
+		err = VS_ERR_NOENT;
+	for (uint32_t i = 0; i < SCAN_PACKS && !err && !worked; i++) {
+		err = pack_from(t->store, c->scan, p);
+		if (!err) {
+			c->scan = pack_end(p);
+			err = scan_pack(t, st, p, &worked);
+		}
+	}
+	free(p);
+	if (err)
+		c->phase = COLLECT_IDLE;
+	if (!err || err == VS_ERR_NOENT)
+		return VS_OK;
+	c->scanned = false;
+	c->rounds_to_listing = 0;
+	return err;
+}
+
+/* --- after a detach --- */
+
+/* Whether all packs are deleted, or cannot be. */
+static bool is_released(struct tier *t, const struct tier_state *st)
+{
+	const struct tier_collector *c = &t->collector;
+	struct store_pair pair;
+	struct key dead;
+
+	if (st->mode != TIER_DETACHED || c->phase != COLLECT_IDLE || is_held(t))
+		return false;
+	if (st->rival || (bucket_failing(t, NULL) &&
+			  store_now_ns(t->store) > st->since_ns + grace_ns(t) + ABANDON_NS))
+		return true;
+	tier_key(&dead, TIER_DEAD);
+	return !st->packs && c->fenced_ns >= st->since_ns && c->rounds_to_listing &&
+	       store_first(t->store, NULL, &dead, &dead, &pair) == VS_ERR_END;
+}
+
+/* The state has the last key, so it is deleted last. */
+static enum vs_err forget_tier(struct tier *t, const struct tier_state *st)
+{
+	struct pass p = {.t = t, .st = st};
+	bool more = true, failing = bucket_failing(t, NULL);
+	char name[PACK_NAME_MAX];
+	struct key all;
+	enum vs_err err;
+
+	pack_marker_name(st->id, t->collector.marker, name);
+	err = failing ? VS_OK : bucket_remove(t, name);
+	key_kind(&all, KEY_TIER);
+	while (!err && more)
+		err = walk_and_commit(&p, &all, &all, drop_key, &more);
+	if (err)
+		return err;
+	t->collector = (struct tier_collector){.phase = COLLECT_IDLE};
+	tier_say(t, TIER_EVENT_INFO, "%s is no longer used; %s", st->address.url,
+		 st->rival || failing ? "objects may remain in it" : "its packs were deleted");
+	return VS_OK;
+}
+
+enum vs_err tier_collect(struct tier *t, const struct tier_state *st, bool *more)
+{
+	struct tier_collector *c = &t->collector;
+	enum vs_err err;
+
+	if (c->epoch != st->epoch)
+		*c = (struct tier_collector){.phase = COLLECT_IDLE};
+	if (c->epoch && is_released(t, st))
+		return forget_tier(t, st);
+	switch (c->phase) {
+	case COLLECT_DELETE:
+		err = delete_step(t, st);
+		break;
+	case COLLECT_LIST:
+		err = list_step(t, st);
+		break;
+	case COLLECT_SCAN:
+		err = scan_step(t, st);
+		break;
+	default:
+		if (c->fenced_ns && store_mono_ns(t->store) - c->began_mono_ns < grace_ns(t) / 2)
+			return VS_OK;
+		err = fence(t, st);
+	}
+	*more = !err;
+	return err;
+}

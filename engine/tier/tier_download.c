@@ -1,0 +1,354 @@
+/*
+ * Reading from packs.  Worker threads download ranges into a fixed number of slots, so that
+ * readers can give up while a request hangs, and sequential readers find the next ranges ready.
+ *
+ *   EMPTY -> QUEUED -> LOADING -> DONE -> (reused)
+ *
+ * A range goes to the local disk only after a user has read from it.
+ */
+#include "engine/tier/tier_int.h"
+
+#include <stdlib.h>
+
+#define RANGE_BYTES (2u << 20)
+#define SLOTS 12u
+#define WORKERS 6u
+#define AHEAD 4u
+#define OUTAGE_WAIT_MS 1000u
+
+enum slot_state { EMPTY, QUEUED, LOADING, DONE };
+
+struct slot {
+	enum slot_state state;
+	enum vs_err err;
+	struct pack_range range;
+	uint8_t *data;
+	uint32_t users;
+	uint64_t stamp;      /* of its last use */
+	bool read;           /* not just requested ahead */
+	bool store, storing; /* wanted on the local disk; a worker has taken that on */
+};
+
+struct downloads {
+	struct tier *t;
+	uint32_t slot_bytes, slots;
+	/* The kernel repeats a failed read, which should not take the whole timeout again. */
+	_Atomic uint64_t outage_until_ms;
+	struct mutex mutex;
+	struct cond work, done;
+	struct slot slot[SLOTS];
+	uint64_t clock;
+	pthread_t worker[WORKERS];
+	uint32_t workers, storing;
+};
+
+/* --- workers --- */
+
+static bool awaits_storing(const struct slot *s)
+{
+	return s->state == DONE && !s->err && s->store && !s->storing;
+}
+
+static void store_range(struct tier *t, const struct slot *s)
+{
+	const uint8_t *data = s->data;
+
+	if (!tier_cache_has_room(t))
+		return;
+	/* A chunk that cannot be cached is downloaded again when it is needed. */
+	for (uint32_t i = 0; i < s->range.count; data += s->range.entry[i++].len)
+		(void)!store_cache_chunk(t->store, s->range.entry[i].id,
+					 bytes_of(data, s->range.entry[i].len));
+}
+
+static struct slot *next_job(struct downloads *d) REQUIRES(d->mutex)
+{
+	struct slot *best = NULL;
+
+	for (struct slot *s = d->slot; s < d->slot + d->slots; s++)
+		if ((s->state == QUEUED || (awaits_storing(s) && !d->storing)) &&
+		    (!best || s->stamp < best->stamp))
+			best = s;
+	return best;
+}
+
+static void load_slot(struct downloads *d, struct slot *s) REQUIRES(d->mutex)
+{
+	enum vs_err err = VS_ERR_NOMEM;
+
+	s->state = LOADING;
+	mutex_unlock(&d->mutex);
+	if (!s->data)
+		s->data = malloc(d->slot_bytes);
+	if (s->range.bytes > d->slot_bytes)
+		err = VS_ERR_CORRUPT_VALUE;
+	else if (s->data)
+		err = bucket_get(d->t, &s->range.pack, s->range.off, s->data, s->range.bytes);
+	if (!err)
+		d->outage_until_ms = 0;
+	mutex_lock(&d->mutex);
+	s->err = err == VS_ERR_NOENT ? VS_ERR_CORRUPT_CHUNK : err;
+	s->state = DONE;
+}
+
+static void *worker_main(void *arg)
+{
+	struct downloads *d = arg;
+
+	mutex_lock(&d->mutex);
+	while (!d->t->stop) {
+		struct slot *s = next_job(d);
+
+		if (!s) {
+			cond_wait(&d->work, &d->mutex);
+			continue;
+		}
+		s->users++;
+		if (s->state == QUEUED) {
+			load_slot(d, s);
+		} else {
+			s->storing = true;
+			d->storing++;
+			mutex_unlock(&d->mutex);
+			store_range(d->t, s);
+			mutex_lock(&d->mutex);
+			d->storing--;
+		}
+		s->users--;
+		cond_broadcast(&d->done);
+	}
+	mutex_unlock(&d->mutex);
+	return NULL;
+}
+
+/* --- slots --- */
+
+/* The slot of a range, whose download is started if need be.  NULL: all are busy. */
+static struct slot *request(struct downloads *d, const struct pack_range *r) REQUIRES(d->mutex)
+{
+	struct slot *oldest = NULL;
+
+	for (struct slot *s = d->slot; s < d->slot + d->slots; s++) {
+		if (s->state != EMPTY && !s->err && s->range.pack.nonce == r->pack.nonce &&
+		    s->range.off == r->off)
+			return s;
+		if (!s->users && s->state != QUEUED && !awaits_storing(s) &&
+		    (!oldest || s->stamp < oldest->stamp))
+			oldest = s;
+	}
+	if (!oldest || d->t->stop)
+		return NULL;
+	*oldest = (struct slot){.state = QUEUED,
+				.range = *r,
+				.data = oldest->data,
+				.stamp = ++d->clock};
+	if (d->workers < WORKERS && !pthread_create(&d->worker[d->workers], NULL, worker_main, d))
+		d->workers++;
+	cond_signal(&d->work);
+	return oldest;
+}
+
+/* Whether an earlier part of the same pack was read a moment ago. */
+static bool is_sequential(struct downloads *d, const struct pack_range *r) REQUIRES(d->mutex)
+{
+	for (const struct slot *s = d->slot; s < d->slot + d->slots; s++)
+		if (s->read && s->range.pack.nonce == r->pack.nonce && s->range.off < r->off)
+			return true;
+	return false;
+}
+
+static bool lacks_copy(struct store *s, const struct pack_range *r)
+{
+	uint8_t value[CHUNK_VALUE_MAX];
+	struct chunk_record c;
+
+	for (uint32_t i = 0; i < r->count; i++)
+		if (!store_chunk_get(s, r->entry[i].id.index, r->entry[i].id.data_off, value, &c) &&
+		    !c.place.segment)
+			return true;
+	return false;
+}
+
+/* Data is packed in the order in which it was written, which is how it tends to be read. */
+static void read_ahead(struct downloads *d, const struct pack_range *after)
+{
+	struct pack_range r = *after;
+
+	for (uint32_t i = 0; i < AHEAD && i < d->slots / 3; i++) {
+		if (pack_range_from(d->t->store, NULL, chunk_id_after(r.entry[r.count - 1].id),
+				    RANGE_BYTES, &r))
+			return;
+		if (!lacks_copy(d->t->store, &r))
+			continue;
+		mutex_lock(&d->mutex);
+		(void)request(d, &r);
+		mutex_unlock(&d->mutex);
+	}
+}
+
+static enum vs_err await(struct downloads *d, uint64_t deadline_ms) REQUIRES(d->mutex)
+{
+	bool interrupted;
+
+	if (d->t->stop || tier_now_ms() >= deadline_ms)
+		return VS_ERR_TIER_DOWN;
+	if (cond_wait_ms(&d->done, &d->mutex, 5 * TIER_POLL_MS))
+		return VS_OK;
+	mutex_unlock(&d->mutex);
+	interrupted = tier_interrupted(d->t);
+	mutex_lock(&d->mutex);
+	return interrupted ? VS_ERR_INTR : VS_OK;
+}
+
+/* off: where the requested bytes are in the range. */
+static enum vs_err read_range(struct downloads *d, const struct pack_range *range, uint32_t off,
+			      const struct chunk_request *r, uint64_t deadline_ms)
+{
+	enum vs_err err = VS_OK;
+	struct slot *s = NULL;
+	bool ahead;
+
+	mutex_lock(&d->mutex);
+	while (!err && !(s = request(d, range)))
+		err = await(d, deadline_ms);
+	if (err) {
+		mutex_unlock(&d->mutex);
+		return err;
+	}
+	ahead = !s->read && (s->state != QUEUED || is_sequential(d, range));
+	s->read = true;
+	s->users++;
+	s->stamp = ++d->clock;
+	mutex_unlock(&d->mutex);
+	if (ahead)
+		read_ahead(d, range);
+	mutex_lock(&d->mutex);
+	while (!err && s->state != DONE)
+		err = await(d, deadline_ms);
+	err = err ? err : s->err;
+	mutex_unlock(&d->mutex);
+	if (!err && !chunk_matches(s->data + off, r->len, r->table))
+		err = VS_ERR_CORRUPT_CHUNK;
+	if (!err)
+		memcpy(r->buf, s->data + off, r->len);
+	mutex_lock(&d->mutex);
+	if (err == VS_ERR_CORRUPT_CHUNK && !s->err)
+		s->err = VS_ERR_STALE; /* other readers download it again */
+	if (!err && r->cache && !s->store && !d->t->config.passive) {
+		s->store = true;
+		cond_signal(&d->work);
+	}
+	if (!--s->users)
+		cond_broadcast(&d->done);
+	mutex_unlock(&d->mutex);
+	return err;
+}
+
+static enum vs_err read_once(struct tier *t, const struct chunk_request *r, uint64_t deadline_ms)
+{
+	const struct pack_entry *entry;
+	struct pack_range range;
+	uint32_t off;
+	enum vs_err err = pack_range_from(t->store, r->pin, r->id, RANGE_BYTES, &range);
+
+	if (err)
+		return err;
+	entry = pack_range_find(&range, r->id, &off);
+	if (!entry)
+		return VS_ERR_NOENT;
+	if (r->off + r->len > entry->len)
+		return VS_ERR_CORRUPT_VALUE;
+	return read_range(t->downloads, &range, off + r->off, r, deadline_ms);
+}
+
+enum vs_err tier_download(void *tier, const struct chunk_request *r)
+{
+	struct tier *t = tier;
+	struct downloads *d = t->downloads;
+	uint64_t now = tier_now_ms(), deadline = now + t->config.timeout_ms;
+	uint32_t mismatches = 0;
+	enum vs_err err;
+
+	if (now < d->outage_until_ms && t->config.timeout_ms > OUTAGE_WAIT_MS &&
+	    bucket_failing(t, NULL))
+		deadline = now + OUTAGE_WAIT_MS;
+	/* One mismatch may be a fault of the network, or the pack was just replaced. */
+	do
+		err = read_once(t, r, deadline);
+	while (err == VS_ERR_STALE || (err == VS_ERR_CORRUPT_CHUNK && !mismatches++) ||
+	       (err == VS_ERR_TIER_DOWN && !t->stop && tier_now_ms() < deadline));
+	if (err == VS_ERR_TIER_DOWN) {
+		d->outage_until_ms = tier_now_ms() + t->config.timeout_ms;
+		if (!bucket_failing(t, NULL))
+			(void)bucket_note(t, TIER_READING, VS_ERR_TIMEOUT, "a download timed out");
+	}
+	if (err == VS_ERR_CORRUPT_CHUNK && !r->pin)
+		tier_note_damage(t, r->id);
+	return err;
+}
+
+enum vs_err tier_load(struct tier *t, struct chunk_id id, void *buf, uint32_t len)
+{
+	uint8_t value[CHUNK_VALUE_MAX];
+	struct chunk_record c;
+	enum vs_err err = store_chunk_get(t->store, id.index, id.data_off, value, &c);
+
+	if (err || c.len != len)
+		return err ? err : VS_ERR_CORRUPT_VALUE;
+	if (c.place.segment)
+		err = store_chunk_verify(t->store, id.index, &c, buf);
+	else
+		err = tier_download(t,
+				    &(struct chunk_request){NULL, id, 0, len, c.table, buf, false});
+	if (!err || err == VS_ERR_TIER_DOWN)
+		return err;
+	return store_chunk_read(t->store, id.index, id.data_off, 0, buf, len);
+}
+
+/* --- life cycle --- */
+
+enum vs_err downloads_new(struct tier *t)
+{
+	struct downloads *d = calloc(1, sizeof *d);
+
+	if (!d)
+		return VS_ERR_NOMEM;
+	d->t = t;
+	d->slot_bytes = t->store->chunk_bytes > RANGE_BYTES ? t->store->chunk_bytes : RANGE_BYTES;
+	d->slots = SLOTS * RANGE_BYTES / d->slot_bytes;
+	mutex_init(&d->mutex);
+	cond_init(&d->work);
+	cond_init(&d->done);
+	t->downloads = d;
+	return VS_OK;
+}
+
+void downloads_drop(struct downloads *d)
+{
+	mutex_lock(&d->mutex);
+	for (struct slot *s = d->slot; s < d->slot + d->slots; s++)
+		if (s->state == DONE && !s->err)
+			s->err = VS_ERR_STALE;
+	while (d->storing)
+		cond_wait(&d->done, &d->mutex);
+	mutex_unlock(&d->mutex);
+}
+
+void downloads_join(struct downloads *d)
+{
+	mutex_lock(&d->mutex);
+	cond_broadcast(&d->work);
+	mutex_unlock(&d->mutex);
+	while (d->workers)
+		pthread_join(d->worker[--d->workers], NULL);
+}
+
+void downloads_free(struct downloads *d)
+{
+	for (uint32_t i = 0; i < d->slots; i++)
+		free(d->slot[i].data);
+	cond_fini(&d->done);
+	cond_fini(&d->work);
+	mutex_fini(&d->mutex);
+	free(d);
+}

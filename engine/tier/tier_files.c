@@ -1,0 +1,179 @@
+/* The commands flush, warm and evict. */
+#include "engine/tier/tier_int.h"
+
+#include <stdlib.h>
+#include <sys/stat.h>
+
+static enum vs_err first_chunk(void *index, struct chunk_id id, const struct chunk_record *c)
+{
+	(void)c;
+	*(uint64_t *)index = id.index;
+	return VS_ERR_END;
+}
+
+enum vs_err tier_flush(struct tier *t, const struct store_progress *p)
+{
+	uint64_t last = store_last_index(t->store), reached = 0, reached_ms = 0, total = 0;
+
+	for (;;) {
+		uint64_t first = UINT64_MAX, left;
+		struct tier_state st;
+		enum vs_err err = tier_state_get(t->store, NULL, &st);
+
+		if (!err && st.mode != TIER_ACTIVE)
+			err = VS_ERR_NOTSUP;
+		if (!err)
+			err = tier_walk_chunks(t, st.next, first_chunk, &first);
+		if (err || first > last)
+			return err;
+		if (first != reached) {
+			reached = first;
+			reached_ms = tier_now_ms();
+		}
+		/* A slow upload is no failure, but a follower cannot see the leader's errors. */
+		if (tier_now_ms() - reached_ms >
+		    (uint64_t)t->config.timeout_ms * (bucket_failing(t, NULL) ? 1 : 20))
+			return VS_ERR_TIER_DOWN;
+		t->hurry = true;
+		left = tier_pending_bytes(t, &st);
+		total = left > total ? left : total;
+		if (!p->step(p->arg, total - left, total) || !tier_sleep(t, TIER_POLL_MS))
+			return VS_ERR_INTR;
+	}
+}
+
+/* A walk over the chunks of a tree of files. */
+struct visit {
+	struct tier *t;
+	const struct store_progress *progress;
+	enum vs_err (*each)(struct visit *v, struct chunk_id id); /* NULL: add up the sizes */
+	uint64_t done, total, bytes;
+	uint64_t *directories; /* still to be visited */
+	size_t count, cap;
+};
+
+static enum vs_err report(const struct visit *v)
+{
+	return v->progress->step(v->progress->arg, v->done, v->total) ? VS_OK : VS_ERR_INTR;
+}
+
+static enum vs_err visit_extent(void *arg, struct bytes key, struct bytes value)
+{
+	struct visit *v = arg;
+	struct object_extent e;
+	enum vs_err err = object_extent_decode(key, value, &e);
+
+	if (err)
+		return err;
+	err = v->each(v, (struct chunk_id){e.index, e.data_off});
+	v->done += e.end - e.start;
+	return err && err != VS_ERR_NOENT ? err : report(v);
+}
+
+static enum vs_err push_directory(struct visit *v, uint64_t id)
+{
+	if (v->count == v->cap) {
+		uint64_t *more = realloc(v->directories, (2 * v->cap + 16) * sizeof *more);
+
+		if (!more)
+			return VS_ERR_NOMEM;
+		v->directories = more;
+		v->cap = 2 * v->cap + 16;
+	}
+	v->directories[v->count++] = id;
+	return VS_OK;
+}
+
+static enum vs_err visit_object(struct visit *v, uint64_t id)
+{
+	struct object_raw raw;
+	struct object o;
+	enum vs_err err = object_get(v->t->store, id, &raw, &o);
+
+	if (err)
+		return err == VS_ERR_NOENT ? VS_OK : err;
+	if (S_ISDIR(o.mode))
+		return push_directory(v, id);
+	if (!S_ISREG(o.mode) || (o.flags & OBJECT_INLINE))
+		return report(v);
+	if (v->each)
+		return store_walk_id(v->t->store, NULL, KEY_EXTENT, o.content, visit_extent, v);
+	v->total += o.alloc_bytes;
+	return report(v);
+}
+
+static enum vs_err visit_entry(void *arg, struct bytes key, struct bytes value)
+{
+	struct object_entry e;
+	enum vs_err err = object_entry_decode(value, &e);
+
+	(void)key;
+	return err ? err : visit_object(arg, e.object);
+}
+
+static enum vs_err visit_tree(struct visit *v, uint64_t root)
+{
+	struct store *s = v->t->store;
+	enum vs_err err = store_tier_active(s, NULL) ? visit_object(v, root) : VS_ERR_NOTSUP;
+
+	while (!err && v->count)
+		err = store_walk_id(s, NULL, KEY_ENTRY, v->directories[--v->count], visit_entry, v);
+	free(v->directories);
+	v->directories = NULL;
+	v->count = v->cap = 0;
+	return err;
+}
+
+static enum vs_err warm_chunk(struct visit *v, struct chunk_id id)
+{
+	uint8_t value[CHUNK_VALUE_MAX];
+	struct chunk_record c;
+	enum vs_err err = store_chunk_get(v->t->store, id.index, id.data_off, value, &c);
+
+	if (err)
+		return err;
+	if (c.place.segment) {
+		v->t->store->tier->used(v->t, c.place.segment);
+		return VS_OK;
+	}
+	v->bytes += c.len;
+	return tier_fetch(v->t, id, c.len);
+}
+
+static enum vs_err evict_chunk(struct visit *v, struct chunk_id id)
+{
+	enum vs_err err = VS_ERR_NOTSUP;
+
+	mutex_lock(&v->t->evict_mutex);
+	if (store_tier_active(v->t->store, NULL))
+		err = store_evict_chunk(v->t->store, id, &v->bytes);
+	mutex_unlock(&v->t->evict_mutex);
+	return err;
+}
+
+enum vs_err tier_warm(struct tier *t, uint64_t object, const struct store_progress *p,
+		      uint64_t *bytes)
+{
+	struct visit v = {.t = t, .progress = p};
+	enum vs_err err = visit_tree(&v, object);
+
+	v.each = warm_chunk;
+	if (!err)
+		err = v.total > tier_cache_capacity(t) ? VS_ERR_NOSPC : visit_tree(&v, object);
+	*bytes += v.bytes;
+	return err ? err : store_checkpoint(t->store, NULL);
+}
+
+enum vs_err tier_evict(struct tier *t, uint64_t object, const struct store_progress *p,
+		       uint64_t *bytes)
+{
+	struct visit v = {.t = t, .progress = p};
+	enum vs_err err = visit_tree(&v, object);
+
+	v.each = evict_chunk;
+	downloads_drop(t->downloads);
+	if (!err)
+		err = visit_tree(&v, object);
+	*bytes += v.bytes;
+	return err ? err : store_checkpoint(t->store, NULL);
+}

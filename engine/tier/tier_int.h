@@ -1,0 +1,165 @@
+/*
+ * tier_int: what the files of the tier share.
+ *
+ * Locks: `evict_mutex` is taken before those of the store.  `mutex` is a leaf, and is not held
+ * across I/O.
+ */
+#ifndef VS_ENGINE_TIER_INT_H
+#define VS_ENGINE_TIER_INT_H
+
+#include "engine/object/object_names.h"
+#include "engine/store/store_int.h"
+#include "engine/tier/tier.h"
+
+#define TIER_NS_PER_S UINT64_C(1000000000)
+#define TIER_POLL_MS 20u
+#define TIER_DAMAGED_MAX 256u
+#define TIER_USE_SLOTS 65536u
+
+/* Failures are tracked by kind, since a bucket may allow reading and refuse writing. */
+enum tier_activity { TIER_READING, TIER_WRITING, TIER_DELETING, TIER_ATTACHING, TIER_ACTIVITIES };
+
+struct tier_failure {
+	uint32_t count; /* in a row */
+	char why[OBJSTORE_WHY_MAX];
+};
+
+struct tier_client {
+	struct tier_client *older;
+	uint64_t id;
+	struct objstore *objstore;
+};
+
+enum collect_phase { COLLECT_IDLE, COLLECT_DELETE, COLLECT_LIST, COLLECT_SCAN };
+
+/* All zero when a node becomes the leader. */
+struct tier_collector {
+	enum collect_phase phase;
+	uint64_t epoch, marker, fenced_ns; /* of the current round */
+	uint64_t began_mono_ns;
+	uint32_t rounds_to_listing;
+	uint64_t failed_epoch; /* the last in which an upload may have left an object behind */
+	uint64_t unlisted;     /* packs from before the round that the listing has not shown yet */
+	bool scanned;
+	uint64_t scanned_freed; /* the store's freed_bytes at the last scan */
+	struct key dead;        /* cursors */
+	struct objstore_listing listing;
+	struct chunk_id scan;
+};
+
+struct tier {
+	struct store *store;
+	struct tier_config config;
+	struct tier_group group;
+	struct downloads *downloads;
+	pthread_t thread[2];
+	uint32_t threads;
+	atomic_bool stop;
+	atomic_bool attached;        /* a tier was seen: do not attach again after a detach */
+	atomic_bool hurry;           /* upload even a partly filled pack */
+	atomic_bool pressure;        /* a writer waits for space */
+	_Atomic uint64_t waiting_ms; /* since when writers have seen no progress; 0: none waits */
+	_Atomic uint64_t waited_ms;  /* when a writer last waited */
+	_Atomic uint64_t requests, failures, uploaded_bytes, downloaded_bytes;
+	_Atomic uint64_t pending_bytes, pending_until_ms;
+
+	/* When each segment was last read, measured in segment ids. */
+	_Atomic uint64_t newest_segment, used[TIER_USE_SLOTS];
+	struct mutex evict_mutex; /* from checking the mode to the end of an eviction */
+
+	struct mutex mutex;
+	struct cond stopping;
+	struct tier_client *client GUARDED_BY(mutex);
+	struct tier_failure failure[TIER_ACTIVITIES] GUARDED_BY(mutex);
+	struct object_chunk damaged[TIER_DAMAGED_MAX] GUARDED_BY(mutex);
+	uint32_t damaged_count GUARDED_BY(mutex), damaged_named GUARDED_BY(mutex);
+
+	/* Owned by the bucket step. */
+	struct tier_collector collector;
+	uint64_t partial_since_ns, probed_ms;
+	/* Owned by the cache step. */
+	struct chunk_id seen_next;
+	uint64_t futile_until_ms;
+};
+
+/* --- tier.c --- */
+
+uint64_t tier_now_ms(void);
+/* False if the tier is stopping. */
+bool tier_sleep(struct tier *t, uint32_t ms);
+bool tier_interrupted(const struct tier *t);
+uint64_t tier_random(struct tier *t); /* never 0 */
+void tier_say(struct tier *t, enum tier_event kind, const char *format, ...)
+	__attribute__((format(printf, 3, 4)));
+/* Commit txn durably if the state is still old, and free it.  next may be NULL.  VS_ERR_COND. */
+enum vs_err VS_MUST_USE tier_commit(struct tier *t, struct txn *txn, const struct tier_state *old,
+				    const struct tier_state *next);
+enum vs_err VS_MUST_USE tier_change(struct tier *t, const struct tier_state *old,
+				    const struct tier_state *next);
+uint64_t tier_remote_bytes(struct tier *t);
+
+/* --- tier_bucket.c: requests, counted and reported; errors as in objstore.h --- */
+
+enum vs_err VS_MUST_USE bucket_put(struct tier *t, const char *name, struct bytes data);
+enum vs_err VS_MUST_USE bucket_get(struct tier *t, const struct pack_id *id, uint32_t off,
+				   void *buf, uint32_t len);
+enum vs_err VS_MUST_USE bucket_remove(struct tier *t, const char *name);
+/* One page of "packs" or "owners". */
+enum vs_err VS_MUST_USE bucket_list(struct tier *t, const char *folder,
+				    struct objstore_listing *listing);
+/* After attempt number *attempts failed with err: back off and return true to try again. */
+bool bucket_retry(struct tier *t, enum vs_err err, uint32_t *attempts);
+uint32_t bucket_backoff_ms(struct tier *t, uint32_t failures);
+enum vs_err bucket_note(struct tier *t, enum tier_activity activity, enum vs_err err,
+			const char *why);
+/* Whether requests keep failing; why may be NULL. */
+bool bucket_failing(struct tier *t, char *why);
+
+/* --- tier_upload.c --- */
+
+/* Call each for the chunks from `from` on, as store_walk does. */
+typedef enum vs_err tier_chunk_fn(void *arg, struct chunk_id id, const struct chunk_record *c);
+enum vs_err VS_MUST_USE tier_walk_chunks(struct tier *t, struct chunk_id from, tier_chunk_fn *each,
+					 void *arg);
+uint64_t tier_pending_bytes(struct tier *t, const struct tier_state *st);
+enum vs_err VS_MUST_USE tier_upload(struct tier *t, const struct tier_state *st, bool *more);
+/* Replace a pack by one with only its live chunks.  VS_ERR_COND, _CORRUPT_CHUNK. */
+enum vs_err VS_MUST_USE tier_repack(struct tier *t, const struct pack *old);
+
+/* --- tier_collect.c --- */
+
+enum vs_err VS_MUST_USE tier_collect(struct tier *t, const struct tier_state *st, bool *more);
+
+/* --- tier_download.c --- */
+
+enum vs_err VS_MUST_USE downloads_new(struct tier *t);
+void downloads_join(struct downloads *d);
+void downloads_free(struct downloads *d);
+/* Wait for downloads that are being stored, and forget the rest. */
+void downloads_drop(struct downloads *d);
+enum vs_err VS_MUST_USE tier_download(void *tier, const struct chunk_request *r);
+/* A whole chunk from wherever it is, without caching it. */
+enum vs_err VS_MUST_USE tier_load(struct tier *t, struct chunk_id id, void *buf, uint32_t len);
+
+/* --- tier_cache.c --- */
+
+bool tier_wait_for_space(void *tier);
+bool tier_stalled(struct tier *t);
+/* How much data the cache may hold, and whether a download can be stored right now. */
+uint64_t tier_cache_capacity(struct tier *t);
+bool tier_cache_has_room(struct tier *t);
+/* Download a chunk to the local disk.  VS_OK if it has been deleted. */
+enum vs_err VS_MUST_USE tier_fetch(struct tier *t, struct chunk_id id, uint32_t len);
+
+/* --- tier_detach.c: the part of every node, and that of the leader --- */
+
+enum vs_err VS_MUST_USE tier_detach_local(struct tier *t, const struct tier_state *st);
+enum vs_err VS_MUST_USE tier_detach_finish(struct tier *t, const struct tier_state *st);
+
+/* --- tier_scrub.c --- */
+
+void tier_note_damage(struct tier *t, struct chunk_id id);
+/* Log the files that newly damaged chunks belong to. */
+enum vs_err VS_MUST_USE tier_name_damage(struct tier *t);
+
+#endif

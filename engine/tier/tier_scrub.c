@@ -1,0 +1,171 @@
+/* Verifying packs, and naming the files that damaged ones affect. */
+#include "engine/tier/tier_int.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+#define NAMED_MAX 65536u
+#define CONFLICTS_MAX 16u
+
+struct scrub {
+	struct tier *t;
+	struct store_scrub_result *result;
+	struct pack pack;
+	uint8_t data[PACK_BYTES];
+	struct object_chunk bad[NAMED_MAX + PACK_CHUNKS];
+	uint32_t bad_count;
+	bool missing;
+};
+
+void tier_note_damage(struct tier *t, struct chunk_id id)
+{
+	bool known = false;
+
+	mutex_lock(&t->mutex);
+	for (uint32_t i = 0; i < t->damaged_count; i++)
+		known |= t->damaged[i].index == id.index && t->damaged[i].data_off == id.data_off;
+	if (!known && t->damaged_count < TIER_DAMAGED_MAX)
+		t->damaged[t->damaged_count++] = (struct object_chunk){id.index, id.data_off};
+	mutex_unlock(&t->mutex);
+}
+
+static void log_path(void *t, const char *path)
+{
+	tier_say(t, TIER_EVENT_DAMAGE, "a missing or altered pack holds data of /%s", path);
+}
+
+enum vs_err tier_name_damage(struct tier *t)
+{
+	struct object_chunk chunks[TIER_DAMAGED_MAX];
+	uint32_t count;
+
+	mutex_lock(&t->mutex);
+	count = t->damaged_count - t->damaged_named;
+	memcpy(chunks, t->damaged + t->damaged_named, count * sizeof *chunks);
+	t->damaged_named = t->damaged_count;
+	mutex_unlock(&t->mutex);
+	return count ? object_names(t->store, NULL, chunks, count, log_path, t) : VS_OK;
+}
+
+/* Put the live chunks that do not verify behind c->bad_count, and count them in *bad. */
+static enum vs_err compare(struct scrub *c, bool present, uint32_t *bad)
+{
+	const uint8_t *data = c->data;
+
+	for (uint32_t i = 0; i < c->pack.count; data += c->pack.entry[i++].len) {
+		const struct pack_entry *e = &c->pack.entry[i];
+		uint8_t value[CHUNK_VALUE_MAX];
+		struct chunk_record rec;
+		enum vs_err err =
+			store_chunk_get(c->t->store, e->id.index, e->id.data_off, value, &rec);
+
+		if (err == VS_ERR_NOENT)
+			continue;
+		if (err)
+			return err;
+		c->result->chunks += !rec.place.segment;
+		if (!present || rec.len != e->len || !chunk_matches(data, rec.len, rec.table))
+			c->bad[c->bad_count + (*bad)++] =
+				(struct object_chunk){e->id.index, e->id.data_off};
+	}
+	return VS_OK;
+}
+
+/* VS_ERR_COND: the pack or the epoch changed meanwhile. */
+static enum vs_err scrub_pack(struct scrub *c, const struct tier_state *st)
+{
+	char name[PACK_NAME_MAX];
+	uint32_t bad = 0;
+	enum vs_err err = bucket_get(c->t, &c->pack.id, 0, c->data, c->pack.bytes);
+	bool present = !err;
+
+	if (!err || err == VS_ERR_NOENT)
+		err = compare(c, present, &bad);
+	c->result->bytes += present ? c->pack.bytes : 0;
+	if (err || !bad)
+		return err;
+	if (!c->t->config.passive && st->mode == TIER_ACTIVE) {
+		err = tier_repack(c->t, &c->pack);
+		c->result->mended += err ? 0 : bad;
+		if (err != VS_ERR_CORRUPT_CHUNK)
+			return err;
+	}
+	pack_name(st->id, &c->pack.id, name);
+	if (!c->result->errors)
+		snprintf(c->result->first_error, sizeof c->result->first_error, "pack %s is %s",
+			 name, present ? "altered" : "missing or truncated");
+	c->result->errors += bad;
+	c->missing |= !present;
+	c->bad_count = c->bad_count + bad < NAMED_MAX ? c->bad_count + bad : NAMED_MAX;
+	return VS_OK;
+}
+
+static enum vs_err scrub_packs(struct scrub *c, const struct tier_state *st,
+			       const struct store_progress *p)
+{
+	struct chunk_id at = {0, 0};
+	uint32_t conflicts = 0;
+	uint64_t done = 0;
+
+	while (chunk_id_cmp(at, st->next) < 0) {
+		enum vs_err err = pack_from(c->t->store, at, &c->pack);
+
+		if (err == VS_ERR_NOENT)
+			break;
+		if (!err)
+			err = scrub_pack(c, st);
+		if (err == VS_ERR_COND && conflicts++ < CONFLICTS_MAX)
+			continue;
+		if (err)
+			return err;
+		conflicts = 0;
+		at = pack_end(&c->pack);
+		done += c->pack.bytes;
+		if (!p->step(p->arg, done, done > st->bytes ? done : st->bytes))
+			return VS_ERR_INTR;
+	}
+	return VS_OK;
+}
+
+/* What the scrub found replaces what reads and listings found before. */
+static void publish(const struct scrub *c)
+{
+	struct tier *t = c->t;
+	struct tier_state st, next;
+
+	mutex_lock(&t->mutex);
+	t->damaged_count = c->bad_count < TIER_DAMAGED_MAX ? c->bad_count : TIER_DAMAGED_MAX;
+	t->damaged_named = 0;
+	memcpy(t->damaged, c->bad, t->damaged_count * sizeof *c->bad);
+	mutex_unlock(&t->mutex);
+	if (c->missing || t->config.passive || tier_state_get(t->store, NULL, &st) || !st.missing)
+		return;
+	next = st;
+	next.missing = 0;
+	(void)!tier_change(t, &st, &next); /* otherwise the next listing corrects it */
+}
+
+enum vs_err tier_scrub(struct tier *t, const struct store_progress *p,
+		       struct store_scrub_result *result,
+		       void (*damaged)(void *arg, const char *path), void *arg)
+{
+	struct tier_state st;
+	struct scrub *c;
+	enum vs_err err = tier_state_get(t->store, NULL, &st);
+
+	/* The scrub of the store reports damaged pages. */
+	if (err || st.mode == TIER_NONE || st.mode == TIER_DETACHED)
+		return err == VS_ERR_CORRUPT_PAGE ? VS_OK : err;
+	c = calloc(1, sizeof *c);
+	if (!c)
+		return VS_ERR_NOMEM;
+	c->t = t;
+	c->result = result;
+	err = scrub_packs(c, &st, p);
+	if (!err)
+		publish(c);
+	if (!err && c->bad_count)
+		err = object_names(t->store, NULL, c->bad, c->bad_count, damaged, arg);
+	free(c);
+	return err;
+}

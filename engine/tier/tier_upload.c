@@ -1,0 +1,225 @@
+/*
+ * Uploading packs.
+ *
+ * A pack gets a new random name, so no upload overwrites another.  It is recorded only after it
+ * was verified, and only if its epoch still lasts (E40).  A crash or a change of leader in between
+ * leaves an object that nothing refers to, which the collector finds by listing.
+ */
+#include "engine/tier/tier_int.h"
+
+#include <stdlib.h>
+
+#define PARALLEL 4u
+#define PARTIAL_NS (5 * TIER_NS_PER_S) /* how long data waits for its pack to fill */
+#define RECOUNT_FACTOR 20u             /* counting takes at most this fraction of the time */
+#define RECOUNT_FREE_MS 20u
+
+struct upload {
+	struct tier *t;
+	uint64_t tier_id;
+	struct pack pack;
+	const struct pack *replaces; /* or NULL, and it covers the chunks in [from, to) */
+	struct chunk_id from, to;
+	bool full, threaded;
+	pthread_t thread;
+	enum vs_err err;
+};
+
+struct chunk_walk {
+	tier_chunk_fn *each;
+	void *arg;
+};
+
+static enum vs_err decode_chunk(void *arg, struct bytes key, struct bytes value)
+{
+	const struct chunk_walk *w = arg;
+	struct chunk_record c;
+
+	if (key.len != 13 || chunk_decode(value, &c))
+		return VS_ERR_CORRUPT_VALUE;
+	return w->each(w->arg, (struct chunk_id){key_id(key), get_be32(key_name(key).p)}, &c);
+}
+
+enum vs_err tier_walk_chunks(struct tier *t, struct chunk_id from, tier_chunk_fn *each, void *arg)
+{
+	struct chunk_walk w = {each, arg};
+	struct key prefix, first;
+
+	key_kind(&prefix, KEY_CHUNK);
+	key_chunk(&first, from.index, from.data_off);
+	return store_walk(t->store, NULL, &prefix, &first, decode_chunk, &w);
+}
+
+static enum vs_err add_length(void *sum, struct chunk_id id, const struct chunk_record *c)
+{
+	(void)id;
+	*(uint64_t *)sum += c->len;
+	return VS_OK;
+}
+
+uint64_t tier_pending_bytes(struct tier *t, const struct tier_state *st)
+{
+	uint64_t start = tier_now_ms(), sum = 0, took;
+
+	if (start < t->pending_until_ms || tier_walk_chunks(t, st->next, add_length, &sum))
+		return t->pending_bytes;
+	took = tier_now_ms() - start;
+	t->pending_bytes = sum;
+	if (took > RECOUNT_FREE_MS)
+		t->pending_until_ms = start + took * RECOUNT_FACTOR;
+	return sum;
+}
+
+/* Read the planned chunks into data, and drop those from the pack that are gone. */
+static enum vs_err fill(struct upload *u, uint8_t *data)
+{
+	struct pack *p = &u->pack;
+	uint32_t planned = p->count;
+
+	p->count = p->bytes = 0;
+	for (uint32_t i = 0; i < planned; i++) {
+		enum vs_err err = tier_load(u->t, p->entry[i].id, data + p->bytes, p->entry[i].len);
+
+		/* A damaged chunk must not hold up the others.  It is never evicted. */
+		if (err == VS_ERR_NOENT ||
+		    (!u->replaces && (err == VS_ERR_CORRUPT_CHUNK || err == VS_ERR_IO_READ)))
+			continue;
+		if (err)
+			return err;
+		p->bytes += p->entry[i].len;
+		p->entry[p->count++] = p->entry[i];
+	}
+	return VS_OK;
+}
+
+static void *send_pack(void *arg)
+{
+	struct upload *u = arg;
+	uint8_t *data = malloc(u->pack.bytes);
+	char name[PACK_NAME_MAX];
+
+	u->err = data ? fill(u, data) : VS_ERR_NOMEM;
+	if (!u->err && u->pack.count) {
+		u->pack.id.first = u->pack.entry[0].id;
+		u->pack.id.nonce = tier_random(u->t);
+		pack_name(u->tier_id, &u->pack.id, name);
+		u->err = bucket_put(u->t, name, bytes_of(data, u->pack.bytes));
+	}
+	free(data);
+	return NULL;
+}
+
+static enum vs_err record(const struct upload *u)
+{
+	struct tier_state st, next;
+	struct txn txn;
+	enum vs_err err = u->err ? u->err : tier_state_get(u->t->store, NULL, &st);
+
+	if (err)
+		return err;
+	if (st.mode != TIER_ACTIVE || st.id != u->tier_id || st.epoch != u->pack.id.epoch ||
+	    (!u->replaces && chunk_id_cmp(st.next, u->from)))
+		return VS_ERR_COND;
+	next = st;
+	txn_init(&txn);
+	if (u->replaces)
+		pack_txn_retire(&txn, u->replaces, store_now_ns(u->t->store), &next);
+	else
+		next.next = u->to;
+	pack_txn_add(&txn, &u->pack, &next);
+	return tier_commit(u->t, &txn, &st, &next);
+}
+
+static enum vs_err plan_chunk(void *arg, struct chunk_id id, const struct chunk_record *c)
+{
+	struct upload *u = arg;
+	struct pack *p = &u->pack;
+
+	u->full = p->count == PACK_CHUNKS ||
+		  (p->count && p->bytes + c->len > u->t->config.pack_bytes);
+	if (u->full)
+		return VS_ERR_END;
+	p->entry[p->count++] = (struct pack_entry){id, c->len};
+	p->bytes += c->len;
+	u->to = chunk_id_after(id);
+	return VS_OK;
+}
+
+static bool partial_is_due(struct tier *t)
+{
+	uint64_t now = store_mono_ns(t->store);
+
+	if (!t->partial_since_ns)
+		t->partial_since_ns = now;
+	return atomic_exchange(&t->hurry, false) || now - t->partial_since_ns >= PARTIAL_NS;
+}
+
+/* Plan the pack that begins at `from` and start sending it.  VS_ERR_END: none is due. */
+static enum vs_err begin(struct tier *t, const struct tier_state *st, struct chunk_id from,
+			 bool partial, struct upload *u)
+{
+	enum vs_err err;
+
+	*u = (struct upload){.t = t, .tier_id = st->id, .pack.id.epoch = st->epoch, .from = from};
+	err = tier_walk_chunks(t, from, plan_chunk, u);
+	if (err)
+		return err;
+	if (!u->pack.count || !(u->full || (partial && partial_is_due(t))))
+		return VS_ERR_END;
+	u->threaded = !pthread_create(&u->thread, NULL, send_pack, u);
+	if (!u->threaded)
+		send_pack(u);
+	return VS_OK;
+}
+
+/* Packs are sent in parallel and recorded in order. */
+enum vs_err tier_upload(struct tier *t, const struct tier_state *st, bool *more)
+{
+	struct upload *ring = malloc(PARALLEL * sizeof *ring), *u;
+	struct chunk_id from = st->next;
+	uint32_t begun = 0, ended = 0;
+	enum vs_err err = ring ? VS_OK : VS_ERR_NOMEM;
+
+	for (;;) {
+		/* The limit lets the collector have its turn. */
+		while (!err && begun - ended < PARALLEL && begun < 8 * PARALLEL) {
+			u = &ring[begun % PARALLEL];
+			err = begin(t, st, from, !begun, u);
+			from = err ? from : u->to;
+			begun += !err;
+		}
+		if (err == VS_ERR_END)
+			err = VS_OK;
+		if (ended == begun)
+			break;
+		u = &ring[ended++ % PARALLEL];
+		if (u->threaded)
+			pthread_join(u->thread, NULL);
+		if (!err)
+			err = record(u);
+	}
+	free(ring);
+	if (err) {
+		t->collector.failed_epoch = st->epoch;
+	} else if (begun) {
+		t->partial_since_ns = 0;
+		*more = true;
+	}
+	return err;
+}
+
+enum vs_err tier_repack(struct tier *t, const struct pack *old)
+{
+	struct upload *u = malloc(sizeof *u);
+	struct tier_state st;
+	enum vs_err err = u ? tier_state_get(t->store, NULL, &st) : VS_ERR_NOMEM;
+
+	if (!err) {
+		*u = (struct upload){.t = t, .tier_id = st.id, .pack = *old, .replaces = old};
+		u->pack.id.epoch = st.epoch;
+		send_pack(u);
+		err = record(u);
+	}
+	free(u);
+	return err;
+}

@@ -1,0 +1,14 @@
+/*
+ * caller: the process whose request the current thread serves.
+ *
+ * Thread rule: thread-safe.
+ */
+#ifndef VS_FS_CALLER_H
+#define VS_FS_CALLER_H
+
+#include <stdbool.h>
+
+/* Whether it is being killed.  False in a thread that serves no read or write. */
+bool caller_is_dying(void);
+
+#endif

@@ -1,0 +1,532 @@
+/* The tier, step by step, on a simulated disk and a faulty object store. */
+#include "engine/snapshot/snapshot.h"
+#include "engine/store/store_count.h"
+#include "engine/tier/tier_int.h"
+#include "tests/lib/env_mem.h"
+#include "tests/lib/objstore_mem.h"
+#include "tests/lib/rand.h"
+
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stdio.h>
+
+#include <cmocka.h>
+
+#define VALUE 20000u
+#define VALUES 12u /* four packs */
+#define GRACE_S 10u
+#define PATIENT_MS 60000u
+#define HASTY_MS 40u
+#define ok(call) assert_int_equal(call, VS_OK)
+
+struct rig {
+	struct env_mem *disk;
+	struct store *store;
+	struct tier *tier;
+};
+
+static struct objstore_mem bucket;
+static struct rig a, b;
+
+static bool go_on(void *arg, uint64_t done, uint64_t total)
+{
+	(void)arg;
+	return done <= total;
+}
+
+static void no_finding(void *arg, const char *text)
+{
+	(void)arg;
+	fail_msg("%s", text);
+}
+
+static void open_tier(struct rig *r, uint32_t timeout_ms, const struct tier_group *group)
+{
+	const struct tier_config config = {.address = {.url = "s3://b/p"},
+					   .cache_bytes = 1,
+					   .pack_bytes = 3 * VALUE,
+					   .timeout_ms = timeout_ms,
+					   .grace_s = GRACE_S,
+					   .open = objstore_mem_open,
+					   .arg = &bucket};
+
+	if (r->tier)
+		tier_close(r->tier);
+	ok(tier_open(r->store, &config, group, &r->tier));
+}
+
+static void start(struct rig *r, struct env_mem *disk)
+{
+	const struct store_config config = {.env = env_mem_env(disk),
+					    .cache_bytes = 4u << 20,
+					    .chunk_bytes = 64u << 10,
+					    .segment_bytes = 256u << 10,
+					    .create = true};
+	struct store_report report;
+
+	*r = (struct rig){.disk = disk};
+	ok(store_open(&config, &report, &r->store));
+	open_tier(r, PATIENT_MS, NULL);
+}
+
+static void stop(struct rig *r)
+{
+	tier_close(r->tier);
+	(void)store_close(r->store);
+}
+
+static void discard(struct rig *r)
+{
+	if (!r->disk)
+		return;
+	tier_join(r->tier); /* downloads may still be on their way to the disk */
+	ok(store_count(r->store, no_finding, NULL));
+	stop(r);
+	env_mem_free(r->disk);
+	r->disk = NULL;
+}
+
+static void value_of(uint32_t n, struct key *k, uint8_t data[VALUE])
+{
+	struct rnd rnd = rnd_of(n);
+
+	key_u64(k, KEY_KV, n);
+	rnd_fill(&rnd, data, VALUE);
+}
+
+static enum vs_err set(struct rig *r, uint32_t n, bool present)
+{
+	uint8_t data[VALUE];
+	struct store_result result;
+	struct key k;
+	struct txn t;
+	enum vs_err err;
+
+	value_of(n, &k, data);
+	txn_init(&t);
+	err = object_txn_value(r->store, &t, &k,
+			       present ? bytes_of(data, VALUE) : bytes_of(NULL, 0));
+	if (!err && !txn_is_empty(&t))
+		err = store_propose(r->store, &t, &result);
+	txn_fini(&t);
+	return err;
+}
+
+/* Wrong bytes fail the test. */
+static enum vs_err get(struct rig *r, uint32_t n)
+{
+	uint8_t want[VALUE], got[VALUE];
+	struct key k;
+	size_t len;
+	enum vs_err err;
+
+	value_of(n, &k, want);
+	err = object_value_get(r->store, &k, got, VALUE, &len);
+	assert_true(err || !memcmp(want, got, VALUE));
+	return err;
+}
+
+static void set_all(struct rig *r, bool present)
+{
+	for (uint32_t n = 0; n < VALUES; n++)
+		ok(set(r, n, present));
+}
+
+static void get_all(struct rig *r)
+{
+	for (uint32_t n = 0; n < VALUES; n++)
+		ok(get(r, n));
+}
+
+/* Run so many rounds of the collector; errors are the tier's to recover from. */
+static void rounds(struct rig *r, uint32_t count)
+{
+	for (bool more; count--;) {
+		env_mem_advance(r->disk, GRACE_S * TIER_NS_PER_S / 2);
+		while (!tier_step_bucket(r->tier, &more) && more)
+			;
+	}
+}
+
+static enum vs_err evict_one(void *store, struct chunk_id id, const struct chunk_record *c)
+{
+	uint64_t bytes = 0;
+
+	(void)c;
+	return store_evict_chunk(store, id, &bytes);
+}
+
+static void evict_all(struct rig *r)
+{
+	downloads_drop(r->tier->downloads);
+	if (!tier_walk_chunks(r->tier, (struct chunk_id){0, 0}, evict_one, r->store))
+		(void)!store_checkpoint(r->store, NULL);
+}
+
+static struct tier_status status(struct rig *r)
+{
+	struct tier_status st;
+
+	tier_status(r->tier, &st);
+	return st;
+}
+
+static uint32_t packs(void)
+{
+	return objstore_mem_count(&bucket, "/packs/");
+}
+
+static void upload_and_evict(struct rig *r)
+{
+	rounds(r, 2);
+	evict_all(r);
+	assert_int_equal(status(r).remote_bytes, VALUES * VALUE);
+}
+
+static int set_up(void **state)
+{
+	(void)state;
+	objstore_mem_init(&bucket);
+	start(&a, env_mem_new(1));
+	set_all(&a, true);
+	return (int)store_sync(a.store, store_last_index(a.store));
+}
+
+static int tear_down(void **state)
+{
+	(void)state;
+	discard(&a);
+	discard(&b);
+	objstore_mem_fini(&bucket);
+	return 0;
+}
+
+/* E40, E41 */
+static void only_verified_uploads_allow_eviction(void **state)
+{
+	static const enum objstore_fault faults[] = {OBJSTORE_ABSENT, OBJSTORE_NO_REPLY,
+						     OBJSTORE_FORGETFUL, OBJSTORE_WRONG};
+
+	(void)state;
+	for (size_t i = 0; i < sizeof faults / sizeof *faults; i++) {
+		open_tier(&a, HASTY_MS, NULL);
+		bucket.fault = faults[i];
+		rounds(&a, 2);
+		evict_all(&a);
+		assert_int_equal(status(&a).remote_bytes, 0);
+		assert_true(status(&a).error[0]);
+		get_all(&a);
+	}
+	assert_true(packs() > 4);
+	bucket.fault = OBJSTORE_WORKS;
+	upload_and_evict(&a);
+	rounds(&a, 4);
+	assert_int_equal(packs(), 4);
+	assert_false(status(&a).error[0]);
+}
+
+static void reads_fail_rather_than_return_wrong_bytes(void **state)
+{
+	(void)state;
+	upload_and_evict(&a);
+	open_tier(&a, HASTY_MS, NULL);
+	bucket.fault = OBJSTORE_SLOW;
+	assert_int_equal(get(&a, 0), VS_ERR_TIER_DOWN);
+	bucket.fault = OBJSTORE_ABSENT;
+	assert_int_equal(get(&a, 6), VS_ERR_TIER_DOWN);
+	open_tier(&a, PATIENT_MS, NULL);
+	bucket.fault = OBJSTORE_WRONG;
+	assert_int_equal(get(&a, 0), VS_ERR_CORRUPT_CHUNK);
+	assert_int_equal(status(&a).damaged, 1);
+	bucket.fault = OBJSTORE_WORKS;
+	get_all(&a);
+}
+
+static void lost_packs_are_uploaded_again(void **state)
+{
+	struct store_scrub_result result = {.errors = 0};
+
+	(void)state;
+	rounds(&a, 2);
+	objstore_mem_lose(&bucket, "/packs/");
+	ok(tier_scrub(a.tier, &(struct store_progress){go_on, NULL}, &result, no_finding, NULL));
+	assert_true(result.mended == VALUES && !result.errors);
+	objstore_mem_lose(&bucket, "/packs/");
+	rounds(&a, 20);
+	upload_and_evict(&a);
+	get_all(&a);
+	assert_int_equal(status(&a).state.missing, 0);
+}
+
+static void eviction_prefers_unused_segments(void **state)
+{
+	uint64_t requests;
+	bool more;
+
+	(void)state;
+	for (uint32_t n = VALUES; n < 8 * VALUES; n++)
+		ok(set(&a, n, true));
+	rounds(&a, 2);
+	a.tier->config.cache_bytes = 0;
+	ok(tier_step_cache(a.tier, &more));
+	ok(get(&a, 0));
+	a.tier->config.cache_bytes = UINT64_C(4) * VALUES * VALUE;
+	ok(tier_step_cache(a.tier, &more));
+	assert_in_range(status(&a).cached_bytes, 2 * VALUES * VALUE, 4 * VALUES * VALUE);
+	requests = status(&a).requests;
+	ok(get(&a, 0));
+	assert_int_equal(status(&a).requests, requests);
+	ok(get(&a, 2 * VALUES));
+	assert_true(status(&a).requests > requests);
+}
+
+/* --- power loss --- */
+
+static bool drive(void *rig, uint64_t done, uint64_t total)
+{
+	struct rig *r = rig;
+	bool more;
+
+	(void)!tier_step_cache(r->tier, &more);
+	rounds(r, 1);
+	return done <= total && !env_mem_is_off(r->disk);
+}
+
+/* Upload, evict, delete a pack, repack two, and detach. */
+static void life_cycle(struct rig *r)
+{
+	rounds(r, 2);
+	evict_all(r);
+	for (uint32_t n = 0; n < 9; n++)
+		if (n != 3 && n != 6)
+			(void)set(r, n, false);
+	rounds(r, 3);
+	if (!env_mem_is_off(r->disk))
+		assert_true(packs() == 3 && status(r).state.bytes == UINT64_C(5) * VALUE);
+	(void)!tier_detach(r->tier, &(struct store_progress){drive, r});
+	rounds(r, 5);
+}
+
+static void power_loss_at_every_step_loses_and_leaks_nothing(void **state)
+{
+	for (uint32_t k = 1;; k++) {
+		bool more;
+
+		env_mem_fail_at(a.disk, k, ENV_MEM_FAIL_POWER);
+		life_cycle(&a);
+		if (!env_mem_is_off(a.disk)) {
+			env_mem_fail_at(a.disk, 0, ENV_MEM_FAIL_NONE);
+			assert_true(k > 50 && !objstore_mem_count(&bucket, "/"));
+			assert_int_equal(status(&a).state.mode, TIER_NONE);
+			return;
+		}
+		stop(&a);
+		env_mem_crash(a.disk, k % 3 ? ENV_MEM_LOSE : ENV_MEM_TORN, k);
+		start(&a, a.disk);
+		ok(tier_step_cache(a.tier, &more));
+		rounds(&a, 6);
+		for (uint32_t n = 0; n < VALUES; n++) {
+			enum vs_err err = get(&a, n);
+
+			assert_true(!err || (err == VS_ERR_NOENT && n < 9 && n != 3 && n != 6));
+			if (!err)
+				ok(set(&a, n, false));
+		}
+		rounds(&a, 4);
+		assert_int_equal(packs(), 0);
+		tear_down(state);
+		ok(set_up(state));
+	}
+}
+
+/* --- fencing (E42) --- */
+
+static _Atomic int countdown;
+
+/* While a request of the old leader is under way, a new one runs for several grace periods. */
+static void depose(void *successor, const char *name)
+{
+	(void)name;
+	if (atomic_fetch_sub(&countdown, 1) == 1)
+		rounds(successor, 5);
+}
+
+static void a_deposed_leader_does_no_harm(void **state)
+{
+	for (int k = 1; countdown <= 0; k++) {
+		struct rig successor = {a.disk, a.store, NULL};
+
+		open_tier(&successor, PATIENT_MS, NULL);
+		open_tier(&a, HASTY_MS, NULL);
+		countdown = k;
+		bucket.hook = depose;
+		bucket.hook_arg = &successor;
+		rounds(&a, 2);
+		ok(set(&a, 0, false));
+		ok(set(&a, 1, false));
+		rounds(&a, 3);
+		bucket.hook = NULL;
+		tier_close(successor.tier);
+		open_tier(&a, PATIENT_MS, NULL);
+		rounds(&a, 4);
+		evict_all(&a);
+		for (uint32_t n = 2; n < VALUES; n++)
+			ok(get(&a, n));
+		assert_true(packs() == status(&a).state.packs && !status(&a).state.rival);
+		tear_down(state);
+		ok(set_up(state));
+	}
+}
+
+static void a_copied_store_deletes_nothing(void **state)
+{
+	char marker[PACK_NAME_MAX];
+
+	(void)state;
+	upload_and_evict(&a);
+	start(&b, env_mem_clone(a.disk));
+	for (uint32_t i = 0; i < 1000; i++)
+		(void)tier_random(b.tier); /* the clone has the same random state */
+	set_all(&b, false);
+	ok(set(&a, VALUES, true));
+	for (uint32_t i = 0; i < 20; i++) {
+		rounds(&b, 1);
+		rounds(&a, 1);
+	}
+	assert_true(status(&a).state.rival && status(&b).state.rival);
+	assert_int_equal(packs(), 5);
+	get_all(&a);
+	pack_marker_name(status(&a).state.id, status(&a).state.rival, marker);
+	objstore_mem_lose(&bucket, marker);
+	set_all(&a, false);
+	rounds(&a, 4);
+	assert_int_equal(packs(), 1);
+}
+
+/* Make b from a pin of a, and return the length of the stream. */
+static size_t copy_pin(struct store_pin *pin, bool keep_tier)
+{
+	static uint8_t stream[2 * VALUES * VALUE];
+	struct env_mem *disk = env_mem_new(2);
+	struct snapshot_import_result result;
+	struct snapshot_import *in;
+	struct snapshot *out;
+	size_t len;
+
+	ok(snapshot_open(a.store, pin, &(struct snapshot_config){.keep_tier = keep_tier}, &out));
+	ok(snapshot_read(out, stream, sizeof stream, &len));
+	snapshot_close(out);
+	store_unpin(a.store, pin);
+	ok(snapshot_import_open(&(struct snapshot_import_config){.env = env_mem_env(disk),
+								 .cache_bytes = 4u << 20},
+				&in));
+	ok(snapshot_import_write(in, stream, len));
+	ok(snapshot_import_finish(in, &result));
+	snapshot_import_close(in);
+	start(&b, disk);
+	return len;
+}
+
+static void a_long_backup_is_complete_and_independent(void **state)
+{
+	struct store_pin *pin;
+
+	(void)state;
+	upload_and_evict(&a);
+	ok(store_pin(a.store, true, &pin));
+	set_all(&a, false);
+	rounds(&a, 40);
+	(void)copy_pin(pin, false);
+	assert_int_equal(status(&b).state.mode, TIER_NONE);
+	upload_and_evict(&b);
+	rounds(&a, 40);
+	assert_int_equal(packs(), 4);
+	get_all(&b);
+}
+
+static void a_new_replica_gets_only_what_is_not_uploaded(void **state)
+{
+	struct store_pin *pin;
+
+	(void)state;
+	rounds(&a, 2);
+	ok(set(&a, VALUES, true));
+	ok(store_pin(a.store, true, &pin));
+	assert_in_range(copy_pin(pin, true), VALUE, 2 * VALUE);
+	get_all(&b);
+	ok(get(&b, VALUES));
+}
+
+static uint32_t two_members(void *arg, uint32_t ids[TIER_MEMBERS_MAX])
+{
+	(void)arg;
+	ids[0] = 1;
+	ids[1] = 2;
+	return 2;
+}
+
+static bool drive_briefly(void *left, uint64_t done, uint64_t total)
+{
+	return drive(&a, done, total) && --*(uint32_t *)left;
+}
+
+/* E43 */
+static void detach_waits_for_every_member(void **state)
+{
+	uint32_t left = 8;
+
+	(void)state;
+	upload_and_evict(&a);
+	open_tier(&a, PATIENT_MS, &(struct tier_group){.self = 1, .members = two_members});
+	assert_int_equal(tier_detach(a.tier, &(struct store_progress){drive_briefly, &left}),
+			 VS_ERR_INTR);
+	assert_true(status(&a).state.mode == TIER_ACTIVE && !status(&a).remote_bytes);
+	assert_int_equal(packs(), 4);
+}
+
+static void the_formats_are_fixed(void **state)
+{
+	static const struct pack p = {{1, 2, {3, 4}}, 5, 1, {{{3, 4}, 5}}};
+	static const uint8_t block_key[] = {'Y', 'i', [9] = 3, [13] = 4};
+	static const uint8_t block[52] = {
+		1, [8] = 2, [16] = 3, [24] = 4, [28] = 5, [36] = 3, [44] = 4, [48] = 5};
+	static const uint8_t record[] = {
+		1,        1,        6,         [10] = 7,  [18] = 8, [26] = 9, [34] = 10,
+		[38] = 1, [46] = 5, [54] = 11, [62] = 12, [70] = 1, 0,        'u',
+		1,        0,        'e',       1,         0,        'r',      1};
+	struct tier_state st = {TIER_ACTIVE, 6, 7, 8, {9, 10}, 0, 0, 11, 12, {"u", "e", "r", 1}};
+	char name[PACK_NAME_MAX];
+	struct txn t;
+
+	(void)state;
+	txn_init(&t);
+	pack_txn_add(&t, &p, &st);
+	tier_state_txn(&t, &st, &st);
+	assert_non_null(memmem(t.buf, t.len, block_key, sizeof block_key));
+	assert_non_null(memmem(t.buf, t.len, block, sizeof block));
+	assert_non_null(memmem(t.buf, t.len, record, sizeof record));
+	txn_fini(&t);
+	pack_name(6, &p.id, name);
+	assert_string_equal(name, "0000000000000006/packs/00000001-0000000000000002-3-4");
+}
+
+#define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		TEST(only_verified_uploads_allow_eviction),
+		TEST(reads_fail_rather_than_return_wrong_bytes),
+		TEST(lost_packs_are_uploaded_again),
+		TEST(eviction_prefers_unused_segments),
+		TEST(power_loss_at_every_step_loses_and_leaks_nothing),
+		TEST(a_deposed_leader_does_no_harm),
+		TEST(a_copied_store_deletes_nothing),
+		TEST(a_long_backup_is_complete_and_independent),
+		TEST(a_new_replica_gets_only_what_is_not_uploaded),
+		TEST(detach_waits_for_every_member),
+		cmocka_unit_test(the_formats_are_fixed),
+	};
+
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}

@@ -1,0 +1,124 @@
+/* veristore-admin tier: inspect and steer the object store tier. */
+#include "tools/admin/admin_options.h"
+#include "tools/common/human.h"
+#include "tools/common/json.h"
+#include "tools/common/mountinfo.h"
+#include "tools/common/words.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
+
+#define USAGE                                                                  \
+	"tier status   show what is uploaded, pending and cached\n"            \
+	"  tier flush        wait until all stored data is uploaded\n"         \
+	"  tier warm PATH    download a file or tree to this node\n"           \
+	"  tier evict PATH   upload it if needed, and drop this node's copy\n" \
+	"  tier detach       download everything on every node and stop using the bucket"
+
+void admin_tier_print(const struct admin_frame *f)
+{
+	struct admin_field url, endpoint, text;
+	char a[HUMAN_MAX], b[HUMAN_MAX];
+
+	if (*admin_text(f, "tier", &url)) {
+		words_line(stdout, "  tier         %s at %s, %s", url.text,
+			   admin_text(f, "tier_endpoint", &endpoint),
+			   admin_text(f, "tier_state", &text));
+		printf("  bucket       %s in %" PRIu64 " packs, %s to upload\n",
+		       human_bytes(admin_number(f, "tier_stored_bytes"), a),
+		       admin_number(f, "tier_packs"),
+		       human_bytes(admin_number(f, "tier_pending_bytes"), b));
+		printf("  this node    %s cached, %s not cached; %" PRIu64 " requests, %" PRIu64
+		       " failed\n",
+		       human_bytes(admin_number(f, "tier_cached_bytes"), a),
+		       human_bytes(admin_number(f, "tier_remote_bytes"), b),
+		       admin_number(f, "tier_requests"), admin_number(f, "tier_failures"));
+	}
+	if (*admin_text(f, "tier_error", &text))
+		words_line(stdout, "  tier error   %s", text.text);
+}
+
+/* Whether the store that c names is the one of this mount, or none was named. */
+static bool is_selected(const struct admin_client *c, const struct mountinfo *mount)
+{
+	char path[MOUNTINFO_PATH_MAX];
+
+	return !strcmp(c->path, ".") ||
+	       (realpath(c->path, path) &&
+		(!strcmp(path, mount->source) || mountinfo_below(path, mount->point)));
+}
+
+/* A path in a mount also selects the store; any other is taken from the root of the store. */
+static const char *path_in_store(struct admin_client *c, const char *path)
+{
+	static char absolute[MOUNTINFO_PATH_MAX];
+	static struct mountinfo mount;
+
+	if ((!realpath(path, absolute) && mountinfo_absolute(path, absolute)) ||
+	    mountinfo_find(absolute, &mount) || strcmp(mount.type, "fuse.veristore") != 0 ||
+	    !is_selected(c, &mount))
+		return path;
+	c->path = mount.point;
+	return absolute + strlen(mount.point);
+}
+
+static void print_result(const char *verb, const struct admin_frame *f)
+{
+	struct admin_field url;
+	char size[HUMAN_MAX];
+
+	if (!strcmp(verb, "status")) {
+		if (!*admin_text(f, "tier", &url))
+			puts("this store has no tier");
+		admin_tier_print(f);
+	} else if (!strcmp(verb, "flush")) {
+		printf("all data is uploaded: %s in %" PRIu64 " packs\n",
+		       human_bytes(admin_number(f, "tier_stored_bytes"), size),
+		       admin_number(f, "tier_packs"));
+	} else if (!strcmp(verb, "detach")) {
+		puts("detached: all data is local, and the packs will be deleted after the grace "
+		     "period\nremove the tier options on every node before its next start");
+	} else {
+		printf("%s %s\n", strcmp(verb, "warm") ? "evicted" : "downloaded",
+		       human_bytes(admin_number(f, "moved_bytes"), size));
+	}
+}
+
+enum admin_exit admin_tier(struct admin_client *c, int argc, char **argv)
+{
+	static const struct {
+		const char *verb, *command;
+		int words;
+	} verbs[] = {{"status", "tier_status", 1},
+		     {"flush", "tier_flush", 1},
+		     {"warm", "tier_warm", 2},
+		     {"evict", "tier_evict", 2},
+		     {"detach", "tier_detach", 1}};
+	static struct admin_request r;
+	static struct admin_frame f;
+	const char *command = NULL;
+	enum admin_exit rc;
+
+	if (admin_usage(c, &argc, &argv, NULL, 1, 2, USAGE, &rc))
+		return rc;
+	for (size_t i = 0; i < sizeof verbs / sizeof *verbs; i++)
+		if (!strcmp(argv[0], verbs[i].verb) && argc == verbs[i].words)
+			command = verbs[i].command;
+	if (!command || (argc == 2 && (!*argv[1] || strlen(argv[1]) >= MOUNTINFO_PATH_MAX))) {
+		admin_say("tier: expected status, flush, warm PATH, evict PATH or detach");
+		return ADMIN_USAGE;
+	}
+	admin_request_init(&r, command, false);
+	if (argc == 2) {
+		const char *path = path_in_store(c, argv[1]);
+
+		admin_put_bytes(&r.w, "path", bytes_of(path, strlen(path)));
+	}
+	rc = admin_call(c, &r, &f);
+	if (!rc && c->json)
+		json_fields(stdout, bytes_of(f.buf, f.len));
+	else if (!rc)
+		print_result(argv[0], &f);
+	return rc;
+}

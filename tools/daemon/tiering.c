@@ -1,0 +1,66 @@
+#include "tools/daemon/tiering.h"
+
+#include "fs/fuse/caller.h"
+#include "tools/common/logfile.h"
+#include "tools/s3/s3.h"
+
+#include <stdlib.h>
+
+#define CHECK_MS 3000u
+
+static void log_event(void *arg, enum tier_event kind, const char *text)
+{
+	static const enum logfile_id ids[] = {[TIER_EVENT_INFO] = LOG_ID_TIER,
+					      [TIER_EVENT_ERROR] = LOG_ID_TIER_FAILED,
+					      [TIER_EVENT_DAMAGE] = LOG_ID_TIER_DAMAGE};
+
+	(void)arg;
+	logfile(ids[kind], "%s", text);
+}
+
+void tiering_config(const struct config *c, struct tier_config *out)
+{
+	const char *regions[] = {getenv("AWS_REGION"), getenv("AWS_DEFAULT_REGION"), "us-east-1"};
+
+	s3_read_environment();
+	*out = (struct tier_config){.address = c->tier,
+				    .cache_bytes = c->tier_cache_bytes,
+				    .timeout_ms = c->cluster.timeout_s * 1000,
+				    .grace_s = c->tier_grace_s,
+				    .open = s3_open,
+				    .interrupted = caller_is_dying,
+				    .event = log_event};
+	for (size_t i = 0; i < sizeof regions / sizeof *regions; i++)
+		if (!*out->address.region && regions[i])
+			snprintf(out->address.region, sizeof out->address.region, "%s", regions[i]);
+}
+
+bool tiering_check(const struct config *c, struct store *s, char *why)
+{
+	struct objstore_listing listing = {.prefix = "check/"};
+	const atomic_bool stop = false;
+	char reason[OBJSTORE_WHY_MAX] = "";
+	struct tier_config config;
+	struct tier_state st;
+	struct objstore *o;
+	enum vs_err err;
+
+	if (!*c->tier.url)
+		return true;
+	if (!tier_state_get(s, NULL, &st) && st.mode != TIER_NONE &&
+	    strcmp(st.address.url, c->tier.url) != 0)
+		return !config_error(why,
+				     "this store uses tier=%.200s; to change that, run "
+				     "'veristore-admin tier detach' and wait until 'tier status' "
+				     "shows no tier",
+				     st.address.url);
+	tiering_config(c, &config);
+	err = s3_open(NULL, &config.address, CHECK_MS, &stop, &o);
+	if (!err) {
+		err = o->list(o, &listing, reason);
+		o->close(o);
+	}
+	return err != VS_ERR_TIER_REFUSED ||
+	       !config_error(why, "cannot use the tier %.140s at %.140s: %s", c->tier.url,
+			     c->tier.endpoint, reason);
+}

@@ -1,0 +1,19 @@
+/*
+ * tiering: from the daemon's options to the configuration of its object store tier.
+ *
+ * Thread rule: thread-safe.
+ */
+#ifndef VS_TOOLS_TIERING_H
+#define VS_TOOLS_TIERING_H
+
+#include "tools/common/config.h"
+
+void tiering_config(const struct config *c, struct tier_config *out);
+
+/*
+ * Whether the tier= option fits the store and the server accepts it; an unreachable server is no
+ * obstacle.  If not, why (CONFIG_WHY_MAX bytes) has the reason.
+ */
+bool tiering_check(const struct config *c, struct store *s, char *why);
+
+#endif

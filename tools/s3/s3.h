@@ -1,0 +1,21 @@
+/*
+ * s3: the object store interface over the S3 protocol, with libcurl (Signature Version 4).
+ *
+ * Only the given endpoint is contacted: there is no default, no redirect is followed, and no
+ * metadata service is asked.  Certificates are verified against the system's authorities, or
+ * those in AWS_CA_BUNDLE.
+ *
+ * Thread rule: thread-safe.
+ */
+#ifndef VS_TOOLS_S3_H
+#define VS_TOOLS_S3_H
+
+#include "engine/tier/objstore.h"
+
+/* Resolve the file names in the environment.  Call before changing the working directory. */
+void s3_read_environment(void);
+
+/* arg is unused.  VS_ERR_NOMEM. */
+objstore_open_fn s3_open;
+
+#endif

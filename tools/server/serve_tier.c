@@ -1,0 +1,176 @@
+#include "tools/server/serve_tier.h"
+
+#include "engine/object/object_api.h"
+#include "tools/s3/s3.h"
+
+#include <stdio.h>
+
+#define NAMES_MAX 100u
+#define REPLY_RESERVE 8192u /* for the fields that follow the names of damaged files */
+
+const struct tier_config serve_tier_passive = {.timeout_ms = 8000,
+					       .passive = true,
+					       .open = s3_open};
+
+#define PUT_METRIC(key, value, metric, help) admin_put_number(w, key, value);
+
+void serve_put_tier(const struct tier_status *tier, struct writer *w)
+{
+	admin_put_text(w, "tier_state", tier_mode_name(tier->state.mode));
+	if (*tier->error)
+		admin_put_text(w, "tier_error", tier->error);
+	if (tier->state.mode == TIER_NONE)
+		return;
+	admin_put_text(w, "tier", tier->state.address.url);
+	admin_put_text(w, "tier_endpoint", tier->state.address.endpoint);
+	TIER_STATISTICS(PUT_METRIC)
+}
+
+enum vs_err serve_tier_explain(struct tier *t, enum vs_err err, char *why)
+{
+	struct tier_status status;
+
+	if (err != VS_ERR_TIER_DOWN && err != VS_ERR_TIER_REFUSED)
+		return err;
+	tier_status(t, &status);
+	snprintf(why, ADMIN_WHY_MAX, "cannot use the tier %.200s: %s", status.state.address.url,
+		 *status.error ? status.error : "no progress; check the health of the leader");
+	return err;
+}
+
+static enum vs_err answer(const struct admin_commands *c, enum vs_err err, struct writer *w,
+			  char *why)
+{
+	struct tier_status status;
+
+	replica_tier_status(c->replica, &status);
+	serve_put_tier(&status, w);
+	if (err == VS_ERR_NOTSUP && status.state.mode == TIER_NONE)
+		snprintf(why, ADMIN_WHY_MAX, "this store has no tier; mount it with -o tier=");
+	else if (err == VS_ERR_NOTSUP)
+		snprintf(why, ADMIN_WHY_MAX, "the tier is %s", tier_mode_name(status.state.mode));
+	return serve_tier_explain(replica_tier(c->replica),
+				  err == VS_ERR_NOTSUP ? VS_ERR_INVAL : err, why);
+}
+
+static enum vs_err prepare(const struct admin_commands *c)
+{
+	if (!replica_tier(c->replica))
+		return VS_ERR_NOTSUP;
+	return c->never_writable ? VS_ERR_ROFS : replica_barrier(c->replica);
+}
+
+enum vs_err serve_tier_status(void *arg, struct bytes request,
+			      const struct store_progress *progress, struct writer *w, char *why)
+{
+	(void)request;
+	(void)progress;
+	return answer(arg, VS_OK, w, why);
+}
+
+enum vs_err serve_tier_flush(void *arg, struct bytes request, const struct store_progress *progress,
+			     struct writer *w, char *why)
+{
+	const struct admin_commands *c = arg;
+	enum vs_err err = prepare(c);
+
+	(void)request;
+	return answer(c, err ? err : tier_flush(replica_tier(c->replica), progress), w, why);
+}
+
+static enum vs_err move_files(const struct admin_commands *c, bool warm, struct bytes request,
+			      const struct store_progress *progress, struct writer *w, char *why)
+{
+	struct tier *t = replica_tier(c->replica);
+	struct object_path found;
+	struct admin_field path;
+	uint64_t bytes = 0;
+	enum vs_err err =
+		admin_find(request, "path", ADMIN_BYTES, &path) ? VS_ERR_INVAL : prepare(c);
+
+	if (err)
+		return answer(c, err, w, why);
+	err = object_api_find(c->store, path.bytes, &found);
+	if (err || !found.id) {
+		err = err ? err : VS_ERR_NOENT;
+		snprintf(why, ADMIN_WHY_MAX, "%.*s: %s",
+			 path.bytes.len < 400 ? (int)path.bytes.len : 400,
+			 (const char *)path.bytes.p, vs_err_text(err));
+		return err;
+	}
+	err = warm ? tier_warm(t, found.id, progress, &bytes) : tier_flush(t, progress);
+	if (!err && !warm)
+		err = tier_evict(t, found.id, progress, &bytes);
+	if (err == VS_ERR_NOSPC && warm)
+		snprintf(why, ADMIN_WHY_MAX,
+			 "the files do not fit the cache, which the disk and tier-cache= limit");
+	admin_put_number(w, "moved_bytes", bytes);
+	return answer(c, err, w, why);
+}
+
+enum vs_err serve_tier_warm(void *arg, struct bytes request, const struct store_progress *progress,
+			    struct writer *w, char *why)
+{
+	return move_files(arg, true, request, progress, w, why);
+}
+
+enum vs_err serve_tier_evict(void *arg, struct bytes request, const struct store_progress *progress,
+			     struct writer *w, char *why)
+{
+	return move_files(arg, false, request, progress, w, why);
+}
+
+enum vs_err serve_tier_detach(void *arg, struct bytes request,
+			      const struct store_progress *progress, struct writer *w, char *why)
+{
+	const struct admin_commands *c = arg;
+	struct node_status cluster = {.count = 0};
+	enum vs_err err = c->read_only ? VS_ERR_ROFS : prepare(c);
+
+	(void)request;
+	(void)replica_cluster_status(c->replica, &cluster);
+	for (uint32_t i = 0; !err && i < cluster.count; i++) {
+		if (!(cluster.peer[i].health.faults & NODE_FAULT_UNREACHABLE))
+			continue;
+		snprintf(why, ADMIN_WHY_MAX,
+			 "node %u is unreachable; start or remove it, since every node must "
+			 "download the data",
+			 cluster.peer[i].id);
+		err = VS_ERR_BUSY;
+	}
+	if (!err)
+		err = tier_detach(replica_tier(c->replica), progress);
+	if (err == VS_ERR_NOSPC || err == VS_ERR_CHANGED)
+		snprintf(why, ADMIN_WHY_MAX, "the tier stays attached: %s",
+			 err == VS_ERR_NOSPC
+				 ? "there is not enough space for its data on this node's disk"
+				 : "a node could not download all data; its log has the cause");
+	return answer(c, err, w, why);
+}
+
+struct names {
+	struct writer *w;
+	uint32_t count;
+};
+
+static void put_damaged(void *arg, const char *path)
+{
+	struct names *n = arg;
+	char key[ADMIN_NAME_MAX];
+
+	snprintf(key, sizeof key, "damaged_file%u", ++n->count);
+	if (n->count <= NAMES_MAX && n->w->cap - n->w->len > strlen(path) + REPLY_RESERVE)
+		admin_put_text(n->w, key, path);
+}
+
+enum vs_err serve_tier_scrub(const struct admin_commands *c, const struct store_progress *progress,
+			     struct store_scrub_result *result, struct writer *w, char *why)
+{
+	struct tier *t = replica_tier(c->replica);
+
+	return t ? serve_tier_explain(t,
+				      tier_scrub(t, progress, result, put_damaged,
+						 &(struct names){w, 0}),
+				      why)
+		 : VS_OK;
+}

@@ -1,0 +1,56 @@
+/*
+ * serve_tier: the commands of `veristore-admin tier`.  Each answers with the tier's status.
+ *
+ *   tier_status, tier_flush, tier_detach
+ *   tier_warm, tier_evict   take "path", from the root, and add "moved_bytes"
+ *
+ * Thread rule: thread-safe.
+ */
+#ifndef VS_TOOLS_SERVE_TIER_H
+#define VS_TOOLS_SERVE_TIER_H
+
+#include "tools/server/admin_commands.h"
+#include "tools/server/serve_kv.h"
+
+serve_fn serve_tier_status, serve_tier_flush, serve_tier_warm, serve_tier_evict, serve_tier_detach;
+
+/* For tools that open a stopped store: read from its tier, and change nothing there. */
+extern const struct tier_config serve_tier_passive;
+
+void serve_put_tier(const struct tier_status *tier, struct writer *w);
+
+/* tier_scrub; the names of damaged files go to w as damaged_fileN, up to 100. */
+enum vs_err VS_MUST_USE serve_tier_scrub(const struct admin_commands *c,
+					 const struct store_progress *progress,
+					 struct store_scrub_result *result, struct writer *w,
+					 char *why);
+
+/* If err came from the object store, put its cause into why (ADMIN_WHY_MAX).  Returns err. */
+enum vs_err serve_tier_explain(struct tier *t, enum vs_err err, char *why);
+
+/* As in statistics.h, over `const struct tier_status *tier`. */
+#define TIER_STATISTICS(METRIC)                                                                \
+	METRIC("tier_up", !*tier->error, "tier_up", "1 if the object store can be used.")      \
+	METRIC("tier_packs", tier->state.packs, "tier_packs", "Packs in use.")                 \
+	METRIC("tier_stored_bytes", tier->state.bytes, "tier_stored_bytes",                    \
+	       "Size of the packs in use.")                                                    \
+	METRIC("tier_pending_bytes", tier->pending_bytes, "tier_pending_bytes",                \
+	       "Data that is not uploaded yet.")                                               \
+	METRIC("tier_cached_bytes", tier->cached_bytes, "tier_cached_bytes",                   \
+	       "Uploaded data with a copy on this node.")                                      \
+	METRIC("tier_remote_bytes", tier->remote_bytes, "tier_remote_bytes",                   \
+	       "Data without a copy on this node.")                                            \
+	METRIC("tier_missing_packs", tier->state.missing, "tier_missing_packs",                \
+	       "Packs missing from the last listing.")                                         \
+	METRIC("tier_damaged_chunks", tier->damaged, "tier_damaged_chunks",                    \
+	       "Chunks found in missing or altered packs.")                                    \
+	METRIC("tier_requests", tier->requests, "tier_requests_total",                         \
+	       "Requests to the object store.")                                                \
+	METRIC("tier_failures", tier->failures, "tier_failures_total",                         \
+	       "Failed requests to the object store.")                                         \
+	METRIC("tier_uploaded_bytes", tier->uploaded_bytes, "tier_uploaded_bytes_total",       \
+	       "Data uploaded by this node.")                                                  \
+	METRIC("tier_downloaded_bytes", tier->downloaded_bytes, "tier_downloaded_bytes_total", \
+	       "Data downloaded by this node.")
+
+#endif
