@@ -17,6 +17,10 @@
 #define PATIENCE_NS UINT64_C(60000000000)
 #define USERS_MAX 16u
 #define RUIN_STEPS 12u
+/* With all faults at once, nodes seldom keep a lease; so one round in three has only these. */
+#define LEASE_FAULTS                                                                 \
+	(WEATHER_KILL | WEATHER_CUT | WEATHER_PARTS | WEATHER_LOSS | WEATHER_PAUSE | \
+	 WEATHER_CLOCK | WEATHER_BREAK)
 
 /* --- saying what happens --- */
 
@@ -233,7 +237,9 @@ static void round_of_work(struct group_sim *s)
 	s->until = s->next + GROUP_ROUND;
 	if (s->until > s->o.ops + GM_FIRST_TAG)
 		s->until = s->o.ops + GM_FIRST_TAG;
-	weather_begin(&s->weather, s->o.seed << 20 ^ s->next, s->o.faults);
+	weather_begin(&s->weather, s->o.seed << 20 ^ s->next,
+		      s->o.faults & ((s->o.seed + s->next / GROUP_ROUND) % 3 ? WEATHER_FAULTS
+									     : LEASE_FAULTS));
 	for (uint32_t i = 0; i < s->o.users; i++) {
 		user[i] = (struct user){s, rnd_of(s->o.seed ^ (s->next + i)), &busy};
 		vs_assert(!pthread_create(&thread[i], NULL, use, &user[i]));

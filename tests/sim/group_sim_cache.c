@@ -210,7 +210,7 @@ bool group_prepare(struct call *u, const struct gm_op *op)
 {
 	if (!gm_only_reads(op) && u->s->count < GROUP_HISTORY / 3 && rnd_chance(&u->rnd, 1, 3))
 		start_watcher(u, op);
-	return (!op->tag || op->tag == u->number || group_access(u, group_id_of(u, op->tag))) &&
+	return (!op->tag || op->kind <= GM_CREATE || group_access(u, group_id_of(u, op->tag))) &&
 	       (!op->dir || walk(u, op->dir, op->name)) &&
 	       (!op->to_dir || walk(u, op->to_dir, op->to_name));
 }

@@ -87,6 +87,7 @@ struct group_sim {
 	uint32_t room;        /* names that may still be made in this round */
 	uint32_t next, until; /* number of the next operation, and of the first of the next round */
 
+	bool peeking; /* a writer holds `moving` of a second node; two could deadlock */
 	bool failed;
 	char why[400];
 	char event[GROUP_EVENTS][GROUP_EVENT_LEN];
@@ -148,6 +149,7 @@ void group_dawdle(struct call *u);
 
 void group_stat(struct call *u, uint32_t tag);
 void group_stat_name(struct call *u, uint32_t dir, uint32_t name);
+void group_read(struct call *u, uint32_t tag);
 void group_op_getxattr(struct call *u);
 void group_op_lookup(struct call *u);
 void group_op_look(struct call *u);

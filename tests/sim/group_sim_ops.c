@@ -18,6 +18,20 @@ static bool take_room(struct group_sim *s)
 	return s->room;
 }
 
+/* False: the node is down.  Otherwise mesh_leave follows. */
+static bool enter(struct call *u)
+{
+	const struct group_node *n = &u->s->node[u->node];
+
+	if (!mesh_enter(u->s->m, u->node))
+		return false;
+	u->fs = n->fs;
+	u->session = n->session;
+	u->kc = (struct km_call){.k = n->kernel, .pid = u->number};
+	group_call_begin(u);
+	return true;
+}
+
 /* --- making --- */
 
 static void op_make(struct call *u)
@@ -44,6 +58,27 @@ static void op_make(struct call *u)
 		group_learn(u->s, &a);
 }
 
+/* Keep a half-written file open, often until it is saved, and read it on the next node. */
+static void linger(struct call *u, uint32_t tag)
+{
+	struct group_sim *s = u->s;
+	struct call reader = *u;
+
+	usleep((useconds_t)rnd_between(&u->rnd, 500, 2000) * GROUP_COMMIT_MS);
+	reader.node = u->node % s->o.nodes + 1;
+	if (s->peeking)
+		return;
+	s->peeking = true;
+	rwlock_rdlock(&s->node[reader.node].moving);
+	if (enter(&reader)) {
+		group_read(&reader, tag);
+		mesh_leave(s->m, reader.node);
+	}
+	rwlock_unlock(&s->node[reader.node].moving);
+	s->peeking = false;
+	(void)coop_group(u->node);
+}
+
 /*
  * Write the content of history entry `at`, close.  When a write fails what came before
  * it may be there all the same: who closes a file commits it.
@@ -61,8 +96,8 @@ static enum vs_err write_file(struct call *u, struct vfs_handle *h, uint32_t at)
 	err = vfs_write(u->fs, &u->c, h, 0, buf, half, false);
 	km_changed(u->kc.k, vfs_handle_id(h));
 	group_dawdle(u);
-	if (rnd_chance(&u->rnd, 1, 16))
-		usleep(GROUP_COMMIT_MS * 1500);
+	if (rnd_chance(&u->rnd, 1, 6))
+		linger(u, op->tag);
 	if (!err)
 		err = vfs_write(u->fs, &u->c, h, half, buf + half, len - half, false);
 	if (err)
@@ -344,11 +379,7 @@ void group_operation(struct group_sim *s)
 	what = choose(&u.rnd);
 	n = &s->node[u.node];
 	take(&n->moving, ops[what].moves);
-	if (mesh_enter(s->m, u.node)) {
-		u.fs = n->fs;
-		u.session = n->session;
-		u.kc = (struct km_call){.k = n->kernel, .pid = u.number};
-		group_call_begin(&u);
+	if (enter(&u)) {
 		ops[what].run(&u);
 		group_check_memory(&u);
 		mesh_leave(s->m, u.node);

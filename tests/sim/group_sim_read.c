@@ -205,13 +205,12 @@ static bool is_unfinished_content(const struct call *u, uint32_t tag, uint32_t c
 	       may_see_unfinished(u, &u->s->version[n]);
 }
 
-void group_op_read(struct call *u)
+void group_read(struct call *u, uint32_t tag)
 {
-	struct gm_op op = {.kind = GM_READ};
+	struct gm_op op = {.kind = GM_READ, .tag = tag};
 	enum vs_err err;
 	uint32_t at;
 
-	op.tag = group_pick(u, 1u << GM_FILE);
 	if (!op.tag || !group_prepare(u, &op))
 		return;
 	at = group_begin(u, &op);
@@ -221,6 +220,11 @@ void group_op_read(struct call *u)
 		u->s->history[at].op.kind = GM_KINDS;
 		u->s->counts.unfinished_reads += (op.value & GM_PART) != 0;
 	}
+}
+
+void group_op_read(struct call *u)
+{
+	group_read(u, group_pick(u, 1u << GM_FILE));
 }
 
 /* As `veristore-admin object get root/NAME` does, past the file system. */
