@@ -72,7 +72,7 @@ enum vs_err scene_settle(struct scene *s)
 
 	for (uint32_t id = 1; id <= NODES; id++)
 		(void)lease_covers(s->fs[id]->lease, OBJECT_ROOT);
-	usleep(4 * LEASE_MS * 1000);
+	usleep(3 * LEASE_MS * 1000);
 	s->id = 1;
 	err = scene_epoch(s);
 	for (uint32_t id = 1; id <= NODES && !err; id++)
