@@ -150,19 +150,18 @@ void fuse_answer_read(fuse_req_t req, struct vfs_handle *h, size_t size, off_t o
 }
 
 /* A writable handle uses direct I/O, so page I/O through it comes from a mapping. */
-static enum vs_err VS_MUST_USE note_mapping(fuse_req_t req, struct vfs_handle *h)
+static bool is_mapped(fuse_req_t req, const struct vfs_handle *h)
 {
 	const struct fuse_glue *g = fuse_req_userdata(req);
 
-	return g->direct_mmap && (vfs_handle_flags(h) & VFS_OPEN_WRITE)
-		       ? usage_begin(g->fs, h, USAGE_MAP)
-		       : VS_OK;
+	return g->direct_mmap && fuse_ops_request()->fills_pages &&
+	       (vfs_handle_flags(h) & VFS_OPEN_WRITE);
 }
 
 void fuse_op_read(fuse_req_t req, fuse_ino_t ino, size_t size, off_t off, struct fuse_file_info *fi)
 {
 	struct vfs_handle *h = fuse_handle_of(fi);
-	enum vs_err err = fuse_ops_request()->fills_pages ? note_mapping(req, h) : VS_OK;
+	enum vs_err err = is_mapped(req, h) ? usage_begin(fuse_fs_of(req), h, USAGE_MAP) : VS_OK;
 
 	(void)ino;
 	if (fuse_ops_request()->fills_pages)
@@ -205,7 +204,9 @@ void fuse_op_write(fuse_req_t req, fuse_ino_t ino, const char *buf, size_t size,
 	/* On one node the kernel knows the size, and its offset also honours RWF_NOAPPEND. */
 	if (!vfs_shared(fs))
 		flags &= ~(uint32_t)VFS_OPEN_APPEND;
-	err = fi->writepage ? note_mapping(req, fuse_handle_of(fi)) : VS_OK;
+	err = fi->writepage && is_mapped(req, fuse_handle_of(fi))
+		      ? usage_write_back(fs, fuse_handle_of(fi))
+		      : VS_OK;
 	if (!err)
 		err = vfs_write_with(fs, &c, fuse_handle_of(fi), (uint64_t)off, bytes_of(buf, size),
 				     flags);

@@ -103,12 +103,13 @@ struct inode {
 	_Atomic(struct draft *) draft; /* [claim] to change; anyone may ask whether there is one */
 	_Atomic uint64_t index;        /* last log index that concerns the object; 0 none */
 	_Atomic int64_t atime_ns;      /* read since; not yet in the record; 0 none */
-	_Atomic uint32_t err_count;    /* failures of commits nobody waited for */
-	_Atomic int err;               /* the last of them (enum vs_err) */
-	struct lock_cache lock_cache;  /* [claim] */
-	bool aside;                    /* [claim] an unfinished version may be saved (aside.h) */
-	uint64_t saved_ms;             /* [claim] when that version was begun or last saved */
-	struct vfs_handle *truncator;  /* [claim] keeps the version that the next commit replaces */
+	_Atomic uint32_t foreign_changes; /* of its record, by other nodes */
+	_Atomic uint32_t err_count;       /* failures of commits nobody waited for */
+	_Atomic int err;                  /* the last of them (enum vs_err) */
+	struct lock_cache lock_cache;     /* [claim] */
+	bool aside;                       /* [claim] an unfinished version may be saved (aside.h) */
+	uint64_t saved_ms;                /* [claim] when that version was begun or last saved */
+	struct vfs_handle *truncator; /* [claim] keeps the version that the next commit replaces */
 	struct dirty_link dirty;
 	struct object
 		*ghost; /* [claim] a directory that was removed: its attributes, while known */

@@ -118,8 +118,10 @@ enum vs_err committer_run(struct fs *fs, bool all)
 
 	while ((i = inode_next_dirty(&fs->table, &w))) {
 		enum vs_err err = VS_OK;
+		bool unlinked;
 
 		inode_claim(&fs->table, i);
+		unlinked = i->unlinked;
 		if (due(i, inode_draft(i), all))
 			err = commit_all(fs, i, NULL);
 		if (err)
@@ -127,7 +129,7 @@ enum vs_err committer_run(struct fs *fs, bool all)
 		if (err && !first)
 			first = err;
 		inode_unclaim(&fs->table, i);
-		if (!atomic_load(&i->atime_ns) || i->unlinked) {
+		if (!atomic_load(&i->atime_ns) || unlinked) {
 			inode_put(&fs->table, i);
 			continue;
 		}

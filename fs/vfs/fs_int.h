@@ -104,6 +104,7 @@ struct vfs_handle {
 	struct view *view;            /* NULL: not opened through a cluster node's kernel */
 	uint64_t version;             /* of the view at the open */
 	_Atomic uint32_t empty_reads; /* during the probe of its view */
+	uint32_t foreign_changes;     /* of the inode, at the open */
 	_Atomic uint32_t err_seen;
 	_Atomic bool lost; /* it writes no more (merge.h) */
 	/* It reads this content (0: any) from the start, is so far, met the end then (0: not). */

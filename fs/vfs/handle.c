@@ -16,6 +16,7 @@ enum vs_err handle_new(struct fs *fs, struct inode *i, uint32_t flags, struct vf
 		return VS_ERR_NOMEM;
 	h->inode = i;
 	h->flags = flags;
+	h->foreign_changes = i->foreign_changes;
 	atomic_init(&h->err_seen, atomic_load(&i->err_count));
 	h->next = i->handles;
 	if (h->next)

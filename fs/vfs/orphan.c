@@ -180,6 +180,11 @@ static void seen(void *arg, const struct log_record *rec)
 		struct claim *c;
 		struct inode *i;
 
+		if (it.kind == TXN_PUT && it.key.len == 9 && k[0] == KEY_OBJECT &&
+		    (i = inode_find(&fs->table, get_be64(k + 1)))) {
+			i->foreign_changes++;
+			inode_put(&fs->table, i);
+		}
 		if (it.kind != TXN_PUT || it.key.len != 17 || k[0] != KEY_UNLINKED ||
 		    it.value.len != HOLD_LEN)
 			continue;

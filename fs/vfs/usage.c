@@ -39,6 +39,20 @@ enum vs_err usage_begin(struct fs *fs, struct vfs_handle *h, enum object_usage u
 	return err;
 }
 
+enum vs_err usage_write_back(struct fs *fs, struct vfs_handle *h)
+{
+	enum vs_err err;
+	bool known;
+
+	inode_claim(&fs->table, h->inode);
+	known = usage_held(h->inode, USAGE_MAP);
+	inode_unclaim(&fs->table, h->inode);
+	err = usage_begin(fs, h, USAGE_MAP);
+	if (!known && (err || h->foreign_changes != h->inode->foreign_changes))
+		h->lost = true;
+	return h->lost ? VS_ERR_LOST : err;
+}
+
 void usage_end(struct fs *fs, struct inode *i, enum object_usage usage)
 {
 	struct object_lock held = lock_of(usage);

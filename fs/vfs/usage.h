@@ -14,6 +14,11 @@
 
 /* VS_ERR_BUSY: another node's use or lock excludes it. */
 enum vs_err VS_MUST_USE usage_begin(struct fs *fs, struct vfs_handle *h, enum object_usage usage);
+/*
+ * A mapped page is written back through h.  VS_ERR_LOST: the mapping was not known, and another
+ * node has changed the file, which the page would undo.
+ */
+enum vs_err VS_MUST_USE usage_write_back(struct fs *fs, struct vfs_handle *h);
 /* A handle with this use was released. */
 void usage_end(struct fs *fs, struct inode *i, enum object_usage usage);
 /* Whether a handle of the inode has this use. */
