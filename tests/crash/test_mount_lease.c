@@ -47,6 +47,7 @@ static void one_round_per_copied_file(void)
 	assert_quiet("for d in B/*; do tar df src.tar -C $d; done");
 }
 
+/* Several hundred calls.  The allowance is for renewing a lease that has lapsed. */
 static void no_messages_for_reading(void)
 {
 	make_source();
@@ -56,7 +57,7 @@ static void no_messages_for_reading(void)
 		assert_cost(n, BARRIERS,
 			    "ls -l $here/src >/dev/null; diff -r src $here/src; test ! -e "
 			    "$here/src/none",
-			    0);
+			    FILES / 10);
 }
 
 static void no_requests_for_rereading(void)

@@ -23,14 +23,20 @@ static void need_waiting_faults(void)
 		skip();
 }
 
-static void increment(const char *path)
+/* Returns the result of the close. */
+static int try_increment(const char *path)
 {
 	int fd = file_open(path, O_RDWR);
 	char *p = map(fd, PROT_READ | PROT_WRITE);
 
 	p[0]++;
 	assert_ok(munmap(p, PAGE));
-	assert_ok(close(fd));
+	return close(fd);
+}
+
+static void increment(const char *path)
+{
+	assert_ok(try_increment(path));
 }
 
 static void mapping_excludes_writers(void)
@@ -65,9 +71,9 @@ static void increment_often(const char *path)
 		increment(path);
 }
 
-static void count_on_two_nodes(void)
+static void count_on_two_nodes(void (*count)(const char *path))
 {
-	pid_t a = spawn(increment_often, "A/f"), b = spawn(increment_often, "B/f");
+	pid_t a = spawn(count, "A/f"), b = spawn(count, "B/f");
 
 	assert_int_equal(join(a), 0);
 	assert_int_equal(join(b), 0);
@@ -78,7 +84,13 @@ static void mappings_take_turns(void)
 {
 	need_waiting_faults();
 	file_put("A/f", "0");
-	count_on_two_nodes();
+	count_on_two_nodes(increment_often);
+}
+
+static void read_forever(const char *path)
+{
+	for (;; testfs_sleep_ms(1))
+		(void)file_text(path);
 }
 
 /* A page that a reader brought into the cache is mapped without a request to the daemon. */
@@ -100,6 +112,22 @@ static void mapping_of_cached_page(void)
 	assert_ok(close(fd));
 	assert_int_equal(join(other), 0);
 	assert_file("C/f", "2");
+}
+
+/* A store into an outdated page that a reader has cached is refused, and never lost silently. */
+static void count_acknowledged(const char *path)
+{
+	for (int done = 0; done < TURNS;)
+		done += !try_increment(path);
+}
+
+static void mappings_beside_readers(void)
+{
+	need_waiting_faults();
+	file_put("A/f", "0");
+	spawn(read_forever, "A/f");
+	spawn(read_forever, "B/f");
+	count_on_two_nodes(count_acknowledged);
 }
 
 static void page_fault_times_out(void)
@@ -224,6 +252,7 @@ int main(void)
 		MOUNTCASE(mapping_excludes_writers, 3, "commit=3600"),
 		MOUNTCASE(mappings_take_turns, 3, "commit=3600"),
 		MOUNTCASE(mapping_of_cached_page, 3, "commit=3600"),
+		MOUNTCASE(mappings_beside_readers, 3, "commit=3600"),
 		MOUNTCASE(sqlite_wal_two_nodes, 3, "commit=3600"),
 		MOUNTCASE(sqlite_wal_one_node, 3, "commit=3600"),
 		MOUNTCASE(sqlite_journal_two_nodes, 3, "commit=3600"),

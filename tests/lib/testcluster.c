@@ -27,11 +27,12 @@ static bool start_all(struct testcluster *c)
 
 bool testcluster_init(struct testcluster *c, uint32_t count, const char *options)
 {
+	static uint32_t clusters; /* killed daemons may still hold the ports of the last one */
 	uint32_t pid = (uint32_t)getpid(); /* at most 22 bits: no other test has this address */
 
 	*c = (struct testcluster){.options = options};
-	snprintf(c->host, sizeof c->host, "127.%u.%u.%u", 128 + (pid >> 16 & 63), pid >> 8 & 255,
-		 pid & 255);
+	snprintf(c->address, sizeof c->address, "127.%u.%u.%u:%u", 128 + (pid >> 16 & 63),
+		 pid >> 8 & 255, pid & 255, 710 + clusters++ % 100);
 	for (; c->count < count; c->count++)
 		if (!testfs_init(&c->node[c->count]))
 			return false;
@@ -53,8 +54,8 @@ bool testcluster_start(struct testcluster *c, uint32_t n)
 	char members[128] = "", options[512];
 
 	if (c->count > 1)
-		snprintf(members, sizeof members, ",node=%u,cluster=1@%s:7101+2@%s:7102+3@%s:7103",
-			 n + 1, c->host, c->host, c->host);
+		snprintf(members, sizeof members, ",node=%u,cluster=1@%s1+2@%s2+3@%s3", n + 1,
+			 c->address, c->address, c->address);
 	snprintf(options, sizeof options, "segment=8M,cache=32M,dirty=32M%s%s%s", members,
 		 *c->options ? "," : "", c->options);
 	return testfs_start(&c->node[n], options);

@@ -13,7 +13,7 @@ enum { TESTCLUSTER_MAX = 3 };
 struct testcluster {
 	uint32_t count;
 	struct testfs node[TESTCLUSTER_MAX]; /* node[n] has the id n + 1 */
-	char host[16];
+	char address[24];    /* HOST:PORT without the last digit, which is the node id */
 	const char *options; /* mount options for the next start; owned by the caller */
 };
 
