@@ -272,7 +272,7 @@ static enum vs_err reveal(struct gm *s, const struct gm_op *op)
 	if (!o->session || o->session == op->session)
 		return op->known ? VS_OK : VS_ERR_NOENT; /* it changes nothing */
 	/* Who made a visible file is not kept, so the file may still be discarded. */
-	if (hidden(o, op))
+	if (hidden(o, op) || !op->known)
 		o->session = 0;
 	return VS_OK;
 }

@@ -113,9 +113,12 @@ static enum vs_err write_file(struct call *u, struct vfs_handle *h, uint32_t at)
 
 static void reveal(struct call *u, uint32_t dir, uint32_t name)
 {
-	uint32_t at = group_begin(u, &(struct gm_op){.kind = GM_REVEAL, .dir = dir, .name = name});
+	struct gm_op op = {.kind = GM_REVEAL, .dir = dir, .name = name};
+	uint32_t at = group_begin(u, &op);
 
-	(void)group_end(u, at, vfs_reveal(u->fs, group_id_of(u, dir), group_name(name)));
+	/* For a file that was visible already, the model cannot tell whether it had an effect. */
+	if (group_end(u, at, vfs_reveal(u->fs, group_id_of(u, dir), group_name(name))))
+		(void)group_begin(u, &op);
 }
 
 static void begin_version(struct call *u, const struct gm_op *op)
