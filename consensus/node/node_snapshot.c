@@ -21,6 +21,7 @@
 #include "engine/base/assert.h"
 #include "engine/snapshot/snapshot.h"
 #include "engine/store/install.h"
+#include "engine/store/store_tier.h"
 
 #include <stdlib.h>
 
@@ -325,6 +326,9 @@ static bool store_is_in_the_way(struct node *n, const struct frame_head *h)
 	struct store_stats st;
 
 	store_stats(n->store, &st);
+	/* With a tier, little more than the metadata is sent. */
+	if (store_tier_active(n->store, NULL))
+		need = st.tree.used_pages * TREE_PAGE;
 	(void)!n->cfg.env->ops->space(n->cfg.env, &disk);
 	/* the vote goes with it for a while: too dear for a small one */
 	return st.log.segments > SMALL_SEGMENTS && need < disk.total_bytes &&
