@@ -274,6 +274,8 @@ enum vs_err VS_MUST_USE log_free(struct log *l, uint64_t id);
 
 /* Delete the free segments kept for recycling.  Returns whether there were any. */
 bool log_delete_free(struct log *l);
+/* Create no segment that would leave less than this free on the disk. */
+void log_keep_free(struct log *l, uint64_t bytes);
 
 /* --- value segments (written by the cleaner) -------------------------------- */
 

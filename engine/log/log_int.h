@@ -92,8 +92,9 @@ struct queue {
 };
 
 struct log {
-	struct log_config config; /* constant */
-	struct env *env;          /* constant */
+	_Atomic uint64_t keep_free; /* see log_keep_free */
+	struct log_config config;   /* constant */
+	struct env *env;            /* constant */
 
 	struct mutex mutex;  /* guards all that follows */
 	struct cond wrote;   /* written moved, or writing ended */

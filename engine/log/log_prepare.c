@@ -39,8 +39,11 @@ static enum vs_err create(struct log *l, struct segment *s, bool zero)
 {
 	const struct env_ops *ops = l->env->ops;
 	enum vs_err err;
+	struct env_space disk;
 	char name[16];
 
+	if (l->keep_free && !ops->space(l->env, &disk) && disk.free_bytes < l->keep_free + s->bytes)
+		return VS_ERR_NOSPC;
 	segment_name(s->info.slot, name);
 	err = ops->open(l->env, name, ENV_WRITE | ENV_CREATE | ENV_EXCL, &s->file);
 	if (err)
@@ -232,13 +235,14 @@ static uint64_t missing_spares(struct log *l, uint64_t bytes, bool use_reserve) 
 static bool could_make(struct log *l, uint64_t spares) REQUIRES(l->mutex)
 {
 	struct env_space disk = {0};
-	uint64_t have = l->free_count;
+	uint64_t have = l->free_count, kept = l->keep_free;
 
 	if (spares > have) {
 		mutex_unlock(&l->mutex);
 		(void)!l->env->ops->space(l->env, &disk);
 		mutex_lock(&l->mutex);
 	}
+	disk.free_bytes -= disk.free_bytes < kept ? disk.free_bytes : kept;
 	return spares <= have + disk.free_bytes / l->config.segment_bytes;
 }
 
@@ -301,6 +305,11 @@ enum vs_err log_free(struct log *l, uint64_t id)
 	}
 	mutex_unlock(&l->mutex);
 	return err;
+}
+
+void log_keep_free(struct log *l, uint64_t bytes)
+{
+	l->keep_free = bytes;
 }
 
 bool log_delete_free(struct log *l)

@@ -93,6 +93,7 @@ struct store {
 	void *fetch_arg;
 	const struct store_tier_ops *tier; /* or NULL */
 	void *tier_arg;
+	_Atomic uint64_t keep_free;             /* see store_keep_rebuild_space */
 	uint64_t absent_bytes GUARDED_BY(lock); /* of chunks without a place; valid with a tier */
 
 	struct mutex copy_mutex;

@@ -120,6 +120,7 @@ enum vs_err store_space(struct store *s, struct store_space *out)
 
 	if (err)
 		return err;
+	disk.free_bytes = minus(disk.free_bytes, s->keep_free);
 	memset(out, 0, sizeof *out);
 	rwlock_rdlock(&s->lock);
 	out->live_bytes = store_local_bytes(s);

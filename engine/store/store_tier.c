@@ -2,6 +2,8 @@
 
 #include <stdlib.h>
 
+#define EMPTY_STORE_SEGMENTS 5u /* its tree, first segment and spares */
+
 enum vs_err store_set_tier(struct store *s, const struct store_tier_ops *ops, void *arg)
 {
 	uint32_t count = 0;
@@ -18,6 +20,12 @@ enum vs_err store_set_tier(struct store *s, const struct store_tier_ops *ops, vo
 	s->tier_arg = arg;
 	free(segs);
 	return VS_OK;
+}
+
+void store_keep_rebuild_space(struct store *s, bool keep)
+{
+	s->keep_free = keep && s->replog ? (uint64_t)EMPTY_STORE_SEGMENTS * s->segment_bytes : 0;
+	log_keep_free(s->log, s->keep_free);
 }
 
 void store_count_place(struct store *s, uint64_t segment, int64_t bytes)

@@ -42,6 +42,12 @@ enum vs_err VS_MUST_USE store_tier_read(struct store *s, const struct chunk_requ
 /* Space is short.  True after a brief wait if uploading and evicting may still free some. */
 bool store_tier_wait(struct store *s);
 
+/*
+ * A member that lags can fill its disk before it learns that the data was uploaded.  Its way out is
+ * a rebuild, so keep the space free that the empty store for one needs.
+ */
+void store_keep_rebuild_space(struct store *s, bool keep);
+
 /* Drop the local copies of those of these chunks, or of a segment's chunks, that are in packs. */
 enum vs_err VS_MUST_USE store_evict_chunk(struct store *s, struct chunk_id id, uint64_t *bytes);
 enum vs_err VS_MUST_USE store_evict_segment(struct store *s, uint64_t segment, uint64_t *bytes);

@@ -254,6 +254,7 @@ enum vs_err tier_open(struct store *s, const struct tier_config *config,
 	mutex_init(&t->mutex);
 	mutex_init(&t->evict_mutex);
 	cond_init(&t->stopping);
+	store_keep_rebuild_space(s, active(t, NULL));
 	err = downloads_new(t);
 	if (!err)
 		err = store_set_tier(s, &ops, t);

@@ -184,6 +184,7 @@ enum vs_err tier_step_cache(struct tier *t, bool *more)
 	*more = false;
 	mutex_lock(&t->evict_mutex);
 	err = tier_state_get(t->store, NULL, &st);
+	store_keep_rebuild_space(t->store, st.mode == TIER_ACTIVE);
 	if (!err && st.mode == TIER_ACTIVE)
 		err = trim(t, &st, more);
 	mutex_unlock(&t->evict_mutex);

@@ -45,6 +45,7 @@ report 'write and upload' "$MIB" MiB/s rclone
 
 vs_expect 0 '' vs_admin tier evict /
 vs_remount "$(tier_options fs),tier-grace=1h"
+echo "metadata: $(($(vs_admin status --json | jq .used_bytes) / MIB)) MiB per TiB"
 measure theirs s3 copy --transfers 4 s3:bucket/rclone "$T/download"
 rm -r "$T/download"
 measure ours cat "$MNT/big"

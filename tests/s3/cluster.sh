@@ -61,11 +61,11 @@ step a node returns with a disk full of data that was uploaded while it was down
 s3_pause
 stream more "${DISK_MIB:-120}" | dd of="$T/m4/more" bs=1M iflag=fullblock status=none &
 writing=$!
-half_full()
+is_filling()
 {
-	[ "$(cl_number $other tier_pending_bytes)" -gt $((${DISK_MIB:-120} << 19)) ]
+	[ "$(cl_number $other tier_pending_bytes)" -gt $((${DISK_MIB:-120} * 400000)) ]
 }
-vs_wait 120 half_full || fail "the disk does not fill"
+vs_wait 120 is_filling || fail "the disk does not fill"
 cl_kill $other
 s3_resume
 wait $writing || fail "the writer failed"
