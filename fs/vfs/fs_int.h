@@ -86,6 +86,7 @@ struct fs {
 	struct cond timer;         /* never signalled */
 	struct vfs_attr *seen_dir; /* with shared; FS_SEEN_DIRS of them (cache.c) */
 	uint32_t notifying;        /* calls under way */
+	uint64_t invalidating;     /* the inode that notify_run is at, or 0 */
 	struct vfs_notify notify;
 	struct notify_word word[FS_NOTIFY_MAX]; /* from word_done to word_next */
 	uint32_t word_done, word_next;
@@ -240,6 +241,8 @@ void tidy_run(struct fs *fs);
 /* --- words to the kernel (notify.c) */
 
 void notify_inode(struct fs *fs, uint64_t id);
+/* Whether a notify_inode of id has yet to reach the kernel. */
+bool notify_is_pending(struct fs *fs, uint64_t id) EXCLUDES(fs->lock);
 void notify_entry(struct fs *fs, uint64_t dir, struct bytes name);
 /* Call vfs_notify.view now; with `pages`, no claim may be held. */
 void notify_view(struct fs *fs, const struct view_update *update);

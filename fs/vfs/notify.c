@@ -28,6 +28,18 @@ void notify_inode(struct fs *fs, uint64_t id)
 	push(fs, &w);
 }
 
+bool notify_is_pending(struct fs *fs, uint64_t id)
+{
+	bool pending;
+
+	mutex_lock(&fs->lock);
+	pending = fs->invalidating == id;
+	for (uint64_t k = fs->word_next - fs->word_done; k && !pending; k--)
+		pending = fs->word[(fs->word_next - k) % FS_NOTIFY_MAX].id == id;
+	mutex_unlock(&fs->lock);
+	return pending;
+}
+
 void notify_entry(struct fs *fs, uint64_t dir, struct bytes name)
 {
 	struct notify_word w = {.dir = dir, .name_len = (uint16_t)name.len};
@@ -44,12 +56,14 @@ void notify_run(struct fs *fs)
 		struct vfs_notify to = fs->notify;
 
 		fs->notifying++;
+		fs->invalidating = w.id;
 		mutex_unlock(&fs->lock);
 		if (w.dir)
 			to.entry(to.arg, w.dir, bytes_of(w.name, w.name_len));
 		else
 			to.inode(to.arg, w.id);
 		mutex_lock(&fs->lock);
+		fs->invalidating = 0;
 		fs->notifying--;
 		cond_broadcast(&fs->notified);
 	}

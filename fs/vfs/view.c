@@ -116,7 +116,7 @@ enum vs_err view_open(struct fs *fs, struct vfs_handle *h, uint32_t number, bool
 	struct vfs_attr a;
 	enum vs_err err;
 
-	*keep_pages = true;
+	*keep_pages = !notify_is_pending(fs, i->id);
 	if (!fs->shared)
 		return VS_OK;
 	inode_claim(&fs->table, i);
@@ -129,7 +129,7 @@ enum vs_err view_open(struct fs *fs, struct vfs_handle *h, uint32_t number, bool
 
 		bind_view(h->view, &a);
 		h->version = version_of(&a, number);
-		*keep_pages = *cached_version(fs, i->id) == h->version;
+		*keep_pages &= *cached_version(fs, i->id) == h->version;
 		/* Void the replies under way, which may carry the size of an older version. */
 		if (rebinds && !(fs->grants && lease_covers(fs->lease, i->id).object))
 			notify_view(fs, &(struct view_update){.id = i->id, .view = number});

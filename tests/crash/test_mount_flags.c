@@ -223,6 +223,21 @@ static void append_only(void)
 	assert_file("C/f", "OLD1");
 }
 
+/* The kernel copies a write into its pages before it asks the daemon. */
+static void open_after_refused_write(void)
+{
+	static const char pages[8192] = "new";
+	int fd;
+
+	file_put("A/f", "old");
+	fd = file_open("A/f", O_RDWR);
+	assert_ok(syscalls_set_flags(fd, FS_IMMUTABLE_FL));
+	for (int k = 0; k < 1000; k++) {
+		assert_errno(pwrite(fd, pages, sizeof pages, 0), EPERM);
+		assert_file("A/f", "old");
+	}
+}
+
 static void other_inode_flags(void)
 {
 	assert_output("mkdir A/d; chattr +dA A/d; echo x >B/d/f; lsattr C/d/f | tr -d -",
@@ -257,6 +272,7 @@ static void overlay_upper(void)
 		MOUNTCASE(change_time, nodes, OPTIONS), MOUNTCASE(set_id_bits, nodes, OPTIONS),    \
 		MOUNTCASE(empty_chown, nodes, OPTIONS), MOUNTCASE(immutable, nodes, OPTIONS),      \
 		MOUNTCASE(append_only, nodes, OPTIONS),                                            \
+		MOUNTCASE(open_after_refused_write, nodes, OPTIONS),                               \
 		MOUNTCASE(other_inode_flags, nodes, OPTIONS), MOUNTCASE(whiteout, nodes, OPTIONS), \
 		MOUNTCASE(overlay_upper, nodes, OPTIONS),                                          \
 		MOUNTCASE(sync_mount, nodes, OPTIONS ",sync")
