@@ -226,7 +226,7 @@ soak: tests ## simulators with SEEDS=n seeds from FIRST=seed on, on all processo
 	build/$(VARIANT)/veristore-sim --seed $(or $(FIRST),1) --seeds $(SEEDS) --jobs $$(nproc)
 	build/$(VARIANT)/veristore-sim --nodes 0 --seed $(or $(FIRST),1) --seeds $(SEEDS) --jobs $$(nproc)
 	@VS_SEEDS=$(SEEDS) VS_SEED_FIRST=$(or $(FIRST),1) VARIANT=$(VARIANT) TEST_SECONDS=86400 \
-		bash tests/run.sh $(or $(ONLY),test_raft_sim test_group_counters test_random test_mount_cluster)
+		bash tests/run.sh $(or $(ONLY),test_raft_sim test_group_counters test_random test_mount_cluster test_mount_posix)
 	@$(if $(ONLY),,VS_MOUNT_SECONDS=$(SEEDS) VARIANT=$(VARIANT) TEST_SECONDS=86400 \
 		bash tests/run.sh 'test_mount_power_loss*')
 

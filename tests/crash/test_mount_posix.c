@@ -7,7 +7,7 @@
  * (test_mount_fsx.c), and the differences that docs/posix.md lists.
  *
  * VS_POSIX_SECONDS: time for each setup (10).  VS_SEEDS: that many seeds instead.
- * VS_SEED_FIRST: the first seed.  VS_CASE: a pattern of tests to run.
+ * VS_SEED_FIRST: the first seed (1).  VS_CASE: a pattern of tests to run.
  * VS_TRACE=1 prints every call; 2 also compares the trees after each.
  */
 #include "tests/lib/syscalls.h"
@@ -313,7 +313,7 @@ static void start(uint32_t nodes)
 static void random_seeds(uint32_t nodes)
 {
 	uint64_t seconds = testfs_env("VS_POSIX_SECONDS", 10), seeds = testfs_env("VS_SEEDS", 0);
-	uint64_t first = testfs_env("VS_SEED_FIRST", testfs_now_ms() % 1000000), begin, k;
+	uint64_t first = testfs_env("VS_SEED_FIRST", 1), begin, k;
 
 	start(nodes);
 	begin = testfs_now_ms();
