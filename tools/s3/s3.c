@@ -244,7 +244,7 @@ static enum vs_err classify(const struct request *r, char *why)
 
 static enum vs_err perform(struct request *r, char *why)
 {
-	struct s3_credentials credentials;
+	struct s3_credentials credentials = {.key = ""};
 	CURLcode code = CURLE_OUT_OF_MEMORY;
 	struct curl_slist *headers;
 	struct curl_header *etag;
