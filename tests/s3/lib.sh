@@ -150,3 +150,15 @@ step()
 {
 	echo "[${SECONDS}s] $*"
 }
+
+# vs_cleanup looks for pid files on one file system only, so bring it those of the small disks.
+s3_cleanup()
+{
+	local status=$? file count=0
+	for file in "$T"/d?/veristore.pid "$T"/disk/data/veristore.pid; do
+		[ ! -f "$file" ] || cp "$file" "$T/daemon$((++count)).pid"
+	done
+	(exit $status)
+	vs_cleanup
+}
+trap s3_cleanup EXIT
