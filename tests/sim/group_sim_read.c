@@ -103,6 +103,11 @@ void group_stat_name(struct call *u, uint32_t dir, uint32_t name)
 		group_learn(u->s, &a);
 		add_name(u, dir, name, a.uid);
 		group_stat(u, a.uid);
+	} else if (u->kc.reread) {
+		/* As in stat(2), resolving the name and reading the attributes are two steps. */
+		group_learn(u->s, &a);
+		add_name(u, dir, name, a.uid);
+		add_seen(u, (struct gm_op){.kind = GM_LOOK, .tag = a.uid}, err, &a);
 	} else {
 		add_seen(u, (struct gm_op){.kind = GM_LOOKUP, .dir = dir, .name = name}, err, &a);
 	}

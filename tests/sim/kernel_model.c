@@ -45,6 +45,7 @@ struct reply {
 	uint64_t sent_ns, name;
 	struct vfs_attr attr;
 	struct cache_timeouts timeouts;
+	bool reread;
 };
 
 /* --- the caches --- */
@@ -276,10 +277,12 @@ static enum vs_err fill_entry(struct km *k, uint64_t dir, struct bytes name, boo
 			      struct reply *r)
 {
 	enum vs_err err = cache_lookup(k->fs, dir, name, listed, &r->attr);
+	struct vfs_attr first = r->attr;
 
 	r->name = hash_of(name);
 	if (!err)
 		err = view_attr(k->fs, VIEW_LOOKUP, &r->attr);
+	r->reread = r->attr.nlink != first.nlink || r->attr.ctime_ns != first.ctime_ns;
 	if (!err)
 		choose_timeouts(k, r);
 	return err;
@@ -322,7 +325,7 @@ enum vs_err km_lookup(struct km_call *c, uint64_t dir, struct bytes name, struct
 	struct km_dentry *d = find_dentry(k, dir, hash_of(name));
 	struct reply r;
 
-	c->hit = false;
+	c->hit = c->reread = false;
 	if (err)
 		return err;
 	if (d && now_ns(k) < d->until_ns) {
@@ -338,6 +341,7 @@ enum vs_err km_lookup(struct km_call *c, uint64_t dir, struct bytes name, struct
 		rwlock_unlock(&k->names);
 	}
 	*out = r.attr;
+	c->reread = !err && r.reread;
 	return err;
 }
 

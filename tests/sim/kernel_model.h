@@ -46,6 +46,7 @@ struct km_call {
 	uint32_t pid;      /* not 0 */
 	uint32_t delay_us; /* before it processes a cacheable reply, or that of a removal */
 	bool hit;          /* out: the last result came from the cache */
+	bool reread;       /* out: a lookup's attributes changed after it resolved the name */
 };
 
 enum vs_err VS_MUST_USE km_getattr(struct km_call *c, uint64_t id, struct vfs_attr *out);

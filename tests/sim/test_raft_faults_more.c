@@ -155,7 +155,7 @@ static void F36_read_quorum_is_a_majority(void **state)
 	assert_null(sent(MESSAGE_READ_RESP, 0));
 }
 
-/* F37: there are no leases: elect_heard only withholds votes; no read depends on a clock. */
+/* F37: elect_heard only withholds votes; no read of the Raft core depends on a clock. */
 static void F37_no_read_depends_on_a_clock(void **state)
 {
 	struct sim *s = cluster(37, 3);
