@@ -6,6 +6,10 @@
 #include "consensus/cluster_int.h"
 
 #include <stdio.h>
+#include <unistd.h>
+
+/* A member declares its level a moment after its start command has returned. */
+enum { DECLARATION_WAIT_MS = 5000, DECLARATION_POLL_MS = 50 };
 
 static void supports_key(struct key *k, uint32_t id)
 {
@@ -121,14 +125,18 @@ enum vs_err cluster_feature_tend(struct cluster *c)
 enum vs_err cluster_require_feature(struct cluster *c, enum cluster_feature level,
 				    uint32_t *blocker)
 {
-	enum vs_err err;
+	uint64_t end_ns = store_mono_ns(c->store) + DECLARATION_WAIT_MS * UINT64_C(1000000);
 
-	if (cluster_feature_level(c->store) >= level)
-		return VS_OK;
-	err = cluster_barrier(c);
-	if (!err)
-		err = raise_level(c, blocker);
-	if (err)
-		return err;
-	return cluster_feature_level(c->store) >= level ? VS_OK : VS_ERR_NOTSUP;
+	while (cluster_feature_level(c->store) < level) {
+		enum vs_err err = cluster_barrier(c);
+
+		if (!err)
+			err = raise_level(c, blocker);
+		if (err || cluster_feature_level(c->store) >= level)
+			return err;
+		if (c->cfg.feature_level < level || store_mono_ns(c->store) > end_ns)
+			return VS_ERR_NOTSUP;
+		usleep(DECLARATION_POLL_MS * 1000);
+	}
+	return VS_OK;
 }

@@ -15,7 +15,7 @@ for i in 1 2 3; do
 	cl_stop "$i"
 	cl_start "$i"
 done
-vs_wait 60 cl_admin 1 snapshot schedule --weekly 1 >"$T/out" 2>&1 || fail "$(cat "$T/out")"
+vs_expect 0 '' cl_admin 1 snapshot schedule --weekly 1
 vs_wait 60 compgen -G "$T/m2/.snapshots/weekly-*" >/dev/null || fail "no scheduled snapshot"
 
 # The example of the manual, with each command on the next node.
