@@ -129,10 +129,10 @@ enum vs_err cache_lookup(struct fs *fs, uint64_t dir, struct bytes name, bool li
 	struct object o;
 	enum vs_err err;
 
+	/* Linux 6.1 lets a late reply restore an inode that was evicted through another name. */
 	if (fs->grants && !fs_lookup(fs, dir, name, &e) && !fs_get(fs, e.object, &raw, &o) &&
-	    !o.session) {
-		bool named = S_ISDIR(o.mode) ||
-			     (listed && o.nlink == 1 && o.ctime_ns < fs_now(fs) - SETTLED_NS);
+	    !o.session && (S_ISDIR(o.mode) || o.nlink == 1)) {
+		bool named = S_ISDIR(o.mode) || (listed && o.ctime_ns < fs_now(fs) - SETTLED_NS);
 
 		grant = grants_give(fs->grants, fs->lease, fs_now_ms(fs), e.object, named ? dir : 0,
 				    S_ISDIR(o.mode));
