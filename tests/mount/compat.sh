@@ -35,11 +35,11 @@ check_store() # DIRECTORY MANIFEST
 	rm -f "$DATA/veristore.log" # keeps the report of a failure short
 	what="${archive##*/}, $1" DATA=$T/$1
 	expect_fsck_clean "$DATA"
-	vs_mount
+	vs_mount recovered=0 # the recovered files of a fixture must not expire
 	expect_contents "$MNT" "$2"
 	change "$MNT"
 	vs_admin gc >/dev/null || fail "$what: gc"
-	vs_remount
+	vs_remount recovered=0
 	expect_contents "$MNT" changed
 	vs_unmount
 	expect_fsck_clean "$DATA"
@@ -68,7 +68,7 @@ check_cluster()
 
 cd "$T" || exit 1
 for archive in "$SRC"/tests/fixtures/*.tar.zst; do
-	rm -rf clean tail d? restored-*
+	rm -rf clean tail d? restored-* continued
 	tar -xf "$archive" || fail "cannot unpack $archive"
 	check_store clean first
 	check_store tail second

@@ -139,4 +139,18 @@ holds big big 20
 holds new new 10
 vs_unmount
 vs_expect 0 clean veristore-admin fsck "$DATA"
+
+step stores and packs of each release
+s3_resume
+for archive in "$SRC"/tests/fixtures/tier/*.tar.zst; do
+	unpacked=$T/${archive##*/}
+	{ mkdir "$unpacked" && tar -xf "$archive" -C "$unpacked"; } || fail "cannot unpack $archive"
+	s3 copy "$unpacked/bucket" s3:bucket || fail "cannot upload the packs of $archive"
+	DATA=$unpacked/data
+	vs_mount
+	[ "$(tier_number cached_bytes)" = 0 ] || fail "$archive has local copies"
+	(cd "$MNT" && md5sum --quiet -c "$unpacked/sums") || fail "the files of $archive differ"
+	vs_unmount
+	vs_expect 0 clean veristore-admin fsck "$DATA"
+done
 step passed

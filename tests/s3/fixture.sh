@@ -1,0 +1,20 @@
+#!/bin/bash
+# Writes the tier's compatibility fixture to $OUTPUT: a store whose data is evicted, its bucket and
+# the checksums of its files.  single.sh opens every archive in tests/fixtures/tier.
+OUTPUT=$(realpath "${OUTPUT:?usage: OUTPUT=FILE.tar.zst fixture.sh}")
+. "$(dirname "$0")/lib.sh"
+s3_start
+set -e
+
+vs_mount "$(tier_options fixture),segment=1M,chunk=64K"
+seq -f %01023g 3000 >"$MNT/large"
+seq -f %0511g 20 >"$MNT/small"
+seq -f %0255g 900 >"$MNT/removed"
+vs_admin snapshot create early
+rm "$MNT/removed"
+(cd "$MNT" && md5sum large small .snapshots/early/removed) >"$T/sums"
+vs_admin tier evict /
+vs_unmount
+s3 copy s3:bucket "$T/bucket"
+tar -c -C "$T" --numeric-owner --sort=name --exclude=veristore.log data bucket sums |
+	zstd -qf -15 --long -o "$OUTPUT"
