@@ -130,8 +130,9 @@ enum vs_err view_open(struct fs *fs, struct vfs_handle *h, uint32_t number, bool
 		bind_view(h->view, &a);
 		h->version = version_of(&a, number);
 		*keep_pages &= *cached_version(fs, i->id) == h->version;
-		/* Void the replies under way, which may carry the size of an older version. */
-		if (rebinds && !(fs->grants && lease_covers(fs->lease, i->id).object))
+		/* An older version's size may be in a reply under way, or kept by attr_timeout=. */
+		if (fs->config.attr_timeout_ms ||
+		    (rebinds && !(fs->grants && lease_covers(fs->lease, i->id).object)))
 			notify_view(fs, &(struct view_update){.id = i->id, .view = number});
 	}
 	inode_unclaim(&fs->table, i);

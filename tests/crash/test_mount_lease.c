@@ -189,6 +189,7 @@ static void long_kernel_timeouts(void)
 	/* Contents stay close-to-open, and a stale size or missing name destroys nothing. */
 	file_put("A/f", "longer");
 	file_put("A/none", "one");
+	wait_until(cost(1, BARRIERS, "getfattr -d $here/f") == 0); /* the lease covers it again */
 	assert_file("B/f", "longer");
 	assert_output("printf + >>B/f; printf + >>B/none; cat C/f C/none", "longer+one+");
 }
