@@ -1,5 +1,5 @@
 #!/bin/bash
-# Writes the tier's compatibility fixture to $OUTPUT: a store whose data is evicted, its bucket and
+# Writes the tier's compatibility fixture to $OUTPUT: a store with evicted files, its bucket and
 # the checksums of its files.  single.sh opens every archive in tests/fixtures/tier.
 OUTPUT=$(realpath "${OUTPUT:?usage: OUTPUT=FILE.tar.zst fixture.sh}")
 . "$(dirname "$0")/lib.sh"

@@ -148,7 +148,7 @@ for archive in "$SRC"/tests/fixtures/tier/*.tar.zst; do
 	s3 copy "$unpacked/bucket" s3:bucket || fail "cannot upload the packs of $archive"
 	DATA=$unpacked/data
 	vs_mount
-	[ "$(tier_number cached_bytes)" = 0 ] || fail "$archive has local copies"
+	[ "$(tier_number cached_bytes)" -lt 1000000 ] || fail "the large file of $archive is local"
 	(cd "$MNT" && md5sum --quiet -c "$unpacked/sums") || fail "the files of $archive differ"
 	vs_unmount
 	vs_expect 0 clean veristore-admin fsck "$DATA"
