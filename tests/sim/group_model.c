@@ -222,7 +222,8 @@ static enum vs_err check_rename(struct gm *s, const struct gm_op *op, const stru
 	if (to && !exchange) {
 		if ((from->type == GM_DIR) != (to->type == GM_DIR))
 			return from->type == GM_DIR ? VS_ERR_NOTDIR : VS_ERR_ISDIR;
-		if (entries_in(s, to->tag))
+		/* If the move is also into its own subtree, either error is right. */
+		if (entries_in(s, to->tag) && op->err != VS_ERR_INVAL)
 			return VS_ERR_NOTEMPTY;
 	}
 	if (from->type == GM_DIR && is_below(s, op->to_dir, from->tag))
