@@ -38,6 +38,13 @@ static void node_told(void *arg, enum node_news what, const char *text)
 		c->owner.kick(c->owner.arg);
 }
 
+static void node_drain(void *arg)
+{
+	struct cluster *c = arg;
+
+	c->owner.drain(c->owner.arg);
+}
+
 static void node_renew(void *arg)
 {
 	const struct cluster *c = arg;
@@ -95,6 +102,7 @@ static enum vs_err make_node(struct cluster *c)
 				 .mark_ms = c->cfg.mark_ms,
 				 .version = c->cfg.version,
 				 .renew = node_renew,
+				 .drain = c->owner.drain ? node_drain : NULL,
 				 .rebuild_request = cluster_rebuild_request,
 				 .failed = node_failed,
 				 .news = node_told,

@@ -60,6 +60,7 @@ struct cluster_owner {
 	void (*kick)(void *arg); /* cluster_tend has something to do */
 	/* See node_config. */
 	void (*renew)(void *arg);
+	void (*drain)(void *arg);
 	void *arg;
 };
 

@@ -131,6 +131,13 @@ static void kick(void *arg)
 	replica_kick(arg);
 }
 
+static void drain(void *arg)
+{
+	struct replica *r = arg;
+
+	r->config.drain(r->config.arg);
+}
+
 static void renew(void *arg)
 {
 	struct replica *r = arg;
@@ -147,6 +154,7 @@ static enum vs_err begin_cluster(struct replica *r)
 				      .failed = fail,
 				      .kick = kick,
 				      .renew = renew,
+				      .drain = r->config.drain ? drain : NULL,
 				      .arg = r};
 	enum vs_err err = cluster_open(r->config.cluster, &owner, &r->cluster);
 

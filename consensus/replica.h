@@ -43,6 +43,7 @@ struct replica_config {
 	 * to do that.  A cluster needs it.
 	 */
 	void (*renew)(void *arg);
+	void (*drain)(void *arg);       /* see node_config; renew follows */
 	const struct tier_config *tier; /* NULL: data in an object store cannot be read */
 };
 

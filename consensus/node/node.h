@@ -75,6 +75,8 @@ struct node_config {
 	 * Only tells somebody to do that.
 	 */
 	void (*renew)(void *arg);
+	/* A rebuild is about to stop the node: let proposals finish.  May block, and be NULL. */
+	void (*drain)(void *arg);
 	/* The node cannot go on; called once, from any thread. */
 	void (*failed)(void *arg, enum vs_err err);
 	/* One sentence; from any thread, must be quick and not call the node. */

@@ -442,6 +442,11 @@ static void begin_anew(struct node *n, struct node_copy *c) REQUIRES(n->mutex)
 	struct replog_hard hard;
 	enum vs_err err;
 
+	if (n->cfg.drain) {
+		mutex_unlock(&n->mutex);
+		n->cfg.drain(n->cfg.arg);
+		mutex_lock(&n->mutex);
+	}
 	c->rebuild = false;
 	node_retire(n);
 	hard = damaged(n);

@@ -24,7 +24,7 @@ bool node_keeps_up(struct node *n)
 	bool does;
 
 	mutex_lock(&n->mutex);
-	does = n->st.leader && !n->stuck && !n->no_room && !n->close_hole;
+	does = n->st.leader && !n->failed && !n->stuck && !n->no_room && !n->close_hole;
 	mutex_unlock(&n->mutex);
 	return does;
 }

@@ -211,9 +211,12 @@ static void *committer(void *arg)
 		    fs_now_ms(fs) - last_ms < tick_ms)
 			continue;
 		mutex_unlock(&fs->lock);
-		if (++ticks % FS_TICKS == 0)
-			commit_due(fs);
-		aside_run(fs);
+		if (fs_enter(fs, 0)) {
+			if (++ticks % FS_TICKS == 0)
+				commit_due(fs);
+			aside_run(fs);
+			fs_leave(fs);
+		}
 		last_ms = fs_now_ms(fs);
 		mutex_lock(&fs->lock);
 	}

@@ -30,7 +30,7 @@ struct deferred {
 
 /* --- the list --- */
 
-static bool is_empty(const struct fs *fs)
+bool deferred_is_empty(const struct fs *fs)
 {
 	return !fs->deferred || !fs->deferred->count;
 }
@@ -180,7 +180,7 @@ enum vs_err deferred_propose(struct fs *fs, const struct txn *t, struct store_re
 {
 	struct deferred *d = fs->deferred;
 	bool attributes = false;
-	uint64_t id = is_empty(fs) || t->bad ? 0 : sole_file(t, &attributes);
+	uint64_t id = deferred_is_empty(fs) || t->bad ? 0 : sole_file(t, &attributes);
 	enum vs_err err = VS_ERR_COND;
 	struct create *c;
 
@@ -206,7 +206,7 @@ void deferred_store(struct fs *fs, uint64_t id)
 	struct store_result result;
 	struct create *c;
 
-	if (is_empty(fs))
+	if (deferred_is_empty(fs))
 		return;
 	mutex_lock(&d->mutex);
 	while ((c = find_idle(d, id, true)))
@@ -290,7 +290,7 @@ bool deferred_cancel(struct fs *fs, uint64_t id)
 	struct create *c;
 	bool found;
 
-	if (is_empty(fs))
+	if (deferred_is_empty(fs))
 		return false;
 	mutex_lock(&d->mutex);
 	c = find_idle(d, id, false);
@@ -308,7 +308,7 @@ bool deferred_record(struct fs *fs, uint64_t id, struct object_raw *raw)
 	struct deferred *d = fs->deferred;
 	const struct create *c;
 
-	if (is_empty(fs))
+	if (deferred_is_empty(fs))
 		return false;
 	mutex_lock(&d->mutex);
 	c = find(d, id, false);
@@ -325,7 +325,7 @@ bool deferred_entry(struct fs *fs, uint64_t dir, struct bytes name, struct objec
 	struct deferred *d = fs->deferred;
 	const struct create *c;
 
-	if (is_empty(fs))
+	if (deferred_is_empty(fs))
 		return false;
 	mutex_lock(&d->mutex);
 	c = find_name(d, dir, name);
@@ -345,7 +345,7 @@ bool deferred_xattr(struct fs *fs, uint64_t id, struct bytes name, void *buf, si
 	bool found = false;
 	struct key k;
 
-	if (is_empty(fs))
+	if (deferred_is_empty(fs))
 		return false;
 	key_u64_name(&k, KEY_XATTR, id, name);
 	mutex_lock(&d->mutex);
@@ -370,7 +370,7 @@ int64_t deferred_dir_time(struct fs *fs, uint64_t dir)
 	struct deferred *d = fs->deferred;
 	int64_t latest = INT64_MIN;
 
-	if (is_empty(fs))
+	if (deferred_is_empty(fs))
 		return latest;
 	mutex_lock(&d->mutex);
 	for (const struct create *c = d->first; c; c = c->next)

@@ -20,6 +20,7 @@
 enum vs_err VS_MUST_USE deferred_start(struct fs *fs);
 bool deferred_stop(struct fs *fs);
 void deferred_free(struct fs *fs);
+bool deferred_is_empty(const struct fs *fs);
 
 /* Call before building a create in dir.  *epoch is for deferred_add; 0: do not defer. */
 enum vs_err VS_MUST_USE deferred_prepare(struct fs *fs, uint64_t dir, uint64_t *epoch);

@@ -85,6 +85,17 @@ static void stop_threads(struct fs *fs)
 	cache_stop(fs);
 }
 
+void fs_drain(struct fs *fs, uint32_t wait_ms)
+{
+	enum { POLL_MS = 10 };
+
+	mutex_lock(&fs->lock);
+	fs->paused = true;
+	for (uint32_t ms = 0; ms < wait_ms && (fs->users || !deferred_is_empty(fs)); ms += POLL_MS)
+		(void)cond_wait_ms(&fs->gate, &fs->lock, POLL_MS);
+	mutex_unlock(&fs->lock);
+}
+
 void fs_pause(struct fs *fs)
 {
 	mutex_lock(&fs->lock);

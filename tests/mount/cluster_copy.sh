@@ -35,4 +35,22 @@ flock -n "$T/m1/dir/lines" true && fail "the lock is gone"
 touch "$T/go"
 wait "$user" || fail "the user noticed"
 cmp "$T/lines" "$T/m2/dir/copy" || fail "what was written across the copy differs"
-exit 0
+
+# Calls that are under way when a rebuild begins finish first.
+for writer in 1 2 3; do
+	(until [ -e "$T/stop" ]; do cp "$SELF" "$T/m3/dir/busy$writer" || exit 1; done) &
+	writers+=($!)
+done
+vs_wait 60 test -e "$T/m3/dir/busy3" || fail "the writers do not start"
+rebuilds=$(grep -c 'rebuilding this node' "$T/d3/veristore.log")
+has_rebuilt()
+{
+	[ "$(grep -c 'rebuilding this node' "$T/d3/veristore.log")" -gt "$rebuilds" ]
+}
+vs_wait 60 cl_admin 3 health >/dev/null || fail "node 3 has not caught up"
+vs_expect 0 '' cl_admin 3 rebuild
+vs_wait 60 has_rebuilt || fail "node 3 does not rebuild"
+touch "$T/stop"
+for writer in "${writers[@]}"; do
+	wait "$writer" || fail "a write failed during the rebuild"
+done

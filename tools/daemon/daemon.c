@@ -38,6 +38,7 @@
 /* A killed daemon holds its lock until its last I/O is done. */
 #define LOCK_WAIT_MS 10000
 #define LOCK_STEP_MS 50
+#define DRAIN_MS 10000
 #define OPTIONS_MAX (CONFIG_FUSE_MAX + 2 * CONFIG_PATH_MAX + 64)
 
 struct daemon {
@@ -48,6 +49,8 @@ struct daemon {
 	struct store *store;
 	struct replica *replica;
 	struct fs *fs;
+	struct mutex fs_mutex;
+	bool fs_running GUARDED_BY(fs_mutex); /* the node's threads may use fs */
 	struct mount *mount;
 	struct admin_server *admin;
 	struct admin_commands commands;
@@ -435,6 +438,23 @@ static void renew(void *arg)
 	kill(getpid(), SIGUSR1);
 }
 
+static void drain(void *arg)
+{
+	struct daemon *d = arg;
+
+	mutex_lock(&d->fs_mutex);
+	if (d->fs_running)
+		fs_drain(d->fs, DRAIN_MS);
+	mutex_unlock(&d->fs_mutex);
+}
+
+static void set_fs_running(struct daemon *d, bool running)
+{
+	mutex_lock(&d->fs_mutex);
+	d->fs_running = running;
+	mutex_unlock(&d->fs_mutex);
+}
+
 static void replica_failed(void *arg, enum vs_err err)
 {
 	struct daemon *d = arg;
@@ -456,6 +476,7 @@ static enum vs_err try_replica(struct daemon *d)
 				    .arg = d,
 				    .env = d->env,
 				    .tier = &tc,
+				    .drain = drain,
 				    .renew = renew};
 
 	tiering_config(d->config, &tc);
@@ -632,6 +653,7 @@ static bool set_up(struct daemon *d)
 		catch_up(d);
 	fc.replica = d->replica;
 	err = fs_new(&fc, &d->fs);
+	set_fs_running(d, !err);
 	if (err)
 		return store_unusable(d, "", err);
 	if (!d->config->no_mount && !make_mount(d))
@@ -652,6 +674,7 @@ static enum vs_err take_down(struct daemon *d)
 	stop_admin(d);
 	if (d->mount)
 		mount_free(d->mount);
+	set_fs_running(d, false);
 	if (d->fs)
 		err = fs_free(d->fs);
 	shutdown_guard_stop(&d->guard);
@@ -721,6 +744,7 @@ enum daemon_exit daemon_run(const struct config *config)
 	static struct config own;
 
 	vs_assert(!d.config);
+	mutex_init(&d.fs_mutex);
 	own = *config;
 	make_absolute(own.cluster.cert);
 	make_absolute(own.cluster.key);
