@@ -120,7 +120,7 @@ static enum vs_err open_named(const struct admin_commands *c, const struct store
 			      const struct store_progress *progress, struct named_export **out,
 			      char *why)
 {
-	struct named_snapshot snapshot;
+	struct named_snapshot snapshot = {0};
 	struct catalog catalog;
 	uint64_t base = 0;
 	enum vs_err err = catalog_load(c->store, pin, &catalog);
