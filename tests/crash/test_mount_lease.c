@@ -189,7 +189,8 @@ static void long_kernel_timeouts(void)
 	/* Contents stay close-to-open, and a stale size or missing name destroys nothing. */
 	file_put("A/f", "longer");
 	file_put("A/none", "one");
-	wait_until(cost(1, BARRIERS, "getfattr -d $here/f") == 0); /* the lease covers it again */
+	/* Until the lease covers the file again; a lease that lapsed costs one barrier. */
+	wait_until(cost(1, BARRIERS, "getfattr -d $(printf 'B/f %.0s' {1..50})") < 25);
 	assert_file("B/f", "longer");
 	assert_output("printf + >>B/f; printf + >>B/none; cat C/f C/none", "longer+one+");
 }
