@@ -23,8 +23,12 @@
  *   READ_RESP       read index                             request         REJECT
  *   TIMEOUT_NOW
  *
+ * An APPEND_RESP from the leader says that its own disk has the entries, and that it is a
+ * majority together with the receiver.
+ *
  * REJECT in HEARTBEAT_RESP: the commit index was beyond what this node knows to
- * match (it restarted); an APPEND, if only an empty one, is wanted.
+ * match (it restarted), or below what it has committed by itself (C16).  An APPEND,
+ * if only an empty one, is wanted.
  *
  * term is the sender's, but in PREVOTE and a granted PREVOTE_RESP the term that
  * would follow.  era (responses, HEARTBEAT) is the number of times the follower lost

@@ -411,9 +411,8 @@ static void on_durable(struct raft *r, struct raft_update *up, const struct raft
 	raft_mend(r, up);
 	if (!hard_was && raft_hard_durable(r))
 		elect_hard_durable(r, up);
-	if (r->role == RAFT_LEADER)
-		repl_commit(r);
-	else if (repl_ackable(r) > before || !hard_was)
+	repl_commit(r);
+	if (r->role != RAFT_LEADER && (repl_ackable(r) > before || !hard_was))
 		repl_ack(r, up);
 }
 

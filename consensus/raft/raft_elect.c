@@ -43,7 +43,7 @@ void elect_follow(struct raft *r, struct raft_update *up, uint64_t term, uint32_
 		/* One record: a crash leaves the old pair or the new one (F02). */
 		r->hard.term = term;
 		r->hard.vote = 0;
-		r->verified = 0;
+		r->verified = r->leader_durable = 0;
 		r->vote_reply = 0;
 		raft_write_hard(r, up);
 	}
@@ -153,7 +153,7 @@ static void begin_vote(struct raft *r, struct raft_update *up, bool by_transfer)
 	vs_assert(may_campaign(r)); /* C12 */
 	r->hard.term++;
 	r->hard.vote = r->cfg.id;
-	r->verified = 0;
+	r->verified = r->leader_durable = 0;
 	r->vote_reply = 0;
 	raft_write_hard(r, up);
 	r->role = RAFT_CANDIDATE;

@@ -37,6 +37,7 @@ struct raft {
 	uint64_t commit, applied, apply_sent;
 	/* Highest index at which the log is known to equal that of this term's leader. */
 	uint64_t verified;
+	uint64_t leader_durable; /* what this term's leader has acknowledged to this node (C16) */
 
 	/* The stream of writes. */
 	uint64_t write_seq, durable_seq;
@@ -137,7 +138,12 @@ void repl_lead(struct raft *r, struct raft_update *up);
 void repl_append_own(struct raft *r, struct raft_update *up, enum raft_entry_type type,
 		     uint32_t len);
 void repl_propose(struct raft *r, struct raft_update *up, const struct raft_event *ev);
+/* Advance the commit index by the acknowledgements received, as leader or as follower. */
 void repl_commit(struct raft *r);
+/* Leader: the highest index that a node other than `except` may have committed. */
+uint64_t repl_commit_bound(const struct raft *r, uint32_t except);
+/* Whether this node and peer are a majority of the voters. */
+bool repl_majority_with(const struct raft *r, uint32_t peer);
 void repl_advance(struct raft *r, uint64_t commit);
 void repl_heartbeat(struct raft *r, struct raft_update *up);
 void repl_flush(struct raft *r, struct raft_update *up);

@@ -6,6 +6,9 @@
  * number; when a majority, itself included, has answered that round or a later
  * one, every read that arrived before the round began may use the noted index.
  * One round is open at a time; reads that arrive meanwhile share the next.
+ * A follower may commit its own proposals ahead of the leader (C16).  The noted index includes
+ * those, and the answer waits until the leader has committed them too, or until that follower
+ * says that it has not.  So reads go on while no majority can write.
  *
  *   arrived (round 0) -> attached (round n, open) -> answered
  *
@@ -53,9 +56,7 @@ static void answer_peer(struct raft *r, struct raft_update *up, uint32_t to, uin
 static bool confirmed_by(const struct raft *r, uint32_t peer)
 {
 	return r->role == RAFT_LEADER && r->commit >= r->term_first &&
-	       membership_is_voter(&r->members, r->cfg.id) &&
-	       membership_is_voter(&r->members, peer) &&
-	       quorum_size(membership_voters(&r->members)) <= 2;
+	       repl_commit_bound(r, peer) == r->commit && repl_majority_with(r, peer);
 }
 
 void read_on_request(struct raft *r, struct raft_update *up, const struct raft_msg *m)
@@ -127,13 +128,22 @@ static bool round_confirmed(const struct raft *r)
 	return have >= quorum_size(membership_voters(&r->members)); /* C11, F36 */
 }
 
+/* C16: when the round began, no follower had committed more than the leader has now. */
+static bool round_is_committed(const struct raft *r)
+{
+	for (uint32_t i = 0; i < r->peer_count && r->commit < r->read_round_index; i++)
+		if (r->peers[i].ack_sent > r->commit && r->peers[i].level_ctx < r->read_round)
+			return false;
+	return true;
+}
+
 static void round_begin(struct raft *r, struct raft_update *up)
 {
 	if (!r->read_count)
 		return;
 	vs_assert(r->commit >= r->term_first); /* C11 */
 	r->read_round++;
-	r->read_round_index = r->commit;
+	r->read_round_index = repl_commit_bound(r, 0);
 	r->read_open = true;
 	for (uint32_t i = 0; i < r->read_count; i++) {
 		vs_assert(!r->reads[i].round);
@@ -167,7 +177,9 @@ void read_advance(struct raft *r, struct raft_update *up)
 	if (!r->read_open)
 		round_begin(r, up);
 	/* A group of one confirms in the same step. */
-	if (r->read_open && round_confirmed(r)) {
+	if (r->read_open && round_confirmed(r) && round_is_committed(r)) {
+		if (r->read_round_index > r->commit)
+			r->read_round_index = r->commit;
 		r->read_open = false;
 		reads_filter(r, up, keep_unanswered);
 		round_begin(r, up);

@@ -9,6 +9,10 @@
  *      sound      below the first entry whose bytes are lost
  *
  * It acknowledges the least of them, nothing else.
+ *
+ * Where the leader and one follower are a majority, the leader acknowledges that follower's
+ * proposals in turn.  The follower then commits them itself, a round trip before the leader
+ * could tell it (C16).
  */
 #include "consensus/raft/quorum.h"
 #include "consensus/raft/raft_int.h"
@@ -126,13 +130,16 @@ void repl_advance(struct raft *r, uint64_t commit)
 	}
 }
 
-void repl_commit(struct raft *r)
+/* The highest index that this node knows to be on the disks of a majority. */
+static uint64_t majority_index(struct raft *r)
 {
 	uint64_t match[MEMBERS_MAX];
-	uint64_t index;
 	uint32_t n = 0;
 
-	vs_assert(r->role == RAFT_LEADER);
+	if (r->role != RAFT_LEADER && (r->installing || r->members_index > r->commit))
+		return 0;
+	if (r->role != RAFT_LEADER)
+		return min_u64(r->leader_durable, repl_ackable(r)); /* C16 */
 	for (uint32_t i = 0; i < r->members.count; i++) {
 		const struct member *node = &r->members.m[i];
 
@@ -141,10 +148,33 @@ void repl_commit(struct raft *r)
 		/* C8: the leader counts itself only for what its disk has (F25). */
 		match[n++] = node->id == r->cfg.id ? r->durable : raft_peer(r, node->id)->match;
 	}
-	index = quorum_index(match, n);
+	return quorum_index(match, n);
+}
+
+void repl_commit(struct raft *r)
+{
+	uint64_t index = majority_index(r);
+
 	/* C8: only entries of its own term commit by counting (F15, thesis 3.6.2). */
 	if (index > r->commit && trail_term(&r->trail, index) == r->hard.term)
 		repl_advance(r, index);
+}
+
+uint64_t repl_commit_bound(const struct raft *r, uint32_t except)
+{
+	uint64_t bound = r->commit;
+
+	for (uint32_t i = 0; i < r->peer_count; i++)
+		if (r->peers[i].id != except)
+			bound = max_u64(bound, r->peers[i].ack_sent);
+	return bound;
+}
+
+bool repl_majority_with(const struct raft *r, uint32_t peer)
+{
+	return membership_is_voter(&r->members, r->cfg.id) &&
+	       membership_is_voter(&r->members, peer) &&
+	       quorum_size(membership_voters(&r->members)) <= 2;
 }
 
 /* One APPEND from p->next on; without entries when `bare`. */
@@ -197,6 +227,17 @@ void repl_heartbeat(struct raft *r, struct raft_update *up)
 	r->heartbeat_due_ms = r->now_ms + r->cfg.heartbeat_ms;
 }
 
+/* C16: tell a follower that its proposals are on the leader's disk. */
+static void ack_proposals(struct raft *r, struct raft_update *up, struct progress *p)
+{
+	uint64_t index = min_u64(r->durable, p->wanted);
+
+	if (index <= max_u64(p->ack_sent, min_u64(r->commit, p->match)) ||
+	    r->members_index > r->commit || !repl_majority_with(r, p->id))
+		return;
+	raft_send(r, up, p->id, MESSAGE_APPEND_RESP)->index = p->ack_sent = index;
+}
+
 static void flush_peer(struct raft *r, struct raft_update *up, struct progress *p)
 {
 	for (uint32_t n = 0; n < RAFT_SENDS_MAX; n++) {
@@ -213,9 +254,10 @@ static void flush_peer(struct raft *r, struct raft_update *up, struct progress *
 	}
 	if (p->state == PROGRESS_SNAPSHOT)
 		snap_send(r, up, p);
+	ack_proposals(r, up, p);
 	/* A commit that no entry carries goes at once when somebody there waits for it. */
 	if (min_u64(r->commit, p->match) > p->commit_sent &&
-	    p->commit_sent < max_u64(r->wanted, p->wanted))
+	    p->commit_sent < max_u64(r->wanted, p->wanted > p->ack_sent ? p->wanted : 0))
 		heartbeat_to(r, up, p, MESSAGE_NOTICE);
 }
 
@@ -272,6 +314,10 @@ void repl_on_append_resp(struct raft *r, struct raft_update *up, const struct ra
 {
 	struct progress *p = repl_heard_from(r, m);
 
+	if (m->from == r->leader && !(m->flags & MESSAGE_REJECT)) {
+		r->leader_durable = max_u64(r->leader_durable, m->index);
+		repl_commit(r);
+	}
 	if (!p)
 		return;
 	if (m->flags & MESSAGE_REJECT) {
@@ -307,6 +353,8 @@ void repl_on_heartbeat_resp(struct raft *r, struct raft_update *up, const struct
 		return;
 	if (m->ctx > p->read_ctx && m->ctx <= r->read_round)
 		p->read_ctx = m->ctx;
+	if (m->ctx == r->read_round && !(m->flags & MESSAGE_REJECT))
+		p->level_ctx = m->ctx;
 	if (p->state == PROGRESS_PROBE)
 		p->probe_sent = false; /* the probe or its answer may be lost */
 	/*
@@ -547,6 +595,7 @@ void repl_on_heartbeat(struct raft *r, struct raft_update *up, const struct raft
 	answer = raft_send(r, up, m->from, MESSAGE_HEARTBEAT_RESP);
 	answer->ctx = m->ctx;
 	answer->era = r->hard.era;
-	if (m->commit > r->commit && !r->installing)
+	if ((m->commit > r->commit && !r->installing) ||
+	    m->commit < min_u64(r->commit, r->leader_durable))
 		answer->flags = MESSAGE_REJECT;
 }

@@ -157,6 +157,76 @@ static void leader_lost_at_once(void **state)
 	assert_string_equal(raft_role_name(solo.r->role), "pre-candidate");
 }
 
+/* --- a follower's own proposals (C16) --- */
+
+/* The leader has entry 2 from node 2 on its disk, and no acknowledgement of it. */
+static void leader_acknowledges(void)
+{
+	struct raft_entry e = {.type = RAFT_ENTRY_DATA, .len = 10};
+
+	leader();
+	OK(EVENT(.type = RAFT_PROPOSE, .u.propose = {.entries = &e, .count = 1, .origin = 2}));
+	assert_null(sent(MESSAGE_APPEND_RESP, 0));
+	solo_durable();
+	assert_int_equal(sent_to(MESSAGE_APPEND_RESP, 2)->index, 2);
+	assert_null(sent_to(MESSAGE_APPEND_RESP, 3));
+	assert_int_equal(solo.r->commit, 1);
+}
+
+static void C16_follower_commits_what_both_disks_have(void **state)
+{
+	(void)state;
+	follower(3);
+	OK(solo_append(2, 4, 3, 2, later, 0, 0));
+	OK(MSG(.type = MESSAGE_APPEND_RESP, .from = 2, .term = 4, .index = 4));
+	assert_int_equal(solo.r->commit, 0); /* entry 3 is of an earlier term */
+	OK(solo_append(2, 4, 3, 2, later, 2, 0));
+	assert_int_equal(solo.r->commit, 0);
+	solo_durable();
+	assert_int_equal(solo.r->commit, 4);
+	OK(MSG(.type = MESSAGE_APPEND_RESP, .from = 3, .term = 4, .index = 5));
+	assert_int_equal(solo.r->commit, 4);
+	OK(MSG(.type = MESSAGE_HEARTBEAT, .from = 2, .term = 4, .index = 5, .commit = 3));
+	assert_int_equal(sent(MESSAGE_HEARTBEAT_RESP, 0)->flags, MESSAGE_REJECT);
+}
+
+static void C16_acknowledgement_ends_with_its_term(void **state)
+{
+	(void)state;
+	follower(0);
+	OK(MSG(.type = MESSAGE_HEARTBEAT, .from = 2, .term = 4));
+	OK(MSG(.type = MESSAGE_APPEND_RESP, .from = 2, .term = 4, .index = 1));
+	OK(solo_append(3, 5, 0, 0, (const uint64_t[]){5}, 1, 0));
+	solo_durable();
+	assert_int_equal(solo.r->commit, 0);
+}
+
+static void C16_read_waits_for_a_follower_that_is_ahead(void **state)
+{
+	(void)state;
+	leader_acknowledges();
+	OK(MSG(.type = MESSAGE_READ, .from = 3, .term = 5, .ctx = 7));
+	assert_null(sent(MESSAGE_READ_RESP, 0));
+	solo_heartbeat_resp(3, solo.r->read_round);
+	assert_null(sent(MESSAGE_READ_RESP, 0));
+	OK(MSG(.type = MESSAGE_HEARTBEAT_RESP, .from = 2, .term = 5, .ctx = solo.r->read_round,
+	       .flags = MESSAGE_REJECT));
+	assert_null(sent(MESSAGE_READ_RESP, 0));
+	solo_ack(2, 2);
+	assert_int_equal(sent_to(MESSAGE_READ_RESP, 3)->index, 2);
+}
+
+/* P7: the disks of both followers are full. */
+static void C16_read_passes_a_proposal_that_cannot_commit(void **state)
+{
+	(void)state;
+	leader_acknowledges();
+	OK(solo_read(7));
+	solo_heartbeat_resp(2, solo.r->read_round);
+	assert_int_equal(solo.up.read_count, 1);
+	assert_int_equal(solo.up.reads[0].index, 1);
+}
+
 /* --- limits (C14) --- */
 
 static void a_full_trail(void **state)
@@ -415,6 +485,10 @@ int main(void)
 		cmocka_unit_test(a_disk_that_contradicts_itself),
 		cmocka_unit_test(damage_beyond_both_ends_of_the_log),
 		cmocka_unit_test(leader_lost_at_once),
+		cmocka_unit_test(C16_follower_commits_what_both_disks_have),
+		cmocka_unit_test(C16_acknowledgement_ends_with_its_term),
+		cmocka_unit_test(C16_read_waits_for_a_follower_that_is_ahead),
+		cmocka_unit_test(C16_read_passes_a_proposal_that_cannot_commit),
 		cmocka_unit_test(a_full_trail),
 		cmocka_unit_test(too_many_reads),
 		cmocka_unit_test(F44_messages_that_make_no_sense),
