@@ -211,6 +211,15 @@ void elect_tick(struct raft *r, struct raft_update *up)
 	elect_timer(r);
 }
 
+/* Campaign after a random part of a tenth of the election timeout, and wait_ms. */
+static void campaign_soon(struct raft *r, uint64_t wait_ms)
+{
+	uint64_t early = r->cfg.election_ms / 10;
+
+	elect_timer(r);
+	r->election_due_ms = r->now_ms + wait_ms + (r->election_due_ms - r->now_ms) % (early + 1);
+}
+
 /*
  * A killed leader's connections end at once: no need to sit out the timeout.
  * If it lives its next heartbeat sets all right, and who still hears it does
@@ -218,14 +227,13 @@ void elect_tick(struct raft *r, struct raft_update *up)
  */
 void elect_lost(struct raft *r, uint32_t peer)
 {
-	uint64_t age = r->now_ms - r->heard_ms, early = r->cfg.election_ms / 10;
+	uint64_t age = r->now_ms - r->heard_ms;
 
 	if (r->role != RAFT_FOLLOWER || r->leader != peer)
 		return;
 	if (age < r->cfg.election_ms)
 		r->heard_ms = r->now_ms > r->cfg.election_ms ? r->now_ms - r->cfg.election_ms : 0;
-	elect_timer(r);
-	r->election_due_ms = r->now_ms + 1 + (r->election_due_ms - r->now_ms) % (early + 1);
+	campaign_soon(r, 1);
 }
 
 static void vote_settle(struct raft *r, struct raft_update *up)
@@ -310,6 +318,14 @@ void elect_on_vote(struct raft *r, struct raft_update *up, const struct raft_msg
 
 		answer->flags = MESSAGE_REJECT;
 		answer->era = r->hard.era;
+		/*
+		 * A split vote: with the old leader down, the deciding vote never comes.  The next
+		 * term gets the full timeout, or slow disks would split every vote.
+		 */
+		if (r->role == RAFT_CANDIDATE && r->vote_asked && r->hard.term > r->retry_term) {
+			r->retry_term = r->hard.term + 1;
+			campaign_soon(r, r->cfg.election_ms / 10);
+		}
 		return;
 	}
 	elect_timer(r);

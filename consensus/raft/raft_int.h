@@ -64,6 +64,7 @@ struct raft {
 	uint64_t election_due_ms, heard_ms;
 	bool torn;
 	uint64_t abstain_ms; /* until then it has no part in elections (raft.h, "Damage") */
+	uint64_t retry_term; /* the last term that followed a split vote early */
 	uint32_t vote_reply; /* whom a vote is owed to once it is durable */
 	bool vote_asked;     /* CANDIDATE: own vote is durable, requests are out */
 	bool by_transfer;

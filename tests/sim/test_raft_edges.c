@@ -157,6 +157,22 @@ static void leader_lost_at_once(void **state)
 	assert_string_equal(raft_role_name(solo.r->role), "pre-candidate");
 }
 
+static void split_vote_is_retried_soon_once(void **state)
+{
+	(void)state;
+	follower(0);
+	solo_tick(300);
+	for (uint64_t term = 5; term <= 6; term++) {
+		OK(MSG(.type = MESSAGE_PREVOTE_RESP, .from = 2, .term = term));
+		solo_durable();
+		OK(MSG(.type = MESSAGE_VOTE, .from = 2, .term = term));
+		assert_string_equal(raft_role_name(solo.r->role), "candidate");
+		solo_tick(solo_config.election_ms / 5);
+		assert_string_equal(raft_role_name(solo.r->role),
+				    term == 5 ? "pre-candidate" : "candidate");
+	}
+}
+
 /* --- a follower's own proposals (C16) --- */
 
 /* The leader has entry 2 from node 2 on its disk, and no acknowledgement of it. */
@@ -485,6 +501,7 @@ int main(void)
 		cmocka_unit_test(a_disk_that_contradicts_itself),
 		cmocka_unit_test(damage_beyond_both_ends_of_the_log),
 		cmocka_unit_test(leader_lost_at_once),
+		cmocka_unit_test(split_vote_is_retried_soon_once),
 		cmocka_unit_test(C16_follower_commits_what_both_disks_have),
 		cmocka_unit_test(C16_acknowledgement_ends_with_its_term),
 		cmocka_unit_test(C16_read_waits_for_a_follower_that_is_ahead),
