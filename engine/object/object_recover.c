@@ -288,7 +288,9 @@ static bool add_extent(void *arg, struct bytes key, struct bytes value)
 static enum vs_err txn_detach(struct store *s, struct txn *t, struct recovery *r)
 {
 	enum vs_err err = VS_OK;
+	uint8_t hold[16];
 	struct key k;
+	size_t len;
 
 	r->version = r->file;
 	if (r->aside.kind == ASIDE_PREVIOUS)
@@ -315,7 +317,11 @@ static enum vs_err txn_detach(struct store *s, struct txn *t, struct recovery *r
 	if (!r->aside.content)
 		return VS_OK;
 	key_u64_u64(&k, KEY_PENDING_CONTENT, r->session, r->aside.content);
-	txn_if_present(t, &k);
+	/* In a cluster the value changes with the extents, which a late write may still do. */
+	err = store_get(s, &k, hold, sizeof hold, &len);
+	if (err || len > sizeof hold)
+		return err ? err : VS_ERR_CORRUPT_VALUE;
+	txn_if_value(t, &k, bytes_of(hold, len));
 	txn_del(t, &k);
 	key_u64(&k, KEY_EXTENT, r->aside.content);
 	return store_scan(s, NULL, &k, &k, add_extent, &r->version);

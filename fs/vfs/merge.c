@@ -1,5 +1,7 @@
 #include "fs/vfs/merge.h"
 
+#include "fs/vfs/orphan.h"
+
 #define NO_BASE UINT64_MAX
 #define PART (4 * WBUF_BLOCK) /* bytes laid over at a time */
 
@@ -86,7 +88,11 @@ enum vs_err merge_txn_guard(struct fs *fs, struct txn *t, struct inode *i, const
 		return err;
 	if (!d->replace)
 		return o->change == d->base ? VS_OK : VS_ERR_CHANGED; /* V10 */
-	return d->listed ? require(fs, t, KEY_PENDING_CONTENT, d->content) : VS_OK;
+	if (!d->listed)
+		return VS_OK;
+	err = require(fs, t, KEY_PENDING_CONTENT, d->content);
+	orphan_txn_changed(fs, t, d->content);
+	return err;
 }
 
 enum vs_err merge_check(struct fs *fs, struct inode *i)

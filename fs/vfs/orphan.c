@@ -1,5 +1,7 @@
-/* The value of 'U' and 'N' keys: u64 file, i64 until when it is held anyhow; empty on a single
- * node. */
+/*
+ * The value of a 'U' key: u64 file, i64 until when it is held anyhow.  Of an 'N' key: u64 file,
+ * u64 count of changes to the content.  Both are empty on a single node.
+ */
 #include "fs/vfs/orphan.h"
 
 #include "fs/vfs/aside.h"
@@ -44,6 +46,14 @@ void orphan_txn_hold(struct fs *fs, struct txn *t, enum key_kind kind, uint64_t 
 	put_le64(v, file);
 	put_le64(v + 8, fs->shared && grace ? (uint64_t)(fs_now(fs) + fs->grace_ms * MS) : 0);
 	txn_put(t, &k, bytes_of(v, fs->shared ? sizeof v : 0));
+}
+
+void orphan_txn_changed(struct fs *fs, struct txn *t, uint64_t content)
+{
+	struct key k;
+
+	key_u64_u64(&k, KEY_PENDING_CONTENT, fs->session, content);
+	txn_add(t, &k, 8, 1);
 }
 
 void orphan_txn_version(struct fs *fs, struct txn *t, uint64_t id, const struct object *o)
@@ -291,7 +301,7 @@ static enum vs_err VS_MUST_USE sweep_key(struct fs *fs, const struct key *k, str
 		size_t len;
 
 		err = store_get(fs->store, k, v, sizeof v, &len);
-		left = (int64_t)get_le64(v + 8) - fs_now(fs);
+		left = k->b[0] == KEY_UNLINKED ? (int64_t)get_le64(v + 8) - fs_now(fs) : 0;
 		/* more than that is left when the clock was set back */
 		if (err || (left > 0 && left <= fs->grace_ms * MS))
 			return err == VS_ERR_NOENT ? VS_OK : err;

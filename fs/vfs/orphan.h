@@ -32,6 +32,8 @@ void orphans_wake(struct fs *fs);
  */
 void orphan_txn_hold(struct fs *fs, struct txn *t, enum key_kind kind, uint64_t id, uint64_t file,
 		     bool grace);
+/* t changes a content that has an 'N' key: a recovery that read it earlier must start over. */
+void orphan_txn_changed(struct fs *fs, struct txn *t, uint64_t content);
 /* File id is about to get another content: adds what keeps o as its old version. */
 void orphan_txn_version(struct fs *fs, struct txn *t, uint64_t id, const struct object *o);
 /* Hold object id, if it has no name, for the claimed inode: it is that, or an old version of it. */

@@ -4,6 +4,7 @@
  * the end of a session takes with it.
  */
 #include "engine/object/object_lock.h"
+#include "fs/vfs/aside.h"
 #include "fs/vfs/lock.h"
 #include "tests/unit/test_fs_util.h"
 
@@ -15,7 +16,10 @@ static struct fs *other; /* the second session */
 
 static int setup(void **state)
 {
-	struct fs_config fc = {.dirty_bytes = FS_DIRTY_MIN, .shared = true, .stepped = true};
+	struct fs_config fc = {.dirty_bytes = FS_DIRTY_MIN,
+			       .recovered_s = 60,
+			       .shared = true,
+			       .stepped = true};
 	struct replica_config rc = {.failed = world_failed, .arg = &w, .stepped = true};
 	static struct replica *second;
 
@@ -175,11 +179,33 @@ static void foreign_files(void **state)
 	assert_int_equal(a.size, 4);
 }
 
+/* A session that the others have declared dead may still have a write under way. */
+static void recovery_meets_late_write(void **state)
+{
+	static const uint8_t chunk[CHUNK];
+	struct store_result result;
+	struct vfs_handle *h;
+	struct vfs_attr a;
+	struct txn t;
+
+	(void)state;
+	OK(vfs_create(other, &w.c, OBJECT_ROOT, nm("f"), 0644, VFS_OPEN_WRITE | VFS_OPEN_TRUNC, &h,
+		      &a));
+	OK(vfs_write(other, &w.c, h, 0, chunk, CHUNK, false));
+	aside_run(other);
+	txn_init(&t);
+	OK(object_txn_recover(w.store, &t, other->session, a.id, true));
+	OK(vfs_write(other, &w.c, h, CHUNK, chunk, CHUNK, false));
+	assert_int_equal(store_propose(w.store, &t, &result), VS_ERR_COND);
+	txn_fini(&t);
+	vfs_release(other, h);
+}
+
 int main(void)
 {
 #define T(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
 	const struct CMUnitTest tests[] = {T(locks_against_model), T(locks_end_with_session),
-					   T(foreign_files)};
+					   T(foreign_files), T(recovery_meets_late_write)};
 #undef T
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
