@@ -6,6 +6,7 @@
  */
 #include "fs/vfs/aside.h"
 #include "fs/vfs/deferred.h"
+#include "fs/vfs/merge.h"
 #include "fs/vfs/orphan.h"
 
 #include <stdlib.h>
@@ -384,7 +385,7 @@ enum vs_err vfs_link(struct fs *fs, struct vfs_call *c, uint64_t id, uint64_t di
 		err = inode_take(&fs->table, id, &i);
 	if (err)
 		return err;
-	if (i->nameless && i->handles && i->handles->lost)
+	if (merge_is_incomplete(i))
 		err = VS_ERR_LOST;
 	else if (i->pending || i->nameless)
 		err = commit_all(fs, i, c);

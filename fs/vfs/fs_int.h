@@ -108,6 +108,7 @@ struct vfs_handle {
 	uint32_t foreign_changes;     /* of the inode, at the open */
 	_Atomic uint32_t err_seen;
 	_Atomic bool lost; /* it writes no more (merge.h) */
+	bool incomplete;   /* [claim] the new version that it was writing was given up */
 	/* It reads this content (0: any) from the start, is so far, met the end then (0: not). */
 	_Atomic uint64_t content, next_off;
 	_Atomic int64_t ended_ns;

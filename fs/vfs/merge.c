@@ -21,10 +21,12 @@ static void drop(struct fs *fs, struct inode *i, struct draft *old)
 	draft_count(fs, i);
 }
 
-static void end_writing(struct inode *i)
+bool merge_is_incomplete(const struct inode *i)
 {
-	for (struct vfs_handle *h = i->handles; h; h = h->next)
-		h->lost = true;
+	for (const struct vfs_handle *h = i->handles; h; h = h->next)
+		if (h->incomplete && (h->flags & VFS_OPEN_WRITE))
+			return true;
+	return false;
 }
 
 void merge_give_up(struct fs *fs, struct inode *i, enum vs_err err)
@@ -33,7 +35,8 @@ void merge_give_up(struct fs *fs, struct inode *i, enum vs_err err)
 
 	/* what is stored of it is swept when nothing here stands for it (orphan.c) */
 	if ((i->pending && !i->append) || i->nameless || (d && d->replace)) {
-		end_writing(i);
+		for (struct vfs_handle *h = i->handles; h; h = h->next)
+			h->lost = h->incomplete = true;
 		i->pending = i->aside = false;
 	}
 	if (d) {
@@ -73,7 +76,8 @@ enum vs_err merge_txn_locks(struct fs *fs, struct txn *t, struct inode *i)
 	enum vs_err err = i->locked ? require(fs, t, KEY_LOCK_HOLDER, i->id) : VS_OK;
 
 	if (err == VS_ERR_LOST) {
-		end_writing(i);
+		for (struct vfs_handle *h = i->handles; h; h = h->next)
+			h->lost = true;
 		i->locked = false;
 	}
 	return err;

@@ -7,6 +7,7 @@
  * was before the ancestors were looked at, and changes it (V8).
  */
 #include "fs/vfs/aside.h"
+#include "fs/vfs/merge.h"
 
 enum { DEPTH_MAX = 1 << 20 };
 
@@ -253,6 +254,8 @@ static enum vs_err VS_MUST_USE commit_side(struct renaming *r, struct side *s)
 {
 	struct draft *d = s->i ? inode_draft(s->i) : NULL;
 
+	if (s->i && merge_is_incomplete(s->i))
+		return VS_ERR_LOST;
 	if (!s->i || (!s->i->pending && !(d && d->changed)))
 		return VS_OK;
 	return commit_all(r->fs, s->i, r->c);
