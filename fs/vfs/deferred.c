@@ -23,6 +23,7 @@ struct deferred {
 	struct cond wake, done;
 	struct create *first;
 	_Atomic uint32_t count;
+	_Atomic uint64_t unanswered, rechecked; /* creates; those that a barrier has followed */
 	bool running, stop;
 	bool ticking; /* the thread wakes by itself */
 	pthread_t thread;
@@ -167,6 +168,7 @@ static enum vs_err propose(struct fs *fs, struct deferred *d, struct create *c,
 	(void)grants_recall(fs->grants, fs_now_ms(fs), &(struct lease_change){.id = c->dir}, true);
 	mutex_lock(&d->mutex);
 	c->busy = false;
+	d->unanswered += err == VS_ERR_NO_QUORUM || err == VS_ERR_DIVERGED;
 	/* It is tried again only when it is certain not to have happened (V11). */
 	if (!with || (err != VS_ERR_COND && err != VS_ERR_TOOBIG && err != VS_ERR_NOSPC &&
 		      err != VS_ERR_NOMEM))
@@ -378,6 +380,26 @@ int64_t deferred_dir_time(struct fs *fs, uint64_t dir)
 			latest = c->time_ns;
 	mutex_unlock(&d->mutex);
 	return latest;
+}
+
+uint64_t deferred_mark(const struct fs *fs)
+{
+	return fs->deferred ? fs->deferred->rechecked : 0;
+}
+
+bool deferred_recheck(struct fs *fs, uint64_t *mark, enum vs_err *err)
+{
+	uint64_t unanswered = fs->deferred ? fs->deferred->unanswered : 0;
+	enum vs_err failed;
+
+	if (unanswered == *mark)
+		return false;
+	failed = vfs_fresh(fs);
+	if (failed)
+		*err = failed;
+	else
+		fs->deferred->rechecked = *mark = unanswered;
+	return !failed;
 }
 
 /* --- the thread --- */

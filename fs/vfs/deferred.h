@@ -38,6 +38,14 @@ bool deferred_xattr(struct fs *fs, uint64_t id, struct bytes name, void *buf, si
 /* The time of the last create in dir, or INT64_MIN.  Call before reading its record. */
 int64_t deferred_dir_time(struct fs *fs, uint64_t dir);
 
+/*
+ * A create that got no answer is gone from memory, but other nodes may see it.  So take a mark
+ * before reading, and call deferred_recheck before reporting that something does not exist.
+ * True: a barrier has updated the store, so read again.  If it fails, *err is its error.
+ */
+uint64_t deferred_mark(const struct fs *fs);
+bool deferred_recheck(struct fs *fs, uint64_t *mark, enum vs_err *err);
+
 /* replica_propose; a change of one deferred file is kept with its create, or carries it along. */
 enum vs_err VS_MUST_USE deferred_propose(struct fs *fs, const struct txn *t,
 					 struct store_result *out);

@@ -380,10 +380,14 @@ void fs_note_error(struct fs *fs, struct inode *i, enum vs_err err)
 
 enum vs_err fs_get(struct fs *fs, uint64_t id, struct object_raw *raw, struct object *o)
 {
-	enum vs_err err = deferred_record(fs, id, raw)
-				  ? object_decode(bytes_of(raw->b, raw->len), o)
-				  : object_get(fs->store, id, raw, o);
+	uint64_t mark = deferred_mark(fs);
+	enum vs_err err;
 
+	do
+		err = deferred_record(fs, id, raw) ? object_decode(bytes_of(raw->b, raw->len), o)
+						   : object_get(fs->store, id, raw, o);
+	while (err == VS_ERR_NOENT && id != OBJECT_RECOVERED_ROOT &&
+	       deferred_recheck(fs, &mark, &err));
 	if (err == VS_ERR_NOENT && id == OBJECT_RECOVERED_ROOT) {
 		*o = object_recovered_root();
 		o->flags |= OBJECT_IMMUTABLE; /* there is no record to change */
@@ -395,8 +399,14 @@ enum vs_err fs_get(struct fs *fs, uint64_t id, struct object_raw *raw, struct ob
 
 enum vs_err fs_lookup(struct fs *fs, uint64_t dir, struct bytes name, struct object_entry *out)
 {
-	return deferred_entry(fs, dir, name, out) ? VS_OK
-						  : object_lookup(fs->store, dir, name, out);
+	uint64_t mark = deferred_mark(fs);
+	enum vs_err err;
+
+	do
+		err = deferred_entry(fs, dir, name, out) ? VS_OK
+							 : object_lookup(fs->store, dir, name, out);
+	while (err == VS_ERR_NOENT && deferred_recheck(fs, &mark, &err));
+	return err;
 }
 
 void fs_attr(const struct object *o, uint64_t id, struct vfs_attr *out)

@@ -123,6 +123,7 @@ enum vs_err vfs_readdir(struct fs *fs, uint64_t dir, uint64_t off, uint64_t end,
 	struct object_raw raw;
 	struct object o;
 	struct batch *b;
+	uint64_t mark = deferred_mark(fs);
 	enum vs_err err = fs_get(fs, dir, &raw, &o);
 
 	if (err) /* one that was removed is empty */
@@ -132,8 +133,9 @@ enum vs_err vfs_readdir(struct fs *fs, uint64_t dir, uint64_t off, uint64_t end,
 	if (!off)
 		committer_read_at(fs, dir, &o, NULL);
 	deferred_store(fs, dir);
-	if (!give_dots(dir, o.parent, &off, each, arg))
-		return VS_OK;
+	(void)deferred_recheck(fs, &mark, &err);
+	if (err || !give_dots(dir, o.parent, &off, each, arg))
+		return err;
 	b = malloc(sizeof *b);
 	if (!b)
 		return VS_ERR_NOMEM;
