@@ -87,6 +87,20 @@ enum vs_err fs_refuse_not_empty(struct fs *fs, uint64_t dir)
 	return err == VS_ERR_NOENT || err == VS_ERR_END ? VS_ERR_COND : err;
 }
 
+enum vs_err fs_confirm_refusal(struct fs *fs, uint64_t dir, struct bytes name,
+			       const struct object_entry *e, enum vs_err err)
+{
+	struct object_entry now = {0};
+	enum vs_err lookup_err;
+
+	if (!err || !fs->shared)
+		return err;
+	lookup_err = fs_lookup(fs, dir, name, &now);
+	if (lookup_err && lookup_err != VS_ERR_NOENT)
+		return lookup_err;
+	return now.object == (e ? e->object : 0) ? err : VS_ERR_COND;
+}
+
 enum vs_err fs_make_way(struct fs *fs, uint64_t id)
 {
 	enum vs_err err = fs_reveal(fs, id, false);

@@ -222,6 +222,12 @@ enum vs_err VS_MUST_USE fs_reveal(struct fs *fs, uint64_t id, bool settle);
  */
 enum vs_err VS_MUST_USE fs_refuse_existing(struct fs *fs, uint64_t id);
 enum vs_err VS_MUST_USE fs_refuse_not_empty(struct fs *fs, uint64_t dir);
+/*
+ * err refuses a change because of the object that entry e (NULL: none) names.  A barrier may
+ * lie between the two reads, so it stands only if the name is unchanged; otherwise VS_ERR_COND.
+ */
+enum vs_err VS_MUST_USE fs_confirm_refusal(struct fs *fs, uint64_t dir, struct bytes name,
+					   const struct object_entry *e, enum vs_err err);
 /* Such a file is to be replaced: it becomes a real one.  VS_ERR_COND: now look again. */
 enum vs_err VS_MUST_USE fs_make_way(struct fs *fs, uint64_t id);
 

@@ -83,7 +83,12 @@ static enum vs_err VS_MUST_USE unlink_claimed(struct fs *fs, struct vfs_call *c,
 	return err;
 }
 
-enum vs_err vfs_unlink(struct fs *fs, struct vfs_call *c, uint64_t dir, struct bytes name)
+typedef enum vs_err (*remove_fn)(struct fs *fs, struct vfs_call *c, uint64_t dir, struct bytes name,
+				 const struct object_entry *e, struct inode *i);
+
+/* Look the name up, claim its object and remove it, until the conditions hold. */
+static enum vs_err VS_MUST_USE remove_name(struct fs *fs, struct vfs_call *c, uint64_t dir,
+					   struct bytes name, remove_fn remove_claimed)
 {
 	uint32_t rounds = 0;
 	enum vs_err err;
@@ -98,10 +103,15 @@ enum vs_err vfs_unlink(struct fs *fs, struct vfs_call *c, uint64_t dir, struct b
 		err = inode_take(&fs->table, e.object, &i);
 		if (err)
 			break;
-		err = unlink_claimed(fs, c, dir, name, &e, i);
+		err = remove_claimed(fs, c, dir, name, &e, i);
 		inode_give(&fs->table, i);
 	} while (fs_again(&err, &rounds));
 	return err;
+}
+
+enum vs_err vfs_unlink(struct fs *fs, struct vfs_call *c, uint64_t dir, struct bytes name)
+{
+	return remove_name(fs, c, dir, name, unlink_claimed);
 }
 
 enum vs_err dir_remove_pending(struct fs *fs, uint64_t id)
@@ -174,8 +184,10 @@ static enum vs_err VS_MUST_USE rmdir_claimed(struct fs *fs, struct vfs_call *c, 
 	struct object o;
 	struct key k;
 	struct txn t;
-	enum vs_err err = fs_get(fs, e->object, &raw, &o);
+	enum vs_err err = cache_fresh_child(fs, e->object);
 
+	if (!err)
+		err = fs_get(fs, e->object, &raw, &o);
 	/* It went between the look at the name and the claim, or is not to be seen. */
 	if (err)
 		return err == VS_ERR_NOENT && !fs_is_foreign(fs, e->object) ? VS_ERR_COND : err;
@@ -186,6 +198,7 @@ static enum vs_err VS_MUST_USE rmdir_claimed(struct fs *fs, struct vfs_call *c, 
 					 : dir_txn_change(fs, &t, dir, DIR_REMOVE, fs_now(fs));
 	if (!err && o.entries)
 		err = fs_refuse_not_empty(fs, e->object);
+	err = fs_confirm_refusal(fs, dir, name, e, err);
 	key_u64(&k, KEY_ENTRY, e->object);
 	txn_if_empty(&t, &k);
 	object_txn_unlink(&t, dir, name, e, fs_now(fs));
@@ -202,23 +215,5 @@ static enum vs_err VS_MUST_USE rmdir_claimed(struct fs *fs, struct vfs_call *c, 
 
 enum vs_err vfs_rmdir(struct fs *fs, struct vfs_call *c, uint64_t dir, struct bytes name)
 {
-	uint32_t rounds = 0;
-	enum vs_err err;
-
-	do {
-		struct object_entry e;
-		struct inode *i;
-
-		err = fs_lookup(fs, dir, name, &e);
-		if (err)
-			break;
-		err = inode_take(&fs->table, e.object, &i);
-		if (err)
-			break;
-		err = cache_fresh_child(fs, e.object);
-		if (!err)
-			err = rmdir_claimed(fs, c, dir, name, &e, i);
-		inode_give(&fs->table, i);
-	} while (fs_again(&err, &rounds));
-	return err;
+	return remove_name(fs, c, dir, name, rmdir_claimed);
 }

@@ -261,6 +261,22 @@ static enum vs_err VS_MUST_USE commit_side(struct renaming *r, struct side *s)
 	return commit_all(r->fs, s->i, r->c);
 }
 
+/* Read the objects, check the rules and build the transaction. */
+static enum vs_err VS_MUST_USE evaluate(struct renaming *r, struct txn *t)
+{
+	const struct side *from = &r->from, *to = &r->to;
+	enum vs_err err = load(r->fs, &r->from, true);
+
+	if (!err)
+		err = load(r->fs, &r->to, false);
+	if (!err)
+		err = check_types(r);
+	if (!err)
+		err = build(r, t);
+	err = fs_confirm_refusal(r->fs, from->dir, from->name, &from->e, err);
+	return fs_confirm_refusal(r->fs, to->dir, to->name, to->there ? &to->e : NULL, err);
+}
+
 static enum vs_err VS_MUST_USE attempt(struct renaming *r, struct txn *t)
 {
 	bool exchange = r->flags & VFS_RENAME_EXCHANGE;
@@ -273,13 +289,7 @@ static enum vs_err VS_MUST_USE attempt(struct renaming *r, struct txn *t)
 	if (!err && exchange)
 		err = commit_side(r, &r->to);
 	if (!err)
-		err = load(r->fs, &r->from, true);
-	if (!err)
-		err = load(r->fs, &r->to, false);
-	if (!err)
-		err = check_types(r);
-	if (!err)
-		err = build(r, t);
+		err = evaluate(r, t);
 	if (!err)
 		err = fs_propose(r->fs, t, r->c, r->from.i);
 	if (!err && r->to.i) {

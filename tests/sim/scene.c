@@ -156,15 +156,16 @@ enum vs_err scene_chmod(struct scene *s)
 	return err ? err : vfs_setattr(s->fs[s->id], &s->c, a.id, &to, &a);
 }
 
-enum vs_err scene_rename(struct scene *s)
+enum vs_err scene_remove(struct scene *s)
 {
-	struct km_removal r = {.kind = KM_RENAME};
+	struct km_removal r = {.kind = *s->word[3] ? KM_RENAME : KM_RMDIR};
+	struct lease *lease = s->fs[s->id]->lease;
 	struct km_call c = call_of(s);
 	enum vs_err err = walk_to(&c, s->word[2], &r.dir, &r.name);
 
 	if (!err)
 		err = walk_to(&c, s->word[3], &r.to_dir, &r.to_name);
-	if (!err)
+	if (!err && !(lease_covers(lease, r.dir).object && lease_covers(lease, r.to_dir).object))
 		err = vfs_fresh(s->fs[s->id]);
 	return err ? err : km_remove(&c, &s->c, &r);
 }

@@ -45,6 +45,6 @@ enum vs_err scene_delay(struct scene *s);
 enum vs_err scene_stat(struct scene *s);
 enum vs_err scene_mkdir(struct scene *s);
 enum vs_err scene_chmod(struct scene *s);
-enum vs_err scene_rename(struct scene *s);
+enum vs_err scene_remove(struct scene *s);
 
 #endif

@@ -285,25 +285,31 @@ static enum vs_err do_whole(struct scene *s)
 	return err ? err : closed;
 }
 
-static bool take_id(void *id, const struct vfs_dirent *d)
+struct search {
+	struct scene *s;
+	struct vfs_attr found;
+	enum vs_err err;
+};
+
+static bool search_dir(void *arg, const struct vfs_dirent *d)
 {
-	*(uint64_t *)id = d->id;
-	return false;
+	struct search *x = arg;
+
+	x->err = vfs_lookup(x->s->fs[x->s->id], d->id, name(x->s, 2), &x->found);
+	return x->err == VS_ERR_NOENT;
 }
 
 static enum vs_err do_recovered(struct scene *s)
 {
 	struct fs *fs = s->fs[s->id];
-	uint64_t dir = OBJECT_RECOVERED_ROOT;
-	struct vfs_attr a;
-	enum vs_err err = vfs_readdir(fs, dir, 2, UINT64_MAX, 1, false, take_id, &dir);
+	struct search x = {.s = s, .err = VS_ERR_NOENT};
+	enum vs_err err =
+		vfs_readdir(fs, OBJECT_RECOVERED_ROOT, 2, UINT64_MAX, 1, false, search_dir, &x);
 
 	s->f = &s->file['z' - 'a'];
 	*s->f = (struct file){.fs = fs};
 	if (!err)
-		err = vfs_lookup(fs, dir, name(s, 2), &a);
-	if (!err)
-		err = vfs_open(fs, &s->c, a.id, 0, &s->f->h);
+		err = x.err ? x.err : vfs_open(fs, &s->c, x.found.id, 0, &s->f->h);
 	if (err)
 		return err;
 	err = read_runs(s, FILE_MAX);
@@ -329,7 +335,8 @@ static const struct {
 	{"wait", do_wait},         {"recovered", do_recovered}, {"lookup", scene_stat},
 	{"oldstat", scene_stat},   {"mount", scene_mount},      {"settle", scene_settle},
 	{"epoch", scene_epoch},    {"delay", scene_delay},      {"stat", scene_stat},
-	{"mkdir", scene_mkdir},    {"chmod", scene_chmod},      {"rename", scene_rename},
+	{"mkdir", scene_mkdir},    {"chmod", scene_chmod},      {"rename", scene_remove},
+	{"rmdir", scene_remove},
 };
 
 /* Carry out the command in line; its result is in s->result. */
