@@ -94,6 +94,13 @@ static bool in_group(void *req, uint32_t gid)
 	return found;
 }
 
+static bool is_unprivileged(void *req)
+{
+	const struct fuse_ctx *ctx = fuse_req_ctx(req);
+
+	return kernel_is_unprivileged((uint32_t)ctx->pid, ctx->uid);
+}
+
 struct vfs_call fuse_call_of(fuse_req_t req)
 {
 	const struct fuse_ctx *ctx = fuse_req_ctx(req);
@@ -102,6 +109,7 @@ struct vfs_call fuse_call_of(fuse_req_t req)
 				 .gid = ctx->gid,
 				 .umask = ctx->umask,
 				 .in_group = in_group,
+				 .unprivileged = is_unprivileged,
 				 .caller = req,
 				 .kill_priv = raw.kill_priv};
 }

@@ -3,6 +3,7 @@
 #include "fs/vfs/cache.h"
 
 #include <errno.h>
+#include <linux/capability.h>
 #include <signal.h>
 #include <stdatomic.h>
 #include <stdio.h>
@@ -38,6 +39,18 @@ bool kernel_is_killing(uint32_t caller)
 	const char *mask = status_field(caller, "SigPnd:\t", line);
 
 	return mask && (strtoull(mask, NULL, 16) >> (SIGKILL - 1) & 1);
+}
+
+bool kernel_is_unprivileged(uint32_t caller, uint32_t uid)
+{
+	char line[LINE_LEN];
+	const char *ids = status_field(caller, "Uid:", line), *caps;
+	const char *fsuid = ids ? strrchr(ids, '\t') : NULL;
+
+	if (!fsuid || strtoul(fsuid, NULL, 10) != uid)
+		return false;
+	caps = status_field(caller, "CapEff:\t", line);
+	return caps && !(strtoull(caps, NULL, 16) & (1u << CAP_FOWNER | 1u << CAP_CHOWN));
 }
 
 /* From a reply to the end of its unlink or rename, a thread is running or in state D. */

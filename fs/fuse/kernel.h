@@ -14,5 +14,10 @@ void kernel_detach(struct fuse_glue *g);
 
 /* Whether a signal is killing the thread. */
 bool kernel_is_killing(uint32_t caller);
+/*
+ * Whether the thread acts as user uid with neither CAP_FOWNER nor CAP_CHOWN.  False when that is
+ * unknown: the thread is in another PID namespace, or the kernel acts for it as another user.
+ */
+bool kernel_is_unprivileged(uint32_t caller, uint32_t uid);
 
 #endif

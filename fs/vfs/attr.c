@@ -93,7 +93,14 @@ enum vs_err vfs_getattr(struct fs *fs, uint64_t id, struct vfs_attr *out)
 	return err;
 }
 
-/* --- suid and sgid */
+/* --- privileges */
+
+enum vs_err attr_check_owner(const struct fs *fs, const struct vfs_call *c, const struct object *o)
+{
+	bool suspect = fs->shared && c->uid && c->uid != o->uid;
+
+	return suspect && c->unprivileged && c->unprivileged(c->caller) ? VS_ERR_PERM : VS_OK;
+}
 
 bool attr_in_group(const struct vfs_call *c, uint32_t gid)
 {
@@ -209,6 +216,14 @@ static bool forbids(const struct object *o, const struct vfs_setattr *s)
 	return o->flags & (touch || !s->set ? OBJECT_IMMUTABLE : OBJECT_PROTECTED);
 }
 
+/* Setting a time to the present needs only write permission. */
+static bool needs_owner(const struct vfs_setattr *s)
+{
+	return (s->set & (VFS_SET_MODE | VFS_SET_UID | VFS_SET_GID)) ||
+	       (s->set & (VFS_SET_ATIME | VFS_SET_ATIME_NOW)) == VFS_SET_ATIME ||
+	       (s->set & (VFS_SET_MTIME | VFS_SET_MTIME_NOW)) == VFS_SET_MTIME;
+}
+
 static enum vs_err VS_MUST_USE set_build(struct fs *fs, struct vfs_call *c, struct inode *i,
 					 const struct vfs_setattr *s, struct txn *t)
 {
@@ -218,7 +233,7 @@ static enum vs_err VS_MUST_USE set_build(struct fs *fs, struct vfs_call *c, stru
 
 	if (err)
 		return err;
-	if (forbids(&o, s))
+	if (forbids(&o, s) || (needs_owner(s) && attr_check_owner(fs, c, &o)))
 		return VS_ERR_PERM;
 	/* The kernel sends an empty request for any user; a write removes privileges by itself. */
 	if (!s->set && c->uid && c->uid != o.uid)
@@ -333,7 +348,7 @@ static enum vs_err VS_MUST_USE store_flags(struct fs *fs, struct vfs_call *c, st
 
 	if (err)
 		return err;
-	if (o.flags & OBJECT_IN_RECOVERED)
+	if ((o.flags & OBJECT_IN_RECOVERED) || attr_check_owner(fs, c, &o))
 		return VS_ERR_PERM;
 	o.flags = (o.flags & ~(uint32_t)OBJECT_USER_FLAGS) | flags;
 	set_times(fs, inode_draft(i), &(struct vfs_setattr){0}, &o);

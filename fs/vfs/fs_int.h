@@ -263,6 +263,12 @@ enum vs_err VS_MUST_USE attr_get_claimed(struct fs *fs, struct inode *i, struct 
 /* Whether the caller belongs to the group. */
 bool attr_in_group(const struct vfs_call *c, uint32_t gid);
 /*
+ * Call before a change that only the owner may make.  The kernel has checked that, but in a
+ * cluster against an owner that another node may have replaced.  VS_ERR_PERM.
+ */
+enum vs_err VS_MUST_USE attr_check_owner(const struct fs *fs, const struct vfs_call *c,
+					 const struct object *o);
+/*
  * Call before the content of the claimed inode changes.  Removes security.capability, and
  * the set-id bits that the caller may not keep.  VS_ERR_PERM: the object has one of the
  * flags in `forbidden`.

@@ -36,6 +36,8 @@ struct vfs_call {
 	uint64_t index; /* out: last log index of this operation; 0 when it changed nothing */
 	/* Whether gid is a supplementary group of the caller; NULL: it has none. */
 	bool (*in_group)(void *caller, uint32_t gid);
+	/* Whether the caller surely may not act as the owner of others' files; NULL: unknown. */
+	bool (*unprivileged)(void *caller);
 	void *caller;
 };
 

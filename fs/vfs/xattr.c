@@ -259,6 +259,8 @@ static enum vs_err VS_MUST_USE change_build(struct fs *fs, struct vfs_call *c, s
 
 	if (!err)
 		err = check_place(c, name, &o);
+	if (!err && acl)
+		err = attr_check_owner(fs, c, &o);
 	if (err)
 		return err;
 	if (may_have(name, &o)) {
