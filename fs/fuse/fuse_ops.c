@@ -248,13 +248,22 @@ static void op_rename(fuse_req_t req, fuse_ino_t parent, const char *name, fuse_
 	answer_removal(req, &c, err);
 }
 
+/*
+ * The error of a request within a path lookup.  If another node has removed the object, ESTALE
+ * makes the kernel look the name up again; ENOENT would fail even an open(O_CREAT).
+ */
+static void answer_walk_error(fuse_req_t req, enum vs_err err)
+{
+	fuse_reply_vs(req, err == VS_ERR_NOENT && vfs_shared(fuse_fs_of(req)) ? VS_ERR_STALE : err);
+}
+
 static void op_readlink(fuse_req_t req, fuse_ino_t ino)
 {
 	char target[OBJECT_TARGET_MAX + 1];
 	enum vs_err err = vfs_readlink(fuse_fs_of(req), ino, target);
 
 	if (err)
-		fuse_reply_vs(req, err);
+		answer_walk_error(req, err);
 	else
 		fuse_reply_readlink(req, target);
 }
@@ -286,7 +295,7 @@ static void op_getattr(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi
 	if (!err)
 		err = view_attr(fuse_fs_of(req), request, &a);
 	if (err)
-		fuse_reply_vs(req, err);
+		answer_walk_error(req, err);
 	else if (raw.statx)
 		fuse_reply_statx_of(req, &a);
 	else

@@ -2,6 +2,8 @@
 #include "tests/lib/mountcase.h"
 
 #include <dirent.h>
+#include <linux/fs.h>
+#include <sys/ioctl.h>
 #include <sys/xattr.h>
 
 enum { VERSIONS = 60, VERSION_MAX = 400000 };
@@ -117,6 +119,51 @@ static void changes_are_visible(void)
 static void visible_without_leases(void)
 {
 	changes_are_visible();
+}
+
+/* The kernel checks ownership against the attributes that it has cached, however old. */
+static void former_owner_is_refused(void)
+{
+	static const struct timespec times[2] = {{.tv_sec = 1}, {.tv_sec = 1}};
+	int fds[2], flags = FS_NODUMP_FL;
+
+	assert_quiet("mkdir A/d; touch A/f; chown 1000 A/d A/f");
+	fds[0] = file_open("B/d", O_RDONLY);
+	fds[1] = file_open("B/f", O_RDONLY);
+	assert_quiet("chown 7 A/d A/f");
+	for (int n = 0; n < 2; n++) {
+		const char *outcomes[5];
+
+		assert_ok(seteuid(1000));
+		outcomes[0] = outcome(fchmod(fds[n], 0777));
+		outcomes[1] = outcome(fchown(fds[n], 1000, (gid_t)-1));
+		outcomes[2] = outcome(futimens(fds[n], times));
+		outcomes[3] = outcome(fremovexattr(fds[n], "system.posix_acl_access"));
+		outcomes[4] = outcome(ioctl(fds[n], FS_IOC_SETFLAGS, &flags));
+		assert_ok(seteuid(0));
+		for (int call = 0; call < 5; call++)
+			assert_string_equal(outcomes[call], "EPERM");
+	}
+	assert_output("setpriv --reuid 1000 --inh-caps +fowner --ambient-caps +fowner "
+		      "chmod 600 /proc/self/fd/3 3<B/f; stat -c '%u %a' C/d C/f",
+		      "7 755\n7 600");
+}
+
+/* ESTALE makes the kernel look the name up again, where ENOENT would fail an open(O_CREAT). */
+static void vanished_file_is_stale(void)
+{
+	pid_t holder = hold("A/f", O_WRONLY | O_CREAT | O_EXCL, "");
+	struct stat st;
+	int fd;
+
+	mountcase_discard();
+	assert_errno(open("B/f", O_WRONLY | O_CREAT | O_EXCL, 0644), EEXIST);
+	fd = file_open("B/f", O_PATH);
+	assert_true(testfs_kill(&mounts.node[0]));
+	assert_int_not_equal(release(holder), 0);
+	assert_true(testcluster_start(&mounts, 0));
+	wait_until(access("B/f", F_OK) && errno == ENOENT);
+	assert_errno(fstat(fd, &st), ESTALE);
 }
 
 /* Version v consists of this many bytes of value v.  Some consecutive versions are equally long. */
@@ -334,6 +381,8 @@ int main(void)
 		MOUNTCASE(local_writes_are_visible, 3, ""),
 		MOUNTCASE(exclusive_create_has_one_winner, 3, ""),
 		MOUNTCASE(renames_in_one_directory, 3, ""),
+		MOUNTCASE(former_owner_is_refused, 3, ""),
+		MOUNTCASE(vanished_file_is_stale, 3, "commit=3600"),
 		MOUNTCASE(visible_without_leases, 3, "lease=0"),
 	};
 
