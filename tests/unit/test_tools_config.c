@@ -392,6 +392,8 @@ static void arguments(void **state)
 		{{"a", "b", "-o", "log=stderr", "-f", NULL}, NULL},
 		{{"-f", "a", "-d", "b", "-s", NULL}, NULL},
 		{{"-oro", "a", "b", NULL}, NULL},
+		{{"a", "b", "-ofrob,cache=1", NULL}, "unknown option 'frob'"},
+		{{"a", "-ofrob,node=1,cluster=1@127.0.0.1:7000", "--no-mount", NULL}, NULL},
 		{{"-o", "ro", "-o", "cache=8M", "a", "b", NULL}, NULL},
 		{{"--", "-a", "-b", NULL}, NULL},
 		{{"-h", NULL}, NULL},

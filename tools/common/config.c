@@ -85,7 +85,9 @@ static enum vs_err take_option(char *option, struct config *c, char *why)
 	err = config_options_take(name, value, c, why);
 	if (err == VS_ERR_NOENT)
 		err = config_mount_take(name, value, c, why);
-	return err == VS_ERR_NOENT ? unknown_option(name, c, why) : err;
+	if (err == VS_ERR_NOENT && !*c->unknown)
+		(void)unknown_option(name, c, c->unknown);
+	return err == VS_ERR_NOENT ? VS_OK : err;
 }
 
 static enum vs_err take_options(const char *list, struct config *c, char *why)
@@ -130,7 +132,10 @@ enum vs_err config_remount(const struct config *running, const char *options, un
 	enum vs_err err;
 
 	c.mount_flags = CONFIG_MOUNT_DEFAULT;
+	*c.unknown = 0;
 	err = take_options(options, &c, why);
+	if (*c.unknown)
+		return config_error(why, "%s", c.unknown);
 	if (err)
 		return err;
 	if (running->mount_flags & (MS_SYNCHRONOUS | MS_DIRSYNC))
@@ -245,6 +250,9 @@ enum vs_err config_parse(int argc, const char *const *argv, struct config *out, 
 			err = config_error(why, "unknown argument %.128s", a);
 		}
 	}
+	/* Release 0.1.0 left unknown options to libfuse, so they passed without a mount. */
+	if (*c.unknown && !c.no_mount)
+		err = config_error(why, "%s", c.unknown);
 	if (!err)
 		err = config_mount_finish(&c, why);
 	if (!err && !c.help && !c.version)

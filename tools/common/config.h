@@ -66,6 +66,7 @@ struct config {
 	enum config_loglevel loglevel;
 	char fuse_options[CONFIG_FUSE_MAX]; /* comma separated, still escaped */
 	char given[CONFIG_GIVEN_MAX];       /* all options as they were written */
+	char unknown[CONFIG_WHY_MAX];       /* with no_mount: a warning about an unknown option */
 	char http[MEMBER_ADDR_MAX];         /* HOST:PORT; empty: no HTTP server */
 	struct config_cluster cluster;
 	struct objstore_address tier; /* an empty url: not given */

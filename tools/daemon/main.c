@@ -52,6 +52,8 @@ int main(int argc, char **argv)
 		puts("veristore " VS_VERSION);
 		return DAEMON_OK;
 	}
+	if (*config.unknown)
+		words_line(stderr, "veristore: warning: %s", config.unknown);
 	if (config.remount)
 		return remount_request(&config) ? DAEMON_OK : DAEMON_CANNOT_START;
 #ifdef M_ARENA_MAX
