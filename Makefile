@@ -66,12 +66,12 @@ ARCHIVES := base engine consensus fs tools test sim
 
 PROGS := veristore veristore-admin veristore-bench
 PROG_FILES := $(PROGS:%=$(B)/%)
-TESTS := $(call progs,tests/unit/test_*.c tests/crash/test_*.c tests/sim/test_*.c)
-TESTS := $(filter-out $(if $(FUSE_LIBS),,$(B)/tests/unit/test_fs_% $(B)/tests/crash/test_mount_%),$(TESTS))
-TESTS_TOOLS := $(filter $(B)/tests/unit/test_tools_% $(B)/tests/sim/test_tools_%,$(TESTS))
+TEST_PROGS := $(call progs,tests/unit/test_*.c tests/crash/test_*.c tests/sim/test_*.c)
+TEST_PROGS := $(filter-out $(if $(FUSE_LIBS),,$(B)/tests/unit/test_fs_% $(B)/tests/crash/test_mount_%),$(TEST_PROGS))
+TESTS_TOOLS := $(filter $(B)/tests/unit/test_tools_% $(B)/tests/sim/test_tools_%,$(TEST_PROGS))
 TESTS_FS := $(filter $(B)/tests/unit/test_fs_% $(B)/tests/crash/test_fs_% \
-	$(B)/tests/sim/test_fs_% $(B)/tests/crash/test_mount_%,$(TESTS))
-TESTS_LOW := $(filter-out $(TESTS_FS) $(TESTS_TOOLS),$(TESTS))
+	$(B)/tests/sim/test_fs_% $(B)/tests/crash/test_mount_%,$(TEST_PROGS))
+TESTS_LOW := $(filter-out $(TESTS_FS) $(TESTS_TOOLS),$(TEST_PROGS))
 SIM := $(if $(FUSE_LIBS),$(B)/veristore-sim)
 FUZZERS := $(call progs,tests/fuzz/fuzz_*.c)
 # Programs whose threads take turns by a seed (tests/lib/coop.h), and the calls that go there.
@@ -100,7 +100,7 @@ ifeq ($(VARIANT),release)
 	@mkdir -p build/bin
 	@for p in $(PROGS); do ln -sf ../release/$$p build/bin/$$p; done
 endif
-tests: programs $(TESTS) $(FUZZERS) $(SIM)
+tests: programs $(TEST_PROGS) $(FUZZERS) $(SIM)
 
 build/deps.mk: tests/deps.sh
 	@sh tests/deps.sh $@
