@@ -229,7 +229,8 @@ enum vs_err VS_MUST_USE log_reread(struct log *l, uint64_t segment);
  * Write out the queue, then prepare spare segments up to the reserve plus one
  * (recycling free ones, else creating files).  New files are zero-filled when recent commits were
  * small (a sync in never-written blocks costs nearly twice), only allocated
- * when data streams (each byte is then written once).  Blocking.  One caller
+ * when data streams (each byte is then written once).  If small commits follow, the
+ * writer fills such a file just ahead of them.  Blocking.  One caller
  * works, others wait for it.  VS_ERR_NOSPC, _IO_*.
  */
 enum vs_err VS_MUST_USE log_prepare(struct log *l);

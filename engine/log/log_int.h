@@ -46,6 +46,8 @@
 #define LOG_WRITE_IOV 1024          /* per pwritev */
 #define LOG_OPEN_FILES 256u         /* beyond it unpinned files are closed */
 #define LOG_SMALL_SYNC (256u << 10) /* below this mean, new files are zero-filled */
+#define LOG_SMALL_STREAK 8u         /* small syncs in a row, after which zeros are written ahead */
+#define LOG_ZERO_AHEAD 64u          /* blocks */
 #define LOG_SYNC_SAMPLES 1024u
 #define LOG_DIR "log"
 /*
@@ -60,6 +62,7 @@ struct segment {
 	struct log_segment info;
 	uint32_t bytes;        /* size of the file */
 	uint32_t cut;          /* nothing is written below it any more (E21) */
+	uint32_t unwritten;    /* blocks from here on are only allocated; 0: none are known to be */
 	struct env_file *file; /* NULL: not open */
 	struct segment *next_open;
 	uint64_t used_at; /* when it was unpinned last, in log.ticks */
@@ -146,6 +149,8 @@ struct log {
 	uint64_t prepare_gen;
 	enum vs_err prepare_err;
 	bool small_syncs;
+	uint32_t small_streak;           /* up to LOG_SMALL_STREAK */
+	uint64_t sync_bytes;             /* written as of the last sync */
 	uint64_t roll_bytes, roll_syncs; /* as of the last roll */
 
 	bool value_busy;

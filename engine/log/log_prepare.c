@@ -134,6 +134,7 @@ enum vs_err prepare_spare(struct log *l)
 	};
 	s->bytes = l->config.segment_bytes;
 	s->cut = 0;
+	s->unwritten = fresh && !zero ? RECORD_BLOCK : 0;
 	if (!err) {
 		mutex_unlock(&l->mutex);
 		err = fresh ? create(l, s, zero) : recycle(l, s);

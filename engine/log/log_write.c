@@ -217,6 +217,29 @@ enum vs_err write_all(struct log *l, struct segment *s, const struct iovec *iov,
 	return err == VS_ERR_NOSPC ? VS_ERR_IO_WRITE : err;
 }
 
+/*
+ * A sync of blocks that were only allocated must also update the file's metadata.  While syncs
+ * are small, zeros ahead of the end let many of them share one such update.  Releases the mutex.
+ */
+static enum vs_err zero_ahead(struct log *l, struct segment *s, uint32_t end) REQUIRES(l->mutex)
+{
+	struct iovec iov[LOG_ZERO_AHEAD];
+	uint32_t count = 0;
+	enum vs_err err;
+
+	vs_assert(l->writing && end % RECORD_BLOCK == 0);
+	if (!s->unwritten || end <= s->unwritten || s != l->active ||
+	    l->small_streak < LOG_SMALL_STREAK)
+		return VS_OK;
+	for (s->unwritten = end; count < LOG_ZERO_AHEAD && s->unwritten < s->bytes;
+	     s->unwritten += RECORD_BLOCK)
+		iov[count++] = (struct iovec){(void *)(uintptr_t)log_zeros, RECORD_BLOCK};
+	mutex_unlock(&l->mutex);
+	err = write_all(l, s, iov, count, end);
+	mutex_lock(&l->mutex);
+	return err;
+}
+
 static enum vs_err write_run(struct log *l, struct queue *q, const struct run *r) REQUIRES(l->mutex)
 {
 	enum vs_err err = segment_pin(l, r->seg);
@@ -226,6 +249,8 @@ static enum vs_err write_run(struct log *l, struct queue *q, const struct run *r
 	mutex_unlock(&l->mutex);
 	err = write_all(l, r->seg, q->iov + r->iov_first, r->iov_count, r->off);
 	mutex_lock(&l->mutex);
+	if (!err)
+		err = zero_ahead(l, r->seg, r->off + r->len);
 	/* after the write: a sync that began before it must not take the mark away (E25) */
 	segment_dirty(l, &l->dirty, r->seg);
 	segment_unpin(l, r->seg);

@@ -372,12 +372,40 @@ static void test_walk_of_a_segment_just_sealed(void **state)
 	rig_free(r);
 }
 
+/* The zeros cost a few writes, and never cover a record. */
+static void small_syncs_write_zeros_ahead(void **state)
+{
+	enum { SYNCS = 200 };
+	struct rig *r = rig_new(1);
+	uint64_t writes;
+
+	(void)state;
+	r->config.segment_bytes = 1u << 20;
+	r->config.streaming = true;
+	ok(rig_create(r));
+	ok(log_prepare(r->l));
+	env_mem_fail_mask(r->m, ENV_MEM_WRITE);
+	writes = env_mem_io_count(r->m);
+	for (unsigned n = 0; n < SYNCS; n++) {
+		ok(rig_append(r, LOG_TXN, 20, 100, false));
+		ok(log_sync(r->l, r->last));
+	}
+	assert_in_range(env_mem_io_count(r->m) - writes, SYNCS + 2, SYNCS + 4);
+	log_close(r->l);
+	r->l = NULL;
+	ok(rig_open(r));
+	assert_int_equal(r->replayed, SYNCS);
+	assert_false(r->wrong);
+	rig_free(r);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(append_read_reopen),
 		cmocka_unit_test(limits_are_told),
 		cmocka_unit_test(full_queue),
+		cmocka_unit_test(small_syncs_write_zeros_ahead),
 		cmocka_unit_test(recycle_F50_E22_E26),
 		cmocka_unit_test(reader_holds_freed_segment_F81_E26),
 		cmocka_unit_test(full_disk_F56_F84),
