@@ -74,7 +74,7 @@ static bool try(struct fuse_glue *g, struct waiting_lock *w)
 		fuse_reply_err(w->req, EINTR);
 		return true;
 	}
-	if (!fs_enter(g->fs, 0))
+	if (!fs_enter(g->fs))
 		return false;
 	if (w->size) {
 		bool answered = try_fault(g, w);

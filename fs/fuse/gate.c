@@ -132,7 +132,7 @@ static bool drain_meanwhile(void *arg)
 static bool admit_queued(struct gate *g, uint64_t barrier) EXCLUDES(g->mutex)
 {
 	struct fs *fs = g->glue->fs;
-	bool entered = fs_enter(fs, 0);
+	bool entered = fs_enter(fs);
 	bool fresh = entered && !cache_fresh(fs, 0, 0, &(struct node_cancel){drain_meanwhile, g});
 
 	(void)drain(g, entered, fresh ? barrier : 0);
@@ -246,7 +246,7 @@ void gate_serve(struct gate *g, const struct rawreq *raw, const struct fuse_buf 
 		fuse_session_process_buf(g->glue->se, b); /* for requests that wait for a lock */
 		return;
 	}
-	if (fs_enter(g->glue->fs, 0)) {
+	if (fs_enter(g->glue->fs)) {
 		admitted = !admit(g, raw, b, since_ms);
 		if (admitted)
 			fuse_session_process_buf(g->glue->se, b);

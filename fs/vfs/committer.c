@@ -211,7 +211,7 @@ static void *committer(void *arg)
 		    fs_now_ms(fs) - last_ms < tick_ms)
 			continue;
 		mutex_unlock(&fs->lock);
-		if (fs_enter(fs, 0)) {
+		if (fs_enter(fs)) {
 			if (++ticks % FS_TICKS == 0)
 				commit_due(fs);
 			aside_run(fs);

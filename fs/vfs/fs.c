@@ -123,7 +123,6 @@ enum vs_err fs_resume(struct fs *fs)
 
 	mutex_lock(&fs->lock);
 	fs->paused = fs->stop = false;
-	cond_broadcast(&fs->gate);
 	mutex_unlock(&fs->lock);
 	if (!err)
 		err = committer_start(fs);
@@ -132,13 +131,11 @@ enum vs_err fs_resume(struct fs *fs)
 	return err;
 }
 
-bool fs_enter(struct fs *fs, uint32_t wait_ms)
+bool fs_enter(struct fs *fs)
 {
 	bool in;
 
 	mutex_lock(&fs->lock);
-	if (fs->paused)
-		(void)cond_wait_ms(&fs->gate, &fs->lock, wait_ms);
 	in = !fs->paused;
 	fs->users += in;
 	mutex_unlock(&fs->lock);

@@ -74,8 +74,8 @@ void fs_attach(struct fs *fs, struct replica *replica);
 enum vs_err VS_MUST_USE fs_resume(struct fs *fs);
 /* Ahead of fs_pause: admit no more operations, and wait up to wait_ms for those under way. */
 void fs_drain(struct fs *fs, uint32_t wait_ms);
-/* Around operations that a pause may meet.  False: it is paused, after wait_ms at most. */
-bool fs_enter(struct fs *fs, uint32_t wait_ms);
+/* Around operations that a pause may meet.  False: it is paused. */
+bool fs_enter(struct fs *fs);
 void fs_leave(struct fs *fs);
 
 /* Commit everything dirty, pending and replaced files too, and wait for durability.  Blocks. */
