@@ -48,6 +48,11 @@ void cache_answered(struct fs *fs, uint32_t caller)
 
 /* --- reading --- */
 
+bool cache_is_current(struct fs *fs, uint64_t id)
+{
+	return !fs->shared || (fs->grants && lease_covers(fs->lease, id).object);
+}
+
 static enum vs_err VS_MUST_USE fresh(struct fs *fs, uint64_t id, const struct node_cancel *cancel)
 {
 	struct object_raw raw;

@@ -235,6 +235,8 @@ enum vs_err VS_MUST_USE fs_make_way(struct fs *fs, uint64_t id);
 
 enum vs_err VS_MUST_USE cache_start(struct fs *fs);
 void cache_stop(struct fs *fs);
+/* Whether this node has every acknowledged change of the object.  Does not block. */
+bool cache_is_current(struct fs *fs, uint64_t id);
 /* cache_fresh for an object in a directory that is up to date. */
 enum vs_err VS_MUST_USE cache_fresh_child(struct fs *fs, uint64_t id);
 

@@ -251,6 +251,7 @@ static enum vs_err VS_MUST_USE change_build(struct fs *fs, struct vfs_call *c, s
 					    struct txn *t)
 {
 	bool acl = is(name, ACL_ACCESS) || is(name, ACL_DEFAULT), present = false;
+	bool current = cache_is_current(fs, i->id);
 	uint8_t b[8];
 	struct object_raw raw;
 	struct object o;
@@ -273,6 +274,9 @@ static enum vs_err VS_MUST_USE change_build(struct fs *fs, struct vfs_call *c, s
 		return VS_ERR_EXIST;
 	if (!present && (value.p ? flags & VFS_XATTR_REPLACE : !acl))
 		return VS_ERR_NODATA;
+	/* cp -a removes the default ACL of every directory that it has made. */
+	if (!present && !value.p && current)
+		return VS_OK;
 	if (acl) {
 		err = set_acl(fs, t, i->id, name, value, flags, &o);
 	} else {
@@ -306,7 +310,7 @@ static enum vs_err VS_MUST_USE change(struct fs *fs, struct vfs_call *c, uint64_
 		t.data = bytes_of(NULL, 0);
 		t.use_reserve = !value.p;
 		err = change_build(fs, c, i, name, value, flags, &t);
-		if (!err)
+		if (!err && !txn_is_empty(&t))
 			err = fs_propose(fs, &t, c, i);
 	} while (fs_again(&err, &rounds));
 	txn_fini(&t);

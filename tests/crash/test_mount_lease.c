@@ -47,6 +47,13 @@ static void one_round_per_copied_file(void)
 	assert_quiet("for d in B/*; do tar df src.tar -C $d; done");
 }
 
+static void no_round_for_removing_a_missing_acl(void)
+{
+	assert_quiet("mkdir A/d; setfacl -dm u:7:r A/d; setfacl -k B/d; getfacl -cd C/d");
+	assert_cost(1, "raft_proposals_total",
+		    "setfattr -x system.posix_acl_default $(printf 'B/d %.0s' {1..50})", 25);
+}
+
 /* Several hundred calls.  The allowance is for renewing a lease that has lapsed. */
 static void no_messages_for_reading(void)
 {
@@ -258,6 +265,7 @@ int main(void)
 {
 	static const struct mountcase cases[] = {
 		MOUNTCASE(one_round_per_copied_file, 3, ""),
+		MOUNTCASE(no_round_for_removing_a_missing_acl, 3, ""),
 		MOUNTCASE(no_messages_for_reading, 3, ""),
 		MOUNTCASE(no_requests_for_rereading, 3, ""),
 		MOUNTCASE(stopped_lease_holder, 3, ""),
