@@ -14,13 +14,16 @@ static uint64_t cost(uint32_t n, const char *counter, const char *command)
 	return metric(n, counter) - before;
 }
 
-/* A lease lapses when the machine is busy, so the count is that of an undisturbed run. */
+/*
+ * The count is that of a run under a lease.  On a busy machine a lease lapses or is revoked, and
+ * the node then waits for seconds before it takes a new one.
+ */
 static void assert_cost(uint32_t n, const char *counter, const char *command, uint64_t most)
 {
-	uint64_t count = UINT64_MAX;
+	uint64_t end_ms = testfs_now_ms() + WAIT_SECONDS * 1000, count;
 
-	for (int run = 0; run < 10 && count > most; run++)
-		count = cost(n, counter, command);
+	while ((count = cost(n, counter, command)) > most && testfs_now_ms() < end_ms)
+		testfs_sleep_ms(200);
 	if (count > most)
 		fail_msg("node %u: `%s` adds %llu to %s", n + 1, command, (unsigned long long)count,
 			 counter);
