@@ -341,7 +341,11 @@ static enum vs_err if_marked(struct env *top, const char *mark,
 {
 	enum vs_err err = exists(top, mark);
 
-	return !err ? step(top) : err == VS_ERR_NOENT ? VS_OK : err;
+	if (err)
+		return err == VS_ERR_NOENT ? VS_OK : err;
+	/* After kill -9 the mark may be unsynced, and a power loss would take it back (F66). */
+	err = top->ops->dir_sync(top, INSTALL_DIR);
+	return err ? err : step(top);
 }
 
 enum vs_err install_switch(struct env *top)

@@ -125,6 +125,41 @@ static void test_power_cut_everywhere_F67_F70(void **state)
 	env_mem_free(old);
 }
 
+/* kill -9 leaves a mark unsynced.  The next start acts on it, and then the power fails. */
+static void test_kill_then_power_cut_F66(void **state)
+{
+	struct env_mem *old = with_old(4);
+	bool killed = true;
+
+	(void)state;
+	for (uint64_t k = 1; killed; k++) {
+		struct env_mem *first = env_mem_clone(old);
+		bool complete, switching;
+		char buf[16];
+
+		env_mem_fail_at(first, k, ENV_MEM_FAIL_POWER);
+		make_new(first, &complete);
+		(void)who(first, buf);
+		killed = env_mem_is_off(first);
+		env_mem_kill(first);
+		switching = install_pending(env_mem_env(first));
+		for (uint64_t cut = 1; switching && cut <= 16; cut++) {
+			struct env_mem *m = env_mem_clone(first);
+
+			env_mem_fail_at(m, cut, ENV_MEM_FAIL_POWER);
+			(void)who(m, buf);
+			env_mem_crash(m, ENV_MEM_LOSE, k);
+			if (!who(m, buf) ||
+			    (strcmp(buf, "new") != 0 && (complete || strcmp(buf, "old") != 0)))
+				fail_msg("kill at %llu, power cut at %llu: the store is lost",
+					 (unsigned long long)k, (unsigned long long)cut);
+			env_mem_free(m);
+		}
+		env_mem_free(first);
+	}
+	env_mem_free(old);
+}
+
 /* An attempt that was given up leaves no trace in the next one, nor in the store. */
 static void test_again(void **state)
 {
@@ -182,6 +217,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(test_power_cut_everywhere_F67_F70),
+		cmocka_unit_test(test_kill_then_power_cut_F66),
 		cmocka_unit_test(test_again),
 		cmocka_unit_test(test_mark_cannot_be_read),
 	};
