@@ -25,6 +25,9 @@ static int setup(void **state)
 
 	(void)state;
 	world_new(&w, 5);
+	/* No thread may use the store while the second replica is opened on it. */
+	w.stepped = true;
+	world_remount(&w);
 	OK(fs_free(w.fs));
 	rc.store = w.store;
 	OK(replica_open(&rc, &second));
