@@ -436,8 +436,7 @@ enum vs_err mount_run(struct mount *m)
 	/* What the kernel knows will do: a request would wait for other nodes. */
 	if (!err && !statx(AT_FDCWD, m->mountpoint, AT_STATX_DONT_SYNC, STATX_TYPE, &st)) {
 		raise_read_ahead(m, &st);
-		if (m->gate)
-			watchdog = watchdog_start(st.stx_dev_minor);
+		watchdog = watchdog_start(st.stx_dev_minor);
 	}
 	if (!err && m->ready)
 		m->ready(m->arg);

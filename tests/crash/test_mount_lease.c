@@ -1,5 +1,8 @@
 /* What leases and caches save, counted by metrics, and mounts whose node is stopped or alone. */
 #include "tests/lib/mountcase.h"
+#include "tests/lib/syscalls.h"
+
+#include <linux/fs.h>
 
 enum { FILES = 50 };
 
@@ -181,6 +184,38 @@ static void killed_under_readers(void)
 	assert_int_equal(join(writer), 128 + SIGKILL);
 }
 
+/* Each refused write makes the daemon drop the file's pages, on a single node too. */
+static void write_while_refused(const char *path)
+{
+	int fd = file_open(path, O_RDWR);
+
+	assert_ok(syscalls_set_flags(fd, FS_IMMUTABLE_FL));
+	while (pwrite(fd, "x", 1, 0) < 0 && errno == EPERM)
+		;
+}
+
+static void killed_under_refused_writes(void)
+{
+	mountcase_discard();
+	for (int round = 0; round < 8; round++) {
+		pid_t users[5];
+		uint64_t reads;
+		char path[16];
+
+		snprintf(path, sizeof path, "A/%d", round);
+		assert_string_equal(shell_output("head -c 8M /dev/zero >%s", path), "");
+		reads = metric(0, READS);
+		for (int n = 0; n < 5; n++)
+			users[n] = spawn(n ? read_until_error : write_while_refused, path);
+		wait_until(metric(0, READS) > reads + 200);
+		assert_true(testfs_signal(&mounts.node[0], SIGKILL));
+		for (int n = 0; n < 5; n++)
+			assert_int_equal(join(users[n]), 0);
+		assert_true(testfs_wait_gone(&mounts.node[0], WAIT_SECONDS));
+		assert_true(testfs_start(&mounts.node[0], ""));
+	}
+}
+
 static void stat_cached(const char *dir)
 {
 	assert_ok(chdir(dir));
@@ -274,6 +309,7 @@ int main(void)
 		MOUNTCASE(stopped_lease_holder, 3, ""),
 		MOUNTCASE(stopped_creator, 3, ""),
 		MOUNTCASE(killed_under_readers, 3, ""),
+		MOUNTCASE(killed_under_refused_writes, 1, ""),
 		MOUNTCASE(barriers_without_leases, 3, "lease=0"),
 		MOUNTCASE(long_kernel_timeouts, 3,
 			  "attr_timeout=600,entry_timeout=600,negative_timeout=600"),
