@@ -24,7 +24,7 @@ static void drop(struct fs *fs, struct inode *i, struct draft *old)
 bool merge_is_incomplete(const struct inode *i)
 {
 	for (const struct vfs_handle *h = i->handles; h; h = h->next)
-		if (h->incomplete && (h->flags & VFS_OPEN_WRITE))
+		if (h->incomplete && (i->nameless || (h->flags & VFS_OPEN_WRITE)))
 			return true;
 	return false;
 }

@@ -58,7 +58,7 @@ enum vs_err VS_MUST_USE merge_outcome(struct fs *fs, struct inode *i, enum vs_er
  * was a new or replaced file they write no more: the rest of it is of no use (P2).
  */
 void merge_give_up(struct fs *fs, struct inode *i, enum vs_err err);
-/* Whether such a file is still open for writing.  It must not get another name then. */
+/* Whether such a file is nameless or still open for writing.  It must not get a name then. */
 bool merge_is_incomplete(const struct inode *i);
 
 #endif

@@ -6,6 +6,7 @@
 #include "engine/object/object_lock.h"
 #include "fs/vfs/aside.h"
 #include "fs/vfs/lock.h"
+#include "fs/vfs/merge.h"
 #include "tests/unit/test_fs_util.h"
 
 #define BYTES 24u
@@ -204,11 +205,29 @@ static void recovery_meets_late_write(void **state)
 	vfs_release(other, h);
 }
 
+static void incomplete_tmpfile_gets_no_name(void **state)
+{
+	struct vfs_handle *writer, *reader;
+	struct vfs_attr a;
+
+	(void)state;
+	OK(vfs_tmpfile(other, &w.c, OBJECT_ROOT, 0644, VFS_OPEN_WRITE, &writer, &a));
+	OK(vfs_write(other, &w.c, writer, 0, "data", 4, false));
+	OK(vfs_open(other, &w.c, a.id, 0, &reader));
+	inode_claim(&other->table, writer->inode);
+	merge_give_up(other, writer->inode, VS_ERR_NO_QUORUM);
+	inode_unclaim(&other->table, writer->inode);
+	vfs_release(other, writer);
+	assert_int_equal(vfs_link(other, &w.c, a.id, OBJECT_ROOT, nm("f"), &a), VS_ERR_LOST);
+	vfs_release(other, reader);
+}
+
 int main(void)
 {
 #define T(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
 	const struct CMUnitTest tests[] = {T(locks_against_model), T(locks_end_with_session),
-					   T(foreign_files), T(recovery_meets_late_write)};
+					   T(foreign_files), T(recovery_meets_late_write),
+					   T(incomplete_tmpfile_gets_no_name)};
 #undef T
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
