@@ -59,8 +59,8 @@ static enum vs_err VS_MUST_USE fresh(struct fs *fs, uint64_t id, const struct no
 	struct object o;
 
 	/* The creation of an object is not announced, so a missing one proves nothing. */
-	if (!fs->lease || (id && fs->grants && lease_covers(fs->lease, id).object &&
-			   !fs_get(fs, id, &raw, &o) && !(o.flags & OBJECT_IN_RECOVERED)))
+	if (!fs->lease || (id && cache_is_current(fs, id) && !fs_get(fs, id, &raw, &o) &&
+			   !(o.flags & OBJECT_IN_RECOVERED)))
 		return VS_OK;
 	return lease_barrier(fs->lease, cancel);
 }

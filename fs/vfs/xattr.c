@@ -251,7 +251,7 @@ static enum vs_err VS_MUST_USE change_build(struct fs *fs, struct vfs_call *c, s
 					    struct txn *t)
 {
 	bool acl = is(name, ACL_ACCESS) || is(name, ACL_DEFAULT), present = false;
-	bool current = cache_is_current(fs, i->id);
+	bool may_skip = !value.p && cache_is_current(fs, i->id);
 	uint8_t b[8];
 	struct object_raw raw;
 	struct object o;
@@ -275,7 +275,7 @@ static enum vs_err VS_MUST_USE change_build(struct fs *fs, struct vfs_call *c, s
 	if (!present && (value.p ? flags & VFS_XATTR_REPLACE : !acl))
 		return VS_ERR_NODATA;
 	/* cp -a removes the default ACL of every directory that it has made. */
-	if (!present && !value.p && current)
+	if (!present && may_skip)
 		return VS_OK;
 	if (acl) {
 		err = set_acl(fs, t, i->id, name, value, flags, &o);

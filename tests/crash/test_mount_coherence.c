@@ -1,9 +1,9 @@
 /* Leases and the kernel's caches never show a state that another node has replaced (P4, F95). */
 #include "tests/lib/mountcase.h"
+#include "tests/lib/syscalls.h"
 
 #include <dirent.h>
 #include <linux/fs.h>
-#include <sys/ioctl.h>
 #include <sys/xattr.h>
 
 enum { VERSIONS = 60, VERSION_MAX = 400000 };
@@ -125,7 +125,7 @@ static void visible_without_leases(void)
 static void former_owner_is_refused(void)
 {
 	static const struct timespec times[2] = {{.tv_sec = 1}, {.tv_sec = 1}};
-	int fds[2], flags = FS_NODUMP_FL;
+	int fds[2];
 
 	assert_quiet("mkdir A/d; touch A/f; chown 1000 A/d A/f");
 	fds[0] = file_open("B/d", O_RDONLY);
@@ -139,7 +139,7 @@ static void former_owner_is_refused(void)
 		outcomes[1] = outcome(fchown(fds[n], 1000, (gid_t)-1));
 		outcomes[2] = outcome(futimens(fds[n], times));
 		outcomes[3] = outcome(fremovexattr(fds[n], "system.posix_acl_access"));
-		outcomes[4] = outcome(ioctl(fds[n], FS_IOC_SETFLAGS, &flags));
+		outcomes[4] = outcome(syscalls_set_flags(fds[n], FS_NODUMP_FL));
 		assert_ok(seteuid(0));
 		for (int call = 0; call < 5; call++)
 			assert_string_equal(outcomes[call], "EPERM");
