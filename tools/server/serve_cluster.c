@@ -258,24 +258,89 @@ static bool others_suffice(struct node *n)
 	return reachable == others || reachable > voters / 2;
 }
 
+/* Wait until the other reachable voters have applied what is committed now. */
+static enum vs_err await_voters(struct node *n, const struct store_progress *progress)
+{
+	struct node_status st;
+	uint64_t commit;
+
+	node_status(n, &st);
+	for (commit = st.commit;; node_status(n, &st)) {
+		const struct node_peer *p = st.peer;
+
+		while (p < st.peer + st.count && (p->id == st.id || p->member != MEMBER_VOTER ||
+						  !p->known || p->applied >= commit))
+			p++;
+		if (p == st.peer + st.count)
+			return VS_OK;
+		if (!progress->step(progress->arg, 0, 0))
+			return VS_ERR_INTR;
+		node_sleep(n, LOOK_MS);
+	}
+}
+
+/*
+ * This node may hold the last good copy of something.  The scrubs of the others fetch what they
+ * lack from it, and one without errors proves that there is a complete copy elsewhere.
+ */
+static enum vs_err verify_other_copy(struct replica *r, const struct store_progress *progress,
+				     char *why)
+{
+	struct node *n = replica_node(r);
+	uint64_t scrub = store_now_ns(replica_store(r));
+	struct node_status st;
+	uint32_t others = 0, left;
+	enum vs_err err = replica_barrier(r);
+
+	if (!err)
+		err = await_voters(n, progress);
+	if (err)
+		return err;
+	node_status(n, &st);
+	for (uint32_t i = 0; i < st.count; i++)
+		if (st.peer[i].id != st.id && st.peer[i].member == MEMBER_VOTER && st.peer[i].known)
+			st.peer[others++] = st.peer[i];
+	st.count = others;
+	while ((left = collect_scrubs(n, &st, scrub))) {
+		if (!progress->step(progress->arg, others - left, others))
+			return VS_ERR_INTR;
+		node_sleep(n, LOOK_MS);
+	}
+	for (uint32_t i = 0; i < others; i++)
+		if (st.peer[i].scrub == scrub && !st.peer[i].scrub_errors)
+			return VS_OK;
+	snprintf(why, ADMIN_WHY_MAX, "%s",
+		 others ? "no other node passed its scrub, so this one may hold the last good copy "
+			  "of some data and is kept; see veristore-admin status"
+			: "no other node has a copy");
+	return others ? VS_ERR_BUSY : VS_ERR_NOTSUP;
+}
+
+static enum vs_err check_others_reachable(struct node *n, char *why)
+{
+	if (others_suffice(n))
+		return VS_OK;
+	snprintf(why, ADMIN_WHY_MAX,
+		 "the other reachable nodes are not a majority; start the missing ones first");
+	return VS_ERR_BUSY;
+}
+
 enum vs_err serve_rebuild(void *arg, struct bytes request, const struct store_progress *progress,
 			  struct writer *out, char *why)
 {
+	struct replica *r = ((const struct admin_commands *)arg)->replica;
 	struct node *n = node_of(arg, why);
-	enum vs_err err;
+	enum vs_err err = n ? check_others_reachable(n, why) : VS_ERR_NOTSUP;
 
 	(void)request;
-	(void)progress;
 	(void)out;
-	if (!n)
-		return VS_ERR_NOTSUP;
-	if (!others_suffice(n)) {
-		snprintf(why, ADMIN_WHY_MAX,
-			 "the other reachable nodes are not a majority; "
-			 "start the missing ones first");
-		return VS_ERR_BUSY;
-	}
-	err = replica_rebuild(((const struct admin_commands *)arg)->replica);
+	if (!err)
+		err = verify_other_copy(r, progress, why);
+	if (!err) /* the scrubs may have taken hours */
+		err = check_others_reachable(n, why);
+	if (err)
+		return err;
+	err = replica_rebuild(r);
 	if (err == VS_ERR_BUSY)
 		snprintf(why, ADMIN_WHY_MAX,
 			 "another node is rebuilding; wait until it has finished");
