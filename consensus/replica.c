@@ -25,7 +25,7 @@ struct replica {
 	struct cluster *cluster; /* NULL: a group of one */
 	struct tier *tier;
 	uint64_t session;
-	_Atomic bool failed;
+	_Atomic bool failed, read_only;
 
 	struct mutex mutex;
 	struct cond follow_cond, maintain_cond;
@@ -235,6 +235,8 @@ enum vs_err replica_open(const struct replica_config *config, struct replica **o
 	err = open_tier(r);
 	if (!err)
 		err = config->cluster ? begin_cluster(r) : begin_alone(r);
+	if (!err)
+		replica_set_read_only(r, config->read_only);
 	if (!err && !config->stepped)
 		err = start_threads(r);
 	if (!err && !config->stepped && r->tier)
@@ -272,6 +274,20 @@ void replica_close(struct replica *r)
 	cond_fini(&r->follow_cond);
 	cond_fini(&r->maintain_cond);
 	free(r);
+}
+
+void replica_set_read_only(struct replica *r, bool read_only)
+{
+	atomic_store(&r->read_only, read_only);
+	if (r->cluster)
+		node_set_read_only(cluster_node(r->cluster), read_only);
+	else
+		store_set_leader(r->config.store, !read_only);
+}
+
+bool replica_is_read_only(struct replica *r)
+{
+	return atomic_load(&r->read_only);
 }
 
 bool replica_clustered(const struct replica *r)

@@ -34,6 +34,7 @@ struct replica_config {
 	void *arg;
 	/* Start no threads: the owner calls the steps below (one thread, one order of events). */
 	bool stepped;
+	bool read_only; /* see replica_set_read_only */
 	/* NULL: a group of one.  The store was opened with member = true, else. */
 	const struct cluster_config *cluster;
 	struct env *env; /* of the data directory; with cluster only */
@@ -79,6 +80,14 @@ enum vs_err VS_MUST_USE replica_propose(struct replica *r, const struct txn *t,
 /* Wait until index is durable; or have w->done called then (log_sync_async). */
 enum vs_err VS_MUST_USE replica_sync(struct replica *r, uint64_t index);
 void replica_sync_async(struct replica *r, struct log_waiter *w);
+
+/*
+ * A read-only replica starts no change of its own: background work that deletes or adds anything
+ * asks replica_is_read_only first.  A member still applies the changes of the others, and as
+ * their leader collects the data that they removed.
+ */
+void replica_set_read_only(struct replica *r, bool read_only);
+bool replica_is_read_only(struct replica *r);
 
 bool replica_clustered(const struct replica *r);
 /*

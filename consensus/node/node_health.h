@@ -23,6 +23,7 @@ enum node_fault {
 	NODE_FAULT_NO_LEADER = 1 << 5,
 	NODE_FAULT_TLS_FILES = 1 << 6, /* the files on disk cannot be loaded */
 	NODE_FAULT_CA_FIRST = 1 << 7,  /* not a fault: cert_expiry_s is that of the CA */
+	NODE_FAULT_READ_ONLY = 1 << 8, /* not a fault: it starts no change of its own */
 	/* Added by the observer, in node_status. */
 	NODE_FAULT_UNREACHABLE = 1 << 16,
 	NODE_FAULT_BEHIND = 1 << 17,   /* it has not applied what was committed seconds ago */
@@ -47,11 +48,15 @@ struct node_watch {
 struct node_monitor {
 	uint64_t cert_expiry_s;
 	uint32_t cert_faults;
+	bool read_only;
 	uint64_t elections, leader_term;
 };
 
 /* The state of this node's certificate, as in struct tls_status. */
 void node_set_certificate(struct node *n, int64_t expires_at, bool ca_first, bool files_unusable);
+
+/* Tell the others that this node leaves scheduled work to them. */
+void node_set_read_only(struct node *n, bool read_only);
 
 /* Unrepaired damage, as far as reads and the last scrub have found it.  Pure. */
 uint64_t node_damaged_items(const struct store_stats *stats);

@@ -50,6 +50,13 @@ void node_set_certificate(struct node *n, int64_t expires_at, bool ca_first, boo
 	mutex_unlock(&n->mutex);
 }
 
+void node_set_read_only(struct node *n, bool read_only)
+{
+	mutex_lock(&n->mutex);
+	n->monitor.read_only = read_only;
+	mutex_unlock(&n->mutex);
+}
+
 uint64_t node_damaged_items(const struct store_stats *stats)
 {
 	uint64_t by_reads = stats->corrupt_chunks + stats->tree.corrupt_pages;
@@ -82,6 +89,7 @@ static void own_health(const struct node *n, struct node_health *h) REQUIRES(n->
 {
 	h->cert_expiry_s = n->monitor.cert_expiry_s;
 	h->faults = n->monitor.cert_faults;
+	h->faults |= n->monitor.read_only ? NODE_FAULT_READ_ONLY : 0;
 	h->faults |= n->no_room || n->full == n->cfg.id ? NODE_FAULT_DISK_FULL : 0;
 	h->faults |= n->st.hung && !n->no_room ? NODE_FAULT_DISK_HUNG : 0;
 	h->faults |= n->suspect ? NODE_FAULT_DIVERGED : 0;

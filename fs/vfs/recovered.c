@@ -95,6 +95,8 @@ void recovered_expire(struct fs *fs)
 {
 	int64_t before_ns = fs_now(fs) - fs->config.recovered_s * INT64_C(1000000000);
 
+	if (replica_is_read_only(fs->replica))
+		return;
 	for (uint32_t n = 0; n < EXPIRE_MAX && fs->config.recovered_s && fs_has_leader(fs); n++)
 		if (delete_oldest(fs, before_ns))
 			break;
@@ -120,7 +122,8 @@ bool recovered_evict(struct fs *fs)
 	uint64_t contents = 0, bytes = 0;
 	bool more = true;
 
-	if (delete_oldest(fs, INT64_MAX) && drop_kept_version(fs))
+	if (replica_is_read_only(fs->replica) ||
+	    (delete_oldest(fs, INT64_MAX) && drop_kept_version(fs)))
 		return false;
 	while (more && !object_gc_step(fs->store, &more, &contents, &bytes))
 		;

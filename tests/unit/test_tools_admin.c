@@ -250,10 +250,13 @@ static enum vs_err echo(void *arg, struct bytes request, struct admin_stream *s,
 }
 
 static const struct admin_command commands[] = {
-	{"quick", false, false, quick, NULL},   {"slow", true, false, quick, NULL},
-	{"fails", false, false, fails, NULL},   {"floods", false, false, floods, NULL},
-	{"endless", true, true, endless, NULL}, {"echo", false, false, NULL, echo},
-	{NULL, false, false, NULL, NULL},
+	{"quick", false, false, quick, NULL, false},
+	{"slow", true, false, quick, NULL, false},
+	{"fails", false, false, fails, NULL, false},
+	{"floods", false, false, floods, NULL, false},
+	{"endless", true, true, endless, NULL, false},
+	{"echo", false, false, NULL, echo, false},
+	{NULL, false, false, NULL, NULL, false},
 };
 
 static int set_up(void **state)

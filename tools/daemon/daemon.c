@@ -354,19 +354,23 @@ static bool make_mount(struct daemon *d)
 	return true;
 }
 
+/* A remount outlives the replacement of the store. */
+static bool is_read_only(struct daemon *d)
+{
+	return d->commands.config ? atomic_load(&d->commands.read_only) : d->config->read_only;
+}
+
 static void start_admin(struct daemon *d)
 {
-	/* A remount outlives the replacement of the store. */
-	bool read_only =
-		d->commands.config ? atomic_load(&d->commands.read_only) : d->config->read_only;
-	struct admin_server_config ac = {d->place.data_dir, vs_admin_commands, &d->commands};
+	bool read_only = is_read_only(d);
+	struct admin_server_config ac = {d->place.data_dir, vs_admin_commands, &d->commands,
+					 &d->commands.read_only};
 	enum vs_err err =
 		keeper_start(d->store, replica_node(d->replica), d->config->scrub_s, &d->keeper);
 
 	if (err)
 		logfile(LOG_ID_SCRUBBED, "there will be no periodic scrub: %s", vs_err_text(err));
-	if (!d->overlay)
-		keeper_manage_snapshots(d->keeper, d->fs);
+	keeper_manage_snapshots(d->keeper, d->replica, d->fs);
 	d->commands = (struct admin_commands){.store = d->store,
 					      .keeper = d->keeper,
 					      .replica = d->replica,
@@ -476,6 +480,7 @@ static enum vs_err try_replica(struct daemon *d)
 				    .arg = d,
 				    .env = d->env,
 				    .tier = &tc,
+				    .read_only = is_read_only(d),
 				    .drain = drain,
 				    .renew = renew};
 

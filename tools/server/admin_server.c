@@ -215,6 +215,12 @@ static void run_stream(struct admin_server *s, int fd, struct job *j)
 
 static void perform(struct admin_server *s, int fd, struct job *j)
 {
+	if (j->command->changes && s->config.read_only && atomic_load(s->config.read_only)) {
+		j->err = VS_ERR_ROFS;
+		snprintf(j->why, sizeof j->why,
+			 "read-only file system: the store is mounted with the option ro");
+		return;
+	}
 	if (j->command->exclusive && !claim(s, j)) {
 		j->err = VS_ERR_BUSY;
 		return;

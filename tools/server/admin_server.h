@@ -28,6 +28,8 @@
 #include "engine/store/store.h"
 #include "tools/common/admin_io.h"
 
+#include <stdatomic.h>
+
 #define ADMIN_THREADS 32u
 #define ADMIN_STREAMS_MAX 24u
 #define ADMIN_BACKLOG 1024
@@ -56,12 +58,14 @@ struct admin_command {
 	/* Instead of run: the same with a stream. */
 	enum vs_err (*stream)(void *arg, struct bytes request, struct admin_stream *s,
 			      struct writer *out, char *why);
+	bool changes; /* it changes the store, so a read-only one refuses it */
 };
 
 struct admin_server_config {
 	const char *data_dir;                 /* copied; NULL: listen nowhere */
 	const struct admin_command *commands; /* up to one without a name; outlive the server */
 	void *arg;                            /* for run */
+	const atomic_bool *read_only;         /* NULL: never; outlives the server */
 };
 
 struct admin_server;

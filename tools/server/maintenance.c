@@ -29,7 +29,8 @@ struct keeper {
 	uint64_t started_ns;
 	uint64_t worked_ns; /* when the scrub last rested */
 	bool full;
-	bool resume; /* a scrub was under way when the daemon last stopped */
+	bool resume;             /* a scrub was under way when the daemon last stopped */
+	struct replica *replica; /* set before fs */
 	_Atomic(struct fs *) fs;
 	uint64_t snapshots_ns; /* when they were last attended to */
 	enum vs_err schedule_err;
@@ -64,33 +65,71 @@ static bool rest(struct keeper *k, uint32_t ms)
 
 /* --- snapshots --- */
 
-static bool is_running(void *arg, uint64_t done, uint64_t total)
+void keeper_manage_snapshots(struct keeper *k, struct replica *replica, struct fs *fs)
 {
-	(void)done;
-	(void)total;
-	return rest(arg, 0);
+	if (!k)
+		return;
+	k->replica = replica;
+	atomic_store(&k->fs, fs);
 }
 
-void keeper_manage_snapshots(struct keeper *k, struct fs *fs)
+/* The leader does it, or if that is read-only the reachable writable node with the lowest id. */
+static bool manages_snapshots(const struct keeper *k)
 {
-	if (k)
-		atomic_store(&k->fs, fs);
+	struct node_status st;
+	uint32_t chosen = 0;
+
+	if (replica_is_read_only(k->replica))
+		return false;
+	if (!k->node || node_leads(k->node))
+		return true;
+	node_status(k->node, &st);
+	for (const struct node_peer *p = st.peer; p < st.peer + st.count; p++) {
+		if (p->health.faults & NODE_FAULT_READ_ONLY)
+			continue;
+		if (p->id == st.leader)
+			return false;
+		if (!(p->health.faults & NODE_FAULT_UNREACHABLE) && (!chosen || p->id < chosen))
+			chosen = p->id;
+	}
+	return chosen == st.id && node_keeps_up(k->node);
 }
 
-static void manage_snapshots(struct keeper *k)
+static void run_schedule(struct keeper *k)
 {
-	const struct store_progress progress = {is_running, k};
-	struct fs *fs = atomic_load(&k->fs);
-	enum vs_err err;
+	enum vs_err err = named_schedule_run(k->store);
 
 	k->snapshots_ns = mono_ns();
-	if (!fs || (k->node && !node_leads(k->node)))
-		return;
-	err = named_schedule_run(k->store);
 	if (err && err != k->schedule_err)
 		logfile(LOG_ID_FULL, "cannot take a scheduled snapshot: %s",
 			err == VS_ERR_MLINK ? "too many snapshots" : vs_err_text(err));
 	k->schedule_err = err;
+}
+
+/* Cleaning up after a large restore must not hold up the schedule. */
+static bool sweep_step(void *arg, uint64_t done, uint64_t total)
+{
+	struct keeper *k = arg;
+
+	(void)done;
+	(void)total;
+	if (mono_ns() - k->snapshots_ns >= NS_PER_S) {
+		if (!manages_snapshots(k))
+			return false;
+		run_schedule(k);
+	}
+	return rest(k, 0);
+}
+
+static void manage_snapshots(struct keeper *k)
+{
+	const struct store_progress progress = {sweep_step, k};
+	struct fs *fs = atomic_load(&k->fs);
+
+	k->snapshots_ns = mono_ns();
+	if (!fs || !manages_snapshots(k))
+		return;
+	run_schedule(k);
 	(void)!vfs_restore_sweep(fs, &progress); /* tried again at the next tick */
 }
 

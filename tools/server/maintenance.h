@@ -10,7 +10,9 @@
 
 #include "consensus/node/node.h"
 
+struct fs;
 struct keeper;
+struct replica;
 
 struct keeper_growth {
 	bool known;          /* there are a minute's figures */
@@ -21,9 +23,11 @@ struct keeper_growth {
 /* node: NULL without a cluster.  scrub_s: seconds between scrubs, 0: never.  VS_ERR_NOMEM. */
 enum vs_err VS_MUST_USE keeper_start(struct store *s, struct node *node, uint32_t scrub_s,
 				     struct keeper **out);
-/* Also run the snapshot schedule and clean up after restores.  fs outlives k, which may be NULL. */
-struct fs;
-void keeper_manage_snapshots(struct keeper *k, struct fs *fs);
+/*
+ * Also run the snapshot schedule and clean up after restores, unless the replica is read-only.
+ * Both outlive k, which may be NULL.
+ */
+void keeper_manage_snapshots(struct keeper *k, struct replica *replica, struct fs *fs);
 /* Ends a scrub that is under way.  k may be NULL. */
 void keeper_stop(struct keeper *k);
 

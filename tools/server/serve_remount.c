@@ -78,5 +78,6 @@ enum vs_err serve_remount(void *arg, struct bytes request, const struct store_pr
 						  : strerror(error));
 	set_atime(c->fs, flags);
 	c->read_only = flags & MS_RDONLY;
+	replica_set_read_only(c->replica, flags & MS_RDONLY);
 	return VS_OK;
 }
