@@ -89,7 +89,7 @@ ALL_SRC := $(wildcard consensus/*.[ch] $(addsuffix /*/*.[ch],engine consensus fs
 
 # --- building
 
-.PHONY: all programs tests run stop demo test test-s3 bench-s3 check lint soak mutants fuzz bench coverage install uninstall \
+.PHONY: all programs tests run stop demo test test-guest test-s3 bench-s3 check lint soak mutants fuzz bench coverage install uninstall \
 	deb help clean deps format tidy FORCE
 .DELETE_ON_ERROR:
 .SECONDARY:
@@ -175,6 +175,12 @@ demo: programs ## three nodes on this machine, a killed leader (tools/demo.sh)
 test: tests ## all tests; ONLY="name..." selects
 	@sh tests/deps.sh mount
 	@VARIANT=$(VARIANT) bash tests/run.sh $(ONLY)
+
+GUEST_TESTS := $(or $(ONLY),$(shell sed 's/\x23.*//' tests/guest/tests.txt))
+GUEST_PROGS := $(call progs,$(foreach t,$(GUEST_TESTS),tests/$(t).c tests/*/$(t).c tests/$(t)/*.c))
+test-guest: programs $(filter $(GUEST_PROGS),$(TEST_PROGS) $(FUZZERS)) ## tests on Debian's kernel, under qemu; ONLY, KERNEL=6.12
+	@sh tests/deps.sh mount
+	@set -f; VARIANT=$(VARIANT) bash tests/guest/run.sh bash tests/run.sh $(GUEST_TESTS)
 
 test-s3: programs ## the tier against a real S3 server; as root
 	@sh tests/deps.sh s3

@@ -5,6 +5,9 @@
 #                   says which libraries there are (FILE is the stamp)
 #   deps.sh mount   packages for the mount tests, and promtool
 #   deps.sh s3      an S3 server and clients, for make test-s3
+#   deps.sh guest   qemu and tools, for make test-guest
+#   deps.sh kernel VERSION DIR
+#                   download the packages of Linux VERSION and of busybox to DIR
 #   deps.sh deb     packages for make deb
 #   deps.sh check   packages for make check and make fuzz
 #
@@ -17,6 +20,7 @@ BUILD='gcc make pkg-config libfuse3-dev fuse3 libcmocka-dev libisal-dev libxxhas
 MOUNT='acl attr sqlite3 git openssl curl jq iproute2 chromium zstd rsync e2fsprogs
 	dpkg-dev lintian systemd'
 S3='radosgw ceph-mon ceph-osd rclone s3fs curl jq openssl iproute2'
+GUEST='qemu-system-x86 kmod e2fsprogs xz-utils'
 CHECK='clang clang-format clang-tidy cppcheck shellcheck libclang-rt-14-dev'
 
 missing()
@@ -77,6 +81,15 @@ fetch_promtool()
 	rm -rf "$dir"
 }
 
+# download_kernel VERSION: into the current directory.  A metapackage names the latest build.
+download_kernel()
+{
+	package=$(apt-cache depends linux-image-amd64 "linux-image-$1-amd64" 2>/dev/null |
+		awk -v name="linux-image-$1." '/Depends:/ && index($2, name) == 1 {print $2; exit}')
+	[ -n "$package" ] && echo "downloading: $package" &&
+		apt-get -qq -o APT::Sandbox::User="$(id -un)" download "$package" busybox-static
+}
+
 # A stamp newer than this script says that a set was complete.
 once()
 {
@@ -92,12 +105,21 @@ once()
 }
 
 # shellcheck disable=SC2086
-case ${1:?usage: deps.sh FILE|mount|s3|deb|check} in
+case ${1:?usage: deps.sh FILE|mount|s3|guest|kernel|deb|check} in
 mount)
 	once mount $MOUNT
 	fetch_promtool
 	;;
 s3) once s3 $S3 ;;
+guest) once guest $GUEST ;;
+kernel)
+	cd "$3"
+	# The package lists may be empty or out of date.
+	download_kernel "$2" || { apt update >/dev/null && download_kernel "$2"; } || {
+		echo "cannot download Linux $2: apt offers no such linux-image package" >&2
+		exit 1
+	}
+	;;
 deb) once package dpkg-dev ;;
 check) once check $CHECK ;;
 *)

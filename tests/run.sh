@@ -10,6 +10,7 @@
 # TMPDIR: that is how a later run cleans up after one that was killed (on a disk of
 # tests/lib/power_loss_disk.h it ends with its mount).  cmocka
 # tests count one by one, other programs as one each; exit 77 = skipped.
+# In the guest of tests/guest/run.sh (VS_GUEST=1), a skipped test counts as failed.
 #
 # Every test runs once, beside others, unless a comment in its source says otherwise:
 #   test-schedule: slow     start it early, so that the run does not end waiting for it
@@ -179,6 +180,9 @@ one()
 	secs=$(awk -v a="$began" -v b="$EPOCHREALTIME" 'BEGIN {printf "%.1f", b - a}')
 	[ "$rc" = 124 ] || [ "$rc" = 137 ] && note=" (killed after $limit s)"
 	read -r p f s <<<"$(count "$rc" "$out" "$t")"
+	if [ -n "${VS_GUEST:-}" ] && [ "$s" -gt 0 ]; then
+		note=" ($s skipped, which the guest does not allow)" f=$((f + s)) s=0
+	fi
 	word=PASS
 	[ "$s" -gt 0 ] && [ "$p" = 0 ] && word=SKIP && note=": $(tail -n1 "$out")"
 	[ "$f" -gt 0 ] && word=FAIL && note="$note exit $rc"
@@ -213,9 +217,12 @@ trap 'stop 130' INT TERM HUP
 trap 'stop $?' EXIT
 
 mapfile -t tests < <(all_tests | select_tests "$@")
-if [ $# -gt 0 ] && [ ${#tests[@]} = 0 ]; then
-	echo "no test matches: $*" >&2
-fi
+unmatched=0
+for name; do
+	[ -z "$(printf '%s\n' "${tests[@]}" | select_tests "$name")" ] || continue
+	echo "FAIL no test matches: $name" >>"$run/bad"
+	unmatched=$((unmatched + 1))
+done
 : >"$run/counts"
 for t in $(scheduled slow) $(scheduled ''); do
 	while [ "$(jobs -pr | wc -l)" -ge "$jobs" ]; do
@@ -232,6 +239,7 @@ done
 [ ! -f "$run/bad" ] || cat "$run/bad"
 read -r p f s <<<"$(awk '{p += $1; f += $2; s += $3} END {print p + 0, f + 0, s + 0}' "$run/counts")"
 [ "$(wc -l <"$run/counts")" = ${#tests[@]} ] || f=$((f + 1))
+f=$((f + unmatched))
 [ "$s" -gt 0 ] && skipped=", $s skipped" || skipped=
 echo "$p passed, $f failed$skipped"
 [ "$f" = 0 ] && [ ${#tests[@]} -gt 0 ]
