@@ -5,6 +5,8 @@
 
 #define DOTS 2u /* listing positions of "." and ".." */
 
+static const struct bytes capability = {"security.capability", 19};
+
 static uint64_t ino_of(uint64_t snapshot, uint64_t object)
 {
 	return SNAPDIR_INO | snapshot << HISTORY_OBJECT_BITS | object;
@@ -30,6 +32,10 @@ static enum vs_err open_ino(struct fs *fs, uint64_t ino, struct opened *n)
 static void attr_of(const struct opened *n, struct vfs_attr *out)
 {
 	fs_attr(&n->file.o, ino_of(n->snapshot, n->file.id), out);
+	/* An old version gives no privileges: the live one may have been removed to end them. */
+	if (S_ISREG(out->mode))
+		out->mode &= ~(uint32_t)(S_ISUID | S_ISGID);
+	out->rdev = 0;
 	/* A snapshot can be deleted, and its name used again, without the kernel's knowledge. */
 	out->volatile_ = n->file.id == OBJECT_ROOT;
 }
@@ -242,7 +248,7 @@ enum vs_err snapdir_getxattr(struct fs *fs, uint64_t ino, struct bytes name, voi
 	struct opened n;
 	enum vs_err err;
 
-	if (ino == SNAPDIR_INO)
+	if (ino == SNAPDIR_INO || !bytes_cmp(name, capability))
 		return VS_ERR_NODATA;
 	err = open_ino(fs, ino, &n);
 	if (!err)
@@ -263,6 +269,8 @@ static enum vs_err list_xattr(void *arg, struct bytes key, struct bytes value)
 	struct bytes name = key_name(key);
 
 	(void)value;
+	if (!bytes_cmp(name, capability))
+		return VS_OK;
 	if (x->privileged || !bytes_starts(name, bytes_of("trusted.", 8))) {
 		writer_bytes(&x->w, name.p, name.len);
 		writer_u8(&x->w, 0);
