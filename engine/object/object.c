@@ -14,6 +14,18 @@
 
 /* --- codecs --- */
 
+struct bytes object_path_next(struct bytes *path)
+{
+	const char *p = path->p, *end = p + path->len, *start;
+
+	while (p < end && *p == '/')
+		p++;
+	for (start = p; p < end && *p != '/';)
+		p++;
+	*path = bytes_of(p, (size_t)(end - p));
+	return bytes_of(start, (size_t)(p - start));
+}
+
 size_t object_encode(const struct object *o, uint8_t out[OBJECT_RECORD_MAX])
 {
 	struct writer w = writer_of(out, OBJECT_RECORD_MAX);

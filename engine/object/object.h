@@ -77,6 +77,7 @@ struct object {
 
 /* Field offsets in the encoded record, for ADD and MAX. */
 enum object_field {
+	OBJECT_OFF_FLAGS = 1,
 	OBJECT_OFF_NLINK = 16,
 	OBJECT_OFF_ALLOC = 32,
 	OBJECT_OFF_ATIME = 40,
@@ -84,6 +85,7 @@ enum object_field {
 	OBJECT_OFF_CTIME = 56,
 	OBJECT_OFF_PARENT = 88,
 	OBJECT_OFF_ENTRIES = 96,
+	OBJECT_OFF_RDEV = 104,
 	OBJECT_OFF_CHANGE = 112,
 	OBJECT_FIXED = 120, /* bytes before the tail */
 };
@@ -120,6 +122,9 @@ enum vs_err VS_MUST_USE object_dirent_decode(struct bytes key, struct bytes v,
 void object_extent_encode(const struct object_extent *e, uint8_t out[OBJECT_EXTENT_BYTES]);
 enum vs_err VS_MUST_USE object_extent_decode(struct bytes key, struct bytes v,
 					     struct object_extent *out);
+
+/* Take the first name off a path; empty at the end. */
+struct bytes object_path_next(struct bytes *path);
 
 /* --- reading ------------------------------------------------------------------ */
 

@@ -1,5 +1,7 @@
 #include "engine/object/object_recover.h"
 
+#include "engine/base/assert.h"
+
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/stat.h>
@@ -239,6 +241,17 @@ static enum vs_err enter_mirror(struct store *s, uint64_t *dir, const struct com
 	return S_ISDIR(o.mode) && o.rdev == c->id ? VS_OK : VS_ERR_EXIST;
 }
 
+static void name_after_time(struct component *c, time_t now, uint32_t suffix)
+{
+	struct tm utc;
+
+	c->len = (uint16_t)strftime(c->name, sizeof c->name, "%Y-%m-%dT%H-%M-%SZ",
+				    gmtime_r(&now, &utc));
+	if (suffix)
+		c->len += (uint16_t)snprintf(c->name + c->len, sizeof c->name - c->len, ".%u",
+					     suffix);
+}
+
 /* Create TIME/PATH without its last component.  If the path is taken, TIME gets a suffix. */
 static enum vs_err make_dirs(struct store *s, struct path *p, uint64_t *dir)
 {
@@ -246,14 +259,9 @@ static enum vs_err make_dirs(struct store *s, struct path *p, uint64_t *dir)
 	time_t now = (time_t)(store_now_ns(s) / 1000000000u);
 	enum vs_err err = VS_ERR_EXIST;
 	struct object_entry e;
-	struct tm utc;
 
 	for (uint32_t suffix = 0; err == VS_ERR_EXIST; suffix++) {
-		top->len = (uint16_t)strftime(top->name, sizeof top->name, "%Y-%m-%dT%H-%M-%SZ",
-					      gmtime_r(&now, &utc));
-		if (suffix)
-			top->len += (uint16_t)snprintf(top->name + top->len,
-						       sizeof top->name - top->len, ".%u", suffix);
+		name_after_time(top, now, suffix);
 		*dir = OBJECT_RECOVERED_ROOT;
 		err = VS_OK;
 		for (uint32_t n = p->count - 1; n && !err; n--)
@@ -262,6 +270,66 @@ static enum vs_err make_dirs(struct store *s, struct path *p, uint64_t *dir)
 			err = VS_ERR_EXIST;
 	}
 	return err;
+}
+
+/* --- what a restore replaces --- */
+
+enum vs_err object_recover_dirs(struct store *s, struct bytes path, uint64_t dir,
+				char time_name[OBJECT_TIME_NAME_MAX], uint64_t *out)
+{
+	time_t now = (time_t)(store_now_ns(s) / 1000000000u);
+	struct component c = {.id = OBJECT_ROOT};
+	uint64_t mirror = OBJECT_RECOVERED_ROOT;
+	struct object_entry e;
+	struct bytes name;
+	enum vs_err err = VS_OK;
+
+	for (uint32_t suffix = 0; !err; suffix++) {
+		name_after_time(&c, now, suffix);
+		err = object_lookup(s, mirror, bytes_of(c.name, c.len), &e);
+	}
+	if (err != VS_ERR_NOENT)
+		return err;
+	snprintf(time_name, OBJECT_TIME_NAME_MAX, "%.*s", c.len, c.name);
+	err = enter_mirror(s, &mirror, &c);
+	while (!err && (name = object_path_next(&path)).len) {
+		vs_assert(name.len <= sizeof c.name);
+		err = object_lookup(s, c.id, name, &e);
+		if (err == VS_ERR_NOENT || (!err && e.type != S_IFDIR >> 12))
+			return VS_ERR_NOTDIR;
+		if (err)
+			return err;
+		c.id = e.object;
+		c.len = (uint16_t)name.len;
+		memcpy(c.name, name.p, name.len);
+		err = enter_mirror(s, &mirror, &c);
+	}
+	if (err || c.id != dir)
+		return err == VS_ERR_EXIST ? VS_ERR_COND : err ? err : VS_ERR_NOTDIR;
+	*out = mirror;
+	return VS_OK;
+}
+
+enum vs_err object_txn_seal_begin(struct store *s, struct txn *t)
+{
+	struct object_raw raw;
+	struct object o;
+	enum vs_err err = object_get(s, OBJECT_RECOVERED_ROOT, &raw, &o);
+
+	if (err)
+		return err;
+	o.change++;
+	object_txn_put(t, OBJECT_RECOVERED_ROOT, &o, &raw);
+	return VS_OK;
+}
+
+void object_txn_seal(struct txn *t, uint64_t id, const struct object *o)
+{
+	struct key k;
+
+	key_u64(&k, KEY_OBJECT, id);
+	if (!(o->flags & OBJECT_IN_RECOVERED))
+		txn_add(t, &k, OBJECT_OFF_FLAGS, OBJECT_IN_RECOVERED);
 }
 
 /* --- recovery --- */

@@ -11,6 +11,9 @@
  * Each directory below it has the owner, mode and ACL of the one it stands for, and that
  * one's id in rdev.  So it gives no user more access than the original path did.
  *
+ * A snapshot restore moves what it replaces there.  Those directories are the originals; they are
+ * sealed with the flag OBJECT_IN_RECOVERED, so that no entry can be added.
+ *
  * Thread rule: thread-safe.
  */
 #ifndef VS_ENGINE_OBJECT_RECOVER_H
@@ -47,6 +50,23 @@ enum vs_err VS_MUST_USE object_aside_view(struct store *s, uint64_t session,
  */
 enum vs_err VS_MUST_USE object_txn_recover(struct store *s, struct txn *t, uint64_t session,
 					   uint64_t id, bool keep);
+
+#define OBJECT_TIME_NAME_MAX 32u /* bytes of the name of an entry of /.recovered, with the NUL */
+
+/*
+ * Create a new directory /.recovered/TIME, and below it those that stand for path, which leads
+ * from the root to directory dir.  *out is the last.  VS_ERR_NOTDIR: the path no longer leads
+ * there; VS_ERR_COND: try again.
+ */
+enum vs_err VS_MUST_USE object_recover_dirs(struct store *s, struct bytes path, uint64_t dir,
+					    char time_name[OBJECT_TIME_NAME_MAX], uint64_t *out);
+/*
+ * A seal adds to the record instead of replacing it, so that a program that keeps changing the
+ * directory cannot hold it off.  It must be added only once: object_txn_seal_begin orders t among
+ * the transactions that seal, and each record o is read after that.
+ */
+enum vs_err VS_MUST_USE object_txn_seal_begin(struct store *s, struct txn *t);
+void object_txn_seal(struct txn *t, uint64_t id, const struct object *o);
 
 /* The record of /.recovered before its first entry. */
 struct object object_recovered_root(void);

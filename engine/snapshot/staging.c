@@ -88,9 +88,7 @@ enum vs_err staging_begin(struct staging *g)
 
 	txn_init(&g->txn);
 	err = make_dir(g, NULL, &g->top);
-	if (!err)
-		err = make_dir(g, "copies", &g->copies);
-	return err ? err : make_dir(g, "replaced", &g->replaced);
+	return err ? err : make_dir(g, "copies", &g->copies);
 }
 
 void staging_fini(struct staging *g)
@@ -216,11 +214,18 @@ enum vs_err staging_finish(struct staging *g)
 	return err ? err : flush(g);
 }
 
-void staging_txn_release(const struct staging *g, struct txn *t)
+void staging_txn_check(const struct staging *g, struct txn *t)
 {
 	struct key k;
 
 	key_u64(&k, KEY_STAGING, g->top);
 	txn_if_value(t, &k, bytes_of(g->mark, sizeof g->mark));
+}
+
+void staging_txn_release(const struct staging *g, struct txn *t)
+{
+	struct key k;
+
+	key_u64(&k, KEY_STAGING, g->top);
 	txn_put(t, &k, bytes_of("", 0));
 }

@@ -4,7 +4,8 @@
  * A large tree takes many transactions, and each leaves a consistent store.  The directory has
  * no name; a 'B' key marks it.  While a restore works on it, the key's value is {u64 session,
  * u64 time of the last transaction}, and every transaction depends on that value.  Once the
- * value is empty, the directory and all that is in it may be removed.
+ * value is empty, the directory and all that is in it may be removed.  Before that, the
+ * directory of /.recovered that its record names in rdev, if any, must be sealed (restore.h).
  *
  * Thread rule: one thread per object.
  */
@@ -21,8 +22,8 @@ struct staging {
 	uint64_t snapshot, session;
 	const struct store_progress *progress; /* may be NULL */
 	/* Set the fields above and zero the rest. */
-	uint64_t top; /* the hidden directory, which holds the next three */
-	uint64_t copies, replaced, links;
+	uint64_t top; /* the hidden directory, which holds the next two */
+	uint64_t copies, links;
 	uint64_t files, bytes; /* copied so far */
 	uint8_t mark[STAGING_MARK_LEN];
 	struct txn txn;
@@ -43,9 +44,11 @@ enum vs_err VS_MUST_USE staging_copy(struct staging *g, const struct named_file 
 				     struct bytes name, uint64_t *dir);
 /* Copy everything below directory `from` of the snapshot into `to`. */
 enum vs_err VS_MUST_USE staging_copy_entries(struct staging *g, uint64_t from, uint64_t to);
-/* Write what is still queued. */
+/* Write what is still queued.  Calling it again shows that the directory is still in use. */
 enum vs_err VS_MUST_USE staging_finish(struct staging *g);
-/* Add to t the release of the directory for removal; the first item checks that it is ours. */
+/* Add to t the condition that the directory is still ours. */
+void staging_txn_check(const struct staging *g, struct txn *t);
+/* Add to t the release of the directory for removal. */
 void staging_txn_release(const struct staging *g, struct txn *t);
 
 #endif

@@ -3,46 +3,48 @@
 #include "engine/snapshot/staging.h"
 #include "fs/vfs/fs_int.h"
 
+#include <stdio.h>
 #include <stdlib.h>
+
+#define EXCHANGE_NAMES_MAX 1024u /* more than any transaction holds */
+
+/* Entries that go from one directory to another in the transaction. */
+struct move {
+	uint64_t from, to;
+	int64_t entries, dirs;
+};
 
 struct restore {
 	struct fs *fs;
+	const struct store_progress *progress;
 	struct staging staging;
+	struct restore_result result;
 	/* Where the copy goes: the deepest directory of the path that exists now. */
 	uint64_t dir;
-	struct bytes name; /* empty: all entries of the root */
-	uint64_t source;   /* the same directory in the snapshot */
-	struct bytes rest; /* the path from name on */
+	struct bytes above; /* the path of dir */
+	struct bytes name;  /* empty: all entries of the root */
+	uint64_t source;    /* the same directory in the snapshot */
+	struct bytes rest;  /* the path from name on */
 	/* The exchange. */
 	struct txn txn;
-	uint64_t to;
-	int64_t moved, moved_dirs;
-	bool replaced;
+	struct move out, in;
+	struct key done,
+		last; /* entries of the root: the last one exchanged, and the last in txn */
+	uint32_t names, names_max;
+	bool complete; /* with txn */
 	struct named_file file;
 };
-
-/* Take the first name off path; empty at the end. */
-static struct bytes take_name(struct bytes *path)
-{
-	const char *p = path->p, *end = p + path->len, *start;
-
-	while (p < end && *p == '/')
-		p++;
-	for (start = p; p < end && *p != '/';)
-		p++;
-	*path = bytes_of(p, (size_t)(end - p));
-	return bytes_of(start, (size_t)(p - start));
-}
 
 static enum vs_err locate(struct restore *r, struct bytes path)
 {
 	struct object_entry live = {.object = OBJECT_ROOT, .type = S_IFDIR >> 12};
 	uint64_t source = OBJECT_ROOT;
+	const struct bytes whole = path;
 
 	r->dir = r->source = OBJECT_ROOT;
-	r->rest = r->name = bytes_of("", 0);
+	r->above = r->rest = r->name = bytes_of("", 0);
 	for (;;) {
-		struct bytes rest = path, name = take_name(&path);
+		struct bytes rest = path, name = object_path_next(&path);
 		enum vs_err err;
 
 		if (!name.len)
@@ -59,6 +61,7 @@ static enum vs_err locate(struct restore *r, struct bytes path)
 			r->source = source;
 			r->name = name;
 			r->rest = rest;
+			r->above = bytes_of(whole.p, whole.len - rest.len);
 			err = object_lookup(r->fs->store, r->dir, name, &live);
 			if (err && err != VS_ERR_NOENT)
 				return err;
@@ -68,23 +71,59 @@ static enum vs_err locate(struct restore *r, struct bytes path)
 	}
 }
 
-static enum vs_err refuse_protected(void *arg, struct named_visit *v)
+static enum vs_err count_replaced(void *arg, struct named_visit *v)
 {
-	(void)arg;
+	((struct restore_result *)arg)->replaced_files++;
 	return v->file[0].o.flags & OBJECT_PROTECTED ? VS_ERR_PERM : VS_OK;
 }
 
 static enum vs_err check_replaceable(struct restore *r)
 {
 	struct named_walk w = {.dir = {OBJECT_ROOT},
-			       .visit = refuse_protected,
-			       .progress = r->staging.progress};
+			       .visit = count_replaced,
+			       .arg = &r->result,
+			       .progress = r->progress};
 
 	if (r->name.len) {
 		enum vs_err err = named_lookup(r->fs->store, NULL, r->dir, r->name, &r->file);
 
 		if (err)
 			return err == VS_ERR_NOENT ? VS_OK : err;
+		if (r->file.o.flags & OBJECT_PROTECTED)
+			return VS_ERR_PERM;
+		r->result.replaced_files++;
+		w.dir[0] = r->file.id;
+	}
+	return named_walk(r->fs->store, &w);
+}
+
+static void count_file(struct restore_result *result, const struct object *o)
+{
+	result->files++;
+	result->bytes += S_ISREG(o->mode) ? o->size : 0;
+}
+
+static enum vs_err count_visited(void *arg, struct named_visit *v)
+{
+	count_file(arg, &v->file[0].o);
+	return VS_OK;
+}
+
+static enum vs_err count_restored(struct restore *r)
+{
+	struct named_walk w = {.view = {r->staging.view},
+			       .dir = {r->source},
+			       .visit = count_visited,
+			       .arg = &r->result,
+			       .progress = r->progress};
+	struct bytes rest = r->rest, name;
+
+	while ((name = object_path_next(&rest)).len) {
+		enum vs_err err = named_lookup(r->fs->store, w.view[0], w.dir[0], name, &r->file);
+
+		if (err)
+			return err;
+		count_file(&r->result, &r->file.o);
 		w.dir[0] = r->file.id;
 	}
 	return named_walk(r->fs->store, &w);
@@ -97,7 +136,7 @@ static enum vs_err copy(struct restore *r)
 	uint64_t from = r->source, to = g->copies;
 	struct bytes rest = r->rest, name;
 
-	while (!err && (name = take_name(&rest)).len) {
+	while (!err && (name = object_path_next(&rest)).len) {
 		err = named_lookup(g->s, g->view, from, name, &r->file);
 		if (!err)
 			err = staging_copy(g, &r->file, name, &to);
@@ -105,29 +144,26 @@ static enum vs_err copy(struct restore *r)
 	}
 	if (!err)
 		err = staging_copy_entries(g, from, to);
-	if (!err)
-		err = staging_finish(g);
-	staging_fini(g);
-	return err;
+	return err ? err : staging_finish(g);
 }
 
-/* Move an entry to r->to with its cookie.  move_entries corrects the two directories. */
-static enum vs_err move_entry(void *arg, struct bytes key, struct bytes value)
+/* Move an entry with its cookie.  txn_count corrects the two directories.  VS_ERR_NOENT. */
+static enum vs_err move_entry(struct restore *r, struct move *m, struct bytes name)
 {
-	struct restore *r = arg;
-	struct store_pair listed;
+	struct store_pair entry, listed;
 	struct object_entry e;
 	struct object_raw raw;
 	struct object o;
 	struct key k;
 	enum vs_err err;
 
-	if (r->name.len && bytes_cmp(key_name(key), r->name) != 0)
-		return VS_ERR_END;
-	err = object_entry_decode(value, &e);
+	key_u64_name(&k, KEY_ENTRY, m->from, name);
+	err = store_find(r->fs->store, NULL, &k, &entry);
+	if (!err)
+		err = object_entry_decode(pair_value(&entry), &e);
 	if (err)
 		return err;
-	key_u64_u64(&k, KEY_DIRENT, key_id(key), e.cookie);
+	key_u64_u64(&k, KEY_DIRENT, m->from, e.cookie);
 	err = store_find(r->fs->store, NULL, &k, &listed);
 	if (!err)
 		err = object_get(r->fs->store, e.object, &raw, &o);
@@ -135,43 +171,138 @@ static enum vs_err move_entry(void *arg, struct bytes key, struct bytes value)
 		return err == VS_ERR_NOENT ? VS_ERR_COND : err;
 	if (o.session)
 		return VS_ERR_BUSY;
-	if (r->to != r->dir && (o.flags & OBJECT_PROTECTED))
+	if (m == &r->out && (o.flags & OBJECT_PROTECTED))
 		return VS_ERR_PERM;
 	txn_del(&r->txn, &k);
-	put_be64(k.b + 1, r->to);
+	put_be64(k.b + 1, m->to);
 	txn_put(&r->txn, &k, pair_value(&listed));
-	key_set(&k, key);
-	txn_if_value(&r->txn, &k, value);
-	txn_del(&r->txn, &k);
-	put_be64(k.b + 1, r->to);
-	txn_put(&r->txn, &k, value);
-	r->moved++;
+	txn_if_value(&r->txn, &entry.key, pair_value(&entry));
+	txn_del(&r->txn, &entry.key);
+	put_be64(entry.key.b + 1, m->to);
+	if (m == &r->out)
+		txn_if_absent(&r->txn, &entry.key);
+	txn_put(&r->txn, &entry.key, pair_value(&entry));
+	m->entries++;
 	if (S_ISDIR(o.mode)) {
 		key_u64(&k, KEY_OBJECT, e.object);
-		txn_add(&r->txn, &k, OBJECT_OFF_PARENT, (int64_t)(r->to - key_id(key)));
-		r->moved_dirs++;
+		txn_add(&r->txn, &k, OBJECT_OFF_PARENT, (int64_t)(m->to - m->from));
+		if (m == &r->out)
+			object_txn_seal(&r->txn, e.object, &o);
+		m->dirs++;
 	}
 	return r->txn.bad;
 }
 
-static enum vs_err move_entries(struct restore *r, uint64_t from, uint64_t to)
+static void txn_count(struct txn *t, const struct move *m)
 {
 	struct key k;
-	enum vs_err err;
 
-	r->to = to;
-	r->moved = r->moved_dirs = 0;
-	key_u64_name(&k, KEY_ENTRY, from, r->name);
-	err = store_walk(r->fs->store, NULL, &k, &k, move_entry, r);
-	if (r->name.len && !r->moved)
-		txn_if_absent(&r->txn, &k);
-	for (int sign = -1; sign <= 1 && r->moved; sign += 2) {
-		key_u64(&k, KEY_OBJECT, sign < 0 ? from : to);
-		txn_add(&r->txn, &k, OBJECT_OFF_ENTRIES, sign * r->moved);
-		if (r->moved_dirs)
-			txn_add(&r->txn, &k, OBJECT_OFF_NLINK, sign * r->moved_dirs);
+	for (int sign = -1; sign <= 1 && m->entries; sign += 2) {
+		key_u64(&k, KEY_OBJECT, sign < 0 ? m->from : m->to);
+		txn_add(t, &k, OBJECT_OFF_ENTRIES, sign * m->entries);
+		if (m->dirs)
+			txn_add(t, &k, OBJECT_OFF_NLINK, sign * m->dirs);
 	}
+}
+
+static enum vs_err make_recovered_dirs(struct restore *r)
+{
+	static const struct bytes usual = {".recovered", 10};
+	char time_name[OBJECT_TIME_NAME_MAX] = "";
+	struct object_entry e;
+	enum vs_err err =
+		object_recover_dirs(r->fs->store, r->above, r->dir, time_name, &r->out.to);
+
+	snprintf(r->result.recovered, sizeof r->result.recovered, ".recovered%s/%s",
+		 object_lookup(r->fs->store, OBJECT_ROOT, usual, &e) ? "" : ".veristore",
+		 time_name);
 	return err;
+}
+
+/* Before the first entry of a transaction goes to /.recovered. */
+static enum vs_err begin_keeping(struct restore *r)
+{
+	struct object_raw raw;
+	struct object o;
+	struct key k;
+	/* The directory of an earlier attempt may have expired. */
+	enum vs_err err = r->out.to ? object_get(r->fs->store, r->out.to, &raw, &o) : VS_ERR_NOENT;
+
+	if (err == VS_ERR_NOENT)
+		err = make_recovered_dirs(r);
+	if (err)
+		return err;
+	key_u64(&k, KEY_OBJECT, r->staging.top);
+	txn_max(&r->txn, &k, OBJECT_OFF_RDEV, (int64_t)r->out.to);
+	return object_txn_seal_begin(r->fs->store, &r->txn);
+}
+
+static enum vs_err keep_replaced(struct restore *r, struct bytes name)
+{
+	struct object_entry e;
+	enum vs_err err = r->out.entries ? VS_OK : begin_keeping(r);
+
+	if (err)
+		return err;
+	/* Another restore has chosen the same directory. */
+	if (!object_lookup(r->fs->store, r->out.to, name, &e)) {
+		r->out.to = 0;
+		return VS_ERR_COND;
+	}
+	err = move_entry(r, &r->out, name);
+	return err == VS_ERR_NOENT ? VS_ERR_COND : err;
+}
+
+static enum vs_err exchange_name(struct restore *r, struct bytes name)
+{
+	struct object_entry e;
+	struct key k;
+	enum vs_err err = object_lookup(r->fs->store, r->dir, name, &e);
+
+	r->names++;
+	if (err == VS_ERR_NOENT) {
+		key_u64_name(&k, KEY_ENTRY, r->dir, name);
+		txn_if_absent(&r->txn, &k);
+	} else if (err || (err = keep_replaced(r, name))) {
+		return err;
+	}
+	err = move_entry(r, &r->in, name);
+	return err == VS_ERR_NOENT ? VS_OK : err;
+}
+
+/* Advance r->last to the next name of the root or of its copy.  VS_ERR_END. */
+static enum vs_err next_root_name(struct restore *r)
+{
+	const uint64_t dirs[] = {r->dir, r->staging.copies};
+	struct key next = {.len = 0};
+
+	for (size_t i = 0; i < 2; i++) {
+		struct key prefix, k;
+		enum vs_err err;
+
+		key_u64(&prefix, KEY_ENTRY, dirs[i]);
+		key_u64_name(&k, KEY_ENTRY, dirs[i], key_name(key_bytes(&r->last)));
+		key_advance(&k);
+		err = object_first_key(r->fs->store, &prefix, &k);
+		if (err && err != VS_ERR_END)
+			return err;
+		if (!err && (!next.len ||
+			     bytes_cmp(key_name(key_bytes(&k)), key_name(key_bytes(&next))) < 0))
+			next = k;
+	}
+	r->last = next;
+	return next.len ? VS_OK : VS_ERR_END;
+}
+
+static enum vs_err exchange_root_names(struct restore *r)
+{
+	enum vs_err err = VS_OK;
+
+	r->last = r->done;
+	while (!err && r->names < r->names_max && !(err = next_root_name(r)))
+		err = exchange_name(r, key_name(key_bytes(&r->last)));
+	r->complete = err == VS_ERR_END;
+	return r->complete ? VS_OK : err;
 }
 
 static enum vs_err build_exchange(struct restore *r)
@@ -186,20 +317,25 @@ static enum vs_err build_exchange(struct restore *r)
 	if (err)
 		return err == VS_ERR_NOENT ? VS_ERR_NOTDIR : err;
 	txn_reset(&r->txn);
-	staging_txn_release(&r->staging, &r->txn);
-	key_u64(&dir, KEY_OBJECT, r->dir);
-	if (!r->name.len)
-		txn_if_value(&r->txn, &dir, bytes_of(raw.b, raw.len));
-	err = move_entries(r, r->dir, r->staging.replaced);
-	r->replaced = r->moved > 0;
+	staging_txn_check(&r->staging, &r->txn);
+	r->out = (struct move){.from = r->dir, .to = r->out.to};
+	r->in = (struct move){.from = r->staging.copies, .to = r->dir};
+	r->names = 0;
+	r->complete = true;
+	err = r->name.len ? exchange_name(r, r->name) : exchange_root_names(r);
 	/* A missing parent directory was created meanwhile; it is not ours to replace. */
-	if (!err && r->replaced && take_name(&rest).len && take_name(&rest).len)
+	if (!err && r->out.entries && object_path_next(&rest).len && object_path_next(&rest).len)
 		err = VS_ERR_BUSY;
 	if (!err)
-		err = move_entries(r, r->staging.copies, r->dir);
-	if (!err)
 		err = dir_txn_change(r->fs, &r->txn, r->dir,
-				     DIR_ADD | (r->replaced ? DIR_REMOVE : 0), now);
+				     DIR_ADD | (r->out.entries ? DIR_REMOVE : 0), now);
+	key_u64(&dir, KEY_OBJECT, r->dir);
+	if (!r->name.len && r->complete && !r->result.partial)
+		txn_if_value(&r->txn, &dir, bytes_of(raw.b, raw.len));
+	if (r->complete)
+		staging_txn_release(&r->staging, &r->txn);
+	txn_count(&r->txn, &r->out);
+	txn_count(&r->txn, &r->in);
 	txn_max(&r->txn, &dir, OBJECT_OFF_MTIME, now);
 	txn_max(&r->txn, &dir, OBJECT_OFF_CTIME, now);
 	txn_add(&r->txn, &dir, OBJECT_OFF_CHANGE, 1);
@@ -218,55 +354,114 @@ static void invalidate_names(struct restore *r)
 			vfs_changed(r->fs, r->dir, key_name(it.key), 0);
 }
 
-static enum vs_err exchange(struct restore *r)
+static enum vs_err exchange_some(struct restore *r, struct store_result *result)
 {
-	struct store_result result;
 	uint32_t rounds = 0;
 	enum vs_err err;
 
-	txn_init(&r->txn);
 	do {
-		result = (struct store_result){.failed_item = UINT32_MAX};
+		*result = (struct store_result){.failed_item = UINT32_MAX};
 		err = build_exchange(r);
 		if (!err)
-			err = replica_propose(r->fs->replica, &r->txn, &result);
-		if (err == VS_ERR_COND && !result.failed_item)
+			err = replica_propose(r->fs->replica, &r->txn, result);
+		if (err == VS_ERR_COND && !result->failed_item)
 			err = VS_ERR_STALE;
+		if (err == VS_ERR_TOOBIG && r->names > 1) {
+			r->names_max = r->names / 2;
+			err = VS_ERR_COND;
+		}
 	} while (fs_again(&err, &rounds));
-	if (!err)
-		invalidate_names(r);
+	if (err)
+		return err;
+	invalidate_names(r);
+	r->done = r->last;
+	r->result.replaced |= r->out.entries > 0;
+	r->result.partial = !r->complete;
+	return VS_OK;
+}
+
+static enum vs_err exchange(struct restore *r)
+{
+	struct store_result result;
+	enum vs_err err;
+
+	/* An interruption now would leave the root half restored. */
+	r->staging.progress = NULL;
+	r->names_max = EXCHANGE_NAMES_MAX;
+	txn_init(&r->txn);
+	do
+		err = exchange_some(r, &result);
+	while (!err && !r->complete && !(err = staging_finish(&r->staging)));
 	txn_fini(&r->txn);
 	return err ? err : replica_sync(r->fs->replica, result.index);
 }
 
-enum vs_err vfs_restore(struct fs *fs, uint64_t snapshot, struct bytes path,
-			const struct store_progress *progress, struct restore_result *out)
+static bool step_of_total(void *arg, uint64_t done, uint64_t total)
+{
+	const struct restore *r = arg;
+
+	(void)total;
+	return !r->progress || r->progress->step(r->progress->arg, done, r->result.files);
+}
+
+static enum vs_err perform(struct restore *r)
+{
+	const struct store_progress copying = {step_of_total, r};
+	enum vs_err err;
+
+	r->staging.progress = &copying;
+	err = copy(r);
+	if (!err)
+		err = exchange(r);
+	r->staging.progress = NULL;
+	staging_fini(&r->staging);
+	r->result.bytes = r->staging.bytes; /* counts hard links once */
+	/* If these fail, vfs_restore_sweep finishes them.  A leader of release 0.2.0 does not seal.
+	 */
+	if (!err && r->result.replaced)
+		(void)!vfs_restore_seal(r->fs, r->out.to, r->progress);
+	if (r->staging.top && err != VS_ERR_NO_QUORUM)
+		(void)!vfs_restore_discard(r->fs, r->staging.top, r->progress);
+	return err;
+}
+
+static enum vs_err run(struct fs *fs, uint64_t snapshot, struct bytes path, bool only_plan,
+		       const struct store_progress *progress, struct restore_result *out)
 {
 	struct restore *r = calloc(1, sizeof *r);
 	enum vs_err err;
 
+	out->partial = false;
 	if (!r)
 		return VS_ERR_NOMEM;
 	r->fs = fs;
-	r->staging = (struct staging){.s = fs->store,
-				      .snapshot = snapshot,
-				      .session = fs->session,
-				      .progress = progress};
+	r->progress = progress;
+	r->staging = (struct staging){.s = fs->store, .snapshot = snapshot, .session = fs->session};
 	err = history_open(fs->store, NULL, snapshot, &r->staging.view);
 	if (!err)
 		err = locate(r, path);
 	if (!err)
 		err = check_replaceable(r);
 	if (!err)
-		err = copy(r);
-	if (!err)
-		err = exchange(r);
-	/* If this fails, vfs_restore_sweep finishes it. */
-	if (r->staging.top && err != VS_ERR_NO_QUORUM)
-		(void)!vfs_restore_discard(fs, r->staging.top, progress);
-	if (!err)
-		*out = (struct restore_result){r->staging.files, r->staging.bytes, r->replaced};
+		err = count_restored(r);
+	if (!err && only_plan)
+		r->result.replaced = r->result.replaced_files > 0;
+	else if (!err)
+		err = perform(r);
+	*out = r->result;
 	history_close(r->staging.view);
 	free(r);
 	return err;
+}
+
+enum vs_err vfs_restore(struct fs *fs, uint64_t snapshot, struct bytes path,
+			const struct store_progress *progress, struct restore_result *out)
+{
+	return run(fs, snapshot, path, false, progress, out);
+}
+
+enum vs_err vfs_restore_plan(struct fs *fs, uint64_t snapshot, struct bytes path,
+			     const struct store_progress *progress, struct restore_result *out)
+{
+	return run(fs, snapshot, path, true, progress, out);
 }

@@ -1,19 +1,27 @@
 /*
- * restore: puts a file or a tree of a named snapshot back in its place, all or nothing.
+ * restore: puts a file or a tree of a named snapshot back in its place, and keeps what it replaces.
  *
- * The copy is built in a hidden directory (engine/snapshot/staging.h).  One transaction exchanges
- * it with what has the name now, which is then removed as by unlink: open files stay usable.
+ * The copy is built in a hidden directory (engine/snapshot/staging.h).  One transaction gives it
+ * the name, and moves what had the name to /.recovered/TIME/PATH.  That tree is then sealed, so
+ * that a program which still works in it gets an error when it creates a file.
+ *
+ * The root cannot be exchanged itself, so its entries are.  If they do not fit one transaction,
+ * they go in several, and each entry is all or nothing.
  *
  * Thread rule: thread-safe; not from a thread that serves a FUSE request (see vfs_changed).
  */
 #ifndef VS_FS_RESTORE_H
 #define VS_FS_RESTORE_H
 
+#include "engine/object/object_recover.h"
 #include "fs/vfs/vfs.h"
 
 struct restore_result {
 	uint64_t files, bytes;
-	bool replaced; /* something had the name */
+	uint64_t replaced_files; /* counted before the restore */
+	bool replaced;           /* something had the name */
+	bool partial;       /* set on errors, too: only some entries of the root are restored */
+	char recovered[64]; /* the directory that stands for the root, if replaced */
 };
 
 /*
@@ -22,15 +30,26 @@ struct restore_result {
  *   NOENT   the snapshot has no such path    NOTDIR  a name above it is not a directory
  *   INVAL   the path has "." or ".."         PERM    an immutable or append-only file is in the way
  *   BUSY    the file is being created        STALE   the snapshot was deleted
- *   TOOBIG  the root has too many entries to exchange at once
  */
 enum vs_err VS_MUST_USE vfs_restore(struct fs *fs, uint64_t snapshot, struct bytes path,
 				    const struct store_progress *progress,
 				    struct restore_result *out);
 
-/* Remove what interrupted restores left behind (restore_discard.c).  VS_ERR_INTR. */
+/* Only count what vfs_restore would restore and replace. */
+enum vs_err VS_MUST_USE vfs_restore_plan(struct fs *fs, uint64_t snapshot, struct bytes path,
+					 const struct store_progress *progress,
+					 struct restore_result *out);
+
+/*
+ * Seal the directories below dir, which is in /.recovered, and take away what gives privileges:
+ * set-id bits, capabilities and devices (restore_seal.c).  VS_ERR_INTR; _BUSY: it keeps changing.
+ */
+enum vs_err VS_MUST_USE vfs_restore_seal(struct fs *fs, uint64_t dir,
+					 const struct store_progress *progress);
+
+/* Finish what interrupted restores left behind (restore_discard.c).  VS_ERR_INTR. */
 enum vs_err VS_MUST_USE vfs_restore_sweep(struct fs *fs, const struct store_progress *progress);
-/* Remove one staging directory, even if a restore is using it. */
+/* Seal what one restore replaced and remove its staging directory, even if that is in use. */
 enum vs_err VS_MUST_USE vfs_restore_discard(struct fs *fs, uint64_t top,
 					    const struct store_progress *progress);
 

@@ -1,12 +1,14 @@
-/* Removing the staging directory of a restore, with the replaced tree or the unfinished copy. */
+/* Removing the staging directory of a restore, with the unfinished copy if there is one. */
 #include "fs/snapshot/restore.h"
 
 #include "engine/snapshot/staging.h"
 #include "fs/vfs/fs_int.h"
 
+#include <stdlib.h>
+
 /* Another node's restore counts as dead after this long.  A wrong guess only makes it fail. */
 #define ABANDONED_NS (60ull * 1000000000u)
-#define CONFLICTS_MAX 1000u /* in a row, with programs that still work in the replaced tree */
+#define CONFLICTS_MAX 1000u /* in a row; release 0.2.0 left replaced trees here, still in use */
 
 /* Empty the mark, so that no further transaction of the restore applies.  VS_ERR_NOENT: gone. */
 static enum vs_err release(struct fs *fs, const struct key *mark)
@@ -81,30 +83,49 @@ static enum vs_err remove_top(struct fs *fs, const struct key *mark, uint64_t to
 	return err;
 }
 
-enum vs_err vfs_restore_discard(struct fs *fs, uint64_t top, const struct store_progress *progress)
+/* The directories above the present one.  Its `parent` will not do: it may have been moved out. */
+struct ancestors {
+	uint64_t *id;
+	size_t count, cap;
+};
+
+static enum vs_err push(struct ancestors *a, uint64_t id)
+{
+	if (a->count == a->cap) {
+		uint64_t *more = realloc(a->id, (2 * a->cap + 16) * sizeof *more);
+
+		if (!more)
+			return VS_ERR_NOMEM;
+		a->id = more;
+		a->cap = 2 * a->cap + 16;
+	}
+	a->id[a->count++] = id;
+	return VS_OK;
+}
+
+static enum vs_err remove_entries(struct fs *fs, uint64_t top, struct ancestors *above,
+				  const struct store_progress *progress)
 {
 	uint64_t dir = top, removed = 0;
 	uint32_t conflicts = 0;
-	struct key mark;
-	enum vs_err err;
 
-	key_u64(&mark, KEY_STAGING, top);
-	err = release(fs, &mark);
-	if (err)
-		return err == VS_ERR_NOENT ? VS_OK : err;
 	while (conflicts < CONFLICTS_MAX) {
 		uint64_t before = dir;
+		enum vs_err err;
 
 		if (progress && !progress->step(progress->arg, removed, 0))
 			return VS_ERR_INTR;
 		err = remove_first(fs, &dir);
-		if (err == VS_ERR_END && dir == top)
-			return remove_top(fs, &mark, top);
-		if (err == VS_ERR_END || err == VS_ERR_COND || vs_err_class(err) == VS_CLASS_USER) {
-			/* Never go up through `parent`: the directory may have been moved out. */
-			dir = top;
+		if (err == VS_ERR_END && !above->count)
+			return VS_OK;
+		if (err == VS_ERR_END) {
+			dir = above->id[--above->count];
 			conflicts++;
-		} else if (err) {
+		} else if (err == VS_ERR_COND || vs_err_class(err) == VS_CLASS_USER) {
+			dir = top;
+			above->count = 0;
+			conflicts++;
+		} else if (err || (dir != before && (err = push(above, before)))) {
 			return err;
 		} else if (dir == before) {
 			removed++;
@@ -112,6 +133,28 @@ enum vs_err vfs_restore_discard(struct fs *fs, uint64_t top, const struct store_
 		}
 	}
 	return VS_ERR_BUSY;
+}
+
+enum vs_err vfs_restore_discard(struct fs *fs, uint64_t top, const struct store_progress *progress)
+{
+	struct ancestors above = {NULL, 0, 0};
+	struct object_raw raw;
+	struct object o;
+	struct key mark;
+	enum vs_err err;
+
+	key_u64(&mark, KEY_STAGING, top);
+	err = release(fs, &mark);
+	if (!err)
+		err = object_get(fs->store, top, &raw, &o);
+	if (err)
+		return err == VS_ERR_NOENT ? VS_OK : err;
+	if (o.rdev)
+		err = vfs_restore_seal(fs, o.rdev, progress);
+	if (!err)
+		err = remove_entries(fs, top, &above, progress);
+	free(above.id);
+	return err ? err : remove_top(fs, &mark, top);
 }
 
 struct sweep {
@@ -123,11 +166,14 @@ static enum vs_err sweep_mark(void *arg, struct bytes key, struct bytes value)
 {
 	const struct sweep *w = arg;
 	const uint8_t *mark = value.p;
+	enum vs_err err;
 
 	if (value.len == STAGING_MARK_LEN && (w->fs->shared || get_le64(mark) == w->fs->session) &&
 	    store_now_ns(w->fs->store) < get_le64(mark + 8) + ABANDONED_NS)
 		return VS_OK;
-	return vfs_restore_discard(w->fs, key_id(key), w->progress);
+	err = vfs_restore_discard(w->fs, key_id(key), w->progress);
+	/* One that is held up by a program must not hold up the others. */
+	return err == VS_ERR_BUSY || err == VS_ERR_PERM ? VS_OK : err;
 }
 
 enum vs_err vfs_restore_sweep(struct fs *fs, const struct store_progress *progress)

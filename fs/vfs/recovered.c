@@ -57,7 +57,7 @@ static enum vs_err VS_MUST_USE delete_entry(struct fs *fs, struct victim *v)
 
 	if (in_use)
 		inode_put(&fs->table, in_use);
-	if (open && v->o.nlink == 1)
+	if ((open && v->o.nlink == 1) || v->o.session)
 		return VS_ERR_BUSY;
 	txn_init(&t);
 	t.use_reserve = true;
@@ -78,27 +78,40 @@ static enum vs_err VS_MUST_USE delete_entry(struct fs *fs, struct victim *v)
 	return err;
 }
 
-/* Delete one file or empty directory that was recovered before the given time. */
-static enum vs_err VS_MUST_USE delete_oldest(struct fs *fs, int64_t before_ns)
+/* Where to go on after v was deleted; starting at the top each time is quadratic in the depth. */
+static uint64_t next_dir(struct fs *fs, struct victim *v)
 {
-	struct victim v;
-	enum vs_err err = first_entry(fs, OBJECT_RECOVERED_ROOT, &v);
+	/* A directory that is not sealed yet can be moved out. */
+	if (v->dir == OBJECT_RECOVERED_ROOT || object_get(fs->store, v->dir, &v->raw, &v->o) ||
+	    !(v->o.flags & OBJECT_IN_RECOVERED))
+		return OBJECT_RECOVERED_ROOT;
+	return v->o.entries ? v->dir : v->o.parent;
+}
 
-	if (!err && v.o.btime_ns >= before_ns)
+/*
+ * Delete one file or empty directory that was recovered before the given time.  v is the one
+ * deleted last; at first its dir is OBJECT_RECOVERED_ROOT.
+ */
+static enum vs_err VS_MUST_USE delete_oldest(struct fs *fs, int64_t before_ns, struct victim *v)
+{
+	enum vs_err err = first_entry(fs, next_dir(fs, v), v);
+
+	if (!err && v->dir == OBJECT_RECOVERED_ROOT && v->o.btime_ns >= before_ns)
 		return VS_ERR_END;
-	while (!err && S_ISDIR(v.o.mode) && v.o.entries)
-		err = first_entry(fs, v.e.object, &v);
-	return err ? err : delete_entry(fs, &v);
+	while (!err && S_ISDIR(v->o.mode) && v->o.entries)
+		err = first_entry(fs, v->e.object, v);
+	return err ? err : delete_entry(fs, v);
 }
 
 void recovered_expire(struct fs *fs)
 {
 	int64_t before_ns = fs_now(fs) - fs->config.recovered_s * INT64_C(1000000000);
+	struct victim v = {.dir = OBJECT_RECOVERED_ROOT};
 
 	if (replica_is_read_only(fs->replica))
 		return;
 	for (uint32_t n = 0; n < EXPIRE_MAX && fs->config.recovered_s && fs_has_leader(fs); n++)
-		if (delete_oldest(fs, before_ns))
+		if (delete_oldest(fs, before_ns, &v))
 			break;
 }
 
@@ -117,13 +130,23 @@ static enum vs_err VS_MUST_USE drop_kept_version(struct fs *fs)
 	return VS_ERR_END;
 }
 
+/* The oldest file, and the empty directories before it.  False: nothing was deleted. */
+static bool delete_for_space(struct fs *fs)
+{
+	struct victim v = {.dir = OBJECT_RECOVERED_ROOT};
+	uint32_t n = 0;
+
+	while (n < EXPIRE_MAX && (!n || S_ISDIR(v.o.mode)) && !delete_oldest(fs, INT64_MAX, &v))
+		n++;
+	return n > 0;
+}
+
 bool recovered_evict(struct fs *fs)
 {
 	uint64_t contents = 0, bytes = 0;
 	bool more = true;
 
-	if (replica_is_read_only(fs->replica) ||
-	    (delete_oldest(fs, INT64_MAX) && drop_kept_version(fs)))
+	if (replica_is_read_only(fs->replica) || (!delete_for_space(fs) && drop_kept_version(fs)))
 		return false;
 	while (more && !object_gc_step(fs->store, &more, &contents, &bytes))
 		;

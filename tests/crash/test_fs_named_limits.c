@@ -2,6 +2,7 @@
 #include "engine/repair/salvage.h"
 #include "engine/snapshot/named.h"
 #include "fs/snapshot/restore.h"
+#include "fs/vfs/aside.h"
 #include "tests/unit/test_fs_util.h"
 
 #define MIB ((size_t)1 << 20)
@@ -199,6 +200,82 @@ static void a_refused_restore_changes_nothing(void **state)
 	assert_int_equal(after_gc().objects, objects);
 }
 
+static uint64_t recovered_root_of(const struct restore_result *result)
+{
+	return id_of(&w, OBJECT_RECOVERED_ROOT, strchr(result->recovered, '/') + 1);
+}
+
+static enum vs_err try_mkdir(uint64_t dir)
+{
+	return vfs_make(w.fs, &w.c, dir, nm("late"), S_IFDIR | 0755, 0, &(struct vfs_attr){0});
+}
+
+/* Ends the restore as soon as the exchange has happened. */
+static bool until_exchanged(void *arg, uint64_t done, uint64_t total)
+{
+	(void)done;
+	(void)total;
+	return id_of(&w, OBJECT_ROOT, "top") == *(const uint64_t *)arg;
+}
+
+static void a_deep_tree_is_kept_sealed_and_evicted(void **state)
+{
+	uint64_t top = make_dir(&w, OBJECT_ROOT, "top"), id = take("s"), bottom = top, file;
+	uint64_t objects = after_gc().objects;
+	const struct store_progress progress = {until_exchanged, &top};
+	struct restore_result result;
+
+	(void)state;
+	for (uint32_t i = 0; i < 3000; i++)
+		bottom = make_dir(&w, bottom, "d");
+	file = make_file(&w, bottom, "work", "text");
+	OK(vfs_restore(w.fs, id, nm("top"), &progress, &result));
+	assert_int_equal(id_of(&w, recovered_root_of(&result), "top"), top);
+	assert_int_equal(try_mkdir(top), VS_ERR_PERM);
+
+	world_crash(&w, ENV_MEM_LOSE);
+	OK(try_mkdir(bottom));
+	OK(vfs_restore_sweep(w.fs, NULL));
+	assert_int_equal(try_mkdir(id_of(&w, bottom, "late")), VS_ERR_PERM);
+	assert_int_equal(id_of(&w, bottom, "work"), file);
+	OK(try_mkdir(id_of(&w, OBJECT_ROOT, "top")));
+	while (recovered_evict(w.fs))
+		;
+	assert_int_equal(after_gc().objects, objects + 2); /* "late" and /.recovered */
+}
+
+static void a_root_of_any_size_is_restored(void **state)
+{
+	enum { NAMES = 1500 };
+	struct restore_result result;
+	struct vfs_attr attr;
+	uint64_t id, kept;
+
+	(void)state;
+	for (uint32_t i = 0; i < NAMES; i++)
+		make_file(&w, make_dir(&w, OBJECT_ROOT, number(i)), "old", "text");
+	id = take("s");
+	for (uint32_t i = 0; i < NAMES; i++) {
+		uint64_t dir = i % 2 ? make_dir(&w, OBJECT_ROOT, number(NAMES + i))
+				     : id_of(&w, OBJECT_ROOT, number(i));
+
+		make_file(&w, dir, "new", "text");
+	}
+	OK(vfs_restore(w.fs, id, nm("/"), NULL, &result));
+	assert_false(result.partial);
+	OK(vfs_getattr(w.fs, OBJECT_ROOT, &attr));
+	assert_int_equal(attr.size, NAMES);
+	kept = recovered_root_of(&result);
+	for (uint32_t i = 0; i < NAMES; i++) {
+		uint64_t dir = id_of(&w, OBJECT_ROOT, number(i));
+
+		OK(vfs_lookup(w.fs, dir, nm("old"), &attr));
+		assert_int_equal(vfs_lookup(w.fs, dir, nm("new"), &attr), VS_ERR_NOENT);
+		OK(vfs_lookup(w.fs, id_of(&w, kept, number(i % 2 ? NAMES + i : i)), nm("new"),
+			      &attr));
+	}
+}
+
 static void the_number_is_limited(void **state)
 {
 	struct named_snapshot snapshot;
@@ -294,6 +371,8 @@ int main(void)
 		TEST(temporary_files_leave_no_versions),
 		TEST(deleting_works_on_a_full_disk),
 		TEST(a_refused_restore_changes_nothing),
+		TEST(a_deep_tree_is_kept_sealed_and_evicted),
+		TEST(a_root_of_any_size_is_restored),
 		TEST(the_number_is_limited),
 		TEST(the_schedule_keeps_its_counts),
 		TEST(salvage_drops_incomplete_snapshots),

@@ -81,7 +81,7 @@ vs_expect 0 '' vs_admin backup --snapshot two --since "$T/one.vsb" "$T/two.vsb"
 vs_expect 3 'both backups or neither' vs_admin backup --since "$T/one.vsb" "$T/mixed.vsb"
 vs_scrub_clean
 
-rm -r "$MNT/tree"
+rm -r "$MNT/tree" "$MNT"/.recovered/*
 vs_expect 0 deleted vs_admin snapshot delete two
 [ ! -e "$S/two/tree" ] || fail "a deleted snapshot is still there"
 snap_same "$S/one/tree" "$T/one"

@@ -3,7 +3,7 @@
 #include "engine/snapshot/named.h"
 #include "fs/snapshot/restore.h"
 #include "fs/snapshot/snapdir.h"
-#include "fs/vfs/fs_int.h"
+#include "fs/vfs/aside.h"
 
 #define BLOCK ((size_t)4096)
 #define XATTR_LEN 6000u /* long enough to be stored as a chunk */
@@ -287,6 +287,8 @@ enum vs_err nm_delete_all(struct fs *fs)
 	}
 	if (!err)
 		err = vfs_restore_sweep(fs, NULL);
+	while (!err && recovered_evict(fs))
+		;
 	if (!err)
 		err = store_gc(fs->store, NULL, &gc);
 	vs_assert(!gc.leaked_chunks);

@@ -9,7 +9,6 @@
 
 #include <inttypes.h>
 #include <stdio.h>
-#include <strings.h>
 
 struct target {
 	const char *dir;
@@ -53,22 +52,6 @@ static enum admin_exit finish(const struct admin_client *c, struct target *t, en
 	return vs_err_class(err) == VS_CLASS_USER ? ADMIN_UNREACHABLE : ADMIN_FAILED;
 }
 
-static bool confirmed(void)
-{
-	char answer[16];
-
-	fputs("Type 'yes' to continue: ", stderr);
-	if (fgets(answer, sizeof answer, stdin)) {
-		answer[strcspn(answer, "\r\n")] = 0;
-		if (!strcasecmp(answer, "yes") || !strcasecmp(answer, "y"))
-			return true;
-	} else {
-		fputc('\n', stderr);
-	}
-	admin_say("not confirmed, nothing was changed; --yes skips the question");
-	return false;
-}
-
 static void warn_of_force(const struct datadir_info *info)
 {
 	fprintf(stderr,
@@ -97,7 +80,7 @@ enum admin_exit admin_force_new_cluster(struct admin_client *c, int argc, char *
 	err = open_target(&t, argv[0]);
 	if (!err) {
 		warn_of_force(&t.info);
-		err = yes || confirmed() ? datadir_force_new_cluster(t.env) : VS_ERR_INVAL;
+		err = yes || admin_confirmed() ? datadir_force_new_cluster(t.env) : VS_ERR_INVAL;
 	}
 	return finish(c, &t, err,
 		      "is now a cluster of one; start it as before and add nodes with join=");
@@ -119,7 +102,7 @@ enum admin_exit admin_confirm_move(struct admin_client *c, int argc, char **argv
 			"If node %u has run anywhere else since this copy was made,\n"
 			"acknowledged writes may be lost.\n",
 			t.info.identity.node);
-		err = yes || confirmed() ? datadir_confirm_move(t.env) : VS_ERR_INVAL;
+		err = yes || admin_confirmed() ? datadir_confirm_move(t.env) : VS_ERR_INVAL;
 	}
 	return finish(c, &t, err, "will vote from its next start on");
 }

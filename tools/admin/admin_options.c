@@ -7,6 +7,7 @@
 #include <getopt.h>
 #include <stdio.h>
 #include <string.h>
+#include <strings.h>
 
 #define OWN 256 /* getopt's value of the first own option */
 
@@ -135,4 +136,20 @@ bool admin_usage(struct admin_client *c, int *argc, char ***argv, const struct a
 		return false;
 	fprintf(stderr, "usage: veristore-admin [-s PATH] %s\n", usage);
 	return true;
+}
+
+bool admin_confirmed(void)
+{
+	char answer[16];
+
+	fputs("Type 'yes' to continue: ", stderr);
+	if (fgets(answer, sizeof answer, stdin)) {
+		answer[strcspn(answer, "\r\n")] = 0;
+		if (!strcasecmp(answer, "yes") || !strcasecmp(answer, "y"))
+			return true;
+	} else {
+		fputc('\n', stderr);
+	}
+	admin_say("not confirmed, nothing was changed; --yes skips the question");
+	return false;
 }

@@ -40,4 +40,7 @@ bool admin_usage(struct admin_client *c, int *argc, char ***argv, const struct a
 /* A whole number in decimal, at most max. */
 bool admin_digits(const char *text, uint64_t max, uint64_t *out);
 
+/* Ask on standard input whether to continue.  False: the refusal was printed. */
+bool admin_confirmed(void);
+
 #endif

@@ -3,9 +3,12 @@
 #include "tools/admin/admin_options.h"
 #include "tools/common/human.h"
 #include "tools/common/json.h"
+#include "tools/common/mountinfo.h"
 #include "tools/common/words.h"
 
 #include <inttypes.h>
+#include <sys/stat.h>
+#include <unistd.h>
 
 #define ARGUMENT_MAX 4096u
 
@@ -16,7 +19,9 @@ static const char usage[] =
 	"  snapshot list               list the snapshots and the space they hold\n"
 	"  snapshot delete NAME        delete a snapshot and free its space\n"
 	"  snapshot diff NAME [NEWER]  list what was added, changed and removed since NAME\n"
-	"  snapshot restore NAME PATH  replace a file or tree by its version in NAME;\n"
+	"  snapshot restore [--dry-run] [--yes] NAME PATH\n"
+	"                              replace a file or tree by its version in NAME, and\n"
+	"                              move the present one to MOUNT/.recovered;\n"
 	"                              PATH starts at the root of the file system\n"
 	"  snapshot schedule [--hourly N] [--daily N] [--weekly N]\n"
 	"                              show or set how many automatic snapshots are kept";
@@ -54,17 +59,51 @@ static void print_deleted(const struct admin_frame *f)
 	words_line(stdout, "deleted snapshot %s", admin_text(f, "name", &name));
 }
 
+static const char *entries(uint64_t count)
+{
+	return count == 1 ? "entry" : "entries";
+}
+
 static void print_restored(const struct admin_frame *f)
 {
 	struct bytes path = bytes_field(f, "path");
-	uint64_t files = admin_number(f, "files");
-	struct admin_field name;
+	uint64_t files = admin_number(f, "files"), replaced = admin_number(f, "replaced_files");
+	bool dry_run = admin_number(f, "dry_run");
+	struct admin_field text;
 	char size[HUMAN_MAX];
 
-	words_line(stdout, "restored %.*s from snapshot %s: %" PRIu64 " %s, %s", (int)path.len,
-		   (const char *)path.p, admin_text(f, "name", &name), files,
-		   files == 1 ? "entry" : "entries",
+	words_line(stdout, "%s %.*s from snapshot %s: %" PRIu64 " %s, %s",
+		   dry_run ? "would restore" : "restored", (int)path.len, (const char *)path.p,
+		   admin_text(f, "name", &text), files, entries(files),
 		   human_bytes(admin_number(f, "restored_bytes"), size));
+	if (dry_run && replaced)
+		printf("would move %" PRIu64 " %s to .recovered\n", replaced, entries(replaced));
+	else if (*admin_text(f, "recovered", &text))
+		words_line(stdout, "what it replaced is in %s", text.text);
+}
+
+/* Whether the shell would take path for something else than a path from the root of a mount. */
+static bool is_ambiguous(const char *path)
+{
+	static struct mountinfo m;
+	char start[MOUNTINFO_PATH_MAX];
+	struct stat st;
+
+	if (mountinfo_absolute(*path == '/' ? path : ".", start) || mountinfo_find(start, &m) ||
+	    strcmp(m.type, "fuse.veristore") != 0)
+		return !lstat(path, &st);
+	return *path != '/' && strcmp(start, m.point) != 0;
+}
+
+static bool confirm_path(const char *path)
+{
+	if (!*path || !isatty(STDIN_FILENO) || !is_ambiguous(path))
+		return true;
+	words_line(stderr,
+		   "PATH starts at the root of the VeriStore file system: this replaces MOUNT/%s,",
+		   path + strspn(path, "/"));
+	words_line(stderr, "not what '%s' means to the shell here.", path);
+	return admin_confirmed();
 }
 
 static void print_schedule(const struct admin_frame *f)
@@ -207,7 +246,10 @@ static bool put_counts(struct admin_request *r, const struct subcommand *sub,
 enum admin_exit admin_snapshot(struct admin_client *c, int argc, char **argv)
 {
 	const char *counts[NAMED_PERIODS] = {NULL};
-	const struct admin_option own[] = {{"hourly", NULL, &counts[NAMED_HOURLY]},
+	bool dry_run = false, yes = false;
+	const struct admin_option own[] = {{"dry-run", &dry_run, NULL},
+					   {"yes", &yes, NULL},
+					   {"hourly", NULL, &counts[NAMED_HOURLY]},
 					   {"daily", NULL, &counts[NAMED_DAILY]},
 					   {"weekly", NULL, &counts[NAMED_WEEKLY]},
 					   {NULL, NULL, NULL}};
@@ -221,9 +263,16 @@ enum admin_exit admin_snapshot(struct admin_client *c, int argc, char **argv)
 	sub = choose(argc, argv);
 	if (!sub)
 		return ADMIN_USAGE;
-	admin_request_init(&r, sub->request, sub->name != NULL);
-	r.reads = sub->rows || sub->print == print_schedule;
+	if ((dry_run || yes) && sub->print != print_restored) {
+		admin_say("--%s is an option of snapshot restore", dry_run ? "dry-run" : "yes");
+		return ADMIN_USAGE;
+	}
+	/* A request of its own: an older daemon would ignore a field, and restore. */
+	admin_request_init(&r, dry_run ? "snapshot_plan" : sub->request, sub->name != NULL);
+	r.reads = dry_run || sub->rows || sub->print == print_schedule;
 	if (!put_arguments(&r, sub, argc, argv) || !put_counts(&r, sub, counts))
+		return ADMIN_USAGE;
+	if (sub->print == print_restored && !dry_run && !yes && !confirm_path(argv[2]))
 		return ADMIN_USAGE;
 	if (sub->rows)
 		return print_rows(c, &r, sub);

@@ -127,6 +127,7 @@ const struct admin_command vs_admin_commands[] = {
 	{"snapshot_create", true, false, serve_snapshot_create, NULL, true},
 	{"snapshot_delete", true, false, serve_snapshot_delete, NULL, true},
 	{"snapshot_restore", true, false, serve_snapshot_restore, NULL, true},
+	{"snapshot_plan", true, false, serve_snapshot_plan, NULL, false},
 	{"snapshot_schedule", true, false, serve_snapshot_schedule, NULL, false},
 	{"snapshot_list", false, false, NULL, serve_snapshot_list, false},
 	{"snapshot_diff", false, false, NULL, serve_snapshot_diff, false},

@@ -151,39 +151,59 @@ static const char *restore_failure(enum vs_err err)
 	case VS_ERR_BUSY:
 		return "a program is creating a file in its place; try again when that is closed";
 	case VS_ERR_STALE:
-		return "the snapshot was deleted, or the restore stalled; nothing was changed";
-	case VS_ERR_TOOBIG:
-		return "too many entries to exchange in one transaction; restore them one by one";
+		return "the snapshot was deleted, or the restore stalled";
 	default:
 		return vs_err_text(err);
 	}
 }
 
-enum vs_err serve_snapshot_restore(void *arg, struct bytes request,
-				   const struct store_progress *progress, struct writer *w,
-				   char *why)
+static enum vs_err restore(const struct admin_commands *c, struct bytes request, bool dry_run,
+			   const struct store_progress *progress, struct writer *w, char *why)
 {
-	const struct admin_commands *c = arg;
 	struct bytes path = field(request, "path");
 	struct named_snapshot snapshot;
-	struct restore_result result;
-	enum vs_err err = begin_change(c, why);
+	struct restore_result result = {.partial = false};
+	enum vs_err err = dry_run ? replica_barrier(c->replica) : begin_change(c, why);
 
 	if (!err)
 		err = serve_snapshot_find(c, field(request, "name"), &snapshot, why);
 	if (err)
 		return err;
 	/* An unset shell variable must not roll back the whole file system. */
-	err = path.len ? vfs_restore(c->fs, snapshot.id, below_root(c, path), progress, &result)
-		       : VS_ERR_INVAL;
+	if (!path.len)
+		err = VS_ERR_INVAL;
+	else if (dry_run)
+		err = vfs_restore_plan(c->fs, snapshot.id, below_root(c, path), progress, &result);
+	else
+		err = vfs_restore(c->fs, snapshot.id, below_root(c, path), progress, &result);
 	if (err)
-		return explain(why, err, "cannot restore", path, restore_failure(err));
+		return explain(why, err,
+			       result.partial ? "restored only some entries of" : "cannot restore",
+			       path, restore_failure(err));
 	admin_put_text(w, "name", snapshot.name);
 	admin_put_bytes(w, "path", path);
 	admin_put_number(w, "files", result.files);
 	admin_put_number(w, "restored_bytes", result.bytes);
 	admin_put_number(w, "replaced", result.replaced);
+	admin_put_number(w, "replaced_files", result.replaced_files);
+	if (dry_run)
+		admin_put_number(w, "dry_run", 1);
+	else if (result.replaced)
+		admin_put_text(w, "recovered", result.recovered);
 	return VS_OK;
+}
+
+enum vs_err serve_snapshot_restore(void *arg, struct bytes request,
+				   const struct store_progress *progress, struct writer *w,
+				   char *why)
+{
+	return restore(arg, request, false, progress, w, why);
+}
+
+enum vs_err serve_snapshot_plan(void *arg, struct bytes request,
+				const struct store_progress *progress, struct writer *w, char *why)
+{
+	return restore(arg, request, true, progress, w, why);
 }
 
 enum vs_err serve_snapshot_schedule(void *arg, struct bytes request,

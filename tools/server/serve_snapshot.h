@@ -3,9 +3,11 @@
  *
  *   snapshot_create    name                      -> name, index, created_ns, kind
  *   snapshot_delete    name                      -> name
- *   snapshot_list                                -> a row each: the same, held_bytes,
- * exclusive_bytes snapshot_diff      name [to]                 -> a row each: change, path, type
- *   snapshot_restore   name path                 -> name, path, files, restored_bytes, replaced
+ *   snapshot_list                                -> rows: as create, held_bytes, exclusive_bytes
+ *   snapshot_diff      name [to]                 -> rows: change, path, type
+ *   snapshot_restore   name path                 -> name, path, files, restored_bytes, replaced,
+ *                                                   replaced_files, [recovered]
+ *   snapshot_plan      name path                 -> the same and dry_run; it changes nothing
  *   snapshot_schedule  [hourly] [daily] [weekly] -> hourly, daily, weekly
  *
  * A row is a DATA frame that holds a list of fields.
@@ -27,6 +29,8 @@ enum vs_err serve_snapshot_delete(void *arg, struct bytes request,
 enum vs_err serve_snapshot_restore(void *arg, struct bytes request,
 				   const struct store_progress *progress, struct writer *w,
 				   char *why);
+enum vs_err serve_snapshot_plan(void *arg, struct bytes request,
+				const struct store_progress *progress, struct writer *w, char *why);
 enum vs_err serve_snapshot_schedule(void *arg, struct bytes request,
 				    const struct store_progress *progress, struct writer *w,
 				    char *why);

@@ -1,0 +1,119 @@
+/* Sealing the tree that a restore has moved to /.recovered. */
+#include "fs/snapshot/restore.h"
+
+#include "engine/snapshot/named.h"
+#include "fs/vfs/fs_int.h"
+
+#define PASSES_MAX 100u
+#define BATCH_DIRS 64u
+
+struct sealing {
+	struct fs *fs;
+	struct txn txn;
+	bool changed; /* in this pass */
+};
+
+static enum vs_err flush(struct sealing *s)
+{
+	enum vs_err err;
+
+	s->txn.use_reserve = true;
+	err = txn_is_empty(&s->txn) ? VS_OK : fs_propose(s->fs, &s->txn, NULL, NULL);
+	txn_reset(&s->txn);
+	return err;
+}
+
+/* The seal depends on the entry, so a directory that a program has just moved out gets none. */
+static enum vs_err seal_dir(struct sealing *s, uint64_t parent, struct bytes name)
+{
+	struct store *store = s->fs->store;
+	struct object_entry e = {0};
+	struct store_pair entry;
+	struct object_raw raw;
+	struct object o;
+	struct key k;
+	enum vs_err err = txn_is_empty(&s->txn) ? object_txn_seal_begin(store, &s->txn) : VS_OK;
+
+	key_u64_name(&k, KEY_ENTRY, parent, name);
+	if (!err)
+		err = store_find(store, NULL, &k, &entry);
+	if (!err)
+		err = object_entry_decode(pair_value(&entry), &e);
+	if (!err)
+		err = object_get(store, e.object, &raw, &o);
+	if (err || !S_ISDIR(o.mode))
+		return err ? err : VS_ERR_COND;
+	txn_if_value(&s->txn, &k, pair_value(&entry));
+	object_txn_seal(&s->txn, e.object, &o);
+	return s->txn.changes >= BATCH_DIRS || s->txn.changes >= store_changes_max(store) / 2
+		       ? flush(s)
+		       : VS_OK;
+}
+
+static bool gives_privileges(struct fs *fs, const struct named_file *f)
+{
+	return S_ISCHR(f->o.mode) || S_ISBLK(f->o.mode) ||
+	       (S_ISREG(f->o.mode) &&
+		((f->o.mode & (S_ISUID | S_ISGID)) || xattr_has_caps(fs, f->id, &f->o)));
+}
+
+/* A file with a second name may be a live one, which must not change; it loses this name. */
+static enum vs_err drop_privileges(struct fs *fs, uint64_t dir, const struct named_visit *v)
+{
+	static const struct bytes capability = {"security.capability", 19};
+	const struct named_file *f = &v->file[0];
+	const struct vfs_setattr plain = {.set = VFS_SET_MODE, .mode = f->o.mode & 0777};
+	struct vfs_call call = {.uid = 0};
+	struct vfs_attr attr;
+	enum vs_err err;
+
+	if (!S_ISREG(f->o.mode) || f->o.nlink > 1)
+		err = vfs_unlink(fs, &call, dir, v->name);
+	else if (f->o.mode & (S_ISUID | S_ISGID))
+		err = vfs_setattr(fs, &call, f->id, &plain, &attr);
+	else
+		err = vfs_removexattr(fs, &call, f->id, capability);
+	if (!err)
+		vfs_changed(fs, dir, v->name, f->id);
+	return err;
+}
+
+static enum vs_err seal_entry(void *arg, struct named_visit *v)
+{
+	struct sealing *s = arg;
+	const struct named_file *f = &v->file[0];
+	uint64_t dir = v->tag;
+	enum vs_err err;
+
+	v->tag = f->id;
+	if (S_ISDIR(f->o.mode) ? f->o.flags & OBJECT_IN_RECOVERED : !gives_privileges(s->fs, f))
+		return VS_OK;
+	s->changed = true;
+	if (S_ISDIR(f->o.mode))
+		return seal_dir(s, dir, v->name);
+	/* Once the directories above it are sealed, they cannot be moved back among live files. */
+	err = flush(s);
+	return err ? err : drop_privileges(s->fs, dir, v);
+}
+
+/* Programs may add to a directory until it is sealed, so the last pass must find nothing to do. */
+enum vs_err vfs_restore_seal(struct fs *fs, uint64_t dir, const struct store_progress *progress)
+{
+	struct sealing s = {.fs = fs, .changed = true};
+	const struct named_walk w = {
+		.dir = {dir}, .tag = dir, .visit = seal_entry, .arg = &s, .progress = progress};
+	enum vs_err err = VS_OK;
+
+	txn_init(&s.txn);
+	for (uint32_t pass = 0; !err && s.changed && pass < PASSES_MAX; pass++) {
+		s.changed = false;
+		txn_reset(&s.txn);
+		err = named_walk(fs->store, &w);
+		if (!err)
+			err = flush(&s);
+		if (err == VS_ERR_COND || err == VS_ERR_NOENT)
+			err = VS_OK;
+	}
+	txn_fini(&s.txn);
+	return err ? err : s.changed ? VS_ERR_BUSY : VS_OK;
+}
