@@ -7,6 +7,7 @@
 #include "tools/common/words.h"
 
 #include <inttypes.h>
+#include <stdlib.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -127,20 +128,57 @@ static void print_listed(const struct admin_frame *f)
 		   human_bytes(admin_number(f, "exclusive_bytes"), exclusive));
 }
 
-static void print_change(const struct admin_frame *f)
-{
-	struct admin_field change;
+/* A path that arrives in several rows. */
+struct long_path {
+	char *p;
+	size_t len;
+};
 
-	printf("%-7s ", admin_text(f, "change", &change));
-	words_write_escaped(stdout, bytes_field(f, "path"), "\\");
-	putchar('\n');
+static bool append(struct long_path *path, struct bytes piece)
+{
+	char *more = realloc(path->p, path->len + piece.len + 1);
+
+	if (!more)
+		return false;
+	memcpy(more + path->len, piece.p, piece.len);
+	path->p = more;
+	path->len += piece.len;
+	return true;
+}
+
+/* False: out of memory. */
+static bool print_change(const struct admin_frame *f, struct long_path *path, bool json)
+{
+	struct admin_field text;
+	struct writer row;
+
+	if (!append(path, bytes_field(f, "path")))
+		return false;
+	if (json) {
+		uint8_t *buf = malloc(path->len + f->len);
+
+		if (!buf)
+			return false;
+		row = writer_of(buf, path->len + f->len);
+		admin_put_text(&row, "change", admin_text(f, "change", &text));
+		admin_put_bytes(&row, "path", bytes_of(path->p, path->len));
+		admin_put_text(&row, "type", admin_text(f, "type", &text));
+		json_fields(stdout, bytes_of(buf, row.len));
+		free(buf);
+	} else {
+		printf("%-7s ", admin_text(f, "change", &text));
+		words_write_escaped(stdout, bytes_of(path->p, path->len), "\\");
+		putchar('\n');
+	}
+	path->len = 0;
+	return true;
 }
 
 static const struct subcommand {
 	const char *name, *request;
-	int min, max;       /* arguments */
-	const char *second; /* the field of the second argument */
-	void (*print)(const struct admin_frame *f);
+	int min, max;                               /* arguments */
+	const char *second;                         /* the field of the second argument */
+	void (*print)(const struct admin_frame *f); /* NULL: print_change */
 	const char *rows, *heading; /* for an answer in rows: their JSON key, and the first line */
 } subcommands[] = {
 	{NULL, "snapshot", 0, 0, NULL, print_checkpoint, NULL, NULL},
@@ -149,13 +187,33 @@ static const struct subcommand {
 	{"restore", "snapshot_restore", 2, 2, "path", print_restored, NULL, NULL},
 	{"schedule", "snapshot_schedule", 0, 0, NULL, print_schedule, NULL, NULL},
 	{"list", "snapshot_list", 0, 0, NULL, print_listed, "snapshots", LIST_HEADING},
-	{"diff", "snapshot_diff", 1, 2, "to", print_change, "changes", NULL},
+	{"diff", "snapshot_diff", 1, 2, "to", NULL, "changes", NULL},
 };
+
+/* False: out of memory. */
+static bool take_row(const struct admin_client *c, const struct subcommand *sub,
+		     const struct admin_frame *f, struct long_path *path, uint64_t *rows)
+{
+	struct bytes start = bytes_field(f, "path_start");
+
+	if (start.len)
+		return append(path, start);
+	if (c->json && (*rows)++)
+		putchar(',');
+	if (!sub->print)
+		return print_change(f, path, c->json);
+	if (c->json)
+		json_fields(stdout, bytes_of(f->buf, f->len));
+	else
+		sub->print(f);
+	return true;
+}
 
 /* Rows are printed as they arrive: a diff may have millions. */
 static enum admin_exit print_rows(struct admin_client *c, const struct admin_request *r,
 				  const struct subcommand *sub)
 {
+	struct long_path path = {NULL, 0};
 	struct admin_frame f;
 	uint64_t total, rows = 0;
 	bool last = false;
@@ -167,15 +225,13 @@ static enum admin_exit print_rows(struct admin_client *c, const struct admin_req
 		puts(sub->heading);
 	while (!rc && !last) {
 		rc = admin_take(c, r, &f, &last);
-		if (rc || f.type != ADMIN_DATA)
+		if (rc || f.type != ADMIN_DATA || take_row(c, sub, &f, &path, &rows))
 			continue;
-		if (c->json && rows++)
-			putchar(',');
-		if (c->json)
-			json_fields(stdout, bytes_of(f.buf, f.len));
-		else
-			sub->print(&f);
+		admin_break(c);
+		admin_say("%s", vs_err_text(VS_ERR_NOMEM));
+		rc = ADMIN_FAILED;
 	}
+	free(path.p);
 	if (!rc && c->json)
 		puts("]}");
 	return rc;

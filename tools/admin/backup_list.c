@@ -9,8 +9,6 @@
 #include <stdlib.h>
 #include <sys/stat.h>
 
-#define PATH_BYTES 4096u
-
 struct entry {
 	uint64_t bucket, object;
 	size_t name; /* in names */
@@ -235,30 +233,72 @@ static void print_file(const struct contents *c, const struct file *f, const cha
 	fputc('\n', c->out);
 }
 
-/* A bucket and what is below it; path ends at len.  Depth is bounded by the length of a path. */
-static void print_bucket(const struct contents *c, uint64_t bucket, char path[PATH_BYTES],
-			 size_t len)
-{
-	for (size_t i = first_of(c, bucket); i < c->entries && c->entry[i].bucket == bucket; i++) {
-		const struct entry *e = &c->entry[i];
-		const struct file *f =
-			c->files ? bsearch(&e->object, c->file, c->files, sizeof *c->file, by_id)
-				 : NULL;
+/* A directory that is being listed. */
+struct level {
+	uint64_t bucket;
+	size_t next;     /* entry */
+	size_t path_len; /* with the slash at its end */
+};
 
-		if (!f || len + e->len + 1 >= PATH_BYTES)
-			continue;
-		memcpy(path + len, c->names + e->name, e->len);
-		print_file(c, f, path, len + e->len);
-		if (!S_ISDIR(f->mode))
-			continue;
-		path[len + e->len] = '/';
-		print_bucket(c, e->object, path, len + e->len + 1);
-	}
+struct walk {
+	struct level *level;
+	char *path;
+	size_t depth, level_cap, path_cap;
+};
+
+static enum vs_err descend(const struct contents *c, struct walk *w, uint64_t bucket, size_t len)
+{
+	struct level *level;
+	char *path;
+
+	if (w->depth > c->files)
+		return VS_ERR_BAD_SNAPSHOT; /* a directory contains itself */
+	level = room(w->level, &w->level_cap, w->depth + 1, sizeof *level);
+	if (!level)
+		return VS_ERR_NOMEM;
+	w->level = level;
+	path = room(w->path, &w->path_cap, len + TREE_KEY_MAX + 1, 1);
+	if (!path)
+		return VS_ERR_NOMEM;
+	w->path = path;
+	w->level[w->depth++] = (struct level){bucket, first_of(c, bucket), len};
+	return VS_OK;
 }
 
-static void print_all(struct contents *c, const struct frame_head *h)
+static enum vs_err print_tree(const struct contents *c)
 {
-	char path[PATH_BYTES], size[HUMAN_MAX];
+	struct walk w = {.level = NULL};
+	enum vs_err err = descend(c, &w, OBJECT_ROOT, 0);
+
+	while (!err && w.depth) {
+		struct level *l = &w.level[w.depth - 1];
+		const struct entry *e;
+		const struct file *f;
+		size_t len;
+
+		if (l->next == c->entries || c->entry[l->next].bucket != l->bucket) {
+			w.depth--;
+			continue;
+		}
+		e = &c->entry[l->next++];
+		f = c->files ? bsearch(&e->object, c->file, c->files, sizeof *f, by_id) : NULL;
+		if (!f)
+			continue;
+		len = l->path_len + e->len;
+		memcpy(w.path + l->path_len, c->names + e->name, e->len);
+		print_file(c, f, w.path, len);
+		w.path[len] = '/';
+		if (S_ISDIR(f->mode))
+			err = descend(c, &w, e->object, len + 1);
+	}
+	free(w.level);
+	free(w.path);
+	return err;
+}
+
+static enum vs_err print_all(struct contents *c, const struct frame_head *h)
+{
+	char size[HUMAN_MAX];
 
 	fprintf(c->out, "# store %016" PRIx64 " as of index %" PRIu64 ", %s of data in files\n",
 		h->cluster_id, h->index, human_bytes(h->counters.live_bytes, size));
@@ -268,7 +308,7 @@ static void print_all(struct contents *c, const struct frame_head *h)
 			h->base_index);
 	if (c->damageds)
 		qsort(c->damaged, c->damageds, sizeof *c->damaged, by_id);
-	print_bucket(c, OBJECT_ROOT, path, 0);
+	return print_tree(c);
 }
 
 enum vs_err backup_list(const char *name, const atomic_int *stop, FILE *out)
@@ -288,7 +328,7 @@ enum vs_err backup_list(const char *name, const atomic_int *stop, FILE *out)
 			err = take_lost(&c, f.meta);
 	}
 	if (!err)
-		print_all(&c, zreader_head(z));
+		err = print_all(&c, zreader_head(z));
 	zreader_close(z);
 	free(c.entry);
 	free(c.file);

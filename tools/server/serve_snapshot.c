@@ -6,7 +6,8 @@
 #include <stdlib.h>
 #include <sys/stat.h>
 
-#define QUOTED_MAX 260u /* bytes of a name or path in a message */
+#define QUOTED_MAX 260u                       /* bytes of a name or path in a message */
+#define PATH_PIECE (ADMIN_PAYLOAD_MAX - 128u) /* bytes of a path in one row */
 
 static struct bytes field(struct bytes request, const char *name)
 {
@@ -276,6 +277,16 @@ static enum vs_err send_change(void *arg, enum named_change change, struct bytes
 	uint8_t buf[ADMIN_PAYLOAD_MAX];
 	struct writer row = writer_of(buf, sizeof buf);
 
+	while (path.len > PATH_PIECE) {
+		enum vs_err err;
+
+		admin_put_bytes(&row, "path_start", bytes_of(path.p, PATH_PIECE));
+		err = admin_stream_send(arg, bytes_of(buf, row.len));
+		if (err)
+			return err;
+		path = bytes_of((const char *)path.p + PATH_PIECE, path.len - PATH_PIECE);
+		row = writer_of(buf, sizeof buf);
+	}
 	admin_put_text(&row, "change", words[change]);
 	admin_put_bytes(&row, "path", path.len ? path : bytes_of("/", 1));
 	admin_put_text(&row, "type",

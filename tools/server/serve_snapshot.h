@@ -10,7 +10,8 @@
  *   snapshot_plan      name path                 -> the same and dry_run; it changes nothing
  *   snapshot_schedule  [hourly] [daily] [weekly] -> hourly, daily, weekly
  *
- * A row is a DATA frame that holds a list of fields.
+ * A row is a DATA frame that holds a list of fields.  The beginning of a path that is too long for
+ * one comes ahead of it, in rows with only the field path_start.
  *
  * Thread rule: thread-safe.
  */
