@@ -79,6 +79,12 @@ void cluster_close(struct cluster *c);
  */
 enum vs_err VS_MUST_USE cluster_forget(struct store *s);
 
+/*
+ * A number that the stores of all members share, and those of other clusters do not.  It outlasts
+ * a rebuild.  VS_ERR_NOENT: the store belongs to no cluster.
+ */
+enum vs_err VS_MUST_USE cluster_history_id(struct store *s, uint64_t *out);
+
 /* The state of this node's certificate; all zero without TLS.  Does no I/O. */
 void cluster_tls_status(struct cluster *c, struct tls_status *out);
 

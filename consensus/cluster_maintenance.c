@@ -71,6 +71,27 @@ static enum vs_err form(struct cluster *c)
 	return err == VS_ERR_COND ? VS_OK : err;
 }
 
+/* The cluster id alone is a hash of the founders' addresses, which a new cluster may reuse. */
+enum vs_err cluster_history_id(struct store *s, uint64_t *out)
+{
+	uint8_t parts[16] = {0};
+	struct object_raw raw;
+	struct object root;
+	struct key k;
+	size_t len;
+	enum vs_err err;
+
+	cluster_key(&k, "cluster");
+	err = store_get(s, &k, parts, 8, &len);
+	if (!err)
+		err = object_get(s, OBJECT_ROOT, &raw, &root);
+	if (err)
+		return err;
+	put_le64(parts + 8, (uint64_t)root.btime_ns);
+	*out = checksum_xxh3(parts, sizeof parts) | 1;
+	return VS_OK;
+}
+
 /* --- records of nodes --- */
 
 static void record_key(struct key *k, uint32_t id)

@@ -169,7 +169,7 @@ void named_export_close(struct named_export *x)
 
 void named_export_head(const struct named_export *x, struct frame_head *head)
 {
-	head->cluster_id = named_export_store_id(x->s->cluster_id);
+	head->cluster_id = named_export_store_id(head->cluster_id);
 	head->index = store_pin_index(x->view);
 	head->base_index = x->base ? store_pin_index(x->base) : 0;
 	head->counters = x->counters;

@@ -51,7 +51,7 @@ enum vs_err snapshot_open(struct store *s, const struct store_pin *pin,
 	if (config)
 		x->config = *config;
 	vs_assert(x->config.base_index <= pin->state.index);
-	x->head = (struct frame_head){.cluster_id = s->cluster_id,
+	x->head = (struct frame_head){.cluster_id = x->config.id ? x->config.id : s->cluster_id,
 				      .features = x->config.features,
 				      .chunk_bytes = s->chunk_bytes,
 				      .segment_bytes = s->segment_bytes,
@@ -183,6 +183,22 @@ static enum vs_err load_data(struct snapshot *x)
 	return err;
 }
 
+static int by_chunk_key(const void *a, const void *b)
+{
+	return memcmp(a, b, SNAPSHOT_CHUNK_KEY_LEN);
+}
+
+static bool is_in_base(const struct snapshot_config *config, const struct store_chunk *c)
+{
+	size_t again = config->again.len / SNAPSHOT_CHUNK_KEY_LEN;
+	struct key k;
+
+	key_chunk(&k, c->index, c->data_off);
+	if (again && bsearch(k.b, config->again.p, again, SNAPSHOT_CHUNK_KEY_LEN, by_chunk_key))
+		return false;
+	return config->named ? named_export_in_base(config->named) : c->index <= config->base_index;
+}
+
 static enum vs_err finish_chunk(struct snapshot *x)
 {
 	struct store_chunk c;
@@ -190,8 +206,7 @@ static enum vs_err finish_chunk(struct snapshot *x)
 
 	if (x->meta.bad || frame_chunk_decode(bytes_of(x->meta.p, x->meta.len), &c))
 		return VS_ERR_CORRUPT_VALUE;
-	if (x->config.named ? named_export_in_base(x->config.named)
-			    : c.index <= x->config.base_index) {
+	if (is_in_base(&x->config, &c)) {
 		x->type = FRAME_BASE;
 		x->totals.based++;
 	} else if (x->skip_uploaded &&

@@ -34,6 +34,8 @@
 
 /* --- writing --------------------------------------------------------------- */
 
+#define SNAPSHOT_CHUNK_KEY_LEN 13u
+
 struct snapshot;
 
 struct snapshot_config {
@@ -42,6 +44,9 @@ struct snapshot_config {
 	 * them from an earlier snapshot of this store, as of this index.  0: none.
 	 */
 	uint64_t base_index;
+	/* But not of these, which that snapshot lacks: the keys of chunks, in ascending order. */
+	struct bytes again;
+	uint64_t id; /* for the head; 0: that of the store */
 	/*
 	 * Feature bits that a reader must know: FRAME_FEATURES for a backup.  A transfer between
 	 * nodes sets none, because the cluster's feature level already limits what the state holds.

@@ -1,4 +1,5 @@
 /* veristore-admin backup: everything as of one moment into one file, while writes go on. */
+#include "engine/snapshot/snapshot.h"
 #include "tools/admin/admin_options.h"
 #include "tools/admin/backup_chain.h"
 #include "tools/admin/backup_list.h"
@@ -12,6 +13,7 @@
 
 #include <errno.h>
 #include <inttypes.h>
+#include <limits.h>
 #include <stdio.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -20,7 +22,17 @@
 	"backup FILE              write a full backup (-: to standard output)\n"                 \
 	"  backup --since OLD FILE     write the changes since backup OLD; restore needs both\n" \
 	"  backup --snapshot NAME FILE back up a named snapshot instead of the present state\n"  \
-	"  backup --list FILE          verify a backup and list its files"
+	"  backup --list FILE          verify a backup and list its files\n"                     \
+	"  backup --verify FILE...     verify that a chain of backups can be restored"
+
+#define LOST_MAX 4096u /* chunks whose keys fit a request */
+
+/* The backup that an incremental one builds on. */
+struct base {
+	const char *name; /* NULL: none */
+	struct chunk_list chunks;
+	struct frame_parser parser; /* of the new backup */
+};
 
 static enum admin_exit no_backup(const char *name, enum vs_err err)
 {
@@ -31,25 +43,95 @@ static enum admin_exit no_backup(const char *name, enum vs_err err)
 	return err == VS_ERR_NOENT ? ADMIN_NOT_FOUND : ADMIN_FAILED;
 }
 
-/* Identify the base backup in the request, unless writing output would destroy its chain. */
-static enum admin_exit put_base(struct admin_request *r, const char *name, const char *output)
+static enum admin_exit read_base(const struct admin_client *c, struct zreader *z, struct base *b)
 {
-	bool needed;
+	enum vs_err err = backup_read_chunks(z, NULL, c->stop, &b->chunks);
+
+	if (err == VS_ERR_INTR)
+		return ADMIN_INTERRUPTED;
+	if (err != VS_ERR_BAD_SNAPSHOT)
+		return err ? no_backup(b->name, err) : ADMIN_OK;
+	admin_say("%s is damaged or incomplete; make a backup without --since", b->name);
+	return ADMIN_FAILED;
+}
+
+/* Ask again for the chunks that the base left out as damaged. */
+static enum admin_exit put_lost(struct admin_request *r, const struct base *b)
+{
+	static uint8_t keys[LOST_MAX * SNAPSHOT_CHUNK_KEY_LEN];
+	struct writer w = writer_of(keys, sizeof keys);
+
+	for (size_t i = 0; i < b->chunks.count; i++) {
+		const struct listed_chunk *chunk = &b->chunks.chunks[i];
+		struct key k;
+
+		if (!chunk->lost)
+			continue;
+		key_chunk(&k, chunk->index, chunk->data_off);
+		writer_bytes(&w, k.b, k.len);
+	}
+	if (w.bad) {
+		admin_say("%s lacks more than %u damaged chunks; make a backup without --since",
+			  b->name, LOST_MAX);
+		return ADMIN_FAILED;
+	}
+	admin_put_bytes(&r->w, "again", bytes_of(keys, w.len));
+	return ADMIN_OK;
+}
+
+/* Identify the base backup in the request, unless writing output would destroy its chain. */
+static enum admin_exit put_base(const struct admin_client *c, struct admin_request *r,
+				struct base *b, const char *output)
+{
+	enum admin_exit rc = ADMIN_FAILED;
 	struct zreader *z;
-	enum vs_err err = zreader_open(name, &z);
+	enum vs_err err = zreader_open(b->name, &z);
 
 	if (err)
-		return no_backup(name, err);
+		return no_backup(b->name, err);
+	if (output_same_file(b->name, output) ||
+	    backup_chain_needs(b->name, zreader_head(z), output))
+		admin_say(
+			"writing to %s would overwrite the input %s or a backup that it builds on; "
+			"choose another file name",
+			output, b->name);
+	else
+		rc = read_base(c, z, b);
 	admin_put_number(&r->w, "base_cluster", zreader_head(z)->cluster_id);
 	admin_put_number(&r->w, "base_index", zreader_head(z)->index);
-	needed =
-		output_same_file(name, output) || backup_chain_needs(name, zreader_head(z), output);
 	zreader_close(z);
-	if (!needed)
+	return rc ? rc : put_lost(r, b);
+}
+
+/*
+ * The base must have every chunk that the new backup leaves out.  Its id does not prove that: a
+ * copied or rolled-back store keeps the id, and writes other data under the same indexes.
+ */
+static enum admin_exit check_against_base(struct admin_client *c, struct base *b, struct bytes data)
+{
+	enum vs_err err = VS_OK;
+
+	for (bool whole = true; b->name && !err && whole;) {
+		const struct listed_chunk *found;
+		struct store_chunk chunk;
+		struct frame f;
+
+		err = frame_parse(&b->parser, &data, &f, &whole);
+		if (err || !whole || f.type != FRAME_BASE ||
+		    (err = frame_chunk_decode(f.meta, &chunk)))
+			continue;
+		found = chunk_list_find(&b->chunks, &chunk);
+		err = found && !found->lost ? VS_OK : VS_ERR_NOENT;
+	}
+	if (!err)
 		return ADMIN_OK;
-	admin_say("writing to %s would overwrite the input %s or a backup that it builds on; "
-		  "choose another file name",
-		  output, name);
+	admin_break(c);
+	if (err == VS_ERR_NOENT)
+		admin_say("%s does not belong to the history of this store: it lacks data that the "
+			  "store had at its index; make a backup without --since",
+			  b->name);
+	else
+		admin_say("cannot check the backup: %s", vs_err_text(err));
 	return ADMIN_FAILED;
 }
 
@@ -61,7 +143,8 @@ static enum admin_exit write_failed(struct admin_client *c, const struct target 
 
 /* What the daemon sends, through zstd to the file; *out is its answer. */
 static enum admin_exit receive(struct admin_client *c, const struct admin_request *r,
-			       const struct target *t, uint64_t total, struct admin_frame *out)
+			       struct base *base, const struct target *t, uint64_t total,
+			       struct admin_frame *out)
 {
 	enum admin_exit rc = ADMIN_OK;
 	uint64_t done = 0;
@@ -80,7 +163,8 @@ static enum admin_exit receive(struct admin_client *c, const struct admin_reques
 		rc = admin_take(c, r, out, &last);
 		if (rc || last || out->type != ADMIN_DATA)
 			continue;
-		if (zwriter_put(z, bytes_of(out->buf, out->len)))
+		rc = check_against_base(c, base, bytes_of(out->buf, out->len));
+		if (!rc && zwriter_put(z, bytes_of(out->buf, out->len)))
 			rc = write_failed(c, t);
 		done += out->len;
 		bar_update(&bar, done, total);
@@ -116,7 +200,7 @@ static enum admin_exit report(const struct admin_client *c, const struct admin_f
 	return ADMIN_FAILED;
 }
 
-static enum admin_exit backup(struct admin_client *c, const char *name, const char *since,
+static enum admin_exit backup(struct admin_client *c, const char *name, struct base *base,
 			      const char *snapshot)
 {
 	struct admin_request r;
@@ -135,7 +219,7 @@ static enum admin_exit backup(struct admin_client *c, const char *name, const ch
 	if (snapshot)
 		admin_put_bytes(&r.w, "snapshot",
 				bytes_of(snapshot, strnlen(snapshot, KEY_NAME_MAX + 1)));
-	rc = since ? put_base(&r, since, output_path(name)) : ADMIN_OK;
+	rc = base->name ? put_base(c, &r, base, output_path(name)) : ADMIN_OK;
 	if (!rc)
 		rc = admin_begin(c, &r, &total);
 	if (rc)
@@ -149,29 +233,82 @@ static enum admin_exit backup(struct admin_client *c, const char *name, const ch
 	/* A file that the shell opened for us has the mode of the umask. */
 	if (!fstat(t.fd, &st) && S_ISREG(st.st_mode))
 		(void)fchmod(t.fd, st.st_mode & 0600);
-	rc = target_close(&t, receive(c, &r, &t, total, &f), true);
+	rc = target_close(&t, receive(c, &r, base, &t, total, &f), true);
 	return rc ? rc : report(c, &f, name);
+}
+
+static enum admin_exit exit_of(enum vs_err err)
+{
+	if (err == VS_ERR_INTR)
+		return ADMIN_INTERRUPTED;
+	return err == VS_ERR_NOENT ? ADMIN_NOT_FOUND : err ? ADMIN_FAILED : ADMIN_OK;
+}
+
+static enum admin_exit list_files(const struct admin_client *c, const char *name)
+{
+	enum vs_err err = backup_list(name, c->stop, stdout);
+
+	if (err && err != VS_ERR_INTR)
+		admin_say("%s: %s", name, vs_err_text(err));
+	return exit_of(err);
+}
+
+static enum admin_exit verify_chain(const struct admin_client *c, char **names, int count)
+{
+	struct backup_chain *chain;
+	char why[2 * PATH_MAX] = "";
+	uint64_t index = 0, lost = 0;
+	enum vs_err err = backup_chain_open(names, count, why, sizeof why, &chain);
+
+	if (!err) {
+		index = zreader_head(backup_chain_last(chain))->index;
+		err = backup_chain_verify(chain, c->stop, &lost, why, sizeof why);
+		backup_chain_close(chain);
+	}
+	if (err && err != VS_ERR_INTR)
+		admin_say("%s", why);
+	if (err)
+		return exit_of(err);
+	if (c->json)
+		json_line(stdout, json_pack("{s:i, s:I, s:I}", "backups", count, "index",
+					    (json_int_t)index, "lost", (json_int_t)lost));
+	else if (!lost)
+		printf("verified: the state as of index %" PRIu64 " can be restored\n", index);
+	if (lost)
+		admin_say("%" PRIu64 " chunks were damaged when the backups were made; "
+			  "veristore-admin backup --list names the files",
+			  lost);
+	return lost ? ADMIN_FAILED : ADMIN_OK;
 }
 
 enum admin_exit admin_backup(struct admin_client *c, int argc, char **argv)
 {
-	const char *since = NULL, *snapshot = NULL;
-	bool list = false;
-	const struct admin_option own[] = {{"since", NULL, &since},
+	struct base base = {.name = NULL};
+	const char *snapshot = NULL;
+	bool list = false, verify = false;
+	const struct admin_option own[] = {{"since", NULL, &base.name},
 					   {"snapshot", NULL, &snapshot},
 					   {"list", &list, NULL},
+					   {"verify", &verify, NULL},
 					   {NULL, NULL, NULL}};
 	enum admin_exit rc;
-	enum vs_err err;
 
-	if (admin_usage(c, &argc, &argv, own, 1, 1, USAGE, &rc))
+	if (admin_usage(c, &argc, &argv, own, 1, INT_MAX, USAGE, &rc))
 		return rc;
-	if (!list)
-		return backup(c, argv[0], since, snapshot);
-	err = backup_list(argv[0], c->stop, stdout);
-	if (err == VS_ERR_INTR)
-		return ADMIN_INTERRUPTED;
-	if (err)
-		admin_say("%s: %s", argv[0], vs_err_text(err));
-	return err == VS_ERR_NOENT ? ADMIN_NOT_FOUND : err ? ADMIN_FAILED : ADMIN_OK;
+	if (verify && (list || snapshot || base.name)) {
+		admin_say("--verify cannot be combined with --list, --since or --snapshot");
+		return ADMIN_USAGE;
+	}
+	if (verify)
+		return verify_chain(c, argv, argc);
+	if (argc > 1) {
+		admin_say("backup: too many arguments; see veristore-admin backup --help");
+		return ADMIN_USAGE;
+	}
+	if (list)
+		return list_files(c, argv[0]);
+	rc = backup(c, argv[0], &base, snapshot);
+	chunk_list_fini(&base.chunks);
+	frame_parser_fini(&base.parser);
+	return rc;
 }

@@ -1,6 +1,7 @@
 /* veristore-admin restore: a new store from a backup, and those it builds on. */
 #include "consensus/cluster.h"
 #include "engine/base/env_posix.h"
+#include "engine/object/object.h"
 #include "engine/snapshot/snapshot.h"
 #include "tools/admin/admin_options.h"
 #include "tools/admin/backup_chain.h"
@@ -10,6 +11,7 @@
 #include "tools/common/words.h"
 
 #include <inttypes.h>
+#include <limits.h>
 #include <stdio.h>
 
 #define USAGE                                                                       \
@@ -39,7 +41,7 @@ static enum vs_err push_all(const struct admin_client *c, struct zreader *z,
 	return err && atomic_load(c->stop) ? VS_ERR_INTR : err;
 }
 
-/* The new store belongs to no group, whatever the old one did. */
+/* The new store belongs to no group, and the sessions of the old one have ended. */
 static enum vs_err leave_group(struct env *env, char *why, size_t cap)
 {
 	struct store_config config = {.env = env};
@@ -52,6 +54,10 @@ static enum vs_err leave_group(struct env *env, char *why, size_t cap)
 		return err;
 	}
 	err = cluster_forget(s);
+	/* A named snapshot has the records of files that were removed but open, without their data.
+	 */
+	if (!err)
+		err = object_sweep_sessions(s, 0);
 	closed = store_close(s);
 	return err ? err : closed;
 }
@@ -112,7 +118,7 @@ enum admin_exit admin_restore(struct admin_client *c, int argc, char **argv)
 	enum admin_exit rc;
 	enum vs_err err;
 
-	if (admin_usage(c, &argc, &argv, NULL, 2, BACKUP_CHAIN_MAX + 1, USAGE, &rc))
+	if (admin_usage(c, &argc, &argv, NULL, 2, INT_MAX, USAGE, &rc))
 		return rc;
 	dir = argv[argc - 1];
 	for (int i = 0; i < argc - 1; i++) {

@@ -1,6 +1,7 @@
 #include "tools/admin/backup_chain.h"
 
 #include "engine/base/assert.h"
+#include "tools/admin/progress_bar.h"
 
 #include <dirent.h>
 #include <inttypes.h>
@@ -8,25 +9,28 @@
 #include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/resource.h>
 #include <sys/stat.h>
 
 struct link {
 	const char *name;
-	struct zreader *z;
+	struct frame_head head;
+	struct zreader *z; /* NULL: closed */
 	struct frame frame;
 	struct store_chunk chunk; /* of frame */
 	bool has;                 /* a chunk that was not asked for yet */
 };
 
 struct backup_chain {
-	struct link link[BACKUP_CHAIN_MAX]; /* the complete one first */
 	int count;
+	int first;          /* the links before it are too old for the chunks still to come */
+	struct link link[]; /* the complete one first */
 };
 
 static int by_index(const void *a, const void *b)
 {
-	const struct frame_head *x = zreader_head(((const struct link *)a)->z);
-	const struct frame_head *y = zreader_head(((const struct link *)b)->z);
+	const struct frame_head *x = &((const struct link *)a)->head;
+	const struct frame_head *y = &((const struct link *)b)->head;
 
 	if (x->index != y->index)
 		return x->index > y->index ? 1 : -1;
@@ -37,8 +41,8 @@ static int by_index(const void *a, const void *b)
 static enum vs_err fit(const struct backup_chain *c, char *why, size_t cap)
 {
 	for (int i = 0; i < c->count; i++) {
-		const struct frame_head *h = zreader_head(c->link[i].z);
-		const struct frame_head *b = i ? zreader_head(c->link[i - 1].z) : NULL;
+		const struct frame_head *h = &c->link[i].head;
+		const struct frame_head *b = i ? &c->link[i - 1].head : NULL;
 
 		if (h->base_index == (b ? b->index : 0) && (!b || b->cluster_id == h->cluster_id))
 			continue;
@@ -55,30 +59,72 @@ static enum vs_err fit(const struct backup_chain *c, char *why, size_t cap)
 	return VS_OK;
 }
 
+static enum vs_err open_link(struct link *l)
+{
+	return l->z ? VS_OK : zreader_open(l->name, &l->z);
+}
+
+static void close_link(struct link *l)
+{
+	zreader_close(l->z);
+	l->z = NULL;
+}
+
+static enum vs_err blame(const struct link *l, enum vs_err err, char *why, size_t cap)
+{
+	snprintf(why, cap, "%s: %s", l->name,
+		 err == VS_ERR_BAD_SNAPSHOT ? "not a VeriStore backup, or damaged"
+					    : vs_err_text(err));
+	return err;
+}
+
+/* A pipe cannot be opened again, so it stays open. */
+static enum vs_err peek(struct link *l)
+{
+	struct stat st;
+	enum vs_err err = open_link(l);
+
+	if (err)
+		return err;
+	l->head = *zreader_head(l->z);
+	if (strcmp(l->name, "-") != 0 && !stat(l->name, &st) && S_ISREG(st.st_mode))
+		close_link(l);
+	return VS_OK;
+}
+
+/* The search for a chunk that an early backup lacks opens all later ones. */
+static void raise_file_limit(void)
+{
+	struct rlimit limit;
+
+	if (getrlimit(RLIMIT_NOFILE, &limit) == 0) {
+		limit.rlim_cur = limit.rlim_max;
+		(void)setrlimit(RLIMIT_NOFILE, &limit);
+	}
+}
+
 enum vs_err backup_chain_open(char *const *names, int count, char *why, size_t cap,
 			      struct backup_chain **out)
 {
-	struct backup_chain *c = calloc(1, sizeof *c);
+	struct backup_chain *c = calloc(1, sizeof *c + (size_t)count * sizeof *c->link);
 	enum vs_err err = c ? VS_OK : VS_ERR_NOMEM;
 
 	vs_assert(count > 0);
-	if (!err && count > BACKUP_CHAIN_MAX)
-		err = VS_ERR_INVAL;
+	raise_file_limit();
 	if (err)
 		snprintf(why, cap, "%s", vs_err_text(err));
 	for (int i = 0; !err && i < count; i++) {
-		c->link[i].name = names[i];
-		err = zreader_open(names[i], &c->link[i].z);
-		c->count += !err;
+		c->link[c->count++].name = names[i];
+		err = peek(&c->link[i]);
 		if (err)
-			snprintf(why, cap, "%s: %s", names[i],
-				 err == VS_ERR_BAD_SNAPSHOT ? "not a VeriStore backup, or damaged"
-							    : vs_err_text(err));
+			blame(&c->link[i], err, why, cap);
 	}
 	if (!err) {
 		qsort(c->link, (size_t)c->count, sizeof *c->link, by_index);
 		err = fit(c, why, cap);
 	}
+	if (!err && (err = open_link(&c->link[count - 1])))
+		blame(&c->link[count - 1], err, why, cap);
 	if (err)
 		backup_chain_close(c);
 	else
@@ -105,49 +151,99 @@ static int compare(const struct store_chunk *a, const struct store_chunk *b)
 	return (a->data_off > b->data_off) - (a->data_off < b->data_off);
 }
 
-/* Go on to the next chunk of a backup. */
+/* Go on to the next chunk of a backup, or to its TAIL frame. */
 static enum vs_err advance(struct link *l)
 {
+	l->has = false;
 	do {
 		enum vs_err err = zreader_next(l->z, &l->frame);
 
 		if (err || l->frame.type == FRAME_TAIL)
-			return err && err != VS_ERR_END ? err : VS_ERR_BAD_SNAPSHOT;
+			return err == VS_ERR_END ? VS_ERR_BAD_SNAPSHOT : err;
 	} while (l->frame.type != FRAME_CHUNK && l->frame.type != FRAME_LOST &&
 		 l->frame.type != FRAME_BASE);
 	l->has = true;
 	return frame_chunk_decode(l->frame.meta, &l->chunk);
 }
 
-/* A chunk from link i, or what that one takes it from. */
-static enum vs_err chunk_of(struct backup_chain *c, int i, const struct store_chunk *want,
-			    void *buf)
+/* The oldest backup that is new enough has the chunk, unless it was damaged at that time. */
+enum vs_err backup_chain_chunk(void *arg, const struct store_chunk *want, void *buf)
 {
-	for (; i >= 0; i--) {
-		struct link *l = &c->link[i];
-		enum vs_err err = VS_OK;
+	struct backup_chain *c = arg;
+	bool lost = false;
 
-		while (!err && (!l->has || compare(&l->chunk, want) < 0))
+	while (c->first < c->count - 1 && c->link[c->first].head.index < want->index)
+		close_link(&c->link[c->first++]);
+	for (struct link *l = c->link + c->first; l < c->link + c->count - 1; l++) {
+		enum vs_err err = open_link(l);
+
+		while (!err && l->frame.type != FRAME_TAIL &&
+		       (!l->has || compare(&l->chunk, want) < 0))
 			err = advance(l);
+		/* To the caller, VS_ERR_NOENT is a lost chunk. */
 		if (err)
-			return err;
-		if (compare(&l->chunk, want) > 0 || l->chunk.len != want->len)
-			return VS_ERR_BAD_SNAPSHOT;
-		if (l->frame.type == FRAME_LOST)
-			return VS_ERR_NOENT;
+			return err == VS_ERR_NOENT ? VS_ERR_IO_OPEN : err;
+		if (!l->has || compare(&l->chunk, want) > 0 || l->chunk.len != want->len)
+			continue;
 		if (l->frame.type == FRAME_CHUNK) {
 			memcpy(buf, l->frame.data.p, want->len);
 			return VS_OK;
 		}
+		lost |= l->frame.type == FRAME_LOST;
 	}
-	return VS_ERR_BAD_SNAPSHOT;
+	return lost ? VS_ERR_NOENT : VS_ERR_BAD_SNAPSHOT;
 }
 
-enum vs_err backup_chain_chunk(void *arg, const struct store_chunk *want, void *buf)
+enum vs_err backup_read_chunks(struct zreader *z, const struct chunk_list *base,
+			       const atomic_int *stop, struct chunk_list *out)
 {
-	struct backup_chain *c = arg;
+	enum vs_err err = VS_OK;
+	struct bar bar;
 
-	return chunk_of(c, c->count - 2, want, buf);
+	bar_init(&bar, "verify");
+	bar.bytes = true;
+	while (!err) {
+		uint64_t done, total;
+		struct frame f;
+
+		err = atomic_load(stop) ? VS_ERR_INTR : zreader_next(z, &f);
+		if (!err)
+			err = chunk_list_take(out, base, &f);
+		zreader_progress(z, &done, &total);
+		bar_update(&bar, done, total);
+	}
+	bar_fini(&bar);
+	if (err == VS_ERR_END)
+		return out->complete ? VS_OK : VS_ERR_BAD_SNAPSHOT;
+	return err;
+}
+
+enum vs_err backup_chain_verify(struct backup_chain *c, const atomic_int *stop, uint64_t *lost,
+				char *why, size_t cap)
+{
+	struct chunk_list base = {.chunks = NULL};
+	enum vs_err err = VS_OK;
+
+	for (struct link *l = c->link; !err && l < c->link + c->count; l++) {
+		struct chunk_list list = {.chunks = NULL};
+
+		err = open_link(l);
+		if (!err)
+			err = backup_read_chunks(l->z, &base, stop, &list);
+		if (err == VS_ERR_NOENT && l->z) {
+			snprintf(why, cap, "%s needs data that the backup before it does not have",
+				 l->name);
+			err = VS_ERR_INVAL;
+		} else if (err) {
+			blame(l, err, why, cap);
+		}
+		close_link(l);
+		chunk_list_fini(&base);
+		base = list;
+	}
+	*lost = base.lost;
+	chunk_list_fini(&base);
+	return err;
 }
 
 /* Whether name is a regular file that holds a backup of this store. */

@@ -3,16 +3,17 @@
  *
  * Each holds its chunks in ascending order, and what a later one takes from an
  * earlier one is asked for in that order, too: every file is read once, from
- * front to back.
+ * front to back.  A file is open only while it is needed, so a chain may have any length.
  *
  * Thread rule: one thread.
  */
 #ifndef VS_TOOLS_BACKUP_CHAIN_H
 #define VS_TOOLS_BACKUP_CHAIN_H
 
+#include "engine/snapshot/chunk_list.h"
 #include "tools/admin/zfile.h"
 
-#define BACKUP_CHAIN_MAX 64
+#include <stdatomic.h>
 
 struct backup_chain;
 
@@ -28,6 +29,17 @@ void backup_chain_close(struct backup_chain *c);
 struct zreader *backup_chain_last(struct backup_chain *c);
 /* For snapshot_import_config.base; arg is the chain. */
 enum vs_err backup_chain_chunk(void *arg, const struct store_chunk *want, void *buf);
+
+/*
+ * Read all files to their end, and check that each has what the next takes from it.  *lost counts
+ * the chunks that a restore would lack.  An error is said in why; VS_ERR_INTR: *stop became
+ * nonzero.
+ */
+enum vs_err VS_MUST_USE backup_chain_verify(struct backup_chain *c, const atomic_int *stop,
+					    uint64_t *lost, char *why, size_t cap);
+/* Read the rest of one backup into *out, with a progress bar.  As chunk_list_take; VS_ERR_INTR. */
+enum vs_err VS_MUST_USE backup_read_chunks(struct zreader *z, const struct chunk_list *base,
+					   const atomic_int *stop, struct chunk_list *out);
 
 /*
  * Whether restoring the backup last_name, whose head is last, may need the file name.

@@ -67,16 +67,12 @@ static uint64_t expected(const struct frame_head *h)
 	return h->base_index ? 0 : h->counters.live_bytes + h->counters.keys * 128;
 }
 
-static enum vs_err backup_pin(struct store *store, const struct store_pin *pin, uint64_t base_index,
-			      struct named_export *named, struct admin_stream *s, struct losses *l)
+static enum vs_err backup_pin(struct store *store, const struct store_pin *pin,
+			      const struct snapshot_config *config, struct admin_stream *s,
+			      struct losses *l)
 {
-	struct snapshot_config config = {.base_index = base_index,
-					 .features = FRAME_FEATURES,
-					 .named = named,
-					 .lost = note_loss,
-					 .arg = l};
 	struct snapshot *x;
-	enum vs_err err = snapshot_open(store, pin, &config, &x);
+	enum vs_err err = snapshot_open(store, pin, config, &x);
 
 	if (err)
 		return err;
@@ -93,22 +89,35 @@ static enum vs_err backup_pin(struct store *store, const struct store_pin *pin, 
 	return err;
 }
 
-/* The earlier backup must be of this store and of the same kind (named_export.h). */
-static enum vs_err check_base(const struct admin_commands *c, const struct store_pin *pin,
-			      struct bytes request, bool named, char *why)
+/*
+ * Choose the id of the backup: that of the cluster's history, so that any member can continue the
+ * chain, or the store's own if the chain began with that.  The earlier backup must have one of
+ * them and be of the same kind (named_export.h).
+ */
+static enum vs_err choose_id(const struct admin_commands *c, const struct store_pin *pin,
+			     struct bytes request, bool named, uint64_t *id, char *why)
 {
-	uint64_t id = number(request, "base_cluster"), index = number(request, "base_index");
+	uint64_t base = number(request, "base_cluster"), index = number(request, "base_index");
 	struct store_stats st;
+	enum vs_err err = cluster_history_id(c->store, id);
 
+	if (err && err != VS_ERR_NOENT)
+		return err;
 	store_stats(c->store, &st);
+	if (err || base == st.cluster_id || base == named_export_store_id(st.cluster_id))
+		*id = st.cluster_id;
 	if (!index)
 		return VS_OK;
-	if ((id != st.cluster_id && id != named_export_store_id(st.cluster_id)) ||
-	    index > store_pin_index(pin))
+	if (base != *id && base != named_export_store_id(*id))
 		snprintf(why, ADMIN_WHY_MAX,
 			 "the earlier backup is of another store than %s; make one without --since",
 			 c->data_dir);
-	else if (named == (id == st.cluster_id))
+	else if (index > store_pin_index(pin))
+		snprintf(why, ADMIN_WHY_MAX,
+			 "the earlier backup is of another store, or of a later state than %s has; "
+			 "make one without --since",
+			 c->data_dir);
+	else if (named == (base == *id))
 		snprintf(why, ADMIN_WHY_MAX,
 			 "with --since, either both backups or neither must be made with "
 			 "--snapshot");
@@ -144,11 +153,13 @@ enum vs_err serve_backup(void *arg, struct bytes request, struct admin_stream *s
 			 char *why)
 {
 	const struct admin_commands *c = arg;
-	uint64_t base_index = number(request, "base_index");
 	struct losses *l = calloc(1, sizeof *l);
+	struct snapshot_config config = {.base_index = number(request, "base_index"),
+					 .features = FRAME_FEATURES,
+					 .lost = note_loss,
+					 .arg = l};
 	const struct store_progress progress = serve_keep_alive(s);
-	struct named_export *named = NULL;
-	struct admin_field name;
+	struct admin_field name, again;
 	bool is_named = !admin_find(request, "snapshot", ADMIN_BYTES, &name);
 	struct store_pin *pin;
 	enum vs_err err = l ? replica_barrier(c->replica) : VS_ERR_NOMEM;
@@ -160,12 +171,15 @@ enum vs_err serve_backup(void *arg, struct bytes request, struct admin_stream *s
 		return err;
 	}
 	l->w = w;
-	err = check_base(c, pin, request, is_named, why);
+	if (!admin_find(request, "again", ADMIN_BYTES, &again))
+		config.again = again.bytes;
+	err = choose_id(c, pin, request, is_named, &config.id, why);
 	if (!err && is_named)
-		err = open_named(c, pin, name.bytes, base_index, &progress, &named, why);
+		err = open_named(c, pin, name.bytes, config.base_index, &progress, &config.named,
+				 why);
 	if (!err)
-		err = backup_pin(c->store, pin, base_index, named, s, l);
-	named_export_close(named);
+		err = backup_pin(c->store, pin, &config, s, l);
+	named_export_close(config.named);
 	if (vs_err_class(err) == VS_CLASS_DAMAGE && !why[0])
 		snprintf(why, ADMIN_WHY_MAX,
 			 "names or attributes in %s are damaged (%s); see veristore-admin fsck and "

@@ -1,11 +1,12 @@
 /*
  * serve_backup: the daemon's side of `veristore-admin backup`.
  *
- *   backup  base_cluster base_index [snapshot] -> DATA* (a snapshot, snapshot.h), index,
- *           lost, damaged*, unnamed
+ *   backup  base_cluster base_index [again] [snapshot]
+ *           -> DATA* (a snapshot, snapshot.h), index, lost, damaged*, unnamed
  *
  * base_index 0: everything; else only what is new since the snapshot as of that
- * index.  lost counts the chunks that were damaged and left out, damaged names
+ * index, and the chunks whose keys are in again.
+ * lost counts the chunks that were damaged and left out, damaged names
  * their files, unnamed how many more files there are.
  *
  * Thread rule: thread-safe.
