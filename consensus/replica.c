@@ -283,6 +283,8 @@ void replica_set_read_only(struct replica *r, bool read_only)
 		node_set_read_only(cluster_node(r->cluster), read_only);
 	else
 		store_set_leader(r->config.store, !read_only);
+	if (r->tier)
+		tier_set_read_only(r->tier, read_only);
 }
 
 bool replica_is_read_only(struct replica *r)

@@ -95,7 +95,8 @@ static void lost_page(struct salvage *s, uint32_t level, struct bytes first)
 		     {KEY_VERSION, "snapshots"},
 		     {KEY_KV, "keys of the shell"},
 		     {KEY_OBJECT, "files"},
-		     {KEY_EXTENT, "extents"}};
+		     {KEY_EXTENT, "extents"},
+		     {KEY_TIER, "records of the tier"}};
 	char kind = first.len ? *(const char *)first.p : KEY_XATTR;
 	const char *what = "other things";
 
@@ -167,6 +168,10 @@ static enum vs_err take_leaf(struct salvage *s, const uint8_t *page)
 			s->r.lost_chunks -= s->absent_chunks;
 			s->absent_chunks = 0;
 		}
+		/* A new chunk with the id of a deleted one would count as uploaded (pack.h). */
+		if (s->found && key.len == 14 && !memcmp(key.p, "Yi", 2) &&
+		    get_be64((const uint8_t *)key.p + 2) > s->sb.applied_index)
+			s->sb.applied_index = get_be64((const uint8_t *)key.p + 2);
 		err = store_build_put(s->build, key, value);
 		s->r.pairs += !err;
 		if (err == VS_ERR_EXIST || err == VS_ERR_CORRUPT_VALUE)

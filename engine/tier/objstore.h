@@ -30,7 +30,7 @@ struct objstore_address {
 struct objstore_listing {
 	const char *prefix;
 	char token[OBJSTORE_TOKEN_MAX]; /* empty before the first page and after the last */
-	void (*each)(void *arg, const char *name);
+	void (*each)(void *arg, const char *name, uint64_t len);
 	void *arg;
 };
 

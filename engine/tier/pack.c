@@ -1,5 +1,7 @@
 #include "engine/tier/pack.h"
 
+#include "engine/base/assert.h"
+
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -53,6 +55,38 @@ void tier_number_put(struct txn *t, enum tier_record record, uint64_t id, uint64
 	put_number(t, &k, number);
 }
 
+void tier_number_del(struct txn *t, enum tier_record record, uint64_t id)
+{
+	struct key k;
+
+	number_key(&k, record, id);
+	txn_del(t, &k);
+}
+
+enum vs_err tier_number_or_zero(struct store *s, enum tier_record record, uint64_t id,
+				uint64_t *out)
+{
+	enum vs_err err = tier_number_get(s, record, id, out);
+
+	if (err != VS_ERR_NOENT)
+		return err;
+	*out = 0;
+	return VS_OK;
+}
+
+void tier_number_expect(struct txn *t, enum tier_record record, uint64_t id, uint64_t number)
+{
+	uint8_t value[8];
+	struct key k;
+
+	number_key(&k, record, id);
+	put_le64(value, number);
+	if (number)
+		txn_if_value(t, &k, bytes_of(value, sizeof value));
+	else
+		txn_if_absent(t, &k);
+}
+
 /* --- fields --- */
 
 static void write_chunk(struct writer *w, struct chunk_id id)
@@ -101,18 +135,23 @@ static void read_text(struct reader *r, char *out, size_t cap)
 
 enum vs_err tier_state_get(struct store *s, const struct store_pin *pin, struct tier_state *out)
 {
-	struct tier_state st = {.mode = TIER_NONE};
 	struct store_pair pair;
-	struct reader r;
 	struct key k;
 	enum vs_err err;
 
-	*out = st;
+	*out = (struct tier_state){.mode = TIER_NONE};
 	tier_key(&k, TIER_STATE);
 	err = store_find(s, pin, &k, &pair);
 	if (err)
 		return err == VS_ERR_NOENT ? VS_OK : err;
-	r = reader_of(pair.value, pair.len);
+	return tier_state_decode(pair_value(&pair), out);
+}
+
+enum vs_err tier_state_decode(struct bytes value, struct tier_state *out)
+{
+	struct tier_state st = {.mode = TIER_NONE};
+	struct reader r = reader_of(value.p, value.len);
+
 	if (reader_u8(&r) != STATE_VERSION)
 		return VS_ERR_NEWER_FORMAT;
 	st.mode = reader_u8(&r);
@@ -134,10 +173,11 @@ enum vs_err tier_state_get(struct store *s, const struct store_pin *pin, struct 
 	return VS_OK;
 }
 
-static struct bytes state_encode(const struct tier_state *st, uint8_t buf[TREE_VALUE_MAX])
+struct bytes tier_state_encode(const struct tier_state *st, uint8_t *buf)
 {
 	struct writer w = writer_of(buf, TREE_VALUE_MAX);
 
+	vs_assert(buf);
 	writer_u8(&w, STATE_VERSION);
 	writer_u8(&w, (uint8_t)st->mode);
 	writer_le64(&w, st->id);
@@ -164,9 +204,9 @@ void tier_state_txn(struct txn *t, const struct tier_state *old, const struct ti
 	if (old->mode == TIER_NONE)
 		txn_if_absent(t, &k);
 	else
-		txn_if_value(t, &k, state_encode(old, buf));
+		txn_if_value(t, &k, tier_state_encode(old, buf));
 	if (next)
-		txn_put(t, &k, state_encode(next, buf));
+		txn_put(t, &k, tier_state_encode(next, buf));
 }
 
 /* --- names --- */
@@ -328,6 +368,14 @@ void pack_txn_retire(struct txn *t, const struct pack *p, uint64_t now_ns, struc
 	pack_txn_dead(t, &p->id, now_ns);
 	state->packs--;
 	state->bytes -= p->bytes;
+}
+
+void pack_txn_drop_block(struct txn *t, const struct pack_range *block)
+{
+	struct key k;
+
+	block_key(&k, block->entry[block->count - 1].id);
+	txn_del(t, &k);
 }
 
 void pack_txn_dead(struct txn *t, const struct pack_id *id, uint64_t now_ns)

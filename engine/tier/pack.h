@@ -1,8 +1,9 @@
 /*
  * pack: the replicated records of the tier, and the names of its objects.
  *
- * A pack is the data of consecutive live chunks, concatenated.  Chunk ids only grow and are
- * uploaded in order, so packs cover disjoint ranges of ids.  Values are little-endian.
+ * A pack is the data of consecutive live chunks, concatenated, and a trailer (pack_trailer.h).
+ * Chunk ids only grow and are uploaded in order, so packs cover disjoint ranges of ids.  Values
+ * are little-endian.
  *
  *   'Y' 's'                 u8 version, then the fields of struct tier_state in order
  *   'Y' 'i' index64 off32   index block, keyed by its last chunk: pack id, u32 pack length,
@@ -10,7 +11,13 @@
  *   'Y' 'd' pack id         u64 time at which the pack became garbage
  *   'Y' 'm' nonce64         u64 epoch: this store may have written that owner marker
  *   'Y' 'a' node64          u64 time of the detach for which this node has all data
- *   'Y' 'h' 0               u64 time until which a backup forbids deleting packs
+ *   'Y' 'h' 0               u64 time until which no pack is deleted, for a backup or a take-over
+ *   'Y' 'b' 0               u64 epoch of the newest recorded pack
+ *   'Y' 'c' 0               u64 first epoch after the store was found to be a copy
+ *   'Y' 'g' 0               u64 grace period in seconds
+ *   'Y' 'n' node64          u64 stamp of that node's data directory
+ *
+ * A release ignores records that it does not know.  The state must keep the last key.
  *
  * Objects, in hexadecimal: TIER/packs/EPOCH-NONCE-INDEX-OFF and TIER/owners/NONCE.
  *
@@ -29,10 +36,14 @@
 
 enum tier_record {
 	TIER_ACK = 'a',
+	TIER_NEWEST = 'b',
+	TIER_COPY = 'c',
 	TIER_DEAD = 'd',
+	TIER_GRACE = 'g',
 	TIER_HOLD = 'h',
 	TIER_INDEX = 'i',
 	TIER_MARKER = 'm',
+	TIER_STAMP = 'n',
 	TIER_STATE = 's',
 };
 
@@ -100,10 +111,18 @@ void tier_key(struct key *k, enum tier_record record);
 enum vs_err VS_MUST_USE tier_number_get(struct store *s, enum tier_record record, uint64_t id,
 					uint64_t *out);
 void tier_number_put(struct txn *t, enum tier_record record, uint64_t id, uint64_t number);
+void tier_number_del(struct txn *t, enum tier_record record, uint64_t id);
+/* For these two, 0 stands for a missing record.  The second adds a condition. */
+enum vs_err VS_MUST_USE tier_number_or_zero(struct store *s, enum tier_record record, uint64_t id,
+					    uint64_t *out);
+void tier_number_expect(struct txn *t, enum tier_record record, uint64_t id, uint64_t number);
 
 /* All zero without a tier, and after an error.  VS_ERR_NEWER_FORMAT, _CORRUPT_VALUE. */
 enum vs_err VS_MUST_USE tier_state_get(struct store *s, const struct store_pin *pin,
 				       struct tier_state *out);
+enum vs_err VS_MUST_USE tier_state_decode(struct bytes value, struct tier_state *out);
+/* buf has TREE_VALUE_MAX bytes. */
+struct bytes tier_state_encode(const struct tier_state *st, uint8_t *buf);
 /* Make t conditional on old, and replace it unless next is NULL. */
 void tier_state_txn(struct txn *t, const struct tier_state *old, const struct tier_state *next);
 
@@ -131,6 +150,8 @@ enum vs_err VS_MUST_USE pack_is_recorded(struct store *s, const struct pack_id *
 void pack_txn_add(struct txn *t, const struct pack *p, struct tier_state *state);
 void pack_txn_retire(struct txn *t, const struct pack *p, uint64_t now_ns,
 		     struct tier_state *state);
+/* block is a whole index block. */
+void pack_txn_drop_block(struct txn *t, const struct pack_range *block);
 void pack_txn_dead(struct txn *t, const struct pack_id *id, uint64_t now_ns);
 void pack_dead_key(struct key *k, const struct pack_id *id);
 bool pack_dead_parse(struct bytes key, struct pack_id *out);

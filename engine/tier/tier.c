@@ -6,7 +6,7 @@
 #include <stdlib.h>
 
 #define IDLE_MS 1000u
-#define PROBE_MS 30000u
+#define ATTACH_WAIT_MS 3000u
 #define PROBE_FAILING_MS 1000u
 #define HOLD_NS (60 * TIER_NS_PER_S)
 #define DATA_PER_METADATA 400u /* bytes of large files that a byte of the tree can describe */
@@ -86,8 +86,14 @@ static enum vs_err attach(struct tier *t)
 					.id = tier_random(t),
 					.since_ns = store_now_ns(t->store),
 					.address = t->config.address};
-	enum vs_err err = t->group.prepare ? t->group.prepare(t->group.arg) : VS_OK;
+	char why[OBJSTORE_WHY_MAX] = "";
+	/* A mistyped address must not become the store's. */
+	enum vs_err err = tier_check_bucket(t->store, &t->config, &t->stop, why);
 
+	/* There was only one attempt, so any failure is reported at once. */
+	if (bucket_note(t, TIER_READING, err ? VS_ERR_TIER_REFUSED : VS_OK, why))
+		return err;
+	err = t->group.prepare ? t->group.prepare(t->group.arg) : VS_OK;
 	if (err == VS_ERR_NOTSUP)
 		(void)bucket_note(t, TIER_ATTACHING, VS_ERR_TIER_DOWN,
 				  "attaching needs every node to be running and upgraded, without "
@@ -113,15 +119,16 @@ static enum vs_err hold_for_pins(struct tier *t, const struct tier_state *st)
 	return tier_commit(t, &txn, st, NULL);
 }
 
-/* Keep the health of an idle node up to date. */
-static void probe(struct tier *t)
+/* Keep the health of an idle node up to date, and answer the marker of a copy. */
+static void probe(struct tier *t, const struct tier_state *st)
 {
-	struct objstore_listing listing = {.each = NULL};
+	bool changed = false;
 
-	if (t->probed_ms &&
-	    tier_now_ms() - t->probed_ms < (bucket_failing(t, NULL) ? PROBE_FAILING_MS : PROBE_MS))
+	if (t->probed_ms && tier_now_ms() - t->probed_ms <
+				    (bucket_failing(t, NULL) ? PROBE_FAILING_MS : TIER_PROBE_MS))
 		return;
-	(void)!bucket_list(t, "owners", &listing);
+	(void)!tier_probe(t, st, &changed);
+	t->collector.fenced &= !changed;
 	t->probed_ms = tier_now_ms();
 }
 
@@ -134,7 +141,8 @@ static enum vs_err lead(struct tier *t, struct tier_state *st, bool *more)
 	/* Uploads go on when collecting fails, for example without permission to delete. */
 	collected = tier_collect(t, st, more);
 	err = tier_state_get(t->store, NULL, st);
-	if (!err && st->mode == TIER_ACTIVE && st->epoch && st->epoch == t->collector.epoch)
+	if (!err && st->mode == TIER_ACTIVE && t->collector.fenced &&
+	    st->epoch == t->collector.epoch)
 		err = tier_upload(t, st, more);
 	return err || *more ? err : collected;
 }
@@ -145,7 +153,10 @@ enum vs_err tier_step_bucket(struct tier *t, bool *more)
 	enum vs_err err = tier_state_get(t->store, NULL, &st);
 
 	*more = false;
-	if (err || (st.mode == TIER_NONE && (t->attached || !*t->config.address.url)))
+	if (!err && !t->read_only)
+		err = tier_address_save(t, &st);
+	if (err ||
+	    (st.mode == TIER_NONE && (t->attached || t->read_only || !*t->config.address.url)))
 		return err;
 	if (st.mode == TIER_NONE) {
 		*more = true;
@@ -158,8 +169,12 @@ enum vs_err tier_step_bucket(struct tier *t, bool *more)
 				  ? VS_ERR_TIER_REFUSED
 				  : VS_OK,
 			  "this node's tier= option is ignored: the cluster has another tier");
-	probe(t);
-	err = hold_for_pins(t, &st);
+	probe(t, &st);
+	if (t->read_only)
+		return VS_OK;
+	err = tier_check_stamp(t, &st);
+	if (!err)
+		err = hold_for_pins(t, &st);
 	if (err || !t->store->follows)
 		return err ? err : lead(t, &st, more);
 	t->collector = (struct tier_collector){.phase = COLLECT_IDLE};
@@ -247,6 +262,7 @@ enum vs_err tier_open(struct store *s, const struct tier_config *config,
 		return VS_ERR_NOMEM;
 	t->store = s;
 	t->config = *config;
+	t->read_only = config->passive;
 	if (!config->pack_bytes)
 		t->config.pack_bytes = PACK_BYTES;
 	if (group)
@@ -269,14 +285,22 @@ enum vs_err tier_start(struct tier *t)
 {
 	if (t->config.passive)
 		return VS_OK;
-	/* So that a new mount reports its tier at once.  The thread repeats a failed attempt. */
-	if (!t->group.prepare && *t->config.address.url)
-		(void)!attach(t);
 	for (; t->threads < 2; t->threads++)
 		if (pthread_create(&t->thread[t->threads], NULL,
 				   t->threads ? cache_main : bucket_main, t))
 			return VS_ERR_NOMEM;
+	if (t->group.prepare || t->read_only || !*t->config.address.url)
+		return VS_OK;
+	/* So that a new mount reports its tier, or why it has none, at once. */
+	for (uint64_t end_ms = tier_now_ms() + ATTACH_WAIT_MS;
+	     !t->attached && !bucket_failing(t, NULL) && tier_now_ms() < end_ms;)
+		(void)tier_sleep(t, 1);
 	return VS_OK;
+}
+
+void tier_set_read_only(struct tier *t, bool read_only)
+{
+	t->read_only = t->config.passive || (read_only && !t->group.prepare);
 }
 
 void tier_cancel(struct tier *t)
@@ -339,6 +363,8 @@ void tier_status(struct tier *t, struct tier_status *out)
 	if (out->state.mode == TIER_NONE)
 		return;
 	out->writable = out->state.mode == TIER_ACTIVE && !*out->error && !tier_stalled(t);
+	out->copy = tier_is_copy(t);
+	out->grace_s = tier_grace_s(t);
 	out->pending_bytes = tier_pending_bytes(t, &out->state);
 	out->remote_bytes = tier_remote_bytes(t);
 	rwlock_rdlock(&t->store->lock);

@@ -24,7 +24,7 @@ struct tier_config {
 	uint64_t cache_bytes; /* local copies of uploaded data; 0: as many as fit */
 	uint32_t pack_bytes;  /* 0: PACK_BYTES, which is the most */
 	uint32_t timeout_ms;
-	uint32_t grace_s; /* until an unreferenced pack is deleted */
+	uint32_t grace_s; /* until an unreferenced pack is deleted; 0: as stored */
 	bool passive;     /* only read: the bucket and the local copies never change */
 	objstore_open_fn *open;
 	bool (*interrupted)(void); /* the calling thread should stop waiting; may be NULL */
@@ -41,11 +41,20 @@ struct tier_group {
 	void *arg;
 };
 
+/*
+ * Whether the bucket at config->address answers one request, and has the packs of s if there are
+ * any.  VS_ERR_TIER_DOWN and _TIER_REFUSED come with why (OBJSTORE_WHY_MAX).
+ */
+enum vs_err VS_MUST_USE tier_check_bucket(struct store *s, const struct tier_config *config,
+					  const atomic_bool *stop, char *why);
+
 /* Call before other threads use s.  group is NULL on a single node.  VS_ERR_NOMEM. */
 enum vs_err VS_MUST_USE tier_open(struct store *s, const struct tier_config *config,
 				  const struct tier_group *group, struct tier **out);
 /* Start the threads that call the steps below.  VS_ERR_NOMEM. */
 enum vs_err VS_MUST_USE tier_start(struct tier *t);
+/* A read-only single node starts no change to the bucket.  A member still serves its cluster. */
+void tier_set_read_only(struct tier *t, bool read_only);
 /* End all waits; then wait for the threads; then, when nothing else uses the store, free it. */
 void tier_cancel(struct tier *t);
 void tier_join(struct tier *t);
@@ -61,7 +70,9 @@ struct tier_status {
 	uint64_t cached_bytes;  /* uploaded, with a local copy */
 	uint64_t remote_bytes;  /* without a local copy */
 	uint64_t requests, failures, uploaded_bytes, downloaded_bytes; /* since the start */
-	uint64_t damaged;             /* chunks that could not be read from their packs */
+	uint64_t damaged; /* chunks that could not be read from their packs */
+	uint64_t grace_s;
+	bool copy;                    /* this store is a copy, and has not taken over */
 	bool writable;                /* a full disk only slows writers down */
 	char error[OBJSTORE_WHY_MAX]; /* why the bucket cannot be used; empty if it can */
 };
@@ -73,7 +84,7 @@ void tier_space(struct tier *t, struct store_space *space);
 
 /* --- commands.  VS_ERR_NOTSUP: no active tier; _TIER_DOWN, _TIER_REFUSED, _INTR --- */
 
-/* Wait until all data that is stored now has been uploaded. */
+/* Wait until all data that is stored now has been uploaded.  VS_ERR_ROFS. */
 enum vs_err VS_MUST_USE tier_flush(struct tier *t, const struct store_progress *p);
 /* Download, or drop, this node's copy of a file or tree; adds to *bytes.  VS_ERR_NOSPC. */
 enum vs_err VS_MUST_USE tier_warm(struct tier *t, uint64_t object, const struct store_progress *p,
@@ -87,11 +98,31 @@ enum vs_err VS_MUST_USE tier_evict(struct tier *t, uint64_t object, const struct
 enum vs_err VS_MUST_USE tier_detach(struct tier *t, const struct store_progress *p);
 
 /*
+ * Declare that no other copy of this store needs the packs in the bucket that it reaches now.
+ * Deleting resumes after the grace period.  VS_ERR_ROFS.
+ */
+enum vs_err VS_MUST_USE tier_take_over(struct tier *t);
+
+/*
  * Download and verify every pack, adding to *result.  A damaged pack is uploaded again if copies
  * of its chunks exist; otherwise damaged is called for each affected file.  VS_OK without a tier.
  */
 enum vs_err VS_MUST_USE tier_scrub(struct tier *t, const struct store_progress *p,
 				   struct store_scrub_result *result,
 				   void (*damaged)(void *arg, const char *path), void *arg);
+
+struct tier_rebuild_result {
+	bool tier, address;               /* there is one; its address was lost and is restored */
+	uint64_t packs, chunks;           /* index entries and chunk records that were restored */
+	uint64_t placeholders, unindexed; /* chunks that still lack checksums, or a pack */
+};
+
+/*
+ * Mark a store that was salvaged from `original` as a copy, and restore from the bucket what it
+ * lost of the tier's records.  damaged: salvage lost something.  t is not started.  *out is set
+ * after an error too.  VS_ERR_TIER_*, _NEWER_FORMAT, _NOSPC.
+ */
+enum vs_err VS_MUST_USE tier_rebuild(struct tier *t, struct env *original, bool damaged,
+				     struct tier_rebuild_result *out);
 
 #endif

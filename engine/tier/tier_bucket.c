@@ -34,6 +34,16 @@ enum vs_err bucket_note(struct tier *t, enum tier_activity activity, enum vs_err
 	return err;
 }
 
+bool bucket_is_wrong(struct tier *t)
+{
+	bool wrong;
+
+	mutex_lock(&t->mutex);
+	wrong = t->failure[TIER_IDENTIFYING].count > 0;
+	mutex_unlock(&t->mutex);
+	return wrong;
+}
+
 bool bucket_failing(struct tier *t, char *why)
 {
 	bool failing = false;
@@ -161,7 +171,7 @@ enum vs_err bucket_get(struct tier *t, const struct pack_id *id, uint32_t off, v
 		err = counted(t, c.objstore->get(c.objstore, name, off, buf, len, why));
 	while (bucket_retry(t, bucket_note(t, TIER_READING, err, why), &attempts));
 	t->downloaded_bytes += err ? 0 : len;
-	return err;
+	return err == VS_ERR_NOENT && bucket_is_wrong(t) ? VS_ERR_TIER_REFUSED : err;
 }
 
 enum vs_err bucket_remove(struct tier *t, const char *name)

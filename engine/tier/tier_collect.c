@@ -1,23 +1,20 @@
 /*
  * Deleting packs.  The leader works in rounds:
  *
- *   fence   commit a new epoch, write an owner marker, and list the markers
+ *   fence   begin a new epoch, and look for other owners (tier_owner.c)
  *   delete  the packs that were garbage for the grace period before the fence
  *   list    a pack of an earlier epoch that is not recorded never will be: it is garbage
  *   scan    a pack without live chunks is garbage; a sparse or missing one is rewritten
  *
  * Garbage is recorded by a transaction and never becomes live again, so even a deposed leader
  * deletes only what nobody needs (E42).
- *
- * Two copies of one data directory share their packs but not their later markers.  A store that
- * finds a marker which it did not write deletes no pack.
  */
 #include "engine/tier/tier_int.h"
 
 #include <stdlib.h>
 
 #define LISTING_ROUNDS 16u
-#define MARKER_EPOCHS 64u /* a deposed leader's marker is recognised for so many */
+#define REFENCE_NS (5 * TIER_NS_PER_S) /* between fences while uploads go on */
 #define BATCH 16u
 #define SCAN_PACKS 64u
 #define ABANDON_NS (86400 * TIER_NS_PER_S)
@@ -26,14 +23,12 @@ struct pass {
 	struct tier *t;
 	const struct tier_state *st;
 	struct txn txn;
-	uint64_t rival;
-	bool stale_markers;
 	enum vs_err err;
 };
 
-static uint64_t grace_ns(const struct tier *t)
+static uint64_t grace_ns(struct tier *t)
 {
-	return t->config.grace_s * TIER_NS_PER_S;
+	return tier_grace_s(t) * TIER_NS_PER_S;
 }
 
 /* Walk the keys with a prefix, and commit what each added to p->txn. */
@@ -51,107 +46,63 @@ static enum vs_err walk_and_commit(struct pass *p, const struct key *prefix,
 	return err;
 }
 
-static enum vs_err drop_key(void *arg, struct bytes key, struct bytes value)
+static enum vs_err drop_any_key(void *txn, struct bytes key, struct bytes value)
 {
-	struct pass *p = arg;
 	struct key k;
 
 	(void)value;
 	key_set(&k, key);
-	txn_del(&p->txn, &k);
+	txn_del(txn, &k);
+	return VS_OK;
+}
+
+static enum vs_err drop_key(void *arg, struct bytes key, struct bytes value)
+{
+	struct pass *p = arg;
+
+	(void)drop_any_key(&p->txn, key, value);
 	return p->txn.changes == BATCH ? VS_ERR_END : VS_OK;
 }
 
 /* --- fence --- */
 
-static void check_marker(void *arg, const char *name)
+static bool round_is_due(struct tier *t)
 {
-	struct pass *p = arg;
-	const char *slash = strrchr(name, '/');
-	uint64_t nonce = slash ? strtoull(slash + 1, NULL, 16) : 0, epoch;
-	char expected[PACK_NAME_MAX];
-	enum vs_err err;
+	const struct tier_collector *c = &t->collector;
+	uint64_t period_s = t->config.grace_s ? t->config.grace_s : tier_grace_s(t);
 
-	pack_marker_name(p->st->id, nonce, expected);
-	if (strcmp(name, expected) != 0)
-		return;
-	err = tier_number_get(p->t->store, TIER_MARKER, nonce, &epoch);
-	if (err == VS_ERR_NOENT)
-		p->rival = nonce;
-	else if (err)
-		p->err = err;
-	else if (epoch < p->st->epoch && !p->stale_markers)
-		p->stale_markers = bucket_remove(p->t, name) != VS_OK;
+	return c->phase == COLLECT_IDLE &&
+	       (!c->round_epoch ||
+		store_mono_ns(t->store) - c->round_mono_ns >= period_s * TIER_NS_PER_S / 2);
 }
 
-static enum vs_err forget_marker(void *arg, struct bytes key, struct bytes value)
+static enum vs_err begin_round(struct tier *t, const struct tier_state *st)
 {
-	const struct pass *p = arg;
-
-	if (value.len == 8 && get_le64(value.p) + MARKER_EPOCHS > p->st->epoch)
-		return VS_OK;
-	return drop_key(arg, key, value);
-}
-
-static enum vs_err check_owners(struct tier *t, const struct tier_state *st)
-{
-	struct pass p = {.t = t, .st = st};
-	struct objstore_listing listing = {.each = check_marker, .arg = &p};
-	struct tier_state next = *st;
-	struct key markers;
-	enum vs_err err;
-	bool more;
-
-	do
-		err = bucket_list(t, "owners", &listing);
-	while (!err && *listing.token);
-	if (err || p.err)
-		return err ? err : p.err;
-	tier_key(&markers, TIER_MARKER);
-	if (!p.stale_markers)
-		err = walk_and_commit(&p, &markers, &markers, forget_marker, &more);
-	next.rival = p.rival;
-	return err || next.rival == st->rival ? err : tier_change(t, st, &next);
-}
-
-static enum vs_err fence(struct tier *t, const struct tier_state *st)
-{
-	static const char text[] = "A VeriStore file system uses the packs beside this folder.\n";
 	struct tier_collector *c = &t->collector;
 	uint64_t now = store_now_ns(t->store);
-	struct tier_state next = *st;
-	char name[PACK_NAME_MAX];
-	struct txn txn;
-	enum vs_err err;
+	enum vs_err err = tier_fence(t, st);
 
-	/* While the bucket is down, the same epoch is tried again. */
-	if (!c->epoch || c->epoch != st->epoch || c->fenced_ns) {
-		c->epoch = c->fenced_ns = 0;
-		c->marker = tier_random(t);
-		next.epoch++;
-		if (!strcmp(t->config.address.url, st->address.url))
-			next.address = t->config.address;
-		txn_init(&txn);
-		tier_number_put(&txn, TIER_MARKER, c->marker, next.epoch);
-		err = tier_commit(t, &txn, st, &next);
-		if (err)
-			return err;
-		c->epoch = next.epoch;
-		c->unlisted = next.packs;
-	}
-	pack_marker_name(st->id, c->marker, name);
-	err = bucket_put(t, name, bytes_of(text, sizeof text - 1));
-	if (!err)
-		err = check_owners(t, &next);
 	if (err)
 		return err;
-	c->fenced_ns = now;
-	c->began_mono_ns = store_mono_ns(t->store);
+	c->round_epoch = c->epoch;
+	c->round_ns = now;
+	c->round_mono_ns = store_mono_ns(t->store);
+	c->unlisted = st->packs;
 	c->phase = COLLECT_DELETE;
 	tier_key(&c->dead, TIER_DEAD);
 	c->listing.token[0] = 0;
 	c->scan = (struct chunk_id){0, 0};
 	return VS_OK;
+}
+
+static bool fence_is_due(struct tier *t)
+{
+	const struct tier_collector *c = &t->collector;
+	uint64_t newest;
+
+	return !c->fenced ||
+	       (!tier_number_get(t->store, TIER_NEWEST, 0, &newest) && newest == c->epoch &&
+		(!c->uploading || store_mono_ns(t->store) - c->marked_ns >= REFENCE_NS));
 }
 
 /* --- delete --- */
@@ -166,7 +117,7 @@ static enum vs_err delete_pack(void *arg, struct bytes key, struct bytes value)
 	if (value.len != 8 || !pack_dead_parse(key, &id))
 		return VS_ERR_CORRUPT_VALUE;
 	key_set(&p->t->collector.dead, key);
-	if (get_le64(value.p) + grace_ns(p->t) > p->t->collector.fenced_ns)
+	if (get_le64(value.p) + grace_ns(p->t) > p->t->collector.round_ns)
 		return VS_OK;
 	pack_name(p->st->id, &id, name);
 	err = bucket_remove(p->t, name);
@@ -190,16 +141,17 @@ static enum vs_err delete_step(struct tier *t, const struct tier_state *st)
 	bool more = false;
 
 	tier_key(&prefix, TIER_DEAD);
-	if (!st->rival && !is_held(t))
+	if (!tier_is_shared(t, st) && !is_held(t))
 		err = walk_and_commit(&p, &prefix, &c->dead, delete_pack, &more);
 	if (more && !err)
 		return VS_OK;
-	if (c->rounds_to_listing && c->failed_epoch + 1 < st->epoch && !st->missing &&
+	if (c->rounds_to_listing && c->failed_epoch < c->listed_epoch && !st->missing &&
 	    st->mode == TIER_ACTIVE) {
 		c->rounds_to_listing--;
 		c->phase = COLLECT_SCAN;
 	} else {
 		c->rounds_to_listing = LISTING_ROUNDS;
+		c->listed_epoch = c->round_epoch;
 		c->phase = COLLECT_LIST;
 	}
 	return err;
@@ -207,7 +159,28 @@ static enum vs_err delete_step(struct tier *t, const struct tier_state *st)
 
 /* --- list --- */
 
-static void check_listed(void *arg, const char *name)
+struct need {
+	struct tier *t;
+	uint32_t count, bytes;
+};
+
+static enum vs_err find_unindexed(void *arg, struct chunk_id id, const struct chunk_record *c)
+{
+	struct need *n = arg;
+
+	n->bytes += c->len;
+	if (++n->count > PACK_CHUNKS || n->bytes > PACK_BYTES)
+		return VS_ERR_END;
+	return tier_is_unindexed(n->t, id, c) ? VS_ERR_EXIST : VS_OK;
+}
+
+/* After damage to the index, an unrecorded pack may have the only copy of a chunk. */
+static bool may_be_needed(struct tier *t, const struct pack_id *id)
+{
+	return tier_walk_chunks(t, id->first, find_unindexed, &(struct need){.t = t}) != VS_OK;
+}
+
+static void check_listed(void *arg, const char *name, uint64_t len)
 {
 	struct pass *p = arg;
 	struct tier *t = p->t;
@@ -216,14 +189,18 @@ static void check_listed(void *arg, const char *name)
 	struct key k;
 	enum vs_err err;
 
-	if (p->err || !pack_name_parse(p->st->id, name, &id) || id.epoch >= p->st->epoch)
+	(void)len;
+	if (p->err || !pack_name_parse(p->st->id, name, &id) ||
+	    id.epoch >= t->collector.round_epoch)
 		return;
 	err = pack_is_recorded(t->store, &id);
 	if (!err && t->collector.unlisted)
 		t->collector.unlisted--;
 	pack_dead_key(&k, &id);
 	if (err == VS_ERR_NOENT)
-		err = p->st->rival ? VS_OK : store_find(t->store, NULL, &k, &pair);
+		err = tier_is_shared(t, p->st) ? VS_OK : store_find(t->store, NULL, &k, &pair);
+	if (err == VS_ERR_NOENT && may_be_needed(t, &id))
+		err = VS_OK;
 	if (err == VS_ERR_NOENT) {
 		txn_init(&p->txn);
 		pack_txn_dead(&p->txn, &id, store_now_ns(t->store));
@@ -351,33 +328,54 @@ static bool is_released(struct tier *t, const struct tier_state *st)
 
 	if (st->mode != TIER_DETACHED || c->phase != COLLECT_IDLE || is_held(t))
 		return false;
-	if (st->rival || (bucket_failing(t, NULL) &&
-			  store_now_ns(t->store) > st->since_ns + grace_ns(t) + ABANDON_NS))
+	if (tier_is_shared(t, st))
+		return true;
+	/* A bucket that never got a pack is not waited for. */
+	if (bucket_failing(t, NULL) &&
+	    (!st->next.index || store_now_ns(t->store) > st->since_ns + grace_ns(t) + ABANDON_NS))
 		return true;
 	tier_key(&dead, TIER_DEAD);
-	return !st->packs && c->fenced_ns >= st->since_ns && c->rounds_to_listing &&
+	return !st->packs && c->round_ns >= st->since_ns && c->rounds_to_listing &&
 	       store_first(t->store, NULL, &dead, &dead, &pair) == VS_ERR_END;
 }
 
-/* The state has the last key, so it is deleted last. */
+/* In one transaction: a crash must not leave a copy with its state but without its mark. */
+static enum vs_err drop_rest(struct tier *t, const struct tier_state *st)
+{
+	struct txn txn;
+	enum vs_err err;
+
+	txn_init(&txn);
+	err = store_walk_kind(t->store, NULL, KEY_TIER, drop_any_key, &txn);
+	if (!err)
+		return tier_commit(t, &txn, st, NULL);
+	txn_fini(&txn);
+	return err;
+}
+
 static enum vs_err forget_tier(struct tier *t, const struct tier_state *st)
 {
+	static const enum tier_record bulky[] = {TIER_DEAD, TIER_INDEX, TIER_MARKER};
 	struct pass p = {.t = t, .st = st};
-	bool more = true, failing = bucket_failing(t, NULL);
+	bool failing = bucket_failing(t, NULL), shared = tier_is_shared(t, st);
 	char name[PACK_NAME_MAX];
-	struct key all;
+	struct key prefix;
 	enum vs_err err;
 
 	pack_marker_name(st->id, t->collector.marker, name);
-	err = failing ? VS_OK : bucket_remove(t, name);
-	key_kind(&all, KEY_TIER);
-	while (!err && more)
-		err = walk_and_commit(&p, &all, &all, drop_key, &more);
+	err = failing || !t->collector.marker ? VS_OK : bucket_remove(t, name);
+	for (size_t i = 0; i < sizeof bulky / sizeof *bulky; i++) {
+		tier_key(&prefix, bulky[i]);
+		for (bool more = true; !err && more;)
+			err = walk_and_commit(&p, &prefix, &prefix, drop_key, &more);
+	}
+	if (!err)
+		err = drop_rest(t, st);
 	if (err)
 		return err;
 	t->collector = (struct tier_collector){.phase = COLLECT_IDLE};
 	tier_say(t, TIER_EVENT_INFO, "%s is no longer used; %s", st->address.url,
-		 st->rival || failing ? "objects may remain in it" : "its packs were deleted");
+		 shared || failing ? "objects may remain in it" : "its packs were deleted");
 	return VS_OK;
 }
 
@@ -388,23 +386,20 @@ enum vs_err tier_collect(struct tier *t, const struct tier_state *st, bool *more
 
 	if (c->epoch != st->epoch)
 		*c = (struct tier_collector){.phase = COLLECT_IDLE};
-	if (c->epoch && is_released(t, st))
+	if (is_released(t, st))
 		return forget_tier(t, st);
-	switch (c->phase) {
-	case COLLECT_DELETE:
+	if (round_is_due(t))
+		err = begin_round(t, st);
+	else if (fence_is_due(t))
+		err = tier_fence(t, st);
+	else if (c->phase == COLLECT_DELETE)
 		err = delete_step(t, st);
-		break;
-	case COLLECT_LIST:
+	else if (c->phase == COLLECT_LIST)
 		err = list_step(t, st);
-		break;
-	case COLLECT_SCAN:
+	else if (c->phase == COLLECT_SCAN)
 		err = scan_step(t, st);
-		break;
-	default:
-		if (c->fenced_ns && store_mono_ns(t->store) - c->began_mono_ns < grace_ns(t) / 2)
-			return VS_OK;
-		err = fence(t, st);
-	}
+	else
+		return VS_OK;
 	*more = !err;
 	return err;
 }

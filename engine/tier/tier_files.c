@@ -11,6 +11,29 @@ static enum vs_err first_chunk(void *index, struct chunk_id id, const struct chu
 	return VS_ERR_END;
 }
 
+/* A slow upload is no failure, but a follower cannot see the leader's errors. */
+static bool has_stalled(struct tier *t, uint64_t since_ms)
+{
+	return tier_now_ms() - since_ms >
+	       (uint64_t)t->config.timeout_ms * (bucket_failing(t, NULL) ? 1 : 20);
+}
+
+/* Until the leader's next marker, an image of its disk could take the new packs for garbage. */
+static enum vs_err await_marker(struct tier *t, const struct store_progress *p, uint64_t total)
+{
+	uint64_t start_ms = tier_now_ms(), newest = 0;
+	enum vs_err err = tier_number_or_zero(t->store, TIER_NEWEST, 0, &newest);
+
+	while (!err && newest && newest >= t->marked_epoch && !t->store->follows && !t->read_only &&
+	       store_tier_active(t->store, NULL)) {
+		if (has_stalled(t, start_ms))
+			return VS_ERR_TIER_DOWN;
+		if (!p->step(p->arg, total, total) || !tier_sleep(t, TIER_POLL_MS))
+			return VS_ERR_INTR;
+	}
+	return err;
+}
+
 enum vs_err tier_flush(struct tier *t, const struct store_progress *p)
 {
 	uint64_t last = store_last_index(t->store), reached = 0, reached_ms = 0, total = 0;
@@ -25,14 +48,14 @@ enum vs_err tier_flush(struct tier *t, const struct store_progress *p)
 		if (!err)
 			err = tier_walk_chunks(t, st.next, first_chunk, &first);
 		if (err || first > last)
-			return err;
+			return err || !reached ? err : await_marker(t, p, total);
+		if (t->read_only)
+			return VS_ERR_ROFS;
 		if (first != reached) {
 			reached = first;
 			reached_ms = tier_now_ms();
 		}
-		/* A slow upload is no failure, but a follower cannot see the leader's errors. */
-		if (tier_now_ms() - reached_ms >
-		    (uint64_t)t->config.timeout_ms * (bucket_failing(t, NULL) ? 1 : 20))
+		if (has_stalled(t, reached_ms))
 			return VS_ERR_TIER_DOWN;
 		t->hurry = true;
 		left = tier_pending_bytes(t, &st);

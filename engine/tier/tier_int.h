@@ -13,11 +13,19 @@
 
 #define TIER_NS_PER_S UINT64_C(1000000000)
 #define TIER_POLL_MS 20u
+#define TIER_PROBE_MS 30000u
 #define TIER_DAMAGED_MAX 256u
 #define TIER_USE_SLOTS 65536u
 
 /* Failures are tracked by kind, since a bucket may allow reading and refuse writing. */
-enum tier_activity { TIER_READING, TIER_WRITING, TIER_DELETING, TIER_ATTACHING, TIER_ACTIVITIES };
+enum tier_activity {
+	TIER_READING,
+	TIER_WRITING,
+	TIER_DELETING,
+	TIER_ATTACHING,
+	TIER_IDENTIFYING,
+	TIER_ACTIVITIES
+};
 
 struct tier_failure {
 	uint32_t count; /* in a row */
@@ -35,9 +43,13 @@ enum collect_phase { COLLECT_IDLE, COLLECT_DELETE, COLLECT_LIST, COLLECT_SCAN };
 /* All zero when a node becomes the leader. */
 struct tier_collector {
 	enum collect_phase phase;
-	uint64_t epoch, marker, fenced_ns; /* of the current round */
-	uint64_t began_mono_ns;
+	uint64_t epoch, marker;              /* of the last fence */
+	bool fenced;                         /* it succeeded, so uploads may go on */
+	bool uploading;                      /* the last step uploaded something */
+	uint64_t first_marked_ns, marked_ns; /* monotonic */
+	uint64_t round_epoch, round_ns, round_mono_ns;
 	uint32_t rounds_to_listing;
+	uint64_t listed_epoch; /* of the last round with a listing */
 	uint64_t failed_epoch; /* the last in which an upload may have left an object behind */
 	uint64_t unlisted;     /* packs from before the round that the listing has not shown yet */
 	bool scanned;
@@ -54,12 +66,14 @@ struct tier {
 	struct downloads *downloads;
 	pthread_t thread[2];
 	uint32_t threads;
-	atomic_bool stop;
-	atomic_bool attached;        /* a tier was seen: do not attach again after a detach */
-	atomic_bool hurry;           /* upload even a partly filled pack */
-	atomic_bool pressure;        /* a writer waits for space */
-	_Atomic uint64_t waiting_ms; /* since when writers have seen no progress; 0: none waits */
-	_Atomic uint64_t waited_ms;  /* when a writer last waited */
+	atomic_bool stop, read_only;
+	atomic_bool attached;          /* a tier was seen: do not attach again after a detach */
+	atomic_bool hurry;             /* upload even a partly filled pack */
+	atomic_bool pressure;          /* a writer waits for space */
+	_Atomic uint64_t waiting_ms;   /* since when writers have seen no progress; 0: none waits */
+	_Atomic uint64_t waited_ms;    /* when a writer last waited */
+	_Atomic uint64_t stamp;        /* of the data directory; 0: not read yet */
+	_Atomic uint64_t marked_epoch; /* the last whose marker this node has written */
 	_Atomic uint64_t requests, failures, uploaded_bytes, downloaded_bytes;
 	_Atomic uint64_t pending_bytes, pending_until_ms;
 
@@ -77,6 +91,7 @@ struct tier {
 	/* Owned by the bucket step. */
 	struct tier_collector collector;
 	uint64_t partial_since_ns, probed_ms;
+	uint64_t saved_address; /* a hash of what its file holds */
 	/* Owned by the cache step. */
 	struct chunk_id seen_next;
 	uint64_t futile_until_ms;
@@ -112,8 +127,29 @@ bool bucket_retry(struct tier *t, enum vs_err err, uint32_t *attempts);
 uint32_t bucket_backoff_ms(struct tier *t, uint32_t failures);
 enum vs_err bucket_note(struct tier *t, enum tier_activity activity, enum vs_err err,
 			const char *why);
+bool bucket_is_wrong(struct tier *t);
 /* Whether requests keep failing; why may be NULL. */
 bool bucket_failing(struct tier *t, char *why);
+
+/* --- tier_local.c --- */
+
+/* Record this node's stamp.  A leader with a changed one marks the store as a copy. */
+enum vs_err VS_MUST_USE tier_check_stamp(struct tier *t, const struct tier_state *st);
+/* Write or remove the file with the tier's address, if it has changed. */
+enum vs_err VS_MUST_USE tier_address_save(struct tier *t, const struct tier_state *st);
+/* An active state without packs.  VS_ERR_NOENT, _CORRUPT_VALUE. */
+enum vs_err VS_MUST_USE tier_address_load(struct env *env, struct tier_state *out);
+
+/* --- tier_owner.c; a wrong bucket gives VS_ERR_TIER_REFUSED --- */
+
+/* List the markers.  *changed: they call for a fence. */
+enum vs_err VS_MUST_USE tier_probe(struct tier *t, const struct tier_state *st, bool *changed);
+enum vs_err VS_MUST_USE tier_fence(struct tier *t, const struct tier_state *st);
+void tier_txn_copy(struct txn *txn, const struct tier_state *st);
+/* If a record cannot be read, these give the answer that keeps the packs. */
+bool tier_is_copy(struct tier *t);
+bool tier_is_shared(struct tier *t, const struct tier_state *st);
+uint64_t tier_grace_s(struct tier *t);
 
 /* --- tier_upload.c --- */
 
@@ -121,6 +157,8 @@ bool bucket_failing(struct tier *t, char *why);
 typedef enum vs_err tier_chunk_fn(void *arg, struct chunk_id id, const struct chunk_record *c);
 enum vs_err VS_MUST_USE tier_walk_chunks(struct tier *t, struct chunk_id from, tier_chunk_fn *each,
 					 void *arg);
+/* Whether a chunk has neither a local copy nor an entry in the index. */
+bool tier_is_unindexed(struct tier *t, struct chunk_id id, const struct chunk_record *c);
 uint64_t tier_pending_bytes(struct tier *t, const struct tier_state *st);
 enum vs_err VS_MUST_USE tier_upload(struct tier *t, const struct tier_state *st, bool *more);
 /* Replace a pack by one with only its live chunks.  VS_ERR_COND, _CORRUPT_CHUNK. */

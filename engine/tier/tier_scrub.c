@@ -84,7 +84,7 @@ static enum vs_err scrub_pack(struct scrub *c, const struct tier_state *st)
 	c->result->bytes += present ? c->pack.bytes : 0;
 	if (err || !bad)
 		return err;
-	if (!c->t->config.passive && st->mode == TIER_ACTIVE) {
+	if (!c->t->read_only && st->mode == TIER_ACTIVE) {
 		err = tier_repack(c->t, &c->pack);
 		c->result->mended += err ? 0 : bad;
 		if (err != VS_ERR_CORRUPT_CHUNK)
@@ -138,7 +138,7 @@ static void publish(const struct scrub *c)
 	t->damaged_named = 0;
 	memcpy(t->damaged, c->bad, t->damaged_count * sizeof *c->bad);
 	mutex_unlock(&t->mutex);
-	if (c->missing || t->config.passive || tier_state_get(t->store, NULL, &st) || !st.missing)
+	if (c->missing || t->read_only || tier_state_get(t->store, NULL, &st) || !st.missing)
 		return;
 	next = st;
 	next.missing = 0;
@@ -151,11 +151,16 @@ enum vs_err tier_scrub(struct tier *t, const struct store_progress *p,
 {
 	struct tier_state st;
 	struct scrub *c;
+	bool changed;
 	enum vs_err err = tier_state_get(t->store, NULL, &st);
 
 	/* The scrub of the store reports damaged pages. */
 	if (err || st.mode == TIER_NONE || st.mode == TIER_DETACHED)
 		return err == VS_ERR_CORRUPT_PAGE ? VS_OK : err;
+	/* In the wrong bucket every pack would seem lost, and be uploaded there. */
+	err = tier_probe(t, &st, &changed);
+	if (err)
+		return err;
 	c = calloc(1, sizeof *c);
 	if (!c)
 		return VS_ERR_NOMEM;

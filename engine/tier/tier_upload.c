@@ -5,6 +5,7 @@
  * was verified, and only if its epoch still lasts (E40).  A crash or a change of leader in between
  * leaves an object that nothing refers to, which the collector finds by listing.
  */
+#include "engine/tier/pack_trailer.h"
 #include "engine/tier/tier_int.h"
 
 #include <stdlib.h>
@@ -48,6 +49,11 @@ enum vs_err tier_walk_chunks(struct tier *t, struct chunk_id from, tier_chunk_fn
 	key_kind(&prefix, KEY_CHUNK);
 	key_chunk(&first, from.index, from.data_off);
 	return store_walk(t->store, NULL, &prefix, &first, decode_chunk, &w);
+}
+
+bool tier_is_unindexed(struct tier *t, struct chunk_id id, const struct chunk_record *c)
+{
+	return !c->place.segment && !store_tier_has(t->store, NULL, id);
 }
 
 static enum vs_err add_length(void *sum, struct chunk_id id, const struct chunk_record *c)
@@ -95,7 +101,7 @@ static enum vs_err fill(struct upload *u, uint8_t *data)
 static void *send_pack(void *arg)
 {
 	struct upload *u = arg;
-	uint8_t *data = malloc(u->pack.bytes);
+	uint8_t *data = malloc(u->pack.bytes + PACK_TRAILER_MAX);
 	char name[PACK_NAME_MAX];
 
 	u->err = data ? fill(u, data) : VS_ERR_NOMEM;
@@ -103,7 +109,9 @@ static void *send_pack(void *arg)
 		u->pack.id.first = u->pack.entry[0].id;
 		u->pack.id.nonce = tier_random(u->t);
 		pack_name(u->tier_id, &u->pack.id, name);
-		u->err = bucket_put(u->t, name, bytes_of(data, u->pack.bytes));
+		u->err =
+			bucket_put(u->t, name,
+				   bytes_of(data, pack_trailer_append(u->tier_id, &u->pack, data)));
 	}
 	free(data);
 	return NULL;
@@ -127,6 +135,7 @@ static enum vs_err record(const struct upload *u)
 	else
 		next.next = u->to;
 	pack_txn_add(&txn, &u->pack, &next);
+	tier_number_put(&txn, TIER_NEWEST, 0, st.epoch);
 	return tier_commit(u->t, &txn, &st, &next);
 }
 
@@ -199,6 +208,8 @@ enum vs_err tier_upload(struct tier *t, const struct tier_state *st, bool *more)
 			err = record(u);
 	}
 	free(ring);
+	*more |= t->collector.uploading && !err;
+	t->collector.uploading = begun && !err;
 	if (err) {
 		t->collector.failed_epoch = st->epoch;
 	} else if (begun) {

@@ -90,21 +90,24 @@ static enum vs_err mem_list(struct objstore *base, struct objstore_listing *l, c
 		return VS_ERR_TIER_DOWN;
 	for (uint32_t n = 0; n < PAGE; n++) {
 		const char *next = "";
+		size_t len = 0;
 
 		mutex_lock(&m->mutex);
 		for (uint32_t i = 0; i < OBJSTORE_MEM_OBJECTS; i++) {
 			const char *name = m->object[i].name;
 
 			if (strstr(name, l->prefix) == name && strcmp(name, l->token) > 0 &&
-			    (!*next || strcmp(name, next) < 0))
+			    (!*next || strcmp(name, next) < 0)) {
 				next = name;
+				len = m->object[i].len;
+			}
 		}
 		memcpy(l->token, next, strlen(next) + 1);
 		mutex_unlock(&m->mutex);
 		if (!*l->token)
 			break;
 		if (l->each)
-			l->each(l->arg, l->token);
+			l->each(l->arg, l->token, len);
 	}
 	return VS_OK;
 }

@@ -74,6 +74,8 @@ step "10240 small files took $(tier_number requests) requests"
 [ "$(tier_number requests)" -lt 100 ] || fail "too many requests"
 [ "$(tier_number cached_bytes)" = 0 ] || fail "evict left data behind"
 vs_remount "$TIER"
+[ "$(tier_number grace_s)" = 3600 ] || fail "the grace period was not stored"
+vs_expect 0 'taken over' vs_admin tier take-over # shortens it at once
 cat "$MNT"/small/* | cmp - <(stream small 40) || fail "small files differ"
 rm -r "$MNT/small"
 
@@ -83,7 +85,22 @@ vs_expect 0 evicted vs_admin tier evict /
 vs_expect 0 'downloaded 8' vs_admin tier warm "$MNT/warm"
 vs_unmount
 vs_expect 0 '' vs_admin backup "$T/backup"
-vs_expect 0 '' veristore-admin repair "$DATA" "$T/salvaged"
+vs_expect 0 'take-over' veristore-admin repair "$DATA" "$T/salvaged"
+
+step a read-only copy, and another bucket of the same name
+DATA=$T/salvaged
+s3 lsf -R s3:bucket >"$T/before"
+vs_mount ro
+holds warm warm 8
+has_cause tier-shared || fail "health: $(vs_admin health)"
+vs_expect 3 'read-only' vs_admin tier take-over
+vs_unmount
+s3 lsf -R s3:bucket | cmp - "$T/before" || fail "a read-only mount changed the bucket"
+DATA=$T/disk/data
+owners=$PREFIX/$(s3 lsf "s3:bucket/$PREFIX")owners
+s3 move "s3:bucket/$owners" "$T/owners"
+refused 'not the bucket' "$TIER"
+s3 move "$T/owners" "s3:bucket/$owners"
 
 step an outage
 s3_pause

@@ -1,205 +1,6 @@
 /* The tier, step by step, on a simulated disk and a faulty object store. */
 #include "engine/snapshot/snapshot.h"
-#include "engine/store/store_count.h"
-#include "engine/tier/tier_int.h"
-#include "tests/lib/env_mem.h"
-#include "tests/lib/objstore_mem.h"
-#include "tests/lib/rand.h"
-
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stdio.h>
-
-#include <cmocka.h>
-
-#define VALUE 20000u
-#define VALUES 12u /* four packs */
-#define GRACE_S 10u
-#define PATIENT_MS 60000u
-#define HASTY_MS 40u
-#define ok(call) assert_int_equal(call, VS_OK)
-
-struct rig {
-	struct env_mem *disk;
-	struct store *store;
-	struct tier *tier;
-};
-
-static struct objstore_mem bucket;
-static struct rig a, b;
-
-static bool go_on(void *arg, uint64_t done, uint64_t total)
-{
-	(void)arg;
-	return done <= total;
-}
-
-static void no_finding(void *arg, const char *text)
-{
-	(void)arg;
-	fail_msg("%s", text);
-}
-
-static void open_tier(struct rig *r, uint32_t timeout_ms, const struct tier_group *group)
-{
-	const struct tier_config config = {.address = {.url = "s3://b/p"},
-					   .cache_bytes = 1,
-					   .pack_bytes = 3 * VALUE,
-					   .timeout_ms = timeout_ms,
-					   .grace_s = GRACE_S,
-					   .open = objstore_mem_open,
-					   .arg = &bucket};
-
-	if (r->tier)
-		tier_close(r->tier);
-	ok(tier_open(r->store, &config, group, &r->tier));
-}
-
-static void start(struct rig *r, struct env_mem *disk)
-{
-	const struct store_config config = {.env = env_mem_env(disk),
-					    .cache_bytes = 4u << 20,
-					    .chunk_bytes = 64u << 10,
-					    .segment_bytes = 256u << 10,
-					    .create = true};
-	struct store_report report;
-
-	*r = (struct rig){.disk = disk};
-	ok(store_open(&config, &report, &r->store));
-	open_tier(r, PATIENT_MS, NULL);
-}
-
-static void stop(struct rig *r)
-{
-	tier_close(r->tier);
-	(void)store_close(r->store);
-}
-
-static void discard(struct rig *r)
-{
-	if (!r->disk)
-		return;
-	tier_join(r->tier); /* downloads may still be on their way to the disk */
-	ok(store_count(r->store, no_finding, NULL));
-	stop(r);
-	env_mem_free(r->disk);
-	r->disk = NULL;
-}
-
-static void value_of(uint32_t n, struct key *k, uint8_t data[VALUE])
-{
-	struct rnd rnd = rnd_of(n);
-
-	key_u64(k, KEY_KV, n);
-	rnd_fill(&rnd, data, VALUE);
-}
-
-static enum vs_err set(struct rig *r, uint32_t n, bool present)
-{
-	uint8_t data[VALUE];
-	struct store_result result;
-	struct key k;
-	struct txn t;
-	enum vs_err err;
-
-	value_of(n, &k, data);
-	txn_init(&t);
-	err = object_txn_value(r->store, &t, &k,
-			       present ? bytes_of(data, VALUE) : bytes_of(NULL, 0));
-	if (!err && !txn_is_empty(&t))
-		err = store_propose(r->store, &t, &result);
-	txn_fini(&t);
-	return err;
-}
-
-/* Wrong bytes fail the test. */
-static enum vs_err get(struct rig *r, uint32_t n)
-{
-	uint8_t want[VALUE], got[VALUE];
-	struct key k;
-	size_t len;
-	enum vs_err err;
-
-	value_of(n, &k, want);
-	err = object_value_get(r->store, &k, got, VALUE, &len);
-	assert_true(err || !memcmp(want, got, VALUE));
-	return err;
-}
-
-static void set_all(struct rig *r, bool present)
-{
-	for (uint32_t n = 0; n < VALUES; n++)
-		ok(set(r, n, present));
-}
-
-static void get_all(struct rig *r)
-{
-	for (uint32_t n = 0; n < VALUES; n++)
-		ok(get(r, n));
-}
-
-/* Run so many rounds of the collector; errors are the tier's to recover from. */
-static void rounds(struct rig *r, uint32_t count)
-{
-	for (bool more; count--;) {
-		env_mem_advance(r->disk, GRACE_S * TIER_NS_PER_S / 2);
-		while (!tier_step_bucket(r->tier, &more) && more)
-			;
-	}
-}
-
-static enum vs_err evict_one(void *store, struct chunk_id id, const struct chunk_record *c)
-{
-	uint64_t bytes = 0;
-
-	(void)c;
-	return store_evict_chunk(store, id, &bytes);
-}
-
-static void evict_all(struct rig *r)
-{
-	downloads_drop(r->tier->downloads);
-	if (!tier_walk_chunks(r->tier, (struct chunk_id){0, 0}, evict_one, r->store))
-		(void)!store_checkpoint(r->store, NULL);
-}
-
-static struct tier_status status(struct rig *r)
-{
-	struct tier_status st;
-
-	tier_status(r->tier, &st);
-	return st;
-}
-
-static uint32_t packs(void)
-{
-	return objstore_mem_count(&bucket, "/packs/");
-}
-
-static void upload_and_evict(struct rig *r)
-{
-	rounds(r, 2);
-	evict_all(r);
-	assert_int_equal(status(r).remote_bytes, VALUES * VALUE);
-}
-
-static int set_up(void **state)
-{
-	(void)state;
-	objstore_mem_init(&bucket);
-	start(&a, env_mem_new(1));
-	set_all(&a, true);
-	return (int)store_sync(a.store, store_last_index(a.store));
-}
-
-static int tear_down(void **state)
-{
-	(void)state;
-	discard(&a);
-	discard(&b);
-	objstore_mem_fini(&bucket);
-	return 0;
-}
+#include "tests/unit/test_tier_util.h"
 
 /* E40, E41 */
 static void only_verified_uploads_allow_eviction(void **state)
@@ -281,16 +82,6 @@ static void eviction_prefers_unused_segments(void **state)
 }
 
 /* --- power loss --- */
-
-static bool drive(void *rig, uint64_t done, uint64_t total)
-{
-	struct rig *r = rig;
-	bool more;
-
-	(void)!tier_step_cache(r->tier, &more);
-	rounds(r, 1);
-	return done <= total && !env_mem_is_off(r->disk);
-}
 
 /* Upload, evict, delete a pack, repack two, and detach. */
 static void life_cycle(struct rig *r)
@@ -376,31 +167,6 @@ static void a_deposed_leader_does_no_harm(void **state)
 		tear_down(state);
 		ok(set_up(state));
 	}
-}
-
-static void a_copied_store_deletes_nothing(void **state)
-{
-	char marker[PACK_NAME_MAX];
-
-	(void)state;
-	upload_and_evict(&a);
-	start(&b, env_mem_clone(a.disk));
-	for (uint32_t i = 0; i < 1000; i++)
-		(void)tier_random(b.tier); /* the clone has the same random state */
-	set_all(&b, false);
-	ok(set(&a, VALUES, true));
-	for (uint32_t i = 0; i < 20; i++) {
-		rounds(&b, 1);
-		rounds(&a, 1);
-	}
-	assert_true(status(&a).state.rival && status(&b).state.rival);
-	assert_int_equal(packs(), 5);
-	get_all(&a);
-	pack_marker_name(status(&a).state.id, status(&a).state.rival, marker);
-	objstore_mem_lose(&bucket, marker);
-	set_all(&a, false);
-	rounds(&a, 4);
-	assert_int_equal(packs(), 1);
 }
 
 /* Make b from a pin of a, and return the length of the stream. */
@@ -510,8 +276,6 @@ static void the_formats_are_fixed(void **state)
 	assert_string_equal(name, "0000000000000006/packs/00000001-0000000000000002-3-4");
 }
 
-#define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
-
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -521,7 +285,6 @@ int main(void)
 		TEST(eviction_prefers_unused_segments),
 		TEST(power_loss_at_every_step_loses_and_leaks_nothing),
 		TEST(a_deposed_leader_does_no_harm),
-		TEST(a_copied_store_deletes_nothing),
 		TEST(a_long_backup_is_complete_and_independent),
 		TEST(a_new_replica_gets_only_what_is_not_uploaded),
 		TEST(detach_waits_for_every_member),

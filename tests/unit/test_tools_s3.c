@@ -68,9 +68,9 @@ static enum MHD_Result reply(void *arg, struct MHD_Connection *c, const char *ur
 	return result;
 }
 
-static void no_key(void *arg, const char *name)
+static void no_key(void *arg, const char *name, uint64_t len)
 {
-	(void)arg;
+	(void)arg, (void)len;
 	fail_msg("%s came from an invalid listing", name);
 }
 

@@ -315,8 +315,38 @@ enum admin_exit admin_fsck(struct admin_client *c, int argc, char **argv)
 
 /* --- repair --- */
 
+static enum vs_err rebuild_tier(struct work *w, struct store *s, struct env *from)
+{
+	struct tier_config config = serve_tier_passive;
+	char why[ADMIN_WHY_MAX] = "", text[ADMIN_WHY_MAX + 128];
+	struct tier_rebuild_result r;
+	struct tier *tier;
+	enum vs_err err;
+
+	config.passive = false;
+	err = tier_open(s, &config, NULL, &tier);
+	if (err)
+		return err;
+	err = serve_tier_explain(tier, tier_rebuild(tier, from, w->findings > 0, &r), why);
+	tier_close(tier);
+	if (r.address || r.packs || r.chunks)
+		printf("restored from the bucket: the index of %" PRIu64
+		       " packs and the checksums of %" PRIu64 " chunks\n",
+		       r.packs, r.chunks);
+	if (r.tier)
+		puts("the new store deletes no packs until you run 'veristore-admin tier "
+		     "take-over'");
+	if (!*why && err != VS_ERR_CORRUPT_VALUE && err != VS_ERR_NEWER_FORMAT)
+		return err;
+	snprintf(text, sizeof text, "the tier's index was not rebuilt; %s: %s",
+		 *why ? "repeat the repair when the bucket can be used" : "a record is unreadable",
+		 *why ? why : vs_err_text(err));
+	say(w, text);
+	return VS_OK;
+}
+
 /* The new store is sound by itself; make its files fit together, too. */
-static enum vs_err mend_new(struct work *w, struct env *env)
+static enum vs_err mend_new(struct work *w, struct env *from, struct env *env)
 {
 	const struct store_config config = {.env = env, .cache_bytes = CACHE_BYTES};
 	struct object_check_result r;
@@ -326,7 +356,9 @@ static enum vs_err mend_new(struct work *w, struct env *env)
 
 	if (err)
 		return err;
-	err = cluster_forget(s);
+	err = rebuild_tier(w, s, from);
+	if (!err)
+		err = cluster_forget(s);
 	if (!err)
 		err = object_sweep_sessions(s, 0);
 	if (!err)
@@ -357,7 +389,7 @@ static enum vs_err salvage_into(struct work *w, struct env *from, struct env *to
 	if (!err)
 		err = salvage(&config, r);
 	bar_fini(&w->bar);
-	return err ? err : mend_new(w, to);
+	return err ? err : mend_new(w, from, to);
 }
 
 static enum admin_exit repaired(const struct work *w, const char *from,

@@ -9,12 +9,13 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define USAGE                                                                  \
-	"tier status   show what is uploaded, pending and cached\n"            \
-	"  tier flush        wait until all stored data is uploaded\n"         \
-	"  tier warm PATH    download a file or tree to this node\n"           \
-	"  tier evict PATH   upload it if needed, and drop this node's copy\n" \
-	"  tier detach       download everything on every node and stop using the bucket"
+#define USAGE                                                                               \
+	"tier status   show what is uploaded, pending and cached\n"                         \
+	"  tier flush        wait until all stored data is uploaded\n"                      \
+	"  tier warm PATH    download a file or tree to this node\n"                        \
+	"  tier evict PATH   upload it if needed, and drop this node's copy\n"              \
+	"  tier detach       download everything on every node and stop using the bucket\n" \
+	"  tier take-over    let this copy delete packs; all others are gone for good"
 
 void admin_tier_print(const struct admin_frame *f)
 {
@@ -35,6 +36,9 @@ void admin_tier_print(const struct admin_frame *f)
 		       human_bytes(admin_number(f, "tier_remote_bytes"), b),
 		       admin_number(f, "tier_requests"), admin_number(f, "tier_failures"));
 	}
+	if (admin_number(f, "tier_shared"))
+		puts("  shared       another copy of this store may need the packs; none are "
+		     "deleted");
 	if (*admin_text(f, "tier_error", &text))
 		words_line(stdout, "  tier error   %s", text.text);
 }
@@ -77,8 +81,13 @@ static void print_result(const char *verb, const struct admin_frame *f)
 		       human_bytes(admin_number(f, "tier_stored_bytes"), size),
 		       admin_number(f, "tier_packs"));
 	} else if (!strcmp(verb, "detach")) {
-		puts("detached: all data is local, and the packs will be deleted after the grace "
-		     "period\nremove the tier options on every node before its next start");
+		printf("detached: all data is local, and the packs %s\n"
+		       "remove the tier options on every node before its next start\n",
+		       admin_number(f, "tier_shared") ? "are left to the other copy of this store"
+						      : "will be deleted after the grace period");
+	} else if (!strcmp(verb, "take-over")) {
+		puts("taken over: packs that this store does not use will be deleted after the "
+		     "grace period");
 	} else {
 		printf("%s %s\n", strcmp(verb, "warm") ? "evicted" : "downloaded",
 		       human_bytes(admin_number(f, "moved_bytes"), size));
@@ -90,11 +99,9 @@ enum admin_exit admin_tier(struct admin_client *c, int argc, char **argv)
 	static const struct {
 		const char *verb, *command;
 		int words;
-	} verbs[] = {{"status", "tier_status", 1},
-		     {"flush", "tier_flush", 1},
-		     {"warm", "tier_warm", 2},
-		     {"evict", "tier_evict", 2},
-		     {"detach", "tier_detach", 1}};
+	} verbs[] = {{"status", "tier_status", 1}, {"flush", "tier_flush", 1},
+		     {"warm", "tier_warm", 2},     {"evict", "tier_evict", 2},
+		     {"detach", "tier_detach", 1}, {"take-over", "tier_take_over", 1}};
 	static struct admin_request r;
 	static struct admin_frame f;
 	const char *command = NULL;
@@ -106,7 +113,8 @@ enum admin_exit admin_tier(struct admin_client *c, int argc, char **argv)
 		if (!strcmp(argv[0], verbs[i].verb) && argc == verbs[i].words)
 			command = verbs[i].command;
 	if (!command || (argc == 2 && (!*argv[1] || strlen(argv[1]) >= MOUNTINFO_PATH_MAX))) {
-		admin_say("tier: expected status, flush, warm PATH, evict PATH or detach");
+		admin_say(
+			"tier: expected status, flush, warm PATH, evict PATH, detach or take-over");
 		return ADMIN_USAGE;
 	}
 	admin_request_init(&r, command, false);

@@ -112,8 +112,8 @@ static const struct option options[] = {
 	 FIELD(KEYWORD, tier.virtual_host), .keywords = addressings},
 	{"tier-cache", "SIZE", "limit for local copies of uploaded data",
 	 FIELD(SIZE, tier_cache_bytes), .min = UNITS_MIB, .max = 1024 * UNITS_TIB},
-	{"tier-grace", "DURATION", "delay before deleting a pack", FIELD(SECONDS, tier_grace_s),
-	 .initial = 600 * UNITS_SECOND, .min = UNITS_SECOND, .max = 365 * UNITS_DAY},
+	{"tier-grace", "DURATION", "delay before deleting a pack (stored; at first 10m)",
+	 FIELD(SECONDS, tier_grace_s), .min = UNITS_SECOND, .max = 365 * UNITS_DAY},
 	{.name = NULL},
 };
 

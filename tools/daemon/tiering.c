@@ -37,12 +37,10 @@ void tiering_config(const struct config *c, struct tier_config *out)
 
 bool tiering_check(const struct config *c, struct store *s, char *why)
 {
-	struct objstore_listing listing = {.prefix = "check/"};
 	const atomic_bool stop = false;
 	char reason[OBJSTORE_WHY_MAX] = "";
 	struct tier_config config;
 	struct tier_state st;
-	struct objstore *o;
 	enum vs_err err;
 
 	if (!*c->tier.url)
@@ -55,11 +53,8 @@ bool tiering_check(const struct config *c, struct store *s, char *why)
 				     "shows no tier",
 				     st.address.url);
 	tiering_config(c, &config);
-	err = s3_open(NULL, &config.address, CHECK_MS, &stop, &o);
-	if (!err) {
-		err = o->list(o, &listing, reason);
-		o->close(o);
-	}
+	config.timeout_ms = CHECK_MS;
+	err = tier_check_bucket(s, &config, &stop, reason);
 	return err != VS_ERR_TIER_REFUSED ||
 	       !config_error(why, "cannot use the tier %.140s at %.140s: %s", c->tier.url,
 			     c->tier.endpoint, reason);

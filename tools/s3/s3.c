@@ -335,12 +335,12 @@ struct page {
 	const struct objstore_listing *listing;
 };
 
-static void list_key(void *arg, const char *key)
+static void list_key(void *arg, const char *key, uint64_t len)
 {
 	const struct page *p = arg;
 
 	if (!strncmp(key, p->prefix, strlen(p->prefix)))
-		p->listing->each(p->listing->arg, key + strlen(p->prefix));
+		p->listing->each(p->listing->arg, key + strlen(p->prefix), len);
 }
 
 static enum vs_err s3_list(struct objstore *o, struct objstore_listing *listing, char *why)

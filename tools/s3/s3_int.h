@@ -21,8 +21,9 @@ struct s3_reply {
 	char token[OBJSTORE_TOKEN_MAX];
 };
 
+typedef void s3_key_fn(void *arg, const char *key, uint64_t len);
+
 /* Parse untrusted XML.  each, if not NULL, gets the keys of a listing. */
-void s3_reply_parse(struct bytes xml, void (*each)(void *arg, const char *key), void *arg,
-		    struct s3_reply *out);
+void s3_reply_parse(struct bytes xml, s3_key_fn *each, void *arg, struct s3_reply *out);
 
 #endif

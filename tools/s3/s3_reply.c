@@ -3,15 +3,18 @@
 
 #include <ctype.h>
 #include <expat.h>
+#include <stdlib.h>
 
 struct parser {
 	struct s3_reply *reply;
-	void (*each)(void *arg, const char *key);
+	s3_key_fn *each;
 	void *arg;
 	uint32_t depth;
 	size_t len;
 	bool overflow;
 	char text[OBJSTORE_TOKEN_MAX];
+	char key[OBJSTORE_TOKEN_MAX]; /* of the current entry of a listing */
+	uint64_t key_len;             /* the size of its object */
 };
 
 static void element_start(void *arg, const XML_Char *name, const XML_Char **attributes)
@@ -53,14 +56,19 @@ static void element_end(void *arg, const XML_Char *name)
 		r->truncated = !strcmp(p->text, "true");
 	} else if (p->depth == 2 && !strcmp(name, "NextContinuationToken")) {
 		memcpy(r->token, p->text, sizeof r->token);
-	} else if (p->depth == 3 && !strcmp(name, "Key") && p->each) {
-		p->each(p->arg, p->text);
+	} else if (p->depth == 3 && !strcmp(name, "Key")) {
+		memcpy(p->key, p->text, sizeof p->key);
+	} else if (p->depth == 3 && !strcmp(name, "Size")) {
+		p->key_len = strtoull(p->text, NULL, 10);
+	} else if (p->depth == 2 && *p->key && p->each) {
+		p->each(p->arg, p->key, p->key_len);
+		*p->key = 0;
+		p->key_len = 0;
 	}
 	p->depth--;
 }
 
-void s3_reply_parse(struct bytes xml, void (*each)(void *arg, const char *key), void *arg,
-		    struct s3_reply *out)
+void s3_reply_parse(struct bytes xml, s3_key_fn *each, void *arg, struct s3_reply *out)
 {
 	struct parser p = {.reply = out, .each = each, .arg = arg};
 	XML_Parser expat = xml.len ? XML_ParserCreate(NULL) : NULL;

@@ -107,8 +107,8 @@ static const struct {
 			  "run 'veristore-admin scrub', which repairs packs from local copies and "
 			  "names the files to restore from a backup"},
 	[TIER_SHARED] = {"tier-shared", HEALTH_DEGRADED,
-			 "detach or discard one of the copies; when it is gone for good, delete "
-			 "that marker from the bucket"},
+			 "detach or discard all copies but one, then run 'veristore-admin tier "
+			 "take-over' on that one"},
 	[CERT_UNUSABLE] =
 		{"certificate-unusable", HEALTH_DEGRADED,
 		 "correct the files before that node restarts; its log names the problem"},
@@ -339,6 +339,10 @@ static void check_tier(const struct tier_status *tier, struct health *h)
 		report(h, TIER_SHARED, 0,
 		       "no packs are deleted: a copy of this store uses them too (marker %s)",
 		       marker);
+	else if (tier->copy)
+		report(h, TIER_SHARED, 0,
+		       "no packs are deleted: this store is a copy, and its original may need "
+		       "them");
 }
 
 void health_assess(const struct health_facts *f, struct health *out)

@@ -99,7 +99,8 @@ static enum vs_err move_files(const struct admin_commands *c, bool warm, struct 
 		return err;
 	}
 	err = warm ? tier_warm(t, found.id, progress, &bytes) : tier_flush(t, progress);
-	if (!err && !warm)
+	/* A read-only mount uploads nothing, but can drop what is uploaded. */
+	if (!warm && (!err || err == VS_ERR_ROFS))
 		err = tier_evict(t, found.id, progress, &bytes);
 	if (err == VS_ERR_NOSPC && warm)
 		snprintf(why, ADMIN_WHY_MAX,
@@ -146,6 +147,17 @@ enum vs_err serve_tier_detach(void *arg, struct bytes request,
 				 ? "there is not enough space for its data on this node's disk"
 				 : "a node could not download all data; its log has the cause");
 	return answer(c, err, w, why);
+}
+
+enum vs_err serve_tier_take_over(void *arg, struct bytes request,
+				 const struct store_progress *progress, struct writer *w, char *why)
+{
+	const struct admin_commands *c = arg;
+	enum vs_err err = prepare(c);
+
+	(void)request;
+	(void)progress;
+	return answer(c, err ? err : tier_take_over(replica_tier(c->replica)), w, why);
 }
 
 struct names {

@@ -1,7 +1,7 @@
 /*
  * serve_tier: the commands of `veristore-admin tier`.  Each answers with the tier's status.
  *
- *   tier_status, tier_flush, tier_detach
+ *   tier_status, tier_flush, tier_detach, tier_take_over
  *   tier_warm, tier_evict   take "path", from the root, and add "moved_bytes"
  *
  * Thread rule: thread-safe.
@@ -12,7 +12,8 @@
 #include "tools/server/admin_commands.h"
 #include "tools/server/serve_kv.h"
 
-serve_fn serve_tier_status, serve_tier_flush, serve_tier_warm, serve_tier_evict, serve_tier_detach;
+serve_fn serve_tier_status, serve_tier_flush, serve_tier_warm, serve_tier_evict, serve_tier_detach,
+	serve_tier_take_over;
 
 /* For tools that open a stopped store: read from its tier, and change nothing there. */
 extern const struct tier_config serve_tier_passive;
@@ -44,6 +45,10 @@ enum vs_err serve_tier_explain(struct tier *t, enum vs_err err, char *why);
 	       "Packs missing from the last listing.")                                         \
 	METRIC("tier_damaged_chunks", tier->damaged, "tier_damaged_chunks",                    \
 	       "Chunks found in missing or altered packs.")                                    \
+	METRIC("tier_shared", tier->copy || tier->state.rival, "tier_shared",                  \
+	       "1 if no packs are deleted because another store may need them.")               \
+	METRIC("tier_grace_s", tier->grace_s, "tier_grace_seconds",                            \
+	       "How long an unreferenced pack is kept.")                                       \
 	METRIC("tier_requests", tier->requests, "tier_requests_total",                         \
 	       "Requests to the object store.")                                                \
 	METRIC("tier_failures", tier->failures, "tier_failures_total",                         \

@@ -1,0 +1,114 @@
+/*
+ * The tier's two files in the data directory.
+ *
+ *   veristore.tier-stamp  empty.  No file copy keeps its change time, which the store records for
+ *                         each node.  A leader with another stamp marks the store as a copy.
+ *   veristore.tier        a state record with only the id and the address, and its CRC32C, for a
+ *                         repair that has lost the record in the tree.
+ */
+#include "engine/tier/tier_int.h"
+
+#define STAMP_FILE "veristore.tier-stamp"
+#define ADDRESS_FILE "veristore.tier"
+#define NEW_FILE ADDRESS_FILE ".new"
+
+static enum vs_err read_stamp(struct env *env, uint64_t *stamp)
+{
+	struct env_file *f;
+	enum vs_err err = env->ops->open(env, STAMP_FILE, ENV_WRITE | ENV_CREATE, &f);
+
+	if (err)
+		return err;
+	/* A stamp that is recorded and then lost with the power would look like a copy. */
+	err = env->ops->sync(f);
+	if (!err)
+		err = env->ops->change_id(f, stamp);
+	env->ops->close(f);
+	return err ? err : env->ops->dir_sync(env, "");
+}
+
+enum vs_err tier_check_stamp(struct tier *t, const struct tier_state *st)
+{
+	const uint32_t self = t->group.self;
+	const bool leads = !t->group.prepare || !t->store->follows;
+	uint64_t stamp = t->stamp, recorded = 0, node = self;
+	enum vs_err err = stamp ? VS_OK : read_stamp(t->store->env, &stamp);
+	struct txn txn;
+
+	/* Uploading is what frees a full disk, and an existing stamp needs no space. */
+	if (err)
+		return err == VS_ERR_NOSPC ? VS_OK : err;
+	t->stamp = stamp;
+	err = tier_number_or_zero(t->store, TIER_STAMP, node, &recorded);
+	if (!err && !recorded && leads) {
+		node = 0; /* a single node that has become a cluster */
+		err = tier_number_or_zero(t->store, TIER_STAMP, node, &recorded);
+	}
+	if (err || (recorded == stamp && node == self))
+		return err;
+	txn_init(&txn);
+	tier_number_expect(&txn, TIER_STAMP, node, recorded);
+	if (node != self) {
+		tier_number_expect(&txn, TIER_STAMP, self, 0);
+		tier_number_del(&txn, TIER_STAMP, node);
+	}
+	tier_number_put(&txn, TIER_STAMP, self, stamp);
+	/* A copy that follows a leader is a member that was moved to another disk. */
+	if (leads && recorded && recorded != stamp)
+		tier_txn_copy(&txn, st);
+	return tier_commit(t, &txn, st, NULL);
+}
+
+enum vs_err tier_address_load(struct env *env, struct tier_state *out)
+{
+	uint8_t buf[TREE_VALUE_MAX + 4];
+	struct env_file *f;
+	size_t len = 0;
+	enum vs_err err = env->ops->open(env, ADDRESS_FILE, ENV_READ, &f);
+
+	if (err)
+		return err;
+	err = env->ops->pread(f, buf, sizeof buf, 0, &len);
+	env->ops->close(f);
+	if (err || len < 4 || checksum_crc32c(buf, len - 4) != get_le32(buf + len - 4))
+		return err ? err : VS_ERR_CORRUPT_VALUE;
+	return tier_state_decode(bytes_of(buf, len - 4), out);
+}
+
+static enum vs_err write_address(struct env *env, uint8_t *buf, size_t len)
+{
+	struct env_file *f;
+	enum vs_err err = env->ops->open(env, NEW_FILE, ENV_WRITE | ENV_CREATE, &f);
+
+	if (err)
+		return err;
+	put_le32(buf + len, checksum_crc32c(buf, len));
+	err = env->ops->truncate(f, 0);
+	if (!err)
+		err = env_pwrite(env, f, buf, len + 4, 0);
+	if (!err)
+		err = env->ops->sync(f);
+	env->ops->close(f);
+	if (!err)
+		err = env->ops->rename(env, NEW_FILE, ADDRESS_FILE);
+	return err ? err : env->ops->dir_sync(env, "");
+}
+
+enum vs_err tier_address_save(struct tier *t, const struct tier_state *st)
+{
+	const struct tier_state kept = {.mode = TIER_ACTIVE, .id = st->id, .address = st->address};
+	const bool wanted = st->mode == TIER_ACTIVE || st->mode == TIER_DETACHING;
+	struct env *env = t->store->env;
+	uint8_t buf[TREE_VALUE_MAX + 4];
+	size_t len = tier_state_encode(&kept, buf).len;
+	uint64_t hash = wanted ? checksum_xxh3(buf, len) : 1;
+	enum vs_err err;
+
+	if (hash == t->saved_address)
+		return VS_OK;
+	err = wanted ? write_address(env, buf, len) : env->ops->unlink(env, ADDRESS_FILE);
+	if (err && err != VS_ERR_NOENT)
+		return err == VS_ERR_NOSPC ? VS_OK : err; /* the next step tries again */
+	t->saved_address = hash;
+	return VS_OK;
+}

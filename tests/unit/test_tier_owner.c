@@ -1,0 +1,232 @@
+/* Which store may delete packs, and which bucket it may write to. */
+#include "tests/unit/test_tier_util.h"
+
+static void a_copied_store_deletes_nothing(void **state)
+{
+	char marker[PACK_NAME_MAX];
+
+	(void)state;
+	upload_and_evict(&a);
+	start_copy(env_mem_clone(a.disk), false);
+	set_all(&b, false);
+	ok(set(&a, VALUES, true));
+	for (uint32_t i = 0; i < 20; i++) {
+		rounds(&b, 1);
+		rounds(&a, 1);
+	}
+	assert_true(status(&a).state.rival && status(&b).state.rival);
+	assert_int_equal(packs(), 5);
+	get_all(&a);
+	pack_marker_name(status(&a).state.id, status(&a).state.rival, marker);
+	objstore_mem_lose(&bucket, marker);
+	set_all(&a, false);
+	rounds(&a, 4);
+	assert_int_equal(packs(), 1);
+}
+
+static bool drive_once(void *rig, uint64_t done, uint64_t total)
+{
+	bool more;
+
+	(void)!tier_step_bucket(((struct rig *)rig)->tier, &more);
+	return done <= total;
+}
+
+/* E44 */
+static void a_copy_of_a_stopped_store_deletes_only_after_taking_over(void **state)
+{
+	(void)state;
+	upload_and_evict(&a);
+	start_copy(env_mem_clone(a.disk), true);
+	set_all(&b, false);
+	rounds(&b, 40);
+	stop(&b);
+	start(&b, b.disk);
+	rounds(&b, 4);
+	assert_true(status(&b).copy && packs() == 4);
+	ok(tier_take_over(b.tier));
+	rounds(&b, 1);
+	assert_true(!status(&b).copy && packs() == 4);
+	rounds(&b, 2);
+	assert_true(!packs() && objstore_mem_count(&bucket, "/owners/") == 1);
+	rounds(&a, 1);
+	assert_true(status(&a).state.rival);
+}
+
+static void detaching_a_copy_leaves_the_packs(void **state)
+{
+	(void)state;
+	upload_and_evict(&a);
+	start_copy(env_mem_clone(a.disk), true);
+	ok(tier_detach(b.tier, &(struct store_progress){drive, &b}));
+	rounds(&b, 8);
+	assert_true(status(&b).state.mode == TIER_NONE && packs() == 4);
+	rounds(&a, 1);
+	assert_false(status(&a).state.rival || *status(&a).error);
+	get_all(&a);
+}
+
+static void a_rolled_back_store_keeps_the_later_packs(void **state)
+{
+	struct env_mem *image;
+
+	(void)state;
+	upload_and_evict(&a);
+	image = env_mem_clone(a.disk);
+	ok(set(&a, VALUES, true));
+	ok(tier_flush(a.tier, &(struct store_progress){drive_once, &a}));
+	start_copy(image, false);
+	rounds(&b, 40);
+	assert_true(status(&b).state.rival && packs() == 5);
+	ok(tier_take_over(b.tier));
+	rounds(&b, 4);
+	assert_true(!status(&b).state.rival && packs() == 4);
+	get_all(&b);
+}
+
+static void a_read_only_store_leaves_the_bucket_alone(void **state)
+{
+	uint64_t epoch;
+
+	(void)state;
+	upload_and_evict(&a);
+	epoch = status(&a).state.epoch;
+	set_all(&a, false);
+	ok(set(&a, VALUES, true));
+	tier_set_read_only(a.tier, true);
+	rounds(&a, 20);
+	assert_int_equal(tier_flush(a.tier, &(struct store_progress){go_on, NULL}), VS_ERR_ROFS);
+	assert_true(packs() == 4 && status(&a).state.epoch == epoch);
+	tier_set_read_only(a.tier, false);
+	rounds(&a, 4);
+	assert_int_equal(packs(), 1);
+}
+
+static enum vs_err caught_up(void *arg)
+{
+	(void)arg;
+	return VS_OK;
+}
+
+static void only_a_leader_with_copied_files_makes_a_copy(void **state)
+{
+	const struct tier_group member = {.self = 1, .prepare = caught_up};
+
+	(void)state;
+	rounds(&a, 1);
+	open_tier(&a, PATIENT_MS, &member);
+	rounds(&a, 1);
+	env_mem_mark_copied(a.disk);
+	open_tier(&a, PATIENT_MS, &member);
+	store_set_leader(a.store, false);
+	rounds(&a, 1);
+	store_set_leader(a.store, true);
+	rounds(&a, 1);
+	assert_false(status(&a).copy);
+	env_mem_mark_copied(a.disk);
+	open_tier(&a, PATIENT_MS, &member);
+	rounds(&a, 1);
+	assert_true(status(&a).copy);
+}
+
+static void the_grace_period_is_stored(void **state)
+{
+	(void)state;
+	a.tier->config.grace_s = 100 * GRACE_S;
+	upload_and_evict(&a);
+	open_tier(&a, PATIENT_MS, NULL);
+	a.tier->config.grace_s = 0;
+	rounds(&a, 1);
+	assert_int_equal(status(&a).grace_s, 100 * GRACE_S);
+	/* An image with a short period waits for its original, which answers when it probes. */
+	start_copy(env_mem_clone(a.disk), false);
+	set_all(&b, false);
+	rounds(&b, TIER_PROBE_MS / 1000 / (GRACE_S / 2) + 2);
+	a.tier->probed_ms = 0;
+	rounds(&a, 1);
+	rounds(&b, 40);
+	assert_true(status(&b).state.rival && packs() == 4);
+	open_tier(&a, PATIENT_MS, NULL);
+	ok(tier_take_over(a.tier));
+	assert_int_equal(status(&a).grace_s, GRACE_S);
+}
+
+static void a_shorter_grace_period_applies_after_a_minute(void **state)
+{
+	(void)state;
+	a.tier->config.grace_s = 100 * GRACE_S;
+	rounds(&a, 2);
+	open_tier(&a, PATIENT_MS, NULL);
+	set_all(&a, false);
+	rounds(&a, 120 / GRACE_S);
+	assert_int_equal(packs(), 4);
+	rounds(&a, 1);
+	assert_int_equal(packs(), 0);
+}
+
+/* E45 */
+static void nothing_is_written_to_another_bucket(void **state)
+{
+	struct store_scrub_result result = {.errors = 0};
+	static struct objstore_mem other;
+	char why[OBJSTORE_WHY_MAX];
+
+	(void)state;
+	objstore_mem_init(&other);
+	upload_and_evict(&a);
+	open_tier(&a, HASTY_MS, NULL);
+	a.tier->config.arg = &other;
+	memcpy(a.tier->config.address.endpoint, "other", sizeof "other");
+	assert_int_equal(tier_check_bucket(a.store, &a.tier->config, &a.tier->stop, why),
+			 VS_ERR_TIER_REFUSED);
+	ok(set(&a, VALUES, true));
+	rounds(&a, 4);
+	assert_int_equal(tier_scrub(a.tier, &(struct store_progress){go_on, NULL}, &result,
+				    no_finding, NULL),
+			 VS_ERR_TIER_REFUSED);
+	assert_int_equal(vs_err_class(get(&a, 0)), VS_CLASS_RETRY);
+	assert_non_null(strstr(status(&a).error, "not the bucket"));
+	assert_false(objstore_mem_count(&other, "/") || *status(&a).state.address.endpoint);
+	ok(tier_take_over(a.tier));
+	rounds(&a, 2);
+	assert_int_equal(objstore_mem_count(&other, "/packs/"), 1);
+	open_tier(&a, PATIENT_MS, NULL);
+	objstore_mem_fini(&other);
+}
+
+static void an_address_that_never_worked_does_not_stick(void **state)
+{
+	bool more;
+
+	(void)state;
+	open_tier(&a, HASTY_MS, NULL);
+	bucket.fault = OBJSTORE_ABSENT;
+	rounds(&a, 4);
+	assert_true(status(&a).state.mode == TIER_NONE && *status(&a).error);
+	/* It answers once, and takes no pack. */
+	bucket.fault = OBJSTORE_WORKS;
+	ok(tier_step_bucket(a.tier, &more));
+	bucket.fault = OBJSTORE_ABSENT;
+	ok(tier_detach(a.tier, &(struct store_progress){drive, &a}));
+	rounds(&a, 1);
+	assert_int_equal(status(&a).state.mode, TIER_NONE);
+	get_all(&a);
+}
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		TEST(a_copied_store_deletes_nothing),
+		TEST(a_copy_of_a_stopped_store_deletes_only_after_taking_over),
+		TEST(detaching_a_copy_leaves_the_packs),
+		TEST(a_rolled_back_store_keeps_the_later_packs),
+		TEST(a_read_only_store_leaves_the_bucket_alone),
+		TEST(only_a_leader_with_copied_files_makes_a_copy),
+		TEST(the_grace_period_is_stored),
+		TEST(a_shorter_grace_period_applies_after_a_minute),
+		TEST(nothing_is_written_to_another_bucket),
+		TEST(an_address_that_never_worked_does_not_stick),
+	};
+
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}
