@@ -10,6 +10,7 @@
  *   - the leader ends the session of a node that was silent for its lease or is
  *     no member any more: key 'S' "ended/SESSION".  While that key is there what
  *     the session holds is swept; a node that comes back takes it away;
+ *   - key 'S' "removed/ID" keeps the id of a removed node from being used again;
  *   - the log is kept as far back as others need it, within limits;
  *   - key 'S' "rebuild" names the node that takes a new copy; it removes the key.
  *
@@ -87,6 +88,13 @@ enum vs_err VS_MUST_USE cluster_history_id(struct store *s, uint64_t *out);
 
 /* The state of this node's certificate; all zero without TLS.  Does no I/O. */
 void cluster_tls_status(struct cluster *c, struct tls_status *out);
+/* Whether TLS or a certificate keeps this node from connecting to a peer, and why. */
+bool cluster_tls_failure(struct cluster *c, uint32_t peer, char why[TLS_WHY_MAX]);
+
+/* node_member_remove, and retire the id for good.  Also the errors of store_propose. */
+enum vs_err VS_MUST_USE cluster_remove_member(struct cluster *c, uint32_t id);
+/* Whether a node with this id was a member and is none any more. */
+bool cluster_was_removed(struct cluster *c, uint32_t id);
 
 struct node *cluster_node(struct cluster *c);
 struct lease *cluster_lease(struct cluster *c);

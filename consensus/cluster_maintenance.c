@@ -129,6 +129,39 @@ enum vs_err cluster_record(struct cluster *c, uint32_t id, struct node_record *o
 	return VS_OK;
 }
 
+static void removed_key(struct key *k, uint32_t id)
+{
+	char name[32];
+
+	snprintf(name, sizeof name, "removed/%u", id);
+	cluster_key(k, name);
+}
+
+/* The key goes first: it means nothing for a member, and a node that is removed cannot write it. */
+enum vs_err cluster_remove_member(struct cluster *c, uint32_t id)
+{
+	struct key k;
+	struct txn t;
+	enum vs_err err;
+
+	removed_key(&k, id);
+	txn_init(&t);
+	txn_put(&t, &k, bytes_of(NULL, 0));
+	err = cluster_propose(c, &t);
+	return err ? err : node_member_remove(cluster_node(c), id);
+}
+
+bool cluster_was_removed(struct cluster *c, uint32_t id)
+{
+	struct node_record record;
+	struct key k;
+
+	/* Release 0.2.0 did not write the key. */
+	removed_key(&k, id);
+	return (!is_there(c, &k) || !cluster_record(c, id, &record)) &&
+	       !node_knows(cluster_node(c), id);
+}
+
 uint32_t cluster_record_count(struct store *s)
 {
 	struct key prefix, k;
@@ -193,8 +226,8 @@ static enum vs_err sweep_lanes(struct cluster *c, uint64_t lanes)
 
 enum vs_err cluster_forget(struct store *s)
 {
-	static const char *const names[] = {"members", "cluster", "rebuild",
-					    "node/",   "ended/",  "supports/"};
+	static const char *const names[] = {"members", "cluster",   "rebuild", "node/",
+					    "ended/",  "supports/", "removed/"};
 	const size_t count = sizeof names / sizeof *names;
 	enum vs_err err = VS_ERR_END;
 	struct store_result res;

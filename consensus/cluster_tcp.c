@@ -93,7 +93,8 @@ static enum frame_verdict on_admit(void *arg, const struct frame_hello *h)
 
 	if (is_other_cluster(c, h->cluster))
 		return cluster_origin_meet(c, h);
-	if (recorded && r.store_id != h->store_id)
+	if (recorded ? r.store_id != h->store_id
+		     : n && !h->cluster && cluster_was_removed(c, h->from))
 		return FRAME_OTHER_STORE;
 	if (c->store && h->feature_level < cluster_feature_level(c->store))
 		return FRAME_LOW_FEATURES;
@@ -159,7 +160,7 @@ static void on_notice(void *arg, const char *text)
 {
 	const struct cluster *c = arg;
 
-	/* A notice from within transport_new is the reason why this node cannot start. */
+	/* A notice from within listen_there is the reason why this node cannot start. */
 	cluster_say(c, c->transport ? NODE_NEWS_PEER : NODE_NEWS_REFUSED, text);
 }
 
@@ -214,11 +215,21 @@ static enum vs_err listen_there(struct cluster *c)
 				      .notice = on_notice,
 				      .tls_warning = on_tls_warning,
 				      .arg = c};
+	struct transport *t;
+	enum vs_err err;
 
 	_Static_assert(sizeof tc.listen == sizeof c->cfg.addr, "one address");
 	memcpy(tc.listen, c->cfg.addr, sizeof tc.listen);
 	memcpy(tc.incarnations, c->identity.incarnations, sizeof tc.incarnations);
-	return transport_new(&tc, &c->transport);
+	err = transport_new(&tc, &t);
+	if (err)
+		return err;
+	if (!transport_is_named(t)) {
+		transport_free(t);
+		return VS_ERR_CONFIG;
+	}
+	c->transport = t;
+	return VS_OK;
 }
 
 /* With the members on disk, later starts do not need the node that was joined. */
@@ -294,6 +305,11 @@ enum vs_err cluster_accept(struct cluster *c)
 void cluster_tls_status(struct cluster *c, struct tls_status *out)
 {
 	transport_tls_status(c->transport, out);
+}
+
+bool cluster_tls_failure(struct cluster *c, uint32_t peer, char why[TLS_WHY_MAX])
+{
+	return c->transport && transport_tls_failure(c->transport, peer, why);
 }
 
 void cluster_disconnect(struct cluster *c)

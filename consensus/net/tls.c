@@ -113,6 +113,22 @@ static const char *expiring_part(const struct tls_credentials *c)
 	return c->ca_expires_first ? "CA certificate" : "certificate";
 }
 
+static bool names_owner(const struct tls_credentials *c, uint32_t id, const char *host,
+			char why[TLS_WHY_MAX])
+{
+	if (names_node(SSL_CTX_get0_certificate(c->ctx), id, host))
+		return true;
+	snprintf(why, TLS_WHY_MAX, "the certificate names neither node-%u nor %s", id, host);
+	return false;
+}
+
+bool tls_names_self(struct tls *t, uint32_t id, const char *host, char why[TLS_WHY_MAX])
+{
+	const struct tls_credentials c = current_credentials(t);
+
+	return names_owner(&c, id, host, why);
+}
+
 /* Whether peers would accept c.  False: why. */
 static bool acceptable(const struct tls_credentials *c, int64_t now, uint32_t id, const char *host,
 		       char why[TLS_WHY_MAX])
@@ -122,9 +138,8 @@ static bool acceptable(const struct tls_credentials *c, int64_t now, uint32_t id
 	if (c->chain_error != X509_V_OK)
 		snprintf(why, TLS_WHY_MAX, "the certificate does not verify against tls-ca: %s",
 			 X509_verify_cert_error_string(c->chain_error));
-	else if (!names_node(SSL_CTX_get0_certificate(c->ctx), id, host))
-		snprintf(why, TLS_WHY_MAX, "the certificate names neither node-%u nor %s", id,
-			 host);
+	else if (!names_owner(c, id, host, why))
+		return false;
 	else if (now < c->valid_from)
 		snprintf(why, TLS_WHY_MAX,
 			 "the certificate is not valid before %s; check the clock",

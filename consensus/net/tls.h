@@ -39,6 +39,9 @@ enum vs_err VS_MUST_USE tls_new(const char *cert, const char *key, const char *c
 				char why[TLS_WHY_MAX]);
 void tls_free(struct tls *t);
 
+/* Whether this node's own certificate names it, as peers will demand.  False: why. */
+bool tls_names_self(struct tls *t, uint32_t id, const char *host, char why[TLS_WHY_MAX]);
+
 enum tls_event {
 	TLS_QUIET,
 	TLS_RELOADED,

@@ -271,6 +271,30 @@ void transport_tls_status(struct transport *t, struct tls_status *out)
 	tls_status(t ? t->tls : NULL, out);
 }
 
+bool transport_is_named(struct transport *t)
+{
+	char host[SOCKET_HOST_MAX], why[TLS_WHY_MAX], text[NOTICE_MAX];
+	uint16_t port;
+
+	if (!t->tls || socket_split(t->config.listen, host, &port) ||
+	    tls_names_self(t->tls, t->config.id, host, why))
+		return true;
+	snprintf(text, sizeof text, "cannot use tls-cert: %s; install this node's own", why);
+	t->config.notice(t->config.arg, text);
+	return false;
+}
+
+bool transport_tls_failure(struct transport *t, uint32_t peer, char why[TLS_WHY_MAX])
+{
+	why[0] = 0;
+	mutex_lock(&t->mutex);
+	for (uint32_t i = 0; i < t->peer_count; i++)
+		if (t->peers[i].used && t->peers[i].id == peer)
+			memcpy(why, t->peers[i].tls_failure, TLS_WHY_MAX);
+	mutex_unlock(&t->mutex);
+	return why[0];
+}
+
 void transport_set_cluster(struct transport *t, uint64_t cluster)
 {
 	atomic_store(&t->cluster, cluster);
@@ -330,6 +354,7 @@ static struct peer *peer_set(struct transport *t, uint32_t id, const char *addr)
 		p->used = addr != NULL;
 		p->id = id;
 		p->generation++;
+		p->tls_failure[0] = 0;
 		p->said.count = 0;
 		snprintf(p->addr, sizeof p->addr, "%s", addr ? addr : "");
 	}

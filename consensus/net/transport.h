@@ -117,6 +117,11 @@ uint16_t transport_port(const struct transport *t);
 /* All zero without TLS, or if t is NULL. */
 void transport_tls_status(struct transport *t, struct tls_status *out);
 
+/* Whether this node's certificate names it; true without TLS.  False: notice() has the reason. */
+bool transport_is_named(struct transport *t);
+/* Whether the last attempt to dial this peer failed in TLS or over a certificate, and why. */
+bool transport_tls_failure(struct transport *t, uint32_t peer, char why[TLS_WHY_MAX]);
+
 /* A node that joined has learned its cluster. */
 void transport_set_cluster(struct transport *t, uint64_t cluster);
 

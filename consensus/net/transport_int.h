@@ -69,7 +69,8 @@ struct peer {
 	uint32_t id;
 	uint64_t generation; /* grows when the slot gets another meaning */
 	char addr[FRAME_ADDR_MAX];
-	struct notices said; /* since it was last connected or lost */
+	struct notices said;           /* since it was last connected or lost */
+	char tls_failure[TLS_WHY_MAX]; /* of the last attempt to dial it; "": none */
 };
 
 /* Whom a line is to reach, as of a moment. */

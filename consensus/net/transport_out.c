@@ -191,9 +191,9 @@ static const char *reach(struct line *l, const struct target *to, const struct a
 	return why;
 }
 
-/* Introduce both sides.  NULL, or why not. */
+/* Introduce both sides.  NULL, or why not; *in_tls: TLS or a certificate is the cause. */
 static const char *greet(struct line *l, const struct target *to, const char *host,
-			 struct stream *s, char text[TLS_WHY_MAX])
+			 struct stream *s, char text[TLS_WHY_MAX], bool *in_tls)
 {
 	struct frame_hello h = transport_hello(l->t, to->id, l->lane);
 	uint8_t buf[FRAME_HELLO_MAX];
@@ -201,11 +201,14 @@ static const char *greet(struct line *l, const struct target *to, const char *ho
 	enum vs_err err;
 
 	socket_timeout(s->fd, INTRODUCTION_MS);
-	if (l->t->tls && tls_handshake(l->t->tls, s->fd, false, &s->tls, text))
+	err = l->t->tls ? tls_handshake(l->t->tls, s->fd, false, &s->tls, text) : VS_OK;
+	*in_tls = err == VS_ERR_ACCES;
+	if (err)
 		return text;
 	err = stream_write_all(s, buf, frame_hello_encode(&h, buf)) ? transport_read_hello(s, &h)
 								    : VS_ERR_IO_READ;
-	if (err == VS_ERR_IO_READ && s->tls && tls_rejected(s->tls, text))
+	*in_tls = err == VS_ERR_IO_READ && s->tls && tls_rejected(s->tls, text);
+	if (*in_tls)
 		return text;
 	if (err == VS_ERR_NEWER_FORMAT)
 		return frame_verdict_text(FRAME_OTHER_VERSION);
@@ -219,11 +222,20 @@ static const char *greet(struct line *l, const struct target *to, const char *ho
 			l->t->config.refused(l->t->config.arg, h.verdict);
 		snprintf(text, TLS_WHY_MAX, "it refuses: this node %s",
 			 frame_verdict_text(h.verdict));
+		*in_tls = h.verdict == FRAME_BAD_NAME;
 		return text;
 	}
 	h.dialed = to->id != 0;
 	v = transport_judge(l->t, &h, s->tls, to->id, host);
+	*in_tls = v == FRAME_BAD_NAME;
 	return v ? frame_verdict_text(v) : NULL;
+}
+
+static void set_tls_failure(struct line *l, const char *why)
+{
+	mutex_lock(&l->t->mutex);
+	snprintf(l->peer->tls_failure, sizeof l->peer->tls_failure, "%s", why);
+	mutex_unlock(&l->t->mutex);
 }
 
 /* True: the line is up, and *s its stream. */
@@ -232,6 +244,7 @@ static bool dial(struct line *l, const struct target *to, struct stream *s)
 	char host[SOCKET_HOST_MAX], text[TLS_WHY_MAX] = "refused";
 	struct addrinfo *list;
 	const char *why;
+	bool in_tls = false;
 	uint16_t port;
 
 	*s = (struct stream){.fd = -1};
@@ -241,8 +254,10 @@ static bool dial(struct line *l, const struct target *to, struct stream *s)
 		why = reach(l, to, list, s);
 		freeaddrinfo(list);
 		if (!why)
-			why = greet(l, to, host, s, text);
+			why = greet(l, to, host, s, text, &in_tls);
 	}
+	if (l->lane == FRAME_CONTROL)
+		set_tls_failure(l, why && in_tls ? why : "");
 	if (!why) {
 		stream_sender(s);
 		mutex_lock(&l->mutex);

@@ -7,6 +7,7 @@
 #define UNUSED_MIN_BYTES (256u << 10)
 #define UNUSED_CANDIDATES 1024u /* of each kind, so that the time is bounded */
 #define UNUSED_ATTEMPTS 4u
+#define DUE_NAME_MAX 64u
 #define NS_PER_S 1000000000u
 #define HOUR_S UINT64_C(3600)
 #define MONDAY_S (96 * HOUR_S) /* the first one in 1970 */
@@ -227,19 +228,48 @@ enum vs_err named_schedule_set(struct store *s, const struct named_schedule *sch
 }
 
 /* The name is the start of the period, so a restart or a new leader takes no second one. */
-static enum vs_err take_due(struct store *s, enum named_period period)
+static bool due_name(struct store *s, enum named_period period, char name[DUE_NAME_MAX])
 {
 	uint64_t now = store_now_ns(s) / NS_PER_S, length = periods[period].seconds;
 	time_t start = (time_t)(now - (now + length - MONDAY_S % length) % length);
-	struct named_snapshot snapshot;
-	char date[32], name[64];
+	char date[32];
 	struct tm utc;
-	enum vs_err err;
 
 	if (!gmtime_r(&start, &utc) || !strftime(date, sizeof date, "%Y-%m-%dT%H", &utc))
-		return VS_ERR_RANGE;
-	snprintf(name, sizeof name, "%s-%.*s", periods[period].name,
+		return false;
+	snprintf(name, DUE_NAME_MAX, "%s-%.*s", periods[period].name,
 		 (int)strlen(periods[period].format), date);
+	return true;
+}
+
+enum vs_err named_schedule_missing(struct store *s, bool *missing)
+{
+	struct named_schedule schedule;
+	enum vs_err err = named_schedule_get(s, &schedule);
+
+	for (enum named_period p = NAMED_HOURLY; !err && p < NAMED_PERIODS; p++) {
+		struct named_snapshot snapshot;
+		char name[DUE_NAME_MAX];
+
+		if (schedule.keep[p])
+			err = due_name(s, p, name)
+				      ? named_find(s, bytes_of(name, strlen(name)), &snapshot)
+				      : VS_ERR_RANGE;
+	}
+	if (err && err != VS_ERR_NOENT)
+		return err;
+	*missing = err == VS_ERR_NOENT;
+	return VS_OK;
+}
+
+static enum vs_err take_due(struct store *s, enum named_period period)
+{
+	struct named_snapshot snapshot;
+	char name[DUE_NAME_MAX];
+	enum vs_err err;
+
+	if (!due_name(s, period, name))
+		return VS_ERR_RANGE;
 	err = named_create(s, bytes_of(name, strlen(name)), period, &snapshot);
 	return err == VS_ERR_EXIST ? VS_OK : err;
 }

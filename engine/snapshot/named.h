@@ -35,6 +35,8 @@ struct named_schedule {
 enum vs_err VS_MUST_USE named_schedule_get(struct store *s, struct named_schedule *out);
 /* VS_ERR_MLINK: the counts do not fit HISTORY_SNAPSHOTS_MAX. */
 enum vs_err VS_MUST_USE named_schedule_set(struct store *s, const struct named_schedule *schedule);
+/* *missing: the schedule wants a snapshot of the present hour, day or week that does not exist. */
+enum vs_err VS_MUST_USE named_schedule_missing(struct store *s, bool *missing);
 /* Take the snapshots that are due and delete the expired ones. */
 enum vs_err VS_MUST_USE named_schedule_run(struct store *s);
 

@@ -630,11 +630,15 @@ static enum vs_err damaged_chunk(struct store *s, uint64_t index, uint32_t data_
 {
 	if (!*mended && store_chunk_mend(s, index, data_off, bad) == VS_OK) {
 		atomic_fetch_add(&s->mended_chunks, 1);
+		store_set_damaged(s, (struct chunk_id){index, data_off}, false);
 		*mended = true;
 		return VS_OK;
 	}
-	if (bad.segment || !store_tier_has(s, NULL, (struct chunk_id){index, data_off}))
+	if (bad.segment || !store_tier_has(s, NULL, (struct chunk_id){index, data_off})) {
 		atomic_fetch_add(&s->corrupt_chunks, why == VS_ERR_CORRUPT_CHUNK);
+		if (why == VS_ERR_CORRUPT_CHUNK)
+			store_set_damaged(s, (struct chunk_id){index, data_off}, true);
+	}
 	return why;
 }
 

@@ -230,6 +230,13 @@ struct store_scrub_result {
 enum vs_err VS_MUST_USE store_scrub(struct store *s, const struct store_progress *p,
 				    struct store_scrub_result *out);
 
+/*
+ * The chunks that reads and scrubs have found damaged since the store was opened, without those
+ * that were repaired or deleted or that a later scrub found intact.  Returns how many.
+ */
+#define STORE_DAMAGED_MAX 256u /* further ones are not remembered */
+uint32_t store_damaged_chunks(struct store *s, struct chunk_id out[STORE_DAMAGED_MAX]);
+
 /* Whether a scrub was interrupted, also before a restart; and the rest of that scrub. */
 bool store_scrub_interrupted(struct store *s);
 enum vs_err VS_MUST_USE store_scrub_resume(struct store *s, const struct store_progress *p,

@@ -117,6 +117,8 @@ struct store {
 	struct mutex scrub_mutex;
 	struct store_scrub_result scrub GUARDED_BY(scrub_mutex);
 	struct superblock_cursor scrub_cursor GUARDED_BY(scrub_mutex);
+	struct chunk_id damaged[STORE_DAMAGED_MAX] GUARDED_BY(scrub_mutex);
+	uint32_t damaged_count GUARDED_BY(scrub_mutex);
 	_Atomic uint64_t corrupt_chunks, mended_chunks, corrupt_pages;
 };
 
@@ -151,6 +153,8 @@ enum vs_err VS_MUST_USE store_order(struct store *s, const struct log_append *a,
 enum vs_err VS_MUST_USE store_relieve(struct store *s);
 /* As store_pin with a fresh checkpoint, but only for its keys: chunks may be freed or moved. */
 enum vs_err VS_MUST_USE store_pin_keys(struct store *s, struct store_pin **out);
+/* Add a chunk to store_damaged_chunks, or take it off. */
+void store_set_damaged(struct store *s, struct chunk_id id, bool damaged);
 struct store_pins store_pins_now(struct store *s);
 bool store_pins_hold(const struct store_pins *pins, const struct log_segment *g);
 /* As store_ids_end, and make t fail if more ids are allocated before it is applied. */

@@ -134,6 +134,38 @@ static enum vs_err scrub_segments(struct scrub *c)
 	return err || c->phase > SEGMENTS ? err : reach(c, CHUNKS, 0);
 }
 
+void store_set_damaged(struct store *s, struct chunk_id id, bool damaged)
+{
+	uint32_t i = 0;
+
+	mutex_lock(&s->scrub_mutex);
+	while (i < s->damaged_count &&
+	       (s->damaged[i].index != id.index || s->damaged[i].data_off != id.data_off))
+		i++;
+	if (damaged && i == s->damaged_count && i < STORE_DAMAGED_MAX)
+		s->damaged[s->damaged_count++] = id;
+	else if (!damaged && i < s->damaged_count)
+		s->damaged[i] = s->damaged[--s->damaged_count];
+	mutex_unlock(&s->scrub_mutex);
+}
+
+uint32_t store_damaged_chunks(struct store *s, struct chunk_id out[STORE_DAMAGED_MAX])
+{
+	uint32_t count, kept = 0, len;
+
+	mutex_lock(&s->scrub_mutex);
+	count = s->damaged_count;
+	memcpy(out, s->damaged, count * sizeof *out);
+	mutex_unlock(&s->scrub_mutex);
+	for (uint32_t i = 0; i < count; i++) {
+		if (store_chunk_len(s, out[i].index, out[i].data_off, &len) == VS_ERR_NOENT)
+			store_set_damaged(s, out[i], false);
+		else
+			out[kept++] = out[i];
+	}
+	return kept;
+}
+
 /* Verify by the present record: cleaning may move the chunk, deleting end it. */
 static enum vs_err scrub_chunk(struct scrub *c, uint64_t index, uint32_t off, uint8_t *buf)
 {
@@ -153,7 +185,10 @@ static enum vs_err scrub_chunk(struct scrub *c, uint64_t index, uint32_t off, ui
 		return VS_OK;
 	if (vs_err_class(err) == VS_CLASS_DAMAGE || err == VS_ERR_IO_READ) {
 		note(c, "chunk", index, off, err);
+		store_set_damaged(c->s, (struct chunk_id){index, off}, true);
 		err = VS_OK;
+	} else if (!err) {
+		store_set_damaged(c->s, (struct chunk_id){index, off}, false);
 	}
 	return err ? err : advance(c, rec.len);
 }

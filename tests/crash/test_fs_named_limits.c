@@ -279,6 +279,7 @@ static void a_root_of_any_size_is_restored(void **state)
 static void the_number_is_limited(void **state)
 {
 	struct named_snapshot snapshot;
+	bool missing;
 
 	(void)state;
 	for (uint32_t i = 0; i < HISTORY_SNAPSHOTS_MAX; i++)
@@ -286,6 +287,15 @@ static void the_number_is_limited(void **state)
 	assert_int_equal(named_create(w.store, nm("more"), NAMED_MANUAL, &snapshot), VS_ERR_MLINK);
 	OK(named_delete(w.store, nm("7")));
 	take("more");
+
+	OK(named_schedule_set(w.store, &(struct named_schedule){{0, 0, 1, 0}}));
+	assert_int_equal(named_schedule_run(w.store), VS_ERR_MLINK);
+	OK(named_schedule_missing(w.store, &missing));
+	assert_true(missing);
+	OK(named_delete(w.store, nm("more")));
+	OK(named_schedule_run(w.store));
+	OK(named_schedule_missing(w.store, &missing));
+	assert_false(missing);
 }
 
 static void the_schedule_keeps_its_counts(void **state)

@@ -24,6 +24,10 @@ vs_expect 3 'node 3 is unreachable' cl_admin 1 member remove 2
 cl_join 4
 vs_wait 120 member 4 follower || fail "node 4 gets no vote: $(cl_admin 1 member list)"
 cl_admin 1 member remove 3 || fail "node 3 cannot be removed"
+vs_expect 3 'cannot be used again' cl_admin 2 member add "3@$(cl_addr 3)"
+vs_expect 0 '' cl_admin 1 member add "7@$(cl_addr 7)"
+vs_expect 0 '' cl_admin 1 member remove 7
+cl_refused 7 "node=7@$(cl_addr 7),join=$(cl_addr 1)" 'a new id'
 vs_wait 60 healthy 1 || fail "not healthy with the new node: $(cat "$T/out")"
 vs_wait 60 diff -r "$T/m1/dir" "$T/m4/dir" >/dev/null || fail "node 4 has other files"
 

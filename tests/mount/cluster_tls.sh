@@ -96,6 +96,7 @@ does_not_start "port is already in use" "node=1,cluster=1@127.0.0.1:7001"
 does_not_start "unknown host" "node=1,cluster=1@missing:7009"
 does_not_start "not available on this machine" "node=1,cluster=1@[fd00:7::9]:7009,$(tls node-1)"
 does_not_start "No such file" "node=1,cluster=1@host1:7009,$(tls node-1 missing)"
+does_not_start "names neither node-1" "node=1,cluster=1@host1:7009,$(tls node-2)"
 does_not_start "does not match" "node=1,cluster=1@host1:7009,$(tls node-1 node-2)"
 
 # A mismatched pair on disk does not affect new connections.

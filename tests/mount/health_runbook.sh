@@ -55,6 +55,19 @@ restart_expired()
 	start "$1"
 }
 
+restart_foreign() # ID: with a certificate of another authority
+{
+	crash "$1"
+	vs_expect 0 '' veristore-admin cert --dir "$T/foreign" "$1"
+	cp "$T/foreign/node-$1".* "$T/tls"
+	start "$1"
+}
+
+prints() # TEXT COMMAND...
+{
+	"${@:2}" | grep -F -- "$1" >/dev/null
+}
+
 fill_disk() # ID
 {
 	local n
@@ -85,6 +98,24 @@ damage() # ID...: the same chunk on each
 	done
 	vs_expect 3 DAMAGED cl_admin "$1" --timeout 100 scrub
 	[ "$(grep -c '^node ' "$T/out")" = $(($# > 1 ? $# : 0)) ] || fail "nodes in the report: $(cat "$T/out")"
+	grep -qx 'damaged file: victim' "$T/out" || fail "scrub names no file: $(cat "$T/out")"
+	vs_wait 60 prints 'damaged file victim' cl_admin "$1" status || fail "status names no file"
+}
+
+damage_snapshot() # ID
+{
+	damage "$1"
+	vs_expect 0 '' cl_admin "$1" snapshot create old
+	rm "$T/m$1/victim"
+	vs_expect 3 'damaged file: .snapshots/old/victim' cl_admin "$1" scrub
+	vs_wait 60 prints 'file .snapshots/old/victim' cl_admin "$1" status || fail "status has the old path"
+}
+
+delete_and_restore() # ID
+{
+	vs_expect 0 '' cl_admin "$1" snapshot delete old
+	restore "$1"
+	vs_wait 60 eval "! prints 'damaged file' cl_admin $1 status" || fail "status still names a file"
 }
 
 old_version_collected()
@@ -139,6 +170,7 @@ cl_launch 9 ''
 run_table 9 <<'END'
 fill_disk 9|9|read-only|no-space|full|delete files|delete_files 9
 damage 9|9|degraded|data-damaged|damaged|from a backup|restore 9
+damage_snapshot 9|9|degraded|data-damaged|damaged|delete the snapshots|delete_and_restore 9
 END
 
 cert 1 2 3
@@ -150,6 +182,7 @@ crash 2 3|1|unavailable|no-majority|1 of 3|start the missing|start 2 3
 cert --days 10 3|1 2 3|degraded|certificate-expiring|node 3|cert ID|cert 3
 spoil_cert 2|1 2 3|degraded|certificate-unusable|node 2|correct the files|cert 2
 restart_expired 3|3|unavailable|certificate-expired|node 3|cert ID|cert 3
+restart_foreign 3|1 2|degraded|tls-refused|node 3|same authority|cert 3
 fill_disk 3|1 2 3|read-only|no-space|node 3|delete files|delete_files 1
 damage 1 2 3|1 2|degraded|data-damaged|node 3|from a backup|restore 1 2 3
 END

@@ -89,6 +89,8 @@ expect_json '.snapshots[0].exclusive_bytes > 3e6' snapshot list
 vs_expect 0 deleted vs_admin snapshot delete one
 expect_json '. == {hourly: 0, daily: 0, weekly: 2}' snapshot schedule --weekly 2
 vs_wait 60 compgen -G "$S/weekly-*" >/dev/null || fail "no scheduled snapshot"
+vs_expect 0 'snapshots    1, the newest from' vs_admin status
+vs_expect 0 'veristore_snapshot_schedule_failing 0' vs_admin metrics
 
 # The object commands can make a real entry, as an older release could.
 vs_expect 0 '' vs_admin bucket create .snapshots

@@ -67,6 +67,11 @@ static const struct row {
 	 .node2 = {NODE_FAULT_CA_FIRST, 0, NOW + DAY}},
 	{"degraded", "ca-expired", "CA", "--renew-ca", .leader = 2,
 	 .node2 = {NODE_FAULT_CA_FIRST, 0, NOW - DAY}},
+	{"degraded", "tls-refused", "node 3", "same authority", .leader = 2, .node3.faults = DOWN,
+	 .facts.tls_failure[2] = "certificate refused"},
+	{"healthy", .leader = 2, .facts.tls_failure[2] = "the peer closed the connection"},
+	{"degraded", "snapshot-schedule-failing", "too many", "delete", true,
+	 .facts.schedule_failure = "too many snapshots"},
 	{"degraded", "certificate-unusable", "node 2", "correct", .leader = 2,
 	 .node2.faults = NODE_FAULT_TLS_FILES},
 };
@@ -124,6 +129,22 @@ static void only_voting_members_count(void **state)
 	assert_string_equal(h.problem[0].cause, "not-member");
 }
 
+static void running_nodes_are_not_given_up(void **state)
+{
+	struct node_status cluster = cluster_of(3, 0);
+	struct health_facts facts = {.cluster = &cluster, .tls_failure[1] = "certificate refused"};
+	struct health h;
+
+	(void)state;
+	cluster.peer[1].health.faults = cluster.peer[2].health.faults = DOWN;
+	health_assess(&facts, &h);
+	assert_int_equal(h.count, 3);
+	assert_string_equal(h.problem[0].cause, "tls-refused");
+	assert_string_equal(h.problem[1].cause, "no-majority");
+	assert_null(strstr(h.problem[1].advice, "force-new-cluster"));
+	assert_int_equal(h.problem[2].node, 3);
+}
+
 static void dropped_problems_still_set_the_state(void **state)
 {
 	struct node_status cluster = cluster_of(MEMBERS_MAX, 0);
@@ -143,6 +164,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(each_fault),
 		cmocka_unit_test(only_voting_members_count),
+		cmocka_unit_test(running_nodes_are_not_given_up),
 		cmocka_unit_test(dropped_problems_still_set_the_state),
 	};
 

@@ -107,6 +107,8 @@ enum admin_exit admin_repair(struct admin_client *c, int argc, char **argv);
 enum admin_exit admin_dump(struct admin_client *c, int argc, char **argv);
 enum admin_exit admin_tier(struct admin_client *c, int argc, char **argv);
 
+/* One line for each damaged file in a status or in the result of a scrub. */
+void admin_damaged_print(const struct admin_frame *f, const char *label);
 /* The lines about the tier in a status; none without a tier. */
 void admin_tier_print(const struct admin_frame *f);
 

@@ -33,14 +33,17 @@ static uint64_t others(const struct admin_frame *f, bool print)
 	return sum;
 }
 
-static void print_damaged(const struct admin_frame *f)
+void admin_damaged_print(const struct admin_frame *f, const char *label)
 {
+	uint64_t unnamed = admin_number(f, "unnamed_damaged_files");
 	struct reader r = reader_of(f->buf, f->len);
 	struct admin_field field;
 
 	while (!admin_next(&r, &field))
 		if (!strncmp(field.name, "damaged_file", strlen("damaged_file")))
-			words_line(stdout, "damaged file: %s", field.text);
+			words_line(stdout, "%s%s", label, field.text);
+	if (unnamed)
+		printf("%s(and %" PRIu64 " more)\n", label, unnamed);
 }
 
 enum admin_exit admin_scrub(struct admin_client *c, int argc, char **argv)
@@ -66,7 +69,7 @@ enum admin_exit admin_scrub(struct admin_client *c, int argc, char **argv)
 		printf("%" PRIu64 " errors\n", errors);
 		if (*admin_text(&f, "scrub_first_error", &first))
 			words_line(stdout, "the first: %s", first.text);
-		print_damaged(&f);
+		admin_damaged_print(&f, "damaged file: ");
 		errors += others(&f, true);
 	}
 	return errors ? ADMIN_FAILED : ADMIN_OK;

@@ -121,6 +121,17 @@ static void print_scrub(const struct admin_frame *f)
 		putchar('\n');
 }
 
+static void print_snapshots(const struct admin_frame *f)
+{
+	uint64_t count = admin_number(f, "snapshots");
+	char t[HUMAN_MAX];
+
+	printf("  snapshots    %" PRIu64, count);
+	if (count)
+		printf(", the newest from %s", human_time(admin_number(f, "newest_snapshot_s"), t));
+	puts(admin_number(f, "snapshot_schedule_failing") ? "; the schedule is failing" : "");
+}
+
 static void print_slowest(const struct admin_frame *f)
 {
 	for (int i = 1; i <= 3; i++) {
@@ -171,6 +182,8 @@ static enum admin_exit once(struct admin_client *c)
 		admin_tier_print(&f);
 		print_memory(&f);
 		print_scrub(&f);
+		admin_damaged_print(&f, "  damaged file ");
+		print_snapshots(&f);
 		if (admin_number(&f, "recovered"))
 			printf("  recovered    %" PRIu64
 			       " in /.recovered: file versions saved after a crash\n",

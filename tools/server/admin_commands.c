@@ -2,6 +2,7 @@
 
 #include "fs/snapshot/restore.h"
 #include "tools/common/logfile.h"
+#include "tools/server/damaged_files.h"
 #include "tools/server/serve_backup.h"
 #include "tools/server/serve_cluster.h"
 #include "tools/server/serve_object.h"
@@ -101,6 +102,7 @@ static enum vs_err scrub(void *arg, struct bytes request, const struct store_pro
 	struct store_progress slow = {paced_step, &p};
 	struct node *n = replica_node(c->replica);
 	uint64_t id = store_now_ns(c->store);
+	struct damaged_files damaged;
 	enum vs_err err;
 
 	(void)request;
@@ -115,6 +117,8 @@ static enum vs_err scrub(void *arg, struct bytes request, const struct store_pro
 		logfile(LOG_ID_DAMAGE, "scrub found %llu damaged pieces; the first: %s",
 			(unsigned long long)r.errors, r.first_error);
 	serve_put_scrub(&r, w);
+	damaged_files_find(c->store, &damaged);
+	damaged_files_put(&damaged, w);
 	return n ? serve_put_scrubs(n, id, &r, progress, w) : VS_OK;
 }
 

@@ -12,7 +12,9 @@ enum cause {
 	NOT_MEMBER,
 	CERT_EXPIRED,
 	CA_EXPIRED,
+	TLS_REFUSED,
 	NO_MAJORITY,
+	NO_MAJORITY_IN_TLS,
 	UNCONFIRMED_COPY,
 	NO_LEADER,
 	NO_SPACE,
@@ -30,6 +32,7 @@ enum cause {
 	TIER_UNAVAILABLE,
 	TIER_DAMAGED,
 	TIER_SHARED,
+	SCHEDULE_FAILING,
 	CERT_UNUSABLE,
 	CERT_EXPIRING,
 	CA_EXPIRING,
@@ -58,6 +61,13 @@ static const struct {
 			"directory, a new id and join="},
 	[CERT_EXPIRED] = {"certificate-expired", HEALTH_DEGRADED, renew_certificate},
 	[CA_EXPIRED] = {"ca-expired", HEALTH_DEGRADED, renew_authority},
+	[TLS_REFUSED] = {"tls-refused", HEALTH_DEGRADED,
+			 "give both nodes the tls- options, the same ca.crt, and their own valid "
+			 "certificates from that same authority ('veristore-admin cert ID' in the "
+			 "directory that holds its ca.key)"},
+	[NO_MAJORITY_IN_TLS] =
+		{"no-majority", HEALTH_UNAVAILABLE,
+		 "correct the certificates first: the nodes that refuse them are running"},
 	[NO_MAJORITY] =
 		{"no-majority", HEALTH_UNAVAILABLE,
 		 "start the missing nodes or repair the network; only if they are lost for good, "
@@ -95,9 +105,11 @@ static const struct {
 			    "keep all nodes running and run 'veristore-admin scrub': the node "
 			    "repairs or rebuilds itself from intact peers; then check its disk"},
 	[DAMAGE] = {"data-damaged", HEALTH_DEGRADED,
-		    "check the disk; restore the files that fail with EIO from a backup, wait half "
-		    "a minute, then run 'veristore-admin gc' and 'veristore-admin scrub'; if "
-		    "damage remains, unmount and use 'veristore-admin repair'"},
+		    "check the disk; restore the files that 'veristore-admin scrub' names from a "
+		    "backup "
+		    "and delete the snapshots that it names, wait half a minute, then run "
+		    "'veristore-admin gc' and scrub again; if damage remains, unmount and use "
+		    "'veristore-admin repair'"},
 	[IO_ERRORS] = {"io-errors", HEALTH_DEGRADED,
 		       "check the daemon's log, the disk and free memory, then repeat the write"},
 	[TIER_UNAVAILABLE] = {"tier-unavailable", HEALTH_DEGRADED,
@@ -109,6 +121,9 @@ static const struct {
 	[TIER_SHARED] = {"tier-shared", HEALTH_DEGRADED,
 			 "detach or discard all copies but one, then run 'veristore-admin tier "
 			 "take-over' on that one"},
+	[SCHEDULE_FAILING] = {"snapshot-schedule-failing", HEALTH_DEGRADED,
+			      "delete snapshots that are no longer needed, or free space; the "
+			      "snapshot is then taken within seconds"},
 	[CERT_UNUSABLE] =
 		{"certificate-unusable", HEALTH_DEGRADED,
 		 "correct the files before that node restarts; its log names the problem"},
@@ -205,7 +220,30 @@ static void check_certificates(const struct health_facts *f, bool expired, struc
 	}
 }
 
-static void check_majority(const struct node_status *s, struct health *h)
+/* A member that refuses a connection is running, although nothing is heard from it. */
+static bool is_kept_out_by_tls(const struct health_facts *f, uint32_t i)
+{
+	return f->tls_failure[i] && has(&f->cluster->peer[i], NODE_FAULT_UNREACHABLE);
+}
+
+/* True if there is such a member. */
+static bool check_tls(const struct health_facts *f, struct health *h)
+{
+	bool any = false;
+
+	for (uint32_t i = 0; i < f->cluster->count; i++) {
+		const struct node_peer *p = &f->cluster->peer[i];
+
+		if (!is_kept_out_by_tls(f, i))
+			continue;
+		report(h, TLS_REFUSED, p->id, "TLS with node %u (%s) fails: %s", p->id, p->addr,
+		       f->tls_failure[i]);
+		any = true;
+	}
+	return any;
+}
+
+static void check_majority(const struct node_status *s, bool tls_fails, struct health *h)
 {
 	const struct node_peer *leader = member(s, s->leader);
 	bool led = leader && !has(leader, NODE_FAULT_UNREACHABLE);
@@ -224,8 +262,9 @@ static void check_majority(const struct node_status *s, struct health *h)
 	needed = voters / 2 + 1;
 	/* A follower needs only its leader, which steps down if it loses the majority. */
 	if (reachable < needed && (!led || s->leader == s->id))
-		report(h, NO_MAJORITY, 0, "no majority: %u of %u voting nodes reachable, %u needed",
-		       reachable, voters, needed);
+		report(h, tls_fails ? NO_MAJORITY_IN_TLS : NO_MAJORITY, 0,
+		       "no majority: %u of %u voting nodes reachable, %u needed", reachable, voters,
+		       needed);
 	else if (!led && copied)
 		report(h, UNCONFIRMED_COPY, copied,
 		       "no leader: node %u runs on a copied data directory and may not vote yet",
@@ -303,14 +342,16 @@ static void check_cluster(const struct health_facts *f, struct health *h)
 	}
 	/* First, because an expired certificate may be why nodes cannot connect. */
 	check_certificates(f, true, h);
-	check_majority(s, h);
+	check_majority(s, check_tls(f, h), h);
 	if (full)
 		report(h, NO_SPACE, full,
 		       "no space left: the disk of node %u is full; reading and deleting still "
 		       "work",
 		       full);
 	for (uint32_t i = 0; i < s->count; i++)
-		check_member(f, &s->peer[i], s->peer[i].id == full ? NODE_FAULT_DISK_FULL : 0, h);
+		if (!is_kept_out_by_tls(f, i))
+			check_member(f, &s->peer[i],
+				     s->peer[i].id == full ? NODE_FAULT_DISK_FULL : 0, h);
 	check_certificates(f, false, h);
 }
 
@@ -365,6 +406,9 @@ void health_assess(const struct health_facts *f, struct health *out)
 	    (vs_err_class(f->commit_error) == VS_CLASS_DAMAGE && !f->damaged))
 		report(out, IO_ERRORS, 0, "the last commit failed: %s",
 		       vs_err_text(f->commit_error));
+	if (f->schedule_failure)
+		report(out, SCHEDULE_FAILING, 0, "a scheduled snapshot was not taken: %s",
+		       f->schedule_failure);
 	if (f->read_only)
 		report(out, MOUNTED_READ_ONLY, 0, "it was mounted with -o ro");
 }

@@ -4,6 +4,7 @@
 #include "engine/snapshot/named.h"
 #include "fs/snapshot/restore.h"
 #include "tools/common/logfile.h"
+#include "tools/server/damaged_files.h"
 
 #include <stdatomic.h>
 #include <stdlib.h>
@@ -11,8 +12,9 @@
 #define NS_PER_S UINT64_C(1000000000)
 #define TICK_MS 1000u
 #define SAMPLE_S 60u
-#define DELAY_S 600u /* a daemon that starts has other things to do */
-#define SAMPLES 61u  /* an hour */
+#define DELAY_S 600u  /* a daemon that starts has other things to do */
+#define SAMPLES 61u   /* an hour */
+#define OVERDUE_S 60u /* allows for an election, and for clocks that differ */
 /* A scrub works a fifth of the time. */
 #define REST 4u
 #define REST_MS_MAX 500u
@@ -34,10 +36,14 @@ struct keeper {
 	_Atomic(struct fs *) fs;
 	uint64_t snapshots_ns; /* when they were last attended to */
 	enum vs_err schedule_err;
+	uint64_t complete_ns; /* when no scheduled snapshot was missing */
+	_Atomic(const char *) schedule_failure;
+	uint64_t damage_hash, search_ns; /* what the paths were found for; no new search before */
 	pthread_t thread;
 	struct mutex lock;
 	struct cond wake;
 	bool stop;                     /* under lock */
+	struct damaged_files damaged;  /* under lock */
 	struct sample sample[SAMPLES]; /* under lock, a ring */
 	uint64_t samples;              /* under lock, taken so far */
 };
@@ -95,6 +101,11 @@ static bool manages_snapshots(const struct keeper *k)
 	return chosen == st.id && node_keeps_up(k->node);
 }
 
+static const char *schedule_error_text(enum vs_err err)
+{
+	return err == VS_ERR_MLINK ? "too many snapshots" : vs_err_text(err);
+}
+
 static void run_schedule(struct keeper *k)
 {
 	enum vs_err err = named_schedule_run(k->store);
@@ -102,7 +113,7 @@ static void run_schedule(struct keeper *k)
 	k->snapshots_ns = mono_ns();
 	if (err && err != k->schedule_err)
 		logfile(LOG_ID_FULL, "cannot take a scheduled snapshot: %s",
-			err == VS_ERR_MLINK ? "too many snapshots" : vs_err_text(err));
+			schedule_error_text(err));
 	k->schedule_err = err;
 }
 
@@ -121,16 +132,79 @@ static bool sweep_step(void *arg, uint64_t done, uint64_t total)
 	return rest(k, 0);
 }
 
+/* Only the node that runs the schedule knows the error; the others see that it is overdue. */
+static void watch_schedule(struct keeper *k)
+{
+	const char *failure = NULL;
+	bool missing = false;
+
+	if (replica_is_read_only(k->replica) || named_schedule_missing(k->store, &missing) ||
+	    !missing)
+		k->complete_ns = mono_ns();
+	else if (k->schedule_err)
+		failure = schedule_error_text(k->schedule_err);
+	else if (mono_ns() - k->complete_ns >= OVERDUE_S * NS_PER_S)
+		failure = "it is overdue; the leader's log has the cause";
+	atomic_store(&k->schedule_failure, failure);
+}
+
+const char *keeper_schedule_failure(struct keeper *k)
+{
+	return k ? atomic_load(&k->schedule_failure) : NULL;
+}
+
 static void manage_snapshots(struct keeper *k)
 {
 	const struct store_progress progress = {sweep_step, k};
 	struct fs *fs = atomic_load(&k->fs);
 
 	k->snapshots_ns = mono_ns();
-	if (!fs || !manages_snapshots(k))
+	if (!fs)
 		return;
-	run_schedule(k);
-	(void)!vfs_restore_sweep(fs, &progress); /* tried again at the next tick */
+	if (manages_snapshots(k)) {
+		run_schedule(k);
+		(void)!vfs_restore_sweep(fs, &progress); /* tried again at the next tick */
+	} else {
+		k->schedule_err = VS_OK;
+	}
+	watch_schedule(k);
+}
+
+/* --- damage --- */
+
+/* A search reads all metadata, so it is repeated only for other chunks or after a scrub. */
+static void name_damaged_files(struct keeper *k)
+{
+	struct chunk_id ids[STORE_DAMAGED_MAX];
+	uint32_t count = store_damaged_chunks(k->store, ids);
+	uint64_t began = mono_ns(), hash = 0;
+	struct damaged_files found;
+	struct store_stats st;
+
+	store_stats(k->store, &st);
+	for (uint32_t i = 0; i < count; i++) {
+		const uint64_t parts[] = {ids[i].index, ids[i].data_off, st.scrub.finished_real_ns};
+
+		hash += checksum_xxh3(parts, sizeof parts);
+	}
+	if (hash == k->damage_hash || began < k->search_ns)
+		return;
+	damaged_files_find(k->store, &found);
+	k->damage_hash = hash;
+	k->search_ns = mono_ns() + (mono_ns() - began) * REST;
+	mutex_lock(&k->lock);
+	k->damaged = found;
+	mutex_unlock(&k->lock);
+}
+
+void keeper_damaged_files(struct keeper *k, struct damaged_files *out)
+{
+	out->len = out->unnamed = 0;
+	if (!k)
+		return;
+	mutex_lock(&k->lock);
+	*out = k->damaged;
+	mutex_unlock(&k->lock);
 }
 
 /* --- scrub --- */
@@ -144,8 +218,10 @@ static bool step(void *arg, uint64_t done, uint64_t total)
 	(void)done;
 	(void)total;
 	/* A scrub may take days. */
-	if (go && mono_ns() - k->snapshots_ns >= NS_PER_S)
+	if (go && mono_ns() - k->snapshots_ns >= NS_PER_S) {
 		manage_snapshots(k);
+		name_damaged_files(k);
+	}
 	if (ms)
 		k->worked_ns = mono_ns();
 	return go;
@@ -264,6 +340,7 @@ static void *keep(void *arg)
 	do {
 		look_at_space(k);
 		manage_snapshots(k);
+		name_damaged_files(k);
 		scrub_if_due(k);
 	} while (rest(k, TICK_MS));
 	return NULL;
@@ -286,7 +363,7 @@ enum vs_err keeper_start(struct store *s, struct node *node, uint32_t scrub_s, s
 	k->node = node;
 	k->scrub_s = scrub_s;
 	k->resume = scrub_s && store_scrub_interrupted(s);
-	k->started_ns = mono_ns();
+	k->started_ns = k->complete_ns = mono_ns();
 	mutex_init(&k->lock);
 	cond_init(&k->wake);
 	if (pthread_create(&k->thread, NULL, keep, k)) {

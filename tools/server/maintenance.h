@@ -10,6 +10,7 @@
 
 #include "consensus/node/node.h"
 
+struct damaged_files;
 struct fs;
 struct keeper;
 struct replica;
@@ -31,8 +32,12 @@ void keeper_manage_snapshots(struct keeper *k, struct replica *replica, struct f
 /* Ends a scrub that is under way.  k may be NULL. */
 void keeper_stop(struct keeper *k);
 
-/* k may be NULL: nothing is known. */
+/* In these, k may be NULL: nothing is known. */
 void keeper_growth(struct keeper *k, struct keeper_growth *out);
+/* Why a scheduled snapshot is missing, as static text; NULL: none is. */
+const char *keeper_schedule_failure(struct keeper *k);
+/* As of the last search, which follows the discovery of damage within seconds. */
+void keeper_damaged_files(struct keeper *k, struct damaged_files *out);
 
 /*
  * From free space at two moments, the first one first; pure.

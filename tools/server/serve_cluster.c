@@ -163,13 +163,13 @@ static bool find(struct node *n, uint32_t id, struct member *out, char *why)
 }
 
 /* A change takes effect before it commits, so one that leaves no majority cannot be undone. */
-static enum vs_err remove_member(struct node *n, uint32_t id, char *why)
+static enum vs_err remove_member(struct replica *r, uint32_t id, char *why)
 {
 	uint32_t voters = 0, reachable = 0, missing = 0;
 	struct node_status st;
 	bool needed = false;
 
-	node_status(n, &st);
+	node_status(replica_node(r), &st);
 	for (const struct node_peer *p = st.peer; p < st.peer + st.count; p++) {
 		bool up = !(p->health.faults & NODE_FAULT_UNREACHABLE);
 
@@ -182,7 +182,7 @@ static enum vs_err remove_member(struct node *n, uint32_t id, char *why)
 			missing = p->id;
 	}
 	if (!needed || !missing || reachable > voters / 2)
-		return node_member_remove(n, id);
+		return cluster_remove_member(replica_cluster(r), id);
 	snprintf(why, ADMIN_WHY_MAX,
 		 "removing node %u would leave no majority, because node %u is unreachable; "
 		 "start or remove that node first",
@@ -190,9 +190,21 @@ static enum vs_err remove_member(struct node *n, uint32_t id, char *why)
 	return VS_ERR_BUSY;
 }
 
+static enum vs_err add_member(struct replica *r, const struct member *m, char *why)
+{
+	enum vs_err err = replica_barrier(r);
+
+	if (err || !cluster_was_removed(replica_cluster(r), m->id))
+		return err ? err : node_member_set(replica_node(r), m);
+	snprintf(why, ADMIN_WHY_MAX,
+		 "node %u was removed, and its id cannot be used again; choose a new id", m->id);
+	return VS_ERR_EXIST;
+}
+
 enum vs_err serve_member(void *arg, struct bytes request, const struct store_progress *progress,
 			 struct writer *out, char *why)
 {
+	struct replica *r = ((const struct admin_commands *)arg)->replica;
 	struct node *n = node_of(arg, why);
 	struct member m = {.id = (uint32_t)number_of(request, "id")};
 	struct admin_field op, addr;
@@ -202,7 +214,7 @@ enum vs_err serve_member(void *arg, struct bytes request, const struct store_pro
 	if (!n || !m.id || admin_find(request, "op", ADMIN_TEXT, &op))
 		return n ? VS_ERR_INVAL : VS_ERR_NOTSUP;
 	if (!strcmp(op.text, "remove"))
-		return find(n, m.id, &m, why) ? remove_member(n, m.id, why) : VS_ERR_NOENT;
+		return find(n, m.id, &m, why) ? remove_member(r, m.id, why) : VS_ERR_NOENT;
 	if (!strcmp(op.text, "promote")) {
 		if (!find(n, m.id, &m, why))
 			return VS_ERR_NOENT;
@@ -215,7 +227,7 @@ enum vs_err serve_member(void *arg, struct bytes request, const struct store_pro
 	memcpy(m.addr, addr.text, strlen(addr.text));
 	m.role = MEMBER_LEARNER;
 	m.promote = true;
-	return node_member_set(n, &m);
+	return add_member(r, &m, why);
 }
 
 enum vs_err serve_transfer(void *arg, struct bytes request, const struct store_progress *progress,

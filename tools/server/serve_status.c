@@ -1,7 +1,9 @@
 #include "tools/server/serve_status.h"
 
+#include "engine/store/history.h"
 #include "tools/common/json.h"
 #include "tools/common/version.h"
+#include "tools/server/damaged_files.h"
 #include "tools/server/health.h"
 #include "tools/server/maintenance.h"
 #include "tools/server/serve_cluster.h"
@@ -10,6 +12,18 @@
 
 #include <stdio.h>
 #include <unistd.h>
+
+static void collect_snapshots(const struct admin_commands *c, struct statistics *s)
+{
+	struct catalog catalog;
+
+	if (!catalog_load(c->store, NULL, &catalog) && catalog.count) {
+		s->snapshots = catalog.count;
+		s->newest_snapshot_s = catalog.snapshots[catalog.count - 1].created_ns / 1000000000;
+	}
+	catalog_free(&catalog);
+	s->schedule_failure = keeper_schedule_failure(c->keeper);
+}
 
 /* Gather everything that statistics.h refers to, and the facts for the health check. */
 static void collect(const struct admin_commands *c, struct statistics *s,
@@ -20,6 +34,7 @@ static void collect(const struct admin_commands *c, struct statistics *s,
 	memset(s, 0, sizeof *s);
 	store_stats(c->store, &s->store);
 	fs_stats(c->fs, &s->fs);
+	collect_snapshots(c, s);
 	replica_tier_status(c->replica, &s->tier);
 	for (enum opstats_kind kind = 0; kind < OPSTATS_KINDS; kind++) {
 		uint64_t count = atomic_load(&ops->latency[kind].count);
@@ -47,7 +62,12 @@ static void collect(const struct admin_commands *c, struct statistics *s,
 				       .read_only = c->read_only,
 				       .damaged = node_damaged_items(&s->store),
 				       .now_s = store_now_ns(c->store) / 1000000000,
-				       .cluster = s->clustered ? &s->cluster : NULL};
+				       .cluster = s->clustered ? &s->cluster : NULL,
+				       .schedule_failure = s->schedule_failure};
+	for (uint32_t i = 0; i < s->cluster.count; i++)
+		if (cluster_tls_failure(replica_cluster(c->replica), s->cluster.peer[i].id,
+					s->tls_failure[i]))
+			facts->tls_failure[i] = s->tls_failure[i];
 }
 
 /* A field name such as node3_lag. */
@@ -192,6 +212,14 @@ static void put_slowest(struct fs *fs, struct writer *w)
 	}
 }
 
+static void put_damaged_files(const struct admin_commands *c, struct writer *w)
+{
+	struct damaged_files damaged;
+
+	keeper_damaged_files(c->keeper, &damaged);
+	damaged_files_put(&damaged, w);
+}
+
 static void put_status(const struct admin_commands *c, bool with_names, struct writer *w)
 {
 	static const char *const durability[] = {"close", "strict", "fsync"};
@@ -223,6 +251,8 @@ static void put_status(const struct admin_commands *c, bool with_names, struct w
 	put_slowest(c->fs, w);
 	if (s.clustered)
 		put_cluster(c, &s, w);
+	if (with_names)
+		put_damaged_files(c, w);
 }
 
 void serve_put_public_status(const struct admin_commands *c, struct writer *w)

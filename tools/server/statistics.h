@@ -21,6 +21,8 @@ struct statistics {
 	struct store_space space;
 	struct fs_stats fs;
 	struct tier_status tier;
+	uint64_t snapshots, newest_snapshot_s;
+	const char *schedule_failure; /* NULL: none */
 	uint64_t operations, operation_ns;
 	uint64_t sync_operations, sync_operation_ns; /* close and fsync */
 	bool clustered;                              /* the rest is zero on a single node */
@@ -28,6 +30,7 @@ struct statistics {
 	struct node_counts counts;
 	struct lease_stats lease;
 	uint64_t elections;
+	char tls_failure[MEMBERS_MAX][TLS_WHY_MAX]; /* for each of cluster.peer */
 };
 
 #define STATISTICS(FIELD, METRIC)                                                               \
@@ -71,6 +74,11 @@ struct statistics {
 	       "Limit of dirty_bytes.")                                                         \
 	METRIC("open_files", s->fs.open_files, "open_files", "Files open in the mount.")        \
 	METRIC("recovered", s->fs.recovered, "recovered_entries", "Entries in /.recovered.")    \
+	METRIC("snapshots", s->snapshots, "snapshots", "Named snapshots.")                      \
+	METRIC("newest_snapshot_s", s->newest_snapshot_s, "newest_snapshot_timestamp_seconds",  \
+	       "When the newest snapshot was taken, 0 for none.")                               \
+	METRIC("snapshot_schedule_failing", s->schedule_failure != NULL,                        \
+	       "snapshot_schedule_failing", "1 if a scheduled snapshot is missing.")            \
 	METRIC("commits", s->fs.commits, "commits_total", "Commits of file data.")              \
 	METRIC("commit_errors", s->fs.errors, "commit_errors_total", "Commits that failed.")    \
 	METRIC("fsyncs", s->store.log.syncs, "fsyncs_total", "Syncs of the log.")               \

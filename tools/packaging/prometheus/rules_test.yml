@@ -161,3 +161,15 @@ tests:
           - exp_labels: {severity: critical, instance: a}
             exp_annotations: {summary: "The certificate or CA of a has expired or expires within 3 days."}
       - {eval_time: 90m, alertname: VeriStoreCertificateCritical}
+
+  - interval: 1m
+    input_series:
+      - {series: 'veristore_snapshot_schedule_failing{instance="a"}', values: 0x29 1x29 0x59}
+    alert_rule_test:
+      - {eval_time: 30m, alertname: VeriStoreSnapshotScheduleFailing}
+      - eval_time: 55m
+        alertname: VeriStoreSnapshotScheduleFailing
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: a}
+            exp_annotations: {summary: "A scheduled snapshot is missing on a."}
+      - {eval_time: 90m, alertname: VeriStoreSnapshotScheduleFailing}

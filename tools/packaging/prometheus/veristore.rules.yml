@@ -79,6 +79,13 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has not finished a scrub in 14 days."
 
+      - alert: VeriStoreSnapshotScheduleFailing
+        expr: veristore_snapshot_schedule_failing == 1
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "A scheduled snapshot is missing on {{ $labels.instance }}."
+
       - alert: VeriStoreCertificateExpiring
         expr: veristore_certificate_expiry_timestamp_seconds - time() < 30 * 86400
         for: 5m
