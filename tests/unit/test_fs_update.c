@@ -32,11 +32,12 @@ static uint64_t size_of(const struct update *u)
 	return (uint64_t)u->count * u->stride + u->len + 3 * CHUNK + 77;
 }
 
-/* Write version over the ranges; stops when the power is off. */
-static void write_ranges(struct world *w, struct vfs_handle *h, const struct update *u,
+/* Write version over the ranges; stops when the power is off.  False: that was before the first. */
+static bool write_ranges(struct world *w, struct vfs_handle *h, const struct update *u,
 			 char version)
 {
 	char *b = malloc(u->len);
+	bool written = false;
 
 	memset(b, version, u->len);
 	for (uint32_t n = 0; n < u->count && !env_mem_is_off(w->env); n++) {
@@ -44,8 +45,10 @@ static void write_ranges(struct world *w, struct vfs_handle *h, const struct upd
 			vfs_write(w->fs, &w->c, h, (uint64_t)n * u->stride, b, u->len, false);
 
 		assert_true(!err || env_mem_is_off(w->env));
+		written |= !err;
 	}
 	free(b);
+	return written;
 }
 
 /* The one version all ranges have; what lies between them is 'o'. */
@@ -89,7 +92,7 @@ static bool update_once(const struct update *u, uint32_t k, enum env_mem_crash m
 {
 	struct vfs_handle *h;
 	struct world w;
-	bool done = false;
+	bool written, done;
 	char v;
 	uint64_t id;
 
@@ -97,10 +100,9 @@ static bool update_once(const struct update *u, uint32_t k, enum env_mem_crash m
 	id = old_file(&w, u);
 	h = open_id(&w, id, VFS_OPEN_WRITE);
 	env_mem_fail_at(w.env, k, ENV_MEM_FAIL_POWER);
-	write_ranges(&w, h, u, 'n');
+	written = write_ranges(&w, h, u, 'n');
 	w.c.index = 0;
-	if (!vfs_flush(w.fs, &w.c, h) && !replica_sync(w.replica, w.c.index))
-		done = true;
+	done = !vfs_flush(w.fs, &w.c, h) && !replica_sync(w.replica, w.c.index) && written;
 	env_mem_fail_at(w.env, 0, ENV_MEM_FAIL_POWER);
 	if (env_mem_is_off(w.env)) {
 		world_revive(&w, mode);
