@@ -69,28 +69,36 @@ static enum vs_err VS_MUST_USE save(struct fs *fs, struct inode *i)
 	return err;
 }
 
+static bool save_is_due(struct fs *fs, struct inode *i)
+{
+	const struct draft *d = inode_draft(i);
+
+	if (i->unlinked || committer_commits(i) || !(i->pending || (d && draft_replaces(d))))
+		return false;
+	return fs->ending || fs_now_ms(fs) - i->saved_ms >=
+				     fs->config.commit_ms - fs->config.commit_ms / FS_TICKS;
+}
+
 void aside_run(struct fs *fs)
 {
 	struct inode_walk w = {0};
 	struct inode *i;
 
 	/* A save without an answer would cost the writer its draft (V11). */
-	if (!fs->config.recovered_s || !fs_has_leader(fs))
+	if (!fs->config.recovered_s || (!fs->ending && !fs_has_leader(fs)))
 		return;
 	while ((i = inode_next_dirty(&fs->table, &w))) {
-		const struct draft *d;
+		enum vs_err err = VS_OK;
 
 		inode_claim(&fs->table, i);
-		d = inode_draft(i);
-		if (!i->unlinked && (i->pending || (d && draft_replaces(d))) &&
-		    !committer_commits(i) &&
-		    fs_now_ms(fs) - i->saved_ms >=
-			    fs->config.commit_ms - fs->config.commit_ms / FS_TICKS) {
+		if (save_is_due(fs, i)) {
 			i->saved_ms = fs_now_ms(fs);
-			/* After a failure the data is still in the draft; the close reports errors.
-			 */
-			(void)!save(fs, i);
+			err = save(fs, i);
 		}
+		/* Until the mount ends the data stays in the draft, and the close reports errors.
+		 */
+		if (err && fs->ending)
+			fs_note_error(fs, i, err);
 		inode_give(&fs->table, i);
 	}
 }

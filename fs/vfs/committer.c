@@ -122,7 +122,7 @@ enum vs_err committer_run(struct fs *fs, bool all)
 
 		inode_claim(&fs->table, i);
 		unlinked = i->unlinked;
-		if (due(i, inode_draft(i), all))
+		if (due(i, inode_draft(i), all || (fs->ending && i->pending)))
 			err = commit_all(fs, i, NULL);
 		if (err)
 			fs_note_error(fs, i, err);

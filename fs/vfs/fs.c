@@ -166,6 +166,20 @@ static void release_all(struct fs *fs)
 	}
 }
 
+/*
+ * Files that a user holds although the mount is gone.  New files and updates in place are
+ * committed.  A half-written replacement must not destroy the old content (P2), so it is saved,
+ * and its release moves it to /.recovered.
+ */
+static enum vs_err VS_MUST_USE commit_open_files(struct fs *fs)
+{
+	uint64_t errors = atomic_load(&fs->errors);
+	enum vs_err err = committer_run(fs, false);
+
+	aside_run(fs);
+	return !err && atomic_load(&fs->errors) != errors ? atomic_load(&fs->last_error) : err;
+}
+
 enum vs_err fs_free(struct fs *fs)
 {
 	enum vs_err err, sync_err;
@@ -173,14 +187,9 @@ enum vs_err fs_free(struct fs *fs)
 	struct inode *i;
 
 	committer_stop(fs);
-	/*
-	 * Files that a user holds although the mount is gone: what was written in
-	 * place is committed; a new or replaced file whose user did not come to its
-	 * close is half-written and goes (P2).
-	 */
 	orphans_stop(fs);
 	fs->ending = true;
-	err = committer_run(fs, false);
+	err = commit_open_files(fs);
 	release_all(fs);
 	/* What could not be committed was reported; here it ends. */
 	while ((i = inode_next_dirty(&fs->table, &w))) {

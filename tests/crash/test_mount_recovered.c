@@ -154,15 +154,35 @@ static void status_and_backup(void)
 	assert_non_null(strstr(shell_output("veristore-admin -s d2 status"), ".recovered"));
 }
 
-static void stopped_with_open_files(void)
+static void hold_unfinished_files(void)
 {
 	file_put("A/replaced", "old");
 	hold("A/created", REPLACE, "one");
+	hold("A/empty", REPLACE, "");
+	hold("A/large", REPLACE, repeated(3000001));
 	hold("A/replaced", REPLACE, "two");
+}
+
+/* An orderly stop commits new files.  A replaced file keeps its old content (P2). */
+static void assert_stop_keeps_everything(void)
+{
 	assert_store_is_sound();
-	assert_saved("created", "one");
+	assert_output("cd B; cat created empty replaced; tr -cd x <large | wc -c", "oneold3000001");
 	assert_saved("replaced", "two");
-	assert_output("ls B/; cat B/replaced", "replaced\nold");
+	assert_output("ls " SAVED, "replaced");
+}
+
+static void stopped_before_a_save(void)
+{
+	hold_unfinished_files();
+	assert_stop_keeps_everything();
+}
+
+static void stopped_after_a_save(void)
+{
+	hold_unfinished_files();
+	await_timer();
+	assert_stop_keeps_everything();
 }
 
 static void real_entry_of_that_name(void)
@@ -220,12 +240,13 @@ static void evicted_for_space(void)
 	assert_store_is_sound();
 }
 
-#define CASES(nodes)                                                   \
-	MOUNTCASE(unfinished_files, nodes, "commit=1"),                \
-		MOUNTCASE(shell_redirect, nodes, "commit=1"),          \
-		MOUNTCASE(permissions, nodes, "commit=1"),             \
-		MOUNTCASE(status_and_backup, nodes, "commit=1"),       \
-		MOUNTCASE(stopped_with_open_files, nodes, "commit=1"), \
+#define CASES(nodes)                                                    \
+	MOUNTCASE(unfinished_files, nodes, "commit=1"),                 \
+		MOUNTCASE(shell_redirect, nodes, "commit=1"),           \
+		MOUNTCASE(permissions, nodes, "commit=1"),              \
+		MOUNTCASE(status_and_backup, nodes, "commit=1"),        \
+		MOUNTCASE(stopped_before_a_save, nodes, "commit=3600"), \
+		MOUNTCASE(stopped_after_a_save, nodes, "commit=1"),     \
 		MOUNTCASE(expiry, nodes, "commit=1")
 
 int main(void)

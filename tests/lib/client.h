@@ -12,6 +12,8 @@
  *   begun, not acknowledged       all of it or nothing of it (P2, P3)
  *   not begun                     nothing of it
  *
+ * An orderly stop (`cut`) also commits the part of a new file that was written.
+ *
  * A check that succeeds narrows what the next check of the same directory
  * accepts to what it saw, so nothing may come and go at later crashes.
  *

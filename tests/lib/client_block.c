@@ -130,6 +130,10 @@ static bool check_blocks(struct client *c, int dirfd, const char *name, size_t b
 		return true;
 	if (!buf)
 		return client_wrong(c, "%s: %s", name, strerror(errno));
+	if (c->cut && c->acked == 0 && len < BLOCKS * block) { /* stopped while it was made */
+		free(buf);
+		return true;
+	}
 	old = malloc(block);
 	if (!old || len != BLOCKS * block)
 		good = client_wrong(c, "%s: %zu bytes", name, len);

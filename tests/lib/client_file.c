@@ -49,14 +49,39 @@ static bool is_content(const struct client *c, uint64_t n, const uint8_t *buf, s
 	return memcmp(buf, file_buf, len) == 0;
 }
 
+/* Length of version n + 1, which begins with its number. */
+static size_t version_len(const struct client *c, uint64_t n)
+{
+	size_t len = 8 + file_len(c, n);
+
+	return len < FILE_MAX ? len : FILE_MAX;
+}
+
+/* Remove a new file if an orderly stop left it with only the beginning of its content. */
+static void remove_if_cut(struct client *c, int dirfd, const char *name, uint64_t n, size_t whole)
+{
+	size_t len = 0;
+	uint8_t *buf = c->cut ? client_slurp(dirfd, name, &len) : NULL;
+
+	if (buf && len < whole) {
+		client_fill(c, n, file_buf, whole);
+		if (!memcmp(buf, file_buf, len))
+			unlinkat(dirfd, name, 0);
+	}
+	free(buf);
+}
+
 /* The file is whole content n, or absent when that is allowed (*there says which). */
 static bool check_new(struct client *c, int dirfd, const char *name, uint64_t n, bool may_lack,
 		      bool *there)
 {
 	size_t len = 0;
-	uint8_t *buf = client_slurp(dirfd, name, &len);
+	uint8_t *buf;
 	bool good;
 
+	if (may_lack)
+		remove_if_cut(c, dirfd, name, n, file_len(c, n));
+	buf = client_slurp(dirfd, name, &len);
 	*there = buf != NULL;
 	if (!buf && errno == ENOENT && may_lack)
 		return true;
@@ -122,12 +147,10 @@ void client_replace_run(struct client *c)
 	for (;;) {
 		uint64_t n = client_next(c), slot = n % REPLACE_FILES;
 		struct rnd r = client_rnd(c, n + ((uint64_t)1 << 40));
-		size_t len = 8 + file_len(c, n);
+		size_t len = version_len(c, n);
 		char name[NAME_MAX_LEN];
 		int fd;
 
-		if (len > FILE_MAX)
-			len = FILE_MAX;
 		client_fill(c, n + 1, file_buf, len);
 		snprintf(name, sizeof(name), "r%llu", (unsigned long long)slot);
 		c->slot_begun[slot] = c->begun = n + 1;
@@ -144,15 +167,13 @@ void client_replace_run(struct client *c)
 static uint64_t version_of(const struct client *c, const uint8_t *buf, size_t len)
 {
 	uint64_t v;
-	size_t want;
 
 	if (len < 8)
 		return 0;
 	memcpy(&v, buf, 8);
 	if (v == 0 || v > c->begun)
 		return 0;
-	want = 8 + file_len(c, v - 1);
-	if (len != (want > FILE_MAX ? FILE_MAX : want))
+	if (len != version_len(c, v - 1))
 		return 0;
 	client_fill(c, v, file_buf, len);
 	return memcmp(buf, file_buf, len) == 0 ? v : 0;
@@ -185,9 +206,12 @@ bool client_replace_check(struct client *c, int dirfd)
 	uint64_t found;
 
 	for (uint64_t slot = 0; slot < REPLACE_FILES; slot++) {
+		uint64_t v = c->slot_begun[slot];
 		char name[NAME_MAX_LEN];
 
 		snprintf(name, sizeof(name), "r%llu", (unsigned long long)slot);
+		if (v && !c->slot_acked[slot])
+			remove_if_cut(c, dirfd, name, v, version_len(c, v - 1));
 		if (!check_version(c, dirfd, name, slot, &found))
 			return false;
 		c->slot_acked[slot] = c->slot_begun[slot] = found;
@@ -229,12 +253,10 @@ void client_rename_run(struct client *c)
 	for (;;) {
 		uint64_t n = client_next(c), slot = n % RENAME_FILES;
 		struct rnd r = client_rnd(c, n + ((uint64_t)1 << 40));
-		size_t len = 8 + file_len(c, n);
+		size_t len = version_len(c, n);
 		char name[NAME_MAX_LEN], temp[] = "t.XXXXXX";
 		int fd, how = (int)rnd_below(&r, 3);
 
-		if (len > FILE_MAX)
-			len = FILE_MAX;
 		client_fill(c, n + 1, file_buf, len);
 		snprintf(name, sizeof(name), "target%llu", (unsigned long long)slot);
 		c->slot_begun[slot] = c->begun = n + 1;
@@ -275,7 +297,10 @@ bool client_rename_check(struct client *c, int dirfd)
 
 		if (strncmp(e->d_name, "t.", 2) != 0)
 			continue;
+		remove_if_cut(c, dirfd, e->d_name, c->begun, version_len(c, c->begun - 1));
 		buf = client_slurp(dirfd, e->d_name, &len);
+		if (!buf && errno == ENOENT && c->cut)
+			continue;
 		if (!buf || version_of(c, buf, len) != c->begun)
 			good = client_wrong(c, "%s, %zu bytes, is half-written", e->d_name, len);
 		free(buf);
@@ -372,7 +397,7 @@ bool client_dup_check(struct client *c, int dirfd)
 		client_fill(c, n, file_buf, part_end(c, n, DUP_PARTS));
 		same = len <= part_end(c, n, DUP_PARTS) && memcmp(buf, file_buf, len) == 0;
 		free(buf);
-		if (!same || len == 0 || len < part_end(c, n, (uint32_t)least))
+		if (!same || (len == 0 && !c->cut) || len < part_end(c, n, (uint32_t)least))
 			return client_wrong(c, "%s: %zu bytes%s, at least %zu were acknowledged",
 					    name, len, same ? "" : ", not what was written",
 					    part_end(c, n, (uint32_t)least));

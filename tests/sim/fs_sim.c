@@ -462,7 +462,7 @@ static void restart(struct fs_sim *s)
 		check_accounts(s);
 }
 
-/* End in order: what was updated in place is committed, half-written new files go. */
+/* End in order: new files and updates in place are committed, replacements are not. */
 static void remount(struct fs_sim *s)
 {
 	enum vs_err err;
@@ -471,11 +471,11 @@ static void remount(struct fs_sim *s)
 	for (int i = 0; i < FSM_NODES; i++) {
 		struct fsm_node *n = &s->now.node[i];
 
-		if (!n->dirty || !n->nlink)
+		if ((!n->dirty && n->stage == FSM_SETTLED) || !n->nlink)
 			continue;
 		if (n->unsure)
 			fsm_maybe_commit(n);
-		else if (!n->replace && (n->stage == FSM_SETTLED || n->append))
+		else if (!n->replace || n->stage == FSM_PENDING)
 			fsm_commit(n);
 	}
 	sim_event(s, "end in order");
