@@ -18,7 +18,7 @@ BUILD='gcc make pkg-config libfuse3-dev fuse3 libcmocka-dev libisal-dev libxxhas
 	libssl-dev libjansson-dev libmicrohttpd-dev libedit-dev libzstd-dev
 	libcurl4-openssl-dev libexpat1-dev'
 MOUNT='acl attr sqlite3 git openssl curl jq iproute2 chromium zstd rsync e2fsprogs
-	dpkg-dev lintian systemd'
+	dpkg-dev lintian systemd lmdb-utils'
 S3='radosgw ceph-mon ceph-osd rclone s3fs curl jq openssl iproute2'
 GUEST='qemu-system-x86 kmod e2fsprogs xz-utils'
 CHECK='clang clang-format clang-tidy cppcheck shellcheck libclang-rt-14-dev'

@@ -11,13 +11,14 @@ MODULES='virtio_pci virtio_blk 9pnet_virtio 9p crc32c_generic ext4 overlay fuse 
 	unix_diag tcp_diag'
 
 # Software emulation, so that no privilege is needed.  The guest has no network device.
+# A processor without AVX, and fixed addresses (norandmaps), make the emulation faster.
 # shellcheck disable=SC2034,SC2054
-QEMU=(qemu-system-x86_64 -accel tcg,thread=multi -cpu max,la57=off -smp 2 -m 3G
+QEMU=(qemu-system-x86_64 -accel tcg,thread=multi -cpu Westmere -smp 2 -m 3G
 	-nic none -display none -vga none -monitor none -no-reboot -kernel "$KERNEL_DIR/vmlinuz")
 # On a busy machine the kernel would distrust the TSC, and its timer check would fail.
 # shellcheck disable=SC2034
 KERNEL_OPTIONS='console=ttyS0 quiet oops=panic panic=-1 mitigations=off
-	tsc=reliable clocksource=tsc no_timer_check'
+	tsc=reliable clocksource=tsc no_timer_check norandmaps'
 
 die()
 {
