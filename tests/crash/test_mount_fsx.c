@@ -3,13 +3,14 @@
  * whole file at the end of each round are compared.  Reads and writes by call,
  * by mapping and with O_DIRECT, truncate, holes, zero ranges, copies within
  * the file, SEEK_DATA and SEEK_HOLE, close and open, and starts of the daemon in
- * between.  In the manner of fsx (Apple, 1991).  P1, P5, F99.
+ * between.  In a cluster each open is on one of two nodes.  In the manner of fsx
+ * (Apple, 1991).  P1, P4, P5, F99.
  *
- * VS_FSX_SECONDS: time (8).  VS_SEEDS: that many rounds instead.
+ * VS_FSX_SECONDS: time for each setup (8).  VS_SEEDS: that many rounds instead.
  * VS_SEED_FIRST: the first.  VS_TRACE=1 prints every operation.
  */
 #include "tests/lib/rand.h"
-#include "tests/lib/testfs.h"
+#include "tests/lib/testcluster.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -52,14 +53,17 @@ static const char *const what_name[WHATS] = {
 	"direct write", "direct read", "seek",     "drop",      "append",
 };
 
-static struct testfs tfs;
+static struct testcluster cluster;
+static struct testfs *tfs; /* the node in use */
 static char path[TESTFS_PATH + 64];
 static uint8_t model[SIZE_MAX_FILE + PART_MAX], part[PART_MAX];
 static uint64_t size, seed_now;
 static int fd, direct, append;
 
-static void open_all(void)
+static void open_all(struct rnd *r)
 {
+	tfs = &cluster.node[cluster.count > 1 ? rnd_below(r, 2) : 0];
+	snprintf(path, sizeof(path), "%s/f%llu", tfs->mnt, (unsigned long long)seed_now);
 	fd = open(path, O_RDWR | O_CREAT | O_CLOEXEC, 0644);
 	direct = open(path, O_RDWR | O_DIRECT | O_CLOEXEC);
 	append = open(path, O_WRONLY | O_APPEND | O_CLOEXEC);
@@ -212,12 +216,13 @@ static void do_seek(uint64_t off)
 static void restart(struct rnd *r)
 {
 	if (rnd_chance(r, 1, 2)) {
-		assert_true(testfs_kill(&tfs));
+		assert_true(testfs_kill(tfs));
 	} else {
-		assert_true(testfs_unmount_idle(&tfs));
-		assert_true(testfs_wait_gone(&tfs, 60));
+		assert_true(testfs_unmount_idle(tfs));
+		assert_true(testfs_wait_gone(tfs, 60));
 	}
-	assert_true(testfs_start(&tfs, rnd_chance(r, 1, 2) ? "cache=4M,dirty=8M" : NULL));
+	cluster.options = rnd_chance(r, 1, 2) ? "cache=4M,dirty=8M" : "";
+	assert_true(testcluster_start(&cluster, (uint32_t)(tfs - cluster.node)));
 }
 
 static void one_op(struct rnd *r)
@@ -272,7 +277,7 @@ static void one_op(struct rnd *r)
 		close_all();
 		if (rnd_chance(r, 1, 10))
 			restart(r);
-		open_all();
+		open_all(r);
 		break;
 	case W_DIRECT_WRITE:
 		if (direct >= 0)
@@ -317,46 +322,50 @@ static void one_round(uint64_t seed)
 	seed_now = seed;
 	size = 0;
 	memset(model, 0, sizeof(model));
-	snprintf(path, sizeof(path), "%s/f%llu", tfs.mnt, (unsigned long long)seed);
-	open_all();
+	open_all(&r);
 	for (uint32_t k = 0; k < OPS; k++)
 		one_op(&r);
 	check_whole();
 	close_all();
 	if (rnd_chance(&r, 1, 3))
 		restart(&r);
-	open_all();
+	open_all(&r);
 	check_whole();
 	close_all();
 	assert_int_equal(unlink(path), 0);
 }
 
-static void test_fsx(void **state)
+static void run_rounds(uint32_t nodes)
 {
 	uint64_t seconds = testfs_env("VS_FSX_SECONDS", 8), seeds = testfs_env("VS_SEEDS", 0);
 	uint64_t begin = testfs_now_ms(), first = testfs_env("VS_SEED_FIRST", begin % 1000000), k;
 	char out[8192];
 
-	(void)state;
-	if (testfs_missing())
+	if (testfs_missing()) {
+		print_message("skipped: %s\n", testfs_missing());
 		skip();
+	}
+	/* small chunks: the file has many */
+	assert_true(testcluster_init(&cluster, nodes, "chunk=64K,segment=4M"));
+	begin = testfs_now_ms();
 	for (k = 0; seeds ? k < seeds : testfs_now_ms() - begin < seconds * 1000; k++)
 		one_round(first + k);
 	print_message("seeds %llu to %llu\n", (unsigned long long)first,
 		      (unsigned long long)(first + k - 1));
-	if (testfs_admin(&tfs, "scrub", out, sizeof(out)) != 0)
+	if (testfs_admin(tfs, "scrub", out, sizeof(out)) != 0)
 		fail_msg("scrub: %s", out);
 }
 
-static int setup(void **state)
+static void test_one_node(void **state)
 {
 	(void)state;
-	if (testfs_missing()) {
-		print_message("skipped: %s\n", testfs_missing());
-		return 0;
-	}
-	/* small chunks: the file has many */
-	return testfs_init(&tfs) && testfs_start(&tfs, "chunk=64K,segment=4M") ? 0 : -1;
+	run_rounds(1);
+}
+
+static void test_two_nodes(void **state)
+{
+	(void)state;
+	run_rounds(3);
 }
 
 static int teardown(void **state)
@@ -368,14 +377,16 @@ static int teardown(void **state)
 		close(direct);
 	if (append > 0)
 		close(append);
-	if (tfs.top[0])
-		testfs_fini(&tfs);
+	testcluster_fini(&cluster);
 	return 0;
 }
 
 int main(void)
 {
-	const struct CMUnitTest tests[] = {cmocka_unit_test(test_fsx)};
+	const struct CMUnitTest tests[] = {
+		cmocka_unit_test_teardown(test_one_node, teardown),
+		cmocka_unit_test_teardown(test_two_nodes, teardown),
+	};
 
-	return cmocka_run_group_tests(tests, setup, teardown);
+	return cmocka_run_group_tests(tests, NULL, NULL);
 }
