@@ -12,6 +12,7 @@
 #include <sys/mman.h>
 #include <sys/resource.h>
 #include <sys/sendfile.h>
+#include <sys/utsname.h>
 
 enum { PAGE = 4096, MANY = 64 * PAGE };
 
@@ -249,6 +250,16 @@ static void case_locks(void)
 	R(fcntl(open(".", O_RDONLY), F_NOTIFY, DN_CREATE));
 }
 
+/* Before Linux 6.6, FUSE does not report the birth time. */
+static unsigned compared_fields(void)
+{
+	struct utsname u;
+
+	if (uname(&u))
+		abort();
+	return STATX_BASIC_STATS | (strverscmp(u.release, "6.6") < 0 ? 0 : STATX_BTIME);
+}
+
 static void note_statx(int line, const char *name, unsigned mask)
 {
 	struct statx x;
@@ -257,9 +268,8 @@ static void note_statx(int line, const char *name, unsigned mask)
 		fprintf(notes, "%d: statx %s\n", line, strerrorname_np(errno));
 		return;
 	}
-	fprintf(notes, "%d: mask %x mode %o attr %llx\n", line,
-		x.stx_mask & (STATX_BASIC_STATS | STATX_BTIME), x.stx_mode,
-		(unsigned long long)(x.stx_attributes & STATX_ATTR_MOUNT_ROOT));
+	fprintf(notes, "%d: mask %x mode %o attr %llx\n", line, x.stx_mask & compared_fields(),
+		x.stx_mode, (unsigned long long)(x.stx_attributes & STATX_ATTR_MOUNT_ROOT));
 }
 
 static void case_statx(void)
