@@ -25,6 +25,7 @@ consensus='unit/test_raft_parts sim/test_raft_faults sim/test_raft_faults_more
 	sim/test_raft_faults_disk sim/test_raft_edges sim/test_raft_sim sim/test_raft_exhaust'
 fs='sim/test_fs_sim unit/test_fs_names unit/test_fs_data unit/test_fs_mount'
 group='sim/test_fs_scenario sim/test_node sim/test_node_space sim/test_fs_group'
+pages='crash/test_mount_pages'
 posix='unit/test_env_posix crash/test_mount_power_loss'
 
 # Copy the sources with all mutations to $dir/src; prints "NAME FILE" for each.
@@ -85,7 +86,7 @@ build()
 	END
 	# shellcheck disable=SC2046,SC2086
 	make -C "$dir/src" -j"$(nproc)" $([[ ${TESTS:-mount} != *mount* ]] || echo programs) \
-		$(printf 'build/release/tests/%s\n' ${TESTS:-$engine $store $consensus $fs $group $posix} |
+		$(printf 'build/release/tests/%s\n' ${TESTS:-$engine $store $consensus $fs $group $posix $pages} |
 			sort -u) >"$dir/build.log" 2>&1 ||
 		{ tail -n 20 "$dir/build.log"; return 1; }
 }
@@ -118,6 +119,7 @@ while read -r name file; do
 	[ $# = 0 ] || [[ " $* " == *" $name "* ]] || continue
 	case $file:$name in
 	*:group-* | *:lease-*) tests=$group ;;
+	*:pages-*) tests=$pages ;;
 	*:edge-*) tests=$store ;;
 	engine/base/env_posix.c:*) tests=$posix ;;
 	engine/*) tests=$engine ;;

@@ -176,6 +176,24 @@ enum vs_err object_lock_find(struct store *s, uint64_t object,
 	return err;
 }
 
+enum vs_err object_txn_if_usage_unchanged(struct store *s, struct txn *t, uint64_t object)
+{
+	struct locks all = {0};
+	enum vs_err err = load(s, object, &all);
+	struct key k;
+
+	key_u64(&k, KEY_LOCK, object);
+	/* Uses sort last.  Without one, the traffic of other locks need not fail the condition. */
+	if (all.count && all.v[all.count - 1].usage) {
+		txn_if_value(t, &k, bytes_of(all.version, sizeof all.version));
+	} else {
+		k.b[k.len++] = CLASS_USAGE;
+		txn_if_empty(t, &k);
+	}
+	free(all.v);
+	return err;
+}
+
 /* The transaction is about the locks as they were read. */
 static void change(struct txn *t, uint64_t object, const struct locks *all)
 {

@@ -29,7 +29,7 @@
 enum object_usage {
 	USAGE_NONE,
 	USAGE_MAP,     /* also excludes the fcntl locks of other sessions */
-	USAGE_MAY_MAP, /* excludes only other sessions' mappings */
+	USAGE_MAY_MAP, /* taken by release 0.2.0 only; excludes only other sessions' mappings */
 	USAGE_EXECUTE,
 };
 
@@ -58,6 +58,10 @@ enum vs_err VS_MUST_USE object_lock_find(struct store *s, uint64_t object,
  */
 enum vs_err VS_MUST_USE object_txn_lock(struct store *s, struct txn *t, uint64_t object,
 					const struct object_lock *want, bool unlock);
+
+/* Add a condition that fails if a use of the object begins from now on. */
+enum vs_err VS_MUST_USE object_txn_if_usage_unchanged(struct store *s, struct txn *t,
+						      uint64_t object);
 
 /* Add the loss of all locks that session has on object, at most a bounded number at a time. */
 enum vs_err VS_MUST_USE object_txn_unlock_session(struct store *s, struct txn *t, uint64_t object,

@@ -23,29 +23,42 @@ static void tell_mode(fuse_req_t req, fuse_ino_t ino, const struct vfs_call *c)
 		(void)fuse_lowlevel_notify_inval_inode(g->se, ino, -1, 0);
 }
 
-static uint32_t open_flags(fuse_req_t req, int flags)
+/* The flags that a WRITE repeats. */
+static uint32_t write_flags(fuse_req_t req, int flags)
 {
 	if (((const struct fuse_glue *)fuse_req_userdata(req))->sync)
 		flags |= O_DSYNC;
-	return (flags & O_TRUNC ? VFS_OPEN_TRUNC : 0) | (flags & O_APPEND ? VFS_OPEN_APPEND : 0) |
-	       (flags & O_NOATIME ? VFS_OPEN_NOATIME : 0) | (flags & O_DSYNC ? VFS_OPEN_SYNC : 0) |
-	       ((flags & O_ACCMODE) != O_RDONLY ? VFS_OPEN_WRITE : 0);
+	return (flags & O_APPEND ? VFS_OPEN_APPEND : 0) | (flags & O_DSYNC ? VFS_OPEN_SYNC : 0);
 }
 
-/* In a cluster, writable handles bypass the page cache: only a commit places an append. */
-static bool uses_direct_io(const struct fuse_glue *g, struct vfs_handle *h, int flags)
+/*
+ * In a cluster, writable handles bypass the page cache: only a commit places an append.  Before
+ * Linux 6.6 such a handle cannot be mapped, so there O_RDWR uses the cache.
+ */
+static bool writes_directly(const struct fuse_glue *g, int flags)
 {
-	/* A mapping is detected by its first READ, so a reader must not fill the pages for it. */
-	if ((flags & O_ACCMODE) == O_RDONLY)
-		return g->direct_mmap && view_has_writer(h);
 	if (!vfs_shared(g->fs))
 		return g->direct_writes && (flags & (O_ACCMODE | O_APPEND)) == O_WRONLY;
-	/*
-	 * Before Linux 6.6 a mapping cannot be told from a read, but direct I/O refuses a shared
-	 * one.  So only the first node that opens the file for reading and writing may map it.
-	 */
-	return g->direct_mmap || (flags & (O_ACCMODE | O_APPEND)) != O_RDWR ||
-	       usage_begin(g->fs, h, USAGE_MAY_MAP);
+	return g->direct_mmap || (flags & O_ACCMODE) != O_RDWR;
+}
+
+static uint32_t open_flags(fuse_req_t req, int flags)
+{
+	uint32_t all = write_flags(req, flags) | (flags & O_TRUNC ? VFS_OPEN_TRUNC : 0) |
+		       (flags & O_NOATIME ? VFS_OPEN_NOATIME : 0);
+
+	if ((flags & O_ACCMODE) == O_RDONLY)
+		return all;
+	return all | VFS_OPEN_WRITE | ((flags & O_ACCMODE) == O_RDWR ? VFS_OPEN_MAP : 0) |
+	       (writes_directly(fuse_req_userdata(req), flags) ? VFS_OPEN_DIRECT : 0);
+}
+
+static bool uses_direct_io(const struct fuse_glue *g, const struct vfs_handle *h)
+{
+	if (vfs_handle_flags(h) & VFS_OPEN_WRITE)
+		return vfs_handle_flags(h) & VFS_OPEN_DIRECT;
+	/* A mapping is detected by its first READ, so a reader should not fill the pages for it. */
+	return g->direct_mmap && view_has_writer(h);
 }
 
 /* Fill in the reply for a new handle, which is released on failure. */
@@ -58,13 +71,15 @@ static enum vs_err VS_MUST_USE finish_open(fuse_req_t req, struct vfs_handle *h,
 
 	if (!err)
 		err = view_open(g->fs, h, view, by_name, &keep_pages);
+	if (!err)
+		err = usage_open(g->fs, h, view, &keep_pages);
 	if (err) {
 		vfs_release(g->fs, h);
 		return err;
 	}
 	fi->fh = (uintptr_t)h;
 	fi->keep_cache = keep_pages;
-	fi->direct_io = uses_direct_io(g, h, fi->flags);
+	fi->direct_io = uses_direct_io(g, h);
 	/* Such a close has nothing to commit; but in a cluster it gives up locks. */
 	fi->noflush = !vfs_shared(g->fs) &&
 		      !(vfs_handle_flags(h) & (VFS_OPEN_WRITE | VFS_OPEN_TRUNC | VFS_OPEN_CREATED));
@@ -101,6 +116,7 @@ void fuse_op_create(fuse_req_t req, fuse_ino_t parent, const char *name, mode_t 
 	l.fi = *fi;
 	if (!err) {
 		(void)!view_attr(fuse_fs_of(req), VIEW_LOOKUP, &l.attr);
+		l.attr.volatile_ |= fuse_reads_are_watched(fuse_req_userdata(req), l.handle);
 		err = finish_open(req, l.handle, l.attr.view, false, &l.fi);
 	}
 	if (err) {
@@ -131,48 +147,55 @@ void fuse_op_open(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 void fuse_op_release(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 {
 	(void)ino;
+	usage_drop_inherited(fuse_fs_of(req), fuse_handle_of(fi));
 	vfs_release(fuse_fs_of(req), fuse_handle_of(fi));
 	fuse_reply_err(req, 0);
 }
 
-void fuse_answer_read(fuse_req_t req, struct vfs_handle *h, size_t size, off_t off)
+void fuse_answer_read(fuse_req_t req, struct vfs_handle *h, size_t size, off_t off, bool fills)
 {
+	struct fs *fs = fuse_fs_of(req);
+	uint64_t id = vfs_handle_id(h);
+	bool fragmented = fills && usage_fill(fs, h, (uint64_t)off, size);
 	size_t got = 0;
 	void *own, *buf = fuse_ops_buffer(size, &own);
-	enum vs_err err =
-		buf ? vfs_read(fuse_fs_of(req), h, (uint64_t)off, buf, size, &got) : VS_ERR_NOMEM;
+	enum vs_err err = VS_ERR_NOMEM;
 
+	if (fills)
+		view_fill(fs, h);
+	if (buf)
+		err = vfs_read(fs, h, (uint64_t)off, buf, size, &got);
 	if (err)
 		fuse_reply_vs(req, err);
 	else
 		fuse_reply_buf(req, buf, got);
 	free(own);
+	if (fragmented)
+		usage_drop_fragmented(fs, id);
 }
 
-/* A writable handle uses direct I/O, so page I/O through it comes from a mapping. */
-static bool is_mapped(fuse_req_t req, const struct vfs_handle *h)
+bool fuse_reads_are_watched(const struct fuse_glue *g, const struct vfs_handle *h)
 {
-	const struct fuse_glue *g = fuse_req_userdata(req);
-
-	return g->direct_mmap && fuse_ops_request()->fills_pages &&
-	       (vfs_handle_flags(h) & VFS_OPEN_WRITE);
+	return vfs_shared(g->fs) &&
+	       (vfs_handle_flags(h) & (VFS_OPEN_MAP | VFS_OPEN_DIRECT)) == VFS_OPEN_MAP;
 }
 
 void fuse_op_read(fuse_req_t req, fuse_ino_t ino, size_t size, off_t off, struct fuse_file_info *fi)
 {
+	struct fs *fs = fuse_fs_of(req);
 	struct vfs_handle *h = fuse_handle_of(fi);
-	enum vs_err err = is_mapped(req, h) ? usage_begin(fuse_fs_of(req), h, USAGE_MAP) : VS_OK;
+	bool fills = fuse_ops_request()->fills_pages;
+	enum vs_err err = fills && usage_is_fault(fs, h) ? usage_begin(fs, h, USAGE_MAP) : VS_OK;
 
 	(void)ino;
-	if (fuse_ops_request()->fills_pages)
-		view_fill(fuse_fs_of(req), h);
+	vfs_write_ended(h, fuse_ops_request()->caller);
 	vfs_handle_noatime(h, fi->flags & O_NOATIME);
 	if (err == VS_ERR_BUSY)
 		fuse_locks_await_mapping(req, h, size, off);
 	else if (err)
 		fuse_reply_vs(req, err);
 	else
-		fuse_answer_read(req, h, size, off);
+		fuse_answer_read(req, h, size, off, fills);
 }
 
 /* Answer a change of a file's content; with VFS_OPEN_SYNC, when it is durable. */
@@ -189,6 +212,14 @@ static void answer_write(struct later *l, fuse_ino_t ino, const struct vfs_call 
 				 PROMISE_NAME);
 }
 
+/* The kernel ends a request early at the end of a first page that it does not have. */
+static bool may_continue(size_t size, off_t off)
+{
+	size_t page = (size_t)getpagesize();
+
+	return size < page && ((size_t)off + size) % page == 0;
+}
+
 /* The request's flags include F_SETFL, RWF_DSYNC and a sync mount; those of the open do not. */
 void fuse_op_write(fuse_req_t req, fuse_ino_t ino, const char *buf, size_t size, off_t off,
 		   struct fuse_file_info *fi)
@@ -196,20 +227,17 @@ void fuse_op_write(fuse_req_t req, fuse_ino_t ino, const char *buf, size_t size,
 	struct fs *fs = fuse_fs_of(req);
 	struct vfs_call c = fuse_call_of(req);
 	struct later l = {.req = req, .kind = LATER_WRITE, .count = size};
-	uint32_t flags = fi->writepage ? 0 : open_flags(req, fi->flags);
+	uint32_t flags = fi->writepage ? VFS_WRITE_BACK : write_flags(req, fi->flags);
 	enum vs_err err;
 
-	if (fuse_ops_request()->fills_pages)
-		flags |= VFS_WRITE_CACHED;
 	/* On one node the kernel knows the size, and its offset also honours RWF_NOAPPEND. */
 	if (!vfs_shared(fs))
 		flags &= ~(uint32_t)VFS_OPEN_APPEND;
-	err = fi->writepage && is_mapped(req, fuse_handle_of(fi))
-		      ? usage_write_back(fs, fuse_handle_of(fi))
-		      : VS_OK;
-	if (!err)
-		err = vfs_write_with(fs, &c, fuse_handle_of(fi), (uint64_t)off, bytes_of(buf, size),
-				     flags);
+	if (fuse_ops_request()->fills_pages)
+		flags |= VFS_WRITE_CACHED;
+	if ((flags & VFS_WRITE_CACHED) && (flags & VFS_OPEN_APPEND) && may_continue(size, off))
+		flags |= VFS_WRITE_PART;
+	err = vfs_write_with(fs, &c, fuse_handle_of(fi), (uint64_t)off, bytes_of(buf, size), flags);
 	answer_write(&l, ino, &c, err, flags);
 }
 
@@ -217,8 +245,14 @@ void fuse_op_flush(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 {
 	struct vfs_call c = fuse_call_of(req);
 	struct later l = {.req = req, .kind = LATER_ERR};
-	enum vs_err err = vfs_flush(fuse_fs_of(req), &c, fuse_handle_of(fi));
+	struct vfs_handle *h = fuse_handle_of(fi);
+	enum vs_err err;
 
+	/* A mapping would find the pages that a reader leaves, and so go unnoticed. */
+	if (!(vfs_handle_flags(h) & VFS_OPEN_WRITE))
+		usage_drop_cached(fuse_fs_of(req), h, false);
+	vfs_write_ended(h, c.thread);
+	err = vfs_flush(fuse_fs_of(req), &c, h);
 	lock_close(fuse_fs_of(req), ino, fi->lock_owner, false);
 	if (err)
 		fuse_reply_vs(req, err);
@@ -230,10 +264,12 @@ void fuse_op_fsync(fuse_req_t req, fuse_ino_t ino, int datasync, struct fuse_fil
 {
 	struct vfs_call c = fuse_call_of(req);
 	struct later l = {.req = req, .kind = LATER_ERR};
-	enum vs_err err = vfs_fsync(fuse_fs_of(req), &c, fuse_handle_of(fi));
+	enum vs_err err;
 
 	(void)ino;
 	(void)datasync;
+	vfs_write_ended(fuse_handle_of(fi), c.thread);
+	err = vfs_fsync(fuse_fs_of(req), &c, fuse_handle_of(fi));
 	if (err)
 		fuse_reply_vs(req, err);
 	else

@@ -6,7 +6,7 @@
  * this node's own state.  A lock that another node gives up is seen when its
  * transaction arrives here.
  */
-#include "fs/fuse/fuse_ops.h"
+#include "fs/fuse/kernel.h"
 #include "fs/vfs/usage.h"
 
 #include "engine/base/thread.h"
@@ -60,7 +60,7 @@ static bool try_fault(struct fuse_glue *g, const struct waiting_lock *w)
 	if (err)
 		fuse_reply_err(w->req, EIO);
 	else
-		fuse_answer_read(w->req, w->handle, w->size, w->off);
+		fuse_answer_read(w->req, w->handle, w->size, w->off, true);
 	return true;
 }
 
@@ -116,6 +116,7 @@ static void *wait_main(void *arg)
 {
 	struct fuse_locks *l = arg;
 
+	kernel_serves_queue();
 	mutex_lock(&l->mutex);
 	while (!l->stop) {
 		if (l->first)
@@ -135,13 +136,10 @@ static void *wait_main(void *arg)
 	return NULL;
 }
 
-enum vs_err fuse_locks_start(struct fuse_glue *g)
+static enum vs_err VS_MUST_USE start(struct fuse_glue *g, struct fuse_locks **out)
 {
-	struct fuse_locks *l;
+	struct fuse_locks *l = calloc(1, sizeof *l);
 
-	if (!vfs_shared(g->fs))
-		return VS_OK;
-	l = calloc(1, sizeof *l);
 	if (!l)
 		return VS_ERR_NOMEM;
 	l->glue = g;
@@ -151,14 +149,19 @@ enum vs_err fuse_locks_start(struct fuse_glue *g)
 		free(l);
 		return VS_ERR_NOMEM;
 	}
-	g->locks = l;
+	*out = l;
 	return VS_OK;
 }
 
-void fuse_locks_stop(struct fuse_glue *g)
+enum vs_err fuse_locks_start(struct fuse_glue *g)
 {
-	struct fuse_locks *l = g->locks;
+	enum vs_err err = vfs_shared(g->fs) ? start(g, &g->locks) : VS_OK;
 
+	return err || !g->locks ? err : start(g, &g->faults);
+}
+
+static void stop(struct fuse_locks *l)
+{
 	if (!l)
 		return;
 	mutex_lock(&l->mutex);
@@ -169,12 +172,18 @@ void fuse_locks_stop(struct fuse_glue *g)
 	cond_fini(&l->changed);
 	mutex_fini(&l->mutex);
 	free(l);
-	g->locks = NULL;
+}
+
+void fuse_locks_stop(struct fuse_glue *g)
+{
+	stop(g->faults);
+	stop(g->locks);
+	g->locks = g->faults = NULL;
 }
 
 static void put_aside(fuse_req_t req, const struct waiting_lock *what)
 {
-	struct fuse_locks *l = glue_of(req)->locks;
+	struct fuse_locks *l = what->size ? glue_of(req)->faults : glue_of(req)->locks;
 	struct waiting_lock *w = malloc(sizeof *w), **end;
 
 	if (!w) {
@@ -206,7 +215,11 @@ static void set(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi, struc
 	struct vfs_call c = {0};
 	enum vs_err err;
 
+	/* Whoever locks next must see a mapping's stores.  A known one excludes fcntl locks. */
+	if (unlock || !want->write)
+		usage_drop_cached(g->fs, fuse_handle_of(fi), want->flock);
 	if (unlock) {
+		vfs_write_ended(fuse_handle_of(fi), fuse_ops_request()->caller);
 		err = lock_drop(g->fs, &c, ino, want, (struct vfs_handle *)(uintptr_t)fi->fh);
 		fuse_reply_vs(req, err);
 		return;

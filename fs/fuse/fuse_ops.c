@@ -3,6 +3,7 @@
 
 #include "fs/fuse/caller.h"
 #include "fs/fuse/kernel.h"
+#include "fs/vfs/usage.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -108,6 +109,8 @@ struct vfs_call fuse_call_of(fuse_req_t req)
 	return (struct vfs_call){.uid = ctx->uid,
 				 .gid = ctx->gid,
 				 .umask = ctx->umask,
+				 .thread = raw.caller,
+				 .view = raw.view,
 				 .in_group = in_group,
 				 .unprivileged = is_unprivileged,
 				 .caller = req,
@@ -291,6 +294,9 @@ static void op_getattr(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi
 										: VIEW_READ;
 	if (request == VIEW_READ)
 		view_count_read(fuse_handle_of(fi));
+	if (fi && fuse_reads_are_watched(fuse_req_userdata(req), fuse_handle_of(fi)) &&
+	    usage_is_fault(fuse_fs_of(req), fuse_handle_of(fi)) && !kernel_is_seeking(raw.caller))
+		usage_note_read(fuse_handle_of(fi));
 	a.view = raw.view;
 	if (!err)
 		err = view_attr(fuse_fs_of(req), request, &a);

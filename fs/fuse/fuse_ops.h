@@ -25,12 +25,15 @@
 struct fuse_glue {
 	struct fs *fs;
 	struct fuse_session *se;
-	struct fuse_locks *locks; /* with other nodes only */
-	uint32_t timeout_ms;      /* how long a request waits for other nodes */
-	uint32_t max_read;        /* the mount option, which libfuse wants repeated; 0: none */
-	bool sync;                /* the mount option, which only WRITE requests carry */
-	bool direct_writes; /* the kernel keeps cached pages coherent with direct writes (6.6) */
-	bool direct_mmap;   /* in a cluster: a handle with direct I/O can be mapped (6.6) */
+	/* With other nodes only.  Granting a lock can wait for a page fault, so each has a thread.
+	 */
+	struct fuse_locks *locks, *faults;
+	uint32_t timeout_ms;     /* how long a request waits for other nodes */
+	uint32_t max_read;       /* the mount option, which libfuse wants repeated; 0: none */
+	bool sync;               /* the mount option, which only WRITE requests carry */
+	bool direct_writes;      /* the kernel drops cached pages before a direct write (6.6) */
+	bool direct_mmap;        /* in a cluster: a handle with direct I/O can be mapped (6.6) */
+	uint32_t page_drops_max; /* they wait for other requests, so threads must stay free */
 	_Atomic uint32_t page_drops; /* notifications under way */
 	_Atomic uint64_t
 		looked_up[FUSE_LOOKUP_SLOTS]; /* by caller: the node id, until it is opened */
@@ -107,7 +110,12 @@ void fuse_answer_name(fuse_req_t req, const struct vfs_call *c, enum vs_err err,
 		      enum later_kind kind, const struct vfs_attr *attr);
 
 /* fuse_file.c: open files. */
-void fuse_answer_read(fuse_req_t req, struct vfs_handle *h, size_t size, off_t off);
+void fuse_answer_read(fuse_req_t req, struct vfs_handle *h, size_t size, off_t off, bool fills);
+/*
+ * Whether read(2) and page faults through h send the same READ (before Linux 6.6).  Only the
+ * GETATTR before a read tells them apart.
+ */
+bool fuse_reads_are_watched(const struct fuse_glue *g, const struct vfs_handle *h);
 void fuse_op_create(fuse_req_t req, fuse_ino_t parent, const char *name, mode_t mode,
 		    struct fuse_file_info *fi);
 void fuse_op_open(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi);

@@ -57,6 +57,14 @@ static void refuse(const struct gate *g, const struct rawreq *raw, int error)
 		     sizeof answer); /* the caller may be gone */
 }
 
+/* The GETATTR before a read through a writable handle, which stays readable without a majority. */
+static bool reads_in_outage(const struct gate *g, const struct rawreq *raw)
+{
+	return raw->handle && !(raw->inode >> 63) &&
+	       fuse_reads_are_watched(g->glue, (const struct vfs_handle *)(uintptr_t)raw->handle) &&
+	       !fs_has_leader(g->glue->fs) && !kernel_is_seeking(raw->caller);
+}
+
 /* --- the queue --- */
 
 static void serve_waiter(struct gate *g, struct waiter *w)
@@ -76,7 +84,8 @@ static int verdict_of(struct gate *g, const struct waiter *w, bool entered, uint
 {
 	uint64_t now = now_ms(), waited = now - w->since_ms;
 
-	if (entered && (w->barrier <= done || w->raw.needs == RAWREQ_NOTHING))
+	if (entered &&
+	    (w->barrier <= done || w->raw.needs == RAWREQ_NOTHING || reads_in_outage(g, &w->raw)))
 		return SERVE;
 	if (entered && w->raw.mount_point &&
 	    (waited >= OUTAGE_MS || now < g->outage_ms + OUTAGE_MS) &&
@@ -145,6 +154,7 @@ static void *gate_main(void *arg)
 {
 	struct gate *g = arg;
 
+	kernel_serves_queue();
 	mutex_lock(&g->mutex);
 	while (g->first || !g->closed) {
 		uint64_t barrier = ++g->barriers;
@@ -214,7 +224,7 @@ static enum vs_err VS_MUST_USE admit(struct gate *g, const struct rawreq *raw,
 	struct fs *fs = g->glue->fs;
 	enum vs_err err = VS_OK;
 
-	if (raw->needs == RAWREQ_NOTHING)
+	if (raw->needs == RAWREQ_NOTHING || reads_in_outage(g, raw))
 		return VS_OK;
 	/* Reads are close-to-open, so the check before a cached read needs no barrier. */
 	if (raw->handle && (raw->inode >> 63 ||

@@ -1,6 +1,7 @@
 #include "fs/fuse/kernel.h"
 
 #include "fs/vfs/cache.h"
+#include "fs/vfs/notify.h"
 
 #include <errno.h>
 #include <linux/capability.h>
@@ -8,20 +9,23 @@
 #include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/syscall.h>
+#include <unistd.h>
 
-/* Dropping pages waits for READs, so most threads must stay free to answer those. */
-#define PAGE_DROPS_MAX 32u
+#define SLEEP_TRIES 100u
+#define SLEEP_POLL_US 50u
 #define LINE_LEN 128u
 
 /* --- callers --- */
 
-/* The text after `field` in the thread's status file, in line; NULL: unknown. */
-static const char *status_field(uint32_t caller, const char *field, char line[LINE_LEN])
+/* The text after `field` in a file of the thread in /proc, in line; NULL: unknown. */
+static const char *proc_field(uint32_t caller, const char *file, const char *field,
+			      char line[LINE_LEN])
 {
 	const char *value = NULL;
 	FILE *f;
 
-	snprintf(line, LINE_LEN, "/proc/%u/status", caller);
+	snprintf(line, LINE_LEN, "/proc/%u/%s", caller, file);
 	f = fopen(line, "re");
 	if (!f)
 		return NULL;
@@ -36,7 +40,7 @@ static const char *status_field(uint32_t caller, const char *field, char line[LI
 bool kernel_is_killing(uint32_t caller)
 {
 	char line[LINE_LEN];
-	const char *mask = status_field(caller, "SigPnd:\t", line);
+	const char *mask = proc_field(caller, "status", "SigPnd:\t", line);
 
 	return mask && (strtoull(mask, NULL, 16) >> (SIGKILL - 1) & 1);
 }
@@ -44,20 +48,34 @@ bool kernel_is_killing(uint32_t caller)
 bool kernel_is_unprivileged(uint32_t caller, uint32_t uid)
 {
 	char line[LINE_LEN];
-	const char *ids = status_field(caller, "Uid:", line), *caps;
+	const char *ids = proc_field(caller, "status", "Uid:", line), *caps;
 	const char *fsuid = ids ? strrchr(ids, '\t') : NULL;
 
 	if (!fsuid || strtoul(fsuid, NULL, 10) != uid)
 		return false;
-	caps = status_field(caller, "CapEff:\t", line);
+	caps = proc_field(caller, "status", "CapEff:\t", line);
 	return caps && !(strtoull(caps, NULL, 16) & (1u << CAP_FOWNER | 1u << CAP_CHOWN));
+}
+
+/* The kernel names the system call once the thread sleeps, a moment after it has sent a request. */
+bool kernel_is_seeking(uint32_t caller)
+{
+	for (uint32_t n = 0; n < SLEEP_TRIES; n++) {
+		char line[LINE_LEN];
+		const char *call = proc_field(caller, "syscall", "", line);
+
+		if (!call || *call != 'r') /* "running" */
+			return call && strtol(call, NULL, 10) == SYS_lseek;
+		usleep(SLEEP_POLL_US);
+	}
+	return false;
 }
 
 /* From a reply to the end of its unlink or rename, a thread is running or in state D. */
 static bool has_returned(void *arg, uint32_t caller)
 {
 	char line[LINE_LEN];
-	const char *state = status_field(caller, "State:\t", line);
+	const char *state = proc_field(caller, "status", "State:\t", line);
 
 	(void)arg;
 	if (!state)
@@ -91,24 +109,65 @@ static void drop_entry(void *arg, uint64_t dir, struct bytes name)
 	(void)fuse_lowlevel_notify_inval_entry(g->se, dir, text, name.len);
 }
 
+static void store_last_byte(struct fuse_glue *g, fuse_ino_t node, uint64_t size, uint8_t byte)
+{
+	struct fuse_bufvec last = FUSE_BUFVEC_INIT(1);
+
+	last.buf[0].mem = &byte;
+	(void)fuse_lowlevel_notify_store(g->se, node, (off_t)size - 1, &last, 0);
+}
+
 static void drop_view(void *arg, const struct view_update *u)
 {
 	struct fuse_glue *g = arg;
-	struct fuse_bufvec last = FUSE_BUFVEC_INIT(1);
 	fuse_ino_t node = fuse_node_of(u->id, u->view);
-	uint8_t byte = u->last_byte;
 	/* Beyond the limit the kernel drops the pages itself, when it sees the new attributes. */
-	bool pages = atomic_fetch_add(&g->page_drops, 1) < PAGE_DROPS_MAX && u->pages;
+	bool pages = atomic_fetch_add(&g->page_drops, 1) < g->page_drops_max && u->pages;
 
 	if (pages || !u->in_reply)
 		(void)fuse_lowlevel_notify_inval_inode(g->se, node, pages ? 0 : -1, 0);
 	/* That voids the size in the replies under way.  Only a store can raise it then. */
 	if (pages && u->size) {
-		last.buf[0].mem = &byte;
-		(void)fuse_lowlevel_notify_store(g->se, node, (off_t)u->size - 1, &last, 0);
+		store_last_byte(g, node, u->size, u->last_byte);
 		(void)fuse_lowlevel_notify_inval_inode(g->se, node, (off_t)u->size - 1, 1);
 	}
 	atomic_fetch_sub(&g->page_drops, 1);
+}
+
+static _Thread_local bool serves_queue;
+
+void kernel_serves_queue(void)
+{
+	serves_queue = true;
+}
+
+/* Count a notification that waits for a page.  False: do without it. */
+static bool begin_wait(struct fuse_glue *g)
+{
+	return atomic_fetch_add(&g->page_drops, 1) < g->page_drops_max && !serves_queue;
+}
+
+static bool raise_size(void *arg, uint64_t id, uint32_t view, uint64_t size, uint8_t last_byte)
+{
+	struct fuse_glue *g = arg;
+	bool allowed = begin_wait(g);
+
+	if (allowed)
+		store_last_byte(g, fuse_node_of(id, view), size, last_byte);
+	atomic_fetch_sub(&g->page_drops, 1);
+	return allowed;
+}
+
+static bool drop_pages(void *arg, uint64_t id, uint32_t view, uint64_t off, uint64_t len)
+{
+	struct fuse_glue *g = arg;
+	bool allowed = begin_wait(g);
+
+	if (allowed)
+		(void)fuse_lowlevel_notify_inval_inode(g->se, fuse_node_of(id, view), (off_t)off,
+						       (off_t)len);
+	atomic_fetch_sub(&g->page_drops, 1);
+	return allowed;
 }
 
 void kernel_attach(struct fuse_glue *g)
@@ -116,6 +175,8 @@ void kernel_attach(struct fuse_glue *g)
 	vfs_set_notify(g->fs, &(struct vfs_notify){.inode = drop_inode,
 						   .entry = drop_entry,
 						   .view = drop_view,
+						   .size = raise_size,
+						   .pages = drop_pages,
 						   .arg = g});
 	cache_set_kernel(g->fs, &(struct grant_kernel){drop_attributes, has_returned, g});
 }

@@ -12,8 +12,13 @@
 void kernel_attach(struct fuse_glue *g);
 void kernel_detach(struct fuse_glue *g);
 
+/* This thread answers queued READs, so notifications must not wait for a page in it. */
+void kernel_serves_queue(void);
+
 /* Whether a signal is killing the thread. */
 bool kernel_is_killing(uint32_t caller);
+/* Whether the thread waits in lseek.  False when that is unknown. */
+bool kernel_is_seeking(uint32_t caller);
 /*
  * Whether the thread acts as user uid with neither CAP_FOWNER nor CAP_CHOWN.  False when that is
  * unknown: the thread is in another PID namespace, or the kernel acts for it as another user.

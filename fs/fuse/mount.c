@@ -173,6 +173,7 @@ enum vs_err mount_new(const struct mount_config *config, char *text, size_t cap,
 	m->threads = config->threads ? config->threads : THREADS_DEFAULT;
 	if (m->threads > THREADS_MAX)
 		m->threads = THREADS_MAX;
+	m->glue.page_drops_max = m->threads / 2;
 	m->readers = (uint32_t)sysconf(_SC_NPROCESSORS_ONLN);
 	if (m->readers < READERS_MIN)
 		m->readers = READERS_MIN;

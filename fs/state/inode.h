@@ -94,21 +94,25 @@ struct inode {
 	_Atomic uint32_t opens;     /* [claim] to change; handles */
 	struct vfs_handle *handles; /* [claim] list of them */
 	struct view *views;         /* [claim] list (view.h) */
-	bool unlinked;              /* [claim] no name left; deleted by the last release */
-	bool nameless;              /* [claim] unlinked because it was made so: may get a name */
-	bool known;                 /* [claim] and not before the kernel forgets it */
-	_Atomic bool pending;       /* [claim] to change; made by create and not committed yet */
-	bool locked;                /* [claim] the session has locks on it, for all it knows */
-	bool append;                /* [claim] pending may be committed in the background */
+	_Atomic(struct mappable *) mappable; /* [claim] to change or follow; list (usage.h) */
+	bool unlinked;                       /* [claim] no name left; deleted by the last release */
+	bool nameless;                 /* [claim] unlinked because it was made so: may get a name */
+	bool known;                    /* [claim] and not before the kernel forgets it */
+	_Atomic bool pending;          /* [claim] to change; made by create and not committed yet */
+	bool locked;                   /* [claim] the session has locks on it, for all it knows */
+	bool append;                   /* [claim] pending may be committed in the background */
 	_Atomic(struct draft *) draft; /* [claim] to change; anyone may ask whether there is one */
 	_Atomic uint64_t index;        /* last log index that concerns the object; 0 none */
 	_Atomic int64_t atime_ns;      /* read since; not yet in the record; 0 none */
 	_Atomic uint32_t foreign_changes; /* of its record, by other nodes */
 	_Atomic uint32_t err_count;       /* failures of commits nobody waited for */
 	_Atomic int err;                  /* the last of them (enum vs_err) */
-	struct lock_cache lock_cache;     /* [claim] */
-	bool aside;                       /* [claim] an unfinished version may be saved (aside.h) */
-	uint64_t saved_ms;                /* [claim] when that version was begun or last saved */
+	_Atomic uint64_t append_until_ms; /* the rest of an append may follow (merge.h); or 0 */
+	_Atomic uint32_t append_thread;
+	_Atomic uint32_t extending;   /* direct writes whose size the kernel is being told */
+	struct lock_cache lock_cache; /* [claim] */
+	bool aside;                   /* [claim] an unfinished version may be saved (aside.h) */
+	uint64_t saved_ms;            /* [claim] when that version was begun or last saved */
 	struct vfs_handle *truncator; /* [claim] keeps the version that the next commit replaces */
 	struct dirty_link dirty;
 	struct object

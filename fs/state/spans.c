@@ -48,6 +48,21 @@ enum vs_err spans_set(struct spans *s, uint64_t start, uint64_t end, bool in)
 	return in ? replace(s, first, behind, &all, 1) : replace(s, first, behind, rest, count);
 }
 
+const struct span *spans_from(const struct spans *s, uint64_t off)
+{
+	uint32_t low = 0, high = s->count;
+
+	while (low < high) {
+		uint32_t middle = low + (high - low) / 2;
+
+		if (s->v[middle].end > off)
+			high = middle;
+		else
+			low = middle + 1;
+	}
+	return low < s->count ? &s->v[low] : NULL;
+}
+
 void spans_clear(struct spans *s)
 {
 	free(s->v);

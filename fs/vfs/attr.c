@@ -133,6 +133,7 @@ enum vs_err attr_before_write(struct fs *fs, struct inode *i, struct vfs_call *c
 	if (err)
 		return err;
 
+	usage_changing(i, c->view);
 	txn_init(&t);
 	do {
 		bool caps;

@@ -191,6 +191,12 @@ static enum vs_err VS_MUST_USE step_reserve(const struct step *s, struct txn *t,
 				  s->count ? s->count : s->clones, s->d->replace);
 }
 
+/* No other node can have opened it. */
+static bool is_private(const struct object *o)
+{
+	return o->session && !(o->flags & OBJECT_SHOWN);
+}
+
 static bool fits_inline(const struct step *s, const struct object *o)
 {
 	return s->final && s->d->size <= OBJECT_INLINE_MAX && draft_unstored(s->d, o);
@@ -272,6 +278,8 @@ static enum vs_err VS_MUST_USE step_build(struct step *s, struct txn *t, struct 
 
 	if (!err)
 		err = merge_txn_guard(s->fs, t, s->i, &o);
+	if (!err && !is_private(&o) && (s->final || !s->d->replace))
+		err = usage_txn_unmapped(s->fs, t, s->i);
 	if (err)
 		return err;
 	inl = fits_inline(s, &o);
@@ -603,6 +611,8 @@ static enum vs_err VS_MUST_USE cut_once(struct fs *fs, struct inode *i, struct d
 		err = fs_get(fs, i->id, &raw, &o);
 		if (!err)
 			err = merge_txn_guard(fs, &t, i, &o);
+		if (!err && !is_private(&o) && !d->replace)
+			err = usage_txn_unmapped(fs, &t, i);
 		if (!err)
 			err = object_txn_extent(fs->store, &t, draft_content(d, &o), from, stop,
 						NULL, FS_CUT_EXTENTS, &delta);

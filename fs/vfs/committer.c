@@ -3,6 +3,7 @@
  * writes access times, and what stores data early when too much is dirty.
  */
 #include "fs/vfs/aside.h"
+#include "fs/vfs/merge.h"
 
 #define DAY_NS (86400 * INT64_C(1000000000))
 
@@ -121,8 +122,11 @@ enum vs_err committer_run(struct fs *fs, bool all)
 		bool unlinked;
 
 		inode_claim(&fs->table, i);
+		if (all || fs->ending)
+			merge_await_append(fs, i);
 		unlinked = i->unlinked;
-		if (due(i, inode_draft(i), all || (fs->ending && i->pending)))
+		if (due(i, inode_draft(i), all || (fs->ending && i->pending)) &&
+		    !merge_append_is_split(fs, i))
 			err = commit_all(fs, i, NULL);
 		if (err)
 			fs_note_error(fs, i, err);
@@ -166,7 +170,7 @@ void committer_relieve(struct fs *fs)
 		if (!i)
 			continue;
 		inode_claim(&fs->table, i);
-		if (inode_draft(i) && inode_draft(i)->changed)
+		if (inode_draft(i) && inode_draft(i)->changed && !merge_append_is_split(fs, i))
 			err = commit_early(fs, i, NULL);
 		/* The bytes stay where they are; the owner's next commit tries again. */
 		if (err && vs_err_class(err) != VS_CLASS_SPACE)

@@ -241,6 +241,7 @@ enum vs_err vfs_copy(struct fs *fs, struct vfs_call *c, struct vfs_handle *from,
 	inode_claim(&fs->table, a->id < b->id ? a : b);
 	if (a != b)
 		inode_claim(&fs->table, a->id < b->id ? b : a);
+	c->view = to->view_number;
 	err = attr_before_write(fs, b, c, OBJECT_PROTECTED);
 	if (!err)
 		err = to->lost ? VS_ERR_LOST : merge_at_once(fs, b, c, copy, &k);

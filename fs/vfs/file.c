@@ -5,6 +5,7 @@
 #include "fs/vfs/merge.h"
 #include "fs/vfs/orphan.h"
 #include "fs/vfs/reserve.h"
+#include "fs/vfs/usage.h"
 
 #include <stdlib.h>
 
@@ -85,6 +86,7 @@ enum vs_err vfs_read(struct fs *fs, struct vfs_handle *h, uint64_t off, void *bu
 		return VS_ERR_INVAL;
 	if (dirty) {
 		inode_claim(&fs->table, i);
+		merge_await_append(fs, i);
 		err = merge_fix_appends(fs, i);
 		dirty = err ||
 			(inode_draft(i) && inode_draft(i)->changed && !view_hides_draft(fs, h));
@@ -155,10 +157,12 @@ static enum vs_err VS_MUST_USE limit_dirty(struct fs *fs, struct inode *i, struc
 }
 
 static enum vs_err VS_MUST_USE write_claimed(struct fs *fs, struct vfs_call *c,
-					     const struct vfs_handle *h, uint64_t off,
-					     const void *buf, size_t len, uint32_t flags, bool full)
+					     const struct vfs_handle *h, uint64_t *at,
+					     struct bytes data, uint32_t flags, bool full)
 {
 	struct inode *i = h->inode;
+	uint64_t off = *at;
+	size_t len = data.len;
 	struct draft *d = NULL;
 	bool appends = flags & VFS_OPEN_APPEND;
 	enum vs_err err = h->lost ? VS_ERR_LOST : draft_open(fs, i, &d);
@@ -173,16 +177,39 @@ static enum vs_err VS_MUST_USE write_claimed(struct fs *fs, struct vfs_call *c,
 		return err;
 	d->appends = appends;
 	if (appends)
-		off = d->size;
+		*at = off = d->size;
 	if (len > OBJECT_SIZE_MAX - off)
 		return VS_ERR_FBIG;
 	if (full && !reserve_covers(fs, i, d, off, len))
 		return VS_ERR_NOSPC;
-	err = place_bytes(fs, i, d, c, off, buf, len);
+	/* It is stored with its rest, or by the FSYNC that follows a synchronous write. */
+	if (flags & VFS_WRITE_PART)
+		return draft_write(fs, i, d, c, off, data.p, len);
+	err = place_bytes(fs, i, d, c, off, data.p, len);
 	if (!err)
 		err = limit_dirty(fs, i, d, c);
 	if (!err && (flags & VFS_OPEN_SYNC) && !i->unlinked)
 		err = commit_all(fs, i, c);
+	return err;
+}
+
+/* Store the bytes of mapped pages that undo no other write. */
+static enum vs_err VS_MUST_USE write_back(struct fs *fs, struct vfs_call *c, struct vfs_handle *h,
+					  uint64_t off, struct bytes data, bool full)
+{
+	const struct pages *pages = NULL;
+	uint64_t at = off, end = off + data.len;
+	enum vs_err err = usage_write_back(fs, h, off, data.len, &pages);
+
+	while (!err && at < end) {
+		struct span part = pages_next_part(pages, at, end);
+		struct bytes bytes = bytes_of((const uint8_t *)data.p + (part.start - off),
+					      (size_t)(part.end - part.start));
+
+		if (bytes.len)
+			err = write_claimed(fs, c, h, &part.start, bytes, 0, full);
+		at = part.end;
+	}
 	return err;
 }
 
@@ -198,6 +225,7 @@ enum vs_err vfs_write_with(struct fs *fs, struct vfs_call *c, struct vfs_handle 
 {
 	size_t len = data.len;
 	struct inode *i = h->inode;
+	uint64_t at = off;
 	enum vs_err err;
 
 	if (!len)
@@ -211,7 +239,14 @@ enum vs_err vfs_write_with(struct fs *fs, struct vfs_call *c, struct vfs_handle 
 	view_unbind(h);
 	h->written = true;
 	h->closed = false;
-	err = write_claimed(fs, c, h, off, data.p, len, flags, err == VS_ERR_NOSPC);
+	if (flags & VFS_WRITE_BACK) {
+		err = write_back(fs, c, h, off, data, err == VS_ERR_NOSPC);
+	} else {
+		err = write_claimed(fs, c, h, &at, data, flags, err == VS_ERR_NOSPC);
+		merge_note_append(fs, i, c, !err && (flags & VFS_WRITE_PART));
+		if (!err)
+			usage_written(fs, h, off, at, data, flags & VFS_WRITE_CACHED);
+	}
 	err = merge_outcome(fs, i, err);
 	inode_unclaim(&fs->table, i);
 	if (err && (flags & VFS_WRITE_CACHED))
@@ -241,6 +276,7 @@ static enum vs_err VS_MUST_USE commit_handle(struct fs *fs, struct vfs_call *c,
 
 	if (inode_draft(i) || i->pending || fs->shared) {
 		inode_claim(&fs->table, i);
+		merge_await_append(fs, i);
 		if (h->lost)
 			err = VS_ERR_LOST;
 		else if (!i->unlinked)

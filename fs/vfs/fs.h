@@ -57,8 +57,8 @@ struct fs_config {
 enum vs_err VS_MUST_USE fs_new(const struct fs_config *config, struct fs **out);
 
 /*
- * Commit everything dirty but new and replaced files that are still open (those
- * are as if never written), delete what is unlinked and still open, wait for
+ * Commit everything dirty but replacements that are still open (those go to
+ * /.recovered), delete what is unlinked and still open, wait for
  * durability, free.  The memory is freed whatever happens; the first error is
  * returned.  No operation is under way.  Blocks.
  */

@@ -13,6 +13,7 @@
 
 #include "fs/vfs/cache.h"
 #include "fs/vfs/draft.h"
+#include "fs/vfs/notify.h"
 #include "fs/vfs/view.h"
 
 #include <sys/stat.h>
@@ -68,6 +69,7 @@ struct fs {
 	_Atomic uint64_t cached_locks[FS_LOCK_CACHES]; /* files (lock_cache.h), or 0 */
 	_Atomic(enum vfs_atime) file_atime, dir_atime;
 	_Atomic(enum vs_err) last_error;
+	_Atomic uint32_t unobserved; /* periods in which other nodes' changes were not counted */
 	_Atomic bool writing_atimes;
 	_Atomic uint32_t atimes; /* inodes with an access time to be written */
 	bool ending; /* [fs_free] a last handle that goes now was not closed by its user */
@@ -105,7 +107,9 @@ struct vfs_handle {
 	struct view *view;            /* NULL: not opened through a cluster node's kernel */
 	uint64_t version;             /* of the view at the open */
 	_Atomic uint32_t empty_reads; /* during the probe of its view */
-	uint32_t foreign_changes;     /* of the inode, at the open */
+	uint32_t view_number;
+	bool maps;          /* the kernel can write mapped pages back through it (usage.h) */
+	_Atomic bool reads; /* read(2) fills pages through it */
 	_Atomic uint32_t err_seen;
 	_Atomic bool lost; /* it writes no more (merge.h) */
 	bool incomplete;   /* [claim] the new version that it was writing was given up */
@@ -255,6 +259,9 @@ bool notify_is_pending(struct fs *fs, uint64_t id) EXCLUDES(fs->lock);
 void notify_entry(struct fs *fs, uint64_t dir, struct bytes name);
 /* Call vfs_notify.view now; with `pages`, no claim may be held. */
 void notify_view(struct fs *fs, const struct view_update *update);
+/* Call vfs_notify.size or .pages now; no claim may be held. */
+bool notify_size(struct fs *fs, uint64_t id, uint32_t view, uint64_t size, uint8_t last_byte);
+bool notify_pages(struct fs *fs, uint64_t id, uint32_t view, uint64_t off, uint64_t len);
 /* Give them, with fs->lock held, which is let go meanwhile. */
 void notify_run(struct fs *fs) REQUIRES(fs->lock);
 

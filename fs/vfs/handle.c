@@ -16,7 +16,6 @@ enum vs_err handle_new(struct fs *fs, struct inode *i, uint32_t flags, struct vf
 		return VS_ERR_NOMEM;
 	h->inode = i;
 	h->flags = flags;
-	h->foreign_changes = i->foreign_changes;
 	atomic_init(&h->err_seen, atomic_load(&i->err_count));
 	h->next = i->handles;
 	if (h->next)
@@ -42,7 +41,6 @@ static void handle_end(struct fs *fs, struct vfs_handle *h)
 		i->handles = h->next;
 	if (h->next)
 		h->next->prev = h->prev;
-	view_close(i, h);
 	i->opens--;
 	atomic_fetch_sub(&fs->handles, 1);
 	free(h);
@@ -233,7 +231,6 @@ static bool is_cut_short(struct fs *fs, struct vfs_handle *h)
 void vfs_release(struct fs *fs, struct vfs_handle *h)
 {
 	struct inode *i = h->inode;
-	enum object_usage usage = h->usage;
 	struct draft *d;
 	enum vs_err err = VS_OK;
 
@@ -241,8 +238,9 @@ void vfs_release(struct fs *fs, struct vfs_handle *h)
 	inode_claim(&fs->table, i);
 	if (h->previous && !is_cut_short(fs, h))
 		(void)aside_drop_previous(fs, h->previous);
+	view_close(i, h);
+	usage_end(fs, i, h);
 	handle_end(fs, h);
-	usage_end(fs, i, usage);
 	if (!i->opens)
 		(void)lock_cache_end(fs, i);
 	d = inode_draft(i);

@@ -2,6 +2,7 @@
 
 #include "fs/vfs/orphan.h"
 
+#define APPEND_REST_MS 1000u
 #define NO_BASE UINT64_MAX
 #define PART (4 * WBUF_BLOCK) /* bytes laid over at a time */
 
@@ -167,6 +168,34 @@ enum vs_err merge_refresh(struct fs *fs, struct inode *i)
 	return err;
 }
 
+void merge_note_append(struct fs *fs, struct inode *i, const struct vfs_call *c, bool part)
+{
+	i->append_thread = c->thread;
+	i->append_until_ms = part ? fs_now_ms(fs) + APPEND_REST_MS : 0;
+}
+
+void vfs_write_ended(struct vfs_handle *h, uint32_t thread)
+{
+	uint64_t until_ms = h->inode->append_until_ms;
+
+	if (until_ms && h->inode->append_thread == thread)
+		atomic_compare_exchange_strong(&h->inode->append_until_ms, &until_ms, 0);
+}
+
+bool merge_append_is_split(struct fs *fs, const struct inode *i)
+{
+	return i->append_until_ms && fs_now_ms(fs) < i->append_until_ms;
+}
+
+void merge_await_append(struct fs *fs, struct inode *i)
+{
+	while (merge_append_is_split(fs, i)) {
+		inode_unclaim(&fs->table, i);
+		fs_sleep(fs, 1);
+		inode_claim(&fs->table, i);
+	}
+}
+
 enum vs_err merge_fix_appends(struct fs *fs, struct inode *i)
 {
 	const struct draft *d = inode_draft(i);
@@ -174,7 +203,7 @@ enum vs_err merge_fix_appends(struct fs *fs, struct inode *i)
 				  ? commit_early(fs, i, NULL)
 				  : VS_OK;
 
-	return err == VS_ERR_NOSPC ? VS_OK : err; /* reads go on (P7) */
+	return err == VS_ERR_NOSPC || err == VS_ERR_BUSY ? VS_OK : err; /* reads go on (P7) */
 }
 
 enum vs_err merge_at_once(struct fs *fs, struct inode *i, struct vfs_call *c,

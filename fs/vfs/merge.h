@@ -29,6 +29,16 @@ static inline bool merge_needed(const struct fs *fs, const struct draft *d)
  */
 enum vs_err VS_MUST_USE merge_refresh(struct fs *fs, struct inode *i);
 
+/*
+ * The kernel splits an append that goes through its page cache at the end of a page that it does
+ * not have.  If the first part were stored alone, another node's append could follow it.  So that
+ * waits until the next write, another request of the same thread, or for a second.
+ */
+void merge_note_append(struct fs *fs, struct inode *i, const struct vfs_call *c, bool part);
+bool merge_append_is_split(struct fs *fs, const struct inode *i);
+/* The claim is released meanwhile. */
+void merge_await_append(struct fs *fs, struct inode *i);
+
 /* Call before reading the draft.  Appended bytes get their final offset when they are stored. */
 enum vs_err VS_MUST_USE merge_fix_appends(struct fs *fs, struct inode *i);
 

@@ -97,6 +97,24 @@ void notify_view(struct fs *fs, const struct view_update *update)
 	end_call(fs);
 }
 
+bool notify_size(struct fs *fs, uint64_t id, uint32_t view, uint64_t size, uint8_t last_byte)
+{
+	struct vfs_notify to = begin_call(fs);
+	bool raised = !to.size || to.size(to.arg, id, view, size, last_byte);
+
+	end_call(fs);
+	return raised;
+}
+
+bool notify_pages(struct fs *fs, uint64_t id, uint32_t view, uint64_t off, uint64_t len)
+{
+	struct vfs_notify to = begin_call(fs);
+	bool dropped = !to.pages || to.pages(to.arg, id, view, off, len);
+
+	end_call(fs);
+	return dropped;
+}
+
 void vfs_changed(struct fs *fs, uint64_t dir, struct bytes name, uint64_t id)
 {
 	struct vfs_notify to = begin_call(fs);

@@ -403,6 +403,7 @@ enum vs_err orphans_start(struct fs *fs)
 		return VS_ERR_NOMEM;
 	}
 	replica_set_observer(fs->replica, seen, fs);
+	fs->unobserved++;
 	return VS_OK;
 }
 

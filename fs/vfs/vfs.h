@@ -26,12 +26,11 @@
 #include "fs/state/grant.h"
 #include "fs/vfs/fs.h"
 
-struct view_update;
-
 /* Who asks, and what comes of it. */
 struct vfs_call {
 	uint32_t uid, gid, umask;
-	bool kill_priv; /* in: the caller may not keep suid and sgid of what it changes */
+	uint32_t thread, view; /* of a kernel's request; else 0 */
+	bool kill_priv;        /* in: the caller may not keep suid and sgid of what it changes */
 	bool killed;    /* out: it lost them, which a kernel that caches the mode has to hear */
 	uint64_t index; /* out: last log index of this operation; 0 when it changed nothing */
 	/* Whether gid is a supplementary group of the caller; NULL: it has none. */
@@ -61,25 +60,6 @@ struct vfs_attr {
 void vfs_wait(struct fs *fs, struct log_waiter *w);
 /* The last index ordered so far, by whomever. */
 uint64_t vfs_last_index(struct fs *fs);
-
-/*
- * Whom to tell that the kernel's cache of an object, or of a name, is wrong: what
- * could not be stored is not there any more.  Called from one thread of the fs,
- * with nothing held.  NULL: nobody; returns when no call is under way.
- */
-struct vfs_notify {
-	void (*inode)(void *arg, uint64_t id);
-	void (*entry)(void *arg, uint64_t dir, struct bytes name);
-	void (*view)(void *arg, const struct view_update *update); /* may be NULL */
-	void *arg;
-};
-void vfs_set_notify(struct fs *fs, const struct vfs_notify *n);
-
-/*
- * Tell it now, from a thread that serves no request and holds nothing: name in
- * dir stands for something else than before, and object id (0: none) changed.
- */
-void vfs_changed(struct fs *fs, uint64_t dir, struct bytes name, uint64_t id);
 
 /* --- with other nodes (coherence.c) */
 
@@ -226,8 +206,12 @@ enum vfs_open_flags {
 	VFS_OPEN_NOATIME = 4,
 	VFS_OPEN_SYNC = 8, /* O_SYNC, O_DSYNC: every write is a commit */
 	VFS_OPEN_WRITE = 16,
-	VFS_OPEN_CREATED = 32, /* set by vfs_create */
-	VFS_WRITE_CACHED = 64, /* vfs_write_with: the bytes are in the kernel's page cache */
+	VFS_OPEN_CREATED = 32,  /* set by vfs_create */
+	VFS_WRITE_CACHED = 64,  /* vfs_write_with: the bytes are in the kernel's page cache */
+	VFS_WRITE_BACK = 128,   /* and are whole pages of a mapping */
+	VFS_WRITE_PART = 256,   /* and the kernel may send the rest of this append next */
+	VFS_OPEN_MAP = 512,     /* it can be mapped for writing */
+	VFS_OPEN_DIRECT = 1024, /* its writes pass by the kernel's page cache */
 };
 /*
  * Make a pending file and open it.  With VFS_OPEN_TRUNC its first commit replaces what
@@ -272,6 +256,8 @@ enum vs_err VS_MUST_USE vfs_write(struct fs *fs, struct vfs_call *c, struct vfs_
 /* The same with this write's own VFS_OPEN_APPEND and VFS_OPEN_SYNC in place of the handle's. */
 enum vs_err VS_MUST_USE vfs_write_with(struct fs *fs, struct vfs_call *c, struct vfs_handle *h,
 				       uint64_t off, struct bytes data, uint32_t flags);
+/* This thread makes another request, so its last write to the file is complete. */
+void vfs_write_ended(struct vfs_handle *h, uint32_t thread);
 /*
  * close, fsync: commit the object; wait for c->index to have it durable.
  * Errors of earlier background work are reported once for each handle.

@@ -1,7 +1,7 @@
 #include "fs/vfs/view.h"
 
-#include "engine/object/object_lock.h"
 #include "fs/vfs/orphan.h"
+#include "fs/vfs/usage.h"
 
 #include <stdlib.h>
 
@@ -72,7 +72,8 @@ static void drop_pages(struct fs *fs, struct inode *i, const struct vfs_attr *a,
 	struct object_raw raw;
 	struct object o;
 
-	if (v->readers && a->size &&
+	/* The byte could replace a mapping's store; the kernel knows a mapped file's size. */
+	if (v->readers && a->size && !usage_held(i, USAGE_MAP) &&
 	    !(draft ? fs_get(fs, i->id, &raw, &o)
 		    : orphan_find_version(fs, i->id, v->content, &raw, &o)) &&
 	    !draft_read(fs, draft ? i : NULL, &o, a->size - 1, &u.last_byte, 1))
@@ -145,6 +146,7 @@ void view_close(struct inode *i, struct vfs_handle *h)
 
 	if (!v)
 		return;
+	h->view = NULL;
 	v->readers -= reads_pages(h);
 	if (!v->readers)
 		v->content = 0;
@@ -304,28 +306,39 @@ static enum vs_err VS_MUST_USE adjust(struct fs *fs, struct inode *i, struct vie
 	return VS_OK;
 }
 
-enum vs_err view_attr(struct fs *fs, enum view_request request, struct vfs_attr *a)
+static enum vs_err VS_MUST_USE adjust_to_view(struct fs *fs, struct inode *i,
+					      enum view_request request, struct vfs_attr *a)
 {
-	struct inode *i = fs->shared && S_ISREG(a->mode) ? inode_find(&fs->table, a->id) : NULL;
 	struct vfs_attr now;
 	enum vs_err err = VS_OK;
 	bool drop = false;
 	struct view *v;
 
-	if (!i)
-		return VS_OK;
 	inode_claim(&fs->table, i);
 	/* Views are bound under the claim, possibly to a later version than *a has. */
 	if (i->views && !attr_get_claimed(fs, i, &now)) {
 		now.grant = a->grant;
 		now.volatile_name = a->volatile_name;
 		now.view = request == VIEW_LOOKUP ? choose(i, &now) : a->view;
+		now.volatile_ |= usage_watches_reads(i);
 		*a = now;
 		v = find(i, a->view);
 		err = v ? adjust(fs, i, v, request, a, &drop) : VS_OK;
 	}
 	if (drop && !err)
 		drop_pages(fs, i, a, true);
-	inode_give(&fs->table, i);
+	inode_unclaim(&fs->table, i);
+	return err;
+}
+
+enum vs_err view_attr(struct fs *fs, enum view_request request, struct vfs_attr *a)
+{
+	struct inode *i = S_ISREG(a->mode) ? inode_find(&fs->table, a->id) : NULL;
+	enum vs_err err = i && fs->shared ? adjust_to_view(fs, i, request, a) : VS_OK;
+
+	if (i) {
+		usage_void_size(fs, i, a->view);
+		inode_put(&fs->table, i);
+	}
 	return err;
 }

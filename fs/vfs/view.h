@@ -1,5 +1,5 @@
 /*
- * view: the page cache of a cluster node.  On a single node nothing here has an effect.
+ * view: the page cache of a cluster node.  A single node has no views.
  *
  * A kernel inode has one size and one set of pages.  A view stands for one such inode of a file,
  * and its number is part of the FUSE node id.  A view with readers is bound to the content that
@@ -10,8 +10,8 @@
  * polled for a second without reading anything, as tail -f does.  That of a running program does
  * not.
  *
- * Pages stay from one open to the next while the file is unchanged.  Only read-only handles read
- * through them.  For an open file the kernel drops them when it sees another size or mtime.
+ * Pages stay from one open to the next while the file is unchanged.  For an open file the kernel
+ * drops them when it sees another size or mtime.  usage.h has the rules for mappings.
  *
  * Thread rule: thread-safe.  Functions that take an inode need its claim; the others take it.
  */

@@ -6,28 +6,11 @@
 
 enum { PAGE = 4096, TURNS = 25 };
 
-static char *map(int fd, int protection)
-{
-	char *p = mmap(NULL, PAGE, protection, MAP_SHARED, fd, 0);
-
-	if (p == MAP_FAILED)
-		fail_msg("mmap: %s", strerror(errno));
-	assert_ok(madvise(p, PAGE, MADV_DONTFORK));
-	return p;
-}
-
-/* Before Linux 6.6 the second node's mmap fails, where later its page fault waits. */
-static void need_waiting_faults(void)
-{
-	if (*shell_output("(echo 6.6; uname -r) | sort -CV"))
-		skip();
-}
-
 /* Returns the result of the close. */
 static int try_increment(const char *path)
 {
 	int fd = file_open(path, O_RDWR);
-	char *p = map(fd, PROT_READ | PROT_WRITE);
+	char *p = file_map(fd, PAGE, PROT_READ | PROT_WRITE);
 
 	p[0]++;
 	assert_ok(munmap(p, PAGE));
@@ -44,11 +27,10 @@ static void mapping_excludes_writers(void)
 	int a, b;
 	char *p;
 
-	need_waiting_faults();
 	file_put("A/f", "0");
 	a = file_open("A/f", O_RDWR);
 	b = file_open("B/f", O_RDWR);
-	p = map(a, PROT_READ | PROT_WRITE);
+	p = file_map(a, PAGE, PROT_READ | PROT_WRITE);
 	p[0]++;
 	assert_ok(close(a));
 	assert_errno(write(b, "x", 1), EBUSY);
@@ -82,7 +64,6 @@ static void count_on_two_nodes(void (*count)(const char *path))
 
 static void mappings_take_turns(void)
 {
-	need_waiting_faults();
 	file_put("A/f", "0");
 	count_on_two_nodes(increment_often);
 }
@@ -100,10 +81,9 @@ static void mapping_of_cached_page(void)
 	char *p;
 	int fd;
 
-	need_waiting_faults();
 	file_put("A/f", "0");
 	fd = file_open("A/f", O_RDWR);
-	p = map(fd, PROT_READ | PROT_WRITE);
+	p = file_map(fd, PAGE, PROT_READ | PROT_WRITE);
 	assert_file("A/f", "0");
 	p[0]++;
 	assert_errno(truncate("B/f", 1), EBUSY);
@@ -112,6 +92,56 @@ static void mapping_of_cached_page(void)
 	assert_ok(close(fd));
 	assert_int_equal(join(other), 0);
 	assert_file("C/f", "2");
+}
+
+/* Programs learn the size by lseek, which sends the same request as the check before a read. */
+static void mapping_after_seek(void)
+{
+	char *p;
+	int fd;
+
+	file_put("A/f", "0");
+	fd = file_open("A/f", O_RDWR);
+	assert_int_equal(lseek(fd, 0, SEEK_END), 1);
+	p = file_map(fd, PAGE, PROT_READ | PROT_WRITE);
+	p[0]++;
+	assert_errno(truncate("B/f", 1), EBUSY);
+	assert_ok(munmap(p, PAGE));
+}
+
+/* The second mapping has faulted on nothing when the first one ends. */
+static void mapping_outlives_another(void)
+{
+	int first, second;
+	char *p, *q;
+
+	file_put("A/f", "0");
+	first = file_open("A/f", O_RDWR);
+	second = file_open("A/f", O_RDWR);
+	p = file_map(first, PAGE, PROT_READ | PROT_WRITE);
+	q = file_map(second, PAGE, PROT_READ | PROT_WRITE);
+	assert_int_equal(p[0], '0');
+	assert_int_equal(q[0], '0');
+	assert_ok(munmap(p, PAGE));
+	assert_ok(close(first));
+	wait_until(metric(0, "open_files") == 1);
+	q[0]++;
+	assert_errno(truncate("B/f", 1), EBUSY);
+	assert_ok(munmap(q, PAGE));
+}
+
+static void reading_excludes_nobody(void)
+{
+	char text[4] = {0};
+	int fd;
+
+	file_put("A/f", "old");
+	fd = file_open("A/f", O_RDWR);
+	assert_int_equal(pread(fd, text, 3, 0), 3);
+	assert_quiet("printf new 1<>B/f");
+	assert_int_equal(file_stat("A/f").st_size, 3);
+	assert_int_equal(pread(fd, text, 3, 0), 3);
+	assert_string_equal(text, "new");
 }
 
 /* A store into an outdated page that a reader has cached is refused, and never lost silently. */
@@ -123,7 +153,6 @@ static void count_acknowledged(const char *path)
 
 static void mappings_beside_readers(void)
 {
-	need_waiting_faults();
 	file_put("A/f", "0");
 	spawn(read_forever, "A/f");
 	spawn(read_forever, "B/f");
@@ -134,9 +163,8 @@ static void page_fault_times_out(void)
 {
 	char *p;
 
-	need_waiting_faults();
 	file_put("A/f", "0");
-	p = map(file_open("A/f", O_RDWR), PROT_READ | PROT_WRITE);
+	p = file_map(file_open("A/f", O_RDWR), PAGE, PROT_READ | PROT_WRITE);
 	p[0]++;
 	assert_int_equal(join(spawn(increment, "B/f")), 128 + SIGBUS);
 	assert_ok(msync(p, PAGE, MS_SYNC));
@@ -151,8 +179,6 @@ static long insert_rows(const char *journal, const char *dirs)
 	char *end;
 	long rows;
 
-	if (*shell_output("command -v sqlite3 >/dev/null"))
-		skip();
 	out = shell_output("sqlite3 A/db 'pragma journal_mode=%s; create table t(pad)' >/dev/null;"
 			   "for d in %s; do { for n in {1..60}; do echo 'insert into t "
 			   "values(randomblob(500));';"
@@ -252,6 +278,9 @@ int main(void)
 		MOUNTCASE(mapping_excludes_writers, 3, "commit=3600"),
 		MOUNTCASE(mappings_take_turns, 3, "commit=3600"),
 		MOUNTCASE(mapping_of_cached_page, 3, "commit=3600"),
+		MOUNTCASE(mapping_after_seek, 3, "commit=3600"),
+		MOUNTCASE(mapping_outlives_another, 3, "commit=3600"),
+		MOUNTCASE(reading_excludes_nobody, 3, "commit=3600"),
 		MOUNTCASE(mappings_beside_readers, 3, "commit=3600"),
 		MOUNTCASE(sqlite_wal_two_nodes, 3, "commit=3600"),
 		MOUNTCASE(sqlite_wal_one_node, 3, "commit=3600"),

@@ -1,5 +1,6 @@
 #include "tests/lib/mountcase.h"
 
+#include <sys/mman.h>
 #include <sys/mount.h>
 #include <sys/resource.h>
 #include <sys/wait.h>
@@ -111,6 +112,16 @@ void file_write(int fd, const char *text)
 {
 	if (write(fd, text, strlen(text)) != (ssize_t)strlen(text))
 		fail_msg("write \"%.20s\": %s", text, strerror(errno));
+}
+
+char *file_map(int fd, size_t len, int protection)
+{
+	char *p = mmap(NULL, len, protection, MAP_SHARED, fd, 0);
+
+	if (p == MAP_FAILED)
+		fail_msg("mmap: %s", strerror(errno));
+	assert_ok(madvise(p, len, MADV_DONTFORK));
+	return p;
 }
 
 void file_put(const char *path, const char *text)

@@ -73,6 +73,8 @@ const char *outcome(long result);
 /* Open with mode 0644, or fail.  The descriptor is closed when the case ends. */
 int file_open(const char *path, int flags);
 void file_write(int fd, const char *text);
+/* A shared mapping of the first len bytes, which children do not inherit. */
+char *file_map(int fd, size_t len, int protection);
 /* Create or replace a file and close it. */
 void file_put(const char *path, const char *text);
 /* The start of the file or the name of the errno; valid until the next call. */

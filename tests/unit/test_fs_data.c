@@ -3,6 +3,7 @@
  * change them; replacement and crash (P2); a full disk (F93).
  */
 #include "fs/vfs/fs_int.h"
+#include "fs/vfs/notify.h"
 #include "tests/unit/test_fs_util.h"
 
 #include <unistd.h>

@@ -1,0 +1,63 @@
+/*
+ * pages: which bytes of the kernel's cached pages of a file may be written back.
+ *
+ * The kernel writes a mapped page back as a whole, with the bytes that no program stored.  That
+ * would undo any change that the page has missed (V12).  A page can miss two kinds:
+ *
+ *   - A direct write on the same node.  Its bytes are known, and the page is dropped before the
+ *     write returns.  A write-back until then leaves these bytes out.
+ *   - A change on another node.  Its bytes are unknown, so the write-back is refused.
+ *
+ * Both hold until the kernel fills the page again.  It waits for the page's write-back first, so
+ * no request for the old page can arrive after that.  Ranges are [start, end), in bytes.
+ *
+ * Thread rule: pure; one owner.
+ */
+#ifndef VS_FS_PAGES_H
+#define VS_FS_PAGES_H
+
+#include "fs/state/spans.h"
+
+#define PAGES_SPANS_MAX 4096u
+
+/* Counts events, to find those that happen while the kernel drops the pages. */
+struct pages_clock {
+	uint64_t fills, misses;
+};
+
+/* All zeros: nothing is cached. */
+struct pages {
+	bool outdated;         /* only the bytes in `current` have every change of other nodes */
+	struct spans current;  /* with outdated */
+	struct spans bypassed; /* by direct writes */
+	struct span unsized;   /* of those, the bytes that may lie behind the kernel's file size */
+	struct pages_clock now;
+	uint64_t dropped_fills; /* now.fills when the last complete drop began */
+};
+
+void pages_fini(struct pages *p);
+
+/* The kernel gets the present bytes of this range.  Call before reading them. */
+void pages_fill(struct pages *p, uint64_t start, uint64_t end);
+/* The pages from this offset on have missed a change. */
+void pages_outdate(struct pages *p, uint64_t start);
+/*
+ * This range was written past the cache.  The caller has the kernel drop it.  If it extends the
+ * file, the caller first raises the kernel's size and calls pages_resized: until then the kernel
+ * may zero these bytes, also in a page that it has just filled.
+ */
+void pages_bypass(struct pages *p, uint64_t start, uint64_t end, bool extends);
+void pages_resized(struct pages *p);
+/* The kernel has dropped all pages that it had when p->now was `began`. */
+void pages_dropped(struct pages *p, struct pages_clock began);
+
+/* Whether the kernel may have any page. */
+bool pages_are_cached(const struct pages *p);
+/* Whether the ranges use so much memory that the pages should be dropped (P8). */
+bool pages_are_fragmented(const struct pages *p);
+/* Whether this range may be written back. */
+bool pages_are_current(const struct pages *p, uint64_t start, uint64_t end);
+/* The first part of a write-back that is to be stored.  Empty when there is none. */
+struct span pages_next_part(const struct pages *p, uint64_t start, uint64_t end);
+
+#endif

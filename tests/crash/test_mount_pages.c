@@ -1,0 +1,370 @@
+/*
+ * Cached pages and mappings beside other writes: a write is kept or refused, never lost (P1, V12).
+ * Which requests the daemon gets depends on the kernel; the results do not.
+ */
+#include "tests/lib/mountcase.h"
+
+#include <sys/file.h>
+#include <sys/mman.h>
+
+enum { PAGE = 4096, TURNS = 10, WRITES = 300, RECORD = 1500, RECORDS = 40 };
+
+static void set_lock(int fd, short type)
+{
+	assert_ok(fcntl(fd, F_SETLKW, &(struct flock){.l_type = type}));
+}
+
+/* A mapping of a page that read(2) has cached causes no request. */
+static char *map_after_read(int fd)
+{
+	char byte;
+
+	assert_int_equal(pread(fd, &byte, 1, 0), 1);
+	return file_map(fd, PAGE, PROT_READ | PROT_WRITE);
+}
+
+/* LMDB reads through a mapping, and writes its root through a write-only descriptor. */
+static void write_reaches_mappings(void)
+{
+	static const int readers[] = {O_RDONLY, O_RDWR, O_RDWR | O_APPEND};
+	static const int writers[] = {O_WRONLY, O_WRONLY | O_DSYNC, O_WRONLY | O_DIRECT, O_RDWR};
+
+	for (size_t r = 0; r < sizeof readers / sizeof *readers; r++) {
+		char *p;
+		int fd;
+
+		file_put("A/f", "0");
+		fd = file_open("A/f", readers[r]);
+		p = file_map(fd, PAGE, PROT_READ);
+		for (size_t w = 0; w < sizeof writers / sizeof *writers; w++) {
+			int writer = file_open("A/f", writers[w]);
+
+			assert_int_equal(p[0], '0' + w);
+			file_write(writer, (char[]){(char)('1' + w), 0});
+			assert_int_equal(p[0], '1' + w);
+			assert_ok(close(writer));
+		}
+		assert_ok(munmap(p, PAGE));
+		assert_ok(close(fd));
+	}
+}
+
+static void append_beside_mapping(void)
+{
+	int log = file_open("A/f", O_WRONLY | O_CREAT | O_APPEND), fd;
+	char *p;
+
+	file_write(log, "0");
+	fd = file_open("A/f", O_RDWR);
+	p = file_map(fd, PAGE, PROT_READ | PROT_WRITE);
+	for (int n = 0; n < 3; n++) {
+		p[0]++;
+		file_write(log, "x");
+		assert_int_equal(p[n + 1], 'x');
+	}
+	p[0]++;
+	assert_ok(msync(p, PAGE, MS_SYNC));
+	assert_ok(munmap(p, PAGE));
+	assert_ok(close(log));
+	assert_file("C/f", "4xxx");
+}
+
+/* Counts in the first byte, and checks each store, until the second byte is set. */
+static void keep_storing(const char *path)
+{
+	int fd = file_open(path, O_RDWR);
+	volatile char *p = file_map(fd, PAGE, PROT_READ | PROT_WRITE);
+	struct stat st;
+
+	file_put("storing", "");
+	for (char n = 'a'; p[1] == '-'; n = n == 'z' ? 'a' : (char)(n + 1)) {
+		p[0] = n;
+		if (n == 'z')
+			assert_ok(fstat(fd, &st));
+		assert_int_equal(p[0], n);
+	}
+	assert_ok(fsync(fd));
+}
+
+static void write_during_stores(int flags, bool grows)
+{
+	char text[WRITES + 3] = {0};
+	pid_t pid;
+	int fd;
+
+	memset(text, '-', grows ? 2 : WRITES + 2);
+	file_put("A/f", text);
+	fd = file_open("A/f", flags);
+	pid = spawn(keep_storing, "A/f");
+	wait_until(!unlink("storing"));
+	for (int n = 0; n < WRITES; n++)
+		assert_int_equal(pwrite(fd, "x", 1, n + 2), 1);
+	assert_ok(close(fd));
+	fd = file_open("A/f", O_WRONLY);
+	assert_int_equal(pwrite(fd, "!", 1, 1), 1);
+	assert_int_equal(join(pid), 0);
+	assert_ok(close(fd));
+	if (strspn(file_text("C/f") + 2, "x") != WRITES)
+		fail_msg("flags %#x: %s", flags, file_text("C/f"));
+}
+
+/* The mapping faults the page in again between the kernel's drop and the daemon's write. */
+static void writes_during_stores(void)
+{
+	write_during_stores(O_WRONLY, false);
+	write_during_stores(O_RDWR, false);
+	write_during_stores(O_WRONLY, true);
+	write_during_stores(O_WRONLY | O_APPEND, true);
+	write_during_stores(O_RDWR | O_APPEND, true);
+}
+
+static void increment_by_write(const char *path)
+{
+	int fd = file_open(path, O_RDWR);
+	char count;
+
+	set_lock(fd, F_WRLCK);
+	assert_int_equal(pread(fd, &count, 1, 0), 1);
+	count++;
+	assert_int_equal(pwrite(fd, &count, 1, 0), 1);
+	assert_ok(close(fd));
+}
+
+/* Node 1 maps a page from before node 2's write, and unlocks without msync. */
+static void counter_under_locks(void)
+{
+	file_put("A/f", "0");
+	for (int n = 0; n < TURNS; n++) {
+		int fd = file_open("A/f", O_RDWR);
+		char *p = map_after_read(fd);
+		pid_t next;
+
+		increment_by_write("B/f");
+		set_lock(fd, F_WRLCK);
+		assert_int_equal(pread(fd, &(char){0}, 1, 0), 1);
+		p[0]++;
+		set_lock(fd, F_UNLCK);
+		next = spawn(increment_by_write, "B/f");
+		assert_ok(munmap(p, PAGE));
+		assert_ok(close(fd));
+		assert_int_equal(join(next), 0);
+	}
+	assert_int_equal(*file_text("C/f"), '0' + 3 * TURNS);
+}
+
+/* Unlike fcntl locks, a flock is granted while another node maps the file. */
+static void flock_publishes_stores(void)
+{
+	int fd, reader;
+	char *p, seen;
+
+	file_put("A/f", "0");
+	fd = file_open("A/f", O_RDWR);
+	reader = file_open("B/f", O_RDONLY);
+	p = file_map(fd, PAGE, PROT_READ | PROT_WRITE);
+	for (int n = 1; n < 4; n++) {
+		assert_ok(flock(fd, LOCK_EX));
+		p[0]++;
+		assert_ok(flock(fd, LOCK_UN));
+		assert_ok(flock(reader, LOCK_SH));
+		assert_int_equal(pread(reader, &seen, 1, 0), 1);
+		assert_int_equal(seen, '0' + n);
+		assert_ok(flock(reader, LOCK_UN));
+	}
+	assert_ok(munmap(p, PAGE));
+}
+
+static void strict_turns(void)
+{
+	file_put("A/f", "0");
+	for (int n = 0; n < 3 * TURNS; n++) {
+		int fd = file_open(n % 2 ? "B/f" : "A/f", O_RDWR);
+		char *p = n % 3 ? file_map(fd, PAGE, PROT_READ | PROT_WRITE) : map_after_read(fd);
+
+		p[0]++;
+		assert_ok(munmap(p, PAGE));
+		assert_ok(close(fd));
+	}
+	assert_int_equal(*file_text("C/f"), '0' + 3 * TURNS);
+}
+
+/* An older reader caches the first page.  Only the second one faults, after node 2's write. */
+static void outdated_page_is_refused(void)
+{
+	int reader, fd, other;
+	char *p;
+
+	assert_quiet("printf old >A/f; truncate -s 8M A/f");
+	reader = file_open("A/f", O_RDONLY);
+	fd = file_open("A/f", O_RDWR);
+	other = file_open("B/f", O_WRONLY);
+	p = file_map(fd, 8 << 20, PROT_READ | PROT_WRITE);
+	assert_int_equal(pread(reader, &(char){0}, 1, 0), 1);
+	file_write(other, "new");
+	assert_ok(close(other));
+	assert_int_equal(p[6 << 20], 0);
+	p[3] = '!';
+	assert_errno(msync(p, PAGE, MS_SYNC), EIO);
+	assert_ok(munmap(p, 8 << 20));
+	assert_errno(close(fd), EIO);
+	assert_output("head -c 4 C/f | tr '\\0' @; head -c 4 A/f | tr '\\0' @", "new@new@");
+}
+
+static void other_changes_refuse_nothing(void)
+{
+	int fd;
+	char *p;
+
+	file_put("A/f", "old");
+	fd = file_open("A/f", O_RDWR);
+	assert_quiet("printf new 1<>B/f");
+	p = file_map(fd, PAGE, PROT_READ | PROT_WRITE);
+	p[0] = 'N';
+	assert_quiet("cat B/f >/dev/null; chmod 600 B/f; touch -c B/f; mv B/f B/g");
+	p[1] = 'E';
+	assert_ok(msync(p, PAGE, MS_SYNC));
+	assert_ok(munmap(p, PAGE));
+	assert_file("C/g", "NEw");
+}
+
+/* Node 2 has buffered an append when node 1 maps the file.  Its own read would store it. */
+static void buffered_write_waits_for_mapping(void)
+{
+	int other, fd;
+	char *p;
+
+	file_put("A/f", "0");
+	other = file_open("B/f", O_RDWR | O_APPEND);
+	file_write(other, "x");
+	fd = file_open("A/f", O_RDWR);
+	p = file_map(fd, PAGE, PROT_READ | PROT_WRITE);
+	p[0]++;
+	assert_int_equal(pread(other, (char[2]){0}, 2, 0), 2);
+	assert_errno(fsync(other), EBUSY);
+	assert_file("C/f", "0");
+	assert_ok(munmap(p, PAGE));
+	assert_ok(close(fd));
+	wait_until(!fsync(other));
+	assert_file("C/f", "1x");
+}
+
+/* After node 2's change, node 1 remembers each page that it reads again, up to a limit. */
+static void many_scattered_pages(void)
+{
+	enum { PAGES = 9000 };
+	int fd;
+	char *p;
+
+	assert_quiet("truncate -s 40M A/f");
+	fd = file_open("A/f", O_RDWR);
+	assert_quiet("printf new 1<>B/f");
+	p = file_map(fd, (size_t)PAGES * PAGE, PROT_READ | PROT_WRITE);
+	assert_ok(madvise(p, (size_t)PAGES * PAGE, MADV_RANDOM));
+	p[3] = '1';
+	for (size_t n = 2; n < PAGES; n += 2)
+		assert_int_equal(p[n * PAGE], 0);
+	p[4] = '2';
+	assert_ok(munmap(p, (size_t)PAGES * PAGE));
+	assert_ok(close(fd));
+	assert_output("head -c 5 C/f", "new12");
+}
+
+static void append_records(const char *path)
+{
+	char record[RECORD + 1] = {0};
+
+	for (int n = 0; n < RECORDS; n++) {
+		int fd = file_open(path, O_RDWR | O_APPEND | (n % 4 ? 0 : O_DSYNC));
+
+		memset(record, *path + n % 8 * 3, RECORD);
+		file_write(fd, record);
+		assert_ok(close(fd));
+	}
+}
+
+/* Through the page cache, the kernel sends an append that crosses a page boundary in two parts. */
+static void read_write_appends_stay_whole(void)
+{
+	char record[RECORD];
+	pid_t pids[6];
+	int fd;
+
+	file_put("A/f", "");
+	for (int n = 0; n < 6; n++)
+		pids[n] = spawn(append_records, n % 2 ? "A/f" : "B/f");
+	for (int n = 0; n < 6; n++)
+		assert_int_equal(join(pids[n]), 0);
+	assert_int_equal(file_stat("C/f").st_size, 6 * RECORDS * RECORD);
+	fd = file_open("C/f", O_RDONLY);
+	for (int n = 0; n < 6 * RECORDS; n++) {
+		assert_int_equal(read(fd, record, RECORD), RECORD);
+		if (memcmp(record, record + 1, RECORD - 1) != 0)
+			fail_msg("record %d is torn", n);
+	}
+}
+
+static void lmdb_keeps_every_commit(void)
+{
+	/* mdb_load commits after every 100 records. */
+	assert_output("mkdir A/db; seq 2000 | mdb_load -T A/db; mdb_stat A/db | grep Entries",
+		      "  Entries: 1000");
+	assert_output("seq 2001 3000 | mdb_load -T B/db; mdb_stat C/db | grep Entries",
+		      "  Entries: 1500");
+}
+
+static void opening_costs_no_round(void)
+{
+	uint64_t before;
+
+	file_put("A/f", "text");
+	before = metric(0, "raft_proposals_total");
+	for (int n = 0; n < 50; n++) {
+		int fd = file_open("A/f", O_RDWR);
+
+		assert_int_equal(read(fd, (char[8]){0}, 8), 4);
+		assert_ok(close(fd));
+	}
+	/* The allowance is for the lease and the access time. */
+	assert_in_range(metric(0, "raft_proposals_total") - before, 0, 25);
+}
+
+static void readable_without_majority(void)
+{
+	char text[8] = {0};
+	int fd;
+
+	mountcase_discard();
+	file_put("A/f", "text");
+	fd = file_open("A/f", O_RDWR);
+	assert_true(testfs_kill(&mounts.node[1]) && testfs_kill(&mounts.node[2]));
+	wait_until(access("A/f", F_OK) && errno == EIO);
+	assert_int_equal(read(fd, text, sizeof text), 4);
+	assert_string_equal(text, "text");
+	assert_errno(lseek(fd, 0, SEEK_END), EIO);
+}
+
+int main(void)
+{
+	static const struct mountcase cases[] = {
+		MOUNTCASE(write_reaches_mappings, 1, ""),
+		MOUNTCASE(append_beside_mapping, 1, ""),
+		MOUNTCASE(writes_during_stores, 1, ""),
+		MOUNTCASE(lmdb_keeps_every_commit, 1, ""),
+		MOUNTCASE(write_reaches_mappings, 3, "commit=3600"),
+		MOUNTCASE(append_beside_mapping, 3, "commit=3600"),
+		MOUNTCASE(writes_during_stores, 3, "commit=3600"),
+		MOUNTCASE(lmdb_keeps_every_commit, 3, "commit=3600"),
+		MOUNTCASE(counter_under_locks, 3, "commit=3600"),
+		MOUNTCASE(flock_publishes_stores, 3, "commit=3600"),
+		MOUNTCASE(strict_turns, 3, "commit=3600"),
+		MOUNTCASE(outdated_page_is_refused, 3, "commit=3600"),
+		MOUNTCASE(other_changes_refuse_nothing, 3, "commit=3600"),
+		MOUNTCASE(buffered_write_waits_for_mapping, 3, "commit=3600"),
+		MOUNTCASE(many_scattered_pages, 3, "commit=3600"),
+		MOUNTCASE(read_write_appends_stay_whole, 3, "commit=3600"),
+		MOUNTCASE(opening_costs_no_round, 3, "commit=3600"),
+		MOUNTCASE(readable_without_majority, 3, "timeout=8"),
+	};
+
+	return mountcase_main(cases, sizeof cases / sizeof *cases);
+}
