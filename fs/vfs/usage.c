@@ -337,8 +337,20 @@ static void drop_later(struct fs *fs, const struct vfs_handle *h, uint64_t start
 	notify_inode(fs, h->inode->id);
 }
 
-/* The claim is released meanwhile.  False: the kernel's size is not raised. */
-static bool raise_size(struct fs *fs, const struct vfs_handle *h, uint64_t size, uint8_t last_byte)
+/* The claim is released meanwhile.  False: not done. */
+static bool drop_written(struct fs *fs, const struct vfs_handle *h, uint64_t start, uint64_t len)
+{
+	bool dropped;
+
+	inode_unclaim(&fs->table, h->inode);
+	dropped = notify_pages(fs, h->inode->id, h->view_number, start, len);
+	inode_claim(&fs->table, h->inode);
+	return dropped;
+}
+
+/* The same.  The pages go first, or a reader would take the rest of the last one for data. */
+static bool raise_size(struct fs *fs, const struct vfs_handle *h, uint64_t start, uint64_t size,
+		       uint8_t last_byte)
 {
 	struct inode *i = h->inode;
 	struct mappable *m;
@@ -346,7 +358,8 @@ static bool raise_size(struct fs *fs, const struct vfs_handle *h, uint64_t size,
 
 	i->extending++;
 	inode_unclaim(&fs->table, i);
-	raised = notify_size(fs, i->id, h->view_number, size, last_byte);
+	raised = notify_pages(fs, i->id, h->view_number, start, 0) &&
+		 notify_size(fs, i->id, h->view_number, size, last_byte);
 	inode_claim(&fs->table, i);
 	i->extending--;
 	m = mappable_of(fs, h);
@@ -370,13 +383,11 @@ static void written_directly(struct fs *fs, const struct vfs_handle *h, uint64_t
 
 		pages_bypass(&m->pages, at, end, extends);
 		if (extends)
-			done = raise_size(fs, h, end, ((const uint8_t *)data.p)[data.len - 1]);
+			done = raise_size(fs, h, start, end,
+					  ((const uint8_t *)data.p)[data.len - 1]);
 	}
-	if (done && (mapped || has_reader(i))) {
-		inode_unclaim(&fs->table, i);
-		done = notify_pages(fs, i->id, h->view_number, start, off == at ? data.len : 0);
-		inode_claim(&fs->table, i);
-	}
+	if (done && (mapped || has_reader(i)))
+		done = drop_written(fs, h, start, off == at ? data.len : 0);
 	if (!done)
 		drop_later(fs, h, start);
 	drop_fragmented(fs, i);

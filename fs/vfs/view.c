@@ -13,6 +13,8 @@
 struct view {
 	struct view *next;
 	uint32_t number, readers;
+	uint32_t cached_writers;  /* writable handles that read through the pages too */
+	uint32_t foreign_changes; /* of the inode, when size was set */
 	_Atomic uint32_t writers, programs;
 	_Atomic uint64_t content; /* 0: not bound */
 	uint64_t size;            /* no page was filled while the file was shorter */
@@ -35,6 +37,11 @@ static struct view *find(const struct inode *i, uint32_t number)
 static bool reads_pages(const struct vfs_handle *h)
 {
 	return !(h->flags & VFS_OPEN_WRITE);
+}
+
+static bool is_cached_writer(const struct vfs_handle *h)
+{
+	return (h->flags & (VFS_OPEN_MAP | VFS_OPEN_DIRECT)) == VFS_OPEN_MAP;
 }
 
 static bool is_pinned(const struct view *v, const struct vfs_attr *a)
@@ -72,8 +79,8 @@ static void drop_pages(struct fs *fs, struct inode *i, const struct vfs_attr *a,
 	struct object_raw raw;
 	struct object o;
 
-	/* The byte could replace a mapping's store; the kernel knows a mapped file's size. */
-	if (v->readers && a->size && !usage_held(i, USAGE_MAP) &&
+	/* The byte could replace a mapping's store. */
+	if ((v->readers || in_reply) && a->size && !usage_held(i, USAGE_MAP) &&
 	    !(draft ? fs_get(fs, i->id, &raw, &o)
 		    : orphan_find_version(fs, i->id, v->content, &raw, &o)) &&
 	    !draft_read(fs, draft ? i : NULL, &o, a->size - 1, &u.last_byte, 1))
@@ -99,11 +106,13 @@ static enum vs_err VS_MUST_USE attach(struct inode *i, struct vfs_handle *h, uin
 			return VS_ERR_NOMEM;
 		v->number = number;
 		v->size = a->size;
+		v->foreign_changes = i->foreign_changes;
 		v->version = version_of(a, number);
 		v->next = i->views;
 		i->views = v;
 	}
 	v->writers += !reads_pages(h);
+	v->cached_writers += is_cached_writer(h);
 	v->programs += h->usage == USAGE_EXECUTE;
 	v->readers += reads_pages(h);
 	h->view = v;
@@ -151,6 +160,7 @@ void view_close(struct inode *i, struct vfs_handle *h)
 	if (!v->readers)
 		v->content = 0;
 	v->writers -= !reads_pages(h);
+	v->cached_writers -= is_cached_writer(h);
 	v->programs -= h->usage == USAGE_EXECUTE;
 	if (v->readers || v->writers)
 		return;
@@ -297,12 +307,15 @@ static enum vs_err VS_MUST_USE adjust(struct fs *fs, struct inode *i, struct vie
 	}
 	/*
 	 * The kernel sets a new size before it drops the pages.  In between, another reader would
-	 * take the rest of the last page for zeros.
+	 * take the rest of the last page for zeros.  While the file is mapped, only local writes
+	 * change it, and they drop the pages themselves.
 	 */
-	if (v->readers && a->size > v->size && request < VIEW_SETATTR)
+	if (a->size > v->size && request < VIEW_SETATTR && !usage_held(i, USAGE_MAP) &&
+	    (v->readers || (v->cached_writers && v->foreign_changes != i->foreign_changes)))
 		*drop = true;
 	else
 		v->size = a->size;
+	v->foreign_changes = i->foreign_changes;
 	return VS_OK;
 }
 

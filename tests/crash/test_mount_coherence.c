@@ -250,9 +250,11 @@ static void paused_reader_beside_tail(void)
 
 enum { RECORD = 1000 };
 
+static int follower_flags;
+
 static void follow(const char *path)
 {
-	int fd = file_open(path, O_RDONLY);
+	int fd = file_open(path, follower_flags);
 	char data[8192];
 
 	for (size_t off = 0; off < VERSIONS * RECORD; testfs_sleep_ms(1)) {
@@ -264,10 +266,11 @@ static void follow(const char *path)
 	}
 }
 
-static void followers_see_appends(void)
+static void append_for_followers(int flags)
 {
 	pid_t followers[3];
 
+	follower_flags = flags;
 	write_version("A/log", O_APPEND, 1, RECORD);
 	for (int n = 0; n < 3; n++)
 		followers[n] = spawn(follow, n ? "B/log" : "A/log");
@@ -277,6 +280,17 @@ static void followers_see_appends(void)
 	}
 	for (int n = 0; n < 3; n++)
 		assert_int_equal(join(followers[n]), 0);
+}
+
+static void followers_see_appends(void)
+{
+	append_for_followers(O_RDONLY);
+}
+
+/* Before Linux 6.6 these read through the page cache too. */
+static void writable_followers_see_appends(void)
+{
+	append_for_followers(O_RDWR);
 }
 
 static void tail_follows_truncation(void)
@@ -376,6 +390,7 @@ int main(void)
 		MOUNTCASE(replaced_under_cached_reader, 3, ""),
 		MOUNTCASE(paused_reader_beside_tail, 3, ""),
 		MOUNTCASE(followers_see_appends, 3, ""),
+		MOUNTCASE(writable_followers_see_appends, 3, ""),
 		MOUNTCASE(tail_follows_truncation, 3, ""),
 		MOUNTCASE(lock_refreshes_pages, 3, ""),
 		MOUNTCASE(local_writes_are_visible, 3, ""),
