@@ -1,6 +1,6 @@
 #!/bin/bash
 # make install stays in its prefix; the Debian package is clean, mounts from fstab, and its
-# systemd unit refuses to run without the data disk.
+# systemd unit refuses to run without the data disk, is awaited, and protects its mount point.
 # test-schedule: slow
 . "$(dirname "$0")/lib.sh"
 . "$SRC/tests/mount/lib_package.sh"
@@ -20,11 +20,11 @@ expect_daemon() # PROGRAM
 	[ "/proc/$(vs_pid)/exe" -ef "$1" ] || fail "the daemon is not $1"
 }
 
-# Run the unit's command line $1 with the variables and specifiers that systemd would expand.
+# Run the unit's command lines $1 with the variables and specifiers that systemd would expand.
 unit_command()
 {
-	DATA_DIR=$DATA MOUNTPOINT=$MNT OPTIONS=defaults sh -c "exec $(
-		sed -n "s|%S|/var/lib|; s|%i|files|; s|^$1=||p" /lib/systemd/system/veristore@.service)"
+	DATA_DIR=$DATA MOUNTPOINT=$MNT OPTIONS=defaults sh -ec "$(
+		sed -n "s|%S|/var/lib|; s|%i|files|; s|\${[A-Z_]*}|\"&\"|g; s|^$1=||p" /lib/systemd/system/veristore@.service)"
 }
 
 prefix="$T/my r&d prefix"
@@ -57,8 +57,26 @@ SYSTEMD_LOG_LEVEL=debug vs_expect 0 'RequiresMountsFor: /srv/disk 1/store' \
 	systemd-analyze verify --man=no veristore@files.service
 grep -q 'After: network-online.target' "$T/out" || fail "the unit does not wait for the network"
 grep -q 'TimeoutStartSec: infinity' "$T/out" || fail "the unit limits the time of a join"
+grep -q 'StartLimitIntervalSec=0' /lib/systemd/system/veristore@.service || fail "the unit gives up restarting"
+
+# A unit that needs a path below the mount point waits for the service, whatever its name.
+point='/mnt/my files/a-b 5%'
+printf '%s\n' DATA_DIR=/srv/a "MOUNTPOINT=\"$point/\"" | tee /etc/veristore/unused.conf >/etc/veristore/used.conf
+printf '%s\n' DATA_DIR=/srv/b MOUNTPOINT=--no-mount >/etc/veristore/witness.conf
+vs_expect 0 '' systemctl --root=/ enable veristore@used
+vs_expect 0 '' /lib/systemd/system-generators/veristore-generator /run/systemd/system
+[ ! -s "$T/out" ] || fail "the generator complains: $(cat "$T/out")"
+printf '%s\n' '[Unit]' "RequiresMountsFor=\"${point/\%/%%}/dir\"" '[Service]' ExecStart=/bin/true >/run/systemd/system/job.service
+unit=$(systemd-escape --path --suffix=mount "$point")
+SYSTEMD_LOG_LEVEL=debug vs_expect 0 'Installed new job veristore@used.service/start' \
+	systemd-analyze verify --man=no job.service
+grep -qF "Requires: $unit" "$T/out" && grep -qF "After: $unit" "$T/out" || fail "a dependant does not wait"
+! grep -e 'ordering cycle' -e 'job veristore@unused' "$T/out" || fail "the units are wrong"
 
 mkdir /var/lib/veristore-units
+# In memory, so that a failed test leaves no immutable directory.
+MNT=$T/overlay/point
+mkdir "$MNT"
 DATA=$T/disk/store
 vs_expect 1 'does not exist' unit_command ExecStartPre
 mkdir -p "$DATA"
@@ -66,11 +84,23 @@ vs_expect 0 '' unit_command ExecStartPre
 unit_command ExecStart 2>"$T/daemon.err" &
 vs_wait 60 vs_mounted || fail "the unit does not mount"
 vs_expect 0 '' unit_command ExecStartPost
-vs_unmount
+EXIT_STATUS=0 vs_expect 0 '' unit_command ExecStopPost
+vs_mounted || fail "the unit takes away a mount after a clean exit"
+vs_kill
+EXIT_STATUS=KILL vs_expect 0 '' unit_command ExecStopPost
+vs_mounted || fail "the dead mount must stay until the restart"
+EXIT_STATUS=3 vs_expect 0 '' unit_command ExecStopPost
+! vs_mounted || fail "exit status 3 leaves a dead mount"
+vs_expect 1 'Operation not permitted' touch "$MNT/stray"
+old=$MNT MNT="$T/overlay/another point"
+mkdir "$MNT"
 vs_expect 0 '' unit_command ExecStartPre
+vs_expect 0 '' rmdir "$old"
+vs_expect 1 'Operation not permitted' touch "$MNT/stray"
 mv "$DATA" "$T/unplugged" && mkdir "$DATA"
 vs_expect 1 'is missing' unit_command ExecStartPre
 
 vs_expect 0 '' dpkg --no-triggers --purge veristore
 [ ! -e /sbin/mount.veristore ] && [ ! -e /var/lib/veristore-units ] || fail "the purge left files"
+vs_expect 0 '' rmdir "$MNT"
 [ -e /etc/veristore/files.conf ] || fail "the purge removed the operator's configuration"

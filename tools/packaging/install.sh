@@ -52,4 +52,5 @@ done
 put_template 755 $here/mount.veristore "$helperdir/mount.veristore"
 put_template 644 $here/veristore@.service "$unitdir/veristore@.service"
 put 755 $here/veristore-generator.sh "${unitdir%/}-generators/veristore-generator"
+put 755 $here/mount-point.sh "$libexecdir/veristore/mount-point"
 put 755 $here/check-data-dir.sh "$libexecdir/veristore/check-data-dir"
