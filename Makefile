@@ -89,7 +89,7 @@ ALL_SRC := $(wildcard consensus/*.[ch] $(addsuffix /*/*.[ch],engine consensus fs
 
 # --- building
 
-.PHONY: all programs tests run stop demo test test-guest test-s3 bench-s3 check lint soak mutants fuzz bench coverage install uninstall \
+.PHONY: all programs tests run stop demo test test-guest test-systemd test-s3 bench-s3 check lint soak mutants fuzz bench coverage install uninstall \
 	deb help clean deps format tidy FORCE
 .DELETE_ON_ERROR:
 .SECONDARY:
@@ -182,6 +182,9 @@ test-guest: programs $(filter $(GUEST_PROGS),$(TEST_PROGS) $(FUZZERS)) ## tests 
 	@sh tests/deps.sh mount
 	@set -f; VARIANT=$(VARIANT) bash tests/guest/run.sh bash tests/run.sh $(GUEST_TESTS)
 
+test-systemd: programs ## the Debian package in a guest with systemd; as root
+	@bash tests/guest/systemd.sh $(B)
+
 test-s3: programs ## the tier against a real S3 server; as root
 	@sh tests/deps.sh s3
 	@for t in single cluster; do VS_BIN=$(CURDIR)/$(B) timeout 1800 bash tests/s3/$$t.sh || \
@@ -210,7 +213,8 @@ tidy: ## include and style rules (tests/tidy.sh)
 
 # One stamp a file, so that lint runs in parallel and repeats only what changed.
 LINT_EXEMPT := $(shell grep ^t tests/lint-exempt.txt)
-SCRIPTS := .ci/run $(wildcard tests/*.sh tests/*/*.sh tools/*.sh tools/*/*.sh tools/packaging/debian/p*)
+SCRIPTS := .ci/run $(wildcard tests/*.sh tests/*/*.sh tools/*.sh tools/*/*.sh tools/packaging/debian/p*) \
+	tools/packaging/mount.veristore
 FILES ?= $(ALL_SRC) $(filter-out $(LINT_EXEMPT),$(SCRIPTS))
 CPPCHECK := cppcheck -q -j$$(nproc) --error-exitcode=1 --std=c11 --enable=warning,portability,performance \
 	--inline-suppr --library=posix --suppress=missingIncludeSystem --suppress=readdirCalled \
@@ -278,5 +282,5 @@ clean: ## remove build/
 	rm -rf build
 
 help: ## this list
-	@awk -F':.*## ' '/^[a-z0-9-]+:.*## / {printf "  make %-10s %s\n", $$1, $$2}' Makefile
+	@awk -F':.*## ' '/^[a-z0-9-]+:.*## / {printf "  make %-12s %s\n", $$1, $$2}' Makefile
 	@echo '  VARIANT=release|asan|tsan|coverage|fuzz, CFLAGS, prefix, DESTDIR'

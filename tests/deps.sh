@@ -6,6 +6,7 @@
 #   deps.sh mount   packages for the mount tests, and promtool
 #   deps.sh s3      an S3 server and clients, for make test-s3
 #   deps.sh guest   qemu and tools, for make test-guest
+#   deps.sh systemd packages for make test-systemd
 #   deps.sh kernel VERSION DIR
 #                   download the packages of Linux VERSION and of busybox to DIR
 #   deps.sh deb     packages for make deb
@@ -105,13 +106,14 @@ once()
 }
 
 # shellcheck disable=SC2086
-case ${1:?usage: deps.sh FILE|mount|s3|guest|kernel|deb|check} in
+case ${1:?usage: deps.sh FILE|mount|s3|guest|systemd|kernel|deb|check} in
 mount)
 	once mount $MOUNT
 	fetch_promtool
 	;;
 s3) once s3 $S3 ;;
 guest) once guest $GUEST ;;
+systemd) once systemd mmdebstrap dpkg-dev ;;
 kernel)
 	cd "$3"
 	# The package lists may be empty or out of date.
