@@ -24,11 +24,12 @@
 #include <sys/un.h>
 #include <sys/wait.h>
 #include <sys/xattr.h>
+#include <time.h>
 #include <unistd.h>
 
 #include <cmocka.h>
 
-enum { TICK_MS = 12, ALICE = 1001, BOB = 1002, TEAM = 2000, EXT4_MAGIC = 0xef53 };
+enum { ALICE = 1001, BOB = 1002, TEAM = 2000, EXT4_MAGIC = 0xef53 };
 
 static FILE *notes;
 static char long255[256], long256[257], path4095[4096], path4096[4097];
@@ -98,12 +99,25 @@ static bool differ(struct timespec a, struct timespec b)
 		note_times(__LINE__, names_, old_);     \
 	} while (0)
 
+/* ext4 takes its times from the coarse clock, which stands still while a timer tick is late. */
+static void await_tick(void)
+{
+	struct timespec now, coarse;
+
+	clock_gettime(CLOCK_REALTIME, &now);
+	do {
+		testfs_sleep_ms(1);
+		clock_gettime(CLOCK_REALTIME_COARSE, &coarse);
+	} while (coarse.tv_sec < now.tv_sec ||
+		 (coarse.tv_sec == now.tv_sec && coarse.tv_nsec <= now.tv_nsec));
+}
+
 static void note_before(const char *const *names, struct stat *old)
 {
 	for (int k = 0; k < 3; k++)
 		if (!names[k] || lstat(names[k], &old[k]) != 0)
 			memset(&old[k], 0, sizeof(old[k]));
-	testfs_sleep_ms(TICK_MS);
+	await_tick();
 }
 
 static void note_times(int line, const char *const *names, const struct stat *old)
