@@ -22,7 +22,7 @@
 /* Strings; without credentials, since this is replicated. */
 struct objstore_address {
 	char url[OBJSTORE_URL_MAX];      /* s3://BUCKET/PREFIX */
-	char endpoint[OBJSTORE_URL_MAX]; /* http[s]://HOST[:PORT] */
+	char endpoint[OBJSTORE_URL_MAX]; /* http[s]://HOST[:PORT][/PATH] */
 	char region[64];
 	uint32_t virtual_host; /* 1: the bucket is part of the host name */
 };
@@ -35,7 +35,7 @@ struct objstore_listing {
 };
 
 struct objstore {
-	/* *confirmed: the server returned a matching checksum of what it stored. */
+	/* *confirmed: the server is known to have compared what it stored with a checksum. */
 	enum vs_err (*put)(struct objstore *o, const char *name, struct bytes data, bool *confirmed,
 			   char *why);
 	/* Exactly len bytes.  VS_ERR_NOENT: the object is missing or too short. */
@@ -46,6 +46,8 @@ struct objstore {
 	/* One page.  each may be NULL, and is called only if the request succeeds. */
 	enum vs_err (*list)(struct objstore *o, struct objstore_listing *listing, char *why);
 	void (*close)(struct objstore *o);
+	/* An upload has shown that the bucket keeps deleted objects as old versions. */
+	atomic_bool versioned;
 };
 
 /* Sends nothing yet.  Requests end after timeout_ms without progress, or once *stop is set. */

@@ -59,8 +59,8 @@ static enum vs_err mem_get(struct objstore *base, const char *name, uint32_t off
 	const struct objstore_mem_object *o;
 	enum vs_err err = VS_ERR_NOENT;
 
-	if (fault == OBJSTORE_ABSENT)
-		return VS_ERR_TIER_DOWN;
+	if (fault == OBJSTORE_ABSENT || fault == OBJSTORE_REFUSING)
+		return fault == OBJSTORE_ABSENT ? VS_ERR_TIER_DOWN : VS_ERR_TIER_REFUSED;
 	mutex_lock(&m->mutex);
 	o = find(m, name);
 	if (o && (size_t)off + len <= o->len) {
@@ -119,7 +119,8 @@ static void mem_close(struct objstore *base)
 
 void objstore_mem_init(struct objstore_mem *m)
 {
-	*m = (struct objstore_mem){.base = {mem_put, mem_get, mem_remove, mem_list, mem_close}};
+	*m = (struct objstore_mem){
+		.base = {mem_put, mem_get, mem_remove, mem_list, mem_close, false}};
 	mutex_init(&m->mutex);
 }
 

@@ -19,6 +19,7 @@ enum objstore_fault {
 	OBJSTORE_NO_REPLY,  /* uploads of packs and deletions take effect, but fail */
 	OBJSTORE_FORGETFUL, /* uploads are confirmed and dropped */
 	OBJSTORE_WRONG,     /* downloads have a flipped bit, and uploads are not confirmed */
+	OBJSTORE_REFUSING,  /* downloads are refused */
 };
 
 struct objstore_mem_object {

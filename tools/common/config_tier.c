@@ -41,6 +41,13 @@ enum vs_err config_parse_tier(const char *value, struct config *c, char *why)
 	return VS_OK;
 }
 
+/* It goes into requests as it is, so it has nothing that needs encoding. */
+static bool is_endpoint_path(const char *path)
+{
+	return !*path ||
+	       (*path == '/' && !path[strspn(path, NAME_CHARS "/~")] && is_plain_path(path));
+}
+
 static bool is_host_and_port(const char *host)
 {
 	size_t len = *host == '[' ? 1 + strspn(host + 1, NAME_CHARS ":") : strspn(host, NAME_CHARS);
@@ -49,10 +56,10 @@ static bool is_host_and_port(const char *host)
 	if (!len || (*host == '[' && host[len++] != ']'))
 		return false;
 	if (host[len] != ':')
-		return !host[len];
+		return is_endpoint_path(host + len);
 	while (host[++len] >= '0' && host[len] <= '9' && port <= UINT16_MAX)
 		port = 10 * port + (uint32_t)(host[len] - '0');
-	return !host[len] && port && port <= UINT16_MAX;
+	return is_endpoint_path(host + len) && port && port <= UINT16_MAX;
 }
 
 enum vs_err config_parse_tier_endpoint(const char *value, struct config *c, char *why)
@@ -62,8 +69,9 @@ enum vs_err config_parse_tier_endpoint(const char *value, struct config *c, char
 	if (copy_url(value, url) && ((!strncmp(url, "http://", 7) && is_host_and_port(url + 7)) ||
 				     (!strncmp(url, "https://", 8) && is_host_and_port(url + 8))))
 		return VS_OK;
-	return config_error(why, "invalid option tier-endpoint=: expected https://HOST[:PORT] or "
-				 "http://HOST[:PORT], without credentials or a path");
+	return config_error(why,
+			    "invalid option tier-endpoint=: expected https://HOST[:PORT][/PATH] "
+			    "or the same with http, without credentials, a query or escapes");
 }
 
 enum vs_err config_parse_tier_region(const char *value, struct config *c, char *why)

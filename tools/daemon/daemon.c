@@ -331,7 +331,8 @@ static bool make_mount(struct daemon *d)
 	char *argv[] = {name, dash_o, d->options, c->debug ? dash_d : NULL, NULL};
 	struct mount_config mc = {.fs = d->fs,
 				  /* they wait for other nodes or the tier */
-				  .threads = c->cluster.node || *c->tier.url ? 64 : 0,
+				  .threads =
+					  c->cluster.node || tiering_is_used(c, d->store) ? 64 : 0,
 				  .timeout_ms = c->cluster.timeout_s * 1000,
 				  .mountpoint = d->place.path,
 				  .argc = c->debug ? 4 : 3,

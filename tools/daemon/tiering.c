@@ -4,8 +4,6 @@
 #include "tools/common/logfile.h"
 #include "tools/s3/s3.h"
 
-#include <stdlib.h>
-
 #define CHECK_MS 3000u
 
 static void log_event(void *arg, enum tier_event kind, const char *text)
@@ -20,8 +18,6 @@ static void log_event(void *arg, enum tier_event kind, const char *text)
 
 void tiering_config(const struct config *c, struct tier_config *out)
 {
-	const char *regions[] = {getenv("AWS_REGION"), getenv("AWS_DEFAULT_REGION"), "us-east-1"};
-
 	s3_read_environment();
 	*out = (struct tier_config){.address = c->tier,
 				    .cache_bytes = c->tier_cache_bytes,
@@ -30,9 +26,15 @@ void tiering_config(const struct config *c, struct tier_config *out)
 				    .open = s3_open,
 				    .interrupted = caller_is_dying,
 				    .event = log_event};
-	for (size_t i = 0; i < sizeof regions / sizeof *regions; i++)
-		if (!*out->address.region && regions[i])
-			snprintf(out->address.region, sizeof out->address.region, "%s", regions[i]);
+	if (!*out->address.region)
+		s3_default_region(out->address.region, sizeof out->address.region);
+}
+
+bool tiering_is_used(const struct config *c, struct store *s)
+{
+	struct tier_state st;
+
+	return *c->tier.url || (!tier_state_get(s, NULL, &st) && st.mode != TIER_NONE);
 }
 
 bool tiering_check(const struct config *c, struct store *s, char *why)

@@ -10,6 +10,9 @@
 
 void tiering_config(const struct config *c, struct tier_config *out);
 
+/* Whether the store has a tier, or the options will attach one. */
+bool tiering_is_used(const struct config *c, struct store *s);
+
 /*
  * Whether the tier= option fits the store and the server accepts it; an unreachable server is no
  * obstacle.  If not, why (CONFIG_WHY_MAX bytes) has the reason.

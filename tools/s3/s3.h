@@ -1,8 +1,8 @@
 /*
  * s3: the object store interface over the S3 protocol, with libcurl (Signature Version 4).
  *
- * Only the given endpoint is contacted: there is no default, no redirect is followed, and no
- * metadata service is asked.  Certificates are verified against the system's authorities, or
+ * There is no default endpoint, and no metadata service is asked.  A redirect is followed only
+ * within the endpoint's domain.  Certificates are verified against the system's authorities, or
  * those in AWS_CA_BUNDLE.
  *
  * Thread rule: thread-safe.
@@ -14,6 +14,9 @@
 
 /* Resolve the file names in the environment.  Call before changing the working directory. */
 void s3_read_environment(void);
+
+/* From the environment, or else the profile, or else us-east-1. */
+void s3_default_region(char *out, size_t cap);
 
 /* arg is unused.  VS_ERR_NOMEM. */
 objstore_open_fn s3_open;

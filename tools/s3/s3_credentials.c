@@ -10,7 +10,7 @@
 #include <strings.h>
 #include <unistd.h>
 
-static char credentials_file[2 * PATH_MAX], ca_file[2 * PATH_MAX];
+static char credentials_file[2 * PATH_MAX], config_file[2 * PATH_MAX], ca_file[2 * PATH_MAX];
 
 static const char *variable(const char *name, const char *fallback)
 {
@@ -38,11 +38,14 @@ static void resolve_files(void)
 
 	resolve("AWS_CA_BUNDLE", ca_file, sizeof ca_file);
 	resolve("AWS_SHARED_CREDENTIALS_FILE", credentials_file, sizeof credentials_file);
+	resolve("AWS_CONFIG_FILE", config_file, sizeof config_file);
 	/* A system service has no HOME. */
 	if (!home && !getpwuid_r(geteuid(), &entry, buf, sizeof buf, &user) && user)
 		home = user->pw_dir;
 	if (!*credentials_file && home)
 		snprintf(credentials_file, sizeof credentials_file, "%s/.aws/credentials", home);
+	if (!*config_file && home)
+		snprintf(config_file, sizeof config_file, "%s/.aws/config", home);
 }
 
 void s3_read_environment(void)
@@ -67,11 +70,30 @@ static char *trim(char *text)
 	return text + strspn(text, " \t");
 }
 
-static void read_profile(FILE *file, const char *profile, struct s3_credentials *c)
+struct setting {
+	const char *name;
+	char *value;
+	size_t cap;
+};
+
+/* In the config file, a section other than the default one is called "profile NAME". */
+static bool is_profile(char *section, bool config)
 {
+	const char *profile = variable("AWS_PROFILE", "default");
+
+	if (config && !strncmp(section, "profile", 7) && isblank((unsigned char)section[7]))
+		return !strcmp(trim(section + 7), profile);
+	return !strcmp(section, profile) && (!config || !strcmp(profile, "default"));
+}
+
+static void read_profile(bool config, const struct setting *settings, size_t count)
+{
+	FILE *file = fopen(config ? config_file : credentials_file, "re");
 	char line[S3_TOKEN_MAX];
 	bool inside = false;
 
+	if (!file)
+		return;
 	while (fgets(line, sizeof line, file)) {
 		char *name = trim(line), *mark = strchr(name, *name == '[' ? ']' : '=');
 
@@ -79,29 +101,39 @@ static void read_profile(FILE *file, const char *profile, struct s3_credentials 
 			continue;
 		*mark = 0;
 		if (*name == '[')
-			inside = !strcmp(trim(name + 1), profile);
-		else if (inside && !strcasecmp(trim(name), "aws_access_key_id"))
-			snprintf(c->key, sizeof c->key, "%s", trim(mark + 1));
-		else if (inside && !strcasecmp(name, "aws_secret_access_key"))
-			snprintf(c->secret, sizeof c->secret, "%s", trim(mark + 1));
-		else if (inside && !strcasecmp(name, "aws_session_token"))
-			snprintf(c->token, sizeof c->token, "%s", trim(mark + 1));
+			inside = is_profile(trim(name + 1), config);
+		for (const struct setting *s = settings; inside && s < settings + count; s++)
+			if (!strcasecmp(trim(name), s->name))
+				snprintf(s->value, s->cap, "%s", trim(mark + 1));
 	}
+	fclose(file);
+}
+
+void s3_default_region(char *out, size_t cap)
+{
+	s3_read_environment();
+	snprintf(out, cap, "%s", variable("AWS_REGION", variable("AWS_DEFAULT_REGION", "")));
+	if (!*out)
+		read_profile(true, &(struct setting){"region", out, cap}, 1);
+	if (!*out)
+		snprintf(out, cap, "us-east-1");
 }
 
 enum vs_err s3_credentials(struct s3_credentials *out, char *why)
 {
+	const struct setting settings[] = {{"aws_access_key_id", out->key, sizeof out->key},
+					   {"aws_secret_access_key", out->secret,
+					    sizeof out->secret},
+					   {"aws_session_token", out->token, sizeof out->token}};
 	const char *profile = variable("AWS_PROFILE", "default");
-	FILE *file;
 
 	s3_read_environment();
 	snprintf(out->key, sizeof out->key, "%s", variable("AWS_ACCESS_KEY_ID", ""));
 	snprintf(out->secret, sizeof out->secret, "%s", variable("AWS_SECRET_ACCESS_KEY", ""));
 	snprintf(out->token, sizeof out->token, "%s", variable("AWS_SESSION_TOKEN", ""));
-	if (!*out->key && !*out->secret && (file = fopen(credentials_file, "re"))) {
+	for (uint32_t config = 0; config < 2 && !*out->key && !*out->secret; config++) {
 		*out->token = 0;
-		read_profile(file, profile, out);
-		fclose(file);
+		read_profile(config, settings, sizeof settings / sizeof *settings);
 	}
 	if (!*out->key || !*out->secret)
 		snprintf(why, OBJSTORE_WHY_MAX,

@@ -1,23 +1,63 @@
-/* s3_int: credentials and XML replies, for s3.c. */
+/* s3_int: credentials, signatures, routes and XML replies, for s3.c. */
 #ifndef VS_TOOLS_S3_INT_H
 #define VS_TOOLS_S3_INT_H
 
 #include "tools/s3/s3.h"
 
+#include <time.h>
+
 #define S3_TOKEN_MAX 8192u
+#define S3_AUTHORIZATION_MAX 1024u
+#define S3_HOST_MAX (2 * OBJSTORE_URL_MAX)
 
 struct s3_credentials {
 	char key[256], secret[256], token[S3_TOKEN_MAX];
 };
 
-/* From the environment, or else the credentials file.  VS_ERR_TIER_REFUSED, with why. */
+/* From the environment, or else the profile's files.  VS_ERR_TIER_REFUSED, with why. */
 enum vs_err VS_MUST_USE s3_credentials(struct s3_credentials *out, char *why);
 /* NULL: the system's. */
 const char *s3_ca_file(void);
 
+struct s3_header {
+	const char *name, *value; /* lower case; one with an empty value is left out */
+};
+
+struct s3_message {
+	const char *method, *path, *query; /* in canonical form */
+	const struct s3_header *headers;   /* sorted; the last has no name */
+	const char *payload_hash, *date, *region;
+};
+
+/* The value of the Authorization header.  False: out of memory. */
+bool s3_sign(const struct s3_message *m, const struct s3_credentials *credentials,
+	     char out[S3_AUTHORIZATION_MAX]);
+
+struct s3_route {
+	bool tls, virtual_host;
+	char bucket[OBJSTORE_URL_MAX];
+	char origin[OBJSTORE_URL_MAX],
+		host[S3_HOST_MAX];   /* as configured and as used, with ports */
+	char path[OBJSTORE_URL_MAX]; /* of the endpoint */
+	char region[64];
+	int64_t clock_offset_s; /* the server's time less this machine's */
+};
+
+/* What a refusal says about a better request.  The strings are untrusted, and may be empty. */
+struct s3_hints {
+	const char *target; /* a URL or a host */
+	const char *region;
+	bool skewed;
+	time_t server_time;
+};
+
+void s3_route_init(struct s3_route *r, const struct objstore_address *address);
+/* True if r has changed, so that the request is worth repeating. */
+bool s3_route_correct(struct s3_route *r, const struct s3_hints *h);
+
 struct s3_reply {
 	bool valid, is_error, is_listing, truncated;
-	char code[64];
+	char code[64], region[64], endpoint[S3_HOST_MAX];
 	char token[OBJSTORE_TOKEN_MAX];
 };
 

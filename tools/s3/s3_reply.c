@@ -41,6 +41,12 @@ static void element_text(void *arg, const XML_Char *text, int len)
 	p->len += (size_t)len;
 }
 
+static void copy_if_fits(char *out, size_t cap, const char *text)
+{
+	if (strlen(text) < cap)
+		memcpy(out, text, strlen(text) + 1);
+}
+
 static void element_end(void *arg, const XML_Char *name)
 {
 	struct parser *p = arg;
@@ -52,6 +58,10 @@ static void element_end(void *arg, const XML_Char *name)
 		for (size_t i = 0; i < sizeof r->code - 1 && isalnum((unsigned char)p->text[i]);
 		     i++)
 			r->code[i] = p->text[i];
+	} else if (p->depth == 2 && !strcmp(name, "Region")) {
+		copy_if_fits(r->region, sizeof r->region, p->text);
+	} else if (p->depth == 2 && !strcmp(name, "Endpoint")) {
+		copy_if_fits(r->endpoint, sizeof r->endpoint, p->text);
 	} else if (p->depth == 2 && !strcmp(name, "IsTruncated")) {
 		r->truncated = !strcmp(p->text, "true");
 	} else if (p->depth == 2 && !strcmp(name, "NextContinuationToken")) {
