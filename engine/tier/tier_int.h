@@ -73,6 +73,7 @@ struct tier {
 	_Atomic uint64_t waiting_ms;   /* since when writers have seen no progress; 0: none waits */
 	_Atomic uint64_t waited_ms;    /* when a writer last waited */
 	_Atomic uint64_t stamp;        /* of the data directory; 0: not read yet */
+	_Atomic uint64_t following_ns;
 	_Atomic uint64_t marked_epoch; /* the last whose marker this node has written */
 	_Atomic uint64_t requests, failures, uploaded_bytes, downloaded_bytes;
 	_Atomic uint64_t pending_bytes, pending_until_ms;

@@ -11,6 +11,7 @@
 #define STAMP_FILE "veristore.tier-stamp"
 #define ADDRESS_FILE "veristore.tier"
 #define NEW_FILE ADDRESS_FILE ".new"
+#define FOLLOW_NS (3 * TIER_NS_PER_S)
 
 static enum vs_err read_stamp(struct env *env, uint64_t *stamp)
 {
@@ -27,12 +28,31 @@ static enum vs_err read_stamp(struct env *env, uint64_t *stamp)
 	return err ? err : env->ops->dir_sync(env, "");
 }
 
+/*
+ * A copy that follows a leader is a member that was moved to another disk.  But a node that waits
+ * for an election counts as a follower too, and the winner needs a moment to check its own stamp.
+ */
+static enum vs_err has_followed(struct tier *t, bool *followed)
+{
+	uint64_t since_ns = t->following_ns;
+	enum vs_err err = VS_OK;
+
+	*followed = since_ns && store_mono_ns(t->store) - since_ns >= FOLLOW_NS;
+	if (*followed || !since_ns)
+		err = t->group.prepare(t->group.arg);
+	if (err || !since_ns)
+		t->following_ns = err ? 0 : store_mono_ns(t->store);
+	*followed &= !err && t->store->follows;
+	return err;
+}
+
 enum vs_err tier_check_stamp(struct tier *t, const struct tier_state *st)
 {
 	const uint32_t self = t->group.self;
 	const bool leads = !t->group.prepare || !t->store->follows;
 	uint64_t stamp = t->stamp, recorded = 0, node = self;
 	enum vs_err err = stamp ? VS_OK : read_stamp(t->store->env, &stamp);
+	bool changed, followed = true;
 	struct txn txn;
 
 	/* Uploading is what frees a full disk, and an existing stamp needs no space. */
@@ -40,21 +60,25 @@ enum vs_err tier_check_stamp(struct tier *t, const struct tier_state *st)
 		return err == VS_ERR_NOSPC ? VS_OK : err;
 	t->stamp = stamp;
 	err = tier_number_or_zero(t->store, TIER_STAMP, node, &recorded);
-	if (!err && !recorded && leads) {
+	if (!err && !recorded) {
 		node = 0; /* a single node that has become a cluster */
 		err = tier_number_or_zero(t->store, TIER_STAMP, node, &recorded);
 	}
 	if (err || (recorded == stamp && node == self))
 		return err;
+	changed = recorded && recorded != stamp;
+	if (changed && !leads)
+		err = has_followed(t, &followed);
+	if (err || !followed)
+		return err;
 	txn_init(&txn);
 	tier_number_expect(&txn, TIER_STAMP, node, recorded);
-	if (node != self) {
+	if (node != self)
 		tier_number_expect(&txn, TIER_STAMP, self, 0);
+	if (node != self && recorded && (leads || !changed))
 		tier_number_del(&txn, TIER_STAMP, node);
-	}
 	tier_number_put(&txn, TIER_STAMP, self, stamp);
-	/* A copy that follows a leader is a member that was moved to another disk. */
-	if (leads && recorded && recorded != stamp)
+	if (changed && leads)
 		tier_txn_copy(&txn, st);
 	return tier_commit(t, &txn, st, NULL);
 }

@@ -119,12 +119,16 @@ static void only_a_leader_with_copied_files_makes_a_copy(void **state)
 	env_mem_mark_copied(a.disk);
 	open_tier(&a, PATIENT_MS, &member);
 	store_set_leader(a.store, false);
-	rounds(&a, 1);
+	rounds(&a, 2);
 	store_set_leader(a.store, true);
 	rounds(&a, 1);
 	assert_false(status(&a).copy);
 	env_mem_mark_copied(a.disk);
 	open_tier(&a, PATIENT_MS, &member);
+	/* All members are copies, and this one wins the election. */
+	store_set_leader(a.store, false);
+	rounds(&a, 1);
+	store_set_leader(a.store, true);
 	rounds(&a, 1);
 	assert_true(status(&a).copy);
 }

@@ -27,46 +27,56 @@ static enum vs_err repair(struct env_mem *disk, struct tier_rebuild_result *resu
 	return err;
 }
 
+/* Repair a after damage to every page, of any checkpoint, that contains some bytes. */
+static struct tier_rebuild_result repair_without(const void *bytes, size_t len, uint32_t values)
+{
+	static uint8_t page[TREE_PAGE];
+	struct env_mem *disk = env_mem_clone(a.disk);
+	struct tier_rebuild_result result;
+	uint32_t before = packs();
+
+	for (uint64_t off = 0; env_mem_peek(disk, "tree", page, TREE_PAGE, off) == TREE_PAGE;
+	     off += TREE_PAGE)
+		if (memmem(page, TREE_PAGE, bytes, len))
+			assert_true(env_mem_flip(disk, "tree", off + TREE_PAGE / 2, 1));
+	ok(repair(disk, &result));
+	env_mem_free(disk);
+	assert_true(!result.placeholders && !result.unindexed);
+	rounds(&b, 4);
+	assert_true(status(&b).copy && packs() == before);
+	for (uint32_t n = 0; n < values; n += 61)
+		ok(get(&b, n));
+	stop(&b);
+	env_mem_free(b.disk);
+	b.disk = NULL;
+	return result;
+}
+
 static void a_damaged_page_loses_no_data_that_is_in_a_pack(void **state)
 {
-	const uint32_t count = 50 * VALUES;
-	uint32_t addresses = 0, indexes = 0, checksums = 0;
+	const uint32_t count = 600;
+	uint8_t data[VALUE], table[4 * (VALUE / CHECKSUM_BLOCK + 1)];
+	struct tier_rebuild_result result;
+	struct key k;
 
 	(void)state;
+	/* Inline values keep the other keys out of the page with the tier's records. */
+	later_len = 900;
+	for (uint32_t n = count; n < count + 40; n++)
+		ok(set(&a, n, true));
+	later_len = TREE_VALUE_MAX; /* too large to be inline */
+	a.tier->config.pack_bytes = 20 * VALUE;
 	for (uint32_t n = VALUES; n < count; n++)
 		ok(set(&a, n, true));
 	rounds(&a, 2);
 	evict_all(&a);
+	rounds(&a, 1);
 	ok(store_checkpoint(a.store, NULL));
-	for (uint64_t off = TREE_PAGE / 2;; off += TREE_PAGE) {
-		struct env_mem *disk = env_mem_clone(a.disk);
-		struct tier_rebuild_result result;
-		uint32_t before = packs();
-
-		if (!env_mem_flip(disk, "tree", off, 1)) {
-			env_mem_free(disk);
-			break;
-		}
-		ok(repair(disk, &result));
-		assert_true(!result.placeholders && !result.unindexed);
-		addresses += result.address;
-		indexes += result.packs > 0;
-		checksums += result.chunks > 0;
-		if (result.address || result.packs || result.chunks) {
-			rounds(&b, 6);
-			assert_true(status(&b).copy && packs() >= before);
-			for (uint32_t n = 0; n < count; n++) {
-				enum vs_err err = get(&b, n);
-
-				assert_true(!err || err == VS_ERR_NOENT); /* its key was lost */
-			}
-		}
-		stop(&b);
-		env_mem_free(b.disk);
-		b.disk = NULL;
-		env_mem_free(disk);
-	}
-	assert_true(addresses && indexes && checksums);
+	result = repair_without("s3://b/p", strlen("s3://b/p"), count);
+	assert_true(result.address && result.packs);
+	checksum_table(data, value_of(0, &k, data), table);
+	result = repair_without(table, sizeof table, count);
+	assert_true(result.chunks > VALUES && !result.packs);
 }
 
 static enum vs_err lose_key(void *txn, struct bytes key, struct bytes value)

@@ -34,6 +34,7 @@ struct rig {
 
 static struct objstore_mem bucket;
 static struct rig a, b;
+static uint32_t later_len = VALUE; /* of the values after the first VALUES */
 
 static inline bool go_on(void *arg, uint64_t done, uint64_t total)
 {
@@ -93,12 +94,14 @@ static inline void discard(struct rig *r)
 	r->disk = NULL;
 }
 
-static inline void value_of(uint32_t n, struct key *k, uint8_t data[VALUE])
+static inline size_t value_of(uint32_t n, struct key *k, uint8_t data[VALUE])
 {
+	const size_t len = n < VALUES ? VALUE : later_len;
 	struct rnd rnd = rnd_of(n);
 
 	key_u64(k, KEY_KV, n);
-	rnd_fill(&rnd, data, VALUE);
+	rnd_fill(&rnd, data, len);
+	return len;
 }
 
 static inline enum vs_err set(struct rig *r, uint32_t n, bool present)
@@ -107,12 +110,12 @@ static inline enum vs_err set(struct rig *r, uint32_t n, bool present)
 	struct store_result result;
 	struct key k;
 	struct txn t;
+	size_t len;
 	enum vs_err err;
 
-	value_of(n, &k, data);
+	len = value_of(n, &k, data);
 	txn_init(&t);
-	err = object_txn_value(r->store, &t, &k,
-			       present ? bytes_of(data, VALUE) : bytes_of(NULL, 0));
+	err = object_txn_value(r->store, &t, &k, present ? bytes_of(data, len) : bytes_of(NULL, 0));
 	if (!err && !txn_is_empty(&t))
 		err = store_propose(r->store, &t, &result);
 	txn_fini(&t);
@@ -124,12 +127,11 @@ static inline enum vs_err get(struct rig *r, uint32_t n)
 {
 	uint8_t want[VALUE], got[VALUE];
 	struct key k;
-	size_t len;
+	size_t len, want_len = value_of(n, &k, want);
 	enum vs_err err;
 
-	value_of(n, &k, want);
 	err = object_value_get(r->store, &k, got, VALUE, &len);
-	assert_true(err || !memcmp(want, got, VALUE));
+	assert_true(err || (len == want_len && !memcmp(want, got, len)));
 	return err;
 }
 
@@ -194,6 +196,7 @@ static inline int set_up(void **state)
 {
 	(void)state;
 	objstore_mem_init(&bucket);
+	later_len = VALUE;
 	start(&a, env_mem_new(1));
 	set_all(&a, true);
 	return (int)store_sync(a.store, store_last_index(a.store));
