@@ -195,11 +195,16 @@ static uint32_t member_ids(void *arg, uint32_t ids[TIER_MEMBERS_MAX])
 	return st.count;
 }
 
+static enum vs_err transfer_leadership(void *arg, uint32_t to)
+{
+	return node_transfer(replica_node(arg), to);
+}
+
 static enum vs_err open_tier(struct replica *r)
 {
 	const struct replica_config *c = &r->config;
 	const struct tier_group group = {c->cluster ? c->cluster->id : 0, prepare_tier, member_ids,
-					 r};
+					 r, transfer_leadership};
 
 	return c->tier ? tier_open(c->store, c->tier, c->cluster ? &group : NULL, &r->tier) : VS_OK;
 }

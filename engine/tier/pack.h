@@ -14,6 +14,7 @@
  *   'Y' 'h' 0               u64 time until which no pack is deleted, for a backup or a take-over
  *   'Y' 'b' 0               u64 epoch of the newest recorded pack
  *   'Y' 'c' 0               u64 first epoch after the store was found to be a copy
+ *   'Y' 'f' node64          u64 the leader's request for a successor (node 0), or an answer
  *   'Y' 'g' 0               u64 grace period in seconds
  *   'Y' 'n' node64          u64 stamp of that node's data directory
  *
@@ -39,6 +40,7 @@ enum tier_record {
 	TIER_NEWEST = 'b',
 	TIER_COPY = 'c',
 	TIER_DEAD = 'd',
+	TIER_HANDOVER = 'f',
 	TIER_GRACE = 'g',
 	TIER_HOLD = 'h',
 	TIER_INDEX = 'i',

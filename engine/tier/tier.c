@@ -134,29 +134,38 @@ static void probe(struct tier *t, const struct tier_state *st)
 
 static enum vs_err lead(struct tier *t, struct tier_state *st, bool *more)
 {
+	struct tier_collector *c = &t->collector;
+	uint64_t start_ns = store_mono_ns(t->store), took_ns;
 	enum vs_err collected, err;
 
 	if (st->mode == TIER_DETACHING)
 		return tier_detach_finish(t, st);
-	/* Uploads go on when collecting fails, for example without permission to delete. */
 	collected = tier_collect(t, st, more);
+	took_ns = store_mono_ns(t->store) - start_ns;
+	/* While both have work, the collector gets a third of the time. */
+	if (*more && took_ns < c->credit_ns) {
+		c->credit_ns -= took_ns;
+		return VS_OK;
+	}
+	/* Uploads go on when collecting fails, for example without permission to delete. */
+	start_ns += took_ns;
 	err = tier_state_get(t->store, NULL, st);
-	if (!err && st->mode == TIER_ACTIVE && t->collector.fenced &&
-	    st->epoch == t->collector.epoch)
+	if (!err && st->mode == TIER_ACTIVE && c->fenced && st->epoch == c->epoch)
 		err = tier_upload(t, st, more);
+	c->credit_ns = (store_mono_ns(t->store) - start_ns) / 2;
 	return err || *more ? err : collected;
 }
 
 enum vs_err tier_step_bucket(struct tier *t, bool *more)
 {
+	const bool read_only = t->read_only;
 	struct tier_state st;
 	enum vs_err err = tier_state_get(t->store, NULL, &st);
 
 	*more = false;
-	if (!err && !t->read_only)
+	if (!err && !read_only)
 		err = tier_address_save(t, &st);
-	if (err ||
-	    (st.mode == TIER_NONE && (t->attached || t->read_only || !*t->config.address.url)))
+	if (err || (st.mode == TIER_NONE && (t->attached || read_only || !*t->config.address.url)))
 		return err;
 	if (st.mode == TIER_NONE) {
 		*more = true;
@@ -169,17 +178,19 @@ enum vs_err tier_step_bucket(struct tier *t, bool *more)
 				  ? VS_ERR_TIER_REFUSED
 				  : VS_OK,
 			  "this node's tier= option is ignored: the cluster has another tier");
+	/* The stamp comes first, because a request may hang. */
+	err = read_only ? VS_OK : tier_check_stamp(t, &st);
 	probe(t, &st);
-	if (t->read_only)
-		return VS_OK;
-	err = tier_check_stamp(t, &st);
-	if (!err)
-		err = hold_for_pins(t, &st);
+	if (err || read_only)
+		return err;
+	err = hold_for_pins(t, &st);
 	if (err || !t->store->follows)
 		return err ? err : lead(t, &st, more);
 	t->collector = (struct tier_collector){.phase = COLLECT_IDLE};
+	err = tier_handover_answer(t, &st);
 	(void)bucket_note(t, TIER_WRITING, VS_OK, "");
-	return bucket_note(t, TIER_DELETING, VS_OK, "");
+	(void)bucket_note(t, TIER_DELETING, VS_OK, "");
+	return err;
 }
 
 /* --- threads --- */
@@ -363,6 +374,7 @@ void tier_status(struct tier *t, struct tier_status *out)
 	if (out->state.mode == TIER_NONE)
 		return;
 	out->writable = out->state.mode == TIER_ACTIVE && !*out->error && !tier_stalled(t);
+	out->versioned = t->versioned;
 	out->copy = tier_is_copy(t);
 	out->grace_s = tier_grace_s(t);
 	out->pending_bytes = tier_pending_bytes(t, &out->state);
@@ -385,12 +397,15 @@ const char *tier_mode_name(enum tier_mode mode)
 
 void tier_space(struct tier *t, struct store_space *space)
 {
-	uint64_t remote = tier_remote_bytes(t);
+	uint64_t remote = tier_remote_bytes(t), local = space->avail_bytes + space->live_bytes;
 
 	space->used_bytes += remote;
 	space->total_bytes += remote;
 	if (!t->attached || !active(t, NULL) || bucket_failing(t, NULL) || tier_stalled(t))
 		return;
-	space->avail_bytes = (space->avail_bytes + space->live_bytes) * DATA_PER_METADATA;
+	/* Data passes through the disk, so metadata cannot have the last segment. */
+	if (local <= t->store->segment_bytes)
+		return;
+	space->avail_bytes += (local - t->store->segment_bytes) * DATA_PER_METADATA;
 	space->total_bytes = space->used_bytes + space->avail_bytes;
 }

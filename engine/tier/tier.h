@@ -39,6 +39,8 @@ struct tier_group {
 	enum vs_err (*prepare)(void *arg);
 	uint32_t (*members)(void *arg, uint32_t ids[TIER_MEMBERS_MAX]);
 	void *arg;
+	/* Make that member the leader; blocks.  May be NULL. */
+	enum vs_err (*transfer)(void *arg, uint32_t to);
 };
 
 /*
@@ -73,6 +75,7 @@ struct tier_status {
 	uint64_t damaged; /* chunks that could not be read from their packs */
 	uint64_t grace_s;
 	bool copy;                    /* this store is a copy, and has not taken over */
+	bool versioned;               /* this node has seen that the bucket keeps deleted objects */
 	bool writable;                /* a full disk only slows writers down */
 	char error[OBJSTORE_WHY_MAX]; /* why the bucket cannot be used; empty if it can */
 };

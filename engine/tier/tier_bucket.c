@@ -44,6 +44,17 @@ bool bucket_is_wrong(struct tier *t)
 	return wrong;
 }
 
+bool bucket_hinders_uploads(struct tier *t)
+{
+	bool failed;
+
+	mutex_lock(&t->mutex);
+	failed = t->failure[TIER_READING].count || t->failure[TIER_WRITING].count ||
+		 t->failure[TIER_IDENTIFYING].count;
+	mutex_unlock(&t->mutex);
+	return failed;
+}
+
 bool bucket_failing(struct tier *t, char *why)
 {
 	bool failing = false;
@@ -153,6 +164,10 @@ enum vs_err bucket_put(struct tier *t, const char *name, struct bytes data)
 				     confirmed ? (uint32_t)data.len - 1 : 0, why);
 	} while (bucket_retry(t, bucket_note(t, TIER_WRITING, err, why), &attempts));
 	t->uploaded_bytes += err ? 0 : data.len;
+	if (c.objstore->versioned && !atomic_exchange(&t->versioned, true))
+		tier_say(t, TIER_EVENT_INFO,
+			 "the bucket keeps old versions: deleted packs use space until a lifecycle "
+			 "rule expires noncurrent versions");
 	return err;
 }
 

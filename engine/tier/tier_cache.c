@@ -190,5 +190,8 @@ enum vs_err tier_step_cache(struct tier *t, bool *more)
 	mutex_unlock(&t->evict_mutex);
 	if (!err && st.mode == TIER_DETACHING)
 		err = tier_detach_local(t, &st);
+	/* Not in the bucket step, which may hang in a request. */
+	if (!err && st.mode == TIER_ACTIVE)
+		err = tier_handover_ask(t, &st);
 	return err ? err : tier_name_damage(t);
 }

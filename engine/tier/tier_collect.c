@@ -4,7 +4,8 @@
  *   fence   begin a new epoch, and look for other owners (tier_owner.c)
  *   delete  the packs that were garbage for the grace period before the fence
  *   list    a pack of an earlier epoch that is not recorded never will be: it is garbage
- *   scan    a pack without live chunks is garbage; a sparse or missing one is rewritten
+ *   scan    a pack without live chunks is garbage; a sparse or missing one is rewritten, and
+ *           small neighbours are merged
  *
  * Garbage is recorded by a transaction and never becomes live again, so even a deposed leader
  * deletes only what nobody needs (E42).
@@ -17,6 +18,8 @@
 #define REFENCE_NS (5 * TIER_NS_PER_S) /* between fences while uploads go on */
 #define BATCH 16u
 #define SCAN_PACKS 64u
+#define MERGE_MIN 8u /* at the end of the index, where more small packs may follow */
+#define MERGE_MAX 32u
 #define ABANDON_NS (86400 * TIER_NS_PER_S)
 
 struct pass {
@@ -249,32 +252,63 @@ static enum vs_err add_live(void *arg, struct chunk_id id, const struct chunk_re
 	return VS_OK;
 }
 
-/* *worked: it took a transaction or a request. */
-static enum vs_err scan_pack(struct tier *t, const struct tier_state *st, const struct pack *p,
+/* Add the small packs that follow run[0] to it, and count those to merge. */
+static enum vs_err find_run(struct tier *t, struct pack *run, uint32_t *count)
+{
+	uint32_t bytes = run->bytes, chunks = run->count;
+
+	for (*count = 1; *count < MERGE_MAX && tier_pack_is_small(t, run); ++*count) {
+		struct pack *p = &run[*count];
+		enum vs_err err = pack_from(t->store, pack_end(p - 1), p);
+
+		if (err == VS_ERR_NOENT && *count < MERGE_MIN)
+			*count = 1;
+		if (err)
+			return err == VS_ERR_NOENT ? VS_OK : err;
+		bytes += p->bytes;
+		chunks += p->count;
+		if (!tier_pack_is_small(t, p) || bytes > t->config.pack_bytes ||
+		    chunks > PACK_CHUNKS)
+			break;
+	}
+	return VS_OK;
+}
+
+/* run[0] is the pack, with space for MERGE_MAX.  *worked: it took a transaction or a request. */
+static enum vs_err scan_pack(struct tier *t, const struct tier_state *st, struct pack *run,
 			     bool *worked)
 {
-	struct liveness live = {pack_end(p), 0};
+	/* While no pack is deleted, rewriting one only adds to the bucket. */
+	const bool compact = !tier_is_shared(t, st);
+	struct liveness live = {pack_end(run), 0};
 	struct tier_state next = *st;
 	enum vs_err err = VS_OK;
+	uint32_t count = 1;
 	struct txn txn;
 	uint8_t byte;
+	bool rewrite;
 
 	if (st->mode == TIER_ACTIVE)
-		err = tier_walk_chunks(t, p->id.first, add_live, &live);
-	*worked = 2 * live.bytes < p->bytes || st->missing;
+		err = tier_walk_chunks(t, run->id.first, add_live, &live);
+	if (!err && live.bytes && compact)
+		err = find_run(t, run, &count);
+	rewrite = compact && (count > 1 || 2 * live.bytes < run->bytes);
+	*worked = !live.bytes || rewrite || st->missing;
 	if (err || !*worked)
 		return err;
 	if (!live.bytes) {
 		txn_init(&txn);
-		pack_txn_retire(&txn, p, store_now_ns(t->store), &next);
+		pack_txn_retire(&txn, run, store_now_ns(t->store), &next);
 		return tier_commit(t, &txn, st, &next);
 	}
-	if (2 * live.bytes >= p->bytes) {
-		err = bucket_get(t, &p->id, 0, &byte, 1);
+	if (!rewrite) {
+		err = bucket_get(t, &run->id, 0, &byte, 1);
 		if (err != VS_ERR_NOENT)
 			return err;
 	}
-	err = tier_repack(t, p);
+	err = tier_repack(t, run, count);
+	if (!err)
+		t->collector.scan = pack_end(&run[count - 1]);
 	return err == VS_ERR_CORRUPT_CHUNK ? VS_OK : err; /* reported by the read */
 }
 
@@ -282,24 +316,28 @@ static bool scan_is_due(struct tier *t, const struct tier_state *st)
 {
 	struct tier_collector *c = &t->collector;
 	uint64_t before = c->scanned_freed;
-	bool due = !c->scanned || st->missing || st->mode != TIER_ACTIVE;
+	bool due = !c->scanned || st->missing || st->mode != TIER_ACTIVE ||
+		   c->small_packs >= MERGE_MIN;
 
 	rwlock_rdlock(&t->store->lock);
 	c->scanned_freed = t->store->freed_bytes;
 	rwlock_unlock(&t->store->lock);
-	c->scanned = true;
-	return due || before != c->scanned_freed;
+	if (!due && before == c->scanned_freed)
+		return false;
+	c->scanned = !tier_is_shared(t, st);
+	c->small_packs = 0;
+	return true;
 }
 
 static enum vs_err scan_step(struct tier *t, const struct tier_state *st)
 {
 	struct tier_collector *c = &t->collector;
-	struct pack *p = malloc(sizeof *p);
-	enum vs_err err = p ? VS_OK : VS_ERR_NOMEM;
+	enum vs_err err = c->scan.index || scan_is_due(t, st) ? VS_OK : VS_ERR_NOENT;
+	struct pack *p = err ? NULL : malloc(MERGE_MAX * sizeof *p);
 	bool worked = false;
 
-	if (!c->scan.index && !scan_is_due(t, st))
-		err = VS_ERR_NOENT;
+	if (!err && !p)
+		err = VS_ERR_NOMEM;
 	for (uint32_t i = 0; i < SCAN_PACKS && !err && !worked; i++) {
 		err = pack_from(t->store, c->scan, p);
 		if (!err) {
@@ -377,6 +415,11 @@ static enum vs_err forget_tier(struct tier *t, const struct tier_state *st)
 	tier_say(t, TIER_EVENT_INFO, "%s is no longer used; %s", st->address.url,
 		 shared || failing ? "objects may remain in it" : "its packs were deleted");
 	return VS_OK;
+}
+
+bool tier_collect_is_due(struct tier *t)
+{
+	return t->collector.phase != COLLECT_IDLE || round_is_due(t);
 }
 
 enum vs_err tier_collect(struct tier *t, const struct tier_state *st, bool *more)

@@ -4,13 +4,17 @@
  *
  *   EMPTY -> QUEUED -> LOADING -> DONE -> (reused)
  *
- * A range goes to the local disk only after a user has read from it.
+ * A small read that does not continue another gets only a window around it.  A range or window
+ * goes to the local disk only after a user has read from it, and only if it has whole chunks.
  */
 #include "engine/tier/tier_int.h"
 
 #include <stdlib.h>
 
 #define RANGE_BYTES (2u << 20)
+#define WINDOW_BYTES (64u << 10)
+#define SMALL_READ_BYTES (128u << 10)
+#define WINDOWS_MAX 2u /* of one range at a time; the next read gets all of it */
 #define SLOTS 12u
 #define WORKERS 6u
 #define AHEAD 4u
@@ -21,8 +25,10 @@ enum slot_state { EMPTY, QUEUED, LOADING, DONE };
 struct slot {
 	enum slot_state state;
 	enum vs_err err;
-	struct pack_range range;
+	struct pack_range range; /* without entries: a window within one chunk */
 	uint8_t *data;
+	uint32_t read_end; /* in the pack, of the last read */
+	bool window;
 	uint32_t users;
 	uint64_t stamp;      /* of its last use */
 	bool read;           /* not just requested ahead */
@@ -123,14 +129,20 @@ static void *worker_main(void *arg)
 
 /* --- slots --- */
 
+static bool holds(const struct slot *s, const struct pack_id *pack, uint32_t off, uint32_t len)
+{
+	return s->state != EMPTY && !s->err && s->range.pack.nonce == pack->nonce &&
+	       s->range.off <= off && off + len <= s->range.off + s->range.bytes;
+}
+
 /* The slot of a range, whose download is started if need be.  NULL: all are busy. */
-static struct slot *request(struct downloads *d, const struct pack_range *r) REQUIRES(d->mutex)
+static struct slot *request(struct downloads *d, const struct pack_range *r, bool window)
+	REQUIRES(d->mutex)
 {
 	struct slot *oldest = NULL;
 
 	for (struct slot *s = d->slot; s < d->slot + d->slots; s++) {
-		if (s->state != EMPTY && !s->err && s->range.pack.nonce == r->pack.nonce &&
-		    s->range.off == r->off)
+		if (holds(s, &r->pack, r->off, r->bytes))
 			return s;
 		if (!s->users && s->state != QUEUED && !awaits_storing(s) &&
 		    (!oldest || s->stamp < oldest->stamp))
@@ -141,6 +153,7 @@ static struct slot *request(struct downloads *d, const struct pack_range *r) REQ
 	*oldest = (struct slot){.state = QUEUED,
 				.range = *r,
 				.data = oldest->data,
+				.window = window,
 				.stamp = ++d->clock};
 	if (d->workers < WORKERS && !pthread_create(&d->worker[d->workers], NULL, worker_main, d))
 		d->workers++;
@@ -148,13 +161,42 @@ static struct slot *request(struct downloads *d, const struct pack_range *r) REQ
 	return oldest;
 }
 
-/* Whether an earlier part of the same pack was read a moment ago. */
-static bool is_sequential(struct downloads *d, const struct pack_range *r) REQUIRES(d->mutex)
+/* Where the bytes of a read are. */
+struct target {
+	struct pack_range range, window;
+	uint32_t off; /* in the pack */
+};
+
+/* Whether a read of the same pack just ended near off.  The kernel's read-ahead reorders them. */
+static bool is_sequential(struct downloads *d, const struct pack_id *pack, uint32_t off,
+			  uint32_t len) REQUIRES(d->mutex)
 {
 	for (const struct slot *s = d->slot; s < d->slot + d->slots; s++)
-		if (s->read && s->range.pack.nonce == r->pack.nonce && s->range.off < r->off)
+		if (s->read && s->range.pack.nonce == pack->nonce && off <= s->read_end + 2 * len &&
+		    s->read_end <= off + 2 * len)
 			return true;
 	return false;
+}
+
+/* The slot for a read, or NULL.  *ahead: the reader will probably want the next ranges too. */
+static struct slot *choose(struct downloads *d, const struct target *at,
+			   const struct chunk_request *r, bool *ahead) REQUIRES(d->mutex)
+{
+	const struct pack_range *range = &at->range;
+	uint32_t windows = 0;
+
+	for (struct slot *s = d->slot; s < d->slot + d->slots; s++) {
+		if (holds(s, &range->pack, at->off, r->len)) {
+			*ahead = !s->read;
+			return s;
+		}
+		windows += s->window && s->range.pack.nonce == range->pack.nonce &&
+			   s->range.off - range->off < range->bytes;
+	}
+	*ahead = is_sequential(d, &range->pack, at->off, r->len);
+	if (*ahead || !r->cache || r->len > SMALL_READ_BYTES || windows >= WINDOWS_MAX)
+		return request(d, range, false);
+	return request(d, &at->window, true);
 }
 
 static bool lacks_copy(struct store *s, const struct pack_range *r)
@@ -181,7 +223,7 @@ static void read_ahead(struct downloads *d, const struct pack_range *after)
 		if (!lacks_copy(d->t->store, &r))
 			continue;
 		mutex_lock(&d->mutex);
-		(void)request(d, &r);
+		(void)request(d, &r, false);
 		mutex_unlock(&d->mutex);
 	}
 }
@@ -200,28 +242,29 @@ static enum vs_err await(struct downloads *d, uint64_t deadline_ms) REQUIRES(d->
 	return interrupted ? VS_ERR_INTR : VS_OK;
 }
 
-/* off: where the requested bytes are in the range. */
-static enum vs_err read_range(struct downloads *d, const struct pack_range *range, uint32_t off,
+static enum vs_err read_range(struct downloads *d, const struct target *at,
 			      const struct chunk_request *r, uint64_t deadline_ms)
 {
 	enum vs_err err = VS_OK;
 	struct slot *s = NULL;
-	bool ahead;
+	bool ahead = false;
+	uint32_t off;
 
 	mutex_lock(&d->mutex);
-	while (!err && !(s = request(d, range)))
+	while (!err && !(s = choose(d, at, r, &ahead)))
 		err = await(d, deadline_ms);
 	if (err) {
 		mutex_unlock(&d->mutex);
 		return err;
 	}
-	ahead = !s->read && (s->state != QUEUED || is_sequential(d, range));
+	off = at->off - s->range.off;
+	s->read_end = at->off + r->len;
 	s->read = true;
 	s->users++;
 	s->stamp = ++d->clock;
 	mutex_unlock(&d->mutex);
 	if (ahead)
-		read_ahead(d, range);
+		read_ahead(d, &at->range);
 	mutex_lock(&d->mutex);
 	while (!err && s->state != DONE)
 		err = await(d, deadline_ms);
@@ -234,7 +277,7 @@ static enum vs_err read_range(struct downloads *d, const struct pack_range *rang
 	mutex_lock(&d->mutex);
 	if (err == VS_ERR_CORRUPT_CHUNK && !s->err)
 		s->err = VS_ERR_STALE; /* other readers download it again */
-	if (!err && r->cache && !s->store && !d->t->config.passive) {
+	if (!err && r->cache && s->range.count && !s->store && !d->t->config.passive) {
 		s->store = true;
 		cond_signal(&d->work);
 	}
@@ -244,21 +287,65 @@ static enum vs_err read_range(struct downloads *d, const struct pack_range *rang
 	return err;
 }
 
-static enum vs_err read_once(struct tier *t, const struct chunk_request *r, uint64_t deadline_ms)
+/* The range of at most max_bytes that has the chunk, and where the read begins in the pack. */
+static enum vs_err locate(struct tier *t, const struct chunk_request *r, uint32_t max_bytes,
+			  struct pack_range *range, uint32_t *off)
 {
 	const struct pack_entry *entry;
-	struct pack_range range;
-	uint32_t off;
-	enum vs_err err = pack_range_from(t->store, r->pin, r->id, RANGE_BYTES, &range);
+	enum vs_err err = pack_range_from(t->store, r->pin, r->id, max_bytes, range);
 
 	if (err)
 		return err;
-	entry = pack_range_find(&range, r->id, &off);
+	entry = pack_range_find(range, r->id, off);
 	if (!entry)
 		return VS_ERR_NOENT;
-	if (r->off + r->len > entry->len)
-		return VS_ERR_CORRUPT_VALUE;
-	return read_range(t->downloads, &range, off + r->off, r, deadline_ms);
+	*off += range->off + r->off;
+	return r->off + r->len > entry->len ? VS_ERR_CORRUPT_VALUE : VS_OK;
+}
+
+/* Cut a range of one large chunk down to the windows that the read touches. */
+static void narrow(struct pack_range *w, const struct chunk_request *r)
+{
+	uint32_t from = r->off / WINDOW_BYTES * WINDOW_BYTES;
+	uint32_t to = (r->off + r->len + WINDOW_BYTES - 1) / WINDOW_BYTES * WINDOW_BYTES;
+
+	if (!from && to >= w->bytes)
+		return;
+	w->bytes = (to < w->bytes ? to : w->bytes) - from;
+	w->off += from;
+	w->count = 0;
+}
+
+static enum vs_err read_once(struct tier *t, const struct chunk_request *r, uint64_t deadline_ms)
+{
+	struct target at;
+	enum vs_err err = locate(t, r, RANGE_BYTES, &at.range, &at.off);
+
+	if (!err)
+		err = locate(t, r, WINDOW_BYTES, &at.window, &at.off);
+	if (err)
+		return err;
+	if (at.window.pack.nonce != at.range.pack.nonce)
+		return VS_ERR_STALE; /* it was rewritten in between */
+	if (at.window.count == 1)
+		narrow(&at.window, r);
+	return read_range(t->downloads, &at, r, deadline_ms);
+}
+
+/* Refusals can pass too, as when credentials are being replaced.  They come without a delay. */
+static enum vs_err back_off(struct tier *t, uint32_t *refusals, uint64_t deadline_ms)
+{
+	uint64_t until_ms = tier_now_ms() + bucket_backoff_ms(t, ++*refusals);
+
+	if (until_ms >= deadline_ms)
+		return VS_ERR_TIER_REFUSED;
+	while (tier_now_ms() < until_ms) {
+		if (tier_interrupted(t))
+			return VS_ERR_INTR;
+		if (!tier_sleep(t, TIER_POLL_MS))
+			return VS_ERR_TIER_REFUSED;
+	}
+	return VS_ERR_STALE;
 }
 
 enum vs_err tier_download(void *tier, const struct chunk_request *r)
@@ -266,18 +353,20 @@ enum vs_err tier_download(void *tier, const struct chunk_request *r)
 	struct tier *t = tier;
 	struct downloads *d = t->downloads;
 	uint64_t now = tier_now_ms(), deadline = now + t->config.timeout_ms;
-	uint32_t mismatches = 0;
+	uint32_t mismatches = 0, refusals = 0;
 	enum vs_err err;
 
 	if (now < d->outage_until_ms && t->config.timeout_ms > OUTAGE_WAIT_MS &&
 	    bucket_failing(t, NULL))
 		deadline = now + OUTAGE_WAIT_MS;
 	/* One mismatch may be a fault of the network, or the pack was just replaced. */
-	do
+	do {
 		err = read_once(t, r, deadline);
-	while (err == VS_ERR_STALE || (err == VS_ERR_CORRUPT_CHUNK && !mismatches++) ||
-	       (err == VS_ERR_TIER_DOWN && !t->stop && tier_now_ms() < deadline));
-	if (err == VS_ERR_TIER_DOWN) {
+		if (err == VS_ERR_TIER_REFUSED)
+			err = back_off(t, &refusals, deadline);
+	} while (err == VS_ERR_STALE || (err == VS_ERR_CORRUPT_CHUNK && !mismatches++) ||
+		 (err == VS_ERR_TIER_DOWN && !t->stop && tier_now_ms() < deadline));
+	if (err == VS_ERR_TIER_DOWN || err == VS_ERR_TIER_REFUSED) {
 		d->outage_until_ms = tier_now_ms() + t->config.timeout_ms;
 		if (!bucket_failing(t, NULL))
 			(void)bucket_note(t, TIER_READING, VS_ERR_TIMEOUT, "a download timed out");
@@ -300,7 +389,7 @@ enum vs_err tier_load(struct tier *t, struct chunk_id id, void *buf, uint32_t le
 	else
 		err = tier_download(t,
 				    &(struct chunk_request){NULL, id, 0, len, c.table, buf, false});
-	if (!err || err == VS_ERR_TIER_DOWN)
+	if (!err || err == VS_ERR_TIER_DOWN || err == VS_ERR_TIER_REFUSED)
 		return err;
 	return store_chunk_read(t->store, id.index, id.data_off, 0, buf, len);
 }

@@ -52,11 +52,20 @@ struct tier_collector {
 	uint64_t listed_epoch; /* of the last round with a listing */
 	uint64_t failed_epoch; /* the last in which an upload may have left an object behind */
 	uint64_t unlisted;     /* packs from before the round that the listing has not shown yet */
+	uint64_t credit_ns;    /* how long it may work before uploads go on */
+	uint32_t small_packs;  /* uploaded since the last scan */
 	bool scanned;
 	uint64_t scanned_freed; /* the store's freed_bytes at the last scan */
 	struct key dead;        /* cursors */
 	struct objstore_listing listing;
 	struct chunk_id scan;
+};
+
+struct tier_handover {
+	uint64_t request,
+		ask_ns; /* owned by the cache step: the open request, and the next one's time */
+	uint64_t seen;  /* owned by the bucket step: the last request of a leader */
+	_Atomic uint64_t rest_until_ns;
 };
 
 struct tier {
@@ -67,13 +76,15 @@ struct tier {
 	pthread_t thread[2];
 	uint32_t threads;
 	atomic_bool stop, read_only;
-	atomic_bool attached;          /* a tier was seen: do not attach again after a detach */
-	atomic_bool hurry;             /* upload even a partly filled pack */
-	atomic_bool pressure;          /* a writer waits for space */
-	_Atomic uint64_t waiting_ms;   /* since when writers have seen no progress; 0: none waits */
-	_Atomic uint64_t waited_ms;    /* when a writer last waited */
-	_Atomic uint64_t stamp;        /* of the data directory; 0: not read yet */
-	_Atomic uint64_t following_ns;
+	atomic_bool attached;        /* a tier was seen: do not attach again after a detach */
+	atomic_bool versioned;       /* as in struct objstore */
+	atomic_bool hurry;           /* upload even a partly filled pack */
+	atomic_bool pressure;        /* a writer waits for space */
+	_Atomic uint64_t waiting_ms; /* since when writers have seen no progress; 0: none waits */
+	_Atomic uint64_t waited_ms;  /* when a writer last waited */
+	_Atomic uint64_t stamp;      /* of the data directory; 0: not read yet */
+	_Atomic uint64_t
+		following_ns; /* since when this node, with a new stamp, has had a leader */
 	_Atomic uint64_t marked_epoch; /* the last whose marker this node has written */
 	_Atomic uint64_t requests, failures, uploaded_bytes, downloaded_bytes;
 	_Atomic uint64_t pending_bytes, pending_until_ms;
@@ -89,6 +100,7 @@ struct tier {
 	struct object_chunk damaged[TIER_DAMAGED_MAX] GUARDED_BY(mutex);
 	uint32_t damaged_count GUARDED_BY(mutex), damaged_named GUARDED_BY(mutex);
 
+	struct tier_handover handover;
 	/* Owned by the bucket step. */
 	struct tier_collector collector;
 	uint64_t partial_since_ns, probed_ms;
@@ -129,6 +141,8 @@ uint32_t bucket_backoff_ms(struct tier *t, uint32_t failures);
 enum vs_err bucket_note(struct tier *t, enum tier_activity activity, enum vs_err err,
 			const char *why);
 bool bucket_is_wrong(struct tier *t);
+/* Whether the last request of a kind that uploads need has failed. */
+bool bucket_hinders_uploads(struct tier *t);
 /* Whether requests keep failing; why may be NULL. */
 bool bucket_failing(struct tier *t, char *why);
 
@@ -162,11 +176,15 @@ enum vs_err VS_MUST_USE tier_walk_chunks(struct tier *t, struct chunk_id from, t
 bool tier_is_unindexed(struct tier *t, struct chunk_id id, const struct chunk_record *c);
 uint64_t tier_pending_bytes(struct tier *t, const struct tier_state *st);
 enum vs_err VS_MUST_USE tier_upload(struct tier *t, const struct tier_state *st, bool *more);
-/* Replace a pack by one with only its live chunks.  VS_ERR_COND, _CORRUPT_CHUNK. */
-enum vs_err VS_MUST_USE tier_repack(struct tier *t, const struct pack *old);
+/* Whether a pack is worth merging with its neighbours. */
+bool tier_pack_is_small(const struct tier *t, const struct pack *p);
+/* Replace consecutive packs, which fit into one, by one with only their live chunks.  VS_ERR_COND,
+ * _CORRUPT_CHUNK. */
+enum vs_err VS_MUST_USE tier_repack(struct tier *t, const struct pack *old, uint32_t count);
 
 /* --- tier_collect.c --- */
 
+bool tier_collect_is_due(struct tier *t);
 enum vs_err VS_MUST_USE tier_collect(struct tier *t, const struct tier_state *st, bool *more);
 
 /* --- tier_download.c --- */
@@ -194,6 +212,11 @@ enum vs_err VS_MUST_USE tier_fetch(struct tier *t, struct chunk_id id, uint32_t 
 
 enum vs_err VS_MUST_USE tier_detach_local(struct tier *t, const struct tier_state *st);
 enum vs_err VS_MUST_USE tier_detach_finish(struct tier *t, const struct tier_state *st);
+
+/* --- tier_handover.c: the part of the leader, and that of a follower --- */
+
+enum vs_err VS_MUST_USE tier_handover_ask(struct tier *t, const struct tier_state *st);
+enum vs_err VS_MUST_USE tier_handover_answer(struct tier *t, const struct tier_state *st);
 
 /* --- tier_scrub.c --- */
 

@@ -85,7 +85,7 @@ static enum vs_err scrub_pack(struct scrub *c, const struct tier_state *st)
 	if (err || !bad)
 		return err;
 	if (!c->t->read_only && st->mode == TIER_ACTIVE) {
-		err = tier_repack(c->t, &c->pack);
+		err = tier_repack(c->t, &c->pack, 1);
 		c->result->mended += err ? 0 : bad;
 		if (err != VS_ERR_CORRUPT_CHUNK)
 			return err;

@@ -20,6 +20,7 @@ struct upload {
 	uint64_t tier_id;
 	struct pack pack;
 	const struct pack *replaces; /* or NULL, and it covers the chunks in [from, to) */
+	uint32_t replaced;           /* how many */
 	struct chunk_id from, to;
 	bool full, threaded;
 	pthread_t thread;
@@ -130,9 +131,9 @@ static enum vs_err record(const struct upload *u)
 		return VS_ERR_COND;
 	next = st;
 	txn_init(&txn);
-	if (u->replaces)
-		pack_txn_retire(&txn, u->replaces, store_now_ns(u->t->store), &next);
-	else
+	for (uint32_t i = 0; i < u->replaced; i++)
+		pack_txn_retire(&txn, &u->replaces[i], store_now_ns(u->t->store), &next);
+	if (!u->replaces)
 		next.next = u->to;
 	pack_txn_add(&txn, &u->pack, &next);
 	tier_number_put(&txn, TIER_NEWEST, 0, st.epoch);
@@ -181,6 +182,12 @@ static enum vs_err begin(struct tier *t, const struct tier_state *st, struct chu
 	return VS_OK;
 }
 
+/* The collector runs on the same thread, and must have its turn. */
+static bool may_go_on(struct tier *t, uint32_t begun)
+{
+	return begun < PARALLEL || (begun < 8 * PARALLEL && !tier_collect_is_due(t));
+}
+
 /* Packs are sent in parallel and recorded in order. */
 enum vs_err tier_upload(struct tier *t, const struct tier_state *st, bool *more)
 {
@@ -190,8 +197,7 @@ enum vs_err tier_upload(struct tier *t, const struct tier_state *st, bool *more)
 	enum vs_err err = ring ? VS_OK : VS_ERR_NOMEM;
 
 	for (;;) {
-		/* The limit lets the collector have its turn. */
-		while (!err && begun - ended < PARALLEL && begun < 8 * PARALLEL) {
+		while (!err && begun - ended < PARALLEL && may_go_on(t, begun)) {
 			u = &ring[begun % PARALLEL];
 			err = begin(t, st, from, !begun, u);
 			from = err ? from : u->to;
@@ -206,6 +212,7 @@ enum vs_err tier_upload(struct tier *t, const struct tier_state *st, bool *more)
 			pthread_join(u->thread, NULL);
 		if (!err)
 			err = record(u);
+		t->collector.small_packs += !err && tier_pack_is_small(t, &u->pack);
 	}
 	free(ring);
 	*more |= t->collector.uploading && !err;
@@ -219,14 +226,26 @@ enum vs_err tier_upload(struct tier *t, const struct tier_state *st, bool *more)
 	return err;
 }
 
-enum vs_err tier_repack(struct tier *t, const struct pack *old)
+bool tier_pack_is_small(const struct tier *t, const struct pack *p)
+{
+	return p->bytes < t->config.pack_bytes / 4 && p->count < PACK_CHUNKS / 4;
+}
+
+enum vs_err tier_repack(struct tier *t, const struct pack *old, uint32_t count)
 {
 	struct upload *u = malloc(sizeof *u);
 	struct tier_state st;
 	enum vs_err err = u ? tier_state_get(t->store, NULL, &st) : VS_ERR_NOMEM;
 
 	if (!err) {
-		*u = (struct upload){.t = t, .tier_id = st.id, .pack = *old, .replaces = old};
+		*u = (struct upload){.t = t, .tier_id = st.id, .replaces = old, .replaced = count};
+		for (const struct pack *p = old; p < old + count; p++) {
+			vs_assert(u->pack.count + p->count <= PACK_CHUNKS);
+			memcpy(u->pack.entry + u->pack.count, p->entry,
+			       p->count * sizeof *p->entry);
+			u->pack.count += p->count;
+			u->pack.bytes += p->bytes;
+		}
 		u->pack.id.epoch = st.epoch;
 		send_pack(u);
 		err = record(u);

@@ -29,6 +29,8 @@ AWS_ACCESS_KEY_ID=nobody refused 'wrong credentials' "$TIER"
 AWS_ACCESS_KEY_ID='' AWS_SECRET_ACCESS_KEY='' refused 'no credentials' "$TIER"
 refused 'bucket does not exist' "tier=s3://other/x,tier-endpoint=$S3_URL"
 refused 'without credentials' tier=s3://bucket,tier-endpoint=http://me:hunter2@127.0.0.1:8000
+refused 'invalid option tier-endpoint=' "tier=s3://bucket,tier-endpoint=$S3_URL/a/../b"
+refused 'bucket does not exist' "tier=s3://bucket/x,tier-endpoint=$S3_URL/other" # a path is sent
 refused 'invalid option tier=' "tier=s3://bucket/../x,tier-endpoint=$S3_URL"
 
 step an existing store grows past its disk
@@ -107,6 +109,24 @@ s3_pause
 vs_mount "$TIER,timeout=1h"
 vs_expect 124 '' timeout 1 dd if="$MNT/big" of=/dev/null bs=1M iflag=direct
 vs_expect 124 '' timeout 1 cat "$MNT/big"
+vs_unmount
+vs_mount timeout=1h # waiting readers leave threads for others, also without tier=
+readers=()
+for block in $(seq 16); do
+	dd if="$MNT/big" of=/dev/null bs=1M skip="$block" count=1 iflag=direct 2>/dev/null &
+	readers+=($!)
+done
+all_wait()
+{
+	local pid
+	for pid in "${readers[@]}"; do
+		[ "$(readlink "/proc/$pid/fd/0")" = "$MNT/big" ] || return
+	done
+}
+vs_wait 60 all_wait || fail "waiting readers hold up opening a file"
+vs_expect 0 '' timeout 60 mkdir "$MNT/meanwhile"
+kill "${readers[@]}"
+wait "${readers[@]}"
 vs_unmount
 vs_mount "$TIER,timeout=2"
 holds warm warm 8

@@ -81,6 +81,157 @@ static void eviction_prefers_unused_segments(void **state)
 	assert_true(status(&a).requests > requests);
 }
 
+/* --- requests and space --- */
+
+static void a_small_read_downloads_little(void **state)
+{
+	const uint32_t count = 20 * VALUES;
+	uint64_t requests;
+
+	(void)state;
+	a.tier->config.pack_bytes = PACK_BYTES;
+	for (uint32_t n = VALUES; n < count; n++)
+		ok(set(&a, n, true));
+	rounds(&a, 2);
+	evict_all(&a);
+	ok(get(&a, 200));
+	ok(get(&a, 50));
+	ok(get(&a, 230));
+	assert_in_range(status(&a).downloaded_bytes, 3 * VALUE, 3 * (64 << 10));
+	requests = status(&a).requests;
+	for (uint32_t n = 0; n < count; n++)
+		ok(get(&a, n));
+	assert_in_range(status(&a).requests - requests, 3, 5);
+}
+
+static void a_read_within_a_large_chunk_downloads_a_window(void **state)
+{
+	static uint8_t data[1u << 20], got[8192];
+	struct store_config config = {.cache_bytes = 4u << 20,
+				      .chunk_bytes = sizeof data,
+				      .segment_bytes = 4u << 20,
+				      .create = true};
+	const uint32_t off = 5 * (64 << 10) - 4096; /* it touches two windows */
+	struct rnd rnd = rnd_of(1);
+	struct store_report report;
+	struct store_result result;
+	struct txn t;
+
+	(void)state;
+	b = (struct rig){.disk = env_mem_new(2)};
+	config.env = env_mem_env(b.disk);
+	ok(store_open(&config, &report, &b.store));
+	open_tier(&b, PATIENT_MS, NULL);
+	rnd_fill(&rnd, data, sizeof data);
+	txn_init(&t);
+	t.data = bytes_of(data, sizeof data);
+	txn_chunk(&t, 0, sizeof data, 1);
+	ok(store_propose(b.store, &t, &result));
+	txn_fini(&t);
+	rounds(&b, 2);
+	evict_all(&b);
+	ok(store_chunk_read(b.store, result.index, 0, off, got, sizeof got));
+	assert_memory_equal(got, data + off, sizeof got);
+	assert_int_equal(status(&b).downloaded_bytes, 128 << 10);
+	stop(&b);
+	env_mem_free(b.disk);
+	b.disk = NULL;
+}
+
+static void relent(void *left, const char *name)
+{
+	(void)name;
+	if (atomic_fetch_sub((_Atomic int *)left, 1) == 1)
+		bucket.fault = OBJSTORE_WORKS;
+}
+
+static void a_read_waits_for_a_refusal_to_pass(void **state)
+{
+	static _Atomic int left = 3;
+
+	(void)state;
+	upload_and_evict(&a);
+	open_tier(&a, HASTY_MS, NULL);
+	bucket.fault = OBJSTORE_REFUSING;
+	assert_int_equal(vs_err_class(get(&a, 0)), VS_CLASS_RETRY);
+	open_tier(&a, PATIENT_MS, NULL);
+	bucket.hook = relent;
+	bucket.hook_arg = &left;
+	ok(get(&a, 0));
+}
+
+/* Uploads have threads of their own. */
+static void delay_uploads(void *collector, const char *name)
+{
+	(void)name;
+	if (!pthread_equal(pthread_self(), *(pthread_t *)collector))
+		env_mem_advance(a.disk, TIER_NS_PER_S);
+}
+
+static bool is_uploaded(uint32_t n)
+{
+	struct store_pair pair;
+	struct chunk_id id;
+	struct key k;
+
+	key_u64(&k, KEY_KV, n);
+	ok(store_find(a.store, NULL, &k, &pair));
+	assert_true(key_references(key_bytes(&k), pair_value(&pair), &id));
+	return store_tier_has(a.store, NULL, id);
+}
+
+static void garbage_is_deleted_while_uploads_are_busy(void **state)
+{
+	const uint32_t count = 10 * VALUES; /* 40 packs */
+	static pthread_t collector;
+	uint32_t removed = 0;
+	bool more;
+
+	(void)state;
+	for (uint32_t n = VALUES; n < count; n++)
+		ok(set(&a, n, true));
+	collector = pthread_self();
+	bucket.hook = delay_uploads;
+	bucket.hook_arg = &collector;
+	/* Each value is deleted as soon as it is uploaded. */
+	while (removed < count - VALUES) {
+		ok(tier_step_bucket(a.tier, &more));
+		while (removed < count && is_uploaded(removed))
+			ok(set(&a, removed++, false));
+		assert_in_range(packs(), 0, 28);
+	}
+}
+
+static void small_packs_are_merged(void **state)
+{
+	(void)state;
+	a.tier->config.pack_bytes = 20 * VALUE;
+	upload_and_evict(&a);
+	for (uint32_t n = VALUES; n < VALUES + 8; n++) {
+		assert_int_equal(status(&a).state.packs, 1 + n - VALUES);
+		ok(set(&a, n, true));
+		rounds(&a, 2);
+	}
+	evict_all(&a);
+	rounds(&a, 4);
+	assert_true(packs() == 2 && status(&a).state.bytes == (uint64_t)(VALUES + 8) * VALUE);
+	for (uint32_t n = 0; n < VALUES + 8; n++)
+		ok(get(&a, n));
+}
+
+static void a_disk_full_of_metadata_has_no_space_to_spare(void **state)
+{
+	struct store_space space = {.avail_bytes = 4096, .live_bytes = a.store->segment_bytes / 2};
+
+	(void)state;
+	rounds(&a, 2);
+	tier_space(a.tier, &space);
+	assert_int_equal(space.avail_bytes, 4096);
+	space.live_bytes = UINT64_C(2) * a.store->segment_bytes;
+	tier_space(a.tier, &space);
+	assert_true(space.avail_bytes > 100 * space.live_bytes);
+}
+
 /* --- power loss --- */
 
 /* Upload, evict, delete a pack, repack two, and detach. */
@@ -250,6 +401,53 @@ static void detach_waits_for_every_member(void **state)
 	assert_int_equal(packs(), 4);
 }
 
+static enum vs_err note_successor(void *successor, uint32_t to)
+{
+	*(uint32_t *)successor = to;
+	return VS_OK;
+}
+
+/* A step of a follower that shares a's store, and then some time for the leader. */
+static void follow(struct rig *follower)
+{
+	bool more;
+
+	store_set_leader(a.store, false);
+	ok(tier_step_bucket(follower->tier, &more));
+	store_set_leader(a.store, true);
+	ok(tier_step_cache(a.tier, &more));
+	env_mem_advance(a.disk, HASTY_MS * UINT64_C(1000000) / 2);
+}
+
+static void a_cut_off_leader_hands_over_to_a_node_that_can_upload(void **state)
+{
+	static struct objstore_mem cut_off;
+	struct rig follower = {a.disk, a.store, NULL};
+	uint32_t successor = 0;
+	struct tier_group group = {1, NULL, two_members, &successor, note_successor};
+
+	(void)state;
+	rounds(&a, 2);
+	objstore_mem_init(&cut_off);
+	cut_off.fault = OBJSTORE_ABSENT;
+	open_tier(&a, HASTY_MS, &group);
+	a.tier->config.arg = &cut_off;
+	group.self = 2;
+	open_tier(&follower, HASTY_MS, &group);
+	rounds(&a, 1);
+	bucket.fault = OBJSTORE_FORGETFUL;
+	for (uint32_t i = 0; i < 6; i++)
+		follow(&follower);
+	assert_int_equal(successor, 0);
+	bucket.fault = OBJSTORE_WORKS;
+	for (uint32_t i = 0; i < 6; i++)
+		follow(&follower);
+	assert_true(successor == 2 && !objstore_mem_count(&bucket, "/probes/"));
+	tier_close(follower.tier);
+	open_tier(&a, PATIENT_MS, NULL);
+	objstore_mem_fini(&cut_off);
+}
+
 static void the_formats_are_fixed(void **state)
 {
 	static const struct pack p = {{1, 2, {3, 4}}, 5, 1, {{{3, 4}, 5}}};
@@ -283,11 +481,18 @@ int main(void)
 		TEST(reads_fail_rather_than_return_wrong_bytes),
 		TEST(lost_packs_are_uploaded_again),
 		TEST(eviction_prefers_unused_segments),
+		TEST(a_small_read_downloads_little),
+		TEST(a_read_within_a_large_chunk_downloads_a_window),
+		TEST(a_read_waits_for_a_refusal_to_pass),
+		TEST(garbage_is_deleted_while_uploads_are_busy),
+		TEST(small_packs_are_merged),
+		TEST(a_disk_full_of_metadata_has_no_space_to_spare),
 		TEST(power_loss_at_every_step_loses_and_leaks_nothing),
 		TEST(a_deposed_leader_does_no_harm),
 		TEST(a_long_backup_is_complete_and_independent),
 		TEST(a_new_replica_gets_only_what_is_not_uploaded),
 		TEST(detach_waits_for_every_member),
+		TEST(a_cut_off_leader_hands_over_to_a_node_that_can_upload),
 		cmocka_unit_test(the_formats_are_fixed),
 	};
 

@@ -39,6 +39,8 @@ void admin_tier_print(const struct admin_frame *f)
 	if (admin_number(f, "tier_shared"))
 		puts("  shared       another copy of this store may need the packs; none are "
 		     "deleted");
+	if (admin_number(f, "tier_versioned"))
+		puts("  versioned    deleted packs use space until a lifecycle rule expires them");
 	if (*admin_text(f, "tier_error", &text))
 		words_line(stdout, "  tier error   %s", text.text);
 }

@@ -47,6 +47,8 @@ enum vs_err serve_tier_explain(struct tier *t, enum vs_err err, char *why);
 	       "Chunks found in missing or altered packs.")                                    \
 	METRIC("tier_shared", tier->copy || tier->state.rival, "tier_shared",                  \
 	       "1 if no packs are deleted because another store may need them.")               \
+	METRIC("tier_versioned", tier->versioned, "tier_versioned",                            \
+	       "1 if this node has seen that the bucket keeps deleted objects.")               \
 	METRIC("tier_grace_s", tier->grace_s, "tier_grace_seconds",                            \
 	       "How long an unreferenced pack is kept.")                                       \
 	METRIC("tier_requests", tier->requests, "tier_requests_total",                         \
