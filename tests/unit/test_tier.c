@@ -171,7 +171,7 @@ static void delay_uploads(void *collector, const char *name)
 static bool is_uploaded(uint32_t n)
 {
 	struct store_pair pair;
-	struct chunk_id id;
+	struct chunk_id id = {0, 0};
 	struct key k;
 
 	key_u64(&k, KEY_KV, n);
