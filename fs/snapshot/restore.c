@@ -28,8 +28,8 @@ struct restore {
 	/* The exchange. */
 	struct txn txn;
 	struct move out, in;
-	struct key done,
-		last; /* entries of the root: the last one exchanged, and the last in txn */
+	struct key done; /* the last entry of the root that was exchanged */
+	struct key last; /* the last one in txn */
 	uint32_t names, names_max;
 	bool complete; /* with txn */
 	struct named_file file;
@@ -416,8 +416,7 @@ static enum vs_err perform(struct restore *r)
 	r->staging.progress = NULL;
 	staging_fini(&r->staging);
 	r->result.bytes = r->staging.bytes; /* counts hard links once */
-	/* If these fail, vfs_restore_sweep finishes them.  A leader of release 0.2.0 does not seal.
-	 */
+	/* If these fail, vfs_restore_sweep finishes them.  That of release 0.2.0 does not seal. */
 	if (!err && r->result.replaced)
 		(void)!vfs_restore_seal(r->fs, r->out.to, r->progress);
 	if (r->staging.top && err != VS_ERR_NO_QUORUM)

@@ -54,8 +54,7 @@ static enum vs_err leave_group(struct env *env, char *why, size_t cap)
 		return err;
 	}
 	err = cluster_forget(s);
-	/* A named snapshot has the records of files that were removed but open, without their data.
-	 */
+	/* A named snapshot has the records of removed files that were open, but not their data. */
 	if (!err)
 		err = object_sweep_sessions(s, 0);
 	closed = store_close(s);

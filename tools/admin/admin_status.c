@@ -185,8 +185,8 @@ static enum admin_exit once(struct admin_client *c)
 		admin_damaged_print(&f, "  damaged file ");
 		print_snapshots(&f);
 		if (admin_number(&f, "recovered"))
-			printf("  recovered    %" PRIu64
-			       " in /.recovered: file versions saved after a crash\n",
+			printf("  recovered    %" PRIu64 " in /.recovered: files saved after a "
+			       "crash or replaced by a restore\n",
 			       admin_number(&f, "recovered"));
 		print_slowest(&f);
 	}
