@@ -50,7 +50,7 @@ bool snapdir_is_named(struct fs *fs, uint64_t dir, struct bytes name)
 	static const struct bytes usual = {".snapshots", 10}, other = {".snapshots.veristore", 20};
 	struct object_entry e;
 
-	if (dir != OBJECT_ROOT)
+	if (dir != OBJECT_ROOT || fs->config.old_versions == FS_OLD_VERSIONS_HIDDEN)
 		return false;
 	if (bytes_cmp(name, usual) != 0 &&
 	    (bytes_cmp(name, other) != 0 || object_lookup(fs->store, dir, usual, &e) != VS_OK))
@@ -68,6 +68,10 @@ static enum vs_err top_attr(struct fs *fs, struct vfs_attr *out)
 	if (!err) {
 		out->id = SNAPDIR_INO;
 		out->mode = S_IFDIR | 0755;
+		if (fs->config.old_versions != FS_OLD_VERSIONS_ALL) {
+			out->mode = S_IFDIR | 0700;
+			out->uid = out->gid = 0;
+		}
 		out->flags = 0;
 		out->nlink = 2 + catalog.count;
 		out->atime_ns = out->mtime_ns = out->ctime_ns =

@@ -398,8 +398,10 @@ enum vs_err fs_get(struct fs *fs, uint64_t id, struct object_raw *raw, struct ob
 		*o = object_recovered_root();
 		o->flags |= OBJECT_IMMUTABLE; /* there is no record to change */
 		raw->len = 0;
-		return VS_OK;
+		err = VS_OK;
 	}
+	if (!err && id == OBJECT_RECOVERED_ROOT && fs->config.old_versions != FS_OLD_VERSIONS_ALL)
+		o->mode &= S_IFDIR | S_IRWXU;
 	return !err && !fs_visible(fs, o) ? VS_ERR_NOENT : err;
 }
 

@@ -33,6 +33,13 @@ enum fs_durability {
 	FS_DURABILITY_FSYNC,  /* only fsync and O_SYNC wait */
 };
 
+/* Who can enter /.snapshots and /.recovered. */
+enum fs_old_versions {
+	FS_OLD_VERSIONS_ALL,
+	FS_OLD_VERSIONS_ROOT,
+	FS_OLD_VERSIONS_HIDDEN,
+};
+
 #define FS_COMMIT_MS_DEFAULT 5000u
 #define FS_DIRTY_DEFAULT (128u << 20)
 #define FS_DIRTY_MIN (8u << 20)
@@ -40,6 +47,7 @@ enum fs_durability {
 struct fs_config {
 	struct replica *replica; /* outlives the fs */
 	enum fs_durability durability;
+	enum fs_old_versions old_versions;
 	uint32_t commit_ms;   /* files updated in place are committed this often; 0: never */
 	uint64_t dirty_bytes; /* memory for data not yet stored; 0 = default, at least FS_DIRTY_MIN
 			       */

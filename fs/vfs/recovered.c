@@ -14,7 +14,7 @@ bool recovered_is_named(struct fs *fs, uint64_t dir, struct bytes name)
 {
 	struct object_entry e;
 
-	return dir == OBJECT_ROOT &&
+	return dir == OBJECT_ROOT && fs->config.old_versions != FS_OLD_VERSIONS_HIDDEN &&
 	       (is(name, NAME) ||
 		(is(name, OTHER_NAME) &&
 		 !object_lookup(fs->store, dir, bytes_of(NAME, strlen(NAME)), &e)));

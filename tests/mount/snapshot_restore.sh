@@ -61,6 +61,24 @@ if [ "$(id -u)" = 0 ]; then
 	[ -u "$MNT/live" ] || fail "a live hard link lost its set-uid bit"
 fi
 vs_unmount
+
+as_user()
+{
+	setpriv --reuid 4242 --regid 4242 --clear-groups "$@"
+}
+if [ "$(id -u)" = 0 ]; then
+	chmod 755 "$T"
+	for row in 'all|0|0|' 'root|0|2|Permission denied' 'hidden|2|2|No such file'; do
+		IFS='|' read -r option for_root for_user error <<<"$row"
+		vs_mount "old-versions=$option"
+		for old in .snapshots/monday .recovered/.; do
+			vs_expect "$for_root" '' env -C "$MNT" ls "$old"
+			(cd "$MNT" && vs_expect "$for_user" "$error" as_user ls "$old") || exit 1
+		done
+		vs_expect 0 restored vs_admin snapshot restore monday src
+		vs_unmount
+	done
+fi
 vs_expect 0 clean veristore-admin fsck "$DATA"
 
 # Programs on another node keep creating files in the tree while it is replaced.

@@ -43,8 +43,9 @@ struct option {
 
 static config_parser parse_log;
 
-/* In the order of enum fs_durability and enum config_loglevel. */
+/* In the order of enum fs_durability, enum fs_old_versions and enum config_loglevel. */
 static const char *const durabilities[] = {"close", "strict", "fsync", NULL};
+static const char *const audiences[] = {"all", "root", "hidden", NULL};
 static const char *const levels[] = {"error", "warning", "info", "debug", NULL};
 static const char *const addressings[] = {"path", "virtual", NULL};
 
@@ -59,6 +60,8 @@ static const struct option options[] = {
 	{"recovered", "DURATION", "lifetime of /.recovered entries", FIELD(SECONDS, recovered_s),
 	 .initial = 7 * UNITS_DAY, .min = UNITS_SECOND, .max = 3650 * UNITS_DAY,
 	 .can_disable = true},
+	{"old-versions", "all|root|hidden", "who can enter .snapshots and .recovered",
+	 FIELD(KEYWORD, old_versions), .keywords = audiences},
 	{"cache", "SIZE", "memory for cached metadata", FIELD(SIZE, cache_bytes),
 	 .initial = STORE_CACHE_DEFAULT, .min = 4 * UNITS_MIB, .max = UNITS_TIB},
 	{"dirty", "SIZE", "memory for unwritten data", FIELD(SIZE, dirty_bytes),

@@ -644,6 +644,7 @@ static bool set_up(struct daemon *d)
 	char why[CONFIG_WHY_MAX] = "";
 	struct store_report report = {0};
 	struct fs_config fc = {.durability = d->config->durability,
+			       .old_versions = d->config->old_versions,
 			       .commit_ms = d->config->commit_s * 1000,
 			       .recovered_s = d->config->recovered_s,
 			       .lease_ms = d->config->lease_ms,
