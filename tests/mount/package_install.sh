@@ -35,6 +35,9 @@ vs_expect 0 '' env -i "$prefix/sbin/mount.veristore" "$DATA" "$MNT" -o segment=4
 expect_daemon "$prefix/bin/veristore"
 echo kept >"$MNT/file"
 vs_unmount
+while IFS=: read -r page link; do
+	[ -e "${page%/*}/${link#](}" ] || fail "$page links to ${link#](}, which is not installed"
+done < <(grep -roE --include='*.md' '\]\([^):#]+' "$prefix/share/doc/veristore")
 make_built uninstall prefix="$prefix"
 [ -z "$(find "$prefix" ! -type d)" ] || fail "make uninstall left $(find "$prefix" ! -type d)"
 make_built install DESTDIR="$T/stage"
