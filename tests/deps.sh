@@ -19,7 +19,7 @@ BUILD='gcc make pkg-config libfuse3-dev fuse3 libcmocka-dev libisal-dev libxxhas
 	libssl-dev libjansson-dev libmicrohttpd-dev libedit-dev libzstd-dev
 	libcurl4-openssl-dev libexpat1-dev'
 MOUNT='acl attr sqlite3 git openssl curl jq iproute2 chromium zstd rsync e2fsprogs
-	dpkg-dev lintian systemd lmdb-utils'
+	python3 vim libcap2-bin dpkg-dev lintian systemd lmdb-utils'
 S3='radosgw ceph-mon ceph-osd rclone s3fs curl jq openssl iproute2'
 GUEST='qemu-system-x86 kmod e2fsprogs xz-utils'
 CHECK='clang clang-format clang-tidy cppcheck shellcheck libclang-rt-14-dev'
@@ -69,7 +69,7 @@ flags()
 	done
 }
 
-# promtool alone: its package would start a server.  One test does without it.
+# promtool alone: its package would start a server.
 fetch_promtool()
 {
 	if [ "${DEPS:-}" = skip ] || [ -x build/promtool ] || command -v promtool >/dev/null; then
@@ -78,7 +78,7 @@ fetch_promtool()
 	dir=$(mktemp -d)
 	(cd "$dir" && apt-get -qq download prometheus && dpkg-deb -x prometheus_*.deb .) >/dev/null 2>&1 &&
 		mkdir -p build && cp "$dir/usr/bin/promtool" build/promtool ||
-		echo "cannot download promtool: its checks will be skipped" >&2
+		echo "cannot download promtool: the tests that need it will be skipped" >&2
 	rm -rf "$dir"
 }
 

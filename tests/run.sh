@@ -10,7 +10,7 @@
 # TMPDIR: that is how a later run cleans up after one that was killed (on a disk of
 # tests/lib/power_loss_disk.h it ends with its mount).  cmocka
 # tests count one by one, other programs as one each; exit 77 = skipped.
-# In the guest of tests/guest/run.sh (VS_GUEST=1), a skipped test counts as failed.
+# With CI set, and in the guest of tests/guest/run.sh (VS_GUEST=1), a skipped test counts as failed.
 #
 # Every test runs once, beside others, unless a comment in its source says otherwise:
 #   test-schedule: slow     start it early, so that the run does not end waiting for it
@@ -180,8 +180,8 @@ one()
 	secs=$(awk -v a="$began" -v b="$EPOCHREALTIME" 'BEGIN {printf "%.1f", b - a}')
 	[ "$rc" = 124 ] || [ "$rc" = 137 ] && note=" (killed after $limit s)"
 	read -r p f s <<<"$(count "$rc" "$out" "$t")"
-	if [ -n "${VS_GUEST:-}" ] && [ "$s" -gt 0 ]; then
-		note=" ($s skipped, which the guest does not allow)" f=$((f + s)) s=0
+	if [ -n "${CI:-}${VS_GUEST:-}" ] && [ "$s" -gt 0 ]; then
+		note=" ($s skipped, which CI and the guest do not allow)" f=$((f + s)) s=0
 	fi
 	word=PASS
 	[ "$s" -gt 0 ] && [ "$p" = 0 ] && word=SKIP && note=": $(tail -n1 "$out")"

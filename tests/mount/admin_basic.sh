@@ -2,6 +2,7 @@
 # below the mount; every command; no daemon, a hung daemon, wrong usage, Ctrl-C,
 # many at once.
 . "$(dirname "$0")/lib.sh"
+need python3
 
 # ends STATUS TEXT CMD...: CMD ends with STATUS and says TEXT
 ends()
@@ -61,9 +62,7 @@ for key in state role term last_index committed_index applied_index checkpoint_i
 	scrub_finished_s uptime_s version fsync_p50_us fsync_p99_us fsync_max_us fsync_batch_mean; do
 	grep -q "\"$key\": " "$T/json" || fail "--json does not have $key"
 done
-if command -v python3 >/dev/null; then
-	python3 -c 'import json, sys; json.load(sys.stdin)' <"$T/json" || fail "not JSON"
-fi
+python3 -c 'import json, sys; json.load(sys.stdin)' <"$T/json" || fail "not JSON"
 [ "$(grep -c '"last_index": 0,' "$T/json")" = 0 ] || fail "no index"
 
 # --- work
@@ -122,8 +121,7 @@ vs_wait 10 $A -s "$DATA" scrub >/dev/null 2>&1 || fail "scrub after an interrupt
 ends 0 "healthy" $A -s "$DATA" status
 
 # --- garbage on the socket
-if command -v python3 >/dev/null; then
-	python3 - "$DATA/admin.sock" <<'END' || fail "garbage"
+python3 - "$DATA/admin.sock" <<'END' || fail "garbage"
 import os, socket, sys
 os.chdir(os.path.dirname(sys.argv[1]))
 for data in (b'', b'x', b'GET / HTTP/1.0\r\n\r\n', os.urandom(70000), b'VSAD\1\0\1\0\xff\xff\0\0'):
@@ -137,6 +135,5 @@ for data in (b'', b'x', b'GET / HTTP/1.0\r\n\r\n', os.urandom(70000), b'VSAD\1\0
         pass
     s.close()
 END
-	ends 0 "healthy" $A -s "$DATA" status
-fi
+ends 0 "healthy" $A -s "$DATA" status
 vs_unmount

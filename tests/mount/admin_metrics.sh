@@ -1,6 +1,7 @@
 # What an operator looks at: status, health, top, metrics (accepted by promtool),
 # the slowest operations, the daemon's own scrub, and what systemd is told.
 . "$(dirname "$0")/lib.sh"
+need promtool python3
 
 json() # FIELD: of the status
 {
@@ -33,11 +34,8 @@ vs_admin status | grep -q '^  slowest      [a-z]* .*, inode [0-9]*, .* ago$' || 
 
 # --- metrics
 vs_admin metrics >"$T/metrics" || fail "metrics"
-promtool=$(command -v promtool || echo "$SRC/build/promtool")
-if [ -x "$promtool" ]; then
-	"$promtool" check metrics <"$T/metrics" >"$T/out" 2>&1 || fail "promtool: $(cat "$T/out")"
-	[ ! -s "$T/out" ] || fail "promtool: $(cat "$T/out")"
-fi
+promtool check metrics <"$T/metrics" >"$T/out" 2>&1 || fail "promtool: $(cat "$T/out")"
+[ ! -s "$T/out" ] || fail "promtool: $(cat "$T/out")"
 metric() # NAME
 {
 	grep -v '^#' "$T/metrics" | grep -F "veristore_$1 " | sed 's/.* //'
@@ -72,7 +70,6 @@ health 2 "unavailable  $DATA"
 vs_admin status --json 2>/dev/null | grep -q '"state": "unavailable"' || fail "status without a daemon"
 
 # --- systemd hears when it is ready and when it ends
-command -v python3 >/dev/null || exit 0
 python3 - "$T/notify" >"$T/said" <<'END' &
 import socket, sys
 s = socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM)

@@ -3,6 +3,7 @@
 # a thousand at once.
 # test-schedule: alone (a thousand processes would starve the heartbeats of other tests)
 . "$(dirname "$0")/lib.sh"
+need python3 setpriv
 
 A=veristore-admin
 echo text >"$T/file"
@@ -70,7 +71,7 @@ each "$few" 2 'does not answer within 1 s' --timeout 1 -s "$DATA"
 kill -CONT "$(vs_pid)"
 
 # --- not permitted
-if [ "$(id -u)" = 0 ] && command -v setpriv >/dev/null; then
+if [ "$(id -u)" = 0 ]; then
 	chmod 755 "$T" "$DATA"
 	mkdir "$T/bin" && cp "$VS_BIN/veristore-admin" "$T/bin/" && chmod 755 "$T/bin"
 	A="setpriv --reuid 65534 --regid 65534 --clear-groups $T/bin/veristore-admin"
@@ -111,7 +112,6 @@ vs_scrub_clean
 vs_unmount
 
 # --- a daemon of another version
-command -v python3 >/dev/null || exit 0
 rm -f "$DATA/admin.sock"
 python3 - "$DATA" <<'END' &
 import os, socket, sys

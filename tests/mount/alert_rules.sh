@@ -2,11 +2,10 @@
 # The Prometheus alert rules fire and resolve as rules_test.yml says.
 # shellcheck source=tests/mount/lib.sh
 . "$(dirname "$0")/lib.sh"
+need promtool
 
-promtool=$(command -v promtool || echo "$SRC/build/promtool")
-[ -x "$promtool" ] || skip "promtool is not installed"
 cd "$SRC/tools/packaging/prometheus" || fail "no rules"
-vs_expect 0 SUCCESS "$promtool" test rules rules_test.yml
+vs_expect 0 SUCCESS promtool test rules rules_test.yml
 while read -r alert; do
 	grep -q "alertname: $alert\$" rules_test.yml || fail "$alert has no test"
 done < <(sed -n 's/.*- alert: //p' veristore.rules.yml)

@@ -1,6 +1,7 @@
 # The programs everybody uses: tar, cp, rsync, find, sed, editors' ways to save,
 # install, ln, mktemp, flock; hole files; round trips keep everything.
 . "$(dirname "$0")/lib.sh"
+need rsync vim
 
 vs_mount
 
@@ -58,13 +59,11 @@ cmp "$tree/a/f3000000" "$MNT/reflink" || fail "reflink content"
 echo change | dd of="$MNT/reflink" conv=notrunc status=none
 cmp "$tree/a/f3000000" "$MNT/cp/a/f3000000" || fail "a change of the copy changed the source"
 
-if command -v rsync >/dev/null; then
-	rsync -aHX "$tree/" "$MNT/rsync/" || fail "rsync"
-	same "$MNT/rsync" "rsync"
-	rm "$MNT/cp/a/f2047" && echo >"$MNT/cp/a/more" && rsync -aHX --delete "$tree/" "$MNT/cp/" ||
-		fail "rsync --delete"
-	same "$MNT/cp" "rsync --delete"
-fi
+rsync -aHX "$tree/" "$MNT/rsync/" || fail "rsync"
+same "$MNT/rsync" "rsync"
+rm "$MNT/cp/a/f2047" && echo >"$MNT/cp/a/more" && rsync -aHX --delete "$tree/" "$MNT/cp/" ||
+	fail "rsync --delete"
+same "$MNT/cp" "rsync --delete"
 
 # --- find, xargs, rm
 n=$(find "$MNT/cp2" -type f -size +4095c | wc -l)
@@ -93,13 +92,11 @@ cp -p doc doc~ && echo backup >>doc && rm doc~ && saved "backup by copy" backup
 mv doc doc~ && cp -p doc~ doc && echo renamed >>doc && rm doc~ && saved "backup by rename" renamed
 (umask 027 && cp doc .doc.swp && echo swap >>.doc.swp && sync .doc.swp && mv .doc.swp doc) &&
 	saved "write beside and rename" swap
-if command -v vim >/dev/null; then
-	for bc in yes no auto; do
-		vim -u NONE -es -c "set backup backupcopy=$bc" -c "normal Govim$bc" -c 'wq' doc \
-			</dev/null >/dev/null 2>&1
-		saved "vim backupcopy=$bc" "vim$bc"
-	done
-fi
+for bc in yes no auto; do
+	vim -u NONE -es -c "set backup backupcopy=$bc" -c "normal Govim$bc" -c 'wq' doc \
+		</dev/null >/dev/null 2>&1
+	saved "vim backupcopy=$bc" "vim$bc"
+done
 
 # --- install, ln, mktemp, truncate, split, sort
 install -D -m 751 doc sub/dir/prog || fail "install"

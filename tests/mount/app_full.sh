@@ -2,6 +2,7 @@
 # go on; service resumes; a start with zero bytes free works.
 # test-schedule: slow
 . "$(dirname "$0")/lib.sh"
+need python3
 [ "$(id -u)" = 0 ] || skip "only root can mount a small disk"
 command -v mkfs.ext4 >/dev/null || skip "no mkfs.ext4"
 
@@ -85,9 +86,8 @@ for size in 2500000 50000; do
 done
 
 # an error after write has to come out at fsync or close, of exactly that file
-if command -v python3 >/dev/null; then
-	fill last 700000
-	python3 - "$MNT" <<'END' || fail "late errors"
+fill last 700000
+python3 - "$MNT" <<'END' || fail "late errors"
 import errno, os, sys
 os.chdir(sys.argv[1])
 def attempt(name, data, n):
@@ -112,8 +112,7 @@ assert e == errno.ENOSPC, e
 size = os.stat('toobig').st_size if os.path.exists('toobig') else 0
 assert os.path.exists('keep')
 END
-	check_good "late errors"
-fi
+check_good "late errors"
 kill_and_start
 check_good "the end"
 vs_scrub_clean

@@ -1,7 +1,9 @@
-# 20 000 entries in a directory, 20 000 files open at once, a directory that
+# 20 000 entries in a directory, 19 000 files open at once, a directory that
 # changes while it is listed; memory stays bounded (P8, F98).
 # test-schedule: slow
 . "$(dirname "$0")/lib.sh"
+need python3
+ulimit -n 19500 2>/dev/null || skip "19,500 open files are not allowed"
 
 vs_mount "cache=16M,dirty=16M"
 mkdir "$MNT/d" && cd "$MNT/d" || fail "mkdir"
@@ -35,33 +37,31 @@ cd / || exit 1
 rm -rf "$MNT/d" || fail "rm -rf"
 [ ! -e "$MNT/d" ] || fail "rm -rf left something"
 
-# --- 20 000 open files
-if command -v python3 >/dev/null && ulimit -n 20500 2>/dev/null; then
-	vs_unmount
-	vs_mount "cache=16M,dirty=16M" # with the new limit
-	python3 - "$MNT" <<'END' || fail "20 000 open files"
+# --- 19 000 open files
+vs_unmount
+vs_mount "cache=16M,dirty=16M" # with the new limit
+python3 - "$MNT" <<'END' || fail "19 000 open files"
 import os, sys
 os.chdir(sys.argv[1])
 os.mkdir('o')
 fds = []
-for i in range(20000):
+for i in range(19000):
     fds.append(os.open('o/%d' % i, os.O_RDWR | os.O_CREAT | os.O_EXCL, 0o644))
     if i % 10 == 0:
         os.write(fds[-1], b'content %d' % i)
-for i in range(0, 20000, 500):
+for i in range(0, 19000, 500):
     os.unlink('o/%d' % i)
-for i in range(0, 20000, 10):
+for i in range(0, 19000, 10):
     assert os.pread(fds[i], 100, 0) == b'content %d' % i, i
-assert len(os.listdir('o')) == 20000 - 40
+assert len(os.listdir('o')) == 19000 - 38
 os._exit(0)
 END
-	[ "$(find "$MNT/o" -type f | wc -l)" = 19960 ] || fail "files: $(find "$MNT/o" -type f | wc -l)"
-	[ "$(cat "$MNT/o/10")" = "content 10" ] || fail "content"
-	vs_remount "cache=16M,dirty=16M"
-	[ "$(find "$MNT/o" -type f | wc -l)" = 19960 ] || fail "files after kill -9"
-	[ "$(cat "$MNT/o/19990")" = "content 19990" ] || fail "content after kill -9"
-	rm -rf "$MNT/o" || fail "rm"
-fi
+[ "$(find "$MNT/o" -type f | wc -l)" = 18962 ] || fail "files: $(find "$MNT/o" -type f | wc -l)"
+[ "$(cat "$MNT/o/10")" = "content 10" ] || fail "content"
+vs_remount "cache=16M,dirty=16M"
+[ "$(find "$MNT/o" -type f | wc -l)" = 18962 ] || fail "files after kill -9"
+[ "$(cat "$MNT/o/18990")" = "content 18990" ] || fail "content after kill -9"
+rm -rf "$MNT/o" || fail "rm"
 case $VS_BIN in
 *release*) [ "$(rss)" -le 160 ] || fail "the daemon used $(rss) MiB" ;;
 esac

@@ -1,5 +1,6 @@
 # df and du are exact: data, holes, hard links, copies that share, unlinked open files.
 . "$(dirname "$0")/lib.sh"
+need fallocate
 
 vs_mount
 cd "$MNT" || fail "cd"
@@ -25,23 +26,21 @@ truncate -s 100M hole
 printf x | dd of=hole bs=1 seek=50000000 conv=notrunc status=none
 between "du of a hole with a byte" 1 65536 "$(du_bytes hole)"
 [ "$(head -c 50000001 hole | tail -c 1)" = x ] || fail "the byte"
-if command -v fallocate >/dev/null; then
-	dd if=big of=punched bs=1M status=none # cp would share the chunks
-	u=$(used)
-	fallocate -p -o 4096 -l 10000000 punched || fail "fallocate -p"
-	between "du of a punched file" 9900000 10300000 "$(du_bytes punched)"
-	head -c 10004096 punched | tail -c 10000000 | tr -d '\0' | head -c 1 | grep -q . && fail "not zeros"
-	tail -c +10004097 punched | cmp - <(tail -c +10004097 big) || fail "behind the hole"
-	head -c 4096 big | cmp - <(head -c 4096 punched) || fail "before the hole"
-	[ "$(stat -c %s punched)" = 20000000 ] || fail "size of the punched"
-	vs_admin gc >/dev/null
-	# chunks at the edges stay while a part of them is used
-	between "df after the punch" 8000000 10500000 $((u - $(used)))
-	fallocate -l 3M prealloc && [ "$(stat -c %s prealloc)" = 3145728 ] || fail "fallocate"
-	fallocate -n -o 1M -l 5M prealloc && [ "$(stat -c %s prealloc)" = 3145728 ] || fail "fallocate -n"
-	fallocate -z -o 0 -l 5M prealloc && [ "$(stat -c %s prealloc)" = 5242880 ] || fail "fallocate -z"
-	rm punched prealloc
-fi
+dd if=big of=punched bs=1M status=none # cp would share the chunks
+u=$(used)
+fallocate -p -o 4096 -l 10000000 punched || fail "fallocate -p"
+between "du of a punched file" 9900000 10300000 "$(du_bytes punched)"
+head -c 10004096 punched | tail -c 10000000 | tr -d '\0' | head -c 1 | grep -q . && fail "not zeros"
+tail -c +10004097 punched | cmp - <(tail -c +10004097 big) || fail "behind the hole"
+head -c 4096 big | cmp - <(head -c 4096 punched) || fail "before the hole"
+[ "$(stat -c %s punched)" = 20000000 ] || fail "size of the punched"
+vs_admin gc >/dev/null
+# chunks at the edges stay while a part of them is used
+between "df after the punch" 8000000 10500000 $((u - $(used)))
+fallocate -l 3M prealloc && [ "$(stat -c %s prealloc)" = 3145728 ] || fail "fallocate"
+fallocate -n -o 1M -l 5M prealloc && [ "$(stat -c %s prealloc)" = 3145728 ] || fail "fallocate -n"
+fallocate -z -o 0 -l 5M prealloc && [ "$(stat -c %s prealloc)" = 5242880 ] || fail "fallocate -z"
+rm punched prealloc
 cp --sparse=always hole sparse && cmp hole sparse || fail "cp --sparse"
 between "du of a sparse copy" 1 1200000 "$(du_bytes sparse)"
 

@@ -4,6 +4,7 @@
 # One round of each; VS_LONG=1: VS_ROUNDS (20) rounds.
 # test-schedule: slow
 . "$(dirname "$0")/lib.sh"
+need sqlite3
 
 rounds=1
 [ -z "${VS_LONG:-}" ] || rounds=${VS_ROUNDS:-20}
@@ -217,7 +218,7 @@ for n in $(seq "$rounds"); do
 	round_files
 	round_git
 	round_append
-	command -v sqlite3 >/dev/null && round_sqlite
+	round_sqlite
 	round_writers
 	vs_scrub_clean
 	vs_admin gc >/dev/null || fail "gc"

@@ -4,6 +4,7 @@
 # shellcheck disable=SC2317 # conditions are called by vs_wait
 # shellcheck source=tests/mount/lib.sh
 . "$(dirname "$0")/lib.sh"
+need promtool
 # shellcheck source=tests/mount/lib_cluster.sh
 . "$SRC/tests/mount/lib_cluster.sh"
 
@@ -99,8 +100,7 @@ for series in 'leader [123]' 'has_leader 1' 'elections_total \([2-9]\|[0-9][0-9]
 	vs_wait 60 has_metric 1 "$series" || fail "no series $series"
 done
 
-promtool=$(command -v promtool || echo "$SRC/build/promtool")
-[ ! -x "$promtool" ] || vs_expect 0 '' "$promtool" check metrics <"$T/body"
+vs_expect 0 '' promtool check metrics <"$T/body"
 while read -r name; do
 	grep -q "^${name}[ {]" "$T/body" || fail "an alert rule uses the unknown series $name"
 done < <(grep -o 'veristore_[a-z0-9_]*' "$SRC/tools/packaging/prometheus/veristore.rules.yml")

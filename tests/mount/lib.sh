@@ -20,6 +20,7 @@
 #   vs_expect STATUS TEXT CMD...  CMD exits with STATUS and prints TEXT (kept in $T/out)
 #   fail TEXT                end the case as failed
 #   skip TEXT                end the case as skipped
+#   need PROGRAM...          skip the case unless these are installed
 #
 # $SRC is the top of the source tree.  DATA and MNT may be changed by the case as
 # long as they stay below $T.  Daemons are ended by the pid in DATA's
@@ -32,6 +33,14 @@ skip()
 {
 	echo "$*"
 	exit 77
+}
+
+need()
+{
+	local program
+	for program; do
+		command -v "$program" >/dev/null || skip "$program is not installed"
+	done
 }
 
 fail()
@@ -52,7 +61,7 @@ SRC=$(cd "$(dirname "${BASH_SOURCE[0]}")/../.." && pwd)
 SELF=$SRC/tests/mount/${0##*/}
 VS_BIN=${VS_BIN:-$SRC/build/release}
 [ -x "$VS_BIN/veristore" ] || skip "veristore was not built"
-PATH=$VS_BIN:$PATH
+PATH=$VS_BIN:$PATH:/usr/sbin:$SRC/build # deps.sh puts promtool there
 
 T=$(mktemp -d "${TMPDIR:-/tmp}/vs.XXXXXX") || exit 1
 # a process that dies with the mount must not keep the directory busy

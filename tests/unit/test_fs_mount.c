@@ -183,13 +183,13 @@ static int group_setup(void **state)
 
 	(void)state;
 	snprintf(top, sizeof top, "%s/vs-mount.XXXXXX", tmp && *tmp ? tmp : "/tmp");
-	if (access("/dev/fuse", R_OK | W_OK) || !mkdtemp(top))
+	if (access("/dev/fuse", R_OK | W_OK))
 		return 0;
+	if (!mkdtemp(top))
+		return 1;
 	snprintf(data, sizeof data, "%s/data", top);
 	snprintf(mnt, sizeof mnt, "%s/mnt", top);
-	if (mkdir(mnt, 0755) || !up())
-		server = 0;
-	return 0;
+	return mkdir(mnt, 0755) || !up();
 }
 
 static int group_teardown(void **state)
@@ -213,8 +213,9 @@ static int group_teardown(void **state)
 
 static void need_mount(void)
 {
-	if (!server)
+	if (!*mnt)
 		skip();
+	assert_int_not_equal(server, 0);
 }
 
 /* --- cases */
