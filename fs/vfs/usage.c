@@ -202,6 +202,9 @@ enum vs_err usage_open(struct fs *fs, struct vfs_handle *h, uint32_t view, bool 
 	struct mappable *m;
 
 	h->view_number = view;
+	/* A single node writes directly only to save a copy, which dropping pages outweighs. */
+	if (!fs->shared && i->mappable)
+		h->flags &= ~(uint32_t)VFS_OPEN_DIRECT;
 	if (!(h->flags & VFS_OPEN_MAP))
 		return VS_OK;
 	inode_claim(&fs->table, i);
