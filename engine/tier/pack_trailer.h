@@ -2,7 +2,7 @@
  * pack_trailer: the end of a pack's object, from which a lost index can be rebuilt.
  *
  * An object is a body, a list of chunks and a footer.  Readers that follow the index use the body
- * only, and the packs of 9281014 have nothing else.  Little-endian:
+ * only, and the packs of 0.2.0 have nothing else.  Little-endian:
  *
  *   list     for each chunk: u64 index, u32 offset, u32 length, one CRC32C for each 4096 bytes
  *   footer    0 u64 tier id      8 u64 epoch        16 u64 nonce
