@@ -156,7 +156,8 @@ void fuse_answer_read(fuse_req_t req, struct vfs_handle *h, size_t size, off_t o
 {
 	struct fs *fs = fuse_fs_of(req);
 	uint64_t id = vfs_handle_id(h);
-	bool fragmented = fills && usage_fill(fs, h, (uint64_t)off, size);
+	bool fragmented =
+		fills && usage_fill(fs, h, fuse_ops_request()->caller, (uint64_t)off, size);
 	size_t got = 0;
 	void *own, *buf = fuse_ops_buffer(size, &own);
 	enum vs_err err = VS_ERR_NOMEM;
@@ -329,7 +330,12 @@ void fuse_op_copy_file_range(fuse_req_t req, fuse_ino_t ino_in, off_t off_in,
 	/* The answer's count has 32 bits. */
 	if (len > INT32_MAX)
 		len = INT32_MAX;
-	if (!flags && off_in >= 0 && off_out >= 0)
+	/* The kernel would discard a mapping's stores to a partly copied page; it writes instead.
+	 */
+	if (((size_t)off_out | len) % (size_t)getpagesize() &&
+	    usage_may_be_mapped(fuse_fs_of(req), fuse_handle_of(fi_out)))
+		err = VS_ERR_NOTSUP;
+	else if (!flags && off_in >= 0 && off_out >= 0)
 		err = vfs_copy(fuse_fs_of(req), &c, fuse_handle_of(fi_in), (uint64_t)off_in,
 			       fuse_handle_of(fi_out), (uint64_t)off_out, len, &copied);
 	answer_write(&(struct later){.req = req, .kind = LATER_WRITE, .count = copied}, ino_out, &c,

@@ -34,7 +34,8 @@ struct fuse_glue {
 	bool direct_writes;      /* the kernel drops cached pages before a direct write (6.6) */
 	bool direct_mmap;        /* in a cluster: a handle with direct I/O can be mapped (6.6) */
 	uint32_t page_drops_max; /* they wait for other requests, so threads must stay free */
-	_Atomic uint32_t page_drops; /* notifications under way */
+	_Atomic uint32_t drop_threads; /* notifications that have a thread of their own */
+	_Atomic uint32_t page_drops;   /* notifications under way */
 	_Atomic uint64_t
 		looked_up[FUSE_LOOKUP_SLOTS]; /* by caller: the node id, until it is opened */
 };

@@ -5,6 +5,7 @@
 
 #include <errno.h>
 #include <linux/capability.h>
+#include <pthread.h>
 #include <signal.h>
 #include <stdatomic.h>
 #include <stdio.h>
@@ -12,6 +13,7 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
+#define DROP_SOON_NS 100000000
 #define SLEEP_TRIES 100u
 #define SLEEP_POLL_US 50u
 #define LINE_LEN 128u
@@ -170,6 +172,48 @@ static bool drop_pages(void *arg, uint64_t id, uint32_t view, uint64_t off, uint
 	return allowed;
 }
 
+struct drop {
+	struct fuse_glue *glue;
+	fuse_ino_t node;
+	off_t off, len;
+};
+
+static void *drop_main(void *arg)
+{
+	struct drop d = *(struct drop *)arg;
+
+	free(arg);
+	(void)fuse_lowlevel_notify_inval_inode(d.glue->se, d.node, d.off, d.len);
+	atomic_fetch_sub(&d.glue->drop_threads, 1);
+	return NULL;
+}
+
+/* A cached write keeps a page locked that it did not find, and does not say so. */
+static bool drop_pages_soon(void *arg, uint64_t id, uint32_t view, uint64_t off, uint64_t len)
+{
+	struct fuse_glue *g = arg;
+	struct drop *d = malloc(sizeof *d);
+	struct timespec until;
+	pthread_t thread;
+
+	if (!d)
+		return false;
+	*d = (struct drop){g, fuse_node_of(id, view), (off_t)off, (off_t)len};
+	atomic_fetch_add(&g->drop_threads, 1);
+	if (pthread_create(&thread, NULL, drop_main, d)) {
+		atomic_fetch_sub(&g->drop_threads, 1);
+		free(d);
+		return false;
+	}
+	clock_gettime(CLOCK_REALTIME, &until);
+	until.tv_sec += (until.tv_nsec + DROP_SOON_NS) / 1000000000;
+	until.tv_nsec = (until.tv_nsec + DROP_SOON_NS) % 1000000000;
+	if (!pthread_timedjoin_np(thread, NULL, &until))
+		return true;
+	pthread_detach(thread);
+	return false;
+}
+
 void kernel_attach(struct fuse_glue *g)
 {
 	vfs_set_notify(g->fs, &(struct vfs_notify){.inode = drop_inode,
@@ -177,6 +221,7 @@ void kernel_attach(struct fuse_glue *g)
 						   .view = drop_view,
 						   .size = raise_size,
 						   .pages = drop_pages,
+						   .pages_soon = drop_pages_soon,
 						   .arg = g});
 	cache_set_kernel(g->fs, &(struct grant_kernel){drop_attributes, has_returned, g});
 }
@@ -184,5 +229,7 @@ void kernel_attach(struct fuse_glue *g)
 void kernel_detach(struct fuse_glue *g)
 {
 	vfs_set_notify(g->fs, NULL);
+	while (atomic_load(&g->drop_threads))
+		usleep(SLEEP_POLL_US);
 	cache_set_kernel(g->fs, NULL);
 }

@@ -1,5 +1,7 @@
 #include "fs/state/pages.h"
 
+#include "engine/base/checksum.h"
+
 void pages_fini(struct pages *p)
 {
 	spans_clear(&p->current);
@@ -17,6 +19,8 @@ static void outdate_all(struct pages *p)
 void pages_fill(struct pages *p, uint64_t start, uint64_t end)
 {
 	p->now.fills++;
+	if (start < p->doubtful.end && p->doubtful.end <= end)
+		p->doubtful = (struct span){0, 0};
 	if (spans_set(&p->bypassed, start, end, false) ||
 	    (p->unsized.end && spans_set(&p->bypassed, p->unsized.start, p->unsized.end, true)) ||
 	    (p->outdated && spans_set(&p->current, start, end, true)))
@@ -46,6 +50,16 @@ void pages_resized(struct pages *p)
 	p->unsized = (struct span){0, 0};
 }
 
+void pages_doubt(struct pages *p, uint64_t start, struct bytes data)
+{
+	const struct span *s = spans_from(&p->bypassed, start + data.len - 1);
+
+	if (!s || s->start >= start + data.len)
+		return; /* filled again already */
+	p->doubtful = (struct span){start, start + data.len};
+	p->doubtful_hash = checksum_xxh3(data.p, data.len);
+}
+
 /* Unless memory is short the ranges stay, because an earlier write-back may still be queued. */
 void pages_dropped(struct pages *p, struct pages_clock began)
 {
@@ -67,11 +81,26 @@ bool pages_are_fragmented(const struct pages *p)
 	return p->current.count + p->bypassed.count > PAGES_SPANS_MAX;
 }
 
-bool pages_are_current(const struct pages *p, uint64_t start, uint64_t end)
+/* Whether bytes that would be left out may hold a later store. */
+static bool is_doubtful(const struct pages *p, uint64_t start, struct bytes data)
+{
+	struct span d = p->doubtful;
+	uint64_t end = start + data.len;
+	const struct span *s = spans_from(&p->bypassed, d.start > start ? d.start : start);
+
+	if (d.start >= end || d.end <= start || !s || s->start >= end || s->start >= d.end)
+		return false;
+	return d.start < start || d.end > end ||
+	       checksum_xxh3((const uint8_t *)data.p + (d.start - start), d.end - d.start) !=
+		       p->doubtful_hash;
+}
+
+bool pages_may_write_back(const struct pages *p, uint64_t start, struct bytes data)
 {
 	const struct span *s = spans_from(&p->current, start);
 
-	return !p->outdated || (s && s->start <= start && end <= s->end);
+	return (!p->outdated || (s && s->start <= start && start + data.len <= s->end)) &&
+	       !is_doubtful(p, start, data);
 }
 
 struct span pages_next_part(const struct pages *p, uint64_t start, uint64_t end)

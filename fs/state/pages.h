@@ -16,6 +16,7 @@
 #ifndef VS_FS_PAGES_H
 #define VS_FS_PAGES_H
 
+#include "engine/base/bytes.h"
 #include "fs/state/spans.h"
 
 #define PAGES_SPANS_MAX 4096u
@@ -31,6 +32,8 @@ struct pages {
 	struct spans current;  /* with outdated */
 	struct spans bypassed; /* by direct writes */
 	struct span unsized;   /* of those, the bytes that may lie behind the kernel's file size */
+	struct span doubtful;  /* of those, a write that returned before its page was dropped */
+	uint64_t doubtful_hash;
 	struct pages_clock now;
 	uint64_t dropped_fills; /* now.fills when the last complete drop began */
 };
@@ -48,6 +51,11 @@ void pages_outdate(struct pages *p, uint64_t start);
  */
 void pages_bypass(struct pages *p, uint64_t start, uint64_t end, bool extends);
 void pages_resized(struct pages *p);
+/*
+ * This bypassing write returns although its page is not dropped yet.  If the page has other bytes
+ * there, they are old or a later store, so its write-back is refused.
+ */
+void pages_doubt(struct pages *p, uint64_t start, struct bytes data);
 /* The kernel has dropped all pages that it had when p->now was `began`. */
 void pages_dropped(struct pages *p, struct pages_clock began);
 
@@ -55,8 +63,7 @@ void pages_dropped(struct pages *p, struct pages_clock began);
 bool pages_are_cached(const struct pages *p);
 /* Whether the ranges use so much memory that the pages should be dropped (P8). */
 bool pages_are_fragmented(const struct pages *p);
-/* Whether this range may be written back. */
-bool pages_are_current(const struct pages *p, uint64_t start, uint64_t end);
+bool pages_may_write_back(const struct pages *p, uint64_t start, struct bytes data);
 /* The first part of a write-back that is to be stored.  Empty when there is none. */
 struct span pages_next_part(const struct pages *p, uint64_t start, uint64_t end);
 

@@ -199,7 +199,7 @@ static enum vs_err VS_MUST_USE write_back(struct fs *fs, struct vfs_call *c, str
 {
 	const struct pages *pages = NULL;
 	uint64_t at = off, end = off + data.len;
-	enum vs_err err = usage_write_back(fs, h, off, data.len, &pages);
+	enum vs_err err = usage_write_back(fs, h, off, data, &pages);
 
 	while (!err && at < end) {
 		struct span part = pages_next_part(pages, at, end);
@@ -245,7 +245,7 @@ enum vs_err vfs_write_with(struct fs *fs, struct vfs_call *c, struct vfs_handle 
 		err = write_claimed(fs, c, h, &at, data, flags, err == VS_ERR_NOSPC);
 		merge_note_append(fs, i, c, !err && (flags & VFS_WRITE_PART));
 		if (!err)
-			usage_written(fs, h, off, at, data, flags & VFS_WRITE_CACHED);
+			usage_written(fs, c, h, off, at, data, flags & VFS_WRITE_CACHED);
 	}
 	err = merge_outcome(fs, i, err);
 	inode_unclaim(&fs->table, i);
@@ -392,6 +392,8 @@ enum vs_err vfs_fallocate(struct fs *fs, struct vfs_call *c, struct vfs_handle *
 		err = h->lost ? VS_ERR_LOST : merge_at_once(fs, i, c, allocate, &a);
 	if (!err && (h->flags & VFS_OPEN_SYNC) && !i->unlinked)
 		err = commit_all(fs, i, c);
+	if (!err && (mode & (VFS_FALLOC_PUNCH_HOLE | VFS_FALLOC_ZERO_RANGE)))
+		usage_zeroed(fs, h, off, len);
 	inode_unclaim(&fs->table, i);
 	return err;
 }

@@ -259,9 +259,10 @@ bool notify_is_pending(struct fs *fs, uint64_t id) EXCLUDES(fs->lock);
 void notify_entry(struct fs *fs, uint64_t dir, struct bytes name);
 /* Call vfs_notify.view now; with `pages`, no claim may be held. */
 void notify_view(struct fs *fs, const struct view_update *update);
-/* Call vfs_notify.size or .pages now; no claim may be held. */
+/* Call these of vfs_notify now; no claim may be held. */
 bool notify_size(struct fs *fs, uint64_t id, uint32_t view, uint64_t size, uint8_t last_byte);
 bool notify_pages(struct fs *fs, uint64_t id, uint32_t view, uint64_t off, uint64_t len);
+bool notify_pages_soon(struct fs *fs, uint64_t id, uint32_t view, uint64_t off, uint64_t len);
 /* Give them, with fs->lock held, which is let go meanwhile. */
 void notify_run(struct fs *fs) REQUIRES(fs->lock);
 

@@ -115,6 +115,15 @@ bool notify_pages(struct fs *fs, uint64_t id, uint32_t view, uint64_t off, uint6
 	return dropped;
 }
 
+bool notify_pages_soon(struct fs *fs, uint64_t id, uint32_t view, uint64_t off, uint64_t len)
+{
+	struct vfs_notify to = begin_call(fs);
+	bool dropped = !to.pages_soon || to.pages_soon(to.arg, id, view, off, len);
+
+	end_call(fs);
+	return dropped;
+}
+
 void vfs_changed(struct fs *fs, uint64_t dir, struct bytes name, uint64_t id)
 {
 	struct vfs_notify to = begin_call(fs);

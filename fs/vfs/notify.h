@@ -25,6 +25,8 @@ struct vfs_notify {
 	 */
 	bool (*size)(void *arg, uint64_t id, uint32_t view, uint64_t size, uint8_t last_byte);
 	bool (*pages)(void *arg, uint64_t id, uint32_t view, uint64_t off, uint64_t len);
+	/* The same where the caller's request may have locked a page.  False: not done in time. */
+	bool (*pages_soon)(void *arg, uint64_t id, uint32_t view, uint64_t off, uint64_t len);
 	void *arg;
 };
 void vfs_set_notify(struct fs *fs, const struct vfs_notify *n);

@@ -14,6 +14,11 @@ struct mappable {
 	struct mappable *next;
 	uint32_t view, handles;
 	uint32_t foreign_changes; /* those that `pages` knows of */
+	/* The READs since the last cached write: their extent, and their thread unless several. */
+	struct span read;
+	uint32_t reader;
+	uint64_t overtaken, repaired; /* counts cached writes that a READ may have overtaken */
+	bool written_back;
 	struct pages pages;
 };
 
@@ -186,7 +191,8 @@ static bool is_watched(const struct vfs_handle *h)
 	return h->maps && !(h->flags & VFS_OPEN_DIRECT) && !h->reads && !h->usage;
 }
 
-bool usage_watches_reads(const struct inode *i)
+/* Whether the kernel has to send GETATTR before a read, for usage_note_read. */
+static bool watches_reads(const struct inode *i)
 {
 	for (const struct vfs_handle *h = i->handles; h; h = h->next)
 		if (is_watched(h))
@@ -202,9 +208,6 @@ enum vs_err usage_open(struct fs *fs, struct vfs_handle *h, uint32_t view, bool 
 	struct mappable *m;
 
 	h->view_number = view;
-	/* A single node writes directly only to save a copy, which dropping pages outweighs. */
-	if (!fs->shared && i->mappable)
-		h->flags &= ~(uint32_t)VFS_OPEN_DIRECT;
 	if (!(h->flags & VFS_OPEN_MAP))
 		return VS_OK;
 	inode_claim(&fs->table, i);
@@ -214,9 +217,6 @@ enum vs_err usage_open(struct fs *fs, struct vfs_handle *h, uint32_t view, bool 
 		m->foreign_changes = foreign_changes(fs, i);
 		m->next = i->mappable;
 		i->mappable = m;
-		/* A single node keeps what is cached. */
-		if (!fs->shared)
-			pages_fill(&m->pages, 0, UINT64_MAX);
 	}
 	if (m) {
 		m->handles++;
@@ -232,7 +232,17 @@ enum vs_err usage_open(struct fs *fs, struct vfs_handle *h, uint32_t view, bool 
 	return VS_OK;
 }
 
-bool usage_fill(struct fs *fs, struct vfs_handle *h, uint64_t off, uint64_t len)
+static void note_fill(struct mappable *m, uint32_t thread, uint64_t start, uint64_t end)
+{
+	pages_fill(&m->pages, start, end);
+	m->reader = !m->read.end || m->reader == thread ? thread : 0;
+	if (!m->read.end || start < m->read.start)
+		m->read.start = start;
+	if (end > m->read.end)
+		m->read.end = end;
+}
+
+bool usage_fill(struct fs *fs, struct vfs_handle *h, uint32_t thread, uint64_t off, uint64_t len)
 {
 	struct mappable *m;
 	bool fragmented;
@@ -242,7 +252,7 @@ bool usage_fill(struct fs *fs, struct vfs_handle *h, uint64_t off, uint64_t len)
 	inode_claim(&fs->table, h->inode);
 	m = mappable_of(fs, h);
 	if (m)
-		pages_fill(&m->pages, off, off + len);
+		note_fill(m, thread, off, off + len);
 	fragmented = m && pages_are_fragmented(&m->pages);
 	inode_unclaim(&fs->table, h->inode);
 	return fragmented;
@@ -252,6 +262,7 @@ bool usage_fill(struct fs *fs, struct vfs_handle *h, uint64_t off, uint64_t len)
 static void drop_pages(struct fs *fs, struct inode *i, struct mappable *m)
 {
 	struct pages_clock began = m->pages.now;
+	uint64_t overtaken = m->overtaken;
 	bool dropped;
 
 	m->handles++; /* keeps m */
@@ -261,6 +272,8 @@ static void drop_pages(struct fs *fs, struct inode *i, struct mappable *m)
 	note_foreign_changes(fs, i);
 	if (dropped)
 		pages_dropped(&m->pages, began);
+	if (dropped && overtaken > m->repaired)
+		m->repaired = overtaken;
 	if (!--m->handles)
 		stop_tracking(i, m);
 }
@@ -322,6 +335,22 @@ void usage_changing(struct inode *i, uint32_t view)
 			pages_outdate(&m->pages, 0);
 }
 
+/* The kernel writes a range back before it changes it directly, so a busy mapping has shown. */
+static bool may_be_mapped(const struct inode *i, const struct mappable *m)
+{
+	return m && (m->pages.now.fills || m->written_back || usage_held(i, USAGE_MAP));
+}
+
+bool usage_may_be_mapped(struct fs *fs, struct vfs_handle *h)
+{
+	bool mapped;
+
+	inode_claim(&fs->table, h->inode);
+	mapped = may_be_mapped(h->inode, mappable_of(fs, h));
+	inode_unclaim(&fs->table, h->inode);
+	return mapped;
+}
+
 static bool has_reader(const struct inode *i)
 {
 	for (const struct vfs_handle *h = i->handles; h; h = h->next)
@@ -378,7 +407,7 @@ static void written_directly(struct fs *fs, const struct vfs_handle *h, uint64_t
 	struct inode *i = h->inode;
 	struct mappable *m = mappable_of(fs, h);
 	uint64_t start = off < at ? off : at, end = at + data.len;
-	bool mapped = m && (m->pages.now.fills || usage_held(i, USAGE_MAP)), done = true;
+	bool mapped = may_be_mapped(i, m), done = true;
 	struct vfs_attr a;
 
 	if (mapped) {
@@ -396,30 +425,97 @@ static void written_directly(struct fs *fs, const struct vfs_handle *h, uint64_t
 	drop_fragmented(fs, i);
 }
 
-void usage_written(struct fs *fs, struct vfs_handle *h, uint64_t off, uint64_t at,
-		   struct bytes data, bool cached)
+/*
+ * The kernel copies a write into its page and unlocks that before it sends the request.  In a
+ * cluster the page is often dropped meanwhile, and another thread's READ can overtake the write.
+ * The claim is released meanwhile.
+ */
+static void repair_overtaken(struct fs *fs, const struct vfs_handle *h, struct mappable *m,
+			     uint64_t off, struct bytes data)
 {
-	struct mappable *m = cached ? mappable_of(fs, h) : NULL;
+	struct inode *i = h->inode;
+	bool dropped;
 
-	if (m) {
-		pages_fill(&m->pages, off, off + data.len);
-		/* Another node has appended, so the pages have these bytes in the wrong place. */
-		if (at != off)
-			pages_outdate(&m->pages, off < at ? off : at);
-	}
-	/* For O_DIRECT on a handle that uses the page cache, the kernel does this itself. */
-	if (h->flags & VFS_OPEN_DIRECT)
+	/* For read(2) it is enough to drop the pages with the next attributes. */
+	m->overtaken++;
+	if (!usage_held(i, USAGE_MAP))
+		return;
+	pages_bypass(&m->pages, off, off + data.len, false);
+	inode_unclaim(&fs->table, i);
+	dropped = notify_pages_soon(fs, i->id, h->view_number, off, data.len);
+	inode_claim(&fs->table, i);
+	if (!dropped)
+		pages_doubt(&m->pages, off, data);
+}
+
+static void written_to_cache(struct fs *fs, const struct vfs_call *c, const struct vfs_handle *h,
+			     uint64_t off, uint64_t at, struct bytes data)
+{
+	struct mappable *m = mappable_of(fs, h);
+	bool overtaken;
+
+	if (!m)
+		return;
+	overtaken = fs->shared && h->maps && off < m->read.end && m->read.start < off + data.len &&
+		    (!m->reader || m->reader != c->thread);
+	m->read.end = 0;
+	pages_fill(&m->pages, off, off + data.len);
+	/* Another node has appended, so the pages have these bytes in the wrong place. */
+	if (at != off)
+		pages_outdate(&m->pages, off < at ? off : at);
+	if (overtaken)
+		repair_overtaken(fs, h, m, off, data);
+}
+
+void usage_written(struct fs *fs, const struct vfs_call *c, struct vfs_handle *h, uint64_t off,
+		   uint64_t at, struct bytes data, bool cached)
+{
+	if (cached)
+		written_to_cache(fs, c, h, off, at, data);
+	else
 		written_directly(fs, h, off, at, data);
 }
 
-/* After any change of size the kernel zeroes the rest of the last page, possibly much later. */
-void usage_void_size(struct fs *fs, const struct inode *i, uint32_t view)
+void usage_zeroed(struct fs *fs, struct vfs_handle *h, uint64_t off, uint64_t len)
 {
-	if (i->extending)
-		notify_view(fs, &(struct view_update){.id = i->id, .view = view});
+	struct mappable *m = mappable_of(fs, h);
+
+	if (!may_be_mapped(h->inode, m))
+		return;
+	pages_bypass(&m->pages, off, off + len, false);
+	if (!drop_written(fs, h, off, len))
+		drop_later(fs, h, off);
+	drop_fragmented(fs, h->inode);
 }
 
-enum vs_err usage_write_back(struct fs *fs, struct vfs_handle *h, uint64_t off, uint64_t len,
+static bool is_overtaken(const struct inode *i, uint32_t view, struct mappable **out)
+{
+	for (*out = i->mappable; *out; *out = (*out)->next)
+		if ((*out)->view == view)
+			return (*out)->overtaken != (*out)->repaired;
+	return false;
+}
+
+void usage_attr(struct fs *fs, struct inode *i, struct vfs_attr *a, bool may_wait)
+{
+	struct mappable *m;
+
+	if (fs->shared && i->mappable) {
+		inode_claim(&fs->table, i);
+		if (may_wait && is_overtaken(i, a->view, &m))
+			drop_pages(fs, i, m);
+		a->volatile_ |= is_overtaken(i, a->view, &m) || watches_reads(i);
+		inode_unclaim(&fs->table, i);
+	}
+	/*
+	 * Make the kernel ignore the size of an unfinished write.  After a change of size it zeroes
+	 * the rest of the last page, possibly when that already holds the next write.
+	 */
+	if (i->extending)
+		notify_view(fs, &(struct view_update){.id = i->id, .view = a->view});
+}
+
+enum vs_err usage_write_back(struct fs *fs, struct vfs_handle *h, uint64_t off, struct bytes data,
 			     const struct pages **out)
 {
 	struct inode *i = h->inode;
@@ -435,7 +531,8 @@ enum vs_err usage_write_back(struct fs *fs, struct vfs_handle *h, uint64_t off, 
 	m = mappable_of(fs, h);
 	if (!m)
 		return VS_ERR_INVAL;
-	if (!err && pages_are_current(&m->pages, off, off + len)) { /* V12 */
+	m->written_back = true;
+	if (!err && pages_may_write_back(&m->pages, off, data)) { /* V12 */
 		*out = &m->pages;
 		return VS_OK;
 	}

@@ -37,8 +37,8 @@ enum vs_err VS_MUST_USE usage_txn_unmapped(struct fs *fs, struct txn *t, const s
 void usage_note_read(struct vfs_handle *h);
 /* Whether a READ that fills pages through h comes from a mapping that needs the lock. */
 bool usage_is_fault(const struct fs *fs, const struct vfs_handle *h);
-/* Whether the kernel has to send GETATTR before a read, for usage_note_read. */
-bool usage_watches_reads(const struct inode *i);
+/* Whether a mapping may be storing to the pages of h's view. */
+bool usage_may_be_mapped(struct fs *fs, struct vfs_handle *h);
 
 /* --- the kernel's pages --- */
 
@@ -46,7 +46,7 @@ bool usage_watches_reads(const struct inode *i);
 enum vs_err VS_MUST_USE usage_open(struct fs *fs, struct vfs_handle *h, uint32_t view,
 				   bool *keep_pages);
 /* The kernel is about to read pages through h.  True: call usage_drop_fragmented afterwards. */
-bool usage_fill(struct fs *fs, struct vfs_handle *h, uint64_t off, uint64_t len);
+bool usage_fill(struct fs *fs, struct vfs_handle *h, uint32_t thread, uint64_t off, uint64_t len);
 
 /*
  * These have the kernel write back and drop the file's pages.  They wait for other requests, so
@@ -67,15 +67,17 @@ void usage_changing(struct inode *i, uint32_t view);
  * data was written at `at` through h, of a claimed inode; the claim may be released meanwhile.
  * The kernel takes it to be at off.  cached: it went through the kernel's pages.
  */
-void usage_written(struct fs *fs, struct vfs_handle *h, uint64_t off, uint64_t at,
-		   struct bytes data, bool cached);
-/* Attributes are about to be sent: the kernel must ignore the size of an unfinished write. */
-void usage_void_size(struct fs *fs, const struct inode *i, uint32_t view);
+void usage_written(struct fs *fs, const struct vfs_call *c, struct vfs_handle *h, uint64_t off,
+		   uint64_t at, struct bytes data, bool cached);
+/* The same for a range that fallocate has zeroed. */
+void usage_zeroed(struct fs *fs, struct vfs_handle *h, uint64_t off, uint64_t len);
+/* *a is about to be sent; i is not claimed.  may_wait: pages may be written back meanwhile. */
+void usage_attr(struct fs *fs, struct inode *i, struct vfs_attr *a, bool may_wait);
 /*
- * This range is written back through h, of a claimed inode; the claim may be released meanwhile.
+ * data is written back through h, of a claimed inode; the claim may be released meanwhile.
  * *out tells which parts to store.  VS_ERR_LOST: it could undo another node's change.
  */
 enum vs_err VS_MUST_USE usage_write_back(struct fs *fs, struct vfs_handle *h, uint64_t off,
-					 uint64_t len, const struct pages **out);
+					 struct bytes data, const struct pages **out);
 
 #endif

@@ -333,7 +333,6 @@ static enum vs_err VS_MUST_USE adjust_to_view(struct fs *fs, struct inode *i,
 		now.grant = a->grant;
 		now.volatile_name = a->volatile_name;
 		now.view = request == VIEW_LOOKUP ? choose(i, &now) : a->view;
-		now.volatile_ |= usage_watches_reads(i);
 		*a = now;
 		v = find(i, a->view);
 		err = v ? adjust(fs, i, v, request, a, &drop) : VS_OK;
@@ -350,7 +349,7 @@ enum vs_err view_attr(struct fs *fs, enum view_request request, struct vfs_attr 
 	enum vs_err err = i && fs->shared ? adjust_to_view(fs, i, request, a) : VS_OK;
 
 	if (i) {
-		usage_void_size(fs, i, a->view);
+		usage_attr(fs, i, a, request < VIEW_SETATTR);
 		inode_put(&fs->table, i);
 	}
 	return err;

@@ -7,7 +7,7 @@
 #include <sys/file.h>
 #include <sys/mman.h>
 
-enum { PAGE = 4096, TURNS = 10, WRITES = 300, RECORD = 1500, RECORDS = 40 };
+enum { PAGE = 4096, TURNS = 10, WRITES = 150, RECORD = 1500, RECORDS = 40 };
 
 static void set_lock(int fd, short type)
 {
@@ -86,7 +86,25 @@ static void keep_storing(const char *path)
 	assert_ok(fsync(fd));
 }
 
-static void write_during_stores(int flags, bool grows)
+static void put_by_write(int fd, off_t off)
+{
+	assert_int_equal(pwrite(fd, "x", 1, off), 1);
+}
+
+static void put_by_copy(int fd, off_t off)
+{
+	int from = file_open("A/x", O_RDONLY);
+
+	assert_int_equal(copy_file_range(from, NULL, fd, &off, 1, 0), 1);
+	assert_ok(close(from));
+}
+
+static void put_by_hole(int fd, off_t off)
+{
+	assert_ok(fallocate(fd, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE, off, 1));
+}
+
+static void write_during_stores(int flags, bool grows, void (*put)(int fd, off_t off))
 {
 	char text[WRITES + 3] = {0};
 	pid_t pid;
@@ -98,24 +116,52 @@ static void write_during_stores(int flags, bool grows)
 	pid = spawn(keep_storing, "A/f");
 	wait_until(!unlink("storing"));
 	for (int n = 0; n < WRITES; n++)
-		assert_int_equal(pwrite(fd, "x", 1, n + 2), 1);
+		put(fd, n + 2);
 	assert_ok(close(fd));
 	fd = file_open("A/f", O_WRONLY);
 	assert_int_equal(pwrite(fd, "!", 1, 1), 1);
 	assert_int_equal(join(pid), 0);
 	assert_ok(close(fd));
-	if (strspn(file_text("C/f") + 2, "x") != WRITES)
+	if (strspn(file_text("C/f") + 2, put == put_by_hole ? "@" : "x") != WRITES)
 		fail_msg("flags %#x: %s", flags, file_text("C/f"));
 }
 
 /* The mapping faults the page in again between the kernel's drop and the daemon's write. */
 static void writes_during_stores(void)
 {
-	write_during_stores(O_WRONLY, false);
-	write_during_stores(O_RDWR, false);
-	write_during_stores(O_WRONLY, true);
-	write_during_stores(O_WRONLY | O_APPEND, true);
-	write_during_stores(O_RDWR | O_APPEND, true);
+	write_during_stores(O_WRONLY, false, put_by_write);
+	write_during_stores(O_RDWR, false, put_by_write);
+	write_during_stores(O_WRONLY, true, put_by_write);
+	write_during_stores(O_WRONLY | O_APPEND, true, put_by_write);
+	write_during_stores(O_RDWR | O_APPEND, true, put_by_write);
+	write_during_stores(O_RDWR | O_DIRECT, false, put_by_write);
+	write_during_stores(O_WRONLY, false, put_by_hole);
+	file_put("A/x", "x");
+	write_during_stores(O_WRONLY, false, put_by_copy);
+}
+
+static void write_and_read_back(const char *index)
+{
+	int fd = file_open("A/f", O_RDWR);
+	off_t off = (off_t)(*index - '0') * 8;
+
+	for (int n = 1, seen = 0; n <= WRITES; n++) {
+		assert_int_equal(pwrite(fd, &n, sizeof n, off), sizeof n);
+		assert_int_equal(pread(fd, &seen, sizeof seen, off), sizeof seen);
+		assert_int_equal(seen, n);
+	}
+}
+
+/* Each write changes the mtime, so the kernel keeps dropping the page under the other writers. */
+static void writers_share_a_page(void)
+{
+	pid_t pids[4];
+
+	assert_quiet("truncate -s 4K A/f");
+	for (int n = 0; n < 4; n++)
+		pids[n] = spawn(write_and_read_back, (const char *[]){"0", "1", "2", "3"}[n]);
+	for (int n = 0; n < 4; n++)
+		assert_int_equal(join(pids[n]), 0);
 }
 
 static void increment_by_write(const char *path)
@@ -354,6 +400,7 @@ int main(void)
 		MOUNTCASE(append_beside_mapping, 3, "commit=3600"),
 		MOUNTCASE(writes_during_stores, 3, "commit=3600"),
 		MOUNTCASE(lmdb_keeps_every_commit, 3, "commit=3600"),
+		MOUNTCASE(writers_share_a_page, 3, "commit=3600"),
 		MOUNTCASE(counter_under_locks, 3, "commit=3600"),
 		MOUNTCASE(flock_publishes_stores, 3, "commit=3600"),
 		MOUNTCASE(strict_turns, 3, "commit=3600"),

@@ -29,7 +29,8 @@ static void write_back(const struct model *m, uint64_t page)
 	uint64_t start = page * PAGE, end = start + PAGE;
 	bool stored[BYTES] = {false};
 
-	assert_int_equal(pages_are_current(&m->pages, start, end), !m->missed_foreign[page]);
+	assert_int_equal(pages_may_write_back(&m->pages, start, bytes_of("page", PAGE)),
+			 !m->missed_foreign[page]);
 	if (m->missed_foreign[page])
 		return;
 	for (uint64_t at = start; at < end;) {
@@ -95,7 +96,7 @@ static void drop_frees_the_ranges(void **state)
 	assert_int_equal(pages_next_part(&p, 0, 1).start, 1);
 	pages_dropped(&p, p.now);
 	assert_false(pages_are_fragmented(&p));
-	assert_true(pages_are_current(&p, 0, 100));
+	assert_true(pages_may_write_back(&p, 0, bytes_of("page", PAGE)));
 }
 
 static void bytes_behind_the_size(void **state)
@@ -112,10 +113,27 @@ static void bytes_behind_the_size(void **state)
 	pages_fini(&p);
 }
 
+static void write_before_the_drop(void **state)
+{
+	struct pages p = {0};
+
+	(void)state;
+	pages_bypass(&p, 1, 3, false);
+	pages_doubt(&p, 1, bytes_of("AG", 2));
+	assert_true(pages_may_write_back(&p, 0, bytes_of("pAGe", PAGE)));
+	assert_false(pages_may_write_back(&p, 0, bytes_of("page", PAGE)));
+	assert_true(pages_may_write_back(&p, PAGE, bytes_of("next", PAGE)));
+	pages_fill(&p, 0, PAGE);
+	pages_bypass(&p, 1, 3, false);
+	assert_true(pages_may_write_back(&p, 0, bytes_of("page", PAGE)));
+	pages_fini(&p);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {cmocka_unit_test(against_a_cache),
 					   cmocka_unit_test(bytes_behind_the_size),
+					   cmocka_unit_test(write_before_the_drop),
 					   cmocka_unit_test(drop_frees_the_ranges)};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
