@@ -45,8 +45,9 @@ enum {
 struct mount {
 	struct fuse_session *se;
 	struct fuse_glue glue;
-	struct gate *gate; /* in a cluster, while it serves */
-	char *mountpoint;  /* absolute */
+	struct gate *gate;    /* in a cluster, while it serves */
+	char *mountpoint;     /* absolute */
+	_Atomic dev_t device; /* once it serves; else 0 */
 	uint32_t threads, read_ahead_kib;
 	void (*ready)(void *arg);
 	void (*ending)(void *arg);
@@ -67,7 +68,7 @@ struct mount {
 	bool ran, ended; /* [lock] */
 	bool leaving;    /* [lock] the session ends: nobody parks */
 	bool stopping;   /* [lock] */
-	bool detached;   /* [lock] taken out of the tree by mount_stop */
+	bool detached;   /* [lock] mount_stop has found or taken it out of the tree */
 };
 
 /* --- messages of libfuse while it mounts */
@@ -436,6 +437,7 @@ enum vs_err mount_run(struct mount *m)
 		err = VS_ERR_NOMEM;
 	/* What the kernel knows will do: a request would wait for other nodes. */
 	if (!err && !statx(AT_FDCWD, m->mountpoint, AT_STATX_DONT_SYNC, STATX_TYPE, &st)) {
+		m->device = makedev(st.stx_dev_major, st.stx_dev_minor);
 		raise_read_ahead(m, &st);
 		watchdog = watchdog_start(st.stx_dev_minor);
 	}
@@ -469,11 +471,23 @@ enum vs_err mount_run(struct mount *m)
 
 /* --- the end */
 
-/* Ask the kernel to write back what mapped pages have; served by our own threads. */
-static void write_back(const struct mount *m)
+/* Whether the path leads to another file system, as after a lazy unmount. */
+static bool has_left(const struct mount *m)
 {
-	int fd = open(m->mountpoint, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+	struct statx st;
 
+	return m->device && !statx(AT_FDCWD, m->mountpoint, AT_STATX_DONT_SYNC, STATX_TYPE, &st) &&
+	       m->device != makedev(st.stx_dev_major, st.stx_dev_minor);
+}
+
+/* Ask the kernel to write back what mapped pages have; served by our own threads. */
+static void write_back(const struct mount *m, bool left)
+{
+	int fd = left ? -1 : open(m->mountpoint, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+
+	/* systemd unmounts lazily before it sends SIGTERM.  Only sync(2) reaches the pages then. */
+	if (left && fs_has_open_files(m->glue.fs))
+		sync();
 	if (fd < 0)
 		return;
 	(void)!syncfs(fd);
@@ -509,8 +523,9 @@ void mount_stop(struct mount *m)
 	m->stopping = true;
 	mutex_unlock(&m->lock);
 	if (first) {
-		write_back(m);
-		gone = detach(m);
+		gone = has_left(m);
+		write_back(m, gone);
+		gone = gone || detach(m);
 		mutex_lock(&m->lock);
 		m->detached = gone;
 		for (int ms = 0; m->ran && !m->ended && m->serving && ms < GRACE_MS; ms += WAKE_MS)

@@ -16,7 +16,10 @@
 /* File id has a name in dir.  Records do not say that, and a recovery needs the path. */
 void aside_note_dir(struct fs *fs, uint64_t id, uint64_t dir);
 
-/* Save the files that are due; called several times per commit_ms, with no claim held. */
+/*
+ * Save the files that are due; called several times per commit_ms, with no claim held.
+ * When the mount ends, all are due.
+ */
 void aside_run(struct fs *fs);
 /* The saved version is obsolete.  With `recover` it moves to /.recovered. */
 enum vs_err VS_MUST_USE aside_end(struct fs *fs, struct inode *i, bool recover);

@@ -102,6 +102,18 @@ vs_mount
 vs_scrub_clean
 vs_unmount
 
+# systemd unmounts lazily before SIGTERM; what is mounted there afterwards must stay
+vs_mount
+pid=$(vs_pid)
+exec 5>"$MNT/open"
+fusermount3 -uz "$MNT" || fail "lazy unmount"
+DATA=$T/other vs_mount 5>&-
+kill -TERM "$pid"
+vs_wait 60 vs_gone "$pid" || fail "SIGTERM after a lazy unmount: does not end"
+exec 5>&-
+vs_mounted || fail "the daemon unmounted another mount"
+DATA=$T/other vs_unmount
+
 # --- a background daemon logs a fatal signal
 ulimit -c 0
 vs_mount

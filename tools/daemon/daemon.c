@@ -579,20 +579,6 @@ static void take_copy(struct daemon *d)
 
 /* --- start and end ------------------------------------------------------------------------- */
 
-/*
- * mount_stop has the kernel write back mapped pages through the mount point.  After a lazy
- * unmount, which is how systemd stops a mount unit, only sync(2) still reaches them.
- */
-static void write_back_if_detached(struct daemon *d)
-{
-	char where[CONFIG_PATH_MAX];
-	struct fs_stats stats;
-
-	fs_stats(d->fs, &stats);
-	if (stats.open_files && !mountpoint_of(d->place.data_dir, where))
-		sync();
-}
-
 static void *wait_for_signal(void *arg)
 {
 	struct daemon *d = arg;
@@ -605,10 +591,8 @@ static void *wait_for_signal(void *arg)
 	shutdown_guard_start(&d->guard, replica_node(d->replica));
 	if (!atomic_load(&d->ending)) {
 		logfile(LOG_ID_STOPPING, "%s: committing and unmounting", strsignal(sig));
-		if (d->mount) {
-			write_back_if_detached(d);
+		if (d->mount)
 			mount_stop(d->mount);
-		}
 	}
 	return NULL;
 }
