@@ -12,6 +12,7 @@
 #include "fs/fuse/gate.h"
 #include "fs/fuse/kernel.h"
 #include "fs/fuse/watchdog.h"
+#include "fs/vfs/usage.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -480,20 +481,6 @@ static bool has_left(const struct mount *m)
 	       m->device != makedev(st.stx_dev_major, st.stx_dev_minor);
 }
 
-/* Ask the kernel to write back what mapped pages have; served by our own threads. */
-static void write_back(const struct mount *m, bool left)
-{
-	int fd = left ? -1 : open(m->mountpoint, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-
-	/* systemd unmounts lazily before it sends SIGTERM.  Only sync(2) reaches the pages then. */
-	if (left && fs_has_open_files(m->glue.fs))
-		sync();
-	if (fd < 0)
-		return;
-	(void)!syncfs(fd);
-	close(fd);
-}
-
 /* Take the mount out of the tree; its last user ends it.  False: it is not there any more. */
 static bool detach(const struct mount *m)
 {
@@ -523,14 +510,13 @@ void mount_stop(struct mount *m)
 	m->stopping = true;
 	mutex_unlock(&m->lock);
 	if (first) {
-		gone = has_left(m);
-		write_back(m, gone);
-		gone = gone || detach(m);
+		gone = has_left(m) || detach(m);
 		mutex_lock(&m->lock);
 		m->detached = gone;
 		for (int ms = 0; m->ran && !m->ended && m->serving && ms < GRACE_MS; ms += WAKE_MS)
 			cond_wait_ms(&m->changed, &m->lock, WAKE_MS);
 		mutex_unlock(&m->lock);
+		usage_drop_all(m->glue.fs);
 		/* Before the threads go: a word to the kernel may wait for one of them. */
 		kernel_detach(&m->glue);
 		mutex_lock(&m->lock);

@@ -182,6 +182,9 @@ static inline struct draft *inode_draft(struct inode *i)
  * else is at work. */
 struct inode *inode_any_open(struct inode_table *t);
 
+/* The lowest id above `id` of an inode in that stripe whose pages can be mapped; 0: none. */
+uint64_t inode_next_mappable(struct inode_table *t, uint32_t stripe, uint64_t id);
+
 /* Make d an empty draft in place. */
 void inode_draft_init(struct draft *d, uint32_t window_bytes);
 /* [claim] The draft, made empty when there is none.  VS_ERR_NOMEM. */

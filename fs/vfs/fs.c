@@ -230,11 +230,6 @@ void fs_stats(struct fs *fs, struct fs_stats *out)
 	};
 }
 
-bool fs_has_open_files(struct fs *fs)
-{
-	return atomic_load(&fs->handles);
-}
-
 struct opstats *fs_ops(struct fs *fs)
 {
 	return &fs->ops;

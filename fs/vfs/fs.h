@@ -106,8 +106,6 @@ struct fs_stats {
 	uint64_t recovered;     /* entries of /.recovered, one for each time of recovery */
 };
 void fs_stats(struct fs *fs, struct fs_stats *out);
-/* Needs no replica, so it also works during fs_pause. */
-bool fs_has_open_files(struct fs *fs);
 
 /* Whether a write of one more chunk would be refused.  Does not block. */
 bool fs_is_full(struct fs *fs);

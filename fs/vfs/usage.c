@@ -258,8 +258,8 @@ bool usage_fill(struct fs *fs, struct vfs_handle *h, uint32_t thread, uint64_t o
 	return fragmented;
 }
 
-/* The claim is released meanwhile. */
-static void drop_pages(struct fs *fs, struct inode *i, struct mappable *m)
+/* The claim is released meanwhile.  False: not done. */
+static bool drop_pages(struct fs *fs, struct inode *i, struct mappable *m)
 {
 	struct pages_clock began = m->pages.now;
 	uint64_t overtaken = m->overtaken;
@@ -276,6 +276,7 @@ static void drop_pages(struct fs *fs, struct inode *i, struct mappable *m)
 		m->repaired = overtaken;
 	if (!--m->handles)
 		stop_tracking(i, m);
+	return dropped;
 }
 
 void usage_drop_cached(struct fs *fs, struct vfs_handle *h, bool if_mapped)
@@ -324,6 +325,31 @@ void usage_drop_fragmented(struct fs *fs, uint64_t id)
 	inode_claim(&fs->table, i);
 	drop_fragmented(fs, i);
 	inode_give(&fs->table, i);
+}
+
+static void drop_views(struct fs *fs, uint64_t id)
+{
+	struct inode *i = inode_find(&fs->table, id);
+
+	if (!i)
+		return;
+	inode_claim(&fs->table, i);
+	for (struct mappable *m = i->mappable, *next; m; m = next) {
+		m->handles++; /* keeps its place in the list */
+		for (uint32_t ms = 0; !drop_pages(fs, i, m) && ms < LATE_MS; ms += POLL_MS)
+			fs_sleep(fs, POLL_MS);
+		next = m->next;
+		if (!--m->handles)
+			stop_tracking(i, m);
+	}
+	inode_give(&fs->table, i);
+}
+
+void usage_drop_all(struct fs *fs)
+{
+	for (uint32_t stripe = 0; stripe < INODE_STRIPES; stripe++)
+		for (uint64_t id = 0; (id = inode_next_mappable(&fs->table, stripe, id));)
+			drop_views(fs, id);
 }
 
 /* --- writes --- */

@@ -56,6 +56,8 @@ bool usage_fill(struct fs *fs, struct vfs_handle *h, uint32_t thread, uint64_t o
 void usage_drop_cached(struct fs *fs, struct vfs_handle *h, bool if_mapped);
 /* Before h is released, if other mappings may rely on its lock. */
 void usage_drop_inherited(struct fs *fs, struct vfs_handle *h);
+/* Those of all files, before the mount ends.  Needs no replica itself. */
+void usage_drop_all(struct fs *fs);
 /* If their ranges use too much memory. */
 void usage_drop_fragmented(struct fs *fs, uint64_t id);
 

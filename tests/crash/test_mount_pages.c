@@ -358,6 +358,24 @@ static void lmdb_keeps_every_commit(void)
 		      "  Entries: 1500");
 }
 
+/* After a lazy unmount, as by systemd, no path leads to the dirty page. */
+static void stop_keeps_stores(void)
+{
+	struct testfs *node = &mounts.node[0];
+	char *p;
+
+	mountcase_discard();
+	file_put("A/f", "0");
+	p = file_map(file_open("A/f", O_RDWR), PAGE, PROT_READ | PROT_WRITE);
+	p[0]++;
+	assert_true(testfs_unmount(node, true));
+	assert_true(testfs_signal(node, SIGTERM));
+	assert_true(testfs_wait_gone(node, WAIT_SECONDS));
+	assert_true(testcluster_start(&mounts, 0));
+	assert_file("A/f", "1");
+	assert_ok(munmap(p, PAGE));
+}
+
 static void opening_costs_no_round(void)
 {
 	uint64_t before;
@@ -396,6 +414,7 @@ int main(void)
 		MOUNTCASE(append_beside_mapping, 1, ""),
 		MOUNTCASE(writes_during_stores, 1, ""),
 		MOUNTCASE(lmdb_keeps_every_commit, 1, ""),
+		MOUNTCASE(stop_keeps_stores, 1, ""),
 		MOUNTCASE(write_reaches_mappings, 3, "commit=3600"),
 		MOUNTCASE(append_beside_mapping, 3, "commit=3600"),
 		MOUNTCASE(writes_during_stores, 3, "commit=3600"),
@@ -410,6 +429,7 @@ int main(void)
 		MOUNTCASE(many_scattered_pages, 3, "commit=3600"),
 		MOUNTCASE(read_write_appends_stay_whole, 3, "commit=3600"),
 		MOUNTCASE(opening_costs_no_round, 3, "commit=3600"),
+		MOUNTCASE(stop_keeps_stores, 3, "commit=3600"),
 		MOUNTCASE(readable_without_majority, 3, "timeout=8"),
 	};
 
