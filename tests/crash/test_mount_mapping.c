@@ -33,6 +33,8 @@ static void mapping_excludes_writers(void)
 	p = file_map(a, PAGE, PROT_READ | PROT_WRITE);
 	p[0]++;
 	assert_ok(close(a));
+	(void)file_stat(
+		"B/f"); /* a node that is behind buffers the write, and refuses its commit */
 	assert_errno(write(b, "x", 1), EBUSY);
 	assert_errno(ftruncate(b, 0), EBUSY);
 	assert_errno(open("B/f", O_WRONLY | O_TRUNC), EBUSY);
