@@ -164,6 +164,30 @@ static void writers_share_a_page(void)
 		assert_int_equal(join(pids[n]), 0);
 }
 
+static void keep_opening(const char *path)
+{
+	for (;;)
+		(void)close(open(path, O_RDWR));
+}
+
+static void store_now_and_then(const char *path)
+{
+	volatile char *p = file_map(file_open(path, O_RDWR), PAGE, PROT_READ | PROT_WRITE);
+
+	for (;; testfs_sleep_ms(1))
+		p[PAGE - 1]++;
+}
+
+/* Each open drops the page too, and the mapping writes back what it was filled with. */
+static void writers_share_a_mapped_page(void)
+{
+	assert_quiet("truncate -s 4K A/f");
+	spawn(store_now_and_then, "A/f");
+	for (int n = 0; n < 3; n++)
+		spawn(keep_opening, "A/f");
+	writers_share_a_page();
+}
+
 static void increment_by_write(const char *path)
 {
 	int fd = file_open(path, O_RDWR);
@@ -420,6 +444,7 @@ int main(void)
 		MOUNTCASE(writes_during_stores, 3, "commit=3600"),
 		MOUNTCASE(lmdb_keeps_every_commit, 3, "commit=3600"),
 		MOUNTCASE(writers_share_a_page, 3, "commit=3600"),
+		MOUNTCASE(writers_share_a_mapped_page, 3, "commit=3600"),
 		MOUNTCASE(counter_under_locks, 3, "commit=3600"),
 		MOUNTCASE(flock_publishes_stores, 3, "commit=3600"),
 		MOUNTCASE(strict_turns, 3, "commit=3600"),
