@@ -355,6 +355,8 @@ closed_files_survive()
 remove_package()
 {
 	local dir
+	# Its stop writes to node 1, and the purge also stops the other two nodes, in any order.
+	must systemctl stop cluster-job
 	must apt-get purge -y veristore
 	must has_property job ActiveState inactive
 	for dir in $FILES /mnt/node{1,2,3} /mnt/failing; do
