@@ -207,13 +207,13 @@ static enum vs_err sweep_lanes(struct cluster *c, uint64_t lanes)
 	struct txn t;
 
 	txn_init(&t);
-	for (uint32_t i = 0; i < NODE_LANES && lanes && !err; i++) {
+	for (uint32_t i = 0; i < NODE_PROPOSAL_SLOTS && lanes && !err; i++) {
 		struct key k;
 
 		key_u64(&k, KEY_SESSION, lanes + i);
 		if (!is_there(c, &k))
 			txn_del(&t, &k);
-		if (t.items && (t.items == SWEEP_LANES || i + 1 == NODE_LANES)) {
+		if (t.items && (t.items == SWEEP_LANES || i + 1 == NODE_PROPOSAL_SLOTS)) {
 			err = cluster_propose(c, &t);
 			txn_init(&t);
 		}
@@ -254,10 +254,10 @@ enum vs_err cluster_forget(struct store *s)
 
 /* --- sessions --- */
 
-/* The majority may need snapshots first, and node_keep_log moves from one transfer to the next. */
+/* The majority may need snapshots first, and node_maintain moves from one transfer to the next. */
 static bool keep_log_meanwhile(void *node)
 {
-	node_keep_log(node);
+	node_maintain(node);
 	return false;
 }
 
@@ -266,7 +266,7 @@ static enum vs_err enter(struct cluster *c)
 {
 	struct node_record old = {0}, new = {.store_id = c->identity.store,
 					     .session = c->session,
-					     .lanes = node_lanes(cluster_node(c))};
+					     .lanes = node_first_session(cluster_node(c))};
 	uint8_t v[RECORD_LEN];
 	struct key k;
 	struct txn t;
@@ -413,7 +413,7 @@ void cluster_tend(struct cluster *c)
 	}
 	cluster_identity_save(c);
 	store_set_leader(c->store, node_leads(n));
-	node_keep_log(n);
+	node_maintain(n);
 	/* the rest would wait for a majority, and keep this thread from the store's own work */
 	if (!node_keeps_up(n))
 		return;

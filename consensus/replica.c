@@ -58,7 +58,7 @@ void replica_step_follow(struct replica *r)
 	store_prepare(r->config.store);
 	/* what needs space fails before the writer of the log runs out of it */
 	if (r->cluster)
-		node_watch_room(cluster_node(r->cluster));
+		node_update_free_space(cluster_node(r->cluster));
 }
 
 bool replica_step_maintain(struct replica *r)
@@ -197,7 +197,7 @@ static uint32_t member_ids(void *arg, uint32_t ids[TIER_MEMBERS_MAX])
 
 static enum vs_err transfer_leadership(void *arg, uint32_t to)
 {
-	return node_transfer(replica_node(arg), to);
+	return node_transfer_leadership(replica_node(arg), to);
 }
 
 static enum vs_err open_tier(struct replica *r)
@@ -309,7 +309,7 @@ enum vs_err replica_barrier(struct replica *r)
 
 enum vs_err replica_space(struct replica *r, struct store_space *out)
 {
-	uint64_t room = r->cluster ? node_room(cluster_node(r->cluster)) : UINT64_MAX;
+	uint64_t room = r->cluster ? node_free_space(cluster_node(r->cluster)) : UINT64_MAX;
 	enum vs_err err = store_space(r->config.store, out);
 
 	if (!err && room < out->avail_bytes) {

@@ -95,7 +95,7 @@ bool replica_clustered(const struct replica *r);
  * before the call.  At once for a group of one.  VS_ERR_NO_QUORUM, _STOPPED.
  */
 enum vs_err VS_MUST_USE replica_barrier(struct replica *r);
-/* store_space, with no more available than the other nodes have (node_room). */
+/* store_space, with no more available than the other nodes have (node_free_space). */
 enum vs_err VS_MUST_USE replica_space(struct replica *r, struct store_space *out);
 /* See node_set_observer; before the first call of a user.  Never called in a group of one. */
 void replica_set_observer(struct replica *r, node_seen_fn seen, void *arg);

@@ -18,8 +18,8 @@ enum vs_err lease_new(const struct lease_config *config, struct lease **out)
 		return VS_ERR_NOMEM;
 	l->cfg = *config;
 	l->ended_ms = lease_now(l);
-	l->token =
-		node_lanes(config->node); /* random: answers to an earlier process do not match */
+	l->token = node_first_session(
+		config->node); /* random: answers to an earlier process do not match */
 	l->backoff_ms = BACKOFF_MIN_MS;
 	mutex_init(&l->mutex);
 	cond_init(&l->wake);

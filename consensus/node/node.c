@@ -52,7 +52,7 @@ static void wake_all(struct node *n) REQUIRES(n->mutex)
 	cond_broadcast(&n->lane_cond);
 	cond_broadcast(&n->ask_cond);
 	cond_broadcast(&n->copy_cond);
-	for (uint32_t i = 0; i < NODE_LANES; i++)
+	for (uint32_t i = 0; i < NODE_PROPOSAL_SLOTS; i++)
 		cond_broadcast(&n->lane[i].cond);
 }
 
@@ -213,8 +213,8 @@ static void init(struct node *n, const struct node_config *config)
 	config->env->ops->random(config->env, &n->lane_base, sizeof n->lane_base);
 	n->random |= 1;
 	/* never 0, and no overflow with the number of the lane */
-	n->lane_base = (n->lane_base >> 1 | 1) & ~(uint64_t)(NODE_LANES - 1);
-	n->lane_base += NODE_LANES;
+	n->lane_base = (n->lane_base >> 1 | 1) & ~(uint64_t)(NODE_PROPOSAL_SLOTS - 1);
+	n->lane_base += NODE_PROPOSAL_SLOTS;
 	mutex_init(&n->mutex);
 	mutex_init(&n->seen_mutex);
 	cond_init(&n->write_cond);
@@ -223,7 +223,7 @@ static void init(struct node *n, const struct node_config *config)
 	cond_init(&n->lane_cond);
 	cond_init(&n->ask_cond);
 	cond_init(&n->copy_cond);
-	for (uint32_t i = 0; i < NODE_LANES; i++) {
+	for (uint32_t i = 0; i < NODE_PROPOSAL_SLOTS; i++) {
 		cond_init(&n->lane[i].cond);
 		n->lane[i].next_free = i + 1;
 	}
@@ -392,7 +392,7 @@ void node_free(struct node *n)
 	cond_fini(&n->lane_cond);
 	cond_fini(&n->ask_cond);
 	cond_fini(&n->copy_cond);
-	for (uint32_t i = 0; i < NODE_LANES; i++)
+	for (uint32_t i = 0; i < NODE_PROPOSAL_SLOTS; i++)
 		cond_fini(&n->lane[i].cond);
 	free(n);
 }
@@ -440,7 +440,7 @@ void node_sleep(struct node *n, uint32_t ms)
 	mutex_unlock(&n->mutex);
 }
 
-uint64_t node_lanes(const struct node *n)
+uint64_t node_first_session(const struct node *n)
 {
 	return n->lane_base;
 }

@@ -29,8 +29,8 @@
 #include "consensus/raft/raft.h"
 #include "engine/store/replog.h"
 
-#define NODE_VERSION_MAX 24u /* bytes with the NUL */
-#define NODE_LANES 256u      /* proposals under way at once */
+#define NODE_VERSION_MAX 24u     /* bytes with the NUL */
+#define NODE_PROPOSAL_SLOTS 256u /* proposals under way at once */
 
 struct node;
 
@@ -42,7 +42,7 @@ enum node_news {
 	NODE_NEWS_REFUSED,     /* this node may not take part */
 	NODE_NEWS_DISK,        /* disk full, slow or hung */
 	NODE_NEWS_MEMBERS,     /* the membership changed */
-	NODE_NEWS_SNAPSHOT,    /* a snapshot is sent or received */
+	NODE_NEWS_TRANSFER,    /* a snapshot is sent or received */
 	NODE_NEWS_DIVERGED,    /* the state differs from that of the others */
 	NODE_NEWS_PEER,        /* a connection to another node came, went or was refused */
 	NODE_NEWS_CERTIFICATE, /* it expires soon, or new TLS files cannot be used */
@@ -160,21 +160,21 @@ enum vs_err VS_MUST_USE node_fetch(void *arg, uint64_t index, uint32_t data_off,
 				   uint32_t len);
 
 /* Session of lane 0 in this life; lane i has the i-th after it. */
-uint64_t node_lanes(const struct node *n);
+uint64_t node_first_session(const struct node *n);
 
 /*
  * Tell the store how far back others need the log, and the core what left it
  * and which checkpoint could be sent.  Every second or so.
  */
-void node_keep_log(struct node *n);
+void node_maintain(struct node *n);
 
 /*
  * Look how much fits this node's disk; ten times a second.  node_room: so many bytes fit
  * those of all nodes that keep up.  A proposal that needs more fails before it is sent, so
  * that each has room left for those that free some (F56).
  */
-void node_watch_room(struct node *n);
-uint64_t node_room(struct node *n);
+void node_update_free_space(struct node *n);
+uint64_t node_free_space(struct node *n);
 
 /* --- the group ------------------------------------------------------------------ */
 
@@ -188,7 +188,7 @@ enum vs_err VS_MUST_USE node_member_remove(struct node *n, uint32_t id);
  */
 enum vs_err VS_MUST_USE node_rebuild(struct node *n);
 /* to 0: whoever is best. */
-enum vs_err VS_MUST_USE node_transfer(struct node *n, uint32_t to);
+enum vs_err VS_MUST_USE node_transfer_leadership(struct node *n, uint32_t to);
 
 /*
  * A scrub of all nodes.  Who wants it asks the others and does its own; they see

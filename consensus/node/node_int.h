@@ -158,7 +158,7 @@ void node_suspect(struct node *n, uint64_t index) REQUIRES(n->mutex);
 
 /* --- node_member.c --- */
 
-/* Handle NODE_CHANGE or NODE_TRANSFER, and NODE_JOIN. */
+/* Handle NODE_CHANGE or NODE_TRANSFER_LEADERSHIP, and NODE_JOIN. */
 void node_on_ask(struct node *n, uint32_t from, uint16_t kind, uint64_t token, struct bytes body)
 	REQUIRES(n->mutex);
 void node_on_join(struct node *n, uint32_t from, struct bytes addr) REQUIRES(n->mutex);

@@ -118,7 +118,7 @@ static void mark(struct node *n) REQUIRES(n->mutex)
 	node_settle(n, false);
 }
 
-void node_keep_log(struct node *n)
+void node_maintain(struct node *n)
 {
 	struct store_stats st;
 	uint64_t keep, base;

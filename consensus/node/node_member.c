@@ -142,7 +142,7 @@ static enum vs_err perform(struct node *n, uint16_t kind, struct bytes body) REQ
 	struct raft_event ev = {.type = RAFT_TRANSFER};
 	struct membership m;
 
-	if (kind == NODE_TRANSFER) {
+	if (kind == NODE_TRANSFER_LEADERSHIP) {
 		ev.u.transfer.target = reader_le32(&r);
 		return reader_done(&r) ? verdict_err(node_step(n, &ev, NULL)) : VS_ERR_INVAL;
 	}
@@ -274,7 +274,7 @@ enum vs_err node_member_remove(struct node *n, uint32_t id)
 	return change(n, true, &m);
 }
 
-enum vs_err node_transfer(struct node *n, uint32_t to)
+enum vs_err node_transfer_leadership(struct node *n, uint32_t to)
 {
 	uint8_t buf[4];
 	uint64_t until, term;
@@ -288,7 +288,7 @@ enum vs_err node_transfer(struct node *n, uint32_t to)
 	term = n->st.hard.term;
 	while (to ? n->st.leader != to
 		  : !n->st.leader || n->st.leader == was || n->st.hard.term == term) {
-		err = ask_leader(n, NODE_TRANSFER, bytes_of(buf, sizeof buf));
+		err = ask_leader(n, NODE_TRANSFER_LEADERSHIP, bytes_of(buf, sizeof buf));
 		if (err && err != VS_ERR_BUSY && n->st.leader != to)
 			break;
 		err = node_has_ended(n) ? VS_ERR_STOPPED : VS_ERR_TIMEOUT;

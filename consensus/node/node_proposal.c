@@ -95,7 +95,7 @@ static void send_call(struct node *n, struct call *c) REQUIRES(n->mutex)
 
 void node_resend(struct node *n)
 {
-	for (uint32_t i = 0; i < NODE_LANES && n->flying_bytes; i++) {
+	for (uint32_t i = 0; i < NODE_PROPOSAL_SLOTS && n->flying_bytes; i++) {
 		struct call *c = n->lane[i].call;
 
 		if (!c || c->done)
@@ -112,7 +112,7 @@ static struct lane *lane_of(struct node *n, uint64_t session, uint64_t sequence)
 {
 	uint64_t i = session - n->lane_base;
 
-	if (i >= NODE_LANES || !n->lane[i].call || n->lane[i].sequence != sequence)
+	if (i >= NODE_PROPOSAL_SLOTS || !n->lane[i].call || n->lane[i].sequence != sequence)
 		return NULL;
 	return &n->lane[i];
 }
@@ -132,12 +132,12 @@ void node_outcome(struct node *n, const struct replog_outcome *o)
 /* Who is woken wants the mutex at once: so all are woken when it is free. */
 void node_answer(struct node *n)
 {
-	uint64_t lanes[NODE_LANES / 64];
+	uint64_t lanes[NODE_PROPOSAL_SLOTS / 64];
 
 	memcpy(lanes, n->answered, sizeof lanes);
 	memset(n->answered, 0, sizeof lanes);
 	mutex_unlock(&n->mutex);
-	for (uint32_t i = 0; i < NODE_LANES / 64; i++)
+	for (uint32_t i = 0; i < NODE_PROPOSAL_SLOTS / 64; i++)
 		for (; lanes[i]; lanes[i] &= lanes[i] - 1)
 			cond_signal(&n->lane[64 * i + (uint32_t)__builtin_ctzll(lanes[i])].cond);
 	cond_broadcast(&n->applied_cond);
@@ -153,15 +153,15 @@ void node_refused(struct node *n, uint64_t session, uint64_t sequence)
 		l->call->sent_term = 0;
 }
 
-/* A free lane with its next sequence taken; NODE_LANES when the time is over. */
+/* A free lane with its next sequence taken; NODE_PROPOSAL_SLOTS when the time is over. */
 static uint32_t lane_take(struct node *n, uint64_t len, uint64_t until) REQUIRES(n->mutex)
 {
 	uint32_t i;
 
-	while (n->lane_free == NODE_LANES || n->suspect || node_has_ended(n) ||
+	while (n->lane_free == NODE_PROPOSAL_SLOTS || n->suspect || node_has_ended(n) ||
 	       (n->flying_bytes && n->flying_bytes + len > NODE_FLYING_MAX)) {
 		if (node_has_ended(n) || !node_pause(n, &n->lane_cond, until))
-			return NODE_LANES;
+			return NODE_PROPOSAL_SLOTS;
 	}
 	i = n->lane_free;
 	n->lane_free = n->lane[i].next_free;
@@ -223,19 +223,19 @@ enum vs_err node_propose(struct node *n, const struct txn *t, const uint8_t *tab
 	struct call c = {.p = NULL};
 	uint64_t len = t->len + t->data.len, cost = t->use_reserve ? 0 : node_room_cost(len), until;
 	enum vs_err err = VS_OK;
-	uint32_t i = NODE_LANES;
+	uint32_t i = NODE_PROPOSAL_SLOTS;
 
 	mutex_lock(&n->mutex);
 	until = node_now(n) + n->cfg.timeout_ms;
 	/* only here is it sure that a refused proposal has not happened */
 	if (cost && !node_room_admit(n, cost, until)) {
 		err = VS_ERR_NOSPC;
-	} else if ((i = lane_take(n, len, until)) == NODE_LANES) {
+	} else if ((i = lane_take(n, len, until)) == NODE_PROPOSAL_SLOTS) {
 		n->admitted -= cost;
 		err = gave_up(n);
 	}
 	mutex_unlock(&n->mutex);
-	if (i == NODE_LANES)
+	if (i == NODE_PROPOSAL_SLOTS)
 		return err;
 	c.p = payload_txn(t, table, n->lane_base + i, n->lane[i].sequence);
 	mutex_lock(&n->mutex);

@@ -71,7 +71,7 @@ void node_request(struct node *n, uint32_t from, uint16_t kind, uint64_t token, 
 		node_refused(n, get_le64(b), get_le64(b + 8));
 	else if (kind == NODE_INFO)
 		node_on_info(n, from, body);
-	else if (kind == NODE_CHANGE || kind == NODE_TRANSFER)
+	else if (kind == NODE_CHANGE || kind == NODE_TRANSFER_LEADERSHIP)
 		node_on_ask(n, from, kind, token, body);
 	else if (kind == NODE_ANSWER)
 		on_answer(n, token, body);
@@ -81,7 +81,7 @@ void node_request(struct node *n, uint32_t from, uint16_t kind, uint64_t token, 
 		node_fetch_asked(n, from, token, body);
 	else if (kind == NODE_CHUNK)
 		node_fetch_came(n, token, body);
-	else if (kind == NODE_BASE)
+	else if (kind == NODE_TRANSFER_BASE)
 		node_copy_base(n, from, token);
 	else if (kind == NODE_SCRUB)
 		n->scrub_wanted = token;

@@ -14,7 +14,7 @@
  *
  * Resuming (F70): within the lives of both nodes the core goes on at its offset.  After
  * a restart or a change of leader the stream begins again; the receiver answers its first
- * piece with NODE_BASE, and the next attempt leaves out the data that it has.
+ * piece with NODE_TRANSFER_BASE, and the next attempt leaves out the data that it has.
  */
 #include "consensus/node/node_int.h"
 
@@ -35,7 +35,7 @@ struct node_copy {
 	uint32_t refused;  /* a peer whose piece could not be read */
 	bool unfit;        /* nor will it be: another node has to lead */
 	uint64_t unfit_ms; /* when that was last tried */
-	uint32_t base_for; /* the last NODE_BASE */
+	uint32_t base_for; /* the last NODE_TRANSFER_BASE */
 	uint64_t base;
 	struct raft_msg msg;
 	struct membership members;
@@ -247,7 +247,7 @@ static void send_piece(struct node *n, struct node_copy *c) REQUIRES(n->mutex)
 		return;
 	}
 	if (!m.offset)
-		node_say(n, NODE_NEWS_SNAPSHOT,
+		node_say(n, NODE_NEWS_TRANSFER,
 			 "snapshot transfer to node %u started at index %llu", m.to,
 			 (unsigned long long)m.index);
 	/* if this node leads no more, it is a message that comes late */
@@ -376,15 +376,16 @@ static void take_piece(struct node *n, struct node_copy *c) REQUIRES(n->mutex)
 						      .id = c->from.id,
 						      .offset = c->piece_off + c->piece_len}};
 		if (!c->piece_off)
-			node_say(n, NODE_NEWS_SNAPSHOT, "snapshot transfer at index %llu %s",
+			node_say(n, NODE_NEWS_TRANSFER, "snapshot transfer at index %llu %s",
 				 (unsigned long long)c->from.index,
 				 c->head.base_index ? "resumed" : "started");
 	} else if (err != VS_ERR_STALE) {
-		node_say(n, NODE_NEWS_SNAPSHOT, "cannot store the snapshot%s: %s",
+		node_say(n, NODE_NEWS_TRANSFER, "cannot store the snapshot%s: %s",
 			 in_the_way ? " beside the old store" : "", vs_err_text(err));
 		c->rebuild |= in_the_way;
 	} else {
-		(void)n->cfg.net.request(n->cfg.net.arg, c->sender, NODE_BASE, c->have, NULL, 0);
+		(void)n->cfg.net.request(n->cfg.net.arg, c->sender, NODE_TRANSFER_BASE, c->have,
+					 NULL, 0);
 	}
 	(void)node_step(n, &ev, NULL);
 	node_settle(n, false);
@@ -456,10 +457,10 @@ static void begin_anew(struct node *n, struct node_copy *c) REQUIRES(n->mutex)
 		err = make_empty(n, &hard);
 	mutex_lock(&n->mutex);
 	if (err)
-		node_say(n, NODE_NEWS_SNAPSHOT, "cannot create an empty store: %s",
+		node_say(n, NODE_NEWS_TRANSFER, "cannot create an empty store: %s",
 			 vs_err_text(err));
 	else
-		node_say(n, NODE_NEWS_SNAPSHOT, "rebuilding this node from its peers");
+		node_say(n, NODE_NEWS_TRANSFER, "rebuilding this node from its peers");
 	n->cfg.renew(n->cfg.arg);
 }
 
@@ -497,10 +498,10 @@ static void install(struct node *n, struct node_copy *c) REQUIRES(n->mutex)
 	err = finish(n, c);
 	mutex_lock(&n->mutex);
 	if (err)
-		node_say(n, NODE_NEWS_SNAPSHOT, "cannot install the snapshot: %s",
+		node_say(n, NODE_NEWS_TRANSFER, "cannot install the snapshot: %s",
 			 vs_err_text(err));
 	else
-		node_say(n, NODE_NEWS_SNAPSHOT,
+		node_say(n, NODE_NEWS_TRANSFER,
 			 "the snapshot at index %llu is complete: it takes the place of the store",
 			 (unsigned long long)c->from.index);
 	/* without a copy it starts again, too, and asks for another */

@@ -96,7 +96,7 @@ bool node_room_admit(struct node *n, uint64_t cost, uint64_t until_ms)
 	return true;
 }
 
-uint64_t node_room(struct node *n)
+uint64_t node_free_space(struct node *n)
 {
 	uint64_t room;
 	uint32_t who;
@@ -112,7 +112,7 @@ static bool differ(uint64_t a, uint64_t b)
 	return a > b + b / 8 || b > a + a / 8;
 }
 
-void node_watch_room(struct node *n)
+void node_update_free_space(struct node *n)
 {
 	struct store_space space;
 	uint64_t written;

@@ -135,10 +135,10 @@ struct node {
 	void *seen_arg;
 
 	/* Proposals: own ones on lanes, and the leader's queue of everybody's. */
-	uint64_t lane_base;                 /* session of lane 0 */
-	uint64_t answered[NODE_LANES / 64]; /* lanes whose proposers are to be woken */
-	struct lane lane[NODE_LANES];
-	uint32_t lane_free; /* NODE_LANES: none */
+	uint64_t lane_base;                          /* session of lane 0 */
+	uint64_t answered[NODE_PROPOSAL_SLOTS / 64]; /* lanes whose proposers are to be woken */
+	struct lane lane[NODE_PROPOSAL_SLOTS];
+	uint32_t lane_free; /* NODE_PROPOSAL_SLOTS: none */
 	struct cond lane_cond;
 	uint64_t flying_bytes;
 	struct payload *queue, **queue_end;

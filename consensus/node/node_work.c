@@ -168,7 +168,7 @@ static void on_seen(void *arg, const struct log_record *rec, bool happened)
 		return;
 	err = txn_reader_init(&r, rec->meta);
 	vs_assert(!err);
-	if (r.session - n->lane_base < NODE_LANES)
+	if (r.session - n->lane_base < NODE_PROPOSAL_SLOTS)
 		return;
 	mutex_lock(&n->seen_mutex);
 	if (n->seen)

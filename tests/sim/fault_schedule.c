@@ -430,7 +430,7 @@ static void chore(struct weather *w, uint32_t id, struct replica *r)
 	enum vs_err err;
 
 	if (what == 0) {
-		err = node_transfer(replica_node(r), mesh_member(w->m, any(w)));
+		err = node_transfer_leadership(replica_node(r), mesh_member(w->m, any(w)));
 		say(w, "node %u: transfer-leader: %s", id, vs_err_name(err));
 	} else if (what == 1) {
 		err = store_gc(replica_store(r), NULL, &gc);

@@ -433,7 +433,7 @@ static bool run(const void *path, uint64_t seed, volatile uint64_t *at)
 	mesh_new_with(&mc, &s.m);
 	for (uint32_t id = 1; id <= NODES; id++)
 		vs_assert(vfs_fresh(s.fs[id]) == VS_OK);
-	vs_assert(node_transfer(replica_node(mesh_replica(s.m, 1)), 1) == VS_OK);
+	vs_assert(node_transfer_leadership(replica_node(mesh_replica(s.m, 1)), 1) == VS_OK);
 	same = follow(&s, path);
 	mesh_free(s.m);
 	scene_free_kernels(&s);

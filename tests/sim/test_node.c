@@ -169,7 +169,7 @@ static void bad_weather(uint64_t seed)
 			mesh_cut(w.m, id, false);
 			break;
 		case 3:
-			(void)!node_transfer(replica_node(mesh_replica(w.m, id)), id);
+			(void)!node_transfer_leadership(replica_node(mesh_replica(w.m, id)), id);
 			break;
 		default:
 			err = replica_rebuild(mesh_replica(w.m, id));
@@ -267,11 +267,11 @@ static void handed_over(void **state)
 	(void)state;
 	OK(mesh_add(m, 1, "a", 1));
 	leader = mesh_leader(m);
-	OK(node_transfer(replica_node(mesh_replica(m, leader)), other(leader)));
+	OK(node_transfer_leadership(replica_node(mesh_replica(m, leader)), other(leader)));
 	assert_true(replica_cluster_status(mesh_replica(m, leader), &st));
 	assert_int_equal(st.leader, other(leader));
 	/* asked at a node that does not lead */
-	OK(node_transfer(replica_node(mesh_replica(m, leader)), leader));
+	OK(node_transfer_leadership(replica_node(mesh_replica(m, leader)), leader));
 	OK(mesh_add(m, 1, "a", 1));
 	expect(m, 2, "a", 2);
 	mesh_free(m);

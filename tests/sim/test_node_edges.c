@@ -61,7 +61,7 @@ static void begin_with(uint32_t count, uint32_t absent_ms)
 		env_mem_set_sync_hook(mesh_disk(m, id), hang, &hangs[id]);
 		OK(replica_barrier(mesh_replica(m, id)));
 	}
-	OK(node_transfer(node(1), 1));
+	OK(node_transfer_leadership(node(1), 1));
 	OK(mesh_add(m, 1, "a", 1));
 	coop_sleep(2);
 }
@@ -142,7 +142,7 @@ static void proposals_wait_for_a_lane(void **state)
 	(void)state;
 	begin();
 	lane = node(2)->lane_free;
-	node(2)->lane_free = NODE_LANES;
+	node(2)->lane_free = NODE_PROPOSAL_SLOTS;
 	assert_int_equal(mesh_add(m, 2, "a", 1), VS_ERR_NO_QUORUM);
 	node(2)->lane_free = lane;
 	node(2)->flying_bytes = NODE_FLYING_MAX;
@@ -376,7 +376,7 @@ static void late_refusal(void **state)
 	begin();
 	node(1)->lane[9].call = &c;
 	mutex_lock(&node(1)->mutex);
-	node_refused(node(1), node_lanes(node(1)) + 9, 0);
+	node_refused(node(1), node_first_session(node(1)) + 9, 0);
 	mutex_unlock(&node(1)->mutex);
 	node(1)->lane[9].call = NULL;
 	assert_int_equal(c.sent_term, 1);
@@ -387,7 +387,7 @@ static void checkpoint_now(void *n, const struct log_record *rec)
 {
 	(void)rec;
 	OK(store_checkpoint(((struct node *)n)->store, NULL));
-	node_keep_log(n);
+	node_maintain(n);
 }
 
 /* The core hears of it only when it knows that the entry is applied. */
@@ -501,7 +501,7 @@ static void pieces_are_asked_for_out_of_order(void **state)
 {
 	(void)state;
 	begin_sending();
-	node_request(node(1), 3, NODE_BASE, UINT64_MAX, bytes_of(NULL, 0));
+	node_request(node(1), 3, NODE_TRANSFER_BASE, UINT64_MAX, bytes_of(NULL, 0));
 	ask_for_piece(node(1)->checkpoint, 12345);
 	ask_for_piece(node(1)->checkpoint - 1, 12345);
 	ask_for_piece(node(1)->checkpoint, 1u << 30);
@@ -521,7 +521,7 @@ static void unfit_leader_hands_over_once_a_second(void **state)
 	for (int i = 0; i < 2; i++) {
 		node(1)->raft->transfer_to = 0;
 		ask_for_piece(node(1)->checkpoint, 0);
-		node_keep_log(node(1));
+		node_maintain(node(1));
 		assert_int_equal(node(1)->raft->transfer_to, i ? 0 : 2);
 		message(3, 1,
 			(struct raft_msg){.type = MESSAGE_APPEND_RESP,

@@ -62,7 +62,7 @@ static void begin(uint64_t seed)
 	mesh_new_with(&mc, &g.m);
 	for (uint32_t id = 1; id <= 3; id++)
 		OK(replica_barrier(mesh_replica(g.m, id)));
-	OK(node_transfer(replica_node(mesh_replica(g.m, 1)), 1));
+	OK(node_transfer_leadership(replica_node(mesh_replica(g.m, 1)), 1));
 }
 
 /* --- chunks --- */

@@ -76,7 +76,7 @@ static void F94_F96_appends(void **state)
 		vs_assert(!pthread_create(&thread[i], NULL, append, &who[i]));
 	}
 	for (uint32_t id = 1; id <= NODES; id++)
-		vs_assert(!node_transfer(replica_node(mesh_replica(mesh, id)), id));
+		vs_assert(!node_transfer_leadership(replica_node(mesh_replica(mesh, id)), id));
 	for (int i = 0; i < WRITERS; i++)
 		vs_assert(!pthread_join(thread[i], NULL));
 	vs_assert(!vfs_fresh(node[2]) && !vfs_open(node[2], &c, file.id, 0, &h));

@@ -242,7 +242,7 @@ enum vs_err serve_transfer(void *arg, struct bytes request, const struct store_p
 	(void)progress;
 	if (!n || (to && !find(n, to, &m, why)))
 		return n ? VS_ERR_NOENT : VS_ERR_NOTSUP;
-	err = node_transfer(n, to);
+	err = node_transfer_leadership(n, to);
 	if (err)
 		return err;
 	node_status(n, &st);
