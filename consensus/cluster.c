@@ -53,7 +53,7 @@ static void node_renew(void *arg)
 }
 
 static enum vs_err order(void *arg, const struct txn *t, const uint8_t *table,
-			 struct store_result *out)
+			 struct txn_result *out)
 {
 	return lease_propose(arg, t, table, out);
 }
@@ -64,7 +64,7 @@ static void on_lease_request(void *arg, uint32_t from, uint16_t kind, uint64_t t
 	lease_request(cluster_lease(arg), from, kind, token, body);
 }
 
-static enum vs_err barrier(void *arg, const struct node_cancel *cancel)
+static enum vs_err barrier(void *arg, const struct vs_cancel *cancel)
 {
 	struct cluster *c = arg;
 	struct node *n = atomic_load(&c->node);

@@ -48,7 +48,7 @@ struct cluster_config {
 	/* One sentence for the log; from any thread, must be quick. */
 	void (*news)(void *arg, enum node_news what, const char *text);
 	void *arg;
-	const struct node_cancel *cancel; /* ends the wait of a joining node; may be NULL */
+	const struct vs_cancel *cancel; /* ends the wait of a joining node; may be NULL */
 	/* A network of the caller's (tests); NULL: TCP. */
 	const struct node_net *net;
 };
@@ -116,7 +116,7 @@ enum vs_err VS_MUST_USE cluster_rebuild(struct cluster *c);
  * such majority within timeout_ms; _NOTSUP: fewer than three voters; _INTR; as cluster_open.
  */
 enum vs_err VS_MUST_USE cluster_heal(const struct cluster_config *config, struct env *env,
-				     const struct node_cancel *cancel);
+				     const struct vs_cancel *cancel);
 
 /*
  * Call before writing a format of this level.  VS_ERR_NOTSUP: member *blocker does not

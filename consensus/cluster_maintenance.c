@@ -30,7 +30,7 @@ static enum vs_err is_there(struct cluster *c, const struct key *k)
 /* Duties go on when the disk is full (P7).  Ends t. */
 enum vs_err cluster_propose(struct cluster *c, struct txn *t)
 {
-	struct store_result r;
+	struct txn_result r;
 	enum vs_err err;
 
 	t->use_reserve = true;
@@ -230,7 +230,7 @@ enum vs_err cluster_forget(struct store *s)
 					    "ended/",  "supports/", "removed/"};
 	const size_t count = sizeof names / sizeof *names;
 	enum vs_err err = VS_ERR_END;
-	struct store_result res;
+	struct txn_result res;
 	struct key prefix, k;
 	struct txn t;
 
@@ -272,8 +272,8 @@ static enum vs_err enter(struct cluster *c)
 	struct txn t;
 	/* what the last life was doing may be in the log and not yet applied here */
 	enum vs_err err =
-		node_barrier_cancellable(cluster_node(c), &(struct node_cancel){keep_log_meanwhile,
-										cluster_node(c)});
+		node_barrier_cancellable(cluster_node(c),
+					 &(struct vs_cancel){keep_log_meanwhile, cluster_node(c)});
 
 	if (!err)
 		err = is_formed(c);

@@ -290,7 +290,7 @@ enum vs_err cluster_rebuild_tend(struct cluster *c)
 /* --- a damaged node that cannot run --- */
 
 static enum vs_err await_grant(struct cluster *c, const struct membership *members,
-			       const struct node_cancel *cancel)
+			       const struct vs_cancel *cancel)
 {
 	struct rebuild *r = &c->rebuild;
 	enum vs_err err = VS_ERR_BUSY;
@@ -321,7 +321,7 @@ static enum vs_err await_grant(struct cluster *c, const struct membership *membe
 	return err;
 }
 
-static enum vs_err heal(struct cluster *c, const struct node_cancel *cancel)
+static enum vs_err heal(struct cluster *c, const struct vs_cancel *cancel)
 {
 	struct identity *id = &c->identity;
 	const struct membership *members;
@@ -352,7 +352,7 @@ static enum vs_err heal(struct cluster *c, const struct node_cancel *cancel)
 }
 
 enum vs_err cluster_heal(const struct cluster_config *config, struct env *env,
-			 const struct node_cancel *cancel)
+			 const struct vs_cancel *cancel)
 {
 	struct cluster *c = cluster_new(config, &(struct cluster_owner){.env = env});
 	enum vs_err err;

@@ -372,7 +372,7 @@ uint64_t replica_session(struct replica *r)
 	return r->session;
 }
 
-enum vs_err replica_propose(struct replica *r, const struct txn *t, struct store_result *out)
+enum vs_err replica_propose(struct replica *r, const struct txn *t, struct txn_result *out)
 {
 	enum vs_err err = store_propose(r->config.store, t, out);
 
@@ -392,7 +392,7 @@ enum vs_err replica_sync(struct replica *r, uint64_t index)
 	return check(r, store_sync(r->config.store, index));
 }
 
-void replica_sync_async(struct replica *r, struct log_waiter *w)
+void replica_sync_async(struct replica *r, struct sync_waiter *w)
 {
 	store_sync_async(r->config.store, w);
 }

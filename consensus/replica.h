@@ -75,11 +75,11 @@ uint64_t replica_session(struct replica *r);
  * use replica_sync for durability.  VS_ERR_COND: evaluate again.
  */
 enum vs_err VS_MUST_USE replica_propose(struct replica *r, const struct txn *t,
-					struct store_result *out);
+					struct txn_result *out);
 
 /* Wait until index is durable; or have w->done called then (log_sync_async). */
 enum vs_err VS_MUST_USE replica_sync(struct replica *r, uint64_t index);
-void replica_sync_async(struct replica *r, struct log_waiter *w);
+void replica_sync_async(struct replica *r, struct sync_waiter *w);
 
 /*
  * A read-only replica starts no change of its own: background work that deletes or adds anything

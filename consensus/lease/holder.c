@@ -106,7 +106,7 @@ enum vs_err lease_read_roster(struct lease *l, struct roster *out, uint64_t *sin
 	return VS_OK;
 }
 
-enum vs_err lease_barrier(struct lease *l, const struct node_cancel *cancel)
+enum vs_err lease_barrier(struct lease *l, const struct vs_cancel *cancel)
 {
 	uint64_t began_ms = lease_now(l);
 	struct roster r;

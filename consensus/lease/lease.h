@@ -38,7 +38,7 @@ struct lease_config {
 	struct store *store;
 	struct node_net net;
 	uint32_t timeout_ms;
-	enum vs_err (*barrier)(void *arg, const struct node_cancel *cancel);
+	enum vs_err (*barrier)(void *arg, const struct vs_cancel *cancel);
 	void *arg;
 };
 
@@ -52,7 +52,7 @@ void lease_free(struct lease *l);
 
 /* node_propose, after announcing what t changes. */
 enum vs_err VS_MUST_USE lease_propose(struct lease *l, const struct txn *t, const uint8_t *table,
-				      struct store_result *out);
+				      struct txn_result *out);
 /* Announce an object ahead of a change.  *epoch: the one in which it is announced. */
 enum vs_err VS_MUST_USE lease_announce(struct lease *l, uint64_t id, uint64_t *epoch);
 /* Handle NODE_ANNOUNCE and NODE_ANNOUNCED.  Malformed requests are ignored. */
@@ -83,7 +83,7 @@ struct lease_cover {
 /* Does not block; counts as a use of the lease. */
 struct lease_cover lease_covers(struct lease *l, uint64_t id);
 /* A read barrier that also renews the lease.  cancel may be NULL. */
-enum vs_err VS_MUST_USE lease_barrier(struct lease *l, const struct node_cancel *cancel);
+enum vs_err VS_MUST_USE lease_barrier(struct lease *l, const struct vs_cancel *cancel);
 
 struct lease_stats {
 	uint64_t renewals;      /* barriers in the background */

@@ -68,7 +68,7 @@ enum vs_err roster_change(struct store *s, const struct roster *r, uint32_t node
 			  const struct roster_holder *h)
 {
 	struct roster next = {.epoch = r->epoch + 1};
-	struct store_result result;
+	struct txn_result result;
 	uint8_t v[ENCODED_MAX];
 	struct key k;
 	struct txn t;

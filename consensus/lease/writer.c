@@ -287,7 +287,7 @@ static enum vs_err recall_own(struct lease *l, const struct lease_changes *c, ui
 
 /* VS_ERR_CHANGED: the roster is no longer r. */
 static enum vs_err propose_in_epoch(struct lease *l, const struct roster *r, const struct txn *t,
-				    const uint8_t *table, struct store_result *out)
+				    const uint8_t *table, struct txn_result *out)
 {
 	struct txn_reader items;
 	struct txn_item it;
@@ -307,7 +307,7 @@ static enum vs_err propose_in_epoch(struct lease *l, const struct roster *r, con
 }
 
 static enum vs_err propose_changes(struct lease *l, struct lease_changes *c, const struct txn *t,
-				   const uint8_t *table, struct store_result *out)
+				   const uint8_t *table, struct txn_result *out)
 {
 	uint64_t until_ms = lease_now(l) + l->cfg.timeout_ms;
 	struct roster r = {0};
@@ -340,7 +340,7 @@ static enum vs_err propose_changes(struct lease *l, struct lease_changes *c, con
 }
 
 enum vs_err lease_propose(struct lease *l, const struct txn *t, const uint8_t *table,
-			  struct store_result *out)
+			  struct txn_result *out)
 {
 	struct lease_changes *c = malloc(sizeof *c + 2 * (size_t)t->items * sizeof *c->v);
 	enum vs_err err = c ? find_changes(l->cfg.store, t, c) : VS_ERR_NOMEM;

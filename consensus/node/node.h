@@ -120,7 +120,7 @@ void node_tick(struct node *n);
  * t->data's blocks.  VS_ERR_COND, _NOSPC, _NO_QUORUM, _STOPPED, _NOMEM.
  */
 enum vs_err VS_MUST_USE node_propose(struct node *n, const struct txn *t, const uint8_t *table,
-				     struct store_result *out);
+				     struct txn_result *out);
 
 /*
  * Return when the store holds everything that was acknowledged anywhere before
@@ -129,11 +129,7 @@ enum vs_err VS_MUST_USE node_propose(struct node *n, const struct txn *t, const 
 enum vs_err VS_MUST_USE node_barrier(struct node *n);
 
 /* The same, but returns VS_ERR_INTR once cancel->wanted is true. */
-struct node_cancel {
-	bool (*wanted)(void *arg);
-	void *arg;
-};
-enum vs_err VS_MUST_USE node_barrier_cancellable(struct node *n, const struct node_cancel *cancel);
+enum vs_err VS_MUST_USE node_barrier_cancellable(struct node *n, const struct vs_cancel *cancel);
 
 /* Calls since the node started. */
 struct node_counts {

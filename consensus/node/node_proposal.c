@@ -124,7 +124,7 @@ void node_outcome(struct node *n, const struct replog_outcome *o)
 	if (!l || l->call->done)
 		return;
 	l->call->err = o->err;
-	l->call->result = (struct store_result){.index = o->index, .failed_item = o->failed_item};
+	l->call->result = (struct txn_result){.index = o->index, .failed_item = o->failed_item};
 	l->call->done = true;
 	n->answered[(l - n->lane) / 64] |= UINT64_C(1) << (l - n->lane) % 64;
 }
@@ -218,7 +218,7 @@ static enum vs_err follow(struct node *n, struct lane *l, struct call *c, uint64
 }
 
 enum vs_err node_propose(struct node *n, const struct txn *t, const uint8_t *table,
-			 struct store_result *out)
+			 struct txn_result *out)
 {
 	struct call c = {.p = NULL};
 	uint64_t len = t->len + t->data.len, cost = t->use_reserve ? 0 : node_room_cost(len), until;
@@ -277,7 +277,7 @@ void node_read_answer(struct node *n, const struct raft_read_answer *a)
 }
 
 /* Wait once for progress of reads.  The cancel function runs without the mutex. */
-static enum vs_err await_progress(struct node *n, uint64_t until, const struct node_cancel *cancel)
+static enum vs_err await_progress(struct node *n, uint64_t until, const struct vs_cancel *cancel)
 	REQUIRES(n->mutex)
 {
 	uint64_t poll = node_now(n) + CANCEL_POLL_MS;
@@ -295,7 +295,7 @@ static enum vs_err await_progress(struct node *n, uint64_t until, const struct n
 }
 
 static enum vs_err wait_applied(struct node *n, uint64_t index, uint64_t until,
-				const struct node_cancel *cancel) REQUIRES(n->mutex)
+				const struct vs_cancel *cancel) REQUIRES(n->mutex)
 {
 	enum vs_err err = VS_OK;
 
@@ -317,7 +317,7 @@ enum vs_err node_barrier(struct node *n)
 	return node_barrier_cancellable(n, NULL);
 }
 
-enum vs_err node_barrier_cancellable(struct node *n, const struct node_cancel *cancel)
+enum vs_err node_barrier_cancellable(struct node *n, const struct vs_cancel *cancel)
 {
 	uint64_t until, want;
 	enum vs_err err = VS_OK;

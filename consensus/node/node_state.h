@@ -33,7 +33,7 @@ struct call {
 	bool done;
 	uint64_t sent_term, sent_ms; /* 0: not sent */
 	enum vs_err err;
-	struct store_result result;
+	struct txn_result result;
 };
 
 struct lane {

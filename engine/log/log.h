@@ -41,6 +41,7 @@
 #define VS_ENGINE_LOG_H
 
 #include "engine/base/bytes.h"
+#include "engine/base/callback.h"
 #include "engine/base/env.h"
 #include "engine/log/log_types.h"
 
@@ -165,20 +166,13 @@ enum vs_err VS_MUST_USE log_write(struct log *l, uint64_t index);
  */
 enum vs_err VS_MUST_USE log_sync(struct log *l, uint64_t index);
 
-/* A waiter for durability; embedded by the caller, untouched until done is called. */
-struct log_waiter {
-	uint64_t index;
-	void (*done)(struct log_waiter *w, enum vs_err err);
-	struct log_waiter *next;
-};
-
 /*
  * Call w->done once every record up to w->index is durable (or the log
  * stopped): at once if it is already, from this call if this thread does the
  * sync, or from the thread whose sync is under way.  When this thread syncs, it
  * goes on until nobody waits.  No lock of the log is held in done.
  */
-void log_sync_async(struct log *l, struct log_waiter *w);
+void log_sync_async(struct log *l, struct sync_waiter *w);
 
 uint64_t log_last_index(struct log *l);    /* ordered */
 uint64_t log_written_index(struct log *l); /* in the kernel */

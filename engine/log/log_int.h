@@ -142,7 +142,7 @@ struct log {
 	bool successor;   /* and somebody waits to relieve it */
 	uint64_t blocked; /* above synced: a thread in log_sync waits for it */
 	struct segment_list dirty;
-	struct log_waiter *waiters, **waiters_end;
+	struct sync_waiter *waiters, **waiters_end;
 
 	bool preparing;
 	bool nospc; /* the last log_prepare found the disk full */

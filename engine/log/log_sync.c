@@ -52,12 +52,12 @@ static enum vs_err sync_once(struct log *l) REQUIRES(l->mutex)
 }
 
 /* Detach the waiters that are answered: durable, or everything stopped. */
-static struct log_waiter *take_ready(struct log *l) REQUIRES(l->mutex)
+static struct sync_waiter *take_ready(struct log *l) REQUIRES(l->mutex)
 {
-	struct log_waiter *ready = NULL, **end = &ready;
+	struct sync_waiter *ready = NULL, **end = &ready;
 
-	for (struct log_waiter **at = &l->waiters; *at;) {
-		struct log_waiter *w = *at;
+	for (struct sync_waiter **at = &l->waiters; *at;) {
+		struct sync_waiter *w = *at;
 
 		if (!l->stopped && log_count_of(l, w->index) > l->synced) {
 			at = &w->next;
@@ -74,10 +74,10 @@ static struct log_waiter *take_ready(struct log *l) REQUIRES(l->mutex)
 	return ready;
 }
 
-static void answer(struct log_waiter *w, enum vs_err err)
+static void answer(struct sync_waiter *w, enum vs_err err)
 {
 	while (w) {
-		struct log_waiter *next = w->next; /* w is gone once done was called */
+		struct sync_waiter *next = w->next; /* w is gone once done was called */
 
 		w->done(w, err);
 		w = next;
@@ -91,7 +91,7 @@ static void answer(struct log_waiter *w, enum vs_err err)
 static enum vs_err lead(struct log *l, uint64_t own, bool async) REQUIRES(l->mutex)
 {
 	enum vs_err err, first = VS_OK;
-	struct log_waiter *ready;
+	struct sync_waiter *ready;
 	bool relieved;
 
 	vs_assert(!l->syncing);
@@ -138,7 +138,7 @@ enum vs_err log_sync(struct log *l, uint64_t index)
 	return err;
 }
 
-void log_sync_async(struct log *l, struct log_waiter *w)
+void log_sync_async(struct log *l, struct sync_waiter *w)
 {
 	mutex_lock(&l->mutex);
 	while (l->stopped && l->writing)

@@ -266,7 +266,7 @@ enum vs_err object_format(struct store *s, uint32_t uid, uint32_t gid, uint32_t 
 			      .ctime_ns = now,
 			      .btime_ns = now,
 			      .parent = OBJECT_ROOT};
-	struct store_result res;
+	struct txn_result res;
 	struct key k;
 	struct txn t;
 	enum vs_err err;

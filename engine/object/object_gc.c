@@ -64,7 +64,7 @@ static enum vs_err gc_step(struct store *s, uint32_t max, bool *more, uint64_t *
 {
 	struct drop d = {.max = max};
 	struct store_stats before, after;
-	struct store_result res;
+	struct txn_result res;
 	struct key prefix, queued, extents;
 	struct txn t;
 	enum vs_err err;
@@ -220,7 +220,7 @@ enum vs_err object_txn_sweep(struct store *s, struct txn *t, const struct key *k
 static enum vs_err sweep_once(struct store *s, const struct key *k, const struct key *guard,
 			      bool discard)
 {
-	struct store_result res = {.failed_item = UINT32_MAX};
+	struct txn_result res = {.failed_item = UINT32_MAX};
 	struct txn t;
 	enum vs_err err;
 
@@ -250,7 +250,7 @@ enum vs_err object_sweep_key(struct store *s, const struct key *k, const struct 
 enum vs_err object_sweep_unlinked(struct store *s, uint64_t session, const uint64_t *ids,
 				  uint32_t count, const struct key *guard)
 {
-	struct store_result res;
+	struct txn_result res;
 	enum vs_err err = VS_OK;
 	struct key k;
 	struct txn t;

@@ -221,7 +221,7 @@ static enum vs_err enter_mirror(struct store *s, uint64_t *dir, const struct com
 	enum vs_err err;
 
 	while ((err = object_lookup(s, *dir, bytes_of(c->name, c->len), &e)) == VS_ERR_NOENT) {
-		struct store_result result;
+		struct txn_result result;
 		struct txn t;
 
 		txn_init(&t);

@@ -23,7 +23,7 @@ struct object_check_config {
 	/* One sentence for each thing that is wrong, without an end of line. */
 	void (*say)(void *arg, const char *text);
 	void *arg;
-	const struct store_progress *progress; /* may be NULL */
+	const struct vs_progress *progress; /* may be NULL */
 };
 
 struct object_check_result {

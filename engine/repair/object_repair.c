@@ -10,7 +10,7 @@ static const char lost_found[] = "lost+found";
 
 static enum vs_err propose(struct store *s, struct txn *t)
 {
-	struct store_result res;
+	struct txn_result res;
 	enum vs_err err;
 
 	t->use_reserve = true;

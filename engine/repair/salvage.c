@@ -20,7 +20,7 @@ void salvage_say(struct salvage *s, const char *format, ...)
 
 enum vs_err salvage_step(struct salvage *s, uint64_t bytes)
 {
-	const struct store_progress *p = s->config->progress;
+	const struct vs_progress *p = s->config->progress;
 
 	s->done += bytes;
 	if (s->done > s->total)

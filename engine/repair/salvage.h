@@ -28,7 +28,7 @@ struct salvage_config {
 	struct env *to;   /* an empty directory */
 	void (*say)(void *arg, const char *text); /* one sentence for each loss */
 	void *arg;
-	const struct store_progress *progress; /* may be NULL */
+	const struct vs_progress *progress; /* may be NULL */
 };
 
 struct salvage_result {

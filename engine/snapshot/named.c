@@ -45,7 +45,7 @@ const char *named_invalid(struct bytes name)
 
 static enum vs_err commit(struct store *s, const struct txn *t, uint64_t *index)
 {
-	struct store_result result;
+	struct txn_result result;
 	enum vs_err err = store_propose(s, t, &result);
 
 	if (!err && index)

@@ -78,7 +78,7 @@ struct named_walk {
 	uint64_t tag;
 	enum vs_err (*visit)(void *arg, struct named_visit *v);
 	void *arg;
-	const struct store_progress *progress; /* may be NULL */
+	const struct vs_progress *progress; /* may be NULL */
 };
 
 /* Visit each path of two trees in name order, a directory before its entries.  VS_ERR_INTR. */
@@ -89,8 +89,7 @@ typedef enum vs_err (*named_change_fn)(void *arg, enum named_change change, stru
 				       uint32_t mode);
 /* Report each path that differs.  Access times and the times of directories are ignored. */
 enum vs_err VS_MUST_USE named_diff(struct store *s, const struct store_pin *from,
-				   const struct store_pin *to,
-				   const struct store_progress *progress, named_change_fn each,
-				   void *arg);
+				   const struct store_pin *to, const struct vs_progress *progress,
+				   named_change_fn each, void *arg);
 
 #endif

@@ -9,7 +9,7 @@
 struct named_export {
 	struct store *s;
 	const struct store_pin *pin;
-	const struct store_progress *progress;
+	const struct vs_progress *progress;
 	struct store_pin *view, *base;
 	struct superblock_counters counters;
 	uint64_t steps;
@@ -25,7 +25,7 @@ struct named_export {
 
 static enum vs_err step(struct named_export *x)
 {
-	const struct store_progress *p = x->progress;
+	const struct vs_progress *p = x->progress;
 
 	return p && ++x->steps % PROGRESS_KEYS == 0 && !p->step(p->arg, x->steps, 0) ? VS_ERR_INTR
 										     : VS_OK;
@@ -130,7 +130,7 @@ static bool count_pair(void *arg, struct bytes key, struct bytes value)
 }
 
 enum vs_err named_export_open(struct store *s, const struct store_pin *pin, uint64_t id,
-			      uint64_t base_id, const struct store_progress *progress,
+			      uint64_t base_id, const struct vs_progress *progress,
 			      struct named_export **out)
 {
 	struct named_export *x = malloc(sizeof *x);

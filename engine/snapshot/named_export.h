@@ -27,7 +27,7 @@ static inline uint64_t named_export_store_id(uint64_t cluster_id)
  * The errors of history_open and store_scan; VS_ERR_INTR.
  */
 enum vs_err VS_MUST_USE named_export_open(struct store *s, const struct store_pin *pin, uint64_t id,
-					  uint64_t base_id, const struct store_progress *progress,
+					  uint64_t base_id, const struct vs_progress *progress,
 					  struct named_export **out);
 void named_export_close(struct named_export *x); /* may be NULL */
 

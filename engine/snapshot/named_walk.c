@@ -203,7 +203,7 @@ static enum vs_err diff_path(void *arg, struct named_visit *v)
 }
 
 enum vs_err named_diff(struct store *s, const struct store_pin *from, const struct store_pin *to,
-		       const struct store_progress *progress, named_change_fn each, void *arg)
+		       const struct vs_progress *progress, named_change_fn each, void *arg)
 {
 	struct diff d = {s, {from, to}, each, arg};
 	const struct named_walk w = {.view = {from, to},

@@ -16,7 +16,7 @@ static void put_record(struct staging *g)
 
 static enum vs_err flush(struct staging *g)
 {
-	struct store_result result;
+	struct txn_result result;
 	struct key k;
 	enum vs_err err;
 

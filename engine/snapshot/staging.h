@@ -20,7 +20,7 @@ struct staging {
 	struct store *s;
 	struct store_pin *view;
 	uint64_t snapshot, session;
-	const struct store_progress *progress; /* may be NULL */
+	const struct vs_progress *progress; /* may be NULL */
 	/* Set the fields above and zero the rest. */
 	uint64_t top; /* the hidden directory, which holds the next two */
 	uint64_t copies, links;

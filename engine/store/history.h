@@ -96,7 +96,7 @@ struct history_usage {
 
 /* Fill out[0..c->count).  Reads all versions; approximate while files change. */
 enum vs_err VS_MUST_USE history_usage(struct store *s, const struct catalog *c,
-				      const struct store_progress *progress,
+				      const struct vs_progress *progress,
 				      struct history_usage *out);
 /* Whether some member's disk is full.  Deletes that add versions are then limited. */
 void history_set_group_full(struct store *s, bool full);

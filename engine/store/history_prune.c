@@ -46,7 +46,7 @@ static struct readers readers_of(const struct catalog *c, struct key *previous,
 struct usage {
 	struct store *s;
 	const struct catalog *catalog;
-	const struct store_progress *progress;
+	const struct vs_progress *progress;
 	struct history_usage *out;
 	struct tally chunks;
 	struct key previous;
@@ -104,7 +104,7 @@ static enum vs_err count_chunk(void *arg, const struct tally_item *sum)
 }
 
 enum vs_err history_usage(struct store *s, const struct catalog *c,
-			  const struct store_progress *progress, struct history_usage *out)
+			  const struct vs_progress *progress, struct history_usage *out)
 {
 	struct usage u = {.s = s, .catalog = c, .progress = progress, .out = out};
 
@@ -157,7 +157,7 @@ static enum vs_err prune_batch(struct store *s, const struct store_pair *cursor,
 {
 	struct prune p = {.s = s, .changes_max = changes_max};
 	uint8_t next[8 + TREE_KEY_MAX];
-	struct store_result result;
+	struct txn_result result;
 	struct key prefix, first;
 	enum vs_err err;
 

@@ -224,7 +224,7 @@ enum vs_err store_order(struct store *s, const struct log_append *a, uint64_t *i
 
 /* Evaluate, order and apply under one hold of the lock; what is missing comes back as an error. */
 static enum vs_err propose_once(struct store *s, const struct txn *t, const uint8_t *table,
-				struct store_result *out, struct tree_ref *miss, bool *in_log)
+				struct txn_result *out, struct tree_ref *miss, bool *in_log)
 	REQUIRES(s->lock)
 {
 	struct bytes meta = bytes_of(t->buf, t->len);
@@ -266,7 +266,7 @@ static enum vs_err propose_once(struct store *s, const struct txn *t, const uint
 }
 
 static enum vs_err propose(struct store *s, const struct txn *t, const uint8_t *table,
-			   struct store_result *out)
+			   struct txn_result *out)
 {
 	bool relieved = false;
 
@@ -313,7 +313,7 @@ uint32_t store_changes_max(struct store *s)
 	return changes_that_fit(s, atomic_load(&s->snapshot_ids_end) ? 6 : 3);
 }
 
-enum vs_err store_propose(struct store *s, const struct txn *t, struct store_result *out)
+enum vs_err store_propose(struct store *s, const struct txn *t, struct txn_result *out)
 {
 	uint8_t small[64], *table = small;
 	size_t need = 4u * (size_t)checksum_blocks(t->data.len);
@@ -363,7 +363,7 @@ enum vs_err store_sync(struct store *s, uint64_t index)
 	return atomic_load(&s->stopped) ? VS_ERR_STOPPED : VS_OK;
 }
 
-void store_sync_async(struct store *s, struct log_waiter *w)
+void store_sync_async(struct store *s, struct sync_waiter *w)
 {
 	if (atomic_load(&s->stopped))
 		w->done(w, VS_ERR_STOPPED);
@@ -420,7 +420,7 @@ enum vs_err store_txn_ids_end(struct store *s, struct txn *t, uint64_t *end)
 /* Take the next block of ids from the replicated counter (E6). */
 static enum vs_err next_id_block(struct store *s, uint64_t *first)
 {
-	struct store_result res;
+	struct txn_result res;
 	struct key k;
 	struct txn t;
 	enum vs_err err;

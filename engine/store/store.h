@@ -68,11 +68,6 @@ enum vs_err store_close(struct store *s);
 
 /* --- transactions ---------------------------------------------------------- */
 
-struct store_result {
-	uint64_t index;       /* of the entry: wait for it with store_sync */
-	uint32_t failed_item; /* VS_ERR_COND: which item, counted from 0 */
-};
-
 /*
  * Evaluate and, when the conditions hold, order, apply and write the
  * transaction.  The state changed when and only when VS_OK is returned, except
@@ -82,8 +77,7 @@ struct store_result {
  * A lazy transaction (t->lazy, without data) is visible but only queued: it is
  * written with the next one that is not, or with the next sync.
  */
-enum vs_err VS_MUST_USE store_propose(struct store *s, const struct txn *t,
-				      struct store_result *out);
+enum vs_err VS_MUST_USE store_propose(struct store *s, const struct txn *t, struct txn_result *out);
 
 /*
  * The store is a member of a group: have fn order t, apply it and answer as
@@ -91,7 +85,7 @@ enum vs_err VS_MUST_USE store_propose(struct store *s, const struct txn *t,
  * first proposal.
  */
 typedef enum vs_err (*store_order_fn)(void *arg, const struct txn *t, const uint8_t *table,
-				      struct store_result *out);
+				      struct txn_result *out);
 void store_set_order(struct store *s, store_order_fn fn, void *arg);
 
 /*
@@ -108,7 +102,7 @@ uint32_t store_changes_max(struct store *s);
  * applied one.
  */
 enum vs_err VS_MUST_USE store_sync(struct store *s, uint64_t index);
-void store_sync_async(struct store *s, struct log_waiter *w);
+void store_sync_async(struct store *s, struct sync_waiter *w);
 uint64_t store_last_index(struct store *s);
 uint64_t store_synced_index(struct store *s);
 
@@ -203,12 +197,6 @@ struct store_checkpoint_result {
 /* Take a checkpoint now and drop what the log no longer needs. */
 enum vs_err VS_MUST_USE store_checkpoint(struct store *s, struct store_checkpoint_result *out);
 
-struct store_progress {
-	/* done of total in any unit; returning false interrupts (VS_ERR_INTR) */
-	bool (*step)(void *arg, uint64_t done, uint64_t total);
-	void *arg;
-};
-
 struct store_gc_result {
 	uint64_t contents, chunks_freed, bytes_freed, segments_cleaned, bytes_moved, leaked_chunks;
 };
@@ -217,7 +205,7 @@ struct store_gc_result {
  * and sweep over a pinned root), and clean segments until the rest is worth
  * keeping.
  */
-enum vs_err VS_MUST_USE store_gc(struct store *s, const struct store_progress *p,
+enum vs_err VS_MUST_USE store_gc(struct store *s, const struct vs_progress *p,
 				 struct store_gc_result *out);
 
 struct store_scrub_result {
@@ -227,7 +215,7 @@ struct store_scrub_result {
 	char first_error[160];
 };
 /* Verify every page, record and chunk on disk.  Damage is counted, not an error of the call. */
-enum vs_err VS_MUST_USE store_scrub(struct store *s, const struct store_progress *p,
+enum vs_err VS_MUST_USE store_scrub(struct store *s, const struct vs_progress *p,
 				    struct store_scrub_result *out);
 
 /*
@@ -239,7 +227,7 @@ uint32_t store_damaged_chunks(struct store *s, struct chunk_id out[STORE_DAMAGED
 
 /* Whether a scrub was interrupted, also before a restart; and the rest of that scrub. */
 bool store_scrub_interrupted(struct store *s);
-enum vs_err VS_MUST_USE store_scrub_resume(struct store *s, const struct store_progress *p,
+enum vs_err VS_MUST_USE store_scrub_resume(struct store *s, const struct vs_progress *p,
 					   struct store_scrub_result *out);
 
 /* --- figures ------------------------------------------------------------------ */

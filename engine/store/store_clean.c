@@ -445,7 +445,7 @@ static int by_live_bytes(const void *a, const void *b)
 	return (x->id > y->id) - (x->id < y->id);
 }
 
-enum vs_err store_clean_all(struct store *s, const struct store_progress *p,
+enum vs_err store_clean_all(struct store *s, const struct vs_progress *p,
 			    struct store_gc_result *out)
 {
 	const struct store_pins pins = store_pins_now(s);

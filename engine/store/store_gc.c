@@ -82,7 +82,7 @@ bool store_maintain(struct store *s)
 
 /* --- mark and sweep --- */
 
-static bool step(const struct store_progress *p, uint64_t done, uint64_t total)
+static bool step(const struct vs_progress *p, uint64_t done, uint64_t total)
 {
 	return !p || p->step(p->arg, done, total);
 }
@@ -90,7 +90,7 @@ static bool step(const struct store_progress *p, uint64_t done, uint64_t total)
 struct marking {
 	struct store *s;
 	const struct store_pin *pin;
-	const struct store_progress *progress;
+	const struct vs_progress *progress;
 	struct tally *tally;
 	uint64_t keys;
 };
@@ -129,7 +129,7 @@ static enum vs_err mark_all(void *arg, struct tally *t)
 }
 
 enum vs_err store_check_refs(struct store *s, const struct store_pin *pin,
-			     const struct store_progress *p,
+			     const struct vs_progress *p,
 			     enum vs_err (*each)(void *arg, const struct tally_item *sum),
 			     void *arg)
 {
@@ -151,7 +151,7 @@ static enum vs_err sweep_one(void *arg, const struct tally_item *sum)
 	struct sweeping *w = arg;
 	struct chunk_record c = {.refs = 0};
 	struct store_pair record;
-	struct store_result res;
+	struct txn_result res;
 	struct key k;
 	struct txn t;
 	enum vs_err err;
@@ -174,7 +174,7 @@ static enum vs_err sweep_one(void *arg, const struct tally_item *sum)
 	return err == VS_ERR_COND ? VS_OK : err;
 }
 
-static enum vs_err mark_and_sweep(struct store *s, const struct store_progress *p,
+static enum vs_err mark_and_sweep(struct store *s, const struct vs_progress *p,
 				  struct store_gc_result *out)
 {
 	struct sweeping w = {.s = s, .out = out};
@@ -187,7 +187,7 @@ static enum vs_err mark_and_sweep(struct store *s, const struct store_progress *
 	return err;
 }
 
-enum vs_err store_gc(struct store *s, const struct store_progress *p, struct store_gc_result *out)
+enum vs_err store_gc(struct store *s, const struct vs_progress *p, struct store_gc_result *out)
 {
 	uint64_t cleaned = 1, done = 0;
 	struct store_stats before, after;

@@ -244,7 +244,7 @@ enum vs_err VS_MUST_USE store_collect_step(struct store *s, bool *more, uint64_t
 
 /* Call each for the chunks whose count is wrong: sum->count = references found - recorded. */
 enum vs_err VS_MUST_USE
-store_check_refs(struct store *s, const struct store_pin *pin, const struct store_progress *p,
+store_check_refs(struct store *s, const struct store_pin *pin, const struct vs_progress *p,
 		 enum vs_err (*each)(void *arg, const struct tally_item *sum), void *arg);
 
 /* --- store_clean.c --- */
@@ -255,7 +255,7 @@ struct log_segment *store_segments(struct store *s, uint32_t *count);
 /* With many segments the result may be slightly out of date. */
 struct store_reclaim store_reclaimable(struct store *s);
 /* Clean every segment that is worth it, adding to *out.  VS_ERR_NOSPC: take a checkpoint. */
-enum vs_err VS_MUST_USE store_clean_all(struct store *s, const struct store_progress *p,
+enum vs_err VS_MUST_USE store_clean_all(struct store *s, const struct vs_progress *p,
 					struct store_gc_result *out);
 
 /*

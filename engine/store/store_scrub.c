@@ -21,7 +21,7 @@ enum phase { NONE, PAGES, SEGMENTS, CHUNKS };
 
 struct scrub {
 	struct store *s;
-	const struct store_progress *p;
+	const struct vs_progress *p;
 	struct store_scrub_result r;
 	uint64_t done, total;
 	uint64_t phase, position; /* everything before it is verified */
@@ -258,7 +258,7 @@ static enum vs_err run(struct scrub *c, struct store_scrub_result *out)
 	return err;
 }
 
-enum vs_err store_scrub(struct store *s, const struct store_progress *p,
+enum vs_err store_scrub(struct store *s, const struct vs_progress *p,
 			struct store_scrub_result *out)
 {
 	struct scrub c = {.s = s, .p = p};
@@ -281,7 +281,7 @@ bool store_scrub_interrupted(struct store *s)
 	return cursor_of(s).phase != NONE;
 }
 
-enum vs_err store_scrub_resume(struct store *s, const struct store_progress *p,
+enum vs_err store_scrub_resume(struct store *s, const struct vs_progress *p,
 			       struct store_scrub_result *out)
 {
 	const struct superblock_cursor at = cursor_of(s);

@@ -77,6 +77,12 @@ struct txn {
 	uint8_t local[512]; /* small transactions need no heap */
 };
 
+/* The outcome of a proposal. */
+struct txn_result {
+	uint64_t index;       /* of the log entry, for those who wait until it is durable */
+	uint32_t failed_item; /* VS_ERR_COND: which item, counted from 0 */
+};
+
 /* Nothing to propose.  One that could not be built is not empty: proposing it gives the error. */
 static inline bool txn_is_empty(const struct txn *t)
 {

@@ -57,7 +57,7 @@ void tier_say(struct tier *t, enum tier_event kind, const char *format, ...)
 enum vs_err tier_commit(struct tier *t, struct txn *txn, const struct tier_state *old,
 			const struct tier_state *next)
 {
-	struct store_result result;
+	struct txn_result result;
 	enum vs_err err;
 
 	vs_assert(!t->config.passive);

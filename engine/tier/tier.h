@@ -88,17 +88,17 @@ void tier_space(struct tier *t, struct store_space *space);
 /* --- commands.  VS_ERR_NOTSUP: no active tier; _TIER_DOWN, _TIER_REFUSED, _INTR --- */
 
 /* Wait until all data that is stored now has been uploaded.  VS_ERR_ROFS. */
-enum vs_err VS_MUST_USE tier_flush(struct tier *t, const struct store_progress *p);
+enum vs_err VS_MUST_USE tier_flush(struct tier *t, const struct vs_progress *p);
 /* Download, or drop, this node's copy of a file or tree; adds to *bytes.  VS_ERR_NOSPC. */
-enum vs_err VS_MUST_USE tier_warm(struct tier *t, uint64_t object, const struct store_progress *p,
+enum vs_err VS_MUST_USE tier_warm(struct tier *t, uint64_t object, const struct vs_progress *p,
 				  uint64_t *bytes);
-enum vs_err VS_MUST_USE tier_evict(struct tier *t, uint64_t object, const struct store_progress *p,
+enum vs_err VS_MUST_USE tier_evict(struct tier *t, uint64_t object, const struct vs_progress *p,
 				   uint64_t *bytes);
 /*
  * Return when every member has all data.  After an error the tier stays attached.
  * VS_ERR_NOSPC; VS_ERR_CHANGED: a node gave up.
  */
-enum vs_err VS_MUST_USE tier_detach(struct tier *t, const struct store_progress *p);
+enum vs_err VS_MUST_USE tier_detach(struct tier *t, const struct vs_progress *p);
 
 /*
  * Declare that no other copy of this store needs the packs in the bucket that it reaches now.
@@ -110,7 +110,7 @@ enum vs_err VS_MUST_USE tier_take_over(struct tier *t);
  * Download and verify every pack, adding to *result.  A damaged pack is uploaded again if copies
  * of its chunks exist; otherwise damaged is called for each affected file.  VS_OK without a tier.
  */
-enum vs_err VS_MUST_USE tier_scrub(struct tier *t, const struct store_progress *p,
+enum vs_err VS_MUST_USE tier_scrub(struct tier *t, const struct vs_progress *p,
 				   struct store_scrub_result *result,
 				   void (*damaged)(void *arg, const char *path), void *arg);
 

@@ -96,7 +96,7 @@ static enum vs_err begin(struct tier *t)
 	return err ? err : set_mode(t, &st, TIER_DETACHING);
 }
 
-enum vs_err tier_detach(struct tier *t, const struct store_progress *p)
+enum vs_err tier_detach(struct tier *t, const struct vs_progress *p)
 {
 	uint64_t total = tier_remote_bytes(t);
 	struct tier_state st;

@@ -19,7 +19,7 @@ static bool has_stalled(struct tier *t, uint64_t since_ms)
 }
 
 /* Until the leader's next marker, an image of its disk could take the new packs for garbage. */
-static enum vs_err await_marker(struct tier *t, const struct store_progress *p, uint64_t total)
+static enum vs_err await_marker(struct tier *t, const struct vs_progress *p, uint64_t total)
 {
 	uint64_t start_ms = tier_now_ms(), newest = 0;
 	enum vs_err err = tier_number_or_zero(t->store, TIER_NEWEST, 0, &newest);
@@ -34,7 +34,7 @@ static enum vs_err await_marker(struct tier *t, const struct store_progress *p, 
 	return err;
 }
 
-enum vs_err tier_flush(struct tier *t, const struct store_progress *p)
+enum vs_err tier_flush(struct tier *t, const struct vs_progress *p)
 {
 	uint64_t last = store_last_index(t->store), reached = 0, reached_ms = 0, total = 0;
 
@@ -68,7 +68,7 @@ enum vs_err tier_flush(struct tier *t, const struct store_progress *p)
 /* A walk over the chunks of a tree of files. */
 struct visit {
 	struct tier *t;
-	const struct store_progress *progress;
+	const struct vs_progress *progress;
 	enum vs_err (*each)(struct visit *v, struct chunk_id id); /* NULL: add up the sizes */
 	uint64_t done, total, bytes;
 	uint64_t *directories; /* still to be visited */
@@ -174,8 +174,7 @@ static enum vs_err evict_chunk(struct visit *v, struct chunk_id id)
 	return err;
 }
 
-enum vs_err tier_warm(struct tier *t, uint64_t object, const struct store_progress *p,
-		      uint64_t *bytes)
+enum vs_err tier_warm(struct tier *t, uint64_t object, const struct vs_progress *p, uint64_t *bytes)
 {
 	struct visit v = {.t = t, .progress = p};
 	enum vs_err err = visit_tree(&v, object);
@@ -187,7 +186,7 @@ enum vs_err tier_warm(struct tier *t, uint64_t object, const struct store_progre
 	return err ? err : store_checkpoint(t->store, NULL);
 }
 
-enum vs_err tier_evict(struct tier *t, uint64_t object, const struct store_progress *p,
+enum vs_err tier_evict(struct tier *t, uint64_t object, const struct vs_progress *p,
 		       uint64_t *bytes)
 {
 	struct visit v = {.t = t, .progress = p};

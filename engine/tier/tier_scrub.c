@@ -101,7 +101,7 @@ static enum vs_err scrub_pack(struct scrub *c, const struct tier_state *st)
 }
 
 static enum vs_err scrub_packs(struct scrub *c, const struct tier_state *st,
-			       const struct store_progress *p)
+			       const struct vs_progress *p)
 {
 	struct chunk_id at = {0, 0};
 	uint32_t conflicts = 0;
@@ -145,7 +145,7 @@ static void publish(const struct scrub *c)
 	(void)!tier_change(t, &st, &next); /* otherwise the next listing corrects it */
 }
 
-enum vs_err tier_scrub(struct tier *t, const struct store_progress *p,
+enum vs_err tier_scrub(struct tier *t, const struct vs_progress *p,
 		       struct store_scrub_result *result,
 		       void (*damaged)(void *arg, const char *path), void *arg)
 {

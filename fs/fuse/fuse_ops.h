@@ -81,7 +81,7 @@ static inline struct vfs_handle *fuse_handle_of(const struct fuse_file_info *fi)
 
 enum later_kind { LATER_ERR, LATER_ENTRY, LATER_ATTR, LATER_WRITE, LATER_CREATE, LATER_IOCTL };
 struct later {
-	struct log_waiter w;
+	struct sync_waiter w;
 	fuse_req_t req;
 	enum later_kind kind;
 	struct vfs_handle *handle; /* LATER_CREATE */

@@ -174,7 +174,7 @@ static void give(const struct later *l, enum vs_err err)
 	}
 }
 
-static void done(struct log_waiter *w, enum vs_err err)
+static void done(struct sync_waiter *w, enum vs_err err)
 {
 	struct later *l = (struct later *)w;
 
@@ -215,6 +215,6 @@ void fuse_reply_later(struct fs *fs, struct later *l, uint64_t index, enum promi
 	}
 	*copy = *l;
 	copy->op = fuse_ops_defer();
-	copy->w = (struct log_waiter){.index = index, .done = done};
+	copy->w = (struct sync_waiter){.index = index, .done = done};
 	vfs_wait(fs, &copy->w);
 }

@@ -142,7 +142,7 @@ static bool admit_queued(struct gate *g, uint64_t barrier) EXCLUDES(g->mutex)
 {
 	struct fs *fs = g->glue->fs;
 	bool entered = fs_enter(fs);
-	bool fresh = entered && !cache_fresh(fs, 0, 0, &(struct node_cancel){drain_meanwhile, g});
+	bool fresh = entered && !cache_fresh(fs, 0, 0, &(struct vs_cancel){drain_meanwhile, g});
 
 	(void)drain(g, entered, fresh ? barrier : 0);
 	if (entered)
@@ -220,7 +220,7 @@ static bool takes_long(void *since_ms)
 static enum vs_err VS_MUST_USE admit(struct gate *g, const struct rawreq *raw,
 				     const struct fuse_buf *b, uint64_t since_ms)
 {
-	const struct node_cancel cancel = {takes_long, &since_ms};
+	const struct vs_cancel cancel = {takes_long, &since_ms};
 	struct fs *fs = g->glue->fs;
 	enum vs_err err = VS_OK;
 

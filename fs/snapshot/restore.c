@@ -16,7 +16,7 @@ struct move {
 
 struct restore {
 	struct fs *fs;
-	const struct store_progress *progress;
+	const struct vs_progress *progress;
 	struct staging staging;
 	struct restore_result result;
 	/* Where the copy goes: the deepest directory of the path that exists now. */
@@ -354,13 +354,13 @@ static void invalidate_names(struct restore *r)
 			vfs_changed(r->fs, r->dir, key_name(it.key), 0);
 }
 
-static enum vs_err exchange_some(struct restore *r, struct store_result *result)
+static enum vs_err exchange_some(struct restore *r, struct txn_result *result)
 {
 	uint32_t rounds = 0;
 	enum vs_err err;
 
 	do {
-		*result = (struct store_result){.failed_item = UINT32_MAX};
+		*result = (struct txn_result){.failed_item = UINT32_MAX};
 		err = build_exchange(r);
 		if (!err)
 			err = replica_propose(r->fs->replica, &r->txn, result);
@@ -382,7 +382,7 @@ static enum vs_err exchange_some(struct restore *r, struct store_result *result)
 
 static enum vs_err exchange(struct restore *r)
 {
-	struct store_result result;
+	struct txn_result result;
 	enum vs_err err;
 
 	/* An interruption now would leave the root half restored. */
@@ -406,7 +406,7 @@ static bool step_of_total(void *arg, uint64_t done, uint64_t total)
 
 static enum vs_err perform(struct restore *r)
 {
-	const struct store_progress copying = {step_of_total, r};
+	const struct vs_progress copying = {step_of_total, r};
 	enum vs_err err;
 
 	r->staging.progress = &copying;
@@ -425,7 +425,7 @@ static enum vs_err perform(struct restore *r)
 }
 
 static enum vs_err run(struct fs *fs, uint64_t snapshot, struct bytes path, bool only_plan,
-		       const struct store_progress *progress, struct restore_result *out)
+		       const struct vs_progress *progress, struct restore_result *out)
 {
 	struct restore *r = calloc(1, sizeof *r);
 	enum vs_err err;
@@ -454,13 +454,13 @@ static enum vs_err run(struct fs *fs, uint64_t snapshot, struct bytes path, bool
 }
 
 enum vs_err vfs_restore(struct fs *fs, uint64_t snapshot, struct bytes path,
-			const struct store_progress *progress, struct restore_result *out)
+			const struct vs_progress *progress, struct restore_result *out)
 {
 	return run(fs, snapshot, path, false, progress, out);
 }
 
 enum vs_err vfs_restore_plan(struct fs *fs, uint64_t snapshot, struct bytes path,
-			     const struct store_progress *progress, struct restore_result *out)
+			     const struct vs_progress *progress, struct restore_result *out)
 {
 	return run(fs, snapshot, path, true, progress, out);
 }

@@ -32,12 +32,11 @@ struct restore_result {
  *   BUSY    the file is being created        STALE   the snapshot was deleted
  */
 enum vs_err VS_MUST_USE vfs_restore(struct fs *fs, uint64_t snapshot, struct bytes path,
-				    const struct store_progress *progress,
-				    struct restore_result *out);
+				    const struct vs_progress *progress, struct restore_result *out);
 
 /* Only count what vfs_restore would restore and replace. */
 enum vs_err VS_MUST_USE vfs_restore_plan(struct fs *fs, uint64_t snapshot, struct bytes path,
-					 const struct store_progress *progress,
+					 const struct vs_progress *progress,
 					 struct restore_result *out);
 
 /*
@@ -45,12 +44,12 @@ enum vs_err VS_MUST_USE vfs_restore_plan(struct fs *fs, uint64_t snapshot, struc
  * set-id bits, capabilities and devices (restore_seal.c).  VS_ERR_INTR; _BUSY: it keeps changing.
  */
 enum vs_err VS_MUST_USE vfs_restore_seal(struct fs *fs, uint64_t dir,
-					 const struct store_progress *progress);
+					 const struct vs_progress *progress);
 
 /* Finish what interrupted restores left behind (restore_discard.c).  VS_ERR_INTR. */
-enum vs_err VS_MUST_USE vfs_restore_sweep(struct fs *fs, const struct store_progress *progress);
+enum vs_err VS_MUST_USE vfs_restore_sweep(struct fs *fs, const struct vs_progress *progress);
 /* Seal what one restore replaced and remove its staging directory, even if that is in use. */
 enum vs_err VS_MUST_USE vfs_restore_discard(struct fs *fs, uint64_t top,
-					    const struct store_progress *progress);
+					    const struct vs_progress *progress);
 
 #endif

@@ -104,7 +104,7 @@ static enum vs_err push(struct ancestors *a, uint64_t id)
 }
 
 static enum vs_err remove_entries(struct fs *fs, uint64_t top, struct ancestors *above,
-				  const struct store_progress *progress)
+				  const struct vs_progress *progress)
 {
 	uint64_t dir = top, removed = 0;
 	uint32_t conflicts = 0;
@@ -135,7 +135,7 @@ static enum vs_err remove_entries(struct fs *fs, uint64_t top, struct ancestors 
 	return VS_ERR_BUSY;
 }
 
-enum vs_err vfs_restore_discard(struct fs *fs, uint64_t top, const struct store_progress *progress)
+enum vs_err vfs_restore_discard(struct fs *fs, uint64_t top, const struct vs_progress *progress)
 {
 	struct ancestors above = {NULL, 0, 0};
 	struct object_raw raw;
@@ -159,7 +159,7 @@ enum vs_err vfs_restore_discard(struct fs *fs, uint64_t top, const struct store_
 
 struct sweep {
 	struct fs *fs;
-	const struct store_progress *progress;
+	const struct vs_progress *progress;
 };
 
 static enum vs_err sweep_mark(void *arg, struct bytes key, struct bytes value)
@@ -176,7 +176,7 @@ static enum vs_err sweep_mark(void *arg, struct bytes key, struct bytes value)
 	return err == VS_ERR_BUSY || err == VS_ERR_PERM ? VS_OK : err;
 }
 
-enum vs_err vfs_restore_sweep(struct fs *fs, const struct store_progress *progress)
+enum vs_err vfs_restore_sweep(struct fs *fs, const struct vs_progress *progress)
 {
 	struct sweep w = {fs, progress};
 

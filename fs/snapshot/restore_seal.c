@@ -97,7 +97,7 @@ static enum vs_err seal_entry(void *arg, struct named_visit *v)
 }
 
 /* Programs may add to a directory until it is sealed, so the last pass must find nothing to do. */
-enum vs_err vfs_restore_seal(struct fs *fs, uint64_t dir, const struct store_progress *progress)
+enum vs_err vfs_restore_seal(struct fs *fs, uint64_t dir, const struct vs_progress *progress)
 {
 	struct sealing s = {.fs = fs, .changed = true};
 	const struct named_walk w = {

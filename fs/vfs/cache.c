@@ -53,7 +53,7 @@ bool cache_is_current(struct fs *fs, uint64_t id)
 	return !fs->shared || (fs->grants && lease_covers(fs->lease, id).object);
 }
 
-static enum vs_err VS_MUST_USE fresh(struct fs *fs, uint64_t id, const struct node_cancel *cancel)
+static enum vs_err VS_MUST_USE fresh(struct fs *fs, uint64_t id, const struct vs_cancel *cancel)
 {
 	struct object_raw raw;
 	struct object o;
@@ -71,8 +71,7 @@ void cache_pass_fences(struct fs *fs, uint64_t id, uint32_t caller)
 		;
 }
 
-enum vs_err cache_fresh(struct fs *fs, uint64_t id, uint32_t caller,
-			const struct node_cancel *cancel)
+enum vs_err cache_fresh(struct fs *fs, uint64_t id, uint32_t caller, const struct vs_cancel *cancel)
 {
 	cache_pass_fences(fs, id, caller);
 	return fresh(fs, id, cancel);
@@ -85,7 +84,7 @@ enum vs_err cache_fresh_child(struct fs *fs, uint64_t id)
 }
 
 enum vs_err cache_fresh_entry(struct fs *fs, uint64_t dir, struct bytes name,
-			      const struct node_cancel *cancel)
+			      const struct vs_cancel *cancel)
 {
 	struct object_entry e;
 

@@ -19,10 +19,10 @@ void cache_set_kernel(struct fs *fs, const struct grant_kernel *kernel);
  * caller: the requesting thread, or 0.  cancel may be NULL.  Errors of replica_barrier.
  */
 enum vs_err VS_MUST_USE cache_fresh(struct fs *fs, uint64_t id, uint32_t caller,
-				    const struct node_cancel *cancel);
+				    const struct vs_cancel *cancel);
 /* The same for the object that a name stands for, before a lookup. */
 enum vs_err VS_MUST_USE cache_fresh_entry(struct fs *fs, uint64_t dir, struct bytes name,
-					  const struct node_cancel *cancel);
+					  const struct vs_cancel *cancel);
 /* Wait for the fences of a directory only, after a barrier. */
 void cache_pass_fences(struct fs *fs, uint64_t id, uint32_t caller);
 /* Whether a proposal can expect an answer. */

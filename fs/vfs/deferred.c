@@ -142,7 +142,7 @@ static uint64_t sole_file(const struct txn *t, bool *attributes)
 
 /* Propose the create, followed by `with` unless that is NULL.  Releases the mutex meanwhile. */
 static enum vs_err propose(struct fs *fs, struct deferred *d, struct create *c,
-			   const struct txn *with, struct store_result *out) REQUIRES(d->mutex)
+			   const struct txn *with, struct txn_result *out) REQUIRES(d->mutex)
 {
 	struct object_raw record = c->record;
 	enum vs_err err = c->txn.bad;
@@ -178,7 +178,7 @@ static enum vs_err propose(struct fs *fs, struct deferred *d, struct create *c,
 }
 
 /* The proposer has claimed the file, so t was built on the present record. */
-enum vs_err deferred_propose(struct fs *fs, const struct txn *t, struct store_result *out)
+enum vs_err deferred_propose(struct fs *fs, const struct txn *t, struct txn_result *out)
 {
 	struct deferred *d = fs->deferred;
 	bool attributes = false;
@@ -205,7 +205,7 @@ enum vs_err deferred_propose(struct fs *fs, const struct txn *t, struct store_re
 void deferred_store(struct fs *fs, uint64_t id)
 {
 	struct deferred *d = fs->deferred;
-	struct store_result result;
+	struct txn_result result;
 	struct create *c;
 
 	if (deferred_is_empty(fs))
@@ -408,7 +408,7 @@ static void *store_main(void *arg)
 {
 	struct fs *fs = arg;
 	struct deferred *d = fs->deferred;
-	struct store_result result;
+	struct txn_result result;
 	bool woken = false;
 
 	mutex_lock(&d->mutex);

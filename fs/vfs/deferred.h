@@ -48,7 +48,7 @@ bool deferred_recheck(struct fs *fs, uint64_t *mark, enum vs_err *err);
 
 /* replica_propose; a change of one deferred file is kept with its create, or carries it along. */
 enum vs_err VS_MUST_USE deferred_propose(struct fs *fs, const struct txn *t,
-					 struct store_result *out);
+					 struct txn_result *out);
 /* Store the create of file id, or those in directory id.  A failure shows at the file's commit. */
 void deferred_store(struct fs *fs, uint64_t id);
 /* Have the thread do that.  True: there is none. */

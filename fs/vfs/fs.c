@@ -269,7 +269,7 @@ bool fs_again(enum vs_err *err, uint32_t *rounds)
 
 enum vs_err fs_propose(struct fs *fs, const struct txn *t, struct vfs_call *c, struct inode *i)
 {
-	struct store_result r = {0};
+	struct txn_result r = {0};
 	enum vs_err err = deferred_propose(fs, t, &r);
 
 	if (err)
@@ -478,7 +478,7 @@ void vfs_set_atime(struct fs *fs, enum vfs_atime mode, bool directories)
 	atomic_store(&fs->dir_atime, directories ? mode : VFS_ATIME_NEVER);
 }
 
-void vfs_wait(struct fs *fs, struct log_waiter *w)
+void vfs_wait(struct fs *fs, struct sync_waiter *w)
 {
 	replica_sync_async(fs->replica, w);
 }

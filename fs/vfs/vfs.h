@@ -57,7 +57,7 @@ struct vfs_attr {
  * Have w->done called once everything up to w->index is durable; as
  * replica_sync_async.
  */
-void vfs_wait(struct fs *fs, struct log_waiter *w);
+void vfs_wait(struct fs *fs, struct sync_waiter *w);
 /* The last index ordered so far, by whomever. */
 uint64_t vfs_last_index(struct fs *fs);
 

@@ -68,7 +68,7 @@ static enum vs_err do_ids(void)
 static enum vs_err put_range(uint64_t c, uint64_t off, uint32_t len)
 {
 	struct object_extent e = {off, off + len, 0, 0, 0};
-	struct store_result res;
+	struct txn_result res;
 	struct key k;
 	struct txn t;
 	int64_t alloc = 0;
@@ -103,7 +103,7 @@ static enum vs_err do_write_other(void)
 }
 static enum vs_err do_big_txn(void)
 {
-	struct store_result res;
+	struct txn_result res;
 	struct key k;
 	struct txn t;
 	enum vs_err err;
@@ -130,7 +130,7 @@ static enum vs_err do_read(void)
 }
 static enum vs_err do_xattr(void)
 {
-	struct store_result res;
+	struct txn_result res;
 	struct txn t;
 	enum vs_err err;
 

@@ -188,7 +188,7 @@ static void a_refused_restore_changes_nothing(void **state)
 	uint64_t dir = make_many(100), id = take("s"), file = make_file(&w, dir, "new", "text");
 	uint64_t objects = after_gc().objects;
 	bool deleted = false;
-	const struct store_progress progress = {delete_halfway, &deleted};
+	const struct vs_progress progress = {delete_halfway, &deleted};
 	struct restore_result result;
 
 	(void)state;
@@ -222,7 +222,7 @@ static void a_deep_tree_is_kept_sealed_and_evicted(void **state)
 {
 	uint64_t top = make_dir(&w, OBJECT_ROOT, "top"), id = take("s"), bottom = top, file;
 	uint64_t objects = after_gc().objects;
-	const struct store_progress progress = {until_exchanged, &top};
+	const struct vs_progress progress = {until_exchanged, &top};
 	struct restore_result result;
 
 	(void)state;

@@ -173,7 +173,7 @@ static void test_F56_fill_to_the_end(void **state)
 	at.room = 3u << 20;
 	leave_free(w, at.room);
 	for (; full < 20; count++) {
-		struct store_result res;
+		struct txn_result res;
 		struct key k;
 		struct txn t;
 		enum vs_err err;

@@ -16,7 +16,7 @@ static struct env *place_in(struct env_mem *m)
 
 static enum vs_err put_one(struct store *s, const char *value)
 {
-	struct store_result res;
+	struct txn_result res;
 	struct key k;
 	struct txn t;
 	enum vs_err err;

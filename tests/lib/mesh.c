@@ -420,7 +420,7 @@ static void counter(struct key *k, const char *name)
 static enum vs_err create(struct replica *r, const struct key *k)
 {
 	static const uint8_t zero[8];
-	struct store_result res;
+	struct txn_result res;
 	enum vs_err err;
 	struct txn t;
 
@@ -435,7 +435,7 @@ static enum vs_err create(struct replica *r, const struct key *k)
 enum vs_err mesh_add(struct mesh *m, uint32_t id, const char *name, int64_t delta)
 {
 	struct replica *r = mesh_enter(m, id);
-	struct store_result res;
+	struct txn_result res;
 	enum vs_err err;
 	struct txn t;
 	struct key k;
@@ -458,7 +458,7 @@ enum vs_err mesh_add(struct mesh *m, uint32_t id, const char *name, int64_t delt
 void mesh_fill(struct mesh *m, uint32_t id, uint32_t bytes)
 {
 	struct replica *r = m->node[id].replica;
-	struct store_result res;
+	struct txn_result res;
 	struct txn t;
 	uint8_t *data = calloc(1, PIECE);
 

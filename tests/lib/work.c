@@ -217,7 +217,7 @@ static enum vs_err answered(struct work *w, const char *what, enum vs_err err)
 
 bool work_propose(struct work *w, struct txn *t, enum vs_err *err)
 {
-	struct store_result res = {0, 0};
+	struct txn_result res = {0, 0};
 
 	if (!*err) {
 		*err = answered(w, "propose", store_propose(w->s, t, &res));

@@ -536,7 +536,7 @@ static enum vs_err set_attr(struct work *w)
 static enum vs_err refused(struct work *w)
 {
 	uint64_t before = store_last_index(w->s);
-	struct store_result res = {0, 0};
+	struct txn_result res = {0, 0};
 	struct key root, none, chunk;
 	struct txn t;
 	enum vs_err err;

@@ -53,7 +53,7 @@ void shelf_free(struct shelf *f)
 }
 
 static enum vs_err order(void *store, const struct txn *t, const uint8_t *table,
-			 struct store_result *out)
+			 struct txn_result *out)
 {
 	struct store *s = store;
 	struct replog_entry e = {log_last_index(s->log) + 1, 1,       LOG_TXN,
@@ -108,7 +108,7 @@ void shelf_put(struct shelf *f, uint32_t count, uint32_t len)
 	uint8_t data[SHELF_CHUNK];
 
 	for (; count; count--) {
-		struct store_result res;
+		struct txn_result res;
 		struct txn t;
 
 		assert_true(f->count < SHELF_MAX);
@@ -127,7 +127,7 @@ void shelf_put(struct shelf *f, uint32_t count, uint32_t len)
 void shelf_drop(struct shelf *f, uint32_t first, uint32_t keep, uint32_t of)
 {
 	for (uint32_t i = first; i < f->count; i++) {
-		struct store_result res;
+		struct txn_result res;
 		struct txn t;
 		struct key k;
 
@@ -146,7 +146,7 @@ void shelf_drop(struct shelf *f, uint32_t first, uint32_t keep, uint32_t of)
 enum vs_err shelf_set(struct shelf *f, const struct key *k, uint32_t len)
 {
 	static const uint8_t zeros[TREE_VALUE_MAX];
-	struct store_result res;
+	struct txn_result res;
 	enum vs_err err;
 	struct txn t;
 

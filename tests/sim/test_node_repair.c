@@ -218,7 +218,7 @@ static void old_entry(void **state)
 
 static uint64_t put_data(struct mesh *m, uint8_t *data)
 {
-	struct store_result res;
+	struct txn_result res;
 	struct txn t;
 
 	for (uint32_t i = 0; i < DATA; i++)

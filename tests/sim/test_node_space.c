@@ -77,7 +77,7 @@ static void fill(uint32_t number, uint8_t data[CHUNK])
 static enum vs_err put(uint32_t id)
 {
 	uint32_t number = g.count++;
-	struct store_result res;
+	struct txn_result res;
 	uint8_t data[CHUNK];
 	enum vs_err err;
 	struct txn t;
@@ -97,7 +97,7 @@ static enum vs_err put(uint32_t id)
 static void refer(uint32_t id, uint32_t first, uint32_t step, int32_t refs)
 {
 	for (uint32_t i = first; i < g.count; i += step) {
-		struct store_result res;
+		struct txn_result res;
 		struct txn t;
 		struct key k;
 

@@ -281,7 +281,7 @@ static void checkpoint_without_room_in_the_log(void **state)
 static void thousands_of_segments(void **state)
 {
 	struct shelf *f = shelf_new(false);
-	struct store_result res;
+	struct txn_result res;
 	uint64_t before;
 	struct txn t;
 	void *zeros = calloc(1, 121440); /* they take no memory on this disk */

@@ -170,7 +170,7 @@ static void F84_data_waits_for_the_cleaner(void **state)
 static void refusals_take_room(void **state)
 {
 	struct shelf *f = shelf_new(true);
-	struct store_result res;
+	struct txn_result res;
 	struct txn t;
 	struct key k;
 

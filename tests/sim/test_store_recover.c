@@ -424,7 +424,7 @@ static void transactions_without_effect(void **state)
 	(void)state;
 	for (uint64_t session = 0; session < 2; session++) {
 		struct shelf *f = used(false);
-		struct store_result res;
+		struct txn_result res;
 		struct txn t;
 		struct key k;
 

@@ -42,7 +42,7 @@ static enum vs_err set(struct shelf *f, uint64_t i)
 	key_u64(&k, KEY_KV, i);
 	txn_init(&t);
 	txn_put(&t, &k, bytes_of(value, sizeof value));
-	err = store_propose(f->s, &t, &(struct store_result){0});
+	err = store_propose(f->s, &t, &(struct txn_result){0});
 	txn_fini(&t);
 	return err;
 }
@@ -56,7 +56,7 @@ static void unset(struct shelf *f, uint64_t i)
 	txn_init(&t);
 	t.use_reserve = true;
 	txn_del(&t, &k);
-	OK(store_propose(f->s, &t, &(struct store_result){0}));
+	OK(store_propose(f->s, &t, &(struct txn_result){0}));
 	txn_fini(&t);
 }
 
@@ -189,7 +189,7 @@ static void the_limit_of_segments_is_a_full_disk(void **state)
 	t.data = bytes_of(data, sizeof data);
 	txn_chunk(&t, 0, sizeof data, 1);
 	for (int i = 0; i < 30 && !err; i++)
-		err = store_propose(f->s, &t, &(struct store_result){0});
+		err = store_propose(f->s, &t, &(struct txn_result){0});
 	txn_fini(&t);
 	assert_int_equal(err, VS_ERR_NOSPC);
 	shelf_drop(f, 0, 0, 1);
@@ -226,7 +226,7 @@ static void scrub_resumes_after_a_crash(void **state)
 
 	(void)state;
 	shelf_put(f, 40, SHELF_CHUNK);
-	assert_int_equal(store_scrub(f->s, &(struct store_progress){stop_late, f->disk}, &result),
+	assert_int_equal(store_scrub(f->s, &(struct vs_progress){stop_late, f->disk}, &result),
 			 VS_ERR_INTR);
 	shelf_crash(f);
 	OK(shelf_open(f));

@@ -187,7 +187,7 @@ static void foreign_files(void **state)
 static void recovery_meets_late_write(void **state)
 {
 	static const uint8_t chunk[CHUNK];
-	struct store_result result;
+	struct txn_result result;
 	struct vfs_handle *h;
 	struct vfs_attr a;
 	struct txn t;

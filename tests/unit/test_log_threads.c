@@ -25,11 +25,11 @@ struct task {
 };
 
 struct own_waiter {
-	struct log_waiter w;
+	struct sync_waiter w;
 	struct shared *sh;
 };
 
-static void answered(struct log_waiter *w, enum vs_err err)
+static void answered(struct sync_waiter *w, enum vs_err err)
 {
 	struct shared *sh = ((struct own_waiter *)(void *)w)->sh;
 

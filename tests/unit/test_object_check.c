@@ -90,7 +90,7 @@ static bool pick(struct store *s, enum key_kind kind, size_t nth, bool file, str
 
 static void change(struct store *s, const struct key *k, struct bytes value)
 {
-	struct store_result res;
+	struct txn_result res;
 	struct txn t;
 
 	txn_init(&t);
@@ -143,7 +143,7 @@ static void change_entries(struct store *s, const struct pick *p)
 /* One reference too many, or the last one gone. */
 static void change_refs(struct store *s, const struct pick *p)
 {
-	struct store_result res;
+	struct txn_result res;
 	struct txn t;
 
 	txn_init(&t);

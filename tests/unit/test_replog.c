@@ -305,7 +305,7 @@ static void test_grow_and_back(void **state)
 	struct env_mem *m = env_mem_new(7);
 	struct store *s = member_open(m, false);
 	struct replog_boot boot;
-	struct store_result res;
+	struct txn_result res;
 	uint64_t before, next;
 	struct key k;
 	struct txn t;

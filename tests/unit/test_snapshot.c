@@ -131,7 +131,7 @@ static void test_round_trip(void **state)
 		struct env_mem *m = env_mem_new(seed);
 		struct snapshot_import_result r;
 		struct store_stats was, is;
-		struct store_result res;
+		struct txn_result res;
 		struct store *s;
 		struct key k;
 		struct txn t;
@@ -313,7 +313,7 @@ static void note_loss(void *arg, const struct store_chunk *c, enum vs_err err)
 static uint64_t put_chunk(struct store *s, uint8_t fill)
 {
 	uint8_t *data = malloc(WORK_CHUNK);
-	struct store_result res;
+	struct txn_result res;
 	struct txn t;
 
 	assert_non_null(data);

@@ -35,7 +35,7 @@ static struct store *open_store(struct env_mem *m, bool create)
 
 static enum vs_err put_text(struct store *s, const char *name, const char *value)
 {
-	struct store_result res;
+	struct txn_result res;
 	struct key k;
 	struct txn t;
 	enum vs_err err;
@@ -102,7 +102,7 @@ static void test_scan_longest_keys(void **state)
 {
 	struct env_mem *m = env_mem_new(6);
 	struct store *s = open_store(m, true);
-	struct store_result res;
+	struct txn_result res;
 	struct key k, prefix;
 	struct txn t;
 	int n = 0;
@@ -133,7 +133,7 @@ static void test_conditions(void **state)
 {
 	struct env_mem *m = env_mem_new(2);
 	struct store *s = open_store(m, true);
-	struct store_result res;
+	struct txn_result res;
 	struct key k, other;
 	struct txn t;
 
@@ -181,7 +181,7 @@ static void test_content(void **state)
 	uint32_t n = 12;
 	uint8_t *data = malloc((size_t)n * CHUNK), *back = malloc((size_t)n * CHUNK);
 	struct rnd rnd = rnd_of(5);
-	struct store_result res;
+	struct txn_result res;
 	int64_t alloc = 0;
 	uint64_t content;
 
@@ -272,7 +272,7 @@ static void test_extents_random(void **state)
 	assert_int_equal(store_new_ids(s, 1, &content), VS_OK);
 	for (int round = 0; round < ROUNDS; round++) {
 		struct object_extent e[8];
-		struct store_result res;
+		struct txn_result res;
 		uint32_t n = 0, at = 0, pos = (uint32_t)rnd_below(&rnd, 40);
 		int64_t count = 0;
 		struct txn t;

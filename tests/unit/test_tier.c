@@ -50,7 +50,7 @@ static void lost_packs_are_uploaded_again(void **state)
 	(void)state;
 	rounds(&a, 2);
 	objstore_mem_lose(&bucket, "/packs/");
-	ok(tier_scrub(a.tier, &(struct store_progress){go_on, NULL}, &result, no_finding, NULL));
+	ok(tier_scrub(a.tier, &(struct vs_progress){go_on, NULL}, &result, no_finding, NULL));
 	assert_true(result.mended == VALUES && !result.errors);
 	objstore_mem_lose(&bucket, "/packs/");
 	rounds(&a, 20);
@@ -114,7 +114,7 @@ static void a_read_within_a_large_chunk_downloads_a_window(void **state)
 	const uint32_t off = 5 * (64 << 10) - 4096; /* it touches two windows */
 	struct rnd rnd = rnd_of(1);
 	struct store_report report;
-	struct store_result result;
+	struct txn_result result;
 	struct txn t;
 
 	(void)state;
@@ -245,7 +245,7 @@ static void life_cycle(struct rig *r)
 	rounds(r, 3);
 	if (!env_mem_is_off(r->disk))
 		assert_true(packs() == 3 && status(r).state.bytes == UINT64_C(5) * VALUE);
-	(void)!tier_detach(r->tier, &(struct store_progress){drive, r});
+	(void)!tier_detach(r->tier, &(struct vs_progress){drive, r});
 	rounds(r, 5);
 }
 
@@ -395,7 +395,7 @@ static void detach_waits_for_every_member(void **state)
 	(void)state;
 	upload_and_evict(&a);
 	open_tier(&a, PATIENT_MS, &(struct tier_group){.self = 1, .members = two_members});
-	assert_int_equal(tier_detach(a.tier, &(struct store_progress){drive_briefly, &left}),
+	assert_int_equal(tier_detach(a.tier, &(struct vs_progress){drive_briefly, &left}),
 			 VS_ERR_INTR);
 	assert_true(status(&a).state.mode == TIER_ACTIVE && !status(&a).remote_bytes);
 	assert_int_equal(packs(), 4);

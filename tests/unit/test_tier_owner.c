@@ -58,7 +58,7 @@ static void detaching_a_copy_leaves_the_packs(void **state)
 	(void)state;
 	upload_and_evict(&a);
 	start_copy(env_mem_clone(a.disk), true);
-	ok(tier_detach(b.tier, &(struct store_progress){drive, &b}));
+	ok(tier_detach(b.tier, &(struct vs_progress){drive, &b}));
 	rounds(&b, 8);
 	assert_true(status(&b).state.mode == TIER_NONE && packs() == 4);
 	rounds(&a, 1);
@@ -74,7 +74,7 @@ static void a_rolled_back_store_keeps_the_later_packs(void **state)
 	upload_and_evict(&a);
 	image = env_mem_clone(a.disk);
 	ok(set(&a, VALUES, true));
-	ok(tier_flush(a.tier, &(struct store_progress){drive_once, &a}));
+	ok(tier_flush(a.tier, &(struct vs_progress){drive_once, &a}));
 	start_copy(image, false);
 	rounds(&b, 40);
 	assert_true(status(&b).state.rival && packs() == 5);
@@ -95,7 +95,7 @@ static void a_read_only_store_leaves_the_bucket_alone(void **state)
 	ok(set(&a, VALUES, true));
 	tier_set_read_only(a.tier, true);
 	rounds(&a, 20);
-	assert_int_equal(tier_flush(a.tier, &(struct store_progress){go_on, NULL}), VS_ERR_ROFS);
+	assert_int_equal(tier_flush(a.tier, &(struct vs_progress){go_on, NULL}), VS_ERR_ROFS);
 	assert_true(packs() == 4 && status(&a).state.epoch == epoch);
 	tier_set_read_only(a.tier, false);
 	rounds(&a, 4);
@@ -185,8 +185,8 @@ static void nothing_is_written_to_another_bucket(void **state)
 			 VS_ERR_TIER_REFUSED);
 	ok(set(&a, VALUES, true));
 	rounds(&a, 4);
-	assert_int_equal(tier_scrub(a.tier, &(struct store_progress){go_on, NULL}, &result,
-				    no_finding, NULL),
+	assert_int_equal(tier_scrub(a.tier, &(struct vs_progress){go_on, NULL}, &result, no_finding,
+				    NULL),
 			 VS_ERR_TIER_REFUSED);
 	assert_int_equal(vs_err_class(get(&a, 0)), VS_CLASS_RETRY);
 	assert_non_null(strstr(status(&a).error, "not the bucket"));
@@ -211,7 +211,7 @@ static void an_address_that_never_worked_does_not_stick(void **state)
 	bucket.fault = OBJSTORE_WORKS;
 	ok(tier_step_bucket(a.tier, &more));
 	bucket.fault = OBJSTORE_ABSENT;
-	ok(tier_detach(a.tier, &(struct store_progress){drive, &a}));
+	ok(tier_detach(a.tier, &(struct vs_progress){drive, &a}));
 	rounds(&a, 1);
 	assert_int_equal(status(&a).state.mode, TIER_NONE);
 	get_all(&a);

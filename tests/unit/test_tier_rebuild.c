@@ -91,7 +91,7 @@ static enum vs_err lose_key(void *txn, struct bytes key, struct bytes value)
 
 static void lose_records(struct rig *r, enum tier_record record)
 {
-	struct store_result result;
+	struct txn_result result;
 	struct key prefix;
 	struct txn t;
 

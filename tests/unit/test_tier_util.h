@@ -107,7 +107,7 @@ static inline size_t value_of(uint32_t n, struct key *k, uint8_t data[VALUE])
 static inline enum vs_err set(struct rig *r, uint32_t n, bool present)
 {
 	uint8_t data[VALUE];
-	struct store_result result;
+	struct txn_result result;
 	struct key k;
 	struct txn t;
 	size_t len;

@@ -178,7 +178,7 @@ struct fixture {
 	atomic_int running, cancelled;
 };
 
-static enum vs_err quick(void *arg, struct bytes request, const struct store_progress *p,
+static enum vs_err quick(void *arg, struct bytes request, const struct vs_progress *p,
 			 struct writer *out, char *why)
 {
 	(void)arg;
@@ -189,7 +189,7 @@ static enum vs_err quick(void *arg, struct bytes request, const struct store_pro
 	return VS_OK;
 }
 
-static enum vs_err fails(void *arg, struct bytes request, const struct store_progress *p,
+static enum vs_err fails(void *arg, struct bytes request, const struct vs_progress *p,
 			 struct writer *out, char *why)
 {
 	(void)arg;
@@ -200,7 +200,7 @@ static enum vs_err fails(void *arg, struct bytes request, const struct store_pro
 	return VS_ERR_CORRUPT_LOG;
 }
 
-static enum vs_err floods(void *arg, struct bytes request, const struct store_progress *p,
+static enum vs_err floods(void *arg, struct bytes request, const struct vs_progress *p,
 			  struct writer *out, char *why)
 {
 	(void)arg;
@@ -213,7 +213,7 @@ static enum vs_err floods(void *arg, struct bytes request, const struct store_pr
 }
 
 /* Works until it is told to stop. */
-static enum vs_err endless(void *arg, struct bytes request, const struct store_progress *p,
+static enum vs_err endless(void *arg, struct bytes request, const struct vs_progress *p,
 			   struct writer *out, char *why)
 {
 	struct fixture *f = arg;

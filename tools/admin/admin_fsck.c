@@ -159,7 +159,7 @@ static enum vs_err name_damaged(struct work *w, struct store *s)
 
 static enum vs_err check_disk(struct work *w, struct store *s)
 {
-	const struct store_progress p = {step, w};
+	const struct vs_progress p = {step, w};
 	struct store_scrub_result r;
 	char text[256];
 	enum vs_err err;
@@ -182,7 +182,7 @@ static enum vs_err check_disk(struct work *w, struct store *s)
 /* An unreachable bucket is a finding, and does not keep the rest from being checked. */
 static enum vs_err check_tier(struct work *w, struct tier *tier)
 {
-	const struct store_progress p = {step, w};
+	const struct vs_progress p = {step, w};
 	struct store_scrub_result r = {.errors = 0};
 	char why[ADMIN_WHY_MAX] = "";
 	enum vs_err err;
@@ -214,7 +214,7 @@ static enum vs_err check_data(struct work *w, struct store *s)
 
 static enum vs_err check(struct work *w, struct store *s, bool mend, struct object_check_result *r)
 {
-	const struct store_progress p = {step, w};
+	const struct vs_progress p = {step, w};
 	const struct object_check_config config = {.mend = mend,
 						   .say = say,
 						   .arg = w,
@@ -379,7 +379,7 @@ static enum vs_err mend_new(struct work *w, struct env *from, struct env *env)
 static enum vs_err salvage_into(struct work *w, struct env *from, struct env *to,
 				struct salvage_result *r)
 {
-	const struct store_progress p = {step, w};
+	const struct vs_progress p = {step, w};
 	const struct salvage_config config = {
 		.from = from, .to = to, .say = say, .arg = w, .progress = &p};
 	enum vs_err err = from->ops->lock(from, "lock");

@@ -144,7 +144,7 @@ static void value_key(struct key *k, uint64_t who, uint64_t i)
 
 static bool propose(struct worker *w, uint64_t i, uint64_t *index)
 {
-	struct store_result r;
+	struct txn_result r;
 	struct key k;
 
 	value_key(&k, w->who, i);
@@ -203,7 +203,7 @@ static bool engine_scan(struct worker *w, uint64_t i)
 
 static bool engine_chunk(struct worker *w, uint64_t i)
 {
-	struct store_result r;
+	struct txn_result r;
 
 	txn_reset(&w->txn);
 	w->txn.data = bytes_of(w->p->data, CHUNK);

@@ -59,7 +59,7 @@ void clustering_config(const struct config *c, struct cluster_config *out)
 }
 
 bool clustering_heal(const struct config *c, struct env *env, enum vs_err damage, bool wait,
-		     const struct node_cancel *cancel, char *why)
+		     const struct vs_cancel *cancel, char *why)
 {
 	struct cluster_config cc;
 	const char *reason;

@@ -21,6 +21,6 @@ const char *clustering_why(void);
  * False: why (CONFIG_WHY_MAX bytes) has the reason and what to do.
  */
 bool clustering_heal(const struct config *c, struct env *env, enum vs_err damage, bool wait,
-		     const struct node_cancel *cancel, char *why);
+		     const struct vs_cancel *cancel, char *why);
 
 #endif

@@ -150,7 +150,7 @@ static bool end_wanted(void *arg)
 	return is_to_end();
 }
 
-static const struct node_cancel on_signal = {end_wanted, NULL};
+static const struct vs_cancel on_signal = {end_wanted, NULL};
 
 /* Replace the closed store by an empty one.  Once mounted, wait for as long as that takes. */
 static bool heal(struct daemon *d, enum vs_err damage)
@@ -551,7 +551,7 @@ static bool renew_or_end_wanted(void *arg)
 /* Until this node has what the others have, or a signal comes. */
 static void catch_up(struct daemon *d)
 {
-	const struct node_cancel cancel = {renew_or_end_wanted, d};
+	const struct vs_cancel cancel = {renew_or_end_wanted, d};
 
 	while ((atomic_load(&d->renew) ||
 		lease_barrier(cluster_lease(replica_cluster(d->replica)), &cancel)) &&

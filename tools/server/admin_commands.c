@@ -17,7 +17,7 @@
 #define REST_NS_MAX 50000000u
 
 struct paced {
-	const struct store_progress *progress;
+	const struct vs_progress *progress;
 	uint64_t worked_from_ns;
 };
 
@@ -36,7 +36,7 @@ static bool paced_step(void *arg, uint64_t done, uint64_t total)
 
 /* --- work ------------------------------------------------------------------------------ */
 
-static enum vs_err snapshot(void *arg, struct bytes request, const struct store_progress *progress,
+static enum vs_err snapshot(void *arg, struct bytes request, const struct vs_progress *progress,
 			    struct writer *w, char *why)
 {
 	const struct admin_commands *c = arg;
@@ -56,7 +56,7 @@ static enum vs_err snapshot(void *arg, struct bytes request, const struct store_
 	return VS_OK;
 }
 
-static enum vs_err sync_all(void *arg, struct bytes request, const struct store_progress *progress,
+static enum vs_err sync_all(void *arg, struct bytes request, const struct vs_progress *progress,
 			    struct writer *w, char *why)
 {
 	const struct admin_commands *c = arg;
@@ -68,13 +68,13 @@ static enum vs_err sync_all(void *arg, struct bytes request, const struct store_
 	return fs_sync(c->fs);
 }
 
-static enum vs_err gc(void *arg, struct bytes request, const struct store_progress *progress,
+static enum vs_err gc(void *arg, struct bytes request, const struct vs_progress *progress,
 		      struct writer *w, char *why)
 {
 	const struct admin_commands *c = arg;
 	struct store_gc_result r = {0};
 	struct paced p = {progress, opstats_now_ns()};
-	struct store_progress slow = {paced_step, &p};
+	struct vs_progress slow = {paced_step, &p};
 	enum vs_err err;
 
 	(void)request;
@@ -93,13 +93,13 @@ static enum vs_err gc(void *arg, struct bytes request, const struct store_progre
 	return VS_OK;
 }
 
-static enum vs_err scrub(void *arg, struct bytes request, const struct store_progress *progress,
+static enum vs_err scrub(void *arg, struct bytes request, const struct vs_progress *progress,
 			 struct writer *w, char *why)
 {
 	const struct admin_commands *c = arg;
 	struct store_scrub_result r = {0};
 	struct paced p = {progress, opstats_now_ns()};
-	struct store_progress slow = {paced_step, &p};
+	struct vs_progress slow = {paced_step, &p};
 	struct node *n = replica_node(c->replica);
 	uint64_t id = store_now_ns(c->store);
 	struct damaged_files damaged;

@@ -101,7 +101,7 @@ static bool step(void *arg, uint64_t done, uint64_t total)
 
 static void run(struct job *j)
 {
-	struct store_progress p = {step, j};
+	struct vs_progress p = {step, j};
 
 	j->err = j->command->run(j->arg, bytes_of(j->request->buf, j->request->len), &p, &j->out,
 				 j->why);

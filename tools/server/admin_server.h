@@ -53,7 +53,7 @@ struct admin_command {
 	 * Do it; put the fields of the answer to out.  On an error why (empty
 	 * before) may be filled with a sentence; the fields are not sent then.
 	 */
-	enum vs_err (*run)(void *arg, struct bytes request, const struct store_progress *progress,
+	enum vs_err (*run)(void *arg, struct bytes request, const struct vs_progress *progress,
 			   struct writer *out, char *why);
 	/* Instead of run: the same with a stream. */
 	enum vs_err (*stream)(void *arg, struct bytes request, struct admin_stream *s,

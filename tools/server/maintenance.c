@@ -155,7 +155,7 @@ const char *keeper_schedule_failure(struct keeper *k)
 
 static void manage_snapshots(struct keeper *k)
 {
-	const struct store_progress progress = {sweep_step, k};
+	const struct vs_progress progress = {sweep_step, k};
 	struct fs *fs = atomic_load(&k->fs);
 
 	k->snapshots_ns = mono_ns();
@@ -242,7 +242,7 @@ static bool scrub_is_due(const struct keeper *k)
 static void scrub_if_due(struct keeper *k)
 {
 	uint64_t wanted = k->node ? node_scrub_wanted(k->node) : 0;
-	struct store_progress p = {step, k};
+	struct vs_progress p = {step, k};
 	struct store_scrub_result r = {0};
 	enum vs_err err;
 

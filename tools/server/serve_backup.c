@@ -126,7 +126,7 @@ static enum vs_err choose_id(const struct admin_commands *c, const struct store_
 
 static enum vs_err open_named(const struct admin_commands *c, const struct store_pin *pin,
 			      struct bytes name, uint64_t base_index,
-			      const struct store_progress *progress, struct named_export **out,
+			      const struct vs_progress *progress, struct named_export **out,
 			      char *why)
 {
 	struct named_snapshot snapshot = {0};
@@ -158,7 +158,7 @@ enum vs_err serve_backup(void *arg, struct bytes request, struct admin_stream *s
 					 .features = FRAME_FEATURES,
 					 .lost = note_loss,
 					 .arg = l};
-	const struct store_progress progress = serve_keep_alive(s);
+	const struct vs_progress progress = serve_keep_alive(s);
 	struct admin_field name, again;
 	bool is_named = !admin_find(request, "snapshot", ADMIN_BYTES, &name);
 	struct store_pin *pin;

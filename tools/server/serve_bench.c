@@ -21,7 +21,7 @@ struct bench {
 	uint64_t count, batch;
 	uint8_t *value;
 	size_t value_len;
-	const struct store_progress *progress;
+	const struct vs_progress *progress;
 	_Atomic uint64_t next, done;
 	atomic_int err;   /* the first (enum vs_err) */
 	atomic_bool stop; /* told to, or a client failed */
@@ -110,7 +110,7 @@ static bool take(void *arg, struct bytes key, struct bytes value)
 /* Remove every key of a benchmark, some in each transaction. */
 static enum vs_err VS_MUST_USE clean(struct bench *b)
 {
-	struct store_result res;
+	struct txn_result res;
 	struct found f;
 	struct key prefix;
 	struct txn t;
@@ -167,7 +167,7 @@ static uint64_t number(struct bytes request, const char *name)
 	return admin_find(request, name, ADMIN_NUMBER, &f) ? 0 : f.number;
 }
 
-enum vs_err serve_kv_bench(void *arg, struct bytes request, const struct store_progress *progress,
+enum vs_err serve_kv_bench(void *arg, struct bytes request, const struct vs_progress *progress,
 			   struct writer *w, char *why)
 {
 	const struct admin_commands *c = arg;

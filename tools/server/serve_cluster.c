@@ -95,7 +95,7 @@ static uint32_t collect_scrubs(struct node *n, struct node_status *st, uint64_t 
 }
 
 enum vs_err serve_put_scrubs(struct node *n, uint64_t scrub, const struct store_scrub_result *own,
-			     const struct store_progress *progress, struct writer *w)
+			     const struct vs_progress *progress, struct writer *w)
 {
 	struct node_status st;
 	uint32_t left;
@@ -201,7 +201,7 @@ static enum vs_err add_member(struct replica *r, const struct member *m, char *w
 	return VS_ERR_EXIST;
 }
 
-enum vs_err serve_member(void *arg, struct bytes request, const struct store_progress *progress,
+enum vs_err serve_member(void *arg, struct bytes request, const struct vs_progress *progress,
 			 struct writer *out, char *why)
 {
 	struct replica *r = ((const struct admin_commands *)arg)->replica;
@@ -230,7 +230,7 @@ enum vs_err serve_member(void *arg, struct bytes request, const struct store_pro
 	return add_member(r, &m, why);
 }
 
-enum vs_err serve_transfer(void *arg, struct bytes request, const struct store_progress *progress,
+enum vs_err serve_transfer(void *arg, struct bytes request, const struct vs_progress *progress,
 			   struct writer *out, char *why)
 {
 	struct node *n = node_of(arg, why);
@@ -271,7 +271,7 @@ static bool others_suffice(struct node *n)
 }
 
 /* Wait until the other reachable voters have applied what is committed now. */
-static enum vs_err await_voters(struct node *n, const struct store_progress *progress)
+static enum vs_err await_voters(struct node *n, const struct vs_progress *progress)
 {
 	struct node_status st;
 	uint64_t commit;
@@ -295,7 +295,7 @@ static enum vs_err await_voters(struct node *n, const struct store_progress *pro
  * This node may hold the last good copy of something.  The scrubs of the others fetch what they
  * lack from it, and one without errors proves that there is a complete copy elsewhere.
  */
-static enum vs_err verify_other_copy(struct replica *r, const struct store_progress *progress,
+static enum vs_err verify_other_copy(struct replica *r, const struct vs_progress *progress,
 				     char *why)
 {
 	struct node *n = replica_node(r);
@@ -337,7 +337,7 @@ static enum vs_err check_others_reachable(struct node *n, char *why)
 	return VS_ERR_BUSY;
 }
 
-enum vs_err serve_rebuild(void *arg, struct bytes request, const struct store_progress *progress,
+enum vs_err serve_rebuild(void *arg, struct bytes request, const struct vs_progress *progress,
 			  struct writer *out, char *why)
 {
 	struct replica *r = ((const struct admin_commands *)arg)->replica;
@@ -361,7 +361,7 @@ enum vs_err serve_rebuild(void *arg, struct bytes request, const struct store_pr
 	return err;
 }
 
-enum vs_err serve_wait(void *arg, struct bytes request, const struct store_progress *progress,
+enum vs_err serve_wait(void *arg, struct bytes request, const struct vs_progress *progress,
 		       struct writer *out, char *why)
 {
 	struct node *n = node_of(arg, why);

@@ -27,7 +27,7 @@ const char *serve_role(struct replica *r);
  */
 enum vs_err VS_MUST_USE serve_put_scrubs(struct node *n, uint64_t scrub,
 					 const struct store_scrub_result *own,
-					 const struct store_progress *progress, struct writer *w);
+					 const struct vs_progress *progress, struct writer *w);
 
 serve_fn serve_member, serve_transfer, serve_rebuild, serve_wait;
 

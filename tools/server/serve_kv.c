@@ -55,7 +55,7 @@ static enum vs_err no_key(struct bytes key, char *why)
 enum vs_err serve_kv_change(struct replica *r, struct bytes key, struct bytes value,
 			    uint64_t *index)
 {
-	struct store_result res = {0};
+	struct txn_result res = {0};
 	unsigned rounds = 0;
 	struct key k;
 	struct txn t;
@@ -88,7 +88,7 @@ static enum vs_err change(const struct admin_commands *c, struct bytes request, 
 	return err;
 }
 
-enum vs_err serve_kv_put(void *arg, struct bytes request, const struct store_progress *progress,
+enum vs_err serve_kv_put(void *arg, struct bytes request, const struct vs_progress *progress,
 			 struct writer *w, char *why)
 {
 	struct bytes key, value = value_of(request, "value");
@@ -105,7 +105,7 @@ enum vs_err serve_kv_put(void *arg, struct bytes request, const struct store_pro
 	return err ? err : change(arg, request, key, value.p ? value : bytes_of("", 0));
 }
 
-enum vs_err serve_kv_get(void *arg, struct bytes request, const struct store_progress *progress,
+enum vs_err serve_kv_get(void *arg, struct bytes request, const struct vs_progress *progress,
 			 struct writer *w, char *why)
 {
 	const struct admin_commands *c = arg;
@@ -132,7 +132,7 @@ enum vs_err serve_kv_get(void *arg, struct bytes request, const struct store_pro
 	return err;
 }
 
-enum vs_err serve_kv_del(void *arg, struct bytes request, const struct store_progress *progress,
+enum vs_err serve_kv_del(void *arg, struct bytes request, const struct vs_progress *progress,
 			 struct writer *w, char *why)
 {
 	const struct admin_commands *c = arg;
@@ -155,7 +155,7 @@ enum vs_err serve_kv_del(void *arg, struct bytes request, const struct store_pro
 	return err ? err : change(c, request, key, bytes_of(NULL, 0));
 }
 
-enum vs_err serve_kv_flush(void *arg, struct bytes request, const struct store_progress *progress,
+enum vs_err serve_kv_flush(void *arg, struct bytes request, const struct vs_progress *progress,
 			   struct writer *w, char *why)
 {
 	const struct admin_commands *c = arg;
@@ -217,7 +217,7 @@ static enum vs_err put_pairs(struct store *s, struct page *p, struct writer *w)
 	return err;
 }
 
-enum vs_err serve_kv_scan(void *arg, struct bytes request, const struct store_progress *progress,
+enum vs_err serve_kv_scan(void *arg, struct bytes request, const struct vs_progress *progress,
 			  struct writer *w, char *why)
 {
 	const struct admin_commands *c = arg;
@@ -275,7 +275,7 @@ static bool count_key(void *arg, struct bytes key, struct bytes value)
 	return true;
 }
 
-enum vs_err serve_kv_size(void *arg, struct bytes request, const struct store_progress *progress,
+enum vs_err serve_kv_size(void *arg, struct bytes request, const struct vs_progress *progress,
 			  struct writer *w, char *why)
 {
 	const struct admin_commands *c = arg;

@@ -28,7 +28,7 @@
 
 _Static_assert(KV_VALUE_MAX + KV_KEY_MAX + 4096 < ADMIN_PAYLOAD_MAX, "a pair fits a frame");
 
-typedef enum vs_err serve_fn(void *arg, struct bytes request, const struct store_progress *progress,
+typedef enum vs_err serve_fn(void *arg, struct bytes request, const struct vs_progress *progress,
 			     struct writer *w, char *why);
 serve_fn serve_kv_put, serve_kv_get, serve_kv_del, serve_kv_scan, serve_kv_size, serve_kv_flush,
 	serve_kv_bench;

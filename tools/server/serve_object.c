@@ -230,8 +230,8 @@ out:
 
 /* --- one object --- */
 
-enum vs_err serve_object_head(void *arg, struct bytes request,
-			      const struct store_progress *progress, struct writer *w, char *why)
+enum vs_err serve_object_head(void *arg, struct bytes request, const struct vs_progress *progress,
+			      struct writer *w, char *why)
 {
 	const struct admin_commands *c = arg;
 	struct object_path p;
@@ -256,8 +256,8 @@ enum vs_err serve_object_head(void *arg, struct bytes request,
 	return VS_OK;
 }
 
-enum vs_err serve_object_delete(void *arg, struct bytes request,
-				const struct store_progress *progress, struct writer *w, char *why)
+enum vs_err serve_object_delete(void *arg, struct bytes request, const struct vs_progress *progress,
+				struct writer *w, char *why)
 {
 	const struct admin_commands *c = arg;
 	struct vfs_call call = call_of_daemon();
@@ -274,8 +274,8 @@ enum vs_err serve_object_delete(void *arg, struct bytes request,
 
 /* --- buckets --- */
 
-enum vs_err serve_bucket_create(void *arg, struct bytes request,
-				const struct store_progress *progress, struct writer *w, char *why)
+enum vs_err serve_bucket_create(void *arg, struct bytes request, const struct vs_progress *progress,
+				struct writer *w, char *why)
 {
 	const struct admin_commands *c = arg;
 	struct vfs_call call = call_of_daemon();
@@ -294,8 +294,8 @@ enum vs_err serve_bucket_create(void *arg, struct bytes request,
 	return err ? failed(why, err, path) : settle(c, &call, &p, 0);
 }
 
-enum vs_err serve_bucket_delete(void *arg, struct bytes request,
-				const struct store_progress *progress, struct writer *w, char *why)
+enum vs_err serve_bucket_delete(void *arg, struct bytes request, const struct vs_progress *progress,
+				struct writer *w, char *why)
 {
 	const struct admin_commands *c = arg;
 	struct vfs_call call = call_of_daemon();
@@ -357,8 +357,8 @@ static enum vs_err VS_MUST_USE put_entries(struct store *s, const struct page *p
 	return VS_OK;
 }
 
-enum vs_err serve_object_list(void *arg, struct bytes request,
-			      const struct store_progress *progress, struct writer *w, char *why)
+enum vs_err serve_object_list(void *arg, struct bytes request, const struct vs_progress *progress,
+			      struct writer *w, char *why)
 {
 	const struct admin_commands *c = arg;
 	struct page *p = malloc(sizeof *p);

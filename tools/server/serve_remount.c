@@ -46,7 +46,7 @@ static enum vs_err refuse(char *why, const char *reason)
 	return VS_ERR_CONFIG;
 }
 
-enum vs_err serve_remount(void *arg, struct bytes request, const struct store_progress *progress,
+enum vs_err serve_remount(void *arg, struct bytes request, const struct vs_progress *progress,
 			  struct writer *out, char *why)
 {
 	struct admin_commands *c = arg;

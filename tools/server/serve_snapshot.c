@@ -32,9 +32,9 @@ static bool keep_alive(void *arg, uint64_t done, uint64_t total)
 	return admin_stream_begin(arg, 0) == VS_OK;
 }
 
-struct store_progress serve_keep_alive(struct admin_stream *s)
+struct vs_progress serve_keep_alive(struct admin_stream *s)
 {
-	return (struct store_progress){keep_alive, s};
+	return (struct vs_progress){keep_alive, s};
 }
 
 enum vs_err serve_snapshot_find(const struct admin_commands *c, struct bytes name,
@@ -73,8 +73,7 @@ static void put_snapshot(struct writer *w, const struct named_snapshot *n)
 }
 
 enum vs_err serve_snapshot_create(void *arg, struct bytes request,
-				  const struct store_progress *progress, struct writer *w,
-				  char *why)
+				  const struct vs_progress *progress, struct writer *w, char *why)
 {
 	const struct admin_commands *c = arg;
 	struct bytes name = field(request, "name");
@@ -103,8 +102,7 @@ enum vs_err serve_snapshot_create(void *arg, struct bytes request,
 }
 
 enum vs_err serve_snapshot_delete(void *arg, struct bytes request,
-				  const struct store_progress *progress, struct writer *w,
-				  char *why)
+				  const struct vs_progress *progress, struct writer *w, char *why)
 {
 	const struct admin_commands *c = arg;
 	struct named_snapshot snapshot;
@@ -159,7 +157,7 @@ static const char *restore_failure(enum vs_err err)
 }
 
 static enum vs_err restore(const struct admin_commands *c, struct bytes request, bool dry_run,
-			   const struct store_progress *progress, struct writer *w, char *why)
+			   const struct vs_progress *progress, struct writer *w, char *why)
 {
 	struct bytes path = field(request, "path");
 	struct named_snapshot snapshot;
@@ -195,21 +193,19 @@ static enum vs_err restore(const struct admin_commands *c, struct bytes request,
 }
 
 enum vs_err serve_snapshot_restore(void *arg, struct bytes request,
-				   const struct store_progress *progress, struct writer *w,
-				   char *why)
+				   const struct vs_progress *progress, struct writer *w, char *why)
 {
 	return restore(arg, request, false, progress, w, why);
 }
 
-enum vs_err serve_snapshot_plan(void *arg, struct bytes request,
-				const struct store_progress *progress, struct writer *w, char *why)
+enum vs_err serve_snapshot_plan(void *arg, struct bytes request, const struct vs_progress *progress,
+				struct writer *w, char *why)
 {
 	return restore(arg, request, true, progress, w, why);
 }
 
 enum vs_err serve_snapshot_schedule(void *arg, struct bytes request,
-				    const struct store_progress *progress, struct writer *w,
-				    char *why)
+				    const struct vs_progress *progress, struct writer *w, char *why)
 {
 	const struct admin_commands *c = arg;
 	struct named_schedule schedule;
@@ -243,7 +239,7 @@ enum vs_err serve_snapshot_list(void *arg, struct bytes request, struct admin_st
 				struct writer *w, char *why)
 {
 	const struct admin_commands *c = arg;
-	const struct store_progress progress = serve_keep_alive(s);
+	const struct vs_progress progress = serve_keep_alive(s);
 	struct history_usage usage[HISTORY_SNAPSHOTS_MAX];
 	struct catalog catalog = {.count = 0};
 	enum vs_err err = replica_barrier(c->replica);
@@ -310,7 +306,7 @@ enum vs_err serve_snapshot_diff(void *arg, struct bytes request, struct admin_st
 				struct writer *w, char *why)
 {
 	const struct admin_commands *c = arg;
-	const struct store_progress progress = serve_keep_alive(s);
+	const struct vs_progress progress = serve_keep_alive(s);
 	struct store_pin *from = NULL, *to = NULL;
 	struct admin_field f;
 	enum vs_err err = replica_barrier(c->replica);

@@ -22,18 +22,15 @@
 #include "tools/server/admin_commands.h"
 
 enum vs_err serve_snapshot_create(void *arg, struct bytes request,
-				  const struct store_progress *progress, struct writer *w,
-				  char *why);
+				  const struct vs_progress *progress, struct writer *w, char *why);
 enum vs_err serve_snapshot_delete(void *arg, struct bytes request,
-				  const struct store_progress *progress, struct writer *w,
-				  char *why);
+				  const struct vs_progress *progress, struct writer *w, char *why);
 enum vs_err serve_snapshot_restore(void *arg, struct bytes request,
-				   const struct store_progress *progress, struct writer *w,
-				   char *why);
-enum vs_err serve_snapshot_plan(void *arg, struct bytes request,
-				const struct store_progress *progress, struct writer *w, char *why);
+				   const struct vs_progress *progress, struct writer *w, char *why);
+enum vs_err serve_snapshot_plan(void *arg, struct bytes request, const struct vs_progress *progress,
+				struct writer *w, char *why);
 enum vs_err serve_snapshot_schedule(void *arg, struct bytes request,
-				    const struct store_progress *progress, struct writer *w,
+				    const struct vs_progress *progress, struct writer *w,
 				    char *why);
 enum vs_err serve_snapshot_list(void *arg, struct bytes request, struct admin_stream *s,
 				struct writer *w, char *why);
@@ -44,6 +41,6 @@ enum vs_err serve_snapshot_diff(void *arg, struct bytes request, struct admin_st
 enum vs_err VS_MUST_USE serve_snapshot_find(const struct admin_commands *c, struct bytes name,
 					    struct named_snapshot *out, char *why);
 /* Progress that keeps the client of a stream waiting, and ends the work if it is gone. */
-struct store_progress serve_keep_alive(struct admin_stream *s);
+struct vs_progress serve_keep_alive(struct admin_stream *s);
 
 #endif

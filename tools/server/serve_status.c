@@ -290,7 +290,7 @@ void serve_put_ops(const struct admin_commands *c, struct writer *w)
 	}
 }
 
-enum vs_err serve_status(void *arg, struct bytes request, const struct store_progress *progress,
+enum vs_err serve_status(void *arg, struct bytes request, const struct vs_progress *progress,
 			 struct writer *w, char *why)
 {
 	(void)request;
@@ -300,7 +300,7 @@ enum vs_err serve_status(void *arg, struct bytes request, const struct store_pro
 	return VS_OK;
 }
 
-enum vs_err serve_ops(void *arg, struct bytes request, const struct store_progress *progress,
+enum vs_err serve_ops(void *arg, struct bytes request, const struct vs_progress *progress,
 		      struct writer *w, char *why)
 {
 	(void)request;

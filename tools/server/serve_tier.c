@@ -60,15 +60,15 @@ static enum vs_err prepare(const struct admin_commands *c)
 	return c->never_writable ? VS_ERR_ROFS : replica_barrier(c->replica);
 }
 
-enum vs_err serve_tier_status(void *arg, struct bytes request,
-			      const struct store_progress *progress, struct writer *w, char *why)
+enum vs_err serve_tier_status(void *arg, struct bytes request, const struct vs_progress *progress,
+			      struct writer *w, char *why)
 {
 	(void)request;
 	(void)progress;
 	return answer(arg, VS_OK, w, why);
 }
 
-enum vs_err serve_tier_flush(void *arg, struct bytes request, const struct store_progress *progress,
+enum vs_err serve_tier_flush(void *arg, struct bytes request, const struct vs_progress *progress,
 			     struct writer *w, char *why)
 {
 	const struct admin_commands *c = arg;
@@ -79,7 +79,7 @@ enum vs_err serve_tier_flush(void *arg, struct bytes request, const struct store
 }
 
 static enum vs_err move_files(const struct admin_commands *c, bool warm, struct bytes request,
-			      const struct store_progress *progress, struct writer *w, char *why)
+			      const struct vs_progress *progress, struct writer *w, char *why)
 {
 	struct tier *t = replica_tier(c->replica);
 	struct object_path found;
@@ -109,20 +109,20 @@ static enum vs_err move_files(const struct admin_commands *c, bool warm, struct 
 	return answer(c, err, w, why);
 }
 
-enum vs_err serve_tier_warm(void *arg, struct bytes request, const struct store_progress *progress,
+enum vs_err serve_tier_warm(void *arg, struct bytes request, const struct vs_progress *progress,
 			    struct writer *w, char *why)
 {
 	return move_files(arg, true, request, progress, w, why);
 }
 
-enum vs_err serve_tier_evict(void *arg, struct bytes request, const struct store_progress *progress,
+enum vs_err serve_tier_evict(void *arg, struct bytes request, const struct vs_progress *progress,
 			     struct writer *w, char *why)
 {
 	return move_files(arg, false, request, progress, w, why);
 }
 
-enum vs_err serve_tier_detach(void *arg, struct bytes request,
-			      const struct store_progress *progress, struct writer *w, char *why)
+enum vs_err serve_tier_detach(void *arg, struct bytes request, const struct vs_progress *progress,
+			      struct writer *w, char *why)
 {
 	const struct admin_commands *c = arg;
 	struct node_status cluster = {.count = 0};
@@ -150,7 +150,7 @@ enum vs_err serve_tier_detach(void *arg, struct bytes request,
 }
 
 enum vs_err serve_tier_take_over(void *arg, struct bytes request,
-				 const struct store_progress *progress, struct writer *w, char *why)
+				 const struct vs_progress *progress, struct writer *w, char *why)
 {
 	const struct admin_commands *c = arg;
 	enum vs_err err = prepare(c);
@@ -175,7 +175,7 @@ static void put_damaged(void *arg, const char *path)
 		admin_put_text(n->w, key, path);
 }
 
-enum vs_err serve_tier_scrub(const struct admin_commands *c, const struct store_progress *progress,
+enum vs_err serve_tier_scrub(const struct admin_commands *c, const struct vs_progress *progress,
 			     struct store_scrub_result *result, struct writer *w, char *why)
 {
 	struct tier *t = replica_tier(c->replica);

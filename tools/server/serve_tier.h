@@ -22,7 +22,7 @@ void serve_put_tier(const struct tier_status *tier, struct writer *w);
 
 /* tier_scrub; the names of damaged files go to w as damaged_fileN, up to 100. */
 enum vs_err VS_MUST_USE serve_tier_scrub(const struct admin_commands *c,
-					 const struct store_progress *progress,
+					 const struct vs_progress *progress,
 					 struct store_scrub_result *result, struct writer *w,
 					 char *why);
 
