@@ -207,9 +207,9 @@ check: ## tests under sanitizers, and every linter
 	$(MAKE) VARIANT=tsan programs $(THREADED:%=build/tsan/tests/%)
 	VARIANT=tsan bash tests/run.sh $(THREADED)
 
-tidy: ## include and style rules (tests/tidy.sh)
-	@sh tests/tidy.sh selftest
-	@sh tests/tidy.sh
+tidy: $(call objs,$(filter-out tests/% %.h,$(ALL_SRC))) ## rules for includes, call cycles and style (tests/tidy.sh)
+	@CC='$(CC)' sh tests/tidy.sh selftest
+	@TIDY_OBJECTS=$(OBJ) sh tests/tidy.sh
 
 # One stamp a file, so that lint runs in parallel and repeats only what changed.
 LINT_EXEMPT := $(shell grep ^t tests/lint-exempt.txt)

@@ -1,8 +1,9 @@
 #!/bin/sh
 # Check the house rules that a script can check.
 #
-#   tidy.sh                 the source tree
+#   tidy.sh                 the source tree, and its object files in TIDY_OBJECTS (build/release/obj)
 #   tidy.sh faults [FILE]   every fault `- Fnn` of FILE (tests/FAULTS.md) is named by a test
+#   tidy.sh cycles          only the call cycles
 #   tidy.sh selftest        a tree with one breach of each rule is reported
 #
 # Prints one line per breach ("file:line: text"); exit 1 when there is one.
@@ -33,6 +34,11 @@ ERRNO='^((engine/base/(err|env_posix)|consensus/net/(transport|tls|socket)[a-z_]
 FUNCTION_LINES=100
 C_LINES=900
 H_LINES=300
+# The most files that may call each other in a cycle, in fs/ and elsewhere.
+FS_CYCLE_FILES=3
+CYCLE_FILES=7
+# Folders whose cycles may still be larger.
+CYCLE_EXEMPT='fs engine/store engine/tier consensus/node'
 
 sources()
 {
@@ -112,6 +118,57 @@ check_folders()
 {
 	sources | sed -n '/^tests\//d; s|/[^/]*\.c$||p' | sort | uniq -c |
 		awk -v max="$FOLDER_FILES" '$1 > max {print $2 ":1: folder has more than " max " .c files"}'
+}
+
+# The global symbols of each source outside tests/, as "file symbol type".  Type U is a use.
+symbols()
+{
+	sources | sed -n '/^tests\//d; s/\.c$//p' | while read -r f; do
+		{ nm -gP "${TIDY_OBJECTS:-build/release/obj}/$f.o" 2>/dev/null || echo '- unreadable'; } |
+			sed "s|^|$f.c |"
+	done
+}
+
+# A file calls another if it uses a symbol of it.  A cycle is a strongly connected component.
+check_cycles()
+{
+	symbols | awk -v fs_max="$FS_CYCLE_FILES" -v other_max="$CYCLE_FILES" -v exempt="$CYCLE_EXEMPT" '
+	function visit(start, from,    count, i, used) {
+		if ((start, from) in reaches)
+			return
+		reaches[start, from]
+		count = split(uses[from], used, " ")
+		for (i = 1; i <= count; i++)
+			if (used[i] in owner)
+				visit(start, owner[used[i]])
+	}
+	function is_exempt(path,    i, folders) {
+		for (i = split(exempt, folders, " "); i; i--)
+			if (index(path, folders[i] "/") == 1)
+				return 1
+		return 0
+	}
+	$1 != file[files] {file[++files] = $1}
+	$3 == "unreadable" {print $1 ":1: has no object file; run make tidy"; next}
+	$3 == "U" {uses[$1] = uses[$1] " " $2; next}
+	{owner[$2] = $1}
+	END {
+		for (a = 1; a <= files; a++)
+			visit(file[a], file[a])
+		for (a = 1; a <= files; a++) {
+			size = checked = 0; names = ""; max = other_max
+			for (b = a; b <= files; b++) {
+				if (b in placed || !((file[a], file[b]) in reaches && (file[b], file[a]) in reaches))
+					continue
+				placed[b]; size++; names = names " " file[b]
+				checked += !is_exempt(file[b])
+				if (file[b] ~ /^fs\//)
+					max = fs_max
+			}
+			if (checked && size > max)
+				print file[a] ":1: call cycle of " size " files, more than " max ":" names
+		}
+	}'
 }
 
 check_pure()
@@ -221,6 +278,7 @@ all()
 	check_calls "$tmp"
 	check_sizes
 	check_folders
+	check_cycles
 	check_text
 	check_invariants
 	check_faults tests/FAULTS.md
@@ -239,6 +297,35 @@ seed()
 	f=$dir/$1
 	shift
 	printf '%s\n' "$@" >"$f"
+}
+
+# ring FOLDER COUNT: make that many files, each of which calls the next, and their objects
+ring()
+{
+	name=$(echo "$1" | tr / _)
+	mkdir -p "$dir/build/release/obj/$1"
+	for i in $(seq "$2"); do
+		next=$name$((i % $2 + 1))
+		seed "$1/$i.c" "void $next(void);" "void $name$i(void) { $next(); }"
+		${CC:-cc} -c "$f" -o "$dir/build/release/obj/$1/$i.o" || exit 1
+	done
+}
+
+selftest_cycles()
+{
+	rm -rf "${dir:?}"/*
+	ring fs/allowed $FS_CYCLE_FILES
+	ring fs/large $((FS_CYCLE_FILES + 1))
+	ring engine/allowed $CYCLE_FILES
+	ring engine/large $((CYCLE_FILES + 1))
+	ring engine/stale $((CYCLE_FILES + 1))
+	rm "$dir/engine/stale/1.c"
+	seed tools/unbuilt.c ''
+	(cd "$dir" && TIDY_OBJECTS='' CYCLE_EXEMPT='' check_cycles) >"$dir/report"
+	expect 'fs/large/1.c:1: call cycle of 4 files, more than 3: fs/large/1.c fs/large/2.c'
+	expect 'engine/large/1.c:1: call cycle of 8 files, more than 7'
+	expect 'tools/unbuilt.c:1: has no object file'
+	[ "$(wc -l <"$dir/report")" = 3 ] || { echo 'selftest: cycles:'; cat "$dir/report"; exit 1; }
 }
 
 selftest()
@@ -287,21 +374,25 @@ selftest()
 	expect 'tools/admin:1: folder has more'
 	expect 'invariant E2 has no test'
 	expect 'invariant E3 has no assert'
-	[ "$(wc -l <"$dir/report")" = 23 ] || { echo 'selftest: too much reported:'; cat "$dir/report"; exit 1; }
+	expect 'engine/inv.c:1: has no object file'
+	[ "$(grep -vc 'no object file' "$dir/report")" = 23 ] ||
+		{ echo 'selftest: too much reported:'; cat "$dir/report"; exit 1; }
 	TIDY_ROOT=$dir sh "$self" faults "$dir/faults.md" >"$dir/report"
 	expect 'fault F08 has no test'
 	[ "$(wc -l <"$dir/report")" = 1 ] || { echo 'selftest: faults'; exit 1; }
+	selftest_cycles
 }
 
 case ${1:-all} in
 all) found=$(all) ;;
+cycles) found=$(check_cycles) ;;
 faults) found=$(check_faults "${2:-tests/FAULTS.md}") ;;
 selftest)
 	selftest
 	exit
 	;;
 *)
-	echo 'usage: tidy.sh [faults [FILE] | selftest]' >&2
+	echo 'usage: tidy.sh [cycles | faults [FILE] | selftest]' >&2
 	exit 2
 	;;
 esac
