@@ -56,10 +56,10 @@ static enum vs_err form(struct cluster *c)
 	uint8_t id[8];
 	struct key k;
 	struct txn t;
-	enum vs_err err = object_sweep_sessions(c->store, 0);
+	enum vs_err err = object_sweep_sessions(store_keyspace(c->store), 0);
 
 	if (!err)
-		err = object_format(c->store, c->owner.uid, c->owner.gid, 0755);
+		err = object_format(store_keyspace(c->store), c->owner.uid, c->owner.gid, 0755);
 	if (err)
 		return err;
 	put_le64(id, c->identity.cluster);
@@ -84,7 +84,7 @@ enum vs_err cluster_history_id(struct store *s, uint64_t *out)
 	cluster_key(&k, "cluster");
 	err = store_get(s, &k, parts, 8, &len);
 	if (!err)
-		err = object_get(s, OBJECT_ROOT, &raw, &root);
+		err = object_get(store_keyspace(s), OBJECT_ROOT, &raw, &root);
 	if (err)
 		return err;
 	put_le64(parts + 8, (uint64_t)root.btime_ns);
@@ -168,7 +168,7 @@ uint32_t cluster_record_count(struct store *s)
 	uint32_t count = 0;
 
 	cluster_key(&prefix, "node/");
-	for (k = prefix; !object_first_key(s, &prefix, &k); key_advance(&k))
+	for (k = prefix; !object_first_key(store_keyspace(s), &prefix, &k); key_advance(&k))
 		count++;
 	return count;
 }
@@ -241,7 +241,7 @@ enum vs_err cluster_forget(struct store *s)
 		else
 			key_kind(&prefix, KEY_LEASE);
 		k = prefix;
-		for (err = VS_OK; !err && !(err = object_first_key(s, &prefix, &k));
+		for (err = VS_OK; !err && !(err = object_first_key(store_keyspace(s), &prefix, &k));
 		     txn_reset(&t)) {
 			t.use_reserve = true;
 			txn_del(&t, &k);
@@ -290,9 +290,9 @@ static enum vs_err enter(struct cluster *c)
 		return VS_OK; /* the answer was lost */
 	new.old_session = old.session == c->session ? old.old_session : old.session;
 	new.old_lanes = old.lanes;
-	err = object_sweep_session(c->store, old.old_session, NULL);
+	err = object_sweep_session(store_keyspace(c->store), old.old_session, NULL);
 	if (!err)
-		err = object_sweep_session(c->store, new.old_session, NULL);
+		err = object_sweep_session(store_keyspace(c->store), new.old_session, NULL);
 	if (!err)
 		err = sweep_lanes(c, old.old_lanes);
 	if (err)
@@ -379,9 +379,9 @@ static enum vs_err tend_sessions_of(struct cluster *c, uint32_t id)
 		err = end_session(c, id, &r);
 	if (!err && has_ended(c, r.session)) {
 		ended_key(&ended, r.session);
-		err = object_sweep_session(c->store, r.session, &ended);
+		err = object_sweep_session(store_keyspace(c->store), r.session, &ended);
 	}
-	return err ? err : object_sweep_session(c->store, r.old_session, NULL);
+	return err ? err : object_sweep_session(store_keyspace(c->store), r.old_session, NULL);
 }
 
 /* The leader's duty. */
@@ -390,7 +390,8 @@ static void tend_sessions(struct cluster *c)
 	struct key prefix, k;
 
 	cluster_key(&prefix, "node/");
-	for (k = prefix; !object_first_key(c->store, &prefix, &k); key_advance(&k)) {
+	for (k = prefix; !object_first_key(store_keyspace(c->store), &prefix, &k);
+	     key_advance(&k)) {
 		char id[16];
 
 		snprintf(id, sizeof id, "%.*s", k.len - prefix.len, (const char *)k.b + prefix.len);

@@ -1,117 +1,129 @@
 /*
- * replica: one node's copy of the state, as the file system sees it: propose
- * a transaction, wait for durability.
+ * replica: the replicated state as the file system sees it.
  *
- * What it is: the thread shell around a store; the seam where consensus
- * orders.  Reads go to the store itself (replica_store).  Without a cluster it
- * is a group of one: a proposal is ordered and applied in the calling thread.
- * With one (cluster.h) it returns when a majority has the proposal and this
- * node applied it; a call without a majority gives up with VS_ERR_NO_QUORUM.
+ * This is the only interface between fs/ and the layers below it, and it hands out nothing of
+ * theirs but keyspaces.  Every call could be served over a network.  The process that runs a
+ * replica opens and manages it through replica_host.h.
  *
- * It owns the background threads: one keeps spare segments ready and makes the
- * disk follow acknowledged operations, one does checkpoints, collection and
- * cleaning.
+ * Without a cluster, a proposal is ordered and applied in the calling thread, and reads are always
+ * current.  In a cluster, a proposal returns when a majority has it and this node has applied it.
+ * A read may then miss what other nodes have committed, unless it follows a barrier or the read
+ * lease covers its object.  A call that finds no majority returns VS_ERR_NO_QUORUM.
  *
  * Thread rule: thread-safe.
  */
 #ifndef VS_CONSENSUS_REPLICA_H
 #define VS_CONSENSUS_REPLICA_H
 
-#include "consensus/cluster.h"
-#include "engine/object/object.h"
-#include "engine/tier/tier.h"
+#include "engine/base/callback.h"
+#include "engine/store/keyspace.h"
+
+#define REPLICA_DATA_MAX (8u << 20) /* bytes of txn.data */
 
 struct replica;
 
-struct replica_config {
-	struct store *store; /* outlives the replica */
-	uint32_t uid, gid;   /* owner of the root directory of a new store */
-	/*
-	 * Called once, from any thread, when the device failed: nothing is
-	 * acknowledged any more and the process must end.
-	 */
-	void (*failed)(void *arg, enum vs_err err);
-	void *arg;
-	/* Start no threads: the owner calls the steps below (one thread, one order of events). */
-	bool stepped;
-	bool read_only; /* see replica_set_read_only */
-	/* NULL: a group of one.  The store was opened with member = true, else. */
-	const struct cluster_config *cluster;
-	struct env *env; /* of the data directory; with cluster only */
-	/*
-	 * A whole copy of the others' state is complete beside the store: close
-	 * everything and start again; store_open puts it in place.  Only tells somebody
-	 * to do that.  A cluster needs it.
-	 */
-	void (*renew)(void *arg);
-	void (*drain)(void *arg);       /* see node_config; renew follows */
-	const struct tier_config *tier; /* NULL: data in an object store cannot be read */
-};
+/* --- properties; none of these blocks --- */
 
-/*
- * Undo what earlier sessions left behind, make the root directory of a new
- * store, take a session, start the threads.  In a cluster that waits for a
- * leader, and so do calls; this one does not.
- */
-enum vs_err VS_MUST_USE replica_open(const struct replica_config *config, struct replica **out);
-/* Stop the threads.  No call is under way. */
-void replica_close(struct replica *r);
-
-/*
- * What the threads do, once; for a stepped replica.  follow: sync what was
- * ordered, prepare a segment.  maintain: one round of store_maintain and of the
- * cluster's duties, true when there is more to do at once.
- */
-void replica_step_follow(struct replica *r);
-bool replica_step_maintain(struct replica *r);
-
-struct store *replica_store(struct replica *r);
-
-/* The session of this mount: owner of its pending and unlinked objects. */
+/* The session of this mount, which owns its pending and unlinked objects and its locks. */
 uint64_t replica_session(struct replica *r);
+bool replica_clustered(const struct replica *r);
+/* Whether a proposal can be expected to finish soon.  Always true without a cluster. */
+bool replica_has_leader(struct replica *r);
+/* Background work that adds or deletes anything asks this first. */
+bool replica_is_read_only(struct replica *r);
+/* The largest chunk: a power of two that never changes. */
+uint32_t replica_chunk_bytes(struct replica *r);
+/* The clock of leases.  It keeps running while the machine is suspended. */
+uint64_t replica_mono_ns(struct replica *r);
 
-/*
- * Order and apply.  On VS_OK it is visible on this node and survives kill -9;
- * use replica_sync for durability.  VS_ERR_COND: evaluate again.
- */
+/* --- reading and changing --- */
+
+/* The present state.  The pointer is valid as long as the replica. */
+struct keyspace *replica_keyspace(struct replica *r);
+/* A bound above every id that was given out by a node whose changes are visible here. */
+enum vs_err VS_MUST_USE replica_ids_end(struct replica *r, uint64_t *end);
+
+/* As keyspace_propose.  On VS_OK the change survives kill -9, but not yet a power loss. */
 enum vs_err VS_MUST_USE replica_propose(struct replica *r, const struct txn *t,
 					struct txn_result *out);
-
-/* Wait until index is durable; or have w->done called then (log_sync_async). */
+/* The index of the latest transaction that is visible here. */
+uint64_t replica_last_index(struct replica *r);
+/* Wait until index is durable. */
 enum vs_err VS_MUST_USE replica_sync(struct replica *r, uint64_t index);
+/* Call w->done when w->index is durable: from this call, or from the thread that is syncing. */
 void replica_sync_async(struct replica *r, struct sync_waiter *w);
 
-/*
- * A read-only replica starts no change of its own: background work that deletes or adds anything
- * asks replica_is_read_only first.  A member still applies the changes of the others, and as
- * their leader collects the data that they removed.
- */
-void replica_set_read_only(struct replica *r, bool read_only);
-bool replica_is_read_only(struct replica *r);
-
-bool replica_clustered(const struct replica *r);
-/*
- * Return when the store holds everything that was acknowledged on any node
- * before the call.  At once for a group of one.  VS_ERR_NO_QUORUM, _STOPPED.
- */
+/* Return when reads see everything that was acknowledged on any node before the call. */
 enum vs_err VS_MUST_USE replica_barrier(struct replica *r);
-/* store_space, with no more available than the other nodes have (node_free_space). */
-enum vs_err VS_MUST_USE replica_space(struct replica *r, struct store_space *out);
-/* See node_set_observer; before the first call of a user.  Never called in a group of one. */
-void replica_set_observer(struct replica *r, node_seen_fn seen, void *arg);
-/* The group as this node sees it.  False for a group of one. */
-bool replica_cluster_status(struct replica *r, struct node_status *out);
-/* See cluster_rebuild.  VS_ERR_NOTSUP for a group of one. */
-enum vs_err VS_MUST_USE replica_rebuild(struct replica *r);
-/* For changes of the group; NULL for a group of one. */
-struct node *replica_node(struct replica *r);
-struct cluster *replica_cluster(struct replica *r);
 
-/* NULL, and a status of zeros, without replica_config.tier. */
-struct tier *replica_tier(struct replica *r);
-void replica_tier_status(struct replica *r, struct tier_status *out);
+/* --- changes by other nodes --- */
 
-/* Tell the maintenance thread that there is something to do. */
+/*
+ * Report each transaction of another node that took effect, in log order.  observe runs in the
+ * thread that applies, so it must be quick and must not propose.  After this returns, the
+ * previous observer is not called any more.  observe may be NULL.
+ */
+typedef void (*replica_observer_fn)(void *arg, struct bytes txn);
+void replica_set_observer(struct replica *r, replica_observer_fn observe, void *arg);
+
+/* --- the read lease; in a cluster only.  lease/lease.h states the protocol. --- */
+
+/* An object that is about to change. */
+struct replica_recall {
+	uint64_t id;
+	uint64_t dir; /* the directory where it loses a name; 0: none; or REPLICA_RECALL_ACL */
+};
+#define REPLICA_RECALL_ACL UINT64_MAX /* a kernel keeps an ACL as long as the name */
+
+/*
+ * Withdraw what was derived from an object that the lease no longer covers.  False: not done
+ * yet; it is called again.  It may block and propose only for this node's own changes, for
+ * which it runs in the proposing thread.  It is not called for an own txn.visible.
+ */
+typedef bool (*replica_recall_fn)(void *arg, const struct replica_recall *what, bool own);
+
+/* Hold a lease whenever it is used.  Not concurrently with detach.  VS_ERR_NOMEM. */
+enum vs_err VS_MUST_USE replica_lease_attach(struct replica *r, uint32_t lease_ms,
+					     replica_recall_fn recall, void *arg);
+/* Stop using the lease.  Returns when no recall is under way. */
+void replica_lease_detach(struct replica *r);
+
+struct replica_cover {
+	bool object;       /* reads see every committed change of the object */
+	bool names;        /* they see at least every loss of one of its names */
+	uint64_t until_ms; /* until then (replica_mono_ns), a recall precedes any further change */
+	uint64_t epoch;
+};
+/* Does not block; counts as a use of the lease. */
+struct replica_cover replica_lease_covers(struct replica *r, uint64_t id);
+/* A barrier that also renews the lease.  cancel may be NULL.  VS_ERR_INTR. */
+enum vs_err VS_MUST_USE replica_lease_barrier(struct replica *r, const struct vs_cancel *cancel);
+/* Recall an object from the other nodes ahead of a change.  It stays so during *epoch. */
+enum vs_err VS_MUST_USE replica_lease_announce(struct replica *r, uint64_t id, uint64_t *epoch);
+
+/* --- space --- */
+
+/* What can be written now.  In a cluster it is no more than the fullest node has. */
+struct replica_space {
+	uint64_t total_bytes; /* used and available */
+	uint64_t avail_bytes;
+	uint64_t sure_bytes; /* the part that is certain to be there for file data */
+};
+enum vs_err VS_MUST_USE replica_space(struct replica *r, struct replica_space *out);
+
+/* The figures of statfs(2). */
+struct replica_capacity {
+	uint64_t total_bytes, avail_bytes; /* with the object store tier, if there is one */
+	uint64_t metadata_bytes;           /* available for records and names */
+	uint64_t objects;
+};
+/* reserved_bytes are taken off what is available. */
+enum vs_err VS_MUST_USE replica_capacity(struct replica *r, uint64_t reserved_bytes,
+					 struct replica_capacity *out);
+
+/* Space is short.  True after a brief wait if moving data to the tier may still free some. */
+bool replica_wait_for_space(struct replica *r);
+/* Collect garbage soon. */
 void replica_kick(struct replica *r);
 
 #endif

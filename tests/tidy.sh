@@ -20,7 +20,7 @@ FOLDERS='engine/base engine/log engine/tree engine/store engine/object engine/sn
 	tools/common tools/s3 tools/server tools/daemon,tools/admin,tools/bench
 	tests'
 # All that the file system may include from the consensus layer.
-FS_API='^consensus/(replica|lease/lease)[.]h$'
+FS_API='^consensus/replica(_host)?[.]h$'
 # A *_int.h header is private to its folder, except that export, repair and the tier walk the store's tree.
 SHARED_PRIVATE='^engine/(snapshot|repair|tier) engine/store/store_int[.]h$|^fs/snapshot fs/vfs/fs_int[.]h$'
 FOLDER_FILES=28

@@ -48,7 +48,7 @@ static enum vs_err add_item(struct store *s, struct lease_changes *c, const stru
 
 	if (k[0] == KEY_ENTRY) {
 		add_change(c, id, 0);
-		err = object_lookup(s, id, name, &e);
+		err = object_lookup(store_keyspace(s), id, name, &e);
 		if (!err)
 			add_change(c, e.object, id);
 	} else if (k[0] == KEY_LOCK) {
@@ -57,7 +57,7 @@ static enum vs_err add_item(struct store *s, struct lease_changes *c, const stru
 		   (k[0] == KEY_OBJECT && (it->kind != TXN_MAX || it->off != OBJECT_OFF_ATIME))) {
 		/* No holder knows an object before it has applied its creation. */
 		if (!conditional && it->kind == TXN_PUT)
-			err = object_get(s, id, &raw, &o);
+			err = object_get(store_keyspace(s), id, &raw, &o);
 		if (!err)
 			add_change(c, id,
 				   bytes_starts(name, bytes_of("system.", 7)) ? LEASE_ACL : 0);

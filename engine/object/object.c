@@ -137,19 +137,19 @@ enum vs_err object_dirent_decode(struct bytes key, struct bytes v, struct object
 
 /* --- reading --- */
 
-enum vs_err object_get(struct store *s, uint64_t id, struct object_raw *raw, struct object *out)
+enum vs_err object_get(struct keyspace *ks, uint64_t id, struct object_raw *raw, struct object *out)
 {
 	struct key k;
 	enum vs_err err;
 
 	key_u64(&k, KEY_OBJECT, id);
-	err = store_get(s, &k, raw->b, sizeof raw->b, &raw->len);
+	err = keyspace_get(ks, &k, raw->b, sizeof raw->b, &raw->len);
 	if (!err && raw->len > sizeof raw->b)
 		err = VS_ERR_CORRUPT_VALUE;
 	return err ? err : object_decode(bytes_of(raw->b, raw->len), out);
 }
 
-enum vs_err object_lookup(struct store *s, uint64_t bucket, struct bytes name,
+enum vs_err object_lookup(struct keyspace *ks, uint64_t bucket, struct bytes name,
 			  struct object_entry *out)
 {
 	uint8_t v[ENTRY_FIXED];
@@ -160,7 +160,7 @@ enum vs_err object_lookup(struct store *s, uint64_t bucket, struct bytes name,
 	if (!name.len || name.len > KEY_NAME_MAX)
 		return name.len ? VS_ERR_NAMETOOLONG : VS_ERR_NOENT;
 	key_u64_name(&k, KEY_ENTRY, bucket, name);
-	err = store_get(s, &k, v, sizeof v, &len);
+	err = keyspace_get(ks, &k, v, sizeof v, &len);
 	return err ? err : object_entry_decode(bytes_of(v, len), out);
 }
 
@@ -254,9 +254,9 @@ void object_txn_relink(struct txn *t, uint64_t bucket, struct bytes name,
 	touch_bucket(t, bucket, 0, now_ns);
 }
 
-enum vs_err object_format(struct store *s, uint32_t uid, uint32_t gid, uint32_t mode)
+enum vs_err object_format(struct keyspace *ks, uint32_t uid, uint32_t gid, uint32_t mode)
 {
-	int64_t now = (int64_t)store_now_ns(s);
+	int64_t now = (int64_t)keyspace_now_ns(ks);
 	struct object root = {.mode = S_IFDIR | (mode & 07777),
 			      .uid = uid,
 			      .gid = gid,
@@ -275,11 +275,11 @@ enum vs_err object_format(struct store *s, uint32_t uid, uint32_t gid, uint32_t 
 	key_u64(&k, KEY_OBJECT, OBJECT_ROOT);
 	txn_if_absent(&t, &k);
 	object_txn_put(&t, OBJECT_ROOT, &root, NULL);
-	err = store_propose(s, &t, &res);
+	err = keyspace_propose(ks, &t, &res);
 	txn_fini(&t);
 	if (err == VS_ERR_COND)
 		return VS_OK; /* there is one already */
-	return err ? err : store_sync(s, res.index);
+	return err ? err : keyspace_sync(ks, res.index);
 }
 
 /* --- extended attributes --- */
@@ -304,14 +304,14 @@ bool object_xattr_chunk(struct bytes v, uint64_t *index, uint32_t *data_off)
 	return true;
 }
 
-enum vs_err object_value_get(struct store *s, const struct key *k, void *buf, size_t cap,
+enum vs_err object_value_get(struct keyspace *ks, const struct key *k, void *buf, size_t cap,
 			     size_t *len)
 {
 	uint8_t v[TREE_VALUE_MAX];
 	uint64_t index;
 	uint32_t off;
 	size_t n;
-	enum vs_err err = store_get(s, k, v, sizeof v, &n);
+	enum vs_err err = keyspace_get(ks, k, v, sizeof v, &n);
 
 	if (err)
 		return err;
@@ -325,29 +325,30 @@ enum vs_err object_value_get(struct store *s, const struct key *k, void *buf, si
 	*len = get_le32(v + 13);
 	if (*len > OBJECT_VALUE_MAX)
 		return VS_ERR_CORRUPT_VALUE;
-	return *len <= cap ? store_chunk_read(s, index, off, 0, buf, (uint32_t)*len) : VS_OK;
+	return *len <= cap ? keyspace_chunk_read(ks, index, off, 0, buf, (uint32_t)*len) : VS_OK;
 }
 
-enum vs_err object_xattr_get(struct store *s, uint64_t id, struct bytes name, void *buf, size_t cap,
-			     size_t *len)
+enum vs_err object_xattr_get(struct keyspace *ks, uint64_t id, struct bytes name, void *buf,
+			     size_t cap, size_t *len)
 {
 	struct key k;
 	enum vs_err err;
 
 	key_u64_name(&k, KEY_XATTR, id, name);
-	err = object_value_get(s, &k, buf, cap, len);
+	err = object_value_get(ks, &k, buf, cap, len);
 	return err == VS_ERR_NOENT ? VS_ERR_NODATA : err;
 }
 
 /* The present value goes, and its chunk with it. */
-static enum vs_err drop_value(struct store *s, struct txn *t, const struct key *k, bool *present)
+static enum vs_err drop_value(struct keyspace *ks, struct txn *t, const struct key *k,
+			      bool *present)
 {
 	uint8_t v[TREE_VALUE_MAX];
 	uint64_t index;
 	uint32_t off;
 	struct key chunk;
 	size_t n;
-	enum vs_err err = store_get(s, k, v, sizeof v, &n);
+	enum vs_err err = keyspace_get(ks, k, v, sizeof v, &n);
 
 	*present = err == VS_OK;
 	if (err)
@@ -360,12 +361,12 @@ static enum vs_err drop_value(struct store *s, struct txn *t, const struct key *
 	return VS_OK;
 }
 
-enum vs_err object_txn_value(struct store *s, struct txn *t, const struct key *k,
+enum vs_err object_txn_value(struct keyspace *ks, struct txn *t, const struct key *k,
 			     struct bytes value)
 {
 	uint8_t v[TREE_VALUE_MAX];
 	bool present;
-	enum vs_err err = drop_value(s, t, k, &present);
+	enum vs_err err = drop_value(ks, t, k, &present);
 
 	vs_assert(value.len <= OBJECT_VALUE_MAX);
 	if (err)
@@ -391,14 +392,14 @@ enum vs_err object_txn_value(struct store *s, struct txn *t, const struct key *k
 	return VS_OK;
 }
 
-enum vs_err object_txn_xattr(struct store *s, struct txn *t, uint64_t id, struct bytes name,
+enum vs_err object_txn_xattr(struct keyspace *ks, struct txn *t, uint64_t id, struct bytes name,
 			     struct bytes value)
 {
 	struct key k;
 
 	vs_assert(name.len && name.len <= KEY_NAME_MAX && value.len <= OBJECT_XATTR_MAX);
 	key_u64_name(&k, KEY_XATTR, id, name);
-	return object_txn_value(s, t, &k, value);
+	return object_txn_value(ks, t, &k, value);
 }
 
 struct xattr_drop {
@@ -423,7 +424,7 @@ static bool drop_one_xattr(void *arg, struct bytes key, struct bytes value)
 	return ++d->count < d->max && !d->t->bad;
 }
 
-enum vs_err object_txn_drop_xattrs(struct store *s, struct txn *t, uint64_t id, uint32_t max,
+enum vs_err object_txn_drop_xattrs(struct keyspace *ks, struct txn *t, uint64_t id, uint32_t max,
 				   uint32_t *count)
 {
 	struct xattr_drop d = {.t = t, .max = max};
@@ -432,12 +433,12 @@ enum vs_err object_txn_drop_xattrs(struct store *s, struct txn *t, uint64_t id, 
 
 	vs_assert(max);
 	key_u64(&prefix, KEY_XATTR, id);
-	err = store_scan(s, NULL, &prefix, &prefix, drop_one_xattr, &d);
+	err = keyspace_scan(ks, &prefix, &prefix, drop_one_xattr, &d);
 	*count = d.count;
 	return err ? err : t->bad;
 }
 
-enum vs_err object_txn_delete(struct store *s, struct txn *t, uint64_t id,
+enum vs_err object_txn_delete(struct keyspace *ks, struct txn *t, uint64_t id,
 			      const struct object_raw *raw, const struct object *o)
 {
 	uint32_t xattrs = 0;
@@ -449,14 +450,14 @@ enum vs_err object_txn_delete(struct store *s, struct txn *t, uint64_t id,
 	txn_if_value(t, &k, bytes_of(raw->b, raw->len));
 	txn_del(t, &k);
 	if (o->flags & (OBJECT_HAS_XATTR | OBJECT_HAS_ACL | OBJECT_HAS_DEFACL))
-		err = object_txn_drop_xattrs(s, t, id, XATTRS_AT_ONCE, &xattrs);
+		err = object_txn_drop_xattrs(ks, t, id, XATTRS_AT_ONCE, &xattrs);
 	if (xattrs == XATTRS_AT_ONCE) { /* there may be any number of them */
 		key_u64(&k, KEY_GARBAGE, id);
 		txn_put(t, &k, bytes_of(NULL, 0));
 	}
 	if (!err && o->content)
-		err = object_txn_drop_content(s, t, o->content);
+		err = object_txn_drop_content(ks, t, o->content);
 	if (!err && (o->flags & OBJECT_RESERVED))
-		err = object_txn_unreserve(s, t, id);
+		err = object_txn_unreserve(ks, t, id);
 	return err;
 }

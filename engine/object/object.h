@@ -26,13 +26,13 @@
  * again.  Directories change by ADD and MAX on fields of their record, so two
  * creations in one directory do not conflict.
  *
- * Thread rule: pure but for the functions that take a store, which are
+ * Thread rule: pure but for the functions that take a keyspace, which are
  * thread-safe.
  */
 #ifndef VS_ENGINE_OBJECT_H
 #define VS_ENGINE_OBJECT_H
 
-#include "engine/store/store.h"
+#include "engine/store/keyspace.h"
 
 #define OBJECT_ROOT 1u
 #define OBJECT_RECOVERED_ROOT 2u /* optional, and without an entry */
@@ -129,10 +129,10 @@ struct bytes object_path_next(struct bytes *path);
 /* --- reading ------------------------------------------------------------------ */
 
 /* Read and decode the record; out->tail points into raw.  VS_ERR_NOENT. */
-enum vs_err VS_MUST_USE object_get(struct store *s, uint64_t id, struct object_raw *raw,
+enum vs_err VS_MUST_USE object_get(struct keyspace *ks, uint64_t id, struct object_raw *raw,
 				   struct object *out);
 /* VS_ERR_NOENT. */
-enum vs_err VS_MUST_USE object_lookup(struct store *s, uint64_t bucket, struct bytes name,
+enum vs_err VS_MUST_USE object_lookup(struct keyspace *ks, uint64_t bucket, struct bytes name,
 				      struct object_entry *out);
 
 /*
@@ -140,7 +140,7 @@ enum vs_err VS_MUST_USE object_lookup(struct store *s, uint64_t bucket, struct b
  * clips to the file's size.  Any alignment.  VS_ERR_CORRUPT_CHUNK, _IO_READ,
  * VS_ERR_STALE when the content was collected meanwhile.
  */
-enum vs_err VS_MUST_USE object_read(struct store *s, uint64_t content, uint64_t off, void *buf,
+enum vs_err VS_MUST_USE object_read(struct keyspace *ks, uint64_t content, uint64_t off, void *buf,
 				    size_t len);
 
 /*
@@ -148,8 +148,8 @@ enum vs_err VS_MUST_USE object_read(struct store *s, uint64_t content, uint64_t 
  * a content, size = end of file, where a hole always begins.  VS_ERR_NXIO:
  * off >= size or no data behind off.
  */
-enum vs_err VS_MUST_USE object_seek(struct store *s, uint64_t content, uint64_t size, uint64_t off,
-				    bool hole, uint64_t *out);
+enum vs_err VS_MUST_USE object_seek(struct keyspace *ks, uint64_t content, uint64_t size,
+				    uint64_t off, bool hole, uint64_t *out);
 
 /* --- changes; each adds to a transaction ---------------------------------------- */
 
@@ -184,15 +184,15 @@ void object_txn_relink(struct txn *t, uint64_t bucket, struct bytes name,
  * or by switching contents).  The chunks carry their references already
  * (txn_chunk, txn_ref).
  */
-enum vs_err VS_MUST_USE object_txn_extents(struct store *s, struct txn *t, uint64_t content,
+enum vs_err VS_MUST_USE object_txn_extents(struct keyspace *ks, struct txn *t, uint64_t content,
 					   const struct object_extent *e, uint32_t n, bool to_end,
 					   uint32_t max_extents, int64_t *alloc_delta);
 /* Make [start, end), whole blocks (UINT64_MAX: everything behind), a hole; likewise. */
-enum vs_err VS_MUST_USE object_txn_hole(struct store *s, struct txn *t, uint64_t content,
+enum vs_err VS_MUST_USE object_txn_hole(struct keyspace *ks, struct txn *t, uint64_t content,
 					uint64_t start, uint64_t end, uint32_t max_extents,
 					int64_t *alloc_delta);
 
-enum vs_err VS_MUST_USE object_txn_extent(struct store *s, struct txn *t, uint64_t content,
+enum vs_err VS_MUST_USE object_txn_extent(struct keyspace *ks, struct txn *t, uint64_t content,
 					  uint64_t start, uint64_t end,
 					  const struct object_extent *e, uint32_t max_extents,
 					  int64_t *alloc_delta);
@@ -201,45 +201,46 @@ enum vs_err VS_MUST_USE object_txn_extent(struct store *s, struct txn *t, uint64
  * Drop a content that its object gives up in this transaction: removed at
  * once when it has at most 8 extents, else queued for collection.
  */
-enum vs_err VS_MUST_USE object_txn_drop_content(struct store *s, struct txn *t, uint64_t content);
+enum vs_err VS_MUST_USE object_txn_drop_content(struct keyspace *ks, struct txn *t,
+						uint64_t content);
 
 /*
  * Delete an object's record, xattrs and content (its last name is gone and
  * nobody has it open), if the record is unchanged.
  */
-enum vs_err VS_MUST_USE object_txn_delete(struct store *s, struct txn *t, uint64_t id,
+enum vs_err VS_MUST_USE object_txn_delete(struct keyspace *ks, struct txn *t, uint64_t id,
 					  const struct object_raw *raw, const struct object *o);
 /*
  * One of those that hold an object without a name lets go of it; the last one
  * deletes it.  Their number is in the record's parent; 0 and 1 are one.
  */
-enum vs_err VS_MUST_USE object_txn_let_go(struct store *s, struct txn *t, uint64_t id,
+enum vs_err VS_MUST_USE object_txn_let_go(struct keyspace *ks, struct txn *t, uint64_t id,
 					  const struct object_raw *raw, struct object *o);
 
 /* --- extended attributes --------------------------------------------------------- */
 
 /* Copy the value (at most cap bytes), *len its length.  VS_ERR_NODATA. */
-enum vs_err VS_MUST_USE object_xattr_get(struct store *s, uint64_t id, struct bytes name, void *buf,
-					 size_t cap, size_t *len);
+enum vs_err VS_MUST_USE object_xattr_get(struct keyspace *ks, uint64_t id, struct bytes name,
+					 void *buf, size_t cap, size_t *len);
 /*
  * Put (value.p set) or remove (value.p NULL) an xattr.  Values above
  * TREE_VALUE_MAX - 16 become the entry's data: at most one per transaction,
  * and t->data must be free.  The old value's chunk is released.
  */
-enum vs_err VS_MUST_USE object_txn_xattr(struct store *s, struct txn *t, uint64_t id,
+enum vs_err VS_MUST_USE object_txn_xattr(struct keyspace *ks, struct txn *t, uint64_t id,
 					 struct bytes name, struct bytes value);
 
 /*
  * The same for any key whose value may be long ('A', and 'K' of kv.h).
  * VS_ERR_NOENT.  A value longer than cap is not read, *len tells.
  */
-enum vs_err VS_MUST_USE object_value_get(struct store *s, const struct key *k, void *buf,
+enum vs_err VS_MUST_USE object_value_get(struct keyspace *ks, const struct key *k, void *buf,
 					 size_t cap, size_t *len);
-enum vs_err VS_MUST_USE object_txn_value(struct store *s, struct txn *t, const struct key *k,
+enum vs_err VS_MUST_USE object_txn_value(struct keyspace *ks, struct txn *t, const struct key *k,
 					 struct bytes value);
 
 /* Remove at most max xattrs of an object that goes; *count = how many. */
-enum vs_err VS_MUST_USE object_txn_drop_xattrs(struct store *s, struct txn *t, uint64_t id,
+enum vs_err VS_MUST_USE object_txn_drop_xattrs(struct keyspace *ks, struct txn *t, uint64_t id,
 					       uint32_t max, uint32_t *count);
 
 /* Whether an 'A' or 'K' value stands in a chunk, and in which. */
@@ -251,35 +252,36 @@ bool object_xattr_chunk(struct bytes v, uint64_t *index, uint32_t *data_off);
  * One bounded step of collecting queued contents ('G').  *more = there is
  * more.  Called by store maintenance.
  */
-enum vs_err VS_MUST_USE object_gc_step(struct store *s, bool *more, uint64_t *contents,
-				       uint64_t *bytes);
+enum vs_err VS_MUST_USE object_gc_step(struct keyspace *ks, bool *more, uint64_t *contents);
 /*
  * Undo what sessions other than `keep` left behind: pending objects, pending
  * contents, unlinked objects.  For recovery (keep 0: all sessions) and for the
  * end of a session.
  */
-enum vs_err VS_MUST_USE object_sweep_sessions(struct store *s, uint64_t keep);
+enum vs_err VS_MUST_USE object_sweep_sessions(struct keyspace *ks, uint64_t keep);
 /* Of one session, and only while the key guard is there (NULL: anyhow); else VS_ERR_STALE. */
-enum vs_err VS_MUST_USE object_sweep_session(struct store *s, uint64_t session,
+enum vs_err VS_MUST_USE object_sweep_session(struct keyspace *ks, uint64_t session,
 					     const struct key *guard);
 /* One attempt at what key k stands for, which is of one of these kinds; k may stay. */
 #define OBJECT_SESSION_KINDS "MVPNU"
-enum vs_err VS_MUST_USE object_sweep_key(struct store *s, const struct key *k,
+enum vs_err VS_MUST_USE object_sweep_key(struct keyspace *ks, const struct key *k,
 					 const struct key *guard);
 /* The same for the 'U' keys of one session, in one transaction if they fit. */
 #define OBJECT_SWEEP_BATCH 32u
-enum vs_err VS_MUST_USE object_sweep_unlinked(struct store *s, uint64_t session,
+enum vs_err VS_MUST_USE object_sweep_unlinked(struct keyspace *ks, uint64_t session,
 					      const uint64_t *ids, uint32_t count,
 					      const struct key *guard);
 /* Add the attempt at one key to t. */
-enum vs_err VS_MUST_USE object_txn_sweep(struct store *s, struct txn *t, const struct key *k);
+enum vs_err VS_MUST_USE object_txn_sweep(struct keyspace *ks, struct txn *t, const struct key *k);
 /* The same for a 'P' key; with keep_content the caller takes the object's content. */
-enum vs_err VS_MUST_USE object_txn_drop_pending(struct store *s, struct txn *t, const struct key *k,
-						bool keep_content);
+enum vs_err VS_MUST_USE object_txn_drop_pending(struct keyspace *ks, struct txn *t,
+						const struct key *k, bool keep_content);
 /* *k becomes the first key with prefix at or behind it.  VS_ERR_END: there is none. */
-enum vs_err VS_MUST_USE object_first_key(struct store *s, const struct key *prefix, struct key *k);
+enum vs_err VS_MUST_USE object_first_key(struct keyspace *ks, const struct key *prefix,
+					 struct key *k);
 
 /* Make the root bucket (id 1) of a new store. */
-enum vs_err VS_MUST_USE object_format(struct store *s, uint32_t uid, uint32_t gid, uint32_t mode);
+enum vs_err VS_MUST_USE object_format(struct keyspace *ks, uint32_t uid, uint32_t gid,
+				      uint32_t mode);
 
 #endif

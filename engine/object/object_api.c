@@ -24,9 +24,9 @@ static bool dots(struct bytes name)
 }
 
 /* The record of out->id; what is pending is not there. */
-static enum vs_err VS_MUST_USE load(struct store *s, struct object_path *out)
+static enum vs_err VS_MUST_USE load(struct keyspace *ks, struct object_path *out)
 {
-	enum vs_err err = object_get(s, out->id, &out->raw, &out->o);
+	enum vs_err err = object_get(ks, out->id, &out->raw, &out->o);
 
 	if (err == VS_ERR_NOENT || (!err && out->o.session)) {
 		out->id = 0;
@@ -35,7 +35,7 @@ static enum vs_err VS_MUST_USE load(struct store *s, struct object_path *out)
 	return err;
 }
 
-enum vs_err object_api_find(struct store *s, struct bytes path, struct object_path *out)
+enum vs_err object_api_find(struct keyspace *ks, struct bytes path, struct object_path *out)
 {
 	struct bytes name = next_name(&path);
 	enum vs_err err;
@@ -43,7 +43,7 @@ enum vs_err object_api_find(struct store *s, struct bytes path, struct object_pa
 	out->bucket = 0;
 	out->name = bytes_of("", 0);
 	out->id = OBJECT_ROOT;
-	err = load(s, out);
+	err = load(ks, out);
 	for (; !err && name.len; name = next_name(&path)) {
 		struct object_entry e;
 
@@ -55,12 +55,12 @@ enum vs_err object_api_find(struct store *s, struct bytes path, struct object_pa
 			return VS_ERR_INVAL;
 		out->bucket = out->id;
 		out->name = name;
-		err = object_lookup(s, out->bucket, name, &e);
+		err = object_lookup(ks, out->bucket, name, &e);
 		out->id = err ? 0 : e.object;
 		if (err == VS_ERR_NOENT)
 			err = VS_OK;
 		else if (!err)
-			err = load(s, out);
+			err = load(ks, out);
 	}
 	return err;
 }
@@ -95,7 +95,7 @@ static bool take_entry(void *arg, struct bytes key, struct bytes value)
 	return true;
 }
 
-enum vs_err object_api_list(struct store *s, uint64_t bucket, struct bytes prefix,
+enum vs_err object_api_list(struct keyspace *ks, uint64_t bucket, struct bytes prefix,
 			    struct bytes after, struct object_listed *out, uint32_t max,
 			    uint32_t *count, bool *more)
 {
@@ -108,15 +108,15 @@ enum vs_err object_api_list(struct store *s, uint64_t bucket, struct bytes prefi
 		return VS_ERR_NAMETOOLONG;
 	key_u64_name(&p, KEY_ENTRY, bucket, prefix);
 	key_u64_name(&l.after, KEY_ENTRY, bucket, after);
-	err = store_scan(s, NULL, &p,
-			 bytes_cmp(key_bytes(&l.after), key_bytes(&p)) > 0 ? &l.after : &p,
-			 take_entry, &l);
+	err = keyspace_scan(ks, &p,
+			    bytes_cmp(key_bytes(&l.after), key_bytes(&p)) > 0 ? &l.after : &p,
+			    take_entry, &l);
 	*count = l.count;
 	*more = l.more;
 	return err ? err : l.err;
 }
 
-enum vs_err object_api_read(struct store *s, uint64_t id, const struct object *o, uint64_t off,
+enum vs_err object_api_read(struct keyspace *ks, uint64_t id, const struct object *o, uint64_t off,
 			    void *buf, size_t len)
 {
 	struct object_raw raw;
@@ -134,12 +134,12 @@ enum vs_err object_api_read(struct store *s, uint64_t id, const struct object *o
 			memcpy(buf, (const uint8_t *)o->tail.p + off, have);
 		return VS_OK;
 	}
-	err = object_read(s, o->content, off, buf, len);
+	err = object_read(ks, o->content, off, buf, len);
 	if (err && err != VS_ERR_STALE)
 		return err;
 	/* a content that went shows holes: the bytes count only if the record still names it */
 	if (!err)
-		err = object_get(s, id, &raw, &now);
+		err = object_get(ks, id, &raw, &now);
 	if (err == VS_ERR_NOENT || (!err && (now.content != o->content || now.size != o->size ||
 					     now.mtime_ns != o->mtime_ns)))
 		err = VS_ERR_STALE;

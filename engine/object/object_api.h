@@ -29,7 +29,7 @@ struct object_path {
  * bucket before it is missing; VS_ERR_NOTDIR: something before it is no bucket;
  * VS_ERR_INVAL: "." or ".."; VS_ERR_NAMETOOLONG.
  */
-enum vs_err VS_MUST_USE object_api_find(struct store *s, struct bytes path,
+enum vs_err VS_MUST_USE object_api_find(struct keyspace *ks, struct bytes path,
 					struct object_path *out);
 
 struct object_listed {
@@ -43,7 +43,7 @@ struct object_listed {
  * with prefix and come behind after ("": from the start).  *more: there are
  * others.  Pending ones are among them: look at their records.
  */
-enum vs_err VS_MUST_USE object_api_list(struct store *s, uint64_t bucket, struct bytes prefix,
+enum vs_err VS_MUST_USE object_api_list(struct keyspace *ks, uint64_t bucket, struct bytes prefix,
 					struct bytes after, struct object_listed *out, uint32_t max,
 					uint32_t *count, bool *more);
 
@@ -51,7 +51,7 @@ enum vs_err VS_MUST_USE object_api_list(struct store *s, uint64_t bucket, struct
  * Read [off, off + len) of the version that o (with its raw record) is; the
  * caller clips to its size.  VS_ERR_STALE: id has another content by now.
  */
-enum vs_err VS_MUST_USE object_api_read(struct store *s, uint64_t id, const struct object *o,
+enum vs_err VS_MUST_USE object_api_read(struct keyspace *ks, uint64_t id, const struct object *o,
 					uint64_t off, void *buf, size_t len);
 
 #endif

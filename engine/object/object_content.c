@@ -75,7 +75,7 @@ static bool take_extent(void *arg, struct bytes key, struct bytes value)
 	return true;
 }
 
-static enum vs_err find_extents(struct store *s, uint64_t content, uint64_t from, uint64_t to,
+static enum vs_err find_extents(struct keyspace *ks, uint64_t content, uint64_t from, uint64_t to,
 				struct extent_run *r)
 {
 	struct key prefix, first;
@@ -89,14 +89,14 @@ static enum vs_err find_extents(struct store *s, uint64_t content, uint64_t from
 		return VS_OK;
 	key_u64(&prefix, KEY_EXTENT, content);
 	key_u64_u64(&first, KEY_EXTENT, content, from + 1);
-	err = store_scan(s, NULL, &prefix, &first, take_extent, r);
+	err = keyspace_scan(ks, &prefix, &first, take_extent, r);
 	return err ? err : r->err;
 }
 
 /* --- reading --- */
 
 /* Bytes [off, off+len) of a chunk whose present length is at least off+len, any alignment. */
-static enum vs_err read_unaligned(struct store *s, const struct object_extent *e, uint32_t off,
+static enum vs_err read_unaligned(struct keyspace *ks, const struct object_extent *e, uint32_t off,
 				  uint8_t *buf, uint32_t len)
 {
 	uint32_t from = off / CHECKSUM_BLOCK * CHECKSUM_BLOCK;
@@ -111,14 +111,14 @@ static enum vs_err read_unaligned(struct store *s, const struct object_extent *e
 	tmp = malloc(to - from);
 	if (!tmp)
 		return VS_ERR_NOMEM;
-	err = store_chunk_read(s, e->index, e->data_off, from, tmp, to - from);
+	err = keyspace_chunk_read(ks, e->index, e->data_off, from, tmp, to - from);
 	if (!err)
 		memcpy(buf, tmp + (off - from), len);
 	free(tmp);
 	return err;
 }
 
-static enum vs_err read_extent(struct store *s, const struct object_extent *e, uint64_t off,
+static enum vs_err read_extent(struct keyspace *ks, const struct object_extent *e, uint64_t off,
 			       uint8_t *buf, size_t len)
 {
 	uint32_t skip = e->skip + (uint32_t)(off - e->start);
@@ -126,11 +126,11 @@ static enum vs_err read_extent(struct store *s, const struct object_extent *e, u
 
 	vs_assert(off >= e->start && off + len <= e->end);
 	if (aligned && (len % CHECKSUM_BLOCK == 0 || off + len == e->end))
-		return store_chunk_read(s, e->index, e->data_off, skip, buf, (uint32_t)len);
-	return read_unaligned(s, e, skip, buf, (uint32_t)len);
+		return keyspace_chunk_read(ks, e->index, e->data_off, skip, buf, (uint32_t)len);
+	return read_unaligned(ks, e, skip, buf, (uint32_t)len);
 }
 
-enum vs_err object_read(struct store *s, uint64_t content, uint64_t off, void *buf, size_t len)
+enum vs_err object_read(struct keyspace *ks, uint64_t content, uint64_t off, void *buf, size_t len)
 {
 	uint8_t *to = buf;
 	uint64_t end = off + len;
@@ -138,7 +138,7 @@ enum vs_err object_read(struct store *s, uint64_t content, uint64_t off, void *b
 
 	vs_assert(end >= off);
 	do {
-		enum vs_err err = find_extents(s, content, off, end, &r);
+		enum vs_err err = find_extents(ks, content, off, end, &r);
 
 		for (uint32_t i = 0; i < r.count && !err; i++) {
 			const struct object_extent *e = &r.e[i];
@@ -147,7 +147,7 @@ enum vs_err object_read(struct store *s, uint64_t content, uint64_t off, void *b
 
 			memset(to, 0, (size_t)(from - off));
 			to += from - off;
-			err = read_extent(s, e, from, to, (size_t)(until - from));
+			err = read_extent(ks, e, from, to, (size_t)(until - from));
 			/* the chunk went between the two look-ups: the content changed */
 			if (err == VS_ERR_NOENT)
 				err = VS_ERR_STALE;
@@ -161,15 +161,15 @@ enum vs_err object_read(struct store *s, uint64_t content, uint64_t off, void *b
 	return VS_OK;
 }
 
-enum vs_err object_seek(struct store *s, uint64_t content, uint64_t size, uint64_t off, bool hole,
-			uint64_t *out)
+enum vs_err object_seek(struct keyspace *ks, uint64_t content, uint64_t size, uint64_t off,
+			bool hole, uint64_t *out)
 {
 	struct extent_run r;
 
 	if (off >= size)
 		return VS_ERR_NXIO;
 	for (;;) {
-		enum vs_err err = find_extents(s, content, off, size, &r);
+		enum vs_err err = find_extents(ks, content, off, size, &r);
 
 		if (err)
 			return err;
@@ -257,8 +257,9 @@ static void cut(struct txn *t, uint64_t content, const struct object_extent *x,
 }
 
 /* Cut the ranges out of all extents they touch, each extent once. */
-static enum vs_err cut_all(struct store *s, struct txn *t, uint64_t content, const struct range *r,
-			   uint32_t n, uint32_t max_extents, int64_t *alloc_delta)
+static enum vs_err cut_all(struct keyspace *ks, struct txn *t, uint64_t content,
+			   const struct range *r, uint32_t n, uint32_t max_extents,
+			   int64_t *alloc_delta)
 {
 	uint64_t done = 0; /* extents that end here or before are dealt with */
 	uint32_t touched = 0;
@@ -271,7 +272,7 @@ static enum vs_err cut_all(struct store *s, struct txn *t, uint64_t content, con
 			continue;
 		do {
 			uint64_t from = r[i].start > done ? r[i].start : done;
-			enum vs_err err = find_extents(s, content, from, r[i].end, &run);
+			enum vs_err err = find_extents(ks, content, from, r[i].end, &run);
 
 			if (err)
 				return err;
@@ -290,16 +291,16 @@ static enum vs_err cut_all(struct store *s, struct txn *t, uint64_t content, con
 	return VS_OK;
 }
 
-enum vs_err object_txn_hole(struct store *s, struct txn *t, uint64_t content, uint64_t start,
+enum vs_err object_txn_hole(struct keyspace *ks, struct txn *t, uint64_t content, uint64_t start,
 			    uint64_t end, uint32_t max_extents, int64_t *alloc_delta)
 {
 	struct range r = {start, end};
-	enum vs_err err = cut_all(s, t, content, &r, 1, max_extents, alloc_delta);
+	enum vs_err err = cut_all(ks, t, content, &r, 1, max_extents, alloc_delta);
 
 	return err ? err : t->bad;
 }
 
-enum vs_err object_txn_extents(struct store *s, struct txn *t, uint64_t content,
+enum vs_err object_txn_extents(struct keyspace *ks, struct txn *t, uint64_t content,
 			       const struct object_extent *e, uint32_t n, bool to_end,
 			       uint32_t max_extents, int64_t *alloc_delta)
 {
@@ -310,7 +311,7 @@ enum vs_err object_txn_extents(struct store *s, struct txn *t, uint64_t content,
 		return VS_ERR_NOMEM;
 	for (uint32_t i = 0; i < n; i++)
 		r[i] = range_of(e, i, n, to_end);
-	err = cut_all(s, t, content, r, n, max_extents, alloc_delta);
+	err = cut_all(ks, t, content, r, n, max_extents, alloc_delta);
 	free(r);
 	for (uint32_t i = 0; i < n && !err; i++) {
 		put_extent(t, content, &e[i]);
@@ -319,11 +320,11 @@ enum vs_err object_txn_extents(struct store *s, struct txn *t, uint64_t content,
 	return err ? err : t->bad;
 }
 
-enum vs_err object_txn_extent(struct store *s, struct txn *t, uint64_t content, uint64_t start,
+enum vs_err object_txn_extent(struct keyspace *ks, struct txn *t, uint64_t content, uint64_t start,
 			      uint64_t end, const struct object_extent *e, uint32_t max_extents,
 			      int64_t *alloc_delta)
 {
-	enum vs_err err = object_txn_hole(s, t, content, start, end, max_extents, alloc_delta);
+	enum vs_err err = object_txn_hole(ks, t, content, start, end, max_extents, alloc_delta);
 
 	if (!err && e) {
 		put_extent(t, content, e);
@@ -332,11 +333,11 @@ enum vs_err object_txn_extent(struct store *s, struct txn *t, uint64_t content, 
 	return err ? err : t->bad;
 }
 
-enum vs_err object_txn_drop_content(struct store *s, struct txn *t, uint64_t content)
+enum vs_err object_txn_drop_content(struct keyspace *ks, struct txn *t, uint64_t content)
 {
 	struct extent_run r;
 	struct key k;
-	enum vs_err err = find_extents(s, content, 0, UINT64_MAX, &r);
+	enum vs_err err = find_extents(ks, content, 0, UINT64_MAX, &r);
 
 	if (err)
 		return err;

@@ -23,13 +23,13 @@ static bool take_key(void *arg, struct bytes key, struct bytes value)
 	return false;
 }
 
-enum vs_err object_first_key(struct store *s, const struct key *prefix, struct key *k)
+enum vs_err object_first_key(struct keyspace *ks, const struct key *prefix, struct key *k)
 {
 	struct key from = *k;
 	enum vs_err err;
 
 	k->len = 0;
-	err = store_scan(s, NULL, prefix, &from, take_key, k);
+	err = keyspace_scan(ks, prefix, &from, take_key, k);
 	return err || k->len ? err : VS_ERR_END;
 }
 
@@ -59,11 +59,9 @@ static bool drop_extent(void *arg, struct bytes key, struct bytes value)
 	return ++d->count < d->max && !d->t->bad;
 }
 
-static enum vs_err gc_step(struct store *s, uint32_t max, bool *more, uint64_t *contents,
-			   uint64_t *bytes)
+static enum vs_err gc_step(struct keyspace *ks, uint32_t max, bool *more, uint64_t *contents)
 {
 	struct drop d = {.max = max};
-	struct store_stats before, after;
 	struct txn_result res;
 	struct key prefix, queued, extents;
 	struct txn t;
@@ -72,7 +70,7 @@ static enum vs_err gc_step(struct store *s, uint32_t max, bool *more, uint64_t *
 	*more = false;
 	key_kind(&prefix, KEY_GARBAGE);
 	queued = prefix;
-	err = object_first_key(s, &prefix, &queued);
+	err = object_first_key(ks, &prefix, &queued);
 	if (err)
 		return err == VS_ERR_END ? VS_OK : err;
 	vs_assert(queued.len == 9);
@@ -82,25 +80,21 @@ static enum vs_err gc_step(struct store *s, uint32_t max, bool *more, uint64_t *
 	/* another collector may be at it: only while it is still queued */
 	txn_if_present(&t, &queued);
 	key_u64(&extents, KEY_EXTENT, get_be64(queued.b + 1));
-	err = store_scan(s, NULL, &extents, &extents, drop_extent, &d);
+	err = keyspace_scan(ks, &extents, &extents, drop_extent, &d);
 	if (!err)
 		err = d.err;
 	if (!err && d.count < d.max) {
 		/* the id is that of a content, or of an object that had many xattrs */
 		uint32_t xattrs;
 
-		err = object_txn_drop_xattrs(s, &t, get_be64(queued.b + 1), d.max - d.count,
+		err = object_txn_drop_xattrs(ks, &t, get_be64(queued.b + 1), d.max - d.count,
 					     &xattrs);
 		d.count += xattrs;
 	}
 	if (!err && d.count < d.max)
 		txn_del(&t, &queued);
-	store_stats(s, &before);
 	if (!err)
-		err = store_propose(s, &t, &res);
-	store_stats(s, &after);
-	if (!err && before.live_bytes > after.live_bytes)
-		*bytes += before.live_bytes - after.live_bytes;
+		err = keyspace_propose(ks, &t, &res);
 	if (!err && d.count < d.max)
 		++*contents;
 	txn_fini(&t);
@@ -108,15 +102,15 @@ static enum vs_err gc_step(struct store *s, uint32_t max, bool *more, uint64_t *
 	return err == VS_ERR_COND ? VS_OK : err;
 }
 
-enum vs_err object_gc_step(struct store *s, bool *more, uint64_t *contents, uint64_t *bytes)
+enum vs_err object_gc_step(struct keyspace *ks, bool *more, uint64_t *contents)
 {
-	uint32_t most = (store_changes_max(s) - 2) / 2;
+	uint32_t most = (keyspace_changes_max(ks) - 2) / 2;
 	uint32_t max = most < STEP_EXTENTS ? most : STEP_EXTENTS;
 	enum vs_err err;
 
 	/* A tree that cannot grow may have room for a small transaction only (F84). */
 	do {
-		err = gc_step(s, max, more, contents, bytes);
+		err = gc_step(ks, max, more, contents);
 		max /= STEP_LESS;
 	} while (err == VS_ERR_NOSPC && max);
 	return err;
@@ -125,7 +119,7 @@ enum vs_err object_gc_step(struct store *s, bool *more, uint64_t *contents, uint
 /* --- sessions --- */
 
 /* Take back a pending object: entry, record, content; as if it had never been. */
-enum vs_err object_txn_drop_pending(struct store *s, struct txn *t, const struct key *k,
+enum vs_err object_txn_drop_pending(struct keyspace *ks, struct txn *t, const struct key *k,
 				    bool keep_content)
 {
 	uint8_t v[16 + KEY_NAME_MAX];
@@ -139,18 +133,18 @@ enum vs_err object_txn_drop_pending(struct store *s, struct txn *t, const struct
 
 	txn_if_present(t, k);
 	txn_del(t, k);
-	err = store_get(s, k, v, sizeof v, &len);
+	err = keyspace_get(ks, k, v, sizeof v, &len);
 	if (!err)
-		err = object_get(s, id, &raw, &o);
+		err = object_get(ks, id, &raw, &o);
 	if (err)
 		return err == VS_ERR_NOENT ? VS_OK : err;
 	if (keep_content)
 		o.content = 0;
-	err = object_txn_delete(s, t, id, &raw, &o);
+	err = object_txn_delete(ks, t, id, &raw, &o);
 	if (err || len < 17 || len > sizeof v)
 		return err;
 	name = bytes_of(v + 16, len - 16);
-	err = object_lookup(s, get_le64(v), name, &e);
+	err = object_lookup(ks, get_le64(v), name, &e);
 	if (err)
 		return err == VS_ERR_NOENT ? VS_OK : err;
 	if (e.object == id)
@@ -158,18 +152,18 @@ enum vs_err object_txn_drop_pending(struct store *s, struct txn *t, const struct
 	return VS_OK;
 }
 
-enum vs_err object_txn_let_go(struct store *s, struct txn *t, uint64_t id,
+enum vs_err object_txn_let_go(struct keyspace *ks, struct txn *t, uint64_t id,
 			      const struct object_raw *raw, struct object *o)
 {
 	if (o->parent <= 1)
-		return object_txn_delete(s, t, id, raw, o);
+		return object_txn_delete(ks, t, id, raw, o);
 	o->parent--;
 	o->change++;
 	object_txn_put(t, id, o, raw);
 	return VS_OK;
 }
 
-static enum vs_err sweep_unlinked(struct store *s, struct txn *t, const struct key *k)
+static enum vs_err sweep_unlinked(struct keyspace *ks, struct txn *t, const struct key *k)
 {
 	uint64_t id = get_be64(k->b + 9);
 	struct object_raw raw;
@@ -178,10 +172,10 @@ static enum vs_err sweep_unlinked(struct store *s, struct txn *t, const struct k
 
 	txn_if_present(t, k);
 	txn_del(t, k);
-	err = object_get(s, id, &raw, &o);
+	err = object_get(ks, id, &raw, &o);
 	if (err || o.nlink)
 		return err == VS_ERR_NOENT ? VS_OK : err;
-	return object_txn_let_go(s, t, id, &raw, &o);
+	return object_txn_let_go(ks, t, id, &raw, &o);
 }
 
 /* By the queue: a transaction that adds extents to it may still be on its way. */
@@ -195,7 +189,7 @@ static void sweep_content(struct txn *t, const struct key *k)
 	txn_put(t, &queued, bytes_of(NULL, 0));
 }
 
-enum vs_err object_txn_sweep(struct store *s, struct txn *t, const struct key *k)
+enum vs_err object_txn_sweep(struct keyspace *ks, struct txn *t, const struct key *k)
 {
 	uint64_t session = get_be64(k->b + 1), id = get_be64(k->b + 9);
 
@@ -203,13 +197,13 @@ enum vs_err object_txn_sweep(struct store *s, struct txn *t, const struct key *k
 	t->use_reserve = true;
 	switch (k->b[0]) {
 	case KEY_PENDING:
-		return object_txn_drop_pending(s, t, k, false);
+		return object_txn_drop_pending(ks, t, k, false);
 	case KEY_UNLINKED:
-		return sweep_unlinked(s, t, k);
+		return sweep_unlinked(ks, t, k);
 	case KEY_LOCK_HOLDER:
-		return object_txn_unlock_session(s, t, id, session);
+		return object_txn_unlock_session(ks, t, id, session);
 	case KEY_RECOVERED:
-		return object_txn_recover(s, t, session, id, true);
+		return object_txn_recover(ks, t, session, id, true);
 	default:
 		sweep_content(t, k);
 		return VS_OK;
@@ -217,7 +211,7 @@ enum vs_err object_txn_sweep(struct store *s, struct txn *t, const struct key *k
 }
 
 /* With `discard`, k is a 'V' key whose version is not to be kept. */
-static enum vs_err sweep_once(struct store *s, const struct key *k, const struct key *guard,
+static enum vs_err sweep_once(struct keyspace *ks, const struct key *k, const struct key *guard,
 			      bool discard)
 {
 	struct txn_result res = {.failed_item = UINT32_MAX};
@@ -228,26 +222,26 @@ static enum vs_err sweep_once(struct store *s, const struct key *k, const struct
 	t.use_reserve = true;
 	if (guard)
 		txn_if_present(&t, guard);
-	err = discard ? object_txn_recover(s, &t, get_be64(k->b + 1), get_be64(k->b + 9), false)
-		      : object_txn_sweep(s, &t, k);
+	err = discard ? object_txn_recover(ks, &t, get_be64(k->b + 1), get_be64(k->b + 9), false)
+		      : object_txn_sweep(ks, &t, k);
 	if (!err)
-		err = store_propose(s, &t, &res);
+		err = keyspace_propose(ks, &t, &res);
 	txn_fini(&t);
 	if (err == VS_ERR_COND)
 		return guard && !res.failed_item ? VS_ERR_STALE : VS_OK;
 	return err;
 }
 
-enum vs_err object_sweep_key(struct store *s, const struct key *k, const struct key *guard)
+enum vs_err object_sweep_key(struct keyspace *ks, const struct key *k, const struct key *guard)
 {
-	enum vs_err err = sweep_once(s, k, guard, false);
+	enum vs_err err = sweep_once(ks, k, guard, false);
 
 	/* A node has to start on a full disk (P7). */
-	return err == VS_ERR_NOSPC && k->b[0] == KEY_RECOVERED ? sweep_once(s, k, guard, true)
+	return err == VS_ERR_NOSPC && k->b[0] == KEY_RECOVERED ? sweep_once(ks, k, guard, true)
 							       : err;
 }
 
-enum vs_err object_sweep_unlinked(struct store *s, uint64_t session, const uint64_t *ids,
+enum vs_err object_sweep_unlinked(struct keyspace *ks, uint64_t session, const uint64_t *ids,
 				  uint32_t count, const struct key *guard)
 {
 	struct txn_result res;
@@ -264,26 +258,27 @@ enum vs_err object_sweep_unlinked(struct store *s, uint64_t session, const uint6
 
 		key_u64_u64(&k, KEY_UNLINKED, session, ids[n]);
 		/* A transaction can change the sum of all reservations only once. */
-		if (!object_get(s, ids[n], &raw, &o) && (o.flags & OBJECT_RESERVED))
+		if (!object_get(ks, ids[n], &raw, &o) && (o.flags & OBJECT_RESERVED))
 			err = VS_ERR_TOOBIG;
 		else
-			err = object_txn_sweep(s, &t, &k);
+			err = object_txn_sweep(ks, &t, &k);
 	}
 	if (!err && count)
-		err = store_propose(s, &t, &res);
+		err = keyspace_propose(ks, &t, &res);
 	txn_fini(&t);
 	if (err != VS_ERR_COND && err != VS_ERR_TOOBIG && err != VS_ERR_NOSPC)
 		return err;
 	err = VS_OK;
 	for (uint32_t n = 0; n < count && !err; n++) {
 		key_u64_u64(&k, KEY_UNLINKED, session, ids[n]);
-		err = object_sweep_key(s, &k, guard);
+		err = object_sweep_key(ks, &k, guard);
 	}
 	return err;
 }
 
 /* The 'U' keys of one session, from `first` on. */
-static enum vs_err sweep_batch(struct store *s, const struct key *first, const struct key *guard)
+static enum vs_err sweep_batch(struct keyspace *ks, const struct key *first,
+			       const struct key *guard)
 {
 	uint64_t ids[OBJECT_SWEEP_BATCH], session = get_be64(first->b + 1);
 	struct key prefix, k = *first;
@@ -293,48 +288,48 @@ static enum vs_err sweep_batch(struct store *s, const struct key *first, const s
 	do {
 		ids[count++] = get_be64(k.b + 9);
 		key_advance(&k);
-	} while (count < OBJECT_SWEEP_BATCH && !object_first_key(s, &prefix, &k));
-	return object_sweep_unlinked(s, session, ids, count, guard);
+	} while (count < OBJECT_SWEEP_BATCH && !object_first_key(ks, &prefix, &k));
+	return object_sweep_unlinked(ks, session, ids, count, guard);
 }
 
 /* Everything under prefix but what is of session keep. */
-static enum vs_err sweep_kind(struct store *s, const struct key *prefix, uint64_t keep,
+static enum vs_err sweep_kind(struct keyspace *ks, const struct key *prefix, uint64_t keep,
 			      const struct key *guard)
 {
 	struct key k = *prefix;
 	enum vs_err err = VS_OK;
 
-	while (!err && !(err = object_first_key(s, prefix, &k))) {
+	while (!err && !(err = object_first_key(ks, prefix, &k))) {
 		if (keep && get_be64(k.b + 1) == keep)
 			key_advance(&k);
 		else if (k.b[0] == KEY_UNLINKED)
-			err = sweep_batch(s, &k, guard);
+			err = sweep_batch(ks, &k, guard);
 		else
-			err = object_sweep_key(s, &k, guard);
+			err = object_sweep_key(ks, &k, guard);
 	}
 	return err == VS_ERR_END ? VS_OK : err;
 }
 
-enum vs_err object_sweep_sessions(struct store *s, uint64_t keep)
+enum vs_err object_sweep_sessions(struct keyspace *ks, uint64_t keep)
 {
 	enum vs_err err = VS_OK;
 	struct key prefix;
 
 	for (const char *kind = OBJECT_SESSION_KINDS; *kind && !err; kind++) {
 		key_kind(&prefix, (enum key_kind)kind[0]);
-		err = sweep_kind(s, &prefix, keep, NULL);
+		err = sweep_kind(ks, &prefix, keep, NULL);
 	}
 	return err;
 }
 
-enum vs_err object_sweep_session(struct store *s, uint64_t session, const struct key *guard)
+enum vs_err object_sweep_session(struct keyspace *ks, uint64_t session, const struct key *guard)
 {
 	enum vs_err err = VS_OK;
 	struct key prefix;
 
 	for (const char *kind = OBJECT_SESSION_KINDS; *kind && !err; kind++) {
 		key_u64(&prefix, (enum key_kind)kind[0], session);
-		err = sweep_kind(s, &prefix, 0, guard);
+		err = sweep_kind(ks, &prefix, 0, guard);
 	}
 	return err;
 }

@@ -97,13 +97,13 @@ static bool take(void *arg, struct bytes key, struct bytes value)
 }
 
 /* all->v is the caller's, also after an error. */
-static enum vs_err VS_MUST_USE load(struct store *s, uint64_t object, struct locks *all)
+static enum vs_err VS_MUST_USE load(struct keyspace *ks, uint64_t object, struct locks *all)
 {
 	struct key prefix;
 	enum vs_err err;
 
 	key_u64(&prefix, KEY_LOCK, object);
-	err = store_scan(s, NULL, &prefix, &prefix, take, all);
+	err = keyspace_scan(ks, &prefix, &prefix, take, all);
 	return err ? err : all->err;
 }
 
@@ -142,12 +142,12 @@ static const struct object_lock *rival(const struct locks *all, const struct obj
 	return is_mapping(want) && !writes ? writer : NULL;
 }
 
-enum vs_err object_lock_test(struct store *s, uint64_t object, const struct object_lock *want,
+enum vs_err object_lock_test(struct keyspace *ks, uint64_t object, const struct object_lock *want,
 			     struct object_lock *there)
 {
 	const struct object_lock *l;
 	struct locks all = {0};
-	enum vs_err err = load(s, object, &all);
+	enum vs_err err = load(ks, object, &all);
 
 	l = err ? NULL : rival(&all, want);
 	if (l) {
@@ -158,13 +158,13 @@ enum vs_err object_lock_test(struct store *s, uint64_t object, const struct obje
 	return err;
 }
 
-enum vs_err object_lock_find(struct store *s, uint64_t object,
+enum vs_err object_lock_find(struct keyspace *ks, uint64_t object,
 			     bool (*is)(void *arg, const struct object_lock *l), void *arg,
 			     struct object_lock *out)
 {
 	struct locks all = {0};
 	uint32_t i = 0;
-	enum vs_err err = load(s, object, &all);
+	enum vs_err err = load(ks, object, &all);
 
 	while (i < all.count && !is(arg, &all.v[i]))
 		i++;
@@ -176,10 +176,10 @@ enum vs_err object_lock_find(struct store *s, uint64_t object,
 	return err;
 }
 
-enum vs_err object_txn_if_usage_unchanged(struct store *s, struct txn *t, uint64_t object)
+enum vs_err object_txn_if_usage_unchanged(struct keyspace *ks, struct txn *t, uint64_t object)
 {
 	struct locks all = {0};
-	enum vs_err err = load(s, object, &all);
+	enum vs_err err = load(ks, object, &all);
 	struct key k;
 
 	key_u64(&k, KEY_LOCK, object);
@@ -319,26 +319,26 @@ static enum vs_err VS_MUST_USE lock_build(struct txn *t, uint64_t object, const 
 	return VS_OK;
 }
 
-enum vs_err object_txn_lock(struct store *s, struct txn *t, uint64_t object,
+enum vs_err object_txn_lock(struct keyspace *ks, struct txn *t, uint64_t object,
 			    const struct object_lock *want, bool unlock)
 {
 	struct locks all = {0};
 	enum vs_err err;
 
 	vs_assert(want->start <= want->end && !t->items);
-	err = load(s, object, &all);
+	err = load(ks, object, &all);
 	if (!err)
 		err = lock_build(t, object, &all, want, unlock);
 	free(all.v);
 	return err;
 }
 
-enum vs_err object_txn_unlock_session(struct store *s, struct txn *t, uint64_t object,
+enum vs_err object_txn_unlock_session(struct keyspace *ks, struct txn *t, uint64_t object,
 				      uint64_t session)
 {
 	uint32_t gone = 0, others = 0;
 	struct locks all = {0};
-	enum vs_err err = load(s, object, &all);
+	enum vs_err err = load(ks, object, &all);
 	bool more = false;
 
 	if (!err) {

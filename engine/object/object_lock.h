@@ -22,7 +22,7 @@
 #ifndef VS_ENGINE_OBJECT_LOCK_H
 #define VS_ENGINE_OBJECT_LOCK_H
 
-#include "engine/store/store.h"
+#include "engine/store/keyspace.h"
 
 #define OBJECT_LOCKS_MAX 4096u /* on one object */
 
@@ -43,11 +43,11 @@ struct object_lock {
 };
 
 /* VS_ERR_BUSY: another owner has *there, which excludes want. */
-enum vs_err VS_MUST_USE object_lock_test(struct store *s, uint64_t object,
+enum vs_err VS_MUST_USE object_lock_test(struct keyspace *ks, uint64_t object,
 					 const struct object_lock *want, struct object_lock *there);
 
 /* The first lock on object that `is` says yes to.  VS_ERR_NOENT: there is none. */
-enum vs_err VS_MUST_USE object_lock_find(struct store *s, uint64_t object,
+enum vs_err VS_MUST_USE object_lock_find(struct keyspace *ks, uint64_t object,
 					 bool (*is)(void *arg, const struct object_lock *l),
 					 void *arg, struct object_lock *out);
 
@@ -56,15 +56,15 @@ enum vs_err VS_MUST_USE object_lock_find(struct store *s, uint64_t object,
  * it; nothing is added when that changes nothing.  VS_ERR_BUSY,
  * VS_ERR_NOMEM, VS_ERR_RANGE (too many locks).
  */
-enum vs_err VS_MUST_USE object_txn_lock(struct store *s, struct txn *t, uint64_t object,
+enum vs_err VS_MUST_USE object_txn_lock(struct keyspace *ks, struct txn *t, uint64_t object,
 					const struct object_lock *want, bool unlock);
 
 /* Add a condition that fails if a use of the object begins from now on. */
-enum vs_err VS_MUST_USE object_txn_if_usage_unchanged(struct store *s, struct txn *t,
+enum vs_err VS_MUST_USE object_txn_if_usage_unchanged(struct keyspace *ks, struct txn *t,
 						      uint64_t object);
 
 /* Add the loss of all locks that session has on object, at most a bounded number at a time. */
-enum vs_err VS_MUST_USE object_txn_unlock_session(struct store *s, struct txn *t, uint64_t object,
-						  uint64_t session);
+enum vs_err VS_MUST_USE object_txn_unlock_session(struct keyspace *ks, struct txn *t,
+						  uint64_t object, uint64_t session);
 
 #endif

@@ -137,7 +137,7 @@ static bool look_at_entry(void *arg, struct bytes key, struct bytes value)
 }
 
 static enum vs_err scan(struct store *store, const struct store_pin *pin, enum key_kind kind,
-			store_scan_fn each, struct search *s)
+			keyspace_scan_fn each, struct search *s)
 {
 	struct key prefix;
 	enum vs_err err;

@@ -7,6 +7,7 @@
 #define VS_ENGINE_OBJECT_NAMES_H
 
 #include "engine/object/object.h"
+#include "engine/store/store.h"
 
 struct object_chunk {
 	uint64_t index;

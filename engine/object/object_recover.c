@@ -13,7 +13,7 @@
 
 /* --- the key --- */
 
-enum vs_err object_aside_get(struct store *s, uint64_t session, uint64_t id,
+enum vs_err object_aside_get(struct keyspace *ks, uint64_t session, uint64_t id,
 			     struct object_aside *out)
 {
 	uint8_t v[ASIDE_LEN];
@@ -22,7 +22,7 @@ enum vs_err object_aside_get(struct store *s, uint64_t session, uint64_t id,
 	enum vs_err err;
 
 	key_u64_u64(&k, KEY_RECOVERED, session, id);
-	err = store_get(s, &k, v, sizeof v, &len);
+	err = keyspace_get(ks, &k, v, sizeof v, &len);
 	if (err)
 		return err;
 	if (len != sizeof v || v[0] < ASIDE_PENDING || v[0] > ASIDE_PREVIOUS)
@@ -55,7 +55,7 @@ void object_txn_aside(struct txn *t, uint64_t session, uint64_t id, const struct
 	txn_put(t, &k, bytes_of(v, sizeof v));
 }
 
-enum vs_err object_aside_view(struct store *s, uint64_t session, const struct object_aside *a,
+enum vs_err object_aside_view(struct keyspace *ks, uint64_t session, const struct object_aside *a,
 			      struct object *o)
 {
 	uint8_t none[1];
@@ -64,7 +64,7 @@ enum vs_err object_aside_view(struct store *s, uint64_t session, const struct ob
 	enum vs_err err;
 
 	key_u64_u64(&k, KEY_PENDING_CONTENT, session, a->content);
-	err = a->content ? store_get(s, &k, none, 0, &len) : VS_OK;
+	err = a->content ? keyspace_get(ks, &k, none, 0, &len) : VS_OK;
 	if (err)
 		return err;
 	o->flags &= ~(uint32_t)OBJECT_INLINE;
@@ -105,7 +105,7 @@ static bool match_entry(void *arg, struct bytes key, struct bytes value)
 }
 
 /* Look where an entry that was never renamed stands, then in all of dir, then anywhere. */
-static bool find_name(struct store *s, uint64_t id, uint64_t dir, struct component *c)
+static bool find_name(struct keyspace *ks, uint64_t id, uint64_t dir, struct component *c)
 {
 	struct key prefix[3];
 
@@ -114,13 +114,13 @@ static bool find_name(struct store *s, uint64_t id, uint64_t dir, struct compone
 	key_kind(&prefix[2], KEY_DIRENT);
 	*c = (struct component){.id = id, .budget = SEARCH_MAX};
 	for (size_t n = 0; n < 3 && !c->len && c->budget; n++)
-		if (store_scan(s, NULL, &prefix[n], &prefix[n], match_entry, c))
+		if (keyspace_scan(ks, &prefix[n], &prefix[n], match_entry, c))
 			return false;
 	return c->len;
 }
 
 /* False: there is none, and *p names the file by its inode number. */
-static bool find_path(struct store *s, const struct object_aside *a, struct path *p)
+static bool find_path(struct keyspace *ks, const struct object_aside *a, struct path *p)
 {
 	uint64_t id = a->file;
 	struct object dir = {.parent = a->dir};
@@ -129,7 +129,7 @@ static bool find_path(struct store *s, const struct object_aside *a, struct path
 	for (p->count = 0; id != OBJECT_ROOT && p->count < DEPTH_MAX - 1; p->count++) {
 		struct component *c = &p->at[p->count];
 
-		if (!find_name(s, id, dir.parent, c) || object_get(s, c->dir, &raw, &dir))
+		if (!find_name(ks, id, dir.parent, c) || object_get(ks, c->dir, &raw, &dir))
 			break;
 		id = c->dir;
 	}
@@ -153,7 +153,7 @@ struct object object_recovered_root(void)
 }
 
 /* Add a new object o under c's name in dir, with the ACL of c's object if o has the flag. */
-static enum vs_err txn_create(struct store *s, struct txn *t, uint64_t dir,
+static enum vs_err txn_create(struct keyspace *ks, struct txn *t, uint64_t dir,
 			      const struct component *c, struct object *o)
 {
 	static const char acl[] = "system.posix_acl_access";
@@ -161,15 +161,15 @@ static enum vs_err txn_create(struct store *s, struct txn *t, uint64_t dir,
 	struct object_entry e = {.type = (uint8_t)(o->mode >> 12)};
 	uint8_t value[TREE_VALUE_MAX - 16];
 	size_t len = 0;
-	enum vs_err err = store_new_ids(s, 3, &e.object);
+	enum vs_err err = keyspace_new_ids(ks, 3, &e.object);
 
 	if (!err && (o->flags & OBJECT_HAS_ACL)) {
-		if (object_xattr_get(s, c->id, name, value, sizeof value, &len) ||
+		if (object_xattr_get(ks, c->id, name, value, sizeof value, &len) ||
 		    len > sizeof value) {
 			o->flags &= ~(uint32_t)OBJECT_HAS_ACL;
 			o->mode &= S_IFMT | S_IRWXU;
 		} else {
-			err = object_txn_xattr(s, t, e.object, name, bytes_of(value, len));
+			err = object_txn_xattr(ks, t, e.object, name, bytes_of(value, len));
 		}
 	}
 	if (err)
@@ -177,20 +177,20 @@ static enum vs_err txn_create(struct store *s, struct txn *t, uint64_t dir,
 	e.cookie = e.object + 1;
 	if (S_ISREG(o->mode) && !o->content)
 		o->content = e.object + 2;
-	o->ctime_ns = o->btime_ns = (int64_t)store_now_ns(s);
+	o->ctime_ns = o->btime_ns = (int64_t)keyspace_now_ns(ks);
 	object_txn_put(t, e.object, o, NULL);
 	object_txn_link(t, dir, bytes_of(c->name, c->len), &e, o->ctime_ns);
 	return VS_OK;
 }
 
 /* Add the directory that stands for c, or first /.recovered itself when that is missing. */
-static enum vs_err txn_mirror(struct store *s, struct txn *t, uint64_t parent,
+static enum vs_err txn_mirror(struct keyspace *ks, struct txn *t, uint64_t parent,
 			      const struct component *c)
 {
 	struct object_raw raw;
 	struct object o;
 	struct key k;
-	enum vs_err err = object_get(s, parent, &raw, &o);
+	enum vs_err err = object_get(ks, parent, &raw, &o);
 
 	key_u64(&k, KEY_OBJECT, parent);
 	if (err == VS_ERR_NOENT && parent == OBJECT_RECOVERED_ROOT) {
@@ -200,7 +200,7 @@ static enum vs_err txn_mirror(struct store *s, struct txn *t, uint64_t parent,
 		return VS_OK;
 	}
 	if (!err)
-		err = object_get(s, c->id, &raw, &o);
+		err = object_get(ks, c->id, &raw, &o);
 	if (err)
 		return err == VS_ERR_NOENT ? VS_ERR_COND : err;
 	o.flags = (o.flags & OBJECT_HAS_ACL) | OBJECT_IN_RECOVERED;
@@ -209,32 +209,32 @@ static enum vs_err txn_mirror(struct store *s, struct txn *t, uint64_t parent,
 	o.parent = parent;
 	o.rdev = c->id;
 	txn_add(t, &k, OBJECT_OFF_NLINK, 1);
-	return txn_create(s, t, parent, c, &o);
+	return txn_create(ks, t, parent, c, &o);
 }
 
 /* Step from *dir into the directory that stands for c.  VS_ERR_EXIST: its name is taken. */
-static enum vs_err enter_mirror(struct store *s, uint64_t *dir, const struct component *c)
+static enum vs_err enter_mirror(struct keyspace *ks, uint64_t *dir, const struct component *c)
 {
 	struct object_entry e;
 	struct object_raw raw;
 	struct object o;
 	enum vs_err err;
 
-	while ((err = object_lookup(s, *dir, bytes_of(c->name, c->len), &e)) == VS_ERR_NOENT) {
+	while ((err = object_lookup(ks, *dir, bytes_of(c->name, c->len), &e)) == VS_ERR_NOENT) {
 		struct txn_result result;
 		struct txn t;
 
 		txn_init(&t);
 		t.use_reserve = true;
-		err = txn_mirror(s, &t, *dir, c);
+		err = txn_mirror(ks, &t, *dir, c);
 		if (!err)
-			err = store_propose(s, &t, &result);
+			err = keyspace_propose(ks, &t, &result);
 		txn_fini(&t);
 		if (err)
 			return err;
 	}
 	if (!err)
-		err = object_get(s, e.object, &raw, &o);
+		err = object_get(ks, e.object, &raw, &o);
 	if (err)
 		return err == VS_ERR_NOENT ? VS_ERR_COND : err;
 	*dir = e.object;
@@ -253,10 +253,10 @@ static void name_after_time(struct component *c, time_t now, uint32_t suffix)
 }
 
 /* Create TIME/PATH without its last component.  If the path is taken, TIME gets a suffix. */
-static enum vs_err make_dirs(struct store *s, struct path *p, uint64_t *dir)
+static enum vs_err make_dirs(struct keyspace *ks, struct path *p, uint64_t *dir)
 {
 	struct component *top = &p->at[p->count - 1];
-	time_t now = (time_t)(store_now_ns(s) / 1000000000u);
+	time_t now = (time_t)(keyspace_now_ns(ks) / 1000000000u);
 	enum vs_err err = VS_ERR_EXIST;
 	struct object_entry e;
 
@@ -265,8 +265,8 @@ static enum vs_err make_dirs(struct store *s, struct path *p, uint64_t *dir)
 		*dir = OBJECT_RECOVERED_ROOT;
 		err = VS_OK;
 		for (uint32_t n = p->count - 1; n && !err; n--)
-			err = enter_mirror(s, dir, &p->at[n]);
-		if (!err && !object_lookup(s, *dir, bytes_of(p->at->name, p->at->len), &e))
+			err = enter_mirror(ks, dir, &p->at[n]);
+		if (!err && !object_lookup(ks, *dir, bytes_of(p->at->name, p->at->len), &e))
 			err = VS_ERR_EXIST;
 	}
 	return err;
@@ -274,10 +274,10 @@ static enum vs_err make_dirs(struct store *s, struct path *p, uint64_t *dir)
 
 /* --- what a restore replaces --- */
 
-enum vs_err object_recover_dirs(struct store *s, struct bytes path, uint64_t dir,
+enum vs_err object_recover_dirs(struct keyspace *ks, struct bytes path, uint64_t dir,
 				char time_name[OBJECT_TIME_NAME_MAX], uint64_t *out)
 {
-	time_t now = (time_t)(store_now_ns(s) / 1000000000u);
+	time_t now = (time_t)(keyspace_now_ns(ks) / 1000000000u);
 	struct component c = {.id = OBJECT_ROOT};
 	uint64_t mirror = OBJECT_RECOVERED_ROOT;
 	struct object_entry e;
@@ -286,15 +286,15 @@ enum vs_err object_recover_dirs(struct store *s, struct bytes path, uint64_t dir
 
 	for (uint32_t suffix = 0; !err; suffix++) {
 		name_after_time(&c, now, suffix);
-		err = object_lookup(s, mirror, bytes_of(c.name, c.len), &e);
+		err = object_lookup(ks, mirror, bytes_of(c.name, c.len), &e);
 	}
 	if (err != VS_ERR_NOENT)
 		return err;
 	snprintf(time_name, OBJECT_TIME_NAME_MAX, "%.*s", c.len, c.name);
-	err = enter_mirror(s, &mirror, &c);
+	err = enter_mirror(ks, &mirror, &c);
 	while (!err && (name = object_path_next(&path)).len) {
 		vs_assert(name.len <= sizeof c.name);
-		err = object_lookup(s, c.id, name, &e);
+		err = object_lookup(ks, c.id, name, &e);
 		if (err == VS_ERR_NOENT || (!err && e.type != S_IFDIR >> 12))
 			return VS_ERR_NOTDIR;
 		if (err)
@@ -302,7 +302,7 @@ enum vs_err object_recover_dirs(struct store *s, struct bytes path, uint64_t dir
 		c.id = e.object;
 		c.len = (uint16_t)name.len;
 		memcpy(c.name, name.p, name.len);
-		err = enter_mirror(s, &mirror, &c);
+		err = enter_mirror(ks, &mirror, &c);
 	}
 	if (err || c.id != dir)
 		return err == VS_ERR_EXIST ? VS_ERR_COND : err ? err : VS_ERR_NOTDIR;
@@ -310,11 +310,11 @@ enum vs_err object_recover_dirs(struct store *s, struct bytes path, uint64_t dir
 	return VS_OK;
 }
 
-enum vs_err object_txn_seal_begin(struct store *s, struct txn *t)
+enum vs_err object_txn_seal_begin(struct keyspace *ks, struct txn *t)
 {
 	struct object_raw raw;
 	struct object o;
-	enum vs_err err = object_get(s, OBJECT_RECOVERED_ROOT, &raw, &o);
+	enum vs_err err = object_get(ks, OBJECT_RECOVERED_ROOT, &raw, &o);
 
 	if (err)
 		return err;
@@ -353,7 +353,7 @@ static bool add_extent(void *arg, struct bytes key, struct bytes value)
 }
 
 /* Take r->version's content away from what holds it.  VS_ERR_NOENT: nothing to recover. */
-static enum vs_err txn_detach(struct store *s, struct txn *t, struct recovery *r)
+static enum vs_err txn_detach(struct keyspace *ks, struct txn *t, struct recovery *r)
 {
 	enum vs_err err = VS_OK;
 	uint8_t hold[16];
@@ -362,9 +362,9 @@ static enum vs_err txn_detach(struct store *s, struct txn *t, struct recovery *r
 
 	r->version = r->file;
 	if (r->aside.kind == ASIDE_PREVIOUS)
-		err = object_get(s, r->id, &r->version_raw, &r->version);
+		err = object_get(ks, r->id, &r->version_raw, &r->version);
 	else if (r->aside.kind == ASIDE_NEXT)
-		err = object_aside_view(s, r->session, &r->aside, &r->version);
+		err = object_aside_view(ks, r->session, &r->aside, &r->version);
 	else if (r->file.session != r->session)
 		err = VS_ERR_NOENT;
 	if (err || !r->version.size)
@@ -379,27 +379,27 @@ static enum vs_err txn_detach(struct store *s, struct txn *t, struct recovery *r
 		key_u64(&k, KEY_OBJECT, r->id);
 		txn_if_value(t, &k, bytes_of(r->file_raw.b, r->file_raw.len));
 		key_u64_u64(&k, KEY_PENDING, r->session, r->id);
-		return object_txn_drop_pending(s, t, &k, true);
+		return object_txn_drop_pending(ks, t, &k, true);
 	}
 	r->version.alloc_bytes = 0;
 	if (!r->aside.content)
 		return VS_OK;
 	key_u64_u64(&k, KEY_PENDING_CONTENT, r->session, r->aside.content);
 	/* In a cluster the value changes with the extents, which a late write may still do. */
-	err = store_get(s, &k, hold, sizeof hold, &len);
+	err = keyspace_get(ks, &k, hold, sizeof hold, &len);
 	if (err || len > sizeof hold)
 		return err ? err : VS_ERR_CORRUPT_VALUE;
 	txn_if_value(t, &k, bytes_of(hold, len));
 	txn_del(t, &k);
 	key_u64(&k, KEY_EXTENT, r->aside.content);
-	return store_scan(s, NULL, &k, &k, add_extent, &r->version);
+	return keyspace_scan(ks, &k, &k, add_extent, &r->version);
 }
 
-static enum vs_err txn_keep(struct store *s, struct txn *t, struct recovery *r)
+static enum vs_err txn_keep(struct keyspace *ks, struct txn *t, struct recovery *r)
 {
 	struct object *o = &r->version;
 	uint64_t dir;
-	enum vs_err err = txn_detach(s, t, r);
+	enum vs_err err = txn_detach(ks, t, r);
 
 	if (err)
 		return err == VS_ERR_NOENT ? VS_OK : err;
@@ -407,7 +407,7 @@ static enum vs_err txn_keep(struct store *s, struct txn *t, struct recovery *r)
 	o->mode &= S_IFREG | 0777;
 	o->nlink = 1;
 	o->session = o->parent = o->rdev = 0;
-	if (!find_path(s, &r->aside, &r->path)) {
+	if (!find_path(ks, &r->aside, &r->path)) {
 		o->flags &= OBJECT_INLINE;
 		o->mode = S_IFREG | 0600;
 		o->uid = o->gid = 0;
@@ -417,15 +417,15 @@ static enum vs_err txn_keep(struct store *s, struct txn *t, struct recovery *r)
 		/* It is not known who else could read the old version. */
 		o->mode &= S_IFREG | S_IRWXU;
 	}
-	err = make_dirs(s, &r->path, &dir);
-	return err ? err : txn_create(s, t, dir, r->path.at, o);
+	err = make_dirs(ks, &r->path, &dir);
+	return err ? err : txn_create(ks, t, dir, r->path.at, o);
 }
 
-enum vs_err object_txn_recover(struct store *s, struct txn *t, uint64_t session, uint64_t id,
+enum vs_err object_txn_recover(struct keyspace *ks, struct txn *t, uint64_t session, uint64_t id,
 			       bool keep)
 {
 	struct recovery *r = malloc(sizeof *r);
-	enum vs_err err = r ? object_aside_get(s, session, id, &r->aside) : VS_ERR_NOMEM;
+	enum vs_err err = r ? object_aside_get(ks, session, id, &r->aside) : VS_ERR_NOMEM;
 	struct key k;
 
 	key_u64_u64(&k, KEY_RECOVERED, session, id);
@@ -434,10 +434,10 @@ enum vs_err object_txn_recover(struct store *s, struct txn *t, uint64_t session,
 	if (!err) {
 		r->session = session;
 		r->id = id;
-		err = object_get(s, r->aside.file, &r->file_raw, &r->file);
+		err = object_get(ks, r->aside.file, &r->file_raw, &r->file);
 	}
 	if (!err && keep && r->file.nlink)
-		err = txn_keep(s, t, r);
+		err = txn_keep(ks, t, r);
 	if (!err && r->aside.kind == ASIDE_NEXT) {
 		if (r->file.rdev == session)
 			r->file.rdev = 0;

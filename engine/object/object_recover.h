@@ -36,19 +36,19 @@ struct object_aside {
 };
 
 /* VS_ERR_NOENT. */
-enum vs_err VS_MUST_USE object_aside_get(struct store *s, uint64_t session, uint64_t id,
+enum vs_err VS_MUST_USE object_aside_get(struct keyspace *ks, uint64_t session, uint64_t id,
 					 struct object_aside *out);
 /* Add the put of the key to t, or with a NULL its removal. */
 void object_txn_aside(struct txn *t, uint64_t session, uint64_t id, const struct object_aside *a);
 /* Change record o to show the unfinished version.  VS_ERR_NOENT: its content is gone. */
-enum vs_err VS_MUST_USE object_aside_view(struct store *s, uint64_t session,
+enum vs_err VS_MUST_USE object_aside_view(struct keyspace *ks, uint64_t session,
 					  const struct object_aside *a, struct object *o);
 
 /*
  * Add the removal of a 'V' key to t, and with `keep` the move of its version to /.recovered.
  * Missing directories are created by transactions of their own.
  */
-enum vs_err VS_MUST_USE object_txn_recover(struct store *s, struct txn *t, uint64_t session,
+enum vs_err VS_MUST_USE object_txn_recover(struct keyspace *ks, struct txn *t, uint64_t session,
 					   uint64_t id, bool keep);
 
 #define OBJECT_TIME_NAME_MAX 32u /* bytes of the name of an entry of /.recovered, with the NUL */
@@ -58,14 +58,14 @@ enum vs_err VS_MUST_USE object_txn_recover(struct store *s, struct txn *t, uint6
  * from the root to directory dir.  *out is the last.  VS_ERR_NOTDIR: the path no longer leads
  * there; VS_ERR_COND: try again.
  */
-enum vs_err VS_MUST_USE object_recover_dirs(struct store *s, struct bytes path, uint64_t dir,
+enum vs_err VS_MUST_USE object_recover_dirs(struct keyspace *ks, struct bytes path, uint64_t dir,
 					    char time_name[OBJECT_TIME_NAME_MAX], uint64_t *out);
 /*
  * A seal adds to the record instead of replacing it, so that a program that keeps changing the
  * directory cannot hold it off.  It must be added only once: object_txn_seal_begin orders t among
  * the transactions that seal, and each record o is read after that.
  */
-enum vs_err VS_MUST_USE object_txn_seal_begin(struct store *s, struct txn *t);
+enum vs_err VS_MUST_USE object_txn_seal_begin(struct keyspace *ks, struct txn *t);
 void object_txn_seal(struct txn *t, uint64_t id, const struct object *o);
 
 /* The record of /.recovered before its first entry. */

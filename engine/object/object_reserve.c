@@ -109,7 +109,7 @@ static struct bytes encode(const struct reserve *r, uint8_t v[VALUE_MAX])
 	return bytes_of(v, 8 + r->count * RANGE_BYTES);
 }
 
-enum vs_err object_reserve_get(struct store *s, uint64_t id, struct reserve *out)
+enum vs_err object_reserve_get(struct keyspace *ks, uint64_t id, struct reserve *out)
 {
 	uint8_t v[VALUE_MAX];
 	struct key k;
@@ -119,7 +119,7 @@ enum vs_err object_reserve_get(struct store *s, uint64_t id, struct reserve *out
 	out->held = 0;
 	out->count = 0;
 	key_u64(&k, KEY_RESERVE, id);
-	err = store_get(s, &k, v, sizeof v, &len);
+	err = keyspace_get(ks, &k, v, sizeof v, &len);
 	if (err == VS_ERR_NOENT)
 		return VS_OK;
 	return err ? err : reserve_decode(bytes_of(v, len), out);
@@ -130,7 +130,7 @@ static void sum_key(struct key *k)
 	key_text(k, KEY_SYSTEM, bytes_of("reserved", 8));
 }
 
-static enum vs_err get_sum(struct store *s, bool *there, uint64_t *bytes)
+static enum vs_err get_sum(struct keyspace *ks, bool *there, uint64_t *bytes)
 {
 	uint8_t v[8];
 	struct key k;
@@ -138,7 +138,7 @@ static enum vs_err get_sum(struct store *s, bool *there, uint64_t *bytes)
 	enum vs_err err;
 
 	sum_key(&k);
-	err = store_get(s, &k, v, sizeof v, &len);
+	err = keyspace_get(ks, &k, v, sizeof v, &len);
 	if (!err && len != sizeof v)
 		return VS_ERR_CORRUPT_VALUE;
 	*there = !err;
@@ -146,11 +146,11 @@ static enum vs_err get_sum(struct store *s, bool *there, uint64_t *bytes)
 	return err == VS_ERR_NOENT ? VS_OK : err;
 }
 
-enum vs_err object_reserve_sum(struct store *s, uint64_t *bytes)
+enum vs_err object_reserve_sum(struct keyspace *ks, uint64_t *bytes)
 {
 	bool there;
 
-	return get_sum(s, &there, bytes);
+	return get_sum(ks, &there, bytes);
 }
 
 void object_txn_reserve_sum(struct txn *t, uint64_t bytes)
@@ -164,7 +164,7 @@ void object_txn_reserve_sum(struct txn *t, uint64_t bytes)
 }
 
 /* Files that come and go at once do not wait for each other: the sum is added to. */
-static enum vs_err change_sum(struct store *s, struct txn *t, uint64_t less, uint64_t more)
+static enum vs_err change_sum(struct keyspace *ks, struct txn *t, uint64_t less, uint64_t more)
 {
 	uint64_t sum;
 	struct key k;
@@ -173,7 +173,7 @@ static enum vs_err change_sum(struct store *s, struct txn *t, uint64_t less, uin
 
 	if (less == more)
 		return VS_OK;
-	err = get_sum(s, &there, &sum);
+	err = get_sum(ks, &there, &sum);
 	if (err)
 		return err;
 	sum_key(&k);
@@ -187,7 +187,7 @@ static enum vs_err change_sum(struct store *s, struct txn *t, uint64_t less, uin
 	return VS_OK;
 }
 
-enum vs_err object_txn_reserve(struct store *s, struct txn *t, uint64_t id,
+enum vs_err object_txn_reserve(struct keyspace *ks, struct txn *t, uint64_t id,
 			       const struct reserve *old, const struct reserve *now)
 {
 	uint8_t v[VALUE_MAX];
@@ -204,14 +204,14 @@ enum vs_err object_txn_reserve(struct store *s, struct txn *t, uint64_t id,
 		txn_put(t, &k, encode(now, v));
 	else
 		txn_del(t, &k);
-	return change_sum(s, t, old->held, now->held);
+	return change_sum(ks, t, old->held, now->held);
 }
 
-enum vs_err object_txn_unreserve(struct store *s, struct txn *t, uint64_t id)
+enum vs_err object_txn_unreserve(struct keyspace *ks, struct txn *t, uint64_t id)
 {
 	static const struct reserve none;
 	struct reserve old;
-	enum vs_err err = object_reserve_get(s, id, &old);
+	enum vs_err err = object_reserve_get(ks, id, &old);
 
-	return err ? err : object_txn_reserve(s, t, id, &old, &none);
+	return err ? err : object_txn_reserve(ks, t, id, &old, &none);
 }

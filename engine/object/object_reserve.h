@@ -37,17 +37,17 @@ void reserve_cut(struct reserve *r, uint64_t start, uint64_t end);
 
 enum vs_err VS_MUST_USE reserve_decode(struct bytes v, struct reserve *out);
 /* That of an object; empty when there is none. */
-enum vs_err VS_MUST_USE object_reserve_get(struct store *s, uint64_t id, struct reserve *out);
+enum vs_err VS_MUST_USE object_reserve_get(struct keyspace *ks, uint64_t id, struct reserve *out);
 /* The sum of the store. */
-enum vs_err VS_MUST_USE object_reserve_sum(struct store *s, uint64_t *bytes);
+enum vs_err VS_MUST_USE object_reserve_sum(struct keyspace *ks, uint64_t *bytes);
 /*
  * `now` takes the place of `old`, if that is what there is; the sum follows.
  * The caller sets OBJECT_RESERVED in the record.
  */
-enum vs_err VS_MUST_USE object_txn_reserve(struct store *s, struct txn *t, uint64_t id,
+enum vs_err VS_MUST_USE object_txn_reserve(struct keyspace *ks, struct txn *t, uint64_t id,
 					   const struct reserve *old, const struct reserve *now);
 /* Nothing is kept for the object any more. */
-enum vs_err VS_MUST_USE object_txn_unreserve(struct store *s, struct txn *t, uint64_t id);
+enum vs_err VS_MUST_USE object_txn_unreserve(struct keyspace *ks, struct txn *t, uint64_t id);
 /* Set the sum, which was wrong. */
 void object_txn_reserve_sum(struct txn *t, uint64_t bytes);
 

@@ -103,7 +103,7 @@ static bool exists(struct check *c, enum vs_err err)
 static bool get_object(struct check *c, uint64_t id, struct object *o)
 {
 	struct object_raw raw;
-	bool present = exists(c, object_get(c->s, id, &raw, o));
+	bool present = exists(c, object_get(store_keyspace(c->s), id, &raw, o));
 
 	o->tail = bytes_of(NULL, 0);
 	return present;
@@ -426,7 +426,7 @@ static void check_totals(struct check *c)
 
 	if (!is_directory(c, OBJECT_ROOT))
 		found(c, NULL, "there is no root directory");
-	if (!exists(c, object_reserve_sum(c->s, &sum)) || sum != c->reserved)
+	if (!exists(c, object_reserve_sum(store_keyspace(c->s), &sum)) || sum != c->reserved)
 		found(c, &(struct flaw){.mend = MEND_RESERVED, .a = c->reserved},
 		      "the reserved space is %llu bytes, but should be %llu", (ull)sum,
 		      (ull)c->reserved);

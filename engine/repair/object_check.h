@@ -17,6 +17,7 @@
 #define VS_ENGINE_OBJECT_CHECK_H
 
 #include "engine/object/object.h"
+#include "engine/store/store.h"
 
 struct object_check_config {
 	bool mend;

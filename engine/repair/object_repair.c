@@ -111,7 +111,7 @@ static enum vs_err unlist_entry(struct store *s, uint64_t bucket, const struct p
 
 	if (object_dirent_decode(key_bytes(&p->k), bytes_of(p->value, p->len), &d, &name))
 		return mend_key(s, &p->k);
-	err = object_lookup(s, bucket, name, &e);
+	err = object_lookup(store_keyspace(s), bucket, name, &e);
 	if (err && err != VS_ERR_NOENT)
 		return err;
 	return err || e.cookie != d.cookie ? mend_key(s, &p->k) : VS_OK;
@@ -184,14 +184,14 @@ static enum vs_err mend_nameless(struct store *s, uint64_t id)
 	char name[32];
 	uint64_t bucket;
 	struct txn t;
-	enum vs_err err =
-		object_lookup(s, OBJECT_ROOT, bytes_of(lost_found, sizeof lost_found - 1), &e);
+	enum vs_err err = object_lookup(store_keyspace(s), OBJECT_ROOT,
+					bytes_of(lost_found, sizeof lost_found - 1), &e);
 
 	bucket = e.object;
 	if (err == VS_ERR_NOENT)
 		err = make_lost_found(s, &bucket);
 	if (!err)
-		err = object_get(s, id, &raw, &o);
+		err = object_get(store_keyspace(s), id, &raw, &o);
 	if (!err)
 		err = store_new_ids(s, 1, &e.cookie);
 	if (err)

@@ -295,7 +295,7 @@ static enum vs_err put_lost(struct salvage *s, const struct refs *r)
 static enum vs_err mark_lost(struct salvage *s)
 {
 	static const enum key_kind kinds[] = {KEY_EXTENT, KEY_XATTR, KEY_KV, KEY_VERSION};
-	static const store_scan_fn see[] = {see_extent, see_value, see_value, see_version};
+	static const keyspace_scan_fn see[] = {see_extent, see_value, see_value, see_version};
 	struct refs r = {.err = VS_OK};
 	enum vs_err err = VS_OK;
 

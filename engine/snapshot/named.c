@@ -79,7 +79,7 @@ static enum vs_err note_unused(void *arg, struct bytes key, struct bytes value)
 	key_set(&proof, key);
 	content = get_be64(proof.b + key.len - 8);
 	if (proof.b[0] == KEY_UNLINKED) {
-		err = object_get(c->s, content, &raw, &o);
+		err = object_get(store_keyspace(c->s), content, &raw, &o);
 		if (err || o.nlink)
 			return err == VS_ERR_NOENT ? VS_OK : err;
 		key_u64(&proof, KEY_OBJECT, content);

@@ -18,7 +18,7 @@ struct named_export {
 	struct tally_item chunk;
 	bool counting_base;
 	/* the scan under way */
-	store_scan_fn each;
+	keyspace_scan_fn each;
 	void *arg;
 	bool stopped;
 };
@@ -90,8 +90,8 @@ static enum vs_err scan_chunks(struct named_export *x, const struct key *first)
 	return err == VS_ERR_END ? VS_OK : err;
 }
 
-enum vs_err named_export_scan(struct named_export *x, const struct key *first, store_scan_fn each,
-			      void *arg)
+enum vs_err named_export_scan(struct named_export *x, const struct key *first,
+			      keyspace_scan_fn each, void *arg)
 {
 	enum vs_err err = VS_OK;
 

@@ -34,7 +34,7 @@ void named_export_close(struct named_export *x); /* may be NULL */
 /* For snapshot.c: correct the head; scan as store_scan does, with `first` never going back. */
 void named_export_head(const struct named_export *x, struct frame_head *head);
 enum vs_err VS_MUST_USE named_export_scan(struct named_export *x, const struct key *first,
-					  store_scan_fn each, void *arg);
+					  keyspace_scan_fn each, void *arg);
 /* Whether the previous backup has the chunk at which the last scan stopped. */
 bool named_export_in_base(const struct named_export *x);
 

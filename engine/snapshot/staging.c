@@ -158,7 +158,7 @@ static enum vs_err copy_link(struct staging *g, const struct named_file *from, s
 	enum vs_err err = g->links ? VS_OK : make_dir(g, "links", &g->links);
 
 	if (!err)
-		err = object_lookup(g->s, g->links, old_id, &e);
+		err = object_lookup(store_keyspace(g->s), g->links, old_id, &e);
 	if (err == VS_ERR_NOENT) {
 		e.object = g->links;
 		err = copy_object(g, from, old_id, &e.object);

@@ -27,8 +27,8 @@ void history_apply(struct store *s, struct txn_reader r, uint64_t tag, bool befo
 bool history_retains(struct store *s, const struct txn *t) REQUIRES_RD(s->lock);
 /* One part of store_scan over a view; *next is where to continue.  VS_ERR_MISS, _STALE. */
 enum vs_err VS_MUST_USE history_scan_run(struct store *s, const struct store_pin *view,
-					 struct bytes prefix, struct key *next, store_scan_fn each,
-					 void *arg, struct tree_ref *miss, bool *done)
-	REQUIRES_RD(s->lock);
+					 struct bytes prefix, struct key *next,
+					 keyspace_scan_fn each, void *arg, struct tree_ref *miss,
+					 bool *done) REQUIRES_RD(s->lock);
 
 #endif

@@ -87,8 +87,8 @@ static enum vs_err start(struct merge *m, struct bytes first)
 }
 
 enum vs_err history_scan_run(struct store *s, const struct store_pin *view, struct bytes prefix,
-			     struct key *next, store_scan_fn each, void *arg, struct tree_ref *miss,
-			     bool *done)
+			     struct key *next, keyspace_scan_fn each, void *arg,
+			     struct tree_ref *miss, bool *done)
 {
 	struct merge m = {.miss = miss};
 	enum vs_err err;

@@ -523,8 +523,8 @@ enum vs_err store_get(struct store *s, const struct key *k, void *buf, size_t ca
  * that a long listing does not keep writers out.  *next: where to go on.
  */
 static enum vs_err scan_run(struct store *s, const struct store_pin *pin, struct bytes prefix,
-			    struct key *next, store_scan_fn each, void *arg, struct tree_ref *miss,
-			    bool *done) REQUIRES_RD(s->lock)
+			    struct key *next, keyspace_scan_fn each, void *arg,
+			    struct tree_ref *miss, bool *done) REQUIRES_RD(s->lock)
 {
 	struct tree_cursor c;
 	uint32_t burst = 256;
@@ -549,7 +549,7 @@ static enum vs_err scan_run(struct store *s, const struct store_pin *pin, struct
 }
 
 enum vs_err store_scan(struct store *s, const struct store_pin *pin, const struct key *prefix,
-		       const struct key *first, store_scan_fn each, void *arg)
+		       const struct key *first, keyspace_scan_fn each, void *arg)
 {
 	struct key next = *first;
 	bool done = false;

@@ -22,7 +22,7 @@
 
 #include "engine/base/env.h"
 #include "engine/log/log.h"
-#include "engine/store/txn.h"
+#include "engine/store/keyspace.h"
 
 struct store;
 struct store_pin;
@@ -65,6 +65,9 @@ enum vs_err VS_MUST_USE store_open(const struct store_config *config, struct sto
  * freed anyway.
  */
 enum vs_err store_close(struct store *s);
+
+/* The working state as a keyspace, which is valid as long as the store. */
+struct keyspace *store_keyspace(struct store *s);
 
 /* --- transactions ---------------------------------------------------------- */
 
@@ -130,10 +133,9 @@ enum vs_err VS_MUST_USE store_get(struct store *s, const struct key *k, void *bu
  * must be quick, must not call the store, and its pointers die when it
  * returns.  The store lock is shared meanwhile.  VS_ERR_CORRUPT_PAGE, _IO_READ.
  */
-typedef bool (*store_scan_fn)(void *arg, struct bytes key, struct bytes value);
 enum vs_err VS_MUST_USE store_scan(struct store *s, const struct store_pin *pin,
 				   const struct key *prefix, const struct key *first,
-				   store_scan_fn each, void *arg);
+				   keyspace_scan_fn each, void *arg);
 
 /*
  * Read len bytes at byte off of chunk (index, data_off) into buf, verified
@@ -180,11 +182,10 @@ uint64_t store_pin_index(const struct store_pin *pin);
 bool store_maintain(struct store *s);
 /*
  * One bounded step of the garbage collection of the layer above (object_gc_step); it adds to
- * *contents and *bytes.  The store calls it from maintenance, from store_gc and when space is
+ * *contents.  The store calls it from maintenance, from store_gc and when space is
  * short.  Set it before the first proposal.
  */
-typedef enum vs_err (*store_collect_fn)(struct store *s, bool *more, uint64_t *contents,
-					uint64_t *bytes);
+typedef enum vs_err (*store_collect_fn)(struct keyspace *ks, bool *more, uint64_t *contents);
 void store_set_collector(struct store *s, store_collect_fn fn);
 /* In a group one node collects garbage contents, the leader; a new member does not. */
 void store_set_leader(struct store *s, bool leads);

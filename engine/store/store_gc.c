@@ -26,6 +26,27 @@ void store_set_collector(struct store *s, store_collect_fn fn)
 	s->collect = fn;
 }
 
+static uint64_t live_bytes(struct store *s)
+{
+	uint64_t bytes;
+
+	rwlock_rdlock(&s->lock);
+	bytes = s->counters.live_bytes;
+	rwlock_unlock(&s->lock);
+	return bytes;
+}
+
+static enum vs_err run_collector(struct store *s, bool *more, uint64_t *contents, uint64_t *bytes)
+{
+	uint64_t before = live_bytes(s), after;
+	enum vs_err err = s->collect(&s->keyspace, more, contents);
+
+	after = live_bytes(s);
+	if (!err && *more && before > after)
+		*bytes += before - after;
+	return err;
+}
+
 enum vs_err store_collect_step(struct store *s, bool *more, uint64_t *contents, uint64_t *bytes)
 {
 	bool pruning;
@@ -33,7 +54,7 @@ enum vs_err store_collect_step(struct store *s, bool *more, uint64_t *contents, 
 
 	*more = false;
 	if (!err && s->collect)
-		err = s->collect(s, more, contents, bytes);
+		err = run_collector(s, more, contents, bytes);
 	*more |= pruning;
 	/* On a full disk, pruning makes the room that collecting needs. */
 	return pruning && err == VS_ERR_NOSPC ? VS_OK : err;

@@ -58,6 +58,7 @@ struct store_reclaim {
 };
 
 struct store {
+	struct keyspace keyspace;
 	struct env *env;
 	struct env_file *super;
 	uint64_t cluster_id;
@@ -199,6 +200,10 @@ void store_unload(struct store *s, struct bytes key) REQUIRES(s->lock);
 /* Look up, and change the reference count of, a key that was touched under this lock hold. */
 bool store_resident(struct store *s, struct bytes key, struct bytes *v);
 void store_apply_ref(struct store *s, struct bytes chunk, uint32_t delta) REQUIRES(s->lock);
+
+/* --- store_keyspace.c --- */
+
+extern const struct keyspace_ops store_keyspace_ops;
 
 /* --- store_tier.c --- */
 

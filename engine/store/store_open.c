@@ -51,6 +51,7 @@ static struct store *store_new(const struct store_config *config)
 
 	if (!s)
 		return NULL;
+	s->keyspace = (struct keyspace){&store_keyspace_ops, s};
 	s->env = config->env;
 	s->cache_bytes = config->cache_bytes ? config->cache_bytes : STORE_CACHE_DEFAULT;
 	s->started_ns = config->env->ops->now_mono_ns(config->env);

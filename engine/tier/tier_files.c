@@ -111,7 +111,7 @@ static enum vs_err visit_object(struct visit *v, uint64_t id)
 {
 	struct object_raw raw;
 	struct object o;
-	enum vs_err err = object_get(v->t->store, id, &raw, &o);
+	enum vs_err err = object_get(store_keyspace(v->t->store), id, &raw, &o);
 
 	if (err)
 		return err == VS_ERR_NOENT ? VS_OK : err;

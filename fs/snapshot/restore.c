@@ -1,5 +1,6 @@
 #include "fs/snapshot/restore.h"
 
+#include "consensus/replica_host.h"
 #include "engine/snapshot/staging.h"
 #include "fs/vfs/fs_int.h"
 
@@ -51,7 +52,8 @@ static enum vs_err locate(struct restore *r, struct bytes path)
 			return VS_OK;
 		err = fs_name_check(name);
 		if (!err)
-			err = named_lookup(r->fs->store, r->staging.view, source, name, &r->file);
+			err = named_lookup(replica_store(r->fs->replica), r->staging.view, source,
+					   name, &r->file);
 		if (err)
 			return err == VS_ERR_EXIST ? VS_ERR_INVAL : err;
 		if (live.object) {
@@ -62,7 +64,7 @@ static enum vs_err locate(struct restore *r, struct bytes path)
 			r->name = name;
 			r->rest = rest;
 			r->above = bytes_of(whole.p, whole.len - rest.len);
-			err = object_lookup(r->fs->store, r->dir, name, &live);
+			err = object_lookup(r->fs->keys, r->dir, name, &live);
 			if (err && err != VS_ERR_NOENT)
 				return err;
 			live.object = err ? 0 : live.object;
@@ -85,7 +87,8 @@ static enum vs_err check_replaceable(struct restore *r)
 			       .progress = r->progress};
 
 	if (r->name.len) {
-		enum vs_err err = named_lookup(r->fs->store, NULL, r->dir, r->name, &r->file);
+		enum vs_err err = named_lookup(replica_store(r->fs->replica), NULL, r->dir, r->name,
+					       &r->file);
 
 		if (err)
 			return err == VS_ERR_NOENT ? VS_OK : err;
@@ -94,7 +97,7 @@ static enum vs_err check_replaceable(struct restore *r)
 		r->result.replaced_files++;
 		w.dir[0] = r->file.id;
 	}
-	return named_walk(r->fs->store, &w);
+	return named_walk(replica_store(r->fs->replica), &w);
 }
 
 static void count_file(struct restore_result *result, const struct object *o)
@@ -119,14 +122,15 @@ static enum vs_err count_restored(struct restore *r)
 	struct bytes rest = r->rest, name;
 
 	while ((name = object_path_next(&rest)).len) {
-		enum vs_err err = named_lookup(r->fs->store, w.view[0], w.dir[0], name, &r->file);
+		enum vs_err err = named_lookup(replica_store(r->fs->replica), w.view[0], w.dir[0],
+					       name, &r->file);
 
 		if (err)
 			return err;
 		count_file(&r->result, &r->file.o);
 		w.dir[0] = r->file.id;
 	}
-	return named_walk(r->fs->store, &w);
+	return named_walk(replica_store(r->fs->replica), &w);
 }
 
 static enum vs_err copy(struct restore *r)
@@ -158,15 +162,15 @@ static enum vs_err move_entry(struct restore *r, struct move *m, struct bytes na
 	enum vs_err err;
 
 	key_u64_name(&k, KEY_ENTRY, m->from, name);
-	err = store_find(r->fs->store, NULL, &k, &entry);
+	err = store_find(replica_store(r->fs->replica), NULL, &k, &entry);
 	if (!err)
 		err = object_entry_decode(pair_value(&entry), &e);
 	if (err)
 		return err;
 	key_u64_u64(&k, KEY_DIRENT, m->from, e.cookie);
-	err = store_find(r->fs->store, NULL, &k, &listed);
+	err = store_find(replica_store(r->fs->replica), NULL, &k, &listed);
 	if (!err)
-		err = object_get(r->fs->store, e.object, &raw, &o);
+		err = object_get(r->fs->keys, e.object, &raw, &o);
 	if (err)
 		return err == VS_ERR_NOENT ? VS_ERR_COND : err;
 	if (o.session)
@@ -210,12 +214,10 @@ static enum vs_err make_recovered_dirs(struct restore *r)
 	static const struct bytes usual = {".recovered", 10};
 	char time_name[OBJECT_TIME_NAME_MAX] = "";
 	struct object_entry e;
-	enum vs_err err =
-		object_recover_dirs(r->fs->store, r->above, r->dir, time_name, &r->out.to);
+	enum vs_err err = object_recover_dirs(r->fs->keys, r->above, r->dir, time_name, &r->out.to);
 
 	snprintf(r->result.recovered, sizeof r->result.recovered, ".recovered%s/%s",
-		 object_lookup(r->fs->store, OBJECT_ROOT, usual, &e) ? "" : ".veristore",
-		 time_name);
+		 object_lookup(r->fs->keys, OBJECT_ROOT, usual, &e) ? "" : ".veristore", time_name);
 	return err;
 }
 
@@ -226,7 +228,7 @@ static enum vs_err begin_keeping(struct restore *r)
 	struct object o;
 	struct key k;
 	/* The directory of an earlier attempt may have expired. */
-	enum vs_err err = r->out.to ? object_get(r->fs->store, r->out.to, &raw, &o) : VS_ERR_NOENT;
+	enum vs_err err = r->out.to ? object_get(r->fs->keys, r->out.to, &raw, &o) : VS_ERR_NOENT;
 
 	if (err == VS_ERR_NOENT)
 		err = make_recovered_dirs(r);
@@ -234,7 +236,7 @@ static enum vs_err begin_keeping(struct restore *r)
 		return err;
 	key_u64(&k, KEY_OBJECT, r->staging.top);
 	txn_max(&r->txn, &k, OBJECT_OFF_RDEV, (int64_t)r->out.to);
-	return object_txn_seal_begin(r->fs->store, &r->txn);
+	return object_txn_seal_begin(r->fs->keys, &r->txn);
 }
 
 static enum vs_err keep_replaced(struct restore *r, struct bytes name)
@@ -245,7 +247,7 @@ static enum vs_err keep_replaced(struct restore *r, struct bytes name)
 	if (err)
 		return err;
 	/* Another restore has chosen the same directory. */
-	if (!object_lookup(r->fs->store, r->out.to, name, &e)) {
+	if (!object_lookup(r->fs->keys, r->out.to, name, &e)) {
 		r->out.to = 0;
 		return VS_ERR_COND;
 	}
@@ -257,7 +259,7 @@ static enum vs_err exchange_name(struct restore *r, struct bytes name)
 {
 	struct object_entry e;
 	struct key k;
-	enum vs_err err = object_lookup(r->fs->store, r->dir, name, &e);
+	enum vs_err err = object_lookup(r->fs->keys, r->dir, name, &e);
 
 	r->names++;
 	if (err == VS_ERR_NOENT) {
@@ -283,7 +285,7 @@ static enum vs_err next_root_name(struct restore *r)
 		key_u64(&prefix, KEY_ENTRY, dirs[i]);
 		key_u64_name(&k, KEY_ENTRY, dirs[i], key_name(key_bytes(&r->last)));
 		key_advance(&k);
-		err = object_first_key(r->fs->store, &prefix, &k);
+		err = object_first_key(r->fs->keys, &prefix, &k);
 		if (err && err != VS_ERR_END)
 			return err;
 		if (!err && (!next.len ||
@@ -312,7 +314,7 @@ static enum vs_err build_exchange(struct restore *r)
 	struct object_raw raw;
 	struct object o;
 	struct key dir;
-	enum vs_err err = object_get(r->fs->store, r->dir, &raw, &o);
+	enum vs_err err = object_get(r->fs->keys, r->dir, &raw, &o);
 
 	if (err)
 		return err == VS_ERR_NOENT ? VS_ERR_NOTDIR : err;
@@ -435,8 +437,10 @@ static enum vs_err run(struct fs *fs, uint64_t snapshot, struct bytes path, bool
 		return VS_ERR_NOMEM;
 	r->fs = fs;
 	r->progress = progress;
-	r->staging = (struct staging){.s = fs->store, .snapshot = snapshot, .session = fs->session};
-	err = history_open(fs->store, NULL, snapshot, &r->staging.view);
+	r->staging = (struct staging){.s = replica_store(fs->replica),
+				      .snapshot = snapshot,
+				      .session = fs->session};
+	err = history_open(replica_store(fs->replica), NULL, snapshot, &r->staging.view);
 	if (!err)
 		err = locate(r, path);
 	if (!err)

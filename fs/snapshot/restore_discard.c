@@ -1,6 +1,7 @@
 /* Removing the staging directory of a restore, with the unfinished copy if there is one. */
 #include "fs/snapshot/restore.h"
 
+#include "consensus/replica_host.h"
 #include "engine/snapshot/staging.h"
 #include "fs/vfs/fs_int.h"
 
@@ -38,11 +39,11 @@ static enum vs_err remove_first(struct fs *fs, uint64_t *dir)
 	enum vs_err err;
 
 	key_u64(&prefix, KEY_ENTRY, *dir);
-	err = store_first(fs->store, NULL, &prefix, &prefix, &pair);
+	err = store_first(replica_store(fs->replica), NULL, &prefix, &prefix, &pair);
 	if (!err)
 		err = object_entry_decode(pair_value(&pair), &e);
 	if (!err)
-		err = object_get(fs->store, e.object, &raw, &o);
+		err = object_get(fs->keys, e.object, &raw, &o);
 	if (err)
 		return err;
 	if (o.session && o.session != fs->session)
@@ -146,7 +147,7 @@ enum vs_err vfs_restore_discard(struct fs *fs, uint64_t top, const struct vs_pro
 	key_u64(&mark, KEY_STAGING, top);
 	err = release(fs, &mark);
 	if (!err)
-		err = object_get(fs->store, top, &raw, &o);
+		err = object_get(fs->keys, top, &raw, &o);
 	if (err)
 		return err == VS_ERR_NOENT ? VS_OK : err;
 	if (o.rdev)
@@ -169,7 +170,7 @@ static enum vs_err sweep_mark(void *arg, struct bytes key, struct bytes value)
 	enum vs_err err;
 
 	if (value.len == STAGING_MARK_LEN && (w->fs->shared || get_le64(mark) == w->fs->session) &&
-	    store_now_ns(w->fs->store) < get_le64(mark + 8) + ABANDONED_NS)
+	    keyspace_now_ns(w->fs->keys) < get_le64(mark + 8) + ABANDONED_NS)
 		return VS_OK;
 	err = vfs_restore_discard(w->fs, key_id(key), w->progress);
 	/* One that is held up by a program must not hold up the others. */
@@ -180,5 +181,5 @@ enum vs_err vfs_restore_sweep(struct fs *fs, const struct vs_progress *progress)
 {
 	struct sweep w = {fs, progress};
 
-	return store_walk_kind(fs->store, NULL, KEY_STAGING, sweep_mark, &w);
+	return store_walk_kind(replica_store(fs->replica), NULL, KEY_STAGING, sweep_mark, &w);
 }

@@ -1,6 +1,7 @@
 /* Sealing the tree that a restore has moved to /.recovered. */
 #include "fs/snapshot/restore.h"
 
+#include "consensus/replica_host.h"
 #include "engine/snapshot/named.h"
 #include "fs/vfs/fs_int.h"
 
@@ -26,13 +27,14 @@ static enum vs_err flush(struct sealing *s)
 /* The seal depends on the entry, so a directory that a program has just moved out gets none. */
 static enum vs_err seal_dir(struct sealing *s, uint64_t parent, struct bytes name)
 {
-	struct store *store = s->fs->store;
+	struct store *store = replica_store(s->fs->replica);
 	struct object_entry e = {0};
 	struct store_pair entry;
 	struct object_raw raw;
 	struct object o;
 	struct key k;
-	enum vs_err err = txn_is_empty(&s->txn) ? object_txn_seal_begin(store, &s->txn) : VS_OK;
+	enum vs_err err =
+		txn_is_empty(&s->txn) ? object_txn_seal_begin(s->fs->keys, &s->txn) : VS_OK;
 
 	key_u64_name(&k, KEY_ENTRY, parent, name);
 	if (!err)
@@ -40,7 +42,7 @@ static enum vs_err seal_dir(struct sealing *s, uint64_t parent, struct bytes nam
 	if (!err)
 		err = object_entry_decode(pair_value(&entry), &e);
 	if (!err)
-		err = object_get(store, e.object, &raw, &o);
+		err = object_get(store_keyspace(store), e.object, &raw, &o);
 	if (err || !S_ISDIR(o.mode))
 		return err ? err : VS_ERR_COND;
 	txn_if_value(&s->txn, &k, pair_value(&entry));
@@ -108,7 +110,7 @@ enum vs_err vfs_restore_seal(struct fs *fs, uint64_t dir, const struct vs_progre
 	for (uint32_t pass = 0; !err && s.changed && pass < PASSES_MAX; pass++) {
 		s.changed = false;
 		txn_reset(&s.txn);
-		err = named_walk(fs->store, &w);
+		err = named_walk(replica_store(fs->replica), &w);
 		if (!err)
 			err = flush(&s);
 		if (err == VS_ERR_COND || err == VS_ERR_NOENT)

@@ -1,5 +1,6 @@
 #include "fs/snapshot/snapdir.h"
 
+#include "consensus/replica_host.h"
 #include "engine/snapshot/named.h"
 #include "fs/vfs/fs_int.h"
 
@@ -25,8 +26,10 @@ static enum vs_err open_ino(struct fs *fs, uint64_t ino, struct opened *n)
 
 	n->snapshot = (ino & ~SNAPDIR_INO) >> HISTORY_OBJECT_BITS;
 	n->view = NULL;
-	err = history_open(fs->store, NULL, n->snapshot, &n->view);
-	return err ? err : named_get(fs->store, n->view, ino ^ ino_of(n->snapshot, 0), &n->file);
+	err = history_open(replica_store(fs->replica), NULL, n->snapshot, &n->view);
+	return err ? err
+		   : named_get(replica_store(fs->replica), n->view, ino ^ ino_of(n->snapshot, 0),
+			       &n->file);
 }
 
 static void attr_of(const struct opened *n, struct vfs_attr *out)
@@ -53,15 +56,15 @@ bool snapdir_is_named(struct fs *fs, uint64_t dir, struct bytes name)
 	if (dir != OBJECT_ROOT || fs->config.old_versions == FS_OLD_VERSIONS_HIDDEN)
 		return false;
 	if (bytes_cmp(name, usual) != 0 &&
-	    (bytes_cmp(name, other) != 0 || object_lookup(fs->store, dir, usual, &e) != VS_OK))
+	    (bytes_cmp(name, other) != 0 || object_lookup(fs->keys, dir, usual, &e) != VS_OK))
 		return false;
-	return object_lookup(fs->store, dir, name, &e) == VS_ERR_NOENT;
+	return object_lookup(fs->keys, dir, name, &e) == VS_ERR_NOENT;
 }
 
 static enum vs_err top_attr(struct fs *fs, struct vfs_attr *out)
 {
 	struct catalog catalog;
-	enum vs_err err = catalog_load(fs->store, NULL, &catalog);
+	enum vs_err err = catalog_load(replica_store(fs->replica), NULL, &catalog);
 
 	if (!err)
 		err = vfs_getattr(fs, OBJECT_ROOT, out);
@@ -104,7 +107,7 @@ static enum vs_err lookup_snapshot(struct fs *fs, struct bytes name, struct vfs_
 	enum vs_err err = replica_barrier(fs->replica);
 
 	if (!err)
-		err = named_find(fs->store, name, &snapshot);
+		err = named_find(replica_store(fs->replica), name, &snapshot);
 	if (!err)
 		err = snapdir_getattr(fs, ino_of(snapshot.id, OBJECT_ROOT), out);
 	return err == VS_ERR_STALE ? VS_ERR_NOENT : err;
@@ -123,7 +126,8 @@ enum vs_err snapdir_lookup(struct fs *fs, uint64_t dir, struct bytes name, struc
 	err = open_ino(fs, dir, &n);
 	if (!err && up)
 		err = snapdir_getattr(fs, parent_of(&n), out);
-	else if (!err && !(err = named_lookup(fs->store, n.view, n.file.id, name, &n.file)))
+	else if (!err && !(err = named_lookup(replica_store(fs->replica), n.view, n.file.id, name,
+					      &n.file)))
 		attr_of(&n, out);
 	history_close(n.view);
 	return err;
@@ -171,7 +175,7 @@ static enum vs_err list_entry(void *arg, struct bytes key, struct bytes value)
 	enum vs_err err = object_dirent_decode(key, value, &e, &name);
 
 	if (!err)
-		err = named_get(l->fs->store, l->n.view, e.object, &l->n.file);
+		err = named_get(replica_store(l->fs->replica), l->n.view, e.object, &l->n.file);
 	if (err)
 		return err == VS_ERR_NOENT ? VS_OK : err;
 	attr_of(&l->n, &attr);
@@ -204,7 +208,7 @@ enum vs_err snapdir_readdir(struct fs *fs, uint64_t dir, uint64_t off,
 		key_u64_u64(&first, KEY_DIRENT, l.n.file.id, off - DOTS + 1);
 	}
 	if (!err)
-		err = store_walk(fs->store, l.n.view, &prefix, &first,
+		err = store_walk(replica_store(fs->replica), l.n.view, &prefix, &first,
 				 top ? list_snapshot : list_entry, &l);
 	history_close(l.n.view);
 	return err == VS_ERR_END ? VS_OK : err;
@@ -230,7 +234,7 @@ enum vs_err snapdir_read(struct fs *fs, uint64_t ino, uint64_t off, void *buf, s
 	enum vs_err err = open_ino(fs, ino, &n);
 
 	if (!err)
-		err = named_read(fs->store, n.view, &n.file.o, off, buf, len, got);
+		err = named_read(replica_store(fs->replica), n.view, &n.file.o, off, buf, len, got);
 	history_close(n.view);
 	return err;
 }
@@ -241,7 +245,7 @@ enum vs_err snapdir_seek(struct fs *fs, uint64_t ino, uint64_t off, bool hole, u
 	enum vs_err err = open_ino(fs, ino, &n);
 
 	if (!err)
-		err = named_seek(fs->store, n.view, &n.file.o, off, hole, out);
+		err = named_seek(replica_store(fs->replica), n.view, &n.file.o, off, hole, out);
 	history_close(n.view);
 	return err;
 }
@@ -256,7 +260,8 @@ enum vs_err snapdir_getxattr(struct fs *fs, uint64_t ino, struct bytes name, voi
 		return VS_ERR_NODATA;
 	err = open_ino(fs, ino, &n);
 	if (!err)
-		err = named_xattr(fs->store, n.view, n.file.id, name, buf, cap, len);
+		err = named_xattr(replica_store(fs->replica), n.view, n.file.id, name, buf, cap,
+				  len);
 	history_close(n.view);
 	return !err && cap && *len > cap ? VS_ERR_RANGE : err;
 }
@@ -295,7 +300,8 @@ enum vs_err snapdir_listxattr(struct fs *fs, uint64_t ino, bool privileged, void
 		return VS_OK;
 	err = open_ino(fs, ino, &n);
 	if (!err)
-		err = store_walk_id(fs->store, n.view, KEY_XATTR, n.file.id, list_xattr, &x);
+		err = store_walk_id(replica_store(fs->replica), n.view, KEY_XATTR, n.file.id,
+				    list_xattr, &x);
 	history_close(n.view);
 	*len = x.len;
 	return !err && cap && x.w.bad ? VS_ERR_RANGE : err;

@@ -90,18 +90,18 @@ static bool is_fenced(struct grants *g, uint64_t now, uint64_t dir, uint32_t cal
 }
 
 /* The lease is checked under the mutex, so a recall either finds the grant or prevents it. */
-struct grant grants_give(struct grants *g, struct lease *l, uint64_t now, uint64_t id, uint64_t dir,
-			 bool is_dir)
+struct grant grants_give(struct grants *g, struct replica *replica, uint64_t now, uint64_t id,
+			 uint64_t dir, bool is_dir)
 {
 	struct slot *s = slot_of(g, id);
 	struct grant grant = {0};
-	struct lease_cover cover;
+	struct replica_cover cover;
 
 	mutex_lock(&g->mutex);
 	if (now >= s->attr_ms && now >= s->name_ms)
 		*s = (struct slot){.id = id};
-	cover = s->id == id && g->kernel.drop_attributes ? lease_covers(l, id)
-							 : (struct lease_cover){0};
+	cover = s->id == id && g->kernel.drop_attributes ? replica_lease_covers(replica, id)
+							 : (struct replica_cover){0};
 	if (cover.until_ms > now + g->lease_ms / 4)
 		cover.until_ms = now + g->lease_ms / 4;
 	if (cover.object && !is_fenced(g, now, id, 0)) {
@@ -156,14 +156,14 @@ static bool fence(struct grants *g, uint64_t now, uint64_t dir, uint64_t until_m
 	return true;
 }
 
-static bool recall_name(struct grants *g, uint64_t now, const struct lease_change *c, bool own)
+static bool recall_name(struct grants *g, uint64_t now, const struct replica_recall *c, bool own)
 	REQUIRES(g->mutex)
 {
 	struct slot *s = slot_of(g, c->id);
 
 	if (s->id != c->id || now >= s->name_ms)
 		return true;
-	if (c->dir && c->dir != LEASE_ACL) {
+	if (c->dir && c->dir != REPLICA_RECALL_ACL) {
 		s->dir = 0;
 		return fence(g, now, c->dir, s->name_ms, own);
 	}
@@ -173,7 +173,7 @@ static bool recall_name(struct grants *g, uint64_t now, const struct lease_chang
 	return s->dir && fence(g, now, s->dir, s->name_ms, false);
 }
 
-bool grants_recall(struct grants *g, uint64_t now, const struct lease_change *c, bool own)
+bool grants_recall(struct grants *g, uint64_t now, const struct replica_recall *c, bool own)
 {
 	bool done;
 

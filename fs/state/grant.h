@@ -10,14 +10,14 @@
  * The kernel counts a timeout from when it processes the reply.  A grant lasts lease_ms / 4
  * and is taken to be gone after lease_ms; the difference is the allowed scheduling delay.
  *
- * Times are milliseconds of store_mono_ns.  Memory is fixed; without room nothing is granted.
+ * Times are milliseconds of replica_mono_ns.  Memory is fixed; without room nothing is granted.
  *
  * Thread rule: thread-safe.
  */
 #ifndef VS_FS_GRANT_H
 #define VS_FS_GRANT_H
 
-#include "consensus/lease/lease.h"
+#include "consensus/replica.h"
 
 struct grants;
 
@@ -42,10 +42,10 @@ void grants_free(struct grants *g);
 void grants_set_kernel(struct grants *g, const struct grant_kernel *kernel);
 
 /* Grant the attributes of id, and its name in dir unless that is 0.  Call before reading them. */
-struct grant grants_give(struct grants *g, struct lease *l, uint64_t now, uint64_t id, uint64_t dir,
-			 bool is_dir);
-/* See lease_recall_fn. */
-bool grants_recall(struct grants *g, uint64_t now, const struct lease_change *c, bool own);
+struct grant grants_give(struct grants *g, struct replica *replica, uint64_t now, uint64_t id,
+			 uint64_t dir, bool is_dir);
+/* See replica_recall_fn. */
+bool grants_recall(struct grants *g, uint64_t now, const struct replica_recall *c, bool own);
 /*
  * This thread has answered the kernel's own unlink, rmdir or rename.  After a success the
  * kernel drops the names itself, so their fences end when `caller` has returned; else pass 0.

@@ -119,7 +119,7 @@ enum vs_err aside_end(struct fs *fs, struct inode *i, bool recover)
 		t.use_reserve = true;
 		err = fs_session_key(fs, &k, KEY_RECOVERED, i->id);
 		if (!err)
-			err = object_txn_recover(fs->store, &t, fs->session, i->id, recover);
+			err = object_txn_recover(fs->keys, &t, fs->session, i->id, recover);
 		if (!err)
 			err = fs_propose(fs, &t, NULL, NULL);
 	} while (fs_again(&err, &rounds));
@@ -138,10 +138,10 @@ enum vs_err aside_view(struct fs *fs, uint64_t id, struct object_raw *raw, struc
 	while (fs->shared && S_ISREG(o->mode) && o->rdev) {
 		uint64_t change = o->change;
 		struct object_aside a;
-		enum vs_err err = object_aside_get(fs->store, o->rdev, id, &a);
+		enum vs_err err = object_aside_get(fs->keys, o->rdev, id, &a);
 
 		if (!err && a.kind == ASIDE_NEXT)
-			err = object_aside_view(fs->store, o->rdev, &a, o);
+			err = object_aside_view(fs->keys, o->rdev, &a, o);
 		if (err != VS_ERR_NOENT)
 			return err;
 		/* It was committed or given up after the record was read. */
@@ -180,7 +180,7 @@ enum vs_err aside_drop_previous(struct fs *fs, uint64_t version)
 	/* Other nodes may still read it; there the sweep deletes it (orphan.h). */
 	fs_key_unlinked(fs, &k, version);
 	if (!fs->shared)
-		err = object_txn_sweep(fs->store, &t, &k);
+		err = object_txn_sweep(fs->keys, &t, &k);
 	if (!err)
 		err = fs_propose(fs, &t, NULL, NULL);
 	txn_fini(&t);

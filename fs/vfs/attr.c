@@ -386,22 +386,17 @@ enum vs_err vfs_set_flags(struct fs *fs, struct vfs_call *c, uint64_t id, uint32
 
 enum vs_err vfs_statfs(struct fs *fs, struct vfs_statfs *out)
 {
-	struct store_space space;
-	struct store_stats stats;
+	struct replica_capacity capacity;
 	uint64_t kept = 0;
-	enum vs_err err = replica_space(fs->replica, &space);
+	enum vs_err err = object_reserve_sum(fs->keys, &kept);
 
 	if (!err)
-		err = object_reserve_sum(fs->store, &kept);
+		err = replica_capacity(fs->replica, kept, &capacity);
 	if (err)
 		return err;
-	space.avail_bytes -= kept < space.avail_bytes ? kept : space.avail_bytes;
-	out->free_files = space.avail_bytes / 1024;
-	if (replica_tier(fs->replica))
-		tier_space(replica_tier(fs->replica), &space);
-	store_stats(fs->store, &stats);
-	out->total_bytes = space.total_bytes;
-	out->free_bytes = space.avail_bytes;
-	out->files = stats.objects + out->free_files;
+	out->total_bytes = capacity.total_bytes;
+	out->free_bytes = capacity.avail_bytes;
+	out->free_files = capacity.metadata_bytes / 1024;
+	out->files = capacity.objects + out->free_files;
 	return VS_OK;
 }

@@ -9,7 +9,7 @@
 
 /* --- the lease --- */
 
-static bool recall(void *arg, const struct lease_change *c, bool own)
+static bool recall(void *arg, const struct replica_recall *c, bool own)
 {
 	struct fs *fs = arg;
 	bool stored = true;
@@ -25,13 +25,15 @@ enum vs_err cache_start(struct fs *fs)
 {
 	enum vs_err err = fs->grants ? deferred_start(fs) : VS_OK;
 
-	return err || !fs->grants ? err : lease_attach(fs->lease, fs->config.lease_ms, recall, fs);
+	return err || !fs->grants
+		       ? err
+		       : replica_lease_attach(fs->replica, fs->config.lease_ms, recall, fs);
 }
 
 void cache_stop(struct fs *fs)
 {
 	if (fs->grants && deferred_stop(fs))
-		lease_detach(fs->lease);
+		replica_lease_detach(fs->replica);
 }
 
 void cache_set_kernel(struct fs *fs, const struct grant_kernel *kernel)
@@ -50,7 +52,7 @@ void cache_answered(struct fs *fs, uint32_t caller)
 
 bool cache_is_current(struct fs *fs, uint64_t id)
 {
-	return !fs->shared || (fs->grants && lease_covers(fs->lease, id).object);
+	return !fs->shared || (fs->grants && replica_lease_covers(fs->replica, id).object);
 }
 
 static enum vs_err VS_MUST_USE fresh(struct fs *fs, uint64_t id, const struct vs_cancel *cancel)
@@ -59,10 +61,11 @@ static enum vs_err VS_MUST_USE fresh(struct fs *fs, uint64_t id, const struct vs
 	struct object o;
 
 	/* The creation of an object is not announced, so a missing one proves nothing. */
-	if (!fs->lease || (id && cache_is_current(fs, id) && !fs_get(fs, id, &raw, &o) &&
-			   !(o.flags & OBJECT_IN_RECOVERED)))
+	if (!replica_clustered(fs->replica) ||
+	    (id && cache_is_current(fs, id) && !fs_get(fs, id, &raw, &o) &&
+	     !(o.flags & OBJECT_IN_RECOVERED)))
 		return VS_OK;
-	return lease_barrier(fs->lease, cancel);
+	return replica_lease_barrier(fs->replica, cancel);
 }
 
 void cache_pass_fences(struct fs *fs, uint64_t id, uint32_t caller)
@@ -117,7 +120,7 @@ enum vs_err cache_getattr(struct fs *fs, uint64_t id, struct vfs_attr *out)
 	enum vs_err err;
 
 	if (fs->grants)
-		grant = grants_give(fs->grants, fs->lease, fs_now_ms(fs), id, 0, false);
+		grant = grants_give(fs->grants, fs->replica, fs_now_ms(fs), id, 0, false);
 	err = remember_dir(fs, id, vfs_getattr(fs, id, out), out);
 	out->grant = grant;
 	return err;
@@ -138,8 +141,8 @@ enum vs_err cache_lookup(struct fs *fs, uint64_t dir, struct bytes name, bool li
 	    !o.session && (S_ISDIR(o.mode) || o.nlink == 1)) {
 		bool named = S_ISDIR(o.mode) || (listed && o.ctime_ns < fs_now(fs) - SETTLED_NS);
 
-		grant = grants_give(fs->grants, fs->lease, fs_now_ms(fs), e.object, named ? dir : 0,
-				    S_ISDIR(o.mode));
+		grant = grants_give(fs->grants, fs->replica, fs_now_ms(fs), e.object,
+				    named ? dir : 0, S_ISDIR(o.mode));
 	}
 	err = vfs_lookup(fs, dir, name, out);
 	if (!err && out->id == e.object)

@@ -25,7 +25,7 @@ bool fs_is_foreign(struct fs *fs, uint64_t id)
 	struct object_raw raw;
 	struct object o;
 
-	return fs->shared && !object_get(fs->store, id, &raw, &o) && !fs_visible(fs, &o);
+	return fs->shared && !object_get(fs->keys, id, &raw, &o) && !fs_visible(fs, &o);
 }
 
 enum vs_err fs_reveal(struct fs *fs, uint64_t id, bool settle)
@@ -41,7 +41,7 @@ enum vs_err fs_reveal(struct fs *fs, uint64_t id, bool settle)
 		txn_reset(&t);
 		err = fs_get(fs, id, &raw, &o);
 		if (err == VS_ERR_NOENT)
-			err = object_get(fs->store, id, &raw, &o);
+			err = object_get(fs->keys, id, &raw, &o);
 		if (err || !o.session || o.session == fs->session ||
 		    (!settle && fs_visible(fs, &o)))
 			break;
@@ -76,9 +76,9 @@ enum vs_err fs_refuse_not_empty(struct fs *fs, uint64_t dir)
 		return VS_ERR_NOTEMPTY;
 	key_u64(&prefix, KEY_ENTRY, dir);
 	k = prefix;
-	err = object_first_key(fs->store, &prefix, &k);
+	err = object_first_key(fs->keys, &prefix, &k);
 	if (!err)
-		err = object_lookup(fs->store, dir, bytes_of(k.b + prefix.len, k.len - prefix.len),
+		err = object_lookup(fs->keys, dir, bytes_of(k.b + prefix.len, k.len - prefix.len),
 				    &e);
 	if (!err)
 		err = fs_reveal(fs, e.object, false);

@@ -78,7 +78,7 @@ enum vs_err commit_extents(struct fs *fs, uint64_t content, uint64_t from, uint6
 
 	key_u64(&prefix, KEY_EXTENT, content);
 	key_u64_u64(&first, KEY_EXTENT, content, from + 1);
-	err = store_scan(fs->store, NULL, &prefix, &first, take_extent, &x);
+	err = keyspace_scan(fs->keys, &prefix, &first, take_extent, &x);
 	*count = x.count;
 	*more = x.more;
 	return err ? err : x.err;
@@ -97,7 +97,7 @@ static enum vs_err VS_MUST_USE step_data(const struct step *s, struct txn *t, ui
 			joined = false;
 		total += s->run[n].len;
 	}
-	vs_assert(total <= LOG_DATA_MAX);
+	vs_assert(total <= REPLICA_DATA_MAX);
 	if (joined) {
 		t->data = bytes_of(s->count ? s->run[0].p : NULL, total);
 		return VS_OK;
@@ -135,7 +135,7 @@ static enum vs_err VS_MUST_USE step_runs(const struct step *s, struct txn *t, ui
 		at += r->len;
 	}
 	to_end = s->cut && e[s->count - 1].end >= s->d->size;
-	return object_txn_extents(s->fs->store, t, content, e, s->count, to_end, FS_CUT_EXTENTS * 4,
+	return object_txn_extents(s->fs->keys, t, content, e, s->count, to_end, FS_CUT_EXTENTS * 4,
 				  delta);
 }
 
@@ -152,11 +152,11 @@ static enum vs_err VS_MUST_USE step_clones(const struct step *s, struct txn *t, 
 
 		/* another node may have written over the source */
 		if (s->fs->shared &&
-		    store_chunk_len(s->fs->store, e->index, e->data_off, &len) == VS_ERR_NOENT)
+		    keyspace_chunk_len(s->fs->keys, e->index, e->data_off, &len) == VS_ERR_NOENT)
 			return VS_ERR_CHANGED;
 		key_chunk(&k, e->index, e->data_off);
 		txn_ref(t, &k, 1);
-		err = object_txn_extent(s->fs->store, t, content, e->start, block_up(e->end), e,
+		err = object_txn_extent(s->fs->keys, t, content, e->start, block_up(e->end), e,
 					FS_CUT_EXTENTS, delta);
 	}
 	return err;
@@ -172,7 +172,7 @@ static enum vs_err VS_MUST_USE step_cut(const struct step *s, struct txn *t, uin
 		return VS_OK;
 	if (last && last->off + last->len >= s->d->size)
 		return VS_OK;
-	return object_txn_extent(s->fs->store, t, content, block_up(s->d->size), UINT64_MAX, NULL,
+	return object_txn_extent(s->fs->keys, t, content, block_up(s->d->size), UINT64_MAX, NULL,
 				 FS_CUT_EXTENTS, delta);
 }
 
@@ -215,7 +215,7 @@ static enum vs_err VS_MUST_USE step_content(struct step *s, struct txn *t, struc
 	if (!d->replace || (fits_inline(s, o) && !o->alloc_bytes && !has_readers))
 		return VS_OK;
 	if (!d->content && !s->fresh) {
-		enum vs_err err = store_new_ids(s->fs->store, 1, &s->fresh);
+		enum vs_err err = keyspace_new_ids(s->fs->keys, 1, &s->fresh);
 
 		if (err)
 			return err;
@@ -234,7 +234,7 @@ static enum vs_err VS_MUST_USE step_content(struct step *s, struct txn *t, struc
 	if (d->listed)
 		txn_del(t, &k);
 	s->dropped_bytes = o->alloc_bytes;
-	return old ? object_txn_drop_content(s->fs->store, t, old) : VS_OK;
+	return old ? object_txn_drop_content(s->fs->keys, t, old) : VS_OK;
 }
 
 /* Size, times, flags of the record after the step. */
@@ -508,7 +508,7 @@ enum vs_err commit_window(struct fs *fs, struct inode *i, struct draft *d, struc
 
 uint32_t commit_clones_max(struct fs *fs)
 {
-	uint32_t n = (store_changes_max(fs->store) - 8) / 4;
+	uint32_t n = (keyspace_changes_max(fs->keys) - 8) / 4;
 
 	return n < FS_CLONE_EXTENTS ? n : FS_CLONE_EXTENTS;
 }
@@ -614,7 +614,7 @@ static enum vs_err VS_MUST_USE cut_once(struct fs *fs, struct inode *i, struct d
 		if (!err && !is_private(&o) && !d->replace)
 			err = usage_txn_unmapped(fs, &t, i);
 		if (!err)
-			err = object_txn_extent(fs->store, &t, draft_content(d, &o), from, stop,
+			err = object_txn_extent(fs->keys, &t, draft_content(d, &o), from, stop,
 						NULL, FS_CUT_EXTENTS, &delta);
 		if (!err && !d->replace && (o.flags & OBJECT_RESERVED))
 			err = reserve_txn_cut(fs, &t, i->id, o.content, from, stop);

@@ -165,7 +165,8 @@ static enum vs_err propose(struct fs *fs, struct deferred *d, struct create *c,
 		err = replica_propose(fs->replica, &t, out);
 	txn_fini(&t);
 	/* The kernel may have cached a size of the directory that lacks this file. */
-	(void)grants_recall(fs->grants, fs_now_ms(fs), &(struct lease_change){.id = c->dir}, true);
+	(void)grants_recall(fs->grants, fs_now_ms(fs), &(struct replica_recall){.id = c->dir},
+			    true);
 	mutex_lock(&d->mutex);
 	c->busy = false;
 	d->unanswered += err == VS_ERR_NO_QUORUM || err == VS_ERR_DIVERGED;
@@ -238,10 +239,10 @@ bool deferred_store_soon(struct fs *fs, uint64_t id)
 enum vs_err deferred_prepare(struct fs *fs, uint64_t dir, uint64_t *epoch)
 {
 	*epoch = 0;
-	if (!fs->deferred || !lease_covers(fs->lease, dir).object ||
+	if (!fs->deferred || !replica_lease_covers(fs->replica, dir).object ||
 	    fs_space_check(fs, OBJECT_BLOCK))
 		return VS_OK;
-	return lease_announce(fs->lease, dir, epoch);
+	return replica_lease_announce(fs->replica, dir, epoch);
 }
 
 bool deferred_add(struct fs *fs, uint64_t epoch, uint64_t dir, struct bytes name,
@@ -250,7 +251,7 @@ bool deferred_add(struct fs *fs, uint64_t epoch, uint64_t dir, struct bytes name
 	struct deferred *d = fs->deferred;
 	struct create *c = epoch && !t->bad && !t->data.len ? calloc(1, sizeof *c) : NULL;
 	struct object_entry there;
-	struct lease_cover cover;
+	struct replica_cover cover;
 	struct object o = {0};
 	bool added;
 
@@ -271,7 +272,7 @@ bool deferred_add(struct fs *fs, uint64_t epoch, uint64_t dir, struct bytes name
 	d->first = c;
 	d->count++;
 	/* Checked after the insertion, so a recall either finds the create or prevents it. */
-	cover = lease_covers(fs->lease, dir);
+	cover = replica_lease_covers(fs->replica, dir);
 	added = added && cover.object && cover.epoch == epoch;
 	if (!added)
 		forget(d, c);
@@ -279,7 +280,7 @@ bool deferred_add(struct fs *fs, uint64_t epoch, uint64_t dir, struct bytes name
 		cond_signal(&d->wake);
 	mutex_unlock(&d->mutex);
 	/* An admin command of this node takes no directory lock in the kernel. */
-	if (added && !object_lookup(fs->store, dir, name, &there) && there.object != e->object) {
+	if (added && !object_lookup(fs->keys, dir, name, &there) && there.object != e->object) {
 		(void)deferred_cancel(fs, e->object);
 		return false;
 	}

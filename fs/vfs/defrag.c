@@ -54,7 +54,7 @@ static enum vs_err VS_MUST_USE held_bytes(struct fs *fs, const struct object_ext
 			k++;
 		if (k < n)
 			continue;
-		err = store_chunk_len(fs->store, e[n].index, e[n].data_off, &len);
+		err = keyspace_chunk_len(fs->keys, e[n].index, e[n].data_off, &len);
 		if (err)
 			return err;
 		*out += len;
@@ -103,11 +103,11 @@ static enum vs_err VS_MUST_USE join(struct fs *fs, uint64_t id, const struct obj
 
 	txn_init(&t);
 	if (!err)
-		err = object_read(fs->store, o->content, off, buf, len);
+		err = object_read(fs->keys, o->content, off, buf, len);
 	if (!err) {
 		t.data = bytes_of(buf, len);
 		txn_chunk(&t, 0, (uint32_t)len, 1);
-		err = object_txn_extents(fs->store, &t, o->content, &e, 1, false, TXN_ITEMS_MAX,
+		err = object_txn_extents(fs->keys, &t, o->content, &e, 1, false, TXN_ITEMS_MAX,
 					 &delta);
 	}
 	if (!err) {

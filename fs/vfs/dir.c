@@ -209,7 +209,7 @@ static enum vs_err VS_MUST_USE make(struct fs *fs, struct vfs_call *c, struct ma
 
 	if (err)
 		return err;
-	err = store_new_ids(fs->store, 3, &m->ids[0]);
+	err = keyspace_new_ids(fs->keys, 3, &m->ids[0]);
 	if (!err && (m->pending || m->nameless))
 		err = inode_take(&fs->table, m->ids[0], &m->i);
 	if (err)
@@ -380,7 +380,7 @@ enum vs_err vfs_link(struct fs *fs, struct vfs_call *c, uint64_t id, uint64_t di
 	enum vs_err err = fs_name_check(name);
 
 	if (!err)
-		err = store_new_ids(fs->store, 1, &e.cookie);
+		err = keyspace_new_ids(fs->keys, 1, &e.cookie);
 	if (!err)
 		err = inode_take(&fs->table, id, &i);
 	if (err)

@@ -80,7 +80,7 @@ enum vs_err draft_open(struct fs *fs, struct inode *i, struct draft **out)
 		return S_ISDIR(o.mode) ? VS_ERR_ISDIR : VS_ERR_INVAL;
 	/* Readers see another node's unfinished version, whose commit would undo this change. */
 	if (fs->shared && o.rdev && o.rdev != fs->session &&
-	    !object_aside_get(fs->store, o.rdev, i->id, &(struct object_aside){0}))
+	    !object_aside_get(fs->keys, o.rdev, i->id, &(struct object_aside){0}))
 		return VS_ERR_BUSY;
 	err = inode_draft_new(i, fs->chunk_bytes, &d);
 	if (err)
@@ -106,7 +106,7 @@ enum vs_err draft_txn_drop(struct fs *fs, struct txn *t, struct draft *d)
 		key_u64_u64(&k, KEY_PENDING_CONTENT, fs->session, d->content);
 		txn_del(t, &k);
 		t->use_reserve = true;
-		err = object_txn_drop_content(fs->store, t, d->content);
+		err = object_txn_drop_content(fs->keys, t, d->content);
 	}
 	return err;
 }
@@ -260,7 +260,7 @@ enum vs_err draft_read(struct fs *fs, struct inode *i, const struct object *o, u
 	enum vs_err err = VS_OK;
 
 	if (!inl && content) {
-		err = object_read(fs->store, content, off, buf, len);
+		err = object_read(fs->keys, content, off, buf, len);
 	} else {
 		memset(buf, 0, len);
 		if (!d && inl && off < o->tail.len) {
@@ -303,7 +303,7 @@ static enum vs_err VS_MUST_USE stored_at(struct fs *fs, const struct draft *d,
 	*stored = false;
 	if (draft_unstored(d, o))
 		return VS_OK;
-	err = object_seek(fs->store, draft_content(d, o), off + WBUF_BLOCK, off, false, &at);
+	err = object_seek(fs->keys, draft_content(d, o), off + WBUF_BLOCK, off, false, &at);
 	*stored = !err;
 	return err == VS_ERR_NXIO ? VS_OK : err;
 }

@@ -308,7 +308,7 @@ enum vs_err vfs_fsync(struct fs *fs, struct vfs_call *c, struct vfs_handle *h)
 	/* What was done to the object before it was opened counts as well. */
 	c->index = atomic_load_explicit(&h->inode->index, memory_order_relaxed);
 	if (!c->index)
-		c->index = store_last_index(fs->store);
+		c->index = replica_last_index(fs->replica);
 	return err;
 }
 
@@ -426,8 +426,8 @@ enum vs_err vfs_seek(struct fs *fs, struct vfs_handle *h, uint64_t off, bool hol
 			*out = off;
 			err = hole ? VS_OK : VS_ERR_NXIO;
 		} else {
-			err = object_seek(fs->store, d ? draft_content(d, &o) : o.content, size,
-					  off, hole, out);
+			err = object_seek(fs->keys, d ? draft_content(d, &o) : o.content, size, off,
+					  hole, out);
 		}
 	}
 	inode_unclaim(&fs->table, i);

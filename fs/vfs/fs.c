@@ -1,6 +1,5 @@
 /* fs: see fs.h; and the helpers of every operation, see fs_int.h. */
 #include "engine/object/object_reserve.h"
-#include "engine/store/store_tier.h"
 #include "fs/vfs/aside.h"
 #include "fs/vfs/deferred.h"
 #include "fs/vfs/lock.h"
@@ -13,7 +12,7 @@
 
 static enum vs_err VS_MUST_USE allocate_shared(struct fs *fs)
 {
-	bool leases = fs->lease && fs->config.lease_ms && !fs->config.stepped;
+	bool leases = replica_clustered(fs->replica) && fs->config.lease_ms && !fs->config.stepped;
 
 	fs->page_version = calloc(FS_PAGE_VERSIONS, sizeof *fs->page_version);
 	fs->seen_dir = calloc(FS_SEEN_DIRS, sizeof *fs->seen_dir);
@@ -42,7 +41,6 @@ static void deallocate(struct fs *fs)
 
 enum vs_err fs_new(const struct fs_config *config, struct fs **out)
 {
-	struct store_stats stats;
 	struct fs *fs;
 	enum vs_err err;
 
@@ -59,8 +57,7 @@ enum vs_err fs_new(const struct fs_config *config, struct fs **out)
 	fs->grace_ms = config->grace_ms ? config->grace_ms : GRACE_MS;
 	fs->shared = config->shared || replica_clustered(config->replica);
 	fs->dirty_limit = config->dirty_bytes ? config->dirty_bytes : FS_DIRTY_DEFAULT;
-	store_stats(fs->store, &stats);
-	fs->chunk_bytes = stats.chunk_bytes;
+	fs->chunk_bytes = replica_chunk_bytes(fs->replica);
 	vs_assert(fs->chunk_bytes <= FS_BATCH_BYTES && fs->chunk_bytes % WBUF_BLOCK == 0);
 	mutex_init(&fs->lock);
 	opstats_init(&fs->ops);
@@ -110,8 +107,7 @@ void fs_attach(struct fs *fs, struct replica *replica)
 {
 	vs_assert(fs->session == replica_session(replica));
 	fs->replica = replica;
-	fs->store = replica_store(replica);
-	fs->lease = replica_clustered(replica) ? cluster_lease(replica_cluster(replica)) : NULL;
+	fs->keys = replica_keyspace(replica);
 }
 
 enum vs_err fs_resume(struct fs *fs)
@@ -198,7 +194,7 @@ enum vs_err fs_free(struct fs *fs)
 		draft_forget(fs, i);
 		inode_give(&fs->table, i);
 	}
-	sync_err = replica_sync(fs->replica, store_last_index(fs->store));
+	sync_err = replica_sync(fs->replica, replica_last_index(fs->replica));
 	cache_stop(fs);
 	deallocate(fs);
 	return err ? err : sync_err;
@@ -207,7 +203,7 @@ enum vs_err fs_free(struct fs *fs)
 enum vs_err fs_sync(struct fs *fs)
 {
 	enum vs_err err = committer_run(fs, true);
-	enum vs_err sync_err = replica_sync(fs->replica, store_last_index(fs->store));
+	enum vs_err sync_err = replica_sync(fs->replica, replica_last_index(fs->replica));
 
 	return err ? err : sync_err;
 }
@@ -254,7 +250,7 @@ void fs_sleep(struct fs *fs, uint32_t ms)
 
 bool fs_has_leader(struct fs *fs)
 {
-	return !replica_clustered(fs->replica) || node_keeps_up(replica_node(fs->replica));
+	return replica_has_leader(fs->replica);
 }
 
 bool fs_again(enum vs_err *err, uint32_t *rounds)
@@ -295,11 +291,11 @@ enum vs_err fs_name_check(struct bytes name)
 }
 
 /* Bytes that can be written beside what is dirty or reserved; negative when that does not fit. */
-static enum vs_err VS_MUST_USE space_left(struct fs *fs, const struct store_space *space,
+static enum vs_err VS_MUST_USE space_left(struct fs *fs, const struct replica_space *space,
 					  int64_t *left)
 {
 	uint64_t kept = 0, taken = atomic_load(&fs->dirty_bytes) + FS_SPACE_MARGIN;
-	enum vs_err err = object_reserve_sum(fs->store, &kept);
+	enum vs_err err = object_reserve_sum(fs->keys, &kept);
 
 	/* A reservation is a promise: count only space that is certain, and how segments fill. */
 	*left = (int64_t)(kept ? space->sure_bytes : space->avail_bytes) -
@@ -309,7 +305,7 @@ static enum vs_err VS_MUST_USE space_left(struct fs *fs, const struct store_spac
 
 bool fs_is_full(struct fs *fs)
 {
-	struct store_space space;
+	struct replica_space space;
 	int64_t left;
 
 	return !replica_space(fs->replica, &space) && !space_left(fs, &space, &left) &&
@@ -323,7 +319,7 @@ bool fs_is_full(struct fs *fs)
 static enum vs_err VS_MUST_USE make_room(struct fs *fs, uint64_t len, int64_t *left)
 {
 	for (;;) {
-		struct store_space space;
+		struct replica_space space;
 		uint64_t ahead;
 		enum vs_err err = replica_space(fs->replica, &space);
 
@@ -333,7 +329,7 @@ static enum vs_err VS_MUST_USE make_room(struct fs *fs, uint64_t len, int64_t *l
 			return err;
 		ahead = space.total_bytes / 6 < EVICT_AHEAD_MAX ? space.total_bytes / 6
 								: EVICT_AHEAD_MAX;
-		if (len && *left < (int64_t)(len + ahead) && store_tier_wait(fs->store))
+		if (len && *left < (int64_t)(len + ahead) && replica_wait_for_space(fs->replica))
 			continue;
 		if (*left >= (int64_t)(len + ahead) || !fs->config.recovered_s ||
 		    !recovered_evict(fs))
@@ -391,7 +387,7 @@ enum vs_err fs_get(struct fs *fs, uint64_t id, struct object_raw *raw, struct ob
 
 	do
 		err = deferred_record(fs, id, raw) ? object_decode(bytes_of(raw->b, raw->len), o)
-						   : object_get(fs->store, id, raw, o);
+						   : object_get(fs->keys, id, raw, o);
 	while (err == VS_ERR_NOENT && id != OBJECT_RECOVERED_ROOT &&
 	       deferred_recheck(fs, &mark, &err));
 	if (err == VS_ERR_NOENT && id == OBJECT_RECOVERED_ROOT) {
@@ -412,7 +408,7 @@ enum vs_err fs_lookup(struct fs *fs, uint64_t dir, struct bytes name, struct obj
 
 	do
 		err = deferred_entry(fs, dir, name, out) ? VS_OK
-							 : object_lookup(fs->store, dir, name, out);
+							 : object_lookup(fs->keys, dir, name, out);
 	while (err == VS_ERR_NOENT && deferred_recheck(fs, &mark, &err));
 	return err;
 }
@@ -457,7 +453,7 @@ enum vs_err fs_session_key(struct fs *fs, struct key *k, enum key_kind kind, uin
 	size_t len;
 
 	key_u64_u64(k, kind, fs->session, id);
-	return store_get(fs->store, k, none, 0, &len);
+	return keyspace_get(fs->keys, k, none, 0, &len);
 }
 
 void fs_txn_settle(struct txn *t, uint64_t id, struct object *o)
@@ -485,5 +481,5 @@ void vfs_wait(struct fs *fs, struct sync_waiter *w)
 
 uint64_t vfs_last_index(struct fs *fs)
 {
-	return store_last_index(fs->store);
+	return replica_last_index(fs->replica);
 }

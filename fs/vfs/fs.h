@@ -20,6 +20,7 @@
 #define VS_FS_FS_H
 
 #include "consensus/replica.h"
+#include "engine/object/object.h"
 #include "fs/state/opstats.h"
 
 #include <stdbool.h>

@@ -52,13 +52,12 @@ struct tidy_file {
 
 struct fs {
 	struct replica *replica;
-	struct store *store;
+	struct keyspace *keys;
 	uint64_t session;
 	bool shared;                    /* other nodes change the same files */
 	struct lock_table *locks;       /* with shared only */
 	struct orphans *orphans;        /* likewise */
 	_Atomic uint64_t *page_version; /* likewise; FS_PAGE_VERSIONS of them (view.c) */
-	struct lease *lease;            /* in a cluster */
 	struct grants *grants;          /* in a cluster with lease_ms */
 	struct deferred *deferred;      /* likewise */
 	struct fs_config config;
@@ -122,12 +121,12 @@ struct vfs_handle {
 
 static inline int64_t fs_now(struct fs *fs)
 {
-	return (int64_t)store_now_ns(fs->store);
+	return (int64_t)keyspace_now_ns(fs->keys);
 }
 
 static inline uint64_t fs_now_ms(struct fs *fs)
 {
-	return store_mono_ns(fs->store) / 1000000;
+	return replica_mono_ns(fs->replica) / 1000000;
 }
 
 void fs_sleep(struct fs *fs, uint32_t ms);

@@ -178,9 +178,9 @@ static void delete_now(struct fs *fs, struct inode *i)
 	do {
 		txn_reset(&t);
 		t.use_reserve = true;
-		err = object_get(fs->store, i->id, &raw, &o);
+		err = object_get(fs->keys, i->id, &raw, &o);
 		if (!err)
-			err = object_txn_let_go(fs->store, &t, i->id, &raw, &o);
+			err = object_txn_let_go(fs->keys, &t, i->id, &raw, &o);
 		if (!err && d)
 			err = draft_txn_drop(fs, &t, d);
 		if (!err) {

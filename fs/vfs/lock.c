@@ -112,7 +112,7 @@ enum vs_err lock_store(struct fs *fs, struct vfs_call *c, struct inode *i, struc
 	do {
 		txn_reset(&t);
 		t.use_reserve = true;
-		err = object_txn_lock(fs->store, &t, i->id, want, unlock);
+		err = object_txn_lock(fs->keys, &t, i->id, want, unlock);
 		if (!err)
 			err = merge_outcome(fs, i, merge_txn_locks(fs, &t, i));
 		if (!err && !txn_is_empty(&t))
@@ -177,7 +177,7 @@ bool lock_looks_free(struct fs *fs, uint64_t id, struct object_lock *want)
 	struct object_lock there;
 
 	want->session = fs->session;
-	return object_lock_test(fs->store, id, want, &there) != VS_ERR_BUSY;
+	return object_lock_test(fs->keys, id, want, &there) != VS_ERR_BUSY;
 }
 
 enum vs_err lock_take(struct fs *fs, struct vfs_call *c, uint64_t id, struct object_lock *want)
@@ -265,7 +265,7 @@ enum vs_err lock_sweep(struct fs *fs, struct inode *i)
 	struct object_lock l;
 	enum vs_err err = VS_OK;
 
-	while (!err && !(err = object_lock_find(fs->store, i->id, is_left, &s, &l))) {
+	while (!err && !(err = object_lock_find(fs->keys, i->id, is_left, &s, &l))) {
 		(void)!hand_on(fs, NULL, i);
 		(void)lock_cache_end(fs, i);
 		err = lock_store(fs, NULL, i, &l, true);

@@ -93,12 +93,12 @@ enum vs_err lock_cache_change(struct fs *fs, struct vfs_call *c, struct inode *i
 	struct lock_cache *cache = &i->lock_cache;
 	bool same = !want->flock && !want->usage && want->owner == cache->owner;
 	uint64_t now = fs_now_ms(fs);
-	struct lease_cover cover;
+	struct replica_cover cover;
 	enum vs_err err = VS_OK;
 
 	if (!fs->grants)
 		return lock_store(fs, c, i, want, unlock);
-	cover = lease_covers(fs->lease, i->id);
+	cover = replica_lease_covers(fs->replica, i->id);
 	if (cover.until_ms && !cover.object)
 		cache->shared_ms = now + SHARED_MS;
 	if (!same || !i->locked || now >= cache->until_ms || now < cache->shared_ms ||
@@ -146,7 +146,7 @@ enum vs_err lock_cache_test(struct fs *fs, uint64_t id, const struct object_lock
 	uint64_t until_ms = fs_now_ms(fs) + WAIT_MS, epoch;
 	enum vs_err err;
 
-	while ((err = object_lock_test(fs->store, id, want, there)) == VS_ERR_BUSY &&
+	while ((err = object_lock_test(fs->keys, id, want, there)) == VS_ERR_BUSY &&
 	       there->pid == LOCK_CACHE_PID) {
 		if (fs_now_ms(fs) >= until_ms) {
 			there->pid = 0;
@@ -155,7 +155,8 @@ enum vs_err lock_cache_test(struct fs *fs, uint64_t id, const struct object_lock
 		/* The announcement tells the other node that the file is shared. */
 		if (there->session == fs->session)
 			end_after(fs, id, UINT64_MAX);
-		else if (fs->lease && (err = lease_announce(fs->lease, id, &epoch)))
+		else if (replica_clustered(fs->replica) &&
+			 (err = replica_lease_announce(fs->replica, id, &epoch)))
 			break;
 		fs_sleep(fs, 1);
 	}

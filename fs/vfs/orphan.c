@@ -71,7 +71,7 @@ static enum vs_err VS_MUST_USE claim_build(struct fs *fs, struct txn *t, uint64_
 	struct object_raw raw;
 	struct object o;
 	struct key k;
-	enum vs_err err = object_get(fs->store, id, &raw, &o);
+	enum vs_err err = object_get(fs->keys, id, &raw, &o);
 
 	if (err || o.nlink)
 		return err;
@@ -125,7 +125,7 @@ enum vs_err orphan_find_version(struct fs *fs, uint64_t id, uint64_t content,
 	if (!err && o->content != content)
 		err = aside_view(fs, id, raw, o);
 	if (!err && content && o->content != content)
-		err = object_get(fs->store, content, raw, o);
+		err = object_get(fs->keys, content, raw, o);
 	return err == VS_ERR_NOENT && content ? VS_ERR_STALE : err;
 }
 
@@ -176,14 +176,14 @@ static bool needs(struct fs *fs, struct inode *i, uint64_t id)
 /* --- what others removed or replaced --- */
 
 /* From the thread that applies what other nodes did: only notes. */
-static void seen(void *arg, const struct log_record *rec)
+static void seen(void *arg, struct bytes txn)
 {
 	struct fs *fs = arg;
 	struct orphans *os = fs->orphans;
 	struct txn_reader r;
 	struct txn_item it;
 
-	if (txn_reader_init(&r, rec->meta))
+	if (txn_reader_init(&r, txn))
 		return;
 	while (!txn_reader_next(&r, &it)) {
 		const uint8_t *k = it.key.p;
@@ -249,7 +249,7 @@ static enum vs_err VS_MUST_USE sweep_aside(struct fs *fs, const struct key *k)
 	const struct vfs_handle *h;
 	struct object_aside a;
 	struct inode *i;
-	enum vs_err err = object_aside_get(fs->store, fs->session, id, &a);
+	enum vs_err err = object_aside_get(fs->keys, fs->session, id, &a);
 
 	if (!err)
 		err = inode_take(&fs->table, a.file, &i);
@@ -260,7 +260,7 @@ static enum vs_err VS_MUST_USE sweep_aside(struct fs *fs, const struct key *k)
 	if (a.kind == ASIDE_PREVIOUS && !h)
 		err = aside_drop_previous(fs, id);
 	else if (a.kind != ASIDE_PREVIOUS && !i->aside)
-		err = object_sweep_key(fs->store, k, NULL);
+		err = object_sweep_key(fs->keys, k, NULL);
 	inode_give(&fs->table, i);
 	return err;
 }
@@ -270,8 +270,8 @@ static bool is_aside(struct fs *fs, uint64_t file, uint64_t id)
 {
 	struct object_aside a;
 
-	return !object_aside_get(fs->store, fs->session, id, &a) ||
-	       (!object_aside_get(fs->store, fs->session, file, &a) && a.content == id);
+	return !object_aside_get(fs->keys, fs->session, id, &a) ||
+	       (!object_aside_get(fs->keys, fs->session, file, &a) && a.content == id);
 }
 
 static enum vs_err VS_MUST_USE sweep_batch(struct fs *fs, struct batch *b)
@@ -281,7 +281,7 @@ static enum vs_err VS_MUST_USE sweep_batch(struct fs *fs, struct batch *b)
 
 	for (uint32_t n = 0; n < b->count; n++)
 		ids[n] = b->inode[n]->id;
-	err = object_sweep_unlinked(fs->store, fs->session, ids, b->count, NULL);
+	err = object_sweep_unlinked(fs->keys, fs->session, ids, b->count, NULL);
 	while (b->count)
 		inode_give(&fs->table, b->inode[--b->count]);
 	return err;
@@ -300,7 +300,7 @@ static enum vs_err VS_MUST_USE sweep_key(struct fs *fs, const struct key *k, str
 		int64_t left;
 		size_t len;
 
-		err = store_get(fs->store, k, v, sizeof v, &len);
+		err = keyspace_get(fs->keys, k, v, sizeof v, &len);
 		left = k->b[0] == KEY_UNLINKED ? (int64_t)get_le64(v + 8) - fs_now(fs) : 0;
 		/* more than that is left when the clock was set back */
 		if (err || (left > 0 && left <= fs->grace_ms * MS))
@@ -319,7 +319,7 @@ static enum vs_err VS_MUST_USE sweep_key(struct fs *fs, const struct key *k, str
 			b->inode[b->count++] = i;
 			return b->count == OBJECT_SWEEP_BATCH ? sweep_batch(fs, b) : VS_OK;
 		}
-		err = object_sweep_key(fs->store, k, NULL);
+		err = object_sweep_key(fs->keys, k, NULL);
 	}
 	inode_give(&fs->table, i);
 	return err;
@@ -334,7 +334,7 @@ static void sweep(struct fs *fs)
 		bool going = true;
 
 		key_u64(&prefix, (enum key_kind)kind[0], fs->session);
-		for (k = prefix; going && !object_first_key(fs->store, &prefix, &k);
+		for (k = prefix; going && !object_first_key(fs->keys, &prefix, &k);
 		     key_advance(&k)) {
 			if (!b.count) {
 				(void)lock_cache_expire(fs);

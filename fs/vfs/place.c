@@ -100,7 +100,7 @@ enum vs_err vfs_place(struct fs *fs, struct vfs_call *c, struct vfs_handle *h, u
 	enum vs_err err = h->lost ? VS_ERR_LOST : fs_name_check(name);
 
 	if (!err)
-		err = store_new_ids(fs->store, 1, &p.cookie);
+		err = keyspace_new_ids(fs->keys, 1, &p.cookie);
 	if (err)
 		return err;
 	do {

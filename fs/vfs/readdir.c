@@ -56,7 +56,7 @@ static enum vs_err VS_MUST_USE fill(struct fs *fs, uint64_t dir, uint64_t off, s
 	b->err = VS_OK;
 	key_u64(&prefix, KEY_DIRENT, dir);
 	key_u64_u64(&first, KEY_DIRENT, dir, off + 1);
-	err = store_scan(fs->store, NULL, &prefix, &first, take, b);
+	err = keyspace_scan(fs->keys, &prefix, &first, take, b);
 	return err ? err : b->err;
 }
 
@@ -114,7 +114,7 @@ static bool give(struct fs *fs, uint64_t dir, struct batch *b, bool plus,
 enum vs_err vfs_dir_end(struct fs *fs, uint64_t *end)
 {
 	/* Each node has ids of its own blocks: a new one here is not above those elsewhere. */
-	return fs->shared ? store_ids_end(fs->store, end) : store_new_ids(fs->store, 1, end);
+	return fs->shared ? replica_ids_end(fs->replica, end) : keyspace_new_ids(fs->keys, 1, end);
 }
 
 enum vs_err vfs_readdir(struct fs *fs, uint64_t dir, uint64_t off, uint64_t end, uint32_t room,

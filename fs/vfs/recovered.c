@@ -17,7 +17,7 @@ bool recovered_is_named(struct fs *fs, uint64_t dir, struct bytes name)
 	return dir == OBJECT_ROOT && fs->config.old_versions != FS_OLD_VERSIONS_HIDDEN &&
 	       (is(name, NAME) ||
 		(is(name, OTHER_NAME) &&
-		 !object_lookup(fs->store, dir, bytes_of(NAME, strlen(NAME)), &e)));
+		 !object_lookup(fs->keys, dir, bytes_of(NAME, strlen(NAME)), &e)));
 }
 
 struct victim {
@@ -42,10 +42,10 @@ static enum vs_err VS_MUST_USE first_entry(struct fs *fs, uint64_t dir, struct v
 	v->dir = dir;
 	key_u64(&prefix, KEY_ENTRY, dir);
 	v->key = prefix;
-	err = object_first_key(fs->store, &prefix, &v->key);
+	err = object_first_key(fs->keys, &prefix, &v->key);
 	if (!err)
-		err = object_lookup(fs->store, dir, name_of(v), &v->e);
-	return err ? err : object_get(fs->store, v->e.object, &v->raw, &v->o);
+		err = object_lookup(fs->keys, dir, name_of(v), &v->e);
+	return err ? err : object_get(fs->keys, v->e.object, &v->raw, &v->o);
 }
 
 static enum vs_err VS_MUST_USE delete_entry(struct fs *fs, struct victim *v)
@@ -64,7 +64,7 @@ static enum vs_err VS_MUST_USE delete_entry(struct fs *fs, struct victim *v)
 	object_txn_unlink(&t, v->dir, name_of(v), &v->e, fs_now(fs));
 	dir_txn_nlink(&t, v->dir, S_ISDIR(v->o.mode) ? -1 : 0);
 	if (S_ISDIR(v->o.mode) || v->o.nlink == 1) {
-		err = object_txn_delete(fs->store, &t, v->e.object, &v->raw, &v->o);
+		err = object_txn_delete(fs->keys, &t, v->e.object, &v->raw, &v->o);
 	} else {
 		v->o.nlink--;
 		v->o.change++;
@@ -82,7 +82,7 @@ static enum vs_err VS_MUST_USE delete_entry(struct fs *fs, struct victim *v)
 static uint64_t next_dir(struct fs *fs, struct victim *v)
 {
 	/* A directory that is not sealed yet can be moved out. */
-	if (v->dir == OBJECT_RECOVERED_ROOT || object_get(fs->store, v->dir, &v->raw, &v->o) ||
+	if (v->dir == OBJECT_RECOVERED_ROOT || object_get(fs->keys, v->dir, &v->raw, &v->o) ||
 	    !(v->o.flags & OBJECT_IN_RECOVERED))
 		return OBJECT_RECOVERED_ROOT;
 	return v->o.entries ? v->dir : v->o.parent;
@@ -121,10 +121,10 @@ static enum vs_err VS_MUST_USE drop_kept_version(struct fs *fs)
 	struct key prefix, k;
 
 	key_u64(&prefix, KEY_RECOVERED, fs->session);
-	for (k = prefix; !object_first_key(fs->store, &prefix, &k); key_advance(&k)) {
+	for (k = prefix; !object_first_key(fs->keys, &prefix, &k); key_advance(&k)) {
 		uint64_t id = get_be64(k.b + 9);
 
-		if (!object_aside_get(fs->store, fs->session, id, &a) && a.kind == ASIDE_PREVIOUS)
+		if (!object_aside_get(fs->keys, fs->session, id, &a) && a.kind == ASIDE_PREVIOUS)
 			return aside_drop_previous(fs, id);
 	}
 	return VS_ERR_END;
@@ -143,12 +143,12 @@ static bool delete_for_space(struct fs *fs)
 
 bool recovered_evict(struct fs *fs)
 {
-	uint64_t contents = 0, bytes = 0;
+	uint64_t contents = 0;
 	bool more = true;
 
 	if (replica_is_read_only(fs->replica) || (!delete_for_space(fs) && drop_kept_version(fs)))
 		return false;
-	while (more && !object_gc_step(fs->store, &more, &contents, &bytes))
+	while (more && !object_gc_step(fs->keys, &more, &contents))
 		;
 	return true;
 }

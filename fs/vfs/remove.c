@@ -26,7 +26,7 @@ enum vs_err dir_txn_drop_name(struct fs *fs, struct txn *t, struct inode *i,
 		return VS_OK;
 	}
 	o->nlink = 0;
-	err = object_txn_delete(fs->store, t, i->id, raw, o);
+	err = object_txn_delete(fs->keys, t, i->id, raw, o);
 	return !err && d ? draft_txn_drop(fs, t, d) : err;
 }
 
@@ -130,7 +130,7 @@ enum vs_err dir_remove_pending(struct fs *fs, uint64_t id)
 	if (deferred_cancel(fs, id))
 		return VS_OK;
 	fs_key_pending(fs, &k, id);
-	err = store_get(fs->store, &k, v, sizeof v, &len);
+	err = keyspace_get(fs->keys, &k, v, sizeof v, &len);
 	if (err == VS_ERR_NOENT) /* it was recovered, or another node committed it */
 		return VS_OK;
 	if (err || len <= 16 || len > sizeof v)
@@ -140,13 +140,13 @@ enum vs_err dir_remove_pending(struct fs *fs, uint64_t id)
 	do {
 		txn_reset(&t);
 		t.use_reserve = true;
-		err = object_get(fs->store, id, &raw, &o);
+		err = object_get(fs->keys, id, &raw, &o);
 		if (!err && !o.session) /* another node made it a real one */
 			break;
 		if (!err)
 			err = fs_lookup(fs, get_le64(v), name, &e);
 		if (!err)
-			err = object_txn_delete(fs->store, &t, id, &raw, &o);
+			err = object_txn_delete(fs->keys, &t, id, &raw, &o);
 		if (!err) {
 			txn_del(&t, &k);
 			object_txn_unlink(&t, get_le64(v), name, &e, fs_now(fs));
@@ -204,7 +204,7 @@ static enum vs_err VS_MUST_USE rmdir_claimed(struct fs *fs, struct vfs_call *c, 
 	object_txn_unlink(&t, dir, name, e, fs_now(fs));
 	dir_txn_nlink(&t, dir, -1);
 	if (!err)
-		err = object_txn_delete(fs->store, &t, e->object, &raw, &o);
+		err = object_txn_delete(fs->keys, &t, e->object, &raw, &o);
 	if (!err)
 		err = fs_propose(fs, &t, c, NULL);
 	txn_fini(&t);

@@ -125,7 +125,7 @@ static enum vs_err VS_MUST_USE order_move(const struct renaming *r, struct txn *
 	enum vs_err err;
 
 	key_text(&k, KEY_SYSTEM, bytes_of("dir-rename", 10));
-	err = store_get(r->fs->store, &k, v, sizeof v, &len);
+	err = keyspace_get(r->fs->keys, &k, v, sizeof v, &len);
 	if (err == VS_ERR_NOENT)
 		txn_if_absent(t, &k);
 	else if (!err && len == sizeof v)
@@ -186,7 +186,7 @@ static enum vs_err VS_MUST_USE drop_replaced(struct renaming *r, struct txn *t)
 		return dir_txn_drop_name(r->fs, t, s->i, s->raw, &s->o, r->now, true);
 	key_u64(&k, KEY_ENTRY, s->e.object);
 	txn_if_empty(t, &k);
-	return object_txn_delete(r->fs->store, t, s->e.object, s->raw, &s->o);
+	return object_txn_delete(r->fs->keys, t, s->e.object, s->raw, &s->o);
 }
 
 /* Leave under the old name what overlayfs takes for a deleted file. */
@@ -326,7 +326,7 @@ enum vs_err vfs_rename(struct fs *fs, struct vfs_call *c, uint64_t dir, struct b
 	    (flags & ~(uint32_t)(VFS_RENAME_NOREPLACE | VFS_RENAME_WHITEOUT)))
 		return VS_ERR_INVAL;
 	if (!err)
-		err = store_new_ids(fs->store, flags & VFS_RENAME_WHITEOUT ? 2 : 1, &r.cookie);
+		err = keyspace_new_ids(fs->keys, flags & VFS_RENAME_WHITEOUT ? 2 : 1, &r.cookie);
 	if (err)
 		return err;
 	r.from.raw = &raw[0];

@@ -86,7 +86,7 @@ enum vs_err reserve_txn_stored(struct fs *fs, struct txn *t, uint64_t id, uint64
 			       const struct object_extent *e, uint32_t count, bool afresh)
 {
 	struct reserve old, now;
-	enum vs_err err = object_reserve_get(fs->store, id, &old);
+	enum vs_err err = object_reserve_get(fs->keys, id, &old);
 
 	if (err || !old.count)
 		return err;
@@ -102,7 +102,7 @@ enum vs_err reserve_txn_stored(struct fs *fs, struct txn *t, uint64_t id, uint64
 	/* all of it was written: that bytes are there is enough from now on */
 	if (!now.held)
 		now.count = 0;
-	return err ? err : object_txn_reserve(fs->store, t, id, &old, &now);
+	return err ? err : object_txn_reserve(fs->keys, t, id, &old, &now);
 }
 
 enum vs_err reserve_txn_cut(struct fs *fs, struct txn *t, uint64_t id, uint64_t content,
@@ -110,14 +110,14 @@ enum vs_err reserve_txn_cut(struct fs *fs, struct txn *t, uint64_t id, uint64_t 
 {
 	struct reserve old, now;
 	uint64_t stored = 0, holes;
-	enum vs_err err = object_reserve_get(fs->store, id, &old);
+	enum vs_err err = object_reserve_get(fs->keys, id, &old);
 
 	if (err || !old.count)
 		return err;
 	now = old;
 	err = look(fs, &now, content, from, to, &stored, &holes);
 	now.held += stored;
-	return err ? err : object_txn_reserve(fs->store, t, id, &old, &now);
+	return err ? err : object_txn_reserve(fs->keys, t, id, &old, &now);
 }
 
 /* One evaluation of reserve_change. */
@@ -132,7 +132,7 @@ static enum vs_err VS_MUST_USE build(struct fs *fs, struct inode *i, struct txn 
 
 	if (err || (!keep && !(o.flags & OBJECT_RESERVED)))
 		return err;
-	err = object_reserve_get(fs->store, i->id, &old);
+	err = object_reserve_get(fs->keys, i->id, &old);
 	if (err)
 		return err;
 	now = old;
@@ -149,7 +149,7 @@ static enum vs_err VS_MUST_USE build(struct fs *fs, struct inode *i, struct txn 
 		object_txn_put(t, i->id, &o, &raw);
 	}
 	t->use_reserve = !keep;
-	return err ? err : object_txn_reserve(fs->store, t, i->id, &old, &now);
+	return err ? err : object_txn_reserve(fs->keys, t, i->id, &old, &now);
 }
 
 void reserve_attr(struct fs *fs, uint64_t id, const struct object *o, uint64_t alloc_bytes,
@@ -157,7 +157,7 @@ void reserve_attr(struct fs *fs, uint64_t id, const struct object *o, uint64_t a
 {
 	struct reserve r;
 
-	if ((o->flags & OBJECT_RESERVED) && !object_reserve_get(fs->store, id, &r))
+	if ((o->flags & OBJECT_RESERVED) && !object_reserve_get(fs->keys, id, &r))
 		out->blocks = most(out->blocks, (alloc_bytes + r.held) / 512);
 }
 
@@ -198,7 +198,7 @@ bool reserve_covers(struct fs *fs, struct inode *i, const struct draft *d, uint6
 		return false;
 	if ((o.flags & OBJECT_INLINE) && off + len <= o.size)
 		return true;
-	if (((o.flags & OBJECT_RESERVED) && object_reserve_get(fs->store, i->id, &r)) ||
+	if (((o.flags & OBJECT_RESERVED) && object_reserve_get(fs->keys, i->id, &r)) ||
 	    stored_in(fs, draft_content(d, &o), from, to, &stored) ||
 	    look(fs, &r, draft_content(d, &o), from, to, &kept, &holes))
 		return false;

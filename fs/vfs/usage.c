@@ -143,7 +143,7 @@ enum vs_err usage_check_write(struct fs *fs, uint64_t id, uint32_t usages)
 	struct object_lock l;
 
 	for (uint32_t ms = 0; fs->shared; ms += POLL_MS) {
-		enum vs_err err = object_lock_find(fs->store, id, excludes, &w, &l);
+		enum vs_err err = object_lock_find(fs->keys, id, excludes, &w, &l);
 
 		if (err)
 			return err == VS_ERR_NOENT ? VS_OK : err;
@@ -166,9 +166,9 @@ enum vs_err usage_txn_unmapped(struct fs *fs, struct txn *t, const struct inode 
 	if (!fs->shared || (i->locked && usage_held(i, USAGE_MAP)))
 		return VS_OK;
 	/* The condition first: a mapping that begins between the two reads then fails it. */
-	err = object_txn_if_usage_unchanged(fs->store, t, i->id);
+	err = object_txn_if_usage_unchanged(fs->keys, t, i->id);
 	if (!err)
-		err = object_lock_find(fs->store, i->id, excludes, &w, &l);
+		err = object_lock_find(fs->keys, i->id, excludes, &w, &l);
 	if (!err)
 		return VS_ERR_BUSY;
 	return err == VS_ERR_NOENT ? VS_OK : err;

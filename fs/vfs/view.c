@@ -142,7 +142,7 @@ enum vs_err view_open(struct fs *fs, struct vfs_handle *h, uint32_t number, bool
 		*keep_pages &= *cached_version(fs, i->id) == h->version;
 		/* An older version's size may be in a reply under way, or kept by attr_timeout=. */
 		if (fs->config.attr_timeout_ms ||
-		    (rebinds && !(fs->grants && lease_covers(fs->lease, i->id).object)))
+		    (rebinds && !(fs->grants && replica_lease_covers(fs->replica, i->id).object)))
 			notify_view(fs, &(struct view_update){.id = i->id, .view = number});
 	}
 	inode_unclaim(&fs->table, i);

@@ -57,7 +57,7 @@ static enum vs_err VS_MUST_USE read_value(struct fs *fs, uint64_t id, struct byt
 {
 	return deferred_xattr(fs, id, name, buf, cap, len)
 		       ? VS_OK
-		       : object_xattr_get(fs->store, id, name, buf, cap, len);
+		       : object_xattr_get(fs->keys, id, name, buf, cap, len);
 }
 
 enum vs_err vfs_getxattr(struct fs *fs, uint64_t id, struct bytes name, void *buf, size_t cap,
@@ -113,7 +113,7 @@ enum vs_err vfs_listxattr(struct fs *fs, uint64_t id, bool privileged, void *buf
 	if (!err && (o.flags & (OBJECT_HAS_XATTR | OBJECT_HAS_ACL | OBJECT_HAS_DEFACL))) {
 		deferred_store(fs, id);
 		key_u64(&k, KEY_XATTR, id);
-		err = store_scan(fs->store, NULL, &k, &k, list_one, &l);
+		err = keyspace_scan(fs->keys, &k, &k, list_one, &l);
 	}
 	if (!err && cap && l.len > cap)
 		err = VS_ERR_RANGE;
@@ -140,7 +140,7 @@ static enum vs_err VS_MUST_USE acl_store(struct fs *fs, struct txn *t, uint64_t 
 	uint8_t b[ACL_BYTES_MAX];
 	size_t len = acl_encode(a, b);
 
-	return object_txn_xattr(fs->store, t, id, text(name), bytes_of(b, len));
+	return object_txn_xattr(fs->keys, t, id, text(name), bytes_of(b, len));
 }
 
 enum vs_err xattr_inherit(struct fs *fs, struct txn *t, uint64_t dir, const struct object *dir_o,
@@ -194,7 +194,7 @@ bool xattr_has_caps(struct fs *fs, uint64_t id, const struct object *o)
 
 enum vs_err xattr_txn_drop_caps(struct fs *fs, struct txn *t, uint64_t id)
 {
-	return object_txn_xattr(fs->store, t, id, text(CAPS), bytes_of(NULL, 0));
+	return object_txn_xattr(fs->keys, t, id, text(CAPS), bytes_of(NULL, 0));
 }
 
 /* --- changing */
@@ -243,7 +243,7 @@ static enum vs_err VS_MUST_USE set_acl(struct fs *fs, struct txn *t, uint64_t id
 	o->flags &= ~flag;
 	if (value.p)
 		o->flags |= flag;
-	return value.p || had ? object_txn_xattr(fs->store, t, id, name, value) : VS_OK;
+	return value.p || had ? object_txn_xattr(fs->keys, t, id, name, value) : VS_OK;
 }
 
 static enum vs_err VS_MUST_USE change_build(struct fs *fs, struct vfs_call *c, struct inode *i,
@@ -281,7 +281,7 @@ static enum vs_err VS_MUST_USE change_build(struct fs *fs, struct vfs_call *c, s
 		err = set_acl(fs, t, i->id, name, value, flags, &o);
 	} else {
 		o.flags |= OBJECT_HAS_XATTR;
-		err = object_txn_xattr(fs->store, t, i->id, name, value);
+		err = object_txn_xattr(fs->keys, t, i->id, name, value);
 	}
 	if (err)
 		return err;

@@ -8,6 +8,7 @@
  * They fail only inside a step, and never inside the simulated disk.
  */
 #include "engine/object/object.h"
+#include "engine/store/store.h"
 #include "tests/lib/alloc_fail.h"
 #include "tests/lib/env_mem.h"
 #include "tests/lib/rand.h"
@@ -54,7 +55,7 @@ static enum vs_err do_create(void)
 }
 static enum vs_err do_format(void)
 {
-	return object_format(s, 0, 0, 0755);
+	return object_format(store_keyspace(s), 0, 0, 0755);
 }
 static enum vs_err do_ids(void)
 {
@@ -79,7 +80,7 @@ static enum vs_err put_range(uint64_t c, uint64_t off, uint32_t len)
 	txn_chunk(&t, 0, len, 1);
 	key_u64_u64(&k, KEY_PENDING_CONTENT, 7, c);
 	txn_put(&t, &k, bytes_of(NULL, 0));
-	err = object_txn_extent(s, &t, c, off, off + len, &e, 8, &alloc);
+	err = object_txn_extent(store_keyspace(s), &t, c, off, off + len, &e, 8, &alloc);
 	if (!err)
 		err = store_propose(s, &t, &res);
 	txn_fini(&t);
@@ -122,7 +123,7 @@ static enum vs_err do_big_txn(void)
 }
 static enum vs_err do_read(void)
 {
-	enum vs_err err = object_read(s, content, 100, back, 20000);
+	enum vs_err err = object_read(store_keyspace(s), content, 100, back, 20000);
 
 	if (!err && (memcmp(back, data + 100, 8092) != 0 || memcmp(back + 8092, data, 11908) != 0))
 		return VS_ERR_INTERNAL;
@@ -135,7 +136,8 @@ static enum vs_err do_xattr(void)
 	enum vs_err err;
 
 	txn_init(&t);
-	err = object_txn_xattr(s, &t, OBJECT_ROOT, bytes_of("user.a", 6), bytes_of(data, 30000));
+	err = object_txn_xattr(store_keyspace(s), &t, OBJECT_ROOT, bytes_of("user.a", 6),
+			       bytes_of(data, 30000));
 	if (!err)
 		err = store_propose(s, &t, &res);
 	txn_fini(&t);
@@ -163,7 +165,7 @@ static enum vs_err do_scrub(void)
 }
 static enum vs_err do_sweep(void)
 {
-	return object_sweep_session(s, 7, NULL);
+	return object_sweep_session(store_keyspace(s), 7, NULL);
 }
 static enum vs_err do_gc(void)
 {

@@ -278,7 +278,7 @@ static void test_F48_F67_create(void **state)
 				print_error("cut at I/O %llu, outcome %llu: %s\n",
 					    (unsigned long long)k, (unsigned long long)i, r.text);
 			assert_int_equal(err, VS_OK);
-			assert_int_equal(object_format(s, 0, 0, 0755), VS_OK);
+			assert_int_equal(object_format(store_keyspace(s), 0, 0, 0755), VS_OK);
 			assert_int_equal(store_close(s), VS_OK);
 			env_mem_free(m);
 		}

@@ -8,7 +8,7 @@
 #ifndef VS_TESTS_MESH_H
 #define VS_TESTS_MESH_H
 
-#include "consensus/replica.h"
+#include "consensus/replica_host.h"
 #include "tests/lib/env_mem.h"
 
 #define MESH_NODES 5u

@@ -13,6 +13,7 @@
 #define VS_TESTS_MODEL_H
 
 #include "engine/object/object.h"
+#include "engine/store/store.h"
 
 #define MODEL_FILE_MAX (512u << 10) /* bytes of one content */
 

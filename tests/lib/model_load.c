@@ -101,7 +101,7 @@ static bool load_extent(void *arg, struct bytes key, struct bytes value)
 }
 
 static enum vs_err scan(struct load *l, struct store *s, const struct key *prefix,
-			store_scan_fn each)
+			keyspace_scan_fn each)
 {
 	enum vs_err err = store_scan(s, NULL, prefix, prefix, each, l);
 
@@ -109,7 +109,7 @@ static enum vs_err scan(struct load *l, struct store *s, const struct key *prefi
 }
 
 static enum vs_err scan_kind(struct load *l, struct store *s, enum key_kind kind,
-			     store_scan_fn each)
+			     keyspace_scan_fn each)
 {
 	struct key prefix;
 
@@ -140,7 +140,7 @@ static enum vs_err load_content(struct load *l, struct store *s, uint64_t id)
 		last = e->end;
 		buf = malloc(len);
 		vs_assert(buf);
-		err = object_read(s, id, e->start, buf, len);
+		err = object_read(store_keyspace(s), id, e->start, buf, len);
 		if (!err)
 			model_content_write(c, e->start, buf, len);
 		free(buf);
@@ -158,7 +158,7 @@ static enum vs_err check_whole(struct load *l, struct store *s, const struct obj
 	enum vs_err err;
 
 	vs_assert(buf);
-	err = object_read(s, o->content, 0, buf, len);
+	err = object_read(store_keyspace(s), o->content, 0, buf, len);
 	if (!err && memcmp(buf, c->data ? c->data : buf, len < have ? len : have))
 		err = VS_ERR_CORRUPT_VALUE;
 	for (size_t i = have; i < len && !err; i++)
@@ -200,8 +200,9 @@ static enum vs_err load_xattrs(struct load *l, struct store *s)
 			return VS_ERR_CORRUPT_VALUE;
 		buf = malloc(OBJECT_XATTR_MAX);
 		vs_assert(buf);
-		err = object_xattr_get(s, get_be64(p->k.b + 1), bytes_of(p->k.b + 9, p->k.len - 9u),
-				       buf, OBJECT_XATTR_MAX, &p->len);
+		err = object_xattr_get(store_keyspace(s), get_be64(p->k.b + 1),
+				       bytes_of(p->k.b + 9, p->k.len - 9u), buf, OBJECT_XATTR_MAX,
+				       &p->len);
 		free(p->value);
 		p->value = buf;
 	}

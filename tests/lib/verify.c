@@ -211,7 +211,7 @@ static void check_counters(struct account *a, struct store *s)
 	struct store_stats st;
 	uint64_t reserved = 0;
 
-	if (object_reserve_sum(s, &reserved) || reserved != a->reserved)
+	if (object_reserve_sum(store_keyspace(s), &reserved) || reserved != a->reserved)
 		FAIL(a, "%llu bytes are kept for files, the sum says %llu",
 		     (unsigned long long)a->reserved, (unsigned long long)reserved);
 	store_stats(s, &st);
@@ -260,7 +260,7 @@ static void check_segments(struct account *a, struct store *s)
 	free(segs);
 }
 
-static void scan(struct account *a, struct store *s, uint8_t kind, store_scan_fn each)
+static void scan(struct account *a, struct store *s, uint8_t kind, keyspace_scan_fn each)
 {
 	struct key prefix = {.len = 1, .b = {kind}};
 	enum vs_err err = store_scan(s, NULL, &prefix, &prefix, each, a);

@@ -53,7 +53,7 @@ struct work *work_new(uint64_t seed)
 	model_init(&w->now);
 	err = open_store(w, true);
 	if (!err)
-		err = object_format(w->s, 1, 2, 0755);
+		err = object_format(store_keyspace(w->s), 1, 2, 0755);
 	if (!err)
 		err = model_load(&loaded, w->s);
 	vs_assert(!err);
@@ -254,10 +254,10 @@ static enum vs_err checkpoint_now(struct work *w)
 
 static enum vs_err gc_step(struct work *w)
 {
-	uint64_t contents = 0, bytes = 0;
+	uint64_t contents = 0;
 	bool more;
 
-	return noted(w, object_gc_step(w->s, &more, &contents, &bytes));
+	return noted(w, object_gc_step(store_keyspace(w->s), &more, &contents));
 }
 
 static enum vs_err gc(struct work *w)
@@ -366,7 +366,7 @@ static bool sweep_and_collect(struct work *w)
 {
 	struct store_gc_result r;
 	struct store_stats st;
-	enum vs_err err = object_sweep_sessions(w->s, 0);
+	enum vs_err err = object_sweep_sessions(store_keyspace(w->s), 0);
 
 	if (err)
 		return work_wrong(w, "sweep: %s", vs_err_name(err));

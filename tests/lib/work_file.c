@@ -55,8 +55,8 @@ static enum vs_err txn_range(struct work *w, struct txn *t, uint64_t content, co
 
 	t->data = bytes_of(r->data, r->len);
 	txn_chunk(t, 0, (uint32_t)r->len, 1);
-	return object_txn_extent(w->s, t, content, r->off, r->to_end ? UINT64_MAX : r->off + r->len,
-				 &e, 200, alloc);
+	return object_txn_extent(store_keyspace(w->s), t, content, r->off,
+				 r->to_end ? UINT64_MAX : r->off + r->len, &e, 200, alloc);
 }
 
 static void model_range(struct model_content *c, const struct range *r)
@@ -125,9 +125,10 @@ static void txn_pair(struct work *w, struct txn *t, uint64_t content, const stru
 		txn_chunk(t, 0, half, 1);
 		txn_chunk(t, half, (uint32_t)r->len - half, 1);
 	}
-	*err = object_txn_extent(w->s, t, content, a.start, a.end, &a, 8, &alloc);
+	*err = object_txn_extent(store_keyspace(w->s), t, content, a.start, a.end, &a, 8, &alloc);
 	if (!*err)
-		*err = object_txn_extent(w->s, t, content, b.start, b.end, &b, 8, &alloc);
+		*err = object_txn_extent(store_keyspace(w->s), t, content, b.start, b.end, &b, 8,
+					 &alloc);
 }
 
 /* A fresh content of a fresh session with its first bytes, in one or two extents. */
@@ -261,7 +262,7 @@ static enum vs_err commit_as(struct work *w, struct model_object x, const struct
 		txn_del(&t, mark);
 	}
 	if (old)
-		err = object_txn_drop_content(w->s, &t, old);
+		err = object_txn_drop_content(store_keyspace(w->s), &t, old);
 	if (work_propose(w, &t, &err)) {
 		*model_object(&w->now, x.id) = x;
 		if (was_pending)
@@ -379,7 +380,8 @@ static enum vs_err cut(struct work *w, uint64_t id, uint64_t from, uint64_t end,
 		err = txn_range(w, &t, c->id, &r, &alloc);
 	} else {
 		t.use_reserve = true;
-		err = object_txn_extent(w->s, &t, c->id, from, end, NULL, 200, &alloc);
+		err = object_txn_extent(store_keyspace(w->s), &t, c->id, from, end, NULL, 200,
+					&alloc);
 	}
 	x.o.alloc_bytes += (uint64_t)alloc;
 	x.o.size = size;
@@ -473,7 +475,8 @@ static enum vs_err clone(struct work *w)
 	for (uint32_t i = 0; i < x.count && !err; i++) {
 		key_chunk(&k, x.e[i].index, x.e[i].data_off);
 		txn_ref(&t, &k, 1);
-		err = object_txn_extent(w->s, &t, id, x.e[i].start, x.e[i].end, &x.e[i], 8, &alloc);
+		err = object_txn_extent(store_keyspace(w->s), &t, id, x.e[i].start, x.e[i].end,
+					&x.e[i], 8, &alloc);
 	}
 	key_u64_u64(&k, KEY_PENDING_CONTENT, id + 1, id);
 	txn_put(&t, &k, bytes_of(NULL, 0));

@@ -68,7 +68,7 @@ enum vs_err work_record(struct work *w, uint64_t id, struct object_raw *raw)
 	uint8_t want[OBJECT_RECORD_MAX];
 	struct object o;
 	size_t len = encode(model_object(&w->now, id), want);
-	enum vs_err err = object_get(w->s, id, raw, &o);
+	enum vs_err err = object_get(store_keyspace(w->s), id, raw, &o);
 
 	if (!err && (raw->len != len || memcmp(raw->b, want, len)))
 		work_wrong(w, "record of object %llu is not what the model says",
@@ -278,7 +278,8 @@ static enum vs_err remove_dir(struct work *w)
 	if (!err) {
 		object_txn_unlink(&t, c.bucket, bytes_of(c.name, c.len), &oe, w->clock);
 		add_links(&t, NULL, c.bucket, -1);
-		err = object_txn_delete(w->s, &t, id, &raw, &model_object(&w->now, id)->o);
+		err = object_txn_delete(store_keyspace(w->s), &t, id, &raw,
+					&model_object(&w->now, id)->o);
 	}
 	if (work_propose(w, &t, &err)) {
 		model_unlink(&w->now, c.bucket, bytes_of(c.name, c.len), w->clock);
@@ -349,7 +350,7 @@ static enum vs_err lose_name(struct work *w, struct txn *t, uint64_t id, bool op
 		return err;
 	t->use_reserve = true;
 	if (l->gone)
-		return object_txn_delete(w->s, t, id, &raw, &l->x.o);
+		return object_txn_delete(store_keyspace(w->s), t, id, &raw, &l->x.o);
 	work_put_record(t, &l->x, &raw);
 	return VS_OK;
 }
@@ -466,7 +467,7 @@ static enum vs_err set_xattr(struct work *w, uint64_t id, struct bytes name, str
 	x.o.flags |= OBJECT_HAS_XATTR;
 	txn_init(&t);
 	work_put_record(&t, &x, &raw);
-	err = object_txn_xattr(w->s, &t, id, name, value);
+	err = object_txn_xattr(store_keyspace(w->s), &t, id, name, value);
 	if (work_propose(w, &t, &err)) {
 		*model_object(&w->now, id) = x;
 		key_u64_name(&k, KEY_XATTR, id, name);
@@ -592,7 +593,7 @@ static enum vs_err end_session(struct work *w)
 	if (!p)
 		return VS_OK;
 	session = get_be64(p->k.b + 1);
-	err = object_sweep_session(w->s, session, NULL);
+	err = object_sweep_session(store_keyspace(w->s), session, NULL);
 	w->index = store_last_index(w->s);
 	if (vs_err_class(err) == VS_CLASS_FATAL && err != VS_ERR_IO_READ && !w->stopped)
 		w->stopped = err;

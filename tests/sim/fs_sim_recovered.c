@@ -125,7 +125,7 @@ static uint64_t walk_recovered(struct fs_sim *s, uint64_t checked_id)
 	struct object_raw raw;
 	struct object o;
 
-	if (!object_get(s->store, OBJECT_RECOVERED_ROOT, &raw, &o))
+	if (!object_get(store_keyspace(s->store), OBJECT_RECOVERED_ROOT, &raw, &o))
 		(void)visit(&w,
 			    &(struct vfs_dirent){.id = OBJECT_RECOVERED_ROOT, .off = UINT64_MAX});
 	return w.objects;

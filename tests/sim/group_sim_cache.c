@@ -40,7 +40,7 @@ void group_unmount(struct group_sim *s, uint32_t id)
 	struct lease_stats stats;
 
 	km_disconnect(s->node[id].kernel);
-	lease_stats(s->node[id].fs->lease, &stats);
+	lease_stats(cluster_lease(replica_cluster(s->node[id].fs->replica)), &stats);
 	s->counts.revocations += stats.revocations;
 }
 

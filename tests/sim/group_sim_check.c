@@ -83,7 +83,7 @@ static enum vs_err VS_MUST_USE none_of(struct call *u, const char *kinds)
 		struct key k;
 
 		key_kind(&k, (enum key_kind)kinds[0]);
-		err = store_scan(u->fs->store, NULL, &k, &k, found, &any);
+		err = keyspace_scan(u->fs->keys, &k, &k, found, &any);
 		if (any) {
 			group_event(u->s, "node %u still has a key '%c'", u->node, *kinds);
 			err = VS_ERR_BUSY;
@@ -129,19 +129,19 @@ enum vs_err group_check_store(struct call *u)
 	struct store_scrub_result scrub;
 	struct store_stats st;
 	char why[200];
-	enum vs_err err = store_scrub(u->fs->store, NULL, &scrub);
+	enum vs_err err = store_scrub(replica_store(u->fs->replica), NULL, &scrub);
 
 	if (err || scrub.errors)
 		return err ? err : VS_ERR_CORRUPT_RECORD;
 	/* it may have changed while it was counted: only what stays wrong is */
-	if (!verify_accounts(u->fs->store, why, sizeof why)) {
+	if (!verify_accounts(replica_store(u->fs->replica), why, sizeof why)) {
 		group_event(s, "node %u: %s", u->node, why);
 		return VS_ERR_BUSY;
 	}
-	err = object_check(u->fs->store, &fsck, &result);
+	err = object_check(replica_store(u->fs->replica), &fsck, &result);
 	if (err || result.errors)
 		return err ? err : VS_ERR_BUSY;
-	store_stats(u->fs->store, &st);
+	store_stats(replica_store(u->fs->replica), &st);
 	if (st.applied_index == s->hash_index && st.state_hash != s->hash)
 		group_wrong(s, "F75: node %u has another state than the one before", u->node);
 	s->hash_index = st.applied_index;
@@ -207,14 +207,14 @@ enum vs_err group_check_empty(struct call *u)
 	struct fs_stats fs;
 	struct object_raw raw;
 	struct object o;
-	uint64_t roots = object_get(u->fs->store, OBJECT_RECOVERED_ROOT, &raw, &o) ? 1 : 2;
+	uint64_t roots = object_get(u->fs->keys, OBJECT_RECOVERED_ROOT, &raw, &o) ? 1 : 2;
 	enum vs_err err = none_of(u, "UEDXCAPNLMGRV");
 
 	if (!err)
-		err = store_checkpoint(u->fs->store, NULL);
+		err = store_checkpoint(replica_store(u->fs->replica), NULL);
 	if (err)
 		return err;
-	store_stats(u->fs->store, &st);
+	store_stats(replica_store(u->fs->replica), &st);
 	fs_stats(u->fs, &fs);
 	if (st.objects == roots && !st.live_bytes && st.log.segments <= SEGMENTS_EMPTY &&
 	    !fs.inodes)

@@ -134,7 +134,7 @@ static void begin_version(struct call *u, const struct gm_op *op)
 static uint64_t lease_of(const struct call *u)
 {
 	struct roster r;
-	const struct roster_holder *h = roster_load(u->fs->store, &r)
+	const struct roster_holder *h = roster_load(replica_store(u->fs->replica), &r)
 						? NULL
 						: roster_find(&r, mesh_member(u->s->m, u->node));
 

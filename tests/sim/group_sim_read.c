@@ -242,13 +242,13 @@ void group_op_object_get(struct call *u)
 	enum vs_err err;
 
 	snprintf(path, sizeof path, "/root/%c", (char)('a' + group_pick_name(u)));
-	if (vfs_fresh(u->fs) || object_api_find(u->fs->store, group_text(path), &p) || !p.id ||
+	if (vfs_fresh(u->fs) || object_api_find(u->fs->keys, group_text(path), &p) || !p.id ||
 	    !S_ISREG(p.o.mode))
 		return;
 	op.tag = p.o.uid;
 	buf = alloc_sure(p.o.size);
 	group_dawdle(u);
-	err = object_api_read(u->fs->store, p.id, &p.o, 0, buf, p.o.size);
+	err = object_api_read(u->fs->keys, p.id, &p.o, 0, buf, p.o.size);
 	if (!err && !gm_which(buf, p.o.size, &op.value))
 		group_wrong(u->s, "P2: the object %s has bytes that nobody wrote", path);
 	if (err != VS_ERR_STALE) /* else it was replaced meanwhile */
@@ -352,7 +352,7 @@ static enum vs_err VS_MUST_USE list_objects(const struct listing *l, uint64_t di
 	uint32_t count;
 
 	for (bool more = true; more && !err;) {
-		err = object_api_list(l->fs->store, dir, group_text(""), group_text(after), page, 2,
+		err = object_api_list(l->fs->keys, dir, group_text(""), group_text(after), page, 2,
 				      &count, &more);
 		for (uint32_t i = 0; !err && i < count; i++) {
 			after[0] = page[i].name[0];

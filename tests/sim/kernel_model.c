@@ -233,7 +233,7 @@ static enum vs_err admit(const struct km_call *c, uint64_t id)
 
 	if (fs->grants && grants_fenced(fs->grants, fs_now_ms(fs), id, c->pid))
 		c->k->stats->fences++;
-	if (fs->grants && lease_covers(fs->lease, id).object)
+	if (fs->grants && replica_lease_covers(fs->replica, id).object)
 		c->k->stats->lease_hits++;
 	return cache_fresh(fs, id, c->pid, NULL);
 }

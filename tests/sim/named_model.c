@@ -1,4 +1,5 @@
 #include "tests/sim/named_model.h"
+#include "consensus/replica_host.h"
 
 #include "engine/snapshot/named.h"
 #include "fs/snapshot/restore.h"
@@ -119,7 +120,7 @@ static enum vs_err restore(struct op *o, uint64_t n)
 	struct named_snapshot snapshot;
 	struct restore_result result;
 	size_t len = 0;
-	enum vs_err err = named_find(o->fs->store, name_of(n), &snapshot);
+	enum vs_err err = named_find(replica_store(o->fs->replica), name_of(n), &snapshot);
 
 	path[o->d + 1] = '/';
 	if (from->file[o->f].exists && rnd_chance(o->rnd, 1, 2)) {
@@ -142,12 +143,13 @@ static enum vs_err change_snapshots(struct op *o)
 
 	if (!o->m->snapshot[n].exists) {
 		o->m->snapshot[n] = o->m->live;
-		return named_create(o->fs->store, name_of(n), NAMED_MANUAL, &snapshot);
+		return named_create(replica_store(o->fs->replica), name_of(n), NAMED_MANUAL,
+				    &snapshot);
 	}
 	if (rnd_chance(o->rnd, 1, 2))
 		return restore(o, n);
 	o->m->snapshot[n] = (struct nm_tree){0};
-	return named_delete(o->fs->store, name_of(n));
+	return named_delete(replica_store(o->fs->replica), name_of(n));
 }
 
 enum vs_err nm_operate(struct named_model *m, struct fs *fs, struct rnd *rnd)
@@ -280,7 +282,7 @@ enum vs_err nm_delete_all(struct fs *fs)
 			err = gone(vfs_rmdir(fs, &call, OBJECT_ROOT, name_of(d)));
 	}
 	for (uint64_t n = 0; n < NM_SNAPSHOTS && !err; n++)
-		err = gone(named_delete(fs->store, name_of(n)));
+		err = gone(named_delete(replica_store(fs->replica), name_of(n)));
 	while ((i = inode_any_open(&fs->table))) {
 		vfs_forget(fs, i->id);
 		inode_put(&fs->table, i);
@@ -290,9 +292,10 @@ enum vs_err nm_delete_all(struct fs *fs)
 	while (!err && recovered_evict(fs))
 		;
 	if (!err)
-		err = store_gc(fs->store, NULL, &gc);
+		err = store_gc(replica_store(fs->replica), NULL, &gc);
 	vs_assert(!gc.leaked_chunks);
 	for (const char *kind = "ABCDEGHJNUX"; *kind && !err; kind++)
-		err = store_walk_kind(fs->store, NULL, (enum key_kind)kind[0], left_over, NULL);
+		err = store_walk_kind(replica_store(fs->replica), NULL, (enum key_kind)kind[0],
+				      left_over, NULL);
 	return err;
 }

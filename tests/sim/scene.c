@@ -59,11 +59,11 @@ enum vs_err scene_epoch(struct scene *s)
 {
 	struct fs *fs = s->fs[s->id];
 	struct roster r;
-	enum vs_err err = roster_load(fs->store, &r);
+	enum vs_err err = roster_load(replica_store(fs->replica), &r);
 
 	if (!err)
-		err = roster_change(fs->store, &r, 0, NULL);
-	return err ? err : lease_barrier(fs->lease, NULL);
+		err = roster_change(replica_store(fs->replica), &r, 0, NULL);
+	return err ? err : replica_lease_barrier(fs->replica, NULL);
 }
 
 enum vs_err scene_settle(struct scene *s)
@@ -71,12 +71,12 @@ enum vs_err scene_settle(struct scene *s)
 	enum vs_err err;
 
 	for (uint32_t id = 1; id <= NODES; id++)
-		(void)lease_covers(s->fs[id]->lease, OBJECT_ROOT);
+		(void)replica_lease_covers(s->fs[id]->replica, OBJECT_ROOT);
 	usleep(3 * LEASE_MS * 1000);
 	s->id = 1;
 	err = scene_epoch(s);
 	for (uint32_t id = 1; id <= NODES && !err; id++)
-		err = lease_barrier(s->fs[id]->lease, NULL);
+		err = replica_lease_barrier(s->fs[id]->replica, NULL);
 	return err;
 }
 
@@ -159,13 +159,14 @@ enum vs_err scene_chmod(struct scene *s)
 enum vs_err scene_remove(struct scene *s)
 {
 	struct km_removal r = {.kind = *s->word[3] ? KM_RENAME : KM_RMDIR};
-	struct lease *lease = s->fs[s->id]->lease;
+	struct replica *replica = s->fs[s->id]->replica;
 	struct km_call c = call_of(s);
 	enum vs_err err = walk_to(&c, s->word[2], &r.dir, &r.name);
 
 	if (!err)
 		err = walk_to(&c, s->word[3], &r.to_dir, &r.to_name);
-	if (!err && !(lease_covers(lease, r.dir).object && lease_covers(lease, r.to_dir).object))
+	if (!err && !(replica_lease_covers(replica, r.dir).object &&
+		      replica_lease_covers(replica, r.to_dir).object))
 		err = vfs_fresh(s->fs[s->id]);
 	return err ? err : km_remove(&c, &s->c, &r);
 }

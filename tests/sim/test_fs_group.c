@@ -125,11 +125,11 @@ static void F97_made_without_answer(void **state)
 
 static void *collect(void *store)
 {
-	uint64_t contents = 0, bytes = 0;
+	uint64_t contents = 0;
 	bool more = true;
 
 	while (more)
-		vs_assert(!object_gc_step(store, &more, &contents, &bytes));
+		vs_assert(!object_gc_step(store_keyspace(store), &more, &contents));
 	return NULL;
 }
 
@@ -156,7 +156,7 @@ static void F85_two_collectors(void **state)
 	OK(vfs_copy(g.fs[1], &g.c, from, 0, to, 0, 600 * sizeof block, &copied));
 	OK(vfs_flush(g.fs[1], &g.c, to));
 	/* "a" was never committed */
-	OK(object_sweep_session(replica_store(mesh_replica(g.m, 1)),
+	OK(object_sweep_session(replica_keyspace(mesh_replica(g.m, 1)),
 				replica_session(mesh_replica(g.m, 1)), NULL));
 	for (int i = 0; i < 2; i++)
 		vs_assert(!pthread_create(&thread[i], NULL, collect,

@@ -108,14 +108,14 @@ static enum vs_err do_expel(struct scene *s)
 
 static enum vs_err do_snapshot(struct scene *s)
 {
-	return store_checkpoint(s->fs[s->id]->store, NULL);
+	return store_checkpoint(replica_store(s->fs[s->id]->replica), NULL);
 }
 
 static enum vs_err do_live(struct scene *s)
 {
 	struct store_stats st;
 
-	store_stats(s->fs[s->id]->store, &st);
+	store_stats(replica_store(s->fs[s->id]->replica), &st);
 	return answer(s, st.live_bytes);
 }
 
@@ -123,7 +123,7 @@ static enum vs_err do_segments(struct scene *s)
 {
 	struct store_stats st;
 
-	store_stats(s->fs[s->id]->store, &st);
+	store_stats(replica_store(s->fs[s->id]->replica), &st);
 	return answer(s, st.log.segments);
 }
 

@@ -110,7 +110,7 @@ static void test_store(void **state)
 	assert_int_equal(store_open(&c, &report, &s), VS_OK);
 	if (!verify_store(s, why, sizeof why))
 		fail_msg("%s", why);
-	assert_int_equal(object_sweep_sessions(s, 0), VS_OK);
+	assert_int_equal(object_sweep_sessions(store_keyspace(s), 0), VS_OK);
 	assert_int_equal(store_close(s), VS_OK);
 	env_overlay_close(c.env);
 	assert_int_equal(env_mem_io_count(w->m), changes);

@@ -2,6 +2,7 @@
  * test_fs_mount: the file system under a real kernel, served by a child of this
  * process: what only the kernel's side shows.  Skipped where FUSE cannot mount.
  */
+#include "consensus/replica_host.h"
 #include "engine/base/env_posix.h"
 #include "engine/object/object.h"
 #include "fs/fuse/mount.h"
@@ -78,8 +79,9 @@ static int serve(int ready_fd)
 	pthread_sigmask(SIG_BLOCK, &set, NULL);
 	if (env_posix_open(data, true, &sc.env) || store_open(&sc, &report, &rc.store))
 		return 1;
-	if (object_format(rc.store, 0, 0, 0755) || object_sweep_sessions(rc.store, 0) ||
-	    replica_open(&rc, &fc.replica) || fs_new(&fc, &mc.fs))
+	if (object_format(store_keyspace(rc.store), 0, 0, 0755) ||
+	    object_sweep_sessions(store_keyspace(rc.store), 0) || replica_open(&rc, &fc.replica) ||
+	    fs_new(&fc, &mc.fs))
 		return 2;
 	if (mount_new(&mc, text, sizeof text, &serving)) {
 		fprintf(stderr, "%s\n", text);

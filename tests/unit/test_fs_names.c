@@ -184,7 +184,7 @@ static bool none(void *arg, struct bytes key, struct bytes value)
 /* More xattrs than a transaction takes do not keep a file from being removed. */
 static void many_xattrs(void **state)
 {
-	uint64_t id, contents = 0, bytes = 0;
+	uint64_t id, contents = 0;
 	struct world w;
 	struct key prefix;
 	char name[32];
@@ -199,7 +199,7 @@ static void many_xattrs(void **state)
 	}
 	OK(vfs_unlink(w.fs, &w.c, ROOT, nm("f")));
 	do
-		OK(object_gc_step(w.store, &more, &contents, &bytes));
+		OK(object_gc_step(store_keyspace(w.store), &more, &contents));
 	while (more);
 	key_u64(&prefix, KEY_XATTR, id);
 	OK(store_scan(w.store, NULL, &prefix, &prefix, none, NULL));

@@ -45,10 +45,10 @@ static bool has(struct world *w, const char *path, size_t len)
 	static uint8_t buf[BIG];
 	struct object_path p;
 
-	OK(object_api_find(w->store, nm(path), &p));
+	OK(object_api_find(store_keyspace(w->store), nm(path), &p));
 	if (!p.id || p.o.size != len)
 		return !p.id && !len;
-	OK(object_api_read(w->store, p.id, &p.o, 0, buf, len));
+	OK(object_api_read(store_keyspace(w->store), p.id, &p.o, 0, buf, len));
 	return !memcmp(buf, data, len);
 }
 
@@ -118,16 +118,16 @@ static void place_keeps_the_rules(void **state)
 	assert_true(has(&w, "/d//x/", 5));
 	/* pending: known to the mount only */
 	OK(vfs_create(w.fs, &w.c, dir.id, nm("pending"), 0644, VFS_OPEN_WRITE, &h, &a));
-	OK(object_api_find(w.store, nm("d/pending"), &p));
+	OK(object_api_find(store_keyspace(w.store), nm("d/pending"), &p));
 	assert_true(!p.id && p.bucket == dir.id);
 	place(&w, "f", 1);
 	OK(vfs_flush(w.fs, &w.c, h));
-	OK(object_api_find(w.store, nm("d/pending"), &p));
+	OK(object_api_find(store_keyspace(w.store), nm("d/pending"), &p));
 	assert_int_equal(p.id, a.id);
 	vfs_release(w.fs, h);
-	assert_int_equal(object_api_find(w.store, nm("f/x"), &p), VS_ERR_NOTDIR);
-	assert_int_equal(object_api_find(w.store, nm("no/x"), &p), VS_ERR_NOENT);
-	assert_int_equal(object_api_find(w.store, nm("d/../f"), &p), VS_ERR_INVAL);
+	assert_int_equal(object_api_find(store_keyspace(w.store), nm("f/x"), &p), VS_ERR_NOTDIR);
+	assert_int_equal(object_api_find(store_keyspace(w.store), nm("no/x"), &p), VS_ERR_NOENT);
+	assert_int_equal(object_api_find(store_keyspace(w.store), nm("d/../f"), &p), VS_ERR_INVAL);
 	world_free(&w);
 }
 
@@ -158,8 +158,8 @@ static void lists_in_order(void **state)
 		uint32_t count;
 		bool more;
 
-		OK(object_api_list(w.store, OBJECT_ROOT, nm(rows[i].prefix), nm(rows[i].after), v,
-				   rows[i].max, &count, &more));
+		OK(object_api_list(store_keyspace(w.store), OBJECT_ROOT, nm(rows[i].prefix),
+				   nm(rows[i].after), v, rows[i].max, &count, &more));
 		for (uint32_t n = 0; n < count; n++)
 			snprintf(got + strlen(got), sizeof got - strlen(got), "%.*s ",
 				 v[n].name_len, v[n].name);

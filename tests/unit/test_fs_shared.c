@@ -130,7 +130,7 @@ static void locks_end_with_session(void **state)
 	l.flock = true;
 	OK(lock_take(w.fs, &w.c, 77, &l));
 	l.flock = false;
-	OK(object_sweep_session(w.store, replica_session(*state), NULL));
+	OK(object_sweep_session(store_keyspace(w.store), replica_session(*state), NULL));
 	OK(lock_test(w.fs, 77, &l, &there));
 	OK(lock_take(w.fs, &w.c, 77, &l));
 	lock_close(w.fs, 77, 1, false);
@@ -198,7 +198,7 @@ static void recovery_meets_late_write(void **state)
 	OK(vfs_write(other, &w.c, h, 0, chunk, CHUNK, false));
 	aside_run(other);
 	txn_init(&t);
-	OK(object_txn_recover(w.store, &t, other->session, a.id, true));
+	OK(object_txn_recover(store_keyspace(w.store), &t, other->session, a.id, true));
 	OK(vfs_write(other, &w.c, h, CHUNK, chunk, CHUNK, false));
 	assert_int_equal(store_propose(w.store, &t, &result), VS_ERR_COND);
 	txn_fini(&t);

@@ -148,12 +148,12 @@ static void check_held(struct world *w, uint64_t id)
 	struct object o;
 	uint64_t holes = 0, at;
 
-	OK(object_get(w->store, id, &raw, &o));
-	OK(object_reserve_get(w->store, id, &r));
+	OK(object_get(store_keyspace(w->store), id, &raw, &o));
+	OK(object_reserve_get(store_keyspace(w->store), id, &r));
 	for (uint32_t n = 0; n < r.count; n++)
 		for (uint64_t off = r.range[n].start; off < r.range[n].end; off += BLOCK)
-			if (!o.content ||
-			    object_seek(w->store, o.content, off + BLOCK, off, false, &at))
+			if (!o.content || object_seek(store_keyspace(w->store), o.content,
+						      off + BLOCK, off, false, &at))
 				holes += BLOCK;
 	assert_int_equal(r.held, holes);
 }

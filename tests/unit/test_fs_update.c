@@ -214,7 +214,7 @@ static uint32_t extents_of(struct world *w, uint64_t id)
 	uint32_t count;
 	bool more;
 
-	OK(object_get(w->store, id, &raw, &o));
+	OK(object_get(store_keyspace(w->store), id, &raw, &o));
 	OK(commit_extents(w->fs, o.content, 0, UINT64_MAX, e, 512, &count, &more));
 	assert_false(more);
 	return count;

@@ -5,6 +5,7 @@
 #ifndef VS_TESTS_FS_UTIL_H
 #define VS_TESTS_FS_UTIL_H
 
+#include "consensus/replica_host.h"
 #include "fs/vfs/vfs.h"
 #include "tests/lib/env_mem.h"
 #include "tests/lib/rand.h"
@@ -56,8 +57,8 @@ static inline void world_up(struct world *w)
 
 	w->device = VS_OK;
 	OK(store_open(&sc, &report, &w->store));
-	OK(object_format(w->store, 0, 0, 0755));
-	OK(object_sweep_sessions(w->store, 0));
+	OK(object_format(store_keyspace(w->store), 0, 0, 0755));
+	OK(object_sweep_sessions(store_keyspace(w->store), 0));
 	rc.store = w->store;
 	OK(replica_open(&rc, &w->replica));
 	fc.replica = w->replica;

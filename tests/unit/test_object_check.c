@@ -182,7 +182,7 @@ static void test_broken_and_mended(void **state)
 
 		for (int i = 0; i < 150; i++)
 			assert_int_equal(work_do(w, work_random_op(w, 1)), VS_OK);
-		assert_int_equal(object_sweep_sessions(w->s, 0), VS_OK);
+		assert_int_equal(object_sweep_sessions(store_keyspace(w->s), 0), VS_OK);
 		/* links of directories are the file system's, which is not at work here */
 		(void)check(w->s, true, &said);
 		sound(w->s);

@@ -48,7 +48,7 @@ static struct store *save(struct env_mem *m, struct env_mem *to, struct salvage_
 		return NULL;
 	assert_int_equal(err, VS_OK);
 	assert_int_equal(store_open(&sc, &report, &s), VS_OK);
-	assert_int_equal(object_sweep_sessions(s, 0), VS_OK);
+	assert_int_equal(object_sweep_sessions(store_keyspace(s), 0), VS_OK);
 	assert_int_equal(object_check(s, &check, &checked), VS_OK);
 	if (!r->lost_pages && !r->lost_chunks && !verify_store(s, why, sizeof why))
 		fail_msg("%s", why);
@@ -90,7 +90,7 @@ static struct model expected(struct work *w)
 
 	assert_true(work_open(copy, true, &err));
 	assert_int_equal(err, VS_OK);
-	assert_int_equal(object_sweep_sessions(copy->s, 0), VS_OK);
+	assert_int_equal(object_sweep_sessions(store_keyspace(copy->s), 0), VS_OK);
 	assert_int_equal(object_check(copy->s, &check, &r), VS_OK);
 	model_init(&model);
 	assert_int_equal(model_load(&model, copy->s), VS_OK);
@@ -159,8 +159,10 @@ static uint32_t compare(struct store *s, struct model *want)
 		enum vs_err err;
 
 		if (!o || !S_ISREG(o->o.mode) ||
-		    object_lookup(s, e->bucket, bytes_of(e->name, e->len), &found) ||
-		    found.object != e->object || object_get(s, found.object, &raw, &now))
+		    object_lookup(store_keyspace(s), e->bucket, bytes_of(e->name, e->len),
+				  &found) ||
+		    found.object != e->object ||
+		    object_get(store_keyspace(s), found.object, &raw, &now))
 			continue;
 		if (now.change != o->o.change || now.content != o->o.content)
 			continue; /* an older state, from before the damage */
@@ -170,7 +172,7 @@ static uint32_t compare(struct store *s, struct model *want)
 		}
 		b = malloc(now.size);
 		assert_non_null(b);
-		err = object_read(s, now.content, 0, b, now.size);
+		err = object_read(store_keyspace(s), now.content, 0, b, now.size);
 		if (!err) {
 			size_t n = now.size < c->blocks * OBJECT_BLOCK ? now.size
 								       : c->blocks * OBJECT_BLOCK;

@@ -1,5 +1,6 @@
 /* The store and the object layer on a simulated disk, one thread. */
 #include "engine/object/object.h"
+#include "engine/store/store.h"
 #include "tests/lib/env_mem.h"
 #include "tests/lib/rand.h"
 
@@ -198,7 +199,8 @@ static void test_content(void **state)
 		txn_init(&t);
 		t.data = bytes_of(data + (size_t)i * CHUNK, CHUNK);
 		txn_chunk(&t, 0, CHUNK, 1);
-		assert_int_equal(object_txn_extent(s, &t, content, e.start, e.end, &e, 8, &alloc),
+		assert_int_equal(object_txn_extent(store_keyspace(s), &t, content, e.start, e.end,
+						   &e, 8, &alloc),
 				 VS_OK);
 		assert_int_equal(store_propose(s, &t, &res), VS_OK);
 		txn_fini(&t);
@@ -211,7 +213,8 @@ static void test_content(void **state)
 			size_t off = rnd_below(&rnd, (uint64_t)n * CHUNK);
 			size_t len = rnd_below(&rnd, (uint64_t)n * CHUNK - off) + 1;
 
-			assert_int_equal(object_read(s, content, off, back, len), VS_OK);
+			assert_int_equal(object_read(store_keyspace(s), content, off, back, len),
+					 VS_OK);
 			assert_memory_equal(back, data + off, len);
 		}
 		if (round == 0) {
@@ -230,14 +233,17 @@ static void test_content(void **state)
 	memset(data + e.start, 0x5a, 8192);
 	t.data = bytes_of(data + e.start, 8192);
 	txn_chunk(&t, 0, 8192, 1);
-	assert_int_equal(object_txn_extent(s, &t, content, e.start, e.end, &e, 8, &alloc), VS_OK);
+	assert_int_equal(object_txn_extent(store_keyspace(s), &t, content, e.start, e.end, &e, 8,
+					   &alloc),
+			 VS_OK);
 	assert_int_equal(store_propose(s, &t, &res), VS_OK);
 	assert_int_equal(alloc, 11 * CHUNK);
-	assert_int_equal(object_read(s, content, 0, back, (size_t)n * CHUNK), VS_OK);
+	assert_int_equal(object_read(store_keyspace(s), content, 0, back, (size_t)n * CHUNK),
+			 VS_OK);
 	assert_memory_equal(back, data, (size_t)n * CHUNK);
 	/* drop it all: everything is garbage, cleaned and freed */
 	txn_reset(&t);
-	assert_int_equal(object_txn_drop_content(s, &t, content), VS_OK);
+	assert_int_equal(object_txn_drop_content(store_keyspace(s), &t, content), VS_OK);
 	assert_int_equal(store_propose(s, &t, &res), VS_OK);
 	txn_fini(&t);
 	struct store_gc_result gc;
@@ -281,7 +287,7 @@ static void test_extents_random(void **state)
 		if (rnd_chance(&rnd, 1, 4)) {
 			uint32_t len = 1 + (uint32_t)rnd_below(&rnd, 30);
 
-			assert_int_equal(object_txn_hole(s, &t, content,
+			assert_int_equal(object_txn_hole(store_keyspace(s), &t, content,
 							 (uint64_t)pos * OBJECT_BLOCK,
 							 (uint64_t)(pos + len) * OBJECT_BLOCK, 99,
 							 &alloc),
@@ -305,13 +311,15 @@ static void test_extents_random(void **state)
 		}
 		if (n) {
 			t.data = bytes_of(data, at);
-			assert_int_equal(object_txn_extents(s, &t, content, e, n, false, 99,
-							    &alloc),
+			assert_int_equal(object_txn_extents(store_keyspace(s), &t, content, e, n,
+							    false, 99, &alloc),
 					 VS_OK);
 		}
 		assert_int_equal(store_propose(s, &t, &res), VS_OK);
 		txn_fini(&t);
-		assert_int_equal(object_read(s, content, 0, back, BLOCKS * OBJECT_BLOCK), VS_OK);
+		assert_int_equal(object_read(store_keyspace(s), content, 0, back,
+					     BLOCKS * OBJECT_BLOCK),
+				 VS_OK);
 		assert_memory_equal(back, want, BLOCKS * OBJECT_BLOCK);
 		for (int i = 0; i < BLOCKS; i++)
 			count += !hole[i];

@@ -115,7 +115,8 @@ static inline enum vs_err set(struct rig *r, uint32_t n, bool present)
 
 	len = value_of(n, &k, data);
 	txn_init(&t);
-	err = object_txn_value(r->store, &t, &k, present ? bytes_of(data, len) : bytes_of(NULL, 0));
+	err = object_txn_value(store_keyspace(r->store), &t, &k,
+			       present ? bytes_of(data, len) : bytes_of(NULL, 0));
 	if (!err && !txn_is_empty(&t))
 		err = store_propose(r->store, &t, &result);
 	txn_fini(&t);
@@ -130,7 +131,7 @@ static inline enum vs_err get(struct rig *r, uint32_t n)
 	size_t len, want_len = value_of(n, &k, want);
 	enum vs_err err;
 
-	err = object_value_get(r->store, &k, got, VALUE, &len);
+	err = object_value_get(store_keyspace(r->store), &k, got, VALUE, &len);
 	assert_true(err || (len == want_len && !memcmp(want, got, len)));
 	return err;
 }

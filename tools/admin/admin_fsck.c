@@ -360,7 +360,7 @@ static enum vs_err mend_new(struct work *w, struct env *from, struct env *env)
 	if (!err)
 		err = cluster_forget(s);
 	if (!err)
-		err = object_sweep_sessions(s, 0);
+		err = object_sweep_sessions(store_keyspace(s), 0);
 	if (!err)
 		err = check(w, s, true, &r);
 	if (!err) {

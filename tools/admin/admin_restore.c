@@ -56,7 +56,7 @@ static enum vs_err leave_group(struct env *env, char *why, size_t cap)
 	err = cluster_forget(s);
 	/* A named snapshot has the records of removed files that were open, but not their data. */
 	if (!err)
-		err = object_sweep_sessions(s, 0);
+		err = object_sweep_sessions(store_keyspace(s), 0);
 	closed = store_close(s);
 	return err ? err : closed;
 }

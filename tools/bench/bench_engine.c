@@ -1,5 +1,5 @@
 #include "tools/bench/bench_engine.h"
-#include "consensus/replica.h"
+#include "consensus/replica_host.h"
 #include "engine/base/env_posix.h"
 #include "tools/bench/bench_machine.h"
 #include "tools/bench/bench_mount.h"

@@ -13,6 +13,7 @@
 #ifndef VS_TOOLS_CONFIG_H
 #define VS_TOOLS_CONFIG_H
 
+#include "consensus/replica_host.h"
 #include "engine/base/err.h"
 #include "fs/vfs/fs.h"
 #include "tools/common/config_cluster.h"

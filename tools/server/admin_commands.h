@@ -15,6 +15,7 @@
 #ifndef VS_TOOLS_ADMIN_COMMANDS_H
 #define VS_TOOLS_ADMIN_COMMANDS_H
 
+#include "consensus/replica_host.h"
 #include "fs/vfs/fs.h"
 #include "tools/server/admin_server.h"
 

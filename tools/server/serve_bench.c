@@ -124,7 +124,8 @@ static enum vs_err VS_MUST_USE clean(struct bench *b)
 		t.use_reserve = true;
 		err = store_scan(b->store, NULL, &prefix, &prefix, take, &f);
 		for (uint32_t i = 0; i < f.count && !err; i++)
-			err = object_txn_value(b->store, &t, &f.key[i], bytes_of(NULL, 0));
+			err = object_txn_value(store_keyspace(b->store), &t, &f.key[i],
+					       bytes_of(NULL, 0));
 		if (!err && f.count)
 			err = replica_propose(b->replica, &t, &res);
 	} while (!err && f.count);

@@ -67,7 +67,7 @@ enum vs_err serve_kv_change(struct replica *r, struct bytes key, struct bytes va
 		txn_reset(&t);
 		t.data = bytes_of(NULL, 0);
 		t.use_reserve = !value.p;
-		err = object_txn_value(replica_store(r), &t, &k, value);
+		err = object_txn_value(replica_keyspace(r), &t, &k, value);
 		if (!err)
 			err = replica_propose(r, &t, &res);
 	} while (err == VS_ERR_COND && ++rounds < ROUNDS_MAX);
@@ -120,7 +120,7 @@ enum vs_err serve_kv_get(void *arg, struct bytes request, const struct vs_progre
 		err = replica_barrier(c->replica);
 	if (!err) {
 		key_text(&k, KEY_KV, key);
-		err = object_value_get(c->store, &k, buf, KV_VALUE_MAX, &len);
+		err = object_value_get(store_keyspace(c->store), &k, buf, KV_VALUE_MAX, &len);
 		if (err == VS_ERR_NOENT)
 			err = no_key(key, why);
 		if (!err && len > KV_VALUE_MAX) /* of a BENCH under way */
@@ -200,7 +200,7 @@ static enum vs_err put_pairs(struct store *s, struct page *p, struct writer *w)
 	for (uint32_t i = 0; i < p->count && !err; i++) {
 		size_t len = 0;
 
-		err = object_value_get(s, &p->key[i], buf, KV_VALUE_MAX, &len);
+		err = object_value_get(store_keyspace(s), &p->key[i], buf, KV_VALUE_MAX, &len);
 		/* gone meanwhile, or of a BENCH under way */
 		if (err == VS_ERR_NOENT || (!err && len > KV_VALUE_MAX)) {
 			err = VS_OK;

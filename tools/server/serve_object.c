@@ -66,7 +66,7 @@ static enum vs_err VS_MUST_USE find(const struct admin_commands *c, struct bytes
 	*path = field(request, "path");
 	err = replica_barrier(c->replica);
 	if (!err)
-		err = object_api_find(c->store, *path, p);
+		err = object_api_find(store_keyspace(c->store), *path, p);
 	if (err == VS_ERR_NOENT)
 		return say(why, err, above(*path),
 			   "no such bucket; make it with: veristore-admin bucket create");
@@ -184,7 +184,7 @@ static enum vs_err VS_MUST_USE give_data(const struct admin_commands *c, struct 
 		uint64_t left = p->o.size - off;
 		size_t len = left < READ_BYTES ? (size_t)left : READ_BYTES;
 
-		err = object_api_read(c->store, p->id, &p->o, off, buf, len);
+		err = object_api_read(store_keyspace(c->store), p->id, &p->o, off, buf, len);
 		for (size_t at = 0; at < len && !err; at += FRAME_BYTES)
 			err = admin_stream_send(s, bytes_of(buf + at, len - at < FRAME_BYTES
 									      ? len - at
@@ -345,7 +345,7 @@ static enum vs_err VS_MUST_USE put_entries(struct store *s, const struct page *p
 		admin_put_bytes(w, "last", bytes_of(e->name, e->name_len));
 		if (buckets && !bucket)
 			continue;
-		err = object_get(s, e->id, &raw, &o);
+		err = object_get(store_keyspace(s), e->id, &raw, &o);
 		if (err == VS_ERR_NOENT || (!err && o.session))
 			continue; /* gone meanwhile, or not there yet */
 		if (err)
@@ -372,7 +372,7 @@ enum vs_err serve_object_list(void *arg, struct bytes request, const struct vs_p
 	if (!err && (!p->at.id || !S_ISDIR(p->at.o.mode)))
 		err = say(why, VS_ERR_NOENT, path, "no such bucket");
 	if (!err)
-		err = object_api_list(c->store, p->at.id, field(request, "prefix"),
+		err = object_api_list(store_keyspace(c->store), p->at.id, field(request, "prefix"),
 				      field(request, "after"), p->v, PAGE, &count, &more);
 	if (!err)
 		err = put_entries(c->store, p, count,

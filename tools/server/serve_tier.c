@@ -90,7 +90,7 @@ static enum vs_err move_files(const struct admin_commands *c, bool warm, struct 
 
 	if (err)
 		return answer(c, err, w, why);
-	err = object_api_find(c->store, path.bytes, &found);
+	err = object_api_find(store_keyspace(c->store), path.bytes, &found);
 	if (err || !found.id) {
 		err = err ? err : VS_ERR_NOENT;
 		snprintf(why, ADMIN_WHY_MAX, "%.*s: %s",

@@ -1,0 +1,112 @@
+/*
+ * keyspace: ordered keys, the chunks that they refer to, and transactions on both.
+ *
+ * This is all that the object layer and the file system need from below.  A store implements it
+ * (store_keyspace), and so does a replica.  Every operation could be served over a network:
+ * none hands out memory, a lock or a place on a disk.
+ *
+ * Besides the errors named below, reads return VS_ERR_CORRUPT_PAGE and VS_ERR_IO_READ.
+ *
+ * Thread rule: thread-safe.  Any call but keyspace_now_ns and keyspace_changes_max may block.
+ */
+#ifndef VS_ENGINE_KEYSPACE_H
+#define VS_ENGINE_KEYSPACE_H
+
+#include "engine/store/txn.h"
+
+/* It must be quick and must not call the keyspace.  key and value are valid until it returns. */
+typedef bool (*keyspace_scan_fn)(void *arg, struct bytes key, struct bytes value);
+
+/* What an implementation provides; see the functions of the same names. */
+struct keyspace_ops {
+	enum vs_err (*get)(void *self, const struct key *k, void *buf, size_t cap, size_t *len);
+	enum vs_err (*scan)(void *self, const struct key *prefix, const struct key *first,
+			    keyspace_scan_fn each, void *arg);
+	enum vs_err (*chunk_read)(void *self, uint64_t index, uint32_t data_off, uint32_t off,
+				  void *buf, uint32_t len);
+	enum vs_err (*chunk_len)(void *self, uint64_t index, uint32_t data_off, uint32_t *len);
+	enum vs_err (*propose)(void *self, const struct txn *t, struct txn_result *out);
+	enum vs_err (*sync)(void *self, uint64_t index);
+	enum vs_err (*new_ids)(void *self, uint32_t count, uint64_t *first);
+	uint32_t (*changes_max)(void *self);
+	uint64_t (*now_ns)(void *self);
+};
+
+struct keyspace {
+	const struct keyspace_ops *ops;
+	void *self;
+};
+
+/* Copy at most cap bytes of the value of k; *len is its whole length.  VS_ERR_NOENT. */
+static inline enum vs_err VS_MUST_USE keyspace_get(struct keyspace *ks, const struct key *k,
+						   void *buf, size_t cap, size_t *len)
+{
+	return ks->ops->get(ks->self, k, buf, cap, len);
+}
+
+/*
+ * Call each, until it returns false, for the pairs with the prefix from `first` on, in key order.
+ * A pair that changes during the scan may or may not show its change.
+ */
+static inline enum vs_err VS_MUST_USE keyspace_scan(struct keyspace *ks, const struct key *prefix,
+						    const struct key *first, keyspace_scan_fn each,
+						    void *arg)
+{
+	return ks->ops->scan(ks->self, prefix, first, each, arg);
+}
+
+/*
+ * Read and verify len bytes at byte off of chunk (index, data_off).  off is a multiple of 4096;
+ * so is len, unless the range ends with the chunk.  VS_ERR_NOENT, VS_ERR_CORRUPT_CHUNK.
+ */
+static inline enum vs_err VS_MUST_USE keyspace_chunk_read(struct keyspace *ks, uint64_t index,
+							  uint32_t data_off, uint32_t off,
+							  void *buf, uint32_t len)
+{
+	return ks->ops->chunk_read(ks->self, index, data_off, off, buf, len);
+}
+
+/* The length of a chunk, which it occupies as long as anything refers to it.  VS_ERR_NOENT. */
+static inline enum vs_err VS_MUST_USE keyspace_chunk_len(struct keyspace *ks, uint64_t index,
+							 uint32_t data_off, uint32_t *len)
+{
+	return ks->ops->chunk_len(ks->self, index, data_off, len);
+}
+
+/*
+ * Order and apply t.  On VS_OK later reads of this keyspace see it.  VS_ERR_COND: a condition
+ * failed and nothing changed.  VS_ERR_NO_QUORUM: the outcome is unknown.  VS_ERR_NOSPC, _TOOBIG,
+ * _NOMEM, _STOPPED.
+ */
+static inline enum vs_err VS_MUST_USE keyspace_propose(struct keyspace *ks, const struct txn *t,
+						       struct txn_result *out)
+{
+	return ks->ops->propose(ks->self, t, out);
+}
+
+/* Wait until the transaction with this index, and every earlier one, is durable. */
+static inline enum vs_err VS_MUST_USE keyspace_sync(struct keyspace *ks, uint64_t index)
+{
+	return ks->ops->sync(ks->self, index);
+}
+
+/* count consecutive ids that were never given out, not even before a crash.  As a proposal. */
+static inline enum vs_err VS_MUST_USE keyspace_new_ids(struct keyspace *ks, uint32_t count,
+						       uint64_t *first)
+{
+	return ks->ops->new_ids(ks->self, count, first);
+}
+
+/* The most changes (txn.changes) that one transaction may have. */
+static inline uint32_t keyspace_changes_max(struct keyspace *ks)
+{
+	return ks->ops->changes_max(ks->self);
+}
+
+/* The wall clock for the times that transactions carry. */
+static inline uint64_t keyspace_now_ns(struct keyspace *ks)
+{
+	return ks->ops->now_ns(ks->self);
+}
+
+#endif
