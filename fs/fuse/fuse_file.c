@@ -255,6 +255,7 @@ void fuse_op_flush(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 	vfs_write_ended(h, c.thread);
 	err = vfs_flush(fuse_fs_of(req), &c, h);
 	lock_close(fuse_fs_of(req), ino, fi->lock_owner, false);
+	lock_note_close(fuse_fs_of(req), h);
 	if (err)
 		fuse_reply_vs(req, err);
 	else

@@ -24,10 +24,10 @@ struct waiting_lock {
 	fuse_ino_t ino;
 	struct vfs_handle *handle;
 	struct object_lock want;
+	uint64_t until_ns; /* 0: it waits until it is interrupted */
 	/* A page fault, when size is not 0: */
 	size_t size;
 	off_t off;
-	uint64_t until_ns;
 };
 
 struct fuse_locks {
@@ -69,8 +69,9 @@ static bool try(struct fuse_glue *g, struct waiting_lock *w)
 {
 	struct vfs_call c = {0};
 	enum vs_err err = VS_ERR_BUSY;
+	bool last = w->until_ns && opstats_now_ns() >= w->until_ns;
 
-	if (!w->size && fuse_req_interrupted(w->req)) {
+	if (!w->until_ns && fuse_req_interrupted(w->req)) {
 		fuse_reply_err(w->req, EINTR);
 		return true;
 	}
@@ -82,12 +83,13 @@ static bool try(struct fuse_glue *g, struct waiting_lock *w)
 		fs_leave(g->fs);
 		return answered;
 	}
-	if (lock_looks_free(g->fs, w->ino, &w->want))
+	/* The last attempt also waits for a release that is under way. */
+	if (last || lock_looks_free(g->fs, w->ino, &w->want))
 		err = lock_take_with(g->fs, &c, w->handle, &w->want);
-	if (err != VS_ERR_BUSY)
+	if (last || err != VS_ERR_BUSY)
 		answer(g, w->req, w->handle, err);
 	fs_leave(g->fs);
-	return err != VS_ERR_BUSY;
+	return last || err != VS_ERR_BUSY;
 }
 
 /* Those that wait, in the order they came; the lock is taken without the mutex. */
@@ -213,6 +215,7 @@ static void set(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi, struc
 {
 	struct fuse_glue *g = glue_of(req);
 	struct vfs_call c = {0};
+	uint64_t until_ns = 0;
 	enum vs_err err;
 
 	/* Whoever locks next must see a mapping's stores.  A known one excludes fcntl locks. */
@@ -224,11 +227,14 @@ static void set(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi, struc
 		fuse_reply_vs(req, err);
 		return;
 	}
+	if (!sleep && lock_release_may_follow(g->fs, fuse_handle_of(fi)))
+		until_ns = opstats_now_ns() + LOCK_LATE_MS * UINT64_C(1000000);
 	err = lock_take_with(g->fs, &c, fuse_handle_of(fi), want);
-	if (err == VS_ERR_BUSY && sleep)
+	if (err == VS_ERR_BUSY && (sleep || until_ns))
 		put_aside(req, &(struct waiting_lock){.ino = ino,
 						      .handle = fuse_handle_of(fi),
-						      .want = *want});
+						      .want = *want,
+						      .until_ns = until_ns});
 	else
 		answer(g, req, fuse_handle_of(fi), err);
 }

@@ -100,12 +100,13 @@ struct vfs_handle {
 	struct vfs_handle *prev, *next; /* of the same inode, under its claim */
 	_Atomic uint32_t flags;         /* enum vfs_open_flags */
 	uint64_t previous; /* [claim] the version before its truncation (aside.h), or 0 */
-	_Atomic bool written, closed; /* closed: it was flushed after its last write */
-	_Atomic uint8_t usage;        /* [claim] to change; enum object_usage */
-	_Atomic bool locks;           /* a lock was asked for through it */
-	struct view *view;            /* NULL: not opened through a cluster node's kernel */
-	uint64_t version;             /* of the view at the open */
-	_Atomic uint32_t empty_reads; /* during the probe of its view */
+	_Atomic bool written, closed;      /* closed: it was flushed after its last write */
+	_Atomic uint8_t usage;             /* [claim] to change; enum object_usage */
+	_Atomic bool locks;                /* a lock was asked for through it */
+	_Atomic uint64_t release_until_ms; /* lock_note_close */
+	struct view *view;                 /* NULL: not opened through a cluster node's kernel */
+	uint64_t version;                  /* of the view at the open */
+	_Atomic uint32_t empty_reads;      /* during the probe of its view */
 	uint32_t view_number;
 	bool maps;          /* the kernel can write mapped pages back through it (usage.h) */
 	_Atomic bool reads; /* read(2) fills pages through it */

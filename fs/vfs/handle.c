@@ -234,8 +234,8 @@ void vfs_release(struct fs *fs, struct vfs_handle *h)
 	struct draft *d;
 	enum vs_err err = VS_OK;
 
-	lock_release(fs, h);
 	inode_claim(&fs->table, i);
+	lock_release(fs, h);
 	if (h->previous && !is_cut_short(fs, h))
 		(void)aside_drop_previous(fs, h->previous);
 	view_close(i, h);

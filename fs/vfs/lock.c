@@ -12,7 +12,7 @@
 /* An owner that may have locks on an object, so that other closes cost nothing. */
 struct holder {
 	struct holder *next;
-	const struct vfs_handle *handle; /* of its first lock; may be NULL */
+	const struct vfs_handle *handle; /* of its last request; may be NULL */
 	uint64_t id, owner;
 	bool flock;
 };
@@ -79,6 +79,9 @@ static enum vs_err VS_MUST_USE remember(struct lock_table *t, uint64_t id,
 	if (!*at) {
 		*at = h;
 		h = NULL;
+	} else if (handle) {
+		/* The kernel reuses an owner, possibly before the release of its last handle. */
+		(*at)->handle = handle;
 	}
 	mutex_unlock(&t->mutex);
 	free(h);
@@ -205,21 +208,52 @@ enum vs_err lock_take_with(struct fs *fs, struct vfs_call *c, struct vfs_handle 
 	return err ? err : lock_take(fs, c, h->inode->id, want);
 }
 
+/* Remove one holder that belongs to h, and return it; NULL: there is none. */
+static struct holder *take_holder(struct lock_table *t, const struct vfs_handle *h)
+{
+	struct holder **at, *found;
+
+	mutex_lock(&t->mutex);
+	for (at = bucket_of(t, h->inode->id); *at && (*at)->handle != h;)
+		at = &(*at)->next;
+	found = *at;
+	if (found)
+		*at = found->next;
+	mutex_unlock(&t->mutex);
+	return found;
+}
+
 void lock_release(struct fs *fs, const struct vfs_handle *h)
 {
-	while (h->locks) {
-		struct holder found = {0};
+	struct holder *found;
 
-		mutex_lock(&fs->locks->mutex);
-		for (const struct holder *at = *bucket_of(fs->locks, h->inode->id); at;
-		     at = at->next)
-			if (at->handle == h)
-				found = *at;
-		mutex_unlock(&fs->locks->mutex);
-		if (!found.handle)
-			return;
-		lock_close(fs, found.id, found.owner, found.flock);
+	while (h->locks && (found = take_holder(fs->locks, h))) {
+		struct object_lock all = {.flock = found->flock,
+					  .owner = found->owner,
+					  .end = UINT64_MAX};
+
+		free(found);
+		(void)!lock_change(fs, NULL, h->inode, &all, true); /* or lock_sweep does it */
 	}
+}
+
+void lock_note_close(struct fs *fs, struct vfs_handle *h)
+{
+	if (h->locks)
+		h->release_until_ms = fs_now_ms(fs) + LOCK_LATE_MS;
+}
+
+bool lock_release_may_follow(struct fs *fs, const struct vfs_handle *h)
+{
+	uint64_t id = h->inode->id, now = fs_now_ms(fs);
+	bool found = false;
+
+	mutex_lock(&fs->locks->mutex);
+	for (const struct holder *at = *bucket_of(fs->locks, id); at && !found; at = at->next)
+		found = at->id == id && at->handle && at->handle != h &&
+			now < at->handle->release_until_ms;
+	mutex_unlock(&fs->locks->mutex);
+	return found;
 }
 
 enum vs_err lock_drop(struct fs *fs, struct vfs_call *c, uint64_t id, struct object_lock *want,

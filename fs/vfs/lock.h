@@ -30,8 +30,16 @@ enum vs_err VS_MUST_USE lock_take(struct fs *fs, struct vfs_call *c, uint64_t id
 /* The same through a handle.  Locks that no lock_close removes go with it: OFD locks. */
 enum vs_err VS_MUST_USE lock_take_with(struct fs *fs, struct vfs_call *c, struct vfs_handle *h,
 				       struct object_lock *want);
-/* Call before h is released. */
+/* Call before h, of a claimed inode, is released. */
 void lock_release(struct fs *fs, const struct vfs_handle *h);
+/*
+ * The kernel reports each close at once, but whether it was the last one only after it has
+ * returned.  For LOCK_LATE_MS after a close, the locks of that handle may thus be gone already.
+ */
+#define LOCK_LATE_MS 300u
+void lock_note_close(struct fs *fs, struct vfs_handle *h);
+/* Whether that holds for another handle of h's file.  Call before the attempt to lock. */
+bool lock_release_may_follow(struct fs *fs, const struct vfs_handle *h);
 /* Take or give up a lock on the claimed inode, committing first where others may follow. */
 enum vs_err VS_MUST_USE lock_change(struct fs *fs, struct vfs_call *c, struct inode *i,
 				    struct object_lock *want, bool unlock);

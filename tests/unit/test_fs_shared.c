@@ -142,6 +142,44 @@ static void locks_end_with_session(void **state)
 	assert_int_equal(left, 0);
 }
 
+/* The kernel derives the owner of a flock from an address, which it uses again after a close. */
+static void late_release_keeps_the_next_lock(void **state)
+{
+	struct object_lock l = {.flock = true, .write = true, .owner = 7, .end = UINT64_MAX}, there;
+	struct vfs_handle *closed, *next;
+	struct vfs_attr a;
+
+	(void)state;
+	OK(vfs_create(w.fs, &w.c, OBJECT_ROOT, nm("f"), 0644, VFS_OPEN_WRITE, &closed, &a));
+	OK(lock_take_with(w.fs, &w.c, closed, &l));
+	OK(vfs_flush(w.fs, &w.c, closed));
+	OK(vfs_open(w.fs, &w.c, a.id, 0, &next));
+	OK(lock_take_with(w.fs, &w.c, next, &l));
+	vfs_release(w.fs, closed);
+	assert_int_equal(lock_test(other, a.id, &l, &there), VS_ERR_BUSY);
+	vfs_release(w.fs, next);
+	OK(lock_test(other, a.id, &l, &there));
+}
+
+static void a_close_announces_the_release(void **state)
+{
+	struct object_lock l = {.flock = true, .write = true, .owner = 7, .end = UINT64_MAX};
+	struct vfs_handle *holder, *next;
+	struct vfs_attr a;
+
+	(void)state;
+	OK(vfs_create(w.fs, &w.c, OBJECT_ROOT, nm("f"), 0644, VFS_OPEN_WRITE, &holder, &a));
+	OK(vfs_open(w.fs, &w.c, a.id, 0, &next));
+	OK(lock_take_with(w.fs, &w.c, holder, &l));
+	assert_false(lock_release_may_follow(w.fs, next));
+	lock_note_close(w.fs, holder);
+	assert_true(lock_release_may_follow(w.fs, next));
+	assert_false(lock_release_may_follow(w.fs, holder));
+	vfs_release(w.fs, holder);
+	assert_false(lock_release_may_follow(w.fs, next));
+	vfs_release(w.fs, next);
+}
+
 /* ---- files that another session is making ---- */
 
 static void foreign_files(void **state)
@@ -225,8 +263,12 @@ static void incomplete_tmpfile_gets_no_name(void **state)
 int main(void)
 {
 #define T(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
-	const struct CMUnitTest tests[] = {T(locks_against_model), T(locks_end_with_session),
-					   T(foreign_files), T(recovery_meets_late_write),
+	const struct CMUnitTest tests[] = {T(locks_against_model),
+					   T(locks_end_with_session),
+					   T(late_release_keeps_the_next_lock),
+					   T(a_close_announces_the_release),
+					   T(foreign_files),
+					   T(recovery_meets_late_write),
 					   T(incomplete_tmpfile_gets_no_name)};
 #undef T
 
