@@ -13,8 +13,8 @@ self=$(cd "$(dirname "$0")" && pwd)/$(basename "$0")
 cd "${TIDY_ROOT:-$(dirname "$self")/..}" || exit 2
 
 # A folder includes only folders listed before it.  A comma joins folders of equal rank.
-FOLDERS='engine/base engine/log engine/tree engine/store engine/object engine/snapshot engine/repair
-	engine/tier
+FOLDERS='engine/base engine/log engine/tree engine/store engine/object engine/snapshot
+	engine/transfer engine/repair engine/tier
 	consensus/raft consensus/net consensus/node consensus/lease consensus
 	fs/state fs/vfs fs/snapshot fs/fuse
 	tools/common tools/s3 tools/server tools/daemon,tools/admin,tools/bench
@@ -22,10 +22,10 @@ FOLDERS='engine/base engine/log engine/tree engine/store engine/object engine/sn
 # All that the file system may include from the consensus layer.
 FS_API='^consensus/replica(_host)?[.]h$'
 # A *_int.h header is private to its folder, except that export, repair and the tier walk the store's tree.
-SHARED_PRIVATE='^engine/(snapshot|repair|tier) engine/store/store_int[.]h$|^fs/snapshot fs/vfs/fs_int[.]h$'
+SHARED_PRIVATE='^engine/(transfer|repair|tier) engine/store/store_int[.]h$|^fs/snapshot fs/vfs/fs_int[.]h$'
 FOLDER_FILES=28
 # Modules that touch nothing outside: no OS header, lock, clock or errno.
-PURE='engine/base/bytes engine/base/checksum engine/log/record engine/snapshot/snapshot_format engine/store/keys engine/store/txn
+PURE='engine/base/bytes engine/base/checksum engine/log/record engine/transfer/transfer_format engine/store/keys engine/store/txn
 	engine/tree/tree_page consensus/raft/*
 	consensus/net/frame fs/state/spans'
 PURE_HEADERS='^(stdbool|stddef|stdint|inttypes|limits|string|stdlib|stdalign|isa-l/crc|xxhash)[.]h$'
@@ -109,7 +109,7 @@ check_includes()
 			report("includes the private header " q[2])
 		else if (from ~ /^fs\// && to ~ /^consensus/ && q[2] !~ fs_api)
 			report("includes " q[2] ", which is not in FS_API")
-		else if (from == "consensus/raft" && to ~ /^engine\/(tree|store|object|snapshot|repair)$/)
+		else if (from == "consensus/raft" && to ~ /^engine\/(tree|store|object|snapshot|transfer|repair)$/)
 			report("includes " q[2] ", but must not know the store")
 	}' "$1"
 }

@@ -1,5 +1,5 @@
 /*
- * Whole copies of the state (engine/snapshot/snapshot.h) on their way between nodes, for
+ * Whole copies of the state (engine/transfer/transfer.h) on their way between nodes, for
  * one whose missing entries have left the log.  One thread does it: reading and
  * storing a copy takes long.
  *
@@ -19,9 +19,9 @@
 #include "consensus/node/node_int.h"
 
 #include "engine/base/assert.h"
-#include "engine/snapshot/snapshot.h"
 #include "engine/store/install.h"
 #include "engine/store/store_tier.h"
+#include "engine/transfer/transfer.h"
 
 #include <stdlib.h>
 
@@ -53,13 +53,13 @@ struct node_copy {
 	uint32_t to;
 	uint64_t index, next; /* next: where the stream goes on */
 	struct store_pin *pin;
-	struct snapshot *out;
+	struct transfer_export *out;
 	uint64_t chunk_off;
 	size_t chunk_len;
 	bool last;
 	uint8_t *chunk;
 	struct env *env;
-	struct snapshot_import *in;
+	struct transfer_import *in;
 	bool begun;              /* it has taken bytes */
 	uint64_t have;           /* its base */
 	struct frame_head head;  /* of its stream */
@@ -80,7 +80,7 @@ enum vs_err node_copy_new(struct node *n)
 static void close_out(struct node *n, struct node_copy *c)
 {
 	if (c->out)
-		snapshot_close(c->out);
+		transfer_export_close(c->out);
 	if (c->pin)
 		store_unpin(n->store, c->pin);
 	c->out = NULL;
@@ -91,8 +91,8 @@ static void close_out(struct node *n, struct node_copy *c)
 static void close_in(struct node_copy *c, bool save)
 {
 	if (c->begun && save)
-		snapshot_import_save(c->in);
-	snapshot_import_close(c->in);
+		transfer_import_save(c->in);
+	transfer_import_close(c->in);
 	c->in = NULL;
 	c->begun = false;
 }
@@ -180,19 +180,19 @@ static enum vs_err open_out(struct node *n, struct node_copy *c, const struct ra
 
 	if (c->index != m->index)
 		close_out(n, c);
-	snapshot_close(c->out);
+	transfer_export_close(c->out);
 	c->out = NULL;
 	if (!c->pin)
 		err = store_pin(n->store, false, &c->pin);
 	if (!err && store_pin_index(c->pin) != m->index)
 		err = VS_ERR_STALE; /* there is a newer one */
 	if (!err)
-		err = snapshot_open(n->store, c->pin,
-				    &(struct snapshot_config){.base_index = base,
-							      .keep_tier = true},
-				    &c->out);
+		err = transfer_export_open(n->store, c->pin,
+					   &(struct transfer_export_config){.base_index = base,
+									    .keep_tier = true},
+					   &c->out);
 	if (!err && m->offset)
-		err = snapshot_skip(c->out, m->offset);
+		err = transfer_export_skip(c->out, m->offset);
 	c->to = m->to;
 	c->index = m->index;
 	c->next = m->offset;
@@ -212,7 +212,7 @@ static enum vs_err read_piece(struct node *n, struct node_copy *c, const struct 
 	if (!goes_on || c->next != m->offset)
 		err = open_out(n, c, m, base);
 	if (!err)
-		err = snapshot_read(c->out, c->chunk, NODE_COPY_CHUNK, &c->chunk_len);
+		err = transfer_export_read(c->out, c->chunk, NODE_COPY_CHUNK, &c->chunk_len);
 	c->chunk_off = m->offset;
 	c->next = m->offset + c->chunk_len;
 	c->last = c->chunk_len < NODE_COPY_CHUNK;
@@ -304,18 +304,18 @@ static enum vs_err open_place(struct node *n, struct node_copy *c)
 static enum vs_err open_in(struct node *n, struct node_copy *c)
 {
 	enum vs_err err = open_place(n, c);
-	struct snapshot_import_config ic = {.env = c->env,
+	struct transfer_import_config ic = {.env = c->env,
 					    .hard = &c->hard,
 					    .cache_bytes = CACHE_BYTES,
 					    .resume = true};
 
 	close_in(c, true);
 	if (err ||
-	    (!snapshot_import_open(&ic, &c->in) && snapshot_import_base(c->in) <= c->from.index))
+	    (!transfer_import_open(&ic, &c->in) && transfer_import_base(c->in) <= c->from.index))
 		return err;
 	ic.resume = false;
 	err = discard(n, c);
-	return err ? err : snapshot_import_open(&ic, &c->in);
+	return err ? err : transfer_import_open(&ic, &c->in);
 }
 
 /* A copy found no room and is discarded: whether it would fit without the old store (P7). */
@@ -346,12 +346,12 @@ static enum vs_err store_piece(struct node *n, struct node_copy *c)
 			err = open_in(n, c);
 		if (err)
 			return err;
-		c->have = snapshot_import_base(c->in);
+		c->have = transfer_import_base(c->in);
 		c->begun = c->head.base_index == c->have;
 	}
 	if (!c->begun)
 		return VS_ERR_STALE;
-	err = snapshot_import_write(c->in, c->piece, c->piece_len);
+	err = transfer_import_write(c->in, c->piece, c->piece_len);
 	if (err)
 		(void)!discard(n, c);
 	return err;
@@ -414,8 +414,8 @@ static struct replog_hard damaged(const struct node *n)
 
 static enum vs_err finish(struct node *n, struct node_copy *c)
 {
-	struct snapshot_import_result result;
-	enum vs_err err = snapshot_import_finish(c->in, &result);
+	struct transfer_import_result result;
+	enum vs_err err = transfer_import_finish(c->in, &result);
 
 	close_in(c, false);
 	if (err)

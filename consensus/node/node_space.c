@@ -12,7 +12,7 @@
  */
 #include "consensus/node/node_int.h"
 #include "consensus/raft/quorum.h"
-#include "engine/store/history.h"
+#include "engine/store/snapshot_catalog.h"
 
 #define FULL_BYTES (1u << 20) /* with less no file is written any more */
 #define BACKLOG_MAX 4096u     /* entries; who lags more does not keep up anyhow */
@@ -139,5 +139,5 @@ void node_update_free_space(struct node *n)
 		node_say(n, NODE_NEWS_DISK, "all disks have free space again");
 	n->full = full;
 	mutex_unlock(&n->mutex);
-	history_set_group_full(n->store, full != 0);
+	store_set_group_full(n->store, full != 0);
 }

@@ -2,7 +2,7 @@
 #include "engine/object/object_names.h"
 
 #include "engine/base/assert.h"
-#include "engine/store/history.h"
+#include "engine/store/snapshot_catalog.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -308,8 +308,8 @@ static enum vs_err names_in_snapshots(struct store *store, const struct store_pi
 {
 	char prefix[KEY_NAME_MAX + sizeof ".snapshots//"];
 	struct search tags = s;
-	struct catalog c;
-	enum vs_err err = catalog_load(store, pin, &c);
+	struct snapshot_catalog c;
+	enum vs_err err = snapshot_catalog_load(store, pin, &c);
 
 	if (!err)
 		err = scan(store, pin, KEY_VERSION, look_at_version, &tags);
@@ -325,12 +325,12 @@ static enum vs_err names_in_snapshots(struct store *store, const struct store_pi
 		if (!affected)
 			continue;
 		snprintf(prefix, sizeof prefix, ".snapshots/%s/", c.snapshots[i].name);
-		err = history_open(store, pin, id, &view);
+		err = snapshot_view_open(store, pin, id, &view);
 		if (!err)
 			err = names_in(store, view, s, each, arg);
-		history_close(view);
+		snapshot_view_close(view);
 	}
-	catalog_free(&c);
+	snapshot_catalog_free(&c);
 	free(tags.objects.id);
 	return err;
 }

@@ -421,7 +421,7 @@ static enum vs_err report_refs(void *arg, const struct tally_item *sum)
 
 static void check_totals(struct check *c)
 {
-	struct catalog catalog;
+	struct snapshot_catalog catalog;
 	uint64_t sum = 0;
 
 	if (!is_directory(c, OBJECT_ROOT))
@@ -430,10 +430,10 @@ static void check_totals(struct check *c)
 		found(c, &(struct flaw){.mend = MEND_RESERVED, .a = c->reserved},
 		      "the reserved space is %llu bytes, but should be %llu", (ull)sum,
 		      (ull)c->reserved);
-	if (!exists(c, catalog_load(c->s, NULL, &catalog)) ||
+	if (!exists(c, snapshot_catalog_load(c->s, NULL, &catalog)) ||
 	    catalog.head.id != (catalog.count ? catalog.snapshots[catalog.count - 1].id : 0))
 		found(c, NULL, "the list of snapshots is inconsistent");
-	catalog_free(&catalog);
+	snapshot_catalog_free(&catalog);
 }
 
 static enum vs_err run_pass(struct check *c)

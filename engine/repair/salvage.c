@@ -1,7 +1,7 @@
 #include "engine/repair/salvage_int.h"
 
 #include "engine/base/assert.h"
-#include "engine/snapshot/snapshot_format.h"
+#include "engine/transfer/transfer_format.h"
 
 #include <stdarg.h>
 #include <stdio.h>

@@ -2,7 +2,7 @@
 
 #include "engine/base/assert.h"
 #include "engine/log/record.h"
-#include "engine/snapshot/snapshot_format.h"
+#include "engine/transfer/transfer_format.h"
 #include "engine/tree/tree_page.h"
 
 #include <stdio.h>

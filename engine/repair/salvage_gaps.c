@@ -7,7 +7,7 @@
 #include "engine/repair/salvage_int.h"
 
 #include "engine/object/object.h"
-#include "engine/snapshot/snapshot_format.h"
+#include "engine/transfer/transfer_format.h"
 
 #include <stdlib.h>
 

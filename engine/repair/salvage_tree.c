@@ -3,8 +3,8 @@
 
 #include "engine/base/assert.h"
 #include "engine/object/object.h"
-#include "engine/snapshot/snapshot_format.h"
 #include "engine/store/store_int.h"
+#include "engine/transfer/transfer_format.h"
 #include "engine/tree/tree_page.h"
 
 #include <stdio.h>
@@ -145,8 +145,8 @@ static enum vs_err take_chunk(struct salvage *s, struct bytes key, struct bytes 
 static void end_gap(struct salvage *s, uint8_t kind)
 {
 	if (s->gap_kind)
-		s->history_lost |= (s->gap_kind <= KEY_VERSION && kind >= KEY_VERSION) ||
-				   (s->gap_kind <= KEY_SNAPSHOT && kind >= KEY_SNAPSHOT);
+		s->snapshots_lost |= (s->gap_kind <= KEY_VERSION && kind >= KEY_VERSION) ||
+				     (s->gap_kind <= KEY_SNAPSHOT && kind >= KEY_SNAPSHOT);
 	s->gap_kind = 0;
 }
 
@@ -345,7 +345,7 @@ enum vs_err salvage_tree(struct salvage *s)
 	if (err || !s->r.lost_pages)
 		return err;
 	end_gap(s, UINT8_MAX);
-	err = s->history_lost ? drop_snapshots(s) : VS_OK;
+	err = s->snapshots_lost ? drop_snapshots(s) : VS_OK;
 	if (!err)
 		err = salvage_gaps(s);
 	return err ? err : mark_lost(s);

@@ -119,8 +119,8 @@ static enum vs_err copy_pair(void *arg, struct bytes key, struct bytes value)
 	return flush_if_full(g);
 }
 
-static enum vs_err copy_object(struct staging *g, const struct named_file *from, struct bytes name,
-			       uint64_t *dir)
+static enum vs_err copy_object(struct staging *g, const struct snapshot_file *from,
+			       struct bytes name, uint64_t *dir)
 {
 	bool is_dir = S_ISDIR(from->o.mode);
 	enum vs_err err = store_new_ids(g->s, 2, &g->id);
@@ -148,7 +148,7 @@ static enum vs_err copy_object(struct staging *g, const struct named_file *from,
 }
 
 /* The directory "links" maps the ids of files with several names to their copies. */
-static enum vs_err copy_link(struct staging *g, const struct named_file *from, struct bytes name,
+static enum vs_err copy_link(struct staging *g, const struct snapshot_file *from, struct bytes name,
 			     uint64_t *dir)
 {
 	char text[24];
@@ -172,7 +172,7 @@ static enum vs_err copy_link(struct staging *g, const struct named_file *from, s
 	return flush_if_full(g);
 }
 
-enum vs_err staging_copy(struct staging *g, const struct named_file *from, struct bytes name,
+enum vs_err staging_copy(struct staging *g, const struct snapshot_file *from, struct bytes name,
 			 uint64_t *dir)
 {
 	g->files++;
@@ -180,17 +180,17 @@ enum vs_err staging_copy(struct staging *g, const struct named_file *from, struc
 							   : copy_object(g, from, name, dir);
 }
 
-static enum vs_err copy_visited(void *arg, struct named_visit *v)
+static enum vs_err copy_visited(void *arg, struct snapshot_visit *v)
 {
 	return staging_copy(arg, &v->file[0], v->name, &v->tag);
 }
 
 enum vs_err staging_copy_entries(struct staging *g, uint64_t from, uint64_t to)
 {
-	const struct named_walk w = {
+	const struct snapshot_walk w = {
 		.view = {g->view}, .dir = {from}, .tag = to, .visit = copy_visited, .arg = g};
 
-	return named_walk(g->s, &w);
+	return snapshot_walk(g->s, &w);
 }
 
 static enum vs_err drop_link(void *arg, struct bytes key, struct bytes value)

@@ -12,7 +12,7 @@
 #ifndef VS_ENGINE_STAGING_H
 #define VS_ENGINE_STAGING_H
 
-#include "engine/snapshot/named.h"
+#include "engine/snapshot/snapshots.h"
 
 #define STAGING_MARK_LEN 16u
 
@@ -40,7 +40,7 @@ struct staging {
 enum vs_err VS_MUST_USE staging_begin(struct staging *g);
 void staging_fini(struct staging *g);
 /* Copy one file, or a directory without its entries, into *dir, which becomes the copy's id. */
-enum vs_err VS_MUST_USE staging_copy(struct staging *g, const struct named_file *from,
+enum vs_err VS_MUST_USE staging_copy(struct staging *g, const struct snapshot_file *from,
 				     struct bytes name, uint64_t *dir);
 /* Copy everything below directory `from` of the snapshot into `to`. */
 enum vs_err VS_MUST_USE staging_copy_entries(struct staging *g, uint64_t from, uint64_t to);

@@ -21,7 +21,7 @@
  *   'R' object64            space kept for a file        (object_reserve.h)
  *   'V' session64 id64      unfinished version of a file, recovered if the session dies
  *   'Q'                     read leases
- *   'T', 'H', 'J'           named snapshots, their versions of keys, pruning (history.h)
+ *   'T', 'H', 'J'           named snapshots, their versions of keys, pruning (snapshot_catalog.h)
  *   'B' bucket64            staging directory of a snapshot restore (staging.h)
  *   'Y' ...                 the object store tier        (engine/tier/pack.h)
  *   'Z' session64           session: {sequence64le, ...}

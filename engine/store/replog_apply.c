@@ -120,7 +120,7 @@ static enum vs_err apply_txn(struct store *s, const struct log_record *rec,
 	}
 }
 
-/* The membership lives in the state, so that snapshots have it. */
+/* The membership lives in the state, so that transfers have it. */
 static enum vs_err apply_config(struct store *s, const struct log_record *rec,
 				struct replog_outcome *out, bool *happened)
 {

@@ -3,7 +3,7 @@
  *
  * The log is read from where the last checkpoint keeps it, so that entries
  * below the applied one can be sent to peers.  When that part is damaged it is
- * given up (peers then get a snapshot) and reading begins at the applied entry.
+ * given up (peers then get a transfer) and reading begins at the applied entry.
  */
 #include "engine/store/replog_int.h"
 

@@ -6,8 +6,8 @@
  * after kill -9, and nobody was answered; after log_write it survives kill -9;
  * after log_sync it survives power loss.
  */
-#include "engine/store/history_int.h"
 #include "engine/store/replog_int.h"
+#include "engine/store/snapshot_int.h"
 #include "engine/store/space_int.h"
 
 #include "engine/base/assert.h"
@@ -243,7 +243,7 @@ static enum vs_err propose_once(struct store *s, const struct txn *t, const uint
 			     miss, &out->index);
 	tree_stats(s->tree, &tree);
 	/* With the versions that it saves, a transaction may not fit even an empty cache. */
-	if (err == VS_ERR_BUSY && s->history.planned && !tree.dirty_pages && !tree.frozen_pages)
+	if (err == VS_ERR_BUSY && s->snapshots.planned && !tree.dirty_pages && !tree.frozen_pages)
 		return VS_ERR_TOOBIG;
 	if (!err && !t->use_reserve && store_tree_at_limit(s, tree.used_pages - tree.dead_pages))
 		return VS_ERR_FBIG;
@@ -531,7 +531,7 @@ static enum vs_err scan_run(struct store *s, const struct store_pin *pin, struct
 	enum vs_err err;
 
 	if (pin && pin->snapshot.id)
-		return history_scan_run(s, pin, prefix, next, each, arg, miss, done);
+		return snapshot_scan_run(s, pin, prefix, next, each, arg, miss, done);
 	tree_cursor_init(&c, s->tree, pin ? pin->pin : NULL);
 	err = tree_cursor_seek(&c, key_bytes(next), miss);
 	while (!err && burst--) {

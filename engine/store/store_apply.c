@@ -3,7 +3,7 @@
  * the same entries in the same order give the same replicated state and
  * counters on every replica (F75).
  */
-#include "engine/store/history_int.h"
+#include "engine/store/snapshot_int.h"
 #include "engine/store/space_int.h"
 
 #include "engine/base/assert.h"
@@ -154,9 +154,9 @@ enum vs_err store_evaluate(struct store *s, struct bytes meta, uint64_t index, u
 	uint32_t n = 0, inserts = 1, deletes = 0, versions = 0;
 	enum vs_err err = txn_reader_init(&r, meta);
 
-	s->history.planned = false;
+	s->snapshots.planned = false;
 	if (!err)
-		err = history_load_head(s, miss);
+		err = snapshot_load_head(s, miss);
 	if (!err)
 		err = evaluate_session(s, &r, miss, failed, first_index);
 	if (err)
@@ -168,8 +168,8 @@ enum vs_err store_evaluate(struct store *s, struct bytes meta, uint64_t index, u
 		inserts += it.kind == TXN_PUT || it.kind == TXN_PUT_SELF || it.kind == TXN_CHUNK;
 		deletes += it.kind == TXN_DEL || it.kind == TXN_REF;
 		err = evaluate_item(s, &it, index, data_len, miss);
-		if (!err && s->history.head.id)
-			err = history_plan(s, &it, n, &versions, miss);
+		if (!err && s->snapshots.head.id)
+			err = snapshot_plan(s, &it, n, &versions, miss);
 		if (err)
 			break;
 	}
@@ -217,7 +217,7 @@ static void apply_put(struct store *s, struct bytes key, struct bytes value) REQ
 	s->counters.state_hash += store_pair_hash(key, value);
 	tree_put(s->tree, key, value);
 	if (key.len == 1 && *(const uint8_t *)key.p == KEY_SNAPSHOT)
-		history_set_head(s, value);
+		snapshot_set_head(s, value);
 }
 
 static void apply_put_self(struct store *s, const struct txn_item *it, uint64_t index)
@@ -406,7 +406,7 @@ void store_apply_refused(struct store *s, const struct log_record *rec, uint32_t
 
 void store_apply(struct store *s, const struct log_record *rec)
 {
-	const uint64_t tag = s->history.head.id;
+	const uint64_t tag = s->snapshots.head.id;
 	struct txn_reader r, items;
 	struct txn_item it;
 	struct edit edit = {.value = NULL};
@@ -416,11 +416,11 @@ void store_apply(struct store *s, const struct log_record *rec)
 	err = txn_reader_init(&r, rec->meta);
 	vs_assert(err == VS_OK);
 	items = r;
-	history_apply(s, items, tag, true);
+	snapshot_apply(s, items, tag, true);
 	while ((err = txn_reader_next(&r, &it)) == VS_OK)
 		apply_item(s, &it, rec, &edit);
 	vs_assert(err == VS_ERR_END);
 	edit_end(s, &edit);
-	history_apply(s, items, tag, false);
+	snapshot_apply(s, items, tag, false);
 	apply_session(s, &r, rec->index, STORE_DONE);
 }

@@ -2,8 +2,8 @@
  * store_build: make a whole store out of pairs and chunks, in an empty
  * directory.
  *
- * What it is: the way into a new store that is not a log: for snapshots from
- * elsewhere (snapshot.h) and for what is salvaged from a damaged store.  Pairs
+ * What it is: the way into a new store that is not a log: for transfers from
+ * elsewhere (transfer.h) and for what is salvaged from a damaged store.  Pairs
  * go straight into the tree, data into value segments; memory is bounded by
  * checkpoints on the way.
  *

@@ -50,7 +50,7 @@ static enum vs_err run_collector(struct store *s, bool *more, uint64_t *contents
 enum vs_err store_collect_step(struct store *s, bool *more, uint64_t *contents, uint64_t *bytes)
 {
 	bool pruning;
-	enum vs_err err = history_prune_step(s, &pruning);
+	enum vs_err err = snapshot_prune_step(s, &pruning);
 
 	*more = false;
 	if (!err && s->collect)

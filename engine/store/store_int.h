@@ -10,7 +10,7 @@
 
 #include "engine/base/tally.h"
 #include "engine/base/thread.h"
-#include "engine/store/history.h"
+#include "engine/store/snapshot_catalog.h"
 #include "engine/store/store_tier.h"
 #include "engine/store/superblock.h"
 
@@ -36,10 +36,10 @@ struct store_state {
 	struct superblock_counters counters;
 };
 
-/* What apply needs to know about named snapshots (history_save.c). */
-struct store_history {
+/* What apply needs to know about named snapshots (snapshot_save.c). */
+struct store_snapshots {
 	bool loaded; /* head is the value of the 'T' key */
-	struct named_snapshot head;
+	struct snapshot_record head;
 	bool planned; /* some item of the evaluated transaction has an action */
 	uint8_t plan[TXN_ITEMS_MAX];
 };
@@ -79,7 +79,7 @@ struct store {
 	uint64_t freed_bytes GUARDED_BY(lock); /* ever, of chunks and deleted records */
 	struct store_pins pins GUARDED_BY(lock);
 	struct store_reclaim reclaim GUARDED_BY(lock);
-	struct store_history history GUARDED_BY(lock);
+	struct store_snapshots snapshots GUARDED_BY(lock);
 	_Atomic uint64_t full_at_pages;    /* tree size + 1 when the group became full; or 0 */
 	_Atomic uint64_t snapshot_ids_end; /* of the newest named snapshot; 0: none */
 	struct store_state done GUARDED_BY(lock);
@@ -126,8 +126,8 @@ struct store {
 struct store_pin {
 	struct tree_pin *pin;
 	struct store_state state;
-	bool data;                      /* it holds segments as well as pages */
-	struct named_snapshot snapshot; /* id not 0: a view (history_open) */
+	bool data;                       /* it holds segments as well as pages */
+	struct snapshot_record snapshot; /* id not 0: a view (snapshot_view_open) */
 };
 
 /* --- store.c --- */

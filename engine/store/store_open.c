@@ -306,7 +306,7 @@ static void adopt_super(struct store *s, const struct superblock *sb)
 	s->term = sb->term;
 	rwlock_wrlock(&s->lock);
 	s->counters = sb->counters;
-	s->history.loaded = false;
+	s->snapshots.loaded = false;
 	s->applied = sb->applied_index;
 	s->done = (struct store_state){sb->applied_index, sb->term, sb->counters};
 	s->since_records = s->since_meta = s->since_bytes = 0;

@@ -1,5 +1,5 @@
 /* Free space: how much there is, and moving it between the tree file and the log (P7). */
-#include "engine/store/history_int.h"
+#include "engine/store/snapshot_int.h"
 #include "engine/store/space_int.h"
 
 #define TREE_SLACK_PAGES 256u /* free pages that a shrunk tree file keeps: 4 MiB */
@@ -67,7 +67,7 @@ static uint64_t live_pages(struct store *s)
 	return tree.used_pages - tree.dead_pages;
 }
 
-void history_set_group_full(struct store *s, bool full)
+void store_set_group_full(struct store *s, bool full)
 {
 	if (full != (atomic_load(&s->full_at_pages) != 0))
 		atomic_store(&s->full_at_pages, full ? live_pages(s) + 1 : 0);
@@ -91,7 +91,7 @@ enum vs_err store_admit_delete(struct store *s, const struct txn *t)
 	    (group_has_room(s) && store_tree_has_room(s, TREE_PRUNE_PAGES + 2 * t->changes)))
 		return VS_OK;
 	rwlock_rdlock(&s->lock);
-	retains = history_retains(s, t);
+	retains = snapshot_retains(s, t);
 	rwlock_unlock(&s->lock);
 	if (!retains)
 		return VS_OK;

@@ -33,7 +33,7 @@ struct restore {
 	struct key last; /* the last one in txn */
 	uint32_t names, names_max;
 	bool complete; /* with txn */
-	struct named_file file;
+	struct snapshot_file file;
 };
 
 static enum vs_err locate(struct restore *r, struct bytes path)
@@ -52,8 +52,8 @@ static enum vs_err locate(struct restore *r, struct bytes path)
 			return VS_OK;
 		err = fs_name_check(name);
 		if (!err)
-			err = named_lookup(replica_store(r->fs->replica), r->staging.view, source,
-					   name, &r->file);
+			err = snapshot_file_lookup(replica_store(r->fs->replica), r->staging.view,
+						   source, name, &r->file);
 		if (err)
 			return err == VS_ERR_EXIST ? VS_ERR_INVAL : err;
 		if (live.object) {
@@ -73,7 +73,7 @@ static enum vs_err locate(struct restore *r, struct bytes path)
 	}
 }
 
-static enum vs_err count_replaced(void *arg, struct named_visit *v)
+static enum vs_err count_replaced(void *arg, struct snapshot_visit *v)
 {
 	((struct restore_result *)arg)->replaced_files++;
 	return v->file[0].o.flags & OBJECT_PROTECTED ? VS_ERR_PERM : VS_OK;
@@ -81,14 +81,14 @@ static enum vs_err count_replaced(void *arg, struct named_visit *v)
 
 static enum vs_err check_replaceable(struct restore *r)
 {
-	struct named_walk w = {.dir = {OBJECT_ROOT},
-			       .visit = count_replaced,
-			       .arg = &r->result,
-			       .progress = r->progress};
+	struct snapshot_walk w = {.dir = {OBJECT_ROOT},
+				  .visit = count_replaced,
+				  .arg = &r->result,
+				  .progress = r->progress};
 
 	if (r->name.len) {
-		enum vs_err err = named_lookup(replica_store(r->fs->replica), NULL, r->dir, r->name,
-					       &r->file);
+		enum vs_err err = snapshot_file_lookup(replica_store(r->fs->replica), NULL, r->dir,
+						       r->name, &r->file);
 
 		if (err)
 			return err == VS_ERR_NOENT ? VS_OK : err;
@@ -97,7 +97,7 @@ static enum vs_err check_replaceable(struct restore *r)
 		r->result.replaced_files++;
 		w.dir[0] = r->file.id;
 	}
-	return named_walk(replica_store(r->fs->replica), &w);
+	return snapshot_walk(replica_store(r->fs->replica), &w);
 }
 
 static void count_file(struct restore_result *result, const struct object *o)
@@ -106,7 +106,7 @@ static void count_file(struct restore_result *result, const struct object *o)
 	result->bytes += S_ISREG(o->mode) ? o->size : 0;
 }
 
-static enum vs_err count_visited(void *arg, struct named_visit *v)
+static enum vs_err count_visited(void *arg, struct snapshot_visit *v)
 {
 	count_file(arg, &v->file[0].o);
 	return VS_OK;
@@ -114,23 +114,23 @@ static enum vs_err count_visited(void *arg, struct named_visit *v)
 
 static enum vs_err count_restored(struct restore *r)
 {
-	struct named_walk w = {.view = {r->staging.view},
-			       .dir = {r->source},
-			       .visit = count_visited,
-			       .arg = &r->result,
-			       .progress = r->progress};
+	struct snapshot_walk w = {.view = {r->staging.view},
+				  .dir = {r->source},
+				  .visit = count_visited,
+				  .arg = &r->result,
+				  .progress = r->progress};
 	struct bytes rest = r->rest, name;
 
 	while ((name = object_path_next(&rest)).len) {
-		enum vs_err err = named_lookup(replica_store(r->fs->replica), w.view[0], w.dir[0],
-					       name, &r->file);
+		enum vs_err err = snapshot_file_lookup(replica_store(r->fs->replica), w.view[0],
+						       w.dir[0], name, &r->file);
 
 		if (err)
 			return err;
 		count_file(&r->result, &r->file.o);
 		w.dir[0] = r->file.id;
 	}
-	return named_walk(replica_store(r->fs->replica), &w);
+	return snapshot_walk(replica_store(r->fs->replica), &w);
 }
 
 static enum vs_err copy(struct restore *r)
@@ -141,7 +141,7 @@ static enum vs_err copy(struct restore *r)
 	struct bytes rest = r->rest, name;
 
 	while (!err && (name = object_path_next(&rest)).len) {
-		err = named_lookup(g->s, g->view, from, name, &r->file);
+		err = snapshot_file_lookup(g->s, g->view, from, name, &r->file);
 		if (!err)
 			err = staging_copy(g, &r->file, name, &to);
 		from = r->file.id;
@@ -440,7 +440,7 @@ static enum vs_err run(struct fs *fs, uint64_t snapshot, struct bytes path, bool
 	r->staging = (struct staging){.s = replica_store(fs->replica),
 				      .snapshot = snapshot,
 				      .session = fs->session};
-	err = history_open(replica_store(fs->replica), NULL, snapshot, &r->staging.view);
+	err = snapshot_view_open(replica_store(fs->replica), NULL, snapshot, &r->staging.view);
 	if (!err)
 		err = locate(r, path);
 	if (!err)
@@ -452,7 +452,7 @@ static enum vs_err run(struct fs *fs, uint64_t snapshot, struct bytes path, bool
 	else if (!err)
 		err = perform(r);
 	*out = r->result;
-	history_close(r->staging.view);
+	snapshot_view_close(r->staging.view);
 	free(r);
 	return err;
 }

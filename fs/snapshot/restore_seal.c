@@ -2,7 +2,7 @@
 #include "fs/snapshot/restore.h"
 
 #include "consensus/replica_host.h"
-#include "engine/snapshot/named.h"
+#include "engine/snapshot/snapshots.h"
 #include "fs/vfs/fs_int.h"
 
 #define PASSES_MAX 100u
@@ -52,7 +52,7 @@ static enum vs_err seal_dir(struct sealing *s, uint64_t parent, struct bytes nam
 		       : VS_OK;
 }
 
-static bool gives_privileges(struct fs *fs, const struct named_file *f)
+static bool gives_privileges(struct fs *fs, const struct snapshot_file *f)
 {
 	return S_ISCHR(f->o.mode) || S_ISBLK(f->o.mode) ||
 	       (S_ISREG(f->o.mode) &&
@@ -60,10 +60,10 @@ static bool gives_privileges(struct fs *fs, const struct named_file *f)
 }
 
 /* A file with a second name may be a live one, which must not change; it loses this name. */
-static enum vs_err drop_privileges(struct fs *fs, uint64_t dir, const struct named_visit *v)
+static enum vs_err drop_privileges(struct fs *fs, uint64_t dir, const struct snapshot_visit *v)
 {
 	static const struct bytes capability = {"security.capability", 19};
-	const struct named_file *f = &v->file[0];
+	const struct snapshot_file *f = &v->file[0];
 	const struct vfs_setattr plain = {.set = VFS_SET_MODE, .mode = f->o.mode & 0777};
 	struct vfs_call call = {.uid = 0};
 	struct vfs_attr attr;
@@ -80,10 +80,10 @@ static enum vs_err drop_privileges(struct fs *fs, uint64_t dir, const struct nam
 	return err;
 }
 
-static enum vs_err seal_entry(void *arg, struct named_visit *v)
+static enum vs_err seal_entry(void *arg, struct snapshot_visit *v)
 {
 	struct sealing *s = arg;
-	const struct named_file *f = &v->file[0];
+	const struct snapshot_file *f = &v->file[0];
 	uint64_t dir = v->tag;
 	enum vs_err err;
 
@@ -102,7 +102,7 @@ static enum vs_err seal_entry(void *arg, struct named_visit *v)
 enum vs_err vfs_restore_seal(struct fs *fs, uint64_t dir, const struct vs_progress *progress)
 {
 	struct sealing s = {.fs = fs, .changed = true};
-	const struct named_walk w = {
+	const struct snapshot_walk w = {
 		.dir = {dir}, .tag = dir, .visit = seal_entry, .arg = &s, .progress = progress};
 	enum vs_err err = VS_OK;
 
@@ -110,7 +110,7 @@ enum vs_err vfs_restore_seal(struct fs *fs, uint64_t dir, const struct vs_progre
 	for (uint32_t pass = 0; !err && s.changed && pass < PASSES_MAX; pass++) {
 		s.changed = false;
 		txn_reset(&s.txn);
-		err = named_walk(replica_store(fs->replica), &w);
+		err = snapshot_walk(replica_store(fs->replica), &w);
 		if (!err)
 			err = flush(&s);
 		if (err == VS_ERR_COND || err == VS_ERR_NOENT)

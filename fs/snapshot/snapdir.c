@@ -1,7 +1,7 @@
 #include "fs/snapshot/snapdir.h"
 
 #include "consensus/replica_host.h"
-#include "engine/snapshot/named.h"
+#include "engine/snapshot/snapshots.h"
 #include "fs/vfs/fs_int.h"
 
 #define DOTS 2u /* listing positions of "." and ".." */
@@ -10,26 +10,26 @@ static const struct bytes capability = {"security.capability", 19};
 
 static uint64_t ino_of(uint64_t snapshot, uint64_t object)
 {
-	return SNAPDIR_INO | snapshot << HISTORY_OBJECT_BITS | object;
+	return SNAPDIR_INO | snapshot << SNAPSHOT_OBJECT_BITS | object;
 }
 
 /* An inode, for the time of one request.  Close its view after an error, too. */
 struct opened {
 	uint64_t snapshot;
 	struct store_pin *view;
-	struct named_file file;
+	struct snapshot_file file;
 };
 
 static enum vs_err open_ino(struct fs *fs, uint64_t ino, struct opened *n)
 {
 	enum vs_err err;
 
-	n->snapshot = (ino & ~SNAPDIR_INO) >> HISTORY_OBJECT_BITS;
+	n->snapshot = (ino & ~SNAPDIR_INO) >> SNAPSHOT_OBJECT_BITS;
 	n->view = NULL;
-	err = history_open(replica_store(fs->replica), NULL, n->snapshot, &n->view);
+	err = snapshot_view_open(replica_store(fs->replica), NULL, n->snapshot, &n->view);
 	return err ? err
-		   : named_get(replica_store(fs->replica), n->view, ino ^ ino_of(n->snapshot, 0),
-			       &n->file);
+		   : snapshot_file_get(replica_store(fs->replica), n->view,
+				       ino ^ ino_of(n->snapshot, 0), &n->file);
 }
 
 static void attr_of(const struct opened *n, struct vfs_attr *out)
@@ -63,8 +63,8 @@ bool snapdir_is_named(struct fs *fs, uint64_t dir, struct bytes name)
 
 static enum vs_err top_attr(struct fs *fs, struct vfs_attr *out)
 {
-	struct catalog catalog;
-	enum vs_err err = catalog_load(replica_store(fs->replica), NULL, &catalog);
+	struct snapshot_catalog catalog;
+	enum vs_err err = snapshot_catalog_load(replica_store(fs->replica), NULL, &catalog);
 
 	if (!err)
 		err = vfs_getattr(fs, OBJECT_ROOT, out);
@@ -82,7 +82,7 @@ static enum vs_err top_attr(struct fs *fs, struct vfs_attr *out)
 				      : out->btime_ns;
 		out->volatile_ = true;
 	}
-	catalog_free(&catalog);
+	snapshot_catalog_free(&catalog);
 	return err;
 }
 
@@ -96,18 +96,18 @@ enum vs_err snapdir_getattr(struct fs *fs, uint64_t ino, struct vfs_attr *out)
 	err = open_ino(fs, ino, &n);
 	if (!err)
 		attr_of(&n, out);
-	history_close(n.view);
+	snapshot_view_close(n.view);
 	return err;
 }
 
 static enum vs_err lookup_snapshot(struct fs *fs, struct bytes name, struct vfs_attr *out)
 {
-	struct named_snapshot snapshot = {0};
+	struct snapshot_record snapshot = {0};
 	/* Read leases do not cover the list of snapshots. */
 	enum vs_err err = replica_barrier(fs->replica);
 
 	if (!err)
-		err = named_find(replica_store(fs->replica), name, &snapshot);
+		err = snapshot_find(replica_store(fs->replica), name, &snapshot);
 	if (!err)
 		err = snapdir_getattr(fs, ino_of(snapshot.id, OBJECT_ROOT), out);
 	return err == VS_ERR_STALE ? VS_ERR_NOENT : err;
@@ -126,10 +126,10 @@ enum vs_err snapdir_lookup(struct fs *fs, uint64_t dir, struct bytes name, struc
 	err = open_ino(fs, dir, &n);
 	if (!err && up)
 		err = snapdir_getattr(fs, parent_of(&n), out);
-	else if (!err && !(err = named_lookup(replica_store(fs->replica), n.view, n.file.id, name,
-					      &n.file)))
+	else if (!err && !(err = snapshot_file_lookup(replica_store(fs->replica), n.view, n.file.id,
+						      name, &n.file)))
 		attr_of(&n, out);
-	history_close(n.view);
+	snapshot_view_close(n.view);
 	return err;
 }
 
@@ -155,9 +155,9 @@ static enum vs_err list(struct listing *l, struct bytes name, uint64_t position,
 static enum vs_err list_snapshot(void *arg, struct bytes key, struct bytes value)
 {
 	struct listing *l = arg;
-	struct named_snapshot snapshot;
+	struct snapshot_record snapshot;
 	struct vfs_attr attr;
-	enum vs_err err = catalog_decode(value, &snapshot);
+	enum vs_err err = snapshot_record_decode(value, &snapshot);
 
 	if (!err)
 		err = snapdir_getattr(l->fs, ino_of(snapshot.id, OBJECT_ROOT), &attr);
@@ -175,7 +175,8 @@ static enum vs_err list_entry(void *arg, struct bytes key, struct bytes value)
 	enum vs_err err = object_dirent_decode(key, value, &e, &name);
 
 	if (!err)
-		err = named_get(replica_store(l->fs->replica), l->n.view, e.object, &l->n.file);
+		err = snapshot_file_get(replica_store(l->fs->replica), l->n.view, e.object,
+					&l->n.file);
 	if (err)
 		return err == VS_ERR_NOENT ? VS_OK : err;
 	attr_of(&l->n, &attr);
@@ -210,7 +211,7 @@ enum vs_err snapdir_readdir(struct fs *fs, uint64_t dir, uint64_t off,
 	if (!err)
 		err = store_walk(replica_store(fs->replica), l.n.view, &prefix, &first,
 				 top ? list_snapshot : list_entry, &l);
-	history_close(l.n.view);
+	snapshot_view_close(l.n.view);
 	return err == VS_ERR_END ? VS_OK : err;
 }
 
@@ -219,7 +220,7 @@ enum vs_err snapdir_readlink(struct fs *fs, uint64_t ino, char *buf)
 	struct opened n;
 	enum vs_err err = open_ino(fs, ino, &n);
 
-	history_close(n.view);
+	snapshot_view_close(n.view);
 	if (err || !S_ISLNK(n.file.o.mode))
 		return err ? err : VS_ERR_INVAL;
 	memcpy(buf, n.file.o.tail.p, n.file.o.tail.len);
@@ -234,8 +235,9 @@ enum vs_err snapdir_read(struct fs *fs, uint64_t ino, uint64_t off, void *buf, s
 	enum vs_err err = open_ino(fs, ino, &n);
 
 	if (!err)
-		err = named_read(replica_store(fs->replica), n.view, &n.file.o, off, buf, len, got);
-	history_close(n.view);
+		err = snapshot_file_read(replica_store(fs->replica), n.view, &n.file.o, off, buf,
+					 len, got);
+	snapshot_view_close(n.view);
 	return err;
 }
 
@@ -245,8 +247,9 @@ enum vs_err snapdir_seek(struct fs *fs, uint64_t ino, uint64_t off, bool hole, u
 	enum vs_err err = open_ino(fs, ino, &n);
 
 	if (!err)
-		err = named_seek(replica_store(fs->replica), n.view, &n.file.o, off, hole, out);
-	history_close(n.view);
+		err = snapshot_file_seek(replica_store(fs->replica), n.view, &n.file.o, off, hole,
+					 out);
+	snapshot_view_close(n.view);
 	return err;
 }
 
@@ -260,9 +263,9 @@ enum vs_err snapdir_getxattr(struct fs *fs, uint64_t ino, struct bytes name, voi
 		return VS_ERR_NODATA;
 	err = open_ino(fs, ino, &n);
 	if (!err)
-		err = named_xattr(replica_store(fs->replica), n.view, n.file.id, name, buf, cap,
-				  len);
-	history_close(n.view);
+		err = snapshot_file_xattr(replica_store(fs->replica), n.view, n.file.id, name, buf,
+					  cap, len);
+	snapshot_view_close(n.view);
 	return !err && cap && *len > cap ? VS_ERR_RANGE : err;
 }
 
@@ -302,7 +305,7 @@ enum vs_err snapdir_listxattr(struct fs *fs, uint64_t ino, bool privileged, void
 	if (!err)
 		err = store_walk_id(replica_store(fs->replica), n.view, KEY_XATTR, n.file.id,
 				    list_xattr, &x);
-	history_close(n.view);
+	snapshot_view_close(n.view);
 	*len = x.len;
 	return !err && cap && x.w.bad ? VS_ERR_RANGE : err;
 }

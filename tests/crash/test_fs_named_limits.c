@@ -1,6 +1,6 @@
 /* Named snapshots at their limits: the space they hold, a full disk, their number, the schedule. */
 #include "engine/repair/salvage.h"
-#include "engine/snapshot/named.h"
+#include "engine/snapshot/snapshots.h"
 #include "fs/snapshot/restore.h"
 #include "fs/vfs/aside.h"
 #include "tests/unit/test_fs_util.h"
@@ -35,9 +35,9 @@ static const char *number(uint32_t n)
 
 static uint64_t take(const char *name)
 {
-	struct named_snapshot snapshot;
+	struct snapshot_record snapshot;
 
-	OK(named_create(w.store, nm(name), NAMED_MANUAL, &snapshot));
+	OK(snapshot_create(w.store, nm(name), SNAPSHOT_MANUAL, &snapshot));
 	return snapshot.id;
 }
 
@@ -75,9 +75,9 @@ static struct store_stats after_gc(void)
 
 static void holds_only_what_it_shows(void **state)
 {
-	struct history_usage usage[2];
+	struct snapshot_usage usage[2];
 	struct restore_result restored;
-	struct catalog catalog;
+	struct snapshot_catalog catalog;
 	struct vfs_handle *open;
 	uint64_t first;
 
@@ -93,18 +93,18 @@ static void holds_only_what_it_shows(void **state)
 	take("second");
 	vfs_release(w.fs, open);
 	assert_int_equal(after_gc().live_bytes, 8 * MIB);
-	OK(catalog_load(w.store, NULL, &catalog));
-	OK(history_usage(w.store, &catalog, NULL, usage));
+	OK(snapshot_catalog_load(w.store, NULL, &catalog));
+	OK(snapshot_usage(w.store, &catalog, NULL, usage));
 	assert_int_equal(usage[0].exclusive_bytes / MIB, 8);
 	assert_int_equal(usage[1].held_bytes / MIB, 0);
 
 	OK(vfs_restore(w.fs, first, nm("kept"), NULL, &restored));
 	assert_int_equal(after_gc().live_bytes, 8 * MIB);
-	OK(history_usage(w.store, &catalog, NULL, usage));
+	OK(snapshot_usage(w.store, &catalog, NULL, usage));
 	assert_int_equal(usage[0].held_bytes / MIB, 0);
-	catalog_free(&catalog);
+	snapshot_catalog_free(&catalog);
 	OK(vfs_unlink(w.fs, &w.c, OBJECT_ROOT, nm("kept")));
-	OK(named_delete(w.store, nm("first")));
+	OK(snapshot_delete(w.store, nm("first")));
 	assert_int_equal(after_gc().live_bytes, 0);
 }
 
@@ -123,7 +123,7 @@ static void temporary_files_leave_no_versions(void **state)
 	assert_int_equal(after_gc().keys, keys);
 }
 
-static enum vs_err count_change(void *arg, enum named_change change, struct bytes path,
+static enum vs_err count_change(void *arg, enum snapshot_change change, struct bytes path,
 				uint32_t mode)
 {
 	(void)path;
@@ -155,14 +155,14 @@ static void deleting_works_on_a_full_disk(void **state)
 		removed++;
 	assert_int_equal(err, VS_ERR_NOSPC);
 	world_crash(&w, ENV_MEM_KEEP);
-	OK(history_open(w.store, NULL, id, &view));
-	OK(named_diff(w.store, view, NULL, NULL, count_change, changes));
-	assert_true(removed && changes[NAMED_REMOVED] == removed && !changes[NAMED_CHANGED]);
+	OK(snapshot_view_open(w.store, NULL, id, &view));
+	OK(snapshot_diff(w.store, view, NULL, NULL, count_change, changes));
+	assert_true(removed && changes[SNAPSHOT_REMOVED] == removed && !changes[SNAPSHOT_CHANGED]);
 
-	OK(named_delete(w.store, nm("s")));
-	assert_int_equal(named_diff(w.store, view, NULL, NULL, count_change, changes),
+	OK(snapshot_delete(w.store, nm("s")));
+	assert_int_equal(snapshot_diff(w.store, view, NULL, NULL, count_change, changes),
 			 VS_ERR_STALE);
-	history_close(view);
+	snapshot_view_close(view);
 	while (replica_step_maintain(w.replica))
 		;
 	for (uint32_t i = 0; i < FILES; i++)
@@ -177,7 +177,7 @@ static bool delete_halfway(void *arg, uint64_t done, uint64_t total)
 
 	(void)total;
 	if (done > 50 && !*deleted) {
-		OK(named_delete(w.store, nm("s")));
+		OK(snapshot_delete(w.store, nm("s")));
 		*deleted = true;
 	}
 	return true;
@@ -278,23 +278,24 @@ static void a_root_of_any_size_is_restored(void **state)
 
 static void the_number_is_limited(void **state)
 {
-	struct named_snapshot snapshot;
+	struct snapshot_record snapshot;
 	bool missing;
 
 	(void)state;
-	for (uint32_t i = 0; i < HISTORY_SNAPSHOTS_MAX; i++)
+	for (uint32_t i = 0; i < SNAPSHOTS_MAX; i++)
 		take(number(i));
-	assert_int_equal(named_create(w.store, nm("more"), NAMED_MANUAL, &snapshot), VS_ERR_MLINK);
-	OK(named_delete(w.store, nm("7")));
+	assert_int_equal(snapshot_create(w.store, nm("more"), SNAPSHOT_MANUAL, &snapshot),
+			 VS_ERR_MLINK);
+	OK(snapshot_delete(w.store, nm("7")));
 	take("more");
 
-	OK(named_schedule_set(w.store, &(struct named_schedule){{0, 0, 1, 0}}));
-	assert_int_equal(named_schedule_run(w.store), VS_ERR_MLINK);
-	OK(named_schedule_missing(w.store, &missing));
+	OK(snapshot_schedule_set(w.store, &(struct snapshot_schedule){{0, 0, 1, 0}}));
+	assert_int_equal(snapshot_schedule_run(w.store), VS_ERR_MLINK);
+	OK(snapshot_schedule_missing(w.store, &missing));
 	assert_true(missing);
-	OK(named_delete(w.store, nm("more")));
-	OK(named_schedule_run(w.store));
-	OK(named_schedule_missing(w.store, &missing));
+	OK(snapshot_delete(w.store, nm("more")));
+	OK(snapshot_schedule_run(w.store));
+	OK(snapshot_schedule_missing(w.store, &missing));
 	assert_false(missing);
 }
 
@@ -308,21 +309,21 @@ static void the_schedule_keeps_its_counts(void **state)
 					   "hourly-2020-09-23T10",
 					   "hourly-2020-09-23T11",
 					   "hourly-2020-09-23T12"};
-	struct catalog catalog;
+	struct snapshot_catalog catalog;
 
 	(void)state;
 	take("manual");
-	OK(named_schedule_set(w.store, &(struct named_schedule){{0, 3, 2, 1}}));
+	OK(snapshot_schedule_set(w.store, &(struct snapshot_schedule){{0, 3, 2, 1}}));
 	world_crash(&w, ENV_MEM_LOSE);
 	for (uint32_t i = 0; i < 2 * 240; i++) {
 		env_mem_advance(w.env, HOUR_NS / 2);
-		OK(named_schedule_run(w.store));
+		OK(snapshot_schedule_run(w.store));
 	}
-	OK(catalog_load(w.store, NULL, &catalog));
+	OK(snapshot_catalog_load(w.store, NULL, &catalog));
 	assert_int_equal(catalog.count, sizeof kept / sizeof *kept);
 	for (size_t i = 0; i < sizeof kept / sizeof *kept; i++)
 		assert_string_equal(catalog.snapshots[i].name, kept[i]);
-	catalog_free(&catalog);
+	snapshot_catalog_free(&catalog);
 }
 
 static void note_dropped(void *arg, const char *text)
@@ -352,19 +353,19 @@ static void salvage_drops_incomplete_snapshots(void **state)
 						      .say = note_dropped,
 						      .arg = &dropped};
 		struct store_pin *view = NULL;
-		struct named_file file;
+		struct snapshot_file file;
 		struct store *s;
 
 		assert_true(env_mem_flip(from, "tree", page * TREE_PAGE + 100, 1));
 		OK(salvage(&config, &(struct salvage_result){0}));
 		OK(store_open(&(struct store_config){.env = config.to}, &(struct store_report){0},
 			      &s));
-		if (history_open(s, NULL, id, &view) == VS_OK || dropped)
+		if (snapshot_view_open(s, NULL, id, &view) == VS_OK || dropped)
 			outcomes[dropped]++;
 		for (uint32_t i = 0; view && i < 60; i++)
-			if (named_lookup(s, view, dir, nm(number(i)), &file) == VS_OK)
+			if (snapshot_file_lookup(s, view, dir, nm(number(i)), &file) == VS_OK)
 				assert_int_equal(*(const char *)file.o.tail.p, 'x');
-		history_close(view);
+		snapshot_view_close(view);
 		OK(store_close(s));
 		env_mem_free(from);
 		env_mem_free(to);

@@ -1,7 +1,7 @@
 #include "tests/sim/named_model.h"
 #include "consensus/replica_host.h"
 
-#include "engine/snapshot/named.h"
+#include "engine/snapshot/snapshots.h"
 #include "fs/snapshot/restore.h"
 #include "fs/snapshot/snapdir.h"
 #include "fs/vfs/aside.h"
@@ -117,10 +117,10 @@ static enum vs_err restore(struct op *o, uint64_t n)
 {
 	const struct nm_dir *from = &o->m->snapshot[n].dir[o->d];
 	char path[] = "aaaaaaaa";
-	struct named_snapshot snapshot;
+	struct snapshot_record snapshot;
 	struct restore_result result;
 	size_t len = 0;
-	enum vs_err err = named_find(replica_store(o->fs->replica), name_of(n), &snapshot);
+	enum vs_err err = snapshot_find(replica_store(o->fs->replica), name_of(n), &snapshot);
 
 	path[o->d + 1] = '/';
 	if (from->file[o->f].exists && rnd_chance(o->rnd, 1, 2)) {
@@ -139,17 +139,17 @@ static enum vs_err restore(struct op *o, uint64_t n)
 static enum vs_err change_snapshots(struct op *o)
 {
 	uint64_t n = rnd_below(o->rnd, NM_SNAPSHOTS);
-	struct named_snapshot snapshot;
+	struct snapshot_record snapshot;
 
 	if (!o->m->snapshot[n].exists) {
 		o->m->snapshot[n] = o->m->live;
-		return named_create(replica_store(o->fs->replica), name_of(n), NAMED_MANUAL,
-				    &snapshot);
+		return snapshot_create(replica_store(o->fs->replica), name_of(n), SNAPSHOT_MANUAL,
+				       &snapshot);
 	}
 	if (rnd_chance(o->rnd, 1, 2))
 		return restore(o, n);
 	o->m->snapshot[n] = (struct nm_tree){0};
-	return named_delete(replica_store(o->fs->replica), name_of(n));
+	return snapshot_delete(replica_store(o->fs->replica), name_of(n));
 }
 
 enum vs_err nm_operate(struct named_model *m, struct fs *fs, struct rnd *rnd)
@@ -282,7 +282,7 @@ enum vs_err nm_delete_all(struct fs *fs)
 			err = gone(vfs_rmdir(fs, &call, OBJECT_ROOT, name_of(d)));
 	}
 	for (uint64_t n = 0; n < NM_SNAPSHOTS && !err; n++)
-		err = gone(named_delete(replica_store(fs->replica), name_of(n)));
+		err = gone(snapshot_delete(replica_store(fs->replica), name_of(n)));
 	while ((i = inode_any_open(&fs->table))) {
 		vfs_forget(fs, i->id);
 		inode_put(&fs->table, i);

@@ -5,9 +5,9 @@
 #include "consensus/identity.h"
 #include "consensus/node/node_int.h"
 #include "consensus/raft/raft_int.h"
-#include "engine/snapshot/snapshot.h"
 #include "engine/store/install.h"
 #include "engine/store/store_int.h"
+#include "engine/transfer/transfer.h"
 #include "tests/lib/alloc_fail.h"
 #include "tests/lib/coop.h"
 #include "tests/lib/mesh.h"
@@ -547,16 +547,16 @@ static void pieces_that_are_of_no_use(void **state)
 {
 	static uint8_t buf[NODE_COPY_CHUNK];
 	struct store_pin *pin;
-	struct snapshot *x;
+	struct transfer_export *x;
 	size_t len;
 
 	(void)state;
 	begin();
 	leave_behind();
 	OK(store_pin(node(1)->store, false, &pin));
-	OK(snapshot_open(node(1)->store, pin, NULL, &x));
-	OK(snapshot_read(x, buf, sizeof buf, &len));
-	snapshot_close(x);
+	OK(transfer_export_open(node(1)->store, pin, NULL, &x));
+	OK(transfer_export_read(x, buf, sizeof buf, &len));
+	transfer_export_close(x);
 	store_unpin(node(1)->store, pin);
 	piece(100, bytes_of(NULL, 0));
 	piece(101, bytes_of(buf, len));

@@ -1,6 +1,6 @@
 /* Space as a store grows and shrinks (P7): pins, the tree file, hard limits, and a long scrub. */
-#include "engine/snapshot/snapshot.h"
 #include "engine/store/space_int.h"
+#include "engine/transfer/transfer.h"
 #include "engine/tree/tree_int.h"
 #include "tests/lib/rand.h"
 #include "tests/sim/shelf.h"
@@ -65,7 +65,7 @@ static void a_pin_holds_only_its_own_segments(void **state)
 	static uint8_t stream[40 * SHELF_CHUNK];
 	struct shelf *f = shelf_new(false);
 	struct store_pin *pin;
-	struct snapshot *x;
+	struct transfer_export *x;
 	size_t got;
 
 	(void)state;
@@ -79,10 +79,10 @@ static void a_pin_holds_only_its_own_segments(void **state)
 		OK(store_checkpoint(f->s, NULL));
 		assert_in_range(stats_of(f).log.segments, 10, 12);
 	}
-	OK(snapshot_open(f->s, pin, NULL, &x));
-	OK(snapshot_read(x, stream, sizeof stream, &got));
+	OK(transfer_export_open(f->s, pin, NULL, &x));
+	OK(transfer_export_read(x, stream, sizeof stream, &got));
 	assert_in_range(got, 30 * SHELF_CHUNK, 31 * SHELF_CHUNK);
-	snapshot_close(x);
+	transfer_export_close(x);
 	store_unpin(f->s, pin);
 	OK(store_checkpoint(f->s, NULL));
 	assert_in_range(stats_of(f).log.segments, 1, 2);

@@ -1,5 +1,5 @@
 /* The tier, step by step, on a simulated disk and a faulty object store. */
-#include "engine/snapshot/snapshot.h"
+#include "engine/transfer/transfer.h"
 #include "tests/unit/test_tier_util.h"
 
 /* E40, E41 */
@@ -325,21 +325,22 @@ static size_t copy_pin(struct store_pin *pin, bool keep_tier)
 {
 	static uint8_t stream[2 * VALUES * VALUE];
 	struct env_mem *disk = env_mem_new(2);
-	struct snapshot_import_result result;
-	struct snapshot_import *in;
-	struct snapshot *out;
+	struct transfer_import_result result;
+	struct transfer_import *in;
+	struct transfer_export *out;
 	size_t len;
 
-	ok(snapshot_open(a.store, pin, &(struct snapshot_config){.keep_tier = keep_tier}, &out));
-	ok(snapshot_read(out, stream, sizeof stream, &len));
-	snapshot_close(out);
+	ok(transfer_export_open(a.store, pin,
+				&(struct transfer_export_config){.keep_tier = keep_tier}, &out));
+	ok(transfer_export_read(out, stream, sizeof stream, &len));
+	transfer_export_close(out);
 	store_unpin(a.store, pin);
-	ok(snapshot_import_open(&(struct snapshot_import_config){.env = env_mem_env(disk),
+	ok(transfer_import_open(&(struct transfer_import_config){.env = env_mem_env(disk),
 								 .cache_bytes = 4u << 20},
 				&in));
-	ok(snapshot_import_write(in, stream, len));
-	ok(snapshot_import_finish(in, &result));
-	snapshot_import_close(in);
+	ok(transfer_import_write(in, stream, len));
+	ok(transfer_import_finish(in, &result));
+	transfer_import_close(in);
 	start(&b, disk);
 	return len;
 }

@@ -1,5 +1,5 @@
 /* veristore-admin backup: everything as of one moment into one file, while writes go on. */
-#include "engine/snapshot/snapshot.h"
+#include "engine/transfer/transfer.h"
 #include "tools/admin/admin_options.h"
 #include "tools/admin/backup_chain.h"
 #include "tools/admin/backup_list.h"
@@ -58,7 +58,7 @@ static enum admin_exit read_base(const struct admin_client *c, struct zreader *z
 /* Ask again for the chunks that the base left out as damaged. */
 static enum admin_exit put_lost(struct admin_request *r, const struct base *b)
 {
-	static uint8_t keys[LOST_MAX * SNAPSHOT_CHUNK_KEY_LEN];
+	static uint8_t keys[LOST_MAX * TRANSFER_CHUNK_KEY_LEN];
 	struct writer w = writer_of(keys, sizeof keys);
 
 	for (size_t i = 0; i < b->chunks.count; i++) {

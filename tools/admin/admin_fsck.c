@@ -7,8 +7,8 @@
 #include "engine/object/object_names.h"
 #include "engine/repair/object_check.h"
 #include "engine/repair/salvage.h"
-#include "engine/snapshot/snapshot.h"
 #include "engine/store/store_count.h"
+#include "engine/transfer/transfer.h"
 #include "tools/admin/admin_options.h"
 #include "tools/admin/output_check.h"
 #include "tools/admin/progress_bar.h"
@@ -131,23 +131,26 @@ static void note_loss(void *arg, const struct store_chunk *c, enum vs_err err)
  * are. */
 static enum vs_err name_damaged(struct work *w, struct store *s)
 {
-	const struct snapshot_config config = {.keep_tier = true, .lost = note_loss, .arg = w};
+	const struct transfer_export_config config = {.keep_tier = true,
+						      .lost = note_loss,
+						      .arg = w};
 	uint8_t *buf = malloc(1u << 20);
 	struct store_pin *pin;
-	struct snapshot *x;
+	struct transfer_export *x;
 	size_t got = 1u << 20;
 	enum vs_err err;
 
 	w->lost = malloc(LOST_MAX * sizeof *w->lost);
 	err = w->lost && buf ? store_pin(s, true, &pin) : VS_ERR_NOMEM;
 	if (!err) {
-		err = snapshot_open(s, pin, &config, &x);
+		err = transfer_export_open(s, pin, &config, &x);
 		while (!err && got == 1u << 20)
-			err = atomic_load(w->c->stop) ? VS_ERR_INTR
-						      : snapshot_read(x, buf, 1u << 20, &got);
+			err = atomic_load(w->c->stop)
+				      ? VS_ERR_INTR
+				      : transfer_export_read(x, buf, 1u << 20, &got);
 		if (!err)
 			err = object_names(s, pin, w->lost, w->losts, say_path, w);
-		snapshot_close(x);
+		transfer_export_close(x);
 		store_unpin(s, pin);
 	}
 	free(w->lost);

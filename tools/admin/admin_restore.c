@@ -2,7 +2,7 @@
 #include "consensus/cluster.h"
 #include "engine/base/env_posix.h"
 #include "engine/object/object.h"
-#include "engine/snapshot/snapshot.h"
+#include "engine/transfer/transfer.h"
 #include "tools/admin/admin_options.h"
 #include "tools/admin/backup_chain.h"
 #include "tools/admin/output_check.h"
@@ -19,7 +19,7 @@
 	"                             and its incremental backups, in any order"
 
 static enum vs_err push_all(const struct admin_client *c, struct zreader *z,
-			    struct snapshot_import *im, struct snapshot_import_result *result)
+			    struct transfer_import *im, struct transfer_import_result *result)
 {
 	uint64_t done, total;
 	enum vs_err err = VS_OK;
@@ -31,12 +31,12 @@ static enum vs_err push_all(const struct admin_client *c, struct zreader *z,
 	while (!err && piece.len) {
 		err = atomic_load(c->stop) ? VS_ERR_INTR : zreader_read(z, &piece);
 		if (!err && piece.len)
-			err = snapshot_import_write(im, piece.p, piece.len);
+			err = transfer_import_write(im, piece.p, piece.len);
 		zreader_progress(z, &done, &total);
 		bar_update(&bar, done, total);
 	}
 	if (!err)
-		err = snapshot_import_finish(im, result);
+		err = transfer_import_finish(im, result);
 	bar_fini(&bar);
 	return err && atomic_load(c->stop) ? VS_ERR_INTR : err;
 }
@@ -62,11 +62,11 @@ static enum vs_err leave_group(struct env *env, char *why, size_t cap)
 }
 
 static enum vs_err restore(const struct admin_client *c, struct backup_chain *chain,
-			   const char *dir, struct snapshot_import_result *result, char *why,
+			   const char *dir, struct transfer_import_result *result, char *why,
 			   size_t cap)
 {
-	struct snapshot_import_config config = {.base = backup_chain_chunk, .arg = chain};
-	struct snapshot_import *im = NULL;
+	struct transfer_import_config config = {.base = backup_chain_chunk, .arg = chain};
+	struct transfer_import *im = NULL;
 	struct env *env;
 	enum vs_err err = env_posix_open(dir, true, &env);
 
@@ -76,10 +76,10 @@ static enum vs_err restore(const struct admin_client *c, struct backup_chain *ch
 	/* a history of its own: a later backup must not be taken for one of the old store */
 	while (!config.cluster_id)
 		env->ops->random(env, &config.cluster_id, sizeof config.cluster_id);
-	err = snapshot_import_open(&config, &im);
+	err = transfer_import_open(&config, &im);
 	if (!err)
 		err = push_all(c, backup_chain_last(chain), im, result);
-	snapshot_import_close(im);
+	transfer_import_close(im);
 	if (!err)
 		err = leave_group(env, why, cap);
 	env_posix_close(env);
@@ -110,7 +110,7 @@ static enum admin_exit failed(const char *dir, enum vs_err err, const char *why)
 
 enum admin_exit admin_restore(struct admin_client *c, int argc, char **argv)
 {
-	struct snapshot_import_result result = {.lost = 0};
+	struct transfer_import_result result = {.lost = 0};
 	struct backup_chain *chain;
 	char why[512] = "", size[HUMAN_MAX];
 	const char *dir;

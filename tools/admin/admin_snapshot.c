@@ -1,5 +1,5 @@
 /* veristore-admin snapshot: named snapshots, or without a subcommand a checkpoint. */
-#include "engine/snapshot/named.h"
+#include "engine/snapshot/snapshots.h"
 #include "tools/admin/admin_options.h"
 #include "tools/common/human.h"
 #include "tools/common/json.h"
@@ -109,9 +109,9 @@ static bool confirm_path(const char *path)
 
 static void print_schedule(const struct admin_frame *f)
 {
-	for (uint32_t p = NAMED_HOURLY; p < NAMED_PERIODS; p++)
-		printf("%-6s %" PRIu64 "\n", named_period_name(p),
-		       admin_number(f, named_period_name(p)));
+	for (uint32_t p = SNAPSHOT_HOURLY; p < SNAPSHOT_PERIODS; p++)
+		printf("%-6s %" PRIu64 "\n", snapshot_period_name(p),
+		       admin_number(f, snapshot_period_name(p)));
 }
 
 #define LIST_HEADING \
@@ -261,7 +261,7 @@ static bool put_arguments(struct admin_request *r, const struct subcommand *sub,
 {
 	for (int i = 1; i < argc; i++) {
 		struct bytes word = bytes_of(argv[i], strlen(argv[i]));
-		const char *invalid = i == 1 ? named_invalid(word) : NULL;
+		const char *invalid = i == 1 ? snapshot_name_invalid(word) : NULL;
 
 		if (invalid) {
 			admin_say("invalid snapshot name '%.300s': %s", argv[i], invalid);
@@ -279,21 +279,22 @@ static bool put_arguments(struct admin_request *r, const struct subcommand *sub,
 static bool put_counts(struct admin_request *r, const struct subcommand *sub,
 		       const char *const *counts)
 {
-	for (uint32_t p = NAMED_HOURLY; p < NAMED_PERIODS; p++) {
+	for (uint32_t p = SNAPSHOT_HOURLY; p < SNAPSHOT_PERIODS; p++) {
 		uint64_t count;
 
 		if (!counts[p])
 			continue;
 		if (sub->print != print_schedule) {
-			admin_say("--%s is an option of snapshot schedule", named_period_name(p));
+			admin_say("--%s is an option of snapshot schedule",
+				  snapshot_period_name(p));
 			return false;
 		}
-		if (!admin_digits(counts[p], HISTORY_SNAPSHOTS_MAX - 1, &count)) {
+		if (!admin_digits(counts[p], SNAPSHOTS_MAX - 1, &count)) {
 			admin_say("invalid count '%s' for --%s: expected 0 to %u", counts[p],
-				  named_period_name(p), HISTORY_SNAPSHOTS_MAX - 1);
+				  snapshot_period_name(p), SNAPSHOTS_MAX - 1);
 			return false;
 		}
-		admin_put_number(&r->w, named_period_name(p), count);
+		admin_put_number(&r->w, snapshot_period_name(p), count);
 		r->reads = false;
 	}
 	return true;
@@ -301,13 +302,13 @@ static bool put_counts(struct admin_request *r, const struct subcommand *sub,
 
 enum admin_exit admin_snapshot(struct admin_client *c, int argc, char **argv)
 {
-	const char *counts[NAMED_PERIODS] = {NULL};
+	const char *counts[SNAPSHOT_PERIODS] = {NULL};
 	bool dry_run = false, yes = false;
 	const struct admin_option own[] = {{"dry-run", &dry_run, NULL},
 					   {"yes", &yes, NULL},
-					   {"hourly", NULL, &counts[NAMED_HOURLY]},
-					   {"daily", NULL, &counts[NAMED_DAILY]},
-					   {"weekly", NULL, &counts[NAMED_WEEKLY]},
+					   {"hourly", NULL, &counts[SNAPSHOT_HOURLY]},
+					   {"daily", NULL, &counts[SNAPSHOT_DAILY]},
+					   {"weekly", NULL, &counts[SNAPSHOT_WEEKLY]},
 					   {NULL, NULL, NULL}};
 	const struct subcommand *sub;
 	struct admin_request r;

@@ -10,7 +10,7 @@
 #ifndef VS_TOOLS_BACKUP_CHAIN_H
 #define VS_TOOLS_BACKUP_CHAIN_H
 
-#include "engine/snapshot/chunk_list.h"
+#include "engine/transfer/chunk_list.h"
 #include "tools/admin/zfile.h"
 
 #include <stdatomic.h>
@@ -27,7 +27,7 @@ enum vs_err VS_MUST_USE backup_chain_open(char *const *names, int count, char *w
 void backup_chain_close(struct backup_chain *c);
 /* The last one: what is restored. */
 struct zreader *backup_chain_last(struct backup_chain *c);
-/* For snapshot_import_config.base; arg is the chain. */
+/* For transfer_import_config.base; arg is the chain. */
 enum vs_err backup_chain_chunk(void *arg, const struct store_chunk *want, void *buf);
 
 /*

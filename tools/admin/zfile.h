@@ -6,7 +6,7 @@
 #ifndef VS_TOOLS_ZFILE_H
 #define VS_TOOLS_ZFILE_H
 
-#include "engine/snapshot/snapshot_format.h"
+#include "engine/transfer/transfer_format.h"
 
 #include <sys/types.h>
 

@@ -1,7 +1,7 @@
 #include "tools/server/maintenance.h"
 
 #include "engine/base/thread.h"
-#include "engine/snapshot/named.h"
+#include "engine/snapshot/snapshots.h"
 #include "fs/snapshot/restore.h"
 #include "tools/common/logfile.h"
 #include "tools/server/damaged_files.h"
@@ -108,7 +108,7 @@ static const char *schedule_error_text(enum vs_err err)
 
 static void run_schedule(struct keeper *k)
 {
-	enum vs_err err = named_schedule_run(k->store);
+	enum vs_err err = snapshot_schedule_run(k->store);
 
 	k->snapshots_ns = mono_ns();
 	if (err && err != k->schedule_err)
@@ -138,7 +138,7 @@ static void watch_schedule(struct keeper *k)
 	const char *failure = NULL;
 	bool missing = false;
 
-	if (replica_is_read_only(k->replica) || named_schedule_missing(k->store, &missing) ||
+	if (replica_is_read_only(k->replica) || snapshot_schedule_missing(k->store, &missing) ||
 	    !missing)
 		k->complete_ns = mono_ns();
 	else if (k->schedule_err)

@@ -1,7 +1,7 @@
 #include "tools/server/serve_backup.h"
 
 #include "engine/object/object_names.h"
-#include "engine/snapshot/snapshot.h"
+#include "engine/transfer/transfer.h"
 #include "tools/server/serve_snapshot.h"
 #include "tools/server/serve_tier.h"
 
@@ -46,14 +46,14 @@ static uint64_t number(struct bytes request, const char *name)
 	return admin_find(request, name, ADMIN_NUMBER, &f) ? 0 : f.number;
 }
 
-static enum vs_err send_all(struct snapshot *x, struct admin_stream *s)
+static enum vs_err send_all(struct transfer_export *x, struct admin_stream *s)
 {
 	uint8_t *buf = malloc(PIECE);
 	size_t got = PIECE;
 	enum vs_err err = buf ? VS_OK : VS_ERR_NOMEM;
 
 	while (!err && got == PIECE) {
-		err = snapshot_read(x, buf, PIECE, &got);
+		err = transfer_export_read(x, buf, PIECE, &got);
 		if (!err && got)
 			err = admin_stream_send(s, bytes_of(buf, got));
 	}
@@ -68,15 +68,15 @@ static uint64_t expected(const struct frame_head *h)
 }
 
 static enum vs_err backup_pin(struct store *store, const struct store_pin *pin,
-			      const struct snapshot_config *config, struct admin_stream *s,
+			      const struct transfer_export_config *config, struct admin_stream *s,
 			      struct losses *l)
 {
-	struct snapshot *x;
-	enum vs_err err = snapshot_open(store, pin, config, &x);
+	struct transfer_export *x;
+	enum vs_err err = transfer_export_open(store, pin, config, &x);
 
 	if (err)
 		return err;
-	err = admin_stream_begin(s, expected(snapshot_head(x)));
+	err = admin_stream_begin(s, expected(transfer_export_head(x)));
 	if (!err)
 		err = send_all(x, s);
 	/* the client waits for the names */
@@ -84,15 +84,15 @@ static enum vs_err backup_pin(struct store *store, const struct store_pin *pin,
 		err = admin_stream_begin(s, 0);
 	if (!err)
 		err = object_names(store, pin, l->chunk, l->count, put_path, l);
-	admin_put_number(l->w, "index", snapshot_head(x)->index);
-	snapshot_close(x);
+	admin_put_number(l->w, "index", transfer_export_head(x)->index);
+	transfer_export_close(x);
 	return err;
 }
 
 /*
  * Choose the id of the backup: that of the cluster's history, so that any member can continue the
  * chain, or the store's own if the chain began with that.  The earlier backup must have one of
- * them and be of the same kind (named_export.h).
+ * them and be of the same kind (snapshot_source.h).
  */
 static enum vs_err choose_id(const struct admin_commands *c, const struct store_pin *pin,
 			     struct bytes request, bool named, uint64_t *id, char *why)
@@ -104,11 +104,11 @@ static enum vs_err choose_id(const struct admin_commands *c, const struct store_
 	if (err && err != VS_ERR_NOENT)
 		return err;
 	store_stats(c->store, &st);
-	if (err || base == st.cluster_id || base == named_export_store_id(st.cluster_id))
+	if (err || base == st.cluster_id || base == snapshot_source_store_id(st.cluster_id))
 		*id = st.cluster_id;
 	if (!index)
 		return VS_OK;
-	if (base != *id && base != named_export_store_id(*id))
+	if (base != *id && base != snapshot_source_store_id(*id))
 		snprintf(why, ADMIN_WHY_MAX,
 			 "the earlier backup is of another store than %s; make one without --since",
 			 c->data_dir);
@@ -126,27 +126,27 @@ static enum vs_err choose_id(const struct admin_commands *c, const struct store_
 
 static enum vs_err open_named(const struct admin_commands *c, const struct store_pin *pin,
 			      struct bytes name, uint64_t base_index,
-			      const struct vs_progress *progress, struct named_export **out,
+			      const struct vs_progress *progress, struct snapshot_source **out,
 			      char *why)
 {
-	struct named_snapshot snapshot = {0};
-	struct catalog catalog;
+	struct snapshot_record snapshot = {0};
+	struct snapshot_catalog catalog;
 	uint64_t base = 0;
-	enum vs_err err = catalog_load(c->store, pin, &catalog);
+	enum vs_err err = snapshot_catalog_load(c->store, pin, &catalog);
 
 	if (!err)
 		err = serve_snapshot_find(c, name, &snapshot, why);
 	for (uint32_t i = 0; !err && i < catalog.count; i++)
 		if (catalog.snapshots[i].index == base_index && base_index < snapshot.index)
 			base = catalog.snapshots[i].id;
-	catalog_free(&catalog);
+	snapshot_catalog_free(&catalog);
 	if (!err && base_index && !base) {
 		snprintf(why, ADMIN_WHY_MAX,
 			 "the snapshot of the earlier backup must still exist and be older than "
 			 "this one; make a backup without --since");
 		err = VS_ERR_INVAL;
 	}
-	return err ? err : named_export_open(c->store, pin, snapshot.id, base, progress, out);
+	return err ? err : snapshot_source_open(c->store, pin, snapshot.id, base, progress, out);
 }
 
 enum vs_err serve_backup(void *arg, struct bytes request, struct admin_stream *s, struct writer *w,
@@ -154,10 +154,10 @@ enum vs_err serve_backup(void *arg, struct bytes request, struct admin_stream *s
 {
 	const struct admin_commands *c = arg;
 	struct losses *l = calloc(1, sizeof *l);
-	struct snapshot_config config = {.base_index = number(request, "base_index"),
-					 .features = FRAME_FEATURES,
-					 .lost = note_loss,
-					 .arg = l};
+	struct transfer_export_config config = {.base_index = number(request, "base_index"),
+						.features = FRAME_FEATURES,
+						.lost = note_loss,
+						.arg = l};
 	const struct vs_progress progress = serve_keep_alive(s);
 	struct admin_field name, again;
 	bool is_named = !admin_find(request, "snapshot", ADMIN_BYTES, &name);
@@ -175,11 +175,11 @@ enum vs_err serve_backup(void *arg, struct bytes request, struct admin_stream *s
 		config.again = again.bytes;
 	err = choose_id(c, pin, request, is_named, &config.id, why);
 	if (!err && is_named)
-		err = open_named(c, pin, name.bytes, config.base_index, &progress, &config.named,
+		err = open_named(c, pin, name.bytes, config.base_index, &progress, &config.snapshot,
 				 why);
 	if (!err)
 		err = backup_pin(c->store, pin, &config, s, l);
-	named_export_close(config.named);
+	snapshot_source_close(config.snapshot);
 	if (vs_err_class(err) == VS_CLASS_DAMAGE && !why[0])
 		snprintf(why, ADMIN_WHY_MAX,
 			 "names or attributes in %s are damaged (%s); see veristore-admin fsck and "

@@ -38,9 +38,9 @@ struct vs_progress serve_keep_alive(struct admin_stream *s)
 }
 
 enum vs_err serve_snapshot_find(const struct admin_commands *c, struct bytes name,
-				struct named_snapshot *out, char *why)
+				struct snapshot_record *out, char *why)
 {
-	enum vs_err err = named_find(c->store, name, out);
+	enum vs_err err = snapshot_find(c->store, name, out);
 
 	return err == VS_ERR_NOENT ? explain(why, err, "no such snapshot", name,
 					     "see veristore-admin snapshot list")
@@ -64,12 +64,12 @@ static enum vs_err begin_change(const struct admin_commands *c, char *why)
 	return VS_ERR_PERM;
 }
 
-static void put_snapshot(struct writer *w, const struct named_snapshot *n)
+static void put_snapshot(struct writer *w, const struct snapshot_record *n)
 {
 	admin_put_text(w, "name", n->name);
 	admin_put_number(w, "index", n->index);
 	admin_put_number(w, "created_ns", n->created_ns);
-	admin_put_text(w, "kind", named_period_name(n->period));
+	admin_put_text(w, "kind", snapshot_period_name(n->period));
 }
 
 enum vs_err serve_snapshot_create(void *arg, struct bytes request,
@@ -77,8 +77,8 @@ enum vs_err serve_snapshot_create(void *arg, struct bytes request,
 {
 	const struct admin_commands *c = arg;
 	struct bytes name = field(request, "name");
-	const char *invalid = named_invalid(name);
-	struct named_snapshot snapshot;
+	const char *invalid = snapshot_name_invalid(name);
+	struct snapshot_record snapshot;
 	enum vs_err err;
 
 	(void)progress;
@@ -86,15 +86,14 @@ enum vs_err serve_snapshot_create(void *arg, struct bytes request,
 		return explain(why, VS_ERR_INVAL, "invalid snapshot name", name, invalid);
 	err = begin_change(c, why);
 	if (!err)
-		err = named_create(c->store, name, NAMED_MANUAL, &snapshot);
+		err = snapshot_create(c->store, name, SNAPSHOT_MANUAL, &snapshot);
 	if (!err)
 		put_snapshot(w, &snapshot);
 	else if (err == VS_ERR_EXIST)
 		explain(why, err, "cannot create snapshot", name, "it already exists");
 	else if (err == VS_ERR_MLINK)
 		snprintf(why, ADMIN_WHY_MAX,
-			 "too many snapshots: the limit is %u; delete one first",
-			 HISTORY_SNAPSHOTS_MAX);
+			 "too many snapshots: the limit is %u; delete one first", SNAPSHOTS_MAX);
 	else if (err == VS_ERR_RANGE)
 		explain(why, err, "cannot create snapshot", name,
 			"the store has used up the inode numbers for snapshots");
@@ -105,19 +104,19 @@ enum vs_err serve_snapshot_delete(void *arg, struct bytes request,
 				  const struct vs_progress *progress, struct writer *w, char *why)
 {
 	const struct admin_commands *c = arg;
-	struct named_snapshot snapshot;
+	struct snapshot_record snapshot;
 	bool more = true;
 	enum vs_err err = begin_change(c, why);
 
 	if (!err)
 		err = serve_snapshot_find(c, field(request, "name"), &snapshot, why);
 	if (!err)
-		err = named_delete(c->store, field(request, "name"));
+		err = snapshot_delete(c->store, field(request, "name"));
 	if (err)
 		return err;
 	/* The caller usually wants the space now.  Maintenance finishes what is left. */
 	for (uint64_t n = 0; more && progress->step(progress->arg, n, 0); n++)
-		if (history_prune_step(c->store, &more))
+		if (snapshot_prune_step(c->store, &more))
 			break;
 	replica_kick(c->replica);
 	admin_put_text(w, "name", snapshot.name);
@@ -160,7 +159,7 @@ static enum vs_err restore(const struct admin_commands *c, struct bytes request,
 			   const struct vs_progress *progress, struct writer *w, char *why)
 {
 	struct bytes path = field(request, "path");
-	struct named_snapshot snapshot;
+	struct snapshot_record snapshot;
 	struct restore_result result = {.partial = false};
 	enum vs_err err = dry_run ? replica_barrier(c->replica) : begin_change(c, why);
 
@@ -208,30 +207,30 @@ enum vs_err serve_snapshot_schedule(void *arg, struct bytes request,
 				    const struct vs_progress *progress, struct writer *w, char *why)
 {
 	const struct admin_commands *c = arg;
-	struct named_schedule schedule;
+	struct snapshot_schedule schedule;
 	struct admin_field f;
 	bool change = false;
 	enum vs_err err = replica_barrier(c->replica);
 
 	(void)progress;
 	if (!err)
-		err = named_schedule_get(c->store, &schedule);
-	for (uint32_t p = NAMED_HOURLY; !err && p < NAMED_PERIODS; p++) {
-		if (!admin_find(request, named_period_name(p), ADMIN_NUMBER, &f)) {
+		err = snapshot_schedule_get(c->store, &schedule);
+	for (uint32_t p = SNAPSHOT_HOURLY; !err && p < SNAPSHOT_PERIODS; p++) {
+		if (!admin_find(request, snapshot_period_name(p), ADMIN_NUMBER, &f)) {
 			schedule.keep[p] = f.number < UINT32_MAX ? (uint32_t)f.number : UINT32_MAX;
 			change = true;
 		}
-		admin_put_number(w, named_period_name(p), schedule.keep[p]);
+		admin_put_number(w, snapshot_period_name(p), schedule.keep[p]);
 	}
 	if (err || !change)
 		return err;
 	err = begin_change(c, why);
 	if (!err)
-		err = named_schedule_set(c->store, &schedule);
+		err = snapshot_schedule_set(c->store, &schedule);
 	if (err == VS_ERR_MLINK)
 		snprintf(why, ADMIN_WHY_MAX,
 			 "too many snapshots: the counts must add up to less than %u",
-			 HISTORY_SNAPSHOTS_MAX);
+			 SNAPSHOTS_MAX);
 	return err;
 }
 
@@ -240,19 +239,19 @@ enum vs_err serve_snapshot_list(void *arg, struct bytes request, struct admin_st
 {
 	const struct admin_commands *c = arg;
 	const struct vs_progress progress = serve_keep_alive(s);
-	struct history_usage usage[HISTORY_SNAPSHOTS_MAX];
-	struct catalog catalog = {.count = 0};
+	struct snapshot_usage usage[SNAPSHOTS_MAX];
+	struct snapshot_catalog catalog = {.count = 0};
 	enum vs_err err = replica_barrier(c->replica);
 
 	(void)request;
 	(void)w;
 	(void)why;
 	if (!err)
-		err = catalog_load(c->store, NULL, &catalog);
+		err = snapshot_catalog_load(c->store, NULL, &catalog);
 	if (!err)
 		err = admin_stream_begin(s, 0);
 	if (!err)
-		err = history_usage(c->store, &catalog, &progress, usage);
+		err = snapshot_usage(c->store, &catalog, &progress, usage);
 	for (uint32_t i = 0; !err && i < catalog.count; i++) {
 		uint8_t buf[2 * KEY_NAME_MAX];
 		struct writer row = writer_of(buf, sizeof buf);
@@ -262,11 +261,11 @@ enum vs_err serve_snapshot_list(void *arg, struct bytes request, struct admin_st
 		admin_put_number(&row, "exclusive_bytes", usage[i].exclusive_bytes);
 		err = admin_stream_send(s, bytes_of(buf, row.len));
 	}
-	catalog_free(&catalog);
+	snapshot_catalog_free(&catalog);
 	return err;
 }
 
-static enum vs_err send_change(void *arg, enum named_change change, struct bytes path,
+static enum vs_err send_change(void *arg, enum snapshot_change change, struct bytes path,
 			       uint32_t mode)
 {
 	static const char *const words[] = {"added", "changed", "removed"};
@@ -296,10 +295,10 @@ static enum vs_err send_change(void *arg, enum named_change change, struct bytes
 static enum vs_err open_view(const struct admin_commands *c, struct bytes name,
 			     struct store_pin **out, char *why)
 {
-	struct named_snapshot snapshot;
+	struct snapshot_record snapshot;
 	enum vs_err err = serve_snapshot_find(c, name, &snapshot, why);
 
-	return err ? err : history_open(c->store, NULL, snapshot.id, out);
+	return err ? err : snapshot_view_open(c->store, NULL, snapshot.id, out);
 }
 
 enum vs_err serve_snapshot_diff(void *arg, struct bytes request, struct admin_stream *s,
@@ -319,10 +318,10 @@ enum vs_err serve_snapshot_diff(void *arg, struct bytes request, struct admin_st
 	if (!err)
 		err = admin_stream_begin(s, 0);
 	if (!err)
-		err = named_diff(c->store, from, to, &progress, send_change, s);
+		err = snapshot_diff(c->store, from, to, &progress, send_change, s);
 	if (err == VS_ERR_STALE)
 		snprintf(why, ADMIN_WHY_MAX, "the snapshot was deleted during the comparison");
-	history_close(from);
-	history_close(to);
+	snapshot_view_close(from);
+	snapshot_view_close(to);
 	return err;
 }

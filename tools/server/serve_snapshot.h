@@ -18,7 +18,7 @@
 #ifndef VS_TOOLS_SERVE_SNAPSHOT_H
 #define VS_TOOLS_SERVE_SNAPSHOT_H
 
-#include "engine/snapshot/named.h"
+#include "engine/snapshot/snapshots.h"
 #include "tools/server/admin_commands.h"
 
 enum vs_err serve_snapshot_create(void *arg, struct bytes request,
@@ -37,9 +37,9 @@ enum vs_err serve_snapshot_list(void *arg, struct bytes request, struct admin_st
 enum vs_err serve_snapshot_diff(void *arg, struct bytes request, struct admin_stream *s,
 				struct writer *w, char *why);
 
-/* named_find, with a message in why if there is no such snapshot. */
+/* snapshot_find, with a message in why if there is no such snapshot. */
 enum vs_err VS_MUST_USE serve_snapshot_find(const struct admin_commands *c, struct bytes name,
-					    struct named_snapshot *out, char *why);
+					    struct snapshot_record *out, char *why);
 /* Progress that keeps the client of a stream waiting, and ends the work if it is gone. */
 struct vs_progress serve_keep_alive(struct admin_stream *s);
 

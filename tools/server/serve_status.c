@@ -1,6 +1,6 @@
 #include "tools/server/serve_status.h"
 
-#include "engine/store/history.h"
+#include "engine/store/snapshot_catalog.h"
 #include "tools/common/json.h"
 #include "tools/common/version.h"
 #include "tools/server/damaged_files.h"
@@ -15,13 +15,13 @@
 
 static void collect_snapshots(const struct admin_commands *c, struct statistics *s)
 {
-	struct catalog catalog;
+	struct snapshot_catalog catalog;
 
-	if (!catalog_load(c->store, NULL, &catalog) && catalog.count) {
+	if (!snapshot_catalog_load(c->store, NULL, &catalog) && catalog.count) {
 		s->snapshots = catalog.count;
 		s->newest_snapshot_s = catalog.snapshots[catalog.count - 1].created_ns / 1000000000;
 	}
-	catalog_free(&catalog);
+	snapshot_catalog_free(&catalog);
 	s->schedule_failure = keeper_schedule_failure(c->keeper);
 }
 

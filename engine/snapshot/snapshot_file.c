@@ -1,11 +1,11 @@
 /* Reading the files of a view. */
-#include "engine/snapshot/named.h"
+#include "engine/snapshot/snapshots.h"
 
 #include <stdlib.h>
 #include <sys/stat.h>
 
-enum vs_err named_get(struct store *s, const struct store_pin *view, uint64_t id,
-		      struct named_file *out)
+enum vs_err snapshot_file_get(struct store *s, const struct store_pin *view, uint64_t id,
+			      struct snapshot_file *out)
 {
 	struct key k;
 	enum vs_err err;
@@ -25,8 +25,8 @@ enum vs_err named_get(struct store *s, const struct store_pin *view, uint64_t id
 	return VS_OK;
 }
 
-enum vs_err named_lookup(struct store *s, const struct store_pin *view, uint64_t dir,
-			 struct bytes name, struct named_file *out)
+enum vs_err snapshot_file_lookup(struct store *s, const struct store_pin *view, uint64_t dir,
+				 struct bytes name, struct snapshot_file *out)
 {
 	struct object_entry e;
 	struct key k;
@@ -39,7 +39,7 @@ enum vs_err named_lookup(struct store *s, const struct store_pin *view, uint64_t
 	err = store_find(s, view, &k, &out->record);
 	if (!err)
 		err = object_entry_decode(pair_value(&out->record), &e);
-	return err ? err : named_get(s, view, e.object, out);
+	return err ? err : snapshot_file_get(s, view, e.object, out);
 }
 
 /* The first extent that ends after off.  VS_ERR_END. */
@@ -82,8 +82,9 @@ static enum vs_err read_chunk(struct store *s, struct chunk_id id, uint32_t off,
 	return err == VS_ERR_NOENT ? VS_ERR_STALE : err;
 }
 
-enum vs_err named_read(struct store *s, const struct store_pin *view, const struct object *o,
-		       uint64_t off, void *buf, size_t len, size_t *got)
+enum vs_err snapshot_file_read(struct store *s, const struct store_pin *view,
+			       const struct object *o, uint64_t off, void *buf, size_t len,
+			       size_t *got)
 {
 	enum vs_err err = VS_OK;
 	uint64_t end;
@@ -113,8 +114,8 @@ enum vs_err named_read(struct store *s, const struct store_pin *view, const stru
 	return err == VS_ERR_END ? VS_OK : err;
 }
 
-enum vs_err named_seek(struct store *s, const struct store_pin *view, const struct object *o,
-		       uint64_t off, bool hole, uint64_t *out)
+enum vs_err snapshot_file_seek(struct store *s, const struct store_pin *view,
+			       const struct object *o, uint64_t off, bool hole, uint64_t *out)
 {
 	struct object_extent e;
 	enum vs_err err;
@@ -138,8 +139,8 @@ enum vs_err named_seek(struct store *s, const struct store_pin *view, const stru
 	return VS_OK;
 }
 
-enum vs_err named_xattr(struct store *s, const struct store_pin *view, uint64_t id,
-			struct bytes name, void *buf, size_t cap, size_t *len)
+enum vs_err snapshot_file_xattr(struct store *s, const struct store_pin *view, uint64_t id,
+				struct bytes name, void *buf, size_t cap, size_t *len)
 {
 	struct store_pair pair;
 	struct chunk_id chunk;

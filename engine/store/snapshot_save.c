@@ -2,9 +2,9 @@
  * Saving old values for named snapshots while a transaction is applied.
  *
  * Apply must not miss a page, so every search happens during evaluation, which leaves one action
- * per item in s->history.plan.  The plan depends only on the replicated state (F75).
+ * per item in s->snapshots.plan.  The plan depends only on the replicated state (F75).
  */
-#include "engine/store/history_int.h"
+#include "engine/store/snapshot_int.h"
 
 enum action {
 	KEEP,   /* no snapshot reads the live value */
@@ -12,29 +12,29 @@ enum action {
 	CANCEL, /* the key was created after the newest snapshot and is deleted again */
 };
 
-enum vs_err history_load_head(struct store *s, struct tree_ref *miss)
+enum vs_err snapshot_load_head(struct store *s, struct tree_ref *miss)
 {
 	struct bytes value;
 	struct key k;
 	enum vs_err err;
 
-	if (s->history.loaded)
+	if (s->snapshots.loaded)
 		return VS_OK;
 	key_kind(&k, KEY_SNAPSHOT);
 	err = tree_get(s->tree, key_bytes(&k), &value, miss);
 	if (err && err != VS_ERR_NOENT)
 		return err;
-	history_set_head(s, err ? bytes_of("", 0) : value);
+	snapshot_set_head(s, err ? bytes_of("", 0) : value);
 	return VS_OK;
 }
 
-void history_set_head(struct store *s, struct bytes value)
+void snapshot_set_head(struct store *s, struct bytes value)
 {
 	/* Nothing can be read from a catalog that does not decode; fsck reports it. */
-	if (catalog_decode(value, &s->history.head))
-		s->history.head = (struct named_snapshot){.id = 0};
-	s->history.loaded = true;
-	atomic_store(&s->snapshot_ids_end, s->history.head.ids_end);
+	if (snapshot_record_decode(value, &s->snapshots.head))
+		s->snapshots.head = (struct snapshot_record){.id = 0};
+	s->snapshots.loaded = true;
+	atomic_store(&s->snapshot_ids_end, s->snapshots.head.ids_end);
 }
 
 static enum vs_err choose(struct store *s, const struct txn_item *it, const struct key *version,
@@ -45,7 +45,7 @@ static enum vs_err choose(struct store *s, const struct txn_item *it, const stru
 	enum vs_err err;
 
 	/* Unless a newer snapshot was deleted there are no higher tags, and a lookup is enough. */
-	if (s->history.head.id == history_last_id(&s->history.head)) {
+	if (s->snapshots.head.id == snapshot_last_id(&s->snapshots.head)) {
 		err = tree_look(s->tree, key_bytes(version), &value, miss);
 		*out = err ? SAVE : it->kind == TXN_DEL && !version_value(value).p ? CANCEL : KEEP;
 		return err == VS_ERR_NOENT ? VS_OK : err;
@@ -63,8 +63,8 @@ static enum vs_err choose(struct store *s, const struct txn_item *it, const stru
 	return err == VS_ERR_END ? VS_OK : err;
 }
 
-enum vs_err history_plan(struct store *s, const struct txn_item *it, uint32_t item,
-			 uint32_t *changes, struct tree_ref *miss)
+enum vs_err snapshot_plan(struct store *s, const struct txn_item *it, uint32_t item,
+			  uint32_t *changes, struct tree_ref *miss)
 {
 	struct chunk_id chunk;
 	enum action action;
@@ -74,15 +74,15 @@ enum vs_err history_plan(struct store *s, const struct txn_item *it, uint32_t it
 
 	if (item >= TXN_ITEMS_MAX)
 		return VS_ERR_CORRUPT_VALUE;
-	s->history.plan[item] = KEEP;
-	if (txn_is_condition(it->kind) || !history_covers(&s->history.head, it->key))
+	s->snapshots.plan[item] = KEEP;
+	if (txn_is_condition(it->kind) || !snapshot_covers(&s->snapshots.head, it->key))
 		return VS_OK;
-	key_version(&k, it->key, s->history.head.id);
+	key_version(&k, it->key, s->snapshots.head.id);
 	err = choose(s, it, &k, miss, &action);
 	if (err || action == KEEP)
 		return err;
-	s->history.plan[item] = (uint8_t)action;
-	s->history.planned = true;
+	s->snapshots.plan[item] = (uint8_t)action;
+	s->snapshots.planned = true;
 	err = tree_touch(s->tree, key_bytes(&k), miss);
 	if (!err)
 		err = tree_look(s->tree, it->key, &old, miss);
@@ -116,14 +116,14 @@ static void save(struct store *s, struct bytes key, struct bytes version) REQUIR
 	}
 }
 
-void history_apply(struct store *s, struct txn_reader r, uint64_t tag, bool before)
+void snapshot_apply(struct store *s, struct txn_reader r, uint64_t tag, bool before)
 {
 	struct txn_item it;
 	struct bytes value;
 	struct key version;
 
-	for (uint32_t i = 0; s->history.planned && txn_reader_next(&r, &it) == VS_OK; i++) {
-		if (s->history.plan[i] != (before ? SAVE : CANCEL))
+	for (uint32_t i = 0; s->snapshots.planned && txn_reader_next(&r, &it) == VS_OK; i++) {
+		if (s->snapshots.plan[i] != (before ? SAVE : CANCEL))
 			continue;
 		key_version(&version, it.key, tag);
 		if (before)
@@ -133,7 +133,7 @@ void history_apply(struct store *s, struct txn_reader r, uint64_t tag, bool befo
 	}
 }
 
-bool history_retains(struct store *s, const struct txn *t)
+bool snapshot_retains(struct store *s, const struct txn *t)
 {
 	bool retains = false;
 	struct txn_reader r;
@@ -148,7 +148,7 @@ bool history_retains(struct store *s, const struct txn *t)
 		if (kind == KEY_PENDING || kind == KEY_PENDING_CONTENT || kind == KEY_UNLINKED ||
 		    kind == KEY_RECOVERED)
 			return false;
-		retains |= kind && kind != KEY_ENTRY && history_covers(&s->history.head, it.key);
+		retains |= kind && kind != KEY_ENTRY && snapshot_covers(&s->snapshots.head, it.key);
 	}
 	return retains;
 }

@@ -1,4 +1,4 @@
-#include "engine/snapshot/snapshot_format.h"
+#include "engine/transfer/transfer_format.h"
 
 #include "engine/base/assert.h"
 

@@ -1,10 +1,10 @@
 /*
- * fuzz_snapshot: any bytes as a snapshot: never a store with other contents
+ * fuzz_transfer: any bytes as a transfer: never a store with other contents
  * than announced, never a crash.  The input as it is; and as the parts of
  * frames whose checksums are made to fit, so that what reads them is reached:
  * u8 type, u16 meta length, meta, and for a CHUNK as much data as it says.
  */
-#include "engine/snapshot/snapshot.h"
+#include "engine/transfer/transfer.h"
 
 #include "engine/base/assert.h"
 #include "tests/lib/env_mem.h"
@@ -26,23 +26,23 @@ static enum vs_err no_base(void *arg, const struct store_chunk *c, void *buf)
 static void try(const uint8_t *b, size_t len)
 {
 	struct env_mem *m = env_mem_new(1);
-	struct snapshot_import_config c = {.env = env_mem_env(m),
+	struct transfer_import_config c = {.env = env_mem_env(m),
 					   .cache_bytes = CACHE,
 					   .base = no_base};
 	struct store_config sc = {.env = c.env, .cache_bytes = CACHE};
-	struct snapshot_import_result r;
-	struct snapshot_import *im;
+	struct transfer_import_result r;
+	struct transfer_import *im;
 	struct store_report report;
 	struct store_stats st;
 	struct store *s;
 	enum vs_err err;
 
 	env_mem_set_capacity(m, DISK);
-	vs_assert(snapshot_import_open(&c, &im) == VS_OK);
-	err = snapshot_import_write(im, b, len);
+	vs_assert(transfer_import_open(&c, &im) == VS_OK);
+	err = transfer_import_write(im, b, len);
 	if (!err)
-		err = snapshot_import_finish(im, &r);
-	snapshot_import_close(im);
+		err = transfer_import_finish(im, &r);
+	transfer_import_close(im);
 	if (err) {
 		vs_assert(store_open(&sc, &report, &s) != VS_OK);
 	} else if (store_open(&sc, &report, &s) == VS_OK) {

@@ -1,6 +1,6 @@
 /*
- * snapshot: all replicated state as of one log index, as one verified stream
- * (frame.h says of what); and a new store made from it.
+ * transfer: all replicated state as of one log index, as one verified stream
+ * (transfer_format.h); and a new store made from it.
  *
  * What it is: what a backup writes, what a restore reads, and what a replica
  * that is too far behind is sent.
@@ -10,41 +10,41 @@
  * Writing: the state is that of a pin, so writers go on meanwhile; the space
  * that the pin keeps from being used again is the price.  The same pin gives
  * the same bytes, so that a receiver who has the first n gets the rest by
- * snapshot_skip(n).  Memory: a chunk and 64 KiB.
+ * transfer_export_skip(n).  Memory: a chunk and 64 KiB.
  *
  * Reading: the stream is pushed into an import in pieces of any size.  Every
  * frame is verified before anything of it is used, and at the end counters and
  * state hash must be those of the source.  The directory holds a store when,
- * and only when, snapshot_import_finish returned VS_OK; until then store_open
+ * and only when, transfer_import_finish returned VS_OK; until then store_open
  * answers VS_ERR_UNFINISHED, after a crash, too, and an import may start over.
  *
- * Or it resumes, with the same or any later snapshot of the same history, whoever
+ * Or it resumes, with the same or any later transfer of the same history, whoever
  * sends it.  Chunks never change and come in the order of their entries, so what an
- * interrupted import has is a base (snapshot_import_base): only the data behind it
+ * interrupted import has is a base (transfer_import_base): only the data behind it
  * comes again, and the keys.
  *
  * Thread rule: one thread per object; exports run beside everything else on
  * the store.
  */
-#ifndef VS_ENGINE_SNAPSHOT_H
-#define VS_ENGINE_SNAPSHOT_H
+#ifndef VS_ENGINE_TRANSFER_H
+#define VS_ENGINE_TRANSFER_H
 
-#include "engine/snapshot/named_export.h"
-#include "engine/snapshot/snapshot_format.h"
+#include "engine/transfer/snapshot_source.h"
+#include "engine/transfer/transfer_format.h"
 
 /* --- writing --------------------------------------------------------------- */
 
-#define SNAPSHOT_CHUNK_KEY_LEN 13u
+#define TRANSFER_CHUNK_KEY_LEN 13u
 
-struct snapshot;
+struct transfer_export;
 
-struct snapshot_config {
+struct transfer_export_config {
 	/*
 	 * Leave out the data of chunks of entries up to this index: the reader has
-	 * them from an earlier snapshot of this store, as of this index.  0: none.
+	 * them from an earlier transfer of this store, as of this index.  0: none.
 	 */
 	uint64_t base_index;
-	/* But not of these, which that snapshot lacks: the keys of chunks, in ascending order. */
+	/* But not of these, which that transfer lacks: the keys of chunks, in ascending order. */
 	struct bytes again;
 	uint64_t id; /* for the head; 0: that of the store */
 	/*
@@ -57,51 +57,53 @@ struct snapshot_config {
 	 * that it holds.  Otherwise the stream has all data and no trace of the tier.
 	 */
 	bool keep_tier;
-	struct named_export
-		*named; /* write only this named snapshot of the pin; it sets the base */
+	/* Write only this named snapshot of the pin; it sets the base. */
+	struct snapshot_source *snapshot;
 	/*
 	 * Called for each chunk that is damaged; it is left out.  NULL: reading the
-	 * snapshot fails at it.  snapshot_skip then reads all data that it skips.
+	 * transfer fails at it.  transfer_export_skip then reads all data that it skips.
 	 */
 	void (*lost)(void *arg, const struct store_chunk *c, enum vs_err err);
 	void *arg;
 };
 
-/* pin stays the caller's and outlives the snapshot; config NULL: all defaults.  VS_ERR_NOMEM. */
-enum vs_err VS_MUST_USE snapshot_open(struct store *s, const struct store_pin *pin,
-				      const struct snapshot_config *config, struct snapshot **out);
-void snapshot_close(struct snapshot *x);
+/* pin stays the caller's and outlives the export; config NULL: all defaults.  VS_ERR_NOMEM. */
+enum vs_err VS_MUST_USE transfer_export_open(struct store *s, const struct store_pin *pin,
+					     const struct transfer_export_config *config,
+					     struct transfer_export **out);
+void transfer_export_close(struct transfer_export *x);
 
 /* What the first frame says; for progress: about counters.live_bytes are to come. */
-const struct frame_head *snapshot_head(const struct snapshot *x);
+const struct frame_head *transfer_export_head(const struct transfer_export *x);
 
 /*
  * The next bytes; *got < cap only at the end.  Blocking.  VS_ERR_CORRUPT_CHUNK,
- * _CORRUPT_PAGE, _IO_READ, _NOMEM; the snapshot is of no use afterwards.
+ * _CORRUPT_PAGE, _IO_READ, _NOMEM; the transfer is of no use afterwards.
  */
-enum vs_err VS_MUST_USE snapshot_read(struct snapshot *x, void *buf, size_t cap, size_t *got);
+enum vs_err VS_MUST_USE transfer_export_read(struct transfer_export *x, void *buf, size_t cap,
+					     size_t *got);
 /*
  * Go on at byte off, at or behind the present one, without reading the data in
- * between.  VS_ERR_RANGE: the stream is shorter; else as snapshot_read.
+ * between.  VS_ERR_RANGE: the stream is shorter; else as transfer_export_read.
  */
-enum vs_err VS_MUST_USE snapshot_skip(struct snapshot *x, uint64_t off);
+enum vs_err VS_MUST_USE transfer_export_skip(struct transfer_export *x, uint64_t off);
 
 /* --- reading --------------------------------------------------------------- */
 
-struct snapshot_import;
+struct transfer_import;
 
-struct snapshot_import_config {
+struct transfer_import_config {
 	struct env *env;      /* the directory of the new store; outlives the import */
 	uint64_t cache_bytes; /* 0: the default */
-	uint64_t cluster_id;  /* of the new store; 0: that of the snapshot */
+	uint64_t cluster_id;  /* of the new store; 0: that of the transfer */
 	/*
 	 * A replica that replaces its store with the group's state: its term and vote,
 	 * which must not be lost with the old store (F01).  NULL: a store of its own.
-	 * Borrowed until the end of snapshot_import_finish.
+	 * Borrowed until the end of transfer_import_finish.
 	 */
 	const struct replog_hard *hard;
 	/*
-	 * For a snapshot with a base: get the data of chunk c, which is verified
+	 * For a transfer with a base: get the data of chunk c, which is verified
 	 * then.  Asked for in ascending order of (index, data_off).  VS_ERR_NOENT: it is
 	 * lost.
 	 */
@@ -110,33 +112,33 @@ struct snapshot_import_config {
 	bool resume; /* go on with an interrupted import, which is the base */
 };
 
-struct snapshot_import_result {
+struct transfer_import_result {
 	struct frame_head head;
 	uint64_t lost; /* chunks without data: reading them fails */
 };
 
 /* Writes nothing yet.  VS_ERR_NOMEM; to resume: VS_ERR_NOENT, and the errors of store_open. */
-enum vs_err VS_MUST_USE snapshot_import_open(const struct snapshot_import_config *config,
-					     struct snapshot_import **out);
+enum vs_err VS_MUST_USE transfer_import_open(const struct transfer_import_config *config,
+					     struct transfer_import **out);
 /* The highest base_index that a resumed import can take; 0 for others. */
-uint64_t snapshot_import_base(const struct snapshot_import *im);
+uint64_t transfer_import_base(const struct transfer_import *im);
 /* Make what has come so far durable, for an import that resumes; else some of it comes again. */
-void snapshot_import_save(struct snapshot_import *im);
+void transfer_import_save(struct transfer_import *im);
 /*
  * Take the next bytes.  VS_ERR_EXIST, _NOT_STORE, _LOCKED: the directory is no
  * place for a new store; VS_ERR_BAD_SNAPSHOT, _NEWER_FORMAT; _NOSPC, _IO_*,
- * _NOMEM; _NOENT: a resumed import is no base for this snapshot.  After an error only
+ * _NOMEM; _NOENT: a resumed import is no base for this transfer.  After an error only
  * save and close remain.
  */
-enum vs_err VS_MUST_USE snapshot_import_write(struct snapshot_import *im, const void *buf,
+enum vs_err VS_MUST_USE transfer_import_write(struct transfer_import *im, const void *buf,
 					      size_t len);
 /*
  * Everything was written: compare, make the store durable and valid.  Its
- * applied index is that of the snapshot and its log goes on behind it.
+ * applied index is that of the transfer and its log goes on behind it.
  * VS_ERR_BAD_SNAPSHOT: the end is missing or the state is not the source's.
  */
-enum vs_err VS_MUST_USE snapshot_import_finish(struct snapshot_import *im,
-					       struct snapshot_import_result *out);
-void snapshot_import_close(struct snapshot_import *im);
+enum vs_err VS_MUST_USE transfer_import_finish(struct transfer_import *im,
+					       struct transfer_import_result *out);
+void transfer_import_close(struct transfer_import *im);
 
 #endif

@@ -1,4 +1,4 @@
-#include "engine/snapshot/named_export.h"
+#include "engine/transfer/snapshot_source.h"
 
 #include "engine/store/store_int.h"
 
@@ -6,7 +6,7 @@
 
 #define PROGRESS_KEYS 16384u
 
-struct named_export {
+struct snapshot_source {
 	struct store *s;
 	const struct store_pin *pin;
 	const struct vs_progress *progress;
@@ -23,7 +23,7 @@ struct named_export {
 	bool stopped;
 };
 
-static enum vs_err step(struct named_export *x)
+static enum vs_err step(struct snapshot_source *x)
 {
 	const struct vs_progress *p = x->progress;
 
@@ -33,7 +33,7 @@ static enum vs_err step(struct named_export *x)
 
 static enum vs_err count_reference(void *arg, struct bytes key, struct bytes value)
 {
-	struct named_export *x = arg;
+	struct snapshot_source *x = arg;
 	struct chunk_id id;
 	enum vs_err err = step(x);
 
@@ -43,7 +43,7 @@ static enum vs_err count_reference(void *arg, struct bytes key, struct bytes val
 							 !x->counting_base});
 }
 
-static enum vs_err count_view(struct named_export *x, const struct store_pin *view)
+static enum vs_err count_view(struct snapshot_source *x, const struct store_pin *view)
 {
 	enum vs_err err;
 
@@ -54,7 +54,7 @@ static enum vs_err count_view(struct named_export *x, const struct store_pin *vi
 
 static enum vs_err count_references(void *arg, struct tally *t)
 {
-	struct named_export *x = arg;
+	struct snapshot_source *x = arg;
 	enum vs_err err = count_view(x, x->view);
 
 	(void)t;
@@ -63,13 +63,13 @@ static enum vs_err count_references(void *arg, struct tally *t)
 
 static enum vs_err emit(void *arg, struct bytes key, struct bytes value)
 {
-	struct named_export *x = arg;
+	struct snapshot_source *x = arg;
 
 	x->stopped = !x->each(x->arg, key, value);
 	return x->stopped ? VS_ERR_END : step(x);
 }
 
-static enum vs_err scan_chunks(struct named_export *x, const struct key *first)
+static enum vs_err scan_chunks(struct snapshot_source *x, const struct key *first)
 {
 	struct store_pair record;
 	enum vs_err err = VS_OK;
@@ -90,8 +90,8 @@ static enum vs_err scan_chunks(struct named_export *x, const struct key *first)
 	return err == VS_ERR_END ? VS_OK : err;
 }
 
-enum vs_err named_export_scan(struct named_export *x, const struct key *first,
-			      keyspace_scan_fn each, void *arg)
+enum vs_err snapshot_source_scan(struct snapshot_source *x, const struct key *first,
+				 keyspace_scan_fn each, void *arg)
 {
 	enum vs_err err = VS_OK;
 
@@ -129,53 +129,53 @@ static bool count_pair(void *arg, struct bytes key, struct bytes value)
 	return true;
 }
 
-enum vs_err named_export_open(struct store *s, const struct store_pin *pin, uint64_t id,
-			      uint64_t base_id, const struct vs_progress *progress,
-			      struct named_export **out)
+enum vs_err snapshot_source_open(struct store *s, const struct store_pin *pin, uint64_t id,
+				 uint64_t base_id, const struct vs_progress *progress,
+				 struct snapshot_source **out)
 {
-	struct named_export *x = malloc(sizeof *x);
+	struct snapshot_source *x = malloc(sizeof *x);
 	const struct key first = {.len = 1};
 	enum vs_err err;
 
 	if (!x)
 		return VS_ERR_NOMEM;
-	*x = (struct named_export){.s = s,
-				   .pin = pin,
-				   .progress = progress,
-				   .chunks = {.source = count_references, .arg = x}};
-	err = history_open(s, pin, id, &x->view);
+	*x = (struct snapshot_source){.s = s,
+				      .pin = pin,
+				      .progress = progress,
+				      .chunks = {.source = count_references, .arg = x}};
+	err = snapshot_view_open(s, pin, id, &x->view);
 	if (!err)
-		err = named_export_scan(x, &first, count_pair, &x->counters);
+		err = snapshot_source_scan(x, &first, count_pair, &x->counters);
 	if (!err && base_id)
-		err = history_open(s, pin, base_id, &x->base);
+		err = snapshot_view_open(s, pin, base_id, &x->base);
 	tally_reset(&x->chunks);
 	x->chunk.count = 0;
 	if (err)
-		named_export_close(x);
+		snapshot_source_close(x);
 	else
 		*out = x;
 	return err;
 }
 
-void named_export_close(struct named_export *x)
+void snapshot_source_close(struct snapshot_source *x)
 {
 	if (!x)
 		return;
 	tally_reset(&x->chunks);
-	history_close(x->view);
-	history_close(x->base);
+	snapshot_view_close(x->view);
+	snapshot_view_close(x->base);
 	free(x);
 }
 
-void named_export_head(const struct named_export *x, struct frame_head *head)
+void snapshot_source_head(const struct snapshot_source *x, struct frame_head *head)
 {
-	head->cluster_id = named_export_store_id(head->cluster_id);
+	head->cluster_id = snapshot_source_store_id(head->cluster_id);
 	head->index = store_pin_index(x->view);
 	head->base_index = x->base ? store_pin_index(x->base) : 0;
 	head->counters = x->counters;
 }
 
-bool named_export_in_base(const struct named_export *x)
+bool snapshot_source_in_base(const struct snapshot_source *x)
 {
 	return x->chunk.high;
 }

@@ -3,10 +3,10 @@
 
 #include <stdlib.h>
 
-#define RECORD_MAX (34u + 8u * HISTORY_UNUSED_MAX + KEY_NAME_MAX)
+#define RECORD_MAX (34u + 8u * SNAPSHOT_UNUSED_MAX + KEY_NAME_MAX)
 #define OFF_INDEX 8u
 
-static struct bytes encode(const struct named_snapshot *n, uint8_t out[RECORD_MAX])
+static struct bytes encode(const struct snapshot_record *n, uint8_t out[RECORD_MAX])
 {
 	struct writer w = writer_of(out, RECORD_MAX);
 
@@ -23,7 +23,7 @@ static struct bytes encode(const struct named_snapshot *n, uint8_t out[RECORD_MA
 	return bytes_of(out, w.len);
 }
 
-enum vs_err catalog_decode(struct bytes value, struct named_snapshot *out)
+enum vs_err snapshot_record_decode(struct bytes value, struct snapshot_record *out)
 {
 	struct reader r = reader_of(value.p, value.len);
 
@@ -33,7 +33,7 @@ enum vs_err catalog_decode(struct bytes value, struct named_snapshot *out)
 	out->ids_end = reader_le64(&r);
 	out->period = reader_u8(&r);
 	out->unused_count = reader_u8(&r);
-	if (out->unused_count > HISTORY_UNUSED_MAX || out->id >> HISTORY_ID_BITS)
+	if (out->unused_count > SNAPSHOT_UNUSED_MAX || out->id >> SNAPSHOT_ID_BITS)
 		return VS_ERR_CORRUPT_VALUE;
 	for (uint32_t i = 0; i < out->unused_count; i++)
 		out->unused[i] = reader_le64(&r);
@@ -46,40 +46,42 @@ enum vs_err catalog_decode(struct bytes value, struct named_snapshot *out)
 
 static enum vs_err load_record(void *arg, struct bytes key, struct bytes value)
 {
-	struct catalog *c = arg;
+	struct snapshot_catalog *c = arg;
 
 	if (key.len == 1)
-		return catalog_decode(value, &c->head);
+		return snapshot_record_decode(value, &c->head);
 	/* The head is read first.  Leave out what was taken since. */
-	if (key_id(key) > history_last_id(&c->head))
+	if (key_id(key) > snapshot_last_id(&c->head))
 		return VS_ERR_END;
-	if (c->count == HISTORY_SNAPSHOTS_MAX)
+	if (c->count == SNAPSHOTS_MAX)
 		return VS_ERR_CORRUPT_VALUE;
 	if (!(c->count & (c->count + 1))) {
-		struct named_snapshot *more =
+		struct snapshot_record *more =
 			realloc(c->snapshots, (2 * c->count + 1) * sizeof *more);
 
 		if (!more)
 			return VS_ERR_NOMEM;
 		c->snapshots = more;
 	}
-	return catalog_decode(value, &c->snapshots[c->count++]);
+	return snapshot_record_decode(value, &c->snapshots[c->count++]);
 }
 
-enum vs_err catalog_load(struct store *s, const struct store_pin *pin, struct catalog *out)
+enum vs_err snapshot_catalog_load(struct store *s, const struct store_pin *pin,
+				  struct snapshot_catalog *out)
 {
-	*out = (struct catalog){.count = 0};
+	*out = (struct snapshot_catalog){.count = 0};
 	return store_walk_kind(s, pin, KEY_SNAPSHOT, load_record, out);
 }
 
-void catalog_free(struct catalog *c)
+void snapshot_catalog_free(struct snapshot_catalog *c)
 {
 	free(c->snapshots);
 	c->snapshots = NULL;
 	c->count = 0;
 }
 
-const struct named_snapshot *catalog_find(const struct catalog *c, struct bytes name)
+const struct snapshot_record *snapshot_catalog_find(const struct snapshot_catalog *c,
+						    struct bytes name)
 {
 	for (uint32_t i = 0; i < c->count; i++)
 		if (!bytes_cmp(name, bytes_of(c->snapshots[i].name, strlen(c->snapshots[i].name))))
@@ -87,7 +89,7 @@ const struct named_snapshot *catalog_find(const struct catalog *c, struct bytes 
 	return NULL;
 }
 
-static bool covers_content(const struct named_snapshot *n, uint64_t content)
+static bool covers_content(const struct snapshot_record *n, uint64_t content)
 {
 	for (uint32_t i = 0; i < n->unused_count; i++)
 		if (n->unused[i] == content)
@@ -96,14 +98,14 @@ static bool covers_content(const struct named_snapshot *n, uint64_t content)
 }
 
 /* The head decides what apply saves, so it skips only contents that no snapshot uses. */
-static void put_head(struct txn *t, const struct catalog *c, const struct named_snapshot *newest,
-		     uint64_t removed)
+static void put_head(struct txn *t, const struct snapshot_catalog *c,
+		     const struct snapshot_record *newest, uint64_t removed)
 {
-	struct named_snapshot head = {.id = newest->id, .ids_end = newest->ids_end};
+	struct snapshot_record head = {.id = newest->id, .ids_end = newest->ids_end};
 	uint8_t buf[RECORD_MAX];
 	struct key k;
 
-	head.created_ns = removed ? history_last_id(&c->head) : newest->id;
+	head.created_ns = removed ? snapshot_last_id(&c->head) : newest->id;
 	for (uint32_t u = 0; u < newest->unused_count; u++) {
 		bool used = false;
 
@@ -121,8 +123,8 @@ static void put_head(struct txn *t, const struct catalog *c, const struct named_
 	txn_put_self(t, &k, encode(&head, buf), OFF_INDEX);
 }
 
-enum vs_err catalog_txn_add(struct store *s, struct txn *t, const struct catalog *c,
-			    struct named_snapshot *snapshot)
+enum vs_err snapshot_txn_add(struct store *s, struct txn *t, const struct snapshot_catalog *c,
+			     struct snapshot_record *snapshot)
 {
 	uint8_t buf[RECORD_MAX];
 	struct key k;
@@ -130,10 +132,10 @@ enum vs_err catalog_txn_add(struct store *s, struct txn *t, const struct catalog
 
 	if (err)
 		return err;
-	if (c->count >= HISTORY_SNAPSHOTS_MAX)
+	if (c->count >= SNAPSHOTS_MAX)
 		return VS_ERR_MLINK;
-	snapshot->id = history_last_id(&c->head) + 1;
-	if (snapshot->id >> HISTORY_ID_BITS || snapshot->ids_end >> HISTORY_OBJECT_BITS)
+	snapshot->id = snapshot_last_id(&c->head) + 1;
+	if (snapshot->id >> SNAPSHOT_ID_BITS || snapshot->ids_end >> SNAPSHOT_OBJECT_BITS)
 		return VS_ERR_RANGE;
 	put_head(t, c, snapshot, 0);
 	key_u64(&k, KEY_SNAPSHOT, snapshot->id);
@@ -141,11 +143,11 @@ enum vs_err catalog_txn_add(struct store *s, struct txn *t, const struct catalog
 	return VS_OK;
 }
 
-void catalog_txn_remove(struct txn *t, const struct catalog *c, uint64_t id)
+void snapshot_txn_remove(struct txn *t, const struct snapshot_catalog *c, uint64_t id)
 {
-	static const struct named_snapshot none;
+	static const struct snapshot_record none;
 	static const uint8_t from_start[8];
-	const struct named_snapshot *newest = &none;
+	const struct snapshot_record *newest = &none;
 	struct key k;
 
 	for (uint32_t i = 0; i < c->count; i++)
@@ -159,7 +161,7 @@ void catalog_txn_remove(struct txn *t, const struct catalog *c, uint64_t id)
 	txn_put_self(t, &k, bytes_of(from_start, sizeof from_start), 0);
 }
 
-bool history_covers(const struct named_snapshot *snapshot, struct bytes key)
+bool snapshot_covers(const struct snapshot_record *snapshot, struct bytes key)
 {
 	const uint8_t *k = key.p;
 

@@ -10,7 +10,7 @@
 #ifndef VS_ENGINE_CHUNK_LIST_H
 #define VS_ENGINE_CHUNK_LIST_H
 
-#include "engine/snapshot/snapshot_format.h"
+#include "engine/transfer/transfer_format.h"
 
 struct listed_chunk {
 	uint64_t index, hash;

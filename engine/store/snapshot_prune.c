@@ -11,7 +11,7 @@ struct readers {
 	uint32_t first, end;
 };
 
-static uint32_t first_after(const struct catalog *c, uint64_t id)
+static uint32_t first_after(const struct snapshot_catalog *c, uint64_t id)
 {
 	uint32_t lo = 0, hi = c->count;
 
@@ -27,7 +27,7 @@ static uint32_t first_after(const struct catalog *c, uint64_t id)
 }
 
 /* The snapshots that read a version.  *previous is the version before it and becomes this one. */
-static struct readers readers_of(const struct catalog *c, struct key *previous,
+static struct readers readers_of(const struct snapshot_catalog *c, struct key *previous,
 				 struct bytes version)
 {
 	struct bytes key = version_key(version);
@@ -35,9 +35,9 @@ static struct readers readers_of(const struct catalog *c, struct key *previous,
 
 	if (key.len && key_is_version_of(key_bytes(previous), key))
 		r.first = first_after(c, version_tag(key_bytes(previous)));
-	while (r.first < r.end && !history_covers(&c->snapshots[r.end - 1], key))
+	while (r.first < r.end && !snapshot_covers(&c->snapshots[r.end - 1], key))
 		r.end--;
-	while (r.first < r.end && !history_covers(&c->snapshots[r.first], key))
+	while (r.first < r.end && !snapshot_covers(&c->snapshots[r.first], key))
 		r.first++;
 	key_set(previous, version);
 	return r;
@@ -45,9 +45,9 @@ static struct readers readers_of(const struct catalog *c, struct key *previous,
 
 struct usage {
 	struct store *s;
-	const struct catalog *catalog;
+	const struct snapshot_catalog *catalog;
 	const struct vs_progress *progress;
-	struct history_usage *out;
+	struct snapshot_usage *out;
 	struct tally chunks;
 	struct key previous;
 	uint64_t keys, passes;
@@ -103,8 +103,8 @@ static enum vs_err count_chunk(void *arg, const struct tally_item *sum)
 	return err == VS_ERR_NOENT ? VS_OK : err;
 }
 
-enum vs_err history_usage(struct store *s, const struct catalog *c,
-			  const struct vs_progress *progress, struct history_usage *out)
+enum vs_err snapshot_usage(struct store *s, const struct snapshot_catalog *c,
+			   const struct vs_progress *progress, struct snapshot_usage *out)
 {
 	struct usage u = {.s = s, .catalog = c, .progress = progress, .out = out};
 
@@ -115,7 +115,7 @@ enum vs_err history_usage(struct store *s, const struct catalog *c,
 
 struct prune {
 	struct store *s;
-	struct catalog catalog;
+	struct snapshot_catalog catalog;
 	struct txn txn;
 	struct key previous;
 	uint32_t keys, changes_max;
@@ -138,7 +138,7 @@ static enum vs_err prune_version(void *arg, struct bytes key, struct bytes value
 	r = readers_of(&p->catalog, &p->previous, key);
 	/* E31; a higher tag belongs to a snapshot that was taken after the catalog was read. */
 	if (r.first < r.end ||
-	    (version_key(key).len && version_tag(key) > history_last_id(&p->catalog.head)))
+	    (version_key(key).len && version_tag(key) > snapshot_last_id(&p->catalog.head)))
 		return VS_OK;
 	txn_del(&p->txn, &p->previous);
 	if (!key_references(key, value, &id))
@@ -170,7 +170,7 @@ static enum vs_err prune_batch(struct store *s, const struct store_pair *cursor,
 	txn_init(&p.txn);
 	p.txn.use_reserve = true;
 	txn_if_value(&p.txn, &cursor->key, pair_value(cursor));
-	err = catalog_load(s, NULL, &p.catalog);
+	err = snapshot_catalog_load(s, NULL, &p.catalog);
 	if (!err)
 		err = store_walk(s, NULL, &prefix, &first, prune_version, &p);
 	memcpy(next, cursor->value, 8);
@@ -182,11 +182,11 @@ static enum vs_err prune_batch(struct store *s, const struct store_pair *cursor,
 	if (!err)
 		err = store_propose(s, &p.txn, &result);
 	txn_fini(&p.txn);
-	catalog_free(&p.catalog);
+	snapshot_catalog_free(&p.catalog);
 	return err == VS_ERR_COND ? VS_OK : err;
 }
 
-enum vs_err history_prune_step(struct store *s, bool *more)
+enum vs_err snapshot_prune_step(struct store *s, bool *more)
 {
 	uint32_t changes = store_changes_max(s) - 3;
 	struct store_pair cursor;

@@ -1,5 +1,5 @@
 /* Walking two trees side by side, and listing their differences.  Memory grows with depth only. */
-#include "engine/snapshot/named.h"
+#include "engine/snapshot/snapshots.h"
 
 #include <stdlib.h>
 #include <sys/stat.h>
@@ -21,11 +21,11 @@ struct level {
 
 struct walker {
 	struct store *s;
-	const struct named_walk *w;
+	const struct snapshot_walk *w;
 	struct level *levels;
 	char *path;
 	size_t depth, cap;
-	struct named_visit visit;
+	struct snapshot_visit visit;
 };
 
 static enum vs_err descend(struct walker *k, struct level level)
@@ -73,7 +73,7 @@ static enum vs_err look_ahead(struct walker *k, struct level *l, int side)
 /* Move to the next name on either side, and load what it stands for.  VS_ERR_END. */
 static enum vs_err next_name(struct walker *k, struct level *l)
 {
-	struct named_visit *v = &k->visit;
+	struct snapshot_visit *v = &k->visit;
 	struct bytes name[2], next;
 	enum vs_err err;
 
@@ -96,22 +96,23 @@ static enum vs_err next_name(struct walker *k, struct level *l)
 		if (bytes_cmp(name[side], v->name) != 0)
 			continue;
 		l->next[side].valid = false;
-		err = named_get(k->s, k->w->view[side], l->next[side].object, &v->file[side]);
+		err = snapshot_file_get(k->s, k->w->view[side], l->next[side].object,
+					&v->file[side]);
 		if (err && err != VS_ERR_NOENT)
 			return err;
 	}
 	return VS_OK;
 }
 
-static uint64_t dir_of(const struct named_file *f)
+static uint64_t dir_of(const struct snapshot_file *f)
 {
 	return f->id && S_ISDIR(f->o.mode) ? f->id : 0;
 }
 
-enum vs_err named_walk(struct store *s, const struct named_walk *w)
+enum vs_err snapshot_walk(struct store *s, const struct snapshot_walk *w)
 {
 	struct walker k = {.s = s, .w = w};
-	const struct named_file *f = k.visit.file;
+	const struct snapshot_file *f = k.visit.file;
 	enum vs_err err = descend(&k, (struct level){.dir = {w->dir[0], w->dir[1]}, .tag = w->tag});
 
 	for (uint64_t n = 1; !err && k.depth; n++) {
@@ -140,7 +141,7 @@ enum vs_err named_walk(struct store *s, const struct named_walk *w)
 struct diff {
 	struct store *s;
 	const struct store_pin *view[2];
-	named_change_fn each;
+	snapshot_change_fn each;
 	void *arg;
 };
 
@@ -170,7 +171,8 @@ static enum vs_err compare_keys(const struct diff *d, enum key_kind kind, uint64
 	return err;
 }
 
-static enum vs_err compare_files(const struct diff *d, const struct named_file f[2], bool *differ)
+static enum vs_err compare_files(const struct diff *d, const struct snapshot_file f[2],
+				 bool *differ)
 {
 	const struct object *a = &f[0].o, *b = &f[1].o;
 	enum vs_err err;
@@ -187,36 +189,36 @@ static enum vs_err compare_files(const struct diff *d, const struct named_file f
 	return err ? err : compare_keys(d, KEY_EXTENT, a->content, b->content, differ);
 }
 
-static enum vs_err diff_path(void *arg, struct named_visit *v)
+static enum vs_err diff_path(void *arg, struct snapshot_visit *v)
 {
 	const struct diff *d = arg;
-	const struct named_file *f = v->file;
+	const struct snapshot_file *f = v->file;
 	bool differ;
 	enum vs_err err;
 
 	if (!f[0].id)
-		return d->each(d->arg, NAMED_ADDED, v->path, f[1].o.mode);
+		return d->each(d->arg, SNAPSHOT_ADDED, v->path, f[1].o.mode);
 	if (!f[1].id)
-		return d->each(d->arg, NAMED_REMOVED, v->path, f[0].o.mode);
+		return d->each(d->arg, SNAPSHOT_REMOVED, v->path, f[0].o.mode);
 	err = compare_files(d, f, &differ);
-	return err || !differ ? err : d->each(d->arg, NAMED_CHANGED, v->path, f[1].o.mode);
+	return err || !differ ? err : d->each(d->arg, SNAPSHOT_CHANGED, v->path, f[1].o.mode);
 }
 
-enum vs_err named_diff(struct store *s, const struct store_pin *from, const struct store_pin *to,
-		       const struct vs_progress *progress, named_change_fn each, void *arg)
+enum vs_err snapshot_diff(struct store *s, const struct store_pin *from, const struct store_pin *to,
+			  const struct vs_progress *progress, snapshot_change_fn each, void *arg)
 {
 	struct diff d = {s, {from, to}, each, arg};
-	const struct named_walk w = {.view = {from, to},
-				     .dir = {OBJECT_ROOT, OBJECT_ROOT},
-				     .visit = diff_path,
-				     .arg = &d,
-				     .progress = progress};
-	struct named_visit root = {.path = {"", 0}};
-	enum vs_err err = named_get(s, from, OBJECT_ROOT, &root.file[0]);
+	const struct snapshot_walk w = {.view = {from, to},
+					.dir = {OBJECT_ROOT, OBJECT_ROOT},
+					.visit = diff_path,
+					.arg = &d,
+					.progress = progress};
+	struct snapshot_visit root = {.path = {"", 0}};
+	enum vs_err err = snapshot_file_get(s, from, OBJECT_ROOT, &root.file[0]);
 
 	if (!err)
-		err = named_get(s, to, OBJECT_ROOT, &root.file[1]);
+		err = snapshot_file_get(s, to, OBJECT_ROOT, &root.file[1]);
 	if (!err)
 		err = diff_path(&d, &root);
-	return err ? err : named_walk(s, &w);
+	return err ? err : snapshot_walk(s, &w);
 }

@@ -1,4 +1,4 @@
-#include "engine/snapshot/chunk_list.h"
+#include "engine/transfer/chunk_list.h"
 
 #include <stdlib.h>
 

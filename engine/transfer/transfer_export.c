@@ -1,5 +1,5 @@
-/* Writing a snapshot: a walk over the pinned tree, one frame in memory at a time. */
-#include "engine/snapshot/snapshot.h"
+/* Exporting a transfer: a walk over the pinned tree, one frame in memory at a time. */
+#include "engine/transfer/transfer.h"
 
 #include "engine/base/assert.h"
 #include "engine/store/store_int.h"
@@ -8,10 +8,10 @@
 
 enum stage { AT_HEAD, AT_KEYS, AT_TAIL, AT_END };
 
-struct snapshot {
+struct transfer_export {
 	struct store *s;
 	const struct store_pin *pin;
-	struct snapshot_config config;
+	struct transfer_export_config config;
 	struct frame_head head;
 	struct frame_totals totals;
 	enum stage stage;
@@ -39,10 +39,11 @@ static bool uncount(void *arg, struct bytes key, struct bytes value)
 	return true;
 }
 
-enum vs_err snapshot_open(struct store *s, const struct store_pin *pin,
-			  const struct snapshot_config *config, struct snapshot **out)
+enum vs_err transfer_export_open(struct store *s, const struct store_pin *pin,
+				 const struct transfer_export_config *config,
+				 struct transfer_export **out)
 {
-	struct snapshot *x = calloc(1, sizeof *x);
+	struct transfer_export *x = calloc(1, sizeof *x);
 
 	if (!x)
 		return VS_ERR_NOMEM;
@@ -59,8 +60,8 @@ enum vs_err snapshot_open(struct store *s, const struct store_pin *pin,
 				      .term = pin->state.term,
 				      .base_index = x->config.base_index,
 				      .counters = pin->state.counters};
-	if (x->config.named)
-		named_export_head(x->config.named, &x->head);
+	if (x->config.snapshot)
+		snapshot_source_head(x->config.snapshot, &x->head);
 	x->skip_uploaded = x->config.keep_tier && store_tier_active(s, pin);
 	x->next.len = 1; /* the zero byte: no key is before it */
 	x->data = malloc(s->chunk_bytes);
@@ -72,7 +73,7 @@ enum vs_err snapshot_open(struct store *s, const struct store_pin *pin,
 	return VS_OK;
 }
 
-void snapshot_close(struct snapshot *x)
+void transfer_export_close(struct transfer_export *x)
 {
 	if (!x)
 		return;
@@ -80,14 +81,14 @@ void snapshot_close(struct snapshot *x)
 	free(x);
 }
 
-const struct frame_head *snapshot_head(const struct snapshot *x)
+const struct frame_head *transfer_export_head(const struct transfer_export *x)
 {
 	return &x->head;
 }
 
 /* --- frames --- */
 
-static void begin_frame(struct snapshot *x, enum frame_type type)
+static void begin_frame(struct transfer_export *x, enum frame_type type)
 {
 	x->type = (uint8_t)type;
 	x->meta = writer_of(x->buf + FRAME_HEADER, FRAME_META_MAX);
@@ -96,7 +97,7 @@ static void begin_frame(struct snapshot *x, enum frame_type type)
 	x->pos = 0;
 }
 
-static void end_frame(struct snapshot *x)
+static void end_frame(struct transfer_export *x)
 {
 	struct bytes meta = bytes_of(x->meta.p, x->meta.len);
 
@@ -106,7 +107,7 @@ static void end_frame(struct snapshot *x)
 }
 
 /* A chunk's frame is begun; whether it keeps its data is decided outside the scan. */
-static void take_chunk(struct snapshot *x, struct bytes key, struct bytes value)
+static void take_chunk(struct transfer_export *x, struct bytes key, struct bytes value)
 {
 	const uint8_t *k = key.p;
 	struct chunk_record rec;
@@ -126,7 +127,7 @@ static void take_chunk(struct snapshot *x, struct bytes key, struct bytes value)
 /* Add a pair to the frame under way; false when the frame is complete. */
 static bool take(void *arg, struct bytes key, struct bytes value)
 {
-	struct snapshot *x = arg;
+	struct transfer_export *x = arg;
 	bool chunk = *(const uint8_t *)key.p == KEY_CHUNK;
 	bool first = !x->meta.len;
 
@@ -150,7 +151,7 @@ static bool take(void *arg, struct bytes key, struct bytes value)
 }
 
 /* The cleaner may have moved a damaged chunk's data before it was damaged, or after. */
-static enum vs_err load_data(struct snapshot *x)
+static enum vs_err load_data(struct transfer_export *x)
 {
 	struct store_chunk c;
 	struct chunk_record rec;
@@ -168,7 +169,7 @@ static enum vs_err load_data(struct snapshot *x)
 								      c.table,
 								      x->data,
 								      false});
-		/* An unreachable bucket fails the snapshot: its data is not lost. */
+		/* An unreachable bucket fails the export: its data is not lost. */
 		err = other == VS_ERR_NOENT ? err : other;
 	}
 	if (err) {
@@ -185,21 +186,22 @@ static enum vs_err load_data(struct snapshot *x)
 
 static int by_chunk_key(const void *a, const void *b)
 {
-	return memcmp(a, b, SNAPSHOT_CHUNK_KEY_LEN);
+	return memcmp(a, b, TRANSFER_CHUNK_KEY_LEN);
 }
 
-static bool is_in_base(const struct snapshot_config *config, const struct store_chunk *c)
+static bool is_in_base(const struct transfer_export_config *config, const struct store_chunk *c)
 {
-	size_t again = config->again.len / SNAPSHOT_CHUNK_KEY_LEN;
+	size_t again = config->again.len / TRANSFER_CHUNK_KEY_LEN;
 	struct key k;
 
 	key_chunk(&k, c->index, c->data_off);
-	if (again && bsearch(k.b, config->again.p, again, SNAPSHOT_CHUNK_KEY_LEN, by_chunk_key))
+	if (again && bsearch(k.b, config->again.p, again, TRANSFER_CHUNK_KEY_LEN, by_chunk_key))
 		return false;
-	return config->named ? named_export_in_base(config->named) : c->index <= config->base_index;
+	return config->snapshot ? snapshot_source_in_base(config->snapshot)
+				: c->index <= config->base_index;
 }
 
-static enum vs_err finish_chunk(struct snapshot *x)
+static enum vs_err finish_chunk(struct transfer_export *x)
 {
 	struct store_chunk c;
 	enum vs_err err = VS_OK;
@@ -231,14 +233,14 @@ static enum vs_err finish_chunk(struct snapshot *x)
 	return err;
 }
 
-static enum vs_err next_keys(struct snapshot *x)
+static enum vs_err next_keys(struct transfer_export *x)
 {
 	struct key all = {.len = 0}, first = x->next;
 	enum vs_err err;
 
 	begin_frame(x, FRAME_PAIRS);
-	err = x->config.named ? named_export_scan(x->config.named, &first, take, x)
-			      : store_scan(x->s, x->pin, &all, &first, take, x);
+	err = x->config.snapshot ? snapshot_source_scan(x->config.snapshot, &first, take, x)
+				 : store_scan(x->s, x->pin, &all, &first, take, x);
 	if (!err && x->type == FRAME_CHUNK)
 		err = finish_chunk(x);
 	else if (!err && !x->meta.len)
@@ -246,7 +248,7 @@ static enum vs_err next_keys(struct snapshot *x)
 	return err;
 }
 
-static enum vs_err next_frame(struct snapshot *x)
+static enum vs_err next_frame(struct transfer_export *x)
 {
 	enum vs_err err = VS_OK;
 
@@ -254,7 +256,7 @@ static enum vs_err next_frame(struct snapshot *x)
 		struct key tier;
 
 		key_kind(&tier, KEY_TIER);
-		if (!x->config.keep_tier && !x->config.named)
+		if (!x->config.keep_tier && !x->config.snapshot)
 			err = store_scan(x->s, x->pin, &tier, &tier, uncount, &x->head.counters);
 		begin_frame(x, FRAME_HEAD);
 		frame_head_encode(&x->head, writer_take(&x->meta, FRAME_HEAD_LEN));
@@ -274,12 +276,12 @@ static enum vs_err next_frame(struct snapshot *x)
 
 /* --- giving them out --- */
 
-static bool frame_done(const struct snapshot *x)
+static bool frame_done(const struct transfer_export *x)
 {
 	return x->pos == (uint64_t)x->buf_len + x->data_len;
 }
 
-enum vs_err snapshot_read(struct snapshot *x, void *buf, size_t cap, size_t *got)
+enum vs_err transfer_export_read(struct transfer_export *x, void *buf, size_t cap, size_t *got)
 {
 	uint8_t *to = buf;
 	size_t done = 0;
@@ -311,7 +313,7 @@ enum vs_err snapshot_read(struct snapshot *x, void *buf, size_t cap, size_t *got
 	return VS_OK;
 }
 
-enum vs_err snapshot_skip(struct snapshot *x, uint64_t off)
+enum vs_err transfer_export_skip(struct transfer_export *x, uint64_t off)
 {
 	while (x->chain.off < off) {
 		enum vs_err err = x->stage == AT_END ? VS_ERR_RANGE : next_frame(x);

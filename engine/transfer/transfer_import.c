@@ -1,12 +1,12 @@
-/* Making a store from a snapshot.  Nothing in the stream is trusted beyond its checksums. */
-#include "engine/snapshot/snapshot.h"
+/* Making a store from a transfer.  Nothing in the stream is trusted beyond its checksums. */
+#include "engine/transfer/transfer.h"
 
 #include "engine/base/assert.h"
 
 #include <stdlib.h>
 
-struct snapshot_import {
-	struct snapshot_import_config config;
+struct transfer_import {
+	struct transfer_import_config config;
 	struct frame_parser parser;
 	struct store_build *build; /* NULL before the HEAD frame, unless it was resumed */
 	uint64_t base;
@@ -27,7 +27,7 @@ static bool note_base(void *base, struct bytes key, struct bytes value)
 	return true;
 }
 
-static enum vs_err resume(struct snapshot_import *im)
+static enum vs_err resume(struct transfer_import *im)
 {
 	struct store_build_config bc = {.env = im->config.env,
 					.cache_bytes = im->config.cache_bytes,
@@ -40,10 +40,10 @@ static enum vs_err resume(struct snapshot_import *im)
 		   : store_scan(store_build_store(im->build), NULL, &k, &k, note_base, &im->base);
 }
 
-enum vs_err snapshot_import_open(const struct snapshot_import_config *config,
-				 struct snapshot_import **out)
+enum vs_err transfer_import_open(const struct transfer_import_config *config,
+				 struct transfer_import **out)
 {
-	struct snapshot_import *im = calloc(1, sizeof *im);
+	struct transfer_import *im = calloc(1, sizeof *im);
 	enum vs_err err;
 
 	if (!im)
@@ -51,24 +51,24 @@ enum vs_err snapshot_import_open(const struct snapshot_import_config *config,
 	im->config = *config;
 	err = config->resume ? resume(im) : VS_OK;
 	if (err)
-		snapshot_import_close(im);
+		transfer_import_close(im);
 	else
 		*out = im;
 	return err;
 }
 
-uint64_t snapshot_import_base(const struct snapshot_import *im)
+uint64_t transfer_import_base(const struct transfer_import *im)
 {
 	return im->base;
 }
 
-void snapshot_import_save(struct snapshot_import *im)
+void transfer_import_save(struct transfer_import *im)
 {
 	if (im->build)
 		(void)!store_checkpoint(store_build_store(im->build), NULL);
 }
 
-void snapshot_import_close(struct snapshot_import *im)
+void transfer_import_close(struct transfer_import *im)
 {
 	if (!im)
 		return;
@@ -78,7 +78,7 @@ void snapshot_import_close(struct snapshot_import *im)
 	free(im);
 }
 
-static enum vs_err take_head(struct snapshot_import *im, struct bytes meta)
+static enum vs_err take_head(struct transfer_import *im, struct bytes meta)
 {
 	struct store_build_config bc = {.env = im->config.env,
 					.cache_bytes = im->config.cache_bytes};
@@ -102,14 +102,14 @@ static enum vs_err take_head(struct snapshot_import *im, struct bytes meta)
 	return err == VS_ERR_CONFIG ? VS_ERR_BAD_SNAPSHOT : err;
 }
 
-/* What an earlier snapshot had between the last key and this one is gone. */
-static enum vs_err drop_until(struct snapshot_import *im, struct bytes key)
+/* What an earlier transfer had between the last key and this one is gone. */
+static enum vs_err drop_until(struct transfer_import *im, struct bytes key)
 {
 	return im->config.resume ? store_build_drop(im->build, &im->last, key) : VS_OK;
 }
 
 /* Keys come in ascending order, each once. */
-static enum vs_err follow(struct snapshot_import *im, struct bytes key)
+static enum vs_err follow(struct transfer_import *im, struct bytes key)
 {
 	enum vs_err err;
 
@@ -121,7 +121,7 @@ static enum vs_err follow(struct snapshot_import *im, struct bytes key)
 	return err;
 }
 
-static enum vs_err take_pairs(struct snapshot_import *im, struct bytes meta)
+static enum vs_err take_pairs(struct transfer_import *im, struct bytes meta)
 {
 	struct reader r = reader_of(meta.p, meta.len);
 	enum vs_err err = VS_OK;
@@ -140,7 +140,7 @@ static enum vs_err take_pairs(struct snapshot_import *im, struct bytes meta)
 }
 
 /* The data of a chunk that is only referred to; *data stays NULL when it is lost. */
-static enum vs_err from_base(struct snapshot_import *im, const struct store_chunk *c,
+static enum vs_err from_base(struct transfer_import *im, const struct store_chunk *c,
 			     const void **data)
 {
 	uint8_t table[4 * (FRAME_DATA_MAX / CHECKSUM_BLOCK)];
@@ -158,7 +158,7 @@ static enum vs_err from_base(struct snapshot_import *im, const struct store_chun
 	return VS_OK;
 }
 
-static enum vs_err take_chunk(struct snapshot_import *im, const struct frame *f)
+static enum vs_err take_chunk(struct transfer_import *im, const struct frame *f)
 {
 	const void *data = f->type == FRAME_CHUNK ? f->data.p : NULL;
 	bool kept = f->type == FRAME_BASE && im->config.resume;
@@ -187,7 +187,7 @@ static enum vs_err take_chunk(struct snapshot_import *im, const struct frame *f)
 	return VS_OK;
 }
 
-static enum vs_err take_tail(struct snapshot_import *im, struct bytes meta)
+static enum vs_err take_tail(struct transfer_import *im, struct bytes meta)
 {
 	struct frame_totals t;
 	enum vs_err err = frame_totals_decode(meta, &t);
@@ -200,7 +200,7 @@ static enum vs_err take_tail(struct snapshot_import *im, struct bytes meta)
 	return err;
 }
 
-static enum vs_err take(struct snapshot_import *im, const struct frame *f)
+static enum vs_err take(struct transfer_import *im, const struct frame *f)
 {
 	if (im->ended || (f->type == FRAME_HEAD) != !im->data)
 		return VS_ERR_BAD_SNAPSHOT;
@@ -220,7 +220,7 @@ static enum vs_err take(struct snapshot_import *im, const struct frame *f)
 	}
 }
 
-enum vs_err snapshot_import_write(struct snapshot_import *im, const void *buf, size_t len)
+enum vs_err transfer_import_write(struct transfer_import *im, const void *buf, size_t len)
 {
 	struct bytes in = bytes_of(buf, len);
 	bool whole = true;
@@ -233,13 +233,13 @@ enum vs_err snapshot_import_write(struct snapshot_import *im, const void *buf, s
 		if (!im->failed && whole)
 			im->failed = take(im, &f);
 	}
-	/* what the store calls an impossible pair is damage of the snapshot here */
+	/* what the store calls an impossible pair is damage of the transfer here */
 	if (im->build && (im->failed == VS_ERR_EXIST || im->failed == VS_ERR_CORRUPT_VALUE))
 		im->failed = VS_ERR_BAD_SNAPSHOT;
 	return im->failed;
 }
 
-enum vs_err snapshot_import_finish(struct snapshot_import *im, struct snapshot_import_result *out)
+enum vs_err transfer_import_finish(struct transfer_import *im, struct transfer_import_result *out)
 {
 	struct superblock_counters c;
 	enum vs_err err;
@@ -253,7 +253,7 @@ enum vs_err snapshot_import_finish(struct snapshot_import *im, struct snapshot_i
 		return VS_ERR_BAD_SNAPSHOT;
 	err = store_build_finish(im->build, im->head.index, im->head.term, im->config.hard);
 	if (!err)
-		*out = (struct snapshot_import_result){im->head,
+		*out = (struct transfer_import_result){im->head,
 						       im->totals.lost + im->lost_in_base};
 	return err;
 }

@@ -1,8 +1,8 @@
 /*
- * test_snapshot: a store that was filled by a random workload, written as a
- * snapshot and made again from it: whole, in pieces, damaged, interrupted.
+ * test_transfer: a store that was filled by a random workload, written as a
+ * transfer and made again from it: whole, in pieces, damaged, interrupted.
  */
-#include "engine/snapshot/snapshot.h"
+#include "engine/transfer/transfer.h"
 #include "tests/lib/verify.h"
 #include "tests/lib/work.h"
 
@@ -31,7 +31,8 @@ static void stream_add(struct stream *s, const void *p, size_t n)
 }
 
 /* Read to the end in pieces of at most `piece` bytes. */
-static enum vs_err read_all(struct snapshot *x, size_t piece, struct rnd *rnd, struct stream *out)
+static enum vs_err read_all(struct transfer_export *x, size_t piece, struct rnd *rnd,
+			    struct stream *out)
 {
 	uint8_t *buf = malloc(piece);
 	size_t n, got;
@@ -40,7 +41,7 @@ static enum vs_err read_all(struct snapshot *x, size_t piece, struct rnd *rnd, s
 	assert_non_null(buf);
 	do {
 		n = 1 + rnd_below(rnd, piece);
-		err = snapshot_read(x, buf, n, &got);
+		err = transfer_export_read(x, buf, n, &got);
 		if (!err)
 			stream_add(out, buf, got);
 	} while (!err && got == n);
@@ -48,40 +49,40 @@ static enum vs_err read_all(struct snapshot *x, size_t piece, struct rnd *rnd, s
 	return err;
 }
 
-static struct stream snapshot_of(struct store *s, const struct snapshot_config *config)
+static struct stream export_of(struct store *s, const struct transfer_export_config *config)
 {
 	struct stream out = {NULL, 0, 0};
 	struct rnd rnd = rnd_of(1);
 	struct store_pin *pin;
-	struct snapshot *x;
+	struct transfer_export *x;
 
 	assert_int_equal(store_pin(s, true, &pin), VS_OK);
-	assert_int_equal(snapshot_open(s, pin, config, &x), VS_OK);
+	assert_int_equal(transfer_export_open(s, pin, config, &x), VS_OK);
 	assert_int_equal(read_all(x, 100000, &rnd, &out), VS_OK);
-	snapshot_close(x);
+	transfer_export_close(x);
 	store_unpin(s, pin);
 	return out;
 }
 
 /* Push the stream in pieces; the first error. */
-static enum vs_err import(struct env_mem *m, const struct snapshot_import_config *more,
+static enum vs_err import(struct env_mem *m, const struct transfer_import_config *more,
 			  const uint8_t *b, size_t len, size_t piece,
-			  struct snapshot_import_result *out)
+			  struct transfer_import_result *out)
 {
-	struct snapshot_import_config c = more ? *more : (struct snapshot_import_config){.env = 0};
-	struct snapshot_import *im;
+	struct transfer_import_config c = more ? *more : (struct transfer_import_config){.env = 0};
+	struct transfer_import *im;
 	enum vs_err err = VS_OK;
 
 	c.env = env_mem_env(m);
 	c.cache_bytes = WORK_CACHE;
-	assert_int_equal(snapshot_import_open(&c, &im), VS_OK);
+	assert_int_equal(transfer_import_open(&c, &im), VS_OK);
 	for (size_t off = 0, n; off < len && !err; off += n) {
 		n = len - off < piece ? len - off : piece;
-		err = snapshot_import_write(im, b + off, n);
+		err = transfer_import_write(im, b + off, n);
 	}
 	if (!err)
-		err = snapshot_import_finish(im, out);
-	snapshot_import_close(im);
+		err = transfer_import_finish(im, out);
+	transfer_import_close(im);
 	return err;
 }
 
@@ -129,14 +130,14 @@ static void test_round_trip(void **state)
 	for (uint64_t seed = 1; seed <= 6; seed++) {
 		struct work *w = filled(seed, 60 * (int)seed);
 		struct env_mem *m = env_mem_new(seed);
-		struct snapshot_import_result r;
+		struct transfer_import_result r;
 		struct store_stats was, is;
 		struct txn_result res;
 		struct store *s;
 		struct key k;
 		struct txn t;
 		uint64_t digest = digest_of(w->s);
-		struct stream x = snapshot_of(w->s, NULL);
+		struct stream x = export_of(w->s, NULL);
 
 		store_stats(w->s, &was);
 		assert_int_equal(import(m, NULL, x.b, x.len, 1 + 37 * seed * seed, &r), VS_OK);
@@ -147,7 +148,7 @@ static void test_round_trip(void **state)
 		store_stats(s, &is);
 		assert_true(is.state_hash == was.state_hash && is.cluster_id == was.cluster_id);
 		assert_int_equal(is.chunk_bytes, was.chunk_bytes);
-		/* the log goes on behind the snapshot: the first record begins a term */
+		/* the log goes on behind the transfer: the first record begins a term */
 		assert_int_equal(is.last_index, r.head.index + 1);
 		assert_int_equal(is.term, r.head.term + 1);
 		verify(s);
@@ -177,28 +178,28 @@ static void test_resume_while_writing(void **state)
 	struct stream all = {NULL, 0, 0};
 	struct rnd rnd = rnd_of(3);
 	struct store_pin *pin;
-	struct snapshot *x;
+	struct transfer_export *x;
 
 	(void)state;
 	assert_int_equal(store_pin(w->s, true, &pin), VS_OK);
-	assert_int_equal(snapshot_open(w->s, pin, NULL, &x), VS_OK);
+	assert_int_equal(transfer_export_open(w->s, pin, NULL, &x), VS_OK);
 	assert_int_equal(read_all(x, 1u << 20, &rnd, &all), VS_OK);
-	snapshot_close(x);
+	transfer_export_close(x);
 	for (int round = 0; round < 40; round++) {
 		struct stream rest = {NULL, 0, 0};
 		uint64_t off = rnd_below(&rnd, all.len + 1);
 
 		for (int i = 0; i < 20; i++)
 			assert_int_equal(work_do(w, work_random_op(w, 4)), VS_OK);
-		assert_int_equal(snapshot_open(w->s, pin, NULL, &x), VS_OK);
-		assert_int_equal(snapshot_skip(x, off / 2), VS_OK);
-		assert_int_equal(snapshot_skip(x, off), VS_OK);
+		assert_int_equal(transfer_export_open(w->s, pin, NULL, &x), VS_OK);
+		assert_int_equal(transfer_export_skip(x, off / 2), VS_OK);
+		assert_int_equal(transfer_export_skip(x, off), VS_OK);
 		assert_int_equal(read_all(x, 5000, &rnd, &rest), VS_OK);
 		assert_int_equal(rest.len, all.len - off);
 		if (rest.len)
 			assert_memory_equal(rest.b, all.b + off, rest.len);
-		assert_int_equal(snapshot_skip(x, all.len + 1), VS_ERR_RANGE);
-		snapshot_close(x);
+		assert_int_equal(transfer_export_skip(x, all.len + 1), VS_ERR_RANGE);
+		transfer_export_close(x);
 		free(rest.b);
 	}
 	store_unpin(w->s, pin);
@@ -211,9 +212,9 @@ static void test_resume_while_writing(void **state)
 static void test_damaged_stream(void **state)
 {
 	struct work *w = filled(8, 60);
-	struct stream x = snapshot_of(w->s, NULL);
+	struct stream x = export_of(w->s, NULL);
 	struct env_mem *m = env_mem_new(1);
-	struct snapshot_import_result r;
+	struct transfer_import_result r;
 	struct rnd rnd = rnd_of(9);
 	struct store *s;
 
@@ -254,9 +255,9 @@ static void test_damaged_stream(void **state)
 static void test_crash(void **state)
 {
 	struct work *w = filled(10, 25);
-	struct stream x = snapshot_of(w->s, NULL);
+	struct stream x = export_of(w->s, NULL);
 	uint64_t digest = digest_of(w->s), whole = 0, unfinished = 0;
-	struct snapshot_import_result r;
+	struct transfer_import_result r;
 	enum vs_err err = VS_ERR_STOPPED;
 
 	(void)state;
@@ -354,26 +355,26 @@ static void test_lost_chunk(void **state)
 {
 	struct work *w = filled(11, 40);
 	struct loss loss = {0, 0, 0};
-	struct snapshot_config lenient = {.lost = note_loss, .arg = &loss};
+	struct transfer_export_config lenient = {.lost = note_loss, .arg = &loss};
 	uint64_t good = put_chunk(w->s, 0xa1), bad = put_chunk(w->s, 0xb2);
 	uint8_t *buf = malloc(WORK_CHUNK);
 	struct stream x, out = {NULL, 0, 0};
 	struct env_mem *m = env_mem_new(1);
-	struct snapshot_import_result r;
+	struct transfer_import_result r;
 	struct rnd rnd = rnd_of(1);
 	struct store_pin *pin;
-	struct snapshot *strict;
+	struct transfer_export *strict;
 	struct store *s;
 
 	(void)state;
 	assert_int_equal(store_sync(w->s, bad), VS_OK);
 	damage_run(w->m, 0xb2);
 	assert_int_equal(store_pin(w->s, true, &pin), VS_OK);
-	assert_int_equal(snapshot_open(w->s, pin, NULL, &strict), VS_OK);
+	assert_int_equal(transfer_export_open(w->s, pin, NULL, &strict), VS_OK);
 	assert_int_equal(read_all(strict, 4096, &rnd, &out), VS_ERR_CORRUPT_CHUNK);
-	snapshot_close(strict);
+	transfer_export_close(strict);
 	store_unpin(w->s, pin);
-	x = snapshot_of(w->s, &lenient);
+	x = export_of(w->s, &lenient);
 	assert_int_equal(loss.count, 1);
 	assert_true(loss.index == bad && loss.data_off == 0);
 	assert_int_equal(import(m, NULL, x.b, x.len, 1000, &r), VS_OK);
@@ -382,9 +383,9 @@ static void test_lost_chunk(void **state)
 	assert_int_equal(store_chunk_read(s, good, 0, 0, buf, WORK_CHUNK), VS_OK);
 	assert_int_equal(buf[WORK_CHUNK - 1], 0xa1);
 	assert_int_equal(store_chunk_read(s, bad, 0, 0, buf, WORK_CHUNK), VS_ERR_CORRUPT_CHUNK);
-	/* what is lost stays lost, and says so, in a snapshot of the copy */
+	/* what is lost stays lost, and says so, in a transfer of the copy */
 	free(x.b);
-	x = snapshot_of(s, &lenient);
+	x = export_of(s, &lenient);
 	assert_int_equal(loss.count, 2);
 	assert_int_equal(store_close(s), VS_OK);
 	env_mem_free(m);
@@ -420,12 +421,12 @@ static enum vs_err from_base(void *arg, const struct store_chunk *c, void *buf)
 static void test_base(void **state)
 {
 	struct work *w = filled(12, 150);
-	struct stream first = snapshot_of(w->s, NULL), second, again;
+	struct stream first = export_of(w->s, NULL), second, again;
 	struct env_mem *m1 = env_mem_new(1), *m2 = env_mem_new(2), *m3 = env_mem_new(3);
-	struct snapshot_config since = {.base_index = 0};
+	struct transfer_export_config since = {.base_index = 0};
 	struct base base = {.s = NULL};
-	struct snapshot_import_config c = {.base = from_base, .arg = &base};
-	struct snapshot_import_result r;
+	struct transfer_import_config c = {.base = from_base, .arg = &base};
+	struct transfer_import_result r;
 	struct store *s;
 
 	(void)state;
@@ -435,8 +436,8 @@ static void test_base(void **state)
 	for (int i = 0; i < 30; i++)
 		assert_int_equal(work_do(w, work_random_op(w, 1)), VS_OK);
 	(void)put_chunk(w->s, 1);
-	second = snapshot_of(w->s, &since);
-	again = snapshot_of(w->s, NULL);
+	second = export_of(w->s, &since);
+	again = export_of(w->s, NULL);
 	assert_true(second.len < again.len);
 	assert_int_equal(import(m2, NULL, second.b, second.len, 100000, &r), VS_ERR_BAD_SNAPSHOT);
 	assert_int_equal(import(m2, &c, second.b, second.len, 100000, &r), VS_OK);
@@ -458,15 +459,15 @@ static void test_base(void **state)
 	free(again.b);
 }
 
-/* A replica replaces its store: term and vote stay, its log goes on behind the snapshot. */
+/* A replica replaces its store: term and vote stay, its log goes on behind the transfer. */
 static void test_member(void **state)
 {
 	struct work *w = filled(14, 100);
-	struct stream x = snapshot_of(w->s, NULL);
+	struct stream x = export_of(w->s, NULL);
 	struct replog_hard hard = {.term = 77, .vote = 3, .era = 2};
-	struct snapshot_import_config c = {.hard = &hard};
+	struct transfer_import_config c = {.hard = &hard};
 	struct env_mem *m = env_mem_new(1);
-	struct snapshot_import_result r;
+	struct transfer_import_result r;
 	struct replog_entry e = {.type = LOG_NOOP, .term = 77};
 	struct replog_write write = {.entries = &e, .count = 1};
 	struct replog_outcome out;
@@ -507,9 +508,9 @@ static void test_member(void **state)
 static void test_places(void **state)
 {
 	struct work *w = filled(13, 10);
-	struct stream x = snapshot_of(w->s, NULL);
+	struct stream x = export_of(w->s, NULL);
 	struct env_mem *m = env_mem_new(1);
-	struct snapshot_import_result r;
+	struct transfer_import_result r;
 	struct env_file *f;
 
 	(void)state;

@@ -1,13 +1,13 @@
 /* Reading a named snapshot: a merge of the live keys with their saved versions. */
-#include "engine/store/history_int.h"
+#include "engine/store/snapshot_int.h"
 
 #include <stdlib.h>
 
 #define BURST 128u /* keys per hold of the lock */
 #define AFTER_ALL_TAGS UINT32_MAX
 
-enum vs_err history_open(struct store *s, const struct store_pin *base, uint64_t id,
-			 struct store_pin **out)
+enum vs_err snapshot_view_open(struct store *s, const struct store_pin *base, uint64_t id,
+			       struct store_pin **out)
 {
 	struct store_pin *view = calloc(1, sizeof *view);
 	struct store_pair record;
@@ -19,7 +19,7 @@ enum vs_err history_open(struct store *s, const struct store_pin *base, uint64_t
 	key_u64(&k, KEY_SNAPSHOT, id);
 	err = store_find(s, base, &k, &record);
 	if (!err)
-		err = catalog_decode(pair_value(&record), &view->snapshot);
+		err = snapshot_record_decode(pair_value(&record), &view->snapshot);
 	if (!err && (!id || view->snapshot.id != id))
 		err = VS_ERR_CORRUPT_VALUE;
 	if (err) {
@@ -32,7 +32,7 @@ enum vs_err history_open(struct store *s, const struct store_pin *base, uint64_t
 	return VS_OK;
 }
 
-void history_close(struct store_pin *view)
+void snapshot_view_close(struct store_pin *view)
 {
 	vs_assert(!view || view->snapshot.id);
 	free(view);
@@ -86,9 +86,9 @@ static enum vs_err start(struct merge *m, struct bytes first)
 	return err;
 }
 
-enum vs_err history_scan_run(struct store *s, const struct store_pin *view, struct bytes prefix,
-			     struct key *next, keyspace_scan_fn each, void *arg,
-			     struct tree_ref *miss, bool *done)
+enum vs_err snapshot_scan_run(struct store *s, const struct store_pin *view, struct bytes prefix,
+			      struct key *next, keyspace_scan_fn each, void *arg,
+			      struct tree_ref *miss, bool *done)
 {
 	struct merge m = {.miss = miss};
 	enum vs_err err;
@@ -111,7 +111,7 @@ enum vs_err history_scan_run(struct store *s, const struct store_pin *view, stru
 			break;
 		if (key_is_version_of(m.versions.key, key))
 			value = version_value(m.versions.value);
-		*done = value.p && history_covers(&view->snapshot, key) && !each(arg, key, value);
+		*done = value.p && snapshot_covers(&view->snapshot, key) && !each(arg, key, value);
 		if (*done)
 			break;
 		key_set(next, key);

@@ -1,5 +1,5 @@
 /* Taking and deleting named snapshots, by hand and on a schedule. */
-#include "engine/snapshot/named.h"
+#include "engine/snapshot/snapshots.h"
 
 #include <stdio.h>
 #include <time.h>
@@ -15,19 +15,19 @@
 static const struct {
 	const char *name, *format;
 	uint64_t seconds;
-} periods[NAMED_PERIODS] = {
+} periods[SNAPSHOT_PERIODS] = {
 	{"manual", NULL, 0},
 	{"hourly", "YYYY-MM-DDTHH", HOUR_S},
 	{"daily", "YYYY-MM-DD", 24 * HOUR_S},
 	{"weekly", "YYYY-MM-DD", 168 * HOUR_S},
 };
 
-const char *named_period_name(uint32_t period)
+const char *snapshot_period_name(uint32_t period)
 {
-	return periods[period < NAMED_PERIODS ? period : NAMED_MANUAL].name;
+	return periods[period < SNAPSHOT_PERIODS ? period : SNAPSHOT_MANUAL].name;
 }
 
-const char *named_invalid(struct bytes name)
+const char *snapshot_name_invalid(struct bytes name)
 {
 	const uint8_t *p = name.p;
 
@@ -56,7 +56,7 @@ static enum vs_err commit(struct store *s, const struct txn *t, uint64_t *index)
 struct creation {
 	struct store *s;
 	struct txn txn;
-	struct named_snapshot *snapshot;
+	struct snapshot_record *snapshot;
 	uint32_t candidates;
 };
 
@@ -74,7 +74,7 @@ static enum vs_err note_unused(void *arg, struct bytes key, struct bytes value)
 	uint64_t content;
 	enum vs_err err;
 
-	if (c->snapshot->unused_count == HISTORY_UNUSED_MAX || !c->candidates-- || key.len < 9)
+	if (c->snapshot->unused_count == SNAPSHOT_UNUSED_MAX || !c->candidates-- || key.len < 9)
 		return VS_ERR_END;
 	key_set(&proof, key);
 	content = get_be64(proof.b + key.len - 8);
@@ -101,10 +101,10 @@ static enum vs_err note_unused(void *arg, struct bytes key, struct bytes value)
 static enum vs_err create_once(struct creation *c, struct bytes name, uint32_t attempt)
 {
 	static const enum key_kind kinds[] = {KEY_GARBAGE, KEY_UNLINKED, KEY_PENDING_CONTENT};
-	struct catalog catalog;
-	enum vs_err err = catalog_load(c->s, NULL, &catalog);
+	struct snapshot_catalog catalog;
+	enum vs_err err = snapshot_catalog_load(c->s, NULL, &catalog);
 
-	if (!err && catalog_find(&catalog, name))
+	if (!err && snapshot_catalog_find(&catalog, name))
 		err = VS_ERR_EXIST;
 	txn_reset(&c->txn);
 	c->snapshot->unused_count = 0;
@@ -116,20 +116,20 @@ static enum vs_err create_once(struct creation *c, struct bytes name, uint32_t a
 		err = store_walk_kind(c->s, NULL, kinds[i], note_unused, c);
 	}
 	if (!err)
-		err = catalog_txn_add(c->s, &c->txn, &catalog, c->snapshot);
-	catalog_free(&catalog);
+		err = snapshot_txn_add(c->s, &c->txn, &catalog, c->snapshot);
+	snapshot_catalog_free(&catalog);
 	return err ? err : commit(c->s, &c->txn, &c->snapshot->index);
 }
 
-enum vs_err named_create(struct store *s, struct bytes name, enum named_period period,
-			 struct named_snapshot *out)
+enum vs_err snapshot_create(struct store *s, struct bytes name, enum snapshot_period period,
+			    struct snapshot_record *out)
 {
 	struct creation c = {.s = s, .snapshot = out};
 	enum vs_err err = VS_ERR_COND;
 
-	if (named_invalid(name))
+	if (snapshot_name_invalid(name))
 		return VS_ERR_INVAL;
-	*out = (struct named_snapshot){.period = (uint8_t)period};
+	*out = (struct snapshot_record){.period = (uint8_t)period};
 	memcpy(out->name, name.p, name.len);
 	txn_init(&c.txn);
 	for (uint32_t attempt = 0; err == VS_ERR_COND; attempt++)
@@ -138,8 +138,8 @@ enum vs_err named_create(struct store *s, struct bytes name, enum named_period p
 	return err;
 }
 
-static enum vs_err remove_snapshot(struct store *s, const struct catalog *catalog,
-				   const struct named_snapshot *snapshot)
+static enum vs_err remove_snapshot(struct store *s, const struct snapshot_catalog *catalog,
+				   const struct snapshot_record *snapshot)
 {
 	struct txn t;
 	enum vs_err err;
@@ -147,37 +147,37 @@ static enum vs_err remove_snapshot(struct store *s, const struct catalog *catalo
 	if (!snapshot)
 		return VS_ERR_NOENT;
 	txn_init(&t);
-	catalog_txn_remove(&t, catalog, snapshot->id);
+	snapshot_txn_remove(&t, catalog, snapshot->id);
 	err = commit(s, &t, NULL);
 	txn_fini(&t);
 	return err;
 }
 
-enum vs_err named_delete(struct store *s, struct bytes name)
+enum vs_err snapshot_delete(struct store *s, struct bytes name)
 {
-	struct catalog catalog;
+	struct snapshot_catalog catalog;
 	enum vs_err err;
 
 	do {
-		err = catalog_load(s, NULL, &catalog);
+		err = snapshot_catalog_load(s, NULL, &catalog);
 		if (!err)
-			err = remove_snapshot(s, &catalog, catalog_find(&catalog, name));
-		catalog_free(&catalog);
+			err = remove_snapshot(s, &catalog, snapshot_catalog_find(&catalog, name));
+		snapshot_catalog_free(&catalog);
 	} while (err == VS_ERR_COND);
 	return err;
 }
 
-enum vs_err named_find(struct store *s, struct bytes name, struct named_snapshot *out)
+enum vs_err snapshot_find(struct store *s, struct bytes name, struct snapshot_record *out)
 {
-	struct catalog catalog;
-	enum vs_err err = catalog_load(s, NULL, &catalog);
-	const struct named_snapshot *found = err ? NULL : catalog_find(&catalog, name);
+	struct snapshot_catalog catalog;
+	enum vs_err err = snapshot_catalog_load(s, NULL, &catalog);
+	const struct snapshot_record *found = err ? NULL : snapshot_catalog_find(&catalog, name);
 
 	if (found)
 		*out = *found;
 	else if (!err)
 		err = VS_ERR_NOENT;
-	catalog_free(&catalog);
+	snapshot_catalog_free(&catalog);
 	return err;
 }
 
@@ -189,34 +189,34 @@ static void schedule_key(struct key *k)
 	key_text(k, KEY_SYSTEM, bytes_of(name, sizeof name - 1));
 }
 
-enum vs_err named_schedule_get(struct store *s, struct named_schedule *out)
+enum vs_err snapshot_schedule_get(struct store *s, struct snapshot_schedule *out)
 {
-	uint8_t value[4 * NAMED_PERIODS] = {0};
+	uint8_t value[4 * SNAPSHOT_PERIODS] = {0};
 	struct key k;
 	size_t len;
 	enum vs_err err;
 
 	schedule_key(&k);
 	err = store_get(s, &k, value, sizeof value, &len);
-	for (size_t p = 0; p < NAMED_PERIODS; p++)
+	for (size_t p = 0; p < SNAPSHOT_PERIODS; p++)
 		out->keep[p] = get_le32(value + 4 * p);
 	return err == VS_ERR_NOENT ? VS_OK : err;
 }
 
-enum vs_err named_schedule_set(struct store *s, const struct named_schedule *schedule)
+enum vs_err snapshot_schedule_set(struct store *s, const struct snapshot_schedule *schedule)
 {
-	uint8_t value[4 * NAMED_PERIODS] = {0};
+	uint8_t value[4 * SNAPSHOT_PERIODS] = {0};
 	uint64_t total = 0;
 	struct key k;
 	struct txn t;
 	enum vs_err err;
 
-	for (size_t p = NAMED_HOURLY; p < NAMED_PERIODS; p++) {
+	for (size_t p = SNAPSHOT_HOURLY; p < SNAPSHOT_PERIODS; p++) {
 		put_le32(value + 4 * p, schedule->keep[p]);
 		total += schedule->keep[p];
 	}
 	/* A new snapshot is taken before the oldest is deleted. */
-	if (total >= HISTORY_SNAPSHOTS_MAX)
+	if (total >= SNAPSHOTS_MAX)
 		return VS_ERR_MLINK;
 	schedule_key(&k);
 	txn_init(&t);
@@ -228,7 +228,7 @@ enum vs_err named_schedule_set(struct store *s, const struct named_schedule *sch
 }
 
 /* The name is the start of the period, so a restart or a new leader takes no second one. */
-static bool due_name(struct store *s, enum named_period period, char name[DUE_NAME_MAX])
+static bool due_name(struct store *s, enum snapshot_period period, char name[DUE_NAME_MAX])
 {
 	uint64_t now = store_now_ns(s) / NS_PER_S, length = periods[period].seconds;
 	time_t start = (time_t)(now - (now + length - MONDAY_S % length) % length);
@@ -242,18 +242,18 @@ static bool due_name(struct store *s, enum named_period period, char name[DUE_NA
 	return true;
 }
 
-enum vs_err named_schedule_missing(struct store *s, bool *missing)
+enum vs_err snapshot_schedule_missing(struct store *s, bool *missing)
 {
-	struct named_schedule schedule;
-	enum vs_err err = named_schedule_get(s, &schedule);
+	struct snapshot_schedule schedule;
+	enum vs_err err = snapshot_schedule_get(s, &schedule);
 
-	for (enum named_period p = NAMED_HOURLY; !err && p < NAMED_PERIODS; p++) {
-		struct named_snapshot snapshot;
+	for (enum snapshot_period p = SNAPSHOT_HOURLY; !err && p < SNAPSHOT_PERIODS; p++) {
+		struct snapshot_record snapshot;
 		char name[DUE_NAME_MAX];
 
 		if (schedule.keep[p])
 			err = due_name(s, p, name)
-				      ? named_find(s, bytes_of(name, strlen(name)), &snapshot)
+				      ? snapshot_find(s, bytes_of(name, strlen(name)), &snapshot)
 				      : VS_ERR_RANGE;
 	}
 	if (err && err != VS_ERR_NOENT)
@@ -262,44 +262,44 @@ enum vs_err named_schedule_missing(struct store *s, bool *missing)
 	return VS_OK;
 }
 
-static enum vs_err take_due(struct store *s, enum named_period period)
+static enum vs_err take_due(struct store *s, enum snapshot_period period)
 {
-	struct named_snapshot snapshot;
+	struct snapshot_record snapshot;
 	char name[DUE_NAME_MAX];
 	enum vs_err err;
 
 	if (!due_name(s, period, name))
 		return VS_ERR_RANGE;
-	err = named_create(s, bytes_of(name, strlen(name)), period, &snapshot);
+	err = snapshot_create(s, bytes_of(name, strlen(name)), period, &snapshot);
 	return err == VS_ERR_EXIST ? VS_OK : err;
 }
 
-static enum vs_err expire(struct store *s, enum named_period period, uint32_t keep)
+static enum vs_err expire(struct store *s, enum snapshot_period period, uint32_t keep)
 {
 	enum vs_err err;
 
 	do {
-		const struct named_snapshot *oldest = NULL;
-		struct catalog catalog;
+		const struct snapshot_record *oldest = NULL;
+		struct snapshot_catalog catalog;
 		uint32_t count = 0;
 
-		err = catalog_load(s, NULL, &catalog);
+		err = snapshot_catalog_load(s, NULL, &catalog);
 		for (uint32_t i = catalog.count; !err && i-- > 0;)
 			if (catalog.snapshots[i].period == period && ++count > keep)
 				oldest = &catalog.snapshots[i];
 		if (!err)
 			err = remove_snapshot(s, &catalog, oldest);
-		catalog_free(&catalog);
+		snapshot_catalog_free(&catalog);
 	} while (!err || err == VS_ERR_COND);
 	return err == VS_ERR_NOENT ? VS_OK : err;
 }
 
-enum vs_err named_schedule_run(struct store *s)
+enum vs_err snapshot_schedule_run(struct store *s)
 {
-	struct named_schedule schedule;
-	enum vs_err err = named_schedule_get(s, &schedule), not_taken = VS_OK;
+	struct snapshot_schedule schedule;
+	enum vs_err err = snapshot_schedule_get(s, &schedule), not_taken = VS_OK;
 
-	for (enum named_period p = NAMED_HOURLY; !err && p < NAMED_PERIODS; p++) {
+	for (enum snapshot_period p = SNAPSHOT_HOURLY; !err && p < SNAPSHOT_PERIODS; p++) {
 		if (!schedule.keep[p])
 			continue;
 		if (!not_taken)

@@ -1,14 +1,14 @@
 /*
- * snapshot_format: the bytes of a snapshot: what it consists of, and how a piece of it
+ * transfer_format: the bytes of a transfer: what it consists of, and how a piece of it
  * is told from damage.
  *
- * A snapshot is a stream of frames, each with a header, meta and data
+ * A transfer is a stream of frames, each with a header, meta and data
  * (little-endian):
  *    0 u32 magic "VSX1"   4 u8 type   5 three bytes 0
  *    8 u64 where the frame starts in the stream
  *   16 u32 meta length   20 u32 data length   24 u32 CRC32C of meta
  *   28 u32 CRC32C of bytes 0..27, continued from that of the frame before
- * so that a frame left out, repeated or of another snapshot is noticed.  A
+ * so that a frame left out, repeated or of another transfer is noticed.  A
  * length is believed only after the header verified; data is covered by the
  * checksum table in the meta.
  *
@@ -18,7 +18,7 @@
  *   CHUNK   u64 index, u32 data offset, u32 length, u32 references, one CRC32C
  *           for each 4096 bytes of data; data
  *   LOST    as CHUNK without data: it is in the tier, or was damaged at the source
- *   BASE    as CHUNK without data: it is in the snapshot this one is based on
+ *   BASE    as CHUNK without data: it is in the transfer this one is based on
  *   TAIL    struct frame_totals
  * PAIRS and chunks are in key order, a chunk standing where its 'C' key would.
  * The place of a chunk in the log is no part of it: it differs between
@@ -26,8 +26,8 @@
  *
  * Thread rule: pure.
  */
-#ifndef VS_ENGINE_SNAPSHOT_FORMAT_H
-#define VS_ENGINE_SNAPSHOT_FORMAT_H
+#ifndef VS_ENGINE_TRANSFER_FORMAT_H
+#define VS_ENGINE_TRANSFER_FORMAT_H
 
 #include "engine/store/store_build.h"
 

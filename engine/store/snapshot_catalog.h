@@ -1,5 +1,5 @@
 /*
- * history: named snapshots, as part of the replicated state.
+ * snapshot_catalog: named snapshots, as part of the replicated state.
  *
  * Taking a snapshot only adds a record to the catalog.  When a transaction first changes a key
  * of the file system after that, apply saves the old value as a *version*, tagged with the id of
@@ -19,88 +19,91 @@
  *
  * Thread rule: thread-safe.
  */
-#ifndef VS_ENGINE_HISTORY_H
-#define VS_ENGINE_HISTORY_H
+#ifndef VS_ENGINE_SNAPSHOT_CATALOG_H
+#define VS_ENGINE_SNAPSHOT_CATALOG_H
 
 #include "engine/store/walk.h"
 
-#define HISTORY_SNAPSHOTS_MAX 1024u
-#define HISTORY_UNUSED_MAX 64u
+#define SNAPSHOTS_MAX 1024u
+#define SNAPSHOT_UNUSED_MAX 64u
 /* A snapshot id and an object id together fit the 63 low bits of an inode number. */
-#define HISTORY_ID_BITS 23u
-#define HISTORY_OBJECT_BITS 40u
+#define SNAPSHOT_ID_BITS 23u
+#define SNAPSHOT_OBJECT_BITS 40u
 
-struct named_snapshot {
+struct snapshot_record {
 	uint64_t id;         /* counts up from 1, never reused */
 	uint64_t index;      /* of the log entry that took it */
 	uint64_t created_ns; /* since 1970 */
 	uint64_t ids_end;    /* ids from here on were allocated later */
 	uint8_t period;      /* of the schedule that took it; 0: taken by hand */
 	uint8_t unused_count;
-	uint64_t unused[HISTORY_UNUSED_MAX]; /* contents that belonged to no named file */
+	uint64_t unused[SNAPSHOT_UNUSED_MAX]; /* contents that belonged to no named file */
 	char name[KEY_NAME_MAX + 1];
 };
 
-/* --- the catalog (history_catalog.c) --- */
+/* --- the catalog (snapshot_catalog.c) --- */
 
-struct catalog {
-	struct named_snapshot *snapshots; /* oldest first */
+struct snapshot_catalog {
+	struct snapshot_record *snapshots; /* oldest first */
 	uint32_t count;
-	struct named_snapshot head; /* all zero if no snapshot was ever taken */
+	struct snapshot_record head; /* all zero if no snapshot was ever taken */
 };
 
-static inline uint64_t history_last_id(const struct named_snapshot *head)
+static inline uint64_t snapshot_last_id(const struct snapshot_record *head)
 {
 	return head->created_ns;
 }
 
 /* VS_ERR_CORRUPT_VALUE. */
-enum vs_err VS_MUST_USE catalog_decode(struct bytes value, struct named_snapshot *out);
-/* Call catalog_free after an error, too.  The errors of store_walk and catalog_decode. */
-enum vs_err VS_MUST_USE catalog_load(struct store *s, const struct store_pin *pin,
-				     struct catalog *out);
-void catalog_free(struct catalog *c);
+enum vs_err VS_MUST_USE snapshot_record_decode(struct bytes value, struct snapshot_record *out);
+/* Call snapshot_catalog_free after an error, too.  The errors of store_walk and
+ * snapshot_record_decode. */
+enum vs_err VS_MUST_USE snapshot_catalog_load(struct store *s, const struct store_pin *pin,
+					      struct snapshot_catalog *out);
+void snapshot_catalog_free(struct snapshot_catalog *c);
 /* NULL if there is no such snapshot. */
-const struct named_snapshot *catalog_find(const struct catalog *c, struct bytes name);
+const struct snapshot_record *snapshot_catalog_find(const struct snapshot_catalog *c,
+						    struct bytes name);
 
 /*
  * Add to t the creation of *snapshot, whose id and ids_end are filled in, or the deletion of one
  * of c's snapshots.  t fails with VS_ERR_COND if c is out of date.  VS_ERR_MLINK: too many
  * snapshots; VS_ERR_RANGE: the ids are used up.
  */
-enum vs_err VS_MUST_USE catalog_txn_add(struct store *s, struct txn *t, const struct catalog *c,
-					struct named_snapshot *snapshot);
-void catalog_txn_remove(struct txn *t, const struct catalog *c, uint64_t id);
+enum vs_err VS_MUST_USE snapshot_txn_add(struct store *s, struct txn *t,
+					 const struct snapshot_catalog *c,
+					 struct snapshot_record *snapshot);
+void snapshot_txn_remove(struct txn *t, const struct snapshot_catalog *c, uint64_t id);
 
 /* Whether a snapshot can contain key. */
-bool history_covers(const struct named_snapshot *snapshot, struct bytes key);
+bool snapshot_covers(const struct snapshot_record *snapshot, struct bytes key);
 
-/* --- reading (history_view.c) --- */
+/* --- reading (snapshot_view.c) --- */
 
 /*
  * Open a view of snapshot id, to be passed wherever a pin is.  It reads from base, which outlives
  * it, or from the working state if base is NULL.  It holds no space: once the snapshot is
  * deleted, reads fail with VS_ERR_STALE, as this function does.  VS_ERR_NOMEM.
  */
-enum vs_err VS_MUST_USE history_open(struct store *s, const struct store_pin *base, uint64_t id,
-				     struct store_pin **out);
-void history_close(struct store_pin *view); /* may be NULL */
+enum vs_err VS_MUST_USE snapshot_view_open(struct store *s, const struct store_pin *base,
+					   uint64_t id, struct store_pin **out);
+void snapshot_view_close(struct store_pin *view); /* may be NULL */
 
-/* --- space (history_prune.c) --- */
+/* --- space (snapshot_prune.c) --- */
 
 /* Space that only snapshots keep allocated: data and metadata. */
-struct history_usage {
+struct snapshot_usage {
 	uint64_t held_bytes;      /* used by this snapshot, and possibly by others */
 	uint64_t exclusive_bytes; /* used by no other: deleting it frees this much */
 };
 
 /* Fill out[0..c->count).  Reads all versions; approximate while files change. */
-enum vs_err VS_MUST_USE history_usage(struct store *s, const struct catalog *c,
-				      const struct vs_progress *progress,
-				      struct history_usage *out);
+enum vs_err VS_MUST_USE snapshot_usage(struct store *s, const struct snapshot_catalog *c,
+				       const struct vs_progress *progress,
+				       struct snapshot_usage *out);
 /* Whether some member's disk is full.  Deletes that add versions are then limited. */
-void history_set_group_full(struct store *s, bool full);
+void store_set_group_full(struct store *s, bool full);
 /* One bounded step of pruning.  *more: call again.  The errors of store_propose. */
-enum vs_err VS_MUST_USE history_prune_step(struct store *s, bool *more);
+enum vs_err VS_MUST_USE snapshot_prune_step(struct store *s, bool *more);
 
 #endif
