@@ -182,10 +182,10 @@ static void on_applied(void *arg, const struct log_record *rec)
 {
 	const struct replica *r = arg;
 
-	r->observe(r->observe_arg, rec->meta);
+	txn_decode_effects(rec->meta, r->observe, r->observe_arg);
 }
 
-void replica_set_observer(struct replica *r, replica_observer_fn observe, void *arg)
+void replica_set_observer(struct replica *r, txn_effect_fn observe, void *arg)
 {
 	if (!r->cluster)
 		return;

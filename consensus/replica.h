@@ -59,12 +59,11 @@ enum vs_err VS_MUST_USE replica_barrier(struct replica *r);
 /* --- changes by other nodes --- */
 
 /*
- * Report each transaction of another node that took effect, in log order.  observe runs in the
- * thread that applies, so it must be quick and must not propose.  After this returns, the
+ * Report the effects of each transaction that another node committed, in log order.  observe runs
+ * in the thread that applies, so it must be quick and must not propose.  After this returns, the
  * previous observer is not called any more.  observe may be NULL.
  */
-typedef void (*replica_observer_fn)(void *arg, struct bytes txn);
-void replica_set_observer(struct replica *r, replica_observer_fn observe, void *arg);
+void replica_set_observer(struct replica *r, txn_effect_fn observe, void *arg);
 
 /* --- the read lease; in a cluster only.  lease/lease.h states the protocol. --- */
 

@@ -19,7 +19,7 @@ struct replica {
 	uint64_t session;
 	_Atomic bool failed, read_only;
 
-	replica_observer_fn observe;
+	txn_effect_fn observe;
 	void *observe_arg;
 	replica_recall_fn recall;
 	void *recall_arg;

@@ -34,51 +34,53 @@ static void add_change(struct lease_changes *c, uint64_t id, uint64_t dir)
 	c->v[c->count++] = (struct lease_change){id, dir};
 }
 
-/* Extents and listings change only together with a record.  Access times are not covered. */
-static enum vs_err add_item(struct store *s, struct lease_changes *c, const struct txn_item *it,
-			    bool conditional)
+static enum vs_err add_name(struct keyspace *ks, struct lease_changes *c,
+			    const struct txn_effect *e)
 {
-	const uint8_t *k = it->key.p;
-	struct bytes name = bytes_of(k + 9, it->key.len - 9);
-	uint64_t id = get_be64(k + 1);
-	struct object_entry e;
-	struct object_raw raw;
-	struct object o;
-	enum vs_err err = VS_OK;
+	struct object_entry old;
+	enum vs_err err = object_lookup(ks, e->object, e->name, &old);
 
-	if (k[0] == KEY_ENTRY) {
-		add_change(c, id, 0);
-		err = object_lookup(store_keyspace(s), id, name, &e);
-		if (!err)
-			add_change(c, e.object, id);
-	} else if (k[0] == KEY_LOCK) {
-		add_change(c, id, 0);
-	} else if (k[0] == KEY_XATTR ||
-		   (k[0] == KEY_OBJECT && (it->kind != TXN_MAX || it->off != OBJECT_OFF_ATIME))) {
-		/* No holder knows an object before it has applied its creation. */
-		if (!conditional && it->kind == TXN_PUT)
-			err = object_get(store_keyspace(s), id, &raw, &o);
-		if (!err)
-			add_change(c, id,
-				   bytes_starts(name, bytes_of("system.", 7)) ? LEASE_ACL : 0);
-	}
+	add_change(c, e->object, 0);
+	if (!err)
+		add_change(c, old.object, e->object);
 	return err == VS_ERR_NOENT ? VS_OK : err;
 }
 
-static enum vs_err find_changes(struct store *s, const struct txn *t, struct lease_changes *c)
+/* No holder knows an object before it has applied its creation. */
+static enum vs_err add_object(struct keyspace *ks, struct lease_changes *c,
+			      const struct txn_effect *e)
 {
-	struct txn_item it, last = {0};
-	struct txn_reader r;
-	enum vs_err err = txn_reader_init(&r, bytes_of(t->buf, t->len));
+	struct object_raw raw;
+	struct object o;
+	enum vs_err err = e->may_create ? object_get(ks, e->object, &raw, &o) : VS_OK;
 
-	for (c->count = 0; !err && !(err = txn_reader_next(&r, &it)); last = it) {
-		if (!txn_is_condition(it.kind) && it.key.len >= 9)
-			err = add_item(s, c, &it,
-				       last.kind == TXN_IF_VALUE ||
-					       (last.kind == TXN_IF_ABSENT &&
-						((const uint8_t *)last.key.p)[0] == KEY_OBJECT));
+	if (!err)
+		add_change(c, e->object, e->kind == TXN_ACL_CHANGED ? LEASE_ACL : 0);
+	return err == VS_ERR_NOENT ? VS_OK : err;
+}
+
+static enum vs_err add_effect(struct keyspace *ks, struct lease_changes *c,
+			      const struct txn_effect *e)
+{
+	switch (e->kind) {
+	case TXN_NAME_ADDED:
+	case TXN_NAME_REMOVED:
+		return add_name(ks, c, e);
+	case TXN_RECORD_WRITTEN:
+	case TXN_RECORD_UPDATED:
+	case TXN_RECORD_DELETED:
+	case TXN_XATTR_CHANGED:
+	case TXN_ACL_CHANGED:
+	case TXN_LOCKS_CHANGED:
+		return add_object(ks, c, e);
+	case TXN_ATIME_UPDATED: /* leases do not cover access times */
+	case TXN_OBJECT_HELD:
+	case TXN_NEEDS_RECORD:
+	case TXN_NEEDS_EXISTENCE:
+	case TXN_OTHER_KEYS: /* extents and listings change only together with a record */
+		break;
 	}
-	return err == VS_ERR_END ? VS_OK : err;
+	return VS_OK;
 }
 
 /* --- revocation --- */
@@ -289,17 +291,13 @@ static enum vs_err recall_own(struct lease *l, const struct lease_changes *c, ui
 static enum vs_err propose_in_epoch(struct lease *l, const struct roster *r, const struct txn *t,
 				    const uint8_t *table, struct txn_result *out)
 {
-	struct txn_reader items;
-	struct txn_item it;
 	struct txn guarded;
-	enum vs_err err = txn_reader_init(&items, bytes_of(t->buf, t->len));
+	enum vs_err err;
 
-	vs_assert(!err);
 	txn_init(&guarded);
 	guarded.data = t->data;
 	guarded.use_reserve = t->use_reserve;
-	while (!txn_reader_next(&items, &it))
-		txn_item(&guarded, &it);
+	txn_append(&guarded, t, NULL);
 	roster_txn_require(&guarded, r);
 	err = guarded.bad ? guarded.bad : node_propose(l->cfg.node, &guarded, table, out);
 	txn_fini(&guarded);
@@ -342,9 +340,14 @@ static enum vs_err propose_changes(struct lease *l, struct lease_changes *c, con
 enum vs_err lease_propose(struct lease *l, const struct txn *t, const uint8_t *table,
 			  struct txn_result *out)
 {
-	struct lease_changes *c = malloc(sizeof *c + 2 * (size_t)t->items * sizeof *c->v);
-	enum vs_err err = c ? find_changes(l->cfg.store, t, c) : VS_ERR_NOMEM;
+	struct lease_changes *c = malloc(sizeof *c + 2 * (size_t)t->effect_count * sizeof *c->v);
+	enum vs_err err = VS_OK;
 
+	if (!c)
+		return VS_ERR_NOMEM;
+	c->count = 0;
+	for (uint32_t i = 0; !err && i < t->effect_count; i++)
+		err = add_effect(store_keyspace(l->cfg.store), c, &t->effects[i]);
 	if (!err)
 		err = c->count ? propose_changes(l, c, t, table, out)
 			       : node_propose(l->cfg.node, t, table, out);

@@ -304,6 +304,17 @@ bool object_xattr_chunk(struct bytes v, uint64_t *index, uint32_t *data_off)
 	return true;
 }
 
+bool object_value_inline(struct bytes v, void *buf, size_t cap, size_t *len)
+{
+	const uint8_t *p = v.p;
+
+	if (!v.len || (v.len == XATTR_CHUNK_BYTES && p[0] == XATTR_CHUNK))
+		return false;
+	*len = v.len - 1;
+	memcpy(buf, p + 1, *len < cap ? *len : cap);
+	return true;
+}
+
 enum vs_err object_value_get(struct keyspace *ks, const struct key *k, void *buf, size_t cap,
 			     size_t *len)
 {
@@ -315,13 +326,11 @@ enum vs_err object_value_get(struct keyspace *ks, const struct key *k, void *buf
 
 	if (err)
 		return err;
-	if (!n || n > sizeof v)
+	if (n > sizeof v)
 		return VS_ERR_CORRUPT_VALUE;
-	if (!object_xattr_chunk(bytes_of(v, n), &index, &off)) {
-		*len = n - 1;
-		memcpy(buf, v + 1, *len < cap ? *len : cap);
-		return VS_OK;
-	}
+	if (!object_xattr_chunk(bytes_of(v, n), &index, &off))
+		return object_value_inline(bytes_of(v, n), buf, cap, len) ? VS_OK
+									  : VS_ERR_CORRUPT_VALUE;
 	*len = get_le32(v + 13);
 	if (*len > OBJECT_VALUE_MAX)
 		return VS_ERR_CORRUPT_VALUE;

@@ -80,7 +80,7 @@ enum object_field {
 	OBJECT_OFF_FLAGS = 1,
 	OBJECT_OFF_NLINK = 16,
 	OBJECT_OFF_ALLOC = 32,
-	OBJECT_OFF_ATIME = 40,
+	OBJECT_OFF_ATIME = KEY_OBJECT_ATIME_OFF,
 	OBJECT_OFF_MTIME = 48,
 	OBJECT_OFF_CTIME = 56,
 	OBJECT_OFF_PARENT = 88,
@@ -243,6 +243,8 @@ enum vs_err VS_MUST_USE object_txn_value(struct keyspace *ks, struct txn *t, con
 enum vs_err VS_MUST_USE object_txn_drop_xattrs(struct keyspace *ks, struct txn *t, uint64_t id,
 					       uint32_t max, uint32_t *count);
 
+/* Copy a value as object_value_get does, if its stored form v holds the bytes themselves. */
+bool object_value_inline(struct bytes v, void *buf, size_t cap, size_t *len);
 /* Whether an 'A' or 'K' value stands in a chunk, and in which. */
 bool object_xattr_chunk(struct bytes v, uint64_t *index, uint32_t *data_off);
 

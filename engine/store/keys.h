@@ -38,6 +38,10 @@
 
 #define KEY_NAME_MAX 255u /* bytes of an entry or xattr name */
 
+/* All that the effects of a transaction (txn.h) need to know about values. */
+#define KEY_OBJECT_ATIME_OFF 40u /* of the access time in a record */
+#define KEY_HOLD_LEN 16u         /* of a 'U' value that begins with the u64 id of its file */
+
 enum key_kind {
 	KEY_OBJECT = 'O',
 	KEY_ENTRY = 'E',

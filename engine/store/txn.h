@@ -29,6 +29,10 @@
  * one with the same pair gets the first one's answer.  Sequences of a session
  * rise.
  *
+ * A transaction also lists its effects: what its items mean for objects and names.  Leases,
+ * deferred creates and orphans read that list instead of the items.  It is not encoded; a node that
+ * applies another's transaction derives the same effects with txn_decode_effects.
+ *
  * Thread rule: pure.
  */
 #ifndef VS_ENGINE_TXN_H
@@ -56,6 +60,35 @@ enum txn_kind {
 	TXN_REF = 22,
 };
 
+/* --- effects --- */
+
+enum txn_effect_kind {
+	TXN_RECORD_WRITTEN, /* value: the new record */
+	TXN_RECORD_UPDATED, /* fields of it, in place */
+	TXN_ATIME_UPDATED,  /* only its access time */
+	TXN_RECORD_DELETED,
+	TXN_XATTR_CHANGED, /* name; value: as stored, and value.p is NULL if it is removed */
+	TXN_ACL_CHANGED,   /* the same for an attribute in the namespace "system." */
+	TXN_NAME_ADDED,    /* name, in directory `object`; it may replace an entry */
+	TXN_NAME_REMOVED,
+	TXN_LOCKS_CHANGED,
+	TXN_OBJECT_HELD, /* a session holds the nameless object, which is or was part of `file` */
+	/* Conditions: the outcome depends on `object`, which need not change. */
+	TXN_NEEDS_RECORD,    /* its record is as it was read */
+	TXN_NEEDS_EXISTENCE, /* it, or a name in it, exists or does not */
+	/* Items on any other key, such as extents, chunks and listings.  object is 0. */
+	TXN_OTHER_KEYS,
+};
+
+/* name and value point into the transaction, and are valid until it changes. */
+struct txn_effect {
+	enum txn_effect_kind kind;
+	bool may_create; /* a write without a condition before it: the object may not exist yet */
+	uint64_t object;
+	uint64_t file; /* 0 on a single node, whose holds do not name it */
+	struct bytes name, value;
+};
+
 /* --- building ------------------------------------------------------------ */
 
 /*
@@ -71,10 +104,16 @@ struct txn {
 	uint32_t changes; /* items that change a key */
 	enum vs_err bad;
 	struct bytes data;
-	bool use_reserve;   /* frees space: may use what is reserved for that */
-	bool lazy;          /* promises nothing yet: need not be in the kernel when answered */
-	bool visible;       /* readers on the proposing node already see its effects */
-	uint8_t local[512]; /* small transactions need no heap */
+	bool use_reserve; /* frees space: may use what is reserved for that */
+	bool lazy;        /* promises nothing yet: need not be in the kernel when answered */
+	bool visible;     /* readers on the proposing node already see its effects */
+	/* In the order of the items.  A run of updates, lock changes or other keys counts once. */
+	struct txn_effect *effects;
+	uint32_t effect_count, effect_cap;
+	bool guarded; /* the last item is a condition that shows whether an object exists */
+	/* Small transactions need no heap. */
+	uint8_t local[512];
+	struct txn_effect local_effects[24];
 };
 
 /* The outcome of a proposal. */
@@ -107,6 +146,8 @@ void txn_add(struct txn *t, const struct key *k, uint16_t off, int64_t delta);
 void txn_max(struct txn *t, const struct key *k, uint16_t off, int64_t value);
 void txn_chunk(struct txn *t, uint32_t data_off, uint32_t len, uint32_t refs);
 void txn_ref(struct txn *t, const struct key *chunk, int32_t delta);
+/* Append the items of `from`, except those on key `except`, which may be NULL. */
+void txn_append(struct txn *t, const struct txn *from, const struct key *except);
 
 /* --- reading --------------------------------------------------------------- */
 
@@ -131,8 +172,9 @@ enum vs_err VS_MUST_USE txn_reader_init(struct txn_reader *r, struct bytes meta)
 /* Next item, borrowed from meta.  VS_ERR_END, VS_ERR_CORRUPT_VALUE. */
 enum vs_err VS_MUST_USE txn_reader_next(struct txn_reader *r, struct txn_item *out);
 
-/* Append an item that txn_reader_next returned. */
-void txn_item(struct txn *t, const struct txn_item *it);
+/* Report the effects of an encoded transaction, up to the first malformed item.  Uses no heap. */
+typedef void (*txn_effect_fn)(void *arg, const struct txn_effect *effect);
+void txn_decode_effects(struct bytes meta, txn_effect_fn each, void *arg);
 
 static inline bool txn_is_condition(uint8_t kind)
 {

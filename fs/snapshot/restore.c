@@ -347,13 +347,9 @@ static enum vs_err build_exchange(struct restore *r)
 /* Tell the kernel about each name of the directory that the exchange changed. */
 static void invalidate_names(struct restore *r)
 {
-	struct txn_reader reader;
-	struct txn_item it;
-	enum vs_err err = txn_reader_init(&reader, bytes_of(r->txn.buf, r->txn.len));
-
-	while (!err && !(err = txn_reader_next(&reader, &it)))
-		if (it.kind == TXN_PUT && *(const uint8_t *)it.key.p == KEY_ENTRY)
-			vfs_changed(r->fs, r->dir, key_name(it.key), 0);
+	for (uint32_t i = 0; i < r->txn.effect_count; i++)
+		if (r->txn.effects[i].kind == TXN_NAME_ADDED)
+			vfs_changed(r->fs, r->dir, r->txn.effects[i].name, 0);
 }
 
 static enum vs_err exchange_some(struct restore *r, struct txn_result *result)

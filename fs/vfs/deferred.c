@@ -80,62 +80,50 @@ static void forget(struct deferred *d, struct create *c) REQUIRES(d->mutex)
 
 /* --- transactions --- */
 
-static struct txn_reader items_of(const struct txn *t)
-{
-	struct txn_reader r;
-	enum vs_err err = txn_reader_init(&r, bytes_of(t->buf, t->len));
-
-	vs_assert(!err);
-	return r;
-}
-
-static uint8_t kind_of(const struct txn_item *it)
-{
-	return it->key.len >= 9 ? *(const uint8_t *)it->key.p : 0;
-}
-
-static uint64_t id_of(const struct txn_item *it)
-{
-	return get_be64((const uint8_t *)it->key.p + 1);
-}
-
 /* Append the items of `from` to `to`, but for those on the record of id, which goes to *record. */
 static void append(struct txn *to, const struct txn *from, uint64_t id, struct object_raw *record)
 {
-	struct txn_reader r = items_of(from);
-	struct txn_item it;
+	struct key k;
 
-	while (!txn_reader_next(&r, &it)) {
-		if (kind_of(&it) != KEY_OBJECT || id_of(&it) != id) {
-			txn_item(to, &it);
-		} else if (it.kind == TXN_PUT) {
-			record->len = it.value.len;
-			memcpy(record->b, it.value.p, it.value.len);
+	key_u64(&k, KEY_OBJECT, id);
+	txn_append(to, from, &k);
+	for (const struct txn_effect *e = from->effects; e < from->effects + from->effect_count;
+	     e++) {
+		if (e->kind == TXN_RECORD_WRITTEN && e->object == id) {
+			record->len = e->value.len;
+			memcpy(record->b, e->value.p, e->value.len);
 		}
 	}
 }
 
 /*
- * The file whose record t replaces, if t changes no other object and no entry; else 0.
+ * The file whose record t replaces, if t involves no other object and no name; else 0.
  * *attributes: t changes only the record and its xattrs, and the file stays pending.
  */
 static uint64_t sole_file(const struct txn *t, bool *attributes)
 {
-	struct txn_reader r = items_of(t);
-	struct txn_item it;
 	uint64_t id = 0;
 
 	*attributes = true;
-	while (!txn_reader_next(&r, &it)) {
-		uint8_t kind = kind_of(&it);
-
-		if (kind == KEY_ENTRY ||
-		    (kind == KEY_OBJECT &&
-		     ((id && id_of(&it) != id) || (it.kind != TXN_IF_VALUE && it.kind != TXN_PUT))))
+	for (const struct txn_effect *e = t->effects; e < t->effects + t->effect_count; e++) {
+		switch (e->kind) {
+		case TXN_NEEDS_RECORD:
+		case TXN_RECORD_WRITTEN:
+			if (id && e->object != id)
+				return 0;
+			id = e->object;
+			break;
+		case TXN_XATTR_CHANGED:
+		case TXN_ACL_CHANGED:
+			break;
+		case TXN_LOCKS_CHANGED:
+		case TXN_OBJECT_HELD:
+		case TXN_OTHER_KEYS:
+			*attributes = false;
+			break;
+		default:
 			return 0;
-		if (kind == KEY_OBJECT)
-			id = id_of(&it);
-		*attributes &= kind == KEY_OBJECT || kind == KEY_XATTR;
+		}
 	}
 	return id;
 }
@@ -342,28 +330,22 @@ bool deferred_xattr(struct fs *fs, uint64_t id, struct bytes name, void *buf, si
 		    size_t *len)
 {
 	struct deferred *d = fs->deferred;
-	struct txn_reader r = {0};
+	struct bytes stored = {NULL, 0};
 	const struct create *c;
-	struct txn_item it;
-	bool found = false;
-	struct key k;
+	bool found;
 
 	if (deferred_is_empty(fs))
 		return false;
-	key_u64_name(&k, KEY_XATTR, id, name);
 	mutex_lock(&d->mutex);
 	c = find(d, id, false);
-	if (c)
-		r = items_of(&c->txn);
-	while (c && !txn_reader_next(&r, &it)) {
-		if (it.key.len != k.len || memcmp(it.key.p, k.b, k.len) != 0)
-			continue;
-		found = it.kind == TXN_PUT;
-		if (found) { /* an inline value follows its tag byte */
-			*len = it.value.len - 1;
-			memcpy(buf, (const uint8_t *)it.value.p + 1, *len < cap ? *len : cap);
-		}
+	for (uint32_t n = 0; c && n < c->txn.effect_count; n++) {
+		const struct txn_effect *e = &c->txn.effects[n];
+
+		if ((e->kind == TXN_XATTR_CHANGED || e->kind == TXN_ACL_CHANGED) &&
+		    e->object == id && !bytes_cmp(e->name, name))
+			stored = e->value;
 	}
+	found = object_value_inline(stored, buf, cap, len);
 	mutex_unlock(&d->mutex);
 	return found;
 }

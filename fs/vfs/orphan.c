@@ -10,7 +10,6 @@
 #include <stdlib.h>
 
 #define SWEEP_MS 1000u
-#define HOLD_LEN 16u
 #define MS INT64_C(1000000)
 /* Who still reads so long after he met the end follows the file, as tail -f does. */
 #define FOLLOW_NS (1000 * MS)
@@ -39,7 +38,7 @@ struct batch {
 void orphan_txn_hold(struct fs *fs, struct txn *t, enum key_kind kind, uint64_t id, uint64_t file,
 		     bool grace)
 {
-	uint8_t v[HOLD_LEN];
+	uint8_t v[KEY_HOLD_LEN];
 	struct key k;
 
 	key_u64_u64(&k, kind, fs->session, id);
@@ -175,40 +174,30 @@ static bool needs(struct fs *fs, struct inode *i, uint64_t id)
 
 /* --- what others removed or replaced --- */
 
-/* From the thread that applies what other nodes did: only notes. */
-static void seen(void *arg, struct bytes txn)
+static void note_claim(struct orphans *os, uint64_t id, uint64_t file)
+{
+	struct claim *c = malloc(sizeof *c);
+
+	if (!c)
+		return;
+	mutex_lock(&os->mutex);
+	*c = (struct claim){os->claims, id, file};
+	os->claims = c;
+	cond_signal(&os->changed);
+	mutex_unlock(&os->mutex);
+}
+
+/* Runs in the thread that applies other nodes' transactions, so it only takes notes. */
+static void seen(void *arg, const struct txn_effect *e)
 {
 	struct fs *fs = arg;
-	struct orphans *os = fs->orphans;
-	struct txn_reader r;
-	struct txn_item it;
+	struct inode *i;
 
-	if (txn_reader_init(&r, txn))
-		return;
-	while (!txn_reader_next(&r, &it)) {
-		const uint8_t *k = it.key.p;
-		struct claim *c;
-		struct inode *i;
-
-		if (it.kind == TXN_PUT && it.key.len == 9 && k[0] == KEY_OBJECT &&
-		    (i = inode_find(&fs->table, get_be64(k + 1)))) {
-			i->foreign_changes++;
-			inode_put(&fs->table, i);
-		}
-		if (it.kind != TXN_PUT || it.key.len != 17 || k[0] != KEY_UNLINKED ||
-		    it.value.len != HOLD_LEN)
-			continue;
-		i = inode_find(&fs->table, get_le64(it.value.p));
-		if (!i)
-			continue;
-		c = malloc(sizeof *c);
-		if (c) {
-			mutex_lock(&os->mutex);
-			*c = (struct claim){os->claims, get_be64(k + 9), i->id};
-			os->claims = c;
-			cond_signal(&os->changed);
-			mutex_unlock(&os->mutex);
-		}
+	if (e->kind == TXN_RECORD_WRITTEN && (i = inode_find(&fs->table, e->object))) {
+		i->foreign_changes++;
+		inode_put(&fs->table, i);
+	} else if (e->kind == TXN_OBJECT_HELD && (i = inode_find(&fs->table, e->file))) {
+		note_claim(fs->orphans, e->object, e->file);
 		inode_put(&fs->table, i);
 	}
 }
@@ -296,7 +285,7 @@ static enum vs_err VS_MUST_USE sweep_key(struct fs *fs, const struct key *k, str
 	if (k->b[0] == KEY_RECOVERED)
 		return sweep_aside(fs, k);
 	if (k->b[0] == KEY_UNLINKED || k->b[0] == KEY_PENDING_CONTENT) {
-		uint8_t v[HOLD_LEN] = {0};
+		uint8_t v[KEY_HOLD_LEN] = {0};
 		int64_t left;
 		size_t len;
 

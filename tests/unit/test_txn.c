@@ -177,6 +177,165 @@ static void test_forbidden_keys(void **state)
 	txn_fini(&t);
 }
 
+/* --- effects --- */
+
+#define TEXT(s)                  \
+	{                        \
+		s, sizeof(s) - 1 \
+	}
+
+static struct key named(enum key_kind kind, uint64_t id, const char *name)
+{
+	struct key k;
+
+	key_u64_name(&k, kind, id, bytes_of(name, strlen(name)));
+	return k;
+}
+
+static void build_every_effect(struct txn *t)
+{
+	const struct key record = named(KEY_OBJECT, 7, ""), fresh = named(KEY_OBJECT, 8, ""),
+			 dir = named(KEY_OBJECT, 1, ""), entry = named(KEY_ENTRY, 1, "name"),
+			 xattr = named(KEY_XATTR, 7, "user.a"), lock = named(KEY_LOCK, 7, ""),
+			 acl = named(KEY_XATTR, 8, "system.posix_acl_access"), other = kv("key");
+	const uint8_t file[KEY_HOLD_LEN] = {7};
+	struct key hold;
+
+	key_u64_u64(&hold, KEY_UNLINKED, 99, 9);
+	txn_init(t);
+	txn_if_value(t, &record, bytes_of("old", 3));
+	txn_put(t, &record, bytes_of("new", 3));
+	txn_put(t, &fresh, bytes_of("first", 5));
+	txn_put(t, &acl, bytes_of("acl", 3));
+	txn_if_value(t, &xattr, bytes_of("old", 3));
+	txn_del(t, &xattr);
+	txn_if_present(t, &dir);
+	txn_if_absent(t, &entry);
+	txn_put(t, &entry, bytes_of("entry", 5));
+	txn_del(t, &entry);
+	txn_add(t, &dir, KEY_OBJECT_ATIME_OFF, 1);
+	txn_max(t, &dir, KEY_OBJECT_ATIME_OFF + 8, 1);
+	txn_max(t, &dir, KEY_OBJECT_ATIME_OFF, 1);
+	txn_if_absent(t, &lock);
+	txn_put(t, &lock, bytes_of("", 0));
+	txn_del(t, &lock);
+	txn_put(t, &hold, bytes_of(file, sizeof file));
+	txn_put(t, &hold, bytes_of("", 0));
+	txn_del(t, &hold);
+	txn_del(t, &other);
+	txn_chunk(t, 0, 1, 1);
+	txn_del(t, &record);
+}
+
+static const struct txn_effect every_effect[] = {
+	{.kind = TXN_NEEDS_RECORD, .object = 7},
+	{.kind = TXN_RECORD_WRITTEN, .object = 7, .value = TEXT("new")},
+	{.kind = TXN_RECORD_WRITTEN, .object = 8, .value = TEXT("first"), .may_create = true},
+	{.kind = TXN_ACL_CHANGED,
+	 .object = 8,
+	 .name = TEXT("system.posix_acl_access"),
+	 .value = TEXT("acl"),
+	 .may_create = true},
+	{.kind = TXN_XATTR_CHANGED, .object = 7, .name = TEXT("user.a")},
+	{.kind = TXN_NEEDS_EXISTENCE, .object = 1},
+	{.kind = TXN_NEEDS_EXISTENCE, .object = 1},
+	{.kind = TXN_NAME_ADDED, .object = 1, .name = TEXT("name")},
+	{.kind = TXN_NAME_REMOVED, .object = 1, .name = TEXT("name")},
+	{.kind = TXN_RECORD_UPDATED, .object = 1},
+	{.kind = TXN_ATIME_UPDATED, .object = 1},
+	{.kind = TXN_OTHER_KEYS},
+	{.kind = TXN_LOCKS_CHANGED, .object = 7},
+	{.kind = TXN_OBJECT_HELD, .object = 9, .file = 7},
+	{.kind = TXN_OBJECT_HELD, .object = 9},
+	{.kind = TXN_OTHER_KEYS},
+	{.kind = TXN_RECORD_DELETED, .object = 7},
+};
+#define EVERY_EFFECT_COUNT (sizeof every_effect / sizeof *every_effect)
+
+/* arg counts the effects, which must be every_effect, repeated any number of times. */
+static void expect_next(void *arg, const struct txn_effect *e)
+{
+	const struct txn_effect *want = &every_effect[(*(size_t *)arg)++ % EVERY_EFFECT_COUNT];
+
+	assert_int_equal(e->kind, want->kind);
+	assert_int_equal(e->may_create, want->may_create);
+	assert_int_equal(e->object, want->object);
+	assert_int_equal(e->file, want->file);
+	assert_int_equal(bytes_cmp(e->name, want->name), 0);
+	assert_int_equal(bytes_cmp(e->value, want->value), 0);
+	assert_int_equal(!e->value.p, !want->value.p);
+}
+
+/* Both the list that was built and the one that another node derives. */
+static void expect_every_effect(const struct txn *t, size_t times)
+{
+	size_t built = 0, decoded = 0;
+
+	assert_int_equal(t->bad, VS_OK);
+	for (uint32_t i = 0; i < t->effect_count; i++)
+		expect_next(&built, &t->effects[i]);
+	txn_decode_effects(bytes_of(t->buf, t->len), expect_next, &decoded);
+	assert_int_equal(built, times * EVERY_EFFECT_COUNT);
+	assert_int_equal(decoded, built);
+}
+
+static void test_effects(void **state)
+{
+	struct txn t;
+
+	(void)state;
+	build_every_effect(&t);
+	expect_every_effect(&t, 1);
+	assert_ptr_equal(t.buf, t.local);
+	assert_ptr_equal(t.effects, t.local_effects);
+	txn_reset(&t);
+	expect_every_effect(&t, 0);
+	txn_fini(&t);
+}
+
+static void test_effects_survive_growth(void **state)
+{
+	struct txn part, t;
+
+	(void)state;
+	build_every_effect(&part);
+	txn_init(&t);
+	for (int i = 0; i < 40; i++)
+		txn_append(&t, &part, NULL);
+	txn_fini(&part);
+	memset(t.local, 0xff, sizeof t.local);
+	expect_every_effect(&t, 40);
+	txn_fini(&t);
+}
+
+static void test_append(void **state)
+{
+	const struct key record = named(KEY_OBJECT, 7, "");
+	struct txn from, t;
+
+	(void)state;
+	build(&from);
+	txn_init(&t);
+	txn_session(&t, 5, 6);
+	txn_append(&t, &from, &record);
+	assert_int_equal(t.len, from.len);
+	assert_memory_equal(t.buf, from.buf, t.len);
+	txn_fini(&from);
+
+	build_every_effect(&from);
+	txn_reset(&t);
+	txn_append(&t, &from, &record);
+	assert_int_equal(t.items, from.items - 3);
+	assert_int_equal(t.effect_count, from.effect_count - 3);
+	assert_int_equal(t.effects[0].object, 8);
+
+	from.bad = VS_ERR_NOMEM;
+	txn_append(&t, &from, NULL);
+	assert_int_equal(t.bad, VS_ERR_NOMEM);
+	txn_fini(&from);
+	txn_fini(&t);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -184,6 +343,9 @@ int main(void)
 		cmocka_unit_test(test_limits),
 		cmocka_unit_test(test_F87_hostile_bytes),
 		cmocka_unit_test(test_forbidden_keys),
+		cmocka_unit_test(test_effects),
+		cmocka_unit_test(test_effects_survive_growth),
+		cmocka_unit_test(test_append),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
