@@ -2,6 +2,7 @@
 
 #include "engine/base/assert.h"
 #include "tools/admin/progress_bar.h"
+#include "tools/common/file_limit.h"
 
 #include <dirent.h>
 #include <inttypes.h>
@@ -9,7 +10,6 @@
 #include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <sys/resource.h>
 #include <sys/stat.h>
 
 struct link {
@@ -92,17 +92,6 @@ static enum vs_err peek(struct link *l)
 	return VS_OK;
 }
 
-/* The search for a chunk that an early backup lacks opens all later ones. */
-static void raise_file_limit(void)
-{
-	struct rlimit limit;
-
-	if (getrlimit(RLIMIT_NOFILE, &limit) == 0) {
-		limit.rlim_cur = limit.rlim_max;
-		(void)setrlimit(RLIMIT_NOFILE, &limit);
-	}
-}
-
 enum vs_err backup_chain_open(char *const *names, int count, char *why, size_t cap,
 			      struct backup_chain **out)
 {
@@ -110,7 +99,8 @@ enum vs_err backup_chain_open(char *const *names, int count, char *why, size_t c
 	enum vs_err err = c ? VS_OK : VS_ERR_NOMEM;
 
 	vs_assert(count > 0);
-	raise_file_limit();
+	/* The search for a chunk that an early backup lacks opens all later ones. */
+	file_limit_raise();
 	if (err)
 		snprintf(why, cap, "%s", vs_err_text(err));
 	for (int i = 0; !err && i < count; i++) {

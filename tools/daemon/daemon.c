@@ -7,6 +7,7 @@
 #include "fs/fuse/mount.h"
 #include "tools/common/admin_io.h"
 #include "tools/common/advice.h"
+#include "tools/common/file_limit.h"
 #include "tools/common/logfile.h"
 #include "tools/common/mountinfo.h"
 #include "tools/common/version.h"
@@ -29,7 +30,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/resource.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -612,12 +612,7 @@ static void stop_signals(struct daemon *d)
 
 static void limits(void)
 {
-	struct rlimit r;
-
-	if (getrlimit(RLIMIT_NOFILE, &r) == 0 && r.rlim_cur < r.rlim_max) {
-		r.rlim_cur = r.rlim_max;
-		setrlimit(RLIMIT_NOFILE, &r);
-	}
+	file_limit_raise();
 	signal(SIGPIPE, SIG_IGN);
 	umask(077);
 }
