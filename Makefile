@@ -73,6 +73,7 @@ TESTS_FS := $(filter $(B)/tests/unit/test_fs_% $(B)/tests/crash/test_fs_% \
 	$(B)/tests/sim/test_fs_% $(B)/tests/crash/test_mount_%,$(TEST_PROGS))
 TESTS_LOW := $(filter-out $(TESTS_FS) $(TESTS_TOOLS),$(TEST_PROGS))
 SIM := $(if $(FUSE_LIBS),$(B)/veristore-sim)
+MANUAL := $(B)/write-manual
 FUZZERS := $(call progs,tests/fuzz/fuzz_*.c)
 # Programs whose threads take turns by a seed (tests/lib/coop.h), and the calls that go there.
 COOP := $(SIM) $(addprefix $(B)/tests/,sim/test_coop sim/test_group_counters sim/test_fs_group \
@@ -90,7 +91,7 @@ ALL_SRC := $(wildcard consensus/*.[ch] $(addsuffix /*/*.[ch],engine consensus fs
 # --- building
 
 .PHONY: all programs tests run stop demo test test-guest test-systemd test-s3 bench-s3 check lint soak mutants fuzz bench coverage install uninstall \
-	deb help clean deps format tidy FORCE
+	deb help clean deps format manual tidy FORCE
 .DELETE_ON_ERROR:
 .SECONDARY:
 
@@ -100,7 +101,7 @@ ifeq ($(VARIANT),release)
 	@mkdir -p build/bin
 	@for p in $(PROGS); do ln -sf ../release/$$p build/bin/$$p; done
 endif
-tests: programs $(TEST_PROGS) $(FUZZERS) $(SIM)
+tests: programs $(TEST_PROGS) $(FUZZERS) $(SIM) $(MANUAL)
 
 build/deps.mk: tests/deps.sh
 	@sh tests/deps.sh $@
@@ -129,13 +130,14 @@ define link
 $(call show,LD,$@)$(CC) $(LINK_FLAGS) -o $@ $(filter %.o %.a,$^)
 endef
 
-$(PROG_FILES): $(B)/%: $(B)/libtools.a $(B)/libfs.a $(LOW)
+$(PROG_FILES) $(MANUAL): $(B)/%: $(B)/libtools.a $(B)/libfs.a $(LOW)
 	$(call show,LD,$@)$(CC) $(LINK_FLAGS) -o $@ $(filter %.o,$^) $(filter %.a,$^) $(TOOL_LIBS) $(LIBS)
 $(B)/veristore: $(OBJ)/tools/daemon/main.o
 $(B)/veristore: LINK_FLAGS += -rdynamic # function names in backtraces
 $(OBJ)/tools/daemon/http_page.o: $(wildcard tools/daemon/status_page.*)
 $(B)/veristore-admin: $(OBJ)/tools/admin/main.o
 $(B)/veristore-bench: $(OBJ)/tools/bench/main.o
+$(MANUAL): $(OBJ)/tools/manual/main.o
 $(TESTS_LOW): $(B)/%: $(OBJ)/%.o $(TEST) $(LOW)
 	$(link) -lcmocka $(LIBS)
 $(SIM): $(OBJ)/tests/sim/veristore_sim.o $(TEST) $(B)/libfs.a $(LOW)
@@ -277,6 +279,10 @@ deps: build/deps.mk ## install the Debian packages that are missing
 
 format: ## clang-format every file in place
 	clang-format -i $(ALL_SRC)
+
+manual: $(MANUAL) ## write the option sections of veristore(8) and docs/options.md
+	@$< markdown <docs/options.md >$(B)/manual.new && cp $(B)/manual.new docs/options.md
+	@$< mdoc <tools/man/veristore.8 >$(B)/manual.new && cp $(B)/manual.new tools/man/veristore.8
 
 clean: ## remove build/
 	rm -rf build

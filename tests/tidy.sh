@@ -17,7 +17,7 @@ FOLDERS='engine/base engine/log engine/tree engine/store engine/object engine/sn
 	engine/transfer engine/repair engine/tier
 	consensus/raft consensus/net consensus/node consensus/lease consensus
 	fs/state fs/vfs fs/snapshot fs/fuse
-	tools/common tools/s3 tools/server tools/daemon,tools/admin,tools/bench
+	tools/common tools/s3 tools/server tools/daemon,tools/admin,tools/bench,tools/manual
 	tests'
 # All that the file system may include from the consensus layer.
 FS_API='^consensus/replica(_host)?[.]h$'

@@ -5,8 +5,8 @@
  *   veristore DATA_DIR --no-mount -o node=...
  *
  * Every option is validated here, before anything is created.  A comma inside a
- * value is written \, and a backslash \\.  To add an option, add a field below, a row
- * in config_options.c, and entries in veristore(8) and docs/options.md.
+ * value is written \, and a backslash \\.  To add an option, add a field below and a row
+ * in config_table.c, and run `make manual`.
  *
  * Thread rule: pure: no files, no globals; hostile input is fine.
  */

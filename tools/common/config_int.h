@@ -2,7 +2,8 @@
  * config_int: shared by the parts of the command line parser.
  *
  *   config.c          arguments, option lists, checks across options
- *   config_options.c  the table of VeriStore's own options
+ *   config_table.c    the table of VeriStore's own options
+ *   config_options.c  their values and help text
  *   config_cluster.c  node ids and addresses
  *   config_tier.c     the address of the object store
  *   config_mount.c    the options of mount(8) and libfuse
@@ -10,7 +11,7 @@
 #ifndef VS_TOOLS_CONFIG_INT_H
 #define VS_TOOLS_CONFIG_INT_H
 
-#include "tools/common/config.h"
+#include "tools/common/config_table.h"
 #include "tools/common/suggest.h"
 
 #include <sys/mount.h>
@@ -36,8 +37,7 @@ const char *config_options_difference(const struct config *a, const struct confi
 /* After the last option: derive read_only and fuse_options from the flags. */
 enum vs_err VS_MUST_USE config_mount_finish(struct config *c, char *why);
 
-typedef enum vs_err config_parser(const char *value, struct config *c, char *why);
-config_parser config_parse_node, config_parse_members, config_parse_join,
+config_parser config_parse_log, config_parse_node, config_parse_members, config_parse_join,
 	config_parse_feature_level, config_parse_http, config_parse_tier,
 	config_parse_tier_endpoint, config_parse_tier_region;
 

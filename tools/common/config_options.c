@@ -1,126 +1,12 @@
-/*
- * VeriStore's own mount options.  One table row gives an option its parser, default,
- * limits, help text and spelling suggestions.
- */
+/* The parsers and the help text of the options in config_table.c. */
 #include "engine/base/assert.h"
-#include "engine/log/log.h"
-#include "engine/store/store.h"
 #include "tools/common/config_int.h"
-#include "tools/common/units.h"
 
 #include <string.h>
 
-#define CHUNK_MAX (4 * UNITS_MIB)
 #define HELP_COLUMN 31
 
-_Static_assert(CHUNK_MAX <= LOG_DATA_MAX, "a chunk is the data of one record");
-_Static_assert(FS_DIRTY_MIN >= 2 * CHUNK_MAX, "a chunk can fill while another is written");
-
-enum option_type {
-	TYPE_FLAG,
-	TYPE_SIZE,
-	TYPE_SECONDS,
-	TYPE_MILLISECONDS,
-	TYPE_KEYWORD,
-	TYPE_FILE,
-	TYPE_CUSTOM
-};
-
-struct option {
-	const char *name, *argument, *help;
-	enum option_type type;
-	size_t offset, size;        /* of the field in struct config */
-	uint64_t initial, min, max; /* bytes, milliseconds or a keyword's index */
-	bool can_disable;           /* 0, off, never and none are accepted */
-	bool bare_ms;               /* a number without a unit is milliseconds, not seconds */
-	const char *const *keywords;
-	config_parser *parse;
-};
-
-#define FIELD(kind, member)                                             \
-	.type = TYPE_##kind, .offset = offsetof(struct config, member), \
-	.size = sizeof(((struct config *)0)->member)
-
-static config_parser parse_log;
-
-/* In the order of enum fs_durability, enum fs_old_versions and enum config_loglevel. */
-static const char *const durabilities[] = {"close", "strict", "fsync", NULL};
-static const char *const audiences[] = {"all", "root", "hidden", NULL};
-static const char *const levels[] = {"error", "warning", "info", "debug", NULL};
-static const char *const addressings[] = {"path", "virtual", NULL};
-
-static const struct option options[] = {
-	{"durability", "close|strict|fsync", "which calls wait for the disk",
-	 FIELD(KEYWORD, durability), .keywords = durabilities},
-	{"commit", "DURATION", "commit interval for open files", FIELD(SECONDS, commit_s),
-	 .initial = 5 * UNITS_SECOND, .min = UNITS_SECOND, .max = UNITS_HOUR},
-	{"scrub", "DURATION", "interval between scrubs", FIELD(SECONDS, scrub_s),
-	 .initial = 7 * UNITS_DAY, .min = UNITS_SECOND, .max = 365 * UNITS_DAY,
-	 .can_disable = true},
-	{"recovered", "DURATION", "lifetime of /.recovered entries", FIELD(SECONDS, recovered_s),
-	 .initial = 7 * UNITS_DAY, .min = UNITS_SECOND, .max = 3650 * UNITS_DAY,
-	 .can_disable = true},
-	{"old-versions", "all|root|hidden", "who can enter .snapshots and .recovered",
-	 FIELD(KEYWORD, old_versions), .keywords = audiences},
-	{"cache", "SIZE", "memory for cached metadata", FIELD(SIZE, cache_bytes),
-	 .initial = STORE_CACHE_DEFAULT, .min = 4 * UNITS_MIB, .max = UNITS_TIB},
-	{"dirty", "SIZE", "memory for unwritten data", FIELD(SIZE, dirty_bytes),
-	 .initial = FS_DIRTY_DEFAULT, .min = FS_DIRTY_MIN, .max = UNITS_TIB},
-	{"chunk", "SIZE", "chunk size of a new store (default 1M)", FIELD(SIZE, chunk_bytes),
-	 .min = 64 * UNITS_KIB, .max = CHUNK_MAX},
-	{"segment", "SIZE", "log segment size of a new store (default 64M)",
-	 FIELD(SIZE, segment_bytes), .min = LOG_SEGMENT_MIN, .max = LOG_SEGMENT_MAX},
-	{"max_read", "SIZE", "largest read request from the kernel", FIELD(SIZE, max_read_bytes),
-	 .max = UINT32_MAX},
-	{"log", "FILE|syslog|stderr", "where to log (default DATA_DIR/veristore.log)",
-	 FIELD(CUSTOM, log_file), .parse = parse_log},
-	{"loglevel", "error|warning|info|debug", "how much to log", FIELD(KEYWORD, loglevel),
-	 .initial = CONFIG_LEVEL_INFO, .keywords = levels},
-	{"http", "[HOST:]PORT", "serve the status page and metrics", FIELD(CUSTOM, http),
-	 .parse = config_parse_http},
-	{"no_allow_other", NULL, "keep other users out of a mount made by root",
-	 FIELD(FLAG, no_allow_other)},
-	{"node", "ID[@HOST:PORT]", "id of this node in a cluster, from 1",
-	 FIELD(CUSTOM, cluster.node), .parse = config_parse_node},
-	{"cluster", "ID@HOST:PORT+...", "initial members; the same list on each",
-	 FIELD(CUSTOM, cluster.members), .parse = config_parse_members},
-	{"join", "HOST:PORT", "join a running cluster through this member",
-	 FIELD(CUSTOM, cluster.join), .parse = config_parse_join},
-	{"timeout", "DURATION", "longest wait for a majority or tier",
-	 FIELD(SECONDS, cluster.timeout_s), .initial = 30 * UNITS_SECOND, .min = UNITS_SECOND,
-	 .max = UNITS_HOUR},
-	{"lease", "DURATION", "read lease in a cluster", FIELD(MILLISECONDS, lease_ms),
-	 .initial = 300, .min = 100, .max = 10 * UNITS_SECOND, .can_disable = true,
-	 .bare_ms = true},
-	{"attr_timeout", "DURATION", "accepted staleness of attributes in a cluster",
-	 FIELD(MILLISECONDS, attr_timeout_ms), .min = 1, .max = UNITS_DAY, .can_disable = true},
-	{"entry_timeout", "DURATION", "accepted staleness of names in a cluster",
-	 FIELD(MILLISECONDS, entry_timeout_ms), .min = 1, .max = UNITS_DAY, .can_disable = true},
-	{"negative_timeout", "DURATION", "accepted staleness of missing names in a cluster",
-	 FIELD(MILLISECONDS, negative_timeout_ms), .min = 1, .max = UNITS_DAY, .can_disable = true},
-	{"feature-level", "N", "hold the cluster at older formats",
-	 FIELD(CUSTOM, cluster.feature_level), .parse = config_parse_feature_level},
-	{"tls-cert", "FILE", "certificate of this node", FIELD(FILE, cluster.cert)},
-	{"tls-key", "FILE", "private key of this node", FIELD(FILE, cluster.key)},
-	{"tls-ca", "FILE", "certificate authority of the cluster", FIELD(FILE, cluster.ca)},
-	{"insecure-plaintext", NULL, "no TLS: anyone on the network has full access",
-	 FIELD(FLAG, cluster.insecure)},
-	{"tier", "s3://BUCKET/PREFIX", "keep file data in an object store", FIELD(CUSTOM, tier.url),
-	 .parse = config_parse_tier},
-	{"tier-endpoint", "URL", "address of the object store", FIELD(CUSTOM, tier.endpoint),
-	 .parse = config_parse_tier_endpoint},
-	{"tier-region", "NAME", "its region (default AWS_REGION or us-east-1)",
-	 FIELD(CUSTOM, tier.region), .parse = config_parse_tier_region},
-	{"tier-addressing", "path|virtual", "bucket name in path or host",
-	 FIELD(KEYWORD, tier.virtual_host), .keywords = addressings},
-	{"tier-cache", "SIZE", "limit for local copies of uploaded data",
-	 FIELD(SIZE, tier_cache_bytes), .min = UNITS_MIB, .max = 1024 * UNITS_TIB},
-	{"tier-grace", "DURATION", "delay before deleting a pack (stored; at first 10m)",
-	 FIELD(SECONDS, tier_grace_s), .min = UNITS_SECOND, .max = 365 * UNITS_DAY},
-	{.name = NULL},
-};
-
-static void set_number(const struct option *o, struct config *c, uint64_t value)
+static void set_number(const struct config_option *o, struct config *c, uint64_t value)
 {
 	void *field = (char *)c + o->offset;
 
@@ -151,7 +37,7 @@ static bool means_off(const char *value)
 	return index_of(value, words) >= 0;
 }
 
-static enum vs_err parse_flag(const struct option *o, const char *value, struct config *c,
+static enum vs_err parse_flag(const struct config_option *o, const char *value, struct config *c,
 			      char *why)
 {
 	static const char *const words[] = {"1", "on", "yes", "true", NULL};
@@ -164,7 +50,7 @@ static enum vs_err parse_flag(const struct option *o, const char *value, struct 
 	return VS_OK;
 }
 
-static enum vs_err parse_size(const struct option *o, const char *value, struct config *c,
+static enum vs_err parse_size(const struct config_option *o, const char *value, struct config *c,
 			      char *why)
 {
 	char min[UNITS_TEXT_MAX], max[UNITS_TEXT_MAX];
@@ -178,8 +64,8 @@ static enum vs_err parse_size(const struct option *o, const char *value, struct 
 	return VS_OK;
 }
 
-static enum vs_err parse_duration(const struct option *o, const char *value, struct config *c,
-				  char *why)
+static enum vs_err parse_duration(const struct config_option *o, const char *value,
+				  struct config *c, char *why)
 {
 	char min[UNITS_TEXT_MAX], max[UNITS_TEXT_MAX];
 	uint64_t ms = 0;
@@ -198,7 +84,7 @@ static enum vs_err parse_duration(const struct option *o, const char *value, str
 	return VS_OK;
 }
 
-static enum vs_err parse_keyword(const struct option *o, const char *value, struct config *c,
+static enum vs_err parse_keyword(const struct config_option *o, const char *value, struct config *c,
 				 char *why)
 {
 	static const char *const short_levels[] = {"err", "warn", NULL};
@@ -206,7 +92,7 @@ static enum vs_err parse_keyword(const struct option *o, const char *value, stru
 	int index = index_of(value, o->keywords);
 	char list[CONFIG_WHY_MAX / 4] = "";
 
-	if (index < 0 && o->keywords == levels)
+	if (index < 0 && o->offset == offsetof(struct config, loglevel))
 		index = index_of(value, short_levels);
 	if (index >= 0) {
 		set_number(o, c, (uint64_t)index);
@@ -239,7 +125,7 @@ static enum vs_err parse_file(const char *name, const char *value, char *out, si
 	return VS_OK;
 }
 
-static enum vs_err parse_log(const char *value, struct config *c, char *why)
+enum vs_err config_parse_log(const char *value, struct config *c, char *why)
 {
 	if (config_same_name(value, "syslog"))
 		c->log = CONFIG_LOG_SYSLOG;
@@ -252,7 +138,7 @@ static enum vs_err parse_log(const char *value, struct config *c, char *why)
 
 enum vs_err config_options_take(const char *name, const char *value, struct config *c, char *why)
 {
-	const struct option *o = options;
+	const struct config_option *o = config_options;
 
 	while (o->name && !config_same_name(name, o->name))
 		o++;
@@ -280,20 +166,20 @@ enum vs_err config_options_take(const char *name, const char *value, struct conf
 
 void config_options_suggest(struct suggestion *s)
 {
-	for (const struct option *o = options; o->name; o++)
+	for (const struct config_option *o = config_options; o->name; o++)
 		suggest_offer(s, o->name);
 }
 
 void config_options_defaults(struct config *c)
 {
-	for (const struct option *o = options; o->name; o++)
+	for (const struct config_option *o = config_options; o->name; o++)
 		if (o->initial)
 			set_number(o, c, o->initial);
 }
 
 const char *config_options_difference(const struct config *a, const struct config *b)
 {
-	for (const struct option *o = options; o->name; o++) {
+	for (const struct config_option *o = config_options; o->name; o++) {
 		/* The initial members matter only at the first start. */
 		if (o->parse != config_parse_members &&
 		    memcmp((const char *)a + o->offset, (const char *)b + o->offset, o->size) != 0)
@@ -302,21 +188,11 @@ const char *config_options_difference(const struct config *a, const struct confi
 	return NULL;
 }
 
-static const char *default_text(const struct option *o, char buf[UNITS_TEXT_MAX])
-{
-	if (o->type == TYPE_KEYWORD)
-		return o->keywords[o->initial];
-	if (!o->initial)
-		return NULL;
-	return o->type == TYPE_SIZE ? units_size_text(o->initial, buf)
-				    : units_duration_text(o->initial, buf);
-}
-
 void config_print_options(FILE *out)
 {
-	for (const struct option *o = options; o->name; o++) {
+	for (const struct config_option *o = config_options; o->name; o++) {
 		char buf[UNITS_TEXT_MAX];
-		const char *initial = default_text(o, buf);
+		const char *initial = config_initial_text(o, buf);
 		int column = fprintf(out, "    %s%s%s", o->name, o->argument ? "=" : "",
 				     o->argument ? o->argument : "");
 

@@ -1,0 +1,232 @@
+#include "tools/common/config_table.h"
+
+#include "engine/log/log.h"
+#include "engine/store/store.h"
+#include "tools/common/config_int.h"
+
+#define CHUNK_MAX (4 * UNITS_MIB)
+
+_Static_assert(CHUNK_MAX <= LOG_DATA_MAX, "a chunk is the data of one record");
+_Static_assert(FS_DIRTY_MIN >= 2 * CHUNK_MAX, "a chunk can fill while another is written");
+
+#define FIELD(kind, member)                                             \
+	.type = TYPE_##kind, .offset = offsetof(struct config, member), \
+	.size = sizeof(((struct config *)0)->member)
+
+/* In the order of enum fs_durability, enum fs_old_versions and enum config_loglevel. */
+static const char *const durabilities[] = {"close", "strict", "fsync", NULL};
+static const char *const audiences[] = {"all", "root", "hidden", NULL};
+static const char *const levels[] = {"error", "warning", "info", "debug", NULL};
+static const char *const addressings[] = {"path", "virtual", NULL};
+
+const struct config_option config_options[] = {
+	{SECTION_STORE, "durability", "close|strict|fsync", "which calls wait for the disk",
+	 "Which calls wait for the disk. With `close`, the calls `close`, `fsync` and synchronous "
+	 "writes do. With `strict`, so does every change of a name or an attribute. With `fsync`, "
+	 "the call `close` does not wait, as on most file systems.",
+	 FIELD(KEYWORD, durability), .keywords = durabilities},
+	{SECTION_STORE, "commit", "DURATION", "commit interval for open files",
+	 "Interval at which data written to open files is made durable.", FIELD(SECONDS, commit_s),
+	 .initial = 5 * UNITS_SECOND, .min = UNITS_SECOND, .max = UNITS_HOUR},
+	{SECTION_STORE, "scrub", "DURATION", "interval between scrubs",
+	 "Interval between background scrubs, which verify all stored data. 0 disables them.",
+	 FIELD(SECONDS, scrub_s), .initial = 7 * UNITS_DAY, .min = UNITS_SECOND,
+	 .max = 365 * UNITS_DAY, .can_disable = true},
+	{SECTION_STORE, "recovered", "DURATION", "lifetime of /.recovered entries",
+	 "How long unfinished file versions are kept in `/.recovered` after a crash or a stop. "
+	 "With 0, nothing is saved there and existing entries stay.",
+	 FIELD(SECONDS, recovered_s), .initial = 7 * UNITS_DAY, .min = UNITS_SECOND,
+	 .max = 3650 * UNITS_DAY, .can_disable = true},
+	{SECTION_STORE, "old-versions", "all|root|hidden",
+	 "who can enter .snapshots and .recovered",
+	 "Who can enter `/.snapshots` and `/.recovered` on this mount: all users, only root, or "
+	 "nobody.",
+	 FIELD(KEYWORD, old_versions), .keywords = audiences},
+	{SECTION_STORE, "cache", "SIZE", "memory for cached metadata",
+	 "Memory for cached metadata.", FIELD(SIZE, cache_bytes), .initial = STORE_CACHE_DEFAULT,
+	 .min = 4 * UNITS_MIB, .max = UNITS_TIB},
+	{SECTION_STORE, "dirty", "SIZE", "memory for unwritten data",
+	 "Memory for written data that is not yet stored.", FIELD(SIZE, dirty_bytes),
+	 .initial = FS_DIRTY_DEFAULT, .min = FS_DIRTY_MIN, .max = UNITS_TIB},
+	{SECTION_STORE, "chunk", "SIZE", "chunk size of a new store (default 1M)",
+	 "Maximum size of a chunk of file data. It must be a power of two, and is fixed when the "
+	 "store is created.",
+	 FIELD(SIZE, chunk_bytes), .min = 64 * UNITS_KIB, .max = CHUNK_MAX, .default_text = "1M"},
+	{SECTION_STORE, "segment", "SIZE", "log segment size of a new store (default 64M)",
+	 "Size of a log segment. It must be a multiple of 4K and hold four chunks, and is fixed "
+	 "when the store is created.",
+	 FIELD(SIZE, segment_bytes), .min = LOG_SEGMENT_MIN, .max = LOG_SEGMENT_MAX,
+	 .default_text = "64M"},
+	{SECTION_STORE, "max_read", "SIZE", "largest read request from the kernel",
+	 "Largest read request that the kernel may send.", FIELD(SIZE, max_read_bytes),
+	 .max = UINT32_MAX, .default_text = "no limit"},
+	{SECTION_STORE, "log", "FILE|syslog|stderr",
+	 "where to log (default DATA_DIR/veristore.log)",
+	 "Where to log. At 8 MiB, `FILE` is renamed to `FILE.1`.", FIELD(CUSTOM, log_file),
+	 .parse = config_parse_log,
+	 .default_text = "`DATA_DIR/veristore.log`, or stderr with `-f`"},
+	{SECTION_STORE, "loglevel", "error|warning|info|debug", "how much to log",
+	 "How much to log.", FIELD(KEYWORD, loglevel), .initial = CONFIG_LEVEL_INFO,
+	 .keywords = levels},
+	{SECTION_STORE, "http", "[HOST:]PORT", "serve the status page and metrics",
+	 "Serve a status page, `/health`, `/metrics` and `/status.json`. Without a host, listen on "
+	 "127.0.0.1. The server is read-only and has no authentication.",
+	 FIELD(CUSTOM, http), .parse = config_parse_http, .default_text = "off"},
+	{SECTION_STORE, "no_allow_other", NULL, "keep other users out of a mount made by root",
+	 "Keep other users out of a mount made by root.", FIELD(FLAG, no_allow_other),
+	 .default_text = "off"},
+	{SECTION_CLUSTER, "node", "ID[@HOST:PORT]", "id of this node in a cluster, from 1",
+	 "The id of this node. A joining node also gives the address at which the others can reach "
+	 "it. A node whose data directory was lost must join under a new id.",
+	 FIELD(CUSTOM, cluster.node), .parse = config_parse_node, .range_text = "from 1"},
+	{SECTION_CLUSTER, "cluster", "ID@HOST:PORT+...", "initial members; the same list on each",
+	 "The initial members, separated by plus signs; use the same list on each. After the first "
+	 "start, the stored membership takes precedence.",
+	 FIELD(CUSTOM, cluster.members), .parse = config_parse_members},
+	{SECTION_CLUSTER, "join", "HOST:PORT", "join a running cluster through this member",
+	 "Join a running cluster through the member at this address. The new node votes once it "
+	 "has caught up. Used only at the first start.",
+	 FIELD(CUSTOM, cluster.join), .parse = config_parse_join},
+	{SECTION_CLUSTER, "timeout", "DURATION", "longest wait for a majority or tier",
+	 "How long a call waits for a majority, or for the object store, before it fails with "
+	 "`EIO`.",
+	 FIELD(SECONDS, cluster.timeout_s), .initial = 30 * UNITS_SECOND, .min = UNITS_SECOND,
+	 .max = UNITS_HOUR},
+	{SECTION_CLUSTER, "lease", "DURATION", "read lease in a cluster",
+	 "Length of the read lease, during which a node serves reads without asking the leader. A "
+	 "bare number is milliseconds. With 0, every request performs a read barrier.",
+	 FIELD(MILLISECONDS, lease_ms), .initial = 300, .min = 100, .max = 10 * UNITS_SECOND,
+	 .can_disable = true, .bare_ms = true},
+	{SECTION_CLUSTER, "attr_timeout", "DURATION",
+	 "accepted staleness of attributes in a cluster",
+	 "How stale file attributes may be after a change on another node. Anything but 0 relaxes "
+	 "promise P4 on this mount.",
+	 FIELD(MILLISECONDS, attr_timeout_ms), .min = 1, .max = UNITS_DAY, .can_disable = true,
+	 .default_text = "0"},
+	{SECTION_CLUSTER, "entry_timeout", "DURATION", "accepted staleness of names in a cluster",
+	 "How stale a cached name may be after a change on another node. Anything but 0 relaxes "
+	 "promise P4 on this mount.",
+	 FIELD(MILLISECONDS, entry_timeout_ms), .min = 1, .max = UNITS_DAY, .can_disable = true,
+	 .default_text = "0"},
+	{SECTION_CLUSTER, "negative_timeout", "DURATION",
+	 "accepted staleness of missing names in a cluster",
+	 "How stale the cached absence of a name may be after a change on another node. Anything "
+	 "but 0 relaxes promise P4 on this mount.",
+	 FIELD(MILLISECONDS, negative_timeout_ms), .min = 1, .max = UNITS_DAY, .can_disable = true,
+	 .default_text = "0"},
+	{SECTION_CLUSTER, "feature-level", "N", "hold the cluster at older formats",
+	 "The highest feature level that this node agrees to. It holds the cluster at older "
+	 "formats during an upgrade.",
+	 FIELD(CUSTOM, cluster.feature_level), .parse = config_parse_feature_level,
+	 .default_text = "the newest", .range_text = "1 to 255"},
+	{SECTION_CLUSTER, "tls-cert", "FILE", "certificate of this node",
+	 "This node's certificate. It must name the node's host or `node-ID`. All three TLS files "
+	 "are in PEM format; `veristore-admin cert` creates them, and the daemon reloads them when "
+	 "they change. Without them, only loopback addresses are allowed.",
+	 FIELD(FILE, cluster.cert)},
+	{SECTION_CLUSTER, "tls-key", "FILE", "private key of this node", "This node's private key.",
+	 FIELD(FILE, cluster.key)},
+	{SECTION_CLUSTER, "tls-ca", "FILE", "certificate authority of the cluster",
+	 "The certificate of the authority that signed the certificates of all nodes.",
+	 FIELD(FILE, cluster.ca)},
+	{SECTION_CLUSTER, "insecure-plaintext", NULL,
+	 "no TLS: anyone on the network has full access",
+	 "Connect to other machines without TLS. Anyone who can reach the port can read and change "
+	 "everything.",
+	 FIELD(FLAG, cluster.insecure), .default_text = "off"},
+	{SECTION_TIER, "tier", "s3://BUCKET/PREFIX", "keep file data in an object store",
+	 "Move file data to this bucket and use the local disk as its cache, until "
+	 "`veristore-admin tier detach`. Whoever can read the bucket can read the data. Several "
+	 "file systems may share a prefix.",
+	 FIELD(CUSTOM, tier.url), .parse = config_parse_tier, .default_text = "no tier"},
+	{SECTION_TIER, "tier-endpoint", "URL", "address of the object store",
+	 "The address of the server: `https://HOST[:PORT][/PATH]`, or the same with `http`. A tier "
+	 "requires it.",
+	 FIELD(CUSTOM, tier.endpoint), .parse = config_parse_tier_endpoint},
+	{SECTION_TIER, "tier-region", "NAME", "its region (default AWS_REGION or us-east-1)",
+	 "The region in request signatures.", FIELD(CUSTOM, tier.region),
+	 .parse = config_parse_tier_region,
+	 .default_text = "`AWS_REGION`, `AWS_DEFAULT_REGION`, the profile in `~/.aws/config`, or "
+			 "`us-east-1`"},
+	{SECTION_TIER, "tier-addressing", "path|virtual", "bucket name in path or host",
+	 "Put the bucket in the path or in the host name.", FIELD(KEYWORD, tier.virtual_host),
+	 .keywords = addressings},
+	{SECTION_TIER, "tier-cache", "SIZE", "limit for local copies of uploaded data",
+	 "Limit for this node's copies of uploaded data. It may be exceeded by one segment.",
+	 FIELD(SIZE, tier_cache_bytes), .min = UNITS_MIB, .max = 1024 * UNITS_TIB,
+	 .default_text = "leave a third of the disk free, at most 4 GiB"},
+	{SECTION_TIER, "tier-grace", "DURATION",
+	 "delay before deleting a pack (stored; at first 10m)",
+	 "How long an unreferenced pack is kept. The store remembers it.",
+	 FIELD(SECONDS, tier_grace_s), .min = UNITS_SECOND, .max = 365 * UNITS_DAY,
+	 .default_text = "as stored; at first 10 minutes"},
+	{.name = NULL},
+};
+
+static const struct config_term values[] = {
+	{"SIZE", "Written like `4096`, `64K`, `512MB` or `1.5GiB`. Every unit is a power of 1024."},
+	{"DURATION", "Written like `300ms`, `0.5`, `5min`, `1h30m`, `7d` or `2w`. A bare number is "
+		     "seconds, except in `lease=`. The unit `m` is minutes. The words `off`, "
+		     "`never` and `none` mean 0. The values of `commit=`, `scrub=`, `recovered=` "
+		     "and `timeout=` are rounded down to whole seconds."},
+	{"HOST:PORT", "Written like `alpha:7000` or `[::1]:7000`, in at most 63 bytes."},
+	{.words = NULL},
+};
+
+static const struct config_term generic[] = {
+	{"ro nosuid nodev noexec nosymfollow",
+	 "These and their opposites work as on ext4. `nosuid` and `nodev` are the default, except "
+	 "when root uses mount(8). `nosymfollow` needs root."},
+	{"relatime noatime strictatime nodiratime lazytime",
+	 "These and their opposites work as on ext4, except that a read served from the kernel's "
+	 "cache does not update the access time. `relatime` is the default. Access times are "
+	 "always written lazily."},
+	{"sync dirsync", "Both imply `durability=strict`. `sync` also makes every write "
+			 "synchronous; its opposite is `async`."},
+	{"acl user_xattr barrier default_permissions", "Always on. Their opposites are refused."},
+	{"allow_other allow_root",
+	 "A mount made by root is open to all users by default, subject to file permissions. Any "
+	 "other mount is private to its user, unless one of these is given and `/etc/fuse.conf` "
+	 "contains `user_allow_other`."},
+	{"context= fscontext= defcontext= rootcontext=", "Passed to the kernel."},
+	{"defaults noauto nofail _netdev user x-*", "These and other options meant for fstab(5) or "
+						    "systemd.mount(5) are accepted and ignored."},
+	{"errors= discard iversion mand silent nonempty big_writes", "Accepted and ignored."},
+	{"fsname= subtype= auto_unmount", "Refused."},
+	{.words = NULL},
+};
+
+const struct config_section config_sections[SECTION_COUNT] = {
+	[SECTION_VALUES] =
+		{.title = "Writing values",
+		 .terms = values,
+		 .after = "Names, keywords and units are case-insensitive, and `-` and `_` are "
+			  "interchangeable in names. If an option is repeated, the last one wins. "
+			  "Inside a value, write a comma as `\\,` and a backslash as `\\\\`. An "
+			  "unknown option is an error; with `--no-mount` it is only a warning."},
+	[SECTION_STORE] = {.title = "Store options"},
+	[SECTION_CLUSTER] =
+		{.title = "Cluster options",
+		 .before = "Each node has its own data directory and mount. An acknowledged change "
+			   "is on the disks of a majority of the nodes."},
+	[SECTION_TIER] =
+		{.title = "Object store options",
+		 .before = "Credentials come from `AWS_ACCESS_KEY_ID` and `AWS_SECRET_ACCESS_KEY`, "
+			   "or from `~/.aws/credentials` or `~/.aws/config`."},
+	[SECTION_GENERIC] =
+		{.title = "Generic mount options",
+		 .terms = generic,
+		 .after = "`mount -o remount,ro MOUNTPOINT` changes the generic options of a mount "
+			  "made by root. A remount refuses to change an option of the previous "
+			  "sections, and accepts `sync` only on a mount with `durability=strict`."},
+};
+
+const char *config_initial_text(const struct config_option *o, char buf[UNITS_TEXT_MAX])
+{
+	if (o->type == TYPE_KEYWORD)
+		return o->keywords[o->initial];
+	if (!o->initial)
+		return NULL;
+	return o->type == TYPE_SIZE ? units_size_text(o->initial, buf)
+				    : units_duration_text(o->initial, buf);
+}
