@@ -27,6 +27,12 @@ static inline struct bytes bytes_of(const void *p, size_t len)
 	return (struct bytes){p, len};
 }
 
+/* A string without its final NUL. */
+static inline struct bytes bytes_text(const char *s)
+{
+	return bytes_of(s, strlen(s));
+}
+
 static inline bool bytes_starts(struct bytes s, struct bytes prefix)
 {
 	return s.len >= prefix.len && (!prefix.len || !memcmp(s.p, prefix.p, prefix.len));

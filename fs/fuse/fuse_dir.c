@@ -18,11 +18,6 @@ struct filling {
 	bool plus, grants;
 };
 
-static struct fuse_glue *glue_of(fuse_req_t req)
-{
-	return fuse_req_userdata(req);
-}
-
 static struct dir_handle *handle_of(const struct fuse_file_info *fi)
 {
 	return (struct dir_handle *)(uintptr_t)fi->fh;
@@ -30,19 +25,21 @@ static struct dir_handle *handle_of(const struct fuse_file_info *fi)
 
 void fuse_op_opendir(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 {
+	struct fs *fs = fuse_fs_of(req);
 	struct dir_handle *h = malloc(sizeof *h);
-	enum vs_err err = h ? vfs_dir_end(glue_of(req)->fs, &h->end) : VS_ERR_NOMEM;
-
 	struct vfs_attr a;
+	enum vs_err err = VS_ERR_NOMEM;
 
+	if (h)
+		err = snapdir_owns(ino) ? snapdir_getattr(fs, ino, &a) : vfs_dir_end(fs, &h->end);
 	if (err) {
 		free(h);
 		fuse_reply_vs(req, err);
 		return;
 	}
 	fi->fh = (uintptr_t)h;
-	fi->cache_readdir = !vfs_shared(glue_of(req)->fs) &&
-			    !vfs_getattr(glue_of(req)->fs, ino, &a) && !a.volatile_;
+	fi->cache_readdir =
+		!snapdir_owns(ino) && !vfs_shared(fs) && !vfs_getattr(fs, ino, &a) && !a.volatile_;
 	fi->keep_cache = fi->cache_readdir;
 	if (fuse_reply_open(req, fi))
 		free(h);
@@ -102,38 +99,40 @@ static bool add(void *arg, const struct vfs_dirent *d)
 	return true;
 }
 
+static enum vs_err VS_MUST_USE list_live(struct filling *f, struct dir_handle *h, uint64_t off)
+{
+	struct fs *fs = fuse_fs_of(f->req);
+	const struct fs_config *config = fs_config(fs);
+	uint64_t began_ns = opstats_now_ns();
+	uint32_t room = (uint32_t)(f->size / (f->plus ? 160 : 32));
+	enum vs_err err = off ? VS_OK : vfs_dir_end(fs, &h->end);
+
+	f->grants = f->plus && vfs_shared(fs) && (config->lease_ms || config->entry_timeout_ms);
+	if (!err)
+		err = vfs_readdir(fs, f->dir, off, h->end, room, f->plus && !vfs_shared(fs), add,
+				  f);
+	/* The first timeouts in the reply have run out while it was built. */
+	if (!err && f->grants && config->lease_ms &&
+	    (opstats_now_ns() - began_ns) / 1000000 > config->lease_ms / 4) {
+		f->grants = false;
+		f->used = 0;
+		err = vfs_readdir(fs, f->dir, off, h->end, room, false, add, f);
+	}
+	return err;
+}
+
 static void list(fuse_req_t req, fuse_ino_t ino, size_t size, off_t off, struct fuse_file_info *fi,
 		 bool plus)
 {
-	struct fs *fs = glue_of(req)->fs;
-	struct dir_handle *h = handle_of(fi);
-	struct filling f = {.req = req, .size = size, .plus = plus, .dir = ino};
-	const struct fs_config *config = fs_config(fs);
-	uint64_t began_ns = opstats_now_ns();
-	uint32_t room = (uint32_t)(size / (plus ? 160 : 32));
 	void *own;
-	enum vs_err err = VS_OK;
+	struct filling f = {req, ino, fuse_ops_buffer(size, &own), .size = size, .plus = plus};
+	enum vs_err err = off < 0 ? VS_ERR_INVAL : VS_ERR_NOMEM;
 
-	f.buf = fuse_ops_buffer(size, &own);
-	if (!f.buf || off < 0)
-		err = off < 0 ? VS_ERR_INVAL : VS_ERR_NOMEM;
-	if (!err && !off)
-		err = vfs_dir_end(fs, &h->end);
-	f.grants = plus && vfs_shared(fs) && (config->lease_ms || config->entry_timeout_ms);
-	if (!err)
-		err = vfs_readdir(fs, ino, (uint64_t)off, h->end, room, plus && !vfs_shared(fs),
-				  add, &f);
-	/* The first timeouts in the reply have run out while it was built. */
-	if (!err && f.grants && config->lease_ms &&
-	    (opstats_now_ns() - began_ns) / 1000000 > config->lease_ms / 4) {
-		f.grants = false;
-		f.used = 0;
-		err = vfs_readdir(fs, ino, (uint64_t)off, h->end, room, false, add, &f);
-	}
-	if (err)
-		fuse_reply_vs(req, err);
-	else
-		fuse_reply_buf(req, f.buf, f.used);
+	if (f.buf && off >= 0)
+		err = snapdir_owns(ino)
+			      ? snapdir_readdir(fuse_fs_of(req), ino, (uint64_t)off, add, &f)
+			      : list_live(&f, handle_of(fi), (uint64_t)off);
+	fuse_reply_bytes(req, err, f.buf, f.used);
 	free(own);
 }
 

@@ -110,8 +110,8 @@ void fuse_op_create(fuse_req_t req, fuse_ino_t parent, const char *name, mode_t 
 {
 	struct vfs_call c = fuse_call_of(req);
 	struct later l = {.req = req, .kind = LATER_CREATE};
-	enum vs_err err = create(fuse_fs_of(req), &c, parent, bytes_of(name, strlen(name)), mode,
-				 fi->flags, &l);
+	enum vs_err err =
+		create(fuse_fs_of(req), &c, parent, bytes_text(name), mode, fi->flags, &l);
 
 	l.fi = *fi;
 	if (!err) {
@@ -126,7 +126,22 @@ void fuse_op_create(fuse_req_t req, fuse_ino_t parent, const char *name, mode_t 
 	fuse_reply_later(fuse_fs_of(req), &l, c.index, PROMISE_NAME);
 }
 
-void fuse_op_open(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
+/* A file of a snapshot needs no handle. */
+static void open_snapshot(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
+{
+	struct vfs_attr a;
+	enum vs_err err = (fi->flags & O_ACCMODE) != O_RDONLY || (fi->flags & O_TRUNC)
+				  ? VS_ERR_ROFS
+				  : snapdir_getattr(fuse_fs_of(req), ino, &a);
+
+	fi->keep_cache = fi->noflush = true;
+	if (err)
+		fuse_reply_vs(req, err);
+	else
+		fuse_reply_open(req, fi);
+}
+
+static void open_live(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 {
 	struct vfs_call c = fuse_call_of(req);
 	uint32_t view = fuse_ops_request()->view;
@@ -142,6 +157,11 @@ void fuse_op_open(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 		fuse_reply_vs(req, err);
 	else if (fuse_reply_open(req, fi) == -ENOENT)
 		vfs_release(fuse_fs_of(req), h);
+}
+
+void fuse_op_open(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
+{
+	(snapdir_owns(ino) ? open_snapshot : open_live)(req, ino, fi);
 }
 
 void fuse_op_release(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
@@ -166,10 +186,7 @@ void fuse_answer_read(fuse_req_t req, struct vfs_handle *h, size_t size, off_t o
 		view_fill(fs, h);
 	if (buf)
 		err = vfs_read(fs, h, (uint64_t)off, buf, size, &got);
-	if (err)
-		fuse_reply_vs(req, err);
-	else
-		fuse_reply_buf(req, buf, got);
+	fuse_reply_bytes(req, err, buf, got);
 	free(own);
 	if (fragmented)
 		usage_drop_fragmented(fs, id);
@@ -181,14 +198,29 @@ bool fuse_reads_are_watched(const struct fuse_glue *g, const struct vfs_handle *
 	       (vfs_handle_flags(h) & (VFS_OPEN_MAP | VFS_OPEN_DIRECT)) == VFS_OPEN_MAP;
 }
 
+static void read_snapshot(fuse_req_t req, fuse_ino_t ino, size_t size, off_t off)
+{
+	void *own, *buf = fuse_ops_buffer(size, &own);
+	size_t got = 0;
+	enum vs_err err = buf ? snapdir_read(fuse_fs_of(req), ino, (uint64_t)off, buf, size, &got)
+			      : VS_ERR_NOMEM;
+
+	fuse_reply_bytes(req, err, buf, got);
+	free(own);
+}
+
 void fuse_op_read(fuse_req_t req, fuse_ino_t ino, size_t size, off_t off, struct fuse_file_info *fi)
 {
 	struct fs *fs = fuse_fs_of(req);
 	struct vfs_handle *h = fuse_handle_of(fi);
 	bool fills = fuse_ops_request()->fills_pages;
-	enum vs_err err = fills && usage_is_fault(fs, h) ? usage_begin(fs, h, USAGE_MAP) : VS_OK;
+	enum vs_err err;
 
-	(void)ino;
+	if (snapdir_owns(ino)) {
+		read_snapshot(req, ino, size, off);
+		return;
+	}
+	err = fills && usage_is_fault(fs, h) ? usage_begin(fs, h, USAGE_MAP) : VS_OK;
 	vfs_write_ended(h, fuse_ops_request()->caller);
 	vfs_handle_noatime(h, fi->flags & O_NOATIME);
 	if (err == VS_ERR_BUSY)
@@ -307,9 +339,10 @@ void fuse_op_lseek(fuse_req_t req, fuse_ino_t ino, off_t off, int whence, struct
 	uint64_t at;
 	enum vs_err err = VS_ERR_INVAL;
 
-	(void)ino;
 	if (off < 0)
 		err = VS_ERR_NXIO;
+	else if (snapdir_owns(ino))
+		err = snapdir_seek(fuse_fs_of(req), ino, (uint64_t)off, whence == SEEK_HOLE, &at);
 	else if (whence == SEEK_DATA || whence == SEEK_HOLE)
 		err = vfs_seek(fuse_fs_of(req), fuse_handle_of(fi), (uint64_t)off,
 			       whence == SEEK_HOLE, &at);

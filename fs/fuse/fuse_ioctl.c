@@ -46,8 +46,10 @@ void fuse_op_ioctl(fuse_req_t req, fuse_ino_t ino, unsigned cmd, void *arg,
 	(void)flags;
 	if (set && in_len >= len) {
 		memcpy(&x, in, len);
-		if (translate(x.fsx_xflags, as, as) == x.fsx_xflags && !x.fsx_projid &&
-		    !x.fsx_extsize && !x.fsx_cowextsize)
+		if (snapdir_owns(ino))
+			err = VS_ERR_ROFS;
+		else if (translate(x.fsx_xflags, as, as) == x.fsx_xflags && !x.fsx_projid &&
+			 !x.fsx_extsize && !x.fsx_cowextsize)
 			err = vfs_set_flags(fuse_fs_of(req), &c, ino,
 					    translate(x.fsx_xflags, as, STORED));
 		fuse_answer_name(req, &c, err, LATER_IOCTL, &a);
@@ -57,7 +59,8 @@ void fuse_op_ioctl(fuse_req_t req, fuse_ino_t ino, unsigned cmd, void *arg,
 		fuse_reply_err(req, ENOTTY);
 		return;
 	}
-	err = vfs_getattr(fuse_fs_of(req), ino, &a);
+	/* The flags have no effect in a snapshot, and read as unset. */
+	err = snapdir_owns(ino) ? VS_OK : vfs_getattr(fuse_fs_of(req), ino, &a);
 	if (err) {
 		fuse_reply_vs(req, err);
 		return;

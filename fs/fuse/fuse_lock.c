@@ -218,6 +218,11 @@ static void set(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi, struc
 	uint64_t until_ns = 0;
 	enum vs_err err;
 
+	/* The files of a snapshot have no writers, so a read lock never conflicts. */
+	if (snapdir_owns(ino)) {
+		fuse_reply_err(req, want->write ? EROFS : 0);
+		return;
+	}
 	/* Whoever locks next must see a mapping's stores.  A known one excludes fcntl locks. */
 	if (unlock || !want->write)
 		usage_drop_cached(g->fs, fuse_handle_of(fi), want->flock);

@@ -1,135 +1,18 @@
 /* fuse_ops: see fuse_ops.h. */
 #include "fs/fuse/fuse_ops.h"
 
-#include "fs/fuse/caller.h"
 #include "fs/fuse/kernel.h"
 #include "fs/vfs/usage.h"
 
 #include <errno.h>
 #include <fcntl.h>
-#include <signal.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/statvfs.h>
 #include <sys/xattr.h>
 #include <unistd.h>
 
-#define ANSWER_BYTES ((1u << 20) + 4096)
 #define NS_PER_S INT64_C(1000000000)
-
-static _Thread_local void *answer;
-static _Thread_local struct rawreq raw;
-static _Thread_local struct opstats_op op;
-
-enum vs_err fuse_ops_thread_begin(void)
-{
-	answer = malloc(ANSWER_BYTES);
-	return answer ? VS_OK : VS_ERR_NOMEM;
-}
-
-void fuse_ops_thread_end(void)
-{
-	free(answer);
-	answer = NULL;
-}
-
-void fuse_ops_begin(const struct rawreq *r, uint64_t since_ns)
-{
-	raw = *r;
-	op = (struct opstats_op){opstats_kind_of(r->opcode), r->inode, since_ns};
-}
-
-bool caller_is_dying(void)
-{
-	if (!raw.caller || (op.kind != OPSTATS_READ && op.kind != OPSTATS_WRITE))
-		return false;
-	/* Read-ahead outlives the process that caused it. */
-	if (op.kind == OPSTATS_READ && raw.fills_pages && kill((pid_t)raw.caller, 0) &&
-	    errno == ESRCH)
-		return true;
-	return kernel_is_killing(raw.caller);
-}
-
-void fuse_ops_end(struct fs *fs)
-{
-	opstats_add(fs_ops(fs), &op, opstats_now_ns());
-}
-
-struct opstats_op fuse_ops_defer(void)
-{
-	struct opstats_op mine = op;
-
-	op.kind = OPSTATS_KINDS;
-	return mine;
-}
-
-void *fuse_ops_buffer(size_t size, void **own)
-{
-	*own = NULL;
-	if (size <= ANSWER_BYTES && answer)
-		return answer;
-	*own = malloc(size ? size : 1);
-	return *own;
-}
-
-const struct rawreq *fuse_ops_request(void)
-{
-	return &raw;
-}
-
-static struct bytes text(const char *s)
-{
-	return bytes_of(s, strlen(s));
-}
-
-static bool in_group(void *req, uint32_t gid)
-{
-	int room = fuse_req_getgroups(req, 0, NULL);
-	gid_t *groups = room > 0 ? calloc((size_t)room, sizeof *groups) : NULL;
-	int count = groups ? fuse_req_getgroups(req, room, groups) : 0;
-	bool found = false;
-
-	for (int n = 0; n < count && n < room; n++)
-		found |= groups[n] == gid;
-	free(groups);
-	return found;
-}
-
-static bool is_unprivileged(void *req)
-{
-	const struct fuse_ctx *ctx = fuse_req_ctx(req);
-
-	return kernel_is_unprivileged((uint32_t)ctx->pid, ctx->uid);
-}
-
-struct vfs_call fuse_call_of(fuse_req_t req)
-{
-	const struct fuse_ctx *ctx = fuse_req_ctx(req);
-
-	return (struct vfs_call){.uid = ctx->uid,
-				 .gid = ctx->gid,
-				 .umask = ctx->umask,
-				 .thread = raw.caller,
-				 .view = raw.view,
-				 .in_group = in_group,
-				 .unprivileged = is_unprivileged,
-				 .caller = req,
-				 .kill_priv = raw.kill_priv};
-}
-
-void fuse_answer_name(fuse_req_t req, const struct vfs_call *c, enum vs_err err,
-		      enum later_kind kind, const struct vfs_attr *attr)
-{
-	struct later l = {.req = req, .kind = kind};
-
-	if (err) {
-		fuse_reply_vs(req, err);
-		return;
-	}
-	if (attr)
-		l.attr = *attr;
-	fuse_reply_later(fuse_fs_of(req), &l, c->index, PROMISE_NAME);
-}
 
 /* --- session */
 
@@ -144,13 +27,32 @@ static void op_init(void *userdata, struct fuse_conn_info *conn)
 
 /* --- names */
 
-static void op_lookup(fuse_req_t req, fuse_ino_t parent, const char *name)
+/* Whether the name is /.snapshots, or lies below it. */
+static bool is_snapshot(fuse_req_t req, fuse_ino_t dir, const char *name)
+{
+	return snapdir_owns(dir) || snapdir_is_named(fuse_fs_of(req), dir, bytes_text(name));
+}
+
+static void lookup_snapshot(fuse_req_t req, fuse_ino_t dir, const char *name)
 {
 	struct vfs_attr a;
-	enum vs_err err = cache_lookup(fuse_fs_of(req), parent, text(name), false, &a);
+	enum vs_err err = snapdir_owns(dir)
+				  ? snapdir_lookup(fuse_fs_of(req), dir, bytes_text(name), &a)
+				  : snapdir_getattr(fuse_fs_of(req), SNAPDIR_INO, &a);
+
+	if (err)
+		fuse_reply_vs(req, err);
+	else
+		fuse_reply_entry_of(req, &a);
+}
+
+static void lookup_live(fuse_req_t req, fuse_ino_t parent, const char *name)
+{
+	struct vfs_attr a;
+	enum vs_err err = cache_lookup(fuse_fs_of(req), parent, bytes_text(name), false, &a);
 	bool self = !strcmp(name, ".") || !strcmp(name, "..");
 
-	a.view = self ? raw.view : 0;
+	a.view = self ? fuse_ops_request()->view : 0;
 	if (!err)
 		err = view_attr(fuse_fs_of(req), self ? VIEW_STAT : VIEW_LOOKUP, &a);
 	if (!err)
@@ -161,6 +63,11 @@ static void op_lookup(fuse_req_t req, fuse_ino_t parent, const char *name)
 		fuse_reply_no_entry(req);
 	else
 		fuse_reply_vs(req, err == VS_ERR_NOENT ? VS_ERR_STALE : err);
+}
+
+static void op_lookup(fuse_req_t req, fuse_ino_t parent, const char *name)
+{
+	(is_snapshot(req, parent, name) ? lookup_snapshot : lookup_live)(req, parent, name);
 }
 
 static void op_forget(fuse_req_t req, fuse_ino_t ino, uint64_t count)
@@ -181,7 +88,7 @@ static void op_mknod(fuse_req_t req, fuse_ino_t parent, const char *name, mode_t
 {
 	struct vfs_call c = fuse_call_of(req);
 	struct vfs_attr a;
-	enum vs_err err = vfs_make(fuse_fs_of(req), &c, parent, text(name), mode, rdev, &a);
+	enum vs_err err = vfs_make(fuse_fs_of(req), &c, parent, bytes_text(name), mode, rdev, &a);
 
 	fuse_answer_name(req, &c, err, LATER_ENTRY, &a);
 }
@@ -190,8 +97,8 @@ static void op_mkdir(fuse_req_t req, fuse_ino_t parent, const char *name, mode_t
 {
 	struct vfs_call c = fuse_call_of(req);
 	struct vfs_attr a;
-	enum vs_err err =
-		vfs_make(fuse_fs_of(req), &c, parent, text(name), S_IFDIR | (mode & 07777), 0, &a);
+	enum vs_err err = vfs_make(fuse_fs_of(req), &c, parent, bytes_text(name),
+				   S_IFDIR | (mode & 07777), 0, &a);
 
 	fuse_answer_name(req, &c, err, LATER_ENTRY, &a);
 }
@@ -200,7 +107,8 @@ static void op_symlink(fuse_req_t req, const char *target, fuse_ino_t parent, co
 {
 	struct vfs_call c = fuse_call_of(req);
 	struct vfs_attr a;
-	enum vs_err err = vfs_symlink(fuse_fs_of(req), &c, parent, text(name), text(target), &a);
+	enum vs_err err =
+		vfs_symlink(fuse_fs_of(req), &c, parent, bytes_text(name), bytes_text(target), &a);
 
 	fuse_answer_name(req, &c, err, LATER_ENTRY, &a);
 }
@@ -209,8 +117,9 @@ static void op_link(fuse_req_t req, fuse_ino_t ino, fuse_ino_t parent, const cha
 {
 	struct vfs_call c = fuse_call_of(req);
 	struct vfs_attr a;
-	enum vs_err err =
-		vfs_link(fuse_fs_of(req), &c, rawreq_object_of(ino), parent, text(name), &a);
+	enum vs_err err = snapdir_owns(ino) ? VS_ERR_XDEV
+					    : vfs_link(fuse_fs_of(req), &c, rawreq_object_of(ino),
+						       parent, bytes_text(name), &a);
 
 	if (!err)
 		err = view_attr(fuse_fs_of(req), VIEW_LOOKUP, &a);
@@ -224,29 +133,34 @@ static void answer_removal(fuse_req_t req, const struct vfs_call *c, enum vs_err
 	struct fs *fs = fuse_fs_of(req);
 
 	fuse_answer_name(req, c, err, LATER_ERR, NULL);
-	cache_answered(fs, err ? 0 : raw.caller);
+	cache_answered(fs, err ? 0 : fuse_ops_request()->caller);
 }
 
 static void op_unlink(fuse_req_t req, fuse_ino_t parent, const char *name)
 {
 	struct vfs_call c = fuse_call_of(req);
 
-	answer_removal(req, &c, vfs_unlink(fuse_fs_of(req), &c, parent, text(name)));
+	answer_removal(req, &c, vfs_unlink(fuse_fs_of(req), &c, parent, bytes_text(name)));
 }
 
 static void op_rmdir(fuse_req_t req, fuse_ino_t parent, const char *name)
 {
 	struct vfs_call c = fuse_call_of(req);
+	enum vs_err err = is_snapshot(req, parent, name)
+				  ? VS_ERR_ROFS
+				  : vfs_rmdir(fuse_fs_of(req), &c, parent, bytes_text(name));
 
-	answer_removal(req, &c, vfs_rmdir(fuse_fs_of(req), &c, parent, text(name)));
+	answer_removal(req, &c, err);
 }
 
 static void op_rename(fuse_req_t req, fuse_ino_t parent, const char *name, fuse_ino_t new_parent,
 		      const char *new_name, unsigned flags)
 {
 	struct vfs_call c = fuse_call_of(req);
-	enum vs_err err = vfs_rename(fuse_fs_of(req), &c, parent, text(name), new_parent,
-				     text(new_name), flags);
+	enum vs_err err = is_snapshot(req, parent, name) || is_snapshot(req, new_parent, new_name)
+				  ? VS_ERR_ROFS
+				  : vfs_rename(fuse_fs_of(req), &c, parent, bytes_text(name),
+					       new_parent, bytes_text(new_name), flags);
 
 	answer_removal(req, &c, err);
 }
@@ -263,7 +177,8 @@ static void answer_walk_error(fuse_req_t req, enum vs_err err)
 static void op_readlink(fuse_req_t req, fuse_ino_t ino)
 {
 	char target[OBJECT_TARGET_MAX + 1];
-	enum vs_err err = vfs_readlink(fuse_fs_of(req), ino, target);
+	enum vs_err err =
+		(snapdir_owns(ino) ? snapdir_readlink : vfs_readlink)(fuse_fs_of(req), ino, target);
 
 	if (err)
 		answer_walk_error(req, err);
@@ -273,20 +188,21 @@ static void op_readlink(fuse_req_t req, fuse_ino_t ino)
 
 /* --- attributes */
 
-static void op_getattr(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
+static enum vs_err VS_MUST_USE getattr_live(fuse_req_t req, fuse_ino_t ino,
+					    struct fuse_file_info *fi, struct vfs_attr *a)
 {
-	struct vfs_attr a = {0};
+	const struct rawreq *raw = fuse_ops_request();
 	enum view_request request = VIEW_STAT;
-	enum vs_err err = (raw.view ? vfs_getattr : cache_getattr)(fuse_fs_of(req), ino, &a);
+	enum vs_err err = (raw->view ? vfs_getattr : cache_getattr)(fuse_fs_of(req), ino, a);
 
 	/* A cluster that has never had a majority has no root yet. */
 	if (err == VS_ERR_NOENT && ino == OBJECT_ROOT) {
-		a = (struct vfs_attr){.id = ino,
-				      .mode = S_IFDIR | 0755,
-				      .nlink = 2,
-				      .uid = geteuid(),
-				      .gid = getegid(),
-				      .volatile_ = true};
+		*a = (struct vfs_attr){.id = ino,
+				       .mode = S_IFDIR | 0755,
+				       .nlink = 2,
+				       .uid = geteuid(),
+				       .gid = getegid(),
+				       .volatile_ = true};
 		err = VS_OK;
 	}
 	if (fi)
@@ -295,14 +211,21 @@ static void op_getattr(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi
 	if (request == VIEW_READ)
 		view_count_read(fuse_handle_of(fi));
 	if (fi && fuse_reads_are_watched(fuse_req_userdata(req), fuse_handle_of(fi)) &&
-	    usage_is_fault(fuse_fs_of(req), fuse_handle_of(fi)) && !kernel_is_seeking(raw.caller))
+	    usage_is_fault(fuse_fs_of(req), fuse_handle_of(fi)) && !kernel_is_seeking(raw->caller))
 		usage_note_read(fuse_handle_of(fi));
-	a.view = raw.view;
-	if (!err)
-		err = view_attr(fuse_fs_of(req), request, &a);
+	a->view = raw->view;
+	return err ? err : view_attr(fuse_fs_of(req), request, a);
+}
+
+static void op_getattr(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
+{
+	struct vfs_attr a = {0};
+	enum vs_err err = snapdir_owns(ino) ? snapdir_getattr(fuse_fs_of(req), ino, &a)
+					    : getattr_live(req, ino, fi, &a);
+
 	if (err)
 		answer_walk_error(req, err);
-	else if (raw.statx)
+	else if (fuse_ops_request()->statx)
 		fuse_reply_statx_of(req, &a);
 	else
 		fuse_reply_attr_of(req, &a);
@@ -346,7 +269,7 @@ static void op_setattr(fuse_req_t req, fuse_ino_t ino, struct stat *st, int to_s
 	s.atime_ns = ns_of(st->st_atim);
 	s.mtime_ns = ns_of(st->st_mtim);
 	err = vfs_setattr(fuse_fs_of(req), &c, ino, &s, &a);
-	a.view = raw.view;
+	a.view = fuse_ops_request()->view;
 	if (!err)
 		err = view_attr(fuse_fs_of(req), s.set & VFS_SET_SIZE ? VIEW_RESIZE : VIEW_SETATTR,
 				&a);
@@ -377,9 +300,9 @@ static void op_setxattr(fuse_req_t req, fuse_ino_t ino, const char *name, const 
 	struct vfs_call c = fuse_call_of(req);
 	uint32_t f = (flags & XATTR_CREATE ? VFS_XATTR_CREATE : 0) |
 		     (flags & XATTR_REPLACE ? VFS_XATTR_REPLACE : 0) |
-		     (raw.acl_kill_sgid ? VFS_XATTR_KILL_SGID : 0);
+		     (fuse_ops_request()->acl_kill_sgid ? VFS_XATTR_KILL_SGID : 0);
 	enum vs_err err =
-		vfs_setxattr(fuse_fs_of(req), &c, ino, text(name), bytes_of(value, size), f);
+		vfs_setxattr(fuse_fs_of(req), &c, ino, bytes_text(name), bytes_of(value, size), f);
 
 	fuse_answer_name(req, &c, err, LATER_ERR, NULL);
 }
@@ -388,16 +311,14 @@ static void op_removexattr(fuse_req_t req, fuse_ino_t ino, const char *name)
 {
 	struct vfs_call c = fuse_call_of(req);
 
-	fuse_answer_name(req, &c, vfs_removexattr(fuse_fs_of(req), &c, ino, text(name)), LATER_ERR,
-			 NULL);
+	fuse_answer_name(req, &c, vfs_removexattr(fuse_fs_of(req), &c, ino, bytes_text(name)),
+			 LATER_ERR, NULL);
 }
 
 static void answer_xattr(fuse_req_t req, enum vs_err err, size_t size, const void *buf, size_t len)
 {
-	if (err)
-		fuse_reply_vs(req, err);
-	else if (size)
-		fuse_reply_buf(req, buf, len);
+	if (err || size)
+		fuse_reply_bytes(req, err, buf, len);
 	else
 		fuse_reply_xattr(req, len);
 }
@@ -419,8 +340,10 @@ static void op_getxattr(fuse_req_t req, fuse_ino_t ino, const char *name, size_t
 	enum vs_err err = VS_ERR_NOMEM;
 
 	if (buf)
-		err = vfs_getxattr(fuse_fs_of(req), ino, text(name), buf, cap, &len);
-	if (err == VS_ERR_NODATA && is_label(name))
+		err = (snapdir_owns(ino) ? snapdir_getxattr : vfs_getxattr)(fuse_fs_of(req), ino,
+									    bytes_text(name), buf,
+									    cap, &len);
+	if (err == VS_ERR_NODATA && is_label(name) && !snapdir_owns(ino))
 		err = VS_ERR_NOTSUP;
 	answer_xattr(req, err, size, buf, len);
 	free(own);
@@ -434,7 +357,9 @@ static void op_listxattr(fuse_req_t req, fuse_ino_t ino, size_t size)
 	enum vs_err err = VS_ERR_NOMEM;
 
 	if (buf)
-		err = vfs_listxattr(fuse_fs_of(req), ino, privileged, buf, size, &len);
+		err = (snapdir_owns(ino) ? snapdir_listxattr : vfs_listxattr)(fuse_fs_of(req), ino,
+									      privileged, buf, size,
+									      &len);
 	answer_xattr(req, err, size, buf, len);
 	free(own);
 }

@@ -14,6 +14,7 @@
 
 #define FUSE_USE_VERSION 312
 #include "fs/fuse/rawreq.h"
+#include "fs/snapshot/snapdir.h"
 #include "fs/vfs/cache.h"
 #include "fs/vfs/view.h"
 
@@ -42,12 +43,18 @@ struct fuse_glue {
 
 extern const struct fuse_lowlevel_ops fuse_ops;
 
+/* fuse_request.c */
+
 /* A buffer for answers.  VS_ERR_NOMEM. */
 enum vs_err VS_MUST_USE fuse_ops_thread_begin(void);
 void fuse_ops_thread_end(void);
 /* Around each request of this thread: its flags; its time, unless the answer is still to come. */
 void fuse_ops_begin(const struct rawreq *raw, uint64_t since_ns);
 void fuse_ops_end(struct fs *fs);
+/* Pass this thread's request, whose bytes are b, to fuse_ops. */
+void fuse_ops_serve(const struct fuse_glue *g, const struct fuse_buf *b);
+/* Answer a request that libfuse has not seen; error is an errno or 0. */
+void fuse_reply_raw(const struct fuse_glue *g, const struct rawreq *r, int error);
 /* The request of this thread is answered later: who does it counts it (opstats_add). */
 struct opstats_op fuse_ops_defer(void);
 
@@ -98,13 +105,13 @@ enum promise { PROMISE_NAME, PROMISE_CLOSE, PROMISE_SYNC };
  */
 void fuse_reply_later(struct fs *fs, struct later *l, uint64_t index, enum promise promise);
 void fuse_reply_vs(fuse_req_t req, enum vs_err err);
+void fuse_reply_bytes(fuse_req_t req, enum vs_err err, const void *buf, size_t len);
 void fuse_reply_attr_of(fuse_req_t req, const struct vfs_attr *a);
 void fuse_reply_statx_of(fuse_req_t req, const struct vfs_attr *a);
 void fuse_reply_entry_of(fuse_req_t req, const struct vfs_attr *a);
 void fuse_reply_no_entry(fuse_req_t req); /* a negative entry */
 /* For the answer of req: what may be remembered depends on the mount. */
 void fuse_entry_of(fuse_req_t req, const struct vfs_attr *a, struct fuse_entry_param *e);
-void fuse_stat_of(const struct vfs_attr *a, struct stat *st);
 
 /* Answer an operation on names or attributes. */
 void fuse_answer_name(fuse_req_t req, const struct vfs_call *c, enum vs_err err,

@@ -8,7 +8,8 @@
 #include <string.h>
 #include <sys/sysmacros.h>
 
-#define BLOCK_SIZE 131072 /* st_blksize: what cp and others read and write at a time */
+#define BLOCK_SIZE 131072        /* st_blksize: what cp and others read and write at a time */
+#define SNAPSHOT_CACHE_MS 60000u /* the files of a snapshot never change, on any node */
 #define NS_PER_S INT64_C(1000000000)
 
 static struct timespec time_of(int64_t ns)
@@ -22,7 +23,7 @@ static struct timespec time_of(int64_t ns)
 	return t;
 }
 
-void fuse_stat_of(const struct vfs_attr *a, struct stat *st)
+static void stat_of(const struct vfs_attr *a, struct stat *st)
 {
 	*st = (struct stat){
 		.st_ino = a->id,
@@ -40,9 +41,17 @@ void fuse_stat_of(const struct vfs_attr *a, struct stat *st)
 	};
 }
 
+static struct cache_timeouts timeouts_of(fuse_req_t req, const struct vfs_attr *a)
+{
+	uint32_t ms = a->volatile_ ? 0 : SNAPSHOT_CACHE_MS;
+
+	return snapdir_owns(a->id) ? (struct cache_timeouts){ms, ms}
+				   : cache_timeouts(fuse_fs_of(req), a);
+}
+
 void fuse_entry_of(fuse_req_t req, const struct vfs_attr *a, struct fuse_entry_param *e)
 {
-	struct cache_timeouts t = cache_timeouts(fuse_fs_of(req), a);
+	struct cache_timeouts t = timeouts_of(req, a);
 
 	*e = (struct fuse_entry_param){
 		.ino = fuse_node_of(a->id, a->view),
@@ -50,7 +59,7 @@ void fuse_entry_of(fuse_req_t req, const struct vfs_attr *a, struct fuse_entry_p
 		.attr_timeout = t.attr_ms / 1e3,
 		.entry_timeout = t.name_ms / 1e3,
 	};
-	fuse_stat_of(a, &e->attr);
+	stat_of(a, &e->attr);
 }
 
 void fuse_reply_vs(fuse_req_t req, enum vs_err err)
@@ -58,12 +67,20 @@ void fuse_reply_vs(fuse_req_t req, enum vs_err err)
 	fuse_reply_err(req, vs_err_errno(err));
 }
 
+void fuse_reply_bytes(fuse_req_t req, enum vs_err err, const void *buf, size_t len)
+{
+	if (err)
+		fuse_reply_vs(req, err);
+	else
+		fuse_reply_buf(req, buf, len);
+}
+
 void fuse_reply_attr_of(fuse_req_t req, const struct vfs_attr *a)
 {
 	struct stat st;
 
-	fuse_stat_of(a, &st);
-	fuse_reply_attr(req, &st, cache_timeouts(fuse_fs_of(req), a).attr_ms / 1e3);
+	stat_of(a, &st);
+	fuse_reply_attr(req, &st, timeouts_of(req, a).attr_ms / 1e3);
 }
 
 /* struct fuse_statx_out of linux/fuse.h 7.39. */
@@ -96,7 +113,7 @@ static struct statx_time statx_time_of(int64_t ns)
 
 void fuse_reply_statx_of(fuse_req_t req, const struct vfs_attr *a)
 {
-	uint32_t valid_ms = cache_timeouts(fuse_fs_of(req), a).attr_ms;
+	uint32_t valid_ms = timeouts_of(req, a).attr_ms;
 	struct statx_out s = {
 		.valid_sec = valid_ms / 1000,
 		.valid_nsec = valid_ms % 1000 * 1000000,
@@ -217,4 +234,18 @@ void fuse_reply_later(struct fs *fs, struct later *l, uint64_t index, enum promi
 	copy->op = fuse_ops_defer();
 	copy->w = (struct sync_waiter){.index = index, .done = done};
 	vfs_wait(fs, &copy->w);
+}
+
+void fuse_answer_name(fuse_req_t req, const struct vfs_call *c, enum vs_err err,
+		      enum later_kind kind, const struct vfs_attr *attr)
+{
+	struct later l = {.req = req, .kind = kind};
+
+	if (err) {
+		fuse_reply_vs(req, err);
+		return;
+	}
+	if (attr)
+		l.attr = *attr;
+	fuse_reply_later(fuse_fs_of(req), &l, c->index, PROMISE_NAME);
 }

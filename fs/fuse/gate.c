@@ -48,19 +48,10 @@ static uint64_t now_ms(void)
 	return opstats_now_ns() / 1000000;
 }
 
-static void refuse(const struct gate *g, const struct rawreq *raw, int error)
-{
-	uint8_t answer[RAWREQ_ERROR_LEN];
-
-	rawreq_error(raw->unique, error, answer);
-	(void)!write(fuse_session_fd(g->glue->se), answer,
-		     sizeof answer); /* the caller may be gone */
-}
-
 /* The GETATTR before a read through a writable handle, which stays readable without a majority. */
 static bool reads_in_outage(const struct gate *g, const struct rawreq *raw)
 {
-	return raw->handle && !(raw->inode >> 63) &&
+	return raw->handle && !snapdir_owns(raw->inode) &&
 	       fuse_reads_are_watched(g->glue, (const struct vfs_handle *)(uintptr_t)raw->handle) &&
 	       !fs_has_leader(g->glue->fs) && !kernel_is_seeking(raw->caller);
 }
@@ -72,7 +63,7 @@ static void serve_waiter(struct gate *g, struct waiter *w)
 	fuse_ops_begin(&w->raw, w->since_ms * 1000000);
 	if (w->raw.needs == RAWREQ_OBJECT)
 		cache_pass_fences(g->glue->fs, w->raw.inode, w->raw.caller);
-	fuse_session_process_buf(g->glue->se, &(struct fuse_buf){.mem = w->bytes, .size = w->len});
+	fuse_ops_serve(g->glue, &(struct fuse_buf){.mem = w->bytes, .size = w->len});
 	fuse_ops_end(g->glue->fs);
 }
 
@@ -123,7 +114,7 @@ static bool drain(struct gate *g, bool entered, uint64_t done) EXCLUDES(g->mutex
 		if (verdict == SERVE)
 			serve_waiter(g, w);
 		else
-			refuse(g, &w->raw, verdict);
+			fuse_reply_raw(g->glue, &w->raw, verdict);
 		free(w);
 		mutex_lock(&g->mutex);
 	}
@@ -196,7 +187,7 @@ static void enqueue(struct gate *g, const struct rawreq *raw, const struct fuse_
 		g->bytes += sizeof *w + w->len;
 		cond_broadcast(&g->changed);
 	} else {
-		refuse(g, raw, EIO);
+		fuse_reply_raw(g->glue, raw, EIO);
 	}
 	mutex_unlock(&g->mutex);
 }
@@ -227,7 +218,7 @@ static enum vs_err VS_MUST_USE admit(struct gate *g, const struct rawreq *raw,
 	if (raw->needs == RAWREQ_NOTHING || reads_in_outage(g, raw))
 		return VS_OK;
 	/* Reads are close-to-open, so the check before a cached read needs no barrier. */
-	if (raw->handle && (raw->inode >> 63 ||
+	if (raw->handle && (snapdir_owns(raw->inode) ||
 			    !(vfs_handle_flags((const struct vfs_handle *)(uintptr_t)raw->handle) &
 			      VFS_OPEN_WRITE)))
 		return VS_OK;
@@ -238,11 +229,8 @@ static enum vs_err VS_MUST_USE admit(struct gate *g, const struct rawreq *raw,
 	if (raw->needs == RAWREQ_OBJECT || fs_config(fs)->attr_timeout_ms ||
 	    (raw->inode == OBJECT_ROOT && since_ms < g->root_stale_ms))
 		err = cache_fresh(fs, raw->inode, raw->caller, &cancel);
-	if (!err && raw->needs == RAWREQ_ENTRY) {
-		const char *name = rawreq_name(b->mem);
-
-		err = cache_fresh_entry(fs, raw->inode, bytes_of(name, strlen(name)), &cancel);
-	}
+	if (!err && raw->needs == RAWREQ_ENTRY)
+		err = cache_fresh_entry(fs, raw->inode, bytes_text(rawreq_name(b->mem)), &cancel);
 	return err;
 }
 
@@ -259,7 +247,7 @@ void gate_serve(struct gate *g, const struct rawreq *raw, const struct fuse_buf 
 	if (fs_enter(g->glue->fs)) {
 		admitted = !admit(g, raw, b, since_ms);
 		if (admitted)
-			fuse_session_process_buf(g->glue->se, b);
+			fuse_ops_serve(g->glue, b);
 		fs_leave(g->glue->fs);
 	}
 	if (!admitted) {

@@ -8,7 +8,6 @@
 #include "fs/fuse/mount.h"
 
 #include "engine/base/thread.h"
-#include "fs/fuse/fuse_snapdir.h"
 #include "fs/fuse/gate.h"
 #include "fs/fuse/kernel.h"
 #include "fs/fuse/watchdog.h"
@@ -128,7 +127,6 @@ static const char *find_option(const struct mount_config *config, const char *wo
 
 static enum vs_err VS_MUST_USE make_session(struct mount *m, const struct mount_config *config)
 {
-	const struct fuse_lowlevel_ops ops = fuse_snapdir_ops();
 	struct fuse_args args = FUSE_ARGS_INIT(0, NULL);
 	enum vs_err err = VS_ERR_NOMEM;
 
@@ -139,7 +137,7 @@ static enum vs_err VS_MUST_USE make_session(struct mount *m, const struct mount_
 		goto out;
 	if (fuse_opt_add_arg(&args, "-odefault_permissions,subtype=veristore"))
 		goto out;
-	m->se = fuse_session_new(&args, &ops, sizeof ops, &m->glue);
+	m->se = fuse_session_new(&args, &fuse_ops, sizeof fuse_ops, &m->glue);
 	m->glue.se = m->se;
 	err = m->se ? VS_OK : VS_ERR_CONFIG;
 out:
@@ -249,18 +247,10 @@ static enum vs_err VS_MUST_USE answer_init(struct mount *m)
  * are busy for long, which means that they block on the disk; for a while after
  * that they come whenever nobody is idle.
  */
-static uint64_t mono_ns(void)
-{
-	struct timespec t;
-
-	clock_gettime(CLOCK_MONOTONIC, &t);
-	return (uint64_t)t.tv_sec * 1000000000u + (uint64_t)t.tv_nsec;
-}
-
 static void begin_idle(struct mount *m)
 {
 	if (atomic_fetch_add(&m->idle, 1) == 0) {
-		uint64_t busy = atomic_load(&m->busy_from_ns), now = mono_ns();
+		uint64_t busy = atomic_load(&m->busy_from_ns), now = opstats_now_ns();
 
 		if (now - busy > BLOCKED_US * UINT64_C(1000))
 			atomic_store(&m->blocked_ns, now);
@@ -287,7 +277,7 @@ static void end_idle(struct mount *m)
 	if (atomic_fetch_sub(&m->idle, 1) != 1)
 		return;
 	blocked = atomic_load(&m->blocked_ns);
-	now = mono_ns();
+	now = opstats_now_ns();
 	atomic_store(&m->busy_from_ns, now);
 	help = atomic_load(&m->parked) && now - blocked < BLOCKED_MS * UINT64_C(1000000);
 	doze = atomic_load(&m->dozing);
@@ -335,7 +325,7 @@ static void serve(struct mount *m)
 		if (m->gate)
 			gate_serve(m->gate, &raw, &b);
 		else
-			fuse_session_process_buf(m->se, &b);
+			fuse_ops_serve(&m->glue, &b);
 		fuse_ops_end(m->glue.fs);
 	}
 	leave(m);
@@ -398,7 +388,7 @@ static uint32_t watch(struct mount *m) REQUIRES(m->lock)
 		return WATCH_MS;
 	atomic_store(&m->dozing, false);
 	m->seen_busy_ns = busy;
-	if (!atomic_load(&m->idle) && mono_ns() - busy > LOOK_MS * UINT64_C(1000000))
+	if (!atomic_load(&m->idle) && opstats_now_ns() - busy > LOOK_MS * UINT64_C(1000000))
 		cond_signal(&m->unpark);
 	return atomic_load(&m->force) ? WAKE_MS : LOOK_MS;
 }

@@ -3,6 +3,7 @@
 
 #include "engine/base/assert.h"
 
+#include <errno.h>
 #include <linux/fuse.h>
 #include <string.h>
 
@@ -136,6 +137,33 @@ static enum rawreq_needs needs(uint32_t opcode, const uint8_t *arg, size_t len)
 		return RAWREQ_LEADER;
 	default:
 		return RAWREQ_NOTHING;
+	}
+}
+
+bool rawreq_snapshot_reply(uint32_t opcode, int *error)
+{
+	switch (opcode) {
+	case FUSE_FLUSH:
+	case FUSE_FSYNC:
+	case FUSE_RELEASE:
+		*error = 0;
+		return true;
+	case FUSE_COPY_FILE_RANGE: /* the kernel then copies the data itself */
+		*error = EXDEV;
+		return true;
+	case FUSE_CREATE:
+	case FUSE_LINK:
+	case FUSE_MKDIR:
+	case FUSE_MKNOD:
+	case FUSE_REMOVEXATTR:
+	case FUSE_SETATTR:
+	case FUSE_SETXATTR:
+	case FUSE_SYMLINK:
+	case FUSE_UNLINK:
+		*error = EROFS;
+		return true;
+	default:
+		return false;
 	}
 }
 

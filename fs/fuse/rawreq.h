@@ -72,6 +72,9 @@ struct rawreq {
  */
 void rawreq_take(void *req, size_t *len, struct rawreq *out);
 
+/* Whether such a request always has the same answer within a snapshot: *error, an errno or 0. */
+bool rawreq_snapshot_reply(uint32_t opcode, int *error);
+
 /* The name in a LOOKUP. */
 const char *rawreq_name(const void *req);
 

@@ -1,0 +1,124 @@
+/* fuse_request: the request that a thread is serving, and who sent it. */
+#include "fs/fuse/caller.h"
+#include "fs/fuse/fuse_ops.h"
+#include "fs/fuse/kernel.h"
+
+#include <errno.h>
+#include <signal.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+#define ANSWER_BYTES ((1u << 20) + 4096)
+
+static _Thread_local void *answer;
+static _Thread_local struct rawreq raw;
+static _Thread_local struct opstats_op op;
+
+enum vs_err fuse_ops_thread_begin(void)
+{
+	answer = malloc(ANSWER_BYTES);
+	return answer ? VS_OK : VS_ERR_NOMEM;
+}
+
+void fuse_ops_thread_end(void)
+{
+	free(answer);
+	answer = NULL;
+}
+
+void fuse_ops_begin(const struct rawreq *r, uint64_t since_ns)
+{
+	raw = *r;
+	op = (struct opstats_op){opstats_kind_of(r->opcode), r->inode, since_ns};
+}
+
+bool caller_is_dying(void)
+{
+	if (!raw.caller || (op.kind != OPSTATS_READ && op.kind != OPSTATS_WRITE))
+		return false;
+	/* Read-ahead outlives the process that caused it. */
+	if (op.kind == OPSTATS_READ && raw.fills_pages && kill((pid_t)raw.caller, 0) &&
+	    errno == ESRCH)
+		return true;
+	return kernel_is_killing(raw.caller);
+}
+
+void fuse_ops_end(struct fs *fs)
+{
+	opstats_add(fs_ops(fs), &op, opstats_now_ns());
+}
+
+struct opstats_op fuse_ops_defer(void)
+{
+	struct opstats_op mine = op;
+
+	op.kind = OPSTATS_KINDS;
+	return mine;
+}
+
+void *fuse_ops_buffer(size_t size, void **own)
+{
+	*own = NULL;
+	if (size <= ANSWER_BYTES && answer)
+		return answer;
+	*own = malloc(size ? size : 1);
+	return *own;
+}
+
+const struct rawreq *fuse_ops_request(void)
+{
+	return &raw;
+}
+
+void fuse_reply_raw(const struct fuse_glue *g, const struct rawreq *r, int error)
+{
+	uint8_t reply[RAWREQ_ERROR_LEN];
+
+	rawreq_error(r->unique, error, reply);
+	(void)!write(fuse_session_fd(g->se), reply, sizeof reply); /* the caller may be gone */
+}
+
+void fuse_ops_serve(const struct fuse_glue *g, const struct fuse_buf *b)
+{
+	int error;
+
+	if (snapdir_owns(raw.inode) && rawreq_snapshot_reply(raw.opcode, &error))
+		fuse_reply_raw(g, &raw, error);
+	else
+		fuse_session_process_buf(g->se, b);
+}
+
+static bool in_group(void *req, uint32_t gid)
+{
+	int room = fuse_req_getgroups(req, 0, NULL);
+	gid_t *groups = room > 0 ? calloc((size_t)room, sizeof *groups) : NULL;
+	int count = groups ? fuse_req_getgroups(req, room, groups) : 0;
+	bool found = false;
+
+	for (int n = 0; n < count && n < room; n++)
+		found |= groups[n] == gid;
+	free(groups);
+	return found;
+}
+
+static bool is_unprivileged(void *req)
+{
+	const struct fuse_ctx *ctx = fuse_req_ctx(req);
+
+	return kernel_is_unprivileged((uint32_t)ctx->pid, ctx->uid);
+}
+
+struct vfs_call fuse_call_of(fuse_req_t req)
+{
+	const struct fuse_ctx *ctx = fuse_req_ctx(req);
+
+	return (struct vfs_call){.uid = ctx->uid,
+				 .gid = ctx->gid,
+				 .umask = ctx->umask,
+				 .thread = raw.caller,
+				 .view = raw.view,
+				 .in_group = in_group,
+				 .unprivileged = is_unprivileged,
+				 .caller = req,
+				 .kill_priv = raw.kill_priv};
+}
