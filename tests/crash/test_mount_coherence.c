@@ -89,7 +89,7 @@ static void changes_are_visible(void)
 					 CHANGES - 1),
 			    "");
 	if (!strstr(mounts.options, "lease=0"))
-		await_cached("B/0/d/f");
+		await_lease("B/0/d/f");
 	for (size_t n = 0; n < CHANGES; n++) {
 		char before[2048], after[2048], right[2048], b[16], c[16], file[32];
 		int kept, reference;
@@ -233,7 +233,7 @@ static void replaced_under_cached_reader(void)
 {
 	assert_quiet("seq 300000 >old; seq 5 999 >short; seq 7 500000 >long; cp old A/short; cp "
 		     "old A/long");
-	await_cached("B/long");
+	await_lease("B/long");
 	assert_quiet("for f in short long; do { head -c 5000; cp $f A/$f; ls -l B/ >/dev/null; cmp "
 		     "$f B/$f >&2; cat; }"
 		     "<B/$f | cmp - old; cmp $f B/$f; done");

@@ -1,10 +1,11 @@
-/* What leases and caches save, counted by metrics, and mounts whose node is stopped or alone. */
+/*
+ * Leases and kernel caches on real mounts, and mounts whose node is stopped or alone.  A busy
+ * machine can lose a lease at any time, so what a lease saves is counted in tests/scenario/cost_*.
+ */
 #include "tests/lib/mountcase.h"
 #include "tests/lib/syscalls.h"
 
 #include <linux/fs.h>
-
-enum { FILES = 50 };
 
 #define READS "operation_duration_seconds_count{operation=\"read\"}"
 
@@ -17,60 +18,19 @@ static uint64_t cost(uint32_t n, const char *counter, const char *command)
 	return metric(n, counter) - before;
 }
 
-/*
- * The count is that of a run under a lease.  On a busy machine a lease lapses or is revoked, and
- * the node then waits for seconds before it takes a new one.
- */
-static void assert_cost(uint32_t n, const char *counter, const char *command, uint64_t most)
+static void copies_keep_attributes(void)
 {
-	uint64_t end_ms = testfs_now_ms() + WAIT_SECONDS * 1000, count;
-
-	while ((count = cost(n, counter, command)) > most && testfs_now_ms() < end_ms)
-		testfs_sleep_ms(200);
-	if (count > most)
-		fail_msg("node %u: `%s` adds %llu to %s", n + 1, command, (unsigned long long)count,
-			 counter);
-}
-
-static void make_source(void)
-{
-	assert_string_equal(
-		shell_output("mkdir src; for n in {1..%d}; do seq $((n * 40)) >src/$n; done;"
-			     "chown 7:8 src/*; chmod 640 src/*; tar cf src.tar src",
-			     FILES),
-		"");
-}
-
-static void one_round_per_copied_file(void)
-{
-	make_source();
-	for (uint32_t n = 0; n < 3; n++) {
-		/* The allowance is for the two directories. */
-		assert_cost(n, "raft_proposals_total", "cp -a src $(mktemp -dp $here)", FILES + 10);
-		assert_cost(n, "raft_proposals_total", "tar xf src.tar -C $(mktemp -dp $here)",
-			    FILES + 10);
-	}
+	assert_quiet("mkdir src; for n in {1..50}; do seq $((n * 40)) >src/$n; done;"
+		     "chown 7:8 src/*; chmod 640 src/*; tar cf src.tar src");
+	assert_quiet("for m in A B C; do cp -a src $(mktemp -dp $m);"
+		     "tar xf src.tar -C $(mktemp -dp $m); done");
 	assert_quiet("for d in B/*; do tar df src.tar -C $d; done");
 }
 
-static void no_round_for_removing_a_missing_acl(void)
+static void default_acl_is_removed(void)
 {
 	assert_quiet("mkdir A/d; setfacl -dm u:7:r A/d; setfacl -k B/d; getfacl -cd C/d");
-	assert_cost(1, "raft_proposals_total",
-		    "setfattr -x system.posix_acl_default $(printf 'B/d %.0s' {1..50})", 25);
-}
-
-/* Several hundred calls.  The allowance is for renewing a lease that has lapsed. */
-static void no_messages_for_reading(void)
-{
-	make_source();
-	assert_quiet("cp -a src A/");
-	await_cached("B/src/1");
-	for (uint32_t n = 0; n < 3; n++)
-		assert_cost(n, BARRIERS,
-			    "ls -l $here/src >/dev/null; diff -r src $here/src; test ! -e "
-			    "$here/src/none",
-			    FILES / 10);
+	assert_quiet("setfattr -x system.posix_acl_default B/d");
 }
 
 static void no_requests_for_rereading(void)
@@ -79,7 +39,7 @@ static void no_requests_for_rereading(void)
 		assert_quiet("head -c 1000000 /dev/urandom >f; cp f A/f");
 		for (uint32_t n = 1; n < 3; n++) {
 			assert_true(cost(n, READS, "cmp f $here/f") > 0);
-			wait_until(cost(n, READS, "cmp f $here/f") == 0);
+			assert_int_equal(cost(n, READS, "cmp f $here/f"), 0);
 		}
 	}
 }
@@ -107,7 +67,7 @@ static void stopped_lease_holder(void)
 
 	mountcase_discard();
 	assert_quiet("mkdir A/d; touch A/d/f; printf old >A/f");
-	await_cached("B/f");
+	await_lease("B/f");
 	assert_file("B/f", "old");
 	assert_file("B/d/f", "");
 	assert_true(testfs_signal(&mounts.node[1], SIGSTOP));
@@ -234,8 +194,7 @@ static void long_kernel_timeouts(void)
 	/* Contents stay close-to-open, and a stale size or missing name destroys nothing. */
 	file_put("A/f", "longer");
 	file_put("A/none", "one");
-	/* Until the lease covers the file again; a lease that lapsed costs one barrier. */
-	wait_until(cost(1, BARRIERS, "getfattr -d $(printf 'B/f %.0s' {1..50})") < 25);
+	await_lease("B/f");
 	assert_file("B/f", "longer");
 	assert_output("printf + >>B/f; printf + >>B/none; cat C/f C/none", "longer+one+");
 }
@@ -302,9 +261,8 @@ static void follower_without_majority(void)
 int main(void)
 {
 	static const struct mountcase cases[] = {
-		MOUNTCASE(one_round_per_copied_file, 3, ""),
-		MOUNTCASE(no_round_for_removing_a_missing_acl, 3, ""),
-		MOUNTCASE(no_messages_for_reading, 3, ""),
+		MOUNTCASE(copies_keep_attributes, 3, ""),
+		MOUNTCASE(default_acl_is_removed, 3, ""),
 		MOUNTCASE(no_requests_for_rereading, 3, ""),
 		MOUNTCASE(stopped_lease_holder, 3, ""),
 		MOUNTCASE(stopped_creator, 3, ""),

@@ -412,8 +412,8 @@ static void opening_costs_no_round(void)
 		assert_int_equal(read(fd, (char[8]){0}, 8), 4);
 		assert_ok(close(fd));
 	}
-	/* The allowance is for the lease and the access time. */
-	assert_in_range(metric(0, "raft_proposals_total") - before, 0, 25);
+	/* The allowance is for the access time. */
+	assert_in_range(metric(0, "raft_proposals_total") - before, 0, 1);
 }
 
 static void readable_without_majority(void)
@@ -453,7 +453,7 @@ int main(void)
 		MOUNTCASE(buffered_write_waits_for_mapping, 3, "commit=3600"),
 		MOUNTCASE(many_scattered_pages, 3, "commit=3600"),
 		MOUNTCASE(read_write_appends_stay_whole, 3, "commit=3600"),
-		MOUNTCASE(opening_costs_no_round, 3, "commit=3600"),
+		MOUNTCASE(opening_costs_no_round, 3, "commit=3600,lease=0"),
 		MOUNTCASE(stop_keeps_stores, 3, "commit=3600"),
 		MOUNTCASE(readable_without_majority, 3, "timeout=8"),
 	};

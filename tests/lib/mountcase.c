@@ -4,6 +4,7 @@
 #include <sys/mount.h>
 #include <sys/resource.h>
 #include <sys/wait.h>
+#include <sys/xattr.h>
 
 enum { CHILDREN_MAX = 16, TEXT_MAX = 8192, CASE_FD_MIN = 3 };
 
@@ -194,19 +195,19 @@ uint64_t metric(uint32_t n, const char *name)
 	return value;
 }
 
-static bool is_cached(const char *path)
+static bool has_lease(const char *path)
 {
 	enum { READS = 20 };
 	uint64_t before = metric(1, BARRIERS);
 
 	for (int n = 0; n < READS; n++)
-		(void)file_text(path);
+		(void)listxattr(path, NULL, 0);
 	return metric(1, BARRIERS) - before < READS / 2; /* renewing a lease takes one too */
 }
 
-void await_cached(const char *path)
+void await_lease(const char *path)
 {
-	wait_until(is_cached(path));
+	wait_until(has_lease(path));
 }
 
 static pid_t fork_child(void)

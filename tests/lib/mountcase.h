@@ -90,8 +90,8 @@ const char *shell_output(const char *format, ...) __attribute__((format(printf, 
 /* A counter of mounts.node[n], named without the prefix "veristore_". */
 uint64_t metric(uint32_t n, const char *name);
 #define BARRIERS "read_barriers_total"
-/* Wait until node 2 reads the file at path, below B, without asking another node. */
-void await_cached(const char *path);
+/* Wait until node 2's read lease covers the file at path, below B.  The file is not opened. */
+void await_lease(const char *path);
 
 /* Run a function in a child without the case's descriptors.  A failed assertion ends the child. */
 pid_t spawn(void (*run)(const char *arg), const char *arg);

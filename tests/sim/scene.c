@@ -1,6 +1,7 @@
 #include "tests/sim/scene.h"
 
 #include "consensus/lease/roster.h"
+#include "fs/state/acl.h"
 #include "fs/vfs/fs_int.h"
 
 #include <stdio.h>
@@ -133,6 +134,35 @@ enum vs_err scene_stat(struct scene *s)
 		snprintf(s->result, sizeof s->result, "%o %llu", a.mode & 07777,
 			 (unsigned long long)a.size);
 	return err;
+}
+
+static bool count_entry(void *count, const struct vfs_dirent *d)
+{
+	(void)d;
+	++*(uint32_t *)count;
+	return true;
+}
+
+enum vs_err scene_list(struct scene *s)
+{
+	struct km_call c = call_of(s);
+	uint32_t count = 0;
+	struct vfs_attr a;
+	enum vs_err err = scene_walk(s, &a);
+
+	if (!err)
+		err = km_list(&c, a.id, count_entry, &count);
+	snprintf(s->result, sizeof s->result, "%u", count);
+	return err;
+}
+
+enum vs_err scene_noacl(struct scene *s)
+{
+	struct bytes name = bytes_of(ACL_DEFAULT, strlen(ACL_DEFAULT));
+	struct vfs_attr a;
+	enum vs_err err = scene_walk(s, &a);
+
+	return err ? err : vfs_removexattr(s->fs[s->id], &s->c, a.id, name);
 }
 
 enum vs_err scene_mkdir(struct scene *s)

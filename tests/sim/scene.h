@@ -19,6 +19,7 @@ struct scene {
 	bool mounted; /* with leases and kernels */
 	struct km *kernel[NODES + 1], *old_kernel[NODES + 1];
 	struct km_stats stats;
+	struct node_counts counted[NODES + 1]; /* at the last `count` */
 	uint32_t delay_us;
 	struct file file[26];
 	struct vfs_call c;
@@ -43,6 +44,8 @@ enum vs_err scene_settle(struct scene *s);
 enum vs_err scene_epoch(struct scene *s);
 enum vs_err scene_delay(struct scene *s);
 enum vs_err scene_stat(struct scene *s);
+enum vs_err scene_list(struct scene *s);
+enum vs_err scene_noacl(struct scene *s);
 enum vs_err scene_mkdir(struct scene *s);
 enum vs_err scene_chmod(struct scene *s);
 enum vs_err scene_remove(struct scene *s);

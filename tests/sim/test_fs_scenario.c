@@ -3,6 +3,7 @@
  * README there has the language.  Runs from the top of the source tree; VS_CASE: a pattern
  * of the files to run.
  */
+#include "fs/state/acl.h"
 #include "fs/vfs/fs_int.h"
 #include "fs/vfs/lock.h"
 #include "fs/vfs/view.h"
@@ -125,6 +126,31 @@ static enum vs_err do_segments(struct scene *s)
 
 	store_stats(replica_store(s->fs[s->id]->replica), &st);
 	return answer(s, st.log.segments);
+}
+
+static struct node_counts counts_of(const struct scene *s, uint32_t id)
+{
+	struct node_counts now;
+
+	node_counts(replica_node(mesh_replica(s->m, id)), &now);
+	return now;
+}
+
+static enum vs_err do_count(struct scene *s)
+{
+	for (uint32_t id = 1; id <= NODES; id++)
+		s->counted[id] = counts_of(s, id);
+	return VS_OK;
+}
+
+static enum vs_err do_rounds(struct scene *s)
+{
+	return answer(s, counts_of(s, s->id).proposals - s->counted[s->id].proposals);
+}
+
+static enum vs_err do_barriers(struct scene *s)
+{
+	return answer(s, counts_of(s, s->id).barriers - s->counted[s->id].barriers);
 }
 
 /* --- names --- */
@@ -257,6 +283,31 @@ static enum vs_err do_copy(struct scene *s)
 	return err ? err : answer(s, copied);
 }
 
+/* The calls of cp -a or tar x between the last write and the close. */
+static enum vs_err do_preserve(struct scene *s)
+{
+	/* Mode 640 in the format of acl.h. */
+	static const char acl[] = "\2\0\0\0"
+				  "\1\0\6\0\377\377\377\377"
+				  "\4\0\4\0\377\377\377\377"
+				  "\40\0\0\0\377\377\377\377";
+	struct vfs_setattr times = {.set = VFS_SET_ATIME | VFS_SET_MTIME},
+			   owner = {.set = VFS_SET_UID | VFS_SET_GID, .uid = 7, .gid = 8},
+			   mode = {.set = VFS_SET_MODE, .mode = 0640};
+	uint64_t id = vfs_handle_id(s->f->h);
+	struct vfs_attr a;
+	enum vs_err err = vfs_setattr(s->f->fs, &s->c, id, &times, &a);
+
+	if (!err)
+		err = vfs_setattr(s->f->fs, &s->c, id, &owner, &a);
+	if (err)
+		return err;
+	if (!strcmp(s->word[2], "tar"))
+		return vfs_setattr(s->f->fs, &s->c, id, &mode, &a);
+	return vfs_setxattr(s->f->fs, &s->c, id, bytes_of(ACL_ACCESS, strlen(ACL_ACCESS)),
+			    bytes_of(acl, sizeof acl - 1), 0);
+}
+
 static enum vs_err do_lock(struct scene *s)
 {
 	struct object_lock l = {.write = !strcmp(s->word[0], "lock"),
@@ -336,7 +387,9 @@ static const struct {
 	{"oldstat", scene_stat},   {"mount", scene_mount},      {"settle", scene_settle},
 	{"epoch", scene_epoch},    {"delay", scene_delay},      {"stat", scene_stat},
 	{"mkdir", scene_mkdir},    {"chmod", scene_chmod},      {"rename", scene_remove},
-	{"rmdir", scene_remove},
+	{"rmdir", scene_remove},   {"list", scene_list},        {"noacl", scene_noacl},
+	{"preserve", do_preserve}, {"count", do_count},         {"rounds", do_rounds},
+	{"barriers", do_barriers},
 };
 
 /* Carry out the command in line; its result is in s->result. */
