@@ -6,9 +6,23 @@
 _Static_assert(REPLICA_DATA_MAX == LOG_DATA_MAX, "a transaction is one log record");
 _Static_assert(REPLICA_RECALL_ACL == LEASE_ACL, "recalls are passed on unchanged");
 
+void replica_request_replacement(struct replica *r, enum vs_err damage)
+{
+	mutex_lock(&r->mutex);
+	r->replacement_due = true;
+	if (damage)
+		r->damage = damage;
+	cond_broadcast(&r->replace_cond);
+	mutex_unlock(&r->mutex);
+}
+
 void replica_fail(struct replica *r, enum vs_err err)
 {
-	if (!atomic_exchange(&r->failed, true) && r->config.failed)
+	if (atomic_exchange(&r->failed, true))
+		return;
+	if (r->config.rebuilds && replica_rebuild_cures(err))
+		replica_request_replacement(r, err);
+	else if (r->config.failed)
 		r->config.failed(r->config.arg, err);
 }
 
@@ -28,7 +42,7 @@ uint64_t replica_session(struct replica *r)
 
 bool replica_clustered(const struct replica *r)
 {
-	return r->cluster;
+	return r->config.cluster;
 }
 
 bool replica_has_leader(struct replica *r)

@@ -10,7 +10,8 @@
  * A read may then miss what other nodes have committed, unless it follows a barrier or the read
  * lease covers its object.  A call that finds no majority returns VS_ERR_NO_QUORUM.
  *
- * Thread rule: thread-safe.
+ * Thread rule: thread-safe.  The host may have its users pause while the replica replaces its
+ * store; the replica, its keyspace and its session stay the same.
  */
 #ifndef VS_CONSENSUS_REPLICA_H
 #define VS_CONSENSUS_REPLICA_H

@@ -1,198 +1,29 @@
-/*
- * The life cycle of a replica, and the two threads that do what nobody waits for:
- *
- *   follow    keeps a spare segment ready, and syncs what was acknowledged without a sync at most
- *             FOLLOW_MS after it was ordered; in a cluster it watches the free space instead
- *   maintain  checkpoints, collects garbage, cleans, and does the cluster's maintenance
- */
+/* Opening and closing a replica, the replacement of its store, and access to its parts. */
 #include "consensus/replica_int.h"
 
-#include "engine/object/object.h"
+#include "engine/base/assert.h"
 
 #include <stdlib.h>
 
-#define FOLLOW_MS 20u
-#define MAINTAIN_MS 1000u
-#define WATCH_MS 100u
-#define PACE_MS 2u /* between steps of maintenance, so that it leaves the machine usable */
+#define RETRY_MS 50u /* between barriers that fail while the node catches up */
 
-static void fail(void *arg, enum vs_err err)
+static enum vs_err swap_store(struct replica *r, enum vs_err damage)
 {
-	replica_fail(arg, err);
+	/* Its state is given up, so a failure to save it does not matter. */
+	(void)store_close(r->store);
+	r->store = NULL;
+	return r->config.open_store(r->config.arg, damage, &r->store);
 }
 
-void replica_step_follow(struct replica *r)
+/* replica_start; a store that proves to be damaged is replaced, once. */
+static enum vs_err start_or_rebuild(struct replica *r)
 {
-	if (!r->cluster)
-		(void)!replica_sync(r, replica_last_index(r));
-	store_prepare(r->store);
-	/* what needs space fails before the writer of the log runs out of it */
-	if (r->cluster)
-		node_update_free_space(cluster_node(r->cluster));
-}
+	enum vs_err err = replica_start(r);
 
-bool replica_step_maintain(struct replica *r)
-{
-	struct store_stats st;
-	bool more;
-
-	if (r->cluster)
-		cluster_tend(r->cluster);
-	more = store_maintain(r->store);
-	store_stats(r->store, &st);
-	/* a checkpoint that failed stops the store, whatever the reason was */
-	if (st.stopped)
-		replica_fail(r, st.stopped);
-	return more;
-}
-
-/* In a cluster nothing waits for a sync: the room on the disk is looked at. */
-static void follow_wait(struct replica *r) REQUIRES(r->mutex)
-{
-	if (r->cluster) {
-		cond_wait_ms(&r->follow_cond, &r->mutex, WATCH_MS);
-		return;
-	}
-	while (!r->unsynced && !r->stop)
-		cond_wait(&r->follow_cond, &r->mutex);
-	if (!r->stop)
-		cond_wait_ms(&r->follow_cond, &r->mutex, FOLLOW_MS);
-	r->unsynced = false;
-}
-
-static void *follow_main(void *arg)
-{
-	struct replica *r = arg;
-
-	mutex_lock(&r->mutex);
-	while (!r->stop) {
-		follow_wait(r);
-		if (r->stop)
-			break;
-		mutex_unlock(&r->mutex);
-		replica_step_follow(r);
-		mutex_lock(&r->mutex);
-	}
-	mutex_unlock(&r->mutex);
-	return NULL;
-}
-
-static void *maintain_main(void *arg)
-{
-	struct replica *r = arg;
-
-	mutex_lock(&r->mutex);
-	while (!r->stop) {
-		bool more;
-
-		r->kick = false;
-		mutex_unlock(&r->mutex);
-		more = replica_step_maintain(r);
-		mutex_lock(&r->mutex);
-		if (!r->stop && !r->kick)
-			cond_wait_ms(&r->maintain_cond, &r->mutex, more ? PACE_MS : MAINTAIN_MS);
-	}
-	mutex_unlock(&r->mutex);
-	return NULL;
-}
-
-static void kick(void *arg)
-{
-	replica_kick(arg);
-}
-
-static void drain(void *arg)
-{
-	struct replica *r = arg;
-
-	r->config.drain(r->config.arg);
-}
-
-static void renew(void *arg)
-{
-	struct replica *r = arg;
-
-	r->config.renew(r->config.arg);
-}
-
-static enum vs_err begin_cluster(struct replica *r)
-{
-	struct cluster_owner owner = {.store = r->store,
-				      .env = r->config.env,
-				      .uid = r->config.uid,
-				      .gid = r->config.gid,
-				      .failed = fail,
-				      .kick = kick,
-				      .renew = renew,
-				      .drain = r->config.drain ? drain : NULL,
-				      .arg = r};
-	enum vs_err err = cluster_open(r->config.cluster, &owner, &r->cluster);
-
-	r->config.cluster = NULL; /* the caller's, and only for now */
-	if (!err)
-		r->session = cluster_session(r->cluster);
-	return err;
-}
-
-/* Whoever owned anything here is gone: this store has one mount. */
-static enum vs_err begin_alone(struct replica *r)
-{
-	const struct replica_config *c = &r->config;
-	enum vs_err err = object_sweep_sessions(store_keyspace(r->store), 0);
-
-	if (!err)
-		err = object_format(store_keyspace(r->store), c->uid, c->gid, 0755);
-	return err ? err : store_new_ids(r->store, 1, &r->session);
-}
-
-static enum vs_err prepare_tier(void *arg)
-{
-	struct replica *r = arg;
-	uint32_t blocker;
-	enum vs_err err = cluster_barrier(r->cluster);
-
-	return err ? err : cluster_require_feature(r->cluster, CLUSTER_FEATURE_TIER, &blocker);
-}
-
-static uint32_t member_ids(void *arg, uint32_t ids[TIER_MEMBERS_MAX])
-{
-	struct node_status st;
-
-	_Static_assert(MEMBERS_MAX <= TIER_MEMBERS_MAX, "every member takes part in a detach");
-	node_status(replica_node(arg), &st);
-	for (uint32_t i = 0; i < st.count; i++)
-		ids[i] = st.peer[i].id;
-	return st.count;
-}
-
-static enum vs_err transfer_leadership(void *arg, uint32_t to)
-{
-	return node_transfer_leadership(replica_node(arg), to);
-}
-
-static enum vs_err open_tier(struct replica *r)
-{
-	const struct replica_config *c = &r->config;
-	const struct tier_group group = {c->cluster ? c->cluster->id : 0, prepare_tier, member_ids,
-					 r, transfer_leadership};
-
-	return c->tier ? tier_open(r->store, c->tier, c->cluster ? &group : NULL, &r->tier) : VS_OK;
-}
-
-static enum vs_err start_threads(struct replica *r)
-{
-	if (pthread_create(&r->follow, NULL, follow_main, r))
-		return VS_ERR_NOMEM;
-	if (!pthread_create(&r->maintain, NULL, maintain_main, r)) {
-		r->threads = true;
-		return VS_OK;
-	}
-	mutex_lock(&r->mutex);
-	r->stop = true;
-	cond_signal(&r->follow_cond);
-	mutex_unlock(&r->mutex);
-	pthread_join(r->follow, NULL);
-	return VS_ERR_NOMEM;
+	if (!r->config.rebuilds || !replica_rebuild_cures(err))
+		return err;
+	err = swap_store(r, err);
+	return err ? err : replica_start(r);
 }
 
 enum vs_err replica_open(const struct replica_config *config, struct replica **out)
@@ -202,22 +33,24 @@ enum vs_err replica_open(const struct replica_config *config, struct replica **o
 
 	if (!r)
 		return VS_ERR_NOMEM;
+	vs_assert(config->cluster ? config->open_store != NULL : !config->rebuilds);
 	r->keyspace = (struct keyspace){&replica_keyspace_ops, r};
 	r->config = *config;
+	if (config->cluster) {
+		r->cluster_config = *config->cluster;
+		r->config.cluster = &r->cluster_config;
+	}
+	if (config->tier) {
+		r->tier_config = *config->tier;
+		r->config.tier = &r->tier_config;
+	}
 	r->store = config->store;
+	atomic_init(&r->read_only, config->read_only);
 	mutex_init(&r->mutex);
 	cond_init(&r->follow_cond);
 	cond_init(&r->maintain_cond);
-	store_set_collector(config->store, object_gc_step);
-	err = open_tier(r);
-	if (!err)
-		err = config->cluster ? begin_cluster(r) : begin_alone(r);
-	if (!err)
-		replica_set_read_only(r, config->read_only);
-	if (!err && !config->stepped)
-		err = start_threads(r);
-	if (!err && !config->stepped && r->tier)
-		err = tier_start(r->tier);
+	cond_init(&r->replace_cond);
+	err = start_or_rebuild(r);
 	if (err)
 		replica_close(r);
 	else
@@ -227,42 +60,119 @@ enum vs_err replica_open(const struct replica_config *config, struct replica **o
 
 void replica_close(struct replica *r)
 {
-	mutex_lock(&r->mutex);
-	r->stop = true;
-	cond_signal(&r->follow_cond);
-	cond_signal(&r->maintain_cond);
-	mutex_unlock(&r->mutex);
-	if (r->tier)
-		tier_cancel(r->tier);
-	/* a thread may wait for a majority that does not come */
-	if (r->cluster)
-		node_stop(cluster_node(r->cluster));
-	if (r->threads) {
-		pthread_join(r->follow, NULL);
-		pthread_join(r->maintain, NULL);
-	}
-	if (r->tier)
-		tier_join(r->tier);
-	if (r->cluster)
-		cluster_close(r->cluster);
-	if (r->tier)
-		tier_close(r->tier);
+	replica_replacer_stop(r);
+	replica_stop(r);
 	mutex_fini(&r->mutex);
 	cond_fini(&r->follow_cond);
 	cond_fini(&r->maintain_cond);
+	cond_fini(&r->replace_cond);
 	free(r);
 }
 
-void replica_set_read_only(struct replica *r, bool read_only)
+/* --- replacing the store --- */
+
+bool replica_replacement_due(struct replica *r)
 {
-	atomic_store(&r->read_only, read_only);
-	if (r->cluster)
-		node_set_read_only(cluster_node(r->cluster), read_only);
-	else
-		store_set_leader(r->store, !read_only);
-	if (r->tier)
-		tier_set_read_only(r->tier, read_only);
+	bool due;
+
+	mutex_lock(&r->mutex);
+	due = r->replacement_due;
+	mutex_unlock(&r->mutex);
+	return due;
 }
+
+enum vs_err replica_replace_store(struct replica *r)
+{
+	enum vs_err damage, err;
+
+	vs_assert(r->cluster && replica_replacement_due(r));
+	/* Calls that wait for a majority would hold up the pause. */
+	node_stop(cluster_node(r->cluster));
+	r->config.users.pause(r->config.arg);
+	replica_stop(r);
+	mutex_lock(&r->mutex);
+	damage = r->damage;
+	mutex_unlock(&r->mutex);
+	err = swap_store(r, damage);
+	if (!err)
+		err = start_or_rebuild(r);
+	r->config.users.reopened(r->config.arg, err);
+	return err;
+}
+
+static bool is_cancelled(struct replica *r)
+{
+	const struct vs_cancel *cancel = r->cluster_config.cancel;
+
+	return atomic_load(&r->replacer_stops) || (cancel && cancel->wanted(cancel->arg));
+}
+
+static bool is_due_or_cancelled(void *arg)
+{
+	return replica_replacement_due(arg) || is_cancelled(arg);
+}
+
+enum vs_err replica_catch_up(struct replica *r)
+{
+	const struct vs_cancel cancel = {is_due_or_cancelled, r};
+	enum vs_err err = VS_OK;
+
+	while (!err && !is_cancelled(r)) {
+		if (replica_replacement_due(r)) {
+			err = replica_replace_store(r);
+			continue;
+		}
+		if (!replica_lease_barrier(r, &cancel))
+			break;
+		mutex_lock(&r->mutex);
+		if (!r->replacement_due)
+			(void)cond_wait_ms(&r->replace_cond, &r->mutex, RETRY_MS);
+		mutex_unlock(&r->mutex);
+	}
+	return err;
+}
+
+/* False: the replacer is to stop. */
+static bool await_replacement(struct replica *r)
+{
+	mutex_lock(&r->mutex);
+	while (!r->replacement_due && !atomic_load(&r->replacer_stops))
+		cond_wait(&r->replace_cond, &r->mutex);
+	mutex_unlock(&r->mutex);
+	return !is_cancelled(r);
+}
+
+static void *replacer_main(void *arg)
+{
+	struct replica *r = arg;
+
+	while (await_replacement(r) && !replica_replace_store(r) && !replica_catch_up(r))
+		r->config.users.resume(r->config.arg);
+	return NULL;
+}
+
+enum vs_err replica_replacer_start(struct replica *r)
+{
+	vs_assert(!r->replacer_runs);
+	if (!r->config.cluster)
+		return VS_OK;
+	r->replacer_runs = !pthread_create(&r->replacer, NULL, replacer_main, r);
+	return r->replacer_runs ? VS_OK : VS_ERR_NOMEM;
+}
+
+void replica_replacer_stop(struct replica *r)
+{
+	if (!r->replacer_runs)
+		return;
+	mutex_lock(&r->mutex);
+	atomic_store(&r->replacer_stops, true);
+	cond_broadcast(&r->replace_cond);
+	mutex_unlock(&r->mutex);
+	pthread_join(r->replacer, NULL);
+	r->replacer_runs = false;
+}
+
+/* --- the parts --- */
 
 bool replica_cluster_status(struct replica *r, struct node_status *out)
 {

@@ -5,7 +5,15 @@
  * A replica owns the background threads.  One keeps spare segments ready and makes the disk follow
  * acknowledged operations; the other does checkpoints, garbage collection and cleaning.
  *
- * Thread rule: thread-safe, except for open and close.
+ * A member replaces its store after a snapshot transfer, a rebuild or damage.  The replica, its
+ * keyspace and its session outlast that:
+ *
+ *   1. It stops its node and has its users pause.
+ *   2. It closes the store, has the host open the next one, and starts again on that.
+ *   3. It catches up with the cluster, which may take it back to step 1.
+ *   4. It has its users resume.
+ *
+ * Thread rule: thread-safe, except for open, close and the functions that replace the store.
  */
 #ifndef VS_CONSENSUS_REPLICA_HOST_H
 #define VS_CONSENSUS_REPLICA_HOST_H
@@ -14,30 +22,53 @@
 #include "consensus/replica.h"
 #include "engine/tier/tier.h"
 
+/* How the users of a member's replica take part in the replacement of its store. */
+struct replica_users {
+	/* A rebuild is about to stop the node: let proposals finish.  May block, and be NULL. */
+	void (*drain)(void *arg);
+	/*
+	 * Return when nobody calls the replica or uses one of its parts, and the lease and the
+	 * observer are detached.  It may be called again before resume.
+	 */
+	void (*pause)(void *arg);
+	/* The replica has new parts, but may be behind.  After an error it can only be closed. */
+	void (*reopened)(void *arg, enum vs_err err);
+	/* The replica has caught up, or that wait was cancelled.  Called by the replacer only. */
+	void (*resume)(void *arg);
+};
+
 struct replica_config {
-	struct store *store; /* outlives the replica */
-	uint32_t uid, gid;   /* owner of the root directory of a new store */
+	/* The host closes this store, or the last one from open_store, after the replica. */
+	struct store *store;
+	uint32_t uid, gid; /* owner of the root directory of a new store */
 	/*
 	 * Called once, from any thread, when the device failed: nothing is
 	 * acknowledged any more and the process must end.
 	 */
 	void (*failed)(void *arg, enum vs_err err);
-	void *arg;
+	void *arg; /* of every function here */
 	/* Start no threads: the owner calls the steps below (one thread, one order of events). */
 	bool stepped;
-	bool read_only; /* see replica_set_read_only */
-	/* NULL: a group of one.  The store was opened with member = true, else. */
+	bool read_only;                 /* see replica_set_read_only */
+	const struct tier_config *tier; /* copied; NULL: data in an object store cannot be read */
+
+	/* Copied, but not what it points to.  NULL: a group of one, which needs nothing below. */
 	const struct cluster_config *cluster;
-	struct env *env; /* of the data directory; with cluster only */
+	struct env *env; /* of the data directory */
 	/*
-	 * A whole copy of the others' state is complete beside the store: close
-	 * everything and start again; store_open puts it in place.  Only tells somebody
-	 * to do that.  A cluster needs it.
+	 * The replica has closed its store: open the next one, as a member.  If damage is not
+	 * VS_OK, call cluster_heal first.
 	 */
-	void (*renew)(void *arg);
-	void (*drain)(void *arg);       /* see node_config; renew follows */
-	const struct tier_config *tier; /* NULL: data in an object store cannot be read */
+	enum vs_err (*open_store)(void *arg, enum vs_err damage, struct store **out);
+	bool rebuilds; /* replace a damaged store, instead of calling `failed` */
+	struct replica_users users;
 };
+
+/* Whether a rebuild from the other nodes cures a store that failed with err. */
+static inline bool replica_rebuild_cures(enum vs_err err)
+{
+	return vs_err_class(err) == VS_CLASS_DAMAGE || err == VS_ERR_IO_READ;
+}
 
 /*
  * Undo what earlier sessions left behind, make the root directory of a new
@@ -47,6 +78,17 @@ struct replica_config {
 enum vs_err VS_MUST_USE replica_open(const struct replica_config *config, struct replica **out);
 /* Stop the threads.  No call is under way. */
 void replica_close(struct replica *r);
+
+/* Start the thread that does steps 1 to 4 whenever they are due.  VS_ERR_NOMEM. */
+enum vs_err VS_MUST_USE replica_replacer_start(struct replica *r);
+/* Stop it for good, after the replacement under way.  The parts no longer change then. */
+void replica_replacer_stop(struct replica *r);
+
+/* Without that thread: whether a replacement is due, and steps 1 and 2 for one that is. */
+bool replica_replacement_due(struct replica *r);
+enum vs_err VS_MUST_USE replica_replace_store(struct replica *r);
+/* Step 3, which cluster_config.cancel ends without an error. */
+enum vs_err VS_MUST_USE replica_catch_up(struct replica *r);
 
 /*
  * What the threads do, once; for a stepped replica.  follow: sync what was
@@ -62,6 +104,7 @@ bool replica_step_maintain(struct replica *r);
  */
 void replica_set_read_only(struct replica *r, bool read_only);
 
+/* The parts.  The pointers are valid until the users are paused. */
 struct store *replica_store(struct replica *r);
 /* The group as this node sees it.  False for a group of one. */
 bool replica_cluster_status(struct replica *r, struct node_status *out);

@@ -1,6 +1,9 @@
 /*
- * replica_int: the state that replica.c (the interface of the file system) and replica_host.c (life
- * cycle and threads) share.
+ * replica_int: the state of a replica.  Each of these files calls only those before it:
+ *
+ *   replica.c       the interface of the file system
+ *   replica_run.c   running on one store
+ *   replica_host.c  opening, closing, and going from one store to the next
  */
 #ifndef VS_CONSENSUS_REPLICA_INT_H
 #define VS_CONSENSUS_REPLICA_INT_H
@@ -12,12 +15,16 @@
 
 struct replica {
 	struct keyspace keyspace;
-	struct replica_config config;
+	struct replica_config config; /* its pointers refer to the two copies below */
+	struct cluster_config cluster_config;
+	struct tier_config tier_config;
+	uint64_t session;
+	_Atomic bool failed, read_only;
+
+	/* These change only while the users are paused. */
 	struct store *store;
 	struct cluster *cluster; /* NULL: a group of one */
 	struct tier *tier;
-	uint64_t session;
-	_Atomic bool failed, read_only;
 
 	txn_effect_fn observe;
 	void *observe_arg;
@@ -25,17 +32,30 @@ struct replica {
 	void *recall_arg;
 
 	struct mutex mutex;
-	struct cond follow_cond, maintain_cond;
+	struct cond follow_cond, maintain_cond, replace_cond;
 	bool stop GUARDED_BY(mutex);
 	bool kick GUARDED_BY(mutex);
 	bool unsynced GUARDED_BY(mutex); /* the follow thread has something to do */
-	bool threads;
-	pthread_t follow, maintain;
+	bool replacement_due GUARDED_BY(mutex);
+	enum vs_err damage GUARDED_BY(mutex); /* that made it due; VS_OK: a new store is ready */
+	bool threads, replacer_runs;
+	_Atomic bool replacer_stops;
+	pthread_t follow, maintain, replacer;
 };
+
+/* --- replica.c --- */
 
 extern const struct keyspace_ops replica_keyspace_ops;
 
-/* The store cannot go on.  The host is told once. */
-void replica_fail(struct replica *r, enum vs_err err);
+void replica_request_replacement(struct replica *r, enum vs_err damage) EXCLUDES(r->mutex);
+/* The store cannot go on: have it replaced, or tell the host.  Only the first call counts. */
+void replica_fail(struct replica *r, enum vs_err err) EXCLUDES(r->mutex);
+
+/* --- replica_run.c --- */
+
+/* Open the tier and the cluster on r->store, and start the threads.  On error it is stopped. */
+enum vs_err VS_MUST_USE replica_start(struct replica *r);
+/* The store stays open.  Does nothing if the replica is stopped. */
+void replica_stop(struct replica *r);
 
 #endif

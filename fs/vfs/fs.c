@@ -53,7 +53,8 @@ enum vs_err fs_new(const struct fs_config *config, struct fs **out)
 	}
 	fs->config = *config;
 	fs->session = replica_session(config->replica);
-	fs_attach(fs, config->replica);
+	fs->replica = config->replica;
+	fs->keys = replica_keyspace(config->replica);
 	fs->grace_ms = config->grace_ms ? config->grace_ms : GRACE_MS;
 	fs->shared = config->shared || replica_clustered(config->replica);
 	fs->dirty_limit = config->dirty_bytes ? config->dirty_bytes : FS_DIRTY_DEFAULT;
@@ -101,13 +102,6 @@ void fs_pause(struct fs *fs)
 		cond_wait(&fs->gate, &fs->lock);
 	mutex_unlock(&fs->lock);
 	stop_threads(fs);
-}
-
-void fs_attach(struct fs *fs, struct replica *replica)
-{
-	vs_assert(fs->session == replica_session(replica));
-	fs->replica = replica;
-	fs->keys = replica_keyspace(replica);
 }
 
 enum vs_err fs_resume(struct fs *fs)

@@ -74,12 +74,10 @@ enum vs_err VS_MUST_USE fs_new(const struct fs_config *config, struct fs **out);
 enum vs_err fs_free(struct fs *fs);
 
 /*
- * A node of a cluster changes its replica for one with a copy of the others' state, and
- * open files stay open.  fs_pause returns when nobody uses the old one any more; the new
- * one has the same session; fs_resume (VS_ERR_NOMEM) follows when it has caught up.
+ * Open files stay open while the replica replaces its store.  fs_pause returns when nobody calls
+ * the replica any more; fs_resume (VS_ERR_NOMEM) follows when it has caught up.
  */
 void fs_pause(struct fs *fs);
-void fs_attach(struct fs *fs, struct replica *replica);
 enum vs_err VS_MUST_USE fs_resume(struct fs *fs);
 /* Ahead of fs_pause: admit no more operations, and wait up to wait_ms for those under way. */
 void fs_drain(struct fs *fs, uint32_t wait_ms);

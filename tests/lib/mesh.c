@@ -50,16 +50,60 @@ static void news(void *arg, enum node_news what, const char *text)
 		fprintf(stderr, "  node %u (%d): %s\n", n->id, (int)what, text);
 }
 
-static void renew(void *arg)
+static enum vs_err open_store(void *arg, enum vs_err damage, struct store **out)
 {
 	struct mesh_node *n = arg;
+	struct store_config sc = {.env = env_mem_env(n->disk),
+				  .cache_bytes = 8u << 20,
+				  .chunk_bytes = 64u << 10,
+				  .segment_bytes = n->mesh->config.segment_bytes,
+				  .create = true,
+				  .member = true};
+	struct store_report report;
 
-	atomic_store(&n->renew, true);
+	vs_assert(!damage);
+	return store_open(&sc, &report, out);
+}
+
+/* Deliver messages to the node, and admit calls. */
+static void admit_users(void *arg, enum vs_err err)
+{
+	struct mesh_node *n = arg;
+	const struct mesh_config *c = &n->mesh->config;
+
+	vs_assert(!err);
+	n->store = replica_store(n->replica);
+	n->stop = false;
+	vs_assert(!pthread_create(&n->postman, NULL, mesh_postman, n));
+	if (c->up)
+		c->up(c->arg, n->id);
+	mutex_lock(&n->mutex);
+	n->up = true;
+	mutex_unlock(&n->mutex);
+}
+
+static void pause_users(void *arg)
+{
+	struct mesh_node *n = arg;
+	const struct mesh_config *c = &n->mesh->config;
+
+	mutex_lock(&n->mutex);
+	n->up = false;
+	n->stop = true;
+	cond_broadcast(&n->cond);
+	mutex_unlock(&n->mutex);
+	node_stop(replica_node(n->replica));
+	mutex_lock(&n->mutex);
+	while (n->users)
+		cond_wait(&n->cond, &n->mutex);
+	mutex_unlock(&n->mutex);
+	if (c->down)
+		c->down(c->arg, n->id);
+	vs_assert(!pthread_join(n->postman, NULL));
 }
 
 static enum vs_err open_node(struct mesh_node *n)
 {
-	struct node_net net = mesh_net(n);
 	struct cluster_config cc = {.id = n->member,
 				    .members = n->mesh->members,
 				    .timeout_ms = n->mesh->config.timeout_ms,
@@ -69,17 +113,14 @@ static enum vs_err open_node(struct mesh_node *n)
 				    .version = "test",
 				    .news = news,
 				    .arg = n,
-				    .net = &net};
-	struct store_config sc = {.env = env_mem_env(n->disk),
-				  .cache_bytes = 8u << 20,
-				  .chunk_bytes = 64u << 10,
-				  .segment_bytes = n->mesh->config.segment_bytes,
-				  .create = true,
-				  .member = true};
-	struct replica_config rc = {
-		.failed = failed, .arg = n, .cluster = &cc, .env = sc.env, .renew = renew};
-	struct store_report report;
-	enum vs_err err = store_open(&sc, &report, &n->store);
+				    .net = &n->net};
+	struct replica_config rc = {.failed = failed,
+				    .arg = n,
+				    .cluster = &cc,
+				    .env = env_mem_env(n->disk),
+				    .open_store = open_store,
+				    .users = {.pause = pause_users, .reopened = admit_users}};
+	enum vs_err err = open_store(n, VS_OK, &n->store);
 
 	if (err)
 		return err;
@@ -87,7 +128,7 @@ static enum vs_err open_node(struct mesh_node *n)
 		cc.members.count = 0;
 	if (n->claims_alone)
 		cc.members = (struct membership){1, {{.id = n->member, .role = MEMBER_VOTER}}};
-	atomic_store(&n->renew, false);
+	n->net = mesh_net(n);
 	rc.store = n->store;
 	err = replica_open(&rc, &n->replica);
 	if (err)
@@ -103,15 +144,8 @@ enum vs_err mesh_try_start(struct mesh *m, uint32_t id)
 
 	vs_assert(!n->up);
 	err = open_node(n);
-	if (!err) {
-		n->stop = false;
-		vs_assert(!pthread_create(&n->postman, NULL, mesh_postman, n));
-		if (m->config.up)
-			m->config.up(m->config.arg, id);
-		mutex_lock(&n->mutex);
-		n->up = true;
-		mutex_unlock(&n->mutex);
-	}
+	if (!err)
+		admit_users(n, VS_OK);
 	work_for(before);
 	return err;
 }
@@ -159,24 +193,11 @@ void mesh_leave(struct mesh *m, uint32_t id)
 
 static void stop(struct mesh_node *n)
 {
-	const struct mesh_config *c = &n->mesh->config;
-
 	if (coop_pause)
 		coop_pause(n->id, 0);
-	mutex_lock(&n->mutex);
-	n->up = false;
-	n->stop = true;
-	cond_broadcast(&n->cond);
-	mutex_unlock(&n->mutex);
-	node_stop(replica_node(n->replica));
-	mutex_lock(&n->mutex);
-	while (n->users)
-		cond_wait(&n->cond, &n->mutex);
-	mutex_unlock(&n->mutex);
-	if (c->down)
-		c->down(c->arg, n->id);
-	vs_assert(!pthread_join(n->postman, NULL));
+	pause_users(n);
 	replica_close(n->replica);
+	n->replica = NULL;
 }
 
 static void switch_off(struct mesh_node *n)
@@ -284,17 +305,25 @@ void mesh_stop(struct mesh *m, uint32_t id)
 
 bool mesh_wants_renewal(struct mesh *m, uint32_t id)
 {
-	return atomic_load(&m->node[id].renew);
+	return m->node[id].replica && replica_replacement_due(m->node[id].replica);
 }
 
 void mesh_renew(struct mesh *m, uint32_t id)
 {
-	struct mesh_node *n = &m->node[id];
+	uint32_t before;
 
-	while (!atomic_load(&n->renew))
+	while (!mesh_wants_renewal(m, id))
 		usleep(1000);
-	mesh_stop(m, id);
-	mesh_start(m, id);
+	if (m->config.up) {
+		mesh_stop(m, id);
+		mesh_start(m, id);
+		return;
+	}
+	if (coop_pause)
+		coop_pause(id, 0);
+	before = work_for(id);
+	vs_assert(replica_replace_store(m->node[id].replica) == VS_OK);
+	work_for(before);
 }
 
 static void init_node(struct mesh *m, uint32_t id)

@@ -95,12 +95,13 @@ void mesh_claim_alone(struct mesh *m, uint32_t id, bool alone);
 
 /*
  * Wait until the node has a whole copy of the others' state, as when it was away
- * longer than the log reaches (half a second), and start it from there.
+ * longer than the log reaches (half a second), and have its replica replace its store.
+ * With mesh_config.up, whose user expects a new session, the node is stopped and started instead.
  */
 void mesh_renew(struct mesh *m, uint32_t id);
-/* The first half of that: the node ends in order. */
+/* The node ends in order. */
 void mesh_stop(struct mesh *m, uint32_t id);
-/* Whether it has that copy. */
+/* Whether the replacement of its store is due. */
 bool mesh_wants_renewal(struct mesh *m, uint32_t id);
 
 /* Who leads, as a node sees it that is not cut; waits for one. */

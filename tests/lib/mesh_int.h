@@ -20,7 +20,7 @@ struct mesh_node {
 	struct store *store;
 	struct replica *replica;
 	atomic_bool cut;
-	atomic_bool renew; /* a copy of the others' state is complete */
+	struct node_net net;
 	pthread_t postman;
 
 	struct mutex mutex; /* of what follows */

@@ -51,6 +51,7 @@ struct daemon {
 	struct fs *fs;
 	struct mutex fs_mutex;
 	bool fs_running GUARDED_BY(fs_mutex); /* the node's threads may use fs */
+	bool fs_paused;                       /* while the replica replaces its store */
 	struct mount *mount;
 	struct admin_server *admin;
 	struct admin_commands commands;
@@ -60,9 +61,8 @@ struct daemon {
 	pthread_t signal_thread;
 	bool signals, logging;
 	atomic_bool ending;
-	atomic_bool renew; /* a copy of the others' state waits to take the store's place */
-	_Atomic enum vs_err damage; /* that stopped a member, which is to be rebuilt */
-	uint64_t session;           /* of the replica before that; 0: none */
+	atomic_bool signalled; /* the signal thread has taken a signal */
+	struct vs_cancel on_signal;
 	char options[OPTIONS_MAX];
 };
 
@@ -127,30 +127,18 @@ static bool store_unusable(const struct daemon *d, const char *text, enum vs_err
 			    advice(err));
 }
 
-static bool is_to_end(void)
+/* Whether a signal has asked the daemon to end, even if no thread has taken it yet. */
+static bool is_to_end(void *arg)
 {
+	struct daemon *d = arg;
 	sigset_t pending;
 
 	return sigpending(&pending) || sigismember(&pending, SIGTERM) ||
-	       sigismember(&pending, SIGINT) || sigismember(&pending, SIGHUP);
+	       sigismember(&pending, SIGINT) || sigismember(&pending, SIGHUP) ||
+	       atomic_load(&d->signalled) || atomic_load(&d->ending);
 }
 
 static bool open_log(struct daemon *d);
-
-/* Whether a rebuild from the other nodes would cure err. */
-static bool is_curable(const struct daemon *d, enum vs_err err)
-{
-	return d->config->cluster.node &&
-	       (vs_err_class(err) == VS_CLASS_DAMAGE || err == VS_ERR_IO_READ);
-}
-
-static bool end_wanted(void *arg)
-{
-	(void)arg;
-	return is_to_end();
-}
-
-static const struct vs_cancel on_signal = {end_wanted, NULL};
 
 /* Replace the closed store by an empty one.  Once mounted, wait for as long as that takes. */
 static bool heal(struct daemon *d, enum vs_err damage)
@@ -159,7 +147,7 @@ static bool heal(struct daemon *d, enum vs_err damage)
 
 	if (!open_log(d))
 		return false;
-	return clustering_heal(d->config, d->env, damage, d->fs != NULL, &on_signal, why) ||
+	return clustering_heal(d->config, d->env, damage, d->fs != NULL, &d->on_signal, why) ||
 	       cannot_start("data directory %s: %s", d->place.data_dir, why);
 }
 
@@ -204,7 +192,7 @@ static bool open_store(struct daemon *d, struct store_report *report)
 	/* A missing store would have been created, so this one has lost its log directory. */
 	if (err == VS_ERR_NOENT && sc.member)
 		err = VS_ERR_CORRUPT_SEGMENT;
-	if (is_curable(d, err)) {
+	if (sc.member && replica_rebuild_cures(err)) {
 		if (!heal(d, err))
 			return false;
 		err = store_open(&sc, report, &d->store);
@@ -419,7 +407,7 @@ static void device_failed(void *arg, enum vs_err err)
 	_exit(DAEMON_DEVICE_FAILED);
 }
 
-/* SIGUSR1 wakes the signal thread for a renewal; the others end the daemon. */
+/* The signals that end the daemon. */
 static sigset_t own_signals(void)
 {
 	sigset_t set;
@@ -428,20 +416,10 @@ static sigset_t own_signals(void)
 	sigaddset(&set, SIGTERM);
 	sigaddset(&set, SIGINT);
 	sigaddset(&set, SIGHUP);
-	sigaddset(&set, SIGUSR1);
 	return set;
 }
 
 /* --- the replica --------------------------------------------------------------------------- */
-
-/* Taken by the signal thread, also when that is yet to start. */
-static void renew(void *arg)
-{
-	struct daemon *d = arg;
-
-	atomic_store(&d->renew, true);
-	kill(getpid(), SIGUSR1);
-}
 
 static void drain(void *arg)
 {
@@ -460,121 +438,92 @@ static void set_fs_running(struct daemon *d, bool running)
 	mutex_unlock(&d->fs_mutex);
 }
 
-static void replica_failed(void *arg, enum vs_err err)
+/* The mount stays, and so do open files: calls wait as they do for a majority. */
+static void pause_users(void *arg)
 {
 	struct daemon *d = arg;
 
-	if (!is_curable(d, err))
-		device_failed(d, err);
-	atomic_store(&d->damage, err);
-	renew(d);
+	if (d->fs && !d->fs_paused) {
+		fs_pause(d->fs);
+		d->fs_paused = true;
+	}
+	stop_admin(d);
 }
 
-static enum vs_err try_replica(struct daemon *d)
+static enum vs_err open_next_store(void *arg, enum vs_err damage, struct store **out)
 {
-	struct cluster_config cc = {0};
+	struct daemon *d = arg;
+	struct store_report report;
+
+	d->store = NULL;
+	if ((damage && !heal(d, damage)) || !open_store(d, &report))
+		return VS_ERR_STOPPED;
+	*out = d->store;
+	return VS_OK;
+}
+
+static bool replica_unusable(const struct daemon *d, enum vs_err err)
+{
+	uint32_t node = d->config->cluster.node;
+
+	if (!d->store)
+		return false; /* open_next_store has said why */
+	if (node && *clustering_why())
+		return cannot_start("node %u cannot take part: %s", node, clustering_why());
+	return store_unusable(d, "", err);
+}
+
+/* The admin server answers while the node catches up. */
+static void reopened(void *arg, enum vs_err err)
+{
+	struct daemon *d = arg;
+
+	if (err) {
+		(void)replica_unusable(d, err);
+		if (d->mount && is_to_end(d) && !atomic_load(&d->ending))
+			(void)mountpoint_detach(d->place.path);
+		_exit(DAEMON_DEVICE_FAILED);
+	}
+	if (d->fs)
+		start_admin(d);
+}
+
+static void resume_users(void *arg)
+{
+	struct daemon *d = arg;
+	enum vs_err err = fs_resume(d->fs);
+
+	if (err)
+		device_failed(d, err);
+	d->fs_paused = false;
+}
+
+static bool open_replica(struct daemon *d)
+{
+	struct cluster_config cc;
 	struct tier_config tc;
 	struct replica_config rc = {.store = d->store,
 				    .uid = geteuid(),
 				    .gid = getegid(),
-				    .failed = replica_failed,
+				    .failed = device_failed,
 				    .arg = d,
-				    .env = d->env,
+				    .read_only = d->config->read_only,
 				    .tier = &tc,
-				    .read_only = is_read_only(d),
-				    .drain = drain,
-				    .renew = renew};
+				    .env = d->env,
+				    .open_store = open_next_store,
+				    .users = {drain, pause_users, reopened, resume_users}};
+	enum vs_err err;
 
 	tiering_config(d->config, &tc);
 	tc.passive = d->overlay != NULL;
 	if (d->config->cluster.node) {
 		clustering_config(d->config, &cc);
-		cc.session = d->session;
-		cc.cancel = &on_signal;
+		cc.cancel = &d->on_signal;
 		rc.cluster = &cc;
+		rc.rebuilds = true;
 	}
-	return replica_open(&rc, &d->replica);
-}
-
-/* Close the store, which is of no use any more, and open the one that takes its place. */
-static bool replace_store(struct daemon *d, enum vs_err damage)
-{
-	struct store_report report;
-
-	(void)store_close(d->store);
-	d->store = NULL;
-	return (!damage || heal(d, damage)) && open_store(d, &report);
-}
-
-static bool open_replica(struct daemon *d)
-{
-	uint32_t node = d->config->cluster.node;
-	enum vs_err err = try_replica(d);
-
-	if (is_curable(d, err)) {
-		if (!replace_store(d, err))
-			return false;
-		err = try_replica(d);
-	}
-	if (err && node && *clustering_why())
-		return cannot_start("node %u cannot take part: %s", node, clustering_why());
-	if (err)
-		return store_unusable(d, "", err);
-	d->session = replica_session(d->replica);
-	return true;
-}
-
-/* The copy takes the place of the store.  The file system, if there is one yet, is paused. */
-static void reopen(struct daemon *d)
-{
-	stop_admin(d);
-	replica_close(d->replica);
-	atomic_store(&d->renew, false);
-	if (!replace_store(d, atomic_exchange(&d->damage, VS_OK)) || !open_replica(d)) {
-		if (d->mount && is_to_end() && !atomic_load(&d->ending))
-			(void)mountpoint_detach(d->place.path);
-		_exit(DAEMON_DEVICE_FAILED);
-	}
-	if (d->fs) {
-		fs_attach(d->fs, d->replica);
-		start_admin(d);
-	}
-}
-
-static bool renew_or_end_wanted(void *arg)
-{
-	struct daemon *d = arg;
-
-	return atomic_load(&d->renew) || is_to_end();
-}
-
-/* Until this node has what the others have, or a signal comes. */
-static void catch_up(struct daemon *d)
-{
-	const struct vs_cancel cancel = {renew_or_end_wanted, d};
-
-	while ((atomic_load(&d->renew) ||
-		lease_barrier(cluster_lease(replica_cluster(d->replica)), &cancel)) &&
-	       !is_to_end()) {
-		if (atomic_load(&d->renew))
-			reopen(d);
-		else
-			usleep(LOCK_STEP_MS * 1000);
-	}
-}
-
-/* The mount stays, and so do open files: calls wait as they do for a majority. */
-static void take_copy(struct daemon *d)
-{
-	enum vs_err err;
-
-	/* Calls that wait for a majority would hold up the pause. */
-	node_stop(replica_node(d->replica));
-	fs_pause(d->fs);
-	catch_up(d);
-	err = fs_resume(d->fs);
-	if (err)
-		device_failed(d, err);
+	err = replica_open(&rc, &d->replica);
+	return !err || replica_unusable(d, err);
 }
 
 /* --- start and end ------------------------------------------------------------------------- */
@@ -585,9 +534,10 @@ static void *wait_for_signal(void *arg)
 	sigset_t set = own_signals();
 	int sig = 0;
 
-	while (sigwait(&set, &sig) || sig == SIGUSR1)
-		if (atomic_load(&d->renew))
-			take_copy(d);
+	while (sigwait(&set, &sig))
+		;
+	atomic_store(&d->signalled, true);
+	replica_replacer_stop(d->replica);
 	shutdown_guard_start(&d->guard, replica_node(d->replica));
 	if (!atomic_load(&d->ending)) {
 		logfile(LOG_ID_STOPPING, "%s: committing and unmounting", strsignal(sig));
@@ -597,23 +547,27 @@ static void *wait_for_signal(void *arg)
 	return NULL;
 }
 
-static bool start_signals(struct daemon *d)
+static bool start_threads(struct daemon *d)
 {
-	d->signals = !pthread_create(&d->signal_thread, NULL, wait_for_signal, d);
+	d->signals = !replica_replacer_start(d->replica) &&
+		     !pthread_create(&d->signal_thread, NULL, wait_for_signal, d);
 	return d->signals || cannot_start("cannot create a thread");
 }
 
-static void stop_signals(struct daemon *d)
+static void stop_threads(struct daemon *d)
 {
 	begin_ending(d);
 	if (d->signals)
 		pthread_join(d->signal_thread, NULL);
+	if (d->replica)
+		replica_replacer_stop(d->replica);
 }
 
 static void limits(void)
 {
 	file_limit_raise();
 	signal(SIGPIPE, SIG_IGN);
+	signal(SIGUSR1, SIG_IGN);
 	umask(077);
 }
 
@@ -651,8 +605,8 @@ static bool set_up(struct daemon *d)
 	if (!open_replica(d))
 		return false;
 	/* a node that joins has nothing to show before it has its copy */
-	if (report.created && *d->config->cluster.join)
-		catch_up(d);
+	if (report.created && *d->config->cluster.join && replica_catch_up(d->replica))
+		return false;
 	fc.replica = d->replica;
 	err = fs_new(&fc, &d->fs);
 	set_fs_running(d, !err);
@@ -661,7 +615,7 @@ static bool set_up(struct daemon *d)
 	if (!d->config->no_mount && !make_mount(d))
 		return false;
 	start_admin(d);
-	return start_signals(d);
+	return start_threads(d);
 }
 
 /* The opposite of set_up, from wherever it came; the first error. */
@@ -670,7 +624,7 @@ static enum vs_err take_down(struct daemon *d)
 	enum vs_err err = VS_OK, e;
 
 	systemd_notify("STOPPING=1");
-	stop_signals(d);
+	stop_threads(d);
 	http_stop(d->http);
 	d->http = NULL;
 	stop_admin(d);
@@ -731,7 +685,7 @@ static enum daemon_exit run(struct daemon *d)
 	return rc;
 }
 
-/* The daemon leaves its working directory, and reads this file again at a renewal. */
+/* The daemon leaves its working directory, and reads this file again when the store is replaced. */
 static void make_absolute(char file[CONFIG_TLS_MAX])
 {
 	char path[MOUNTINFO_PATH_MAX];
@@ -752,6 +706,7 @@ enum daemon_exit daemon_run(const struct config *config)
 	make_absolute(own.cluster.key);
 	make_absolute(own.cluster.ca);
 	d.config = &own;
+	d.on_signal = (struct vs_cancel){is_to_end, &d};
 	limits();
 	return run(&d);
 }
