@@ -2,19 +2,15 @@
  * node: one member of a group: the Raft core (raft.h) driven with the store as
  * its log and state machine (engine/store/replog.h).
  *
- * What it is: a monitor.  Whoever has news (a message, a proposal, a finished
- * write, time) enters, steps the core and takes its update: messages leave at
- * once, writes and committed entries are queued as work.  The work is done by
- * who brought the news when it is short, else by threads of the node.
+ * It is a monitor.  A thread that brings a message, a proposal, a finished write or a tick enters,
+ * steps the core and takes its update: messages leave at once, and writes and committed entries
+ * are queued.  That thread does short work itself, and the node's threads do the rest.
  *
- * What it is not: it opens no connection and reads no file.  Clock and random
- * bits come from an env, the network from a table of functions.
+ * It opens no connection and reads no file.  The clock and random bits come from an env, and the
+ * network from a table of functions.
  *
- * A transaction happens once.  Each node has lanes, numbered sessions with one
- * proposal under way; the proposal carries (lane, sequence) and is sent again
- * until this node has applied it: after a lost message, a refusal, a change of
- * leader.  The state machine ignores the second copy.  The proposer gets the
- * outcome that its own node saw, so what it reads next contains it.
+ * A transaction takes effect once, even if it has to be sent again (node_slots.h).  The proposer
+ * gets the outcome that its own node saw, so its next read includes the change.
  *
  * Calls wait at most timeout_ms, then answer VS_ERR_NO_QUORUM: the outcome of a
  * proposal is then unknown (F29).
@@ -42,7 +38,7 @@ enum node_news {
 	NODE_NEWS_REFUSED,     /* this node may not take part */
 	NODE_NEWS_DISK,        /* disk full, slow or hung */
 	NODE_NEWS_MEMBERS,     /* the membership changed */
-	NODE_NEWS_TRANSFER,    /* a snapshot is sent or received */
+	NODE_NEWS_TRANSFER,    /* a state transfer is sent or received */
 	NODE_NEWS_DIVERGED,    /* the state differs from that of the others */
 	NODE_NEWS_PEER,        /* a connection to another node came, went or was refused */
 	NODE_NEWS_CERTIFICATE, /* it expires soon, or new TLS files cannot be used */
@@ -70,9 +66,8 @@ struct node_config {
 	uint32_t mark_ms;     /* states are compared so often; 0: 10 s */
 	const char *version;  /* of the program, for status; static */
 	/*
-	 * For a node that is too far behind: a whole copy is complete beside the
-	 * store (engine/store/install.h): close this node and its store and start again.
-	 * Only tells somebody to do that.
+	 * A new store is complete beside the old one (engine/store/install.h), or the old one has
+	 * to be recovered.  Have another thread close this node and its store and start again.
 	 */
 	void (*renew)(void *arg);
 	/* A rebuild is about to stop the node: let proposals finish.  May block, and be NULL. */
@@ -155,19 +150,19 @@ void node_set_observer(struct node *n, node_seen_fn seen, void *arg);
 enum vs_err VS_MUST_USE node_fetch(void *arg, uint64_t index, uint32_t data_off, void *buf,
 				   uint32_t len);
 
-/* Session of lane 0 in this life; lane i has the i-th after it. */
+/* The session of proposal slot 0, which is new for each node_new; slot i has the i-th after it. */
 uint64_t node_first_session(const struct node *n);
 
 /*
- * Tell the store how far back others need the log, and the core what left it
- * and which checkpoint could be sent.  Every second or so.
+ * Call about once a second: trim the log, offer the last checkpoint for state transfers, end idle
+ * transfers, and have the nodes compare their states.
  */
 void node_maintain(struct node *n);
 
 /*
- * Look how much fits this node's disk; ten times a second.  node_room: so many bytes fit
- * those of all nodes that keep up.  A proposal that needs more fails before it is sent, so
- * that each has room left for those that free some (F56).
+ * Measure this node's free space; call ten times a second.  node_free_space returns the bytes that
+ * fit the disks of all nodes that keep up.  A proposal that needs more fails before it is sent, so
+ * that every node has space left for those that free some (F56).
  */
 void node_update_free_space(struct node *n);
 uint64_t node_free_space(struct node *n);
@@ -178,12 +173,11 @@ uint64_t node_free_space(struct node *n);
 enum vs_err VS_MUST_USE node_member_set(struct node *n, const struct member *m);
 enum vs_err VS_MUST_USE node_member_remove(struct node *n, uint32_t id);
 /*
- * Forget this node's copy of the state and begin with that of the others; what
- * it promised is kept.  Returns at once, renew follows.  VS_ERR_NOTSUP: there is
- * nobody else.
+ * Replace this node's state with that of the others, keeping its term and vote.  Returns at once,
+ * and renew follows.  VS_ERR_NOTSUP: there is no other voter.
  */
 enum vs_err VS_MUST_USE node_rebuild(struct node *n);
-/* to 0: whoever is best. */
+/* Make node `to` the leader; 0: the most suitable other node. */
 enum vs_err VS_MUST_USE node_transfer_leadership(struct node *n, uint32_t to);
 
 /*
@@ -195,7 +189,7 @@ void node_scrub(struct node *n, uint64_t scrub);
 /* Ask one node, which may be this one.  Asking again does not repeat the scrub. */
 void node_scrub_ask(struct node *n, uint32_t id, uint64_t scrub);
 uint64_t node_scrub_wanted(struct node *n);
-void node_scrub_done(struct node *n, uint64_t scrub, uint64_t errors, uint64_t mended);
+void node_scrub_done(struct node *n, uint64_t scrub, uint64_t errors, uint64_t repaired);
 
 /* Whether id is a member, as far as this node knows; who knows no members takes all. */
 bool node_knows(struct node *n, uint32_t id);

@@ -1,8 +1,8 @@
 /*
  * node_health: the facts that each node reports to all others once a second, so
- * that any node can judge the health of the whole cluster (node_status.c).
+ * that any node can assess the health of the whole cluster (node_status).
  *
- * Thread rule: the functions are thread-safe; the node's mutex guards its monitor.
+ * Thread rule: the functions are thread-safe.
  */
 #ifndef VS_CONSENSUS_NODE_HEALTH_H
 #define VS_CONSENSUS_NODE_HEALTH_H
@@ -35,21 +35,6 @@ struct node_health {
 	uint32_t faults;        /* enum node_fault */
 	uint64_t damaged;       /* unrepaired pages, records and chunks */
 	uint64_t cert_expiry_s; /* Unix time; 0: no TLS */
-};
-
-/* What a node observes about one member; private to node_status.c. */
-struct node_watch {
-	uint64_t target, target_ms; /* an index that was committed at that time */
-	uint64_t led_ms;            /* when it last had a leader, or the observer had none */
-	bool disconnected;          /* its connections closed after its last report */
-};
-
-/* What a node observes about itself; private to node_status.c. */
-struct node_monitor {
-	uint64_t cert_expiry_s;
-	uint32_t cert_faults;
-	bool read_only;
-	uint64_t elections, leader_term;
 };
 
 /* The state of this node's certificate, as in struct tls_status. */

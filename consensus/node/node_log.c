@@ -1,148 +1,218 @@
-/*
- * How far back the log is kept, and which configuration was in force where.
- */
-#include "consensus/node/node_int.h"
+#include "consensus/node/node_log.h"
 
 #include "engine/base/assert.h"
 
-#define KEEP_ENTRIES (1u << 19) /* at most; half of what the core can hold */
-#define KEEP_BYTES (4ull << 30) /* log larger than this waits for nobody */
+#include <stdlib.h>
 
-/* --- configurations --- */
+#define WINDOW_BYTES (64u << 20)
+#define BACKLOG_MAX 4096u /* entries; a node that lags more is not keeping up anyway */
 
-void node_config_add(struct node *n, uint64_t index, const struct membership *m)
+struct node_log {
+	struct window window;
+	uint64_t position;
+	uint64_t written;
+	uint64_t truncate_seq;    /* the last write that dropped entries */
+	uint64_t damage_found;    /* an entry of which the core has not been told; 0: none */
+	uint64_t damage_reported; /* the last of which it was told, until that is repaired */
+	bool hole;
+	/* The APPEND that is being sent. */
+	struct raft_entry table[MESSAGE_ENTRIES_MAX];
+	struct iovec iov[MESSAGE_ENTRIES_MAX];
+};
+
+struct node_log *node_log_new(uint64_t last_index)
 {
-	if (n->config_count == NODE_CONFIGS) {
-		memmove(n->configs, n->configs + 1, (NODE_CONFIGS - 1) * sizeof n->configs[0]);
-		n->config_count--;
-	}
-	n->configs[n->config_count++] = (struct node_members){index, *m};
+	struct node_log *log = calloc(1, sizeof *log);
+
+	if (!log)
+		return NULL;
+	window_init(&log->window, last_index, WINDOW_BYTES);
+	log->written = last_index;
+	return log;
 }
 
-void node_config_cut(struct node *n, uint64_t index)
+void node_log_free(struct node_log *log)
 {
-	/* the core takes back one at most (C10) */
-	if (n->configs[n->config_count - 1].index >= index)
-		n->config_count--;
+	if (log)
+		window_fini(&log->window);
+	free(log);
 }
 
-static const struct node_members *config_at(const struct node *n, uint64_t index)
+/* --- entries in memory --- */
+
+bool node_log_can_append(const struct node *n, uint32_t count)
 {
-	for (uint32_t i = n->config_count; i-- > 0;)
-		if (n->configs[i].index <= index)
-			return &n->configs[i];
-	return NULL;
+	return window_room(&n->log->window, n->log->written, count);
 }
 
-/* --- what may go --- */
-
-uint64_t node_log_wanted(struct node *n, uint64_t log_bytes)
+void node_log_append(struct node *n, uint64_t term, struct payload *p)
 {
-	uint64_t keep = n->applied;
-	uint32_t who, absent_ms = n->cfg.absent_ms;
-
-	/* a log that is kept cannot be cleaned: it must not take the last room */
-	if (log_bytes > node_room_until(n, node_room_least(n, &who).end) / 2 &&
-	    absent_ms > n->cfg.election_ms)
-		absent_ms = n->cfg.election_ms;
-	if (log_bytes > KEEP_BYTES)
-		return keep;
-	if (n->st.role == RAFT_LEADER)
-		keep = n->keep = raft_needless(n->raft, node_now(n), absent_ms);
-	else if (n->keep < keep)
-		keep = n->keep;
-	return n->st.last - keep > KEEP_ENTRIES ? n->st.last - KEEP_ENTRIES : keep;
+	window_put(&n->log->window, term, p);
+	n->log->position += node_log_cost(p->len);
 }
 
-/*
- * The size by which the kept log is judged.  It may exceed KEEP_BYTES while it is smaller than
- * the state and the disks have room: otherwise a long snapshot transfer on a busy cluster would
- * end behind the log, and start again, every time.
- */
-static uint64_t log_weight(struct node *n, const struct store_stats *st) REQUIRES(n->mutex)
+void node_log_truncate(struct node *n, uint64_t index, uint64_t seq)
 {
-	uint64_t bytes = st->log.log_bytes,
-		 state = st->live_bytes + st->tree.used_pages * TREE_PAGE;
-	uint32_t who;
+	struct node_log *log = n->log;
 
-	if (bytes > KEEP_BYTES && bytes - KEEP_BYTES < state &&
-	    bytes < node_room_until(n, node_room_least(n, &who).end) / 2)
-		return KEEP_BYTES;
-	return bytes;
+	vs_assert(index > 0 && seq > log->truncate_seq);
+	window_cut(&log->window, index);
+	log->truncate_seq = seq;
+	if (log->written >= index)
+		log->written = index - 1;
 }
 
-/* The checkpoint is what a peer that is too far behind would be sent. */
-static void tell_core(struct node *n, uint64_t checkpoint, uint64_t base) REQUIRES(n->mutex)
+void node_log_trim(struct node *n)
 {
-	const struct node_members *c = config_at(n, checkpoint);
-	struct raft_snapshot s = {.index = checkpoint, .id = n->lane_base};
-	struct raft_event ev = {.type = RAFT_SNAPSHOT_TAKEN, .u.snapshot = &s};
-
-	if (c && checkpoint > n->checkpoint) {
-		bool known = raft_term_of(n->raft, checkpoint, &s.term);
-
-		vs_assert(known);
-		s.config_index = c->index;
-		s.members = c->m;
-		n->checkpoint = checkpoint;
-		(void)node_step(n, &ev, NULL);
-	}
-	if (base > n->checkpoint)
-		base = n->checkpoint;
-	if (base > n->st.base) {
-		ev.type = RAFT_COMPACT;
-		ev.u.compact.index = base;
-		(void)node_step(n, &ev, NULL);
-	}
+	window_trim(&n->log->window, n->log->written);
 }
 
-/*
- * Now and then the leader marks a place in the log; there all compare their
- * state with the one it had at the mark before (F75).
- */
-static void mark(struct node *n) REQUIRES(n->mutex)
+void node_log_set_memory_limit(struct node *n, uint64_t bytes)
 {
-	uint8_t meta[REPLOG_MARK_LEN];
+	n->log->window.bytes_max = bytes;
+}
+
+/* Read an entry that has left the window.  NULL: that failed. */
+static struct payload *read_entry(struct node *n, uint64_t index, uint64_t *term) REQUIRES(n->mutex)
+{
 	struct payload *p;
+	uint32_t len;
+	enum vs_err err;
+	uint8_t type;
 
-	if (n->st.role != RAFT_LEADER || n->applied <= n->marked ||
-	    (n->marked_ms && node_now(n) - n->marked_ms < n->cfg.mark_ms))
-		return;
-	p = payload_mark(bytes_of(meta, replog_mark(n->store, meta)));
+	if (replog_info(n->store, index, term, &type, &len))
+		return NULL;
+	p = malloc(sizeof *p + len);
 	if (!p)
-		return;
-	n->marked_ms = n->now_ms;
-	n->marked = n->st.last + 1;
-	node_queue(n, p);
-	payload_drop(p);
-	node_settle(n, false);
+		return NULL;
+	*p = (struct payload){.len = len};
+	atomic_init(&p->refs, 1);
+	p->type = type == LOG_NOOP     ? RAFT_ENTRY_NOOP
+		  : type == LOG_CONFIG ? RAFT_ENTRY_CONFIG
+				       : RAFT_ENTRY_DATA;
+	err = replog_read(n->store, index, p->bytes, len, &len);
+	if (err == VS_ERR_CORRUPT_RECORD || err == VS_ERR_IO_READ)
+		node_log_note_damage(n, index);
+	if (err) {
+		payload_drop(p);
+		return NULL;
+	}
+	return p;
 }
 
-void node_maintain(struct node *n)
+void node_log_send(struct node *n, struct raft_msg *m)
 {
-	struct store_stats st;
-	uint64_t keep, base;
-	bool close;
+	struct node_log *log = n->log;
+	struct payload *read[MESSAGE_ENTRIES_MAX];
+	uint32_t read_count = 0, i;
 
-	mutex_lock(&n->mutex);
-	close = n->close_hole;
-	n->close_hole = false;
-	mutex_unlock(&n->mutex);
-	/* damaged entries that were applied need not be had again: the state has them */
-	close = close && !store_checkpoint(n->store, NULL);
-	store_stats(n->store, &st);
-	mutex_lock(&n->mutex);
-	keep = node_log_wanted(n, log_weight(n, &st));
-	mutex_unlock(&n->mutex);
-	replog_keep(n->store, keep);
-	base = replog_base(n->store);
-	mutex_lock(&n->mutex);
-	/* what the core was told of is applied */
-	if (!n->stop && st.checkpoint_index <= n->st.applied)
-		tell_core(n, st.checkpoint_index, close ? UINT64_MAX : base);
-	if (!n->stop) {
-		node_copy_tend(n);
-		mark(n);
+	vs_assert(m->type == MESSAGE_APPEND && m->count <= MESSAGE_ENTRIES_MAX);
+	for (i = 0; i < m->count; i++) {
+		const struct window_slot *s = window_get(&log->window, m->index + 1 + i);
+		uint64_t term = s ? s->term : 0;
+		struct payload *p = s ? s->p : read_entry(n, m->index + 1 + i, &term);
+		uint32_t skip = 0;
+
+		if (!p)
+			break;
+		if (!s) {
+			read[read_count++] = p;
+			/* The core's own entries have no header on the wire. */
+			skip = p->type == RAFT_ENTRY_DATA ? 0 : REPLOG_HEADER;
+		}
+		log->table[i] =
+			(struct raft_entry){.term = term, .len = p->len - skip, .type = p->type};
+		log->iov[i] = (struct iovec){p->bytes + skip, p->len - skip};
 	}
-	mutex_unlock(&n->mutex);
+	m->entries = log->table;
+	if (i == m->count)
+		(void)n->cfg.net.message(n->cfg.net.arg, m, log->iov, (int)m->count);
+	while (read_count)
+		payload_drop(read[--read_count]);
+}
+
+/* --- entries in the store --- */
+
+uint64_t node_log_written(const struct node *n)
+{
+	return n->log->written;
+}
+
+void node_log_note_written(struct node *n, uint64_t seq, uint64_t last_index)
+{
+	/* Entries that a later write drops must not be read back: others take their place. */
+	if (seq >= n->log->truncate_seq)
+		n->log->written = last_index;
+}
+
+uint64_t node_log_cost(uint64_t len)
+{
+	/* A batch begins a block, and only three of the largest records fit four chunks' space. */
+	return LOG_RECORD_HEADER + CHECKSUM_BLOCK + len + len / 3;
+}
+
+uint64_t node_log_position(const struct node *n)
+{
+	return n->log->position;
+}
+
+uint64_t node_log_position_at(const struct node *n, uint64_t index)
+{
+	uint64_t position = n->log->position;
+
+	/* Every entry in the window was appended since node_new, so position includes it. */
+	for (uint64_t i = n->st.last; i > index && n->st.last - i < BACKLOG_MAX; i--) {
+		const struct window_slot *s = window_get(&n->log->window, i);
+
+		if (!s)
+			break;
+		position -= node_log_cost(s->p->len);
+	}
+	return position;
+}
+
+struct replog_hard node_log_hard_state(const struct raft_hard *h)
+{
+	return (struct replog_hard){.term = h->term,
+				    .vote = h->vote,
+				    .era = h->era,
+				    .damage_to = h->damage_to,
+				    .damage_term = h->damage_term};
+}
+
+/* --- damage --- */
+
+void node_log_note_damage(struct node *n, uint64_t index)
+{
+	/* A second report would restart the repair. */
+	if (index != n->log->damage_reported)
+		n->log->damage_found = index;
+}
+
+bool node_log_damage_event(struct node *n, struct raft_event *ev)
+{
+	struct node_log *log = n->log;
+	uint64_t index = log->damage_found;
+
+	if (!index) {
+		if (!n->st.damaged)
+			log->damage_reported = 0;
+		return false;
+	}
+	log->damage_reported = index;
+	log->damage_found = 0;
+	node_notify(n, NODE_NEWS_DISK, "entry %llu of the log is damaged: the others have it",
+		    (unsigned long long)index);
+	*ev = (struct raft_event){.type = RAFT_DAMAGE, .u.damage = {.from = index, .to = index}};
+	return true;
+}
+
+bool node_log_has_hole(const struct node *n)
+{
+	return n->log->hole;
+}
+
+void node_log_set_hole(struct node *n, bool hole)
+{
+	n->log->hole = hole;
 }

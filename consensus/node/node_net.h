@@ -31,7 +31,7 @@ struct node_net {
 enum node_request_kind {
 	NODE_PROPOSE = 1,         /* body: a payload */
 	NODE_REFUSE,              /* it does not lead; body: u64 session, u64 sequence */
-	NODE_INFO,                /* figures of the sender */
+	NODE_INFO,                /* the sender's report (node_gossip.h) */
 	NODE_CHANGE,              /* body: u8 remove, a membership with the one member */
 	NODE_TRANSFER_LEADERSHIP, /* body: u32 to */
 	NODE_ANSWER,              /* token of the request; body: u32 error */
@@ -40,8 +40,9 @@ enum node_request_kind {
 	NODE_FETCH,               /* body: u64 index, u32 data_off of a chunk */
 	NODE_CHUNK,               /* token of the request; body: its data, or nothing */
 	NODE_SCRUB,               /* token: which one; the result is in NODE_INFO */
-	NODE_TRANSFER_BASE,       /* token: the base_index that a copy for the sender should have */
-	NODE_ANNOUNCE,            /* read leases: passed to node_config.lease_request */
+	NODE_TRANSFER_BASE, /* token: the base_index that a state transfer to the sender should have
+			     */
+	NODE_ANNOUNCE,      /* read leases: passed to node_config.lease_request */
 	NODE_ANNOUNCED,
 	NODE_REBUILD_ASK, /* these three go to node_config.rebuild_request (cluster_rebuild.c) */
 	NODE_REBUILD_WAIT,

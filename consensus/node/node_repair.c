@@ -1,140 +1,97 @@
-/*
- * What this node's disk lost and another node has.
- *
- * Log entries: the core is told which one cannot be read.  It leads no more,
- * and who does sends the entry again (raft.h, "Damage").
- *
- * File data: a read that finds a chunk damaged asks one node after another for
- * it.  The answer comes from the thread that makes whole copies, as it reads
- * the disk, and never from a read that asks others itself: two nodes would
- * wait for each other.
- */
-#include "consensus/node/node_int.h"
+#include "consensus/node/node_repair.h"
 
-#include "engine/base/assert.h"
+#include "consensus/node/node_members.h"
+#include "consensus/node/node_rpc.h"
 
 #include <stdlib.h>
 
-#define FETCH_MS 5000u /* for one node to answer */
+#define FETCH_MS 5000u /* for one peer to answer */
 #define FETCH_LEN 12u
 
-/* --- log entries --- */
+struct request {
+	uint64_t token, index;
+	uint32_t from, data_off;
+};
 
-void node_damage(struct node *n, uint64_t index)
+struct node_repair {
+	struct request request[NODE_REPAIR_REQUESTS];
+	uint32_t count;
+};
+
+struct node_repair *node_repair_new(void)
 {
-	/* to tell it twice would begin the repair anew */
-	if (index != n->damage_told)
-		n->damaged = index;
-}
-
-void node_damage_tell(struct node *n)
-{
-	struct raft_event ev = {.type = RAFT_DAMAGE,
-				.u.damage = {.from = n->damaged, .to = n->damaged}};
-
-	if (!n->damaged) {
-		if (!n->st.damaged)
-			n->damage_told = 0;
-		return;
-	}
-	n->damage_told = n->damaged;
-	n->damaged = 0;
-	node_say(n, NODE_NEWS_DISK, "entry %llu of the log is damaged: the others have it",
-		 (unsigned long long)n->damage_told);
-	(void)node_step(n, &ev, NULL);
-}
-
-/* --- file data, for this node --- */
-
-static enum vs_err fetch_from(struct node *n, uint32_t peer, const struct iovec *body, void *buf,
-			      uint32_t len) REQUIRES(n->mutex)
-{
-	struct ask a = {.token = ++n->ask_token, .err = VS_ERR_TIMEOUT, .into = buf, .len = len};
-
-	if (!n->cfg.net.request(n->cfg.net.arg, peer, NODE_FETCH, a.token, body, 1))
-		return VS_ERR_TIMEOUT;
-	node_await(n, &a, node_now(n) + FETCH_MS);
-	return a.err;
+	return calloc(1, sizeof(struct node_repair));
 }
 
 enum vs_err node_fetch(void *arg, uint64_t index, uint32_t data_off, void *buf, uint32_t len)
 {
 	struct node *n = arg;
-	uint32_t peers[MEMBERS_MAX * 2], count;
-	uint8_t what[FETCH_LEN];
-	struct iovec body = {what, sizeof what};
+	uint32_t peers[NODE_PEERS_MAX], count;
+	uint8_t body[FETCH_LEN];
 	enum vs_err err = VS_ERR_NOENT;
 
-	put_le64(what, index);
-	put_le32(what + 8, data_off);
+	put_le64(body, index);
+	put_le32(body + 8, data_off);
 	mutex_lock(&n->mutex);
-	count = n->peer_count;
-	memcpy(peers, n->peers, sizeof peers);
-	for (uint32_t i = 0; i < count && err && !node_has_ended(n); i++)
-		err = fetch_from(n, peers[i], &body, buf, len);
+	count = node_members_peers(n, peers);
+	for (uint32_t i = 0; i < count && err && !node_has_ended(n); i++) {
+		struct node_call call = {.data = buf, .data_len = len};
+
+		if (node_rpc_begin(n, &call, peers[i], NODE_FETCH, bytes_of(body, sizeof body)) &&
+		    node_rpc_await(n, &call, FETCH_MS))
+			err = call.err;
+		else
+			err = VS_ERR_TIMEOUT;
+	}
 	mutex_unlock(&n->mutex);
 	return err;
 }
 
-void node_fetch_came(struct node *n, uint64_t token, struct bytes body)
+void node_repair_on_fetch(struct node *n, uint32_t from, uint64_t token, struct bytes body)
 {
-	for (struct ask *a = n->asks; a; a = a->next) {
-		if (a->token != token || !a->into || a->done)
-			continue;
-		a->done = true;
-		a->err = body.len == a->len ? VS_OK : VS_ERR_NOENT;
-		if (!a->err)
-			memcpy(a->into, body.p, body.len);
-		cond_broadcast(&n->ask_cond);
-	}
-}
-
-/* --- and for others --- */
-
-void node_fetch_asked(struct node *n, uint32_t from, uint64_t token, struct bytes body)
-{
+	struct node_repair *r = n->repair;
 	const uint8_t *b = body.p;
 
-	/* who gets no answer asks another node */
-	if (body.len != FETCH_LEN || n->fetch_count == NODE_FETCHES)
+	/* A peer that gets no answer asks another node. */
+	if (body.len != FETCH_LEN || r->count == NODE_REPAIR_REQUESTS)
 		return;
-	n->fetches[n->fetch_count++] = (struct fetch){.from = from,
-						      .token = token,
-						      .index = get_le64(b),
-						      .data_off = get_le32(b + 8)};
-	cond_signal(&n->copy_cond);
+	r->request[r->count++] = (struct request){.from = from,
+						  .token = token,
+						  .index = get_le64(b),
+						  .data_off = get_le32(b + 8)};
+	cond_signal(&n->cond.transfer);
 }
 
-/* The whole chunk; NULL: it is not here, or damaged here, too. */
-static uint8_t *read_chunk(struct store *s, const struct fetch *f, uint32_t *len)
+/* The whole chunk, which the caller frees.  NULL: it is missing or damaged here too. */
+static uint8_t *read_chunk(struct store *s, const struct request *q, uint32_t *len)
 {
 	uint8_t *buf;
 
-	if (store_chunk_len(s, f->index, f->data_off, len))
+	if (store_chunk_len(s, q->index, q->data_off, len))
 		return NULL;
 	buf = malloc(*len);
-	if (buf && store_chunk_read_own(s, f->index, f->data_off, 0, buf, *len)) {
+	if (buf && store_chunk_read_own(s, q->index, q->data_off, 0, buf, *len)) {
 		free(buf);
 		buf = NULL;
 	}
 	return buf;
 }
 
-bool node_fetch_serve(struct node *n)
+bool node_repair_serve(struct node *n)
 {
-	struct iovec body;
-	struct fetch f;
+	struct node_repair *r = n->repair;
+	struct request q;
 	uint32_t len = 0;
+	uint8_t *chunk;
 
-	if (!n->fetch_count)
+	if (!r->count)
 		return false;
-	f = n->fetches[0];
-	memmove(n->fetches, n->fetches + 1, --n->fetch_count * sizeof f);
+	q = r->request[0];
+	memmove(r->request, r->request + 1, --r->count * sizeof q);
 	mutex_unlock(&n->mutex);
-	body.iov_base = read_chunk(n->store, &f, &len);
-	body.iov_len = body.iov_base ? len : 0;
+	chunk = read_chunk(n->store, &q, &len);
 	mutex_lock(&n->mutex);
-	(void)n->cfg.net.request(n->cfg.net.arg, f.from, NODE_CHUNK, f.token, &body, 1);
-	free(body.iov_base);
+	(void)node_send(n, q.from, NODE_CHUNK, q.token, bytes_of(chunk, chunk ? len : 0));
+	free(chunk);
 	return true;
 }

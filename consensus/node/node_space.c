@@ -1,110 +1,139 @@
-/*
- * How much more fits the disks of the group.
- *
- * Each node says now and then how much room it has, and how far its log reached then.
- * Every entry behind that takes some of it, and all nodes see all entries: so each can
- * tell what the others have left between two of their reports.
- *
- * Garbage is room, too, but only once it is cleaned: a proposal that needs it waits.
- *
- * The least counts.  A node that is silent or cannot write at all does not, as long as a
- * majority can do without it (P6).
- */
-#include "consensus/node/node_int.h"
+#include "consensus/node/node_space.h"
+
+#include "consensus/node/node_log.h"
 #include "consensus/raft/quorum.h"
+#include "engine/base/assert.h"
 #include "engine/store/snapshot_catalog.h"
 
-#define FULL_BYTES (1u << 20) /* with less no file is written any more */
-#define BACKLOG_MAX 4096u     /* entries; who lags more does not keep up anyhow */
-#define CLEAN_MS 10000u       /* for the nodes to clean, and to say so */
-#define LOOK_MS 10u
+#include <stdlib.h>
 
-uint64_t node_room_cost(uint64_t len)
+#define UNLIMITED (UINT64_C(1) << 62)
+#define FULL_BYTES (1u << 20) /* with less, no file is written any more */
+#define CLEAN_MS 10000u       /* for the nodes to clean, and to report it */
+#define POLL_MS 10u
+
+struct node_space {
+	struct node_capacity own, published;
+	uint64_t reserved; /* by this node's proposals in flight */
+	uint32_t full;     /* a node whose disk is full; 0: none */
+};
+
+struct node_space *node_space_new(void)
 {
-	/* a batch begins a block; of the largest records only three fit a segment of four chunks */
-	return LOG_RECORD_HEADER + CHECKSUM_BLOCK + len + len / 3;
+	struct node_space *space = calloc(1, sizeof *space);
+
+	if (space)
+		space->own = (struct node_capacity){UNLIMITED, UNLIMITED};
+	return space;
 }
 
-uint64_t node_room_until(const struct node *n, uint64_t end)
+static uint64_t ready_bytes(const struct node *n, struct node_capacity c) REQUIRES(n->mutex)
 {
-	return end > n->logged ? end - n->logged : 0;
+	uint64_t position = node_log_position(n);
+
+	return c.end > position ? c.end - position : 0;
 }
 
-uint64_t node_room_end(struct node *n, uint64_t room, uint64_t written)
-{
-	uint64_t end = n->logged + (room < NODE_ROOM_ANY ? room : NODE_ROOM_ANY);
-
-	/* the window has entries of this life only, which are in the count */
-	for (uint64_t i = n->st.last; i > written && n->st.last - i < BACKLOG_MAX; i--) {
-		const struct window_slot *s = window_get(&n->window, i);
-
-		if (!s)
-			break;
-		end -= node_room_cost(s->p->len);
-	}
-	return end;
-}
-
-struct node_room node_room_least(struct node *n, uint32_t *who)
+/* The least capacity of the nodes that count; *fullest has the fewest bytes. */
+static struct node_capacity least_capacity(const struct node *n, uint32_t *fullest)
+	REQUIRES(n->mutex)
 {
 	const struct membership *m = raft_members(n->raft);
+	const struct node_report *reports = node_reports_all(n);
 	uint32_t able = membership_is_voter(m, n->cfg.id), blocked = 0;
-	struct node_room least = n->room;
+	struct node_capacity least = n->space->own;
 
-	*who = n->cfg.id;
-	for (uint32_t i = 0; i < MEMBERS_MAX; i++) {
-		const struct node_info *info = &n->info[i];
-
-		if (!info->heard_ms || n->now_ms - info->heard_ms > NODE_SILENT_MS ||
-		    info->id == n->cfg.id || !membership_is_voter(m, info->id))
+	*fullest = n->cfg.id;
+	for (const struct node_report *r = reports; r < reports + MEMBERS_MAX; r++) {
+		if (!r->heard_ms || n->now_ms - r->heard_ms > NODE_SILENT_MS ||
+		    r->id == n->cfg.id || !membership_is_voter(m, r->id))
 			continue;
-		able += !info->blocked;
-		if (info->blocked) {
-			blocked = info->id;
+		if (r->blocked) {
+			blocked = r->id;
 			continue;
 		}
-		if (info->room.end < least.end)
-			least.end = info->room.end;
-		if (info->room.bytes < least.bytes) {
-			least.bytes = info->room.bytes;
-			*who = info->id;
+		able++;
+		if (r->capacity.end < least.end)
+			least.end = r->capacity.end;
+		if (r->capacity.bytes < least.bytes) {
+			least.bytes = r->capacity.bytes;
+			*fullest = r->id;
 		}
 	}
 	if (!blocked || able >= quorum_size(membership_voters(m)))
 		return least;
-	*who = blocked;
-	return (struct node_room){0, 0};
+	*fullest = blocked;
+	return (struct node_capacity){0, 0};
 }
 
-bool node_room_admit(struct node *n, uint64_t cost, uint64_t until_ms)
+bool node_space_reserve(struct node *n, uint64_t cost, uint64_t until_ms)
 {
 	if (until_ms > n->now_ms + CLEAN_MS)
 		until_ms = n->now_ms + CLEAN_MS;
 	while (!node_has_ended(n)) {
-		uint32_t who;
-		struct node_room room = node_room_least(n, &who);
+		uint32_t fullest;
+		struct node_capacity least = least_capacity(n, &fullest);
 
-		/* the others may have as much under way */
-		if (cost + n->admitted * raft_members(n->raft)->count <=
-		    node_room_until(n, room.end))
+		/* Each other member may have as much in flight as this one. */
+		if (cost + n->space->reserved * raft_members(n->raft)->count <=
+		    ready_bytes(n, least))
 			break;
-		if (cost > room.bytes || node_now(n) >= until_ms)
+		if (cost > least.bytes || node_now(n) >= until_ms)
 			return false;
-		(void)node_pause(n, &n->ask_cond, n->now_ms + LOOK_MS);
+		(void)node_pause(n, &n->cond.reply, n->now_ms + POLL_MS);
 	}
-	n->admitted += cost;
+	n->space->reserved += cost;
 	return true;
+}
+
+void node_space_release(struct node *n, uint64_t cost)
+{
+	vs_assert(n->space->reserved >= cost);
+	n->space->reserved -= cost;
+}
+
+uint64_t node_space_reserved(const struct node *n)
+{
+	return n->space->reserved;
+}
+
+uint64_t node_space_ready(const struct node *n)
+{
+	uint32_t fullest;
+
+	return ready_bytes(n, least_capacity(n, &fullest));
+}
+
+bool node_space_is_full(const struct node *n)
+{
+	return n->space->full == n->cfg.id;
+}
+
+struct node_space_report node_space_publish(struct node *n)
+{
+	struct node_space *space = n->space;
+
+	space->published = space->own;
+	return (struct node_space_report){space->own.bytes, ready_bytes(n, space->own), n->st.last};
+}
+
+struct node_capacity node_space_capacity(const struct node *n, struct node_space_report report)
+{
+	uint64_t ready = report.ready_bytes < UNLIMITED ? report.ready_bytes : UNLIMITED;
+
+	return (struct node_capacity){report.bytes,
+				      node_log_position_at(n, report.last_index) + ready};
 }
 
 uint64_t node_free_space(struct node *n)
 {
-	uint64_t room;
-	uint32_t who;
+	uint64_t bytes;
+	uint32_t fullest;
 
 	mutex_lock(&n->mutex);
-	room = node_room_least(n, &who).bytes;
+	bytes = least_capacity(n, &fullest).bytes;
 	mutex_unlock(&n->mutex);
-	return room;
+	return bytes;
 }
 
 static bool differ(uint64_t a, uint64_t b)
@@ -112,32 +141,41 @@ static bool differ(uint64_t a, uint64_t b)
 	return a > b + b / 8 || b > a + a / 8;
 }
 
-void node_update_free_space(struct node *n)
+/* Returns whether a disk is full. */
+static bool set_own(struct node *n, struct node_space_report report) REQUIRES(n->mutex)
 {
-	struct store_space space;
-	uint64_t written;
+	struct node_space *space = n->space;
 	uint32_t full;
 
-	/* first: what is written during the look counts twice rather than not at all */
+	space->own = node_space_capacity(n, report);
+	if (differ(space->own.bytes, space->published.bytes) ||
+	    differ(ready_bytes(n, space->own), ready_bytes(n, space->published)))
+		node_reports_send_soon(n);
+	if (least_capacity(n, &full).bytes >= FULL_BYTES)
+		full = 0;
+	if (full && !space->full)
+		node_notify(n, NODE_NEWS_DISK, "the disk of node %u is full: only deleting works",
+			    full);
+	if (!full && space->full)
+		node_notify(n, NODE_NEWS_DISK, "all disks have free space again");
+	space->full = full;
+	return full != 0;
+}
+
+void node_update_free_space(struct node *n)
+{
+	struct store_space disk;
+	uint64_t written;
+	bool full;
+
+	/* Read first, so that an entry written meanwhile counts twice rather than not at all. */
 	mutex_lock(&n->mutex);
-	written = n->written;
+	written = node_log_written(n);
 	mutex_unlock(&n->mutex);
-	if (store_space(n->store, &space))
+	if (store_space(n->store, &disk))
 		return;
 	mutex_lock(&n->mutex);
-	n->room =
-		(struct node_room){space.sure_bytes, node_room_end(n, space.ready_bytes, written)};
-	if (differ(n->room.bytes, n->told.bytes) ||
-	    differ(node_room_until(n, n->room.end), node_room_until(n, n->told.end)))
-		n->info_ms = 0; /* tell it now */
-	if (node_room_least(n, &full).bytes >= FULL_BYTES)
-		full = 0;
-	if (full && !n->full)
-		node_say(n, NODE_NEWS_DISK, "the disk of node %u is full: only deleting works",
-			 full);
-	if (!full && n->full)
-		node_say(n, NODE_NEWS_DISK, "all disks have free space again");
-	n->full = full;
+	full = set_own(n, (struct node_space_report){disk.sure_bytes, disk.ready_bytes, written});
 	mutex_unlock(&n->mutex);
-	store_set_group_full(n->store, full != 0);
+	store_set_group_full(n->store, full);
 }

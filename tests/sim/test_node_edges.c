@@ -3,7 +3,17 @@
  * and with a disk that hangs or fails at a chosen moment.
  */
 #include "consensus/identity.h"
-#include "consensus/node/node_int.h"
+#include "consensus/node/node_apply.h"
+#include "consensus/node/node_members.h"
+#include "consensus/node/node_queue.h"
+#include "consensus/node/node_repair.h"
+#include "consensus/node/node_retention.h"
+#include "consensus/node/node_rpc.h"
+#include "consensus/node/node_slots.h"
+#include "consensus/node/node_space.h"
+#include "consensus/node/node_step.h"
+#include "consensus/node/node_transfer_out.h"
+#include "consensus/node/node_writer.h"
 #include "consensus/raft/raft_int.h"
 #include "engine/store/install.h"
 #include "engine/store/store_int.h"
@@ -40,10 +50,16 @@ static void hang(void *does, const char *name)
 		usleep(10000);
 }
 
-/* Threads change only where they wait, so the tests may look into it without its mutex. */
+/* Threads switch only where they wait, so the tests may read its fields without its mutex. */
 static struct node *node(uint32_t id)
 {
 	return replica_node(mesh_replica(m, id));
+}
+
+/* The last checkpoint of which its core was told. */
+static uint64_t checkpoint(uint32_t id)
+{
+	return node(id)->raft->snapshot.index;
 }
 
 /* Node 1 leads. */
@@ -90,7 +106,7 @@ static void expect(uint32_t id, int64_t want)
 /* As if node `from` had sent it. */
 static void message(uint32_t from, uint32_t to, struct raft_msg msg, struct bytes payload)
 {
-	msg.cluster = node(to)->cluster;
+	msg.cluster = node(to)->cfg.cluster;
 	msg.term = node(to)->st.hard.term;
 	msg.from = from;
 	msg.to = to;
@@ -122,33 +138,47 @@ static void flood(uint32_t count, uint32_t bytes)
 
 static void more_proposals_than_the_window_holds(void **state)
 {
+	struct node *n;
+
 	(void)state;
 	begin();
 	hangs[1] = true;
 	flood(20000, 0);
 	flood(512, CHUNK);
-	assert_true(node(1)->st.last - node(1)->written <= WINDOW_ENTRIES);
+	n = node(1);
+	mutex_lock(&n->mutex);
+	assert_true(n->st.last - node_log_written(n) <= WINDOW_ENTRIES);
+	mutex_unlock(&n->mutex);
 	hangs[1] = false;
 	coop_sleep(1);
 	expect(3, 20513);
 	end();
 }
 
-/* All lanes are taken; as many bytes as may be are under way. */
-static void proposals_wait_for_a_lane(void **state)
+/* A proposal on node 2 times out while count others of len bytes hold their slots. */
+static void propose_behind(uint32_t count, uint64_t len)
 {
-	uint32_t lane;
+	static struct node_proposal others[NODE_PROPOSAL_SLOTS];
+	struct node *n = node(2);
 
+	mutex_lock(&n->mutex);
+	for (uint32_t i = 0; i < count; i++)
+		assert_true(node_slots_acquire(n, &others[i], len, 0));
+	mutex_unlock(&n->mutex);
+	assert_int_equal(mesh_add(m, 2, "a", 1), VS_ERR_NO_QUORUM);
+	mutex_lock(&n->mutex);
+	for (uint32_t i = 0; i < count; i++)
+		node_slots_release(n, &others[i]);
+	assert_int_equal(node_space_reserved(n), 0);
+	mutex_unlock(&n->mutex);
+}
+
+static void proposals_wait_for_a_slot(void **state)
+{
 	(void)state;
 	begin();
-	lane = node(2)->lane_free;
-	node(2)->lane_free = NODE_PROPOSAL_SLOTS;
-	assert_int_equal(mesh_add(m, 2, "a", 1), VS_ERR_NO_QUORUM);
-	node(2)->lane_free = lane;
-	node(2)->flying_bytes = NODE_FLYING_MAX;
-	assert_int_equal(mesh_add(m, 2, "a", 1), VS_ERR_NO_QUORUM);
-	node(2)->flying_bytes = 0;
-	assert_int_equal(node(2)->admitted, 0);
+	propose_behind(NODE_PROPOSAL_SLOTS, 0);
+	propose_behind(1, NODE_INFLIGHT_BYTES);
 	expect(2, 1);
 	end();
 }
@@ -167,38 +197,47 @@ static void a_read_waits_behind_those_of_others(void **state)
 
 static void F72_log_is_not_kept_at_any_price(void **state)
 {
+	struct node *n;
 	uint64_t last;
 
 	(void)state;
 	begin_with(3, 600000);
+	n = node(1);
 	mesh_cut(m, 3, true);
 	last = node(3)->st.last;
 	mesh_fill(m, 1, 8u << 20);
 	coop_sleep(3);
-	mutex_lock(&node(1)->mutex);
-	assert_int_equal(node_log_wanted(node(1), 0), last);
-	assert_int_equal(node_log_wanted(node(1), 5ull << 30), node(1)->applied);
-	node(1)->st.last += 1u << 20;
-	assert_true(node_log_wanted(node(1), 0) > last);
-	node(1)->st.last -= 1u << 20;
-	mutex_unlock(&node(1)->mutex);
+	mutex_lock(&n->mutex);
+	assert_int_equal(node_retention_decide(n, 0), last);
+	assert_int_equal(node_retention_decide(n, 5ull << 30), node_apply_index(n));
+	n->st.last += 1u << 20;
+	assert_true(node_retention_decide(n, 0) > last);
+	n->st.last -= 1u << 20;
+	mutex_unlock(&n->mutex);
 	env_mem_set_capacity(mesh_disk(m, 2), 24u << 20);
 	coop_sleep(3);
-	assert_true(node(1)->keep > last);
+	mutex_lock(&n->mutex);
+	assert_true(node_retention_floor(n) > last);
+	mutex_unlock(&n->mutex);
 	end();
 }
 
 static void F42_change_that_is_taken_back(void **state)
 {
+	struct node_view before, view;
+
 	(void)state;
 	begin();
+	node_view(node(1), &before);
 	mesh_cut(m, 1, true);
 	assert_int_equal(node_member_remove(node(1), 3), VS_ERR_TIMEOUT);
-	assert_int_equal(node(1)->config_count, 2);
+	node_view(node(1), &view);
+	assert_true(view.index > before.index);
 	OK(mesh_add(m, 2, "a", 1));
 	mesh_cut(m, 1, false);
 	expect(1, 2);
-	assert_true(node(1)->config_count == 1 && node_knows(node(1), 3));
+	node_view(node(1), &view);
+	assert_true(view.index == before.index && node_knows(node(1), 3));
 	end();
 }
 
@@ -244,23 +283,50 @@ static void F75_suspect_serves_nothing(void **state)
 static void chunks_that_nobody_asked_for(void **state)
 {
 	char buf[2] = "";
-	struct ask change = {.token = 1},
-		   fetch = {.next = &change, .token = 2, .into = buf, .len = 1};
-	uint8_t what[12] = {0};
+	struct node_call change = {.data = NULL}, fetch = {.data = buf, .data_len = 1};
+	struct node *n;
 
 	(void)state;
 	begin();
-	node(1)->asks = &fetch;
-	node_request(node(1), 2, NODE_CHUNK, 1, bytes_of("a", 1));
-	node_request(node(1), 2, NODE_CHUNK, 2, bytes_of("b", 1));
-	node_request(node(1), 2, NODE_CHUNK, 2, bytes_of("c", 1));
-	node(1)->asks = NULL;
-	assert_true(!change.done && buf[0] == 'b');
-	node_request(node(1), 2, NODE_FETCH, 1, bytes_of(what, 11));
-	assert_int_equal(node(1)->fetch_count, 0);
-	for (uint32_t i = 0; i <= NODE_FETCHES; i++)
-		node_request(node(1), 2, NODE_FETCH, 1, bytes_of(what, 12));
-	assert_int_equal(node(1)->fetch_count, NODE_FETCHES);
+	n = node(1);
+	/* Node 2 does not answer a NODE_FETCH without a body. */
+	mutex_lock(&n->mutex);
+	assert_true(node_rpc_begin(n, &change, 2, NODE_FETCH, bytes_of(NULL, 0)));
+	assert_true(node_rpc_begin(n, &fetch, 2, NODE_FETCH, bytes_of(NULL, 0)));
+	mutex_unlock(&n->mutex);
+	node_request(n, 2, NODE_CHUNK, change.token, bytes_of("a", 1));
+	node_request(n, 2, NODE_CHUNK, fetch.token, bytes_of("b", 1));
+	node_request(n, 2, NODE_CHUNK, fetch.token, bytes_of("c", 1));
+	mutex_lock(&n->mutex);
+	assert_false(node_rpc_await(n, &change, 0));
+	assert_true(node_rpc_await(n, &fetch, 0));
+	mutex_unlock(&n->mutex);
+	assert_string_equal(buf, "b");
+	end();
+}
+
+/* How many of count requests with a body of len bytes node 1 serves. */
+static uint32_t fetches_served(uint32_t count, size_t len)
+{
+	static const uint8_t body[12];
+	struct node *n = node(1);
+	uint32_t served = 0;
+
+	while (count--)
+		node_request(n, 2, NODE_FETCH, 1, bytes_of(body, len));
+	mutex_lock(&n->mutex);
+	while (node_repair_serve(n))
+		served++;
+	mutex_unlock(&n->mutex);
+	return served;
+}
+
+static void short_and_surplus_fetches_are_dropped(void **state)
+{
+	(void)state;
+	begin();
+	assert_int_equal(fetches_served(1, 11), 0);
+	assert_int_equal(fetches_served(NODE_REPAIR_REQUESTS + 1, 12), NODE_REPAIR_REQUESTS);
 	end();
 }
 
@@ -277,9 +343,9 @@ static void a_peer_without_memory_for_a_chunk(void **state)
 	begin();
 	mesh_cut(m, 3, true);
 	mesh_fill(m, 1, CHUNK);
-	OK(node_fetch(node(2), node(1)->applied, 0, buf, CHUNK));
+	OK(node_fetch(node(2), node(1)->st.applied, 0, buf, CHUNK));
 	alloc_fail_ask = node_1_starves;
-	assert_int_not_equal(node_fetch(node(2), node(1)->applied, 0, buf, CHUNK), VS_OK);
+	assert_int_not_equal(node_fetch(node(2), node(1)->st.applied, 0, buf, CHUNK), VS_OK);
 	alloc_fail_ask = NULL;
 	end();
 }
@@ -298,6 +364,16 @@ static void F57_disk_hangs_for_good(void **state)
 	end();
 }
 
+static bool writer_is_blocked(struct node *n)
+{
+	bool blocked;
+
+	mutex_lock(&n->mutex);
+	blocked = node_writer_is_blocked(n);
+	mutex_unlock(&n->mutex);
+	return blocked;
+}
+
 /* Something else fills two disks while entries are on their way. */
 static void F56_majority_cannot_write_at_all(void **state)
 {
@@ -307,7 +383,7 @@ static void F56_majority_cannot_write_at_all(void **state)
 		env_mem_set_capacity(mesh_disk(m, id), 1);
 	flood(200, CHUNK);
 	coop_sleep(3);
-	assert_true(node(2)->no_room && node(3)->no_room);
+	assert_true(writer_is_blocked(node(2)) && writer_is_blocked(node(3)));
 	assert_int_equal(mesh_add(m, 1, "a", 1), VS_ERR_NOSPC);
 	mesh_stop(m, 3);
 	env_mem_set_capacity(mesh_disk(m, 2), 0);
@@ -370,16 +446,26 @@ static void nobody_to_rebuild_from(void **state)
 /* From the time when this node did not lead: queued a second time it would be its own successor. */
 static void late_refusal(void **state)
 {
-	struct call c = {.sent_term = 1};
+	struct node_proposal p;
+	uint8_t refusal[16];
+	struct node *n;
 
 	(void)state;
 	begin();
-	node(1)->lane[9].call = &c;
-	mutex_lock(&node(1)->mutex);
-	node_refused(node(1), node_first_session(node(1)) + 9, 0);
-	mutex_unlock(&node(1)->mutex);
-	node(1)->lane[9].call = NULL;
-	assert_int_equal(c.sent_term, 1);
+	n = node(1);
+	mutex_lock(&n->mutex);
+	assert_true(node_slots_acquire(n, &p, 1, 0));
+	p.payload = payload_mark(bytes_of("", 0));
+	node_slots_submit(n, &p);
+	put_le64(refusal, p.session);
+	put_le64(refusal + 8, p.sequence);
+	node_slots_on_refusal(n, bytes_of(refusal, sizeof refusal));
+	node_slots_resend(n);
+	assert_int_equal(node_queue_bytes(n), p.payload->len);
+	node_queue_clear(n);
+	node_slots_release(n, &p);
+	mutex_unlock(&n->mutex);
+	payload_drop(p.payload);
 	end();
 }
 
@@ -393,12 +479,15 @@ static void checkpoint_now(void *n, const struct log_record *rec)
 /* The core hears of it only when it knows that the entry is applied. */
 static void checkpoint_within_a_batch(void **state)
 {
+	uint64_t before;
+
 	(void)state;
 	begin();
+	before = checkpoint(2);
 	node_set_observer(node(2), checkpoint_now, node(2));
 	OK(mesh_add(m, 1, "a", 1));
 	expect(2, 2);
-	assert_int_equal(node(2)->checkpoint, 0);
+	assert_int_equal(checkpoint(2), before);
 	end();
 }
 
@@ -410,9 +499,14 @@ static void reads_fail(uint32_t id, bool fail)
 
 static void F59_leader_cannot_read_what_a_peer_lacks(void **state)
 {
+	struct node *n;
+
 	(void)state;
 	begin_with(3, 600000);
-	node(1)->window.bytes_max = 0;
+	n = node(1);
+	mutex_lock(&n->mutex);
+	node_log_set_memory_limit(n, 0);
+	mutex_unlock(&n->mutex);
 	mesh_cut(m, 3, true);
 	for (int i = 0; i < 3; i++)
 		OK(mesh_add(m, 1, "a", 1));
@@ -426,7 +520,7 @@ static void F59_leader_cannot_read_what_a_peer_lacks(void **state)
 	end();
 }
 
-/* --- whole copies --- */
+/* --- state transfer --- */
 
 /* Node 3 is cut off, and the leader's log goes on without it. */
 static void leave_behind(void)
@@ -449,19 +543,26 @@ static void catch_up(void)
 /* Found by the simulator: it refused the copy, as it had been told to apply the entries. */
 static void F59_copy_for_entries_that_cannot_be_read(void **state)
 {
+	struct node *n;
+
 	(void)state;
 	begin();
-	node(3)->applying = true;
+	n = node(3);
+	mutex_lock(&n->mutex);
+	node_apply_claim(n);
+	mutex_unlock(&n->mutex);
 	OK(mesh_add(m, 1, "a", 1));
 	coop_sleep(3);
 	OK(store_checkpoint(node(1)->store, NULL));
 	OK(mesh_add(m, 1, "a", 1));
 	coop_sleep(2);
-	mutex_lock(&node(3)->mutex);
-	node_damage(node(3), node(3)->applied + 1);
-	mutex_unlock(&node(3)->mutex);
+	mutex_lock(&n->mutex);
+	node_log_note_damage(n, node_apply_index(n) + 1);
+	mutex_unlock(&n->mutex);
 	coop_sleep(1);
-	node(3)->applying = false;
+	mutex_lock(&n->mutex);
+	node_apply_release(n);
+	mutex_unlock(&n->mutex);
 	catch_up();
 	assert_false(node_is_whole(node(3))); /* it had acknowledged more than the copy has */
 	expect(3, 3);
@@ -479,7 +580,7 @@ static void ask_for_piece(uint64_t index, uint64_t offset)
 			       .members = raft_members(n->raft)};
 
 	mutex_lock(&n->mutex);
-	node_copy_send(n, &msg);
+	node_transfer_out_request(n, &msg);
 	mutex_unlock(&n->mutex);
 	usleep(1000);
 }
@@ -502,9 +603,9 @@ static void pieces_are_asked_for_out_of_order(void **state)
 	(void)state;
 	begin_sending();
 	node_request(node(1), 3, NODE_TRANSFER_BASE, UINT64_MAX, bytes_of(NULL, 0));
-	ask_for_piece(node(1)->checkpoint, 12345);
-	ask_for_piece(node(1)->checkpoint - 1, 12345);
-	ask_for_piece(node(1)->checkpoint, 1u << 30);
+	ask_for_piece(checkpoint(1), 12345);
+	ask_for_piece(checkpoint(1) - 1, 12345);
+	ask_for_piece(checkpoint(1), 1u << 30);
 	catch_up();
 	expect(3, 1);
 	assert_true(node_leads(node(1)));
@@ -520,7 +621,7 @@ static void unfit_leader_hands_over_once_a_second(void **state)
 	reads_fail(1, true);
 	for (int i = 0; i < 2; i++) {
 		node(1)->raft->transfer_to = 0;
-		ask_for_piece(node(1)->checkpoint, 0);
+		ask_for_piece(checkpoint(1), 0);
 		node_maintain(node(1));
 		assert_int_equal(node(1)->raft->transfer_to, i ? 0 : 2);
 		message(3, 1,
@@ -545,7 +646,7 @@ static void piece(uint64_t index, struct bytes data)
 /* An empty one, two at once, and the beginning of a copy that is older than what has come. */
 static void pieces_that_are_of_no_use(void **state)
 {
-	static uint8_t buf[NODE_COPY_CHUNK];
+	static uint8_t buf[NODE_TRANSFER_PIECE];
 	struct store_pin *pin;
 	struct transfer_export *x;
 	size_t len;
@@ -617,15 +718,20 @@ static void F41_identity_is_whole_or_not_there(void **state)
 
 static void F59_leader_finds_damage_while_proposals_wait(void **state)
 {
+	struct node *n;
+
 	(void)state;
 	begin();
+	n = node(1);
 	flood(2, 0); /* the second waits for the write of the first */
-	mutex_lock(&node(1)->mutex);
-	node_damage(node(1), node(1)->applied);
-	node_settle(node(1), false);
-	mutex_unlock(&node(1)->mutex);
+	mutex_lock(&n->mutex);
+	node_log_note_damage(n, node_apply_index(n));
+	node_settle(n);
+	mutex_unlock(&n->mutex);
 	expect(2, 2);
-	assert_null(node(1)->queue);
+	mutex_lock(&n->mutex);
+	assert_true(node_queue_is_empty(n));
+	mutex_unlock(&n->mutex);
 	end();
 }
 
@@ -633,13 +739,14 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(more_proposals_than_the_window_holds),
-		cmocka_unit_test(proposals_wait_for_a_lane),
+		cmocka_unit_test(proposals_wait_for_a_slot),
 		cmocka_unit_test(a_read_waits_behind_those_of_others),
 		cmocka_unit_test(F72_log_is_not_kept_at_any_price),
 		cmocka_unit_test(F42_change_that_is_taken_back),
 		cmocka_unit_test(F14_a_second_leader_ends_the_node),
 		cmocka_unit_test(F75_suspect_serves_nothing),
 		cmocka_unit_test(chunks_that_nobody_asked_for),
+		cmocka_unit_test(short_and_surplus_fetches_are_dropped),
 		cmocka_unit_test(a_peer_without_memory_for_a_chunk),
 		cmocka_unit_test(F57_disk_hangs_for_good),
 		cmocka_unit_test(F56_majority_cannot_write_at_all),

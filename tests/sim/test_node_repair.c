@@ -2,7 +2,8 @@
  * test_node_repair: what the disk of one node of three spoils is had again from
  * the others; and a full one is waited for.
  */
-#include "consensus/node/node_int.h"
+#include "consensus/node/node_apply.h"
+#include "consensus/node/node_writer.h"
 #include "engine/store/replog_int.h"
 #include "tests/lib/mesh.h"
 
@@ -64,20 +65,20 @@ static void spoil(struct mesh *m, uint32_t id, uint64_t index, uint32_t off)
 static void freeze(struct node *n)
 {
 	mutex_lock(&n->mutex);
-	while (n->applying) {
+	while (node_apply_is_claimed(n)) {
 		mutex_unlock(&n->mutex);
 		usleep(100);
 		mutex_lock(&n->mutex);
 	}
-	n->applying = true;
+	node_apply_claim(n);
 	mutex_unlock(&n->mutex);
 }
 
 static void thaw(struct node *n)
 {
 	mutex_lock(&n->mutex);
-	n->applying = false;
-	cond_signal(&n->apply_cond);
+	node_apply_release(n);
+	cond_signal(&n->cond.apply);
 	mutex_unlock(&n->mutex);
 }
 
@@ -90,8 +91,8 @@ static uint64_t next_txn(struct node *n)
 		uint32_t len;
 
 		mutex_lock(&n->mutex);
-		index = n->applied + 1;
-		to = n->writing ? 0 : n->written < n->apply_to ? n->written : n->apply_to;
+		index = node_apply_index(n) + 1;
+		to = node_writer_is_busy(n) ? 0 : node_apply_limit(n);
 		mutex_unlock(&n->mutex);
 		for (; index <= to; index++) {
 			OK(replog_info(n->store, index, &term, &type, &len));
@@ -198,14 +199,9 @@ static void old_entry(void **state)
 	expect(m, leader, 2);
 	spoil(m, leader, index, LOG_RECORD_HEADER);
 	mutex_lock(&n->mutex);
-	while (n->window.first <= n->window.last && n->window.last <= n->written) {
-		/* as if much had happened since */
-		uint64_t max = n->window.bytes_max;
-
-		n->window.bytes_max = 0;
-		window_trim(&n->window, n->written);
-		n->window.bytes_max = max;
-	}
+	/* The entry has to be read from the disk, as if much had happened since. */
+	node_log_set_memory_limit(n, 0);
+	node_log_trim(n);
 	mutex_unlock(&n->mutex);
 	mesh_cut(m, behind, false);
 	expect(m, behind, 2);
@@ -297,7 +293,7 @@ static void full(void **state)
 	while (!waits) {
 		mesh_fill(m, leader, 1u << 20);
 		mutex_lock(&n->mutex);
-		waits = n->no_room;
+		waits = node_writer_is_blocked(n);
 		mutex_unlock(&n->mutex);
 	}
 	/* longer than a disk may hang */

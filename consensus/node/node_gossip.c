@@ -1,0 +1,117 @@
+#include "consensus/node/node_gossip.h"
+
+#include "consensus/node/node_apply.h"
+#include "consensus/node/node_compare.h"
+#include "consensus/node/node_health_int.h"
+#include "consensus/node/node_members.h"
+#include "consensus/node/node_retention.h"
+#include "consensus/node/node_scrub.h"
+#include "consensus/node/node_space.h"
+#include "consensus/node/node_writer.h"
+#include "engine/base/assert.h"
+
+#include <stdio.h>
+
+#define REPORT_LEN_MAX (128 + NODE_VERSION_MAX)
+
+void node_gossip_collect(struct node *n, struct node_report *out)
+{
+	struct store_stats st;
+	struct env_space space = {0};
+	uint8_t mark[REPLOG_MARK_LEN];
+
+	vs_assert(replog_mark(n->store, mark) == sizeof mark);
+	store_stats(n->store, &st);
+	if (n->cfg.env->ops->space(n->cfg.env, &space))
+		space.free_bytes = 0;
+	*out = (struct node_report){.id = n->cfg.id,
+				    .mark_index = get_le64(mark),
+				    .mark_hash = get_le64(mark + 8),
+				    .free_bytes = space.free_bytes,
+				    .health.damaged = node_damaged_items(&st),
+				    .sync_p50_us = st.log.sync_us_p50,
+				    .sync_p99_us = st.log.sync_us_p99};
+	snprintf(out->version, sizeof out->version, "%s", n->cfg.version ? n->cfg.version : "");
+}
+
+static void store_report(struct node *n, const struct node_report *report) REQUIRES(n->mutex)
+{
+	if (node_reports_store(n, report))
+		node_compare_reports(n);
+}
+
+void node_gossip_send(struct node *n, struct node_report *own)
+{
+	const struct node_space_report space = node_space_publish(n);
+	uint8_t buf[REPORT_LEN_MAX];
+	struct writer w = writer_of(buf, sizeof buf);
+
+	node_reports_note_sent(n);
+	own->applied = node_apply_index(n);
+	own->role = n->st.role;
+	own->blocked = node_writer_is_blocked(n);
+	own->scrub = node_scrub_last(n);
+	node_health_fill(n, &own->health);
+	store_report(n, own);
+	writer_le64(&w, own->mark_index);
+	writer_le64(&w, own->mark_hash);
+	writer_le64(&w, own->applied);
+	writer_le64(&w, own->free_bytes);
+	writer_le64(&w, own->role == RAFT_LEADER ? node_retention_floor(n) : 0);
+	writer_le64(&w, own->scrub.id);
+	writer_le64(&w, own->scrub.errors);
+	writer_le64(&w, own->scrub.repaired);
+	writer_le64(&w, space.bytes);
+	writer_le64(&w, space.ready_bytes);
+	writer_le64(&w, space.last_index);
+	writer_le32(&w, own->blocked);
+	writer_le32(&w, own->sync_p50_us);
+	writer_le32(&w, own->sync_p99_us);
+	writer_le32(&w, (uint32_t)own->role);
+	writer_bytes(&w, own->version, sizeof own->version);
+	writer_le32(&w, own->health.faults);
+	writer_le64(&w, own->health.damaged);
+	writer_le64(&w, own->health.cert_expiry_s);
+	vs_assert(!w.bad);
+	node_members_broadcast(n, NODE_INFO, 0, bytes_of(buf, w.len));
+}
+
+void node_gossip_on_report(struct node *n, uint32_t from, struct bytes body)
+{
+	struct reader r = reader_of(body.p, body.len);
+	struct node_report report = {.id = from};
+	struct node_space_report space;
+	const uint8_t *version;
+	uint64_t retention_floor;
+	uint32_t role;
+
+	report.mark_index = reader_le64(&r);
+	report.mark_hash = reader_le64(&r);
+	report.applied = reader_le64(&r);
+	report.free_bytes = reader_le64(&r);
+	retention_floor = reader_le64(&r);
+	report.scrub.id = reader_le64(&r);
+	report.scrub.errors = reader_le64(&r);
+	report.scrub.repaired = reader_le64(&r);
+	space.bytes = reader_le64(&r);
+	space.ready_bytes = reader_le64(&r);
+	space.last_index = reader_le64(&r);
+	report.blocked = reader_le32(&r);
+	report.sync_p50_us = reader_le32(&r);
+	report.sync_p99_us = reader_le32(&r);
+	role = reader_le32(&r);
+	version = reader_take(&r, sizeof report.version);
+	if (r.bad || role > RAFT_STOPPED)
+		return;
+	/* Older versions end here; the reader then yields zeros. */
+	report.health.faults = reader_le32(&r) & (NODE_FAULT_UNREACHABLE - 1);
+	report.health.damaged = reader_le64(&r);
+	report.health.cert_expiry_s = reader_le64(&r);
+	report.role = (enum raft_role)role;
+	report.capacity = node_space_capacity(n, space);
+	memcpy(report.version, version, sizeof report.version - 1);
+	if (from == n->st.leader)
+		node_retention_set_floor(n, retention_floor);
+	(void)node_now(n);
+	store_report(n, &report);
+}

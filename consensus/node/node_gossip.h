@@ -1,0 +1,29 @@
+/*
+ * node_gossip: sends this node's report (NODE_INFO) to all peers, and receives theirs.  The
+ * reports are kept in node_reports.
+ *
+ * Format, little-endian; versions before the health report end after `version`:
+ *
+ *   u64 mark index, mark hash, applied index, free bytes of the disk
+ *   u64 retention floor (0 unless the sender leads)
+ *   u64 scrub id, errors, repaired
+ *   u64 bytes, ready bytes, last index (struct node_space_report)
+ *   u32 blocked, median and 99th percentile of syncs in microseconds, role
+ *   NODE_VERSION_MAX bytes of version
+ *   u32 faults, u64 damaged items, u64 expiry of the certificate (struct node_health)
+ *
+ * Thread rule: the node's mutex, unless a function says otherwise.
+ */
+#ifndef VS_CONSENSUS_NODE_GOSSIP_H
+#define VS_CONSENSUS_NODE_GOSSIP_H
+
+#include "consensus/node/node_reports.h"
+
+/* Begin this node's report with what comes from the store and the disk. */
+void node_gossip_collect(struct node *n, struct node_report *out) EXCLUDES(n->mutex);
+/* Complete that report, store it and send it. */
+void node_gossip_send(struct node *n, struct node_report *own) REQUIRES(n->mutex);
+/* Handle NODE_INFO. */
+void node_gossip_on_report(struct node *n, uint32_t from, struct bytes body) REQUIRES(n->mutex);
+
+#endif

@@ -1,0 +1,79 @@
+#include "consensus/node/node_health_int.h"
+
+#include "consensus/node/node_space.h"
+#include "consensus/node/node_writer.h"
+
+#include <stdlib.h>
+
+struct node_health_state {
+	uint64_t cert_expiry_s;
+	uint32_t cert_faults;
+	bool read_only;
+	uint64_t elections, counted_term;
+};
+
+struct node_health_state *node_health_new(void)
+{
+	return calloc(1, sizeof(struct node_health_state));
+}
+
+void node_health_count_election(struct node *n)
+{
+	struct node_health_state *s = n->health;
+
+	if (!n->st.leader || n->st.hard.term == s->counted_term)
+		return;
+	s->counted_term = n->st.hard.term;
+	s->elections++;
+}
+
+void node_health_fill(const struct node *n, struct node_health *h)
+{
+	const struct node_health_state *s = n->health;
+	const bool blocked = node_writer_is_blocked(n);
+
+	h->cert_expiry_s = s->cert_expiry_s;
+	h->faults = s->cert_faults;
+	h->faults |= s->read_only ? NODE_FAULT_READ_ONLY : 0;
+	h->faults |= blocked || node_space_is_full(n) ? NODE_FAULT_DISK_FULL : 0;
+	h->faults |= n->st.hung && !blocked ? NODE_FAULT_DISK_HUNG : 0;
+	h->faults |= n->suspect ? NODE_FAULT_DIVERGED : 0;
+	h->faults |= n->st.damaged ? NODE_FAULT_RECOVERING : 0;
+	h->faults |= n->st.restored ? NODE_FAULT_RESTORED : 0;
+	h->faults |= n->st.leader ? 0 : NODE_FAULT_NO_LEADER;
+}
+
+void node_set_certificate(struct node *n, int64_t expires_at, bool ca_first, bool files_unusable)
+{
+	mutex_lock(&n->mutex);
+	n->health->cert_expiry_s = expires_at > 0 ? (uint64_t)expires_at : 0;
+	n->health->cert_faults =
+		(ca_first ? NODE_FAULT_CA_FIRST : 0) | (files_unusable ? NODE_FAULT_TLS_FILES : 0);
+	mutex_unlock(&n->mutex);
+}
+
+void node_set_read_only(struct node *n, bool read_only)
+{
+	mutex_lock(&n->mutex);
+	n->health->read_only = read_only;
+	mutex_unlock(&n->mutex);
+}
+
+uint64_t node_damaged_items(const struct store_stats *stats)
+{
+	uint64_t by_reads = stats->corrupt_chunks + stats->tree.corrupt_pages;
+
+	/* Reads and the scrub may have found the same items. */
+	return stats->scrub.errors > by_reads ? stats->scrub.errors : by_reads;
+}
+
+uint64_t node_elections(struct node *n)
+{
+	uint64_t elections;
+
+	mutex_lock(&n->mutex);
+	node_health_count_election(n);
+	elections = n->health->elections;
+	mutex_unlock(&n->mutex);
+	return elections;
+}

@@ -1,0 +1,19 @@
+/*
+ * node_health_int: collects this node's own health (node_health.h) from its parts and its owner.
+ *
+ * Thread rule: the node's mutex.
+ */
+#ifndef VS_CONSENSUS_NODE_HEALTH_INT_H
+#define VS_CONSENSUS_NODE_HEALTH_INT_H
+
+#include "consensus/node/node_int.h"
+
+/* NULL: no memory.  Release it with free. */
+struct node_health_state *node_health_new(void);
+
+/* Count the current term for node_elections, if it has a leader.  Call at every tick. */
+void node_health_count_election(struct node *n) REQUIRES(n->mutex);
+/* Set everything in *h but the damage, which comes from the store. */
+void node_health_fill(const struct node *n, struct node_health *h) REQUIRES(n->mutex);
+
+#endif

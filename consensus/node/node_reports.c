@@ -1,0 +1,113 @@
+#include "consensus/node/node_reports.h"
+
+#include "engine/base/assert.h"
+
+#include <stdlib.h>
+
+struct node_reports {
+	struct node_report report[MEMBERS_MAX];
+	uint64_t sent_ms; /* of this node's last report; 0: the next is due at once */
+};
+
+struct node_reports *node_reports_new(void)
+{
+	return calloc(1, sizeof(struct node_reports));
+}
+
+/* The member's place, or one that no member uses. */
+static struct node_report *place_for(struct node *n, uint32_t id) REQUIRES(n->mutex)
+{
+	struct node_report *all = n->reports->report, *unused = NULL;
+
+	for (uint32_t i = 0; i < MEMBERS_MAX; i++) {
+		if (all[i].id == id)
+			return &all[i];
+		if (!unused && !membership_find(raft_members(n->raft), all[i].id))
+			unused = &all[i];
+	}
+	vs_assert(unused); /* there are as many places as members */
+	return unused;
+}
+
+/*
+ * Lag is measured in time, not in entries: one entry can be stuck for ever, and thousands
+ * are normal under load.
+ */
+static struct node_watch watch_member(const struct node *n, const struct node_report *old,
+				      const struct node_report *report) REQUIRES(n->mutex)
+{
+	bool returned = old->id != report->id || old->watch.disconnected ||
+			n->now_ms - old->heard_ms >= NODE_SILENT_MS;
+	struct node_watch watch = old->watch;
+
+	if (old->id != report->id || report->applied >= watch.target) {
+		watch.target = node_reports_highest_commit(n);
+		watch.target_ms = n->now_ms;
+	}
+	if (returned || !n->st.leader || !(report->health.faults & NODE_FAULT_NO_LEADER))
+		watch.led_ms = n->now_ms;
+	watch.disconnected = false;
+	return watch;
+}
+
+bool node_reports_store(struct node *n, const struct node_report *report)
+{
+	struct node_watch watch;
+	struct node_report *place;
+
+	if (!membership_find(raft_members(n->raft), report->id))
+		return false;
+	place = place_for(n, report->id);
+	watch = watch_member(n, place, report);
+	*place = *report;
+	place->watch = watch;
+	place->heard_ms = n->now_ms;
+	return true;
+}
+
+void node_reports_note_disconnect(struct node *n, uint32_t id)
+{
+	for (uint32_t i = 0; i < MEMBERS_MAX; i++)
+		if (n->reports->report[i].id == id)
+			n->reports->report[i].watch.disconnected = true;
+}
+
+const struct node_report *node_reports_find(const struct node *n, uint32_t id)
+{
+	for (uint32_t i = 0; i < MEMBERS_MAX; i++)
+		if (n->reports->report[i].id == id)
+			return &n->reports->report[i];
+	return NULL;
+}
+
+const struct node_report *node_reports_all(const struct node *n)
+{
+	return n->reports->report;
+}
+
+uint64_t node_reports_highest_commit(const struct node *n)
+{
+	uint64_t commit = n->st.commit;
+
+	for (uint32_t i = 0; i < MEMBERS_MAX; i++)
+		if (n->reports->report[i].applied > commit)
+			commit = n->reports->report[i].applied;
+	return commit;
+}
+
+void node_reports_send_soon(struct node *n)
+{
+	n->reports->sent_ms = 0;
+}
+
+bool node_reports_is_due(struct node *n)
+{
+	uint64_t sent_ms = n->reports->sent_ms;
+
+	return n->started && (!sent_ms || node_now(n) - sent_ms >= NODE_REPORT_MS);
+}
+
+void node_reports_note_sent(struct node *n)
+{
+	n->reports->sent_ms = n->now_ms;
+}

@@ -1,0 +1,68 @@
+/*
+ * node_reports: the latest report of each member, this node included, and when this node's next
+ * one is due.  node_gossip sends and receives them.
+ *
+ * Thread rule: the node's mutex.  A returned report is valid while the mutex is held.
+ */
+#ifndef VS_CONSENSUS_NODE_REPORTS_H
+#define VS_CONSENSUS_NODE_REPORTS_H
+
+#include "consensus/node/node_int.h"
+
+#define NODE_REPORT_MS 1000u /* between two reports of a node */
+
+/* The free space of a disk. */
+struct node_capacity {
+	uint64_t bytes; /* after its garbage is cleaned */
+	uint64_t end;   /* without cleaning, it is full when node_log_position reaches this */
+};
+
+/* The last cluster-wide scrub that a node finished. */
+struct node_scrub_result {
+	uint64_t id; /* 0: none */
+	uint64_t errors, repaired;
+};
+
+/* What the receiver observes about a member across its reports. */
+struct node_watch {
+	uint64_t target, target_ms; /* an index that was committed at that time */
+	uint64_t led_ms;            /* when it last had a leader, or the receiver had none */
+	bool disconnected;          /* its connections closed after its last report */
+};
+
+struct node_report {
+	uint32_t id;
+	enum raft_role role;
+	uint64_t applied, free_bytes;
+	struct node_capacity capacity;
+	bool blocked;                   /* its disk cannot even take entries that free space */
+	uint64_t mark_index, mark_hash; /* of its state at the last mark */
+	struct node_scrub_result scrub;
+	uint32_t sync_p50_us, sync_p99_us;
+	struct node_health health;
+	char version[NODE_VERSION_MAX];
+	/* Set by node_reports_store. */
+	uint64_t heard_ms; /* 0: this place is unused */
+	struct node_watch watch;
+};
+
+/* NULL: no memory.  Release it with free. */
+struct node_reports *node_reports_new(void);
+
+/* Replace the sender's report.  False: the sender is not a member. */
+bool node_reports_store(struct node *n, const struct node_report *report) REQUIRES(n->mutex);
+void node_reports_note_disconnect(struct node *n, uint32_t id) REQUIRES(n->mutex);
+
+/* NULL: that node has not reported. */
+const struct node_report *node_reports_find(const struct node *n, uint32_t id) REQUIRES(n->mutex);
+/* All MEMBERS_MAX places, with the unused ones and those of former members. */
+const struct node_report *node_reports_all(const struct node *n) REQUIRES(n->mutex);
+/* The highest index known to be committed.  A stuck follower still receives reports. */
+uint64_t node_reports_highest_commit(const struct node *n) REQUIRES(n->mutex);
+
+/* Have this node report at the next tick, because something has changed. */
+void node_reports_send_soon(struct node *n) REQUIRES(n->mutex);
+bool node_reports_is_due(struct node *n) REQUIRES(n->mutex);
+void node_reports_note_sent(struct node *n) REQUIRES(n->mutex);
+
+#endif

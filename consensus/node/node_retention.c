@@ -1,0 +1,122 @@
+#include "consensus/node/node_retention.h"
+
+#include "consensus/node/node_apply.h"
+#include "consensus/node/node_members.h"
+#include "consensus/node/node_space.h"
+#include "consensus/node/node_step.h"
+#include "engine/base/assert.h"
+
+#include <stdlib.h>
+
+#define KEEP_ENTRIES (1u << 19) /* at most; half of what the core can hold */
+#define KEEP_BYTES (4ull << 30) /* a larger log is not kept for any peer */
+
+struct node_retention {
+	uint64_t floor;
+	uint64_t checkpoint; /* the last of which the core was told */
+};
+
+struct node_retention *node_retention_new(uint64_t checkpoint)
+{
+	struct node_retention *r = calloc(1, sizeof *r);
+
+	if (r)
+		r->checkpoint = checkpoint;
+	return r;
+}
+
+uint64_t node_retention_floor(const struct node *n)
+{
+	return n->retention->floor;
+}
+
+void node_retention_set_floor(struct node *n, uint64_t index)
+{
+	n->retention->floor = index;
+}
+
+uint64_t node_retention_decide(struct node *n, uint64_t log_bytes)
+{
+	struct node_retention *r = n->retention;
+	uint64_t keep = node_apply_index(n);
+	uint32_t absent_ms = n->cfg.absent_ms;
+
+	if (log_bytes > KEEP_BYTES)
+		return keep;
+	/* A retained log cannot be cleaned, so it must not take the last free space. */
+	if (log_bytes > node_space_ready(n) / 2 && absent_ms > n->cfg.election_ms)
+		absent_ms = n->cfg.election_ms;
+	if (n->st.role == RAFT_LEADER)
+		keep = r->floor = raft_needless(n->raft, node_now(n), absent_ms);
+	else if (r->floor < keep)
+		keep = r->floor;
+	return n->st.last - keep > KEEP_ENTRIES ? n->st.last - KEEP_ENTRIES : keep;
+}
+
+/*
+ * The size that counts for the retained log.  The log may exceed KEEP_BYTES while it is smaller
+ * than the state and the disks have space.  Otherwise a long state transfer on a busy cluster would
+ * end behind the log, and start again, every time.
+ */
+static uint64_t counted_bytes(const struct node *n, const struct store_stats *st) REQUIRES(n->mutex)
+{
+	uint64_t bytes = st->log.log_bytes;
+	uint64_t state = st->live_bytes + st->tree.used_pages * TREE_PAGE;
+
+	if (bytes > KEEP_BYTES && bytes - KEEP_BYTES < state && bytes < node_space_ready(n) / 2)
+		return KEEP_BYTES;
+	return bytes;
+}
+
+struct node_log_extent node_retention_trim(struct node *n)
+{
+	struct store_stats st;
+	uint64_t keep, base;
+	bool hole, closed;
+
+	mutex_lock(&n->mutex);
+	hole = node_log_has_hole(n);
+	node_log_set_hole(n, false);
+	mutex_unlock(&n->mutex);
+	/* Damaged entries that were applied are not needed again once a checkpoint covers them. */
+	closed = hole && !store_checkpoint(n->store, NULL);
+	store_stats(n->store, &st);
+	mutex_lock(&n->mutex);
+	keep = node_retention_decide(n, counted_bytes(n, &st));
+	mutex_unlock(&n->mutex);
+	replog_keep(n->store, keep);
+	base = replog_base(n->store);
+	return (struct node_log_extent){st.checkpoint_index, closed ? UINT64_MAX : base};
+}
+
+static void offer_checkpoint(struct node *n, uint64_t index) REQUIRES(n->mutex)
+{
+	const struct node_configuration *config = node_members_at(n, index);
+	struct raft_snapshot s = {.index = index, .id = node_first_session(n)};
+	struct raft_event ev = {.type = RAFT_SNAPSHOT_TAKEN, .u.snapshot = &s};
+	bool known;
+
+	if (!config || index <= n->retention->checkpoint)
+		return;
+	known = raft_term_of(n->raft, index, &s.term);
+	vs_assert(known);
+	s.config_index = config->index;
+	s.members = config->members;
+	n->retention->checkpoint = index;
+	(void)node_step(n, &ev, NULL);
+}
+
+void node_retention_compact(struct node *n, struct node_log_extent extent)
+{
+	const struct node_retention *r = n->retention;
+	struct raft_event ev = {.type = RAFT_COMPACT};
+
+	/* A checkpoint within a batch has to wait until the core knows that the batch is applied.
+	 */
+	if (extent.checkpoint > n->st.applied)
+		return;
+	offer_checkpoint(n, extent.checkpoint);
+	ev.u.compact.index = extent.base < r->checkpoint ? extent.base : r->checkpoint;
+	if (ev.u.compact.index > n->st.base)
+		(void)node_step(n, &ev, NULL);
+}

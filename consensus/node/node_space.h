@@ -1,0 +1,46 @@
+/*
+ * node_space: space admission: a proposal is sent only if it fits the disks of the cluster.
+ *
+ * Each node reports its free space and where its log ended at that time.  Every later entry uses
+ * some of that space, and all nodes see all entries, so each can tell what the others have left
+ * between two reports.  Garbage counts once it is cleaned; a proposal that needs it waits.
+ *
+ * The fullest disk decides.  A node that is silent or cannot write at all is left out, as long as
+ * the others are a majority (P6).
+ *
+ * Thread rule: the node's mutex; node_space_reserve releases it while it waits.
+ */
+#ifndef VS_CONSENSUS_NODE_SPACE_H
+#define VS_CONSENSUS_NODE_SPACE_H
+
+#include "consensus/node/node_reports.h"
+
+/* NULL: no memory.  Release it with free. */
+struct node_space *node_space_new(void);
+
+/*
+ * Reserve cost bytes (node_log_cost) for a proposal.  Waits some seconds, at most until until_ms,
+ * for nodes that have to clean first.  False: it does not fit.
+ */
+bool node_space_reserve(struct node *n, uint64_t cost, uint64_t until_ms) REQUIRES(n->mutex);
+void node_space_release(struct node *n, uint64_t cost) REQUIRES(n->mutex);
+uint64_t node_space_reserved(const struct node *n) REQUIRES(n->mutex);
+
+/* The bytes that fit the fullest disk without cleaning. */
+uint64_t node_space_ready(const struct node *n) REQUIRES(n->mutex);
+/* Whether this node's own disk is the full one. */
+bool node_space_is_full(const struct node *n) REQUIRES(n->mutex);
+
+/* Free space as a report carries it. */
+struct node_space_report {
+	uint64_t bytes, ready_bytes; /* with and without cleaning */
+	uint64_t last_index;         /* of the sender's log at that time */
+};
+
+/* This node's, which the others are taken to know from now on. */
+struct node_space_report node_space_publish(struct node *n) REQUIRES(n->mutex);
+/* A node's report, related to this node's log. */
+struct node_capacity node_space_capacity(const struct node *n, struct node_space_report report)
+	REQUIRES(n->mutex);
+
+#endif

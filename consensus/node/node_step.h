@@ -1,0 +1,40 @@
+/*
+ * node_step: steps the Raft core and distributes its update (raft_event.h) to the parts: messages
+ * leave at once, and writes and committed entries become due.
+ *
+ * One step can make further steps necessary.  Settling takes them, so a thread settles after its
+ * steps and before it waits.
+ *
+ * Thread rule: the node's mutex, which no function here releases.
+ */
+#ifndef VS_CONSENSUS_NODE_STEP_H
+#define VS_CONSENSUS_NODE_STEP_H
+
+#include "consensus/node/node_log.h"
+
+/* seed, which is not 0, starts the core's random bits.  NULL: no memory.  Release it with free. */
+struct node_stepper *node_step_new(uint64_t seed);
+
+/* Start the restored core, and settle.  The errors of raft_start. */
+enum vs_err VS_MUST_USE node_step_start(struct node *n) REQUIRES(n->mutex);
+
+/*
+ * Step the core with ev, whose time and random bits are set here.  entries is NULL unless ev brings
+ * some.  RAFT_REFUSED if the node has failed.
+ */
+enum raft_verdict node_step(struct node *n, struct raft_event *ev,
+			    const struct node_entries *entries) REQUIRES(n->mutex);
+/* The update of the last step.  The caller handles `store` and `install`. */
+const struct raft_update *node_step_update(const struct node *n) REQUIRES(n->mutex);
+
+/*
+ * Update the peers, turn to a new leader, report damage, propose what is queued and begin a read
+ * round, as far as each is due.  Then call node_wake_workers.
+ */
+void node_settle(struct node *n) REQUIRES(n->mutex);
+/* The same for a caller that does the work itself, and wakes the workers afterwards. */
+void node_settle_quietly(struct node *n) REQUIRES(n->mutex);
+/* Wake the writer thread and the apply thread if they have work. */
+void node_wake_workers(struct node *n) REQUIRES(n->mutex);
+
+#endif

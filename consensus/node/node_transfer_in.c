@@ -1,0 +1,374 @@
+#include "consensus/node/node_transfer_in.h"
+
+#include "consensus/node/node_apply.h"
+#include "consensus/node/node_rpc.h"
+#include "consensus/node/node_step.h"
+#include "consensus/node/node_transfer_out.h"
+#include "consensus/node/node_work.h"
+#include "engine/store/install.h"
+#include "engine/store/store_tier.h"
+#include "engine/transfer/transfer.h"
+
+#include <stdlib.h>
+
+#define CACHE_BYTES (8u << 20) /* of the new store; keys arrive in order */
+#define SMALL_SEGMENTS 4u
+
+/* Written under the mutex while data is NULL, and then read by the transfer thread without it. */
+struct piece {
+	uint8_t *data;
+	uint32_t len;
+	uint64_t off;
+	struct raft_snapshot of;
+	uint32_t sender;
+};
+
+/* The new store; owned by the transfer thread. */
+struct import {
+	struct env *top, *env; /* the data directory, and the new store's place in it */
+	struct transfer_import *stream;
+	bool begun;              /* the stream continues what the new store has */
+	uint64_t base_index;     /* the new store has the file data of the entries up to here */
+	struct frame_head head;  /* of the stream */
+	struct replog_hard hard; /* set before the import is finished */
+};
+
+/* The files of an unfinished transfer. */
+enum leftovers { LEFTOVERS_POSSIBLE, LEFTOVERS_EXPIRED, LEFTOVERS_NONE };
+
+struct node_transfer_in {
+	struct piece piece;
+	uint64_t piece_ms, piece_applied; /* the time and the applied index when it arrived */
+	bool complete, rebuild;
+	enum leftovers leftovers;
+	struct import import;
+};
+
+/* --- the new store, without the mutex --- */
+
+static void import_close(struct import *im, bool save)
+{
+	if (im->begun && save)
+		transfer_import_save(im->stream);
+	transfer_import_close(im->stream);
+	im->stream = NULL;
+	im->begun = false;
+}
+
+static enum vs_err import_discard(struct import *im)
+{
+	import_close(im, false);
+	return install_discard(im->top);
+}
+
+/* Begin an import of the state at index, keeping what an earlier one left if that is of use. */
+static enum vs_err import_open(struct import *im, uint64_t index)
+{
+	enum vs_err err = im->env ? VS_OK : install_begin(im->top, &im->env);
+	struct transfer_import_config config = {.env = im->env,
+						.hard = &im->hard,
+						.cache_bytes = CACHE_BYTES,
+						.resume = true};
+
+	import_close(im, true);
+	if (err)
+		return err;
+	if (!transfer_import_open(&config, &im->stream) &&
+	    transfer_import_base(im->stream) <= index)
+		return VS_OK;
+	config.resume = false;
+	err = import_discard(im);
+	return err ? err : transfer_import_open(&config, &im->stream);
+}
+
+/* VS_ERR_STALE: the stream has to begin again, from im->base_index. */
+static enum vs_err import_write(struct import *im, const struct piece *p)
+{
+	enum vs_err err;
+
+	if (!p->off) {
+		err = frame_head_peek(bytes_of(p->data, p->len), &im->head);
+		if (!err)
+			err = import_open(im, p->of.index);
+		if (err)
+			return err;
+		im->base_index = transfer_import_base(im->stream);
+		im->begun = im->head.base_index == im->base_index;
+	}
+	if (!im->begun)
+		return VS_ERR_STALE;
+	err = transfer_import_write(im->stream, p->data, p->len);
+	if (err)
+		(void)!import_discard(im);
+	return err;
+}
+
+static enum vs_err import_finish(struct import *im)
+{
+	struct transfer_import_result result;
+	enum vs_err err = transfer_import_finish(im->stream, &result);
+
+	import_close(im, false);
+	if (err)
+		(void)!import_discard(im);
+	return err ? err : install_complete(im->env);
+}
+
+/* After an import ran out of space: whether it would fit without the old store (P7). */
+static bool fits_without(const struct import *im, struct store *old)
+{
+	uint64_t need = im->head.counters.live_bytes;
+	struct env_space disk = {0};
+	struct store_stats st;
+
+	store_stats(old, &st);
+	/* With a tier, little more than the metadata is sent. */
+	if (store_tier_active(old, NULL))
+		need = st.tree.used_pages * TREE_PAGE;
+	(void)!im->top->ops->space(im->top, &disk);
+	/* The node loses its vote for a while, which is not worth it for a small store. */
+	return st.log.segments > SMALL_SEGMENTS && need < disk.total_bytes &&
+	       need < disk.free_bytes + st.log.segments * st.segment_bytes;
+}
+
+static enum vs_err replace_with_empty(struct import *im, struct store *old,
+				      const struct replog_hard *hard)
+{
+	enum vs_err err = import_discard(im);
+	struct store_stats st;
+
+	if (err)
+		return err;
+	store_stats(old, &st);
+	return install_empty(im->top,
+			     &(struct store_config){.chunk_bytes = st.chunk_bytes,
+						    .segment_bytes = st.segment_bytes},
+			     hard);
+}
+
+/* --- requests for the transfer thread --- */
+
+struct node_transfer_in *node_transfer_in_new(struct env *top, uint64_t applied)
+{
+	struct node_transfer_in *t = calloc(1, sizeof *t);
+
+	if (!t)
+		return NULL;
+	t->import.top = top;
+	t->piece_applied = applied;
+	t->leftovers = LEFTOVERS_POSSIBLE;
+	return t;
+}
+
+void node_transfer_in_free(struct node_transfer_in *t)
+{
+	if (!t)
+		return;
+	import_close(&t->import, true);
+	install_close(t->import.env);
+	free(t->piece.data);
+	free(t);
+}
+
+/* The leader will begin again. */
+static void abort_transfer(struct node *n) REQUIRES(n->mutex)
+{
+	struct raft_event ev = {.type = RAFT_SNAPSHOT_ABORTED, .u.aborted.target = n->cfg.id};
+
+	(void)node_step(n, &ev, NULL);
+}
+
+void node_transfer_in_accept(struct node *n, struct bytes payload)
+{
+	const struct raft_update *up = node_step_update(n);
+	struct node_transfer_in *t = n->transfer_in;
+	uint8_t *data = t->piece.data ? NULL : malloc(payload.len + 1);
+
+	if (!data) {
+		abort_transfer(n);
+		return;
+	}
+	if (payload.len) /* the last piece may be empty */
+		memcpy(data, payload.p, payload.len);
+	t->piece = (struct piece){.data = data,
+				  .len = (uint32_t)payload.len,
+				  .off = up->store_offset,
+				  .of = up->incoming,
+				  .sender = n->st.leader};
+	t->piece_ms = n->now_ms;
+	t->piece_applied = node_apply_index(n);
+	t->leftovers = LEFTOVERS_POSSIBLE;
+	cond_signal(&n->cond.transfer);
+}
+
+bool node_transfer_in_rebuild(struct node *n)
+{
+	if (membership_voters(raft_members(n->raft)) < 2)
+		return false;
+	n->transfer_in->rebuild = true;
+	cond_signal(&n->cond.transfer);
+	return true;
+}
+
+enum vs_err node_rebuild(struct node *n)
+{
+	bool accepted;
+
+	mutex_lock(&n->mutex);
+	accepted = node_transfer_in_rebuild(n);
+	mutex_unlock(&n->mutex);
+	return accepted ? VS_OK : VS_ERR_NOTSUP;
+}
+
+void node_transfer_in_expire(struct node *n)
+{
+	struct node_transfer_in *t = n->transfer_in;
+
+	if (t->leftovers == LEFTOVERS_POSSIBLE && node_apply_index(n) > t->piece_applied &&
+	    n->now_ms - t->piece_ms > NODE_TRANSFER_IDLE_MS) {
+		t->leftovers = LEFTOVERS_EXPIRED;
+		cond_signal(&n->cond.transfer);
+	}
+}
+
+/* --- the transfer thread --- */
+
+static void confirm_piece(struct node *n, struct node_transfer_in *t) REQUIRES(n->mutex)
+{
+	const struct piece *p = &t->piece;
+	struct raft_event ev = {.type = RAFT_SNAPSHOT_STORED,
+				.u.stored = {.index = p->of.index,
+					     .term = p->of.term,
+					     .id = p->of.id,
+					     .offset = p->off + p->len}};
+
+	if (!p->off)
+		node_notify(n, NODE_NEWS_TRANSFER, "snapshot transfer at index %llu %s",
+			    (unsigned long long)p->of.index,
+			    t->import.head.base_index ? "resumed" : "started");
+	(void)node_step(n, &ev, NULL);
+	/* The core asks for the installation only in its answer to this event. */
+	if (!n->failed && node_step_update(n)->install)
+		t->complete = true;
+}
+
+static void store_piece(struct node *n, struct node_transfer_in *t) REQUIRES(n->mutex)
+{
+	bool in_the_way;
+	enum vs_err err;
+
+	mutex_unlock(&n->mutex);
+	err = import_write(&t->import, &t->piece);
+	in_the_way = err == VS_ERR_NOSPC && fits_without(&t->import, n->store);
+	mutex_lock(&n->mutex);
+	free(t->piece.data);
+	t->piece.data = NULL;
+	if (!err) {
+		confirm_piece(n, t);
+	} else if (err == VS_ERR_STALE) {
+		(void)node_send(n, t->piece.sender, NODE_TRANSFER_BASE, t->import.base_index,
+				bytes_of(NULL, 0));
+		abort_transfer(n);
+	} else {
+		node_notify(n, NODE_NEWS_TRANSFER, "cannot store the snapshot%s: %s",
+			    in_the_way ? " beside the old store" : "", vs_err_text(err));
+		t->rebuild |= in_the_way;
+		abort_transfer(n);
+	}
+	node_settle(n);
+}
+
+/*
+ * The hard state for a store that lacks entries which this node may have acknowledged.  The core
+ * then does not vote until the others have sent them (raft.h, "Damage").
+ */
+static struct replog_hard hard_state_with_damage(const struct node *n) REQUIRES(n->mutex)
+{
+	struct replog_hard hard = node_log_hard_state(&n->st.hard);
+
+	hard.era++;
+	hard.damage_term = hard.term;
+	if (n->st.last > hard.damage_to)
+		hard.damage_to = n->st.last;
+	return hard;
+}
+
+static void rebuild(struct node *n, struct node_transfer_in *t) REQUIRES(n->mutex)
+{
+	struct replog_hard hard;
+	enum vs_err err;
+
+	if (n->cfg.drain) {
+		mutex_unlock(&n->mutex);
+		n->cfg.drain(n->cfg.arg);
+		mutex_lock(&n->mutex);
+	}
+	t->rebuild = false;
+	node_work_retire(n);
+	hard = hard_state_with_damage(n);
+	mutex_unlock(&n->mutex);
+	err = replace_with_empty(&t->import, n->store, &hard);
+	mutex_lock(&n->mutex);
+	if (err)
+		node_notify(n, NODE_NEWS_TRANSFER, "cannot create an empty store: %s",
+			    vs_err_text(err));
+	else
+		node_notify(n, NODE_NEWS_TRANSFER, "rebuilding this node from its peers");
+	n->cfg.renew(n->cfg.arg);
+}
+
+static void install(struct node *n, struct node_transfer_in *t) REQUIRES(n->mutex)
+{
+	const struct raft_snapshot *state = &t->piece.of;
+	uint64_t term = 0;
+	enum vs_err err;
+
+	t->complete = false;
+	/* A retired node sends no more messages, so its hard state is final. */
+	node_work_retire(n);
+	/* Entries that continue the transferred state are lost with the old store (F68). */
+	(void)raft_term_of(n->raft, state->index, &term);
+	t->import.hard =
+		term == state->term ? hard_state_with_damage(n) : node_log_hard_state(&n->st.hard);
+	mutex_unlock(&n->mutex);
+	err = import_finish(&t->import);
+	mutex_lock(&n->mutex);
+	if (err)
+		node_notify(n, NODE_NEWS_TRANSFER, "cannot install the snapshot: %s",
+			    vs_err_text(err));
+	else
+		node_notify(
+			n, NODE_NEWS_TRANSFER,
+			"the snapshot at index %llu is complete: it takes the place of the store",
+			(unsigned long long)state->index);
+	/* After an error the next node starts from the old store, and asks for another transfer. */
+	n->cfg.renew(n->cfg.arg);
+}
+
+bool node_transfer_in_work(struct node *n)
+{
+	struct node_transfer_in *t = n->transfer_in;
+
+	if (t->rebuild)
+		rebuild(n, t);
+	else if (t->piece.data)
+		store_piece(n, t);
+	else if (t->complete)
+		install(n, t);
+	else
+		return false;
+	return true;
+}
+
+bool node_transfer_in_clean_up(struct node *n)
+{
+	struct node_transfer_in *t = n->transfer_in;
+
+	if (t->leftovers != LEFTOVERS_EXPIRED)
+		return false;
+	t->leftovers = LEFTOVERS_NONE;
+	mutex_unlock(&n->mutex);
+	(void)!import_discard(&t->import); /* the next start tries again */
+	mutex_lock(&n->mutex);
+	return true;
+}

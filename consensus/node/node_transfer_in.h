@@ -1,0 +1,38 @@
+/*
+ * node_transfer_in: the receiving side of a state transfer, and the rebuild of a node.  Both
+ * replace the node's store.
+ *
+ * Pieces go into a new store in a directory of its own (engine/store/install.h).  When it is
+ * complete, the node retires.  The new store gets the hard state, which must not be forgotten
+ * (F01), and then the mark that makes it count, and the owner starts a new node from it.  A crash
+ * before the mark leaves the old store in force, and a crash after it the new one.
+ *
+ * Resuming (F70): while both nodes run, the core continues at its offset.  After a restart or a
+ * change of leader the stream begins again.  The receiver answers its first piece with
+ * NODE_TRANSFER_BASE, and the next attempt leaves out the file data that has already arrived.
+ *
+ * Thread rule: the node's mutex; the transfer thread's functions release it for the I/O.
+ */
+#ifndef VS_CONSENSUS_NODE_TRANSFER_IN_H
+#define VS_CONSENSUS_NODE_TRANSFER_IN_H
+
+#include "consensus/node/node_int.h"
+
+/* top is the data directory, whose store has applied up to that index.  NULL: no memory. */
+struct node_transfer_in *node_transfer_in_new(struct env *top, uint64_t applied);
+/* What has arrived is saved for the next attempt. */
+void node_transfer_in_free(struct node_transfer_in *t);
+
+/* The last step said that this payload is to be stored.  It is copied for the transfer thread. */
+void node_transfer_in_accept(struct node *n, struct bytes payload) REQUIRES(n->mutex);
+/* Have the transfer thread replace the store with an empty one.  False: there is no other voter. */
+bool node_transfer_in_rebuild(struct node *n) REQUIRES(n->mutex);
+/* Give up a partial transfer if the log has helped after all.  Call once a second. */
+void node_transfer_in_expire(struct node *n) REQUIRES(n->mutex);
+
+/* For the transfer thread: rebuild, store a piece or install the store.  False: nothing is due. */
+bool node_transfer_in_work(struct node *n) REQUIRES(n->mutex);
+/* Likewise, but less urgent: delete the files of an expired transfer. */
+bool node_transfer_in_clean_up(struct node *n) REQUIRES(n->mutex);
+
+#endif

@@ -1,0 +1,215 @@
+#include "consensus/node/node_transfer_out.h"
+
+#include "engine/transfer/transfer.h"
+
+#include <stdlib.h>
+
+/* Owned by the transfer thread while a piece is requested, and guarded by the mutex otherwise. */
+struct stream {
+	struct store *store;
+	uint32_t to; /* 0: closed */
+	struct store_pin *pin;
+	struct transfer_export *reader;
+	uint64_t index, next_off;
+	/* The piece that was read last. */
+	uint64_t piece_off;
+	size_t piece_len;
+	uint8_t *piece;
+};
+
+struct node_transfer_out {
+	bool requested;
+	struct raft_msg request;
+	struct membership members; /* of the request */
+	uint32_t base_peer;        /* the last NODE_TRANSFER_BASE */
+	uint64_t base_index;
+	uint32_t failed_peer; /* its piece could not be read; 0: none */
+	bool unfit;           /* a retry will not help, so another node has to lead */
+	uint64_t unfit_ms;    /* when leadership was last given up for that reason */
+	struct stream stream;
+};
+
+struct node_transfer_out *node_transfer_out_new(struct store *store)
+{
+	struct node_transfer_out *t = calloc(1, sizeof *t);
+
+	if (!t)
+		return NULL;
+	t->stream.store = store;
+	t->stream.piece = malloc(NODE_TRANSFER_PIECE);
+	if (t->stream.piece)
+		return t;
+	free(t);
+	return NULL;
+}
+
+static void stream_close(struct stream *s)
+{
+	if (s->reader)
+		transfer_export_close(s->reader);
+	if (s->pin)
+		store_unpin(s->store, s->pin);
+	s->reader = NULL;
+	s->pin = NULL;
+	s->to = 0;
+}
+
+void node_transfer_out_free(struct node_transfer_out *t)
+{
+	if (!t)
+		return;
+	stream_close(&t->stream);
+	free(t->stream.piece);
+	free(t);
+}
+
+/* Open the stream of the current checkpoint at the offset that m asks for. */
+static enum vs_err stream_open(struct stream *s, const struct raft_msg *m, uint64_t base_index)
+{
+	const struct transfer_export_config config = {.base_index = base_index, .keep_tier = true};
+	enum vs_err err = VS_OK;
+
+	if (s->index != m->index)
+		stream_close(s);
+	transfer_export_close(s->reader);
+	s->reader = NULL;
+	if (!s->pin)
+		err = store_pin(s->store, false, &s->pin);
+	if (!err && store_pin_index(s->pin) != m->index)
+		err = VS_ERR_STALE; /* there is a newer checkpoint */
+	if (!err)
+		err = transfer_export_open(s->store, s->pin, &config, &s->reader);
+	if (!err && m->offset)
+		err = transfer_export_skip(s->reader, m->offset);
+	s->to = m->to;
+	s->index = m->index;
+	s->next_off = m->offset;
+	s->piece_len = 0;
+	return err;
+}
+
+/* Make s->piece the one that m asks for. */
+static enum vs_err stream_read(struct stream *s, const struct raft_msg *m, uint64_t base_index)
+{
+	bool continues = m->offset && s->reader && s->index == m->index;
+	enum vs_err err = VS_OK;
+
+	if (continues && s->piece_off == m->offset)
+		return VS_OK; /* the last piece again */
+	if (!continues || s->next_off != m->offset)
+		err = stream_open(s, m, base_index);
+	if (!err)
+		err = transfer_export_read(s->reader, s->piece, NODE_TRANSFER_PIECE, &s->piece_len);
+	s->piece_off = m->offset;
+	s->next_off = m->offset + s->piece_len;
+	return err;
+}
+
+/* Whether the core is sending its state to that peer, and the peer answers. */
+static bool is_receiving(const struct node *n, uint32_t peer) REQUIRES(n->mutex)
+{
+	struct raft_peer_status p[MEMBERS_MAX];
+
+	for (uint32_t i = raft_peers(n->raft, p); i--;)
+		if (p[i].id == peer)
+			return p[i].snapshot_index &&
+			       n->now_ms - p[i].contact_ms < NODE_TRANSFER_IDLE_MS;
+	return false;
+}
+
+void node_transfer_out_close_idle(struct node *n)
+{
+	struct node_transfer_out *t = n->transfer_out;
+
+	if (!t->requested && t->stream.to && !is_receiving(n, t->stream.to))
+		stream_close(&t->stream);
+}
+
+void node_transfer_out_request(struct node *n, const struct raft_msg *m)
+{
+	struct node_transfer_out *t = n->transfer_out;
+
+	/* The maintenance thread does this too, but it may be waiting for this very peer. */
+	node_transfer_out_close_idle(n);
+	if (t->requested || (t->stream.to && t->stream.to != m->to) || !is_receiving(n, m->to))
+		return;
+	t->request = *m;
+	t->members = *m->members;
+	t->request.members = &t->members;
+	t->requested = true;
+	cond_signal(&n->cond.transfer);
+}
+
+void node_transfer_out_on_base(struct node *n, uint32_t peer, uint64_t index)
+{
+	n->transfer_out->base_peer = peer;
+	n->transfer_out->base_index = index;
+}
+
+static void note_failure(struct node *n, uint32_t peer, enum vs_err err) REQUIRES(n->mutex)
+{
+	struct node_transfer_out *t = n->transfer_out;
+
+	t->failed_peer = peer;
+	t->unfit = err != VS_ERR_STALE && err != VS_ERR_RANGE;
+	if (t->unfit)
+		node_notify(n, NODE_NEWS_DISK,
+			    "cannot read the snapshot for node %u (%s); giving up leadership", peer,
+			    vs_err_text(err));
+}
+
+static void send_piece(struct node *n, struct raft_msg *m, const struct stream *s)
+	REQUIRES(n->mutex)
+{
+	struct iovec iov = {s->piece, s->piece_len};
+
+	if (!m->offset)
+		node_notify(n, NODE_NEWS_TRANSFER,
+			    "snapshot transfer to node %u started at index %llu", m->to,
+			    (unsigned long long)m->index);
+	/* If this node no longer leads, the peer sees an ordinary late message. */
+	m->data_len = (uint32_t)s->piece_len;
+	m->flags = s->piece_len < NODE_TRANSFER_PIECE ? MESSAGE_DONE : 0;
+	(void)n->cfg.net.message(n->cfg.net.arg, m, &iov, 1);
+}
+
+bool node_transfer_out_work(struct node *n)
+{
+	struct node_transfer_out *t = n->transfer_out;
+	struct raft_msg m = t->request;
+	uint64_t base_index = t->base_peer == m.to && t->base_index <= m.index ? t->base_index : 0;
+	enum vs_err err;
+
+	if (!t->requested)
+		return false;
+	mutex_unlock(&n->mutex);
+	err = stream_read(&t->stream, &m, base_index);
+	if (err)
+		stream_close(&t->stream);
+	mutex_lock(&n->mutex);
+	t->requested = false;
+	if (err)
+		note_failure(n, m.to, err);
+	else
+		send_piece(n, &m, &t->stream);
+	return true;
+}
+
+bool node_transfer_out_failure_event(struct node *n, struct raft_event *ev)
+{
+	struct node_transfer_out *t = n->transfer_out;
+
+	if (t->failed_peer) {
+		*ev = (struct raft_event){.type = RAFT_SNAPSHOT_ABORTED,
+					  .u.aborted.target = t->failed_peer};
+		t->failed_peer = 0;
+		return true;
+	}
+	/* The next leader may be no better, so leadership moves at a limited rate. */
+	if (!t->unfit || n->now_ms - t->unfit_ms < n->cfg.election_ms)
+		return false;
+	t->unfit = false;
+	t->unfit_ms = n->now_ms;
+	*ev = (struct raft_event){.type = RAFT_TRANSFER};
+	return true;
+}
