@@ -1,6 +1,7 @@
 /* What the file system calls: each function passes on to the store, the cluster or the lease. */
 #include "consensus/replica_int.h"
 
+#include "engine/snapshot/snapshots.h"
 #include "engine/store/store_tier.h"
 
 _Static_assert(REPLICA_DATA_MAX == LOG_DATA_MAX, "a transaction is one log record");
@@ -113,6 +114,16 @@ void replica_sync_async(struct replica *r, struct sync_waiter *w)
 enum vs_err replica_barrier(struct replica *r)
 {
 	return r->cluster ? cluster_barrier(r->cluster) : VS_OK;
+}
+
+enum vs_err replica_snapshot_open(struct replica *r, uint64_t id, struct keyspace **out)
+{
+	return snapshot_keyspace_open(r->store, id, out);
+}
+
+void replica_snapshot_close(struct keyspace *view)
+{
+	snapshot_keyspace_close(view);
 }
 
 /* --- the keyspace: that of whichever store the replica has --- */

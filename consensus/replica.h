@@ -57,6 +57,14 @@ void replica_sync_async(struct replica *r, struct sync_waiter *w);
 /* Return when reads see everything that was acknowledged on any node before the call. */
 enum vs_err VS_MUST_USE replica_barrier(struct replica *r);
 
+/*
+ * Open named snapshot id as a read-only keyspace; close it before a pause.  Once the snapshot is
+ * deleted, reads fail with VS_ERR_STALE, as this function does.  VS_ERR_NOMEM.
+ */
+enum vs_err VS_MUST_USE replica_snapshot_open(struct replica *r, uint64_t id,
+					      struct keyspace **out);
+void replica_snapshot_close(struct keyspace *view); /* may be NULL */
+
 /* --- changes by other nodes --- */
 
 /*

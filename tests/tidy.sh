@@ -19,8 +19,9 @@ FOLDERS='engine/base engine/log engine/tree engine/store engine/object engine/sn
 	fs/state fs/vfs fs/snapshot fs/fuse
 	tools/common tools/s3 tools/server tools/daemon,tools/admin,tools/bench,tools/manual
 	tests'
-# All that the file system may include from the consensus layer.
-FS_API='^consensus/replica(_host)?[.]h$'
+# All that the file system may include from below.  These headers include only each other.
+FS_API='^(consensus/replica|engine/base/[a-z_]*|engine/store/(keyspace|txn|keys)|'
+FS_API=$FS_API'engine/object/object(_api|_lock|_recover|_reserve)?|engine/snapshot/(snapshot_file|staging))[.]h$'
 # A *_int.h header is private to its folder, except that export, repair and the tier walk the store's tree.
 SHARED_PRIVATE='^engine/(transfer|repair|tier) engine/store/store_int[.]h$|^fs/snapshot fs/vfs/fs_int[.]h$'
 FOLDER_FILES=28

@@ -249,7 +249,7 @@ static void check_extent(struct check *c, struct bytes key, struct bytes value)
 
 static void check_xattr(struct check *c, struct bytes key, struct bytes value)
 {
-	struct store_pair queued;
+	struct key_pair queued;
 	struct object o;
 	struct key k;
 
@@ -369,7 +369,7 @@ static enum vs_err book_pair(void *arg, struct bytes key, struct bytes value)
 	return go_on(c);
 }
 
-static enum vs_err walk_all(struct check *c, store_walk_fn each)
+static enum vs_err walk_all(struct check *c, keyspace_walk_fn each)
 {
 	const struct key all = {.len = 0}, first = {.len = 1};
 

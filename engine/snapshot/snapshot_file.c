@@ -1,18 +1,45 @@
-/* Reading the files of a view. */
-#include "engine/snapshot/snapshots.h"
+#include "engine/snapshot/snapshot_file.h"
 
-#include <stdlib.h>
+#include "engine/store/snapshot_catalog.h"
+
 #include <sys/stat.h>
 
-enum vs_err snapshot_file_get(struct store *s, const struct store_pin *view, uint64_t id,
-			      struct snapshot_file *out)
+struct listing {
+	snapshot_entry_fn each;
+	void *arg;
+};
+
+static enum vs_err list_record(void *arg, struct bytes key, struct bytes value)
+{
+	const struct listing *l = arg;
+	struct snapshot_record r;
+	enum vs_err err = snapshot_record_decode(value, &r);
+
+	(void)key;
+	if (err)
+		return err;
+	return l->each(l->arg, &(struct snapshot_entry){r.id, r.created_ns,
+							bytes_of(r.name, strlen(r.name))});
+}
+
+enum vs_err snapshot_list(struct keyspace *live, uint64_t after, snapshot_entry_fn each, void *arg)
+{
+	struct listing l = {each, arg};
+	struct key prefix, first;
+
+	key_kind(&prefix, KEY_SNAPSHOT);
+	key_u64(&first, KEY_SNAPSHOT, after + 1);
+	return keyspace_walk(live, &prefix, &first, list_record, &l);
+}
+
+enum vs_err snapshot_file_get(struct keyspace *view, uint64_t id, struct snapshot_file *out)
 {
 	struct key k;
 	enum vs_err err;
 
 	out->id = 0;
 	key_u64(&k, KEY_OBJECT, id);
-	err = store_find(s, view, &k, &out->record);
+	err = keyspace_find(view, &k, &out->record);
 	if (!err)
 		err = object_decode(pair_value(&out->record), &out->o);
 	if (err || out->o.session)
@@ -25,8 +52,8 @@ enum vs_err snapshot_file_get(struct store *s, const struct store_pin *view, uin
 	return VS_OK;
 }
 
-enum vs_err snapshot_file_lookup(struct store *s, const struct store_pin *view, uint64_t dir,
-				 struct bytes name, struct snapshot_file *out)
+enum vs_err snapshot_file_lookup(struct keyspace *view, uint64_t dir, struct bytes name,
+				 struct snapshot_file *out)
 {
 	struct object_entry e;
 	struct key k;
@@ -36,113 +63,38 @@ enum vs_err snapshot_file_lookup(struct store *s, const struct store_pin *view, 
 	if (name.len > KEY_NAME_MAX)
 		return VS_ERR_NAMETOOLONG;
 	key_u64_name(&k, KEY_ENTRY, dir, name);
-	err = store_find(s, view, &k, &out->record);
+	err = keyspace_find(view, &k, &out->record);
 	if (!err)
 		err = object_entry_decode(pair_value(&out->record), &e);
-	return err ? err : snapshot_file_get(s, view, e.object, out);
+	return err ? err : snapshot_file_get(view, e.object, out);
 }
 
-/* The first extent that ends after off.  VS_ERR_END. */
-static enum vs_err extent_at(struct store *s, const struct store_pin *view, uint64_t content,
-			     uint64_t off, struct object_extent *out)
+enum vs_err snapshot_file_read(struct keyspace *view, const struct object *o, uint64_t off,
+			       void *buf, size_t len, size_t *got)
 {
-	struct key prefix, first;
-	struct store_pair pair;
-	enum vs_err err;
-
-	key_u64(&prefix, KEY_EXTENT, content);
-	key_u64_u64(&first, KEY_EXTENT, content, off + 1);
-	err = store_first(s, view, &prefix, &first, &pair);
-	return err ? err : object_extent_decode(key_bytes(&pair.key), pair_value(&pair), out);
-}
-
-/* Checksums cover whole blocks, so an unaligned range goes through a buffer. */
-static enum vs_err read_chunk(struct store *s, struct chunk_id id, uint32_t off, void *buf,
-			      uint32_t len)
-{
-	uint32_t from = off - off % CHECKSUM_BLOCK,
-		 to = checksum_blocks(off + len) * CHECKSUM_BLOCK, chunk_len;
-	enum vs_err err = store_chunk_len(s, id.index, id.data_off, &chunk_len);
-	uint8_t *blocks;
-
-	if (err)
-		return err == VS_ERR_NOENT ? VS_ERR_STALE : err;
-	if ((uint64_t)off + len > chunk_len)
-		return VS_ERR_CORRUPT_VALUE;
-	to = to < chunk_len ? to : chunk_len;
-	blocks = to - from == len ? buf : malloc(to - from);
-	if (!blocks)
-		return VS_ERR_NOMEM;
-	err = store_chunk_read(s, id.index, id.data_off, from, blocks, to - from);
-	if (blocks != buf) {
-		if (!err)
-			memcpy(buf, blocks + (off - from), len);
-		free(blocks);
-	}
-	return err == VS_ERR_NOENT ? VS_ERR_STALE : err;
-}
-
-enum vs_err snapshot_file_read(struct store *s, const struct store_pin *view,
-			       const struct object *o, uint64_t off, void *buf, size_t len,
-			       size_t *got)
-{
-	enum vs_err err = VS_OK;
-	uint64_t end;
-
 	*got = off >= o->size ? 0 : o->size - off < len ? (size_t)(o->size - off) : len;
-	end = off + *got;
+	if (!(o->flags & OBJECT_INLINE))
+		return *got ? object_read(view, o->content, off, buf, *got) : VS_OK;
 	memset(buf, 0, *got);
-	if (o->flags & OBJECT_INLINE) {
-		if (off < o->tail.len)
-			memcpy(buf, (const uint8_t *)o->tail.p + off,
-			       (end < o->tail.len ? end : o->tail.len) - off);
-		return VS_OK;
-	}
-	for (uint64_t at = off; at < end && !err;) {
-		struct object_extent e;
-		uint64_t from;
-
-		err = extent_at(s, view, o->content, at, &e);
-		if (err || e.start >= end)
-			break;
-		from = e.start > at ? e.start : at;
-		at = e.end < end ? e.end : end;
-		err = read_chunk(s, (struct chunk_id){e.index, e.data_off},
-				 e.skip + (uint32_t)(from - e.start), (uint8_t *)buf + (from - off),
-				 (uint32_t)(at - from));
-	}
-	return err == VS_ERR_END ? VS_OK : err;
-}
-
-enum vs_err snapshot_file_seek(struct store *s, const struct store_pin *view,
-			       const struct object *o, uint64_t off, bool hole, uint64_t *out)
-{
-	struct object_extent e;
-	enum vs_err err;
-
-	if (off >= o->size)
-		return VS_ERR_NXIO;
-	if (o->flags & OBJECT_INLINE) {
-		*out = hole ? o->size : off;
-		return VS_OK;
-	}
-	while (!(err = extent_at(s, view, o->content, off, &e)) && hole && e.start <= off)
-		off = e.end;
-	if (err && err != VS_ERR_END)
-		return err;
-	if (hole)
-		*out = off < o->size ? off : o->size;
-	else if (err || e.start >= o->size)
-		return VS_ERR_NXIO;
-	else
-		*out = e.start > off ? e.start : off;
+	if (off < o->tail.len)
+		memcpy(buf, (const uint8_t *)o->tail.p + off,
+		       *got < o->tail.len - off ? *got : o->tail.len - off);
 	return VS_OK;
 }
 
-enum vs_err snapshot_file_xattr(struct store *s, const struct store_pin *view, uint64_t id,
-				struct bytes name, void *buf, size_t cap, size_t *len)
+enum vs_err snapshot_file_seek(struct keyspace *view, const struct object *o, uint64_t off,
+			       bool hole, uint64_t *out)
 {
-	struct store_pair pair;
+	if (off >= o->size || !(o->flags & OBJECT_INLINE))
+		return object_seek(view, o->content, o->size, off, hole, out);
+	*out = hole ? o->size : off;
+	return VS_OK;
+}
+
+enum vs_err snapshot_file_xattr(struct keyspace *view, uint64_t id, struct bytes name, void *buf,
+				size_t cap, size_t *len)
+{
+	struct key_pair pair;
 	struct chunk_id chunk;
 	struct key k;
 	enum vs_err err;
@@ -150,12 +102,15 @@ enum vs_err snapshot_file_xattr(struct store *s, const struct store_pin *view, u
 	if (name.len > KEY_NAME_MAX)
 		return VS_ERR_RANGE;
 	key_u64_name(&k, KEY_XATTR, id, name);
-	err = store_find(s, view, &k, &pair);
+	err = keyspace_find(view, &k, &pair);
 	if (err || !pair.len)
 		return !err ? VS_ERR_CORRUPT_VALUE : err == VS_ERR_NOENT ? VS_ERR_NODATA : err;
 	if (key_references(key_bytes(&k), pair_value(&pair), &chunk)) {
 		*len = get_le32(pair.value + pair.len - 4);
-		return *len <= cap ? read_chunk(s, chunk, 0, buf, (uint32_t)*len) : VS_OK;
+		if (*len <= cap)
+			err = keyspace_chunk_read(view, chunk.index, chunk.data_off, 0, buf,
+						  (uint32_t)*len);
+		return err == VS_ERR_NOENT ? VS_ERR_STALE : err;
 	}
 	*len = pair.len - 1;
 	if (*len && *len <= cap)

@@ -2,6 +2,7 @@
 #include "engine/snapshot/snapshots.h"
 
 #include <stdio.h>
+#include <stdlib.h>
 #include <time.h>
 
 #define UNUSED_MIN_BYTES (256u << 10)
@@ -68,7 +69,7 @@ static enum vs_err note_unused(void *arg, struct bytes key, struct bytes value)
 {
 	struct creation *c = arg;
 	struct key prefix, first, proof;
-	struct store_pair extent;
+	struct key_pair extent;
 	struct object_raw raw;
 	struct object o;
 	uint64_t content;
@@ -307,4 +308,32 @@ enum vs_err snapshot_schedule_run(struct store *s)
 		err = expire(s, p, schedule.keep[p]);
 	}
 	return err ? err : not_taken;
+}
+
+/* --- opening --- */
+
+struct open_snapshot {
+	struct store_view view; /* first, since the keyspace points at it */
+	struct store_pin *pin;
+};
+
+enum vs_err snapshot_keyspace_open(struct store *s, uint64_t id, struct keyspace **out)
+{
+	struct open_snapshot *o = malloc(sizeof *o);
+	enum vs_err err = o ? snapshot_view_open(s, NULL, id, &o->pin) : VS_ERR_NOMEM;
+
+	if (err)
+		free(o);
+	else
+		*out = store_view(&o->view, s, o->pin);
+	return err;
+}
+
+void snapshot_keyspace_close(struct keyspace *view)
+{
+	struct open_snapshot *o = view ? view->self : NULL;
+
+	if (o)
+		snapshot_view_close(o->pin);
+	free(o);
 }

@@ -1,5 +1,5 @@
 /* Walking two trees side by side, and listing their differences.  Memory grows with depth only. */
-#include "engine/snapshot/snapshots.h"
+#include "engine/snapshot/snapshot_file.h"
 
 #include <stdlib.h>
 #include <sys/stat.h>
@@ -20,7 +20,6 @@ struct level {
 };
 
 struct walker {
-	struct store *s;
 	const struct snapshot_walk *w;
 	struct level *levels;
 	char *path;
@@ -53,15 +52,14 @@ static enum vs_err descend(struct walker *k, struct level level)
 static enum vs_err look_ahead(struct walker *k, struct level *l, int side)
 {
 	struct object_entry entry = {0};
-	struct store_pair pair;
+	struct key_pair pair;
 	struct key prefix, first;
 	enum vs_err err;
 
 	key_u64(&prefix, KEY_ENTRY, l->dir[side]);
 	key_u64_name(&first, KEY_ENTRY, l->dir[side], bytes_of(k->path + l->name_off, l->name_len));
 	key_advance(&first);
-	err = l->dir[side] ? store_first(k->s, k->w->view[side], &prefix, &first, &pair)
-			   : VS_ERR_END;
+	err = l->dir[side] ? keyspace_first(k->w->view[side], &prefix, &first, &pair) : VS_ERR_END;
 	if (!err)
 		err = object_entry_decode(pair_value(&pair), &entry);
 	l->next[side] = (struct lookahead){.valid = true};
@@ -96,8 +94,7 @@ static enum vs_err next_name(struct walker *k, struct level *l)
 		if (bytes_cmp(name[side], v->name) != 0)
 			continue;
 		l->next[side].valid = false;
-		err = snapshot_file_get(k->s, k->w->view[side], l->next[side].object,
-					&v->file[side]);
+		err = snapshot_file_get(k->w->view[side], l->next[side].object, &v->file[side]);
 		if (err && err != VS_ERR_NOENT)
 			return err;
 	}
@@ -109,9 +106,9 @@ static uint64_t dir_of(const struct snapshot_file *f)
 	return f->id && S_ISDIR(f->o.mode) ? f->id : 0;
 }
 
-enum vs_err snapshot_walk(struct store *s, const struct snapshot_walk *w)
+enum vs_err snapshot_walk(const struct snapshot_walk *w)
 {
-	struct walker k = {.s = s, .w = w};
+	struct walker k = {.w = w};
 	const struct snapshot_file *f = k.visit.file;
 	enum vs_err err = descend(&k, (struct level){.dir = {w->dir[0], w->dir[1]}, .tag = w->tag});
 
@@ -139,8 +136,7 @@ enum vs_err snapshot_walk(struct store *s, const struct snapshot_walk *w)
 }
 
 struct diff {
-	struct store *s;
-	const struct store_pin *view[2];
+	struct keyspace *view[2];
 	snapshot_change_fn each;
 	void *arg;
 };
@@ -165,7 +161,7 @@ static enum vs_err compare_keys(const struct diff *d, enum key_kind kind, uint64
 
 	for (int side = 0; side < 2 && !err && !*differ; side++) {
 		key_u64(&prefix, kind, side ? to : from);
-		err = store_scan(d->s, d->view[side], &prefix, &prefix, hash_pair, &hash[side]);
+		err = keyspace_scan(d->view[side], &prefix, &prefix, hash_pair, &hash[side]);
 	}
 	*differ |= hash[0] != hash[1];
 	return err;
@@ -204,21 +200,21 @@ static enum vs_err diff_path(void *arg, struct snapshot_visit *v)
 	return err || !differ ? err : d->each(d->arg, SNAPSHOT_CHANGED, v->path, f[1].o.mode);
 }
 
-enum vs_err snapshot_diff(struct store *s, const struct store_pin *from, const struct store_pin *to,
+enum vs_err snapshot_diff(struct keyspace *from, struct keyspace *to,
 			  const struct vs_progress *progress, snapshot_change_fn each, void *arg)
 {
-	struct diff d = {s, {from, to}, each, arg};
+	struct diff d = {{from, to}, each, arg};
 	const struct snapshot_walk w = {.view = {from, to},
 					.dir = {OBJECT_ROOT, OBJECT_ROOT},
 					.visit = diff_path,
 					.arg = &d,
 					.progress = progress};
 	struct snapshot_visit root = {.path = {"", 0}};
-	enum vs_err err = snapshot_file_get(s, from, OBJECT_ROOT, &root.file[0]);
+	enum vs_err err = snapshot_file_get(from, OBJECT_ROOT, &root.file[0]);
 
 	if (!err)
-		err = snapshot_file_get(s, to, OBJECT_ROOT, &root.file[1]);
+		err = snapshot_file_get(to, OBJECT_ROOT, &root.file[1]);
 	if (!err)
 		err = diff_path(&d, &root);
-	return err ? err : snapshot_walk(s, &w);
+	return err ? err : snapshot_walk(&w);
 }

@@ -1,5 +1,7 @@
 #include "engine/snapshot/staging.h"
 
+#include "engine/object/object_recover.h"
+
 #include <stdio.h>
 #include <sys/stat.h>
 
@@ -29,9 +31,9 @@ static enum vs_err flush(struct staging *g)
 	if (get_le64(g->mark))
 		txn_if_value(&g->txn, &k, bytes_of(g->mark, sizeof g->mark));
 	put_le64(g->mark, g->session);
-	put_le64(g->mark + 8, store_now_ns(g->s));
+	put_le64(g->mark + 8, keyspace_now_ns(g->live));
 	txn_put(&g->txn, &k, bytes_of(g->mark, sizeof g->mark));
-	err = store_propose(g->s, &g->txn, &result);
+	err = keyspace_propose(g->live, &g->txn, &result);
 	txn_reset(&g->txn);
 	return err == VS_ERR_COND ? VS_ERR_STALE : err;
 }
@@ -40,7 +42,7 @@ static enum vs_err flush_if_full(struct staging *g)
 {
 	uint32_t changes = g->txn.changes + STEP_CHANGES;
 
-	return changes > BATCH_CHANGES || changes > store_changes_max(g->s) ||
+	return changes > BATCH_CHANGES || changes > keyspace_changes_max(g->live) ||
 			       g->txn.len > BATCH_BYTES
 		       ? flush(g)
 		       : VS_OK;
@@ -58,7 +60,7 @@ static enum vs_err add_entry(struct staging *g, uint64_t dir, struct bytes name,
 			     uint32_t mode)
 {
 	struct object_entry e = {.object = id, .type = (uint8_t)((mode & S_IFMT) >> 12)};
-	enum vs_err err = store_new_ids(g->s, 1, &e.cookie);
+	enum vs_err err = keyspace_new_ids(g->live, 1, &e.cookie);
 
 	if (!err)
 		object_txn_link(&g->txn, dir, name, &e, KEEP_TIMES);
@@ -72,7 +74,7 @@ static enum vs_err make_dir(struct staging *g, const char *name, uint64_t *id)
 	const struct object o = {.mode = S_IFDIR | 0700,
 				 .nlink = 2,
 				 .parent = name ? g->top : OBJECT_ROOT};
-	enum vs_err err = store_new_ids(g->s, 1, id);
+	enum vs_err err = keyspace_new_ids(g->live, 1, id);
 
 	if (!err && name)
 		err = add_entry(g, g->top, bytes_of(name, strlen(name)), *id, o.mode);
@@ -123,7 +125,7 @@ static enum vs_err copy_object(struct staging *g, const struct snapshot_file *fr
 			       struct bytes name, uint64_t *dir)
 {
 	bool is_dir = S_ISDIR(from->o.mode);
-	enum vs_err err = store_new_ids(g->s, 2, &g->id);
+	enum vs_err err = keyspace_new_ids(g->live, 2, &g->id);
 
 	if (err)
 		return err;
@@ -133,13 +135,13 @@ static enum vs_err copy_object(struct staging *g, const struct snapshot_file *fr
 	g->o.parent = is_dir ? *dir : 0;
 	g->o.content = from->o.content ? g->id + 1 : 0;
 	g->o.alloc_bytes = g->o.entries = 0;
-	g->o.ctime_ns = (int64_t)store_now_ns(g->s);
+	g->o.ctime_ns = (int64_t)keyspace_now_ns(g->live);
 	g->bytes += S_ISREG(g->o.mode) ? g->o.size : 0;
 	err = add_entry(g, *dir, name, g->id, g->o.mode);
 	if (!err)
-		err = store_walk_id(g->s, g->view, KEY_XATTR, from->id, copy_pair, g);
+		err = keyspace_walk_id(g->view, KEY_XATTR, from->id, copy_pair, g);
 	if (!err && from->o.content)
-		err = store_walk_id(g->s, g->view, KEY_EXTENT, from->o.content, copy_pair, g);
+		err = keyspace_walk_id(g->view, KEY_EXTENT, from->o.content, copy_pair, g);
 	put_record(g);
 	*dir = g->id;
 	g->id = 0;
@@ -158,7 +160,7 @@ static enum vs_err copy_link(struct staging *g, const struct snapshot_file *from
 	enum vs_err err = g->links ? VS_OK : make_dir(g, "links", &g->links);
 
 	if (!err)
-		err = object_lookup(store_keyspace(g->s), g->links, old_id, &e);
+		err = object_lookup(g->live, g->links, old_id, &e);
 	if (err == VS_ERR_NOENT) {
 		e.object = g->links;
 		err = copy_object(g, from, old_id, &e.object);
@@ -190,7 +192,7 @@ enum vs_err staging_copy_entries(struct staging *g, uint64_t from, uint64_t to)
 	const struct snapshot_walk w = {
 		.view = {g->view}, .dir = {from}, .tag = to, .visit = copy_visited, .arg = g};
 
-	return snapshot_walk(g->s, &w);
+	return snapshot_walk(&w);
 }
 
 static enum vs_err drop_link(void *arg, struct bytes key, struct bytes value)
@@ -209,7 +211,7 @@ static enum vs_err drop_link(void *arg, struct bytes key, struct bytes value)
 enum vs_err staging_finish(struct staging *g)
 {
 	enum vs_err err =
-		g->links ? store_walk_id(g->s, NULL, KEY_ENTRY, g->links, drop_link, g) : VS_OK;
+		g->links ? keyspace_walk_id(g->live, KEY_ENTRY, g->links, drop_link, g) : VS_OK;
 
 	return err ? err : flush(g);
 }
@@ -228,4 +230,130 @@ void staging_txn_release(const struct staging *g, struct txn *t)
 
 	key_u64(&k, KEY_STAGING, g->top);
 	txn_put(t, &k, bytes_of("", 0));
+}
+
+/* --- moving entries --- */
+
+enum vs_err staging_txn_move(struct keyspace *live, struct txn *t, struct staging_move *m,
+			     struct bytes name)
+{
+	struct key_pair entry, listed;
+	struct object_entry e;
+	struct object_raw raw;
+	struct object o;
+	struct key k;
+	enum vs_err err;
+
+	key_u64_name(&k, KEY_ENTRY, m->from, name);
+	err = keyspace_find(live, &k, &entry);
+	if (!err)
+		err = object_entry_decode(pair_value(&entry), &e);
+	if (err)
+		return err;
+	key_u64_u64(&k, KEY_DIRENT, m->from, e.cookie);
+	err = keyspace_find(live, &k, &listed);
+	if (!err)
+		err = object_get(live, e.object, &raw, &o);
+	if (err)
+		return err == VS_ERR_NOENT ? VS_ERR_COND : err;
+	if (o.session)
+		return VS_ERR_BUSY;
+	if (m->to_recovered && (o.flags & OBJECT_PROTECTED))
+		return VS_ERR_PERM;
+	txn_del(t, &k);
+	put_be64(k.b + 1, m->to);
+	txn_put(t, &k, pair_value(&listed));
+	txn_if_value(t, &entry.key, pair_value(&entry));
+	txn_del(t, &entry.key);
+	put_be64(entry.key.b + 1, m->to);
+	if (m->to_recovered)
+		txn_if_absent(t, &entry.key);
+	txn_put(t, &entry.key, pair_value(&entry));
+	m->entries++;
+	if (S_ISDIR(o.mode)) {
+		key_u64(&k, KEY_OBJECT, e.object);
+		txn_add(t, &k, OBJECT_OFF_PARENT, (int64_t)(m->to - m->from));
+		if (m->to_recovered)
+			object_txn_seal(t, e.object, &o);
+		m->dirs++;
+	}
+	return t->bad;
+}
+
+void staging_txn_move_end(struct txn *t, const struct staging_move *m)
+{
+	struct key k;
+
+	for (int sign = -1; sign <= 1 && m->entries; sign += 2) {
+		key_u64(&k, KEY_OBJECT, sign < 0 ? m->from : m->to);
+		txn_add(t, &k, OBJECT_OFF_ENTRIES, sign * m->entries);
+		if (m->dirs)
+			txn_add(t, &k, OBJECT_OFF_NLINK, sign * m->dirs);
+	}
+}
+
+/* --- removal --- */
+
+struct mark_walk {
+	staging_mark_fn each;
+	void *arg;
+};
+
+static enum vs_err decode_mark(void *arg, struct bytes key, struct bytes value)
+{
+	const struct mark_walk *w = arg;
+	struct staging_mark mark = {.top = key_id(key)};
+
+	if (value.len == STAGING_MARK_LEN) {
+		mark.session = get_le64(value.p);
+		mark.used_ns = get_le64((const uint8_t *)value.p + 8);
+	}
+	return w->each(w->arg, &mark);
+}
+
+enum vs_err staging_list(struct keyspace *live, staging_mark_fn each, void *arg)
+{
+	struct mark_walk w = {each, arg};
+
+	return keyspace_walk_kind(live, KEY_STAGING, decode_mark, &w);
+}
+
+static enum vs_err propose_removal(struct keyspace *live, struct txn *t)
+{
+	struct txn_result result;
+	enum vs_err err;
+
+	t->use_reserve = true;
+	err = keyspace_propose(live, t, &result);
+	txn_fini(t);
+	return err;
+}
+
+enum vs_err staging_revoke(struct keyspace *live, uint64_t top)
+{
+	struct key k;
+	struct txn t;
+	enum vs_err err;
+
+	txn_init(&t);
+	key_u64(&k, KEY_STAGING, top);
+	txn_if_present(&t, &k);
+	txn_put(&t, &k, bytes_of("", 0));
+	err = propose_removal(live, &t);
+	return err == VS_ERR_COND ? VS_ERR_NOENT : err;
+}
+
+enum vs_err staging_remove(struct keyspace *live, uint64_t top)
+{
+	struct key k;
+	struct txn t;
+
+	txn_init(&t);
+	key_u64(&k, KEY_ENTRY, top);
+	txn_if_empty(&t, &k);
+	key_u64(&k, KEY_OBJECT, top);
+	txn_del(&t, &k);
+	key_u64(&k, KEY_STAGING, top);
+	txn_del(&t, &k);
+	return propose_removal(live, &t);
 }

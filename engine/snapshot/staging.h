@@ -12,13 +12,12 @@
 #ifndef VS_ENGINE_STAGING_H
 #define VS_ENGINE_STAGING_H
 
-#include "engine/snapshot/snapshots.h"
+#include "engine/snapshot/snapshot_file.h"
 
 #define STAGING_MARK_LEN 16u
 
 struct staging {
-	struct store *s;
-	struct store_pin *view;
+	struct keyspace *live, *view; /* view: that of the snapshot */
 	uint64_t snapshot, session;
 	const struct vs_progress *progress; /* may be NULL */
 	/* Set the fields above and zero the rest. */
@@ -32,7 +31,7 @@ struct staging {
 };
 
 /*
- * All functions return the errors of store_propose; VS_ERR_STALE if the snapshot was deleted or
+ * All functions return the errors of keyspace_propose; VS_ERR_STALE if the snapshot was deleted or
  * the directory was taken for abandoned; VS_ERR_INTR.
  */
 
@@ -50,5 +49,37 @@ enum vs_err VS_MUST_USE staging_finish(struct staging *g);
 void staging_txn_check(const struct staging *g, struct txn *t);
 /* Add to t the release of the directory for removal. */
 void staging_txn_release(const struct staging *g, struct txn *t);
+
+/* --- moving entries, for the transaction that puts the copy in place --- */
+
+struct staging_move {
+	uint64_t from, to;     /* directories */
+	bool to_recovered;     /* the entries are replaced ones, so directories are sealed */
+	int64_t entries, dirs; /* moved so far */
+};
+
+/*
+ * Add the move of one entry, which keeps its cookie.  VS_ERR_NOENT; _BUSY: the file is pending;
+ * _PERM: it is protected; _COND: it changed meanwhile.
+ */
+enum vs_err VS_MUST_USE staging_txn_move(struct keyspace *live, struct txn *t,
+					 struct staging_move *m, struct bytes name);
+/* After the last entry: correct the counts of the two directories. */
+void staging_txn_move_end(struct txn *t, const struct staging_move *m);
+
+/* --- removal, also by another session --- */
+
+struct staging_mark {
+	uint64_t top;
+	uint64_t session, used_ns; /* both 0 once it is released */
+};
+
+/* Call each for every staging directory, as keyspace_walk does. */
+typedef enum vs_err (*staging_mark_fn)(void *arg, const struct staging_mark *mark);
+enum vs_err VS_MUST_USE staging_list(struct keyspace *live, staging_mark_fn each, void *arg);
+/* Release a directory, so that no further transaction of its restore applies.  VS_ERR_NOENT. */
+enum vs_err VS_MUST_USE staging_revoke(struct keyspace *live, uint64_t top);
+/* Delete a released directory and its mark.  VS_ERR_COND: it is not empty. */
+enum vs_err VS_MUST_USE staging_remove(struct keyspace *live, uint64_t top);
 
 #endif

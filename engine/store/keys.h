@@ -38,6 +38,10 @@
 
 #define KEY_NAME_MAX 255u /* bytes of an entry or xattr name */
 
+/* A snapshot id and an object id together fit the 63 low bits of an inode number. */
+#define SNAPSHOT_ID_BITS 23u
+#define SNAPSHOT_OBJECT_BITS 40u
+
 /* All that the effects of a transaction (txn.h) need to know about values. */
 #define KEY_OBJECT_ATIME_OFF 40u /* of the access time in a record */
 #define KEY_HOLD_LEN 16u         /* of a 'U' value that begins with the u64 id of its file */

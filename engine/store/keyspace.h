@@ -2,8 +2,8 @@
  * keyspace: ordered keys, the chunks that they refer to, and transactions on both.
  *
  * This is all that the object layer and the file system need from below.  A store implements it
- * (store_keyspace), and so does a replica.  Every operation could be served over a network:
- * none hands out memory, a lock or a place on a disk.
+ * (store_keyspace), and so do a replica and, for reading, a named snapshot.  Every operation
+ * could be served over a network: none hands out memory, a lock or a place on a disk.
  *
  * Besides the errors named below, reads return VS_ERR_CORRUPT_PAGE and VS_ERR_IO_READ.
  *
@@ -25,6 +25,7 @@ struct keyspace_ops {
 	enum vs_err (*chunk_read)(void *self, uint64_t index, uint32_t data_off, uint32_t off,
 				  void *buf, uint32_t len);
 	enum vs_err (*chunk_len)(void *self, uint64_t index, uint32_t data_off, uint32_t *len);
+	/* A read-only keyspace has none of these, and it is a bug to call them on one. */
 	enum vs_err (*propose)(void *self, const struct txn *t, struct txn_result *out);
 	enum vs_err (*sync)(void *self, uint64_t index);
 	enum vs_err (*new_ids)(void *self, uint32_t count, uint64_t *first);
@@ -108,5 +109,38 @@ static inline uint64_t keyspace_now_ns(struct keyspace *ks)
 {
 	return ks->ops->now_ns(ks->self);
 }
+
+/* --- reads that copy their results, so that the caller may use the keyspace meanwhile --- */
+
+struct key_pair {
+	struct key key;
+	size_t len;
+	uint8_t value[TREE_VALUE_MAX];
+};
+
+static inline struct bytes pair_value(const struct key_pair *p)
+{
+	return bytes_of(p->value, p->len);
+}
+
+/* The first pair with the prefix at or after `first`.  VS_ERR_END. */
+enum vs_err VS_MUST_USE keyspace_first(struct keyspace *ks, const struct key *prefix,
+				       const struct key *first, struct key_pair *out);
+/* The pair with exactly this key.  VS_ERR_NOENT. */
+enum vs_err VS_MUST_USE keyspace_find(struct keyspace *ks, const struct key *key,
+				      struct key_pair *out);
+
+/*
+ * As keyspace_scan, but no lock is held while each runs.  It returns VS_ERR_END to stop early;
+ * any other error is passed on.  VS_ERR_NOMEM.
+ */
+typedef enum vs_err (*keyspace_walk_fn)(void *arg, struct bytes key, struct bytes value);
+enum vs_err VS_MUST_USE keyspace_walk(struct keyspace *ks, const struct key *prefix,
+				      const struct key *first, keyspace_walk_fn each, void *arg);
+/* Walk all keys of a kind, or those of a kind that begin with id. */
+enum vs_err VS_MUST_USE keyspace_walk_kind(struct keyspace *ks, enum key_kind kind,
+					   keyspace_walk_fn each, void *arg);
+enum vs_err VS_MUST_USE keyspace_walk_id(struct keyspace *ks, enum key_kind kind, uint64_t id,
+					 keyspace_walk_fn each, void *arg);
 
 #endif

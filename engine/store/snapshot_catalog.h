@@ -26,9 +26,6 @@
 
 #define SNAPSHOTS_MAX 1024u
 #define SNAPSHOT_UNUSED_MAX 64u
-/* A snapshot id and an object id together fit the 63 low bits of an inode number. */
-#define SNAPSHOT_ID_BITS 23u
-#define SNAPSHOT_OBJECT_BITS 40u
 
 struct snapshot_record {
 	uint64_t id;         /* counts up from 1, never reused */

@@ -152,8 +152,7 @@ static enum vs_err prune_version(void *arg, struct bytes key, struct bytes value
 }
 
 /* The transaction depends on the cursor, so two pruners never drop a reference twice. */
-static enum vs_err prune_batch(struct store *s, const struct store_pair *cursor,
-			       uint32_t changes_max)
+static enum vs_err prune_batch(struct store *s, const struct key_pair *cursor, uint32_t changes_max)
 {
 	struct prune p = {.s = s, .changes_max = changes_max};
 	uint8_t next[8 + TREE_KEY_MAX];
@@ -189,7 +188,7 @@ static enum vs_err prune_batch(struct store *s, const struct store_pair *cursor,
 enum vs_err snapshot_prune_step(struct store *s, bool *more)
 {
 	uint32_t changes = store_changes_max(s) - 3;
-	struct store_pair cursor;
+	struct key_pair cursor;
 	enum vs_err err;
 
 	*more = false;

@@ -10,7 +10,7 @@ enum vs_err snapshot_view_open(struct store *s, const struct store_pin *base, ui
 			       struct store_pin **out)
 {
 	struct store_pin *view = calloc(1, sizeof *view);
-	struct store_pair record;
+	struct key_pair record;
 	struct key k;
 	enum vs_err err;
 

@@ -69,6 +69,15 @@ enum vs_err store_close(struct store *s);
 /* The working state as a keyspace, which is valid as long as the store. */
 struct keyspace *store_keyspace(struct store *s);
 
+/* A read-only keyspace of what store_scan reads with a pin, which may be NULL. */
+struct store_view {
+	struct keyspace keyspace;
+	struct store *store;
+	const struct store_pin *pin;
+};
+/* Set up *view, which needs no cleanup, and return its keyspace. */
+struct keyspace *store_view(struct store_view *view, struct store *s, const struct store_pin *pin);
+
 /* --- transactions ---------------------------------------------------------- */
 
 /*

@@ -171,7 +171,7 @@ static enum vs_err sweep_one(void *arg, const struct tally_item *sum)
 {
 	struct sweeping *w = arg;
 	struct chunk_record c = {.refs = 0};
-	struct store_pair record;
+	struct key_pair record;
 	struct txn_result res;
 	struct key k;
 	struct txn t;

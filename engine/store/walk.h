@@ -1,8 +1,5 @@
 /*
- * walk: reads that copy their results, so that the caller may use the store meanwhile.
- *
- * pin is as in store_scan: NULL for the working state, a checkpoint, or a view of a named
- * snapshot.  All functions also return the errors of store_scan.
+ * walk: keyspace_first, keyspace_find and keyspace_walk for those who hold a store and a pin.
  *
  * Thread rule: thread-safe.
  */
@@ -11,38 +8,48 @@
 
 #include "engine/store/store.h"
 
-struct store_pair {
-	struct key key;
-	size_t len;
-	uint8_t value[TREE_VALUE_MAX];
-};
-
-static inline struct bytes pair_value(const struct store_pair *p)
+static inline enum vs_err VS_MUST_USE store_first(struct store *s, const struct store_pin *pin,
+						  const struct key *prefix, const struct key *first,
+						  struct key_pair *out)
 {
-	return bytes_of(p->value, p->len);
+	struct store_view view;
+
+	return keyspace_first(store_view(&view, s, pin), prefix, first, out);
 }
 
-/* The first pair with the prefix at or after `first`.  VS_ERR_END. */
-enum vs_err VS_MUST_USE store_first(struct store *s, const struct store_pin *pin,
-				    const struct key *prefix, const struct key *first,
-				    struct store_pair *out);
-/* The pair with exactly this key.  VS_ERR_NOENT. */
-enum vs_err VS_MUST_USE store_find(struct store *s, const struct store_pin *pin,
-				   const struct key *key, struct store_pair *out);
+static inline enum vs_err VS_MUST_USE store_find(struct store *s, const struct store_pin *pin,
+						 const struct key *key, struct key_pair *out)
+{
+	struct store_view view;
 
-/*
- * As store_scan, but no lock is held while each runs.  It returns VS_ERR_END to stop early;
- * any other error is passed on.  VS_ERR_NOMEM.
- */
-typedef enum vs_err (*store_walk_fn)(void *arg, struct bytes key, struct bytes value);
-enum vs_err VS_MUST_USE store_walk(struct store *s, const struct store_pin *pin,
-				   const struct key *prefix, const struct key *first,
-				   store_walk_fn each, void *arg);
-/* Walk all keys of a kind, or those of a kind that begin with id. */
-enum vs_err VS_MUST_USE store_walk_kind(struct store *s, const struct store_pin *pin,
-					enum key_kind kind, store_walk_fn each, void *arg);
-enum vs_err VS_MUST_USE store_walk_id(struct store *s, const struct store_pin *pin,
-				      enum key_kind kind, uint64_t id, store_walk_fn each,
-				      void *arg);
+	return keyspace_find(store_view(&view, s, pin), key, out);
+}
+
+static inline enum vs_err VS_MUST_USE store_walk(struct store *s, const struct store_pin *pin,
+						 const struct key *prefix, const struct key *first,
+						 keyspace_walk_fn each, void *arg)
+{
+	struct store_view view;
+
+	return keyspace_walk(store_view(&view, s, pin), prefix, first, each, arg);
+}
+
+static inline enum vs_err VS_MUST_USE store_walk_kind(struct store *s, const struct store_pin *pin,
+						      enum key_kind kind, keyspace_walk_fn each,
+						      void *arg)
+{
+	struct store_view view;
+
+	return keyspace_walk_kind(store_view(&view, s, pin), kind, each, arg);
+}
+
+static inline enum vs_err VS_MUST_USE store_walk_id(struct store *s, const struct store_pin *pin,
+						    enum key_kind kind, uint64_t id,
+						    keyspace_walk_fn each, void *arg)
+{
+	struct store_view view;
+
+	return keyspace_walk_id(store_view(&view, s, pin), kind, id, each, arg);
+}
 
 #endif

@@ -135,7 +135,7 @@ static void read_text(struct reader *r, char *out, size_t cap)
 
 enum vs_err tier_state_get(struct store *s, const struct store_pin *pin, struct tier_state *out)
 {
-	struct store_pair pair;
+	struct key_pair pair;
 	struct key k;
 	enum vs_err err;
 
@@ -247,7 +247,7 @@ static void block_key(struct key *k, struct chunk_id last)
 enum vs_err pack_range_from(struct store *s, const struct store_pin *pin, struct chunk_id id,
 			    uint32_t max_bytes, struct pack_range *out)
 {
-	struct store_pair pair;
+	struct key_pair pair;
 	struct key prefix, first;
 	struct reader r;
 	bool found = false;

@@ -36,7 +36,7 @@ static uint64_t grace_ns(struct tier *t)
 
 /* Walk the keys with a prefix, and commit what each added to p->txn. */
 static enum vs_err walk_and_commit(struct pass *p, const struct key *prefix,
-				   const struct key *first, store_walk_fn each, bool *more)
+				   const struct key *first, keyspace_walk_fn each, bool *more)
 {
 	enum vs_err err;
 
@@ -187,7 +187,7 @@ static void check_listed(void *arg, const char *name, uint64_t len)
 {
 	struct pass *p = arg;
 	struct tier *t = p->t;
-	struct store_pair pair;
+	struct key_pair pair;
 	struct pack_id id;
 	struct key k;
 	enum vs_err err;
@@ -361,7 +361,7 @@ static enum vs_err scan_step(struct tier *t, const struct tier_state *st)
 static bool is_released(struct tier *t, const struct tier_state *st)
 {
 	const struct tier_collector *c = &t->collector;
-	struct store_pair pair;
+	struct key_pair pair;
 	struct key dead;
 
 	if (st->mode != TIER_DETACHED || c->phase != COLLECT_IDLE || is_held(t))

@@ -300,7 +300,7 @@ static enum vs_err adopt(struct rebuild *r)
 /* VS_ERR_NOENT: the pack is of no use. */
 static enum vs_err examine(struct rebuild *r, const struct pack_id *id)
 {
-	struct store_pair pair;
+	struct key_pair pair;
 	struct key dead;
 	enum vs_err err;
 

@@ -71,7 +71,7 @@ static enum vs_err emit(void *arg, struct bytes key, struct bytes value)
 
 static enum vs_err scan_chunks(struct snapshot_source *x, const struct key *first)
 {
-	struct store_pair record;
+	struct key_pair record;
 	enum vs_err err = VS_OK;
 	struct key k;
 

@@ -1,6 +1,5 @@
 #include "fs/snapshot/restore.h"
 
-#include "consensus/replica_host.h"
 #include "engine/snapshot/staging.h"
 #include "fs/vfs/fs_int.h"
 
@@ -8,12 +7,6 @@
 #include <stdlib.h>
 
 #define EXCHANGE_NAMES_MAX 1024u /* more than any transaction holds */
-
-/* Entries that go from one directory to another in the transaction. */
-struct move {
-	uint64_t from, to;
-	int64_t entries, dirs;
-};
 
 struct restore {
 	struct fs *fs;
@@ -28,7 +21,7 @@ struct restore {
 	struct bytes rest;  /* the path from name on */
 	/* The exchange. */
 	struct txn txn;
-	struct move out, in;
+	struct staging_move out, in;
 	struct key done; /* the last entry of the root that was exchanged */
 	struct key last; /* the last one in txn */
 	uint32_t names, names_max;
@@ -52,8 +45,7 @@ static enum vs_err locate(struct restore *r, struct bytes path)
 			return VS_OK;
 		err = fs_name_check(name);
 		if (!err)
-			err = snapshot_file_lookup(replica_store(r->fs->replica), r->staging.view,
-						   source, name, &r->file);
+			err = snapshot_file_lookup(r->staging.view, source, name, &r->file);
 		if (err)
 			return err == VS_ERR_EXIST ? VS_ERR_INVAL : err;
 		if (live.object) {
@@ -81,14 +73,14 @@ static enum vs_err count_replaced(void *arg, struct snapshot_visit *v)
 
 static enum vs_err check_replaceable(struct restore *r)
 {
-	struct snapshot_walk w = {.dir = {OBJECT_ROOT},
+	struct snapshot_walk w = {.view = {r->fs->keys},
+				  .dir = {OBJECT_ROOT},
 				  .visit = count_replaced,
 				  .arg = &r->result,
 				  .progress = r->progress};
 
 	if (r->name.len) {
-		enum vs_err err = snapshot_file_lookup(replica_store(r->fs->replica), NULL, r->dir,
-						       r->name, &r->file);
+		enum vs_err err = snapshot_file_lookup(r->fs->keys, r->dir, r->name, &r->file);
 
 		if (err)
 			return err == VS_ERR_NOENT ? VS_OK : err;
@@ -97,7 +89,7 @@ static enum vs_err check_replaceable(struct restore *r)
 		r->result.replaced_files++;
 		w.dir[0] = r->file.id;
 	}
-	return snapshot_walk(replica_store(r->fs->replica), &w);
+	return snapshot_walk(&w);
 }
 
 static void count_file(struct restore_result *result, const struct object *o)
@@ -122,15 +114,14 @@ static enum vs_err count_restored(struct restore *r)
 	struct bytes rest = r->rest, name;
 
 	while ((name = object_path_next(&rest)).len) {
-		enum vs_err err = snapshot_file_lookup(replica_store(r->fs->replica), w.view[0],
-						       w.dir[0], name, &r->file);
+		enum vs_err err = snapshot_file_lookup(w.view[0], w.dir[0], name, &r->file);
 
 		if (err)
 			return err;
 		count_file(&r->result, &r->file.o);
 		w.dir[0] = r->file.id;
 	}
-	return snapshot_walk(replica_store(r->fs->replica), &w);
+	return snapshot_walk(&w);
 }
 
 static enum vs_err copy(struct restore *r)
@@ -141,7 +132,7 @@ static enum vs_err copy(struct restore *r)
 	struct bytes rest = r->rest, name;
 
 	while (!err && (name = object_path_next(&rest)).len) {
-		err = snapshot_file_lookup(g->s, g->view, from, name, &r->file);
+		err = snapshot_file_lookup(g->view, from, name, &r->file);
 		if (!err)
 			err = staging_copy(g, &r->file, name, &to);
 		from = r->file.id;
@@ -149,64 +140,6 @@ static enum vs_err copy(struct restore *r)
 	if (!err)
 		err = staging_copy_entries(g, from, to);
 	return err ? err : staging_finish(g);
-}
-
-/* Move an entry with its cookie.  txn_count corrects the two directories.  VS_ERR_NOENT. */
-static enum vs_err move_entry(struct restore *r, struct move *m, struct bytes name)
-{
-	struct store_pair entry, listed;
-	struct object_entry e;
-	struct object_raw raw;
-	struct object o;
-	struct key k;
-	enum vs_err err;
-
-	key_u64_name(&k, KEY_ENTRY, m->from, name);
-	err = store_find(replica_store(r->fs->replica), NULL, &k, &entry);
-	if (!err)
-		err = object_entry_decode(pair_value(&entry), &e);
-	if (err)
-		return err;
-	key_u64_u64(&k, KEY_DIRENT, m->from, e.cookie);
-	err = store_find(replica_store(r->fs->replica), NULL, &k, &listed);
-	if (!err)
-		err = object_get(r->fs->keys, e.object, &raw, &o);
-	if (err)
-		return err == VS_ERR_NOENT ? VS_ERR_COND : err;
-	if (o.session)
-		return VS_ERR_BUSY;
-	if (m == &r->out && (o.flags & OBJECT_PROTECTED))
-		return VS_ERR_PERM;
-	txn_del(&r->txn, &k);
-	put_be64(k.b + 1, m->to);
-	txn_put(&r->txn, &k, pair_value(&listed));
-	txn_if_value(&r->txn, &entry.key, pair_value(&entry));
-	txn_del(&r->txn, &entry.key);
-	put_be64(entry.key.b + 1, m->to);
-	if (m == &r->out)
-		txn_if_absent(&r->txn, &entry.key);
-	txn_put(&r->txn, &entry.key, pair_value(&entry));
-	m->entries++;
-	if (S_ISDIR(o.mode)) {
-		key_u64(&k, KEY_OBJECT, e.object);
-		txn_add(&r->txn, &k, OBJECT_OFF_PARENT, (int64_t)(m->to - m->from));
-		if (m == &r->out)
-			object_txn_seal(&r->txn, e.object, &o);
-		m->dirs++;
-	}
-	return r->txn.bad;
-}
-
-static void txn_count(struct txn *t, const struct move *m)
-{
-	struct key k;
-
-	for (int sign = -1; sign <= 1 && m->entries; sign += 2) {
-		key_u64(&k, KEY_OBJECT, sign < 0 ? m->from : m->to);
-		txn_add(t, &k, OBJECT_OFF_ENTRIES, sign * m->entries);
-		if (m->dirs)
-			txn_add(t, &k, OBJECT_OFF_NLINK, sign * m->dirs);
-	}
 }
 
 static enum vs_err make_recovered_dirs(struct restore *r)
@@ -251,7 +184,7 @@ static enum vs_err keep_replaced(struct restore *r, struct bytes name)
 		r->out.to = 0;
 		return VS_ERR_COND;
 	}
-	err = move_entry(r, &r->out, name);
+	err = staging_txn_move(r->fs->keys, &r->txn, &r->out, name);
 	return err == VS_ERR_NOENT ? VS_ERR_COND : err;
 }
 
@@ -268,7 +201,7 @@ static enum vs_err exchange_name(struct restore *r, struct bytes name)
 	} else if (err || (err = keep_replaced(r, name))) {
 		return err;
 	}
-	err = move_entry(r, &r->in, name);
+	err = staging_txn_move(r->fs->keys, &r->txn, &r->in, name);
 	return err == VS_ERR_NOENT ? VS_OK : err;
 }
 
@@ -320,8 +253,8 @@ static enum vs_err build_exchange(struct restore *r)
 		return err == VS_ERR_NOENT ? VS_ERR_NOTDIR : err;
 	txn_reset(&r->txn);
 	staging_txn_check(&r->staging, &r->txn);
-	r->out = (struct move){.from = r->dir, .to = r->out.to};
-	r->in = (struct move){.from = r->staging.copies, .to = r->dir};
+	r->out = (struct staging_move){.from = r->dir, .to = r->out.to, .to_recovered = true};
+	r->in = (struct staging_move){.from = r->staging.copies, .to = r->dir};
 	r->names = 0;
 	r->complete = true;
 	err = r->name.len ? exchange_name(r, r->name) : exchange_root_names(r);
@@ -336,8 +269,8 @@ static enum vs_err build_exchange(struct restore *r)
 		txn_if_value(&r->txn, &dir, bytes_of(raw.b, raw.len));
 	if (r->complete)
 		staging_txn_release(&r->staging, &r->txn);
-	txn_count(&r->txn, &r->out);
-	txn_count(&r->txn, &r->in);
+	staging_txn_move_end(&r->txn, &r->out);
+	staging_txn_move_end(&r->txn, &r->in);
 	txn_max(&r->txn, &dir, OBJECT_OFF_MTIME, now);
 	txn_max(&r->txn, &dir, OBJECT_OFF_CTIME, now);
 	txn_add(&r->txn, &dir, OBJECT_OFF_CHANGE, 1);
@@ -433,10 +366,9 @@ static enum vs_err run(struct fs *fs, uint64_t snapshot, struct bytes path, bool
 		return VS_ERR_NOMEM;
 	r->fs = fs;
 	r->progress = progress;
-	r->staging = (struct staging){.s = replica_store(fs->replica),
-				      .snapshot = snapshot,
-				      .session = fs->session};
-	err = snapshot_view_open(replica_store(fs->replica), NULL, snapshot, &r->staging.view);
+	r->staging =
+		(struct staging){.live = fs->keys, .snapshot = snapshot, .session = fs->session};
+	err = replica_snapshot_open(fs->replica, snapshot, &r->staging.view);
 	if (!err)
 		err = locate(r, path);
 	if (!err)
@@ -448,7 +380,7 @@ static enum vs_err run(struct fs *fs, uint64_t snapshot, struct bytes path, bool
 	else if (!err)
 		err = perform(r);
 	*out = r->result;
-	snapshot_view_close(r->staging.view);
+	replica_snapshot_close(r->staging.view);
 	free(r);
 	return err;
 }

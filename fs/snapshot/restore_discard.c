@@ -1,7 +1,6 @@
 /* Removing the staging directory of a restore, with the unfinished copy if there is one. */
 #include "fs/snapshot/restore.h"
 
-#include "consensus/replica_host.h"
 #include "engine/snapshot/staging.h"
 #include "fs/vfs/fs_int.h"
 
@@ -11,26 +10,11 @@
 #define ABANDONED_NS (60ull * 1000000000u)
 #define CONFLICTS_MAX 1000u /* in a row; release 0.2.0 left replaced trees here, still in use */
 
-/* Empty the mark, so that no further transaction of the restore applies.  VS_ERR_NOENT: gone. */
-static enum vs_err release(struct fs *fs, const struct key *mark)
-{
-	struct txn t;
-	enum vs_err err;
-
-	txn_init(&t);
-	t.use_reserve = true;
-	txn_if_present(&t, mark);
-	txn_put(&t, mark, bytes_of("", 0));
-	err = fs_propose(fs, &t, NULL, NULL);
-	txn_fini(&t);
-	return err == VS_ERR_COND ? VS_ERR_NOENT : err;
-}
-
 /* Remove the first entry of *dir, or move *dir down to it.  VS_ERR_END: there is none. */
 static enum vs_err remove_first(struct fs *fs, uint64_t *dir)
 {
 	struct vfs_call call = {.uid = 0};
-	struct store_pair pair;
+	struct key_pair pair;
 	struct object_entry e = {0};
 	struct object_raw raw;
 	struct object o;
@@ -39,7 +23,7 @@ static enum vs_err remove_first(struct fs *fs, uint64_t *dir)
 	enum vs_err err;
 
 	key_u64(&prefix, KEY_ENTRY, *dir);
-	err = store_first(replica_store(fs->replica), NULL, &prefix, &prefix, &pair);
+	err = keyspace_first(fs->keys, &prefix, &prefix, &pair);
 	if (!err)
 		err = object_entry_decode(pair_value(&pair), &e);
 	if (!err)
@@ -64,24 +48,6 @@ static enum vs_err remove_first(struct fs *fs, uint64_t *dir)
 	if (S_ISDIR(o.mode))
 		vfs_forget(fs, e.object);
 	return VS_OK;
-}
-
-static enum vs_err remove_top(struct fs *fs, const struct key *mark, uint64_t top)
-{
-	struct key k;
-	struct txn t;
-	enum vs_err err;
-
-	txn_init(&t);
-	t.use_reserve = true;
-	key_u64(&k, KEY_ENTRY, top);
-	txn_if_empty(&t, &k);
-	key_u64(&k, KEY_OBJECT, top);
-	txn_del(&t, &k);
-	txn_del(&t, mark);
-	err = fs_propose(fs, &t, NULL, NULL);
-	txn_fini(&t);
-	return err;
 }
 
 /* The directories above the present one.  Its `parent` will not do: it may have been moved out. */
@@ -141,11 +107,8 @@ enum vs_err vfs_restore_discard(struct fs *fs, uint64_t top, const struct vs_pro
 	struct ancestors above = {NULL, 0, 0};
 	struct object_raw raw;
 	struct object o;
-	struct key mark;
-	enum vs_err err;
+	enum vs_err err = staging_revoke(fs->keys, top);
 
-	key_u64(&mark, KEY_STAGING, top);
-	err = release(fs, &mark);
 	if (!err)
 		err = object_get(fs->keys, top, &raw, &o);
 	if (err)
@@ -155,7 +118,7 @@ enum vs_err vfs_restore_discard(struct fs *fs, uint64_t top, const struct vs_pro
 	if (!err)
 		err = remove_entries(fs, top, &above, progress);
 	free(above.id);
-	return err ? err : remove_top(fs, &mark, top);
+	return err ? err : staging_remove(fs->keys, top);
 }
 
 struct sweep {
@@ -163,16 +126,15 @@ struct sweep {
 	const struct vs_progress *progress;
 };
 
-static enum vs_err sweep_mark(void *arg, struct bytes key, struct bytes value)
+static enum vs_err sweep_mark(void *arg, const struct staging_mark *mark)
 {
 	const struct sweep *w = arg;
-	const uint8_t *mark = value.p;
 	enum vs_err err;
 
-	if (value.len == STAGING_MARK_LEN && (w->fs->shared || get_le64(mark) == w->fs->session) &&
-	    keyspace_now_ns(w->fs->keys) < get_le64(mark + 8) + ABANDONED_NS)
+	if (mark->session && (w->fs->shared || mark->session == w->fs->session) &&
+	    keyspace_now_ns(w->fs->keys) < mark->used_ns + ABANDONED_NS)
 		return VS_OK;
-	err = vfs_restore_discard(w->fs, key_id(key), w->progress);
+	err = vfs_restore_discard(w->fs, mark->top, w->progress);
 	/* One that is held up by a program must not hold up the others. */
 	return err == VS_ERR_BUSY || err == VS_ERR_PERM ? VS_OK : err;
 }
@@ -181,5 +143,5 @@ enum vs_err vfs_restore_sweep(struct fs *fs, const struct vs_progress *progress)
 {
 	struct sweep w = {fs, progress};
 
-	return store_walk_kind(replica_store(fs->replica), NULL, KEY_STAGING, sweep_mark, &w);
+	return staging_list(fs->keys, sweep_mark, &w);
 }

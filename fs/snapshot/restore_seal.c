@@ -1,8 +1,7 @@
 /* Sealing the tree that a restore has moved to /.recovered. */
 #include "fs/snapshot/restore.h"
 
-#include "consensus/replica_host.h"
-#include "engine/snapshot/snapshots.h"
+#include "engine/snapshot/snapshot_file.h"
 #include "fs/vfs/fs_int.h"
 
 #define PASSES_MAX 100u
@@ -27,27 +26,26 @@ static enum vs_err flush(struct sealing *s)
 /* The seal depends on the entry, so a directory that a program has just moved out gets none. */
 static enum vs_err seal_dir(struct sealing *s, uint64_t parent, struct bytes name)
 {
-	struct store *store = replica_store(s->fs->replica);
+	struct keyspace *keys = s->fs->keys;
 	struct object_entry e = {0};
-	struct store_pair entry;
+	struct key_pair entry;
 	struct object_raw raw;
 	struct object o;
 	struct key k;
-	enum vs_err err =
-		txn_is_empty(&s->txn) ? object_txn_seal_begin(s->fs->keys, &s->txn) : VS_OK;
+	enum vs_err err = txn_is_empty(&s->txn) ? object_txn_seal_begin(keys, &s->txn) : VS_OK;
 
 	key_u64_name(&k, KEY_ENTRY, parent, name);
 	if (!err)
-		err = store_find(store, NULL, &k, &entry);
+		err = keyspace_find(keys, &k, &entry);
 	if (!err)
 		err = object_entry_decode(pair_value(&entry), &e);
 	if (!err)
-		err = object_get(store_keyspace(store), e.object, &raw, &o);
+		err = object_get(keys, e.object, &raw, &o);
 	if (err || !S_ISDIR(o.mode))
 		return err ? err : VS_ERR_COND;
 	txn_if_value(&s->txn, &k, pair_value(&entry));
 	object_txn_seal(&s->txn, e.object, &o);
-	return s->txn.changes >= BATCH_DIRS || s->txn.changes >= store_changes_max(store) / 2
+	return s->txn.changes >= BATCH_DIRS || s->txn.changes >= keyspace_changes_max(keys) / 2
 		       ? flush(s)
 		       : VS_OK;
 }
@@ -102,15 +100,19 @@ static enum vs_err seal_entry(void *arg, struct snapshot_visit *v)
 enum vs_err vfs_restore_seal(struct fs *fs, uint64_t dir, const struct vs_progress *progress)
 {
 	struct sealing s = {.fs = fs, .changed = true};
-	const struct snapshot_walk w = {
-		.dir = {dir}, .tag = dir, .visit = seal_entry, .arg = &s, .progress = progress};
+	const struct snapshot_walk w = {.view = {fs->keys},
+					.dir = {dir},
+					.tag = dir,
+					.visit = seal_entry,
+					.arg = &s,
+					.progress = progress};
 	enum vs_err err = VS_OK;
 
 	txn_init(&s.txn);
 	for (uint32_t pass = 0; !err && s.changed && pass < PASSES_MAX; pass++) {
 		s.changed = false;
 		txn_reset(&s.txn);
-		err = snapshot_walk(replica_store(fs->replica), &w);
+		err = snapshot_walk(&w);
 		if (!err)
 			err = flush(&s);
 		if (err == VS_ERR_COND || err == VS_ERR_NOENT)

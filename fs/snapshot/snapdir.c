@@ -1,7 +1,6 @@
 #include "fs/snapshot/snapdir.h"
 
-#include "consensus/replica_host.h"
-#include "engine/snapshot/snapshots.h"
+#include "engine/snapshot/snapshot_file.h"
 #include "fs/vfs/fs_int.h"
 
 #define DOTS 2u /* listing positions of "." and ".." */
@@ -16,7 +15,7 @@ static uint64_t ino_of(uint64_t snapshot, uint64_t object)
 /* An inode, for the time of one request.  Close its view after an error, too. */
 struct opened {
 	uint64_t snapshot;
-	struct store_pin *view;
+	struct keyspace *view;
 	struct snapshot_file file;
 };
 
@@ -26,10 +25,8 @@ static enum vs_err open_ino(struct fs *fs, uint64_t ino, struct opened *n)
 
 	n->snapshot = (ino & ~SNAPDIR_INO) >> SNAPSHOT_OBJECT_BITS;
 	n->view = NULL;
-	err = snapshot_view_open(replica_store(fs->replica), NULL, n->snapshot, &n->view);
-	return err ? err
-		   : snapshot_file_get(replica_store(fs->replica), n->view,
-				       ino ^ ino_of(n->snapshot, 0), &n->file);
+	err = replica_snapshot_open(fs->replica, n->snapshot, &n->view);
+	return err ? err : snapshot_file_get(n->view, ino ^ ino_of(n->snapshot, 0), &n->file);
 }
 
 static void attr_of(const struct opened *n, struct vfs_attr *out)
@@ -61,29 +58,32 @@ bool snapdir_is_named(struct fs *fs, uint64_t dir, struct bytes name)
 	return object_lookup(fs->keys, dir, name, &e) == VS_ERR_NOENT;
 }
 
+static enum vs_err count_snapshot(void *arg, const struct snapshot_entry *e)
+{
+	struct vfs_attr *top = arg;
+
+	top->nlink++;
+	top->atime_ns = top->mtime_ns = top->ctime_ns = (int64_t)e->created_ns;
+	return VS_OK;
+}
+
 static enum vs_err top_attr(struct fs *fs, struct vfs_attr *out)
 {
-	struct snapshot_catalog catalog;
-	enum vs_err err = snapshot_catalog_load(replica_store(fs->replica), NULL, &catalog);
+	enum vs_err err = vfs_getattr(fs, OBJECT_ROOT, out);
 
-	if (!err)
-		err = vfs_getattr(fs, OBJECT_ROOT, out);
-	if (!err) {
-		out->id = SNAPDIR_INO;
-		out->mode = S_IFDIR | 0755;
-		if (fs->config.old_versions != FS_OLD_VERSIONS_ALL) {
-			out->mode = S_IFDIR | 0700;
-			out->uid = out->gid = 0;
-		}
-		out->flags = 0;
-		out->nlink = 2 + catalog.count;
-		out->atime_ns = out->mtime_ns = out->ctime_ns =
-			catalog.count ? (int64_t)catalog.snapshots[catalog.count - 1].created_ns
-				      : out->btime_ns;
-		out->volatile_ = true;
+	if (err)
+		return err;
+	out->id = SNAPDIR_INO;
+	out->mode = S_IFDIR | 0755;
+	if (fs->config.old_versions != FS_OLD_VERSIONS_ALL) {
+		out->mode = S_IFDIR | 0700;
+		out->uid = out->gid = 0;
 	}
-	snapshot_catalog_free(&catalog);
-	return err;
+	out->flags = 0;
+	out->nlink = 2;
+	out->atime_ns = out->mtime_ns = out->ctime_ns = out->btime_ns;
+	out->volatile_ = true;
+	return snapshot_list(fs->keys, 0, count_snapshot, out);
 }
 
 enum vs_err snapdir_getattr(struct fs *fs, uint64_t ino, struct vfs_attr *out)
@@ -96,20 +96,29 @@ enum vs_err snapdir_getattr(struct fs *fs, uint64_t ino, struct vfs_attr *out)
 	err = open_ino(fs, ino, &n);
 	if (!err)
 		attr_of(&n, out);
-	snapshot_view_close(n.view);
+	replica_snapshot_close(n.view);
 	return err;
+}
+
+static enum vs_err match_name(void *arg, const struct snapshot_entry *e)
+{
+	struct snapshot_entry *wanted = arg;
+
+	wanted->id = bytes_cmp(e->name, wanted->name) ? 0 : e->id;
+	return wanted->id ? VS_ERR_END : VS_OK;
 }
 
 static enum vs_err lookup_snapshot(struct fs *fs, struct bytes name, struct vfs_attr *out)
 {
-	struct snapshot_record snapshot = {0};
+	struct snapshot_entry wanted = {.name = name};
 	/* Read leases do not cover the list of snapshots. */
 	enum vs_err err = replica_barrier(fs->replica);
 
 	if (!err)
-		err = snapshot_find(replica_store(fs->replica), name, &snapshot);
+		err = snapshot_list(fs->keys, 0, match_name, &wanted);
 	if (!err)
-		err = snapdir_getattr(fs, ino_of(snapshot.id, OBJECT_ROOT), out);
+		err = wanted.id ? snapdir_getattr(fs, ino_of(wanted.id, OBJECT_ROOT), out)
+				: VS_ERR_NOENT;
 	return err == VS_ERR_STALE ? VS_ERR_NOENT : err;
 }
 
@@ -126,10 +135,9 @@ enum vs_err snapdir_lookup(struct fs *fs, uint64_t dir, struct bytes name, struc
 	err = open_ino(fs, dir, &n);
 	if (!err && up)
 		err = snapdir_getattr(fs, parent_of(&n), out);
-	else if (!err && !(err = snapshot_file_lookup(replica_store(fs->replica), n.view, n.file.id,
-						      name, &n.file)))
+	else if (!err && !(err = snapshot_file_lookup(n.view, n.file.id, name, &n.file)))
 		attr_of(&n, out);
-	snapshot_view_close(n.view);
+	replica_snapshot_close(n.view);
 	return err;
 }
 
@@ -152,18 +160,15 @@ static enum vs_err list(struct listing *l, struct bytes name, uint64_t position,
 	return l->each(l->arg, &d) ? VS_OK : VS_ERR_END;
 }
 
-static enum vs_err list_snapshot(void *arg, struct bytes key, struct bytes value)
+static enum vs_err list_snapshot(void *arg, const struct snapshot_entry *e)
 {
 	struct listing *l = arg;
-	struct snapshot_record snapshot;
 	struct vfs_attr attr;
-	enum vs_err err = snapshot_record_decode(value, &snapshot);
+	enum vs_err err = snapdir_getattr(l->fs, ino_of(e->id, OBJECT_ROOT), &attr);
 
-	if (!err)
-		err = snapdir_getattr(l->fs, ino_of(snapshot.id, OBJECT_ROOT), &attr);
 	if (err)
 		return err == VS_ERR_STALE ? VS_OK : err;
-	return list(l, bytes_of(snapshot.name, strlen(snapshot.name)), key_id(key), &attr);
+	return list(l, e->name, e->id, &attr);
 }
 
 static enum vs_err list_entry(void *arg, struct bytes key, struct bytes value)
@@ -175,8 +180,7 @@ static enum vs_err list_entry(void *arg, struct bytes key, struct bytes value)
 	enum vs_err err = object_dirent_decode(key, value, &e, &name);
 
 	if (!err)
-		err = snapshot_file_get(replica_store(l->fs->replica), l->n.view, e.object,
-					&l->n.file);
+		err = snapshot_file_get(l->n.view, e.object, &l->n.file);
 	if (err)
 		return err == VS_ERR_NOENT ? VS_OK : err;
 	attr_of(&l->n, &attr);
@@ -201,17 +205,12 @@ enum vs_err snapdir_readdir(struct fs *fs, uint64_t dir, uint64_t off,
 
 		err = each(arg, &d) ? VS_OK : VS_ERR_END;
 	}
-	if (top) {
-		key_kind(&prefix, KEY_SNAPSHOT);
-		key_u64(&first, KEY_SNAPSHOT, off - DOTS + 1);
-	} else {
-		key_u64(&prefix, KEY_DIRENT, l.n.file.id);
-		key_u64_u64(&first, KEY_DIRENT, l.n.file.id, off - DOTS + 1);
-	}
+	key_u64(&prefix, KEY_DIRENT, l.n.file.id);
+	key_u64_u64(&first, KEY_DIRENT, l.n.file.id, off - DOTS + 1);
 	if (!err)
-		err = store_walk(replica_store(fs->replica), l.n.view, &prefix, &first,
-				 top ? list_snapshot : list_entry, &l);
-	snapshot_view_close(l.n.view);
+		err = top ? snapshot_list(fs->keys, off - DOTS, list_snapshot, &l)
+			  : keyspace_walk(l.n.view, &prefix, &first, list_entry, &l);
+	replica_snapshot_close(l.n.view);
 	return err == VS_ERR_END ? VS_OK : err;
 }
 
@@ -220,7 +219,7 @@ enum vs_err snapdir_readlink(struct fs *fs, uint64_t ino, char *buf)
 	struct opened n;
 	enum vs_err err = open_ino(fs, ino, &n);
 
-	snapshot_view_close(n.view);
+	replica_snapshot_close(n.view);
 	if (err || !S_ISLNK(n.file.o.mode))
 		return err ? err : VS_ERR_INVAL;
 	memcpy(buf, n.file.o.tail.p, n.file.o.tail.len);
@@ -235,9 +234,8 @@ enum vs_err snapdir_read(struct fs *fs, uint64_t ino, uint64_t off, void *buf, s
 	enum vs_err err = open_ino(fs, ino, &n);
 
 	if (!err)
-		err = snapshot_file_read(replica_store(fs->replica), n.view, &n.file.o, off, buf,
-					 len, got);
-	snapshot_view_close(n.view);
+		err = snapshot_file_read(n.view, &n.file.o, off, buf, len, got);
+	replica_snapshot_close(n.view);
 	return err;
 }
 
@@ -247,9 +245,8 @@ enum vs_err snapdir_seek(struct fs *fs, uint64_t ino, uint64_t off, bool hole, u
 	enum vs_err err = open_ino(fs, ino, &n);
 
 	if (!err)
-		err = snapshot_file_seek(replica_store(fs->replica), n.view, &n.file.o, off, hole,
-					 out);
-	snapshot_view_close(n.view);
+		err = snapshot_file_seek(n.view, &n.file.o, off, hole, out);
+	replica_snapshot_close(n.view);
 	return err;
 }
 
@@ -263,9 +260,8 @@ enum vs_err snapdir_getxattr(struct fs *fs, uint64_t ino, struct bytes name, voi
 		return VS_ERR_NODATA;
 	err = open_ino(fs, ino, &n);
 	if (!err)
-		err = snapshot_file_xattr(replica_store(fs->replica), n.view, n.file.id, name, buf,
-					  cap, len);
-	snapshot_view_close(n.view);
+		err = snapshot_file_xattr(n.view, n.file.id, name, buf, cap, len);
+	replica_snapshot_close(n.view);
 	return !err && cap && *len > cap ? VS_ERR_RANGE : err;
 }
 
@@ -303,9 +299,8 @@ enum vs_err snapdir_listxattr(struct fs *fs, uint64_t ino, bool privileged, void
 		return VS_OK;
 	err = open_ino(fs, ino, &n);
 	if (!err)
-		err = store_walk_id(replica_store(fs->replica), n.view, KEY_XATTR, n.file.id,
-				    list_xattr, &x);
-	snapshot_view_close(n.view);
+		err = keyspace_walk_id(n.view, KEY_XATTR, n.file.id, list_xattr, &x);
+	replica_snapshot_close(n.view);
 	*len = x.len;
 	return !err && cap && x.w.bad ? VS_ERR_RANGE : err;
 }

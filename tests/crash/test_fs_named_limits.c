@@ -139,7 +139,7 @@ static void deleting_works_on_a_full_disk(void **state)
 	uint64_t dir = make_many(FILES), id = take("s");
 	uint32_t removed = 0, changes[3] = {0};
 	struct env *env = env_mem_env(w.env);
-	struct store_pin *view;
+	struct keyspace *view;
 	struct env_space disk;
 	enum vs_err err = VS_OK;
 
@@ -155,14 +155,14 @@ static void deleting_works_on_a_full_disk(void **state)
 		removed++;
 	assert_int_equal(err, VS_ERR_NOSPC);
 	world_crash(&w, ENV_MEM_KEEP);
-	OK(snapshot_view_open(w.store, NULL, id, &view));
-	OK(snapshot_diff(w.store, view, NULL, NULL, count_change, changes));
+	OK(snapshot_keyspace_open(w.store, id, &view));
+	OK(snapshot_diff(view, store_keyspace(w.store), NULL, count_change, changes));
 	assert_true(removed && changes[SNAPSHOT_REMOVED] == removed && !changes[SNAPSHOT_CHANGED]);
 
 	OK(snapshot_delete(w.store, nm("s")));
-	assert_int_equal(snapshot_diff(w.store, view, NULL, NULL, count_change, changes),
+	assert_int_equal(snapshot_diff(view, store_keyspace(w.store), NULL, count_change, changes),
 			 VS_ERR_STALE);
-	snapshot_view_close(view);
+	snapshot_keyspace_close(view);
 	while (replica_step_maintain(w.replica))
 		;
 	for (uint32_t i = 0; i < FILES; i++)
@@ -352,7 +352,7 @@ static void salvage_drops_incomplete_snapshots(void **state)
 						      .to = env_mem_env(to),
 						      .say = note_dropped,
 						      .arg = &dropped};
-		struct store_pin *view = NULL;
+		struct keyspace *view = NULL;
 		struct snapshot_file file;
 		struct store *s;
 
@@ -360,12 +360,12 @@ static void salvage_drops_incomplete_snapshots(void **state)
 		OK(salvage(&config, &(struct salvage_result){0}));
 		OK(store_open(&(struct store_config){.env = config.to}, &(struct store_report){0},
 			      &s));
-		if (snapshot_view_open(s, NULL, id, &view) == VS_OK || dropped)
+		if (snapshot_keyspace_open(s, id, &view) == VS_OK || dropped)
 			outcomes[dropped]++;
 		for (uint32_t i = 0; view && i < 60; i++)
-			if (snapshot_file_lookup(s, view, dir, nm(number(i)), &file) == VS_OK)
+			if (snapshot_file_lookup(view, dir, nm(number(i)), &file) == VS_OK)
 				assert_int_equal(*(const char *)file.o.tail.p, 'x');
-		snapshot_view_close(view);
+		snapshot_keyspace_close(view);
 		OK(store_close(s));
 		env_mem_free(from);
 		env_mem_free(to);

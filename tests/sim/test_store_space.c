@@ -110,7 +110,7 @@ static void the_tree_shrinks_despite_a_crash_anywhere(void **state)
 	shelf_close(full);
 	for (uint64_t call = 1; crashed; call++) {
 		struct shelf *f = shelf_clone(full);
-		struct store_pair pair;
+		struct key_pair pair;
 		uint64_t size = 0;
 		struct key k;
 

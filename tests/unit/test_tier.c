@@ -170,7 +170,7 @@ static void delay_uploads(void *collector, const char *name)
 
 static bool is_uploaded(uint32_t n)
 {
-	struct store_pair pair;
+	struct key_pair pair;
 	struct chunk_id id = {0, 0};
 	struct key k;
 

@@ -293,12 +293,12 @@ static enum vs_err send_change(void *arg, enum snapshot_change change, struct by
 }
 
 static enum vs_err open_view(const struct admin_commands *c, struct bytes name,
-			     struct store_pin **out, char *why)
+			     struct keyspace **out, char *why)
 {
 	struct snapshot_record snapshot;
 	enum vs_err err = serve_snapshot_find(c, name, &snapshot, why);
 
-	return err ? err : snapshot_view_open(c->store, NULL, snapshot.id, out);
+	return err ? err : replica_snapshot_open(c->replica, snapshot.id, out);
 }
 
 enum vs_err serve_snapshot_diff(void *arg, struct bytes request, struct admin_stream *s,
@@ -306,7 +306,7 @@ enum vs_err serve_snapshot_diff(void *arg, struct bytes request, struct admin_st
 {
 	const struct admin_commands *c = arg;
 	const struct vs_progress progress = serve_keep_alive(s);
-	struct store_pin *from = NULL, *to = NULL;
+	struct keyspace *from = NULL, *to = NULL;
 	struct admin_field f;
 	enum vs_err err = replica_barrier(c->replica);
 
@@ -318,10 +318,11 @@ enum vs_err serve_snapshot_diff(void *arg, struct bytes request, struct admin_st
 	if (!err)
 		err = admin_stream_begin(s, 0);
 	if (!err)
-		err = snapshot_diff(c->store, from, to, &progress, send_change, s);
+		err = snapshot_diff(from, to ? to : replica_keyspace(c->replica), &progress,
+				    send_change, s);
 	if (err == VS_ERR_STALE)
 		snprintf(why, ADMIN_WHY_MAX, "the snapshot was deleted during the comparison");
-	snapshot_view_close(from);
-	snapshot_view_close(to);
+	replica_snapshot_close(from);
+	replica_snapshot_close(to);
 	return err;
 }

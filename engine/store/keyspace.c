@@ -1,4 +1,5 @@
-#include "engine/store/walk.h"
+/* The reads that copy their results, built on keyspace_scan. */
+#include "engine/store/keyspace.h"
 
 #include <stdlib.h>
 
@@ -7,7 +8,7 @@
 
 static bool take_pair(void *arg, struct bytes key, struct bytes value)
 {
-	struct store_pair *p = arg;
+	struct key_pair *p = arg;
 
 	key_set(&p->key, key);
 	memcpy(p->value, value.p, value.len);
@@ -15,20 +16,19 @@ static bool take_pair(void *arg, struct bytes key, struct bytes value)
 	return false;
 }
 
-enum vs_err store_first(struct store *s, const struct store_pin *pin, const struct key *prefix,
-			const struct key *first, struct store_pair *out)
+enum vs_err keyspace_first(struct keyspace *ks, const struct key *prefix, const struct key *first,
+			   struct key_pair *out)
 {
 	enum vs_err err;
 
 	out->key.len = 0;
-	err = store_scan(s, pin, prefix, first, take_pair, out);
+	err = keyspace_scan(ks, prefix, first, take_pair, out);
 	return err || out->key.len ? err : VS_ERR_END;
 }
 
-enum vs_err store_find(struct store *s, const struct store_pin *pin, const struct key *key,
-		       struct store_pair *out)
+enum vs_err keyspace_find(struct keyspace *ks, const struct key *key, struct key_pair *out)
 {
-	enum vs_err err = store_first(s, pin, key, key, out);
+	enum vs_err err = keyspace_first(ks, key, key, out);
 
 	return err == VS_ERR_END || (!err && out->key.len != key->len) ? VS_ERR_NOENT : err;
 }
@@ -57,8 +57,8 @@ static bool fill(void *arg, struct bytes key, struct bytes value)
 	return true;
 }
 
-enum vs_err store_walk(struct store *s, const struct store_pin *pin, const struct key *prefix,
-		       const struct key *first, store_walk_fn each, void *arg)
+enum vs_err keyspace_walk(struct keyspace *ks, const struct key *prefix, const struct key *first,
+			  keyspace_walk_fn each, void *arg)
 {
 	struct batch b = {.left = BATCH_FIRST, .more = true, .next = *first};
 	uint8_t *buf = malloc(BATCH_BYTES);
@@ -69,7 +69,7 @@ enum vs_err store_walk(struct store *s, const struct store_pin *pin, const struc
 
 		b.w = writer_of(buf, BATCH_BYTES);
 		b.more = false;
-		err = store_scan(s, pin, prefix, &from, fill, &b);
+		err = keyspace_scan(ks, prefix, &from, fill, &b);
 		for (size_t off = 0; !err && off < b.w.len;) {
 			struct bytes key = bytes_of(buf + off + 4, get_le16(buf + off));
 			struct bytes value =
@@ -83,20 +83,20 @@ enum vs_err store_walk(struct store *s, const struct store_pin *pin, const struc
 	return err == VS_ERR_END ? VS_OK : err;
 }
 
-enum vs_err store_walk_kind(struct store *s, const struct store_pin *pin, enum key_kind kind,
-			    store_walk_fn each, void *arg)
+enum vs_err keyspace_walk_kind(struct keyspace *ks, enum key_kind kind, keyspace_walk_fn each,
+			       void *arg)
 {
 	struct key prefix;
 
 	key_kind(&prefix, kind);
-	return store_walk(s, pin, &prefix, &prefix, each, arg);
+	return keyspace_walk(ks, &prefix, &prefix, each, arg);
 }
 
-enum vs_err store_walk_id(struct store *s, const struct store_pin *pin, enum key_kind kind,
-			  uint64_t id, store_walk_fn each, void *arg)
+enum vs_err keyspace_walk_id(struct keyspace *ks, enum key_kind kind, uint64_t id,
+			     keyspace_walk_fn each, void *arg)
 {
 	struct key prefix;
 
 	key_u64(&prefix, kind, id);
-	return store_walk(s, pin, &prefix, &prefix, each, arg);
+	return keyspace_walk(ks, &prefix, &prefix, each, arg);
 }
