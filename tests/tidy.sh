@@ -20,7 +20,7 @@ FOLDERS='engine/base engine/log engine/tree engine/store engine/object engine/sn
 	tools/common tools/s3 tools/server tools/daemon,tools/admin,tools/bench,tools/manual
 	tests'
 # All that the file system may include from below.  These headers include only each other.
-FS_API='^(consensus/replica|engine/base/[a-z_]*|engine/store/(keyspace|txn|keys)|'
+FS_API='^(consensus/replica|engine/base/[a-z_]*|engine/tree/tree_limits|engine/store/(keyspace|txn|keys)|'
 FS_API=$FS_API'engine/object/object(_api|_lock|_recover|_reserve)?|engine/snapshot/(snapshot_file|staging))[.]h$'
 # A *_int.h header is private to its folder, except that export, repair and the tier walk the store's tree.
 SHARED_PRIVATE='^engine/(transfer|repair|tier) engine/store/store_int[.]h$|^fs/snapshot fs/vfs/fs_int[.]h$'
@@ -97,19 +97,22 @@ check_includes()
 	$3 ~ /^[ \t]*#[ \t]*include[ \t]*<fuse/ && from != "fs/fuse" && from != "tests" {
 		report("includes libfuse outside fs/fuse")
 	}
+	$1 ~ /^fs\// && /struct (store|cluster|tier|lease) *[*{;]|struct store_[a-z]/ {
+		report("names a part of the replica; use consensus/replica.h")
+	}
 	$3 ~ /^[ \t]*#[ \t]*include[ \t]*"/ {
 		split($3, q, "\"")
 		to = folder(q[2])
 		if (!rank[to])
 			report("include \"" q[2] "\" is not a path from the top")
+		else if ((from ~ /^fs\// || $1 ~ fs_api) && to ~ /^(engine|consensus)/ && q[2] !~ fs_api)
+			report("includes " q[2] ", which is not in FS_API")
 		else if (to == from || from == "tests")
 			next
 		else if (rank[to] >= rank[from])
 			report("includes " q[2] ", which is not in a lower folder")
 		else if (q[2] ~ /_int\.h$/ && (from " " q[2]) !~ shared)
 			report("includes the private header " q[2])
-		else if (from ~ /^fs\// && to ~ /^consensus/ && q[2] !~ fs_api)
-			report("includes " q[2] ", which is not in FS_API")
 		else if (from == "consensus/raft" && to ~ /^engine\/(tree|store|object|snapshot|transfer|repair)$/)
 			report("includes " q[2] ", but must not know the store")
 	}' "$1"
@@ -346,6 +349,9 @@ selftest()
 	seed tests/unit/t.c '/* E1 E3 F07 */'
 	seed engine/store/a.c '#include "engine/object/a.h"' '#include "engine/log/log_int.h"'
 	seed fs/vfs/a.c '#include <fuse.h>' '#include "consensus/b.h"' '#include "consensus/replica.h"'
+	seed fs/vfs/b.c '#include "consensus/replica_host.h"' '#include "engine/store/store.h"' \
+		'#include "engine/store/keyspace.h"' 'struct store *s;' 'struct keyspace *k; /* struct store *s */'
+	seed consensus/replica.h '/* */' '#ifndef R_H' '#define R_H' '#include "consensus/cluster.h"'
 	seed consensus/raft/a.c '#include "engine/store/store.h"'
 	seed tools/admin/a.c '#include "tools/daemon/a.h"'
 	for i in $(seq $FOLDER_FILES); do seed "tools/admin/$i.c" ''; done
@@ -370,13 +376,17 @@ selftest()
 	expect 'engine/store/a.c:2: includes the private'
 	expect 'fs/vfs/a.c:1: includes libfuse'
 	expect 'fs/vfs/a.c:2: includes consensus/b.h'
+	expect 'fs/vfs/b.c:1: includes consensus/replica_host.h, which is not in FS_API'
+	expect 'fs/vfs/b.c:2: includes engine/store/store.h, which is not in FS_API'
+	expect 'fs/vfs/b.c:4: names a part of the replica'
+	expect 'consensus/replica.h:4: includes consensus/cluster.h, which is not in FS_API'
 	expect 'consensus/raft/a.c:1: includes engine/store'
 	expect 'tools/admin/a.c:1: includes tools/daemon'
 	expect 'tools/admin:1: folder has more'
 	expect 'invariant E2 has no test'
 	expect 'invariant E3 has no assert'
 	expect 'engine/inv.c:1: has no object file'
-	[ "$(grep -vc 'no object file' "$dir/report")" = 23 ] ||
+	[ "$(grep -vc 'no object file' "$dir/report")" = 27 ] ||
 		{ echo 'selftest: too much reported:'; cat "$dir/report"; exit 1; }
 	TIDY_ROOT=$dir sh "$self" faults "$dir/faults.md" >"$dir/report"
 	expect 'fault F08 has no test'

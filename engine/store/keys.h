@@ -34,7 +34,7 @@
 #define VS_ENGINE_KEYS_H
 
 #include "engine/base/bytes.h"
-#include "engine/tree/tree.h"
+#include "engine/tree/tree_limits.h"
 
 #define KEY_NAME_MAX 255u /* bytes of an entry or xattr name */
 

@@ -23,6 +23,7 @@
 #include "engine/base/env.h"
 #include "engine/log/log.h"
 #include "engine/store/keyspace.h"
+#include "engine/tree/tree.h"
 
 struct store;
 struct store_pin;

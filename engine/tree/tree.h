@@ -45,10 +45,9 @@
 
 #include "engine/base/bytes.h"
 #include "engine/base/env.h"
+#include "engine/tree/tree_limits.h"
 
 #define TREE_PAGE 16384u     /* bytes */
-#define TREE_KEY_MAX 320u    /* bytes */
-#define TREE_VALUE_MAX 4608u /* bytes; three cells of any size fit a page */
 #define TREE_BITMAP_MAX                                                          \
 	160u /* bitmap pages, each for 8 * (TREE_PAGE - 64) tree pages: ~320 GiB \
 	      */
