@@ -38,6 +38,7 @@ for sig in TERM INT HUP; do
 	ended "$pid" "$sig"
 done
 vs_mount
+kill -USR1 "$(vs_pid)" # is ignored
 for sig in TERM INT HUP; do
 	[ "$(cat "$MNT/$sig")" = "$sig" ] || fail "file of $sig"
 done

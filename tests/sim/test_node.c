@@ -341,6 +341,34 @@ static void rebuilt(void **state)
 	mesh_free(m);
 }
 
+/* What the file system holds of a replica outlasts the replacement of its store. */
+static void store_replaced(void **state)
+{
+	struct mesh *m = mesh_new(3, 0);
+	uint32_t id = other(mesh_leader(m));
+	struct replica *r = mesh_replica(m, id);
+	struct keyspace *keys = replica_keyspace(r);
+	uint64_t session = replica_session(r);
+	uint8_t value[8];
+	struct key k;
+	size_t len;
+
+	(void)state;
+	OK(mesh_add(m, id, "a", 1));
+	replica_set_read_only(r, true);
+	OK(replica_rebuild(r));
+	mesh_renew(m, id);
+	OK(mesh_add(m, other(id), "a", 1));
+	OK(replica_catch_up(r));
+	assert_false(replica_replacement_due(r));
+	assert_int_equal(cluster_session(replica_cluster(r)), session);
+	assert_true(replica_is_read_only(r));
+	key_text(&k, KEY_KV, bytes_of("a", 1));
+	OK(keyspace_get(keys, &k, value, sizeof value, &len));
+	assert_int_equal(get_le64(value), 2);
+	mesh_free(m);
+}
+
 /*
  * The state of one node, once the leader, is not what it should be: it finds
  * out, serves nothing wrong, and takes that of the others (F75).
@@ -404,12 +432,12 @@ static void F01_vote_is_kept(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-		cmocka_unit_test(through_all),      cmocka_unit_test(applied_once),
-		cmocka_unit_test(minority),         cmocka_unit_test(all_killed),
-		cmocka_unit_test(one_killed),       cmocka_unit_test(handed_over),
-		cmocka_unit_test(left_behind),      cmocka_unit_test(rebuilt),
-		cmocka_unit_test(diverged),         cmocka_unit_test(weather),
-		cmocka_unit_test(F01_vote_is_kept),
+		cmocka_unit_test(through_all),    cmocka_unit_test(applied_once),
+		cmocka_unit_test(minority),       cmocka_unit_test(all_killed),
+		cmocka_unit_test(one_killed),     cmocka_unit_test(handed_over),
+		cmocka_unit_test(left_behind),    cmocka_unit_test(rebuilt),
+		cmocka_unit_test(store_replaced), cmocka_unit_test(diverged),
+		cmocka_unit_test(weather),        cmocka_unit_test(F01_vote_is_kept),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
