@@ -90,7 +90,7 @@ ALL_SRC := $(wildcard consensus/*.[ch] $(addsuffix /*/*.[ch],engine consensus fs
 
 # --- building
 
-.PHONY: all programs tests run stop demo test test-guest test-systemd test-s3 bench-s3 check lint soak mutants fuzz bench coverage install uninstall \
+.PHONY: all programs tests run stop demo test test-long test-guest test-systemd test-s3 bench-s3 check lint soak mutants fuzz bench coverage install uninstall \
 	deb help clean deps format manual tidy FORCE
 .DELETE_ON_ERROR:
 .SECONDARY:
@@ -174,9 +174,11 @@ stop: ## stop what `make run` started
 demo: programs ## three nodes on this machine, a killed leader (tools/demo.sh)
 	@sh tools/demo.sh
 
-test: tests ## all tests; ONLY="name..." selects
-	@sh tests/deps.sh mount
-	@VARIANT=$(VARIANT) bash tests/run.sh $(ONLY)
+# deps comes first, so that packages are installed while the compiler runs.
+test: deps tests ## all but the long tests; ONLY="name..." selects any
+	@VARIANT=$(VARIANT) bash tests/run.sh $(or $(ONLY),short)
+test-long: deps tests ## the tests that make test leaves out
+	@VARIANT=$(VARIANT) bash tests/run.sh long
 
 GUEST_TESTS := $(or $(ONLY),$(shell sed 's/\x23.*//' tests/guest/tests.txt))
 GUEST_PROGS := $(call progs,$(foreach t,$(GUEST_TESTS),tests/$(t).c tests/*/$(t).c tests/$(t)/*.c))

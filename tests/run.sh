@@ -2,9 +2,9 @@
 # Run the built tests and count them.
 #
 #   run.sh [NAME...]    NAME: a folder (unit crash sim fuzz mount), a program
-#                       (test_base, unit/test_base) or a glob of them
+#                       (test_base, unit/test_base), a glob of them, or a suite (short long)
 #
-# Environment: VARIANT (release), TEST_SECONDS per program (900), JOBS (processors + 1, at most 8).
+# Environment: VARIANT (release), TEST_SECONDS per program (900), JOBS (see default_jobs).
 # Each test gets TMPDIR, a directory of its own, and VS_BIN, the directory of
 # the programs.  A daemon a test starts must have its data directory below
 # TMPDIR: that is how a later run cleans up after one that was killed (on a disk of
@@ -12,7 +12,9 @@
 # tests count one by one, other programs as one each; exit 77 = skipped.
 # With CI set, and in the guest of tests/guest/run.sh (VS_GUEST=1), a skipped test counts as failed.
 #
-# Every test runs once, beside others, unless a comment in its source says otherwise:
+# Every test is in the short suite and runs once, beside others, unless a comment in its source
+# says otherwise:
+#   test-suite: long        it belongs to `make test-long`, not to `make test`
 #   test-schedule: slow     start it early, so that the run does not end waiting for it
 #   test-schedule: alone    run it at the end, with no other test running
 set -u
@@ -22,7 +24,6 @@ cd "$(dirname "$0")/.." || exit 1
 
 build=$PWD/build/${VARIANT:=release}
 limit=${TEST_SECONDS:-900}
-jobs=${JOBS:-$(($(nproc) < 8 ? $(nproc) + 1 : 8))}
 top=${TMPDIR:-/tmp}
 run=$top/veristore-test.$$
 
@@ -30,6 +31,15 @@ run=$top/veristore-test.$$
 # of other tests running.  Each test therefore gets its own.
 isolate=(unshare -m --propagation private)
 "${isolate[@]}" true 2>/dev/null || isolate=()
+
+# The tests wait for about half of their time, unless a sanitizer or the emulator slows them down.
+default_jobs()
+{
+	local count=$(($(nproc) + 1))
+	[ "$VARIANT" != release ] || [ -n "${VS_GUEST:-}" ] || count=$((2 * $(nproc)))
+	echo $((count < 8 ? count : 8))
+}
+jobs=${JOBS:-$(default_jobs)}
 
 start_time() # of process $1; empty when there is none
 {
@@ -102,6 +112,20 @@ all_tests()
 	done
 }
 
+source_of() # TEST
+{
+	[[ $1 == mount/* ]] && echo "tests/$1.sh" || echo "tests/$1.c"
+}
+
+in_suite() # TEST NAME
+{
+	case $2 in
+	long) grep -q 'test-suite: long' "$(source_of "$1")" ;;
+	short) ! in_suite "$1" long ;;
+	*) false ;;
+	esac
+}
+
 # select_tests NAME... <tests
 select_tests()
 {
@@ -110,7 +134,7 @@ select_tests()
 		[ $# -gt 0 ] || echo "$t"
 		for n; do
 			# shellcheck disable=SC2053
-			if [[ $t == $n || ${t#*/} == $n || ${t%%/*} == "$n" ]]; then
+			if [[ $t == $n || ${t#*/} == $n || ${t%%/*} == "$n" ]] || in_suite "$t" "$n"; then
 				echo "$t"
 				break
 			fi
@@ -161,7 +185,7 @@ scheduled()
 {
 	local t file
 	for t in "${tests[@]}"; do
-		[[ $t == mount/* ]] && file=tests/$t.sh || file=tests/$t.c
+		file=$(source_of "$t")
 		[ "$(sed -nE '/test-schedule: (slow|alone)/ {s/.*: (slow|alone).*/\1/p; q}' "$file")" != "$1" ] ||
 			echo "$t"
 	done

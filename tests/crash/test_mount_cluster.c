@@ -7,6 +7,9 @@
  *
  * VS_SEEDS: a round of each fault for every hundred.  VS_SEED_FIRST: the seed of the first.
  * VS_CASE: a pattern of cases to run, as in "test_leader_*".
+ *
+ * test-suite: long
+ * test-schedule: slow
  */
 #include "tests/lib/links.h"
 #include "tests/lib/power_loss_disk.h"

@@ -1,4 +1,8 @@
-/* After a crash a name shows what P2 promises, and the other version is under /.recovered. */
+/*
+ * After a crash a name shows what P2 promises, and the other version is under /.recovered.
+ *
+ * test-suite: long
+ */
 #include "tests/lib/mountcase.h"
 
 #include <sys/mount.h>

@@ -1,6 +1,7 @@
 # What every command of veristore-admin must stand: no daemon, a hung one, one of
 # another version, a store in use, no permission, no room, a closed pipe, Ctrl-C,
 # a thousand at once.
+# test-suite: long
 # test-schedule: alone (a thousand processes would starve the heartbeats of other tests)
 . "$(dirname "$0")/lib.sh"
 need python3 setpriv

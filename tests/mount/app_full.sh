@@ -1,6 +1,6 @@
 # P7, F93: a full disk.  ENOSPC at write or close and nothing lost; reads and rm
 # go on; service resumes; a start with zero bytes free works.
-# test-schedule: slow
+# test-suite: long
 . "$(dirname "$0")/lib.sh"
 need python3
 [ "$(id -u)" = 0 ] || skip "only root can mount a small disk"

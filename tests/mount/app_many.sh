@@ -1,6 +1,6 @@
 # 20 000 entries in a directory, 19 000 files open at once, a directory that
 # changes while it is listed; memory stays bounded (P8, F98).
-# test-schedule: slow
+# test-suite: long
 . "$(dirname "$0")/lib.sh"
 need python3
 ulimit -n 19500 2>/dev/null || skip "19,500 open files are not allowed"

@@ -1,6 +1,7 @@
 #!/bin/bash
 # veristore-bench everyday measures every row and column, delays the nodes' traffic,
 # reports failures and leaves nothing behind.
+# test-suite: long
 # shellcheck source=tests/mount/lib.sh
 . "$(dirname "$0")/lib.sh"
 

@@ -1,5 +1,6 @@
 #!/bin/bash
 # veristore-bench growth measures every step and leaves nothing behind.
+# test-suite: long
 # shellcheck source=tests/mount/lib.sh
 . "$(dirname "$0")/lib.sh"
 

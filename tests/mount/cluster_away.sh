@@ -1,5 +1,7 @@
 # A node that is away for longer than its lease loses its locks; it comes back, can
 # lock again, and what it then has is released when it dies.
+# test-suite: long
+# test-schedule: slow
 . "$(dirname "$0")/lib.sh"
 . "$SRC/tests/mount/lib_cluster.sh"
 

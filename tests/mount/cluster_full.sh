@@ -1,5 +1,6 @@
 # P7, F56: the disk of the leader, of a follower, of a majority, of all is full.  Writes
 # fail with ENOSPC on every mount, nothing is lost, rm works, and service resumes.
+# test-suite: long
 . "$(dirname "$0")/lib.sh"
 . "$SRC/tests/mount/lib_cluster.sh"
 

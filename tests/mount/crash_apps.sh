@@ -2,7 +2,7 @@
 # loop and eight writers at once.  After the remount what was acknowledged is
 # there and each file is its old or its new version.
 # One round of each; VS_LONG=1: VS_ROUNDS (20) rounds.
-# test-schedule: slow
+# test-suite: long
 . "$(dirname "$0")/lib.sh"
 need sqlite3
 

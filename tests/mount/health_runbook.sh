@@ -1,7 +1,7 @@
 #!/bin/bash
 # The runbook on real nodes: cause each fault, check state, cause and advice, follow the
 # advice, and expect health to return.  unit/test_tools_health covers the remaining causes.
-# test-schedule: slow
+# test-suite: long
 # shellcheck disable=SC2317 # faults and cures are called from the tables
 # shellcheck source=tests/mount/lib.sh
 . "$(dirname "$0")/lib.sh"

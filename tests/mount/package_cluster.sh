@@ -3,6 +3,7 @@
 # fstab, go through a certificate renewal, a damaged disk, a replaced node, a rolling restart and
 # a lost majority, with a writer on every mount.  No acknowledged file may be lost, and the health
 # command, /health and the status page must report each state.
+# test-suite: long
 # test-schedule: slow
 . "$(dirname "$0")/lib.sh"
 . "$SRC/tests/mount/lib_cluster.sh"

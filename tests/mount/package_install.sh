@@ -1,6 +1,7 @@
 #!/bin/bash
 # make install stays in its prefix; the Debian package is clean, mounts from fstab, and its
 # systemd unit refuses to run without the data disk, is awaited, and protects its mount point.
+# test-suite: long
 # test-schedule: slow
 . "$(dirname "$0")/lib.sh"
 . "$SRC/tests/mount/lib_package.sh"

@@ -1,6 +1,7 @@
 #!/bin/bash
 # A cluster whose disks are full: removing what a snapshot holds does not block it, and deleting
 # the snapshot gives the space back (P7).
+# test-suite: long
 # test-schedule: slow
 # shellcheck source=tests/mount/lib.sh
 . "$(dirname "$0")/lib.sh"

@@ -3,6 +3,9 @@
  * what it found, each as a schedule of its own.
  *
  * VS_SEEDS and VS_SEED_FIRST say which seeds.
+ *
+ * test-suite: long
+ * test-schedule: slow
  */
 #include "engine/base/assert.h"
 #include "fs/vfs/vfs.h"

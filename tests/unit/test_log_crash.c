@@ -9,6 +9,8 @@
  * F49 (suffix truncation): test_replog_crash.  F78, F80 (cleaning against
  * truncation) cannot occur: only segments below the applied entry are cleaned,
  * and a truncation ends above it.
+ *
+ * test-suite: long
  */
 #include "tests/lib/rand.h"
 #include "tests/unit/test_log_util.h"
