@@ -39,7 +39,7 @@ H_LINES=300
 FS_CYCLE_FILES=3
 CYCLE_FILES=7
 # Folders whose cycles may still be larger.
-CYCLE_EXEMPT='fs engine/store engine/tier'
+CYCLE_EXEMPT='fs engine/store'
 
 sources()
 {

@@ -1,8 +1,6 @@
 /* Life cycle, background threads and status of the tier. */
 #include "engine/tier/tier_int.h"
 
-#include <stdarg.h>
-#include <stdio.h>
 #include <stdlib.h>
 
 #define IDLE_MS 1000u
@@ -10,72 +8,6 @@
 #define PROBE_FAILING_MS 1000u
 #define HOLD_NS (60 * TIER_NS_PER_S)
 #define DATA_PER_METADATA 400u /* bytes of large files that a byte of the tree can describe */
-
-uint64_t tier_now_ms(void)
-{
-	struct timespec now = {0, 0};
-
-	clock_gettime(CLOCK_MONOTONIC, &now);
-	return (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000;
-}
-
-bool tier_sleep(struct tier *t, uint32_t ms)
-{
-	mutex_lock(&t->mutex);
-	if (!t->stop && ms)
-		(void)cond_wait_ms(&t->stopping, &t->mutex, ms);
-	mutex_unlock(&t->mutex);
-	return !t->stop;
-}
-
-bool tier_interrupted(const struct tier *t)
-{
-	return t->config.interrupted && t->config.interrupted();
-}
-
-uint64_t tier_random(struct tier *t)
-{
-	uint64_t n = 0;
-
-	while (!n)
-		t->store->env->ops->random(t->store->env, &n, sizeof n);
-	return n;
-}
-
-void tier_say(struct tier *t, enum tier_event kind, const char *format, ...)
-{
-	char text[1024];
-	va_list ap;
-
-	va_start(ap, format);
-	vsnprintf(text, sizeof text, format, ap);
-	va_end(ap);
-	if (t->config.event)
-		t->config.event(t->config.arg, kind, text);
-}
-
-enum vs_err tier_commit(struct tier *t, struct txn *txn, const struct tier_state *old,
-			const struct tier_state *next)
-{
-	struct txn_result result;
-	enum vs_err err;
-
-	vs_assert(!t->config.passive);
-	txn->use_reserve = true; /* uploading is what frees a full disk */
-	tier_state_txn(txn, old, next);
-	err = store_propose(t->store, txn, &result);
-	txn_fini(txn);
-	/* What is done to the bucket next cannot be undone by a power loss. */
-	return err ? err : store_sync(t->store, result.index);
-}
-
-enum vs_err tier_change(struct tier *t, const struct tier_state *old, const struct tier_state *next)
-{
-	struct txn txn;
-
-	txn_init(&txn);
-	return tier_commit(t, &txn, old, next);
-}
 
 /* --- the bucket step --- */
 
@@ -101,7 +33,7 @@ static enum vs_err attach(struct tier *t)
 	if (!err)
 		err = tier_change(t, &none, &next);
 	if (!err)
-		tier_say(t, TIER_EVENT_INFO, "file data now goes to %s", next.address.url);
+		tier_log(t, TIER_EVENT_INFO, "file data now goes to %s", next.address.url);
 	return err;
 }
 
@@ -151,7 +83,7 @@ static enum vs_err lead(struct tier *t, struct tier_state *st, bool *more)
 	start_ns += took_ns;
 	err = tier_state_get(t->store, NULL, st);
 	if (!err && st->mode == TIER_ACTIVE && c->fenced && st->epoch == c->epoch)
-		err = tier_upload(t, st, more);
+		err = tier_upload(t, st, tier_collect_due_ns(t), more);
 	c->credit_ns = (store_mono_ns(t->store) - start_ns) / 2;
 	return err || *more ? err : collected;
 }
@@ -193,6 +125,23 @@ enum vs_err tier_step_bucket(struct tier *t, bool *more)
 	return err;
 }
 
+/* --- the cache step --- */
+
+enum vs_err tier_step_cache(struct tier *t, bool *more)
+{
+	struct tier_state st;
+	enum vs_err err;
+
+	*more = false;
+	err = tier_cache_trim(t, &st, more);
+	if (!err && st.mode == TIER_DETACHING)
+		err = tier_detach_local(t, &st);
+	/* Not in the bucket step, which may hang in a request. */
+	if (!err && st.mode == TIER_ACTIVE)
+		err = tier_handover_ask(t, &st);
+	return err ? err : tier_damage_log_files(t);
+}
+
 /* --- threads --- */
 
 static void run(struct tier *t, enum vs_err (*step)(struct tier *t, bool *more))
@@ -213,7 +162,7 @@ static void run(struct tier *t, enum vs_err (*step)(struct tier *t, bool *more))
 			pause_ms = t->attached || *t->config.address.url ? TIER_POLL_MS : IDLE_MS;
 		if (err && err != reported && !t->stop && t->attached &&
 		    vs_err_class(err) != VS_CLASS_RETRY) {
-			tier_say(t, TIER_EVENT_ERROR, "background work failed: %s",
+			tier_log(t, TIER_EVENT_ERROR, "background work failed: %s",
 				 vs_err_text(err));
 			reported = err;
 		}
@@ -252,18 +201,10 @@ static bool active(void *arg, const struct store_pin *pin)
 	return !tier_state_get(t->store, pin, &st) && st.mode == TIER_ACTIVE;
 }
 
-static void used(void *arg, uint64_t segment)
-{
-	struct tier *t = arg;
-
-	if (t->used[segment % TIER_USE_SLOTS] != t->newest_segment)
-		t->used[segment % TIER_USE_SLOTS] = t->newest_segment;
-}
-
 enum vs_err tier_open(struct store *s, const struct tier_config *config,
 		      const struct tier_group *group, struct tier **out)
 {
-	static const struct store_tier_ops ops = {find, active, tier_download, used,
+	static const struct store_tier_ops ops = {find, active, tier_download, tier_cache_touch,
 						  tier_wait_for_space};
 	struct tier *t = calloc(1, sizeof *t);
 	enum vs_err err;
@@ -279,10 +220,12 @@ enum vs_err tier_open(struct store *s, const struct tier_config *config,
 	if (group)
 		t->group = *group;
 	mutex_init(&t->mutex);
-	mutex_init(&t->evict_mutex);
 	cond_init(&t->stopping);
 	store_keep_rebuild_space(s, active(t, NULL));
-	err = downloads_new(t);
+	t->damage = tier_damage_new();
+	t->bucket = bucket_new();
+	t->cache = tier_cache_new();
+	err = t->damage && t->bucket && t->cache ? downloads_new(t) : VS_ERR_NOMEM;
 	if (!err)
 		err = store_set_tier(s, &ops, t);
 	if (err)
@@ -337,36 +280,22 @@ void tier_close(struct tier *t)
 	(void)!store_set_tier(t->store, NULL, NULL);
 	if (t->downloads)
 		downloads_free(t->downloads);
-	for (struct tier_client *c; (c = t->client); free(c)) {
-		t->client = c->older;
-		c->objstore->close(c->objstore);
-	}
+	tier_cache_free(t->cache);
+	bucket_free(t->bucket);
+	tier_damage_free(t->damage);
 	cond_fini(&t->stopping);
-	mutex_fini(&t->evict_mutex);
 	mutex_fini(&t->mutex);
 	free(t);
 }
 
 /* --- status --- */
 
-uint64_t tier_remote_bytes(struct tier *t)
-{
-	uint64_t bytes;
-
-	rwlock_rdlock(&t->store->lock);
-	bytes = t->store->absent_bytes;
-	rwlock_unlock(&t->store->lock);
-	return bytes;
-}
-
 void tier_status(struct tier *t, struct tier_status *out)
 {
 	uint64_t local;
 
-	*out = (struct tier_status){.requests = t->requests,
-				    .failures = t->failures,
-				    .uploaded_bytes = t->uploaded_bytes,
-				    .downloaded_bytes = t->downloaded_bytes};
+	*out = (struct tier_status){0};
+	bucket_counters(t, out);
 	if (tier_state_get(t->store, NULL, &out->state) || out->state.mode == TIER_DETACHED ||
 	    (out->state.mode == TIER_NONE && t->attached))
 		return;
@@ -374,7 +303,7 @@ void tier_status(struct tier *t, struct tier_status *out)
 	if (out->state.mode == TIER_NONE)
 		return;
 	out->writable = out->state.mode == TIER_ACTIVE && !*out->error && !tier_stalled(t);
-	out->versioned = t->versioned;
+	out->versioned = bucket_is_versioned(t);
 	out->copy = tier_is_copy(t);
 	out->grace_s = tier_grace_s(t);
 	out->pending_bytes = tier_pending_bytes(t, &out->state);
@@ -383,9 +312,7 @@ void tier_status(struct tier *t, struct tier_status *out)
 	local = store_local_bytes(t->store);
 	rwlock_unlock(&t->store->lock);
 	out->cached_bytes = local > out->pending_bytes ? local - out->pending_bytes : 0;
-	mutex_lock(&t->mutex);
-	out->damaged = t->damaged_count;
-	mutex_unlock(&t->mutex);
+	out->damaged = tier_damage_count(t);
 }
 
 const char *tier_mode_name(enum tier_mode mode)

@@ -11,36 +11,89 @@
 #define BACKOFF_DOUBLINGS 6u
 #define VERIFY_BYTES (1u << 20)
 
+struct failure {
+	uint32_t count; /* in a row */
+	char why[OBJSTORE_WHY_MAX];
+};
+
+struct client {
+	struct client *older;
+	uint64_t id;
+	struct objstore *objstore;
+};
+
+struct tier_bucket {
+	atomic_bool versioned; /* as in struct objstore */
+	_Atomic uint64_t requests, failures, uploaded_bytes, downloaded_bytes;
+	struct mutex mutex;
+	struct client *client GUARDED_BY(mutex);
+	struct failure failure[TIER_ACTIVITIES] GUARDED_BY(mutex);
+};
+
+struct tier_bucket *bucket_new(void)
+{
+	struct tier_bucket *b = calloc(1, sizeof *b);
+
+	if (b)
+		mutex_init(&b->mutex);
+	return b;
+}
+
+void bucket_free(struct tier_bucket *b)
+{
+	if (!b)
+		return;
+	for (struct client *c; (c = b->client); free(c)) {
+		b->client = c->older;
+		c->objstore->close(c->objstore);
+	}
+	mutex_fini(&b->mutex);
+	free(b);
+}
+
+void bucket_counters(struct tier *t, struct tier_status *out)
+{
+	out->requests = t->bucket->requests;
+	out->failures = t->bucket->failures;
+	out->uploaded_bytes = t->bucket->uploaded_bytes;
+	out->downloaded_bytes = t->bucket->downloaded_bytes;
+}
+
+bool bucket_is_versioned(struct tier *t)
+{
+	return t->bucket->versioned;
+}
+
 enum vs_err bucket_note(struct tier *t, enum tier_activity activity, enum vs_err err,
 			const char *why)
 {
-	struct tier_failure *f = &t->failure[activity];
+	struct failure *f = &t->bucket->failure[activity];
 	bool before = bucket_failing(t, NULL);
 
 	if (t->stop)
 		return err;
-	mutex_lock(&t->mutex);
+	mutex_lock(&t->bucket->mutex);
 	if (!err || err == VS_ERR_NOENT)
 		f->count = 0;
 	else if (f->count < FAILING_AFTER)
 		f->count = err == VS_ERR_TIER_DOWN ? f->count + 1 : FAILING_AFTER;
 	if (f->count)
 		snprintf(f->why, sizeof f->why, "%s", *why ? why : vs_err_text(err));
-	mutex_unlock(&t->mutex);
+	mutex_unlock(&t->bucket->mutex);
 	if (!before && err && bucket_failing(t, NULL))
-		tier_say(t, TIER_EVENT_ERROR, "cannot use the object store: %s", why);
+		tier_log(t, TIER_EVENT_ERROR, "cannot use the object store: %s", why);
 	if (before && !bucket_failing(t, NULL))
-		tier_say(t, TIER_EVENT_INFO, "the object store works again");
+		tier_log(t, TIER_EVENT_INFO, "the object store works again");
 	return err;
 }
 
-bool bucket_is_wrong(struct tier *t)
+static bool is_wrong_bucket(struct tier *t)
 {
 	bool wrong;
 
-	mutex_lock(&t->mutex);
-	wrong = t->failure[TIER_IDENTIFYING].count > 0;
-	mutex_unlock(&t->mutex);
+	mutex_lock(&t->bucket->mutex);
+	wrong = t->bucket->failure[TIER_IDENTIFYING].count > 0;
+	mutex_unlock(&t->bucket->mutex);
 	return wrong;
 }
 
@@ -48,10 +101,10 @@ bool bucket_hinders_uploads(struct tier *t)
 {
 	bool failed;
 
-	mutex_lock(&t->mutex);
-	failed = t->failure[TIER_READING].count || t->failure[TIER_WRITING].count ||
-		 t->failure[TIER_IDENTIFYING].count;
-	mutex_unlock(&t->mutex);
+	mutex_lock(&t->bucket->mutex);
+	failed = t->bucket->failure[TIER_READING].count || t->bucket->failure[TIER_WRITING].count ||
+		 t->bucket->failure[TIER_IDENTIFYING].count;
+	mutex_unlock(&t->bucket->mutex);
 	return failed;
 }
 
@@ -59,13 +112,13 @@ bool bucket_failing(struct tier *t, char *why)
 {
 	bool failing = false;
 
-	mutex_lock(&t->mutex);
+	mutex_lock(&t->bucket->mutex);
 	for (uint32_t i = 0; i < TIER_ACTIVITIES && !failing; i++) {
-		failing = t->failure[i].count >= FAILING_AFTER;
+		failing = t->bucket->failure[i].count >= FAILING_AFTER;
 		if (failing && why)
-			memcpy(why, t->failure[i].why, OBJSTORE_WHY_MAX);
+			memcpy(why, t->bucket->failure[i].why, OBJSTORE_WHY_MAX);
 	}
-	mutex_unlock(&t->mutex);
+	mutex_unlock(&t->bucket->mutex);
 	return failing;
 }
 
@@ -78,16 +131,17 @@ uint32_t bucket_backoff_ms(struct tier *t, uint32_t failures)
 	return ms / 2 + (uint32_t)(tier_random(t) % ms);
 }
 
-bool bucket_retry(struct tier *t, enum vs_err err, uint32_t *attempts)
+/* After attempt number *attempts failed with err: back off and return true to try again. */
+static bool retry(struct tier *t, enum vs_err err, uint32_t *attempts)
 {
 	return err == VS_ERR_TIER_DOWN && ++*attempts < ATTEMPTS &&
 	       tier_sleep(t, bucket_backoff_ms(t, *attempts));
 }
 
 /* Clients of earlier tiers may still be in use, so they live until tier_close. */
-static enum vs_err client(struct tier *t, struct tier_client *out)
+static enum vs_err client(struct tier *t, struct client *out)
 {
-	struct tier_client *c = NULL;
+	struct client *c = NULL;
 	struct tier_state st;
 	enum vs_err err = tier_state_get(t->store, NULL, &st);
 
@@ -96,30 +150,30 @@ static enum vs_err client(struct tier *t, struct tier_client *out)
 	/* A node may reach the same bucket through an endpoint of its own. */
 	if (!strcmp(t->config.address.url, st.address.url))
 		st.address = t->config.address;
-	mutex_lock(&t->mutex);
-	if (!t->client || t->client->id != st.id) {
+	mutex_lock(&t->bucket->mutex);
+	if (!t->bucket->client || t->bucket->client->id != st.id) {
 		c = malloc(sizeof *c);
 		err = c ? t->config.open(t->config.arg, &st.address, t->config.timeout_ms, &t->stop,
 					 &c->objstore)
 			: VS_ERR_NOMEM;
 	}
 	if (c && !err) {
-		c->older = t->client;
+		c->older = t->bucket->client;
 		c->id = st.id;
-		t->client = c;
+		t->bucket->client = c;
 	}
 	if (err)
 		free(c);
 	else
-		*out = *t->client;
-	mutex_unlock(&t->mutex);
+		*out = *t->bucket->client;
+	mutex_unlock(&t->bucket->mutex);
 	return err;
 }
 
 static enum vs_err counted(struct tier *t, enum vs_err err)
 {
-	t->requests++;
-	t->failures += err != VS_OK;
+	t->bucket->requests++;
+	t->bucket->failures += err != VS_OK;
 	return err;
 }
 
@@ -134,7 +188,7 @@ static enum vs_err verify(struct tier *t, struct objstore *o, const char *name, 
 		len = data.len - off < VERIFY_BYTES ? (uint32_t)data.len - off : VERIFY_BYTES;
 		do
 			err = counted(t, o->get(o, name, off, buf, len, why));
-		while (bucket_retry(t, err, &attempts));
+		while (retry(t, err, &attempts));
 		if (!err && memcmp(buf, (const uint8_t *)data.p + off, len) != 0)
 			err = VS_ERR_NOENT;
 	}
@@ -148,7 +202,7 @@ static enum vs_err verify(struct tier *t, struct objstore *o, const char *name, 
 enum vs_err bucket_put(struct tier *t, const char *name, struct bytes data)
 {
 	char why[OBJSTORE_WHY_MAX] = "";
-	struct tier_client c;
+	struct client c;
 	uint32_t attempts = 0;
 	enum vs_err err = client(t, &c);
 
@@ -162,10 +216,10 @@ enum vs_err bucket_put(struct tier *t, const char *name, struct bytes data)
 		if (!err)
 			err = verify(t, c.objstore, name, data,
 				     confirmed ? (uint32_t)data.len - 1 : 0, why);
-	} while (bucket_retry(t, bucket_note(t, TIER_WRITING, err, why), &attempts));
-	t->uploaded_bytes += err ? 0 : data.len;
-	if (c.objstore->versioned && !atomic_exchange(&t->versioned, true))
-		tier_say(t, TIER_EVENT_INFO,
+	} while (retry(t, bucket_note(t, TIER_WRITING, err, why), &attempts));
+	t->bucket->uploaded_bytes += err ? 0 : data.len;
+	if (c.objstore->versioned && !atomic_exchange(&t->bucket->versioned, true))
+		tier_log(t, TIER_EVENT_INFO,
 			 "the bucket keeps old versions: deleted packs use space until a lifecycle "
 			 "rule expires noncurrent versions");
 	return err;
@@ -175,7 +229,7 @@ enum vs_err bucket_get(struct tier *t, const struct pack_id *id, uint32_t off, v
 		       uint32_t len)
 {
 	char why[OBJSTORE_WHY_MAX] = "", name[PACK_NAME_MAX];
-	struct tier_client c;
+	struct client c;
 	uint32_t attempts = 0;
 	enum vs_err err = client(t, &c);
 
@@ -184,15 +238,15 @@ enum vs_err bucket_get(struct tier *t, const struct pack_id *id, uint32_t off, v
 	pack_name(c.id, id, name);
 	do
 		err = counted(t, c.objstore->get(c.objstore, name, off, buf, len, why));
-	while (bucket_retry(t, bucket_note(t, TIER_READING, err, why), &attempts));
-	t->downloaded_bytes += err ? 0 : len;
-	return err == VS_ERR_NOENT && bucket_is_wrong(t) ? VS_ERR_TIER_REFUSED : err;
+	while (retry(t, bucket_note(t, TIER_READING, err, why), &attempts));
+	t->bucket->downloaded_bytes += err ? 0 : len;
+	return err == VS_ERR_NOENT && is_wrong_bucket(t) ? VS_ERR_TIER_REFUSED : err;
 }
 
 enum vs_err bucket_remove(struct tier *t, const char *name)
 {
 	char why[OBJSTORE_WHY_MAX] = "";
-	struct tier_client c;
+	struct client c;
 	uint32_t attempts = 0;
 	enum vs_err err = client(t, &c);
 
@@ -201,14 +255,14 @@ enum vs_err bucket_remove(struct tier *t, const char *name)
 		return err;
 	do
 		err = counted(t, c.objstore->remove(c.objstore, name, why));
-	while (bucket_retry(t, bucket_note(t, TIER_DELETING, err, why), &attempts));
+	while (retry(t, bucket_note(t, TIER_DELETING, err, why), &attempts));
 	return err;
 }
 
 enum vs_err bucket_list(struct tier *t, const char *folder, struct objstore_listing *listing)
 {
 	char why[OBJSTORE_WHY_MAX] = "", prefix[PACK_NAME_MAX];
-	struct tier_client c;
+	struct client c;
 	uint32_t attempts = 0;
 	enum vs_err err = client(t, &c);
 
@@ -218,7 +272,7 @@ enum vs_err bucket_list(struct tier *t, const char *folder, struct objstore_list
 	listing->prefix = prefix;
 	do
 		err = counted(t, c.objstore->list(c.objstore, listing, why));
-	while (bucket_retry(t, bucket_note(t, TIER_READING, err, why), &attempts));
+	while (retry(t, bucket_note(t, TIER_READING, err, why), &attempts));
 	listing->prefix = NULL;
 	return err;
 }

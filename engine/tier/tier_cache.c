@@ -9,6 +9,43 @@
 
 #define FREE_MAX (UINT64_C(4) << 30)
 #define FUTILE_MS 200u
+#define USE_SLOTS 65536u
+
+struct tier_cache {
+	atomic_bool pressure;        /* a writer waits for space */
+	_Atomic uint64_t waiting_ms; /* since when writers have seen no progress; 0: none waits */
+	_Atomic uint64_t waited_ms;  /* when a writer last waited */
+	/* When each segment was last read, measured in segment ids. */
+	_Atomic uint64_t newest_segment, used[USE_SLOTS];
+	struct mutex evict_mutex; /* from checking the mode to the end of an eviction */
+	/* Owned by the cache step. */
+	struct chunk_id seen_next;
+	uint64_t futile_until_ms;
+};
+
+struct tier_cache *tier_cache_new(void)
+{
+	struct tier_cache *c = calloc(1, sizeof *c);
+
+	if (c)
+		mutex_init(&c->evict_mutex);
+	return c;
+}
+
+void tier_cache_free(struct tier_cache *c)
+{
+	if (c)
+		mutex_fini(&c->evict_mutex);
+	free(c);
+}
+
+void tier_cache_touch(void *tier, uint64_t segment)
+{
+	struct tier_cache *c = ((struct tier *)tier)->cache;
+
+	if (c->used[segment % USE_SLOTS] != c->newest_segment)
+		c->used[segment % USE_SLOTS] = c->newest_segment;
+}
 
 /* The free space to keep for writers. */
 static uint64_t free_target(const struct store_space *space)
@@ -29,7 +66,7 @@ uint64_t tier_cache_capacity(struct tier *t)
 	return t->config.cache_bytes && t->config.cache_bytes < fits ? t->config.cache_bytes : fits;
 }
 
-bool tier_cache_has_room(struct tier *t)
+bool tier_cache_has_space(struct tier *t)
 {
 	struct store_space space;
 
@@ -38,7 +75,7 @@ bool tier_cache_has_room(struct tier *t)
 
 bool tier_stalled(struct tier *t)
 {
-	uint64_t since = t->waiting_ms;
+	uint64_t since = t->cache->waiting_ms;
 
 	return since && tier_now_ms() - since >= t->config.timeout_ms;
 }
@@ -50,15 +87,15 @@ bool tier_wait_for_space(void *tier)
 
 	if (t->config.passive || !store_tier_active(t->store, NULL))
 		return false;
-	atomic_compare_exchange_strong(&t->waiting_ms, &none, tier_now_ms());
+	atomic_compare_exchange_strong(&t->cache->waiting_ms, &none, tier_now_ms());
 	t->hurry = true;
-	t->pressure = true;
-	t->waited_ms = tier_now_ms();
+	t->cache->pressure = true;
+	t->cache->waited_ms = tier_now_ms();
 	return !tier_stalled(t) && !tier_interrupted(t) && tier_sleep(t, TIER_POLL_MS);
 }
 
 /* Leave the store's reserve alone, since deleting and the replicated log depend on it. */
-static enum vs_err make_room(struct tier *t, uint32_t len)
+enum vs_err tier_cache_make_space(struct tier *t, uint32_t len)
 {
 	struct store_space space;
 	enum vs_err err;
@@ -69,19 +106,6 @@ static enum vs_err make_room(struct tier *t, uint32_t len)
 			break;
 	}
 	return err;
-}
-
-enum vs_err tier_fetch(struct tier *t, struct chunk_id id, uint32_t len)
-{
-	uint8_t *buf = malloc(len);
-	enum vs_err err = buf ? tier_load(t, id, buf, len) : VS_ERR_NOMEM;
-
-	if (!err)
-		err = make_room(t, len);
-	if (!err)
-		err = store_cache_chunk(t->store, id, bytes_of(buf, len));
-	free(buf);
-	return err == VS_ERR_NOENT ? VS_OK : err;
 }
 
 struct candidate {
@@ -108,7 +132,7 @@ static enum vs_err evict(struct tier *t, const struct tier_state *st, uint64_t w
 
 	for (uint32_t i = 0; !err && i < count; i++) {
 		const struct log_segment *g = &segs[i];
-		uint64_t used = t->used[g->id % TIER_USE_SLOTS];
+		uint64_t used = t->cache->used[g->id % USE_SLOTS];
 
 		if (g->live_count && g->first_index <= st->next.index && !store_pins_hold(&pins, g))
 			order[candidates++] =
@@ -136,7 +160,7 @@ static uint64_t excess(struct tier *t, const struct tier_state *st, const struct
 
 	if (space->avail_bytes < target)
 		wanted = target - space->avail_bytes + target / 4;
-	else if (atomic_exchange(&t->pressure, false) && space->avail_bytes < 2 * target)
+	else if (atomic_exchange(&t->cache->pressure, false) && space->avail_bytes < 2 * target)
 		wanted = t->store->segment_bytes;
 	if (limit && space->live_bytes > limit + wanted) {
 		limit += tier_pending_bytes(t, st);
@@ -148,17 +172,17 @@ static uint64_t excess(struct tier *t, const struct tier_state *st, const struct
 
 static enum vs_err trim(struct tier *t, const struct tier_state *st, bool *more)
 {
-	uint64_t wanted, evicted = 0, waited_ms = t->waited_ms;
+	uint64_t wanted, evicted = 0, waited_ms = t->cache->waited_ms;
 	struct log_position position;
 	struct store_space space;
 	enum vs_err err;
 
 	log_position_now(t->store->log, &position);
-	t->newest_segment = position.next_segment_id;
-	if (chunk_id_cmp(t->seen_next, st->next))
-		t->waiting_ms = t->futile_until_ms = 0;
-	t->seen_next = st->next;
-	if (tier_now_ms() < t->futile_until_ms)
+	t->cache->newest_segment = position.next_segment_id;
+	if (chunk_id_cmp(t->cache->seen_next, st->next))
+		t->cache->waiting_ms = t->cache->futile_until_ms = 0;
+	t->cache->seen_next = st->next;
+	if (tier_now_ms() < t->cache->futile_until_ms)
 		return VS_OK;
 	err = store_space(t->store, &space);
 	if (err)
@@ -167,31 +191,35 @@ static enum vs_err trim(struct tier *t, const struct tier_state *st, bool *more)
 	if (wanted)
 		err = evict(t, st, wanted, &evicted);
 	if (evicted || (!wanted && tier_now_ms() - waited_ms > t->config.timeout_ms / 2))
-		t->waiting_ms = 0;
+		t->cache->waiting_ms = 0;
 	if (wanted && !evicted)
-		t->futile_until_ms = tier_now_ms() + FUTILE_MS;
+		t->cache->futile_until_ms = tier_now_ms() + FUTILE_MS;
 	*more = evicted > 0;
 	if (err || !evicted)
 		return err;
 	return store_checkpoint(t->store, NULL);
 }
 
-enum vs_err tier_step_cache(struct tier *t, bool *more)
+enum vs_err tier_cache_trim(struct tier *t, struct tier_state *st, bool *more)
 {
-	struct tier_state st;
 	enum vs_err err;
 
-	*more = false;
-	mutex_lock(&t->evict_mutex);
-	err = tier_state_get(t->store, NULL, &st);
-	store_keep_rebuild_space(t->store, st.mode == TIER_ACTIVE);
-	if (!err && st.mode == TIER_ACTIVE)
-		err = trim(t, &st, more);
-	mutex_unlock(&t->evict_mutex);
-	if (!err && st.mode == TIER_DETACHING)
-		err = tier_detach_local(t, &st);
-	/* Not in the bucket step, which may hang in a request. */
-	if (!err && st.mode == TIER_ACTIVE)
-		err = tier_handover_ask(t, &st);
-	return err ? err : tier_name_damage(t);
+	mutex_lock(&t->cache->evict_mutex);
+	err = tier_state_get(t->store, NULL, st);
+	store_keep_rebuild_space(t->store, st->mode == TIER_ACTIVE);
+	if (!err && st->mode == TIER_ACTIVE)
+		err = trim(t, st, more);
+	mutex_unlock(&t->cache->evict_mutex);
+	return err;
+}
+
+enum vs_err tier_cache_evict_chunk(struct tier *t, struct chunk_id id, uint64_t *bytes)
+{
+	enum vs_err err = VS_ERR_NOTSUP;
+
+	mutex_lock(&t->cache->evict_mutex);
+	if (store_tier_active(t->store, NULL))
+		err = store_evict_chunk(t->store, id, bytes);
+	mutex_unlock(&t->cache->evict_mutex);
+	return err;
 }

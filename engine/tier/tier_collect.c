@@ -69,14 +69,20 @@ static enum vs_err drop_key(void *arg, struct bytes key, struct bytes value)
 
 /* --- fence --- */
 
-static bool round_is_due(struct tier *t)
+uint64_t tier_collect_due_ns(struct tier *t)
 {
 	const struct tier_collector *c = &t->collector;
 	uint64_t period_s = t->config.grace_s ? t->config.grace_s : tier_grace_s(t);
 
-	return c->phase == COLLECT_IDLE &&
-	       (!c->round_epoch ||
-		store_mono_ns(t->store) - c->round_mono_ns >= period_s * TIER_NS_PER_S / 2);
+	if (c->phase != COLLECT_IDLE || !c->round_epoch)
+		return 0;
+	return c->round_mono_ns + period_s * TIER_NS_PER_S / 2;
+}
+
+static bool round_is_due(struct tier *t)
+{
+	return t->collector.phase == COLLECT_IDLE &&
+	       store_mono_ns(t->store) >= tier_collect_due_ns(t);
 }
 
 static enum vs_err begin_round(struct tier *t, const struct tier_state *st)
@@ -412,14 +418,9 @@ static enum vs_err forget_tier(struct tier *t, const struct tier_state *st)
 	if (err)
 		return err;
 	t->collector = (struct tier_collector){.phase = COLLECT_IDLE};
-	tier_say(t, TIER_EVENT_INFO, "%s is no longer used; %s", st->address.url,
+	tier_log(t, TIER_EVENT_INFO, "%s is no longer used; %s", st->address.url,
 		 shared || failing ? "objects may remain in it" : "its packs were deleted");
 	return VS_OK;
-}
-
-bool tier_collect_is_due(struct tier *t)
-{
-	return t->collector.phase != COLLECT_IDLE || round_is_due(t);
 }
 
 enum vs_err tier_collect(struct tier *t, const struct tier_state *st, bool *more)

@@ -61,7 +61,7 @@ enum vs_err tier_detach_local(struct tier *t, const struct tier_state *st)
 	if (err == VS_ERR_COND || t->stop)
 		return err;
 	if (err) {
-		tier_say(t, TIER_EVENT_ERROR, "cannot detach the tier: %s", vs_err_text(err));
+		tier_log(t, TIER_EVENT_ERROR, "cannot detach the tier: %s", vs_err_text(err));
 		return set_mode(t, st, TIER_ACTIVE);
 	}
 	txn_init(&txn);

@@ -59,7 +59,7 @@ static void store_range(struct tier *t, const struct slot *s)
 {
 	const uint8_t *data = s->data;
 
-	if (!tier_cache_has_room(t))
+	if (!tier_cache_has_space(t))
 		return;
 	/* A chunk that cannot be cached is downloaded again when it is needed. */
 	for (uint32_t i = 0; i < s->range.count; data += s->range.entry[i++].len)
@@ -372,7 +372,7 @@ enum vs_err tier_download(void *tier, const struct chunk_request *r)
 			(void)bucket_note(t, TIER_READING, VS_ERR_TIMEOUT, "a download timed out");
 	}
 	if (err == VS_ERR_CORRUPT_CHUNK && !r->pin)
-		tier_note_damage(t, r->id);
+		tier_damage_add(t, r->id);
 	return err;
 }
 
@@ -392,6 +392,19 @@ enum vs_err tier_load(struct tier *t, struct chunk_id id, void *buf, uint32_t le
 	if (!err || err == VS_ERR_TIER_DOWN || err == VS_ERR_TIER_REFUSED)
 		return err;
 	return store_chunk_read(t->store, id.index, id.data_off, 0, buf, len);
+}
+
+enum vs_err tier_fetch(struct tier *t, struct chunk_id id, uint32_t len)
+{
+	uint8_t *buf = malloc(len);
+	enum vs_err err = buf ? tier_load(t, id, buf, len) : VS_ERR_NOMEM;
+
+	if (!err)
+		err = tier_cache_make_space(t, len);
+	if (!err)
+		err = store_cache_chunk(t->store, id, bytes_of(buf, len));
+	free(buf);
+	return err == VS_ERR_NOENT ? VS_OK : err;
 }
 
 /* --- life cycle --- */

@@ -156,7 +156,7 @@ static enum vs_err warm_chunk(struct visit *v, struct chunk_id id)
 	if (err)
 		return err;
 	if (c.place.segment) {
-		v->t->store->tier->used(v->t, c.place.segment);
+		tier_cache_touch(v->t, c.place.segment);
 		return VS_OK;
 	}
 	v->bytes += c.len;
@@ -165,13 +165,7 @@ static enum vs_err warm_chunk(struct visit *v, struct chunk_id id)
 
 static enum vs_err evict_chunk(struct visit *v, struct chunk_id id)
 {
-	enum vs_err err = VS_ERR_NOTSUP;
-
-	mutex_lock(&v->t->evict_mutex);
-	if (store_tier_active(v->t->store, NULL))
-		err = store_evict_chunk(v->t->store, id, &v->bytes);
-	mutex_unlock(&v->t->evict_mutex);
-	return err;
+	return tier_cache_evict_chunk(v->t, id, &v->bytes);
 }
 
 enum vs_err tier_warm(struct tier *t, uint64_t object, const struct vs_progress *p, uint64_t *bytes)

@@ -40,7 +40,7 @@ static void transfer_if_answered(struct tier *t)
 		t->handover.rest_until_ns = store_mono_ns(t->store) + UINT64_C(1000000) *
 									      REST_TIMEOUTS *
 									      t->config.timeout_ms;
-		tier_say(t, TIER_EVENT_INFO, "node %u now leads, because it can reach the bucket",
+		tier_log(t, TIER_EVENT_INFO, "node %u now leads, because it can reach the bucket",
 			 ids[i]);
 		return;
 	}

@@ -1,8 +1,9 @@
 /*
- * tier_int: what the files of the tier share.
+ * tier_int: what the files of the tier share.  Each file calls only those declared before it here;
+ * the commands (tier_files.c, tier_scrub.c, tier_rebuild.c) and tier.c come last.
  *
- * Locks: `evict_mutex` is taken before those of the store.  `mutex` is a leaf, and is not held
- * across I/O.
+ * Locks: the cache's eviction mutex is taken before those of the store.  All other mutexes are
+ * leaves, and are not held across I/O.
  */
 #ifndef VS_ENGINE_TIER_INT_H
 #define VS_ENGINE_TIER_INT_H
@@ -14,8 +15,6 @@
 #define TIER_NS_PER_S UINT64_C(1000000000)
 #define TIER_POLL_MS 20u
 #define TIER_PROBE_MS 30000u
-#define TIER_DAMAGED_MAX 256u
-#define TIER_USE_SLOTS 65536u
 
 /* Failures are tracked by kind, since a bucket may allow reading and refuse writing. */
 enum tier_activity {
@@ -27,20 +26,9 @@ enum tier_activity {
 	TIER_ACTIVITIES
 };
 
-struct tier_failure {
-	uint32_t count; /* in a row */
-	char why[OBJSTORE_WHY_MAX];
-};
-
-struct tier_client {
-	struct tier_client *older;
-	uint64_t id;
-	struct objstore *objstore;
-};
-
 enum collect_phase { COLLECT_IDLE, COLLECT_DELETE, COLLECT_LIST, COLLECT_SCAN };
 
-/* All zero when a node becomes the leader. */
+/* What the leader's fences, uploads and rounds share.  All zero when a node becomes the leader. */
 struct tier_collector {
 	enum collect_phase phase;
 	uint64_t epoch, marker;              /* of the last fence */
@@ -72,62 +60,76 @@ struct tier {
 	struct store *store;
 	struct tier_config config;
 	struct tier_group group;
-	struct downloads *downloads;
 	pthread_t thread[2];
 	uint32_t threads;
 	atomic_bool stop, read_only;
-	atomic_bool attached;        /* a tier was seen: do not attach again after a detach */
-	atomic_bool versioned;       /* as in struct objstore */
-	atomic_bool hurry;           /* upload even a partly filled pack */
-	atomic_bool pressure;        /* a writer waits for space */
-	_Atomic uint64_t waiting_ms; /* since when writers have seen no progress; 0: none waits */
-	_Atomic uint64_t waited_ms;  /* when a writer last waited */
-	_Atomic uint64_t stamp;      /* of the data directory; 0: not read yet */
+	struct mutex mutex; /* for waiting on `stopping` */
+	struct cond stopping;
+
+	/* Each is private to its file. */
+	struct tier_damage *damage;
+	struct tier_bucket *bucket;
+	struct tier_cache *cache;
+	struct downloads *downloads;
+
+	atomic_bool attached;   /* a tier was seen: do not attach again after a detach */
+	atomic_bool hurry;      /* upload even a partly filled pack */
+	_Atomic uint64_t stamp; /* of the data directory; 0: not read yet */
 	_Atomic uint64_t
 		following_ns; /* since when this node, with a new stamp, has had a leader */
 	_Atomic uint64_t marked_epoch; /* the last whose marker this node has written */
-	_Atomic uint64_t requests, failures, uploaded_bytes, downloaded_bytes;
 	_Atomic uint64_t pending_bytes, pending_until_ms;
-
-	/* When each segment was last read, measured in segment ids. */
-	_Atomic uint64_t newest_segment, used[TIER_USE_SLOTS];
-	struct mutex evict_mutex; /* from checking the mode to the end of an eviction */
-
-	struct mutex mutex;
-	struct cond stopping;
-	struct tier_client *client GUARDED_BY(mutex);
-	struct tier_failure failure[TIER_ACTIVITIES] GUARDED_BY(mutex);
-	struct object_chunk damaged[TIER_DAMAGED_MAX] GUARDED_BY(mutex);
-	uint32_t damaged_count GUARDED_BY(mutex), damaged_named GUARDED_BY(mutex);
-
 	struct tier_handover handover;
+
 	/* Owned by the bucket step. */
 	struct tier_collector collector;
 	uint64_t partial_since_ns, probed_ms;
 	uint64_t saved_address; /* a hash of what its file holds */
-	/* Owned by the cache step. */
-	struct chunk_id seen_next;
-	uint64_t futile_until_ms;
 };
 
-/* --- tier.c --- */
+/* --- tier_base.c --- */
 
 uint64_t tier_now_ms(void);
 /* False if the tier is stopping. */
 bool tier_sleep(struct tier *t, uint32_t ms);
 bool tier_interrupted(const struct tier *t);
 uint64_t tier_random(struct tier *t); /* never 0 */
-void tier_say(struct tier *t, enum tier_event kind, const char *format, ...)
+void tier_log(struct tier *t, enum tier_event kind, const char *format, ...)
 	__attribute__((format(printf, 3, 4)));
 /* Commit txn durably if the state is still old, and free it.  next may be NULL.  VS_ERR_COND. */
 enum vs_err VS_MUST_USE tier_commit(struct tier *t, struct txn *txn, const struct tier_state *old,
 				    const struct tier_state *next);
 enum vs_err VS_MUST_USE tier_change(struct tier *t, const struct tier_state *old,
 				    const struct tier_state *next);
+
+/* --- tier_chunks.c --- */
+
+/* Call each for the chunks from `from` on, as store_walk does. */
+typedef enum vs_err tier_chunk_fn(void *arg, struct chunk_id id, const struct chunk_record *c);
+enum vs_err VS_MUST_USE tier_walk_chunks(struct tier *t, struct chunk_id from, tier_chunk_fn *each,
+					 void *arg);
+/* Whether a chunk has neither a local copy nor an entry in the index. */
+bool tier_is_unindexed(struct tier *t, struct chunk_id id, const struct chunk_record *c);
+uint64_t tier_pending_bytes(struct tier *t, const struct tier_state *st);
 uint64_t tier_remote_bytes(struct tier *t);
+
+/* --- tier_damage.c: a bounded list of the chunks that could not be read from their packs --- */
+
+struct tier_damage *tier_damage_new(void);
+void tier_damage_free(struct tier_damage *d);
+void tier_damage_add(struct tier *t, struct chunk_id id);
+void tier_damage_replace(struct tier *t, const struct object_chunk *chunks, uint32_t count);
+uint32_t tier_damage_count(struct tier *t);
+/* Log the files that newly damaged chunks belong to. */
+enum vs_err VS_MUST_USE tier_damage_log_files(struct tier *t);
 
 /* --- tier_bucket.c: requests, counted and reported; errors as in objstore.h --- */
 
+struct tier_bucket *bucket_new(void);
+void bucket_free(struct tier_bucket *b);
+/* Set the counts of requests, failures and transferred bytes in *out. */
+void bucket_counters(struct tier *t, struct tier_status *out);
+bool bucket_is_versioned(struct tier *t);
 enum vs_err VS_MUST_USE bucket_put(struct tier *t, const char *name, struct bytes data);
 enum vs_err VS_MUST_USE bucket_get(struct tier *t, const struct pack_id *id, uint32_t off,
 				   void *buf, uint32_t len);
@@ -135,19 +137,51 @@ enum vs_err VS_MUST_USE bucket_remove(struct tier *t, const char *name);
 /* One page of "packs" or "owners". */
 enum vs_err VS_MUST_USE bucket_list(struct tier *t, const char *folder,
 				    struct objstore_listing *listing);
-/* After attempt number *attempts failed with err: back off and return true to try again. */
-bool bucket_retry(struct tier *t, enum vs_err err, uint32_t *attempts);
 uint32_t bucket_backoff_ms(struct tier *t, uint32_t failures);
 enum vs_err bucket_note(struct tier *t, enum tier_activity activity, enum vs_err err,
 			const char *why);
-bool bucket_is_wrong(struct tier *t);
 /* Whether the last request of a kind that uploads need has failed. */
 bool bucket_hinders_uploads(struct tier *t);
 /* Whether requests keep failing; why may be NULL. */
 bool bucket_failing(struct tier *t, char *why);
 
+/* --- tier_cache.c --- */
+
+struct tier_cache *tier_cache_new(void);
+void tier_cache_free(struct tier_cache *c);
+/* These two are for struct store_tier_ops. */
+void tier_cache_touch(void *tier, uint64_t segment);
+bool tier_wait_for_space(void *tier);
+bool tier_stalled(struct tier *t);
+/* How much data the cache may hold, and whether a download can be stored right now. */
+uint64_t tier_cache_capacity(struct tier *t);
+bool tier_cache_has_space(struct tier *t);
+/* Wait until len bytes can be stored.  VS_ERR_NOSPC. */
+enum vs_err VS_MUST_USE tier_cache_make_space(struct tier *t, uint32_t len);
+/* Read the tier's state into *st.  If it is active, evict what exceeds the limits. */
+enum vs_err VS_MUST_USE tier_cache_trim(struct tier *t, struct tier_state *st, bool *more);
+/* Adds to *bytes.  VS_ERR_NOTSUP: the tier is not active. */
+enum vs_err VS_MUST_USE tier_cache_evict_chunk(struct tier *t, struct chunk_id id, uint64_t *bytes);
+
+/* --- tier_download.c --- */
+
+enum vs_err VS_MUST_USE downloads_new(struct tier *t);
+void downloads_join(struct downloads *d);
+void downloads_free(struct downloads *d);
+/* Wait for downloads that are being stored, and forget the rest. */
+void downloads_drop(struct downloads *d);
+enum vs_err VS_MUST_USE tier_download(void *tier, const struct chunk_request *r);
+/* A whole chunk from wherever it is, without caching it. */
+enum vs_err VS_MUST_USE tier_load(struct tier *t, struct chunk_id id, void *buf, uint32_t len);
+/* Download a chunk to the local disk.  VS_OK if it has been deleted. */
+enum vs_err VS_MUST_USE tier_fetch(struct tier *t, struct chunk_id id, uint32_t len);
+
 /* --- tier_local.c --- */
 
+void tier_txn_copy(struct txn *txn, const struct tier_state *st);
+/* If a record cannot be read, these give the answer that keeps the packs. */
+bool tier_is_copy(struct tier *t);
+bool tier_is_shared(struct tier *t, const struct tier_state *st);
 /* Record this node's stamp.  A leader with a changed one marks the store as a copy. */
 enum vs_err VS_MUST_USE tier_check_stamp(struct tier *t, const struct tier_state *st);
 /* Write or remove the file with the tier's address, if it has changed. */
@@ -160,22 +194,14 @@ enum vs_err VS_MUST_USE tier_address_load(struct env *env, struct tier_state *ou
 /* List the markers.  *changed: they call for a fence. */
 enum vs_err VS_MUST_USE tier_probe(struct tier *t, const struct tier_state *st, bool *changed);
 enum vs_err VS_MUST_USE tier_fence(struct tier *t, const struct tier_state *st);
-void tier_txn_copy(struct txn *txn, const struct tier_state *st);
-/* If a record cannot be read, these give the answer that keeps the packs. */
-bool tier_is_copy(struct tier *t);
-bool tier_is_shared(struct tier *t, const struct tier_state *st);
+/* If its record cannot be read, this gives the answer that keeps the packs. */
 uint64_t tier_grace_s(struct tier *t);
 
 /* --- tier_upload.c --- */
 
-/* Call each for the chunks from `from` on, as store_walk does. */
-typedef enum vs_err tier_chunk_fn(void *arg, struct chunk_id id, const struct chunk_record *c);
-enum vs_err VS_MUST_USE tier_walk_chunks(struct tier *t, struct chunk_id from, tier_chunk_fn *each,
-					 void *arg);
-/* Whether a chunk has neither a local copy nor an entry in the index. */
-bool tier_is_unindexed(struct tier *t, struct chunk_id id, const struct chunk_record *c);
-uint64_t tier_pending_bytes(struct tier *t, const struct tier_state *st);
-enum vs_err VS_MUST_USE tier_upload(struct tier *t, const struct tier_state *st, bool *more);
+/* Upload a bounded number of packs, and fewer once the monotonic time yield_ns has come. */
+enum vs_err VS_MUST_USE tier_upload(struct tier *t, const struct tier_state *st, uint64_t yield_ns,
+				    bool *more);
 /* Whether a pack is worth merging with its neighbours. */
 bool tier_pack_is_small(const struct tier *t, const struct pack *p);
 /* Replace consecutive packs, which fit into one, by one with only their live chunks.  VS_ERR_COND,
@@ -184,29 +210,9 @@ enum vs_err VS_MUST_USE tier_repack(struct tier *t, const struct pack *old, uint
 
 /* --- tier_collect.c --- */
 
-bool tier_collect_is_due(struct tier *t);
+/* The monotonic time from which the collector has work. */
+uint64_t tier_collect_due_ns(struct tier *t);
 enum vs_err VS_MUST_USE tier_collect(struct tier *t, const struct tier_state *st, bool *more);
-
-/* --- tier_download.c --- */
-
-enum vs_err VS_MUST_USE downloads_new(struct tier *t);
-void downloads_join(struct downloads *d);
-void downloads_free(struct downloads *d);
-/* Wait for downloads that are being stored, and forget the rest. */
-void downloads_drop(struct downloads *d);
-enum vs_err VS_MUST_USE tier_download(void *tier, const struct chunk_request *r);
-/* A whole chunk from wherever it is, without caching it. */
-enum vs_err VS_MUST_USE tier_load(struct tier *t, struct chunk_id id, void *buf, uint32_t len);
-
-/* --- tier_cache.c --- */
-
-bool tier_wait_for_space(void *tier);
-bool tier_stalled(struct tier *t);
-/* How much data the cache may hold, and whether a download can be stored right now. */
-uint64_t tier_cache_capacity(struct tier *t);
-bool tier_cache_has_room(struct tier *t);
-/* Download a chunk to the local disk.  VS_OK if it has been deleted. */
-enum vs_err VS_MUST_USE tier_fetch(struct tier *t, struct chunk_id id, uint32_t len);
 
 /* --- tier_detach.c: the part of every node, and that of the leader --- */
 
@@ -217,11 +223,5 @@ enum vs_err VS_MUST_USE tier_detach_finish(struct tier *t, const struct tier_sta
 
 enum vs_err VS_MUST_USE tier_handover_ask(struct tier *t, const struct tier_state *st);
 enum vs_err VS_MUST_USE tier_handover_answer(struct tier *t, const struct tier_state *st);
-
-/* --- tier_scrub.c --- */
-
-void tier_note_damage(struct tier *t, struct chunk_id id);
-/* Log the files that newly damaged chunks belong to. */
-enum vs_err VS_MUST_USE tier_name_damage(struct tier *t);
 
 #endif

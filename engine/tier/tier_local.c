@@ -1,5 +1,5 @@
 /*
- * The tier's two files in the data directory.
+ * The tier's two files in the data directory, and the mark of a copied store.
  *
  *   veristore.tier-stamp  empty.  No file copy keeps its change time, which the store records for
  *                         each node.  A leader with another stamp marks the store as a copy.
@@ -12,6 +12,23 @@
 #define ADDRESS_FILE "veristore.tier"
 #define NEW_FILE ADDRESS_FILE ".new"
 #define FOLLOW_NS (3 * TIER_NS_PER_S)
+
+bool tier_is_copy(struct tier *t)
+{
+	uint64_t epoch;
+
+	return tier_number_get(t->store, TIER_COPY, 0, &epoch) != VS_ERR_NOENT;
+}
+
+bool tier_is_shared(struct tier *t, const struct tier_state *st)
+{
+	return st->rival || tier_is_copy(t);
+}
+
+void tier_txn_copy(struct txn *txn, const struct tier_state *st)
+{
+	tier_number_put(txn, TIER_COPY, 0, st->epoch + 1);
+}
 
 static enum vs_err read_stamp(struct env *env, uint64_t *stamp)
 {

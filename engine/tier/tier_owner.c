@@ -141,23 +141,6 @@ enum vs_err tier_probe(struct tier *t, const struct tier_state *st, bool *change
 	return err;
 }
 
-bool tier_is_copy(struct tier *t)
-{
-	uint64_t epoch;
-
-	return tier_number_get(t->store, TIER_COPY, 0, &epoch) != VS_ERR_NOENT;
-}
-
-bool tier_is_shared(struct tier *t, const struct tier_state *st)
-{
-	return st->rival || tier_is_copy(t);
-}
-
-void tier_txn_copy(struct txn *txn, const struct tier_state *st)
-{
-	tier_number_put(txn, TIER_COPY, 0, st->epoch + 1);
-}
-
 /* --- the grace period --- */
 
 uint64_t tier_grace_s(struct tier *t)
@@ -343,6 +326,6 @@ enum vs_err tier_take_over(struct tier *t)
 		err = take_over_once(t, &more);
 	while (!t->stop && (err == VS_ERR_COND || (!err && more)));
 	if (!err)
-		tier_say(t, TIER_EVENT_INFO, "this store has taken over the packs in its bucket");
+		tier_log(t, TIER_EVENT_INFO, "this store has taken over the packs in its bucket");
 	return err;
 }

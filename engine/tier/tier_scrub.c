@@ -1,4 +1,4 @@
-/* Verifying packs, and naming the files that damaged ones affect. */
+/* Verifying packs, and uploading damaged ones again. */
 #include "engine/tier/tier_int.h"
 
 #include <stdio.h>
@@ -16,36 +16,6 @@ struct scrub {
 	uint32_t bad_count;
 	bool missing;
 };
-
-void tier_note_damage(struct tier *t, struct chunk_id id)
-{
-	bool known = false;
-
-	mutex_lock(&t->mutex);
-	for (uint32_t i = 0; i < t->damaged_count; i++)
-		known |= t->damaged[i].index == id.index && t->damaged[i].data_off == id.data_off;
-	if (!known && t->damaged_count < TIER_DAMAGED_MAX)
-		t->damaged[t->damaged_count++] = (struct object_chunk){id.index, id.data_off};
-	mutex_unlock(&t->mutex);
-}
-
-static void log_path(void *t, const char *path)
-{
-	tier_say(t, TIER_EVENT_DAMAGE, "a missing or altered pack holds data of /%s", path);
-}
-
-enum vs_err tier_name_damage(struct tier *t)
-{
-	struct object_chunk chunks[TIER_DAMAGED_MAX];
-	uint32_t count;
-
-	mutex_lock(&t->mutex);
-	count = t->damaged_count - t->damaged_named;
-	memcpy(chunks, t->damaged + t->damaged_named, count * sizeof *chunks);
-	t->damaged_named = t->damaged_count;
-	mutex_unlock(&t->mutex);
-	return count ? object_names(t->store, NULL, chunks, count, log_path, t) : VS_OK;
-}
 
 /* Put the live chunks that do not verify behind c->bad_count, and count them in *bad. */
 static enum vs_err compare(struct scrub *c, bool present, uint32_t *bad)
@@ -133,11 +103,7 @@ static void publish(const struct scrub *c)
 	struct tier *t = c->t;
 	struct tier_state st, next;
 
-	mutex_lock(&t->mutex);
-	t->damaged_count = c->bad_count < TIER_DAMAGED_MAX ? c->bad_count : TIER_DAMAGED_MAX;
-	t->damaged_named = 0;
-	memcpy(t->damaged, c->bad, t->damaged_count * sizeof *c->bad);
-	mutex_unlock(&t->mutex);
+	tier_damage_replace(t, c->bad, c->bad_count);
 	if (c->missing || t->read_only || tier_state_get(t->store, NULL, &st) || !st.missing)
 		return;
 	next = st;

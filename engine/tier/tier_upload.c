@@ -12,8 +12,6 @@
 
 #define PARALLEL 4u
 #define PARTIAL_NS (5 * TIER_NS_PER_S) /* how long data waits for its pack to fill */
-#define RECOUNT_FACTOR 20u             /* counting takes at most this fraction of the time */
-#define RECOUNT_FREE_MS 20u
 
 struct upload {
 	struct tier *t;
@@ -26,56 +24,6 @@ struct upload {
 	pthread_t thread;
 	enum vs_err err;
 };
-
-struct chunk_walk {
-	tier_chunk_fn *each;
-	void *arg;
-};
-
-static enum vs_err decode_chunk(void *arg, struct bytes key, struct bytes value)
-{
-	const struct chunk_walk *w = arg;
-	struct chunk_record c;
-
-	if (key.len != 13 || chunk_decode(value, &c))
-		return VS_ERR_CORRUPT_VALUE;
-	return w->each(w->arg, (struct chunk_id){key_id(key), get_be32(key_name(key).p)}, &c);
-}
-
-enum vs_err tier_walk_chunks(struct tier *t, struct chunk_id from, tier_chunk_fn *each, void *arg)
-{
-	struct chunk_walk w = {each, arg};
-	struct key prefix, first;
-
-	key_kind(&prefix, KEY_CHUNK);
-	key_chunk(&first, from.index, from.data_off);
-	return store_walk(t->store, NULL, &prefix, &first, decode_chunk, &w);
-}
-
-bool tier_is_unindexed(struct tier *t, struct chunk_id id, const struct chunk_record *c)
-{
-	return !c->place.segment && !store_tier_has(t->store, NULL, id);
-}
-
-static enum vs_err add_length(void *sum, struct chunk_id id, const struct chunk_record *c)
-{
-	(void)id;
-	*(uint64_t *)sum += c->len;
-	return VS_OK;
-}
-
-uint64_t tier_pending_bytes(struct tier *t, const struct tier_state *st)
-{
-	uint64_t start = tier_now_ms(), sum = 0, took;
-
-	if (start < t->pending_until_ms || tier_walk_chunks(t, st->next, add_length, &sum))
-		return t->pending_bytes;
-	took = tier_now_ms() - start;
-	t->pending_bytes = sum;
-	if (took > RECOUNT_FREE_MS)
-		t->pending_until_ms = start + took * RECOUNT_FACTOR;
-	return sum;
-}
 
 /* Read the planned chunks into data, and drop those from the pack that are gone. */
 static enum vs_err fill(struct upload *u, uint8_t *data)
@@ -183,13 +131,13 @@ static enum vs_err begin(struct tier *t, const struct tier_state *st, struct chu
 }
 
 /* The collector runs on the same thread, and must have its turn. */
-static bool may_go_on(struct tier *t, uint32_t begun)
+static bool may_go_on(struct tier *t, uint32_t begun, uint64_t yield_ns)
 {
-	return begun < PARALLEL || (begun < 8 * PARALLEL && !tier_collect_is_due(t));
+	return begun < PARALLEL || (begun < 8 * PARALLEL && store_mono_ns(t->store) < yield_ns);
 }
 
 /* Packs are sent in parallel and recorded in order. */
-enum vs_err tier_upload(struct tier *t, const struct tier_state *st, bool *more)
+enum vs_err tier_upload(struct tier *t, const struct tier_state *st, uint64_t yield_ns, bool *more)
 {
 	struct upload *ring = malloc(PARALLEL * sizeof *ring), *u;
 	struct chunk_id from = st->next;
@@ -197,7 +145,7 @@ enum vs_err tier_upload(struct tier *t, const struct tier_state *st, bool *more)
 	enum vs_err err = ring ? VS_OK : VS_ERR_NOMEM;
 
 	for (;;) {
-		while (!err && begun - ended < PARALLEL && may_go_on(t, begun)) {
+		while (!err && begun - ended < PARALLEL && may_go_on(t, begun, yield_ns)) {
 			u = &ring[begun % PARALLEL];
 			err = begin(t, st, from, !begun, u);
 			from = err ? from : u->to;
