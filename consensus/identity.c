@@ -8,7 +8,6 @@
 #define RECORD_COPIES 2u
 #define CRC_OFF (RECORD_LEN - 4u)
 #define V1_CRC_OFF 32u
-#define NEW_FILE IDENTITY_FILE ".new"
 /* Starts that a restored directory skips.  Even, so that the stamp files still alternate. */
 #define SKIPPED_STARTS 1024u
 
@@ -128,23 +127,12 @@ enum vs_err identity_write(struct env *env, struct identity *id)
 {
 	uint8_t buf[RECORD_LEN] = {0};
 	struct iovec copies[RECORD_COPIES] = {{buf, sizeof buf}, {buf, sizeof buf}};
-	struct env_file *f;
-	enum vs_err err;
 
 	vs_assert(id->node);
 	while (!id->store)
 		env->ops->random(env, &id->store, sizeof id->store);
 	encode(id, buf);
-	err = env->ops->open(env, NEW_FILE, ENV_WRITE | ENV_CREATE, &f);
-	if (err)
-		return err;
-	err = env->ops->pwritev(f, copies, RECORD_COPIES, 0);
-	if (!err)
-		err = env->ops->sync(f);
-	env->ops->close(f);
-	if (!err)
-		err = env->ops->rename(env, NEW_FILE, IDENTITY_FILE);
-	return err ? err : env->ops->dir_sync(env, "");
+	return env_replace_file(env, IDENTITY_FILE, copies, RECORD_COPIES);
 }
 
 bool identity_is_standalone(const struct identity *id)

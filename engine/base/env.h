@@ -126,4 +126,12 @@ static inline enum vs_err VS_MUST_USE env_pwrite(struct env *e, struct env_file 
 	return e->ops->pwritev(f, &iov, 1, off);
 }
 
+/*
+ * Replace the file `name` in the top directory with iov[0..n-1], durably.  After an error or a
+ * crash it has either its old or its new contents, and NAME.new may remain.  Calls for one name
+ * must not overlap.  VS_ERR_NOSPC, _IO_*, and the errors of open.
+ */
+enum vs_err VS_MUST_USE env_replace_file(struct env *e, const char *name, const struct iovec *iov,
+					 int n);
+
 #endif

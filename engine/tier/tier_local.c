@@ -10,7 +10,6 @@
 
 #define STAMP_FILE "veristore.tier-stamp"
 #define ADDRESS_FILE "veristore.tier"
-#define NEW_FILE ADDRESS_FILE ".new"
 #define FOLLOW_NS (3 * TIER_NS_PER_S)
 
 bool tier_is_copy(struct tier *t)
@@ -118,21 +117,8 @@ enum vs_err tier_address_load(struct env *env, struct tier_state *out)
 
 static enum vs_err write_address(struct env *env, uint8_t *buf, size_t len)
 {
-	struct env_file *f;
-	enum vs_err err = env->ops->open(env, NEW_FILE, ENV_WRITE | ENV_CREATE, &f);
-
-	if (err)
-		return err;
 	put_le32(buf + len, checksum_crc32c(buf, len));
-	err = env->ops->truncate(f, 0);
-	if (!err)
-		err = env_pwrite(env, f, buf, len + 4, 0);
-	if (!err)
-		err = env->ops->sync(f);
-	env->ops->close(f);
-	if (!err)
-		err = env->ops->rename(env, NEW_FILE, ADDRESS_FILE);
-	return err ? err : env->ops->dir_sync(env, "");
+	return env_replace_file(env, ADDRESS_FILE, &(struct iovec){buf, len + 4}, 1);
 }
 
 enum vs_err tier_address_save(struct tier *t, const struct tier_state *st)

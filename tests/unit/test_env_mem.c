@@ -584,6 +584,34 @@ static void garbled_reads(void **state)
 	e->ops->close(f);
 }
 
+/* The power fails at each call of env_replace_file in turn, and finally at none. */
+static void replaced_file_is_old_or_new(void **state)
+{
+	char text[] = "new";
+	enum vs_err err = VS_ERR_IO_WRITE;
+
+	(void)state;
+	for (uint64_t k = 1; err; k++) {
+		struct env_file *f;
+		char got[B];
+		size_t len;
+
+		e->ops->close(old_file("a", 1));
+		e->ops->close(old_file("a.new", 2)); /* left by an earlier attempt */
+		env_mem_fail_at(m, k, ENV_MEM_FAIL_POWER);
+		err = env_replace_file(e, "a", &(struct iovec){text, sizeof text}, 1);
+		env_mem_crash(m, ENV_MEM_TORN, k);
+		env_mem_fail_at(m, 0, ENV_MEM_FAIL_NONE);
+		f = open_rw("a");
+		assert_int_equal(e->ops->pread(f, got, sizeof got, 0, &len), VS_OK);
+		e->ops->close(f);
+		if (err && len == B)
+			assert_int_equal(got[0], 'o');
+		else
+			assert_true(len == sizeof text && !strcmp(got, text));
+	}
+}
+
 int main(void)
 {
 #define T(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
@@ -598,6 +626,7 @@ int main(void)
 		T(names_survive_as_a_prefix),
 		T(dir_sync_makes_its_names_durable),
 		T(rename_is_old_or_new),
+		T(replaced_file_is_old_or_new),
 		T(unlinked_open_file_stays_readable),
 		T(failed_sync_drops_the_dirty_blocks),
 		T(faults_hit_the_kth_call),
