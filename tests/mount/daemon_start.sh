@@ -84,7 +84,22 @@ fi
 # --- log files
 refused "log file" "$DATA" "$MNT" -o "log=$T/no/such/dir/log"
 refused "is inside the mount point" "$DATA" "$MNT" -o "log=$MNT/log"
-refused "belongs to the store" "$DATA" "$MNT" -o "log=$DATA/super"
+# The names are collected, not listed here, so that a new file of the store fails this test
+# until the daemon protects it.
+store_names()
+{
+	ls "$DATA"
+	sed -n '/^## The data directory/,/^## /s/^| [^[:alpha:]]\([^|]*\) |.*/\1/p' "$SRC/docs/formats.md" |
+		grep -oE '[a-z][a-z0-9.-]{2,}'
+	grep -rhoE --include='*.[ch]' '"veristore\.[a-z0-9.-]+"' "$SRC"/{engine,consensus,fs,tools} |
+		tr -d '"'
+	echo veristore.node.new veristore.tier.new log/00000001
+}
+names=$(store_names | grep -vxE 'veristore\.log.*' | sort -u)
+grep -qx building <<<"$names" || fail "the table of files in docs/formats.md was not found"
+for name in $names; do
+	refused "belongs to the store" "$DATA" "$MNT" -o "log=$DATA/$name"
+done
 refused "one of the TLS files" "$DATA" "$MNT" \
 	-o "node=1,cluster=1@localhost:1,tls-cert=c,tls-ca=a,tls-key=$T/plain,log=$T/plain"
 refused "needs -f" "$DATA" "$MNT" -o log=stderr

@@ -29,13 +29,25 @@ static enum vs_err check_fuse(const struct config *c, const char *mountpoint, ch
 	return VS_OK;
 }
 
+/* tests/mount/daemon_start.sh compares this list with docs/formats.md and with the sources. */
 static bool is_store_file(const char *path, const char *data_dir)
 {
-	static const char *const patterns[] = {"/*/*",          "/super",
-					       "/tree",         "/log",
-					       "/lock",         "/segments.*",
-					       "/admin.sock",   "/veristore.node*",
-					       "/veristore.pid"};
+	static const char *const patterns[] = {"/*/*",
+					       "/super",
+					       "/tree",
+					       "/log",
+					       "/lock",
+					       "/segments.*",
+					       "/creating",
+					       "/building",
+					       "/incoming",
+					       "/incoming.log",
+					       "/admin.sock",
+					       "/veristore.pid",
+					       "/veristore.fsck",
+					       "/veristore.node*",
+					       "/veristore.stamp[01]",
+					       "/veristore.tier*"};
 
 	for (size_t i = 0; i < sizeof patterns / sizeof *patterns; i++)
 		if (mountinfo_below(path, data_dir) &&
@@ -60,10 +72,10 @@ static enum vs_err check_log_file(const struct config_cluster *c, const struct m
 	bool exists = !stat(path, &st);
 
 	snprintf(copy, sizeof copy, "%s", path);
-	if (exists && S_ISDIR(st.st_mode))
-		return config_error(why, "log file %.256s: is a directory", path);
 	if (is_store_file(path, place->data_dir))
 		return config_error(why, "log file %.256s: that name belongs to the store", path);
+	if (exists && S_ISDIR(st.st_mode))
+		return config_error(why, "log file %.256s: is a directory", path);
 	if (exists &&
 	    (is_same_file(&st, c->cert) || is_same_file(&st, c->key) || is_same_file(&st, c->ca)))
 		return config_error(why, "log file %.256s: is one of the TLS files", path);
