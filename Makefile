@@ -56,7 +56,7 @@ objs = $(patsubst %.c,$(OBJ)/%.o,$(1))
 progs = $(patsubst %.c,$(B)/%,$(wildcard $(1)))
 
 SRC_base := $(wildcard engine/base/*.c)
-SRC_engine := $(filter-out $(SRC_base),$(wildcard engine/*/*.c))
+SRC_engine := $(filter-out $(SRC_base),$(wildcard engine/*/*.c engine/store/*/*.c))
 SRC_consensus := $(wildcard consensus/*.c consensus/*/*.c)
 SRC_fs := $(if $(FUSE_LIBS),$(wildcard fs/*/*.c))
 SRC_tools := $(filter-out %/main.c,$(wildcard tools/*/*.c))
@@ -86,7 +86,8 @@ COOP_CALLS := $(addprefix pthread_,create join self mutex_init mutex_destroy mut
 LOW := $(B)/libconsensus.a $(B)/libengine.a $(B)/libbase.a
 TEST := $(B)/libsim.a $(B)/libtest.a
 
-ALL_SRC := $(wildcard consensus/*.[ch] $(addsuffix /*/*.[ch],engine consensus fs tools tests))
+ALL_SRC := $(wildcard engine/store/*/*.[ch] consensus/*.[ch] \
+	$(addsuffix /*/*.[ch],engine consensus fs tools tests))
 
 # --- building
 
@@ -162,7 +163,7 @@ $(FUZZERS): $(B)/%: $(OBJ)/%.o $(OBJ)/tests/lib/fuzz_main.o $(TEST) $(B)/libfs.a
 endif
 	$(link) $(FUSE_LIBS) $(LIBS)
 
--include $(wildcard $(foreach d,$(OBJ) build/lint,$(d)/*/*.d $(d)/*/*/*.d))
+-include $(wildcard $(foreach d,$(OBJ) build/lint,$(d)/*/*.d $(d)/*/*/*.d $(d)/*/*/*/*.d))
 
 # --- using
 

@@ -13,8 +13,10 @@ self=$(cd "$(dirname "$0")" && pwd)/$(basename "$0")
 cd "${TIDY_ROOT:-$(dirname "$self")/..}" || exit 2
 
 # A folder includes only folders listed before it.  A comma joins folders of equal rank.
-FOLDERS='engine/base engine/log engine/tree engine/store engine/object engine/snapshot
-	engine/transfer engine/repair engine/tier
+FOLDERS='engine/base engine/log engine/tree engine/store
+	engine/store/state engine/store/read engine/store/chunk engine/store/view
+	engine/store/space engine/store/write engine/store/replog engine/store/manage
+	engine/object engine/snapshot engine/transfer engine/repair engine/tier
 	consensus/raft consensus/net consensus/node consensus/lease consensus
 	fs/state fs/vfs fs/snapshot fs/fuse
 	tools/common tools/s3 tools/server tools/daemon,tools/admin,tools/bench,tools/manual
@@ -22,12 +24,14 @@ FOLDERS='engine/base engine/log engine/tree engine/store engine/object engine/sn
 # All that the file system may include from below.  These headers include only each other.
 FS_API='^(consensus/replica|engine/base/[a-z_]*|engine/tree/tree_limits|engine/store/(keyspace|txn|keys)|'
 FS_API=$FS_API'engine/object/object(_api|_lock|_recover|_reserve)?|engine/snapshot/(snapshot_file|staging))[.]h$'
-# A *_int.h header is private to its folder, except that export, repair and the tier walk the store's tree.
-SHARED_PRIVATE='^engine/(transfer|repair|tier) engine/store/store_int[.]h$|^fs/snapshot fs/vfs/fs_int[.]h$'
+# A *_int.h header is private to its folder, except that the store's subfolders share those of the store.
+SHARED_PRIVATE='^engine/store/[a-z]+ engine/store/(store|replog)_int[.]h$|^fs/snapshot fs/vfs/fs_int[.]h$'
+# The headers of the store's parts are private to it, except that these folders work on its tree.
+STORE_FRIENDS='^engine/(store/[a-z]+|transfer|repair|tier)$'
 FOLDER_FILES=28
 # Modules that touch nothing outside: no OS header, lock, clock or errno.
 PURE='engine/base/bytes engine/base/checksum engine/log/record engine/transfer/transfer_format engine/store/keys engine/store/txn
-	engine/tree/tree_page consensus/raft/*
+	engine/store/chunk_record engine/store/snapshot_record engine/tree/tree_page consensus/raft/*
 	consensus/net/frame fs/state/spans'
 PURE_HEADERS='^(stdbool|stddef|stdint|inttypes|limits|string|stdlib|stdalign|isa-l/crc|xxhash)[.]h$'
 # Where the errno of the system comes in or goes out.
@@ -39,7 +43,7 @@ H_LINES=300
 FS_CYCLE_FILES=3
 CYCLE_FILES=7
 # Folders whose cycles may still be larger.
-CYCLE_EXEMPT='fs engine/store'
+CYCLE_EXEMPT='fs'
 
 sources()
 {
@@ -78,7 +82,8 @@ code()
 
 check_includes()
 {
-	awk -F: -v folders="$(echo $FOLDERS)" -v fs_api="$FS_API" -v shared="$SHARED_PRIVATE" '
+	awk -F: -v folders="$(echo $FOLDERS)" -v fs_api="$FS_API" -v shared="$SHARED_PRIVATE" \
+		-v friends="$STORE_FRIENDS" '
 	function folder(path) {
 		sub(/\/?[^\/]*$/, "", path)
 		return path ~ /^tests\// ? "tests" : path
@@ -113,6 +118,8 @@ check_includes()
 			report("includes " q[2] ", which is not in a lower folder")
 		else if (q[2] ~ /_int\.h$/ && (from " " q[2]) !~ shared)
 			report("includes the private header " q[2])
+		else if (to ~ /^engine\/store\// && from !~ friends)
+			report("includes " q[2] ", which is a part of the store")
 		else if (from == "consensus/raft" && to ~ /^engine\/(tree|store|object|snapshot|transfer|repair)$/)
 			report("includes " q[2] ", but must not know the store")
 	}' "$1"
@@ -353,7 +360,7 @@ selftest()
 		'#include "engine/store/keyspace.h"' 'struct store *s;' 'struct keyspace *k; /* struct store *s */'
 	seed consensus/replica.h '/* */' '#ifndef R_H' '#define R_H' '#include "consensus/cluster.h"'
 	seed consensus/raft/a.c '#include "engine/store/store.h"'
-	seed tools/admin/a.c '#include "tools/daemon/a.h"'
+	seed tools/admin/a.c '#include "tools/daemon/a.h"' '#include "engine/store/state/pin.h"'
 	for i in $(seq $FOLDER_FILES); do seed "tools/admin/$i.c" ''; done
 	seed faults.md '- F07 a' '- F08 b'
 
@@ -382,11 +389,12 @@ selftest()
 	expect 'consensus/replica.h:4: includes consensus/cluster.h, which is not in FS_API'
 	expect 'consensus/raft/a.c:1: includes engine/store'
 	expect 'tools/admin/a.c:1: includes tools/daemon'
+	expect 'tools/admin/a.c:2: includes engine/store/state/pin.h, which is a part'
 	expect 'tools/admin:1: folder has more'
 	expect 'invariant E2 has no test'
 	expect 'invariant E3 has no assert'
 	expect 'engine/inv.c:1: has no object file'
-	[ "$(grep -vc 'no object file' "$dir/report")" = 27 ] ||
+	[ "$(grep -vc 'no object file' "$dir/report")" = 28 ] ||
 		{ echo 'selftest: too much reported:'; cat "$dir/report"; exit 1; }
 	TIDY_ROOT=$dir sh "$self" faults "$dir/faults.md" >"$dir/report"
 	expect 'fault F08 has no test'

@@ -6,7 +6,9 @@
 #include "engine/repair/object_check_int.h"
 
 #include "engine/object/object_reserve.h"
-#include "engine/store/store_int.h"
+#include "engine/store/manage/gc.h"
+#include "engine/store/read/read.h"
+#include "engine/store/snapshot_catalog.h"
 
 #include <stdarg.h>
 #include <stdio.h>

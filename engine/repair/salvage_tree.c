@@ -3,7 +3,8 @@
 
 #include "engine/base/assert.h"
 #include "engine/object/object.h"
-#include "engine/store/store_int.h"
+#include "engine/store/chunk_record.h"
+#include "engine/store/snapshot_catalog.h"
 #include "engine/transfer/transfer_format.h"
 #include "engine/tree/tree_page.h"
 

@@ -1,10 +1,10 @@
 /*
- * replog_int: what the files of replog share with each other and with the
- * store.  Private to engine/.
+ * replog_int: the state of the replicated log, private to these files:
  *
- *   replog.c        entries in and out, payloads
- *   replog_apply.c  the state machine
- *   replog_open.c   start, checkpoints, and back to a store of its own
+ *   state/replog_table.c    the table of entries; its part in checkpoints
+ *   replog/replog.c         entries in and out, payloads
+ *   replog/replog_apply.c   the state machine
+ *   replog/replog_open.c    start, and back to a store of its own
  *
  * The table has a slot for each entry behind the base.  The writer fills slots
  * behind `last` and moves `last` when the entries are in the kernel, so that
@@ -58,56 +58,25 @@ struct replog {
 	uint32_t head_cap;
 };
 
-/* --- replog.c --- */
+/* --- replog_table.c --- */
 
 /* The slot of entry index; false when the log does not hold it. */
 bool replog_find(struct replog *r, uint64_t index, struct replog_slot *out);
 /* Term of entry index, base included. */
 uint64_t replog_term(struct replog *r, uint64_t index);
-/* The newest term that this node knows. */
-uint64_t replog_hard_term(struct replog *r);
+/* The position behind entry index, base included. */
+struct log_position replog_behind(const struct replog *r, uint64_t index) REQUIRES(r->mutex);
 /* Room in the table for one entry behind `last`.  VS_ERR_NOMEM. */
 enum vs_err VS_MUST_USE replog_grow(struct replog *r, uint64_t last) REQUIRES(r->mutex);
-/* Write st as a record of its own and make it the newest; queued, not written. */
-enum vs_err VS_MUST_USE replog_put_state(struct store *s, const struct replog_state *st);
 
 void replog_state_encode(const struct replog_state *st, uint64_t nonce, uint8_t out[LOG_HARD_LEN]);
 void replog_state_decode(const uint8_t in[LOG_HARD_LEN], struct replog_state *out);
 
+/* --- replog.c --- */
+
+/* Write st as a record of its own and make it the newest; queued, not written. */
+enum vs_err VS_MUST_USE replog_put_state(struct store *s, const struct replog_state *st);
 /* Where the membership stands in the state: u64 index of its entry, its encoding. */
 void replog_members_key(struct key *k);
-
-/* --- replog_open.c, for the store --- */
-
-/* Make s a member.  lossy: a damaged log is cut short, not refused.  VS_ERR_NOMEM. */
-enum vs_err VS_MUST_USE replog_new(struct store *s, bool lossy);
-void replog_free(struct store *s);
-/*
- * The store is new, with the state as of where its log begins: make it a member
- * with hard state *hard.  VS_ERR_NOMEM.
- */
-enum vs_err VS_MUST_USE replog_start(struct store *s, const struct replog_hard *hard);
-
-/*
- * Open the log behind checkpoint sb, with s->applied as it says; nothing is
- * applied.  Sets s->log.  Errors of log_open.
- */
-enum vs_err VS_MUST_USE replog_recover(struct store *s, const struct log_config *config,
-				       const struct superblock *sb, const struct log_segment *segs,
-				       struct log_report *report);
-/* Whether the last run, which left checkpoint sb, ended in order. */
-bool replog_clean(struct store *s, const struct superblock *sb);
-/*
- * The store is whole: what was found is made durable, then a record that never
- * was there before ends the log (log.h).  fresh: there is no checkpoint yet.
- */
-enum vs_err VS_MUST_USE replog_begin(struct store *s, bool fresh);
-/* Apply everything and become a store of its own; s->term is set. */
-enum vs_err VS_MUST_USE replog_leave(struct store *s);
-
-/* What a checkpoint of this moment says of log and group. */
-void replog_freeze(struct store *s, struct superblock *sb) REQUIRES(s->lock);
-/* The checkpoint is durable: the log begins where it says. */
-void replog_frozen(struct store *s, const struct superblock *sb);
 
 #endif

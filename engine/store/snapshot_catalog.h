@@ -22,23 +22,10 @@
 #ifndef VS_ENGINE_SNAPSHOT_CATALOG_H
 #define VS_ENGINE_SNAPSHOT_CATALOG_H
 
+#include "engine/store/snapshot_record.h"
 #include "engine/store/walk.h"
 
-#define SNAPSHOTS_MAX 1024u
-#define SNAPSHOT_UNUSED_MAX 64u
-
-struct snapshot_record {
-	uint64_t id;         /* counts up from 1, never reused */
-	uint64_t index;      /* of the log entry that took it */
-	uint64_t created_ns; /* since 1970 */
-	uint64_t ids_end;    /* ids from here on were allocated later */
-	uint8_t period;      /* of the schedule that took it; 0: taken by hand */
-	uint8_t unused_count;
-	uint64_t unused[SNAPSHOT_UNUSED_MAX]; /* contents that belonged to no named file */
-	char name[KEY_NAME_MAX + 1];
-};
-
-/* --- the catalog (snapshot_catalog.c) --- */
+/* --- the catalog --- */
 
 struct snapshot_catalog {
 	struct snapshot_record *snapshots; /* oldest first */
@@ -46,15 +33,7 @@ struct snapshot_catalog {
 	struct snapshot_record head; /* all zero if no snapshot was ever taken */
 };
 
-static inline uint64_t snapshot_last_id(const struct snapshot_record *head)
-{
-	return head->created_ns;
-}
-
-/* VS_ERR_CORRUPT_VALUE. */
-enum vs_err VS_MUST_USE snapshot_record_decode(struct bytes value, struct snapshot_record *out);
-/* Call snapshot_catalog_free after an error, too.  The errors of store_walk and
- * snapshot_record_decode. */
+/* Call snapshot_catalog_free after an error, too.  VS_ERR_CORRUPT_VALUE; as store_walk. */
 enum vs_err VS_MUST_USE snapshot_catalog_load(struct store *s, const struct store_pin *pin,
 					      struct snapshot_catalog *out);
 void snapshot_catalog_free(struct snapshot_catalog *c);
@@ -72,10 +51,7 @@ enum vs_err VS_MUST_USE snapshot_txn_add(struct store *s, struct txn *t,
 					 struct snapshot_record *snapshot);
 void snapshot_txn_remove(struct txn *t, const struct snapshot_catalog *c, uint64_t id);
 
-/* Whether a snapshot can contain key. */
-bool snapshot_covers(const struct snapshot_record *snapshot, struct bytes key);
-
-/* --- reading (snapshot_view.c) --- */
+/* --- reading --- */
 
 /*
  * Open a view of snapshot id, to be passed wherever a pin is.  It reads from base, which outlives
@@ -86,7 +62,7 @@ enum vs_err VS_MUST_USE snapshot_view_open(struct store *s, const struct store_p
 					   uint64_t id, struct store_pin **out);
 void snapshot_view_close(struct store_pin *view); /* may be NULL */
 
-/* --- space (snapshot_prune.c) --- */
+/* --- space --- */
 
 /* Space that only snapshots keep allocated: data and metadata. */
 struct snapshot_usage {

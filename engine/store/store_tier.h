@@ -9,6 +9,7 @@
 #ifndef VS_ENGINE_STORE_TIER_H
 #define VS_ENGINE_STORE_TIER_H
 
+#include "engine/store/chunk_record.h"
 #include "engine/store/store.h"
 
 struct chunk_request {
@@ -35,10 +36,22 @@ struct store_tier_ops {
 enum vs_err VS_MUST_USE store_set_tier(struct store *s, const struct store_tier_ops *ops,
 				       void *arg);
 
+bool store_tier_attached(struct store *s);
+
+struct store_data_bytes {
+	uint64_t local;  /* live data in this store's segments */
+	uint64_t absent; /* live data without a local copy; valid while a tier is attached */
+	uint64_t freed;  /* chunks and records deleted since the store was opened */
+};
+struct store_data_bytes store_data_bytes(struct store *s);
+
 /* The operations above, also for a store without a tier. */
+enum vs_err VS_MUST_USE store_tier_find(struct store *s, const struct store_pin *pin,
+					struct chunk_id id);
 bool store_tier_has(struct store *s, const struct store_pin *pin, struct chunk_id id);
 bool store_tier_active(struct store *s, const struct store_pin *pin);
 enum vs_err VS_MUST_USE store_tier_read(struct store *s, const struct chunk_request *r);
+void store_tier_used(struct store *s, uint64_t segment);
 /* Space is short.  True after a brief wait if uploading and evicting may still free some. */
 bool store_tier_wait(struct store *s);
 
@@ -53,7 +66,5 @@ enum vs_err VS_MUST_USE store_evict_chunk(struct store *s, struct chunk_id id, u
 enum vs_err VS_MUST_USE store_evict_segment(struct store *s, uint64_t segment, uint64_t *bytes);
 /* Give a chunk a local copy if it has none.  VS_ERR_NOENT, _CORRUPT_CHUNK, _NOSPC, _IO_*. */
 enum vs_err VS_MUST_USE store_cache_chunk(struct store *s, struct chunk_id id, struct bytes data);
-
-bool chunk_matches(const uint8_t *buf, uint32_t len, const uint8_t *table);
 
 #endif

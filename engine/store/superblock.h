@@ -54,7 +54,7 @@ struct superblock_scrub {
 	uint64_t pages, records, chunks, bytes, errors, finished_ns;
 };
 
-/* How far an unfinished scrub has come (store_scrub.c). */
+/* How far an unfinished scrub has come (manage/scrub.c). */
 struct superblock_cursor {
 	uint64_t phase, position;
 	struct superblock_scrub found;

@@ -151,7 +151,7 @@ static void run(struct tier *t, enum vs_err (*step)(struct tier *t, bool *more))
 
 	while (tier_sleep(t, pause_ms)) {
 		bool more;
-		enum vs_err err = store_judge(t->store, step(t, &more));
+		enum vs_err err = store_stop_if_fatal(t->store, step(t, &more));
 
 		failures = err ? failures + 1 : 0;
 		if (err)
@@ -308,9 +308,7 @@ void tier_status(struct tier *t, struct tier_status *out)
 	out->grace_s = tier_grace_s(t);
 	out->pending_bytes = tier_pending_bytes(t, &out->state);
 	out->remote_bytes = tier_remote_bytes(t);
-	rwlock_rdlock(&t->store->lock);
-	local = store_local_bytes(t->store);
-	rwlock_unlock(&t->store->lock);
+	local = store_data_bytes(t->store).local;
 	out->cached_bytes = local > out->pending_bytes ? local - out->pending_bytes : 0;
 	out->damaged = tier_damage_count(t);
 }

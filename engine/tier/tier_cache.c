@@ -101,7 +101,7 @@ enum vs_err tier_cache_make_space(struct tier *t, uint32_t len)
 	enum vs_err err;
 
 	while (!(err = store_space(t->store, &space)) && space.ready_bytes < len) {
-		err = store_relieve(t->store);
+		err = reclaim_space(t->store, true);
 		if (err && (err != VS_ERR_NOSPC || !tier_wait_for_space(t)))
 			break;
 	}

@@ -56,10 +56,5 @@ uint64_t tier_pending_bytes(struct tier *t, const struct tier_state *st)
 
 uint64_t tier_remote_bytes(struct tier *t)
 {
-	uint64_t bytes;
-
-	rwlock_rdlock(&t->store->lock);
-	bytes = t->store->absent_bytes;
-	rwlock_unlock(&t->store->lock);
-	return bytes;
+	return store_data_bytes(t->store).absent;
 }

@@ -325,9 +325,7 @@ static bool scan_is_due(struct tier *t, const struct tier_state *st)
 	bool due = !c->scanned || st->missing || st->mode != TIER_ACTIVE ||
 		   c->small_packs >= MERGE_MIN;
 
-	rwlock_rdlock(&t->store->lock);
-	c->scanned_freed = t->store->freed_bytes;
-	rwlock_unlock(&t->store->lock);
+	c->scanned_freed = store_data_bytes(t->store).freed;
 	if (!due && before == c->scanned_freed)
 		return false;
 	c->scanned = !tier_is_shared(t, st);

@@ -41,7 +41,7 @@ static enum vs_err fetch_absent(void *arg, struct chunk_id id, const struct chun
 	if (!err && (d->t->stop || st.since_ns != d->since_ns))
 		err = VS_ERR_COND;
 	if (!err)
-		err = s->tier->find(d->t, NULL, id);
+		err = store_tier_find(s, NULL, id);
 	if (err)
 		return err == VS_ERR_NOENT ? VS_OK : err; /* lost before it could be uploaded */
 	return tier_fetch(d->t, id, c->len);

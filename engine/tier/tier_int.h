@@ -9,7 +9,12 @@
 #define VS_ENGINE_TIER_INT_H
 
 #include "engine/object/object_names.h"
-#include "engine/store/store_int.h"
+#include "engine/store/read/read.h"
+#include "engine/store/space/reclaim.h"
+#include "engine/store/state/pin.h"
+#include "engine/store/store_tier.h"
+#include "engine/store/walk.h"
+#include "engine/store/write/load.h"
 #include "engine/tier/tier.h"
 
 #define TIER_NS_PER_S UINT64_C(1000000000)

@@ -108,7 +108,7 @@ static enum vs_err search_chunk(void *arg, struct chunk_id id, const struct chun
 	uint32_t off = p->bytes;
 
 	if (p->bytes == r->len || r->misses == MISSES_MAX || p->count == PACK_CHUNKS ||
-	    !r->t->store->tier->find(r->t, NULL, id))
+	    !store_tier_find(r->t->store, NULL, id))
 		return VS_ERR_END;
 	if (is_placeholder(c))
 		return VS_OK;
@@ -185,27 +185,7 @@ static enum vs_err compare(struct rebuild *r)
 
 static enum vs_err replace_record(struct store *s, const struct key *k, struct bytes value)
 {
-	bool relieved = false;
-
-	for (;;) {
-		struct tree_ref miss = {0, 0};
-		enum vs_err err;
-
-		rwlock_wrlock(&s->lock);
-		err = tree_touch(s->tree, key_bytes(k), &miss);
-		if (!err)
-			err = tree_reserve(s->tree, 1, 0);
-		if (!err) {
-			store_load(s, key_bytes(k), value);
-			s->since_records++;
-		}
-		rwlock_unlock(&s->lock);
-		if (!err)
-			return VS_OK;
-		err = store_help(s, err, miss, &relieved);
-		if (err)
-			return err;
-	}
+	return store_load(s, key_bytes(k), &value, true);
 }
 
 static enum vs_err restore_checksums(struct rebuild *r)
@@ -266,7 +246,7 @@ static enum vs_err download_rest(struct rebuild *r)
 	for (uint32_t i = 0, off = 0; !err && i < p->count; off += p->entry[i++].len) {
 		const struct pack_entry *e = &p->entry[i];
 
-		if (!r->t->store->tier->find(r->t, NULL, e->id))
+		if (!store_tier_find(r->t->store, NULL, e->id))
 			continue;
 		if (!loaded)
 			err = bucket_get(r->t, &p->id, 0, r->data, p->bytes);

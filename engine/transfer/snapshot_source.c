@@ -1,6 +1,9 @@
 #include "engine/transfer/snapshot_source.h"
 
-#include "engine/store/store_int.h"
+#include "engine/base/tally.h"
+#include "engine/store/snapshot_catalog.h"
+#include "engine/store/state/state.h"
+#include "engine/store/write/ids.h"
 
 #include <stdlib.h>
 
@@ -121,7 +124,7 @@ static bool count_pair(void *arg, struct bytes key, struct bytes value)
 	sum->keys++;
 	sum->objects += kind == KEY_OBJECT;
 	sum->garbage_contents += kind == KEY_GARBAGE;
-	sum->state_hash += store_pair_hash(key, value);
+	sum->state_hash += state_pair_hash(key, value);
 	if (kind == KEY_CHUNK && !chunk_decode(value, &c)) {
 		sum->chunks++;
 		sum->live_bytes += c.len;

@@ -2,7 +2,10 @@
 #include "engine/transfer/transfer.h"
 
 #include "engine/base/assert.h"
-#include "engine/store/store_int.h"
+#include "engine/store/read/read.h"
+#include "engine/store/state/pin.h"
+#include "engine/store/state/state.h"
+#include "engine/store/store_tier.h"
 
 #include <stdlib.h>
 
@@ -35,7 +38,7 @@ static bool uncount(void *arg, struct bytes key, struct bytes value)
 	struct superblock_counters *counters = arg;
 
 	counters->keys--;
-	counters->state_hash -= store_pair_hash(key, value);
+	counters->state_hash -= state_pair_hash(key, value);
 	return true;
 }
 

@@ -3,7 +3,9 @@
 #include "engine/base/assert.h"
 #include "engine/base/checksum.h"
 #include "engine/object/object_reserve.h"
+#include "engine/store/snapshot_catalog.h"
 #include "engine/store/store_int.h"
+#include "engine/store/superblock.h"
 
 #include <stdio.h>
 #include <stdlib.h>

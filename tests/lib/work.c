@@ -1,7 +1,7 @@
 #include "tests/lib/work.h"
 
 #include "engine/base/assert.h"
-#include "engine/store/store_int.h"
+#include "engine/store/space/cleaner.h"
 #include "tests/lib/verify.h"
 
 #include <stdarg.h>
@@ -285,8 +285,8 @@ static enum vs_err background(struct work *w, enum work_op op)
 	case WORK_GC:
 		return gc(w);
 	case WORK_CLEAN:
-		err = store_clean_step(w->s, true, &a, &b);
-		return noted(w, store_judge(w->s, err));
+		err = cleaner_step(w->s, true, &a, &b);
+		return noted(w, store_stop_if_fatal(w->s, err));
 	case WORK_IDS:
 		return work_ids(w, 40000, &a);
 	default:

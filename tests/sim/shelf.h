@@ -8,7 +8,15 @@
 #ifndef VS_TESTS_SHELF_H
 #define VS_TESTS_SHELF_H
 
+#include "engine/store/chunk/chunk_read.h"
+#include "engine/store/manage/open.h"
+#include "engine/store/read/read.h"
 #include "engine/store/replog_int.h"
+#include "engine/store/space/cleaner.h"
+#include "engine/store/state/checkpoint.h"
+#include "engine/store/state/pin.h"
+#include "engine/store/state/replog_table.h"
+#include "engine/store/state/state.h"
 #include "tests/lib/env_mem.h"
 
 #define SHELF_CHUNK (64u << 10) /* three fill a segment */

@@ -4,7 +4,7 @@
  */
 #include "engine/base/assert.h"
 #include "engine/base/thread.h"
-#include "engine/store/store_int.h"
+#include "tests/lib/diverge.h"
 #include "tests/lib/mesh.h"
 #include "tests/lib/rand.h"
 #include "tests/lib/work.h"
@@ -379,16 +379,12 @@ static void diverged(void **state)
 
 	(void)state;
 	for (int64_t round = 1; round <= 2; round++) {
-		struct store *s;
 		uint32_t id;
 
 		OK(mesh_add(m, 1, "a", 1));
 		id = round == 1 ? other(mesh_leader(m)) : mesh_leader(m);
 		expect(m, id, "a", round);
-		s = replica_store(mesh_replica(m, id));
-		rwlock_wrlock(&s->lock);
-		s->counters.state_hash ^= 1;
-		rwlock_unlock(&s->lock);
+		diverge(replica_store(mesh_replica(m, id)));
 		/* marks are made when something happened */
 		while (!mesh_wants_renewal(m, id)) {
 			(void)!mesh_add(m, other(id), "b", 1);

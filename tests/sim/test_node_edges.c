@@ -16,10 +16,10 @@
 #include "consensus/node/node_writer.h"
 #include "consensus/raft/raft_int.h"
 #include "engine/store/install.h"
-#include "engine/store/store_int.h"
 #include "engine/transfer/transfer.h"
 #include "tests/lib/alloc_fail.h"
 #include "tests/lib/coop.h"
+#include "tests/lib/diverge.h"
 #include "tests/lib/mesh.h"
 
 #include <setjmp.h>
@@ -270,7 +270,7 @@ static void F75_suspect_serves_nothing(void **state)
 	(void)state;
 	begin();
 	mesh_cut(m, 3, true);
-	node(2)->store->counters.state_hash ^= 1;
+	diverge(node(2)->store);
 	for (int i = 0; i < 3; i++) {
 		OK(mesh_add(m, 1, "a", 1));
 		coop_sleep(2);

@@ -27,7 +27,7 @@ static enum vs_err clean_all(struct shelf *f)
 		cleaned = 0;
 		err = store_checkpoint(f->s, NULL);
 		if (!err)
-			err = store_clean_step(f->s, true, &cleaned, &moved);
+			err = cleaner_step(f->s, true, &cleaned, &moved);
 	}
 	return err;
 }
@@ -88,25 +88,25 @@ static void F81_copies_outlive_a_checkpoint(void **state)
 
 static void *reliever(void *s)
 {
-	vs_assert(!store_ckpt_relieve(s));
+	vs_assert(!checkpoint_flush(s));
 	return NULL;
 }
 
 static void one_checkpoint_relieves_all_who_wait(void **state)
 {
 	struct shelf *f = shelf_new(false);
-	uint64_t generation = f->s->super_now.generation;
+	uint64_t generation = checkpoint_last(f->s)->generation;
 	pthread_t thread[2];
 
 	(void)state;
-	store_ckpt_acquire(f->s);
+	checkpoint_acquire(f->s);
 	for (int i = 0; i < 2; i++)
 		vs_assert(!pthread_create(&thread[i], NULL, reliever, f->s));
 	usleep(1000);
-	store_ckpt_release(f->s);
+	checkpoint_release(f->s);
 	for (int i = 0; i < 2; i++)
 		vs_assert(!pthread_join(thread[i], NULL));
-	assert_int_equal(f->s->super_now.generation, generation + 1);
+	assert_int_equal(checkpoint_last(f->s)->generation, generation + 1);
 	shelf_free(f);
 }
 
@@ -141,12 +141,13 @@ static void second_copies_are_garbage(void **state)
 	OK(log_value_append(f->s->log, bytes_of("?", 1), "", 0, NULL, &place));
 	for (uint32_t i = 0; i < 48; i++) {
 		place = shelf_place(f, i / 4);
-		OK(store_chunk_mend(f->s, f->chunk[i / 4].index, 0, place));
-		OK(store_chunk_mend(f->s, f->chunk[i / 4].index, 0, place)); /* too late: nothing */
+		OK(store_chunk_repair(f->s, f->chunk[i / 4].index, 0, place));
+		OK(store_chunk_repair(f->s, f->chunk[i / 4].index, 0,
+				      place)); /* too late: nothing */
 	}
 	OK(clean_all(f));
 	assert_in_range(segments(f), 3, 4);
-	assert_int_equal(store_chunk_mend(f->s, 1, 0, place), VS_ERR_NOENT);
+	assert_int_equal(store_chunk_repair(f->s, 1, 0, place), VS_ERR_NOENT);
 	shelf_check(f);
 	shelf_free(f);
 }
@@ -224,11 +225,12 @@ static void a_long_tail_makes_a_checkpoint_due(void **state)
 
 	(void)state;
 	for (int what = 0; what < 2; what++) {
-		assert_false(store_ckpt_due(f->s));
+		assert_false(checkpoint_due(f->s));
 		rwlock_wrlock(&f->s->lock);
-		*(what ? &f->s->since_meta : &f->s->since_records) = 1u << 30;
+		state_backlog_add(f->s, what ? (struct backlog){.meta_bytes = 1u << 30}
+					     : (struct backlog){.records = 1u << 30});
 		rwlock_unlock(&f->s->lock);
-		assert_true(store_ckpt_due(f->s));
+		assert_true(checkpoint_due(f->s));
 		OK(store_checkpoint(f->s, &result));
 		assert_int_equal(result.index, store_last_index(f->s));
 	}
@@ -237,7 +239,7 @@ static void a_long_tail_makes_a_checkpoint_due(void **state)
 		key_u64(&k, KEY_KV, i);
 		OK(shelf_set(f, &k, 4000));
 	}
-	assert_true(store_ckpt_due(f->s));
+	assert_true(checkpoint_due(f->s));
 	shelf_free(f);
 }
 
@@ -268,8 +270,8 @@ static void checkpoint_without_room_in_the_log(void **state)
 	shelf_put(f, 1, 100);
 	env_mem_set_capacity(f->disk, 1);
 	rwlock_wrlock(&f->s->lock);
-	while (!store_order(f->s, &a, &index, &place))
-		f->s->applied = index;
+	while (!store_append(f->s, &a, &index, &place))
+		state_advance(f->s, index);
 	rwlock_unlock(&f->s->lock);
 	OK(store_sync(f->s, index));
 	shelf_crash(f);
@@ -352,7 +354,7 @@ static void the_chosen_segment_is_freed_meanwhile(void **state)
 	OK(store_checkpoint(f->s, NULL));
 	alloc_fail_count = 0;
 	alloc_fail_ask = drop_everything;
-	OK(store_clean_step(f->s, true, &cleaned, &moved));
+	OK(cleaner_step(f->s, true, &cleaned, &moved));
 	alloc_fail_ask = NULL;
 	assert_true(cleaned == 1 && moved == 0);
 	shelf_free(f);
@@ -376,7 +378,7 @@ static enum vs_err slow_fetch(void *arg, uint64_t index, uint32_t data_off, void
 	struct key k;
 
 	store_set_fetch(f->s, shelf_fetch, f);
-	err = store_chunk_mend(f->s, index, data_off, damaged);
+	err = store_chunk_repair(f->s, index, data_off, damaged);
 	if (!err)
 		err = store_checkpoint(f->s, NULL);
 	key_u64(&k, KEY_KV, 20);
@@ -392,7 +394,7 @@ static enum vs_err mend_slowly(struct shelf *f)
 	if (err)
 		return err;
 	store_set_fetch(f->s, slow_fetch, f);
-	return store_chunk_mend(f->s, f->chunk[0].index, 0, damaged);
+	return store_chunk_repair(f->s, f->chunk[0].index, 0, damaged);
 }
 
 static void mending_fails_anywhere(void **state)

@@ -385,7 +385,7 @@ static struct shelf *used(bool member)
 
 	shelf_put(f, 4, SHELF_CHUNK);
 	store_set_fetch(f->s, shelf_fetch, f);
-	OK(store_chunk_mend(f->s, f->chunk[0].index, 0, shelf_place(f, 0)));
+	OK(store_chunk_repair(f->s, f->chunk[0].index, 0, shelf_place(f, 0)));
 	return f;
 }
 

@@ -1,5 +1,6 @@
 /* Space as a store grows and shrinks (P7): pins, the tree file, hard limits, and a long scrub. */
-#include "engine/store/space_int.h"
+#include "engine/store/space/reclaim.h"
+#include "engine/store/walk.h"
 #include "engine/transfer/transfer.h"
 #include "engine/tree/tree_int.h"
 #include "tests/lib/rand.h"
@@ -116,10 +117,10 @@ static void the_tree_shrinks_despite_a_crash_anywhere(void **state)
 
 		OK(shelf_open(f));
 		env_mem_fail_at(f->disk, call, ENV_MEM_FAIL_POWER);
-		crashed = store_shrink_tree(f->s, true, &shrunk) != VS_OK;
+		crashed = reclaim_tree(f->s, true, &shrunk) != VS_OK;
 		shelf_crash(f);
 		OK(shelf_open(f));
-		OK(store_shrink_tree(f->s, true, &shrunk));
+		OK(reclaim_tree(f->s, true, &shrunk));
 		for (uint64_t i = 0; i < KEYS; i += KEPT_EVERY) {
 			key_u64(&k, KEY_KV, i);
 			OK(store_find(f->s, NULL, &k, &pair));
@@ -147,7 +148,7 @@ static void the_tree_shrinks_by_a_bitmap_page(void **state)
 	shelf_put(f, 1000, 100);
 	OK(store_checkpoint(f->s, NULL));
 	assert_true(f->s->tree->root.ref.page > TPAGE_BITS);
-	OK(store_shrink_tree(f->s, false, &shrunk));
+	OK(reclaim_tree(f->s, false, &shrunk));
 	tree_check(f->s->tree);
 	shelf_crash(f);
 	shelf_check(f);

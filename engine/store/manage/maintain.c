@@ -1,0 +1,50 @@
+/* Background maintenance: one bounded step of each kind that is due. */
+#include "engine/store/space/cleaner.h"
+#include "engine/store/space/reclaim.h"
+#include "engine/store/state/checkpoint.h"
+#include "engine/store/write/collect.h"
+
+void store_prepare(struct store *s)
+{
+	enum vs_err err = VS_OK;
+
+	if (!atomic_load(&s->stopped) && log_wants_prepare(s->log))
+		err = log_prepare(s->log);
+	store_stop_if_fatal(s, err);
+}
+
+/*
+ * A store of its own cleans for the proposal that finds no room.  A member cannot refuse
+ * what the group ordered, so it cleans ahead: when most of its room is garbage.
+ */
+static bool cleans_ahead(struct store *s)
+{
+	struct store_space space;
+
+	return s->replog && !store_space(s, &space) && space.ready_bytes < space.sure_bytes / 2;
+}
+
+bool store_maintain(struct store *s)
+{
+	uint64_t contents = 0, bytes = 0, cleaned = 0, moved = 0;
+	bool more = false;
+	enum vs_err err = VS_OK;
+
+	if (atomic_load(&s->stopped))
+		return false;
+	store_prepare(s);
+	if (checkpoint_due(s))
+		err = store_checkpoint(s, NULL);
+	if (!err && !atomic_load(&s->follows))
+		err = collect_step(s, &more, &contents, &bytes);
+	if (err == VS_ERR_NOSPC) /* the next steps may make room */
+		err = VS_OK;
+	if (!err && cleans_ahead(s))
+		more |= store_stop_if_fatal(s, reclaim_space(s, true)) == VS_OK;
+	if (!err && !more)
+		err = reclaim_tree(s, false, &more);
+	if (!err && !more)
+		err = cleaner_step(s, false, &cleaned, &moved);
+	store_stop_if_fatal(s, err);
+	return !err && (more || cleaned);
+}

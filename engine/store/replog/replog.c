@@ -1,0 +1,277 @@
+/* Entries in and out. */
+#include "engine/store/replog_int.h"
+#include "engine/store/space/reclaim.h"
+#include "engine/store/space/space.h"
+#include "engine/store/state/pin.h"
+
+#define VOTES_BYTES (16u * RECORD_BLOCK) /* entries leave it for votes and starts (P7) */
+
+_Static_assert(LOG_RECORD_HEADER >= REPLOG_HEADER, "a payload is read over a record's header");
+
+/* --- the table --- */
+
+enum vs_err replog_info(struct store *s, uint64_t index, uint64_t *term, uint8_t *type,
+			uint32_t *payload_len)
+{
+	struct replog_slot slot;
+
+	if (!replog_find(s->replog, index, &slot))
+		return VS_ERR_NOENT;
+	if (term)
+		*term = slot.term;
+	if (type)
+		*type = (uint8_t)slot.type;
+	if (payload_len)
+		*payload_len = replog_payload_len(slot.meta_len, slot.data_len);
+	return VS_OK;
+}
+
+void replog_keep(struct store *s, uint64_t index)
+{
+	mutex_lock(&s->replog->mutex);
+	if (index != s->replog->keep)
+		pins_count_release(s);
+	s->replog->keep = index;
+	mutex_unlock(&s->replog->mutex);
+}
+
+uint64_t replog_base(struct store *s)
+{
+	uint64_t index;
+
+	mutex_lock(&s->replog->mutex);
+	index = s->replog->base.index;
+	mutex_unlock(&s->replog->mutex);
+	return index;
+}
+
+void replog_members_key(struct key *k)
+{
+	static const char name[] = "members";
+
+	key_text(k, KEY_SYSTEM, bytes_of(name, sizeof name - 1));
+}
+
+/* --- payloads --- */
+
+uint32_t replog_payload_len(uint32_t meta_len, uint32_t data_len)
+{
+	return REPLOG_HEADER + meta_len + record_table_len(data_len) + data_len;
+}
+
+enum vs_err replog_decode(struct bytes payload, uint8_t type, uint64_t index, uint64_t term,
+			  struct replog_entry *out)
+{
+	const uint8_t *p = payload.p;
+	uint32_t meta_len, data_len, other;
+	struct replog_entry e = {.index = index, .term = term, .type = type};
+
+	if (payload.len < REPLOG_HEADER)
+		return VS_ERR_BAD_FRAME;
+	meta_len = get_le32(p);
+	data_len = get_le32(p + 4);
+	other = get_le32(p + 12);
+	if (meta_len > LOG_META_MAX || data_len > LOG_DATA_MAX ||
+	    payload.len != replog_payload_len(meta_len, data_len))
+		return VS_ERR_BAD_FRAME;
+	if (other && (other > UINT8_MAX || !record_is_entry((uint8_t)other) ||
+		      (type != LOG_TXN && other != type)))
+		return VS_ERR_BAD_FRAME;
+	if (other)
+		e.type = (uint8_t)other;
+	e.meta = bytes_of(p + REPLOG_HEADER, meta_len);
+	e.table = p + REPLOG_HEADER + meta_len;
+	e.data = bytes_of(e.table + record_table_len(data_len), data_len);
+	if (checksum_crc32c(e.meta.p, meta_len) != get_le32(p + 8) ||
+	    !chunk_matches(e.data.p, data_len, e.table))
+		return VS_ERR_BAD_FRAME;
+	*out = e;
+	return VS_OK;
+}
+
+enum vs_err replog_read(struct store *s, uint64_t index, void *buf, uint32_t cap, uint32_t *len)
+{
+	/* a record is its header, then just what a payload has behind its own */
+	const uint32_t skip = LOG_RECORD_HEADER - REPLOG_HEADER;
+	struct replog_entry e;
+	struct replog_slot slot;
+	uint8_t *p = buf;
+	uint32_t meta_crc, header_crc;
+	enum vs_err err;
+
+	if (!replog_find(s->replog, index, &slot))
+		return VS_ERR_NOENT;
+	*len = replog_payload_len(slot.meta_len, slot.data_len);
+	if (*len > cap)
+		return VS_ERR_RANGE;
+	err = log_read(s->log, 0, (struct log_place){slot.segment, slot.off}, skip, buf, *len);
+	if (err)
+		return err == VS_ERR_STALE ? VS_ERR_NOENT : err;
+	meta_crc = get_le32(p + 60 - skip);
+	header_crc = get_le32(p + 68 - skip);
+	put_le32(p, slot.meta_len);
+	put_le32(p + 4, slot.data_len);
+	put_le32(p + 8, meta_crc);
+	put_le32(p + 12, slot.type == LOG_TXN ? 0 : slot.type);
+	err = replog_decode(bytes_of(buf, *len), (uint8_t)slot.type, index, slot.term, &e);
+	/* a read that went astray may bring another sound record of this length */
+	return err || header_crc != slot.crc ? VS_ERR_CORRUPT_RECORD : VS_OK;
+}
+
+/* --- writing --- */
+
+enum vs_err replog_put_state(struct store *s, const struct replog_state *st)
+{
+	struct replog *r = s->replog;
+	uint8_t meta[LOG_HARD_LEN] = {0};
+	struct replog_state next = *st;
+	struct log_append a = {.type = LOG_HARD, .meta = bytes_of(meta, sizeof meta)};
+	struct log_position now;
+	struct log_place place;
+	uint64_t nonce, index;
+	enum vs_err err;
+
+	s->env->ops->random(s->env, &nonce, sizeof nonce);
+	mutex_lock(&r->mutex);
+	next.number = r->state.number + 1;
+	mutex_unlock(&r->mutex);
+	log_position_now(s->log, &now);
+	a.term = now.term;
+	replog_state_encode(&next, nonce, meta);
+	err = store_append(s, &a, &index, &place);
+	if (err)
+		return err;
+	mutex_lock(&r->mutex);
+	vs_assert(next.hard.term >= r->state.hard.term); /* F11 */
+	r->state = next;
+	mutex_unlock(&r->mutex);
+	return VS_OK;
+}
+
+/* Drop the entries behind index. */
+static enum vs_err cut(struct store *s, uint64_t index)
+{
+	struct replog *r = s->replog;
+	struct log_append a = {.type = LOG_CUT, .term = replog_term(r, index)};
+	struct log_place place;
+
+	mutex_lock(&r->mutex);
+	r->last = index;
+	mutex_unlock(&r->mutex);
+	return store_append(s, &a, &index, &place);
+}
+
+/* Order e, which follows entry last, and note where it stands. */
+static enum vs_err append(struct store *s, const struct replog_entry *e, uint64_t last)
+{
+	struct log_append a = {e->type, e->term, e->meta, e->data, e->table};
+	struct replog *r = s->replog;
+	struct log_position now;
+	struct log_place place;
+	uint64_t index;
+	enum vs_err err;
+
+	vs_assert(e->index == last + 1 && record_is_entry(e->type));
+	mutex_lock(&r->mutex);
+	err = replog_grow(r, last);
+	mutex_unlock(&r->mutex);
+	if (!err)
+		err = store_append(s, &a, &index, &place);
+	if (err)
+		return err;
+	vs_assert(index == e->index);
+	log_position_now(s->log, &now);
+	mutex_lock(&r->mutex);
+	r->slot[index & (r->cap - 1)] = (struct replog_slot){
+		.segment = place.segment,
+		.term = e->term,
+		.off = place.off - record_head_len((uint32_t)e->meta.len, (uint32_t)e->data.len),
+		.crc = now.prev_crc,
+		.data_len = (uint32_t)e->data.len,
+		.meta_len = (uint32_t)e->meta.len,
+		.type = e->type,
+	};
+	mutex_unlock(&r->mutex);
+	return VS_OK;
+}
+
+/* Put e back where it was; the header that is there says what belongs behind it. */
+static enum vs_err repair(struct store *s, const struct replog_entry *e)
+{
+	uint32_t meta_len = (uint32_t)e->meta.len, data_len = (uint32_t)e->data.len;
+	struct iovec iov[3] = {{(void *)(uintptr_t)e->meta.p, meta_len},
+			       {(void *)(uintptr_t)e->table, record_table_len(data_len)},
+			       {(void *)(uintptr_t)e->data.p, data_len}};
+	uint8_t head[LOG_RECORD_HEADER];
+	struct replog_slot slot;
+	struct log_place place;
+	struct record h;
+	enum vs_err err;
+
+	if (!replog_find(s->replog, e->index, &slot))
+		return VS_OK; /* nobody needs it any more */
+	place = (struct log_place){slot.segment, slot.off};
+	err = log_read(s->log, 0, place, 0, head, sizeof head);
+	if (err)
+		return err == VS_ERR_STALE ? VS_OK : err;
+	if (!record_decode(head, &h) || h.header_crc != slot.crc || h.term != e->term ||
+	    h.meta_len != meta_len || h.data_len != data_len ||
+	    h.meta_crc != checksum_crc32c(e->meta.p, meta_len) ||
+	    h.table_crc != checksum_crc32c(e->table, record_table_len(data_len)))
+		return VS_ERR_CORRUPT_RECORD;
+	place.off += LOG_RECORD_HEADER;
+	err = log_rewrite(s->log, place, iov, 3);
+	return err == VS_ERR_STALE ? VS_OK : err;
+}
+
+enum vs_err replog_write(struct store *s, const struct replog_write *w)
+{
+	struct replog *r = s->replog;
+	struct replog_state st = {.hard = w->hard};
+	enum vs_err err = atomic_load(&s->stopped), written;
+	uint64_t last = log_last_index(s->log);
+
+	if (err)
+		return VS_ERR_STOPPED;
+	if (w->hard_set)
+		err = replog_put_state(s, &st);
+	if (!err && w->truncate_from && w->truncate_from <= last) {
+		last = w->truncate_from - 1;
+		err = cut(s, last);
+	}
+	for (uint32_t i = 0; !err && i < w->count; i++, last++)
+		err = append(s, &w->entries[i], last);
+	for (uint32_t i = 0; !err && i < w->repair_count; i++)
+		err = repair(s, &w->repair[i]);
+	/* in any case: the queue refers to the entries' bytes */
+	written = log_write(s->log, log_last_index(s->log));
+	err = err ? err : written;
+	if (err)
+		return store_stop(s, err);
+	mutex_lock(&r->mutex);
+	r->last = last;
+	mutex_unlock(&r->mutex);
+	return VS_OK;
+}
+
+enum vs_err replog_sync(struct store *s)
+{
+	enum vs_err err = log_sync(s->log, log_last_index(s->log));
+
+	if (err)
+		return store_stop(s, err);
+	return atomic_load(&s->stopped) ? VS_ERR_STOPPED : VS_OK;
+}
+
+enum vs_err replog_room(struct store *s, uint64_t bytes, uint32_t entries, bool use_reserve)
+{
+	uint64_t all = bytes + (uint64_t)entries * (LOG_RECORD_HEADER + 8);
+	enum vs_err err = VS_OK;
+
+	/* cleaning comes first: once the reserve is used up it has nowhere to write (F84) */
+	while (!err && !log_reserve_stays(s->log, all))
+		err = reclaim_space(s, true);
+	if (!err || (err == VS_ERR_NOSPC && (use_reserve || !space_reclaimable(s).cleanable_bytes)))
+		err = log_room_for(s->log, all + VOTES_BYTES);
+	return store_stop_if_fatal(s, err);
+}

@@ -1,0 +1,76 @@
+#include "engine/store/snapshot_record.h"
+
+#include "engine/base/assert.h"
+
+struct bytes snapshot_record_encode(const struct snapshot_record *n,
+				    uint8_t out[SNAPSHOT_RECORD_MAX])
+{
+	struct writer w = writer_of(out, SNAPSHOT_RECORD_MAX);
+
+	writer_le64(&w, n->id);
+	writer_le64(&w, n->index);
+	writer_le64(&w, n->created_ns);
+	writer_le64(&w, n->ids_end);
+	writer_u8(&w, n->period);
+	writer_u8(&w, n->unused_count);
+	for (uint32_t i = 0; i < n->unused_count; i++)
+		writer_le64(&w, n->unused[i]);
+	writer_bytes(&w, n->name, strlen(n->name));
+	vs_assert(!w.bad);
+	return bytes_of(out, w.len);
+}
+
+enum vs_err snapshot_record_decode(struct bytes value, struct snapshot_record *out)
+{
+	struct reader r = reader_of(value.p, value.len);
+
+	out->id = reader_le64(&r);
+	out->index = reader_le64(&r);
+	out->created_ns = reader_le64(&r);
+	out->ids_end = reader_le64(&r);
+	out->period = reader_u8(&r);
+	out->unused_count = reader_u8(&r);
+	if (out->unused_count > SNAPSHOT_UNUSED_MAX || out->id >> SNAPSHOT_ID_BITS)
+		return VS_ERR_CORRUPT_VALUE;
+	for (uint32_t i = 0; i < out->unused_count; i++)
+		out->unused[i] = reader_le64(&r);
+	if (r.bad || r.len - r.off > KEY_NAME_MAX || memchr(r.p + r.off, 0, r.len - r.off))
+		return VS_ERR_CORRUPT_VALUE;
+	memcpy(out->name, r.p + r.off, r.len - r.off);
+	out->name[r.len - r.off] = 0;
+	return VS_OK;
+}
+
+bool snapshot_covers(const struct snapshot_record *snapshot, struct bytes key)
+{
+	const uint8_t *k = key.p;
+
+	if (key.len < 9 || key.len > 9 + KEY_NAME_MAX)
+		return false;
+	switch (k[0]) {
+	case KEY_EXTENT:
+		return snapshot_covers_content(snapshot, key_id(key));
+	case KEY_OBJECT:
+	case KEY_ENTRY:
+	case KEY_XATTR:
+	case KEY_GARBAGE:
+	case KEY_STAGING:
+		return key_id(key) < snapshot->ids_end;
+	case KEY_DIRENT:
+	/* With the marks of sessions, a backup of the snapshot recovers as after a crash. */
+	case KEY_PENDING:
+	case KEY_PENDING_CONTENT:
+	case KEY_UNLINKED:
+		return key.len == 17 && get_be64(k + 9) < snapshot->ids_end;
+	default:
+		return false;
+	}
+}
+
+bool snapshot_covers_content(const struct snapshot_record *n, uint64_t content)
+{
+	for (uint32_t i = 0; i < n->unused_count; i++)
+		if (n->unused[i] == content)
+			return false;
+	return content < n->ids_end;
+}

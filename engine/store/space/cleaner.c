@@ -1,0 +1,147 @@
+#include "engine/store/space/cleaner.h"
+
+#include "engine/store/chunk/mover.h"
+#include "engine/store/read/read.h"
+#include "engine/store/space/space.h"
+#include "engine/store/state/pin.h"
+
+#include <stdlib.h>
+
+/* Copy one chunk if it still lives at m->from. */
+static enum vs_err move_chunk(struct store *s, struct chunk_move *m, uint8_t *buf, uint64_t *bytes)
+{
+	uint8_t value[CHUNK_VALUE_MAX];
+	struct chunk_record c;
+	enum vs_err err = store_chunk_get(s, m->index, m->data_off, value, &c);
+
+	if (err || !chunk_is_at(&c, m->from))
+		return err == VS_ERR_NOENT ? VS_OK : err;
+	err = store_chunk_verify(s, m->index, &c, buf);
+	if (err)
+		return err;
+	err = mover_copy(s, m, &c, buf);
+	*bytes += err ? 0 : c.len;
+	return err;
+}
+
+static enum vs_err clean_segment(struct store *s, uint64_t id, uint64_t *moved)
+{
+	struct move_batch batch = {.segment = id};
+	uint8_t *buf = malloc(s->chunk_bytes);
+	bool full = false;
+	enum vs_err err = buf ? VS_OK : VS_ERR_NOMEM;
+
+	if (!err)
+		err = mover_list(s, &batch);
+	for (uint32_t i = 0; i < batch.count && !err && !full; i++) {
+		err = move_chunk(s, &batch.chunks[i], buf, moved);
+		full = err == VS_ERR_NOSPC;
+		err = full ? VS_OK : err;
+	}
+	/* what was moved before the disk was full stays moved: the next attempt has less to do */
+	if (!err)
+		err = log_value_sync(s->log);
+	if (!err)
+		err = mover_switch(s, &batch);
+	free(batch.chunks);
+	free(buf);
+	return !err && full ? VS_ERR_NOSPC : err;
+}
+
+/*
+ * The segment with the least live data, if that is worth it: less than half
+ * live, and either much garbage in all or space needed.  0: none.
+ */
+static uint64_t choose(struct store *s, bool force)
+{
+	uint32_t n;
+	struct log_segment *segs = store_segments(s, &n);
+	const struct store_pins pins = store_pins_now(s);
+	uint64_t best = 0, least = 0, used = 0, alive = 0;
+
+	for (uint32_t i = 0; i < n; i++) {
+		const struct log_segment *g = &segs[i];
+
+		/* Cleaning a pinned segment would take space and free none. */
+		if (g->state != LOG_SEG_ADOPTED || store_pins_hold(&pins, g))
+			continue;
+		used += g->used_bytes;
+		alive += g->live_bytes;
+		if (!g->live_count || !space_worth_cleaning(g, force))
+			continue;
+		if (!best || g->live_bytes < least) {
+			best = g->id;
+			least = g->live_bytes;
+		}
+	}
+	free(segs);
+	if (!force && (used - alive < used / 5 || used - alive < 4ull * s->segment_bytes))
+		return 0;
+	return best;
+}
+
+enum vs_err cleaner_step(struct store *s, bool force, uint64_t *cleaned, uint64_t *moved)
+{
+	enum vs_err err = VS_OK;
+	uint64_t id;
+
+	mover_begin(s);
+	while ((id = choose(s, force))) {
+		err = clean_segment(s, id, moved);
+		if (vs_err_class(err) != VS_CLASS_DAMAGE && err != VS_ERR_IO_READ)
+			break;
+		/* damage keeps its segment; that is for reads and scrub to report */
+		log_segment_spoilt(s->log, id);
+		err = VS_OK;
+	}
+	mover_end(s);
+	/* its last chunk was deleted meanwhile, and a checkpoint has freed it */
+	if (err == VS_ERR_STALE)
+		err = VS_OK;
+	*cleaned += id && !err;
+	return err;
+}
+
+static int by_live_bytes(const void *a, const void *b)
+{
+	const struct log_segment *x = a, *y = b;
+
+	if (x->live_bytes != y->live_bytes)
+		return x->live_bytes > y->live_bytes ? 1 : -1;
+	return (x->id > y->id) - (x->id < y->id);
+}
+
+enum vs_err cleaner_run(struct store *s, const struct vs_progress *p, struct store_gc_result *out)
+{
+	const struct store_pins pins = store_pins_now(s);
+	uint32_t n;
+	struct log_segment *segs = store_segments(s, &n);
+	enum vs_err err = VS_OK;
+
+	if (!segs)
+		return VS_ERR_NOMEM;
+	qsort(segs, n, sizeof *segs, by_live_bytes);
+	for (uint32_t i = 0; i < n && !err; i++) {
+		const struct log_segment *g = &segs[i];
+
+		if (g->state != LOG_SEG_ADOPTED || !g->live_count ||
+		    !space_worth_cleaning(g, true) || store_pins_hold(&pins, g))
+			continue;
+		mover_begin(s);
+		err = clean_segment(s, g->id, &out->bytes_moved);
+		mover_end(s);
+		if (vs_err_class(err) == VS_CLASS_DAMAGE || err == VS_ERR_IO_READ ||
+		    err == VS_ERR_STALE) {
+			log_segment_spoilt(s->log, g->id);
+			err = VS_OK;
+		} else if (!err && ++out->segments_cleaned % (1 + n / 256) == 0) {
+			/* Checkpoints free the emptied segments, but each visits the whole table.
+			 */
+			err = store_checkpoint(s, NULL);
+		}
+		if (!err && p && !p->step(p->arg, i, n))
+			err = VS_ERR_INTR;
+	}
+	free(segs);
+	return err;
+}

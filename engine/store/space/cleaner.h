@@ -1,0 +1,25 @@
+/*
+ * cleaner: moves the live chunks out of segments that are mostly garbage.  The next checkpoint
+ * frees those segments.
+ *
+ * Only segments below the checkpoint are cleaned, so truncation of the log never meets the cleaner
+ * (F78-F80), and only the log module changes files (F79).
+ *
+ * Thread rule: thread-safe.  It takes the mover's mutex; call without any lock of the store.
+ */
+#ifndef VS_ENGINE_STORE_CLEANER_H
+#define VS_ENGINE_STORE_CLEANER_H
+
+#include "engine/store/store_int.h"
+
+/*
+ * Clean one segment if that is worth it; with force, because space is needed.  Adds the emptied
+ * segments to *cleaned and the copied bytes to *moved.
+ */
+enum vs_err VS_MUST_USE cleaner_step(struct store *s, bool force, uint64_t *cleaned,
+				     uint64_t *moved);
+/* Clean every segment that is worth it, adding to *out.  VS_ERR_NOSPC: take a checkpoint. */
+enum vs_err VS_MUST_USE cleaner_run(struct store *s, const struct vs_progress *p,
+				    struct store_gc_result *out);
+
+#endif

@@ -1,0 +1,129 @@
+#include "engine/store/space/reclaim.h"
+
+#include "engine/store/chunk/mover.h"
+#include "engine/store/read/paging.h"
+#include "engine/store/space/cleaner.h"
+#include "engine/store/space/space.h"
+#include "engine/store/state/checkpoint.h"
+#include "engine/store/state/pin.h"
+#include "engine/store/state/state.h"
+
+#include <stdlib.h>
+
+#define SHRINK_BATCH 64u /* leaves per hold of the lock */
+
+/* Failed attempts, which are not repeated until something changes. */
+struct reclaimer {
+	uint64_t failed_file_pages; /* a tree size that did not shrink; under the mover's mutex */
+	_Atomic uint64_t failed_freed; /* freed bytes + releases + 1 when a step gained nothing */
+};
+
+struct reclaimer *reclaimer_new(void)
+{
+	return calloc(1, sizeof(struct reclaimer));
+}
+
+/* Copy every page beyond the limit to a position below it. */
+static enum vs_err relocate(struct store *s)
+{
+	struct key next = {.len = 1};
+	enum vs_err err = VS_OK;
+
+	while (!err) {
+		struct tree_ref miss = {0, 0};
+
+		rwlock_wrlock(&s->lock);
+		for (uint32_t i = 0; i < SHRINK_BATCH && !err; i++)
+			err = tree_relocate(s->tree, next.b, &next.len, &miss);
+		rwlock_unlock(&s->lock);
+		if (err == VS_ERR_MISS)
+			err = paging_fault(s, miss);
+		else if (err == VS_ERR_BUSY || (err == VS_ERR_NOSPC && space_tree(s).dirty_pages))
+			err = checkpoint_flush(s);
+	}
+	/* A damaged page stays where it is; reads and scrub report it. */
+	return err == VS_ERR_END || err == VS_ERR_NOSPC || err == VS_ERR_CORRUPT_PAGE ? VS_OK : err;
+}
+
+/* The first checkpoint frees the old pages; the second records the new length before the cut. */
+static enum vs_err cut(struct store *s, bool *shrunk)
+{
+	enum vs_err err;
+
+	checkpoint_acquire(s);
+	err = checkpoint_write(s, false, NULL);
+	rwlock_wrlock(&s->lock);
+	*shrunk = !err && tree_shorten(s->tree, TREE_SLACK_PAGES);
+	rwlock_unlock(&s->lock);
+	if (*shrunk)
+		err = checkpoint_write(s, false, NULL);
+	if (!err)
+		err = tree_truncate_file(s->tree);
+	checkpoint_release(s);
+	return err;
+}
+
+static void set_limit(struct store *s, uint64_t pages)
+{
+	rwlock_wrlock(&s->lock);
+	tree_set_limit(s->tree, pages);
+	rwlock_unlock(&s->lock);
+}
+
+enum vs_err reclaim_tree(struct store *s, bool force, bool *shrunk)
+{
+	struct tree_stats tree;
+	uint64_t surplus;
+	enum vs_err err = VS_OK;
+
+	*shrunk = false;
+	mover_lock(s);
+	tree = space_tree_settled(s);
+	surplus = space_surplus_pages(&tree);
+	/* Unless space is short, leave what the next checkpoints would allocate again. */
+	if (!force && (surplus < tree.used_pages + tree.frames / 2 ||
+		       s->reclaimer->failed_file_pages == tree.file_pages))
+		surplus = 0;
+	if (surplus) {
+		set_limit(s, tree.file_pages - surplus);
+		/* A dirty page keeps its position, so write those first. */
+		err = store_checkpoint(s, NULL);
+		if (!err)
+			err = relocate(s);
+		if (!err)
+			err = cut(s, shrunk);
+		set_limit(s, 0);
+		s->reclaimer->failed_file_pages = *shrunk ? 0 : tree.file_pages;
+	} else if (tree.stray_pages) {
+		err = cut(s, shrunk);
+	}
+	mover_unlock(s);
+	return store_stop_if_fatal(s, err);
+}
+
+enum vs_err reclaim_space(struct store *s, bool shrink_tree)
+{
+	uint64_t freed, cleaned = 0, moved = 0;
+	bool shrunk = false;
+	enum vs_err err;
+
+	rwlock_rdlock(&s->lock);
+	freed = state_freed_bytes(s) + pins_releases(s) + 1;
+	rwlock_unlock(&s->lock);
+	if (atomic_load(&s->reclaimer->failed_freed) == freed)
+		return VS_ERR_NOSPC;
+	err = store_checkpoint(s, NULL);
+	if (!err && shrink_tree)
+		err = reclaim_tree(s, true, &shrunk);
+	if (err || shrunk)
+		return err;
+	err = cleaner_step(s, true, &cleaned, &moved);
+	/* A step that ran out of space half-way leaves less for the next one. */
+	if (err == VS_ERR_NOSPC && moved)
+		err = VS_OK;
+	if (!err && (cleaned || moved))
+		err = store_checkpoint(s, NULL);
+	else if (!err)
+		atomic_store(&s->reclaimer->failed_freed, freed);
+	return err;
+}

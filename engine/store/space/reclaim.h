@@ -1,0 +1,21 @@
+/*
+ * reclaim: gets back the space of data that is already deleted, by checkpoints, by shrinking the
+ * tree file and by cleaning (P7).  It proposes no transaction.
+ *
+ * Thread rule: thread-safe.  It takes the mover's mutex; call without any lock of the store.
+ */
+#ifndef VS_ENGINE_STORE_RECLAIM_H
+#define VS_ENGINE_STORE_RECLAIM_H
+
+#include "engine/store/store_int.h"
+
+struct reclaimer *reclaimer_new(void);
+/* Return the free pages of the tree file to the disk: if they are most of it, or with force. */
+enum vs_err VS_MUST_USE reclaim_tree(struct store *s, bool force, bool *shrunk);
+/*
+ * Take one step toward free space: a checkpoint, then shrinking the tree file (if allowed) or
+ * cleaning a segment.  VS_ERR_NOSPC: the last step gained nothing, and nothing was freed since.
+ */
+enum vs_err VS_MUST_USE reclaim_space(struct store *s, bool shrink_tree);
+
+#endif

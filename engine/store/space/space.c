@@ -1,0 +1,245 @@
+#include "engine/store/space/space.h"
+
+#include "engine/store/snapshot_catalog.h"
+#include "engine/store/state/checkpoint.h"
+#include "engine/store/state/pin.h"
+#include "engine/store/state/snapshot_save.h"
+#include "engine/store/state/tier_hooks.h"
+
+#include <stdlib.h>
+
+#define TREE_PRUNE_PAGES 64u /* kept for deleting snapshots */
+#define SHRINK_MIN_PAGES 64u
+#define LIMIT_MARGIN_BYTES (1ull << 30) /* of the largest tree file, kept for deletes */
+#define EMPTY_STORE_SEGMENTS 5u         /* its tree, first segment and spares */
+#define COPY_HEAD (LOG_RECORD_HEADER + 12u + 4u + 7u) /* meta, first checksum, padding */
+
+/* From this many segments on, a scan of the table is reused for a time that grows with its cost. */
+#define REUSE_SEGMENTS 1024u
+#define REUSE_NS_PER_SEGMENT 20000u
+
+struct segment_scan {
+	struct reclaimable result;
+	uint64_t epoch, expires_ns; /* the result may be reused in this epoch until this time */
+};
+
+struct space {
+	struct segment_scan scan;       /* guarded by the store's lock */
+	_Atomic uint64_t full_at_pages; /* the tree's size + 1 when the group became full; or 0 */
+	_Atomic uint64_t keep_free;     /* see store_keep_rebuild_space */
+};
+
+struct space *space_new(void)
+{
+	return calloc(1, sizeof(struct space));
+}
+
+static uint64_t minus(uint64_t a, uint64_t b)
+{
+	return a > b ? a - b : 0;
+}
+
+static uint64_t least(uint64_t a, uint64_t b)
+{
+	return a < b ? a : b;
+}
+
+/* --- the tree file --- */
+
+struct tree_stats space_tree(struct store *s)
+{
+	struct tree_stats tree;
+
+	rwlock_rdlock(&s->lock);
+	tree_stats(s->tree, &tree);
+	rwlock_unlock(&s->lock);
+	return tree;
+}
+
+/* The figures as they will be after the next checkpoint. */
+static struct tree_stats settled(struct tree_stats tree)
+{
+	if (!tree.pins) {
+		tree.used_pages -= tree.dead_pages;
+		tree.free_pages += tree.dead_pages;
+	}
+	return tree;
+}
+
+struct tree_stats space_tree_settled(struct store *s)
+{
+	return settled(space_tree(s));
+}
+
+uint64_t space_surplus_pages(const struct tree_stats *tree)
+{
+	uint64_t pages = minus(tree->free_pages, TREE_SLACK_PAGES + tree->used_pages / 256);
+
+	return tree->pins || pages < SHRINK_MIN_PAGES ? 0 : pages;
+}
+
+bool space_has_pages(struct store *s, uint64_t pages)
+{
+	uint64_t missing = minus(pages, space_tree(s).free_pages);
+	struct env_space disk;
+
+	return !missing || (!s->env->ops->space(s->env, &disk) &&
+			    disk.free_bytes / TREE_PAGE >= missing + SHRINK_MIN_PAGES);
+}
+
+bool space_tree_at_limit(const struct store *s, uint64_t used_pages)
+{
+	return used_pages >= (s->tree_pages_max ? s->tree_pages_max
+						: TREE_PAGES_MAX - LIMIT_MARGIN_BYTES / TREE_PAGE);
+}
+
+static uint64_t live_pages(struct store *s)
+{
+	const struct tree_stats tree = space_tree(s);
+
+	return tree.used_pages - tree.dead_pages;
+}
+
+void store_set_group_full(struct store *s, bool full)
+{
+	if (full != (atomic_load(&s->space->full_at_pages) != 0))
+		atomic_store(&s->space->full_at_pages, full ? live_pages(s) + 1 : 0);
+}
+
+/* A member cannot refuse what was ordered, so versions get only a part of its reserve. */
+static bool group_has_room(struct store *s)
+{
+	uint64_t pages = atomic_load(&s->space->full_at_pages);
+
+	return !pages ||
+	       live_pages(s) < pages + TREE_PRUNE_PAGES + s->segment_bytes / TREE_PAGE / 4;
+}
+
+enum vs_err space_admit_delete(struct store *s, const struct txn *t)
+{
+	bool retains;
+	enum vs_err err;
+
+	if (!snapshot_ids_end(s) ||
+	    (group_has_room(s) && space_has_pages(s, TREE_PRUNE_PAGES + 2 * t->changes)))
+		return VS_OK;
+	rwlock_rdlock(&s->lock);
+	retains = snapshot_retains(s, t);
+	rwlock_unlock(&s->lock);
+	if (!retains)
+		return VS_OK;
+	if (!group_has_room(s))
+		return VS_ERR_NOSPC;
+	err = space_tree(s).dirty_pages ? checkpoint_flush(s) : VS_OK;
+	return err || space_has_pages(s, TREE_PRUNE_PAGES + 2 * t->changes) ? err : VS_ERR_NOSPC;
+}
+
+/* --- the log --- */
+
+/* What the live chunks of a segment take elsewhere. */
+static uint64_t needed(const struct log_segment *g)
+{
+	return g->live_bytes + (uint64_t)g->live_count * COPY_HEAD;
+}
+
+bool space_worth_cleaning(const struct log_segment *g, bool force)
+{
+	if (g->spoilt)
+		return !g->live_count;
+	return needed(g) <= g->used_bytes / (force ? 8 : 2) * (force ? 7 : 1);
+}
+
+struct reclaimable space_reclaimable(struct store *s)
+{
+	uint64_t epoch = checkpoint_time_ns(s) + pins_releases(s), now = store_mono_ns(s);
+	struct log_segment *segs;
+	struct reclaimable r = {.cleanable_bytes = 0};
+	struct segment_scan last;
+	struct store_pins pins;
+	uint32_t n;
+
+	rwlock_rdlock(&s->lock);
+	last = s->space->scan;
+	pins = pins_held(s);
+	rwlock_unlock(&s->lock);
+	if (last.epoch == epoch && now < last.expires_ns)
+		return last.result;
+	segs = store_segments(s, &n);
+	for (uint32_t i = 0; i < n; i++) {
+		if (segs[i].state == LOG_SEG_ACTIVE)
+			continue;
+		if (store_pins_hold(&pins, &segs[i]))
+			r.pinned_bytes += segs[i].used_bytes - segs[i].live_bytes;
+		else if (space_worth_cleaning(&segs[i], true))
+			r.cleanable_bytes += segs[i].used_bytes - needed(&segs[i]);
+		else
+			r.tail_bytes += s->segment_bytes - segs[i].used_bytes;
+	}
+	free(segs);
+	r.cleanable_bytes -= r.cleanable_bytes % s->segment_bytes;
+	if (n >= REUSE_SEGMENTS) {
+		rwlock_wrlock(&s->lock);
+		s->space->scan =
+			(struct segment_scan){r, epoch, now + (uint64_t)n * REUSE_NS_PER_SEGMENT};
+		rwlock_unlock(&s->lock);
+	}
+	return r;
+}
+
+uint64_t space_garbage(const struct store *s, const struct log_stats *log, uint64_t live)
+{
+	return minus(log->segments * s->segment_bytes - log->blank_bytes, live);
+}
+
+void store_keep_rebuild_space(struct store *s, bool keep)
+{
+	s->space->keep_free =
+		keep && s->replog ? (uint64_t)EMPTY_STORE_SEGMENTS * s->segment_bytes : 0;
+	log_keep_free(s->log, s->space->keep_free);
+}
+
+/* --- both together --- */
+
+enum vs_err store_space(struct store *s, struct store_space *out)
+{
+	/* What deletes, checkpoints and cleaning need is never offered. */
+	const uint64_t reserve = 4ull * s->segment_bytes + TREE_SLACK_PAGES * (uint64_t)TREE_PAGE;
+	struct reclaimable reclaim;
+	struct tree_stats tree;
+	struct log_stats log;
+	struct env_space disk;
+	uint64_t ready, surplus;
+	enum vs_err err = s->env->ops->space(s->env, &disk);
+
+	if (err)
+		return err;
+	disk.free_bytes = minus(disk.free_bytes, s->space->keep_free);
+	memset(out, 0, sizeof *out);
+	rwlock_rdlock(&s->lock);
+	out->live_bytes = store_local_bytes(s);
+	tree_stats(s->tree, &tree);
+	rwlock_unlock(&s->lock);
+	tree = settled(tree);
+	log_stats(s->log, &log);
+	reclaim = space_reclaimable(s);
+	out->garbage_bytes = space_garbage(s, &log, out->live_bytes);
+	out->used_bytes = out->live_bytes + tree.used_pages * TREE_PAGE + reclaim.pinned_bytes;
+	ready = least(disk.free_bytes + (log.free_segments + log.spare_segments) * s->segment_bytes,
+		      minus(s->segments_max, log.segments) * s->segment_bytes);
+	surplus = space_surplus_pages(&tree) * TREE_PAGE;
+	if (!space_tree_at_limit(s, tree.used_pages)) {
+		out->ready_bytes = minus(ready, reserve);
+		out->sure_bytes = minus(ready + surplus + reclaim.cleanable_bytes, reserve);
+		out->avail_bytes =
+			minus(ready + surplus +
+				      minus(out->garbage_bytes,
+					    reclaim.pinned_bytes + reclaim.tail_bytes) +
+				      log.blank_bytes +
+				      least(tree.free_pages, TREE_SLACK_PAGES) * TREE_PAGE,
+			      reserve);
+	}
+	/* Because of the record headers, a segment holds one chunk less than its size suggests. */
+	out->avail_bytes -= out->avail_bytes / (s->segment_bytes / s->chunk_bytes);
+	out->total_bytes = out->used_bytes + out->avail_bytes;
+	return VS_OK;
+}

@@ -1,0 +1,46 @@
+/*
+ * space: accounts for used, free and reclaimable space, and decides which deletes are admitted when
+ * little is left (P7).  store.h declares store_space.
+ *
+ * Thread rule: thread-safe.  Functions that take a writable store are called without its lock.
+ */
+#ifndef VS_ENGINE_STORE_SPACE_H
+#define VS_ENGINE_STORE_SPACE_H
+
+#include "engine/store/store_int.h"
+
+struct space *space_new(void);
+
+/* --- the tree file --- */
+
+struct tree_stats space_tree(struct store *s);
+/* As they will be after the next checkpoint. */
+struct tree_stats space_tree_settled(struct store *s);
+/* The pages that shrinking would return to the disk.  Pinned pages cannot be moved. */
+uint64_t space_surplus_pages(const struct tree_stats *tree);
+/* Whether this many pages are free, or the file can grow to have them. */
+bool space_has_pages(struct store *s, uint64_t pages);
+/* Whether the tree is so near its largest size that only deletes are accepted. */
+bool space_tree_at_limit(const struct store *s, uint64_t used_pages);
+/*
+ * Deleting what a snapshot keeps takes tree pages instead of freeing them.  VS_ERR_NOSPC if t
+ * would use those that deleting the snapshot needs.  It may take a checkpoint.
+ */
+enum vs_err VS_MUST_USE space_admit_delete(struct store *s, const struct txn *t);
+
+/* --- the log --- */
+
+struct reclaimable {
+	uint64_t cleanable_bytes; /* whole segments that cleaning can free */
+	uint64_t tail_bytes;      /* ends of full segments, which the next record did not fit */
+	uint64_t pinned_bytes;    /* garbage in segments that a pin holds */
+};
+
+/* Whether cleaning g frees half of it, or an eighth with force. */
+bool space_worth_cleaning(const struct log_segment *g, bool force);
+/* With many segments the result may be slightly out of date. */
+struct reclaimable space_reclaimable(struct store *s);
+/* The bytes of used segments that are neither live nor still to be written. */
+uint64_t space_garbage(const struct store *s, const struct log_stats *log, uint64_t live);
+
+#endif

@@ -1,0 +1,32 @@
+/*
+ * apply: what a transaction does to the state.  The same entries in the same order give the same
+ * replicated state and counters on every replica (F75).
+ *
+ * Evaluation may fail and changes no pair.  Application cannot fail.
+ *
+ * Thread rule: both happen under one exclusive hold of the store's lock.
+ */
+#ifndef VS_ENGINE_STORE_APPLY_H
+#define VS_ENGINE_STORE_APPLY_H
+
+#include "engine/store/store_int.h"
+
+#define STORE_DONE UINT32_MAX
+
+/*
+ * Check the conditions of a transaction that would become entry index, and bring all its keys
+ * into the cache.  VS_ERR_COND (*failed is the item), _MISS (*miss), _BUSY, _NOSPC,
+ * _CORRUPT_VALUE.
+ * VS_ERR_EXIST: this session and sequence were applied as entry *first_index, and *failed is
+ * STORE_DONE or the item that failed then.  VS_ERR_STALE: a later sequence was applied.
+ */
+enum vs_err VS_MUST_USE apply_evaluate(struct store *s, struct bytes meta, uint64_t index,
+				       uint32_t data_len, bool use_reserve, uint32_t *failed,
+				       struct tree_ref *miss, uint64_t *first_index)
+	REQUIRES(s->lock);
+/* Carry out a transaction that passed evaluation.  The caller advances the applied index. */
+void apply_commit(struct store *s, const struct log_record *rec) REQUIRES(s->lock);
+/* Record in its session that a transaction failed.  The caller has reserved one change. */
+void apply_refuse(struct store *s, const struct log_record *rec, uint32_t failed) REQUIRES(s->lock);
+
+#endif

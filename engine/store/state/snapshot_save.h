@@ -1,0 +1,45 @@
+/*
+ * snapshot_save: saves old values for named snapshots while a transaction is applied.
+ * snapshot_catalog.h describes the versions that it writes.
+ *
+ * Apply must not miss a page, so every search happens during evaluation, which plans one action for
+ * each item.  The plan depends only on the replicated state (F75).
+ *
+ * Thread rule: the store's lock, as annotated.  A plan is valid for one hold of the lock.
+ */
+#ifndef VS_ENGINE_STORE_SNAPSHOT_SAVE_H
+#define VS_ENGINE_STORE_SNAPSHOT_SAVE_H
+
+#include "engine/store/store_int.h"
+
+struct snapshot_saver *snapshot_saver_new(void);
+
+/* The tree was replaced: read the head of the catalog again when it is next needed. */
+void snapshot_forget_head(struct store *s) REQUIRES(s->lock);
+/* Call it for each pair that is put, so that the cached head follows its key. */
+void snapshot_note_put(struct store *s, struct bytes key, struct bytes value) REQUIRES(s->lock);
+/* The newest snapshot as of the last evaluation or change: its id, and its ids_end.  0: none. */
+uint64_t snapshot_newest_id(struct store *s) REQUIRES_RD(s->lock);
+uint64_t snapshot_ids_end(struct store *s);
+
+/* Start an empty plan.  VS_ERR_MISS. */
+enum vs_err VS_MUST_USE snapshot_plan_begin(struct store *s, struct tree_ref *miss)
+	REQUIRES(s->lock);
+/*
+ * Decide what to save for item number `item`, touch the pages for it, and add to the changes to
+ * reserve.  Call it only if there is a snapshot.  VS_ERR_MISS, _CORRUPT_*.
+ */
+enum vs_err VS_MUST_USE snapshot_plan(struct store *s, const struct txn_item *it, uint32_t item,
+				      uint32_t *changes, struct tree_ref *miss) REQUIRES(s->lock);
+/* Whether the plan has any action. */
+bool snapshot_planned(struct store *s) REQUIRES_RD(s->lock);
+/*
+ * Carry out the plan, once before and once after the items.  Versions take their references
+ * first, so that no item frees a chunk that a snapshot needs.
+ */
+void snapshot_apply(struct store *s, struct txn_reader r, uint64_t tag, bool before)
+	REQUIRES(s->lock);
+/* Whether t deletes something that a snapshot keeps, and may be refused. */
+bool snapshot_retains(struct store *s, const struct txn *t) REQUIRES_RD(s->lock);
+
+#endif

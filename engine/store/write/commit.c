@@ -1,0 +1,199 @@
+#include "engine/store/write/commit.h"
+
+#include "engine/store/read/paging.h"
+#include "engine/store/space/reclaim.h"
+#include "engine/store/space/space.h"
+#include "engine/store/state/apply.h"
+#include "engine/store/state/snapshot_save.h"
+#include "engine/store/state/state.h"
+
+#include <stdlib.h>
+
+#define GROUP_CHANGES 682u
+
+struct committer {
+	store_order_fn order; /* of a member; set before the first proposal */
+	void *order_arg;
+};
+
+struct committer *committer_new(void)
+{
+	return calloc(1, sizeof(struct committer));
+}
+
+void store_set_order(struct store *s, store_order_fn fn, void *arg)
+{
+	vs_assert(s->replog);
+	s->committer->order = fn;
+	s->committer->order_arg = arg;
+}
+
+static uint32_t changes_that_fit(const struct store *s, uint32_t frames_each)
+{
+	uint64_t n = s->cache_bytes / TREE_PAGE / frames_each,
+		 max = s->replog ? GROUP_CHANGES : TXN_ITEMS_MAX;
+
+	return (uint32_t)(n < max ? n : max);
+}
+
+uint32_t store_changes_max(struct store *s)
+{
+	/* A saved version may take a leaf and its copy as well. */
+	return changes_that_fit(s, snapshot_ids_end(s) ? 6 : 3);
+}
+
+enum vs_err commit_init(struct store *s, const struct txn *t, struct commit *c)
+{
+	size_t table_len = 4u * (size_t)checksum_blocks(t->data.len);
+	enum vs_err err;
+
+	vs_assert(!s->read_only);
+	vs_assert(!(t->lazy && t->data.len)); /* data is borrowed until it is written */
+	if (t->bad)
+		return t->bad;
+	if (t->changes > changes_that_fit(s, 3))
+		return VS_ERR_TOOBIG;
+	if (t->data.len > LOG_DATA_MAX ||
+	    LOG_RECORD_HEADER + t->len + table_len + t->data.len + 2 * CHECKSUM_BLOCK >
+		    s->segment_bytes / 2)
+		return VS_ERR_TOOBIG;
+	err = t->use_reserve ? space_admit_delete(s, t) : VS_OK;
+	if (err)
+		return err;
+	c->txn = t;
+	c->flushed = false;
+	c->table = table_len > sizeof c->small_table ? malloc(table_len) : c->small_table;
+	if (!c->table)
+		return VS_ERR_NOMEM;
+	checksum_table(t->data.p, t->data.len, c->table);
+	return VS_OK;
+}
+
+void commit_fini(struct commit *c)
+{
+	if (c->table != c->small_table)
+		free(c->table);
+}
+
+/* Evaluate, order and apply under one hold of the lock; what is missing comes back as an error. */
+static enum vs_err try_commit(struct store *s, const struct txn *t, const uint8_t *table,
+			      struct txn_result *out, struct tree_ref *miss, bool *in_log)
+	REQUIRES(s->lock)
+{
+	struct bytes meta = bytes_of(t->buf, t->len);
+	struct log_append a = {LOG_TXN, s->term, meta, t->data, table};
+	struct log_record rec = {.type = LOG_TXN,
+				 .term = s->term,
+				 .index = state_applied(s) + 1,
+				 .meta = meta,
+				 .data_len = (uint32_t)t->data.len,
+				 .table = table};
+	struct tree_stats tree;
+	uint64_t index;
+	enum vs_err err;
+
+	err = apply_evaluate(s, meta, rec.index, rec.data_len, t->use_reserve, &out->failed_item,
+			     miss, &out->index);
+	tree_stats(s->tree, &tree);
+	/* With the versions that it saves, a transaction may not fit even an empty cache. */
+	if (err == VS_ERR_BUSY && snapshot_planned(s) && !tree.dirty_pages && !tree.frozen_pages)
+		return VS_ERR_TOOBIG;
+	if (!err && !t->use_reserve && space_tree_at_limit(s, tree.used_pages - tree.dead_pages))
+		return VS_ERR_FBIG;
+	if (err)
+		return err;
+	*in_log = true;
+	err = log_room(s->log, meta.len, t->data.len, t->use_reserve);
+	if (!err)
+		err = log_order(s->log, &a, &index, &rec.data);
+	if (err)
+		return err;
+	vs_assert(index == rec.index); /* E1 */
+	apply_commit(s, &rec);
+	state_advance(s, index);
+	state_backlog_add(s, backlog_of(&rec));
+	out->index = index;
+	return VS_OK;
+}
+
+static enum vs_err make_tree_space(struct store *s, struct commit *c, enum vs_err why,
+				   struct tree_ref miss)
+{
+	enum vs_err err = paging_resolve(s, why, miss, &c->flushed);
+
+	if (err == VS_ERR_NOSPC && !c->txn->use_reserve)
+		c->shortage = SHORTAGE_TREE;
+	return err;
+}
+
+/* Prepare a segment, or free one. */
+static enum vs_err make_log_space(struct store *s, struct commit *c, enum vs_err why)
+{
+	enum vs_err err = log_prepare(s->log); /* also after VS_ERR_NOSPC, which may be outdated */
+
+	if (err != VS_ERR_NOSPC)
+		return err;
+	if (why == VS_ERR_BUSY) /* ask log_room again: the reserve may be enough */
+		return VS_OK;
+	if (c->txn->use_reserve)
+		return reclaim_space(s, true);
+	c->shortage = SHORTAGE_LOG;
+	return VS_ERR_NOSPC;
+}
+
+static enum vs_err commit_locally(struct store *s, struct commit *c, struct txn_result *out)
+{
+	const struct txn *t = c->txn;
+
+	for (;;) {
+		struct tree_ref miss = {0, 0};
+		bool in_log = false;
+		enum vs_err err = atomic_load(&s->stopped);
+
+		if (err)
+			return VS_ERR_STOPPED;
+		rwlock_wrlock(&s->lock);
+		err = try_commit(s, t, c->table, out, &miss, &in_log);
+		rwlock_unlock(&s->lock);
+		if (!err) {
+			if (t->lazy)
+				return VS_OK;
+			err = log_write(s->log, out->index);
+			return err ? store_stop(s, err) : VS_OK;
+		}
+		if (err == VS_ERR_EXIST) /* applied before: the first answer */
+			return out->failed_item == STORE_DONE ? VS_OK : VS_ERR_COND;
+		if (err == VS_ERR_FBIG) /* the tree is at its limit, where nothing helps */
+			return VS_ERR_NOSPC;
+		if (err != VS_ERR_MISS && err != VS_ERR_BUSY && err != VS_ERR_NOSPC)
+			return err;
+		err = in_log ? make_log_space(s, c, err) : make_tree_space(s, c, err, miss);
+		if (err)
+			return store_stop_if_fatal(s, err);
+	}
+}
+
+enum vs_err commit_run(struct store *s, struct commit *c, struct txn_result *out)
+{
+	const struct committer *group = s->committer;
+
+	c->shortage = SHORTAGE_NONE;
+	if (!s->replog)
+		return commit_locally(s, c, out);
+	vs_assert(group->order);
+	return group->order(group->order_arg, c->txn, c->table, out);
+}
+
+enum vs_err commit_reserved(struct store *s, const struct txn *t, struct txn_result *out)
+{
+	struct commit c;
+	enum vs_err err = commit_init(s, t, &c);
+
+	vs_assert(t->use_reserve);
+	if (err)
+		return err;
+	err = commit_run(s, &c, out);
+	vs_assert(c.shortage == SHORTAGE_NONE);
+	commit_fini(&c);
+	return err;
+}

@@ -1,0 +1,43 @@
+/* store_propose: a commit that waits for the collector and the tier when space is short. */
+#include "engine/store/space/reclaim.h"
+#include "engine/store/store_tier.h"
+#include "engine/store/write/collect.h"
+#include "engine/store/write/commit.h"
+
+/* One call may gain less than is needed.  It fails when there is nothing more to gain. */
+static enum vs_err make_space(struct store *s, enum shortage shortage)
+{
+	enum vs_err err = collect_all(s);
+
+	if (!err)
+		err = reclaim_space(s, shortage == SHORTAGE_LOG);
+	return store_stop_if_fatal(s, err);
+}
+
+static enum vs_err commit_collecting(struct store *s, struct commit *c, struct txn_result *out)
+{
+	c->flushed = false;
+	for (;;) {
+		enum vs_err err = commit_run(s, c, out);
+
+		if (c->shortage == SHORTAGE_NONE)
+			return err;
+		err = make_space(s, c->shortage);
+		if (err)
+			return err;
+	}
+}
+
+enum vs_err store_propose(struct store *s, const struct txn *t, struct txn_result *out)
+{
+	struct commit c;
+	enum vs_err err = commit_init(s, t, &c);
+
+	if (err)
+		return err;
+	do
+		err = commit_collecting(s, &c, out);
+	while (err == VS_ERR_NOSPC && !t->use_reserve && store_tier_wait(s));
+	commit_fini(&c);
+	return err;
+}

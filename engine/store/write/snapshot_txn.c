@@ -1,0 +1,67 @@
+/* The transactions that add a named snapshot to the catalog and remove one. */
+#include "engine/store/snapshot_catalog.h"
+#include "engine/store/write/ids.h"
+
+/* The head decides what apply saves, so it skips only contents that no snapshot uses. */
+static void put_head(struct txn *t, const struct snapshot_catalog *c,
+		     const struct snapshot_record *newest, uint64_t removed)
+{
+	struct snapshot_record head = {.id = newest->id, .ids_end = newest->ids_end};
+	uint8_t buf[SNAPSHOT_RECORD_MAX];
+	struct key k;
+
+	head.created_ns = removed ? snapshot_last_id(&c->head) : newest->id;
+	for (uint32_t u = 0; u < newest->unused_count; u++) {
+		bool used = false;
+
+		for (uint32_t i = 0; i < c->count && !used; i++)
+			used = c->snapshots[i].id != removed &&
+			       snapshot_covers_content(&c->snapshots[i], newest->unused[u]);
+		if (!used)
+			head.unused[head.unused_count++] = newest->unused[u];
+	}
+	key_kind(&k, KEY_SNAPSHOT);
+	if (c->head.index)
+		txn_if_value(t, &k, snapshot_record_encode(&c->head, buf));
+	else
+		txn_if_absent(t, &k);
+	txn_put_self(t, &k, snapshot_record_encode(&head, buf), SNAPSHOT_RECORD_INDEX_OFF);
+}
+
+enum vs_err snapshot_txn_add(struct store *s, struct txn *t, const struct snapshot_catalog *c,
+			     struct snapshot_record *snapshot)
+{
+	uint8_t buf[SNAPSHOT_RECORD_MAX];
+	struct key k;
+	enum vs_err err = store_txn_ids_end(s, t, &snapshot->ids_end);
+
+	if (err)
+		return err;
+	if (c->count >= SNAPSHOTS_MAX)
+		return VS_ERR_MLINK;
+	snapshot->id = snapshot_last_id(&c->head) + 1;
+	if (snapshot->id >> SNAPSHOT_ID_BITS || snapshot->ids_end >> SNAPSHOT_OBJECT_BITS)
+		return VS_ERR_RANGE;
+	put_head(t, c, snapshot, 0);
+	key_u64(&k, KEY_SNAPSHOT, snapshot->id);
+	txn_put_self(t, &k, snapshot_record_encode(snapshot, buf), SNAPSHOT_RECORD_INDEX_OFF);
+	return VS_OK;
+}
+
+void snapshot_txn_remove(struct txn *t, const struct snapshot_catalog *c, uint64_t id)
+{
+	static const struct snapshot_record none;
+	static const uint8_t from_start[8];
+	const struct snapshot_record *newest = &none;
+	struct key k;
+
+	for (uint32_t i = 0; i < c->count; i++)
+		if (c->snapshots[i].id != id)
+			newest = &c->snapshots[i];
+	t->use_reserve = true;
+	put_head(t, c, newest, id);
+	key_u64(&k, KEY_SNAPSHOT, id);
+	txn_del(t, &k);
+	key_kind(&k, KEY_PRUNE);
+	txn_put_self(t, &k, bytes_of(from_start, sizeof from_start), 0);
+}
