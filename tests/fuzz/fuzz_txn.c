@@ -14,6 +14,11 @@ static uint32_t use(struct bytes b)
 	return b.len ? checksum_crc32c(b.p, b.len) : 0;
 }
 
+static void use_effect(void *sum, const struct txn_effect *e)
+{
+	*(uint32_t *)sum += use(e->name) + use(e->value);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t len)
 {
 	struct txn_reader r;
@@ -31,6 +36,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t len)
 		items++;
 	}
 	vs_assert(items <= UINT16_MAX);
+	txn_decode_effects(bytes_of(data, len), use_effect, &sum);
 	read_bytes = sum; /* so that the reads are not optimised away */
 	return 0;
 }
