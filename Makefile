@@ -47,8 +47,8 @@ WERROR ?= $(if $(filter asan tsan,$(VARIANT)),-Werror)
 STD := -std=c11 -D_GNU_SOURCE -D_FILE_OFFSET_BITS=64 -I. -pthread
 ALL_CFLAGS = $(STD) $(WARN) $(WERROR) $(OPT_$(VARIANT)) $(SAN_$(VARIANT)) $(PART_CFLAGS) $(CFLAGS)
 LINK_FLAGS = $(SAN_$(VARIANT)) -pthread -Wl,--as-needed $(LDFLAGS)
-LIBS = $(SSL_LIBS) -lisal $(LDLIBS)
-TOOL_LIBS = $(FUSE_LIBS) $(JSON_LIBS) $(HTTP_LIBS) $(EDIT_LIBS) $(ZSTD_LIBS) $(CURL_LIBS) $(XML_LIBS)
+LIBS = $(SSL_LIBS) $(ZSTD_LIBS) -lisal $(LDLIBS)
+TOOL_LIBS = $(FUSE_LIBS) $(JSON_LIBS) $(HTTP_LIBS) $(EDIT_LIBS) $(CURL_LIBS) $(XML_LIBS)
 
 # --- what there is
 

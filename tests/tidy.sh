@@ -13,7 +13,7 @@ self=$(cd "$(dirname "$0")" && pwd)/$(basename "$0")
 cd "${TIDY_ROOT:-$(dirname "$self")/..}" || exit 2
 
 # A folder includes only folders listed before it.  A comma joins folders of equal rank.
-FOLDERS='engine/base engine/log engine/tree engine/store
+FOLDERS='engine/base engine/crypt engine/log engine/tree engine/store
 	engine/store/state engine/store/read engine/store/chunk engine/store/view
 	engine/store/space engine/store/write engine/store/replog engine/store/manage
 	engine/object engine/snapshot engine/transfer engine/repair engine/tier

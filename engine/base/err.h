@@ -91,7 +91,8 @@
 	X(XDEV, USER, EXDEV, "invalid cross-device link")                                   \
 	X(TXTBSY, USER, ETXTBSY, "text file busy")                                          \
 	X(TIER_DOWN, RETRY, EIO, "the object store is unreachable")                         \
-	X(TIER_REFUSED, RETRY, EIO, "the object store refuses access")
+	X(TIER_REFUSED, RETRY, EIO, "the object store refuses access")                      \
+	X(NO_KEY, RETRY, ENOKEY, "the encryption key is missing or wrong")
 
 enum vs_err {
 #define X(name, class, eno, text) VS_ERR_##name,
