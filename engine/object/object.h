@@ -143,6 +143,11 @@ enum vs_err VS_MUST_USE object_lookup(struct keyspace *ks, uint64_t bucket, stru
 enum vs_err VS_MUST_USE object_read(struct keyspace *ks, uint64_t content, uint64_t off, void *buf,
 				    size_t len);
 
+/* The first extents, at most max, that end after `from` and start before `to`. */
+enum vs_err VS_MUST_USE object_extents(struct keyspace *ks, uint64_t content, uint64_t from,
+				       uint64_t to, struct object_extent *e, uint32_t max,
+				       uint32_t *count, bool *more);
+
 /*
  * Start of the first data (hole false) or hole (hole true) at or behind off in
  * a content, size = end of file, where a hole always begins.  VS_ERR_NXIO:

@@ -50,47 +50,53 @@ static void put_extent(struct txn *t, uint64_t content, const struct object_exte
 		txn_put_self(t, &k, bytes_of(v, sizeof v), EXTENT_SELF);
 }
 
-/* Some extents that end behind `from` and start before `to`. */
-struct extent_run {
-	struct object_extent e[READ_BATCH];
-	uint32_t count;
+struct extent_scan {
+	struct object_extent *e; /* room for max */
+	uint32_t count, max;
 	uint64_t to;
+	bool more;
 	enum vs_err err;
-	bool full;
 };
 
 static bool take_extent(void *arg, struct bytes key, struct bytes value)
 {
-	struct extent_run *r = arg;
+	struct extent_scan *x = arg;
 	struct object_extent e;
 
-	r->err = object_extent_decode(key, value, &e);
-	if (r->err || e.start >= r->to)
+	x->err = object_extent_decode(key, value, &e);
+	if (x->err || e.start >= x->to)
 		return false;
-	if (r->count == READ_BATCH) {
-		r->full = true;
-		return false;
-	}
-	r->e[r->count++] = e;
-	return true;
+	x->more = x->count == x->max;
+	if (!x->more)
+		x->e[x->count++] = e;
+	return !x->more;
 }
+
+enum vs_err object_extents(struct keyspace *ks, uint64_t content, uint64_t from, uint64_t to,
+			   struct object_extent *e, uint32_t max, uint32_t *count, bool *more)
+{
+	struct extent_scan x = {.e = e, .max = max, .to = to};
+	struct key prefix, first;
+	enum vs_err err;
+
+	key_u64(&prefix, KEY_EXTENT, content);
+	key_u64_u64(&first, KEY_EXTENT, content, from + 1);
+	err = from == UINT64_MAX ? VS_OK : keyspace_scan(ks, &prefix, &first, take_extent, &x);
+	*count = x.count;
+	*more = x.more;
+	return err ? err : x.err;
+}
+
+struct extent_run {
+	struct object_extent e[READ_BATCH];
+	uint32_t count;
+	bool full;
+};
 
 static enum vs_err find_extents(struct keyspace *ks, uint64_t content, uint64_t from, uint64_t to,
 				struct extent_run *r)
 {
-	struct key prefix, first;
-	enum vs_err err;
-
-	r->count = 0;
-	r->to = to;
-	r->err = VS_OK;
-	r->full = false;
-	if (from == UINT64_MAX)
-		return VS_OK;
-	key_u64(&prefix, KEY_EXTENT, content);
-	key_u64_u64(&first, KEY_EXTENT, content, from + 1);
-	err = keyspace_scan(ks, &prefix, &first, take_extent, r);
-	return err ? err : r->err;
+	return object_extents(ks, content, from, to, r->e, READ_BATCH, &r->count, &r->full);
 }
 
 /* --- reading --- */

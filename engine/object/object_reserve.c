@@ -215,3 +215,127 @@ enum vs_err object_txn_unreserve(struct keyspace *ks, struct txn *t, uint64_t id
 
 	return err ? err : object_txn_reserve(ks, t, id, &old, &none);
 }
+
+/* --- held bytes follow the extents --- */
+
+enum { BATCH = 128 };
+
+static uint64_t least(uint64_t a, uint64_t b)
+{
+	return a < b ? a : b;
+}
+
+static uint64_t block_up(uint64_t off)
+{
+	return (off + OBJECT_BLOCK - 1) & ~(uint64_t)(OBJECT_BLOCK - 1);
+}
+
+static uint64_t most(uint64_t a, uint64_t b)
+{
+	return a > b ? a : b;
+}
+
+/* Bytes stored in [from, to) of a content; 0: there is none. */
+static enum vs_err VS_MUST_USE stored_in(struct keyspace *ks, uint64_t content, uint64_t from,
+					 uint64_t to, uint64_t *bytes)
+{
+	struct object_extent e[BATCH];
+	bool more = content != 0;
+	uint32_t count;
+
+	*bytes = 0;
+	while (more && from < to) {
+		enum vs_err err = object_extents(ks, content, from, to, e, BATCH, &count, &more);
+
+		if (err)
+			return err;
+		for (uint32_t n = 0; n < count; n++) {
+			/* the last one may end inside a block, which it has for itself */
+			uint64_t end = least(block_up(e[n].end), to);
+
+			*bytes += end - most(e[n].start, from);
+			from = end;
+		}
+	}
+	return VS_OK;
+}
+
+/* What of [from, to) is in the ranges of r: stored bytes and holes. */
+static enum vs_err VS_MUST_USE look(struct keyspace *ks, const struct reserve *r, uint64_t content,
+				    uint64_t from, uint64_t to, uint64_t *stored, uint64_t *holes)
+{
+	*stored = *holes = 0;
+	for (uint32_t n = 0; n < r->count; n++) {
+		uint64_t start = most(r->range[n].start, from), end = least(r->range[n].end, to),
+			 part;
+		enum vs_err err;
+
+		if (start >= end)
+			continue;
+		err = stored_in(ks, content, start, end, &part);
+		if (err)
+			return err;
+		*stored += part;
+		*holes += end - start - part;
+	}
+	return VS_OK;
+}
+
+enum vs_err reserve_count_held(struct keyspace *ks, struct reserve *r, uint64_t content)
+{
+	uint64_t stored;
+
+	return look(ks, r, content, 0, UINT64_MAX, &stored, &r->held);
+}
+
+enum vs_err object_txn_reserve_stored(struct keyspace *ks, struct txn *t, uint64_t id,
+				      uint64_t content, const struct object_extent *e,
+				      uint32_t count, bool afresh)
+{
+	struct reserve old, now;
+	enum vs_err err = object_reserve_get(ks, id, &old);
+
+	if (err || !old.count)
+		return err;
+	now = old;
+	if (afresh)
+		err = reserve_count_held(ks, &now, content);
+	for (uint32_t n = 0; n < count && !err; n++) {
+		uint64_t stored, holes, end = block_up(e[n].end);
+
+		err = look(ks, &now, content, e[n].start, end, &stored, &holes);
+		now.held -= least(now.held, holes);
+	}
+	/* all of it was written: that bytes are there is enough from now on */
+	if (!now.held)
+		now.count = 0;
+	return err ? err : object_txn_reserve(ks, t, id, &old, &now);
+}
+
+enum vs_err object_txn_reserve_cut(struct keyspace *ks, struct txn *t, uint64_t id,
+				   uint64_t content, uint64_t from, uint64_t to)
+{
+	struct reserve old, now;
+	uint64_t stored = 0, holes;
+	enum vs_err err = object_reserve_get(ks, id, &old);
+
+	if (err || !old.count)
+		return err;
+	now = old;
+	err = look(ks, &now, content, from, to, &stored, &holes);
+	now.held += stored;
+	return err ? err : object_txn_reserve(ks, t, id, &old, &now);
+}
+
+enum vs_err reserve_writable(struct keyspace *ks, const struct reserve *r, uint64_t content,
+			     uint64_t from, uint64_t to, uint64_t *bytes)
+{
+	uint64_t stored, in_ranges, holes;
+	enum vs_err err = stored_in(ks, content, from, to, &stored);
+
+	if (!err)
+		err = look(ks, r, content, from, to, &in_ranges, &holes);
+	if (!err)
+		*bytes = stored + holes;
+	return err;
+}

@@ -46,6 +46,23 @@ enum vs_err VS_MUST_USE object_reserve_sum(struct keyspace *ks, uint64_t *bytes)
  */
 enum vs_err VS_MUST_USE object_txn_reserve(struct keyspace *ks, struct txn *t, uint64_t id,
 					   const struct reserve *old, const struct reserve *now);
+/*
+ * Adds to t what e[0..count) being stored in content means for what is kept;
+ * afresh: the content is another one than before.
+ */
+enum vs_err VS_MUST_USE object_txn_reserve_stored(struct keyspace *ks, struct txn *t, uint64_t id,
+						  uint64_t content, const struct object_extent *e,
+						  uint32_t count, bool afresh);
+/* Likewise: [from, to) becomes a hole. */
+enum vs_err VS_MUST_USE object_txn_reserve_cut(struct keyspace *ks, struct txn *t, uint64_t id,
+					       uint64_t content, uint64_t from, uint64_t to);
+/* Set r->held to the bytes of its ranges that are holes in content. */
+enum vs_err VS_MUST_USE reserve_count_held(struct keyspace *ks, struct reserve *r,
+					   uint64_t content);
+/* The bytes of [from, to), whole blocks, that are stored in content or reserved by r. */
+enum vs_err VS_MUST_USE reserve_writable(struct keyspace *ks, const struct reserve *r,
+					 uint64_t content, uint64_t from, uint64_t to,
+					 uint64_t *bytes);
 /* Nothing is kept for the object any more. */
 enum vs_err VS_MUST_USE object_txn_unreserve(struct keyspace *ks, struct txn *t, uint64_t id);
 /* Set the sum, which was wrong. */
