@@ -58,7 +58,7 @@ progs = $(patsubst %.c,$(B)/%,$(wildcard $(1)))
 SRC_base := $(wildcard engine/base/*.c)
 SRC_engine := $(filter-out $(SRC_base),$(wildcard engine/*/*.c engine/store/*/*.c))
 SRC_consensus := $(wildcard consensus/*.c consensus/*/*.c)
-SRC_fs := $(if $(FUSE_LIBS),$(wildcard fs/*/*.c))
+SRC_fs := $(if $(FUSE_LIBS),$(wildcard fs/*.c fs/*/*.c))
 SRC_tools := $(filter-out %/main.c,$(wildcard tools/*/*.c))
 SRC_test := $(filter-out tests/lib/fuzz_main.c $(if $(FUSE_LIBS),,tests/lib/power_loss_disk.c),$(wildcard tests/lib/*.c))
 SRC_sim := $(filter-out tests/sim/test_% tests/sim/veristore_sim.c,$(wildcard tests/sim/*.c))
@@ -86,7 +86,7 @@ COOP_CALLS := $(addprefix pthread_,create join self mutex_init mutex_destroy mut
 LOW := $(B)/libconsensus.a $(B)/libengine.a $(B)/libbase.a
 TEST := $(B)/libsim.a $(B)/libtest.a
 
-ALL_SRC := $(wildcard engine/store/*/*.[ch] consensus/*.[ch] \
+ALL_SRC := $(wildcard engine/store/*/*.[ch] consensus/*.[ch] fs/*.[ch] \
 	$(addsuffix /*/*.[ch],engine consensus fs tools tests))
 
 # --- building

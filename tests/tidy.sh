@@ -18,14 +18,14 @@ FOLDERS='engine/base engine/crypt engine/log engine/tree engine/store
 	engine/store/space engine/store/write engine/store/replog engine/store/manage
 	engine/object engine/snapshot engine/transfer engine/repair engine/tier
 	consensus/raft consensus/net consensus/node consensus/lease consensus
-	fs/state fs/vfs fs/snapshot fs/fuse
+	fs/state fs/record fs/draft fs/coherence fs/ops fs/background fs fs/snapshot fs/fuse
 	tools/common tools/s3 tools/server tools/daemon,tools/admin,tools/bench,tools/manual
 	tests'
 # All that the file system may include from below.  These headers include only each other.
 FS_API='^(consensus/replica|engine/base/[a-z_]*|engine/tree/tree_limits|engine/store/(keyspace|txn|keys)|'
 FS_API=$FS_API'engine/object/object(_api|_lock|_recover|_reserve)?|engine/snapshot/(snapshot_file|staging))[.]h$'
 # A *_int.h header is private to its folder, except that the store's subfolders share those of the store.
-SHARED_PRIVATE='^engine/store/[a-z]+ engine/store/(store|replog)_int[.]h$|^fs/snapshot fs/vfs/fs_int[.]h$'
+SHARED_PRIVATE='^engine/store/[a-z]+ engine/store/(store|replog)_int[.]h$'
 # The headers of the store's parts are private to it, except that these folders work on its tree.
 STORE_FRIENDS='^engine/(store/[a-z]+|transfer|repair|tier)$'
 FOLDER_FILES=28
@@ -42,8 +42,6 @@ H_LINES=300
 # The most files that may call each other in a cycle, in fs/ and elsewhere.
 FS_CYCLE_FILES=3
 CYCLE_FILES=7
-# Folders whose cycles may still be larger.
-CYCLE_EXEMPT='fs'
 
 sources()
 {
@@ -105,6 +103,9 @@ check_includes()
 	$1 ~ /^fs\// && /struct (store|cluster|tier|lease) *[*{;]|struct store_[a-z]/ {
 		report("names a part of the replica; use consensus/replica.h")
 	}
+	$1 ~ /^fs\// && from !~ /^fs\/(coherence|fuse)$/ && /vfs_shared|replica_clustered|config[.]shared/ {
+		report("asks whether there are other nodes; that belongs in fs/coherence")
+	}
 	$3 ~ /^[ \t]*#[ \t]*include[ \t]*"/ {
 		split($3, q, "\"")
 		to = folder(q[2])
@@ -143,7 +144,7 @@ symbols()
 # A file calls another if it uses a symbol of it.  A cycle is a strongly connected component.
 check_cycles()
 {
-	symbols | awk -v fs_max="$FS_CYCLE_FILES" -v other_max="$CYCLE_FILES" -v exempt="$CYCLE_EXEMPT" '
+	symbols | awk -v fs_max="$FS_CYCLE_FILES" -v other_max="$CYCLE_FILES" '
 	function visit(start, from,    count, i, used) {
 		if ((start, from) in reaches)
 			return
@@ -153,12 +154,6 @@ check_cycles()
 			if (used[i] in owner)
 				visit(start, owner[used[i]])
 	}
-	function is_exempt(path,    i, folders) {
-		for (i = split(exempt, folders, " "); i; i--)
-			if (index(path, folders[i] "/") == 1)
-				return 1
-		return 0
-	}
 	$1 != file[files] {file[++files] = $1}
 	$3 == "unreadable" {print $1 ":1: has no object file; run make tidy"; next}
 	$3 == "U" {uses[$1] = uses[$1] " " $2; next}
@@ -167,16 +162,15 @@ check_cycles()
 		for (a = 1; a <= files; a++)
 			visit(file[a], file[a])
 		for (a = 1; a <= files; a++) {
-			size = checked = 0; names = ""; max = other_max
+			size = 0; names = ""; max = other_max
 			for (b = a; b <= files; b++) {
 				if (b in placed || !((file[a], file[b]) in reaches && (file[b], file[a]) in reaches))
 					continue
 				placed[b]; size++; names = names " " file[b]
-				checked += !is_exempt(file[b])
 				if (file[b] ~ /^fs\//)
 					max = fs_max
 			}
-			if (checked && size > max)
+			if (size > max)
 				print file[a] ":1: call cycle of " size " files, more than " max ":" names
 		}
 	}'
@@ -332,7 +326,7 @@ selftest_cycles()
 	ring engine/stale $((CYCLE_FILES + 1))
 	rm "$dir/engine/stale/1.c"
 	seed tools/unbuilt.c ''
-	(cd "$dir" && TIDY_OBJECTS='' CYCLE_EXEMPT='' check_cycles) >"$dir/report"
+	(cd "$dir" && TIDY_OBJECTS='' check_cycles) >"$dir/report"
 	expect 'fs/large/1.c:1: call cycle of 4 files, more than 3: fs/large/1.c fs/large/2.c'
 	expect 'engine/large/1.c:1: call cycle of 8 files, more than 7'
 	expect 'tools/unbuilt.c:1: has no object file'
@@ -355,10 +349,11 @@ selftest()
 	seed engine/inv.c '/* E1 E2 */'
 	seed tests/unit/t.c '/* E1 E3 F07 */'
 	seed engine/store/a.c '#include "engine/object/a.h"' '#include "engine/log/log_int.h"'
-	seed fs/vfs/a.c '#include <fuse.h>' '#include "consensus/b.h"' '#include "consensus/replica.h"'
-	seed fs/vfs/b.c '#include "consensus/replica_host.h"' '#include "engine/store/store.h"' \
+	seed fs/ops/a.c '#include <fuse.h>' '#include "consensus/b.h"' '#include "consensus/replica.h"'
+	seed fs/ops/b.c '#include "consensus/replica_host.h"' '#include "engine/store/store.h"' \
 		'#include "engine/store/keyspace.h"' 'struct store *s;' 'struct keyspace *k; /* struct store *s */'
 	seed consensus/replica.h '/* */' '#ifndef R_H' '#define R_H' '#include "consensus/cluster.h"'
+	seed fs/draft/a.c '	if (vfs_shared(fs))'
 	seed consensus/raft/a.c '#include "engine/store/store.h"'
 	seed tools/admin/a.c '#include "tools/daemon/a.h"' '#include "engine/store/state/pin.h"'
 	for i in $(seq $FOLDER_FILES); do seed "tools/admin/$i.c" ''; done
@@ -381,11 +376,12 @@ selftest()
 	expect 'engine/inv.c:1: folder is not in'
 	expect 'engine/store/a.c:1: includes engine/object'
 	expect 'engine/store/a.c:2: includes the private'
-	expect 'fs/vfs/a.c:1: includes libfuse'
-	expect 'fs/vfs/a.c:2: includes consensus/b.h'
-	expect 'fs/vfs/b.c:1: includes consensus/replica_host.h, which is not in FS_API'
-	expect 'fs/vfs/b.c:2: includes engine/store/store.h, which is not in FS_API'
-	expect 'fs/vfs/b.c:4: names a part of the replica'
+	expect 'fs/draft/a.c:1: asks whether there are other nodes'
+	expect 'fs/ops/a.c:1: includes libfuse'
+	expect 'fs/ops/a.c:2: includes consensus/b.h'
+	expect 'fs/ops/b.c:1: includes consensus/replica_host.h, which is not in FS_API'
+	expect 'fs/ops/b.c:2: includes engine/store/store.h, which is not in FS_API'
+	expect 'fs/ops/b.c:4: names a part of the replica'
 	expect 'consensus/replica.h:4: includes consensus/cluster.h, which is not in FS_API'
 	expect 'consensus/raft/a.c:1: includes engine/store'
 	expect 'tools/admin/a.c:1: includes tools/daemon'
@@ -394,7 +390,7 @@ selftest()
 	expect 'invariant E2 has no test'
 	expect 'invariant E3 has no assert'
 	expect 'engine/inv.c:1: has no object file'
-	[ "$(grep -vc 'no object file' "$dir/report")" = 28 ] ||
+	[ "$(grep -vc 'no object file' "$dir/report")" = 29 ] ||
 		{ echo 'selftest: too much reported:'; cat "$dir/report"; exit 1; }
 	TIDY_ROOT=$dir sh "$self" faults "$dir/faults.md" >"$dir/report"
 	expect 'fault F08 has no test'

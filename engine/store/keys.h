@@ -13,7 +13,7 @@
  *   'C' index64 off32       chunk: data at off of log entry index
  *   'A' object64 name       extended attribute
  *   'P' session64 object64  pending object: {bucket64le, cookie64le, name}
- *   'N' session64 content64 content of an uncommitted replacement  (values: fs/vfs/orphan.c)
+ *   'N' session64 content64 content of an uncommitted replacement  (values: fs/record/hold.h)
  *   'U' session64 object64  object without a name that is still open
  *   'L' object64 ...        locks on an object           (object_lock.h)
  *   'M' session64 object64  the session has locks there

@@ -85,7 +85,7 @@ struct txn_effect {
 	enum txn_effect_kind kind;
 	bool may_create; /* a write without a condition before it: the object may not exist yet */
 	uint64_t object;
-	uint64_t file; /* 0 on a single node, whose holds do not name it */
+	uint64_t file; /* 0 if the hold does not name it */
 	struct bytes name, value;
 };
 

@@ -59,7 +59,7 @@ static void add_granted(const struct filling *f, const struct vfs_dirent *d,
 	struct fs *fs = fuse_fs_of(f->req);
 	struct vfs_attr a;
 
-	if (d->off > 2 && !cache_lookup(fs, f->dir, d->name, true, &a) && a.id == d->id &&
+	if (d->off > 2 && !vfs_lookup_cached(fs, f->dir, d->name, true, &a) && a.id == d->id &&
 	    !view_attr(fs, VIEW_LOOKUP, &a))
 		fuse_entry_of(f->req, &a, e);
 }

@@ -1,6 +1,7 @@
 /* fuse_file: requests that open a file or use an open one. */
+#include "fs/coherence/mapping.h"
+#include "fs/coherence/merge.h"
 #include "fs/fuse/fuse_ops.h"
-#include "fs/vfs/usage.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -66,13 +67,14 @@ static enum vs_err VS_MUST_USE finish_open(fuse_req_t req, struct vfs_handle *h,
 					   bool by_name, struct fuse_file_info *fi)
 {
 	const struct fuse_glue *g = fuse_req_userdata(req);
-	enum vs_err err = fi->flags & OPEN_FOR_EXEC ? usage_begin(g->fs, h, USAGE_EXECUTE) : VS_OK;
+	enum vs_err err =
+		fi->flags & OPEN_FOR_EXEC ? mapping_begin(g->fs, h, USAGE_EXECUTE) : VS_OK;
 	bool keep_pages = false;
 
 	if (!err)
 		err = view_open(g->fs, h, view, by_name, &keep_pages);
 	if (!err)
-		err = usage_open(g->fs, h, view, &keep_pages);
+		err = mapping_open(g->fs, h, view, &keep_pages);
 	if (err) {
 		vfs_release(g->fs, h);
 		return err;
@@ -167,7 +169,7 @@ void fuse_op_open(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 void fuse_op_release(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 {
 	(void)ino;
-	usage_drop_inherited(fuse_fs_of(req), fuse_handle_of(fi));
+	mapping_drop_inherited(fuse_fs_of(req), fuse_handle_of(fi));
 	vfs_release(fuse_fs_of(req), fuse_handle_of(fi));
 	fuse_reply_err(req, 0);
 }
@@ -177,7 +179,7 @@ void fuse_answer_read(fuse_req_t req, struct vfs_handle *h, size_t size, off_t o
 	struct fs *fs = fuse_fs_of(req);
 	uint64_t id = vfs_handle_id(h);
 	bool fragmented =
-		fills && usage_fill(fs, h, fuse_ops_request()->caller, (uint64_t)off, size);
+		fills && mapping_fill(fs, h, fuse_ops_request()->caller, (uint64_t)off, size);
 	size_t got = 0;
 	void *own, *buf = fuse_ops_buffer(size, &own);
 	enum vs_err err = VS_ERR_NOMEM;
@@ -189,13 +191,12 @@ void fuse_answer_read(fuse_req_t req, struct vfs_handle *h, size_t size, off_t o
 	fuse_reply_bytes(req, err, buf, got);
 	free(own);
 	if (fragmented)
-		usage_drop_fragmented(fs, id);
+		mapping_drop_fragmented(fs, id);
 }
 
 bool fuse_reads_are_watched(const struct fuse_glue *g, const struct vfs_handle *h)
 {
-	return vfs_shared(g->fs) &&
-	       (vfs_handle_flags(h) & (VFS_OPEN_MAP | VFS_OPEN_DIRECT)) == VFS_OPEN_MAP;
+	return vfs_shared(g->fs) && vfs_is_cached_writer(vfs_handle_flags(h));
 }
 
 static void read_snapshot(fuse_req_t req, fuse_ino_t ino, size_t size, off_t off)
@@ -220,8 +221,8 @@ void fuse_op_read(fuse_req_t req, fuse_ino_t ino, size_t size, off_t off, struct
 		read_snapshot(req, ino, size, off);
 		return;
 	}
-	err = fills && usage_is_fault(fs, h) ? usage_begin(fs, h, USAGE_MAP) : VS_OK;
-	vfs_write_ended(h, fuse_ops_request()->caller);
+	err = fills && mapping_is_fault(fs, h) ? mapping_begin(fs, h, USAGE_MAP) : VS_OK;
+	merge_write_ended(h, fuse_ops_request()->caller);
 	vfs_handle_noatime(h, fi->flags & O_NOATIME);
 	if (err == VS_ERR_BUSY)
 		fuse_locks_await_mapping(req, h, size, off);
@@ -283,8 +284,8 @@ void fuse_op_flush(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 
 	/* A mapping would find the pages that a reader leaves, and so go unnoticed. */
 	if (!(vfs_handle_flags(h) & VFS_OPEN_WRITE))
-		usage_drop_cached(fuse_fs_of(req), h, false);
-	vfs_write_ended(h, c.thread);
+		mapping_drop_cached(fuse_fs_of(req), h, false);
+	merge_write_ended(h, c.thread);
 	err = vfs_flush(fuse_fs_of(req), &c, h);
 	lock_close(fuse_fs_of(req), ino, fi->lock_owner, false);
 	lock_note_close(fuse_fs_of(req), h);
@@ -302,7 +303,7 @@ void fuse_op_fsync(fuse_req_t req, fuse_ino_t ino, int datasync, struct fuse_fil
 
 	(void)ino;
 	(void)datasync;
-	vfs_write_ended(fuse_handle_of(fi), c.thread);
+	merge_write_ended(fuse_handle_of(fi), c.thread);
 	err = vfs_fsync(fuse_fs_of(req), &c, fuse_handle_of(fi));
 	if (err)
 		fuse_reply_vs(req, err);
@@ -318,7 +319,8 @@ void fuse_op_fsyncdir(fuse_req_t req, fuse_ino_t ino, int datasync, struct fuse_
 	(void)ino;
 	(void)datasync;
 	(void)fi;
-	fuse_reply_later(fuse_fs_of(req), &l, vfs_last_index(fuse_fs_of(req)), PROMISE_SYNC);
+	fuse_reply_later(fuse_fs_of(req), &l,
+			 replica_last_index(fs_config(fuse_fs_of(req))->replica), PROMISE_SYNC);
 }
 
 void fuse_op_fallocate(fuse_req_t req, fuse_ino_t ino, int mode, off_t off, off_t len,
@@ -367,7 +369,7 @@ void fuse_op_copy_file_range(fuse_req_t req, fuse_ino_t ino_in, off_t off_in,
 	/* The kernel would discard a mapping's stores to a partly copied page; it writes instead.
 	 */
 	if (((size_t)off_out | len) % (size_t)getpagesize() &&
-	    usage_may_be_mapped(fuse_fs_of(req), fuse_handle_of(fi_out)))
+	    mapping_is_possible(fuse_fs_of(req), fuse_handle_of(fi_out)))
 		err = VS_ERR_NOTSUP;
 	else if (!flags && off_in >= 0 && off_out >= 0)
 		err = vfs_copy(fuse_fs_of(req), &c, fuse_handle_of(fi_in), (uint64_t)off_in,

@@ -6,10 +6,10 @@
  * this node's own state.  A lock that another node gives up is seen when its
  * transaction arrives here.
  */
+#include "fs/coherence/mapping.h"
+#include "fs/coherence/merge.h"
 #include "fs/fuse/kernel.h"
-#include "fs/vfs/usage.h"
-
-#include "engine/base/thread.h"
+#include "fs/state/worker.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -32,11 +32,9 @@ struct waiting_lock {
 
 struct fuse_locks {
 	struct fuse_glue *glue;
-	pthread_t thread;
+	struct worker worker;
 	struct mutex mutex;
-	struct cond changed;
 	struct waiting_lock *first;
-	bool stop;
 };
 
 static struct fuse_glue *glue_of(fuse_req_t req)
@@ -53,7 +51,7 @@ static void answer(struct fuse_glue *g, fuse_req_t req, struct vfs_handle *h, en
 
 static bool try_fault(struct fuse_glue *g, const struct waiting_lock *w)
 {
-	enum vs_err err = usage_begin(g->fs, w->handle, USAGE_MAP);
+	enum vs_err err = mapping_begin(g->fs, w->handle, USAGE_MAP);
 
 	if (err == VS_ERR_BUSY && opstats_now_ns() < w->until_ns)
 		return false;
@@ -92,11 +90,16 @@ static bool try(struct fuse_glue *g, struct waiting_lock *w)
 	return last || err != VS_ERR_BUSY;
 }
 
-/* Those that wait, in the order they came; the lock is taken without the mutex. */
-static void look(struct fuse_locks *l) REQUIRES(l->mutex)
+/* Try the waiting requests in the order in which they came, without holding the mutex. */
+static uint32_t look(void *arg, bool timed_out)
 {
-	struct waiting_lock *list = l->first, **end = &list;
+	struct fuse_locks *l = arg;
+	struct waiting_lock *list, **end = &list;
 
+	(void)timed_out;
+	kernel_serves_queue();
+	mutex_lock(&l->mutex);
+	list = l->first;
 	l->first = NULL;
 	mutex_unlock(&l->mutex);
 	while (*end) {
@@ -112,30 +115,8 @@ static void look(struct fuse_locks *l) REQUIRES(l->mutex)
 	mutex_lock(&l->mutex);
 	*end = l->first;
 	l->first = list;
-}
-
-static void *wait_main(void *arg)
-{
-	struct fuse_locks *l = arg;
-
-	kernel_serves_queue();
-	mutex_lock(&l->mutex);
-	while (!l->stop) {
-		if (l->first)
-			cond_wait_ms(&l->changed, &l->mutex, LOOK_MS);
-		else
-			cond_wait(&l->changed, &l->mutex);
-		look(l);
-	}
-	while (l->first) {
-		struct waiting_lock *w = l->first;
-
-		l->first = w->next;
-		fuse_reply_err(w->req, EIO);
-		free(w);
-	}
 	mutex_unlock(&l->mutex);
-	return NULL;
+	return list ? LOOK_MS : WORKER_IDLE;
 }
 
 static enum vs_err VS_MUST_USE start(struct fuse_glue *g, struct fuse_locks **out)
@@ -146,13 +127,9 @@ static enum vs_err VS_MUST_USE start(struct fuse_glue *g, struct fuse_locks **ou
 		return VS_ERR_NOMEM;
 	l->glue = g;
 	mutex_init(&l->mutex);
-	cond_init(&l->changed);
-	if (pthread_create(&l->thread, NULL, wait_main, l)) {
-		free(l);
-		return VS_ERR_NOMEM;
-	}
+	worker_init(&l->worker);
 	*out = l;
-	return VS_OK;
+	return worker_start(&l->worker, look, l);
 }
 
 enum vs_err fuse_locks_start(struct fuse_glue *g)
@@ -166,12 +143,13 @@ static void stop(struct fuse_locks *l)
 {
 	if (!l)
 		return;
-	mutex_lock(&l->mutex);
-	l->stop = true;
-	cond_broadcast(&l->changed);
-	mutex_unlock(&l->mutex);
-	pthread_join(l->thread, NULL);
-	cond_fini(&l->changed);
+	(void)worker_stop(&l->worker);
+	for (struct waiting_lock *w = l->first, *next; w; w = next) {
+		next = w->next;
+		fuse_reply_err(w->req, EIO);
+		free(w);
+	}
+	worker_fini(&l->worker);
 	mutex_fini(&l->mutex);
 	free(l);
 }
@@ -198,8 +176,8 @@ static void put_aside(fuse_req_t req, const struct waiting_lock *what)
 	for (end = &l->first; *end;)
 		end = &(*end)->next;
 	*end = w;
-	cond_broadcast(&l->changed);
 	mutex_unlock(&l->mutex);
+	worker_wake(&l->worker);
 }
 
 void fuse_locks_await_mapping(fuse_req_t req, struct vfs_handle *h, size_t size, off_t off)
@@ -225,10 +203,10 @@ static void set(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi, struc
 	}
 	/* Whoever locks next must see a mapping's stores.  A known one excludes fcntl locks. */
 	if (unlock || !want->write)
-		usage_drop_cached(g->fs, fuse_handle_of(fi), want->flock);
+		mapping_drop_cached(g->fs, fuse_handle_of(fi), want->flock);
 	if (unlock) {
-		vfs_write_ended(fuse_handle_of(fi), fuse_ops_request()->caller);
-		err = lock_drop(g->fs, &c, ino, want, (struct vfs_handle *)(uintptr_t)fi->fh);
+		merge_write_ended(fuse_handle_of(fi), fuse_ops_request()->caller);
+		err = vfs_unlock(g->fs, &c, fuse_handle_of(fi), want);
 		fuse_reply_vs(req, err);
 		return;
 	}

@@ -1,8 +1,8 @@
 /* fuse_ops: see fuse_ops.h. */
 #include "fs/fuse/fuse_ops.h"
 
+#include "fs/coherence/mapping.h"
 #include "fs/fuse/kernel.h"
-#include "fs/vfs/usage.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -49,7 +49,7 @@ static void lookup_snapshot(fuse_req_t req, fuse_ino_t dir, const char *name)
 static void lookup_live(fuse_req_t req, fuse_ino_t parent, const char *name)
 {
 	struct vfs_attr a;
-	enum vs_err err = cache_lookup(fuse_fs_of(req), parent, bytes_text(name), false, &a);
+	enum vs_err err = vfs_lookup_cached(fuse_fs_of(req), parent, bytes_text(name), false, &a);
 	bool self = !strcmp(name, ".") || !strcmp(name, "..");
 
 	a.view = self ? fuse_ops_request()->view : 0;
@@ -211,8 +211,9 @@ static enum vs_err VS_MUST_USE getattr_live(fuse_req_t req, fuse_ino_t ino,
 	if (request == VIEW_READ)
 		view_count_read(fuse_handle_of(fi));
 	if (fi && fuse_reads_are_watched(fuse_req_userdata(req), fuse_handle_of(fi)) &&
-	    usage_is_fault(fuse_fs_of(req), fuse_handle_of(fi)) && !kernel_is_seeking(raw->caller))
-		usage_note_read(fuse_handle_of(fi));
+	    mapping_is_fault(fuse_fs_of(req), fuse_handle_of(fi)) &&
+	    !kernel_is_seeking(raw->caller))
+		mapping_note_read(fuse_handle_of(fi));
 	a->view = raw->view;
 	return err ? err : view_attr(fuse_fs_of(req), request, a);
 }

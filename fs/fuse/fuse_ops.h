@@ -13,10 +13,11 @@
 #define VS_FS_FUSE_OPS_H
 
 #define FUSE_USE_VERSION 312
+#include "fs/coherence/cache.h"
+#include "fs/coherence/view.h"
+#include "fs/fs.h"
 #include "fs/fuse/rawreq.h"
 #include "fs/snapshot/snapdir.h"
-#include "fs/vfs/cache.h"
-#include "fs/vfs/view.h"
 
 #include <fuse_lowlevel.h>
 

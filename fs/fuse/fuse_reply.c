@@ -233,7 +233,7 @@ void fuse_reply_later(struct fs *fs, struct later *l, uint64_t index, enum promi
 	*copy = *l;
 	copy->op = fuse_ops_defer();
 	copy->w = (struct sync_waiter){.index = index, .done = done};
-	vfs_wait(fs, &copy->w);
+	replica_sync_async(fs_config(fs)->replica, &copy->w);
 }
 
 void fuse_answer_name(fuse_req_t req, const struct vfs_call *c, enum vs_err err,

@@ -1,8 +1,8 @@
 #include "fs/fuse/gate.h"
 
 #include "engine/base/thread.h"
+#include "fs/coherence/cache.h"
 #include "fs/fuse/kernel.h"
-#include "fs/vfs/cache.h"
 
 #include <errno.h>
 #include <stdlib.h>

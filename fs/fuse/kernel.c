@@ -1,7 +1,7 @@
 #include "fs/fuse/kernel.h"
 
-#include "fs/vfs/cache.h"
-#include "fs/vfs/notify.h"
+#include "fs/coherence/cache.h"
+#include "fs/coherence/notify.h"
 
 #include <errno.h>
 #include <linux/capability.h>
@@ -160,18 +160,6 @@ static bool raise_size(void *arg, uint64_t id, uint32_t view, uint64_t size, uin
 	return allowed;
 }
 
-static bool drop_pages(void *arg, uint64_t id, uint32_t view, uint64_t off, uint64_t len)
-{
-	struct fuse_glue *g = arg;
-	bool allowed = begin_wait(g);
-
-	if (allowed)
-		(void)fuse_lowlevel_notify_inval_inode(g->se, fuse_node_of(id, view), (off_t)off,
-						       (off_t)len);
-	atomic_fetch_sub(&g->page_drops, 1);
-	return allowed;
-}
-
 struct drop {
 	struct fuse_glue *glue;
 	fuse_ino_t node;
@@ -189,16 +177,15 @@ static void *drop_main(void *arg)
 }
 
 /* A cached write keeps a page locked that it did not find, and does not say so. */
-static bool drop_pages_soon(void *arg, uint64_t id, uint32_t view, uint64_t off, uint64_t len)
+static bool drop_soon(struct fuse_glue *g, fuse_ino_t node, off_t off, off_t len)
 {
-	struct fuse_glue *g = arg;
 	struct drop *d = malloc(sizeof *d);
 	struct timespec until;
 	pthread_t thread;
 
 	if (!d)
 		return false;
-	*d = (struct drop){g, fuse_node_of(id, view), (off_t)off, (off_t)len};
+	*d = (struct drop){g, node, off, len};
 	atomic_fetch_add(&g->drop_threads, 1);
 	if (pthread_create(&thread, NULL, drop_main, d)) {
 		atomic_fetch_sub(&g->drop_threads, 1);
@@ -214,6 +201,21 @@ static bool drop_pages_soon(void *arg, uint64_t id, uint32_t view, uint64_t off,
 	return false;
 }
 
+static bool drop_pages(void *arg, uint64_t id, uint32_t view, uint64_t off, uint64_t len, bool soon)
+{
+	struct fuse_glue *g = arg;
+	bool allowed;
+
+	if (soon)
+		return drop_soon(g, fuse_node_of(id, view), (off_t)off, (off_t)len);
+	allowed = begin_wait(g);
+	if (allowed)
+		(void)fuse_lowlevel_notify_inval_inode(g->se, fuse_node_of(id, view), (off_t)off,
+						       (off_t)len);
+	atomic_fetch_sub(&g->page_drops, 1);
+	return allowed;
+}
+
 void kernel_attach(struct fuse_glue *g)
 {
 	vfs_set_notify(g->fs, &(struct vfs_notify){.inode = drop_inode,
@@ -221,7 +223,7 @@ void kernel_attach(struct fuse_glue *g)
 						   .view = drop_view,
 						   .size = raise_size,
 						   .pages = drop_pages,
-						   .pages_soon = drop_pages_soon,
+
 						   .arg = g});
 	cache_set_kernel(g->fs, &(struct grant_kernel){drop_attributes, has_returned, g});
 }

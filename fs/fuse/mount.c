@@ -8,10 +8,10 @@
 #include "fs/fuse/mount.h"
 
 #include "engine/base/thread.h"
+#include "fs/coherence/mapping.h"
 #include "fs/fuse/gate.h"
 #include "fs/fuse/kernel.h"
 #include "fs/fuse/watchdog.h"
-#include "fs/vfs/usage.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -506,7 +506,7 @@ void mount_stop(struct mount *m)
 		for (int ms = 0; m->ran && !m->ended && m->serving && ms < GRACE_MS; ms += WAKE_MS)
 			cond_wait_ms(&m->changed, &m->lock, WAKE_MS);
 		mutex_unlock(&m->lock);
-		usage_drop_all(m->glue.fs);
+		mapping_drop_all(m->glue.fs);
 		/* Before the threads go: a word to the kernel may wait for one of them. */
 		kernel_detach(&m->glue);
 		mutex_lock(&m->lock);

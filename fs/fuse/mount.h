@@ -19,7 +19,7 @@
 #ifndef VS_FS_MOUNT_H
 #define VS_FS_MOUNT_H
 
-#include "fs/vfs/fs.h"
+#include "fs/fs.h"
 
 #include <stddef.h>
 

@@ -1,7 +1,7 @@
 #include "fs/snapshot/restore.h"
 
 #include "engine/snapshot/staging.h"
-#include "fs/vfs/fs_int.h"
+#include "fs/ops/ops.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -43,7 +43,7 @@ static enum vs_err locate(struct restore *r, struct bytes path)
 
 		if (!name.len)
 			return VS_OK;
-		err = fs_name_check(name);
+		err = dir_check_name(name);
 		if (!err)
 			err = snapshot_file_lookup(r->staging.view, source, name, &r->file);
 		if (err)
@@ -301,7 +301,7 @@ static enum vs_err exchange_some(struct restore *r, struct txn_result *result)
 			r->names_max = r->names / 2;
 			err = VS_ERR_COND;
 		}
-	} while (fs_again(&err, &rounds));
+	} while (record_retry(&err, &rounds));
 	if (err)
 		return err;
 	invalidate_names(r);

@@ -14,7 +14,7 @@
 #define VS_FS_RESTORE_H
 
 #include "engine/object/object_recover.h"
-#include "fs/vfs/vfs.h"
+#include "fs/ops/vfs.h"
 
 struct restore_result {
 	uint64_t files, bytes;

@@ -2,7 +2,7 @@
 #include "fs/snapshot/restore.h"
 
 #include "engine/snapshot/staging.h"
-#include "fs/vfs/fs_int.h"
+#include "fs/ops/ops.h"
 
 #include <stdlib.h>
 
@@ -31,7 +31,7 @@ static enum vs_err remove_first(struct fs *fs, uint64_t *dir)
 	if (err)
 		return err;
 	if (o.session && o.session != fs->session)
-		return fs_make_way(fs, e.object);
+		return pending_make_way(fs, e.object);
 	if (o.flags & OBJECT_PROTECTED)
 		return vfs_set_flags(fs, &call, e.object, 0);
 	if (S_ISDIR(o.mode) && o.entries) {
@@ -131,7 +131,7 @@ static enum vs_err sweep_mark(void *arg, const struct staging_mark *mark)
 	const struct sweep *w = arg;
 	enum vs_err err;
 
-	if (mark->session && (w->fs->shared || mark->session == w->fs->session) &&
+	if (mark->session && coherence_session_may_live(w->fs, mark->session) &&
 	    keyspace_now_ns(w->fs->keys) < mark->used_ns + ABANDONED_NS)
 		return VS_OK;
 	err = vfs_restore_discard(w->fs, mark->top, w->progress);

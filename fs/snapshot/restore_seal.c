@@ -2,7 +2,7 @@
 #include "fs/snapshot/restore.h"
 
 #include "engine/snapshot/snapshot_file.h"
-#include "fs/vfs/fs_int.h"
+#include "fs/ops/ops.h"
 
 #define PASSES_MAX 100u
 #define BATCH_DIRS 64u
@@ -18,7 +18,7 @@ static enum vs_err flush(struct sealing *s)
 	enum vs_err err;
 
 	s->txn.use_reserve = true;
-	err = txn_is_empty(&s->txn) ? VS_OK : fs_propose(s->fs, &s->txn, NULL, NULL);
+	err = txn_is_empty(&s->txn) ? VS_OK : record_propose(s->fs, &s->txn, NULL, NULL);
 	txn_reset(&s->txn);
 	return err;
 }

@@ -1,7 +1,7 @@
 #include "fs/snapshot/snapdir.h"
 
 #include "engine/snapshot/snapshot_file.h"
-#include "fs/vfs/fs_int.h"
+#include "fs/ops/ops.h"
 
 #define DOTS 2u /* listing positions of "." and ".." */
 
@@ -31,7 +31,7 @@ static enum vs_err open_ino(struct fs *fs, uint64_t ino, struct opened *n)
 
 static void attr_of(const struct opened *n, struct vfs_attr *out)
 {
-	fs_attr(&n->file.o, ino_of(n->snapshot, n->file.id), out);
+	record_attr(&n->file.o, ino_of(n->snapshot, n->file.id), out);
 	/* An old version gives no privileges: the live one may have been removed to end them. */
 	if (S_ISREG(out->mode))
 		out->mode &= ~(uint32_t)(S_ISUID | S_ISGID);

@@ -12,7 +12,7 @@
 #ifndef VS_FS_SNAPDIR_H
 #define VS_FS_SNAPDIR_H
 
-#include "fs/vfs/vfs.h"
+#include "fs/ops/vfs.h"
 
 #define SNAPDIR_INO (UINT64_C(1) << 63) /* of that directory itself */
 

@@ -1,8 +1,8 @@
 /* Named snapshots at their limits: the space they hold, a full disk, their number, the schedule. */
 #include "engine/repair/salvage.h"
 #include "engine/snapshot/snapshots.h"
+#include "fs/record/aside.h"
 #include "fs/snapshot/restore.h"
-#include "fs/vfs/aside.h"
 #include "tests/unit/test_fs_util.h"
 
 #define MIB ((size_t)1 << 20)

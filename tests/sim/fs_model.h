@@ -20,7 +20,7 @@
 #ifndef VS_TESTS_FS_MODEL_H
 #define VS_TESTS_FS_MODEL_H
 
-#include "fs/vfs/vfs.h"
+#include "fs/fs.h"
 
 enum {
 	FSM_NODES = 40,

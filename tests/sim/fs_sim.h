@@ -1,5 +1,5 @@
 /*
- * fs_sim: a whole node in one thread: the file system of fs/vfs/vfs.h on its
+ * fs_sim: a whole node in one thread: the file system of fs/ops/vfs.h on its
  * replica and store, on the simulated disk, used by several clients at once,
  * with faults, beside the reference model (fs_model.h).  From one seed always
  * the same run.

@@ -3,7 +3,7 @@
 #define VS_TESTS_FS_SIM_INT_H
 
 #include "consensus/replica_host.h"
-#include "fs/vfs/vfs.h"
+#include "fs/fs.h"
 #include "tests/lib/env_mem.h"
 #include "tests/lib/rand.h"
 #include "tests/sim/fs_sim.h"

@@ -1,7 +1,7 @@
 #include "tests/sim/group_model.h"
 
 #include "engine/base/assert.h"
-#include "fs/vfs/vfs.h"
+#include "fs/fs.h"
 #include "tests/lib/rand.h"
 
 #include <stdio.h>

@@ -4,8 +4,8 @@
  */
 #include "tests/sim/group_sim_int.h"
 
-#include "fs/vfs/cache.h"
-#include "fs/vfs/fs_int.h"
+#include "fs/coherence/cache.h"
+#include "fs/ops/ops.h"
 #include "tests/lib/alloc_sure.h"
 #include "tests/lib/coop.h"
 

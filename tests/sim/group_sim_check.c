@@ -2,7 +2,7 @@
 #include "tests/sim/group_sim_int.h"
 
 #include "engine/repair/object_check.h"
-#include "fs/vfs/fs_int.h"
+#include "fs/ops/ops.h"
 #include "tests/lib/coop.h"
 #include "tests/lib/verify.h"
 

@@ -11,8 +11,8 @@
 #include "tests/sim/group_sim_int.h"
 
 #include "engine/base/assert.h"
-#include "fs/vfs/fs_int.h"
-#include "fs/vfs/lock.h"
+#include "fs/coherence/coherence_int.h"
+#include "fs/coherence/lock.h"
 #include "tests/lib/alloc_sure.h"
 
 #include <stdlib.h>
@@ -156,15 +156,16 @@ void group_op_count(struct call *u)
 	err = lock_take(u->fs, &u->c, d->counter, &l);
 	/* An owner that locks again and again gets a cached lock. */
 	for (uint32_t n = rnd_chance(&u->rnd, 1, 4) ? 6 : 0; n && !err; n--) {
-		err = lock_drop(u->fs, &u->c, d->counter, &l, h);
+		err = vfs_unlock(u->fs, &u->c, h, &l);
 		if (!err)
 			err = lock_take(u->fs, &u->c, d->counter, &l);
 	}
-	u->s->counts.cached_locks += !err && h->inode->lock_cache.until_ms;
+	u->s->counts.cached_locks +=
+		!err && u->fs->coherence->cached_locks[d->counter % LOCK_CACHES] == d->counter;
 	if (!err)
 		err = raise_count(u, h, &count);
 	if (!err)
-		err = lock_drop(u->fs, &u->c, d->counter, &l, h);
+		err = vfs_unlock(u->fs, &u->c, h, &l);
 	lock_close(u->fs, d->counter, l.owner, false);
 	vfs_release(u->fs, h);
 	if (err == VS_ERR_BUSY || !acknowledged(u, "count", count, err))

@@ -3,7 +3,7 @@
 #define VS_TESTS_GROUP_SIM_INT_H
 
 #include "engine/base/thread.h"
-#include "fs/vfs/vfs.h"
+#include "fs/fs.h"
 #include "tests/sim/group_sim.h"
 #include "tests/sim/linear.h"
 

@@ -2,7 +2,7 @@
 #include "tests/sim/group_sim_int.h"
 
 #include "consensus/lease/roster.h"
-#include "fs/vfs/fs_int.h"
+#include "fs/ops/ops.h"
 #include "tests/lib/alloc_sure.h"
 #include "tests/lib/coop.h"
 

@@ -2,9 +2,9 @@
 #include "tests/sim/group_sim_int.h"
 
 #include "engine/object/object_api.h"
-#include "fs/vfs/cache.h"
-#include "fs/vfs/fs_int.h"
-#include "fs/vfs/view.h"
+#include "fs/background/background.h"
+#include "fs/coherence/cache.h"
+#include "fs/coherence/view.h"
 #include "tests/lib/alloc_sure.h"
 #include "tests/lib/coop.h"
 
@@ -43,7 +43,7 @@ void group_op_getxattr(struct call *u)
 /* Whether u may see v although it is not committed: on the writer's node, or once it is saved. */
 static bool may_see_unfinished(const struct call *u, const struct group_version *v)
 {
-	uint64_t due_ms = GROUP_COMMIT_MS - GROUP_COMMIT_MS / FS_TICKS - 1;
+	uint64_t due_ms = GROUP_COMMIT_MS - GROUP_COMMIT_MS / COMMITTER_TICKS - 1;
 
 	if (u->s->o.faults & WEATHER_CLOCK)
 		due_ms = due_ms * 2 / 3;

@@ -1,8 +1,8 @@
 #include "tests/sim/kernel_model.h"
 
-#include "fs/vfs/cache.h"
-#include "fs/vfs/fs_int.h"
-#include "fs/vfs/view.h"
+#include "fs/coherence/cache.h"
+#include "fs/coherence/coherence_int.h"
+#include "fs/coherence/view.h"
 #include "tests/lib/alloc_sure.h"
 #include "tests/lib/coop.h"
 
@@ -231,9 +231,10 @@ static enum vs_err admit(const struct km_call *c, uint64_t id)
 {
 	struct fs *fs = c->k->fs;
 
-	if (fs->grants && grants_fenced(fs->grants, fs_now_ms(fs), id, c->pid))
+	if (fs->coherence->grants &&
+	    grants_fenced(fs->coherence->grants, fs_now_ms(fs), id, c->pid))
 		c->k->stats->fences++;
-	if (fs->grants && replica_lease_covers(fs->replica, id).object)
+	if (fs->coherence->grants && replica_lease_covers(fs->replica, id).object)
 		c->k->stats->lease_hits++;
 	return cache_fresh(fs, id, c->pid, NULL);
 }
@@ -276,7 +277,7 @@ enum vs_err km_getattr(struct km_call *c, uint64_t id, struct vfs_attr *out)
 static enum vs_err fill_entry(struct km *k, uint64_t dir, struct bytes name, bool listed,
 			      struct reply *r)
 {
-	enum vs_err err = cache_lookup(k->fs, dir, name, listed, &r->attr);
+	enum vs_err err = vfs_lookup_cached(k->fs, dir, name, listed, &r->attr);
 	struct vfs_attr first = r->attr;
 
 	r->name = hash_of(name);

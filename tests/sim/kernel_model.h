@@ -16,7 +16,7 @@
 #ifndef VS_TESTS_KERNEL_MODEL_H
 #define VS_TESTS_KERNEL_MODEL_H
 
-#include "fs/vfs/vfs.h"
+#include "fs/fs.h"
 #include "tests/lib/mesh.h"
 
 struct km;

@@ -2,9 +2,9 @@
 #include "consensus/replica_host.h"
 
 #include "engine/snapshot/snapshots.h"
+#include "fs/record/aside.h"
 #include "fs/snapshot/restore.h"
 #include "fs/snapshot/snapdir.h"
-#include "fs/vfs/aside.h"
 
 #define BLOCK ((size_t)4096)
 #define XATTR_LEN 6000u /* long enough to be stored as a chunk */

@@ -10,7 +10,7 @@
 #ifndef VS_TESTS_NAMED_MODEL_H
 #define VS_TESTS_NAMED_MODEL_H
 
-#include "fs/vfs/vfs.h"
+#include "fs/fs.h"
 #include "tests/lib/rand.h"
 
 enum { NM_DIRS = 2, NM_FILES = 3, NM_BLOCKS = 80, NM_SNAPSHOTS = 4 };

@@ -1,8 +1,8 @@
 #include "tests/sim/scene.h"
 
 #include "consensus/lease/roster.h"
+#include "fs/ops/ops.h"
 #include "fs/state/acl.h"
-#include "fs/vfs/fs_int.h"
 
 #include <stdio.h>
 #include <stdlib.h>

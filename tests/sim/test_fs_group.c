@@ -8,7 +8,7 @@
  * test-schedule: slow
  */
 #include "engine/base/assert.h"
-#include "fs/vfs/vfs.h"
+#include "fs/fs.h"
 #include "tests/lib/coop.h"
 #include "tests/lib/verify.h"
 #include "tests/lib/work.h"

@@ -3,10 +3,10 @@
  * README there has the language.  Runs from the top of the source tree; VS_CASE: a pattern
  * of the files to run.
  */
+#include "fs/coherence/lock.h"
+#include "fs/coherence/pending.h"
+#include "fs/coherence/view.h"
 #include "fs/state/acl.h"
-#include "fs/vfs/fs_int.h"
-#include "fs/vfs/lock.h"
-#include "fs/vfs/view.h"
 #include "tests/lib/coop.h"
 #include "tests/sim/apart.h"
 #include "tests/sim/scene.h"
@@ -316,7 +316,7 @@ static enum vs_err do_lock(struct scene *s)
 	enum vs_err err;
 
 	if (!strcmp(s->word[0], "unlock"))
-		return lock_drop(s->f->fs, &s->c, vfs_handle_id(s->f->h), &l, s->f->h);
+		return vfs_unlock(s->f->fs, &s->c, s->f->h, &l);
 	err = lock_take(s->f->fs, &s->c, vfs_handle_id(s->f->h), &l);
 	if (!err)
 		view_locked(s->f->fs, s->f->h);

@@ -2,8 +2,8 @@
  * test_fs_data: bytes of files against plain arrays, through every way to
  * change them; replacement and crash (P2); a full disk (F93).
  */
-#include "fs/vfs/fs_int.h"
-#include "fs/vfs/notify.h"
+#include "fs/coherence/notify.h"
+#include "fs/ops/ops.h"
 #include "tests/unit/test_fs_util.h"
 
 #include <unistd.h>
@@ -404,7 +404,7 @@ static void errors_told_once(void **state)
 	h[0] = open_id(&w, id, VFS_OPEN_WRITE);
 	h[1] = open_id(&w, id, VFS_OPEN_WRITE);
 	put(&w, h[0], 0, "after!");
-	fs_note_error(w.fs, h[0]->inode, VS_ERR_NOSPC);
+	record_note_error(w.fs, h[0]->inode, VS_ERR_NOSPC);
 	OK(fs_sync(w.fs)); /* the next attempt stored it */
 	late = open_id(&w, id, VFS_OPEN_WRITE);
 	OK(vfs_flush(w.fs, &w.c, late)); /* opened after it */

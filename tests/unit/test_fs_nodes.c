@@ -4,7 +4,8 @@
  * moves, and each byte is there in the end.
  */
 #include "engine/base/assert.h"
-#include "fs/vfs/lock.h"
+#include "fs/coherence/lock.h"
+#include "fs/fs.h"
 #include "tests/lib/mesh.h"
 
 #include <pthread.h>

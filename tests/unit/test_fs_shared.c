@@ -4,9 +4,11 @@
  * the end of a session takes with it.
  */
 #include "engine/object/object_lock.h"
-#include "fs/vfs/aside.h"
-#include "fs/vfs/lock.h"
-#include "fs/vfs/merge.h"
+#include "fs/background/background.h"
+#include "fs/coherence/lock.h"
+#include "fs/coherence/pending.h"
+#include "fs/draft/guard.h"
+#include "fs/record/aside.h"
 #include "tests/unit/test_fs_util.h"
 
 #define BYTES 24u
@@ -90,7 +92,7 @@ static void locks_against_model(void **state)
 			assert_int_equal(lock_take(fs_of(owner), &w.c, id, &l),
 					 free ? VS_OK : VS_ERR_BUSY);
 		} else {
-			OK(lock_drop(fs_of(owner), &w.c, id, &l, NULL));
+			OK(lock_drop(fs_of(owner), &w.c, id, &l));
 		}
 		if (!what || free)
 			memset(&model[owner][start], (int)what, end - start + 1);
@@ -234,7 +236,7 @@ static void recovery_meets_late_write(void **state)
 	OK(vfs_create(other, &w.c, OBJECT_ROOT, nm("f"), 0644, VFS_OPEN_WRITE | VFS_OPEN_TRUNC, &h,
 		      &a));
 	OK(vfs_write(other, &w.c, h, 0, chunk, CHUNK, false));
-	aside_run(other);
+	save_run(other);
 	txn_init(&t);
 	OK(object_txn_recover(store_keyspace(w.store), &t, other->session, a.id, true));
 	OK(vfs_write(other, &w.c, h, CHUNK, chunk, CHUNK, false));
@@ -253,7 +255,7 @@ static void incomplete_tmpfile_gets_no_name(void **state)
 	OK(vfs_write(other, &w.c, writer, 0, "data", 4, false));
 	OK(vfs_open(other, &w.c, a.id, 0, &reader));
 	inode_claim(&other->table, writer->inode);
-	merge_give_up(other, writer->inode, VS_ERR_NO_QUORUM);
+	guard_give_up(other, writer->inode, VS_ERR_NO_QUORUM);
 	inode_unclaim(&other->table, writer->inode);
 	vfs_release(other, writer);
 	assert_int_equal(vfs_link(other, &w.c, a.id, OBJECT_ROOT, nm("f"), &a), VS_ERR_LOST);

@@ -4,7 +4,8 @@
  * update works with the smallest cache.  Files that were torn into pieces are
  * put together.
  */
-#include "fs/vfs/fs_int.h"
+#include "fs/background/background.h"
+#include "fs/ops/ops.h"
 #include "tests/unit/test_fs_util.h"
 
 #define ROOT OBJECT_ROOT
@@ -12,13 +13,13 @@
 enum { BLOCK = 4096 };
 
 /* An update: count ranges of len bytes, one every stride, from the first byte on. */
-struct update {
+struct pattern {
 	const char *what;
 	uint32_t count, len, stride;
 	bool many; /* more than one transaction takes */
 };
 
-static const struct update updates[] = {
+static const struct pattern updates[] = {
 	{"a few blocks", 5, BLOCK, 10 * BLOCK, false},
 	{"blocks of one chunk", 8, BLOCK, 2 * BLOCK, false},
 	{"parts of blocks", 40, 100, 3 * BLOCK + 50, false},
@@ -27,13 +28,13 @@ static const struct update updates[] = {
 	{"more bytes than fit", 70, CHUNK + BLOCK, 2 * CHUNK, true},
 };
 
-static uint64_t size_of(const struct update *u)
+static uint64_t size_of(const struct pattern *u)
 {
 	return (uint64_t)u->count * u->stride + u->len + 3 * CHUNK + 77;
 }
 
 /* Write version over the ranges; stops when the power is off.  False: that was before the first. */
-static bool write_ranges(struct world *w, struct vfs_handle *h, const struct update *u,
+static bool write_ranges(struct world *w, struct vfs_handle *h, const struct pattern *u,
 			 char version)
 {
 	char *b = malloc(u->len);
@@ -52,7 +53,7 @@ static bool write_ranges(struct world *w, struct vfs_handle *h, const struct upd
 }
 
 /* The one version all ranges have; what lies between them is 'o'. */
-static char version_of(struct world *w, uint64_t id, const struct update *u, uint32_t k)
+static char version_of(struct world *w, uint64_t id, const struct pattern *u, uint32_t k)
 {
 	size_t size = size_of(u), got = 0;
 	struct vfs_handle *h = open_id(w, id, 0);
@@ -73,7 +74,7 @@ static char version_of(struct world *w, uint64_t id, const struct update *u, uin
 	return v;
 }
 
-static uint64_t old_file(struct world *w, const struct update *u)
+static uint64_t old_file(struct world *w, const struct pattern *u)
 {
 	struct vfs_handle *h = create(w, ROOT, "f");
 	uint64_t id = vfs_handle_id(h);
@@ -88,7 +89,7 @@ static uint64_t old_file(struct world *w, const struct update *u)
 }
 
 /* One update with the power going at the k-th change of the disk.  True: it came to its end. */
-static bool update_once(const struct update *u, uint32_t k, enum env_mem_crash mode)
+static bool update_once(const struct pattern *u, uint32_t k, enum env_mem_crash mode)
 {
 	struct vfs_handle *h;
 	struct world w;
@@ -142,7 +143,7 @@ static void updates_wait_for_the_commit(void **state)
 		id = old_file(&w, &updates[n]);
 		h = open_id(&w, id, VFS_OPEN_WRITE);
 		write_ranges(&w, h, &updates[n], 'n');
-		assert_int_equal(inode_draft(h->inode)->shadow,
+		assert_int_equal(inode_draft(h->inode)->state == DATA_SHADOW,
 				 updates[n].many && updates[n].len > BLOCK);
 		world_crash(&w, ENV_MEM_KEEP);
 		assert_int_equal(version_of(&w, id, &updates[n], 0), 'o');
@@ -154,7 +155,7 @@ static void updates_wait_for_the_commit(void **state)
  * punching a file of many small extents goes on in steps. */
 static void small_cache(void **state)
 {
-	const struct update pieces = {"every second block", 600, BLOCK, 2 * BLOCK, true};
+	const struct pattern pieces = {"every second block", 600, BLOCK, 2 * BLOCK, true};
 	struct vfs_setattr s = {.set = VFS_SET_SIZE, .size = BLOCK + 1};
 	struct vfs_handle *h, *to;
 	struct vfs_attr a;
@@ -215,7 +216,7 @@ static uint32_t extents_of(struct world *w, uint64_t id)
 	bool more;
 
 	OK(object_get(store_keyspace(w->store), id, &raw, &o));
-	OK(commit_extents(w->fs, o.content, 0, UINT64_MAX, e, 512, &count, &more));
+	OK(object_extents(w->fs->keys, o.content, 0, UINT64_MAX, e, 512, &count, &more));
 	assert_false(more);
 	return count;
 }
@@ -263,12 +264,12 @@ static void pieces_are_joined(void **state)
 		if (n % 7)
 			OK(vfs_fsync(w.fs, &w.c, h));
 		if (n % 100 == 50)
-			tidy_run(w.fs);
+			defrag_run(w.fs);
 	}
 	close_handle(&w, h);
 	assert_true(extents_of(&w, id) > CHUNKS * CHUNK / 8192);
-	tidy_note(w.fs, id, 0, 1);
-	tidy_run(w.fs);
+	w.fs->fragmented[0] = id;
+	defrag_run(w.fs);
 	assert_true(extents_of(&w, id) <= CHUNKS * CHUNK / 8192);
 	expect_bytes(&w, id, want, SIZE);
 	world_free(&w);
@@ -297,8 +298,8 @@ static void old_chunks_go(void **state)
 	close_handle(&w, h);
 	store_stats(w.store, &stats);
 	assert_true(stats.live_bytes > 4 * CHUNK);
-	tidy_note(w.fs, id, 0, 1);
-	tidy_run(w.fs);
+	w.fs->fragmented[0] = id;
+	defrag_run(w.fs);
 	store_stats(w.store, &stats);
 	assert_int_equal(stats.live_bytes, CHUNK);
 	expect_bytes(&w, id, want, CHUNK);

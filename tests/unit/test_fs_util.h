@@ -6,7 +6,7 @@
 #define VS_TESTS_FS_UTIL_H
 
 #include "consensus/replica_host.h"
-#include "fs/vfs/vfs.h"
+#include "fs/fs.h"
 #include "tests/lib/env_mem.h"
 #include "tests/lib/rand.h"
 #include "tests/lib/verify.h"

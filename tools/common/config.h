@@ -15,7 +15,7 @@
 
 #include "consensus/replica_host.h"
 #include "engine/base/err.h"
-#include "fs/vfs/fs.h"
+#include "fs/fs.h"
 #include "tools/common/config_cluster.h"
 
 #include <stdbool.h>

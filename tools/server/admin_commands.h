@@ -16,7 +16,7 @@
 #define VS_TOOLS_ADMIN_COMMANDS_H
 
 #include "consensus/replica_host.h"
-#include "fs/vfs/fs.h"
+#include "fs/fs.h"
 #include "tools/server/admin_server.h"
 
 #include <stdatomic.h>

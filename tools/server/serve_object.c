@@ -2,7 +2,7 @@
 
 #include "engine/base/assert.h"
 #include "engine/object/object_api.h"
-#include "fs/vfs/notify.h"
+#include "fs/coherence/notify.h"
 #include "tools/common/advice.h"
 
 #include <stdio.h>

@@ -1,6 +1,6 @@
 #include "tools/server/serve_remount.h"
 
-#include "fs/vfs/vfs.h"
+#include "fs/fs.h"
 #include "tools/common/logfile.h"
 #include "tools/common/mountinfo.h"
 

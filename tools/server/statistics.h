@@ -14,7 +14,7 @@
 #include "consensus/lease/lease.h"
 #include "consensus/node/node.h"
 #include "consensus/replica_host.h"
-#include "fs/vfs/fs.h"
+#include "fs/fs.h"
 
 /* Filled by collect() in serve_status.c. */
 struct statistics {

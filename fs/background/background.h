@@ -1,0 +1,35 @@
+/*
+ * background: the work that no request waits for.
+ *
+ * The committer sends queued notifications, commits and saves dirty files, defragments, and expires
+ * /.recovered.  The sweeper runs only where holds have a grace period (hold.h).
+ *
+ * Thread rule: one thread calls each function, and holds no claim.
+ */
+#ifndef VS_FS_BACKGROUND_H
+#define VS_FS_BACKGROUND_H
+
+#include "fs/record/record.h"
+
+#define COMMITTER_TICKS 8u /* in one commit_ms */
+
+struct background {
+	uint64_t tick_ms; /* of the committer's last tick */
+	uint32_t ticks;
+	uint32_t defrag_slot; /* in fs->fragmented, and how far that file was looked at */
+	uint64_t defrag_off;
+	int64_t swept_ns;
+};
+
+/* The work of one tick.  commits: also that which is due once in commit_ms. */
+void committer_tick(struct fs *fs, bool commits);
+/* Save the unfinished versions that are due (aside.h).  When the mount ends, all are. */
+void save_run(struct fs *fs);
+/* Store a few fragmented windows of the queued files again. */
+void defrag_run(struct fs *fs);
+
+/* VS_ERR_NOMEM. */
+enum vs_err VS_MUST_USE sweeper_start(struct fs *fs);
+void sweeper_stop(struct fs *fs);
+
+#endif

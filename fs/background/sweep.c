@@ -1,0 +1,163 @@
+/*
+ * sweep: ending this session's holds, locks and pending files that nothing in memory needs.
+ *
+ * A thread goes through the session's keys every second.  So what waits for its grace period
+ * takes no memory, and what a transaction without an answer has left is found too.  The same
+ * thread holds orphans and ends lock caches.
+ */
+#include "fs/background/background.h"
+#include "fs/coherence/lock_cache.h"
+#include "fs/coherence/orphan.h"
+#include "fs/record/aside.h"
+
+#include <stdlib.h>
+
+#define SWEEP_MS 1000u
+#define MS INT64_C(1000000)
+
+/* Unlinked files that go in one transaction, claimed in ascending order. */
+struct batch {
+	uint32_t count;
+	struct inode *inode[OBJECT_SWEEP_BATCH];
+};
+
+/* A saved version whose draft was given up is recovered; a previous version is dropped. */
+static enum vs_err VS_MUST_USE sweep_aside(struct fs *fs, const struct key *k)
+{
+	uint64_t id = get_be64(k->b + 9);
+	const struct vfs_handle *h;
+	struct object_aside a;
+	struct inode *i;
+	enum vs_err err = object_aside_get(fs->keys, fs->session, id, &a);
+
+	if (!err)
+		err = inode_take(&fs->table, a.file, &i);
+	if (err)
+		return err == VS_ERR_NOENT ? VS_OK : err;
+	for (h = i->handles; h && h->previous != id;)
+		h = h->next;
+	if (a.kind == ASIDE_PREVIOUS && !h)
+		err = aside_drop_previous(fs, id);
+	else if (a.kind != ASIDE_PREVIOUS && !i->aside)
+		err = object_sweep_key(fs->keys, k, NULL);
+	inode_give(&fs->table, i);
+	return err;
+}
+
+/* Whether a 'V' key still refers to the object or content id of the file. */
+static bool is_aside(struct fs *fs, uint64_t file, uint64_t id)
+{
+	struct object_aside a;
+
+	return !object_aside_get(fs->keys, fs->session, id, &a) ||
+	       (!object_aside_get(fs->keys, fs->session, file, &a) && a.content == id);
+}
+
+static enum vs_err VS_MUST_USE sweep_batch(struct fs *fs, struct batch *b)
+{
+	uint64_t ids[OBJECT_SWEEP_BATCH] = {0};
+	enum vs_err err;
+
+	for (uint32_t n = 0; n < b->count; n++)
+		ids[n] = b->inode[n]->id;
+	err = object_sweep_unlinked(fs->keys, fs->session, ids, b->count, NULL);
+	while (b->count)
+		inode_give(&fs->table, b->inode[--b->count]);
+	return err;
+}
+
+static enum vs_err VS_MUST_USE sweep_key(struct fs *fs, const struct key *k, struct batch *b)
+{
+	uint64_t id = get_be64(k->b + 9), file = id;
+	enum vs_err err;
+	struct inode *i;
+
+	if (k->b[0] == KEY_RECOVERED)
+		return sweep_aside(fs, k);
+	if (k->b[0] == KEY_UNLINKED || k->b[0] == KEY_PENDING_CONTENT) {
+		uint8_t v[KEY_HOLD_LEN] = {0};
+		int64_t left;
+		size_t len;
+
+		err = keyspace_get(fs->keys, k, v, sizeof v, &len);
+		left = k->b[0] == KEY_UNLINKED ? (int64_t)get_le64(v + 8) - fs_now(fs) : 0;
+		/* more than that is left when the clock was set back */
+		if (err || (left > 0 && left <= fs->grace_ms * MS))
+			return err == VS_ERR_NOENT ? VS_OK : err;
+		file = get_le64(v);
+	}
+	err = file == id ? VS_OK : sweep_batch(fs, b);
+	if (!err)
+		err = inode_take(&fs->table, file, &i);
+	if (err)
+		return err;
+	if (k->b[0] == KEY_LOCK_HOLDER) {
+		err = lock_sweep(fs, i);
+	} else if (!orphan_is_needed(fs, i, id) && !is_aside(fs, file, id)) {
+		if (k->b[0] == KEY_UNLINKED && file == id) {
+			b->inode[b->count++] = i;
+			return b->count == OBJECT_SWEEP_BATCH ? sweep_batch(fs, b) : VS_OK;
+		}
+		err = object_sweep_key(fs->keys, k, NULL);
+	}
+	inode_give(&fs->table, i);
+	return err;
+}
+
+/* What fails is met again the next time. */
+static void sweep(struct fs *fs)
+{
+	for (const char *kind = OBJECT_SESSION_KINDS; *kind; kind++) {
+		struct batch b = {0};
+		struct key prefix, k;
+		bool going = true;
+
+		key_u64(&prefix, (enum key_kind)kind[0], fs->session);
+		for (k = prefix; going && !object_first_key(fs->keys, &prefix, &k);
+		     key_advance(&k)) {
+			if (!b.count) {
+				(void)lock_cache_expire(fs);
+				orphan_hold_found(fs);
+				going = !worker_is_stopping(&fs->sweeper);
+			}
+			going = going && !sweep_key(fs, &k, &b);
+		}
+		if (sweep_batch(fs, &b) || !going)
+			return;
+	}
+}
+
+static uint32_t sweeper_step(void *arg, bool timed_out)
+{
+	struct fs *fs = arg;
+	uint32_t wait_ms;
+
+	(void)timed_out;
+	orphan_hold_found(fs);
+	wait_ms = lock_cache_expire(fs) ? LOCK_CACHE_MS / 4 : SWEEP_MS;
+	if (llabs(fs_now(fs) - fs->background->swept_ns) >= SWEEP_MS * MS &&
+	    replica_has_leader(fs->replica)) {
+		sweep(fs);
+		fs->background->swept_ns = fs_now(fs);
+	}
+	return wait_ms;
+}
+
+enum vs_err sweeper_start(struct fs *fs)
+{
+	enum vs_err err;
+
+	if (!fs->grace_ms)
+		return VS_OK;
+	fs->background->swept_ns = fs_now(fs);
+	err = worker_start(&fs->sweeper, sweeper_step, fs);
+	if (!err)
+		orphan_watch(fs, true);
+	return err;
+}
+
+void sweeper_stop(struct fs *fs)
+{
+	if (worker_stop(&fs->sweeper))
+		orphan_watch(fs, false);
+}

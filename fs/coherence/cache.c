@@ -1,0 +1,224 @@
+#include "fs/coherence/cache.h"
+
+#include "fs/coherence/coherence_int.h"
+#include "fs/record/deferred.h"
+#include "fs/record/space.h"
+
+/* On a single node every change passes through the mount's kernel. */
+#define SINGLE_NODE_MS (86400u * 1000)
+/* A file that changed so recently may change again, which would fence its directory. */
+#define SETTLED_NS INT64_C(1000000000)
+
+/* --- the lease --- */
+
+static bool recall(void *arg, const struct replica_recall *c, bool own)
+{
+	struct fs *fs = arg;
+	bool stored = true;
+
+	if (own)
+		deferred_store(fs, c->id);
+	else
+		stored = deferred_store_soon(fs, c->id);
+	return grants_recall(fs->coherence->grants, fs_now_ms(fs), c, own) && stored;
+}
+
+/* The kernel may have cached a size of the directory that lacks the deferred file. */
+static void create_stored(struct fs *fs, uint64_t dir)
+{
+	(void)grants_recall(fs->coherence->grants, fs_now_ms(fs),
+			    &(struct replica_recall){.id = dir}, true);
+}
+
+enum vs_err cache_start(struct fs *fs)
+{
+	enum vs_err err = fs->coherence->grants ? deferred_start(fs, create_stored) : VS_OK;
+
+	return err || !fs->coherence->grants
+		       ? err
+		       : replica_lease_attach(fs->replica, fs->config.lease_ms, recall, fs);
+}
+
+void cache_stop(struct fs *fs)
+{
+	if (fs->coherence->grants && deferred_stop(fs))
+		replica_lease_detach(fs->replica);
+}
+
+void cache_set_kernel(struct fs *fs, const struct grant_kernel *kernel)
+{
+	if (fs->coherence->grants)
+		grants_set_kernel(fs->coherence->grants, kernel);
+}
+
+void cache_answered(struct fs *fs, uint32_t caller)
+{
+	if (fs->coherence->grants)
+		grants_answered(fs->coherence->grants, caller);
+}
+
+enum vs_err cache_prepare_create(struct fs *fs, uint64_t dir, uint64_t *epoch)
+{
+	*epoch = 0;
+	if (!fs->coherence->grants || !replica_lease_covers(fs->replica, dir).object ||
+	    space_check(fs, OBJECT_BLOCK))
+		return VS_OK;
+	return replica_lease_announce(fs->replica, dir, epoch);
+}
+
+/* The kernel moves a cached name with its timeout, so an outdated one would escape its fence. */
+void cache_await_fences(struct fs *fs, uint64_t dir)
+{
+	uint64_t end_ms = fs->coherence->grants ? grants_fence_end(fs->coherence->grants, dir) : 0;
+
+	while (end_ms && fs_now_ms(fs) < end_ms)
+		fs_sleep(1);
+}
+
+enum vs_err cache_check_owner(const struct fs *fs, const struct vfs_call *c, const struct object *o)
+{
+	bool suspect = coherence_is_shared(fs) && c->uid && c->uid != o->uid;
+
+	return suspect && c->unprivileged && c->unprivileged(c->caller) ? VS_ERR_PERM : VS_OK;
+}
+
+/* --- reading --- */
+
+bool cache_is_current(struct fs *fs, uint64_t id)
+{
+	return !coherence_is_shared(fs) ||
+	       (fs->coherence->grants && replica_lease_covers(fs->replica, id).object);
+}
+
+static enum vs_err VS_MUST_USE fresh(struct fs *fs, uint64_t id, const struct vs_cancel *cancel)
+{
+	struct object_raw raw;
+	struct object o;
+
+	/* The creation of an object is not announced, so a missing one proves nothing. */
+	if (!replica_clustered(fs->replica) ||
+	    (id && cache_is_current(fs, id) && !record_get(fs, id, &raw, &o) &&
+	     !(o.flags & OBJECT_IN_RECOVERED)))
+		return VS_OK;
+	return replica_lease_barrier(fs->replica, cancel);
+}
+
+void cache_pass_fences(struct fs *fs, uint64_t id, uint32_t caller)
+{
+	while (fs->coherence->grants &&
+	       grants_fenced(fs->coherence->grants, fs_now_ms(fs), id, caller))
+		;
+}
+
+enum vs_err cache_fresh(struct fs *fs, uint64_t id, uint32_t caller, const struct vs_cancel *cancel)
+{
+	cache_pass_fences(fs, id, caller);
+	return fresh(fs, id, cancel);
+}
+
+/* Without a lease, the barrier for the directory has covered everything. */
+enum vs_err cache_fresh_child(struct fs *fs, uint64_t id)
+{
+	return fs->coherence->grants ? fresh(fs, id, NULL) : VS_OK;
+}
+
+enum vs_err cache_fresh_entry(struct fs *fs, uint64_t dir, struct bytes name,
+			      const struct vs_cancel *cancel)
+{
+	struct object_entry e;
+
+	return fs->coherence->grants && !record_lookup(fs, dir, name, &e)
+		       ? fresh(fs, e.object, cancel)
+		       : VS_OK;
+}
+
+void cache_note_found(struct fs *fs, const struct vfs_attr *a)
+{
+	struct coherence *co = fs->coherence;
+
+	if (!co->shared || !S_ISDIR(a->mode))
+		return;
+	mutex_lock(&co->mutex);
+	co->seen_dir[a->id % SEEN_DIRS] = *a;
+	mutex_unlock(&co->mutex);
+}
+
+/* A directory that another node removes stays usable for a process that is in it. */
+static enum vs_err VS_MUST_USE stat_removed_dir(struct coherence *co, uint64_t id,
+						struct vfs_attr *out)
+{
+	struct vfs_attr last;
+
+	mutex_lock(&co->mutex);
+	last = co->seen_dir[id % SEEN_DIRS];
+	mutex_unlock(&co->mutex);
+	if (last.id != id)
+		return VS_ERR_NOENT;
+	*out = last;
+	out->nlink = out->size = 0;
+	return VS_OK;
+}
+
+enum vs_err cache_getattr(struct fs *fs, uint64_t id, struct vfs_attr *out)
+{
+	struct grant grant = {0};
+	enum vs_err err;
+
+	if (fs->coherence->grants)
+		grant = grants_give(fs->coherence->grants, fs->replica, fs_now_ms(fs), id, 0,
+				    false);
+	err = draft_stat_id(fs, id, out);
+	if (!err)
+		cache_note_found(fs, out);
+	else if (err == VS_ERR_NOENT && coherence_is_shared(fs))
+		err = stat_removed_dir(fs->coherence, id, out);
+	out->grant = grant;
+	return err;
+}
+
+/* The names of files are granted only in listings, where their use is imminent. */
+struct grant cache_grant_name(struct fs *fs, uint64_t dir, struct bytes name, bool listed,
+			      uint64_t *id)
+{
+	struct object_entry e = {0};
+	struct grant grant = {0};
+	struct object_raw raw;
+	struct object o;
+
+	/* Linux 6.1 lets a late reply restore an inode that was evicted through another name. */
+	if (fs->coherence->grants && !record_lookup(fs, dir, name, &e) &&
+	    !record_get(fs, e.object, &raw, &o) && !o.session &&
+	    (S_ISDIR(o.mode) || o.nlink == 1)) {
+		bool named = S_ISDIR(o.mode) || (listed && o.ctime_ns < fs_now(fs) - SETTLED_NS);
+
+		grant = grants_give(fs->coherence->grants, fs->replica, fs_now_ms(fs), e.object,
+				    named ? dir : 0, S_ISDIR(o.mode));
+	}
+	*id = e.object;
+	return grant;
+}
+
+static uint32_t timeout_ms(uint64_t now, uint64_t until_ms, uint32_t accepted_ms)
+{
+	return until_ms > now + accepted_ms ? (uint32_t)(until_ms - now) : accepted_ms;
+}
+
+struct cache_timeouts cache_timeouts(struct fs *fs, const struct vfs_attr *a)
+{
+	struct cache_timeouts t = {SINGLE_NODE_MS, SINGLE_NODE_MS};
+
+	if (coherence_is_shared(fs) && !a) {
+		t.name_ms = fs->config.negative_timeout_ms;
+	} else if (coherence_is_shared(fs)) {
+		uint64_t now = fs_now_ms(fs);
+
+		t.attr_ms = timeout_ms(now, a->grant.attr_ms, fs->config.attr_timeout_ms);
+		t.name_ms = timeout_ms(now, a->grant.name_ms, fs->config.entry_timeout_ms);
+	}
+	/* A recall reaches only the first view of a file. */
+	if (a && (a->volatile_ || a->view))
+		t.attr_ms = 0;
+	if (a && (a->volatile_name || a->view))
+		t.name_ms = 0;
+	return t;
+}

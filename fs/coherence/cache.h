@@ -1,0 +1,62 @@
+/*
+ * cache: how a mount keeps P4 in a cluster while its kernel caches attributes and names.
+ *
+ * A request first passes cache_fresh, which costs a barrier only for an object that the read
+ * lease does not cover.  The kernel checks permissions itself, so it has asked for a directory's
+ * attributes, or holds a grant for them (grant.h), before it sends a request about its names.
+ *
+ * Thread rule: thread-safe.
+ */
+#ifndef VS_FS_CACHE_H
+#define VS_FS_CACHE_H
+
+#include "fs/record/types.h"
+
+/* Hold the read lease and defer creates, if that is configured.  VS_ERR_NOMEM. */
+enum vs_err VS_MUST_USE cache_start(struct fs *fs);
+void cache_stop(struct fs *fs);
+void cache_set_kernel(struct fs *fs, const struct grant_kernel *kernel);
+
+/*
+ * Return when this node has every acknowledged change of object id, or of everything for id 0.
+ * caller: the requesting thread, or 0.  cancel may be NULL.  Errors of replica_barrier.
+ */
+enum vs_err VS_MUST_USE cache_fresh(struct fs *fs, uint64_t id, uint32_t caller,
+				    const struct vs_cancel *cancel);
+/* The same for the object that a name stands for, before a lookup. */
+enum vs_err VS_MUST_USE cache_fresh_entry(struct fs *fs, uint64_t dir, struct bytes name,
+					  const struct vs_cancel *cancel);
+/* Wait for the fences of a directory only, after a barrier. */
+void cache_pass_fences(struct fs *fs, uint64_t id, uint32_t caller);
+/* cache_fresh for an object in a directory that is up to date. */
+enum vs_err VS_MUST_USE cache_fresh_child(struct fs *fs, uint64_t id);
+/* Whether this node has every acknowledged change of the object.  Does not block. */
+bool cache_is_current(struct fs *fs, uint64_t id);
+/* Call before building a create in dir.  *epoch is for deferred_add; 0: do not defer. */
+enum vs_err VS_MUST_USE cache_prepare_create(struct fs *fs, uint64_t dir, uint64_t *epoch);
+/* Call after a rename has moved a name out of dir. */
+void cache_await_fences(struct fs *fs, uint64_t dir);
+/*
+ * Call before a change that only the owner may make.  The kernel has checked that, but in a
+ * cluster against an owner that another node may have replaced.  VS_ERR_PERM.
+ */
+enum vs_err VS_MUST_USE cache_check_owner(const struct fs *fs, const struct vfs_call *c,
+					  const struct object *o);
+
+/* vfs_getattr that also sets out->grant. */
+enum vs_err VS_MUST_USE cache_getattr(struct fs *fs, uint64_t id, struct vfs_attr *out);
+/* Call before a lookup: the grant for the object *id of a name.  listed: within a listing. */
+struct grant cache_grant_name(struct fs *fs, uint64_t dir, struct bytes name, bool listed,
+			      uint64_t *id);
+/* Call after it, with its result. */
+void cache_note_found(struct fs *fs, const struct vfs_attr *a);
+/* See grants_answered. */
+void cache_answered(struct fs *fs, uint32_t caller);
+
+struct cache_timeouts {
+	uint32_t attr_ms, name_ms;
+};
+/* The timeouts of a reply that is sent now.  a NULL: for a name that does not exist. */
+struct cache_timeouts cache_timeouts(struct fs *fs, const struct vfs_attr *a);
+
+#endif

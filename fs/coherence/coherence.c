@@ -1,0 +1,78 @@
+#include "fs/coherence/coherence_int.h"
+#include "fs/coherence/lock.h"
+#include "fs/coherence/notify.h"
+#include "fs/coherence/usage.h"
+
+#include <stdlib.h>
+
+#define GRACE_MS 10000u
+
+/* A use may have begun since the write.  A running program keeps a replaced version (view.h). */
+static enum vs_err admit(struct fs *fs, const struct inode *i)
+{
+	return usage_check_write(fs, i->id,
+				 draft_is_separate(inode_draft(i)) ? 1u << USAGE_MAP : USAGE_ANY);
+}
+
+enum vs_err coherence_new(struct fs *fs)
+{
+	static const struct commit_rules alone = {DATA_IN_PLACE, admit, usage_txn_unmapped};
+	static const struct commit_rules shared = {DATA_MERGING, admit, usage_txn_unmapped};
+	bool clustered = replica_clustered(fs->replica);
+	bool leases = clustered && fs->config.lease_ms && !fs->config.stepped;
+	struct coherence *co = calloc(1, sizeof *co);
+
+	if (!co)
+		return VS_ERR_NOMEM;
+	fs->coherence = co;
+	mutex_init(&co->mutex);
+	co->shared = clustered || fs->config.shared;
+	co->notifier = notifier_new();
+	fs->rules = co->shared ? &shared : &alone;
+	if (!co->notifier || !co->shared)
+		return co->notifier ? VS_OK : VS_ERR_NOMEM;
+	fs->grace_ms = fs->config.grace_ms ? fs->config.grace_ms : GRACE_MS;
+	co->page_version = calloc(PAGE_VERSIONS, sizeof *co->page_version);
+	co->seen_dir = calloc(SEEN_DIRS, sizeof *co->seen_dir);
+	co->grants = leases ? grants_new(fs->config.lease_ms) : NULL;
+	if (!co->page_version || !co->seen_dir || (leases && !co->grants))
+		return VS_ERR_NOMEM;
+	return lock_table_new(&co->locks);
+}
+
+void coherence_free(struct fs *fs)
+{
+	struct coherence *co = fs->coherence;
+
+	if (!co)
+		return;
+	grants_free(co->grants);
+	lock_table_free(co->locks);
+	notifier_free(co->notifier);
+	mutex_fini(&co->mutex);
+	free(co->page_version);
+	free(co->seen_dir);
+	free(co);
+}
+
+bool vfs_shared(const struct fs *fs)
+{
+	return coherence_is_shared(fs);
+}
+
+bool coherence_session_may_live(const struct fs *fs, uint64_t session)
+{
+	return coherence_is_shared(fs) || session == fs->session;
+}
+
+enum vs_err vfs_fresh(struct fs *fs)
+{
+	return replica_barrier(fs->replica);
+}
+
+enum vs_err vfs_dir_end(struct fs *fs, uint64_t *end)
+{
+	/* Each node has ids of its own blocks: a new one here is not above those elsewhere. */
+	return coherence_is_shared(fs) ? replica_ids_end(fs->replica, end)
+				       : keyspace_new_ids(fs->keys, 1, end);
+}

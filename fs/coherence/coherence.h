@@ -1,0 +1,27 @@
+/*
+ * coherence: all that is different when other nodes change the same file system.
+ *
+ * The folders above call into this one whether or not there are other nodes.  The folders below
+ * get two settings from it: the grace period (hold.h) and the commit rules (data.h).
+ *
+ * Thread rule: thread-safe, but for the functions of the life cycle.
+ */
+#ifndef VS_FS_COHERENCE_H
+#define VS_FS_COHERENCE_H
+
+#include "fs/record/types.h"
+
+/* VS_ERR_NOMEM.  Call coherence_free after an error, too. */
+enum vs_err VS_MUST_USE coherence_new(struct fs *fs);
+void coherence_free(struct fs *fs);
+
+/* Whether there are other nodes.  For the kernel's interface, which is set up differently then. */
+bool vfs_shared(const struct fs *fs);
+/* False if that session is certain to have ended. */
+bool coherence_session_may_live(const struct fs *fs, uint64_t session);
+/* Return when this node has all that was acknowledged on any (P4).  As replica_barrier. */
+enum vs_err VS_MUST_USE vfs_fresh(struct fs *fs);
+/* The highest position that a listing which starts now has to reach. */
+enum vs_err VS_MUST_USE vfs_dir_end(struct fs *fs, uint64_t *end);
+
+#endif

@@ -1,0 +1,31 @@
+/* coherence_int: the private state of fs/coherence. */
+#ifndef VS_FS_COHERENCE_INT_H
+#define VS_FS_COHERENCE_INT_H
+
+#include "fs/coherence/coherence.h"
+#include "fs/draft/draft.h"
+
+#define PAGE_VERSIONS (1u << 18)
+#define SEEN_DIRS 1021u
+#define LOCK_CACHES 31u
+
+struct coherence {
+	bool shared;
+	struct notifier *notifier;
+	/* With other nodes only: */
+	struct grants *grants; /* NULL without a read lease */
+	struct lock_table *locks;
+	_Atomic uint64_t cached_locks[LOCK_CACHES]; /* files (lock_cache.h), or 0 */
+	_Atomic uint64_t *page_version;             /* PAGE_VERSIONS of them (view.c) */
+	_Atomic uint32_t unobserved; /* periods in which other nodes' changes were not counted */
+	struct mutex mutex;          /* of what follows */
+	struct vfs_attr *seen_dir;   /* SEEN_DIRS of them (cache.c) */
+	struct orphan *orphans;      /* holds to add (orphan.c) */
+};
+
+static inline bool coherence_is_shared(const struct fs *fs)
+{
+	return fs->coherence->shared;
+}
+
+#endif

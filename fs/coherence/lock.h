@@ -1,0 +1,56 @@
+/*
+ * lock: flock and fcntl locks of a file system with several nodes; on a single
+ * node the kernel keeps them itself and nothing here is called.
+ *
+ * A lock is replicated state (engine/object/object_lock.h).  Taking one is a
+ * transaction that this node has applied when it returns, so whoever has a lock
+ * sees what the one before did under it: giving a lock up commits the file.  A
+ * node that lost a lock with its session commits nothing under it (guard.h).
+ *
+ * Thread rule: thread-safe.  Nothing waits for a lock here; fuse_lock.c does.
+ */
+#ifndef VS_FS_LOCK_H
+#define VS_FS_LOCK_H
+
+#include "engine/object/object_lock.h"
+#include "fs/record/types.h"
+
+struct inode;
+struct lock_table;
+
+enum vs_err VS_MUST_USE lock_table_new(struct lock_table **out);
+void lock_table_free(struct lock_table *t);
+
+/* want->session is set here.  VS_ERR_BUSY: *there excludes it. */
+enum vs_err VS_MUST_USE lock_test(struct fs *fs, uint64_t id, struct object_lock *want,
+				  struct object_lock *there);
+/* VS_ERR_BUSY: somebody else has it. */
+enum vs_err VS_MUST_USE lock_take(struct fs *fs, struct vfs_call *c, uint64_t id,
+				  struct object_lock *want);
+/* The same through a handle.  Locks that no lock_close removes go with it: OFD locks. */
+enum vs_err VS_MUST_USE lock_take_with(struct fs *fs, struct vfs_call *c, struct vfs_handle *h,
+				       struct object_lock *want);
+/* Call before h, of a claimed inode, is released. */
+void lock_release(struct fs *fs, const struct vfs_handle *h);
+/*
+ * The kernel reports each close at once, but whether it was the last one only after it has
+ * returned.  For LOCK_LATE_MS after a close, the locks of that handle may thus be gone already.
+ */
+#define LOCK_LATE_MS 300u
+void lock_note_close(struct fs *fs, struct vfs_handle *h);
+/* Whether that holds for another handle of h's file.  Call before the attempt to lock. */
+bool lock_release_may_follow(struct fs *fs, const struct vfs_handle *h);
+/* Take or give up a lock on the claimed inode, committing first where others may follow. */
+enum vs_err VS_MUST_USE lock_change(struct fs *fs, struct vfs_call *c, struct inode *i,
+				    struct object_lock *want, bool unlock);
+/* Whether a waiting request should try again; does not block. */
+bool lock_looks_free(struct fs *fs, uint64_t id, struct object_lock *want);
+/* See vfs_unlock, which commits first. */
+enum vs_err VS_MUST_USE lock_drop(struct fs *fs, struct vfs_call *c, uint64_t id,
+				  struct object_lock *want);
+/* The owner closed the file: all its locks there go.  Costs nothing when it has none. */
+void lock_close(struct fs *fs, uint64_t id, uint64_t owner, bool flock);
+/* Give up the locks on the claimed inode whose owners have closed it. */
+enum vs_err VS_MUST_USE lock_sweep(struct fs *fs, struct inode *i);
+
+#endif

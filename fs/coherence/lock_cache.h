@@ -1,0 +1,35 @@
+/*
+ * lock_cache: fcntl locks without a Raft round, for one owner that locks a file again and again.
+ *
+ * When nobody else has a lock there, the owner takes a write lock on the whole file, marked by
+ * LOCK_CACHE_PID, and its real locks are kept in memory.  After LOCK_CACHE_MS the stored lock is
+ * cut back to the real ones.  The store always holds at least what the owner has, so exclusion
+ * depends on no clock.  Another node that meets the mark waits for its end.
+ *
+ * Thread rule: functions that take an inode need its claim.
+ */
+#ifndef VS_FS_LOCK_CACHE_H
+#define VS_FS_LOCK_CACHE_H
+
+#include "fs/coherence/lock.h"
+
+#define LOCK_CACHE_MS 100u
+#define LOCK_CACHE_PID UINT32_MAX
+
+/* The transaction that takes or gives up a lock. */
+enum vs_err VS_MUST_USE lock_store(struct fs *fs, struct vfs_call *c, struct inode *i,
+				   struct object_lock *want, bool unlock);
+/* lock_store, through the cache where that is possible. */
+enum vs_err VS_MUST_USE lock_cache_change(struct fs *fs, struct vfs_call *c, struct inode *i,
+					  struct object_lock *want, bool unlock);
+/* Store the real locks, if they are cached. */
+enum vs_err lock_cache_end(struct fs *fs, struct inode *i);
+/* The same, and forget the past requests: the file is not open any more. */
+void lock_cache_free(struct fs *fs, struct inode *i);
+/* End the caches whose time is over; no claim is held.  False: none is left. */
+bool lock_cache_expire(struct fs *fs);
+/* object_lock_test, after waiting for a cache to end; no claim is held. */
+enum vs_err VS_MUST_USE lock_cache_test(struct fs *fs, uint64_t id, const struct object_lock *want,
+					struct object_lock *there);
+
+#endif

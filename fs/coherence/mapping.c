@@ -1,0 +1,498 @@
+#include "fs/coherence/mapping.h"
+
+#include "fs/coherence/coherence_int.h"
+#include "fs/coherence/notify.h"
+#include "fs/coherence/view.h"
+
+#include <stdlib.h>
+
+#define WRITE_BACK_LATE_MS 2000u /* long, because a refusal discards what a program stored */
+
+/* The pages of one view, while a handle can map them for writing. */
+struct mappable {
+	struct mappable *next;
+	uint32_t view, handles;
+	uint32_t foreign_changes; /* those that `pages` knows of */
+	/* The READs since the last cached write: their extent, and their thread unless several. */
+	struct span read;
+	uint32_t reader;
+	uint64_t overtaken, repaired; /* counts cached writes that a READ may have overtaken */
+	bool written_back;
+	struct pages pages;
+};
+
+static uint32_t foreign_changes(const struct fs *fs, const struct inode *i)
+{
+	return i->foreign_changes + fs->coherence->unobserved;
+}
+
+/* While this node maps the file, other nodes can change only its attributes. */
+static void note_foreign_changes(const struct fs *fs, struct inode *i)
+{
+	uint32_t count = foreign_changes(fs, i);
+
+	for (struct mappable *m = i->mappable; m; m = m->next) {
+		if (m->foreign_changes != count && !(i->locked && handles_use(i, USAGE_MAP)))
+			pages_outdate(&m->pages, 0);
+		m->foreign_changes = count;
+	}
+}
+
+/* The pages of h's view, of a claimed inode; NULL: they cannot be written back. */
+static struct mappable *mappable_of(const struct fs *fs, const struct vfs_handle *h)
+{
+	struct mappable *m = h->inode->mappable;
+
+	note_foreign_changes(fs, h->inode);
+	while (m && m->view != h->view_number)
+		m = m->next;
+	return m;
+}
+
+/* --- exclusion --- */
+
+static enum vs_err VS_MUST_USE begin_claimed(struct fs *fs, struct vfs_handle *h,
+					     enum object_usage usage)
+{
+	enum vs_err err;
+
+	if (!coherence_is_shared(fs) || h->usage)
+		return VS_OK;
+	err = usage_lock(fs, h->inode, usage);
+	note_foreign_changes(fs, h->inode);
+	if (!err)
+		h->usage = usage;
+	return err;
+}
+
+enum vs_err mapping_begin(struct fs *fs, struct vfs_handle *h, enum object_usage usage)
+{
+	enum vs_err err;
+
+	if (!coherence_is_shared(fs) || h->usage)
+		return VS_OK;
+	inode_claim(&fs->table, h->inode);
+	err = begin_claimed(fs, h, usage);
+	inode_unclaim(&fs->table, h->inode);
+	return err;
+}
+
+static void stop_tracking(struct inode *i, struct mappable *m)
+{
+	struct mappable *before = i->mappable;
+
+	while (before != m && before->next != m)
+		before = before->next;
+	if (before == m)
+		i->mappable = m->next;
+	else
+		before->next = m->next;
+	pages_fini(&m->pages);
+	free(m);
+}
+
+void mapping_end(struct fs *fs, struct inode *i, struct vfs_handle *h)
+{
+	struct mappable *m = mappable_of(fs, h);
+
+	if (h->maps && !--m->handles)
+		stop_tracking(i, m);
+	usage_end(fs, i, h);
+}
+
+/* --- detecting a mapping --- */
+
+void mapping_note_read(struct vfs_handle *h)
+{
+	h->reads = true;
+}
+
+bool mapping_is_fault(const struct fs *fs, const struct vfs_handle *h)
+{
+	return coherence_is_shared(fs) && h->maps && !h->reads;
+}
+
+static bool is_watched(const struct vfs_handle *h)
+{
+	return h->maps && vfs_is_cached_writer(h->flags) && !h->reads && !h->usage;
+}
+
+/* Whether the kernel has to send GETATTR before a read, for mapping_note_read. */
+static bool watches_reads(const struct inode *i)
+{
+	for (const struct vfs_handle *h = i->handles; h; h = h->next)
+		if (is_watched(h))
+			return true;
+	return false;
+}
+
+/* --- the kernel's pages --- */
+
+enum vs_err mapping_open(struct fs *fs, struct vfs_handle *h, uint32_t view, bool *keep_pages)
+{
+	struct inode *i = h->inode;
+	struct mappable *m;
+
+	h->view_number = view;
+	if (!(h->flags & VFS_OPEN_MAP))
+		return VS_OK;
+	inode_claim(&fs->table, i);
+	m = mappable_of(fs, h);
+	if (!m && (m = calloc(1, sizeof *m))) {
+		m->view = view;
+		m->foreign_changes = foreign_changes(fs, i);
+		m->next = i->mappable;
+		i->mappable = m;
+	}
+	if (m) {
+		m->handles++;
+		h->maps = true;
+	}
+	inode_unclaim(&fs->table, i);
+	if (!m)
+		return VS_ERR_NOMEM;
+	/* A cached page would be mapped without a request. */
+	*keep_pages &= !coherence_is_shared(fs);
+	if (coherence_is_shared(fs) && is_watched(h))
+		notify_view(fs, &(struct view_update){.id = i->id, .view = view});
+	return VS_OK;
+}
+
+static void note_fill(struct mappable *m, uint32_t thread, uint64_t start, uint64_t end)
+{
+	pages_fill(&m->pages, start, end);
+	m->reader = !m->read.end || m->reader == thread ? thread : 0;
+	if (!m->read.end || start < m->read.start)
+		m->read.start = start;
+	if (end > m->read.end)
+		m->read.end = end;
+}
+
+bool mapping_fill(struct fs *fs, struct vfs_handle *h, uint32_t thread, uint64_t off, uint64_t len)
+{
+	struct mappable *m;
+	bool fragmented;
+
+	if (!h->inode->mappable || !len)
+		return false;
+	inode_claim(&fs->table, h->inode);
+	m = mappable_of(fs, h);
+	if (m)
+		note_fill(m, thread, off, off + len);
+	fragmented = m && pages_are_fragmented(&m->pages);
+	inode_unclaim(&fs->table, h->inode);
+	return fragmented;
+}
+
+/* The claim is released meanwhile.  False: not done. */
+static bool drop_pages(struct fs *fs, struct inode *i, struct mappable *m)
+{
+	struct pages_clock began = m->pages.now;
+	uint64_t overtaken = m->overtaken;
+	bool dropped;
+
+	m->handles++; /* keeps m */
+	inode_unclaim(&fs->table, i);
+	dropped = notify_pages(fs, i->id, m->view, 0, 0, false);
+	inode_claim(&fs->table, i);
+	note_foreign_changes(fs, i);
+	if (dropped)
+		pages_dropped(&m->pages, began);
+	if (dropped && overtaken > m->repaired)
+		m->repaired = overtaken;
+	if (!--m->handles)
+		stop_tracking(i, m);
+	return dropped;
+}
+
+void mapping_drop_cached(struct fs *fs, struct vfs_handle *h, bool if_mapped)
+{
+	struct inode *i = h->inode;
+	struct mappable *m;
+
+	if (!coherence_is_shared(fs) || !i->mappable)
+		return;
+	inode_claim(&fs->table, i);
+	m = mappable_of(fs, h);
+	if (m && pages_are_cached(&m->pages) && (if_mapped || !handles_use(i, USAGE_MAP)))
+		drop_pages(fs, i, m);
+	inode_unclaim(&fs->table, i);
+}
+
+void mapping_drop_inherited(struct fs *fs, struct vfs_handle *h)
+{
+	struct mappable *m;
+
+	if (h->usage != USAGE_MAP)
+		return;
+	inode_claim(&fs->table, h->inode);
+	m = mappable_of(fs, h);
+	if (m->handles > 1)
+		drop_pages(fs, h->inode, m);
+	inode_unclaim(&fs->table, h->inode);
+}
+
+static void drop_fragmented(struct fs *fs, struct inode *i)
+{
+	struct mappable *m = i->mappable;
+
+	while (m && !pages_are_fragmented(&m->pages))
+		m = m->next;
+	if (m)
+		drop_pages(fs, i, m);
+}
+
+void mapping_drop_fragmented(struct fs *fs, uint64_t id)
+{
+	struct inode *i = inode_find(&fs->table, id);
+
+	if (!i)
+		return;
+	inode_claim(&fs->table, i);
+	drop_fragmented(fs, i);
+	inode_give(&fs->table, i);
+}
+
+static void drop_views(struct fs *fs, uint64_t id)
+{
+	struct inode *i = inode_find(&fs->table, id);
+
+	if (!i)
+		return;
+	inode_claim(&fs->table, i);
+	for (struct mappable *m = i->mappable, *next; m; m = next) {
+		m->handles++; /* keeps its place in the list */
+		for (uint32_t ms = 0; !drop_pages(fs, i, m) && ms < LOCK_LATE_MS;
+		     ms += USAGE_POLL_MS)
+			fs_sleep(USAGE_POLL_MS);
+		next = m->next;
+		if (!--m->handles)
+			stop_tracking(i, m);
+	}
+	inode_give(&fs->table, i);
+}
+
+void mapping_drop_all(struct fs *fs)
+{
+	for (uint32_t stripe = 0; stripe < INODE_STRIPES; stripe++)
+		for (uint64_t id = 0; (id = inode_next_mappable(&fs->table, stripe, id));)
+			drop_views(fs, id);
+}
+
+/* --- writes --- */
+
+void mapping_changing(struct inode *i, uint32_t view)
+{
+	for (struct mappable *m = i->mappable; m; m = m->next)
+		if (m->view != view)
+			pages_outdate(&m->pages, 0);
+}
+
+/* The kernel writes a range back before it changes it directly, so a busy mapping has shown. */
+static bool may_be_mapped(const struct inode *i, const struct mappable *m)
+{
+	return m && (m->pages.now.fills || m->written_back || handles_use(i, USAGE_MAP));
+}
+
+bool mapping_is_possible(struct fs *fs, struct vfs_handle *h)
+{
+	bool mapped;
+
+	inode_claim(&fs->table, h->inode);
+	mapped = may_be_mapped(h->inode, mappable_of(fs, h));
+	inode_unclaim(&fs->table, h->inode);
+	return mapped;
+}
+
+static bool has_reader(const struct inode *i)
+{
+	for (const struct vfs_handle *h = i->handles; h; h = h->next)
+		if (!(h->flags & VFS_OPEN_WRITE))
+			return true;
+	return false;
+}
+
+/* Until the queued notification arrives, a store to an old page is refused, not left out. */
+static void drop_later(struct fs *fs, const struct vfs_handle *h, uint64_t start)
+{
+	struct mappable *m = mappable_of(fs, h);
+
+	if (m)
+		pages_outdate(&m->pages, start);
+	notify_inode(fs, h->inode->id);
+}
+
+/* The claim is released meanwhile.  False: not done. */
+static bool drop_written(struct fs *fs, const struct vfs_handle *h, uint64_t start, uint64_t len)
+{
+	bool dropped;
+
+	inode_unclaim(&fs->table, h->inode);
+	dropped = notify_pages(fs, h->inode->id, h->view_number, start, len, false);
+	inode_claim(&fs->table, h->inode);
+	return dropped;
+}
+
+/* The same.  The pages go first, or a reader would take the rest of the last one for data. */
+static bool raise_size(struct fs *fs, const struct vfs_handle *h, uint64_t start, uint64_t size,
+		       uint8_t last_byte)
+{
+	struct inode *i = h->inode;
+	struct mappable *m;
+	bool raised;
+
+	i->extending++;
+	inode_unclaim(&fs->table, i);
+	raised = notify_pages(fs, i->id, h->view_number, start, 0, false) &&
+		 notify_size(fs, i->id, h->view_number, size, last_byte);
+	inode_claim(&fs->table, i);
+	i->extending--;
+	m = mappable_of(fs, h);
+	if (m)
+		pages_resized(&m->pages);
+	return raised;
+}
+
+/* The claim is released meanwhile. */
+static void written_directly(struct fs *fs, const struct vfs_handle *h, uint64_t off, uint64_t at,
+			     struct bytes data)
+{
+	struct inode *i = h->inode;
+	struct mappable *m = mappable_of(fs, h);
+	uint64_t start = off < at ? off : at, end = at + data.len;
+	bool mapped = may_be_mapped(i, m), done = true;
+	struct vfs_attr a;
+
+	if (mapped) {
+		bool extends = draft_stat(fs, i, &a) || a.size <= end;
+
+		pages_bypass(&m->pages, at, end, extends);
+		if (extends)
+			done = raise_size(fs, h, start, end,
+					  ((const uint8_t *)data.p)[data.len - 1]);
+	}
+	if (done && (mapped || has_reader(i)))
+		done = drop_written(fs, h, start, off == at ? data.len : 0);
+	if (!done)
+		drop_later(fs, h, start);
+	drop_fragmented(fs, i);
+}
+
+/*
+ * The kernel copies a write into its page and unlocks that before it sends the request.  In a
+ * cluster the page is often dropped meanwhile, and another thread's READ can overtake the write.
+ * The claim is released meanwhile.
+ */
+static void repair_overtaken(struct fs *fs, const struct vfs_handle *h, struct mappable *m,
+			     uint64_t off, struct bytes data)
+{
+	struct inode *i = h->inode;
+	bool dropped;
+
+	/* For read(2) it is enough to drop the pages with the next attributes. */
+	m->overtaken++;
+	if (!handles_use(i, USAGE_MAP))
+		return;
+	pages_bypass(&m->pages, off, off + data.len, false);
+	inode_unclaim(&fs->table, i);
+	dropped = notify_pages(fs, i->id, h->view_number, off, data.len, true);
+	inode_claim(&fs->table, i);
+	if (!dropped)
+		pages_doubt(&m->pages, off, data);
+}
+
+static void written_to_cache(struct fs *fs, const struct vfs_call *c, const struct vfs_handle *h,
+			     uint64_t off, uint64_t at, struct bytes data)
+{
+	struct mappable *m = mappable_of(fs, h);
+	bool overtaken;
+
+	if (!m)
+		return;
+	overtaken = coherence_is_shared(fs) && h->maps && off < m->read.end &&
+		    m->read.start < off + data.len && (!m->reader || m->reader != c->thread);
+	m->read.end = 0;
+	pages_fill(&m->pages, off, off + data.len);
+	/* Another node has appended, so the pages have these bytes in the wrong place. */
+	if (at != off)
+		pages_outdate(&m->pages, off < at ? off : at);
+	if (overtaken)
+		repair_overtaken(fs, h, m, off, data);
+}
+
+void mapping_written(struct fs *fs, const struct vfs_call *c, struct vfs_handle *h, uint64_t off,
+		     uint64_t at, struct bytes data, bool cached)
+{
+	if (cached)
+		written_to_cache(fs, c, h, off, at, data);
+	else
+		written_directly(fs, h, off, at, data);
+}
+
+void mapping_zeroed(struct fs *fs, struct vfs_handle *h, uint64_t off, uint64_t len)
+{
+	struct mappable *m = mappable_of(fs, h);
+
+	if (!may_be_mapped(h->inode, m))
+		return;
+	pages_bypass(&m->pages, off, off + len, false);
+	if (!drop_written(fs, h, off, len))
+		drop_later(fs, h, off);
+	drop_fragmented(fs, h->inode);
+}
+
+static bool is_overtaken(const struct inode *i, uint32_t view, struct mappable **out)
+{
+	for (*out = i->mappable; *out; *out = (*out)->next)
+		if ((*out)->view == view)
+			return (*out)->overtaken != (*out)->repaired;
+	return false;
+}
+
+void mapping_attr(struct fs *fs, struct inode *i, struct vfs_attr *a, bool may_wait)
+{
+	struct mappable *m;
+
+	if (coherence_is_shared(fs) && i->mappable) {
+		inode_claim(&fs->table, i);
+		if (may_wait && is_overtaken(i, a->view, &m))
+			drop_pages(fs, i, m);
+		a->volatile_ |= is_overtaken(i, a->view, &m) || watches_reads(i);
+		inode_unclaim(&fs->table, i);
+	}
+	/*
+	 * Make the kernel ignore the size of an unfinished write.  After a change of size it zeroes
+	 * the rest of the last page, possibly when that already holds the next write.
+	 */
+	if (i->extending)
+		notify_view(fs, &(struct view_update){.id = i->id, .view = a->view});
+}
+
+enum vs_err mapping_write_back(struct fs *fs, struct vfs_handle *h, uint64_t off, struct bytes data,
+			       const struct pages **out)
+{
+	struct inode *i = h->inode;
+	enum vs_err err = h->lost ? VS_ERR_LOST : begin_claimed(fs, h, USAGE_MAP);
+	struct mappable *m;
+
+	for (uint32_t ms = 0; err == VS_ERR_BUSY && ms < WRITE_BACK_LATE_MS; ms += USAGE_POLL_MS) {
+		inode_unclaim(&fs->table, i);
+		fs_sleep(USAGE_POLL_MS);
+		inode_claim(&fs->table, i);
+		err = h->lost ? VS_ERR_LOST : begin_claimed(fs, h, USAGE_MAP);
+	}
+	m = mappable_of(fs, h);
+	if (!m)
+		return VS_ERR_INVAL;
+	m->written_back = true;
+	if (!err && pages_may_write_back(&m->pages, off, data)) { /* V12 */
+		*out = &m->pages;
+		return VS_OK;
+	}
+	/* The kernel writes back through any mapping's handle, so all of them must be told. */
+	if (!h->lost)
+		record_note_error(fs, i, VS_ERR_LOST);
+	h->lost = true;
+	pages_outdate(&m->pages, 0);
+	return VS_ERR_LOST;
+}

@@ -1,0 +1,73 @@
+/*
+ * mapping: the kernel's pages of a file that can be mapped for writing.
+ *
+ * The kernel does not report mmap.  A mapping shows when it faults on a page that is not cached,
+ * and at the latest when a page is written back.  So exclusion (usage.h) can begin late, and
+ * pages.h decides what a write-back may store.  That also holds on a single node, which needs no
+ * locks.
+ *
+ * Thread rule: thread-safe; functions that take an inode need its claim, the others take it.
+ */
+#ifndef VS_FS_MAPPING_H
+#define VS_FS_MAPPING_H
+
+#include "fs/coherence/usage.h"
+#include "fs/state/pages.h"
+
+/* h is mapped, or executed.  VS_ERR_BUSY: another node's use or lock excludes that. */
+enum vs_err VS_MUST_USE mapping_begin(struct fs *fs, struct vfs_handle *h, enum object_usage usage);
+/* h is about to be released: end its use, and stop tracking its pages. */
+void mapping_end(struct fs *fs, struct inode *i, struct vfs_handle *h);
+
+/* --- detecting a mapping --- */
+
+/* read(2) fills pages through h, so a READ no longer shows a mapping. */
+void mapping_note_read(struct vfs_handle *h);
+/* Whether a READ that fills pages through h comes from a mapping that needs the lock. */
+bool mapping_is_fault(const struct fs *fs, const struct vfs_handle *h);
+/* Whether a mapping may be storing to the pages of h's view. */
+bool mapping_is_possible(struct fs *fs, struct vfs_handle *h);
+
+/* --- the kernel's pages --- */
+
+/* The kernel opens h in this view (view.h).  May clear *keep_pages.  VS_ERR_NOMEM. */
+enum vs_err VS_MUST_USE mapping_open(struct fs *fs, struct vfs_handle *h, uint32_t view,
+				     bool *keep_pages);
+/* The kernel is about to read pages through h.  True: call mapping_drop_fragmented afterwards. */
+bool mapping_fill(struct fs *fs, struct vfs_handle *h, uint32_t thread, uint64_t off, uint64_t len);
+
+/*
+ * These have the kernel write back and drop the file's pages.  They wait for other requests, so
+ * the caller's own must hold no page lock.
+ */
+/* If a mapping may have them: one that has not shown yet, or with `if_mapped` any. */
+void mapping_drop_cached(struct fs *fs, struct vfs_handle *h, bool if_mapped);
+/* Before h is released, if other mappings may rely on its lock. */
+void mapping_drop_inherited(struct fs *fs, struct vfs_handle *h);
+/* Those of all files, before the mount ends.  Needs no replica itself. */
+void mapping_drop_all(struct fs *fs);
+/* If their ranges use too much memory. */
+void mapping_drop_fragmented(struct fs *fs, uint64_t id);
+
+/* --- within the file system --- */
+
+/* The data changes through this view: the pages of the others miss that. */
+void mapping_changing(struct inode *i, uint32_t view);
+/*
+ * data was written at `at` through h, of a claimed inode; the claim may be released meanwhile.
+ * The kernel takes it to be at off.  cached: it went through the kernel's pages.
+ */
+void mapping_written(struct fs *fs, const struct vfs_call *c, struct vfs_handle *h, uint64_t off,
+		     uint64_t at, struct bytes data, bool cached);
+/* The same for a range that fallocate has zeroed. */
+void mapping_zeroed(struct fs *fs, struct vfs_handle *h, uint64_t off, uint64_t len);
+/* *a is about to be sent; i is not claimed.  may_wait: pages may be written back meanwhile. */
+void mapping_attr(struct fs *fs, struct inode *i, struct vfs_attr *a, bool may_wait);
+/*
+ * data is written back through h, of a claimed inode; the claim may be released meanwhile.
+ * *out tells which parts to store.  VS_ERR_LOST: it could undo another node's change.
+ */
+enum vs_err VS_MUST_USE mapping_write_back(struct fs *fs, struct vfs_handle *h, uint64_t off,
+					   struct bytes data, const struct pages **out);
+
+#endif

@@ -1,0 +1,139 @@
+#include "fs/coherence/merge.h"
+
+#include "fs/coherence/coherence_int.h"
+#include "fs/coherence/notify.h"
+#include "fs/coherence/pending.h"
+#include "fs/coherence/view.h"
+#include "fs/record/aside.h"
+#include "fs/record/hold.h"
+
+#define APPEND_REST_MS 1000u
+
+void merge_note_append(struct fs *fs, struct inode *i, const struct vfs_call *c, bool part)
+{
+	i->append_thread = c->thread;
+	i->append_until_ms = part ? fs_now_ms(fs) + APPEND_REST_MS : 0;
+}
+
+void merge_write_ended(struct vfs_handle *h, uint32_t thread)
+{
+	uint64_t until_ms = h->inode->append_until_ms;
+
+	if (until_ms && h->inode->append_thread == thread)
+		atomic_compare_exchange_strong(&h->inode->append_until_ms, &until_ms, 0);
+}
+
+bool merge_append_is_split(struct fs *fs, const struct inode *i)
+{
+	return i->append_until_ms && fs_now_ms(fs) < i->append_until_ms;
+}
+
+void merge_await_append(struct fs *fs, struct inode *i)
+{
+	while (merge_append_is_split(fs, i)) {
+		inode_unclaim(&fs->table, i);
+		fs_sleep(1);
+		inode_claim(&fs->table, i);
+	}
+}
+
+enum vs_err merge_fix_appends(struct fs *fs, struct inode *i)
+{
+	const struct draft *d = inode_draft(i);
+	enum vs_err err = draft_merges(d) && d->appends && d->written.count
+				  ? commit_early(fs, i, NULL)
+				  : VS_OK;
+
+	return err == VS_ERR_NOSPC || err == VS_ERR_BUSY ? VS_OK : err; /* reads go on (P7) */
+}
+
+enum vs_err merge_at_once(struct fs *fs, struct inode *i, struct vfs_call *c,
+			  enum vs_err (*change)(void *arg), void *arg)
+{
+	struct draft *d = inode_draft(i);
+	enum vs_err err;
+
+	if (!coherence_is_shared(fs) || draft_is_separate(d)) {
+		while ((err = change(arg)) == VS_ERR_CHANGED)
+			;
+		return err;
+	}
+	err = commit_draft(fs, i, c);
+	while (!err && !(err = draft_open(fs, i, &d))) {
+		data_move(d, DATA_ONE_SHOT);
+		err = change(arg);
+		if (!err)
+			err = commit_draft(fs, i, c);
+		if (err)
+			data_end(fs, i);
+		if (err != VS_ERR_CHANGED)
+			break;
+		err = VS_OK;
+	}
+	return err;
+}
+
+enum vs_err merge_check(struct fs *fs, struct inode *i)
+{
+	struct object_raw raw;
+	struct object o;
+	struct txn unused;
+	enum vs_err err;
+
+	if (!coherence_is_shared(fs))
+		return VS_OK;
+	txn_init(&unused);
+	err = record_get(fs, i->id, &raw, &o);
+	if (!err)
+		err = guard_txn_draft(fs, &unused, i, &o);
+	txn_fini(&unused);
+	return guard_outcome(fs, i, err);
+}
+
+enum vs_err merge_source_error(const struct fs *fs, enum vs_err err)
+{
+	return err == VS_ERR_STALE && coherence_is_shared(fs) ? VS_ERR_CHANGED : err;
+}
+
+enum vs_err merge_copied(struct fs *fs, uint64_t id, uint64_t content, uint64_t copied,
+			 enum vs_err err)
+{
+	struct object_raw raw;
+	struct object o;
+
+	if (!coherence_is_shared(fs))
+		return copied ? VS_OK : err;
+	/* If that version was replaced and dropped meanwhile, holes were read (V7). */
+	return err || !copied ? err : hold_get_version(fs, id, content, &raw, &o);
+}
+
+enum vs_err merge_written(struct fs *fs, struct inode *i, enum vs_err err)
+{
+	return coherence_is_shared(fs) ? guard_outcome(fs, i, err) : err;
+}
+
+/* Another node may commit the file and write to it too.  One of the two wins as a whole (F94). */
+enum vs_err merge_created(struct fs *fs, struct inode *i, struct vfs_call *c)
+{
+	return coherence_is_shared(fs) ? draft_replace(fs, i, c) : VS_OK;
+}
+
+enum vs_err merge_replace(struct fs *fs, struct inode *i, struct vfs_call *c)
+{
+	view_replacing(fs, i);
+	return draft_replace(fs, i, c);
+}
+
+void merge_abandon(struct fs *fs, struct inode *i)
+{
+	bool pending = name_is_pending(i);
+
+	/* Other nodes may have read the saved version.  If this fails, the sweep does it. */
+	(void)!aside_end(fs, i, fs->ending || coherence_is_shared(fs));
+	i->aside = false;
+	name_settle(&fs->table, i);
+	data_end(fs, i);
+	if (pending && pending_remove(fs, i->id))
+		record_note_error(fs, i, VS_ERR_NOSPC);
+	notify_inode(fs, i->id); /* the kernel has pages and a size of what is gone */
+}

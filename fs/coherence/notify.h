@@ -1,0 +1,57 @@
+/*
+ * notify: how the file system corrects what the kernel has cached.
+ *
+ * Thread rule: thread-safe.
+ */
+#ifndef VS_FS_NOTIFY_H
+#define VS_FS_NOTIFY_H
+
+#include "fs/record/types.h"
+
+struct notifier;
+struct view_update;
+
+/*
+ * Whom to tell that the kernel's cache of an object, or of a name, is wrong: what
+ * could not be stored is not there any more.  Called from one thread of the fs,
+ * with nothing held.  NULL: nobody; returns when no call is under way.
+ */
+struct vfs_notify {
+	void (*inode)(void *arg, uint64_t id);
+	void (*entry)(void *arg, uint64_t dir, struct bytes name);
+	void (*view)(void *arg, const struct view_update *update); /* may be NULL */
+	/*
+	 * Raise the kernel's size; write back and drop its pages, with len 0 to the end.  Both may
+	 * be NULL.  False: this thread cannot wait for that.  soon: wait only briefly, because the
+	 * caller's request may have locked a page.
+	 */
+	bool (*size)(void *arg, uint64_t id, uint32_t view, uint64_t size, uint8_t last_byte);
+	bool (*pages)(void *arg, uint64_t id, uint32_t view, uint64_t off, uint64_t len, bool soon);
+	void *arg;
+};
+void vfs_set_notify(struct fs *fs, const struct vfs_notify *n);
+
+/*
+ * Tell it now, from a thread that serves no request and holds nothing: name in
+ * dir stands for something else than before, and object id (0: none) changed.
+ */
+void vfs_changed(struct fs *fs, uint64_t dir, struct bytes name, uint64_t id);
+
+/* --- within the file system --- */
+
+struct notifier *notifier_new(void); /* NULL: out of memory */
+void notifier_free(struct notifier *n);
+
+/* Queue a notification, and wake the committer, which calls notify_run. */
+void notify_inode(struct fs *fs, uint64_t id);
+void notify_entry(struct fs *fs, uint64_t dir, struct bytes name);
+void notify_run(struct fs *fs);
+/* Whether a notify_inode of id has yet to reach the kernel. */
+bool notify_is_pending(struct fs *fs, uint64_t id);
+/* Call vfs_notify.view now; with `pages`, no claim may be held. */
+void notify_view(struct fs *fs, const struct view_update *update);
+/* Call these of vfs_notify now; no claim may be held. */
+bool notify_size(struct fs *fs, uint64_t id, uint32_t view, uint64_t size, uint8_t last_byte);
+bool notify_pages(struct fs *fs, uint64_t id, uint32_t view, uint64_t off, uint64_t len, bool soon);
+
+#endif

@@ -1,0 +1,120 @@
+#include "fs/coherence/orphan.h"
+
+#include "fs/coherence/coherence_int.h"
+#include "fs/coherence/version.h"
+#include "fs/record/hold.h"
+
+#include <stdlib.h>
+
+struct orphan {
+	struct orphan *next;
+	uint64_t id, file;
+};
+
+static enum vs_err VS_MUST_USE txn_hold(struct fs *fs, struct txn *t, uint64_t id, uint64_t file)
+{
+	struct object_raw raw;
+	struct object o;
+	struct key k;
+	enum vs_err err = object_get(fs->keys, id, &raw, &o);
+
+	if (err || o.nlink)
+		return err;
+	err = hold_find(fs, &k, KEY_UNLINKED, id);
+	if (err != VS_ERR_NOENT)
+		return err;
+	t->use_reserve = true;
+	o.parent = o.parent > 1 ? o.parent + 1 : 2;
+	record_txn_put(t, id, &o, &raw);
+	hold_txn_add(fs, t, KEY_UNLINKED, id, file, false);
+	return VS_OK;
+}
+
+enum vs_err orphan_hold(struct fs *fs, struct inode *i, uint64_t id)
+{
+	struct update u;
+	enum vs_err err;
+
+	update_begin(&u, fs, NULL, NULL);
+	do
+		err = txn_hold(fs, &u.txn, id, i->id);
+	while (update_again(&u, &err));
+	return err;
+}
+
+bool orphan_is_needed(struct fs *fs, struct inode *i, uint64_t id)
+{
+	const struct draft *d = inode_draft(i);
+
+	if (id == i->id)
+		return i->opens || i->name == NAME_KEPT;
+	for (struct vfs_handle *h = i->handles; h; h = h->next)
+		if (version_bound(fs, h) == id)
+			return true;
+	return d && d->content == id;
+}
+
+static void note(struct fs *fs, uint64_t id, uint64_t file)
+{
+	struct coherence *co = fs->coherence;
+	struct orphan *found = malloc(sizeof *found);
+
+	if (!found)
+		return;
+	mutex_lock(&co->mutex);
+	*found = (struct orphan){co->orphans, id, file};
+	co->orphans = found;
+	mutex_unlock(&co->mutex);
+	worker_wake(&fs->sweeper);
+}
+
+/* Runs in the thread that applies other nodes' transactions, so it only takes notes. */
+static void seen(void *arg, const struct txn_effect *e)
+{
+	struct fs *fs = arg;
+	struct inode *i;
+
+	if (e->kind == TXN_RECORD_WRITTEN && (i = inode_find(&fs->table, e->object))) {
+		i->foreign_changes++;
+		inode_put(&fs->table, i);
+	} else if (e->kind == TXN_OBJECT_HELD && (i = inode_find(&fs->table, e->file))) {
+		note(fs, e->object, e->file);
+		inode_put(&fs->table, i);
+	}
+}
+
+static struct orphan *take_found(struct coherence *co)
+{
+	struct orphan *all;
+
+	mutex_lock(&co->mutex);
+	all = co->orphans;
+	co->orphans = NULL;
+	mutex_unlock(&co->mutex);
+	return all;
+}
+
+void orphan_watch(struct fs *fs, bool on)
+{
+	replica_set_observer(fs->replica, on ? seen : NULL, fs);
+	fs->coherence->unobserved += on;
+	for (struct orphan *at = on ? NULL : take_found(fs->coherence), *next; at; at = next) {
+		next = at->next;
+		free(at);
+	}
+}
+
+void orphan_hold_found(struct fs *fs)
+{
+	for (struct orphan *at = take_found(fs->coherence), *next; at; at = next) {
+		struct inode *i;
+
+		if (!worker_is_stopping(&fs->sweeper) && !inode_take(&fs->table, at->file, &i)) {
+			if (orphan_is_needed(fs, i, at->id))
+				(void)!orphan_hold(fs, i, at->id);
+			inode_give(&fs->table, i);
+		}
+		next = at->next;
+		free(at);
+	}
+}

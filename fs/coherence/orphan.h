@@ -1,0 +1,23 @@
+/*
+ * orphan: holding what another node removes or replaces while this one has it open.
+ *
+ * That node holds the object for the grace period (hold.h).  Meanwhile this one sees the
+ * transaction arrive, and adds its own hold: a 'U' key, and a count in the record's parent.
+ *
+ * Thread rule: thread-safe; functions that take an inode need its claim.
+ */
+#ifndef VS_FS_ORPHAN_H
+#define VS_FS_ORPHAN_H
+
+#include "fs/record/record.h"
+
+/* Start or stop watching the transactions of other nodes.  Finding an orphan wakes the sweeper. */
+void orphan_watch(struct fs *fs, bool on);
+/* Hold the orphans that were found.  No claim is held.  A failure shows at a later read. */
+void orphan_hold_found(struct fs *fs);
+/* Hold object id if it has no name.  It is i's file, or an old version of that. */
+enum vs_err VS_MUST_USE orphan_hold(struct fs *fs, struct inode *i, uint64_t id);
+/* Whether i needs object or content id: its file, an old version, or the next one. */
+bool orphan_is_needed(struct fs *fs, struct inode *i, uint64_t id);
+
+#endif

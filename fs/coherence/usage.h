@@ -1,0 +1,27 @@
+/*
+ * usage: keeping mappings and running programs apart from the writers on other nodes.
+ *
+ * Kernels do not share pages, so a file that is mapped through a writable handle belongs to
+ * one node.  A file that a node executes cannot be written, as on one machine.  Both uses are
+ * kept as locks (object_lock.h), and last until their handle is released.
+ *
+ * Thread rule: thread-safe; functions that take an inode need its claim.
+ */
+#ifndef VS_FS_USAGE_H
+#define VS_FS_USAGE_H
+
+#include "fs/coherence/lock.h"
+
+#define USAGE_POLL_MS 5u
+#define USAGE_ANY (1u << USAGE_MAP | 1u << USAGE_EXECUTE)
+
+/* Take the lock for a use that no handle has yet.  VS_ERR_BUSY: another node excludes it. */
+enum vs_err VS_MUST_USE usage_lock(struct fs *fs, struct inode *i, enum object_usage usage);
+/* h is about to be released: end its use. */
+void usage_end(struct fs *fs, struct inode *i, struct vfs_handle *h);
+/* Fail if another node has one of these uses (a bit for each): VS_ERR_TXTBSY, VS_ERR_BUSY. */
+enum vs_err VS_MUST_USE usage_check_write(struct fs *fs, uint64_t id, uint32_t usages);
+/* t changes the file's data: make it fail if another node maps the file first.  VS_ERR_BUSY. */
+enum vs_err VS_MUST_USE usage_txn_unmapped(struct fs *fs, struct txn *t, const struct inode *i);
+
+#endif

@@ -1,0 +1,44 @@
+#include "fs/coherence/version.h"
+
+#include "fs/coherence/coherence_int.h"
+#include "fs/coherence/view.h"
+#include "fs/record/hold.h"
+
+/* A handle that still reads so long after it met the end follows the file, as tail -f does. */
+#define FOLLOW_NS INT64_C(1000000000)
+
+uint64_t version_bound(struct fs *fs, struct vfs_handle *h)
+{
+	int64_t ended = h->ended_ns;
+	uint64_t content;
+
+	if (view_content(h, &content))
+		return content;
+
+	return ended && fs_now(fs) - ended > FOLLOW_NS ? 0 : h->content;
+}
+
+enum vs_err version_get(struct fs *fs, struct vfs_handle *h, uint64_t off, struct object_raw *raw,
+			struct object *o)
+{
+	bool binds = coherence_is_shared(fs) && !(h->flags & VFS_OPEN_WRITE);
+	enum vs_err err;
+
+	if (binds && (!off || off != h->next_off))
+		h->content = 0;
+	err = hold_get_version(fs, h->inode->id, binds ? version_bound(fs, h) : 0, raw, o);
+	if (!err && binds && !off) {
+		h->ended_ns = 0;
+		h->content = o->content;
+	}
+	return err;
+}
+
+void version_note_read(struct fs *fs, struct vfs_handle *h, uint64_t off, uint64_t got)
+{
+	if (!coherence_is_shared(fs))
+		return;
+	h->next_off = off + got;
+	if (!got && !h->ended_ns)
+		h->ended_ns = fs_now(fs);
+}

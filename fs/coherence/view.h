@@ -1,0 +1,75 @@
+/*
+ * view: the page cache of a cluster node.  A single node has no views.
+ *
+ * A kernel inode has one size and one set of pages.  A view stands for one such inode of a file,
+ * and its number is part of the FUSE node id.  A view with readers is bound to the content that
+ * they opened.  When another node replaces the file, the view is pinned: it goes on showing the
+ * old version, and lookups return another view.  So no reader gets a mixture (F95).
+ *
+ * A pinned view follows the file again when it is locked or written, or when all its readers have
+ * polled for a second without reading anything, as tail -f does.  That of a running program does
+ * not.
+ *
+ * Pages stay from one open to the next while the file is unchanged.  For an open file the kernel
+ * drops them when it sees another size or mtime.  mapping.h has the rules for mappings.
+ *
+ * Thread rule: thread-safe.  Functions that take an inode need its claim; the others take it.
+ */
+#ifndef VS_FS_VIEW_H
+#define VS_FS_VIEW_H
+
+#include "fs/record/types.h"
+
+#define VIEW_MAX 0x7fffu
+
+struct inode;
+
+/* For vfs_notify.view: drop the attributes of a view, and perhaps its pages. */
+struct view_update {
+	uint64_t id;
+	uint32_t view;
+	bool pages;
+	bool in_reply; /* attributes are about to be sent */
+	uint64_t size; /* with pages, and unless 0: raise the kernel's size to this */
+	uint8_t last_byte;
+};
+
+/*
+ * Attach a new handle to a view.  by_name: the open follows a lookup that returned this view.
+ * *keep_pages: the kernel's pages are current.
+ */
+enum vs_err VS_MUST_USE view_open(struct fs *fs, struct vfs_handle *h, uint32_t number,
+				  bool by_name, bool *keep_pages);
+/* Whether h shares its view with a writable handle. */
+bool view_has_writer(const struct vfs_handle *h);
+/* Count the check before a read through h; call before view_attr with VIEW_READ. */
+void view_count_read(struct vfs_handle *h);
+/* The kernel is about to read pages through h. */
+void view_fill(struct fs *fs, struct vfs_handle *h);
+/* A lock was taken through h: drop pages from before what its last holder wrote. */
+void view_locked(struct fs *fs, struct vfs_handle *h);
+
+enum view_request {
+	VIEW_LOOKUP, /* chooses a->view; the others are for the view given there */
+	VIEW_STAT,
+	VIEW_READ,    /* the kernel checks its pages before a read */
+	VIEW_WRITER,  /* a writable handle needs the present size */
+	VIEW_SETATTR, /* this and the next hold kernel locks that a page notification may need */
+	VIEW_RESIZE,
+};
+/* Adjust the attributes of a reply.  VS_ERR_STALE: the pinned version is gone. */
+enum vs_err VS_MUST_USE view_attr(struct fs *fs, enum view_request request, struct vfs_attr *a);
+
+/* --- within the file system --- */
+
+void view_close(struct inode *i, struct vfs_handle *h);
+/* Whether h reads through a view, and which content; 0: the present one. */
+bool view_content(const struct vfs_handle *h, uint64_t *content);
+/* Whether h, of a claimed inode with a draft, reads an older version than that. */
+bool view_hides_draft(struct fs *fs, const struct vfs_handle *h);
+/* h is written to: its view follows the file. */
+void view_unbind(struct vfs_handle *h);
+/* This node begins to replace the file: views that are not pinned follow, as on one machine. */
+void view_replacing(struct fs *fs, struct inode *i);
+
+#endif

@@ -1,0 +1,110 @@
+#include "fs/draft/data.h"
+
+#include "fs/record/atime.h"
+#include "fs/record/hold.h"
+
+#include <stdlib.h>
+
+void data_move(struct draft *d, enum data_state to)
+{
+	vs_assert(data_transitions[d->state] & TO(to));
+	d->state = to;
+}
+
+static void init(struct fs *fs, struct draft *d, enum data_state state)
+{
+	*d = (struct draft){.state = state,
+			    .atime_ns = DRAFT_NO_TIME,
+			    .mtime_ns = DRAFT_NO_TIME,
+			    .ctime_ns = DRAFT_NO_TIME,
+			    .base = UINT64_MAX};
+	wbuf_init(&d->buf, fs->chunk_bytes);
+}
+
+enum vs_err data_begin(struct fs *fs, struct inode *i, enum data_state to, struct draft **out)
+{
+	struct draft *d = malloc(sizeof *d);
+
+	vs_assert(!inode_draft(i));
+	if (!d)
+		return VS_ERR_NOMEM;
+	init(fs, d, DATA_CLEAN);
+	data_move(d, to);
+	atomic_store_explicit(&i->draft, d, memory_order_release);
+	*out = d;
+	return VS_OK;
+}
+
+void data_end(struct fs *fs, struct inode *i)
+{
+	struct draft *d = inode_draft(i);
+
+	if (d) {
+		if (data_drop_content(fs, d))
+			record_note_error(fs, i, VS_ERR_NOSPC);
+		data_move(d, DATA_CLEAN);
+		atomic_fetch_sub(&fs->dirty_bytes, d->counted);
+		atomic_store_explicit(&i->draft, NULL, memory_order_release);
+		wbuf_fini(&d->buf);
+		spans_clear(&d->written);
+		free(d);
+	}
+	atime_unlist(fs, i);
+}
+
+enum vs_err data_drop_content(struct fs *fs, struct draft *d)
+{
+	enum vs_err err = d->content ? hold_release(fs, KEY_PENDING_CONTENT, d->content) : VS_OK;
+
+	if (!err)
+		d->content = d->alloc_bytes = 0;
+	return err;
+}
+
+void data_take(struct fs *fs, struct draft *d, struct draft *old)
+{
+	*old = *d;
+	init(fs, d, old->state);
+	d->counted = old->counted;
+}
+
+void data_free_old(struct fs *fs, struct inode *i, struct draft *old)
+{
+	wbuf_fini(&old->buf);
+	spans_clear(&old->written);
+	data_count(fs, i);
+}
+
+void data_count(struct fs *fs, struct inode *i)
+{
+	struct draft *d = inode_draft(i);
+
+	if (d) {
+		atomic_fetch_add(&fs->dirty_bytes, d->buf.alloc_bytes - d->counted);
+		d->counted = d->buf.alloc_bytes;
+		inode_dirty(&fs->table, i);
+	}
+}
+
+void data_touch(struct fs *fs, struct draft *d)
+{
+	d->changed = true;
+	d->mtime_ns = d->ctime_ns = fs_now(fs);
+}
+
+void data_check(const struct inode *i)
+{
+	const struct draft *d = inode_draft(i);
+
+	name_check(i);
+	if (!d)
+		return;
+	/* V14 */
+	vs_assert(d->state != DATA_CLEAN && d->state != DATA_ONE_SHOT && d->state < DATA_STATES);
+	vs_assert(!d->content || draft_is_separate(d));
+	vs_assert(!d->alloc_bytes || d->content);
+	vs_assert(!d->written.count || d->state == DATA_MERGING);
+	vs_assert(d->state != DATA_REPLACING || d->changed);
+	vs_assert(d->state != DATA_LOST || (!d->changed && wbuf_empty(&d->buf)));
+	vs_assert(d->counted == d->buf.alloc_bytes && !i->ghost);
+}

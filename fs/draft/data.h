@@ -1,0 +1,132 @@
+/*
+ * data: the state of a file's data.
+ *
+ * Writes go to the file's draft, its next version.  A commit makes that the record's version and
+ * ends the draft.  Bytes that are stored before the commit go to the record's content, or to a
+ * separate content that the commit puts in its place (V2).
+ *
+ * Thread rule: the inode is claimed.
+ */
+#ifndef VS_FS_DATA_H
+#define VS_FS_DATA_H
+
+#include "fs/record/record.h"
+#include "fs/state/spans.h"
+#include "fs/state/wbuf.h"
+
+enum data_state {
+	DATA_CLEAN,    /* there is no draft */
+	DATA_IN_PLACE, /* the record's content, which only this node changes */
+	DATA_SHADOW,   /* too large for one transaction: a separate content with the record's chunks
+			*/
+	DATA_IN_STEPS, /* no shadow could be made: the record's content changes in steps */
+	DATA_MERGING,  /* the record's content, which other nodes change too (draft_rebase) */
+	DATA_ONE_SHOT, /* the same with more than writes: committed or dropped within one claim */
+	DATA_REPLACING, /* truncated to nothing: a separate content that began empty */
+	DATA_LOST,      /* given up, and empty; its next use begins again from the record */
+	DATA_STATES,
+};
+
+#define DATA_ENDS (TO(DATA_CLEAN) | TO(DATA_REPLACING) | TO(DATA_LOST))
+static const uint8_t data_transitions[DATA_STATES] = {
+	[DATA_CLEAN] = TO(DATA_IN_PLACE) | TO(DATA_MERGING) | TO(DATA_REPLACING),
+	[DATA_IN_PLACE] = DATA_ENDS | TO(DATA_SHADOW) | TO(DATA_IN_STEPS),
+	[DATA_SHADOW] = DATA_ENDS | TO(DATA_IN_STEPS),
+	[DATA_IN_STEPS] = DATA_ENDS,
+	[DATA_MERGING] = DATA_ENDS | TO(DATA_ONE_SHOT),
+	[DATA_ONE_SHOT] = DATA_ENDS,
+	[DATA_REPLACING] = DATA_ENDS,
+	[DATA_LOST] = DATA_ENDS | TO(DATA_IN_PLACE) | TO(DATA_MERGING),
+};
+
+#define DRAFT_NO_TIME INT64_MIN /* as in the record */
+
+struct draft {
+	enum data_state state;
+	bool changed;    /* a commit has something to do */
+	bool tail_clean; /* the content is known to have no extents past the end */
+	struct wbuf buf;
+	uint64_t counted; /* memory that is counted in fs->dirty_bytes */
+	uint64_t size;
+	int64_t atime_ns, mtime_ns, ctime_ns; /* or DRAFT_NO_TIME */
+	int64_t saved_ctime_ns;               /* ctime_ns when it was last saved (aside.h) */
+	/* With a separate content: */
+	uint64_t content; /* held under 'N' (hold.h); 0 until something is stored */
+	uint64_t alloc_bytes;
+	/* While it merges: */
+	uint64_t base;        /* `change` of the record that size and buffer are based on */
+	struct spans written; /* the bytes of the buffer that users wrote; the rest fills blocks */
+	bool appends;         /* they belong at the end of the file, wherever that is */
+};
+
+/* What other sessions require of this one's commits.  fs/coherence provides it. */
+struct commit_rules {
+	enum data_state in_place; /* the first state of a draft: DATA_IN_PLACE or DATA_MERGING */
+	/* Before a commit; it may wait. */
+	enum vs_err (*admit)(struct fs *fs, const struct inode *i);
+	/* Add conditions to a transaction that changes bytes which other sessions can read. */
+	enum vs_err (*txn_require)(struct fs *fs, struct txn *t, const struct inode *i);
+};
+
+/* Make a transition that the table allows, between two states that have a draft. */
+void data_move(struct draft *d, enum data_state to);
+/* Leave DATA_CLEAN with an empty draft.  VS_ERR_NOMEM. */
+enum vs_err VS_MUST_USE data_begin(struct fs *fs, struct inode *i, enum data_state to,
+				   struct draft **out);
+/* Return to DATA_CLEAN, and release the separate content.  There may be no draft. */
+void data_end(struct fs *fs, struct inode *i);
+/* Release the separate content only. */
+enum vs_err data_drop_content(struct fs *fs, struct draft *d);
+/* Empty the draft in its state.  Its bytes move to *old, which data_free_old frees. */
+void data_take(struct fs *fs, struct draft *d, struct draft *old);
+void data_free_old(struct fs *fs, struct inode *i, struct draft *old);
+/* The buffer has changed: update fs->dirty_bytes, and put the inode on the dirty list. */
+void data_count(struct fs *fs, struct inode *i);
+/* The content has changed now. */
+void data_touch(struct fs *fs, struct draft *d);
+/* Assert the invariants of both state machines; see inode_table_init. */
+void data_check(const struct inode *i);
+
+/* In the next three, d may be NULL. */
+static inline bool draft_replaces(const struct draft *d)
+{
+	return d && d->state == DATA_REPLACING;
+}
+
+static inline bool draft_is_separate(const struct draft *d)
+{
+	return d && (d->state == DATA_REPLACING || d->state == DATA_SHADOW);
+}
+
+/* Whether it is valid only while the record is d->base (V10). */
+static inline bool draft_merges(const struct draft *d)
+{
+	return d &&
+	       (d->state == DATA_MERGING || d->state == DATA_ONE_SHOT || d->state == DATA_LOST);
+}
+
+/* The content that holds what the draft has stored; 0: none. */
+static inline uint64_t draft_content(const struct draft *d, const struct object *o)
+{
+	return draft_is_separate(d) ? d->content : o->content;
+}
+
+/* Whether none of its bytes are in extents. */
+static inline bool draft_unstored(const struct draft *d, const struct object *o)
+{
+	if (draft_is_separate(d))
+		return !d->content;
+	return (o->flags & OBJECT_INLINE) || !o->alloc_bytes;
+}
+
+static inline uint64_t block_of(uint64_t off)
+{
+	return off & ~(uint64_t)(WBUF_BLOCK - 1);
+}
+
+static inline uint64_t block_up(uint64_t off)
+{
+	return block_of(off + WBUF_BLOCK - 1);
+}
+
+#endif

@@ -1,0 +1,339 @@
+/*
+ * draft: the next version of a file in memory: buffered bytes, size and times
+ * over what is stored.
+ *
+ * Bytes behind the end of the file are zeros in the buffer and holes in the
+ * content (V6).  Only a truncation in place that had too much to remove in one
+ * transaction leaves extents behind the end for a moment (or for ever, after a
+ * crash): so before a file grows they are looked for and removed.
+ */
+#include "fs/draft/draft.h"
+
+#include "fs/draft/reserve.h"
+#include "fs/record/aside.h"
+
+#define REBASE_BYTES (4 * WBUF_BLOCK) /* written again at a time */
+
+static const uint8_t zeros[WBUF_BLOCK];
+
+/* An empty draft begins as the record is.  VS_ERR_NOMEM. */
+static enum vs_err VS_MUST_USE draft_load(struct draft *d, const struct object *o)
+{
+	d->size = o->size;
+	d->base = o->change;
+	if (!(o->flags & OBJECT_INLINE) || !o->tail.len)
+		return VS_OK;
+	return wbuf_write(&d->buf, 0, o->tail.p, o->tail.len, zeros, zeros);
+}
+
+enum vs_err draft_open(struct fs *fs, struct inode *i, struct draft **out)
+{
+	struct object_raw raw;
+	struct object o;
+	struct draft *d = inode_draft(i);
+	enum vs_err err;
+
+	*out = d;
+	if (d)
+		return draft_rebase(fs, i);
+	err = record_get(fs, i->id, &raw, &o);
+	if (err)
+		return err;
+	if (!S_ISREG(o.mode))
+		return S_ISDIR(o.mode) ? VS_ERR_ISDIR : VS_ERR_INVAL;
+	/* Readers see another node's unfinished version, whose commit would undo this change. */
+	if (o.rdev && o.rdev != fs->session &&
+	    !object_aside_get(fs->keys, o.rdev, i->id, &(struct object_aside){0}))
+		return VS_ERR_BUSY;
+	err = data_begin(fs, i, fs->rules->in_place, &d);
+	if (err)
+		return err;
+	err = draft_load(d, &o);
+	if (err) {
+		data_end(fs, i);
+		return err;
+	}
+	handles_unbind(i);
+	data_count(fs, i);
+	*out = d;
+	return VS_OK;
+}
+
+static enum vs_err VS_MUST_USE write_again(struct fs *fs, struct inode *i, struct draft *d,
+					   const struct draft *old)
+{
+	uint8_t buf[REBASE_BYTES];
+	enum vs_err err = VS_OK;
+
+	for (uint32_t n = 0; n < old->written.count; n++) {
+		const struct span *s = &old->written.v[n];
+
+		for (uint64_t off = s->start; off < s->end && !err; off += REBASE_BYTES) {
+			size_t len =
+				s->end - off < REBASE_BYTES ? (size_t)(s->end - off) : REBASE_BYTES;
+			uint64_t to = old->appends ? d->size : off;
+
+			wbuf_read(&old->buf, off, buf, len);
+			err = len > OBJECT_SIZE_MAX - to
+				      ? VS_ERR_FBIG
+				      : draft_write(fs, i, d, NULL, to, buf, len);
+		}
+	}
+	return err;
+}
+
+enum vs_err draft_rebase(struct fs *fs, struct inode *i)
+{
+	struct draft *d = inode_draft(i), old;
+	struct object_raw raw;
+	struct object o;
+	enum vs_err err;
+
+	if (!draft_merges(d))
+		return VS_OK;
+	err = record_get(fs, i->id, &raw, &o);
+	if (err || o.change == d->base)
+		return err;
+	if (d->state == DATA_ONE_SHOT)
+		return VS_ERR_CHANGED;
+	data_take(fs, d, &old);
+	if (d->state == DATA_LOST)
+		data_move(d, fs->rules->in_place);
+	err = draft_load(d, &o);
+	if (!err)
+		err = write_again(fs, i, d, &old);
+	d->appends = old.appends;
+	d->atime_ns = old.atime_ns;
+	d->mtime_ns = d->changed ? old.mtime_ns : DRAFT_NO_TIME;
+	data_free_old(fs, i, &old);
+	if (err)
+		guard_give_up(fs, i, err);
+	return err;
+}
+
+enum vs_err draft_replace(struct fs *fs, struct inode *i, struct vfs_call *c)
+{
+	struct draft *d = inode_draft(i);
+	/* A crash removes it anyway, and no other node writes to it. */
+	bool in_place = name_is_pending(i) && fs->rules->in_place == DATA_IN_PLACE;
+	enum vs_err err = VS_OK;
+
+	if (!name_is_pending(i) && !draft_replaces(d))
+		i->saved_ms = fs_now_ms(fs);
+	if (in_place || draft_is_separate(d)) {
+		err = draft_open(fs, i, &d);
+		if (!err)
+			err = draft_resize(fs, i, d, c, 0);
+		if (!err && draft_is_separate(d))
+			data_move(d, DATA_REPLACING);
+		return err;
+	}
+	if (d)
+		data_move(d, DATA_REPLACING);
+	else
+		err = data_begin(fs, i, DATA_REPLACING, &d);
+	if (err)
+		return err;
+	handles_unbind(i);
+	wbuf_clear(&d->buf);
+	spans_clear(&d->written);
+	d->size = 0;
+	data_touch(fs, d);
+	data_count(fs, i);
+	return VS_OK;
+}
+
+enum vs_err draft_read(struct fs *fs, struct inode *i, const struct object *o, uint64_t off,
+		       void *buf, size_t len)
+{
+	struct draft *d = i ? inode_draft(i) : NULL;
+	bool inl = (o->flags & OBJECT_INLINE) && !draft_is_separate(d);
+	uint64_t content = draft_content(d, o);
+	enum vs_err err = VS_OK;
+
+	if (!inl && content) {
+		err = object_read(fs->keys, content, off, buf, len);
+	} else {
+		memset(buf, 0, len);
+		if (!d && inl && off < o->tail.len) {
+			size_t n = o->tail.len - (size_t)off;
+
+			memcpy(buf, (const uint8_t *)o->tail.p + off, n < len ? n : len);
+		}
+	}
+	if (!err && d)
+		wbuf_read(&d->buf, off, buf, len);
+	return err;
+}
+
+/* Another node came between: the draft is made anew before it is read or stored (V10). */
+static enum vs_err VS_MUST_USE unless_overtaken(const struct draft *d, enum vs_err err)
+{
+	return draft_merges(d) && (err == VS_ERR_CHANGED || err == VS_ERR_STALE) ? VS_OK : err;
+}
+
+/* The bytes of the block at off as the draft has them, zeros behind the end. */
+static enum vs_err VS_MUST_USE fetch(struct fs *fs, struct inode *i, const struct draft *d,
+				     const struct object *o, uint64_t off, uint8_t *block)
+{
+	size_t n = 0;
+
+	if (off < d->size)
+		n = d->size - off < WBUF_BLOCK ? (size_t)(d->size - off) : WBUF_BLOCK;
+	memset(block + n, 0, WBUF_BLOCK - n);
+	return n ? unless_overtaken(d, draft_read(fs, i, o, off, block, n)) : VS_OK;
+}
+
+/* Whether stored bytes stand in the block at off. */
+static enum vs_err VS_MUST_USE stored_at(struct fs *fs, const struct draft *d,
+					 const struct object *o, uint64_t off, bool *stored)
+{
+	uint64_t at;
+	enum vs_err err;
+
+	*stored = false;
+	if (draft_unstored(d, o))
+		return VS_OK;
+	err = object_seek(fs->keys, draft_content(d, o), off + WBUF_BLOCK, off, false, &at);
+	*stored = !err;
+	return err == VS_ERR_NXIO ? VS_OK : err;
+}
+
+/* Make the block at off dirty as it is, unless it is a hole. */
+static enum vs_err VS_MUST_USE dirty_block(struct fs *fs, struct inode *i, struct draft *d,
+					   const struct object *o, uint64_t off)
+{
+	uint8_t block[WBUF_BLOCK];
+	bool stored;
+	enum vs_err err;
+
+	if (wbuf_has(&d->buf, off))
+		return VS_OK;
+	err = stored_at(fs, d, o, off, &stored);
+	if (err || !stored)
+		return err;
+	err = fetch(fs, i, d, o, off, block);
+	return err ? err : wbuf_write(&d->buf, off, block, sizeof block, NULL, NULL);
+}
+
+/*
+ * The file is about to get bytes at off, at or behind its end: no stored bytes
+ * may show up between, and only the last extent may end inside a block.
+ */
+static enum vs_err VS_MUST_USE grow(struct fs *fs, struct inode *i, struct draft *d,
+				    struct vfs_call *c, const struct object *o, uint64_t off)
+{
+	enum vs_err err;
+
+	if (!d->tail_clean && !draft_unstored(d, o)) {
+		err = unless_overtaken(d, step_cut(fs, i, d, c, block_up(d->size), UINT64_MAX));
+		if (err)
+			return err;
+	}
+	d->tail_clean = true;
+	if (d->size % WBUF_BLOCK && block_of(d->size) < block_of(off))
+		return dirty_block(fs, i, d, o, block_of(d->size));
+	return VS_OK;
+}
+
+enum vs_err draft_write(struct fs *fs, struct inode *i, struct draft *d, struct vfs_call *c,
+			uint64_t off, const void *buf, size_t len)
+{
+	uint8_t head[WBUF_BLOCK], tail[WBUF_BLOCK];
+	uint64_t end = off + len, first = block_of(off), last = block_of(end - 1);
+	bool need_head = off % WBUF_BLOCK || (first == last && end % WBUF_BLOCK);
+	bool need_tail = first != last && end % WBUF_BLOCK;
+	struct object_raw raw;
+	struct object o;
+	enum vs_err err = record_get(fs, i->id, &raw, &o);
+
+	vs_assert(len && end > off);
+	if (!err && end > d->size)
+		err = grow(fs, i, d, c, &o, off);
+	if (!err && need_head && !wbuf_has(&d->buf, first))
+		err = fetch(fs, i, d, &o, first, head);
+	if (!err && need_tail && !wbuf_has(&d->buf, last))
+		err = fetch(fs, i, d, &o, last, tail);
+	if (!err)
+		err = wbuf_write(&d->buf, off, buf, len, head, tail);
+	if (!err && draft_merges(d))
+		err = spans_set(&d->written, off, end, true);
+	/* what came in before memory ran out must not show when the file grows (V6) */
+	if (err && end > d->size)
+		wbuf_cut(&d->buf, d->size);
+	if (!err) {
+		if (end > d->size)
+			d->size = end;
+		data_touch(fs, d);
+	}
+	data_count(fs, i);
+	return err;
+}
+
+static enum vs_err VS_MUST_USE shrink(struct fs *fs, struct inode *i, struct draft *d,
+				      struct vfs_call *c, const struct object *o, uint64_t size)
+{
+	enum vs_err err = aside_end(fs, i, false); /* it would show zeros for what is cut */
+
+	if (err)
+		return err;
+	if (!size && draft_is_separate(d)) {
+		err = data_drop_content(fs, d);
+		if (!err)
+			wbuf_clear(&d->buf);
+		return err;
+	}
+	if (size % WBUF_BLOCK)
+		err = dirty_block(fs, i, d, o, block_of(size));
+	/*
+	 * A committed file loses its extents with the commit of the new size; one
+	 * without a name sees no commit, and growing again must not show them.
+	 */
+	d->tail_clean = false;
+	if (!err && (draft_is_separate(d) || name_is_pending(i) || name_is_unlinked(i)) &&
+	    !draft_unstored(d, o))
+		err = step_cut(fs, i, d, c, block_up(size), UINT64_MAX);
+	if (!err)
+		wbuf_cut(&d->buf, size);
+	return err;
+}
+
+enum vs_err draft_resize(struct fs *fs, struct inode *i, struct draft *d, struct vfs_call *c,
+			 uint64_t size)
+{
+	struct object_raw raw;
+	struct object o;
+	enum vs_err err = record_get(fs, i->id, &raw, &o);
+
+	if (err)
+		return err;
+	if (size < d->size && (o.flags & OBJECT_RESERVED))
+		err = reserve_change(fs, i, c, block_up(size), UINT64_MAX, false);
+	if (!err && size < d->size)
+		err = shrink(fs, i, d, c, &o, size);
+	else if (size > d->size)
+		err = grow(fs, i, d, c, &o, size);
+	if (!err) {
+		d->size = size;
+		data_touch(fs, d);
+	}
+	data_count(fs, i);
+	return err;
+}
+
+enum vs_err draft_hole(struct fs *fs, struct inode *i, struct draft *d, struct vfs_call *c,
+		       uint64_t start, uint64_t end)
+{
+	struct object_raw raw;
+	struct object o;
+	enum vs_err err = wbuf_drop(&d->buf, start, end);
+
+	if (!err)
+		err = record_get(fs, i->id, &raw, &o);
+	if (!err && !draft_unstored(d, &o))
+		err = step_cut(fs, i, d, c, start, end);
+	if (!err)
+		data_touch(fs, d);
+	data_count(fs, i);
+	return err;
+}

@@ -1,0 +1,58 @@
+/*
+ * draft: changing the next version of a file (draft.c), and committing it (commit.c).
+ *
+ * A draft in DATA_MERGING is based on one record: its size, and the bytes that fill partly written
+ * blocks, are that record's.  When another node has changed the record, the draft is rebased:
+ * exactly the bytes that users wrote are written again, appended ones at the new end.  So no node
+ * undoes what another has committed (F94), and none waits for another.
+ *
+ * Thread rule: the inode is claimed.
+ */
+#ifndef VS_FS_DRAFT_H
+#define VS_FS_DRAFT_H
+
+#include "fs/draft/guard.h"
+#include "fs/draft/step.h"
+
+/* The draft of a regular file, rebased, or a new one in place. */
+enum vs_err VS_MUST_USE draft_open(struct fs *fs, struct inode *i, struct draft **out);
+/* Rebase the draft if it needs that; a failure gives it up.  VS_ERR_CHANGED in DATA_ONE_SHOT. */
+enum vs_err VS_MUST_USE draft_rebase(struct fs *fs, struct inode *i);
+/* O_TRUNC: an empty next version beside the present one. */
+enum vs_err VS_MUST_USE draft_replace(struct fs *fs, struct inode *i, struct vfs_call *c);
+/* Bytes of the draft (or of the record o when there is none), clipped by the caller. */
+enum vs_err VS_MUST_USE draft_read(struct fs *fs, struct inode *i, const struct object *o,
+				   uint64_t off, void *buf, size_t len);
+/* Put bytes into the buffer; the size grows, times are set. */
+enum vs_err VS_MUST_USE draft_write(struct fs *fs, struct inode *i, struct draft *d,
+				    struct vfs_call *c, uint64_t off, const void *buf, size_t len);
+/* The size becomes size; nothing is committed but what must be to forget stored bytes. */
+enum vs_err VS_MUST_USE draft_resize(struct fs *fs, struct inode *i, struct draft *d,
+				     struct vfs_call *c, uint64_t size);
+/* Bytes [start, end), whole blocks (UINT64_MAX: to the end), become a hole. */
+enum vs_err VS_MUST_USE draft_hole(struct fs *fs, struct inode *i, struct draft *d,
+				   struct vfs_call *c, uint64_t start, uint64_t end);
+
+/* The attributes that the draft, if there is one, gives the object (stat.c). */
+enum vs_err VS_MUST_USE draft_stat(struct fs *fs, struct inode *i, struct vfs_attr *out);
+/* The same for a caller without the claim. */
+enum vs_err VS_MUST_USE draft_stat_id(struct fs *fs, uint64_t id, struct vfs_attr *out);
+
+/*
+ * Committed bytes from off on are about to change in more than one transaction.  Leave
+ * DATA_IN_PLACE for DATA_SHADOW, so that a crash shows all of the change or none.  With too many
+ * extents, or on a full disk, the draft goes to DATA_IN_STEPS instead.
+ */
+enum vs_err VS_MUST_USE commit_shadow(struct fs *fs, struct inode *i, struct draft *d,
+				      struct vfs_call *c, uint64_t off);
+/* Store everything in the buffer; a version beside the record stays beside it. */
+enum vs_err VS_MUST_USE commit_early(struct fs *fs, struct inode *i, struct vfs_call *c);
+/* Store one window from the caller's bytes, or from the buffer (buf NULL: it is full there). */
+enum vs_err VS_MUST_USE commit_window(struct fs *fs, struct inode *i, struct draft *d,
+				      struct vfs_call *c, uint64_t off, const void *buf);
+/* The commit: everything becomes current, the pending mark goes, the draft is gone. */
+enum vs_err VS_MUST_USE commit_all(struct fs *fs, struct inode *i, struct vfs_call *c);
+/* The same, but what is pending stays so. */
+enum vs_err VS_MUST_USE commit_draft(struct fs *fs, struct inode *i, struct vfs_call *c);
+
+#endif

@@ -1,0 +1,73 @@
+#include "fs/draft/guard.h"
+
+#include "fs/record/atime.h"
+#include "fs/record/hold.h"
+
+static enum vs_err VS_MUST_USE require(struct fs *fs, struct txn *t, enum key_kind kind,
+				       uint64_t id)
+{
+	struct key k;
+	enum vs_err err = hold_find(fs, &k, kind, id);
+
+	txn_if_present(t, &k);
+	return err == VS_ERR_NOENT ? VS_ERR_LOST : err;
+}
+
+enum vs_err guard_txn_locks(struct fs *fs, struct txn *t, struct inode *i)
+{
+	enum vs_err err = i->locked ? require(fs, t, KEY_LOCK_HOLDER, i->id) : VS_OK;
+
+	if (err == VS_ERR_LOST) {
+		for (struct vfs_handle *h = i->handles; h; h = h->next)
+			h->lost = true;
+		i->locked = false;
+	}
+	return err;
+}
+
+enum vs_err guard_txn_draft(struct fs *fs, struct txn *t, struct inode *i, const struct object *o)
+{
+	const struct draft *d = inode_draft(i);
+	enum vs_err err = guard_txn_locks(fs, t, i);
+	struct key k;
+
+	if (!err && draft_merges(d) && o->change != d->base) /* V10 */
+		return VS_ERR_CHANGED;
+	if (err || !d->content)
+		return err;
+	err = require(fs, t, KEY_PENDING_CONTENT, d->content);
+	/* Count the change, so that a recovery that has read the content starts over. */
+	key_u64_u64(&k, KEY_PENDING_CONTENT, fs->session, d->content);
+	txn_add(t, &k, 8, 1);
+	return err;
+}
+
+enum vs_err guard_outcome(struct fs *fs, struct inode *i, enum vs_err err)
+{
+
+	if (err == VS_ERR_NOENT)
+		err = VS_ERR_LOST;
+	if (err == VS_ERR_LOST || err == VS_ERR_NO_QUORUM || err == VS_ERR_DIVERGED)
+		guard_give_up(fs, i, err); /* V11 */
+	return err;
+}
+
+void guard_give_up(struct fs *fs, struct inode *i, enum vs_err err)
+{
+	struct draft *d = inode_draft(i), old;
+
+	/* The sweep removes what is stored of it. */
+	if (i->name == NAME_PENDING || i->name == NAME_TEMPORARY || draft_is_separate(d)) {
+		for (struct vfs_handle *h = i->handles; h; h = h->next)
+			h->lost = h->incomplete = true;
+		name_settle(&fs->table, i);
+		i->aside = false;
+	}
+	if (d) {
+		data_take(fs, d, &old);
+		data_move(d, DATA_LOST);
+		data_free_old(fs, i, &old);
+	}
+	atime_unlist(fs, i);
+	record_note_error(fs, i, err);
+}

@@ -1,0 +1,30 @@
+/*
+ * guard: what a transaction of a draft depends on, and what follows when that is lost.
+ *
+ * A session can end while its node still runs, and its locks and separate contents end with it.
+ * Each transaction is therefore conditional on them.
+ *
+ * A transaction without an answer may have happened, or may yet.  Its draft is given up and never
+ * proposed again (V11): the error is reported, and the change happened once at most (F97).
+ *
+ * Thread rule: the inode is claimed.
+ */
+#ifndef VS_FS_GUARD_H
+#define VS_FS_GUARD_H
+
+#include "fs/draft/data.h"
+
+/* Add the condition that the session still has its locks.  After VS_ERR_LOST no handle writes. */
+enum vs_err VS_MUST_USE guard_txn_locks(struct fs *fs, struct txn *t, struct inode *i);
+/* And the conditions of the draft, with o as the record.  VS_ERR_CHANGED: rebase it. */
+enum vs_err VS_MUST_USE guard_txn_draft(struct fs *fs, struct txn *t, struct inode *i,
+					const struct object *o);
+/* Such a transaction ended with err: give the draft up if need be.  Returns what to report. */
+enum vs_err VS_MUST_USE guard_outcome(struct fs *fs, struct inode *i, enum vs_err err);
+/*
+ * Enter DATA_LOST, and have all handles report err.  Those of a new or replaced file write no
+ * more, because the rest of it is of no use (P2).
+ */
+void guard_give_up(struct fs *fs, struct inode *i, enum vs_err err);
+
+#endif

@@ -1,0 +1,88 @@
+/*
+ * reserve: space that fallocate keeps for a file (object_reserve.h).
+ *
+ * What is kept counts against what others may write, not against this file.
+ * `held` follows the content of the record: steps in place change it with the
+ * extents, a new content is looked at as a whole when it becomes the record's.
+ */
+#include "fs/draft/reserve.h"
+
+#include "fs/record/space.h"
+
+/* One evaluation of reserve_change. */
+static enum vs_err VS_MUST_USE build(struct fs *fs, struct inode *i, struct txn *t, uint64_t from,
+				     uint64_t to, bool keep)
+{
+	const struct draft *d = inode_draft(i);
+	struct reserve old, now;
+	struct object_raw raw;
+	struct object o;
+	enum vs_err err = record_get(fs, i->id, &raw, &o);
+
+	if (err || (!keep && !(o.flags & OBJECT_RESERVED)))
+		return err;
+	err = object_reserve_get(fs->keys, i->id, &old);
+	if (err)
+		return err;
+	now = old;
+	if (keep)
+		reserve_add(&now, from, to);
+	else
+		reserve_cut(&now, from, to);
+	err = reserve_count_held(fs->keys, &now, draft_content(d, &o));
+	if (!err && now.held > old.held)
+		err = space_check(fs, now.held - old.held);
+	if (!err && keep && !(o.flags & OBJECT_RESERVED)) {
+		o.flags |= OBJECT_RESERVED;
+		record_txn_put(t, i->id, &o, &raw);
+	}
+	t->use_reserve = !keep;
+	return err ? err : object_txn_reserve(fs->keys, t, i->id, &old, &now);
+}
+
+void reserve_attr(struct fs *fs, uint64_t id, const struct object *o, uint64_t alloc_bytes,
+		  struct vfs_attr *out)
+{
+	struct reserve r;
+
+	if ((o->flags & OBJECT_RESERVED) && !object_reserve_get(fs->keys, id, &r) &&
+	    out->blocks < (alloc_bytes + r.held) / 512)
+		out->blocks = (alloc_bytes + r.held) / 512;
+}
+
+enum vs_err reserve_change(struct fs *fs, struct inode *i, struct vfs_call *c, uint64_t from,
+			   uint64_t to, bool keep)
+{
+	struct update u;
+	enum vs_err err;
+
+	from = keep ? block_of(from) : block_up(from);
+	to = keep ? block_up(to) : block_of(to);
+	if (from >= to)
+		return VS_OK;
+	update_begin(&u, fs, c, i);
+	do
+		err = build(fs, i, &u.txn, from, to, keep);
+	while (update_again(&u, &err));
+	space_forget(fs);
+	return err;
+}
+
+bool reserve_covers(struct fs *fs, struct inode *i, const struct draft *d, uint64_t off, size_t len)
+{
+	uint64_t from = block_of(off);
+	uint64_t to = block_up(off + len);
+	uint64_t bytes;
+	struct reserve r = {.count = 0};
+	struct object_raw raw;
+	struct object o;
+
+	if (record_get(fs, i->id, &raw, &o))
+		return false;
+	if ((o.flags & OBJECT_INLINE) && off + len <= o.size)
+		return true;
+	if (((o.flags & OBJECT_RESERVED) && object_reserve_get(fs->keys, i->id, &r)) ||
+	    reserve_writable(fs->keys, &r, draft_content(d, &o), from, to, &bytes))
+		return false;
+	return bytes == to - from;
+}

@@ -1,0 +1,91 @@
+/* stat: the attributes of an object, with what is not committed yet. */
+#include "fs/draft/draft.h"
+#include "fs/draft/reserve.h"
+#include "fs/record/deferred.h"
+#include "fs/record/hold.h"
+
+/* Laid over the record: what the draft has changed, and the access time not yet written. */
+static void overlay(const struct draft *d, const struct object *o, struct vfs_attr *out)
+{
+	uint64_t base = draft_is_separate(d) ? d->alloc_bytes : o->alloc_bytes;
+
+	out->size = d->size;
+	if (draft_is_separate(d))
+		out->content = 0;
+	if (d->mtime_ns != DRAFT_NO_TIME)
+		out->mtime_ns = d->mtime_ns;
+	if (d->ctime_ns > out->ctime_ns)
+		out->ctime_ns = d->ctime_ns;
+	if (d->atime_ns != DRAFT_NO_TIME)
+		out->atime_ns = d->atime_ns;
+	if (draft_unstored(d, o) && d->size <= OBJECT_INLINE_MAX) {
+		out->blocks = (d->size + 511) / 512;
+	} else {
+		uint64_t dirty = 0;
+
+		for (uint32_t n = 0; n < d->buf.count; n++)
+			dirty += d->buf.v[n].len;
+		out->blocks = (base + dirty + 511) / 512;
+	}
+	out->volatile_ = d->changed;
+}
+
+static void add_atime(struct inode *i, struct vfs_attr *out)
+{
+	int64_t at = atomic_load_explicit(&i->atime_ns, memory_order_relaxed);
+
+	if (at && at > out->atime_ns)
+		out->atime_ns = at;
+}
+
+/* d: the draft of the claimed inode, or NULL. */
+static enum vs_err VS_MUST_USE read_attr(struct fs *fs, uint64_t id, const struct draft *d,
+					 struct vfs_attr *out)
+{
+	int64_t created_ns = deferred_dir_time(fs, id);
+	struct object_raw raw;
+	struct object o;
+	enum vs_err err = d ? record_get(fs, id, &raw, &o) : hold_get_version(fs, id, 0, &raw, &o);
+
+	if (err)
+		return err;
+	if (created_ns > o.ctime_ns)
+		o.mtime_ns = o.ctime_ns = created_ns;
+	record_attr(&o, id, out);
+	if (d)
+		overlay(d, &o, out);
+	reserve_attr(fs, id, &o, draft_is_separate(d) ? d->alloc_bytes : o.alloc_bytes, out);
+	return VS_OK;
+}
+
+enum vs_err draft_stat(struct fs *fs, struct inode *i, struct vfs_attr *out)
+{
+	enum vs_err err = draft_rebase(fs, i);
+
+	if (!err)
+		err = read_attr(fs, i->id, inode_draft(i), out);
+	if (!err)
+		add_atime(i, out);
+	if (err != VS_ERR_NOENT || !i->ghost)
+		return err;
+	record_attr(i->ghost, i->id, out);
+	return VS_OK;
+}
+
+enum vs_err draft_stat_id(struct fs *fs, uint64_t id, struct vfs_attr *out)
+{
+	struct inode *i = inode_find(&fs->table, id);
+	enum vs_err err = i && inode_draft(i) ? VS_ERR_NOENT : read_attr(fs, id, NULL, out);
+
+	/* It has a draft, is being removed, or is a removed directory that is still in use. */
+	if (err == VS_ERR_NOENT && (i || (i = inode_find(&fs->table, id)))) {
+		inode_claim(&fs->table, i);
+		err = draft_stat(fs, i, out);
+		inode_unclaim(&fs->table, i);
+	} else if (!err && i) {
+		add_atime(i, out);
+	}
+	if (i)
+		inode_put(&fs->table, i);
+	return err;
+}

@@ -1,0 +1,375 @@
+#include "fs/draft/step.h"
+
+#include "engine/object/object_reserve.h"
+#include "fs/draft/guard.h"
+#include "fs/record/aside.h"
+#include "fs/record/hold.h"
+#include "fs/record/space.h"
+
+#include <stdlib.h>
+
+#define CUT_EXTENTS 256u /* removed in one transaction */
+#define DEFRAG_EVERY 64u /* updates */
+
+/* The data of the transaction: the runs as they stand when they are neighbours, else a copy. */
+static enum vs_err VS_MUST_USE step_data(struct step *s, struct txn *t)
+{
+	bool joined = true;
+	size_t total = 0;
+
+	for (uint32_t n = 0; n < s->count; n++) {
+		if (n && s->run[n].p != s->run[n - 1].p + s->run[n - 1].len)
+			joined = false;
+		total += s->run[n].len;
+	}
+	vs_assert(total <= REPLICA_DATA_MAX);
+	if (joined) {
+		t->data = bytes_of(s->count ? s->run[0].p : NULL, total);
+		return VS_OK;
+	}
+	free(s->data);
+	s->data = malloc(total);
+	if (!s->data)
+		return VS_ERR_NOMEM;
+	total = 0;
+	for (uint32_t n = 0; n < s->count; n++) {
+		memcpy(s->data + total, s->run[n].p, s->run[n].len);
+		total += s->run[n].len;
+	}
+	t->data = bytes_of(s->data, total);
+	return VS_OK;
+}
+
+/* Chunks and extents for the runs, in content. */
+static enum vs_err VS_MUST_USE step_runs(struct step *s, struct txn *t, uint64_t content)
+{
+	struct object_extent e[STEP_RUNS];
+	uint32_t at = 0;
+	bool to_end;
+
+	vs_assert(s->count <= STEP_RUNS);
+	if (!s->count)
+		return VS_OK;
+	for (uint32_t n = 0; n < s->count; n++) {
+		const struct run *r = &s->run[n];
+
+		e[n] = (struct object_extent){.start = r->off,
+					      .end = r->off + r->len,
+					      .data_off = at};
+		txn_chunk(t, at, r->len, 1);
+		at += r->len;
+	}
+	to_end = s->cut && e[s->count - 1].end >= s->d->size;
+	return object_txn_extents(s->fs->keys, t, content, e, s->count, to_end, CUT_EXTENTS * 4,
+				  &s->delta);
+}
+
+/* After a conflict: another node may have overwritten the source of the shared chunks. */
+static enum vs_err VS_MUST_USE check_clones(const struct step *s)
+{
+	uint32_t len;
+
+	for (const struct object_extent *e = s->clone; s->clones && e < s->clone + s->clones; e++)
+		if (keyspace_chunk_len(s->fs->keys, e->index, e->data_off, &len) == VS_ERR_NOENT)
+			return VS_ERR_CHANGED;
+	return VS_OK;
+}
+
+/* Extents of shared chunks. */
+static enum vs_err VS_MUST_USE step_clones(struct step *s, struct txn *t, uint64_t content)
+{
+	enum vs_err err = VS_OK;
+
+	for (uint32_t n = 0; n < s->clones && !err; n++) {
+		const struct object_extent *e = &s->clone[n];
+		struct key k;
+
+		key_chunk(&k, e->index, e->data_off);
+		txn_ref(t, &k, 1);
+		err = object_txn_extent(s->fs->keys, t, content, e->start, block_up(e->end), e,
+					CUT_EXTENTS, &s->delta);
+	}
+	return err;
+}
+
+/* A truncation: the extents behind the new end, unless a run has taken them away. */
+static enum vs_err VS_MUST_USE step_truncate(struct step *s, struct txn *t, const struct object *o)
+{
+	const struct run *last = s->count ? &s->run[s->count - 1] : NULL;
+
+	if (!s->cut || !s->final || draft_is_separate(s->d) || o->size <= s->d->size)
+		return VS_OK;
+	if (last && last->off + last->len >= s->d->size)
+		return VS_OK;
+	return object_txn_hole(s->fs->keys, t, o->content, block_up(s->d->size), UINT64_MAX,
+			       CUT_EXTENTS, &s->delta);
+}
+
+/* What is kept for the file follows the record's content. */
+static enum vs_err VS_MUST_USE step_reserve(const struct step *s, struct txn *t,
+					    const struct object *o)
+{
+	struct object_extent e[STEP_RUNS];
+
+	if (!(o->flags & OBJECT_RESERVED) || (draft_is_separate(s->d) && !s->final))
+		return VS_OK;
+	for (uint32_t n = 0; n < s->count; n++)
+		e[n] = (struct object_extent){.start = s->run[n].off,
+					      .end = s->run[n].off + s->run[n].len};
+	return object_txn_reserve_stored(s->fs->keys, t, s->i->id, o->content,
+					 s->count ? e : s->clone, s->count ? s->count : s->clones,
+					 draft_is_separate(s->d));
+}
+
+/* The conditions of a transaction on record o.  visible: it changes the record's content. */
+static enum vs_err VS_MUST_USE require(struct fs *fs, struct txn *t, struct inode *i,
+				       const struct object *o, bool visible)
+{
+	bool hidden = o->session && !(o->flags & OBJECT_SHOWN);
+	enum vs_err err = guard_txn_draft(fs, t, i, o);
+
+	return err || hidden || !visible ? err : fs->rules->txn_require(fs, t, i);
+}
+
+static bool fits_inline(const struct step *s, const struct object *o)
+{
+	return s->final && s->d->size <= OBJECT_INLINE_MAX && draft_unstored(s->d, o);
+}
+
+/* The content the runs go to; the record's old one is dropped when it is another. */
+static enum vs_err VS_MUST_USE step_content(struct step *s, struct txn *t, struct object *o)
+{
+	struct draft *d = s->d;
+	bool has_readers = s->fs->grace_ms && o->size && o->content; /* maybe, elsewhere */
+	uint64_t old = o->content;
+
+	if (s->final && draft_replaces(d))
+		has_readers |= aside_txn_previous(s->fs, t, s->i, o);
+	if (!draft_is_separate(d) || (fits_inline(s, o) && !o->alloc_bytes && !has_readers))
+		return VS_OK;
+	if (!d->content && !s->fresh) {
+		enum vs_err err = keyspace_new_ids(s->fs->keys, 1, &s->fresh);
+
+		if (err)
+			return err;
+	}
+	if (s->final && has_readers) {
+		hold_txn_version(s->fs, t, s->i->id, o);
+		old = 0;
+	}
+	o->content = d->content ? d->content : s->fresh;
+	if (!s->final) {
+		if (!d->content)
+			hold_txn_add(s->fs, t, KEY_PENDING_CONTENT, o->content, s->i->id, false);
+		return VS_OK;
+	}
+	if (d->content)
+		hold_txn_remove(s->fs, t, KEY_PENDING_CONTENT, d->content);
+	s->dropped_bytes = o->alloc_bytes;
+	return old ? object_txn_drop_content(s->fs->keys, t, old) : VS_OK;
+}
+
+/* Size, times, flags of the record after the step. */
+static void step_record(const struct step *s, struct txn *t, struct object *o)
+{
+	const struct draft *d = s->d;
+	uint64_t end = s->count ? s->run[s->count - 1].off + s->run[s->count - 1].len : 0;
+
+	if (s->clones)
+		end = s->clone[s->clones - 1].end;
+	if (draft_is_separate(d))
+		o->alloc_bytes = d->alloc_bytes;
+	o->alloc_bytes += (uint64_t)s->delta;
+	if (s->final)
+		o->size = d->size;
+	else if (end > o->size)
+		o->size = end;
+	o->flags &= ~(uint32_t)OBJECT_INLINE;
+	o->tail = bytes_of(NULL, 0);
+	if (d->mtime_ns != DRAFT_NO_TIME)
+		o->mtime_ns = d->mtime_ns;
+	if (d->ctime_ns > o->ctime_ns)
+		o->ctime_ns = d->ctime_ns;
+	if (d->atime_ns != DRAFT_NO_TIME)
+		o->atime_ns = d->atime_ns;
+	if (s->final && s->settle)
+		record_txn_settle(t, s->i->id, o);
+	if (s->final && s->settle && s->i->aside)
+		object_txn_aside(t, s->fs->session, s->i->id, NULL);
+	o->rdev = 0; /* readers see this commit, not an older unfinished version (P4) */
+}
+
+static enum vs_err VS_MUST_USE step_build(struct step *s, struct txn *t)
+{
+	uint8_t small[OBJECT_INLINE_MAX];
+	struct object_raw raw;
+	struct object o;
+	bool inl;
+	enum vs_err err = record_get(s->fs, s->i->id, &raw, &o);
+
+	if (!err)
+		err = require(s->fs, t, s->i, &o, s->final || !draft_is_separate(s->d));
+	if (err)
+		return err;
+	inl = fits_inline(s, &o);
+	err = step_content(s, t, &o);
+	if (!err && !inl)
+		err = step_data(s, t);
+	if (!err && !inl)
+		err = step_runs(s, t, o.content);
+	if (!err)
+		err = step_clones(s, t, o.content);
+	if (!err && !inl)
+		err = step_truncate(s, t, &o);
+	if (!err)
+		err = step_reserve(s, t, &o);
+	if (err || (draft_is_separate(s->d) && !s->final))
+		return err;
+	/* Works on a full disk, too: it takes next to nothing, or gives back more. */
+	if (s->final && (!s->count || (o.size > s->d->size && t->data.len <= WBUF_BLOCK)))
+		t->use_reserve = true;
+	step_record(s, t, &o);
+	if (inl && s->d->size) {
+		memset(small, 0, sizeof small);
+		wbuf_read(&s->d->buf, 0, small, s->d->size);
+		o.flags |= OBJECT_INLINE;
+		o.tail = bytes_of(small, s->d->size);
+	}
+	record_txn_put(t, s->i->id, &o, &raw);
+	s->change = o.change;
+	return VS_OK;
+}
+
+/* Have the file looked at for fragmentation, every DEFRAG_EVERY updates. */
+static void note_update(const struct step *s)
+{
+	_Atomic uint64_t *queue = s->fs->fragmented;
+
+	if (s->change % DEFRAG_EVERY >= s->count)
+		return;
+	for (uint32_t n = 0; n < FS_FRAGMENTED_MAX; n++)
+		if (queue[n] == s->i->id)
+			return;
+	/* If the queue is full, a later update tries again. */
+	for (uint32_t n = 0; n < FS_FRAGMENTED_MAX; n++)
+		if (atomic_compare_exchange_strong(&queue[n], &(uint64_t){0}, s->i->id))
+			return;
+}
+
+enum vs_err step_run(struct step *s, struct vfs_call *c)
+{
+	struct draft *d = s->d;
+	struct update u;
+	enum vs_err err;
+
+	update_begin(&u, s->fs, c, s->i);
+	do {
+		s->delta = 0;
+		err = u.rounds ? check_clones(s) : VS_OK;
+		if (!err)
+			err = step_build(s, &u.txn);
+	} while (update_again(&u, &err));
+	free(s->data);
+	s->data = NULL;
+	if (err)
+		return guard_outcome(s->fs, s->i, err);
+	if (s->final) {
+		d->content = d->alloc_bytes = 0; /* the record has it now */
+	} else if (draft_is_separate(d)) {
+		d->content = d->content ? d->content : s->fresh;
+		d->alloc_bytes += (uint64_t)s->delta;
+	}
+	d->base = s->change;
+	space_freed(s->fs, s->dropped_bytes);
+	if (s->change && !name_is_pending(s->i) && !draft_replaces(d))
+		note_update(s);
+	if (!s->count)
+		return VS_OK;
+	return spans_set(&d->written, s->run->off,
+			 s->run[s->count - 1].off + s->run[s->count - 1].len, false);
+}
+
+uint32_t step_clones_max(struct fs *fs)
+{
+	uint32_t n = (keyspace_changes_max(fs->keys) - 8) / 4;
+
+	return n < STEP_CLONES ? n : STEP_CLONES;
+}
+
+enum vs_err step_clone(struct fs *fs, struct inode *i, struct draft *d, struct vfs_call *c,
+		       const struct object_extent *e, uint32_t count)
+{
+	struct step s = {.fs = fs, .i = i, .d = d, .clone = e, .clones = count};
+
+	vs_assert(count && count <= STEP_CLONES);
+	d->changed = true;
+	return step_run(&s, c);
+}
+
+static enum vs_err VS_MUST_USE cut_once(struct fs *fs, struct inode *i, struct draft *d,
+					struct vfs_call *c, uint64_t from, uint64_t stop)
+{
+	bool in_place = !draft_is_separate(d);
+	struct object_raw raw;
+	struct object o;
+	struct update u;
+	int64_t delta;
+	enum vs_err err;
+
+	update_begin(&u, fs, c, i);
+	do {
+		delta = 0;
+		u.txn.use_reserve = true;
+		err = record_get(fs, i->id, &raw, &o);
+		if (!err)
+			err = require(fs, &u.txn, i, &o, in_place);
+		if (!err)
+			err = object_txn_hole(fs->keys, &u.txn, draft_content(d, &o), from, stop,
+					      CUT_EXTENTS, &delta);
+		if (!err && in_place && (o.flags & OBJECT_RESERVED))
+			err = object_txn_reserve_cut(fs->keys, &u.txn, i->id, o.content, from,
+						     stop);
+		if (!err && in_place) {
+			o.alloc_bytes += (uint64_t)delta;
+			record_txn_put(&u.txn, i->id, &o, &raw);
+		}
+	} while (update_again(&u, &err));
+	if (err)
+		return guard_outcome(fs, i, err);
+	d->alloc_bytes += in_place ? 0 : (uint64_t)delta;
+	d->base = o.change;
+	return VS_OK;
+}
+
+enum vs_err step_cut(struct fs *fs, struct inode *i, struct draft *d, struct vfs_call *c,
+		     uint64_t from, uint64_t to)
+{
+	struct object_extent e[CUT_EXTENTS];
+	uint32_t max = CUT_EXTENTS;
+	struct object_raw raw;
+	struct object o;
+	enum vs_err err = record_get(fs, i->id, &raw, &o);
+
+	vs_assert(from % WBUF_BLOCK == 0);
+	while (!err && from < to) {
+		uint64_t stop = to;
+		uint32_t count;
+		bool more;
+
+		err = object_extents(fs->keys, draft_content(d, &o), from, to, e, max, &count,
+				     &more);
+		if (err || !count)
+			break;
+		if (more)
+			stop = e[count - 1].end;
+		err = cut_once(fs, i, d, c, from, stop);
+		if ((err == VS_ERR_NOSPC || err == VS_ERR_TOOBIG) && count > 1) {
+			/* short of tree pages or cache: a smaller transaction needs less */
+			max = count / 2;
+			err = VS_OK;
+		} else {
+			from = stop;
+		}
+	}
+	return err;
+}

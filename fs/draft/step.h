@@ -1,0 +1,58 @@
+/*
+ * step: one transaction of a draft.
+ *
+ * A step stores runs of dirty bytes as chunks, and puts extents for them into the draft's content.
+ * For a draft in place, each step changes the record.  With a separate content only the final step
+ * does: it puts that content into the record and drops the old one (P2, V2).
+ *
+ * All functions return VS_ERR_CHANGED if the draft must be rebased first, and those of
+ * guard_outcome.
+ *
+ * Thread rule: the inode is claimed.
+ */
+#ifndef VS_FS_STEP_H
+#define VS_FS_STEP_H
+
+#include "fs/draft/data.h"
+
+#define STEP_RUNS 512u
+#define STEP_BYTES (4u << 20) /* at least a chunk */
+#define STEP_CLONES 256u
+
+struct run {
+	uint64_t off;
+	uint32_t len; /* a multiple of WBUF_BLOCK but for a run that ends the file */
+	const uint8_t *p;
+};
+
+struct step {
+	struct fs *fs;
+	struct inode *i;
+	struct draft *d;
+	const struct run *run;
+	uint32_t count;
+	const struct object_extent *clone; /* extents of chunks that exist */
+	uint32_t clones;
+	bool final;  /* the commit: it has all that is dirty */
+	bool settle; /* and the file stops being pending */
+	bool cut;    /* it also removes the extents past the end of the file */
+	/* Private to step.c. */
+	uint64_t fresh;         /* a new content id; 0: none was needed */
+	uint64_t dropped_bytes; /* of the content that it replaces */
+	uint64_t change;        /* the record's, after the step */
+	int64_t delta;          /* of the allocated bytes */
+	uint8_t *data;          /* a copy of the runs, if they are not adjacent */
+};
+
+/* VS_ERR_TOOBIG: take fewer runs. */
+enum vs_err VS_MUST_USE step_run(struct step *s, struct vfs_call *c);
+/* Add up to step_clones_max extents of existing chunks, where the content has holes. */
+enum vs_err VS_MUST_USE step_clone(struct fs *fs, struct inode *i, struct draft *d,
+				   struct vfs_call *c, const struct object_extent *e,
+				   uint32_t count);
+uint32_t step_clones_max(struct fs *fs);
+/* Remove the extents in [from, to), in as many steps as it takes.  from begins a block. */
+enum vs_err VS_MUST_USE step_cut(struct fs *fs, struct inode *i, struct draft *d,
+				 struct vfs_call *c, uint64_t from, uint64_t to);
+
+#endif

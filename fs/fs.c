@@ -1,0 +1,282 @@
+/* fs: the life cycle of the file system, and its threads. */
+#include "fs/fs.h"
+
+#include "fs/background/background.h"
+#include "fs/coherence/cache.h"
+#include "fs/coherence/notify.h"
+#include "fs/draft/step.h"
+#include "fs/ops/writeback.h"
+#include "fs/record/atime.h"
+#include "fs/record/deferred.h"
+#include "fs/record/space.h"
+
+#include <stdlib.h>
+
+/* Who is using the replica, and what for. */
+struct admission {
+	struct mutex mutex;
+	struct cond idle;
+	bool paused;
+	uint32_t users; /* between fs_enter and fs_leave */
+	struct opstats ops;
+};
+
+/* One allocation for the parts that need no set-up by their folder. */
+struct whole {
+	struct fs fs;
+	struct admission admission;
+	struct background background;
+};
+
+static void deallocate(struct fs *fs)
+{
+	writeback_free(fs);
+	coherence_free(fs);
+	records_free(fs);
+	inode_table_fini(&fs->table);
+	worker_fini(&fs->committer);
+	worker_fini(&fs->sweeper);
+	cond_fini(&fs->admission->idle);
+	mutex_fini(&fs->admission->mutex);
+	opstats_fini(&fs->admission->ops);
+	free(fs);
+}
+
+enum vs_err fs_new(const struct fs_config *config, struct fs **out)
+{
+	struct whole *w;
+	struct fs *fs;
+	enum vs_err err;
+
+	if (config->dirty_bytes && config->dirty_bytes < FS_DIRTY_MIN)
+		return VS_ERR_CONFIG;
+	w = calloc(1, sizeof *w);
+	if (!w || inode_table_init(&w->fs.table, data_check)) {
+		free(w);
+		return VS_ERR_NOMEM;
+	}
+	fs = &w->fs;
+	fs->admission = &w->admission;
+	fs->background = &w->background;
+	fs->config = *config;
+	fs->config.dirty_bytes = config->dirty_bytes ? config->dirty_bytes : FS_DIRTY_DEFAULT;
+	fs->replica = config->replica;
+	fs->keys = replica_keyspace(fs->replica);
+	fs->session = replica_session(fs->replica);
+	fs->chunk_bytes = replica_chunk_bytes(fs->replica);
+	vs_assert(fs->chunk_bytes <= STEP_BYTES && fs->chunk_bytes % WBUF_BLOCK == 0);
+	worker_init(&fs->committer);
+	worker_init(&fs->sweeper);
+	mutex_init(&fs->admission->mutex);
+	cond_init(&fs->admission->idle);
+	opstats_init(&fs->admission->ops);
+	err = records_new(fs);
+	if (!err)
+		err = coherence_new(fs);
+	if (!err)
+		err = writeback_new(fs);
+	if (!err && !config->stepped)
+		err = fs_resume(fs);
+	if (err)
+		deallocate(fs);
+	else
+		*out = fs;
+	return err;
+}
+
+static uint32_t committer_step(void *arg, bool timed_out)
+{
+	struct fs *fs = arg;
+	struct background *b = fs->background;
+	uint32_t tick_ms = (fs->config.commit_ms + COMMITTER_TICKS - 1) / COMMITTER_TICKS;
+
+	notify_run(fs);
+	if (!tick_ms)
+		return WORKER_IDLE;
+	/* Frequent wake-ups must not put the commits off. */
+	if (!timed_out && fs_now_ms(fs) - b->tick_ms < tick_ms)
+		return tick_ms;
+	if (fs_enter(fs)) {
+		committer_tick(fs, ++b->ticks % COMMITTER_TICKS == 0);
+		fs_leave(fs);
+	}
+	b->tick_ms = fs_now_ms(fs);
+	return tick_ms;
+}
+
+void fs_step(struct fs *fs)
+{
+	notify_run(fs);
+	committer_tick(fs, true);
+}
+
+static void stop_threads(struct fs *fs)
+{
+	(void)worker_stop(&fs->committer);
+	sweeper_stop(fs);
+	cache_stop(fs);
+}
+
+void fs_drain(struct fs *fs, uint32_t wait_ms)
+{
+	enum { POLL_MS = 10 };
+
+	mutex_lock(&fs->admission->mutex);
+	fs->admission->paused = true;
+	for (uint32_t ms = 0; ms < wait_ms && (fs->admission->users || !deferred_is_empty(fs));
+	     ms += POLL_MS)
+		(void)cond_wait_ms(&fs->admission->idle, &fs->admission->mutex, POLL_MS);
+	mutex_unlock(&fs->admission->mutex);
+}
+
+void fs_pause(struct fs *fs)
+{
+	mutex_lock(&fs->admission->mutex);
+	fs->admission->paused = true;
+	while (fs->admission->users)
+		cond_wait(&fs->admission->idle, &fs->admission->mutex);
+	mutex_unlock(&fs->admission->mutex);
+	stop_threads(fs);
+}
+
+enum vs_err fs_resume(struct fs *fs)
+{
+	enum vs_err err = cache_start(fs);
+
+	if (!err)
+		err = sweeper_start(fs);
+	fs->background->tick_ms = fs_now_ms(fs);
+	mutex_lock(&fs->admission->mutex);
+	fs->admission->paused = false;
+	mutex_unlock(&fs->admission->mutex);
+	if (!err)
+		err = worker_start(&fs->committer, committer_step, fs);
+	if (err)
+		stop_threads(fs);
+	return err;
+}
+
+bool fs_enter(struct fs *fs)
+{
+	bool in;
+
+	mutex_lock(&fs->admission->mutex);
+	in = !fs->admission->paused;
+	fs->admission->users += in;
+	mutex_unlock(&fs->admission->mutex);
+	return in;
+}
+
+void fs_leave(struct fs *fs)
+{
+	mutex_lock(&fs->admission->mutex);
+	if (!--fs->admission->users && fs->admission->paused)
+		cond_broadcast(&fs->admission->idle);
+	mutex_unlock(&fs->admission->mutex);
+}
+
+static void release_all(struct fs *fs)
+{
+	struct inode *i;
+
+	for (;;) {
+		i = inode_any_open(&fs->table);
+		if (!i)
+			return;
+		if (i->handles)
+			vfs_release(fs, i->handles);
+		else
+			vfs_forget(fs, i->id);
+		inode_put(&fs->table, i);
+	}
+}
+
+/*
+ * Files that a user holds although the mount is gone.  New files and updates in place are
+ * committed.  A half-written replacement must not destroy the old content (P2), so it is saved,
+ * and its release moves it to /.recovered.
+ */
+static enum vs_err VS_MUST_USE commit_open_files(struct fs *fs)
+{
+	uint64_t errors = atomic_load(&fs->errors);
+	enum vs_err err = writeback_run(fs, false);
+
+	save_run(fs);
+	return !err && atomic_load(&fs->errors) != errors ? atomic_load(&fs->last_error) : err;
+}
+
+enum vs_err fs_free(struct fs *fs)
+{
+	enum vs_err err, sync_err;
+	struct inode_walk w = {0};
+	struct inode *i;
+
+	(void)worker_stop(&fs->committer);
+	sweeper_stop(fs);
+	fs->ending = true;
+	err = commit_open_files(fs);
+	release_all(fs);
+	/* What could not be committed was reported; here it ends. */
+	while ((i = inode_next_dirty(&fs->table, &w))) {
+		inode_claim(&fs->table, i);
+		atime_drop(fs, i);
+		data_end(fs, i);
+		inode_give(&fs->table, i);
+	}
+	sync_err = replica_sync(fs->replica, replica_last_index(fs->replica));
+	cache_stop(fs);
+	deallocate(fs);
+	return err ? err : sync_err;
+}
+
+enum vs_err fs_sync(struct fs *fs)
+{
+	enum vs_err err = writeback_run(fs, true);
+	enum vs_err sync_err = replica_sync(fs->replica, replica_last_index(fs->replica));
+
+	return err ? err : sync_err;
+}
+
+void fs_stats(struct fs *fs, struct fs_stats *out)
+{
+	struct object_raw raw;
+	struct object recovered;
+
+	*out = (struct fs_stats){
+		.recovered = record_get(fs, OBJECT_RECOVERED_ROOT, &raw, &recovered)
+				     ? 0
+				     : recovered.entries,
+		.last_error = atomic_load(&fs->last_error),
+		.open_files = atomic_load(&fs->table.handles),
+		.inodes = atomic_load(&fs->table.count),
+		.dirty_bytes = atomic_load(&fs->dirty_bytes),
+		.dirty_limit_bytes = fs->config.dirty_bytes,
+		.commits = atomic_load(&fs->commits),
+		.errors = atomic_load(&fs->errors),
+	};
+}
+
+bool fs_has_leader(struct fs *fs)
+{
+	return replica_has_leader(fs->replica);
+}
+
+bool fs_is_full(struct fs *fs)
+{
+	return space_is_full(fs);
+}
+
+struct opstats *fs_ops(struct fs *fs)
+{
+	return &fs->admission->ops;
+}
+
+const struct fs_config *fs_config(const struct fs *fs)
+{
+	return &fs->config;
+}
+
+enum fs_durability fs_durability(const struct fs *fs)
+{
+	return fs->config.durability;
+}

@@ -1,0 +1,302 @@
+/* attr: attributes of objects, and of the file system. */
+#include "fs/coherence/mapping.h"
+#include "fs/coherence/merge.h"
+#include "fs/draft/reserve.h"
+#include "fs/ops/ops.h"
+#include "fs/record/atime.h"
+
+enum vs_err vfs_getattr(struct fs *fs, uint64_t id, struct vfs_attr *out)
+{
+	return draft_stat_id(fs, id, out);
+}
+
+/* --- privileges */
+
+bool attr_in_group(const struct vfs_call *c, uint32_t gid)
+{
+	return c->gid == gid || (c->in_group && c->in_group(c->caller, gid));
+}
+
+/* Linux keeps set-gid only without group execute, and only for root and the group's members. */
+static bool kill_mode(const struct vfs_call *c, struct object *o)
+{
+	uint32_t kill = o->mode & S_ISUID;
+
+	if ((o->mode & S_ISGID) && ((o->mode & S_IXGRP) || (c->uid && !attr_in_group(c, o->gid))))
+		kill |= S_ISGID;
+	if (S_ISDIR(o->mode) || !kill)
+		return false;
+	o->mode &= ~kill;
+	return true;
+}
+
+/* *killed: it removes set-id bits. */
+static enum vs_err VS_MUST_USE txn_drop_privileges(struct update *u, uint32_t forbidden,
+						   bool *killed)
+{
+	uint64_t id = u->inode->id;
+	struct object_raw raw;
+	struct object o;
+	bool caps;
+	enum vs_err err = record_get(u->fs, id, &raw, &o);
+
+	if (err || (o.flags & forbidden))
+		return err ? err : VS_ERR_PERM;
+	caps = xattr_has_caps(u->fs, id, &o);
+	*killed = u->call->kill_priv && kill_mode(u->call, &o);
+	if (!*killed && !caps)
+		return VS_OK;
+	if (caps)
+		err = xattr_txn_drop_caps(u->fs, &u->txn, id);
+	if (!err && (o.flags & OBJECT_HAS_ACL))
+		err = xattr_chmod(u->fs, &u->txn, id, &o);
+	o.ctime_ns = fs_now(u->fs);
+	record_txn_put(&u->txn, id, &o, &raw);
+	return err;
+}
+
+enum vs_err attr_before_write(struct fs *fs, struct inode *i, struct vfs_call *c,
+			      uint32_t forbidden)
+{
+	bool killed = false;
+	struct update u;
+	enum vs_err err = usage_check_write(fs, i->id, USAGE_ANY);
+
+	if (err)
+		return err;
+	mapping_changing(i, c->view);
+	update_begin(&u, fs, c, i);
+	do
+		err = txn_drop_privileges(&u, forbidden, &killed);
+	while (update_again(&u, &err));
+	c->killed |= !err && killed;
+	return err;
+}
+
+/* --- setting */
+
+/* Times go to the draft of a replacement: nothing of the old file changes before the commit. */
+static void set_times(struct fs *fs, struct draft *d, const struct vfs_setattr *s, struct object *o)
+{
+	int64_t now = fs_now(fs);
+	int64_t atime = s->set & VFS_SET_ATIME_NOW ? now : s->atime_ns;
+	int64_t mtime = s->set & VFS_SET_MTIME_NOW ? now : s->mtime_ns;
+
+	if (s->set & (VFS_SET_ATIME | VFS_SET_ATIME_NOW)) {
+		if (d)
+			d->atime_ns = atime;
+		if (!draft_replaces(d))
+			o->atime_ns = atime;
+	}
+	if (s->set & (VFS_SET_MTIME | VFS_SET_MTIME_NOW)) {
+		if (d)
+			d->mtime_ns = mtime;
+		if (!draft_replaces(d))
+			o->mtime_ns = mtime;
+	}
+	if (d)
+		d->ctime_ns = now;
+	o->ctime_ns = now;
+}
+
+/* chown(path, -1, -1) comes with nothing to set, and has its effect on the bits. */
+static bool chowns(const struct vfs_setattr *s)
+{
+	return !s->set || (s->set & (VFS_SET_UID | VFS_SET_GID));
+}
+
+static void set_owner(const struct vfs_call *c, const struct vfs_setattr *s, struct object *o)
+{
+	if (chowns(s) && (c->kill_priv || !s->set))
+		(void)kill_mode(c, o);
+	if (s->set & VFS_SET_UID)
+		o->uid = s->uid;
+	if (s->set & VFS_SET_GID)
+		o->gid = s->gid;
+	if (s->set & VFS_SET_MODE)
+		o->mode = (o->mode & S_IFMT) | (s->mode & 07777);
+}
+
+/* An append-only file accepts touch(1) and nothing else. */
+static bool forbids(const struct object *o, const struct vfs_setattr *s)
+{
+	uint32_t now = VFS_SET_ATIME_NOW | VFS_SET_MTIME_NOW;
+	bool touch = (s->set & ~(uint32_t)(VFS_SET_ATIME | VFS_SET_MTIME)) == now;
+
+	return o->flags & (touch || !s->set ? OBJECT_IMMUTABLE : OBJECT_PROTECTED);
+}
+
+/* Setting a time to the present needs only write permission. */
+static bool needs_owner(const struct vfs_setattr *s)
+{
+	return (s->set & (VFS_SET_MODE | VFS_SET_UID | VFS_SET_GID)) ||
+	       (s->set & (VFS_SET_ATIME | VFS_SET_ATIME_NOW)) == VFS_SET_ATIME ||
+	       (s->set & (VFS_SET_MTIME | VFS_SET_MTIME_NOW)) == VFS_SET_MTIME;
+}
+
+static enum vs_err VS_MUST_USE set_build(struct fs *fs, struct vfs_call *c, struct inode *i,
+					 const struct vfs_setattr *s, struct txn *t)
+{
+	struct object_raw raw;
+	struct object o;
+	enum vs_err err = record_get(fs, i->id, &raw, &o);
+
+	if (err)
+		return err;
+	if (forbids(&o, s) || (needs_owner(s) && cache_check_owner(fs, c, &o)))
+		return VS_ERR_PERM;
+	/* The kernel sends an empty request for any user; a write removes privileges by itself. */
+	if (!s->set && c->uid && c->uid != o.uid)
+		return VS_OK;
+	set_owner(c, s, &o);
+	if (chowns(s) && xattr_has_caps(fs, i->id, &o))
+		err = xattr_txn_drop_caps(fs, t, i->id);
+	if (!err && (s->set & VFS_SET_MODE) && (o.flags & OBJECT_HAS_ACL))
+		err = xattr_chmod(fs, t, i->id, &o);
+	if (err)
+		return err;
+	set_times(fs, inode_draft(i), s, &o);
+	record_txn_put(t, i->id, &o, &raw);
+	return VS_OK;
+}
+
+struct truncation {
+	struct fs *fs;
+	struct vfs_call *c;
+	struct inode *i;
+	uint64_t size;
+};
+
+/*
+ * Truncation.  A file that is not current yet only changes its draft; else it
+ * acts at once, with all that is dirty: in one transaction.
+ */
+static enum vs_err resize(void *arg)
+{
+	const struct truncation *to = arg;
+	struct vfs_call *c = to->c;
+	struct inode *i = to->i;
+	struct fs *fs = to->fs;
+	uint64_t size = to->size;
+	struct draft *d;
+	bool alone; /* this is all that is not committed */
+	enum vs_err err = draft_open(fs, i, &d);
+
+	if (err)
+		return err;
+	alone = !d->changed && !name_is_unlinked(i);
+	if (name_is_pending(i) || draft_replaces(d))
+		return draft_resize(fs, i, d, c, size);
+	/* To nothing: an empty content takes the place of the old one. */
+	if (size)
+		err = draft_resize(fs, i, d, c, size);
+	else
+		err = reserve_change(fs, i, c, 0, UINT64_MAX, false);
+	if (!err && !size)
+		err = merge_replace(fs, i, c);
+	if (!err && !name_is_unlinked(i))
+		err = commit_all(fs, i, c);
+	if (alone && vs_err_class(err) == VS_CLASS_SPACE)
+		data_end(fs, i);
+	return err;
+}
+
+static enum vs_err VS_MUST_USE set_size(struct fs *fs, struct vfs_call *c, struct inode *i,
+					uint64_t size)
+{
+	struct truncation to = {fs, c, i, size};
+	enum vs_err err = size > OBJECT_SIZE_MAX ? VS_ERR_FBIG
+						 : attr_before_write(fs, i, c, OBJECT_PROTECTED);
+
+	return err ? err : merge_at_once(fs, i, c, resize, &to);
+}
+
+enum vs_err vfs_setattr(struct fs *fs, struct vfs_call *c, uint64_t id, const struct vfs_setattr *s,
+			struct vfs_attr *out)
+{
+	uint32_t rest = s->set & ~(uint32_t)VFS_SET_SIZE;
+	struct inode *i;
+	struct update u;
+	enum vs_err err = inode_take(&fs->table, id, &i);
+
+	if (err)
+		return err;
+	if (i->ghost) {
+		set_owner(c, s, i->ghost);
+		set_times(fs, NULL, s, i->ghost);
+		rest = 0;
+	} else if (s->set & VFS_SET_SIZE) {
+		if (!s->size && s->handle && !s->handle->previous && !i->truncator)
+			i->truncator = s->handle;
+		err = set_size(fs, c, i, s->size);
+	}
+	if (!err && (rest || !s->set) && !i->ghost) {
+		update_begin(&u, fs, c, i);
+		do
+			err = set_build(fs, c, i, s, &u.txn);
+		while (update_again(&u, &err));
+		/* An explicit time wins over one noted by a read. */
+		if (!err && (rest & (VFS_SET_ATIME | VFS_SET_ATIME_NOW)))
+			atime_drop(fs, i);
+	}
+	inode_give(&fs->table, i);
+	return err ? err : vfs_getattr(fs, id, out);
+}
+
+static enum vs_err VS_MUST_USE txn_flags(struct fs *fs, struct txn *t, struct vfs_call *c,
+					 struct inode *i, uint32_t flags)
+{
+	struct object_raw raw;
+	struct object o;
+	enum vs_err err = record_get(fs, i->id, &raw, &o);
+
+	if (err)
+		return err;
+	if ((o.flags & OBJECT_IN_RECOVERED) || cache_check_owner(fs, c, &o))
+		return VS_ERR_PERM;
+	o.flags = (o.flags & ~(uint32_t)OBJECT_USER_FLAGS) | flags;
+	set_times(fs, inode_draft(i), &(struct vfs_setattr){0}, &o);
+	t->use_reserve = true; /* a protected file must be removable from a full disk (P7) */
+	record_txn_put(t, i->id, &o, &raw);
+	return VS_OK;
+}
+
+enum vs_err vfs_set_flags(struct fs *fs, struct vfs_call *c, uint64_t id, uint32_t flags)
+{
+	struct update u;
+	struct inode *i;
+	enum vs_err err = inode_take(&fs->table, id, &i);
+
+	vs_assert(!(flags & ~(uint32_t)OBJECT_USER_FLAGS));
+	if (err)
+		return err;
+	if ((flags & OBJECT_PROTECTED) && !name_is_unlinked(i))
+		err = commit_all(fs, i, c);
+	if (!err) {
+		update_begin(&u, fs, c, i);
+		do
+			err = txn_flags(fs, &u.txn, c, i, flags);
+		while (update_again(&u, &err));
+	}
+	inode_give(&fs->table, i);
+	return err;
+}
+
+/* --- the file system */
+
+enum vs_err vfs_statfs(struct fs *fs, struct vfs_statfs *out)
+{
+	struct replica_capacity capacity;
+	uint64_t kept = 0;
+	enum vs_err err = object_reserve_sum(fs->keys, &kept);
+
+	if (!err)
+		err = replica_capacity(fs->replica, kept, &capacity);
+	if (err)
+		return err;
+	out->total_bytes = capacity.total_bytes;
+	out->free_bytes = capacity.avail_bytes;
+	out->free_files = capacity.metadata_bytes / 1024;
+	out->files = capacity.objects + out->free_files;
+	return VS_OK;
+}

@@ -1,0 +1,253 @@
+/*
+ * copy: copy_file_range: whole blocks share their chunks, the rest is copied.
+ */
+#include "fs/coherence/merge.h"
+#include "fs/coherence/version.h"
+#include "fs/coherence/view.h"
+#include "fs/ops/ops.h"
+#include "fs/record/space.h"
+
+#include <stdlib.h>
+
+#define COPY_BYTES (1u << 20)         /* copied at a time */
+#define COPY_MAX (16u << 20)          /* copied by one call; the caller asks again */
+#define SHARE_MAX (UINT64_C(1) << 30) /* shared by one call */
+
+struct copying {
+	struct fs *fs;
+	struct vfs_call *c;
+	struct inode *from, *to;
+	struct vfs_handle *reader; /* of from */
+	uint64_t start;            /* the first from_off */
+	uint64_t from_off, to_off, len, copied;
+	struct object_raw raw;
+	struct object o; /* of from */
+	uint64_t from_size;
+	struct draft *d; /* of to */
+};
+
+static enum vs_err VS_MUST_USE load_source(struct copying *k)
+{
+	struct draft *d = inode_draft(k->from);
+	enum vs_err err = d ? record_get(k->fs, k->from->id, &k->raw, &k->o)
+			    : version_get(k->fs, k->reader, k->start, &k->raw, &k->o);
+
+	k->from_size = d ? d->size : k->o.size;
+	return err;
+}
+
+/* The content that has all bytes of the source; 0: some are elsewhere. */
+static uint64_t source_content(const struct copying *k)
+{
+	struct draft *d = inode_draft(k->from);
+
+	if (d && (draft_unstored(d, &k->o) || !wbuf_empty(&d->buf)))
+		return 0;
+	if (d)
+		return draft_content(d, &k->o);
+	return k->o.flags & OBJECT_INLINE ? 0 : k->o.content;
+}
+
+/*
+ * How much can be shared: whole blocks, or up to the end of two files.  (Within one the
+ * old end becomes a whole block as the file grows: its chunk is longer then.)
+ */
+static uint64_t share_len(const struct copying *k)
+{
+	uint64_t len = k->len;
+
+	if (k->from_off % OBJECT_BLOCK || k->to_off % OBJECT_BLOCK || !source_content(k))
+		return 0;
+	if (k->from != k->to && k->from_off + len == k->from_size && k->to_off + len >= k->d->size)
+		return len;
+	return len & ~(uint64_t)(OBJECT_BLOCK - 1);
+}
+
+/* Put the extents of the source that lie in the range, shifted. */
+static enum vs_err VS_MUST_USE share_extents(struct copying *k, uint64_t len)
+{
+	uint64_t at = k->from_off, end = k->from_off + len;
+	struct object_extent e[STEP_CLONES];
+	uint32_t count;
+	bool more = true;
+
+	while (more && at < end) {
+		enum vs_err err = object_extents(k->fs->keys, source_content(k), at, end, e,
+						 step_clones_max(k->fs), &count, &more);
+
+		if (err || !count)
+			return err;
+		at = e[count - 1].end;
+		for (uint32_t n = 0; n < count; n++) {
+			if (e[n].start < k->from_off) {
+				e[n].skip += (uint32_t)(k->from_off - e[n].start);
+				e[n].start = k->from_off;
+			}
+			if (e[n].end > end)
+				e[n].end = end;
+			e[n].start += k->to_off - k->from_off;
+			e[n].end += k->to_off - k->from_off;
+		}
+		err = step_clone(k->fs, k->to, k->d, k->c, e, count);
+		if (err)
+			return err;
+	}
+	return VS_OK;
+}
+
+static enum vs_err VS_MUST_USE share(struct copying *k, uint64_t len)
+{
+	uint64_t end = k->to_off + len;
+	enum vs_err err = commit_early(k->fs, k->to, k->c);
+
+	/* Not for a moment a hole: a crash would keep it. */
+	if (!err)
+		err = commit_shadow(k->fs, k->to, k->d, k->c, k->to_off);
+	if (!err && k->to_off > k->d->size)
+		err = draft_resize(k->fs, k->to, k->d, k->c, k->to_off);
+	if (!err)
+		err = draft_hole(k->fs, k->to, k->d, k->c, k->to_off,
+				 end >= k->d->size ? UINT64_MAX : end);
+	/* Growing first makes the old end whole blocks: the extents are not the last ones then. */
+	if (!err && end > k->d->size)
+		err = draft_resize(k->fs, k->to, k->d, k->c, end);
+	if (!err)
+		err = commit_early(k->fs, k->to, k->c);
+	return err ? err : share_extents(k, len);
+}
+
+static enum vs_err VS_MUST_USE copy_bytes(struct copying *k, uint64_t len, uint64_t *copied)
+{
+	uint8_t *buf = malloc(COPY_BYTES);
+	enum vs_err err = buf ? VS_OK : VS_ERR_NOMEM;
+
+	while (!err && *copied < len) {
+		uint64_t n = len - *copied < COPY_BYTES ? len - *copied : COPY_BYTES;
+
+		err = space_check(k->fs, n);
+		/* what was copied so far may have changed how it is stored */
+		if (!err && k->from == k->to)
+			err = load_source(k);
+		if (!err)
+			err = draft_read(k->fs, k->from, &k->o, k->from_off + *copied, buf, n);
+		err = merge_source_error(k->fs, err);
+		if (!err)
+			err = draft_write(k->fs, k->to, k->d, k->c, k->to_off + *copied, buf, n);
+		if (!err && k->d->buf.alloc_bytes >= 4 * COPY_BYTES)
+			err = commit_early(k->fs, k->to, k->c);
+		if (!err)
+			*copied += n;
+	}
+	free(buf);
+	return err;
+}
+
+/* Make both sides ready and clip the range to the source. */
+static enum vs_err VS_MUST_USE prepare(struct copying *k)
+{
+	enum vs_err err = merge_fix_appends(k->fs, k->from);
+
+	if (!err && inode_draft(k->from) && view_hides_draft(k->fs, k->reader))
+		err = VS_ERR_NOTSUP; /* the kernel reads and writes instead */
+	if (!err)
+		err = draft_rebase(k->fs, k->from);
+
+	if (!err)
+		err = load_source(k);
+	if (err)
+		return err;
+	if (k->from_off >= k->from_size)
+		k->len = 0;
+	else if (k->len > k->from_size - k->from_off)
+		k->len = k->from_size - k->from_off;
+	if (k->len > SHARE_MAX)
+		k->len = SHARE_MAX;
+	if (!k->len)
+		return VS_OK;
+	err = draft_open(k->fs, k->to, &k->d);
+	/* The source's dirty bytes become extents; the record is read again. */
+	if (!err && inode_draft(k->from) && inode_draft(k->from)->changed &&
+	    k->len >= OBJECT_BLOCK) {
+		err = commit_early(k->fs, k->from, k->c);
+		if (!err)
+			err = load_source(k);
+	}
+	return err;
+}
+
+/* The next part that goes one way: bytes up to a block, whole blocks, bytes behind them. */
+static enum vs_err VS_MUST_USE copy_part(struct copying *k, uint64_t *copied)
+{
+	uint64_t shared = share_len(k), head = OBJECT_BLOCK - k->from_off % OBJECT_BLOCK;
+	enum vs_err err;
+
+	if (shared) {
+		err = share(k, shared);
+		*copied = err ? 0 : shared;
+		return err;
+	}
+	if (!source_content(k) || k->from_off % OBJECT_BLOCK != k->to_off % OBJECT_BLOCK)
+		head = COPY_MAX;
+	return copy_bytes(k, k->len < head ? k->len : head, copied);
+}
+
+/* Leaves *arg as it is but for `copied`, so that it can be done again. */
+static enum vs_err copy(void *arg)
+{
+	struct copying *asked = arg, k = *asked;
+	enum vs_err err = prepare(&k);
+
+	for (k.copied = 0; !err && k.len && k.copied < COPY_MAX;) {
+		uint64_t n = 0;
+
+		err = copy_part(&k, &n);
+		k.from_off += n;
+		k.to_off += n;
+		k.len -= n;
+		k.copied += n;
+	}
+	asked->copied = k.copied;
+	return merge_copied(k.fs, k.from->id, k.o.content, k.copied, err);
+}
+
+enum vs_err vfs_copy(struct fs *fs, struct vfs_call *c, struct vfs_handle *from, uint64_t from_off,
+		     struct vfs_handle *to, uint64_t to_off, uint64_t len, uint64_t *copied)
+{
+	struct copying k = {.fs = fs, .c = c, .from = from->inode, .to = to->inode, .reader = from};
+	struct inode *a = from->inode, *b = to->inode;
+	enum vs_err err;
+
+	*copied = 0;
+	if (!len)
+		return VS_OK;
+	if (from_off > OBJECT_SIZE_MAX || to_off > OBJECT_SIZE_MAX)
+		return VS_ERR_INVAL;
+	if (len > OBJECT_SIZE_MAX - from_off)
+		len = OBJECT_SIZE_MAX - from_off;
+	if (len > OBJECT_SIZE_MAX - to_off)
+		return VS_ERR_FBIG;
+	if (a == b && from_off < to_off + len && to_off < from_off + len)
+		return VS_ERR_INVAL;
+	k.from_off = k.start = from_off;
+	k.to_off = to_off;
+	k.len = len;
+	inode_claim(&fs->table, a->id < b->id ? a : b);
+	if (a != b)
+		inode_claim(&fs->table, a->id < b->id ? b : a);
+	c->view = to->view_number;
+	err = attr_before_write(fs, b, c, OBJECT_PROTECTED);
+	if (!err)
+		err = to->lost ? VS_ERR_LOST : merge_at_once(fs, b, c, copy, &k);
+	if (!err && (to->flags & VFS_OPEN_SYNC) && !name_is_unlinked(b))
+		err = commit_all(fs, b, c);
+	if (!err) {
+		*copied = k.copied;
+		to->written = true;
+		to->closed = false;
+		version_note_read(fs, from, from_off, k.copied);
+	}
+	inode_unclaim(&fs->table, a);
+	if (a != b)
+		inode_unclaim(&fs->table, b);
+	return err;
+}

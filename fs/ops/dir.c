@@ -1,0 +1,394 @@
+/*
+ * dir: names: lookup, creation and hard links.
+ *
+ * Pending objects ('P' session object -> bucket, cookie, name) are those of
+ * create; everything else acts at once.
+ */
+#include "fs/coherence/merge.h"
+#include "fs/ops/ops.h"
+#include "fs/record/aside.h"
+#include "fs/record/atime.h"
+#include "fs/record/deferred.h"
+#include "fs/record/hold.h"
+
+static uint8_t type_of(uint32_t mode)
+{
+	return (uint8_t)((mode & S_IFMT) >> 12);
+}
+
+enum vs_err dir_check_name(struct bytes name)
+{
+	const char *p = name.p;
+
+	if (name.len > KEY_NAME_MAX)
+		return VS_ERR_NAMETOOLONG;
+	if (!name.len || memchr(p, '/', name.len) || memchr(p, 0, name.len))
+		return name.len ? VS_ERR_INVAL : VS_ERR_NOENT;
+	if (p[0] == '.' && (name.len == 1 || (name.len == 2 && p[1] == '.')))
+		return VS_ERR_EXIST;
+	return VS_OK;
+}
+
+enum vs_err dir_txn_change(struct fs *fs, struct txn *t, uint64_t dir, uint32_t change, int64_t now)
+{
+	struct object_raw raw;
+	struct object o;
+	struct key k;
+	enum vs_err err = record_get(fs, dir, &raw, &o);
+
+	if (err)
+		return err;
+	if (!S_ISDIR(o.mode))
+		return VS_ERR_NOTDIR;
+	if (o.flags & (change & DIR_REMOVE ? OBJECT_PROTECTED : OBJECT_IMMUTABLE))
+		return VS_ERR_PERM;
+	if ((o.flags & OBJECT_IN_RECOVERED) && (change & DIR_ADD))
+		return VS_ERR_PERM;
+	/* A change of entries only raises the mtime, so one that a user set ahead is taken back. */
+	if (o.mtime_ns > o.ctime_ns && o.mtime_ns > now) {
+		key_u64(&k, KEY_OBJECT, dir);
+		txn_add(t, &k, OBJECT_OFF_MTIME, now - o.mtime_ns);
+		txn_max(t, &k, OBJECT_OFF_MTIME, now);
+	}
+	return VS_OK;
+}
+
+/* --- looking */
+
+enum vs_err vfs_lookup(struct fs *fs, uint64_t dir, struct bytes name, struct vfs_attr *out)
+{
+	const char *p = name.p;
+	struct object_entry e;
+	struct object_raw raw;
+	struct object o;
+	enum vs_err err;
+
+	if (name.len == 1 && p[0] == '.')
+		return vfs_getattr(fs, dir, out);
+	if (name.len == 2 && p[0] == '.' && p[1] == '.') {
+		err = record_get(fs, dir, &raw, &o);
+		if (!err && !S_ISDIR(o.mode))
+			err = VS_ERR_NOTDIR;
+		return err ? err : vfs_getattr(fs, o.parent, out);
+	}
+	err = record_lookup(fs, dir, name, &e);
+	if (err == VS_ERR_NOENT && recovered_is_named(fs, dir, name)) {
+		err = vfs_getattr(fs, OBJECT_RECOVERED_ROOT, out);
+		out->volatile_name = true;
+		return err;
+	}
+	while (!err) {
+		uint64_t id = e.object;
+		enum vs_err attr_err = vfs_getattr(fs, id, out);
+
+		aside_note_dir(fs, id, dir);
+		out->volatile_name =
+			!record_get(fs, dir, &raw, &o) && (o.flags & OBJECT_IN_RECOVERED);
+		err = pending_reread(fs, dir, name, &e);
+		if (!err && e.object == id)
+			return attr_err;
+	}
+	return err;
+}
+
+enum vs_err vfs_lookup_cached(struct fs *fs, uint64_t dir, struct bytes name, bool listed,
+			      struct vfs_attr *out)
+{
+	uint64_t id;
+	struct grant grant = cache_grant_name(fs, dir, name, listed, &id);
+	enum vs_err err = vfs_lookup(fs, dir, name, out);
+
+	if (!err && out->id == id)
+		out->grant = grant;
+	if (!err)
+		cache_note_found(fs, out);
+	return err;
+}
+
+enum vs_err vfs_readlink(struct fs *fs, uint64_t id, char *buf)
+{
+	struct object_raw raw;
+	struct object o;
+	enum vs_err err = record_get(fs, id, &raw, &o);
+
+	if (err)
+		return err;
+	if (!S_ISLNK(o.mode) || o.tail.len > OBJECT_TARGET_MAX)
+		return VS_ERR_INVAL;
+	atime_note(fs, id, &o, NULL);
+	memcpy(buf, o.tail.p, o.tail.len);
+	buf[o.tail.len] = 0;
+	return VS_OK;
+}
+
+/* --- making */
+
+struct making {
+	uint64_t dir;
+	struct bytes name;
+	uint32_t mode;
+	uint64_t rdev;
+	struct bytes target; /* symlinks */
+	bool pending;
+	bool nameless;   /* O_TMPFILE */
+	uint64_t ids[3]; /* object, cookie, content */
+	struct inode *i; /* pending, nameless: claimed before its key can be seen (sweep.c) */
+};
+
+static struct object_entry entry_of(const struct making *m)
+{
+	return (struct object_entry){m->ids[0], m->ids[1], type_of(m->mode)};
+}
+
+static void pending_value(const struct making *m, uint8_t *v, size_t *len)
+{
+	put_le64(v, m->dir);
+	put_le64(v + 8, m->ids[1]);
+	memcpy(v + 16, m->name.p, m->name.len);
+	*len = 16 + m->name.len;
+}
+
+static enum vs_err VS_MUST_USE make_build(struct fs *fs, struct vfs_call *c, const struct making *m,
+					  struct txn *t, struct object *o)
+{
+	struct object_entry e = entry_of(m);
+	uint8_t v[16 + KEY_NAME_MAX];
+	int64_t now = fs_now(fs);
+	struct object_entry there;
+	struct object_raw raw;
+	struct object dir;
+	struct key k;
+	size_t len;
+	enum vs_err err = record_get(fs, m->dir, &raw, &dir);
+
+	if (err)
+		return err;
+	if (!S_ISDIR(dir.mode))
+		return VS_ERR_NOTDIR;
+	err = m->nameless ? VS_ERR_NOENT : record_lookup(fs, m->dir, m->name, &there);
+	if (err != VS_ERR_NOENT)
+		return err ? err : pending_refuse_existing(fs, there.object);
+	if (m->nameless)
+		err = dir.flags & OBJECT_IMMUTABLE ? VS_ERR_PERM : VS_OK;
+	else
+		err = dir_txn_change(fs, t, m->dir, DIR_ADD, now);
+	if (err)
+		return err;
+	if (S_ISDIR(m->mode) && dir.nlink >= OBJECT_LINK_MAX)
+		return VS_ERR_MLINK;
+	*o = (struct object){.mode = m->mode,
+			     .uid = c->uid,
+			     .gid = c->gid,
+			     .rdev = S_ISREG(m->mode) ? 0 : m->rdev};
+	o->nlink = S_ISDIR(m->mode) ? 2 : !m->nameless;
+	o->atime_ns = o->mtime_ns = o->ctime_ns = o->btime_ns = now;
+	o->content = S_ISREG(m->mode) ? m->ids[2] : 0;
+	o->session = m->pending ? fs->session : 0;
+	o->parent = S_ISDIR(m->mode) ? m->dir : 0;
+	o->flags = dir.flags & (OBJECT_NODUMP | OBJECT_NOATIME);
+	o->tail = m->target;
+	o->size = m->target.len;
+	if (dir.mode & S_ISGID) {
+		o->gid = dir.gid;
+		if (S_ISDIR(m->mode))
+			o->mode |= S_ISGID;
+	}
+	if (!S_ISLNK(m->mode)) {
+		err = xattr_inherit(fs, t, m->dir, &dir, m->ids[0], c->umask, o);
+		if (err)
+			return err;
+	}
+	object_txn_put(t, m->ids[0], o, NULL);
+	if (m->nameless) {
+		hold_txn_add(fs, t, KEY_UNLINKED, m->ids[0], m->ids[0], false);
+		return VS_OK;
+	}
+	object_txn_link(t, m->dir, m->name, &e, now);
+	if (S_ISDIR(m->mode))
+		record_txn_nlink(t, m->dir, 1);
+	if (m->pending) {
+		key_u64_u64(&k, KEY_PENDING, fs->session, m->ids[0]);
+		pending_value(m, v, &len);
+		txn_put(t, &k, bytes_of(v, len));
+	}
+	return VS_OK;
+}
+
+static enum vs_err VS_MUST_USE make(struct fs *fs, struct vfs_call *c, struct making *m,
+				    struct vfs_attr *out)
+{
+	struct object o;
+	struct update u;
+	uint64_t epoch = 0;
+	enum vs_err err = m->nameless ? VS_OK : dir_check_name(m->name);
+
+	if (!err && m->pending)
+		err = cache_prepare_create(fs, m->dir, &epoch);
+	if (err)
+		return err;
+	err = keyspace_new_ids(fs->keys, 3, &m->ids[0]);
+	if (!err && (m->pending || m->nameless))
+		err = inode_take(&fs->table, m->ids[0], &m->i);
+	if (err)
+		return err;
+	m->ids[1] = m->ids[0] + 1;
+	m->ids[2] = m->ids[0] + 2;
+	update_begin(&u, fs, c, NULL);
+	do {
+		struct object_entry e = entry_of(m);
+
+		err = make_build(fs, c, m, &u.txn, &o);
+		/* a crash takes such a file back anyhow: it reaches the log with its commit */
+		u.txn.lazy = (m->pending || m->nameless) && !u.txn.data.len;
+		if (!err && deferred_add(fs, epoch, m->dir, m->name, &e, &u.txn))
+			txn_reset(&u.txn);
+	} while (update_again(&u, &err));
+	if (!err)
+		record_attr(&o, m->ids[0], out);
+	else if (m->i)
+		inode_give(&fs->table, m->i);
+	return err;
+}
+
+enum vs_err vfs_make(struct fs *fs, struct vfs_call *c, uint64_t dir, struct bytes name,
+		     uint32_t mode, uint64_t rdev, struct vfs_attr *out)
+{
+	struct making m = {.dir = dir, .name = name, .mode = mode, .rdev = rdev};
+
+	return S_ISLNK(mode) || !(mode & S_IFMT) ? VS_ERR_INVAL : make(fs, c, &m, out);
+}
+
+enum vs_err vfs_symlink(struct fs *fs, struct vfs_call *c, uint64_t dir, struct bytes name,
+			struct bytes target, struct vfs_attr *out)
+{
+	struct making m = {.dir = dir, .name = name, .mode = S_IFLNK | 0777, .target = target};
+
+	if (!target.len || target.len > OBJECT_TARGET_MAX)
+		return target.len ? VS_ERR_NAMETOOLONG : VS_ERR_NOENT;
+	return make(fs, c, &m, out);
+}
+
+/* Open a file that was just made. */
+static enum vs_err VS_MUST_USE open_made(struct fs *fs, struct vfs_call *c, const struct making *m,
+					 uint32_t open_flags, struct vfs_handle **h)
+{
+	struct inode *i = m->i;
+	enum vs_err err = VS_OK;
+
+	if (m->pending && (open_flags & (VFS_OPEN_TRUNC | VFS_OPEN_APPEND)) == VFS_OPEN_TRUNC)
+		err = merge_created(fs, i, c);
+	if (!err)
+		err = handle_new(&fs->table, i, open_flags | VFS_OPEN_CREATED, h);
+	if (err) {
+		data_end(fs, i);
+		inode_give(&fs->table, i);
+		return err;
+	}
+	aside_note_dir(fs, i->id, m->dir);
+	i->saved_ms = fs_now_ms(fs);
+	if (m->nameless)
+		name_move(&fs->table, i, NAME_TEMPORARY);
+	else
+		name_move(&fs->table, i,
+			  open_flags & VFS_OPEN_APPEND ? NAME_APPENDING : NAME_PENDING);
+	atomic_store_explicit(&i->index, c->index, memory_order_relaxed);
+	if (name_is_pending(i)) /* a sync of everything finds it there though nothing was written */
+		inode_dirty(&fs->table, i);
+	inode_unclaim(&fs->table, i);
+	return VS_OK;
+}
+
+enum vs_err vfs_tmpfile(struct fs *fs, struct vfs_call *c, uint64_t dir, uint32_t mode,
+			uint32_t open_flags, struct vfs_handle **h, struct vfs_attr *out)
+{
+	struct making m = {.dir = dir, .mode = S_IFREG | (mode & 07777), .nameless = true};
+	enum vs_err err = make(fs, c, &m, out);
+
+	/* If it cannot be opened it goes when the session ends. */
+	return err ? err : open_made(fs, c, &m, open_flags, h);
+}
+
+enum vs_err vfs_create(struct fs *fs, struct vfs_call *c, uint64_t dir, struct bytes name,
+		       uint32_t mode, uint32_t open_flags, struct vfs_handle **h,
+		       struct vfs_attr *out)
+{
+	struct making m = {.dir = dir,
+			   .name = name,
+			   .mode = S_IFREG | (mode & 07777),
+			   .pending = true};
+	enum vs_err err = make(fs, c, &m, out);
+
+	if (err)
+		return err;
+	err = open_made(fs, c, &m, open_flags, h);
+	if (err) /* if this fails, too, it goes when the session ends */
+		(void)!pending_remove(fs, m.ids[0]);
+	return err;
+}
+
+/* --- linking */
+
+/* nameless: the object was made without a name; no other that has none gets one. */
+static enum vs_err VS_MUST_USE link_build(struct fs *fs, struct txn *t, uint64_t dir,
+					  struct bytes name, struct object_entry *e, bool nameless)
+{
+	int64_t now = fs_now(fs);
+	struct object_entry there;
+	struct object_raw raw;
+	struct object o;
+	enum vs_err err = dir_txn_change(fs, t, dir, DIR_ADD, now);
+
+	if (err)
+		return err;
+	err = record_lookup(fs, dir, name, &there);
+	if (err != VS_ERR_NOENT)
+		return err ? err : pending_refuse_existing(fs, there.object);
+	err = record_get(fs, e->object, &raw, &o);
+	if (err)
+		return err;
+	if (S_ISDIR(o.mode) || (o.flags & OBJECT_PROTECTED))
+		return VS_ERR_PERM;
+	if (!o.nlink && !nameless)
+		return VS_ERR_NOENT;
+	if (!o.nlink)
+		hold_txn_remove(fs, t, KEY_UNLINKED, e->object);
+	if (o.nlink >= OBJECT_LINK_MAX)
+		return VS_ERR_MLINK;
+	e->type = type_of(o.mode);
+	record_txn_settle(t, e->object, &o); /* its create may have got no answer */
+	o.nlink++;
+	o.ctime_ns = now;
+	object_txn_link(t, dir, name, e, now);
+	record_txn_put(t, e->object, &o, &raw);
+	return VS_OK;
+}
+
+enum vs_err vfs_link(struct fs *fs, struct vfs_call *c, uint64_t id, uint64_t dir,
+		     struct bytes name, struct vfs_attr *out)
+{
+	struct object_entry e = {.object = id};
+	struct inode *i;
+	struct update u;
+	enum vs_err err = dir_check_name(name);
+
+	if (!err)
+		err = keyspace_new_ids(fs->keys, 1, &e.cookie);
+	if (!err)
+		err = inode_take(&fs->table, id, &i);
+	if (err)
+		return err;
+	if (handles_are_incomplete(i))
+		err = VS_ERR_LOST;
+	else if (name_is_pending(i) || i->name == NAME_TEMPORARY)
+		err = commit_all(fs, i, c);
+	if (!err) {
+		update_begin(&u, fs, c, i);
+		do
+			err = link_build(fs, &u.txn, dir, name, &e, i->name == NAME_TEMPORARY);
+		while (update_again(&u, &err));
+	}
+	if (!err && i->name == NAME_TEMPORARY)
+		name_move(&fs->table, i, NAME_LINKED);
+	inode_give(&fs->table, i);
+	return err ? err : vfs_getattr(fs, id, out);
+}

@@ -1,0 +1,444 @@
+/*
+ * file: open files: read, write, commit on close and fsync,
+ * allocation and holes.  What a draft is: data.h.
+ */
+#include "fs/coherence/mapping.h"
+#include "fs/coherence/merge.h"
+#include "fs/coherence/notify.h"
+#include "fs/coherence/version.h"
+#include "fs/coherence/view.h"
+#include "fs/draft/reserve.h"
+#include "fs/ops/ops.h"
+#include "fs/ops/writeback.h"
+#include "fs/record/atime.h"
+#include "fs/record/hold.h"
+#include "fs/record/space.h"
+
+enum { READ_ROUNDS_MAX = 1000 };
+
+/* --- reading */
+
+static size_t clip(uint64_t size, uint64_t off, size_t len)
+{
+	if (off >= size)
+		return 0;
+	return size - off < len ? (size_t)(size - off) : len;
+}
+
+/*
+ * Read what is committed, with no claim.  The content may be dropped under the
+ * read, and then shows holes: what was read counts only if the record still
+ * names the content (V7).
+ */
+static enum vs_err VS_MUST_USE read_clean(struct fs *fs, struct vfs_handle *h, uint64_t off,
+					  void *buf, size_t len, size_t *got)
+{
+	struct object_raw raw;
+	struct object o, after;
+	enum vs_err err = version_get(fs, h, off, &raw, &o);
+
+	for (uint32_t round = 0; round < READ_ROUNDS_MAX && !err; round++) {
+		enum vs_err read_err;
+
+		*got = clip(o.size, off, len);
+		if (!*got)
+			return VS_OK;
+		read_err = draft_read(fs, NULL, &o, off, buf, *got);
+		if (!(h->flags & VFS_OPEN_NOATIME))
+			atime_note(fs, h->inode->id, &o, h->inode);
+		if (o.flags & OBJECT_INLINE)
+			return read_err;
+		err = version_get(fs, h, off, &raw, &after);
+		if (err || (after.content == o.content && after.size >= o.size &&
+			    (read_err != VS_ERR_STALE || after.change == o.change)))
+			return err ? err : read_err;
+		o = after;
+	}
+	return err ? err : VS_ERR_INTERNAL;
+}
+
+/* Read the draft of the claimed inode; again when another node changed what lies under it. */
+static enum vs_err VS_MUST_USE read_dirty(struct fs *fs, struct inode *i, uint64_t off, void *buf,
+					  size_t len, size_t *got)
+{
+	const struct draft *d = inode_draft(i);
+	struct object_raw raw;
+	struct object o;
+	enum vs_err err, read_err;
+
+	do {
+		err = draft_rebase(fs, i);
+		if (!err)
+			err = record_get(fs, i->id, &raw, &o);
+		if (err)
+			return err;
+		*got = clip(d->size, off, len);
+		read_err = *got ? draft_read(fs, i, &o, off, buf, *got) : VS_OK;
+		err = merge_check(fs, i);
+	} while (err == VS_ERR_CHANGED);
+	return err ? err : read_err;
+}
+
+enum vs_err vfs_read(struct fs *fs, struct vfs_handle *h, uint64_t off, void *buf, size_t len,
+		     size_t *got)
+{
+	struct inode *i = h->inode;
+	bool dirty = inode_draft(i);
+	enum vs_err err = VS_OK;
+
+	*got = 0;
+	if (off > OBJECT_SIZE_MAX || len > OBJECT_SIZE_MAX - off)
+		return VS_ERR_INVAL;
+	if (dirty) {
+		inode_claim(&fs->table, i);
+		merge_await_append(fs, i);
+		err = merge_fix_appends(fs, i);
+		dirty = err ||
+			(inode_draft(i) && inode_draft(i)->changed && !view_hides_draft(fs, h));
+		if (dirty && !err)
+			err = read_dirty(fs, i, off, buf, len, got);
+		inode_unclaim(&fs->table, i);
+	}
+	if (!dirty)
+		err = read_clean(fs, h, off, buf, len, got);
+	/* what it wrote is missing */
+	if (h->lost && (h->flags & VFS_OPEN_WRITE))
+		err = VS_ERR_LOST;
+	if (err)
+		*got = 0;
+	else
+		version_note_read(fs, h, off, *got);
+	return err;
+}
+
+/* --- writing */
+
+/* Put the bytes where they belong: whole windows into the store at once, the rest into memory. */
+static enum vs_err VS_MUST_USE place_bytes(struct fs *fs, struct inode *i, struct draft *d,
+					   struct vfs_call *c, uint64_t off, const uint8_t *buf,
+					   size_t len)
+{
+	uint32_t window = fs->chunk_bytes;
+	enum vs_err err = VS_OK;
+
+	/* not by windows: another node's append would come between the parts of this one */
+	if (d->appends && draft_merges(d)) {
+		uint64_t most = window < STEP_BYTES / 4 ? window : STEP_BYTES / 4;
+
+		err = draft_write(fs, i, d, c, off, buf, len);
+		return err || d->size - d->written.v->start < most ? err : commit_early(fs, i, c);
+	}
+	while (len && !err) {
+		uint64_t room = window - off % window;
+		size_t n = len < room ? len : (size_t)room;
+
+		/* A gap before off is dealt with by draft_write: it knows how to grow. */
+		if (n == window && off <= d->size && d->size % WBUF_BLOCK == 0) {
+			err = commit_window(fs, i, d, c, off, buf);
+		} else {
+			const struct wbuf_piece *full;
+
+			err = draft_write(fs, i, d, c, off, buf, n);
+			full = err ? NULL : wbuf_full(&d->buf, off);
+			if (full && off + n == full->off + window)
+				err = commit_window(fs, i, d, c, full->off, NULL);
+		}
+		off += n;
+		buf += n;
+		len -= n;
+	}
+	return err;
+}
+
+/* Store early when too much is dirty. */
+static enum vs_err VS_MUST_USE limit_dirty(struct fs *fs, struct inode *i, struct draft *d,
+					   struct vfs_call *c)
+{
+	if (d->buf.count > WBUF_PIECES_MAX / 2 || d->written.count > WBUF_PIECES_MAX / 2)
+		return commit_early(fs, i, c);
+	if (atomic_load(&fs->dirty_bytes) <= fs->config.dirty_bytes)
+		return VS_OK;
+	return d->buf.alloc_bytes >= fs->chunk_bytes / 4 ? commit_early(fs, i, c) : VS_OK;
+}
+
+static enum vs_err VS_MUST_USE write_claimed(struct fs *fs, struct vfs_call *c,
+					     const struct vfs_handle *h, uint64_t *at,
+					     struct bytes data, uint32_t flags, bool full)
+{
+	struct inode *i = h->inode;
+	uint64_t off = *at;
+	size_t len = data.len;
+	struct draft *d = NULL;
+	bool appends = flags & VFS_OPEN_APPEND;
+	enum vs_err err = h->lost ? VS_ERR_LOST : draft_open(fs, i, &d);
+
+	if (!err)
+		err = attr_before_write(fs, i, c,
+					appends || off == d->size ? OBJECT_IMMUTABLE
+								  : OBJECT_PROTECTED);
+	if (!err && d->written.count && d->appends != appends)
+		err = commit_early(fs, i, c);
+	if (err)
+		return err;
+	d->appends = appends;
+	if (appends)
+		*at = off = d->size;
+	if (len > OBJECT_SIZE_MAX - off)
+		return VS_ERR_FBIG;
+	if (full && !reserve_covers(fs, i, d, off, len))
+		return VS_ERR_NOSPC;
+	/* It is stored with its rest, or by the FSYNC that follows a synchronous write. */
+	if (flags & VFS_WRITE_PART)
+		return draft_write(fs, i, d, c, off, data.p, len);
+	err = place_bytes(fs, i, d, c, off, data.p, len);
+	if (!err)
+		err = limit_dirty(fs, i, d, c);
+	if (!err && (flags & VFS_OPEN_SYNC) && !name_is_unlinked(i))
+		err = commit_all(fs, i, c);
+	return err;
+}
+
+/* Store the bytes of mapped pages that undo no other write. */
+static enum vs_err VS_MUST_USE write_back(struct fs *fs, struct vfs_call *c, struct vfs_handle *h,
+					  uint64_t off, struct bytes data, bool full)
+{
+	const struct pages *pages = NULL;
+	uint64_t at = off, end = off + data.len;
+	enum vs_err err = mapping_write_back(fs, h, off, data, &pages);
+
+	while (!err && at < end) {
+		struct span part = pages_next_part(pages, at, end);
+		struct bytes bytes = bytes_of((const uint8_t *)data.p + (part.start - off),
+					      (size_t)(part.end - part.start));
+
+		if (bytes.len)
+			err = write_claimed(fs, c, h, &part.start, bytes, 0, full);
+		at = part.end;
+	}
+	return err;
+}
+
+enum vs_err vfs_write(struct fs *fs, struct vfs_call *c, struct vfs_handle *h, uint64_t off,
+		      const void *buf, size_t len, bool place)
+{
+	return vfs_write_with(fs, c, h, off, bytes_of(buf, len),
+			      h->flags & ~(uint32_t)(place ? VFS_OPEN_APPEND : 0));
+}
+
+enum vs_err vfs_write_with(struct fs *fs, struct vfs_call *c, struct vfs_handle *h, uint64_t off,
+			   struct bytes data, uint32_t flags)
+{
+	size_t len = data.len;
+	struct inode *i = h->inode;
+	uint64_t at = off;
+	enum vs_err err;
+
+	if (!len)
+		return VS_OK;
+	if (off > OBJECT_SIZE_MAX || len > OBJECT_SIZE_MAX - off)
+		return VS_ERR_FBIG;
+	err = space_check(fs, len);
+	if (err && err != VS_ERR_NOSPC)
+		return err;
+	inode_claim(&fs->table, i);
+	view_unbind(h);
+	h->written = true;
+	h->closed = false;
+	if (flags & VFS_WRITE_BACK) {
+		err = write_back(fs, c, h, off, data, err == VS_ERR_NOSPC);
+	} else {
+		err = write_claimed(fs, c, h, &at, data, flags, err == VS_ERR_NOSPC);
+		merge_note_append(fs, i, c, !err && (flags & VFS_WRITE_PART));
+		if (!err)
+			mapping_written(fs, c, h, off, at, data, flags & VFS_WRITE_CACHED);
+	}
+	err = merge_written(fs, i, err);
+	inode_unclaim(&fs->table, i);
+	if (err && (flags & VFS_WRITE_CACHED))
+		notify_inode(fs, i->id); /* the kernel keeps refused bytes in its pages */
+	if (!err && atomic_load(&fs->dirty_bytes) > fs->config.dirty_bytes)
+		writeback_relieve(fs);
+	return err;
+}
+
+/* --- commit points */
+
+/* The error this handle has not been told yet (F93). */
+static enum vs_err VS_MUST_USE unseen_error(struct vfs_handle *h)
+{
+	uint32_t count = atomic_load(&h->inode->err_count);
+
+	if (atomic_exchange(&h->err_seen, count) == count)
+		return VS_OK;
+	return (enum vs_err)atomic_load(&h->inode->err);
+}
+
+static enum vs_err VS_MUST_USE commit_handle(struct fs *fs, struct vfs_call *c,
+					     struct vfs_handle *h)
+{
+	struct inode *i = h->inode;
+	enum vs_err err = VS_OK, old;
+
+	inode_claim(&fs->table, i);
+	merge_await_append(fs, i);
+	if (h->lost)
+		err = VS_ERR_LOST;
+	else if (!name_is_unlinked(i))
+		err = commit_all(fs, i, c);
+	if (err && !h->lost)
+		record_note_error(fs, i, err);
+	inode_unclaim(&fs->table, i);
+	old = unseen_error(h);
+	return err ? err : old;
+}
+
+enum vs_err vfs_flush(struct fs *fs, struct vfs_call *c, struct vfs_handle *h)
+{
+	enum vs_err err;
+
+	if (!(h->flags & (VFS_OPEN_WRITE | VFS_OPEN_TRUNC | VFS_OPEN_CREATED)))
+		return VS_OK;
+	err = commit_handle(fs, c, h);
+	h->closed = h->written && !err;
+	c->index = atomic_load_explicit(&h->inode->index, memory_order_relaxed);
+	return err;
+}
+
+enum vs_err vfs_fsync(struct fs *fs, struct vfs_call *c, struct vfs_handle *h)
+{
+	enum vs_err err = commit_handle(fs, c, h);
+
+	/* What was done to the object before it was opened counts as well. */
+	c->index = atomic_load_explicit(&h->inode->index, memory_order_relaxed);
+	if (!c->index)
+		c->index = replica_last_index(fs->replica);
+	return err;
+}
+
+enum vs_err vfs_unlock(struct fs *fs, struct vfs_call *c, struct vfs_handle *h,
+		       struct object_lock *lock)
+{
+	enum vs_err err = vfs_flush(fs, c, h);
+	enum vs_err unlock_err = lock_drop(fs, c, h->inode->id, lock);
+
+	return err ? err : unlock_err;
+}
+
+/* --- space and holes */
+
+/* Bytes [off, end) read as zeros from now on; whole blocks of it become holes. */
+static enum vs_err VS_MUST_USE zero_range(struct fs *fs, struct inode *i, struct draft *d,
+					  struct vfs_call *c, uint64_t off, uint64_t end)
+{
+	static const uint8_t zeros[WBUF_BLOCK];
+	uint64_t start, stop;
+	enum vs_err err = VS_OK;
+
+	if (end > d->size)
+		end = d->size;
+	if (off >= end)
+		return VS_OK;
+	start = block_up(off);
+	stop = end == d->size ? UINT64_MAX : block_of(end);
+	if (start > end || start > stop) /* within one block */
+		return draft_write(fs, i, d, c, off, zeros, (size_t)(end - off));
+	if (off < start)
+		err = draft_write(fs, i, d, c, off, zeros, (size_t)(start - off));
+	if (!err && stop < end)
+		err = draft_write(fs, i, d, c, stop, zeros, (size_t)(end - stop));
+	if (!err && start < stop && start < end)
+		err = draft_hole(fs, i, d, c, start, stop);
+	return err;
+}
+
+struct allocation {
+	struct fs *fs;
+	struct vfs_call *c;
+	struct inode *i;
+	uint32_t mode;
+	uint64_t off, end;
+};
+
+static enum vs_err allocate(void *arg)
+{
+	const struct allocation *a = arg;
+	struct draft *d;
+	enum vs_err err = draft_open(a->fs, a->i, &d);
+
+	if (!err)
+		err = reserve_change(a->fs, a->i, a->c, a->off, a->end,
+				     !(a->mode & VFS_FALLOC_PUNCH_HOLE));
+	if (!err && (a->mode & (VFS_FALLOC_PUNCH_HOLE | VFS_FALLOC_ZERO_RANGE)))
+		err = zero_range(a->fs, a->i, d, a->c, a->off, a->end);
+	if (!err && !(a->mode & VFS_FALLOC_KEEP_SIZE) && a->end > d->size)
+		err = draft_resize(a->fs, a->i, d, a->c, a->end);
+	if (!err)
+		data_touch(a->fs, d);
+	return err;
+}
+
+enum vs_err vfs_fallocate(struct fs *fs, struct vfs_call *c, struct vfs_handle *h, uint32_t mode,
+			  uint64_t off, uint64_t len)
+{
+	struct inode *i = h->inode;
+	bool keep = mode & VFS_FALLOC_KEEP_SIZE, punch = mode & VFS_FALLOC_PUNCH_HOLE;
+	struct allocation a = {fs, c, i, mode, off, off + len};
+	enum vs_err err;
+
+	if (mode &
+	    ~(uint32_t)(VFS_FALLOC_KEEP_SIZE | VFS_FALLOC_PUNCH_HOLE | VFS_FALLOC_ZERO_RANGE))
+		return VS_ERR_NOTSUP;
+	if (punch && !keep)
+		return VS_ERR_NOTSUP;
+	if (!len || off > OBJECT_SIZE_MAX)
+		return VS_ERR_INVAL;
+	if (len > OBJECT_SIZE_MAX - off)
+		return VS_ERR_FBIG;
+	inode_claim(&fs->table, i);
+	err = attr_before_write(fs, i, c,
+				mode & ~(uint32_t)VFS_FALLOC_KEEP_SIZE ? OBJECT_PROTECTED
+								       : OBJECT_IMMUTABLE);
+	if (!err)
+		err = h->lost ? VS_ERR_LOST : merge_at_once(fs, i, c, allocate, &a);
+	if (!err && (h->flags & VFS_OPEN_SYNC) && !name_is_unlinked(i))
+		err = commit_all(fs, i, c);
+	if (!err && (mode & (VFS_FALLOC_PUNCH_HOLE | VFS_FALLOC_ZERO_RANGE)))
+		mapping_zeroed(fs, h, off, len);
+	inode_unclaim(&fs->table, i);
+	return err;
+}
+
+enum vs_err vfs_seek(struct fs *fs, struct vfs_handle *h, uint64_t off, bool hole, uint64_t *out)
+{
+	struct inode *i = h->inode;
+	struct object_raw raw;
+	struct object o;
+	struct draft *d;
+	uint64_t size, content = 0;
+	enum vs_err err;
+
+	inode_claim(&fs->table, i);
+	d = view_hides_draft(fs, h) ? NULL : inode_draft(i);
+	(void)view_content(h, &content);
+	err = d && d->changed ? commit_early(fs, i, NULL) : VS_OK;
+	if (!err)
+		err = draft_rebase(fs, i);
+	if (!err)
+		err = d ? record_get(fs, i->id, &raw, &o)
+			: hold_get_version(fs, i->id, content, &raw, &o);
+	if (!err) {
+		size = d ? d->size : o.size;
+		if (off >= size) {
+			err = VS_ERR_NXIO;
+		} else if ((o.flags & OBJECT_INLINE) && !draft_is_separate(d)) {
+			*out = hole ? size : off;
+		} else if (draft_is_separate(d) && !d->content) {
+			*out = off;
+			err = hole ? VS_OK : VS_ERR_NXIO;
+		} else {
+			err = object_seek(fs->keys, draft_content(d, &o), size, off, hole, out);
+		}
+	}
+	inode_unclaim(&fs->table, i);
+	return err;
+}

@@ -1,0 +1,163 @@
+/* open: opening and releasing files. */
+#include "fs/coherence/lock_cache.h"
+#include "fs/coherence/mapping.h"
+#include "fs/coherence/merge.h"
+#include "fs/coherence/orphan.h"
+#include "fs/coherence/view.h"
+#include "fs/draft/reserve.h"
+#include "fs/ops/ops.h"
+#include "fs/ops/writeback.h"
+#include "fs/record/aside.h"
+
+/* The record may show what another node did, or what a proposal without an answer did. */
+static enum vs_err VS_MUST_USE follow_record(struct fs *fs, struct inode *i, const struct object *o,
+					     bool writes)
+{
+	if (!o->nlink)
+		return orphan_hold(fs, i, i->id);
+	if (i->name == NAME_TEMPORARY)
+		name_move(&fs->table, i, NAME_LINKED);
+	if (!o->session || !writes)
+		return VS_OK;
+	/* What this node writes must not vanish with the session of the file's creator. */
+	if (o->session != fs->session)
+		return pending_reveal(fs, i->id, true);
+	if (i->name == NAME_LINKED)
+		name_move(&fs->table, i, NAME_PENDING);
+	return VS_OK;
+}
+
+enum vs_err vfs_open(struct fs *fs, struct vfs_call *c, uint64_t id, uint32_t open_flags,
+		     struct vfs_handle **h)
+{
+	struct object_raw raw;
+	struct object o;
+	struct inode *i;
+	enum vs_err err = inode_take(&fs->table, id, &i);
+
+	if (err)
+		return err;
+	err = record_get(fs, id, &raw, &o);
+	if (err == VS_ERR_NOENT)
+		err = VS_ERR_STALE;
+	if (!err && !S_ISREG(o.mode))
+		err = S_ISDIR(o.mode) ? VS_ERR_ISDIR : VS_ERR_NXIO;
+	if (!err && (open_flags & VFS_OPEN_WRITE) &&
+	    (o.flags & (open_flags & VFS_OPEN_APPEND ? OBJECT_IMMUTABLE : OBJECT_PROTECTED)))
+		err = VS_ERR_PERM;
+	if (!err && (open_flags & VFS_OPEN_WRITE))
+		err = usage_check_write(fs, id, 1u << USAGE_EXECUTE);
+	if (!err)
+		err = follow_record(fs, i, &o, open_flags & VFS_OPEN_WRITE);
+	if (!err)
+		err = handle_new(&fs->table, i, open_flags, h);
+	if (!err && (open_flags & VFS_OPEN_TRUNC)) {
+		err = attr_before_write(fs, i, c, OBJECT_PROTECTED);
+		if (!err && (o.flags & OBJECT_RESERVED))
+			err = reserve_change(fs, i, c, 0, UINT64_MAX, false);
+		if (!err)
+			err = merge_replace(fs, i, c);
+		if (err)
+			handle_free(&fs->table, *h);
+		else if (!i->truncator)
+			i->truncator = *h;
+	}
+	if (err && !i->opens)
+		name_settle(&fs->table, i); /* only follow_record can have made it pending */
+	if (err)
+		inode_give(&fs->table, i);
+	else
+		inode_unclaim(&fs->table, i);
+	return err;
+}
+
+/* The kernel checks no permissions after a create.  True only where its check is sure to pass. */
+static bool surely_permitted(const struct vfs_call *c, const struct object *dir,
+			     const struct object *o, uint32_t access)
+{
+	if (c->uid == o->uid)
+		return (o->mode >> 6 & access) == access;
+	if ((dir->mode & S_ISVTX) || (o->flags & OBJECT_HAS_ACL))
+		return false;
+	if (attr_in_group(c, o->gid))
+		return (o->mode >> 3 & access) == access;
+	return (o->mode >> 3 & o->mode & access) == access;
+}
+
+enum vs_err vfs_open_existing(struct fs *fs, struct vfs_call *c, uint64_t dir, struct bytes name,
+			      uint32_t open_flags, bool reads, struct vfs_handle **h,
+			      struct vfs_attr *out)
+{
+	uint32_t access = (reads ? S_IROTH : 0) |
+			  (open_flags & (VFS_OPEN_WRITE | VFS_OPEN_TRUNC) ? S_IWOTH : 0);
+	struct object_raw raw;
+	struct object parent, o;
+	enum vs_err err = vfs_reveal(fs, dir, name);
+
+	if (!err)
+		err = vfs_fresh(fs);
+	if (!err)
+		err = vfs_lookup(fs, dir, name, out);
+	if (!err)
+		err = record_get(fs, dir, &raw, &parent);
+	if (!err)
+		err = record_get(fs, out->id, &raw, &o);
+	if (err)
+		return err;
+	if (!S_ISREG(o.mode) || !surely_permitted(c, &parent, &o, access))
+		return VS_ERR_STALE;
+	if (open_flags & VFS_OPEN_TRUNC)
+		out->size = 0;
+	out->volatile_ = true;
+	return vfs_open(fs, c, out->id, open_flags, h);
+}
+
+/* The last handle of the claimed inode is gone. */
+static void release_last(struct fs *fs, struct inode *i)
+{
+	const struct draft *d;
+
+	lock_cache_free(fs, i);
+	d = inode_draft(i);
+	if (name_is_unlinked(i)) {
+		if (i->name != NAME_KEPT)
+			dir_delete(fs, i);
+	} else if (name_is_pending(i) || d) {
+		/* When the mount ends, a new version that was not closed is incomplete (P2). */
+		if ((fs->ending && (name_is_pending(i) || draft_replaces(d))) ||
+		    commit_all(fs, i, NULL))
+			merge_abandon(fs, i);
+	}
+}
+
+void vfs_release(struct fs *fs, struct vfs_handle *h)
+{
+	struct inode *i = h->inode;
+
+	inode_claim(&fs->table, i);
+	lock_release(fs, h);
+	/* The previous version stays if the mount ends before the writer has finished. */
+	if (h->previous && (!fs->ending || h->closed))
+		(void)aside_drop_previous(fs, h->previous);
+	view_close(i, h);
+	mapping_end(fs, i, h);
+	handle_free(&fs->table, h);
+	if (!i->opens)
+		release_last(fs, i);
+	inode_give(&fs->table, i);
+	writeback_limit_atimes(fs);
+}
+
+void vfs_forget(struct fs *fs, uint64_t id)
+{
+	struct inode *i = fs->table.kept ? inode_find(&fs->table, id) : NULL;
+
+	if (!i)
+		return;
+	inode_claim(&fs->table, i);
+	if (i->name == NAME_KEPT && i->opens)
+		name_move(&fs->table, i, NAME_UNLINKED);
+	else if (i->name == NAME_KEPT)
+		dir_delete(fs, i);
+	inode_give(&fs->table, i);
+}

@@ -1,0 +1,62 @@
+/*
+ * ops: what the operations share with each other, and with restores of snapshots.
+ *
+ * Thread rule: thread-safe; functions that take an inode need its claim.
+ */
+#ifndef VS_FS_OPS_H
+#define VS_FS_OPS_H
+
+#include "fs/coherence/cache.h"
+#include "fs/coherence/notify.h"
+#include "fs/coherence/pending.h"
+#include "fs/draft/draft.h"
+#include "fs/ops/vfs.h"
+
+/* --- names (dir.c, remove.c) --- */
+
+/* Whether an entry may have this name. */
+enum vs_err VS_MUST_USE dir_check_name(struct bytes name);
+enum dir_change { DIR_ADD = 1, DIR_REMOVE = 2 };
+/* Begin a change (enum dir_change) of the entries of dir in t.  VS_ERR_NOTDIR, _PERM. */
+enum vs_err VS_MUST_USE dir_txn_change(struct fs *fs, struct txn *t, uint64_t dir, uint32_t change,
+				       int64_t now);
+/*
+ * Adds the loss of one name of o; the record goes when it was the last, nobody
+ * has it open and it need not be kept until the kernel forgets it.
+ */
+enum vs_err VS_MUST_USE dir_txn_drop_name(struct fs *fs, struct txn *t, struct inode *i,
+					  const struct object_raw *raw, struct object *o,
+					  int64_t now, bool keep);
+/*
+ * Directory o was removed; i is claimed.  Somebody may have it open or work in it:
+ * its attributes stay until the kernel forgets it.
+ */
+void dir_removed(struct fs *fs, struct inode *i, const struct object *o);
+/* After the transaction of dir_txn_drop_name succeeded. */
+void dir_name_dropped(struct fs *fs, struct inode *i, const struct object *o, bool keep);
+/* Nothing uses the nameless object any more: release it, and return to NAME_LINKED. */
+void dir_delete(struct fs *fs, struct inode *i);
+
+/* --- attributes (attr.c, xattr.c) --- */
+
+/* Whether the caller belongs to the group. */
+bool attr_in_group(const struct vfs_call *c, uint32_t gid);
+/*
+ * Call before the content of the claimed inode changes.  Removes security.capability, and
+ * the set-id bits that the caller may not keep.  VS_ERR_PERM: the object has one of the
+ * flags in `forbidden`.
+ */
+enum vs_err VS_MUST_USE attr_before_write(struct fs *fs, struct inode *i, struct vfs_call *c,
+					  uint32_t forbidden);
+/* ACL of a new object in a directory: sets o's mode and flags, adds xattrs to t. */
+enum vs_err VS_MUST_USE xattr_inherit(struct fs *fs, struct txn *t, uint64_t dir,
+				      const struct object *dir_o, uint64_t id, uint32_t umask,
+				      struct object *o);
+/* chmod: the access ACL follows o->mode. */
+enum vs_err VS_MUST_USE xattr_chmod(struct fs *fs, struct txn *t, uint64_t id,
+				    const struct object *o);
+/* Whether the object has security.capability. */
+bool xattr_has_caps(struct fs *fs, uint64_t id, const struct object *o);
+enum vs_err VS_MUST_USE xattr_txn_drop_caps(struct fs *fs, struct txn *t, uint64_t id);
+
+#endif

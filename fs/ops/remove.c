@@ -1,0 +1,167 @@
+/* remove: unlink and rmdir, and what becomes of an object that loses a name. */
+#include "fs/ops/ops.h"
+#include "fs/record/aside.h"
+#include "fs/record/atime.h"
+#include "fs/record/hold.h"
+#include "fs/record/space.h"
+
+#include <stdlib.h>
+
+enum vs_err dir_txn_drop_name(struct fs *fs, struct txn *t, struct inode *i,
+			      const struct object_raw *raw, struct object *o, int64_t now,
+			      bool keep)
+{
+	if (o->flags & OBJECT_PROTECTED)
+		return VS_ERR_PERM;
+	t->use_reserve = true;
+	record_txn_settle(t, i->id, o);
+	o->nlink -= o->nlink ? 1 : 0;
+	/* A hold would end at once. */
+	if (!o->nlink && !i->opens && !keep && !fs->grace_ms)
+		return object_txn_delete(fs->keys, t, i->id, raw, o);
+	o->ctime_ns = now;
+	record_txn_put(t, i->id, o, raw);
+	if (!o->nlink)
+		hold_txn_add(fs, t, KEY_UNLINKED, i->id, i->id, true);
+	return VS_OK;
+}
+
+/* Drop what is in memory of an object that nobody uses. */
+static void discard(struct fs *fs, struct inode *i, uint64_t stored_bytes)
+{
+	const struct draft *d = inode_draft(i);
+
+	stored_bytes += d ? d->alloc_bytes : 0;
+	atime_drop(fs, i);
+	data_end(fs, i);
+	space_freed(fs, stored_bytes);
+}
+
+void dir_name_dropped(struct fs *fs, struct inode *i, const struct object *o, bool keep)
+{
+	/* Only a damaged link count lets a file lose its last name twice. */
+	if (o->nlink || i->name == NAME_UNLINKED || i->name == NAME_KEPT)
+		name_settle(&fs->table, i);
+	else if (keep || i->opens)
+		name_move(&fs->table, i, keep ? NAME_KEPT : NAME_UNLINKED);
+	else
+		discard(fs, i, o->alloc_bytes);
+}
+
+void dir_removed(struct fs *fs, struct inode *i, const struct object *o)
+{
+	discard(fs, i, 0);
+	i->ghost = malloc(sizeof *i->ghost);
+	if (!i->ghost)
+		return;
+	*i->ghost = *o;
+	i->ghost->nlink = i->ghost->entries = 0;
+	i->ghost->ctime_ns = fs_now(fs);
+	i->ghost->tail = bytes_of(NULL, 0);
+	name_move(&fs->table, i, NAME_KEPT);
+}
+
+/* After a failure here, the sweep or the end of the session deletes it. */
+void dir_delete(struct fs *fs, struct inode *i)
+{
+	struct object_raw raw;
+	struct object o = {0};
+
+	(void)!aside_end(fs, i, false);
+	if (!i->ghost && !record_get(fs, i->id, &raw, &o))
+		(void)hold_release(fs, KEY_UNLINKED, i->id);
+	name_move(&fs->table, i, NAME_LINKED);
+	discard(fs, i, o.alloc_bytes);
+}
+
+struct removal {
+	struct update u; /* its inode is that of the object, and claimed */
+	uint64_t dir;
+	struct bytes name;
+	struct object_entry e;
+	struct object_raw raw;
+	struct object o;
+};
+
+/* Look the name up, and claim and read its object. */
+static enum vs_err VS_MUST_USE load(struct fs *fs, struct removal *r, bool is_dir)
+{
+	enum vs_err err;
+
+	if (r->u.inode)
+		inode_give(&fs->table, r->u.inode);
+	r->u.inode = NULL;
+	err = record_lookup(fs, r->dir, r->name, &r->e);
+	if (!err)
+		err = inode_take(&fs->table, r->e.object, &r->u.inode);
+	if (err)
+		return err;
+	err = is_dir ? cache_fresh_child(fs, r->e.object) : VS_OK;
+	if (!err)
+		err = record_get(fs, r->e.object, &r->raw, &r->o);
+	/* It went between the lookup and the claim, or is hidden. */
+	if (err)
+		return err == VS_ERR_NOENT && !pending_is_foreign(fs, r->e.object) ? VS_ERR_COND
+										   : err;
+	if (S_ISDIR(r->o.mode) == is_dir)
+		return VS_OK;
+	return is_dir ? VS_ERR_NOTDIR : VS_ERR_ISDIR;
+}
+
+static enum vs_err VS_MUST_USE txn_unlink(struct fs *fs, struct txn *t, struct removal *r)
+{
+	int64_t now = fs_now(fs);
+	enum vs_err err;
+
+	object_txn_unlink(t, r->dir, r->name, &r->e, now);
+	err = dir_txn_change(fs, t, r->dir, DIR_REMOVE, now);
+	return err ? err : dir_txn_drop_name(fs, t, r->u.inode, &r->raw, &r->o, now, false);
+}
+
+static enum vs_err VS_MUST_USE txn_rmdir(struct fs *fs, struct txn *t, struct removal *r)
+{
+	struct key k;
+	enum vs_err err = r->o.flags & OBJECT_PROTECTED
+				  ? VS_ERR_PERM
+				  : dir_txn_change(fs, t, r->dir, DIR_REMOVE, fs_now(fs));
+
+	if (!err && r->o.entries)
+		err = pending_refuse_not_empty(fs, r->e.object);
+	err = pending_confirm_refusal(fs, r->dir, r->name, &r->e, err);
+	key_u64(&k, KEY_ENTRY, r->e.object);
+	txn_if_empty(t, &k);
+	object_txn_unlink(t, r->dir, r->name, &r->e, fs_now(fs));
+	record_txn_nlink(t, r->dir, -1);
+	return err ? err : object_txn_delete(fs->keys, t, r->e.object, &r->raw, &r->o);
+}
+
+static enum vs_err VS_MUST_USE remove_name(struct fs *fs, struct vfs_call *c, uint64_t dir,
+					   struct bytes name, bool is_dir)
+{
+	struct removal r = {.dir = dir, .name = name};
+	enum vs_err err;
+
+	update_begin(&r.u, fs, c, NULL);
+	do {
+		err = load(fs, &r, is_dir);
+		if (!err)
+			err = (is_dir ? txn_rmdir : txn_unlink)(fs, &r.u.txn, &r);
+	} while (update_again(&r.u, &err));
+	if (!err && is_dir)
+		dir_removed(fs, r.u.inode, &r.o);
+	else if (!err)
+		dir_name_dropped(fs, r.u.inode, &r.o, false);
+	if (r.u.inode)
+		inode_give(&fs->table, r.u.inode);
+	return err;
+}
+
+enum vs_err vfs_unlink(struct fs *fs, struct vfs_call *c, uint64_t dir, struct bytes name)
+{
+	return remove_name(fs, c, dir, name, false);
+}
+
+enum vs_err vfs_rmdir(struct fs *fs, struct vfs_call *c, uint64_t dir, struct bytes name)
+{
+	return remove_name(fs, c, dir, name, true);
+}

@@ -1,0 +1,211 @@
+/*
+ * vfs: the operations of the file system: POSIX rules turned into
+ * transactions.
+ *
+ * What it is: what a kernel may ask of a file system, by object id; knows
+ * nothing of FUSE.  Object ids are inode numbers; the root is OBJECT_ROOT.
+ *
+ * What it is not: it checks no permissions (the kernel does, with
+ * default_permissions) beyond those the kernel cannot know (sticky rules of
+ * user xattrs), and it waits for no disk: an operation that changed something
+ * puts the log index of the change into its call; the caller waits for that
+ * index (replica_sync_async) before it answers when the promise asks for it.
+ *
+ * Names are bytes, 1..KEY_NAME_MAX, not "." or ".." where something is made or
+ * removed.  Errors common to all: VS_ERR_NOENT (no such object or name),
+ * VS_ERR_NAMETOOLONG, VS_ERR_NOSPC, VS_ERR_NOMEM, VS_ERR_STOPPED, VS_ERR_IO_*,
+ * VS_ERR_CORRUPT_*.
+ *
+ * Thread rule: thread-safe.  Operations block on the device at most; those on
+ * one object that change it take turns.
+ */
+#ifndef VS_FS_VFS_H
+#define VS_FS_VFS_H
+
+#include "engine/object/object_lock.h"
+#include "fs/coherence/coherence.h"
+
+/* --- names (dir.c, rename.c) */
+
+/* The object of a name; "." and ".." work. */
+enum vs_err VS_MUST_USE vfs_lookup(struct fs *fs, uint64_t dir, struct bytes name,
+				   struct vfs_attr *out);
+/* The same, and it sets out->grant (cache.h).  listed: for an entry of a listing. */
+enum vs_err VS_MUST_USE vfs_lookup_cached(struct fs *fs, uint64_t dir, struct bytes name,
+					  bool listed, struct vfs_attr *out);
+/* Make a directory, an empty file, a socket, a fifo or a device (mode says which). */
+enum vs_err VS_MUST_USE vfs_make(struct fs *fs, struct vfs_call *c, uint64_t dir, struct bytes name,
+				 uint32_t mode, uint64_t rdev, struct vfs_attr *out);
+enum vs_err VS_MUST_USE vfs_symlink(struct fs *fs, struct vfs_call *c, uint64_t dir,
+				    struct bytes name, struct bytes target, struct vfs_attr *out);
+enum vs_err VS_MUST_USE vfs_link(struct fs *fs, struct vfs_call *c, uint64_t id, uint64_t dir,
+				 struct bytes name, struct vfs_attr *out);
+enum vs_err VS_MUST_USE vfs_unlink(struct fs *fs, struct vfs_call *c, uint64_t dir,
+				   struct bytes name);
+enum vs_err VS_MUST_USE vfs_rmdir(struct fs *fs, struct vfs_call *c, uint64_t dir,
+				  struct bytes name);
+
+enum vfs_rename_flags {
+	VFS_RENAME_NOREPLACE = 1,
+	VFS_RENAME_EXCHANGE = 2,
+	VFS_RENAME_WHITEOUT = 4, /* the old name becomes a character device 0:0 */
+};
+/* VS_ERR_INVAL: other flags, or a directory into itself. */
+enum vs_err VS_MUST_USE vfs_rename(struct fs *fs, struct vfs_call *c, uint64_t dir,
+				   struct bytes name, uint64_t new_dir, struct bytes new_name,
+				   uint32_t flags);
+/* The target of a symlink into buf (at least OBJECT_TARGET_MAX + 1 bytes), with a final NUL. */
+enum vs_err VS_MUST_USE vfs_readlink(struct fs *fs, uint64_t id, char *buf);
+
+/* --- whole files that appear at once (place.c) */
+
+/*
+ * Commit h, a file of vfs_tmpfile, and give it the name, in one transaction with the loss of the
+ * file that has it (*replaced, 0: none); mode and owner are that one's then.  Who has that one open
+ * keeps it.  VS_ERR_ISDIR, _NOTDIR.
+ */
+enum vs_err VS_MUST_USE vfs_place(struct fs *fs, struct vfs_call *c, struct vfs_handle *h,
+				  uint64_t dir, struct bytes name, uint64_t *replaced);
+
+/* --- directories (readdir.c) */
+
+struct vfs_dirent {
+	uint64_t id;
+	uint64_t off; /* where the listing goes on behind this entry */
+	uint8_t type; /* d_type */
+	struct bytes name;
+	const struct vfs_attr *attr; /* NULL when not asked for, or gone meanwhile */
+};
+
+/*
+ * Call each for the entries of dir behind position off (0 = from the start) up
+ * to position end, in order, until it returns false.  Constant memory; the
+ * positions are good for ever.  room: how many the caller will take, about.
+ */
+enum vs_err VS_MUST_USE vfs_readdir(struct fs *fs, uint64_t dir, uint64_t off, uint64_t end,
+				    uint32_t room, bool plus,
+				    bool (*each)(void *arg, const struct vfs_dirent *d), void *arg);
+
+/* --- attributes (attr.c) */
+
+enum vs_err VS_MUST_USE vfs_getattr(struct fs *fs, uint64_t id, struct vfs_attr *out);
+
+enum vfs_set {
+	VFS_SET_MODE = 1,
+	VFS_SET_UID = 2,
+	VFS_SET_GID = 4,
+	VFS_SET_SIZE = 8,
+	VFS_SET_ATIME = 16,
+	VFS_SET_MTIME = 32,
+	VFS_SET_ATIME_NOW = 64,
+	VFS_SET_MTIME_NOW = 128,
+};
+struct vfs_setattr {
+	uint32_t set; /* enum vfs_set */
+	uint32_t mode, uid, gid;
+	uint64_t size;
+	int64_t atime_ns, mtime_ns;
+	struct vfs_handle *handle; /* of ftruncate, else NULL */
+};
+enum vs_err VS_MUST_USE vfs_setattr(struct fs *fs, struct vfs_call *c, uint64_t id,
+				    const struct vfs_setattr *s, struct vfs_attr *out);
+
+/* Replace the object's OBJECT_USER_FLAGS.  Protecting a file commits it first. */
+enum vs_err VS_MUST_USE vfs_set_flags(struct fs *fs, struct vfs_call *c, uint64_t id,
+				      uint32_t flags);
+
+struct vfs_statfs {
+	uint64_t total_bytes, free_bytes, files, free_files;
+};
+enum vs_err VS_MUST_USE vfs_statfs(struct fs *fs, struct vfs_statfs *out);
+
+/* --- extended attributes (xattr.c) */
+
+enum vfs_xattr_flags {
+	VFS_XATTR_CREATE = 1,
+	VFS_XATTR_REPLACE = 2,
+	VFS_XATTR_KILL_SGID = 256, /* setting an access ACL clears set-gid */
+};
+/*
+ * *len = length of the value; copied to buf unless cap is 0.  VS_ERR_NODATA,
+ * VS_ERR_RANGE, VS_ERR_NOTSUP (name space).
+ */
+enum vs_err VS_MUST_USE vfs_getxattr(struct fs *fs, uint64_t id, struct bytes name, void *buf,
+				     size_t cap, size_t *len);
+/* Names with a final NUL each, likewise.  trusted.* only when privileged. */
+enum vs_err VS_MUST_USE vfs_listxattr(struct fs *fs, uint64_t id, bool privileged, void *buf,
+				      size_t cap, size_t *len);
+/* VS_ERR_EXIST, _NODATA, _NOTSUP, _PERM, _TOOBIG, _INVAL (malformed ACL). */
+enum vs_err VS_MUST_USE vfs_setxattr(struct fs *fs, struct vfs_call *c, uint64_t id,
+				     struct bytes name, struct bytes value, uint32_t flags);
+enum vs_err VS_MUST_USE vfs_removexattr(struct fs *fs, struct vfs_call *c, uint64_t id,
+					struct bytes name);
+
+/* --- files (open.c, file.c, copy.c) */
+
+/*
+ * Make a pending file and open it.  With VFS_OPEN_TRUNC its first commit replaces what
+ * other nodes wrote meanwhile.  VS_ERR_EXIST.
+ */
+enum vs_err VS_MUST_USE vfs_create(struct fs *fs, struct vfs_call *c, uint64_t dir,
+				   struct bytes name, uint32_t mode, uint32_t open_flags,
+				   struct vfs_handle **h, struct vfs_attr *out);
+/* O_TMPFILE: one without a name, which vfs_link may give it. */
+enum vs_err VS_MUST_USE vfs_tmpfile(struct fs *fs, struct vfs_call *c, uint64_t dir, uint32_t mode,
+				    uint32_t open_flags, struct vfs_handle **h,
+				    struct vfs_attr *out);
+enum vs_err VS_MUST_USE vfs_open(struct fs *fs, struct vfs_call *c, uint64_t id,
+				 uint32_t open_flags, struct vfs_handle **h);
+/*
+ * open(O_CREAT) found that another node created the name first: open that file.
+ * VS_ERR_NOENT: it is gone again.  VS_ERR_STALE: the kernel has to check the access itself.
+ */
+enum vs_err VS_MUST_USE vfs_open_existing(struct fs *fs, struct vfs_call *c, uint64_t dir,
+					  struct bytes name, uint32_t open_flags, bool reads,
+					  struct vfs_handle **h, struct vfs_attr *out);
+/* Ends h.  What is still dirty when the last handle goes is committed. */
+void vfs_release(struct fs *fs, struct vfs_handle *h);
+/*
+ * The kernel has no use for id any more.  Only what a rename replaced waits for
+ * it; nothing else is kept for objects that are merely known.
+ */
+void vfs_forget(struct fs *fs, uint64_t id);
+
+enum vs_err VS_MUST_USE vfs_read(struct fs *fs, struct vfs_handle *h, uint64_t off, void *buf,
+				 size_t len, size_t *got);
+/*
+ * Write all of buf.  place: the offset counts even on an append handle (the
+ * kernel writes back a mapped page).  VS_ERR_FBIG, VS_ERR_NOSPC.
+ */
+enum vs_err VS_MUST_USE vfs_write(struct fs *fs, struct vfs_call *c, struct vfs_handle *h,
+				  uint64_t off, const void *buf, size_t len, bool place);
+/* The same with this write's own VFS_OPEN_APPEND and VFS_OPEN_SYNC in place of the handle's. */
+enum vs_err VS_MUST_USE vfs_write_with(struct fs *fs, struct vfs_call *c, struct vfs_handle *h,
+				       uint64_t off, struct bytes data, uint32_t flags);
+/*
+ * close, fsync: commit the object; wait for c->index to have it durable.
+ * Errors of earlier background work are reported once for each handle.
+ */
+enum vs_err VS_MUST_USE vfs_flush(struct fs *fs, struct vfs_call *c, struct vfs_handle *h);
+enum vs_err VS_MUST_USE vfs_fsync(struct fs *fs, struct vfs_call *c, struct vfs_handle *h);
+
+/* Commit what h has written, and give up a lock (lock.h). */
+enum vs_err VS_MUST_USE vfs_unlock(struct fs *fs, struct vfs_call *c, struct vfs_handle *h,
+				   struct object_lock *lock);
+
+enum vfs_fallocate_flags {
+	VFS_FALLOC_KEEP_SIZE = 1,
+	VFS_FALLOC_PUNCH_HOLE = 2, /* with KEEP_SIZE */
+	VFS_FALLOC_ZERO_RANGE = 16,
+};
+enum vs_err VS_MUST_USE vfs_fallocate(struct fs *fs, struct vfs_call *c, struct vfs_handle *h,
+				      uint32_t mode, uint64_t off, uint64_t len);
+/* VS_ERR_NXIO. */
+enum vs_err VS_MUST_USE vfs_seek(struct fs *fs, struct vfs_handle *h, uint64_t off, bool hole,
+				 uint64_t *out);
+/* *copied may be less than len.  VS_ERR_INVAL: ranges of one file overlap. */
+enum vs_err VS_MUST_USE vfs_copy(struct fs *fs, struct vfs_call *c, struct vfs_handle *from,
+				 uint64_t from_off, struct vfs_handle *to, uint64_t to_off,
+				 uint64_t len, uint64_t *copied);
+
+#endif

@@ -1,0 +1,103 @@
+#include "fs/ops/writeback.h"
+
+#include "fs/coherence/merge.h"
+#include "fs/record/atime.h"
+
+#include <stdlib.h>
+
+struct writeback {
+	struct inode_walk relief; /* shared by all who find too much dirty */
+	_Atomic bool writing_atimes;
+};
+
+enum vs_err writeback_new(struct fs *fs)
+{
+	fs->writeback = calloc(1, sizeof *fs->writeback);
+	return fs->writeback ? VS_OK : VS_ERR_NOMEM;
+}
+
+void writeback_free(struct fs *fs)
+{
+	free(fs->writeback);
+}
+
+static bool due(const struct inode *i, const struct draft *d, bool all)
+{
+	if (name_is_unlinked(i) || (!d && !name_is_pending(i)))
+		return false;
+	if (all || !i->opens)
+		return true;
+	return d && d->changed && !draft_replaces(d) && i->name != NAME_PENDING;
+}
+
+bool writeback_commits(struct inode *i)
+{
+	return due(i, inode_draft(i), false);
+}
+
+enum vs_err writeback_run(struct fs *fs, bool all)
+{
+	struct inode *v[ATIME_BATCH];
+	uint32_t times = 0;
+	struct inode_walk w = {0};
+	enum vs_err first = VS_OK;
+	struct inode *i;
+
+	while ((i = inode_next_dirty(&fs->table, &w))) {
+		enum vs_err err = VS_OK;
+		bool unlinked;
+
+		inode_claim(&fs->table, i);
+		if (all || fs->ending)
+			merge_await_append(fs, i);
+		unlinked = name_is_unlinked(i);
+		if (due(i, inode_draft(i), all || (fs->ending && name_is_pending(i))) &&
+		    !merge_append_is_split(fs, i))
+			err = commit_all(fs, i, NULL);
+		if (err)
+			record_note_error(fs, i, err);
+		if (err && !first)
+			first = err;
+		inode_unclaim(&fs->table, i);
+		if (!atomic_load(&i->atime_ns) || unlinked) {
+			inode_put(&fs->table, i);
+			continue;
+		}
+		v[times++] = i;
+		if (times == ATIME_BATCH) {
+			atime_flush(fs, v, times);
+			times = 0;
+		}
+	}
+	atime_flush(fs, v, times);
+	return first;
+}
+
+/* One thread does it, for all who find too many. */
+void writeback_limit_atimes(struct fs *fs)
+{
+	if (!atime_is_backlogged(fs) || atomic_exchange(&fs->writeback->writing_atimes, true))
+		return;
+	(void)writeback_run(fs, false);
+	atomic_store(&fs->writeback->writing_atimes, false);
+}
+
+void writeback_relieve(struct fs *fs)
+{
+	uint32_t tries = atomic_load(&fs->table.dirty_count);
+
+	while (tries-- && atomic_load(&fs->dirty_bytes) > fs->config.dirty_bytes) {
+		struct inode *i = inode_next_dirty(&fs->table, &fs->writeback->relief);
+		enum vs_err err = VS_OK;
+
+		if (!i)
+			continue;
+		inode_claim(&fs->table, i);
+		if (inode_draft(i) && inode_draft(i)->changed && !merge_append_is_split(fs, i))
+			err = commit_early(fs, i, NULL);
+		/* The bytes stay where they are; the owner's next commit tries again. */
+		if (err && vs_err_class(err) != VS_CLASS_SPACE)
+			record_note_error(fs, i, err);
+		inode_give(&fs->table, i);
+	}
+}

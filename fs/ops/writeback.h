@@ -1,0 +1,24 @@
+/*
+ * writeback: storing the dirty files without their writers.
+ *
+ * Thread rule: thread-safe; no claim is held, except that of an inode which is passed.
+ */
+#ifndef VS_FS_WRITEBACK_H
+#define VS_FS_WRITEBACK_H
+
+#include "fs/record/record.h"
+
+/* VS_ERR_NOMEM. */
+enum vs_err VS_MUST_USE writeback_new(struct fs *fs);
+void writeback_free(struct fs *fs);
+
+/* Commit the files that are updated in place; all: pending and replaced ones too. */
+enum vs_err writeback_run(struct fs *fs, bool all);
+/* Whether writeback_run commits the inode without `all`. */
+bool writeback_commits(struct inode *i);
+/* Store early until the dirty bytes are below their limit. */
+void writeback_relieve(struct fs *fs);
+/* Write the access times if there are many. */
+void writeback_limit_atimes(struct fs *fs);
+
+#endif

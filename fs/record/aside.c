@@ -1,0 +1,67 @@
+#include "fs/record/aside.h"
+
+#include "fs/record/hold.h"
+#include "fs/record/record_int.h"
+
+/* A slot is only a hint, so files may share it. */
+void aside_note_dir(struct fs *fs, uint64_t id, uint64_t dir)
+{
+	atomic_store_explicit(&fs->records->dir_hint[id % DIR_HINTS], dir, memory_order_relaxed);
+}
+
+struct object_aside aside_of(struct fs *fs, enum aside_kind kind, uint64_t file)
+{
+	return (struct object_aside){.kind = kind,
+				     .file = file,
+				     .dir = fs->records->dir_hint[file % DIR_HINTS]};
+}
+
+enum vs_err aside_end(struct fs *fs, struct inode *i, bool recover)
+{
+	struct update u;
+	struct key k;
+	enum vs_err err;
+
+	if (!i->aside)
+		return VS_OK;
+	update_begin(&u, fs, NULL, NULL);
+	do {
+		u.txn.use_reserve = true;
+		err = hold_find(fs, &k, KEY_RECOVERED, i->id);
+		if (!err)
+			err = object_txn_recover(fs->keys, &u.txn, fs->session, i->id, recover);
+	} while (update_again(&u, &err));
+	if (err && err != VS_ERR_NOENT)
+		return err;
+	i->aside = false;
+	return VS_OK;
+}
+
+bool aside_txn_previous(struct fs *fs, struct txn *t, struct inode *i, const struct object *o)
+{
+	struct object_aside a = aside_of(fs, ASIDE_PREVIOUS, i->id);
+
+	if (!i->truncator || !fs->config.recovered_s || !o->size || !o->content || !o->nlink ||
+	    o->session)
+		return false;
+	i->truncator->previous = o->content;
+	object_txn_aside(t, fs->session, o->content, &a);
+	return true;
+}
+
+enum vs_err aside_drop_previous(struct fs *fs, uint64_t version)
+{
+	struct update u;
+	struct key k;
+	enum vs_err err;
+
+	update_begin(&u, fs, NULL, NULL);
+	do {
+		u.txn.use_reserve = true;
+		err = hold_find(fs, &k, KEY_RECOVERED, version);
+		txn_del(&u.txn, &k);
+		if (!err)
+			err = hold_txn_release(fs, &u.txn, KEY_UNLINKED, version);
+	} while (update_again(&u, &err));
+	return err == VS_ERR_NOENT ? VS_OK : err;
+}

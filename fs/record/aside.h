@@ -1,0 +1,38 @@
+/*
+ * aside: durable copies of what a crash would otherwise discard (object_recover.h).
+ *
+ * The data of a pending or replacing file that stays open is saved every commit_ms, and other
+ * nodes read that version from then on.  The version before a truncation is kept until the
+ * truncating handle is released.  Neither changes what the name shows after a crash (P2).
+ *
+ * Thread rule: functions that take an inode or a handle need its claim.
+ */
+#ifndef VS_FS_ASIDE_H
+#define VS_FS_ASIDE_H
+
+#include "engine/object/object_recover.h"
+#include "fs/record/record.h"
+
+/* File id has a name in dir.  Records do not say that, and a recovery needs the path. */
+void aside_note_dir(struct fs *fs, uint64_t id, uint64_t dir);
+
+/* The description of a version of the file, with its directory if that is known. */
+struct object_aside aside_of(struct fs *fs, enum aside_kind kind, uint64_t file);
+/* The saved version is obsolete.  With `recover` it moves to /.recovered. */
+enum vs_err VS_MUST_USE aside_end(struct fs *fs, struct inode *i, bool recover);
+
+/* t replaces version o.  True: the truncating handle keeps it, and t notes that. */
+bool aside_txn_previous(struct fs *fs, struct txn *t, struct inode *i, const struct object *o);
+/* Stop keeping that version; needs no claim. */
+enum vs_err aside_drop_previous(struct fs *fs, uint64_t version);
+
+/* --- recovered.c; these take no claim --- */
+
+/* Whether the name, which has no entry, leads to /.recovered. */
+bool recovered_is_named(struct fs *fs, uint64_t dir, struct bytes name);
+/* Delete what has expired. */
+void recovered_expire(struct fs *fs);
+/* Space is short: delete the oldest recovered file or kept version.  False: there is none. */
+bool recovered_evict(struct fs *fs);
+
+#endif

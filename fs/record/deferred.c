@@ -1,0 +1,439 @@
+#include "fs/record/deferred.h"
+
+#include "fs/record/record_int.h"
+
+#include <stdlib.h>
+
+#define DEFER_MS 100u
+#define CREATES_MAX 128u
+#define CHANGES_MAX 18u /* of one create: it fits the smallest tree cache */
+
+struct create {
+	struct create *next;
+	uint64_t dir, due_ms;
+	int64_t time_ns;
+	struct object_entry entry;
+	bool busy; /* being proposed: it does not change */
+	struct object_raw record;
+	struct txn txn; /* everything but the record */
+	size_t name_len;
+	char name[KEY_NAME_MAX];
+};
+
+struct deferred {
+	struct mutex mutex;
+	struct cond done;
+	struct worker worker;
+	deferred_stored_fn stored;
+	struct create *first;
+	_Atomic uint32_t count;
+	_Atomic uint64_t unanswered, rechecked; /* creates; those that a barrier has followed */
+
+	bool ticking; /* the thread wakes by itself */
+};
+
+/* --- the list --- */
+
+bool deferred_is_empty(const struct fs *fs)
+{
+	return !fs->records->deferred || !fs->records->deferred->count;
+}
+
+/* The create of file id, or with `or_dir` one in directory id. */
+static struct create *find(struct deferred *d, uint64_t id, bool or_dir) REQUIRES(d->mutex)
+{
+	struct create *c = d->first;
+
+	while (c && c->entry.object != id && !(or_dir && c->dir == id))
+		c = c->next;
+	return c;
+}
+
+static struct create *find_idle(struct deferred *d, uint64_t id, bool or_dir) REQUIRES(d->mutex)
+{
+	struct create *c;
+
+	while ((c = find(d, id, or_dir)) && c->busy)
+		cond_wait(&d->done, &d->mutex);
+	return c;
+}
+
+static struct create *find_name(struct deferred *d, uint64_t dir, struct bytes name)
+	REQUIRES(d->mutex)
+{
+	struct create *c = d->first;
+
+	while (c &&
+	       (c->dir != dir || c->name_len != name.len || memcmp(c->name, name.p, name.len) != 0))
+		c = c->next;
+	return c;
+}
+
+static void forget(struct deferred *d, struct create *c) REQUIRES(d->mutex)
+{
+	struct create **at = &d->first;
+
+	while (*at != c)
+		at = &(*at)->next;
+	*at = c->next;
+	d->count--;
+	txn_fini(&c->txn);
+	free(c);
+}
+
+/* --- transactions --- */
+
+/* Append the items of `from` to `to`, but for those on the record of id, which goes to *record. */
+static void append(struct txn *to, const struct txn *from, uint64_t id, struct object_raw *record)
+{
+	struct key k;
+
+	key_u64(&k, KEY_OBJECT, id);
+	txn_append(to, from, &k);
+	for (const struct txn_effect *e = from->effects; e < from->effects + from->effect_count;
+	     e++) {
+		if (e->kind == TXN_RECORD_WRITTEN && e->object == id) {
+			record->len = e->value.len;
+			memcpy(record->b, e->value.p, e->value.len);
+		}
+	}
+}
+
+/*
+ * The file whose record t replaces, if t involves no other object and no name; else 0.
+ * *attributes: t changes only the record and its xattrs, and the file stays pending.
+ */
+static uint64_t sole_file(const struct txn *t, bool *attributes)
+{
+	uint64_t id = 0;
+
+	*attributes = true;
+	for (const struct txn_effect *e = t->effects; e < t->effects + t->effect_count; e++) {
+		switch (e->kind) {
+		case TXN_NEEDS_RECORD:
+		case TXN_RECORD_WRITTEN:
+			if (id && e->object != id)
+				return 0;
+			id = e->object;
+			break;
+		case TXN_XATTR_CHANGED:
+		case TXN_ACL_CHANGED:
+			break;
+		case TXN_LOCKS_CHANGED:
+		case TXN_OBJECT_HELD:
+		case TXN_OTHER_KEYS:
+			*attributes = false;
+			break;
+		default:
+			return 0;
+		}
+	}
+	return id;
+}
+
+/* Propose the create, followed by `with` unless that is NULL.  Releases the mutex meanwhile. */
+static enum vs_err propose(struct fs *fs, struct deferred *d, struct create *c,
+			   const struct txn *with, struct txn_result *out) REQUIRES(d->mutex)
+{
+	struct object_raw record = c->record;
+	enum vs_err err = c->txn.bad;
+	struct key k;
+	struct txn t;
+
+	c->busy = true;
+	mutex_unlock(&d->mutex);
+	txn_init(&t);
+	t.visible = true;
+	t.use_reserve = !with || with->use_reserve;
+	append(&t, &c->txn, c->entry.object, &record);
+	if (with) {
+		t.data = with->data;
+		append(&t, with, c->entry.object, &record);
+	}
+	key_u64(&k, KEY_OBJECT, c->entry.object);
+	txn_put(&t, &k, bytes_of(record.b, record.len));
+	if (!err)
+		err = replica_propose(fs->replica, &t, out);
+	txn_fini(&t);
+	d->stored(fs, c->dir);
+	mutex_lock(&d->mutex);
+	c->busy = false;
+	d->unanswered += err == VS_ERR_NO_QUORUM || err == VS_ERR_DIVERGED;
+	/* It is tried again only when it is certain not to have happened (V11). */
+	if (!with || (err != VS_ERR_COND && err != VS_ERR_TOOBIG && err != VS_ERR_NOSPC &&
+		      err != VS_ERR_NOMEM))
+		forget(d, c);
+	cond_broadcast(&d->done);
+	return err;
+}
+
+/* The proposer has claimed the file, so t was built on the present record. */
+enum vs_err deferred_propose(struct fs *fs, const struct txn *t, struct txn_result *out)
+{
+	struct deferred *d = fs->records->deferred;
+	bool attributes = false;
+	uint64_t id = deferred_is_empty(fs) || t->bad ? 0 : sole_file(t, &attributes);
+	enum vs_err err = VS_ERR_COND;
+	struct create *c;
+
+	if (id) {
+		mutex_lock(&d->mutex);
+		c = find_idle(d, id, false);
+		if (c && attributes && c->txn.changes + t->changes <= CHANGES_MAX) {
+			append(&c->txn, t, id, &c->record);
+			err = c->txn.bad;
+		} else if (c) {
+			err = propose(fs, d, c, t, out);
+		}
+		mutex_unlock(&d->mutex);
+	}
+	/* The recall of what t changes stores the create first. */
+	return err == VS_ERR_COND || err == VS_ERR_TOOBIG ? replica_propose(fs->replica, t, out)
+							  : err;
+}
+
+void deferred_store(struct fs *fs, uint64_t id)
+{
+	struct deferred *d = fs->records->deferred;
+	struct txn_result result;
+	struct create *c;
+
+	if (deferred_is_empty(fs))
+		return;
+	mutex_lock(&d->mutex);
+	while ((c = find_idle(d, id, true)))
+		(void)propose(fs, d, c, NULL, &result);
+	mutex_unlock(&d->mutex);
+}
+
+bool deferred_store_soon(struct fs *fs, uint64_t id)
+{
+	struct deferred *d = fs->records->deferred;
+	bool none = true;
+
+	mutex_lock(&d->mutex);
+	for (struct create *c = d->first; c; c = c->next) {
+		if (c->dir == id || c->entry.object == id) {
+			c->due_ms = 0;
+			none = false;
+			worker_wake(&d->worker);
+		}
+	}
+	mutex_unlock(&d->mutex);
+	return none;
+}
+
+/* --- creating --- */
+
+bool deferred_add(struct fs *fs, uint64_t epoch, uint64_t dir, struct bytes name,
+		  const struct object_entry *e, const struct txn *t)
+{
+	struct deferred *d = fs->records->deferred;
+	struct create *c = epoch && !t->bad && !t->data.len ? calloc(1, sizeof *c) : NULL;
+	struct object_entry there;
+	struct replica_cover cover;
+	struct object o = {0};
+	bool added;
+
+	if (!c)
+		return false;
+	c->dir = dir;
+	c->entry = *e;
+	c->name_len = name.len;
+	memcpy(c->name, name.p, name.len);
+	c->due_ms = fs_now_ms(fs) + DEFER_MS * 3 / 4;
+	txn_init(&c->txn);
+	append(&c->txn, t, e->object, &c->record);
+	added = !c->txn.bad && !object_decode(bytes_of(c->record.b, c->record.len), &o);
+	c->time_ns = o.btime_ns;
+	mutex_lock(&d->mutex);
+	added = added && d->count < CREATES_MAX && !find_name(d, dir, name);
+	c->next = d->first;
+	d->first = c;
+	d->count++;
+	/* Checked after the insertion, so a recall either finds the create or prevents it. */
+	cover = replica_lease_covers(fs->replica, dir);
+	added = added && cover.object && cover.epoch == epoch;
+	if (!added)
+		forget(d, c);
+	else if (!d->ticking)
+		worker_wake(&d->worker);
+	mutex_unlock(&d->mutex);
+	/* An admin command of this node takes no directory lock in the kernel. */
+	if (added && !object_lookup(fs->keys, dir, name, &there) && there.object != e->object) {
+		(void)deferred_cancel(fs, e->object);
+		return false;
+	}
+	return added;
+}
+
+bool deferred_cancel(struct fs *fs, uint64_t id)
+{
+	struct deferred *d = fs->records->deferred;
+	struct create *c;
+	bool found;
+
+	if (deferred_is_empty(fs))
+		return false;
+	mutex_lock(&d->mutex);
+	c = find_idle(d, id, false);
+	found = c;
+	if (found)
+		forget(d, c);
+	mutex_unlock(&d->mutex);
+	return found;
+}
+
+/* --- reading --- */
+
+bool deferred_record(struct fs *fs, uint64_t id, struct object_raw *raw)
+{
+	struct deferred *d = fs->records->deferred;
+	const struct create *c;
+
+	if (deferred_is_empty(fs))
+		return false;
+	mutex_lock(&d->mutex);
+	c = find(d, id, false);
+	if (c) {
+		raw->len = c->record.len;
+		memcpy(raw->b, c->record.b, raw->len);
+	}
+	mutex_unlock(&d->mutex);
+	return c;
+}
+
+bool deferred_entry(struct fs *fs, uint64_t dir, struct bytes name, struct object_entry *out)
+{
+	struct deferred *d = fs->records->deferred;
+	const struct create *c;
+
+	if (deferred_is_empty(fs))
+		return false;
+	mutex_lock(&d->mutex);
+	c = find_name(d, dir, name);
+	if (c)
+		*out = c->entry;
+	mutex_unlock(&d->mutex);
+	return c;
+}
+
+bool deferred_xattr(struct fs *fs, uint64_t id, struct bytes name, void *buf, size_t cap,
+		    size_t *len)
+{
+	struct deferred *d = fs->records->deferred;
+	struct bytes stored = {NULL, 0};
+	const struct create *c;
+	bool found;
+
+	if (deferred_is_empty(fs))
+		return false;
+	mutex_lock(&d->mutex);
+	c = find(d, id, false);
+	for (uint32_t n = 0; c && n < c->txn.effect_count; n++) {
+		const struct txn_effect *e = &c->txn.effects[n];
+
+		if ((e->kind == TXN_XATTR_CHANGED || e->kind == TXN_ACL_CHANGED) &&
+		    e->object == id && !bytes_cmp(e->name, name))
+			stored = e->value;
+	}
+	found = object_value_inline(stored, buf, cap, len);
+	mutex_unlock(&d->mutex);
+	return found;
+}
+
+int64_t deferred_dir_time(struct fs *fs, uint64_t dir)
+{
+	struct deferred *d = fs->records->deferred;
+	int64_t latest = INT64_MIN;
+
+	if (deferred_is_empty(fs))
+		return latest;
+	mutex_lock(&d->mutex);
+	for (const struct create *c = d->first; c; c = c->next)
+		if (c->dir == dir && c->time_ns > latest)
+			latest = c->time_ns;
+	mutex_unlock(&d->mutex);
+	return latest;
+}
+
+uint64_t deferred_mark(const struct fs *fs)
+{
+	return fs->records->deferred ? fs->records->deferred->rechecked : 0;
+}
+
+bool deferred_recheck(struct fs *fs, uint64_t *mark, enum vs_err *err)
+{
+	uint64_t unanswered = fs->records->deferred ? fs->records->deferred->unanswered : 0;
+	enum vs_err failed;
+
+	if (unanswered == *mark)
+		return false;
+	failed = replica_barrier(fs->replica);
+	if (failed)
+		*err = failed;
+	else
+		fs->records->deferred->rechecked = *mark = unanswered;
+	return !failed;
+}
+
+/* --- the thread --- */
+
+static uint32_t store_due(void *arg, bool timed_out)
+{
+	struct fs *fs = arg;
+	struct deferred *d = fs->records->deferred;
+	struct txn_result result;
+	bool ticking;
+
+	mutex_lock(&d->mutex);
+	while (!worker_is_stopping(&d->worker)) {
+		struct create *c = d->first;
+
+		while (c && (c->busy || c->due_ms > fs_now_ms(fs)))
+			c = c->next;
+		if (!c || !replica_has_leader(fs->replica))
+			break;
+		(void)propose(fs, d, c, NULL, &result);
+	}
+	/* One more tick after each wake-up, so that a run of creates wakes it only once. */
+	ticking = d->ticking = d->first || !timed_out;
+	mutex_unlock(&d->mutex);
+	return ticking ? DEFER_MS / 4 : WORKER_IDLE;
+}
+
+enum vs_err deferred_start(struct fs *fs, deferred_stored_fn stored)
+{
+	struct deferred *d = fs->records->deferred;
+
+	if (!d) {
+		d = calloc(1, sizeof *d);
+		if (!d)
+			return VS_ERR_NOMEM;
+		mutex_init(&d->mutex);
+		worker_init(&d->worker);
+		d->stored = stored;
+		cond_init(&d->done);
+		fs->records->deferred = d;
+	}
+	return worker_start(&d->worker, store_due, fs);
+}
+
+bool deferred_stop(struct fs *fs)
+{
+	return fs->records->deferred && worker_stop(&fs->records->deferred->worker);
+}
+
+void deferred_free(struct fs *fs)
+{
+	struct deferred *d = fs->records->deferred;
+
+	if (!d)
+		return;
+	while (d->first)
+		(void)deferred_cancel(fs, d->first->entry.object);
+	worker_fini(&d->worker);
+	cond_fini(&d->done);
+	mutex_fini(&d->mutex);
+	free(d);
+}

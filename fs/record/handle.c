@@ -1,0 +1,82 @@
+/* handle: the open files of an inode. */
+#include "fs/record/name.h"
+
+#include <stdlib.h>
+
+enum vs_err handle_new(struct inode_table *t, struct inode *i, uint32_t flags,
+		       struct vfs_handle **out)
+{
+	struct vfs_handle *h = calloc(1, sizeof *h);
+
+	if (!h)
+		return VS_ERR_NOMEM;
+	h->inode = i;
+	h->flags = flags;
+	atomic_init(&h->err_seen, atomic_load(&i->err_count));
+	h->next = i->handles;
+	if (h->next)
+		h->next->prev = h;
+	i->handles = h;
+	i->opens++;
+	atomic_fetch_add(&t->handles, 1);
+	*out = h;
+	return VS_OK;
+}
+
+void handle_free(struct inode_table *t, struct vfs_handle *h)
+{
+	struct inode *i = h->inode;
+
+	vs_assert(i->opens > 0);
+	if (i->truncator == h)
+		i->truncator = NULL;
+	if (h->prev)
+		h->prev->next = h->next;
+	else
+		i->handles = h->next;
+	if (h->next)
+		h->next->prev = h->prev;
+	i->opens--;
+	atomic_fetch_sub(&t->handles, 1);
+	free(h);
+}
+
+uint64_t vfs_handle_id(const struct vfs_handle *h)
+{
+	return h->inode->id;
+}
+
+uint32_t vfs_handle_flags(const struct vfs_handle *h)
+{
+	return h->flags;
+}
+
+void vfs_handle_noatime(struct vfs_handle *h, bool noatime)
+{
+	if (noatime)
+		h->flags |= VFS_OPEN_NOATIME;
+	else
+		h->flags &= ~(uint32_t)VFS_OPEN_NOATIME;
+}
+
+bool handles_use(const struct inode *i, uint64_t usage)
+{
+	for (const struct vfs_handle *h = i->handles; h; h = h->next)
+		if (h->usage == usage)
+			return true;
+	return false;
+}
+
+void handles_unbind(struct inode *i)
+{
+	for (struct vfs_handle *h = i->handles; h; h = h->next)
+		h->content = 0;
+}
+
+bool handles_are_incomplete(const struct inode *i)
+{
+	for (const struct vfs_handle *h = i->handles; h; h = h->next)
+		if (h->incomplete && (i->name == NAME_TEMPORARY || (h->flags & VFS_OPEN_WRITE)))
+			return true;
+	return false;
+}

@@ -1,0 +1,172 @@
+/*
+ * inode: the objects that are open or have uncommitted changes, and their handles.
+ *
+ * Each has one reference-counted struct inode in a hash table.  An object that was only looked up
+ * has none: its record is read each time.
+ *
+ * A claim is exclusive ownership of an inode while one operation evaluates the object and proposes
+ * its change.  It may be held across I/O.  A thread claims several inodes in ascending order of id
+ * (V4).  Opening needs the claim, so no file is opened between the test whether it is open and
+ * its deletion (V5).  The invariants of name.h and data.h hold whenever no claim is held.
+ *
+ * Thread rule: the functions are thread-safe.  Only the claimant touches fields marked [claim];
+ * [stripe] fields are guarded by the stripe's mutex.
+ */
+#ifndef VS_FS_INODE_H
+#define VS_FS_INODE_H
+
+#include "engine/base/thread.h"
+#include "fs/record/types.h"
+
+#include <stdatomic.h>
+
+/* A place in the dirty list, under its mutex: an inode's, or where a walk is. */
+struct dirty_link {
+	struct dirty_link *prev, *next; /* NULL: not on the list */
+	struct inode *inode;            /* NULL: a walk, or the list's head */
+	uint64_t seq;                   /* of inodes: ascending in the list */
+};
+
+struct inode {
+	uint64_t id;
+	struct inode *next; /* [stripe] */
+	uint32_t refs;      /* [stripe] calls under way, handles, the dirty list, NAME_KEPT */
+	bool claimed;       /* [stripe] */
+	struct dirty_link dirty;
+
+	uint8_t name;                  /* [claim] enum name_state */
+	_Atomic(struct draft *) draft; /* [claim] to change or follow; NULL: DATA_CLEAN */
+	_Atomic uint32_t opens;        /* [claim] to change; the number of handles */
+	struct vfs_handle *handles;    /* [claim] */
+	struct vfs_handle *truncator;  /* [claim] keeps the version that the next commit replaces */
+	struct object *ghost;          /* [claim] the attributes of a removed directory */
+
+	/* The keys that this session has for the file, as far as it knows. */
+	bool locked;       /* [claim] locks */
+	bool aside;        /* [claim] an unfinished version (aside.h) */
+	uint64_t saved_ms; /* [claim] when that version was begun or last saved */
+
+	_Atomic uint64_t index;     /* the last log index that concerns the object; 0: none */
+	_Atomic int64_t atime_ns;   /* not yet in the record; 0: none */
+	_Atomic uint32_t err_count; /* failures of commits that nobody waited for */
+	_Atomic int err;            /* the last of them (enum vs_err) */
+
+	/* Private to fs/coherence. */
+	struct view *views;                  /* [claim] */
+	_Atomic(struct mappable *) mappable; /* [claim] to change or follow */
+	struct lock_cache *lock_cache;       /* [claim] freed with the last handle */
+	_Atomic uint32_t foreign_changes;    /* of its record, by other nodes */
+	_Atomic uint32_t extending;          /* direct writes whose size the kernel is being told */
+	_Atomic uint64_t append_until_ms;    /* the rest of an append may follow; or 0 */
+	_Atomic uint32_t append_thread;
+};
+
+struct vfs_handle {
+	struct inode *inode;
+	struct vfs_handle *prev, *next; /* [claim] of the same inode */
+	_Atomic uint32_t flags;         /* enum vfs_open_flags */
+	uint64_t previous; /* [claim] the version before its truncation (aside.h), or 0 */
+	_Atomic bool written, closed; /* closed: it was flushed after its last write */
+	_Atomic bool lost;            /* it writes no more (guard.h) */
+	bool incomplete;              /* [claim] and the new version that it wrote was given up */
+	_Atomic uint32_t err_seen;
+	_Atomic uint8_t usage;    /* [claim] to change; enum object_usage */
+	_Atomic uint64_t content; /* it reads this version to its end; 0: the present one */
+
+	/* Private to fs/coherence. */
+	_Atomic uint64_t next_off; /* where its last read ended */
+	_Atomic int64_t ended_ns;  /* when it first met the end of the file; or 0 */
+	struct view *view;         /* NULL: not opened through a cluster node's kernel */
+	uint32_t view_number;
+	uint64_t version;                  /* of the view at the open */
+	_Atomic uint32_t empty_reads;      /* during the probe of its view */
+	_Atomic uint64_t release_until_ms; /* lock_note_close */
+	_Atomic bool locks;                /* a lock was requested through it */
+	_Atomic bool reads;                /* read(2) fills pages through it */
+	bool maps;                         /* the kernel can write mapped pages back through it */
+};
+
+#define INODE_STRIPES 64u
+
+struct inode_table {
+	struct {
+		struct mutex lock;
+		struct cond claim_free;
+		struct inode **bucket;
+		uint32_t buckets, count;
+	} stripe[INODE_STRIPES];
+	struct mutex dirty_lock;
+	struct dirty_link dirty; /* head of the ring; seq: the last given out */
+	_Atomic uint32_t dirty_count;
+	_Atomic uint64_t count, handles, kept; /* kept: inodes in NAME_KEPT */
+	void (*check)(const struct inode *i);
+};
+
+/* check asserts the invariants of an inode whose claim is being released.  VS_ERR_NOMEM. */
+enum vs_err VS_MUST_USE inode_table_init(struct inode_table *t,
+					 void (*check)(const struct inode *i));
+/* Every reference is gone. */
+void inode_table_fini(struct inode_table *t);
+
+/* One more reference to the inode of id, made when there is none.  VS_ERR_NOMEM. */
+enum vs_err VS_MUST_USE inode_get(struct inode_table *t, uint64_t id, struct inode **out);
+/* The same, NULL when there is none. */
+struct inode *inode_find(struct inode_table *t, uint64_t id);
+/* One more reference; the caller has one. */
+void inode_hold(struct inode_table *t, struct inode *i);
+void inode_put(struct inode_table *t, struct inode *i);
+
+void inode_claim(struct inode_table *t, struct inode *i);
+void inode_unclaim(struct inode_table *t, struct inode *i);
+/* Reference and claim. */
+enum vs_err VS_MUST_USE inode_take(struct inode_table *t, uint64_t id, struct inode **out);
+/* Unclaim and drop the reference. */
+void inode_give(struct inode_table *t, struct inode *i);
+/* Two, in order of id; a and b differ.  An id of 0 gives NULL. */
+enum vs_err VS_MUST_USE inode_take2(struct inode_table *t, uint64_t a, uint64_t b,
+				    struct inode **ia, struct inode **ib);
+
+/* Put on the list of inodes the committer visits (with a reference of the list's); present is fine.
+ */
+void inode_dirty(struct inode_table *t, struct inode *i);
+/* Take off the list; the list's reference becomes the caller's.  False when it was not on it. */
+bool inode_clean(struct inode_table *t, struct inode *i);
+/*
+ * A walk over the list, zeroed at its begin.  It meets all that are on the list
+ * from then until it comes by, whoever else walks, adds and removes.  Threads may
+ * share one.
+ */
+struct inode_walk {
+	struct dirty_link at;
+	uint64_t end; /* the last that was there when it began */
+};
+/* The next one, with a reference.  NULL behind the last: the walk may begin again, or go. */
+struct inode *inode_next_dirty(struct inode_table *t, struct inode_walk *w);
+
+static inline struct draft *inode_draft(const struct inode *i)
+{
+	return atomic_load_explicit(&i->draft, memory_order_acquire);
+}
+
+/* Any inode that is open or kept for the kernel, with a reference; NULL when there is none.  Nobody
+ * else is at work. */
+struct inode *inode_any_open(struct inode_table *t);
+
+/* The lowest id above `id` of an inode in that stripe whose pages can be mapped; 0: none. */
+uint64_t inode_next_mappable(struct inode_table *t, uint32_t stripe, uint64_t id);
+
+/* --- handles; the inode is claimed --- */
+
+/* The caller's reference to i becomes the handle's.  VS_ERR_NOMEM. */
+enum vs_err VS_MUST_USE handle_new(struct inode_table *t, struct inode *i, uint32_t flags,
+				   struct vfs_handle **out);
+/* The handle's reference becomes the caller's. */
+void handle_free(struct inode_table *t, struct vfs_handle *h);
+/* Whether a handle has this use (enum object_usage). */
+bool handles_use(const struct inode *i, uint64_t usage);
+/* From now on all handles read the present version. */
+void handles_unbind(struct inode *i);
+/* Whether a version that was given up is nameless or still open for writing. */
+bool handles_are_incomplete(const struct inode *i);
+
+#endif

@@ -1,0 +1,33 @@
+#include "fs/record/name.h"
+
+#include <stdlib.h>
+
+void name_move(struct inode_table *t, struct inode *i, enum name_state to)
+{
+	vs_assert(name_transitions[i->name] & TO(to));
+	if (to == NAME_KEPT) {
+		inode_hold(t, i);
+		t->kept++;
+	} else if (i->name == NAME_KEPT) {
+		free(i->ghost);
+		i->ghost = NULL;
+		t->kept--;
+		inode_put(t, i);
+	}
+	i->name = to;
+}
+
+void name_settle(struct inode_table *t, struct inode *i)
+{
+	if (name_is_pending(i))
+		name_move(t, i, NAME_LINKED);
+}
+
+void name_check(const struct inode *i)
+{
+	vs_assert(i->name < NAME_STATES && !i->opens == !i->handles);
+	/* V13: a release or a forget is still to come that ends the state. */
+	vs_assert(i->opens || i->name == NAME_LINKED || i->name == NAME_KEPT);
+	vs_assert(!i->ghost || (i->name == NAME_KEPT && !i->opens));
+	vs_assert(!i->truncator || (i->opens && i->truncator->inode == i));
+}

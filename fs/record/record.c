@@ -1,0 +1,162 @@
+#include "fs/record/record.h"
+
+#include "engine/object/object_recover.h"
+#include "fs/record/deferred.h"
+#include "fs/record/record_int.h"
+
+#include <stdlib.h>
+#include <unistd.h>
+
+#define ROUNDS_MAX 1000u /* attempts of one operation */
+
+enum vs_err records_new(struct fs *fs)
+{
+	fs->records = calloc(1, sizeof *fs->records);
+	return fs->records ? VS_OK : VS_ERR_NOMEM;
+}
+
+void records_free(struct fs *fs)
+{
+	if (fs->records)
+		deferred_free(fs);
+	free(fs->records);
+}
+
+void fs_sleep(uint32_t ms)
+{
+	usleep(ms * 1000);
+}
+
+enum vs_err record_get(struct fs *fs, uint64_t id, struct object_raw *raw, struct object *o)
+{
+	uint64_t mark = deferred_mark(fs);
+	enum vs_err err;
+
+	do
+		err = deferred_record(fs, id, raw) ? object_decode(bytes_of(raw->b, raw->len), o)
+						   : object_get(fs->keys, id, raw, o);
+	while (err == VS_ERR_NOENT && id != OBJECT_RECOVERED_ROOT &&
+	       deferred_recheck(fs, &mark, &err));
+	if (err == VS_ERR_NOENT && id == OBJECT_RECOVERED_ROOT) {
+		*o = object_recovered_root();
+		o->flags |= OBJECT_IMMUTABLE; /* there is no record to change */
+		raw->len = 0;
+		err = VS_OK;
+	}
+	if (!err && id == OBJECT_RECOVERED_ROOT && fs->config.old_versions != FS_OLD_VERSIONS_ALL)
+		o->mode &= S_IFDIR | S_IRWXU;
+	return !err && !record_is_visible(fs, o) ? VS_ERR_NOENT : err;
+}
+
+enum vs_err record_lookup(struct fs *fs, uint64_t dir, struct bytes name, struct object_entry *out)
+{
+	uint64_t mark = deferred_mark(fs);
+	enum vs_err err;
+
+	do
+		err = deferred_entry(fs, dir, name, out) ? VS_OK
+							 : object_lookup(fs->keys, dir, name, out);
+	while (err == VS_ERR_NOENT && deferred_recheck(fs, &mark, &err));
+	return err;
+}
+
+void record_attr(const struct object *o, uint64_t id, struct vfs_attr *out)
+{
+	bool inl = o->flags & OBJECT_INLINE;
+
+	*out = (struct vfs_attr){
+		.id = id,
+		.size = S_ISDIR(o->mode) ? o->entries : o->size,
+		.nlink = o->nlink,
+		.content = o->content,
+		.change = o->change,
+		.blocks = ((inl ? o->size : o->alloc_bytes) + 511) / 512,
+		.mode = o->mode,
+		.uid = o->uid,
+		.gid = o->gid,
+		.flags = o->flags & OBJECT_USER_FLAGS,
+		.rdev = S_ISREG(o->mode) || S_ISDIR(o->mode) ? 0 : o->rdev,
+		.volatile_ = o->flags & OBJECT_IN_RECOVERED,
+		.atime_ns = o->atime_ns,
+		.mtime_ns = o->mtime_ns,
+		.ctime_ns = o->ctime_ns,
+		.btime_ns = o->btime_ns,
+	};
+}
+
+void record_txn_put(struct txn *t, uint64_t id, struct object *o, const struct object_raw *raw)
+{
+	o->change++;
+	object_txn_put(t, id, o, raw);
+}
+
+void record_txn_settle(struct txn *t, uint64_t id, struct object *o)
+{
+	struct key k;
+
+	if (!o->session)
+		return;
+	key_u64_u64(&k, KEY_PENDING, o->session, id);
+	o->session = 0;
+	o->flags &= ~(uint32_t)OBJECT_SHOWN;
+	txn_del(t, &k);
+}
+
+void record_txn_nlink(struct txn *t, uint64_t dir, int64_t delta)
+{
+	struct key k;
+
+	key_u64(&k, KEY_OBJECT, dir);
+	if (delta)
+		txn_add(t, &k, OBJECT_OFF_NLINK, delta);
+}
+
+enum vs_err record_propose(struct fs *fs, const struct txn *t, struct vfs_call *c, struct inode *i)
+{
+	struct txn_result r = {0};
+	enum vs_err err = deferred_propose(fs, t, &r);
+
+	if (err)
+		return err;
+	if (c)
+		c->index = r.index;
+	if (i)
+		atomic_store_explicit(&i->index, r.index, memory_order_relaxed);
+	return VS_OK;
+}
+
+bool record_retry(enum vs_err *err, uint32_t *rounds)
+{
+	if (*err != VS_ERR_COND)
+		return false;
+	if (++*rounds < ROUNDS_MAX)
+		return true;
+	*err = VS_ERR_INTERNAL;
+	return false;
+}
+
+void update_begin(struct update *u, struct fs *fs, struct vfs_call *c, struct inode *i)
+{
+	u->fs = fs;
+	u->call = c;
+	u->inode = i;
+	u->rounds = 0;
+	txn_init(&u->txn);
+}
+
+bool update_again(struct update *u, enum vs_err *err)
+{
+	if (!*err && !txn_is_empty(&u->txn))
+		*err = record_propose(u->fs, &u->txn, u->call, u->inode);
+	txn_fini(&u->txn);
+	txn_init(&u->txn);
+	return record_retry(err, &u->rounds);
+}
+
+void record_note_error(struct fs *fs, struct inode *i, enum vs_err err)
+{
+	atomic_store(&fs->last_error, err);
+	atomic_store(&i->err, (int)err);
+	atomic_fetch_add(&i->err_count, 1);
+	atomic_fetch_add(&fs->errors, 1);
+}

@@ -1,0 +1,115 @@
+/*
+ * record: struct fs, and reading and changing the records of objects.
+ *
+ * An operation reads the present state, builds a transaction that is conditional on what it read,
+ * and proposes it.  When a condition fails, it starts over:
+ *
+ *   update_begin(&u, fs, call, inode);
+ *   do
+ *           err = build(&u.txn);
+ *   while (update_again(&u, &err));
+ *
+ * Thread rule: thread-safe.
+ */
+#ifndef VS_FS_RECORD_H
+#define VS_FS_RECORD_H
+
+#include "fs/record/name.h"
+#include "fs/state/worker.h"
+
+#include <sys/stat.h>
+
+#define FS_FRAGMENTED_MAX 16u
+
+struct fs {
+	struct fs_config config;
+	struct replica *replica;
+	struct keyspace *keys;
+	uint64_t session;
+	uint32_t chunk_bytes;
+	struct inode_table table;
+	bool ending; /* in fs_free: a handle that goes now was not closed by its user */
+
+	/* fs/coherence sets these at the start. */
+	uint32_t grace_ms;                /* see hold.h */
+	const struct commit_rules *rules; /* see data.h */
+
+	/* Events for fs/background. */
+	struct worker committer, sweeper;
+	_Atomic uint64_t fragmented[FS_FRAGMENTED_MAX]; /* files to look at; 0: none */
+
+	_Atomic uint64_t dirty_bytes, commits, errors;
+	_Atomic(enum vs_err) last_error;
+
+	/* Each of these is private to its folder. */
+	struct records *records;
+	struct coherence *coherence;
+	struct writeback *writeback;
+	struct background *background;
+	struct admission *admission;
+};
+
+/* VS_ERR_NOMEM. */
+enum vs_err VS_MUST_USE records_new(struct fs *fs);
+void records_free(struct fs *fs);
+
+static inline int64_t fs_now(struct fs *fs)
+{
+	return (int64_t)keyspace_now_ns(fs->keys);
+}
+
+static inline uint64_t fs_now_ms(struct fs *fs)
+{
+	return replica_mono_ns(fs->replica) / 1000000;
+}
+
+void fs_sleep(uint32_t ms);
+
+/* --- reading; these also find deferred creates --- */
+
+static inline bool record_is_visible(const struct fs *fs, const struct object *o)
+{
+	return !o->session || o->session == fs->session || (o->flags & OBJECT_SHOWN);
+}
+
+/* object_get, but VS_ERR_NOENT for the hidden pending files of other sessions. */
+enum vs_err VS_MUST_USE record_get(struct fs *fs, uint64_t id, struct object_raw *raw,
+				   struct object *o);
+enum vs_err VS_MUST_USE record_lookup(struct fs *fs, uint64_t dir, struct bytes name,
+				      struct object_entry *out);
+void record_attr(const struct object *o, uint64_t id, struct vfs_attr *out);
+
+/* --- changing --- */
+
+/* Count a change of o, and add it to t on the condition that the record is still raw. */
+void record_txn_put(struct txn *t, uint64_t id, struct object *o, const struct object_raw *raw);
+/* Take the pending mark off o, and add the removal of its key to t. */
+void record_txn_settle(struct txn *t, uint64_t id, struct object *o);
+/* Add delta to the link count of a directory. */
+void record_txn_nlink(struct txn *t, uint64_t dir, int64_t delta);
+
+/* Propose t, and note its index in the call and the inode.  Either may be NULL. */
+enum vs_err VS_MUST_USE record_propose(struct fs *fs, const struct txn *t, struct vfs_call *c,
+				       struct inode *i);
+/* Whether to start over: *err is VS_ERR_COND, and that has not happened too often. */
+bool record_retry(enum vs_err *err, uint32_t *rounds);
+
+struct update {
+	struct fs *fs;
+	struct vfs_call *call; /* as for record_propose */
+	struct inode *inode;
+	uint32_t rounds; /* attempts that have failed */
+	struct txn txn;
+};
+
+void update_begin(struct update *u, struct fs *fs, struct vfs_call *c, struct inode *i);
+/*
+ * Propose u->txn, unless it is empty or *err is set, and empty it.  True: start over.  False: the
+ * update has ended with *err, and needs no clean-up.
+ */
+bool update_again(struct update *u, enum vs_err *err);
+
+/* A commit that nobody waited for has failed.  Each handle of i reports that once (F93). */
+void record_note_error(struct fs *fs, struct inode *i, enum vs_err err);
+
+#endif

@@ -1,0 +1,18 @@
+/* record_int: the private state of fs/record. */
+#ifndef VS_FS_RECORD_INT_H
+#define VS_FS_RECORD_INT_H
+
+#include "fs/record/record.h"
+
+#define DIR_HINTS 16384u
+
+struct records {
+	struct deferred *deferred;            /* NULL: no create is deferred */
+	_Atomic uint64_t dir_hint[DIR_HINTS]; /* aside.c */
+	_Atomic int64_t space_budget;         /* space.c: may be written without a look */
+	/* atime.c */
+	_Atomic(enum vfs_atime) file_atime, dir_atime;
+	_Atomic uint32_t atimes; /* inodes with an access time to be written */
+};
+
+#endif

@@ -1,0 +1,89 @@
+#include "fs/record/space.h"
+
+#include "engine/object/object_reserve.h"
+#include "fs/record/aside.h"
+#include "fs/record/record_int.h"
+
+#define MARGIN_BYTES (256u << 10) /* kept for the commits themselves */
+#define BUDGET_MAX (16u << 20)    /* written between two looks at the free space */
+#define EVICT_AHEAD_MAX (256u << 20)
+
+/* Bytes that can be written beside what is dirty or reserved; negative when that does not fit. */
+static enum vs_err VS_MUST_USE space_left(struct fs *fs, const struct replica_space *space,
+					  int64_t *left)
+{
+	uint64_t kept = 0, taken = atomic_load(&fs->dirty_bytes) + MARGIN_BYTES;
+	enum vs_err err = object_reserve_sum(fs->keys, &kept);
+
+	/* A reservation is a promise: count only space that is certain, and how segments fill. */
+	*left = (int64_t)(kept ? space->sure_bytes : space->avail_bytes) -
+		(int64_t)(taken + kept + kept / 16);
+	return err;
+}
+
+bool space_is_full(struct fs *fs)
+{
+	struct replica_space space;
+	int64_t left;
+
+	return !replica_space(fs->replica, &space) && !space_left(fs, &space, &left) &&
+	       left < fs->chunk_bytes;
+}
+
+/*
+ * space_left, after deleting recovered files to make room for len bytes.  They go somewhat
+ * early: the store allocates whole segments, and other nodes report freed space with a delay.
+ */
+static enum vs_err VS_MUST_USE make_room(struct fs *fs, uint64_t len, int64_t *left)
+{
+	for (;;) {
+		struct replica_space space;
+		uint64_t ahead;
+		enum vs_err err = replica_space(fs->replica, &space);
+
+		if (!err)
+			err = space_left(fs, &space, left);
+		if (err || len >= space.total_bytes)
+			return err;
+		ahead = space.total_bytes / 6 < EVICT_AHEAD_MAX ? space.total_bytes / 6
+								: EVICT_AHEAD_MAX;
+		if (len && *left < (int64_t)(len + ahead) && replica_wait_for_space(fs->replica))
+			continue;
+		if (*left >= (int64_t)(len + ahead) || !fs->config.recovered_s ||
+		    !recovered_evict(fs))
+			return VS_OK;
+	}
+}
+
+void space_relieve(struct fs *fs)
+{
+	if (replica_has_leader(fs->replica) && space_is_full(fs))
+		(void)!make_room(fs, 0, &(int64_t){0});
+}
+
+enum vs_err space_check(struct fs *fs, uint64_t len)
+{
+	int64_t left = 0;
+	enum vs_err err;
+
+	if (atomic_fetch_sub_explicit(&fs->records->space_budget, (int64_t)len,
+				      memory_order_relaxed) >= (int64_t)len)
+		return VS_OK;
+	err = make_room(fs, len, &left);
+	if (err)
+		return err;
+	if (left < 0 || (uint64_t)left < len) {
+		space_forget(fs);
+		replica_kick(fs->replica);
+		return VS_ERR_NOSPC;
+	}
+	left = (left - (int64_t)len) / 2;
+	atomic_store_explicit(&fs->records->space_budget, left < BUDGET_MAX ? left : BUDGET_MAX,
+			      memory_order_relaxed);
+	return VS_OK;
+}
+
+void space_forget(struct fs *fs)
+{
+	atomic_store_explicit(&fs->records->space_budget, 0, memory_order_relaxed);
+}

@@ -1,0 +1,28 @@
+/*
+ * space: admitting writes against the free space, less what is dirty or reserved.
+ *
+ * Thread rule: thread-safe.
+ */
+#ifndef VS_FS_SPACE_H
+#define VS_FS_SPACE_H
+
+#include "fs/record/record.h"
+
+/* VS_ERR_NOSPC if len more bytes do not fit, even after recovered files were deleted. */
+enum vs_err VS_MUST_USE space_check(struct fs *fs, uint64_t len);
+/* A reservation has changed, so the next check reads the free space again. */
+void space_forget(struct fs *fs);
+/* Whether one more chunk would be refused.  Does not block. */
+bool space_is_full(struct fs *fs);
+/* Delete recovered files while space is short. */
+void space_relieve(struct fs *fs);
+
+/* A content of this many bytes was dropped: have it collected soon, so that df is right. */
+static inline void space_freed(struct fs *fs, uint64_t bytes)
+{
+	/* Less is removed by the transaction itself. */
+	if (bytes > 4 * (uint64_t)fs->chunk_bytes)
+		replica_kick(fs->replica);
+}
+
+#endif

@@ -1,0 +1,102 @@
+/* types: what the file system and its users pass to each other. */
+#ifndef VS_FS_TYPES_H
+#define VS_FS_TYPES_H
+
+#include "consensus/replica.h"
+#include "engine/object/object.h"
+#include "fs/state/grant.h"
+
+struct fs;
+struct vfs_handle; /* an open file */
+
+enum fs_durability {
+	FS_DURABILITY_CLOSE,  /* close and fsync wait for the disk (P1) */
+	FS_DURABILITY_STRICT, /* every operation waits for the disk */
+	FS_DURABILITY_FSYNC,  /* only fsync and O_SYNC wait */
+};
+
+/* Who can enter /.snapshots and /.recovered. */
+enum fs_old_versions {
+	FS_OLD_VERSIONS_ALL,
+	FS_OLD_VERSIONS_ROOT,
+	FS_OLD_VERSIONS_HIDDEN,
+};
+
+#define FS_COMMIT_MS_DEFAULT 5000u
+#define FS_DIRTY_DEFAULT (128u << 20)
+#define FS_DIRTY_MIN (8u << 20)
+
+struct fs_config {
+	struct replica *replica; /* outlives the fs */
+	enum fs_durability durability;
+	enum fs_old_versions old_versions;
+	uint32_t commit_ms;   /* files updated in place are committed this often; 0: never */
+	uint64_t dirty_bytes; /* memory for data not yet stored; 0 = default, at least FS_DIRTY_MIN
+			       */
+	uint32_t grace_ms; /* what is removed or replaced waits so long for other nodes; 0: 10 s */
+	uint32_t recovered_s; /* entries of /.recovered expire after this; 0: none are made or
+				 expire */
+	uint32_t lease_ms;    /* read lease in a cluster; 0: a barrier for each read */
+	/* Staleness that the user accepts in a cluster. */
+	uint32_t attr_timeout_ms, entry_timeout_ms, negative_timeout_ms;
+	bool stepped; /* start no thread: the owner calls fs_step */
+	bool shared;  /* others change the same store, also without a cluster */
+};
+
+/* Who asks, and what comes of it. */
+struct vfs_call {
+	uint32_t uid, gid, umask;
+	uint32_t thread, view; /* of a kernel's request; else 0 */
+	bool kill_priv;        /* in: the caller may not keep suid and sgid of what it changes */
+	bool killed;    /* out: it lost them, which a kernel that caches the mode has to hear */
+	uint64_t index; /* out: last log index of this operation; 0 when it changed nothing */
+	/* Whether gid is a supplementary group of the caller; NULL: it has none. */
+	bool (*in_group)(void *caller, uint32_t gid);
+	/* Whether the caller surely may not act as the owner of others' files; NULL: unknown. */
+	bool (*unprivileged)(void *caller);
+	void *caller;
+};
+
+struct vfs_attr {
+	uint64_t id, size, nlink, blocks; /* blocks of 512 bytes */
+	uint32_t mode, uid, gid;
+	uint32_t flags; /* OBJECT_USER_FLAGS */
+	uint64_t rdev;
+	int64_t atime_ns, mtime_ns, ctime_ns, btime_ns;
+	bool volatile_;           /* may change without the kernel's knowledge: do not cache */
+	bool volatile_name;       /* likewise the name that it was found under */
+	struct grant grant;       /* cache.h */
+	uint32_t view;            /* view.h */
+	uint64_t content, change; /* content: 0 while this node replaces it */
+};
+
+enum vfs_open_flags {
+	VFS_OPEN_TRUNC = 1,
+	VFS_OPEN_APPEND = 2,
+	VFS_OPEN_NOATIME = 4,
+	VFS_OPEN_SYNC = 8, /* O_SYNC, O_DSYNC: every write is a commit */
+	VFS_OPEN_WRITE = 16,
+	VFS_OPEN_CREATED = 32,  /* set by vfs_create */
+	VFS_WRITE_CACHED = 64,  /* vfs_write_with: the bytes are in the kernel's page cache */
+	VFS_WRITE_BACK = 128,   /* and are whole pages of a mapping */
+	VFS_WRITE_PART = 256,   /* and the kernel may send the rest of this append next */
+	VFS_OPEN_MAP = 512,     /* it can be mapped for writing */
+	VFS_OPEN_DIRECT = 1024, /* its writes pass by the kernel's page cache */
+};
+
+/* Whether a handle with these flags reads, writes and maps through the kernel's page cache. */
+static inline bool vfs_is_cached_writer(uint32_t flags)
+{
+	return (flags & (VFS_OPEN_MAP | VFS_OPEN_DIRECT)) == VFS_OPEN_MAP;
+}
+
+uint64_t vfs_handle_id(const struct vfs_handle *h);
+uint32_t vfs_handle_flags(const struct vfs_handle *h);
+/* F_SETFL can change O_NOATIME after the open. */
+void vfs_handle_noatime(struct vfs_handle *h, bool noatime);
+
+/* When a read changes the access time, as the mount options say. */
+enum vfs_atime { VFS_ATIME_RELATIVE, VFS_ATIME_STRICT, VFS_ATIME_NEVER };
+void vfs_set_atime(struct fs *fs, enum vfs_atime mode, bool directories);
+
+#endif
