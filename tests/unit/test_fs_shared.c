@@ -6,6 +6,7 @@
 #include "engine/object/object_lock.h"
 #include "fs/background/background.h"
 #include "fs/coherence/lock.h"
+#include "fs/coherence/merge.h"
 #include "fs/coherence/pending.h"
 #include "fs/draft/guard.h"
 #include "fs/record/aside.h"
@@ -262,6 +263,42 @@ static void incomplete_tmpfile_gets_no_name(void **state)
 	vfs_release(other, reader);
 }
 
+struct overtaken {
+	struct vfs_handle *mine, *theirs;
+	uint32_t calls;
+};
+
+/* Shrink the file.  The first time, the other session commits a write before this one can. */
+static enum vs_err shrink_overtaken(void *arg)
+{
+	struct overtaken *o = arg;
+	struct inode *i = o->mine->inode;
+	enum vs_err err = draft_resize(w.fs, i, inode_draft(i), &w.c, 2);
+
+	if (!o->calls++) {
+		OK(vfs_write(other, &w.c, o->theirs, 0, "NEW", 3, false));
+		OK(vfs_fsync(other, &w.c, o->theirs));
+	}
+	return err;
+}
+
+/* A rebase keeps only writes, so any other change is made again. */
+static void an_overtaken_truncation_is_repeated(void **state)
+{
+	uint64_t id = make_file(&w, OBJECT_ROOT, "f", "old text");
+	struct overtaken o = {.mine = open_id(&w, id, VFS_OPEN_WRITE)};
+
+	(void)state;
+	OK(vfs_open(other, &w.c, id, VFS_OPEN_WRITE, &o.theirs));
+	inode_claim(&w.fs->table, o.mine->inode);
+	OK(merge_at_once(w.fs, o.mine->inode, &w.c, shrink_overtaken, &o));
+	inode_unclaim(&w.fs->table, o.mine->inode);
+	assert_int_equal(o.calls, 2);
+	expect_text(&w, id, "NE");
+	vfs_release(other, o.theirs);
+	close_handle(&w, o.mine);
+}
+
 int main(void)
 {
 #define T(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
@@ -270,6 +307,7 @@ int main(void)
 					   T(late_release_keeps_the_next_lock),
 					   T(a_close_announces_the_release),
 					   T(foreign_files),
+					   T(an_overtaken_truncation_is_repeated),
 					   T(recovery_meets_late_write),
 					   T(incomplete_tmpfile_gets_no_name)};
 #undef T

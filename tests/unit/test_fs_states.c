@@ -118,6 +118,40 @@ static void a_truncation_replaces_a_shadow(void **state)
 	close_handle(&w, h);
 }
 
+static enum vs_err no_ids(void *self, uint32_t count, uint64_t *first)
+{
+	(void)self;
+	(void)count;
+	*first = 0;
+	return VS_ERR_NOSPC;
+}
+
+/* A shadow needs the id of a new content. */
+static void without_a_shadow_it_goes_in_steps(void **state)
+{
+	uint64_t id = make_file(&w, OBJECT_ROOT, "f", "");
+	struct vfs_handle *h = open_id(&w, id, VFS_OPEN_WRITE);
+	struct keyspace *real = w.fs->keys;
+	struct keyspace_ops ops = *real->ops;
+	char end[4];
+	size_t got;
+
+	(void)state;
+	OK(vfs_write(w.fs, &w.c, h, 0, chunks, sizeof chunks, false));
+	put(&w, h, sizeof chunks, "end");
+	OK(vfs_fsync(w.fs, &w.c, h));
+	ops.new_ids = no_ids;
+	w.fs->keys = &(struct keyspace){&ops, real->self};
+	OK(vfs_write(w.fs, &w.c, h, 0, chunks, sizeof chunks, false));
+	w.fs->keys = real;
+	assert_int_equal(data_of(h), DATA_IN_STEPS);
+	OK(vfs_fsync(w.fs, &w.c, h));
+	OK(vfs_read(w.fs, h, sizeof chunks, end, sizeof end, &got));
+	assert_int_equal(got, 3);
+	assert_memory_equal(end, "end", 3);
+	close_handle(&w, h);
+}
+
 static void a_lost_draft_begins_again(void **state)
 {
 	uint64_t id = make_file(&w, OBJECT_ROOT, "f", "old");
@@ -142,9 +176,11 @@ static void a_lost_draft_begins_again(void **state)
 int main(void)
 {
 #define T(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
-	const struct CMUnitTest tests[] = {T(a_commit_ends_pending), T(a_link_ends_temporary),
+	const struct CMUnitTest tests[] = {T(a_commit_ends_pending),
+					   T(a_link_ends_temporary),
 					   T(a_replaced_file_is_kept),
 					   T(a_truncation_replaces_a_shadow),
+					   T(without_a_shadow_it_goes_in_steps),
 					   T(a_lost_draft_begins_again)};
 #undef T
 
