@@ -27,9 +27,10 @@ struct cluster;
 /* A feature level names the replicated formats that may be written (docs/upgrade.md). */
 enum cluster_feature {
 	CLUSTER_FEATURE_BASE = 1,
-	CLUSTER_FEATURE_SNAPSHOTS = 2, /* named snapshots */
-	CLUSTER_FEATURE_TIER = 2,      /* data in an object store */
-	CLUSTER_FEATURE_LATEST = CLUSTER_FEATURE_SNAPSHOTS,
+	CLUSTER_FEATURE_SNAPSHOTS = 2,    /* named snapshots */
+	CLUSTER_FEATURE_TIER = 2,         /* data in an object store */
+	CLUSTER_FEATURE_FRAMED_PACKS = 3, /* compressed and encrypted packs */
+	CLUSTER_FEATURE_LATEST = CLUSTER_FEATURE_FRAMED_PACKS,
 };
 
 struct cluster_config {

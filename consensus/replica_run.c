@@ -170,11 +170,22 @@ static enum vs_err transfer_leadership(void *arg, uint32_t to)
 	return node_transfer_leadership(cluster_node(r->cluster), to);
 }
 
+static bool members_read_frames(void *arg)
+{
+	const struct replica *r = arg;
+
+	return cluster_feature_level(r->store) >= CLUSTER_FEATURE_FRAMED_PACKS;
+}
+
 static enum vs_err open_tier(struct replica *r)
 {
 	const struct replica_config *c = &r->config;
-	const struct tier_group group = {c->cluster ? c->cluster->id : 0, prepare_tier, member_ids,
-					 r, transfer_leadership};
+	const struct tier_group group = {c->cluster ? c->cluster->id : 0,
+					 prepare_tier,
+					 member_ids,
+					 r,
+					 transfer_leadership,
+					 members_read_frames};
 
 	return c->tier ? tier_open(r->store, c->tier, c->cluster ? &group : NULL, &r->tier) : VS_OK;
 }

@@ -6,10 +6,21 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#define STATE_VERSION 1u
+#define STATE_PLAIN 1u /* versions */
+#define STATE_FRAMED 2u
 #define ID_LEN 28u
+#define FORM_SHIFT 30u
 
-_Static_assert(ID_LEN + 8 + 16 * PACK_BLOCK_CHUNKS <= TREE_VALUE_MAX, "a block is one value");
+_Static_assert(ID_LEN + 8 + PACK_TABLE_MAX + CIPHER_HEADER_LEN + 16 * PACK_BLOCK_CHUNKS <=
+		       TREE_VALUE_MAX,
+	       "a block is one value");
+
+uint32_t pack_body_bytes(const struct pack *p)
+{
+	const struct pack_layout *l = &p->layout;
+
+	return l->form == PACK_PLAIN ? p->bytes : pack_frames_span(l, 0, l->data_bytes).len;
+}
 
 void tier_key(struct key *k, enum tier_record record)
 {
@@ -151,8 +162,9 @@ enum vs_err tier_state_decode(struct bytes value, struct tier_state *out)
 {
 	struct tier_state st = {.mode = TIER_NONE};
 	struct reader r = reader_of(value.p, value.len);
+	const uint8_t version = reader_u8(&r);
 
-	if (reader_u8(&r) != STATE_VERSION)
+	if (version != STATE_PLAIN && version != STATE_FRAMED)
 		return VS_ERR_NEWER_FORMAT;
 	st.mode = reader_u8(&r);
 	st.id = reader_le64(&r);
@@ -167,6 +179,12 @@ enum vs_err tier_state_decode(struct bytes value, struct tier_state *out)
 	read_text(&r, st.address.endpoint, sizeof st.address.endpoint);
 	read_text(&r, st.address.region, sizeof st.address.region);
 	st.address.virtual_host = reader_u8(&r);
+	st.framed = version == STATE_FRAMED;
+	st.stored_bytes = st.framed ? reader_le64(&r) : st.bytes;
+	for (uint32_t i = 0; st.framed && i < TIER_KEYS_MAX; i++) {
+		st.key[i].id = reader_le64(&r);
+		st.key[i].packs = reader_le64(&r);
+	}
 	if (!reader_done(&r) || st.mode == TIER_NONE || st.mode > TIER_DETACHED)
 		return VS_ERR_CORRUPT_VALUE;
 	*out = st;
@@ -178,7 +196,7 @@ struct bytes tier_state_encode(const struct tier_state *st, uint8_t *buf)
 	struct writer w = writer_of(buf, TREE_VALUE_MAX);
 
 	vs_assert(buf);
-	writer_u8(&w, STATE_VERSION);
+	writer_u8(&w, st->framed ? STATE_FRAMED : STATE_PLAIN);
 	writer_u8(&w, (uint8_t)st->mode);
 	writer_le64(&w, st->id);
 	writer_le64(&w, st->epoch);
@@ -192,6 +210,12 @@ struct bytes tier_state_encode(const struct tier_state *st, uint8_t *buf)
 	write_text(&w, st->address.endpoint);
 	write_text(&w, st->address.region);
 	writer_u8(&w, (uint8_t)st->address.virtual_host);
+	if (st->framed)
+		writer_le64(&w, st->stored_bytes);
+	for (uint32_t i = 0; st->framed && i < TIER_KEYS_MAX; i++) {
+		writer_le64(&w, st->key[i].id);
+		writer_le64(&w, st->key[i].packs);
+	}
 	return bytes_of(buf, w.len);
 }
 
@@ -207,6 +231,65 @@ void tier_state_txn(struct txn *t, const struct tier_state *old, const struct ti
 		txn_if_value(t, &k, tier_state_encode(old, buf));
 	if (next)
 		txn_put(t, &k, tier_state_encode(next, buf));
+}
+
+/* The entry of a key, or else a free one for an older key.  NULL: there is neither. */
+static struct tier_key_use *key_use(struct tier_state *st, uint64_t id)
+{
+	struct tier_key_use *unused = NULL;
+
+	vs_assert(id);
+	for (struct tier_key_use *k = st->key; k < st->key + TIER_KEYS_MAX; k++) {
+		if (k->id == id)
+			return k;
+		if (!unused && !k->id && k > st->key)
+			unused = k;
+	}
+	return unused;
+}
+
+bool tier_state_set_key(struct tier_state *st, uint64_t id)
+{
+	const struct tier_key_use old = st->key[0];
+	struct tier_key_use *k = key_use(st, id);
+
+	if (!k)
+		return false;
+	st->framed = true;
+	st->key[0] = (struct tier_key_use){id, k->packs};
+	if (k != st->key)
+		*k = old.packs ? old : (struct tier_key_use){0, 0};
+	return true;
+}
+
+void tier_state_count(struct tier_state *st, const struct pack *p)
+{
+	const uint64_t id = pack_key_id(&p->layout);
+	struct tier_key_use *k = id ? key_use(st, id) : NULL;
+
+	st->packs++;
+	st->bytes += p->bytes;
+	st->stored_bytes += pack_body_bytes(p);
+	st->framed |= p->layout.form != PACK_PLAIN;
+	if (k)
+		*k = (struct tier_key_use){id, k->packs + 1};
+}
+
+static void uncount(struct tier_state *st, const struct pack *p)
+{
+	const uint64_t id = pack_key_id(&p->layout);
+	struct tier_key_use *k = id ? key_use(st, id) : NULL;
+
+	st->packs--;
+	st->bytes -= p->bytes;
+	st->stored_bytes -= pack_body_bytes(p);
+	if (k && k->packs && !--k->packs && k != st->key)
+		k->id = 0;
+}
+
+uint64_t tier_stale_packs(const struct tier_state *st)
+{
+	return st->key[0].id ? st->packs - st->key[0].packs : 0;
 }
 
 /* --- names --- */
@@ -244,31 +327,55 @@ static void block_key(struct key *k, struct chunk_id last)
 	k->len += 4;
 }
 
-enum vs_err pack_range_from(struct store *s, const struct store_pin *pin, struct chunk_id id,
-			    uint32_t max_bytes, struct pack_range *out)
+static void write_block_head(struct writer *w, const struct pack *p, uint32_t off)
 {
-	struct key_pair pair;
-	struct key prefix, first;
-	struct reader r;
-	bool found = false;
-	enum vs_err err;
+	write_id(w, &p->id);
+	writer_le32(w, p->bytes | (uint32_t)p->layout.form << FORM_SHIFT);
+	writer_le32(w, off);
+	if (p->layout.form != PACK_PLAIN)
+		pack_table_write(w, &p->layout);
+	if (p->layout.form == PACK_ENCRYPTED)
+		writer_bytes(w, p->layout.header, CIPHER_HEADER_LEN);
+}
 
-	tier_key(&prefix, TIER_INDEX);
-	block_key(&first, id);
-	err = store_first(s, pin, &prefix, &first, &pair);
-	if (err)
-		return err == VS_ERR_END ? VS_ERR_NOENT : err;
-	r = reader_of(pair.value, pair.len);
-	read_id(&r, &out->pack);
-	out->pack_bytes = reader_le32(&r);
-	out->off = reader_le32(&r);
+static void read_block_head(struct reader *r, struct pack_range *out)
+{
+	struct pack_layout *l = &out->layout;
+	const uint8_t *header;
+	uint32_t word;
+
+	read_id(r, &out->pack);
+	word = reader_le32(r);
+	out->pack_bytes = word & ((1u << FORM_SHIFT) - 1);
+	out->off = reader_le32(r);
+	*l = (struct pack_layout){.form = (enum pack_form)(word >> FORM_SHIFT)};
+	if (l->form == PACK_PLAIN)
+		return;
+	pack_table_read(r, l);
+	r->bad |= out->pack_bytes > l->data_bytes;
+	if (l->form == PACK_FRAMED)
+		return;
+	r->bad |= l->form != PACK_ENCRYPTED;
+	header = reader_take(r, CIPHER_HEADER_LEN);
+	if (header)
+		memcpy(l->header, header, CIPHER_HEADER_LEN);
+}
+
+enum vs_err pack_block_decode(struct bytes value, struct chunk_id id, uint32_t max_bytes,
+			      struct pack_range *out)
+{
+	struct reader r = reader_of(value.p, value.len);
+	bool found = false;
+
+	read_block_head(&r, out);
 	out->bytes = out->count = 0;
 	while (!reader_done(&r)) {
 		struct pack_entry e;
 
 		read_chunk(&r, &e.id);
 		e.len = reader_le32(&r);
-		if (r.bad || out->count == PACK_BLOCK_CHUNKS || out->pack_bytes > PACK_BYTES ||
+		if (r.bad || !e.len || out->count == PACK_BLOCK_CHUNKS ||
+		    out->pack_bytes > PACK_BYTES ||
 		    (uint64_t)out->off + out->bytes + e.len > out->pack_bytes)
 			return VS_ERR_CORRUPT_VALUE;
 		if (out->bytes + e.len > max_bytes) {
@@ -282,6 +389,21 @@ enum vs_err pack_range_from(struct store *s, const struct store_pin *pin, struct
 		found = chunk_id_cmp(e.id, id) >= 0;
 	}
 	return found ? VS_OK : VS_ERR_CORRUPT_VALUE;
+}
+
+enum vs_err pack_range_from(struct store *s, const struct store_pin *pin, struct chunk_id id,
+			    uint32_t max_bytes, struct pack_range *out)
+{
+	struct key_pair pair;
+	struct key prefix, first;
+	enum vs_err err;
+
+	tier_key(&prefix, TIER_INDEX);
+	block_key(&first, id);
+	err = store_first(s, pin, &prefix, &first, &pair);
+	if (err)
+		return err == VS_ERR_END ? VS_ERR_NOENT : err;
+	return pack_block_decode(pair_value(&pair), id, max_bytes, out);
 }
 
 const struct pack_entry *pack_range_find(const struct pack_range *r, struct chunk_id id,
@@ -304,6 +426,7 @@ enum vs_err pack_from(struct store *s, struct chunk_id id, struct pack *out)
 	if (err)
 		return err;
 	out->id = block.pack;
+	out->layout = block.layout;
 	out->bytes = out->count = 0;
 	id = out->id.first;
 	do {
@@ -337,9 +460,7 @@ static void txn_blocks(struct txn *t, const struct pack *p, bool add)
 		struct writer w = writer_of(buf, sizeof buf);
 		struct key k;
 
-		write_id(&w, &p->id);
-		writer_le32(&w, p->bytes);
-		writer_le32(&w, off);
+		write_block_head(&w, p, off);
 		do {
 			write_chunk(&w, p->entry[i].id);
 			writer_le32(&w, p->entry[i].len);
@@ -358,16 +479,15 @@ static void txn_blocks(struct txn *t, const struct pack *p, bool add)
 void pack_txn_add(struct txn *t, const struct pack *p, struct tier_state *state)
 {
 	txn_blocks(t, p, true);
-	state->packs += p->count > 0;
-	state->bytes += p->bytes;
+	if (p->count)
+		tier_state_count(state, p);
 }
 
 void pack_txn_retire(struct txn *t, const struct pack *p, uint64_t now_ns, struct tier_state *state)
 {
 	txn_blocks(t, p, false);
 	pack_txn_dead(t, &p->id, now_ns);
-	state->packs--;
-	state->bytes -= p->bytes;
+	uncount(state, p);
 }
 
 void pack_txn_drop_block(struct txn *t, const struct pack_range *block)

@@ -1,13 +1,18 @@
 /*
  * pack: the replicated records of the tier, and the names of its objects.
  *
- * A pack is the data of consecutive live chunks, concatenated, and a trailer (pack_trailer.h).
+ * A pack is the data of consecutive live chunks, and a trailer (pack_trailer.h).  Offsets and
+ * lengths here are those of the data, before any compression or encryption.
  * Chunk ids only grow and are uploaded in order, so packs cover disjoint ranges of ids.  Values
  * are little-endian.
  *
- *   'Y' 's'                 u8 version, then the fields of struct tier_state in order
+ *   'Y' 's'                 u8 version, then the fields of struct tier_state in order; version 1
+ *                           ends with the address, and is written unless `framed` is set
  *   'Y' 'i' index64 off32   index block, keyed by its last chunk: pack id, u32 pack length,
  *                           u32 offset of its first chunk, {u64 index, u32 off, u32 length}...
+ *                           Bits 30 and 31 of the pack length are its form.  With frames, their
+ *                           table and any cipher header precede the chunks.
+ *   'Y' 'k' node64          u64 id of the first key that this node has
  *   'Y' 'd' pack id         u64 time at which the pack became garbage
  *   'Y' 'm' nonce64         u64 epoch: this store may have written that owner marker
  *   'Y' 'a' node64          u64 time of the detach for which this node has all data
@@ -29,11 +34,12 @@
 
 #include "engine/store/walk.h"
 #include "engine/tier/objstore.h"
+#include "engine/tier/pack_frames.h"
 
 #define PACK_BLOCK_CHUNKS 250u
 #define PACK_CHUNKS (8 * PACK_BLOCK_CHUNKS)
-#define PACK_BYTES (8u << 20)
 #define PACK_NAME_MAX 96u
+#define TIER_KEYS_MAX 8u
 
 enum tier_record {
 	TIER_ACK = 'a',
@@ -44,6 +50,7 @@ enum tier_record {
 	TIER_GRACE = 'g',
 	TIER_HOLD = 'h',
 	TIER_INDEX = 'i',
+	TIER_KEY = 'k',
 	TIER_MARKER = 'm',
 	TIER_STAMP = 'n',
 	TIER_STATE = 's',
@@ -56,6 +63,10 @@ enum tier_mode {
 	TIER_DETACHED,  /* they have; the packs are being deleted */
 };
 
+struct tier_key_use {
+	uint64_t id, packs;
+};
+
 struct tier_state {
 	enum tier_mode mode;
 	uint64_t id;          /* random: separates stores that share a prefix */
@@ -66,6 +77,10 @@ struct tier_state {
 	uint64_t rival;   /* the owner marker of a copy of this store; 0: none */
 	uint64_t missing; /* packs that the last listing lacked */
 	struct objstore_address address;
+	bool framed; /* packs may have frames, which release 0.2.0 would take for damage */
+	uint64_t stored_bytes; /* what `bytes` take in the bucket */
+	/* The key for new packs, then older ones that packs still have.  Id 0: none. */
+	struct tier_key_use key[TIER_KEYS_MAX];
 };
 
 struct pack_id {
@@ -81,6 +96,7 @@ struct pack_entry {
 /* Adjacent chunks of one pack. */
 struct pack_range {
 	struct pack_id pack;
+	struct pack_layout layout;
 	uint32_t pack_bytes, off, bytes, count;
 	struct pack_entry entry[PACK_BLOCK_CHUNKS];
 };
@@ -89,6 +105,7 @@ struct pack {
 	struct pack_id id;
 	uint32_t bytes, count;
 	struct pack_entry entry[PACK_CHUNKS];
+	struct pack_layout layout;
 };
 
 static inline int chunk_id_cmp(struct chunk_id a, struct chunk_id b)
@@ -107,6 +124,9 @@ static inline struct chunk_id pack_end(const struct pack *p)
 {
 	return chunk_id_after(p->entry[p->count - 1].id);
 }
+
+/* The length of the object without its trailer. */
+uint32_t pack_body_bytes(const struct pack *p);
 
 void tier_key(struct key *k, enum tier_record record);
 /* The records that map a number to a number.  VS_ERR_NOENT. */
@@ -127,6 +147,12 @@ enum vs_err VS_MUST_USE tier_state_decode(struct bytes value, struct tier_state 
 struct bytes tier_state_encode(const struct tier_state *st, uint8_t *buf);
 /* Make t conditional on old, and replace it unless next is NULL. */
 void tier_state_txn(struct txn *t, const struct tier_state *old, const struct tier_state *next);
+/* Make id the key for new packs.  False if too many older keys are still in use. */
+bool tier_state_set_key(struct tier_state *st, uint64_t id);
+/* Add a pack to the totals. */
+void tier_state_count(struct tier_state *st, const struct pack *p);
+/* The packs of an encrypted tier that have an older key, or none. */
+uint64_t tier_stale_packs(const struct tier_state *st);
 
 void pack_name(uint64_t tier, const struct pack_id *id, char name[PACK_NAME_MAX]);
 /* False for a name that pack_name does not produce. */
@@ -140,6 +166,9 @@ void pack_marker_name(uint64_t tier, uint64_t nonce, char name[PACK_NAME_MAX]);
 enum vs_err VS_MUST_USE pack_range_from(struct store *s, const struct store_pin *pin,
 					struct chunk_id id, uint32_t max_bytes,
 					struct pack_range *out);
+/* The same within one index block.  VS_ERR_CORRUPT_VALUE. */
+enum vs_err VS_MUST_USE pack_block_decode(struct bytes value, struct chunk_id id,
+					  uint32_t max_bytes, struct pack_range *out);
 /* The entry of a chunk and its offset in the range; NULL if it has none. */
 const struct pack_entry *pack_range_find(const struct pack_range *r, struct chunk_id id,
 					 uint32_t *off);

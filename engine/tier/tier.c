@@ -14,10 +14,13 @@
 static enum vs_err attach(struct tier *t)
 {
 	const struct tier_state none = {.mode = TIER_NONE};
+	const uint64_t key_id = keyring_id(t->config.keys, 0);
 	const struct tier_state next = {.mode = TIER_ACTIVE,
 					.id = tier_random(t),
 					.since_ns = store_now_ns(t->store),
-					.address = t->config.address};
+					.address = t->config.address,
+					.framed = key_id != 0,
+					.key = {{key_id, 0}}};
 	char why[OBJSTORE_WHY_MAX] = "";
 	/* A mistyped address must not become the store's. */
 	enum vs_err err = tier_check_bucket(t->store, &t->config, &t->stop, why);
@@ -26,10 +29,12 @@ static enum vs_err attach(struct tier *t)
 	if (bucket_note(t, TIER_READING, err ? VS_ERR_TIER_REFUSED : VS_OK, why))
 		return err;
 	err = t->group.prepare ? t->group.prepare(t->group.arg) : VS_OK;
+	if (!err && key_id && !tier_may_frame(t))
+		err = VS_ERR_NOTSUP;
 	if (err == VS_ERR_NOTSUP)
 		(void)bucket_note(t, TIER_ATTACHING, VS_ERR_TIER_DOWN,
 				  "attaching needs every node to be running and upgraded, without "
-				  "feature-level=1");
+				  "feature-level=");
 	if (!err)
 		err = tier_change(t, &none, &next);
 	if (!err)
@@ -92,6 +97,7 @@ enum vs_err tier_step_bucket(struct tier *t, bool *more)
 {
 	const bool read_only = t->read_only;
 	struct tier_state st;
+	bool keyless;
 	enum vs_err err = tier_state_get(t->store, NULL, &st);
 
 	*more = false;
@@ -112,14 +118,17 @@ enum vs_err tier_step_bucket(struct tier *t, bool *more)
 			  "this node's tier= option is ignored: the cluster has another tier");
 	/* The stamp comes first, because a request may hang. */
 	err = read_only ? VS_OK : tier_check_stamp(t, &st);
+	if (!err)
+		err = tier_keys_step(t, &st);
 	probe(t, &st);
-	if (err || read_only)
+	if ((err && err != VS_ERR_NO_KEY) || read_only)
 		return err;
+	keyless = err == VS_ERR_NO_KEY && st.mode == TIER_ACTIVE;
 	err = hold_for_pins(t, &st);
-	if (err || !t->store->follows)
+	if (err || !(t->store->follows || keyless))
 		return err ? err : lead(t, &st, more);
 	t->collector = (struct tier_collector){.phase = COLLECT_IDLE};
-	err = tier_handover_answer(t, &st);
+	err = keyless ? VS_OK : tier_handover_answer(t, &st); /* E46 */
 	(void)bucket_note(t, TIER_WRITING, VS_OK, "");
 	(void)bucket_note(t, TIER_DELETING, VS_OK, "");
 	return err;
@@ -299,7 +308,8 @@ void tier_status(struct tier *t, struct tier_status *out)
 	if (tier_state_get(t->store, NULL, &out->state) || out->state.mode == TIER_DETACHED ||
 	    (out->state.mode == TIER_NONE && t->attached))
 		return;
-	(void)bucket_failing(t, out->error);
+	if (!tier_require_keys(&out->state, t->config.keys, out->error))
+		(void)bucket_failing(t, out->error);
 	if (out->state.mode == TIER_NONE)
 		return;
 	out->writable = out->state.mode == TIER_ACTIVE && !*out->error && !tier_stalled(t);

@@ -30,6 +30,7 @@ struct tier_config {
 	bool (*interrupted)(void); /* the calling thread should stop waiting; may be NULL */
 	void (*event)(void *arg, enum tier_event kind, const char *text); /* may be NULL */
 	void *arg;
+	const struct keyring *keys; /* borrowed; NULL: none */
 };
 
 /* The cluster, as far as the tier needs it. */
@@ -41,7 +42,16 @@ struct tier_group {
 	void *arg;
 	/* Make that member the leader; blocks.  May be NULL. */
 	enum vs_err (*transfer)(void *arg, uint32_t to);
+	/* Whether all members can read packs with frames; does not block.  NULL: they can. */
+	bool (*reads_frames)(void *arg);
 };
+
+/* Whether keys has every key that the tier uses.  VS_ERR_NO_KEY, with why unless that is NULL. */
+enum vs_err VS_MUST_USE tier_require_keys(const struct tier_state *st, const struct keyring *keys,
+					  char *why);
+/* The same for the tier that a data directory names, without opening its store. */
+enum vs_err VS_MUST_USE tier_require_keys_of(struct env *env, const struct keyring *keys,
+					     char *why);
 
 /*
  * Whether the bucket at config->address answers one request, and has the packs of s if there are
@@ -85,7 +95,7 @@ const char *tier_mode_name(enum tier_mode mode);
 /* Turn the figures of the local disk into those of the file system. */
 void tier_space(struct tier *t, struct store_space *space);
 
-/* --- commands.  VS_ERR_NOTSUP: no active tier; _TIER_DOWN, _TIER_REFUSED, _INTR --- */
+/* --- commands.  VS_ERR_NOTSUP: no active tier; _TIER_DOWN, _TIER_REFUSED, _NO_KEY, _INTR --- */
 
 /* Wait until all data that is stored now has been uploaded.  VS_ERR_ROFS. */
 enum vs_err VS_MUST_USE tier_flush(struct tier *t, const struct vs_progress *p);
@@ -123,7 +133,7 @@ struct tier_rebuild_result {
 /*
  * Mark a store that was salvaged from `original` as a copy, and restore from the bucket what it
  * lost of the tier's records.  damaged: salvage lost something.  t is not started.  *out is set
- * after an error too.  VS_ERR_TIER_*, _NEWER_FORMAT, _NOSPC.
+ * after an error too.  VS_ERR_TIER_*, _NO_KEY, _NEWER_FORMAT, _NOSPC.
  */
 enum vs_err VS_MUST_USE tier_rebuild(struct tier *t, struct env *original, bool damaged,
 				     struct tier_rebuild_result *out);

@@ -103,7 +103,8 @@ bool bucket_hinders_uploads(struct tier *t)
 
 	mutex_lock(&t->bucket->mutex);
 	failed = t->bucket->failure[TIER_READING].count || t->bucket->failure[TIER_WRITING].count ||
-		 t->bucket->failure[TIER_IDENTIFYING].count;
+		 t->bucket->failure[TIER_IDENTIFYING].count ||
+		 t->bucket->failure[TIER_KEYING].count;
 	mutex_unlock(&t->bucket->mutex);
 	return failed;
 }

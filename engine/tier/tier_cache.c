@@ -1,7 +1,7 @@
 /*
  * The local disk as a cache.  Whole segments are evicted, the least recently used first, so that
  * space comes back without copying.  Only chunks that are in a pack lose their copy, and only
- * while the tier is active (E41).
+ * while the tier is active (E41) and this node has its keys (E46).
  */
 #include "engine/tier/tier_int.h"
 
@@ -207,7 +207,7 @@ enum vs_err tier_cache_trim(struct tier *t, struct tier_state *st, bool *more)
 	mutex_lock(&t->cache->evict_mutex);
 	err = tier_state_get(t->store, NULL, st);
 	store_keep_rebuild_space(t->store, st->mode == TIER_ACTIVE);
-	if (!err && st->mode == TIER_ACTIVE)
+	if (!err && st->mode == TIER_ACTIVE && !tier_require_keys(st, t->config.keys, NULL))
 		err = trim(t, st, more);
 	mutex_unlock(&t->cache->evict_mutex);
 	return err;
@@ -215,10 +215,13 @@ enum vs_err tier_cache_trim(struct tier *t, struct tier_state *st, bool *more)
 
 enum vs_err tier_cache_evict_chunk(struct tier *t, struct chunk_id id, uint64_t *bytes)
 {
+	struct tier_state st;
 	enum vs_err err = VS_ERR_NOTSUP;
 
 	mutex_lock(&t->cache->evict_mutex);
-	if (store_tier_active(t->store, NULL))
+	if (!tier_state_get(t->store, NULL, &st) && st.mode == TIER_ACTIVE)
+		err = tier_require_keys(&st, t->config.keys, NULL);
+	if (!err)
 		err = store_evict_chunk(t->store, id, bytes);
 	mutex_unlock(&t->cache->evict_mutex);
 	return err;

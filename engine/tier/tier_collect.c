@@ -4,8 +4,8 @@
  *   fence   begin a new epoch, and look for other owners (tier_owner.c)
  *   delete  the packs that were garbage for the grace period before the fence
  *   list    a pack of an earlier epoch that is not recorded never will be: it is garbage
- *   scan    a pack without live chunks is garbage; a sparse or missing one is rewritten, and
- *           small neighbours are merged
+ *   scan    a pack without live chunks is garbage; one that is sparse, is missing or has an old
+ *           key is rewritten, and small neighbours are merged
  *
  * Garbage is recorded by a transaction and never becomes live again, so even a deposed leader
  * deletes only what nobody needs (E42).
@@ -298,7 +298,8 @@ static enum vs_err scan_pack(struct tier *t, const struct tier_state *st, struct
 		err = tier_walk_chunks(t, run->id.first, add_live, &live);
 	if (!err && live.bytes && compact)
 		err = find_run(t, run, &count);
-	rewrite = compact && (count > 1 || 2 * live.bytes < run->bytes);
+	rewrite = compact && (count > 1 || 2 * live.bytes < run->bytes ||
+			      pack_key_id(&run->layout) != st->key[0].id);
 	*worked = !live.bytes || rewrite || st->missing;
 	if (err || !*worked)
 		return err;
@@ -323,7 +324,7 @@ static bool scan_is_due(struct tier *t, const struct tier_state *st)
 	struct tier_collector *c = &t->collector;
 	uint64_t before = c->scanned_freed;
 	bool due = !c->scanned || st->missing || st->mode != TIER_ACTIVE ||
-		   c->small_packs >= MERGE_MIN;
+		   c->small_packs >= MERGE_MIN || tier_stale_packs(st);
 
 	c->scanned_freed = store_data_bytes(t->store).freed;
 	if (!due && before == c->scanned_freed)

@@ -90,7 +90,9 @@ static enum vs_err begin(struct tier *t)
 		return err;
 	if (st.mode == TIER_NONE)
 		return VS_ERR_NOTSUP;
-	err = store_space(t->store, &space);
+	err = tier_require_keys(&st, t->config.keys, NULL);
+	if (!err)
+		err = store_space(t->store, &space);
 	if (!err && tier_remote_bytes(t) > space.sure_bytes)
 		err = VS_ERR_NOSPC;
 	return err ? err : set_mode(t, &st, TIER_DETACHING);

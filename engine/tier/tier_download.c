@@ -12,7 +12,7 @@
 #include <stdlib.h>
 
 #define RANGE_BYTES (2u << 20)
-#define WINDOW_BYTES (64u << 10)
+#define WINDOW_BYTES PACK_FRAME_BYTES
 #define SMALL_READ_BYTES (128u << 10)
 #define WINDOWS_MAX 2u /* of one range at a time; the next read gets all of it */
 #define SLOTS 12u
@@ -89,7 +89,8 @@ static void load_slot(struct downloads *d, struct slot *s) REQUIRES(d->mutex)
 	if (s->range.bytes > d->slot_bytes)
 		err = VS_ERR_CORRUPT_VALUE;
 	else if (s->data)
-		err = bucket_get(d->t, &s->range.pack, s->range.off, s->data, s->range.bytes);
+		err = tier_read_pack(d->t, &s->range.pack, &s->range.layout, s->range.off, s->data,
+				     s->range.bytes);
 	if (!err)
 		d->outage_until_ms = 0;
 	mutex_lock(&d->mutex);
@@ -306,9 +307,13 @@ static enum vs_err locate(struct tier *t, const struct chunk_request *r, uint32_
 /* Cut a range of one large chunk down to the windows that the read touches. */
 static void narrow(struct pack_range *w, const struct chunk_request *r)
 {
-	uint32_t from = r->off / WINDOW_BYTES * WINDOW_BYTES;
-	uint32_t to = (r->off + r->len + WINDOW_BYTES - 1) / WINDOW_BYTES * WINDOW_BYTES;
+	/* Windows follow the frames, which begin at multiples of their size in the pack. */
+	const uint32_t shift = w->layout.form == PACK_PLAIN ? 0 : w->off % WINDOW_BYTES;
+	uint32_t from = (shift + r->off) / WINDOW_BYTES * WINDOW_BYTES;
+	uint32_t to = (shift + r->off + r->len + WINDOW_BYTES - 1) / WINDOW_BYTES * WINDOW_BYTES;
 
+	from = from ? from - shift : 0;
+	to -= shift;
 	if (!from && to >= w->bytes)
 		return;
 	w->bytes = (to < w->bytes ? to : w->bytes) - from;

@@ -46,6 +46,8 @@ enum vs_err tier_flush(struct tier *t, const struct vs_progress *p)
 		if (!err && st.mode != TIER_ACTIVE)
 			err = VS_ERR_NOTSUP;
 		if (!err)
+			err = tier_require_keys(&st, t->config.keys, NULL);
+		if (!err)
 			err = tier_walk_chunks(t, st.next, first_chunk, &first);
 		if (err || first > last)
 			return err || !reached ? err : await_marker(t, p, total);

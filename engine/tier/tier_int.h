@@ -23,6 +23,7 @@
 
 /* Failures are tracked by kind, since a bucket may allow reading and refuse writing. */
 enum tier_activity {
+	TIER_KEYING,
 	TIER_READING,
 	TIER_WRITING,
 	TIER_DELETING,
@@ -150,6 +151,23 @@ bool bucket_hinders_uploads(struct tier *t);
 /* Whether requests keep failing; why may be NULL. */
 bool bucket_failing(struct tier *t, char *why);
 
+/* --- tier_keys.c --- */
+
+/* Whether new packs may be compressed or encrypted. */
+bool tier_may_frame(const struct tier *t);
+/* The key for what this node writes to the bucket; 0: none.  VS_ERR_NO_KEY: it must not write. */
+enum vs_err VS_MUST_USE tier_write_key(struct tier *t, const struct tier_state *st,
+				       uint64_t *key_id);
+/* Report a missing key, and agree with the members on a new one; updates *st.  VS_ERR_NO_KEY. */
+enum vs_err VS_MUST_USE tier_keys_step(struct tier *t, struct tier_state *st);
+
+/* --- tier_read.c --- */
+
+/* Read data of a pack with one request; the caller verifies it.  As bucket_get; VS_ERR_NO_KEY. */
+enum vs_err VS_MUST_USE tier_read_pack(struct tier *t, const struct pack_id *id,
+				       const struct pack_layout *l, uint32_t off, void *buf,
+				       uint32_t len);
+
 /* --- tier_cache.c --- */
 
 struct tier_cache *tier_cache_new(void);
@@ -191,7 +209,7 @@ bool tier_is_shared(struct tier *t, const struct tier_state *st);
 enum vs_err VS_MUST_USE tier_check_stamp(struct tier *t, const struct tier_state *st);
 /* Write or remove the file with the tier's address, if it has changed. */
 enum vs_err VS_MUST_USE tier_address_save(struct tier *t, const struct tier_state *st);
-/* An active state without packs.  VS_ERR_NOENT, _CORRUPT_VALUE. */
+/* An active state with its keys, but without packs.  VS_ERR_NOENT, _CORRUPT_VALUE. */
 enum vs_err VS_MUST_USE tier_address_load(struct env *env, struct tier_state *out);
 
 /* --- tier_owner.c; a wrong bucket gives VS_ERR_TIER_REFUSED --- */

@@ -3,8 +3,8 @@
  *
  *   veristore.tier-stamp  empty.  No file copy keeps its change time, which the store records for
  *                         each node.  A leader with another stamp marks the store as a copy.
- *   veristore.tier        a state record with only the id and the address, and its CRC32C, for a
- *                         repair that has lost the record in the tree.
+ *   veristore.tier        a state record with only the id, the address and the ids of the keys, and
+ *                         its CRC32C, for a repair that has lost the record in the tree.
  */
 #include "engine/tier/tier_int.h"
 
@@ -115,6 +115,25 @@ enum vs_err tier_address_load(struct env *env, struct tier_state *out)
 	return tier_state_decode(bytes_of(buf, len - 4), out);
 }
 
+enum vs_err tier_require_keys_of(struct env *env, const struct keyring *keys, char *why)
+{
+	struct tier_state st;
+
+	return tier_address_load(env, &st) ? VS_OK : tier_require_keys(&st, keys, why);
+}
+
+static struct bytes encode_address(const struct tier_state *st, uint8_t *buf)
+{
+	struct tier_state kept = {.mode = TIER_ACTIVE,
+				  .id = st->id,
+				  .address = st->address,
+				  .framed = st->framed};
+
+	for (uint32_t i = 0; i < TIER_KEYS_MAX; i++)
+		kept.key[i].id = st->key[i].id;
+	return tier_state_encode(&kept, buf);
+}
+
 static enum vs_err write_address(struct env *env, uint8_t *buf, size_t len)
 {
 	put_le32(buf + len, checksum_crc32c(buf, len));
@@ -123,11 +142,10 @@ static enum vs_err write_address(struct env *env, uint8_t *buf, size_t len)
 
 enum vs_err tier_address_save(struct tier *t, const struct tier_state *st)
 {
-	const struct tier_state kept = {.mode = TIER_ACTIVE, .id = st->id, .address = st->address};
 	const bool wanted = st->mode == TIER_ACTIVE || st->mode == TIER_DETACHING;
 	struct env *env = t->store->env;
 	uint8_t buf[TREE_VALUE_MAX + 4];
-	size_t len = tier_state_encode(&kept, buf).len;
+	size_t len = encode_address(st, buf).len;
 	uint64_t hash = wanted ? checksum_xxh3(buf, len) : 1;
 	enum vs_err err;
 

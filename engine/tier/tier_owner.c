@@ -301,7 +301,9 @@ static enum vs_err take_over_once(struct tier *t, bool *more)
 
 	if (err || st.mode == TIER_NONE)
 		return err ? err : VS_ERR_NOTSUP;
-	err = tier_check_stamp(t, &st);
+	err = tier_require_keys(&st, t->config.keys, NULL);
+	if (!err)
+		err = tier_check_stamp(t, &st);
 	if (!err)
 		err = list_owners(t, &st, &o);
 	if (!err)

@@ -20,7 +20,8 @@ struct rebuild {
 	struct pack pack, other;
 	const uint8_t *tables[PACK_CHUNKS]; /* of pack, if it is described */
 	bool described;
-	uint32_t len; /* of its object */
+	bool all_encrypted; /* every pack in use was, before the damage */
+	uint32_t len;       /* of its object */
 	uint32_t misses;
 	enum vs_err err;
 	uint8_t tail[PACK_TRAILER_MAX];
@@ -71,15 +72,16 @@ static enum vs_err recount(struct rebuild *r)
 	struct txn txn;
 	enum vs_err err;
 
-	next.packs = next.bytes = 0;
+	next.packs = next.bytes = next.stored_bytes = 0;
+	memset(next.key, 0, sizeof next.key);
+	next.key[0].id = r->st.key[0].id;
 	while (!(err = pack_range_from(r->t->store, NULL, at, PACK_BYTES, &block))) {
 		err = pack_from(r->t->store, at, &r->other);
 		if (err == VS_ERR_COND || err == VS_ERR_CORRUPT_VALUE) {
 			err = drop_block(r, &block);
 		} else if (!err) {
 			at = pack_end(&r->other);
-			next.packs++;
-			next.bytes += r->other.bytes;
+			tier_state_count(&next, &r->other);
 			next.epoch = later(next.epoch, r->other.id.epoch);
 		}
 		if (err)
@@ -137,6 +139,7 @@ static enum vs_err search(struct rebuild *r, const struct pack_id *id)
 		r->len <= PACK_BYTES ? bucket_get(r->t, id, 0, r->data, r->len) : VS_ERR_NOENT;
 
 	r->pack.id = *id;
+	r->pack.layout.form = PACK_PLAIN;
 	r->pack.count = r->pack.bytes = r->misses = 0;
 	return err ? err : tier_walk_chunks(r->t, id->first, search_chunk, r);
 }
@@ -149,12 +152,16 @@ static enum vs_err read_trailer(struct rebuild *r, const struct pack_id *id)
 
 	if (err)
 		return err;
-	err = pack_trailer_parse(r->st.id, id, bytes_of(r->tail, len), r->len, p, r->tables);
+	err = pack_trailer_parse(r->st.id, id, r->t->config.keys,
+				 (struct pack_tail){r->tail, len, r->len}, p, r->tables);
+	/* All keys in use are known, so this is garbage, or the pack of a copy, or a forgery. */
+	if (err == VS_ERR_NO_KEY || (!err && r->all_encrypted && !pack_key_id(&p->layout)))
+		return VS_ERR_NOENT;
 	r->described = !err;
 	/* The log has lost these entries, and new chunks will get their ids. */
 	while (!err && p->count && p->entry[p->count - 1].id.index > store_last_index(r->t->store))
 		p->bytes -= p->entry[--p->count].len;
-	return err == VS_ERR_NEWER_FORMAT ? err : VS_OK;
+	return err == VS_ERR_NEWER_FORMAT || err == VS_ERR_NOMEM ? err : VS_OK;
 }
 
 /* Whether the trailer agrees with the tree.  VS_ERR_NOENT: it does not, or nothing shows it. */
@@ -249,7 +256,7 @@ static enum vs_err download_rest(struct rebuild *r)
 		if (!store_tier_find(r->t->store, NULL, e->id))
 			continue;
 		if (!loaded)
-			err = bucket_get(r->t, &p->id, 0, r->data, p->bytes);
+			err = tier_read_pack(r->t, &p->id, &p->layout, 0, r->data, p->bytes);
 		loaded = true;
 		if (!err)
 			err = store_cache_chunk(r->t->store, e->id,
@@ -309,7 +316,7 @@ static void see_pack(void *arg, const char *name, uint64_t len)
 	struct pack_id id;
 
 	if (r->err || !pack_name_parse(r->st.id, name, &id) || !len ||
-	    len > PACK_BYTES + PACK_TRAILER_MAX)
+	    len > PACK_BYTES + PACK_OVERHEAD_MAX)
 		return;
 	r->len = (uint32_t)len;
 	r->err = examine(r, &id);
@@ -348,9 +355,12 @@ static enum vs_err rebuild(struct rebuild *r, struct env *original, bool damaged
 	}
 	if (err || next.mode == TIER_NONE)
 		return err == VS_ERR_NOENT ? VS_OK : err;
-	err = tier_number_or_zero(r->t->store, TIER_NEWEST, 0, &newest);
+	err = tier_require_keys(&next, r->t->config.keys, NULL);
+	if (!err)
+		err = tier_number_or_zero(r->t->store, TIER_NEWEST, 0, &newest);
 	if (err)
 		return err;
+	r->all_encrypted = r->st.key[0].id && !tier_stale_packs(&r->st);
 	next.epoch = later(next.epoch, newest);
 	/* The damaged store still needs the packs, in case this repair has to be repeated. */
 	txn_init(&txn);

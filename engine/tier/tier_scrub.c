@@ -46,7 +46,8 @@ static enum vs_err scrub_pack(struct scrub *c, const struct tier_state *st)
 {
 	char name[PACK_NAME_MAX];
 	uint32_t bad = 0;
-	enum vs_err err = bucket_get(c->t, &c->pack.id, 0, c->data, c->pack.bytes);
+	enum vs_err err =
+		tier_read_pack(c->t, &c->pack.id, &c->pack.layout, 0, c->data, c->pack.bytes);
 	bool present = !err;
 
 	if (!err || err == VS_ERR_NOENT)
@@ -123,8 +124,10 @@ enum vs_err tier_scrub(struct tier *t, const struct vs_progress *p,
 	/* The scrub of the store reports damaged pages. */
 	if (err || st.mode == TIER_NONE || st.mode == TIER_DETACHED)
 		return err == VS_ERR_CORRUPT_PAGE ? VS_OK : err;
+	err = tier_require_keys(&st, t->config.keys, NULL);
 	/* In the wrong bucket every pack would seem lost, and be uploaded there. */
-	err = tier_probe(t, &st, &changed);
+	if (!err)
+		err = tier_probe(t, &st, &changed);
 	if (err)
 		return err;
 	c = calloc(1, sizeof *c);

@@ -15,7 +15,7 @@
 
 struct upload {
 	struct tier *t;
-	uint64_t tier_id;
+	struct pack_encoding how;
 	struct pack pack;
 	const struct pack *replaces; /* or NULL, and it covers the chunks in [from, to) */
 	uint32_t replaced;           /* how many */
@@ -47,22 +47,43 @@ static enum vs_err fill(struct upload *u, uint8_t *data)
 	return VS_OK;
 }
 
+static enum vs_err choose_encoding(struct tier *t, const struct tier_state *st,
+				   struct pack_encoding *how)
+{
+	*how = (struct pack_encoding){.tier = st->id,
+				      .framed = st->key[0].id || tier_may_frame(t),
+				      .keys = t->config.keys};
+	return tier_write_key(t, st, &how->key_id);
+}
+
+/* Read the chunks, and make the object if any is left. */
+static enum vs_err build(struct upload *u, uint8_t *object, size_t *len)
+{
+	uint8_t *data = malloc(u->pack.bytes);
+	enum vs_err err = data ? fill(u, data) : VS_ERR_NOMEM;
+
+	if (!err && u->pack.count) {
+		u->pack.id.first = u->pack.entry[0].id;
+		u->pack.id.nonce = tier_random(u->t);
+		err = pack_encode(&u->how, &u->pack, data, object, len);
+	}
+	free(data);
+	return err;
+}
+
 static void *send_pack(void *arg)
 {
 	struct upload *u = arg;
-	uint8_t *data = malloc(u->pack.bytes + PACK_TRAILER_MAX);
+	uint8_t *object = malloc(u->pack.bytes + PACK_OVERHEAD_MAX);
 	char name[PACK_NAME_MAX];
+	size_t len = 0;
 
-	u->err = data ? fill(u, data) : VS_ERR_NOMEM;
+	u->err = object ? build(u, object, &len) : VS_ERR_NOMEM;
 	if (!u->err && u->pack.count) {
-		u->pack.id.first = u->pack.entry[0].id;
-		u->pack.id.nonce = tier_random(u->t);
-		pack_name(u->tier_id, &u->pack.id, name);
-		u->err =
-			bucket_put(u->t, name,
-				   bytes_of(data, pack_trailer_append(u->tier_id, &u->pack, data)));
+		pack_name(u->how.tier, &u->pack.id, name);
+		u->err = bucket_put(u->t, name, bytes_of(object, len));
 	}
-	free(data);
+	free(object);
 	return NULL;
 }
 
@@ -74,8 +95,8 @@ static enum vs_err record(const struct upload *u)
 
 	if (err)
 		return err;
-	if (st.mode != TIER_ACTIVE || st.id != u->tier_id || st.epoch != u->pack.id.epoch ||
-	    (!u->replaces && chunk_id_cmp(st.next, u->from)))
+	if (st.mode != TIER_ACTIVE || st.id != u->how.tier || st.epoch != u->pack.id.epoch ||
+	    st.key[0].id != u->how.key_id || (!u->replaces && chunk_id_cmp(st.next, u->from)))
 		return VS_ERR_COND;
 	next = st;
 	txn_init(&txn);
@@ -118,12 +139,15 @@ static enum vs_err begin(struct tier *t, const struct tier_state *st, struct chu
 {
 	enum vs_err err;
 
-	*u = (struct upload){.t = t, .tier_id = st->id, .pack.id.epoch = st->epoch, .from = from};
+	*u = (struct upload){.t = t, .pack.id.epoch = st->epoch, .from = from};
 	err = tier_walk_chunks(t, from, plan_chunk, u);
 	if (err)
 		return err;
 	if (!u->pack.count || !(u->full || (partial && partial_is_due(t))))
 		return VS_ERR_END;
+	err = choose_encoding(t, st, &u->how);
+	if (err)
+		return err;
 	u->threaded = !pthread_create(&u->thread, NULL, send_pack, u);
 	if (!u->threaded)
 		send_pack(u);
@@ -186,7 +210,10 @@ enum vs_err tier_repack(struct tier *t, const struct pack *old, uint32_t count)
 	enum vs_err err = u ? tier_state_get(t->store, NULL, &st) : VS_ERR_NOMEM;
 
 	if (!err) {
-		*u = (struct upload){.t = t, .tier_id = st.id, .replaces = old, .replaced = count};
+		*u = (struct upload){.t = t, .replaces = old, .replaced = count};
+		err = choose_encoding(t, &st, &u->how);
+	}
+	if (!err) {
 		for (const struct pack *p = old; p < old + count; p++) {
 			vs_assert(u->pack.count + p->count <= PACK_CHUNKS);
 			memcpy(u->pack.entry + u->pack.count, p->entry,

@@ -425,7 +425,7 @@ static void a_cut_off_leader_hands_over_to_a_node_that_can_upload(void **state)
 	static struct objstore_mem cut_off;
 	struct rig follower = {a.disk, a.store, NULL};
 	uint32_t successor = 0;
-	struct tier_group group = {1, NULL, two_members, &successor, note_successor};
+	struct tier_group group = {1, NULL, two_members, &successor, note_successor, NULL};
 
 	(void)state;
 	rounds(&a, 2);
@@ -451,7 +451,10 @@ static void a_cut_off_leader_hands_over_to_a_node_that_can_upload(void **state)
 
 static void the_formats_are_fixed(void **state)
 {
-	static const struct pack p = {{1, 2, {3, 4}}, 5, 1, {{{3, 4}, 5}}};
+	static const struct pack p = {.id = {1, 2, {3, 4}},
+				      .bytes = 5,
+				      .count = 1,
+				      .entry = {{{3, 4}, 5}}};
 	static const uint8_t block_key[] = {'Y', 'i', [9] = 3, [13] = 4};
 	static const uint8_t block[52] = {
 		1, [8] = 2, [16] = 3, [24] = 4, [28] = 5, [36] = 3, [44] = 4, [48] = 5};
@@ -459,7 +462,8 @@ static void the_formats_are_fixed(void **state)
 		1,        1,        6,         [10] = 7,  [18] = 8, [26] = 9, [34] = 10,
 		[38] = 1, [46] = 5, [54] = 11, [62] = 12, [70] = 1, 0,        'u',
 		1,        0,        'e',       1,         0,        'r',      1};
-	struct tier_state st = {TIER_ACTIVE, 6, 7, 8, {9, 10}, 0, 0, 11, 12, {"u", "e", "r", 1}};
+	struct tier_state st = {TIER_ACTIVE,        6,     7, 8,       {9, 10}, 0, 0, 11, 12,
+				{"u", "e", "r", 1}, false, 0, {{0, 0}}};
 	char name[PACK_NAME_MAX];
 	struct txn t;
 

@@ -169,32 +169,65 @@ static void packs_that_a_repair_could_not_reach_are_kept(void **state)
 	assert_int_equal(packs(), 4);
 }
 
+static void the_index_of_encrypted_packs_is_rebuilt(void **state)
+{
+	struct tier_rebuild_result result;
+	char why[KEYRING_WHY_MAX];
+	struct keyring *ring;
+
+	(void)state;
+	ok(keyring_parse(
+		bytes_text("000102030405060708090a0b0c0d0e0f101112131415161718191a1b1c1d1e1f"),
+		&ring, why));
+	keys = ring;
+	open_tier(&a, PATIENT_MS, NULL);
+	upload_and_evict(&a);
+	lose_records(&a, TIER_INDEX);
+	lose_records(&a, TIER_STATE);
+	start_copy(env_mem_clone(a.disk), true);
+	ok(tier_rebuild(b.tier, b.store->env, true, &result));
+	assert_true(result.address && result.packs == 4 && !result.unindexed);
+	assert_true(status(&b).state.key[0].id == keyring_id(ring, 0) &&
+		    status(&b).state.key[0].packs == 4);
+	get_all(&b);
+	discard(&a);
+	discard(&b);
+	keys = NULL;
+	keyring_free(ring);
+}
+
 static void a_trailer_is_fixed_and_checked(void **state)
 {
 	static const uint8_t expected[69] = {'x',      3,        [9] = 4,   [13] = 1, [17] = 0x93,
 					     0x5f,     0x3c,     0xa9,      6,        [29] = 1,
 					     [37] = 2, [45] = 1, [49] = 20, [53] = 1, [61] = 'V',
 					     'S',      'P',      'A',       'C',      'K'};
-	static const struct pack p = {{1, 2, {3, 4}}, 1, 1, {{{3, 4}, 1}}};
-	static uint8_t object[1 + PACK_TRAILER_MAX] = "x";
+	static struct pack p = {.id = {1, 2, {3, 4}},
+				.bytes = 1,
+				.count = 1,
+				.entry = {{{3, 4}, 1}}};
+	static uint8_t object[1 + PACK_OVERHEAD_MAX];
 	static const uint8_t *tables[PACK_CHUNKS];
 	static struct pack out;
-	const struct bytes all = bytes_of(object, sizeof expected);
+	const struct pack_tail all = {object, sizeof expected, sizeof expected};
+	size_t len;
 
 	(void)state;
-	assert_int_equal(pack_trailer_append(6, &p, object), all.len);
+	ok(pack_encode(&(struct pack_encoding){.tier = 6, .framed = true}, &p, expected, object,
+		       &len));
+	assert_int_equal(len, all.len);
 	assert_memory_equal(object, expected, 57);
 	assert_memory_equal(object + 61, expected + 61, 8);
-	ok(pack_trailer_parse(6, &p.id, all, all.len, &out, tables));
+	ok(pack_trailer_parse(6, &p.id, NULL, all, &out, tables));
 	assert_true(out.count == 1 && out.bytes == 1 && chunk_matches(object, 1, tables[0]));
 	for (size_t i = 1; i < all.len; i++) {
 		object[i] ^= 0x80;
-		assert_int_not_equal(pack_trailer_parse(6, &p.id, all, all.len, &out, tables), 0);
+		assert_int_not_equal(pack_trailer_parse(6, &p.id, NULL, all, &out, tables), 0);
 		object[i] ^= 0x80;
 	}
-	object[55] = 1; /* a flag */
+	object[55] = 4; /* an unknown flag */
 	put_le32(object + 57, checksum_crc32c(object + 1, 56));
-	assert_int_equal(pack_trailer_parse(6, &p.id, all, all.len, &out, tables),
+	assert_int_equal(pack_trailer_parse(6, &p.id, NULL, all, &out, tables),
 			 VS_ERR_NEWER_FORMAT);
 }
 
@@ -205,6 +238,7 @@ int main(void)
 		TEST(packs_without_a_trailer_are_indexed_by_their_checksums),
 		TEST(a_repair_is_not_misled_by_failed_uploads_or_a_copy),
 		TEST(packs_that_a_repair_could_not_reach_are_kept),
+		TEST(the_index_of_encrypted_packs_is_rebuilt),
 		cmocka_unit_test(a_trailer_is_fixed_and_checked),
 	};
 

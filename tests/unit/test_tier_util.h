@@ -34,6 +34,8 @@ struct rig {
 
 static struct objstore_mem bucket;
 static struct rig a, b;
+static const struct keyring *keys; /* for the next open_tier */
+static bool compressible;          /* the values are text */
 static uint32_t later_len = VALUE; /* of the values after the first VALUES */
 
 static inline bool go_on(void *arg, uint64_t done, uint64_t total)
@@ -56,7 +58,8 @@ static inline void open_tier(struct rig *r, uint32_t timeout_ms, const struct ti
 					   .timeout_ms = timeout_ms,
 					   .grace_s = GRACE_S,
 					   .open = objstore_mem_open,
-					   .arg = &bucket};
+					   .arg = &bucket,
+					   .keys = keys};
 
 	if (r->tier)
 		tier_close(r->tier);
@@ -101,6 +104,8 @@ static inline size_t value_of(uint32_t n, struct key *k, uint8_t data[VALUE])
 
 	key_u64(k, KEY_KV, n);
 	rnd_fill(&rnd, data, len);
+	for (size_t i = 0; compressible && i < len; i++)
+		data[i] = (uint8_t)('a' + data[i] % 4);
 	return len;
 }
 

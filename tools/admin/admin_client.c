@@ -102,7 +102,8 @@ static enum admin_exit connect_to(struct admin_client *c, const struct admin_req
 		err = admin_connect(c->data_dir, c->timeout_ms, &c->fd);
 		if (err != VS_ERR_NOENT || !r->direct)
 			break;
-		err = admin_direct_open(c->data_dir, r->reads, &c->direct, text, sizeof text);
+		err = admin_direct_open(c->data_dir, r->reads, c->keys, &c->direct, text,
+					sizeof text);
 		if (!err)
 			err = admin_direct_connect(c->direct, &c->fd);
 		if (err != VS_ERR_LOCKED || waited >= c->timeout_ms || atomic_load(c->stop))

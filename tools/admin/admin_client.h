@@ -12,6 +12,7 @@
 #ifndef VS_TOOLS_ADMIN_CLIENT_H
 #define VS_TOOLS_ADMIN_CLIENT_H
 
+#include "engine/crypt/keyring.h"
 #include "tools/common/admin_io.h"
 
 #include <stdatomic.h>
@@ -33,6 +34,7 @@ struct admin_client {
 	const char *path;
 	uint32_t timeout_ms; /* for connecting and between two frames */
 	bool json, help, version;
+	struct keyring *keys;        /* of --key; NULL: none */
 	const atomic_int *stop;      /* set by a signal handler */
 	struct admin_direct *direct; /* the store, when this process holds it */
 	/* while a request is under way */

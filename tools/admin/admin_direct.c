@@ -75,13 +75,14 @@ enum vs_err admin_direct_connect(struct admin_direct *d, int *fd)
 	return VS_OK;
 }
 
-static enum vs_err start(struct admin_direct *d)
+static enum vs_err start(struct admin_direct *d, const struct keyring *keys)
 {
+	const struct tier_config tier = serve_tier_passive(keys);
 	struct replica_config rc = {.store = d->store,
 				    .uid = geteuid(),
 				    .gid = getegid(),
 				    .failed = device_failed,
-				    .tier = &serve_tier_passive,
+				    .tier = &tier,
 				    .arg = d};
 	struct fs_config fc = {.durability = FS_DURABILITY_CLOSE,
 			       .commit_ms = FS_COMMIT_MS_DEFAULT};
@@ -106,8 +107,8 @@ bool admin_direct_reads(const struct admin_direct *d)
 	return d->overlay;
 }
 
-enum vs_err admin_direct_open(const char *data_dir, bool reads, struct admin_direct **out,
-			      char *text, size_t cap)
+enum vs_err admin_direct_open(const char *data_dir, bool reads, const struct keyring *keys,
+			      struct admin_direct **out, char *text, size_t cap)
 {
 	struct admin_direct *d = calloc(1, sizeof *d);
 	struct store_report report = {0};
@@ -127,7 +128,7 @@ enum vs_err admin_direct_open(const char *data_dir, bool reads, struct admin_dir
 	if (!err)
 		err = store_open(&sc, &report, &d->store);
 	if (!err)
-		err = start(d);
+		err = start(d, keys);
 	if (err) {
 		snprintf(text, cap, "%s", report.text[0] ? report.text : vs_err_text(err));
 		(void)admin_direct_close(d);

@@ -9,7 +9,7 @@
 #ifndef VS_TOOLS_ADMIN_DIRECT_H
 #define VS_TOOLS_ADMIN_DIRECT_H
 
-#include "engine/base/err.h"
+#include "engine/crypt/keyring.h"
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -22,7 +22,8 @@ struct admin_direct;
  * (cap bytes) says what is wrong.
  */
 enum vs_err VS_MUST_USE admin_direct_open(const char *data_dir, bool reads,
-					  struct admin_direct **out, char *text, size_t cap);
+					  const struct keyring *keys, struct admin_direct **out,
+					  char *text, size_t cap);
 /* As it was opened. */
 bool admin_direct_reads(const struct admin_direct *d);
 /* A connection for one request; close it before the next. */

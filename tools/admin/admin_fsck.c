@@ -158,6 +158,17 @@ static enum vs_err name_damaged(struct work *w, struct store *s)
 	return err;
 }
 
+/* Without its keys the packs could not be read, and intact files would be reported as lost. */
+static bool lacks_keys(const struct admin_client *c, struct env *env, const char *dir)
+{
+	char why[OBJSTORE_WHY_MAX];
+
+	if (!tier_require_keys_of(env, c->keys, why))
+		return false;
+	admin_say("%s: %s; name the right file with --key", dir, why);
+	return true;
+}
+
 /* --- fsck --- */
 
 static enum vs_err check_disk(struct work *w, struct store *s)
@@ -203,8 +214,9 @@ static enum vs_err check_tier(struct work *w, struct tier *tier)
 
 static enum vs_err check_data(struct work *w, struct store *s)
 {
+	const struct tier_config config = serve_tier_passive(w->c->keys);
 	struct tier *tier;
-	enum vs_err err = tier_open(s, &serve_tier_passive, NULL, &tier);
+	enum vs_err err = tier_open(s, &config, NULL, &tier);
 
 	if (err)
 		return err;
@@ -298,6 +310,10 @@ enum admin_exit admin_fsck(struct admin_client *c, int argc, char **argv)
 	err = env_posix_open(w.dir, false, &env);
 	if (err)
 		return failed(w.dir, err);
+	if (lacks_keys(c, env, w.dir)) {
+		env_posix_close(env);
+		return ADMIN_FAILED;
+	}
 	err = mend ? datadir_check_standalone(env, why, sizeof why)
 		   : env_overlay_open(env, &overlay);
 	if (err && err != VS_ERR_LOCKED && why[0]) {
@@ -320,7 +336,7 @@ enum admin_exit admin_fsck(struct admin_client *c, int argc, char **argv)
 
 static enum vs_err rebuild_tier(struct work *w, struct store *s, struct env *from)
 {
-	struct tier_config config = serve_tier_passive;
+	struct tier_config config = serve_tier_passive(w->c->keys);
 	char why[ADMIN_WHY_MAX] = "", text[ADMIN_WHY_MAX + 128];
 	struct tier_rebuild_result r;
 	struct tier *tier;
@@ -339,7 +355,8 @@ static enum vs_err rebuild_tier(struct work *w, struct store *s, struct env *fro
 	if (r.tier)
 		puts("the new store deletes no packs until you run 'veristore-admin tier "
 		     "take-over'");
-	if (!*why && err != VS_ERR_CORRUPT_VALUE && err != VS_ERR_NEWER_FORMAT)
+	if (err == VS_ERR_NO_KEY ||
+	    (!*why && err != VS_ERR_CORRUPT_VALUE && err != VS_ERR_NEWER_FORMAT))
 		return err;
 	snprintf(text, sizeof text, "the tier's index was not rebuilt; %s: %s",
 		 *why ? "repeat the repair when the bucket can be used" : "a record is unreadable",
@@ -367,9 +384,10 @@ static enum vs_err mend_new(struct work *w, struct env *from, struct env *env)
 	if (!err)
 		err = check(w, s, true, &r);
 	if (!err) {
+		const struct tier_config passive = serve_tier_passive(w->c->keys);
 		struct tier *tier;
 
-		err = tier_open(s, &serve_tier_passive, NULL, &tier);
+		err = tier_open(s, &passive, NULL, &tier);
 		if (!err) {
 			err = name_damaged(w, s);
 			tier_close(tier);
@@ -437,6 +455,10 @@ enum admin_exit admin_repair(struct admin_client *c, int argc, char **argv)
 	err = env_posix_open(argv[0], false, &from);
 	if (err)
 		return failed(argv[0], err);
+	if (lacks_keys(c, from, argv[0])) {
+		env_posix_close(from);
+		return ADMIN_FAILED;
+	}
 	err = env_overlay_open(from, &overlay);
 	if (!err)
 		err = env_posix_open(argv[1], true, &to);

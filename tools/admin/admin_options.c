@@ -1,10 +1,12 @@
 #include "tools/admin/admin_options.h"
 
 #include "engine/base/assert.h"
+#include "tools/common/key_file.h"
 #include "tools/common/suggest.h"
 #include "tools/common/units.h"
 
 #include <getopt.h>
+#include <limits.h>
 #include <stdio.h>
 #include <string.h>
 #include <strings.h>
@@ -14,6 +16,7 @@
 static const struct option common[] = {{"store", required_argument, NULL, 's'},
 				       {"json", no_argument, NULL, 'j'},
 				       {"timeout", required_argument, NULL, 't'},
+				       {"key", required_argument, NULL, 'k'},
 				       {"help", no_argument, NULL, 'h'},
 				       {"version", no_argument, NULL, 'V'}};
 #define COMMON (sizeof common / sizeof *common)
@@ -58,6 +61,18 @@ static bool unknown_option(const char *word, const struct option *all)
 	return false;
 }
 
+static bool load_keys(struct admin_client *c, const char *path)
+{
+	char why[PATH_MAX + 256];
+
+	if (c->keys)
+		return wrong("--key can be given once; one file may have several keys", "");
+	if (key_file_load(path, &c->keys, why, sizeof why))
+		return true;
+	admin_say("%s", why);
+	return false;
+}
+
 static bool take_common(struct admin_client *c, int o, const char *word, const struct option *all)
 {
 	uint64_t ms = 0;
@@ -74,6 +89,8 @@ static bool take_common(struct admin_client *c, int o, const char *word, const s
 			return wrong("invalid --timeout: expected 1s to 1h, got ", optarg);
 		c->timeout_ms = (uint32_t)ms;
 		return true;
+	case 'k':
+		return load_keys(c, optarg);
 	case 'h':
 		c->help = true;
 		return true;

@@ -1,7 +1,7 @@
 /*
  * admin_options: the options of veristore-admin and of its commands.
  *
- * The common ones (-s, --json, --timeout, --help, --version) may stand before
+ * The common ones (-s, --json, --timeout, --key, --help, --version) may stand before
  * and behind a command; a command adds its own in a table.
  *
  * Thread rule: one thread (getopt).

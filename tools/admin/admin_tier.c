@@ -36,6 +36,9 @@ void admin_tier_print(const struct admin_frame *f)
 		       human_bytes(admin_number(f, "tier_remote_bytes"), b),
 		       admin_number(f, "tier_requests"), admin_number(f, "tier_failures"));
 	}
+	if (*admin_text(f, "tier_key_id", &text))
+		words_line(stdout, "  encryption   key %s; %" PRIu64 " packs to encrypt again",
+			   text.text, admin_number(f, "tier_stale_packs"));
 	if (admin_number(f, "tier_shared"))
 		puts("  shared       another copy of this store may need the packs; none are "
 		     "deleted");

@@ -73,6 +73,7 @@ static void print_help(void)
 	     ".)\n"
 	     "  --json             print the result as JSON\n"
 	     "  --timeout SECONDS  time limit for a reply from the daemon (default: 10)\n"
+	     "  --key FILE         key file for backups, and for the tier of a stopped store\n"
 	     "  -h, --help         print this help and exit\n"
 	     "  -V, --version      print the version and exit\n"
 	     "\n"
@@ -121,6 +122,7 @@ static enum admin_exit perform(struct admin_client *c, int argc, char **argv)
 		catch_signals();
 		rc = commands[i].run(c, argc, argv);
 		closed = admin_close(c);
+		keyring_free(c->keys);
 		rc = rc ? rc : closed;
 		if (fflush(stdout) || ferror(stdout)) {
 			fputs("veristore-admin: cannot write to standard output\n", stderr);

@@ -5,6 +5,8 @@ const char *advice(enum vs_err err)
 	switch (err) {
 	case VS_ERR_NOENT:
 		return "; check the path, or create its parent directory";
+	case VS_ERR_NO_KEY:
+		return "; name the right key file with --key, or with tier-key= for a daemon";
 	case VS_ERR_NOTDIR:
 		return "; specify a directory";
 	case VS_ERR_ACCES:

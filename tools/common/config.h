@@ -74,6 +74,7 @@ struct config {
 	struct objstore_address tier; /* an empty url: not given */
 	uint64_t tier_cache_bytes;    /* 0: as much as fits */
 	uint32_t tier_grace_s;
+	char tier_key[CONFIG_TLS_MAX]; /* a path; empty: not given */
 };
 
 /*

@@ -155,6 +155,13 @@ const struct config_option config_options[] = {
 	 "Limit for this node's copies of uploaded data. It may be exceeded by one segment.",
 	 FIELD(SIZE, tier_cache_bytes), .min = UNITS_MIB, .max = 1024 * UNITS_TIB,
 	 .default_text = "leave a third of the disk free, at most 4 GiB"},
+	{SECTION_TIER, "tier-key", "FILE", "encrypt the bucket's contents with this key",
+	 "Encrypt everything that is uploaded. The file has one key a line, as `openssl rand -hex "
+	 "32` "
+	 "prints it. The first key encrypts, and all decrypt. From then on every start needs it, "
+	 "and "
+	 "without it the data in the bucket is lost.",
+	 FIELD(FILE, tier_key), .default_text = "no encryption"},
 	{SECTION_TIER, "tier-grace", "DURATION",
 	 "delay before deleting a pack (stored; at first 10m)",
 	 "How long an unreferenced pack is kept. The store remembers it.",

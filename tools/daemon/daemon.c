@@ -8,6 +8,7 @@
 #include "tools/common/admin_io.h"
 #include "tools/common/advice.h"
 #include "tools/common/file_limit.h"
+#include "tools/common/key_file.h"
 #include "tools/common/logfile.h"
 #include "tools/common/mountinfo.h"
 #include "tools/common/version.h"
@@ -44,6 +45,7 @@
 struct daemon {
 	const struct config *config;
 	struct mountpoint place;
+	struct keyring *keys; /* of tier-key=; NULL: none */
 	struct env *env;
 	struct env *overlay; /* keeps a member that is mounted alone unchanged; else NULL */
 	struct store *store;
@@ -514,7 +516,7 @@ static bool open_replica(struct daemon *d)
 				    .users = {drain, pause_users, reopened, resume_users}};
 	enum vs_err err;
 
-	tiering_config(d->config, &tc);
+	tiering_config(d->config, d->keys, &tc);
 	tc.passive = d->overlay != NULL;
 	if (d->config->cluster.node) {
 		clustering_config(d->config, &cc);
@@ -588,6 +590,8 @@ static bool set_up(struct daemon *d)
 	sigset_t set = own_signals();
 	enum vs_err err;
 
+	if (*d->config->tier_key && !key_file_load(d->config->tier_key, &d->keys, why, sizeof why))
+		return cannot_start("%s", why);
 	if (mountpoint_prepare(d->config, &d->place, why))
 		return cannot_start("%s", why);
 	if (!open_store(d, &report) || !open_log(d))
@@ -595,7 +599,7 @@ static bool set_up(struct daemon *d)
 	if (d->place.stale)
 		logfile(LOG_ID_STALE_MOUNT, "removed a stale mount from %s", d->place.path);
 	log_report(d, &report);
-	if (!tiering_check(d->config, d->store, why))
+	if (!tiering_check(d->config, d->keys, d->store, why))
 		return cannot_start("%s", why);
 	write_pid(d);
 	/* until here a signal just ends the process; from here on there are threads */
@@ -643,6 +647,7 @@ static enum vs_err take_down(struct daemon *d)
 	}
 	env_overlay_close(d->overlay);
 	env_posix_close(d->env);
+	keyring_free(d->keys);
 	return err;
 }
 
@@ -705,6 +710,7 @@ enum daemon_exit daemon_run(const struct config *config)
 	make_absolute(own.cluster.cert);
 	make_absolute(own.cluster.key);
 	make_absolute(own.cluster.ca);
+	make_absolute(own.tier_key);
 	d.config = &own;
 	d.on_signal = (struct vs_cancel){is_to_end, &d};
 	limits();

@@ -16,7 +16,7 @@ static void log_event(void *arg, enum tier_event kind, const char *text)
 	logfile(ids[kind], "%s", text);
 }
 
-void tiering_config(const struct config *c, struct tier_config *out)
+void tiering_config(const struct config *c, const struct keyring *keys, struct tier_config *out)
 {
 	s3_read_environment();
 	*out = (struct tier_config){.address = c->tier,
@@ -25,7 +25,8 @@ void tiering_config(const struct config *c, struct tier_config *out)
 				    .grace_s = c->tier_grace_s,
 				    .open = s3_open,
 				    .interrupted = caller_is_dying,
-				    .event = log_event};
+				    .event = log_event,
+				    .keys = keys};
 	if (!*out->address.region)
 		s3_default_region(out->address.region, sizeof out->address.region);
 }
@@ -37,7 +38,27 @@ bool tiering_is_used(const struct config *c, struct store *s)
 	return *c->tier.url || (!tier_state_get(s, NULL, &st) && st.mode != TIER_NONE);
 }
 
-bool tiering_check(const struct config *c, struct store *s, char *why)
+static enum vs_err check_keys(const struct config *c, const struct keyring *keys, struct store *s,
+			      char *why)
+{
+	char reason[OBJSTORE_WHY_MAX];
+	struct tier_state st;
+
+	/* A read-only mount without a key gives access to what is local. */
+	if (tier_state_get(s, NULL, &st) || (c->read_only && !keys))
+		return VS_OK;
+	if (keys && st.mode == TIER_NONE && !*c->tier.url && !c->cluster.node)
+		return config_error(why, "option tier-key= needs tier=: it encrypts the bucket, "
+					 "not the data directory");
+	/* A member may not have learned yet that an older key is no longer used. */
+	if (c->cluster.node)
+		memset(st.key + 1, 0, sizeof st.key - sizeof *st.key);
+	if (!tier_require_keys(&st, keys, reason))
+		return VS_OK;
+	return config_error(why, "%s; name the right file with tier-key=", reason);
+}
+
+bool tiering_check(const struct config *c, const struct keyring *keys, struct store *s, char *why)
 {
 	const atomic_bool stop = false;
 	char reason[OBJSTORE_WHY_MAX] = "";
@@ -45,6 +66,8 @@ bool tiering_check(const struct config *c, struct store *s, char *why)
 	struct tier_state st;
 	enum vs_err err;
 
+	if (check_keys(c, keys, s, why))
+		return false;
 	if (!*c->tier.url)
 		return true;
 	if (!tier_state_get(s, NULL, &st) && st.mode != TIER_NONE &&
@@ -54,7 +77,7 @@ bool tiering_check(const struct config *c, struct store *s, char *why)
 				     "'veristore-admin tier detach' and wait until 'tier status' "
 				     "shows no tier",
 				     st.address.url);
-	tiering_config(c, &config);
+	tiering_config(c, keys, &config);
 	config.timeout_ms = CHECK_MS;
 	err = tier_check_bucket(s, &config, &stop, reason);
 	return err != VS_ERR_TIER_REFUSED ||

@@ -8,15 +8,15 @@
 
 #include "tools/common/config.h"
 
-void tiering_config(const struct config *c, struct tier_config *out);
+void tiering_config(const struct config *c, const struct keyring *keys, struct tier_config *out);
 
 /* Whether the store has a tier, or the options will attach one. */
 bool tiering_is_used(const struct config *c, struct store *s);
 
 /*
- * Whether the tier= option fits the store and the server accepts it; an unreachable server is no
- * obstacle.  If not, why (CONFIG_WHY_MAX bytes) has the reason.
+ * Whether tier= and the keys fit the store, and the server accepts them; an unreachable server is
+ * no obstacle.  If not, why (CONFIG_WHY_MAX bytes) has the reason.
  */
-bool tiering_check(const struct config *c, struct store *s, char *why);
+bool tiering_check(const struct config *c, const struct keyring *keys, struct store *s, char *why);
 
 #endif

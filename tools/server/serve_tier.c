@@ -3,19 +3,26 @@
 #include "engine/object/object_api.h"
 #include "tools/s3/s3.h"
 
+#include <inttypes.h>
 #include <stdio.h>
 
 #define NAMES_MAX 100u
 #define REPLY_RESERVE 8192u /* for the fields that follow the names of damaged files */
 
-const struct tier_config serve_tier_passive = {.timeout_ms = 8000,
-					       .passive = true,
-					       .open = s3_open};
+struct tier_config serve_tier_passive(const struct keyring *keys)
+{
+	return (struct tier_config){.timeout_ms = 8000,
+				    .passive = true,
+				    .open = s3_open,
+				    .keys = keys};
+}
 
 #define PUT_METRIC(key, value, metric, help) admin_put_number(w, key, value);
 
 void serve_put_tier(const struct tier_status *tier, struct writer *w)
 {
+	char key_id[17];
+
 	admin_put_text(w, "tier_state", tier_mode_name(tier->state.mode));
 	if (*tier->error)
 		admin_put_text(w, "tier_error", tier->error);
@@ -23,6 +30,9 @@ void serve_put_tier(const struct tier_status *tier, struct writer *w)
 		return;
 	admin_put_text(w, "tier", tier->state.address.url);
 	admin_put_text(w, "tier_endpoint", tier->state.address.endpoint);
+	snprintf(key_id, sizeof key_id, "%016" PRIx64, tier->state.key[0].id);
+	if (tier->state.key[0].id)
+		admin_put_text(w, "tier_key_id", key_id);
 	TIER_STATISTICS(PUT_METRIC)
 }
 
@@ -30,7 +40,7 @@ enum vs_err serve_tier_explain(struct tier *t, enum vs_err err, char *why)
 {
 	struct tier_status status;
 
-	if (err != VS_ERR_TIER_DOWN && err != VS_ERR_TIER_REFUSED)
+	if (err != VS_ERR_TIER_DOWN && err != VS_ERR_TIER_REFUSED && err != VS_ERR_NO_KEY)
 		return err;
 	tier_status(t, &status);
 	snprintf(why, ADMIN_WHY_MAX, "cannot use the tier %.200s: %s", status.state.address.url,

@@ -16,7 +16,7 @@ serve_fn serve_tier_status, serve_tier_flush, serve_tier_warm, serve_tier_evict,
 	serve_tier_take_over;
 
 /* For tools that open a stopped store: read from its tier, and change nothing there. */
-extern const struct tier_config serve_tier_passive;
+struct tier_config serve_tier_passive(const struct keyring *keys);
 
 void serve_put_tier(const struct tier_status *tier, struct writer *w);
 
@@ -33,8 +33,14 @@ enum vs_err serve_tier_explain(struct tier *t, enum vs_err err, char *why);
 #define TIER_STATISTICS(METRIC)                                                                \
 	METRIC("tier_up", !*tier->error, "tier_up", "1 if the object store can be used.")      \
 	METRIC("tier_packs", tier->state.packs, "tier_packs", "Packs in use.")                 \
-	METRIC("tier_stored_bytes", tier->state.bytes, "tier_stored_bytes",                    \
+	METRIC("tier_stored_bytes", tier->state.stored_bytes, "tier_stored_bytes",             \
 	       "Size of the packs in use.")                                                    \
+	METRIC("tier_data_bytes", tier->state.bytes, "tier_data_bytes",                        \
+	       "Data in those packs, before compression.")                                     \
+	METRIC("tier_encrypted", tier->state.key[0].id != 0, "tier_encrypted",                 \
+	       "1 if new packs are encrypted.")                                                \
+	METRIC("tier_stale_packs", tier_stale_packs(&tier->state), "tier_stale_packs",         \
+	       "Packs that are yet to be encrypted with the current key.")                     \
 	METRIC("tier_pending_bytes", tier->pending_bytes, "tier_pending_bytes",                \
 	       "Data that is not uploaded yet.")                                               \
 	METRIC("tier_cached_bytes", tier->cached_bytes, "tier_cached_bytes",                   \
