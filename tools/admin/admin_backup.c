@@ -9,6 +9,7 @@
 #include "tools/admin/zfile.h"
 #include "tools/common/human.h"
 #include "tools/common/json.h"
+#include "tools/common/key_file.h"
 #include "tools/common/words.h"
 
 #include <errno.h>
@@ -23,7 +24,8 @@
 	"  backup --since OLD FILE     write the changes since backup OLD; restore needs both\n" \
 	"  backup --snapshot NAME FILE back up a named snapshot instead of the present state\n"  \
 	"  backup --list FILE          verify a backup and list its files\n"                     \
-	"  backup --verify FILE...     verify that a chain of backups can be restored"
+	"  backup --verify FILE...     verify that a chain of backups can be restored\n"         \
+	"  backup --key KEY_FILE ...   encrypt the backup, and decrypt those that are read"
 
 #define LOST_MAX 4096u /* chunks whose keys fit a request */
 
@@ -38,6 +40,8 @@ static enum admin_exit no_backup(const char *name, enum vs_err err)
 {
 	if (err == VS_ERR_BAD_SNAPSHOT)
 		admin_say("%s is not a VeriStore backup, or its header is damaged", name);
+	else if (err == VS_ERR_NO_KEY)
+		admin_say("%s " ZREADER_NEEDS_KEY, name);
 	else
 		admin_say("%s: %s", name, vs_err_text(err));
 	return err == VS_ERR_NOENT ? ADMIN_NOT_FOUND : ADMIN_FAILED;
@@ -85,12 +89,12 @@ static enum admin_exit put_base(const struct admin_client *c, struct admin_reque
 {
 	enum admin_exit rc = ADMIN_FAILED;
 	struct zreader *z;
-	enum vs_err err = zreader_open(b->name, &z);
+	enum vs_err err = zreader_open(b->name, c->keys, &z);
 
 	if (err)
 		return no_backup(b->name, err);
 	if (output_same_file(b->name, output) ||
-	    backup_chain_needs(b->name, zreader_head(z), output))
+	    backup_chain_needs(c->keys, b->name, zreader_head(z), output))
 		admin_say(
 			"writing to %s would overwrite the input %s or a backup that it builds on; "
 			"choose another file name",
@@ -152,10 +156,9 @@ static enum admin_exit receive(struct admin_client *c, const struct admin_reques
 	struct bar bar;
 	bool last = false;
 
-	if (zwriter_open(t->fd, &z)) {
-		errno = ENOMEM;
+	errno = ENOMEM; /* unless a write fails */
+	if (zwriter_open(t->fd, c->keys, &z))
 		return write_failed(c, t);
-	}
 	out->len = 0;
 	bar_init(&bar, "backup");
 	bar.bytes = true;
@@ -200,6 +203,19 @@ static enum admin_exit report(const struct admin_client *c, const struct admin_f
 	return ADMIN_FAILED;
 }
 
+/* Whether of --key or of a daemon: replacing it would lose all that it encrypts. */
+static bool is_key_file(const char *name)
+{
+	struct keyring *keys = NULL;
+	struct stat st;
+	char why[1];
+	bool loaded = !stat(name, &st) && S_ISREG(st.st_mode) &&
+		      key_file_load(name, &keys, why, sizeof why);
+
+	keyring_free(keys);
+	return loaded;
+}
+
 static enum admin_exit backup(struct admin_client *c, const char *name, struct base *base,
 			      const char *snapshot)
 {
@@ -213,6 +229,10 @@ static enum admin_exit backup(struct admin_client *c, const char *name, struct b
 	if (!strcmp(name, "-") && isatty(STDOUT_FILENO)) {
 		admin_say("refusing to write a backup to a terminal; name a file or a pipe");
 		return ADMIN_USAGE;
+	}
+	if (is_key_file(output_path(name))) {
+		admin_say("%s is a key file; choose another name for the backup", name);
+		return ADMIN_FAILED;
 	}
 	admin_request_init(&r, "backup", true);
 	r.reads = true;
@@ -246,8 +266,10 @@ static enum admin_exit exit_of(enum vs_err err)
 
 static enum admin_exit list_files(const struct admin_client *c, const char *name)
 {
-	enum vs_err err = backup_list(name, c->stop, stdout);
+	enum vs_err err = backup_list(name, c->keys, c->stop, stdout);
 
+	if (err == VS_ERR_NO_KEY)
+		return no_backup(name, err);
 	if (err && err != VS_ERR_INTR)
 		admin_say("%s: %s", name, vs_err_text(err));
 	return exit_of(err);
@@ -258,7 +280,7 @@ static enum admin_exit verify_chain(const struct admin_client *c, char **names, 
 	struct backup_chain *chain;
 	char why[2 * PATH_MAX] = "";
 	uint64_t index = 0, lost = 0;
-	enum vs_err err = backup_chain_open(names, count, why, sizeof why, &chain);
+	enum vs_err err = backup_chain_open(names, count, c->keys, why, sizeof why, &chain);
 
 	if (!err) {
 		index = zreader_head(backup_chain_last(chain))->index;

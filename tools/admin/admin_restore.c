@@ -125,7 +125,7 @@ enum admin_exit admin_restore(struct admin_client *c, int argc, char **argv)
 		if (rc)
 			return rc;
 	}
-	err = backup_chain_open(argv, argc - 1, why, sizeof why, &chain);
+	err = backup_chain_open(argv, argc - 1, c->keys, why, sizeof why, &chain);
 	if (err) {
 		admin_say("%s", why);
 		return err == VS_ERR_NOENT ? ADMIN_NOT_FOUND : ADMIN_FAILED;

@@ -1,6 +1,7 @@
 #include "tools/admin/backup_chain.h"
 
 #include "engine/base/assert.h"
+#include "tools/admin/admin_client.h"
 #include "tools/admin/progress_bar.h"
 #include "tools/common/file_limit.h"
 
@@ -14,6 +15,7 @@
 
 struct link {
 	const char *name;
+	const struct keyring *keys;
 	struct frame_head head;
 	struct zreader *z; /* NULL: closed */
 	struct frame frame;
@@ -61,7 +63,7 @@ static enum vs_err fit(const struct backup_chain *c, char *why, size_t cap)
 
 static enum vs_err open_link(struct link *l)
 {
-	return l->z ? VS_OK : zreader_open(l->name, &l->z);
+	return l->z ? VS_OK : zreader_open(l->name, l->keys, &l->z);
 }
 
 static void close_link(struct link *l)
@@ -72,9 +74,12 @@ static void close_link(struct link *l)
 
 static enum vs_err blame(const struct link *l, enum vs_err err, char *why, size_t cap)
 {
-	snprintf(why, cap, "%s: %s", l->name,
-		 err == VS_ERR_BAD_SNAPSHOT ? "not a VeriStore backup, or damaged"
-					    : vs_err_text(err));
+	if (err == VS_ERR_NO_KEY)
+		snprintf(why, cap, "%s " ZREADER_NEEDS_KEY, l->name);
+	else
+		snprintf(why, cap, "%s: %s", l->name,
+			 err == VS_ERR_BAD_SNAPSHOT ? "not a VeriStore backup, or damaged"
+						    : vs_err_text(err));
 	return err;
 }
 
@@ -87,13 +92,16 @@ static enum vs_err peek(struct link *l)
 	if (err)
 		return err;
 	l->head = *zreader_head(l->z);
+	if (l->keys && !zreader_is_encrypted(l->z))
+		admin_say("warning: %s is not encrypted, so the key does not authenticate it",
+			  l->name);
 	if (strcmp(l->name, "-") != 0 && !stat(l->name, &st) && S_ISREG(st.st_mode))
 		close_link(l);
 	return VS_OK;
 }
 
-enum vs_err backup_chain_open(char *const *names, int count, char *why, size_t cap,
-			      struct backup_chain **out)
+enum vs_err backup_chain_open(char *const *names, int count, const struct keyring *keys, char *why,
+			      size_t cap, struct backup_chain **out)
 {
 	struct backup_chain *c = calloc(1, sizeof *c + (size_t)count * sizeof *c->link);
 	enum vs_err err = c ? VS_OK : VS_ERR_NOMEM;
@@ -104,7 +112,7 @@ enum vs_err backup_chain_open(char *const *names, int count, char *why, size_t c
 	if (err)
 		snprintf(why, cap, "%s", vs_err_text(err));
 	for (int i = 0; !err && i < count; i++) {
-		c->link[c->count++].name = names[i];
+		c->link[c->count++] = (struct link){.name = names[i], .keys = keys};
 		err = peek(&c->link[i]);
 		if (err)
 			blame(&c->link[i], err, why, cap);
@@ -236,21 +244,26 @@ enum vs_err backup_chain_verify(struct backup_chain *c, const atomic_int *stop, 
 	return err;
 }
 
-/* Whether name is a regular file that holds a backup of this store. */
-static bool read_head(const char *name, uint64_t cluster_id, struct frame_head *head)
+/* VS_OK if name is a regular file that holds a backup of this store. */
+static enum vs_err read_head(const struct keyring *keys, const char *name, uint64_t cluster_id,
+			     struct frame_head *head)
 {
 	struct zreader *z;
 	struct stat st;
+	enum vs_err err;
 
-	if (stat(name, &st) < 0 || !S_ISREG(st.st_mode) || zreader_open(name, &z))
-		return false;
+	if (stat(name, &st) < 0 || !S_ISREG(st.st_mode))
+		return VS_ERR_NOENT;
+	err = zreader_open(name, keys, &z);
+	if (err)
+		return err;
 	*head = *zreader_head(z);
 	zreader_close(z);
-	return head->cluster_id == cluster_id;
+	return head->cluster_id == cluster_id ? VS_OK : VS_ERR_NOENT;
 }
 
 /* Replace *head by that of its base, if the base is in the same directory as the file sibling. */
-static bool find_base(const char *sibling, struct frame_head *head)
+static bool find_base(const struct keyring *keys, const char *sibling, struct frame_head *head)
 {
 	char copy[PATH_MAX], path[PATH_MAX + NAME_MAX + 1];
 	const struct dirent *entry;
@@ -266,7 +279,7 @@ static bool find_base(const char *sibling, struct frame_head *head)
 		return false;
 	while (!found && (entry = readdir(dir))) {
 		snprintf(path, sizeof path, "%s/%s", parent, entry->d_name);
-		found = read_head(path, head->cluster_id, &other) &&
+		found = !read_head(keys, path, head->cluster_id, &other) &&
 			other.index == head->base_index && other.base_index < other.index;
 	}
 	closedir(dir);
@@ -275,16 +288,18 @@ static bool find_base(const char *sibling, struct frame_head *head)
 	return found;
 }
 
-bool backup_chain_needs(const char *last_name, const struct frame_head *last, const char *name)
+bool backup_chain_needs(const struct keyring *keys, const char *last_name,
+			const struct frame_head *last, const char *name)
 {
 	struct frame_head head, link = *last;
+	enum vs_err err = read_head(keys, name, last->cluster_id, &head);
 
-	if (!read_head(name, last->cluster_id, &head))
-		return false;
+	if (err)
+		return err == VS_ERR_NO_KEY && last->base_index;
 	if (head.index == last->index && head.base_index == last->base_index)
 		return true;
 	while (head.index < link.base_index)
-		if (!find_base(last_name, &link) && !find_base(name, &link))
+		if (!find_base(keys, last_name, &link) && !find_base(keys, name, &link))
 			return true;
 	return head.index == link.base_index && head.base_index < head.index;
 }

@@ -20,10 +20,10 @@ struct backup_chain;
 /*
  * Open names[0..count), in any order.  An error is said in why (cap bytes), with
  * the file concerned.  VS_ERR_INVAL: they do not belong together; those of
- * zreader_open.
+ * zreader_open.  With keys, each file that is not encrypted gets a warning.
  */
-enum vs_err VS_MUST_USE backup_chain_open(char *const *names, int count, char *why, size_t cap,
-					  struct backup_chain **out);
+enum vs_err VS_MUST_USE backup_chain_open(char *const *names, int count, const struct keyring *keys,
+					  char *why, size_t cap, struct backup_chain **out);
 void backup_chain_close(struct backup_chain *c);
 /* The last one: what is restored. */
 struct zreader *backup_chain_last(struct backup_chain *c);
@@ -44,8 +44,9 @@ enum vs_err VS_MUST_USE backup_read_chunks(struct zreader *z, const struct chunk
 /*
  * Whether restoring the backup last_name, whose head is last, may need the file name.
  * The chain is followed through the directories of both.  If a link is not found
- * there, every older backup of the same store counts as needed.
+ * there, every older backup of the same store counts as needed.  So does one whose key is missing.
  */
-bool backup_chain_needs(const char *last_name, const struct frame_head *last, const char *name);
+bool backup_chain_needs(const struct keyring *keys, const char *last_name,
+			const struct frame_head *last, const char *name);
 
 #endif

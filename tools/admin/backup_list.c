@@ -311,12 +311,13 @@ static enum vs_err print_all(struct contents *c, const struct frame_head *h)
 	return print_tree(c);
 }
 
-enum vs_err backup_list(const char *name, const atomic_int *stop, FILE *out)
+enum vs_err backup_list(const char *name, const struct keyring *keys, const atomic_int *stop,
+			FILE *out)
 {
 	struct contents c = {.out = out};
 	struct zreader *z;
 	struct frame f = {.type = 0};
-	enum vs_err err = zreader_open(name, &z);
+	enum vs_err err = zreader_open(name, keys, &z);
 
 	if (err)
 		return err;

@@ -10,13 +10,13 @@
 #ifndef VS_TOOLS_BACKUP_LIST_H
 #define VS_TOOLS_BACKUP_LIST_H
 
-#include "engine/base/err.h"
+#include "engine/crypt/keyring.h"
 
 #include <stdatomic.h>
 #include <stdio.h>
 
-/* VS_ERR_BAD_SNAPSHOT, _NEWER_FORMAT, _NOENT, _IO_READ, _NOMEM; VS_ERR_INTR: *stop became nonzero.
- */
-enum vs_err VS_MUST_USE backup_list(const char *name, const atomic_int *stop, FILE *out);
+/* The errors of zreader_open and zreader_next; VS_ERR_INTR: *stop became nonzero. */
+enum vs_err VS_MUST_USE backup_list(const char *name, const struct keyring *keys,
+				    const atomic_int *stop, FILE *out);
 
 #endif

@@ -1,6 +1,7 @@
 #include "tools/admin/zfile.h"
 
 #include "engine/base/assert.h"
+#include "engine/crypt/sealed_file.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -18,11 +19,29 @@ struct zwriter {
 	uint8_t *buf;
 	size_t cap;
 	int fd;
+	struct sealed_writer *file;
 };
 
-enum vs_err zwriter_open(int fd, struct zwriter **out)
+static enum vs_err write_out(void *arg, struct bytes data)
+{
+	const struct zwriter *z = arg;
+
+	for (size_t done = 0; done < data.len;) {
+		ssize_t n = write(z->fd, (const uint8_t *)data.p + done, data.len - done);
+
+		if (n < 0 && errno == EINTR)
+			continue;
+		if (n <= 0)
+			return errno == ENOSPC ? VS_ERR_NOSPC : VS_ERR_IO_WRITE;
+		done += (size_t)n;
+	}
+	return VS_OK;
+}
+
+enum vs_err zwriter_open(int fd, const struct keyring *keys, struct zwriter **out)
 {
 	struct zwriter *z = calloc(1, sizeof *z);
+	enum vs_err err;
 
 	if (!z)
 		return VS_ERR_NOMEM;
@@ -32,35 +51,25 @@ enum vs_err zwriter_open(int fd, struct zwriter **out)
 	z->ctx = ZSTD_createCCtx();
 	if (!z->buf || !z->ctx ||
 	    ZSTD_isError(ZSTD_CCtx_setParameter(z->ctx, ZSTD_c_compressionLevel, LEVEL)) ||
-	    ZSTD_isError(ZSTD_CCtx_setParameter(z->ctx, ZSTD_c_checksumFlag, 1))) {
+	    ZSTD_isError(ZSTD_CCtx_setParameter(z->ctx, ZSTD_c_checksumFlag, 1)))
+		err = VS_ERR_NOMEM;
+	else
+		err = sealed_writer_open(keys, write_out, z, &z->file);
+	if (err)
 		zwriter_close(z);
-		return VS_ERR_NOMEM;
-	}
-	*out = z;
-	return VS_OK;
+	else
+		*out = z;
+	return err;
 }
 
 void zwriter_close(struct zwriter *z)
 {
 	if (!z)
 		return;
+	sealed_writer_close(z->file);
 	ZSTD_freeCCtx(z->ctx);
 	free(z->buf);
 	free(z);
-}
-
-static enum vs_err write_out(const struct zwriter *z, size_t len)
-{
-	for (size_t done = 0; done < len;) {
-		ssize_t n = write(z->fd, z->buf + done, len - done);
-
-		if (n < 0 && errno == EINTR)
-			continue;
-		if (n <= 0)
-			return errno == ENOSPC ? VS_ERR_NOSPC : VS_ERR_IO_WRITE;
-		done += (size_t)n;
-	}
-	return VS_OK;
 }
 
 static enum vs_err compress(struct zwriter *z, struct bytes data, ZSTD_EndDirective how)
@@ -75,7 +84,7 @@ static enum vs_err compress(struct zwriter *z, struct bytes data, ZSTD_EndDirect
 		left = ZSTD_compressStream2(z->ctx, &out, &in, how);
 		if (ZSTD_isError(left))
 			return VS_ERR_NOMEM;
-		err = write_out(z, out.pos);
+		err = sealed_write(z->file, bytes_of(z->buf, out.pos));
 		if (err)
 			return err;
 	} while (how == ZSTD_e_end ? left != 0 : in.pos < in.size);
@@ -89,7 +98,9 @@ enum vs_err zwriter_put(struct zwriter *z, struct bytes data)
 
 enum vs_err zwriter_finish(struct zwriter *z)
 {
-	return compress(z, bytes_of(NULL, 0), ZSTD_e_end);
+	enum vs_err err = compress(z, bytes_of(NULL, 0), ZSTD_e_end);
+
+	return err ? err : sealed_finish(z->file);
 }
 
 /* --- reading --- */
@@ -97,8 +108,9 @@ enum vs_err zwriter_finish(struct zwriter *z)
 struct zreader {
 	int fd;
 	ZSTD_DCtx *ctx;
-	uint8_t *in_buf, *out_buf;
-	size_t in_cap, out_cap;
+	struct sealed_reader *file;
+	uint8_t *out_buf;
+	size_t out_cap;
 	ZSTD_inBuffer in;
 	bool end, middle; /* of the file; within a compressed frame */
 	uint64_t done, total;
@@ -108,16 +120,33 @@ struct zreader {
 	struct frame_head head;
 };
 
-static enum vs_err fill(struct zreader *z)
+static enum vs_err read_in(void *arg, void *buf, size_t cap, size_t *len)
 {
-	ssize_t n = read(z->fd, z->in_buf, z->in_cap);
+	struct zreader *z = arg;
+	ssize_t n = read(z->fd, buf, cap);
 
 	/* a pipe may be silent for ever: whoever sent the signal wants it to end */
 	if (n < 0)
 		return errno == EINTR ? VS_ERR_INTR : VS_ERR_IO_READ;
-	z->end = n == 0;
 	z->done += (uint64_t)n;
-	z->in = (ZSTD_inBuffer){z->in_buf, (size_t)n, 0};
+	*len = (size_t)n;
+	return VS_OK;
+}
+
+static enum vs_err as_backup_error(enum vs_err err)
+{
+	return err == VS_ERR_CORRUPT_VALUE ? VS_ERR_BAD_SNAPSHOT : err;
+}
+
+static enum vs_err fill(struct zreader *z)
+{
+	struct bytes data;
+	enum vs_err err = sealed_read(z->file, &data);
+
+	if (err)
+		return as_backup_error(err);
+	z->end = !data.len;
+	z->in = (ZSTD_inBuffer){data.p, data.len, 0};
 	return VS_OK;
 }
 
@@ -207,21 +236,21 @@ static enum vs_err read_head(struct zreader *z)
 	return err;
 }
 
-enum vs_err zreader_open(const char *name, struct zreader **out)
+enum vs_err zreader_open(const char *name, const struct keyring *keys, struct zreader **out)
 {
 	struct zreader *z = calloc(1, sizeof *z);
 	enum vs_err err;
 
 	if (!z)
 		return VS_ERR_NOMEM;
-	z->in_cap = ZSTD_DStreamInSize();
 	z->out_cap = ZSTD_DStreamOutSize();
-	z->in_buf = malloc(z->in_cap);
 	z->out_buf = malloc(z->out_cap);
 	z->ctx = ZSTD_createDCtx();
 	err = open_fd(z, name);
-	if (!err && (!z->in_buf || !z->out_buf || !z->ctx))
+	if (!err && (!z->out_buf || !z->ctx))
 		err = VS_ERR_NOMEM;
+	if (!err)
+		err = as_backup_error(sealed_reader_open(keys, read_in, z, &z->file));
 	if (!err)
 		err = read_head(z);
 	if (err)
@@ -239,9 +268,14 @@ void zreader_close(struct zreader *z)
 		close(z->fd);
 	ZSTD_freeDCtx(z->ctx);
 	frame_parser_fini(&z->parser);
-	free(z->in_buf);
+	sealed_reader_close(z->file);
 	free(z->out_buf);
 	free(z);
+}
+
+bool zreader_is_encrypted(const struct zreader *z)
+{
+	return sealed_is_encrypted(z->file);
 }
 
 const struct frame_head *zreader_head(const struct zreader *z)

@@ -63,9 +63,10 @@ static bool is_same_file(const struct stat *a, const char *path)
 	return !stat(path, &b) && a->st_dev == b.st_dev && a->st_ino == b.st_ino;
 }
 
-static enum vs_err check_log_file(const struct config_cluster *c, const struct mountpoint *place,
+static enum vs_err check_log_file(const struct config *config, const struct mountpoint *place,
 				  char *why)
 {
+	const struct config_cluster *c = &config->cluster;
 	const char *path = place->log_file;
 	char copy[CONFIG_PATH_MAX];
 	struct stat st;
@@ -79,6 +80,8 @@ static enum vs_err check_log_file(const struct config_cluster *c, const struct m
 	if (exists &&
 	    (is_same_file(&st, c->cert) || is_same_file(&st, c->key) || is_same_file(&st, c->ca)))
 		return config_error(why, "log file %.256s: is one of the TLS files", path);
+	if (exists && is_same_file(&st, config->tier_key))
+		return config_error(why, "log file %.256s: is the key file of the tier", path);
 	if (access(exists ? path : dirname(copy), W_OK))
 		return config_error(why, "log file %.256s: %s", path, strerror(errno));
 	return VS_OK;
@@ -142,7 +145,7 @@ enum vs_err preflight_check(const struct config *c, const struct mountpoint *pla
 	enum vs_err err = c->no_mount ? VS_OK : check_fuse(c, place->path, why);
 
 	if (!err && *place->log_file)
-		err = check_log_file(&c->cluster, place, why);
+		err = check_log_file(c, place, why);
 	if (!err && *c->cluster.cert)
 		err = check_certificates(&c->cluster, why);
 	/* A store's previous daemon may hold the ports until it releases the store's lock. */
