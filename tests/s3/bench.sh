@@ -67,3 +67,26 @@ measure theirs small_files "$T/s3fs/small" 500
 measure ours small_files "$MNT/small" 500
 report 'durable small files' 500 files/s s3fs
 grep VmHWM "/proc/$(vs_pid)/status"
+vs_unmount
+
+DATA=$T/encrypted-data
+openssl rand -hex 32 >"$T/key"
+options="$(tier_options encrypted),tier-grace=1h,tier-key=$T/key"
+vs_mount "$options"
+tar -c -C "$SRC" engine consensus fs tools | tar -x -C "$MNT" || fail "cannot copy the sources"
+vs_expect 0 '' vs_admin tier flush
+stored=$(s3 size --json --include '/*/packs/*' s3:bucket/encrypted | jq .bytes)
+awk -v data="$(tier_number data_bytes)" -v stored="$stored" 'BEGIN {
+	printf "%-22s %7.0f %-8s %-8s %7.0f   ratio %.2f\n", "stored source text", stored / 1024, "KiB", "files", data / 1024, stored / data}'
+sync -f "$T"
+
+measure theirs s3 copy --transfers 4 "$T/source" s3:bucket/rclone-again
+measure ours write_through
+report 'encrypted upload' "$MIB" MiB/s rclone
+
+vs_expect 0 '' vs_admin tier evict /
+vs_remount "$options"
+measure theirs s3 copy --transfers 4 s3:bucket/rclone-again "$T/download"
+measure ours cat "$MNT/big"
+report 'encrypted cold read' "$MIB" MiB/s rclone
+grep VmHWM "/proc/$(vs_pid)/status"

@@ -184,10 +184,11 @@ for archive in "$SRC"/tests/fixtures/tier/*.tar.zst; do
 	{ mkdir "$unpacked" && tar -xf "$archive" -C "$unpacked"; } || fail "cannot unpack $archive"
 	s3 copy "$unpacked/bucket" s3:bucket || fail "cannot upload the packs of $archive"
 	DATA=$unpacked/data
-	vs_mount
+	key=$(find "$unpacked" -maxdepth 1 -name key)
+	vs_mount "${key:+tier-key=$key}"
 	[ "$(tier_number cached_bytes)" -lt 1000000 ] || fail "the large file of $archive is local"
 	(cd "$MNT" && md5sum --quiet -c "$unpacked/sums") || fail "the files of $archive differ"
 	vs_unmount
-	vs_expect 0 clean veristore-admin fsck "$DATA"
+	vs_expect 0 clean veristore-admin fsck ${key:+--key "$key"} "$DATA"
 done
 step passed
