@@ -19,6 +19,9 @@
  *   'Y' 'h' 0               u64 time until which no pack is deleted, for a backup or a take-over
  *   'Y' 'b' 0               u64 epoch of the newest recorded pack
  *   'Y' 'c' 0               u64 first epoch after the store was found to be a copy
+ *   'Y' 'e'                 the catalog of metadata backups (catalog.h)
+ *   'Y' 'q' kind64          u64 number of a backup: a request to the leader
+ *   'Y' 'r' nonce64         u64 number from which on no backup names that garbage pack
  *   'Y' 'f' node64          u64 the leader's request for a successor (node 0), or an answer
  *   'Y' 'g' 0               u64 grace period in seconds
  *   'Y' 'n' node64          u64 stamp of that node's data directory
@@ -46,6 +49,7 @@ enum tier_record {
 	TIER_NEWEST = 'b',
 	TIER_COPY = 'c',
 	TIER_DEAD = 'd',
+	TIER_CATALOG = 'e',
 	TIER_HANDOVER = 'f',
 	TIER_GRACE = 'g',
 	TIER_HOLD = 'h',
@@ -53,6 +57,8 @@ enum tier_record {
 	TIER_KEY = 'k',
 	TIER_MARKER = 'm',
 	TIER_STAMP = 'n',
+	TIER_REQUEST = 'q',
+	TIER_KEPT = 'r',
 	TIER_STATE = 's',
 };
 

@@ -14,13 +14,7 @@
 static enum vs_err attach(struct tier *t)
 {
 	const struct tier_state none = {.mode = TIER_NONE};
-	const uint64_t key_id = keyring_id(t->config.keys, 0);
-	const struct tier_state next = {.mode = TIER_ACTIVE,
-					.id = tier_random(t),
-					.since_ns = store_now_ns(t->store),
-					.address = t->config.address,
-					.framed = key_id != 0,
-					.key = {{key_id, 0}}};
+	const struct tier_state next = tier_new_state(t);
 	char why[OBJSTORE_WHY_MAX] = "";
 	/* A mistyped address must not become the store's. */
 	enum vs_err err = tier_check_bucket(t->store, &t->config, &t->stop, why);
@@ -29,7 +23,7 @@ static enum vs_err attach(struct tier *t)
 	if (bucket_note(t, TIER_READING, err ? VS_ERR_TIER_REFUSED : VS_OK, why))
 		return err;
 	err = t->group.prepare ? t->group.prepare(t->group.arg) : VS_OK;
-	if (!err && key_id && !tier_may_frame(t))
+	if (!err && next.framed && !tier_may_frame(t))
 		err = VS_ERR_NOTSUP;
 	if (err == VS_ERR_NOTSUP)
 		(void)bucket_note(t, TIER_ATTACHING, VS_ERR_TIER_DOWN,
@@ -42,13 +36,16 @@ static enum vs_err attach(struct tier *t)
 	return err;
 }
 
-/* A backup reads a pinned state, whose packs may have become garbage since. */
+/*
+ * A backup reads a pinned state, whose packs may have become garbage since.  Those of a
+ * metadata backup are kept by its entry in the catalog.
+ */
 static enum vs_err hold_for_pins(struct tier *t, const struct tier_state *st)
 {
 	uint64_t until = 0, now = store_now_ns(t->store);
 	struct txn txn;
 
-	if (!store_pins_now(t->store).count ||
+	if (store_pins_now(t->store).count <= t->backups.pins ||
 	    (!tier_number_get(t->store, TIER_HOLD, 0, &until) && until > now + HOLD_NS / 2))
 		return VS_OK;
 	txn_init(&txn);
@@ -190,6 +187,12 @@ static void *cache_main(void *t)
 	return NULL;
 }
 
+static void *backup_main(void *t)
+{
+	run(t, tier_step_backup);
+	return NULL;
+}
+
 /* --- life cycle --- */
 
 static enum vs_err find(void *arg, const struct store_pin *pin, struct chunk_id id)
@@ -224,6 +227,7 @@ enum vs_err tier_open(struct store *s, const struct tier_config *config,
 	t->store = s;
 	t->config = *config;
 	t->read_only = config->passive;
+	t->backups.opened_ns = store_mono_ns(s);
 	if (!config->pack_bytes)
 		t->config.pack_bytes = PACK_BYTES;
 	if (group)
@@ -246,11 +250,12 @@ enum vs_err tier_open(struct store *s, const struct tier_config *config,
 
 enum vs_err tier_start(struct tier *t)
 {
+	static void *(*const mains[])(void *) = {bucket_main, cache_main, backup_main};
+
 	if (t->config.passive)
 		return VS_OK;
-	for (; t->threads < 2; t->threads++)
-		if (pthread_create(&t->thread[t->threads], NULL,
-				   t->threads ? cache_main : bucket_main, t))
+	for (; t->threads < sizeof mains / sizeof *mains; t->threads++)
+		if (pthread_create(&t->thread[t->threads], NULL, mains[t->threads], t))
 			return VS_ERR_NOMEM;
 	if (t->group.prepare || t->read_only || !*t->config.address.url)
 		return VS_OK;
@@ -305,8 +310,11 @@ void tier_status(struct tier *t, struct tier_status *out)
 
 	*out = (struct tier_status){0};
 	bucket_counters(t, out);
-	if (tier_state_get(t->store, NULL, &out->state) || out->state.mode == TIER_DETACHED ||
-	    (out->state.mode == TIER_NONE && t->attached))
+	if (tier_state_get(t->store, NULL, &out->state))
+		return;
+	if (out->state.mode != TIER_NONE)
+		tier_backup_status(t, &out->state, &out->backups);
+	if (out->state.mode == TIER_DETACHED || (out->state.mode == TIER_NONE && t->attached))
 		return;
 	if (!tier_require_keys(&out->state, t->config.keys, out->error))
 		(void)bucket_failing(t, out->error);

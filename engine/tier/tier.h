@@ -24,8 +24,10 @@ struct tier_config {
 	uint64_t cache_bytes; /* local copies of uploaded data; 0: as many as fit */
 	uint32_t pack_bytes;  /* 0: PACK_BYTES, which is the most */
 	uint32_t timeout_ms;
-	uint32_t grace_s; /* until an unreferenced pack is deleted; 0: as stored */
-	bool passive;     /* only read: the bucket and the local copies never change */
+	uint32_t grace_s;       /* until an unreferenced pack is deleted; 0: as stored */
+	uint32_t backup_s;      /* between metadata backups; 0: only on request */
+	uint32_t backup_keep_s; /* their retention; 0: as stored */
+	bool passive;           /* only read: the bucket and the local copies never change */
 	objstore_open_fn *open;
 	bool (*interrupted)(void); /* the calling thread should stop waiting; may be NULL */
 	void (*event)(void *arg, enum tier_event kind, const char *text); /* may be NULL */
@@ -75,6 +77,18 @@ void tier_close(struct tier *t);
 /* One bounded step of the work on the bucket, or on the local disk.  *more: call again. */
 enum vs_err VS_MUST_USE tier_step_bucket(struct tier *t, bool *more);
 enum vs_err VS_MUST_USE tier_step_cache(struct tier *t, bool *more);
+/* Write a whole metadata backup, or delete the expired ones, if that is due. */
+enum vs_err VS_MUST_USE tier_step_backup(struct tier *t, bool *more);
+
+struct tier_backup_status {
+	uint64_t count;  /* of complete metadata backups */
+	uint64_t time_s; /* of the newest; 0: there is none */
+	uint64_t age_s;  /* of the newest, or else of the tier */
+	uint64_t keep_s;
+	enum vs_err error; /* of the last attempt */
+	bool overdue;      /* two scheduled backups are missing */
+};
+const char *tier_backup_error_text(enum vs_err err);
 
 struct tier_status {
 	struct tier_state state;
@@ -84,6 +98,7 @@ struct tier_status {
 	uint64_t requests, failures, uploaded_bytes, downloaded_bytes; /* since the start */
 	uint64_t damaged; /* chunks that could not be read from their packs */
 	uint64_t grace_s;
+	struct tier_backup_status backups;
 	bool copy;                    /* this store is a copy, and has not taken over */
 	bool versioned;               /* this node has seen that the bucket keeps deleted objects */
 	bool writable;                /* a full disk only slows writers down */
@@ -115,6 +130,14 @@ enum vs_err VS_MUST_USE tier_detach(struct tier *t, const struct vs_progress *p)
  * Deleting resumes after the grace period.  VS_ERR_ROFS.
  */
 enum vs_err VS_MUST_USE tier_take_over(struct tier *t);
+
+/*
+ * Have the leader back up the metadata, and wait for it; or have it delete all backups so far.
+ * VS_ERR_INVAL: the tier's mode does not allow it; VS_ERR_PERM: the store may be a copy;
+ * VS_ERR_NOTSUP: the cluster is not upgraded; VS_ERR_ROFS; whatever made the backup fail.
+ */
+enum vs_err VS_MUST_USE tier_back_up(struct tier *t, const struct vs_progress *p);
+enum vs_err VS_MUST_USE tier_drop_backups(struct tier *t);
 
 /*
  * Download and verify every pack, adding to *result.  A damaged pack is uploaded again if copies

@@ -47,15 +47,32 @@ void tier_log(struct tier *t, enum tier_event kind, const char *format, ...)
 		t->config.event(t->config.arg, kind, text);
 }
 
+struct tier_state tier_new_state(struct tier *t)
+{
+	const uint64_t key_id = keyring_id(t->config.keys, 0);
+
+	return (struct tier_state){.mode = TIER_ACTIVE,
+				   .id = tier_random(t),
+				   .since_ns = store_now_ns(t->store),
+				   .address = t->config.address,
+				   .framed = key_id != 0,
+				   .key = {{key_id, 0}}};
+}
+
 enum vs_err tier_commit(struct tier *t, struct txn *txn, const struct tier_state *old,
 			const struct tier_state *next)
 {
 	struct txn_result result;
+	struct key state;
 	enum vs_err err;
 
 	vs_assert(!t->config.passive);
 	txn->use_reserve = true; /* uploading is what frees a full disk */
-	tier_state_txn(txn, old, next);
+	tier_key(&state, TIER_STATE);
+	if (old)
+		tier_state_txn(txn, old, next);
+	else
+		txn_if_present(txn, &state);
 	err = store_propose(t->store, txn, &result);
 	txn_fini(txn);
 	/* What is done to the bucket next cannot be undone by a power loss. */
@@ -68,4 +85,27 @@ enum vs_err tier_change(struct tier *t, const struct tier_state *old, const stru
 
 	txn_init(&txn);
 	return tier_commit(t, &txn, old, next);
+}
+
+enum vs_err tier_load_txn(struct store *s, const struct txn *txn)
+{
+	struct txn_reader r;
+	struct txn_item item;
+	enum vs_err err = txn->bad ? txn->bad : txn_reader_init(&r, bytes_of(txn->buf, txn->len));
+
+	while (!err && !(err = txn_reader_next(&r, &item))) {
+		if (txn_is_condition(item.kind))
+			continue;
+		vs_assert(item.kind == TXN_PUT || item.kind == TXN_DEL);
+		err = store_load(s, item.key, item.kind == TXN_PUT ? &item.value : NULL, true);
+	}
+	return err == VS_ERR_END ? VS_OK : err;
+}
+
+bool tier_is_held(struct tier *t)
+{
+	uint64_t until;
+	enum vs_err err = tier_number_get(t->store, TIER_HOLD, 0, &until);
+
+	return err ? err != VS_ERR_NOENT : until > store_now_ns(t->store);
 }

@@ -123,6 +123,13 @@ bool bucket_failing(struct tier *t, char *why)
 	return failing;
 }
 
+/* A slow upload is no failure, but a follower cannot see the leader's errors. */
+bool tier_has_waited_too_long(struct tier *t, uint64_t since_ms)
+{
+	return tier_now_ms() - since_ms >
+	       (uint64_t)t->config.timeout_ms * (bucket_failing(t, NULL) ? 1 : 20);
+}
+
 uint32_t bucket_backoff_ms(struct tier *t, uint32_t failures)
 {
 	uint32_t ms = BACKOFF_MS << (failures < BACKOFF_DOUBLINGS ? failures : BACKOFF_DOUBLINGS);
@@ -226,22 +233,34 @@ enum vs_err bucket_put(struct tier *t, const char *name, struct bytes data)
 	return err;
 }
 
-enum vs_err bucket_get(struct tier *t, const struct pack_id *id, uint32_t off, void *buf,
-		       uint32_t len)
+enum vs_err bucket_get_object(struct tier *t, const char *name, uint32_t off, void *buf,
+			      uint32_t len)
 {
-	char why[OBJSTORE_WHY_MAX] = "", name[PACK_NAME_MAX];
+	char why[OBJSTORE_WHY_MAX] = "";
 	struct client c;
 	uint32_t attempts = 0;
 	enum vs_err err = client(t, &c);
 
 	if (err)
 		return err;
-	pack_name(c.id, id, name);
 	do
 		err = counted(t, c.objstore->get(c.objstore, name, off, buf, len, why));
 	while (retry(t, bucket_note(t, TIER_READING, err, why), &attempts));
 	t->bucket->downloaded_bytes += err ? 0 : len;
 	return err == VS_ERR_NOENT && is_wrong_bucket(t) ? VS_ERR_TIER_REFUSED : err;
+}
+
+enum vs_err bucket_get(struct tier *t, const struct pack_id *id, uint32_t off, void *buf,
+		       uint32_t len)
+{
+	char name[PACK_NAME_MAX];
+	struct client c;
+	enum vs_err err = client(t, &c);
+
+	if (err)
+		return err;
+	pack_name(c.id, id, name);
+	return bucket_get_object(t, name, off, buf, len);
 }
 
 enum vs_err bucket_remove(struct tier *t, const char *name)
@@ -260,20 +279,32 @@ enum vs_err bucket_remove(struct tier *t, const char *name)
 	return err;
 }
 
-enum vs_err bucket_list(struct tier *t, const char *folder, struct objstore_listing *listing)
+enum vs_err bucket_list_prefix(struct tier *t, struct objstore_listing *listing)
 {
-	char why[OBJSTORE_WHY_MAX] = "", prefix[PACK_NAME_MAX];
+	char why[OBJSTORE_WHY_MAX] = "";
 	struct client c;
 	uint32_t attempts = 0;
 	enum vs_err err = client(t, &c);
 
 	if (err)
 		return err;
-	snprintf(prefix, sizeof prefix, "%016" PRIx64 "/%s/", c.id, folder);
-	listing->prefix = prefix;
 	do
 		err = counted(t, c.objstore->list(c.objstore, listing, why));
 	while (retry(t, bucket_note(t, TIER_READING, err, why), &attempts));
+	return err;
+}
+
+enum vs_err bucket_list(struct tier *t, const char *folder, struct objstore_listing *listing)
+{
+	char prefix[PACK_NAME_MAX];
+	struct client c;
+	enum vs_err err = client(t, &c);
+
+	if (err)
+		return err;
+	snprintf(prefix, sizeof prefix, "%016" PRIx64 "/%s/", c.id, folder);
+	listing->prefix = prefix;
+	err = bucket_list_prefix(t, listing);
 	listing->prefix = NULL;
 	return err;
 }

@@ -80,6 +80,11 @@ bool tier_stalled(struct tier *t)
 	return since && tier_now_ms() - since >= t->config.timeout_ms;
 }
 
+void tier_cache_note_progress(struct tier *t)
+{
+	t->cache->waiting_ms = 0;
+}
+
 bool tier_wait_for_space(void *tier)
 {
 	struct tier *t = tier;

@@ -2,7 +2,8 @@
  * Deleting packs.  The leader works in rounds:
  *
  *   fence   begin a new epoch, and look for other owners (tier_owner.c)
- *   delete  the packs that were garbage for the grace period before the fence
+ *   delete  the packs that were garbage for the grace period before the fence, unless a metadata
+ *           backup may name them (tier_catalog.c)
  *   list    a pack of an earlier epoch that is not recorded never will be: it is garbage
  *   scan    a pack without live chunks is garbage; one that is sparse, is missing or has an old
  *           key is rewritten, and small neighbours are merged
@@ -42,7 +43,7 @@ static enum vs_err walk_and_commit(struct pass *p, const struct key *prefix,
 
 	txn_init(&p->txn);
 	err = store_walk(p->t->store, NULL, prefix, first, each, p);
-	*more = p->txn.changes == BATCH;
+	*more = p->txn.changes >= BATCH;
 	if (!err && !txn_is_empty(&p->txn))
 		return tier_commit(p->t, &p->txn, p->st, NULL);
 	txn_fini(&p->txn);
@@ -64,7 +65,7 @@ static enum vs_err drop_key(void *arg, struct bytes key, struct bytes value)
 	struct pass *p = arg;
 
 	(void)drop_any_key(&p->txn, key, value);
-	return p->txn.changes == BATCH ? VS_ERR_END : VS_OK;
+	return p->txn.changes >= BATCH ? VS_ERR_END : VS_OK;
 }
 
 /* --- fence --- */
@@ -121,24 +122,19 @@ static enum vs_err delete_pack(void *arg, struct bytes key, struct bytes value)
 	struct pass *p = arg;
 	char name[PACK_NAME_MAX];
 	struct pack_id id;
+	bool needed = true;
 	enum vs_err err;
 
 	if (value.len != 8 || !pack_dead_parse(key, &id))
 		return VS_ERR_CORRUPT_VALUE;
 	key_set(&p->t->collector.dead, key);
-	if (get_le64(value.p) + grace_ns(p->t) > p->t->collector.round_ns)
-		return VS_OK;
+	err = tier_backups_need(p->t, &id, &p->txn, &needed);
+	if (err || needed || get_le64(value.p) + grace_ns(p->t) > p->t->collector.round_ns)
+		return !err && p->txn.changes >= BATCH ? VS_ERR_END : err;
 	pack_name(p->st->id, &id, name);
+	tier_number_del(&p->txn, TIER_KEPT, id.nonce);
 	err = bucket_remove(p->t, name);
 	return err ? err : drop_key(p, key, value);
-}
-
-static bool is_held(struct tier *t)
-{
-	uint64_t until;
-	enum vs_err err = tier_number_get(t->store, TIER_HOLD, 0, &until);
-
-	return err ? err != VS_ERR_NOENT : until > store_now_ns(t->store);
 }
 
 static enum vs_err delete_step(struct tier *t, const struct tier_state *st)
@@ -150,7 +146,7 @@ static enum vs_err delete_step(struct tier *t, const struct tier_state *st)
 	bool more = false;
 
 	tier_key(&prefix, TIER_DEAD);
-	if (!tier_is_shared(t, st) && !is_held(t))
+	if (!tier_is_shared(t, st) && !tier_is_held(t))
 		err = walk_and_commit(&p, &prefix, &c->dead, delete_pack, &more);
 	if (more && !err)
 		return VS_OK;
@@ -199,8 +195,11 @@ static void check_listed(void *arg, const char *name, uint64_t len)
 	enum vs_err err;
 
 	(void)len;
-	if (p->err || !pack_name_parse(p->st->id, name, &id) ||
-	    id.epoch >= t->collector.round_epoch)
+	if (p->err || !pack_name_parse(p->st->id, name, &id))
+		return;
+	if (id.epoch > t->collector.highest_epoch && id.epoch <= INT64_MAX)
+		t->collector.highest_epoch = id.epoch;
+	if (id.epoch >= t->collector.round_epoch)
 		return;
 	err = pack_is_recorded(t->store, &id);
 	if (!err && t->collector.unlisted)
@@ -238,7 +237,11 @@ static enum vs_err list_step(struct tier *t, const struct tier_state *st)
 		return VS_OK;
 	c->phase = COLLECT_SCAN;
 	next.missing = c->unlisted;
-	return next.missing == st->missing ? VS_OK : tier_change(t, st, &next);
+	/* The packs of a store that this one took over from become garbage in a later epoch. */
+	if (c->highest_epoch > st->epoch && !tier_is_shared(t, st))
+		next.epoch = c->highest_epoch;
+	return next.missing == st->missing && next.epoch == st->epoch ? VS_OK
+								      : tier_change(t, st, &next);
 }
 
 /* --- scan --- */
@@ -369,7 +372,7 @@ static bool is_released(struct tier *t, const struct tier_state *st)
 	struct key_pair pair;
 	struct key dead;
 
-	if (st->mode != TIER_DETACHED || c->phase != COLLECT_IDLE || is_held(t))
+	if (st->mode != TIER_DETACHED || c->phase != COLLECT_IDLE || tier_is_held(t))
 		return false;
 	if (tier_is_shared(t, st))
 		return true;
@@ -379,6 +382,7 @@ static bool is_released(struct tier *t, const struct tier_state *st)
 		return true;
 	tier_key(&dead, TIER_DEAD);
 	return !st->packs && c->round_ns >= st->since_ns && c->rounds_to_listing &&
+	       !tier_has_backups(t) &&
 	       store_first(t->store, NULL, &dead, &dead, &pair) == VS_ERR_END;
 }
 
@@ -398,7 +402,7 @@ static enum vs_err drop_rest(struct tier *t, const struct tier_state *st)
 
 static enum vs_err forget_tier(struct tier *t, const struct tier_state *st)
 {
-	static const enum tier_record bulky[] = {TIER_DEAD, TIER_INDEX, TIER_MARKER};
+	static const enum tier_record bulky[] = {TIER_DEAD, TIER_INDEX, TIER_KEPT, TIER_MARKER};
 	struct pass p = {.t = t, .st = st};
 	bool failing = bucket_failing(t, NULL), shared = tier_is_shared(t, st);
 	char name[PACK_NAME_MAX];

@@ -11,13 +11,6 @@ static enum vs_err first_chunk(void *index, struct chunk_id id, const struct chu
 	return VS_ERR_END;
 }
 
-/* A slow upload is no failure, but a follower cannot see the leader's errors. */
-static bool has_stalled(struct tier *t, uint64_t since_ms)
-{
-	return tier_now_ms() - since_ms >
-	       (uint64_t)t->config.timeout_ms * (bucket_failing(t, NULL) ? 1 : 20);
-}
-
 /* Until the leader's next marker, an image of its disk could take the new packs for garbage. */
 static enum vs_err await_marker(struct tier *t, const struct vs_progress *p, uint64_t total)
 {
@@ -26,7 +19,7 @@ static enum vs_err await_marker(struct tier *t, const struct vs_progress *p, uin
 
 	while (!err && newest && newest >= t->marked_epoch && !t->store->follows && !t->read_only &&
 	       store_tier_active(t->store, NULL)) {
-		if (has_stalled(t, start_ms))
+		if (tier_has_waited_too_long(t, start_ms))
 			return VS_ERR_TIER_DOWN;
 		if (!p->step(p->arg, total, total) || !tier_sleep(t, TIER_POLL_MS))
 			return VS_ERR_INTR;
@@ -57,7 +50,7 @@ enum vs_err tier_flush(struct tier *t, const struct vs_progress *p)
 			reached = first;
 			reached_ms = tier_now_ms();
 		}
-		if (has_stalled(t, reached_ms))
+		if (tier_has_waited_too_long(t, reached_ms))
 			return VS_ERR_TIER_DOWN;
 		t->hurry = true;
 		left = tier_pending_bytes(t, &st);

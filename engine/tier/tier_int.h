@@ -43,11 +43,12 @@ struct tier_collector {
 	uint64_t first_marked_ns, marked_ns; /* monotonic */
 	uint64_t round_epoch, round_ns, round_mono_ns;
 	uint32_t rounds_to_listing;
-	uint64_t listed_epoch; /* of the last round with a listing */
-	uint64_t failed_epoch; /* the last in which an upload may have left an object behind */
-	uint64_t unlisted;     /* packs from before the round that the listing has not shown yet */
-	uint64_t credit_ns;    /* how long it may work before uploads go on */
-	uint32_t small_packs;  /* uploaded since the last scan */
+	uint64_t listed_epoch;  /* of the last round with a listing */
+	uint64_t highest_epoch; /* of the packs that listings have shown */
+	uint64_t failed_epoch;  /* the last in which an upload may have left an object behind */
+	uint64_t unlisted;      /* packs from before the round that the listing has not shown yet */
+	uint64_t credit_ns;     /* how long it may work before uploads go on */
+	uint32_t small_packs;   /* uploaded since the last scan */
 	bool scanned;
 	uint64_t scanned_freed; /* the store's freed_bytes at the last scan */
 	struct key dead;        /* cursors */
@@ -62,11 +63,20 @@ struct tier_handover {
 	_Atomic uint64_t rest_until_ns;
 };
 
+struct tier_backups {
+	uint64_t opened_ns;    /* monotonic, as the times below */
+	_Atomic uint32_t pins; /* that the backup step holds */
+	/* Owned by the backup step. */
+	uint64_t write_ns, sweep_ns; /* no attempt before */
+	enum vs_err logged;
+	bool swept; /* the bucket has no metadata beyond the catalog */
+};
+
 struct tier {
 	struct store *store;
 	struct tier_config config;
 	struct tier_group group;
-	pthread_t thread[2];
+	pthread_t thread[3];
 	uint32_t threads;
 	atomic_bool stop, read_only;
 	struct mutex mutex; /* for waiting on `stopping` */
@@ -86,6 +96,7 @@ struct tier {
 	_Atomic uint64_t marked_epoch; /* the last whose marker this node has written */
 	_Atomic uint64_t pending_bytes, pending_until_ms;
 	struct tier_handover handover;
+	struct tier_backups backups;
 
 	/* Owned by the bucket step. */
 	struct tier_collector collector;
@@ -102,11 +113,20 @@ bool tier_interrupted(const struct tier *t);
 uint64_t tier_random(struct tier *t); /* never 0 */
 void tier_log(struct tier *t, enum tier_event kind, const char *format, ...)
 	__attribute__((format(printf, 3, 4)));
-/* Commit txn durably if the state is still old, and free it.  next may be NULL.  VS_ERR_COND. */
+/* The state with which the configured tier would be attached now. */
+struct tier_state tier_new_state(struct tier *t);
+/*
+ * Commit txn durably if the state is still old, and free it.  next may be NULL.  If old is NULL
+ * too, any tier will do.  VS_ERR_COND.
+ */
 enum vs_err VS_MUST_USE tier_commit(struct tier *t, struct txn *txn, const struct tier_state *old,
 				    const struct tier_state *next);
 enum vs_err VS_MUST_USE tier_change(struct tier *t, const struct tier_state *old,
 				    const struct tier_state *next);
+/* Apply the puts and deletes of txn to a store that is being built.  Conditions are ignored. */
+enum vs_err VS_MUST_USE tier_load_txn(struct store *s, const struct txn *txn);
+/* Whether nothing may be deleted from the bucket now.  True if the record cannot be read. */
+bool tier_is_held(struct tier *t);
 
 /* --- tier_chunks.c --- */
 
@@ -139,10 +159,14 @@ bool bucket_is_versioned(struct tier *t);
 enum vs_err VS_MUST_USE bucket_put(struct tier *t, const char *name, struct bytes data);
 enum vs_err VS_MUST_USE bucket_get(struct tier *t, const struct pack_id *id, uint32_t off,
 				   void *buf, uint32_t len);
+enum vs_err VS_MUST_USE bucket_get_object(struct tier *t, const char *name, uint32_t off, void *buf,
+					  uint32_t len);
 enum vs_err VS_MUST_USE bucket_remove(struct tier *t, const char *name);
 /* One page of "packs" or "owners". */
 enum vs_err VS_MUST_USE bucket_list(struct tier *t, const char *folder,
 				    struct objstore_listing *listing);
+/* One page of listing->prefix. */
+enum vs_err VS_MUST_USE bucket_list_prefix(struct tier *t, struct objstore_listing *listing);
 uint32_t bucket_backoff_ms(struct tier *t, uint32_t failures);
 enum vs_err bucket_note(struct tier *t, enum tier_activity activity, enum vs_err err,
 			const char *why);
@@ -150,6 +174,8 @@ enum vs_err bucket_note(struct tier *t, enum tier_activity activity, enum vs_err
 bool bucket_hinders_uploads(struct tier *t);
 /* Whether requests keep failing; why may be NULL. */
 bool bucket_failing(struct tier *t, char *why);
+/* For a command that has seen no progress of the leader since then. */
+bool tier_has_waited_too_long(struct tier *t, uint64_t since_ms);
 
 /* --- tier_keys.c --- */
 
@@ -176,6 +202,8 @@ void tier_cache_free(struct tier_cache *c);
 void tier_cache_touch(void *tier, uint64_t segment);
 bool tier_wait_for_space(void *tier);
 bool tier_stalled(struct tier *t);
+/* Work that will free space goes on, so writers keep waiting for it. */
+void tier_cache_note_progress(struct tier *t);
 /* How much data the cache may hold, and whether a download can be stored right now. */
 uint64_t tier_cache_capacity(struct tier *t);
 bool tier_cache_has_space(struct tier *t);
@@ -216,6 +244,8 @@ enum vs_err VS_MUST_USE tier_address_load(struct env *env, struct tier_state *ou
 
 /* List the markers.  *changed: they call for a fence. */
 enum vs_err VS_MUST_USE tier_probe(struct tier *t, const struct tier_state *st, bool *changed);
+enum vs_err VS_MUST_USE tier_put_marker(struct tier *t, const struct tier_state *st,
+					uint64_t nonce);
 enum vs_err VS_MUST_USE tier_fence(struct tier *t, const struct tier_state *st);
 /* If its record cannot be read, this gives the answer that keeps the packs. */
 uint64_t tier_grace_s(struct tier *t);
@@ -230,6 +260,16 @@ bool tier_pack_is_small(const struct tier *t, const struct pack *p);
 /* Replace consecutive packs, which fit into one, by one with only their live chunks.  VS_ERR_COND,
  * _CORRUPT_CHUNK. */
 enum vs_err VS_MUST_USE tier_repack(struct tier *t, const struct pack *old, uint32_t count);
+
+/* --- tier_catalog.c; the other files for metadata backups are in tier_backup_int.h --- */
+
+/* Whether a backup may name a pack that was just read as garbage.  The caller commits txn. */
+enum vs_err VS_MUST_USE tier_backups_need(struct tier *t, const struct pack_id *id, struct txn *txn,
+					  bool *needed);
+/* True if the catalog cannot be read. */
+bool tier_has_backups(struct tier *t);
+void tier_backup_status(struct tier *t, const struct tier_state *st,
+			struct tier_backup_status *out);
 
 /* --- tier_collect.c --- */
 

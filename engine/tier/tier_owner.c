@@ -215,7 +215,7 @@ static enum vs_err begin_epoch(struct tier *t, const struct owners *o, struct ti
 	return err;
 }
 
-static enum vs_err put_marker(struct tier *t, const struct tier_state *st, uint64_t nonce)
+enum vs_err tier_put_marker(struct tier *t, const struct tier_state *st, uint64_t nonce)
 {
 	static const char text[] = "A VeriStore file system uses the packs beside this folder.\n";
 	char name[PACK_NAME_MAX];
@@ -254,7 +254,7 @@ enum vs_err tier_fence(struct tier *t, const struct tier_state *st)
 	else if (next.rival != st->rival)
 		err = tier_change(t, st, &next);
 	if (!err)
-		err = put_marker(t, st, c->marker);
+		err = tier_put_marker(t, st, c->marker);
 	if (err)
 		return err;
 	t->marked_epoch = c->epoch;
@@ -313,7 +313,7 @@ static enum vs_err take_over_once(struct tier *t, bool *more)
 	*more = o.foreign.count > MARKERS_MAX;
 	/* Otherwise the leader's fence writes one, and would race with this. */
 	if (!is_right_bucket(&o))
-		err = put_marker(t, &st, marker);
+		err = tier_put_marker(t, &st, marker);
 	return err ? err : bucket_note(t, TIER_IDENTIFYING, VS_OK, "");
 }
 

@@ -23,6 +23,9 @@
  * interrupted import has is a base (transfer_import_base): only the data behind it
  * comes again, and the keys.
  *
+ * Parts: the frames can also be written and read in parts, each a frame chain of its own.  The
+ * keys decide where a part ends, so a later transfer has the same parts where nothing changed.
+ *
  * Thread rule: one thread per object; exports run beside everything else on
  * the store.
  */
@@ -35,6 +38,8 @@
 /* --- writing --------------------------------------------------------------- */
 
 #define TRANSFER_CHUNK_KEY_LEN 13u
+#define TRANSFER_PART_FULL (4u << 20) /* a part ends with the frame that reaches this length */
+#define TRANSFER_PART_MAX (TRANSFER_PART_FULL + FRAME_HEADER + FRAME_META_MAX + FRAME_DATA_MAX)
 
 struct transfer_export;
 
@@ -57,6 +62,7 @@ struct transfer_export_config {
 	 * that it holds.  Otherwise the stream has all data and no trace of the tier.
 	 */
 	bool keep_tier;
+	uint32_t part_bytes; /* for transfer_export_part: the average length of a part's keys */
 	/* Write only this named snapshot of the pin; it sets the base. */
 	struct snapshot_source *snapshot;
 	/*
@@ -66,6 +72,10 @@ struct transfer_export_config {
 	void (*lost)(void *arg, const struct store_chunk *c, enum vs_err err);
 	void *arg;
 };
+
+/* Take the records of the tier out of the counters of a state.  The errors of store_scan. */
+enum vs_err VS_MUST_USE transfer_uncount_tier(struct store *s, const struct store_pin *pin,
+					      struct superblock_counters *counters);
 
 /* pin stays the caller's and outlives the export; config NULL: all defaults.  VS_ERR_NOMEM. */
 enum vs_err VS_MUST_USE transfer_export_open(struct store *s, const struct store_pin *pin,
@@ -87,6 +97,8 @@ enum vs_err VS_MUST_USE transfer_export_read(struct transfer_export *x, void *bu
  * between.  VS_ERR_RANGE: the stream is shorter; else as transfer_export_read.
  */
 enum vs_err VS_MUST_USE transfer_export_skip(struct transfer_export *x, uint64_t off);
+/* In place of those two: the next part.  buf has TRANSFER_PART_MAX bytes; *len is 0 at the end. */
+enum vs_err VS_MUST_USE transfer_export_part(struct transfer_export *x, void *buf, size_t *len);
 
 /* --- reading --------------------------------------------------------------- */
 
@@ -109,7 +121,16 @@ struct transfer_import_config {
 	 */
 	enum vs_err (*base)(void *arg, const struct store_chunk *c, void *buf);
 	void *arg;
-	bool resume; /* go on with an interrupted import, which is the base */
+	/*
+	 * Takes the data of each chunk, in ascending order, in place of the local disk.  It may
+	 * load records of the tier into s.  The transfer must have none.
+	 */
+	enum vs_err (*offload)(void *arg, struct store *s, const struct store_chunk *c,
+			       const void *data);
+	/* May change the verified state in s (store_load) before it becomes a store. */
+	enum vs_err (*adjust)(void *arg, struct store *s);
+	void *tier_arg; /* for those two, which may be NULL */
+	bool resume;    /* go on with an interrupted import, which is the base */
 };
 
 struct transfer_import_result {
@@ -132,6 +153,8 @@ void transfer_import_save(struct transfer_import *im);
  */
 enum vs_err VS_MUST_USE transfer_import_write(struct transfer_import *im, const void *buf,
 					      size_t len);
+/* The same for one whole part. */
+enum vs_err VS_MUST_USE transfer_import_part(struct transfer_import *im, struct bytes part);
 /*
  * Everything was written: compare, make the store durable and valid.  Its
  * applied index is that of the transfer and its log goes on behind it.

@@ -28,6 +28,7 @@ struct transfer_export {
 	uint8_t *data; /* room for the largest chunk */
 	bool loaded;
 	bool skip_uploaded;
+	bool ends_part;
 	uint8_t type;
 	struct writer meta;
 	struct log_place place; /* of a chunk's data in the pinned state */
@@ -40,6 +41,15 @@ static bool uncount(void *arg, struct bytes key, struct bytes value)
 	counters->keys--;
 	counters->state_hash -= state_pair_hash(key, value);
 	return true;
+}
+
+enum vs_err transfer_uncount_tier(struct store *s, const struct store_pin *pin,
+				  struct superblock_counters *counters)
+{
+	struct key tier;
+
+	key_kind(&tier, KEY_TIER);
+	return store_scan(s, pin, &tier, &tier, uncount, counters);
 }
 
 enum vs_err transfer_export_open(struct store *s, const struct store_pin *pin,
@@ -96,7 +106,7 @@ static void begin_frame(struct transfer_export *x, enum frame_type type)
 	x->type = (uint8_t)type;
 	x->meta = writer_of(x->buf + FRAME_HEADER, FRAME_META_MAX);
 	x->data_len = 0;
-	x->loaded = false;
+	x->loaded = x->ends_part = false;
 	x->pos = 0;
 }
 
@@ -141,6 +151,8 @@ static bool take(void *arg, struct bytes key, struct bytes value)
 	memcpy(x->next.b, key.p, key.len);
 	x->next.len = (uint16_t)key.len;
 	key_advance(&x->next);
+	x->ends_part = x->config.part_bytes &&
+		       checksum_xxh3(key.p, key.len) % x->config.part_bytes < key.len + value.len;
 	if (chunk) {
 		take_chunk(x, key, value);
 		return false;
@@ -150,7 +162,7 @@ static bool take(void *arg, struct bytes key, struct bytes value)
 	writer_bytes(&x->meta, key.p, key.len);
 	writer_bytes(&x->meta, value.p, value.len);
 	x->totals.pairs++;
-	return true;
+	return !x->ends_part;
 }
 
 /* The cleaner may have moved a damaged chunk's data before it was damaged, or after. */
@@ -256,14 +268,12 @@ static enum vs_err next_frame(struct transfer_export *x)
 	enum vs_err err = VS_OK;
 
 	if (x->stage == AT_HEAD) {
-		struct key tier;
-
-		key_kind(&tier, KEY_TIER);
 		if (!x->config.keep_tier && !x->config.snapshot)
-			err = store_scan(x->s, x->pin, &tier, &tier, uncount, &x->head.counters);
+			err = transfer_uncount_tier(x->s, x->pin, &x->head.counters);
 		begin_frame(x, FRAME_HEAD);
 		frame_head_encode(&x->head, writer_take(&x->meta, FRAME_HEAD_LEN));
 		x->stage = AT_KEYS;
+		x->ends_part = true; /* the head differs in every transfer */
 	} else if (x->stage == AT_KEYS) {
 		err = next_keys(x);
 	}
@@ -327,5 +337,26 @@ enum vs_err transfer_export_skip(struct transfer_export *x, uint64_t off)
 	/* chain.off is the end of the frame under way */
 	vs_assert(x->chain.off - off <= (uint64_t)x->buf_len + x->data_len - x->pos);
 	x->pos = x->buf_len + x->data_len - (x->chain.off - off);
+	return VS_OK;
+}
+
+enum vs_err transfer_export_part(struct transfer_export *x, void *buf, size_t *len)
+{
+	struct writer w = writer_of(buf, TRANSFER_PART_MAX);
+
+	x->chain = (struct frame_chain){0, 0};
+	x->ends_part = false;
+	while (x->stage != AT_END && !x->ends_part && w.len < TRANSFER_PART_FULL) {
+		enum vs_err err = next_frame(x);
+
+		if (!err && x->data_len && !x->loaded)
+			err = load_data(x);
+		if (err)
+			return err;
+		writer_bytes(&w, x->buf, x->buf_len);
+		writer_bytes(&w, x->data, x->data_len);
+	}
+	vs_assert(!w.bad);
+	*len = w.len;
 	return VS_OK;
 }

@@ -130,6 +130,8 @@ static enum vs_err take_pairs(struct transfer_import *im, struct bytes meta)
 		struct bytes key, value;
 
 		err = frame_pair(&r, &key, &value);
+		if (!err && im->config.offload && *(const uint8_t *)key.p == KEY_TIER)
+			err = VS_ERR_BAD_SNAPSHOT;
 		if (!err)
 			err = follow(im, key);
 		if (!err)
@@ -174,9 +176,12 @@ static enum vs_err take_chunk(struct transfer_import *im, const struct frame *f)
 	err = follow(im, key_bytes(&k));
 	if (!err && f->type == FRAME_BASE && !kept)
 		err = from_base(im, &c, &data);
+	if (!err && data && im->config.offload)
+		err = im->config.offload(im->config.tier_arg, store_build_store(im->build), &c,
+					 data);
 	if (!err)
 		err = kept ? store_build_keep(im->build, &c)
-			   : store_build_chunk(im->build, &c, data);
+			   : store_build_chunk(im->build, &c, im->config.offload ? NULL : data);
 	if (err)
 		return err;
 	im->totals.chunks += f->type == FRAME_CHUNK;
@@ -239,6 +244,15 @@ enum vs_err transfer_import_write(struct transfer_import *im, const void *buf, s
 	return im->failed;
 }
 
+enum vs_err transfer_import_part(struct transfer_import *im, struct bytes part)
+{
+	vs_assert(frame_parser_idle(&im->parser));
+	im->parser.chain = (struct frame_chain){0, 0};
+	if (!transfer_import_write(im, part.p, part.len) && !frame_parser_idle(&im->parser))
+		im->failed = VS_ERR_BAD_SNAPSHOT;
+	return im->failed;
+}
+
 enum vs_err transfer_import_finish(struct transfer_import *im, struct transfer_import_result *out)
 {
 	struct superblock_counters c;
@@ -249,9 +263,14 @@ enum vs_err transfer_import_finish(struct transfer_import *im, struct transfer_i
 	if (!im->ended || !frame_parser_idle(&im->parser))
 		return VS_ERR_BAD_SNAPSHOT;
 	store_build_counters(im->build, &c);
-	if (memcmp(&c, &im->head.counters, sizeof c) != 0)
-		return VS_ERR_BAD_SNAPSHOT;
-	err = store_build_finish(im->build, im->head.index, im->head.term, im->config.hard);
+	err = im->config.offload ? transfer_uncount_tier(store_build_store(im->build), NULL, &c)
+				 : VS_OK;
+	if (!err && memcmp(&c, &im->head.counters, sizeof c) != 0)
+		err = VS_ERR_BAD_SNAPSHOT;
+	if (!err && im->config.adjust)
+		err = im->config.adjust(im->config.tier_arg, store_build_store(im->build));
+	if (!err)
+		err = store_build_finish(im->build, im->head.index, im->head.term, im->config.hard);
 	if (!err)
 		*out = (struct transfer_import_result){im->head,
 						       im->totals.lost + im->lost_in_base};

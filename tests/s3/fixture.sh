@@ -17,6 +17,7 @@ vs_admin snapshot create early
 rm "$MNT/removed"
 (cd "$MNT" && md5sum large small .snapshots/early/removed) >"$T/sums"
 vs_admin tier evict /
+vs_admin tier backup
 vs_unmount
 s3 copy s3:bucket "$T/bucket"
 tar -c -C "$T" --numeric-owner --sort=name --exclude=veristore.log data bucket sums ${key:+"$key"} |

@@ -190,5 +190,13 @@ for archive in "$SRC"/tests/fixtures/tier/*.tar.zst; do
 	(cd "$MNT" && md5sum --quiet -c "$unpacked/sums") || fail "the files of $archive differ"
 	vs_unmount
 	vs_expect 0 clean veristore-admin fsck ${key:+--key "$key"} "$DATA"
+	manifest=$(find "$unpacked/bucket" -path '*/backups/*' -printf %f)
+	[ -n "$manifest" ] || continue
+	DATA=$unpacked/restored
+	vs_expect 0 '' veristore-admin restore -o "tier-endpoint=$S3_URL${key:+,tier-key=$key}" \
+		--from "${manifest%%-*}" s3://bucket/fixture "$DATA"
+	vs_mount "ro${key:+,tier-key=$key}"
+	(cd "$MNT" && md5sum --quiet -c "$unpacked/sums") || fail "the restored $archive differs"
+	vs_unmount
 done
 step passed

@@ -108,7 +108,8 @@ int admin_options(struct admin_client *c, int argc, char **argv, const struct ad
 		  bool ordered)
 {
 	struct option all[COMMON + ADMIN_OPTIONS_MAX + 1];
-	int n = 0, o;
+	char letters[16];
+	int n = 0, o, options = -1;
 
 	memset(all, 0, sizeof all);
 	memcpy(all, common, sizeof common);
@@ -117,9 +118,17 @@ int admin_options(struct admin_client *c, int argc, char **argv, const struct ad
 		all[COMMON + (size_t)n] =
 			(struct option){own[n].name, own[n].text ? required_argument : no_argument,
 					NULL, OWN + n};
+		if (!strcmp(own[n].name, "options"))
+			options = n;
 	}
+	snprintf(letters, sizeof letters, "%s:s:hV%s", ordered ? "+" : "", options < 0 ? "" : "o:");
 	optind = 0; /* GNU getopt: begin anew */
-	while ((o = getopt_long(argc, argv, ordered ? "+:s:hV" : ":s:hV", all, NULL)) != -1) {
+	while ((o = getopt_long(argc, argv, letters, all, NULL)) != -1) {
+		o = o == 'o' ? OWN + options : o;
+		if (own && options >= 0 && o == OWN + options && *own[options].text) {
+			wrong("-o can be given once; separate the options with commas", "");
+			return -1;
+		}
 		if (o >= OWN && own && own[o - OWN].text)
 			*own[o - OWN].text = optarg;
 		else if (o >= OWN && own)

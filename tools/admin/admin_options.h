@@ -13,7 +13,10 @@
 
 #define ADMIN_OPTIONS_MAX 16u /* of one command */
 
-/* An option "--name", or "--name VALUE" when text is set.  A table ends with an empty row. */
+/*
+ * An option "--name", or "--name VALUE" when text is set.  A table ends with an empty row.
+ * "-o VALUE" is short for the option named "options".
+ */
 struct admin_option {
 	const char *name;
 	bool *flag;        /* set to true when given */

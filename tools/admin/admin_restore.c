@@ -1,146 +1,408 @@
-/* veristore-admin restore: a new store from a backup, and those it builds on. */
+/* veristore-admin restore: a new store from backup files, or from a metadata backup in a bucket. */
 #include "consensus/cluster.h"
 #include "engine/base/env_posix.h"
 #include "engine/object/object.h"
-#include "engine/transfer/transfer.h"
+#include "engine/tier/tier_restore.h"
 #include "tools/admin/admin_options.h"
 #include "tools/admin/backup_chain.h"
 #include "tools/admin/output_check.h"
 #include "tools/admin/progress_bar.h"
+#include "tools/common/config.h"
 #include "tools/common/human.h"
+#include "tools/common/key_file.h"
 #include "tools/common/words.h"
+#include "tools/s3/s3.h"
 
 #include <inttypes.h>
 #include <limits.h>
 #include <stdio.h>
+#include <stdlib.h>
 
-#define USAGE                                                                       \
-	"restore FILE... DATA_DIR   create the store DATA_DIR from a full backup\n" \
-	"                             and its incremental backups, in any order"
+#define USAGE                                                                                   \
+	"restore [-o OPTIONS] FILE... DATA_DIR\n"                                               \
+	"      create the store DATA_DIR from a full backup and its incremental backups,\n"     \
+	"      in any order; with -o tier=..., its data goes straight to that bucket\n"         \
+	"  restore -o OPTIONS [--from ID] s3://BUCKET/PREFIX DATA_DIR\n"                        \
+	"      create it from the newest metadata backup of a tier, or from the one with ID;\n" \
+	"      OPTIONS are mount options, such as tier-endpoint= and tier-key=\n"               \
+	"  restore -o OPTIONS --list s3://BUCKET/PREFIX\n"                                      \
+	"      list those backups"
+#define ID_MAX 40u
+#define TIER_ID_LEN 16u
 
-static enum vs_err push_all(const struct admin_client *c, struct zreader *z,
-			    struct transfer_import *im, struct transfer_import_result *result)
-{
-	uint64_t done, total;
-	enum vs_err err = VS_OK;
-	struct bytes piece = bytes_of("", 1);
+struct restore {
+	const struct admin_client *client;
+	const char *dir;
+	struct tier_config tier;  /* an empty url: the new store has none */
+	struct keyring *own_keys; /* of tier-key= */
+	struct backup_chain *chain;
+	struct tier_restore *bucket;
+	struct tier_restore_result result;
 	struct bar bar;
+	char why[512];
+};
 
-	bar_init(&bar, "restore");
-	bar.bytes = true;
+/* --- options --- */
+
+/* The url goes before or after the options, which decides whose tier= counts. */
+static bool parse_options(const char *options, const char *url, bool url_last, struct config *out)
+{
+	char why[CONFIG_WHY_MAX], tier[2 * OBJSTORE_URL_MAX + 8] = "tier=";
+	const char *argv[] = {"restore", "DATA_DIR", "MOUNTPOINT", "-o", options, "-o", options};
+	size_t len = strlen(tier);
+
+	for (const char *p = url; p && *p && len + 2 < sizeof tier; p++) {
+		if (*p == ',' || *p == '\\')
+			tier[len++] = '\\';
+		tier[len++] = *p;
+	}
+	if (url)
+		argv[url_last ? 6 : 4] = tier;
+	if (!config_parse(url ? 7 : 5, argv, out, why))
+		return true;
+	admin_say("%s", why);
+	return false;
+}
+
+static enum admin_exit take_options(struct restore *r, const char *options, const char *url)
+{
+	static struct config c, other;
+	char why[PATH_MAX + 256];
+
+	if (!parse_options(options, url, true, &c) || !parse_options(options, url, false, &other))
+		return ADMIN_USAGE;
+	if (strcmp(c.tier.url, other.tier.url) != 0) {
+		admin_say("option tier= names another bucket; a metadata backup needs the packs "
+			  "beside it");
+		return ADMIN_USAGE;
+	}
+	if (!*c.tier.url) {
+		admin_say("option tier= is missing: -o is for restoring into a tier");
+		return ADMIN_USAGE;
+	}
+	if (*c.tier_key && !key_file_load(c.tier_key, &r->own_keys, why, sizeof why)) {
+		admin_say("%s", why);
+		return ADMIN_FAILED;
+	}
+	/* --key counts too, so that an encrypted backup file never fills a plain bucket. */
+	r->tier = (struct tier_config){.address = c.tier,
+				       .timeout_ms = c.cluster.timeout_s * 1000,
+				       .grace_s = c.tier_grace_s,
+				       .open = s3_open,
+				       .keys = r->own_keys ? r->own_keys : r->client->keys};
+	s3_read_environment();
+	if (!*c.tier.region)
+		s3_default_region(r->tier.address.region, sizeof r->tier.address.region);
+	return ADMIN_OK;
+}
+
+/* --- making the store --- */
+
+static bool step(void *arg, uint64_t done, uint64_t total)
+{
+	struct restore *r = arg;
+
+	bar_update(&r->bar, done, total);
+	return !atomic_load(r->client->stop);
+}
+
+static enum vs_err push_all(struct restore *r, struct transfer_import *im)
+{
+	struct zreader *z = backup_chain_last(r->chain);
+	struct transfer_import_result result;
+	struct bytes piece = bytes_of("", 1);
+	enum vs_err err = VS_OK;
+
+	r->bar.bytes = true;
 	while (!err && piece.len) {
-		err = atomic_load(c->stop) ? VS_ERR_INTR : zreader_read(z, &piece);
+		uint64_t done, total;
+
+		zreader_progress(z, &done, &total);
+		err = step(r, done, total) ? zreader_read(z, &piece) : VS_ERR_INTR;
 		if (!err && piece.len)
 			err = transfer_import_write(im, piece.p, piece.len);
-		zreader_progress(z, &done, &total);
-		bar_update(&bar, done, total);
 	}
 	if (!err)
-		err = transfer_import_finish(im, result);
-	bar_fini(&bar);
-	return err && atomic_load(c->stop) ? VS_ERR_INTR : err;
+		err = transfer_import_finish(im, &result);
+	if (!err)
+		r->result = (struct tier_restore_result){.head = result.head, .lost = result.lost};
+	return err && atomic_load(r->client->stop) ? VS_ERR_INTR : err;
+}
+
+static enum vs_err import_files(struct restore *r, struct transfer_import_config *config)
+{
+	struct tier_import *upload = NULL;
+	struct transfer_import *im = NULL;
+	enum vs_err err = VS_OK;
+	uint64_t left;
+
+	config->base = backup_chain_chunk;
+	config->arg = r->chain;
+	if (*r->tier.address.url)
+		err = tier_import_open(&r->tier, r->why, config, &upload);
+	if (!err)
+		err = transfer_import_open(config, &im);
+	if (!err)
+		err = push_all(r, im);
+	left = tier_import_close(upload);
+	transfer_import_close(im);
+	if (left)
+		admin_say("unused objects may remain in %s/%016" PRIx64 "/; delete that folder",
+			  r->tier.address.url, left);
+	return err;
 }
 
 /* The new store belongs to no group, and the sessions of the old one have ended. */
-static enum vs_err leave_group(struct env *env, char *why, size_t cap)
+static enum vs_err leave_group(struct restore *r, struct env *env)
 {
 	struct store_config config = {.env = env};
 	struct store_report report;
+	struct tier *tier = NULL;
 	struct store *s;
 	enum vs_err err = store_open(&config, &report, &s), closed;
 
 	if (err) {
-		snprintf(why, cap, "%s", report.text);
+		snprintf(r->why, sizeof r->why, "%s", report.text);
 		return err;
 	}
-	err = cluster_forget(s);
+	if (*r->tier.address.url)
+		err = tier_open(s, &r->tier, NULL, &tier);
+	if (!err)
+		err = cluster_forget(s);
 	/* A named snapshot has the records of removed files that were open, but not their data. */
 	if (!err)
 		err = object_sweep_sessions(store_keyspace(s), 0);
+	if (!err && tier)
+		err = tier_restore_settle(tier);
+	if (tier)
+		tier_close(tier);
 	closed = store_close(s);
 	return err ? err : closed;
 }
 
-static enum vs_err restore(const struct admin_client *c, struct backup_chain *chain,
-			   const char *dir, struct transfer_import_result *result, char *why,
-			   size_t cap)
+static enum vs_err make_store(struct restore *r)
 {
-	struct transfer_import_config config = {.base = backup_chain_chunk, .arg = chain};
-	struct transfer_import *im = NULL;
-	struct env *env;
-	enum vs_err err = env_posix_open(dir, true, &env);
+	struct transfer_import_config config = {.env = NULL};
+	enum vs_err err = env_posix_open(r->dir, true, &config.env);
 
 	if (err)
 		return err;
-	config.env = env;
 	/* a history of its own: a later backup must not be taken for one of the old store */
 	while (!config.cluster_id)
-		env->ops->random(env, &config.cluster_id, sizeof config.cluster_id);
-	err = transfer_import_open(&config, &im);
+		config.env->ops->random(config.env, &config.cluster_id, sizeof config.cluster_id);
+	bar_init(&r->bar, "restore");
+	err = r->chain ? import_files(r, &config)
+		       : tier_restore_run(r->bucket, &config, &(struct vs_progress){step, r},
+					  &r->result);
+	bar_fini(&r->bar);
 	if (!err)
-		err = push_all(c, backup_chain_last(chain), im, result);
-	transfer_import_close(im);
-	if (!err)
-		err = leave_group(env, why, cap);
-	env_posix_close(env);
+		err = leave_group(r, config.env);
+	env_posix_close(config.env);
 	return err;
 }
 
-static enum admin_exit failed(const char *dir, enum vs_err err, const char *why)
+static enum admin_exit failed(const struct restore *r, enum vs_err err)
 {
 	switch (err) {
 	case VS_ERR_INTR:
 		admin_say("interrupted; %s is incomplete; restore into it again, or remove it",
-			  dir);
+			  r->dir);
 		return ADMIN_INTERRUPTED;
 	case VS_ERR_EXIST:
-		admin_say("%s holds a store already; name a new directory", dir);
+		admin_say("%s holds a store already; name a new directory", r->dir);
 		return ADMIN_FAILED;
 	case VS_ERR_BAD_SNAPSHOT:
-		admin_say("the backup is damaged or incomplete; %s is not usable", dir);
+		admin_say("the backup is damaged or incomplete; %s is not usable%s", r->dir,
+			  r->chain ? "" : "; choose another with --list and --from");
 		return ADMIN_FAILED;
 	case VS_ERR_NOSPC:
-		admin_say("%s: the disk is full; the restore is incomplete", dir);
+		admin_say("%s: the disk is full; the restore is incomplete", r->dir);
+		return ADMIN_FAILED;
+	case VS_ERR_TIER_DOWN:
+	case VS_ERR_TIER_REFUSED:
+		admin_say("cannot use the tier %s at %s: %s", r->tier.address.url,
+			  r->tier.address.endpoint, *r->why ? r->why : vs_err_text(err));
 		return ADMIN_FAILED;
 	default:
-		admin_say("%s: %s", dir, why[0] ? why : vs_err_text(err));
+		admin_say("%s: %s", r->dir ? r->dir : "restore",
+			  *r->why ? r->why : vs_err_text(err));
 		return ADMIN_FAILED;
 	}
 }
 
-enum admin_exit admin_restore(struct admin_client *c, int argc, char **argv)
+static enum admin_exit report(const struct restore *r)
 {
-	struct transfer_import_result result = {.lost = 0};
-	struct backup_chain *chain;
-	char why[512] = "", size[HUMAN_MAX];
-	const char *dir;
-	enum admin_exit rc;
+	const struct tier_restore_result *result = &r->result;
+	char size[HUMAN_MAX];
+
+	words_line(stdout, "%s: the state as of index %" PRIu64 ", %" PRIu64 " objects, %s of data",
+		   r->dir, result->head.index, result->head.counters.objects,
+		   human_bytes(result->head.counters.live_bytes, size));
+	if (*r->tier.address.url)
+		words_line(stdout, "its data is in %s%s", r->tier.address.url,
+			   r->tier.keys ? ", encrypted; mount it with tier-key=" : "");
+	if (!r->chain)
+		puts("once the original is gone for good, mount it and run 'veristore-admin tier "
+		     "take-over';\nuntil then it deletes no packs and makes no metadata backups");
+	if (result->missing_packs)
+		admin_say("%" PRIu64 " packs are missing from the bucket; reading their data "
+			  "fails; veristore-admin scrub names the files",
+			  result->missing_packs);
+	if (result->lost)
+		admin_say("%" PRIu64 " chunks were damaged when the backup was made; reading them "
+			  "fails; veristore-admin %s names the files",
+			  result->lost, r->chain ? "backup --list" : "fsck");
+	return result->lost || result->missing_packs ? ADMIN_FAILED : ADMIN_OK;
+}
+
+/* --- from files --- */
+
+static enum admin_exit from_files(struct restore *r, char *const *names, int count)
+{
 	enum vs_err err;
 
-	if (admin_usage(c, &argc, &argv, NULL, 2, INT_MAX, USAGE, &rc))
-		return rc;
-	dir = argv[argc - 1];
-	for (int i = 0; i < argc - 1; i++) {
-		rc = output_check_new_store(dir, argv[i]);
+	for (int i = 0; i < count; i++) {
+		enum admin_exit rc = output_check_new_store(r->dir, names[i]);
+
 		if (rc)
 			return rc;
 	}
-	err = backup_chain_open(argv, argc - 1, c->keys, why, sizeof why, &chain);
+	err = backup_chain_open(names, count, r->client->keys, r->why, sizeof r->why, &r->chain);
 	if (err) {
-		admin_say("%s", why);
+		admin_say("%s", r->why);
 		return err == VS_ERR_NOENT ? ADMIN_NOT_FOUND : ADMIN_FAILED;
 	}
-	err = restore(c, chain, dir, &result, why, sizeof why);
-	backup_chain_close(chain);
-	if (err)
-		return failed(dir, err, why);
-	words_line(stdout, "%s: the state as of index %" PRIu64 ", %" PRIu64 " objects, %s of data",
-		   dir, result.head.index, result.head.counters.objects,
-		   human_bytes(result.head.counters.live_bytes, size));
-	if (!result.lost)
+	/* A wrong address or credential shows before anything is created. */
+	if (*r->tier.address.url)
+		err = tier_restore_open(&r->tier, r->why, &r->bucket);
+	if (!err)
+		err = make_store(r);
+	return err ? failed(r, err) : report(r);
+}
+
+/* --- from a bucket --- */
+
+static const char *id_text(const struct backup_id *id, char buf[ID_MAX])
+{
+	snprintf(buf, ID_MAX, "%016" PRIx64 "-%" PRIu64, id->tier, id->number);
+	return buf;
+}
+
+static void list(const struct inventory *v)
+{
+	char id[ID_MAX], time[HUMAN_MAX];
+
+	printf("%-26s %s\n", "ID", "TIME");
+	for (const struct listed_backup *b = v->backup; b < v->backup + v->backup_count; b++)
+		printf("%-26s %s\n", id_text(&b->id, id), human_time(b->id.time_s, time));
+}
+
+/* from is the id of a backup, or of a file system for its newest one, or NULL. */
+static enum admin_exit find(const struct restore *r, const char *from,
+			    const struct listed_backup **out)
+{
+	const struct inventory *v = tier_restore_inventory(r->bucket);
+	const struct listed_backup *found = NULL;
+
+	for (const struct listed_backup *b = v->backup; b < v->backup + v->backup_count; b++) {
+		char id[ID_MAX];
+
+		id_text(&b->id, id);
+		if (from && strlen(from) == TIER_ID_LEN)
+			id[TIER_ID_LEN] = 0;
+		if (from && strcmp(from, id) != 0)
+			continue;
+		if (found && found->id.tier != b->id.tier) {
+			admin_say("%s has backups of several file systems; choose one with --list "
+				  "and --from",
+				  r->tier.address.url);
+			return ADMIN_FAILED;
+		}
+		found = b;
+	}
+	*out = found;
+	if (!found)
+		admin_say("%s has no backup %s; see --list", r->tier.address.url, from);
+	return found ? ADMIN_OK : ADMIN_NOT_FOUND;
+}
+
+static enum admin_exit choose(struct restore *r, const struct listed_backup *b)
+{
+	char id[ID_MAX], time[HUMAN_MAX];
+	enum vs_err err = tier_restore_choose(r->bucket, b);
+
+	id_text(&b->id, id);
+	if (!err)
+		printf("restoring backup %s of %s\n", id, human_time(b->id.time_s, time));
+	else if (err == VS_ERR_NO_KEY)
+		admin_say("backup %s is encrypted, %s; name the right file with -o tier-key=", id,
+			  r->tier.keys ? "and its key is not in the key file"
+				       : "but no key file was given");
+	else if (err == VS_ERR_ACCES)
+		admin_say("backup %s is not encrypted, so the key cannot vouch for it; if you "
+			  "trust the bucket, restore it without a key",
+			  id);
+	else if (err == VS_ERR_BAD_SNAPSHOT)
+		admin_say("backup %s is damaged or forged; choose another with --list and --from",
+			  id);
+	else
+		return failed(r, err);
+	return err ? ADMIN_FAILED : ADMIN_OK;
+}
+
+/* Without a directory, list the backups. */
+static enum admin_exit from_bucket(struct restore *r, const char *url, const char *from)
+{
+	const struct listed_backup *b = NULL;
+	enum admin_exit rc = r->dir ? output_check_new_store(r->dir, url) : ADMIN_OK;
+	enum vs_err err = rc ? VS_OK : tier_restore_open(&r->tier, r->why, &r->bucket);
+
+	if (rc || err)
+		return rc ? rc : failed(r, err);
+	if (!tier_restore_inventory(r->bucket)->backup_count) {
+		admin_say("%s has no metadata backup; give the address exactly as in tier=",
+			  r->tier.address.url);
+		return ADMIN_NOT_FOUND;
+	}
+	if (!r->dir) {
+		list(tier_restore_inventory(r->bucket));
 		return ADMIN_OK;
-	admin_say("%" PRIu64 " chunks were damaged when the backup was made; reading them "
-		  "fails; veristore-admin backup --list names the files",
-		  result.lost);
-	return ADMIN_FAILED;
+	}
+	rc = find(r, from, &b);
+	if (!rc)
+		rc = choose(r, b);
+	if (rc)
+		return rc;
+	err = make_store(r);
+	return err ? failed(r, err) : report(r);
+}
+
+enum admin_exit admin_restore(struct admin_client *c, int argc, char **argv)
+{
+	const char *options = NULL, *from = NULL, *url;
+	bool listing = false;
+	const struct admin_option own[] = {{"options", NULL, &options},
+					   {"from", NULL, &from},
+					   {"list", &listing, NULL},
+					   {NULL, NULL, NULL}};
+	struct restore r = {.client = c};
+	enum admin_exit rc = ADMIN_OK;
+
+	if (admin_usage(c, &argc, &argv, own, 1, INT_MAX, USAGE, &rc))
+		return rc;
+	url = strncmp(argv[0], "s3://", 5) ? NULL : argv[0];
+	if (url ? argc != 2 - listing || (listing && from) : argc < 2 || listing || from) {
+		admin_say("%s", argc < 2 && !listing ? "missing argument"
+						     : "these arguments do not go together");
+		fprintf(stderr, "usage: veristore-admin %s\n", USAGE);
+		return ADMIN_USAGE;
+	}
+	r.dir = listing ? NULL : argv[argc - 1];
+	rc = url || options ? take_options(&r, options ? options : "", url) : ADMIN_OK;
+	if (!rc)
+		rc = url ? from_bucket(&r, url, from) : from_files(&r, argv, argc - 1);
+	backup_chain_close(r.chain);
+	tier_restore_close(r.bucket);
+	keyring_free(r.own_keys);
+	return rc;
 }

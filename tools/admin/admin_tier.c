@@ -9,13 +9,32 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define USAGE                                                                               \
-	"tier status   show what is uploaded, pending and cached\n"                         \
-	"  tier flush        wait until all stored data is uploaded\n"                      \
-	"  tier warm PATH    download a file or tree to this node\n"                        \
-	"  tier evict PATH   upload it if needed, and drop this node's copy\n"              \
-	"  tier detach       download everything on every node and stop using the bucket\n" \
+#define USAGE                                                                                  \
+	"tier status   show what is uploaded, pending and cached\n"                            \
+	"  tier flush        wait until all stored data is uploaded\n"                         \
+	"  tier warm PATH    download a file or tree to this node\n"                           \
+	"  tier evict PATH   upload it if needed, and drop this node's copy\n"                 \
+	"  tier backup       write the metadata to the bucket now\n"                           \
+	"  tier drop-backups delete all metadata backups, and the packs that only they need\n" \
+	"  tier detach       download everything on every node and stop using the bucket\n"    \
 	"  tier take-over    let this copy delete packs; all others are gone for good"
+
+static void print_backups(const struct admin_frame *f)
+{
+	char age[HUMAN_MAX], keep[HUMAN_MAX];
+	struct admin_field error;
+
+	if (admin_number(f, "tier_backups"))
+		printf("  metadata     %" PRIu64 " backup%s, the newest %s old; kept for %s\n",
+		       admin_number(f, "tier_backups"),
+		       admin_number(f, "tier_backups") > 1 ? "s" : "",
+		       human_seconds(admin_number(f, "tier_backup_age_s"), age),
+		       human_seconds(admin_number(f, "tier_backup_keep_s"), keep));
+	else
+		puts("  metadata     no backup in the bucket");
+	if (*admin_text(f, "tier_backup_error", &error))
+		words_line(stdout, "  backup error %s", error.text);
+}
 
 void admin_tier_print(const struct admin_frame *f)
 {
@@ -35,6 +54,7 @@ void admin_tier_print(const struct admin_frame *f)
 		       human_bytes(admin_number(f, "tier_cached_bytes"), a),
 		       human_bytes(admin_number(f, "tier_remote_bytes"), b),
 		       admin_number(f, "tier_requests"), admin_number(f, "tier_failures"));
+		print_backups(f);
 	}
 	if (*admin_text(f, "tier_key_id", &text))
 		words_line(stdout, "  encryption   key %s; %" PRIu64 " packs to encrypt again",
@@ -90,6 +110,14 @@ static void print_result(const char *verb, const struct admin_frame *f)
 		       "remove the tier options on every node before its next start\n",
 		       admin_number(f, "tier_shared") ? "are left to the other copy of this store"
 						      : "will be deleted after the grace period");
+		if (admin_number(f, "tier_backups") && !admin_number(f, "tier_shared"))
+			puts("metadata backups keep their packs until they expire, or until 'tier "
+			     "drop-backups'");
+	} else if (!strcmp(verb, "backup")) {
+		words_line(stdout, "the metadata is backed up in %s", admin_text(f, "tier", &url));
+	} else if (!strcmp(verb, "drop-backups")) {
+		puts("the metadata backups so far will be deleted, with the packs that only they "
+		     "need");
 	} else if (!strcmp(verb, "take-over")) {
 		puts("taken over: packs that this store does not use will be deleted after the "
 		     "grace period");
@@ -106,7 +134,8 @@ enum admin_exit admin_tier(struct admin_client *c, int argc, char **argv)
 		int words;
 	} verbs[] = {{"status", "tier_status", 1}, {"flush", "tier_flush", 1},
 		     {"warm", "tier_warm", 2},     {"evict", "tier_evict", 2},
-		     {"detach", "tier_detach", 1}, {"take-over", "tier_take_over", 1}};
+		     {"detach", "tier_detach", 1}, {"take-over", "tier_take_over", 1},
+		     {"backup", "tier_backup", 1}, {"drop-backups", "tier_drop_backups", 1}};
 	static struct admin_request r;
 	static struct admin_frame f;
 	const char *command = NULL;
@@ -118,8 +147,8 @@ enum admin_exit admin_tier(struct admin_client *c, int argc, char **argv)
 		if (!strcmp(argv[0], verbs[i].verb) && argc == verbs[i].words)
 			command = verbs[i].command;
 	if (!command || (argc == 2 && (!*argv[1] || strlen(argv[1]) >= MOUNTINFO_PATH_MAX))) {
-		admin_say(
-			"tier: expected status, flush, warm PATH, evict PATH, detach or take-over");
+		admin_say("tier: expected status, flush, warm PATH, evict PATH, backup, "
+			  "drop-backups, detach or take-over");
 		return ADMIN_USAGE;
 	}
 	admin_request_init(&r, command, false);

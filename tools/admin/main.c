@@ -28,7 +28,7 @@ static const struct command {
 	 "manage named snapshots; without arguments, take a checkpoint"},
 	{"gc", admin_gc, "collect garbage and compact log segments"},
 	{"scrub", admin_scrub, "verify all stored data"},
-	{"tier", admin_tier, "object store: status, flush, warm, evict, detach, take-over"},
+	{"tier", admin_tier, "object store: status, flush, warm, evict, backup, detach, ..."},
 	{"kv", admin_kv, "run the key-value shell: PUT, GET, DEL, SCAN, BENCH, ..."},
 	{"object", admin_object, "put, get, head, delete or list files without a mount"},
 	{"bucket", admin_bucket, "create, delete or list directories without a mount"},

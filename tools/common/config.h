@@ -75,6 +75,8 @@ struct config {
 	uint64_t tier_cache_bytes;    /* 0: as much as fits */
 	uint32_t tier_grace_s;
 	char tier_key[CONFIG_TLS_MAX]; /* a path; empty: not given */
+	uint32_t tier_backup_s;        /* 0: only on request */
+	uint32_t tier_backup_keep_s;   /* 0: as stored */
 };
 
 /*

@@ -167,6 +167,17 @@ const struct config_option config_options[] = {
 	 "How long an unreferenced pack is kept. The store remembers it.",
 	 FIELD(SECONDS, tier_grace_s), .min = UNITS_SECOND, .max = 365 * UNITS_DAY,
 	 .default_text = "as stored; at first 10 minutes"},
+	{SECTION_TIER, "tier-backup", "DURATION", "time between metadata backups",
+	 "How often the leader writes the metadata to the bucket, from which "
+	 "`veristore-admin restore` brings back the file system after the loss of every node.",
+	 FIELD(SECONDS, tier_backup_s), .initial = UNITS_HOUR, .min = UNITS_SECOND,
+	 .max = 365 * UNITS_DAY, .can_disable = true},
+	{SECTION_TIER, "tier-backup-keep", "DURATION",
+	 "retention of those backups (stored; at first 1d)",
+	 "How long a metadata backup and the packs that it names are kept. The newest backup is "
+	 "kept until the tier is detached. The store remembers the value with each backup.",
+	 FIELD(SECONDS, tier_backup_keep_s), .min = UNITS_SECOND, .max = 3650 * UNITS_DAY,
+	 .default_text = "as stored; at first 1 day"},
 	{.name = NULL},
 };
 

@@ -23,6 +23,8 @@ void tiering_config(const struct config *c, const struct keyring *keys, struct t
 				    .cache_bytes = c->tier_cache_bytes,
 				    .timeout_ms = c->cluster.timeout_s * 1000,
 				    .grace_s = c->tier_grace_s,
+				    .backup_s = c->tier_backup_s,
+				    .backup_keep_s = c->tier_backup_keep_s,
 				    .open = s3_open,
 				    .interrupted = caller_is_dying,
 				    .event = log_event,

@@ -141,6 +141,8 @@ const struct admin_command vs_admin_commands[] = {
 	{"tier_evict", true, false, serve_tier_evict, NULL, false},
 	{"tier_detach", true, false, serve_tier_detach, NULL, false},
 	{"tier_take_over", true, false, serve_tier_take_over, NULL, true},
+	{"tier_backup", true, false, serve_tier_backup, NULL, true},
+	{"tier_drop_backups", true, false, serve_tier_drop_backups, NULL, true},
 	{"sync", true, false, sync_all, NULL, false},
 	{"gc", true, true, gc, NULL, true},
 	{"scrub", true, true, scrub, NULL, false},

@@ -1,5 +1,7 @@
 #include "tools/server/health.h"
 
+#include "tools/common/human.h"
+
 #include "consensus/net/tls.h"
 
 #include <inttypes.h>
@@ -32,6 +34,7 @@ enum cause {
 	TIER_UNAVAILABLE,
 	TIER_DAMAGED,
 	TIER_SHARED,
+	TIER_BACKUP_OVERDUE,
 	SCHEDULE_FAILING,
 	CERT_UNUSABLE,
 	CERT_EXPIRING,
@@ -121,6 +124,9 @@ static const struct {
 	[TIER_SHARED] = {"tier-shared", HEALTH_DEGRADED,
 			 "detach or discard all copies but one, then run 'veristore-admin tier "
 			 "take-over' on that one"},
+	[TIER_BACKUP_OVERDUE] = {"tier-backup-overdue", HEALTH_DEGRADED,
+				 "run 'veristore-admin tier backup', which makes one or names the "
+				 "cause"},
 	[SCHEDULE_FAILING] = {"snapshot-schedule-failing", HEALTH_DEGRADED,
 			      "delete snapshots that are no longer needed, or free space; the "
 			      "snapshot is then taken within seconds"},
@@ -367,7 +373,7 @@ static void check_single_node(const struct health_facts *f, struct health *h)
 
 static void check_tier(const struct tier_status *tier, struct health *h)
 {
-	char marker[PACK_NAME_MAX];
+	char marker[PACK_NAME_MAX], age[HUMAN_MAX];
 
 	if (tier->state.mode == TIER_DETACHED)
 		return;
@@ -384,6 +390,11 @@ static void check_tier(const struct tier_status *tier, struct health *h)
 		report(h, TIER_SHARED, 0,
 		       "no packs are deleted: this store is a copy, and its original may need "
 		       "them");
+	if (tier->backups.overdue)
+		report(h, TIER_BACKUP_OVERDUE, 0,
+		       tier->backups.count ? "the newest metadata backup in the bucket is %s old"
+					   : "the bucket has no metadata backup after %s",
+		       human_seconds(tier->backups.age_s, age));
 }
 
 void health_assess(const struct health_facts *f, struct health *out)

@@ -33,6 +33,9 @@ void serve_put_tier(const struct tier_status *tier, struct writer *w)
 	snprintf(key_id, sizeof key_id, "%016" PRIx64, tier->state.key[0].id);
 	if (tier->state.key[0].id)
 		admin_put_text(w, "tier_key_id", key_id);
+	admin_put_number(w, "tier_backup_time", tier->backups.time_s);
+	if (tier->backups.error)
+		admin_put_text(w, "tier_backup_error", tier_backup_error_text(tier->backups.error));
 	TIER_STATISTICS(PUT_METRIC)
 }
 
@@ -168,6 +171,44 @@ enum vs_err serve_tier_take_over(void *arg, struct bytes request,
 	(void)request;
 	(void)progress;
 	return answer(c, err ? err : tier_take_over(replica_tier(c->replica)), w, why);
+}
+
+static enum vs_err answer_backup(const struct admin_commands *c, enum vs_err err, struct writer *w,
+				 char *why)
+{
+	if (err != VS_ERR_PERM && err != VS_ERR_NOTSUP)
+		return answer(c, err == VS_ERR_INVAL ? VS_ERR_NOTSUP : err, w, why);
+	snprintf(why, ADMIN_WHY_MAX, "metadata backups are suspended: %s",
+		 tier_backup_error_text(err));
+	return answer(c, VS_ERR_PERM, w, why);
+}
+
+enum vs_err serve_tier_backup(void *arg, struct bytes request, const struct vs_progress *progress,
+			      struct writer *w, char *why)
+{
+	const struct admin_commands *c = arg;
+	enum vs_err err = prepare(c);
+
+	(void)request;
+	/* Data that is in no pack would go into the backup, and into a pack later. */
+	if (!err)
+		err = tier_flush(replica_tier(c->replica), progress);
+	if (err)
+		return answer(c, err, w, why);
+	return answer_backup(c, tier_back_up(replica_tier(c->replica), progress), w, why);
+}
+
+enum vs_err serve_tier_drop_backups(void *arg, struct bytes request,
+				    const struct vs_progress *progress, struct writer *w, char *why)
+{
+	const struct admin_commands *c = arg;
+	enum vs_err err = prepare(c);
+
+	(void)request;
+	(void)progress;
+	if (err)
+		return answer(c, err, w, why);
+	return answer_backup(c, tier_drop_backups(replica_tier(c->replica)), w, why);
 }
 
 struct names {

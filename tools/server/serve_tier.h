@@ -1,7 +1,7 @@
 /*
  * serve_tier: the commands of `veristore-admin tier`.  Each answers with the tier's status.
  *
- *   tier_status, tier_flush, tier_detach, tier_take_over
+ *   tier_status, tier_flush, tier_detach, tier_take_over, tier_backup, tier_drop_backups
  *   tier_warm, tier_evict   take "path", from the root, and add "moved_bytes"
  *
  * Thread rule: thread-safe.
@@ -13,7 +13,7 @@
 #include "tools/server/serve_kv.h"
 
 serve_fn serve_tier_status, serve_tier_flush, serve_tier_warm, serve_tier_evict, serve_tier_detach,
-	serve_tier_take_over;
+	serve_tier_take_over, serve_tier_backup, serve_tier_drop_backups;
 
 /* For tools that open a stopped store: read from its tier, and change nothing there. */
 struct tier_config serve_tier_passive(const struct keyring *keys);
@@ -57,6 +57,14 @@ enum vs_err serve_tier_explain(struct tier *t, enum vs_err err, char *why);
 	       "1 if this node has seen that the bucket keeps deleted objects.")               \
 	METRIC("tier_grace_s", tier->grace_s, "tier_grace_seconds",                            \
 	       "How long an unreferenced pack is kept.")                                       \
+	METRIC("tier_backups", tier->backups.count, "tier_backups",                            \
+	       "Metadata backups in the bucket.")                                              \
+	METRIC("tier_backup_age_s", tier->backups.age_s, "tier_backup_age_seconds",            \
+	       "Age of the newest metadata backup, or of the tier if it has none.")            \
+	METRIC("tier_backup_overdue", tier->backups.overdue, "tier_backup_overdue",            \
+	       "1 if two scheduled metadata backups are missing.")                             \
+	METRIC("tier_backup_keep_s", tier->backups.keep_s, "tier_backup_keep_seconds",         \
+	       "How long a metadata backup is kept.")                                          \
 	METRIC("tier_requests", tier->requests, "tier_requests_total",                         \
 	       "Requests to the object store.")                                                \
 	METRIC("tier_failures", tier->failures, "tier_failures_total",                         \

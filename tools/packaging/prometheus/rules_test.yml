@@ -173,3 +173,15 @@ tests:
           - exp_labels: {severity: warning, instance: a}
             exp_annotations: {summary: "A scheduled snapshot is missing on a."}
       - {eval_time: 90m, alertname: VeriStoreSnapshotScheduleFailing}
+
+  - interval: 1m
+    input_series:
+      - {series: 'veristore_tier_backup_overdue{instance="a"}', values: 0x29 1x29 0x59}
+    alert_rule_test:
+      - {eval_time: 30m, alertname: VeriStoreMetadataBackupOverdue}
+      - eval_time: 55m
+        alertname: VeriStoreMetadataBackupOverdue
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: a}
+            exp_annotations: {summary: "The bucket of a has no recent metadata backup."}
+      - {eval_time: 90m, alertname: VeriStoreMetadataBackupOverdue}

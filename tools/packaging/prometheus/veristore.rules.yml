@@ -86,6 +86,13 @@ groups:
         annotations:
           summary: "A scheduled snapshot is missing on {{ $labels.instance }}."
 
+      - alert: VeriStoreMetadataBackupOverdue
+        expr: veristore_tier_backup_overdue == 1
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "The bucket of {{ $labels.instance }} has no recent metadata backup."
+
       - alert: VeriStoreCertificateExpiring
         expr: veristore_certificate_expiry_timestamp_seconds - time() < 30 * 86400
         for: 5m

@@ -1,0 +1,88 @@
+#include "engine/manifest/inventory.h"
+
+#include <stdlib.h>
+
+void inventory_fini(struct inventory *v)
+{
+	free(v->backup);
+	free(v->part);
+	*v = (struct inventory){.tier = v->tier};
+}
+
+/* The array, with space for one more item unless v has failed. */
+static void *grow(struct inventory *v, void *array, size_t count, size_t *cap, size_t item_len)
+{
+	void *grown;
+
+	if (count < *cap || v->failed)
+		return array;
+	*cap = 2 * count + 16;
+	grown = realloc(array, *cap * item_len);
+	v->failed = !grown;
+	return grown ? grown : array;
+}
+
+void inventory_add(void *inventory, const char *name, uint64_t len)
+{
+	struct inventory *v = inventory;
+	struct backup_id id;
+	uint64_t nonce;
+
+	if (manifest_part_name_parse(v->tier, name, &nonce)) {
+		v->part = grow(v, v->part, v->part_count, &v->part_cap, sizeof *v->part);
+		if (!v->failed)
+			v->part[v->part_count++] = (struct listed_part){nonce, len, false};
+	} else if (manifest_name_parse(name, &id) && (!v->tier || id.tier == v->tier) && len &&
+		   len <= MANIFEST_BYTES_MAX) {
+		v->backup = grow(v, v->backup, v->backup_count, &v->backup_cap, sizeof *v->backup);
+		if (!v->failed)
+			v->backup[v->backup_count++] = (struct listed_backup){id, (uint32_t)len};
+	}
+}
+
+static int compare(uint64_t a, uint64_t b)
+{
+	return (a > b) - (a < b);
+}
+
+static int by_number(const void *a, const void *b)
+{
+	const struct backup_id *x = &((const struct listed_backup *)a)->id;
+	const struct backup_id *y = &((const struct listed_backup *)b)->id;
+
+	if (x->tier != y->tier)
+		return compare(x->tier, y->tier);
+	return x->number != y->number ? compare(x->number, y->number)
+				      : compare(x->time_s, y->time_s);
+}
+
+static int by_nonce(const void *a, const void *b)
+{
+	return compare(((const struct listed_part *)a)->nonce,
+		       ((const struct listed_part *)b)->nonce);
+}
+
+enum vs_err inventory_finish(struct inventory *v)
+{
+	if (v->backup_count)
+		qsort(v->backup, v->backup_count, sizeof *v->backup, by_number);
+	if (v->part_count)
+		qsort(v->part, v->part_count, sizeof *v->part, by_nonce);
+	return v->failed ? VS_ERR_NOMEM : VS_OK;
+}
+
+const struct listed_backup *inventory_backup(const struct inventory *v, uint64_t nonce)
+{
+	for (size_t i = 0; i < v->backup_count; i++)
+		if (v->backup[i].id.nonce == nonce)
+			return &v->backup[i];
+	return NULL;
+}
+
+struct listed_part *inventory_part(const struct inventory *v, uint64_t nonce)
+{
+	const struct listed_part wanted = {.nonce = nonce};
+
+	return v->part_count ? bsearch(&wanted, v->part, v->part_count, sizeof wanted, by_nonce)
+			     : NULL;
+}

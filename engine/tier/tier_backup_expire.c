@@ -1,0 +1,101 @@
+/*
+ * Deleting metadata backups.
+ *
+ * A sweep lists the bucket, and then commits a catalog in which no backup runs.  Whatever it has
+ * listed that no complete backup uses is then garbage for good, because a later backup shares only
+ * the parts of a complete one.  Manifests go first, and the entries that keep the packs go last,
+ * so an interrupted sweep leaves no manifest that cannot be restored (E48).
+ */
+#include "engine/tier/tier_backup_int.h"
+
+enum vs_err tier_backup_plan(struct tier *t, const struct tier_state *st, const struct catalog *c,
+			     struct catalog *next)
+{
+	const uint64_t now_s = tier_now_s(t), keep_s = tier_backup_keep_s(t, c);
+	uint64_t below = 0;
+	enum vs_err err = tier_number_or_zero(t->store, TIER_REQUEST, REQUEST_DROP, &below);
+
+	*next = *c;
+	catalog_fail(next, VS_ERR_COND);
+	catalog_expire(next, below, now_s > keep_s ? now_s - keep_s : 0,
+		       st->mode == TIER_DETACHED ? NULL : catalog_newest(next, BACKUP_COMPLETE));
+	return err;
+}
+
+static bool is_complete(const struct catalog *c, const struct backup_id *id)
+{
+	for (uint32_t i = 0; i < c->count; i++)
+		if (c->entry[i].nonce == id->nonce)
+			return c->entry[i].state == BACKUP_COMPLETE;
+	return false;
+}
+
+static enum vs_err remove_manifests(struct tier *t, const struct inventory *v,
+				    const struct catalog *c)
+{
+	enum vs_err err = VS_OK;
+
+	for (size_t i = 0; !err && i < v->backup_count; i++) {
+		char name[MANIFEST_NAME_MAX];
+
+		manifest_name(&v->backup[i].id, name);
+		if (!is_complete(c, &v->backup[i].id))
+			err = bucket_remove(t, name);
+	}
+	return err;
+}
+
+static enum vs_err mark_parts(struct tier *t, struct inventory *v, const struct catalog_entry *e)
+{
+	struct manifest m = {.part = NULL};
+	enum vs_err err = tier_manifest_get(t, v, e, &m);
+
+	for (size_t i = 0; !err && i < m.count; i++) {
+		struct listed_part *listed = inventory_part(v, m.part[i].nonce);
+
+		if (listed)
+			listed->used = true;
+	}
+	manifest_fini(&m);
+	return err;
+}
+
+static enum vs_err remove_parts(struct tier *t, struct inventory *v, const struct catalog *c)
+{
+	enum vs_err err = VS_OK;
+
+	for (uint32_t i = 0; !err && i < c->count; i++)
+		if (c->entry[i].state == BACKUP_COMPLETE)
+			err = mark_parts(t, v, &c->entry[i]);
+	/* Any part may belong to a manifest that cannot be read, until its backup expires. */
+	if (tier_manifest_is_unusable(err))
+		return VS_OK;
+	for (size_t i = 0; !err && i < v->part_count; i++) {
+		char name[MANIFEST_NAME_MAX];
+
+		manifest_part_name(v->tier, v->part[i].nonce, name);
+		if (!v->part[i].used)
+			err = t->read_only ? VS_ERR_COND : bucket_remove(t, name);
+	}
+	return err;
+}
+
+enum vs_err tier_backup_sweep(struct tier *t, const struct tier_state *st, struct catalog *c,
+			      struct catalog *planned)
+{
+	struct inventory v = {.tier = st->id};
+	enum vs_err err = tier_inventory(t, &v);
+
+	vs_assert(!catalog_count(planned, BACKUP_RUNNING));
+	if (!err)
+		err = tier_catalog_change(t, c, planned);
+	if (!err)
+		err = remove_manifests(t, &v, c);
+	if (!err)
+		err = remove_parts(t, &v, c);
+	inventory_fini(&v);
+	if (err || !catalog_count(c, BACKUP_EXPIRED))
+		return err;
+	catalog_remove_expired(planned);
+	return tier_catalog_change(t, c, planned);
+}

@@ -1,0 +1,54 @@
+/*
+ * tier_backup_int: what the files for metadata backups share.  Each calls only those before it.
+ *
+ * Only the leader's backup step changes the catalog, and each change is conditional on the value
+ * that it has read.  So a deposed leader can make a backup fail, but cannot damage a complete one.
+ */
+#ifndef VS_ENGINE_TIER_BACKUP_INT_H
+#define VS_ENGINE_TIER_BACKUP_INT_H
+
+#include "engine/manifest/catalog.h"
+#include "engine/manifest/inventory.h"
+#include "engine/tier/tier_int.h"
+
+/* The ids of TIER_REQUEST records, whose values are numbers of backups. */
+enum backup_request {
+	REQUEST_BACKUP, /* make one with at least this number */
+	REQUEST_DROP,   /* delete those below it */
+};
+
+/* --- tier_catalog.c --- */
+
+/* All zero if there is none.  VS_ERR_NEWER_FORMAT, _CORRUPT_VALUE. */
+enum vs_err VS_MUST_USE tier_catalog_get(struct store *s, const struct store_pin *pin,
+					 struct catalog *out);
+void tier_catalog_txn(struct txn *txn, const struct catalog *c);
+/* Replace the catalog, and *c, if it is still *c.  VS_ERR_COND. */
+enum vs_err VS_MUST_USE tier_catalog_change(struct tier *t, struct catalog *c,
+					    const struct catalog *next);
+uint64_t tier_now_s(struct tier *t);
+uint32_t tier_backup_keep_s(const struct tier *t, const struct catalog *c);
+/* The time of the newest backup, or else that at which the tier became active. */
+uint64_t tier_backup_time_s(const struct tier_state *st, const struct catalog *c);
+enum vs_err VS_MUST_USE tier_inventory(struct tier *t, struct inventory *v);
+enum vs_err VS_MUST_USE tier_manifest_get(struct tier *t, const struct inventory *v,
+					  const struct catalog_entry *e, struct manifest *out);
+/* Whether that error lies with the manifest, so that trying again does not help. */
+bool tier_manifest_is_unusable(enum vs_err err);
+
+/* --- tier_backup_write.c --- */
+
+/* Make a backup, and update *c. */
+enum vs_err VS_MUST_USE tier_backup_write(struct tier *t, const struct tier_state *st,
+					  struct catalog *c);
+
+/* --- tier_backup_expire.c --- */
+
+/* Set *next to *c with all backups expired that are no longer wanted. */
+enum vs_err VS_MUST_USE tier_backup_plan(struct tier *t, const struct tier_state *st,
+					 const struct catalog *c, struct catalog *next);
+/* Delete all objects that no complete backup of *planned uses, and update *c. */
+enum vs_err VS_MUST_USE tier_backup_sweep(struct tier *t, const struct tier_state *st,
+					  struct catalog *c, struct catalog *planned);
+
+#endif

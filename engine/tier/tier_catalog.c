@@ -1,0 +1,174 @@
+/*
+ * The catalog of metadata backups in the store, and the garbage packs that they keep.
+ *
+ * A backup enters the catalog before its state is pinned.  So one that begins after the collector
+ * has seen a pack as garbage cannot name it, and neither can one from before the pack's epoch.
+ * The pack is kept for all others (E47).  No clock takes part in this.
+ */
+#include "engine/tier/tier_backup_int.h"
+
+#include <stdlib.h>
+
+#define KEEP_DEFAULT_S 86400u
+#define OVERDUE_SLACK_S 10u
+#define STARTING_S 600u /* a node that was stopped has this long to catch up, at most */
+
+_Static_assert(CATALOG_BYTES_MAX <= TREE_VALUE_MAX, "the catalog is one value");
+
+enum vs_err tier_catalog_get(struct store *s, const struct store_pin *pin, struct catalog *out)
+{
+	struct key_pair pair;
+	struct key k;
+	enum vs_err err;
+
+	*out = (struct catalog){.next = 0};
+	tier_key(&k, TIER_CATALOG);
+	err = store_find(s, pin, &k, &pair);
+	if (err)
+		return err == VS_ERR_NOENT ? VS_OK : err;
+	return catalog_decode(pair_value(&pair), out);
+}
+
+void tier_catalog_txn(struct txn *txn, const struct catalog *c)
+{
+	uint8_t buf[CATALOG_BYTES_MAX];
+	struct key k;
+
+	tier_key(&k, TIER_CATALOG);
+	txn_put(txn, &k, catalog_encode(c, buf));
+}
+
+enum vs_err tier_catalog_change(struct tier *t, struct catalog *c, const struct catalog *next)
+{
+	uint8_t buf[CATALOG_BYTES_MAX];
+	struct txn txn;
+	struct key k;
+	enum vs_err err;
+
+	tier_key(&k, TIER_CATALOG);
+	txn_init(&txn);
+	if (c->next)
+		txn_if_value(&txn, &k, catalog_encode(c, buf));
+	else
+		txn_if_absent(&txn, &k);
+	tier_catalog_txn(&txn, next);
+	err = tier_commit(t, &txn, NULL, NULL);
+	if (!err)
+		*c = *next;
+	return err;
+}
+
+uint64_t tier_now_s(struct tier *t)
+{
+	return store_now_ns(t->store) / TIER_NS_PER_S;
+}
+
+uint32_t tier_backup_keep_s(const struct tier *t, const struct catalog *c)
+{
+	if (t->config.backup_keep_s)
+		return t->config.backup_keep_s;
+	return c->keep_s ? c->keep_s : KEEP_DEFAULT_S;
+}
+
+uint64_t tier_backup_time_s(const struct tier_state *st, const struct catalog *c)
+{
+	const struct catalog_entry *newest = catalog_newest(c, BACKUP_COMPLETE);
+
+	return newest ? newest->time_s : st->since_ns / TIER_NS_PER_S;
+}
+
+enum vs_err tier_backups_need(struct tier *t, const struct pack_id *id, struct txn *txn,
+			      bool *needed)
+{
+	uint64_t before = 0;
+	struct catalog c;
+	enum vs_err err = tier_number_or_zero(t->store, TIER_KEPT, id->nonce, &before);
+
+	if (!err)
+		err = tier_catalog_get(t->store, NULL, &c);
+	if (err)
+		return err;
+	*needed = catalog_may_name(&c, id->epoch, before ? before : c.next);
+	if (*needed && !before)
+		tier_number_put(txn, TIER_KEPT, id->nonce, c.next);
+	return VS_OK;
+}
+
+bool tier_has_backups(struct tier *t)
+{
+	struct catalog c;
+
+	return tier_catalog_get(t->store, NULL, &c) || c.count;
+}
+
+void tier_backup_status(struct tier *t, const struct tier_state *st, struct tier_backup_status *out)
+{
+	const uint64_t every_s = t->config.backup_s, now_s = tier_now_s(t);
+	const uint64_t up_s = (store_mono_ns(t->store) - t->backups.opened_ns) / TIER_NS_PER_S;
+	struct catalog c;
+	enum vs_err err = tier_catalog_get(t->store, NULL, &c);
+	uint64_t time_s;
+
+	if (err)
+		c = (struct catalog){.error = err};
+	time_s = tier_backup_time_s(st, &c);
+	out->count = catalog_count(&c, BACKUP_COMPLETE);
+	out->time_s = out->count ? time_s : 0;
+	out->age_s = now_s > time_s ? now_s - time_s : 0;
+	out->keep_s = tier_backup_keep_s(t, &c);
+	out->error = c.error == VS_ERR_COND ? VS_OK : c.error;
+	out->overdue = every_s && st->mode == TIER_ACTIVE && !t->read_only &&
+		       out->age_s > 2 * every_s + OVERDUE_SLACK_S &&
+		       (out->error || up_s > every_s || up_s > STARTING_S);
+}
+
+/* --- what the bucket has --- */
+
+static enum vs_err list_all(struct tier *t, const char *prefix, struct inventory *v)
+{
+	struct objstore_listing listing = {.prefix = prefix, .each = inventory_add, .arg = v};
+	enum vs_err err;
+
+	do
+		err = bucket_list_prefix(t, &listing);
+	while (!err && *listing.token);
+	return err;
+}
+
+enum vs_err tier_inventory(struct tier *t, struct inventory *v)
+{
+	char parts[MANIFEST_NAME_MAX];
+	enum vs_err err = list_all(t, MANIFEST_FOLDER, v);
+
+	manifest_part_name(v->tier, 0, parts);
+	strrchr(parts, '/')[1] = 0;
+	if (!err)
+		err = list_all(t, parts, v);
+	return err ? err : inventory_finish(v);
+}
+
+enum vs_err tier_manifest_get(struct tier *t, const struct inventory *v,
+			      const struct catalog_entry *e, struct manifest *out)
+{
+	const struct listed_backup *b = inventory_backup(v, e->nonce);
+	char name[MANIFEST_NAME_MAX];
+	uint8_t *object;
+	enum vs_err err;
+
+	if (!b)
+		return VS_ERR_NOENT;
+	manifest_name(&b->id, name);
+	object = malloc(b->object_len);
+	err = object ? bucket_get_object(t, name, 0, object, b->object_len) : VS_ERR_NOMEM;
+	if (!err)
+		err = manifest_open(out, t->config.keys, name,
+				    (struct blob){object, b->object_len});
+	free(object);
+	return err;
+}
+
+bool tier_manifest_is_unusable(enum vs_err err)
+{
+	return err == VS_ERR_NOENT || err == VS_ERR_BAD_SNAPSHOT || err == VS_ERR_NO_KEY ||
+	       err == VS_ERR_NEWER_FORMAT;
+}

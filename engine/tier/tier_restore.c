@@ -1,0 +1,279 @@
+/* Restoring a metadata backup.  There is no store yet, so this talks to the bucket by itself. */
+#include "engine/tier/tier_restore.h"
+
+#include "engine/tier/tier_backup_int.h"
+
+#include <stdlib.h>
+#include <unistd.h>
+
+#define ATTEMPTS 6u
+#define BACKOFF_US 50000u
+
+struct tier_restore {
+	const struct tier_config *config;
+	char *why;
+	atomic_bool stop; /* never set: a restore is interrupted between requests */
+	struct objstore *bucket;
+	struct inventory inventory;
+	struct backup_id id;
+	struct manifest manifest;
+	struct tier_restore_result result;
+};
+
+static bool retry(enum vs_err err, uint32_t *attempts)
+{
+	if (err != VS_ERR_TIER_DOWN || ++*attempts == ATTEMPTS)
+		return false;
+	usleep(BACKOFF_US << (*attempts - 1));
+	return true;
+}
+
+static enum vs_err list_all(struct tier_restore *r, struct objstore_listing *listing)
+{
+	enum vs_err err;
+
+	do {
+		uint32_t attempts = 0;
+
+		do
+			err = r->bucket->list(r->bucket, listing, r->why);
+		while (retry(err, &attempts));
+	} while (!err && *listing->token);
+	return err;
+}
+
+/* The caller frees out->p, after an error too. */
+static enum vs_err download(struct tier_restore *r, const char *name, uint32_t len,
+			    struct blob *out)
+{
+	uint32_t attempts = 0;
+	enum vs_err err;
+
+	*out = (struct blob){malloc(len), len};
+	if (!out->p)
+		return VS_ERR_NOMEM;
+	do
+		err = r->bucket->get(r->bucket, name, 0, out->p, len, r->why);
+	while (retry(err, &attempts));
+	return err == VS_ERR_NOENT ? VS_ERR_BAD_SNAPSHOT : err;
+}
+
+enum vs_err tier_restore_open(const struct tier_config *config, char *why,
+			      struct tier_restore **out)
+{
+	struct objstore_listing listing = {.prefix = MANIFEST_FOLDER, .each = inventory_add};
+	struct tier_restore *r = calloc(1, sizeof *r);
+	enum vs_err err;
+
+	if (!r)
+		return VS_ERR_NOMEM;
+	r->config = config;
+	r->why = why;
+	listing.arg = &r->inventory;
+	err = config->open(config->arg, &config->address, config->timeout_ms, &r->stop, &r->bucket);
+	if (!err)
+		err = list_all(r, &listing);
+	if (!err)
+		err = inventory_finish(&r->inventory);
+	if (err)
+		tier_restore_close(r);
+	else
+		*out = r;
+	return err;
+}
+
+void tier_restore_close(struct tier_restore *r)
+{
+	if (!r)
+		return;
+	if (r->bucket)
+		r->bucket->close(r->bucket);
+	inventory_fini(&r->inventory);
+	manifest_fini(&r->manifest);
+	free(r);
+}
+
+const struct inventory *tier_restore_inventory(const struct tier_restore *r)
+{
+	return &r->inventory;
+}
+
+enum vs_err tier_restore_choose(struct tier_restore *r, const struct listed_backup *b)
+{
+	char name[MANIFEST_NAME_MAX];
+	struct blob object;
+	enum vs_err err;
+
+	r->id = b->id;
+	manifest_fini(&r->manifest);
+	manifest_name(&b->id, name);
+	err = download(r, name, b->object_len, &object);
+	if (!err)
+		err = manifest_open(&r->manifest, r->config->keys, name, object);
+	free(object.p);
+	return !err && r->config->keys && !r->manifest.key_id ? VS_ERR_ACCES : err;
+}
+
+/* --- the imported state --- */
+
+struct census {
+	struct store *store;
+	uint64_t tier, packs, lost;
+	enum vs_err err;
+};
+
+static void count_pack(void *arg, const char *name, uint64_t len)
+{
+	struct census *c = arg;
+	struct pack_id id;
+	enum vs_err err;
+
+	(void)len;
+	if (c->err || !pack_name_parse(c->tier, name, &id))
+		return;
+	err = pack_is_recorded(c->store, &id);
+	c->packs += !err;
+	c->err = err == VS_ERR_NOENT ? VS_OK : err;
+}
+
+static enum vs_err count_lost(void *arg, struct chunk_id id, const struct chunk_record *record)
+{
+	struct census *c = arg;
+
+	c->lost += record->place.segment == 0 && !store_tier_has(c->store, NULL, id);
+	return VS_OK;
+}
+
+static enum vs_err find_losses(struct tier_restore *r, struct store *s, const struct tier_state *st)
+{
+	char packs[PACK_NAME_MAX];
+	struct census census = {.store = s, .tier = st->id};
+	struct objstore_listing listing = {.prefix = packs, .each = count_pack, .arg = &census};
+	struct tier_config passive = *r->config;
+	struct tier *t;
+	enum vs_err err;
+
+	pack_name(st->id, &(struct pack_id){.epoch = 0}, packs);
+	strrchr(packs, '/')[1] = 0;
+	passive.passive = true;
+	err = list_all(r, &listing);
+	if (!err)
+		err = census.err ? census.err : tier_open(s, &passive, NULL, &t);
+	if (err)
+		return err;
+	err = tier_walk_chunks(t, (struct chunk_id){0, 0}, count_lost, &census);
+	tier_close(t);
+	r->result.missing_packs = st->packs > census.packs ? st->packs - census.packs : 0;
+	r->result.lost = census.lost;
+	return err;
+}
+
+static enum vs_err drop_key(void *txn, struct bytes key, struct bytes value)
+{
+	struct key k;
+
+	(void)value;
+	key_set(&k, key);
+	txn_del(txn, &k);
+	return VS_OK;
+}
+
+/* The nodes of the original are gone, and their ids may be used again. */
+static enum vs_err forget_nodes(struct store *s, struct txn *txn)
+{
+	static const enum tier_record records[] = {TIER_ACK, TIER_HANDOVER, TIER_STAMP};
+	enum vs_err err = VS_OK;
+
+	for (size_t i = 0; !err && i < sizeof records / sizeof *records; i++) {
+		struct key prefix;
+
+		tier_key(&prefix, records[i]);
+		err = store_walk(s, NULL, &prefix, &prefix, drop_key, txn);
+	}
+	return err;
+}
+
+static enum vs_err adjust(void *arg, struct store *s)
+{
+	struct tier_restore *r = arg;
+	struct tier_state st;
+	struct catalog c;
+	struct txn txn;
+	enum vs_err err = tier_state_get(s, NULL, &st);
+
+	if (!err && (st.mode != TIER_ACTIVE || st.id != r->id.tier))
+		err = VS_ERR_BAD_SNAPSHOT;
+	if (!err)
+		err = tier_catalog_get(s, NULL, &c);
+	if (!err)
+		err = find_losses(r, s, &st);
+	if (err)
+		return err;
+	/* In the state that it holds, the backup itself is still running. */
+	catalog_complete(&c, st.epoch);
+	st.address = r->config->address;
+	st.missing = r->result.missing_packs;
+	txn_init(&txn);
+	tier_state_txn(&txn, &st, &st);
+	tier_catalog_txn(&txn, &c);
+	tier_txn_copy(&txn, &st);
+	err = forget_nodes(s, &txn);
+	if (!err)
+		err = tier_load_txn(s, &txn);
+	txn_fini(&txn);
+	return err;
+}
+
+static enum vs_err import_part(struct tier_restore *r, struct transfer_import *im,
+			       const struct manifest_part *part)
+{
+	struct blob object, content = {NULL, 0};
+	char name[MANIFEST_NAME_MAX];
+	enum vs_err err;
+
+	manifest_part_name(r->id.tier, part->nonce, name);
+	err = download(r, name, part->object_len, &object);
+	if (!err)
+		err = manifest_open_part(part, r->config->keys, name, object, &content);
+	if (!err)
+		err = transfer_import_part(im, bytes_of(content.p, content.len));
+	free(content.p);
+	free(object.p);
+	return err;
+}
+
+enum vs_err tier_restore_run(struct tier_restore *r, const struct transfer_import_config *import,
+			     const struct vs_progress *p, struct tier_restore_result *out)
+{
+	const struct transfer_import_config config = {.env = import->env,
+						      .cache_bytes = import->cache_bytes,
+						      .cluster_id = import->cluster_id,
+						      .adjust = adjust,
+						      .tier_arg = r};
+	struct transfer_import_result imported;
+	struct transfer_import *im = NULL;
+	enum vs_err err = transfer_import_open(&config, &im);
+
+	for (size_t i = 0; !err && i < r->manifest.count; i++)
+		err = p->step(p->arg, i, r->manifest.count)
+			      ? import_part(r, im, &r->manifest.part[i])
+			      : VS_ERR_INTR;
+	if (!err)
+		err = transfer_import_finish(im, &imported);
+	transfer_import_close(im);
+	if (err)
+		return err;
+	r->result.head = imported.head;
+	*out = r->result;
+	return VS_OK;
+}
+
+enum vs_err tier_restore_settle(struct tier *t)
+{
+	struct tier_state st;
+	enum vs_err err = tier_state_get(t->store, NULL, &st);
+
+	if (!err)
+		err = tier_address_save(t, &st);
+	return err ? err : tier_check_stamp(t, &st);
+}

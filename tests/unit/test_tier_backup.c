@@ -1,0 +1,569 @@
+/* Metadata backups in the bucket, and stores that are restored from a bucket or into one. */
+#include "engine/tier/tier_backup_int.h"
+#include "engine/tier/tier_restore.h"
+#include "tests/unit/test_tier_util.h"
+
+#include <stdlib.h>
+
+#define EVERY_S 100u
+#define KEEP_S 250u
+#define SECRET "a-name-that-the-bucket-must-not-show"
+
+static char why[OBJSTORE_WHY_MAX];
+static struct tier_restore_result restored;
+
+static struct keyring *key_of(char digit)
+{
+	char text[2 * KEYRING_KEY_LEN], reason[KEYRING_WHY_MAX];
+	struct keyring *ring;
+
+	for (size_t i = 0; i < sizeof text; i++)
+		text[i] = i % 3 ? "0123456789abcdef"[i * 7 % 16] : digit;
+	ok(keyring_parse(bytes_of(text, sizeof text), &ring, reason));
+	return ring;
+}
+
+static void schedule(struct rig *r)
+{
+	r->tier->config.backup_s = EVERY_S;
+	r->tier->config.backup_keep_s = KEEP_S;
+}
+
+static enum vs_err step_backup(struct rig *r)
+{
+	enum vs_err err;
+	bool more;
+
+	do
+		err = tier_step_backup(r->tier, &more);
+	while (!err && more);
+	return err;
+}
+
+static void live(struct rig *r, uint32_t seconds)
+{
+	for (uint32_t s = 0; s < seconds; s += GRACE_S / 2) {
+		rounds(r, 1);
+		(void)step_backup(r);
+	}
+}
+
+static bool drive_backup(void *rig, uint64_t done, uint64_t total)
+{
+	(void)step_backup(rig);
+	return done <= total;
+}
+
+static enum vs_err back_up(struct rig *r)
+{
+	return tier_back_up(r->tier, &(struct vs_progress){drive_backup, r});
+}
+
+static uint32_t manifests(void)
+{
+	return objstore_mem_count(&bucket, MANIFEST_FOLDER);
+}
+
+static uint32_t parts(void)
+{
+	return objstore_mem_count(&bucket, "/metadata/");
+}
+
+static struct objstore_mem_object *object_with(const char *part)
+{
+	for (uint32_t i = 0; i < OBJSTORE_MEM_OBJECTS; i++)
+		if (strstr(bucket.object[i].name, part))
+			return &bucket.object[i];
+	fail_msg("no object has %s in its name", part);
+	return NULL;
+}
+
+static struct tier_config restore_config(void)
+{
+	return (struct tier_config){.address = {.url = "s3://b/p"},
+				    .pack_bytes = 3 * VALUE,
+				    .timeout_ms = HASTY_MS,
+				    .open = objstore_mem_open,
+				    .arg = &bucket,
+				    .keys = keys};
+}
+
+/* Start b on the disk if err is VS_OK.  Otherwise the disk must hold no store. */
+static enum vs_err start_restored(struct env_mem *disk, enum vs_err err)
+{
+	struct store_report report;
+	struct store *s;
+
+	if (!err) {
+		start(&b, disk);
+		return VS_OK;
+	}
+	assert_int_not_equal(store_open(&(struct store_config){.env = env_mem_env(disk)}, &report,
+					&s),
+			     VS_OK);
+	env_mem_free(disk);
+	return err;
+}
+
+/* Restore the newest backup but `back` as b. */
+static enum vs_err restore(uint32_t back)
+{
+	static uint64_t seed = 100;
+	const struct tier_config config = restore_config();
+	struct env_mem *disk = env_mem_new(++seed);
+	const struct transfer_import_config import = {.env = env_mem_env(disk),
+						      .cache_bytes = 4u << 20,
+						      .cluster_id = seed};
+	const struct inventory *v;
+	struct tier_restore *r;
+	enum vs_err err;
+
+	discard(&b);
+	ok(tier_restore_open(&config, why, &r));
+	v = tier_restore_inventory(r);
+	assert_true(back < v->backup_count);
+	err = tier_restore_choose(r, &v->backup[v->backup_count - 1 - back]);
+	if (!err)
+		err = tier_restore_run(r, &import, &(struct vs_progress){go_on, NULL}, &restored);
+	tier_restore_close(r);
+	return start_restored(disk, err);
+}
+
+static void restore_whole(uint32_t back)
+{
+	ok(restore(back));
+	assert_int_equal(restored.lost + restored.missing_packs, 0);
+	get_all(&b);
+}
+
+static void put_small(struct rig *r, uint32_t n, uint32_t version)
+{
+	char value[200];
+	struct txn_result result;
+	struct key k;
+	struct txn t;
+
+	key_u64_name(&k, KEY_KV, 1000 + n, bytes_text(SECRET));
+	snprintf(value, sizeof value, "%0150u", version);
+	txn_init(&t);
+	ok(object_txn_value(store_keyspace(r->store), &t, &k, bytes_text(value)));
+	ok(store_propose(r->store, &t, &result));
+	txn_fini(&t);
+}
+
+static void forbid_packs(void *arg, const char *name)
+{
+	(void)arg;
+	assert_null(strstr(name, "/packs/"));
+}
+
+static void a_backup_has_what_is_in_no_pack(void **state)
+{
+	uint32_t objects;
+
+	(void)state;
+	upload_and_evict(&a);
+	ok(set(&a, VALUES, true));
+	ok(back_up(&a));
+	assert_true(packs() == 4 && status(&a).backups.count == 1);
+	discard(&a);
+	objects = objstore_mem_count(&bucket, "/");
+	bucket.hook = forbid_packs;
+	ok(restore(0));
+	ok(get(&b, VALUES));
+	bucket.hook = NULL;
+	assert_int_equal(objstore_mem_count(&bucket, "/"), objects);
+	assert_true(status(&b).copy && status(&b).remote_bytes == VALUES * VALUE);
+	get_all(&b);
+}
+
+static void backups_share_parts_but_stand_alone(void **state)
+{
+	char first[PACK_NAME_MAX];
+	uint32_t full;
+
+	(void)state;
+	for (uint32_t n = 0; n < 2000; n++)
+		put_small(&a, 2 * n, 1);
+	upload_and_evict(&a);
+	ok(back_up(&a));
+	full = parts();
+	assert_true(full > 30);
+	memcpy(first, object_with(MANIFEST_FOLDER)->name, sizeof first);
+	put_small(&a, 1, 1);
+	put_small(&a, 2000, 2);
+	ok(back_up(&a));
+	assert_in_range(parts(), full + 3, full + 8);
+	objstore_mem_lose(&bucket, first);
+	restore_whole(0);
+	objstore_mem_lose(&bucket, "/metadata/");
+	assert_int_equal(restore(0), VS_ERR_BAD_SNAPSHOT);
+	ok(back_up(&a));
+	restore_whole(0);
+}
+
+static void a_damaged_part_is_not_shared_for_ever(void **state)
+{
+	(void)state;
+	for (uint32_t n = 0; n < 200; n++)
+		put_small(&a, n, 1);
+	upload_and_evict(&a);
+	ok(back_up(&a));
+	for (uint32_t i = 0; i < OBJSTORE_MEM_OBJECTS; i++)
+		if (strstr(bucket.object[i].name, "/metadata/"))
+			bucket.object[i].data[20] ^= 1;
+	assert_int_equal(restore(0), VS_ERR_BAD_SNAPSHOT);
+	for (uint32_t i = 0; i < 24; i++)
+		ok(back_up(&a));
+	restore_whole(0);
+}
+
+/* E47 */
+static void packs_are_kept_until_their_backups_expire(void **state)
+{
+	(void)state;
+	schedule(&a);
+	upload_and_evict(&a);
+	live(&a, EVERY_S);
+	assert_int_equal(manifests(), 1);
+	/* Two packs become empty, and two are rewritten. */
+	for (uint32_t n = 0; n < VALUES; n++)
+		ok(set(&a, n, n == 0 || n == 3));
+	live(&a, 2 * EVERY_S);
+	assert_true(manifests() == 3 && packs() > 4);
+	restore_whole(2);
+	live(&a, 2 * EVERY_S);
+	assert_true(manifests() == 3 && packs() == status(&a).state.packs);
+	assert_true(parts() < 12);
+	ok(restore(2));
+	ok(get(&b, 3));
+	assert_int_equal(get(&b, 4), VS_ERR_NOENT);
+}
+
+static void packs_that_no_backup_names_are_deleted(void **state)
+{
+	(void)state;
+	upload_and_evict(&a);
+	ok(back_up(&a));
+	rounds(&a, 1);
+	ok(set(&a, VALUES, true));
+	rounds(&a, 3);
+	assert_int_equal(packs(), 5);
+	ok(set(&a, VALUES, false));
+	rounds(&a, 4);
+	assert_int_equal(packs(), 4);
+	set_all(&a, false);
+	live(&a, 20 * GRACE_S);
+	assert_int_equal(packs(), 4);
+	ok(tier_drop_backups(a.tier));
+	live(&a, 3 * GRACE_S);
+	assert_int_equal(packs() + manifests() + parts(), 0);
+}
+
+static void delete_and_collect(void *arg, const char *name)
+{
+	(void)arg;
+	if (!strstr(name, "/metadata/"))
+		return;
+	bucket.hook = NULL;
+	set_all(&a, false);
+	rounds(&a, 40);
+	assert_int_equal(status(&a).state.packs, 0);
+}
+
+static void a_running_backup_keeps_its_packs(void **state)
+{
+	(void)state;
+	upload_and_evict(&a);
+	bucket.hook = delete_and_collect;
+	ok(back_up(&a));
+	assert_null(bucket.hook);
+	live(&a, 10 * GRACE_S);
+	restore_whole(0);
+}
+
+static void a_detached_tier_keeps_its_backups_for_the_retention(void **state)
+{
+	(void)state;
+	schedule(&a);
+	upload_and_evict(&a);
+	ok(back_up(&a));
+	ok(tier_detach(a.tier, &(struct vs_progress){drive, &a}));
+	live(&a, KEEP_S / 2);
+	assert_int_equal(back_up(&a), VS_ERR_INVAL);
+	restore_whole(0);
+	live(&a, KEEP_S);
+	assert_int_equal(status(&a).state.mode, TIER_NONE);
+	assert_int_equal(objstore_mem_count(&bucket, "/"), 0);
+}
+
+static uint32_t requests_left;
+
+static void go_absent(void *arg, const char *name)
+{
+	(void)arg;
+	(void)name;
+	if (requests_left && !--requests_left)
+		bucket.fault = OBJSTORE_ABSENT;
+}
+
+/* E48: the bucket goes away at each request in turn, of the backup and of the sweep after it. */
+static void an_interruption_leaves_every_manifest_usable(void **state)
+{
+	(void)state;
+	open_tier(&a, HASTY_MS, NULL);
+	a.tier->config.backup_s = a.tier->config.backup_keep_s = 1;
+	upload_and_evict(&a);
+	ok(step_backup(&a));
+	for (uint32_t at = 1; !requests_left; at++) {
+		put_small(&a, 0, at);
+		rounds(&a, 1);
+		requests_left = at;
+		bucket.hook = go_absent;
+		(void)step_backup(&a);
+		bucket.hook = NULL;
+		bucket.fault = OBJSTORE_WORKS;
+		assert_true(manifests() > 0);
+		for (uint32_t i = 0; i < manifests(); i++)
+			restore_whole(i);
+		live(&a, GRACE_S / 2);
+		assert_true(manifests() == 1 && parts() <= 4);
+	}
+}
+
+static void lose_the_lead(void *arg, const char *name)
+{
+	(void)arg;
+	if (strstr(name, "/metadata/"))
+		a.store->follows = true;
+}
+
+static void the_next_leader_goes_on(void **state)
+{
+	struct catalog c;
+
+	(void)state;
+	schedule(&a);
+	upload_and_evict(&a);
+	ok(back_up(&a));
+	rounds(&a, 2 * EVERY_S / GRACE_S);
+	bucket.hook = lose_the_lead;
+	assert_int_equal(step_backup(&a), VS_ERR_COND);
+	bucket.hook = NULL;
+	ok(step_backup(&a));
+	ok(tier_catalog_get(a.store, NULL, &c));
+	assert_true(catalog_count(&c, BACKUP_RUNNING) == 1 && manifests() == 1);
+	a.store->follows = false;
+	open_tier(&a, PATIENT_MS, NULL);
+	schedule(&a);
+	live(&a, GRACE_S);
+	ok(tier_catalog_get(a.store, NULL, &c));
+	assert_true(c.count == 2 && catalog_count(&c, BACKUP_COMPLETE) == 2 && manifests() == 2);
+	restore_whole(0);
+	restore_whole(1);
+}
+
+static void expect_no_change(struct rig *r, enum vs_err refusal)
+{
+	const uint32_t before[] = {manifests(), parts()};
+
+	schedule(r);
+	live(r, 2 * KEEP_S);
+	assert_int_equal(back_up(r), refusal);
+	assert_int_equal(tier_drop_backups(r->tier), refusal);
+	assert_true(manifests() == before[0] && parts() == before[1]);
+}
+
+/* E44 */
+static void only_the_owner_writes_and_deletes_backups(void **state)
+{
+	struct env_mem *image;
+
+	(void)state;
+	upload_and_evict(&a);
+	ok(back_up(&a));
+	ok(back_up(&a));
+	image = env_mem_clone(a.disk);
+	rounds(&a, 1);
+	ok(back_up(&a));
+	tier_set_read_only(a.tier, true);
+	expect_no_change(&a, VS_ERR_ROFS);
+	assert_false(status(&a).backups.overdue);
+	start_copy(env_mem_clone(a.disk), true);
+	expect_no_change(&b, VS_ERR_PERM);
+	assert_true(status(&b).backups.overdue);
+	discard(&b);
+	start_copy(image, false);
+	expect_no_change(&b, VS_ERR_PERM);
+}
+
+static void a_restored_store_deletes_only_after_taking_over(void **state)
+{
+	(void)state;
+	upload_and_evict(&a);
+	ok(back_up(&a));
+	rounds(&a, 500); /* so many epochs */
+	ok(set(&a, VALUES, true));
+	rounds(&a, 3);
+	ok(back_up(&a));
+	restore_whole(1);
+	set_all(&b, false);
+	expect_no_change(&b, VS_ERR_PERM);
+	evict_all(&a);
+	get_all(&a);
+	ok(get(&a, VALUES));
+	discard(&a);
+	ok(tier_take_over(b.tier));
+	live(&b, 2 * KEEP_S);
+	assert_int_equal(packs(), 0);
+	assert_int_equal(manifests(), status(&b).backups.count);
+	assert_in_range(manifests(), 2, 3);
+	assert_false(status(&b).backups.overdue);
+}
+
+static void missing_packs_are_counted(void **state)
+{
+	char name[PACK_NAME_MAX];
+
+	(void)state;
+	upload_and_evict(&a);
+	ok(back_up(&a));
+	memcpy(name, object_with("/packs/")->name, sizeof name);
+	objstore_mem_lose(&bucket, name);
+	ok(restore(0));
+	assert_int_equal(restored.missing_packs, 1);
+}
+
+/* Change a byte, as somebody who can write to the bucket and knows the checksum would. */
+static void forge(struct objstore_mem_object *o)
+{
+	o->data[o->len - 30] ^= 1;
+	put_le32(o->data + o->len - 4, checksum_crc32c(o->data, o->len - 4));
+}
+
+static void a_key_hides_and_authenticates_the_metadata(void **state)
+{
+	struct keyring *right = key_of('1'), *wrong = key_of('2');
+
+	(void)state;
+	put_small(&a, 0, 0);
+	upload_and_evict(&a);
+	ok(back_up(&a));
+	keys = right;
+	assert_int_equal(restore(0), VS_ERR_ACCES);
+	open_tier(&a, PATIENT_MS, NULL);
+	live(&a, 4 * GRACE_S);
+	ok(tier_drop_backups(a.tier));
+	ok(back_up(&a));
+	live(&a, 4 * GRACE_S);
+	assert_int_equal(manifests(), 1);
+	for (const struct objstore_mem_object *o = bucket.object;
+	     o < bucket.object + OBJSTORE_MEM_OBJECTS; o++)
+		assert_true(!o->data || (!memmem(o->data, o->len, SECRET, strlen(SECRET)) &&
+					 !memmem(o->data, o->len, "\x28\xb5\x2f\xfd", 4)));
+	restore_whole(0);
+	forge(object_with("/metadata/"));
+	assert_int_equal(restore(0), VS_ERR_BAD_SNAPSHOT);
+	forge(object_with("/metadata/"));
+	forge(object_with(MANIFEST_FOLDER));
+	assert_int_equal(restore(0), VS_ERR_BAD_SNAPSHOT);
+	forge(object_with(MANIFEST_FOLDER));
+	keys = wrong;
+	assert_int_equal(restore(0), VS_ERR_NO_KEY);
+	keys = NULL;
+	assert_int_equal(restore(0), VS_ERR_NO_KEY);
+	open_tier(&a, PATIENT_MS, NULL);
+	expect_no_change(&a, VS_ERR_NO_KEY);
+	keyring_free(right);
+	keyring_free(wrong);
+}
+
+static void a_full_catalog_is_thinned_out(void **state)
+{
+	uint8_t buf[CATALOG_BYTES_MAX];
+	struct catalog c = {.next = 0}, decoded;
+
+	(void)state;
+	for (uint64_t n = 1; n <= 1000; n++) {
+		catalog_begin(&c, n, 3600 * n, n);
+		catalog_complete(&c, n);
+		ok(catalog_decode(catalog_encode(&c, buf), &decoded));
+	}
+	catalog_remove_expired(&c);
+	assert_true(c.count == CATALOG_COMPLETE_MAX && c.entry[0].number == 1 &&
+		    c.entry[c.count - 1].number == 1000);
+	for (uint32_t i = 1; i < c.count; i++)
+		assert_in_range(c.entry[i].number - c.entry[i - 1].number, 1, 20);
+}
+
+/* Import an ordinary backup of a into b, whose data goes to the bucket.  cut: bytes to leave out.
+ */
+static enum vs_err import_into_tier(size_t cut)
+{
+	static uint8_t stream[2 * VALUES * VALUE];
+	const struct tier_config config = restore_config();
+	struct env_mem *disk = env_mem_new(7);
+	struct transfer_import_config import = {.env = env_mem_env(disk), .cache_bytes = 4u << 20};
+	struct transfer_import_result result;
+	struct transfer_export *x;
+	struct transfer_import *im;
+	struct tier_import *upload;
+	struct store_pin *pin;
+	enum vs_err err;
+	size_t len;
+
+	ok(store_pin(a.store, true, &pin));
+	ok(transfer_export_open(a.store, pin, NULL, &x));
+	ok(transfer_export_read(x, stream, sizeof stream, &len));
+	transfer_export_close(x);
+	store_unpin(a.store, pin);
+	ok(tier_import_open(&config, why, &import, &upload));
+	ok(transfer_import_open(&import, &im));
+	err = transfer_import_write(im, stream, len - cut);
+	if (!err)
+		err = transfer_import_finish(im, &result);
+	assert_int_equal(tier_import_close(upload) != 0, bucket.fault == OBJSTORE_ABSENT);
+	transfer_import_close(im);
+	return start_restored(disk, err);
+}
+
+static void a_backup_is_imported_into_a_tier(void **state)
+{
+	(void)state;
+	assert_int_equal(import_into_tier(1), VS_ERR_BAD_SNAPSHOT);
+	assert_int_equal(objstore_mem_count(&bucket, "/"), 0);
+	bucket.fault = OBJSTORE_ABSENT;
+	assert_int_equal(import_into_tier(0), VS_ERR_TIER_DOWN);
+	bucket.fault = OBJSTORE_WORKS;
+	ok(import_into_tier(0));
+	assert_true(packs() == 4 && status(&b).remote_bytes == VALUES * VALUE);
+	rounds(&b, 8);
+	assert_false(status(&b).copy || status(&b).state.rival || *status(&b).error);
+	get_all(&b);
+	set_all(&b, false);
+	rounds(&b, 4);
+	assert_int_equal(packs(), 0);
+}
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		TEST(a_backup_has_what_is_in_no_pack),
+		TEST(backups_share_parts_but_stand_alone),
+		TEST(a_damaged_part_is_not_shared_for_ever),
+		TEST(packs_are_kept_until_their_backups_expire),
+		TEST(packs_that_no_backup_names_are_deleted),
+		TEST(a_running_backup_keeps_its_packs),
+		TEST(a_detached_tier_keeps_its_backups_for_the_retention),
+		TEST(an_interruption_leaves_every_manifest_usable),
+		TEST(the_next_leader_goes_on),
+		TEST(only_the_owner_writes_and_deletes_backups),
+		TEST(a_restored_store_deletes_only_after_taking_over),
+		TEST(missing_packs_are_counted),
+		TEST(a_key_hides_and_authenticates_the_metadata),
+		TEST(a_backup_is_imported_into_a_tier),
+		cmocka_unit_test(a_full_catalog_is_thinned_out),
+	};
+
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}
