@@ -2,6 +2,7 @@
 
 #include "fs/coherence/coherence_int.h"
 #include "fs/coherence/lock_cache.h"
+#include "fs/record/deferred.h"
 
 #include <stdlib.h>
 
@@ -108,11 +109,28 @@ static enum vs_err VS_MUST_USE hand_on(struct fs *fs, struct vfs_call *c, struct
 	return err;
 }
 
+/*
+ * A deferred create can lose its name to another node's file of that name.  A lock on it would then
+ * exclude nobody, so the create is stored first.
+ */
+static enum vs_err VS_MUST_USE require_file(struct fs *fs, struct inode *i)
+{
+	struct object_raw raw;
+	struct object o;
+
+	deferred_store(fs, i->id);
+	return guard_outcome(fs, i, record_get(fs, i->id, &raw, &o));
+}
+
 enum vs_err lock_change(struct fs *fs, struct vfs_call *c, struct inode *i,
 			struct object_lock *want, bool unlock)
 {
-	enum vs_err commit_err = unlock || !want->write ? hand_on(fs, c, i) : VS_OK;
-	enum vs_err err = unlock || !commit_err ? lock_cache_change(fs, c, i, want, unlock) : VS_OK;
+	enum vs_err commit_err = unlock ? VS_OK : require_file(fs, i);
+	enum vs_err err;
+
+	if (!commit_err && (unlock || !want->write))
+		commit_err = hand_on(fs, c, i);
+	err = unlock || !commit_err ? lock_cache_change(fs, c, i, want, unlock) : VS_OK;
 
 	return commit_err ? commit_err : err;
 }

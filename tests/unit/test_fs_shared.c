@@ -74,7 +74,7 @@ static struct fs *fs_of(uint32_t owner)
 static void locks_against_model(void **state)
 {
 	struct rnd r = rnd_of(9);
-	uint64_t id = 4711;
+	uint64_t id = make_file(&w, OBJECT_ROOT, "f", "");
 
 	(void)state;
 	for (uint32_t step = 0; step < 20000; step++) {
@@ -119,25 +119,26 @@ static bool count_one(void *arg, struct bytes key, struct bytes value)
 static void locks_end_with_session(void **state)
 {
 	struct object_lock l = {.owner = 1, .write = true}, there;
+	uint64_t id = make_file(&w, OBJECT_ROOT, "f", "");
 	uint32_t left = 0;
 	struct key k;
 
 	for (uint64_t n = 0; n < 50; n++) {
 		l.start = l.end = n * 2;
-		OK(lock_take(other, &w.c, 77, &l));
+		OK(lock_take(other, &w.c, id, &l));
 	}
 	l.start = 0;
 	l.end = UINT64_MAX;
-	assert_int_equal(lock_take(w.fs, &w.c, 77, &l), VS_ERR_BUSY);
+	assert_int_equal(lock_take(w.fs, &w.c, id, &l), VS_ERR_BUSY);
 	/* flock does not meet fcntl */
 	l.flock = true;
-	OK(lock_take(w.fs, &w.c, 77, &l));
+	OK(lock_take(w.fs, &w.c, id, &l));
 	l.flock = false;
 	OK(object_sweep_session(store_keyspace(w.store), replica_session(*state), NULL));
-	OK(lock_test(w.fs, 77, &l, &there));
-	OK(lock_take(w.fs, &w.c, 77, &l));
-	lock_close(w.fs, 77, 1, false);
-	lock_close(w.fs, 77, 1, true);
+	OK(lock_test(w.fs, id, &l, &there));
+	OK(lock_take(w.fs, &w.c, id, &l));
+	lock_close(w.fs, id, 1, false);
+	lock_close(w.fs, id, 1, true);
 	for (uint32_t i = 0; i < 2; i++) {
 		key_kind(&k, i ? KEY_LOCK : KEY_LOCK_HOLDER);
 		OK(store_scan(w.store, NULL, &k, &k, count_one, &left));
