@@ -76,9 +76,10 @@ struct keyspace *replica_keyspace(struct replica *r)
 	return &r->keyspace;
 }
 
-enum vs_err replica_ids_end(struct replica *r, uint64_t *end)
+enum vs_err replica_ids(struct replica *r, struct replica_ids *out)
 {
-	return store_ids_end(r->store, end);
+	store_unused_ids(r->store, &out->unused_from, &out->unused_to);
+	return store_ids_end(r->store, &out->end);
 }
 
 enum vs_err replica_propose(struct replica *r, const struct txn *t, struct txn_result *out)

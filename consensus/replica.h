@@ -41,8 +41,13 @@ uint64_t replica_mono_ns(struct replica *r);
 
 /* The present state.  The pointer is valid as long as the replica. */
 struct keyspace *replica_keyspace(struct replica *r);
-/* A bound above every id that was given out by a node whose changes are visible here. */
-enum vs_err VS_MUST_USE replica_ids_end(struct replica *r, uint64_t *end);
+
+/* The ids that may have been given out so far.  Each node gives out those of its own blocks. */
+struct replica_ids {
+	uint64_t end;                    /* above all whose node's changes are visible here */
+	uint64_t unused_from, unused_to; /* not these: this node will give them out next */
+};
+enum vs_err VS_MUST_USE replica_ids(struct replica *r, struct replica_ids *out);
 
 /* As keyspace_propose.  On VS_OK the change survives kill -9, but not yet a power loss. */
 enum vs_err VS_MUST_USE replica_propose(struct replica *r, const struct txn *t,

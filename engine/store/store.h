@@ -126,6 +126,8 @@ uint64_t store_synced_index(struct store *s);
 enum vs_err VS_MUST_USE store_new_ids(struct store *s, uint32_t count, uint64_t *first);
 /* Above every id given out so far, by any node whose changes are seen here. */
 enum vs_err VS_MUST_USE store_ids_end(struct store *s, uint64_t *end);
+/* The ids in [*from, *to) belong to this node, which has not given them out yet. */
+void store_unused_ids(struct store *s, uint64_t *from, uint64_t *to);
 
 /* --- reading --------------------------------------------------------------- */
 

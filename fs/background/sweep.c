@@ -6,6 +6,7 @@
  * thread holds orphans and ends lock caches.
  */
 #include "fs/background/background.h"
+#include "fs/coherence/coherence.h"
 #include "fs/coherence/lock_cache.h"
 #include "fs/coherence/orphan.h"
 #include "fs/record/aside.h"
@@ -152,12 +153,12 @@ enum vs_err sweeper_start(struct fs *fs)
 	fs->background->swept_ns = fs_now(fs);
 	err = worker_start(&fs->sweeper, sweeper_step, fs);
 	if (!err)
-		orphan_watch(fs, true);
+		coherence_watch(fs, true);
 	return err;
 }
 
 void sweeper_stop(struct fs *fs)
 {
 	if (worker_stop(&fs->sweeper))
-		orphan_watch(fs, false);
+		coherence_watch(fs, false);
 }

@@ -165,7 +165,7 @@ enum vs_err cache_getattr(struct fs *fs, uint64_t id, struct vfs_attr *out)
 	enum vs_err err;
 
 	if (fs->coherence->grants)
-		grant = grants_give(fs->coherence->grants, fs->replica, fs_now_ms(fs), id, 0,
+		grant = grants_give(fs->coherence->grants, fs->replica, fs_now_ms(fs), id, 0, 0,
 				    false);
 	err = draft_stat_id(fs, id, out);
 	if (!err)
@@ -192,7 +192,7 @@ struct grant cache_grant_name(struct fs *fs, uint64_t dir, struct bytes name, bo
 		bool named = S_ISDIR(o.mode) || (listed && o.ctime_ns < fs_now(fs) - SETTLED_NS);
 
 		grant = grants_give(fs->coherence->grants, fs->replica, fs_now_ms(fs), e.object,
-				    named ? dir : 0, S_ISDIR(o.mode));
+				    named ? dir : 0, grant_name_hash(dir, name), S_ISDIR(o.mode));
 	}
 	*id = e.object;
 	return grant;

@@ -1,6 +1,8 @@
 #include "fs/coherence/coherence_int.h"
 #include "fs/coherence/lock.h"
 #include "fs/coherence/notify.h"
+#include "fs/coherence/orphan.h"
+#include "fs/coherence/pending.h"
 #include "fs/coherence/usage.h"
 
 #include <stdlib.h>
@@ -16,8 +18,10 @@ static enum vs_err admit(struct fs *fs, const struct inode *i)
 
 enum vs_err coherence_new(struct fs *fs)
 {
-	static const struct commit_rules alone = {DATA_IN_PLACE, admit, usage_txn_unmapped};
-	static const struct commit_rules shared = {DATA_MERGING, admit, usage_txn_unmapped};
+	static const struct commit_rules alone = {DATA_IN_PLACE, admit, usage_txn_unmapped,
+						  pending_txn_appear};
+	static const struct commit_rules shared = {DATA_MERGING, admit, usage_txn_unmapped,
+						   pending_txn_appear};
 	bool clustered = replica_clustered(fs->replica);
 	bool leases = clustered && fs->config.lease_ms && !fs->config.stepped;
 	struct coherence *co = calloc(1, sizeof *co);
@@ -55,6 +59,31 @@ void coherence_free(struct fs *fs)
 	free(co);
 }
 
+/* Runs in the thread that applies other nodes' transactions, so it must not block. */
+static void observe(void *arg, const struct txn_effect *e)
+{
+	struct fs *fs = arg;
+	struct inode *i;
+
+	if (e->kind == TXN_RECORD_WRITTEN && (i = inode_find(&fs->table, e->object))) {
+		i->foreign_changes++;
+		inode_put(&fs->table, i);
+	} else if (e->kind == TXN_OBJECT_HELD && (i = inode_find(&fs->table, e->file))) {
+		orphan_found(fs, e->object, e->file);
+		inode_put(&fs->table, i);
+	} else if (e->kind == TXN_ACL_CHANGED && fs->coherence->grants) {
+		grants_drop_acl(fs->coherence->grants, e->object);
+	}
+}
+
+void coherence_watch(struct fs *fs, bool on)
+{
+	replica_set_observer(fs->replica, on ? observe : NULL, fs);
+	fs->coherence->unobserved += on;
+	if (!on)
+		orphan_forget_found(fs);
+}
+
 bool vfs_shared(const struct fs *fs)
 {
 	return coherence_is_shared(fs);
@@ -68,11 +97,4 @@ bool coherence_session_may_live(const struct fs *fs, uint64_t session)
 enum vs_err vfs_fresh(struct fs *fs)
 {
 	return replica_barrier(fs->replica);
-}
-
-enum vs_err vfs_dir_end(struct fs *fs, uint64_t *end)
-{
-	/* Each node has ids of its own blocks: a new one here is not above those elsewhere. */
-	return coherence_is_shared(fs) ? replica_ids_end(fs->replica, end)
-				       : keyspace_new_ids(fs->keys, 1, end);
 }

@@ -14,6 +14,8 @@
 /* VS_ERR_NOMEM.  Call coherence_free after an error, too. */
 enum vs_err VS_MUST_USE coherence_new(struct fs *fs);
 void coherence_free(struct fs *fs);
+/* Start or stop watching the transactions of other nodes. */
+void coherence_watch(struct fs *fs, bool on);
 
 /* Whether there are other nodes.  For the kernel's interface, which is set up differently then. */
 bool vfs_shared(const struct fs *fs);
@@ -21,7 +23,5 @@ bool vfs_shared(const struct fs *fs);
 bool coherence_session_may_live(const struct fs *fs, uint64_t session);
 /* Return when this node has all that was acknowledged on any (P4).  As replica_barrier. */
 enum vs_err VS_MUST_USE vfs_fresh(struct fs *fs);
-/* The highest position that a listing which starts now has to reach. */
-enum vs_err VS_MUST_USE vfs_dir_end(struct fs *fs, uint64_t *end);
 
 #endif

@@ -54,7 +54,7 @@ bool orphan_is_needed(struct fs *fs, struct inode *i, uint64_t id)
 	return d && d->content == id;
 }
 
-static void note(struct fs *fs, uint64_t id, uint64_t file)
+void orphan_found(struct fs *fs, uint64_t id, uint64_t file)
 {
 	struct coherence *co = fs->coherence;
 	struct orphan *found = malloc(sizeof *found);
@@ -68,21 +68,6 @@ static void note(struct fs *fs, uint64_t id, uint64_t file)
 	worker_wake(&fs->sweeper);
 }
 
-/* Runs in the thread that applies other nodes' transactions, so it only takes notes. */
-static void seen(void *arg, const struct txn_effect *e)
-{
-	struct fs *fs = arg;
-	struct inode *i;
-
-	if (e->kind == TXN_RECORD_WRITTEN && (i = inode_find(&fs->table, e->object))) {
-		i->foreign_changes++;
-		inode_put(&fs->table, i);
-	} else if (e->kind == TXN_OBJECT_HELD && (i = inode_find(&fs->table, e->file))) {
-		note(fs, e->object, e->file);
-		inode_put(&fs->table, i);
-	}
-}
-
 static struct orphan *take_found(struct coherence *co)
 {
 	struct orphan *all;
@@ -94,11 +79,9 @@ static struct orphan *take_found(struct coherence *co)
 	return all;
 }
 
-void orphan_watch(struct fs *fs, bool on)
+void orphan_forget_found(struct fs *fs)
 {
-	replica_set_observer(fs->replica, on ? seen : NULL, fs);
-	fs->coherence->unobserved += on;
-	for (struct orphan *at = on ? NULL : take_found(fs->coherence), *next; at; at = next) {
+	for (struct orphan *at = take_found(fs->coherence), *next; at; at = next) {
 		next = at->next;
 		free(at);
 	}

@@ -11,8 +11,9 @@
 
 #include "fs/record/record.h"
 
-/* Start or stop watching the transactions of other nodes.  Finding an orphan wakes the sweeper. */
-void orphan_watch(struct fs *fs, bool on);
+/* Another node holds object id, of a file that is in use here.  Wakes the sweeper. */
+void orphan_found(struct fs *fs, uint64_t id, uint64_t file);
+void orphan_forget_found(struct fs *fs);
 /* Hold the orphans that were found.  No claim is held.  A failure shows at a later read. */
 void orphan_hold_found(struct fs *fs);
 /* Hold object id if it has no name.  It is i's file, or an old version of that. */

@@ -14,6 +14,34 @@ bool pending_is_foreign(struct fs *fs, uint64_t id)
 	       !record_is_visible(fs, &o);
 }
 
+static void txn_touch_dir(struct fs *fs, struct txn *t, uint64_t dir)
+{
+	struct object_raw raw;
+	struct object o;
+	struct key k;
+
+	if (object_get(fs->keys, dir, &raw, &o))
+		return;
+	key_u64(&k, KEY_OBJECT, dir);
+	txn_max(t, &k, OBJECT_OFF_MTIME, fs_now(fs));
+	txn_max(t, &k, OBJECT_OFF_CTIME, fs_now(fs));
+}
+
+/* A deferred create has no 'P' key yet.  It goes with this transaction, and sets the times itself.
+ */
+void pending_txn_appear(struct fs *fs, struct txn *t, uint64_t id, const struct object *o)
+{
+	uint8_t dir[8];
+	struct key k;
+	size_t len;
+
+	if (!coherence_is_shared(fs) || !o->session || (o->flags & OBJECT_SHOWN))
+		return;
+	key_u64_u64(&k, KEY_PENDING, o->session, id);
+	if (!keyspace_get(fs->keys, &k, dir, sizeof dir, &len) && len >= sizeof dir)
+		txn_touch_dir(fs, t, get_le64(dir));
+}
+
 static enum vs_err VS_MUST_USE txn_reveal(struct fs *fs, struct txn *t, uint64_t id, bool settle)
 {
 	struct object_raw raw;
@@ -25,6 +53,7 @@ static enum vs_err VS_MUST_USE txn_reveal(struct fs *fs, struct txn *t, uint64_t
 	if (err || !o.session || o.session == fs->session || (!settle && record_is_visible(fs, &o)))
 		return err;
 	t->use_reserve = true;
+	pending_txn_appear(fs, t, id, &o);
 	o.flags |= OBJECT_SHOWN;
 	if (settle)
 		record_txn_settle(t, id, &o);
@@ -114,6 +143,7 @@ void pending_txn_show(struct fs *fs, struct txn *t, uint64_t id, struct object *
 {
 	if (!coherence_is_shared(fs))
 		return;
+	pending_txn_appear(fs, t, id, o);
 	o->flags |= o->session ? OBJECT_SHOWN : 0;
 	record_txn_put(t, id, o, raw);
 }
@@ -122,7 +152,7 @@ enum vs_err pending_remove(struct fs *fs, uint64_t id)
 {
 	uint8_t v[16 + KEY_NAME_MAX]; /* directory, cookie, name */
 	struct update u;
-	struct key k, dir;
+	struct key k;
 	size_t len = 0;
 	enum vs_err err;
 
@@ -135,11 +165,8 @@ enum vs_err pending_remove(struct fs *fs, uint64_t id)
 		if (!err)
 			err = len <= 16 || len > sizeof v ? VS_ERR_CORRUPT_VALUE
 							  : object_txn_sweep(fs->keys, &u.txn, &k);
-		if (!err) {
-			key_u64(&dir, KEY_OBJECT, get_le64(v));
-			txn_max(&u.txn, &dir, OBJECT_OFF_MTIME, fs_now(fs));
-			txn_max(&u.txn, &dir, OBJECT_OFF_CTIME, fs_now(fs));
-		}
+		if (!err)
+			txn_touch_dir(fs, &u.txn, get_le64(v));
 	} while (update_again(&u, &err));
 	if (!err)
 		notify_entry(fs, get_le64(v), bytes_of(v + 16, len - 16));

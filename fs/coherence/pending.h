@@ -37,6 +37,8 @@ enum vs_err VS_MUST_USE pending_make_way(struct fs *fs, uint64_t id);
  * name pending: make it visible.  VS_ERR_EXIST when there are no other nodes.
  */
 enum vs_err VS_MUST_USE vfs_reveal(struct fs *fs, uint64_t dir, struct bytes name);
+/* t shows file id, with record o, to other nodes: add the change of its directory's times. */
+void pending_txn_appear(struct fs *fs, struct txn *t, uint64_t id, const struct object *o);
 /* Add to t, which saves an unfinished version of the file, what shows that to other nodes. */
 void pending_txn_show(struct fs *fs, struct txn *t, uint64_t id, struct object *o,
 		      const struct object_raw *raw);

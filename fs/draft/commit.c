@@ -246,6 +246,7 @@ static enum vs_err VS_MUST_USE settle(struct fs *fs, struct inode *i, struct vfs
 		if (!err && i->aside)
 			object_txn_aside(&u.txn, fs->session, i->id, NULL);
 		if (!err && (o.session || i->aside)) {
+			fs->rules->txn_appear(fs, &u.txn, i->id, &o);
 			record_txn_settle(&u.txn, i->id, &o);
 			record_txn_put(&u.txn, i->id, &o, &raw);
 		}

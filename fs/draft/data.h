@@ -66,6 +66,8 @@ struct commit_rules {
 	enum vs_err (*admit)(struct fs *fs, const struct inode *i);
 	/* Add conditions to a transaction that changes bytes which other sessions can read. */
 	enum vs_err (*txn_require)(struct fs *fs, struct txn *t, const struct inode *i);
+	/* Add to the commit of file id, whose record is o, what follows if that shows its name. */
+	void (*txn_appear)(struct fs *fs, struct txn *t, uint64_t id, const struct object *o);
 };
 
 /* Make a transition that the table allows, between two states that have a draft. */

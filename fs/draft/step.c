@@ -192,8 +192,10 @@ static void step_record(const struct step *s, struct txn *t, struct object *o)
 		o->ctime_ns = d->ctime_ns;
 	if (d->atime_ns != DRAFT_NO_TIME)
 		o->atime_ns = d->atime_ns;
-	if (s->final && s->settle)
+	if (s->final && s->settle) {
+		s->fs->rules->txn_appear(s->fs, t, s->i->id, o);
 		record_txn_settle(t, s->i->id, o);
+	}
 	if (s->final && s->settle && s->i->aside)
 		object_txn_aside(t, s->fs->session, s->i->id, NULL);
 	o->rdev = 0; /* readers see this commit, not an older unfinished version (P4) */

@@ -7,7 +7,7 @@
 #include <string.h>
 
 struct dir_handle {
-	uint64_t end; /* listings reach to here; renewed when one starts over */
+	struct replica_ids end; /* of its listing; renewed when one starts over */
 };
 
 struct filling {
@@ -109,14 +109,14 @@ static enum vs_err VS_MUST_USE list_live(struct filling *f, struct dir_handle *h
 
 	f->grants = f->plus && vfs_shared(fs) && (config->lease_ms || config->entry_timeout_ms);
 	if (!err)
-		err = vfs_readdir(fs, f->dir, off, h->end, room, f->plus && !vfs_shared(fs), add,
+		err = vfs_readdir(fs, f->dir, off, &h->end, room, f->plus && !vfs_shared(fs), add,
 				  f);
 	/* The first timeouts in the reply have run out while it was built. */
 	if (!err && f->grants && config->lease_ms &&
 	    (opstats_now_ns() - began_ns) / 1000000 > config->lease_ms / 4) {
 		f->grants = false;
 		f->used = 0;
-		err = vfs_readdir(fs, f->dir, off, h->end, room, false, add, f);
+		err = vfs_readdir(fs, f->dir, off, &h->end, room, false, add, f);
 	}
 	return err;
 }

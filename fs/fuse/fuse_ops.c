@@ -55,8 +55,12 @@ static void lookup_live(fuse_req_t req, fuse_ino_t parent, const char *name)
 	a.view = self ? fuse_ops_request()->view : 0;
 	if (!err)
 		err = view_attr(fuse_fs_of(req), self ? VIEW_STAT : VIEW_LOOKUP, &a);
+	if (!err && !self && vfs_shared(fuse_fs_of(req)))
+		fuse_rename_found(req, parent, bytes_text(name), &a);
 	if (!err)
 		*fuse_looked_up(req) = fuse_node_of(a.id, a.view);
+	else
+		fuse_rename_reset(req);
 	if (!err)
 		fuse_reply_entry_of(req, &a);
 	else if (err == VS_ERR_NOENT && !self)
@@ -127,20 +131,23 @@ static void op_link(fuse_req_t req, fuse_ino_t ino, fuse_ino_t parent, const cha
 	fuse_answer_name(req, &c, err, LATER_ENTRY, &a);
 }
 
-/* Answer a request that removes names. */
-static void answer_removal(fuse_req_t req, const struct vfs_call *c, enum vs_err err)
+/*
+ * Answer a request that removes names.  The kernel drops those that it has cached, but not when it
+ * has reached their directory through an alias.
+ */
+static void answer_removal(fuse_req_t req, const struct vfs_call *c, enum vs_err err, bool alias)
 {
 	struct fs *fs = fuse_fs_of(req);
 
 	fuse_answer_name(req, c, err, LATER_ERR, NULL);
-	cache_answered(fs, err ? 0 : fuse_ops_request()->caller);
+	cache_answered(fs, err || alias ? 0 : fuse_ops_request()->caller);
 }
 
 static void op_unlink(fuse_req_t req, fuse_ino_t parent, const char *name)
 {
 	struct vfs_call c = fuse_call_of(req);
 
-	answer_removal(req, &c, vfs_unlink(fuse_fs_of(req), &c, parent, bytes_text(name)));
+	answer_removal(req, &c, vfs_unlink(fuse_fs_of(req), &c, parent, bytes_text(name)), false);
 }
 
 static void op_rmdir(fuse_req_t req, fuse_ino_t parent, const char *name)
@@ -150,19 +157,21 @@ static void op_rmdir(fuse_req_t req, fuse_ino_t parent, const char *name)
 				  ? VS_ERR_ROFS
 				  : vfs_rmdir(fuse_fs_of(req), &c, parent, bytes_text(name));
 
-	answer_removal(req, &c, err);
+	answer_removal(req, &c, err, false);
 }
 
 static void op_rename(fuse_req_t req, fuse_ino_t parent, const char *name, fuse_ino_t new_parent,
 		      const char *new_name, unsigned flags)
 {
 	struct vfs_call c = fuse_call_of(req);
-	enum vs_err err = is_snapshot(req, parent, name) || is_snapshot(req, new_parent, new_name)
+	uint64_t new_dir = rawreq_object_of(new_parent);
+	enum vs_err err = is_snapshot(req, parent, name) || is_snapshot(req, new_dir, new_name)
 				  ? VS_ERR_ROFS
 				  : vfs_rename(fuse_fs_of(req), &c, parent, bytes_text(name),
-					       new_parent, bytes_text(new_name), flags);
+					       new_dir, bytes_text(new_name), flags);
 
-	answer_removal(req, &c, err);
+	fuse_rename_reset(req);
+	answer_removal(req, &c, err, c.view || new_dir != new_parent);
 }
 
 /*

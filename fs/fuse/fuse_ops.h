@@ -22,6 +22,7 @@
 #include <fuse_lowlevel.h>
 
 #define FUSE_LOOKUP_SLOTS 1024u
+#define FUSE_FOUND_SLOTS 65536u
 
 /* The session's userdata. */
 struct fuse_glue {
@@ -39,7 +40,8 @@ struct fuse_glue {
 	_Atomic uint32_t drop_threads; /* notifications that have a thread of their own */
 	_Atomic uint32_t page_drops;   /* notifications under way */
 	_Atomic uint64_t
-		looked_up[FUSE_LOOKUP_SLOTS]; /* by caller: the node id, until it is opened */
+		looked_up[FUSE_LOOKUP_SLOTS];     /* by caller: the node id, until it is opened */
+	_Atomic uint64_t found[FUSE_FOUND_SLOTS]; /* by caller; see fuse_rename.c */
 };
 
 extern const struct fuse_lowlevel_ops fuse_ops;
@@ -143,6 +145,11 @@ void fuse_op_lseek(fuse_req_t req, fuse_ino_t ino, off_t off, int whence,
 void fuse_op_copy_file_range(fuse_req_t req, fuse_ino_t ino_in, off_t off_in,
 			     struct fuse_file_info *fi_in, fuse_ino_t ino_out, off_t off_out,
 			     struct fuse_file_info *fi_out, size_t len, int flags);
+
+/* fuse_rename.c, in a cluster.  Call before a lookup is answered with *a; it may set a->view. */
+void fuse_rename_found(fuse_req_t req, uint64_t dir, struct bytes name, struct vfs_attr *a);
+/* The caller's rename, if it is in one, needs no alias any more. */
+void fuse_rename_reset(fuse_req_t req);
 
 /* fuse_ioctl.c: inode flags. */
 void fuse_op_ioctl(fuse_req_t req, fuse_ino_t ino, unsigned cmd, void *arg,

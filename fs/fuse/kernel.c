@@ -60,17 +60,34 @@ bool kernel_is_unprivileged(uint32_t caller, uint32_t uid)
 }
 
 /* The kernel names the system call once the thread sleeps, a moment after it has sent a request. */
-bool kernel_is_seeking(uint32_t caller)
+static long system_call(uint32_t caller, uint32_t tries)
 {
-	for (uint32_t n = 0; n < SLEEP_TRIES; n++) {
+	while (tries--) {
 		char line[LINE_LEN];
 		const char *call = proc_field(caller, "syscall", "", line);
 
 		if (!call || *call != 'r') /* "running" */
-			return call && strtol(call, NULL, 10) == SYS_lseek;
+			return call ? strtol(call, NULL, 10) : -1;
 		usleep(SLEEP_POLL_US);
 	}
-	return false;
+	return -1;
+}
+
+bool kernel_is_seeking(uint32_t caller)
+{
+	return system_call(caller, SLEEP_TRIES) == SYS_lseek;
+}
+
+/* A caller that was preempted before it could sleep is waited for much longer here. */
+bool kernel_is_renaming(uint32_t caller)
+{
+	long call = system_call(caller, 200 * SLEEP_TRIES);
+
+#ifdef SYS_rename
+	if (call == SYS_rename)
+		return true;
+#endif
+	return call == SYS_renameat || call == SYS_renameat2;
 }
 
 /* From a reply to the end of its unlink or rename, a thread is running or in state D. */

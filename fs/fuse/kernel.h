@@ -17,8 +17,9 @@ void kernel_serves_queue(void);
 
 /* Whether a signal is killing the thread. */
 bool kernel_is_killing(uint32_t caller);
-/* Whether the thread waits in lseek.  False when that is unknown. */
+/* Whether the thread waits in lseek, or in a rename.  False when that is unknown. */
 bool kernel_is_seeking(uint32_t caller);
+bool kernel_is_renaming(uint32_t caller);
 /*
  * Whether the thread acts as user uid with neither CAP_FOWNER nor CAP_CHOWN.  False when that is
  * unknown: the thread is in another PID namespace, or the kernel acts for it as another user.

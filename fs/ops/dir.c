@@ -55,6 +55,18 @@ enum vs_err dir_txn_change(struct fs *fs, struct txn *t, uint64_t dir, uint32_t 
 
 /* --- looking */
 
+/* A file handle leads here.  A removed file that is only held for other nodes is gone. */
+static enum vs_err VS_MUST_USE lookup_self(struct fs *fs, uint64_t id, struct vfs_attr *out)
+{
+	enum vs_err err = vfs_getattr(fs, id, out);
+	struct inode *i = err || out->nlink ? NULL : inode_find(&fs->table, id);
+	bool open = i && i->opens;
+
+	if (i)
+		inode_put(&fs->table, i);
+	return err || out->nlink || open || S_ISDIR(out->mode) ? err : VS_ERR_NOENT;
+}
+
 enum vs_err vfs_lookup(struct fs *fs, uint64_t dir, struct bytes name, struct vfs_attr *out)
 {
 	const char *p = name.p;
@@ -64,7 +76,7 @@ enum vs_err vfs_lookup(struct fs *fs, uint64_t dir, struct bytes name, struct vf
 	enum vs_err err;
 
 	if (name.len == 1 && p[0] == '.')
-		return vfs_getattr(fs, dir, out);
+		return lookup_self(fs, dir, out);
 	if (name.len == 2 && p[0] == '.' && p[1] == '.') {
 		err = record_get(fs, dir, &raw, &o);
 		if (!err && !S_ISDIR(o.mode))
@@ -174,8 +186,6 @@ static enum vs_err VS_MUST_USE make_build(struct fs *fs, struct vfs_call *c, con
 		err = dir_txn_change(fs, t, m->dir, DIR_ADD, now);
 	if (err)
 		return err;
-	if (S_ISDIR(m->mode) && dir.nlink >= OBJECT_LINK_MAX)
-		return VS_ERR_MLINK;
 	*o = (struct object){.mode = m->mode,
 			     .uid = c->uid,
 			     .gid = c->gid,

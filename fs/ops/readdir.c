@@ -3,7 +3,7 @@
  *
  * An entry keeps its cookie while it lasts and new ones get higher cookies, so
  * the cookie is a position that stays right whatever else comes and goes.  A
- * listing ends at the highest cookie there was when it began; else renaming
+ * listing leaves out the cookies that were unused when it began; else renaming
  * what is listed would make it endless.  "." and ".." stand at 1 and 2.
  */
 #include "fs/ops/ops.h"
@@ -17,7 +17,8 @@ enum { BATCH_BYTES = 32768, BATCH_ENTRIES = 512 };
 
 struct batch {
 	uint32_t count, used, max;
-	uint64_t end; /* no entries behind this position */
+	struct replica_ids end;
+	uint64_t last; /* the position of the last entry that was read */
 	bool full;
 	enum vs_err err;
 	struct {
@@ -34,12 +35,15 @@ static bool take(void *arg, struct bytes key, struct bytes value)
 	struct bytes name;
 
 	b->err = object_dirent_decode(key, value, &e, &name);
-	if (b->err || e.cookie > b->end)
+	if (b->err || e.cookie >= b->end.end)
 		return false;
 	if (b->count == b->max || name.len > sizeof b->names - b->used) {
 		b->full = true;
 		return false;
 	}
+	b->last = e.cookie;
+	if (e.cookie >= b->end.unused_from && e.cookie < b->end.unused_to)
+		return true;
 	memcpy(b->names + b->used, name.p, name.len);
 	b->v[b->count].e = e;
 	b->v[b->count].name_off = b->used;
@@ -113,8 +117,14 @@ static bool give(struct fs *fs, uint64_t dir, struct batch *b, bool plus,
 	return true;
 }
 
-enum vs_err vfs_readdir(struct fs *fs, uint64_t dir, uint64_t off, uint64_t end, uint32_t room,
-			bool plus, bool (*each)(void *arg, const struct vfs_dirent *d), void *arg)
+enum vs_err vfs_dir_end(struct fs *fs, struct replica_ids *end)
+{
+	return replica_ids(fs->replica, end);
+}
+
+enum vs_err vfs_readdir(struct fs *fs, uint64_t dir, uint64_t off, const struct replica_ids *end,
+			uint32_t room, bool plus,
+			bool (*each)(void *arg, const struct vfs_dirent *d), void *arg)
 {
 	struct object_raw raw;
 	struct object o;
@@ -135,17 +145,14 @@ enum vs_err vfs_readdir(struct fs *fs, uint64_t dir, uint64_t off, uint64_t end,
 	b = malloc(sizeof *b);
 	if (!b)
 		return VS_ERR_NOMEM;
-	b->end = end;
+	b->end = end ? *end : (struct replica_ids){.end = UINT64_MAX};
+	b->last = off;
 	b->err = VS_OK;
 	b->max = room < BATCH_ENTRIES ? room + 1 : BATCH_ENTRIES;
 	do {
-		if (off >= end)
-			break;
-		err = fill(fs, dir, off, b);
+		err = fill(fs, dir, b->last, b);
 		if (err || !give(fs, dir, b, plus && !(o.flags & OBJECT_IN_RECOVERED), each, arg))
 			break;
-		if (b->count)
-			off = b->v[b->count - 1].e.cookie;
 	} while (b->full);
 	if (!err)
 		err = b->err;

@@ -14,6 +14,7 @@ struct slot {
 	uint64_t id;
 	uint64_t dir;              /* of the name; 0: the kernel may have moved it */
 	uint64_t attr_ms, name_ms; /* when the kernel has certainly forgotten them */
+	uint32_t name;             /* grant_name_hash; 0: the kernel knows what became of it */
 	bool is_dir;
 };
 
@@ -91,15 +92,18 @@ static bool is_fenced(struct grants *g, uint64_t now, uint64_t dir, uint32_t cal
 
 /* The lease is checked under the mutex, so a recall either finds the grant or prevents it. */
 struct grant grants_give(struct grants *g, struct replica *replica, uint64_t now, uint64_t id,
-			 uint64_t dir, bool is_dir)
+			 uint64_t dir, uint32_t name, bool is_dir)
 {
 	struct slot *s = slot_of(g, id);
 	struct grant grant = {0};
 	struct replica_cover cover;
 
 	mutex_lock(&g->mutex);
+	grant.moved = s->id == id && name && s->name && s->name != name;
 	if (now >= s->attr_ms && now >= s->name_ms)
-		*s = (struct slot){.id = id};
+		*s = (struct slot){.id = id, .name = s->id == id ? s->name : 0};
+	if (grant.moved)
+		s->name = 0;
 	cover = s->id == id && g->kernel.drop_attributes ? replica_lease_covers(replica, id)
 							 : (struct replica_cover){0};
 	if (cover.until_ms > now + g->lease_ms / 4)
@@ -113,6 +117,7 @@ struct grant grants_give(struct grants *g, struct replica *replica, uint64_t now
 		grant.name_ms = cover.until_ms;
 		s->dir = now < s->name_ms && s->dir != dir ? 0 : dir;
 		s->name_ms = now + g->lease_ms;
+		s->name = name;
 		s->is_dir = is_dir;
 	}
 	mutex_unlock(&g->mutex);
@@ -161,6 +166,8 @@ static bool recall_name(struct grants *g, uint64_t now, const struct replica_rec
 {
 	struct slot *s = slot_of(g, c->id);
 
+	if (s->id == c->id && own && c->dir && c->dir != REPLICA_RECALL_ACL)
+		s->name = 0;
 	if (s->id != c->id || now >= s->name_ms)
 		return true;
 	if (c->dir && c->dir != REPLICA_RECALL_ACL) {
@@ -182,6 +189,14 @@ bool grants_recall(struct grants *g, uint64_t now, const struct replica_recall *
 	       (recall_attributes(g, now, c->id) && recall_name(g, now, c, own));
 	mutex_unlock(&g->mutex);
 	return done;
+}
+
+void grants_drop_acl(struct grants *g, uint64_t id)
+{
+	mutex_lock(&g->mutex);
+	if (g->kernel.drop_attributes)
+		(void)g->kernel.drop_attributes(g->kernel.arg, id);
+	mutex_unlock(&g->mutex);
 }
 
 void grants_answered(struct grants *g, uint32_t caller)

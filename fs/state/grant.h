@@ -33,7 +33,17 @@ struct grant_kernel {
 /* Until when the kernel may cache; 0: not at all. */
 struct grant {
 	uint64_t attr_ms, name_ms;
+	bool moved; /* another name of the object was granted last, and this node did not remove it
+		     */
 };
+
+/* Never 0. */
+static inline uint32_t grant_name_hash(uint64_t dir, struct bytes name)
+{
+	uint64_t both[] = {dir, checksum_xxh3(name.p, name.len)};
+
+	return (uint32_t)(checksum_xxh3(both, sizeof both) % UINT32_MAX) + 1;
+}
 
 /* NULL: out of memory. */
 struct grants *grants_new(uint32_t lease_ms);
@@ -41,9 +51,14 @@ void grants_free(struct grants *g);
 /* Nothing is granted without a kernel (NULL). */
 void grants_set_kernel(struct grants *g, const struct grant_kernel *kernel);
 
-/* Grant the attributes of id, and its name in dir unless that is 0.  Call before reading them. */
+/*
+ * Grant the attributes of id, and its name in dir unless that is 0.  Call before reading them.
+ * name: the grant_name_hash of the name that led to id, or 0.
+ */
 struct grant grants_give(struct grants *g, struct replica *replica, uint64_t now, uint64_t id,
-			 uint64_t dir, bool is_dir);
+			 uint64_t dir, uint32_t name, bool is_dir);
+/* Another node has changed the ACL of id, which the kernel keeps beyond any grant. */
+void grants_drop_acl(struct grants *g, uint64_t id);
 /* See replica_recall_fn. */
 bool grants_recall(struct grants *g, uint64_t now, const struct replica_recall *c, bool own);
 /*

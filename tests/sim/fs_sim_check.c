@@ -116,7 +116,7 @@ static enum vs_err load_node(struct fs_sim *s, struct fsm *m, uint64_t id)
 	struct fsm_node *n = fsm_node(m, id);
 	struct listing l = {s, m, id, 0};
 	struct vfs_attr a;
-	uint64_t end;
+	struct replica_ids end;
 	enum vs_err err = vfs_getattr(s->fs, id, &a);
 
 	for (int i = 0; i < FSM_NODES && !n; i++)
@@ -133,7 +133,7 @@ static enum vs_err load_node(struct fs_sim *s, struct fsm *m, uint64_t id)
 	if (!err && S_ISDIR(a.mode)) {
 		err = vfs_dir_end(s->fs, &end);
 		if (!err)
-			err = vfs_readdir(s->fs, id, 0, end, 100, false, take, &l);
+			err = vfs_readdir(s->fs, id, 0, &end, 100, false, take, &l);
 		if (!err && l.count != a.size)
 			sim_wrong(s, "directory %llu: %u entries, size %llu",
 				  (unsigned long long)id, l.count, (unsigned long long)a.size);

@@ -364,7 +364,7 @@ static void listing_is_stable(void **state)
 	static struct seen s;
 	char name[16], to[16];
 	struct world w;
-	uint64_t end;
+	struct replica_ids end;
 	int next = 0;
 
 	(void)state;
@@ -381,7 +381,7 @@ static void listing_is_stable(void **state)
 		uint32_t before = s.count;
 
 		s.stop = s.count + 7;
-		OK(vfs_readdir(w.fs, ROOT, s.off, end, 8, false, note, &s));
+		OK(vfs_readdir(w.fs, ROOT, s.off, &end, 8, false, note, &s));
 		if (s.count == before)
 			break;
 		/* rename what was just listed, as `for f in *` loops do */
@@ -522,9 +522,28 @@ static void sync_of_a_new_file(void **state)
 	world_free(&w);
 }
 
+static void subdirectories_have_no_limit(void **state)
+{
+	struct world w;
+	uint64_t dir;
+
+	(void)state;
+	world_new(&w, 1);
+	dir = make_dir(&w, OBJECT_ROOT, "d");
+	for (uint32_t n = 0; n < OBJECT_LINK_MAX; n++) {
+		char name[16];
+
+		snprintf(name, sizeof name, "%u", n);
+		make_dir(&w, dir, name);
+	}
+	assert_int_equal(attr_of(&w, dir).nlink, OBJECT_LINK_MAX + 2);
+	world_free(&w);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(subdirectories_have_no_limit),
 		cmocka_unit_test(names_checked),
 		cmocka_unit_test(links_counted),
 		cmocka_unit_test(unlinked_and_open),

@@ -133,7 +133,7 @@ static void change_names(struct guest *g)
 	struct bytes a = nm(g->name[0]), b = nm(g->name[1]);
 	struct vfs_setattr s = {.set = VFS_SET_SIZE | VFS_SET_MODE, .mode = 0640};
 	struct vfs_attr at;
-	uint64_t end;
+	struct replica_ids end;
 
 	switch (rnd_below(&g->r, 8)) {
 	case 0:
@@ -159,7 +159,7 @@ static void change_names(struct guest *g)
 		break;
 	case 5:
 		judge(g, vfs_dir_end(fs, &end), "dir_end");
-		judge(g, vfs_readdir(fs, g->dir[0], 0, end, 100, true, look, NULL), "readdir");
+		judge(g, vfs_readdir(fs, g->dir[0], 0, &end, 100, true, look, NULL), "readdir");
 		break;
 	default:
 		judge(g,

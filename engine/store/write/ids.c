@@ -48,6 +48,14 @@ enum vs_err store_ids_end(struct store *s, uint64_t *end)
 	return !err && len != sizeof v ? VS_ERR_CORRUPT_VALUE : VS_OK;
 }
 
+void store_unused_ids(struct store *s, uint64_t *from, uint64_t *to)
+{
+	mutex_lock(&s->ids->mutex);
+	*from = s->ids->next;
+	*to = s->ids->end;
+	mutex_unlock(&s->ids->mutex);
+}
+
 enum vs_err store_txn_ids_end(struct store *s, struct txn *t, uint64_t *end)
 {
 	uint8_t value[8];
