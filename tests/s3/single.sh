@@ -74,7 +74,11 @@ stream small 40 | split -a 4 -b 4096 - "$MNT/small/" || fail "small files"
 vs_expect 0 evicted veristore-admin tier evict "$MNT"
 step "10240 small files took $(tier_number requests) requests"
 [ "$(tier_number requests)" -lt 100 ] || fail "too many requests"
-[ "$(tier_number cached_bytes)" = 0 ] || fail "evict left data behind"
+nothing_cached() # what the truncation freed is collected in the background
+{
+	[ "$(tier_number cached_bytes)" = 0 ]
+}
+vs_wait 120 nothing_cached || fail "evict left $(tier_number cached_bytes) bytes behind"
 vs_remount "$TIER"
 [ "$(tier_number grace_s)" = 3600 ] || fail "the grace period was not stored"
 vs_expect 0 'taken over' vs_admin tier take-over # shortens it at once

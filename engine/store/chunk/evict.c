@@ -46,7 +46,17 @@ static enum vs_err evict_from(struct store *s, struct chunk_id id, uint64_t segm
 
 enum vs_err store_evict_chunk(struct store *s, struct chunk_id id, uint64_t *bytes)
 {
-	return evict_from(s, id, 0, bytes);
+	uint64_t len = 0, found;
+	enum vs_err err;
+
+	/* A switch does nothing if the cleaner has just moved the chunk, so look again. */
+	do {
+		found = 0;
+		err = evict_from(s, id, 0, &found);
+		len = found ? found : len;
+	} while (!err && found);
+	*bytes += len;
+	return err;
 }
 
 enum vs_err store_evict_segment(struct store *s, uint64_t segment, uint64_t *bytes)
