@@ -31,24 +31,24 @@ cmp old.key old.copy || fail "the key file was changed"
 vs_expect 0 '' vs_admin backup plain
 vs_expect 0 '' vs_admin backup --key old.key full
 seq 50000 >"$MNT/later"
-vs_expect 3 'full is encrypted' vs_admin backup --since full more
-[ ! -e more ] || fail "a refused backup left a file"
-vs_admin backup --key both.key --since full - >more || fail "no incremental backup"
-vs_expect 3 'would overwrite' vs_admin backup --key new.key --since more full
+vs_expect 3 'full is encrypted' vs_admin backup --since full second
+[ ! -e second ] || fail "a refused backup left a file"
+vs_admin backup --key both.key --since full - >second || fail "no incremental backup"
+vs_expect 3 'would overwrite' vs_admin backup --key new.key --since second full
 vs_expect 0 '' vs_admin backup --key new.key --since plain mixed
 zstd -dc plain | grep -qa secret-name || fail "the name is not found in a plain backup"
 { cat full && zstd -dc full; } 2>/dev/null | grep -qa secret-name && fail "the name is readable"
 
 for key in '' --key=new.key; do
 	vs_expect 3 'full is encrypted' admin $key backup --list full
-	vs_expect 3 'full is encrypted' admin $key backup --verify full more
-	vs_expect 3 'full is encrypted' admin $key restore full more restored
+	vs_expect 3 'full is encrypted' admin $key backup --verify full second
+	vs_expect 3 'full is encrypted' admin $key restore full second restored
 	[ ! -e restored ] || fail "a refused restore made a directory"
 done
 vs_expect 0 secret-name admin backup --list --key old.key full
-vs_expect 0 'can be restored' admin backup --verify --key both.key more full
+vs_expect 0 'can be restored' admin backup --verify --key both.key second full
 vs_expect 0 'plain is not encrypted' admin backup --verify --key new.key plain mixed
-admin restore --key both.key - full restored < <(cat more) >/dev/null || fail "no restore"
+admin restore --key both.key - full restored < <(cat second) >/dev/null || fail "no restore"
 for file in secret-name later; do
 	admin -s restored object get $file - | cmp - "$MNT/$file" || fail "$file differs"
 done

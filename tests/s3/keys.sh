@@ -8,7 +8,7 @@ cd "$T" || exit 1
 openssl rand -hex 32 >old.key
 openssl rand -hex 32 >new.key
 cat new.key old.key >both.key
-{ stream secret 1 && echo the-secret-content && stream secret 1; } >secret
+{ stream noise 1 && echo the-secret-content && stream noise 1; } >secret
 seq -f 'line %g of some text' 200000 >text
 
 fetch() # PREFIX DIR; a pack may be deleted between the listing and its download
@@ -48,7 +48,7 @@ put_files "$MNT"
 vs_expect 0 evicted vs_admin tier evict /
 [ "$(tier_number stored_bytes)" -lt $(($(tier_number data_bytes) / 2)) ] || fail "not compressed"
 key_id=$(tier_number key_id)
-vs_admin status --json >status
+vs_admin status --json >report
 vs_unmount
 hides_all single || fail "the bucket is readable"
 
@@ -110,6 +110,16 @@ cl_stop 3
 cl_refused 3 "node=3,cluster=$CL_MEMBERS,tier-key=old.key" 'not in the key file'
 cl_start 3 tier-key=new.key
 holds_files m3
-cl_stop 1 2 3
-! grep -rqaf both.key "$DATA" d? status objects || fail "a key was written out"
+
+step a leader without the key hands over
+cl_join 4 timeout=8
+cl_voters 1 4
+vs_wait 120 cl_admin 1 transfer-leader 4 >/dev/null || fail "node 4 does not become the leader"
+vs_wait 120 grep -q 'now leads' d4/veristore.log || fail "node 4 does not hand over"
+field 4 error | grep -q 'no key file was given' || fail "node 4: $(field 4 error)"
+vs_wait 120 cp secret m4/late || fail "cannot write on node 4"
+vs_wait 120 cl_admin 1 tier flush >/dev/null || fail "no upload: $(field 1 error)"
+hides_all cluster || fail "the node without a key uploaded plaintext"
+cl_stop 1 2 3 4
+! grep -rqaf both.key "$DATA" d? report objects || fail "a key was written out"
 step passed

@@ -108,6 +108,49 @@ static void a_small_read_is_one_small_request(void **state)
 			 PACK_FRAME_BYTES + CIPHER_TAG_LEN);
 }
 
+static void a_window_in_a_large_chunk_is_one_frame(void **state)
+{
+	static uint8_t data[1000 + (1u << 20)], got[4096];
+	struct store_config config = {.cache_bytes = 4u << 20,
+				      .chunk_bytes = 1u << 20,
+				      .segment_bytes = 4u << 20,
+				      .create = true};
+	static const uint32_t offsets[] = {0, 5 * PACK_FRAME_BYTES, (1u << 20) - 2 * sizeof got};
+	struct rnd rnd = rnd_of(1);
+	struct store_report report;
+	struct txn_result result;
+	struct txn t;
+
+	(void)state;
+	b = (struct rig){.disk = env_mem_new(2)};
+	config.env = env_mem_env(b.disk);
+	ok(store_open(&config, &report, &b.store));
+	keys = key_a;
+	open_tier(&b, PATIENT_MS, NULL);
+	b.tier->config.pack_bytes = PACK_BYTES;
+	rnd_fill(&rnd, data, sizeof data);
+	/* The short chunk shifts the large one against the frames. */
+	for (uint32_t off = 0, len = 1000; off < sizeof data; off += len, len = 1u << 20) {
+		txn_init(&t);
+		t.data = bytes_of(data + off, len);
+		txn_chunk(&t, 0, len, 1);
+		ok(store_propose(b.store, &t, &result));
+		txn_fini(&t);
+	}
+	rounds(&b, 2);
+	evict_all(&b);
+	assert_int_equal(status(&b).state.packs, 1);
+	for (size_t i = 0; i < sizeof offsets / sizeof *offsets; i++) {
+		open_tier(&b, PATIENT_MS, NULL);
+		ok(store_chunk_read(b.store, result.index, 0, offsets[i], got, sizeof got));
+		assert_memory_equal(got, data + 1000 + offsets[i], sizeof got);
+		assert_int_equal(status(&b).downloaded_bytes, PACK_FRAME_BYTES + CIPHER_TAG_LEN);
+	}
+	stop(&b);
+	env_mem_free(b.disk);
+	b.disk = NULL;
+}
+
 static void an_altered_frame_costs_only_its_own_chunks(void **state)
 {
 	(void)state;
@@ -333,6 +376,7 @@ int main(void)
 		KEY_TEST(text_is_compressed_and_random_data_keeps_the_old_format),
 		KEY_TEST(nothing_is_readable_with_a_key),
 		KEY_TEST(a_small_read_is_one_small_request),
+		KEY_TEST(a_window_in_a_large_chunk_is_one_frame),
 		KEY_TEST(an_altered_frame_costs_only_its_own_chunks),
 		KEY_TEST(a_wrong_or_missing_key_changes_nothing),
 		KEY_TEST(a_new_key_replaces_plaintext_and_older_keys),
