@@ -22,6 +22,8 @@
 #include "consensus/lease/lease.h"
 #include "consensus/net/tls.h"
 
+#define CLUSTER_STORE_LOCK "lock" /* the file that an open store holds (store.h) */
+
 struct cluster;
 
 /* A feature level names the replicated formats that may be written (docs/upgrade.md). */

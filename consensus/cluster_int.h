@@ -11,7 +11,6 @@
 
 #include <stdatomic.h>
 
-#define CLUSTER_STORE_LOCK "lock" /* the file that an open store holds (store.h) */
 #define CLUSTER_JOIN_ANEW "start this node with an empty directory, a new id and join="
 #define CLUSTER_FOREIGN                                                      \
 	"this node id belonged to another data directory, which is lost or " \
@@ -23,13 +22,19 @@ _Static_assert(FRAME_INCARNATIONS == IDENTITY_INCARNATIONS, "a hello carries the
 
 struct transport;
 
+struct rebuild_result {
+	uint32_t node;
+	bool clean;
+};
+
 /* The leader's check of the other copies, on behalf of one damaged node. */
 struct rebuild_check {
 	uint32_t node;
 	uint64_t token;         /* of its request */
 	uint64_t scrub, commit; /* a copy counts if it has applied commit and passes this scrub */
 	uint64_t retry_ms;      /* when to begin again after a scrub found damage; 0: none did */
-	uint32_t attempt, clean_count, done_count, done[MEMBERS_MAX];
+	uint32_t attempt, done_count;
+	struct rebuild_result done[MEMBERS_MAX];
 };
 
 /* State of cluster_rebuild.c. */
@@ -132,7 +137,9 @@ void cluster_mark_fenced(struct cluster *c);
 /* Handle NODE_REBUILD_*; arg is the cluster. */
 void cluster_rebuild_request(void *arg, uint32_t from, uint16_t kind, uint64_t token,
 			     struct bytes body);
-/* Ask for a rebuild if this store is damaged; as the leader, answer those who ask. */
+/* Ask for a rebuild if this store needs one, and begin it once it is granted.  Never waits. */
+enum vs_err VS_MUST_USE cluster_rebuild_ask(struct cluster *c);
+/* As the leader, answer those who ask; release the key after a rebuild. */
 enum vs_err VS_MUST_USE cluster_rebuild_tend(struct cluster *c);
 
 /* --- cluster_feature.c --- */

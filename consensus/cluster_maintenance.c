@@ -258,7 +258,7 @@ enum vs_err cluster_forget(struct store *s)
 static bool keep_log_meanwhile(void *node)
 {
 	node_maintain(node);
-	return false;
+	return node_rebuild_need(node) != NODE_REBUILD_NOT_NEEDED;
 }
 
 /* This life begins: what the last one left is undone, others are told. */
@@ -415,8 +415,10 @@ void cluster_tend(struct cluster *c)
 	cluster_identity_save(c);
 	store_set_leader(c->store, node_leads(n));
 	node_maintain(n);
+	if (cluster_rebuild_ask(c))
+		return;
 	/* the rest would wait for a majority, and keep this thread from the store's own work */
-	if (!node_keeps_up(n))
+	if (!node_keeps_up(n) || node_rebuild_need(n) != NODE_REBUILD_NOT_NEEDED)
 		return;
 	if (!atomic_load(&c->entered)) {
 		err = enter(c);

@@ -1,13 +1,13 @@
 /*
  * Rebuilding a damaged member from its peers, under its own id.
  *
- * A damaged store may still hold the last good copy of something, so it is given up only
- * with the leader's consent:
+ * A store that is damaged, has diverged or leaves no space for a state transfer may still hold the
+ * last good copy of something, so it is given up only with the leader's consent:
  *   1. The node sends NODE_REBUILD_ASK every second.
  *   2. The leader has the other voters scrub their stores, and answers NODE_REBUILD_WAIT.
- *   3. Once those without damage are a majority of all voters, it commits the system key
- *      "rebuild", which admits one node at a time, and answers NODE_REBUILD_GRANT:
- *      u64 term, u32 chunk bytes, u32 segment bytes.
+ *   3. Once one of them has no damage, and those that are reachable are a majority of all
+ *      voters, it commits the system key "rebuild", which admits one node at a time, and
+ *      answers NODE_REBUILD_GRANT: u64 term, u32 chunk bytes, u32 segment bytes.
  *   4. The node restarts with an empty store, catches up without a vote and removes the key.
  */
 #include "consensus/cluster_int.h"
@@ -147,57 +147,57 @@ static void send_to(struct cluster *c, uint32_t to, uint16_t kind, uint64_t toke
 
 /* --- the leader --- */
 
-static bool has_result(const struct rebuild_check *check, uint32_t id)
+/* NULL: that node has not finished its scrub. */
+static const struct rebuild_result *result_of(const struct rebuild_check *check, uint32_t id)
 {
 	for (uint32_t i = 0; i < check->done_count; i++)
-		if (check->done[i] == id)
-			return true;
-	return false;
+		if (check->done[i].node == id)
+			return &check->done[i];
+	return NULL;
 }
 
 static void take_result(struct cluster *c, const struct node_peer *p)
 {
 	struct rebuild_check *check = &c->rebuild.check;
+	bool clean = !p->scrub_errors && !(p->health.faults & NODE_FAULT_DIVERGED);
 	char text[128];
 
-	check->done[check->done_count++] = p->id;
-	if (!p->scrub_errors) {
-		check->clean_count++;
+	check->done[check->done_count++] = (struct rebuild_result){p->id, clean};
+	if (clean)
 		return;
-	}
 	check->retry_ms = now_ms(c) + (RETRY_MS << check->attempt);
 	snprintf(text, sizeof text, "node %u cannot be rebuilt from node %u, which is damaged too",
 		 check->node, p->id);
 	cluster_say(c, NODE_NEWS_DISK, text);
 }
 
-/* VS_OK: a majority is clean.  VS_ERR_BUSY: it may still be.  VS_ERR_NO_QUORUM: it is not. */
+/* VS_OK: a reachable copy is verified.  VS_ERR_BUSY: one may still be.  Else VS_ERR_NO_QUORUM. */
 static enum vs_err check_copies(struct cluster *c, const struct node_status *st)
 {
 	const struct rebuild_check *check = &c->rebuild.check;
-	uint32_t voters = 0, reachable = 0, pending = 0, quorum;
+	uint32_t voters = 0, reachable = 0, pending = 0;
+	bool verified = false;
 
 	for (uint32_t i = 0; i < st->count; i++) {
 		const struct node_peer *p = &st->peer[i];
+		const struct rebuild_result *result;
 
 		voters += p->member == MEMBER_VOTER;
 		if (p->member != MEMBER_VOTER || p->id == check->node || !p->known)
 			continue;
 		reachable++;
-		if (has_result(check, p->id) || check->done_count == MEMBERS_MAX)
-			continue;
-		if (p->scrub == check->scrub) {
+		if (!result_of(check, p->id) && p->scrub == check->scrub &&
+		    check->done_count < MEMBERS_MAX)
 			take_result(c, p);
-			continue;
-		}
-		pending++;
-		if (p->applied >= check->commit)
+		result = result_of(check, p->id);
+		verified |= result && result->clean;
+		pending += !result;
+		if (!result && p->applied >= check->commit)
 			node_scrub_ask(cluster_node(c), p->id, check->scrub);
 	}
-	quorum = quorum_size(voters);
-	if (reachable < quorum || check->clean_count + pending < quorum)
+	if (reachable < quorum_size(voters) || !(verified || pending))
 		return VS_ERR_NO_QUORUM;
-	return check->clean_count >= quorum ? VS_OK : VS_ERR_BUSY;
+	return verified ? VS_OK : VS_ERR_BUSY;
 }
 
 static void begin_check(struct cluster *c, struct rebuild_check check)
@@ -258,31 +258,55 @@ static void serve_asker(struct cluster *c, const struct node_status *st)
 	}
 }
 
-/* --- a damaged node that still runs --- */
+/* --- a node that still runs --- */
 
-enum vs_err cluster_rebuild_tend(struct cluster *c)
+/* NULL: the store is to be kept. */
+static const char *rebuild_reason(struct cluster *c)
+{
+	enum node_rebuild_need need = node_rebuild_need(cluster_node(c));
+	struct store_stats stats;
+
+	if (need == NODE_REBUILD_DIVERGED)
+		return "has diverged";
+	if (need == NODE_REBUILD_NO_SPACE)
+		return "leaves no space for a snapshot";
+	store_stats(c->store, &stats);
+	return stats.scrub.errors || stats.tree.corrupt_pages ? "is damaged" : NULL;
+}
+
+enum vs_err cluster_rebuild_ask(struct cluster *c)
 {
 	struct rebuild *r = &c->rebuild;
-	struct store_stats stats;
 	struct node_status st;
-	bool damaged, granted;
+	const char *reason;
+	char text[160];
+	bool granted;
 
-	store_stats(c->store, &stats);
 	node_status(cluster_node(c), &st);
-	damaged = st.count > 1 && (stats.scrub.errors || stats.tree.corrupt_pages);
-	if (damaged && !r->wanted)
-		cluster_say(c, NODE_NEWS_DISK,
-			    "the store is damaged; it will be rebuilt once a majority "
-			    "of the other nodes have verified their copies");
-	r->wanted = damaged;
+	reason = st.count > 1 ? rebuild_reason(c) : NULL;
+	if (reason && !r->wanted) {
+		snprintf(text, sizeof text,
+			 "the store %s; it will be rebuilt once another node has verified its copy",
+			 reason);
+		cluster_say(c, NODE_NEWS_DISK, text);
+	}
+	r->wanted = reason != NULL;
 	mutex_lock(&c->mutex);
 	granted = r->granted;
 	r->granted = false;
 	mutex_unlock(&c->mutex);
-	if (damaged && granted)
+	if (r->wanted && granted)
 		return node_rebuild(cluster_node(c));
-	if (damaged && st.leader)
+	if (r->wanted && st.leader)
 		send_to(c, st.leader, NODE_REBUILD_ASK, r->token, (struct iovec){0});
+	return VS_OK;
+}
+
+enum vs_err cluster_rebuild_tend(struct cluster *c)
+{
+	struct node_status st;
+
+	node_status(cluster_node(c), &st);
 	serve_asker(c, &st);
 	return release_rebuild(c);
 }
@@ -348,7 +372,7 @@ static enum vs_err heal(struct cluster *c, const struct vs_cancel *cancel)
 	/* The hard state is lost with the store, exactly as on a restored disk. */
 	id->flags |= IDENTITY_RESTORED;
 	err = identity_write(c->owner.env, id);
-	return err ? err : install_empty(c->owner.env, &c->rebuild.sizes, &c->rebuild.hard);
+	return err ? err : install_empty_closed(c->owner.env, &c->rebuild.sizes, &c->rebuild.hard);
 }
 
 enum vs_err cluster_heal(const struct cluster_config *config, struct env *env,

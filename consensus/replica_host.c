@@ -2,16 +2,26 @@
 #include "consensus/replica_int.h"
 
 #include "engine/base/assert.h"
+#include "engine/store/install.h"
 
 #include <stdlib.h>
 
 #define RETRY_MS 50u /* between barriers that fail while the node catches up */
 
-static enum vs_err swap_store(struct replica *r, enum vs_err damage)
+/* empty: the store to put in its place; NULL: a complete one is beside it, or it stays. */
+static enum vs_err swap_store(struct replica *r, enum vs_err damage,
+			      const struct node_empty_store *empty)
 {
+	struct env *env = r->config.env;
+
 	/* Its state is given up, so a failure to save it does not matter. */
 	(void)store_close(r->store);
 	r->store = NULL;
+	if (empty && !env->ops->lock(env, CLUSTER_STORE_LOCK)) {
+		/* After a failure, open_store finds the old store or a damaged one. */
+		(void)!install_empty_closed(env, &empty->sizes, &empty->hard);
+		env->ops->unlock(env);
+	}
 	return r->config.open_store(r->config.arg, damage, &r->store);
 }
 
@@ -22,7 +32,7 @@ static enum vs_err start_or_rebuild(struct replica *r)
 
 	if (!r->config.rebuilds || !replica_rebuild_cures(err))
 		return err;
-	err = swap_store(r, err);
+	err = swap_store(r, err, NULL);
 	return err ? err : replica_start(r);
 }
 
@@ -83,17 +93,20 @@ bool replica_replacement_due(struct replica *r)
 
 enum vs_err replica_replace_store(struct replica *r)
 {
+	struct node_empty_store empty;
 	enum vs_err damage, err;
+	bool in_place;
 
 	vs_assert(r->cluster && replica_replacement_due(r));
 	/* Calls that wait for a majority would hold up the pause. */
 	node_stop(cluster_node(r->cluster));
+	in_place = node_rebuilds_in_place(cluster_node(r->cluster), &empty);
 	r->config.users.pause(r->config.arg);
 	replica_stop(r);
 	mutex_lock(&r->mutex);
 	damage = r->damage;
 	mutex_unlock(&r->mutex);
-	err = swap_store(r, damage);
+	err = swap_store(r, damage, in_place ? &empty : NULL);
 	if (!err)
 		err = start_or_rebuild(r);
 	r->config.users.reopened(r->config.arg, err);

@@ -41,7 +41,8 @@ bool replica_step_maintain(struct replica *r)
 	more = store_maintain(r->store);
 	store_stats(r->store, &st);
 	/* a checkpoint that failed stops the store, whatever the reason was */
-	if (st.stopped)
+	if (st.stopped &&
+	    !(r->cluster && st.stopped == VS_ERR_CORRUPT_RECORD)) /* see node_work_write */
 		replica_fail(r, st.stopped);
 	return more;
 }

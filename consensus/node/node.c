@@ -60,7 +60,7 @@ static bool create_parts(struct node *n, const struct replog_boot *b, uint64_t s
 	n->health = node_health_new();
 	n->transfer_out = node_transfer_out_new(n->store);
 	n->stepper = node_step_new(seed);
-	n->transfer_in = node_transfer_in_new(n->cfg.env, b->applied_index);
+	n->transfer_in = node_transfer_in_new(n->cfg.env, n->store, b->applied_index);
 	n->compare = node_compare_new();
 	n->retention = node_retention_new(b->applied_index);
 	return n->rpc && n->members && n->log && n->reports && n->space && n->queue && n->slots &&
@@ -152,6 +152,20 @@ void node_tick(struct node *n)
 	mutex_unlock(&n->mutex);
 }
 
+/* Entries that wait for space hide from the core that it needs a transfer.  A restart drops them.
+ */
+static void restart_if_overfull(struct node *n) REQUIRES(n->mutex)
+{
+	if (n->failed || !node_space_wait_is_futile(n) ||
+	    node_retention_floor(n) <= node_log_written(n))
+		return;
+	node_notify(
+		n, NODE_NEWS_DISK,
+		"the entries that this node lacks do not fit its disk: it waits for a snapshot");
+	node_work_retire(n);
+	n->cfg.renew(n->cfg.arg);
+}
+
 void node_maintain(struct node *n)
 {
 	const struct node_log_extent extent = node_retention_trim(n);
@@ -165,7 +179,10 @@ void node_maintain(struct node *n)
 		node_transfer_in_expire(n);
 		while (node_transfer_out_failure_event(n, &ev))
 			(void)node_step(n, &ev, NULL);
+		if (node_space_handover_event(n, &ev))
+			(void)node_step(n, &ev, NULL);
 		node_compare_mark(n);
+		restart_if_overfull(n);
 	}
 	mutex_unlock(&n->mutex);
 }

@@ -177,6 +177,22 @@ enum vs_err VS_MUST_USE node_member_remove(struct node *n, uint32_t id);
  * and renew follows.  VS_ERR_NOTSUP: there is no other voter.
  */
 enum vs_err VS_MUST_USE node_rebuild(struct node *n);
+/* Why the node needs that, once another copy is verified (cluster_rebuild.c). */
+enum node_rebuild_need {
+	NODE_REBUILD_NOT_NEEDED,
+	NODE_REBUILD_DIVERGED, /* a majority agrees on another state */
+	NODE_REBUILD_NO_SPACE, /* a state transfer does not fit beside the store */
+};
+enum node_rebuild_need node_rebuild_need(struct node *n);
+/*
+ * After renew.  True: the empty store did not fit beside the old one, so the owner creates it with
+ * install_empty_closed once it has closed the old one.
+ */
+struct node_empty_store {
+	struct store_config sizes;
+	struct replog_hard hard;
+};
+bool node_rebuilds_in_place(struct node *n, struct node_empty_store *out);
 /* Make node `to` the leader; 0: the most suitable other node. */
 enum vs_err VS_MUST_USE node_transfer_leadership(struct node *n, uint32_t to);
 

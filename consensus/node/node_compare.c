@@ -4,13 +4,13 @@
 #include "consensus/node/node_queue.h"
 #include "consensus/node/node_reports.h"
 #include "consensus/node/node_step.h"
-#include "consensus/node/node_transfer_in.h"
 #include "consensus/raft/quorum.h"
 
 #include <stdlib.h>
 
-/* The last mark that this node proposed. */
 struct node_compare {
+	bool outvoted;
+	/* The last mark that this node proposed. */
 	uint64_t mark_index; /* approximate, since other proposals may be queued before it */
 	uint64_t mark_ms;
 };
@@ -26,6 +26,10 @@ void node_compare_mark(struct node *n)
 	uint8_t meta[REPLOG_MARK_LEN];
 	struct payload *p;
 
+	if (n->st.role == RAFT_LEADER && c->outvoted) {
+		(void)node_step(n, &(struct raft_event){.type = RAFT_TRANSFER}, NULL);
+		return;
+	}
 	if (n->st.role != RAFT_LEADER || node_apply_index(n) <= c->mark_index ||
 	    (c->mark_ms && node_now(n) - c->mark_ms < n->cfg.mark_ms))
 		return;
@@ -61,13 +65,19 @@ void node_compare_reports(struct node *n)
 			other_hash = r->mark_hash;
 		}
 	}
-	if (with >= quorum)
+	if (with >= quorum) {
+		n->compare->outvoted = false;
 		node_resume(n);
-	if (against >= quorum) {
+	} else if (against >= quorum && !n->compare->outvoted) {
+		n->compare->outvoted = true;
+		node_suspend(n, own->mark_index);
 		node_notify(n, NODE_NEWS_DIVERGED,
-			    "a majority agrees on another state at index %llu: this node will be "
-			    "rebuilt",
+			    "a majority agrees on another state at index %llu",
 			    (unsigned long long)own->mark_index);
-		(void)node_transfer_in_rebuild(n);
 	}
+}
+
+bool node_compare_is_outvoted(const struct node *n)
+{
+	return n->compare->outvoted;
 }

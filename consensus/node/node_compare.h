@@ -3,7 +3,8 @@
  *
  * Now and then the leader appends a mark with the hash that its state had at the previous mark.  A
  * node whose own hash differs stops serving (node_suspend).  All nodes report their hash, and a
- * majority that agrees is right, whichever node leads.  A node that differs from it is rebuilt.
+ * majority that agrees is right, whichever node leads.  A node that differs from it is
+ * outvoted, and asks to be rebuilt (node_rebuild_need).
  *
  * Thread rule: the node's mutex.
  */
@@ -15,9 +16,10 @@
 /* NULL: no memory.  Release it with free. */
 struct node_compare *node_compare_new(void);
 
-/* Propose a mark if this node leads and one is due. */
+/* Propose a mark if this node leads and one is due.  An outvoted leader hands over instead. */
 void node_compare_mark(struct node *n) REQUIRES(n->mutex);
-/* After a new report: serve again, or start a rebuild, if a majority agrees. */
+/* After a new report: serve again, or stop serving, if a majority agrees. */
 void node_compare_reports(struct node *n) REQUIRES(n->mutex);
+bool node_compare_is_outvoted(const struct node *n) REQUIRES(n->mutex);
 
 #endif

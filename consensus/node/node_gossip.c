@@ -7,7 +7,6 @@
 #include "consensus/node/node_retention.h"
 #include "consensus/node/node_scrub.h"
 #include "consensus/node/node_space.h"
-#include "consensus/node/node_writer.h"
 #include "engine/base/assert.h"
 
 #include <stdio.h>
@@ -49,7 +48,7 @@ void node_gossip_send(struct node *n, struct node_report *own)
 	node_reports_note_sent(n);
 	own->applied = node_apply_index(n);
 	own->role = n->st.role;
-	own->blocked = node_writer_is_blocked(n);
+	own->disk = node_space_disk(n);
 	own->scrub = node_scrub_last(n);
 	node_health_fill(n, &own->health);
 	store_report(n, own);
@@ -64,7 +63,7 @@ void node_gossip_send(struct node *n, struct node_report *own)
 	writer_le64(&w, space.bytes);
 	writer_le64(&w, space.ready_bytes);
 	writer_le64(&w, space.last_index);
-	writer_le32(&w, own->blocked);
+	writer_le32(&w, (uint32_t)own->disk);
 	writer_le32(&w, own->sync_p50_us);
 	writer_le32(&w, own->sync_p99_us);
 	writer_le32(&w, (uint32_t)own->role);
@@ -83,7 +82,7 @@ void node_gossip_on_report(struct node *n, uint32_t from, struct bytes body)
 	struct node_space_report space;
 	const uint8_t *version;
 	uint64_t retention_floor;
-	uint32_t role;
+	uint32_t disk, role;
 
 	report.mark_index = reader_le64(&r);
 	report.mark_hash = reader_le64(&r);
@@ -96,7 +95,7 @@ void node_gossip_on_report(struct node *n, uint32_t from, struct bytes body)
 	space.bytes = reader_le64(&r);
 	space.ready_bytes = reader_le64(&r);
 	space.last_index = reader_le64(&r);
-	report.blocked = reader_le32(&r);
+	disk = reader_le32(&r);
 	report.sync_p50_us = reader_le32(&r);
 	report.sync_p99_us = reader_le32(&r);
 	role = reader_le32(&r);
@@ -107,6 +106,7 @@ void node_gossip_on_report(struct node *n, uint32_t from, struct bytes body)
 	report.health.faults = reader_le32(&r) & (NODE_FAULT_UNREACHABLE - 1);
 	report.health.damaged = reader_le64(&r);
 	report.health.cert_expiry_s = reader_le64(&r);
+	report.disk = disk > NODE_DISK_OVERFULL ? NODE_DISK_LEFT_OUT : (enum node_disk)disk;
 	report.role = (enum raft_role)role;
 	report.capacity = node_space_capacity(n, space);
 	memcpy(report.version, version, sizeof report.version - 1);

@@ -1,7 +1,6 @@
 #include "consensus/node/node_health_int.h"
 
 #include "consensus/node/node_space.h"
-#include "consensus/node/node_writer.h"
 
 #include <stdlib.h>
 
@@ -30,7 +29,7 @@ void node_health_count_election(struct node *n)
 void node_health_fill(const struct node *n, struct node_health *h)
 {
 	const struct node_health_state *s = n->health;
-	const bool blocked = node_writer_is_blocked(n);
+	const bool blocked = node_space_is_blocked(n);
 
 	h->cert_expiry_s = s->cert_expiry_s;
 	h->faults = s->cert_faults;

@@ -17,6 +17,13 @@ struct node_capacity {
 	uint64_t end;   /* without cleaning, it is full when node_log_position reaches this */
 };
 
+/* Whether a node's disk limits the cluster.  These values are sent over the network. */
+enum node_disk {
+	NODE_DISK_COUNTS,
+	NODE_DISK_LEFT_OUT, /* it is full, and the others go on without it */
+	NODE_DISK_OVERFULL, /* likewise, and only a transfer of the present state can help it */
+};
+
 /* The last cluster-wide scrub that a node finished. */
 struct node_scrub_result {
 	uint64_t id; /* 0: none */
@@ -35,7 +42,7 @@ struct node_report {
 	enum raft_role role;
 	uint64_t applied, free_bytes;
 	struct node_capacity capacity;
-	bool blocked;                   /* its disk cannot even take entries that free space */
+	enum node_disk disk;
 	uint64_t mark_index, mark_hash; /* of its state at the last mark */
 	struct node_scrub_result scrub;
 	uint32_t sync_p50_us, sync_p99_us;

@@ -10,10 +10,12 @@
 
 #define KEEP_ENTRIES (1u << 19) /* at most; half of what the core can hold */
 #define KEEP_BYTES (4ull << 30) /* a larger log is not kept for any peer */
+#define DROP_MS 2000u           /* between checkpoints for an overfull peer */
 
 struct node_retention {
 	uint64_t floor;
 	uint64_t checkpoint; /* the last of which the core was told */
+	uint64_t dropped_ms; /* of the last checkpoint for an overfull peer */
 };
 
 struct node_retention *node_retention_new(uint64_t checkpoint)
@@ -35,19 +37,49 @@ void node_retention_set_floor(struct node *n, uint64_t index)
 	n->retention->floor = index;
 }
 
+/* The members that cannot store the entries they lack (node_space.h). */
+static void find_overfull(const struct node *n, struct membership *out) REQUIRES(n->mutex)
+{
+	const struct membership *m = raft_members(n->raft);
+
+	out->count = 0;
+	for (uint32_t i = 0; i < m->count; i++) {
+		const struct node_report *r = node_reports_find(n, m->m[i].id);
+
+		if (r && r->id != n->cfg.id && r->disk == NODE_DISK_OVERFULL &&
+		    n->now_ms - r->heard_ms < NODE_SILENT_MS)
+			out->m[out->count++] = m->m[i];
+	}
+}
+
+/* Whether to drop the log now: an overfull peer needs the present state, not an earlier one. */
+static bool drop_is_due(struct node *n) REQUIRES(n->mutex)
+{
+	struct membership overfull;
+
+	find_overfull(n, &overfull);
+	if (n->st.role != RAFT_LEADER || !overfull.count || n->retention->floor <= n->st.base ||
+	    n->now_ms - n->retention->dropped_ms < DROP_MS)
+		return false;
+	n->retention->dropped_ms = n->now_ms;
+	return true;
+}
+
 uint64_t node_retention_decide(struct node *n, uint64_t log_bytes)
 {
 	struct node_retention *r = n->retention;
 	uint64_t keep = node_apply_index(n);
 	uint32_t absent_ms = n->cfg.absent_ms;
+	struct membership overfull;
 
 	if (log_bytes > KEEP_BYTES)
 		return keep;
 	/* A retained log cannot be cleaned, so it must not take the last free space. */
 	if (log_bytes > node_space_ready(n) / 2 && absent_ms > n->cfg.election_ms)
 		absent_ms = n->cfg.election_ms;
+	find_overfull(n, &overfull);
 	if (n->st.role == RAFT_LEADER)
-		keep = r->floor = raft_needless(n->raft, node_now(n), absent_ms);
+		keep = r->floor = raft_needless(n->raft, node_now(n), absent_ms, &overfull);
 	else if (r->floor < keep)
 		keep = r->floor;
 	return n->st.last - keep > KEEP_ENTRIES ? n->st.last - KEEP_ENTRIES : keep;
@@ -72,7 +104,7 @@ struct node_log_extent node_retention_trim(struct node *n)
 {
 	struct store_stats st;
 	uint64_t keep, base;
-	bool hole, closed;
+	bool hole, closed, drop;
 
 	mutex_lock(&n->mutex);
 	hole = node_log_has_hole(n);
@@ -83,8 +115,11 @@ struct node_log_extent node_retention_trim(struct node *n)
 	store_stats(n->store, &st);
 	mutex_lock(&n->mutex);
 	keep = node_retention_decide(n, counted_bytes(n, &st));
+	drop = drop_is_due(n);
 	mutex_unlock(&n->mutex);
 	replog_keep(n->store, keep);
+	if (drop && !store_checkpoint(n->store, NULL))
+		store_stats(n->store, &st);
 	base = replog_base(n->store);
 	return (struct node_log_extent){st.checkpoint_index, closed ? UINT64_MAX : base};
 }

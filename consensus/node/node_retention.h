@@ -27,7 +27,7 @@ void node_retention_set_floor(struct node *n, uint64_t index) REQUIRES(n->mutex)
 /* The entries after the result are to be kept, if the log has that size. */
 uint64_t node_retention_decide(struct node *n, uint64_t log_bytes) REQUIRES(n->mutex);
 
-/* Tell the store which entries to keep.  May take a checkpoint, to close a hole in the log. */
+/* Tell the store which entries to keep.  May take a checkpoint, for a hole or an overfull peer. */
 struct node_log_extent node_retention_trim(struct node *n) EXCLUDES(n->mutex);
 /* Then tell the core. */
 void node_retention_compact(struct node *n, struct node_log_extent extent) REQUIRES(n->mutex);

@@ -11,11 +11,20 @@
 #define FULL_BYTES (1u << 20) /* with less, no file is written any more */
 #define CLEAN_MS 10000u       /* for the nodes to clean, and to report it */
 #define POLL_MS 10u
+#define NO_BYTES (64u << 10) /* a disk that was filled to the end has less left */
+#define CROWDED_MS 2000u     /* longer than a segment that is being created looks foreign */
+#define OVERFULL_MS 5000u    /* for applying and cleaning to free space */
+#define REPORTED_MS (3 * NODE_REPORT_MS) /* for the leader to act on a report */
+#define HANDOVER_MS 5000u                /* between attempts, each of which holds up proposals */
 
 struct node_space {
 	struct node_capacity own, published;
 	uint64_t reserved; /* by this node's proposals in flight */
 	uint32_t full;     /* a node whose disk is full; 0: none */
+	uint64_t share;    /* the store's files plus the free space, when it last had enough */
+	bool caught_up;
+	/* Since when, or when last; 0: not. */
+	uint64_t blocked_ms, crowded_ms, failed_transfer_ms, handover_ms;
 };
 
 struct node_space *node_space_new(void)
@@ -34,6 +43,12 @@ static uint64_t ready_bytes(const struct node *n, struct node_capacity c) REQUIR
 	return c.end > position ? c.end - position : 0;
 }
 
+static bool is_live_peer(const struct node *n, const struct node_report *r) REQUIRES(n->mutex)
+{
+	return r->heard_ms && n->now_ms - r->heard_ms <= NODE_SILENT_MS && r->id != n->cfg.id &&
+	       membership_is_voter(raft_members(n->raft), r->id);
+}
+
 /* The least capacity of the nodes that count; *fullest has the fewest bytes. */
 static struct node_capacity least_capacity(const struct node *n, uint32_t *fullest)
 	REQUIRES(n->mutex)
@@ -45,10 +60,9 @@ static struct node_capacity least_capacity(const struct node *n, uint32_t *fulle
 
 	*fullest = n->cfg.id;
 	for (const struct node_report *r = reports; r < reports + MEMBERS_MAX; r++) {
-		if (!r->heard_ms || n->now_ms - r->heard_ms > NODE_SILENT_MS ||
-		    r->id == n->cfg.id || !membership_is_voter(m, r->id))
+		if (!is_live_peer(n, r))
 			continue;
-		if (r->blocked) {
+		if (r->disk != NODE_DISK_COUNTS) {
 			blocked = r->id;
 			continue;
 		}
@@ -109,6 +123,74 @@ bool node_space_is_full(const struct node *n)
 	return n->space->full == n->cfg.id;
 }
 
+void node_space_set_blocked(struct node *n, bool blocked)
+{
+	if (blocked == node_space_is_blocked(n))
+		return;
+	n->space->blocked_ms = blocked ? node_now(n) : 0;
+	if (blocked)
+		n->space->caught_up = false;
+	node_reports_send_soon(n);
+}
+
+bool node_space_is_blocked(const struct node *n)
+{
+	return n->space->blocked_ms != 0;
+}
+
+void node_space_note_failed_transfer(struct node *n)
+{
+	n->space->failed_transfer_ms = node_now(n);
+	n->space->caught_up = false;
+}
+
+static bool has_lasted(const struct node *n, uint64_t since_ms, uint64_t ms) REQUIRES(n->mutex)
+{
+	return since_ms && n->now_ms - since_ms >= ms;
+}
+
+enum node_disk node_space_disk(const struct node *n)
+{
+	const struct node_space *s = n->space;
+
+	if ((has_lasted(n, s->blocked_ms, OVERFULL_MS) && !s->crowded_ms) ||
+	    (s->failed_transfer_ms && !has_lasted(n, s->failed_transfer_ms, REPORTED_MS)))
+		return NODE_DISK_OVERFULL;
+	if (s->blocked_ms || has_lasted(n, s->crowded_ms, CROWDED_MS) ||
+	    (!s->caught_up && s->own.bytes < FULL_BYTES))
+		return NODE_DISK_LEFT_OUT;
+	return NODE_DISK_COUNTS;
+}
+
+bool node_space_wait_is_futile(const struct node *n)
+{
+	return has_lasted(n, n->space->blocked_ms, OVERFULL_MS + REPORTED_MS) &&
+	       !n->space->crowded_ms;
+}
+
+bool node_space_handover_event(struct node *n, struct raft_event *ev)
+{
+	const struct node_report *reports = node_reports_all(n), *best = NULL;
+	struct node_space *s = n->space;
+	uint32_t able = 0;
+
+	if (n->st.role != RAFT_LEADER || node_space_disk(n) == NODE_DISK_COUNTS ||
+	    (s->handover_ms && !has_lasted(n, s->handover_ms, HANDOVER_MS)))
+		return false;
+	for (const struct node_report *r = reports; r < reports + MEMBERS_MAX; r++) {
+		if (!is_live_peer(n, r) || r->disk != NODE_DISK_COUNTS)
+			continue;
+		able++;
+		if (!best || r->applied > best->applied)
+			best = r;
+	}
+	if (!best || able < quorum_size(membership_voters(raft_members(n->raft))))
+		return false;
+	s->handover_ms = n->now_ms;
+	*ev = (struct raft_event){.type = RAFT_TRANSFER, .u.transfer.target = best->id};
+	return true;
+}
+
 struct node_space_report node_space_publish(struct node *n)
 {
 	struct node_space *space = n->space;
@@ -162,6 +244,23 @@ static bool set_own(struct node *n, struct node_space_report report) REQUIRES(n-
 	return full != 0;
 }
 
+/* The store's own writes leave its share of the disk unchanged; those of other programs do not. */
+static void watch_share(struct node *n, const struct store_space *disk) REQUIRES(n->mutex)
+{
+	const uint64_t share = disk->file_bytes + disk->disk_free_bytes;
+	const bool full = disk->sure_bytes < FULL_BYTES;
+	struct node_space *s = n->space;
+
+	if (!s->share && disk->disk_free_bytes < NO_BYTES)
+		s->share = disk->disk_bytes;
+	else if (!s->share || (!full && disk->disk_free_bytes >= disk->segment_bytes))
+		s->share = share;
+	if (!full || share + disk->segment_bytes / 2 > s->share)
+		s->crowded_ms = 0;
+	else if (!s->crowded_ms)
+		s->crowded_ms = node_now(n);
+}
+
 void node_update_free_space(struct node *n)
 {
 	struct store_space disk;
@@ -175,6 +274,9 @@ void node_update_free_space(struct node *n)
 	if (store_space(n->store, &disk))
 		return;
 	mutex_lock(&n->mutex);
+	watch_share(n, &disk);
+	if (n->st.leader && written >= node_reports_highest_commit(n))
+		n->space->caught_up = true;
 	full = set_own(n, (struct node_space_report){disk.sure_bytes, disk.ready_bytes, written});
 	mutex_unlock(&n->mutex);
 	store_set_group_full(n->store, full);

@@ -5,8 +5,13 @@
  * some of that space, and all nodes see all entries, so each can tell what the others have left
  * between two reports.  Garbage counts once it is cleaned; a proposal that needs it waits.
  *
- * The fullest disk decides.  A node that is silent or cannot write at all is left out, as long as
- * the others are a majority (P6).
+ * The fullest disk decides.  As long as the others are a majority (P6), a node is left out if it
+ * is silent or cannot write at all, or if its disk is full and either it is still catching up or
+ * another program has taken the space.
+ *
+ * A node whose own store has filled the disk while it was behind is overfull: the entries that free
+ * space come after some that it cannot store.  The leader stops keeping the log for it, so that it
+ * gets the present state instead (P7).
  *
  * Thread rule: the node's mutex; node_space_reserve releases it while it waits.
  */
@@ -30,6 +35,18 @@ uint64_t node_space_reserved(const struct node *n) REQUIRES(n->mutex);
 uint64_t node_space_ready(const struct node *n) REQUIRES(n->mutex);
 /* Whether this node's own disk is the full one. */
 bool node_space_is_full(const struct node *n) REQUIRES(n->mutex);
+
+/* The writer waits for space, or no longer does. */
+void node_space_set_blocked(struct node *n, bool blocked) REQUIRES(n->mutex);
+bool node_space_is_blocked(const struct node *n) REQUIRES(n->mutex);
+/* A state transfer to this node has run out of space. */
+void node_space_note_failed_transfer(struct node *n) REQUIRES(n->mutex);
+/* The standing of this node's disk, for its report. */
+enum node_disk node_space_disk(const struct node *n) REQUIRES(n->mutex);
+/* The writer has waited so long as overfull that the leader must have heard of it. */
+bool node_space_wait_is_futile(const struct node *n) REQUIRES(n->mutex);
+/* True: step the core with *ev, which hands over leadership because this node is left out. */
+bool node_space_handover_event(struct node *n, struct raft_event *ev) REQUIRES(n->mutex);
 
 /* Free space as a report carries it. */
 struct node_space_report {

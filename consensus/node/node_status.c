@@ -1,8 +1,11 @@
 /* The status of the node and its cluster (node.h), derived from the core and the reports. */
 #include "consensus/node/node_apply.h"
+#include "consensus/node/node_compare.h"
 #include "consensus/node/node_health_int.h"
+#include "consensus/node/node_log.h"
 #include "consensus/node/node_reports.h"
-#include "consensus/node/node_writer.h"
+#include "consensus/node/node_space.h"
+#include "consensus/node/node_transfer_in.h"
 
 #define OVERDUE_MS (2 * NODE_REPORT_MS + NODE_REPORT_MS / 2) /* two reports were missed */
 #define BEHIND_MS 5000u
@@ -23,7 +26,7 @@ bool node_keeps_up(struct node *n)
 
 	mutex_lock(&n->mutex);
 	keeps_up = n->st.leader && !n->failed && !node_apply_is_stuck(n) &&
-		   !node_writer_is_blocked(n) && !node_log_has_hole(n);
+		   !node_space_is_blocked(n) && !node_log_has_hole(n);
 	mutex_unlock(&n->mutex);
 	return keeps_up;
 }
@@ -36,6 +39,19 @@ bool node_is_whole(struct node *n)
 	whole = !n->st.damaged;
 	mutex_unlock(&n->mutex);
 	return whole;
+}
+
+enum node_rebuild_need node_rebuild_need(struct node *n)
+{
+	enum node_rebuild_need need = NODE_REBUILD_NOT_NEEDED;
+
+	mutex_lock(&n->mutex);
+	if (node_compare_is_outvoted(n))
+		need = NODE_REBUILD_DIVERGED;
+	else if (node_transfer_in_needs_space(n))
+		need = NODE_REBUILD_NO_SPACE;
+	mutex_unlock(&n->mutex);
+	return need;
 }
 
 /* report is NULL if the member has sent none. */

@@ -6,6 +6,7 @@
 #include "consensus/node/node_reads.h"
 #include "consensus/node/node_reports.h"
 #include "consensus/node/node_slots.h"
+#include "consensus/node/node_space.h"
 #include "consensus/node/node_transfer_out.h"
 #include "consensus/node/node_writer.h"
 #include "engine/base/assert.h"
@@ -77,7 +78,7 @@ static void distribute_update(struct node *n, const struct node_entries *entries
 	for (uint32_t i = 0; i < up->read_count; i++)
 		node_reads_end_round(n, &up->reads[i]);
 	/* The node waits for a full disk, but not for one that hangs (F57). */
-	if (up->disk_hung && !node_writer_is_blocked(n))
+	if (up->disk_hung && !node_space_is_blocked(n))
 		node_fail(n, VS_ERR_IO_SYNC);
 	note_role(n, &was);
 }

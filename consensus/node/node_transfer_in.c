@@ -2,6 +2,7 @@
 
 #include "consensus/node/node_apply.h"
 #include "consensus/node/node_rpc.h"
+#include "consensus/node/node_space.h"
 #include "consensus/node/node_step.h"
 #include "consensus/node/node_transfer_out.h"
 #include "consensus/node/node_work.h"
@@ -26,6 +27,7 @@ struct piece {
 /* The new store; owned by the transfer thread. */
 struct import {
 	struct env *top, *env; /* the data directory, and the new store's place in it */
+	struct store *old;
 	struct transfer_import *stream;
 	bool begun;              /* the stream continues what the new store has */
 	uint64_t base_index;     /* the new store has the file data of the entries up to here */
@@ -40,6 +42,9 @@ struct node_transfer_in {
 	struct piece piece;
 	uint64_t piece_ms, piece_applied; /* the time and the applied index when it arrived */
 	bool complete, rebuild;
+	bool in_the_way; /* the transfer fits only without the old store */
+	bool in_place;   /* the empty store has to wait until the old one is closed */
+	struct node_empty_store empty;
 	enum leftovers leftovers;
 	struct import import;
 };
@@ -61,6 +66,16 @@ static enum vs_err import_discard(struct import *im)
 	return install_discard(im->top);
 }
 
+/* The old store may have the last good copy of a chunk that the sender could not read. */
+static bool read_old_chunk(void *old, const struct store_chunk *c, void *buf)
+{
+	uint32_t len;
+
+	return !store_tier_has(old, NULL, (struct chunk_id){c->index, c->data_off}) &&
+	       !store_chunk_len(old, c->index, c->data_off, &len) && len == c->len &&
+	       !store_chunk_read_own(old, c->index, c->data_off, 0, buf, len);
+}
+
 /* Begin an import of the state at index, keeping what an earlier one left if that is of use. */
 static enum vs_err import_open(struct import *im, uint64_t index)
 {
@@ -68,6 +83,8 @@ static enum vs_err import_open(struct import *im, uint64_t index)
 	struct transfer_import_config config = {.env = im->env,
 						.hard = &im->hard,
 						.cache_bytes = CACHE_BYTES,
+						.rescue = read_old_chunk,
+						.arg = im->old,
 						.resume = true};
 
 	import_close(im, true);
@@ -115,15 +132,15 @@ static enum vs_err import_finish(struct import *im)
 }
 
 /* After an import ran out of space: whether it would fit without the old store (P7). */
-static bool fits_without(const struct import *im, struct store *old)
+static bool fits_without(const struct import *im)
 {
 	uint64_t need = im->head.counters.live_bytes;
 	struct env_space disk = {0};
 	struct store_stats st;
 
-	store_stats(old, &st);
+	store_stats(im->old, &st);
 	/* With a tier, little more than the metadata is sent. */
-	if (store_tier_active(old, NULL))
+	if (store_tier_active(im->old, NULL))
 		need = st.tree.used_pages * TREE_PAGE;
 	(void)!im->top->ops->space(im->top, &disk);
 	/* The node loses its vote for a while, which is not worth it for a small store. */
@@ -131,30 +148,24 @@ static bool fits_without(const struct import *im, struct store *old)
 	       need < disk.free_bytes + st.log.segments * st.segment_bytes;
 }
 
-static enum vs_err replace_with_empty(struct import *im, struct store *old,
-				      const struct replog_hard *hard)
+static enum vs_err replace_with_empty(struct import *im, const struct node_empty_store *empty)
 {
 	enum vs_err err = import_discard(im);
-	struct store_stats st;
 
-	if (err)
-		return err;
-	store_stats(old, &st);
-	return install_empty(im->top,
-			     &(struct store_config){.chunk_bytes = st.chunk_bytes,
-						    .segment_bytes = st.segment_bytes},
-			     hard);
+	return err ? err : install_empty(im->top, &empty->sizes, &empty->hard);
 }
 
 /* --- requests for the transfer thread --- */
 
-struct node_transfer_in *node_transfer_in_new(struct env *top, uint64_t applied)
+struct node_transfer_in *node_transfer_in_new(struct env *top, struct store *store,
+					      uint64_t applied)
 {
 	struct node_transfer_in *t = calloc(1, sizeof *t);
 
 	if (!t)
 		return NULL;
 	t->import.top = top;
+	t->import.old = store;
 	t->piece_applied = applied;
 	t->leftovers = LEFTOVERS_POSSIBLE;
 	return t;
@@ -201,23 +212,37 @@ void node_transfer_in_accept(struct node *n, struct bytes payload)
 	cond_signal(&n->cond.transfer);
 }
 
-bool node_transfer_in_rebuild(struct node *n)
-{
-	if (membership_voters(raft_members(n->raft)) < 2)
-		return false;
-	n->transfer_in->rebuild = true;
-	cond_signal(&n->cond.transfer);
-	return true;
-}
-
 enum vs_err node_rebuild(struct node *n)
 {
-	bool accepted;
+	bool alone;
 
 	mutex_lock(&n->mutex);
-	accepted = node_transfer_in_rebuild(n);
+	alone = membership_voters(raft_members(n->raft)) < 2;
+	if (!alone) {
+		n->transfer_in->rebuild = true;
+		cond_signal(&n->cond.transfer);
+	}
 	mutex_unlock(&n->mutex);
-	return accepted ? VS_OK : VS_ERR_NOTSUP;
+	return alone ? VS_ERR_NOTSUP : VS_OK;
+}
+
+bool node_rebuilds_in_place(struct node *n, struct node_empty_store *out)
+{
+	bool in_place;
+
+	mutex_lock(&n->mutex);
+	in_place = n->transfer_in->in_place;
+	if (in_place)
+		*out = n->transfer_in->empty;
+	mutex_unlock(&n->mutex);
+	return in_place;
+}
+
+bool node_transfer_in_needs_space(const struct node *n)
+{
+	const struct node_transfer_in *t = n->transfer_in;
+
+	return t->in_the_way && node_apply_index(n) < t->piece.of.index;
 }
 
 void node_transfer_in_expire(struct node *n)
@@ -259,7 +284,7 @@ static void store_piece(struct node *n, struct node_transfer_in *t) REQUIRES(n->
 
 	mutex_unlock(&n->mutex);
 	err = import_write(&t->import, &t->piece);
-	in_the_way = err == VS_ERR_NOSPC && fits_without(&t->import, n->store);
+	in_the_way = err == VS_ERR_NOSPC && fits_without(&t->import);
 	mutex_lock(&n->mutex);
 	free(t->piece.data);
 	t->piece.data = NULL;
@@ -270,9 +295,12 @@ static void store_piece(struct node *n, struct node_transfer_in *t) REQUIRES(n->
 				bytes_of(NULL, 0));
 		abort_transfer(n);
 	} else {
-		node_notify(n, NODE_NEWS_TRANSFER, "cannot store the snapshot%s: %s",
-			    in_the_way ? " beside the old store" : "", vs_err_text(err));
-		t->rebuild |= in_the_way;
+		if (!in_the_way || !t->in_the_way)
+			node_notify(n, NODE_NEWS_TRANSFER, "cannot store the snapshot%s: %s",
+				    in_the_way ? " beside the old store" : "", vs_err_text(err));
+		t->in_the_way = in_the_way;
+		if (err == VS_ERR_NOSPC)
+			node_space_note_failed_transfer(n);
 		abort_transfer(n);
 	}
 	node_settle(n);
@@ -295,7 +323,7 @@ static struct replog_hard hard_state_with_damage(const struct node *n) REQUIRES(
 
 static void rebuild(struct node *n, struct node_transfer_in *t) REQUIRES(n->mutex)
 {
-	struct replog_hard hard;
+	struct store_stats st;
 	enum vs_err err;
 
 	if (n->cfg.drain) {
@@ -305,11 +333,16 @@ static void rebuild(struct node *n, struct node_transfer_in *t) REQUIRES(n->mute
 	}
 	t->rebuild = false;
 	node_work_retire(n);
-	hard = hard_state_with_damage(n);
+	store_stats(n->store, &st);
+	t->empty = (struct node_empty_store){.sizes = {.chunk_bytes = st.chunk_bytes,
+						       .segment_bytes = st.segment_bytes},
+					     .hard = hard_state_with_damage(n)};
 	mutex_unlock(&n->mutex);
-	err = replace_with_empty(&t->import, n->store, &hard);
+	err = replace_with_empty(&t->import, &t->empty);
 	mutex_lock(&n->mutex);
-	if (err)
+	/* Without the old store's files there is space, unless another program has taken it. */
+	t->in_place = err == VS_ERR_NOSPC && st.log.segments > SMALL_SEGMENTS;
+	if (err && !t->in_place)
 		node_notify(n, NODE_NEWS_TRANSFER, "cannot create an empty store: %s",
 			    vs_err_text(err));
 	else

@@ -19,14 +19,15 @@
 #include "consensus/node/node_int.h"
 
 /* top is the data directory, whose store has applied up to that index.  NULL: no memory. */
-struct node_transfer_in *node_transfer_in_new(struct env *top, uint64_t applied);
+struct node_transfer_in *node_transfer_in_new(struct env *top, struct store *store,
+					      uint64_t applied);
 /* What has arrived is saved for the next attempt. */
 void node_transfer_in_free(struct node_transfer_in *t);
 
 /* The last step said that this payload is to be stored.  It is copied for the transfer thread. */
 void node_transfer_in_accept(struct node *n, struct bytes payload) REQUIRES(n->mutex);
-/* Have the transfer thread replace the store with an empty one.  False: there is no other voter. */
-bool node_transfer_in_rebuild(struct node *n) REQUIRES(n->mutex);
+/* Whether the transfer that this node needs fits only in place of the old store. */
+bool node_transfer_in_needs_space(const struct node *n) REQUIRES(n->mutex);
 /* Give up a partial transfer if the log has helped after all.  Call once a second. */
 void node_transfer_in_expire(struct node *n) REQUIRES(n->mutex);
 

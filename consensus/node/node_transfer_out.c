@@ -4,6 +4,8 @@
 
 #include <stdlib.h>
 
+#define UNFIT_DOUBLINGS 6u
+
 /* Owned by the transfer thread while a piece is requested, and guarded by the mutex otherwise. */
 struct stream {
 	struct store *store;
@@ -11,6 +13,8 @@ struct stream {
 	struct store_pin *pin;
 	struct transfer_export *reader;
 	uint64_t index, next_off;
+	uint64_t lossy_index; /* the last checkpoint of which a chunk was left out */
+	uint64_t lost;        /* chunks left out since the stream began */
 	/* The piece that was read last. */
 	uint64_t piece_off;
 	size_t piece_len;
@@ -26,6 +30,7 @@ struct node_transfer_out {
 	uint32_t failed_peer; /* its piece could not be read; 0: none */
 	bool unfit;           /* a retry will not help, so another node has to lead */
 	uint64_t unfit_ms;    /* when leadership was last given up for that reason */
+	uint32_t handovers;   /* how often that was, since a transfer last succeeded */
 	struct stream stream;
 };
 
@@ -63,16 +68,35 @@ void node_transfer_out_free(struct node_transfer_out *t)
 	free(t);
 }
 
+/* Neither this node nor a reachable peer can read the chunk.  That must cost its file only. */
+static void leave_out(void *arg, const struct store_chunk *c, enum vs_err err)
+{
+	struct stream *s = arg;
+
+	(void)c;
+	(void)err;
+	s->lossy_index = s->index;
+	s->lost++;
+}
+
 /* Open the stream of the current checkpoint at the offset that m asks for. */
 static enum vs_err stream_open(struct stream *s, const struct raft_msg *m, uint64_t base_index)
 {
-	const struct transfer_export_config config = {.base_index = base_index, .keep_tier = true};
+	const struct transfer_export_config config = {.base_index = base_index,
+						      .keep_tier = true,
+						      .lost = leave_out,
+						      .intact_bytes = s->lossy_index == m->index
+									      ? 0
+									      : m->offset,
+						      .arg = s};
 	enum vs_err err = VS_OK;
 
 	if (s->index != m->index)
 		stream_close(s);
 	transfer_export_close(s->reader);
 	s->reader = NULL;
+	s->index = m->index;
+	s->lost = 0;
 	if (!s->pin)
 		err = store_pin(s->store, false, &s->pin);
 	if (!err && store_pin_index(s->pin) != m->index)
@@ -82,7 +106,6 @@ static enum vs_err stream_open(struct stream *s, const struct raft_msg *m, uint6
 	if (!err && m->offset)
 		err = transfer_export_skip(s->reader, m->offset);
 	s->to = m->to;
-	s->index = m->index;
 	s->next_off = m->offset;
 	s->piece_len = 0;
 	return err;
@@ -170,6 +193,13 @@ static void send_piece(struct node *n, struct raft_msg *m, const struct stream *
 	/* If this node no longer leads, the peer sees an ordinary late message. */
 	m->data_len = (uint32_t)s->piece_len;
 	m->flags = s->piece_len < NODE_TRANSFER_PIECE ? MESSAGE_DONE : 0;
+	if (m->flags)
+		n->transfer_out->handovers = 0;
+	if (m->flags && s->lost)
+		node_notify(n, NODE_NEWS_DISK,
+			    "the snapshot for node %u lacks %llu damaged chunks; run "
+			    "veristore-admin scrub",
+			    m->to, (unsigned long long)s->lost);
 	(void)n->cfg.net.message(n->cfg.net.arg, m, &iov, 1);
 }
 
@@ -205,9 +235,10 @@ bool node_transfer_out_failure_event(struct node *n, struct raft_event *ev)
 		t->failed_peer = 0;
 		return true;
 	}
-	/* The next leader may be no better, so leadership moves at a limited rate. */
-	if (!t->unfit || n->now_ms - t->unfit_ms < n->cfg.election_ms)
+	/* The next leader may be no better, so leadership moves less and less often. */
+	if (!t->unfit || n->now_ms - t->unfit_ms < (uint64_t)n->cfg.election_ms << t->handovers)
 		return false;
+	t->handovers += t->handovers < UNFIT_DOUBLINGS;
 	t->unfit = false;
 	t->unfit_ms = n->now_ms;
 	*ev = (struct raft_event){.type = RAFT_TRANSFER};

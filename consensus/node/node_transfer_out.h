@@ -6,6 +6,9 @@
  * from the stream of a pinned checkpoint.  One peer is served at a time; the core asks again for
  * the others.  node_transfer_in.h describes how a transfer resumes.
  *
+ * A chunk without a reachable good copy is left out.  The receiver takes it from its old store if
+ * it can, and otherwise asks its peers whenever the chunk is read or scrubbed.
+ *
  * Thread rule: the node's mutex; node_transfer_out_work releases it for the I/O.
  */
 #ifndef VS_CONSENSUS_NODE_TRANSFER_OUT_H

@@ -2,6 +2,7 @@
 
 #include "consensus/node/node_apply.h"
 #include "consensus/node/node_members.h"
+#include "consensus/node/node_space.h"
 #include "engine/base/assert.h"
 
 #include <stdlib.h>
@@ -20,7 +21,7 @@ struct job {
 struct node_writer {
 	struct job *head, **tail;
 	uint32_t queued;
-	bool busy, blocked;
+	bool busy;
 };
 
 struct node_writer *node_writer_new(void)
@@ -129,11 +130,6 @@ bool node_writer_is_busy(const struct node *n)
 	return n->writer->busy;
 }
 
-bool node_writer_is_blocked(const struct node *n)
-{
-	return n->writer->blocked;
-}
-
 bool node_writer_is_due(const struct node *n)
 {
 	return n->writer->queued && !n->writer->busy && !n->failed;
@@ -163,7 +159,7 @@ static enum vs_err await_space(struct node *n, const struct job *job) EXCLUDES(n
 			node_notify(n, NODE_NEWS_DISK,
 				    "the disk is full: this node writes nothing");
 		mutex_lock(&n->mutex);
-		n->writer->blocked = true;
+		node_space_set_blocked(n, true);
 		until = node_now(n) + NODE_DISK_FULL_WAIT_MS;
 		while (!node_has_ended(n) && node_pause(n, &n->cond.write, until))
 			;
@@ -238,6 +234,7 @@ enum vs_err node_writer_flush(struct node *n, struct raft_event *durable)
 	mutex_unlock(&n->mutex);
 	err = write_jobs(n, jobs, durable);
 	mutex_lock(&n->mutex);
-	w->busy = w->blocked = false;
+	w->busy = false;
+	node_space_set_blocked(n, false);
 	return err;
 }

@@ -24,9 +24,8 @@ void node_writer_submit(struct node *n, const struct raft_write *w,
 
 /* The writes that no thread has taken yet. */
 uint32_t node_writer_queued(const struct node *n) REQUIRES(n->mutex);
-/* A thread is in node_writer_flush; it waits there for disk space. */
+/* A thread is in node_writer_flush. */
 bool node_writer_is_busy(const struct node *n) REQUIRES(n->mutex);
-bool node_writer_is_blocked(const struct node *n) REQUIRES(n->mutex);
 /* Writes are queued, and no thread is writing. */
 bool node_writer_is_due(const struct node *n) REQUIRES(n->mutex);
 

@@ -648,13 +648,16 @@ bool raft_term_of(const struct raft *r, uint64_t index, uint64_t *term)
 	return true;
 }
 
-uint64_t raft_needless(const struct raft *r, uint64_t now_ms, uint64_t within_ms)
+uint64_t raft_needless(const struct raft *r, uint64_t now_ms, uint64_t within_ms,
+		       const struct membership *except)
 {
 	uint64_t least = r->applied;
 
 	for (uint32_t i = 0; i < r->peer_count; i++) {
 		const struct progress *p = &r->peers[i];
 
+		if (except && membership_find(except, p->id))
+			continue;
 		if (now_ms - p->contact_ms <= within_ms && p->match < least)
 			least = p->match;
 	}

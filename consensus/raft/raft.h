@@ -172,9 +172,11 @@ bool raft_term_of(const struct raft *r, uint64_t index, uint64_t *term);
 
 /*
  * Entries up to this index are applied, and not needed by any peer that answered within
- * within_ms; compaction beyond it sends the others a snapshot (F72).
+ * within_ms and is not in except (may be NULL); compaction beyond it sends the others a
+ * snapshot (F72).
  */
-uint64_t raft_needless(const struct raft *r, uint64_t now_ms, uint64_t within_ms);
+uint64_t raft_needless(const struct raft *r, uint64_t now_ms, uint64_t within_ms,
+		       const struct membership *except);
 
 const char *raft_role_name(enum raft_role role);
 

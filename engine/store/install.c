@@ -266,15 +266,26 @@ bool install_pending(struct env *top)
 	       !exists(top, INSTALL_DIR "/" INSTALL_MOVING);
 }
 
+enum vs_err install_delete_old(struct env *top)
+{
+	/* The superblock goes first, so that a crash cannot leave a store that lacks only its
+	 * votes. */
+	enum vs_err err = unlink_if_there(top, "super");
+
+	if (!err)
+		err = top->ops->dir_sync(top, "");
+	if (!err)
+		err = walk(top, "log", NULL);
+	for (size_t i = 0; !err && i < FILES; i++)
+		err = unlink_if_there(top, files[i]);
+	return err ? err : top->ops->dir_sync(top, "");
+}
+
 /* The old store goes; the mark then says that what is in the top is the new one's. */
 static enum vs_err remove_old(struct env *top)
 {
-	enum vs_err err = walk(top, "log", NULL);
+	enum vs_err err = install_delete_old(top);
 
-	for (size_t i = 0; !err && i < FILES; i++)
-		err = unlink_if_there(top, files[i]);
-	if (!err)
-		err = top->ops->dir_sync(top, "");
 	if (!err)
 		err = top->ops->rename(top, INSTALL_DIR "/" INSTALL_MARK,
 				       INSTALL_DIR "/" INSTALL_MOVING);

@@ -51,6 +51,14 @@ struct store_config;
 struct replog_hard;
 enum vs_err VS_MUST_USE install_empty(struct env *top, const struct store_config *sizes,
 				      const struct replog_hard *hard);
+/*
+ * The same for a store that is closed and locked by the caller.  If both do not fit, the old one is
+ * deleted first.  A crash then leaves a store without a superblock, which counts as damaged.
+ */
+enum vs_err VS_MUST_USE install_empty_closed(struct env *top, const struct store_config *sizes,
+					     const struct replog_hard *hard);
+/* That deletion.  VS_ERR_IO_*. */
+enum vs_err VS_MUST_USE install_delete_old(struct env *top);
 
 /* --- for store_open --- */
 

@@ -251,7 +251,10 @@ struct store_space {
 	uint64_t avail_bytes; /* what can still be written */
 	uint64_t sure_bytes;  /* log space that is free or can be cleaned */
 	uint64_t ready_bytes; /* of that, without garbage that has to be cleaned first */
-	uint64_t live_bytes, garbage_bytes; /* data in segments */
+	uint64_t live_bytes, garbage_bytes;   /* data in segments */
+	uint64_t file_bytes;                  /* of the store's segments and tree */
+	uint64_t disk_bytes, disk_free_bytes; /* of the file system below */
+	uint32_t segment_bytes;
 };
 enum vs_err VS_MUST_USE store_space(struct store *s, struct store_space *out);
 

@@ -67,9 +67,11 @@ struct transfer_export_config {
 	struct snapshot_source *snapshot;
 	/*
 	 * Called for each chunk that is damaged; it is left out.  NULL: reading the
-	 * transfer fails at it.  transfer_export_skip then reads all data that it skips.
+	 * transfer fails at it.  transfer_export_skip then reads the data that it skips, except
+	 * that of the first intact_bytes of the stream, of which an earlier export left out none.
 	 */
 	void (*lost)(void *arg, const struct store_chunk *c, enum vs_err err);
+	uint64_t intact_bytes;
 	void *arg;
 };
 
@@ -120,6 +122,9 @@ struct transfer_import_config {
 	 * lost.
 	 */
 	enum vs_err (*base)(void *arg, const struct store_chunk *c, void *buf);
+	/* Get the data of a chunk that the transfer has left out.  False, or NULL: it stays lost.
+	 */
+	bool (*rescue)(void *arg, const struct store_chunk *c, void *buf);
 	void *arg;
 	/*
 	 * Takes the data of each chunk, in ascending order, in place of the local disk.  It may

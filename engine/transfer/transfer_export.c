@@ -230,7 +230,7 @@ static enum vs_err finish_chunk(struct transfer_export *x)
 		   store_tier_has(x->s, x->pin, (struct chunk_id){c.index, c.data_off})) {
 		x->type = FRAME_LOST;
 		x->totals.lost++;
-	} else if (x->config.lost) {
+	} else if (x->config.lost && x->chain.off >= x->config.intact_bytes) {
 		err = load_data(x);
 		if (err == VS_ERR_CORRUPT_CHUNK || err == VS_ERR_IO_READ) {
 			x->config.lost(x->config.arg, &c, err);

@@ -2,6 +2,7 @@
 #include "engine/transfer/transfer.h"
 
 #include "engine/base/assert.h"
+#include "engine/store/chunk_record.h"
 
 #include <stdlib.h>
 
@@ -12,7 +13,7 @@ struct transfer_import {
 	uint64_t base;
 	struct frame_head head;
 	struct frame_totals totals;
-	uint64_t lost_in_base;
+	uint64_t lost_in_base, rescued;
 	bool ended;
 	enum vs_err failed;
 	struct key last;
@@ -160,6 +161,16 @@ static enum vs_err from_base(struct transfer_import *im, const struct store_chun
 	return VS_OK;
 }
 
+/* The data of a chunk that the transfer has left out; NULL: the caller lacks it too. */
+static const void *rescue(struct transfer_import *im, const struct store_chunk *c)
+{
+	if (!im->config.rescue || !im->config.rescue(im->config.arg, c, im->data) ||
+	    !chunk_matches(im->data, c->len, c->table))
+		return NULL;
+	im->rescued++;
+	return im->data;
+}
+
 static enum vs_err take_chunk(struct transfer_import *im, const struct frame *f)
 {
 	const void *data = f->type == FRAME_CHUNK ? f->data.p : NULL;
@@ -176,6 +187,8 @@ static enum vs_err take_chunk(struct transfer_import *im, const struct frame *f)
 	err = follow(im, key_bytes(&k));
 	if (!err && f->type == FRAME_BASE && !kept)
 		err = from_base(im, &c, &data);
+	if (!err && f->type == FRAME_LOST)
+		data = rescue(im, &c);
 	if (!err && data && im->config.offload)
 		err = im->config.offload(im->config.tier_arg, store_build_store(im->build), &c,
 					 data);
@@ -272,7 +285,8 @@ enum vs_err transfer_import_finish(struct transfer_import *im, struct transfer_i
 	if (!err)
 		err = store_build_finish(im->build, im->head.index, im->head.term, im->config.hard);
 	if (!err)
-		*out = (struct transfer_import_result){im->head,
-						       im->totals.lost + im->lost_in_base};
+		*out = (struct transfer_import_result){im->head, im->totals.lost +
+									 im->lost_in_base -
+									 im->rescued};
 	return err;
 }

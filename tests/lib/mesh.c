@@ -10,6 +10,7 @@
 
 #define TIMEOUT_MS 60000u
 #define ABSENT_MS 500u
+#define SCRUB_POLL_US 100000u
 #define PIECE (64u << 10)
 
 /* There in programs that are linked with it only. */
@@ -65,6 +66,33 @@ static enum vs_err open_store(void *arg, enum vs_err damage, struct store **out)
 	return store_open(&sc, &report, out);
 }
 
+static bool is_stopping(struct mesh_node *n)
+{
+	bool stopping;
+
+	mutex_lock(&n->mutex);
+	stopping = n->stop;
+	mutex_unlock(&n->mutex);
+	return stopping;
+}
+
+static void *scrubber_main(void *arg)
+{
+	struct mesh_node *n = arg;
+
+	for (; !is_stopping(n); usleep(SCRUB_POLL_US)) {
+		uint64_t wanted = node_scrub_wanted(replica_node(n->replica));
+		struct store_scrub_result r = {0};
+
+		if (!wanted)
+			continue;
+		if (store_scrub(n->store, NULL, &r))
+			r.errors = 1;
+		node_scrub_done(replica_node(n->replica), wanted, r.errors, r.mended);
+	}
+	return NULL;
+}
+
 /* Deliver messages to the node, and admit calls. */
 static void admit_users(void *arg, enum vs_err err)
 {
@@ -75,6 +103,8 @@ static void admit_users(void *arg, enum vs_err err)
 	n->store = replica_store(n->replica);
 	n->stop = false;
 	vs_assert(!pthread_create(&n->postman, NULL, mesh_postman, n));
+	if (c->scrubs)
+		vs_assert(!pthread_create(&n->scrubber, NULL, scrubber_main, n));
 	if (c->up)
 		c->up(c->arg, n->id);
 	mutex_lock(&n->mutex);
@@ -100,6 +130,8 @@ static void pause_users(void *arg)
 	if (c->down)
 		c->down(c->arg, n->id);
 	vs_assert(!pthread_join(n->postman, NULL));
+	if (c->scrubs)
+		vs_assert(!pthread_join(n->scrubber, NULL));
 }
 
 static enum vs_err open_node(struct mesh_node *n)
@@ -364,7 +396,7 @@ void mesh_new_with(const struct mesh_config *config, struct mesh **out)
 
 struct mesh *mesh_new(uint32_t count, uint32_t timeout_ms)
 {
-	struct mesh_config config = {.count = count, .timeout_ms = timeout_ms};
+	struct mesh_config config = {.count = count, .timeout_ms = timeout_ms, .scrubs = true};
 	struct mesh *m;
 
 	mesh_new_with(&config, &m);

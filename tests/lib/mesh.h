@@ -22,6 +22,7 @@ struct mesh_config {
 	uint32_t absent_ms;     /* see node_config; 0: half a second */
 	uint32_t segment_bytes; /* 0: 1 MiB */
 	uint64_t seed;          /* of disks and network */
+	bool scrubs;            /* nodes scrub when they are asked to, as the daemon does */
 	/*
 	 * What stands on a node: made when it is up, ended when no call is under way
 	 * any more.  May be NULL.

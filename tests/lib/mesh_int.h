@@ -21,7 +21,7 @@ struct mesh_node {
 	struct replica *replica;
 	atomic_bool cut;
 	struct node_net net;
-	pthread_t postman;
+	pthread_t postman, scrubber;
 
 	struct mutex mutex; /* of what follows */
 	struct cond cond;

@@ -1,5 +1,5 @@
 #!/bin/bash
-# A damaged member rebuilds itself under its own id, but only from a healthy majority.
+# A damaged member rebuilds itself under its own id, but only from a verified copy.
 # test-schedule: slow
 # shellcheck source=tests/mount/lib.sh
 . "$(dirname "$0")/lib.sh"
@@ -47,9 +47,25 @@ chmod 600 "$T"/m1/files/* || fail "cannot write"
 cl_logged 2 'rebuilding the store'
 expect_healed 2
 
-# With two of three damaged, each may hold what the other lacks.
-cl_stop 3
-cl_damage 3 super
-vs_expect 0 '' cl_admin 1 transfer-leader 1
-cl_damage 2 tree
-cl_refused 3 "node=3,cluster=$CL_MEMBERS,timeout=3" 'no healthy majority'
+# With two of three damaged, both are rebuilt from the third, one after the other.
+damage_name() # ID NAME: in every tree page that has it
+{
+	local at
+	vs_expect 0 '' cl_admin "$1" snapshot
+	: >"$T/d$1/veristore.log"
+	grep -abo "$2" "$T/d$1/tree" | while IFS=: read -r at _; do
+		printf X | dd of="$T/d$1/tree" bs=1 seek="$at" conv=notrunc,fsync status=none
+	done
+}
+
+perl -e 'symlink("x" x 200, sprintf("%s/name%04d", $ARGV[0], $_)) or die $! for 0 .. 399' "$T/m1" ||
+	fail "cannot write"
+vs_wait 60 test -L "$T/m2/name0399" -a -L "$T/m3/name0399" || fail "the links do not arrive"
+damage_name 1 name0100
+damage_name 2 name0300
+vs_expect 3 DAMAGED cl_admin 3 --timeout 100 scrub
+cl_logged 1 'rebuilding th'
+cl_logged 2 'rebuilding th'
+expect_healed 1
+expect_healed 2
+vs_wait 120 cl_admin 3 health >"$T/health" || fail "$(cat "$T/health")"

@@ -62,7 +62,7 @@ vs_wait 60 grep -qs 'connection refused' "$T/join.err" || fail "node 4 does not 
 kill -INT $!
 ends $! "while it joins"
 
-# A damaged node has closed its store and waits for a clean majority.
+# A damaged node has closed its store and waits for a verified copy.
 cl_start 1
 cl_start 2
 cl_holds 1 f acknowledged

@@ -29,6 +29,14 @@ static void expect(struct mesh *m, uint32_t id, const char *name, int64_t want)
 	assert_int_equal(have, want);
 }
 
+/* After its empty store, a node that is rebuilt may need a snapshot. */
+static void await_whole(struct mesh *m, uint32_t id)
+{
+	for (; !node_is_whole(replica_node(mesh_replica(m, id))); usleep(1000))
+		if (mesh_wants_renewal(m, id))
+			mesh_renew(m, id);
+}
+
 static uint32_t other(uint32_t id)
 {
 	return id % 3 + 1;
@@ -177,8 +185,7 @@ static void bad_weather(uint64_t seed)
 			if (!err)
 				mesh_renew(w.m, id);
 			/* until then it is as good as down */
-			while (!node_is_whole(replica_node(mesh_replica(w.m, id))))
-				usleep(1000);
+			await_whole(w.m, id);
 			break;
 		}
 		writers_progress(&w, (int64_t)rnd_below(&r, 30));
@@ -391,6 +398,7 @@ static void diverged(void **state)
 			usleep(10000);
 		}
 		mesh_renew(m, id);
+		await_whole(m, id);
 		expect(m, id, "a", round);
 	}
 	mesh_free(m);

@@ -13,7 +13,6 @@
 #include "consensus/node/node_space.h"
 #include "consensus/node/node_step.h"
 #include "consensus/node/node_transfer_out.h"
-#include "consensus/node/node_writer.h"
 #include "consensus/raft/raft_int.h"
 #include "engine/store/install.h"
 #include "engine/transfer/transfer.h"
@@ -369,7 +368,7 @@ static bool writer_is_blocked(struct node *n)
 	bool blocked;
 
 	mutex_lock(&n->mutex);
-	blocked = node_writer_is_blocked(n);
+	blocked = node_space_is_blocked(n);
 	mutex_unlock(&n->mutex);
 	return blocked;
 }
@@ -405,7 +404,9 @@ static void F56_garbage_that_does_not_become_room(void **state)
 	OK(store_gc(node(1)->store, NULL, &(struct store_gc_result){0}));
 	coop_sleep(1);
 	OK(node(1)->cfg.env->ops->space(node(1)->cfg.env, &disk));
-	env_mem_set_capacity(mesh_disk(m, 1), disk.total_bytes - disk.free_bytes);
+	env_mem_set_capacity(mesh_disk(m, 1), disk.total_bytes - disk.free_bytes + 128 * CHUNK);
+	for (coop_sleep(1); node_free_space(node(1)); coop_sleep(1))
+		mesh_fill(m, 1, 4 * CHUNK);
 	coop_sleep(5);
 	assert_int_equal(mesh_add(m, 2, "a", 1), VS_ERR_NOSPC);
 	store_unpin(node(1)->store, pin);

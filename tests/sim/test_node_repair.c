@@ -3,6 +3,7 @@
  * the others; and a full one is waited for.
  */
 #include "consensus/node/node_apply.h"
+#include "consensus/node/node_space.h"
 #include "consensus/node/node_writer.h"
 #include "engine/store/replog_int.h"
 #include "tests/lib/mesh.h"
@@ -293,7 +294,7 @@ static void full(void **state)
 	while (!waits) {
 		mesh_fill(m, leader, 1u << 20);
 		mutex_lock(&n->mutex);
-		waits = node_writer_is_blocked(n);
+		waits = node_space_is_blocked(n);
 		mutex_unlock(&n->mutex);
 	}
 	/* longer than a disk may hang */

@@ -55,7 +55,8 @@ static struct store *store_of(uint32_t id)
 /* Node 1 leads. */
 static void begin(uint64_t seed)
 {
-	struct mesh_config mc = {.count = 3, .seed = seed, .sent = sent, .news = news};
+	struct mesh_config mc = {
+		.count = 3, .seed = seed, .scrubs = true, .sent = sent, .news = news};
 
 	memset(&g, 0, sizeof g);
 	coop_begin(seed, 30);

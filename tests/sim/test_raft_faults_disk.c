@@ -540,10 +540,10 @@ static void F72_lagging_peer_does_not_pin_the_log(void **state)
 	ev = (struct raft_event){.type = RAFT_SNAPSHOT_TAKEN, .u.snapshot = &snap};
 	assert_int_equal(solo_step(&ev), VS_OK);
 	/* Node 3 holds the log for a while, then no more. */
-	assert_int_equal(raft_needless(solo.r, solo.now, 1000), 0);
+	assert_int_equal(raft_needless(solo.r, solo.now, 1000, NULL), 0);
 	solo.now += 2000;
 	solo_heartbeat_resp(2, 0);
-	assert_int_equal(raft_needless(solo.r, solo.now, 1000), 21);
+	assert_int_equal(raft_needless(solo.r, solo.now, 1000, NULL), 21);
 	ev = (struct raft_event){.type = RAFT_COMPACT};
 	ev.u.compact.index = 20;
 	assert_int_equal(solo_step(&ev), VS_OK);

@@ -35,3 +35,14 @@ enum vs_err install_empty(struct env *top, const struct store_config *sizes,
 	install_close(sc.env);
 	return err;
 }
+
+enum vs_err install_empty_closed(struct env *top, const struct store_config *sizes,
+				 const struct replog_hard *hard)
+{
+	enum vs_err err = install_empty(top, sizes, hard);
+
+	if (err != VS_ERR_NOSPC)
+		return err;
+	err = install_delete_old(top);
+	return err ? err : install_empty(top, sizes, hard);
+}

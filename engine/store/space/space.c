@@ -213,8 +213,10 @@ enum vs_err store_space(struct store *s, struct store_space *out)
 
 	if (err)
 		return err;
+	*out = (struct store_space){.disk_bytes = disk.total_bytes,
+				    .disk_free_bytes = disk.free_bytes,
+				    .segment_bytes = s->segment_bytes};
 	disk.free_bytes = minus(disk.free_bytes, s->space->keep_free);
-	memset(out, 0, sizeof *out);
 	rwlock_rdlock(&s->lock);
 	out->live_bytes = store_local_bytes(s);
 	tree_stats(s->tree, &tree);
@@ -222,6 +224,9 @@ enum vs_err store_space(struct store *s, struct store_space *out)
 	tree = settled(tree);
 	log_stats(s->log, &log);
 	reclaim = space_reclaimable(s);
+	out->file_bytes =
+		(log.segments + log.free_segments + log.spare_segments) * s->segment_bytes +
+		tree.file_pages * TREE_PAGE;
 	out->garbage_bytes = space_garbage(s, &log, out->live_bytes);
 	out->used_bytes = out->live_bytes + tree.used_pages * TREE_PAGE + reclaim.pinned_bytes;
 	ready = least(disk.free_bytes + (log.free_segments + log.spare_segments) * s->segment_bytes,

@@ -1,0 +1,434 @@
+/*
+ * test_node_recovery: damage on several nodes, and disks that fill up.  While every byte has a good
+ * copy, the cluster comes back by itself and loses nothing.
+ */
+#include "engine/base/assert.h"
+#include "engine/store/read/read.h"
+#include "engine/store/replog_int.h"
+#include "tests/lib/coop.h"
+#include "tests/lib/diverge.h"
+#include "tests/lib/mesh.h"
+#include "tests/lib/rand.h"
+
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include <cmocka.h>
+
+#define OK(e) assert_int_equal(e, VS_OK)
+#define MIB (UINT64_C(1) << 20)
+#define CHUNK (64u << 10)
+#define CHUNKS 2048u
+#define SEEDS 3u
+
+static struct {
+	struct mesh *m;
+	uint64_t index[CHUNKS]; /* of the entry that brought each chunk; 0: it is deleted */
+	uint32_t count;
+	uint32_t rebuilds[MESH_NODES + 1];
+} g;
+
+static void news(void *arg, uint32_t id, const char *text)
+{
+	(void)arg;
+	g.rebuilds[id] += strstr(text, "rebuilding this node") != NULL;
+	if (getenv("TRACE"))
+		printf("%8.3f node %u: %s\n", (double)coop_now_ns() / 1e9, id, text);
+}
+
+static struct store *store_of(uint32_t id)
+{
+	return replica_store(mesh_replica(g.m, id));
+}
+
+static struct node *node_of(uint32_t id)
+{
+	return replica_node(mesh_replica(g.m, id));
+}
+
+static struct node_status status_of(uint32_t id)
+{
+	struct node_status st;
+
+	node_status(node_of(id), &st);
+	return st;
+}
+
+/* Let time pass, and replace stores as the daemon does. */
+static void run(uint32_t seconds)
+{
+	while (seconds--) {
+		coop_sleep(1);
+		for (uint32_t id = 1; id <= 3; id++)
+			if (mesh_is_up(g.m, id) && mesh_wants_renewal(g.m, id))
+				mesh_renew(g.m, id);
+	}
+}
+
+/* Node 1 leads, and keeps the log for a silent node for absent_ms. */
+static void begin(uint64_t seed, uint32_t absent_ms)
+{
+	struct mesh_config mc = {.count = 3,
+				 .seed = seed,
+				 .timeout_ms = 10000,
+				 .absent_ms = absent_ms,
+				 .scrubs = true,
+				 .news = news};
+
+	memset(&g, 0, sizeof g);
+	coop_begin(seed, 30);
+	mesh_new_with(&mc, &g.m);
+	for (uint32_t id = 1; id <= 3; id++)
+		OK(replica_barrier(mesh_replica(g.m, id)));
+	OK(node_transfer_leadership(node_of(1), 1));
+	run(3);
+}
+
+/* --- chunks --- */
+
+static void fill(uint32_t number, uint8_t data[CHUNK])
+{
+	struct rnd r = rnd_of(number);
+
+	rnd_fill(&r, data, CHUNK);
+}
+
+static enum vs_err put(uint32_t id)
+{
+	struct txn_result res;
+	uint8_t data[CHUNK];
+	enum vs_err err;
+	struct txn t;
+
+	vs_assert(g.count < CHUNKS);
+	fill(g.count, data);
+	txn_init(&t);
+	t.data = bytes_of(data, CHUNK);
+	txn_chunk(&t, 0, CHUNK, 1);
+	err = replica_propose(mesh_replica(g.m, id), &t, &res);
+	txn_fini(&t);
+	if (!err)
+		g.index[g.count++] = res.index;
+	return err;
+}
+
+static void put_many(uint32_t id, uint64_t count)
+{
+	while (count--)
+		OK(put(id));
+}
+
+static void delete_from(uint32_t id, uint32_t first)
+{
+	for (uint32_t i = first; i < g.count; i++) {
+		struct txn_result res;
+		struct txn t;
+		struct key k;
+
+		key_chunk(&k, g.index[i], 0);
+		txn_init(&t);
+		t.use_reserve = true;
+		txn_ref(&t, &k, -1);
+		OK(replica_propose(mesh_replica(g.m, id), &t, &res));
+		txn_fini(&t);
+		g.index[i] = 0;
+	}
+}
+
+/* The number of chunks that the node cannot read, with the help of its peers. */
+static uint32_t unreadable(uint32_t id)
+{
+	uint8_t want[CHUNK], have[CHUNK];
+	uint32_t count = 0;
+
+	OK(replica_barrier(mesh_replica(g.m, id)));
+	for (uint32_t i = 0; i < g.count; i++) {
+		enum vs_err err =
+			g.index[i] ? store_chunk_read(store_of(id), g.index[i], 0, 0, have, CHUNK)
+				   : VS_OK;
+
+		fill(i, want);
+		if (err)
+			assert_int_equal(err, VS_ERR_CORRUPT_CHUNK);
+		else if (g.index[i])
+			assert_true(!memcmp(have, want, CHUNK));
+		count += err != VS_OK;
+	}
+	return count;
+}
+
+/* Every node has all chunks, takes writes, and reports no fault. */
+static void end_healthy(void)
+{
+	for (uint32_t id = 1; id <= 3; id++) {
+		const struct node_status st = status_of(id);
+
+		for (uint32_t i = 0; i < st.count; i++)
+			assert_int_equal(st.peer[i].health.faults, 0);
+		OK(put(id));
+		assert_int_equal(unreadable(id), 0);
+	}
+	mesh_free(g.m);
+}
+
+/* --- damage --- */
+
+static void flip(uint32_t id, struct log_place place)
+{
+	struct log_segment segment;
+	char name[32];
+
+	OK(log_segment_get(store_of(id)->log, place.segment, &segment));
+	snprintf(name, sizeof name, "log/%08x", segment.slot);
+	assert_true(env_mem_flip(mesh_disk(g.m, id), name, place.off, 0x10));
+}
+
+static void damage_chunk(uint32_t id, uint32_t number)
+{
+	uint8_t value[CHUNK_VALUE_MAX];
+	struct chunk_record c;
+
+	OK(replica_barrier(mesh_replica(g.m, id)));
+	OK(store_chunk_get(store_of(id), g.index[number], 0, value, &c));
+	flip(id, (struct log_place){c.place.segment, c.place.off + 5000});
+}
+
+/* Damage that only a rebuild cures, and a scrub that finds it. */
+static void damage_segment_header(uint32_t id, uint32_t number)
+{
+	uint8_t value[CHUNK_VALUE_MAX];
+	struct store_scrub_result scrub;
+	struct chunk_record c;
+
+	OK(replica_barrier(mesh_replica(g.m, id)));
+	OK(store_chunk_get(store_of(id), g.index[number], 0, value, &c));
+	flip(id, (struct log_place){c.place.segment, 16});
+	OK(store_scrub(store_of(id), NULL, &scrub));
+	assert_int_equal(scrub.errors, 1);
+}
+
+/* Nodes 1 and 2 give up the log that node 3 lacks. */
+static void drop_log(void)
+{
+	run(3);
+	for (uint32_t id = 1; id <= 2; id++)
+		OK(store_checkpoint(store_of(id), NULL));
+	run(2);
+}
+
+/* --- damaged chunks --- */
+
+/* The node that was away needs the chunk either in a snapshot or in an entry. */
+static void lost_chunk_costs_only_itself(void **state)
+{
+	(void)state;
+	for (uint64_t seed = 0; seed < 2 * SEEDS; seed++) {
+		uint64_t term;
+
+		begin(seed, seed % 2 ? 600000 : 0);
+		mesh_stop(g.m, 3);
+		put_many(1, 80);
+		damage_chunk(1, 20);
+		damage_chunk(2, 20);
+		drop_log();
+		for (uint32_t id = 1; id <= 2; id++) { /* The entry has to be read from the disk. */
+			mesh_stop(g.m, id);
+			mesh_start(g.m, id);
+		}
+		term = status_of(mesh_leader(g.m)).term;
+		mesh_start(g.m, 3);
+		run(30);
+		assert_int_equal(unreadable(3), 1);
+		assert_in_range(status_of(3).term, term, term + 3);
+		mesh_free(g.m);
+	}
+}
+
+/* The sender's request for the chunk fails, as it does if the receiver is slow to answer. */
+static enum vs_err no_answer(void *arg, uint64_t index, uint32_t data_off, void *buf, uint32_t len)
+{
+	(void)arg;
+	(void)index;
+	(void)data_off;
+	(void)buf;
+	(void)len;
+	return VS_ERR_TIMEOUT;
+}
+
+static void snapshot_keeps_the_receivers_good_chunk(void **state)
+{
+	(void)state;
+	begin(1, 0);
+	put_many(1, 4);
+	assert_int_equal(unreadable(3), 0);
+	mesh_cut(g.m, 3, true);
+	put_many(1, 40);
+	damage_chunk(1, 2);
+	damage_chunk(2, 2);
+	drop_log();
+	store_set_fetch(store_of(1), no_answer, NULL);
+	mesh_cut(g.m, 3, false);
+	mesh_renew(g.m, 3);
+	store_set_fetch(store_of(1), node_fetch, node_of(1));
+	run(5);
+	end_healthy();
+}
+
+/* --- rebuilds --- */
+
+static void two_damaged_nodes_rebuild_from_the_third(void **state)
+{
+	(void)state;
+	for (uint32_t intact = 1; intact <= 3; intact++) {
+		begin(intact, 0);
+		put_many(1, 60);
+		drop_log();
+		for (uint32_t id = 1; id <= 3; id++)
+			if (id != intact)
+				damage_segment_header(id, id * 16);
+		run(60);
+		for (uint32_t id = 1; id <= 3; id++)
+			assert_int_equal(g.rebuilds[id], id != intact);
+		end_healthy();
+	}
+}
+
+static void F75_diverged_node_hands_over_its_good_chunk(void **state)
+{
+	(void)state;
+	for (uint32_t wrong = 1; wrong <= 2; wrong++) {
+		begin(wrong, 0);
+		put_many(1, 4);
+		damage_chunk(3 - wrong, 2);
+		damage_chunk(3, 2);
+		drop_log();
+		diverge(store_of(wrong));
+		put_many(3, 1);
+		run(40);
+		assert_int_equal(g.rebuilds[wrong], 1);
+		end_healthy();
+	}
+}
+
+/* --- full disks --- */
+
+static uint64_t free_bytes(uint32_t id)
+{
+	struct env *env = env_mem_env(mesh_disk(g.m, id));
+	struct env_space space;
+
+	OK(env->ops->space(env, &space));
+	return space.free_bytes;
+}
+
+/* Another program takes all free space but some bytes. */
+static void fill_disk(uint32_t id, uint64_t left)
+{
+	static const uint8_t block[4096];
+	struct env *env = env_mem_env(mesh_disk(g.m, id));
+	struct iovec iov = {(void *)(uintptr_t)block, sizeof block};
+	struct env_file *f;
+
+	OK(env->ops->open(env, "other", ENV_WRITE | ENV_CREATE, &f));
+	for (uint64_t off = 0; free_bytes(id) >= left + sizeof block; off += sizeof block)
+		OK(env->ops->pwritev(f, &iov, 1, off));
+	env->ops->close(f);
+}
+
+static void free_disk(uint32_t id)
+{
+	struct env *env = env_mem_env(mesh_disk(g.m, id));
+
+	OK(env->ops->unlink(env, "other"));
+}
+
+/* On the leader and on a follower; to the last byte, nearly so, and while the node is stopped. */
+static void F56_foreign_fill_leaves_the_node_out(void **state)
+{
+	(void)state;
+	for (uint32_t how = 0; how < 6; how++) {
+		const uint32_t full = 1 + how % 2;
+
+		begin(how, 600000);
+		env_mem_set_capacity(mesh_disk(g.m, full), 48 * MIB);
+		put_many(3, 20);
+		run(2);
+		if (how >= 4)
+			mesh_stop(g.m, full);
+		fill_disk(full, how / 2 == 1 ? MIB / 2 : 0);
+		if (how >= 4)
+			mesh_start(g.m, full);
+		run(10);
+		assert_true(status_of(3).peer[full - 1].health.faults & NODE_FAULT_DISK_FULL);
+		assert_int_not_equal(status_of(3).leader, full);
+		put_many(3, 8 * MIB / CHUNK);
+		run(30);
+		put_many(3, 1);
+		free_disk(full);
+		run(10);
+		assert_int_equal(g.rebuilds[full], 0);
+		end_healthy();
+	}
+}
+
+static void F56_foreign_fill_of_a_majority_refuses_writes(void **state)
+{
+	(void)state;
+	begin(1, 0);
+	for (uint32_t id = 1; id <= 2; id++)
+		env_mem_set_capacity(mesh_disk(g.m, id), 32 * MIB);
+	run(2);
+	for (uint32_t id = 1; id <= 2; id++)
+		fill_disk(id, 0);
+	run(10);
+	assert_int_equal(put(3), VS_ERR_NOSPC);
+	for (uint32_t id = 1; id <= 2; id++)
+		free_disk(id);
+	run(5);
+	end_healthy();
+}
+
+/* The data is far or just too large, and is deleted after or before the node returns. */
+static void F56_overfull_node_returns_after_a_delete(void **state)
+{
+	(void)state;
+	for (uint32_t how = 0; how < 4; how++) {
+		const uint32_t kept = 40;
+
+		begin(how, 600000);
+		env_mem_set_capacity(mesh_disk(g.m, 3), 24 * MIB);
+		put_many(1, kept);
+		mesh_stop(g.m, 3);
+		run(6);
+		put_many(1, (how % 2 ? 22 : 60) * MIB / CHUNK);
+		if (how < 2) {
+			mesh_start(g.m, 3);
+			run(30);
+			put_many(2, 1);
+		}
+		delete_from(1, kept);
+		if (how >= 2)
+			mesh_start(g.m, 3);
+		run(60);
+		end_healthy();
+	}
+}
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(lost_chunk_costs_only_itself),
+		cmocka_unit_test(snapshot_keeps_the_receivers_good_chunk),
+		cmocka_unit_test(two_damaged_nodes_rebuild_from_the_third),
+		cmocka_unit_test(F75_diverged_node_hands_over_its_good_chunk),
+		cmocka_unit_test(F56_foreign_fill_leaves_the_node_out),
+		cmocka_unit_test(F56_foreign_fill_of_a_majority_refuses_writes),
+		cmocka_unit_test(F56_overfull_node_returns_after_a_delete),
+	};
+
+	if (getenv("ONLY"))
+		cmocka_set_test_filter(getenv("ONLY"));
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}
