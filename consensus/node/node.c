@@ -166,11 +166,27 @@ static void restart_if_overfull(struct node *n) REQUIRES(n->mutex)
 	n->cfg.renew(n->cfg.arg);
 }
 
-void node_maintain(struct node *n)
+static void repair_log(struct node *n) EXCLUDES(n->mutex)
 {
-	const struct node_log_extent extent = node_retention_trim(n);
 	struct raft_event ev;
 
+	mutex_lock(&n->mutex);
+	while (node_repair_entry(n, &ev)) {
+		(void)node_step(n, &ev, NULL);
+		if (!n->st.hole)
+			node_log_set_hole(n, false);
+		node_settle(n);
+	}
+	mutex_unlock(&n->mutex);
+}
+
+void node_maintain(struct node *n)
+{
+	struct node_log_extent extent;
+	struct raft_event ev;
+
+	repair_log(n);
+	extent = node_retention_trim(n);
 	mutex_lock(&n->mutex);
 	if (!n->stop) {
 		node_retention_compact(n, extent);

@@ -154,8 +154,8 @@ enum vs_err VS_MUST_USE node_fetch(void *arg, uint64_t index, uint32_t data_off,
 uint64_t node_first_session(const struct node *n);
 
 /*
- * Call about once a second: trim the log, offer the last checkpoint for state transfers, end idle
- * transfers, and have the nodes compare their states.
+ * Call about once a second: repair and trim the log, offer the last checkpoint for state transfers,
+ * end idle transfers, and have the nodes compare their states.
  */
 void node_maintain(struct node *n);
 

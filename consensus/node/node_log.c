@@ -189,6 +189,12 @@ void node_log_note_damage(struct node *n, uint64_t index)
 		n->log->damage_found = index;
 }
 
+void node_log_note_repair(struct node *n, uint64_t index)
+{
+	if (index == n->log->damage_reported)
+		n->log->damage_reported = 0;
+}
+
 bool node_log_damage_event(struct node *n, struct raft_event *ev)
 {
 	struct node_log *log = n->log;
@@ -201,7 +207,8 @@ bool node_log_damage_event(struct node *n, struct raft_event *ev)
 	}
 	log->damage_reported = index;
 	log->damage_found = 0;
-	node_notify(n, NODE_NEWS_DISK, "entry %llu of the log is damaged: the others have it",
+	node_notify(n, NODE_NEWS_DISK,
+		    "entry %llu of the log is damaged; asking the other nodes for it",
 		    (unsigned long long)index);
 	*ev = (struct raft_event){.type = RAFT_DAMAGE, .u.damage = {.from = index, .to = index}};
 	return true;

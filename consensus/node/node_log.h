@@ -3,8 +3,8 @@
  * store has them, and which entry cannot be read.  It sends entries to peers; node_writer writes
  * them.
  *
- * The core is told of a damaged entry.  The node then stops leading, and the next leader sends the
- * entry again (raft.h, "Damage").
+ * The core is told of a damaged entry.  The node then stops leading, and gets the entry from a
+ * peer (node_repair.h) or from the next leader (raft.h, "Damage").
  *
  * Thread rule: the node's mutex, which node_log_send holds even while it reads from the disk.
  */
@@ -60,6 +60,8 @@ struct replog_hard node_log_hard_state(const struct raft_hard *h);
 
 /* Entry index cannot be read.  The next node_settle tells the core. */
 void node_log_note_damage(struct node *n, uint64_t index) REQUIRES(n->mutex);
+/* It can be read again. */
+void node_log_note_repair(struct node *n, uint64_t index) REQUIRES(n->mutex);
 /* True: step the core with *ev, which reports newly found damage. */
 bool node_log_damage_event(struct node *n, struct raft_event *ev) REQUIRES(n->mutex);
 /* Whether a checkpoint has to replace damaged entries that are already applied. */

@@ -47,6 +47,7 @@ enum node_request_kind {
 	NODE_REBUILD_ASK, /* these three go to node_config.rebuild_request (cluster_rebuild.c) */
 	NODE_REBUILD_WAIT,
 	NODE_REBUILD_GRANT,
+	NODE_FETCH_ENTRY, /* body: u64 index, u64 term; NODE_CHUNK brings its payload */
 };
 
 #endif

@@ -140,7 +140,8 @@ static void dispatch(struct node *n, uint32_t from, uint16_t kind, uint64_t toke
 		node_change_on_join(n, from, body);
 		break;
 	case NODE_FETCH:
-		node_repair_on_fetch(n, from, token, body);
+	case NODE_FETCH_ENTRY:
+		node_repair_on_fetch(n, from, kind, token, body);
 		break;
 	case NODE_CHUNK:
 		node_rpc_on_chunk(n, token, body);

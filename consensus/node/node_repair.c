@@ -1,5 +1,6 @@
 #include "consensus/node/node_repair.h"
 
+#include "consensus/node/node_log.h"
 #include "consensus/node/node_members.h"
 #include "consensus/node/node_rpc.h"
 
@@ -7,9 +8,11 @@
 
 #define FETCH_MS 5000u /* for one peer to answer */
 #define FETCH_LEN 12u
+#define FETCH_ENTRY_LEN 16u
 
 struct request {
 	uint64_t token, index;
+	uint64_t term; /* of an entry; 0: a chunk is wanted */
 	uint32_t from, data_off;
 };
 
@@ -23,42 +26,127 @@ struct node_repair *node_repair_new(void)
 	return calloc(1, sizeof(struct node_repair));
 }
 
-enum vs_err node_fetch(void *arg, uint64_t index, uint32_t data_off, void *buf, uint32_t len)
+/* --- asking --- */
+
+/* Ask one peer after another for len bytes, which the caller verifies. */
+static enum vs_err fetch(struct node *n, enum node_request_kind kind, struct bytes body, void *buf,
+			 uint32_t len) REQUIRES(n->mutex)
 {
-	struct node *n = arg;
-	uint32_t peers[NODE_PEERS_MAX], count;
-	uint8_t body[FETCH_LEN];
+	uint32_t peers[NODE_PEERS_MAX], count = node_members_peers(n, peers);
 	enum vs_err err = VS_ERR_NOENT;
 
-	put_le64(body, index);
-	put_le32(body + 8, data_off);
-	mutex_lock(&n->mutex);
-	count = node_members_peers(n, peers);
 	for (uint32_t i = 0; i < count && err && !node_has_ended(n); i++) {
 		struct node_call call = {.data = buf, .data_len = len};
 
-		if (node_rpc_begin(n, &call, peers[i], NODE_FETCH, bytes_of(body, sizeof body)) &&
+		if (node_rpc_begin(n, &call, peers[i], kind, body) &&
 		    node_rpc_await(n, &call, FETCH_MS))
 			err = call.err;
 		else
 			err = VS_ERR_TIMEOUT;
 	}
+	return err;
+}
+
+enum vs_err node_fetch(void *arg, uint64_t index, uint32_t data_off, void *buf, uint32_t len)
+{
+	struct node *n = arg;
+	uint8_t body[FETCH_LEN];
+	enum vs_err err;
+
+	put_le64(body, index);
+	put_le32(body + 8, data_off);
+	mutex_lock(&n->mutex);
+	err = fetch(n, NODE_FETCH, bytes_of(body, sizeof body), buf, len);
 	mutex_unlock(&n->mutex);
 	return err;
 }
 
-void node_repair_on_fetch(struct node *n, uint32_t from, uint64_t token, struct bytes body)
+/* The payload of that entry, which the caller frees.  NULL: it is missing or damaged. */
+static uint8_t *read_entry(struct store *s, uint64_t index, uint64_t term, uint32_t *len)
+{
+	uint64_t before, after;
+	uint8_t *buf;
+
+	if (replog_info(s, index, &before, NULL, len) || before != term)
+		return NULL;
+	buf = malloc(*len);
+	if (buf && (replog_repair(s, index, NULL) || replog_read(s, index, buf, *len, len) ||
+		    replog_info(s, index, &after, NULL, NULL) || after != term)) {
+		free(buf);
+		buf = NULL;
+	}
+	return buf;
+}
+
+static enum vs_err fetch_entry(struct node *n, uint64_t index, uint64_t term) EXCLUDES(n->mutex)
+{
+	uint8_t body[FETCH_ENTRY_LEN], type, *buf;
+	struct replog_entry e;
+	uint32_t len;
+	enum vs_err err = replog_info(n->store, index, NULL, &type, &len);
+
+	if (err)
+		return err;
+	buf = malloc(len);
+	if (!buf)
+		return VS_ERR_NOMEM;
+	put_le64(body, index);
+	put_le64(body + 8, term);
+	mutex_lock(&n->mutex);
+	err = fetch(n, NODE_FETCH_ENTRY, bytes_of(body, sizeof body), buf, len);
+	mutex_unlock(&n->mutex);
+	if (!err)
+		err = replog_decode(bytes_of(buf, len), type, index, term, &e);
+	if (!err)
+		err = replog_repair(n->store, index, &e);
+	if (!err)
+		node_notify(n, NODE_NEWS_DISK,
+			    "entry %llu of the log was repaired from another node",
+			    (unsigned long long)index);
+	free(buf);
+	return err;
+}
+
+bool node_repair_entry(struct node *n, struct raft_event *ev)
+{
+	const uint64_t index = n->st.hole;
+	uint64_t term;
+	uint32_t len;
+	uint8_t *own;
+	bool readable;
+
+	if (!index || node_has_ended(n) || !raft_term_of(n->raft, index, &term))
+		return false;
+	mutex_unlock(&n->mutex);
+	/* A hole reaches from the first damaged entry to the last, over the intact ones. */
+	own = read_entry(n->store, index, term, &len);
+	readable = own || !fetch_entry(n, index, term);
+	free(own);
+	mutex_lock(&n->mutex);
+	if (readable)
+		node_log_note_repair(n, index);
+	*ev = (struct raft_event){.type = RAFT_REPAIRED, .u.repaired = {index, term}};
+	return readable;
+}
+
+/* --- answering --- */
+
+void node_repair_on_fetch(struct node *n, uint32_t from, uint16_t kind, uint64_t token,
+			  struct bytes body)
 {
 	struct node_repair *r = n->repair;
-	const uint8_t *b = body.p;
+	struct reader in = reader_of(body.p, body.len);
+	struct request q = {.from = from, .token = token, .index = reader_le64(&in)};
 
+	if (kind == NODE_FETCH)
+		q.data_off = reader_le32(&in);
+	else
+		q.term = reader_le64(&in);
 	/* A peer that gets no answer asks another node. */
-	if (body.len != FETCH_LEN || r->count == NODE_REPAIR_REQUESTS)
+	if (body.len != (q.term ? FETCH_ENTRY_LEN : FETCH_LEN) || in.bad ||
+	    r->count == NODE_REPAIR_REQUESTS)
 		return;
-	r->request[r->count++] = (struct request){.from = from,
-						  .token = token,
-						  .index = get_le64(b),
-						  .data_off = get_le32(b + 8)};
+	r->request[r->count++] = q;
 	cond_signal(&n->cond.transfer);
 }
 
@@ -82,16 +170,17 @@ bool node_repair_serve(struct node *n)
 	struct node_repair *r = n->repair;
 	struct request q;
 	uint32_t len = 0;
-	uint8_t *chunk;
+	uint8_t *data;
 
 	if (!r->count)
 		return false;
 	q = r->request[0];
 	memmove(r->request, r->request + 1, --r->count * sizeof q);
 	mutex_unlock(&n->mutex);
-	chunk = read_chunk(n->store, &q, &len);
+	data = q.term ? read_entry(n->store, q.index, q.term, &len)
+		      : read_chunk(n->store, &q, &len);
 	mutex_lock(&n->mutex);
-	(void)node_send(n, q.from, NODE_CHUNK, q.token, bytes_of(chunk, chunk ? len : 0));
-	free(chunk);
+	(void)node_send(n, q.from, NODE_CHUNK, q.token, bytes_of(data, data ? len : 0));
+	free(data);
 	return true;
 }

@@ -1,11 +1,12 @@
 /*
- * node_repair: repairs file data from peers.  A read that finds a damaged chunk asks one peer after
- * another for it (node_fetch).
+ * node_repair: repairs file data and log entries from peers.  A read that finds a damaged chunk
+ * asks one peer after another for it (node_fetch).  Index and term identify an entry, so any peer
+ * can supply that too, and nodes whose logs are all damaged repair each other without a leader.
  *
  * The transfer thread serves such requests, since they read the disk.  It reads only this node's
  * own data and never asks a peer in turn, or two nodes would wait for each other.
  *
- * Thread rule: the node's mutex; node_repair_serve releases it for the read.
+ * Thread rule: the node's mutex; it is released for the I/O and while a peer is asked.
  */
 #ifndef VS_CONSENSUS_NODE_REPAIR_H
 #define VS_CONSENSUS_NODE_REPAIR_H
@@ -17,10 +18,15 @@
 /* NULL: no memory.  Release it with free. */
 struct node_repair *node_repair_new(void);
 
-/* Handle NODE_FETCH: queue it, or drop it if the queue is full. */
-void node_repair_on_fetch(struct node *n, uint32_t from, uint64_t token, struct bytes body)
-	REQUIRES(n->mutex);
+/* Handle NODE_FETCH and NODE_FETCH_ENTRY: queue it, or drop it if the queue is full. */
+void node_repair_on_fetch(struct node *n, uint32_t from, uint16_t kind, uint64_t token,
+			  struct bytes body) REQUIRES(n->mutex);
 /* Answer one queued request.  False: there is none. */
 bool node_repair_serve(struct node *n) REQUIRES(n->mutex);
+/*
+ * Make the first entry of the core's hole readable.  True: step the core with *ev, and call again.
+ * Not for the transfer thread.
+ */
+bool node_repair_entry(struct node *n, struct raft_event *ev) REQUIRES(n->mutex);
 
 #endif

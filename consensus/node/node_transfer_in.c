@@ -308,14 +308,15 @@ static void store_piece(struct node *n, struct node_transfer_in *t) REQUIRES(n->
 
 /*
  * The hard state for a store that lacks entries which this node may have acknowledged.  The core
- * then does not vote until the others have sent them (raft.h, "Damage").
+ * then votes for no candidate that lacks them (raft.h, "Damage").
  */
 static struct replog_hard hard_state_with_damage(const struct node *n) REQUIRES(n->mutex)
 {
 	struct replog_hard hard = node_log_hard_state(&n->st.hard);
 
 	hard.era++;
-	hard.damage_term = hard.term;
+	if (n->st.last_term > hard.damage_term)
+		hard.damage_term = n->st.last_term;
 	if (n->st.last > hard.damage_to)
 		hard.damage_to = n->st.last;
 	return hard;

@@ -15,6 +15,7 @@ struct stream {
 	uint64_t index, next_off;
 	uint64_t lossy_index; /* the last checkpoint of which a chunk was left out */
 	uint64_t lost;        /* chunks left out since the stream began */
+	bool read_failed;     /* one of them because of the device, not its checksum */
 	/* The piece that was read last. */
 	uint64_t piece_off;
 	size_t piece_len;
@@ -74,7 +75,7 @@ static void leave_out(void *arg, const struct store_chunk *c, enum vs_err err)
 	struct stream *s = arg;
 
 	(void)c;
-	(void)err;
+	s->read_failed |= err == VS_ERR_IO_READ;
 	s->lossy_index = s->index;
 	s->lost++;
 }
@@ -97,6 +98,7 @@ static enum vs_err stream_open(struct stream *s, const struct raft_msg *m, uint6
 	s->reader = NULL;
 	s->index = m->index;
 	s->lost = 0;
+	s->read_failed = false;
 	if (!s->pin)
 		err = store_pin(s->store, false, &s->pin);
 	if (!err && store_pin_index(s->pin) != m->index)
@@ -208,12 +210,16 @@ bool node_transfer_out_work(struct node *n)
 	struct node_transfer_out *t = n->transfer_out;
 	struct raft_msg m = t->request;
 	uint64_t base_index = t->base_peer == m.to && t->base_index <= m.index ? t->base_index : 0;
+	bool handed_over = t->handovers;
 	enum vs_err err;
 
 	if (!t->requested)
 		return false;
 	mutex_unlock(&n->mutex);
 	err = stream_read(&t->stream, &m, base_index);
+	/* A failing device may cost far more than one chunk, so another leader tries first. */
+	if (!err && t->stream.read_failed && !handed_over)
+		err = VS_ERR_IO_READ;
 	if (err)
 		stream_close(&t->stream);
 	mutex_lock(&n->mutex);

@@ -110,9 +110,12 @@ static void update_clear(struct raft_update *up)
 static void damage_mark(struct raft *r, struct raft_update *up, uint64_t from, uint64_t to)
 {
 	vs_assert(from > r->trail.base_index && from <= to);
+	if (to <= r->trail.last && trail_term(&r->trail, to) > r->hard.damage_term)
+		r->hard.damage_term = trail_term(&r->trail, to);
+	else if (to > r->trail.last && to > r->hard.damage_to)
+		r->hard.damage_term = r->hard.term;
 	if (to > r->hard.damage_to)
 		r->hard.damage_to = to;
-	r->hard.damage_term = r->hard.term;
 	r->hard.era++;
 	r->repair_to = r->repair_seq = 0;
 	r->hole_from = from;
@@ -156,8 +159,9 @@ enum vs_err raft_start(struct raft *r, uint64_t now_ms, uint64_t random, struct 
 		trail_compact(t, to < s->index ? to : s->index);
 	if (from && to > s->index)
 		damage_mark(r, up, from > s->index ? from : s->index + 1, to);
+	raft_mend(r, up);
 	if (r->torn && membership_voters(&r->members) > 1) {
-		r->abstain_ms = now_ms + 5ull * r->cfg.election_ms;
+		r->doubt_ms = now_ms + 10ull * r->cfg.election_ms;
 		r->hard.era++;
 		raft_write_hard(r, up);
 	}
@@ -227,13 +231,28 @@ bool raft_disk_waits(const struct raft *r, uint64_t ms)
 	return r->durable_seq < r->write_seq && r->now_ms - r->disk_ms > ms;
 }
 
+bool raft_covers_mark(const struct raft *r, uint64_t index, uint64_t term)
+{
+	return !r->hard.damage_to || term > r->hard.damage_term ||
+	       (term == r->hard.damage_term && index >= r->hard.damage_to);
+}
+
+void raft_hole_cut(struct raft *r, uint64_t index)
+{
+	if (r->hole_to <= index)
+		r->hole_from = r->hole_to = 0;
+	else if (r->hole_from <= index)
+		r->hole_from = index + 1;
+	if (!r->hole_from || r->repair_to < r->hole_from)
+		r->repair_to = r->repair_seq = 0;
+}
+
 void raft_mend(struct raft *r, struct raft_update *up)
 {
-	uint64_t have = repl_ackable(r);
-
 	if (!r->hard.damage_to || r->hole_from)
 		return;
-	if (have < r->hard.damage_to && trail_term(&r->trail, have) <= r->hard.damage_term)
+	if (repl_ackable(r) < r->hard.damage_to &&
+	    !raft_covers_mark(r, r->durable, trail_term(&r->trail, r->durable)))
 		return;
 	r->hard.damage_to = r->hard.damage_term = 0;
 	raft_write_hard(r, up);
@@ -455,6 +474,15 @@ static void on_damage(struct raft *r, struct raft_update *up, uint64_t from, uin
 	damage_mark(r, up, from, to);
 }
 
+static void on_repaired(struct raft *r, struct raft_update *up, uint64_t index, uint64_t term)
+{
+	/* The leader may have repaired or replaced the entry meanwhile. */
+	if (index != r->hole_from || !trail_match(&r->trail, index, term))
+		return;
+	raft_hole_cut(r, index);
+	raft_mend(r, up);
+}
+
 static void on_event(struct raft *r, struct raft_update *up, const struct raft_event *ev)
 {
 	switch (ev->type) {
@@ -501,6 +529,9 @@ static void on_event(struct raft *r, struct raft_update *up, const struct raft_e
 		break;
 	case RAFT_DAMAGE:
 		on_damage(r, up, ev->u.damage.from, ev->u.damage.to);
+		break;
+	case RAFT_REPAIRED:
+		on_repaired(r, up, ev->u.repaired.index, ev->u.repaired.term);
 		break;
 	default:
 		up->verdict = RAFT_DROPPED;
@@ -603,6 +634,7 @@ void raft_status(const struct raft *r, struct raft_status *out)
 		.last = r->trail.last,
 		.last_term = trail_last_term(&r->trail),
 		.base = r->trail.base_index,
+		.hole = r->hole_from,
 		.restored = r->rejoin != REJOIN_NONE,
 		.damaged = raft_damaged(r),
 		.hung = raft_disk_waits(r, r->cfg.disk_ms),

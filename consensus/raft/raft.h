@@ -41,21 +41,24 @@
  * A node that lost entries it may have acknowledged must not look as if it
  * never had them (FAST'18, "Protocol-aware recovery").  Two cases:
  *   hole   the entries' terms are known, their bytes are not: they stay in the
- *          trail; the leader sends them again (update.write.repair);
+ *          trail.  The leader sends them again (update.write.repair), or the caller gets
+ *          them from any node that has the same index and term (RAFT_REPAIRED);
  *   mark   the log ends early: hard.damage_to is the last index it may have
- *          had (UINT64_MAX: unknown), hard.damage_term the term at that time.
+ *          had (UINT64_MAX: unknown), hard.damage_term the last term.
  *          The mark is durable, since the rewritten log looks sound and short.
- * With either, the node grants no vote, asks for none, leads nothing,
- * acknowledges and applies nothing at or above the hole.  The mark goes when
- * the verified log reaches damage_to or an entry of a term above damage_term:
- * then it has all that was committed (leader completeness).  hard.era counts
+ * With either, the node asks for no vote, leads nothing, and acknowledges and applies nothing at
+ * or above the hole.  It votes as if it had lost nothing: only for a log that is as up to date as
+ * its own and as the mark.  The mark goes when the verified log reaches damage_to, or the
+ * durable log is as up to date as the mark: then it has all that was committed (leader
+ * completeness).  hard.era counts
  * incidents; leaders forget what earlier eras acknowledged.  A leader that knows the
  * present era has all that still matters: damage_to comes down to the end of its log.
  *
  * The last write before a crash may be unfinished, or acknowledged and damaged since:
  * nothing tells which (F60).  A mark would stop a group for good whose power failed
- * everywhere.  So the node begins a new era and stays out of elections for five election_ms:
- * whoever else has those entries wins meanwhile.
+ * everywhere.  So the node begins a new era, and for ten election_ms, or until it has caught up
+ * with a leader, its vote counts only in a unanimous election.  If any node that runs by then has
+ * those entries, the winner has them.
  *
  * Restored disks
  * --------------
@@ -105,7 +108,8 @@ struct raft_boot {
 	uint64_t nonce;                 /* random; read requests of this life carry it */
 	/*
 	 * Entries whose bytes are lost (0: none).  damage_to beyond the entries
-	 * that are restored says how far the log once reached.
+	 * that are restored says how far the log once reached; hard.damage_term is its last
+	 * term if hard.damage_to covers it.
 	 */
 	uint64_t damage_from, damage_to;
 	bool restored; /* see "Restored disks" */
@@ -148,6 +152,7 @@ struct raft_status {
 	uint32_t leader; /* 0: unknown */
 	struct raft_hard hard;
 	uint64_t commit, applied, durable, last, last_term, base;
+	uint64_t hole; /* its first entry; 0: none */
 	bool restored; /* its disk may be an old copy; it has not caught up yet */
 	bool damaged, hung, config_pending, transferring;
 };

@@ -80,9 +80,10 @@ static bool has_part(const struct raft *r)
 	       (r->members_index > r->commit && membership_is_voter(&r->members_prev, r->cfg.id));
 }
 
-static bool abstains(const struct raft *r)
+/* C12: a candidate may look up to date only because this node has lost entries. */
+static bool abstains(const struct raft *r, const struct raft_msg *m)
 {
-	return raft_damaged(r) || r->now_ms < r->abstain_ms;
+	return r->now_ms < r->abstain_ms || !raft_covers_mark(r, m->index, m->log_term);
 }
 
 /*
@@ -91,14 +92,15 @@ static bool abstains(const struct raft *r)
  */
 static bool may_campaign(const struct raft *r)
 {
-	return has_part(r) && !abstains(r) && !raft_disk_waits(r, r->cfg.disk_ms) &&
-	       !r->installing && trail_room(&r->trail, r->hard.term + 1);
+	return has_part(r) && !raft_damaged(r) && r->now_ms >= r->abstain_ms &&
+	       !raft_disk_waits(r, r->cfg.disk_ms) && !r->installing &&
+	       trail_room(&r->trail, r->hard.term + 1);
 }
 
 /* The flags of a vote that this node grants or asks for. */
 static uint32_t grant_flags(const struct raft *r)
 {
-	return r->rejoin ? MESSAGE_RESTORED : 0;
+	return r->rejoin || r->now_ms < r->doubt_ms ? MESSAGE_RESTORED : 0;
 }
 
 static void vote_add(struct raft *r, uint32_t id, uint32_t flags)
@@ -124,7 +126,7 @@ static enum quorum_result vote_result(const struct raft *r)
 		yes += r->votes[i].yes && !r->votes[i].restored;
 		no += !r->votes[i].yes;
 	}
-	/* C15: votes from restored disks count only when every voter agrees. */
+	/* C15: votes from restored disks and torn logs count only when every voter agrees. */
 	if (!no && r->vote_count == membership_voters(&r->members))
 		return QUORUM_WON;
 	return quorum_vote(membership_voters(&r->members), yes, no);
@@ -290,8 +292,8 @@ void elect_on_prevote(struct raft *r, struct raft_update *up, const struct raft_
 	struct raft_msg *answer;
 	bool yes;
 
-	if (abstains(r))
-		return; /* C12: its log looks shorter than what it acknowledged */
+	if (abstains(r, m))
+		return;
 	yes = !elect_heard(r) && up_to_date(r, m) &&
 	      (m->term > r->hard.term || r->hard.vote == 0 || r->hard.vote == m->from);
 	/* A restored node may have led in this term already, and must not do so twice. */
@@ -309,8 +311,8 @@ void elect_on_vote(struct raft *r, struct raft_update *up, const struct raft_msg
 	bool yes;
 
 	vs_assert(m->term == r->hard.term);
-	if (abstains(r))
-		return; /* C12 */
+	if (abstains(r, m))
+		return;
 	yes = up_to_date(r, m) &&
 	      (r->hard.vote == m->from || (r->hard.vote == 0 && r->leader == 0));
 	if (!yes) {

@@ -48,6 +48,7 @@ enum raft_event_type {
 	RAFT_SNAPSHOT_ABORTED, /* the transfer to or from target cannot go on */
 	RAFT_LOST,             /* the connections of a peer ended: its process may have, too */
 	RAFT_DAMAGE,           /* entries from..to fail verification (a scrub found it) */
+	RAFT_REPAIRED,         /* the first entry of the hole is readable and durable again */
 };
 
 struct raft_event {
@@ -88,6 +89,9 @@ struct raft_event {
 		struct {
 			uint64_t from, to;
 		} damage;
+		struct {
+			uint64_t index, term;
+		} repaired;
 	} u;
 };
 

@@ -63,7 +63,8 @@ struct raft {
 	/* Elections. */
 	uint64_t election_due_ms, heard_ms;
 	bool torn;
-	uint64_t abstain_ms; /* until then it has no part in elections (raft.h, "Damage") */
+	uint64_t abstain_ms; /* until then it has no part in elections (raft.h, "Restored disks") */
+	uint64_t doubt_ms;   /* until then its vote needs unanimity (raft.h, "Damage") */
 	uint64_t retry_term; /* the last term that followed a split vote early */
 	uint32_t vote_reply; /* whom a vote is owed to once it is durable */
 	bool vote_asked;     /* CANDIDATE: own vote is durable, requests are out */
@@ -115,7 +116,11 @@ bool raft_damaged(const struct raft *r);
 uint64_t raft_sound(const struct raft *r);
 /* A write waits longer than that; always false when none is outstanding. */
 bool raft_disk_waits(const struct raft *r, uint64_t ms);
-/* Damage is over when the verified log says so. */
+/* Whether a log that ends with this entry is as up to date as the mark, if there is one. */
+bool raft_covers_mark(const struct raft *r, uint64_t index, uint64_t term);
+/* The entries up to index are no longer part of the hole. */
+void raft_hole_cut(struct raft *r, uint64_t index);
+/* Damage is over when the log says so. */
 void raft_mend(struct raft *r, struct raft_update *up);
 void raft_stop(struct raft *r, struct raft_update *up, enum raft_evidence_type type, uint64_t index,
 	       uint32_t other);

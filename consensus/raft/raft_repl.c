@@ -70,6 +70,7 @@ void repl_lead(struct raft *r, struct raft_update *up)
 	vs_assert(r->role == RAFT_CANDIDATE && r->hard.vote == r->cfg.id);
 	vs_assert(raft_hard_durable(r) && !raft_damaged(r)); /* C1, C12 */
 	r->role = RAFT_LEADER;
+	r->doubt_ms = 0;
 	r->leader = r->cfg.id;
 	r->transfer_to = 0;
 	r->peer_count = 0;
@@ -590,6 +591,8 @@ void repl_on_heartbeat(struct raft *r, struct raft_update *up, const struct raft
 		r->hard.damage_to = m->index;
 		raft_write_hard(r, up);
 	}
+	if (m->era == r->hard.era && repl_ackable(r) >= m->index)
+		r->doubt_ms = 0;
 	if ((m->flags & MESSAGE_NOTICE) && m->commit <= r->commit)
 		return;
 	answer = raft_send(r, up, m->from, MESSAGE_HEARTBEAT_RESP);

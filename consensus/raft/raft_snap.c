@@ -159,16 +159,6 @@ void snap_stored(struct raft *r, struct raft_update *up, const struct raft_event
 	up->incoming = r->incoming;
 }
 
-static void hole_cut(struct raft *r, uint64_t base)
-{
-	if (r->hole_to <= base)
-		r->hole_from = r->hole_to = 0;
-	else if (r->hole_from <= base)
-		r->hole_from = base + 1;
-	if (!r->hole_from || r->repair_to < r->hole_from)
-		r->repair_to = r->repair_seq = 0;
-}
-
 void snap_taken(struct raft *r, const struct raft_snapshot *s)
 {
 	vs_assert(s->index <= r->applied && s->index >= r->snapshot.index); /* C5 */
@@ -184,7 +174,7 @@ void snap_compact(struct raft *r, struct raft_update *up, uint64_t index)
 	if (index > r->durable)
 		r->durable = index; /* the snapshot has it durable */
 	trail_compact(&r->trail, index);
-	hole_cut(r, index);
+	raft_hole_cut(r, index);
 	raft_mend(r, up);
 }
 

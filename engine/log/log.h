@@ -53,8 +53,9 @@ struct log_config {
 	uint32_t segments_max;     /* beyond it the disk counts as full; 0: no limit */
 	uint32_t keep_free;        /* free segments kept for recycling; more are deleted */
 	/*
-	 * A member of a group: where the log is damaged it ends, and the report says
-	 * what is lost, for the others have it.
+	 * A member of a group, whose peers have its entries.  A damaged record that can be
+	 * identified is delivered as such.  At other damage the log ends, and the report says
+	 * what is lost.
 	 */
 	bool lossy;
 	bool streaming; /* much data comes first: see log_prepare */
@@ -69,6 +70,8 @@ struct log_record {
 	struct log_place data; /* where the data stands */
 	uint32_t record_off;   /* where the record starts */
 	uint32_t crc;          /* chain value behind it */
+	bool damaged; /* lossy: it was durable, but the meta and table of an entry must not be used
+		       */
 };
 
 /* Called in log order for every record but ROLLs.  Pointers are valid during the call. */
@@ -78,7 +81,8 @@ typedef enum vs_err (*log_replay_fn)(void *arg, const struct log_record *rec);
 struct log_report {
 	uint64_t records, bytes_scanned;
 	uint64_t last_index, last_term;
-	bool torn_tail; /* something unacknowledged was dropped */
+	bool torn_tail; /* the last write was dropped: nothing says that it was ever durable */
+	uint64_t damaged_records; /* lossy: delivered as damaged */
 	/*
 	 * lossy: the entries that are missing (0: none), the last UINT64_MAX when it
 	 * is not known; the highest term and the newest LOG_HARD seen behind them.

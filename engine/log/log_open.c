@@ -420,6 +420,13 @@ static uint64_t here(const struct opening *o)
 	return record_place(o->at->info.id, o->scan.off);
 }
 
+static enum vs_err next_record(struct opening *o, struct record *r, struct log_record *rec)
+{
+	enum vs_err err = log_scan_next(&o->scan, r, rec);
+
+	return err == VS_ERR_END && o->l->config.lossy ? log_scan_damaged(&o->scan, r, rec) : err;
+}
+
 /* First pass: to the end by headers and metas. */
 static enum vs_err measure(struct opening *o)
 {
@@ -431,7 +438,7 @@ static enum vs_err measure(struct opening *o)
 
 	while (!err) {
 		before = o->scan;
-		err = log_scan_next(&o->scan, &r, &rec);
+		err = next_record(o, &r, &rec);
 		if (err)
 			break;
 		o->synced = r.synced > o->synced ? r.synced : o->synced;
@@ -464,6 +471,7 @@ static void take(struct opening *o, const struct log_record *rec)
 
 	mutex_lock(&o->l->mutex);
 	s->used_bytes = o->scan.off;
+	o->report->damaged_records += rec->damaged;
 	if (rec->type == LOG_ROLL) {
 		s->state = LOG_SEG_SEALED;
 	} else {
@@ -499,11 +507,11 @@ static enum vs_err replay(struct opening *o)
 	while (!err) {
 		activate(o);
 		before = o->scan;
-		err = here(o) == o->measured ? VS_ERR_END : log_scan_next(&o->scan, &r, &rec);
-		if (!err && r.type != LOG_ROLL && here(o) > o->synced && r.index > o->synced_index)
-			err = log_scan_data(&o->scan, &rec);
+		err = here(o) == o->measured ? VS_ERR_END : next_record(o, &r, &rec);
+		if (!err && here(o) > o->synced && r.index > o->synced_index)
+			err = rec.damaged ? VS_ERR_CORRUPT_RECORD : log_scan_data(&o->scan, &rec);
 		if (err == VS_ERR_CORRUPT_RECORD) {
-			/* its data never reached the disk: the log ends before it */
+			/* not all of it reached the disk: the log ends before it */
 			o->scan.off = before.off;
 			o->scan.chain = before.chain;
 			o->report->torn_tail = true;
@@ -544,8 +552,8 @@ static void settle(struct opening *o)
 {
 	struct log *l = o->l;
 
-	if (something_behind(o))
-		o->report->torn_tail = true;
+	o->report->torn_tail =
+		!o->report->lost_from && (o->report->torn_tail || something_behind(o));
 	mutex_lock(&l->mutex);
 	l->active = o->at;
 	l->tail = l->active->cut = record_align(o->scan.off);

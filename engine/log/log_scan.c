@@ -89,8 +89,19 @@ static bool follows(const struct log_scan *s, const struct record *r, uint32_t o
 	return r->term >= c->term && (s->kind == LOG_KIND_VALUE || r->index == c->index + entry);
 }
 
+static bool decode(const struct log_scan *s, const uint8_t *p, bool damaged, struct record *r)
+{
+	uint8_t head[LOG_RECORD_HEADER];
+
+	if (!damaged)
+		return record_decode(p, r);
+	memcpy(head, p, sizeof head);
+	return record_begun(head, s->segment) && record_correct(head, r) && r->type != LOG_NOOP &&
+	       r->type != LOG_CONFIG;
+}
+
 /* VS_ERR_END: no record that continues the chain is at off. */
-static enum vs_err try_at(struct log_scan *s, uint32_t off, struct record *r,
+static enum vs_err try_at(struct log_scan *s, uint32_t off, bool damaged, struct record *r,
 			  struct log_record *out)
 {
 	const uint8_t *p;
@@ -100,14 +111,14 @@ static enum vs_err try_at(struct log_scan *s, uint32_t off, struct record *r,
 	err = fetch(s, off, LOG_RECORD_HEADER, &p);
 	if (err)
 		return err;
-	if (!p || !record_decode(p, r) || !follows(s, r, off))
+	if (!p || !decode(s, p, damaged, r) || !follows(s, r, off))
 		return VS_ERR_END;
 	head = record_head_len(r->meta_len, r->data_len);
 	err = fetch(s, off, head, &p);
 	if (err)
 		return err;
 	vs_assert(p); /* it fits the segment */
-	if (!record_body_ok(r, p + LOG_RECORD_HEADER))
+	if (!(damaged && record_is_entry(r->type)) && !record_body_ok(r, p + LOG_RECORD_HEADER))
 		return VS_ERR_END;
 	*out = (struct log_record){
 		.type = r->type,
@@ -119,11 +130,12 @@ static enum vs_err try_at(struct log_scan *s, uint32_t off, struct record *r,
 		.data = {s->segment, off + head},
 		.record_off = off,
 		.crc = r->header_crc,
+		.damaged = damaged,
 	};
 	return VS_OK;
 }
 
-enum vs_err log_scan_next(struct log_scan *s, struct record *r, struct log_record *out)
+static enum vs_err next(struct log_scan *s, bool damaged, struct record *r, struct log_record *out)
 {
 	uint32_t fresh = record_align(s->off);
 	enum vs_err err = VS_ERR_END;
@@ -136,15 +148,25 @@ enum vs_err log_scan_next(struct log_scan *s, struct record *r, struct log_recor
 	if (fresh != s->off) {
 		err = fetch(s, s->off, LOG_RECORD_HEADER, &p); /* the window starts here */
 		if (!err)
-			err = try_at(s, fresh, r, out);
+			err = try_at(s, fresh, damaged, r, out);
 	}
 	if (err == VS_ERR_END)
-		err = try_at(s, s->off, r, out);
+		err = try_at(s, s->off, damaged, r, out);
 	if (err)
 		return err;
 	s->off = out->record_off + record_len(r->meta_len, r->data_len);
 	s->chain = (struct log_chain){r->header_crc, r->index, r->term, false};
 	return VS_OK;
+}
+
+enum vs_err log_scan_next(struct log_scan *s, struct record *r, struct log_record *out)
+{
+	return next(s, false, r, out);
+}
+
+enum vs_err log_scan_damaged(struct log_scan *s, struct record *r, struct log_record *out)
+{
+	return next(s, true, r, out);
 }
 
 enum vs_err log_scan_data(struct log_scan *s, const struct log_record *rec)

@@ -17,7 +17,8 @@
  * missing, or the checkpoint says so, the place is *damage*, not a torn tail:
  * VS_ERR_CORRUPT_LOG with the place in the report, and nothing is changed.  Data
  * of records below the last such place seen is not read; data above it is
- * verified, and a mismatch there is a torn tail.
+ * verified, and a mismatch there is a torn tail.  A member of a group reads on past damage
+ * below that place if log_scan_damaged finds the record, so that the later ones are kept.
  *
  * Thread rule: one thread per scan object; the file stays open meanwhile.
  */
@@ -59,6 +60,14 @@ void log_scan_seek(struct log_scan *s, struct env_file *file, uint64_t segment, 
  * block boundary behind it.  VS_ERR_IO_READ.
  */
 enum vs_err VS_MUST_USE log_scan_next(struct log_scan *s, struct record *r, struct log_record *out);
+
+/*
+ * After VS_ERR_END from that: a record that continues the chain but is damaged.  Its header may
+ * have one wrong byte.  The body may be wrong only in a LOG_TXN or LOG_CHECKPOINT, which nobody
+ * reads before it is applied.
+ */
+enum vs_err VS_MUST_USE log_scan_damaged(struct log_scan *s, struct record *r,
+					 struct log_record *out);
 
 /* Compare the data of rec with its table.  VS_ERR_CORRUPT_RECORD, VS_ERR_IO_READ. */
 enum vs_err VS_MUST_USE log_scan_data(struct log_scan *s, const struct log_record *rec);

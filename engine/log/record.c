@@ -80,6 +80,23 @@ bool record_decode(const uint8_t *in, struct record *out)
 	return true;
 }
 
+bool record_correct(uint8_t head[LOG_RECORD_HEADER], struct record *out)
+{
+	if (record_decode(head, out))
+		return true;
+	for (uint32_t at = 0; at < LOG_RECORD_HEADER; at++) {
+		const uint8_t found = head[at];
+
+		for (uint32_t value = 0; value <= UINT8_MAX; value++) {
+			head[at] = (uint8_t)value;
+			if (record_decode(head, out))
+				return true;
+		}
+		head[at] = found;
+	}
+	return false;
+}
+
 bool record_begun(const uint8_t *in, uint64_t segment)
 {
 	struct record r;

@@ -100,6 +100,8 @@ void record_encode(struct record *r, uint8_t *out);
  * magic, version, CRC, type, lengths within the limits, synced sound.
  */
 bool record_decode(const uint8_t *in, struct record *out);
+/* Correct one wrong byte, if any, in a header.  False: it is invalid still, and unchanged. */
+bool record_correct(uint8_t head[LOG_RECORD_HEADER], struct record *out);
 /* Whether these bytes are a header of that segment, or may have been one before they were damaged.
  */
 bool record_begun(const uint8_t *in, uint64_t segment);

@@ -24,7 +24,8 @@
  * Hard state: each write of it is a LOG_HARD record, and each checkpoint holds
  * the newest; the one with the highest number counts (F01, F02, F11).
  *
- * Damage: where the log of a member is damaged below what was durable it ends;
+ * Damage: a damaged entry whose header can be read stays in the log, with those after it, until
+ * it is repaired in place.  At other damage below what was durable the log ends;
  * replog_boot says which entries may have been there.  That is durable before
  * anything is written over them, and it is said at each start until the first
  * replog_write with a hard state, which has the core's mark (F59, F65).
@@ -49,8 +50,9 @@ struct replog_boot {
 	uint64_t applied_index, applied_term; /* of the state in the tree */
 	uint64_t base_index, base_term;       /* entries start behind it; base <= applied */
 	uint64_t last_index, last_term;
-	uint64_t damage_from, damage_to; /* lost entries, 0: none; to UINT64_MAX: unknown */
-	bool torn;             /* the last write was dropped: unfinished, or damaged since */
+	uint64_t damage_from,
+		damage_to; /* around the damaged or lost ones; 0: none; to UINT64_MAX: unknown */
+	bool torn;         /* the last write was dropped: unfinished, or damaged since */
 	uint64_t config_index; /* the entry that set members, 0: none yet */
 	uint32_t members_len;
 	uint8_t members[REPLOG_MEMBERS_MAX]; /* encoded, as of applied */
@@ -110,6 +112,14 @@ struct replog_write {
  * next start ends the log before it.
  */
 enum vs_err VS_MUST_USE replog_write(struct store *s, const struct replog_write *w);
+
+/*
+ * Repair an entry in place, durably, from any thread: one wrong byte in its header, and its body
+ * unless e is NULL.  VS_ERR_CORRUPT_RECORD: the header is beyond that, or e is another entry;
+ * _IO_*.
+ */
+enum vs_err VS_MUST_USE replog_repair(struct store *s, uint64_t index,
+				      const struct replog_entry *e);
 
 /* Return when all of replog_write so far is durable.  VS_ERR_STOPPED, _IO_SYNC. */
 enum vs_err VS_MUST_USE replog_sync(struct store *s);

@@ -53,6 +53,8 @@ struct replog {
 	uint64_t mark_index GUARDED_BY(mutex), mark_hash GUARDED_BY(mutex);
 	struct replog_state state GUARDED_BY(mutex);
 	bool lossy, torn; /* fixed */
+	uint64_t hole_from,
+		hole_to; /* fixed: the first and last entry found damaged at start; or 0 */
 	/* of the thread that applies */
 	uint8_t *head;
 	uint32_t head_cap;

@@ -428,6 +428,15 @@ static bool entries_sound(struct run *r, const struct replog_boot *boot)
 	return true;
 }
 
+/* The last entry is still there, or the mark reaches it. */
+static bool accounts_for_all(const struct run *r, const struct replog_boot *boot)
+{
+	const uint64_t term = r->now.e[r->now.last].term;
+
+	return (boot->last_index == r->now.last && boot->last_term == term) ||
+	       (boot->damage_to >= r->now.last && boot->hard.damage_term >= term);
+}
+
 /* What the store says after one byte of its log changed. */
 static void judge_damage(struct run *r, struct replog_boot *boot)
 {
@@ -436,7 +445,7 @@ static void judge_damage(struct run *r, struct replog_boot *boot)
 	else if (boot->last_index < r->now.last && !boot->damage_from)
 		r->what = "entries are gone without a word";
 	else if (boot->damage_from &&
-		 (boot->damage_from > boot->last_index + 1 || boot->damage_to < r->now.last))
+		 (boot->damage_from > boot->last_index + 1 || !accounts_for_all(r, boot)))
 		r->what = "more is lost than it says";
 	else if (boot->hard.term < r->now.hard.term ||
 		 (boot->hard.term == r->now.hard.term && boot->hard.vote != r->now.hard.vote))
@@ -459,7 +468,8 @@ static void heal(struct run *r, const struct replog_boot *boot)
 		  replog_write(r->s, &(struct replog_write){.hard_set = true, .hard = r->now.hard}),
 		  "mark"))
 		return;
-	while (last > boot->base_index && read_id(r->s, last) != r->now.e[last].id)
+	while (last > boot->base_index &&
+	       (last >= boot->damage_from || read_id(r->s, last) != r->now.e[last].id))
 		last--;
 	if (last < boot->last_index)
 		(void)done(r, member_cut(r->s, last + 1), "truncation");
@@ -492,7 +502,7 @@ static void one_damage(struct run *r, const struct place *p)
 	if (!done(r, member_try(r->m, true, &report, &r->s), report.text))
 		return;
 	judge_damage(r, &again);
-	if (!r->what && (again.damage_from != boot.damage_from || again.damage_to < r->now.last))
+	if (!r->what && (again.damage_from != boot.damage_from || !accounts_for_all(r, &again)))
 		r->what = "the damage is forgotten";
 	if (!r->what)
 		heal(r, &again);

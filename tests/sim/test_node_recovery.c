@@ -14,6 +14,7 @@
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <unistd.h>
 
 #include <cmocka.h>
 
@@ -276,6 +277,153 @@ static void snapshot_keeps_the_receivers_good_chunk(void **state)
 	end_healthy();
 }
 
+/* --- damaged logs --- */
+
+enum harm {
+	INTACT,
+	META,
+	DATA,
+	HEADER_BYTE, /* it can be corrected */
+	HEADER,
+};
+
+struct wound {
+	enum harm harm;
+	uint32_t chunk; /* whose entry it is in */
+};
+
+struct spot {
+	char file[32];
+	uint32_t off, bytes;
+};
+
+static struct spot spot_of(uint32_t id, uint64_t index, enum harm harm)
+{
+	struct spot spot = {.bytes = harm == HEADER ? 8 : 1};
+	struct log_segment segment;
+	struct replog_slot slot;
+
+	assert_true(replog_find(store_of(id)->replog, index, &slot));
+	OK(log_segment_get(store_of(id)->log, slot.segment, &segment));
+	snprintf(spot.file, sizeof spot.file, "log/%08x", segment.slot);
+	spot.off = slot.off + (harm == META ? LOG_RECORD_HEADER + 1 : harm == DATA ? 5000 : 28);
+	return spot;
+}
+
+static void strike(uint32_t id, const struct spot *spot)
+{
+	for (uint32_t i = 0; i < spot->bytes; i++)
+		assert_true(env_mem_flip(mesh_disk(g.m, id), spot->file, spot->off + i, 0x58));
+}
+
+/* All nodes lose power, and are found with these wounds. */
+static void crash_all(const struct wound wounds[3])
+{
+	struct spot spots[3];
+
+	for (uint32_t id = 1; id <= 3; id++) {
+		if (wounds[id - 1].harm != INTACT)
+			spots[id - 1] =
+				spot_of(id, g.index[wounds[id - 1].chunk], wounds[id - 1].harm);
+		else
+			spots[id - 1].bytes = 0;
+		env_mem_power_off(mesh_disk(g.m, id));
+	}
+	for (uint32_t id = 1; id <= 3; id++) {
+		if (mesh_is_up(g.m, id))
+			mesh_kill(g.m, id, ENV_MEM_KEEP);
+		else
+			env_mem_kill(mesh_disk(g.m, id));
+		strike(id, &spots[id - 1]);
+	}
+}
+
+/* Each entry reaches all disks in a write of its own. */
+static void put_on_all(uint32_t count)
+{
+	while (count--) {
+		OK(put(1));
+		usleep(2000);
+	}
+}
+
+static void F59_logs_damaged_on_several_nodes(void **state)
+{
+	static const struct wound rows[][3] = {
+		{{META, 1}, {META, 2}, {INTACT, 0}},
+		{{META, 1}, {META, 1}, {INTACT, 0}},
+		{{META, 1}, {META, 2}, {META, 3}},
+		{{META, 3}, {DATA, 2}, {META, 2}},
+		{{HEADER_BYTE, 1}, {HEADER_BYTE, 2}, {HEADER_BYTE, 3}},
+		{{HEADER, 1}, {HEADER, 2}, {INTACT, 0}},
+		{{HEADER, 2}, {META, 1}, {META, 3}},
+		{{META, 5}, {META, 5}, {INTACT, 0}},
+		{{DATA, 5}, {HEADER, 5}, {META, 1}},
+		{{META, 5}, {HEADER, 2}, {INTACT, 0}},
+	};
+
+	(void)state;
+	for (uint32_t i = 0; i < 3 * sizeof rows / sizeof *rows; i++) {
+		const struct wound *row = rows[i / 3];
+
+		begin(i, 600000);
+		put_on_all(6);
+		crash_all((struct wound[]){row[i % 3], row[(i + 1) % 3], row[(i + 2) % 3]});
+		for (uint32_t id = 1; id <= 3; id++) {
+			mesh_start(g.m, id);
+			run(3);
+		}
+		run(20);
+		end_healthy();
+	}
+}
+
+/* Node 3 lacks the entries, so nothing may happen until node 1 brings the good copy. */
+static void F59_no_leader_without_the_last_good_copy(void **state)
+{
+	(void)state;
+	for (enum harm harm = META; harm <= HEADER; harm += HEADER - META) {
+		begin(harm, 600000);
+		mesh_stop(g.m, 3);
+		put_on_all(6);
+		crash_all((struct wound[]){{INTACT, 0}, {harm, 2}, {INTACT, 0}});
+		mesh_start(g.m, 2);
+		mesh_start(g.m, 3);
+		run(60);
+		assert_int_equal(status_of(2).leader, 0);
+		assert_int_equal(status_of(3).leader, 0);
+		mesh_start(g.m, 1);
+		run(20);
+		end_healthy();
+	}
+}
+
+/* The only copy of an entry that was never committed is damaged.  The others do without it. */
+static void F59_damaged_uncommitted_entry_is_replaced(void **state)
+{
+	(void)state;
+	for (enum harm harm = META; harm <= HEADER; harm++) {
+		struct spot spot;
+		uint64_t index;
+
+		begin(harm, 600000);
+		put_on_all(2);
+		mesh_cut(g.m, 1, true);
+		index = status_of(1).last + 1;
+		assert_int_equal(put(1), VS_ERR_NO_QUORUM);
+		spot = spot_of(1, index, harm);
+		mesh_stop(g.m, 1);
+		mesh_start(g.m, 1); /* Its first record vouches for the entry. */
+		crash_all((struct wound[]){{INTACT, 0}, {META, 0}, {INTACT, 0}});
+		strike(1, &spot);
+		mesh_cut(g.m, 1, false);
+		for (uint32_t id = 1; id <= 3; id++)
+			mesh_start(g.m, id);
+		run(20);
+		end_healthy();
+	}
+}
+
 /* --- rebuilds --- */
 
 static void two_damaged_nodes_rebuild_from_the_third(void **state)
@@ -421,6 +569,9 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(lost_chunk_costs_only_itself),
 		cmocka_unit_test(snapshot_keeps_the_receivers_good_chunk),
+		cmocka_unit_test(F59_logs_damaged_on_several_nodes),
+		cmocka_unit_test(F59_no_leader_without_the_last_good_copy),
+		cmocka_unit_test(F59_damaged_uncommitted_entry_is_replaced),
 		cmocka_unit_test(two_damaged_nodes_rebuild_from_the_third),
 		cmocka_unit_test(F75_diverged_node_hands_over_its_good_chunk),
 		cmocka_unit_test(F56_foreign_fill_leaves_the_node_out),

@@ -105,7 +105,7 @@ static uint64_t next_txn(struct node *n)
 }
 
 /* An entry is spoilt between its write and its use, on a follower and on the leader (F59). */
-static void entry_again(uint32_t off, bool renewed)
+static void entry_again(uint32_t off, uint32_t bytes, bool renewed)
 {
 	struct mesh *m = mesh_new(3, 0);
 
@@ -120,7 +120,8 @@ static void entry_again(uint32_t off, bool renewed)
 		n = node_of(m, id);
 		freeze(n);
 		OK(mesh_add(m, other(id), "a", 1));
-		spoil(m, id, next_txn(n), off);
+		for (uint32_t i = 0; i < bytes; i++)
+			spoil(m, id, next_txn(n), off + i);
 		thaw(n);
 		if (renewed)
 			mesh_renew(m, id);
@@ -138,7 +139,8 @@ static void entry_again(uint32_t off, bool renewed)
 static void body_again(void **state)
 {
 	(void)state;
-	entry_again(LOG_RECORD_HEADER, false);
+	entry_again(LOG_RECORD_HEADER, 1, false);
+	entry_again(8, 1, false);
 }
 
 /* Without its header it cannot be put back: the node starts again and has the end of its log sent.
@@ -146,7 +148,7 @@ static void body_again(void **state)
 static void header_again(void **state)
 {
 	(void)state;
-	entry_again(8, true);
+	entry_again(8, 2, true);
 }
 
 /* A call does not wait longer than it may for an entry that nobody can send. */

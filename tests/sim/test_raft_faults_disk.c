@@ -128,7 +128,7 @@ static void F59_lost_middle_entries_are_repaired_in_place(void **state)
 	}
 }
 
-static void F59_damaged_node_neither_votes_nor_campaigns(void **state)
+static void F59_node_with_a_hole_votes_but_does_not_campaign(void **state)
 {
 	struct raft_boot b = boot_of(3, 1);
 	const uint64_t ones[] = {1, 1, 1, 1, 1};
@@ -147,16 +147,15 @@ static void F59_damaged_node_neither_votes_nor_campaigns(void **state)
 						    .index = 9,
 						    .log_term = 1}),
 			 VS_OK);
-	assert_int_equal(solo.up.msg_count, 0);
+	assert_int_equal(sent(MESSAGE_PREVOTE_RESP, 0)->flags, 0);
 	assert_int_equal(solo_msg((struct raft_msg){.type = MESSAGE_VOTE,
 						    .from = 2,
 						    .term = 2,
-						    .index = 9,
+						    .index = 4,
 						    .log_term = 1}),
 			 VS_OK);
-	assert_null(sent(MESSAGE_VOTE_RESP, 0));
+	assert_int_equal(sent(MESSAGE_VOTE_RESP, 0)->flags, MESSAGE_REJECT);
 	solo_durable();
-	assert_null(sent(MESSAGE_VOTE_RESP, 0));
 	solo_tick(1000);
 	assert_int_equal(solo.r->role, RAFT_FOLLOWER);
 	/* It asks from where the hole begins, and acknowledges only what it has. */
@@ -234,6 +233,34 @@ static void F60_lost_tail_is_not_a_shorter_log(void **state)
 		assert_true(raft_damaged(solo.r));
 		solo_durable();
 		assert_false(raft_damaged(solo.r));
+	}
+}
+
+static void F65_mark_admits_only_candidates_that_cover_it(void **state)
+{
+	static const struct {
+		uint64_t index, term;
+		bool granted;
+	} rows[] = {{2, 1, false}, {9, 1, false}, {4, 2, false}, {5, 2, true}, {3, 3, true}};
+	const uint64_t ones[] = {1, 1};
+
+	(void)state;
+	for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+		struct raft_boot b = boot_of(3, 70);
+
+		b.damage_from = 3;
+		b.damage_to = b.hard.damage_to = 5;
+		b.hard.damage_term = 2;
+		solo_open(1, &b, ones, 2);
+		solo_durable();
+		assert_int_equal(solo_msg((struct raft_msg){.type = MESSAGE_VOTE,
+							    .from = 2,
+							    .term = 71,
+							    .index = rows[i].index,
+							    .log_term = rows[i].term}),
+				 VS_OK);
+		solo_durable();
+		assert_int_equal(solo.r->hard.vote, rows[i].granted ? 2 : 0);
 	}
 }
 
@@ -418,7 +445,7 @@ static void F68_snapshot_replaces_a_log_with_a_hole(void **state)
 	assert_true(solo_installs(&snap));
 	assert_int_equal(solo.r->trail.last, 4);
 	assert_int_equal(solo.r->hole_from, 0);
-	assert_true(raft_damaged(solo.r)); /* the mark stays until entry 6, or a later term */
+	assert_false(raft_damaged(solo.r)); /* its term is later than that of the lost entries */
 }
 
 /* A follower far behind, and its leader's log compacted. */
@@ -656,10 +683,11 @@ int main(void)
 		cmocka_unit_test(F57_hung_disk_gives_up_leadership),
 		cmocka_unit_test(F58_slow_follower_is_bounded),
 		cmocka_unit_test(F59_lost_middle_entries_are_repaired_in_place),
-		cmocka_unit_test(F59_damaged_node_neither_votes_nor_campaigns),
+		cmocka_unit_test(F59_node_with_a_hole_votes_but_does_not_campaign),
 		cmocka_unit_test(F59_repair_under_way_is_not_asked_for_again),
 		cmocka_unit_test(F68_snapshot_replaces_a_log_with_a_hole),
 		cmocka_unit_test(F60_lost_tail_is_not_a_shorter_log),
+		cmocka_unit_test(F65_mark_admits_only_candidates_that_cover_it),
 		cmocka_unit_test(F60_leader_forgets_acks_of_an_earlier_era),
 		cmocka_unit_test(F65_lost_segment_does_not_rejoin_as_voter),
 		cmocka_unit_test(F67_crash_around_the_snapshot),

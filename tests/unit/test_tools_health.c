@@ -40,6 +40,8 @@ static const struct row {
 	{"unavailable", "no-leader", "no leader", "election", .leader = 2, .node2.faults = DOWN},
 	{"unavailable", "unconfirmed-copy", "node 2", "confirm-move",
 	 .node2.faults = NODE_FAULT_RESTORED, .node3.faults = DOWN},
+	{"unavailable", "log-damaged", "node 2", "start all", .node2.faults = NODE_FAULT_RECOVERING,
+	 .node3.faults = DOWN},
 	{"read-only", "no-space", "node 3", "delete", .leader = 1, .facts.full = true},
 	{"degraded", "disk-full", "node 2", "free space", .leader = 1,
 	 .node2.faults = NODE_FAULT_DISK_FULL | NODE_FAULT_BEHIND},

@@ -220,7 +220,21 @@ static void log_report(const struct daemon *d, const struct store_report *r)
 			"%llu",
 			dir, (unsigned long long)r->replayed,
 			(unsigned long long)r->log.last_index);
-	if (r->log.torn_tail)
+	if (r->log.damaged_records)
+		logfile(LOG_ID_DAMAGE,
+			"the log has %llu damaged records; what is needed of them will be fetched "
+			"from the other nodes; check the disk",
+			(unsigned long long)r->log.damaged_records);
+	if (r->log.lost_from)
+		logfile(LOG_ID_DAMAGE,
+			"%s; the entries from %llu on will be fetched from the other nodes; check "
+			"the disk",
+			r->log.text, (unsigned long long)r->log.lost_from);
+	if (r->log.torn_tail && d->config->cluster.node)
+		logfile(LOG_ID_TORN_TAIL,
+			"the last write to the log is incomplete or damaged, and was dropped; if "
+			"it was acknowledged, another node has it");
+	else if (r->log.torn_tail)
 		logfile(LOG_ID_TORN_TAIL, "an unfinished record at the end of the log was dropped");
 }
 

@@ -18,6 +18,7 @@ enum cause {
 	NO_MAJORITY,
 	NO_MAJORITY_IN_TLS,
 	UNCONFIRMED_COPY,
+	LOG_DAMAGED,
 	NO_LEADER,
 	NO_SPACE,
 	DIVERGED,
@@ -78,6 +79,10 @@ static const struct {
 	[UNCONFIRMED_COPY] = {"unconfirmed-copy", HEALTH_UNAVAILABLE,
 			      "start all voting nodes; or, if the copy is known to be current, "
 			      "stop that node and run 'veristore-admin confirm-move DATA_DIR'"},
+	[LOG_DAMAGED] = {"log-damaged", HEALTH_UNAVAILABLE,
+			 "start all voting nodes, so that the entries can be fetched; if all are "
+			 "running and this lasts, no good copy is left: stop the nodes, salvage "
+			 "one with 'veristore-admin repair', and start a new cluster from it"},
 	[NO_LEADER] = {"no-leader", HEALTH_UNAVAILABLE,
 		       "an election takes a few seconds; if this lasts, start any missing nodes "
 		       "and check the network and the disks"},
@@ -253,7 +258,7 @@ static void check_majority(const struct node_status *s, bool tls_fails, struct h
 {
 	const struct node_peer *leader = member(s, s->leader);
 	bool led = leader && !has(leader, NODE_FAULT_UNREACHABLE);
-	uint32_t voters = 0, reachable = 0, copied = 0, needed;
+	uint32_t voters = 0, reachable = 0, copied = 0, damaged = 0, needed;
 
 	for (uint32_t i = 0; i < s->count; i++) {
 		const struct node_peer *p = &s->peer[i];
@@ -264,6 +269,8 @@ static void check_majority(const struct node_status *s, bool tls_fails, struct h
 		reachable++;
 		if (has(p, NODE_FAULT_RESTORED))
 			copied = p->id;
+		if (has(p, NODE_FAULT_RECOVERING))
+			damaged = p->id;
 	}
 	needed = voters / 2 + 1;
 	/* A follower needs only its leader, which steps down if it loses the majority. */
@@ -275,6 +282,10 @@ static void check_majority(const struct node_status *s, bool tls_fails, struct h
 		report(h, UNCONFIRMED_COPY, copied,
 		       "no leader: node %u runs on a copied data directory and may not vote yet",
 		       copied);
+	else if (!led && damaged)
+		report(h, LOG_DAMAGED, damaged,
+		       "no leader: node %u lacks log entries that may have been acknowledged",
+		       damaged);
 	else if (!led)
 		report(h, NO_LEADER, 0, "no leader: no node has the votes of a majority");
 }

@@ -195,33 +195,51 @@ static enum vs_err append(struct store *s, const struct replog_entry *e, uint64_
 	return VS_OK;
 }
 
+/* Read the header of an entry into *h, and correct it on disk if need be. */
+static enum vs_err repair_header(struct store *s, const struct replog_slot *slot, struct record *h)
+{
+	const struct log_place place = {slot->segment, slot->off};
+	uint8_t head[LOG_RECORD_HEADER];
+	enum vs_err err = log_read(s->log, 0, place, 0, head, sizeof head);
+	bool intact;
+
+	if (err)
+		return err;
+	intact = record_decode(head, h);
+	if (!record_correct(head, h) || h->header_crc != slot->crc)
+		return VS_ERR_CORRUPT_RECORD;
+	return intact ? VS_OK : log_rewrite(s->log, place, &(struct iovec){head, sizeof head}, 1);
+}
+
 /* Put e back where it was; the header that is there says what belongs behind it. */
-static enum vs_err repair(struct store *s, const struct replog_entry *e)
+static enum vs_err repair_body(struct store *s, const struct replog_slot *slot,
+			       const struct record *h, const struct replog_entry *e)
 {
 	uint32_t meta_len = (uint32_t)e->meta.len, data_len = (uint32_t)e->data.len;
 	struct iovec iov[3] = {{(void *)(uintptr_t)e->meta.p, meta_len},
 			       {(void *)(uintptr_t)e->table, record_table_len(data_len)},
 			       {(void *)(uintptr_t)e->data.p, data_len}};
-	uint8_t head[LOG_RECORD_HEADER];
+
+	if (h->term != e->term || h->meta_len != meta_len || h->data_len != data_len ||
+	    h->meta_crc != checksum_crc32c(e->meta.p, meta_len) ||
+	    h->table_crc != checksum_crc32c(e->table, record_table_len(data_len)))
+		return VS_ERR_CORRUPT_RECORD;
+	return log_rewrite(s->log, (struct log_place){slot->segment, slot->off + LOG_RECORD_HEADER},
+			   iov, 3);
+}
+
+enum vs_err replog_repair(struct store *s, uint64_t index, const struct replog_entry *e)
+{
 	struct replog_slot slot;
-	struct log_place place;
 	struct record h;
 	enum vs_err err;
 
-	if (!replog_find(s->replog, e->index, &slot))
+	if (!replog_find(s->replog, index, &slot))
 		return VS_OK; /* nobody needs it any more */
-	place = (struct log_place){slot.segment, slot.off};
-	err = log_read(s->log, 0, place, 0, head, sizeof head);
-	if (err)
-		return err == VS_ERR_STALE ? VS_OK : err;
-	if (!record_decode(head, &h) || h.header_crc != slot.crc || h.term != e->term ||
-	    h.meta_len != meta_len || h.data_len != data_len ||
-	    h.meta_crc != checksum_crc32c(e->meta.p, meta_len) ||
-	    h.table_crc != checksum_crc32c(e->table, record_table_len(data_len)))
-		return VS_ERR_CORRUPT_RECORD;
-	place.off += LOG_RECORD_HEADER;
-	err = log_rewrite(s->log, place, iov, 3);
-	return err == VS_ERR_STALE ? VS_OK : err;
+	err = repair_header(s, &slot, &h);
+	if (!err && e)
+		err = repair_body(s, &slot, &h, e);
+	return err == VS_ERR_STALE ? VS_OK : store_stop_if_fatal(s, err);
 }
 
 enum vs_err replog_write(struct store *s, const struct replog_write *w)
@@ -242,7 +260,7 @@ enum vs_err replog_write(struct store *s, const struct replog_write *w)
 	for (uint32_t i = 0; !err && i < w->count; i++, last++)
 		err = append(s, &w->entries[i], last);
 	for (uint32_t i = 0; !err && i < w->repair_count; i++)
-		err = repair(s, &w->repair[i]);
+		err = replog_repair(s, w->repair[i].index, &w->repair[i]);
 	/* in any case: the queue refers to the entries' bytes */
 	written = log_write(s->log, log_last_index(s->log));
 	err = err ? err : written;

@@ -47,7 +47,20 @@ static enum vs_err take_entry(struct replog *r, const struct log_record *rec) RE
 		.type = rec->type,
 	};
 	r->last = rec->index;
+	if (rec->damaged) {
+		r->hole_from = r->hole_from ? r->hole_from : rec->index;
+		r->hole_to = rec->index;
+	}
 	return VS_OK;
+}
+
+static void take_cut(struct replog *r, uint64_t last) REQUIRES(r->mutex)
+{
+	r->last = last;
+	if (r->hole_from > last)
+		r->hole_from = r->hole_to = 0;
+	else if (r->hole_to > last)
+		r->hole_to = last;
 }
 
 static enum vs_err take(void *arg, const struct log_record *rec)
@@ -60,7 +73,7 @@ static enum vs_err take(void *arg, const struct log_record *rec)
 	if (record_is_entry(rec->type)) {
 		err = take_entry(r, rec);
 	} else if (rec->type == LOG_CUT && rec->index >= r->base.index) {
-		r->last = rec->index;
+		take_cut(r, rec->index);
 	} else if (rec->type == LOG_HARD) {
 		replog_state_decode(rec->meta.p, &st);
 		if (st.number > r->state.number)
@@ -96,6 +109,7 @@ static enum vs_err read_from(struct store *s, const struct log_config *config,
 	mutex_lock(&r->mutex);
 	r->base = *from;
 	r->last = from->index;
+	r->hole_from = r->hole_to = 0;
 	replog_state_decode(sb->group.hard, &r->state);
 	r->mark_index = sb->group.mark_index;
 	r->mark_hash = sb->group.mark_hash;
@@ -113,6 +127,7 @@ static enum vs_err read_from(struct store *s, const struct log_config *config,
 static void lose(struct replog *r, const struct log_report *report) REQUIRES(r->mutex)
 {
 	struct replog_state *st = &r->state, seen;
+	uint64_t term;
 
 	replog_state_decode(report->lost_hard, &seen);
 	if (seen.number > st->number)
@@ -130,6 +145,12 @@ static void lose(struct replog *r, const struct log_report *report) REQUIRES(r->
 		st->lost_from = report->lost_from;
 	if (report->lost_to > st->lost_to)
 		st->lost_to = report->lost_to;
+	/* The records behind the damage tell the most that the log can have had. */
+	term = st->lost_to == UINT64_MAX ? st->hard.term : report->lost_term;
+	if (term > st->hard.damage_term)
+		st->hard.damage_term = term;
+	if (st->lost_to > st->hard.damage_to)
+		st->hard.damage_to = st->lost_to;
 }
 
 enum vs_err replog_recover(struct store *s, const struct log_config *config,
@@ -217,6 +238,19 @@ enum vs_err replog_leave(struct store *s)
 
 /* --- what the core needs --- */
 
+/* Damaged entries that are applied matter only if a peer needs them, and are found again then. */
+static void add_hole(const struct replog *r, struct replog_boot *out)
+{
+	uint64_t from = r->hole_from > out->applied_index ? r->hole_from : out->applied_index + 1;
+
+	if (r->hole_to < from)
+		return;
+	if (!out->damage_from || from < out->damage_from)
+		out->damage_from = from;
+	if (r->hole_to > out->damage_to)
+		out->damage_to = r->hole_to;
+}
+
 enum vs_err replog_boot(struct store *s, struct replog_boot *out)
 {
 	uint8_t value[8 + REPLOG_MEMBERS_MAX];
@@ -248,6 +282,7 @@ enum vs_err replog_boot(struct store *s, struct replog_boot *out)
 	rwlock_unlock(&s->lock);
 	out->applied_index = applied.index;
 	out->applied_term = applied.term;
+	add_hole(r, out);
 	if (err == VS_ERR_NOENT)
 		return VS_OK;
 	out->config_index = get_le64(value);
