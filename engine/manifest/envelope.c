@@ -5,13 +5,14 @@
 #include <stdlib.h>
 #include <zstd.h>
 
-#define MAGIC "VSMETA"
 #define MAGIC_LEN 6u
 #define HEADER_LEN 8u
 #define CRC_LEN 4u
 #define VERSION 1u
 #define FLAG_ENCRYPTED 1u
 #define LEVEL 3
+
+static const uint8_t magic[MAGIC_LEN] = {'V', 'S', 'M', 'E', 'T', 'A'};
 
 /* body has space for the cipher header, then *len bytes, then space for the tag. */
 static enum vs_err encrypt_body(const struct keyring *keys, uint64_t key_id, const char *name,
@@ -44,7 +45,7 @@ enum vs_err envelope_seal(const struct keyring *keys, uint64_t key_id, const cha
 		free(p);
 		return err;
 	}
-	memcpy(p, MAGIC, MAGIC_LEN);
+	memcpy(p, magic, MAGIC_LEN);
 	p[MAGIC_LEN] = VERSION;
 	p[MAGIC_LEN + 1] = key_id ? FLAG_ENCRYPTED : 0;
 	len += HEADER_LEN;
@@ -99,7 +100,7 @@ enum vs_err envelope_open(const struct keyring *keys, const char *name, struct b
 	enum vs_err err = VS_OK;
 	struct blob body;
 
-	if (object.len < HEADER_LEN + CRC_LEN || memcmp(object.p, MAGIC, MAGIC_LEN) != 0 ||
+	if (object.len < HEADER_LEN + CRC_LEN || memcmp(object.p, magic, MAGIC_LEN) != 0 ||
 	    checksum_crc32c(object.p, end) != get_le32(object.p + end))
 		return VS_ERR_BAD_SNAPSHOT;
 	if (object.p[MAGIC_LEN] != VERSION || object.p[MAGIC_LEN + 1] & ~FLAG_ENCRYPTED)

@@ -112,10 +112,12 @@ enum vs_err tier_step_backup(struct tier *t, bool *more)
 	if (st.mode == TIER_ACTIVE &&
 	    (is_requested(t, &c) || (now_ns >= b->write_ns && is_scheduled(t, &st, &c)))) {
 		err = back_up(t, &st, &c);
-		*more = !err;
 		if (err && is_requested(t, &c))
 			return vs_err_stops(err) ? err : VS_ERR_BUSY;
-		return rest_after(t, err, &b->write_ns);
+		if (err)
+			return rest_after(t, err, &b->write_ns);
+		/* Eviction needs time without a pin, however short the interval is. */
+		b->write_ns = 2 * store_mono_ns(t->store) - now_ns;
 	}
 	if (now_ns < b->sweep_ns || tier_is_held(t))
 		return VS_OK;

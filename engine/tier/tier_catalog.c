@@ -89,7 +89,7 @@ enum vs_err tier_backups_need(struct tier *t, const struct pack_id *id, struct t
 	if (err)
 		return err;
 	*needed = catalog_may_name(&c, id->epoch, before ? before : c.next);
-	if (*needed && !before)
+	if (c.next && !before)
 		tier_number_put(txn, TIER_KEPT, id->nonce, c.next);
 	return VS_OK;
 }

@@ -103,7 +103,8 @@ done
 vs_expect 0 '' promtool check metrics <"$T/body"
 while read -r name; do
 	grep -q "^${name}[ {]" "$T/body" || fail "an alert rule uses the unknown series $name"
-done < <(grep -o 'veristore_[a-z0-9_]*' "$SRC/tools/packaging/prometheus/veristore.rules.yml")
+done < <(grep -o 'veristore_[a-z0-9_]*' "$SRC/tools/packaging/prometheus/veristore.rules.yml" |
+	grep -v ^veristore_tier_) # those need a tier; tests/s3/restore.sh checks them
 
 cl_kill 3
 echo secret >"$T/m1/secret" || fail "cannot write with two nodes"

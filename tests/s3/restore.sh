@@ -31,6 +31,11 @@ backups_at_least() # COUNT
 	[ "$(tier_number backups)" -ge "$1" ]
 }
 
+is_attached() # NODE
+{
+	cl_admin "$1" tier status | grep -q ', active'
+}
+
 is_overdue()
 {
 	vs_admin status --json | grep -q '"tier-backup-overdue"'
@@ -43,6 +48,7 @@ cl_form 3
 old=$(cl_leader)
 writer=$((old % 3 + 1))
 m=$T/m$writer
+vs_wait 120 is_attached $writer || fail "the tier is not attached"
 vs_expect 4 'no metadata backup' veristore-admin restore -o "$ACCESS" s3://bucket/fs "$T/new"
 
 step writing
@@ -106,6 +112,10 @@ step taking over
 vs_mount "$CL_OPTIONS,tier-backup=1"
 vs_expect 3 take-over vs_admin tier backup
 vs_wait 120 is_overdue || fail "no alert: $(vs_admin health)"
+vs_expect 0 'veristore_tier_backup_age_seconds ' vs_admin metrics
+while read -r name; do
+	grep -qx "$name 1" "$T/out" || fail "the alert rule on $name would not fire"
+done < <(grep -o 'veristore_tier_[a-z_]*' "$SRC/tools/packaging/prometheus/veristore.rules.yml")
 vs_expect 0 'taken over' vs_admin tier take-over
 vs_wait 120 backups_at_least 4 || fail "no scheduled backups: $(vs_admin tier status)"
 vs_wait 120 vs_admin health >/dev/null || fail "$(vs_admin health)"

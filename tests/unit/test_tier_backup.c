@@ -250,7 +250,10 @@ static void packs_that_no_backup_names_are_deleted(void **state)
 	rounds(&a, 3);
 	assert_int_equal(packs(), 5);
 	ok(set(&a, VALUES, false));
-	rounds(&a, 4);
+	rounds(&a, 2);
+	ok(back_up(&a)); /* during the pack's grace period */
+	assert_int_equal(packs(), 5);
+	rounds(&a, 2);
 	assert_int_equal(packs(), 4);
 	set_all(&a, false);
 	live(&a, 20 * GRACE_S);
@@ -329,6 +332,34 @@ static void an_interruption_leaves_every_manifest_usable(void **state)
 		live(&a, GRACE_S / 2);
 		assert_true(manifests() == 1 && parts() <= 4);
 	}
+}
+
+static void take_long(void *arg, const char *name)
+{
+	(void)arg;
+	if (!strstr(name, "/metadata/"))
+		return;
+	env_mem_advance(a.disk, EVERY_S * TIER_NS_PER_S);
+	bucket.hook = NULL;
+}
+
+static void slow_backups_leave_time_for_other_work(void **state)
+{
+	uint64_t time_s;
+
+	(void)state;
+	a.tier->config.backup_s = a.tier->config.backup_keep_s = 1;
+	upload_and_evict(&a);
+	ok(back_up(&a));
+	rounds(&a, 1);
+	bucket.hook = take_long;
+	ok(step_backup(&a));
+	assert_true(manifests() == 1 && status(&a).backups.age_s >= EVERY_S);
+	time_s = status(&a).backups.time_s;
+	live(&a, EVERY_S / 2);
+	assert_int_equal(status(&a).backups.time_s, time_s);
+	live(&a, EVERY_S);
+	assert_true(status(&a).backups.time_s > time_s);
 }
 
 static void lose_the_lead(void *arg, const char *name)
@@ -556,6 +587,7 @@ int main(void)
 		TEST(a_running_backup_keeps_its_packs),
 		TEST(a_detached_tier_keeps_its_backups_for_the_retention),
 		TEST(an_interruption_leaves_every_manifest_usable),
+		TEST(slow_backups_leave_time_for_other_work),
 		TEST(the_next_leader_goes_on),
 		TEST(only_the_owner_writes_and_deletes_backups),
 		TEST(a_restored_store_deletes_only_after_taking_over),

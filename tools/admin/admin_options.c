@@ -109,7 +109,7 @@ int admin_options(struct admin_client *c, int argc, char **argv, const struct ad
 {
 	struct option all[COMMON + ADMIN_OPTIONS_MAX + 1];
 	char letters[16];
-	int n = 0, o, options = -1;
+	int n = 0, o, options = -1, repeated = 0;
 
 	memset(all, 0, sizeof all);
 	memcpy(all, common, sizeof common);
@@ -118,14 +118,14 @@ int admin_options(struct admin_client *c, int argc, char **argv, const struct ad
 		all[COMMON + (size_t)n] =
 			(struct option){own[n].name, own[n].text ? required_argument : no_argument,
 					NULL, OWN + n};
-		if (!strcmp(own[n].name, "options"))
+		if (own[n].text && !strcmp(own[n].name, "options"))
 			options = n;
 	}
 	snprintf(letters, sizeof letters, "%s:s:hV%s", ordered ? "+" : "", options < 0 ? "" : "o:");
 	optind = 0; /* GNU getopt: begin anew */
 	while ((o = getopt_long(argc, argv, letters, all, NULL)) != -1) {
 		o = o == 'o' ? OWN + options : o;
-		if (own && options >= 0 && o == OWN + options && *own[options].text) {
+		if (options >= 0 && o == OWN + options && repeated++) {
 			wrong("-o can be given once; separate the options with commas", "");
 			return -1;
 		}
