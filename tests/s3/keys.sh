@@ -84,7 +84,7 @@ vs_scrub_clean
 vs_unmount
 
 step a cluster gets a key
-CL_OPTIONS+=,$(tier_options cluster)
+CL_OPTIONS+=,$(tier_options cluster),tier-backup=0 # a metadata backup would keep the plain packs
 cl_form 3
 put_files m1
 for node in 1 2 3; do
