@@ -275,8 +275,3 @@ const struct fs_config *fs_config(const struct fs *fs)
 {
 	return &fs->config;
 }
-
-enum fs_durability fs_durability(const struct fs *fs)
-{
-	return fs->config.durability;
-}

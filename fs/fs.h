@@ -76,6 +76,5 @@ struct opstats *fs_ops(struct fs *fs);
 
 /* As given to fs_new. */
 const struct fs_config *fs_config(const struct fs *fs);
-enum fs_durability fs_durability(const struct fs *fs);
 
 #endif

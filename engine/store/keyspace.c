@@ -60,14 +60,18 @@ static bool fill(void *arg, struct bytes key, struct bytes value)
 enum vs_err keyspace_walk(struct keyspace *ks, const struct key *prefix, const struct key *first,
 			  keyspace_walk_fn each, void *arg)
 {
-	struct batch b = {.left = BATCH_FIRST, .more = true, .next = *first};
+	struct batch b = {.more = true, .next = *first};
 	uint8_t *buf = malloc(BATCH_BYTES);
 	enum vs_err err = buf ? VS_OK : VS_ERR_NOMEM;
 
-	for (; !err && b.more; b.left = UINT32_MAX) {
+	/* Batches grow, so that a caller that stops early has not paid for much more than it took.
+	 */
+	for (uint32_t count = BATCH_FIRST; !err && b.more;
+	     count += count < BATCH_BYTES ? count : 0) {
 		const struct key from = b.next;
 
 		b.w = writer_of(buf, BATCH_BYTES);
+		b.left = count;
 		b.more = false;
 		err = keyspace_scan(ks, prefix, &from, fill, &b);
 		for (size_t off = 0; !err && off < b.w.len;) {

@@ -196,15 +196,13 @@ enum vs_err commit_window(struct fs *fs, struct inode *i, struct draft *d, struc
 	enum vs_err err = record_get(fs, i->id, &raw, &o);
 
 	vs_assert(off % fs->chunk_bytes == 0);
-	/* A file that is in its record becomes one of extents as a whole. */
-	if (!err && !draft_is_separate(d) && (o.flags & OBJECT_INLINE)) {
-		err = commit_early(fs, i, c);
-		if (!err && !buf)
-			return VS_OK;
-	}
-	/* The record's size must not grow over bytes that are only in the buffer. */
-	if (!err && !draft_is_separate(d) && off + run.len > o.size && d->buf.count &&
-	    d->buf.v->off < off) {
+	/*
+	 * A file that is in its record becomes one of extents as a whole.  And the record's size
+	 * must not grow over bytes that are only in the buffer.
+	 */
+	if (!err && !draft_is_separate(d) &&
+	    ((o.flags & OBJECT_INLINE) ||
+	     (off + run.len > o.size && d->buf.count && d->buf.v->off < off))) {
 		err = commit_early(fs, i, c);
 		if (!err && !buf)
 			return VS_OK;

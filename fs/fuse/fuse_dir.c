@@ -104,19 +104,17 @@ static enum vs_err VS_MUST_USE list_live(struct filling *f, struct dir_handle *h
 	struct fs *fs = fuse_fs_of(f->req);
 	const struct fs_config *config = fs_config(fs);
 	uint64_t began_ns = opstats_now_ns();
-	uint32_t room = (uint32_t)(f->size / (f->plus ? 160 : 32));
 	enum vs_err err = off ? VS_OK : vfs_dir_end(fs, &h->end);
 
 	f->grants = f->plus && vfs_shared(fs) && (config->lease_ms || config->entry_timeout_ms);
 	if (!err)
-		err = vfs_readdir(fs, f->dir, off, &h->end, room, f->plus && !vfs_shared(fs), add,
-				  f);
+		err = vfs_readdir(fs, f->dir, off, &h->end, f->plus && !vfs_shared(fs), add, f);
 	/* The first timeouts in the reply have run out while it was built. */
 	if (!err && f->grants && config->lease_ms &&
 	    (opstats_now_ns() - began_ns) / 1000000 > config->lease_ms / 4) {
 		f->grants = false;
 		f->used = 0;
-		err = vfs_readdir(fs, f->dir, off, &h->end, room, false, add, f);
+		err = vfs_readdir(fs, f->dir, off, &h->end, false, add, f);
 	}
 	return err;
 }

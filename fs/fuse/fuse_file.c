@@ -18,16 +18,14 @@
  */
 static void tell_mode(fuse_req_t req, fuse_ino_t ino, const struct vfs_call *c)
 {
-	const struct fuse_glue *g = fuse_req_userdata(req);
-
 	if (c->killed)
-		(void)fuse_lowlevel_notify_inval_inode(g->se, ino, -1, 0);
+		(void)fuse_lowlevel_notify_inval_inode(fuse_glue_of(req)->se, ino, -1, 0);
 }
 
 /* The flags that a WRITE repeats. */
 static uint32_t write_flags(fuse_req_t req, int flags)
 {
-	if (((const struct fuse_glue *)fuse_req_userdata(req))->sync)
+	if (fuse_glue_of(req)->sync)
 		flags |= O_DSYNC;
 	return (flags & O_APPEND ? VFS_OPEN_APPEND : 0) | (flags & O_DSYNC ? VFS_OPEN_SYNC : 0);
 }
@@ -51,7 +49,7 @@ static uint32_t open_flags(fuse_req_t req, int flags)
 	if ((flags & O_ACCMODE) == O_RDONLY)
 		return all;
 	return all | VFS_OPEN_WRITE | ((flags & O_ACCMODE) == O_RDWR ? VFS_OPEN_MAP : 0) |
-	       (writes_directly(fuse_req_userdata(req), flags) ? VFS_OPEN_DIRECT : 0);
+	       (writes_directly(fuse_glue_of(req), flags) ? VFS_OPEN_DIRECT : 0);
 }
 
 static bool uses_direct_io(const struct fuse_glue *g, const struct vfs_handle *h)
@@ -66,7 +64,7 @@ static bool uses_direct_io(const struct fuse_glue *g, const struct vfs_handle *h
 static enum vs_err VS_MUST_USE finish_open(fuse_req_t req, struct vfs_handle *h, uint32_t view,
 					   bool by_name, struct fuse_file_info *fi)
 {
-	const struct fuse_glue *g = fuse_req_userdata(req);
+	const struct fuse_glue *g = fuse_glue_of(req);
 	enum vs_err err =
 		fi->flags & OPEN_FOR_EXEC ? mapping_begin(g->fs, h, USAGE_EXECUTE) : VS_OK;
 	bool keep_pages = false;
@@ -118,7 +116,7 @@ void fuse_op_create(fuse_req_t req, fuse_ino_t parent, const char *name, mode_t 
 	l.fi = *fi;
 	if (!err) {
 		(void)!view_attr(fuse_fs_of(req), VIEW_LOOKUP, &l.attr);
-		l.attr.volatile_ |= fuse_reads_are_watched(fuse_req_userdata(req), l.handle);
+		l.attr.volatile_ |= fuse_reads_are_watched(fuse_glue_of(req), l.handle);
 		err = finish_open(req, l.handle, l.attr.view, false, &l.fi);
 	}
 	if (err) {

@@ -37,11 +37,6 @@ struct fuse_locks {
 	struct waiting_lock *first;
 };
 
-static struct fuse_glue *glue_of(fuse_req_t req)
-{
-	return fuse_req_userdata(req);
-}
-
 static void answer(struct fuse_glue *g, fuse_req_t req, struct vfs_handle *h, enum vs_err err)
 {
 	if (!err)
@@ -163,7 +158,7 @@ void fuse_locks_stop(struct fuse_glue *g)
 
 static void put_aside(fuse_req_t req, const struct waiting_lock *what)
 {
-	struct fuse_locks *l = what->size ? glue_of(req)->faults : glue_of(req)->locks;
+	struct fuse_locks *l = what->size ? fuse_glue_of(req)->faults : fuse_glue_of(req)->locks;
 	struct waiting_lock *w = malloc(sizeof *w), **end;
 
 	if (!w) {
@@ -182,7 +177,7 @@ static void put_aside(fuse_req_t req, const struct waiting_lock *what)
 
 void fuse_locks_await_mapping(fuse_req_t req, struct vfs_handle *h, size_t size, off_t off)
 {
-	uint64_t until_ns = opstats_now_ns() + glue_of(req)->timeout_ms * UINT64_C(1000000);
+	uint64_t until_ns = opstats_now_ns() + fuse_glue_of(req)->timeout_ms * UINT64_C(1000000);
 
 	put_aside(req, &(struct waiting_lock){
 			       .handle = h, .size = size, .off = off, .until_ns = until_ns});
@@ -191,7 +186,7 @@ void fuse_locks_await_mapping(fuse_req_t req, struct vfs_handle *h, size_t size,
 static void set(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi, struct object_lock *want,
 		bool unlock, bool sleep)
 {
-	struct fuse_glue *g = glue_of(req);
+	struct fuse_glue *g = fuse_glue_of(req);
 	struct vfs_call c = {0};
 	uint64_t until_ns = 0;
 	enum vs_err err;
@@ -239,7 +234,7 @@ static struct object_lock lock_of(const struct fuse_file_info *fi, const struct 
 void fuse_op_getlk(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi, struct flock *lock)
 {
 	struct object_lock want = lock_of(fi, lock), there;
-	enum vs_err err = lock_test(glue_of(req)->fs, ino, &want, &there);
+	enum vs_err err = lock_test(fuse_glue_of(req)->fs, ino, &want, &there);
 	struct flock f = {.l_type = F_UNLCK, .l_whence = SEEK_SET};
 
 	if (err && err != VS_ERR_BUSY) {

@@ -99,12 +99,7 @@ static void op_mknod(fuse_req_t req, fuse_ino_t parent, const char *name, mode_t
 
 static void op_mkdir(fuse_req_t req, fuse_ino_t parent, const char *name, mode_t mode)
 {
-	struct vfs_call c = fuse_call_of(req);
-	struct vfs_attr a;
-	enum vs_err err = vfs_make(fuse_fs_of(req), &c, parent, bytes_text(name),
-				   S_IFDIR | (mode & 07777), 0, &a);
-
-	fuse_answer_name(req, &c, err, LATER_ENTRY, &a);
+	op_mknod(req, parent, name, S_IFDIR | (mode & 07777), 0);
 }
 
 static void op_symlink(fuse_req_t req, const char *target, fuse_ino_t parent, const char *name)
@@ -219,7 +214,7 @@ static enum vs_err VS_MUST_USE getattr_live(fuse_req_t req, fuse_ino_t ino,
 										: VIEW_READ;
 	if (request == VIEW_READ)
 		view_count_read(fuse_handle_of(fi));
-	if (fi && fuse_reads_are_watched(fuse_req_userdata(req), fuse_handle_of(fi)) &&
+	if (fi && fuse_reads_are_watched(fuse_glue_of(req), fuse_handle_of(fi)) &&
 	    mapping_is_fault(fuse_fs_of(req), fuse_handle_of(fi)) &&
 	    !kernel_is_seeking(raw->caller))
 		mapping_note_read(fuse_handle_of(fi));

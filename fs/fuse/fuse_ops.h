@@ -70,16 +70,19 @@ static inline fuse_ino_t fuse_node_of(uint64_t id, uint32_t view)
 	return id | (uint64_t)view << RAWREQ_VIEW_SHIFT;
 }
 
+static inline struct fuse_glue *fuse_glue_of(fuse_req_t req)
+{
+	return fuse_req_userdata(req);
+}
+
 static inline _Atomic uint64_t *fuse_looked_up(fuse_req_t req)
 {
-	struct fuse_glue *g = fuse_req_userdata(req);
-
-	return &g->looked_up[fuse_ops_request()->caller % FUSE_LOOKUP_SLOTS];
+	return &fuse_glue_of(req)->looked_up[fuse_ops_request()->caller % FUSE_LOOKUP_SLOTS];
 }
 
 static inline struct fs *fuse_fs_of(fuse_req_t req)
 {
-	return ((struct fuse_glue *)fuse_req_userdata(req))->fs;
+	return fuse_glue_of(req)->fs;
 }
 
 static inline struct vfs_handle *fuse_handle_of(const struct fuse_file_info *fi)

@@ -19,9 +19,7 @@
  */
 static _Atomic uint64_t *last_found(fuse_req_t req)
 {
-	struct fuse_glue *g = fuse_req_userdata(req);
-
-	return &g->found[fuse_ops_request()->caller % FUSE_FOUND_SLOTS];
+	return &fuse_glue_of(req)->found[fuse_ops_request()->caller % FUSE_FOUND_SLOTS];
 }
 
 void fuse_rename_found(fuse_req_t req, uint64_t dir, struct bytes name, struct vfs_attr *a)

@@ -175,8 +175,7 @@ static void give(const struct later *l, enum vs_err err)
 		break;
 	case LATER_IOCTL:
 		/* the reply does not carry the new ctime */
-		(void)fuse_lowlevel_notify_inval_inode(
-			((struct fuse_glue *)fuse_req_userdata(l->req))->se, l->attr.id, -1, 0);
+		(void)fuse_lowlevel_notify_inval_inode(fuse_glue_of(l->req)->se, l->attr.id, -1, 0);
 		fuse_reply_ioctl(l->req, 0, NULL, 0);
 		break;
 	case LATER_WRITE:
@@ -203,7 +202,7 @@ static void done(struct sync_waiter *w, enum vs_err err)
 
 static bool must_wait(const struct fs *fs, enum promise promise)
 {
-	switch (fs_durability(fs)) {
+	switch (fs_config(fs)->durability) {
 	case FS_DURABILITY_STRICT:
 		return true;
 	case FS_DURABILITY_CLOSE:

@@ -29,6 +29,19 @@ enum vs_err dir_check_name(struct bytes name)
 	return VS_OK;
 }
 
+bool dir_is_reserved(struct fs *fs, uint64_t dir, struct bytes name, const char *reserved)
+{
+	struct bytes usual = bytes_text(reserved), suffix;
+	struct object_entry e;
+
+	if (dir != OBJECT_ROOT || fs->config.old_versions == FS_OLD_VERSIONS_HIDDEN ||
+	    !bytes_starts(name, usual))
+		return false;
+	suffix = bytes_of((const char *)name.p + usual.len, name.len - usual.len);
+	return !suffix.len || (!bytes_cmp(suffix, bytes_text(".veristore")) &&
+			       !object_lookup(fs->keys, dir, usual, &e));
+}
+
 enum vs_err dir_txn_change(struct fs *fs, struct txn *t, uint64_t dir, uint32_t change, int64_t now)
 {
 	struct object_raw raw;
@@ -84,7 +97,7 @@ enum vs_err vfs_lookup(struct fs *fs, uint64_t dir, struct bytes name, struct vf
 		return err ? err : vfs_getattr(fs, o.parent, out);
 	}
 	err = record_lookup(fs, dir, name, &e);
-	if (err == VS_ERR_NOENT && recovered_is_named(fs, dir, name)) {
+	if (err == VS_ERR_NOENT && dir_is_reserved(fs, dir, name, DIR_RECOVERED)) {
 		err = vfs_getattr(fs, OBJECT_RECOVERED_ROOT, out);
 		out->volatile_name = true;
 		return err;

@@ -16,6 +16,15 @@
 
 /* Whether an entry may have this name. */
 enum vs_err VS_MUST_USE dir_check_name(struct bytes name);
+/*
+ * Whether the name, which has no entry, leads to the reserved directory.  While a user's entry has
+ * its usual name, that is followed by ".veristore".
+ */
+bool dir_is_reserved(struct fs *fs, uint64_t dir, struct bytes name, const char *reserved);
+#define DIR_RECOVERED ".recovered"
+#define DIR_DOTS 2u /* listing positions of "." and ".." */
+/* List those of the two that follow *off, and advance it.  False: the reader has enough. */
+bool dir_list_dots(uint64_t dir, uint64_t parent, uint64_t *off, vfs_dirent_fn each, void *arg);
 enum dir_change { DIR_ADD = 1, DIR_REMOVE = 2 };
 /* Begin a change (enum dir_change) of the entries of dir in t.  VS_ERR_NOTDIR, _PERM. */
 enum vs_err VS_MUST_USE dir_txn_change(struct fs *fs, struct txn *t, uint64_t dir, uint32_t change,
@@ -39,6 +48,8 @@ void dir_delete(struct fs *fs, struct inode *i);
 
 /* --- attributes (attr.c, xattr.c) --- */
 
+#define XATTR_CAPS "security.capability"
+
 /* Whether the caller belongs to the group. */
 bool attr_in_group(const struct vfs_call *c, uint32_t gid);
 /*
@@ -55,6 +66,9 @@ enum vs_err VS_MUST_USE xattr_inherit(struct fs *fs, struct txn *t, uint64_t dir
 /* chmod: the access ACL follows o->mode. */
 enum vs_err VS_MUST_USE xattr_chmod(struct fs *fs, struct txn *t, uint64_t id,
 				    const struct object *o);
+/* vfs_listxattr in any keyspace.  old: leave out security.capability. */
+enum vs_err VS_MUST_USE xattr_list(struct keyspace *ks, uint64_t id, bool privileged, bool old,
+				   void *buf, size_t cap, size_t *len);
 /* Whether the object has security.capability. */
 bool xattr_has_caps(struct fs *fs, uint64_t id, const struct object *o);
 enum vs_err VS_MUST_USE xattr_txn_drop_caps(struct fs *fs, struct txn *t, uint64_t id);

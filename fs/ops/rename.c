@@ -300,8 +300,8 @@ static enum vs_err VS_MUST_USE attempt(struct renaming *r, struct txn *t)
 		err = look(r->fs, to);
 	if (err)
 		return err;
-	if ((!from->there && recovered_is_named(r->fs, from->dir, from->name)) ||
-	    (!to->there && recovered_is_named(r->fs, to->dir, to->name)))
+	if ((!from->there && dir_is_reserved(r->fs, from->dir, from->name, DIR_RECOVERED)) ||
+	    (!to->there && dir_is_reserved(r->fs, to->dir, to->name, DIR_RECOVERED)))
 		return VS_ERR_PERM;
 	if (!from->there)
 		return VS_ERR_NOENT;

@@ -77,16 +77,18 @@ struct vfs_dirent {
 	const struct vfs_attr *attr; /* NULL when not asked for, or gone meanwhile */
 };
 
+typedef bool (*vfs_dirent_fn)(void *arg, const struct vfs_dirent *d);
+
 /* The positions that a listing which starts now has to cover.  Names made later may be left out. */
 enum vs_err VS_MUST_USE vfs_dir_end(struct fs *fs, struct replica_ids *end);
 /*
  * Call each for the entries of dir after position off (0: from the start) that *end covers (NULL:
  * all), in order, until it returns false.  It takes constant memory, and positions stay valid for
- * ever.  room: about how many the caller will take.
+ * ever.
  */
 enum vs_err VS_MUST_USE vfs_readdir(struct fs *fs, uint64_t dir, uint64_t off,
-				    const struct replica_ids *end, uint32_t room, bool plus,
-				    bool (*each)(void *arg, const struct vfs_dirent *d), void *arg);
+				    const struct replica_ids *end, bool plus, vfs_dirent_fn each,
+				    void *arg);
 
 /* --- attributes (attr.c) */
 

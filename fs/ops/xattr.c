@@ -11,8 +11,6 @@
 
 #include <stdlib.h>
 
-#define CAPS "security.capability"
-
 static bool is(struct bytes name, const char *what)
 {
 	return name.len == strlen(what) && !memcmp(name.p, what, name.len);
@@ -78,16 +76,16 @@ enum vs_err vfs_getxattr(struct fs *fs, uint64_t id, struct bytes name, void *bu
 struct listing {
 	char *buf;
 	size_t cap, len;
-	bool privileged;
+	bool privileged, old;
 };
 
 static bool list_one(void *arg, struct bytes key, struct bytes value)
 {
 	struct listing *l = arg;
-	struct bytes name = bytes_of((const uint8_t *)key.p + 9, key.len - 9);
+	struct bytes name = key_name(key);
 
 	(void)value;
-	if (!l->privileged && starts(name, "trusted."))
+	if ((!l->privileged && starts(name, "trusted.")) || (l->old && is(name, XATTR_CAPS)))
 		return true;
 	if (l->len + name.len + 1 <= l->cap) {
 		memcpy(l->buf + l->len, name.p, name.len);
@@ -97,24 +95,31 @@ static bool list_one(void *arg, struct bytes key, struct bytes value)
 	return true;
 }
 
+enum vs_err xattr_list(struct keyspace *ks, uint64_t id, bool privileged, bool old, void *buf,
+		       size_t cap, size_t *len)
+{
+	struct listing l = {buf, cap, 0, privileged, old};
+	struct key k;
+	enum vs_err err;
+
+	key_u64(&k, KEY_XATTR, id);
+	err = keyspace_scan(ks, &k, &k, list_one, &l);
+	*len = l.len;
+	return !err && cap && l.len > cap ? VS_ERR_RANGE : err;
+}
+
 enum vs_err vfs_listxattr(struct fs *fs, uint64_t id, bool privileged, void *buf, size_t cap,
 			  size_t *len)
 {
-	struct listing l = {.buf = buf, .cap = cap, .privileged = privileged};
 	struct object_raw raw;
 	struct object o;
-	struct key k;
 	enum vs_err err = record_get(fs, id, &raw, &o);
 
-	if (!err && (o.flags & (OBJECT_HAS_XATTR | OBJECT_HAS_ACL | OBJECT_HAS_DEFACL))) {
-		deferred_store(fs, id);
-		key_u64(&k, KEY_XATTR, id);
-		err = keyspace_scan(fs->keys, &k, &k, list_one, &l);
-	}
-	if (!err && cap && l.len > cap)
-		err = VS_ERR_RANGE;
-	*len = l.len;
-	return err;
+	*len = 0;
+	if (err || !(o.flags & (OBJECT_HAS_XATTR | OBJECT_HAS_ACL | OBJECT_HAS_DEFACL)))
+		return err;
+	deferred_store(fs, id);
+	return xattr_list(fs->keys, id, privileged, false, buf, cap, len);
 }
 
 /* --- ACLs */
@@ -185,12 +190,12 @@ bool xattr_has_caps(struct fs *fs, uint64_t id, const struct object *o)
 	size_t len;
 
 	return (o->flags & OBJECT_HAS_XATTR) &&
-	       read_value(fs, id, bytes_text(CAPS), b, sizeof b, &len) == VS_OK;
+	       read_value(fs, id, bytes_text(XATTR_CAPS), b, sizeof b, &len) == VS_OK;
 }
 
 enum vs_err xattr_txn_drop_caps(struct fs *fs, struct txn *t, uint64_t id)
 {
-	return object_txn_xattr(fs->keys, t, id, bytes_text(CAPS), bytes_of(NULL, 0));
+	return object_txn_xattr(fs->keys, t, id, bytes_text(XATTR_CAPS), bytes_of(NULL, 0));
 }
 
 /* --- changing */

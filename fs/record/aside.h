@@ -28,8 +28,6 @@ enum vs_err aside_drop_previous(struct fs *fs, uint64_t version);
 
 /* --- recovered.c; these take no claim --- */
 
-/* Whether the name, which has no entry, leads to /.recovered. */
-bool recovered_is_named(struct fs *fs, uint64_t dir, struct bytes name);
 /* Delete what has expired. */
 void recovered_expire(struct fs *fs);
 /* Space is short: delete the oldest recovered file or kept version.  False: there is none. */

@@ -1,20 +1,8 @@
-/* recovered: the name of /.recovered, and deleting its entries by age or for space. */
+/* recovered: deleting the entries of /.recovered by age or for space. */
 #include "fs/record/aside.h"
 #include "fs/record/space.h"
 
-#define NAME ".recovered"
-#define OTHER_NAME ".recovered.veristore" /* while a user's entry has the first */
-#define EXPIRE_MAX 256u                   /* objects deleted by one call */
-
-bool recovered_is_named(struct fs *fs, uint64_t dir, struct bytes name)
-{
-	struct object_entry e;
-
-	return dir == OBJECT_ROOT && fs->config.old_versions != FS_OLD_VERSIONS_HIDDEN &&
-	       (!bytes_cmp(name, bytes_text(NAME)) ||
-		(!bytes_cmp(name, bytes_text(OTHER_NAME)) &&
-		 !object_lookup(fs->keys, dir, bytes_text(NAME), &e)));
-}
+#define EXPIRE_MAX 256u /* objects deleted by one call */
 
 struct victim {
 	uint64_t dir;

@@ -3,10 +3,6 @@
 #include "engine/snapshot/snapshot_file.h"
 #include "fs/ops/ops.h"
 
-#define DOTS 2u /* listing positions of "." and ".." */
-
-static const struct bytes capability = {"security.capability", 19};
-
 static uint64_t ino_of(uint64_t snapshot, uint64_t object)
 {
 	return SNAPDIR_INO | snapshot << SNAPSHOT_OBJECT_BITS | object;
@@ -47,15 +43,10 @@ static uint64_t parent_of(const struct opened *n)
 
 bool snapdir_is_named(struct fs *fs, uint64_t dir, struct bytes name)
 {
-	static const struct bytes usual = {".snapshots", 10}, other = {".snapshots.veristore", 20};
 	struct object_entry e;
 
-	if (dir != OBJECT_ROOT || fs->config.old_versions == FS_OLD_VERSIONS_HIDDEN)
-		return false;
-	if (bytes_cmp(name, usual) != 0 &&
-	    (bytes_cmp(name, other) != 0 || object_lookup(fs->keys, dir, usual, &e) != VS_OK))
-		return false;
-	return object_lookup(fs->keys, dir, name, &e) == VS_ERR_NOENT;
+	return dir_is_reserved(fs, dir, name, ".snapshots") &&
+	       object_lookup(fs->keys, dir, name, &e) == VS_ERR_NOENT;
 }
 
 static enum vs_err count_snapshot(void *arg, const struct snapshot_entry *e)
@@ -144,7 +135,7 @@ enum vs_err snapdir_lookup(struct fs *fs, uint64_t dir, struct bytes name, struc
 struct listing {
 	struct fs *fs;
 	struct opened n;
-	bool (*each)(void *arg, const struct vfs_dirent *d);
+	vfs_dirent_fn each;
 	void *arg;
 };
 
@@ -152,7 +143,7 @@ static enum vs_err list(struct listing *l, struct bytes name, uint64_t position,
 			const struct vfs_attr *attr)
 {
 	const struct vfs_dirent d = {.id = attr->id,
-				     .off = position + DOTS,
+				     .off = position + DIR_DOTS,
 				     .type = (uint8_t)((attr->mode & S_IFMT) >> 12),
 				     .name = name,
 				     .attr = attr};
@@ -187,28 +178,20 @@ static enum vs_err list_entry(void *arg, struct bytes key, struct bytes value)
 	return list(l, name, e.cookie, &attr);
 }
 
-enum vs_err snapdir_readdir(struct fs *fs, uint64_t dir, uint64_t off,
-			    bool (*each)(void *arg, const struct vfs_dirent *d), void *arg)
+enum vs_err snapdir_readdir(struct fs *fs, uint64_t dir, uint64_t off, vfs_dirent_fn each,
+			    void *arg)
 {
 	struct listing l = {.fs = fs, .each = each, .arg = arg};
 	bool top = dir == SNAPDIR_INO;
 	struct key prefix, first;
 	enum vs_err err = top ? replica_barrier(fs->replica) : open_ino(fs, dir, &l.n);
 
-	for (; !err && off < DOTS; off++) {
-		const struct vfs_dirent d = {.id = !off  ? dir
-						   : top ? OBJECT_ROOT
-							 : parent_of(&l.n),
-					     .off = off + 1,
-					     .type = S_IFDIR >> 12,
-					     .name = {"..", off + 1}};
-
-		err = each(arg, &d) ? VS_OK : VS_ERR_END;
-	}
+	if (!err && !dir_list_dots(dir, top ? OBJECT_ROOT : parent_of(&l.n), &off, each, arg))
+		err = VS_ERR_END;
 	key_u64(&prefix, KEY_DIRENT, l.n.file.id);
-	key_u64_u64(&first, KEY_DIRENT, l.n.file.id, off - DOTS + 1);
+	key_u64_u64(&first, KEY_DIRENT, l.n.file.id, off - DIR_DOTS + 1);
 	if (!err)
-		err = top ? snapshot_list(fs->keys, off - DOTS, list_snapshot, &l)
+		err = top ? snapshot_list(fs->keys, off - DIR_DOTS, list_snapshot, &l)
 			  : keyspace_walk(l.n.view, &prefix, &first, list_entry, &l);
 	replica_snapshot_close(l.n.view);
 	return err == VS_ERR_END ? VS_OK : err;
@@ -256,7 +239,7 @@ enum vs_err snapdir_getxattr(struct fs *fs, uint64_t ino, struct bytes name, voi
 	struct opened n;
 	enum vs_err err;
 
-	if (ino == SNAPDIR_INO || !bytes_cmp(name, capability))
+	if (ino == SNAPDIR_INO || !bytes_cmp(name, bytes_text(XATTR_CAPS)))
 		return VS_ERR_NODATA;
 	err = open_ino(fs, ino, &n);
 	if (!err)
@@ -265,32 +248,9 @@ enum vs_err snapdir_getxattr(struct fs *fs, uint64_t ino, struct bytes name, voi
 	return !err && cap && *len > cap ? VS_ERR_RANGE : err;
 }
 
-struct xattr_names {
-	struct writer w;
-	size_t len;
-	bool privileged;
-};
-
-static enum vs_err list_xattr(void *arg, struct bytes key, struct bytes value)
-{
-	struct xattr_names *x = arg;
-	struct bytes name = key_name(key);
-
-	(void)value;
-	if (!bytes_cmp(name, capability))
-		return VS_OK;
-	if (x->privileged || !bytes_starts(name, bytes_of("trusted.", 8))) {
-		writer_bytes(&x->w, name.p, name.len);
-		writer_u8(&x->w, 0);
-		x->len += name.len + 1;
-	}
-	return VS_OK;
-}
-
 enum vs_err snapdir_listxattr(struct fs *fs, uint64_t ino, bool privileged, void *buf, size_t cap,
 			      size_t *len)
 {
-	struct xattr_names x = {writer_of(buf, cap), 0, privileged};
 	struct opened n;
 	enum vs_err err;
 
@@ -299,8 +259,7 @@ enum vs_err snapdir_listxattr(struct fs *fs, uint64_t ino, bool privileged, void
 		return VS_OK;
 	err = open_ino(fs, ino, &n);
 	if (!err)
-		err = keyspace_walk_id(n.view, KEY_XATTR, n.file.id, list_xattr, &x);
+		err = xattr_list(n.view, n.file.id, privileged, true, buf, cap, len);
 	replica_snapshot_close(n.view);
-	*len = x.len;
-	return !err && cap && x.w.bad ? VS_ERR_RANGE : err;
+	return err;
 }

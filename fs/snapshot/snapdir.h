@@ -29,8 +29,7 @@ enum vs_err VS_MUST_USE snapdir_lookup(struct fs *fs, uint64_t dir, struct bytes
 enum vs_err VS_MUST_USE snapdir_getattr(struct fs *fs, uint64_t ino, struct vfs_attr *out);
 /* Every entry but "." and ".." has attributes. */
 enum vs_err VS_MUST_USE snapdir_readdir(struct fs *fs, uint64_t dir, uint64_t off,
-					bool (*each)(void *arg, const struct vfs_dirent *d),
-					void *arg);
+					vfs_dirent_fn each, void *arg);
 enum vs_err VS_MUST_USE snapdir_readlink(struct fs *fs, uint64_t ino, char *buf);
 enum vs_err VS_MUST_USE snapdir_read(struct fs *fs, uint64_t ino, uint64_t off, void *buf,
 				     size_t len, size_t *got);

@@ -133,7 +133,7 @@ static enum vs_err load_node(struct fs_sim *s, struct fsm *m, uint64_t id)
 	if (!err && S_ISDIR(a.mode)) {
 		err = vfs_dir_end(s->fs, &end);
 		if (!err)
-			err = vfs_readdir(s->fs, id, 0, &end, 100, false, take, &l);
+			err = vfs_readdir(s->fs, id, 0, &end, false, take, &l);
 		if (!err && l.count != a.size)
 			sim_wrong(s, "directory %llu: %u entries, size %llu",
 				  (unsigned long long)id, l.count, (unsigned long long)a.size);

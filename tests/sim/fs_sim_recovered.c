@@ -109,7 +109,7 @@ static bool visit(void *arg, const struct vfs_dirent *d)
 		return true;
 	w->objects++;
 	if (d->type != S_IFREG >> 12) {
-		if (vfs_readdir(w->s->fs, d->id, 0, NULL, 100, false, visit, w))
+		if (vfs_readdir(w->s->fs, d->id, 0, NULL, false, visit, w))
 			return sim_wrong(w->s, "/.recovered cannot be listed");
 	} else if (d->id > w->checked_id) {
 		check_file(w->s, d->id);

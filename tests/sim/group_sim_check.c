@@ -171,7 +171,7 @@ static enum vs_err VS_MUST_USE delete_below(struct call *u, uint64_t dir)
 {
 	for (;;) {
 		struct first f = {.d.id = 0};
-		enum vs_err err = vfs_readdir(u->fs, dir, 0, NULL, 1, false, take_first, &f);
+		enum vs_err err = vfs_readdir(u->fs, dir, 0, NULL, false, take_first, &f);
 		bool is_dir = f.d.type == S_IFDIR >> 12;
 
 		if (!err && is_dir)

@@ -299,7 +299,7 @@ static enum vs_err VS_MUST_USE list(struct listing *l, uint64_t dir)
 	enum vs_err err = vfs_dir_end(l->fs, &last);
 
 	if (!err)
-		err = vfs_readdir(l->fs, dir, 0, &last, 100, true, list_one, l);
+		err = vfs_readdir(l->fs, dir, 0, &last, true, list_one, l);
 	name_unknown(l);
 	return err;
 }
@@ -418,7 +418,7 @@ static bool check_recovered(void *arg, const struct vfs_dirent *d)
 		return true;
 	w->err = vfs_getattr(w->u->fs, d->id, &a);
 	if (!w->err && S_ISDIR(a.mode)) {
-		w->err = vfs_readdir(w->u->fs, d->id, 0, NULL, 100, false, check_recovered, &below);
+		w->err = vfs_readdir(w->u->fs, d->id, 0, NULL, false, check_recovered, &below);
 		w->err = w->err ? w->err : below.err;
 		return !w->err;
 	}

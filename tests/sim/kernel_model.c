@@ -380,7 +380,7 @@ enum vs_err km_list(struct km_call *c, uint64_t dir,
 		if (!err)
 			err = vfs_dir_end(k->fs, &end);
 		if (!err)
-			err = vfs_readdir(k->fs, dir, 0, &end, 100, true, add_listed, &l);
+			err = vfs_readdir(k->fs, dir, 0, &end, true, add_listed, &l);
 		err = leave_daemon(c, err, true);
 	}
 	for (uint32_t n = 0; n < l.count && !err; n++)

@@ -215,7 +215,7 @@ static enum vs_err list(struct fs *fs, uint64_t dir, uint64_t ids[NM_SNAPSHOTS])
 
 	memset(ids, 0, NM_SNAPSHOTS * sizeof *ids);
 	if (!snapdir_owns(dir))
-		return dir ? vfs_readdir(fs, dir, 0, NULL, 16, false, note_entry, ids) : VS_OK;
+		return dir ? vfs_readdir(fs, dir, 0, NULL, false, note_entry, ids) : VS_OK;
 	err = snapdir_readdir(fs, dir, 0, note_entry, ids);
 	for (uint64_t i = 0; i < NM_SNAPSHOTS && !err; i++) {
 		struct vfs_attr attr = {0};

@@ -354,7 +354,7 @@ static enum vs_err do_recovered(struct scene *s)
 {
 	struct fs *fs = s->fs[s->id];
 	struct search x = {.s = s, .err = VS_ERR_NOENT};
-	enum vs_err err = vfs_readdir(fs, OBJECT_RECOVERED_ROOT, 2, NULL, 1, false, search_dir, &x);
+	enum vs_err err = vfs_readdir(fs, OBJECT_RECOVERED_ROOT, 2, NULL, false, search_dir, &x);
 
 	s->f = &s->file['z' - 'a'];
 	*s->f = (struct file){.fs = fs};

@@ -381,7 +381,7 @@ static void listing_is_stable(void **state)
 		uint32_t before = s.count;
 
 		s.stop = s.count + 7;
-		OK(vfs_readdir(w.fs, ROOT, s.off, &end, 8, false, note, &s));
+		OK(vfs_readdir(w.fs, ROOT, s.off, &end, false, note, &s));
 		if (s.count == before)
 			break;
 		/* rename what was just listed, as `for f in *` loops do */

@@ -159,7 +159,7 @@ static void change_names(struct guest *g)
 		break;
 	case 5:
 		judge(g, vfs_dir_end(fs, &end), "dir_end");
-		judge(g, vfs_readdir(fs, g->dir[0], 0, &end, 100, true, look, NULL), "readdir");
+		judge(g, vfs_readdir(fs, g->dir[0], 0, &end, true, look, NULL), "readdir");
 		break;
 	default:
 		judge(g,

@@ -67,7 +67,8 @@ enum vs_err serve_remount(void *arg, struct bytes request, const struct vs_progr
 	if (c->never_writable && !(flags & MS_RDONLY))
 		return refuse(why,
 			      "the store was opened for reading only; unmount and mount again");
-	if ((flags & (MS_SYNCHRONOUS | MS_DIRSYNC)) && fs_durability(c->fs) != FS_DURABILITY_STRICT)
+	if ((flags & (MS_SYNCHRONOUS | MS_DIRSYNC)) &&
+	    fs_config(c->fs)->durability != FS_DURABILITY_STRICT)
 		return refuse(why,
 			      "sync and dirsync need durability=strict; unmount and mount again");
 	error = set_kernel_flags(c->mountpoint, flags);

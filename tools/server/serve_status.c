@@ -238,7 +238,7 @@ static void put_status(const struct admin_commands *c, bool with_names, struct w
 	admin_put_number(w, "time_s", facts.now_s);
 	admin_put_text(w, "data_dir", c->data_dir);
 	admin_put_text(w, "mountpoint", c->mountpoint);
-	admin_put_text(w, "durability", durability[fs_durability(c->fs)]);
+	admin_put_text(w, "durability", durability[fs_config(c->fs)->durability]);
 	snprintf(id, sizeof id, "%016llx", (unsigned long long)s.store.cluster_id);
 	admin_put_text(w, "cluster_id", id);
 	admin_put_text(w, "role", serve_role(c->replica));
