@@ -87,7 +87,8 @@ void save_run(struct fs *fs)
 
 void committer_tick(struct fs *fs, bool commits)
 {
-	if (commits) {
+	/* A commit without an answer would cost the writer its draft (V11). */
+	if (commits && replica_has_leader(fs->replica)) {
 		(void)writeback_run(fs, false);
 		defrag_run(fs);
 		recovered_expire(fs);
