@@ -18,8 +18,10 @@ static void *grow(struct inventory *v, void *array, size_t count, size_t *cap, s
 		return array;
 	*cap = 2 * count + 16;
 	grown = realloc(array, *cap * item_len);
-	v->failed = !grown;
-	return grown ? grown : array;
+	if (grown)
+		return grown;
+	v->failed = true;
+	return array;
 }
 
 void inventory_add(void *inventory, const char *name, uint64_t len)
