@@ -101,6 +101,7 @@ static enum vs_err make_node(struct cluster *c)
 				 .absent_ms = c->cfg.absent_ms,
 				 .mark_ms = c->cfg.mark_ms,
 				 .version = c->cfg.version,
+				 .rebuilds = c->owner.rebuilds,
 				 .renew = node_renew,
 				 .drain = c->owner.drain ? node_drain : NULL,
 				 .rebuild_request = cluster_rebuild_request,

@@ -63,6 +63,7 @@ struct cluster_owner {
 	void (*failed)(void *arg, enum vs_err err);
 	void (*kick)(void *arg); /* cluster_tend has something to do */
 	/* See node_config. */
+	bool rebuilds;
 	void (*renew)(void *arg);
 	void (*drain)(void *arg);
 	void *arg;

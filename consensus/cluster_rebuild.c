@@ -271,7 +271,9 @@ static const char *rebuild_reason(struct cluster *c)
 	if (need == NODE_REBUILD_NO_SPACE)
 		return "leaves no space for a snapshot";
 	store_stats(c->store, &stats);
-	return stats.scrub.errors || stats.tree.corrupt_pages ? "is damaged" : NULL;
+	return need == NODE_REBUILD_DAMAGED || stats.scrub.errors || stats.tree.corrupt_pages
+		       ? "is damaged"
+		       : NULL;
 }
 
 enum vs_err cluster_rebuild_ask(struct cluster *c)

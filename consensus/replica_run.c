@@ -120,6 +120,7 @@ static enum vs_err begin_cluster(struct replica *r)
 				      .env = r->config.env,
 				      .uid = r->config.uid,
 				      .gid = r->config.gid,
+				      .rebuilds = r->config.rebuilds,
 				      .failed = fail,
 				      .kick = kick,
 				      .renew = renew,

@@ -24,6 +24,8 @@
 
 #include <stdlib.h>
 
+#define HANDOVER_MS 5000u /* between attempts, each of which holds up proposals */
+
 /* --- creation --- */
 
 uint64_t node_cluster_of(const struct membership *m)
@@ -166,6 +168,22 @@ static void restart_if_overfull(struct node *n) REQUIRES(n->mutex)
 	n->cfg.renew(n->cfg.arg);
 }
 
+static void hand_over_if_unfit(struct node *n) REQUIRES(n->mutex)
+{
+	struct raft_event ev = {.type = RAFT_TRANSFER};
+	bool unfit = node_space_disk(n) != NODE_DISK_COUNTS || node_apply_is_halted(n) ||
+		     node_compare_is_outvoted(n);
+
+	if (n->st.role != RAFT_LEADER || !unfit ||
+	    (n->handover_ms && n->now_ms - n->handover_ms < HANDOVER_MS))
+		return;
+	ev.u.transfer.target = node_reports_successor(n);
+	if (!ev.u.transfer.target)
+		return;
+	n->handover_ms = n->now_ms;
+	(void)node_step(n, &ev, NULL);
+}
+
 static void repair_log(struct node *n) EXCLUDES(n->mutex)
 {
 	struct raft_event ev;
@@ -195,8 +213,7 @@ void node_maintain(struct node *n)
 		node_transfer_in_expire(n);
 		while (node_transfer_out_failure_event(n, &ev))
 			(void)node_step(n, &ev, NULL);
-		if (node_space_handover_event(n, &ev))
-			(void)node_step(n, &ev, NULL);
+		hand_over_if_unfit(n);
 		node_compare_mark(n);
 		restart_if_overfull(n);
 	}

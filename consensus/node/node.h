@@ -59,6 +59,7 @@ struct node_config {
 	uint64_t seeds_index;
 	struct membership moved; /* addresses that override those in the log */
 	bool restored;           /* see raft_boot */
+	bool rebuilds; /* after a damaged page, keep the log until the rebuild; else fail */
 	struct node_net net;
 	uint32_t timeout_ms;  /* 0: 30 s */
 	uint32_t election_ms; /* 0: 1000; heartbeats come ten times as often */
@@ -180,6 +181,7 @@ enum vs_err VS_MUST_USE node_rebuild(struct node *n);
 /* Why the node needs that, once another copy is verified (cluster_rebuild.c). */
 enum node_rebuild_need {
 	NODE_REBUILD_NOT_NEEDED,
+	NODE_REBUILD_DAMAGED,  /* a damaged page keeps it from applying entries */
 	NODE_REBUILD_DIVERGED, /* a majority agrees on another state */
 	NODE_REBUILD_NO_SPACE, /* a state transfer does not fit beside the store */
 };

@@ -12,6 +12,7 @@
 struct node_apply {
 	uint64_t commit, applied;
 	bool claimed, stuck;
+	bool halted;  /* for good, by a damaged page */
 	bool at_mark; /* the entry being applied is a mark; owned by the thread with the claim */
 	struct mutex observer_mutex; /* guards the two below, and is held during the call */
 	node_seen_fn observer;
@@ -65,7 +66,8 @@ uint64_t node_apply_limit(const struct node *n)
 
 bool node_apply_is_due(const struct node *n)
 {
-	return n->apply->applied < node_apply_limit(n) && !n->apply->claimed && !n->failed;
+	return n->apply->applied < node_apply_limit(n) && !n->apply->claimed && !n->apply->halted &&
+	       !n->failed;
 }
 
 bool node_apply_is_claimed(const struct node *n)
@@ -76,6 +78,11 @@ bool node_apply_is_claimed(const struct node *n)
 bool node_apply_is_stuck(const struct node *n)
 {
 	return n->apply->stuck;
+}
+
+bool node_apply_is_halted(const struct node *n)
+{
+	return n->apply->halted;
 }
 
 void node_apply_claim(struct node *n)
@@ -127,6 +134,16 @@ static enum node_apply_result apply_entry(struct node *n) REQUIRES(n->mutex)
 		a->stuck = true;
 		node_log_note_damage(n, index);
 		return NODE_APPLY_DAMAGED;
+	}
+	/* The majority that rebuilds this node may need its vote and its log. */
+	if (err == VS_ERR_CORRUPT_PAGE && n->cfg.rebuilds &&
+	    membership_voters(raft_members(n->raft)) > 2) {
+		node_notify(n, NODE_NEWS_DISK,
+			    "a damaged page keeps this node from applying entry %llu; until it is "
+			    "rebuilt it only keeps the log",
+			    (unsigned long long)index);
+		a->stuck = a->halted = true;
+		return NODE_APPLY_FAILED;
 	}
 	if (err) {
 		node_fail(n, err);

@@ -14,7 +14,7 @@ enum node_apply_result {
 	NODE_APPLY_OK,
 	NODE_APPLY_NO_SPACE, /* the tree needs disk space first */
 	NODE_APPLY_DAMAGED,  /* the next entry cannot be read, and node_log knows */
-	NODE_APPLY_FAILED,   /* the node has failed */
+	NODE_APPLY_FAILED,   /* the node has failed, or applies nothing any more */
 };
 
 /* The store has applied the entries up to that index.  NULL: no memory. */
@@ -32,6 +32,8 @@ bool node_apply_is_due(const struct node *n) REQUIRES(n->mutex);
 bool node_apply_is_claimed(const struct node *n) REQUIRES(n->mutex);
 /* The last attempt ended with NODE_APPLY_NO_SPACE or NODE_APPLY_DAMAGED. */
 bool node_apply_is_stuck(const struct node *n) REQUIRES(n->mutex);
+/* A damaged page has ended applying; only a rebuild helps. */
+bool node_apply_is_halted(const struct node *n) REQUIRES(n->mutex);
 
 void node_apply_claim(struct node *n) REQUIRES(n->mutex);
 /* Apply a bounded number of entries.  The caller has the claim, and wakes the proposers. */

@@ -26,11 +26,7 @@ void node_compare_mark(struct node *n)
 	uint8_t meta[REPLOG_MARK_LEN];
 	struct payload *p;
 
-	if (n->st.role == RAFT_LEADER && c->outvoted) {
-		(void)node_step(n, &(struct raft_event){.type = RAFT_TRANSFER}, NULL);
-		return;
-	}
-	if (n->st.role != RAFT_LEADER || node_apply_index(n) <= c->mark_index ||
+	if (n->st.role != RAFT_LEADER || c->outvoted || node_apply_index(n) <= c->mark_index ||
 	    (c->mark_ms && node_now(n) - c->mark_ms < n->cfg.mark_ms))
 		return;
 	p = payload_mark(bytes_of(meta, replog_mark(n->store, meta)));

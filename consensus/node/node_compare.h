@@ -16,7 +16,7 @@
 /* NULL: no memory.  Release it with free. */
 struct node_compare *node_compare_new(void);
 
-/* Propose a mark if this node leads and one is due.  An outvoted leader hands over instead. */
+/* Propose a mark if this node leads and one is due. */
 void node_compare_mark(struct node *n) REQUIRES(n->mutex);
 /* After a new report: serve again, or stop serving, if a majority agrees. */
 void node_compare_reports(struct node *n) REQUIRES(n->mutex);

@@ -39,8 +39,9 @@ struct node {
 	uint64_t now_ms, start_ms; /* the last reading of the clock, and that at node_start */
 	bool started, stop;
 	enum vs_err failed;
-	bool retired; /* failed is set only because another store replaces this one */
-	bool suspect; /* the state differs from the leader's, so the node does not serve */
+	bool retired;         /* failed is set only because another store replaces this one */
+	bool suspect;         /* the state differs from the leader's, so the node does not serve */
+	uint64_t handover_ms; /* when it last tried to give up leadership as unfit; 0: never */
 	pthread_t thread[NODE_THREADS];
 	uint32_t thread_count;
 

@@ -1,5 +1,6 @@
 #include "consensus/node/node_reports.h"
 
+#include "consensus/raft/quorum.h"
 #include "engine/base/assert.h"
 
 #include <stdlib.h>
@@ -83,6 +84,34 @@ const struct node_report *node_reports_find(const struct node *n, uint32_t id)
 const struct node_report *node_reports_all(const struct node *n)
 {
 	return n->reports->report;
+}
+
+bool node_reports_is_live_voter(const struct node *n, const struct node_report *r)
+{
+	return r->heard_ms && n->now_ms - r->heard_ms <= NODE_SILENT_MS && r->id != n->cfg.id &&
+	       membership_is_voter(raft_members(n->raft), r->id);
+}
+
+static bool is_fitter(const struct node_report *a, const struct node_report *b)
+{
+	if (!a->health.damaged != !b->health.damaged)
+		return !a->health.damaged;
+	return a->applied > b->applied;
+}
+
+uint32_t node_reports_successor(const struct node *n)
+{
+	const struct node_report *all = n->reports->report, *best = NULL;
+	uint32_t able = 0;
+
+	for (const struct node_report *r = all; r < all + MEMBERS_MAX; r++) {
+		if (!node_reports_is_live_voter(n, r) || r->disk != NODE_DISK_COUNTS)
+			continue;
+		able++;
+		if (!(r->health.faults & NODE_FAULT_RECOVERING) && (!best || is_fitter(r, best)))
+			best = r;
+	}
+	return best && able >= quorum_size(membership_voters(raft_members(n->raft))) ? best->id : 0;
 }
 
 uint64_t node_reports_highest_commit(const struct node *n)

@@ -64,6 +64,11 @@ void node_reports_note_disconnect(struct node *n, uint32_t id) REQUIRES(n->mutex
 const struct node_report *node_reports_find(const struct node *n, uint32_t id) REQUIRES(n->mutex);
 /* All MEMBERS_MAX places, with the unused ones and those of former members. */
 const struct node_report *node_reports_all(const struct node *n) REQUIRES(n->mutex);
+/* Whether the report is a recent one of another voter. */
+bool node_reports_is_live_voter(const struct node *n, const struct node_report *r)
+	REQUIRES(n->mutex);
+/* The voter best fit to lead instead of this node.  0: none, or the others are no majority. */
+uint32_t node_reports_successor(const struct node *n) REQUIRES(n->mutex);
 /* The highest index known to be committed.  A stuck follower still receives reports. */
 uint64_t node_reports_highest_commit(const struct node *n) REQUIRES(n->mutex);
 

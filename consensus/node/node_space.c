@@ -15,7 +15,6 @@
 #define CROWDED_MS 2000u     /* longer than a segment that is being created looks foreign */
 #define OVERFULL_MS 5000u    /* for applying and cleaning to free space */
 #define REPORTED_MS (3 * NODE_REPORT_MS) /* for the leader to act on a report */
-#define HANDOVER_MS 5000u                /* between attempts, each of which holds up proposals */
 
 struct node_space {
 	struct node_capacity own, published;
@@ -24,7 +23,7 @@ struct node_space {
 	uint64_t share;    /* the store's files plus the free space, when it last had enough */
 	bool caught_up;
 	/* Since when, or when last; 0: not. */
-	uint64_t blocked_ms, crowded_ms, failed_transfer_ms, handover_ms;
+	uint64_t blocked_ms, crowded_ms, failed_transfer_ms;
 };
 
 struct node_space *node_space_new(void)
@@ -43,12 +42,6 @@ static uint64_t ready_bytes(const struct node *n, struct node_capacity c) REQUIR
 	return c.end > position ? c.end - position : 0;
 }
 
-static bool is_live_peer(const struct node *n, const struct node_report *r) REQUIRES(n->mutex)
-{
-	return r->heard_ms && n->now_ms - r->heard_ms <= NODE_SILENT_MS && r->id != n->cfg.id &&
-	       membership_is_voter(raft_members(n->raft), r->id);
-}
-
 /* The least capacity of the nodes that count; *fullest has the fewest bytes. */
 static struct node_capacity least_capacity(const struct node *n, uint32_t *fullest)
 	REQUIRES(n->mutex)
@@ -60,7 +53,7 @@ static struct node_capacity least_capacity(const struct node *n, uint32_t *fulle
 
 	*fullest = n->cfg.id;
 	for (const struct node_report *r = reports; r < reports + MEMBERS_MAX; r++) {
-		if (!is_live_peer(n, r))
+		if (!node_reports_is_live_voter(n, r))
 			continue;
 		if (r->disk != NODE_DISK_COUNTS) {
 			blocked = r->id;
@@ -166,29 +159,6 @@ bool node_space_wait_is_futile(const struct node *n)
 {
 	return has_lasted(n, n->space->blocked_ms, OVERFULL_MS + REPORTED_MS) &&
 	       !n->space->crowded_ms;
-}
-
-bool node_space_handover_event(struct node *n, struct raft_event *ev)
-{
-	const struct node_report *reports = node_reports_all(n), *best = NULL;
-	struct node_space *s = n->space;
-	uint32_t able = 0;
-
-	if (n->st.role != RAFT_LEADER || node_space_disk(n) == NODE_DISK_COUNTS ||
-	    (s->handover_ms && !has_lasted(n, s->handover_ms, HANDOVER_MS)))
-		return false;
-	for (const struct node_report *r = reports; r < reports + MEMBERS_MAX; r++) {
-		if (!is_live_peer(n, r) || r->disk != NODE_DISK_COUNTS)
-			continue;
-		able++;
-		if (!best || r->applied > best->applied)
-			best = r;
-	}
-	if (!best || able < quorum_size(membership_voters(raft_members(n->raft))))
-		return false;
-	s->handover_ms = n->now_ms;
-	*ev = (struct raft_event){.type = RAFT_TRANSFER, .u.transfer.target = best->id};
-	return true;
 }
 
 struct node_space_report node_space_publish(struct node *n)

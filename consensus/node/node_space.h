@@ -45,8 +45,6 @@ void node_space_note_failed_transfer(struct node *n) REQUIRES(n->mutex);
 enum node_disk node_space_disk(const struct node *n) REQUIRES(n->mutex);
 /* The writer has waited so long as overfull that the leader must have heard of it. */
 bool node_space_wait_is_futile(const struct node *n) REQUIRES(n->mutex);
-/* True: step the core with *ev, which hands over leadership because this node is left out. */
-bool node_space_handover_event(struct node *n, struct raft_event *ev) REQUIRES(n->mutex);
 
 /* Free space as a report carries it. */
 struct node_space_report {

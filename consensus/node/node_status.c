@@ -46,7 +46,9 @@ enum node_rebuild_need node_rebuild_need(struct node *n)
 	enum node_rebuild_need need = NODE_REBUILD_NOT_NEEDED;
 
 	mutex_lock(&n->mutex);
-	if (node_compare_is_outvoted(n))
+	if (node_apply_is_halted(n))
+		need = NODE_REBUILD_DAMAGED;
+	else if (node_compare_is_outvoted(n))
 		need = NODE_REBUILD_DIVERGED;
 	else if (node_transfer_in_needs_space(n))
 		need = NODE_REBUILD_NO_SPACE;

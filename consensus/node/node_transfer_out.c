@@ -1,5 +1,6 @@
 #include "consensus/node/node_transfer_out.h"
 
+#include "consensus/node/node_reports.h"
 #include "engine/transfer/transfer.h"
 
 #include <stdlib.h>
@@ -247,6 +248,7 @@ bool node_transfer_out_failure_event(struct node *n, struct raft_event *ev)
 	t->handovers += t->handovers < UNFIT_DOUBLINGS;
 	t->unfit = false;
 	t->unfit_ms = n->now_ms;
-	*ev = (struct raft_event){.type = RAFT_TRANSFER};
+	*ev = (struct raft_event){.type = RAFT_TRANSFER,
+				  .u.transfer.target = node_reports_successor(n)};
 	return true;
 }

@@ -44,7 +44,7 @@ cl_start 2
 vs_wait 60 test -d "$T/m2/files" || fail "node 2 does not serve"
 cl_damage 2 tree
 chmod 600 "$T"/m1/files/* || fail "cannot write"
-cl_logged 2 'rebuilding the store'
+cl_logged 2 'rebuilding th'
 expect_healed 2
 
 # With two of three damaged, both are rebuilt from the third, one after the other.
@@ -58,14 +58,37 @@ damage_name() # ID NAME: in every tree page that has it
 	done
 }
 
-perl -e 'symlink("x" x 200, sprintf("%s/name%04d", $ARGV[0], $_)) or die $! for 0 .. 399' "$T/m1" ||
-	fail "cannot write"
-vs_wait 60 test -L "$T/m2/name0399" -a -L "$T/m3/name0399" || fail "the links do not arrive"
-damage_name 1 name0100
-damage_name 2 name0300
+damage_two() # DIRECTORY
+{
+	local id
+	mkdir "$T/m1/$1"
+	perl -e 'symlink("x" x 200, sprintf("%s%04d", $ARGV[0], $_)) or die $! for 0 .. 399' "$T/m1/$1/$1" ||
+		fail "cannot write"
+	for id in 1 2; do # Afterwards the pages are not cached.
+		vs_wait 60 test -L "$T/m$id/$1/${1}0399" || fail "the links do not reach node $id"
+		cl_stop "$id"
+		cl_start "$id"
+		vs_wait 120 cl_admin "$id" health >"$T/health" || fail "$(cat "$T/health")"
+	done
+	damage_name 1 "${1}0100"
+	damage_name 2 "${1}0300"
+}
+
+expect_both_rebuilt()
+{
+	cl_logged 1 'rebuilding th'
+	cl_logged 2 'rebuilding th'
+	expect_healed 1
+	expect_healed 2
+	vs_wait 120 cl_admin 3 health >"$T/health" || fail "$(cat "$T/health")"
+}
+
+# The runbook's advice for replica-damaged.
+damage_two scrubbed
 vs_expect 3 DAMAGED cl_admin 3 --timeout 100 scrub
-cl_logged 1 'rebuilding th'
-cl_logged 2 'rebuilding th'
-expect_healed 1
-expect_healed 2
-vs_wait 120 cl_admin 3 health >"$T/health" || fail "$(cat "$T/health")"
+expect_both_rebuilt
+
+# Neither can apply entries any more, but the third needs their logs for a majority.
+damage_two deleted
+rm "$T/m3/deleted/deleted0100" "$T/m3/deleted/deleted0300" || fail "cannot delete"
+expect_both_rebuilt

@@ -62,7 +62,7 @@ vs_wait 60 grep -qs 'connection refused' "$T/join.err" || fail "node 4 does not 
 kill -INT $!
 ends $! "while it joins"
 
-# A damaged node has closed its store and waits for a verified copy.
+# A damaged node applies nothing any more, and waits for a verified copy.
 cl_start 1
 cl_start 2
 cl_holds 1 f acknowledged
@@ -73,6 +73,6 @@ cl_start 1
 cl_holds 1 f acknowledged
 cl_damage 1 tree
 chmod 600 "$T"/m2/files/* 2>/dev/null &
-cl_logged 1 'asking the other nodes'
+cl_logged 1 'only keeps the log'
 cl_stop 1
 is_unmounted 1

@@ -88,6 +88,7 @@ static void *write_on(void *arg)
 			abort();
 		}
 		atomic_fetch_add(&a->w->sum, 1);
+		usleep(500); /* or each virtual second of waiting takes a minute */
 	}
 	return NULL;
 }
