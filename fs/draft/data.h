@@ -110,7 +110,7 @@ static inline bool draft_merges(const struct draft *d)
 /* The content that holds what the draft has stored; 0: none. */
 static inline uint64_t draft_content(const struct draft *d, const struct object *o)
 {
-	return draft_is_separate(d) ? d->content : o->content;
+	return d && draft_is_separate(d) ? d->content : o->content;
 }
 
 /* Whether none of its bytes are in extents. */

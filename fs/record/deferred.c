@@ -364,16 +364,17 @@ uint64_t deferred_mark(const struct fs *fs)
 
 bool deferred_recheck(struct fs *fs, uint64_t *mark, enum vs_err *err)
 {
-	uint64_t unanswered = fs->records->deferred ? fs->records->deferred->unanswered : 0;
+	struct deferred *d = fs->records->deferred;
+	uint64_t unanswered = d ? d->unanswered : 0;
 	enum vs_err failed;
 
-	if (unanswered == *mark)
+	if (!d || unanswered == *mark)
 		return false;
 	failed = replica_barrier(fs->replica);
 	if (failed)
 		*err = failed;
 	else
-		fs->records->deferred->rechecked = *mark = unanswered;
+		d->rechecked = *mark = unanswered;
 	return !failed;
 }
 
