@@ -3,6 +3,7 @@
 #include "consensus/datadir.h"
 #include "engine/base/assert.h"
 #include "engine/log/record.h"
+#include "engine/store/replog_int.h"
 #include "tests/lib/alloc_fail.h"
 #include "tests/lib/coop.h"
 
@@ -339,6 +340,84 @@ static void fault_rot(struct weather *w)
 	rot(w, w->victim);
 }
 
+/* What a node will find at its next start, read from a copy of its disk. */
+struct preview {
+	struct env_mem *disk;
+	struct store *store; /* NULL: it cannot be opened */
+};
+
+static struct preview preview_open(struct env_mem *disk)
+{
+	struct preview v = {.disk = env_mem_clone(disk)};
+	struct store_config sc = {.env = env_mem_env(v.disk),
+				  .cache_bytes = 8u << 20,
+				  .member = true};
+	struct store_report report;
+
+	if (store_open(&sc, &report, &v.store))
+		v.store = NULL;
+	return v;
+}
+
+static void preview_close(struct preview *v)
+{
+	if (v->store)
+		(void)!store_close(v->store);
+	env_mem_free(v->disk);
+}
+
+/* Whether every node has that entry, and has to apply it again. */
+static bool is_needed_by_all(const struct weather *w, const struct preview *v, uint64_t index,
+			     uint64_t term)
+{
+	for (uint32_t id = 1; id <= w->nodes; id++) {
+		struct replog_slot slot;
+
+		if (!v[id].store || index <= store_last_index(v[id].store) ||
+		    !replog_find(v[id].store->replog, index, &slot) || slot.term != term)
+			return false;
+	}
+	return true;
+}
+
+/* Flip a bit in the header or metadata of a transaction whose index no other node is given. */
+static void scar(struct weather *w, const struct preview *v, uint32_t id)
+{
+	struct store *s = v[id].store;
+	uint64_t index = (store_last_index(s) / w->nodes + rnd_below(&w->rnd, 8)) * w->nodes + id,
+		 off;
+	struct pick p = {.size = s->segment_bytes};
+	struct log_segment segment;
+	struct replog_slot slot;
+
+	if (!replog_find(s->replog, index, &slot) || slot.type != LOG_TXN ||
+	    !is_needed_by_all(w, v, index, slot.term) ||
+	    log_segment_get(s->log, slot.segment, &segment))
+		return;
+	snprintf(p.name, sizeof p.name, "log/%08x", segment.slot);
+	off = slot.off + rnd_below(&w->rnd, LOG_RECORD_HEADER + slot.meta_len);
+	if (!is_vouched(mesh_disk(w->m, id), &p, off))
+		return;
+	say(w, "node %u: a bit of entry %llu flips", id, (unsigned long long)index);
+	(void)env_mem_flip(mesh_disk(w->m, id), p.name, off, 4);
+	w->node[id].scarred = true;
+}
+
+static void fault_scatter(struct weather *w)
+{
+	struct preview v[MESH_NODES + 1] = {{NULL, NULL}};
+
+	fault_all(w);
+	for (uint32_t id = 1; id <= w->nodes; id++)
+		v[id] = preview_open(mesh_disk(w->m, id));
+	for (uint32_t id = 1; id <= w->nodes; id++)
+		/* A second wrong byte in one header would end the log there. */
+		if (v[id].store && !v[id].store->replog->hole_from)
+			scar(w, v, id);
+	for (uint32_t id = 1; id <= w->nodes; id++)
+		preview_close(&v[id]);
+}
+
 static void fault_gone(struct weather *w)
 {
 	w->failures = FAILURES_MAX;
@@ -417,7 +496,7 @@ static const struct {
 	{fault_parts, 30}, {fault_loss, 30},    {fault_pause, 30},   {fault_clock, 30},
 	{fault_slow, 30},  {fault_fail, 60},    {fault_full, 60},    {fault_read, 15},
 	{fault_rot, 15},   {fault_gone, 240},   {fault_admin, 8},    {fault_break, 8},
-	{fault_memory, 8}, {fault_options, 60}, {fault_restore, 30},
+	{fault_memory, 8}, {fault_options, 60}, {fault_restore, 30}, {fault_scatter, 60},
 };
 
 /* --- the operator: a thread, since his commands wait --- */
@@ -437,10 +516,12 @@ static void chore(struct weather *w, uint32_t id, struct replica *r)
 		say(w, "node %u: gc: %s", id, vs_err_name(err));
 		vs_assert(!gc.leaked_chunks); /* F85 */
 	} else if (what == 2) {
+		bool whole = node_is_whole(replica_node(r));
+
 		err = store_scrub(replica_store(r), NULL, &scrub);
 		say(w, "node %u: scrub: %s", id, err ? vs_err_name(err) : scrub.first_error);
-		vs_assert(err || !scrub.errors || weather_excuses(w, id) ||
-			  env_mem_is_off(mesh_disk(w->m, id))); /* P5 */
+		vs_assert(err || !scrub.errors || (w->node[id].scarred && !whole) ||
+			  weather_excuses(w, id) || env_mem_is_off(mesh_disk(w->m, id))); /* P5 */
 	} else if (what == 3 && id == w->victim) {
 		say(w, "node %u: rebuild: %s", id, vs_err_name(replica_rebuild(r)));
 	} else {

@@ -5,7 +5,8 @@
  *
  * Faults that destroy what a disk holds strike one node only, the victim, so that
  * a majority keeps what it acknowledged.  When the victim cannot go on it is
- * replaced as the manual says: an empty disk, a new number.
+ * replaced as the manual says: an empty disk, a new number.  The exception is
+ * WEATHER_SCATTER, which leaves good copies of each entry on all nodes but one.
  *
  * How often each fault comes is drawn, too, so that some runs have none of a
  * kind and some have many.
@@ -40,10 +41,11 @@ enum weather_fault {
 	WEATHER_MEMORY = 65536,   /* an allocation fails */
 	WEATHER_OPTIONS = 131072, /* a node restarts with options that name only itself */
 	WEATHER_RESTORE = 262144, /* the victim: its directory is put back from an older copy */
-	WEATHER_RUIN = 524288,    /* weather_ruin */
-	WEATHER_FAULTS = 1048575,
+	WEATHER_SCATTER = 524288, /* all lose power, and each log is damaged in another entry */
+	WEATHER_RUIN = 1048576,   /* weather_ruin */
+	WEATHER_FAULTS = 2097151,
 };
-#define WEATHER_KINDS 19 /* that come by themselves */
+#define WEATHER_KINDS 20 /* that come by themselves */
 
 struct weather {
 	/* The owner sets these, and the rest to zero. */
@@ -64,6 +66,7 @@ struct weather {
 		int32_t drift;        /* of its clock, in percent */
 		bool power;           /* what happens when its disk goes off */
 		bool hurt;            /* its disk gave it a reason to end, in this life */
+		bool scarred;         /* WEATHER_SCATTER has struck it */
 		bool failed;          /* it cannot go on */
 	} node[MESH_NODES + 1];
 	bool rotten;       /* the victim's disk may hold damage */

@@ -54,6 +54,7 @@ static const struct fault group_faults[] = {
 	{"memory", WEATHER_MEMORY},
 	{"options", WEATHER_OPTIONS},
 	{"restore", WEATHER_RESTORE},
+	{"scatter", WEATHER_SCATTER},
 	{"ruin", WEATHER_RUIN},
 	{"all", WEATHER_FAULTS},
 	{"none", 0},
