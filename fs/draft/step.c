@@ -253,9 +253,12 @@ static void note_update(const struct step *s)
 		if (queue[n] == s->i->id)
 			return;
 	/* If the queue is full, a later update tries again. */
-	for (uint32_t n = 0; n < FS_FRAGMENTED_MAX; n++)
-		if (atomic_compare_exchange_strong(&queue[n], &(uint64_t){0}, s->i->id))
+	for (uint32_t n = 0; n < FS_FRAGMENTED_MAX; n++) {
+		uint64_t none = 0;
+
+		if (atomic_compare_exchange_strong(&queue[n], &none, s->i->id))
 			return;
+	}
 }
 
 enum vs_err step_run(struct step *s, struct vfs_call *c)
