@@ -3,6 +3,7 @@
  * at every change of the disk.  The directory always holds one of the two, whole;
  * the new one as soon as install_complete returned.  F67, F70.
  */
+#include "engine/base/env_overlay.h"
 #include "engine/store/install.h"
 #include "tests/unit/test_replog_util.h"
 
@@ -213,12 +214,33 @@ static void test_mark_cannot_be_read(void **state)
 	}
 }
 
+/* Commands that only read cannot make the switch. */
+static void test_read_only_names_the_cure(void **state)
+{
+	struct env_mem *m = with_old(3);
+	struct store_config config = {.cache_bytes = 8u << 20};
+	struct store_report report;
+	struct store *s;
+	bool complete;
+	char buf[16];
+
+	(void)state;
+	make_new(m, &complete);
+	assert_int_equal(env_overlay_open(env_mem_env(m), &config.env), VS_OK);
+	assert_int_equal(store_open(&config, &report, &s), VS_ERR_NOTSUP);
+	env_overlay_close(config.env);
+	assert_non_null(strstr(report.text, "start the node once"));
+	assert_string_equal(who(m, buf), "new");
+	env_mem_free(m);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(test_power_cut_everywhere_F67_F70),
 		cmocka_unit_test(test_kill_then_power_cut_F66),
 		cmocka_unit_test(test_again),
+		cmocka_unit_test(test_read_only_names_the_cure),
 		cmocka_unit_test(test_mark_cannot_be_read),
 	};
 

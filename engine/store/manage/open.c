@@ -218,6 +218,9 @@ static enum vs_err end_creating(struct store *s, const char *mark)
 static const char *sentence(enum vs_err err)
 {
 	switch (err) {
+	case VS_ERR_NOTSUP: /* a read-only environment refused the renames of install_switch */
+		return "the node stopped while it was replacing its store; start the node once, "
+		       "without -o ro, to finish that";
 	case VS_ERR_CORRUPT_SUPER:
 		return "the store has no valid superblock (file super); veristore-admin repair "
 		       "salvages what verifies into a new store";
