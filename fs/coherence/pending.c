@@ -1,5 +1,6 @@
 #include "fs/coherence/pending.h"
 
+#include "fs/coherence/cache.h"
 #include "fs/coherence/coherence_int.h"
 #include "fs/coherence/notify.h"
 #include "fs/record/deferred.h"
@@ -16,12 +17,8 @@ bool pending_is_foreign(struct fs *fs, uint64_t id)
 
 static void txn_touch_dir(struct fs *fs, struct txn *t, uint64_t dir)
 {
-	struct object_raw raw;
-	struct object o;
 	struct key k;
 
-	if (object_get(fs->keys, dir, &raw, &o))
-		return;
 	key_u64(&k, KEY_OBJECT, dir);
 	txn_max(t, &k, OBJECT_OFF_MTIME, fs_now(fs));
 	txn_max(t, &k, OBJECT_OFF_CTIME, fs_now(fs));
@@ -31,15 +28,23 @@ static void txn_touch_dir(struct fs *fs, struct txn *t, uint64_t dir)
  */
 void pending_txn_appear(struct fs *fs, struct txn *t, uint64_t id, const struct object *o)
 {
-	uint8_t dir[8];
+	struct object_raw raw;
+	struct object dir;
+	uint8_t v[8];
 	struct key k;
 	size_t len;
 
 	if (!coherence_is_shared(fs) || !o->session || (o->flags & OBJECT_SHOWN))
 		return;
 	key_u64_u64(&k, KEY_PENDING, o->session, id);
-	if (!keyspace_get(fs->keys, &k, dir, sizeof dir, &len) && len >= sizeof dir)
-		txn_touch_dir(fs, t, get_le64(dir));
+	if (keyspace_get(fs->keys, &k, v, sizeof v, &len) || len < sizeof v ||
+	    (!cache_is_current(fs, get_le64(v)) &&
+	     (!replica_has_leader(fs->replica) || vfs_fresh(fs))))
+		return;
+	/* An mtime that a program has set since the create stays. */
+	if (!object_get(fs->keys, get_le64(v), &raw, &dir) && o->btime_ns <= dir.mtime_ns &&
+	    dir.mtime_ns <= dir.ctime_ns)
+		txn_touch_dir(fs, t, get_le64(v));
 }
 
 static enum vs_err VS_MUST_USE txn_reveal(struct fs *fs, struct txn *t, uint64_t id, bool settle)

@@ -105,6 +105,15 @@ static void a_new_name_changes_the_directory(void)
 	assert_false(same_time(file_stat("B/.").st_mtim, before.st_mtim));
 }
 
+static void a_new_name_keeps_a_time_that_was_set(void)
+{
+	pid_t writer = hold("A/f", O_WRONLY | O_CREAT, "text");
+
+	assert_quiet("touch -d @1000 B/.");
+	assert_int_equal(release(writer), 0);
+	assert_int_equal(file_stat("C/.").st_mtime, 1000);
+}
+
 static void a_listing_with_renames_ends(void)
 {
 	DIR *dir;
@@ -173,6 +182,7 @@ int main(void)
 		MOUNTCASE(rename_between_hard_links, 3, "commit=3600"),
 		MOUNTCASE(rename_in_a_moved_directory, 3, "commit=3600"),
 		MOUNTCASE(a_new_name_changes_the_directory, 3, "commit=3600"),
+		MOUNTCASE(a_new_name_keeps_a_time_that_was_set, 3, "commit=3600"),
 		MOUNTCASE(a_listing_with_renames_ends, 3, "commit=3600"),
 		MOUNTCASE(the_handle_of_a_removed_file_is_stale, 3, "commit=3600"),
 		MOUNTCASE(a_withdrawn_acl_ends_after_a_rename, 3, "commit=3600"),
