@@ -41,9 +41,10 @@ static void claim_by_rename(const char *make, bool cached)
 {
 	static const char *const nodes[WORKERS] = {"A", "B", "C"};
 	pid_t worker[WORKERS];
+	const int share = MAP_SHARED | MAP_ANONYMOUS;
 
-	board = mmap(NULL, sizeof *board, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1,
-		     0);
+	/* cppcheck-suppress invalidFunctionArg ; -1 is no file */
+	board = mmap(NULL, sizeof *board, PROT_READ | PROT_WRITE, share, -1, 0);
 	assert_true(board != MAP_FAILED);
 	board->cached = cached;
 	assert_string_equal(shell_output("cd A; mkdir {0..%d}; %s {0..%d}/todo", JOBS - 1, make,
@@ -160,7 +161,9 @@ static void read_as_stranger(const char *path)
 		assert_ok(access("m2/.", F_OK));
 	assert_ok(setgid(STRANGER));
 	assert_ok(setuid(STRANGER));
-	_exit(open(path, O_RDONLY) < 0 ? errno : 0);
+	const int fd = open(path, O_RDONLY);
+
+	_exit(fd < 0 ? errno : close(fd));
 }
 
 /* The kernel keeps an ACL with the inode, and a lookup of a new name does not refresh it. */
