@@ -47,10 +47,10 @@
 #include "engine/base/env.h"
 #include "engine/tree/tree_limits.h"
 
-#define TREE_PAGE 16384u     /* bytes */
-#define TREE_BITMAP_MAX                                                          \
-	160u /* bitmap pages, each for 8 * (TREE_PAGE - 64) tree pages: ~320 GiB \
-	      */
+#define TREE_PAGE 16384u /* bytes */
+
+/* Bitmap pages, each for 8 * (TREE_PAGE - 64) tree pages: about 320 GiB. */
+#define TREE_BITMAP_MAX 160u
 
 #define TREE_PAGES_MAX (TREE_BITMAP_MAX * 8ull * (TREE_PAGE - 64))
 
