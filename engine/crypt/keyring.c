@@ -103,8 +103,9 @@ static enum vs_err parse_keys(struct bytes text, struct keyring *ring, char *why
 
 enum vs_err keyring_parse(struct bytes text, struct keyring **out, char why[KEYRING_WHY_MAX])
 {
-	struct keyring *ring = mmap(NULL, sizeof *ring, PROT_READ | PROT_WRITE,
-				    MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
+	const int flags = MAP_PRIVATE | MAP_ANONYMOUS;
+	/* cppcheck-suppress invalidFunctionArg ; -1 is no file */
+	struct keyring *ring = mmap(NULL, sizeof *ring, PROT_READ | PROT_WRITE, flags, -1, 0);
 	enum vs_err err;
 
 	snprintf(why, KEYRING_WHY_MAX, "%s", vs_err_text(VS_ERR_NOMEM));

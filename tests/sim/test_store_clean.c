@@ -222,13 +222,13 @@ static void a_long_tail_makes_a_checkpoint_due(void **state)
 	struct shelf *f = shelf_new(false);
 	struct store_checkpoint_result result;
 	struct key k;
+	const struct backlog large[] = {{.records = 1u << 30}, {.meta_bytes = 1u << 30}};
 
 	(void)state;
 	for (int what = 0; what < 2; what++) {
 		assert_false(checkpoint_due(f->s));
 		rwlock_wrlock(&f->s->lock);
-		state_backlog_add(f->s, what ? (struct backlog){.meta_bytes = 1u << 30}
-					     : (struct backlog){.records = 1u << 30});
+		state_backlog_add(f->s, large[what]);
 		rwlock_unlock(&f->s->lock);
 		assert_true(checkpoint_due(f->s));
 		OK(store_checkpoint(f->s, &result));

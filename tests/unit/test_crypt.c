@@ -99,7 +99,7 @@ static void a_frame_opens_only_in_its_place(void **state)
 {
 	struct keyring *a = ring_of(KEY_A), *b = ring_of(KEY_B), *both = ring_of(KEY_B "\n" KEY_A);
 	const enum vs_err forged = VS_ERR_CORRUPT_VALUE;
-	struct object o, other;
+	struct object o = {0}, other;
 	const struct bytes middle = bytes_of(o.frame[1], SEALED_LEN);
 	const struct bytes last = bytes_of(o.frame[2], SEALED_LEN);
 
