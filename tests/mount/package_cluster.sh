@@ -138,18 +138,24 @@ expect_state degraded 'certificate of node . expires' 1 2 3
 for id in 1 2 3; do issue_certificate $id --new-key; done
 expect_state healthy '' 1 2 3
 
-step "damage a disk; the node heals from the one peer that is up"
+is_silent() # ID PEER
+{
+	cl_admin "$1" status | grep -q "^ *$2  *silent "
+}
+
+step "damage a disk; the node heals once two intact peers are up"
 cl_stop 3
+# For a few seconds a stopped node still counts towards the majority that a rebuild needs.
+for id in 1 2; do vs_wait 60 is_silent $id 3 || fail "node $id does not miss node 3"; done
 expect_progress 1 2
 vs_expect 0 '' cl_admin 2 snapshot
 perl -e 'open F, "+<", shift or die; for ($at = 100; $at < -s F; $at += 4096) {
 	sysseek F, $at, 0; syswrite F, "damage" }' "$T/d2/tree" || fail "cannot damage the tree"
 vs_expect 3 '' cl_admin 2 scrub
-vs_wait 180 grep -q 'takes the place of the store' "$T/d2/veristore.log" || fail "node 2 is not rebuilt"
-expect_state degraded 'node 3 .* is unreachable' 1 2
-vs_expect 0 '' cl_admin 2 scrub
+expect_state degraded 'node 2 has damaged data' 1 2
 start 3
 expect_state healthy '' 2 1 3
+vs_expect 0 '' cl_admin 2 scrub
 expect_nothing_lost 2
 
 step "lose the leader's machine and replace it"
