@@ -181,7 +181,7 @@ void object_txn_relink(struct txn *t, uint64_t bucket, struct bytes name,
 
 /*
  * Put extents e[0..n), ascending and apart, into a content: what stood there
- * is cut or removed, with to_end also everything behind the last one.  Each
+ * is cut or removed, and so is everything past size (UINT64_MAX: nothing).  Each
  * takes whole blocks.  Reads the present extents; the transaction must be
  * conditional on the object's record, and have no other change of this
  * content's extents.  *alloc_delta += change of allocated bytes.  At most
@@ -190,7 +190,7 @@ void object_txn_relink(struct txn *t, uint64_t bucket, struct bytes name,
  * (txn_chunk, txn_ref).
  */
 enum vs_err VS_MUST_USE object_txn_extents(struct keyspace *ks, struct txn *t, uint64_t content,
-					   const struct object_extent *e, uint32_t n, bool to_end,
+					   const struct object_extent *e, uint32_t n, uint64_t size,
 					   uint32_t max_extents, int64_t *alloc_delta);
 /* Make [start, end), whole blocks (UINT64_MAX: everything behind), a hole; likewise. */
 enum vs_err VS_MUST_USE object_txn_hole(struct keyspace *ks, struct txn *t, uint64_t content,

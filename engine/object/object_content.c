@@ -213,13 +213,6 @@ struct range {
 	uint64_t start, end;
 };
 
-static struct range range_of(const struct object_extent *e, uint32_t i, uint32_t n, bool to_end)
-{
-	uint64_t end = (e[i].end + OBJECT_BLOCK - 1) / OBJECT_BLOCK * OBJECT_BLOCK;
-
-	return (struct range){e[i].start, to_end && i + 1 == n ? UINT64_MAX : end};
-}
-
 /* The piece [from, until) of x stays. */
 static void keep(struct txn *t, uint64_t content, const struct object_extent *x, uint64_t from,
 		 uint64_t until)
@@ -307,17 +300,23 @@ enum vs_err object_txn_hole(struct keyspace *ks, struct txn *t, uint64_t content
 }
 
 enum vs_err object_txn_extents(struct keyspace *ks, struct txn *t, uint64_t content,
-			       const struct object_extent *e, uint32_t n, bool to_end,
+			       const struct object_extent *e, uint32_t n, uint64_t size,
 			       uint32_t max_extents, int64_t *alloc_delta)
 {
 	struct range *r = calloc(n + 1, sizeof *r);
+	uint32_t ranges = n;
 	enum vs_err err;
 
 	if (!r)
 		return VS_ERR_NOMEM;
 	for (uint32_t i = 0; i < n; i++)
-		r[i] = range_of(e, i, n, to_end);
-	err = cut_all(ks, t, content, r, n, max_extents, alloc_delta);
+		r[i] = (struct range){e[i].start,
+				      (e[i].end + OBJECT_BLOCK - 1) / OBJECT_BLOCK * OBJECT_BLOCK};
+	if (n && r[n - 1].end >= size)
+		r[n - 1].end = UINT64_MAX;
+	else if (size != UINT64_MAX)
+		r[ranges++] = (struct range){size, UINT64_MAX};
+	err = cut_all(ks, t, content, r, ranges, max_extents, alloc_delta);
 	free(r);
 	for (uint32_t i = 0; i < n && !err; i++) {
 		put_extent(t, content, &e[i]);

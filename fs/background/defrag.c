@@ -95,7 +95,7 @@ static enum vs_err VS_MUST_USE join(struct fs *fs, uint64_t id, const struct obj
 	if (!err) {
 		t.data = bytes_of(buf, len);
 		txn_chunk(&t, 0, (uint32_t)len, 1);
-		err = object_txn_extents(fs->keys, &t, o->content, &e, 1, false, TXN_ITEMS_MAX,
+		err = object_txn_extents(fs->keys, &t, o->content, &e, 1, UINT64_MAX, TXN_ITEMS_MAX,
 					 &delta);
 	}
 	if (!err) {

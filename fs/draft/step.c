@@ -40,15 +40,26 @@ static enum vs_err VS_MUST_USE step_data(struct step *s, struct txn *t)
 	return VS_OK;
 }
 
-/* Chunks and extents for the runs, in content. */
-static enum vs_err VS_MUST_USE step_runs(struct step *s, struct txn *t, uint64_t content)
+/* From where the step removes the extents of record o; UINT64_MAX if it removes none. */
+static uint64_t cut_from(const struct step *s, const struct object *o)
 {
+	const struct run *last = s->count ? &s->run[s->count - 1] : NULL;
+	bool ends_file = last && last->off + last->len >= s->d->size;
+	bool truncates = s->final && !draft_is_separate(s->d) && o->size > s->d->size;
+
+	return s->cut && (ends_file || truncates) ? block_up(s->d->size) : UINT64_MAX;
+}
+
+/* Chunks and extents for the runs.  A truncation may cut the same extents, so it is done with them.
+ */
+static enum vs_err VS_MUST_USE step_runs(struct step *s, struct txn *t, const struct object *o)
+{
+	const uint64_t size = cut_from(s, o);
 	struct object_extent e[STEP_RUNS];
 	uint32_t at = 0;
-	bool to_end;
 
 	vs_assert(s->count <= STEP_RUNS);
-	if (!s->count)
+	if (!s->count && size == UINT64_MAX)
 		return VS_OK;
 	for (uint32_t n = 0; n < s->count; n++) {
 		const struct run *r = &s->run[n];
@@ -59,9 +70,8 @@ static enum vs_err VS_MUST_USE step_runs(struct step *s, struct txn *t, uint64_t
 		txn_chunk(t, at, r->len, 1);
 		at += r->len;
 	}
-	to_end = s->cut && e[s->count - 1].end >= s->d->size;
-	return object_txn_extents(s->fs->keys, t, content, e, s->count, to_end, CUT_EXTENTS * 4,
-				  &s->delta);
+	return object_txn_extents(s->fs->keys, t, o->content, e, s->count, size,
+				  s->count ? CUT_EXTENTS * 4 : CUT_EXTENTS, &s->delta);
 }
 
 /* After a conflict: another node may have overwritten the source of the shared chunks. */
@@ -90,19 +100,6 @@ static enum vs_err VS_MUST_USE step_clones(struct step *s, struct txn *t, uint64
 					CUT_EXTENTS, &s->delta);
 	}
 	return err;
-}
-
-/* A truncation: the extents behind the new end, unless a run has taken them away. */
-static enum vs_err VS_MUST_USE step_truncate(struct step *s, struct txn *t, const struct object *o)
-{
-	const struct run *last = s->count ? &s->run[s->count - 1] : NULL;
-
-	if (!s->cut || !s->final || draft_is_separate(s->d) || o->size <= s->d->size)
-		return VS_OK;
-	if (last && last->off + last->len >= s->d->size)
-		return VS_OK;
-	return object_txn_hole(s->fs->keys, t, o->content, block_up(s->d->size), UINT64_MAX,
-			       CUT_EXTENTS, &s->delta);
 }
 
 /* What is kept for the file follows the record's content. */
@@ -218,11 +215,9 @@ static enum vs_err VS_MUST_USE step_build(struct step *s, struct txn *t)
 	if (!err && !inl)
 		err = step_data(s, t);
 	if (!err && !inl)
-		err = step_runs(s, t, o.content);
+		err = step_runs(s, t, &o);
 	if (!err)
 		err = step_clones(s, t, o.content);
-	if (!err && !inl)
-		err = step_truncate(s, t, &o);
 	if (!err)
 		err = step_reserve(s, t, &o);
 	if (err || (draft_is_separate(s->d) && !s->final))

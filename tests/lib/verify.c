@@ -24,6 +24,7 @@ struct account {
 	uint64_t *owned, *used; /* contents that somebody owns; that have extents */
 	uint32_t owneds, owned_cap, useds, used_cap;
 	uint64_t reserved;
+	uint64_t extent_end; /* of the previous extent */
 	struct superblock_counters sum;
 	bool bad;
 	char *why;
@@ -178,6 +179,9 @@ static bool mark_one(void *arg, struct bytes key, struct bytes value)
 	content = get_be64((const uint8_t *)key.p + 1);
 	if (!a->useds || a->used[a->useds - 1] != content)
 		push(&a->used, &a->useds, &a->used_cap, content);
+	else if (e.start < a->extent_end)
+		FAIL(a, "extents of content %llu overlap", (unsigned long long)content);
+	a->extent_end = e.end;
 	refer(a, e.index, e.data_off, e.skip + (e.end - e.start));
 	return !a->bad;
 }

@@ -340,12 +340,42 @@ static void walks_meet_all(void **state)
 	world_free(&w);
 }
 
+/* The write and the truncation are one transaction, and both change the same extent. */
+static void a_truncation_follows_a_write(void **state)
+{
+	static uint8_t want[CHUNK], got[CHUNK];
+	const struct vfs_setattr cut = {.set = VFS_SET_SIZE, .size = CHUNK / 2};
+	struct vfs_handle *h;
+	struct vfs_attr a;
+	struct world w;
+	size_t len;
+
+	(void)state;
+	world_new(&w, 1);
+	memset(want, 'a', sizeof want);
+	h = create(&w, ROOT, "f");
+	OK(vfs_write(w.fs, &w.c, h, 0, want, sizeof want, false));
+	OK(vfs_fsync(w.fs, &w.c, h));
+	put(&w, h, 8192, "b");
+	want[8192] = 'b';
+	OK(vfs_setattr(w.fs, &w.c, vfs_handle_id(h), &cut, &a));
+	OK(vfs_read(w.fs, h, 0, got, sizeof got, &len));
+	assert_int_equal(len, cut.size);
+	assert_memory_equal(got, want, len);
+	close_handle(&w, h);
+	world_free(&w);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-		cmocka_unit_test(updates_are_atomic), cmocka_unit_test(updates_wait_for_the_commit),
-		cmocka_unit_test(small_cache),        cmocka_unit_test(pieces_are_joined),
-		cmocka_unit_test(old_chunks_go),      cmocka_unit_test(walks_meet_all),
+		cmocka_unit_test(updates_are_atomic),
+		cmocka_unit_test(updates_wait_for_the_commit),
+		cmocka_unit_test(small_cache),
+		cmocka_unit_test(pieces_are_joined),
+		cmocka_unit_test(old_chunks_go),
+		cmocka_unit_test(walks_meet_all),
+		cmocka_unit_test(a_truncation_follows_a_write),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -312,7 +312,7 @@ static void test_extents_random(void **state)
 		if (n) {
 			t.data = bytes_of(data, at);
 			assert_int_equal(object_txn_extents(store_keyspace(s), &t, content, e, n,
-							    false, 99, &alloc),
+							    UINT64_MAX, 99, &alloc),
 					 VS_OK);
 		}
 		assert_int_equal(store_propose(s, &t, &res), VS_OK);
