@@ -54,6 +54,7 @@ static bool classify(const struct txn_item *it, bool *guarded, struct txn_effect
 	} else if (kind == KEY_ENTRY) {
 		e->kind = it->kind == TXN_DEL ? TXN_NAME_REMOVED : TXN_NAME_ADDED;
 		e->name = name;
+		e->value = it->value;
 	} else if (kind == KEY_LOCK && !condition) {
 		e->kind = TXN_LOCKS_CHANGED;
 	} else if (kind == KEY_UNLINKED && it->kind == TXN_PUT && name.len == 8) {

@@ -69,7 +69,7 @@ enum txn_effect_kind {
 	TXN_RECORD_DELETED,
 	TXN_XATTR_CHANGED, /* name; value: as stored, and value.p is NULL if it is removed */
 	TXN_ACL_CHANGED,   /* the same for an attribute in the namespace "system." */
-	TXN_NAME_ADDED,    /* name, in directory `object`; it may replace an entry */
+	TXN_NAME_ADDED, /* name, in directory `object`; value: its entry, which may replace one */
 	TXN_NAME_REMOVED,
 	TXN_LOCKS_CHANGED,
 	TXN_OBJECT_HELD, /* a session holds the nameless object, which is or was part of `file` */

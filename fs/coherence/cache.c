@@ -165,8 +165,7 @@ enum vs_err cache_getattr(struct fs *fs, uint64_t id, struct vfs_attr *out)
 	enum vs_err err;
 
 	if (fs->coherence->grants)
-		grant = grants_give(fs->coherence->grants, fs->replica, fs_now_ms(fs), id, 0, 0,
-				    false);
+		grant = grants_give(fs->coherence->grants, fs->replica, fs_now_ms(fs), id, NULL);
 	err = draft_stat_id(fs, id, out);
 	if (!err)
 		cache_note_found(fs, out);
@@ -190,9 +189,11 @@ struct grant cache_grant_name(struct fs *fs, uint64_t dir, struct bytes name, bo
 	    !record_get(fs, e.object, &raw, &o) && !o.session &&
 	    (S_ISDIR(o.mode) || o.nlink == 1)) {
 		bool named = S_ISDIR(o.mode) || (listed && o.ctime_ns < fs_now(fs) - SETTLED_NS);
+		const struct grant_name as = {dir, grant_name_hash(dir, name), S_ISDIR(o.mode),
+					      listed};
 
 		grant = grants_give(fs->coherence->grants, fs->replica, fs_now_ms(fs), e.object,
-				    named ? dir : 0, grant_name_hash(dir, name), S_ISDIR(o.mode));
+				    named ? &as : NULL);
 	}
 	*id = e.object;
 	return grant;

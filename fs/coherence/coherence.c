@@ -38,8 +38,9 @@ enum vs_err coherence_new(struct fs *fs)
 	fs->grace_ms = fs->config.grace_ms ? fs->config.grace_ms : GRACE_MS;
 	co->page_version = calloc(PAGE_VERSIONS, sizeof *co->page_version);
 	co->seen_dir = calloc(SEEN_DIRS, sizeof *co->seen_dir);
+	co->found = calloc(FOUND_SLOTS, sizeof *co->found);
 	co->grants = leases ? grants_new(fs->config.lease_ms) : NULL;
-	if (!co->page_version || !co->seen_dir || (leases && !co->grants))
+	if (!co->page_version || !co->seen_dir || !co->found || (leases && !co->grants))
 		return VS_ERR_NOMEM;
 	return lock_table_new(&co->locks);
 }
@@ -56,6 +57,7 @@ void coherence_free(struct fs *fs)
 	mutex_fini(&co->mutex);
 	free(co->page_version);
 	free(co->seen_dir);
+	free(co->found);
 	free(co);
 }
 
@@ -63,6 +65,7 @@ void coherence_free(struct fs *fs)
 static void observe(void *arg, const struct txn_effect *e)
 {
 	struct fs *fs = arg;
+	struct object_entry entry;
 	struct inode *i;
 
 	if (e->kind == TXN_RECORD_WRITTEN && (i = inode_find(&fs->table, e->object))) {
@@ -73,6 +76,9 @@ static void observe(void *arg, const struct txn_effect *e)
 		inode_put(&fs->table, i);
 	} else if (e->kind == TXN_ACL_CHANGED && fs->coherence->grants) {
 		grants_drop_acl(fs->coherence->grants, e->object);
+	} else if (e->kind == TXN_NAME_ADDED && !object_entry_decode(e->value, &entry) &&
+		   S_ISDIR((uint32_t)entry.type << 12)) {
+		notify_moved(fs, entry.object, e->object, e->name);
 	}
 }
 

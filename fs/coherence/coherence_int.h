@@ -8,6 +8,13 @@
 #define PAGE_VERSIONS (1u << 18)
 #define SEEN_DIRS 1021u
 #define LOCK_CACHES 31u
+#define FOUND_SLOTS 65536u
+
+/* The objects that a thread found under its last two names; 0: none (moved.c). */
+struct found {
+	_Atomic uint64_t id, previous;
+	_Atomic uint32_t name, names; /* the hash of the last one; their number */
+};
 
 struct coherence {
 	bool shared;
@@ -17,6 +24,7 @@ struct coherence {
 	struct lock_table *locks;
 	_Atomic uint64_t cached_locks[LOCK_CACHES]; /* files (lock_cache.h), or 0 */
 	_Atomic uint64_t *page_version;             /* PAGE_VERSIONS of them (view.c) */
+	struct found *found;                        /* FOUND_SLOTS of them, by thread */
 	_Atomic uint32_t unobserved; /* periods in which other nodes' changes were not counted */
 	struct mutex mutex;          /* of what follows */
 	struct vfs_attr *seen_dir;   /* SEEN_DIRS of them (cache.c) */

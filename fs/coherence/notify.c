@@ -148,6 +148,15 @@ void notify_view(struct fs *fs, const struct view_update *update)
 	end_call(fs);
 }
 
+void notify_moved(struct fs *fs, uint64_t id, uint64_t dir, struct bytes name)
+{
+	struct vfs_notify to = begin_call(fs);
+
+	if (to.moved)
+		to.moved(to.arg, id, dir, name);
+	end_call(fs);
+}
+
 bool notify_size(struct fs *fs, uint64_t id, uint32_t view, uint64_t size, uint8_t last_byte)
 {
 	struct vfs_notify to = begin_call(fs);

@@ -27,6 +27,9 @@ struct vfs_notify {
 	 */
 	bool (*size)(void *arg, uint64_t id, uint32_t view, uint64_t size, uint8_t last_byte);
 	bool (*pages)(void *arg, uint64_t id, uint32_t view, uint64_t off, uint64_t len, bool soon);
+	/* Directory id may have this name in place of another (moved.h).  Must not block; may be
+	 * NULL. */
+	void (*moved)(void *arg, uint64_t id, uint64_t dir, struct bytes name);
 	void *arg;
 };
 void vfs_set_notify(struct fs *fs, const struct vfs_notify *n);
@@ -50,6 +53,7 @@ void notify_run(struct fs *fs);
 bool notify_is_pending(struct fs *fs, uint64_t id);
 /* Call vfs_notify.view now; with `pages`, no claim may be held. */
 void notify_view(struct fs *fs, const struct view_update *update);
+void notify_moved(struct fs *fs, uint64_t id, uint64_t dir, struct bytes name);
 /* Call these of vfs_notify now; no claim may be held. */
 bool notify_size(struct fs *fs, uint64_t id, uint32_t view, uint64_t size, uint8_t last_byte);
 bool notify_pages(struct fs *fs, uint64_t id, uint32_t view, uint64_t off, uint64_t len, bool soon);

@@ -2,6 +2,7 @@
 #include "fs/fuse/fuse_ops.h"
 
 #include "fs/coherence/mapping.h"
+#include "fs/coherence/moved.h"
 #include "fs/fuse/kernel.h"
 
 #include <errno.h>
@@ -51,16 +52,16 @@ static void lookup_live(fuse_req_t req, fuse_ino_t parent, const char *name)
 	struct vfs_attr a;
 	enum vs_err err = vfs_lookup_cached(fuse_fs_of(req), parent, bytes_text(name), false, &a);
 	bool self = !strcmp(name, ".") || !strcmp(name, "..");
+	const struct moved_lookup l = {fuse_ops_request()->caller, parent, bytes_text(name),
+				       kernel_is_renaming};
 
 	a.view = self ? fuse_ops_request()->view : 0;
 	if (!err)
 		err = view_attr(fuse_fs_of(req), self ? VIEW_STAT : VIEW_LOOKUP, &a);
-	if (!err && !self && vfs_shared(fuse_fs_of(req)))
-		fuse_rename_found(req, parent, bytes_text(name), &a);
+	if (!self)
+		moved_found(fuse_fs_of(req), &l, err ? NULL : &a);
 	if (!err)
 		*fuse_looked_up(req) = fuse_node_of(a.id, a.view);
-	else
-		fuse_rename_reset(req);
 	if (!err)
 		fuse_reply_entry_of(req, &a);
 	else if (err == VS_ERR_NOENT && !self)
@@ -165,7 +166,7 @@ static void op_rename(fuse_req_t req, fuse_ino_t parent, const char *name, fuse_
 				  : vfs_rename(fuse_fs_of(req), &c, parent, bytes_text(name),
 					       new_dir, bytes_text(new_name), flags);
 
-	fuse_rename_reset(req);
+	moved_rename_sent(fuse_fs_of(req), c.thread);
 	answer_removal(req, &c, err, c.view || new_dir != new_parent);
 }
 

@@ -22,7 +22,6 @@
 #include <fuse_lowlevel.h>
 
 #define FUSE_LOOKUP_SLOTS 1024u
-#define FUSE_FOUND_SLOTS 65536u
 
 /* The session's userdata. */
 struct fuse_glue {
@@ -31,17 +30,17 @@ struct fuse_glue {
 	/* With other nodes only.  Granting a lock can wait for a page fault, so each has a thread.
 	 */
 	struct fuse_locks *locks, *faults;
-	uint32_t timeout_ms;     /* how long a request waits for other nodes */
-	uint32_t max_read;       /* the mount option, which libfuse wants repeated; 0: none */
-	bool sync;               /* the mount option, which only WRITE requests carry */
-	bool direct_writes;      /* the kernel drops cached pages before a direct write (6.6) */
-	bool direct_mmap;        /* in a cluster: a handle with direct I/O can be mapped (6.6) */
-	uint32_t page_drops_max; /* they wait for other requests, so threads must stay free */
+	struct follower *follower; /* likewise */
+	uint32_t timeout_ms;       /* how long a request waits for other nodes */
+	uint32_t max_read;         /* the mount option, which libfuse wants repeated; 0: none */
+	bool sync;                 /* the mount option, which only WRITE requests carry */
+	bool direct_writes;        /* the kernel drops cached pages before a direct write (6.6) */
+	bool direct_mmap;          /* in a cluster: a handle with direct I/O can be mapped (6.6) */
+	uint32_t page_drops_max;   /* they wait for other requests, so threads must stay free */
 	_Atomic uint32_t drop_threads; /* notifications that have a thread of their own */
 	_Atomic uint32_t page_drops;   /* notifications under way */
 	_Atomic uint64_t
-		looked_up[FUSE_LOOKUP_SLOTS];     /* by caller: the node id, until it is opened */
-	_Atomic uint64_t found[FUSE_FOUND_SLOTS]; /* by caller; see fuse_rename.c */
+		looked_up[FUSE_LOOKUP_SLOTS]; /* by caller: the node id, until it is opened */
 };
 
 extern const struct fuse_lowlevel_ops fuse_ops;
@@ -148,11 +147,6 @@ void fuse_op_lseek(fuse_req_t req, fuse_ino_t ino, off_t off, int whence,
 void fuse_op_copy_file_range(fuse_req_t req, fuse_ino_t ino_in, off_t off_in,
 			     struct fuse_file_info *fi_in, fuse_ino_t ino_out, off_t off_out,
 			     struct fuse_file_info *fi_out, size_t len, int flags);
-
-/* fuse_rename.c, in a cluster.  Call before a lookup is answered with *a; it may set a->view. */
-void fuse_rename_found(fuse_req_t req, uint64_t dir, struct bytes name, struct vfs_attr *a);
-/* The caller's rename, if it is in one, needs no alias any more. */
-void fuse_rename_reset(fuse_req_t req);
 
 /* fuse_ioctl.c: inode flags. */
 void fuse_op_ioctl(fuse_req_t req, fuse_ino_t ino, unsigned cmd, void *arg,

@@ -2,6 +2,7 @@
 
 #include "fs/coherence/cache.h"
 #include "fs/coherence/notify.h"
+#include "fs/fuse/follower.h"
 
 #include <errno.h>
 #include <linux/capability.h>
@@ -233,6 +234,14 @@ static bool drop_pages(void *arg, uint64_t id, uint32_t view, uint64_t off, uint
 	return allowed;
 }
 
+static void follow(void *arg, uint64_t id, uint64_t dir, struct bytes name)
+{
+	const struct fuse_glue *g = arg;
+
+	if (g->follower && drop_attributes(arg, id))
+		follower_add(g->follower, id, dir, name);
+}
+
 void kernel_attach(struct fuse_glue *g)
 {
 	vfs_set_notify(g->fs, &(struct vfs_notify){.inode = drop_inode,
@@ -240,7 +249,7 @@ void kernel_attach(struct fuse_glue *g)
 						   .view = drop_view,
 						   .size = raise_size,
 						   .pages = drop_pages,
-
+						   .moved = follow,
 						   .arg = g});
 	cache_set_kernel(g->fs, &(struct grant_kernel){drop_attributes, has_returned, g});
 }

@@ -9,6 +9,7 @@
 
 #include "engine/base/thread.h"
 #include "fs/coherence/mapping.h"
+#include "fs/fuse/follower.h"
 #include "fs/fuse/gate.h"
 #include "fs/fuse/kernel.h"
 #include "fs/fuse/watchdog.h"
@@ -410,6 +411,8 @@ enum vs_err mount_run(struct mount *m)
 		err = fuse_locks_start(&m->glue);
 	if (!err && vfs_shared(m->glue.fs))
 		err = gate_start(&m->glue, &m->gate);
+	if (!err && vfs_shared(m->glue.fs))
+		err = follower_start(m->glue.fs, m->mountpoint, &m->glue.follower);
 	if (!err)
 		kernel_attach(&m->glue);
 	while (!err && started < m->threads) {
@@ -450,6 +453,7 @@ enum vs_err mount_run(struct mount *m)
 	if (m->gate)
 		gate_stop(m->gate);
 	fuse_locks_stop(&m->glue);
+	follower_stop(m->glue.follower);
 	watchdog_stop(watchdog);
 	mutex_lock(&m->lock);
 	m->ended = true;

@@ -6,6 +6,7 @@
  * ordered: each is conditional on the system value "dir-rename" being what it
  * was before the ancestors were looked at, and changes it (V8).
  */
+#include "fs/coherence/moved.h"
 #include "fs/ops/ops.h"
 #include "fs/record/aside.h"
 
@@ -363,6 +364,10 @@ enum vs_err vfs_rename(struct fs *fs, struct vfs_call *c, uint64_t dir, struct b
 		finish_target(&r);
 	unclaim(fs, &r.from);
 	unclaim(fs, &r.to);
+	if (!err)
+		moved_followed(fs, r.from.e.object, new_dir, new_name);
+	if (!err && flags == VFS_RENAME_EXCHANGE)
+		moved_followed(fs, r.to.e.object, dir, name);
 	if (!err && dir != new_dir)
 		cache_await_fences(fs, dir);
 	if (!err && dir != new_dir && flags == VFS_RENAME_EXCHANGE)

@@ -8,13 +8,15 @@
 #define FENCES 64u
 #define SHARED_DIRS 1024u
 #define SHARED_MS 30000u    /* after another node caused a fence, no names are granted there */
+#define KEPT_MS 30000u      /* a slot remembers for so long a name that another node removed */
 #define SHARED_ALL_MS 5000u /* nor anywhere else: it may work in many directories */
 
 struct slot {
 	uint64_t id;
 	uint64_t dir;              /* of the name; 0: the kernel may have moved it */
 	uint64_t attr_ms, name_ms; /* when the kernel has certainly forgotten them */
-	uint32_t name;             /* grant_name_hash; 0: the kernel knows what became of it */
+	uint64_t kept_ms;          /* no other object takes the slot before */
+	uint32_t name;             /* grant_name_hash of the one that the kernel may use; 0: none */
 	bool is_dir;
 };
 
@@ -92,17 +94,17 @@ static bool is_fenced(struct grants *g, uint64_t now, uint64_t dir, uint32_t cal
 
 /* The lease is checked under the mutex, so a recall either finds the grant or prevents it. */
 struct grant grants_give(struct grants *g, struct replica *replica, uint64_t now, uint64_t id,
-			 uint64_t dir, uint32_t name, bool is_dir)
+			 const struct grant_name *name)
 {
 	struct slot *s = slot_of(g, id);
 	struct grant grant = {0};
 	struct replica_cover cover;
 
 	mutex_lock(&g->mutex);
-	grant.moved = s->id == id && name && s->name && s->name != name;
-	if (now >= s->attr_ms && now >= s->name_ms)
-		*s = (struct slot){.id = id, .name = s->id == id ? s->name : 0};
-	if (grant.moved)
+	if (s->id != id && now >= s->attr_ms && now >= s->name_ms && now >= s->kept_ms)
+		*s = (struct slot){.id = id};
+	/* A listing holds the directory's lock, so no rename into it is under way. */
+	if (s->id == id && name && name->listed && now >= s->name_ms)
 		s->name = 0;
 	cover = s->id == id && g->kernel.drop_attributes ? replica_lease_covers(replica, id)
 							 : (struct replica_cover){0};
@@ -112,16 +114,40 @@ struct grant grants_give(struct grants *g, struct replica *replica, uint64_t now
 		grant.attr_ms = cover.until_ms;
 		s->attr_ms = now + g->lease_ms;
 	}
-	if (dir && cover.names && (is_dir || cover.object) && now >= g->shared_all_ms &&
-	    now >= g->shared_ms[dir % SHARED_DIRS]) {
+	if (name && cover.names && (name->is_dir || cover.object) &&
+	    (!s->name || s->name == name->hash) && now >= g->shared_all_ms &&
+	    now >= g->shared_ms[name->dir % SHARED_DIRS]) {
 		grant.name_ms = cover.until_ms;
-		s->dir = now < s->name_ms && s->dir != dir ? 0 : dir;
+		s->dir = now < s->name_ms && s->dir != name->dir ? 0 : name->dir;
 		s->name_ms = now + g->lease_ms;
-		s->name = name;
-		s->is_dir = is_dir;
+		s->name = name->hash;
+		s->is_dir = name->is_dir;
 	}
 	mutex_unlock(&g->mutex);
 	return grant;
+}
+
+bool grants_has_other_name(struct grants *g, uint64_t id, uint32_t hash)
+{
+	const struct slot *s = slot_of(g, id);
+	bool other;
+
+	mutex_lock(&g->mutex);
+	other = s->id == id && s->name && s->name != hash;
+	mutex_unlock(&g->mutex);
+	return other;
+}
+
+void grants_renamed(struct grants *g, uint64_t id, uint32_t hash)
+{
+	struct slot *s = slot_of(g, id);
+
+	mutex_lock(&g->mutex);
+	if (s->id == id && s->name) {
+		s->name = hash;
+		s->kept_ms = 0;
+	}
+	mutex_unlock(&g->mutex);
 }
 
 static bool recall_attributes(struct grants *g, uint64_t now, uint64_t id) REQUIRES(g->mutex)
@@ -166,8 +192,8 @@ static bool recall_name(struct grants *g, uint64_t now, const struct replica_rec
 {
 	struct slot *s = slot_of(g, c->id);
 
-	if (s->id == c->id && own && c->dir && c->dir != REPLICA_RECALL_ACL)
-		s->name = 0;
+	if (s->id == c->id && s->name && !own && c->dir && c->dir != REPLICA_RECALL_ACL)
+		s->kept_ms = s->name_ms + KEPT_MS;
 	if (s->id != c->id || now >= s->name_ms)
 		return true;
 	if (c->dir && c->dir != REPLICA_RECALL_ACL) {

@@ -33,8 +33,13 @@ struct grant_kernel {
 /* Until when the kernel may cache; 0: not at all. */
 struct grant {
 	uint64_t attr_ms, name_ms;
-	bool moved; /* another name of the object was granted last, and this node did not remove it
-		     */
+};
+
+/* The name that led to an object. */
+struct grant_name {
+	uint64_t dir;
+	uint32_t hash; /* grant_name_hash */
+	bool is_dir, listed;
 };
 
 /* Never 0. */
@@ -51,12 +56,16 @@ void grants_free(struct grants *g);
 /* Nothing is granted without a kernel (NULL). */
 void grants_set_kernel(struct grants *g, const struct grant_kernel *kernel);
 
-/*
- * Grant the attributes of id, and its name in dir unless that is 0.  Call before reading them.
- * name: the grant_name_hash of the name that led to id, or 0.
- */
+/* Grant the attributes of id, and its name unless that is NULL.  Call before reading them. */
 struct grant grants_give(struct grants *g, struct replica *replica, uint64_t now, uint64_t id,
-			 uint64_t dir, uint32_t name, bool is_dir);
+			 const struct grant_name *name);
+/*
+ * Whether a thread in the kernel may have taken the object from the cache under another name.  That
+ * does not expire, because the thread can stall.  No second name is granted meanwhile.
+ */
+bool grants_has_other_name(struct grants *g, uint64_t id, uint32_t hash);
+/* The kernel has moved the object's cached name. */
+void grants_renamed(struct grants *g, uint64_t id, uint32_t hash);
 /* Another node has changed the ACL of id, which the kernel keeps beyond any grant. */
 void grants_drop_acl(struct grants *g, uint64_t id);
 /* See replica_recall_fn. */

@@ -6,7 +6,7 @@
 #include "tests/lib/mountcase.h"
 
 #include <dirent.h>
-
+#include <limits.h>
 #include <stdatomic.h>
 #include <sys/mman.h>
 
@@ -85,6 +85,34 @@ static void rename_in_a_moved_directory(void)
 	assert_ok(rename("A/d", "A/e"));
 	assert_ok(rename("B/e/s/x", "B/e/y"));
 	assert_output("cd B/; find . | sort | xargs", ". ./e ./e/s ./e/y");
+}
+
+static bool cwd_ends_in(const char *end)
+{
+	char path[PATH_MAX];
+	size_t len = getcwd(path, sizeof path) ? strlen(path) : 0;
+
+	return len >= strlen(end) && !strcmp(path + len - strlen(end), end);
+}
+
+static void follow_moves(const char *path)
+{
+	const int top = file_open(".", O_RDONLY);
+
+	assert_ok(chdir(path));
+	assert_ok(renameat(top, "A/p/draft", top, "A/p/final"));
+	wait_until(cwd_ends_in("/p/final/sub"));
+	assert_errno(faccessat(top, "B/p/draft", F_OK, 0), ENOENT);
+	assert_true(cwd_ends_in("/p/final/sub"));
+	assert_ok(mkdirat(top, "C/q", 0755));
+	assert_ok(renameat(top, "C/p/final/sub", top, "C/q/moved"));
+	wait_until(cwd_ends_in("/q/moved"));
+}
+
+static void the_working_directory_follows_a_rename(void)
+{
+	assert_quiet("mkdir -p A/p/draft/sub");
+	assert_int_equal(join(spawn(follow_moves, "B/p/draft/sub")), 0);
 }
 
 static bool same_time(struct timespec a, struct timespec b)
@@ -184,6 +212,7 @@ int main(void)
 		MOUNTCASE(one_node_claims_a_directory, 3, "commit=3600"),
 		MOUNTCASE(rename_between_hard_links, 3, "commit=3600"),
 		MOUNTCASE(rename_in_a_moved_directory, 3, "commit=3600"),
+		MOUNTCASE(the_working_directory_follows_a_rename, 3, "commit=3600"),
 		MOUNTCASE(a_new_name_changes_the_directory, 3, "commit=3600"),
 		MOUNTCASE(a_new_name_keeps_a_time_that_was_set, 3, "commit=3600"),
 		MOUNTCASE(a_listing_with_renames_ends, 3, "commit=3600"),

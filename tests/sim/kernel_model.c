@@ -2,6 +2,7 @@
 
 #include "fs/coherence/cache.h"
 #include "fs/coherence/coherence_int.h"
+#include "fs/coherence/moved.h"
 #include "fs/coherence/view.h"
 #include "tests/lib/alloc_sure.h"
 #include "tests/lib/coop.h"
@@ -289,17 +290,36 @@ static enum vs_err fill_entry(struct km *k, uint64_t dir, struct bytes name, boo
 	return err;
 }
 
+static bool is_renaming(uint32_t thread)
+{
+	(void)thread;
+	return true;
+}
+
+static bool is_walking(uint32_t thread)
+{
+	(void)thread;
+	return false;
+}
+
 static enum vs_err send_lookup(const struct km_call *c, uint64_t dir, struct bytes name,
 			       struct reply *r)
 {
+	struct km *k = c->k;
+	struct moved_lookup l = {c->pid, dir, name, is_walking};
 	enum vs_err err;
 
-	*r = (struct reply){.version = c->k->version};
-	if (!enter_daemon(c->k))
+	if (k->remover == c->pid)
+		l.is_renaming = is_renaming;
+	*r = (struct reply){.version = k->version};
+	if (!enter_daemon(k))
 		return VS_ERR_STOPPED;
-	err = cache_fresh_entry(c->k->fs, dir, name, NULL);
+	err = cache_fresh_entry(k->fs, dir, name, NULL);
 	if (!err)
-		err = fill_entry(c->k, dir, name, false, r);
+		err = fill_entry(k, dir, name, false, r);
+	moved_found(k->fs, &l, err ? NULL : &r->attr);
+	if (!err)
+		choose_timeouts(k, r);
 	return leave_daemon(c, err, is_cacheable(r));
 }
 
@@ -308,7 +328,8 @@ static bool revalidate(const struct km_call *c, struct km_dentry *d, struct byte
 		       struct reply *r)
 {
 	uint64_t serial = d->serial, id = d->attr.id;
-	bool valid = !send_lookup(c, d->dir, name, r) && r->attr.id == id;
+	uint32_t view = d->attr.view;
+	bool valid = !send_lookup(c, d->dir, name, r) && r->attr.id == id && r->attr.view == view;
 
 	if (valid)
 		set_attributes(c->k, r);
@@ -339,6 +360,9 @@ enum vs_err km_lookup(struct km_call *c, uint64_t dir, struct bytes name, struct
 		err = send_lookup(c, dir, name, &r);
 		if (!err)
 			set_entry(k, dir, &r);
+		/* As after the mount's own lookup of a moved directory. */
+		if (!err && k->fs && S_ISDIR(r.attr.mode))
+			moved_followed(k->fs, r.attr.id, dir, name);
 		rwlock_unlock(&k->names);
 	}
 	*out = r.attr;
@@ -412,6 +436,36 @@ static void apply_removal(struct km *k, const struct km_removal *r)
 	km_changed(k, r->to_dir);
 }
 
+/* A lookup of a rename, which holds the directory's lock.  *out has id 0 after an error. */
+static void look_up_locked(struct km_call *c, uint64_t dir, struct bytes name, bool target,
+			   struct vfs_attr *out)
+{
+	struct km_dentry *d = find_dentry(c->k, dir, hash_of(name));
+	struct reply r;
+
+	if (d && !target && now_ns(c->k) < d->until_ns) {
+		*out = d->attr;
+		return;
+	}
+	if ((!d || !revalidate(c, d, name, &r)) && send_lookup(c, dir, name, &r))
+		r.attr = (struct vfs_attr){0};
+	*out = r.attr;
+}
+
+/* Whether the kernel answers a rename by itself.  Errors are left to the request. */
+static bool finds_same_inode(struct km_call *c, const struct km_removal *r)
+{
+	struct vfs_attr from, to;
+
+	look_up_locked(c, r->dir, r->name, false, &from);
+	if (r->gap_us)
+		usleep(r->gap_us);
+	look_up_locked(c, r->to_dir, r->to_name, true, &to);
+	c->k->stats->aliases += from.id && from.id == to.id && from.view != to.view;
+	return from.id && from.id == to.id && from.view == to.view &&
+	       !(r->flags & VFS_RENAME_NOREPLACE);
+}
+
 enum vs_err km_remove(struct km_call *c, struct vfs_call *who, const struct km_removal *r)
 {
 	struct km *k = c->k;
@@ -419,7 +473,10 @@ enum vs_err km_remove(struct km_call *c, struct vfs_call *who, const struct km_r
 
 	rwlock_wrlock(&k->names);
 	k->remover = c->pid;
-	if (enter_daemon(k)) {
+	if (r->looks_up && finds_same_inode(c, r)) {
+		err = VS_OK;
+	} else if (enter_daemon(k)) {
+		moved_rename_sent(k->fs, c->pid);
 		if (r->kind == KM_RENAME)
 			err = vfs_rename(k->fs, who, r->dir, r->name, r->to_dir, r->to_name,
 					 r->flags);

@@ -7,6 +7,7 @@
  *   - A reply is processed some time after it was sent, and its timeouts count from then.
  *   - An invalidation voids the attributes in replies under way, but only of a known inode.
  *   - A revalidated name gets its new timeout unconditionally, and keeps it in a rename.
+ *   - A rename looks up both names, and succeeds without a request if they give the same inode.
  *
  * An eviction also voids the replies under way, as in kernels that have evict_ctr.  Pages and
  * ACLs are not modelled.  A thread belongs to no node after a request (mesh_leave).
@@ -27,7 +28,8 @@ struct km_stats {
 	uint64_t lease_hits;           /* requests for an object that the lease covered */
 	uint64_t fences;               /* requests that waited at a fence */
 	uint64_t recalls, unknown_recalls;
-	uint64_t voided; /* replies whose cacheable attributes were ignored */
+	uint64_t aliases; /* lookups within a rename that were given one (moved.h) */
+	uint64_t voided;  /* replies whose cacheable attributes were ignored */
 };
 
 /* Mount fs, which runs on that node.  Events are added to *stats. */
@@ -61,7 +63,9 @@ struct km_removal {
 	enum { KM_UNLINK, KM_RMDIR, KM_RENAME } kind;
 	uint64_t dir, to_dir;
 	struct bytes name, to_name;
-	uint32_t flags; /* enum vfs_rename_flags */
+	uint32_t flags;  /* enum vfs_rename_flags */
+	bool looks_up;   /* a rename repeats its lookups under the lock, */
+	uint32_t gap_us; /* so far apart */
 };
 /* The caller has looked the names up. */
 enum vs_err VS_MUST_USE km_remove(struct km_call *c, struct vfs_call *who,

@@ -94,7 +94,7 @@ static struct km_call call_of(const struct scene *s)
 	bool old = !strcmp(s->word[0], "oldstat");
 
 	return (struct km_call){.k = (old ? s->old_kernel : s->kernel)[s->id],
-				.pid = 1,
+				.pid = s->pid,
 				.delay_us = s->delay_us};
 }
 
@@ -188,7 +188,9 @@ enum vs_err scene_chmod(struct scene *s)
 
 enum vs_err scene_remove(struct scene *s)
 {
-	struct km_removal r = {.kind = *s->word[3] ? KM_RENAME : KM_RMDIR};
+	struct km_removal r = {.kind = *s->word[3] ? KM_RENAME : KM_RMDIR,
+			       .looks_up = !strcmp(s->word[0], "mv"),
+			       .gap_us = (uint32_t)strtoul(s->word[4], NULL, 10) * 1000};
 	struct replica *replica = s->fs[s->id]->replica;
 	struct km_call c = call_of(s);
 	enum vs_err err = walk_to(&c, s->word[2], &r.dir, &r.name);

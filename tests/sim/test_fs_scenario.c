@@ -388,7 +388,7 @@ static const struct {
 	{"mkdir", scene_mkdir},    {"chmod", scene_chmod},      {"rename", scene_remove},
 	{"rmdir", scene_remove},   {"list", scene_list},        {"noacl", scene_noacl},
 	{"preserve", do_preserve}, {"count", do_count},         {"rounds", do_rounds},
-	{"barriers", do_barriers},
+	{"barriers", do_barriers}, {"mv", scene_remove},
 };
 
 /* Carry out the command in line; its result is in s->result. */
@@ -450,6 +450,7 @@ static bool follow(struct scene *s, const char *path)
 		if (t.line[0] == '&') {
 			vs_assert(!background.s);
 			copy = *s;
+			copy.pid++;
 			background = t;
 			background.s = &copy;
 			vs_assert(!pthread_create(&thread, NULL, take_step, &background));
@@ -469,7 +470,7 @@ static bool follow(struct scene *s, const char *path)
 
 static bool run(const void *path, uint64_t seed, volatile uint64_t *at)
 {
-	struct scene s = {.buf = malloc(FILE_MAX)};
+	struct scene s = {.buf = malloc(FILE_MAX), .pid = 1};
 	struct mesh_config mc = {.count = NODES,
 				 .timeout_ms = 5000,
 				 .absent_ms = 60000,

@@ -1,0 +1,150 @@
+#include "fs/fuse/follower.h"
+
+#include "fs/coherence/moved.h"
+#include "fs/state/worker.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <limits.h>
+#include <stdlib.h>
+#include <sys/stat.h>
+#include <time.h>
+#include <unistd.h>
+
+#define QUEUE_MAX 1024u
+
+struct move {
+	uint64_t id, dir;
+	size_t name_len;
+	char name[KEY_NAME_MAX];
+};
+
+struct follower {
+	struct fs *fs;
+	const char *mountpoint;
+	struct worker worker;
+	struct mutex mutex;
+	uint32_t done, next; /* the queue lies between these */
+	struct move queue[QUEUE_MAX];
+};
+
+/*
+ * After kill -9 the lookup waits until /dev/fuse is closed, so this thread must not keep the
+ * process's descriptors open (P9).
+ */
+static void *look_up(void *path)
+{
+	struct statx st;
+
+	if (!close_range(0, ~0u, CLOSE_RANGE_UNSHARE))
+		(void)statx(AT_FDCWD, path, AT_SYMLINK_NOFOLLOW | AT_STATX_DONT_SYNC, 0, &st);
+	free(path);
+	return NULL;
+}
+
+static void look_up_and_wait(const struct follower *f, const char *path)
+{
+	char *own = strdup(path);
+	pthread_t thread;
+
+	if (!own || pthread_create(&thread, NULL, look_up, own)) {
+		free(own);
+		return;
+	}
+	while (!worker_is_stopping(&f->worker)) {
+		struct timespec until;
+
+		clock_gettime(CLOCK_REALTIME, &until);
+		until.tv_sec++;
+		if (pthread_timedjoin_np(thread, NULL, &until) != ETIMEDOUT)
+			return;
+	}
+	pthread_detach(thread);
+}
+
+static enum vs_err path_of(const struct follower *f, const struct move *m, char path[PATH_MAX])
+{
+	size_t len = strnlen(f->mountpoint, PATH_MAX - 1);
+	enum vs_err err;
+
+	if (!fs_enter(f->fs))
+		return VS_ERR_STOPPED;
+	memcpy(path, f->mountpoint, len);
+	err = moved_path(f->fs, m->id, m->dir, bytes_of(m->name, m->name_len), path + len,
+			 PATH_MAX - len);
+	fs_leave(f->fs);
+	return err;
+}
+
+/* A directory that has moved again is queued again. */
+static void follow(const struct follower *f, const struct move *m)
+{
+	char path[PATH_MAX], after[PATH_MAX];
+	enum vs_err err = path_of(f, m, path);
+
+	while (!err && !worker_is_stopping(&f->worker)) {
+		look_up_and_wait(f, path);
+		err = path_of(f, m, after);
+		if (!err && !strcmp(path, after))
+			break;
+		memcpy(path, after, sizeof path); /* an ancestor has moved meanwhile */
+	}
+	if (!err || err == VS_ERR_NAMETOOLONG)
+		moved_followed(f->fs, m->id, m->dir, bytes_of(m->name, m->name_len));
+}
+
+static uint32_t step(void *arg, bool timed_out)
+{
+	struct follower *f = arg;
+	struct move m;
+	bool any;
+
+	(void)timed_out;
+	mutex_lock(&f->mutex);
+	any = f->done != f->next;
+	if (any)
+		m = f->queue[f->done++ % QUEUE_MAX];
+	mutex_unlock(&f->mutex);
+	if (any)
+		follow(f, &m);
+	return any ? 0 : WORKER_IDLE;
+}
+
+void follower_add(struct follower *f, uint64_t id, uint64_t dir, struct bytes name)
+{
+	struct move *m;
+
+	vs_assert(name.len <= KEY_NAME_MAX);
+	mutex_lock(&f->mutex);
+	m = &f->queue[f->next++ % QUEUE_MAX];
+	*m = (struct move){.id = id, .dir = dir, .name_len = name.len};
+	memcpy(m->name, name.p, name.len);
+	if (f->next - f->done > QUEUE_MAX)
+		f->done++;
+	mutex_unlock(&f->mutex);
+	worker_wake(&f->worker);
+}
+
+enum vs_err follower_start(struct fs *fs, const char *mountpoint, struct follower **out)
+{
+	struct follower *f = calloc(1, sizeof *f);
+
+	if (!f)
+		return VS_ERR_NOMEM;
+	f->fs = fs;
+	f->mountpoint = mountpoint;
+	mutex_init(&f->mutex);
+	worker_init(&f->worker);
+	*out = f;
+	return worker_start(&f->worker, step, f);
+}
+
+void follower_stop(struct follower *f)
+{
+	if (!f)
+		return;
+	(void)worker_stop(&f->worker);
+	worker_fini(&f->worker);
+	mutex_fini(&f->mutex);
+	free(f);
+}

@@ -1,0 +1,23 @@
+/*
+ * follower: looks up the new name of each directory that another node has moved (moved.h).
+ *
+ * No notification moves a name in the kernel, so this goes through the mount like any program.
+ *
+ * Thread rule: follower_add is thread-safe and does not block; start and stop by one thread.
+ */
+#ifndef VS_FS_FOLLOWER_H
+#define VS_FS_FOLLOWER_H
+
+#include "fs/fs.h"
+
+struct follower;
+
+/* mountpoint is absolute, and borrowed.  VS_ERR_NOMEM. */
+enum vs_err VS_MUST_USE follower_start(struct fs *fs, const char *mountpoint,
+				       struct follower **out);
+/* Does not wait for a lookup that nobody answers any more.  f may be NULL. */
+void follower_stop(struct follower *f);
+/* The directory has this name now.  With too many waiting, the oldest is left to other lookups. */
+void follower_add(struct follower *f, uint64_t id, uint64_t dir, struct bytes name);
+
+#endif
