@@ -55,6 +55,8 @@ struct mesh_link {
 	bool cut;
 	uint32_t lost, twice; /* of 1000 */
 	uint32_t late_ms;     /* at most; late ones overtake each other */
+	uint32_t delay_ms;    /* of every message, in addition */
+	uint32_t mtu;         /* longer messages are lost; 0: no limit */
 };
 void mesh_set_link(struct mesh *m, uint32_t from, uint32_t to, const struct mesh_link *l);
 /*

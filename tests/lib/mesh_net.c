@@ -51,18 +51,19 @@ static struct parcel *copy(const struct parcel *p)
 }
 
 /* What becomes of something on its way: how often it arrives, and how late. */
-static uint32_t fate(struct mesh *m, uint32_t from, uint32_t to, uint64_t late_ns[2])
+static uint32_t fate(struct mesh *m, uint32_t from, uint32_t to, size_t len, uint64_t late_ns[2])
 {
 	const struct mesh_link *l = &m->link[from][to];
 	uint32_t times = 1;
 
 	mutex_lock(&m->mutex);
-	if (l->cut || rnd_chance(&m->rnd, l->lost, 1000))
+	if (l->cut || (l->mtu && len > l->mtu) || rnd_chance(&m->rnd, l->lost, 1000))
 		times = 0;
 	else if (rnd_chance(&m->rnd, l->twice, 1000))
 		times = 2;
 	for (uint32_t i = 0; i < times; i++)
-		late_ns[i] = rnd_below(&m->rnd, l->late_ms * UINT64_C(1000000) + 1);
+		late_ns[i] = l->delay_ms * UINT64_C(1000000) +
+			     rnd_below(&m->rnd, l->late_ms * UINT64_C(1000000) + 1);
 	mutex_unlock(&m->mutex);
 	return times;
 }
@@ -134,7 +135,7 @@ static bool post(struct mesh_node *from, uint32_t member, struct parcel *p)
 		return false;
 	}
 	p->from = from->member;
-	times = fate(from->mesh, from->id, to, late_ns);
+	times = fate(from->mesh, from->id, to, p->len, late_ns);
 	if (atomic_load(&from->mesh->breaks[from->id][to])) {
 		atomic_store(&from->mesh->breaks[from->id][to], false);
 		break_off(from, n);

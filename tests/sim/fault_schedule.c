@@ -47,6 +47,8 @@ static void sync_takes(void *arg, const char *name)
 	(void)name;
 	if (n->sync_ms)
 		usleep((useconds_t)rnd_below(&n->w->rnd, n->sync_ms * 1000));
+	if (coop_now_ns() < n->crawl_ns)
+		usleep((useconds_t)n->crawl_ms * 1000);
 }
 
 /* One of the next calls of these kinds (enum env_mem_io) fails. */
@@ -488,15 +490,60 @@ static void fault_restore(struct weather *w)
 	}
 }
 
+/* The longest suspensions exceed every timeout, including that of a hung disk. */
+static void fault_suspend(struct weather *w)
+{
+	uint32_t one = rnd_chance(&w->rnd, 1, 4) ? 0 : any(w);
+	uint64_t ns = a_while(w, rnd_chance(&w->rnd, 1, 4) ? 40000 : 8000);
+
+	for (uint32_t id = 1; id <= w->nodes; id++) {
+		if (one && id != one)
+			continue;
+		say(w, "node %u is suspended for %u ms", id, (unsigned)(ns / MS));
+		coop_pause(id, ns);
+		mesh_cut(w->m, id, true);
+		w->node[id].heal_ns = coop_now_ns() + ns;
+	}
+}
+
+static void fault_crawl(struct weather *w)
+{
+	uint32_t id = any(w);
+	struct weather_node *n = &w->node[id];
+
+	n->crawl_ms = rnd_between(&w->rnd, 100, 1500);
+	n->crawl_ns = coop_now_ns() + a_while(w, 15000);
+	say(w, "each sync of node %u takes %u ms", id, (unsigned)n->crawl_ms);
+}
+
+static void fault_mtu(struct weather *w)
+{
+	const struct mesh_link narrow = {.mtu = 1400};
+	uint32_t id = any(w);
+	bool inbound = rnd_chance(&w->rnd, 1, 2);
+	uint64_t heal_ns = coop_now_ns() + a_while(w, 15000);
+
+	say(w, "large messages %s node %u are lost", inbound ? "to" : "from", id);
+	for (uint32_t other = 1; other <= w->nodes; other++) {
+		uint32_t from = inbound ? other : id;
+
+		if (other == id)
+			continue;
+		mesh_set_link(w->m, from, inbound ? id : other, &narrow);
+		w->node[from].heal_ns = heal_ns;
+	}
+}
+
 static const struct {
 	void (*strike)(struct weather *w);
 	uint32_t every; /* steps, when it is most frequent */
 } fault[WEATHER_KINDS] = {
-	{fault_kill, 30},  {fault_power, 30},   {fault_all, 120},    {fault_cut, 30},
-	{fault_parts, 30}, {fault_loss, 30},    {fault_pause, 30},   {fault_clock, 30},
-	{fault_slow, 30},  {fault_fail, 60},    {fault_full, 60},    {fault_read, 15},
-	{fault_rot, 15},   {fault_gone, 240},   {fault_admin, 8},    {fault_break, 8},
-	{fault_memory, 8}, {fault_options, 60}, {fault_restore, 30}, {fault_scatter, 60},
+	{fault_kill, 30},     {fault_power, 30},   {fault_all, 120},    {fault_cut, 30},
+	{fault_parts, 30},    {fault_loss, 30},    {fault_pause, 30},   {fault_clock, 30},
+	{fault_slow, 30},     {fault_fail, 60},    {fault_full, 60},    {fault_read, 15},
+	{fault_rot, 15},      {fault_gone, 240},   {fault_admin, 8},    {fault_break, 8},
+	{fault_memory, 8},    {fault_options, 60}, {fault_restore, 30}, {fault_scatter, 60},
+	{fault_suspend, 120}, {fault_crawl, 60},   {fault_mtu, 60},
 };
 
 /* --- the operator: a thread, since his commands wait --- */
@@ -663,7 +710,7 @@ void weather_end(struct weather *w)
 		coop_pause(id, 0);
 		env_mem_set_speed(mesh_disk(w->m, id), 100);
 		env_mem_fail_at(mesh_disk(w->m, id), 0, ENV_MEM_FAIL_NONE);
-		w->node[id].sync_ms = 0;
+		w->node[id].sync_ms = w->node[id].crawl_ns = 0;
 		w->node[id].drift = 0;
 		tend(w, id);
 	}

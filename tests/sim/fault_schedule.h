@@ -35,17 +35,21 @@ enum weather_fault {
 	WEATHER_FULL = 1024, /* a disk is full for a while */
 	WEATHER_READ = 2048, /* the victim: a read fails, or is wrong, short, astray, stale */
 	WEATHER_ROT = 4096, /* the victim: bits flip at rest, writes go astray, a file is missing */
-	WEATHER_GONE = 8192,      /* the victim: its disk is lost */
-	WEATHER_ADMIN = 16384,    /* checkpoint, gc, scrub, transfer of leadership, rebuild */
-	WEATHER_BREAK = 32768,    /* a connection breaks in the middle of a frame */
-	WEATHER_MEMORY = 65536,   /* an allocation fails */
-	WEATHER_OPTIONS = 131072, /* a node restarts with options that name only itself */
-	WEATHER_RESTORE = 262144, /* the victim: its directory is put back from an older copy */
-	WEATHER_SCATTER = 524288, /* all lose power, and each log is damaged in another entry */
-	WEATHER_RUIN = 1048576,   /* weather_ruin */
-	WEATHER_FAULTS = 2097151,
+	WEATHER_GONE = 8192,         /* the victim: its disk is lost */
+	WEATHER_ADMIN = 16384,       /* checkpoint, gc, scrub, transfer of leadership, rebuild */
+	WEATHER_BREAK = 32768,       /* a connection breaks in the middle of a frame */
+	WEATHER_MEMORY = 65536,      /* an allocation fails */
+	WEATHER_OPTIONS = 131072,    /* a node restarts with options that name only itself */
+	WEATHER_RESTORE = 262144,    /* the victim: its directory is put back from an older copy */
+	WEATHER_SCATTER = 524288,    /* all lose power, and each log is damaged in another entry */
+	WEATHER_SUSPEND = 1048576,   /* one machine or all: no network, but the clock runs */
+	WEATHER_CRAWL = 2097152,     /* every sync of one disk is slow, for a while */
+	WEATHER_MTU = 4194304,       /* the links of a node lose large messages only */
+	WEATHER_RUIN = 8388608,      /* weather_ruin */
+	WEATHER_LIVENESS = 16777216, /* between rounds, one sick node at a time (liveness.h) */
+	WEATHER_FAULTS = 33554431,
 };
-#define WEATHER_KINDS 20 /* that come by themselves */
+#define WEATHER_KINDS 23 /* that come by themselves */
 
 struct weather {
 	/* The owner sets these, and the rest to zero. */
@@ -58,16 +62,17 @@ struct weather {
 	uint32_t every[WEATHER_KINDS]; /* one step in so many; 0: never */
 	struct weather_node {
 		struct weather *w;
-		uint64_t begin_ns;    /* when it starts again */
-		uint64_t heal_ns;     /* when its links are good again */
-		uint64_t room_ns;     /* when its disk has room again; 0: it has */
-		uint64_t sync_ms;     /* how long a sync takes, at most */
-		uint32_t allocations; /* until one fails; 0: none will */
-		int32_t drift;        /* of its clock, in percent */
-		bool power;           /* what happens when its disk goes off */
-		bool hurt;            /* its disk gave it a reason to end, in this life */
-		bool scarred;         /* WEATHER_SCATTER has struck it */
-		bool failed;          /* it cannot go on */
+		uint64_t begin_ns;           /* when it starts again */
+		uint64_t heal_ns;            /* when its links are good again */
+		uint64_t room_ns;            /* when its disk has room again; 0: it has */
+		uint64_t sync_ms;            /* how long a sync takes, at most */
+		uint64_t crawl_ms, crawl_ns; /* each sync takes so much longer, until then */
+		uint32_t allocations;        /* until one fails; 0: none will */
+		int32_t drift;               /* of its clock, in percent */
+		bool power;                  /* what happens when its disk goes off */
+		bool hurt;                   /* its disk gave it a reason to end, in this life */
+		bool scarred;                /* WEATHER_SCATTER has struck it */
+		bool failed;                 /* it cannot go on */
 	} node[MESH_NODES + 1];
 	bool rotten;       /* the victim's disk may hold damage */
 	uint32_t failures; /* of the victim with that disk */

@@ -55,6 +55,10 @@ static const struct fault group_faults[] = {
 	{"options", WEATHER_OPTIONS},
 	{"restore", WEATHER_RESTORE},
 	{"scatter", WEATHER_SCATTER},
+	{"suspend", WEATHER_SUSPEND},
+	{"crawl", WEATHER_CRAWL},
+	{"mtu", WEATHER_MTU},
+	{"liveness", WEATHER_LIVENESS},
 	{"ruin", WEATHER_RUIN},
 	{"all", WEATHER_FAULTS},
 	{"none", 0},
@@ -73,6 +77,7 @@ static const char usage[] =
 	"                 one node: kill power read garble write sync space memory rot hang\n"
 	"                 a group: kill power together cut parts loss pause clock slow\n"
 	"                 fail full read rot gone admin break memory options restore ruin\n"
+	"                 scatter suspend crawl mtu liveness\n"
 	"  --only LIST    only these operations, as a failing run prints them\n"
 	"  --trace        print every operation\n"
 	"  --keep         do not make a failing run shorter\n";
