@@ -32,6 +32,7 @@ enum cluster_feature {
 	CLUSTER_FEATURE_SNAPSHOTS = 2,    /* named snapshots */
 	CLUSTER_FEATURE_TIER = 2,         /* data in an object store */
 	CLUSTER_FEATURE_FRAMED_PACKS = 3, /* compressed and encrypted packs */
+	CLUSTER_FEATURE_SPLIT_BLOCKS = 3, /* extents that begin or end inside a block */
 	CLUSTER_FEATURE_LATEST = CLUSTER_FEATURE_FRAMED_PACKS,
 };
 

@@ -127,6 +127,33 @@ void replica_snapshot_close(struct keyspace *view)
 	snapshot_keyspace_close(view);
 }
 
+bool replica_chunk_is_evicted(struct replica *r, uint64_t index, uint32_t data_off)
+{
+	return store_chunk_is_evicted(r->store, (struct chunk_id){index, data_off});
+}
+
+enum vs_err replica_allow_split_blocks(struct replica *r)
+{
+	struct txn_result result;
+	struct key_pair pair;
+	struct key k;
+	struct txn t;
+	enum vs_err err;
+
+	key_set(&k, bytes_text(KEY_SPLIT_BLOCKS));
+	err = keyspace_find(&r->keyspace, &k, &pair);
+	if (err != VS_ERR_NOENT)
+		return err;
+	if (r->cluster && cluster_feature_level(r->store) < CLUSTER_FEATURE_SPLIT_BLOCKS)
+		return VS_ERR_NOTSUP;
+	txn_init(&t);
+	t.use_reserve = true;
+	txn_put(&t, &k, bytes_of(NULL, 0));
+	err = replica_propose(r, &t, &result);
+	txn_fini(&t);
+	return err;
+}
+
 /* --- the keyspace: that of whichever store the replica has --- */
 
 static enum vs_err get(void *self, const struct key *k, void *buf, size_t cap, size_t *len)

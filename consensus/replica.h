@@ -70,6 +70,11 @@ enum vs_err VS_MUST_USE replica_snapshot_open(struct replica *r, uint64_t id,
 					      struct keyspace **out);
 void replica_snapshot_close(struct keyspace *view); /* may be NULL */
 
+/* Whether reading a chunk needs the object store tier. */
+bool replica_chunk_is_evicted(struct replica *r, uint64_t index, uint32_t data_off);
+/* Allow split blocks (keys.h) for good.  As a proposal; VS_ERR_NOTSUP: a member is too old. */
+enum vs_err VS_MUST_USE replica_allow_split_blocks(struct replica *r);
+
 /* --- changes by other nodes --- */
 
 /*

@@ -18,7 +18,8 @@
  * Extents.  ['X' content end] -> {start, chunk index, chunk data offset, skip}.
  * File offset and skip are multiples of OBJECT_BLOCK; only the extent at the
  * end of the file may end elsewhere.  Holes are missing extents.  Bytes of the
- * last block behind the file's size are not stored.
+ * last block behind the file's size are not stored.  In a store with split
+ * blocks (keys.h), an extent may begin and end at any byte.
  *
  * Concurrency: every change of an object's record or extents is conditional on
  * the record being unchanged (txn_if_value) and bumps `change`, so evaluating
@@ -182,7 +183,7 @@ void object_txn_relink(struct txn *t, uint64_t bucket, struct bytes name,
 /*
  * Put extents e[0..n), ascending and apart, into a content: what stood there
  * is cut or removed, and so is everything past size (UINT64_MAX: nothing).  Each
- * takes whole blocks.  Reads the present extents; the transaction must be
+ * also clears the rest of its last block.  Reads the present extents; the transaction must be
  * conditional on the object's record, and have no other change of this
  * content's extents.  *alloc_delta += change of allocated bytes.  At most
  * max_extents present extents are touched, else VS_ERR_TOOBIG (do it in steps,
@@ -192,7 +193,7 @@ void object_txn_relink(struct txn *t, uint64_t bucket, struct bytes name,
 enum vs_err VS_MUST_USE object_txn_extents(struct keyspace *ks, struct txn *t, uint64_t content,
 					   const struct object_extent *e, uint32_t n, uint64_t size,
 					   uint32_t max_extents, int64_t *alloc_delta);
-/* Make [start, end), whole blocks (UINT64_MAX: everything behind), a hole; likewise. */
+/* Make [start, end) (UINT64_MAX: everything behind), a hole; likewise. */
 enum vs_err VS_MUST_USE object_txn_hole(struct keyspace *ks, struct txn *t, uint64_t content,
 					uint64_t start, uint64_t end, uint32_t max_extents,
 					int64_t *alloc_delta);

@@ -41,7 +41,7 @@ static void put_extent(struct txn *t, uint64_t content, const struct object_exte
 	uint8_t v[OBJECT_EXTENT_BYTES];
 	struct key k;
 
-	vs_assert(e->start < e->end && e->start % OBJECT_BLOCK == 0 && e->skip % OBJECT_BLOCK == 0);
+	vs_assert(e->start < e->end);
 	object_extent_encode(e, v);
 	key_u64_u64(&k, KEY_EXTENT, content, e->end);
 	if (e->index)
@@ -101,39 +101,25 @@ static enum vs_err find_extents(struct keyspace *ks, uint64_t content, uint64_t 
 
 /* --- reading --- */
 
-/* Bytes [off, off+len) of a chunk whose present length is at least off+len, any alignment. */
-static enum vs_err read_unaligned(struct keyspace *ks, const struct object_extent *e, uint32_t off,
-				  uint8_t *buf, uint32_t len)
-{
-	uint32_t from = off / CHECKSUM_BLOCK * CHECKSUM_BLOCK;
-	uint32_t extent_end = e->skip + (uint32_t)(e->end - e->start);
-	uint32_t to = (off + len + CHECKSUM_BLOCK - 1) / CHECKSUM_BLOCK * CHECKSUM_BLOCK;
-	uint8_t *tmp;
-	enum vs_err err;
-
-	/* an extent ends inside a block only where its chunk ends, or nearer */
-	if (to > extent_end)
-		to = extent_end;
-	tmp = malloc(to - from);
-	if (!tmp)
-		return VS_ERR_NOMEM;
-	err = keyspace_chunk_read(ks, e->index, e->data_off, from, tmp, to - from);
-	if (!err)
-		memcpy(buf, tmp + (off - from), len);
-	free(tmp);
-	return err;
-}
-
 static enum vs_err read_extent(struct keyspace *ks, const struct object_extent *e, uint64_t off,
 			       uint8_t *buf, size_t len)
 {
-	uint32_t skip = e->skip + (uint32_t)(off - e->start);
-	bool aligned = skip % CHECKSUM_BLOCK == 0;
+	const uint32_t skip = e->skip + (uint32_t)(off - e->start), lead = skip % CHECKSUM_BLOCK;
+	uint8_t *tmp;
+	enum vs_err err;
 
 	vs_assert(off >= e->start && off + len <= e->end);
-	if (aligned && (len % CHECKSUM_BLOCK == 0 || off + len == e->end))
+	if (!lead)
 		return keyspace_chunk_read(ks, e->index, e->data_off, skip, buf, (uint32_t)len);
-	return read_unaligned(ks, e, skip, buf, (uint32_t)len);
+	tmp = malloc(lead + len);
+	if (!tmp)
+		return VS_ERR_NOMEM;
+	err = keyspace_chunk_read(ks, e->index, e->data_off, skip - lead, tmp,
+				  lead + (uint32_t)len);
+	if (!err)
+		memcpy(buf, tmp + lead, len);
+	free(tmp);
+	return err;
 }
 
 enum vs_err object_read(struct keyspace *ks, uint64_t content, uint64_t off, void *buf, size_t len)
@@ -265,7 +251,7 @@ static enum vs_err cut_all(struct keyspace *ks, struct txn *t, uint64_t content,
 	struct extent_run run;
 
 	for (uint32_t i = 0; i < n; i++) {
-		vs_assert(r[i].start % OBJECT_BLOCK == 0 && r[i].start < r[i].end);
+		vs_assert(r[i].start < r[i].end);
 		vs_assert(!i || r[i].start >= r[i - 1].end);
 		if (r[i].end <= done)
 			continue;

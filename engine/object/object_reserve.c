@@ -303,7 +303,7 @@ enum vs_err object_txn_reserve_stored(struct keyspace *ks, struct txn *t, uint64
 	for (uint32_t n = 0; n < count && !err; n++) {
 		uint64_t stored, holes, end = block_up(e[n].end);
 
-		err = look(ks, &now, content, e[n].start, end, &stored, &holes);
+		err = look(ks, &now, content, block_up(e[n].start), end, &stored, &holes);
 		now.held -= least(now.held, holes);
 	}
 	/* all of it was written: that bytes are there is enough from now on */
@@ -322,7 +322,7 @@ enum vs_err object_txn_reserve_cut(struct keyspace *ks, struct txn *t, uint64_t 
 	if (err || !old.count)
 		return err;
 	now = old;
-	err = look(ks, &now, content, from, to, &stored, &holes);
+	err = look(ks, &now, content, block_up(from), to, &stored, &holes);
 	now.held += stored;
 	return err ? err : object_txn_reserve(ks, t, id, &old, &now);
 }

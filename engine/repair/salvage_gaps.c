@@ -13,8 +13,7 @@
 
 /*
  * Chunks that no entry has: the data of an entry ends before that offset.  One
- * for each length, because an extent may end inside a block only where its chunk
- * ends.
+ * for each length, so that an extent ends where its chunk does.
  */
 #define LOST_INDEX 1u
 #define LOST_OFF 0x80000000u

@@ -149,6 +149,17 @@ static inline void key_text(struct key *k, enum key_kind kind, struct bytes text
 	k->len = (uint16_t)(1 + text.len);
 }
 
+/*
+ * The key, with an empty value, that allows split blocks: extents that begin or end inside a block.
+ * It sets a feature bit in the superblock and in backups.
+ */
+#define KEY_SPLIT_BLOCKS "Ssplit-blocks"
+
+static inline bool key_is_split_blocks(struct bytes key)
+{
+	return key.len == sizeof KEY_SPLIT_BLOCKS - 1 && !memcmp(key.p, KEY_SPLIT_BLOCKS, key.len);
+}
+
 /* Whether keys of this kind are part of the replicated state. */
 static inline bool key_replicated(struct bytes k)
 {

@@ -57,8 +57,8 @@ static inline enum vs_err VS_MUST_USE keyspace_scan(struct keyspace *ks, const s
 }
 
 /*
- * Read and verify len bytes at byte off of chunk (index, data_off).  off is a multiple of 4096;
- * so is len, unless the range ends with the chunk.  VS_ERR_NOENT, VS_ERR_CORRUPT_CHUNK.
+ * Read and verify len bytes at byte off of chunk (index, data_off).  off is a multiple of 4096.
+ * VS_ERR_NOENT, VS_ERR_CORRUPT_CHUNK.
  */
 static inline enum vs_err VS_MUST_USE keyspace_chunk_read(struct keyspace *ks, uint64_t index,
 							  uint32_t data_off, uint32_t off,

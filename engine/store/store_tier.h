@@ -61,6 +61,8 @@ bool store_tier_wait(struct store *s);
  */
 void store_keep_rebuild_space(struct store *s, bool keep);
 
+/* Whether a chunk has no local copy, but is in a pack. */
+bool store_chunk_is_evicted(struct store *s, struct chunk_id id);
 /* Drop the local copies of those of these chunks, or of a segment's chunks, that are in packs. */
 enum vs_err VS_MUST_USE store_evict_chunk(struct store *s, struct chunk_id id, uint64_t *bytes);
 enum vs_err VS_MUST_USE store_evict_segment(struct store *s, uint64_t segment, uint64_t *bytes);

@@ -43,6 +43,7 @@
 #define SUPERBLOCK_FORMAT 1u
 /* 1: log records of version 2; 2: named snapshots, recovered files, leases, file flags, the tier */
 #define SUPERBLOCK_FEATURES 3u
+#define SUPERBLOCK_SPLIT_BLOCKS 4u /* a feature that is set only once it is used (keys.h) */
 #define SUPERBLOCK_FILE "super"
 
 /* Replicated counters; every replica has the same at the same index. */
@@ -69,7 +70,7 @@ struct superblock_group {
 
 struct superblock {
 	uint64_t cluster_id;
-	uint32_t features; /* as read; SUPERBLOCK_FEATURES is written */
+	uint32_t features; /* as read; SUPERBLOCK_FEATURES are always written */
 	uint32_t chunk_bytes, segment_bytes;
 	uint64_t generation, applied_index, term;
 	bool clean, member;

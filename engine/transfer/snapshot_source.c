@@ -72,6 +72,16 @@ static enum vs_err emit(void *arg, struct bytes key, struct bytes value)
 	return x->stopped ? VS_ERR_END : step(x);
 }
 
+/* Of the system's keys, those that the files depend on. */
+static enum vs_err emit_system(void *arg, struct bytes key, struct bytes value)
+{
+	struct key ids;
+
+	store_ids_key(&ids);
+	return !bytes_cmp(key, key_bytes(&ids)) || key_is_split_blocks(key) ? emit(arg, key, value)
+									    : VS_OK;
+}
+
 static enum vs_err scan_chunks(struct snapshot_source *x, const struct key *first)
 {
 	struct key_pair record;
@@ -103,14 +113,14 @@ enum vs_err snapshot_source_scan(struct snapshot_source *x, const struct key *fi
 	x->stopped = false;
 	for (uint8_t kind = first->b[0]; kind <= 'Z' && !err && !x->stopped; kind++) {
 		struct key prefix = {.len = 1, .b = {kind}};
+		const struct key *from = kind == first->b[0] ? first : &prefix;
 
 		if (kind == KEY_SYSTEM)
-			store_ids_key(&prefix);
-		if (kind == KEY_CHUNK)
+			err = store_walk(x->s, x->pin, &prefix, from, emit_system, x);
+		else if (kind == KEY_CHUNK)
 			err = scan_chunks(x, first);
 		else if (kind != KEY_VERSION && kind != KEY_KV) /* many keys, none in a view */
-			err = store_walk(x->s, kind == KEY_SYSTEM ? x->pin : x->view, &prefix,
-					 kind == first->b[0] ? first : &prefix, emit, x);
+			err = store_walk(x->s, x->view, &prefix, from, emit, x);
 	}
 	return err;
 }

@@ -6,6 +6,7 @@
 #include "engine/store/state/pin.h"
 #include "engine/store/state/state.h"
 #include "engine/store/store_tier.h"
+#include "engine/store/walk.h"
 
 #include <stdlib.h>
 
@@ -52,6 +53,16 @@ enum vs_err transfer_uncount_tier(struct store *s, const struct store_pin *pin,
 	return store_scan(s, pin, &tier, &tier, uncount, counters);
 }
 
+/* If the key cannot be read, the export fails when it comes to it. */
+static bool has_split_blocks(struct store *s, const struct store_pin *pin)
+{
+	struct key_pair pair;
+	struct key k;
+
+	key_set(&k, bytes_text(KEY_SPLIT_BLOCKS));
+	return store_find(s, pin, &k, &pair) != VS_ERR_NOENT;
+}
+
 enum vs_err transfer_export_open(struct store *s, const struct store_pin *pin,
 				 const struct transfer_export_config *config,
 				 struct transfer_export **out)
@@ -73,6 +84,8 @@ enum vs_err transfer_export_open(struct store *s, const struct store_pin *pin,
 				      .term = pin->state.term,
 				      .base_index = x->config.base_index,
 				      .counters = pin->state.counters};
+	if (x->config.features && has_split_blocks(s, pin))
+		x->head.features |= FRAME_SPLIT_BLOCKS;
 	if (x->config.snapshot)
 		snapshot_source_head(x->config.snapshot, &x->head);
 	x->skip_uploaded = x->config.keep_tier && store_tier_active(s, pin);

@@ -36,7 +36,8 @@
 #define FRAME_META_MAX FRAME_PAIRS_BYTES
 #define FRAME_DATA_MAX (4u << 20)
 #define FRAME_FORMAT 1u
-#define FRAME_FEATURES 1u /* 1: may hold named snapshots, recovered files, leases, file flags */
+#define FRAME_FEATURES 1u     /* 1: may hold named snapshots, recovered files, leases, file flags */
+#define FRAME_SPLIT_BLOCKS 2u /* a feature that is set only if the store uses it (keys.h) */
 
 enum frame_type {
 	FRAME_HEAD = 1,

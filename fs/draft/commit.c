@@ -30,7 +30,7 @@ static enum vs_err VS_MUST_USE share_all(struct fs *fs, struct inode *i, struct 
 					 struct vfs_call *c, uint64_t content)
 {
 	struct object_extent e[STEP_CLONES];
-	uint64_t at = 0, end = block_up(d->size);
+	uint64_t at = 0, end = draft_stored_end(d, d->size);
 	uint32_t count;
 	bool more = true;
 
@@ -96,6 +96,7 @@ static void choose(const struct draft *d, uint32_t max, uint32_t len_max, struct
 			break;
 		run[n].off = p->off;
 		run[n].len = p->len;
+		run[n].skip = p->skip;
 		if (d->size - p->off < p->len)
 			run[n].len = (uint32_t)(d->size - p->off);
 		run[n++].p = p->p;
@@ -171,7 +172,7 @@ static enum vs_err VS_MUST_USE store_front(struct fs *fs, struct inode *i, struc
 	*done = final ? s.final : wbuf_empty(&d->buf);
 	/* Too much lay behind the new end: it goes now, unseen. */
 	if (!err && s.final && !s.cut && !draft_is_separate(d))
-		err = step_cut(fs, i, d, c, block_up(d->size), UINT64_MAX);
+		err = step_cut(fs, i, d, c, d->size, UINT64_MAX);
 	return err == VS_ERR_CHANGED ? VS_OK : err;
 }
 
@@ -189,7 +190,7 @@ enum vs_err commit_early(struct fs *fs, struct inode *i, struct vfs_call *c)
 enum vs_err commit_window(struct fs *fs, struct inode *i, struct draft *d, struct vfs_call *c,
 			  uint64_t off, const void *buf)
 {
-	struct run run = {off, fs->chunk_bytes, buf};
+	struct run run = {.off = off, .len = fs->chunk_bytes, .p = buf};
 	struct step s = {.fs = fs, .i = i, .d = d, .run = &run, .count = 1};
 	struct object_raw raw;
 	struct object o;

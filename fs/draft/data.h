@@ -131,4 +131,10 @@ static inline uint64_t block_up(uint64_t off)
 	return block_of(off + WBUF_BLOCK - 1);
 }
 
+/* Where the extents of a file of this size must end.  A dirty last block replaces its own. */
+static inline uint64_t draft_stored_end(const struct draft *d, uint64_t size)
+{
+	return size && wbuf_holds(&d->buf, size - 1) ? block_up(size) : size;
+}
+
 #endif

@@ -6,6 +6,10 @@
  * content (V6).  Only a truncation in place that had too much to remove in one
  * transaction leaves extents behind the end for a moment (or for ever, after a
  * crash): so before a file grows they are looked for and removed.
+ *
+ * A block that changes in part is read and stored as a whole.  The exception is the last block of
+ * a file when it has been evicted: appending and truncating leave its bytes where they are, so that
+ * they work while the tier is unreachable.
  */
 #include "fs/draft/draft.h"
 
@@ -199,6 +203,41 @@ static enum vs_err VS_MUST_USE stored_at(struct fs *fs, const struct draft *d,
 	return err == VS_ERR_NXIO ? VS_OK : err;
 }
 
+/* Whether off is inside a clean block whose earlier bytes are to stay where they are stored. */
+static bool splits_block(struct fs *fs, const struct draft *d, const struct object *o, uint64_t off)
+{
+	const uint64_t end = block_up(off);
+	struct object_extent e;
+	uint32_t count;
+	bool more;
+
+	if (wbuf_has(&d->buf, block_of(off)) || draft_unstored(d, o))
+		return false;
+	/* After an error the block is read, which reports it. */
+	for (uint64_t at = block_of(off); at < end; at = e.end) {
+		if (object_extents(fs->keys, draft_content(d, o), at, end, &e, 1, &count, &more) ||
+		    !count)
+			return false;
+		if (replica_chunk_is_evicted(fs->replica, e.index, e.data_off))
+			return !replica_allow_split_blocks(fs->replica);
+	}
+	return false;
+}
+
+/* If a write ends at off, among bytes that the buffer leaves out, read the rest of them. */
+static enum vs_err VS_MUST_USE fetch_skipped(struct fs *fs, struct inode *i, struct draft *d,
+					     const struct object *o, uint64_t off)
+{
+	const uint32_t len = wbuf_skipped(&d->buf, off);
+	uint8_t rest[WBUF_BLOCK];
+	enum vs_err err;
+
+	if (!len)
+		return VS_OK;
+	err = unless_overtaken(d, draft_read(fs, i, o, off, rest, len));
+	return err ? err : wbuf_write(&d->buf, off, rest, len, NULL, NULL);
+}
+
 /* Make the block at off dirty as it is, unless it is a hole. */
 static enum vs_err VS_MUST_USE dirty_block(struct fs *fs, struct inode *i, struct draft *d,
 					   const struct object *o, uint64_t off)
@@ -218,7 +257,7 @@ static enum vs_err VS_MUST_USE dirty_block(struct fs *fs, struct inode *i, struc
 
 /*
  * The file is about to get bytes at off, at or behind its end: no stored bytes
- * may show up between, and only the last extent may end inside a block.
+ * may show up between, and the old last block becomes whole unless it is split.
  */
 static enum vs_err VS_MUST_USE grow(struct fs *fs, struct inode *i, struct draft *d,
 				    struct vfs_call *c, const struct object *o, uint64_t off)
@@ -226,12 +265,14 @@ static enum vs_err VS_MUST_USE grow(struct fs *fs, struct inode *i, struct draft
 	enum vs_err err;
 
 	if (!d->tail_clean && !draft_unstored(d, o)) {
-		err = unless_overtaken(d, step_cut(fs, i, d, c, block_up(d->size), UINT64_MAX));
+		err = unless_overtaken(d, step_cut(fs, i, d, c, draft_stored_end(d, d->size),
+						   UINT64_MAX));
 		if (err)
 			return err;
 	}
 	d->tail_clean = true;
-	if (d->size % WBUF_BLOCK && block_of(d->size) < block_of(off))
+	if (d->size % WBUF_BLOCK && block_of(d->size) < block_of(off) &&
+	    !splits_block(fs, d, o, d->size))
 		return dirty_block(fs, i, d, o, block_of(d->size));
 	return VS_OK;
 }
@@ -250,6 +291,10 @@ enum vs_err draft_write(struct fs *fs, struct inode *i, struct draft *d, struct 
 	vs_assert(len && end > off);
 	if (!err && end > d->size)
 		err = grow(fs, i, d, c, &o, off);
+	if (!err && off >= d->size && splits_block(fs, d, &o, off))
+		err = wbuf_begin_at(&d->buf, off);
+	if (!err)
+		err = fetch_skipped(fs, i, d, &o, end);
 	if (!err && need_head && !wbuf_has(&d->buf, first))
 		err = fetch(fs, i, d, &o, first, head);
 	if (!err && need_tail && !wbuf_has(&d->buf, last))
@@ -283,7 +328,7 @@ static enum vs_err VS_MUST_USE shrink(struct fs *fs, struct inode *i, struct dra
 			wbuf_clear(&d->buf);
 		return err;
 	}
-	if (size % WBUF_BLOCK)
+	if (size % WBUF_BLOCK && !splits_block(fs, d, o, size))
 		err = dirty_block(fs, i, d, o, block_of(size));
 	/*
 	 * A committed file loses its extents with the commit of the new size; one
@@ -292,7 +337,7 @@ static enum vs_err VS_MUST_USE shrink(struct fs *fs, struct inode *i, struct dra
 	d->tail_clean = false;
 	if (!err && (draft_is_separate(d) || name_is_pending(i) || name_is_unlinked(i)) &&
 	    !draft_unstored(d, o))
-		err = step_cut(fs, i, d, c, block_up(size), UINT64_MAX);
+		err = step_cut(fs, i, d, c, draft_stored_end(d, size), UINT64_MAX);
 	if (!err)
 		wbuf_cut(&d->buf, size);
 	return err;

@@ -47,7 +47,7 @@ static uint64_t cut_from(const struct step *s, const struct object *o)
 	bool ends_file = last && last->off + last->len >= s->d->size;
 	bool truncates = s->final && !draft_is_separate(s->d) && o->size > s->d->size;
 
-	return s->cut && (ends_file || truncates) ? block_up(s->d->size) : UINT64_MAX;
+	return s->cut && (ends_file || truncates) ? s->d->size : UINT64_MAX;
 }
 
 /* Chunks and extents for the runs.  A truncation may cut the same extents, so it is done with them.
@@ -64,9 +64,10 @@ static enum vs_err VS_MUST_USE step_runs(struct step *s, struct txn *t, const st
 	for (uint32_t n = 0; n < s->count; n++) {
 		const struct run *r = &s->run[n];
 
-		e[n] = (struct object_extent){.start = r->off,
+		e[n] = (struct object_extent){.start = r->off + r->skip,
 					      .end = r->off + r->len,
-					      .data_off = at};
+					      .data_off = at,
+					      .skip = r->skip};
 		txn_chunk(t, at, r->len, 1);
 		at += r->len;
 	}
@@ -350,7 +351,6 @@ enum vs_err step_cut(struct fs *fs, struct inode *i, struct draft *d, struct vfs
 	struct object o;
 	enum vs_err err = record_get(fs, i->id, &raw, &o);
 
-	vs_assert(from % WBUF_BLOCK == 0);
 	while (!err && from < to) {
 		uint64_t stop = to;
 		uint32_t count;

@@ -23,6 +23,7 @@ struct run {
 	uint64_t off;
 	uint32_t len; /* a multiple of WBUF_BLOCK but for a run that ends the file */
 	const uint8_t *p;
+	uint32_t skip; /* its first bytes, which the file does not get from it (wbuf.h) */
 };
 
 struct step {
@@ -51,7 +52,7 @@ enum vs_err VS_MUST_USE step_clone(struct fs *fs, struct inode *i, struct draft 
 				   struct vfs_call *c, const struct object_extent *e,
 				   uint32_t count);
 uint32_t step_clones_max(struct fs *fs);
-/* Remove the extents in [from, to), in as many steps as it takes.  from begins a block. */
+/* Remove the extents in [from, to), in as many steps as it takes. */
 enum vs_err VS_MUST_USE step_cut(struct fs *fs, struct inode *i, struct draft *d,
 				 struct vfs_call *c, uint64_t from, uint64_t to);
 

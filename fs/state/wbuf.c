@@ -51,6 +51,13 @@ bool wbuf_has(const struct wbuf *w, uint64_t off)
 	return i < w->count && w->v[i].off <= off;
 }
 
+bool wbuf_holds(const struct wbuf *w, uint64_t off)
+{
+	uint32_t i = find(w, off);
+
+	return i < w->count && w->v[i].off + w->v[i].skip <= off;
+}
+
 static uint64_t window_end(const struct wbuf *w, uint64_t off)
 {
 	return (off | (w->window_bytes - 1)) + 1;
@@ -174,7 +181,12 @@ enum vs_err wbuf_write(struct wbuf *w, uint64_t off, const void *data, size_t le
 				return err;
 			fill_edges(&w->v[i], start, end, off, len, head, tail);
 		} else {
-			end = w->v[i].off + w->v[i].len;
+			struct wbuf_piece *p = &w->v[i];
+
+			end = p->off + p->len;
+			vs_assert(stop >= p->off + p->skip);
+			if (at < p->off + p->skip)
+				p->skip = (uint32_t)(at - p->off);
 		}
 		if (end > stop)
 			end = stop;
@@ -184,16 +196,46 @@ enum vs_err wbuf_write(struct wbuf *w, uint64_t off, const void *data, size_t le
 	return VS_OK;
 }
 
+enum vs_err wbuf_begin_at(struct wbuf *w, uint64_t off)
+{
+	const uint32_t i = find(w, off), skip = off % WBUF_BLOCK;
+	enum vs_err err;
+
+	vs_assert(!wbuf_has(w, off));
+	err = piece_insert(w, i, off - skip);
+	if (err)
+		return err;
+	err = piece_grow(w, &w->v[i], WBUF_BLOCK);
+	if (err) {
+		piece_remove(w, i);
+		return err;
+	}
+	memset(w->v[i].p, 0, WBUF_BLOCK);
+	w->v[i].len = WBUF_BLOCK;
+	w->v[i].skip = skip;
+	return VS_OK;
+}
+
+uint32_t wbuf_skipped(const struct wbuf *w, uint64_t off)
+{
+	const uint32_t i = find(w, off);
+
+	if (i == w->count || off <= w->v[i].off || off >= w->v[i].off + w->v[i].skip)
+		return 0;
+	return (uint32_t)(w->v[i].off + w->v[i].skip - off);
+}
+
 void wbuf_read(const struct wbuf *w, uint64_t off, void *buf, size_t len)
 {
 	uint64_t stop = off + len;
 
 	for (uint32_t i = find(w, off); i < w->count && w->v[i].off < stop; i++) {
 		const struct wbuf_piece *p = &w->v[i];
-		uint64_t a = p->off > off ? p->off : off;
+		uint64_t a = p->off + p->skip > off ? p->off + p->skip : off;
 		uint64_t b = p->off + p->len < stop ? p->off + p->len : stop;
 
-		memcpy((uint8_t *)buf + (a - off), p->p + (a - p->off), (size_t)(b - a));
+		if (a < b)
+			memcpy((uint8_t *)buf + (a - off), p->p + (a - p->off), (size_t)(b - a));
 	}
 }
 
@@ -201,7 +243,7 @@ void wbuf_cut(struct wbuf *w, uint64_t size)
 {
 	uint32_t i = find(w, size);
 
-	if (i < w->count && w->v[i].off < size) {
+	if (i < w->count && w->v[i].off + w->v[i].skip < size) {
 		struct wbuf_piece *p = &w->v[i++];
 		uint32_t keep = (uint32_t)(size - p->off);
 		uint32_t len = (keep + WBUF_BLOCK - 1) & ~(WBUF_BLOCK - 1);
@@ -255,6 +297,7 @@ enum vs_err wbuf_drop(struct wbuf *w, uint64_t start, uint64_t end)
 			memmove(p->p, p->p + (end - p->off), (size_t)(stop - end));
 			p->len = (uint32_t)(stop - end);
 			p->off = end;
+			p->skip = 0;
 			break;
 		}
 		piece_remove(w, i);
@@ -282,8 +325,9 @@ const struct wbuf_piece *wbuf_full(const struct wbuf *w, uint64_t off)
 {
 	uint32_t i = find(w, off & ~(uint64_t)(w->window_bytes - 1));
 
-	return i < w->count && w->v[i].len == w->window_bytes && w->v[i].off <= off ? &w->v[i]
-										    : NULL;
+	if (i == w->count || w->v[i].len != w->window_bytes || w->v[i].skip || w->v[i].off > off)
+		return NULL;
+	return &w->v[i];
 }
 
 void wbuf_check(const struct wbuf *w)
@@ -294,7 +338,8 @@ void wbuf_check(const struct wbuf *w)
 		const struct wbuf_piece *p = &w->v[i];
 
 		vs_assert(p->off >= behind && p->len && p->len <= p->cap); /* V1 */
-		vs_assert(p->off % WBUF_BLOCK == 0 && p->len % WBUF_BLOCK == 0);
+		vs_assert(p->off % WBUF_BLOCK == 0 && p->len % WBUF_BLOCK == 0 &&
+			  p->skip < WBUF_BLOCK);
 		vs_assert(p->off + p->len <= window_end(w, p->off));
 		behind = p->off + p->len;
 		alloc += p->cap;

@@ -12,6 +12,9 @@
  * covers in part.  Bytes of a dirty block behind the end of the file are
  * zeros; the caller keeps it so with wbuf_cut.
  *
+ * A piece may leave out the first bytes of its first block, which then stay
+ * where they are stored.
+ *
  * Invariants (V1): pieces are sorted and disjoint, start and length are
  * multiples of WBUF_BLOCK, none crosses a window, alloc_bytes is the sum of
  * their capacities.
@@ -33,6 +36,7 @@
 struct wbuf_piece {
 	uint64_t off; /* in the file */
 	uint32_t len, cap;
+	uint32_t skip; /* bytes that are left out; less than a block */
 	uint8_t *p;
 };
 
@@ -56,6 +60,8 @@ static inline bool wbuf_empty(const struct wbuf *w)
 
 /* Whether the block at off (a multiple of WBUF_BLOCK) is dirty. */
 bool wbuf_has(const struct wbuf *w, uint64_t off);
+/* Whether the byte at off is in a dirty block, and not left out. */
+bool wbuf_holds(const struct wbuf *w, uint64_t off);
 
 /*
  * Put data at [off, off + len).  head and tail are the present bytes of the
@@ -65,6 +71,14 @@ bool wbuf_has(const struct wbuf *w, uint64_t off);
  */
 enum vs_err VS_MUST_USE wbuf_write(struct wbuf *w, uint64_t off, const void *data, size_t len,
 				   const uint8_t *head, const uint8_t *tail);
+
+/*
+ * Make the clean block around off dirty, with zeros from off on, and leave out the bytes before.
+ * A later write must not end among those.  VS_ERR_NOMEM.
+ */
+enum vs_err VS_MUST_USE wbuf_begin_at(struct wbuf *w, uint64_t off);
+/* How many bytes are left out from off on, in a block that begins before off. */
+uint32_t wbuf_skipped(const struct wbuf *w, uint64_t off);
 
 /* Lay the dirty bytes of [off, off + len) over buf. */
 void wbuf_read(const struct wbuf *w, uint64_t off, void *buf, size_t len);

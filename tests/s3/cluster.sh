@@ -73,6 +73,19 @@ cl_start $other
 vs_wait 120 cl_admin $other health >/dev/null || fail "$(cl_admin $other health)"
 stream more "${DISK_MIB:-120}" | cmp - "$T/m$other/more" || fail "differs"
 
+step two nodes append to an evicted file during an outage
+seq 2000 >"$T/m4/log" || fail "write"
+for node in $writer $other 4; do
+	vs_expect 0 evicted cl_admin "$node" tier evict /
+done
+s3_pause
+truncate -s -5 "$T/m$other/log" || fail "cannot truncate"
+for line in $(seq 2000 2010); do
+	echo "$line" >>"$T/m$((line % 2 ? writer : 4))/log" || fail "cannot append"
+done
+s3_resume
+seq 2010 | cmp - "$T/m$other/log" || fail "the appended file differs"
+
 step removing
 rm "$T/m4"/* || fail "cannot remove the files"
 vs_wait 300 s3_has_no_packs fs || fail "packs remain: $(cat "$T/listing")"

@@ -15,6 +15,9 @@ seq -f %0511g 20 >"$MNT/small"
 seq -f %0255g 900 >"$MNT/removed"
 vs_admin snapshot create early
 rm "$MNT/removed"
+vs_admin tier evict /
+truncate -s 5000 "$MNT/small"
+echo appended >>"$MNT/small"
 (cd "$MNT" && md5sum large small .snapshots/early/removed) >"$T/sums"
 vs_admin tier evict /
 vs_admin tier backup

@@ -120,12 +120,23 @@ vs_expect 0 'taken over' vs_admin tier take-over
 vs_wait 120 backups_at_least 4 || fail "no scheduled backups: $(vs_admin tier status)"
 vs_wait 120 vs_admin health >/dev/null || fail "$(vs_admin health)"
 vs_expect 0 '' vs_admin backup "$T/full"
+stream later 12 >"$MNT/later" || fail "cannot write"
+rm "$MNT/confidential-1"
+vs_expect 0 '' vs_admin backup --since "$T/full" "$T/second"
+vs_expect 0 evicted vs_admin tier evict /
+truncate -s 5000001 "$MNT/later"
+stream patch 1 | dd of="$MNT/confidential-2" conv=notrunc status=none || fail "cannot write"
+vs_expect 0 '' vs_admin backup --since "$T/second" "$T/third"
+describe "$MNT" >"$T/before" || fail "cannot read the files"
 vs_unmount
 
-step restoring a backup file into a bucket
+step restoring a chain of backup files into a bucket
 DATA=$T/d5
 vs_expect 3 'cannot use the tier' veristore-admin restore -o "tier=s3://missing/fs,$ACCESS" "$T/full" "$DATA"
-vs_expect 0 encrypted veristore-admin restore -o "tier=s3://bucket/second,$ACCESS" "$T/full" "$DATA"
+vs_expect 3 '' veristore-admin restore -o "tier=s3://bucket/second,$ACCESS" "$T/full" "$T/third" "$DATA"
+s3_has_no_packs second || fail "an incomplete chain has left packs"
+vs_expect 0 encrypted veristore-admin restore -o "tier=s3://bucket/second,$ACCESS" \
+	"$T/third" "$T/full" "$T/second" "$DATA"
 vs_mount "tier-key=$T/key"
 same_as_before
 vs_wait 120 vs_admin health >/dev/null || fail "$(vs_admin health)"

@@ -138,6 +138,8 @@ vs_expect 1 'Input/output error' cat "$MNT/big"
 vs_wait 60 has_cause tier-unavailable || fail "health: $(vs_admin health)"
 vs_expect 3 'cannot use the tier' vs_admin backup "$T/partial"
 stream new 10 >"$MNT/new" || fail "cannot write during an outage"
+{ truncate -s -100 "$MNT/big" && stream big 20 | tail -c 100 >>"$MNT/big"; } ||
+	fail "cannot truncate and append to an evicted file during an outage"
 vs_expect 1 'No space left' dd if=/dev/urandom of="$MNT/fill" bs=1M count=150
 rm -f "$MNT/fill"
 s3_resume

@@ -31,6 +31,7 @@ struct world {
 	uint64_t cache_bytes; /* 0: enough; may be changed before a start */
 	enum vs_err device;   /* what the replica reported */
 	bool stepped;         /* one thread */
+	const struct tier_config *tier;
 };
 
 static inline void world_failed(void *arg, enum vs_err err)
@@ -51,7 +52,10 @@ static inline void world_up(struct world *w)
 				  .chunk_bytes = CHUNK,
 				  .segment_bytes = 1u << 20,
 				  .create = true};
-	struct replica_config rc = {.failed = world_failed, .arg = w, .stepped = w->stepped};
+	struct replica_config rc = {.failed = world_failed,
+				    .arg = w,
+				    .stepped = w->stepped,
+				    .tier = w->tier};
 	struct fs_config fc = {.dirty_bytes = FS_DIRTY_MIN, .stepped = w->stepped};
 	struct store_report report;
 

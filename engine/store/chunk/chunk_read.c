@@ -131,9 +131,12 @@ static enum vs_err read_evicted(struct store *s, const struct chunk_request *r, 
 	return VS_ERR_STALE;
 }
 
-/* fetched: another replica was asked before, or must not be. */
-static enum vs_err chunk_read(struct store *s, uint64_t index, uint32_t data_off, uint32_t off,
-			      void *buf, uint32_t len, bool fetched)
+/*
+ * fetched: another replica was asked before, or must not be.  VS_ERR_RANGE: the range ends inside a
+ * block, which cannot be verified in part.
+ */
+static enum vs_err read_blocks(struct store *s, uint64_t index, uint32_t data_off, uint32_t off,
+			       void *buf, uint32_t len, bool fetched)
 {
 	struct log_place tried = {UINT64_MAX, 0};
 	struct chunk_slice c;
@@ -146,7 +149,8 @@ static enum vs_err chunk_read(struct store *s, uint64_t index, uint32_t data_off
 
 		if (err)
 			return err;
-		vs_assert(len % CHECKSUM_BLOCK == 0 || off + len == c.chunk_len);
+		if (len % CHECKSUM_BLOCK && off + len != c.chunk_len)
+			return VS_ERR_RANGE;
 		if (!c.place.segment && !fetched) {
 			const struct chunk_request r = {NULL, {index, data_off}, off,
 							len,  c.table,           buf,
@@ -176,6 +180,29 @@ static enum vs_err chunk_read(struct store *s, uint64_t index, uint32_t data_off
 		if (err && err != VS_ERR_STALE)
 			return err;
 	}
+}
+
+static enum vs_err chunk_read(struct store *s, uint64_t index, uint32_t data_off, uint32_t off,
+			      void *buf, uint32_t len, bool fetched)
+{
+	uint32_t chunk_len = 0, whole = checksum_blocks(len) * CHECKSUM_BLOCK;
+	enum vs_err err = read_blocks(s, index, data_off, off, buf, len, fetched);
+	uint8_t *blocks;
+
+	if (err != VS_ERR_RANGE)
+		return err;
+	err = store_chunk_len(s, index, data_off, &chunk_len);
+	if (err)
+		return err;
+	whole = whole < chunk_len - off ? whole : chunk_len - off;
+	blocks = malloc(whole);
+	if (!blocks)
+		return VS_ERR_NOMEM;
+	err = read_blocks(s, index, data_off, off, blocks, whole, fetched);
+	if (!err)
+		memcpy(buf, blocks, len);
+	free(blocks);
+	return err;
 }
 
 enum vs_err store_chunk_read(struct store *s, uint64_t index, uint32_t data_off, uint32_t off,

@@ -25,6 +25,15 @@ enum vs_err store_cache_chunk(struct store *s, struct chunk_id id, struct bytes 
 	return store_stop_if_fatal(s, err);
 }
 
+bool store_chunk_is_evicted(struct store *s, struct chunk_id id)
+{
+	uint8_t value[CHUNK_VALUE_MAX];
+	struct chunk_record c;
+
+	return store_tier_attached(s) && !store_chunk_get(s, id.index, id.data_off, value, &c) &&
+	       !c.place.segment && store_tier_has(s, NULL, id);
+}
+
 /* segment 0: wherever the chunk is. */
 static enum vs_err evict_from(struct store *s, struct chunk_id id, uint64_t segment,
 			      uint64_t *bytes)

@@ -320,7 +320,7 @@ static enum vs_err begin_term(struct store *s)
 /* Whether the superblock says something else than what the store is now. */
 static bool outdated(struct store *s, const struct store_config *config)
 {
-	return checkpoint_last(s)->features != SUPERBLOCK_FEATURES ||
+	return (checkpoint_last(s)->features & SUPERBLOCK_FEATURES) != SUPERBLOCK_FEATURES ||
 	       checkpoint_last(s)->member != config->member;
 }
 

@@ -214,7 +214,7 @@ static enum vs_err freeze(struct store *s, bool clean, struct frozen *f) REQUIRE
 	f->sb.term = s->term;
 	f->sb.clean = clean;
 	f->sb.counters = state_counters(s);
-	f->sb.features = SUPERBLOCK_FEATURES;
+	f->sb.features |= SUPERBLOCK_FEATURES | state_new_features(s);
 	f->sb.member = s->replog != NULL;
 	log_position_now(s->log, &f->sb.log);
 	if (s->replog)

@@ -7,6 +7,7 @@ struct state {
 	uint64_t applied;
 	struct backlog backlog;
 	uint64_t freed_bytes, absent_bytes;
+	uint32_t new_features;
 };
 
 struct state *state_new(void)
@@ -62,6 +63,11 @@ void state_backlog_remove(struct store *s, struct backlog saved)
 struct superblock_counters state_counters(struct store *s)
 {
 	return s->state->counters;
+}
+
+uint32_t state_new_features(struct store *s)
+{
+	return s->state->new_features;
 }
 
 uint64_t state_freed_bytes(struct store *s)
@@ -135,6 +141,8 @@ void state_put(struct store *s, struct bytes key, struct bytes value)
 		count_key(s, key, 1);
 	s->state->counters.state_hash += state_pair_hash(key, value);
 	tree_put(s->tree, key, value);
+	if (key_is_split_blocks(key))
+		s->state->new_features |= SUPERBLOCK_SPLIT_BLOCKS;
 }
 
 void state_del(struct store *s, struct bytes key)

@@ -40,6 +40,8 @@ static inline struct backlog backlog_of(const struct log_record *rec)
 /* --- counters --- */
 
 struct superblock_counters state_counters(struct store *s) REQUIRES_RD(s->lock);
+/* The superblock's feature bits that pairs have called for since the store was opened. */
+uint32_t state_new_features(struct store *s) REQUIRES_RD(s->lock);
 /* The bytes of chunks and records that were deleted since the store was opened. */
 uint64_t state_freed_bytes(struct store *s) REQUIRES_RD(s->lock);
 /* The bytes of live chunks without a local copy; unknown until state_set_local_bytes. */
