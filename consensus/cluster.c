@@ -153,6 +153,8 @@ static enum vs_err set_up(struct cluster *c)
 	store_set_order(c->store, order, c->lease);
 	store_set_fetch(c->store, node_fetch, atomic_load(&c->node));
 	err = node_start(atomic_load(&c->node));
+	if (!err)
+		err = lease_start(c->lease);
 	return err ? err : cluster_accept(c);
 }
 

@@ -12,6 +12,8 @@
 
 #define RECORD_LEN 40u
 #define SWEEP_LANES 16u /* in one transaction */
+#define REPORT_LATE_MS 1500u
+#define LAGGING (NODE_FAULT_BEHIND | NODE_FAULT_NO_LEADER | NODE_FAULT_DISK_SLOW | NODE_FAULT_LOSSY)
 
 void cluster_key(struct key *k, const char *name)
 {
@@ -320,6 +322,21 @@ bool cluster_in_session(struct cluster *c)
 	return atomic_load(&c->entered) && !has_ended(c, c->session);
 }
 
+bool cluster_sessions_keep_up(struct cluster *c)
+{
+	struct node_status st;
+
+	node_status(cluster_node(c), &st);
+	for (const struct node_peer *p = st.peer; p < st.peer + st.count; p++) {
+		struct node_record r;
+
+		if ((p->report_age_ms > REPORT_LATE_MS || (p->health.faults & LAGGING)) &&
+		    !cluster_record(c, p->id, &r) && !has_ended(c, r.session))
+			return false;
+	}
+	return true;
+}
+
 /* The others ended this session while the node was away.  It goes on, without what it held. */
 static enum vs_err enter_again(struct cluster *c)
 {
@@ -338,31 +355,45 @@ static enum vs_err enter_again(struct cluster *c)
 	return err;
 }
 
-static bool stays_away(struct cluster *c, uint32_t id)
+/* The term in which this node, as the leader, finds that node id stays away; 0: it does not. */
+static uint64_t term_of_absence(struct cluster *c, uint32_t id)
 {
 	struct node_status st;
 
 	node_status(cluster_node(c), &st);
+	if (st.role != RAFT_LEADER)
+		return 0;
 	for (uint32_t i = 0; i < st.count; i++)
-		if (st.peer[i].id == id)
-			return st.role == RAFT_LEADER && id != st.id &&
-			       st.peer[i].contact_ms >= c->cfg.lease_ms;
-	return true;
+		if (st.peer[i].id == id && (id == st.id || st.peer[i].contact_ms < c->cfg.lease_ms))
+			return 0;
+	return st.term;
 }
 
-static enum vs_err end_session(struct cluster *c, uint32_t id, const struct node_record *r)
+/* The decision lapses with the term: the next leader may well hear that node. */
+static enum vs_err end_session_if_absent(struct cluster *c, uint32_t id,
+					 const struct node_record *r)
 {
+	const uint64_t term = term_of_absence(c, id);
+	struct txn_result result;
+	enum vs_err err;
 	char text[96];
 	struct key k;
 	struct txn t;
 
-	snprintf(text, sizeof text, "node %u stays away: its locks and open files are released",
-		 id);
-	cluster_say(c, NODE_NEWS_MEMBERS, text);
+	if (!term)
+		return VS_OK;
 	ended_key(&k, r->session);
 	txn_if_record(&t, id, r);
 	txn_put(&t, &k, bytes_of(NULL, 0));
-	return cluster_propose(c, &t);
+	t.use_reserve = true;
+	err = node_propose_in_term(cluster_node(c), term, &t, &result);
+	txn_fini(&t);
+	if (err)
+		return err;
+	snprintf(text, sizeof text, "node %u stays away: its locks and open files are released",
+		 id);
+	cluster_say(c, NODE_NEWS_MEMBERS, text);
+	return VS_OK;
 }
 
 /*
@@ -375,8 +406,8 @@ static enum vs_err tend_sessions_of(struct cluster *c, uint32_t id)
 	struct key ended;
 	enum vs_err err = cluster_record(c, id, &r);
 
-	if (!err && !has_ended(c, r.session) && stays_away(c, id))
-		err = end_session(c, id, &r);
+	if (!err && !has_ended(c, r.session))
+		err = end_session_if_absent(c, id, &r);
 	if (!err && has_ended(c, r.session)) {
 		ended_key(&ended, r.session);
 		err = object_sweep_session(store_keyspace(c->store), r.session, &ended);

@@ -69,6 +69,11 @@ uint64_t replica_mono_ns(struct replica *r)
 	return store_mono_ns(r->store);
 }
 
+int64_t replica_grace_ns(struct replica *r)
+{
+	return (int64_t)(r->config.cluster ? atomic_load(&r->grace_ns) : store_now_ns(r->store));
+}
+
 /* --- reading and changing --- */
 
 struct keyspace *replica_keyspace(struct replica *r)
@@ -258,12 +263,11 @@ static bool on_recall(void *arg, const struct lease_change *change, bool own)
 	return r->recall(r->recall_arg, &(struct replica_recall){change->id, change->dir}, own);
 }
 
-enum vs_err replica_lease_attach(struct replica *r, uint32_t lease_ms, replica_recall_fn recall,
-				 void *arg)
+void replica_lease_attach(struct replica *r, uint32_t lease_ms, replica_recall_fn recall, void *arg)
 {
 	r->recall = recall;
 	r->recall_arg = arg;
-	return lease_attach(cluster_lease(r->cluster), lease_ms, on_recall, r);
+	lease_attach(cluster_lease(r->cluster), lease_ms, on_recall, r);
 }
 
 void replica_lease_detach(struct replica *r)

@@ -36,6 +36,11 @@ bool replica_is_read_only(struct replica *r);
 uint32_t replica_chunk_bytes(struct replica *r);
 /* The clock of leases.  It keeps running while the machine is suspended. */
 uint64_t replica_mono_ns(struct replica *r);
+/*
+ * The clock of the time that other nodes get to react to a change.  It stops while this process is
+ * suspended, and runs at a fifth of its speed while a node is away or behind but has a session.
+ */
+int64_t replica_grace_ns(struct replica *r);
 
 /* --- reading and changing --- */
 
@@ -100,9 +105,9 @@ struct replica_recall {
  */
 typedef bool (*replica_recall_fn)(void *arg, const struct replica_recall *what, bool own);
 
-/* Hold a lease whenever it is used.  Not concurrently with detach.  VS_ERR_NOMEM. */
-enum vs_err VS_MUST_USE replica_lease_attach(struct replica *r, uint32_t lease_ms,
-					     replica_recall_fn recall, void *arg);
+/* Hold a lease whenever it is used.  Not concurrently with detach. */
+void replica_lease_attach(struct replica *r, uint32_t lease_ms, replica_recall_fn recall,
+			  void *arg);
 /* Stop using the lease.  Returns when no recall is under way. */
 void replica_lease_detach(struct replica *r);
 

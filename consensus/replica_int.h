@@ -9,6 +9,7 @@
 #define VS_CONSENSUS_REPLICA_INT_H
 
 #include "consensus/replica_host.h"
+#include "engine/base/run_clock.h"
 #include "engine/base/thread.h"
 
 #include <stdatomic.h>
@@ -20,6 +21,8 @@ struct replica {
 	struct tier_config tier_config;
 	uint64_t session;
 	_Atomic bool failed, read_only;
+	_Atomic uint64_t grace_ns;     /* see replica_grace_ns */
+	struct run_clock follow_clock; /* of the follow thread, which advances grace_ns */
 
 	/* These change only while the users are paused. */
 	struct store *store;

@@ -14,11 +14,24 @@
 #define FOLLOW_MS 20u
 #define MAINTAIN_MS 1000u
 #define WATCH_MS 100u
-#define PACE_MS 2u /* between steps of maintenance, so that it leaves the machine usable */
+#define GRACE_SLOWDOWN 5u /* so that a grace period of 10 s outlasts the session of a silent node \
+			   */
+#define PACE_MS 2u        /* between steps of maintenance, so that it leaves the machine usable */
 
 static void fail(void *arg, enum vs_err err)
 {
 	replica_fail(arg, err);
+}
+
+static void advance_grace_clock(struct replica *r)
+{
+	const uint64_t before_ms = r->follow_clock.run_ms;
+	const uint64_t now_ms =
+		run_clock_read(&r->follow_clock, store_mono_ns(r->store) / 1000000, 5 * WATCH_MS);
+	const uint64_t step_ns = before_ms ? (now_ms - before_ms) * 1000000 : 0;
+
+	atomic_fetch_add(&r->grace_ns,
+			 cluster_sessions_keep_up(r->cluster) ? step_ns : step_ns / GRACE_SLOWDOWN);
 }
 
 void replica_step_follow(struct replica *r)
@@ -27,8 +40,10 @@ void replica_step_follow(struct replica *r)
 		(void)!replica_sync(r, replica_last_index(r));
 	store_prepare(r->store);
 	/* what needs space fails before the writer of the log runs out of it */
-	if (r->cluster)
+	if (r->cluster) {
 		node_update_free_space(cluster_node(r->cluster));
+		advance_grace_clock(r);
+	}
 }
 
 bool replica_step_maintain(struct replica *r)

@@ -4,9 +4,9 @@
 #include <stdlib.h>
 
 #define IDLE_MS 10000u /* an unused lease is returned, so that writers need not announce */
-#define EPOCH_MS 500u  /* marks that cost barriers are cleared this often */
 #define TICK_MS 250u
 #define RETRY_MS 20u
+#define LEAVE_MS 1000u /* a node that stops waits so long for its removal from the roster */
 #define BACKOFF_MIN_MS 1000u
 #define BACKOFF_MAX_MS 32000u
 
@@ -118,7 +118,8 @@ enum vs_err lease_barrier(struct lease *l, const struct vs_cancel *cancel)
 		return err;
 	mutex_lock(&l->mutex);
 	check_revoked(l);
-	if (l->joined && r.epoch >= l->joined && began_ms + l->lease_ms * 2 / 3 > l->valid_ms)
+	if (l->joined && !l->leave_ms && r.epoch >= l->joined &&
+	    began_ms + l->lease_ms * 2 / 3 > l->valid_ms)
 		l->valid_ms = began_ms + l->lease_ms * 2 / 3;
 	mutex_unlock(&l->mutex);
 	return VS_OK;
@@ -198,6 +199,16 @@ void lease_on_announce(struct lease *l, uint32_t from, uint64_t token, struct by
 	(void)l->cfg.net.request(l->cfg.net.arg, from, NODE_ANNOUNCED, token, &answer, 1);
 }
 
+void lease_keep_epoch(struct lease *l, uint32_t ms)
+{
+	uint64_t until_ms = lease_now(l) + (ms < l->cfg.timeout_ms ? ms : l->cfg.timeout_ms);
+
+	mutex_lock(&l->mutex);
+	if (until_ms > l->keep_epoch_ms)
+		l->keep_epoch_ms = until_ms;
+	mutex_unlock(&l->mutex);
+}
+
 /* --- the thread --- */
 
 enum task { TASK_NONE, TASK_JOIN, TASK_RENEW, TASK_NEW_EPOCH, TASK_LEAVE };
@@ -206,13 +217,18 @@ static enum task next_task(const struct lease *l, uint64_t now)
 {
 	bool idle = !l->recall || !l->used_ms || now - l->used_ms >= IDLE_MS;
 
+	if (l->leave_ms)
+		return now >= l->leave_ms && now >= l->retry_ms &&
+				       roster_find(&l->roster, l->cfg.id)
+			       ? TASK_LEAVE
+			       : TASK_NONE;
 	if (now < l->retry_ms || earlier_lease_lingers(l))
 		return TASK_NONE;
 	if (idle)
 		return l->recall && roster_find(&l->roster, l->cfg.id) ? TASK_LEAVE : TASK_NONE;
 	if (!l->joined)
 		return TASK_JOIN;
-	if (l->mark_hit && now - l->roster_ms >= EPOCH_MS)
+	if (l->mark_hit && now - l->roster_ms >= LEASE_EPOCH_MS && now >= l->keep_epoch_ms)
 		return TASK_NEW_EPOCH;
 	return l->used_ms + l->lease_ms / 4 > l->valid_ms ? TASK_RENEW : TASK_NONE;
 }
@@ -255,7 +271,7 @@ static enum vs_err join(struct lease *l, const struct roster *r) EXCLUDES(l->mut
 	if (!err)
 		err = roster_change(l->cfg.store, r, h.node, &h);
 	mutex_lock(&l->mutex);
-	if (!err && l->recall)
+	if (!err && l->recall && !l->leave_ms)
 		l->joined = h.joined;
 	mutex_unlock(&l->mutex);
 	return err;
@@ -264,7 +280,10 @@ static enum vs_err join(struct lease *l, const struct roster *r) EXCLUDES(l->mut
 static enum vs_err perform(struct lease *l, enum task task) EXCLUDES(l->mutex)
 {
 	struct roster r;
-	enum vs_err err = node_keeps_up(l->cfg.node) ? lease_barrier(l, NULL) : VS_ERR_NO_QUORUM;
+	/* Writers would have to wait for a holder that is slow to apply its own admission. */
+	bool able =
+		node_keeps_up(l->cfg.node) && !(task == TASK_JOIN && node_is_impaired(l->cfg.node));
+	enum vs_err err = able ? lease_barrier(l, NULL) : VS_ERR_NO_QUORUM;
 
 	if (!err)
 		err = lease_read_roster(l, &r, NULL);
@@ -286,11 +305,16 @@ static void *holder_main(void *arg)
 
 	mutex_lock(&l->mutex);
 	while (!l->stop) {
-		enum task task = next_task(l, lease_now(l));
+		enum task task;
 		enum vs_err err;
 
+		mutex_unlock(&l->mutex);
+		(void)!lease_expire_silent(l); /* it is tried again in the next round */
+		mutex_lock(&l->mutex);
+		task = l->stop ? TASK_NONE : next_task(l, lease_now(l));
 		if (!task) {
-			(void)cond_wait_ms(&l->wake, &l->mutex, TICK_MS);
+			(void)cond_wait_ms(&l->wake, &l->mutex,
+					   l->roster.count ? LEASE_WATCH_MS : TICK_MS);
 			continue;
 		}
 		if (task == TASK_LEAVE)
@@ -306,23 +330,50 @@ static void *holder_main(void *arg)
 	return NULL;
 }
 
-enum vs_err lease_attach(struct lease *l, uint32_t lease_ms, lease_recall_fn recall, void *arg)
+enum vs_err lease_start(struct lease *l)
+{
+	vs_assert(!l->running);
+	l->running = !pthread_create(&l->thread, NULL, holder_main, l);
+	return l->running ? VS_OK : VS_ERR_NOMEM;
+}
+
+void lease_attach(struct lease *l, uint32_t lease_ms, lease_recall_fn recall, void *arg)
 {
 	vs_assert(lease_ms && recall);
-	if (!l->running && pthread_create(&l->thread, NULL, holder_main, l))
-		return VS_ERR_NOMEM;
-	l->running = true;
 	mutex_lock(&l->mutex);
 	l->lease_ms = lease_ms;
 	l->recall = recall;
 	l->recall_arg = arg;
 	mutex_unlock(&l->mutex);
-	return VS_OK;
+}
+
+/*
+ * Have the thread remove this node from the roster, so that writers need not wait for its lease.
+ * The kernel's caches must run out first; recalls go on meanwhile.
+ */
+static void leave(struct lease *l) REQUIRES(l->mutex)
+{
+	const uint64_t now = lease_now(l);
+
+	if (l->valid_ms)
+		l->ended_ms = l->valid_ms < now ? l->valid_ms : now;
+	l->valid_ms = 0;
+	l->leave_ms = l->ended_ms + l->lease_ms * 2 / 3;
+	if (l->leave_ms < now)
+		l->leave_ms = now;
+	cond_signal(&l->wake);
+	while (roster_find(&l->roster, l->cfg.id) && lease_now(l) < l->leave_ms + LEAVE_MS)
+		(void)cond_wait_ms(&l->answered, &l->mutex, RETRY_MS);
+	l->leave_ms = 0;
 }
 
 void lease_detach(struct lease *l)
 {
+	const bool can_leave = node_keeps_up(l->cfg.node);
+
 	mutex_lock(&l->mutex);
+	if (can_leave && l->joined)
+		leave(l);
 	stop_using(l);
 	l->recall = NULL;
 	while (l->recalls)

@@ -12,6 +12,9 @@
  *      until t + 2/3 of lease_ms.
  *   4. A writer that gets no acknowledgement commits the lease's revocation, waits lease_ms, and
  *      removes the holder.
+ *   5. The leader revokes the lease of a holder that is silent.  It removes a revoked holder as
+ * soon as that has been silent for lease_ms (node_silence_ms), because barriers pass through the
+ *      leader.  The lease of a failed leader thus runs out during the election.
  *
  * Only reads depend on clocks.  They can be stale if a holder's clock runs at less than 2/3 of
  * the rate of a writer's.
@@ -44,6 +47,8 @@ struct lease_config {
 
 /* Every node needs one to write, whether or not it holds a lease.  VS_ERR_NOMEM. */
 enum vs_err VS_MUST_USE lease_new(const struct lease_config *config, struct lease **out);
+/* Start the thread; call after node_start.  VS_ERR_NOMEM. */
+enum vs_err VS_MUST_USE lease_start(struct lease *l);
 /* Call after node_stop, while the network still exists.  l may be NULL. */
 void lease_stop(struct lease *l);
 void lease_free(struct lease *l);
@@ -55,7 +60,7 @@ enum vs_err VS_MUST_USE lease_propose(struct lease *l, const struct txn *t, cons
 				      struct txn_result *out);
 /* Announce an object ahead of a change.  *epoch: the one in which it is announced. */
 enum vs_err VS_MUST_USE lease_announce(struct lease *l, uint64_t id, uint64_t *epoch);
-/* Handle NODE_ANNOUNCE and NODE_ANNOUNCED.  Malformed requests are ignored. */
+/* Handle NODE_ANNOUNCE, _ANNOUNCED and _KEEP_EPOCH.  Malformed requests are ignored. */
 void lease_request(struct lease *l, uint32_t from, uint16_t kind, uint64_t token,
 		   struct bytes body);
 
@@ -68,10 +73,9 @@ void lease_request(struct lease *l, uint32_t from, uint16_t kind, uint64_t token
  */
 typedef bool (*lease_recall_fn)(void *arg, const struct lease_change *change, bool own);
 
-/* Hold a lease whenever it is used.  VS_ERR_NOMEM. */
-enum vs_err VS_MUST_USE lease_attach(struct lease *l, uint32_t lease_ms, lease_recall_fn recall,
-				     void *arg);
-/* Stop using the lease.  Returns when no recall is under way. */
+/* Hold a lease whenever it is used. */
+void lease_attach(struct lease *l, uint32_t lease_ms, lease_recall_fn recall, void *arg);
+/* Stop using the lease, and return it if the cluster answers.  No recall is under way then. */
 void lease_detach(struct lease *l);
 
 struct lease_cover {

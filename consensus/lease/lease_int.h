@@ -3,16 +3,20 @@
  *
  *   NODE_ANNOUNCE   u64 epoch, then {u64 id, u64 dir} for each change
  *   NODE_ANNOUNCED  u8 1: marked and recalled; 0: marked, ask again
+ *   NODE_KEEP_EPOCH u32 milliseconds for which the receiver should not begin a new epoch
  */
 #ifndef VS_CONSENSUS_LEASE_INT_H
 #define VS_CONSENSUS_LEASE_INT_H
 
 #include "consensus/lease/lease.h"
 #include "consensus/lease/roster.h"
+#include "engine/base/run_clock.h"
 #include "engine/base/thread.h"
 
 #define LEASE_SLOT_BITS 12u
 #define LEASE_CHANGE_LEN 16u
+#define LEASE_EPOCH_MS 500u /* marks that cost barriers are cleared this often */
+#define LEASE_WATCH_MS 25u  /* between two looks at the other holders */
 
 struct lease_slot {
 	uint64_t id, epoch;
@@ -31,6 +35,7 @@ struct lease {
 	struct cond wake;     /* of the holder's thread */
 	struct cond answered; /* an acknowledgement came, or the last recall ended */
 	struct lease_stats stats;
+	struct run_clock clock;
 	bool stop;
 
 	struct roster roster; /* as last read from the replica */
@@ -43,8 +48,10 @@ struct lease {
 	uint32_t lease_ms, backoff_ms;
 	uint64_t joined; /* of the lease in use; 0: none */
 	uint64_t valid_ms, used_ms, retry_ms;
-	uint64_t ended_ms; /* no earlier lease of this node was used after this */
-	bool mark_hit;     /* a read found a mark in this epoch */
+	uint64_t ended_ms;      /* no earlier lease of this node was used after this */
+	uint64_t keep_epoch_ms; /* a slow writer needs the epoch to last until then */
+	uint64_t leave_ms;      /* when lease_detach may return the lease; 0: it is not waiting */
+	bool mark_hit;          /* a read found a mark in this epoch */
 	bool running;
 	pthread_t thread;
 	/* Objects that collide in a slot make its id 0, which marks all objects of the slot. */
@@ -67,6 +74,12 @@ static inline uint64_t lease_now(const struct lease *l)
 	return store_mono_ns(l->cfg.store) / 1000000 + 1;
 }
 
+/* The clock for judging other nodes: it leaves out this node's own suspensions. */
+static inline uint64_t lease_run_ms(struct lease *l) REQUIRES(l->mutex)
+{
+	return run_clock_read(&l->clock, lease_now(l), 4 * LEASE_WATCH_MS);
+}
+
 /* Read the roster from the replica; *since_ms (may be NULL): when its epoch was first read. */
 enum vs_err VS_MUST_USE lease_read_roster(struct lease *l, struct roster *out, uint64_t *since_ms)
 	EXCLUDES(l->mutex);
@@ -75,6 +88,9 @@ void lease_mark(struct lease *l, const struct lease_change *c, uint64_t epoch) R
 bool lease_recall(struct lease *l, const struct lease_change *c, bool own) REQUIRES(l->mutex);
 /* Wait until a revoked lease, if there is one, has run out, and remove its holder. */
 enum vs_err VS_MUST_USE lease_remove_revoked(struct lease *l) EXCLUDES(l->mutex);
+/* As the leader, end the lease of a holder that is silent, if there is one. */
+enum vs_err VS_MUST_USE lease_expire_silent(struct lease *l) EXCLUDES(l->mutex);
+void lease_keep_epoch(struct lease *l, uint32_t ms) EXCLUDES(l->mutex);
 void lease_on_announce(struct lease *l, uint32_t from, uint64_t token, struct bytes body)
 	EXCLUDES(l->mutex);
 

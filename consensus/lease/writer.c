@@ -6,9 +6,12 @@
 #include <stdlib.h>
 
 #define SILENCE_MS 400u /* without an answer for so long, a holder loses its lease */
+#define EXPIRY_MS 300u  /* the same for the leader, whose heartbeats a holder answers at once */
 #define RESEND_MS 20u
+#define ROSTER_POLL_MS 5u
 #define POLL_MS 1u
-#define RECALL_MS 1500u /* a holder that answers has so long, and its lease time, to recall */
+#define ATTEMPTS_MAX 60u /* older holders ignore NODE_KEEP_EPOCH */
+#define RECALL_MS 1500u  /* a holder that answers has so long, and its lease time, to recall */
 
 /* One announcement to all holders; on the stack of the thread that waits for it. */
 struct exchange {
@@ -109,11 +112,12 @@ enum vs_err lease_remove_revoked(struct lease *l)
 			until_ms = since_ms + h->lease_ms;
 		joined = h->joined;
 		now = lease_now(l);
-		if (now < until_ms) {
+		if (now < until_ms && node_silence_ms(l->cfg.node, h->node) < h->lease_ms) {
 			mutex_lock(&l->mutex);
 			(void)cond_wait_ms(&l->answered, &l->mutex,
-					   until_ms - now < RESEND_MS ? (uint32_t)(until_ms - now)
-								      : RESEND_MS);
+					   until_ms - now < ROSTER_POLL_MS
+						   ? (uint32_t)(until_ms - now)
+						   : ROSTER_POLL_MS);
 			mutex_unlock(&l->mutex);
 		} else if ((err = roster_change(l->cfg.store, &r, h->node, NULL)) != VS_ERR_COND) {
 			return err;
@@ -133,6 +137,33 @@ static enum vs_err revoke(struct lease *l, const struct roster *r, struct roster
 	return err == VS_ERR_COND ? VS_OK : err;
 }
 
+static const struct roster_holder *find_silent(struct lease *l, const struct roster *r)
+{
+	for (const struct roster_holder *h = r->holder; h < r->holder + r->count; h++)
+		if (node_silence_ms(l->cfg.node, h->node) >=
+		    (h->lease_ms > EXPIRY_MS ? h->lease_ms : EXPIRY_MS))
+			return h;
+	return NULL;
+}
+
+enum vs_err lease_expire_silent(struct lease *l)
+{
+	const struct roster_holder *h;
+	struct roster r;
+	enum vs_err err = lease_read_roster(l, &r, NULL);
+
+	if (err || !find_silent(l, &r))
+		return err;
+	/* A leader that is cut off finds everybody silent. */
+	err = node_barrier(l->cfg.node);
+	if (!err)
+		err = lease_read_roster(l, &r, NULL);
+	h = err ? NULL : find_silent(l, &r);
+	if (h && !h->revoked)
+		err = revoke(l, &r, *h);
+	return err ? err : lease_remove_revoked(l);
+}
+
 /* --- announcing --- */
 
 static void on_announced(struct lease *l, uint32_t from, uint64_t token, bool done)
@@ -143,7 +174,7 @@ static void on_announced(struct lease *l, uint32_t from, uint64_t token, bool do
 			if (x->roster->holder[i].node != from)
 				continue;
 			x->holder[i].done |= done;
-			x->holder[i].heard_ms = lease_now(l);
+			x->holder[i].heard_ms = lease_run_ms(l);
 			x->holder[i].send_ms = x->holder[i].heard_ms + POLL_MS;
 		}
 	}
@@ -155,22 +186,32 @@ void lease_request(struct lease *l, uint32_t from, uint16_t kind, uint64_t token
 {
 	if (kind == NODE_ANNOUNCE)
 		lease_on_announce(l, from, token, body);
-	else if (body.len == 1)
+	else if (kind == NODE_KEEP_EPOCH && body.len == 4)
+		lease_keep_epoch(l, get_le32(body.p));
+	else if (kind == NODE_ANNOUNCED && body.len == 1)
 		on_announced(l, from, token, *(const uint8_t *)body.p);
+}
+
+/* Whether the lease has been revoked or removed, as far as this node has read the roster. */
+static bool is_over(const struct lease *l, const struct roster_holder *h)
+{
+	const struct roster_holder *now = roster_find(&l->roster, h->node);
+
+	return !now || now->joined != h->joined || now->revoked;
 }
 
 /* Send until all have acknowledged.  Returns the first holder that fails to, or NULL. */
 static const struct roster_holder *await_holders(struct lease *l, struct exchange *x,
 						 const struct iovec *body) REQUIRES(l->mutex)
 {
-	uint64_t began_ms = lease_now(l);
+	uint64_t began_ms = lease_run_ms(l);
 
 	for (uint32_t i = 0; i < x->roster->count; i++) {
 		x->holder[i].done = x->roster->holder[i].node == l->cfg.id;
 		x->holder[i].heard_ms = began_ms;
 	}
 	for (;;) {
-		uint64_t now = lease_now(l), next_ms = UINT64_MAX;
+		uint64_t now = lease_run_ms(l), next_ms = UINT64_MAX;
 		bool sent = false;
 
 		for (uint32_t i = 0; i < x->roster->count && !sent; i++) {
@@ -178,7 +219,7 @@ static const struct roster_holder *await_holders(struct lease *l, struct exchang
 
 			if (x->holder[i].done)
 				continue;
-			if (now > x->holder[i].heard_ms + SILENCE_MS ||
+			if (is_over(l, h) || now > x->holder[i].heard_ms + SILENCE_MS ||
 			    now > began_ms + RECALL_MS + h->lease_ms)
 				return h;
 			if (now >= x->holder[i].send_ms) {
@@ -272,12 +313,14 @@ enum vs_err lease_announce(struct lease *l, uint64_t id, uint64_t *epoch)
 
 /* --- proposing --- */
 
-static enum vs_err recall_own(struct lease *l, const struct lease_changes *c, uint64_t until_ms)
+static enum vs_err recall_own(struct lease *l, const struct lease_changes *c)
 {
+	uint64_t until_ms;
 	uint32_t i = 0;
 
 	mutex_lock(&l->mutex);
-	while (i < c->count && lease_now(l) < until_ms) {
+	until_ms = lease_run_ms(l) + l->cfg.timeout_ms;
+	while (i < c->count && lease_run_ms(l) < until_ms) {
 		if (lease_recall(l, &c->v[i], true))
 			i++;
 		else
@@ -304,11 +347,48 @@ static enum vs_err propose_in_epoch(struct lease *l, const struct roster *r, con
 	return err == VS_ERR_COND && out->failed_item == t->items ? VS_ERR_CHANGED : err;
 }
 
+/*
+ * An attempt that took took_ms has failed because the epoch ended.  If attempts take about as long
+ * as epochs, every one would.  So ask the holders for an epoch that outlasts the next two.
+ */
+static void ask_for_time(struct lease *l, const struct roster *r, uint64_t took_ms)
+{
+	const uint32_t ms =
+		(uint32_t)(took_ms < l->cfg.timeout_ms / 3 ? 3 * took_ms : l->cfg.timeout_ms);
+	uint8_t body[4];
+
+	if (ms < LEASE_EPOCH_MS)
+		return;
+	put_le32(body, ms);
+	lease_keep_epoch(l, ms);
+	for (uint32_t i = 0; i < r->count; i++)
+		if (r->holder[i].node != l->cfg.id)
+			(void)l->cfg.net.request(l->cfg.net.arg, r->holder[i].node, NODE_KEEP_EPOCH,
+						 0, &(struct iovec){body, sizeof body}, 1);
+}
+
+/* One attempt.  VS_ERR_CHANGED: the epoch of *r has ended. */
+static enum vs_err announce_and_propose(struct lease *l, const struct lease_changes *c,
+					const struct txn *t, const uint8_t *table, struct roster *r,
+					struct txn_result *out)
+{
+	const uint64_t began_ms = lease_now(l);
+	enum vs_err err = announce(l, c->v, c->count, r);
+
+	if (!err && !t->visible)
+		err = recall_own(l, c);
+	if (!err)
+		err = propose_in_epoch(l, r, t, table, out);
+	if (err == VS_ERR_CHANGED)
+		ask_for_time(l, r, lease_now(l) - began_ms);
+	return err;
+}
+
 static enum vs_err propose_changes(struct lease *l, struct lease_changes *c, const struct txn *t,
 				   const uint8_t *table, struct txn_result *out)
 {
-	uint64_t until_ms = lease_now(l) + l->cfg.timeout_ms;
 	struct roster r = {0};
+	uint32_t attempts = 0;
 	enum vs_err err;
 
 	mutex_lock(&l->mutex);
@@ -316,13 +396,11 @@ static enum vs_err propose_changes(struct lease *l, struct lease_changes *c, con
 	if (!t->visible)
 		l->proposed = c;
 	mutex_unlock(&l->mutex);
-	do {
-		err = announce(l, c->v, c->count, &r);
-		if (!err && !t->visible)
-			err = recall_own(l, c, until_ms);
-		if (!err)
-			err = propose_in_epoch(l, &r, t, table, out);
-	} while (err == VS_ERR_CHANGED);
+	do
+		err = announce_and_propose(l, c, t, table, &r, out);
+	while (err == VS_ERR_CHANGED && ++attempts < ATTEMPTS_MAX);
+	if (err == VS_ERR_CHANGED)
+		err = VS_ERR_NO_QUORUM;
 	mutex_lock(&l->mutex);
 	/* Without an outcome it may still happen, as long as the epoch lasts. */
 	for (uint32_t i = 0; err && err != VS_ERR_COND && i < c->count; i++)

@@ -1,10 +1,10 @@
 /* The life cycle of a node, its threads and its periodic work. */
 #include "consensus/node/node_apply.h"
-#include "consensus/node/node_boot.h"
 #include "consensus/node/node_change.h"
 #include "consensus/node/node_compare.h"
 #include "consensus/node/node_gossip.h"
 #include "consensus/node/node_health_int.h"
+#include "consensus/node/node_links.h"
 #include "consensus/node/node_members.h"
 #include "consensus/node/node_queue.h"
 #include "consensus/node/node_reads.h"
@@ -51,6 +51,7 @@ static bool create_parts(struct node *n, const struct replog_boot *b, uint64_t s
 	n->members = node_members_new();
 	n->log = node_log_new(b->last_index);
 	n->reports = node_reports_new();
+	n->links = node_links_new();
 	n->space = node_space_new();
 	n->queue = node_queue_new();
 	n->slots = node_slots_new(random_bits(n->cfg.env));
@@ -65,9 +66,10 @@ static bool create_parts(struct node *n, const struct replog_boot *b, uint64_t s
 	n->transfer_in = node_transfer_in_new(n->cfg.env, n->store, b->applied_index);
 	n->compare = node_compare_new();
 	n->retention = node_retention_new(b->applied_index);
-	return n->rpc && n->members && n->log && n->reports && n->space && n->queue && n->slots &&
-	       n->reads && n->apply && n->writer && n->repair && n->scrubs && n->health &&
-	       n->transfer_out && n->stepper && n->transfer_in && n->compare && n->retention;
+	return n->rpc && n->members && n->log && n->reports && n->links && n->space && n->queue &&
+	       n->slots && n->reads && n->apply && n->writer && n->repair && n->scrubs &&
+	       n->health && n->transfer_out && n->stepper && n->transfer_in && n->compare &&
+	       n->retention;
 }
 
 static enum vs_err load(struct node *n) REQUIRES(n->mutex)
@@ -77,7 +79,7 @@ static enum vs_err load(struct node *n) REQUIRES(n->mutex)
 	enum vs_err err = b ? replog_boot(n->store, b) : VS_ERR_NOMEM;
 
 	if (!err)
-		err = create_parts(n, b, seed) ? node_boot(n, b, seed >> 1) : VS_ERR_NOMEM;
+		err = create_parts(n, b, seed) ? node_step_restore(n, b, seed >> 1) : VS_ERR_NOMEM;
 	free(b);
 	return err;
 }
@@ -109,6 +111,7 @@ void node_free(struct node *n)
 	free(n->members);
 	node_log_free(n->log);
 	free(n->reports);
+	free(n->links);
 	free(n->space);
 	node_queue_free(n->queue);
 	free(n->slots);
@@ -130,28 +133,48 @@ void node_free(struct node *n)
 
 /* --- periodic work --- */
 
-void node_tick(struct node *n)
+static void hand_over_if_unfit(struct node *n) REQUIRES(n->mutex)
 {
-	struct raft_event ev = {.type = RAFT_TICK};
-	struct node_report report;
-	bool report_due;
+	struct raft_event ev = {.type = RAFT_TRANSFER};
 
-	mutex_lock(&n->mutex);
-	node_health_count_election(n);
-	report_due = node_reports_is_due(n);
-	mutex_unlock(&n->mutex);
-	if (report_due)
-		node_gossip_collect(n, &report);
-	mutex_lock(&n->mutex);
-	if (n->started && !node_has_ended(n)) {
-		(void)node_step(n, &ev, NULL);
-		if (report_due)
-			node_gossip_send(n, &report);
-		node_reads_retry(n);
-		node_slots_resend(n);
-		node_settle(n);
+	if (n->st.role != RAFT_LEADER ||
+	    (n->handover_ms && n->now_ms - n->handover_ms < HANDOVER_MS))
+		return;
+	if (node_links_is_lossy(n, n->cfg.id)) {
+		/* A transfer would wait for the successor to receive this node's entries. */
+		node_notify(n, NODE_NEWS_PEER,
+			    "large messages to or from this node are lost: it stops leading");
+		ev.type = RAFT_RESIGN;
+	} else if (node_space_disk(n) != NODE_DISK_COUNTS || node_apply_is_halted(n) ||
+		   node_compare_is_outvoted(n) || node_health_disk_is_slow(n)) {
+		ev.u.transfer.target = node_reports_successor(n);
+		if (!ev.u.transfer.target)
+			return;
+		if (node_health_disk_is_slow(n))
+			node_notify(n, NODE_NEWS_DISK,
+				    "the disk is slow: this node hands over to node %u",
+				    ev.u.transfer.target);
+	} else {
+		return;
 	}
-	mutex_unlock(&n->mutex);
+	n->handover_ms = n->now_ms;
+	(void)node_step(n, &ev, NULL);
+}
+
+/* This never waits for the store, which would hold up the heartbeats. */
+static void tick(struct node *n) REQUIRES(n->mutex)
+{
+	/* The thread that applies entries may be the one that receives the leader's heartbeats. */
+	struct raft_event ev = {.type = RAFT_TICK, .u.tick.busy = node_apply_is_claimed(n)};
+
+	node_health_count_election(n);
+	(void)node_step(n, &ev, NULL);
+	hand_over_if_unfit(n);
+	if (node_reports_is_due(n))
+		cond_signal(&n->cond.report);
+	node_reads_retry(n);
+	node_slots_resend(n);
+	node_settle(n);
 }
 
 /* Entries that wait for space hide from the core that it needs a transfer.  A restart drops them.
@@ -166,22 +189,6 @@ static void restart_if_overfull(struct node *n) REQUIRES(n->mutex)
 		"the entries that this node lacks do not fit its disk: it waits for a snapshot");
 	node_work_retire(n);
 	n->cfg.renew(n->cfg.arg);
-}
-
-static void hand_over_if_unfit(struct node *n) REQUIRES(n->mutex)
-{
-	struct raft_event ev = {.type = RAFT_TRANSFER};
-	bool unfit = node_space_disk(n) != NODE_DISK_COUNTS || node_apply_is_halted(n) ||
-		     node_compare_is_outvoted(n);
-
-	if (n->st.role != RAFT_LEADER || !unfit ||
-	    (n->handover_ms && n->now_ms - n->handover_ms < HANDOVER_MS))
-		return;
-	ev.u.transfer.target = node_reports_successor(n);
-	if (!ev.u.transfer.target)
-		return;
-	n->handover_ms = n->now_ms;
-	(void)node_step(n, &ev, NULL);
 }
 
 static void repair_log(struct node *n) EXCLUDES(n->mutex)
@@ -213,7 +220,6 @@ void node_maintain(struct node *n)
 		node_transfer_in_expire(n);
 		while (node_transfer_out_failure_event(n, &ev))
 			(void)node_step(n, &ev, NULL);
-		hand_over_if_unfit(n);
 		node_compare_mark(n);
 		restart_if_overfull(n);
 	}
@@ -269,15 +275,32 @@ static void *transfer_main(void *arg)
 static void *tick_main(void *arg)
 {
 	struct node *n = arg;
-	uint32_t ms = n->cfg.election_ms / NODE_HEARTBEATS / 2;
 
 	mutex_lock(&n->mutex);
 	while (!node_has_ended(n)) {
+		tick(n);
+		(void)cond_wait_ms(&n->cond.reply, &n->mutex, NODE_TICK_MS);
+	}
+	mutex_unlock(&n->mutex);
+	return NULL;
+}
+
+static void *report_main(void *arg)
+{
+	struct node *n = arg;
+	struct node_report report;
+
+	mutex_lock(&n->mutex);
+	while (!node_has_ended(n)) {
+		if (!node_reports_is_due(n)) {
+			cond_wait(&n->cond.report, &n->mutex);
+			continue;
+		}
 		mutex_unlock(&n->mutex);
-		node_tick(n);
+		node_gossip_collect(n, &report);
 		mutex_lock(&n->mutex);
-		if (!n->stop)
-			(void)cond_wait_ms(&n->cond.reply, &n->mutex, ms);
+		if (!node_has_ended(n))
+			node_gossip_send(n, &report);
 	}
 	mutex_unlock(&n->mutex);
 	return NULL;
@@ -286,7 +309,7 @@ static void *tick_main(void *arg)
 enum vs_err node_start(struct node *n)
 {
 	static void *(*const mains[NODE_THREADS])(void *) = {writer_main, apply_main, tick_main,
-							     transfer_main};
+							     report_main, transfer_main};
 	enum vs_err err;
 
 	mutex_lock(&n->mutex);

@@ -12,6 +12,8 @@
  * A transaction takes effect once, even if it has to be sent again (node_slots.h).  The proposer
  * gets the outcome that its own node saw, so its next read includes the change.
  *
+ * Time during which the process is suspended counts towards none of its timeouts.
+ *
  * Calls wait at most timeout_ms, then answer VS_ERR_NO_QUORUM: the outcome of a
  * proposal is then unknown (F29).
  *
@@ -61,11 +63,10 @@ struct node_config {
 	bool restored;           /* see raft_boot */
 	bool rebuilds; /* after a damaged page, keep the log until the rebuild; else fail */
 	struct node_net net;
-	uint32_t timeout_ms;  /* 0: 30 s */
-	uint32_t election_ms; /* 0: 1000; heartbeats come ten times as often */
-	uint32_t absent_ms;   /* the log is kept so long for a silent node; 0: 10 minutes */
-	uint32_t mark_ms;     /* states are compared so often; 0: 10 s */
-	const char *version;  /* of the program, for status; static */
+	uint32_t timeout_ms; /* 0: 30 s */
+	uint32_t absent_ms;  /* the log is kept so long for a silent node; 0: 10 minutes */
+	uint32_t mark_ms;    /* states are compared so often; 0: 10 s */
+	const char *version; /* of the program, for status; static */
 	/*
 	 * A new store is complete beside the old one (engine/store/install.h), or the old one has
 	 * to be recovered.  Have another thread close this node and its store and start again.
@@ -77,7 +78,7 @@ struct node_config {
 	void (*failed)(void *arg, enum vs_err err);
 	/* One sentence; from any thread, must be quick and not call the node. */
 	void (*news)(void *arg, enum node_news what, const char *text);
-	/* Receives NODE_ANNOUNCE and NODE_ANNOUNCED, without the node's mutex.  May be NULL. */
+	/* Receives the requests about read leases, without the node's mutex.  May be NULL. */
 	void (*lease_request)(void *arg, uint32_t from, uint16_t kind, uint64_t token,
 			      struct bytes body);
 	/* The same for NODE_REBUILD_*. */
@@ -106,9 +107,6 @@ void node_request(struct node *n, uint32_t from, uint16_t kind, uint64_t token, 
 /* Connections to peer came up or are all gone. */
 void node_contact(struct node *n, uint32_t peer, bool up);
 
-/* Time passed; at least every election_ms / 20. */
-void node_tick(struct node *n);
-
 /* --- using the group ------------------------------------------------------------ */
 
 /*
@@ -117,6 +115,13 @@ void node_tick(struct node *n);
  */
 enum vs_err VS_MUST_USE node_propose(struct node *n, const struct txn *t, const uint8_t *table,
 				     struct txn_result *out);
+
+/*
+ * The same for a decision that this node took as the leader of `term`; t has no data.  No later
+ * leader is asked to append it.  VS_ERR_NO_QUORUM also when this node has ceased to lead.
+ */
+enum vs_err VS_MUST_USE node_propose_in_term(struct node *n, uint64_t term, const struct txn *t,
+					     struct txn_result *out);
 
 /*
  * Return when the store holds everything that was acknowledged anywhere before
@@ -225,6 +230,13 @@ struct node_view {
 void node_view(struct node *n, struct node_view *out);
 
 bool node_leads(struct node *n);
+/*
+ * For how long the leader has had no sign of life from a member; 0 on other nodes.  A barrier that
+ * the member has begun since then succeeds only with all that this node has applied by now.
+ */
+uint64_t node_silence_ms(struct node *n, uint32_t id);
+/* Its disk is slow or its links lose messages, so that others should not depend on it. */
+bool node_is_impaired(struct node *n);
 /* It knows who leads, and nothing keeps it from writing and applying entries. */
 bool node_keeps_up(struct node *n);
 /* It has all that it ever acknowledged. */
@@ -239,7 +251,8 @@ struct node_peer {
 	bool reported; /* a report has arrived since this node started */
 	struct node_health health;
 	uint64_t match, applied, lag;
-	uint64_t contact_ms; /* since it was last heard of */
+	uint64_t contact_ms;    /* since it was last heard of */
+	uint64_t report_age_ms; /* since its last report */
 	uint64_t free_bytes;
 	uint32_t sync_p50_us, sync_p99_us;
 	/* The last node_scrub it did, 0: none; see struct store_scrub_result. */

@@ -70,7 +70,7 @@ void node_change_on_request(struct node *n, uint32_t from, enum node_request_kin
 void node_change_step_down(struct node *n)
 {
 	struct raft_event ev = {.type = RAFT_TRANSFER};
-	uint64_t until = node_now(n) + n->cfg.election_ms;
+	uint64_t until = node_now(n) + NODE_ELECTION_MS;
 
 	if (node_has_ended(n) || n->st.role != RAFT_LEADER ||
 	    node_step(n, &ev, NULL) != RAFT_ACCEPTED)

@@ -8,6 +8,7 @@
 #include "consensus/node/node_space.h"
 #include "consensus/node/node_step.h"
 #include "consensus/node/node_work.h"
+#include "engine/base/assert.h"
 
 #define CANCEL_POLL_MS 20u
 
@@ -62,8 +63,9 @@ static enum vs_err submit_and_wait(struct node *n, struct node_proposal *p, uint
 	return p->done ? p->err : give_up(n);
 }
 
-enum vs_err node_propose(struct node *n, const struct txn *t, const uint8_t *table,
-			 struct txn_result *out)
+/* term: see node_proposal. */
+static enum vs_err propose(struct node *n, uint64_t term, const struct txn *t, const uint8_t *table,
+			   struct txn_result *out)
 {
 	const uint64_t len = t->len + t->data.len, cost = t->use_reserve ? 0 : node_log_cost(len);
 	struct node_proposal p = {.payload = NULL};
@@ -76,6 +78,7 @@ enum vs_err node_propose(struct node *n, const struct txn *t, const uint8_t *tab
 	mutex_unlock(&n->mutex);
 	if (err)
 		return err;
+	p.term = term;
 	p.payload = payload_txn(t, table, p.session, p.sequence);
 	mutex_lock(&n->mutex);
 	err = p.payload ? submit_and_wait(n, &p, until_ms) : VS_ERR_NOMEM;
@@ -86,6 +89,19 @@ enum vs_err node_propose(struct node *n, const struct txn *t, const uint8_t *tab
 		payload_drop(p.payload);
 	*out = p.result;
 	return err;
+}
+
+enum vs_err node_propose(struct node *n, const struct txn *t, const uint8_t *table,
+			 struct txn_result *out)
+{
+	return propose(n, 0, t, table, out);
+}
+
+enum vs_err node_propose_in_term(struct node *n, uint64_t term, const struct txn *t,
+				 struct txn_result *out)
+{
+	vs_assert(term && !t->data.len);
+	return t->bad ? t->bad : propose(n, term, t, NULL, out);
 }
 
 /* --- read barriers --- */

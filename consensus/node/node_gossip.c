@@ -3,15 +3,18 @@
 #include "consensus/node/node_apply.h"
 #include "consensus/node/node_compare.h"
 #include "consensus/node/node_health_int.h"
+#include "consensus/node/node_links.h"
 #include "consensus/node/node_members.h"
 #include "consensus/node/node_retention.h"
 #include "consensus/node/node_scrub.h"
 #include "consensus/node/node_space.h"
+#include "consensus/node/node_writer.h"
 #include "engine/base/assert.h"
 
 #include <stdio.h>
 
-#define REPORT_LEN_MAX (128 + NODE_VERSION_MAX)
+#define REPORT_LEN_MAX (160 + NODE_VERSION_MAX + 4 * MEMBERS_MAX)
+#define DEAF_MS 500u /* the thread that waits so long for the disk may be that of a connection */
 
 void node_gossip_collect(struct node *n, struct node_report *out)
 {
@@ -35,8 +38,10 @@ void node_gossip_collect(struct node *n, struct node_report *out)
 
 static void store_report(struct node *n, const struct node_report *report) REQUIRES(n->mutex)
 {
-	if (node_reports_store(n, report))
-		node_compare_reports(n);
+	if (!node_reports_store(n, report))
+		return;
+	node_compare_reports(n);
+	node_links_review(n);
 }
 
 void node_gossip_send(struct node *n, struct node_report *own)
@@ -45,12 +50,15 @@ void node_gossip_send(struct node *n, struct node_report *own)
 	uint8_t buf[REPORT_LEN_MAX];
 	struct writer w = writer_of(buf, sizeof buf);
 
+	(void)node_now(n);
 	node_reports_note_sent(n);
 	own->applied = node_apply_index(n);
 	own->role = n->st.role;
 	own->disk = node_space_disk(n);
 	own->scrub = node_scrub_last(n);
+	own->write_ms = node_writer_pace(n).write_ms;
 	node_health_fill(n, &own->health);
+	node_links_missed(n, node_writer_busy_ms(n) >= DEAF_MS, &own->missed);
 	store_report(n, own);
 	writer_le64(&w, own->mark_index);
 	writer_le64(&w, own->mark_hash);
@@ -71,8 +79,37 @@ void node_gossip_send(struct node *n, struct node_report *own)
 	writer_le32(&w, own->health.faults);
 	writer_le64(&w, own->health.damaged);
 	writer_le64(&w, own->health.cert_expiry_s);
+	writer_le32(&w, own->write_ms);
+	writer_le64(&w, n->st.hard.term);
+	writer_le64(&w, n->now_ms - n->st.earlier_support_ms);
+	writer_u8(&w, own->missed.count);
+	for (uint32_t i = 0; i < own->missed.count; i++)
+		writer_le32(&w, own->missed.id[i]);
 	vs_assert(!w.bad);
+	node_links_probe(n);
 	node_members_broadcast(n, NODE_INFO, 0, bytes_of(buf, w.len));
+}
+
+/* The last two lines of the format. */
+static void read_timing_and_links(const struct node *n, struct reader *r,
+				  struct node_report *report) REQUIRES(n->mutex)
+{
+	struct node_missed missed = {.known = true};
+	const uint32_t write_ms = reader_le32(r);
+	const uint64_t term = reader_le64(r);
+	const uint64_t quiet_ms = reader_le64(r);
+
+	missed.count = reader_u8(r);
+	for (uint32_t i = 0; i < missed.count && i < MEMBERS_MAX; i++)
+		missed.id[i] = reader_le32(r);
+	if (r->bad || missed.count > MEMBERS_MAX) {
+		report->write_ms = report->sync_p50_us / 1000;
+		return;
+	}
+	report->write_ms = write_ms;
+	report->term = term;
+	report->earlier_support_ms = quiet_ms < n->now_ms ? n->now_ms - quiet_ms : 0;
+	report->missed = missed;
 }
 
 void node_gossip_on_report(struct node *n, uint32_t from, struct bytes body)
@@ -113,5 +150,6 @@ void node_gossip_on_report(struct node *n, uint32_t from, struct bytes body)
 	if (from == n->st.leader)
 		node_retention_set_floor(n, retention_floor);
 	(void)node_now(n);
+	read_timing_and_links(n, &r, &report);
 	store_report(n, &report);
 }

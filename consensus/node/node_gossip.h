@@ -2,7 +2,7 @@
  * node_gossip: sends this node's report (NODE_INFO) to all peers, and receives theirs.  The
  * reports are kept in node_reports.
  *
- * Format, little-endian; versions before the health report end after `version`:
+ * Format, little-endian; older versions end after `version`, or after the next line:
  *
  *   u64 mark index, mark hash, applied index, free bytes of the disk
  *   u64 retention floor (0 unless the sender leads)
@@ -11,6 +11,8 @@
  *   u32 blocked, median and 99th percentile of syncs in microseconds, role
  *   NODE_VERSION_MAX bytes of version
  *   u32 faults, u64 damaged items, u64 expiry of the certificate (struct node_health)
+ *   u32 milliseconds of a write, u64 term, u64 milliseconds since raft_status.earlier_support_ms
+ *   u8 count, and a u32 for each member whose large messages were missed
  *
  * Thread rule: the node's mutex, unless a function says otherwise.
  */

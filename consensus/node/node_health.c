@@ -1,8 +1,13 @@
 #include "consensus/node/node_health_int.h"
 
+#include "consensus/node/node_reports.h"
 #include "consensus/node/node_space.h"
+#include "consensus/node/node_writer.h"
 
 #include <stdlib.h>
+
+#define SLOW_FOR_MS 2000u /* long enough for the others to report a stall that hits all disks */
+#define SLOW_FACTOR 5u
 
 struct node_health_state {
 	uint64_t cert_expiry_s;
@@ -26,6 +31,24 @@ void node_health_count_election(struct node *n)
 	s->elections++;
 }
 
+/* Slow is relative: where all disks are slow, no node is to blame and none would lead better. */
+bool node_health_disk_is_slow(const struct node *n)
+{
+	const struct node_writer_pace pace = node_writer_pace(n);
+	const struct node_report *all = node_reports_all(n);
+	uint32_t others = 0, faster = 0;
+
+	if (pace.slow_for_ms < SLOW_FOR_MS)
+		return false;
+	for (const struct node_report *r = all; r < all + MEMBERS_MAX; r++) {
+		if (!node_reports_is_live_voter(n, r))
+			continue;
+		others++;
+		faster += r->write_ms <= pace.write_ms / SLOW_FACTOR;
+	}
+	return 2 * faster > others;
+}
+
 void node_health_fill(const struct node *n, struct node_health *h)
 {
 	const struct node_health_state *s = n->health;
@@ -36,6 +59,7 @@ void node_health_fill(const struct node *n, struct node_health *h)
 	h->faults |= s->read_only ? NODE_FAULT_READ_ONLY : 0;
 	h->faults |= blocked || node_space_is_full(n) ? NODE_FAULT_DISK_FULL : 0;
 	h->faults |= n->st.hung && !blocked ? NODE_FAULT_DISK_HUNG : 0;
+	h->faults |= node_health_disk_is_slow(n) ? NODE_FAULT_DISK_SLOW : 0;
 	h->faults |= n->suspect ? NODE_FAULT_DIVERGED : 0;
 	h->faults |= n->st.damaged ? NODE_FAULT_RECOVERING : 0;
 	h->faults |= n->st.restored ? NODE_FAULT_RESTORED : 0;

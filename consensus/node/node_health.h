@@ -24,10 +24,12 @@ enum node_fault {
 	NODE_FAULT_TLS_FILES = 1 << 6, /* the files on disk cannot be loaded */
 	NODE_FAULT_CA_FIRST = 1 << 7,  /* not a fault: cert_expiry_s is that of the CA */
 	NODE_FAULT_READ_ONLY = 1 << 8, /* not a fault: it starts no change of its own */
+	NODE_FAULT_DISK_SLOW = 1 << 9, /* its writes take much longer than those of the others */
 	/* Added by the observer, in node_status. */
 	NODE_FAULT_UNREACHABLE = 1 << 16,
 	NODE_FAULT_BEHIND = 1 << 17,   /* it has not applied what was committed seconds ago */
 	NODE_FAULT_ISOLATED = 1 << 18, /* it has had no leader for seconds, unlike the observer */
+	NODE_FAULT_LOSSY = 1 << 19,    /* its small messages arrive, but large ones are lost */
 };
 
 /* All zero for a node of a version that does not report it. */

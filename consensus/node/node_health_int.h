@@ -13,6 +13,7 @@ struct node_health_state *node_health_new(void);
 
 /* Count the current term for node_elections, if it has a leader.  Call at every tick. */
 void node_health_count_election(struct node *n) REQUIRES(n->mutex);
+bool node_health_disk_is_slow(const struct node *n) REQUIRES(n->mutex);
 /* Set everything in *h but the damage, which comes from the store. */
 void node_health_fill(const struct node *n, struct node_health *h) REQUIRES(n->mutex);
 

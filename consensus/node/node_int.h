@@ -14,16 +14,20 @@
 #define VS_CONSENSUS_NODE_INT_H
 
 #include "consensus/node/node.h"
+#include "engine/base/run_clock.h"
 #include "engine/base/thread.h"
 
-#define NODE_THREADS 4u
-#define NODE_SILENT_MS 4000u /* a peer that is silent for so long counts as unreachable */
+#define NODE_THREADS 5u
+#define NODE_TICK_MS 25u
+#define NODE_ELECTION_MS 1000u /* see raft_config */
+#define NODE_SILENT_MS 4000u   /* a peer that is silent for so long counts as unreachable */
 
 /* They are kept together because the end of the node wakes every waiter. */
 struct node_conds {
 	struct cond write;                        /* the writer thread has work */
 	struct cond apply;                        /* the apply thread has work */
 	struct cond transfer;                     /* the transfer thread has work */
+	struct cond report;                       /* this node's report is due */
 	struct cond progress;                     /* entries were applied, or a read round ended */
 	struct cond slot_free;                    /* a proposal slot may be available */
 	struct cond reply;                        /* a peer replied; also used for plain sleeps */
@@ -36,6 +40,7 @@ struct node {
 
 	struct mutex mutex;
 	struct node_conds cond;
+	struct run_clock clock;
 	uint64_t now_ms, start_ms; /* the last reading of the clock, and that at node_start */
 	bool started, stop;
 	enum vs_err failed;
@@ -45,7 +50,7 @@ struct node {
 	pthread_t thread[NODE_THREADS];
 	uint32_t thread_count;
 
-	/* Every part may read these; only node_boot and node_step change them. */
+	/* Every part may read these; only node_step changes them. */
 	struct raft *raft;
 	struct raft_status st;
 
@@ -53,6 +58,7 @@ struct node {
 	struct node_members *members;
 	struct node_log *log;
 	struct node_reports *reports;
+	struct node_links *links;
 	struct node_space *space;
 	struct node_queue *queue;
 	struct node_slots *slots;
@@ -77,7 +83,7 @@ static inline bool node_has_ended(const struct node *n)
 	return n->stop || n->failed;
 }
 
-/* Read the clock into now_ms.  The result is at least 1 and never decreases. */
+/* Read the clock into now_ms.  It is at least 1, and leaves out suspensions (run_clock.h). */
 uint64_t node_now(struct node *n) REQUIRES(n->mutex);
 /* Wait once for cond, at most until until_ms.  False: that time has already come. */
 bool node_pause(struct node *n, struct cond *cond, uint64_t until_ms) REQUIRES(n->mutex);

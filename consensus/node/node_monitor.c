@@ -7,7 +7,6 @@
 #include <stdio.h>
 
 #define TIMEOUT_MS 30000u
-#define ELECTION_MS 1000u /* a killed leader is noticed earlier, by its closed connections */
 #define ABSENT_MS 600000u
 #define MARK_MS 10000u
 
@@ -19,6 +18,7 @@ static void for_each_cond(struct node_conds *c, void (*each)(struct cond *cond))
 	each(&c->slot_free);
 	each(&c->reply);
 	each(&c->transfer);
+	each(&c->report);
 	for (uint32_t i = 0; i < NODE_PROPOSAL_SLOTS; i++)
 		each(&c->outcome[i]);
 }
@@ -27,7 +27,6 @@ void node_monitor_init(struct node *n, const struct node_config *config)
 {
 	n->cfg = *config;
 	n->cfg.timeout_ms = config->timeout_ms ? config->timeout_ms : TIMEOUT_MS;
-	n->cfg.election_ms = config->election_ms ? config->election_ms : ELECTION_MS;
 	n->cfg.absent_ms = config->absent_ms ? config->absent_ms : ABSENT_MS;
 	n->cfg.mark_ms = config->mark_ms ? config->mark_ms : MARK_MS;
 	n->store = config->store;
@@ -45,8 +44,7 @@ uint64_t node_now(struct node *n)
 {
 	uint64_t ms = n->cfg.env->ops->now_mono_ns(n->cfg.env) / 1000000 + 1;
 
-	if (ms > n->now_ms)
-		n->now_ms = ms;
+	n->now_ms = run_clock_read(&n->clock, ms, 4 * NODE_TICK_MS);
 	return n->now_ms;
 }
 

@@ -48,6 +48,8 @@ enum node_request_kind {
 	NODE_REBUILD_WAIT,
 	NODE_REBUILD_GRANT,
 	NODE_FETCH_ENTRY, /* body: u64 index, u64 term; NODE_CHUNK brings its payload */
+	NODE_PROBE,       /* body: padding (node_links.h) */
+	NODE_KEEP_EPOCH,  /* passed to node_config.lease_request */
 };
 
 #endif

@@ -4,6 +4,7 @@
  */
 #include "consensus/node/node_change.h"
 #include "consensus/node/node_gossip.h"
+#include "consensus/node/node_links.h"
 #include "consensus/node/node_queue.h"
 #include "consensus/node/node_repair.h"
 #include "consensus/node/node_rpc.h"
@@ -44,12 +45,14 @@ static uint32_t receive_entries(const struct raft_msg *m, struct bytes payload,
 
 /*
  * Do the short work that a message made possible in the thread that brought it.  If more messages
- * have arrived, they are taken first, so that their entries are written together.
+ * have arrived, they are taken first, so that their entries are written together.  A write to a
+ * slow disk is not short.
  */
 static void follow_up(struct node *n, const struct raft_msg *m) REQUIRES(n->mutex)
 {
 	if (m->count && m->data_len <= INLINE_WRITE_BYTES && node_writer_is_due(n) &&
-	    node_writer_queued(n) == 1 && !n->cfg.net.more(n->cfg.net.arg)) {
+	    node_writer_queued(n) == 1 && !node_writer_pace(n).slow_for_ms &&
+	    !n->cfg.net.more(n->cfg.net.arg)) {
 		(void)node_work_write(n);
 		node_settle_quietly(n);
 	}
@@ -71,6 +74,8 @@ void node_message(struct node *n, const struct raft_msg *m, struct bytes payload
 		msg.entries = table;
 	}
 	mutex_lock(&n->mutex);
+	if (n->started && payload.len >= NODE_LARGE_BYTES)
+		node_links_note_large(n, m->from);
 	/* A message that is damaged or does not fit counts as lost: its sender will try again. */
 	if (count == m->count && n->started && !node_has_ended(n) &&
 	    (!count || node_log_can_append(n, count))) {
@@ -107,6 +112,8 @@ static void on_proposal(struct node *n, uint32_t from, struct bytes body) EXCLUD
 	}
 	p->origin = from;
 	mutex_lock(&n->mutex);
+	if (n->started && body.len >= NODE_LARGE_BYTES)
+		node_links_note_large(n, from);
 	if (n->st.role != RAFT_LEADER) {
 		put_le64(refusal, txn.session);
 		put_le64(refusal + 8, txn.sequence);
@@ -152,6 +159,9 @@ static void dispatch(struct node *n, uint32_t from, uint16_t kind, uint64_t toke
 	case NODE_TRANSFER_BASE:
 		node_transfer_out_on_base(n, from, token);
 		break;
+	case NODE_PROBE:
+		node_links_note_large(n, from);
+		break;
 	default:
 		break;
 	}
@@ -159,7 +169,7 @@ static void dispatch(struct node *n, uint32_t from, uint16_t kind, uint64_t toke
 
 void node_request(struct node *n, uint32_t from, uint16_t kind, uint64_t token, struct bytes body)
 {
-	if (kind == NODE_ANNOUNCE || kind == NODE_ANNOUNCED) {
+	if (kind == NODE_ANNOUNCE || kind == NODE_ANNOUNCED || kind == NODE_KEEP_EPOCH) {
 		if (n->cfg.lease_request)
 			n->cfg.lease_request(n->cfg.arg, from, kind, token, body);
 	} else if (kind >= NODE_REBUILD_ASK && kind <= NODE_REBUILD_GRANT) {

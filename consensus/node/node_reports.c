@@ -105,13 +105,36 @@ uint32_t node_reports_successor(const struct node *n)
 	uint32_t able = 0;
 
 	for (const struct node_report *r = all; r < all + MEMBERS_MAX; r++) {
-		if (!node_reports_is_live_voter(n, r) || r->disk != NODE_DISK_COUNTS)
+		if (!node_reports_is_live_voter(n, r) || r->disk != NODE_DISK_COUNTS ||
+		    (r->health.faults & NODE_FAULT_DISK_SLOW))
 			continue;
 		able++;
 		if (!(r->health.faults & NODE_FAULT_RECOVERING) && (!best || is_fitter(r, best)))
 			best = r;
 	}
 	return best && able >= quorum_size(membership_voters(raft_members(n->raft))) ? best->id : 0;
+}
+
+/* Every majority that confirmed such a barrier shares a node with the one that is found here. */
+uint64_t node_reports_earlier_terms_end(const struct node *n)
+{
+	const struct membership *m = raft_members(n->raft);
+	uint64_t age_ms[MEMBERS_MAX];
+	uint32_t count = 0;
+
+	for (uint32_t i = 0; i < m->count; i++) {
+		const struct node_report *r = node_reports_find(n, m->m[i].id);
+
+		if (m->m[i].role != MEMBER_VOTER)
+			continue;
+		if (m->m[i].id == n->cfg.id)
+			age_ms[count++] = n->now_ms - n->st.earlier_support_ms;
+		else
+			age_ms[count++] = r && r->term == n->st.hard.term
+						  ? n->now_ms - r->earlier_support_ms
+						  : 0;
+	}
+	return n->now_ms - quorum_index(age_ms, count);
 }
 
 uint64_t node_reports_highest_commit(const struct node *n)

@@ -37,6 +37,13 @@ struct node_watch {
 	bool disconnected;          /* its connections closed after its last report */
 };
 
+/* The members from which a node has lately received no large message (node_links.h). */
+struct node_missed {
+	bool known; /* false: its version neither sends probes nor reports this */
+	uint8_t count;
+	uint32_t id[MEMBERS_MAX];
+};
+
 struct node_report {
 	uint32_t id;
 	enum raft_role role;
@@ -48,6 +55,11 @@ struct node_report {
 	uint32_t sync_p50_us, sync_p99_us;
 	struct node_health health;
 	char version[NODE_VERSION_MAX];
+	uint32_t write_ms;           /* see node_writer_pace */
+	uint64_t term;               /* 0: not reported */
+	uint64_t earlier_support_ms; /* see raft_status; on the receiver's clock, and never too
+					early */
+	struct node_missed missed;
 	/* Set by node_reports_store. */
 	uint64_t heard_ms; /* 0: this place is unused */
 	struct node_watch watch;
@@ -69,6 +81,8 @@ bool node_reports_is_live_voter(const struct node *n, const struct node_report *
 	REQUIRES(n->mutex);
 /* The voter best fit to lead instead of this node.  0: none, or the others are no majority. */
 uint32_t node_reports_successor(const struct node *n) REQUIRES(n->mutex);
+/* A time after which no barrier began that a leader of an earlier term confirmed. */
+uint64_t node_reports_earlier_terms_end(const struct node *n) REQUIRES(n->mutex);
 /* The highest index known to be committed.  A stuck follower still receives reports. */
 uint64_t node_reports_highest_commit(const struct node *n) REQUIRES(n->mutex);
 

@@ -75,8 +75,8 @@ uint64_t node_retention_decide(struct node *n, uint64_t log_bytes)
 	if (log_bytes > KEEP_BYTES)
 		return keep;
 	/* A retained log cannot be cleaned, so it must not take the last free space. */
-	if (log_bytes > node_space_ready(n) / 2 && absent_ms > n->cfg.election_ms)
-		absent_ms = n->cfg.election_ms;
+	if (log_bytes > node_space_ready(n) / 2 && absent_ms > NODE_ELECTION_MS)
+		absent_ms = NODE_ELECTION_MS;
 	find_overfull(n, &overfull);
 	if (n->st.role == RAFT_LEADER)
 		keep = r->floor = raft_needless(n->raft, node_now(n), absent_ms, &overfull);

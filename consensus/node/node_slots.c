@@ -65,6 +65,12 @@ static void send_proposal(struct node *n, struct node_proposal *p) REQUIRES(n->m
 	struct bytes body = bytes_of(p->payload->bytes, p->payload->len);
 
 	p->sent_term = 0;
+	if (p->term && (n->st.role != RAFT_LEADER || n->st.hard.term != p->term)) {
+		p->done = true;
+		p->err = VS_ERR_NO_QUORUM;
+		cond_signal(&n->cond.outcome[p->slot]);
+		return;
+	}
 	if (n->st.role == RAFT_LEADER)
 		node_queue_push(n, p->payload);
 	else if (!n->st.leader || !node_send(n, n->st.leader, NODE_PROPOSE, 0, body))

@@ -24,8 +24,10 @@ struct node_proposal {
 	uint64_t session, sequence, len;
 	/* Set by the proposer, who owns the reference, before node_slots_submit. */
 	struct payload *payload;
+	uint64_t term; /* only this node may append it, as the leader of that term; 0: any leader */
 	uint64_t sent_term, sent_ms; /* term 0: it has to be sent */
-	/* Set when this node has applied it; cond.outcome[slot] is then signalled. */
+	/* Set when this node has applied it, or its term is over; cond.outcome[slot] is then
+	 * signalled. */
 	bool done;
 	enum vs_err err;
 	struct txn_result result;

@@ -2,6 +2,7 @@
 #include "consensus/node/node_apply.h"
 #include "consensus/node/node_compare.h"
 #include "consensus/node/node_health_int.h"
+#include "consensus/node/node_links.h"
 #include "consensus/node/node_log.h"
 #include "consensus/node/node_reports.h"
 #include "consensus/node/node_space.h"
@@ -20,12 +21,45 @@ bool node_leads(struct node *n)
 	return leads;
 }
 
+uint64_t node_silence_ms(struct node *n, uint32_t id)
+{
+	struct raft_peer_status peers[MEMBERS_MAX];
+	uint64_t silence_ms = 0;
+	uint32_t count;
+
+	mutex_lock(&n->mutex);
+	count = node_has_ended(n) ? 0 : raft_peers(n->raft, peers);
+	for (const struct raft_peer_status *p = peers; p < peers + count; p++) {
+		uint64_t since_ms = p->contact_ms;
+
+		if (p->id != id)
+			continue;
+		/* Its silence may have begun before the election, as that of the old leader has. */
+		if (!p->heard && !n->st.reconfigured &&
+		    node_reports_earlier_terms_end(n) < since_ms)
+			since_ms = node_reports_earlier_terms_end(n);
+		silence_ms = node_now(n) - since_ms;
+	}
+	mutex_unlock(&n->mutex);
+	return silence_ms;
+}
+
+bool node_is_impaired(struct node *n)
+{
+	bool impaired;
+
+	mutex_lock(&n->mutex);
+	impaired = node_health_disk_is_slow(n) || node_links_is_lossy(n, n->cfg.id);
+	mutex_unlock(&n->mutex);
+	return impaired;
+}
+
 bool node_keeps_up(struct node *n)
 {
 	bool keeps_up;
 
 	mutex_lock(&n->mutex);
-	keeps_up = n->st.leader && !n->failed && !node_apply_is_stuck(n) &&
+	keeps_up = n->st.leader && !node_has_ended(n) && !node_apply_is_stuck(n) &&
 		   !node_space_is_blocked(n) && !node_log_has_hole(n);
 	mutex_unlock(&n->mutex);
 	return keeps_up;
@@ -66,7 +100,8 @@ static void fill_from_report(const struct node *n, const struct member *m,
 	*p = (struct node_peer){.id = m->id, .member = m->role};
 	memcpy(p->addr, m->addr, sizeof p->addr);
 	/* A node that has just started has not missed any report yet. */
-	p->contact_ms = n->now_ms - (heard_ms > n->start_ms ? heard_ms : n->start_ms);
+	p->report_age_ms = n->now_ms - (heard_ms > n->start_ms ? heard_ms : n->start_ms);
+	p->contact_ms = p->report_age_ms;
 	p->known = p->contact_ms < NODE_SILENT_MS;
 	if (!report)
 		return;
@@ -106,6 +141,8 @@ static void add_observed_faults(const struct node *n, const struct node_report *
 			p->health.faults |= NODE_FAULT_BEHIND;
 		if (report->heard_ms - report->watch.led_ms >= OVERDUE_MS)
 			p->health.faults |= NODE_FAULT_ISOLATED;
+		if (node_links_is_lossy(n, p->id))
+			p->health.faults |= NODE_FAULT_LOSSY;
 	}
 }
 

@@ -1,6 +1,6 @@
 /*
- * node_step: steps the Raft core and distributes its update (raft_event.h) to the parts: messages
- * leave at once, and writes and committed entries become due.
+ * node_step: owns the Raft core, steps it and distributes its update (raft_event.h) to the parts:
+ * messages leave at once, and writes and committed entries become due.
  *
  * One step can make further steps necessary.  Settling takes them, so a thread settles after its
  * steps and before it waits.
@@ -15,6 +15,12 @@
 /* seed, which is not 0, starts the core's random bits.  NULL: no memory.  Release it with free. */
 struct node_stepper *node_step_new(uint64_t seed);
 
+/*
+ * Create the core in n->raft, also after most errors, and restore it from the store's checkpoint
+ * and log.  nonce: see raft_boot.  VS_ERR_NOMEM, _CONFIG, _CORRUPT_*.
+ */
+enum vs_err VS_MUST_USE node_step_restore(struct node *n, const struct replog_boot *b,
+					  uint64_t nonce) REQUIRES(n->mutex);
 /* Start the restored core, and settle.  The errors of raft_start. */
 enum vs_err VS_MUST_USE node_step_start(struct node *n) REQUIRES(n->mutex);
 

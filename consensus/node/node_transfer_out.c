@@ -243,7 +243,7 @@ bool node_transfer_out_failure_event(struct node *n, struct raft_event *ev)
 		return true;
 	}
 	/* The next leader may be no better, so leadership moves less and less often. */
-	if (!t->unfit || n->now_ms - t->unfit_ms < (uint64_t)n->cfg.election_ms << t->handovers)
+	if (!t->unfit || n->now_ms - t->unfit_ms < (uint64_t)NODE_ELECTION_MS << t->handovers)
 		return false;
 	t->handovers += t->handovers < UNFIT_DOUBLINGS;
 	t->unfit = false;

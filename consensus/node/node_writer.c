@@ -7,6 +7,9 @@
 
 #include <stdlib.h>
 
+#define SLOW_MS 50u      /* a batch is slow if it takes so long, and as long again for each MiB */
+#define FORGET_MS 10000u /* without a further batch, a run of slow ones ends after this */
+
 /* A raft_write that owns the payloads of its entries. */
 struct job {
 	struct job *next;
@@ -22,6 +25,9 @@ struct node_writer {
 	struct job *head, **tail;
 	uint32_t queued;
 	bool busy;
+	uint64_t began_ms, allowance_ms; /* of the batch under way */
+	uint64_t ended_ms, last_ms;      /* of the last batch, and how long it took */
+	uint64_t slow_count, slow_ms;    /* the run of slow batches that ends with it */
 };
 
 struct node_writer *node_writer_new(void)
@@ -130,9 +136,64 @@ bool node_writer_is_busy(const struct node *n)
 	return n->writer->busy;
 }
 
+uint64_t node_writer_busy_ms(const struct node *n)
+{
+	return n->writer->busy ? n->now_ms - n->writer->began_ms : 0;
+}
+
 bool node_writer_is_due(const struct node *n)
 {
 	return n->writer->queued && !n->writer->busy && !n->failed;
+}
+
+/* --- the pace of the disk --- */
+
+/* The time that the batch under way has taken beyond its allowance.  A full disk is not slow. */
+static uint64_t excess_ms(const struct node *n) REQUIRES(n->mutex)
+{
+	uint64_t ms = node_space_is_blocked(n) ? 0 : node_writer_busy_ms(n);
+
+	return ms > n->writer->allowance_ms ? ms - n->writer->allowance_ms : 0;
+}
+
+struct node_writer_pace node_writer_pace(const struct node *n)
+{
+	const struct node_writer *w = n->writer;
+	uint64_t count = w->slow_count, sum_ms = w->slow_ms, current_ms = excess_ms(n);
+
+	if (!w->busy && n->now_ms - w->ended_ms >= FORGET_MS)
+		return (struct node_writer_pace){0};
+	if (current_ms >= SLOW_MS) {
+		count++;
+		sum_ms += current_ms;
+	}
+	return (struct node_writer_pace){(uint32_t)(count ? sum_ms / count : w->last_ms), sum_ms};
+}
+
+static void begin_batch(struct node *n) REQUIRES(n->mutex)
+{
+	struct node_writer *w = n->writer;
+	uint64_t bytes = 0;
+
+	for (const struct job *job = w->head; job; job = job->next)
+		for (uint32_t i = 0; i < job->repair_count + job->count; i++)
+			bytes += job->entry[i].p->len;
+	w->busy = true;
+	w->began_ms = node_now(n);
+	w->allowance_ms = bytes * SLOW_MS >> 20;
+	if (w->began_ms - w->ended_ms >= FORGET_MS)
+		w->slow_count = w->slow_ms = 0;
+}
+
+static void end_batch(struct node *n) REQUIRES(n->mutex)
+{
+	struct node_writer *w = n->writer;
+
+	w->ended_ms = node_now(n);
+	w->last_ms = excess_ms(n);
+	w->slow_count = w->last_ms < SLOW_MS ? 0 : w->slow_count + 1;
+	w->slow_ms = w->last_ms < SLOW_MS ? 0 : w->slow_ms + w->last_ms;
+	w->busy = false;
 }
 
 /* --- writing --- */
@@ -227,14 +288,14 @@ enum vs_err node_writer_flush(struct node *n, struct raft_event *durable)
 	enum vs_err err;
 
 	vs_assert(jobs && !w->busy);
-	w->busy = true;
+	begin_batch(n);
 	w->head = NULL;
 	w->tail = &w->head;
 	w->queued = 0;
 	mutex_unlock(&n->mutex);
 	err = write_jobs(n, jobs, durable);
 	mutex_lock(&n->mutex);
-	w->busy = false;
+	end_batch(n);
 	node_space_set_blocked(n, false);
 	return err;
 }

@@ -26,8 +26,17 @@ void node_writer_submit(struct node *n, const struct raft_write *w,
 uint32_t node_writer_queued(const struct node *n) REQUIRES(n->mutex);
 /* A thread is in node_writer_flush. */
 bool node_writer_is_busy(const struct node *n) REQUIRES(n->mutex);
+/* For how long it has been; 0: none is. */
+uint64_t node_writer_busy_ms(const struct node *n) REQUIRES(n->mutex);
 /* Writes are queued, and no thread is writing. */
 bool node_writer_is_due(const struct node *n) REQUIRES(n->mutex);
+
+/* How long batches take, without an allowance for their size.  The one under way is included. */
+struct node_writer_pace {
+	uint32_t write_ms; /* the mean of the current run of slow batches, or else the last one */
+	uint64_t slow_for_ms; /* the sum of that run; 0: there is none */
+};
+struct node_writer_pace node_writer_pace(const struct node *n) REQUIRES(n->mutex);
 
 /*
  * Write and sync all queued writes, which must be due.  On success, step the core with *durable.

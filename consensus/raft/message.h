@@ -27,8 +27,8 @@
  * majority together with the receiver.
  *
  * REJECT in HEARTBEAT_RESP: the commit index was beyond what this node knows to
- * match (it restarted), or below what it has committed by itself (C16).  An APPEND,
- * if only an empty one, is wanted.
+ * match (it restarted), or below what it may have committed by itself (C16).  An APPEND,
+ * if only an empty one, is wanted.  RESTORED in READ asks for a round of heartbeats.
  *
  * term is the sender's, but in PREVOTE and a granted PREVOTE_RESP the term that
  * would follow.  era (responses, HEARTBEAT) is the number of times the follower lost

@@ -46,7 +46,8 @@ struct progress {
 	uint64_t ack_sent;   /* it was told that the leader's disk has entries up to here */
 	bool probe_sent;     /* PROBE: one is on its way */
 	bool active;         /* answered since the last quorum check */
-	uint64_t contact_ms; /* last answer */
+	bool heard;          /* answered in this term */
+	uint64_t contact_ms; /* last answer or read request */
 	uint64_t nudge_ms;   /* last time a possibly stalled pipeline was probed */
 	uint64_t read_ctx;   /* highest heartbeat round it answered in this term */
 	uint64_t level_ctx;  /* the same, while its commit index was not ahead of the leader's */

@@ -12,6 +12,8 @@
 static bool config_valid(const struct raft_config *c)
 {
 	return c->id != 0 && c->heartbeat_ms > 0 && c->election_ms >= 3 * c->heartbeat_ms &&
+	       (!c->silence_ms ||
+		(c->silence_ms >= 3 * c->heartbeat_ms && c->silence_ms <= c->election_ms)) &&
 	       c->disk_ms > 0 && c->append_bytes > 0 && c->append_bytes <= MESSAGE_DATA_MAX &&
 	       c->inflight_bytes > 0 && c->uncommitted_bytes > 0 && c->snapshot_chunk > 0 &&
 	       c->snapshot_chunk <= MESSAGE_DATA_MAX && c->entries_max >= 16 &&
@@ -137,7 +139,7 @@ enum vs_err raft_start(struct raft *r, uint64_t now_ms, uint64_t random, struct 
 
 	vs_assert(now_ms > 0);
 	update_clear(up);
-	r->now_ms = now_ms;
+	r->now_ms = r->support_ms = r->earlier_support_ms = now_ms;
 	r->random = random;
 	r->role = RAFT_FOLLOWER;
 	r->hole_from = r->hole_to = 0;
@@ -154,6 +156,9 @@ enum vs_err raft_start(struct raft *r, uint64_t now_ms, uint64_t random, struct 
 	}
 	r->durable = t->last;
 	r->commit = r->applied = r->apply_sent = s->index;
+	/* C16: the commit index is not stored, and the leader may not know of this commit. */
+	if (trail_last_term(t) == r->hard.term)
+		r->maybe_committed = t->last;
 	/* What the snapshot covers is not missed, but it cannot be sent either. */
 	if (from && from <= s->index)
 		trail_compact(t, to < s->index ? to : s->index);
@@ -435,7 +440,7 @@ static void on_durable(struct raft *r, struct raft_update *up, const struct raft
 		repl_ack(r, up);
 }
 
-static void on_tick(struct raft *r, struct raft_update *up)
+static void on_tick(struct raft *r, struct raft_update *up, bool busy)
 {
 	if (raft_disk_waits(r, 2ull * r->cfg.disk_ms))
 		up->disk_hung = true;
@@ -448,7 +453,7 @@ static void on_tick(struct raft *r, struct raft_update *up)
 		elect_follow(r, up, r->hard.term, 0);
 	}
 	up->want_snapshot = r->hole_from && r->hole_from <= r->applied;
-	elect_tick(r, up);
+	elect_tick(r, up, busy);
 	if (r->role == RAFT_LEADER) {
 		member_transfer_step(r, up);
 		member_promote(r, up);
@@ -487,7 +492,7 @@ static void on_event(struct raft *r, struct raft_update *up, const struct raft_e
 {
 	switch (ev->type) {
 	case RAFT_TICK:
-		on_tick(r, up);
+		on_tick(r, up, ev->u.tick.busy);
 		break;
 	case RAFT_MESSAGE:
 		on_message(r, up, ev->u.message);
@@ -508,6 +513,9 @@ static void on_event(struct raft *r, struct raft_update *up, const struct raft_e
 		break;
 	case RAFT_TRANSFER:
 		member_transfer(r, up, ev);
+		break;
+	case RAFT_RESIGN:
+		elect_resign(r, up);
 		break;
 	case RAFT_CHANGE:
 		member_change(r, up, ev);
@@ -640,6 +648,8 @@ void raft_status(const struct raft *r, struct raft_status *out)
 		.hung = raft_disk_waits(r, r->cfg.disk_ms),
 		.config_pending = r->members_index > r->commit,
 		.transferring = r->role == RAFT_LEADER && r->transfer_to != 0,
+		.reconfigured = r->role == RAFT_LEADER && r->members_index >= r->term_first,
+		.earlier_support_ms = r->earlier_support_ms,
 	};
 }
 
@@ -660,6 +670,7 @@ uint32_t raft_peers(const struct raft *r, struct raft_peer_status *out)
 			.match = p->match,
 			.next = p->next,
 			.contact_ms = p->contact_ms,
+			.heard = p->heard,
 			.snapshot_index = snap ? p->snap_index : 0,
 			.snapshot_id = snap ? p->snap_id : 0,
 		};

@@ -36,6 +36,12 @@
  *
  * What raft_restore is given must have been synced after it was read (F66).
  *
+ * Failure detection
+ * -----------------
+ * An election has to wait for disks, and a heartbeat does not.  So a follower gives up on its
+ * leader after the shorter silence_ms, plus up to a fifth.  Where the leader's messages have
+ * recently come with long gaps, it waits twice the longest gap, up to election_ms.
+ *
  * Damage
  * ------
  * A node that lost entries it may have acknowledged must not look as if it
@@ -90,6 +96,7 @@ struct raft_config {
 	uint32_t id;
 	uint32_t election_ms;       /* timeouts are drawn from [election_ms, 1.5 * election_ms] */
 	uint32_t heartbeat_ms;      /* at most a third of election_ms */
+	uint32_t silence_ms;        /* see "Failure detection"; 0: election_ms applies */
 	uint32_t disk_ms;           /* a write older than this means a hung disk (F57) */
 	uint32_t append_bytes;      /* payload bytes of one APPEND; a larger entry goes alone */
 	uint32_t inflight_bytes;    /* payload bytes sent to one peer and not acknowledged */
@@ -155,12 +162,16 @@ struct raft_status {
 	uint64_t hole; /* its first entry; 0: none */
 	bool restored; /* its disk may be an old copy; it has not caught up yet */
 	bool damaged, hung, config_pending, transferring;
+	bool reconfigured; /* it leads, and has changed the membership in this term */
+	/* No read that began after this time was confirmed with its help in an earlier term. */
+	uint64_t earlier_support_ms;
 };
 
 struct raft_peer_status {
 	uint32_t id;
 	int state; /* enum progress_state */
 	uint64_t match, next, contact_ms;
+	bool heard; /* in this term; if not, contact_ms is when this node began to lead it */
 	uint64_t snapshot_index, snapshot_id; /* being sent to it, 0: none; keep it readable */
 };
 

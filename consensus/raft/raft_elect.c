@@ -8,7 +8,7 @@
  *      |                  |  | lost, leader heard    |  | timeout           |
  *      +------------------|--+-----------------------+  |                   |
  *      |                  +-----------------------------+                   |
- *      +---------- later term, no quorum heard, hung disk, damage ----------+
+ *      +---------- later term, no quorum, hung disk, damage, resignation ---+
  *
  * A term is only begun after a pre-vote was won, or on the leader's request,
  * so a node that is cut off does not raise its term again and again (F05).
@@ -25,12 +25,28 @@ static uint64_t spread(uint64_t x)
 	return x ^ x >> 31;
 }
 
-void elect_timer(struct raft *r)
+static void set_timer(struct raft *r, uint64_t least_ms, uint64_t jitter_ms)
 {
 	uint64_t bits = spread(r->random + 0x9e3779b97f4a7c15u * r->cfg.id);
 
-	r->election_due_ms = r->now_ms + r->cfg.election_ms + bits % (r->cfg.election_ms / 2 + 1);
+	r->election_due_ms = r->now_ms + least_ms + bits % (jitter_ms + 1);
 	vs_assert(r->election_due_ms > r->now_ms);
+}
+
+void elect_timer(struct raft *r)
+{
+	set_timer(r, r->cfg.election_ms, r->cfg.election_ms / 2);
+}
+
+/* Term and vote are one record: a crash leaves the old pair or the new one (F02). */
+static void enter_term(struct raft *r, struct raft_update *up, uint64_t term, uint32_t vote)
+{
+	r->hard.term = term;
+	r->hard.vote = vote;
+	r->verified = r->leader_durable = r->maybe_committed = 0;
+	r->vote_reply = 0;
+	r->earlier_support_ms = r->support_ms;
+	raft_write_hard(r, up);
 }
 
 void elect_follow(struct raft *r, struct raft_update *up, uint64_t term, uint32_t leader)
@@ -39,14 +55,10 @@ void elect_follow(struct raft *r, struct raft_update *up, uint64_t term, uint32_
 	uint32_t old = r->leader;
 
 	vs_assert(term >= r->hard.term && was != RAFT_STOPPED);
-	if (term > r->hard.term) {
-		/* One record: a crash leaves the old pair or the new one (F02). */
-		r->hard.term = term;
-		r->hard.vote = 0;
-		r->verified = r->leader_durable = 0;
-		r->vote_reply = 0;
-		raft_write_hard(r, up);
-	}
+	if (was == RAFT_LEADER)
+		r->support_ms = r->now_ms;
+	if (term > r->hard.term)
+		enter_term(r, up, term, 0);
 	r->role = RAFT_FOLLOWER;
 	r->leader = leader;
 	if (was == RAFT_LEADER) {
@@ -60,11 +72,44 @@ void elect_follow(struct raft *r, struct raft_update *up, uint64_t term, uint32_
 		elect_timer(r);
 }
 
+/* How long a leader may be silent (raft.h, "Failure detection"). */
+static uint64_t patience(const struct raft *r)
+{
+	if (!r->cfg.silence_ms)
+		return r->cfg.election_ms;
+	return r->now_ms < r->patience_until_ms ? r->patience_ms : r->cfg.silence_ms;
+}
+
+void elect_hear_leader(struct raft *r, struct raft_update *up, uint32_t leader)
+{
+	uint64_t needed_ms = 2 * (r->now_ms - r->support_ms);
+
+	if (r->role != RAFT_FOLLOWER || r->leader != leader) {
+		elect_follow(r, up, r->hard.term, leader);
+	} else if (needed_ms >= patience(r)) {
+		r->patience_ms = needed_ms < r->cfg.election_ms ? needed_ms : r->cfg.election_ms;
+		r->patience_until_ms = r->now_ms + 10ull * r->cfg.election_ms;
+	}
+	r->heard_ms = r->support_ms = r->now_ms;
+	set_timer(r, patience(r), patience(r) / (r->cfg.silence_ms ? 5 : 2));
+}
+
+/* Its log is the longest, so it would win again if it took part in the next elections. */
+void elect_resign(struct raft *r, struct raft_update *up)
+{
+	if (r->role != RAFT_LEADER) {
+		up->verdict = RAFT_NOT_LEADER;
+		return;
+	}
+	r->resigned_until_ms = r->now_ms + 3ull * r->cfg.election_ms;
+	elect_follow(r, up, r->hard.term, 0);
+}
+
 bool elect_heard(const struct raft *r)
 {
 	if (r->role == RAFT_LEADER)
 		return true; /* it would have stepped down without a quorum */
-	return r->leader != 0 && r->now_ms - r->heard_ms < r->cfg.election_ms;
+	return r->leader != 0 && r->now_ms - r->heard_ms < patience(r);
 }
 
 /*
@@ -93,8 +138,8 @@ static bool abstains(const struct raft *r, const struct raft_msg *m)
 static bool may_campaign(const struct raft *r)
 {
 	return has_part(r) && !raft_damaged(r) && r->now_ms >= r->abstain_ms &&
-	       !raft_disk_waits(r, r->cfg.disk_ms) && !r->installing &&
-	       trail_room(&r->trail, r->hard.term + 1);
+	       r->now_ms >= r->resigned_until_ms && !raft_disk_waits(r, r->cfg.disk_ms) &&
+	       !r->installing && trail_room(&r->trail, r->hard.term + 1);
 }
 
 /* The flags of a vote that this node grants or asks for. */
@@ -153,11 +198,7 @@ static void ask_voters(struct raft *r, struct raft_update *up, enum message_type
 static void begin_vote(struct raft *r, struct raft_update *up, bool by_transfer)
 {
 	vs_assert(may_campaign(r)); /* C12 */
-	r->hard.term++;
-	r->hard.vote = r->cfg.id;
-	r->verified = r->leader_durable = 0;
-	r->vote_reply = 0;
-	raft_write_hard(r, up);
+	enter_term(r, up, r->hard.term + 1, r->cfg.id);
 	r->role = RAFT_CANDIDATE;
 	r->leader = 0;
 	r->vote_count = 0;
@@ -196,13 +237,14 @@ static void quorum_check(struct raft *r, struct raft_update *up)
 		elect_follow(r, up, r->hard.term, 0);
 }
 
-void elect_tick(struct raft *r, struct raft_update *up)
+void elect_tick(struct raft *r, struct raft_update *up, bool busy)
 {
 	if (r->role == RAFT_LEADER) {
 		quorum_check(r, up);
 		return;
 	}
-	if (r->now_ms < r->election_due_ms)
+	if (r->now_ms < r->election_due_ms ||
+	    (busy && r->leader && r->now_ms - r->heard_ms < r->cfg.election_ms))
 		return;
 	if (may_campaign(r)) {
 		begin_prevote(r, up);
@@ -304,6 +346,17 @@ void elect_on_prevote(struct raft *r, struct raft_update *up, const struct raft_
 	if (yes)
 		answer->term = m->term;
 	answer->flags = yes ? grant_flags(r) : MESSAGE_REJECT;
+	if (r->role != RAFT_PRECANDIDATE || !r->cfg.silence_ms)
+		return;
+	/*
+	 * With the small jitter of silence_ms, two nodes often campaign at once.  If both went on,
+	 * they could split the vote.  The sender may also have refused this node a moment ago, when
+	 * it still heard the leader.
+	 */
+	if (yes && m->from < r->cfg.id)
+		r->role = RAFT_FOLLOWER;
+	else if (!up_to_date(r, m) && may_campaign(r))
+		begin_prevote(r, up);
 }
 
 void elect_on_vote(struct raft *r, struct raft_update *up, const struct raft_msg *m)

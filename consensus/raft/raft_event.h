@@ -41,6 +41,7 @@ enum raft_event_type {
 	RAFT_APPLIED,          /* the state machine has applied up to index */
 	RAFT_READ,             /* ask for a read index; any node */
 	RAFT_TRANSFER,         /* hand leadership to target (0: best), leader only */
+	RAFT_RESIGN,           /* stop leading at once, and let others win the election */
 	RAFT_CHANGE,           /* add, promote, demote or remove a member, leader only */
 	RAFT_SNAPSHOT_TAKEN,   /* a snapshot that can be sent exists, at an applied index */
 	RAFT_COMPACT,          /* entries up to index left the log; a snapshot covers them */
@@ -57,6 +58,9 @@ struct raft_event {
 	uint64_t random;
 	union {
 		const struct raft_msg *message; /* borrowed for the call */
+		struct {
+			bool busy; /* messages may have arrived that this node has not read yet */
+		} tick;
 		struct {
 			const struct raft_entry *entries; /* DATA; term is ignored */
 			uint32_t count;                   /* 1..RAFT_PROPOSE_MAX */

@@ -37,7 +37,8 @@ struct raft {
 	uint64_t commit, applied, apply_sent;
 	/* Highest index at which the log is known to equal that of this term's leader. */
 	uint64_t verified;
-	uint64_t leader_durable; /* what this term's leader has acknowledged to this node (C16) */
+	uint64_t leader_durable;  /* what this term's leader has acknowledged to this node (C16) */
+	uint64_t maybe_committed; /* before its restart it may have committed up to here (C16) */
 
 	/* The stream of writes. */
 	uint64_t write_seq, durable_seq;
@@ -62,6 +63,10 @@ struct raft {
 
 	/* Elections. */
 	uint64_t election_due_ms, heard_ms;
+	uint64_t patience_ms, patience_until_ms; /* replaces silence_ms until then */
+	uint64_t support_ms;         /* when it last led, or accepted a message from a leader */
+	uint64_t earlier_support_ms; /* support_ms when this term began */
+	uint64_t resigned_until_ms;  /* it does not campaign before then */
 	bool torn;
 	uint64_t abstain_ms; /* until then it has no part in elections (raft.h, "Restored disks") */
 	uint64_t doubt_ms;   /* until then its vote needs unanimity (raft.h, "Damage") */
@@ -131,7 +136,10 @@ void elect_timer(struct raft *r);
 void elect_follow(struct raft *r, struct raft_update *up, uint64_t term, uint32_t leader);
 /* The connections of a peer ended. */
 void elect_lost(struct raft *r, uint32_t peer);
-void elect_tick(struct raft *r, struct raft_update *up);
+/* A message from this term's leader has arrived. */
+void elect_hear_leader(struct raft *r, struct raft_update *up, uint32_t leader);
+void elect_resign(struct raft *r, struct raft_update *up);
+void elect_tick(struct raft *r, struct raft_update *up, bool busy);
 void elect_hard_durable(struct raft *r, struct raft_update *up);
 bool elect_heard(const struct raft *r);
 void elect_on_prevote(struct raft *r, struct raft_update *up, const struct raft_msg *m);

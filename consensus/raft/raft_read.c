@@ -61,8 +61,13 @@ static bool confirmed_by(const struct raft *r, uint32_t peer)
 
 void read_on_request(struct raft *r, struct raft_update *up, const struct raft_msg *m)
 {
+	struct progress *p = raft_peer(r, m->from);
 	struct raft_msg *no;
 
+	if (p) {
+		p->heard = true;
+		p->contact_ms = r->now_ms;
+	}
 	if (!(m->flags & MESSAGE_RESTORED) && confirmed_by(r, m->from)) {
 		if (r->wanted < r->commit)
 			r->wanted = r->commit;
@@ -157,12 +162,18 @@ static void round_begin(struct raft *r, struct raft_update *up)
 /* Follower: all waiting reads ride on one request; a new number for each attempt. */
 static void ask_leader(struct raft *r, struct raft_update *up)
 {
+	struct raft_msg *m;
+
 	if (!r->leader || r->read_count == 0 || r->read_sent_ms)
 		return;
 	r->read_seq++;
 	for (uint32_t i = 0; i < r->read_count; i++)
 		r->reads[i].round = r->read_seq;
-	raft_send(r, up, r->leader, MESSAGE_READ)->ctx = r->nonce + r->read_seq;
+	m = raft_send(r, up, r->leader, MESSAGE_READ);
+	m->ctx = r->nonce + r->read_seq;
+	/* C16: without a round, the leader relies on this node to remember what it committed. */
+	if (r->commit < r->maybe_committed)
+		m->flags = MESSAGE_RESTORED;
 	r->read_sent_ms = r->now_ms;
 }
 
@@ -194,6 +205,7 @@ void read_on_resp(struct raft *r, struct raft_update *up, const struct raft_msg 
 	if (m->from != r->leader || seq != r->read_seq || !r->read_sent_ms)
 		return; /* of an earlier attempt (F35) */
 	r->read_sent_ms = 0;
+	r->support_ms = r->now_ms;
 	for (uint32_t i = 0; i < r->read_count; i++) {
 		struct raft_read_wait *w = &r->reads[i];
 

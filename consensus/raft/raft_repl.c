@@ -287,7 +287,7 @@ struct progress *repl_heard_from(struct raft *r, const struct raft_msg *m)
 		p->match = 0;
 		progress_probe(p, p->next);
 	}
-	p->active = true;
+	p->active = p->heard = true;
 	p->contact_ms = r->now_ms;
 	return p;
 }
@@ -384,10 +384,7 @@ bool repl_accept_leader(struct raft *r, struct raft_update *up, const struct raf
 	}
 	if (!rejoin_accepts(r, up, m))
 		return false;
-	if (r->role != RAFT_FOLLOWER || r->leader != m->from)
-		elect_follow(r, up, m->term, m->from);
-	r->heard_ms = r->now_ms;
-	elect_timer(r);
+	elect_hear_leader(r, up, m->from);
 	return true;
 }
 
@@ -599,6 +596,6 @@ void repl_on_heartbeat(struct raft *r, struct raft_update *up, const struct raft
 	answer->ctx = m->ctx;
 	answer->era = r->hard.era;
 	if ((m->commit > r->commit && !r->installing) ||
-	    m->commit < min_u64(r->commit, r->leader_durable))
+	    m->commit < max_u64(min_u64(r->commit, r->leader_durable), r->maybe_committed))
 		answer->flags = MESSAGE_REJECT;
 }

@@ -81,7 +81,9 @@ static enum vs_err VS_MUST_USE sweep_key(struct fs *fs, const struct key *k, str
 		size_t len;
 
 		err = keyspace_get(fs->keys, k, v, sizeof v, &len);
-		left = k->b[0] == KEY_UNLINKED ? (int64_t)get_le64(v + 8) - fs_now(fs) : 0;
+		left = k->b[0] == KEY_UNLINKED
+			       ? (int64_t)get_le64(v + 8) - replica_grace_ns(fs->replica)
+			       : 0;
 		/* more than that is left when the clock was set back */
 		if (err || (left > 0 && left <= fs->grace_ms * MS))
 			return err == VS_ERR_NOENT ? VS_OK : err;

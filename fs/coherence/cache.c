@@ -34,9 +34,9 @@ enum vs_err cache_start(struct fs *fs)
 {
 	enum vs_err err = fs->coherence->grants ? deferred_start(fs, create_stored) : VS_OK;
 
-	return err || !fs->coherence->grants
-		       ? err
-		       : replica_lease_attach(fs->replica, fs->config.lease_ms, recall, fs);
+	if (!err && fs->coherence->grants)
+		replica_lease_attach(fs->replica, fs->config.lease_ms, recall, fs);
+	return err;
 }
 
 void cache_stop(struct fs *fs)

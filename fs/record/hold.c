@@ -19,7 +19,9 @@ void hold_txn_add(struct fs *fs, struct txn *t, enum key_kind kind, uint64_t id,
 
 	key_u64_u64(&k, kind, fs->session, id);
 	put_le64(v, file);
-	put_le64(v + 8, grace ? (uint64_t)(fs_now(fs) + fs->grace_ms * INT64_C(1000000)) : 0);
+	put_le64(v + 8,
+		 grace ? (uint64_t)(replica_grace_ns(fs->replica) + fs->grace_ms * INT64_C(1000000))
+		       : 0);
 	txn_put(t, &k, bytes_of(v, sizeof v));
 }
 

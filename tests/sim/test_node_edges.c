@@ -514,7 +514,8 @@ static void F59_leader_cannot_read_what_a_peer_lacks(void **state)
 	coop_sleep(2);
 	reads_fail(1, true);
 	mesh_cut(m, 3, false);
-	usleep(500000);
+	for (int i = 0; i < 50 && node_leads(node(1)); i++)
+		usleep(10000);
 	assert_true(!node_leads(node(1)) && node(1)->st.hard.era);
 	reads_fail(1, false);
 	expect(1, 4);

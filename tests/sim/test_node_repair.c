@@ -300,10 +300,7 @@ static void full(void **state)
 		mutex_unlock(&n->mutex);
 	}
 	/* longer than a disk may hang */
-	for (int i = 0; i < 30; i++) {
-		env_mem_advance(mesh_disk(m, id), 1000000000);
-		node_tick(n);
-	}
+	usleep(30000000);
 	OK(mesh_add(m, leader, "a", 1));
 	env_mem_set_capacity(mesh_disk(m, id), 0);
 	expect(m, id, 2);

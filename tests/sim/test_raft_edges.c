@@ -232,6 +232,22 @@ static void C16_read_waits_for_a_follower_that_is_ahead(void **state)
 	assert_int_equal(sent_to(MESSAGE_READ_RESP, 3)->index, 2);
 }
 
+/* It may have committed entry 2 by itself before the restart. */
+static void C16_restarted_follower_does_not_vouch_for_its_commit_index(void **state)
+{
+	const struct raft_boot boot = boot_of(3, 4);
+
+	(void)state;
+	solo_open(1, &boot, (const uint64_t[]){4, 4}, 2);
+	OK(solo_append(2, 4, 2, 4, later, 0, 1));
+	OK(MSG(.type = MESSAGE_HEARTBEAT, .from = 2, .term = 4, .index = 2, .commit = 1));
+	assert_int_equal(sent(MESSAGE_HEARTBEAT_RESP, 0)->flags, MESSAGE_REJECT);
+	OK(solo_read(7));
+	assert_int_equal(sent(MESSAGE_READ, 0)->flags, MESSAGE_RESTORED);
+	OK(MSG(.type = MESSAGE_HEARTBEAT, .from = 2, .term = 4, .index = 2, .commit = 2));
+	assert_int_equal(sent(MESSAGE_HEARTBEAT_RESP, 0)->flags, 0);
+}
+
 /* P7: the disks of both followers are full. */
 static void C16_read_passes_a_proposal_that_cannot_commit(void **state)
 {
@@ -506,6 +522,7 @@ int main(void)
 		cmocka_unit_test(C16_acknowledgement_ends_with_its_term),
 		cmocka_unit_test(C16_read_waits_for_a_follower_that_is_ahead),
 		cmocka_unit_test(C16_read_passes_a_proposal_that_cannot_commit),
+		cmocka_unit_test(C16_restarted_follower_does_not_vouch_for_its_commit_index),
 		cmocka_unit_test(a_full_trail),
 		cmocka_unit_test(too_many_reads),
 		cmocka_unit_test(F44_messages_that_make_no_sense),

@@ -67,6 +67,8 @@ static const struct table_row row_write = {"sequential write + fsync (disk: / 3)
 					   TABLE_MORE, "MiB"};
 static const struct table_row row_failover = {"leader killed, next put accepted", "ms", TABLE_LESS,
 					      NULL};
+static const struct table_row row_pause = {"leader paused, next mkdir done", "ms", TABLE_LESS,
+					   NULL};
 
 static void name_rows(void)
 {
@@ -248,6 +250,15 @@ static void group_failover(struct bench *b)
 		else
 			failed(b, &row_failover, why(&b->c));
 	}
+	for (unsigned i = 0; b->c.kind == VERISTORE && i < b->s->kills && !proc_interrupted();
+	     i++) {
+		double ms;
+
+		if (nodes_pause_leader(&b->c.nodes, &ms))
+			table_add(b->table, &row_pause, b->c.variant, ms, -1);
+		else
+			failed(b, &row_pause, why(&b->c));
+	}
 }
 
 static const struct group {
@@ -259,7 +270,7 @@ static const struct group {
 	{"puts", group_puts, ~0u, "256 B, 4 KiB and 1 MiB by 1, 16, 64 and 256 clients"},
 	{"files", group_files, 1 << ALONE | 1 << VERISTORE, "4 KiB files through one mount"},
 	{"stream", group_stream, 1 << ALONE | 1 << VERISTORE, "a large file through one mount"},
-	{"failover", group_failover, ~(1u << ALONE), "kill -9 of the leader"},
+	{"failover", group_failover, ~(1u << ALONE), "kill -9 and SIGSTOP of the leader"},
 };
 
 #define GROUPS (sizeof groups / sizeof *groups)

@@ -1,6 +1,7 @@
 #include "tools/bench/bench_nodes.h"
 #include "tools/common/admin_io.h"
 
+#include <signal.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -10,6 +11,7 @@
 #define SILENCE_MS 60000u /* the daemon says something every second */
 #define WAIT_MS 120000u   /* for a leader, and for a node that catches up */
 #define STEP_MS 10u
+#define LEASE_LISTINGS 15u /* for 1.5 s, which outlasts the pause after a revocation */
 
 _Static_assert(NODES == NETWORK_HOSTS, "one host for each node");
 
@@ -242,4 +244,40 @@ bool nodes_failover(struct nodes *n, double *ms)
 	if (!target_start(&n->node[old]))
 		return fail(n, n->node[old].why);
 	return catch_up(n, old, other);
+}
+
+/* A node takes a read lease when its mount is used. */
+static bool use_mounts(struct nodes *n)
+{
+	const char *argv[] = {"ls", n->node[0].dir, n->node[1].dir, n->node[2].dir, NULL};
+
+	for (unsigned i = 0; i < LEASE_LISTINGS; i++) {
+		proc_sleep_ms(100);
+		if (!proc_run(argv, "/dev/null", WAIT_MS))
+			return fail(n, "cannot list the mounts");
+	}
+	return true;
+}
+
+bool nodes_pause_leader(struct nodes *n, double *ms)
+{
+	char path[PROC_PATH_MAX];
+	const char *argv[] = {"mkdir", path, NULL};
+	unsigned old, other;
+	uint64_t start;
+	bool made;
+
+	if (!use_mounts(n) || !nodes_find_leader(n))
+		return false;
+	old = n->leader;
+	other = (old + 1) % NODES;
+	start = proc_now_ns();
+	if (!proc_format(path, sizeof path, "%s/failover-%llu", n->node[other].dir,
+			 (unsigned long long)start))
+		return fail(n, "the path of the mount is too long");
+	kill(n->node[old].daemon, SIGSTOP);
+	made = proc_run(argv, n->node[other].log, WAIT_MS);
+	*ms = (double)(proc_now_ns() - start) / 1e6;
+	kill(n->node[old].daemon, SIGCONT);
+	return made ? catch_up(n, old, other) : fail(n, "mkdir failed while the leader was paused");
 }

@@ -57,6 +57,11 @@ bool nodes_puts(struct nodes *n, const struct puts *p, struct puts_result *out);
  * accepted.  Then start it again and wait until it has caught up.
  */
 bool nodes_failover(struct nodes *n, double *ms);
+/*
+ * Stop the leader with SIGSTOP while it holds a read lease; *ms is the time until a mkdir on
+ * another node returns.  Then let it go on and wait until it has caught up.
+ */
+bool nodes_pause_leader(struct nodes *n, double *ms);
 uint64_t nodes_cpu_ns(const struct nodes *n);
 void nodes_down(struct nodes *n);
 

@@ -23,11 +23,13 @@ enum cause {
 	NO_SPACE,
 	DIVERGED,
 	DISK_HUNG,
+	DISK_SLOW,
 	DISK_FULL,
 	UNREACHABLE,
 	MISSING,
 	RECOVERING,
 	ISOLATED,
+	LOSSY,
 	BEHIND,
 	REPLICA_DAMAGE,
 	DAMAGE,
@@ -94,6 +96,9 @@ static const struct {
 		      "'veristore-admin rebuild' on the node that is wrong"},
 	[DISK_HUNG] = {"disk-hung", HEALTH_DEGRADED,
 		       "check the disk and the kernel log of that node"},
+	[DISK_SLOW] = {"disk-slow", HEALTH_DEGRADED,
+		       "check the disk of that node, its kernel log and what else uses that disk; "
+		       "the other nodes go on at their own pace"},
 	[DISK_FULL] =
 		{"disk-full", HEALTH_DEGRADED,
 		 "free space on the disk that holds that node's data directory, or enlarge it"},
@@ -106,6 +111,9 @@ static const struct {
 			"keep the other nodes running until it has caught up"},
 	[ISOLATED] = {"node-isolated", HEALTH_DEGRADED,
 		      "check the network and the firewall between that node and the leader"},
+	[LOSSY] = {"link-lossy", HEALTH_DEGRADED,
+		   "check the MTU and the packet loss between that node and the others, in both "
+		   "directions, for example with 'ping -M do -s 1472'"},
 	[BEHIND] = {"node-behind", HEALTH_DEGRADED,
 		    "wait if it is catching up or receiving a snapshot; otherwise check its disk "
 		    "and its log, and restart it"},
@@ -158,6 +166,8 @@ static const struct {
 	 "runs on a copied data directory and is catching up without a vote"},
 	{NODE_FAULT_RECOVERING, RECOVERING, "is rebuilding its data from the other nodes"},
 	{NODE_FAULT_ISOLATED, ISOLATED, "cannot reach the leader"},
+	{NODE_FAULT_DISK_SLOW, DISK_SLOW, "writes to its disk much more slowly than the others"},
+	{NODE_FAULT_LOSSY, LOSSY, "has a network link that loses large messages"},
 	{NODE_FAULT_BEHIND, BEHIND, "is behind the leader"},
 };
 
