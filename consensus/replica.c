@@ -320,6 +320,20 @@ enum vs_err replica_space(struct replica *r, struct replica_space *out)
 	return err;
 }
 
+enum vs_err replica_majority_space(struct replica *r, struct replica_space *out)
+{
+	enum vs_err err = replica_space(r, out);
+	uint64_t bytes = r->cluster ? node_majority_space(cluster_node(r->cluster)) : 0;
+
+	if (!err && bytes > out->avail_bytes) {
+		out->total_bytes += bytes - out->avail_bytes;
+		out->avail_bytes = bytes;
+	}
+	if (!err && bytes > out->sure_bytes)
+		out->sure_bytes = bytes;
+	return err;
+}
+
 enum vs_err replica_capacity(struct replica *r, uint64_t reserved_bytes,
 			     struct replica_capacity *out)
 {

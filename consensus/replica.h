@@ -133,6 +133,8 @@ struct replica_space {
 	uint64_t sure_bytes; /* the part that is certain to be there for file data */
 };
 enum vs_err VS_MUST_USE replica_space(struct replica *r, struct replica_space *out);
+/* The same for the fullest majority: the voter with the most space in it counts. */
+enum vs_err VS_MUST_USE replica_majority_space(struct replica *r, struct replica_space *out);
 
 /* The figures of statfs(2). */
 struct replica_capacity {

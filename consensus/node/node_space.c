@@ -188,6 +188,32 @@ uint64_t node_free_space(struct node *n)
 	return bytes;
 }
 
+static int ascending(const void *a, const void *b)
+{
+	uint64_t x = *(const uint64_t *)a, y = *(const uint64_t *)b;
+
+	return (x > y) - (x < y);
+}
+
+uint64_t node_majority_space(struct node *n)
+{
+	uint64_t bytes[MEMBERS_MAX + 1];
+	const struct node_report *reports;
+	uint32_t count = 0, majority;
+
+	mutex_lock(&n->mutex);
+	majority = quorum_size(membership_voters(raft_members(n->raft)));
+	if (membership_is_voter(raft_members(n->raft), n->cfg.id))
+		bytes[count++] = n->space->own.bytes;
+	reports = node_reports_all(n);
+	for (const struct node_report *r = reports; r < reports + MEMBERS_MAX; r++)
+		if (node_reports_is_live_voter(n, r))
+			bytes[count++] = r->capacity.bytes;
+	mutex_unlock(&n->mutex);
+	qsort(bytes, count, sizeof *bytes, ascending);
+	return count < majority ? UNLIMITED : bytes[majority - 1];
+}
+
 static bool differ(uint64_t a, uint64_t b)
 {
 	return a > b + b / 8 || b > a + a / 8;

@@ -1,8 +1,12 @@
 /* recovered: deleting the entries of /.recovered by age or for space. */
 #include "fs/record/aside.h"
+#include "fs/record/hold.h"
+#include "fs/record/record_int.h"
 #include "fs/record/space.h"
 
 #define EXPIRE_MAX 256u /* objects deleted by one call */
+#define NS INT64_C(1000000000)
+#define IN_USE_S 60 /* when space is short, a file that was written so recently stays */
 
 struct victim {
 	uint64_t dir;
@@ -12,48 +16,70 @@ struct victim {
 	struct object o;
 };
 
+/* One pass over /.recovered, from its oldest entry on. */
+struct pass {
+	bool for_space;
+	int64_t recovered_before_ns, written_before_ns;
+	struct key from;    /* the entries before it are in use */
+	struct victim top;  /* the entry of /.recovered that is being deleted */
+	struct victim last; /* what was deleted last; at first its dir is OBJECT_RECOVERED_ROOT */
+};
+
 static struct bytes name_of(const struct victim *v)
 {
 	return bytes_of(v->key.b + 9, v->key.len - 9u);
 }
 
-/* The first entry of dir by name, which in /.recovered is the oldest.  VS_ERR_END. */
-static enum vs_err VS_MUST_USE first_entry(struct fs *fs, uint64_t dir, struct victim *v)
+/* The first entry of dir by name, from key `from` on if that is not empty.  VS_ERR_END. */
+static enum vs_err VS_MUST_USE first_entry(struct fs *fs, uint64_t dir, const struct key *from,
+					   struct victim *v)
 {
 	struct key prefix;
 	enum vs_err err;
 
 	v->dir = dir;
 	key_u64(&prefix, KEY_ENTRY, dir);
-	v->key = prefix;
+	v->key = from && from->len ? *from : prefix;
 	err = object_first_key(fs->keys, &prefix, &v->key);
 	if (!err)
 		err = object_lookup(fs->keys, dir, name_of(v), &v->e);
 	return err ? err : object_get(fs->keys, v->e.object, &v->raw, &v->o);
 }
 
-static enum vs_err VS_MUST_USE delete_entry(struct fs *fs, struct victim *v)
+/* Opens on other nodes are not known here, but their writes are. */
+static bool is_in_use(struct fs *fs, const struct pass *p)
 {
-	struct inode *in_use = S_ISDIR(v->o.mode) ? NULL : inode_find(&fs->table, v->e.object);
-	bool open = in_use && in_use->opens;
+	const struct object *o = &p->last.o;
+	struct inode *i = S_ISDIR(o->mode) ? NULL : inode_find(&fs->table, p->last.e.object);
+	bool open = i && i->opens;
+	bool written = S_ISREG(o->mode) && o->mtime_ns > p->top.o.btime_ns &&
+		       o->mtime_ns >= p->written_before_ns && o->ctime_ns >= p->written_before_ns;
+
+	if (i)
+		inode_put(&fs->table, i);
+	return ((open || written) && o->nlink == 1) || o->session;
+}
+
+static enum vs_err VS_MUST_USE delete_entry(struct fs *fs, struct victim *v, bool for_space)
+{
+	/* Another node that has the file open then takes it over, as after unlink(2). */
+	const bool hold = fs->grace_ms && !for_space && S_ISREG(v->o.mode) && v->o.nlink == 1;
 	enum vs_err err = VS_OK;
 	struct txn t;
 
-	if (in_use)
-		inode_put(&fs->table, in_use);
-	if ((open && v->o.nlink == 1) || v->o.session)
-		return VS_ERR_BUSY;
 	txn_init(&t);
 	t.use_reserve = true;
 	object_txn_unlink(&t, v->dir, name_of(v), &v->e, fs_now(fs));
 	record_txn_nlink(&t, v->dir, S_ISDIR(v->o.mode) ? -1 : 0);
-	if (S_ISDIR(v->o.mode) || v->o.nlink == 1) {
+	if (S_ISDIR(v->o.mode) || (v->o.nlink == 1 && !hold)) {
 		err = object_txn_delete(fs->keys, &t, v->e.object, &v->raw, &v->o);
 	} else {
 		v->o.nlink--;
 		v->o.change++;
 		object_txn_put(&t, v->e.object, &v->o, &v->raw);
 	}
+	if (hold)
+		hold_txn_add(fs, &t, KEY_UNLINKED, v->e.object, v->e.object, true);
 	if (!err)
 		err = record_propose(fs, &t, NULL, NULL);
 	txn_fini(&t);
@@ -72,31 +98,53 @@ static uint64_t next_dir(struct fs *fs, struct victim *v)
 	return v->o.entries ? v->dir : v->o.parent;
 }
 
-/*
- * Delete one file or empty directory that was recovered before the given time.  v is the one
- * deleted last; at first its dir is OBJECT_RECOVERED_ROOT.
- */
-static enum vs_err VS_MUST_USE delete_oldest(struct fs *fs, int64_t before_ns, struct victim *v)
+/* Find the next file or empty directory.  Names in /.recovered sort by age.  VS_ERR_END. */
+static enum vs_err VS_MUST_USE find_oldest(struct fs *fs, struct pass *p)
 {
-	enum vs_err err = first_entry(fs, next_dir(fs, v), v);
+	struct victim *v = &p->last;
+	const uint64_t dir = next_dir(fs, v);
+	enum vs_err err = first_entry(fs, dir, dir == OBJECT_RECOVERED_ROOT ? &p->from : NULL, v);
 
-	if (!err && v->dir == OBJECT_RECOVERED_ROOT && v->o.btime_ns >= before_ns)
-		return VS_ERR_END;
+	if (!err && dir == OBJECT_RECOVERED_ROOT) {
+		if (v->o.btime_ns >= p->recovered_before_ns)
+			return VS_ERR_END;
+		p->top = *v;
+	}
 	while (!err && S_ISDIR(v->o.mode) && v->o.entries)
-		err = first_entry(fs, v->e.object, v);
-	return err ? err : delete_entry(fs, v);
+		err = first_entry(fs, v->e.object, NULL, v);
+	return err;
+}
+
+/* A file that is in use holds up only its own entry of /.recovered. */
+static enum vs_err VS_MUST_USE delete_oldest(struct fs *fs, struct pass *p)
+{
+	enum vs_err err;
+
+	while (!(err = find_oldest(fs, p)) && is_in_use(fs, p)) {
+		p->from = p->top.key;
+		key_advance(&p->from);
+		p->last.dir = OBJECT_RECOVERED_ROOT;
+	}
+	if (!err)
+		err = delete_entry(fs, &p->last, p->for_space);
+	if (!err && fs->config.expiring &&
+	    atomic_exchange(&fs->records->expiring, p->top.e.object) != p->top.e.object)
+		fs->config.expiring(name_of(&p->top), p->for_space);
+	return err;
 }
 
 void recovered_expire(struct fs *fs)
 {
-	int64_t before_ns = fs_now(fs) - fs->config.recovered_s * INT64_C(1000000000);
-	struct victim v = {.dir = OBJECT_RECOVERED_ROOT};
+	const int64_t before_ns = fs_now(fs) - fs->config.recovered_s * NS;
+	struct pass p = {.recovered_before_ns = before_ns,
+			 .written_before_ns = before_ns,
+			 .last.dir = OBJECT_RECOVERED_ROOT};
 
 	if (replica_is_read_only(fs->replica))
 		return;
 	for (uint32_t n = 0;
 	     n < EXPIRE_MAX && fs->config.recovered_s && replica_has_leader(fs->replica); n++)
-		if (delete_oldest(fs, before_ns, &v))
+		if (delete_oldest(fs, &p))
 			break;
 }
 
@@ -118,10 +166,13 @@ static enum vs_err VS_MUST_USE drop_kept_version(struct fs *fs)
 /* The oldest file, and the empty directories before it.  False: nothing was deleted. */
 static bool delete_for_space(struct fs *fs)
 {
-	struct victim v = {.dir = OBJECT_RECOVERED_ROOT};
+	struct pass p = {.for_space = true,
+			 .recovered_before_ns = INT64_MAX,
+			 .written_before_ns = fs->grace_ms ? fs_now(fs) - IN_USE_S * NS : INT64_MAX,
+			 .last.dir = OBJECT_RECOVERED_ROOT};
 	uint32_t n = 0;
 
-	while (n < EXPIRE_MAX && (!n || S_ISDIR(v.o.mode)) && !delete_oldest(fs, INT64_MAX, &v))
+	while (n < EXPIRE_MAX && (!n || S_ISDIR(p.last.o.mode)) && !delete_oldest(fs, &p))
 		n++;
 	return n > 0;
 }

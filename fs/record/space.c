@@ -31,26 +31,41 @@ bool space_is_full(struct fs *fs)
 }
 
 /*
- * space_left, after deleting recovered files to make room for len bytes.  They go somewhat
- * early: the store allocates whole segments, and other nodes report freed space with a delay.
+ * Recovered files go somewhat early: the store allocates whole segments, and other nodes report
+ * freed space with a delay.
  */
+static bool is_short(const struct replica_space *space, int64_t left, uint64_t len)
+{
+	const uint64_t ahead = space->total_bytes / 6;
+
+	return len < space->total_bytes &&
+	       left < (int64_t)(len + (ahead < EVICT_AHEAD_MAX ? ahead : EVICT_AHEAD_MAX));
+}
+
+/* One node's disk may have been filled by another program, which must cost the cluster no data. */
+bool space_evicts(struct fs *fs, uint64_t len)
+{
+	struct replica_space space;
+	int64_t left;
+
+	return fs->config.recovered_s && !replica_majority_space(fs->replica, &space) &&
+	       !space_left(fs, &space, &left) && is_short(&space, left, len);
+}
+
+/* space_left, after deleting recovered files to make room for len bytes. */
 static enum vs_err VS_MUST_USE make_room(struct fs *fs, uint64_t len, int64_t *left)
 {
 	for (;;) {
 		struct replica_space space;
-		uint64_t ahead;
 		enum vs_err err = replica_space(fs->replica, &space);
 
 		if (!err)
 			err = space_left(fs, &space, left);
-		if (err || len >= space.total_bytes)
+		if (err || !is_short(&space, *left, len))
 			return err;
-		ahead = space.total_bytes / 6 < EVICT_AHEAD_MAX ? space.total_bytes / 6
-								: EVICT_AHEAD_MAX;
-		if (len && *left < (int64_t)(len + ahead) && replica_wait_for_space(fs->replica))
+		if (len && replica_wait_for_space(fs->replica))
 			continue;
-		if (*left >= (int64_t)(len + ahead) || !fs->config.recovered_s ||
-		    !recovered_evict(fs))
+		if (!space_evicts(fs, len) || !recovered_evict(fs))
 			return VS_OK;
 	}
 }

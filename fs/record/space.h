@@ -14,6 +14,8 @@ enum vs_err VS_MUST_USE space_check(struct fs *fs, uint64_t len);
 void space_forget(struct fs *fs);
 /* Whether one more chunk would be refused.  Does not block. */
 bool space_is_full(struct fs *fs);
+/* Whether a write of len bytes would delete recovered files. */
+bool space_evicts(struct fs *fs, uint64_t len);
 /* Delete recovered files while space is short. */
 void space_relieve(struct fs *fs);
 

@@ -39,6 +39,8 @@ struct fs_config {
 	uint32_t lease_ms;    /* read lease in a cluster; 0: a barrier for each read */
 	/* Staleness that the user accepts in a cluster. */
 	uint32_t attr_timeout_ms, entry_timeout_ms, negative_timeout_ms;
+	/* The deletion of an entry of /.recovered has begun.  May be NULL. */
+	void (*expiring)(struct bytes name, bool for_space);
 	bool stepped; /* start no thread: the owner calls fs_step */
 	bool shared;  /* others change the same store, also without a cluster */
 };

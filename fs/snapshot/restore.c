@@ -2,6 +2,7 @@
 
 #include "engine/snapshot/staging.h"
 #include "fs/ops/ops.h"
+#include "fs/record/space.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -185,7 +186,21 @@ static enum vs_err keep_replaced(struct restore *r, struct bytes name)
 		return VS_ERR_COND;
 	}
 	err = staging_txn_move(r->fs->keys, &r->txn, &r->out, name);
+	if (err == VS_ERR_BUSY)
+		snprintf(r->result.busy, sizeof r->result.busy, "%.*s", (int)name.len,
+			 (const char *)name.p);
 	return err == VS_ERR_NOENT ? VS_ERR_COND : err;
+}
+
+/* A pending file comes into being at its commit, which is after the restore. */
+static bool stays(struct restore *r, struct bytes name, uint64_t id)
+{
+	struct object_entry copy;
+	struct object_raw raw;
+	struct object o;
+
+	return !object_get(r->fs->keys, id, &raw, &o) && o.session &&
+	       object_lookup(r->fs->keys, r->staging.copies, name, &copy) == VS_ERR_NOENT;
 }
 
 static enum vs_err exchange_name(struct restore *r, struct bytes name)
@@ -194,6 +209,8 @@ static enum vs_err exchange_name(struct restore *r, struct bytes name)
 	struct key k;
 	enum vs_err err = object_lookup(r->fs->keys, r->dir, name, &e);
 
+	if (!err && stays(r, name, e.object))
+		return VS_OK;
 	r->names++;
 	if (err == VS_ERR_NOENT) {
 		key_u64_name(&k, KEY_ENTRY, r->dir, name);
@@ -379,6 +396,7 @@ static enum vs_err run(struct fs *fs, uint64_t snapshot, struct bytes path, bool
 		r->result.replaced = r->result.replaced_files > 0;
 	else if (!err)
 		err = perform(r);
+	r->result.space_short = r->result.replaced && space_evicts(fs, fs->chunk_bytes);
 	*out = r->result;
 	replica_snapshot_close(r->staging.view);
 	free(r);

@@ -587,6 +587,12 @@ static void limits(void)
 	umask(077);
 }
 
+static void log_expiry(struct bytes name, bool for_space)
+{
+	logfile(LOG_ID_EXPIRED, "deleting files in .recovered/%.*s, because %s", (int)name.len,
+		(const char *)name.p, for_space ? "space is short" : "they have expired");
+}
+
 /* Everything up to serving.  False: it was said why; take_down undoes the rest. */
 static bool set_up(struct daemon *d)
 {
@@ -596,6 +602,7 @@ static bool set_up(struct daemon *d)
 			       .old_versions = d->config->old_versions,
 			       .commit_ms = d->config->commit_s * 1000,
 			       .recovered_s = d->config->recovered_s,
+			       .expiring = log_expiry,
 			       .lease_ms = d->config->lease_ms,
 			       .attr_timeout_ms = d->config->attr_timeout_ms,
 			       .entry_timeout_ms = d->config->entry_timeout_ms,

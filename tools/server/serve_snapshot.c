@@ -155,6 +155,26 @@ static const char *restore_failure(enum vs_err err)
 	}
 }
 
+static enum vs_err explain_restore(char *why, enum vs_err err, struct bytes path,
+				   const struct restore_result *r)
+{
+	char reason[2 * KEY_NAME_MAX];
+	size_t len;
+
+	if (err == VS_ERR_BUSY && *r->busy)
+		snprintf(reason, sizeof reason,
+			 "a program is creating '%s' in its place; try again when that is closed",
+			 r->busy);
+	else
+		snprintf(reason, sizeof reason, "%s", restore_failure(err));
+	len = strlen(reason);
+	if (r->partial && r->replaced)
+		snprintf(reason + len, sizeof reason - len, "; what was replaced is in %s",
+			 r->recovered);
+	return explain(why, err, r->partial ? "restored only some entries of" : "cannot restore",
+		       path, reason);
+}
+
 static enum vs_err restore(const struct admin_commands *c, struct bytes request, bool dry_run,
 			   const struct vs_progress *progress, struct writer *w, char *why)
 {
@@ -175,15 +195,15 @@ static enum vs_err restore(const struct admin_commands *c, struct bytes request,
 	else
 		err = vfs_restore(c->fs, snapshot.id, below_root(c, path), progress, &result);
 	if (err)
-		return explain(why, err,
-			       result.partial ? "restored only some entries of" : "cannot restore",
-			       path, restore_failure(err));
+		return explain_restore(why, err, path, &result);
 	admin_put_text(w, "name", snapshot.name);
 	admin_put_bytes(w, "path", path);
 	admin_put_number(w, "files", result.files);
 	admin_put_number(w, "restored_bytes", result.bytes);
 	admin_put_number(w, "replaced", result.replaced);
 	admin_put_number(w, "replaced_files", result.replaced_files);
+	if (result.space_short)
+		admin_put_number(w, "space_short", 1);
 	if (dry_run)
 		admin_put_number(w, "dry_run", 1);
 	else if (result.replaced)
