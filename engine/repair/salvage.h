@@ -9,7 +9,7 @@
  *      tree file holds;
  *   2. the data of every chunk, found by the headers of the log's files;
  *   3. the entries of the log behind the checkpoint, up to the first damage.
- * Names, attributes and extents in damaged pages are lost; data that is lost
+ * Names, attributes and extents in damaged leaves are lost; data that is lost
  * stays referred to, so that reading it fails instead of giving zeros.  The
  * result is a sound store whose objects may not fit together: see
  * object_check.h.

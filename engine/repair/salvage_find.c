@@ -97,7 +97,7 @@ bool salvage_read(struct salvage *s, struct log_place place, void *buf, uint32_t
 
 /* --- roots --- */
 
-bool salvage_page(struct salvage *s, struct tree_ref ref, uint32_t level, uint8_t *page)
+static bool read_page(struct salvage *s, struct tree_ref ref, uint8_t *page)
 {
 	size_t got = 0;
 
@@ -106,8 +106,21 @@ bool salvage_page(struct salvage *s, struct tree_ref ref, uint32_t level, uint8_
 	if (s->config->from->ops->pread(s->tree, page, TREE_PAGE, ref.page * TREE_PAGE, &got) ||
 	    got != TREE_PAGE)
 		return false;
-	return tpage_sum(page) == ref.sum && !tpage_verify(page, ref.page) &&
+	return tpage_sum(page) == ref.sum;
+}
+
+bool salvage_page(struct salvage *s, struct tree_ref ref, uint32_t level, uint8_t *page)
+{
+	return read_page(s, ref, page) && !tpage_verify(page, ref.page) &&
 	       tpage_level(page) == level;
+}
+
+bool salvage_page_is_used(struct salvage *s, uint64_t id, uint8_t *scratch)
+{
+	const uint64_t index = id / TPAGE_BITS, bit = id % TPAGE_BITS;
+
+	return index < s->sb.tree.bitmap_count && read_page(s, s->sb.tree.bitmap[index], scratch) &&
+	       (scratch[TPAGE_HEAD + bit / 8] >> bit % 8 & 1);
 }
 
 /* Of the valid superblocks that whose tree has the fewest damaged pages, the

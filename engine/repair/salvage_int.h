@@ -35,7 +35,9 @@ struct salvage {
 	uint8_t *data; /* FRAME_DATA_MAX and more */
 	uint64_t done, total;
 	uint64_t absent_chunks; /* counted as lost because they have no place */
-	uint8_t gap_kind;    /* pages are lost from this kind of key up to the next leaf; 0: none */
+	uint8_t gap_kind;  /* pages are lost from this kind of key up to the next leaf; 0: none */
+	uint8_t last_kind; /* of the last key that was taken */
+	bool has_snapshots;
 	bool snapshots_lost; /* a lost page may have held keys of named snapshots */
 };
 
@@ -51,6 +53,8 @@ enum vs_err VS_MUST_USE salvage_find(struct salvage *s);
 bool salvage_read(struct salvage *s, struct log_place place, void *buf, uint32_t len);
 /* Read page ref (of that level) and verify it. */
 bool salvage_page(struct salvage *s, struct tree_ref ref, uint32_t level, uint8_t *page);
+/* Whether the checkpoint's bitmap is intact and has the page.  scratch takes one page. */
+bool salvage_page_is_used(struct salvage *s, uint64_t id, uint8_t *scratch);
 
 /* --- salvage_tree.c --- */
 

@@ -36,16 +36,51 @@ struct walk {
 	uint64_t bad, max;
 };
 
+static enum vs_err walk(struct walk *w, struct tree_ref ref, uint32_t level, struct bytes first);
+
+/* Pages may be lost between the last leaf and the next. */
+static void begin_gap(struct salvage *s)
+{
+	if (!s->gap_kind)
+		s->gap_kind = s->last_kind ? s->last_kind : KEY_XATTR;
+}
+
+/*
+ * Each reference in a damaged branch has the checksum of its child, so an intact one proves itself.
+ * The checkpoint's bitmap keeps out the children of an older version of the page.
+ */
+static enum vs_err walk_damaged_branch(struct walk *w, const uint8_t *p, uint32_t level)
+{
+	const uint32_t slots_max = (TREE_PAGE - TPAGE_HEAD) / (2 + TPAGE_BRANCH_CELL);
+	uint8_t *child_page = w->pages + (size_t)(level - 1) * TREE_PAGE;
+	enum vs_err err = VS_OK;
+
+	for (uint32_t i = 0; i < tpage_count(p) && i < slots_max && !err; i++) {
+		struct tree_ref child = {0, 0};
+
+		if (get_le16(p + TPAGE_HEAD + 2 * i) <= TREE_PAGE - TPAGE_BRANCH_CELL)
+			child = tpage_child(p, i);
+		if (salvage_page_is_used(w->s, child.page, child_page) &&
+		    salvage_page(w->s, child, level - 1, child_page))
+			err = walk(w, child, level - 1, bytes_of("", 0));
+		else
+			begin_gap(w->s);
+	}
+	begin_gap(w->s);
+	return err;
+}
+
 static enum vs_err walk(struct walk *w, struct tree_ref ref, uint32_t level, struct bytes first)
 {
 	uint8_t *p = w->pages + (size_t)level * TREE_PAGE;
 	enum vs_err err = VS_OK;
 
+	memset(p, 0, TPAGE_HEAD);
 	if (!salvage_page(w->s, ref, level, p)) {
 		w->bad++;
 		if (w->lost)
 			w->lost(w->s, level, first);
-		return VS_OK;
+		return w->lost && level ? walk_damaged_branch(w, p, level) : VS_OK;
 	}
 	if (!level)
 		return w->leaf ? w->leaf(w->s, p) : VS_OK;
@@ -64,7 +99,7 @@ static enum vs_err walk_all(struct walk *w, struct tree_ref root, uint32_t heigh
 		w->bad++;
 		return VS_OK;
 	}
-	w->pages = malloc((size_t)height * TREE_PAGE);
+	w->pages = calloc(height, TREE_PAGE);
 	if (!w->pages)
 		return VS_ERR_NOMEM;
 	err = walk(w, root, height - 1, bytes_of("", 0));
@@ -105,7 +140,7 @@ static void lost_page(struct salvage *s, uint32_t level, struct bytes first)
 		if (kinds[i].kind == kind)
 			what = kinds[i].what;
 	s->r.lost_pages++;
-	if (!s->gap_kind)
+	if (!s->gap_kind && !level)
 		s->gap_kind = (uint8_t)kind;
 	salvage_say(s, "a page of level %u of the tree is damaged; it began with %s", level, what);
 }
@@ -156,6 +191,7 @@ static enum vs_err take_leaf(struct salvage *s, const uint8_t *page)
 	enum vs_err err = salvage_step(s, TREE_PAGE);
 
 	end_gap(s, *(const uint8_t *)tpage_key(page, 0).p);
+	s->last_kind = *(const uint8_t *)tpage_key(page, tpage_count(page) - 1).p;
 
 	for (uint32_t i = 0; i < tpage_count(page) && !err; i++) {
 		struct bytes key = tpage_key(page, i), value = tpage_value(page, i);
@@ -164,6 +200,7 @@ static enum vs_err take_leaf(struct salvage *s, const uint8_t *page)
 			err = take_chunk(s, key, value);
 			continue;
 		}
+		s->has_snapshots |= *(const uint8_t *)key.p == KEY_SNAPSHOT;
 		/* With a tier, a chunk without a place is evicted, not lost. */
 		if (*(const uint8_t *)key.p == KEY_TIER) {
 			s->r.lost_chunks -= s->absent_chunks;
@@ -346,6 +383,9 @@ enum vs_err salvage_tree(struct salvage *s)
 	if (err || !s->r.lost_pages)
 		return err;
 	end_gap(s, UINT8_MAX);
+	if (s->has_snapshots && !s->snapshots_lost)
+		salvage_say(s,
+			    "named snapshots share the damaged pages, and may lack the same files");
 	err = s->snapshots_lost ? drop_snapshots(s) : VS_OK;
 	if (!err)
 		err = salvage_gaps(s);

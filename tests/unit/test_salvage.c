@@ -6,6 +6,8 @@
 #include "engine/base/env_overlay.h"
 #include "engine/repair/object_check.h"
 #include "engine/repair/salvage.h"
+#include "engine/store/state/checkpoint.h"
+#include "engine/tree/tree_page.h"
 #include "tests/lib/verify.h"
 #include "tests/lib/work.h"
 
@@ -253,11 +255,73 @@ static void test_damaged(void **state)
 	assert_true(saved > all * 8 / 10 && none <= runs / 16);
 }
 
+/* A closed store of many leaves, and its last checkpoint. */
+static struct env_mem *many_keys(uint32_t count, struct superblock *sb)
+{
+	static const uint8_t value[1000];
+	struct env_mem *m = env_mem_new(1);
+	struct store_config sc = {.env = env_mem_env(m),
+				  .cache_bytes = WORK_CACHE,
+				  .segment_bytes = 1u << 20,
+				  .chunk_bytes = 64u << 10,
+				  .create = true};
+	struct store_report report;
+	struct txn_result result;
+	struct store *s;
+
+	assert_int_equal(store_open(&sc, &report, &s), VS_OK);
+	assert_int_equal(object_format(store_keyspace(s), 0, 0, 0755), VS_OK);
+	for (uint32_t n = 0; n < count; n++) {
+		struct key k;
+		struct txn t;
+
+		key_u64(&k, KEY_KV, n);
+		txn_init(&t);
+		assert_int_equal(object_txn_value(store_keyspace(s), &t, &k,
+						  bytes_of(value, sizeof value)),
+				 VS_OK);
+		assert_int_equal(store_propose(s, &t, &result), VS_OK);
+		txn_fini(&t);
+	}
+	assert_int_equal(store_checkpoint(s, NULL), VS_OK);
+	*sb = *checkpoint_last(s);
+	assert_int_equal(store_close(s), VS_OK);
+	return m;
+}
+
+static void test_damaged_branch(void **state)
+{
+	static const struct {
+		uint32_t off, lost_leaves;
+	} flips[] = {{0, 0}, {7, 0}, {TPAGE_HEAD + 7, 1}, {TREE_PAGE / 2, 0}, {TREE_PAGE - 1, 1}};
+	const uint32_t count = 300, leaf_keys = TREE_PAGE / 1000;
+
+	(void)state;
+	for (size_t i = 0; i < sizeof flips / sizeof *flips; i++) {
+		struct superblock sb;
+		struct env_mem *m = many_keys(count, &sb), *to = env_mem_new(2);
+		struct salvage_result r;
+		struct store *s;
+
+		assert_int_equal(sb.tree.height, 2);
+		assert_true(env_mem_flip(m, "tree", sb.tree.root.page * TREE_PAGE + flips[i].off,
+					 0x40));
+		s = save(m, to, &r);
+		assert_int_equal(r.lost_pages, 1);
+		assert_in_range(r.pairs, count - flips[i].lost_leaves * leaf_keys,
+				sb.counters.keys);
+		assert_int_equal(store_close(s), VS_OK);
+		env_mem_free(to);
+		env_mem_free(m);
+	}
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(test_whole),
 		cmocka_unit_test(test_damaged),
+		cmocka_unit_test(test_damaged_branch),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
