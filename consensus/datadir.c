@@ -3,6 +3,7 @@
 #include "consensus/cluster_int.h"
 #include "engine/base/env_overlay.h"
 #include "engine/store/superblock.h"
+#include "engine/tier/tier.h"
 
 #include <stdio.h>
 
@@ -160,7 +161,9 @@ enum vs_err datadir_force_new_cluster(struct env *env)
 		err = store_open(&config, &report, &s);
 	if (err)
 		return err;
-	err = cluster_forget(s);
+	err = tier_mark_copy(s); /* the old members may still need the packs */
+	if (!err)
+		err = cluster_forget(s);
 	closed = store_close(s);
 	if (err || closed)
 		return err ? err : closed;

@@ -42,13 +42,15 @@ enum vs_err catalog_decode(struct bytes value, struct catalog *out)
 		e->nonce = reader_le64(&r);
 		e->epoch = reader_le64(&r);
 		e->state = reader_u8(&r);
-		if (r.bad || e->state < BACKUP_RUNNING || e->state > BACKUP_EXPIRED ||
+		if (r.bad || e->state < BACKUP_RUNNING || e->state > BACKUP_DAMAGED ||
 		    e->number >= out->next ||
 		    (out->count && (e[-1].number >= e->number || e[-1].state == BACKUP_RUNNING)))
 			return VS_ERR_CORRUPT_VALUE;
 	}
 	return out->next && out->next < UINT64_MAX &&
-			       catalog_count(out, BACKUP_COMPLETE) <= CATALOG_COMPLETE_MAX
+			       catalog_count(out, BACKUP_COMPLETE) +
+					       catalog_count(out, BACKUP_DAMAGED) <=
+				       CATALOG_COMPLETE_MAX
 		       ? VS_OK
 		       : VS_ERR_CORRUPT_VALUE;
 }
@@ -134,6 +136,9 @@ void catalog_complete(struct catalog *c, uint64_t epoch)
 	e->state = BACKUP_COMPLETE;
 	e->epoch = epoch;
 	c->error = VS_OK;
+	for (e = c->entry; e < c->entry + c->count; e++)
+		if (e->state == BACKUP_DAMAGED)
+			e->state = BACKUP_EXPIRED;
 	if (catalog_count(c, BACKUP_COMPLETE) > CATALOG_COMPLETE_MAX)
 		thin_out(c);
 }
@@ -152,7 +157,7 @@ void catalog_expire(struct catalog *c, uint64_t number, uint64_t time_s,
 		    const struct catalog_entry *spared)
 {
 	for (struct catalog_entry *e = c->entry; e < c->entry + c->count; e++)
-		if (e->state == BACKUP_COMPLETE &&
+		if (catalog_is_kept(e) &&
 		    (e->number < number || (e->time_s < time_s && e != spared)))
 			e->state = BACKUP_EXPIRED;
 }

@@ -2,9 +2,10 @@
  * catalog: a store's list of its metadata backups, which is one replicated value.
  *
  *   RUNNING -> COMPLETE -> EXPIRED -> removed, once its objects are deleted
- *      `---------------------^
+ *      |          `-> DAMAGED -^
+ *      `-----------------------'
  *
- * A backup is entered before its state is pinned, and keeps its packs in all three states.
+ * A backup is entered before its state is pinned, and keeps its packs in every state.
  * Little-endian:
  *
  *   u8 version, u64 next number, u32 retention in seconds, u32 error, and for each backup from
@@ -22,7 +23,7 @@
 #define CATALOG_ENTRIES_MAX 120u
 #define CATALOG_BYTES_MAX (17 + 33 * CATALOG_ENTRIES_MAX)
 
-enum backup_state { BACKUP_RUNNING = 1, BACKUP_COMPLETE, BACKUP_EXPIRED };
+enum backup_state { BACKUP_RUNNING = 1, BACKUP_COMPLETE, BACKUP_EXPIRED, BACKUP_DAMAGED };
 
 struct catalog_entry {
 	uint64_t number, time_s, nonce;
@@ -43,6 +44,11 @@ struct bytes catalog_encode(const struct catalog *c, uint8_t buf[CATALOG_BYTES_M
 /* VS_ERR_NEWER_FORMAT, _CORRUPT_VALUE. */
 enum vs_err VS_MUST_USE catalog_decode(struct bytes value, struct catalog *out);
 
+static inline bool catalog_is_kept(const struct catalog_entry *e)
+{
+	return e->state == BACKUP_COMPLETE || e->state == BACKUP_DAMAGED;
+}
+
 uint32_t catalog_count(const struct catalog *c, enum backup_state state);
 /* The last entry in that state, or NULL. */
 const struct catalog_entry *catalog_newest(const struct catalog *c, enum backup_state state);
@@ -51,10 +57,13 @@ bool catalog_may_name(const struct catalog *c, uint64_t epoch, uint64_t before);
 
 /* Enter a running backup, whose number is at least c->next.  One that ran before is abandoned. */
 void catalog_begin(struct catalog *c, uint64_t number, uint64_t time_s, uint64_t nonce);
-/* End the running backup, if there is one.  Beyond the limit, the densest backups expire. */
+/*
+ * End the running backup, if there is one.  With a complete one the damaged backups expire, and
+ * beyond the limit the densest.
+ */
 void catalog_complete(struct catalog *c, uint64_t epoch);
 void catalog_fail(struct catalog *c, enum vs_err err);
-/* Expire the complete backups below a number, and those from before a time except `spared`. */
+/* Expire the kept backups below a number, and those from before a time except `spared`. */
 void catalog_expire(struct catalog *c, uint64_t number, uint64_t time_s,
 		    const struct catalog_entry *spared);
 void catalog_remove_expired(struct catalog *c);

@@ -55,6 +55,9 @@ enum vs_err VS_MUST_USE tier_require_keys(const struct tier_state *st, const str
 enum vs_err VS_MUST_USE tier_require_keys_of(struct env *env, const struct keyring *keys,
 					     char *why);
 
+/* Have a store delete no packs until it takes over, if it has a tier.  As store_propose. */
+enum vs_err VS_MUST_USE tier_mark_copy(struct store *s);
+
 /*
  * Whether the bucket at config->address answers one request, and has the packs of s if there are
  * any.  VS_ERR_TIER_DOWN and _TIER_REFUSED come with why (OBJSTORE_WHY_MAX).
@@ -81,9 +84,10 @@ enum vs_err VS_MUST_USE tier_step_cache(struct tier *t, bool *more);
 enum vs_err VS_MUST_USE tier_step_backup(struct tier *t, bool *more);
 
 struct tier_backup_status {
-	uint64_t count;  /* of complete metadata backups */
-	uint64_t time_s; /* of the newest; 0: there is none */
-	uint64_t age_s;  /* of the newest, or else of the tier */
+	uint64_t count;   /* of complete metadata backups */
+	uint64_t damaged; /* further ones, whose objects are missing or altered */
+	uint64_t time_s;  /* of the newest; 0: there is none */
+	uint64_t age_s;   /* of the newest, or else of the tier */
 	uint64_t keep_s;
 	enum vs_err error; /* of the last attempt */
 	bool overdue;      /* two scheduled backups are missing */
@@ -114,7 +118,10 @@ void tier_space(struct tier *t, struct store_space *space);
 
 /* Wait until all data that is stored now has been uploaded.  VS_ERR_ROFS. */
 enum vs_err VS_MUST_USE tier_flush(struct tier *t, const struct vs_progress *p);
-/* Download, or drop, this node's copy of a file or tree; adds to *bytes.  VS_ERR_NOSPC. */
+/*
+ * Download, or drop, this node's copy of a file or tree; adds to *bytes.
+ * VS_ERR_NOSPC; VS_ERR_BUSY: nothing is dropped while packs are missing.
+ */
 enum vs_err VS_MUST_USE tier_warm(struct tier *t, uint64_t object, const struct vs_progress *p,
 				  uint64_t *bytes);
 enum vs_err VS_MUST_USE tier_evict(struct tier *t, uint64_t object, const struct vs_progress *p,
@@ -125,6 +132,13 @@ enum vs_err VS_MUST_USE tier_evict(struct tier *t, uint64_t object, const struct
  */
 enum vs_err VS_MUST_USE tier_detach(struct tier *t, const struct vs_progress *p);
 
+/* Signs that the bucket holds a later state than this store, which a take-over would delete. */
+struct tier_risks {
+	uint64_t newer_backup; /* the number of a metadata backup that this store did not make */
+	uint64_t
+		missing_packs; /* of this store, while the bucket has packs that it does not know */
+};
+enum vs_err VS_MUST_USE tier_take_over_risks(struct tier *t, struct tier_risks *out);
 /*
  * Declare that no other copy of this store needs the packs in the bucket that it reaches now.
  * Deleting resumes after the grace period.  VS_ERR_ROFS.
@@ -140,8 +154,9 @@ enum vs_err VS_MUST_USE tier_back_up(struct tier *t, const struct vs_progress *p
 enum vs_err VS_MUST_USE tier_drop_backups(struct tier *t);
 
 /*
- * Download and verify every pack, adding to *result.  A damaged pack is uploaded again if copies
- * of its chunks exist; otherwise damaged is called for each affected file.  VS_OK without a tier.
+ * Download and verify every pack and metadata backup, adding to *result.  A damaged pack is
+ * uploaded again if copies of its chunks exist; otherwise damaged is called for each affected file.
+ * The leader replaces a damaged backup.  VS_OK without a tier.
  */
 enum vs_err VS_MUST_USE tier_scrub(struct tier *t, const struct vs_progress *p,
 				   struct store_scrub_result *result,

@@ -6,6 +6,7 @@
 #include "engine/tier/tier_backup_int.h"
 
 #define RETRY_S 60u
+#define VERIFY_GRACES 8u /* grace periods between checks that the backups are still there */
 #define BACKLOG_BYTES (256u << 20) /* data that is not in a pack yet would be uploaded twice */
 
 static bool is_scheduled(struct tier *t, const struct tier_state *st, const struct catalog *c)
@@ -15,6 +16,8 @@ static bool is_scheduled(struct tier *t, const struct tier_state *st, const stru
 	/* A clock that was set back must not suspend the schedule. */
 	const uint64_t age_s = now_s > last_s ? now_s - last_s : last_s - now_s;
 
+	if (catalog_count(c, BACKUP_DAMAGED) || t->backups.superseded)
+		return true;
 	return every_s && age_s >= every_s &&
 	       (age_s >= every_s + every_s / 2 || tier_pending_bytes(t, st) <= BACKLOG_BYTES);
 }
@@ -61,6 +64,24 @@ static enum vs_err back_up(struct tier *t, const struct tier_state *st, struct c
 			 tier_backup_error_text(err));
 	t->backups.logged = err;
 	t->backups.swept = false;
+	t->backups.superseded &= err != VS_OK;
+	return err;
+}
+
+static enum vs_err verify(struct tier *t, const struct tier_state *st, struct catalog *c)
+{
+	struct catalog next = *c;
+	enum vs_err err = check_owner(t, st);
+
+	if (!err)
+		err = tier_backup_verify(t, st, NULL, &next, &t->backups.superseded);
+	if (!err && catalog_count(&next, BACKUP_DAMAGED) > catalog_count(c, BACKUP_DAMAGED)) {
+		tier_log(t, TIER_EVENT_ERROR, "metadata backups are missing from the bucket");
+		err = tier_catalog_change(t, c, &next);
+	}
+	if (!err)
+		t->backups.verify_ns =
+			store_mono_ns(t->store) + VERIFY_GRACES * tier_grace_s(t) * TIER_NS_PER_S;
 	return err;
 }
 
@@ -100,13 +121,18 @@ enum vs_err tier_step_backup(struct tier *t, bool *more)
 	*more = false;
 	if (err || st.mode == TIER_NONE || t->read_only || t->store->follows ||
 	    tier_is_shared(t, &st)) {
-		b->swept = false;
+		b->swept = b->superseded = false;
+		b->verify_ns = 0;
 		return err;
 	}
 	/* A fence comes after the check for a copied directory. */
 	if (t->marked_epoch != st.epoch || !st.epoch)
 		return VS_OK;
 	err = tier_catalog_get(t->store, NULL, &c);
+	if (err)
+		return err;
+	if (st.mode == TIER_ACTIVE && now_ns >= b->verify_ns && tier_may_frame(t))
+		err = rest_after(t, verify(t, &st, &c), &b->verify_ns);
 	if (err)
 		return err;
 	if (st.mode == TIER_ACTIVE &&

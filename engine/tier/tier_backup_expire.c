@@ -22,11 +22,11 @@ enum vs_err tier_backup_plan(struct tier *t, const struct tier_state *st, const 
 	return err;
 }
 
-static bool is_complete(const struct catalog *c, const struct backup_id *id)
+static bool is_kept(const struct catalog *c, const struct backup_id *id)
 {
 	for (uint32_t i = 0; i < c->count; i++)
 		if (c->entry[i].nonce == id->nonce)
-			return c->entry[i].state == BACKUP_COMPLETE;
+			return catalog_is_kept(&c->entry[i]);
 	return false;
 }
 
@@ -39,7 +39,7 @@ static enum vs_err remove_manifests(struct tier *t, const struct inventory *v,
 		char name[MANIFEST_NAME_MAX];
 
 		manifest_name(&v->backup[i].id, name);
-		if (!is_complete(c, &v->backup[i].id))
+		if (!is_kept(c, &v->backup[i].id))
 			err = bucket_remove(t, name);
 	}
 	return err;
@@ -65,7 +65,7 @@ static enum vs_err remove_parts(struct tier *t, struct inventory *v, const struc
 	enum vs_err err = VS_OK;
 
 	for (uint32_t i = 0; !err && i < c->count; i++)
-		if (c->entry[i].state == BACKUP_COMPLETE)
+		if (catalog_is_kept(&c->entry[i]))
 			err = mark_parts(t, v, &c->entry[i]);
 	/* Any part may belong to a manifest that cannot be read, until its backup expires. */
 	if (tier_manifest_is_unusable(err))

@@ -1,8 +1,8 @@
 /*
  * tier_backup_int: what the files for metadata backups share.  Each calls only those before it.
  *
- * Only the leader's backup step changes the catalog, and each change is conditional on the value
- * that it has read.  So a deposed leader can make a backup fail, but cannot damage a complete one.
+ * Only the leader's backup step and a scrub change the catalog, each on condition of the value that
+ * it has read.  So a deposed leader can make a backup fail, but cannot damage a complete one.
  */
 #ifndef VS_ENGINE_TIER_BACKUP_INT_H
 #define VS_ENGINE_TIER_BACKUP_INT_H
@@ -33,8 +33,21 @@ uint64_t tier_backup_time_s(const struct tier_state *st, const struct catalog *c
 enum vs_err VS_MUST_USE tier_inventory(struct tier *t, struct inventory *v);
 enum vs_err VS_MUST_USE tier_manifest_get(struct tier *t, const struct inventory *v,
 					  const struct catalog_entry *e, struct manifest *out);
+/* Read a part back.  VS_ERR_NOENT, _BAD_SNAPSHOT, _NO_KEY, _TIER_*. */
+enum vs_err VS_MUST_USE tier_part_verify(struct tier *t, uint64_t tier,
+					 const struct manifest_part *part);
 /* Whether that error lies with the manifest, so that trying again does not help. */
 bool tier_manifest_is_unusable(enum vs_err err);
+
+/* --- tier_audit.c --- */
+
+/*
+ * Mark the backups in *c that cannot be restored; the caller commits that.  With read_back their
+ * parts are downloaded, else only listed.  *superseded: a restore would choose another backup.
+ */
+enum vs_err VS_MUST_USE tier_backup_verify(struct tier *t, const struct tier_state *st,
+					   const struct vs_progress *read_back, struct catalog *c,
+					   bool *superseded);
 
 /* --- tier_backup_write.c --- */
 
@@ -47,7 +60,7 @@ enum vs_err VS_MUST_USE tier_backup_write(struct tier *t, const struct tier_stat
 /* Set *next to *c with all backups expired that are no longer wanted. */
 enum vs_err VS_MUST_USE tier_backup_plan(struct tier *t, const struct tier_state *st,
 					 const struct catalog *c, struct catalog *next);
-/* Delete all objects that no complete backup of *planned uses, and update *c. */
+/* Delete all objects that no kept backup of *planned uses, and update *c. */
 enum vs_err VS_MUST_USE tier_backup_sweep(struct tier *t, const struct tier_state *st,
 					  struct catalog *c, struct catalog *planned);
 

@@ -40,20 +40,6 @@ static enum vs_err load_base(struct backup *b, const struct catalog *c)
 	return tier_manifest_is_unusable(err) ? VS_OK : err;
 }
 
-static bool is_intact(const struct backup *b, const struct manifest_part *part)
-{
-	struct blob object = {malloc(part->object_len), part->object_len}, content = {NULL, 0};
-	char name[MANIFEST_NAME_MAX];
-	bool intact;
-
-	manifest_part_name(b->id.tier, part->nonce, name);
-	intact = object.p && !bucket_get_object(b->t, name, 0, object.p, part->object_len) &&
-		 !manifest_open_part(part, b->t->config.keys, name, object, &content);
-	free(content.p);
-	free(object.p);
-	return intact;
-}
-
 /* The part with the same content, if the bucket still has it. */
 static const struct manifest_part *find_in_base(const struct backup *b,
 						const struct manifest_part *part)
@@ -66,8 +52,10 @@ static const struct manifest_part *find_in_base(const struct backup *b,
 	if (!listed || listed->object_len != old->object_len)
 		return NULL;
 	/* Otherwise a damaged part that never changes would spoil every later backup. */
-	return old->nonce % VERIFY_EVERY != b->id.number % VERIFY_EVERY || is_intact(b, old) ? old
-											     : NULL;
+	if (old->nonce % VERIFY_EVERY == b->id.number % VERIFY_EVERY &&
+	    tier_part_verify(b->t, b->id.tier, old))
+		return NULL;
+	return old;
 }
 
 static enum vs_err add_part(struct backup *b, struct bytes content)

@@ -87,7 +87,7 @@ enum vs_err bucket_note(struct tier *t, enum tier_activity activity, enum vs_err
 	return err;
 }
 
-static bool is_wrong_bucket(struct tier *t)
+bool bucket_is_wrong(struct tier *t)
 {
 	bool wrong;
 
@@ -247,7 +247,7 @@ enum vs_err bucket_get_object(struct tier *t, const char *name, uint32_t off, vo
 		err = counted(t, c.objstore->get(c.objstore, name, off, buf, len, why));
 	while (retry(t, bucket_note(t, TIER_READING, err, why), &attempts));
 	t->bucket->downloaded_bytes += err ? 0 : len;
-	return err == VS_ERR_NOENT && is_wrong_bucket(t) ? VS_ERR_TIER_REFUSED : err;
+	return err == VS_ERR_NOENT && bucket_is_wrong(t) ? VS_ERR_TIER_REFUSED : err;
 }
 
 enum vs_err bucket_get(struct tier *t, const struct pack_id *id, uint32_t off, void *buf,

@@ -1,7 +1,8 @@
 /*
  * The local disk as a cache.  Whole segments are evicted, the least recently used first, so that
  * space comes back without copying.  Only chunks that are in a pack lose their copy, and only
- * while the tier is active (E41) and this node has its keys (E46).
+ * while the tier is active (E41) and this node has its keys (E46).  While the bucket is known to
+ * lack packs, a local copy may be the last one.
  */
 #include "engine/tier/tier_int.h"
 
@@ -205,6 +206,24 @@ static enum vs_err trim(struct tier *t, const struct tier_state *st, bool *more)
 	return store_checkpoint(t->store, NULL);
 }
 
+/* Whether the bucket can be taken to have every recorded pack. */
+static enum vs_err check_bucket(struct tier *t, const struct tier_state *st)
+{
+	if (bucket_is_wrong(t))
+		return VS_ERR_TIER_REFUSED;
+	return st->missing ? VS_ERR_BUSY : VS_OK;
+}
+
+/* Packs that are lost for good, or a bucket that never answers, must not stop the writers. */
+static bool may_trim(struct tier *t, const struct tier_state *st)
+{
+	enum vs_err err = tier_require_keys(st, t->config.keys, NULL);
+
+	if (!err)
+		err = check_bucket(t, st);
+	return (!err && t->probed) || ((!err || err == VS_ERR_BUSY) && t->cache->waiting_ms);
+}
+
 enum vs_err tier_cache_trim(struct tier *t, struct tier_state *st, bool *more)
 {
 	enum vs_err err;
@@ -212,7 +231,7 @@ enum vs_err tier_cache_trim(struct tier *t, struct tier_state *st, bool *more)
 	mutex_lock(&t->cache->evict_mutex);
 	err = tier_state_get(t->store, NULL, st);
 	store_keep_rebuild_space(t->store, st->mode == TIER_ACTIVE);
-	if (!err && st->mode == TIER_ACTIVE && !tier_require_keys(st, t->config.keys, NULL))
+	if (!err && st->mode == TIER_ACTIVE && may_trim(t, st))
 		err = trim(t, st, more);
 	mutex_unlock(&t->cache->evict_mutex);
 	return err;
@@ -226,6 +245,8 @@ enum vs_err tier_cache_evict_chunk(struct tier *t, struct chunk_id id, uint64_t 
 	mutex_lock(&t->cache->evict_mutex);
 	if (!tier_state_get(t->store, NULL, &st) && st.mode == TIER_ACTIVE)
 		err = tier_require_keys(&st, t->config.keys, NULL);
+	if (!err)
+		err = check_bucket(t, &st);
 	if (!err)
 		err = store_evict_chunk(t->store, id, bytes);
 	mutex_unlock(&t->cache->evict_mutex);

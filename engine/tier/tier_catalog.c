@@ -94,6 +94,19 @@ enum vs_err tier_backups_need(struct tier *t, const struct pack_id *id, struct t
 	return VS_OK;
 }
 
+enum vs_err tier_backups_renew(struct tier *t)
+{
+	struct catalog c;
+	struct txn txn;
+	enum vs_err err = tier_catalog_get(t->store, NULL, &c);
+
+	if (err || !c.count)
+		return err;
+	txn_init(&txn);
+	tier_number_put(&txn, TIER_REQUEST, REQUEST_BACKUP, c.next);
+	return tier_commit(t, &txn, NULL, NULL);
+}
+
 bool tier_has_backups(struct tier *t)
 {
 	struct catalog c;
@@ -113,6 +126,7 @@ void tier_backup_status(struct tier *t, const struct tier_state *st, struct tier
 		c = (struct catalog){.error = err};
 	time_s = tier_backup_time_s(st, &c);
 	out->count = catalog_count(&c, BACKUP_COMPLETE);
+	out->damaged = catalog_count(&c, BACKUP_DAMAGED);
 	out->time_s = out->count ? time_s : 0;
 	out->age_s = now_s > time_s ? now_s - time_s : 0;
 	out->keep_s = tier_backup_keep_s(t, &c);
@@ -164,6 +178,21 @@ enum vs_err tier_manifest_get(struct tier *t, const struct inventory *v,
 		err = manifest_open(out, t->config.keys, name,
 				    (struct blob){object, b->object_len});
 	free(object);
+	return err;
+}
+
+enum vs_err tier_part_verify(struct tier *t, uint64_t tier, const struct manifest_part *part)
+{
+	struct blob object = {malloc(part->object_len), part->object_len}, content = {NULL, 0};
+	char name[MANIFEST_NAME_MAX];
+	enum vs_err err;
+
+	manifest_part_name(tier, part->nonce, name);
+	err = object.p ? bucket_get_object(t, name, 0, object.p, part->object_len) : VS_ERR_NOMEM;
+	if (!err)
+		err = manifest_open_part(part, t->config.keys, name, object, &content);
+	free(content.p);
+	free(object.p);
 	return err;
 }
 

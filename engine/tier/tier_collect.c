@@ -319,6 +319,8 @@ static enum vs_err scan_pack(struct tier *t, const struct tier_state *st, struct
 	err = tier_repack(t, run, count);
 	if (!err)
 		t->collector.scan = pack_end(&run[count - 1]);
+	if (!err && !rewrite)
+		err = tier_backups_renew(t);
 	return err == VS_ERR_CORRUPT_CHUNK ? VS_OK : err; /* reported by the read */
 }
 

@@ -179,10 +179,16 @@ enum vs_err tier_evict(struct tier *t, uint64_t object, const struct vs_progress
 		       uint64_t *bytes)
 {
 	struct visit v = {.t = t, .progress = p};
+	struct tier_state st;
+	bool changed;
 	enum vs_err err = visit_tree(&v, object);
 
 	v.each = evict_chunk;
 	downloads_drop(t->downloads);
+	if (!err)
+		err = tier_state_get(t->store, NULL, &st);
+	if (!err)
+		err = tier_probe(t, &st, &changed);
 	if (!err)
 		err = visit_tree(&v, object);
 	*bytes += v.bytes;

@@ -67,7 +67,8 @@ struct tier_backups {
 	uint64_t opened_ns;    /* monotonic, as the times below */
 	_Atomic uint32_t pins; /* that the backup step holds */
 	/* Owned by the backup step. */
-	uint64_t write_ns, sweep_ns; /* no attempt before */
+	uint64_t write_ns, sweep_ns, verify_ns; /* no attempt before */
+	bool superseded; /* the bucket has a newer manifest than the catalog */
 	enum vs_err logged;
 	bool swept; /* the bucket has no metadata beyond the catalog */
 };
@@ -89,6 +90,7 @@ struct tier {
 	struct downloads *downloads;
 
 	atomic_bool attached;   /* a tier was seen: do not attach again after a detach */
+	atomic_bool probed;     /* the bucket was asked whether it is the right one */
 	atomic_bool hurry;      /* upload even a partly filled pack */
 	_Atomic uint64_t stamp; /* of the data directory; 0: not read yet */
 	_Atomic uint64_t
@@ -156,6 +158,8 @@ void bucket_free(struct tier_bucket *b);
 /* Set the counts of requests, failures and transferred bytes in *out. */
 void bucket_counters(struct tier *t, struct tier_status *out);
 bool bucket_is_versioned(struct tier *t);
+/* Whether the last probe found that the bucket is not the one that has the packs. */
+bool bucket_is_wrong(struct tier *t);
 enum vs_err VS_MUST_USE bucket_put(struct tier *t, const char *name, struct bytes data);
 enum vs_err VS_MUST_USE bucket_get(struct tier *t, const struct pack_id *id, uint32_t off,
 				   void *buf, uint32_t len);
@@ -211,7 +215,8 @@ bool tier_cache_has_space(struct tier *t);
 enum vs_err VS_MUST_USE tier_cache_make_space(struct tier *t, uint32_t len);
 /* Read the tier's state into *st.  If it is active, evict what exceeds the limits. */
 enum vs_err VS_MUST_USE tier_cache_trim(struct tier *t, struct tier_state *st, bool *more);
-/* Adds to *bytes.  VS_ERR_NOTSUP: the tier is not active. */
+/* Adds to *bytes.  VS_ERR_NOTSUP: the tier is not active; _TIER_REFUSED, _BUSY: packs are missing.
+ */
 enum vs_err VS_MUST_USE tier_cache_evict_chunk(struct tier *t, struct chunk_id id, uint64_t *bytes);
 
 /* --- tier_download.c --- */
@@ -266,6 +271,8 @@ enum vs_err VS_MUST_USE tier_repack(struct tier *t, const struct pack *old, uint
 /* Whether a backup may name a pack that was just read as garbage.  The caller commits txn. */
 enum vs_err VS_MUST_USE tier_backups_need(struct tier *t, const struct pack_id *id, struct txn *txn,
 					  bool *needed);
+/* A missing pack was replaced under a new name: ask for a backup, if the store has any. */
+enum vs_err VS_MUST_USE tier_backups_renew(struct tier *t);
 /* True if the catalog cannot be read. */
 bool tier_has_backups(struct tier *t);
 void tier_backup_status(struct tier *t, const struct tier_state *st,

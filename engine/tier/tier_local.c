@@ -29,6 +29,23 @@ void tier_txn_copy(struct txn *txn, const struct tier_state *st)
 	tier_number_put(txn, TIER_COPY, 0, st->epoch + 1);
 }
 
+enum vs_err tier_mark_copy(struct store *s)
+{
+	struct txn_result result;
+	struct tier_state st;
+	struct txn txn;
+	enum vs_err err = tier_state_get(s, NULL, &st);
+
+	if (err || st.mode == TIER_NONE)
+		return err;
+	txn_init(&txn);
+	txn.use_reserve = true;
+	tier_txn_copy(&txn, &st);
+	err = store_propose(s, &txn, &result);
+	txn_fini(&txn);
+	return err ? err : store_sync(s, result.index);
+}
+
 static enum vs_err read_stamp(struct env *env, uint64_t *stamp)
 {
 	struct env_file *f;

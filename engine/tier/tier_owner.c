@@ -137,6 +137,7 @@ enum vs_err tier_probe(struct tier *t, const struct tier_state *st, bool *change
 	struct owners o;
 	enum vs_err err = identify(t, st, &o);
 
+	t->probed = true;
 	*changed = err == VS_ERR_TIER_REFUSED || (!err && !o.foreign.count != !st->rival);
 	return err;
 }
@@ -280,6 +281,9 @@ static enum vs_err claim(struct tier *t, const struct owners *o, uint64_t marker
 		return err;
 	next.epoch++;
 	next.rival = 0;
+	/* Until a listing has counted them, so that their local copies stay. */
+	if (!is_right_bucket(o))
+		next.missing = next.packs;
 	txn_init(&txn);
 	for (uint32_t i = 0; i < o->foreign.count && i < MARKERS_MAX; i++)
 		tier_number_put(&txn, TIER_MARKER, o->foreign.nonce[i], next.epoch);

@@ -1,6 +1,7 @@
-/* Verifying packs, and uploading damaged ones again. */
-#include "engine/tier/tier_int.h"
+/* Verifying packs and metadata backups, and replacing damaged ones. */
+#include "engine/tier/tier_backup_int.h"
 
+#include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -58,6 +59,8 @@ static enum vs_err scrub_pack(struct scrub *c, const struct tier_state *st)
 	if (!c->t->read_only && st->mode == TIER_ACTIVE) {
 		err = tier_repack(c->t, &c->pack, 1);
 		c->result->mended += err ? 0 : bad;
+		if (!err)
+			return tier_backups_renew(c->t);
 		if (err != VS_ERR_CORRUPT_CHUNK)
 			return err;
 	}
@@ -96,6 +99,54 @@ static enum vs_err scrub_packs(struct scrub *c, const struct tier_state *st,
 			return VS_ERR_INTR;
 	}
 	return VS_OK;
+}
+
+/* Copy the marks of `found` to the backups that are still complete, and count those as errors. */
+static bool mark_damaged(const struct catalog *found, struct catalog *now,
+			 struct store_scrub_result *result)
+{
+	bool any = false;
+
+	for (struct catalog_entry *e = now->entry; e < now->entry + now->count; e++) {
+		const struct catalog_entry *f = found->entry;
+
+		while (f < found->entry + found->count && f->nonce != e->nonce)
+			f++;
+		if (f == found->entry + found->count || f->state != BACKUP_DAMAGED ||
+		    !catalog_is_kept(e))
+			continue;
+		if (!result->errors++)
+			snprintf(result->first_error, sizeof result->first_error,
+				 "metadata backup %" PRIu64 " in the bucket is missing or altered",
+				 e->number);
+		any |= e->state == BACKUP_COMPLETE;
+		e->state = BACKUP_DAMAGED;
+	}
+	return any;
+}
+
+static enum vs_err scrub_backups(struct tier *t, const struct tier_state *st,
+				 const struct vs_progress *p, struct store_scrub_result *result)
+{
+	const struct store_scrub_result before = *result;
+	struct catalog found, now, next;
+	bool superseded;
+	enum vs_err err = tier_catalog_get(t->store, NULL, &found);
+
+	/* The original of a copy expires backups that the copy's catalog still lists. */
+	if (err || !found.count || tier_is_shared(t, st))
+		return err;
+	err = tier_backup_verify(t, st, p, &found, &superseded);
+	if (err)
+		return err;
+	do {
+		*result = before;
+		err = tier_catalog_get(t->store, NULL, &now);
+		next = now;
+		if (!err && mark_damaged(&found, &next, result) && !t->read_only)
+			err = tier_catalog_change(t, &now, &next);
+	} while (err == VS_ERR_COND && !t->stop);
+	return err;
 }
 
 /* What the scrub found replaces what reads and listings found before. */
@@ -141,5 +192,5 @@ enum vs_err tier_scrub(struct tier *t, const struct vs_progress *p,
 	if (!err && c->bad_count)
 		err = object_names(t->store, NULL, c->bad, c->bad_count, damaged, arg);
 	free(c);
-	return err;
+	return err ? err : scrub_backups(t, &st, p, result);
 }

@@ -59,6 +59,39 @@ static void lost_packs_are_uploaded_again(void **state)
 	assert_int_equal(status(&a).state.missing, 0);
 }
 
+/* Eviction asks this between looking up the chunk's place and dropping it. */
+static enum vs_err find_while_cleaning(void *result, const struct store_pin *pin,
+				       struct chunk_id id)
+{
+	struct store_gc_result *gc = result;
+
+	(void)pin;
+	(void)id;
+	if (!gc->bytes_moved)
+		ok(store_gc(a.store, NULL, gc));
+	return VS_OK;
+}
+
+static void a_chunk_that_the_cleaner_moves_is_evicted(void **state)
+{
+	static const struct store_tier_ops racing = {.find = find_while_cleaning};
+	struct store_gc_result gc = {.bytes_moved = 0};
+
+	(void)state;
+	for (uint32_t n = VALUES; n < 3 * VALUES; n++)
+		ok(set(&a, n, true));
+	rounds(&a, 2);
+	for (uint32_t n = 1; n < 3 * VALUES; n++)
+		ok(set(&a, n, false));
+	ok(store_checkpoint(a.store, NULL));
+	ok(store_set_tier(a.store, &racing, &gc));
+	ok(tier_walk_chunks(a.tier, (struct chunk_id){0, 0}, evict_one, a.store));
+	assert_int_equal(gc.bytes_moved, VALUE);
+	assert_int_equal(store_data_bytes(a.store).local, 0);
+	open_tier(&a, PATIENT_MS, NULL);
+	ok(get(&a, 0));
+}
+
 static void eviction_prefers_unused_segments(void **state)
 {
 	uint64_t requests;
@@ -485,6 +518,7 @@ int main(void)
 		TEST(only_verified_uploads_allow_eviction),
 		TEST(reads_fail_rather_than_return_wrong_bytes),
 		TEST(lost_packs_are_uploaded_again),
+		TEST(a_chunk_that_the_cleaner_moves_is_evicted),
 		TEST(eviction_prefers_unused_segments),
 		TEST(a_small_read_downloads_little),
 		TEST(a_read_within_a_large_chunk_downloads_a_window),

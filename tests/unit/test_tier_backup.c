@@ -218,6 +218,75 @@ static void a_damaged_part_is_not_shared_for_ever(void **state)
 	restore_whole(0);
 }
 
+static uint64_t scrub_errors(void)
+{
+	struct store_scrub_result result = {.errors = 0};
+
+	ok(tier_scrub(a.tier, &(struct vs_progress){go_on, NULL}, &result, no_finding, NULL));
+	return result.errors;
+}
+
+static void a_scrub_has_damaged_backups_replaced(void **state)
+{
+	static const char *const objects[] = {"/metadata/", MANIFEST_FOLDER};
+
+	(void)state;
+	for (uint32_t n = 0; n < 200; n++)
+		put_small(&a, n, 1);
+	upload_and_evict(&a);
+	ok(back_up(&a));
+	for (size_t i = 0; i < sizeof objects / sizeof *objects; i++) {
+		assert_int_equal(scrub_errors(), 0);
+		object_with(objects[i])->data[20] ^= 1;
+		assert_int_equal(scrub_errors(), 1);
+		assert_true(status(&a).backups.damaged == 1 && !status(&a).backups.count);
+		live(&a, GRACE_S);
+		assert_true(!status(&a).backups.damaged && manifests() == 1);
+		restore_whole(0);
+		discard(&b);
+	}
+}
+
+static void the_leader_replaces_missing_backups(void **state)
+{
+	static const char *const objects[] = {"/metadata/", MANIFEST_FOLDER, "/packs/"};
+
+	(void)state;
+	rounds(&a, 2);
+	ok(back_up(&a));
+	for (size_t i = 0; i < sizeof objects / sizeof *objects; i++) {
+		objstore_mem_lose(&bucket, objects[i]);
+		live(&a, 10 * GRACE_S);
+		restore_whole(0);
+		discard(&b);
+	}
+}
+
+static struct tier_risks risks(struct rig *r)
+{
+	struct tier_risks found;
+
+	ok(tier_take_over_risks(r->tier, &found));
+	return found;
+}
+
+static void a_stale_copy_sees_what_a_take_over_would_delete(void **state)
+{
+	(void)state;
+	upload_and_evict(&a);
+	start_copy(env_mem_clone(a.disk), true);
+	assert_true(!risks(&b).missing_packs && !risks(&b).newer_backup);
+	for (uint32_t n = 0; n < VALUES; n++)
+		ok(set(&a, n, n % 3 == 0));
+	rounds(&a, 6);
+	assert_true(risks(&b).missing_packs == 4 && !risks(&b).newer_backup);
+	ok(back_up(&a));
+	assert_int_equal(risks(&b).newer_backup, 1);
+	assert_true(!risks(&a).missing_packs && !risks(&a).newer_backup);
+	ok(restore(0));
+	assert_true(!risks(&b).missing_packs && !risks(&b).newer_backup);
+}
+
 /* E47 */
 static void packs_are_kept_until_their_backups_expire(void **state)
 {
@@ -582,6 +651,9 @@ int main(void)
 		TEST(a_backup_has_what_is_in_no_pack),
 		TEST(backups_share_parts_but_stand_alone),
 		TEST(a_damaged_part_is_not_shared_for_ever),
+		TEST(a_scrub_has_damaged_backups_replaced),
+		TEST(the_leader_replaces_missing_backups),
+		TEST(a_stale_copy_sees_what_a_take_over_would_delete),
 		TEST(packs_are_kept_until_their_backups_expire),
 		TEST(packs_that_no_backup_names_are_deleted),
 		TEST(a_running_backup_keeps_its_packs),

@@ -198,6 +198,47 @@ static void nothing_is_written_to_another_bucket(void **state)
 	objstore_mem_fini(&other);
 }
 
+static uint64_t trim(struct rig *r)
+{
+	bool more;
+
+	ok(tier_step_cache(r->tier, &more));
+	return status(r).remote_bytes;
+}
+
+static void nothing_is_evicted_while_the_bucket_lacks_packs(void **state)
+{
+	const struct vs_progress progress = {go_on, NULL};
+	uint64_t bytes = 0;
+
+	(void)state;
+	ok(object_format(store_keyspace(a.store), 0, 0, 0755));
+	rounds(&a, 2);
+	objstore_mem_lose(&bucket, "/");
+	open_tier(&a, PATIENT_MS, NULL);
+	assert_int_equal(trim(&a), 0);
+	assert_int_equal(tier_evict(a.tier, OBJECT_ROOT, &progress, &bytes), VS_ERR_TIER_REFUSED);
+	assert_int_equal(trim(&a), 0);
+	ok(tier_take_over(a.tier));
+	for (bool more; !packs() || status(&a).state.missing;) {
+		assert_int_equal(trim(&a), 0);
+		env_mem_advance(a.disk, TIER_NS_PER_S);
+		ok(tier_step_bucket(a.tier, &more));
+	}
+	assert_int_not_equal(trim(&a), 0);
+	get_all(&a);
+}
+
+static void a_store_can_be_marked_as_a_copy(void **state)
+{
+	(void)state;
+	upload_and_evict(&a);
+	ok(tier_mark_copy(a.store));
+	set_all(&a, false);
+	rounds(&a, 8);
+	assert_true(status(&a).copy && packs() == 4);
+}
+
 static void an_address_that_never_worked_does_not_stick(void **state)
 {
 	bool more;
@@ -229,6 +270,8 @@ int main(void)
 		TEST(the_grace_period_is_stored),
 		TEST(a_shorter_grace_period_applies_after_a_minute),
 		TEST(nothing_is_written_to_another_bucket),
+		TEST(nothing_is_evicted_while_the_bucket_lacks_packs),
+		TEST(a_store_can_be_marked_as_a_copy),
 		TEST(an_address_that_never_worked_does_not_stick),
 	};
 

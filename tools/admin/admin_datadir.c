@@ -59,7 +59,7 @@ static void warn_of_force(const struct datadir_info *info)
 		"Its log ends at index %" PRIu64 ". Acknowledged writes that it had not received\n"
 		"will be lost, and writes that were never acknowledged may appear.\n"
 		"The other members will be fenced. Keep them stopped: they can return only\n"
-		"with empty data directories.\n",
+		"with empty data directories. A tier deletes nothing until 'tier take-over'.\n",
 		info->identity.node, info->last_index);
 	for (uint32_t i = 0; i < info->members.count; i++)
 		if (info->members.m[i].id != info->identity.node)

@@ -38,6 +38,7 @@
 #define CACHE_BYTES (32u << 20) /* most reads are sequential */
 
 struct work {
+	bool unreachable_tier; /* one of the findings */
 	const struct admin_client *c;
 	const char *dir;
 	FILE *report; /* NULL: none is kept */
@@ -209,6 +210,7 @@ static enum vs_err check_tier(struct work *w, struct tier *tier)
 		say(w, r.first_error);
 	if (*why)
 		say(w, why);
+	w->unreachable_tier = *why != 0;
 	return *why ? VS_OK : err;
 }
 
@@ -253,6 +255,11 @@ static enum admin_exit summary(const struct work *w, const struct object_check_r
 		words_line(stdout, "%s: clean: %s objects, %s chunks", w->dir,
 			   human_count(r->objects, a), human_count(r->chunks, b));
 		return ADMIN_OK;
+	}
+	if (w->unreachable_tier && w->findings == 1) {
+		admin_say("%s: the data directory is clean, but the bucket could not be checked",
+			  w->dir);
+		return ADMIN_FAILED;
 	}
 	if (mend && mended)
 		words_line(stdout, "%s: %" PRIu64 " errors were repaired", w->dir, mended);

@@ -17,7 +17,8 @@
 	"  tier backup       write the metadata to the bucket now\n"                           \
 	"  tier drop-backups delete all metadata backups, and the packs that only they need\n" \
 	"  tier detach       download everything on every node and stop using the bucket\n"    \
-	"  tier take-over    let this copy delete packs; all others are gone for good"
+	"  tier take-over    let this copy delete packs; all others are gone for good\n"       \
+	"    --force         even if the bucket holds a later state"
 
 static void print_backups(const struct admin_frame *f)
 {
@@ -138,10 +139,12 @@ enum admin_exit admin_tier(struct admin_client *c, int argc, char **argv)
 		     {"backup", "tier_backup", 1}, {"drop-backups", "tier_drop_backups", 1}};
 	static struct admin_request r;
 	static struct admin_frame f;
+	bool force = false;
+	const struct admin_option options[] = {{"force", &force, NULL}, {0}};
 	const char *command = NULL;
 	enum admin_exit rc;
 
-	if (admin_usage(c, &argc, &argv, NULL, 1, 2, USAGE, &rc))
+	if (admin_usage(c, &argc, &argv, options, 1, 2, USAGE, &rc))
 		return rc;
 	for (size_t i = 0; i < sizeof verbs / sizeof *verbs; i++)
 		if (!strcmp(argv[0], verbs[i].verb) && argc == verbs[i].words)
@@ -152,6 +155,8 @@ enum admin_exit admin_tier(struct admin_client *c, int argc, char **argv)
 		return ADMIN_USAGE;
 	}
 	admin_request_init(&r, command, false);
+	if (force)
+		admin_put_number(&r.w, "force", 1);
 	if (argc == 2) {
 		const char *path = path_in_store(c, argv[1]);
 

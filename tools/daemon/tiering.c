@@ -5,6 +5,9 @@
 #include "tools/s3/s3.h"
 
 #define CHECK_MS 3000u
+#define RELEASE                                                                                   \
+	"the detached one is emptied; run 'veristore-admin tier drop-backups', wait until 'tier " \
+	"status' shows no tier, and start again"
 
 static void log_event(void *arg, enum tier_event kind, const char *text)
 {
@@ -72,8 +75,13 @@ bool tiering_check(const struct config *c, const struct keyring *keys, struct st
 		return false;
 	if (!*c->tier.url)
 		return true;
-	if (!tier_state_get(s, NULL, &st) && st.mode != TIER_NONE &&
-	    strcmp(st.address.url, c->tier.url) != 0)
+	if (tier_state_get(s, NULL, &st))
+		st.mode = TIER_NONE;
+	if (st.mode == TIER_DETACHED)
+		logfile(LOG_ID_TIER_FAILED, "no tier is attached until " RELEASE);
+	if (st.mode == TIER_DETACHED && strcmp(st.address.url, c->tier.url) != 0)
+		return !config_error(why, "another tier can be attached once " RELEASE);
+	if (st.mode != TIER_NONE && strcmp(st.address.url, c->tier.url) != 0)
 		return !config_error(why,
 				     "this store uses tier=%.200s; to change that, run "
 				     "'veristore-admin tier detach' and wait until 'tier status' "

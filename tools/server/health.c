@@ -411,7 +411,10 @@ static void check_tier(const struct tier_status *tier, struct health *h)
 		report(h, TIER_SHARED, 0,
 		       "no packs are deleted: this store is a copy, and its original may need "
 		       "them");
-	if (tier->backups.overdue)
+	if (tier->backups.damaged)
+		report(h, TIER_BACKUP_OVERDUE, 0,
+		       "metadata backups in the bucket are missing or altered");
+	else if (tier->backups.overdue)
 		report(h, TIER_BACKUP_OVERDUE, 0,
 		       tier->backups.count ? "the newest metadata backup in the bucket is %s old"
 					   : "the bucket has no metadata backup after %s",

@@ -118,6 +118,10 @@ static enum vs_err move_files(const struct admin_commands *c, bool warm, struct 
 	if (err == VS_ERR_NOSPC && warm)
 		snprintf(why, ADMIN_WHY_MAX,
 			 "the files do not fit the cache, which the disk and tier-cache= limit");
+	if (err == VS_ERR_BUSY && !warm)
+		snprintf(why, ADMIN_WHY_MAX,
+			 "packs are missing from the bucket, so local copies may be the last; run "
+			 "'veristore-admin scrub'");
 	admin_put_number(w, "moved_bytes", bytes);
 	return answer(c, err, w, why);
 }
@@ -162,14 +166,40 @@ enum vs_err serve_tier_detach(void *arg, struct bytes request, const struct vs_p
 	return answer(c, err, w, why);
 }
 
+static enum vs_err check_take_over(struct tier *t, char *why)
+{
+	struct tier_risks risks;
+	enum vs_err err = tier_take_over_risks(t, &risks);
+
+	if (err || !(risks.newer_backup || risks.missing_packs))
+		return err;
+	if (risks.newer_backup)
+		snprintf(why, ADMIN_WHY_MAX,
+			 "the bucket has metadata backup %" PRIu64
+			 ", which this store did not make; "
+			 "restore it with 'veristore-admin restore s3://...', or add --force to "
+			 "delete it and its data",
+			 risks.newer_backup);
+	else
+		snprintf(why, ADMIN_WHY_MAX,
+			 "%" PRIu64
+			 " packs of this store are missing, and another copy has written "
+			 "packs that may hold their data; use that copy, or add --force to delete "
+			 "them",
+			 risks.missing_packs);
+	return VS_ERR_BUSY;
+}
+
 enum vs_err serve_tier_take_over(void *arg, struct bytes request,
 				 const struct vs_progress *progress, struct writer *w, char *why)
 {
 	const struct admin_commands *c = arg;
+	struct admin_field force;
 	enum vs_err err = prepare(c);
 
-	(void)request;
 	(void)progress;
+	if (!err && admin_find(request, "force", ADMIN_NUMBER, &force))
+		err = check_take_over(replica_tier(c->replica), why);
 	return answer(c, err ? err : tier_take_over(replica_tier(c->replica)), w, why);
 }
 
