@@ -30,6 +30,14 @@ struct search {
 	enum vs_err err;
 };
 
+static void search_fini(struct search *s)
+{
+	free(s->contents.id);
+	free(s->objects.id);
+	free(s->named.id);
+	free(s->name);
+}
+
 static bool add_id(struct search *s, struct ids *ids, uint64_t id)
 {
 	if (ids->count && ids->id[ids->count - 1] == id)
@@ -54,6 +62,19 @@ static int by_id(const void *a, const void *b)
 	uint64_t x = *(const uint64_t *)a, y = *(const uint64_t *)b;
 
 	return (x > y) - (x < y);
+}
+
+/* And drop duplicates. */
+static void sort_ids(struct ids *ids)
+{
+	uint32_t kept = 0;
+
+	if (ids->count)
+		qsort(ids->id, ids->count, sizeof *ids->id, by_id);
+	for (uint32_t i = 0; i < ids->count; i++)
+		if (!kept || ids->id[kept - 1] != ids->id[i])
+			ids->id[kept++] = ids->id[i];
+	ids->count = kept;
 }
 
 static bool has_id(const struct ids *ids, uint64_t id)
@@ -257,11 +278,9 @@ static enum vs_err tell(struct store *store, const struct store_pin *pin, struct
 		if (!err)
 			each(arg, path);
 	}
-	if (s->named.count)
-		qsort(s->named.id, s->named.count, sizeof *s->named.id, by_id);
+	sort_ids(&s->named);
 	for (uint32_t i = 0; i < s->objects.count && !err; i++) {
-		if (has_id(&s->named, s->objects.id[i]) ||
-		    (i && s->objects.id[i] == s->objects.id[i - 1]))
+		if (has_id(&s->named, s->objects.id[i]))
 			continue;
 		snprintf(path + at, sizeof path - at, "(object %llu)",
 			 (unsigned long long)s->objects.id[i]);
@@ -279,59 +298,160 @@ static enum vs_err names_in(struct store *store, const struct store_pin *pin, st
 		err = scan(store, pin, KEY_XATTR, look_at_xattr, &s);
 	if (!err)
 		err = scan(store, pin, KEY_OBJECT, look_at_object, &s);
-	if (!err && s.objects.count)
-		qsort(s.objects.id, s.objects.count, sizeof *s.objects.id, by_id);
+	sort_ids(&s.objects);
 	if (!err)
 		err = scan(store, pin, KEY_ENTRY, look_at_entry, &s);
 	if (!err)
 		err = tell(store, pin, &s, each, arg);
-	free(s.contents.id);
-	free(s.objects.id);
-	free(s.named.id);
-	free(s.name);
+	search_fini(&s);
 	return err;
 }
 
+/* --- snapshots: one search finds the candidates, and each snapshot is then asked for those --- */
+
+struct versions {
+	enum key_kind kind;
+	keyspace_scan_fn each;
+	struct search *s;
+};
+
 static bool look_at_version(void *arg, struct bytes key, struct bytes value)
 {
-	struct search *s = arg;
-	struct chunk_id id;
+	const struct versions *v = arg;
+	const struct bytes saved = version_key(key);
 
-	return !key_references(key, value, &id) || !has_chunk(s, id.index, id.data_off) ||
-	       add_id(s, &s->objects, version_tag(key));
+	return !saved.len || *(const uint8_t *)saved.p != v->kind || !version_value(value).p ||
+	       v->each(v->s, saved, version_value(value));
 }
 
-/* A file that only snapshots have is named in the newest of them. */
+/* The live pairs of a kind, and their older versions. */
+static enum vs_err scan_all(struct store *store, const struct store_pin *pin, enum key_kind kind,
+			    keyspace_scan_fn each, struct search *s)
+{
+	struct versions v = {kind, each, s};
+	enum vs_err err = scan(store, pin, kind, each, s);
+	struct key prefix;
+
+	key_kind(&prefix, KEY_VERSION);
+	if (!err)
+		err = store_scan(store, pin, &prefix, &prefix, look_at_version, &v);
+	return err ? err : s->err;
+}
+
+static int by_name(const void *a, const void *b)
+{
+	const struct name *x = a, *y = b;
+
+	if (x->object != y->object)
+		return by_id(&x->object, &y->object);
+	if (x->bucket != y->bucket)
+		return by_id(&x->bucket, &y->bucket);
+	return bytes_cmp(bytes_of(x->b, x->len), bytes_of(y->b, y->len));
+}
+
+static enum vs_err find_candidates(struct store *store, const struct store_pin *pin,
+				   struct search *s)
+{
+	enum vs_err err = scan_all(store, pin, KEY_EXTENT, look_at_extent, s);
+
+	sort_ids(&s->contents);
+	if (!err)
+		err = scan_all(store, pin, KEY_XATTR, look_at_xattr, s);
+	if (!err)
+		err = scan_all(store, pin, KEY_OBJECT, look_at_object, s);
+	sort_ids(&s->objects);
+	if (!err)
+		err = scan_all(store, pin, KEY_ENTRY, look_at_entry, s);
+	if (s->names)
+		qsort(s->name, s->names, sizeof *s->name, by_name);
+	return err;
+}
+
+static enum vs_err scan_id(struct keyspace *ks, enum key_kind kind, uint64_t id,
+			   keyspace_scan_fn each, struct search *s)
+{
+	struct key prefix;
+	enum vs_err err;
+
+	key_u64(&prefix, kind, id);
+	err = keyspace_scan(ks, &prefix, &prefix, each, s);
+	return err ? err : s->err;
+}
+
+/* Add object id to s->objects if it has one of the chunks in ks. */
+static enum vs_err confirm_object(struct keyspace *ks, uint64_t id, struct search *s)
+{
+	struct object_raw raw;
+	struct object o;
+	enum vs_err err = object_get(ks, id, &raw, &o);
+
+	if (err)
+		return err == VS_ERR_NOENT ? VS_OK : err;
+	s->contents.count = 0;
+	err = scan_id(ks, KEY_XATTR, id, look_at_xattr, s);
+	if (!err && o.content)
+		err = scan_id(ks, KEY_EXTENT, o.content, look_at_extent, s);
+	if (!err && s->contents.count)
+		(void)add_id(s, &s->objects, id);
+	return err ? err : s->err;
+}
+
+/* Add the name to s->name if it leads to one of s->objects in ks. */
+static enum vs_err confirm_name(struct keyspace *ks, const struct name *n, struct search *s)
+{
+	struct object_entry e;
+	struct key_pair pair;
+	struct key k;
+	enum vs_err err;
+
+	key_u64_name(&k, KEY_ENTRY, n->bucket, bytes_of(n->b, n->len));
+	err = keyspace_find(ks, &k, &pair);
+	if (!err && !object_entry_decode(pair_value(&pair), &e) && e.object == n->object)
+		(void)look_at_entry(s, key_bytes(&k), pair_value(&pair));
+	return err && err != VS_ERR_NOENT ? err : s->err;
+}
+
+static enum vs_err names_in_snapshot(struct store *store, const struct store_pin *pin,
+				     const struct snapshot_record *snapshot,
+				     const struct search *all,
+				     void (*each)(void *arg, const char *path), void *arg)
+{
+	char prefix[KEY_NAME_MAX + sizeof ".snapshots//"];
+	struct search s = {.chunks = all->chunks, .count = all->count, .prefix = prefix};
+	struct store_pin *opened;
+	struct store_view view;
+	struct keyspace *ks;
+	enum vs_err err = snapshot_view_open(store, pin, snapshot->id, &opened);
+
+	if (err)
+		return err;
+	ks = store_view(&view, store, opened);
+	snprintf(prefix, sizeof prefix, ".snapshots/%s/", snapshot->name);
+	for (uint32_t i = 0; !err && i < all->objects.count; i++)
+		err = confirm_object(ks, all->objects.id[i], &s);
+	for (uint32_t i = 0; !err && i < all->names; i++)
+		if (!i || by_name(&all->name[i - 1], &all->name[i]))
+			err = confirm_name(ks, &all->name[i], &s);
+	if (!err)
+		err = tell(store, opened, &s, each, arg);
+	snapshot_view_close(opened);
+	search_fini(&s);
+	return err;
+}
+
 static enum vs_err names_in_snapshots(struct store *store, const struct store_pin *pin,
 				      struct search s, void (*each)(void *arg, const char *path),
 				      void *arg)
 {
-	char prefix[KEY_NAME_MAX + sizeof ".snapshots//"];
-	struct search tags = s;
 	struct snapshot_catalog c;
 	enum vs_err err = snapshot_catalog_load(store, pin, &c);
 
-	if (!err)
-		err = scan(store, pin, KEY_VERSION, look_at_version, &tags);
-	s.prefix = prefix;
-	for (uint32_t i = 0; i < c.count && !err; i++) {
-		uint64_t id = c.snapshots[i].id,
-			 next = i + 1 < c.count ? c.snapshots[i + 1].id : UINT64_MAX;
-		struct store_pin *view = NULL;
-		bool affected = false;
-
-		for (uint32_t t = 0; t < tags.objects.count; t++)
-			affected |= tags.objects.id[t] >= id && tags.objects.id[t] < next;
-		if (!affected)
-			continue;
-		snprintf(prefix, sizeof prefix, ".snapshots/%s/", c.snapshots[i].name);
-		err = snapshot_view_open(store, pin, id, &view);
-		if (!err)
-			err = names_in(store, view, s, each, arg);
-		snapshot_view_close(view);
-	}
+	if (!err && c.count)
+		err = find_candidates(store, pin, &s);
+	for (uint32_t i = 0; i < c.count && !err; i++)
+		err = names_in_snapshot(store, pin, &c.snapshots[i], &s, each, arg);
 	snapshot_catalog_free(&c);
-	free(tags.objects.id);
+	search_fini(&s);
 	return err;
 }
 

@@ -18,6 +18,7 @@ struct object_chunk {
  * Call each for every name of every object that has data (or an extended
  * attribute) in one of chunks[0..count), which is sorted in place.  path is from
  * the root, without a slash before it; an object without a name is "(object N)".
+ * The live names come first, then ".snapshots/NAME/PATH" for every snapshot.
  * pin NULL: the present state.  VS_ERR_CORRUPT_PAGE, _IO_READ, _NOMEM.
  */
 enum vs_err VS_MUST_USE object_names(struct store *s, const struct store_pin *pin,

@@ -1,4 +1,5 @@
 /* Named snapshots at their limits: the space they hold, a full disk, their number, the schedule. */
+#include "engine/object/object_names.h"
 #include "engine/repair/salvage.h"
 #include "engine/snapshot/snapshots.h"
 #include "fs/record/aside.h"
@@ -276,6 +277,45 @@ static void a_root_of_any_size_is_restored(void **state)
 	}
 }
 
+static void add_path(void *paths, const char *path)
+{
+	size_t len = strlen(paths);
+
+	snprintf((char *)paths + len, 256 - len, "%s ", path);
+}
+
+static void a_chunk_is_named_in_every_snapshot(void **state)
+{
+	struct object_chunk chunk;
+	struct object_extent e;
+	struct object_raw raw;
+	struct object o;
+	char paths[256] = "";
+	uint32_t count;
+	bool more;
+
+	(void)state;
+	take("before");
+	make_large("a", 1);
+	OK(object_get(w.fs->keys, id_of(&w, OBJECT_ROOT, "a"), &raw, &o));
+	OK(object_extents(w.fs->keys, o.content, 0, 1, &e, 1, &count, &more));
+	chunk = (struct object_chunk){e.index, e.data_off};
+	take("1");
+	take("2");
+	OK(object_names(w.store, NULL, &chunk, 1, add_path, paths));
+	assert_string_equal(paths, "a .snapshots/1/a .snapshots/2/a ");
+	OK(vfs_rename(w.fs, &w.c, OBJECT_ROOT, nm("a"), make_dir(&w, OBJECT_ROOT, "d"), nm("b"),
+		      0));
+	take("3");
+	OK(vfs_unlink(w.fs, &w.c, id_of(&w, OBJECT_ROOT, "d"), nm("b")));
+	make_large("a", 1);
+	(void)after_gc();
+	take("after");
+	paths[0] = 0;
+	OK(object_names(w.store, NULL, &chunk, 1, add_path, paths));
+	assert_string_equal(paths, ".snapshots/1/a .snapshots/2/a .snapshots/3/d/b ");
+}
+
 static void the_number_is_limited(void **state)
 {
 	struct snapshot_record snapshot;
@@ -384,6 +424,7 @@ int main(void)
 		TEST(a_refused_restore_changes_nothing),
 		TEST(a_deep_tree_is_kept_sealed_and_evicted),
 		TEST(a_root_of_any_size_is_restored),
+		TEST(a_chunk_is_named_in_every_snapshot),
 		TEST(the_number_is_limited),
 		TEST(the_schedule_keeps_its_counts),
 		TEST(salvage_drops_incomplete_snapshots),
