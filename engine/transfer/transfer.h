@@ -53,6 +53,11 @@ struct transfer_export_config {
 	struct bytes again;
 	uint64_t id; /* for the head; 0: that of the store */
 	/*
+	 * For the head; 0: that of the pin.  Opening a stopped member adds entries without data,
+	 * whose indexes its cluster gives to others.
+	 */
+	uint64_t index;
+	/*
 	 * Feature bits that a reader must know: FRAME_FEATURES for a backup.  A transfer between
 	 * nodes sets none, because the cluster's feature level already limits what the state holds.
 	 */

@@ -80,7 +80,7 @@ enum vs_err transfer_export_open(struct store *s, const struct store_pin *pin,
 				      .features = x->config.features,
 				      .chunk_bytes = s->chunk_bytes,
 				      .segment_bytes = s->segment_bytes,
-				      .index = pin->state.index,
+				      .index = x->config.index ? x->config.index : pin->state.index,
 				      .term = pin->state.term,
 				      .base_index = x->config.base_index,
 				      .counters = pin->state.counters};

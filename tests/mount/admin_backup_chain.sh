@@ -62,7 +62,11 @@ vs_expect 3 'needs data' veristore-admin backup --verify copy.vsb next.vsb
 # What the base left out as damaged is saved as soon as it can be read.
 { echo good marker && cat data.file; } >marked
 vs_expect 0 '' vs_admin object put marked marked
+vs_expect 0 '' vs_admin backup nightly
 patch_store evil
+vs_expect 3 'nightly is kept' vs_admin backup nightly
+expect_restored marked marked nightly
+vs_expect 3 'were damaged' veristore-admin backup --verify nightly.damaged
 vs_expect 3 'left out' vs_admin backup damaged.0
 vs_expect 3 'left out' vs_admin backup --since damaged.0 damaged.1
 vs_expect 3 'were damaged' veristore-admin backup --verify damaged.*
@@ -71,6 +75,15 @@ vs_expect 0 '' vs_admin backup --since damaged.1 damaged.2
 vs_expect 0 '' vs_admin object put more copy.file
 vs_expect 0 '' vs_admin backup --since damaged.2 damaged.3
 expect_restored marked marked damaged.*
+! grep -q warning <(vs_admin backup --since damaged.3 next.vsb 2>&1) || fail "a warning for a whole chain"
+rm damaged.0 nightly*
+vs_expect 0 'not all in its directory' vs_admin backup --since damaged.3 next.vsb
+
+# A file with the name of the mark of an unfinished restore does not give a directory away.
+mkdir -p foreign/log
+echo mine | tee foreign/building >foreign/log/app.log
+vs_expect 3 '' veristore-admin restore data.vsb foreign
+[ -s foreign/log/app.log ] || fail "a restore deleted a foreign file"
 
 # Paths are longer than PATH_MAX, and than a message between the programs.
 DATA=$T/deep
@@ -101,7 +114,16 @@ vs_expect 0 '' cl_admin 3 backup --snapshot two --since named.0 named.1
 expect_restored first "$T/m1/first" member.*
 expect_restored first "$T/m1/first" named.0
 expect_restored second "$T/m1/second" named.*
-cl_stop 1 2 3
+
+# The backup of a stopped member has that member's place in the cluster's history.
+cl_same 1 2 3
+cl_stop 3
+vs_expect 0 '' cl_admin 3 backup stopped.0
+write "$T/m1/third"
+vs_expect 0 '' cl_admin 1 backup --since stopped.0 stopped.1
+expect_restored third "$T/m1/third" stopped.*
+vs_expect 3 'later state' cl_admin 3 backup --since stopped.1 refused
+cl_stop 1 2
 rm -r "$T"/d[123]
 cl_form 3
 touch "$T"/m1/{1..100}

@@ -101,6 +101,10 @@ static enum admin_exit put_base(const struct admin_client *c, struct admin_reque
 			output, b->name);
 	else
 		rc = read_base(c, z, b);
+	if (!rc && !backup_chain_is_beside(c->keys, b->name, zreader_head(z)))
+		admin_say("warning: the backups that %s builds on are not all in its directory; "
+			  "check the chain with veristore-admin backup --verify",
+			  b->name);
 	admin_put_number(&r->w, "base_cluster", zreader_head(z)->cluster_id);
 	admin_put_number(&r->w, "base_index", zreader_head(z)->index);
 	zreader_close(z);
@@ -219,6 +223,7 @@ static bool is_key_file(const char *name)
 static enum admin_exit backup(struct admin_client *c, const char *name, struct base *base,
 			      const char *snapshot)
 {
+	char aside[PATH_MAX + sizeof ".damaged"];
 	struct admin_request r;
 	struct admin_frame f;
 	struct target t;
@@ -253,7 +258,14 @@ static enum admin_exit backup(struct admin_client *c, const char *name, struct b
 	/* A file that the shell opened for us has the mode of the umask. */
 	if (!fstat(t.fd, &st) && S_ISREG(st.st_mode))
 		(void)fchmod(t.fd, st.st_mode & 0600);
-	rc = target_close(&t, receive(c, &r, base, &t, total, &f), true);
+	rc = receive(c, &r, base, &t, total, &f);
+	/* The file that would be replaced may have the last good copy. */
+	if (!rc && admin_number(&f, "lost") && t.part[0] && !access(name, F_OK)) {
+		snprintf(aside, sizeof aside, "%s.damaged", name);
+		admin_say("%s is kept, because the new backup lacks data", name);
+		name = t.name = aside;
+	}
+	rc = target_close(&t, rc, true);
 	return rc ? rc : report(c, &f, name);
 }
 

@@ -303,3 +303,50 @@ bool backup_chain_needs(const struct keyring *keys, const char *last_name,
 			return true;
 	return head.index == link.base_index && head.base_index < head.index;
 }
+
+struct indexes {
+	uint64_t index, base_index;
+};
+
+static int by_index_descending(const void *a, const void *b)
+{
+	const struct indexes *x = a, *y = b;
+
+	if (x->index != y->index)
+		return x->index < y->index ? 1 : -1;
+	return (x->base_index > y->base_index) - (x->base_index < y->base_index);
+}
+
+bool backup_chain_is_beside(const struct keyring *keys, const char *name,
+			    const struct frame_head *head)
+{
+	char copy[PATH_MAX], path[PATH_MAX + NAME_MAX + 1];
+	uint64_t wanted = head->base_index;
+	struct dirent **entries;
+	struct indexes *links;
+	const char *parent;
+	size_t count = 0;
+	int listed;
+
+	snprintf(copy, sizeof copy, "%s", name);
+	parent = dirname(copy);
+	listed = wanted ? scandir(parent, &entries, NULL, NULL) : -1;
+	if (listed < 0)
+		return !wanted;
+	links = calloc((size_t)listed + 1, sizeof *links);
+	for (int i = 0; i < listed; i++) {
+		struct frame_head other;
+
+		snprintf(path, sizeof path, "%s/%s", parent, entries[i]->d_name);
+		if (links && !read_head(keys, path, head->cluster_id, &other))
+			links[count++] = (struct indexes){other.index, other.base_index};
+		free(entries[i]);
+	}
+	free(entries);
+	if (count)
+		qsort(links, count, sizeof *links, by_index_descending);
+	for (size_t i = 0; i < count; i++)
+		wanted = links[i].index == wanted ? links[i].base_index : wanted;
+	free(links);
+	return !wanted;
+}

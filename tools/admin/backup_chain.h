@@ -48,5 +48,9 @@ enum vs_err VS_MUST_USE backup_read_chunks(struct zreader *z, const struct chunk
  */
 bool backup_chain_needs(const struct keyring *keys, const char *last_name,
 			const struct frame_head *last, const char *name);
+/* Whether the directory of the backup name, whose head is head, has its chain back to a full one.
+ */
+bool backup_chain_is_beside(const struct keyring *keys, const char *name,
+			    const struct frame_head *head);
 
 #endif

@@ -112,7 +112,7 @@ static enum vs_err choose_id(const struct admin_commands *c, const struct store_
 		snprintf(why, ADMIN_WHY_MAX,
 			 "the earlier backup is of another store than %s; make one without --since",
 			 c->data_dir);
-	else if (index > store_pin_index(pin))
+	else if (index > (c->member_index ? c->member_index : store_pin_index(pin)))
 		snprintf(why, ADMIN_WHY_MAX,
 			 "the earlier backup is of another store, or of a later state than %s has; "
 			 "make one without --since",
@@ -156,6 +156,7 @@ enum vs_err serve_backup(void *arg, struct bytes request, struct admin_stream *s
 	struct losses *l = calloc(1, sizeof *l);
 	struct transfer_export_config config = {.base_index = number(request, "base_index"),
 						.features = FRAME_FEATURES,
+						.index = c->member_index,
 						.lost = note_loss,
 						.arg = l};
 	const struct vs_progress progress = serve_keep_alive(s);

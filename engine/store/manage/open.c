@@ -159,8 +159,9 @@ static enum vs_err unlink_one(void *arg, const char *name)
 	struct env *env = arg;
 	char path[64];
 
-	if (snprintf(path, sizeof path, "log/%s", name) >= (int)sizeof path)
+	if (strlen(name) != 8 || strspn(name, "0123456789abcdef") != 8)
 		return VS_ERR_NOT_STORE;
+	snprintf(path, sizeof path, "log/%s", name);
 	return env->ops->unlink(env, path);
 }
 
