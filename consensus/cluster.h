@@ -113,6 +113,13 @@ enum vs_err VS_MUST_USE cluster_barrier(struct cluster *c);
  * majority that remembers.  VS_ERR_BUSY, and those of store_propose.
  */
 enum vs_err VS_MUST_USE cluster_rebuild(struct cluster *c);
+/*
+ * The rule for giving up a node's store, by a rebuild or by removing the node: another voter has
+ * scrubbed its copy, which fetches what it lacks, and found no damage but the chunks that are
+ * damaged on the leaving node too.
+ */
+bool cluster_copy_suffices(const struct node_peer *copy, uint64_t scrub_errors,
+			   const struct node_peer *leaving);
 
 /*
  * For a member whose store is closed and too damaged to run: wait until the leader has verified

@@ -24,7 +24,8 @@ struct transport;
 
 struct rebuild_result {
 	uint32_t node;
-	bool clean;
+	uint64_t errors; /* of its scrub */
+	bool damaged;    /* it reported damage when its scrub ended */
 };
 
 /* The leader's check of the other copies, on behalf of one damaged node. */

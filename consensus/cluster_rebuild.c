@@ -5,9 +5,9 @@
  * last good copy of something, so it is given up only with the leader's consent:
  *   1. The node sends NODE_REBUILD_ASK every second.
  *   2. The leader has the other voters scrub their stores, and answers NODE_REBUILD_WAIT.
- *   3. Once one of them has no damage, and those that are reachable are a majority of all
- *      voters, it commits the system key "rebuild", which admits one node at a time, and
- *      answers NODE_REBUILD_GRANT: u64 term, u32 chunk bytes, u32 segment bytes.
+ *   3. Once one of them has all that the node has, and those that are reachable are a majority of
+ * all voters, it commits the system key "rebuild", which admits one node at a time, and answers
+ * NODE_REBUILD_GRANT: u64 term, u32 chunk bytes, u32 segment bytes.
  *   4. The node restarts with an empty store, catches up without a vote and removes the key.
  */
 #include "consensus/cluster_int.h"
@@ -156,25 +156,47 @@ static const struct rebuild_result *result_of(const struct rebuild_check *check,
 	return NULL;
 }
 
+bool cluster_copy_suffices(const struct node_peer *copy, uint64_t scrub_errors,
+			   const struct node_peer *leaving)
+{
+	if (copy->health.faults & NODE_FAULT_DIVERGED)
+		return false;
+	return !scrub_errors || (!copy->damage.other && copy->damage.chunks == scrub_errors &&
+				 copy->damage.digest == leaving->damage.digest);
+}
+
 static void take_result(struct cluster *c, const struct node_peer *p)
 {
 	struct rebuild_check *check = &c->rebuild.check;
-	bool clean = !p->scrub_errors && !(p->health.faults & NODE_FAULT_DIVERGED);
 	char text[128];
 
-	check->done[check->done_count++] = (struct rebuild_result){p->id, clean};
-	if (clean)
+	check->done[check->done_count++] =
+		(struct rebuild_result){p->id, p->scrub_errors,
+					p->scrub_errors && p->health.damaged};
+	if (!p->scrub_errors && !(p->health.faults & NODE_FAULT_DIVERGED))
 		return;
 	check->retry_ms = now_ms(c) + (RETRY_MS << check->attempt);
-	snprintf(text, sizeof text, "node %u cannot be rebuilt from node %u, which is damaged too",
+	snprintf(text, sizeof text, "node %u is to be rebuilt, but node %u is damaged too",
 		 check->node, p->id);
 	cluster_say(c, NODE_NEWS_DISK, text);
+}
+
+/* A node that cannot run may never have reported. */
+static const struct node_peer *asker_of(const struct node_status *st, uint32_t id)
+{
+	static const struct node_peer unknown;
+
+	for (const struct node_peer *p = st->peer; p < st->peer + st->count; p++)
+		if (p->id == id)
+			return p;
+	return &unknown;
 }
 
 /* VS_OK: a reachable copy is verified.  VS_ERR_BUSY: one may still be.  Else VS_ERR_NO_QUORUM. */
 static enum vs_err check_copies(struct cluster *c, const struct node_status *st)
 {
-	const struct rebuild_check *check = &c->rebuild.check;
+	struct rebuild_check *check = &c->rebuild.check;
+	const struct node_peer *asker = asker_of(st, check->node);
 	uint32_t voters = 0, reachable = 0, pending = 0;
 	bool verified = false;
 
@@ -190,7 +212,10 @@ static enum vs_err check_copies(struct cluster *c, const struct node_status *st)
 		    check->done_count < MEMBERS_MAX)
 			take_result(c, p);
 		result = result_of(check, p->id);
-		verified |= result && result->clean;
+		verified |= result && cluster_copy_suffices(p, result->errors, asker);
+		/* The operator has cured it, so there is no reason to wait. */
+		if (result && result->damaged && !p->health.damaged)
+			check->retry_ms = now_ms(c);
 		pending += !result;
 		if (!result && p->applied >= check->commit)
 			node_scrub_ask(cluster_node(c), p->id, check->scrub);
@@ -264,6 +289,7 @@ static void serve_asker(struct cluster *c, const struct node_status *st)
 static const char *rebuild_reason(struct cluster *c)
 {
 	enum node_rebuild_need need = node_rebuild_need(cluster_node(c));
+	struct store_damage damage;
 	struct store_stats stats;
 
 	if (need == NODE_REBUILD_DIVERGED)
@@ -271,7 +297,10 @@ static const char *rebuild_reason(struct cluster *c)
 	if (need == NODE_REBUILD_NO_SPACE)
 		return "leaves no space for a snapshot";
 	store_stats(c->store, &stats);
-	return need == NODE_REBUILD_DAMAGED || stats.scrub.errors || stats.tree.corrupt_pages
+	damage = store_damage(c->store);
+	/* A rebuild brings no chunk that a fetch could not get. */
+	return need == NODE_REBUILD_DAMAGED || damage.other || stats.tree.corrupt_pages ||
+			       stats.scrub.errors > damage.chunks
 		       ? "is damaged"
 		       : NULL;
 }

@@ -259,6 +259,7 @@ struct node_peer {
 	uint32_t sync_p50_us, sync_p99_us;
 	/* The last node_scrub it did, 0: none; see struct store_scrub_result. */
 	uint64_t scrub, scrub_errors, scrub_mended;
+	struct store_damage damage;
 	char version[NODE_VERSION_MAX];
 };
 

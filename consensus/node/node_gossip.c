@@ -13,7 +13,7 @@
 
 #include <stdio.h>
 
-#define REPORT_LEN_MAX (160 + NODE_VERSION_MAX + 4 * MEMBERS_MAX)
+#define REPORT_LEN_MAX (176 + NODE_VERSION_MAX + 4 * MEMBERS_MAX)
 #define DEAF_MS 500u /* the thread that waits so long for the disk may be that of a connection */
 
 void node_gossip_collect(struct node *n, struct node_report *out)
@@ -30,6 +30,7 @@ void node_gossip_collect(struct node *n, struct node_report *out)
 				    .mark_index = get_le64(mark),
 				    .mark_hash = get_le64(mark + 8),
 				    .free_bytes = space.free_bytes,
+				    .damage = store_damage(n->store),
 				    .health.damaged = node_damaged_items(&st),
 				    .sync_p50_us = st.log.sync_us_p50,
 				    .sync_p99_us = st.log.sync_us_p99};
@@ -79,6 +80,9 @@ void node_gossip_send(struct node *n, struct node_report *own)
 	writer_le32(&w, own->health.faults);
 	writer_le64(&w, own->health.damaged);
 	writer_le64(&w, own->health.cert_expiry_s);
+	writer_le64(&w, own->damage.digest);
+	writer_le32(&w, own->damage.chunks);
+	writer_u8(&w, own->damage.other);
 	writer_le32(&w, own->write_ms);
 	writer_le64(&w, n->st.hard.term);
 	writer_le64(&w, n->now_ms - n->st.earlier_support_ms);
@@ -143,6 +147,9 @@ void node_gossip_on_report(struct node *n, uint32_t from, struct bytes body)
 	report.health.faults = reader_le32(&r) & (NODE_FAULT_UNREACHABLE - 1);
 	report.health.damaged = reader_le64(&r);
 	report.health.cert_expiry_s = reader_le64(&r);
+	report.damage.digest = reader_le64(&r);
+	report.damage.chunks = reader_le32(&r);
+	report.damage.other = reader_u8(&r);
 	report.disk = disk > NODE_DISK_OVERFULL ? NODE_DISK_LEFT_OUT : (enum node_disk)disk;
 	report.role = (enum raft_role)role;
 	report.capacity = node_space_capacity(n, space);

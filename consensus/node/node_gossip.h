@@ -11,6 +11,7 @@
  *   u32 blocked, median and 99th percentile of syncs in microseconds, role
  *   NODE_VERSION_MAX bytes of version
  *   u32 faults, u64 damaged items, u64 expiry of the certificate (struct node_health)
+ *   u64 digest, u32 chunks, u8 other (struct store_damage)
  *   u32 milliseconds of a write, u64 term, u64 milliseconds since raft_status.earlier_support_ms
  *   u8 count, and a u32 for each member whose large messages were missed
  *

@@ -37,7 +37,7 @@ enum node_request_kind {
 	NODE_ANSWER,              /* token of the request; body: u32 error */
 	NODE_JOIN,                /* body: address of the sender, who wants to be a member */
 	NODE_WELCOME,             /* to who is one: u64 cluster id, u64 index, the membership */
-	NODE_FETCH,               /* body: u64 index, u32 data_off of a chunk */
+	NODE_FETCH,               /* body: u64 index, u32 data_off of a chunk; maybe u32 off, len */
 	NODE_CHUNK,               /* token of the request; body: its data, or nothing */
 	NODE_SCRUB,               /* token: which one; the result is in NODE_INFO */
 	NODE_TRANSFER_BASE, /* token: the base_index that a state transfer to the sender should have

@@ -8,12 +8,14 @@
 
 #define FETCH_MS 5000u /* for one peer to answer */
 #define FETCH_LEN 12u
+#define FETCH_BLOCK_LEN 20u
 #define FETCH_ENTRY_LEN 16u
 
 struct request {
 	uint64_t token, index;
 	uint64_t term; /* of an entry; 0: a chunk is wanted */
 	uint32_t from, data_off;
+	uint32_t off, len; /* of a part of the chunk; len 0: all of it */
 };
 
 struct node_repair {
@@ -28,21 +30,55 @@ struct node_repair *node_repair_new(void)
 
 /* --- asking --- */
 
-/* Ask one peer after another for len bytes, which the caller verifies. */
-static enum vs_err fetch(struct node *n, enum node_request_kind kind, struct bytes body, void *buf,
-			 uint32_t len) REQUIRES(n->mutex)
+struct peers {
+	uint32_t id[NODE_PEERS_MAX], count;
+};
+
+/*
+ * Ask one peer after another for len bytes, which the caller verifies.  After a failure, *peers has
+ * those that answered.
+ */
+static enum vs_err fetch(struct node *n, struct peers *peers, enum node_request_kind kind,
+			 struct bytes body, void *buf, uint32_t len) REQUIRES(n->mutex)
 {
-	uint32_t peers[NODE_PEERS_MAX], count = node_members_peers(n, peers);
 	enum vs_err err = VS_ERR_NOENT;
 
-	for (uint32_t i = 0; i < count && err && !node_has_ended(n); i++) {
+	for (uint32_t i = 0; i < peers->count && err && !node_has_ended(n);) {
 		struct node_call call = {.data = buf, .data_len = len};
 
-		if (node_rpc_begin(n, &call, peers[i], kind, body) &&
-		    node_rpc_await(n, &call, FETCH_MS))
+		if (node_rpc_begin(n, &call, peers->id[i], kind, body) &&
+		    node_rpc_await(n, &call, FETCH_MS)) {
 			err = call.err;
-		else
+			i++;
+		} else {
 			err = VS_ERR_TIMEOUT;
+			memmove(peers->id + i, peers->id + i + 1,
+				(--peers->count - i) * sizeof *peers->id);
+		}
+	}
+	return err;
+}
+
+/* No node has the whole chunk, but each block may be intact on one of them. */
+static enum vs_err fetch_blocks(struct node *n, struct peers *peers, struct chunk_id id,
+				uint8_t *buf, uint32_t len) EXCLUDES(n->mutex)
+{
+	uint8_t body[FETCH_BLOCK_LEN];
+	enum vs_err err = VS_OK;
+
+	put_le64(body, id.index);
+	put_le32(body + 8, id.data_off);
+	for (uint32_t off = 0; !err && off < len; off += CHECKSUM_BLOCK) {
+		const uint32_t part = len - off < CHECKSUM_BLOCK ? len - off : CHECKSUM_BLOCK;
+
+		put_le32(body + 12, off);
+		put_le32(body + 16, part);
+		mutex_lock(&n->mutex);
+		err = fetch(n, peers, NODE_FETCH, bytes_of(body, sizeof body), buf + off, part);
+		mutex_unlock(&n->mutex);
+		if (err &&
+		    !store_chunk_read_own(n->store, id.index, id.data_off, off, buf + off, part))
+			err = VS_OK;
 	}
 	return err;
 }
@@ -51,14 +87,18 @@ enum vs_err node_fetch(void *arg, uint64_t index, uint32_t data_off, void *buf, 
 {
 	struct node *n = arg;
 	uint8_t body[FETCH_LEN];
+	struct peers peers;
 	enum vs_err err;
 
 	put_le64(body, index);
 	put_le32(body + 8, data_off);
 	mutex_lock(&n->mutex);
-	err = fetch(n, NODE_FETCH, bytes_of(body, sizeof body), buf, len);
+	peers.count = node_members_peers(n, peers.id);
+	err = fetch(n, &peers, NODE_FETCH, bytes_of(body, sizeof body), buf, len);
 	mutex_unlock(&n->mutex);
-	return err;
+	if (!err || !peers.count || len <= CHECKSUM_BLOCK)
+		return err;
+	return fetch_blocks(n, &peers, (struct chunk_id){index, data_off}, buf, len);
 }
 
 /* The payload of that entry, which the caller frees.  NULL: it is missing or damaged. */
@@ -82,6 +122,7 @@ static enum vs_err fetch_entry(struct node *n, uint64_t index, uint64_t term) EX
 {
 	uint8_t body[FETCH_ENTRY_LEN], type, *buf;
 	struct replog_entry e;
+	struct peers peers;
 	uint32_t len;
 	enum vs_err err = replog_info(n->store, index, NULL, &type, &len);
 
@@ -93,7 +134,8 @@ static enum vs_err fetch_entry(struct node *n, uint64_t index, uint64_t term) EX
 	put_le64(body, index);
 	put_le64(body + 8, term);
 	mutex_lock(&n->mutex);
-	err = fetch(n, NODE_FETCH_ENTRY, bytes_of(body, sizeof body), buf, len);
+	peers.count = node_members_peers(n, peers.id);
+	err = fetch(n, &peers, NODE_FETCH_ENTRY, bytes_of(body, sizeof body), buf, len);
 	mutex_unlock(&n->mutex);
 	if (!err)
 		err = replog_decode(bytes_of(buf, len), type, index, term, &e);
@@ -142,23 +184,31 @@ void node_repair_on_fetch(struct node *n, uint32_t from, uint16_t kind, uint64_t
 		q.data_off = reader_le32(&in);
 	else
 		q.term = reader_le64(&in);
+	if (kind == NODE_FETCH && body.len == FETCH_BLOCK_LEN) {
+		q.off = reader_le32(&in);
+		q.len = reader_le32(&in);
+	}
 	/* A peer that gets no answer asks another node. */
-	if (body.len != (q.term ? FETCH_ENTRY_LEN : FETCH_LEN) || in.bad ||
+	if (body.len != (q.term  ? FETCH_ENTRY_LEN
+			 : q.len ? FETCH_BLOCK_LEN
+				 : FETCH_LEN) ||
+	    in.bad || q.off % CHECKSUM_BLOCK || q.len > CHECKSUM_BLOCK ||
 	    r->count == NODE_REPAIR_REQUESTS)
 		return;
 	r->request[r->count++] = q;
 	cond_signal(&n->cond.transfer);
 }
 
-/* The whole chunk, which the caller frees.  NULL: it is missing or damaged here too. */
+/* The chunk or its block, which the caller frees.  NULL: it is missing or damaged here too. */
 static uint8_t *read_chunk(struct store *s, const struct request *q, uint32_t *len)
 {
 	uint8_t *buf;
 
 	if (store_chunk_len(s, q->index, q->data_off, len))
 		return NULL;
+	*len = q->len ? q->len : *len;
 	buf = malloc(*len);
-	if (buf && store_chunk_read_own(s, q->index, q->data_off, 0, buf, *len)) {
+	if (buf && store_chunk_read_own(s, q->index, q->data_off, q->off, buf, *len)) {
 		free(buf);
 		buf = NULL;
 	}

@@ -1,6 +1,7 @@
 /*
  * node_repair: repairs file data and log entries from peers.  A read that finds a damaged chunk
- * asks one peer after another for it (node_fetch).  Index and term identify an entry, so any peer
+ * asks one peer after another for it (node_fetch), and then for each of its blocks.
+ * Index and term identify an entry, so any peer
  * can supply that too, and nodes whose logs are all damaged repair each other without a leader.
  *
  * The transfer thread serves such requests, since they read the disk.  It reads only this node's

@@ -52,6 +52,7 @@ struct node_report {
 	enum node_disk disk;
 	uint64_t mark_index, mark_hash; /* of its state at the last mark */
 	struct node_scrub_result scrub;
+	struct store_damage damage;
 	uint32_t sync_p50_us, sync_p99_us;
 	struct node_health health;
 	char version[NODE_VERSION_MAX];

@@ -223,7 +223,9 @@ enum vs_err VS_MUST_USE store_gc(struct store *s, const struct vs_progress *p,
 
 struct store_scrub_result {
 	uint64_t pages, records, chunks, bytes, errors;
-	uint64_t mended; /* damaged chunks replaced from another replica: no errors */
+	uint64_t mended;       /* damaged chunks replaced from another replica: no errors */
+	uint64_t other_errors; /* those that are not in the data of a chunk; not kept across a
+				  restart */
 	uint64_t finished_real_ns;
 	char first_error[160];
 };
@@ -237,6 +239,14 @@ enum vs_err VS_MUST_USE store_scrub(struct store *s, const struct vs_progress *p
  */
 #define STORE_DAMAGED_MAX 256u /* further ones are not remembered */
 uint32_t store_damaged_chunks(struct store *s, struct chunk_id out[STORE_DAMAGED_MAX]);
+
+/* The known damage, in a form that replicas can compare. */
+struct store_damage {
+	uint64_t digest; /* of the ids of the damaged chunks */
+	uint32_t chunks;
+	bool other; /* pages or the log are damaged */
+};
+struct store_damage store_damage(struct store *s);
 
 /* Whether a scrub was interrupted, also before a restart; and the rest of that scrub. */
 bool store_scrub_interrupted(struct store *s);

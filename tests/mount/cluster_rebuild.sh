@@ -33,8 +33,32 @@ for i in 1 2 3; do
 done
 vs_wait 60 cl_admin 3 health >/dev/null || fail "node 3 has not caught up"
 
-# No node is clean, so each may have what the others lack.
+# The same before a running node is removed.
+cl_join 4
+cl_voters 1 4
+store removed
+cl_same 1 4
+damage marker-removed 1 2 3
+vs_expect 0 '' cl_admin 1 member remove 4
+cl_kill 4
+cmp "$T/removed" "$T/m1/removed" || fail "the last good copy left with its node"
+
+# A chunk that every node has lost is no reason to keep a store.
 store lost
 damage marker-lost 1 2 3
+vs_expect 0 '' cl_admin 1 rebuild
+cl_logged 1 'takes the place'
+vs_wait 60 cmp -s "$T/last" "$T/m1/last" || fail "node 1 has not caught up"
+
+# A node remembers only so many damaged chunks, so nothing proves that it lacks all of these.
+for n in $(seq 260); do
+	printf 'marker-many%4000s' '' >"$T/m1/many$n" || fail "cannot write"
+done
+cl_same 1 2 3
+for file in "$T"/d[123]/log/*; do
+	perl -e 'open(my $f, "+<", $ARGV[0]) or die $!; local $/; my $all = <$f>;
+		while ($all =~ /marker-many/g) { sysseek($f, pos($all), 0); syswrite($f, "X") }' "$file"
+done
 vs_expect 3 'last good copy' cl_admin 2 rebuild
+vs_expect 3 'last good copy' cl_admin 1 member remove 2
 ! grep -q 'rebuilding this node' "$T/d2/veristore.log" || fail "node 2 gave up its store"

@@ -247,6 +247,28 @@ static void lost_chunk_costs_only_itself(void **state)
 	}
 }
 
+static void blocks_come_from_several_nodes(void **state)
+{
+	/* The damaged blocks of each node; the last block is intact on node 1 only. */
+	static const uint32_t blocks[][2] = {{0, 3}, {0, 15}, {7, 15}};
+
+	(void)state;
+	begin(1, 0);
+	put_many(1, 2);
+	for (uint32_t id = 1; id <= 3; id++) {
+		uint8_t value[CHUNK_VALUE_MAX];
+		struct chunk_record c;
+
+		OK(replica_barrier(mesh_replica(g.m, id)));
+		OK(store_chunk_get(store_of(id), g.index[1], 0, value, &c));
+		for (size_t i = 0; i < 2; i++)
+			flip(id,
+			     (struct log_place){c.place.segment,
+						c.place.off + blocks[id - 1][i] * CHECKSUM_BLOCK});
+	}
+	end_healthy();
+}
+
 /* The sender's request for the chunk fails, as it does if the receiver is slow to answer. */
 static enum vs_err no_answer(void *arg, uint64_t index, uint32_t data_off, void *buf, uint32_t len)
 {
@@ -275,6 +297,26 @@ static void snapshot_keeps_the_receivers_good_chunk(void **state)
 	store_set_fetch(store_of(1), node_fetch, node_of(1));
 	run(5);
 	end_healthy();
+}
+
+static void a_chunk_that_is_lost_everywhere_holds_up_no_rebuild(void **state)
+{
+	struct store_scrub_result scrub;
+
+	(void)state;
+	for (uint32_t last_copy = 0; last_copy < 2; last_copy++) {
+		begin(1, 0);
+		put_many(1, 80);
+		damage_segment_header(3, 2);
+		for (uint32_t id = 1; id <= 3 - last_copy; id++)
+			damage_chunk(id, 70);
+		for (uint32_t id = 1; id <= 2; id++)
+			OK(store_scrub(store_of(id), NULL, &scrub));
+		run(200);
+		assert_true(g.rebuilds[3] == 1 && !g.rebuilds[1] && !g.rebuilds[2]);
+		assert_int_equal(unreadable(3), !last_copy);
+		mesh_free(g.m);
+	}
 }
 
 /* --- damaged logs --- */
@@ -568,6 +610,8 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(lost_chunk_costs_only_itself),
+		cmocka_unit_test(blocks_come_from_several_nodes),
+		cmocka_unit_test(a_chunk_that_is_lost_everywhere_holds_up_no_rebuild),
 		cmocka_unit_test(snapshot_keeps_the_receivers_good_chunk),
 		cmocka_unit_test(F59_logs_damaged_on_several_nodes),
 		cmocka_unit_test(F59_no_leader_without_the_last_good_copy),

@@ -348,7 +348,9 @@ static void check_member(const struct health_facts *f, const struct node_peer *p
 		return;
 	if (damaged)
 		report(h, has_intact_peer(f, p->id) ? REPLICA_DAMAGE : DAMAGE, p->id,
-		       "node %u has damaged data (checksum errors: %" PRIu64 ")", p->id, damaged);
+		       "node %u has damaged %s (checksum errors: %" PRIu64 ")", p->id,
+		       p->damage.other ? "metadata, and waits for an intact copy" : "data",
+		       damaged);
 	if (has(p, NODE_FAULT_TLS_FILES))
 		report(h, CERT_UNUSABLE, p->id,
 		       "node %u cannot use the certificate files on its disk", p->id);

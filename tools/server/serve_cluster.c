@@ -6,6 +6,7 @@
 #include <stdio.h>
 
 #define LOOK_MS 200u
+#define REPORTS_MS 4000u /* for the reports of all nodes to arrive */
 
 /* --- status --- */
 
@@ -162,8 +163,90 @@ static bool find(struct node *n, uint32_t id, struct member *out, char *why)
 	return false;
 }
 
+/* Wait until the other reachable voters have applied what is committed now. */
+static enum vs_err await_voters(struct node *n, uint32_t leaving,
+				const struct vs_progress *progress)
+{
+	struct node_status st;
+	uint64_t commit;
+
+	node_status(n, &st);
+	for (commit = st.commit;; node_status(n, &st)) {
+		const struct node_peer *p = st.peer;
+
+		while (p < st.peer + st.count && (p->id == leaving || p->member != MEMBER_VOTER ||
+						  !p->known || p->applied >= commit))
+			p++;
+		if (p == st.peer + st.count)
+			return VS_OK;
+		if (!progress->step(progress->arg, 0, 0))
+			return VS_ERR_INTR;
+		node_sleep(n, LOOK_MS);
+	}
+}
+
+/* By the latest reports, which may lag behind the scrubs of `copies`. */
+static bool has_sufficient_copy(struct node *n, const struct node_status *copies, uint64_t scrub,
+				uint32_t leaving)
+{
+	struct node_peer gone = {.id = leaving};
+	struct node_status now;
+
+	node_status(n, &now);
+	for (uint32_t i = 0; i < now.count; i++)
+		if (now.peer[i].id == leaving)
+			gone = now.peer[i];
+	for (const struct node_peer *c = copies->peer; c < copies->peer + copies->count; c++)
+		for (const struct node_peer *p = now.peer; p < now.peer + now.count; p++)
+			if (p->id == c->id && c->scrub == scrub &&
+			    cluster_copy_suffices(p, c->scrub_errors, &gone))
+				return true;
+	return false;
+}
+
+/* That node may hold the last good copy of something; see cluster_copy_suffices. */
+static enum vs_err verify_other_copy(struct replica *r, uint32_t leaving,
+				     const struct vs_progress *progress, char *why)
+{
+	struct node *n = replica_node(r);
+	uint64_t scrub = store_now_ns(replica_store(r));
+	uint32_t others = 0, left;
+	struct node_status st;
+	enum vs_err err = replica_barrier(r);
+
+	if (!err)
+		err = await_voters(n, leaving, progress);
+	if (err)
+		return err;
+	node_status(n, &st);
+	for (uint32_t i = 0; i < st.count; i++)
+		if (st.peer[i].id != leaving && st.peer[i].member == MEMBER_VOTER &&
+		    st.peer[i].known)
+			st.peer[others++] = st.peer[i];
+	st.count = others;
+	st.id = leaving; /* so that this node scrubs too, if it stays */
+	while ((left = collect_scrubs(n, &st, scrub))) {
+		if (!progress->step(progress->arg, others - left, others))
+			return VS_ERR_INTR;
+		node_sleep(n, LOOK_MS);
+	}
+	for (uint32_t waited_ms = 0; others && waited_ms < REPORTS_MS; waited_ms += LOOK_MS) {
+		if (has_sufficient_copy(n, &st, scrub, leaving))
+			return VS_OK;
+		node_sleep(n, LOOK_MS);
+	}
+	if (others)
+		snprintf(why, ADMIN_WHY_MAX,
+			 "no other node passed its scrub, so node %u may hold the last good copy "
+			 "of some data and is kept; see veristore-admin status",
+			 leaving);
+	else
+		snprintf(why, ADMIN_WHY_MAX, "no other node has a copy");
+	return others ? VS_ERR_BUSY : VS_ERR_NOTSUP;
+}
+
 /* A change takes effect before it commits, so one that leaves no majority cannot be undone. */
-static enum vs_err remove_member(struct replica *r, uint32_t id, char *why)
+static enum vs_err check_majority_without(struct replica *r, uint32_t id, char *why)
 {
 	uint32_t voters = 0, reachable = 0, missing = 0;
 	struct node_status st;
@@ -182,12 +265,40 @@ static enum vs_err remove_member(struct replica *r, uint32_t id, char *why)
 			missing = p->id;
 	}
 	if (!needed || !missing || reachable > voters / 2)
-		return cluster_remove_member(replica_cluster(r), id);
+		return VS_OK;
 	snprintf(why, ADMIN_WHY_MAX,
 		 "removing node %u would leave no majority, because node %u is unreachable; "
 		 "start or remove that node first",
 		 id, missing);
 	return VS_ERR_BUSY;
+}
+
+/* Nothing can be fetched from a node that is down, and its directory stays as it is. */
+static bool can_supply_data(struct node *n, uint32_t id)
+{
+	uint32_t voters = 0;
+	struct node_status st;
+	bool reachable = false;
+
+	node_status(n, &st);
+	for (const struct node_peer *p = st.peer; p < st.peer + st.count; p++) {
+		voters += p->id != id && p->member == MEMBER_VOTER;
+		reachable |=
+			p->id == id && p->reported && !(p->health.faults & NODE_FAULT_UNREACHABLE);
+	}
+	return reachable && voters;
+}
+
+static enum vs_err remove_member(struct replica *r, uint32_t id, const struct vs_progress *progress,
+				 char *why)
+{
+	enum vs_err err = check_majority_without(r, id, why);
+
+	if (!err && can_supply_data(replica_node(r), id))
+		err = verify_other_copy(r, id, progress, why);
+	if (!err) /* the scrubs may have taken hours */
+		err = check_majority_without(r, id, why);
+	return err ? err : cluster_remove_member(replica_cluster(r), id);
 }
 
 static enum vs_err add_member(struct replica *r, const struct member *m, char *why)
@@ -209,12 +320,12 @@ enum vs_err serve_member(void *arg, struct bytes request, const struct vs_progre
 	struct member m = {.id = (uint32_t)number_of(request, "id")};
 	struct admin_field op, addr;
 
-	(void)progress;
 	(void)out;
 	if (!n || !m.id || admin_find(request, "op", ADMIN_TEXT, &op))
 		return n ? VS_ERR_INVAL : VS_ERR_NOTSUP;
 	if (!strcmp(op.text, "remove"))
-		return find(n, m.id, &m, why) ? remove_member(r, m.id, why) : VS_ERR_NOENT;
+		return find(n, m.id, &m, why) ? remove_member(r, m.id, progress, why)
+					      : VS_ERR_NOENT;
 	if (!strcmp(op.text, "promote")) {
 		if (!find(n, m.id, &m, why))
 			return VS_ERR_NOENT;
@@ -270,64 +381,6 @@ static bool others_suffice(struct node *n)
 	return reachable == others || reachable > voters / 2;
 }
 
-/* Wait until the other reachable voters have applied what is committed now. */
-static enum vs_err await_voters(struct node *n, const struct vs_progress *progress)
-{
-	struct node_status st;
-	uint64_t commit;
-
-	node_status(n, &st);
-	for (commit = st.commit;; node_status(n, &st)) {
-		const struct node_peer *p = st.peer;
-
-		while (p < st.peer + st.count && (p->id == st.id || p->member != MEMBER_VOTER ||
-						  !p->known || p->applied >= commit))
-			p++;
-		if (p == st.peer + st.count)
-			return VS_OK;
-		if (!progress->step(progress->arg, 0, 0))
-			return VS_ERR_INTR;
-		node_sleep(n, LOOK_MS);
-	}
-}
-
-/*
- * This node may hold the last good copy of something.  The scrubs of the others fetch what they
- * lack from it, and one without errors proves that there is a complete copy elsewhere.
- */
-static enum vs_err verify_other_copy(struct replica *r, const struct vs_progress *progress,
-				     char *why)
-{
-	struct node *n = replica_node(r);
-	uint64_t scrub = store_now_ns(replica_store(r));
-	struct node_status st;
-	uint32_t others = 0, left;
-	enum vs_err err = replica_barrier(r);
-
-	if (!err)
-		err = await_voters(n, progress);
-	if (err)
-		return err;
-	node_status(n, &st);
-	for (uint32_t i = 0; i < st.count; i++)
-		if (st.peer[i].id != st.id && st.peer[i].member == MEMBER_VOTER && st.peer[i].known)
-			st.peer[others++] = st.peer[i];
-	st.count = others;
-	while ((left = collect_scrubs(n, &st, scrub))) {
-		if (!progress->step(progress->arg, others - left, others))
-			return VS_ERR_INTR;
-		node_sleep(n, LOOK_MS);
-	}
-	for (uint32_t i = 0; i < others; i++)
-		if (st.peer[i].scrub == scrub && !st.peer[i].scrub_errors)
-			return VS_OK;
-	snprintf(why, ADMIN_WHY_MAX, "%s",
-		 others ? "no other node passed its scrub, so this one may hold the last good copy "
-			  "of some data and is kept; see veristore-admin status"
-			: "no other node has a copy");
-	return others ? VS_ERR_BUSY : VS_ERR_NOTSUP;
-}
-
 static enum vs_err check_others_reachable(struct node *n, char *why)
 {
 	if (others_suffice(n))
@@ -343,11 +396,14 @@ enum vs_err serve_rebuild(void *arg, struct bytes request, const struct vs_progr
 	struct replica *r = ((const struct admin_commands *)arg)->replica;
 	struct node *n = node_of(arg, why);
 	enum vs_err err = n ? check_others_reachable(n, why) : VS_ERR_NOTSUP;
+	struct node_status st;
 
 	(void)request;
 	(void)out;
-	if (!err)
-		err = verify_other_copy(r, progress, why);
+	if (err)
+		return err;
+	node_status(n, &st);
+	err = verify_other_copy(r, st.id, progress, why);
 	if (!err) /* the scrubs may have taken hours */
 		err = check_others_reachable(n, why);
 	if (err)

@@ -229,3 +229,19 @@ uint32_t store_damaged_chunks(struct store *s, struct chunk_id out[STORE_DAMAGED
 	}
 	return kept;
 }
+
+struct store_damage store_damage(struct store *s)
+{
+	struct chunk_id ids[STORE_DAMAGED_MAX];
+	struct store_damage d = {.chunks = store_damaged_chunks(s, ids)};
+
+	for (uint32_t i = 0; i < d.chunks; i++) {
+		struct key k;
+
+		key_chunk(&k, ids[i].index, ids[i].data_off);
+		d.digest += checksum_xxh3(k.b, k.len);
+	}
+	d.other =
+		integrity_total(s, INTEGRITY_CORRUPT_PAGE) || integrity_last_scrub(s).other_errors;
+	return d;
+}

@@ -56,6 +56,12 @@ static void note(struct scrub *c, const char *what, uint64_t a, uint64_t b, enum
 			 (unsigned long long)a, (unsigned long long)b, vs_err_text(err));
 }
 
+static void note_other(struct scrub *c, const char *what, uint64_t a, uint64_t b, enum vs_err err)
+{
+	c->r.other_errors++;
+	note(c, what, a, b, err);
+}
+
 static enum vs_err advance(struct scrub *c, uint64_t n)
 {
 	c->done += n;
@@ -72,7 +78,7 @@ static enum vs_err each_page(void *arg, struct tree_ref ref, enum vs_err state)
 	c->r.bytes += TREE_PAGE;
 	if (state) {
 		integrity_count(c->s, INTEGRITY_CORRUPT_PAGE);
-		note(c, "tree page", ref.page, 0, state);
+		note_other(c, "tree page", ref.page, 0, state);
 	}
 	return advance(c, TREE_PAGE);
 }
@@ -122,7 +128,7 @@ static enum vs_err scrub_segments(struct scrub *c)
 		if (err == VS_ERR_STALE || err == VS_ERR_NOENT) {
 			err = VS_OK; /* freed meanwhile */
 		} else if (vs_err_class(err) == VS_CLASS_DAMAGE || err == VS_ERR_IO_READ) {
-			note(c, "log segment", segs[i].id, bad_off, err);
+			note_other(c, "log segment", segs[i].id, bad_off, err);
 			err = VS_OK;
 		}
 		if (!err)
@@ -190,7 +196,7 @@ static enum vs_err scrub_chunks(struct scrub *c)
 	free(c->buf);
 	if (err != VS_ERR_CORRUPT_PAGE)
 		return err;
-	note(c, "index of the chunks after", c->position, 0, err);
+	note_other(c, "index of the chunks after", c->position, 0, err);
 	return VS_OK;
 }
 
