@@ -22,11 +22,16 @@ CL_MEMBERS=1@$(cl_addr 1)+2@$(cl_addr 2)+3@$(cl_addr 3)
 
 # --- faults and cures
 
+tls_options() # ID
+{
+	echo "tls-ca=$T/tls/ca.crt,tls-cert=$T/tls/node-$1.crt,tls-key=$T/tls/node-$1.key"
+}
+
 start()
 {
 	local id
 	for id; do
-		cl_start "$id" "tls-ca=$T/tls/ca.crt,tls-cert=$T/tls/node-$id.crt,tls-key=$T/tls/node-$id.key"
+		cl_start "$id" "$(tls_options "$id")"
 	done
 }
 
@@ -131,6 +136,70 @@ restore()
 	vs_expect 0 clean cl_admin "$1" --timeout 100 scrub
 }
 
+use_up_snapshots() # ID
+{
+	seq 1024 | xargs -P4 -n1 veristore-admin -s "$T/d$1" snapshot create >/dev/null ||
+		fail "cannot take snapshots"
+	vs_expect 0 '' cl_admin "$1" snapshot schedule --weekly 1
+}
+
+delete_snapshots() # ID
+{
+	vs_expect 0 '' cl_admin "$1" snapshot delete 1
+	vs_expect 0 '' cl_admin "$1" snapshot delete 2
+}
+
+shorten_authority()
+{
+	vs_expect 0 '' openssl x509 -in "$T/tls/ca.crt" -signkey "$T/tls/ca.key" -days 10 -out "$T/short"
+	mv "$T/short" "$T/tls/ca.crt"
+}
+
+fill_by_another_program() # ID
+{
+	cat /dev/zero >"$T/d$1/foreign" 2>/dev/null
+	vs_wait 120 dd if=/dev/zero of="$T/m1/more" bs=1M count=40 2>/dev/null || fail "the majority cannot write"
+	cat /dev/zero >>"$T/d$1/foreign" 2>/dev/null
+}
+
+free_space() # ID
+{
+	rm "$T/d$1/foreign" "$T/m1/more"
+}
+
+restart_copied() # ID: as the second of two voters
+{
+	cl_stop 1 2 3
+	cp -a "$T/d$1" "$T/copy" && rm -r "$T/d$1" && mv "$T/copy" "$T/d$1"
+	start 1 "$1"
+}
+
+confirm_move() # ID
+{
+	cl_stop "$1"
+	vs_expect 0 '' veristore-admin confirm-move --yes "$T/d$1"
+	start "$1"
+	vs_wait 120 touch "$T/m1/probe" || fail "no leader after confirm-move"
+	start 3
+}
+
+replace() # OLD NEW
+{
+	cert "$2"
+	cl_launch "$2" "node=$2@$(cl_addr "$2"),join=$(cl_addr 1),$(tls_options "$2")"
+	vs_wait 120 prints "$(cl_addr "$2")" cl_admin 1 member list || fail "node $2 does not join"
+	vs_wait 120 cl_admin 1 member remove "$1" || fail "cannot remove node $1"
+	cl_voters 1 3
+}
+
+force_new_cluster() # ID
+{
+	cl_stop "$1"
+	vs_expect 0 '' veristore-admin force-new-cluster --yes "$T/d$1"
+	start "$1"
+	cl_holds "$1" last precious
+}
+
 # --- the tables
 
 reports() # ID STATE CAUSE REASON ADVICE
@@ -171,7 +240,15 @@ run_table 9 <<'END'
 fill_disk 9|9|read-only|no-space|full|delete files|delete_files 9
 damage 9|9|degraded|data-damaged|damaged|from a backup|restore 9
 damage_snapshot 9|9|degraded|data-damaged|damaged|delete the snapshots|delete_and_restore 9
+use_up_snapshots 9|9|degraded|snapshot-schedule-failing|too many|delete snapshots|delete_snapshots 9
 END
+cl_stop 9
+cl_launch 9 ro # this is no alarm
+vs_expect 0 'without ro' cl_admin 9 status
+cl_stop 9
+cl_launch 9 ''
+expect_healthy "without ro" 9
+cl_stop 9
 
 cert 1 2 3
 start 1 2 3
@@ -183,6 +260,16 @@ cert --days 10 3|1 2 3|degraded|certificate-expiring|node 3|cert ID|cert 3
 spoil_cert 2|1 2 3|degraded|certificate-unusable|node 2|correct the files|cert 2
 restart_expired 3|3|unavailable|certificate-expired|node 3|cert ID|cert 3
 restart_foreign 3|1 2|degraded|tls-refused|node 3|same authority|cert 3
+shorten_authority|1 2 3|degraded|ca-expiring|CA certificate|--renew-ca|cert --renew-ca
+restart_copied 2|1|unavailable|unconfirmed-copy|node 2|confirm-move|confirm_move 2
+fill_by_another_program 3|1 2|degraded|disk-full|node 3|free space|free_space 3
 fill_disk 3|1 2 3|read-only|no-space|node 3|delete files|delete_files 1
 damage 1 2 3|1 2|degraded|data-damaged|node 3|from a backup|restore 1 2 3
+END
+run_table 1 2 <<'END'
+crash 3|1 2|degraded|node-unreachable|node 3|member remove|replace 3 4
+END
+echo precious >"$T/m1/last"
+run_table 1 <<'END'
+crash 2 4|1|unavailable|no-majority|1 of 3|force-new-cluster|force_new_cluster 1
 END

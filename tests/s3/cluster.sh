@@ -102,4 +102,19 @@ cl_stop $writer $other 4
 for node in $writer $other 4; do
 	vs_expect 0 clean veristore-admin fsck "$T/d$node"
 done
+
+step a forced cluster leaves the packs to the old members
+s3_resume
+CL_OPTIONS=$(tier_options forced)
+find "$T"/d[123] -mindepth 1 -delete
+cl_form 3
+stream last 20 >"$T/m1/last" || fail "write"
+vs_wait 120 cl_admin 1 tier evict / >/dev/null 2>&1 || fail "cannot evict"
+cl_stop 1 2 3
+vs_expect 0 '' veristore-admin force-new-cluster --yes "$T/d1"
+cl_start 1
+vs_wait 120 rm "$T/m1/last" || fail "cannot remove the file"
+vs_expect 3 'this store is a copy' cl_admin 1 health
+vs_expect 0 'taken over' cl_admin 1 tier take-over
+vs_wait 120 s3_has_no_packs forced || fail "packs remain: $(cat "$T/listing")"
 step passed

@@ -108,7 +108,13 @@ veristore-admin -s "$T/new" --key "$T/key" object get \
 	confidential-removed "$T/removed" || fail "the older backup lacks the removed file"
 yes confidential-text | head -c 3M | cmp - "$T/removed" || fail "the removed file differs"
 
+DATA=$T/new
+vs_mount "tier-key=$T/key,tier-backup=0"
+vs_expect 3 'which this store did not make' vs_admin tier take-over
+vs_unmount
+
 step taking over
+DATA=$T/d4
 vs_mount "$CL_OPTIONS,tier-backup=1"
 vs_expect 3 take-over vs_admin tier backup
 vs_wait 120 is_overdue || fail "no alert: $(vs_admin health)"

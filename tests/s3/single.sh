@@ -170,6 +170,11 @@ vs_expect 3 'damaged file: warm' vs_admin scrub
 vs_expect 3 'stays attached' vs_admin tier detach
 vs_unmount
 vs_expect 3 'damaged file: big' veristore-admin fsck "$DATA"
+vs_mount "$TIER" # the advice for tier-damaged
+{ stream big 20 >"$MNT/big" && stream warm 8 >"$MNT/warm"; } || fail "cannot restore the files"
+vs_wait 120 vs_admin scrub >"$T/out" || fail "still damaged: $(cat "$T/out")"
+vs_wait 120 vs_admin health >/dev/null || fail "$(vs_admin health)"
+vs_unmount
 
 step detach
 DATA=$T/disk/data
