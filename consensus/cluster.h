@@ -36,6 +36,9 @@ enum cluster_feature {
 	CLUSTER_FEATURE_LATEST = CLUSTER_FEATURE_FRAMED_PACKS,
 };
 
+typedef void cluster_receive_fn(void *receiver, uint32_t from, uint16_t kind, uint64_t token,
+				struct bytes body);
+
 struct cluster_config {
 	uint32_t id;
 	char addr[MEMBER_ADDR_MAX];  /* where others reach this node */
@@ -55,6 +58,8 @@ struct cluster_config {
 	const struct vs_cancel *cancel; /* ends the wait of a joining node; may be NULL */
 	/* A network of the caller's (tests); NULL: TCP. */
 	const struct node_net *net;
+	/* With net: cluster_heal has no node, so pass requests to `receive`, until that is NULL. */
+	void (*listen)(void *arg, cluster_receive_fn *receive, void *receiver);
 };
 
 struct cluster_owner {

@@ -376,6 +376,27 @@ static enum vs_err await_grant(struct cluster *c, const struct membership *membe
 	return err;
 }
 
+static enum vs_err ask_for_grant(struct cluster *c, const struct membership *members,
+				 const struct vs_cancel *cancel)
+{
+	enum vs_err err;
+
+	if (c->cfg.net) {
+		c->net = *c->cfg.net;
+		c->cfg.listen(c->cfg.arg, cluster_rebuild_request, c);
+		err = await_grant(c, members, cancel);
+		c->cfg.listen(c->cfg.arg, NULL, NULL);
+		return err;
+	}
+	err = cluster_connect(c);
+	if (!err)
+		err = cluster_accept(c);
+	if (!err)
+		err = await_grant(c, members, cancel);
+	cluster_disconnect(c);
+	return err;
+}
+
 static enum vs_err heal(struct cluster *c, const struct vs_cancel *cancel)
 {
 	struct identity *id = &c->identity;
@@ -392,12 +413,7 @@ static enum vs_err heal(struct cluster *c, const struct vs_cancel *cancel)
 	c->rebuild.answered_ms = now_ms(c);
 	err = identity_advance(c->owner.env, id);
 	if (!err)
-		err = cluster_connect(c);
-	if (!err)
-		err = cluster_accept(c);
-	if (!err)
-		err = await_grant(c, members, cancel);
-	cluster_disconnect(c);
+		err = ask_for_grant(c, members, cancel);
 	if (err)
 		return err;
 	/* The hard state is lost with the store, exactly as on a restored disk. */

@@ -1,6 +1,7 @@
 #include "tests/lib/mesh_int.h"
 
 #include "consensus/identity.h"
+#include "consensus/replica_int.h"
 #include "engine/base/assert.h"
 #include "tests/lib/coop.h"
 
@@ -11,6 +12,7 @@
 #define TIMEOUT_MS 60000u
 #define ABSENT_MS 500u
 #define SCRUB_POLL_US 100000u
+#define HEAL_NS UINT64_C(6000000000)
 #define PIECE (64u << 10)
 
 /* There in programs that are linked with it only. */
@@ -51,6 +53,71 @@ static void news(void *arg, enum node_news what, const char *text)
 		fprintf(stderr, "  node %u (%d): %s\n", n->id, (int)what, text);
 }
 
+static void stop_postman(struct mesh_node *n)
+{
+	mutex_lock(&n->mutex);
+	n->stop = true;
+	cond_broadcast(&n->cond);
+	mutex_unlock(&n->mutex);
+	vs_assert(!pthread_join(n->postman, NULL));
+}
+
+static void listen_for_grant(void *arg, cluster_receive_fn *receive, void *receiver)
+{
+	struct mesh_node *n = arg;
+
+	if (!receive)
+		stop_postman(n);
+	mutex_lock(&n->mutex);
+	n->receive = receive;
+	n->receiver = receiver;
+	n->stop = !receive;
+	mutex_unlock(&n->mutex);
+	if (receive)
+		vs_assert(!pthread_create(&n->postman, NULL, mesh_postman, n));
+}
+
+static struct cluster_config cluster_config_of(struct mesh_node *n)
+{
+	struct cluster_config cc = {.id = n->member,
+				    .members = n->mesh->members,
+				    .timeout_ms = n->mesh->config.timeout_ms,
+				    .lease_ms = n->mesh->config.lease_ms,
+				    .absent_ms = n->mesh->config.absent_ms,
+				    .mark_ms = 100,
+				    .version = "test",
+				    .news = news,
+				    .arg = n,
+				    .net = &n->net,
+				    .listen = listen_for_grant};
+
+	if (n->member != n->id)
+		cc.members.count = 0;
+	if (n->claims_alone)
+		cc.members = (struct membership){1, {{.id = n->member, .role = MEMBER_VOTER}}};
+	return cc;
+}
+
+/* The thread that starts this node may have to start others before it can be rebuilt. */
+static bool heal_is_overdue(void *arg)
+{
+	const struct mesh_node *n = arg;
+
+	return mesh_now_ns() > n->heal_until_ns;
+}
+
+static enum vs_err heal(struct mesh_node *n)
+{
+	struct cluster_config cc = cluster_config_of(n);
+	enum vs_err err;
+
+	cc.timeout_ms = UINT32_MAX;
+	n->heal_until_ns = mesh_now_ns() + HEAL_NS;
+	err = cluster_heal(&cc, env_mem_env(n->disk), &(struct vs_cancel){heal_is_overdue, n});
+	n->mesh->heals += !err;
+	return err;
+}
+
 static enum vs_err open_store(void *arg, enum vs_err damage, struct store **out)
 {
 	struct mesh_node *n = arg;
@@ -61,9 +128,13 @@ static enum vs_err open_store(void *arg, enum vs_err damage, struct store **out)
 				  .create = true,
 				  .member = true};
 	struct store_report report;
+	enum vs_err err = damage ? damage : store_open(&sc, &report, out);
 
-	vs_assert(!damage);
-	return store_open(&sc, &report, out);
+	vs_assert(!damage || n->mesh->config.heals);
+	if (n->mesh->config.heals && replica_rebuild_cures(err) && heal(n) == VS_OK)
+		err = store_open(&sc, &report, out);
+	n->store = err ? NULL : *out;
+	return err;
 }
 
 static bool is_stopping(struct mesh_node *n)
@@ -136,34 +207,22 @@ static void pause_users(void *arg)
 
 static enum vs_err open_node(struct mesh_node *n)
 {
-	struct cluster_config cc = {.id = n->member,
-				    .members = n->mesh->members,
-				    .timeout_ms = n->mesh->config.timeout_ms,
-				    .lease_ms = n->mesh->config.lease_ms,
-				    .absent_ms = n->mesh->config.absent_ms,
-				    .mark_ms = 100,
-				    .version = "test",
-				    .news = news,
-				    .arg = n,
-				    .net = &n->net};
+	struct cluster_config cc = cluster_config_of(n);
 	struct replica_config rc = {.failed = failed,
 				    .arg = n,
 				    .cluster = &cc,
 				    .env = env_mem_env(n->disk),
 				    .open_store = open_store,
+				    .rebuilds = n->mesh->config.heals,
 				    .users = {.pause = pause_users, .reopened = admit_users}};
-	enum vs_err err = open_store(n, VS_OK, &n->store);
+	enum vs_err err;
 
-	if (err)
-		return err;
-	if (n->member != n->id)
-		cc.members.count = 0;
-	if (n->claims_alone)
-		cc.members = (struct membership){1, {{.id = n->member, .role = MEMBER_VOTER}}};
 	n->net = mesh_net(n);
-	rc.store = n->store;
-	err = replica_open(&rc, &n->replica);
-	if (err)
+	err = open_store(n, n->damage, &rc.store);
+	n->damage = VS_OK;
+	if (!err)
+		err = replica_open(&rc, &n->replica);
+	if (err && n->store)
 		(void)store_close(n->store);
 	return err;
 }
@@ -185,6 +244,11 @@ enum vs_err mesh_try_start(struct mesh *m, uint32_t id)
 void mesh_start(struct mesh *m, uint32_t id)
 {
 	vs_assert(mesh_try_start(m, id) == VS_OK);
+}
+
+uint32_t mesh_heals(struct mesh *m)
+{
+	return m->heals;
 }
 
 bool mesh_is_up(struct mesh *m, uint32_t id)
@@ -331,6 +395,9 @@ void mesh_stop(struct mesh *m, uint32_t id)
 {
 	struct mesh_node *n = &m->node[id];
 
+	mutex_lock(&n->replica->mutex);
+	n->damage = n->replica->damage;
+	mutex_unlock(&n->replica->mutex);
 	stop(n);
 	(void)!store_close(n->store); /* it may have stopped */
 }

@@ -23,6 +23,7 @@ struct mesh_config {
 	uint32_t segment_bytes; /* 0: 1 MiB */
 	uint64_t seed;          /* of disks and network */
 	bool scrubs;            /* nodes scrub when they are asked to, as the daemon does */
+	bool heals;             /* likewise, they rebuild a damaged store, also when they start */
 	/*
 	 * What stands on a node: made when it is up, ended when no call is under way
 	 * any more.  May be NULL.
@@ -81,6 +82,8 @@ void mesh_kill_process(struct mesh *m, uint32_t id);
 void mesh_start(struct mesh *m, uint32_t id);
 /* The same on a disk that may fail meanwhile; after an error the node is down. */
 enum vs_err VS_MUST_USE mesh_try_start(struct mesh *m, uint32_t id);
+/* How often a node that could not run has replaced its store (mesh_config.heals). */
+uint32_t mesh_heals(struct mesh *m);
 bool mesh_is_up(struct mesh *m, uint32_t id);
 
 /*

@@ -17,6 +17,8 @@ struct mesh_node {
 	struct env_mem *disk;
 	struct env_mem *saved; /* see mesh_save_disk; NULL: none */
 	bool claims_alone;
+	enum vs_err damage; /* for which its last life gave up the store */
+	uint64_t heal_until_ns;
 	struct store *store;
 	struct replica *replica;
 	atomic_bool cut;
@@ -28,12 +30,15 @@ struct mesh_node {
 	struct parcel *first; /* by the time they are due */
 	uint64_t queued_bytes;
 	bool up, stop;
+	cluster_receive_fn *receive; /* while the node is down and waits for its rebuild */
+	void *receiver;
 	uint32_t users; /* calls under way */
 };
 
 struct mesh {
 	struct mesh_config config;
 	struct membership members;
+	uint32_t heals;
 	struct mesh_node node[MESH_NODES + 1];
 	struct mutex mutex; /* of what follows */
 	struct rnd rnd;

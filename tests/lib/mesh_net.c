@@ -76,7 +76,7 @@ static bool put(struct mesh_node *n, struct parcel *p, uint64_t late_ns)
 
 	p->due_ns = late_ns ? mesh_now_ns() + late_ns : 0;
 	mutex_lock(&n->mutex);
-	ok = n->up && n->queued_bytes + p->len <= QUEUE_BYTES;
+	ok = (n->up || n->receive) && n->queued_bytes + p->len <= QUEUE_BYTES;
 	if (ok) {
 		while (*at && (*at)->due_ns <= p->due_ns)
 			at = &(*at)->next;
@@ -252,8 +252,11 @@ void *mesh_postman(void *node)
 		if (!p)
 			continue;
 		mutex_unlock(&n->mutex);
-		if (!atomic_load(&n->cut))
+		if (!atomic_load(&n->cut) && !n->receive)
 			hand_over(n, p);
+		else if (!atomic_load(&n->cut) && p->request)
+			n->receive(n->receiver, p->from, p->kind, p->token,
+				   bytes_of(p->bytes, p->len));
 		free(p);
 		mutex_lock(&n->mutex);
 	}

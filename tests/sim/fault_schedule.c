@@ -68,7 +68,7 @@ uint32_t weather_clock_speed(const struct weather *w, uint32_t id)
 
 bool weather_excuses(const struct weather *w, uint32_t id)
 {
-	return w->ruined || w->node[id].hurt || (id == w->victim && w->rotten);
+	return w->ruined || w->damaged || w->node[id].hurt || (id == w->victim && w->rotten);
 }
 
 void weather_node_failed(struct weather *w, uint32_t id)

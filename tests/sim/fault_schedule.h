@@ -79,6 +79,7 @@ struct weather {
 	uint32_t chores;   /* for the operator to do */
 	uint32_t enrolled; /* the victim's number in the group as the operator last made it */
 	bool calm, ruined;
+	bool damaged; /* set by the owner while any disk may hold damage that it has made */
 	pthread_t operator_thread;
 	uint64_t crashes;
 };

@@ -15,12 +15,19 @@
 #define GRACE_MS 1500u
 #define READ_LEASE_MS 300u
 #define PATIENCE_NS UINT64_C(60000000000)
+/* A failed check before a rebuild is repeated after 60 s, and a restore is abandoned after 60 s. */
+#define LONG_PATIENCE_NS (5 * PATIENCE_NS)
+#define BRIEF_RECOVERED_S 5u
 #define USERS_MAX 16u
 #define RUIN_STEPS 12u
 /* With all faults at once, nodes seldom keep a lease; so one round in three has only these. */
 #define LEASE_FAULTS                                                                 \
 	(WEATHER_KILL | WEATHER_CUT | WEATHER_PARTS | WEATHER_LOSS | WEATHER_PAUSE | \
 	 WEATHER_CLOCK | WEATHER_BREAK)
+
+/* These destroy what the victim holds, which may be the last good copy under GROUP_DAMAGE. */
+#define VICTIM_FAULTS \
+	(WEATHER_READ | WEATHER_ROT | WEATHER_GONE | WEATHER_ADMIN | WEATHER_RESTORE | WEATHER_RUIN)
 
 /* --- saying what happens --- */
 
@@ -101,6 +108,7 @@ static void node_failed(void *arg, uint32_t id, enum vs_err err)
 static void node_says(void *arg, uint32_t id, const char *text)
 {
 	group_event(arg, "node %u says: %s", id, text);
+	group_damage_hear(arg, id, text);
 	if (strstr(text, "state at index"))
 		group_wrong(arg, "F75: node %u: %s", id, text);
 }
@@ -108,10 +116,10 @@ static void node_says(void *arg, uint32_t id, const char *text)
 /* --- between the rounds --- */
 
 /* Without faults step succeeds on node id before long; what: the promise that says so. */
-static void insist(struct group_sim *s, uint32_t id, enum vs_err (*step)(struct call *u),
-		   const char *what)
+static void insist_for(struct group_sim *s, uint32_t id, enum vs_err (*step)(struct call *u),
+		       const char *what, uint64_t patience_ns)
 {
-	uint64_t until = coop_now_ns() + PATIENCE_NS;
+	uint64_t until = coop_now_ns() + patience_ns;
 
 	while (!s->failed) {
 		enum vs_err err = VS_ERR_STOPPED;
@@ -137,6 +145,12 @@ static void insist(struct group_sim *s, uint32_t id, enum vs_err (*step)(struct 
 				    vs_err_name(err));
 		usleep(100000);
 	}
+}
+
+static void insist(struct group_sim *s, uint32_t id, enum vs_err (*step)(struct call *u),
+		   const char *what)
+{
+	insist_for(s, id, step, what, PATIENCE_NS);
 }
 
 static void insist_on_all(struct group_sim *s, enum vs_err (*step)(struct call *u),
@@ -224,8 +238,40 @@ static void *use(void *arg)
 	return NULL;
 }
 
+static uint32_t faults_of_round(struct group_sim *s)
+{
+	uint32_t faults = s->o.faults &
+			  ((s->o.seed + s->next / GROUP_ROUND) % 3 ? WEATHER_FAULTS : LEASE_FAULTS);
+
+	return s->with & GROUP_DAMAGE ? group_damage_begin(s, faults) : faults;
+}
+
+static void visit_stopped_node(struct group_sim *s, struct rnd *rnd)
+{
+	uint32_t id = 1 + (uint32_t)rnd_below(rnd, s->o.nodes);
+
+	if (s->with & GROUP_OFFLINE && rnd_chance(rnd, 1, 100) && !mesh_is_up(s->m, id))
+		group_open_read_only(s, id);
+}
+
+/* Twice, since a transfer from a node that is not cured yet may lack chunks. */
+static void cure_damage(struct group_sim *s)
+{
+	for (uint32_t i = 0; i < 2 * s->o.nodes; i++)
+		insist_for(s, 1 + i % s->o.nodes, group_damage_cured, "P6: the damage stays",
+			   LONG_PATIENCE_NS);
+}
+
+static void check_archive(struct group_sim *s, uint32_t id)
+{
+	group_archive_settle(s);
+	insist(s, id, group_archive_check, "P5: the archive cannot be read");
+	insist(s, id, group_snapshots_check, "P5: a snapshot cannot be read");
+}
+
 static void round_of_work(struct group_sim *s)
 {
+	struct rnd rnd = rnd_of(s->o.seed << 24 ^ s->next);
 	uint32_t busy = s->o.users;
 	struct user user[USERS_MAX];
 	pthread_t thread[USERS_MAX] = {0};
@@ -237,9 +283,7 @@ static void round_of_work(struct group_sim *s)
 	s->until = s->next + GROUP_ROUND;
 	if (s->until > s->o.ops + GM_FIRST_TAG)
 		s->until = s->o.ops + GM_FIRST_TAG;
-	weather_begin(&s->weather, s->o.seed << 20 ^ s->next,
-		      s->o.faults & ((s->o.seed + s->next / GROUP_ROUND) % 3 ? WEATHER_FAULTS
-									     : LEASE_FAULTS));
+	weather_begin(&s->weather, s->o.seed << 20 ^ s->next, faults_of_round(s));
 	for (uint32_t i = 0; i < s->o.users; i++) {
 		user[i] = (struct user){s, rnd_of(s->o.seed ^ (s->next + i)), &busy};
 		vs_assert(!pthread_create(&thread[i], NULL, use, &user[i]));
@@ -247,12 +291,15 @@ static void round_of_work(struct group_sim *s)
 	while (busy) {
 		weather_step(&s->weather);
 		group_check_clocks(s);
+		visit_stopped_node(s, &rnd);
 		usleep(10000);
 	}
 	for (uint32_t i = 0; i < s->o.users; i++)
 		vs_assert(!pthread_join(thread[i], NULL));
 	weather_end(&s->weather);
 	usleep(200000); /* what is late arrives */
+	if (s->with & GROUP_DAMAGE)
+		cure_damage(s);
 	insist_on_all(s, group_forget_all, "P6: no service");
 	for (int twice = 0; twice < 2; twice++)
 		insist_on_all(s, group_check_settled, "P6: not back in order");
@@ -261,6 +308,9 @@ static void round_of_work(struct group_sim *s)
 	       "P5: a file cannot be read");
 	if (!s->failed)
 		check(s, &s->end);
+	if (s->with)
+		check_archive(s, 1 + (uint32_t)rnd_below(&rnd, s->o.nodes));
+	s->weather.damaged = false;
 	s->start = s->end;
 }
 
@@ -299,6 +349,8 @@ static void all_rounds(struct group_sim *s)
 {
 	gm_init(&s->start);
 	insist(s, 1, make_root, "P6: the group does not form");
+	if (s->with)
+		insist(s, 1, group_archive_make, "P7: no new directory");
 	while (s->next < s->o.ops + GM_FIRST_TAG && !s->failed)
 		round_of_work(s);
 	insist(s, 1, group_check_recovered, "P5: /.recovered cannot be read");
@@ -307,6 +359,7 @@ static void all_rounds(struct group_sim *s)
 		ruin(s);
 		return;
 	}
+	insist_for(s, 1, group_snapshots_delete, "P7: deleting snapshots fails", LONG_PATIENCE_NS);
 	insist(s, 1, group_delete_all, "P7: deleting fails");
 	insist_on_all(s, group_forget_all, "P6: no service");
 	insist_on_all(s, group_check_empty, "F85: something is left");
@@ -327,12 +380,27 @@ static char *last_events(const struct group_sim *s)
 static void draw_options(struct group_sim *s, struct rnd *rnd)
 {
 	static const uint32_t mixed_ms[] = {0, READ_LEASE_MS / 2, READ_LEASE_MS};
-	static const uint32_t recovered_s[] = {0, 5, 86400, 86400};
+	static const uint32_t recovered_s[] = {0, BRIEF_RECOVERED_S, 86400, 86400};
 	uint64_t kind = rnd_below(rnd, 8);
 
 	for (uint32_t id = 1; kind && id <= MESH_NODES; id++)
 		s->node[id].lease_ms = kind == 1 ? mixed_ms[rnd_below(rnd, 3)] : READ_LEASE_MS;
 	s->recovered_s = recovered_s[rnd_below(rnd, 4)];
+}
+
+/* One run in four has no activity.  The others have each with probability 1/2. */
+static void draw_activities(struct group_sim *s, struct rnd *rnd)
+{
+	if (s->o.with && rnd_chance(rnd, 3, 4))
+		while (!s->with)
+			s->with = s->o.with & (uint32_t)rnd_next(rnd);
+	if (s->with & GROUP_DAMAGE)
+		s->o.faults &= ~(uint32_t)VICTIM_FAULTS;
+	/* A full disk may cost what restores have replaced, so most runs with them have none. */
+	if (s->with & GROUP_SNAPSHOTS && rnd_chance(rnd, 2, 3))
+		s->o.faults &= ~(uint32_t)WEATHER_FULL;
+	s->recovered_expires = s->recovered_s == BRIEF_RECOVERED_S || s->o.faults & WEATHER_FULL;
+	group_event(s, "activities %#x, recovered=%u", s->with, s->recovered_s);
 }
 
 bool group_sim_run(const struct group_sim_options *o, struct group_sim_result *r)
@@ -369,7 +437,11 @@ bool group_sim_run(const struct group_sim_options *o, struct group_sim_result *r
 	for (uint32_t id = 1; id <= MESH_NODES; id++)
 		rwlock_init(&s->node[id].moving);
 	draw_options(s, &rnd);
+	draw_activities(s, &rnd);
+	group_archive_new(s);
+	group_backups_new(s);
 	mc.count = s->o.nodes;
+	mc.scrubs = mc.heals = s->with & GROUP_DAMAGE;
 	mesh_new_with(&mc, &s->m);
 	s->weather.m = s->m;
 	all_rounds(s);
@@ -383,11 +455,14 @@ bool group_sim_run(const struct group_sim_options *o, struct group_sim_result *r
 	r->crashes = (uint32_t)s->weather.crashes;
 	for (uint32_t id = 1; id <= s->o.nodes; id++)
 		mesh_kill_process(s->m, id);
+	s->counts.heals = mesh_heals(s->m);
 	mesh_free(s->m);
 	for (uint32_t id = 1; id <= MESH_NODES; id++)
 		rwlock_fini(&s->node[id].moving);
 	r->counts = s->counts;
 	group_free_mounts(s);
+	group_backups_free(s);
+	group_archive_free(s);
 	free(s->version);
 	free(s->object);
 	free(s);

@@ -18,6 +18,9 @@
  * everything is deleted, and nothing may be left (F85).  One run in eight ends otherwise:
  * the disks of all nodes are damaged, and only nothing wrong may be served (P5).
  *
+ * Most runs also have some of enum group_activity, and writers in a tree of their own whose
+ * acknowledged records must survive all of that (group_sim_archive.h).
+ *
  * Thread rule: one owner.
  */
 #ifndef VS_TESTS_GROUP_SIM_H
@@ -26,12 +29,22 @@
 #include "tests/sim/fault_schedule.h"
 #include "tests/sim/kernel_model.h"
 
+/* What goes on beside the users and the faults.  A run draws some of those that are allowed. */
+enum group_activity {
+	GROUP_SNAPSHOTS = 1, /* named snapshots are taken, read, restored and deleted */
+	GROUP_BACKUPS = 2,   /* backups are made, restored and compared */
+	GROUP_OFFLINE = 4,   /* the stores of stopped nodes are opened */
+	GROUP_DAMAGE = 8,    /* several nodes are damaged and rebuilt, in place of the victim */
+	GROUP_ACTIVITIES = 15,
+};
+
 struct group_sim_options {
 	uint64_t seed;
 	uint32_t nodes;        /* 0: drawn from the seed */
 	uint32_t ops;          /* of all users together */
 	uint32_t users;        /* 0: drawn from the seed */
 	uint32_t faults;       /* enum weather_fault: those allowed */
+	uint32_t with;         /* enum group_activity: those allowed */
 	const uint8_t *skip;   /* ops bytes, or NULL: operations left out */
 	bool trace;            /* print every operation and fault */
 	volatile uint64_t *at; /* NULL, or set to the operation under way */
@@ -43,6 +56,15 @@ struct group_sim_counts {
 	uint64_t deferred_creates, cached_locks, revocations;
 	uint64_t excused; /* answers left unchecked because the schedule broke P4's assumption */
 	uint64_t unfinished_reads, recovered_files;
+	uint64_t snapshots, snapshot_reads, snapshot_deletes, restores;
+	uint64_t sealed_out;       /* writers whose directory a restore had replaced */
+	uint64_t replaced_records; /* found in /.recovered only */
+	uint64_t full_backups, backups_continued_elsewhere, snapshot_backups;
+	uint64_t read_only_opens;
+	uint64_t last_chunk_copies;       /* a chunk was damaged on all nodes but one */
+	uint64_t damaged_snapshot_chunks; /* that no live file had */
+	uint64_t trees_damaged_together, requested_rebuilds;
+	uint64_t heals; /* rebuilds of nodes that could not run */
 };
 
 struct group_sim_result {

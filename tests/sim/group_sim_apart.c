@@ -19,6 +19,10 @@ static void print_counts(const struct group_sim_counts *c)
 	       c->kernel.lease_hits, c->kernel.attr_hits, c->kernel.name_hits, c->kernel.fences,
 	       c->deferred_creates, c->revocations, c->excused, c->unfinished_reads,
 	       c->recovered_files);
+	printf("%" PRIu64 " snapshots, %" PRIu64 " restores, %" PRIu64 " full backups, %" PRIu64
+	       " read-only opens, %" PRIu64 " last copies of chunks, %" PRIu64 " heals\n",
+	       c->snapshots, c->restores, c->full_backups, c->read_only_opens, c->last_chunk_copies,
+	       c->heals);
 }
 
 static bool run(const void *arg, uint64_t seed, volatile uint64_t *at)
@@ -87,8 +91,8 @@ static void report(struct group_sim_options o)
 		shrink(&o, skip);
 	(void)group_sim_apart(&o, 1);
 	printf("again: veristore-sim --nodes %u --seed %llu --ticks %u --clients %u --faults %u "
-	       "--trace --only ",
-	       o.nodes, (unsigned long long)o.seed, o.ops, o.users, o.faults);
+	       "--with %u --trace --only ",
+	       o.nodes, (unsigned long long)o.seed, o.ops, o.users, o.faults, o.with);
 	apart_print_only(skip, o.ops);
 	free(skip);
 }

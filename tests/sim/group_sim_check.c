@@ -73,8 +73,7 @@ static bool found(void *arg, struct bytes key, struct bytes value)
 	return false;
 }
 
-/* There is no key of these kinds (engine/store/keys.h). */
-static enum vs_err VS_MUST_USE none_of(struct call *u, const char *kinds)
+enum vs_err group_none_of(struct call *u, const char *kinds)
 {
 	enum vs_err err = VS_OK;
 
@@ -109,7 +108,7 @@ enum vs_err group_check_settled(struct call *u)
 	for (uint32_t i = 0; i < st.count; i++)
 		votes |= st.peer[i].id == st.id && st.peer[i].member == MEMBER_VOTER;
 	if (votes && node_is_whole(n) && st.applied == st.last && !fs.dirty_bytes) /* P8 */
-		return none_of(u, "PNLMV");
+		return group_none_of(u, "PNLMV");
 	group_event(u->s, "node %u: votes %d, whole %d, applied %llu of %llu, dirty %llu", u->node,
 		    votes, node_is_whole(n), (unsigned long long)st.applied,
 		    (unsigned long long)st.last, (unsigned long long)fs.dirty_bytes);
@@ -208,7 +207,7 @@ enum vs_err group_check_empty(struct call *u)
 	struct object_raw raw;
 	struct object o;
 	uint64_t roots = object_get(u->fs->keys, OBJECT_RECOVERED_ROOT, &raw, &o) ? 1 : 2;
-	enum vs_err err = none_of(u, "UEDXCAPNLMGRV");
+	enum vs_err err = group_none_of(u, "UEDXCAPNLMGRVBHJ");
 
 	if (!err)
 		err = store_checkpoint(replica_store(u->fs->replica), NULL);

@@ -42,7 +42,7 @@ bool group_is_answer(const struct call *u, enum vs_err err)
 	if (u->fs && env_mem_is_off(mesh_disk(s->m, u->node)))
 		return false;
 	if (err == VS_ERR_NO_QUORUM || err == VS_ERR_LOST || err == VS_ERR_STOPPED)
-		excused = s->o.faults;
+		excused = s->o.faults || s->with & GROUP_DAMAGE;
 	else if (err == VS_ERR_NOMEM)
 		excused = s->o.faults & WEATHER_MEMORY;
 	else if (class == VS_CLASS_SPACE)

@@ -14,6 +14,7 @@ enum {
 	GROUP_SLOTS = 8,      /* parts of the file that is updated in place */
 	GROUP_COMMIT_MS = 500,
 	GROUP_PROMISES = 4096,
+	GROUP_CACHE_BYTES = 8 << 20, /* of a store outside the cluster */
 	GROUP_EVENTS = 400,
 	GROUP_EVENT_LEN = 200,
 };
@@ -59,6 +60,13 @@ struct group_promise {
 	uint64_t term, about, value; /* term 0: free */
 };
 
+/* The plan of this round (group_sim_damage.c).  Sets of nodes have the bits 1 << id. */
+struct group_damage {
+	uint32_t keeper;   /* the node that is not damaged; 0: another one for each chunk */
+	uint32_t fragile;  /* nodes whose trees are damaged, and that the operator rebuilds */
+	uint32_t reported; /* nodes that have asked for a rebuild */
+};
+
 struct group_sim {
 	struct group_sim_options o;
 	struct mesh *m;
@@ -66,7 +74,12 @@ struct group_sim {
 	struct group_node node[MESH_NODES + 1];
 	struct group_mount *mounts;
 	struct group_sim_counts counts;
+	uint32_t with; /* enum group_activity: those of this run */
+	struct group_archive *archive;
+	struct group_backups *backups;
+	struct group_damage damage;
 	uint32_t recovered_s;
+	bool recovered_expires; /* by age or for space, within this run */
 	uint8_t sessions;
 	uint64_t root; /* the directory that the model is about */
 	struct group_data data;
@@ -187,12 +200,59 @@ void group_op_count(struct call *u);
 /* Read the files: they have all that was acknowledged before u->begin, or group_wrong. */
 enum vs_err VS_MUST_USE group_data_check(struct call *u);
 
+/* --- group_sim_archive.c */
+
+void group_archive_new(struct group_sim *s);
+void group_archive_free(struct group_sim *s);
+enum vs_err VS_MUST_USE group_archive_make(struct call *u);
+void group_op_save(struct call *u);
+void group_op_extend(struct call *u);
+void group_op_discard(struct call *u);
+/* The round is over: no operation without an answer takes effect any more. */
+void group_archive_settle(struct group_sim *s);
+enum vs_err VS_MUST_USE group_archive_check(struct call *u);
+enum vs_err VS_MUST_USE group_is_archive_file(struct keyspace *keys, uint64_t id, bool *is);
+
+/* --- group_sim_snapshot.c */
+
+void group_op_snapshot(struct call *u);
+void group_op_snapshot_read(struct call *u);
+void group_op_restore(struct call *u);
+void group_op_sweep(struct call *u);
+/* Between rounds: read every snapshot. */
+enum vs_err VS_MUST_USE group_snapshots_check(struct call *u);
+/* Also what interrupted restores have left.  VS_ERR_BUSY: not yet. */
+enum vs_err VS_MUST_USE group_snapshots_delete(struct call *u);
+
+/* --- group_sim_backup.c */
+
+void group_backups_new(struct group_sim *s);
+void group_backups_free(struct group_sim *s);
+void group_op_backup(struct call *u);
+
+/* --- group_sim_offline.c; node id is down, and the caller is the one who starts nodes */
+
+void group_open_read_only(struct group_sim *s, uint32_t id);
+
+/* --- group_sim_damage.c */
+
+/* Plan a round.  Returns those of the faults that the plan admits. */
+uint32_t group_damage_begin(struct group_sim *s, uint32_t faults);
+void group_op_damage(struct call *u);
+void group_op_maintain(struct call *u);
+/* Scrub.  VS_ERR_BUSY: the node is still damaged. */
+enum vs_err VS_MUST_USE group_damage_cured(struct call *u);
+/* For each line that a node logs. */
+void group_damage_hear(struct group_sim *s, uint32_t id, const char *text);
+
 /* --- group_sim_check.c; VS_ERR_BUSY: not so yet */
 
 /* For mesh_config. */
 void group_check_message(void *sim, const struct raft_msg *m);
 /* After each operation. */
 void group_check_memory(struct call *u);
+/* There is no key of these kinds (engine/store/keys.h). */
+enum vs_err VS_MUST_USE group_none_of(struct call *u, const char *kinds);
 /* The node votes, and no session has left a half-made file or a lock. */
 enum vs_err VS_MUST_USE group_check_settled(struct call *u);
 /* Accounts of its store, checksums, and the same state as the others. */

@@ -199,7 +199,8 @@ static void op_create(struct call *u)
 		err = write_file(u, h, at);
 		known = group_end(u, at, err) && !err;
 	}
-	if (deferred && u->s->o.faults && (!known || !lease || lease != lease_of(u)))
+	if (deferred && (u->s->o.faults || u->s->with & GROUP_DAMAGE) &&
+	    (!known || !lease || lease != lease_of(u)))
 		postpone_create(u, created, known);
 	if (!known)
 		(void)group_begin(u, &(struct gm_op){.kind = GM_DISCARD, .tag = op.tag});
@@ -332,27 +333,55 @@ static void op_check_data(struct call *u)
 static const struct {
 	void (*run)(struct call *u);
 	uint32_t weight;
-	bool moves; /* alone among the users of its node */
+	bool moves;    /* alone among the users of its node */
+	uint32_t with; /* only in runs with one of these activities; 0: in all */
 } ops[] = {
-	{op_make, 14, false},         {op_create, 14, true},        {op_replace, 10, true},
-	{op_remove, 14, true},        {op_rename, 16, true},        {op_link, 5, true},
-	{op_chmod, 4, false},         {op_setxattr, 3, false},      {group_op_getxattr, 3, false},
-	{group_op_lookup, 14, false}, {group_op_look, 8, false},    {group_op_read, 10, false},
-	{group_op_list, 8, false},    {group_op_append, 14, false}, {group_op_update, 14, false},
-	{group_op_count, 8, false},   {op_check_data, 3, false},    {group_op_object_get, 6, false},
+	{op_make, 14, false, 0},
+	{op_create, 14, true, 0},
+	{op_replace, 10, true, 0},
+	{op_remove, 14, true, 0},
+	{op_rename, 16, true, 0},
+	{op_link, 5, true, 0},
+	{op_chmod, 4, false, 0},
+	{op_setxattr, 3, false, 0},
+	{group_op_getxattr, 3, false, 0},
+	{group_op_lookup, 14, false, 0},
+	{group_op_look, 8, false, 0},
+	{group_op_read, 10, false, 0},
+	{group_op_list, 8, false, 0},
+	{group_op_append, 14, false, 0},
+	{group_op_update, 14, false, 0},
+	{group_op_count, 8, false, 0},
+	{op_check_data, 3, false, 0},
+	{group_op_object_get, 6, false, 0},
+	{group_op_save, 16, false, GROUP_ACTIVITIES},
+	{group_op_extend, 8, false, GROUP_ACTIVITIES},
+	{group_op_discard, 4, false, GROUP_ACTIVITIES},
+	{group_op_snapshot, 5, false, GROUP_SNAPSHOTS},
+	{group_op_snapshot_read, 2, false, GROUP_SNAPSHOTS},
+	{group_op_restore, 4, false, GROUP_SNAPSHOTS},
+	{group_op_sweep, 1, false, GROUP_SNAPSHOTS},
+	{group_op_backup, 3, false, GROUP_BACKUPS},
+	{group_op_damage, 10, false, GROUP_DAMAGE},
+	{group_op_maintain, 4, false, GROUP_DAMAGE},
 };
 enum { OPS = sizeof ops / sizeof *ops };
 
-static uint32_t choose(struct rnd *r)
+static uint32_t weight_of(const struct group_sim *s, uint32_t op)
+{
+	return !ops[op].with || ops[op].with & s->with ? ops[op].weight : 0;
+}
+
+static uint32_t choose(struct call *u)
 {
 	uint64_t all = 0, at;
 	uint32_t i = 0;
 
 	for (uint32_t n = 0; n < OPS; n++)
-		all += ops[n].weight;
-	at = rnd_below(r, all);
-	while (at >= ops[i].weight)
-		at -= ops[i++].weight;
+		all += weight_of(u->s, n);
+	at = rnd_below(&u->rnd, all);
+	while (at >= weight_of(u->s, i))
+		at -= weight_of(u->s, i++);
 	return i;
 }
 
@@ -379,7 +408,7 @@ void group_operation(struct group_sim *s)
 	u.rnd = rnd_of(s->o.seed ^ (uint64_t)u.number * 0xd1342543de82ef95u);
 	u.node = 1 + (uint32_t)rnd_below(&u.rnd, s->o.nodes);
 	u.c = (struct vfs_call){.uid = u.number};
-	what = choose(&u.rnd);
+	what = choose(&u);
 	n = &s->node[u.node];
 	take(&n->moving, ops[what].moves);
 	if (enter(&u)) {

@@ -412,6 +412,7 @@ static bool check_recovered(void *arg, const struct vfs_dirent *d)
 	struct recovered_walk *w = arg, below = {.u = w->u};
 	struct group_sim *s = w->u->s;
 	uint32_t content = 0;
+	bool archived = false;
 	struct vfs_attr a;
 
 	if (d->off <= 2)
@@ -423,9 +424,11 @@ static bool check_recovered(void *arg, const struct vfs_dirent *d)
 		return !w->err;
 	}
 	if (!w->err)
+		w->err = group_is_archive_file(w->u->fs->keys, d->id, &archived);
+	if (!w->err && !archived)
 		w->err = read_file(w->u, d->id, &content);
-	if (w->err)
-		return false;
+	if (w->err || archived)
+		return !w->err;
 	content &= ~GM_PART;
 	/* A file whose path was not found belongs to root. */
 	if (!content || content >= s->next || (a.uid && s->version[content].tag != a.uid))

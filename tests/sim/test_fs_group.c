@@ -24,7 +24,11 @@
 #include <cmocka.h>
 
 #define OK(e) assert_int_equal(e, VS_OK)
+#if defined(__SANITIZE_ADDRESS__) || defined(__SANITIZE_THREAD__)
+#define SEEDS 80u
+#else
 #define SEEDS 200u
+#endif
 
 /* --- schedules --- */
 
@@ -175,7 +179,7 @@ static void F85_two_collectors(void **state)
 
 static void runs(uint32_t faults, uint64_t share)
 {
-	struct group_sim_options o = {.ops = 400, .faults = faults};
+	struct group_sim_options o = {.ops = 400, .faults = faults, .with = GROUP_ACTIVITIES};
 	uint64_t seeds = work_number("VS_SEEDS", SEEDS) / share + 1;
 
 	o.seed = work_number("VS_SEED_FIRST", 1);
@@ -194,10 +198,12 @@ static void F29_F37_F63_F64_F94_F95_F96_F97_weather(void **state)
 	runs(WEATHER_FAULTS, 1);
 }
 
-/* The seeds prove something about leases and saved versions only if they meet these cases. */
+/* The seeds prove something only if they meet every case of group_sim_counts. */
 static void runs_meet_every_case(void **state)
 {
-	struct group_sim_options o = {.ops = 600, .faults = WEATHER_FAULTS};
+	struct group_sim_options o = {.ops = 600,
+				      .faults = WEATHER_FAULTS,
+				      .with = GROUP_ACTIVITIES};
 	uint64_t sum[sizeof(struct group_sim_counts) / sizeof(uint64_t)] = {0}, known = 0,
 						       excused = 0;
 	const size_t counters = sizeof sum / sizeof *sum;
@@ -220,6 +226,7 @@ static void runs_meet_every_case(void **state)
 		while (met < counters && sum[met])
 			met++;
 	}
+	print_message("%llu seeds met every case\n", (unsigned long long)o.seed - 1);
 	assert_true(excused < known / 10);
 }
 

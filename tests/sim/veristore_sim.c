@@ -65,6 +65,16 @@ static const struct fault group_faults[] = {
 	{NULL, 0},
 };
 
+static const struct fault activities[] = {
+	{"snapshots", GROUP_SNAPSHOTS},
+	{"backups", GROUP_BACKUPS},
+	{"offline", GROUP_OFFLINE},
+	{"damage", GROUP_DAMAGE},
+	{"all", GROUP_ACTIVITIES},
+	{"none", 0},
+	{NULL, 0},
+};
+
 static const char usage[] =
 	"usage: veristore-sim [OPTIONS]\n"
 	"  --nodes N      1 (the default), or a group: 3, 5, or 0 for either\n"
@@ -78,12 +88,14 @@ static const char usage[] =
 	"                 a group: kill power together cut parts loss pause clock slow\n"
 	"                 fail full read rot gone admin break memory options restore ruin\n"
 	"                 scatter suspend crawl mtu liveness\n"
+	"  --with LIST    what else a group may do, likewise (all):\n"
+	"                 snapshots backups offline damage\n"
 	"  --only LIST    only these operations, as a failing run prints them\n"
 	"  --trace        print every operation\n"
 	"  --keep         do not make a failing run shorter\n";
 
 struct command {
-	uint32_t nodes, jobs, ticks, clients, faults;
+	uint32_t nodes, jobs, ticks, clients, faults, with;
 	uint64_t seed, seeds;
 	const uint8_t *skip;
 	bool trace, keep;
@@ -151,6 +163,7 @@ static bool run_group(const struct command *c, uint64_t first, uint64_t seeds)
 				      .nodes = c->nodes,
 				      .ops = c->ticks,
 				      .users = c->clients,
+				      .with = c->with,
 				      .faults = c->faults,
 				      .skip = c->skip,
 				      .trace = c->trace};
@@ -190,7 +203,8 @@ static bool parse(int argc, char **argv, struct command *c, char **faults, const
 		{"seed", 1, NULL, 's'},  {"seeds", 1, NULL, 'n'},   {"jobs", 1, NULL, 'j'},
 		{"ticks", 1, NULL, 't'}, {"clients", 1, NULL, 'c'}, {"faults", 1, NULL, 'f'},
 		{"only", 1, NULL, 'o'},  {"trace", 0, NULL, 'v'},   {"keep", 0, NULL, 'k'},
-		{"nodes", 1, NULL, 'm'}, {"help", 0, NULL, 'h'},    {NULL, 0, NULL, 0},
+		{"nodes", 1, NULL, 'm'}, {"with", 1, NULL, 'w'},    {"help", 0, NULL, 'h'},
+		{NULL, 0, NULL, 0},
 	};
 	int opt;
 
@@ -217,6 +231,10 @@ static bool parse(int argc, char **argv, struct command *c, char **faults, const
 		case 'f':
 			*faults = optarg;
 			break;
+		case 'w':
+			if (!parse_faults(optarg, activities, &c->with))
+				return false;
+			break;
 		case 'o':
 			*only = optarg;
 			break;
@@ -238,7 +256,12 @@ static bool parse(int argc, char **argv, struct command *c, char **faults, const
 
 int main(int argc, char **argv)
 {
-	struct command c = {.nodes = 1, .seed = 1, .seeds = 1, .jobs = 1, .ticks = 600};
+	struct command c = {.nodes = 1,
+			    .seed = 1,
+			    .seeds = 1,
+			    .jobs = 1,
+			    .ticks = 600,
+			    .with = GROUP_ACTIVITIES};
 	char all[] = "all", *faults = all;
 	const char *only = NULL;
 	uint8_t *skip = NULL;
