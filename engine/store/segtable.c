@@ -95,6 +95,26 @@ static enum vs_err write_changed(struct env *env, struct env_file *f, const uint
 	return err;
 }
 
+/* A file that somebody has deleted is made again, since the whole table is about to be written. */
+static enum vs_err open_for_writing(struct env *env, uint64_t gen, struct segtable_blocks *written,
+				    struct env_file **out)
+{
+	enum vs_err err = env->ops->open(env, file_name(gen), ENV_WRITE, out);
+
+	if (err != VS_ERR_NOENT)
+		return err;
+	if (written)
+		written->count = 0;
+	err = env->ops->open(env, file_name(gen), ENV_WRITE | ENV_CREATE, out);
+	if (err)
+		return err;
+	/* After a power loss the superblock must not refer to a file without a name. */
+	err = env->ops->dir_sync(env, "");
+	if (err)
+		env->ops->close(*out);
+	return err;
+}
+
 enum vs_err segtable_write(struct env *env, uint64_t gen, const struct log_segment *segs,
 			   uint32_t count, struct segtable_blocks *written,
 			   struct segtable_ref *ref)
@@ -114,7 +134,7 @@ enum vs_err segtable_write(struct env *env, uint64_t gen, const struct log_segme
 		encode(&segs[i], &w);
 	vs_assert(!w.bad && w.len == (size_t)count * SEGTABLE_ENTRY);
 	memcpy(buf + n, buf, n);
-	err = env->ops->open(env, file_name(gen), ENV_WRITE, &f);
+	err = open_for_writing(env, gen, written, &f);
 	if (err) {
 		free(buf);
 		return err;

@@ -173,6 +173,29 @@ static struct log_segment *segments(uint32_t count)
 	return g;
 }
 
+static void test_deleted_segment_table_is_made_again(void **state)
+{
+	const uint32_t count = 2000; /* so many that unchanged blocks are skipped */
+	struct log_segment *g = segments(count), *back;
+	struct segtable_blocks written = {NULL, 0};
+	struct env_mem *m = env_mem_new(1);
+	struct env *env = env_mem_env(m);
+	struct segtable_ref ref;
+
+	(void)state;
+	assert_int_equal(segtable_create(env), VS_OK);
+	assert_int_equal(segtable_write(env, 2, g, count, &written, &ref), VS_OK);
+	assert_int_equal(env->ops->unlink(env, "segments.0"), VS_OK);
+	assert_int_equal(segtable_write(env, 4, g, count, &written, &ref), VS_OK);
+	env_mem_crash(m, ENV_MEM_LOSE, 0);
+	assert_int_equal(segtable_read(env, 4, ref, &back), VS_OK);
+	assert_int_equal(back[count - 1].live_bytes, g[count - 1].live_bytes);
+	free(back);
+	free(written.sums);
+	free(g);
+	env_mem_free(m);
+}
+
 static void test_F61_segment_table(void **state)
 {
 	static const uint32_t counts[] = {0, 1, 85, 86, 2000};
@@ -231,6 +254,7 @@ int main(void)
 		cmocka_unit_test(test_F61_copies),
 		cmocka_unit_test(test_F67_torn_write),
 		cmocka_unit_test(test_F61_segment_table),
+		cmocka_unit_test(test_deleted_segment_table_is_made_again),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
