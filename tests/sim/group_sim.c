@@ -359,7 +359,9 @@ static void all_rounds(struct group_sim *s)
 		ruin(s);
 		return;
 	}
-	insist_for(s, 1, group_snapshots_delete, "P7: deleting snapshots fails", LONG_PATIENCE_NS);
+	/* The victim's clock starts anew with each disk, which delays its sweeps. */
+	insist_for(s, s->weather.victim % s->o.nodes + 1, group_snapshots_delete,
+		   "P7: deleting snapshots fails", LONG_PATIENCE_NS);
 	insist(s, 1, group_delete_all, "P7: deleting fails");
 	insist_on_all(s, group_forget_all, "P6: no service");
 	insist_on_all(s, group_check_empty, "F85: something is left");

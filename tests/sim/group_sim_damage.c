@@ -38,9 +38,9 @@ uint32_t group_damage_begin(struct group_sim *s, uint32_t faults)
 	return plan == SPREAD ? faults : plan == MINORITY ? faults & ~WEATHER_SCATTER : 0;
 }
 
-static bool is_fragile(const struct call *u)
+static bool is_fragile(const struct group_sim *s, uint32_t id)
 {
-	return u->s->damage.fragile & 1u << u->node;
+	return s->damage.fragile & 1u << id;
 }
 
 /* --- chunks --- */
@@ -132,37 +132,49 @@ static void damage_chunk(struct call *u)
 
 /* --- trees --- */
 
-static void scrub(struct call *u)
+static void scrub(struct group_sim *s, uint32_t id)
 {
 	struct store_scrub_result result = {.errors = 0};
-	enum vs_err err = store_scrub(replica_store(u->fs->replica), NULL, &result);
+	enum vs_err err = store_scrub(replica_store(mesh_replica(s->m, id)), NULL, &result);
 
-	group_event(u->s, "node %u: scrub: %s", u->node,
-		    err ? vs_err_name(err) : result.first_error);
+	group_event(s, "node %u: scrub: %s", id, err ? vs_err_name(err) : result.first_error);
 }
 
 /* Many pages at once, since most are free or will be replaced before they are read. */
-static void damage_tree(struct call *u)
+static void damage_tree(struct call *u, uint32_t id, bool then_scrub)
 {
-	struct env_mem *disk = mesh_disk(u->s->m, u->node);
+	struct group_sim *s = u->s;
+	struct replica *r = mesh_enter(s->m, id);
+	struct env_mem *disk = mesh_disk(s->m, id);
 	uint64_t every = rnd_between(&u->rnd, 1, 4);
 	uint8_t byte;
 
-	u->s->weather.damaged = true;
-	group_event(u->s, "node %u: one tree page in %u is damaged", u->node, (unsigned)every);
+	if (!r)
+		return;
+	if (then_scrub)
+		(void)!store_checkpoint(replica_store(r), NULL);
+	s->weather.damaged = true;
+	group_event(s, "node %u: one tree page in %u is damaged", id, (unsigned)every);
 	for (uint64_t off = 0; env_mem_peek(disk, "tree", &byte, 1, off); off += TREE_PAGE)
 		if (rnd_chance(&u->rnd, 1, every))
 			(void)env_mem_flip(disk, "tree", off + rnd_below(&u->rnd, TREE_PAGE), 0x10);
-	if (rnd_chance(&u->rnd, 1, 3))
-		scrub(u);
+	if (then_scrub)
+		scrub(s, id);
+	mesh_leave(s->m, id);
+	(void)coop_group(u->node);
 }
 
 void group_op_damage(struct call *u)
 {
-	if (is_fragile(u) && rnd_chance(&u->rnd, 1, 2))
-		damage_tree(u);
-	else
+	bool then_scrub = rnd_chance(&u->rnd, 1, 3);
+
+	if (!is_fragile(u->s, u->node) || rnd_chance(&u->rnd, 2, 3)) {
 		damage_chunk(u);
+		return;
+	}
+	for (uint32_t id = 1; id <= u->s->o.nodes; id++)
+		if (is_fragile(u->s, id))
+			damage_tree(u, id, then_scrub);
 }
 
 /* --- the operator --- */
@@ -173,7 +185,7 @@ void group_op_maintain(struct call *u)
 	struct store_gc_result gc;
 	enum vs_err err;
 
-	if (is_fragile(u) && rnd_chance(&u->rnd, 1, 4)) {
+	if (is_fragile(u->s, u->node) && rnd_chance(&u->rnd, 1, 4)) {
 		err = replica_rebuild(u->fs->replica);
 		group_event(u->s, "node %u: rebuild: %s", u->node, vs_err_name(err));
 		u->s->counts.requested_rebuilds += !err;
@@ -181,7 +193,7 @@ void group_op_maintain(struct call *u)
 		group_event(u->s, "node %u: gc: %s", u->node,
 			    vs_err_name(store_gc(store, NULL, &gc)));
 	} else {
-		scrub(u);
+		scrub(u->s, u->node);
 	}
 }
 

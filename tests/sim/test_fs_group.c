@@ -216,7 +216,8 @@ static void runs_meet_every_case(void **state)
 
 		if (o.seed > 1000)
 			fail_msg("counter %zu of group_sim_counts stays 0", met);
-		assert_true(group_sim_run(&o, &r));
+		if (!group_sim_run(&o, &r))
+			fail_msg("seed %llu: %s", (unsigned long long)o.seed, r.why);
 		free(r.last);
 		known += r.known;
 		excused += r.counts.excused;
