@@ -56,6 +56,7 @@ struct group_sim_counts {
 	uint64_t deferred_creates, cached_locks, revocations;
 	uint64_t excused; /* answers left unchecked because the schedule broke P4's assumption */
 	uint64_t unfinished_reads, recovered_files;
+	/* The rest needs enum group_activity. */
 	uint64_t snapshots, snapshot_reads, snapshot_deletes, restores;
 	uint64_t sealed_out;       /* writers whose directory a restore had replaced */
 	uint64_t replaced_records; /* found in /.recovered only */

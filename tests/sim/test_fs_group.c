@@ -17,6 +17,7 @@
 #include <pthread.h>
 #include <setjmp.h>
 #include <stdarg.h>
+#include <stddef.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <unistd.h>
@@ -198,18 +199,15 @@ static void F29_F37_F63_F64_F94_F95_F96_F97_weather(void **state)
 	runs(WEATHER_FAULTS, 1);
 }
 
-/* The seeds prove something only if they meet every case of group_sim_counts. */
-static void runs_meet_every_case(void **state)
+/* The seeds prove something only if they meet the cases of group_sim_counts: these bytes of it. */
+static void meet_cases(uint32_t with, size_t from, size_t to)
 {
-	struct group_sim_options o = {.ops = 600,
-				      .faults = WEATHER_FAULTS,
-				      .with = GROUP_ACTIVITIES};
+	struct group_sim_options o = {.ops = 600, .faults = WEATHER_FAULTS, .with = with};
 	uint64_t sum[sizeof(struct group_sim_counts) / sizeof(uint64_t)] = {0}, known = 0,
 						       excused = 0;
-	const size_t counters = sizeof sum / sizeof *sum;
-	size_t met = 0;
+	const size_t counters = to / sizeof *sum;
+	size_t met = from / sizeof *sum;
 
-	(void)state;
 	for (o.seed = 1; o.seed <= 20 || met < counters; o.seed++) {
 		uint64_t counts[sizeof sum / sizeof *sum];
 		struct group_sim_result r;
@@ -229,6 +227,19 @@ static void runs_meet_every_case(void **state)
 	}
 	print_message("%llu seeds met every case\n", (unsigned long long)o.seed - 1);
 	assert_true(excused < known / 10);
+}
+
+static void runs_meet_every_case(void **state)
+{
+	(void)state;
+	meet_cases(0, 0, offsetof(struct group_sim_counts, snapshots));
+}
+
+static void runs_meet_every_activity(void **state)
+{
+	(void)state;
+	meet_cases(GROUP_ACTIVITIES, offsetof(struct group_sim_counts, snapshots),
+		   sizeof(struct group_sim_counts));
 }
 
 /* Seeds that failed once; tests/README.md says why. */
@@ -256,6 +267,7 @@ int main(void)
 		cmocka_unit_test(F97_made_without_answer),
 		cmocka_unit_test(F85_two_collectors),
 		cmocka_unit_test(runs_meet_every_case),
+		cmocka_unit_test(runs_meet_every_activity),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
