@@ -87,6 +87,54 @@ static enum vs_err barrier(void *arg, const struct vs_cancel *cancel)
 	return err;
 }
 
+static void on_call_request(void *arg, uint32_t from, uint16_t kind, uint64_t token,
+			    struct bytes body)
+{
+	struct cluster *c = arg;
+
+	if (kind == NODE_CALL_REPLY)
+		calls_on_reply(&c->calls, from, token, body);
+	else if (kind == NODE_RESERVE)
+		witness_on_reserve(c->witness, from, token, body);
+	else if (kind == NODE_COLLECT)
+		witness_on_collect(c->witness, from, token, body);
+	else
+		questions_on_request(&c->questions, from, token, body);
+}
+
+/* --- reservations --- */
+
+/* Below that level a member may neither keep nor recover them. */
+static bool has_reservations(struct cluster *c)
+{
+	return cluster_feature_level(c->store) >= CLUSTER_FEATURE_RESERVATIONS;
+}
+
+bool cluster_reserve(struct cluster *c, uint64_t epoch, uint32_t slot, uint64_t object,
+		     const struct txn *t)
+{
+	struct roster r;
+	const struct roster_holder *h = has_reservations(c) && !roster_load(c->store, &r)
+						? roster_find(&r, c->cfg.id)
+						: NULL;
+
+	return h && h->joined <= epoch && witness_reserve(c->witness, h->joined, slot, object, t);
+}
+
+static enum vs_err recover(void *arg, const struct roster *r, const struct roster_holder *h)
+{
+	struct cluster *c = arg;
+
+	return has_reservations(c) ? witness_recover(c->witness, r, h) : VS_OK;
+}
+
+static void node_applied(void *arg, const struct log_record *rec)
+{
+	const struct cluster *c = arg;
+
+	witness_applied(c->witness, rec);
+}
+
 /* --- life --- */
 
 static enum vs_err make_node(struct cluster *c)
@@ -108,12 +156,15 @@ static enum vs_err make_node(struct cluster *c)
 				 .failed = node_failed,
 				 .news = node_told,
 				 .lease_request = on_lease_request,
+				 .call_request = on_call_request,
+				 .applied = node_applied,
 				 .arg = c};
 	struct lease_config lc = {.id = c->cfg.id,
 				  .store = c->store,
 				  .net = c->net,
 				  .timeout_ms = c->cfg.timeout_ms,
 				  .barrier = barrier,
+				  .recover = recover,
 				  .arg = c};
 	enum vs_err err;
 
@@ -125,8 +176,11 @@ static enum vs_err make_node(struct cluster *c)
 	nc.restored = c->identity.flags & IDENTITY_RESTORED;
 	mutex_unlock(&c->identity_mutex);
 	err = node_new(&nc, &lc.node);
-	if (!err)
-		err = lease_new(&lc, &c->lease);
+	if (!err) {
+		calls_connect(&c->calls, c->cfg.id, &c->net, node_first_session(lc.node));
+		c->witness = witness_new(c->store, lc.node, &c->calls);
+		err = c->witness ? lease_new(&lc, &c->lease) : VS_ERR_NOMEM;
+	}
 	if (err)
 		node_free(lc.node);
 	else
@@ -180,6 +234,8 @@ struct cluster *cluster_new(const struct cluster_config *config, const struct cl
 	while (!c->session)
 		owner->env->ops->random(owner->env, &c->session, sizeof c->session);
 	owner->env->ops->random(owner->env, &c->rebuild.token, sizeof c->rebuild.token);
+	calls_init(&c->calls);
+	questions_init(&c->questions, &c->calls, c->session);
 	return c;
 }
 
@@ -214,6 +270,9 @@ void cluster_close(struct cluster *c)
 	}
 	node_free(n);
 	lease_free(c->lease);
+	witness_free(c->witness);
+	questions_fini(&c->questions);
+	calls_fini(&c->calls);
 	mutex_fini(&c->mutex);
 	mutex_fini(&c->identity_mutex);
 	cond_fini(&c->cond);
@@ -233,6 +292,11 @@ uint64_t cluster_session(const struct cluster *c)
 struct lease *cluster_lease(struct cluster *c)
 {
 	return c->lease;
+}
+
+struct questions *cluster_questions(struct cluster *c)
+{
+	return &c->questions;
 }
 
 enum vs_err cluster_barrier(struct cluster *c)

@@ -20,6 +20,7 @@
 #define VS_CONSENSUS_CLUSTER_H
 
 #include "consensus/lease/lease.h"
+#include "consensus/lease/question.h"
 #include "consensus/net/tls.h"
 
 #define CLUSTER_STORE_LOCK "lock" /* the file that an open store holds (store.h) */
@@ -33,6 +34,7 @@ enum cluster_feature {
 	CLUSTER_FEATURE_TIER = 2,         /* data in an object store */
 	CLUSTER_FEATURE_FRAMED_PACKS = 3, /* compressed and encrypted packs */
 	CLUSTER_FEATURE_SPLIT_BLOCKS = 3, /* extents that begin or end inside a block */
+	CLUSTER_FEATURE_RESERVATIONS = 3, /* lease/witness.h */
 	CLUSTER_FEATURE_LATEST = CLUSTER_FEATURE_FRAMED_PACKS,
 };
 
@@ -108,6 +110,10 @@ bool cluster_was_removed(struct cluster *c, uint32_t id);
 
 struct node *cluster_node(struct cluster *c);
 struct lease *cluster_lease(struct cluster *c);
+struct questions *cluster_questions(struct cluster *c);
+/* witness_reserve, if this node still has the lease that it had in that epoch. */
+bool cluster_reserve(struct cluster *c, uint64_t epoch, uint32_t slot, uint64_t object,
+		     const struct txn *t);
 uint64_t cluster_session(const struct cluster *c);
 
 /* node_barrier; waits for the group to be formed and this node to be entered, too. */

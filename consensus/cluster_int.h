@@ -6,6 +6,7 @@
 
 #include "consensus/cluster.h"
 #include "consensus/identity.h"
+#include "consensus/lease/witness.h"
 #include "consensus/net/frame.h"
 #include "engine/base/thread.h"
 
@@ -60,7 +61,10 @@ struct cluster {
 	struct node_net net;
 	struct transport *transport; /* NULL: the network is the caller's */
 	struct node *_Atomic node;   /* NULL while joining */
-	struct lease *lease;         /* set before node */
+	struct lease *lease;         /* this and the next three are set before node */
+	struct calls calls;
+	struct questions questions;
+	struct witness *witness;
 	uint64_t session;
 	atomic_bool entered;  /* this life is in the node's record */
 	atomic_bool expelled; /* a peer refused this node for good; the reason is logged */

@@ -1,10 +1,12 @@
 /* What the file system calls: each function passes on to the store, the cluster or the lease. */
 #include "consensus/replica_int.h"
 
+#include "consensus/lease/witness.h"
 #include "engine/snapshot/snapshots.h"
 #include "engine/store/store_tier.h"
 
 _Static_assert(REPLICA_DATA_MAX == LOG_DATA_MAX, "a transaction is one log record");
+_Static_assert(REPLICA_RESERVATIONS == WITNESS_SLOTS, "slots are passed on unchanged");
 _Static_assert(REPLICA_RECALL_ACL == LEASE_ACL, "recalls are passed on unchanged");
 
 void replica_request_replacement(struct replica *r, enum vs_err damage)
@@ -254,6 +256,19 @@ void replica_set_observer(struct replica *r, txn_effect_fn observe, void *arg)
 		node_set_observer(cluster_node(r->cluster), on_applied, r);
 }
 
+bool replica_ask(struct replica *r, uint64_t session, struct bytes question, uint8_t *answer)
+{
+	return r->cluster && questions_ask(cluster_questions(r->cluster), cluster_node(r->cluster),
+					   session, question, answer);
+}
+
+void replica_set_answer(struct replica *r, uint8_t (*answer)(void *arg, struct bytes question),
+			void *arg)
+{
+	if (r->cluster)
+		questions_set_answer(cluster_questions(r->cluster), answer, arg);
+}
+
 /* --- the read lease --- */
 
 static bool on_recall(void *arg, const struct lease_change *change, bool own)
@@ -290,6 +305,12 @@ enum vs_err replica_lease_barrier(struct replica *r, const struct vs_cancel *can
 enum vs_err replica_lease_announce(struct replica *r, uint64_t id, uint64_t *epoch)
 {
 	return lease_announce(cluster_lease(r->cluster), id, epoch);
+}
+
+bool replica_lease_reserve(struct replica *r, uint64_t epoch, uint32_t slot, uint64_t object,
+			   const struct txn *t)
+{
+	return cluster_reserve(r->cluster, epoch, slot, object, t);
 }
 
 /* --- space --- */

@@ -89,6 +89,12 @@ enum vs_err VS_MUST_USE replica_allow_split_blocks(struct replica *r);
  */
 void replica_set_observer(struct replica *r, txn_effect_fn observe, void *arg);
 
+/* Ask the file system that has this session.  False: no answer came soon. */
+bool replica_ask(struct replica *r, uint64_t session, struct bytes question, uint8_t *answer);
+/* Answer for this session, like the observer but in a thread of the network.  May be NULL. */
+void replica_set_answer(struct replica *r, uint8_t (*answer)(void *arg, struct bytes question),
+			void *arg);
+
 /* --- the read lease; in a cluster only.  lease/lease.h states the protocol. --- */
 
 /* An object that is about to change. */
@@ -123,6 +129,15 @@ struct replica_cover replica_lease_covers(struct replica *r, uint64_t id);
 enum vs_err VS_MUST_USE replica_lease_barrier(struct replica *r, const struct vs_cancel *cancel);
 /* Recall an object from the other nodes ahead of a change.  It stays so during *epoch. */
 enum vs_err VS_MUST_USE replica_lease_announce(struct replica *r, uint64_t id, uint64_t *epoch);
+
+/*
+ * Have a majority keep t, which creates the object, in memory.  If the lease that this node had in
+ * that epoch is revoked, another node proposes t before any other change.  A slot can be used again
+ * when the outcome is known.  False: propose t instead.
+ */
+#define REPLICA_RESERVATIONS 128u
+bool replica_lease_reserve(struct replica *r, uint64_t epoch, uint32_t slot, uint64_t object,
+			   const struct txn *t);
 
 /* --- space --- */
 

@@ -91,6 +91,10 @@ static uint32_t committer_step(void *arg, bool timed_out)
 	uint32_t tick_ms = (fs->config.commit_ms + COMMITTER_TICKS - 1) / COMMITTER_TICKS;
 
 	notify_run(fs);
+	if (fs_enter(fs)) {
+		committer_hand_over(fs);
+		fs_leave(fs);
+	}
 	if (!tick_ms)
 		return WORKER_IDLE;
 	/* Frequent wake-ups must not put the commits off. */

@@ -24,6 +24,7 @@
 #ifndef VS_CONSENSUS_LEASE_H
 #define VS_CONSENSUS_LEASE_H
 
+#include "consensus/lease/roster.h"
 #include "consensus/node/node.h"
 
 struct lease;
@@ -42,6 +43,8 @@ struct lease_config {
 	struct node_net net;
 	uint32_t timeout_ms;
 	enum vs_err (*barrier)(void *arg, const struct vs_cancel *cancel);
+	/* Keep the promises of a revoked holder, which is removed next (witness.h). */
+	enum vs_err (*recover)(void *arg, const struct roster *r, const struct roster_holder *h);
 	void *arg;
 };
 

@@ -96,6 +96,14 @@ static const struct roster_holder *find_revoked(const struct roster *r)
 	return NULL;
 }
 
+static enum vs_err remove_holder(struct lease *l, const struct roster *r,
+				 const struct roster_holder *h)
+{
+	enum vs_err err = l->cfg.recover(l->cfg.arg, r, h);
+
+	return err ? err : roster_change(l->cfg.store, r, h->node, NULL);
+}
+
 /* A renewal that did not see the revocation began before it was committed. */
 enum vs_err lease_remove_revoked(struct lease *l)
 {
@@ -119,7 +127,7 @@ enum vs_err lease_remove_revoked(struct lease *l)
 						   ? (uint32_t)(until_ms - now)
 						   : ROSTER_POLL_MS);
 			mutex_unlock(&l->mutex);
-		} else if ((err = roster_change(l->cfg.store, &r, h->node, NULL)) != VS_ERR_COND) {
+		} else if ((err = remove_holder(l, &r, h)) != VS_ERR_COND) {
 			return err;
 		}
 	}

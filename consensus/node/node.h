@@ -81,9 +81,14 @@ struct node_config {
 	/* Receives the requests about read leases, without the node's mutex.  May be NULL. */
 	void (*lease_request)(void *arg, uint32_t from, uint16_t kind, uint64_t token,
 			      struct bytes body);
+	/* The same for NODE_CALL_REPLY to NODE_QUESTION. */
+	void (*call_request)(void *arg, uint32_t from, uint16_t kind, uint64_t token,
+			     struct bytes body);
 	/* The same for NODE_REBUILD_*. */
 	void (*rebuild_request)(void *arg, uint32_t from, uint16_t kind, uint64_t token,
 				struct bytes body);
+	/* A transaction has taken effect.  In log order, without the node's mutex; may be NULL. */
+	void (*applied)(void *arg, const struct log_record *rec);
 	void *arg; /* of the functions above */
 };
 

@@ -102,6 +102,8 @@ static void on_record(void *arg, const struct log_record *rec, bool happened)
 	a->at_mark |= rec->type == LOG_CHECKPOINT;
 	if (!happened || rec->type != LOG_TXN)
 		return;
+	if (n->cfg.applied)
+		n->cfg.applied(n->cfg.arg, rec);
 	err = txn_reader_init(&r, rec->meta);
 	vs_assert(!err);
 	if (node_slots_owns(n, r.session))

@@ -50,6 +50,10 @@ enum node_request_kind {
 	NODE_FETCH_ENTRY, /* body: u64 index, u64 term; NODE_CHUNK brings its payload */
 	NODE_PROBE,       /* body: padding (node_links.h) */
 	NODE_KEEP_EPOCH,  /* passed to node_config.lease_request */
+	NODE_CALL_REPLY,  /* these four go to node_config.call_request (lease/call.h) */
+	NODE_RESERVE,
+	NODE_COLLECT,
+	NODE_QUESTION,
 };
 
 #endif

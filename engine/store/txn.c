@@ -324,18 +324,30 @@ void txn_ref(struct txn *t, const struct key *chunk, int32_t delta)
 				      .refs = (uint32_t)delta});
 }
 
-void txn_append(struct txn *t, const struct txn *from, const struct key *except)
+static void append(struct txn *t, struct bytes meta, const struct key *except)
 {
 	struct txn_reader r;
 	struct txn_item it;
-	enum vs_err err = txn_reader_init(&r, bytes_of(from->buf, from->len));
+	enum vs_err err = txn_reader_init(&r, meta);
 
-	vs_assert(!err && t != from);
-	if (!t->bad)
-		t->bad = from->bad;
-	while (!txn_reader_next(&r, &it))
+	while (!err && !(err = txn_reader_next(&r, &it)))
 		if (!except || bytes_cmp(it.key, key_bytes(except)) != 0)
 			add_item(t, it);
+	if (!t->bad && err != VS_ERR_END)
+		t->bad = err;
+}
+
+void txn_append(struct txn *t, const struct txn *from, const struct key *except)
+{
+	vs_assert(t != from);
+	if (!t->bad)
+		t->bad = from->bad;
+	append(t, bytes_of(from->buf, from->len), except);
+}
+
+void txn_append_encoded(struct txn *t, struct bytes meta)
+{
+	append(t, meta, NULL);
 }
 
 /* --- reading --- */

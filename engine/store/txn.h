@@ -148,6 +148,8 @@ void txn_chunk(struct txn *t, uint32_t data_off, uint32_t len, uint32_t refs);
 void txn_ref(struct txn *t, const struct key *chunk, int32_t delta);
 /* Append the items of `from`, except those on key `except`, which may be NULL. */
 void txn_append(struct txn *t, const struct txn *from, const struct key *except);
+/* The same for an encoded one.  If that is malformed, t is bad with VS_ERR_CORRUPT_VALUE. */
+void txn_append_encoded(struct txn *t, struct bytes meta);
 
 /* --- reading --------------------------------------------------------------- */
 

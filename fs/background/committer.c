@@ -1,5 +1,6 @@
 /* committer: periodic commits, and saved versions of the files that cannot be committed yet. */
 #include "fs/background/background.h"
+#include "fs/coherence/handover.h"
 #include "fs/coherence/pending.h"
 #include "fs/draft/draft.h"
 #include "fs/ops/writeback.h"
@@ -81,6 +82,21 @@ void save_run(struct fs *fs)
 		 */
 		if (err && fs->ending)
 			record_note_error(fs, i, err);
+		inode_give(&fs->table, i);
+	}
+}
+
+/* After a failure the data stays in the draft, and the other node finds the file busy. */
+void committer_hand_over(struct fs *fs)
+{
+	for (struct question q; handover_next(fs, &q); handover_done(fs)) {
+		struct inode *i = inode_find(&fs->table, q.id);
+
+		if (!i)
+			continue;
+		inode_claim(&fs->table, i);
+		if (i->aside && !name_is_unlinked(i) && replica_has_leader(fs->replica))
+			(void)!(q.kind == QUESTION_SAVE ? save(fs, i) : commit_all(fs, i, NULL));
 		inode_give(&fs->table, i);
 	}
 }

@@ -1,4 +1,5 @@
 #include "fs/coherence/coherence_int.h"
+#include "fs/coherence/handover.h"
 #include "fs/coherence/lock.h"
 #include "fs/coherence/notify.h"
 #include "fs/coherence/orphan.h"
@@ -12,16 +13,25 @@
 /* A use may have begun since the write.  A running program keeps a replaced version (view.h). */
 static enum vs_err admit(struct fs *fs, const struct inode *i)
 {
-	return usage_check_write(fs, i->id,
-				 draft_is_separate(inode_draft(i)) ? 1u << USAGE_MAP : USAGE_ANY);
+	const struct draft *d = inode_draft(i);
+
+	/* A truncation must not be undone by the next save of a log that another node has open. */
+	if (draft_replaces(d) && !d->size && !name_is_pending(i))
+		handover_request(fs, i->id, QUESTION_COMMIT);
+	return usage_check_write(fs, i->id, draft_is_separate(d) ? 1u << USAGE_MAP : USAGE_ANY);
+}
+
+static void take_over(struct fs *fs, uint64_t id)
+{
+	handover_request(fs, id, QUESTION_COMMIT);
 }
 
 enum vs_err coherence_new(struct fs *fs)
 {
 	static const struct commit_rules alone = {DATA_IN_PLACE, admit, usage_txn_unmapped,
-						  pending_txn_appear};
+						  pending_txn_appear, take_over};
 	static const struct commit_rules shared = {DATA_MERGING, admit, usage_txn_unmapped,
-						   pending_txn_appear};
+						   pending_txn_appear, take_over};
 	bool clustered = replica_clustered(fs->replica);
 	bool leases = clustered && fs->config.lease_ms && !fs->config.stepped;
 	struct coherence *co = calloc(1, sizeof *co);
@@ -82,8 +92,20 @@ static void observe(void *arg, const struct txn_effect *e)
 	}
 }
 
+static uint8_t answer(void *arg, struct bytes question)
+{
+	struct question q;
+
+	if (!question_decode(question, &q))
+		return 0;
+	if (q.kind == QUESTION_FCNTL || q.kind == QUESTION_FLOCK)
+		return (uint8_t)lock_fate(arg, &q);
+	return handover_answer(arg, &q);
+}
+
 void coherence_watch(struct fs *fs, bool on)
 {
+	replica_set_answer(fs->replica, on ? answer : NULL, fs);
 	replica_set_observer(fs->replica, on ? observe : NULL, fs);
 	fs->coherence->unobserved += on;
 	if (!on)

@@ -3,11 +3,13 @@
 #define VS_FS_COHERENCE_INT_H
 
 #include "fs/coherence/coherence.h"
+#include "fs/coherence/question.h"
 #include "fs/draft/draft.h"
 
 #define PAGE_VERSIONS (1u << 18)
 #define SEEN_DIRS 1021u
 #define LOCK_CACHES 31u
+#define HANDOVERS_MAX 32u
 #define FOUND_SLOTS 65536u
 
 /* The objects that a thread found under its last two names; 0: none (moved.c). */
@@ -29,6 +31,8 @@ struct coherence {
 	struct mutex mutex;          /* of what follows */
 	struct vfs_attr *seen_dir;   /* SEEN_DIRS of them (cache.c) */
 	struct orphan *orphans;      /* holds to add (orphan.c) */
+	struct question handover[HANDOVERS_MAX]; /* handover.c */
+	uint32_t handover_count;
 };
 
 static inline bool coherence_is_shared(const struct fs *fs)

@@ -7,6 +7,9 @@
 #include <stdlib.h>
 
 #define BUCKETS 256u
+#define TEST_POLL_MS 5u
+#define RELEASE_MS 5000u /* for a release that is under way, which may need an election */
+#define UNMAP_MS 1000u   /* for a mapping, whose end no close need precede */
 
 /* An owner that may have locks on an object, so that other closes cost nothing. */
 struct holder {
@@ -215,18 +218,51 @@ void lock_note_close(struct fs *fs, struct vfs_handle *h)
 		h->release_until_ms = fs_now_ms(fs) + LOCK_LATE_MS;
 }
 
-bool lock_release_may_follow(struct fs *fs, const struct vfs_handle *h)
+enum lock_fate lock_fate(struct fs *fs, const struct question *q)
 {
-	uint64_t id = h->inode->id, now = fs_now_ms(fs);
-	bool found = false;
+	struct lock_table *t = fs->coherence->locks;
+	const uint64_t now = fs_now_ms(fs);
+	enum lock_fate fate = LOCK_RELEASING;
+	const struct holder *h;
 
-	mutex_lock(&fs->coherence->locks->mutex);
-	for (const struct holder *at = *bucket_of(fs->coherence->locks, id); at && !found;
-	     at = at->next)
-		found = at->id == id && at->handle && at->handle != h &&
-			now < at->handle->release_until_ms;
-	mutex_unlock(&fs->coherence->locks->mutex);
-	return found;
+	mutex_lock(&t->mutex);
+	h = *find(t, q->id, q->owner, q->kind == QUESTION_FLOCK);
+	if (h)
+		fate = h->handle && now < h->handle->release_until_ms ? LOCK_CLOSED : LOCK_HELD;
+	mutex_unlock(&t->mutex);
+	return fate;
+}
+
+bool lock_may_be_released(struct fs *fs, uint64_t id, struct object_lock *want, uint64_t waited_ms)
+{
+	uint8_t fate = LOCK_CLOSED; /* unless its node answers */
+	struct object_lock there;
+	struct question q;
+
+	want->session = fs->session;
+	if (object_lock_test(fs->keys, id, want, &there) != VS_ERR_BUSY)
+		return waited_ms < RELEASE_MS;
+	if (there.usage)
+		return waited_ms < UNMAP_MS;
+	q = (struct question){there.flock ? QUESTION_FLOCK : QUESTION_FCNTL, id, there.owner};
+	if (there.session == fs->session)
+		fate = (uint8_t)lock_fate(fs, &q);
+	else
+		(void)question_ask(fs, there.session, &q, &fate);
+	return fate != LOCK_HELD && waited_ms < (fate == LOCK_CLOSED ? LOCK_LATE_MS : RELEASE_MS);
+}
+
+enum vs_err lock_test_settled(struct fs *fs, uint64_t id, struct object_lock *want,
+			      struct object_lock *there)
+{
+	const uint64_t began_ms = fs_now_ms(fs);
+	enum vs_err err;
+
+	/* A mapping is not waited for: SQLite tests its locks all the time. */
+	while ((err = lock_test(fs, id, want, there)) == VS_ERR_BUSY && !there->usage &&
+	       lock_may_be_released(fs, id, want, fs_now_ms(fs) - began_ms))
+		fs_sleep(TEST_POLL_MS);
+	return err;
 }
 
 enum vs_err lock_drop(struct fs *fs, struct vfs_call *c, uint64_t id, struct object_lock *want)

@@ -13,7 +13,7 @@
 #define VS_FS_LOCK_H
 
 #include "engine/object/object_lock.h"
-#include "fs/record/types.h"
+#include "fs/coherence/question.h"
 
 struct inode;
 struct lock_table;
@@ -38,8 +38,17 @@ void lock_release(struct fs *fs, const struct vfs_handle *h);
  */
 #define LOCK_LATE_MS 300u
 void lock_note_close(struct fs *fs, struct vfs_handle *h);
-/* Whether that holds for another handle of h's file.  Call before the attempt to lock. */
-bool lock_release_may_follow(struct fs *fs, const struct vfs_handle *h);
+enum lock_fate { LOCK_HELD, LOCK_CLOSED, LOCK_RELEASING };
+/* What is becoming of a lock of this session.  Does not block. */
+enum lock_fate lock_fate(struct fs *fs, const struct question *q);
+/*
+ * A request that does not wait was refused waited_ms ago.  Whether to try again, because the
+ * program that holds the lock, on any node, may have closed the file before the request began.
+ */
+bool lock_may_be_released(struct fs *fs, uint64_t id, struct object_lock *want, uint64_t waited_ms);
+/* lock_test, which waits for that. */
+enum vs_err VS_MUST_USE lock_test_settled(struct fs *fs, uint64_t id, struct object_lock *want,
+					  struct object_lock *there);
 /* Take or give up a lock on the claimed inode, committing first where others may follow. */
 enum vs_err VS_MUST_USE lock_change(struct fs *fs, struct vfs_call *c, struct inode *i,
 				    struct object_lock *want, bool unlock);

@@ -68,6 +68,8 @@ struct commit_rules {
 	enum vs_err (*txn_require)(struct fs *fs, struct txn *t, const struct inode *i);
 	/* Add to the commit of file id, whose record is o, what follows if that shows its name. */
 	void (*txn_appear)(struct fs *fs, struct txn *t, uint64_t id, const struct object *o);
+	/* Have another session commit the version of file id that it has saved; this may wait. */
+	void (*take_over)(struct fs *fs, uint64_t id);
 };
 
 /* Make a transition that the table allows, between two states that have a draft. */

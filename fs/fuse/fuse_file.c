@@ -90,7 +90,8 @@ static enum vs_err VS_MUST_USE finish_open(fuse_req_t req, struct vfs_handle *h,
 static enum vs_err VS_MUST_USE create(struct fs *fs, struct vfs_call *c, fuse_ino_t parent,
 				      struct bytes name, mode_t mode, int how, struct later *l)
 {
-	uint32_t flags = open_flags(l->req, how) | (how & O_EXCL ? VFS_OPEN_TRUNC : 0);
+	uint32_t flags =
+		open_flags(l->req, how) | (how & O_EXCL ? VFS_OPEN_TRUNC | VFS_OPEN_EXCL : 0);
 	enum vs_err err;
 
 	if (fuse_ops_request()->tmpfile)

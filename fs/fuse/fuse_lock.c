@@ -17,6 +17,8 @@
 #include <sys/file.h>
 
 #define LOOK_MS 10u
+#define MS UINT64_C(1000000)
+#define ASK_MS 50u /* how often the holder is asked about a lock that may be about to go */
 
 struct waiting_lock {
 	struct waiting_lock *next;
@@ -24,7 +26,8 @@ struct waiting_lock {
 	fuse_ino_t ino;
 	struct vfs_handle *handle;
 	struct object_lock want;
-	uint64_t until_ns; /* 0: it waits until it is interrupted */
+	uint64_t until_ns;   /* 0: it waits until it is interrupted */
+	uint64_t refused_ns; /* a request that does not wait: when it was first refused */
 	/* A page fault, when size is not 0: */
 	size_t size;
 	off_t off;
@@ -62,7 +65,8 @@ static bool try(struct fuse_glue *g, struct waiting_lock *w)
 {
 	struct vfs_call c = {0};
 	enum vs_err err = VS_ERR_BUSY;
-	bool last = w->until_ns && opstats_now_ns() >= w->until_ns;
+	const uint64_t now = opstats_now_ns();
+	bool last = w->until_ns && now >= w->until_ns;
 
 	if (!w->until_ns && fuse_req_interrupted(w->req)) {
 		fuse_reply_err(w->req, EINTR);
@@ -76,7 +80,10 @@ static bool try(struct fuse_glue *g, struct waiting_lock *w)
 		fs_leave(g->fs);
 		return answered;
 	}
-	/* The last attempt also waits for a release that is under way. */
+	if (last && lock_may_be_released(g->fs, w->ino, &w->want, (now - w->refused_ns) / MS)) {
+		w->until_ns = now + ASK_MS * MS;
+		last = false;
+	}
 	if (last || lock_looks_free(g->fs, w->ino, &w->want))
 		err = lock_take_with(g->fs, &c, w->handle, &w->want);
 	if (last || err != VS_ERR_BUSY)
@@ -177,7 +184,7 @@ static void put_aside(fuse_req_t req, const struct waiting_lock *what)
 
 void fuse_locks_await_mapping(fuse_req_t req, struct vfs_handle *h, size_t size, off_t off)
 {
-	uint64_t until_ns = opstats_now_ns() + fuse_glue_of(req)->timeout_ms * UINT64_C(1000000);
+	uint64_t until_ns = opstats_now_ns() + fuse_glue_of(req)->timeout_ms * MS;
 
 	put_aside(req, &(struct waiting_lock){
 			       .handle = h, .size = size, .off = off, .until_ns = until_ns});
@@ -188,7 +195,7 @@ static void set(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi, struc
 {
 	struct fuse_glue *g = fuse_glue_of(req);
 	struct vfs_call c = {0};
-	uint64_t until_ns = 0;
+	struct waiting_lock w = {.ino = ino, .handle = fuse_handle_of(fi)};
 	enum vs_err err;
 
 	/* The files of a snapshot have no writers, so a read lock never conflicts. */
@@ -205,14 +212,14 @@ static void set(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi, struc
 		fuse_reply_vs(req, err);
 		return;
 	}
-	if (!sleep && lock_release_may_follow(g->fs, fuse_handle_of(fi)))
-		until_ns = opstats_now_ns() + LOCK_LATE_MS * UINT64_C(1000000);
 	err = lock_take_with(g->fs, &c, fuse_handle_of(fi), want);
-	if (err == VS_ERR_BUSY && (sleep || until_ns))
-		put_aside(req, &(struct waiting_lock){.ino = ino,
-						      .handle = fuse_handle_of(fi),
-						      .want = *want,
-						      .until_ns = until_ns});
+	w.want = *want;
+	if (err == VS_ERR_BUSY && !sleep && lock_may_be_released(g->fs, ino, want, 0)) {
+		w.refused_ns = opstats_now_ns();
+		w.until_ns = w.refused_ns + ASK_MS * MS;
+	}
+	if (err == VS_ERR_BUSY && (sleep || w.until_ns))
+		put_aside(req, &w);
 	else
 		answer(g, req, fuse_handle_of(fi), err);
 }
@@ -234,7 +241,7 @@ static struct object_lock lock_of(const struct fuse_file_info *fi, const struct 
 void fuse_op_getlk(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi, struct flock *lock)
 {
 	struct object_lock want = lock_of(fi, lock), there;
-	enum vs_err err = lock_test(fuse_glue_of(req)->fs, ino, &want, &there);
+	enum vs_err err = lock_test_settled(fuse_glue_of(req)->fs, ino, &want, &there);
 	struct flock f = {.l_type = F_UNLCK, .l_whence = SEEK_SET};
 
 	if (err && err != VS_ERR_BUSY) {

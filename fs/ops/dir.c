@@ -154,7 +154,7 @@ struct making {
 	uint32_t mode;
 	uint64_t rdev;
 	struct bytes target; /* symlinks */
-	bool pending;
+	bool pending, exclusive;
 	bool nameless;   /* O_TMPFILE */
 	uint64_t ids[3]; /* object, cookie, content */
 	struct inode *i; /* pending, nameless: claimed before its key can be seen (sweep.c) */
@@ -263,8 +263,12 @@ static enum vs_err VS_MUST_USE make(struct fs *fs, struct vfs_call *c, struct ma
 		err = make_build(fs, c, m, &u.txn, &o);
 		/* a crash takes such a file back anyhow: it reaches the log with its commit */
 		u.txn.lazy = (m->pending || m->nameless) && !u.txn.data.len;
-		if (!err && deferred_add(fs, epoch, m->dir, m->name, &e, &u.txn))
+		if (!err && deferred_add(fs, epoch, m->dir, m->name, &e, &u.txn)) {
+			if (m->exclusive)
+				err = deferred_reserve(fs, epoch, e.object, &u.txn);
 			txn_reset(&u.txn);
+			epoch = 0;
+		}
 	} while (update_again(&u, &err));
 	if (!err)
 		record_attr(&o, m->ids[0], out);
@@ -338,7 +342,8 @@ enum vs_err vfs_create(struct fs *fs, struct vfs_call *c, uint64_t dir, struct b
 	struct making m = {.dir = dir,
 			   .name = name,
 			   .mode = S_IFREG | (mode & 07777),
-			   .pending = true};
+			   .pending = true,
+			   .exclusive = open_flags & VFS_OPEN_EXCL};
 	enum vs_err err = make(fs, c, &m, out);
 
 	if (err)

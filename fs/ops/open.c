@@ -1,4 +1,5 @@
 /* open: opening and releasing files. */
+#include "fs/coherence/handover.h"
 #include "fs/coherence/lock_cache.h"
 #include "fs/coherence/mapping.h"
 #include "fs/coherence/merge.h"
@@ -49,6 +50,9 @@ enum vs_err vfs_open(struct fs *fs, struct vfs_call *c, uint64_t id, uint32_t op
 		err = usage_check_write(fs, id, 1u << USAGE_EXECUTE);
 	if (!err)
 		err = follow_record(fs, i, &o, open_flags & VFS_OPEN_WRITE);
+	/* What a program copies before it truncates a log must include the latest lines. */
+	if (!err && o.rdev && (open_flags & (VFS_OPEN_MAP | VFS_OPEN_TRUNC)) == VFS_OPEN_MAP)
+		handover_request(fs, id, QUESTION_SAVE);
 	if (!err)
 		err = handle_new(&fs->table, i, open_flags, h);
 	if (!err && (open_flags & VFS_OPEN_TRUNC)) {

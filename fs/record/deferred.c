@@ -5,15 +5,18 @@
 #include <stdlib.h>
 
 #define DEFER_MS 100u
-#define CREATES_MAX 128u
+#define CREATES_MAX REPLICA_RESERVATIONS
 #define CHANGES_MAX 18u /* of one create: it fits the smallest tree cache */
 
 struct create {
 	struct create *next;
 	uint64_t dir, due_ms;
-	int64_t time_ns;
+
 	struct object_entry entry;
 	bool busy; /* being proposed: it does not change */
+	bool reserved;
+	uint32_t slot;         /* of the reservation */
+	struct object created; /* the first record */
 	struct object_raw record;
 	struct txn txn; /* everything but the record */
 	size_t name_len;
@@ -131,6 +134,73 @@ static uint64_t sole_file(const struct txn *t, bool *attributes)
 	return id;
 }
 
+/* The record as it was created, apart from the mark that another node has met it. */
+static bool is_untouched(const struct create *c, struct object stored)
+{
+	struct object_raw a, b;
+
+	stored.flags &= ~(uint32_t)OBJECT_SHOWN;
+	stored.change = c->created.change;
+	a.len = object_encode(&c->created, a.b);
+	b.len = object_encode(&stored, b.b);
+	return !bytes_cmp(bytes_of(a.b, a.len), bytes_of(b.b, b.len));
+}
+
+/* Build the changes that followed a create which another node has stored from its reservation. */
+static enum vs_err txn_later_changes(struct fs *fs, const struct create *c, struct txn *t)
+{
+	struct object stored, own;
+	struct object_raw raw;
+	struct key k;
+	enum vs_err err = object_decode(bytes_of(c->record.b, c->record.len), &own);
+
+	if (!err)
+		err = object_get(fs->keys, c->entry.object, &raw, &stored);
+	if (err || own.change == c->created.change)
+		return err;
+	if (!is_untouched(c, stored))
+		return VS_ERR_LOST;
+	for (uint32_t n = 0; n < c->txn.effect_count; n++) {
+		const struct txn_effect *e = &c->txn.effects[n];
+
+		if (e->kind != TXN_XATTR_CHANGED && e->kind != TXN_ACL_CHANGED)
+			continue;
+		key_u64_name(&k, KEY_XATTR, e->object, e->name);
+		if (e->value.p)
+			txn_put(t, &k, e->value);
+		else
+			txn_del(t, &k);
+	}
+	own.flags |= stored.flags & OBJECT_SHOWN;
+	own.change += stored.change;
+	record_txn_put(t, c->entry.object, &own, &raw);
+	return VS_OK;
+}
+
+/* If the changes cannot be stored, the file's next close or fsync reports it. */
+static void store_later_changes(struct fs *fs, const struct create *c)
+{
+	struct txn_result result;
+	struct inode *i;
+	enum vs_err err;
+
+	do {
+		struct txn t;
+
+		txn_init(&t);
+		t.visible = t.use_reserve = true;
+		err = txn_later_changes(fs, c, &t);
+		if (!err && !txn_is_empty(&t))
+			err = replica_propose(fs->replica, &t, &result);
+		txn_fini(&t);
+	} while (err == VS_ERR_COND);
+	i = err && err != VS_ERR_NOENT ? inode_find(&fs->table, c->entry.object) : NULL;
+	if (i) {
+		record_note_error(fs, i, err);
+		inode_put(&fs->table, i);
+	}
+}
+
 /* Propose the create, followed by `with` unless that is NULL.  Releases the mutex meanwhile. */
 static enum vs_err propose(struct fs *fs, struct deferred *d, struct create *c,
 			   const struct txn *with, struct txn_result *out) REQUIRES(d->mutex)
@@ -155,6 +225,8 @@ static enum vs_err propose(struct fs *fs, struct deferred *d, struct create *c,
 	if (!err)
 		err = replica_propose(fs->replica, &t, out);
 	txn_fini(&t);
+	if (err == VS_ERR_COND && !with && c->reserved)
+		store_later_changes(fs, c);
 	d->stored(fs, c->dir);
 	mutex_lock(&d->mutex);
 	c->busy = false;
@@ -245,7 +317,8 @@ bool deferred_add(struct fs *fs, uint64_t epoch, uint64_t dir, struct bytes name
 	txn_init(&c->txn);
 	append(&c->txn, t, e->object, &c->record);
 	added = !c->txn.bad && !object_decode(bytes_of(c->record.b, c->record.len), &o);
-	c->time_ns = o.btime_ns;
+	c->created = o;
+	c->created.tail = bytes_of(NULL, 0);
 	mutex_lock(&d->mutex);
 	added = added && d->count < CREATES_MAX && !find_name(d, dir, name);
 	c->next = d->first;
@@ -267,21 +340,62 @@ bool deferred_add(struct fs *fs, uint64_t epoch, uint64_t dir, struct bytes name
 	return added;
 }
 
+static uint32_t free_slot(const struct deferred *d) REQUIRES(d->mutex)
+{
+	bool used[CREATES_MAX] = {0};
+	uint32_t slot = 0;
+
+	for (const struct create *c = d->first; c; c = c->next)
+		used[c->slot] |= c->reserved;
+	while (used[slot])
+		slot++;
+	return slot;
+}
+
+enum vs_err deferred_reserve(struct fs *fs, uint64_t epoch, uint64_t id, const struct txn *t)
+{
+	struct deferred *d = fs->records->deferred;
+	const uint64_t unanswered = d->unanswered;
+	struct object_raw raw;
+	struct object o;
+	struct create *c;
+	uint32_t slot = 0;
+	enum vs_err err;
+
+	mutex_lock(&d->mutex);
+	c = find_idle(d, id, false);
+	if (c) {
+		slot = c->slot = free_slot(d);
+		c->reserved = true;
+	}
+	mutex_unlock(&d->mutex);
+	if (c && replica_lease_reserve(fs->replica, epoch, slot, id, t))
+		return VS_OK;
+	deferred_store(fs, id);
+	err = object_get(fs->keys, id, &raw, &o);
+	if (err != VS_ERR_NOENT)
+		return err;
+	return d->unanswered == unanswered ? VS_ERR_COND : VS_ERR_NO_QUORUM; /* V11 */
+}
+
 bool deferred_cancel(struct fs *fs, uint64_t id)
 {
 	struct deferred *d = fs->records->deferred;
+	struct txn_result result;
 	struct create *c;
-	bool found;
+	bool cancelled;
 
 	if (deferred_is_empty(fs))
 		return false;
 	mutex_lock(&d->mutex);
 	c = find_idle(d, id, false);
-	found = c;
-	if (found)
+	cancelled = c && !c->reserved; /* only storing it ends a reservation */
+	if (cancelled)
 		forget(d, c);
+	else if (c)
+		(void)propose(fs, d, c, NULL, &result);
 	mutex_unlock(&d->mutex);
-	return found;
+	return cancelled;
 }
 
 /* --- reading --- */
@@ -351,8 +465,8 @@ int64_t deferred_dir_time(struct fs *fs, uint64_t dir)
 		return latest;
 	mutex_lock(&d->mutex);
 	for (const struct create *c = d->first; c; c = c->next)
-		if (c->dir == dir && c->time_ns > latest)
-			latest = c->time_ns;
+		if (c->dir == dir && c->created.btime_ns > latest)
+			latest = c->created.btime_ns;
 	mutex_unlock(&d->mutex);
 	return latest;
 }
@@ -431,8 +545,10 @@ void deferred_free(struct fs *fs)
 
 	if (!d)
 		return;
+	mutex_lock(&d->mutex);
 	while (d->first)
-		(void)deferred_cancel(fs, d->first->entry.object);
+		forget(d, d->first);
+	mutex_unlock(&d->mutex);
 	worker_fini(&d->worker);
 	cond_fini(&d->done);
 	mutex_fini(&d->mutex);

@@ -7,7 +7,8 @@
  *
  * The create is stored by itself, as an ordinary pending file, before any other change of the
  * directory or the file, before a listing, and after 100 ms at the latest.  It stays conditional
- * on the name being free: if the lease was revoked and the name taken, the commit fails.
+ * on the name being free: if the lease was revoked and the name taken, the commit fails.  An
+ * exclusive create is reserved, so that the node which revokes the lease stores it instead.
  *
  * Thread rule: thread-safe, but for start and stop.  No claim is taken, so callers may hold any.
  */
@@ -30,7 +31,10 @@ bool deferred_is_empty(const struct fs *fs);
  */
 bool deferred_add(struct fs *fs, uint64_t epoch, uint64_t dir, struct bytes name,
 		  const struct object_entry *e, const struct txn *t);
-/* Forget the create of file id.  False: it is not deferred. */
+/* Keep other nodes from taking the name of create t, just added.  VS_ERR_COND: it is gone. */
+enum vs_err VS_MUST_USE deferred_reserve(struct fs *fs, uint64_t epoch, uint64_t id,
+					 const struct txn *t);
+/* Forget the create of file id.  False: it is not deferred, or had to be stored. */
 bool deferred_cancel(struct fs *fs, uint64_t id);
 
 /* These return false when the answer is in the store. */

@@ -84,6 +84,7 @@ enum vfs_open_flags {
 	VFS_WRITE_PART = 256,   /* and the kernel may send the rest of this append next */
 	VFS_OPEN_MAP = 512,     /* it can be mapped for writing */
 	VFS_OPEN_DIRECT = 1024, /* its writes pass by the kernel's page cache */
+	VFS_OPEN_EXCL = 2048,   /* vfs_create: no other node may create the name too */
 };
 
 /* Whether a handle with these flags reads, writes and maps through the kernel's page cache. */

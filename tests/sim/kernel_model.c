@@ -2,6 +2,7 @@
 
 #include "fs/coherence/cache.h"
 #include "fs/coherence/coherence_int.h"
+#include "fs/coherence/lock.h"
 #include "fs/coherence/moved.h"
 #include "fs/coherence/view.h"
 #include "tests/lib/alloc_sure.h"
@@ -13,6 +14,7 @@
 #define INODES 32u
 #define DENTRIES 32u
 #define LISTED_MAX 8u /* entries of a listing that carry attributes */
+#define RELEASES 4u
 #define MS UINT64_C(1000000)
 
 struct km_inode {
@@ -36,7 +38,9 @@ struct km {
 	uint64_t version, evicted; /* the attribute version now, and at the last eviction */
 	uint64_t inodes, dentries; /* ever added; the oldest is replaced */
 	struct rwlock names;       /* stands for the locks of all directories */
-	uint32_t remover;          /* the thread that holds it exclusively */
+	pthread_t releaser[RELEASES];
+	uint32_t releases; /* ever begun; the last RELEASES threads are not joined */
+	uint32_t remover;  /* the thread that holds it exclusively */
 	struct km_inode inode[INODES];
 	struct km_dentry dentry[DENTRIES];
 };
@@ -189,6 +193,8 @@ void km_disconnect(struct km *k)
 
 void km_free(struct km *k)
 {
+	for (uint32_t n = 0; n < k->releases && n < RELEASES; n++)
+		vs_assert(!pthread_join(k->releaser[n], NULL));
 	rwlock_fini(&k->names);
 	free(k);
 }
@@ -490,5 +496,66 @@ enum vs_err km_remove(struct km_call *c, struct vfs_call *who, const struct km_r
 		apply_removal(k, r);
 	k->remover = 0;
 	rwlock_unlock(&k->names);
+	return err;
+}
+
+/* --- locks --- */
+
+enum vs_err km_try_lock(struct km_call *c, struct vfs_call *who, struct vfs_handle *h,
+			struct object_lock *want)
+{
+	const uint64_t began_ns = coop_now_ns();
+	struct fs *fs = c->k->fs;
+	enum vs_err err;
+
+	if (!enter_daemon(c->k))
+		return VS_ERR_STOPPED;
+	while ((err = lock_take_with(fs, who, h, want)) == VS_ERR_BUSY &&
+	       lock_may_be_released(fs, vfs_handle_id(h), want, (coop_now_ns() - began_ns) / MS))
+		usleep(10000);
+	return leave_daemon(c, err, false);
+}
+
+struct release {
+	struct km *k;
+	struct vfs_handle *h;
+	uint32_t late_us;
+};
+
+static void *send_release(void *arg)
+{
+	struct release *r = arg;
+
+	usleep(r->late_us);
+	if (enter_daemon(r->k)) {
+		vfs_release(r->k->fs, r->h);
+		mesh_leave(r->k->mesh, r->k->node);
+	}
+
+	free(r);
+	return NULL;
+}
+
+enum vs_err km_close(struct km_call *c, struct vfs_call *who, struct vfs_handle *h,
+		     uint32_t late_us)
+{
+	struct release *r;
+	pthread_t *thread, older;
+	bool joins;
+	enum vs_err err;
+
+	if (!enter_daemon(c->k))
+		return VS_ERR_STOPPED;
+	err = vfs_flush(c->k->fs, who, h);
+	lock_note_close(c->k->fs, h);
+	err = leave_daemon(c, err, false);
+	r = alloc_sure(sizeof *r);
+	*r = (struct release){c->k, h, late_us};
+	thread = &c->k->releaser[c->k->releases % RELEASES];
+	older = *thread;
+	joins = c->k->releases++ >= RELEASES;
+	vs_assert(!pthread_create(thread, NULL, send_release, r));
+	if (joins)
+		vs_assert(!pthread_join(older, NULL));
 	return err;
 }

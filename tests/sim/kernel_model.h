@@ -7,6 +7,7 @@
  *   - A reply is processed some time after it was sent, and its timeouts count from then.
  *   - An invalidation voids the attributes in replies under way, but only of a known inode.
  *   - A revalidated name gets its new timeout unconditionally, and keeps it in a rename.
+ *   - RELEASE, which ends a flock, follows the last close some time after that has returned.
  *   - A rename looks up both names, and succeeds without a request if they give the same inode.
  *
  * An eviction also voids the replies under way, as in kernels that have evict_ctr.  Pages and
@@ -17,6 +18,7 @@
 #ifndef VS_TESTS_KERNEL_MODEL_H
 #define VS_TESTS_KERNEL_MODEL_H
 
+#include "engine/object/object_lock.h"
 #include "fs/fs.h"
 #include "tests/lib/mesh.h"
 
@@ -70,6 +72,14 @@ struct km_removal {
 /* The caller has looked the names up. */
 enum vs_err VS_MUST_USE km_remove(struct km_call *c, struct vfs_call *who,
 				  const struct km_removal *r);
+
+/* flock(LOCK_NB), or F_SETLK.  VS_ERR_BUSY. */
+enum vs_err VS_MUST_USE km_try_lock(struct km_call *c, struct vfs_call *who, struct vfs_handle *h,
+				    struct object_lock *want);
+/* The last close.  Returns before the RELEASE, which follows after late_us unless the daemon ends.
+ */
+enum vs_err VS_MUST_USE km_close(struct km_call *c, struct vfs_call *who, struct vfs_handle *h,
+				 uint32_t late_us);
 
 /* A request of this kernel has changed the object, so its attributes are invalid. */
 void km_changed(struct km *k, uint64_t id);

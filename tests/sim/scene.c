@@ -202,3 +202,23 @@ enum vs_err scene_remove(struct scene *s)
 		err = vfs_fresh(s->fs[s->id]);
 	return err ? err : km_remove(&c, &s->c, &r);
 }
+
+/* --- open files --- */
+
+enum vs_err scene_flock(struct scene *s)
+{
+	struct km_call c = {.k = s->kernel[s->f->node], .pid = s->pid};
+	struct object_lock l = {.flock = true,
+				.write = true,
+				.owner = (uint64_t)(s->f - s->file),
+				.end = UINT64_MAX};
+
+	return km_try_lock(&c, &s->c, s->f->h, &l);
+}
+
+enum vs_err scene_exit(struct scene *s)
+{
+	struct km_call c = {.k = s->kernel[s->f->node], .pid = s->pid};
+
+	return km_close(&c, &s->c, s->f->h, (uint32_t)strtoul(s->word[2], NULL, 10) * 1000);
+}

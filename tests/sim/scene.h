@@ -11,6 +11,7 @@ struct file {
 	struct fs *fs;
 	struct vfs_handle *h;
 	uint64_t off;
+	uint32_t node;
 };
 
 struct scene {
@@ -49,5 +50,7 @@ enum vs_err scene_noacl(struct scene *s);
 enum vs_err scene_mkdir(struct scene *s);
 enum vs_err scene_chmod(struct scene *s);
 enum vs_err scene_remove(struct scene *s);
+enum vs_err scene_flock(struct scene *s);
+enum vs_err scene_exit(struct scene *s);
 
 #endif

@@ -188,14 +188,14 @@ static enum vs_err do_truncate(struct scene *s)
 static enum vs_err open_as(struct scene *s, char mode, char letter)
 {
 	uint32_t flags = (mode != 'r' ? VFS_OPEN_WRITE : 0) | (mode == 'w' ? VFS_OPEN_TRUNC : 0) |
-			 (mode == 'a' ? VFS_OPEN_APPEND : 0);
+			 (mode == 'a' ? VFS_OPEN_APPEND : 0) | (mode == 'x' ? VFS_OPEN_EXCL : 0);
 	struct vfs_attr a;
 	bool keep_pages;
 	enum vs_err err = mode == 'x' ? VS_ERR_NOENT : look_up(s, &a);
 
 	vs_assert(letter >= 'a' && letter <= 'z');
 	s->f = &s->file[letter - 'a'];
-	*s->f = (struct file){.fs = s->fs[s->id]};
+	*s->f = (struct file){.fs = s->fs[s->id], .node = s->id};
 	if (err == VS_ERR_NOENT && mode != 'r') {
 		err = vfs_create(s->f->fs, &s->c, OBJECT_ROOT, name(s, 2), 0644, flags, &s->f->h,
 				 &a);
@@ -388,7 +388,8 @@ static const struct {
 	{"mkdir", scene_mkdir},    {"chmod", scene_chmod},      {"rename", scene_remove},
 	{"rmdir", scene_remove},   {"list", scene_list},        {"noacl", scene_noacl},
 	{"preserve", do_preserve}, {"count", do_count},         {"rounds", do_rounds},
-	{"barriers", do_barriers}, {"mv", scene_remove},
+	{"barriers", do_barriers}, {"mv", scene_remove},        {"flock", scene_flock},
+	{"exit", scene_exit},
 };
 
 /* Carry out the command in line; its result is in s->result. */

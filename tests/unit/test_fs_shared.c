@@ -168,6 +168,7 @@ static void late_release_keeps_the_next_lock(void **state)
 static void a_close_announces_the_release(void **state)
 {
 	struct object_lock l = {.flock = true, .write = true, .owner = 7, .end = UINT64_MAX};
+	struct object_lock want = {.flock = true, .write = true, .owner = 8, .end = UINT64_MAX};
 	struct vfs_handle *holder, *next;
 	struct vfs_attr a;
 
@@ -175,12 +176,12 @@ static void a_close_announces_the_release(void **state)
 	OK(vfs_create(w.fs, &w.c, OBJECT_ROOT, nm("f"), 0644, VFS_OPEN_WRITE, &holder, &a));
 	OK(vfs_open(w.fs, &w.c, a.id, 0, &next));
 	OK(lock_take_with(w.fs, &w.c, holder, &l));
-	assert_false(lock_release_may_follow(w.fs, next));
+	assert_false(lock_may_be_released(w.fs, a.id, &want, 0));
 	lock_note_close(w.fs, holder);
-	assert_true(lock_release_may_follow(w.fs, next));
-	assert_false(lock_release_may_follow(w.fs, holder));
+	assert_true(lock_may_be_released(w.fs, a.id, &want, 0));
+	assert_false(lock_may_be_released(w.fs, a.id, &want, LOCK_LATE_MS));
 	vfs_release(w.fs, holder);
-	assert_false(lock_release_may_follow(w.fs, next));
+	OK(lock_take_with(w.fs, &w.c, next, &want));
 	vfs_release(w.fs, next);
 }
 

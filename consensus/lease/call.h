@@ -1,0 +1,51 @@
+/*
+ * call: a request to all other members at once, and the wait for enough of their replies.
+ *
+ * Nothing is sent twice.  A reply is NODE_CALL_REPLY with the token of the request.
+ *
+ * Thread rule: thread-safe.
+ */
+#ifndef VS_CONSENSUS_CALL_H
+#define VS_CONSENSUS_CALL_H
+
+#include "consensus/node/node_net.h"
+#include "consensus/raft/membership.h"
+#include "engine/base/thread.h"
+
+/* The calls under way on one node. */
+struct calls {
+	uint32_t id;
+	struct node_net net;
+	struct mutex mutex;
+	struct peer_call *first GUARDED_BY(mutex);
+	uint64_t token GUARDED_BY(mutex);
+};
+
+struct peer_call {
+	enum node_request_kind kind;
+	const struct iovec *body;
+	int body_count;
+	/* Called for one reply at a time, and must not block.  True: that is enough. */
+	bool (*on_reply)(void *arg, uint32_t from, struct bytes reply);
+	void *arg;
+
+	/* Private. */
+	struct peer_call *next;
+	uint64_t token;
+	bool done;
+	struct cond replied;
+};
+
+void calls_init(struct calls *c);
+/* Call before the first use.  A random first_token keeps replies to an earlier process apart. */
+void calls_connect(struct calls *c, uint32_t id, const struct node_net *net, uint64_t first_token);
+void calls_fini(struct calls *c);
+
+/* False: the replies were not enough after timeout_ms. */
+bool calls_run(struct calls *c, struct peer_call *call, const struct membership *to,
+	       uint32_t timeout_ms);
+void calls_reply(const struct calls *c, uint32_t to, uint64_t token, struct bytes reply);
+/* Handle NODE_CALL_REPLY.  One that no call expects is ignored. */
+void calls_on_reply(struct calls *c, uint32_t from, uint64_t token, struct bytes reply);
+
+#endif

@@ -1,0 +1,345 @@
+#include "consensus/lease/witness.h"
+
+#include <stdlib.h>
+
+#define TXN_LEN_MAX 2048u
+#define HEADER_LEN 36u
+#define COLLECT_LEN 20u
+#define WRITTEN_SLOTS 4093u
+#define RESERVE_MS 100u /* then the create is proposed instead */
+#define COLLECT_MS 100u
+#define COLLECT_TRIES 100u
+
+struct reservation {
+	struct reservation *next;
+	uint32_t holder, slot;
+	uint64_t joined, sequence, object;
+	uint64_t index; /* the holder had applied this entry, so the create comes later */
+	size_t len;
+	uint8_t encoded[]; /* with the header */
+};
+
+struct witness {
+	struct store *store;
+	struct node *node;
+	struct calls *calls;
+	uint64_t first_index; /* earlier entries were applied without this witness */
+	_Atomic uint64_t sequence;
+	struct mutex mutex;
+	struct reservation *first GUARDED_BY(mutex); /* at most one for each holder and slot */
+	uint64_t collected_epoch GUARDED_BY(mutex);  /* an older roster may lack a revocation */
+	/* By object: the last entry that wrote its record, or that of another one in the slot. */
+	uint64_t written[WRITTEN_SLOTS] GUARDED_BY(mutex);
+};
+
+struct witness *witness_new(struct store *s, struct node *n, struct calls *calls)
+{
+	struct witness *w = calloc(1, sizeof *w);
+
+	if (!w)
+		return NULL;
+	w->store = s;
+	w->node = n;
+	w->calls = calls;
+	w->first_index = store_last_index(s);
+	mutex_init(&w->mutex);
+	return w;
+}
+
+static void drop(struct reservation **at)
+{
+	struct reservation *r = *at;
+
+	*at = r->next;
+	free(r);
+}
+
+void witness_free(struct witness *w)
+{
+	if (!w)
+		return;
+	mutex_lock(&w->mutex);
+	while (w->first)
+		drop(&w->first);
+	mutex_unlock(&w->mutex);
+	mutex_fini(&w->mutex);
+	free(w);
+}
+
+/* --- keeping reservations --- */
+
+/* Take one off the front of *b.  NULL: it is malformed, or memory is short. */
+static struct reservation *decode(uint32_t holder, struct bytes *b)
+{
+	const uint8_t *p = b->p;
+	size_t len = b->len < HEADER_LEN ? SIZE_MAX : HEADER_LEN + get_le16(p + 34);
+	struct reservation *r;
+
+	if (len > b->len || len > HEADER_LEN + TXN_LEN_MAX || get_le16(p + 32) >= WITNESS_SLOTS)
+		return NULL;
+	r = malloc(sizeof *r + len);
+	if (!r)
+		return NULL;
+	*r = (struct reservation){.holder = holder,
+				  .joined = get_le64(p),
+				  .sequence = get_le64(p + 8),
+				  .index = get_le64(p + 16),
+				  .object = get_le64(p + 24),
+				  .slot = get_le16(p + 32),
+				  .len = len};
+	memcpy(r->encoded, p, len);
+	*b = bytes_of(p + len, b->len - len);
+	return r;
+}
+
+/* Takes r.  Of two in one slot the later stays. */
+static void keep(struct witness *w, struct reservation *r) REQUIRES(w->mutex)
+{
+	struct reservation **at = &w->first;
+
+	while (*at && ((*at)->holder != r->holder || (*at)->slot != r->slot))
+		at = &(*at)->next;
+	if (*at && ((*at)->joined == r->joined ? (*at)->sequence >= r->sequence
+					       : (*at)->joined > r->joined)) {
+		free(r);
+		return;
+	}
+	if (*at)
+		drop(at);
+	r->next = w->first;
+	w->first = r;
+}
+
+static void drop_ended(struct witness *w, const struct roster *roster) REQUIRES(w->mutex)
+{
+	for (struct reservation **at = &w->first; *at;) {
+		const struct roster_holder *h = roster_find(roster, (*at)->holder);
+
+		if ((*at)->joined <= roster->epoch && (!h || h->joined != (*at)->joined))
+			drop(at);
+		else
+			at = &(*at)->next;
+	}
+}
+
+/* A reservation that arrives after its create could bring back a file that was removed since. */
+static bool accept(struct witness *w, uint32_t holder, struct bytes encoded) EXCLUDES(w->mutex)
+{
+	struct reservation *r = decode(holder, &encoded);
+	struct roster roster;
+	const struct roster_holder *h =
+		!r || roster_load(w->store, &roster) ? NULL : roster_find(&roster, holder);
+	bool kept = h && h->joined == r->joined && !h->revoked && r->index >= w->first_index;
+
+	mutex_lock(&w->mutex);
+	kept = kept && roster.epoch >= w->collected_epoch &&
+	       r->index >= w->written[r->object % WRITTEN_SLOTS];
+	if (kept) {
+		drop_ended(w, &roster);
+		keep(w, r);
+	} else {
+		free(r);
+	}
+	mutex_unlock(&w->mutex);
+	return kept;
+}
+
+struct applied {
+	struct witness *w;
+	uint64_t index;
+};
+
+static void on_effect(void *arg, const struct txn_effect *e)
+{
+	const struct applied *a = arg;
+	struct witness *w = a->w;
+
+	if (e->kind != TXN_RECORD_WRITTEN)
+		return;
+	mutex_lock(&w->mutex);
+	w->written[e->object % WRITTEN_SLOTS] = a->index;
+	for (struct reservation **at = &w->first; *at;) {
+		if ((*at)->object == e->object)
+			drop(at);
+		else
+			at = &(*at)->next;
+	}
+	mutex_unlock(&w->mutex);
+}
+
+void witness_applied(struct witness *w, const struct log_record *rec)
+{
+	txn_decode_effects(rec->meta, on_effect, &(struct applied){w, rec->index});
+}
+
+/* --- majorities --- */
+
+struct vote {
+	struct witness *w;
+	struct node_view view;
+	uint32_t holder;
+	uint32_t voted; /* a bit for each member */
+};
+
+/* Count the member.  True: a majority has voted. */
+static bool vote(struct vote *v, uint32_t id)
+{
+	const struct membership *m = &v->view.members;
+
+	if (membership_is_voter(m, id))
+		v->voted |= 1u << (membership_find(m, id) - m->m);
+	return (uint32_t)__builtin_popcount(v->voted) > membership_voters(m) / 2;
+}
+
+/* --- reserving --- */
+
+static bool on_kept(void *arg, uint32_t from, struct bytes reply)
+{
+	return reply.len == 1 && *(const uint8_t *)reply.p && vote(arg, from);
+}
+
+bool witness_reserve(struct witness *w, uint64_t joined, uint32_t slot, uint64_t object,
+		     const struct txn *t)
+{
+	uint8_t encoded[HEADER_LEN + TXN_LEN_MAX];
+	struct iovec body = {encoded, HEADER_LEN + t->len};
+	struct vote v = {.w = w};
+	struct peer_call call = {.kind = NODE_RESERVE,
+				 .body = &body,
+				 .body_count = 1,
+				 .on_reply = on_kept,
+				 .arg = &v};
+
+	vs_assert(slot < WITNESS_SLOTS && !t->data.len);
+	if (t->bad || t->len > TXN_LEN_MAX)
+		return false;
+	put_le64(encoded, joined);
+	put_le64(encoded + 8, ++w->sequence);
+	put_le64(encoded + 16, store_last_index(w->store));
+	put_le64(encoded + 24, object);
+	put_le16(encoded + 32, (uint16_t)slot);
+	put_le16(encoded + 34, (uint16_t)t->len);
+	memcpy(encoded + HEADER_LEN, t->buf, t->len);
+	node_view(w->node, &v.view);
+	/* The majorities of two configurations overlap only if the earlier one is committed. */
+	if (!v.view.committed || !accept(w, w->calls->id, bytes_of(encoded, body.iov_len)))
+		return false;
+	return vote(&v, w->calls->id) || calls_run(w->calls, &call, &v.view.members, RESERVE_MS);
+}
+
+void witness_on_reserve(struct witness *w, uint32_t from, uint64_t token, struct bytes body)
+{
+	uint8_t kept = accept(w, from, body);
+
+	calls_reply(w->calls, from, token, bytes_of(&kept, sizeof kept));
+}
+
+/* --- recovering --- */
+
+/* Accept no more of that lease, and copy what there is to *out, which the caller frees. */
+static enum vs_err VS_MUST_USE seal(struct witness *w, uint32_t holder, uint64_t joined,
+				    uint64_t epoch, uint8_t **out, size_t *len) EXCLUDES(w->mutex)
+{
+	*len = 0;
+	*out = malloc((size_t)WITNESS_SLOTS * (HEADER_LEN + TXN_LEN_MAX));
+	if (!*out)
+		return VS_ERR_NOMEM;
+	mutex_lock(&w->mutex);
+	if (epoch > w->collected_epoch)
+		w->collected_epoch = epoch;
+	for (const struct reservation *r = w->first; r; r = r->next) {
+		if (r->holder == holder && r->joined == joined) {
+			memcpy(*out + *len, r->encoded, r->len);
+			*len += r->len;
+		}
+	}
+	mutex_unlock(&w->mutex);
+	return VS_OK;
+}
+
+void witness_on_collect(struct witness *w, uint32_t from, uint64_t token, struct bytes body)
+{
+	const uint8_t *p = body.p;
+	struct roster roster;
+	uint8_t *all;
+	size_t len;
+
+	if (body.len != COLLECT_LEN || roster_load(w->store, &roster) ||
+	    roster.epoch < get_le64(p + 12) ||
+	    seal(w, get_le32(p), get_le64(p + 4), roster.epoch, &all, &len))
+		return;
+	calls_reply(w->calls, from, token, bytes_of(all, len));
+	free(all);
+}
+
+static bool on_collected(void *arg, uint32_t from, struct bytes reply)
+{
+	struct vote *v = arg;
+	struct reservation *r;
+
+	mutex_lock(&v->w->mutex);
+	while (reply.len && (r = decode(v->holder, &reply)))
+		keep(v->w, r);
+	mutex_unlock(&v->w->mutex);
+	return !reply.len && vote(v, from);
+}
+
+/* Add the reservations of a majority to this node's. */
+static bool collect(struct witness *w, uint64_t epoch, const struct roster_holder *h)
+{
+	uint8_t request[COLLECT_LEN];
+	struct iovec body = {request, sizeof request};
+	struct vote v = {.w = w, .holder = h->node};
+	struct peer_call call = {.kind = NODE_COLLECT,
+				 .body = &body,
+				 .body_count = 1,
+				 .on_reply = on_collected,
+				 .arg = &v};
+
+	put_le32(request, h->node);
+	put_le64(request + 4, h->joined);
+	put_le64(request + 12, epoch);
+	node_view(w->node, &v.view);
+	return vote(&v, w->calls->id) || calls_run(w->calls, &call, &v.view.members, COLLECT_MS);
+}
+
+/* A failed condition means that another writer has proposed it, or has removed the holder. */
+static enum vs_err VS_MUST_USE propose(struct witness *w, const struct roster *roster,
+				       const struct reservation *r)
+{
+	struct txn_result result;
+	struct txn t;
+	enum vs_err err;
+
+	txn_init(&t);
+	t.use_reserve = true;
+	txn_append_encoded(&t, bytes_of(r->encoded + HEADER_LEN, r->len - HEADER_LEN));
+	roster_txn_require(&t, roster);
+	err = t.bad ? t.bad : node_propose(w->node, &t, NULL, &result);
+	txn_fini(&t);
+	return err == VS_ERR_COND || err == VS_ERR_CORRUPT_VALUE ? VS_OK : err;
+}
+
+enum vs_err witness_recover(struct witness *w, const struct roster *r,
+			    const struct roster_holder *h)
+{
+	struct bytes left = {NULL, 0};
+	uint8_t *all = NULL;
+	enum vs_err err = VS_OK;
+
+	vs_assert(h->revoked);
+	/* The barrier waits for a majority, and fails without one. */
+	for (uint32_t tries = 1; !err && !collect(w, r->epoch, h); tries++)
+		err = tries < COLLECT_TRIES ? node_barrier(w->node) : VS_ERR_NO_QUORUM;
+	if (!err)
+		err = seal(w, h->node, h->joined, r->epoch, &all, &left.len);
+	left.p = all;
+	while (!err && left.len) {
+		struct reservation *one = decode(h->node, &left);
+
+		err = one ? propose(w, r, one) : VS_ERR_NOMEM;
+		free(one);
+	}
+	free(all);
+	return err;
+}

@@ -1,0 +1,56 @@
+/*
+ * witness: reservations, which keep a lease holder's promise when its lease is revoked.
+ *
+ * A holder may acknowledge a create before it proposes it, because others recall the directory
+ * first.  But if it stalls, they revoke its lease and could take the name.  So an exclusive create
+ * is first reserved, as in CURP (Park and Ousterhout, NSDI 2019):
+ *
+ *   1. The holder sends the transaction to every member.  Each keeps it in memory, unless it has
+ *      applied the lease's revocation, until it applies the creation of the object.
+ *   2. The create is acknowledged when a majority keeps it.
+ *   3. Before a writer removes a revoked holder, it collects that lease's reservations from a
+ *      majority that has applied the revocation, and proposes them.  No other change commits
+ *      meanwhile.
+ *
+ * A restart loses a member's reservations.  One is lost only if its holder stalls while the other
+ * members of its majority restart.
+ *
+ *   NODE_RESERVE  a reservation; the reply is u8 1: kept, 0: refused
+ *   NODE_COLLECT  u32 holder, u64 joined, u64 epoch; the reply is the reservations, or absent
+ *   reservation   u64 joined, u64 sequence, u64 index, u64 object, u16 slot, u16 length,
+ * transaction
+ *
+ * Thread rule: thread-safe.
+ */
+#ifndef VS_CONSENSUS_WITNESS_H
+#define VS_CONSENSUS_WITNESS_H
+
+#include "consensus/lease/call.h"
+#include "consensus/lease/roster.h"
+#include "consensus/node/node.h"
+
+#define WITNESS_SLOTS 128u
+
+struct witness;
+
+/* NULL: out of memory. */
+struct witness *witness_new(struct store *s, struct node *n, struct calls *calls);
+void witness_free(struct witness *w);
+
+/*
+ * Reserve t, which creates the object, under this node's lease `joined`.  It replaces the earlier
+ * reservation in that slot, whose outcome must be known.  False: no majority keeps it.
+ */
+bool witness_reserve(struct witness *w, uint64_t joined, uint32_t slot, uint64_t object,
+		     const struct txn *t);
+/* Step 3 for a holder that is revoked in r.  Errors of a proposal. */
+enum vs_err VS_MUST_USE witness_recover(struct witness *w, const struct roster *r,
+					const struct roster_holder *h);
+
+/* Call for each transaction that took effect, in log order. */
+void witness_applied(struct witness *w, const struct log_record *rec);
+/* Handle NODE_RESERVE and NODE_COLLECT.  Malformed requests are ignored. */
+void witness_on_reserve(struct witness *w, uint32_t from, uint64_t token, struct bytes body);
+void witness_on_collect(struct witness *w, uint32_t from, uint64_t token, struct bytes body);
+
+#endif

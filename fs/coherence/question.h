@@ -1,0 +1,31 @@
+/*
+ * question: what a node asks another one whose lock or unfinished version is in its way.
+ *
+ *   u8 kind, u64 file, u64 lock owner
+ *
+ * Thread rule: thread-safe.
+ */
+#ifndef VS_FS_QUESTION_H
+#define VS_FS_QUESTION_H
+
+#include "fs/record/types.h"
+
+enum question_kind {
+	QUESTION_FCNTL = 1, /* this and the next: is the lock about to go? (lock.h) */
+	QUESTION_FLOCK,
+	QUESTION_SAVE, /* this and the next: begin that for the file (handover.h) */
+	QUESTION_COMMIT,
+	QUESTION_BUSY, /* is it still under way? */
+};
+
+struct question {
+	enum question_kind kind;
+	uint64_t id, owner;
+};
+
+/* False: the session did not answer soon.  Nodes of release 0.2.0 never do. */
+bool question_ask(struct fs *fs, uint64_t session, const struct question *q, uint8_t *answer);
+/* False: it is malformed. */
+bool question_decode(struct bytes b, struct question *out);
+
+#endif
