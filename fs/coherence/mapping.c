@@ -6,6 +6,7 @@
 
 #include <stdlib.h>
 
+#define READ_ONLY_MS 50u
 #define WRITE_BACK_LATE_MS 2000u /* long, because a refusal discards what a program stored */
 
 /* The pages of one view, while a handle can map them for writing. */
@@ -110,6 +111,16 @@ void mapping_note_read(struct vfs_handle *h)
 bool mapping_is_fault(const struct fs *fs, const struct vfs_handle *h)
 {
 	return coherence_is_shared(fs) && h->maps && !h->reads;
+}
+
+void mapping_note_read_only(struct fs *fs, struct vfs_handle *h)
+{
+	h->read_only_until_ms = fs_now_ms(fs) + READ_ONLY_MS;
+}
+
+bool mapping_needs_lock(struct fs *fs, const struct vfs_handle *h)
+{
+	return mapping_is_fault(fs, h) && !h->usage && fs_now_ms(fs) >= h->read_only_until_ms;
 }
 
 static bool is_watched(const struct vfs_handle *h)

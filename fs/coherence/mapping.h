@@ -25,6 +25,10 @@ void mapping_end(struct fs *fs, struct inode *i, struct vfs_handle *h);
 void mapping_note_read(struct vfs_handle *h);
 /* Whether a READ that fills pages through h comes from a mapping that needs the lock. */
 bool mapping_is_fault(const struct fs *fs, const struct vfs_handle *h);
+/* The mapping that faults through h is read-only.  It needs no lock, nor do its next faults. */
+void mapping_note_read_only(struct fs *fs, struct vfs_handle *h);
+/* mapping_is_fault, for a handle that has no lock yet and whose mapping may be writable. */
+bool mapping_needs_lock(struct fs *fs, const struct vfs_handle *h);
 /* Whether a mapping may be storing to the pages of h's view. */
 bool mapping_is_possible(struct fs *fs, struct vfs_handle *h);
 

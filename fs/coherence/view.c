@@ -7,10 +7,12 @@
 
 #include <stdlib.h>
 
-#define PROBE_MS 100u   /* at least, between two probes of a pinned view */
-#define FOLLOW_MS 1000u /* of polling without a read */
+#define PROBE_MS 100u      /* at least, between two probes of a pinned view */
+#define FOLLOW_MS 1000u    /* of polling without a read */
+#define FIRST_READ_MS 100u /* after an open, a read from the start may be the first one */
 #define FOLLOW_STATS 4u
 #define FOLLOW_READS 2u
+#define WATCHED_MAX 8u
 
 struct view {
 	struct view *next;
@@ -25,6 +27,8 @@ struct view {
 	_Atomic bool probing;
 	uint64_t probe_ms; /* when the last one began, or the view was found pinned; 0: it is not */
 	uint32_t stats;
+	uint64_t busy_ms; /* while it is pinned: when a reader was last part-way; or 0 */
+	bool nameless;    /* lookups return another view */
 };
 
 static struct view *find(const struct inode *i, uint32_t number)
@@ -51,7 +55,8 @@ static void bind_view(struct view *v, const struct vfs_attr *a)
 {
 	v->content = v->readers && a->size ? a->content : 0;
 	v->probing = false;
-	v->probe_ms = 0;
+	v->probe_ms = v->busy_ms = 0;
+	v->nameless = false;
 }
 
 /* Identifies what the pages of a view hold. */
@@ -137,6 +142,8 @@ enum vs_err view_open(struct fs *fs, struct vfs_handle *h, uint32_t number, bool
 		bind_view(h->view, &a);
 		h->version = version_of(&a, number);
 		*keep_pages &= *cached_version(fs, i->id) == h->version;
+		if (*keep_pages || h->view->readers > 1)
+			h->may_have_read_ms = fs_now_ms(fs) + FIRST_READ_MS;
 		/* An older version's size may be in a reply under way, or kept by attr_timeout=. */
 		if (fs->config.attr_timeout_ms ||
 		    (rebinds &&
@@ -239,6 +246,124 @@ void view_replacing(struct fs *fs, struct inode *i)
 			v->content = 0;
 }
 
+/* --- following a replacement --- */
+
+static bool can_follow(const struct view *v, const struct vfs_attr *a)
+{
+	return is_pinned(v, a) && !v->programs;
+}
+
+bool view_is_pinned(struct fs *fs, struct vfs_handle *h)
+{
+	struct vfs_attr a;
+
+	return h->view && h->view->content && reads_pages(h) &&
+	       !draft_stat_id(fs, h->inode->id, &a) && can_follow(h->view, &a);
+}
+
+/*
+ * Cached reads are invisible, so a reader that makes no request is taken to have finished, unless
+ * its last READ ended within the file.
+ */
+static bool others_are_part_way(struct fs *fs, const struct vfs_handle *h, uint64_t now)
+{
+	const struct view *v = h->view;
+	struct object_raw raw;
+	struct object old;
+
+	if (now - v->busy_ms < FOLLOW_MS ||
+	    hold_get_version(fs, h->inode->id, v->content, &raw, &old))
+		return true;
+	for (const struct vfs_handle *o = h->inode->handles; o; o = o->next)
+		if (o->view == v && !o->starts && o->next_off && o->next_off < old.size)
+			return true;
+	return false;
+}
+
+bool view_restart(struct fs *fs, struct vfs_handle *h)
+{
+	const uint64_t now = fs_now_ms(fs);
+	struct view *v = h->view;
+	struct vfs_attr a;
+	bool follows;
+
+	inode_claim(&fs->table, h->inode);
+	if (!v->busy_ms)
+		v->busy_ms = now;
+	/* A first read keeps its version, because the program may have asked for the size. */
+	follows = h->starts++ || h->next_off || (h->may_have_read_ms && now >= h->may_have_read_ms);
+	follows = follows && !draft_stat(fs, h->inode, &a) && can_follow(v, &a) &&
+		  (v->readers == 1 || (h->starts > 1 && !others_are_part_way(fs, h, now)));
+	if (follows) {
+		bind_view(v, &a);
+		for (struct vfs_handle *o = h->inode->handles; o; o = o->next)
+			o->starts = o->view == v ? 0 : o->starts;
+	}
+	inode_unclaim(&fs->table, h->inode);
+	return follows;
+}
+
+void view_continue(struct fs *fs, struct vfs_handle *h)
+{
+	inode_claim(&fs->table, h->inode);
+	if (!h->starts)
+		h->view->busy_ms = fs_now_ms(fs);
+	inode_unclaim(&fs->table, h->inode);
+}
+
+enum name_action { NAME_TEST, NAME_KEEP, NAME_LEAVE };
+
+static bool settle_name(struct fs *fs, uint64_t id, enum name_action action)
+{
+	struct inode *i = coherence_is_shared(fs) ? inode_find(&fs->table, id) : NULL;
+	struct vfs_attr a;
+	bool found = false;
+
+	if (!i)
+		return false;
+	inode_claim(&fs->table, i);
+	for (struct view *v = i->views && !draft_stat(fs, i, &a) ? i->views : NULL; v;
+	     v = v->next) {
+		if (!can_follow(v, &a) || v->nameless)
+			continue;
+		found = true;
+		v->nameless = action == NAME_LEAVE;
+		if (action == NAME_KEEP)
+			bind_view(v, &a);
+	}
+	inode_give(&fs->table, i);
+	return found;
+}
+
+bool view_leaves_name(struct fs *fs, uint64_t id)
+{
+	return settle_name(fs, id, NAME_TEST);
+}
+
+void view_settle_name(struct fs *fs, uint64_t id, bool keep)
+{
+	(void)settle_name(fs, id, keep ? NAME_KEEP : NAME_LEAVE);
+}
+
+/*
+ * Drop the first page of each pinned view, so that a READ shows when a reader starts again.  The
+ * claim is released meanwhile.
+ */
+static void watch_for_restarts(struct fs *fs, struct inode *i, const struct vfs_attr *a)
+{
+	uint32_t number[WATCHED_MAX], count = 0;
+
+	for (const struct view *v = i->views; v && count < WATCHED_MAX; v = v->next)
+		if (can_follow(v, a))
+			number[count++] = v->number;
+	if (!count)
+		return;
+	inode_unclaim(&fs->table, i);
+	while (count)
+		(void)notify_pages(fs, i->id, number[--count], 0, 1, false);
+	inode_claim(&fs->table, i);
+}
+
 /* --- attributes --- */
 
 /* Prefer a view that is in use, so that local processes share their pages. */
@@ -325,6 +450,8 @@ static enum vs_err VS_MUST_USE adjust_to_view(struct fs *fs, struct inode *i,
 	struct view *v;
 
 	inode_claim(&fs->table, i);
+	if (request == VIEW_LOOKUP)
+		watch_for_restarts(fs, i, a);
 	/* Views are bound under the claim, possibly to a later version than *a has. */
 	if (i->views && !draft_stat(fs, i, &now)) {
 		now.grant = a->grant;

@@ -6,9 +6,9 @@
  * they opened.  When another node replaces the file, the view is pinned: it goes on showing the
  * old version, and lookups return another view.  So no reader gets a mixture (F95).
  *
- * A pinned view follows the file again when it is locked or written, or when all its readers have
- * polled for a second without reading anything, as tail -f does.  That of a running program does
- * not.
+ * A pinned view follows the file again when it is locked or written, when its readers start again
+ * at offset 0, or when they have all polled for a second without reading anything, as tail -f does.
+ * That of a running program does not.
  *
  * Pages stay from one open to the next while the file is unchanged.  For an open file the kernel
  * drops them when it sees another size or mtime.  mapping.h has the rules for mappings.
@@ -48,6 +48,21 @@ void view_count_read(struct vfs_handle *h);
 void view_fill(struct fs *fs, struct vfs_handle *h);
 /* A lock was taken through h: drop pages from before what its last holder wrote. */
 void view_locked(struct fs *fs, struct vfs_handle *h);
+
+/* Whether h reads a version that another node has replaced, and could follow the file. */
+bool view_is_pinned(struct fs *fs, struct vfs_handle *h);
+/* A read through such a handle begins at offset 0.  True: its view follows the file now. */
+bool view_restart(struct fs *fs, struct vfs_handle *h);
+/* A read through it begins elsewhere. */
+void view_continue(struct fs *fs, struct vfs_handle *h);
+
+/*
+ * A lookup that returns another view makes the kernel drop the name with all that is mounted over
+ * it (d_invalidate).  True: the next lookup of file id would; call view_settle_name first.
+ */
+bool view_leaves_name(struct fs *fs, uint64_t id);
+/* keep: the view stays under the name, and follows the file. */
+void view_settle_name(struct fs *fs, uint64_t id, bool keep);
 
 enum view_request {
 	VIEW_LOOKUP, /* chooses a->view; the others are for the view given there */

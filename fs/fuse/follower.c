@@ -1,17 +1,18 @@
 #include "fs/fuse/follower.h"
 
 #include "fs/coherence/moved.h"
+#include "fs/fuse/errand.h"
 #include "fs/state/worker.h"
 
-#include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
 #include <stdlib.h>
 #include <sys/stat.h>
-#include <time.h>
+
 #include <unistd.h>
 
 #define QUEUE_MAX 1024u
+#define LOOKUP_MS 1000u
 
 struct move {
 	uint64_t id, dir;
@@ -32,34 +33,12 @@ struct follower {
  * After kill -9 the lookup waits until /dev/fuse is closed, so this thread must not keep the
  * process's descriptors open (P9).
  */
-static void *look_up(void *path)
+static bool look_up(const void *path)
 {
 	struct statx st;
 
-	if (!close_range(0, ~0u, CLOSE_RANGE_UNSHARE))
-		(void)statx(AT_FDCWD, path, AT_SYMLINK_NOFOLLOW | AT_STATX_DONT_SYNC, 0, &st);
-	free(path);
-	return NULL;
-}
-
-static void look_up_and_wait(const struct follower *f, const char *path)
-{
-	char *own = strdup(path);
-	pthread_t thread;
-
-	if (!own || pthread_create(&thread, NULL, look_up, own)) {
-		free(own);
-		return;
-	}
-	while (!worker_is_stopping(&f->worker)) {
-		struct timespec until;
-
-		clock_gettime(CLOCK_REALTIME, &until);
-		until.tv_sec++;
-		if (pthread_timedjoin_np(thread, NULL, &until) != ETIMEDOUT)
-			return;
-	}
-	pthread_detach(thread);
+	return !close_range(0, ~0u, CLOSE_RANGE_UNSHARE) &&
+	       !statx(AT_FDCWD, path, AT_SYMLINK_NOFOLLOW | AT_STATX_DONT_SYNC, 0, &st);
 }
 
 static enum vs_err path_of(const struct follower *f, const struct move *m, char path[PATH_MAX])
@@ -79,12 +58,16 @@ static enum vs_err path_of(const struct follower *f, const struct move *m, char 
 /* A directory that has moved again is queued again. */
 static void follow(const struct follower *f, const struct move *m)
 {
-	char path[PATH_MAX], after[PATH_MAX];
+	char path[PATH_MAX] = "", after[PATH_MAX] = "";
 	enum vs_err err = path_of(f, m, path);
 
 	while (!err && !worker_is_stopping(&f->worker)) {
-		look_up_and_wait(f, path);
+		const bool returned =
+			errand_run(look_up, path, sizeof path, LOOKUP_MS) <= ERRAND_TRUE;
+
 		err = path_of(f, m, after);
+		if (!returned)
+			return; /* the next lookup of that name queues it again */
 		if (!err && !strcmp(path, after))
 			break;
 		memcpy(path, after, sizeof path); /* an ancestor has moved meanwhile */

@@ -53,14 +53,14 @@ void fuse_op_releasedir(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *f
 }
 
 /* In a cluster, attributes are of use only if the kernel may cache them. */
-static void add_granted(const struct filling *f, const struct vfs_dirent *d,
+static void add_granted(const struct filling *f, const struct vfs_dirent *d, const char *name,
 			struct fuse_entry_param *e)
 {
 	struct fs *fs = fuse_fs_of(f->req);
 	struct vfs_attr a;
 
 	if (d->off > 2 && !vfs_lookup_cached(fs, f->dir, d->name, true, &a) && a.id == d->id &&
-	    !view_attr(fs, VIEW_LOOKUP, &a))
+	    !fuse_choose_view(f->req, name, &a))
 		fuse_entry_of(f->req, &a, e);
 }
 
@@ -84,11 +84,12 @@ static bool add(void *arg, const struct vfs_dirent *d)
 		if (d->attr)
 			fuse_entry_of(f->req, d->attr, &e);
 		else if (f->grants)
-			add_granted(f, d, &e);
+			add_granted(f, d, name, &e);
 		n = fuse_add_direntry_plus(f->req, f->buf + f->used, f->size - f->used, name, &e,
 					   (off_t)d->off);
 	} else {
-		struct stat st = {.st_ino = d->id, .st_mode = (mode_t)d->type << 12};
+		struct stat st = {.st_ino = d->attr ? vfs_attr_ino(d->attr) : d->id,
+				  .st_mode = (mode_t)d->type << 12};
 
 		n = fuse_add_direntry(f->req, f->buf + f->used, f->size - f->used, name, &st,
 				      (off_t)d->off);

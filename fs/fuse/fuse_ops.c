@@ -3,7 +3,7 @@
 
 #include "fs/coherence/mapping.h"
 #include "fs/coherence/moved.h"
-#include "fs/fuse/kernel.h"
+#include "fs/fuse/proc.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -53,11 +53,12 @@ static void lookup_live(fuse_req_t req, fuse_ino_t parent, const char *name)
 	enum vs_err err = vfs_lookup_cached(fuse_fs_of(req), parent, bytes_text(name), false, &a);
 	bool self = !strcmp(name, ".") || !strcmp(name, "..");
 	const struct moved_lookup l = {fuse_ops_request()->caller, parent, bytes_text(name),
-				       kernel_is_renaming};
+				       proc_is_renaming};
 
 	a.view = self ? fuse_ops_request()->view : 0;
 	if (!err)
-		err = view_attr(fuse_fs_of(req), self ? VIEW_STAT : VIEW_LOOKUP, &a);
+		err = self ? view_attr(fuse_fs_of(req), VIEW_STAT, &a)
+			   : fuse_choose_view(req, name, &a);
 	if (!self)
 		moved_found(fuse_fs_of(req), &l, err ? NULL : &a);
 	if (!err)
@@ -214,10 +215,9 @@ static enum vs_err VS_MUST_USE getattr_live(fuse_req_t req, fuse_ino_t ino,
 		request = vfs_handle_flags(fuse_handle_of(fi)) & VFS_OPEN_WRITE ? VIEW_WRITER
 										: VIEW_READ;
 	if (request == VIEW_READ)
-		view_count_read(fuse_handle_of(fi));
+		fuse_note_read(req, fuse_handle_of(fi));
 	if (fi && fuse_reads_are_watched(fuse_glue_of(req), fuse_handle_of(fi)) &&
-	    mapping_is_fault(fuse_fs_of(req), fuse_handle_of(fi)) &&
-	    !kernel_is_seeking(raw->caller))
+	    mapping_is_fault(fuse_fs_of(req), fuse_handle_of(fi)) && !proc_is_seeking(raw->caller))
 		mapping_note_read(fuse_handle_of(fi));
 	a->view = raw->view;
 	return err ? err : view_attr(fuse_fs_of(req), request, a);

@@ -33,6 +33,7 @@ struct fuse_glue {
 	struct follower *follower; /* likewise */
 	uint32_t timeout_ms;       /* how long a request waits for other nodes */
 	uint32_t max_read;         /* the mount option, which libfuse wants repeated; 0: none */
+	_Atomic dev_t device;      /* once it serves; else 0 */
 	bool sync;                 /* the mount option, which only WRITE requests carry */
 	bool direct_writes;        /* the kernel drops cached pages before a direct write (6.6) */
 	bool direct_mmap;          /* in a cluster: a handle with direct I/O can be mapped (6.6) */
@@ -123,6 +124,10 @@ void fuse_answer_name(fuse_req_t req, const struct vfs_call *c, enum vs_err err,
 		      enum later_kind kind, const struct vfs_attr *attr);
 
 /* fuse_file.c: open files. */
+/* view_attr for a name that is about to be sent in a lookup or a listing. */
+enum vs_err VS_MUST_USE fuse_choose_view(fuse_req_t req, const char *name, struct vfs_attr *a);
+/* Call for the GETATTR that precedes a read through a read-only handle. */
+void fuse_note_read(fuse_req_t req, struct vfs_handle *h);
 void fuse_answer_read(fuse_req_t req, struct vfs_handle *h, size_t size, off_t off, bool fills);
 /*
  * Whether read(2) and page faults through h send the same READ (before Linux 6.6).  Only the

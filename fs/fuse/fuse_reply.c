@@ -26,7 +26,7 @@ static struct timespec time_of(int64_t ns)
 static void stat_of(const struct vfs_attr *a, struct stat *st)
 {
 	*st = (struct stat){
-		.st_ino = a->id,
+		.st_ino = vfs_attr_ino(a),
 		.st_mode = a->mode,
 		.st_nlink = a->nlink,
 		.st_uid = a->uid,
@@ -123,7 +123,7 @@ void fuse_reply_statx_of(fuse_req_t req, const struct vfs_attr *a)
 		.uid = a->uid,
 		.gid = a->gid,
 		.mode = (uint16_t)a->mode,
-		.ino = a->id,
+		.ino = vfs_attr_ino(a),
 		.size = a->size,
 		.blocks = a->blocks,
 		.atime = statx_time_of(a->atime_ns),

@@ -1,7 +1,7 @@
 /* fuse_request: the request that a thread is serving, and who sent it. */
 #include "fs/fuse/caller.h"
 #include "fs/fuse/fuse_ops.h"
-#include "fs/fuse/kernel.h"
+#include "fs/fuse/proc.h"
 
 #include <errno.h>
 #include <signal.h>
@@ -40,7 +40,7 @@ bool caller_is_dying(void)
 	if (op.kind == OPSTATS_READ && raw.fills_pages && kill((pid_t)raw.caller, 0) &&
 	    errno == ESRCH)
 		return true;
-	return kernel_is_killing(raw.caller);
+	return proc_is_killing(raw.caller);
 }
 
 void fuse_ops_end(struct fs *fs)
@@ -105,7 +105,7 @@ static bool is_unprivileged(void *req)
 {
 	const struct fuse_ctx *ctx = fuse_req_ctx(req);
 
-	return kernel_is_unprivileged((uint32_t)ctx->pid, ctx->uid);
+	return proc_is_unprivileged((uint32_t)ctx->pid, ctx->uid);
 }
 
 struct vfs_call fuse_call_of(fuse_req_t req)

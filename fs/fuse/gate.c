@@ -3,6 +3,7 @@
 #include "engine/base/thread.h"
 #include "fs/coherence/cache.h"
 #include "fs/fuse/kernel.h"
+#include "fs/fuse/proc.h"
 
 #include <errno.h>
 #include <stdlib.h>
@@ -53,7 +54,7 @@ static bool reads_in_outage(const struct gate *g, const struct rawreq *raw)
 {
 	return raw->handle && !snapdir_owns(raw->inode) &&
 	       fuse_reads_are_watched(g->glue, (const struct vfs_handle *)(uintptr_t)raw->handle) &&
-	       !fs_has_leader(g->glue->fs) && !kernel_is_seeking(raw->caller);
+	       !fs_has_leader(g->glue->fs) && !proc_is_seeking(raw->caller);
 }
 
 /* --- the queue --- */
@@ -88,7 +89,7 @@ static int verdict_of(struct gate *g, const struct waiter *w, bool entered, uint
 	if (g->closed || (!w->raw.ends && waited >= g->glue->timeout_ms))
 		return EIO;
 	if (w->raw.needs != RAWREQ_NOTHING && w->interrupted &&
-	    (waited >= HANDLED_SIGNAL_MS || kernel_is_killing(w->raw.caller)))
+	    (waited >= HANDLED_SIGNAL_MS || proc_is_killing(w->raw.caller)))
 		return EINTR;
 	return WAIT;
 }

@@ -2,105 +2,21 @@
 
 #include "fs/coherence/cache.h"
 #include "fs/coherence/notify.h"
+#include "fs/fuse/errand.h"
 #include "fs/fuse/follower.h"
+#include "fs/fuse/proc.h"
 
 #include <errno.h>
-#include <linux/capability.h>
-#include <pthread.h>
-#include <signal.h>
 #include <stdatomic.h>
-#include <stdio.h>
-#include <stdlib.h>
-#include <sys/syscall.h>
 #include <unistd.h>
 
-#define DROP_SOON_NS 100000000
-#define SLEEP_TRIES 100u
-#define SLEEP_POLL_US 50u
-#define LINE_LEN 128u
+#define SOON_MS 100u
+#define POLL_US 50u
 
-/* --- callers --- */
-
-/* The text after `field` in a file of the thread in /proc, in line; NULL: unknown. */
-static const char *proc_field(uint32_t caller, const char *file, const char *field,
-			      char line[LINE_LEN])
-{
-	const char *value = NULL;
-	FILE *f;
-
-	snprintf(line, LINE_LEN, "/proc/%u/%s", caller, file);
-	f = fopen(line, "re");
-	if (!f)
-		return NULL;
-	while (!value && fgets(line, LINE_LEN, f))
-		if (!strncmp(line, field, strlen(field)))
-			value = line + strlen(field);
-	fclose(f);
-	return value;
-}
-
-/* The kernel turns a fatal signal into SIGKILL for each thread. */
-bool kernel_is_killing(uint32_t caller)
-{
-	char line[LINE_LEN];
-	const char *mask = proc_field(caller, "status", "SigPnd:\t", line);
-
-	return mask && (strtoull(mask, NULL, 16) >> (SIGKILL - 1) & 1);
-}
-
-bool kernel_is_unprivileged(uint32_t caller, uint32_t uid)
-{
-	char line[LINE_LEN];
-	const char *ids = proc_field(caller, "status", "Uid:", line), *caps;
-	const char *fsuid = ids ? strrchr(ids, '\t') : NULL;
-
-	if (!fsuid || strtoul(fsuid, NULL, 10) != uid)
-		return false;
-	caps = proc_field(caller, "status", "CapEff:\t", line);
-	return caps && !(strtoull(caps, NULL, 16) & (1u << CAP_FOWNER | 1u << CAP_CHOWN));
-}
-
-/* The kernel names the system call once the thread sleeps, a moment after it has sent a request. */
-static long system_call(uint32_t caller, uint32_t tries)
-{
-	while (tries--) {
-		char line[LINE_LEN];
-		const char *call = proc_field(caller, "syscall", "", line);
-
-		if (!call || *call != 'r') /* "running" */
-			return call ? strtol(call, NULL, 10) : -1;
-		usleep(SLEEP_POLL_US);
-	}
-	return -1;
-}
-
-bool kernel_is_seeking(uint32_t caller)
-{
-	return system_call(caller, SLEEP_TRIES) == SYS_lseek;
-}
-
-/* A caller that was preempted before it could sleep is waited for much longer here. */
-bool kernel_is_renaming(uint32_t caller)
-{
-	long call = system_call(caller, 200 * SLEEP_TRIES);
-
-#ifdef SYS_rename
-	if (call == SYS_rename)
-		return true;
-#endif
-	return call == SYS_renameat || call == SYS_renameat2;
-}
-
-/* From a reply to the end of its unlink or rename, a thread is running or in state D. */
 static bool has_returned(void *arg, uint32_t caller)
 {
-	char line[LINE_LEN];
-	const char *state = proc_field(caller, "status", "State:\t", line);
-
 	(void)arg;
-	if (!state)
-		return kill((pid_t)caller, 0) && errno == ESRCH;
-	return *state != 'R' && *state != 'D';
+	return proc_has_returned(caller);
 }
 
 /* --- notifications; an error means that the kernel has nothing to forget --- */
@@ -178,45 +94,48 @@ static bool raise_size(void *arg, uint64_t id, uint32_t view, uint64_t size, uin
 	return allowed;
 }
 
-struct drop {
+/* Raise the size unless that is 0; else drop a range of pages. */
+struct page_errand {
 	struct fuse_glue *glue;
 	fuse_ino_t node;
 	off_t off, len;
+	uint64_t size;
+	uint8_t last_byte;
 };
 
-static void *drop_main(void *arg)
+static bool change_pages(const void *arg)
 {
-	struct drop d = *(struct drop *)arg;
+	const struct page_errand *e = arg;
 
-	free(arg);
-	(void)fuse_lowlevel_notify_inval_inode(d.glue->se, d.node, d.off, d.len);
-	atomic_fetch_sub(&d.glue->drop_threads, 1);
-	return NULL;
+	if (e->size)
+		store_last_byte(e->glue, e->node, e->size, e->last_byte);
+	else
+		(void)fuse_lowlevel_notify_inval_inode(e->glue->se, e->node, e->off, e->len);
+	atomic_fetch_sub(&e->glue->drop_threads, 1);
+	return true;
 }
 
-/* A cached write keeps a page locked that it did not find, and does not say so. */
-static bool drop_soon(struct fuse_glue *g, fuse_ino_t node, off_t off, off_t len)
+/* Wait only briefly, because the caller's own request may keep a page locked. */
+static bool change_pages_soon(const struct page_errand *e)
 {
-	struct drop *d = malloc(sizeof *d);
-	struct timespec until;
-	pthread_t thread;
+	enum errand_result result;
 
-	if (!d)
-		return false;
-	*d = (struct drop){g, node, off, len};
-	atomic_fetch_add(&g->drop_threads, 1);
-	if (pthread_create(&thread, NULL, drop_main, d)) {
-		atomic_fetch_sub(&g->drop_threads, 1);
-		free(d);
-		return false;
-	}
-	clock_gettime(CLOCK_REALTIME, &until);
-	until.tv_sec += (until.tv_nsec + DROP_SOON_NS) / 1000000000;
-	until.tv_nsec = (until.tv_nsec + DROP_SOON_NS) % 1000000000;
-	if (!pthread_timedjoin_np(thread, NULL, &until))
-		return true;
-	pthread_detach(thread);
-	return false;
+	atomic_fetch_add(&e->glue->drop_threads, 1);
+	result = errand_run(change_pages, e, sizeof *e, SOON_MS);
+	if (result == ERRAND_NOT_RUN)
+		atomic_fetch_sub(&e->glue->drop_threads, 1);
+	return result == ERRAND_TRUE;
+}
+
+/* A store sets the size before it locks its page.  A short READ lowers the size by itself. */
+void kernel_change_version(struct fuse_glue *g, fuse_ino_t node, uint64_t len, uint64_t size,
+			   uint8_t last_byte)
+{
+	if (size >= len)
+		(void)change_pages_soon(&(struct page_errand){g, node, .off = (off_t)len});
+	if (size)
+		(void)change_pages_soon(
+			&(struct page_errand){g, node, .size = size, .last_byte = last_byte});
 }
 
 static bool drop_pages(void *arg, uint64_t id, uint32_t view, uint64_t off, uint64_t len, bool soon)
@@ -225,7 +144,9 @@ static bool drop_pages(void *arg, uint64_t id, uint32_t view, uint64_t off, uint
 	bool allowed;
 
 	if (soon)
-		return drop_soon(g, fuse_node_of(id, view), (off_t)off, (off_t)len);
+		return change_pages_soon(&(struct page_errand){g, fuse_node_of(id, view),
+							       .off = (off_t)off,
+							       .len = (off_t)len});
 	allowed = begin_wait(g);
 	if (allowed)
 		(void)fuse_lowlevel_notify_inval_inode(g->se, fuse_node_of(id, view), (off_t)off,
@@ -258,6 +179,6 @@ void kernel_detach(struct fuse_glue *g)
 {
 	vfs_set_notify(g->fs, NULL);
 	while (atomic_load(&g->drop_threads))
-		usleep(SLEEP_POLL_US);
+		usleep(POLL_US);
 	cache_set_kernel(g->fs, NULL);
 }

@@ -1,5 +1,5 @@
 /*
- * kernel: notifications to the kernel of a mount, and what /proc says about its callers.
+ * kernel: notifications to the kernel of a mount.
  *
  * Thread rule: thread-safe.
  */
@@ -15,15 +15,11 @@ void kernel_detach(struct fuse_glue *g);
 /* This thread answers queued READs, so notifications must not wait for a page in it. */
 void kernel_serves_queue(void);
 
-/* Whether a signal is killing the thread. */
-bool kernel_is_killing(uint32_t caller);
-/* Whether the thread waits in lseek, or in a rename.  False when that is unknown. */
-bool kernel_is_seeking(uint32_t caller);
-bool kernel_is_renaming(uint32_t caller);
 /*
- * Whether the thread acts as user uid with neither CAP_FOWNER nor CAP_CHOWN.  False when that is
- * unknown: the thread is in another PID namespace, or the kernel acts for it as another user.
+ * A READ for the first len bytes of view `node` is about to be answered from another version of the
+ * file, which has this size.  Drop the other pages, and raise the kernel's size.
  */
-bool kernel_is_unprivileged(uint32_t caller, uint32_t uid);
+void kernel_change_version(struct fuse_glue *g, fuse_ino_t node, uint64_t len, uint64_t size,
+			   uint8_t last_byte);
 
 #endif

@@ -46,9 +46,9 @@ enum {
 struct mount {
 	struct fuse_session *se;
 	struct fuse_glue glue;
-	struct gate *gate;    /* in a cluster, while it serves */
-	char *mountpoint;     /* absolute */
-	_Atomic dev_t device; /* once it serves; else 0 */
+	struct gate *gate; /* in a cluster, while it serves */
+	char *mountpoint;  /* absolute */
+
 	uint32_t threads, read_ahead_kib;
 	void (*ready)(void *arg);
 	void (*ending)(void *arg);
@@ -431,7 +431,7 @@ enum vs_err mount_run(struct mount *m)
 		err = VS_ERR_NOMEM;
 	/* What the kernel knows will do: a request would wait for other nodes. */
 	if (!err && !statx(AT_FDCWD, m->mountpoint, AT_STATX_DONT_SYNC, STATX_TYPE, &st)) {
-		m->device = makedev(st.stx_dev_major, st.stx_dev_minor);
+		m->glue.device = makedev(st.stx_dev_major, st.stx_dev_minor);
 		raise_read_ahead(m, &st);
 		watchdog = watchdog_start(st.stx_dev_minor);
 	}
@@ -471,8 +471,9 @@ static bool has_left(const struct mount *m)
 {
 	struct statx st;
 
-	return m->device && !statx(AT_FDCWD, m->mountpoint, AT_STATX_DONT_SYNC, STATX_TYPE, &st) &&
-	       m->device != makedev(st.stx_dev_major, st.stx_dev_minor);
+	return m->glue.device &&
+	       !statx(AT_FDCWD, m->mountpoint, AT_STATX_DONT_SYNC, STATX_TYPE, &st) &&
+	       m->glue.device != makedev(st.stx_dev_major, st.stx_dev_minor);
 }
 
 /* Take the mount out of the tree; its last user ends it.  False: it is not there any more. */

@@ -78,12 +78,16 @@ struct vfs_handle {
 	_Atomic int64_t ended_ns;  /* when it first met the end of the file; or 0 */
 	struct view *view;         /* NULL: not opened through a cluster node's kernel */
 	uint32_t view_number;
-	uint64_t version;                  /* of the view at the open */
-	_Atomic uint32_t empty_reads;      /* during the probe of its view */
-	_Atomic uint64_t release_until_ms; /* lock_note_close */
-	_Atomic bool locks;                /* a lock was requested through it */
-	_Atomic bool reads;                /* read(2) fills pages through it */
-	bool maps;                         /* the kernel can write mapped pages back through it */
+	uint64_t version;                    /* of the view at the open */
+	_Atomic uint32_t empty_reads;        /* during the probe of its view */
+	_Atomic uint64_t release_until_ms;   /* lock_note_close */
+	_Atomic uint64_t read_only_until_ms; /* mapping_note_read_only */
+	uint64_t may_have_read_ms; /* from then on it may have read cached pages unseen; 0: none
+				      were */
+	uint32_t starts;           /* [claim] reads from offset 0 since its view was pinned */
+	_Atomic bool locks;        /* a lock was requested through it */
+	_Atomic bool reads;        /* read(2) fills pages through it */
+	bool maps;                 /* the kernel can write mapped pages back through it */
 };
 
 #define INODE_STRIPES 64u

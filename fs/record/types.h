@@ -64,6 +64,7 @@ struct vfs_attr {
 	uint32_t mode, uid, gid;
 	uint32_t flags; /* OBJECT_USER_FLAGS */
 	uint64_t rdev;
+	uint64_t ino; /* what programs see in place of id, unless it is 0 */
 	int64_t atime_ns, mtime_ns, ctime_ns, btime_ns;
 	bool volatile_;           /* may change without the kernel's knowledge: do not cache */
 	bool volatile_name;       /* likewise the name that it was found under */
@@ -71,6 +72,11 @@ struct vfs_attr {
 	uint32_t view;            /* view.h */
 	uint64_t content, change; /* content: 0 while this node replaces it */
 };
+
+static inline uint64_t vfs_attr_ino(const struct vfs_attr *a)
+{
+	return a->ino ? a->ino : a->id;
+}
 
 enum vfs_open_flags {
 	VFS_OPEN_TRUNC = 1,

@@ -25,9 +25,24 @@ static enum vs_err open_ino(struct fs *fs, uint64_t ino, struct opened *n)
 	return err ? err : snapshot_file_get(n->view, ino ^ ino_of(n->snapshot, 0), &n->file);
 }
 
+/*
+ * Backup programs take another inode number for a change, and diff and cp take the same one for the
+ * same content.  So a version of a file has one number in all snapshots, and another than the live
+ * file.
+ */
+static uint64_t version_ino(const struct snapshot_file *f)
+{
+	const uint64_t fields[] = {f->id, f->o.size, (uint64_t)f->o.mtime_ns,
+				   (uint64_t)f->o.ctime_ns};
+
+	return SNAPDIR_INO | checksum_xxh3(fields, sizeof fields) % SNAPDIR_INO;
+}
+
 static void attr_of(const struct opened *n, struct vfs_attr *out)
 {
 	record_attr(&n->file.o, ino_of(n->snapshot, n->file.id), out);
+	if (S_ISREG(out->mode))
+		out->ino = version_ino(&n->file);
 	/* An old version gives no privileges: the live one may have been removed to end them. */
 	if (S_ISREG(out->mode))
 		out->mode &= ~(uint32_t)(S_ISUID | S_ISGID);

@@ -1,0 +1,19 @@
+/*
+ * errand: a call that may block on the kernel for long, made by a thread of its own.
+ *
+ * Thread rule: thread-safe.
+ */
+#ifndef VS_FS_ERRAND_H
+#define VS_FS_ERRAND_H
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+enum errand_result { ERRAND_FALSE, ERRAND_TRUE, ERRAND_RUNNING, ERRAND_NOT_RUN };
+
+/* Call run with a copy of the len bytes at arg, and wait up to wait_ms for its result. */
+enum errand_result errand_run(bool (*run)(const void *arg), const void *arg, size_t len,
+			      uint32_t wait_ms);
+
+#endif

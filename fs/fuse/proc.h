@@ -1,0 +1,34 @@
+/*
+ * proc: what /proc says about the threads that send requests, and about mounts.
+ *
+ * A thread is unknown if it is outside the daemon's PID namespace, or may not be traced by it.
+ *
+ * Thread rule: thread-safe.
+ */
+#ifndef VS_FS_PROC_H
+#define VS_FS_PROC_H
+
+#include <stdbool.h>
+#include <stdint.h>
+#include <sys/types.h>
+
+/* Each of these is false for a thread that is unknown. */
+
+/* Whether a signal is killing the thread. */
+bool proc_is_killing(uint32_t caller);
+/* Whether the thread acts as user uid, with neither CAP_FOWNER nor CAP_CHOWN. */
+bool proc_is_unprivileged(uint32_t caller, uint32_t uid);
+/* Whether the thread is certain to have finished the unlink or rename that was last answered. */
+bool proc_has_returned(uint32_t caller);
+/* Whether the thread waits in lseek, or in a rename. */
+bool proc_is_seeking(uint32_t caller);
+bool proc_is_renaming(uint32_t caller);
+/* Whether it waits in a call that reads from offset 0; with spliced, only in sendfile or splice. */
+bool proc_reads_from_start(uint32_t caller, bool spliced);
+/* Whether its process maps the inode, and has no shared mapping of it that is writable. */
+bool proc_maps_read_only(uint32_t caller, uint64_t inode);
+
+/* Whether something is mounted over a file of this name on the device, in any mount namespace. */
+bool proc_is_mount_point(dev_t device, const char *name);
+
+#endif
