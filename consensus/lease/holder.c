@@ -185,6 +185,11 @@ void lease_on_announce(struct lease *l, uint32_t from, uint64_t token, struct by
 	if (r.bad || (r.len - r.off) % LEASE_CHANGE_LEN || lease_read_roster(l, &roster, NULL))
 		return;
 	mutex_lock(&l->mutex);
+	/* A paused file system may have reserved creates, which the lease's revocation stores. */
+	if (!l->recall) {
+		mutex_unlock(&l->mutex);
+		return;
+	}
 	/* After a restart the replica may not show this node's earlier lease yet. */
 	if (!l->joined && roster.epoch < epoch)
 		done = false;

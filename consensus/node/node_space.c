@@ -202,7 +202,7 @@ uint64_t node_majority_space(struct node *n)
 	uint32_t count = 0, majority;
 
 	mutex_lock(&n->mutex);
-	majority = quorum_size(membership_voters(raft_members(n->raft)));
+	majority = membership_voters(raft_members(n->raft)) / 2 + 1; /* one that joins knows none */
 	if (membership_is_voter(raft_members(n->raft), n->cfg.id))
 		bytes[count++] = n->space->own.bytes;
 	reports = node_reports_all(n);

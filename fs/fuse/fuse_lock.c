@@ -6,6 +6,7 @@
  * this node's own state.  A lock that another node gives up is seen when its
  * transaction arrives here.
  */
+#include "engine/base/run_clock.h"
 #include "fs/coherence/mapping.h"
 #include "fs/coherence/merge.h"
 #include "fs/fuse/kernel.h"
@@ -17,8 +18,8 @@
 #include <sys/file.h>
 
 #define LOOK_MS 10u
-#define MS UINT64_C(1000000)
-#define ASK_MS 50u /* how often the holder is asked about a lock that may be about to go */
+#define GAP_MS 250u /* of a longer time between two looks, the daemon was suspended */
+#define ASK_MS 50u  /* how often the holder is asked about a lock that may be about to go */
 
 struct waiting_lock {
 	struct waiting_lock *next;
@@ -26,8 +27,8 @@ struct waiting_lock {
 	fuse_ino_t ino;
 	struct vfs_handle *handle;
 	struct object_lock want;
-	uint64_t until_ns;   /* 0: it waits until it is interrupted */
-	uint64_t refused_ns; /* a request that does not wait: when it was first refused */
+	struct run_clock waited;
+	uint64_t until_ms; /* on that clock; 0: it waits until it is interrupted */
 	/* A page fault, when size is not 0: */
 	size_t size;
 	off_t off;
@@ -47,11 +48,11 @@ static void answer(struct fuse_glue *g, fuse_req_t req, struct vfs_handle *h, en
 	fuse_reply_err(req, err == VS_ERR_BUSY ? EAGAIN : vs_err_errno(err));
 }
 
-static bool try_fault(struct fuse_glue *g, const struct waiting_lock *w)
+static bool try_fault(struct fuse_glue *g, const struct waiting_lock *w, bool last)
 {
 	enum vs_err err = mapping_begin(g->fs, w->handle, USAGE_MAP);
 
-	if (err == VS_ERR_BUSY && opstats_now_ns() < w->until_ns)
+	if (err == VS_ERR_BUSY && !last)
 		return false;
 	if (err)
 		fuse_reply_err(w->req, EIO);
@@ -65,23 +66,23 @@ static bool try(struct fuse_glue *g, struct waiting_lock *w)
 {
 	struct vfs_call c = {0};
 	enum vs_err err = VS_ERR_BUSY;
-	const uint64_t now = opstats_now_ns();
-	bool last = w->until_ns && now >= w->until_ns;
+	const uint64_t waited_ms = run_clock_read(&w->waited, opstats_now_ns() / 1000000, GAP_MS);
+	bool last = w->until_ms && waited_ms >= w->until_ms;
 
-	if (!w->until_ns && fuse_req_interrupted(w->req)) {
+	if (!w->until_ms && fuse_req_interrupted(w->req)) {
 		fuse_reply_err(w->req, EINTR);
 		return true;
 	}
 	if (!fs_enter(g->fs))
 		return false;
 	if (w->size) {
-		bool answered = try_fault(g, w);
+		bool answered = try_fault(g, w, last);
 
 		fs_leave(g->fs);
 		return answered;
 	}
-	if (last && lock_may_be_released(g->fs, w->ino, &w->want, (now - w->refused_ns) / MS)) {
-		w->until_ns = now + ASK_MS * MS;
+	if (last && lock_may_be_released(g->fs, w->ino, &w->want, waited_ms)) {
+		w->until_ms = waited_ms + ASK_MS;
 		last = false;
 	}
 	if (last || lock_looks_free(g->fs, w->ino, &w->want))
@@ -184,10 +185,10 @@ static void put_aside(fuse_req_t req, const struct waiting_lock *what)
 
 void fuse_locks_await_mapping(fuse_req_t req, struct vfs_handle *h, size_t size, off_t off)
 {
-	uint64_t until_ns = opstats_now_ns() + fuse_glue_of(req)->timeout_ms * MS;
-
-	put_aside(req, &(struct waiting_lock){
-			       .handle = h, .size = size, .off = off, .until_ns = until_ns});
+	put_aside(req, &(struct waiting_lock){.handle = h,
+					      .size = size,
+					      .off = off,
+					      .until_ms = fuse_glue_of(req)->timeout_ms});
 }
 
 static void set(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi, struct object_lock *want,
@@ -214,11 +215,9 @@ static void set(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi, struc
 	}
 	err = lock_take_with(g->fs, &c, fuse_handle_of(fi), want);
 	w.want = *want;
-	if (err == VS_ERR_BUSY && !sleep && lock_may_be_released(g->fs, ino, want, 0)) {
-		w.refused_ns = opstats_now_ns();
-		w.until_ns = w.refused_ns + ASK_MS * MS;
-	}
-	if (err == VS_ERR_BUSY && (sleep || w.until_ns))
+	if (err == VS_ERR_BUSY && !sleep && lock_may_be_released(g->fs, ino, want, 0))
+		w.until_ms = ASK_MS;
+	if (err == VS_ERR_BUSY && (sleep || w.until_ms))
 		put_aside(req, &w);
 	else
 		answer(g, req, fuse_handle_of(fi), err);

@@ -1,5 +1,6 @@
 #include "fs/fuse/gate.h"
 
+#include "engine/base/run_clock.h"
 #include "engine/base/thread.h"
 #include "fs/coherence/cache.h"
 #include "fs/fuse/kernel.h"
@@ -11,6 +12,7 @@
 
 #define IN_PLACE_MS 100u /* a worker waits so long before it queues a request */
 #define POLL_MS 10u
+#define GAP_MS 1000u /* of a longer time between two polls, the daemon was suspended */
 #define OUTAGE_MS 1000u
 /* Programs do not expect EINTR from stat, so a handled signal lets an election finish. */
 #define HANDLED_SIGNAL_MS 2500u
@@ -22,6 +24,7 @@ struct waiter {
 	struct waiter *next;
 	struct rawreq raw;
 	uint64_t since_ms, barrier; /* the first barrier that begins after it */
+	struct run_clock waited;
 	bool interrupted;
 	size_t len;
 	uint64_t bytes[];
@@ -71,10 +74,10 @@ static void serve_waiter(struct gate *g, struct waiter *w)
 enum verdict { WAIT = -1, SERVE = 0 }; /* or an errno */
 
 /* entered: the file system is not paused.  done: the last barrier that succeeded. */
-static int verdict_of(struct gate *g, const struct waiter *w, bool entered, uint64_t done)
+static int verdict_of(struct gate *g, struct waiter *w, bool entered, uint64_t done)
 	REQUIRES(g->mutex)
 {
-	uint64_t now = now_ms(), waited = now - w->since_ms;
+	uint64_t now = now_ms(), waited = run_clock_read(&w->waited, now, GAP_MS);
 
 	if (entered &&
 	    (w->barrier <= done || w->raw.needs == RAWREQ_NOTHING || reads_in_outage(g, &w->raw)))
@@ -177,6 +180,7 @@ static void enqueue(struct gate *g, const struct rawreq *raw, const struct fuse_
 	if (w) {
 		*w = (struct waiter){.raw = *raw,
 				     .since_ms = since_ms,
+				     .waited = {.mono_ms = since_ms},
 				     .barrier = g->barriers + 1,
 				     .len = b->size};
 		memcpy(w->bytes, b->mem, b->size);

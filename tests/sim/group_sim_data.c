@@ -143,6 +143,40 @@ static enum vs_err VS_MUST_USE raise_count(struct call *u, struct vfs_handle *h,
 	return err ? err : vfs_write(u->fs, &u->c, h, 0, count, sizeof *count, false);
 }
 
+/* With an OFD lock, which only the kernel's late RELEASE ends. */
+static enum vs_err VS_MUST_USE count_and_exit(struct call *u, struct vfs_handle *h,
+					      struct object_lock *l, uint64_t *count)
+{
+	enum vs_err err = km_try_lock(&u->kc, &u->c, h, l), closed;
+
+	if (!err)
+		err = raise_count(u, h, count);
+	closed = km_close(&u->kc, &u->c, h, (uint32_t)rnd_below(&u->rnd, 5000));
+	return err ? err : closed;
+}
+
+static enum vs_err VS_MUST_USE count_and_unlock(struct call *u, struct vfs_handle *h,
+						struct object_lock *l, uint64_t *count)
+{
+	const uint64_t id = u->s->data.counter;
+	enum vs_err err = lock_take(u->fs, &u->c, id, l);
+
+	/* An owner that locks again and again gets a cached lock. */
+	for (uint32_t n = rnd_chance(&u->rnd, 1, 4) ? 6 : 0; n && !err; n--) {
+		err = vfs_unlock(u->fs, &u->c, h, l);
+		if (!err)
+			err = lock_take(u->fs, &u->c, id, l);
+	}
+	u->s->counts.cached_locks += !err && u->fs->coherence->cached_locks[id % LOCK_CACHES] == id;
+	if (!err)
+		err = raise_count(u, h, count);
+	if (!err)
+		err = vfs_unlock(u->fs, &u->c, h, l);
+	lock_close(u->fs, id, l->owner, false);
+	vfs_release(u->fs, h);
+	return err;
+}
+
 void group_op_count(struct call *u)
 {
 	struct object_lock l = {.write = true, .owner = u->number, .end = UINT64_MAX};
@@ -153,21 +187,7 @@ void group_op_count(struct call *u)
 
 	if (!group_access(u, d->counter) || vfs_open(u->fs, &u->c, d->counter, VFS_OPEN_WRITE, &h))
 		return;
-	err = lock_take(u->fs, &u->c, d->counter, &l);
-	/* An owner that locks again and again gets a cached lock. */
-	for (uint32_t n = rnd_chance(&u->rnd, 1, 4) ? 6 : 0; n && !err; n--) {
-		err = vfs_unlock(u->fs, &u->c, h, &l);
-		if (!err)
-			err = lock_take(u->fs, &u->c, d->counter, &l);
-	}
-	u->s->counts.cached_locks +=
-		!err && u->fs->coherence->cached_locks[d->counter % LOCK_CACHES] == d->counter;
-	if (!err)
-		err = raise_count(u, h, &count);
-	if (!err)
-		err = vfs_unlock(u->fs, &u->c, h, &l);
-	lock_close(u->fs, d->counter, l.owner, false);
-	vfs_release(u->fs, h);
+	err = (u->number % 4 ? count_and_unlock : count_and_exit)(u, h, &l, &count);
 	if (err == VS_ERR_BUSY || !acknowledged(u, "count", count, err))
 		return;
 	if (count <= before || count > GROUP_ROUND || d->counted[count]) {

@@ -168,6 +168,8 @@ static void op_create(struct call *u)
 	enum vs_err err;
 	uint64_t lease = lease_of(u);
 	uint32_t at, created;
+	const bool exclusive = u->number % 2;
+	const uint64_t crashes = u->s->weather.crashes;
 	bool known, deferred;
 
 	op.dir = group_pick_dir(u);
@@ -177,7 +179,7 @@ static void op_create(struct call *u)
 	at = created = group_begin(u, &op);
 	begin_version(u, &op);
 	err = vfs_create(u->fs, &u->c, group_id_of(u, op.dir), group_name(op.name), op.mode,
-			 VFS_OPEN_WRITE | VFS_OPEN_TRUNC, &h, &a);
+			 VFS_OPEN_WRITE | VFS_OPEN_TRUNC | (exclusive ? VFS_OPEN_EXCL : 0), &h, &a);
 	deferred = !err && !u->c.index;
 	u->s->counts.deferred_creates += deferred;
 	if (err)
@@ -199,6 +201,9 @@ static void op_create(struct call *u)
 		err = write_file(u, h, at);
 		known = group_end(u, at, err) && !err;
 	}
+	/* A reservation lasts unless nodes restart. */
+	if (exclusive && crashes == u->s->weather.crashes)
+		deferred = false;
 	if (deferred && (u->s->o.faults || u->s->with & GROUP_DAMAGE) &&
 	    (!known || !lease || lease != lease_of(u)))
 		postpone_create(u, created, known);
@@ -239,6 +244,8 @@ static void remove_name(struct call *u, const struct gm_op *op)
 
 	if (op->kind == GM_RENAME) {
 		r.kind = KM_RENAME;
+		r.looks_up = true;
+		r.gap_us = u->kc.delay_us;
 		r.to_dir = group_id_of(u, op->to_dir);
 		r.to_name = group_name(op->to_name);
 	}
