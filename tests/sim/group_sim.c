@@ -10,7 +10,6 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#define TIMEOUT_MS 2000u
 #define LEASE_MS 3000u
 #define GRACE_MS 1500u
 #define READ_LEASE_MS 300u
@@ -410,7 +409,7 @@ bool group_sim_run(const struct group_sim_options *o, struct group_sim_result *r
 	static const uint32_t calms[] = {0, 3, 30, 300};
 	struct group_sim *s = calloc(1, sizeof *s);
 	struct rnd rnd = rnd_of(o->seed);
-	struct mesh_config mc = {.timeout_ms = TIMEOUT_MS,
+	struct mesh_config mc = {.timeout_ms = GROUP_TIMEOUT_MS,
 				 .lease_ms = LEASE_MS,
 				 .segment_bytes = LOG_SEGMENT_MIN,
 				 .seed = o->seed,

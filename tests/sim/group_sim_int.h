@@ -13,6 +13,7 @@ enum {
 	GROUP_LATELY = 12,    /* objects that users remember */
 	GROUP_SLOTS = 8,      /* parts of the file that is updated in place */
 	GROUP_COMMIT_MS = 500,
+	GROUP_TIMEOUT_MS = 2000,
 	GROUP_PROMISES = 4096,
 	GROUP_CACHE_BYTES = 8 << 20, /* of a store outside the cluster */
 	GROUP_EVENTS = 400,

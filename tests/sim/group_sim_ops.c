@@ -169,7 +169,7 @@ static void op_create(struct call *u)
 	uint64_t lease = lease_of(u);
 	uint32_t at, created;
 	const bool exclusive = u->number % 2;
-	const uint64_t crashes = u->s->weather.crashes;
+	const uint64_t crashes = u->s->weather.crashes, began_ns = coop_now_ns();
 	bool known, deferred;
 
 	op.dir = group_pick_dir(u);
@@ -201,8 +201,9 @@ static void op_create(struct call *u)
 		err = write_file(u, h, at);
 		known = group_end(u, at, err) && !err;
 	}
-	/* A reservation lasts unless nodes restart. */
-	if (exclusive && crashes == u->s->weather.crashes)
+	/* A reservation lasts unless nodes restart, or its node gives up storing the create. */
+	if (exclusive && crashes == u->s->weather.crashes &&
+	    coop_now_ns() - began_ns < GROUP_TIMEOUT_MS * UINT64_C(1000000))
 		deferred = false;
 	if (deferred && (u->s->o.faults || u->s->with & GROUP_DAMAGE) &&
 	    (!known || !lease || lease != lease_of(u)))
