@@ -68,6 +68,7 @@ struct visit {
 	uint64_t done, total, bytes;
 	uint64_t *directories; /* still to be visited */
 	size_t count, cap;
+	uint64_t seen_pack; /* the nonce of the last pack that was found in the bucket */
 };
 
 static enum vs_err report(const struct visit *v)
@@ -158,9 +159,32 @@ static enum vs_err warm_chunk(struct visit *v, struct chunk_id id)
 	return tier_fetch(v->t, id, c.len);
 }
 
+/* VS_ERR_BUSY: the bucket has lost the chunk's pack. */
+static enum vs_err find_pack(struct visit *v, struct chunk_id id)
+{
+	struct pack_range range;
+	uint8_t byte;
+	enum vs_err err = pack_range_from(v->t->store, NULL, id, 0, &range);
+
+	if (err || range.pack.nonce == v->seen_pack)
+		return err;
+	err = bucket_get(v->t, &range.pack, 0, &byte, 1);
+	v->seen_pack = range.pack.nonce;
+	if (err != VS_ERR_NOENT)
+		return err;
+	/* It may have been rewritten and deleted meanwhile. */
+	err = pack_is_recorded(v->t->store, &range.pack);
+	return err == VS_ERR_NOENT ? VS_OK : err ? err : VS_ERR_BUSY;
+}
+
 static enum vs_err evict_chunk(struct visit *v, struct chunk_id id)
 {
-	return tier_cache_evict_chunk(v->t, id, &v->bytes);
+	enum vs_err err;
+
+	if (store_chunk_is_evicted(v->t->store, id))
+		return VS_OK;
+	err = find_pack(v, id);
+	return err ? err : tier_cache_evict_chunk(v->t, id, &v->bytes);
 }
 
 enum vs_err tier_warm(struct tier *t, uint64_t object, const struct vs_progress *p, uint64_t *bytes)

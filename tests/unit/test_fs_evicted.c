@@ -213,6 +213,26 @@ static void appending_and_truncating_need_no_bucket(void **state)
 	}
 }
 
+static bool go_on(void *arg, uint64_t done, uint64_t total)
+{
+	(void)arg;
+	return done <= total;
+}
+
+static void the_command_keeps_a_chunk_whose_pack_is_lost(void **state)
+{
+	uint64_t bytes = 0;
+
+	(void)state;
+	begin(1, CHUNK);
+	remount();
+	objstore_mem_lose(&bucket, "/packs/");
+	assert_int_equal(tier_evict(replica_tier(w.replica), OBJECT_ROOT,
+				    &(struct vs_progress){go_on, NULL}, &bytes),
+			 VS_ERR_BUSY);
+	end();
+}
+
 static uint32_t backup_features(void)
 {
 	static uint8_t stream[TRANSFER_PART_MAX];
@@ -250,6 +270,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(appending_and_truncating_need_no_bucket),
+		cmocka_unit_test(the_command_keeps_a_chunk_whose_pack_is_lost),
 		cmocka_unit_test(only_a_split_block_sets_the_feature_bits),
 	};
 
