@@ -316,7 +316,9 @@ static void *holder_main(void *arg)
 		mutex_unlock(&l->mutex);
 		(void)!lease_expire_silent(l); /* it is tried again in the next round */
 		mutex_lock(&l->mutex);
-		task = l->stop ? TASK_NONE : next_task(l, lease_now(l));
+		if (l->stop)
+			break;
+		task = next_task(l, lease_now(l));
 		if (!task) {
 			(void)cond_wait_ms(&l->wake, &l->mutex,
 					   l->roster.count ? LEASE_WATCH_MS : TICK_MS);
