@@ -14,8 +14,7 @@
 #define FOLLOW_MS 20u
 #define MAINTAIN_MS 1000u
 #define WATCH_MS 100u
-#define GRACE_SLOWDOWN 5u /* so that a grace period of 10 s outlasts the session of a silent node \
-			   */
+#define GRACE_SLOWDOWN 5u /* a grace period of 10 s then outlasts a silent node's session */
 #define PACE_MS 2u        /* between steps of maintenance, so that it leaves the machine usable */
 
 static void fail(void *arg, enum vs_err err)

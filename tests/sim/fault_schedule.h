@@ -46,7 +46,7 @@ enum weather_fault {
 	WEATHER_CRAWL = 2097152,     /* every sync of one disk is slow, for a while */
 	WEATHER_MTU = 4194304,       /* the links of a node lose large messages only */
 	WEATHER_RUIN = 8388608,      /* weather_ruin */
-	WEATHER_LIVENESS = 16777216, /* between rounds, one sick node at a time (liveness.h) */
+	WEATHER_LIVENESS = 16777216, /* before the first round, one sick node (liveness.h) */
 	WEATHER_FAULTS = 33554431,
 };
 #define WEATHER_KINDS 23 /* that come by themselves */

@@ -3,6 +3,7 @@
 
 #include "engine/base/assert.h"
 #include "tests/lib/coop.h"
+#include "tests/sim/liveness.h"
 
 #include <stdarg.h>
 #include <stdio.h>
@@ -344,10 +345,24 @@ static void ruin(struct group_sim *s)
 	}
 }
 
+/* The cluster is still whole, so one sick node must not hold up the others. */
+static void check_liveness(struct group_sim *s)
+{
+	struct rnd rnd = rnd_of(s->o.seed ^ 0x51c4);
+	struct liveness l = {.m = s->m, .nodes = s->o.nodes, .leader = s->o.seed % 2};
+
+	l.sickness = (enum sickness)rnd_below(&rnd, SICKNESSES);
+	if (!liveness_check(&l))
+		group_wrong(s, "P6: %s", l.why);
+	insist_on_all(s, group_forget_all, "P6: no service");
+}
+
 static void all_rounds(struct group_sim *s)
 {
 	gm_init(&s->start);
 	insist(s, 1, make_root, "P6: the group does not form");
+	if (s->o.faults & WEATHER_LIVENESS && !s->with)
+		check_liveness(s);
 	if (s->with)
 		insist(s, 1, group_archive_make, "P7: no new directory");
 	while (s->next < s->o.ops + GM_FIRST_TAG && !s->failed)
