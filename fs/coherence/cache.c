@@ -194,6 +194,9 @@ struct grant cache_grant_name(struct fs *fs, uint64_t dir, struct bytes name, bo
 
 		grant = grants_give(fs->coherence->grants, fs->replica, fs_now_ms(fs), e.object,
 				    named ? &as : NULL);
+		/* A change of an ACL may have gone unseen.  Only a GETATTR makes the kernel ask. */
+		if (fs->coherence->unobserved > 1 && (o.flags & OBJECT_HAS_XATTR))
+			grant.attr_ms = 0;
 	}
 	*id = e.object;
 	return grant;

@@ -24,10 +24,9 @@ static void catch_up(void)
 static const char *read_from_start(int fd)
 {
 	static char text[TEXT_MAX];
-	const ssize_t len = pread(fd, text, sizeof text - 1, 0);
 
-	assert_ok(len);
-	text[len] = 0;
+	memset(text, 0, sizeof text);
+	assert_ok(pread(fd, text, sizeof text - 1, 0));
 	return text;
 }
 

@@ -165,6 +165,34 @@ enum vs_err scene_noacl(struct scene *s)
 	return err ? err : vfs_removexattr(s->fs[s->id], &s->c, a.id, name);
 }
 
+enum vs_err scene_xattr(struct scene *s)
+{
+	struct vfs_attr a;
+	enum vs_err err = scene_walk(s, &a);
+
+	return err ? err
+		   : vfs_setxattr(s->fs[s->id], &s->c, a.id, bytes_text("user.a"), bytes_text("b"),
+				  0);
+}
+
+enum vs_err scene_cached(struct scene *s)
+{
+	struct km_call c = call_of(s);
+	struct vfs_attr a;
+	enum vs_err err = scene_walk(s, &a);
+
+	if (!err)
+		err = km_getattr(&c, a.id, &a);
+	snprintf(s->result, sizeof s->result, "%s", c.hit ? "yes" : "no");
+	return err;
+}
+
+enum vs_err scene_pause(struct scene *s)
+{
+	fs_pause(s->fs[s->id]);
+	return fs_resume(s->fs[s->id]);
+}
+
 enum vs_err scene_mkdir(struct scene *s)
 {
 	struct km_call c = call_of(s);

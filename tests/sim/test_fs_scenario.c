@@ -388,7 +388,8 @@ static const struct {
 	{"mkdir", scene_mkdir},    {"chmod", scene_chmod},      {"rename", scene_remove},
 	{"rmdir", scene_remove},   {"list", scene_list},        {"noacl", scene_noacl},
 	{"preserve", do_preserve}, {"count", do_count},         {"rounds", do_rounds},
-	{"barriers", do_barriers}, {"mv", scene_remove},        {"flock", scene_flock},
+	{"barriers", do_barriers}, {"mv", scene_remove},        {"xattr", scene_xattr},
+	{"cached", scene_cached},  {"pause", scene_pause},      {"flock", scene_flock},
 	{"exit", scene_exit},
 };
 
