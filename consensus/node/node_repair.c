@@ -202,9 +202,16 @@ void node_repair_on_fetch(struct node *n, uint32_t from, uint16_t kind, uint64_t
 /* The chunk or its block, which the caller frees.  NULL: it is missing or damaged here too. */
 static uint8_t *read_chunk(struct store *s, const struct request *q, uint32_t *len)
 {
+	enum vs_err err = store_chunk_len(s, q->index, q->data_off, len);
 	uint8_t *buf;
 
-	if (store_chunk_len(s, q->index, q->data_off, len))
+	if (err == VS_ERR_CORRUPT_PAGE || err == VS_ERR_IO_READ) {
+		*len = q->len;
+		err = store_chunk_search(s, (struct chunk_id){q->index, q->data_off}, q->off, len,
+					 &buf);
+		return err ? NULL : buf;
+	}
+	if (err)
 		return NULL;
 	*len = q->len ? q->len : *len;
 	buf = malloc(*len);

@@ -72,8 +72,8 @@ static enum vs_err walk(struct log_scan *scan, uint32_t end, log_replay_fn each,
 	return err;
 }
 
-enum vs_err log_walk(struct log *l, uint64_t segment, log_replay_fn each, void *arg,
-		     uint32_t *bad_off)
+static enum vs_err walk_segment(struct log *l, uint64_t segment, bool active_too,
+				log_replay_fn each, void *arg, uint32_t *bad_off)
 {
 	struct log_segment info;
 	struct log_scan scan = {.buf = NULL};
@@ -85,7 +85,7 @@ enum vs_err log_walk(struct log *l, uint64_t segment, log_replay_fn each, void *
 	s = segment_find(l, segment);
 	if (!s || s->info.state == LOG_SEG_SPARE)
 		err = VS_ERR_STALE;
-	else if (s->info.state == LOG_SEG_ACTIVE && s->info.kind == LOG_KIND_LOG)
+	else if (s->info.state == LOG_SEG_ACTIVE && s->info.kind == LOG_KIND_LOG && !active_too)
 		err = VS_ERR_BUSY;
 	if (!err)
 		err = segment_pin(l, s);
@@ -96,7 +96,8 @@ enum vs_err log_walk(struct log *l, uint64_t segment, log_replay_fn each, void *
 	info = s->info;
 	bytes = s->bytes;
 	/* it is sealed when its last record is ordered, and written later */
-	if (info.state == LOG_SEG_SEALED)
+	if (info.state == LOG_SEG_SEALED ||
+	    (info.state == LOG_SEG_ACTIVE && info.kind == LOG_KIND_LOG))
 		err = write_until(l, l->ordered);
 	mutex_unlock(&l->mutex);
 	if (!err)
@@ -111,6 +112,19 @@ enum vs_err log_walk(struct log *l, uint64_t segment, log_replay_fn each, void *
 	segment_unpin(l, s);
 	mutex_unlock(&l->mutex);
 	return err;
+}
+
+enum vs_err log_walk(struct log *l, uint64_t segment, log_replay_fn each, void *arg,
+		     uint32_t *bad_off)
+{
+	return walk_segment(l, segment, false, each, arg, bad_off);
+}
+
+enum vs_err log_walk_written(struct log *l, uint64_t segment, log_replay_fn each, void *arg)
+{
+	uint32_t bad_off;
+
+	return walk_segment(l, segment, true, each, arg, &bad_off);
 }
 
 enum vs_err log_reread(struct log *l, uint64_t segment)

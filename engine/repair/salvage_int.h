@@ -35,9 +35,8 @@ struct salvage {
 	uint8_t *data; /* FRAME_DATA_MAX and more */
 	uint64_t done, total;
 	uint64_t absent_chunks; /* counted as lost because they have no place */
-	uint8_t gap_kind;  /* pages are lost from this kind of key up to the next leaf; 0: none */
-	uint8_t last_kind; /* of the last key that was taken */
-	bool has_snapshots;
+	uint8_t gap_kind;    /* pages are lost from this kind of key up to the next leaf; 0: none */
+	uint8_t last_kind;   /* of the last key that was taken */
 	bool snapshots_lost; /* a lost page may have held keys of named snapshots */
 };
 

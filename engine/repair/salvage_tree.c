@@ -180,9 +180,12 @@ static enum vs_err take_chunk(struct salvage *s, struct bytes key, struct bytes 
 
 static void end_gap(struct salvage *s, uint8_t kind)
 {
-	if (s->gap_kind)
-		s->snapshots_lost |= (s->gap_kind <= KEY_VERSION && kind >= KEY_VERSION) ||
-				     (s->gap_kind <= KEY_SNAPSHOT && kind >= KEY_SNAPSHOT);
+	/* A snapshot shares every key that has not changed with the live files. */
+	static const uint8_t needed[] = {KEY_XATTR,  KEY_DIRENT,   KEY_ENTRY, KEY_VERSION,
+					 KEY_OBJECT, KEY_SNAPSHOT, KEY_EXTENT};
+
+	for (size_t i = 0; s->gap_kind && i < sizeof needed; i++)
+		s->snapshots_lost |= s->gap_kind <= needed[i] && needed[i] <= kind;
 	s->gap_kind = 0;
 }
 
@@ -200,7 +203,6 @@ static enum vs_err take_leaf(struct salvage *s, const uint8_t *page)
 			err = take_chunk(s, key, value);
 			continue;
 		}
-		s->has_snapshots |= *(const uint8_t *)key.p == KEY_SNAPSHOT;
 		/* With a tier, a chunk without a place is evicted, not lost. */
 		if (*(const uint8_t *)key.p == KEY_TIER) {
 			s->r.lost_chunks -= s->absent_chunks;
@@ -383,9 +385,6 @@ enum vs_err salvage_tree(struct salvage *s)
 	if (err || !s->r.lost_pages)
 		return err;
 	end_gap(s, UINT8_MAX);
-	if (s->has_snapshots && !s->snapshots_lost)
-		salvage_say(s,
-			    "named snapshots share the damaged pages, and may lack the same files");
 	err = s->snapshots_lost ? drop_snapshots(s) : VS_OK;
 	if (!err)
 		err = salvage_gaps(s);

@@ -53,10 +53,10 @@ struct transfer_export_config {
 	struct bytes again;
 	uint64_t id; /* for the head; 0: that of the store */
 	/*
-	 * For the head; 0: that of the pin.  Opening a stopped member adds entries without data,
-	 * whose indexes its cluster gives to others.
+	 * For the head; index 0: that of the pin.  Opening a stopped member adds entries without
+	 * data, whose indexes its cluster gives to others.
 	 */
-	uint64_t index;
+	struct store_log_end as_of;
 	/*
 	 * Feature bits that a reader must know: FRAME_FEATURES for a backup.  A transfer between
 	 * nodes sets none, because the cluster's feature level already limits what the state holds.

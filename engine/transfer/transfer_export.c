@@ -80,10 +80,14 @@ enum vs_err transfer_export_open(struct store *s, const struct store_pin *pin,
 				      .features = x->config.features,
 				      .chunk_bytes = s->chunk_bytes,
 				      .segment_bytes = s->segment_bytes,
-				      .index = x->config.index ? x->config.index : pin->state.index,
+				      .index = pin->state.index,
 				      .term = pin->state.term,
 				      .base_index = x->config.base_index,
 				      .counters = pin->state.counters};
+	if (x->config.as_of.index) {
+		x->head.index = x->config.as_of.index;
+		x->head.term = x->config.as_of.term;
+	}
 	if (x->config.features && has_split_blocks(s, pin))
 		x->head.features |= FRAME_SPLIT_BLOCKS;
 	if (x->config.snapshot)

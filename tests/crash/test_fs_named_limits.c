@@ -371,7 +371,7 @@ static void note_dropped(void *arg, const char *text)
 	*(bool *)arg |= strstr(text, "named snapshots") != NULL;
 }
 
-/* Whichever page is lost, a salvaged snapshot never shows newer data (P5). */
+/* Whichever page is lost, a salvaged snapshot is whole and never shows newer data (P5). */
 static void salvage_drops_incomplete_snapshots(void **state)
 {
 	uint64_t dir = make_many(60), id = take("s");
@@ -402,9 +402,10 @@ static void salvage_drops_incomplete_snapshots(void **state)
 			      &s));
 		if (snapshot_keyspace_open(s, id, &view) == VS_OK || dropped)
 			outcomes[dropped]++;
-		for (uint32_t i = 0; view && i < 60; i++)
-			if (snapshot_file_lookup(view, dir, nm(number(i)), &file) == VS_OK)
-				assert_int_equal(*(const char *)file.o.tail.p, 'x');
+		for (uint32_t i = 0; view && i < 60; i++) {
+			OK(snapshot_file_lookup(view, dir, nm(number(i)), &file));
+			assert_int_equal(*(const char *)file.o.tail.p, 'x');
+		}
 		snapshot_keyspace_close(view);
 		OK(store_close(s));
 		env_mem_free(from);

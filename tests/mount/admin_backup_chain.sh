@@ -84,6 +84,10 @@ mkdir -p foreign/log
 echo mine | tee foreign/building >foreign/log/app.log
 vs_expect 3 '' veristore-admin restore data.vsb foreign
 [ -s foreign/log/app.log ] || fail "a restore deleted a foreign file"
+rm -r foreign/*
+echo mine | tee foreign/creating >foreign/tree
+vs_expect 3 'not empty' veristore-admin restore data.vsb foreign
+[ "$(cat foreign/*)" = $'mine\nmine' ] || fail "a restore overwrote a foreign file"
 
 # Paths are longer than PATH_MAX, and than a message between the programs.
 DATA=$T/deep
@@ -123,7 +127,9 @@ write "$T/m1/third"
 vs_expect 0 '' cl_admin 1 backup --since stopped.0 stopped.1
 expect_restored third "$T/m1/third" stopped.*
 vs_expect 3 'later state' cl_admin 3 backup --since stopped.1 refused
-cl_stop 1 2
+cl_launch 3 ro
+vs_expect 3 'later state' cl_admin 3 backup --since stopped.1 refused
+cl_stop 1 2 3
 rm -r "$T"/d[123]
 cl_form 3
 touch "$T"/m1/{1..100}

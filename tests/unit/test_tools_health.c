@@ -119,6 +119,23 @@ static void each_fault(void **state)
 	}
 }
 
+static void damaged_metadata_needs_a_source(void **state)
+{
+	struct node_status cluster = cluster_of(3, 1);
+	const struct health_facts facts = {.cluster = &cluster, .damaged = 1};
+	struct health h;
+
+	(void)state;
+	for (uint32_t i = 0; i < 3; i++)
+		cluster.peer[i].health.damaged = 1;
+	for (uint32_t i = 0; i < 3; i++) {
+		cluster.peer[i].damage.other = true;
+		health_assess(&facts, &h);
+		assert_string_equal(h.problem[0].cause,
+				    i < 2 ? "rebuild-waiting" : "metadata-damaged");
+	}
+}
+
 static void only_voting_members_count(void **state)
 {
 	struct node_status cluster = cluster_of(3, 1);
@@ -169,6 +186,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(each_fault),
+		cmocka_unit_test(damaged_metadata_needs_a_source),
 		cmocka_unit_test(only_voting_members_count),
 		cmocka_unit_test(running_nodes_are_not_given_up),
 		cmocka_unit_test(dropped_problems_still_set_the_state),

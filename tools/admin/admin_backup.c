@@ -107,6 +107,7 @@ static enum admin_exit put_base(const struct admin_client *c, struct admin_reque
 			  b->name);
 	admin_put_number(&r->w, "base_cluster", zreader_head(z)->cluster_id);
 	admin_put_number(&r->w, "base_index", zreader_head(z)->index);
+	admin_put_number(&r->w, "base_term", zreader_head(z)->term);
 	zreader_close(z);
 	return rc ? rc : put_lost(r, b);
 }

@@ -162,7 +162,9 @@ static enum admin_exit lost(const struct admin_client *c, enum vs_err err, unsig
 			  dir, version, ADMIN_VERSION);
 		break;
 	case VS_ERR_END:
-		admin_say("the daemon of %s closed the connection; it may have stopped", dir);
+		admin_say("the daemon of %s closed the connection; it may have stopped, or be "
+			  "replacing its store",
+			  dir);
 		break;
 	default:
 		admin_say("the daemon of %s sent an invalid reply", dir);

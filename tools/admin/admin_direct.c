@@ -24,7 +24,6 @@ struct admin_direct {
 	struct admin_server *server;
 	struct admin_commands commands;
 	char data_dir[4096];
-	uint64_t member_index;
 	pthread_t thread;
 	int served; /* the thread's end of the connection; -1: there is no thread */
 };
@@ -100,7 +99,7 @@ static enum vs_err start(struct admin_direct *d, const struct keyring *keys)
 					      .fs = d->fs,
 					      .data_dir = d->data_dir,
 					      .mountpoint = "",
-					      .member_index = d->member_index};
+					      .never_writable = d->overlay != NULL};
 	return admin_server_start(&sc, &d->server);
 }
 
@@ -114,7 +113,6 @@ enum vs_err admin_direct_open(const char *data_dir, bool reads, const struct key
 {
 	struct admin_direct *d = calloc(1, sizeof *d);
 	struct store_report report = {0};
-	struct datadir_info member;
 	struct store_config sc = {.cache_bytes = STORE_CACHE_DEFAULT};
 	enum vs_err err;
 
@@ -128,8 +126,6 @@ enum vs_err admin_direct_open(const char *data_dir, bool reads, const struct key
 	else if (!err)
 		err = datadir_check_standalone(d->env, report.text, sizeof report.text);
 	sc.env = reads ? d->overlay : d->env;
-	if (!err && reads && !datadir_inspect(d->overlay, &member))
-		d->member_index = member.last_index;
 	if (!err)
 		err = store_open(&sc, &report, &d->store);
 	if (!err)

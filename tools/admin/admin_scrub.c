@@ -62,7 +62,9 @@ enum admin_exit admin_scrub(struct admin_client *c, int argc, char **argv)
 		json_fields(stdout, bytes_of(f.buf, f.len));
 	} else {
 		printf("%s: %" PRIu64 " pages, %" PRIu64 " records, %" PRIu64 " chunks, %s read, ",
-		       errors || others(&f, false) ? "DAMAGED" : "clean",
+		       errors              ? "DAMAGED"
+		       : others(&f, false) ? "DAMAGED on another node"
+					   : "clean",
 		       admin_number(&f, "scrub_pages"), admin_number(&f, "scrub_records"),
 		       admin_number(&f, "scrub_chunks"),
 		       human_bytes(admin_number(&f, "scrub_bytes"), t));

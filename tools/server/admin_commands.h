@@ -29,7 +29,6 @@ struct admin_commands {
 	struct keeper *keeper; /* NULL: none */
 	const char *data_dir, *mountpoint;
 	const struct config *config; /* NULL without a daemon */
-	uint64_t member_index;       /* where the log of a stopped member ends; else 0 */
 	atomic_bool read_only;       /* a remount changes it */
 	bool never_writable;         /* opened for inspection: remount,rw is refused */
 };

@@ -32,6 +32,8 @@ enum cause {
 	LOSSY,
 	BEHIND,
 	REPLICA_DAMAGE,
+	REBUILD_WAITS,
+	METADATA_DAMAGE,
 	DAMAGE,
 	IO_ERRORS,
 	TIER_UNAVAILABLE,
@@ -62,9 +64,11 @@ static const struct {
 	[STARTING] = {"starting", HEALTH_UNAVAILABLE,
 		      "wait; if this lasts, read the daemon's log and check that a majority of the "
 		      "nodes is running"},
-	[NOT_MEMBER] = {"not-member", HEALTH_UNAVAILABLE,
-			"if it was removed, stop it; to add it again, start it with an empty data "
-			"directory, a new id and join="},
+	[NOT_MEMBER] =
+		{"not-member", HEALTH_UNAVAILABLE,
+		 "if it was removed, stop it, and keep its data directory until a scrub of the "
+		 "cluster is clean; to add it again, start it with an empty data "
+		 "directory, a new id and join="},
 	[CERT_EXPIRED] = {"certificate-expired", HEALTH_DEGRADED, renew_certificate},
 	[CA_EXPIRED] = {"ca-expired", HEALTH_DEGRADED, renew_authority},
 	[TLS_REFUSED] = {"tls-refused", HEALTH_DEGRADED,
@@ -76,8 +80,9 @@ static const struct {
 		 "correct the certificates first: the nodes that refuse them are running"},
 	[NO_MAJORITY] =
 		{"no-majority", HEALTH_UNAVAILABLE,
-		 "start the missing nodes or repair the network; only if they are lost for good, "
-		 "stop a surviving node and run 'veristore-admin force-new-cluster DATA_DIR'"},
+		 "start the missing nodes or repair the network; only if they are lost for good "
+		 "or exit because their stores are damaged, stop a surviving node and run "
+		 "'veristore-admin force-new-cluster DATA_DIR'"},
 	[UNCONFIRMED_COPY] = {"unconfirmed-copy", HEALTH_UNAVAILABLE,
 			      "start all voting nodes; or, if the copy is known to be current, "
 			      "stop that node and run 'veristore-admin confirm-move DATA_DIR'"},
@@ -120,6 +125,16 @@ static const struct {
 	[REPLICA_DAMAGE] = {"replica-damaged", HEALTH_DEGRADED,
 			    "keep all nodes running and run 'veristore-admin scrub': the node "
 			    "repairs or rebuilds itself from intact peers; then check its disk"},
+	[REBUILD_WAITS] =
+		{"rebuild-waiting", HEALTH_DEGRADED,
+		 "keep all nodes running and use another node's mount; if this lasts, run "
+		 "'veristore-admin scrub' on the other nodes and restore or remove the "
+		 "files that it names"},
+	[METADATA_DAMAGE] =
+		{"metadata-damaged", HEALTH_DEGRADED,
+		 "stop all nodes, salvage each with 'veristore-admin repair', mount the "
+		 "results, copy into one of them what it lacks from the others, and "
+		 "start a new cluster from it"},
 	[DAMAGE] = {"data-damaged", HEALTH_DEGRADED,
 		    "check the disk; restore the files that 'veristore-admin scrub' names from a "
 		    "backup "
@@ -328,6 +343,23 @@ static bool has_intact_peer(const struct health_facts *f, uint32_t id)
 	return false;
 }
 
+static bool all_lack_metadata(const struct node_status *s)
+{
+	for (uint32_t i = 0; i < s->count; i++)
+		if (s->peer[i].member == MEMBER_VOTER && !s->peer[i].damage.other)
+			return false;
+	return true;
+}
+
+static enum cause damage_cause(const struct health_facts *f, const struct node_peer *p)
+{
+	if (has_intact_peer(f, p->id))
+		return REPLICA_DAMAGE;
+	if (!p->damage.other || f->cluster->count == 1)
+		return DAMAGE;
+	return all_lack_metadata(f->cluster) ? METADATA_DAMAGE : REBUILD_WAITS;
+}
+
 /* skip: faults of this member that have already been reported in other words. */
 static void check_member(const struct health_facts *f, const struct node_peer *p, uint32_t skip,
 			 struct health *h)
@@ -347,7 +379,7 @@ static void check_member(const struct health_facts *f, const struct node_peer *p
 	if (has(p, NODE_FAULT_UNREACHABLE))
 		return;
 	if (damaged)
-		report(h, has_intact_peer(f, p->id) ? REPLICA_DAMAGE : DAMAGE, p->id,
+		report(h, damage_cause(f, p), p->id,
 		       "node %u has damaged %s (checksum errors: %" PRIu64 ")", p->id,
 		       p->damage.other ? "metadata, and waits for an intact copy" : "data",
 		       damaged);

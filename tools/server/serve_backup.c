@@ -89,6 +89,24 @@ static enum vs_err backup_pin(struct store *store, const struct store_pin *pin,
 	return err;
 }
 
+/* A member that is only inspected is backed up as of its last entry in the cluster's history. */
+static struct store_log_end history_end(const struct admin_commands *c)
+{
+	return c->never_writable ? store_member_end(c->store) : (struct store_log_end){0, 0};
+}
+
+/* A stopped member's log may end with entries that a later leader has replaced. */
+static bool base_is_later(const struct admin_commands *c, const struct store_pin *pin,
+			  struct bytes request, bool named)
+{
+	const struct store_log_end end = history_end(c);
+
+	if (!end.index)
+		return number(request, "base_index") > store_pin_index(pin);
+	return number(request, "base_index") > end.index ||
+	       (!named && number(request, "base_term") > end.term);
+}
+
 /*
  * Choose the id of the backup: that of the cluster's history, so that any member can continue the
  * chain, or the store's own if the chain began with that.  The earlier backup must have one of
@@ -112,7 +130,7 @@ static enum vs_err choose_id(const struct admin_commands *c, const struct store_
 		snprintf(why, ADMIN_WHY_MAX,
 			 "the earlier backup is of another store than %s; make one without --since",
 			 c->data_dir);
-	else if (index > (c->member_index ? c->member_index : store_pin_index(pin)))
+	else if (base_is_later(c, pin, request, named))
 		snprintf(why, ADMIN_WHY_MAX,
 			 "the earlier backup is of another store, or of a later state than %s has; "
 			 "make one without --since",
@@ -155,8 +173,8 @@ enum vs_err serve_backup(void *arg, struct bytes request, struct admin_stream *s
 	const struct admin_commands *c = arg;
 	struct losses *l = calloc(1, sizeof *l);
 	struct transfer_export_config config = {.base_index = number(request, "base_index"),
+						.as_of = history_end(c),
 						.features = FRAME_FEATURES,
-						.index = c->member_index,
 						.lost = note_loss,
 						.arg = l};
 	const struct vs_progress progress = serve_keep_alive(s);
@@ -167,6 +185,10 @@ enum vs_err serve_backup(void *arg, struct bytes request, struct admin_stream *s
 
 	if (!err)
 		err = store_pin(c->store, true, &pin);
+	if (err == VS_ERR_NO_QUORUM)
+		snprintf(why, ADMIN_WHY_MAX,
+			 "this node reaches no majority, or is replacing its store; see "
+			 "veristore-admin health, or back up another node");
 	if (err) {
 		free(l);
 		return err;

@@ -124,6 +124,40 @@ static enum vs_err look_at(void *arg, const char *name)
 	return VS_OK;
 }
 
+static enum vs_err require_segment_name(void *arg, const char *name)
+{
+	(void)arg;
+	return strlen(name) == 8 && strspn(name, "0123456789abcdef") == 8 ? VS_OK
+									  : VS_ERR_NOT_STORE;
+}
+
+/* What stands beside a mark is overwritten, so a user's file of that name must not pass for one. */
+static enum vs_err check_remains(struct env *env, const struct contents *c)
+{
+	struct env_file *f;
+	uint64_t size = 0;
+	enum vs_err err =
+		env->ops->open(env, c->building ? BUILDING_FILE : CREATING_FILE, ENV_READ, &f);
+
+	if (err)
+		return err;
+	err = env->ops->size(f, &size);
+	env->ops->close(f);
+	if (err || size || c->foreign)
+		return err ? err : VS_ERR_NOT_STORE;
+	err = env->ops->list(env, "log", require_segment_name, NULL);
+	return err == VS_ERR_NOENT ? VS_OK : err;
+}
+
+static enum vs_err read_contents(struct env *env, struct contents *c)
+{
+	enum vs_err err;
+
+	*c = (struct contents){.super = false};
+	err = env->ops->list(env, "", look_at, c);
+	return err || !(c->building || c->creating) ? err : check_remains(env, c);
+}
+
 /*
  * The segment size of a new store that names none: the default, less on a
  * small disk, where the few segments that are always kept would fill it.
@@ -159,9 +193,8 @@ static enum vs_err unlink_one(void *arg, const char *name)
 	struct env *env = arg;
 	char path[64];
 
-	if (strlen(name) != 8 || strspn(name, "0123456789abcdef") != 8)
+	if (snprintf(path, sizeof path, "log/%s", name) >= (int)sizeof path)
 		return VS_ERR_NOT_STORE;
-	snprintf(path, sizeof path, "log/%s", name);
 	return env->ops->unlink(env, path);
 }
 
@@ -261,10 +294,8 @@ static void explain(struct store_report *report, enum vs_err err)
 /* What is in the directory; an error when this is no place for a store. */
 static enum vs_err survey(const struct store_config *config, struct contents *c)
 {
-	enum vs_err err;
+	enum vs_err err = read_contents(config->env, c);
 
-	*c = (struct contents){.super = false};
-	err = config->env->ops->list(config->env, "", look_at, c);
 	if (err)
 		return err;
 	if (c->building)
@@ -362,6 +393,11 @@ enum vs_err store_open(const struct store_config *config, struct store_report *r
 	return VS_OK;
 }
 
+struct store_log_end store_member_end(const struct store *s)
+{
+	return s->member_end;
+}
+
 enum vs_err store_close(struct store *s)
 {
 	enum vs_err err = VS_ERR_STOPPED;
@@ -379,8 +415,8 @@ enum vs_err store_close(struct store *s)
 /* A place for a new store: empty, or with the remains of one that nobody was promised. */
 static enum vs_err vacant(struct env *env)
 {
-	struct contents c = {.super = false};
-	enum vs_err err = env->ops->list(env, "", look_at, &c);
+	struct contents c;
+	enum vs_err err = read_contents(env, &c);
 
 	if (err || c.building || c.creating)
 		return err;

@@ -231,6 +231,7 @@ enum vs_err replog_leave(struct store *s)
 	if (err)
 		return err;
 	s->term = replog_term(r, last);
+	s->member_end = (struct store_log_end){last, s->term};
 	s->term = st.hard.term > s->term ? st.hard.term : s->term;
 	replog_free(s);
 	return VS_OK;

@@ -1,0 +1,96 @@
+#!/bin/bash
+# Damage on several nodes at once costs only the bytes that no node has.
+# test-suite: long
+# shellcheck source=tests/mount/lib.sh
+. "$(dirname "$0")/lib.sh"
+# shellcheck source=tests/mount/lib_cluster.sh
+. "$SRC/tests/mount/lib_cluster.sh"
+
+damage() # MARKER PATH...: every occurrence
+{
+	local file at
+	grep -raboH "$@" >"$T/places" || fail "no $*"
+	while IFS=: read -r file at _; do
+		printf X | dd of="$file" bs=1 seek="$at" conv=notrunc,fsync status=none
+	done <"$T/places"
+}
+
+store() # NAME MARKER...: one chunk, with each marker in a block of its own
+{
+	local marker
+	for marker in "${@:2}"; do
+		head -c 9000 /dev/urandom && echo "$marker"
+	done >"$T/$1"
+	cp "$T/$1" "$T/m1/" || fail "cannot write"
+}
+
+stop_all()
+{
+	cl_same 1 2 3
+	cl_stop 1 2 3
+	truncate -s 0 "$T"/d?/veristore.log
+}
+
+start_all()
+{
+	cl_start 1 &
+	cl_start 2 &
+	cl_start 3
+	wait
+	cl_leader >/dev/null
+}
+
+expect_file() # NAME ID...
+{
+	local id
+	for id in "${@:2}"; do
+		vs_wait 120 cmp -s "$T/$1" "$T/m$id/$1" 2>/dev/null || fail "node $id has lost $1"
+	done
+}
+
+need rsync
+cl_form 3
+store blocks block-1 block-2 block-3
+store dead dead-marker
+store single single-marker
+# The first of these names share a leaf with the places of the chunks above.
+(cd "$T/m1" && touch name-{100..599}-"$(printf 'x%.0s' {1..200})") || fail "cannot write"
+
+# Every block of one file has two good copies, and another file has none.
+stop_all
+for id in 1 2 3; do
+	damage block-$id "$T/d$id/log"
+	damage dead-marker "$T/d$id/log"
+done
+start_all
+expect_file blocks 1 2 3
+
+# Only node 1 has one file, but its tree does not know where.  The dead file is no obstacle.
+stop_all
+damage single-marker "$T"/d[23]/log
+damage name-100-x "$T/d1/tree"
+start_all
+cl_admin 1 scrub >"$T/out" 2>&1
+cl_logged 1 'rebuilding this node'
+expect_file single 1 2 3
+vs_wait 120 eval "cl_admin 1 status | grep -q 'node 2 has damaged data'" || fail "no damage is reported"
+! grep -q 'rebuilding this node' "$T"/d[23]/veristore.log || fail "a rebuild that cures nothing"
+
+# Each node has lost other names.  The runbook's merge brings all of them back.
+vs_wait 120 eval "! cl_admin 2 status | grep -qE 'rebuil|unreachable'" || fail "node 1 stays behind"
+stop_all
+for id in 1 2 3; do
+	damage "name-$((id * 125 + 100))-x" "$T/d$id/tree"
+done
+start_all
+vs_expect 3 DAMAGED cl_admin 1 scrub
+vs_wait 60 eval "cl_admin 1 health --json | grep -q metadata-damaged" || fail "$(cl_admin 1 health)"
+cl_stop 1 2 3
+for id in 1 2 3; do
+	vs_expect 3 '' veristore-admin repair "$T/d$id" "$T/d1$id"
+	cl_launch "1$id" ''
+done
+for id in 12 13; do
+	vs_expect 0 '' rsync -aHAX --ignore-existing --exclude=/lost+found "$T/m$id/" "$T/m11/"
+done
+[ "$(compgen -G "$T/m11/name-*" | wc -l)" = 500 ] || fail "names are missing after the merge"
