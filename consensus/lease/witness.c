@@ -6,7 +6,8 @@
 #define HEADER_LEN 36u
 #define COLLECT_LEN 20u
 #define WRITTEN_SLOTS 4093u
-#define RESERVE_MS 100u /* then the create is proposed instead */
+#define RESERVE_MS 100u      /* then the create is proposed instead */
+#define COLLECT_FIRST_MS 10u /* doubles up to COLLECT_MS */
 #define COLLECT_MS 100u
 #define COLLECT_TRIES 100u
 
@@ -285,7 +286,8 @@ static bool on_collected(void *arg, uint32_t from, struct bytes reply)
 }
 
 /* Add the reservations of a majority to this node's. */
-static bool collect(struct witness *w, uint64_t epoch, const struct roster_holder *h)
+static bool collect(struct witness *w, uint64_t epoch, const struct roster_holder *h,
+		    uint32_t wait_ms)
 {
 	uint8_t request[COLLECT_LEN];
 	struct iovec body = {request, sizeof request};
@@ -300,7 +302,7 @@ static bool collect(struct witness *w, uint64_t epoch, const struct roster_holde
 	put_le64(request + 4, h->joined);
 	put_le64(request + 12, epoch);
 	node_view(w->node, &v.view);
-	return vote(&v, w->calls->id) || calls_run(w->calls, &call, &v.view.members, COLLECT_MS);
+	return vote(&v, w->calls->id) || calls_run(w->calls, &call, &v.view.members, wait_ms);
 }
 
 /* A failed condition means that another writer has proposed it, or has removed the holder. */
@@ -325,12 +327,19 @@ enum vs_err witness_recover(struct witness *w, const struct roster *r,
 {
 	struct bytes left = {NULL, 0};
 	uint8_t *all = NULL;
-	enum vs_err err = VS_OK;
+	uint32_t wait_ms = COLLECT_FIRST_MS;
+	enum vs_err err;
 
 	vs_assert(h->revoked);
-	/* The barrier waits for a majority, and fails without one. */
-	for (uint32_t tries = 1; !err && !collect(w, r->epoch, h); tries++)
+	/*
+	 * A member answers only once it has applied the revocation.  The barrier tells it of that
+	 * commit, and fails without a majority.  All writers wait meanwhile, so ask again soon.
+	 */
+	err = node_barrier(w->node);
+	for (uint32_t tries = 1; !err && !collect(w, r->epoch, h, wait_ms); tries++) {
 		err = tries < COLLECT_TRIES ? node_barrier(w->node) : VS_ERR_NO_QUORUM;
+		wait_ms = 2 * wait_ms < COLLECT_MS ? 2 * wait_ms : COLLECT_MS;
+	}
 	if (!err)
 		err = seal(w, h->node, h->joined, r->epoch, &all, &left.len);
 	left.p = all;
