@@ -175,6 +175,7 @@ vs_mount "$TIER" # the advice for tier-damaged
 vs_wait 120 vs_admin scrub >"$T/out" || fail "still damaged: $(cat "$T/out")"
 vs_wait 120 vs_admin health >/dev/null || fail "$(vs_admin health)"
 vs_unmount
+s3 delete "s3:bucket/${own}packs"
 
 step detach
 DATA=$T/disk/data
