@@ -3,6 +3,7 @@
 #include "consensus/node/node_log.h"
 #include "consensus/node/node_members.h"
 #include "consensus/node/node_rpc.h"
+#include "engine/store/last_copy.h"
 
 #include <stdlib.h>
 

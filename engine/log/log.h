@@ -215,8 +215,7 @@ enum vs_err VS_MUST_USE log_rewrite(struct log *l, struct log_place place, const
 enum vs_err VS_MUST_USE log_walk(struct log *l, uint64_t segment, log_replay_fn each, void *arg,
 				 uint32_t *bad_off);
 /* The same, and in the log's active segment as far as it is written. */
-enum vs_err VS_MUST_USE log_walk_written(struct log *l, uint64_t segment, log_replay_fn each,
-					 void *arg);
+enum vs_err VS_MUST_USE log_walk_any(struct log *l, uint64_t id, log_replay_fn each, void *arg);
 
 /*
  * Make the next reads of a segment go to the device, and verify its header.  VS_ERR_STALE: no

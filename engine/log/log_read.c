@@ -120,11 +120,11 @@ enum vs_err log_walk(struct log *l, uint64_t segment, log_replay_fn each, void *
 	return walk_segment(l, segment, false, each, arg, bad_off);
 }
 
-enum vs_err log_walk_written(struct log *l, uint64_t segment, log_replay_fn each, void *arg)
+enum vs_err log_walk_any(struct log *l, uint64_t id, log_replay_fn each, void *arg)
 {
 	uint32_t bad_off;
 
-	return walk_segment(l, segment, true, each, arg, &bad_off);
+	return walk_segment(l, id, true, each, arg, &bad_off);
 }
 
 enum vs_err log_reread(struct log *l, uint64_t segment)

@@ -61,15 +61,6 @@ struct store_report {
  */
 enum vs_err VS_MUST_USE store_open(const struct store_config *config, struct store_report *report,
 				   struct store **out);
-
-/*
- * Where a member's log ended when its store was opened outside the group; else all 0.  Later
- * entries are this store's own: the group gives their indexes to other ones.
- */
-struct store_log_end {
-	uint64_t index, term;
-};
-struct store_log_end store_member_end(const struct store *s);
 /*
  * Sync, take a last checkpoint, close.  Errors are reported, the memory is
  * freed anyway.
@@ -171,14 +162,6 @@ enum vs_err VS_MUST_USE store_chunk_read(struct store *s, uint64_t index, uint32
 /* The same without help: for another replica that asks for it. */
 enum vs_err VS_MUST_USE store_chunk_read_own(struct store *s, uint64_t index, uint32_t data_off,
 					     uint32_t off, void *buf, uint32_t len);
-
-/*
- * The same when the tree cannot tell the chunk's place: search the log for its record, which has
- * checksums too.  *len 0: the whole chunk.  The caller frees *out.  VS_ERR_CORRUPT_CHUNK: there is
- * no good copy here; after other errors there may be one.
- */
-enum vs_err VS_MUST_USE store_chunk_search(struct store *s, struct chunk_id id, uint32_t off,
-					   uint32_t *len, uint8_t **out);
 
 /*
  * Get the data of chunk (index, data_off), len bytes, from another replica.  The

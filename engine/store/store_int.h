@@ -17,6 +17,7 @@
 
 #include "engine/base/thread.h"
 #include "engine/store/chunk_record.h"
+#include "engine/store/last_copy.h"
 #include "engine/store/store.h"
 
 #include <stdatomic.h>

@@ -32,6 +32,7 @@
 #ifndef VS_ENGINE_TRANSFER_H
 #define VS_ENGINE_TRANSFER_H
 
+#include "engine/store/last_copy.h"
 #include "engine/transfer/snapshot_source.h"
 #include "engine/transfer/transfer_format.h"
 

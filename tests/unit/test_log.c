@@ -370,7 +370,7 @@ static void test_walk_of_a_segment_just_sealed(void **state)
 	assert_int_equal(log_walk(r->l, 1, rig_each, r, &bad_off), VS_OK);
 	assert_true(r->replayed == 2 && !r->wrong);
 	assert_int_equal(log_walk(r->l, 2, rig_each, r, &bad_off), VS_ERR_BUSY);
-	assert_int_equal(log_walk_written(r->l, 2, rig_each, r), VS_OK);
+	assert_int_equal(log_walk_any(r->l, 2, rig_each, r), VS_OK);
 	assert_true(r->replayed == 3 && !r->wrong);
 	rig_free(r);
 }

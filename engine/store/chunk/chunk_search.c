@@ -1,4 +1,4 @@
-/* Reading a chunk without the tree, for a replica that needs it (store.h). */
+/* Reading a chunk without the tree, for a replica that needs it (last_copy.h). */
 #include "engine/store/chunk_record.h"
 #include "engine/store/state/integrity.h"
 #include "engine/store/state/state.h"
@@ -71,7 +71,7 @@ static enum vs_err search_log(struct store *s, struct search *q)
 			if (g->kind != kinds[k] || g->id < q->place.segment ||
 			    !may_hold(g, q->id.index))
 				continue;
-			err = log_walk_written(s->log, g->id, look_at_record, q);
+			err = log_walk_any(s->log, g->id, look_at_record, q);
 			doubt = err ? err : doubt;
 		}
 	}
