@@ -289,6 +289,11 @@ uint64_t cluster_session(const struct cluster *c)
 	return c->session;
 }
 
+bool cluster_has_entered(const struct cluster *c)
+{
+	return atomic_load(&c->entered);
+}
+
 struct lease *cluster_lease(struct cluster *c)
 {
 	return c->lease;

@@ -115,6 +115,8 @@ struct questions *cluster_questions(struct cluster *c);
 bool cluster_reserve(struct cluster *c, uint64_t epoch, uint32_t slot, uint64_t object,
 		     const struct txn *t);
 uint64_t cluster_session(const struct cluster *c);
+/* Whether that session is in the record of this node. */
+bool cluster_has_entered(const struct cluster *c);
 
 /* node_barrier; waits for the group to be formed and this node to be entered, too. */
 enum vs_err VS_MUST_USE cluster_barrier(struct cluster *c);

@@ -50,7 +50,9 @@ bool replica_clustered(const struct replica *r)
 
 bool replica_has_leader(struct replica *r)
 {
-	return !r->cluster || node_keeps_up(cluster_node(r->cluster));
+	/* Nobody would release what background work holds for a session that is not recorded. */
+	return !r->cluster ||
+	       (cluster_has_entered(r->cluster) && node_keeps_up(cluster_node(r->cluster)));
 }
 
 bool replica_is_read_only(struct replica *r)

@@ -316,6 +316,26 @@ static void decision_of_a_leader_lapses_with_its_term(void **state)
 	end();
 }
 
+/* Background work begins once there is a leader.  What it holds must be swept after a crash. */
+static void no_work_before_the_session_is_recorded(void **state)
+{
+	uint8_t record[40];
+	struct key k;
+	size_t len;
+
+	(void)state;
+	begin(1, 3, LEASE_MS);
+	mesh_kill_process(m, 3);
+	set_links((struct mesh_link){.delay_ms = 50});
+	mesh_start(m, 3);
+	while (!replica_has_leader(mesh_replica(m, 3)))
+		usleep(1000);
+	key_text(&k, KEY_SYSTEM, bytes_of("node/3", 6));
+	OK(store_get(replica_store(mesh_replica(m, 3)), &k, record, sizeof record, &len));
+	assert_int_equal(get_le64(record + 8), replica_session(mesh_replica(m, 3)));
+	end();
+}
+
 /* --- leases --- */
 
 /*
@@ -403,6 +423,7 @@ int main(void)
 		cmocka_unit_test(suspension_of_all_is_no_evidence),
 		cmocka_unit_test(decision_of_a_leader_lapses_with_its_term),
 		cmocka_unit_test(lease_of_the_old_leader_is_over_before_a_write),
+		cmocka_unit_test(no_work_before_the_session_is_recorded),
 		cmocka_unit_test(clean_stop_returns_the_lease),
 		cmocka_unit_test(write_that_is_slower_than_an_epoch),
 	};
