@@ -1,5 +1,6 @@
 #include "fs/coherence/lock_cache.h"
 
+#include "engine/base/run_clock.h"
 #include "fs/coherence/coherence_int.h"
 #include "fs/record/hold.h"
 
@@ -187,12 +188,13 @@ bool lock_cache_expire(struct fs *fs)
 enum vs_err lock_cache_test(struct fs *fs, uint64_t id, const struct object_lock *want,
 			    struct object_lock *there)
 {
-	uint64_t until_ms = fs_now_ms(fs) + WAIT_MS, epoch;
+	struct run_clock waited = {.mono_ms = fs_now_ms(fs)};
+	uint64_t epoch;
 	enum vs_err err;
 
 	while ((err = object_lock_test(fs->keys, id, want, there)) == VS_ERR_BUSY &&
 	       there->pid == LOCK_CACHE_PID) {
-		if (fs_now_ms(fs) >= until_ms) {
+		if (run_clock_read(&waited, fs_now_ms(fs), WAIT_MS / 2) >= WAIT_MS) {
 			there->pid = 0;
 			break;
 		}

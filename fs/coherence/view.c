@@ -23,6 +23,7 @@ struct view {
 	_Atomic uint64_t content; /* 0: not bound */
 	uint64_t size;            /* no page was filled while the file was shorter */
 	uint64_t version;         /* no page is older */
+	int64_t mtime_ns;         /* as last sent to the kernel */
 	/* Cached reads are invisible, so a probe drops the pages and waits for a READ. */
 	_Atomic bool probing;
 	uint64_t probe_ms; /* when the last one began, or the view was found pinned; 0: it is not */
@@ -108,6 +109,7 @@ static enum vs_err VS_MUST_USE attach(struct inode *i, struct vfs_handle *h, uin
 			return VS_ERR_NOMEM;
 		v->number = number;
 		v->size = a->size;
+		v->mtime_ns = a->mtime_ns;
 		v->foreign_changes = i->foreign_changes;
 		v->version = version_of(a, number);
 		v->next = i->views;
@@ -311,6 +313,49 @@ void view_continue(struct fs *fs, struct vfs_handle *h)
 	inode_unclaim(&fs->table, h->inode);
 }
 
+/* The view of a claimed inode, if it is pinned and its only reader was served to the end. */
+static struct view *find_finished(struct fs *fs, struct inode *i, uint32_t number,
+				  struct vfs_attr *a)
+{
+	struct view *v = find(i, number);
+	struct object_raw raw;
+	struct object old;
+
+	if (!v || v->readers != 1 || draft_stat(fs, i, a) || !can_follow(v, a) ||
+	    hold_get_version(fs, i->id, v->content, &raw, &old))
+		return NULL;
+	for (const struct vfs_handle *h = i->handles; h; h = h->next)
+		if (h->view == v && reads_pages(h) && h->next_off >= old.size)
+			return v;
+	return NULL;
+}
+
+static bool check_finished(struct fs *fs, uint64_t id, uint32_t number, bool follow)
+{
+	struct inode *i = coherence_is_shared(fs) ? inode_find(&fs->table, id) : NULL;
+	struct vfs_attr a;
+	struct view *v;
+
+	if (!i)
+		return false;
+	inode_claim(&fs->table, i);
+	v = find_finished(fs, i, number, &a);
+	if (v && follow)
+		bind_view(v, &a);
+	inode_give(&fs->table, i);
+	return v;
+}
+
+bool view_is_finished(struct fs *fs, uint64_t id, uint32_t number)
+{
+	return check_finished(fs, id, number, false);
+}
+
+void view_follow_finished(struct fs *fs, uint64_t id, uint32_t number)
+{
+	(void)check_finished(fs, id, number, true);
+}
+
 enum name_action { NAME_TEST, NAME_KEEP, NAME_LEAVE };
 
 static bool settle_name(struct fs *fs, uint64_t id, enum name_action action)
@@ -349,7 +394,7 @@ void view_settle_name(struct fs *fs, uint64_t id, bool keep)
  * Drop the first page of each pinned view, so that a READ shows when a reader starts again.  The
  * claim is released meanwhile.
  */
-static void watch_for_restarts(struct fs *fs, struct inode *i, const struct vfs_attr *a)
+static void watch_for_restarts(struct fs *fs, struct inode *i, const struct vfs_attr *a, bool soon)
 {
 	uint32_t number[WATCHED_MAX], count = 0;
 
@@ -360,8 +405,16 @@ static void watch_for_restarts(struct fs *fs, struct inode *i, const struct vfs_
 		return;
 	inode_unclaim(&fs->table, i);
 	while (count)
-		(void)notify_pages(fs, i->id, number[--count], 0, 1, false);
+		(void)notify_pages(fs, i->id, number[--count], 0, 1, soon);
 	inode_claim(&fs->table, i);
+}
+
+void view_replaced(struct fs *fs, struct inode *i)
+{
+	struct vfs_attr a;
+
+	if (i->views && !draft_stat(fs, i, &a))
+		watch_for_restarts(fs, i, &a, true);
 }
 
 /* --- attributes --- */
@@ -427,6 +480,12 @@ static enum vs_err VS_MUST_USE adjust(struct fs *fs, struct inode *i, struct vie
 		a->mtime_ns = old.mtime_ns;
 		a->volatile_ = true;
 	}
+	/* The kernel notices another node's change only by the size or the mtime. */
+	if (v->foreign_changes != i->foreign_changes && a->size == v->size &&
+	    a->mtime_ns == v->mtime_ns && request < VIEW_SETATTR && !is_pinned(v, a) &&
+	    !handles_use(i, USAGE_MAP))
+		*drop = true;
+	v->mtime_ns = a->mtime_ns;
 	/*
 	 * The kernel sets a new size before it drops the pages.  In between, another reader would
 	 * take the rest of the last page for zeros.  While the file is mapped, only local writes
@@ -451,7 +510,7 @@ static enum vs_err VS_MUST_USE adjust_to_view(struct fs *fs, struct inode *i,
 
 	inode_claim(&fs->table, i);
 	if (request == VIEW_LOOKUP)
-		watch_for_restarts(fs, i, a);
+		watch_for_restarts(fs, i, a, false);
 	/* Views are bound under the claim, possibly to a later version than *a has. */
 	if (i->views && !draft_stat(fs, i, &now)) {
 		now.grant = a->grant;

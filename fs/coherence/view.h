@@ -56,6 +56,11 @@ bool view_restart(struct fs *fs, struct vfs_handle *h);
 /* A read through it begins elsewhere. */
 void view_continue(struct fs *fs, struct vfs_handle *h);
 
+/* Whether that view is pinned, with one reader that was served to the end.  */
+bool view_is_finished(struct fs *fs, uint64_t id, uint32_t number);
+/* If so, it follows the file. */
+void view_follow_finished(struct fs *fs, uint64_t id, uint32_t number);
+
 /*
  * A lookup that returns another view makes the kernel drop the name with all that is mounted over
  * it (d_invalidate).  True: the next lookup of file id would; call view_settle_name first.
@@ -84,6 +89,8 @@ bool view_content(const struct vfs_handle *h, uint64_t *content);
 bool view_hides_draft(struct fs *fs, const struct vfs_handle *h);
 /* h is written to: its view follows the file. */
 void view_unbind(struct vfs_handle *h);
+/* Another node has replaced the file.  The claim is released meanwhile. */
+void view_replaced(struct fs *fs, struct inode *i);
 /* This node begins to replace the file: views that are not pinned follow, as on one machine. */
 void view_replacing(struct fs *fs, struct inode *i);
 

@@ -414,7 +414,10 @@ void fuse_op_copy_file_range(fuse_req_t req, fuse_ino_t ino_in, off_t off_in,
 	uint64_t copied = 0;
 	enum vs_err err = VS_ERR_INVAL;
 
-	(void)ino_in;
+	if (!off_in && !snapdir_owns(ino_in) &&
+	    view_is_pinned(fuse_fs_of(req), fuse_handle_of(fi_in)) &&
+	    view_restart(fuse_fs_of(req), fuse_handle_of(fi_in)))
+		view_locked(fuse_fs_of(req), fuse_handle_of(fi_in));
 	/* The answer's count has 32 bits. */
 	if (len > INT32_MAX)
 		len = INT32_MAX;

@@ -175,6 +175,7 @@ static void put_aside(fuse_req_t req, const struct waiting_lock *what)
 	}
 	*w = *what;
 	w->req = req;
+	w->waited.mono_ms = opstats_now_ns() / 1000000;
 	mutex_lock(&l->mutex);
 	for (end = &l->first; *end;)
 		end = &(*end)->next;

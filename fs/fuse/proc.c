@@ -161,6 +161,15 @@ bool proc_reads_from_start(uint32_t caller, bool spliced)
 	}
 }
 
+bool proc_stats_at_start(uint32_t caller)
+{
+	uint64_t arg[ARGS] = {0};
+	const long call = system_call(caller, 10 * SLEEP_TRIES, arg);
+
+	return (call == SYS_fstat || call == SYS_newfstatat || call == SYS_statx) &&
+	       is_at_start(caller, arg[0]);
+}
+
 /* --- mappings --- */
 
 /* The text after the first `count` fields of a line, which are separated by one space each. */

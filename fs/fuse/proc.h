@@ -25,6 +25,8 @@ bool proc_is_seeking(uint32_t caller);
 bool proc_is_renaming(uint32_t caller);
 /* Whether it waits in a call that reads from offset 0; with spliced, only in sendfile or splice. */
 bool proc_reads_from_start(uint32_t caller, bool spliced);
+/* Whether it waits in fstat of a descriptor that is at offset 0. */
+bool proc_stats_at_start(uint32_t caller);
 /* Whether its process maps the inode, and has no shared mapping of it that is writable. */
 bool proc_maps_read_only(uint32_t caller, uint64_t inode);
 

@@ -30,6 +30,14 @@ static const char *read_from_start(int fd)
 	return text;
 }
 
+static size_t size_of(int fd)
+{
+	struct stat st = {0};
+
+	assert_ok(fstat(fd, &st));
+	return (size_t)st.st_size;
+}
+
 static void a_reader_that_starts_again_gets_the_new_version(void)
 {
 	static const char *const versions[] = {"same length", "a longer version", "short"};
@@ -52,6 +60,59 @@ static void a_reader_that_starts_again_gets_the_new_version(void)
 	assert_ok(lseek(fd, 0, SEEK_SET));
 	assert_int_equal(read(fd, text, sizeof text), 11);
 	assert_string_equal(text, "another one");
+}
+
+static void size_and_content_are_of_one_version(void)
+{
+	char text[TEXT_MAX] = "";
+	int fd;
+
+	file_put("A/f", "old");
+	fd = file_open("B/f", O_RDONLY);
+	assert_string_equal(read_from_start(fd), "old");
+	file_put("A/f", "a longer page");
+	catch_up();
+	assert_int_equal(pread(fd, text, size_of(fd), 0), 13);
+	assert_string_equal(text, "a longer page");
+}
+
+static void a_change_that_keeps_size_and_mtime_is_seen(void)
+{
+	int fd;
+
+	assert_quiet("echo -n old >A/f; touch -d @1000 A/f");
+	fd = file_open("B/f", O_RDONLY);
+	assert_string_equal(read_from_start(fd), "old");
+	assert_quiet("echo -n new 1<>A/f; touch -d @1000 A/f");
+	wait_until(!strcmp(read_from_start(fd), "new"));
+}
+
+/* Copy from offset 0, by sendfile or to another file of the mount, without looking at the name. */
+static const char *copy_of(int fd, bool spliced)
+{
+	const int out = open(spliced ? "served" : "B/copy", O_WRONLY | O_CREAT | O_TRUNC, 0644);
+	off_t off = 0;
+
+	assert_ok(out);
+	while ((spliced ? sendfile(out, fd, &off, TEXT_MAX)
+			: copy_file_range(fd, &off, out, NULL, TEXT_MAX, 0)) > 0)
+		;
+	assert_ok(close(out));
+	return file_text(spliced ? "served" : "B/copy");
+}
+
+static void a_copy_that_starts_again_gets_the_new_version(void)
+{
+	for (int spliced = 0; spliced < 2; spliced++) {
+		int fd;
+
+		file_put("A/f", "old");
+		fd = file_open("B/f", O_RDONLY);
+		assert_string_equal(read_from_start(fd), "old");
+		file_put("A/f", "the new one");
+		wait_until(!strcmp(copy_of(fd, spliced), "the new one"));
+		assert_ok(unlink("A/f"));
+	}
 }
 
 /* As nginx with open_file_cache: the size comes from the name, the data from an old descriptor. */
@@ -232,6 +293,9 @@ int main(void)
 {
 	static const struct mountcase cases[] = {
 		MOUNTCASE(a_reader_that_starts_again_gets_the_new_version, 3, "commit=1"),
+		MOUNTCASE(size_and_content_are_of_one_version, 3, "commit=1"),
+		MOUNTCASE(a_change_that_keeps_size_and_mtime_is_seen, 3, "commit=1"),
+		MOUNTCASE(a_copy_that_starts_again_gets_the_new_version, 3, "commit=1"),
 		MOUNTCASE(sendfile_serves_the_new_version, 3, "commit=1"),
 		MOUNTCASE(an_idle_descriptor_does_not_keep_the_old_version, 3, "commit=1"),
 		MOUNTCASE(a_mount_over_an_open_file_stays, 3, "commit=1"),
