@@ -44,8 +44,10 @@ struct rebuild {
 	/* Under the cluster's mutex: the request being served, and the answers to this node's. */
 	uint32_t asker;
 	uint64_t asker_token, asked_ms;
-	bool hopeful; /* the request being served may still be granted */
-	uint64_t token, answered_ms;
+	bool hopeful;        /* the request being served may still be granted */
+	bool lacks_majority; /* too few other voters are reachable for it */
+	uint64_t token;
+	uint64_t unanswered_ms; /* counted in waits, so that a suspension adds nothing */
 	bool granted;
 	struct replog_hard hard; /* for the empty store */
 	struct store_config sizes;

@@ -5,9 +5,9 @@
  * last good copy of something, so it is given up only with the leader's consent:
  *   1. The node sends NODE_REBUILD_ASK every second.
  *   2. The leader has the other voters scrub their stores, and answers NODE_REBUILD_WAIT.
- *   3. Once one of them has all that the node has, and those that are reachable are a majority of
- * all voters, it commits the system key "rebuild", which admits one node at a time, and answers
- * NODE_REBUILD_GRANT: u64 term, u32 chunk bytes, u32 segment bytes.
+ *   3. Once one of them has all that the node has, and those that are reachable are a majority
+ *      of all voters, it commits the system key "rebuild", which admits one node at a time, and
+ *      answers NODE_REBUILD_GRANT: u64 term, u32 chunk bytes, u32 segment bytes.
  *   4. The node restarts with an empty store, catches up without a vote and removes the key.
  */
 #include "consensus/cluster_int.h"
@@ -91,14 +91,18 @@ enum vs_err cluster_rebuild(struct cluster *c)
 
 /* --- messages --- */
 
-/* Serve one node at a time.  The one that holds the key goes first, since all wait for it. */
+/*
+ * Serve one node at a time.  The one that holds the key goes first, since all wait for it.  One
+ * that lacks a majority gives way, since the missing voter may be the other that asks.
+ */
 static void take_ask(struct cluster *c, uint32_t from, uint64_t token)
 {
 	struct rebuild *r = &c->rebuild;
 	bool holds_key = c->store && rebuilding(c) == from, queued;
 
 	mutex_lock(&c->mutex);
-	if (!r->asker || r->asker == from || holds_key) {
+	if (!r->asker || r->asker == from || holds_key || r->lacks_majority) {
+		r->lacks_majority &= r->asker == from;
 		r->asker = from;
 		r->asker_token = token;
 		r->asked_ms = now_ms(c);
@@ -122,7 +126,7 @@ void cluster_rebuild_request(void *arg, uint32_t from, uint16_t kind, uint64_t t
 	}
 	mutex_lock(&c->mutex);
 	if (kind == NODE_REBUILD_WAIT && token == r->token) {
-		r->answered_ms = now_ms(c);
+		r->unanswered_ms = 0;
 	} else if (kind == NODE_REBUILD_GRANT && token == r->token && body.len == GRANT_LEN) {
 		r->granted = true;
 		r->hard = (struct replog_hard){.term = get_le64(p),
@@ -192,22 +196,33 @@ static const struct node_peer *asker_of(const struct node_status *st, uint32_t i
 	return &unknown;
 }
 
+/* A new leader counts every node as known at first, so this goes by their reports too. */
+static bool others_are_majority(const struct node_status *st, uint32_t asker)
+{
+	uint32_t voters = 0, reachable = 0;
+
+	for (const struct node_peer *p = st->peer; p < st->peer + st->count; p++) {
+		voters += p->member == MEMBER_VOTER;
+		reachable += p->member == MEMBER_VOTER && p->id != asker && p->known &&
+			     p->reported && !(p->health.faults & NODE_FAULT_UNREACHABLE);
+	}
+	return reachable >= quorum_size(voters);
+}
+
 /* VS_OK: a reachable copy is verified.  VS_ERR_BUSY: one may still be.  Else VS_ERR_NO_QUORUM. */
 static enum vs_err check_copies(struct cluster *c, const struct node_status *st)
 {
 	struct rebuild_check *check = &c->rebuild.check;
 	const struct node_peer *asker = asker_of(st, check->node);
-	uint32_t voters = 0, reachable = 0, pending = 0;
+	uint32_t pending = 0;
 	bool verified = false;
 
 	for (uint32_t i = 0; i < st->count; i++) {
 		const struct node_peer *p = &st->peer[i];
 		const struct rebuild_result *result;
 
-		voters += p->member == MEMBER_VOTER;
 		if (p->member != MEMBER_VOTER || p->id == check->node || !p->known)
 			continue;
-		reachable++;
 		if (!result_of(check, p->id) && p->scrub == check->scrub &&
 		    check->done_count < MEMBERS_MAX)
 			take_result(c, p);
@@ -220,7 +235,7 @@ static enum vs_err check_copies(struct cluster *c, const struct node_status *st)
 		if (!result && p->applied >= check->commit)
 			node_scrub_ask(cluster_node(c), p->id, check->scrub);
 	}
-	if (reachable < quorum_size(voters) || !(verified || pending))
+	if (!verified && !pending)
 		return VS_ERR_NO_QUORUM;
 	return verified ? VS_OK : VS_ERR_BUSY;
 }
@@ -250,6 +265,7 @@ static void serve_asker(struct cluster *c, const struct node_status *st)
 {
 	struct rebuild *r = &c->rebuild;
 	struct rebuild_check fresh = {.commit = st->commit};
+	bool lacks_majority;
 	enum vs_err err;
 
 	mutex_lock(&c->mutex);
@@ -258,6 +274,7 @@ static void serve_asker(struct cluster *c, const struct node_status *st)
 	r->hopeful &= r->asker != 0;
 	fresh.node = r->asker;
 	fresh.token = r->asker_token;
+	lacks_majority = r->lacks_majority = !others_are_majority(st, r->asker);
 	mutex_unlock(&c->mutex);
 	if (!fresh.node) {
 		r->check.node = 0;
@@ -265,7 +282,7 @@ static void serve_asker(struct cluster *c, const struct node_status *st)
 	}
 	if (fresh.node != r->check.node || fresh.token != r->check.token)
 		begin_check(c, fresh);
-	err = check_copies(c, st);
+	err = lacks_majority ? VS_ERR_NO_QUORUM : check_copies(c, st);
 	if (!err)
 		err = claim_rebuild(c, fresh.node);
 	mutex_lock(&c->mutex);
@@ -369,7 +386,7 @@ static enum vs_err await_grant(struct cluster *c, const struct membership *membe
 			(void)cond_wait_ms(&c->cond, &c->mutex, ASK_MS);
 		if (r->granted)
 			err = VS_OK;
-		else if (now_ms(c) - r->answered_ms > c->cfg.timeout_ms)
+		else if ((r->unanswered_ms += ASK_MS) > c->cfg.timeout_ms)
 			err = VS_ERR_NO_QUORUM;
 		mutex_unlock(&c->mutex);
 	}
@@ -410,7 +427,6 @@ static enum vs_err heal(struct cluster *c, const struct vs_cancel *cancel)
 	voters = membership_voters(members);
 	if (!voters || voters - membership_is_voter(members, id->node) < quorum_size(voters))
 		return VS_ERR_NOTSUP;
-	c->rebuild.answered_ms = now_ms(c);
 	err = identity_advance(c->owner.env, id);
 	if (!err)
 		err = ask_for_grant(c, members, cancel);

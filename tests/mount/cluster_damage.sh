@@ -56,6 +56,20 @@ store single single-marker
 # The first of these names share a leaf with the places of the chunks above.
 (cd "$T/m1" && touch name-{100..599}-"$(printf 'x%.0s' {1..200})") || fail "cannot write"
 
+# Node 2 asks first, but can be rebuilt only after node 1, which cannot open its store.
+stop_all
+cl_damage 1 super
+damage name-350-x "$T/d2/tree"
+cl_start 2 &
+cl_start 3
+wait
+vs_expect 3 DAMAGED cl_admin 2 scrub
+cl_logged 2 'it will be rebuilt'
+vs_wait 60 eval "cl_admin 3 health | grep -q 'node 2 has damaged'" || fail "the damage is not reported"
+cl_start 1
+cl_logged 2 'takes the place'
+vs_wait 120 cl_admin 3 health >/dev/null || fail "the nodes do not heal"
+
 # Every block of one file has two good copies, and another file has none.
 stop_all
 for id in 1 2 3; do

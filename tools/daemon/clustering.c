@@ -76,7 +76,9 @@ bool clustering_heal(const struct config *c, struct env *env, enum vs_err damage
 		return true;
 	}
 	if (err == VS_ERR_NO_QUORUM)
-		reason = "no healthy majority answered; start the other nodes, then this one; if a "
+		reason = "no healthy majority answered; start the other nodes and follow the "
+			 "advice of "
+			 "their health, then start this one; if a "
 			 "majority cannot start, stop an intact node and run veristore-admin "
 			 "force-new-cluster on it";
 	else if (err == VS_ERR_NOTSUP)
