@@ -308,6 +308,7 @@ static const char *rebuild_reason(struct cluster *c)
 	enum node_rebuild_need need = node_rebuild_need(cluster_node(c));
 	struct store_damage damage;
 	struct store_stats stats;
+	bool found;
 
 	if (need == NODE_REBUILD_DIVERGED)
 		return "has diverged";
@@ -316,10 +317,8 @@ static const char *rebuild_reason(struct cluster *c)
 	store_stats(c->store, &stats);
 	damage = store_damage(c->store);
 	/* A rebuild brings no chunk that a fetch could not get. */
-	return need == NODE_REBUILD_DAMAGED || damage.other || stats.tree.corrupt_pages ||
-			       stats.scrub.errors > damage.chunks
-		       ? "is damaged"
-		       : NULL;
+	found = damage.other || stats.tree.corrupt_pages || stats.scrub.errors > damage.chunks;
+	return need == NODE_REBUILD_DAMAGED || found ? "is damaged" : NULL;
 }
 
 enum vs_err cluster_rebuild_ask(struct cluster *c)

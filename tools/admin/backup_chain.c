@@ -330,7 +330,7 @@ bool backup_chain_is_beside(const struct keyring *keys, const char *name,
 
 	snprintf(copy, sizeof copy, "%s", name);
 	parent = dirname(copy);
-	listed = wanted ? scandir(parent, &entries, NULL, NULL) : -1;
+	listed = wanted ? scandir(parent, &entries, NULL, alphasort) : -1;
 	if (listed < 0)
 		return !wanted;
 	links = calloc((size_t)listed + 1, sizeof *links);
