@@ -158,13 +158,14 @@ static const char *restore_failure(enum vs_err err)
 static enum vs_err explain_restore(char *why, enum vs_err err, struct bytes path,
 				   const struct restore_result *r)
 {
-	char reason[2 * KEY_NAME_MAX];
+	char reason[212]; /* what fits beside the path */
 	size_t len;
 
 	if (err == VS_ERR_BUSY && *r->busy)
-		snprintf(reason, sizeof reason,
-			 "a program is creating '%s' in its place; try again when that is closed",
-			 r->busy);
+		snprintf(
+			reason, sizeof reason,
+			"a program is creating '%.48s' in its place; try again when that is closed",
+			r->busy);
 	else
 		snprintf(reason, sizeof reason, "%s", restore_failure(err));
 	len = strlen(reason);
