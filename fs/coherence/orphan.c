@@ -1,8 +1,8 @@
 #include "fs/coherence/orphan.h"
 
 #include "fs/coherence/coherence_int.h"
+#include "fs/coherence/restart.h"
 #include "fs/coherence/version.h"
-#include "fs/coherence/view.h"
 #include "fs/record/hold.h"
 
 #include <stdlib.h>
@@ -96,7 +96,7 @@ void orphan_hold_found(struct fs *fs)
 		if (!worker_is_stopping(&fs->sweeper) && !inode_take(&fs->table, at->file, &i)) {
 			if (orphan_is_needed(fs, i, at->id))
 				(void)!orphan_hold(fs, i, at->id);
-			view_replaced(fs, i);
+			restart_replaced(fs, i);
 			inode_give(&fs->table, i);
 		}
 		next = at->next;

@@ -1,64 +1,16 @@
-#include "fs/coherence/view.h"
+#include "fs/coherence/view_int.h"
 
-#include "fs/coherence/coherence_int.h"
 #include "fs/coherence/mapping.h"
 #include "fs/coherence/notify.h"
 #include "fs/record/hold.h"
 
 #include <stdlib.h>
 
-#define PROBE_MS 100u      /* at least, between two probes of a pinned view */
-#define FOLLOW_MS 1000u    /* of polling without a read */
+#define PROBE_MS 100u /* at least, between two probes of a pinned view */
+
 #define FIRST_READ_MS 100u /* after an open, a read from the start may be the first one */
 #define FOLLOW_STATS 4u
 #define FOLLOW_READS 2u
-#define WATCHED_MAX 8u
-
-struct view {
-	struct view *next;
-	uint32_t number, readers;
-	uint32_t cached_writers;  /* writable handles that read through the pages too */
-	uint32_t foreign_changes; /* of the inode, when size was set */
-	_Atomic uint32_t writers, programs;
-	_Atomic uint64_t content; /* 0: not bound */
-	uint64_t size;            /* no page was filled while the file was shorter */
-	uint64_t version;         /* no page is older */
-	int64_t mtime_ns;         /* as last sent to the kernel */
-	/* Cached reads are invisible, so a probe drops the pages and waits for a READ. */
-	_Atomic bool probing;
-	uint64_t probe_ms; /* when the last one began, or the view was found pinned; 0: it is not */
-	uint32_t stats;
-	uint64_t busy_ms; /* while it is pinned: when a reader was last part-way; or 0 */
-	bool nameless;    /* lookups return another view */
-};
-
-static struct view *find(const struct inode *i, uint32_t number)
-{
-	struct view *v = i->views;
-
-	while (v && v->number != number)
-		v = v->next;
-	return v;
-}
-
-static bool reads_pages(const struct vfs_handle *h)
-{
-	return !(h->flags & VFS_OPEN_WRITE);
-}
-
-static bool is_pinned(const struct view *v, const struct vfs_attr *a)
-{
-	return v->content && v->content != a->content;
-}
-
-/* An empty version is not kept when it is replaced, and it cannot be part of a mixture. */
-static void bind_view(struct view *v, const struct vfs_attr *a)
-{
-	v->content = v->readers && a->size ? a->content : 0;
-	v->probing = false;
-	v->probe_ms = v->busy_ms = 0;
-	v->nameless = false;
-}
 
 /* Identifies what the pages of a view hold. */
 static uint64_t version_of(const struct vfs_attr *a, uint32_t number)
@@ -77,8 +29,8 @@ static _Atomic uint64_t *cached_version(struct fs *fs, uint64_t id)
 static void drop_pages(struct fs *fs, struct inode *i, const struct vfs_attr *a, bool in_reply)
 {
 	struct view_update u = {.id = a->id, .view = a->view, .pages = true, .in_reply = in_reply};
-	struct view *v = find(i, a->view);
-	bool draft = inode_draft(i) && !is_pinned(v, a);
+	struct view *v = view_find(i, a->view);
+	bool draft = inode_draft(i) && !view_shows_older(v, a);
 	struct object_raw raw;
 	struct object o;
 
@@ -91,7 +43,7 @@ static void drop_pages(struct fs *fs, struct inode *i, const struct vfs_attr *a,
 	inode_unclaim(&fs->table, i);
 	notify_view(fs, &u);
 	inode_claim(&fs->table, i);
-	v = find(i, a->view);
+	v = view_find(i, a->view);
 	if (v)
 		v->size = a->size;
 }
@@ -101,7 +53,7 @@ static void drop_pages(struct fs *fs, struct inode *i, const struct vfs_attr *a,
 static enum vs_err VS_MUST_USE attach(struct inode *i, struct vfs_handle *h, uint32_t number,
 				      const struct vfs_attr *a)
 {
-	struct view *v = find(i, number);
+	struct view *v = view_find(i, number);
 
 	if (!v) {
 		v = calloc(1, sizeof *v);
@@ -115,10 +67,10 @@ static enum vs_err VS_MUST_USE attach(struct inode *i, struct vfs_handle *h, uin
 		v->next = i->views;
 		i->views = v;
 	}
-	v->writers += !reads_pages(h);
+	v->writers += !handle_reads_pages(h);
 	v->cached_writers += vfs_is_cached_writer(h->flags);
 	v->programs += h->usage == USAGE_EXECUTE;
-	v->readers += reads_pages(h);
+	v->readers += handle_reads_pages(h);
 	h->view = v;
 	return VS_OK;
 }
@@ -138,10 +90,11 @@ enum vs_err view_open(struct fs *fs, struct vfs_handle *h, uint32_t number, bool
 	if (!err)
 		err = attach(i, h, number, &a);
 	/* A lookup from just before the replacement may still open the old version. */
-	if (!err && !(is_pinned(h->view, &a) && (by_name || h->view->programs) && reads_pages(h))) {
-		bool rebinds = reads_pages(h) && h->view->content != a.content;
+	if (!err && !(view_shows_older(h->view, &a) && (by_name || h->view->programs) &&
+		      handle_reads_pages(h))) {
+		bool rebinds = handle_reads_pages(h) && h->view->content != a.content;
 
-		bind_view(h->view, &a);
+		view_bind(h->view, &a);
 		h->version = version_of(&a, number);
 		*keep_pages &= *cached_version(fs, i->id) == h->version;
 		if (*keep_pages || h->view->readers > 1)
@@ -163,10 +116,10 @@ void view_close(struct inode *i, struct vfs_handle *h)
 	if (!v)
 		return;
 	h->view = NULL;
-	v->readers -= reads_pages(h);
+	v->readers -= handle_reads_pages(h);
 	if (!v->readers)
 		v->content = 0;
-	v->writers -= !reads_pages(h);
+	v->writers -= !handle_reads_pages(h);
 	v->cached_writers -= vfs_is_cached_writer(h->flags);
 	v->programs -= h->usage == USAGE_EXECUTE;
 	if (v->readers || v->writers)
@@ -184,7 +137,7 @@ void view_fill(struct fs *fs, struct vfs_handle *h)
 		return;
 	h->view->probing = false;
 	*cached_version(fs, h->inode->id) = inode_draft(h->inode) ? 0 : h->version;
-	if (!reads_pages(h))
+	if (!handle_reads_pages(h))
 		view_unbind(h);
 }
 
@@ -198,7 +151,7 @@ void view_locked(struct fs *fs, struct vfs_handle *h)
 	inode_claim(&fs->table, h->inode);
 	if (!draft_stat(fs, h->inode, &a)) {
 		a.view = v->number;
-		bind_view(v, &a);
+		view_bind(v, &a);
 		if (v->version != version_of(&a, a.view))
 			drop_pages(fs, h->inode, &a, false);
 		v->version = version_of(&a, a.view);
@@ -218,7 +171,7 @@ void view_count_read(struct vfs_handle *h)
 
 bool view_content(const struct vfs_handle *h, uint64_t *content)
 {
-	if (!h->view || !reads_pages(h))
+	if (!h->view || !handle_reads_pages(h))
 		return false;
 	*content = h->view->content;
 	return true;
@@ -228,7 +181,8 @@ bool view_hides_draft(struct fs *fs, const struct vfs_handle *h)
 {
 	struct vfs_attr a;
 
-	return h->view && reads_pages(h) && !draft_stat(fs, h->inode, &a) && is_pinned(h->view, &a);
+	return h->view && handle_reads_pages(h) && !draft_stat(fs, h->inode, &a) &&
+	       view_shows_older(h->view, &a);
 }
 
 void view_unbind(struct vfs_handle *h)
@@ -244,177 +198,8 @@ void view_replacing(struct fs *fs, struct inode *i)
 	if (!i->views || draft_stat(fs, i, &a))
 		return;
 	for (struct view *v = i->views; v; v = v->next)
-		if (!is_pinned(v, &a))
+		if (!view_shows_older(v, &a))
 			v->content = 0;
-}
-
-/* --- following a replacement --- */
-
-static bool can_follow(const struct view *v, const struct vfs_attr *a)
-{
-	return is_pinned(v, a) && !v->programs;
-}
-
-bool view_is_pinned(struct fs *fs, struct vfs_handle *h)
-{
-	struct vfs_attr a;
-
-	return h->view && h->view->content && reads_pages(h) &&
-	       !draft_stat_id(fs, h->inode->id, &a) && can_follow(h->view, &a);
-}
-
-/*
- * Cached reads are invisible, so a reader that makes no request is taken to have finished, unless
- * its last READ ended within the file.
- */
-static bool others_are_part_way(struct fs *fs, const struct vfs_handle *h, uint64_t now)
-{
-	const struct view *v = h->view;
-	struct object_raw raw;
-	struct object old;
-
-	if (now - v->busy_ms < FOLLOW_MS ||
-	    hold_get_version(fs, h->inode->id, v->content, &raw, &old))
-		return true;
-	for (const struct vfs_handle *o = h->inode->handles; o; o = o->next)
-		if (o->view == v && !o->starts && o->next_off && o->next_off < old.size)
-			return true;
-	return false;
-}
-
-bool view_restart(struct fs *fs, struct vfs_handle *h)
-{
-	const uint64_t now = fs_now_ms(fs);
-	struct view *v = h->view;
-	struct vfs_attr a;
-	bool follows;
-
-	inode_claim(&fs->table, h->inode);
-	if (!v->busy_ms)
-		v->busy_ms = now;
-	/* A first read keeps its version, because the program may have asked for the size. */
-	follows = h->starts++ || h->next_off || (h->may_have_read_ms && now >= h->may_have_read_ms);
-	follows = follows && !draft_stat(fs, h->inode, &a) && can_follow(v, &a) &&
-		  (v->readers == 1 || (h->starts > 1 && !others_are_part_way(fs, h, now)));
-	if (follows) {
-		bind_view(v, &a);
-		for (struct vfs_handle *o = h->inode->handles; o; o = o->next)
-			o->starts = o->view == v ? 0 : o->starts;
-	}
-	inode_unclaim(&fs->table, h->inode);
-	return follows;
-}
-
-void view_continue(struct fs *fs, struct vfs_handle *h)
-{
-	inode_claim(&fs->table, h->inode);
-	if (!h->starts)
-		h->view->busy_ms = fs_now_ms(fs);
-	inode_unclaim(&fs->table, h->inode);
-}
-
-/* The view of a claimed inode, if it is pinned and its only reader was served to the end. */
-static struct view *find_finished(struct fs *fs, struct inode *i, uint32_t number,
-				  struct vfs_attr *a)
-{
-	struct view *v = find(i, number);
-	struct object_raw raw;
-	struct object old;
-
-	if (!v || v->readers != 1 || draft_stat(fs, i, a) || !can_follow(v, a) ||
-	    hold_get_version(fs, i->id, v->content, &raw, &old))
-		return NULL;
-	for (const struct vfs_handle *h = i->handles; h; h = h->next)
-		if (h->view == v && reads_pages(h) && h->next_off >= old.size)
-			return v;
-	return NULL;
-}
-
-static bool check_finished(struct fs *fs, uint64_t id, uint32_t number, bool follow)
-{
-	struct inode *i = coherence_is_shared(fs) ? inode_find(&fs->table, id) : NULL;
-	struct vfs_attr a;
-	struct view *v;
-
-	if (!i)
-		return false;
-	inode_claim(&fs->table, i);
-	v = find_finished(fs, i, number, &a);
-	if (v && follow)
-		bind_view(v, &a);
-	inode_give(&fs->table, i);
-	return v;
-}
-
-bool view_is_finished(struct fs *fs, uint64_t id, uint32_t number)
-{
-	return check_finished(fs, id, number, false);
-}
-
-void view_follow_finished(struct fs *fs, uint64_t id, uint32_t number)
-{
-	(void)check_finished(fs, id, number, true);
-}
-
-enum name_action { NAME_TEST, NAME_KEEP, NAME_LEAVE };
-
-static bool settle_name(struct fs *fs, uint64_t id, enum name_action action)
-{
-	struct inode *i = coherence_is_shared(fs) ? inode_find(&fs->table, id) : NULL;
-	struct vfs_attr a;
-	bool found = false;
-
-	if (!i)
-		return false;
-	inode_claim(&fs->table, i);
-	for (struct view *v = i->views && !draft_stat(fs, i, &a) ? i->views : NULL; v;
-	     v = v->next) {
-		if (!can_follow(v, &a) || v->nameless)
-			continue;
-		found = true;
-		v->nameless = action == NAME_LEAVE;
-		if (action == NAME_KEEP)
-			bind_view(v, &a);
-	}
-	inode_give(&fs->table, i);
-	return found;
-}
-
-bool view_leaves_name(struct fs *fs, uint64_t id)
-{
-	return settle_name(fs, id, NAME_TEST);
-}
-
-void view_settle_name(struct fs *fs, uint64_t id, bool keep)
-{
-	(void)settle_name(fs, id, keep ? NAME_KEEP : NAME_LEAVE);
-}
-
-/*
- * Drop the first page of each pinned view, so that a READ shows when a reader starts again.  The
- * claim is released meanwhile.
- */
-static void watch_for_restarts(struct fs *fs, struct inode *i, const struct vfs_attr *a, bool soon)
-{
-	uint32_t number[WATCHED_MAX], count = 0;
-
-	for (const struct view *v = i->views; v && count < WATCHED_MAX; v = v->next)
-		if (can_follow(v, a))
-			number[count++] = v->number;
-	if (!count)
-		return;
-	inode_unclaim(&fs->table, i);
-	while (count)
-		(void)notify_pages(fs, i->id, number[--count], 0, 1, soon);
-	inode_claim(&fs->table, i);
-}
-
-void view_replaced(struct fs *fs, struct inode *i)
-{
-	struct vfs_attr a;
-
-	if (i->views && !draft_stat(fs, i, &a))
-		watch_for_restarts(fs, i, &a, true);
 }
 
 /* --- attributes --- */
@@ -425,9 +210,9 @@ static uint32_t choose(const struct inode *i, const struct vfs_attr *a)
 	uint32_t number = 0;
 
 	for (const struct view *v = i->views; v; v = v->next)
-		if (!is_pinned(v, a))
+		if (!view_shows_older(v, a))
 			return v->number;
-	while (number < VIEW_MAX && find(i, number))
+	while (number < VIEW_MAX && view_find(i, number))
 		number++;
 	return number;
 }
@@ -448,14 +233,14 @@ static bool only_polls(struct inode *i, struct view *v, enum view_request reques
 	}
 	v->stats += request == VIEW_STAT;
 	for (struct vfs_handle *h = i->handles; h; h = h->next) {
-		if (h->view != v || !reads_pages(h))
+		if (h->view != v || !handle_reads_pages(h))
 			continue;
 		if (*drop)
 			h->empty_reads = v->readers == 1 && request == VIEW_READ;
 		all_at_end &= h->empty_reads >= FOLLOW_READS;
 	}
 	/* fstat does not name its handle, so it counts only for a sole reader. */
-	return v->probing && now - v->probe_ms >= FOLLOW_MS &&
+	return v->probing && now - v->probe_ms >= VIEW_FOLLOW_MS &&
 	       (all_at_end ||
 		(request == VIEW_STAT && v->readers == 1 && v->stats >= FOLLOW_STATS));
 }
@@ -467,10 +252,10 @@ static enum vs_err VS_MUST_USE adjust(struct fs *fs, struct inode *i, struct vie
 	struct object old;
 	enum vs_err err;
 
-	if (!is_pinned(v, a) || request == VIEW_WRITER || request == VIEW_RESIZE ||
+	if (!view_shows_older(v, a) || request == VIEW_WRITER || request == VIEW_RESIZE ||
 	    (request != VIEW_SETATTR && !v->programs &&
 	     only_polls(i, v, request, fs_now_ms(fs), drop))) {
-		bind_view(v, a);
+		view_bind(v, a);
 	} else {
 		err = hold_get_version(fs, a->id, v->content, &raw, &old);
 		if (err)
@@ -482,7 +267,7 @@ static enum vs_err VS_MUST_USE adjust(struct fs *fs, struct inode *i, struct vie
 	}
 	/* The kernel notices another node's change only by the size or the mtime. */
 	if (v->foreign_changes != i->foreign_changes && a->size == v->size &&
-	    a->mtime_ns == v->mtime_ns && request < VIEW_SETATTR && !is_pinned(v, a) &&
+	    a->mtime_ns == v->mtime_ns && request < VIEW_SETATTR && !view_shows_older(v, a) &&
 	    !handles_use(i, USAGE_MAP))
 		*drop = true;
 	v->mtime_ns = a->mtime_ns;
@@ -509,15 +294,14 @@ static enum vs_err VS_MUST_USE adjust_to_view(struct fs *fs, struct inode *i,
 	struct view *v;
 
 	inode_claim(&fs->table, i);
-	if (request == VIEW_LOOKUP)
-		watch_for_restarts(fs, i, a, false);
+
 	/* Views are bound under the claim, possibly to a later version than *a has. */
 	if (i->views && !draft_stat(fs, i, &now)) {
 		now.grant = a->grant;
 		now.volatile_name = a->volatile_name;
 		now.view = request == VIEW_LOOKUP ? choose(i, &now) : a->view;
 		*a = now;
-		v = find(i, a->view);
+		v = view_find(i, a->view);
 		err = v ? adjust(fs, i, v, request, a, &drop) : VS_OK;
 	}
 	if (drop && !err)

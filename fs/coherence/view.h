@@ -7,7 +7,7 @@
  * old version, and lookups return another view.  So no reader gets a mixture (F95).
  *
  * A pinned view follows the file again when it is locked or written, when its readers start again
- * at offset 0, or when they have all polled for a second without reading anything, as tail -f does.
+ * (restart.h), or when they have all polled for a second without reading anything, as tail -f does.
  * That of a running program does not.
  *
  * Pages stay from one open to the next while the file is unchanged.  For an open file the kernel
@@ -49,26 +49,6 @@ void view_fill(struct fs *fs, struct vfs_handle *h);
 /* A lock was taken through h: drop pages from before what its last holder wrote. */
 void view_locked(struct fs *fs, struct vfs_handle *h);
 
-/* Whether h reads a version that another node has replaced, and could follow the file. */
-bool view_is_pinned(struct fs *fs, struct vfs_handle *h);
-/* A read through such a handle begins at offset 0.  True: its view follows the file now. */
-bool view_restart(struct fs *fs, struct vfs_handle *h);
-/* A read through it begins elsewhere. */
-void view_continue(struct fs *fs, struct vfs_handle *h);
-
-/* Whether that view is pinned, with one reader that was served to the end.  */
-bool view_is_finished(struct fs *fs, uint64_t id, uint32_t number);
-/* If so, it follows the file. */
-void view_follow_finished(struct fs *fs, uint64_t id, uint32_t number);
-
-/*
- * A lookup that returns another view makes the kernel drop the name with all that is mounted over
- * it (d_invalidate).  True: the next lookup of file id would; call view_settle_name first.
- */
-bool view_leaves_name(struct fs *fs, uint64_t id);
-/* keep: the view stays under the name, and follows the file. */
-void view_settle_name(struct fs *fs, uint64_t id, bool keep);
-
 enum view_request {
 	VIEW_LOOKUP, /* chooses a->view; the others are for the view given there */
 	VIEW_STAT,
@@ -89,8 +69,6 @@ bool view_content(const struct vfs_handle *h, uint64_t *content);
 bool view_hides_draft(struct fs *fs, const struct vfs_handle *h);
 /* h is written to: its view follows the file. */
 void view_unbind(struct vfs_handle *h);
-/* Another node has replaced the file.  The claim is released meanwhile. */
-void view_replaced(struct fs *fs, struct inode *i);
 /* This node begins to replace the file: views that are not pinned follow, as on one machine. */
 void view_replacing(struct fs *fs, struct inode *i);
 

@@ -25,6 +25,17 @@ enum vs_err guard_txn_locks(struct fs *fs, struct txn *t, struct inode *i)
 	return err;
 }
 
+void guard_check_locks(struct fs *fs, struct inode *i)
+{
+	struct txn unused;
+
+	if (!i->locked)
+		return;
+	txn_init(&unused);
+	(void)!guard_outcome(fs, i, guard_txn_locks(fs, &unused, i));
+	txn_fini(&unused);
+}
+
 enum vs_err guard_txn_draft(struct fs *fs, struct txn *t, struct inode *i, const struct object *o)
 {
 	const struct draft *d = inode_draft(i);

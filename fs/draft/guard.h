@@ -27,4 +27,7 @@ enum vs_err VS_MUST_USE guard_outcome(struct fs *fs, struct inode *i, enum vs_er
  */
 void guard_give_up(struct fs *fs, struct inode *i, enum vs_err err);
 
+/* Call before a new handle is added: locks that are lost by then cost only the older ones. */
+void guard_check_locks(struct fs *fs, struct inode *i);
+
 #endif

@@ -1,7 +1,7 @@
 /* fuse_file: requests that open a file or use an open one. */
 #include "fs/coherence/mapping.h"
 #include "fs/coherence/merge.h"
-#include "fs/fuse/kernel.h"
+#include "fs/fuse/fuse_ops.h"
 #include "fs/fuse/proc.h"
 
 #include <errno.h>
@@ -21,28 +21,6 @@ static void tell_mode(fuse_req_t req, fuse_ino_t ino, const struct vfs_call *c)
 {
 	if (c->killed)
 		(void)fuse_lowlevel_notify_inval_inode(fuse_glue_of(req)->se, ino, -1, 0);
-}
-
-enum vs_err fuse_choose_view(fuse_req_t req, const char *name, struct vfs_attr *a)
-{
-	const struct fuse_glue *g = fuse_glue_of(req);
-
-	if (S_ISREG(a->mode) && view_leaves_name(g->fs, a->id))
-		view_settle_name(g->fs, a->id, proc_is_mount_point(g->device, name));
-	return view_attr(g->fs, VIEW_LOOKUP, a);
-}
-
-void fuse_note_read(fuse_req_t req, struct vfs_handle *h)
-{
-	struct fs *fs = fuse_fs_of(req);
-
-	view_count_read(h);
-	if (!view_is_pinned(fs, h))
-		return;
-	if (!proc_reads_from_start(fuse_ops_request()->caller, false))
-		view_continue(fs, h);
-	else if (view_restart(fs, h))
-		view_locked(fs, h);
 }
 
 /* The flags that a WRITE repeats. */
@@ -243,23 +221,6 @@ static enum vs_err VS_MUST_USE begin_mapping(struct fs *fs, struct vfs_handle *h
 	return VS_OK;
 }
 
-/* Since Linux 6.5 no GETATTR precedes sendfile and splice, so their first READ shows a restart. */
-static void restart_spliced(fuse_req_t req, struct vfs_handle *h, size_t size)
-{
-	struct fs *fs = fuse_fs_of(req);
-	uint8_t last_byte = 0;
-	struct vfs_attr a;
-	size_t got;
-
-	if (!view_is_pinned(fs, h) || !proc_reads_from_start(fuse_ops_request()->caller, true) ||
-	    !view_restart(fs, h) || vfs_getattr(fs, vfs_handle_id(h), &a))
-		return;
-	if (a.size && vfs_read(fs, h, a.size - 1, &last_byte, 1, &got))
-		a.size = 0;
-	kernel_change_version(fuse_glue_of(req), fuse_node_of(a.id, fuse_ops_request()->view), size,
-			      a.size, last_byte);
-}
-
 void fuse_op_read(fuse_req_t req, fuse_ino_t ino, size_t size, off_t off, struct fuse_file_info *fi)
 {
 	struct fs *fs = fuse_fs_of(req);
@@ -272,8 +233,8 @@ void fuse_op_read(fuse_req_t req, fuse_ino_t ino, size_t size, off_t off, struct
 		return;
 	}
 	err = fills ? begin_mapping(fs, h) : VS_OK;
-	if (fills && !off)
-		restart_spliced(req, h, size);
+	if (fills)
+		fuse_restart_splice(req, h, (uint64_t)off, size);
 	merge_write_ended(h, fuse_ops_request()->caller);
 	vfs_handle_noatime(h, fi->flags & O_NOATIME);
 	if (err == VS_ERR_BUSY)
@@ -414,10 +375,8 @@ void fuse_op_copy_file_range(fuse_req_t req, fuse_ino_t ino_in, off_t off_in,
 	uint64_t copied = 0;
 	enum vs_err err = VS_ERR_INVAL;
 
-	if (!off_in && !snapdir_owns(ino_in) &&
-	    view_is_pinned(fuse_fs_of(req), fuse_handle_of(fi_in)) &&
-	    view_restart(fuse_fs_of(req), fuse_handle_of(fi_in)))
-		view_locked(fuse_fs_of(req), fuse_handle_of(fi_in));
+	if (!snapdir_owns(ino_in))
+		fuse_restart_copy(req, fuse_handle_of(fi_in), (uint64_t)off_in, len);
 	/* The answer's count has 32 bits. */
 	if (len > INT32_MAX)
 		len = INT32_MAX;

@@ -214,13 +214,12 @@ static enum vs_err VS_MUST_USE getattr_live(fuse_req_t req, fuse_ino_t ino,
 	if (fi)
 		request = vfs_handle_flags(fuse_handle_of(fi)) & VFS_OPEN_WRITE ? VIEW_WRITER
 										: VIEW_READ;
-	if (request == VIEW_READ)
-		fuse_note_read(req, fuse_handle_of(fi));
-	/* A program that asks for the size and then reads from the start needs both of one version.
-	 */
-	if (!fi && !err && S_ISREG(a->mode) && view_is_finished(fuse_fs_of(req), ino, raw->view) &&
-	    proc_stats_at_start(raw->caller))
-		view_follow_finished(fuse_fs_of(req), ino, raw->view);
+	if (request == VIEW_READ) {
+		view_count_read(fuse_handle_of(fi));
+		fuse_restart_read(req, fuse_handle_of(fi));
+	} else if (!fi && !err && S_ISREG(a->mode)) {
+		fuse_restart_stat(req, ino);
+	}
 	if (fi && fuse_reads_are_watched(fuse_glue_of(req), fuse_handle_of(fi)) &&
 	    mapping_is_fault(fuse_fs_of(req), fuse_handle_of(fi)) && !proc_is_seeking(raw->caller))
 		mapping_note_read(fuse_handle_of(fi));

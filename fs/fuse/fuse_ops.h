@@ -123,11 +123,17 @@ void fuse_entry_of(fuse_req_t req, const struct vfs_attr *a, struct fuse_entry_p
 void fuse_answer_name(fuse_req_t req, const struct vfs_call *c, enum vs_err err,
 		      enum later_kind kind, const struct vfs_attr *attr);
 
-/* fuse_file.c: open files. */
+/* fuse_restart.c: readers of a replaced version. */
 /* view_attr for a name that is about to be sent in a lookup or a listing. */
 enum vs_err VS_MUST_USE fuse_choose_view(fuse_req_t req, const char *name, struct vfs_attr *a);
-/* Call for the GETATTR that precedes a read through a read-only handle. */
-void fuse_note_read(fuse_req_t req, struct vfs_handle *h);
+/* Call before serving: GETATTR without a handle, and with a read-only one; a copy; READ of pages.
+ */
+void fuse_restart_stat(fuse_req_t req, uint64_t id);
+void fuse_restart_read(fuse_req_t req, struct vfs_handle *h);
+void fuse_restart_copy(fuse_req_t req, struct vfs_handle *h, uint64_t off, uint64_t len);
+void fuse_restart_splice(fuse_req_t req, struct vfs_handle *h, uint64_t off, uint64_t len);
+
+/* fuse_file.c: open files. */
 void fuse_answer_read(fuse_req_t req, struct vfs_handle *h, size_t size, off_t off, bool fills);
 /*
  * Whether read(2) and page faults through h send the same READ (before Linux 6.6).  Only the

@@ -128,11 +128,13 @@ static bool change_pages_soon(const struct page_errand *e)
 }
 
 /* A store sets the size before it locks its page.  A short READ lowers the size by itself. */
-void kernel_change_version(struct fuse_glue *g, fuse_ino_t node, uint64_t len, uint64_t size,
+void kernel_change_version(struct fuse_glue *g, fuse_ino_t node, struct span read, uint64_t size,
 			   uint8_t last_byte)
 {
-	if (size >= len)
-		(void)change_pages_soon(&(struct page_errand){g, node, .off = (off_t)len});
+	if (read.start)
+		(void)change_pages_soon(&(struct page_errand){g, node, .len = (off_t)read.start});
+	if (size >= read.end)
+		(void)change_pages_soon(&(struct page_errand){g, node, .off = (off_t)read.end});
 	if (size)
 		(void)change_pages_soon(
 			&(struct page_errand){g, node, .size = size, .last_byte = last_byte});

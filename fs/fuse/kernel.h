@@ -7,6 +7,7 @@
 #define VS_FS_KERNEL_H
 
 #include "fs/fuse/fuse_ops.h"
+#include "fs/state/spans.h"
 
 /* Let the file system notify the session's kernel; detach returns when no call is under way. */
 void kernel_attach(struct fuse_glue *g);
@@ -16,10 +17,10 @@ void kernel_detach(struct fuse_glue *g);
 void kernel_serves_queue(void);
 
 /*
- * A READ for the first len bytes of view `node` is about to be answered from another version of the
+ * A READ for that range of view `node` is about to be answered from another version of the
  * file, which has this size.  Drop the other pages, and raise the kernel's size.
  */
-void kernel_change_version(struct fuse_glue *g, fuse_ino_t node, uint64_t len, uint64_t size,
+void kernel_change_version(struct fuse_glue *g, fuse_ino_t node, struct span read, uint64_t size,
 			   uint8_t last_byte);
 
 #endif

@@ -18,7 +18,7 @@
 #define SLEEP_TRIES 100u
 #define SLEEP_POLL_US 50u
 #define LINE_LEN 192u
-#define ARGS 4u
+#define ARGS 5u
 #define MAPS_MS 1000u
 #define NAMESPACES_MAX 1024u
 #define MOUNTS_MAX 256u /* of one device in one namespace */
@@ -119,55 +119,70 @@ bool proc_has_returned(uint32_t caller)
 
 /* --- read offsets --- */
 
-static bool is_at_start(uint32_t caller, uint64_t fd)
+static bool file_offset(uint32_t caller, uint64_t fd, uint64_t *off)
 {
 	char file[32], line[LINE_LEN];
 	const char *pos;
 
 	snprintf(file, sizeof file, "fdinfo/%u", (unsigned)fd);
 	pos = proc_field(caller, file, "pos:", line);
-	return pos && !strtoull(pos, NULL, 10);
+	if (pos)
+		*off = strtoull(pos, NULL, 10);
+	return pos;
 }
 
 /* The offset is in the caller's memory, or that of the descriptor. */
-static bool splices_from_start(uint32_t caller, uint64_t fd, uint64_t address)
+static bool splice_offset(uint32_t caller, uint64_t fd, uint64_t address, uint64_t *off)
 {
-	uint64_t off = 1;
-	struct iovec here = {&off, sizeof off}, there = {(void *)(uintptr_t)address, sizeof off};
+	struct iovec here = {off, sizeof *off}, there = {(void *)(uintptr_t)address, sizeof *off};
 
 	if (!address)
-		return is_at_start(caller, fd);
-	return process_vm_readv((pid_t)caller, &here, 1, &there, 1, 0) == sizeof off && !off;
+		return file_offset(caller, fd, off);
+	return process_vm_readv((pid_t)caller, &here, 1, &there, 1, 0) == sizeof *off;
 }
 
-bool proc_reads_from_start(uint32_t caller, bool spliced)
+bool proc_is_reading(uint32_t caller, bool spliced, uint64_t *off, uint64_t *len)
 {
 	uint64_t arg[ARGS] = {0};
+	const long call = system_call(caller, 10 * SLEEP_TRIES, arg);
 
-	switch (system_call(caller, 10 * SLEEP_TRIES, arg)) {
+	*len = call == SYS_read || call == SYS_pread64 ? arg[2] : 0;
+	*off = arg[3];
+	switch (call) {
 	case SYS_read:
 	case SYS_readv:
-		return !spliced && is_at_start(caller, arg[0]);
+		return !spliced && file_offset(caller, arg[0], off);
 	case SYS_pread64:
 	case SYS_preadv:
 	case SYS_preadv2:
-		return !spliced && (arg[3] == UINT64_MAX ? is_at_start(caller, arg[0]) : !arg[3]);
+		return !spliced && (*off != UINT64_MAX || file_offset(caller, arg[0], off));
 	case SYS_sendfile:
-		return splices_from_start(caller, arg[1], arg[2]);
+		*len = arg[3];
+		return splice_offset(caller, arg[1], arg[2], off);
 	case SYS_splice:
-		return splices_from_start(caller, arg[0], arg[1]);
+		*len = arg[4];
+		return splice_offset(caller, arg[0], arg[1], off);
 	default:
 		return false;
 	}
 }
 
-bool proc_stats_at_start(uint32_t caller)
+static bool is_stat(long call)
+{
+	return call == SYS_fstat || call == SYS_newfstatat || call == SYS_statx;
+}
+
+bool proc_is_statting(uint32_t caller)
+{
+	return is_stat(system_call(caller, 10 * SLEEP_TRIES, NULL));
+}
+
+bool proc_is_in_fstat(uint32_t caller, uint64_t *off)
 {
 	uint64_t arg[ARGS] = {0};
-	const long call = system_call(caller, 10 * SLEEP_TRIES, arg);
 
-	return (call == SYS_fstat || call == SYS_newfstatat || call == SYS_statx) &&
-	       is_at_start(caller, arg[0]);
+	return is_stat(system_call(caller, 10 * SLEEP_TRIES, arg)) &&
+	       file_offset(caller, arg[0], off);
 }
 
 /* --- mappings --- */

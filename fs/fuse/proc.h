@@ -23,10 +23,11 @@ bool proc_has_returned(uint32_t caller);
 /* Whether the thread waits in lseek, or in a rename. */
 bool proc_is_seeking(uint32_t caller);
 bool proc_is_renaming(uint32_t caller);
-/* Whether it waits in a call that reads from offset 0; with spliced, only in sendfile or splice. */
-bool proc_reads_from_start(uint32_t caller, bool spliced);
-/* Whether it waits in fstat of a descriptor that is at offset 0. */
-bool proc_stats_at_start(uint32_t caller);
+/* Whether it waits in a call that reads, and where; with spliced, only in sendfile or splice. */
+bool proc_is_reading(uint32_t caller, bool spliced, uint64_t *off, uint64_t *len);
+/* Whether it waits in stat or fstat; in fstat, with the offset of that descriptor. */
+bool proc_is_statting(uint32_t caller);
+bool proc_is_in_fstat(uint32_t caller, uint64_t *off);
 /* Whether its process maps the inode, and has no shared mapping of it that is writable. */
 bool proc_maps_read_only(uint32_t caller, uint64_t inode);
 

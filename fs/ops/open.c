@@ -53,8 +53,10 @@ enum vs_err vfs_open(struct fs *fs, struct vfs_call *c, uint64_t id, uint32_t op
 	/* What a program copies before it truncates a log must include the latest lines. */
 	if (!err && o.rdev && (open_flags & (VFS_OPEN_MAP | VFS_OPEN_TRUNC)) == VFS_OPEN_MAP)
 		handover_request(fs, id, QUESTION_SAVE);
-	if (!err)
+	if (!err) {
+		guard_check_locks(fs, i);
 		err = handle_new(&fs->table, i, open_flags, h);
+	}
 	if (!err && (open_flags & VFS_OPEN_TRUNC)) {
 		err = attr_before_write(fs, i, c, OBJECT_PROTECTED);
 		if (!err && (o.flags & OBJECT_RESERVED))

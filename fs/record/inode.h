@@ -17,6 +17,7 @@
 
 #include "engine/base/thread.h"
 #include "fs/record/types.h"
+#include "fs/state/spans.h"
 
 #include <stdatomic.h>
 
@@ -82,9 +83,9 @@ struct vfs_handle {
 	_Atomic uint32_t empty_reads;        /* during the probe of its view */
 	_Atomic uint64_t release_until_ms;   /* lock_note_close */
 	_Atomic uint64_t read_only_until_ms; /* mapping_note_read_only */
-	uint64_t may_have_read_ms; /* from then on it may have read cached pages unseen; 0: none
-				      were */
-	uint32_t starts;           /* [claim] reads from offset 0 since its view was pinned */
+	uint64_t may_have_read_ms; /* from then on it may have read cached pages; 0: it has not */
+	uint32_t starts;           /* [claim] how often it began again since its view was pinned */
+	struct span pinned_read;   /* [claim] its last read since then */
 	_Atomic bool locks;        /* a lock was requested through it */
 	_Atomic bool reads;        /* read(2) fills pages through it */
 	bool maps;                 /* the kernel can write mapped pages back through it */

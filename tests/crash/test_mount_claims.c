@@ -3,7 +3,7 @@
  *
  * In each round two workers on every node make the same claim, and the winner keeps it until all
  * have tried.  Daemons are stopped at random, and now and then just after their worker has won.
- * VS_CLAIMS sets the rounds of each idiom.
+ * VS_CLAIMS sets the rounds of each idiom; docs/testing.md has the long run.
  *
  * test-suite: long
  * test-schedule: slow
@@ -16,13 +16,7 @@
 #include <sys/mman.h>
 #include <sys/wait.h>
 
-#ifdef __SANITIZE_ADDRESS__
-#define CLAIMS_DEFAULT 500
-#else
-#define CLAIMS_DEFAULT 10000
-#endif
-
-enum { NODES = 3, WORKERS = 2 * NODES, LOCK_FILES = 16, STALLS = 3, PATH_LEN = 32 };
+enum { NODES = 3, WORKERS = 2 * NODES, LOCK_FILES = 16, STALLS = 2, STALL_PERIOD = 1000, PATH_LEN = 32 };
 
 static struct board {
 	_Atomic uint32_t arrivals, winners, wrong_rounds, stalled;
@@ -158,7 +152,7 @@ static int claim_around_stall(uint32_t worker, uint32_t round, uint32_t stall, u
 
 static void work(const char *digit)
 {
-	const uint32_t worker = (uint32_t)(*digit - '0'), period = rounds / STALLS + 1;
+	const uint32_t worker = (uint32_t)(*digit - '0'), period = rounds / STALLS < STALL_PERIOD ? rounds / STALLS + 1 : STALL_PERIOD;
 	uint32_t meetings = 0;
 
 	for (uint32_t round = 0; round < rounds; round++) {
@@ -215,7 +209,7 @@ static void race(int (*idiom)(char node, uint32_t round), int error, const char 
 	/* cppcheck-suppress invalidFunctionArg ; -1 is no file */
 	board = mmap(NULL, sizeof *board, PROT_READ | PROT_WRITE, share, -1, 0);
 	assert_true(board != MAP_FAILED);
-	rounds = (uint32_t)testfs_env("VS_CLAIMS", CLAIMS_DEFAULT);
+	rounds = (uint32_t)testfs_env("VS_CLAIMS", 500);
 	claim = idiom;
 	refusal = error;
 	assert_quiet(set_up);

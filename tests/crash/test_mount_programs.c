@@ -49,7 +49,6 @@ static void a_reader_that_starts_again_gets_the_new_version(void)
 	assert_string_equal(read_from_start(fd), "old version");
 	for (size_t n = 0; n < sizeof versions / sizeof *versions; n++) {
 		file_put("A/f", versions[n]);
-		catch_up();
 		assert_string_equal(read_from_start(fd), versions[n]);
 	}
 	assert_int_equal(read(fd, text, 2), 2);
@@ -87,6 +86,18 @@ static void a_change_that_keeps_size_and_mtime_is_seen(void)
 	wait_until(!strcmp(read_from_start(fd), "new"));
 }
 
+static void a_follower_at_the_end_sees_a_truncation(void)
+{
+	char text[TEXT_MAX];
+	int fd;
+
+	file_put("A/f", "a long old log");
+	fd = file_open("B/f", O_RDONLY);
+	assert_int_equal(read(fd, text, sizeof text), 14);
+	file_put("A/f", "new");
+	assert_int_equal(size_of(fd), 3);
+}
+
 /* Copy from offset 0, by sendfile or to another file of the mount, without looking at the name. */
 static const char *copy_of(int fd, bool spliced)
 {
@@ -116,17 +127,17 @@ static void a_copy_that_starts_again_gets_the_new_version(void)
 }
 
 /* As nginx with open_file_cache: the size comes from the name, the data from an old descriptor. */
-static bool serves(int fd, const char *expected)
+static bool serves(int fd, off_t start)
 {
 	const size_t size = (size_t)file_stat("B/f").st_size;
 	const int out = open("served", O_WRONLY | O_CREAT | O_TRUNC, 0644);
-	off_t off = 0;
+	off_t off = start;
 
 	assert_ok(out);
 	while ((size_t)off < size && sendfile(out, fd, &off, size - (size_t)off) > 0)
 		;
 	assert_ok(close(out));
-	return !*shell_output("cmp served %s 2>&1", expected);
+	return !*shell_output("cmp -i 0:%lld served new 2>&1", (long long)start);
 }
 
 static void sendfile_serves_the_new_version(void)
@@ -140,7 +151,20 @@ static void sendfile_serves_the_new_version(void)
 				    "");
 		if (fd < 0)
 			fd = file_open("B/f", O_RDONLY);
-		assert_true(serves(fd, "new"));
+		assert_true(serves(fd, 0));
+	}
+}
+
+static void a_range_of_the_new_version_is_served(void)
+{
+	int fd = -1;
+
+	for (int size = LARGE; size < LARGE + 3; size++) {
+		assert_string_equal(shell_output("head -c %d /dev/urandom >new; cp new A/f", size),
+				    "");
+		if (fd < 0)
+			fd = file_open("B/f", O_RDONLY);
+		wait_until(serves(fd, 10000));
 	}
 }
 
@@ -154,7 +178,7 @@ static void an_idle_descriptor_does_not_keep_the_old_version(void)
 	assert_string_equal(read_from_start(idle), "old");
 	file_put("A/f", "the new one");
 	file_put("new", "the new one");
-	wait_until(serves(busy, "new"));
+	wait_until(serves(busy, 0));
 }
 
 static void bind_over_open_file(const char *path)
@@ -295,8 +319,10 @@ int main(void)
 		MOUNTCASE(a_reader_that_starts_again_gets_the_new_version, 3, "commit=1"),
 		MOUNTCASE(size_and_content_are_of_one_version, 3, "commit=1"),
 		MOUNTCASE(a_change_that_keeps_size_and_mtime_is_seen, 3, "commit=1"),
+		MOUNTCASE(a_follower_at_the_end_sees_a_truncation, 3, "commit=1"),
 		MOUNTCASE(a_copy_that_starts_again_gets_the_new_version, 3, "commit=1"),
 		MOUNTCASE(sendfile_serves_the_new_version, 3, "commit=1"),
+		MOUNTCASE(a_range_of_the_new_version_is_served, 3, "commit=1"),
 		MOUNTCASE(an_idle_descriptor_does_not_keep_the_old_version, 3, "commit=1"),
 		MOUNTCASE(a_mount_over_an_open_file_stays, 3, "commit=1"),
 		MOUNTCASE(an_open_log_can_be_rotated, 3, "commit=1"),

@@ -1,0 +1,218 @@
+#include "fs/coherence/restart.h"
+
+#include "fs/coherence/cache.h"
+#include "fs/coherence/notify.h"
+#include "fs/coherence/view_int.h"
+#include "fs/record/hold.h"
+
+#define WATCHED_MAX 8u /* pinned views of one file */
+
+static bool can_follow(const struct view *v, const struct vfs_attr *a)
+{
+	return view_shows_older(v, a) && !v->programs;
+}
+
+/* UINT64_MAX: unknown. */
+static uint64_t pinned_size(struct fs *fs, const struct inode *i, const struct view *v)
+{
+	struct object_raw raw;
+	struct object old;
+
+	return hold_get_version(fs, i->id, v->content, &raw, &old) ? UINT64_MAX : old.size;
+}
+
+static void follow(struct inode *i, struct view *v, const struct vfs_attr *a)
+{
+	view_bind(v, a);
+	for (struct vfs_handle *h = i->handles; h; h = h->next) {
+		if (h->view == v) {
+			h->starts = 0;
+			h->pinned_read = (struct span){0};
+		}
+	}
+}
+
+/* --- reads --- */
+
+bool restart_may_lag(struct fs *fs, const struct vfs_handle *h)
+{
+	return h->view && (h->next_off || h->may_have_read_ms) &&
+	       !cache_is_current(fs, h->inode->id);
+}
+
+bool restart_is_possible(struct fs *fs, struct vfs_handle *h)
+{
+	struct vfs_attr a;
+
+	return h->view && h->view->content && handle_reads_pages(h) &&
+	       !draft_stat_id(fs, h->inode->id, &a) && can_follow(h->view, &a);
+}
+
+/* A reader that makes no request is taken to have finished, unless its last READ ended early. */
+static bool others_are_part_way(struct fs *fs, const struct vfs_handle *h, uint64_t now)
+{
+	const struct view *v = h->view;
+	const uint64_t size = pinned_size(fs, h->inode, v);
+
+	for (const struct vfs_handle *o = h->inode->handles; o; o = o->next)
+		if (o->view == v && !o->starts && o->next_off && o->next_off < size)
+			return true;
+	return now - v->busy_ms < VIEW_FOLLOW_MS;
+}
+
+/* Also notes the read. */
+static bool starts_again(struct vfs_handle *h, uint32_t thread, uint64_t off, uint64_t len)
+{
+	const struct span last = h->pinned_read;
+	const bool asked = h->view->stat_thread == thread;
+
+	h->pinned_read = (struct span){off, len && len < UINT64_MAX - off ? off + len : UINT64_MAX};
+	if (asked)
+		h->view->stat_thread = 0;
+	return !off || (asked && last.end && (off <= last.start || off > last.end));
+}
+
+bool restart_read(struct fs *fs, struct vfs_handle *h, uint32_t thread, uint64_t off, uint64_t len)
+{
+	const uint64_t now = fs_now_ms(fs);
+	struct view *v = h->view;
+	struct vfs_attr a;
+	bool starts, follows;
+
+	inode_claim(&fs->table, h->inode);
+	starts = starts_again(h, thread, off, len);
+	h->starts += starts;
+	if (!v->busy_ms || !h->starts)
+		v->busy_ms = now;
+	/* A first read keeps its version, because the program may have asked for the size. */
+	follows = starts && (h->starts > 1 || h->next_off ||
+			     (h->may_have_read_ms && now >= h->may_have_read_ms));
+	follows = follows && !draft_stat(fs, h->inode, &a) && can_follow(v, &a) &&
+		  (v->readers == 1 || (h->starts > 1 && !others_are_part_way(fs, h, now)));
+	if (follows)
+		follow(h->inode, v, &a);
+	inode_unclaim(&fs->table, h->inode);
+	return follows;
+}
+
+/* --- fstat --- */
+
+/* The view, if it can follow and has one reader.  Its inode *i is claimed unless that is NULL. */
+static struct view *take_sole(struct fs *fs, uint64_t id, uint32_t number, struct inode **i,
+			      struct vfs_attr *a)
+{
+	struct view *v;
+
+	*i = coherence_is_shared(fs) ? inode_find(&fs->table, id) : NULL;
+	if (!*i)
+		return NULL;
+	inode_claim(&fs->table, *i);
+	v = view_find(*i, number);
+	return v && v->readers == 1 && !draft_stat(fs, *i, a) && can_follow(v, a) ? v : NULL;
+}
+
+bool restart_stat_matters(struct fs *fs, uint64_t id, uint32_t number)
+{
+	struct vfs_attr a;
+	struct inode *i;
+	const bool matters = take_sole(fs, id, number, &i, &a);
+
+	if (i)
+		inode_give(&fs->table, i);
+	return matters;
+}
+
+void restart_stat(struct fs *fs, uint64_t id, uint32_t number, uint64_t off)
+{
+	struct vfs_attr a;
+	struct inode *i;
+	struct view *v = take_sole(fs, id, number, &i, &a);
+	const uint64_t size = v ? pinned_size(fs, i, v) : 0;
+	bool follows = v && off >= size && a.size < off;
+
+	for (const struct vfs_handle *h = v && !off ? i->handles : NULL; h; h = h->next)
+		follows |= h->view == v && handle_reads_pages(h) && h->next_off >= size;
+	if (follows)
+		follow(i, v, &a);
+	if (i)
+		inode_give(&fs->table, i);
+}
+
+/* --- lookups --- */
+
+/* The views of a file that can follow it. */
+struct pinned {
+	struct vfs_attr now;
+	uint32_t count, number[WATCHED_MAX];
+	bool named; /* lookups have returned one of them so far */
+};
+
+static void find_pinned(struct fs *fs, struct inode *i, struct pinned *p)
+{
+	p->count = p->named = 0;
+	if (!i->views || draft_stat(fs, i, &p->now))
+		return;
+	for (const struct view *v = i->views; v && p->count < WATCHED_MAX; v = v->next) {
+		if (can_follow(v, &p->now)) {
+			p->number[p->count++] = v->number;
+			p->named |= !v->nameless;
+		}
+	}
+}
+
+/* Make the next read of the first len bytes, or of any for 0, send a READ. */
+static void watch(struct fs *fs, struct inode *i, const struct pinned *p, uint64_t len, bool soon)
+{
+	inode_unclaim(&fs->table, i);
+	for (uint32_t n = 0; n < p->count; n++)
+		(void)notify_pages(fs, i->id, p->number[n], 0, len, soon);
+	inode_claim(&fs->table, i);
+}
+
+/* The claim is released meanwhile. */
+static void look_up_pinned(struct fs *fs, struct inode *i, struct pinned *p,
+			   const struct restart_lookup *l)
+{
+	const bool named = p->named;
+	bool mounted, is_stat;
+
+	inode_unclaim(&fs->table, i);
+	mounted = named && l->is_mounted_over(l);
+	is_stat = l->is_stat(l);
+	inode_claim(&fs->table, i);
+	find_pinned(fs, i, p);
+	for (uint32_t n = 0; n < p->count; n++) {
+		struct view *v = view_find(i, p->number[n]);
+
+		if (is_stat)
+			v->stat_thread = l->thread;
+		if (mounted && !v->nameless)
+			follow(i, v, &p->now);
+		else
+			v->nameless |= named;
+	}
+	watch(fs, i, p, is_stat || mounted ? 0 : 1, false);
+}
+
+void restart_look_up(struct fs *fs, uint64_t id, const struct restart_lookup *l)
+{
+	struct inode *i = coherence_is_shared(fs) ? inode_find(&fs->table, id) : NULL;
+	struct pinned p;
+
+	if (!i)
+		return;
+	inode_claim(&fs->table, i);
+	find_pinned(fs, i, &p);
+	if (p.count)
+		look_up_pinned(fs, i, &p, l);
+	inode_give(&fs->table, i);
+}
+
+void restart_replaced(struct fs *fs, struct inode *i)
+{
+	struct pinned p;
+
+	find_pinned(fs, i, &p);
+	if (p.count)
+		watch(fs, i, &p, 1, true);
+}

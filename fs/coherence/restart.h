@@ -1,0 +1,47 @@
+/*
+ * restart: a pinned view (view.h) follows the file when its readers start again.
+ *
+ * The kernel serves cached reads without a request, and READ does not say where the program reads.
+ * But a pinned view has no cached attributes, so GETATTR precedes each read(2), and the caller can
+ * learn its offset.  sendfile and splice send no GETATTR since Linux 6.5; dropping pages makes them
+ * send a READ.
+ *
+ * A reader starts again when it reads from offset 0, or when it has asked for the size by name and
+ * then jumps, as a web server with cached descriptors does for a range.
+ *
+ * Thread rule: thread-safe.  Functions that take an inode need its claim; the others take it.
+ */
+#ifndef VS_FS_RESTART_H
+#define VS_FS_RESTART_H
+
+#include "fs/record/inode.h"
+
+/* Whether h may have read before, and this node may not have applied the latest replacement yet. */
+bool restart_may_lag(struct fs *fs, const struct vfs_handle *h);
+/* Whether h reads a version that another node has replaced, and could follow the file. */
+bool restart_is_possible(struct fs *fs, struct vfs_handle *h);
+/* A thread reads len bytes (0: unknown) through such a handle.  True: its view follows now. */
+bool restart_read(struct fs *fs, struct vfs_handle *h, uint32_t thread, uint64_t off, uint64_t len);
+
+/* Whether that view is pinned and has one reader, so that the next function applies. */
+bool restart_stat_matters(struct fs *fs, uint64_t id, uint32_t number);
+/*
+ * That reader calls fstat at offset off.  The view follows if it is about to read again from the
+ * start, or if it waits at the end and has to notice a truncation, as tail -f does.
+ */
+void restart_stat(struct fs *fs, uint64_t id, uint32_t number, uint64_t off);
+
+/* What a lookup of a file with a pinned view has to know.  Neither function is quick. */
+struct restart_lookup {
+	uint32_t thread;
+	bool (*is_stat)(const struct restart_lookup *l);
+	/* Another view would make the kernel drop the name, and detach that mount (d_invalidate).
+	 */
+	bool (*is_mounted_over)(const struct restart_lookup *l);
+};
+/* Call before view_attr chooses the view for a name of file id. */
+void restart_look_up(struct fs *fs, uint64_t id, const struct restart_lookup *l);
+/* Another node has replaced the file.  The claim is released meanwhile. */
+void restart_replaced(struct fs *fs, struct inode *i);
+
+#endif

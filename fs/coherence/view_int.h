@@ -1,0 +1,57 @@
+/* view_int: the state of a view, for view.c and restart.c.  The inode is claimed. */
+#ifndef VS_FS_VIEW_INT_H
+#define VS_FS_VIEW_INT_H
+
+#include "fs/coherence/coherence_int.h"
+#include "fs/coherence/view.h"
+
+#define VIEW_FOLLOW_MS 1000u /* without a sign of a reader that is part-way */
+
+struct view {
+	struct view *next;
+	uint32_t number, readers;
+	uint32_t cached_writers;  /* writable handles that read through the pages too */
+	uint32_t foreign_changes; /* of the inode, when size was set */
+	_Atomic uint32_t writers, programs;
+	_Atomic uint64_t content; /* 0: not bound */
+	uint64_t size;            /* no page was filled while the file was shorter */
+	uint64_t version;         /* no page is older */
+	int64_t mtime_ns;         /* as last sent to the kernel */
+	/* Cached reads are invisible, so a probe drops the pages and waits for a READ. */
+	_Atomic bool probing;
+	uint64_t probe_ms; /* when the last one began, or the view was found pinned; 0: it is not */
+	uint32_t stats;
+	uint64_t busy_ms;     /* while it is pinned: when a reader was last part-way; or 0 */
+	uint32_t stat_thread; /* it has asked for the size by name, and not read since; or 0 */
+	bool nameless;        /* lookups return another view */
+};
+
+static inline struct view *view_find(const struct inode *i, uint32_t number)
+{
+	struct view *v = i->views;
+
+	while (v && v->number != number)
+		v = v->next;
+	return v;
+}
+
+static inline bool handle_reads_pages(const struct vfs_handle *h)
+{
+	return !(h->flags & VFS_OPEN_WRITE);
+}
+
+static inline bool view_shows_older(const struct view *v, const struct vfs_attr *a)
+{
+	return v->content && v->content != a->content;
+}
+
+/* An empty version is not kept when it is replaced, and it cannot be part of a mixture. */
+static inline void view_bind(struct view *v, const struct vfs_attr *a)
+{
+	v->content = v->readers && a->size ? a->content : 0;
+	v->probing = false;
+	v->probe_ms = v->busy_ms = 0;
+	v->nameless = false;
+}
+
+#endif

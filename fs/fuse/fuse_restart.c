@@ -1,0 +1,100 @@
+/* fuse_restart: finds out whether a request shows a reader that starts again (restart.h). */
+#include "fs/coherence/restart.h"
+#include "fs/fuse/kernel.h"
+#include "fs/fuse/proc.h"
+
+#define CATCH_UP_NS UINT64_C(1000000000)
+
+struct lookup {
+	struct restart_lookup base;
+	dev_t device;
+	const char *name;
+};
+
+static bool is_stat(const struct restart_lookup *l)
+{
+	return proc_is_statting(l->thread);
+}
+
+static bool is_mounted_over(const struct restart_lookup *base)
+{
+	const struct lookup *l = (const struct lookup *)base;
+
+	return proc_is_mount_point(l->device, l->name);
+}
+
+enum vs_err fuse_choose_view(fuse_req_t req, const char *name, struct vfs_attr *a)
+{
+	const struct fuse_glue *g = fuse_glue_of(req);
+	const struct lookup l = {{fuse_ops_request()->caller, is_stat, is_mounted_over},
+				 g->device,
+				 name};
+
+	if (S_ISREG(a->mode))
+		restart_look_up(g->fs, a->id, &l.base);
+	return view_attr(g->fs, VIEW_LOOKUP, a);
+}
+
+void fuse_restart_stat(fuse_req_t req, uint64_t id)
+{
+	const struct rawreq *raw = fuse_ops_request();
+	uint64_t off;
+
+	if (restart_stat_matters(fuse_fs_of(req), id, raw->view) &&
+	    proc_is_in_fstat(raw->caller, &off))
+		restart_stat(fuse_fs_of(req), id, raw->view, off);
+}
+
+static bool takes_long(void *since_ns)
+{
+	return opstats_now_ns() - *(const uint64_t *)since_ns > CATCH_UP_NS;
+}
+
+/* Reads need no barrier, and go on without a majority.  But a new start is like an open. */
+static void catch_up(struct fs *fs, const struct vfs_handle *h)
+{
+	uint64_t off, len, since_ns = opstats_now_ns();
+
+	if (restart_may_lag(fs, h) && fs_has_leader(fs) &&
+	    proc_is_reading(fuse_ops_request()->caller, false, &off, &len) && !off)
+		(void)!cache_fresh(fs, 0, 0, &(struct vs_cancel){takes_long, &since_ns});
+}
+
+static bool restarts(struct fs *fs, struct vfs_handle *h, bool spliced)
+{
+	const uint32_t caller = fuse_ops_request()->caller;
+	uint64_t off, len;
+
+	return restart_is_possible(fs, h) && proc_is_reading(caller, spliced, &off, &len) &&
+	       restart_read(fs, h, caller, off, len);
+}
+
+void fuse_restart_read(fuse_req_t req, struct vfs_handle *h)
+{
+	catch_up(fuse_fs_of(req), h);
+	if (restarts(fuse_fs_of(req), h, false))
+		view_locked(fuse_fs_of(req), h);
+}
+
+void fuse_restart_copy(fuse_req_t req, struct vfs_handle *h, uint64_t off, uint64_t len)
+{
+	struct fs *fs = fuse_fs_of(req);
+
+	if (restart_is_possible(fs, h) && restart_read(fs, h, fuse_ops_request()->caller, off, len))
+		view_locked(fs, h);
+}
+
+void fuse_restart_splice(fuse_req_t req, struct vfs_handle *h, uint64_t off, uint64_t len)
+{
+	struct fs *fs = fuse_fs_of(req);
+	uint8_t last_byte = 0;
+	struct vfs_attr a;
+	size_t got;
+
+	if (!restarts(fs, h, true) || vfs_getattr(fs, vfs_handle_id(h), &a))
+		return;
+	if (a.size && vfs_read(fs, h, a.size - 1, &last_byte, 1, &got))
+		a.size = 0;
+	kernel_change_version(fuse_glue_of(req), fuse_node_of(a.id, fuse_ops_request()->view),
+			      (struct span){off, off + len}, a.size, last_byte);
+}
