@@ -65,6 +65,8 @@ enum vs_err salvage(const struct salvage_config *config, struct salvage_result *
 	s->r.index = s->sb.applied_index;
 	if (!err && !s->found)
 		err = salvage_log(s);
+	if (!err && s->r.lost_pages)
+		err = salvage_ids(s);
 	*out = s->r;
 	if (s->tree)
 		config->from->ops->close(s->tree);

@@ -6,6 +6,7 @@
  *   salvage_tree.c  what the tree has, into the new store
  *   salvage_gaps.c  files that lost places of their data
  *   salvage_log.c   the entries behind the checkpoint
+ *   salvage_ids.c   the counter of ids, if it was lost
  */
 #ifndef VS_ENGINE_SALVAGE_INT_H
 #define VS_ENGINE_SALVAGE_INT_H
@@ -74,5 +75,10 @@ enum vs_err VS_MUST_USE salvage_gaps(struct salvage *s);
 /* Apply what is behind the checkpoint to the new store, which is complete by
  * itself. */
 enum vs_err VS_MUST_USE salvage_log(struct salvage *s);
+
+/* --- salvage_ids.c --- */
+
+/* Make the finished store give out only ids above those that it holds. */
+enum vs_err VS_MUST_USE salvage_ids(struct salvage *s);
 
 #endif

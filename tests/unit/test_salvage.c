@@ -316,12 +316,68 @@ static void test_damaged_branch(void **state)
 	}
 }
 
+/* A closed store whose objects fill several leaves; *last is the highest of their ids. */
+static struct env_mem *many_objects(uint32_t count, uint64_t *last)
+{
+	struct superblock sb;
+	struct env_mem *m = many_keys(0, &sb);
+	struct store_config sc = {.env = env_mem_env(m), .cache_bytes = WORK_CACHE};
+	struct store_report report;
+	struct store *s;
+
+	assert_int_equal(store_open(&sc, &report, &s), VS_OK);
+	for (uint32_t n = 0; n < count; n++) {
+		struct txn_result result;
+		struct txn t;
+
+		assert_int_equal(store_new_ids(s, 1, last), VS_OK);
+		txn_init(&t);
+		object_txn_put(&t, *last, &(struct object){.mode = S_IFREG, .nlink = 1}, NULL);
+		assert_int_equal(store_propose(s, &t, &result), VS_OK);
+		txn_fini(&t);
+	}
+	assert_int_equal(store_checkpoint(s, NULL), VS_OK);
+	assert_int_equal(store_close(s), VS_OK);
+	return m;
+}
+
+static void test_no_id_is_given_out_again(void **state)
+{
+	const uint32_t count = 400;
+	uint64_t last = 0, lost_pages = 0;
+	struct env_mem *whole = many_objects(count, &last);
+	uint8_t byte;
+
+	(void)state;
+	for (uint64_t off = 0; env_mem_peek(whole, "tree", &byte, 1, off); off += TREE_PAGE) {
+		struct env_mem *m = env_mem_clone(whole), *to = env_mem_new(2);
+		struct salvage_result r;
+		struct object_raw raw;
+		struct object o;
+		struct store *s;
+
+		assert_true(env_mem_flip(m, "tree", off + TREE_PAGE - 1, 0x40));
+		s = save(m, to, &r);
+		assert_non_null(s);
+		lost_pages += r.lost_pages;
+		/* The repair makes lost+found for them, which must take the place of none. */
+		if (!object_get(store_keyspace(s), last - count + 1, &raw, &o))
+			assert_true(S_ISREG(o.mode));
+		assert_int_equal(store_close(s), VS_OK);
+		env_mem_free(to);
+		env_mem_free(m);
+	}
+	assert_true(lost_pages > 2);
+	env_mem_free(whole);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(test_whole),
 		cmocka_unit_test(test_damaged),
 		cmocka_unit_test(test_damaged_branch),
+		cmocka_unit_test(test_no_id_is_given_out_again),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
