@@ -27,6 +27,8 @@ struct node_transfer_out {
 	bool requested;
 	struct raft_msg request;
 	struct membership members; /* of the request */
+	uint64_t advanced_ms;      /* when the peer last asked for a new piece */
+	bool contested;            /* another peer has had to wait since then */
 	uint32_t base_peer;        /* the last NODE_TRANSFER_BASE */
 	uint64_t base_index;
 	uint32_t failed_peer; /* its piece could not be read; 0: none */
@@ -151,13 +153,35 @@ void node_transfer_out_close_idle(struct node *n)
 		stream_close(&t->stream);
 }
 
+/*
+ * A peer may answer and yet take no piece: a restored one first waits for a majority of the
+ * others.  So it loses its turn to a peer that waits.
+ */
+static bool has_turn(struct node *n, const struct raft_msg *m) REQUIRES(n->mutex)
+{
+	struct node_transfer_out *t = n->transfer_out;
+
+	if (t->requested || (t->stream.to && t->stream.to != m->to)) {
+		t->contested |= t->request.to != m->to;
+		return false;
+	}
+	if (!t->stream.to || m->offset != t->request.offset) {
+		t->advanced_ms = n->now_ms;
+		t->contested = false;
+	}
+	if (!t->contested || n->now_ms - t->advanced_ms < NODE_TRANSFER_IDLE_MS)
+		return true;
+	stream_close(&t->stream);
+	return false;
+}
+
 void node_transfer_out_request(struct node *n, const struct raft_msg *m)
 {
 	struct node_transfer_out *t = n->transfer_out;
 
 	/* The maintenance thread does this too, but it may be waiting for this very peer. */
 	node_transfer_out_close_idle(n);
-	if (t->requested || (t->stream.to && t->stream.to != m->to) || !is_receiving(n, m->to))
+	if (!is_receiving(n, m->to) || !has_turn(n, m))
 		return;
 	t->request = *m;
 	t->members = *m->members;

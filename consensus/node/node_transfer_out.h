@@ -4,7 +4,8 @@
  *
  * The core asks for the piece at an offset (MESSAGE_SNAPSHOT), and the transfer thread reads it
  * from the stream of a pinned checkpoint.  One peer is served at a time; the core asks again for
- * the others.  node_transfer_in.h describes how a transfer resumes.
+ * the others, and one of them takes the place of a peer that makes no progress.
+ * node_transfer_in.h describes how a transfer resumes.
  *
  * A chunk without a reachable good copy is left out.  The receiver takes it from its old store if
  * it can, and otherwise asks its peers whenever the chunk is read or scrubbed.

@@ -502,6 +502,35 @@ static void F75_diverged_node_hands_over_its_good_chunk(void **state)
 	}
 }
 
+/*
+ * Both followers need a snapshot.  The restored one ignores the leader until a majority without
+ * it has confirmed that leader, so its transfer must not keep the other one waiting.
+ */
+static void stalled_transfer_makes_way_for_another(void **state)
+{
+	(void)state;
+	for (uint64_t seed = 0; seed < 2 * SEEDS; seed++) {
+		const uint32_t restored = 2 + seed % 2, behind = 5 - restored;
+
+		begin(seed, 0);
+		mesh_stop(g.m, restored);
+		mesh_save_disk(g.m, restored);
+		mesh_start(g.m, restored);
+		mesh_stop(g.m, behind);
+		put_many(1, 60);
+		run(3);
+		OK(store_checkpoint(store_of(1), NULL));
+		run(2);
+		mesh_stop(g.m, restored);
+		assert_true(mesh_restore_disk(g.m, restored));
+		run(5);
+		mesh_start(g.m, restored);
+		mesh_start(g.m, behind);
+		run(60);
+		end_healthy();
+	}
+}
+
 /* --- full disks --- */
 
 static uint64_t free_bytes(uint32_t id)
@@ -618,6 +647,7 @@ int main(void)
 		cmocka_unit_test(F59_damaged_uncommitted_entry_is_replaced),
 		cmocka_unit_test(two_damaged_nodes_rebuild_from_the_third),
 		cmocka_unit_test(F75_diverged_node_hands_over_its_good_chunk),
+		cmocka_unit_test(stalled_transfer_makes_way_for_another),
 		cmocka_unit_test(F56_foreign_fill_leaves_the_node_out),
 		cmocka_unit_test(F56_foreign_fill_of_a_majority_refuses_writes),
 		cmocka_unit_test(F56_overfull_node_returns_after_a_delete),
