@@ -8,6 +8,14 @@
  */
 #include "engine/tier/tier_backup_int.h"
 
+/* A backup that is thought to be damaged stays until there is a better one. */
+static const struct catalog_entry *last_resort(const struct catalog *c)
+{
+	const struct catalog_entry *newest = catalog_newest(c, BACKUP_COMPLETE);
+
+	return newest ? newest : catalog_newest(c, BACKUP_DAMAGED);
+}
+
 enum vs_err tier_backup_plan(struct tier *t, const struct tier_state *st, const struct catalog *c,
 			     struct catalog *next)
 {
@@ -18,7 +26,7 @@ enum vs_err tier_backup_plan(struct tier *t, const struct tier_state *st, const 
 	*next = *c;
 	catalog_fail(next, VS_ERR_COND);
 	catalog_expire(next, below, now_s > keep_s ? now_s - keep_s : 0,
-		       st->mode == TIER_DETACHED ? NULL : catalog_newest(next, BACKUP_COMPLETE));
+		       st->mode == TIER_DETACHED ? NULL : last_resort(next));
 	return err;
 }
 

@@ -262,6 +262,23 @@ static void the_leader_replaces_missing_backups(void **state)
 	}
 }
 
+/* The verdict may come from a bad download, and a damaged backup is better than none. */
+static void the_last_backup_stays_although_it_is_damaged(void **state)
+{
+	const struct tier_state st = {.mode = TIER_ACTIVE};
+	struct catalog c = {.count = 2}, next;
+
+	(void)state;
+	c.entry[0] = (struct catalog_entry){.number = 1, .state = BACKUP_DAMAGED};
+	c.entry[1] = (struct catalog_entry){.number = 2, .state = BACKUP_DAMAGED};
+	ok(tier_backup_plan(a.tier, &st, &c, &next));
+	assert_int_equal(next.entry[0].state, BACKUP_EXPIRED);
+	assert_int_equal(next.entry[1].state, BACKUP_DAMAGED);
+	c.entry[c.count++] = (struct catalog_entry){.number = 3, .state = BACKUP_COMPLETE};
+	ok(tier_backup_plan(a.tier, &st, &c, &next));
+	assert_int_equal(next.entry[1].state, BACKUP_EXPIRED);
+}
+
 static struct tier_risks risks(struct rig *r)
 {
 	struct tier_risks found;
@@ -653,6 +670,7 @@ int main(void)
 		TEST(a_damaged_part_is_not_shared_for_ever),
 		TEST(a_scrub_has_damaged_backups_replaced),
 		TEST(the_leader_replaces_missing_backups),
+		TEST(the_last_backup_stays_although_it_is_damaged),
 		TEST(a_stale_copy_sees_what_a_take_over_would_delete),
 		TEST(packs_are_kept_until_their_backups_expire),
 		TEST(packs_that_no_backup_names_are_deleted),
