@@ -660,6 +660,13 @@ static void crash(struct env_mem *m, enum env_mem_crash mode, uint64_t seed, uin
 	mutex_unlock(&m->lock);
 }
 
+void env_mem_reseed(struct env_mem *m, uint64_t seed)
+{
+	mutex_lock(&m->lock);
+	m->user_rnd = rnd_of(seed);
+	mutex_unlock(&m->lock);
+}
+
 void env_mem_mark_copied(struct env_mem *m)
 {
 	mutex_lock(&m->lock);

@@ -169,6 +169,9 @@ void env_mem_advance(struct env_mem *m, uint64_t ns);
 /* Let them run at so many percent of the speed of clock_gettime. */
 void env_mem_set_speed(struct env_mem *m, uint32_t percent);
 
+/* Draw other random numbers from now on, as a clone on another machine would. */
+void env_mem_reseed(struct env_mem *m, uint64_t seed);
+
 /* Give every file a new change_id, as `cp -a` of the directory would. */
 void env_mem_mark_copied(struct env_mem *m);
 

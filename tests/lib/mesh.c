@@ -194,6 +194,8 @@ static void pause_users(void *arg)
 	cond_broadcast(&n->cond);
 	mutex_unlock(&n->mutex);
 	node_stop(replica_node(n->replica));
+	if (replica_tier(n->replica))
+		tier_cancel(replica_tier(n->replica));
 	mutex_lock(&n->mutex);
 	while (n->users)
 		cond_wait(&n->cond, &n->mutex);
@@ -217,6 +219,8 @@ static enum vs_err open_node(struct mesh_node *n)
 				    .users = {.pause = pause_users, .reopened = admit_users}};
 	enum vs_err err;
 
+	if (n->mesh->config.tier)
+		rc.tier = n->mesh->config.tier(n->mesh->config.arg, n->id);
 	n->net = mesh_net(n);
 	err = open_store(n, n->damage, &rc.store);
 	n->damage = VS_OK;
@@ -352,7 +356,7 @@ void mesh_save_disk(struct mesh *m, uint32_t id)
 bool mesh_restore_disk(struct mesh *m, uint32_t id)
 {
 	struct mesh_node *n = &m->node[id];
-	uint8_t skipped[8192];
+	uint8_t skipped[64 << 10]; /* more than a run draws */
 	struct env *env;
 
 	vs_assert(!n->up);

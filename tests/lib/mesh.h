@@ -36,6 +36,8 @@ struct mesh_config {
 	 */
 	void (*sent)(void *arg, const struct raft_msg *msg);
 	void (*news)(void *arg, uint32_t id, const char *text);
+	/* The tier's options for a node that starts.  It may be NULL, and so may its result. */
+	const struct tier_config *(*tier)(void *arg, uint32_t id);
 	void *arg;
 };
 

@@ -5,6 +5,7 @@
 #include "engine/object/object_reserve.h"
 #include "engine/store/snapshot_catalog.h"
 #include "engine/store/store_int.h"
+#include "engine/store/store_tier.h"
 #include "engine/store/superblock.h"
 
 #include <stdio.h>
@@ -260,6 +261,8 @@ static void check_segments(struct account *a, struct store *s)
 			     (unsigned long long)segs[i].id, (unsigned long long)segs[i].live_bytes,
 			     segs[i].live_count, (unsigned long long)bytes, count);
 	}
+	for (uint32_t j = 0; j < a->chunks && store_tier_attached(s); j++)
+		live += !a->chunk[j].segment;
 	if (live != a->chunks)
 		FAIL(a, "%llu of %u chunks stand in a segment", (unsigned long long)live,
 		     a->chunks);

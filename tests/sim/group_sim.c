@@ -262,6 +262,16 @@ static void cure_damage(struct group_sim *s)
 			   LONG_PATIENCE_NS);
 }
 
+static void check_tier(struct group_sim *s, struct rnd *rnd)
+{
+	uint32_t id = 1 + (uint32_t)rnd_below(rnd, s->o.nodes);
+
+	group_restore_from_bucket(s);
+	insist(s, id, group_tier_check, "P6: the tier does not work");
+	if (s->with & GROUP_OFFLINE && rnd_chance(rnd, 1, 3))
+		insist(s, id, group_repair_copy, "P6: no service");
+}
+
 static void check_archive(struct group_sim *s, uint32_t id)
 {
 	group_archive_settle(s);
@@ -272,7 +282,7 @@ static void check_archive(struct group_sim *s, uint32_t id)
 static void round_of_work(struct group_sim *s)
 {
 	struct rnd rnd = rnd_of(s->o.seed << 24 ^ s->next);
-	uint32_t busy = s->o.users;
+	uint32_t busy = s->o.users, faults;
 	struct user user[USERS_MAX];
 	pthread_t thread[USERS_MAX] = {0};
 
@@ -283,7 +293,8 @@ static void round_of_work(struct group_sim *s)
 	s->until = s->next + GROUP_ROUND;
 	if (s->until > s->o.ops + GM_FIRST_TAG)
 		s->until = s->o.ops + GM_FIRST_TAG;
-	weather_begin(&s->weather, s->o.seed << 20 ^ s->next, faults_of_round(s));
+	faults = faults_of_round(s);
+	weather_begin(&s->weather, s->o.seed << 20 ^ s->next, faults);
 	for (uint32_t i = 0; i < s->o.users; i++) {
 		user[i] = (struct user){s, rnd_of(s->o.seed ^ (s->next + i)), &busy};
 		vs_assert(!pthread_create(&thread[i], NULL, use, &user[i]));
@@ -292,6 +303,8 @@ static void round_of_work(struct group_sim *s)
 		weather_step(&s->weather);
 		group_check_clocks(s);
 		visit_stopped_node(s, &rnd);
+		if (s->tier && faults)
+			group_bucket_step(s);
 		usleep(10000);
 	}
 	for (uint32_t i = 0; i < s->o.users; i++)
@@ -303,6 +316,8 @@ static void round_of_work(struct group_sim *s)
 	insist_on_all(s, group_forget_all, "P6: no service");
 	for (int twice = 0; twice < 2; twice++)
 		insist_on_all(s, group_check_settled, "P6: not back in order");
+	if (s->tier)
+		check_tier(s, &rnd);
 	insist_on_all(s, load_tree, "P5: the tree cannot be read");
 	insist(s, 1 + s->next / GROUP_ROUND % s->o.nodes, group_data_check,
 	       "P5: a file cannot be read");
@@ -310,7 +325,7 @@ static void round_of_work(struct group_sim *s)
 		check(s, &s->end);
 	if (s->with)
 		check_archive(s, 1 + (uint32_t)rnd_below(&rnd, s->o.nodes));
-	s->weather.damaged = false;
+	s->weather.damaged = s->bucket_garbled = false;
 	s->start = s->end;
 }
 
@@ -365,6 +380,8 @@ static void all_rounds(struct group_sim *s)
 		check_liveness(s);
 	if (s->with)
 		insist(s, 1, group_archive_make, "P7: no new directory");
+	if (s->tier)
+		insist_on_all(s, group_tier_attached, "P6: the tier is not attached");
 	while (s->next < s->o.ops + GM_FIRST_TAG && !s->failed)
 		round_of_work(s);
 	insist(s, 1, group_check_recovered, "P5: /.recovered cannot be read");
@@ -379,6 +396,11 @@ static void all_rounds(struct group_sim *s)
 	insist(s, 1, group_delete_all, "P7: deleting fails");
 	insist_on_all(s, group_forget_all, "P6: no service");
 	insist_on_all(s, group_check_empty, "F85: something is left");
+	if (!s->tier)
+		return;
+	/* The leader may be the victim, whose clock must first reach the times of the others. */
+	insist_for(s, 1, group_tier_check_empty, "F85: packs are left",
+		   LONG_PATIENCE_NS + coop_now_ns());
 }
 
 static char *last_events(const struct group_sim *s)
@@ -433,6 +455,7 @@ bool group_sim_run(const struct group_sim_options *o, struct group_sim_result *r
 				 .up = node_up,
 				 .down = node_down,
 				 .failed = node_failed,
+				 .tier = group_tier_config,
 				 .arg = s};
 
 	vs_assert(s && o->users <= USERS_MAX);
@@ -456,6 +479,8 @@ bool group_sim_run(const struct group_sim_options *o, struct group_sim_result *r
 	draw_activities(s, &rnd);
 	group_archive_new(s);
 	group_backups_new(s);
+	if (s->with & GROUP_TIER)
+		group_tier_new(s);
 	mc.count = s->o.nodes;
 	mc.scrubs = mc.heals = s->with & GROUP_DAMAGE;
 	mesh_new_with(&mc, &s->m);
@@ -477,6 +502,8 @@ bool group_sim_run(const struct group_sim_options *o, struct group_sim_result *r
 		rwlock_fini(&s->node[id].moving);
 	r->counts = s->counts;
 	group_free_mounts(s);
+	if (s->tier)
+		group_tier_free(s);
 	group_backups_free(s);
 	group_archive_free(s);
 	free(s->version);

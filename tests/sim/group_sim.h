@@ -35,7 +35,9 @@ enum group_activity {
 	GROUP_BACKUPS = 2,   /* backups are made, restored and compared */
 	GROUP_OFFLINE = 4,   /* the stores of stopped nodes are opened */
 	GROUP_DAMAGE = 8,    /* several nodes are damaged and rebuilt, in place of the victim */
-	GROUP_ACTIVITIES = 15,
+	GROUP_TIER = 16,     /* file data goes to a bucket; with GROUP_OFFLINE, copies use it too */
+	GROUP_ACTIVITIES = 31,
+	GROUP_DEFAULT = GROUP_ACTIVITIES & ~GROUP_TIER, /* see docs/testing.md */
 };
 
 struct group_sim_options {
@@ -66,6 +68,11 @@ struct group_sim_counts {
 	uint64_t damaged_snapshot_chunks; /* that no live file had */
 	uint64_t trees_damaged_together, requested_rebuilds;
 	uint64_t heals; /* rebuilds of nodes that could not run */
+	uint64_t plain_packs, encrypted_packs, evicted_bytes, downloaded_bytes, bucket_errors;
+	uint64_t packs_deleted;   /* while there were faults */
+	uint64_t packs_rewritten; /* to merge them, or to drop their garbage */
+	uint64_t bucket_restores, take_overs;
+	uint64_t copies_run, images_run, repairs_run, pack_indexes_rebuilt;
 };
 
 struct group_sim_result {

@@ -41,8 +41,11 @@ bool group_is_answer(const struct call *u, enum vs_err err)
 	/* the node died before its answer left */
 	if (u->fs && env_mem_is_off(mesh_disk(s->m, u->node)))
 		return false;
-	if (err == VS_ERR_NO_QUORUM || err == VS_ERR_LOST || err == VS_ERR_STOPPED)
+	if (err == VS_ERR_NO_QUORUM || err == VS_ERR_LOST || err == VS_ERR_STOPPED ||
+	    err == VS_ERR_TIER_DOWN || err == VS_ERR_TIER_REFUSED)
 		excused = s->o.faults || s->with & GROUP_DAMAGE;
+	else if (err == VS_ERR_CORRUPT_CHUNK && s->bucket_garbled)
+		excused = true;
 	else if (err == VS_ERR_NOMEM)
 		excused = s->o.faults & WEATHER_MEMORY;
 	else if (class == VS_CLASS_SPACE)

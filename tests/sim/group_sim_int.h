@@ -79,6 +79,8 @@ struct group_sim {
 	struct group_archive *archive;
 	struct group_backups *backups;
 	struct group_damage damage;
+	struct group_tier *tier; /* NULL without GROUP_TIER */
+	bool bucket_garbled;     /* downloads have been wrong in this round */
 	uint32_t recovered_s;
 	bool recovered_expires; /* by age or for space, within this run */
 	uint8_t sessions;
@@ -245,6 +247,26 @@ void group_op_maintain(struct call *u);
 enum vs_err VS_MUST_USE group_damage_cured(struct call *u);
 /* For each line that a node logs. */
 void group_damage_hear(struct group_sim *s, uint32_t id, const char *text);
+
+/* --- group_sim_tier.c, group_sim_bucket.c, group_sim_copy.c; VS_ERR_BUSY: not so yet */
+
+void group_tier_new(struct group_sim *s);
+void group_tier_free(struct group_sim *s);
+/* For mesh_config; id 0: of a read-only store outside the cluster.  NULL without a tier. */
+const struct tier_config *group_tier_config(void *sim, uint32_t id);
+enum vs_err VS_MUST_USE group_tier_attached(struct call *u);
+/* Beside weather_step: an outage of the bucket may begin. */
+void group_bucket_step(struct group_sim *s);
+void group_op_tier(struct call *u);
+void group_op_copy(struct call *u);
+/* Between rounds: upload and evict everything, and verify every pack. */
+enum vs_err VS_MUST_USE group_tier_check(struct call *u);
+/* Between rounds: damage a copy of the node's directory, repair it and run it. */
+enum vs_err VS_MUST_USE group_repair_copy(struct call *u);
+/* Between rounds: the newest metadata backup must give the files as they were then. */
+void group_restore_from_bucket(struct group_sim *s);
+/* After all files are deleted: drop the metadata backups; then no pack may be left. */
+enum vs_err VS_MUST_USE group_tier_check_empty(struct call *u);
 
 /* --- group_sim_check.c; VS_ERR_BUSY: not so yet */
 

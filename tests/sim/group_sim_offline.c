@@ -7,11 +7,15 @@
 
 #include <stdlib.h>
 
+#define TIER_STEPS 8u /* enough for a round of the collector */
+
 /* As `veristore -o ro` and the offline commands do.  The node may be behind, but not wrong. */
 static enum vs_err VS_MUST_USE read_store(struct group_sim *s, struct env *env)
 {
 	const struct store_config sc = {.env = env, .cache_bytes = GROUP_CACHE_BYTES};
-	struct replica_config rc = {.stepped = true, .read_only = true};
+	struct replica_config rc = {.stepped = true,
+				    .read_only = true,
+				    .tier = group_tier_config(s, 0)};
 	struct archive_view view;
 	struct store_report report;
 	struct replica *r;
@@ -21,7 +25,11 @@ static enum vs_err VS_MUST_USE read_store(struct group_sim *s, struct env *env)
 		return err;
 	err = replica_open(&rc, &r);
 	if (!err) {
+		bool more;
+
 		(void)replica_step_maintain(r);
+		for (uint32_t i = 0; i < TIER_STEPS && rc.tier; i++)
+			(void)!tier_step_bucket(replica_tier(r), &more);
 		err = archive_read(s, replica_keyspace(r), &view);
 		free(view.has);
 		replica_close(r);

@@ -372,6 +372,8 @@ static const struct {
 	{group_op_backup, 3, false, GROUP_BACKUPS},
 	{group_op_damage, 10, false, GROUP_DAMAGE},
 	{group_op_maintain, 4, false, GROUP_DAMAGE},
+	{group_op_tier, 6, false, GROUP_TIER},
+	{group_op_copy, 1, false, GROUP_TIER},
 };
 enum { OPS = sizeof ops / sizeof *ops };
 

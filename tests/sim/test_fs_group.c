@@ -180,7 +180,7 @@ static void F85_two_collectors(void **state)
 
 static void runs(uint32_t faults, uint64_t share)
 {
-	struct group_sim_options o = {.ops = 400, .faults = faults, .with = GROUP_ACTIVITIES};
+	struct group_sim_options o = {.ops = 400, .faults = faults, .with = GROUP_DEFAULT};
 	uint64_t seeds = work_number("VS_SEEDS", SEEDS) / share + 1;
 
 	o.seed = work_number("VS_SEED_FIRST", 1);
@@ -238,8 +238,8 @@ static void runs_meet_every_case(void **state)
 static void runs_meet_every_activity(void **state)
 {
 	(void)state;
-	meet_cases(GROUP_ACTIVITIES, offsetof(struct group_sim_counts, snapshots),
-		   sizeof(struct group_sim_counts));
+	meet_cases(GROUP_DEFAULT, offsetof(struct group_sim_counts, snapshots),
+		   offsetof(struct group_sim_counts, plain_packs));
 }
 
 /* Seeds that failed once; tests/README.md says why. */

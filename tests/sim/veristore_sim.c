@@ -70,6 +70,7 @@ static const struct fault activities[] = {
 	{"backups", GROUP_BACKUPS},
 	{"offline", GROUP_OFFLINE},
 	{"damage", GROUP_DAMAGE},
+	{"tier", GROUP_TIER},
 	{"all", GROUP_ACTIVITIES},
 	{"none", 0},
 	{NULL, 0},
@@ -88,8 +89,8 @@ static const char usage[] =
 	"                 a group: kill power together cut parts loss pause clock slow\n"
 	"                 fail full read rot gone admin break memory options restore ruin\n"
 	"                 scatter suspend crawl mtu liveness\n"
-	"  --with LIST    what else a group may do, likewise (all):\n"
-	"                 snapshots backups offline damage\n"
+	"  --with LIST    what else a group may do, likewise (all but tier):\n"
+	"                 snapshots backups offline damage tier\n"
 	"  --only LIST    only these operations, as a failing run prints them\n"
 	"  --trace        print every operation\n"
 	"  --keep         do not make a failing run shorter\n";
@@ -256,12 +257,8 @@ static bool parse(int argc, char **argv, struct command *c, char **faults, const
 
 int main(int argc, char **argv)
 {
-	struct command c = {.nodes = 1,
-			    .seed = 1,
-			    .seeds = 1,
-			    .jobs = 1,
-			    .ticks = 600,
-			    .with = GROUP_ACTIVITIES};
+	struct command c = {
+		.nodes = 1, .seed = 1, .seeds = 1, .jobs = 1, .ticks = 600, .with = GROUP_DEFAULT};
 	char all[] = "all", *faults = all;
 	const char *only = NULL;
 	uint8_t *skip = NULL;
