@@ -124,8 +124,12 @@ bool cluster_reserve(struct cluster *c, uint64_t epoch, uint32_t slot, uint64_t 
 static enum vs_err recover(void *arg, const struct roster *r, const struct roster_holder *h)
 {
 	struct cluster *c = arg;
+	struct node_record record;
+	enum vs_err err = has_reservations(c) ? cluster_record(c, h->node, &record) : VS_ERR_NOENT;
 
-	return has_reservations(c) ? witness_recover(c->witness, r, h) : VS_OK;
+	if (err)
+		return err == VS_ERR_NOENT ? VS_OK : err;
+	return witness_recover(c->witness, r, h, record.session);
 }
 
 static void node_applied(void *arg, const struct log_record *rec)
@@ -178,7 +182,7 @@ static enum vs_err make_node(struct cluster *c)
 	err = node_new(&nc, &lc.node);
 	if (!err) {
 		calls_connect(&c->calls, c->cfg.id, &c->net, node_first_session(lc.node));
-		c->witness = witness_new(c->store, lc.node, &c->calls);
+		c->witness = witness_new(c->store, lc.node, &c->calls, c->session);
 		err = c->witness ? lease_new(&lc, &c->lease) : VS_ERR_NOMEM;
 	}
 	if (err)

@@ -3,7 +3,7 @@
 #include <stdlib.h>
 
 #define TXN_LEN_MAX 2048u
-#define HEADER_LEN 36u
+#define HEADER_LEN 44u
 #define COLLECT_LEN 20u
 #define WRITTEN_SLOTS 4093u
 #define RESERVE_MS 100u      /* then the create is proposed instead */
@@ -14,7 +14,7 @@
 struct reservation {
 	struct reservation *next;
 	uint32_t holder, slot;
-	uint64_t joined, sequence, object;
+	uint64_t joined, sequence, object, session;
 	uint64_t index; /* the holder had applied this entry, so the create comes later */
 	size_t len;
 	uint8_t encoded[]; /* with the header */
@@ -24,6 +24,7 @@ struct witness {
 	struct store *store;
 	struct node *node;
 	struct calls *calls;
+	uint64_t session;
 	uint64_t first_index; /* earlier entries were applied without this witness */
 	_Atomic uint64_t sequence;
 	struct mutex mutex;
@@ -33,7 +34,7 @@ struct witness {
 	uint64_t written[WRITTEN_SLOTS] GUARDED_BY(mutex);
 };
 
-struct witness *witness_new(struct store *s, struct node *n, struct calls *calls)
+struct witness *witness_new(struct store *s, struct node *n, struct calls *calls, uint64_t session)
 {
 	struct witness *w = calloc(1, sizeof *w);
 
@@ -42,6 +43,7 @@ struct witness *witness_new(struct store *s, struct node *n, struct calls *calls
 	w->store = s;
 	w->node = n;
 	w->calls = calls;
+	w->session = session;
 	w->first_index = store_last_index(s);
 	mutex_init(&w->mutex);
 	return w;
@@ -87,6 +89,7 @@ static struct reservation *decode(uint32_t holder, struct bytes *b)
 				  .index = get_le64(p + 16),
 				  .object = get_le64(p + 24),
 				  .slot = get_le16(p + 32),
+				  .session = get_le64(p + 36),
 				  .len = len};
 	memcpy(r->encoded, p, len);
 	*b = bytes_of(p + len, b->len - len);
@@ -220,6 +223,7 @@ bool witness_reserve(struct witness *w, uint64_t joined, uint32_t slot, uint64_t
 	put_le64(encoded + 24, object);
 	put_le16(encoded + 32, (uint16_t)slot);
 	put_le16(encoded + 34, (uint16_t)t->len);
+	put_le64(encoded + 36, w->session);
 	memcpy(encoded + HEADER_LEN, t->buf, t->len);
 	node_view(w->node, &v.view);
 	/* The majorities of two configurations overlap only if the earlier one is committed. */
@@ -323,7 +327,7 @@ static enum vs_err VS_MUST_USE propose(struct witness *w, const struct roster *r
 }
 
 enum vs_err witness_recover(struct witness *w, const struct roster *r,
-			    const struct roster_holder *h)
+			    const struct roster_holder *h, uint64_t session)
 {
 	struct bytes left = {NULL, 0};
 	uint8_t *all = NULL;
@@ -346,7 +350,10 @@ enum vs_err witness_recover(struct witness *w, const struct roster *r,
 	while (!err && left.len) {
 		struct reservation *one = decode(h->node, &left);
 
-		err = one ? propose(w, r, one) : VS_ERR_NOMEM;
+		if (!one)
+			err = VS_ERR_NOMEM;
+		else if (one->session == session)
+			err = propose(w, r, one);
 		free(one);
 	}
 	free(all);

@@ -17,7 +17,9 @@
  *
  *   NODE_RESERVE  a reservation; the reply is u8 1: kept, 0: refused
  *   NODE_COLLECT  u32 holder, u64 joined, u64 epoch; the reply is the reservations, or absent
- *   reservation   u64 joined, u64 sequence, u64 index, u64 object, u16 slot, u16 length,
+ *   reservation   u64 joined, u64 sequence, u64 index, u64 object, u16 slot, u16 length, u64
+ * session,
+ *
  * transaction
  *
  * Thread rule: thread-safe.
@@ -34,7 +36,7 @@
 struct witness;
 
 /* NULL: out of memory. */
-struct witness *witness_new(struct store *s, struct node *n, struct calls *calls);
+struct witness *witness_new(struct store *s, struct node *n, struct calls *calls, uint64_t session);
 void witness_free(struct witness *w);
 
 /*
@@ -43,9 +45,12 @@ void witness_free(struct witness *w);
  */
 bool witness_reserve(struct witness *w, uint64_t joined, uint32_t slot, uint64_t object,
 		     const struct txn *t);
-/* Step 3 for a holder that is revoked in r.  Errors of a proposal. */
+/*
+ * Step 3 for a holder that is revoked in r.  session: the present one of that node; nobody would
+ * remove the pending files of an earlier one.  Errors of a proposal.
+ */
 enum vs_err VS_MUST_USE witness_recover(struct witness *w, const struct roster *r,
-					const struct roster_holder *h);
+					const struct roster_holder *h, uint64_t session);
 
 /* Call for each transaction that took effect, in log order. */
 void witness_applied(struct witness *w, const struct log_record *rec);
