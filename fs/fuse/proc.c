@@ -99,6 +99,11 @@ bool proc_is_renaming(uint32_t caller)
 {
 	long call = system_call(caller, 200 * SLEEP_TRIES, NULL);
 
+#ifdef __x86_64__
+	/* Those of 32-bit programs.  No 64-bit call with these numbers looks a name up. */
+	if (call == 38 || call == 302 || call == 353)
+		return true;
+#endif
 #ifdef SYS_rename
 	if (call == SYS_rename)
 		return true;

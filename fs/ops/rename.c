@@ -288,6 +288,22 @@ static enum vs_err VS_MUST_USE evaluate(struct renaming *r, struct txn *t)
 	return pending_confirm_refusal(r->fs, to->dir, to->name, to->there ? &to->e : NULL, err);
 }
 
+/* Both names stood for one object.  They are hard links, unless another node moved it meanwhile. */
+static enum vs_err VS_MUST_USE between_links(const struct renaming *r)
+{
+	struct side again = r->from;
+	enum vs_err err = look(r->fs, &again);
+
+	if (err)
+		return err;
+	if (!again.there || again.e.object != r->from.e.object ||
+	    again.e.cookie != r->from.e.cookie)
+		return VS_ERR_COND;
+	if (pending_is_foreign(r->fs, again.e.object))
+		return VS_ERR_NOENT;
+	return r->flags & VFS_RENAME_NOREPLACE ? VS_ERR_EXIST : VS_OK;
+}
+
 /* Claim the objects, which the caller releases, and build the transaction. */
 static enum vs_err VS_MUST_USE attempt(struct renaming *r, struct txn *t)
 {
@@ -306,11 +322,8 @@ static enum vs_err VS_MUST_USE attempt(struct renaming *r, struct txn *t)
 		return VS_ERR_PERM;
 	if (!from->there)
 		return VS_ERR_NOENT;
-	if (to->there && to->e.object == from->e.object) {
-		if (pending_is_foreign(r->fs, from->e.object))
-			return VS_ERR_NOENT;
-		return r->flags & VFS_RENAME_NOREPLACE ? VS_ERR_EXIST : VS_OK;
-	}
+	if (to->there && to->e.object == from->e.object)
+		return between_links(r);
 	err = begin_dirs(r, t);
 	if (!err)
 		err = inode_take2(&r->fs->table, claim_id(from, false), claim_id(to, !exchange),

@@ -301,6 +301,42 @@ static void an_overtaken_truncation_is_repeated(void **state)
 	close_handle(&w, o.mine);
 }
 
+/* A keyspace that lets the other session rename "a" to "b" just before "b" is first read. */
+static struct keyspace *plain_keys;
+static bool renamed;
+
+static enum vs_err get_after_rename(void *self, const struct key *k, void *buf, size_t cap,
+				    size_t *len)
+{
+	struct key b;
+
+	(void)self;
+	key_u64_name(&b, KEY_ENTRY, OBJECT_ROOT, nm("b"));
+	if (!renamed && !bytes_cmp(key_bytes(k), key_bytes(&b))) {
+		renamed = true;
+		OK(vfs_rename(other, &w.c, OBJECT_ROOT, nm("a"), OBJECT_ROOT, nm("b"), 0));
+	}
+	return keyspace_get(plain_keys, k, buf, cap, len);
+}
+
+static void an_overtaken_rename_is_not_one_between_hard_links(void **state)
+{
+	struct keyspace_ops ops = *w.fs->keys->ops;
+	struct keyspace keys = {&ops, w.fs->keys->self};
+	struct vfs_attr a;
+	enum vs_err err;
+
+	(void)state;
+	OK(vfs_make(w.fs, &w.c, OBJECT_ROOT, nm("a"), S_IFREG | 0644, 0, &a));
+	ops.get = get_after_rename;
+	plain_keys = w.fs->keys;
+	w.fs->keys = &keys;
+	err = vfs_rename(w.fs, &w.c, OBJECT_ROOT, nm("a"), OBJECT_ROOT, nm("b"), 0);
+	w.fs->keys = plain_keys;
+	assert_true(renamed);
+	assert_int_equal(err, VS_ERR_NOENT);
+}
+
 int main(void)
 {
 #define T(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
@@ -309,6 +345,7 @@ int main(void)
 					   T(late_release_keeps_the_next_lock),
 					   T(a_close_announces_the_release),
 					   T(foreign_files),
+					   T(an_overtaken_rename_is_not_one_between_hard_links),
 					   T(an_overtaken_truncation_is_repeated),
 					   T(recovery_meets_late_write),
 					   T(incomplete_tmpfile_gets_no_name)};

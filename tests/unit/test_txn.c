@@ -239,7 +239,7 @@ static const struct txn_effect every_effect[] = {
 	{.kind = TXN_XATTR_CHANGED, .object = 7, .name = TEXT("user.a")},
 	{.kind = TXN_NEEDS_EXISTENCE, .object = 1},
 	{.kind = TXN_NEEDS_EXISTENCE, .object = 1},
-	{.kind = TXN_NAME_ADDED, .object = 1, .name = TEXT("name")},
+	{.kind = TXN_NAME_ADDED, .object = 1, .name = TEXT("name"), .value = TEXT("entry")},
 	{.kind = TXN_NAME_REMOVED, .object = 1, .name = TEXT("name")},
 	{.kind = TXN_RECORD_UPDATED, .object = 1},
 	{.kind = TXN_ATIME_UPDATED, .object = 1},
