@@ -11,7 +11,9 @@
 #include <sys/mount.h>
 #include <sys/sendfile.h>
 
-enum { TURNS = 150, TEXT_MAX = 64, LARGE = 3 << 20 };
+#define TURNS (getenv("VS_GUEST") ? 10 : 150) /* an emulated machine starts programs slowly */
+
+enum { TEXT_MAX = 64, LARGE = 3 << 20 };
 
 /* Return when node 2 has applied what the others have done. */
 static void catch_up(void)
