@@ -152,7 +152,7 @@ vs_expect 0 '' cl_admin 2 snapshot
 perl -e 'open F, "+<", shift or die; for ($at = 100; $at < -s F; $at += 4096) {
 	sysseek F, $at, 0; syswrite F, "damage" }' "$T/d2/tree" || fail "cannot damage the tree"
 vs_expect 3 '' cl_admin 2 scrub
-expect_state degraded 'node 2 has damaged data' 1 2
+expect_state degraded 'node 2 has damaged metadata' 1 2
 start 3
 expect_state healthy '' 2 1 3
 vs_expect 0 '' cl_admin 2 scrub
