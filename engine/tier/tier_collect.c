@@ -316,7 +316,7 @@ static enum vs_err scan_pack(struct tier *t, const struct tier_state *st, struct
 		if (err != VS_ERR_NOENT)
 			return err;
 	}
-	err = tier_repack(t, run, count);
+	err = tier_repack(t, st, run, count);
 	if (!err)
 		t->collector.scan = pack_end(&run[count - 1]);
 	if (!err && !rewrite)

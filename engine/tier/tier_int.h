@@ -251,6 +251,8 @@ enum vs_err VS_MUST_USE tier_address_load(struct env *env, struct tier_state *ou
 enum vs_err VS_MUST_USE tier_probe(struct tier *t, const struct tier_state *st, bool *changed);
 enum vs_err VS_MUST_USE tier_put_marker(struct tier *t, const struct tier_state *st,
 					uint64_t nonce);
+/* Make sure that the bucket has a marker of st's epoch; for any node and thread.  VS_ERR_COND. */
+enum vs_err VS_MUST_USE tier_mark_epoch(struct tier *t, const struct tier_state *st);
 enum vs_err VS_MUST_USE tier_fence(struct tier *t, const struct tier_state *st);
 /* If its record cannot be read, this gives the answer that keeps the packs. */
 uint64_t tier_grace_s(struct tier *t);
@@ -262,9 +264,12 @@ enum vs_err VS_MUST_USE tier_upload(struct tier *t, const struct tier_state *st,
 				    bool *more);
 /* Whether a pack is worth merging with its neighbours. */
 bool tier_pack_is_small(const struct tier *t, const struct pack *p);
-/* Replace consecutive packs, which fit into one, by one with only their live chunks.  VS_ERR_COND,
- * _CORRUPT_CHUNK. */
-enum vs_err VS_MUST_USE tier_repack(struct tier *t, const struct pack *old, uint32_t count);
+/*
+ * Replace consecutive packs, which fit into one, by one with only their live chunks.  The bucket
+ * must have a marker of st's epoch.  VS_ERR_COND, _CORRUPT_CHUNK.
+ */
+enum vs_err VS_MUST_USE tier_repack(struct tier *t, const struct tier_state *st,
+				    const struct pack *old, uint32_t count);
 
 /* --- tier_catalog.c; the other files for metadata backups are in tier_backup_int.h --- */
 

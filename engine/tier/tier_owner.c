@@ -10,7 +10,8 @@
  * be a copy (tier_local.c).  A shared store deletes no pack until it takes over (E44).
  *
  * A bucket that has neither another store's marker, nor one as new as the newest pack, is not the
- * one that has the packs.  Nothing is written to it (E45).
+ * one that has the packs.  Nothing is written to it (E45).  So a pack is recorded only in an epoch
+ * whose marker has reached the bucket (E40), and a marker is removed only for a later one.
  */
 #include "engine/tier/tier_int.h"
 
@@ -35,8 +36,8 @@ struct owners {
 	struct store *store;
 	const struct tier_state *st;
 	uint64_t newest_pack, copied; /* epochs */
-	struct markers own, foreign;  /* own: without those from before the copy */
-	bool current;
+	struct markers own, foreign;  /* own: from after the copy, and not later than st */
+	bool current, marked;         /* a known marker is as new as the newest pack, as st */
 	enum vs_err err;
 };
 
@@ -64,9 +65,10 @@ static void see_marker(void *arg, const char *name, uint64_t len)
 		add_marker(&o->foreign, nonce);
 	else if (err)
 		o->err = err;
-	else if (epoch >= o->copied)
+	else if (epoch >= o->copied && epoch <= o->st->epoch)
 		add_marker(&o->own, nonce);
 	o->current |= !err && epoch >= o->newest_pack;
+	o->marked |= !err && epoch >= o->st->epoch;
 }
 
 /* Call before listing: a pack that is recorded later may come with a later marker. */
@@ -223,6 +225,22 @@ enum vs_err tier_put_marker(struct tier *t, const struct tier_state *st, uint64_
 
 	pack_marker_name(st->id, nonce, name);
 	return bucket_put(t, name, bytes_of(text, sizeof text - 1));
+}
+
+enum vs_err tier_mark_epoch(struct tier *t, const struct tier_state *st)
+{
+	struct owners o;
+	struct txn txn;
+	uint64_t marker;
+	enum vs_err err = identify(t, st, &o);
+
+	if (err || o.marked)
+		return err;
+	marker = tier_random(t);
+	txn_init(&txn);
+	tier_number_put(&txn, TIER_MARKER, marker, st->epoch);
+	err = tier_commit(t, &txn, st, NULL);
+	return err ? err : tier_put_marker(t, st, marker);
 }
 
 /* A failure is reported by the request, and must not hold up the uploads. */

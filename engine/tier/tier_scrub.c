@@ -42,6 +42,17 @@ static enum vs_err compare(struct scrub *c, bool present, uint32_t *bad)
 	return VS_OK;
 }
 
+/* The leader may have begun the current epoch without getting its marker into the bucket. */
+static enum vs_err replace_pack(struct scrub *c)
+{
+	struct tier_state st;
+	enum vs_err err = tier_state_get(c->t->store, NULL, &st);
+
+	if (!err)
+		err = st.mode == TIER_ACTIVE ? tier_mark_epoch(c->t, &st) : VS_ERR_COND;
+	return err ? err : tier_repack(c->t, &st, &c->pack, 1);
+}
+
 /* VS_ERR_COND: the pack or the epoch changed meanwhile. */
 static enum vs_err scrub_pack(struct scrub *c, const struct tier_state *st)
 {
@@ -57,7 +68,7 @@ static enum vs_err scrub_pack(struct scrub *c, const struct tier_state *st)
 	if (err || !bad)
 		return err;
 	if (!c->t->read_only && st->mode == TIER_ACTIVE) {
-		err = tier_repack(c->t, &c->pack, 1);
+		err = replace_pack(c);
 		c->result->mended += err ? 0 : bad;
 		if (!err)
 			return tier_backups_renew(c->t);

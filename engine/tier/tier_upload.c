@@ -203,15 +203,15 @@ bool tier_pack_is_small(const struct tier *t, const struct pack *p)
 	return p->bytes < t->config.pack_bytes / 4 && p->count < PACK_CHUNKS / 4;
 }
 
-enum vs_err tier_repack(struct tier *t, const struct pack *old, uint32_t count)
+enum vs_err tier_repack(struct tier *t, const struct tier_state *st, const struct pack *old,
+			uint32_t count)
 {
 	struct upload *u = malloc(sizeof *u);
-	struct tier_state st;
-	enum vs_err err = u ? tier_state_get(t->store, NULL, &st) : VS_ERR_NOMEM;
+	enum vs_err err = u ? VS_OK : VS_ERR_NOMEM;
 
 	if (!err) {
 		*u = (struct upload){.t = t, .replaces = old, .replaced = count};
-		err = choose_encoding(t, &st, &u->how);
+		err = choose_encoding(t, st, &u->how);
 	}
 	if (!err) {
 		for (const struct pack *p = old; p < old + count; p++) {
@@ -221,7 +221,7 @@ enum vs_err tier_repack(struct tier *t, const struct pack *old, uint32_t count)
 			u->pack.count += p->count;
 			u->pack.bytes += p->bytes;
 		}
-		u->pack.id.epoch = st.epoch;
+		u->pack.id.epoch = st->epoch;
 		send_pack(u);
 		err = record(u);
 	}

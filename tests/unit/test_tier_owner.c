@@ -198,6 +198,67 @@ static void nothing_is_written_to_another_bucket(void **state)
 	objstore_mem_fini(&other);
 }
 
+/* Begin an epoch whose marker does not reach the bucket. */
+static void fail_a_fence(void)
+{
+	const uint64_t epoch = status(&a).state.epoch;
+
+	a.tier->config.timeout_ms = HASTY_MS;
+	bucket.fault = OBJSTORE_FORGETFUL;
+	rounds(&a, 1);
+	bucket.fault = OBJSTORE_WORKS;
+	a.tier->config.timeout_ms = PATIENT_MS;
+	assert_int_equal(status(&a).state.epoch, epoch + 1);
+}
+
+static enum vs_err check_bucket(void)
+{
+	char why[OBJSTORE_WHY_MAX];
+
+	return tier_check_bucket(a.store, &a.tier->config, &a.tier->stop, why);
+}
+
+/* E40 */
+static void a_scrub_records_no_pack_in_an_epoch_without_a_marker(void **state)
+{
+	struct store_scrub_result result = {.errors = 0};
+
+	(void)state;
+	rounds(&a, 2);
+	fail_a_fence();
+	objstore_mem_lose(&bucket, "/packs/");
+	ok(tier_scrub(a.tier, &(struct vs_progress){go_on, NULL}, &result, no_finding, NULL));
+	assert_int_equal(result.mended, VALUES);
+	ok(check_bucket());
+	upload_and_evict(&a);
+	assert_false(status(&a).state.rival || *status(&a).error);
+	assert_int_equal(objstore_mem_count(&bucket, "/owners/"), 1);
+	get_all(&a);
+}
+
+static void a_deposed_leader_leaves_later_markers(void **state)
+{
+	struct tier_collector deposed;
+	struct tier_state before;
+	uint64_t marked_epoch;
+
+	(void)state;
+	rounds(&a, 2);
+	fail_a_fence();
+	before = status(&a).state;
+	deposed = a.tier->collector;
+	marked_epoch = a.tier->marked_epoch;
+	open_tier(&a, PATIENT_MS, NULL);
+	ok(set(&a, VALUES, true));
+	rounds(&a, 2);
+	assert_int_equal(packs(), 5);
+	/* It stood still after reading the state, and now repeats its fence. */
+	a.tier->collector = deposed;
+	a.tier->marked_epoch = marked_epoch;
+	ok(tier_fence(a.tier, &before));
+	ok(check_bucket());
+}
+
 static uint64_t trim(struct rig *r)
 {
 	bool more;
@@ -270,6 +331,8 @@ int main(void)
 		TEST(the_grace_period_is_stored),
 		TEST(a_shorter_grace_period_applies_after_a_minute),
 		TEST(nothing_is_written_to_another_bucket),
+		TEST(a_scrub_records_no_pack_in_an_epoch_without_a_marker),
+		TEST(a_deposed_leader_leaves_later_markers),
 		TEST(nothing_is_evicted_while_the_bucket_lacks_packs),
 		TEST(a_store_can_be_marked_as_a_copy),
 		TEST(an_address_that_never_worked_does_not_stick),
