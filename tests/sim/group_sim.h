@@ -37,7 +37,7 @@ enum group_activity {
 	GROUP_DAMAGE = 8,    /* several nodes are damaged and rebuilt, in place of the victim */
 	GROUP_TIER = 16,     /* file data goes to a bucket; with GROUP_OFFLINE, copies use it too */
 	GROUP_ACTIVITIES = 31,
-	GROUP_DEFAULT = GROUP_ACTIVITIES & ~GROUP_TIER, /* see docs/testing.md */
+	GROUP_DEFAULT = GROUP_ACTIVITIES,
 };
 
 struct group_sim_options {

@@ -239,7 +239,7 @@ static void runs_meet_every_activity(void **state)
 {
 	(void)state;
 	meet_cases(GROUP_DEFAULT, offsetof(struct group_sim_counts, snapshots),
-		   offsetof(struct group_sim_counts, plain_packs));
+		   sizeof(struct group_sim_counts));
 }
 
 /* Seeds that failed once; tests/README.md says why. */
