@@ -194,8 +194,12 @@ enum vs_err group_forget_all(struct call *u)
 	struct inode *i;
 
 	while ((i = inode_any_open(&u->fs->table))) {
+		const bool open = i->handles != NULL;
+
 		vfs_forget(u->fs, i->id);
 		inode_put(&u->fs->table, i);
+		if (open)
+			return VS_ERR_BUSY; /* a late RELEASE needs time to pass */
 	}
 	return VS_OK;
 }
