@@ -283,17 +283,29 @@ static enum vs_err find_run(struct tier *t, struct pack *run, uint32_t *count)
 	return VS_OK;
 }
 
-/* run[0] is the pack, with space for MERGE_MAX.  *worked: it took a transaction or a request. */
-static enum vs_err scan_pack(struct tier *t, const struct tier_state *st, struct pack *run,
-			     bool *worked)
+/* Make a pack garbage, and update *st. */
+static enum vs_err retire(struct tier *t, struct tier_state *st, const struct pack *p)
+{
+	const struct tier_state old = *st;
+	struct txn txn;
+
+	txn_init(&txn);
+	pack_txn_retire(&txn, p, store_now_ns(t->store), st);
+	return tier_commit(t, &txn, &old, st);
+}
+
+/*
+ * run[0] is the pack, with space for MERGE_MAX.  *requested: it took a request, which ends the
+ * step.  Retiring does not, or garbage would arise faster than the steps between uploads find it.
+ */
+static enum vs_err scan_pack(struct tier *t, struct tier_state *st, struct pack *run,
+			     bool *requested)
 {
 	/* While no pack is deleted, rewriting one only adds to the bucket. */
 	const bool compact = !tier_is_shared(t, st);
 	struct liveness live = {pack_end(run), 0};
-	struct tier_state next = *st;
 	enum vs_err err = VS_OK;
 	uint32_t count = 1;
-	struct txn txn;
 	uint8_t byte;
 	bool rewrite;
 
@@ -303,14 +315,11 @@ static enum vs_err scan_pack(struct tier *t, const struct tier_state *st, struct
 		err = find_run(t, run, &count);
 	rewrite = compact && (count > 1 || 2 * live.bytes < run->bytes ||
 			      pack_key_id(&run->layout) != st->key[0].id);
-	*worked = !live.bytes || rewrite || st->missing;
-	if (err || !*worked)
+	if (!err && !live.bytes)
+		return retire(t, st, run);
+	*requested = rewrite || st->missing;
+	if (err || !*requested)
 		return err;
-	if (!live.bytes) {
-		txn_init(&txn);
-		pack_txn_retire(&txn, run, store_now_ns(t->store), &next);
-		return tier_commit(t, &txn, st, &next);
-	}
 	if (!rewrite) {
 		err = bucket_get(t, &run->id, 0, &byte, 1);
 		if (err != VS_ERR_NOENT)
@@ -344,15 +353,16 @@ static enum vs_err scan_step(struct tier *t, const struct tier_state *st)
 	struct tier_collector *c = &t->collector;
 	enum vs_err err = c->scan.index || scan_is_due(t, st) ? VS_OK : VS_ERR_NOENT;
 	struct pack *p = err ? NULL : malloc(MERGE_MAX * sizeof *p);
-	bool worked = false;
+	struct tier_state now = *st;
+	bool requested = false;
 
 	if (!err && !p)
 		err = VS_ERR_NOMEM;
-	for (uint32_t i = 0; i < SCAN_PACKS && !err && !worked; i++) {
+	for (uint32_t i = 0; i < SCAN_PACKS && !err && !requested; i++) {
 		err = pack_from(t->store, c->scan, p);
 		if (!err) {
 			c->scan = pack_end(p);
-			err = scan_pack(t, st, p, &worked);
+			err = scan_pack(t, &now, p, &requested);
 		}
 	}
 	free(p);

@@ -235,6 +235,25 @@ static void garbage_is_deleted_while_uploads_are_busy(void **state)
 	}
 }
 
+/* The collector may get only one step for every four uploads. */
+static void one_step_retires_many_packs(void **state)
+{
+	bool more;
+
+	(void)state;
+	for (uint32_t n = VALUES; n < 4 * VALUES; n++)
+		ok(set(&a, n, true));
+	rounds(&a, 2);
+	for (uint32_t n = 0; n < 4 * VALUES; n++)
+		ok(set(&a, n, false));
+	env_mem_advance(a.disk, GRACE_S * TIER_NS_PER_S);
+	assert_int_equal(status(&a).state.packs, 16);
+	do
+		ok(tier_step_bucket(a.tier, &more));
+	while (more && status(&a).state.packs == 16);
+	assert_int_equal(status(&a).state.packs, 0);
+}
+
 static void small_packs_are_merged(void **state)
 {
 	(void)state;
@@ -524,6 +543,7 @@ int main(void)
 		TEST(a_read_within_a_large_chunk_downloads_a_window),
 		TEST(a_read_waits_for_a_refusal_to_pass),
 		TEST(garbage_is_deleted_while_uploads_are_busy),
+		TEST(one_step_retires_many_packs),
 		TEST(small_packs_are_merged),
 		TEST(a_disk_full_of_metadata_has_no_space_to_spare),
 		TEST(power_loss_at_every_step_loses_and_leaks_nothing),
