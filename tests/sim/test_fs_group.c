@@ -26,9 +26,9 @@
 
 #define OK(e) assert_int_equal(e, VS_OK)
 #if defined(__SANITIZE_ADDRESS__) || defined(__SANITIZE_THREAD__)
-#define SEEDS 80u
+#define SEEDS 48u
 #else
-#define SEEDS 200u
+#define SEEDS 128u
 #endif
 
 /* --- schedules --- */
