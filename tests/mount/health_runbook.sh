@@ -1,17 +1,14 @@
 #!/bin/bash
 # The runbook on real nodes: cause each fault, check state, cause and advice, follow the
-# advice, and expect health to return.  unit/test_tools_health covers the remaining causes.
+# advice, and expect health to return.  health_runbook_hosts.sh has the remaining causes.
 # test-suite: long
 # shellcheck disable=SC2317 # faults and cures are called from the tables
 # shellcheck source=tests/mount/lib.sh
 . "$(dirname "$0")/lib.sh"
 # shellcheck source=tests/mount/lib_cluster.sh
 . "$SRC/tests/mount/lib_cluster.sh"
-
-grep -oP '\] = \{"\K[a-z-]+' "$SRC/tools/server/health.c" >"$T/causes" || fail "no causes found"
-while read -r cause; do
-	grep -q "^|.*\`$cause\`" "$SRC/docs/runbook.md" || fail "$cause is not in the runbook"
-done <"$T/causes"
+# shellcheck source=tests/mount/lib_runbook.sh
+. "$SRC/tests/mount/lib_runbook.sh"
 
 for id in 3 9; do
 	mkdir "$T/d$id"
@@ -33,12 +30,6 @@ start()
 	for id; do
 		cl_start "$id" "$(tls_options "$id")"
 	done
-}
-
-crash()
-{
-	local id
-	for id; do cl_kill "$id"; done
 }
 
 cert()
@@ -66,11 +57,6 @@ restart_foreign() # ID: with a certificate of another authority
 	vs_expect 0 '' veristore-admin cert --dir "$T/foreign" "$1"
 	cp "$T/foreign/node-$1".* "$T/tls"
 	start "$1"
-}
-
-prints() # TEXT COMMAND...
-{
-	"${@:2}" | grep -F -- "$1" >/dev/null
 }
 
 fill_disk() # ID
@@ -149,10 +135,17 @@ delete_snapshots() # ID
 	vs_expect 0 '' cl_admin "$1" snapshot delete 2
 }
 
-shorten_authority()
+shorten_authority() # DAYS
 {
-	vs_expect 0 '' openssl x509 -in "$T/tls/ca.crt" -signkey "$T/tls/ca.key" -days 10 -out "$T/short"
+	vs_expect 0 '' openssl x509 -in "$T/tls/ca.crt" -signkey "$T/tls/ca.key" -days "$1" -out "$T/short"
 	mv "$T/short" "$T/tls/ca.crt"
+}
+
+restart_with_expired_authority() # ID
+{
+	crash "$1"
+	shorten_authority 0
+	start "$1"
 }
 
 fill_by_another_program() # ID
@@ -170,7 +163,7 @@ free_space() # ID
 restart_copied() # ID: as the second of two voters
 {
 	cl_stop 1 2 3
-	cp -a "$T/d$1" "$T/copy" && rm -r "$T/d$1" && mv "$T/copy" "$T/d$1"
+	replace_by_copy "$1"
 	start 1 "$1"
 }
 
@@ -202,39 +195,6 @@ force_new_cluster() # ID
 
 # --- the tables
 
-reports() # ID STATE CAUSE REASON ADVICE
-{
-	cl_admin "$1" health --json >"$T/health"
-	[ $? = 3 ] && jq -e --arg state "$2" --arg cause "$3" --arg reason "$4" --arg advice "$5" \
-		'.state == $state and .cause == $cause and (.reason | contains($reason)) and (.advice | contains($advice))' \
-		"$T/health" >/dev/null
-}
-
-expect_healthy() # WHEN ID...
-{
-	local id
-	for id in "${@:2}"; do
-		vs_wait 120 cl_admin "$id" health >"$T/health" || fail "$1, node $id: $(tail -n1 "$T/health")"
-		echo "$1" >"$T/m$id/probe" || fail "$1, node $id is healthy but cannot write"
-	done
-}
-
-# Reads rows of: fault | nodes to ask | state | cause | in the reason | in the advice | cure
-run_table() # ID...
-{
-	local fault asked state cause reason advice cure id
-	expect_healthy "at the start" "$@"
-	while IFS='|' read -r fault asked state cause reason advice cure; do
-		$fault </dev/null
-		for id in $asked; do
-			vs_wait 60 reports "$id" "$state" "$cause" "$reason" "$advice" ||
-				fail "after $fault, node $id: $(cat "$T/health")"
-		done
-		$cure </dev/null
-		expect_healthy "after $cure" "$@"
-	done
-}
-
 cl_launch 9 ''
 run_table 9 <<'END'
 fill_disk 9|9|read-only|no-space|full|delete files|delete_files 9
@@ -243,7 +203,7 @@ damage_snapshot 9|9|degraded|data-damaged|damaged|delete the snapshots|delete_an
 use_up_snapshots 9|9|degraded|snapshot-schedule-failing|too many|delete snapshots|delete_snapshots 9
 END
 cl_stop 9
-cl_launch 9 ro # this is no alarm
+cl_launch 9 ro # mounted-read-only is no alarm
 vs_expect 0 'without ro' cl_admin 9 status
 cl_stop 9
 cl_launch 9 ''
@@ -260,7 +220,8 @@ cert --days 10 3|1 2 3|degraded|certificate-expiring|node 3|cert ID|cert 3
 spoil_cert 2|1 2 3|degraded|certificate-unusable|node 2|correct the files|cert 2
 restart_expired 3|3|unavailable|certificate-expired|node 3|cert ID|cert 3
 restart_foreign 3|1 2|degraded|tls-refused|node 3|same authority|cert 3
-shorten_authority|1 2 3|degraded|ca-expiring|CA certificate|--renew-ca|cert --renew-ca
+shorten_authority 10|1 2 3|degraded|ca-expiring|CA certificate|--renew-ca|cert --renew-ca
+restart_with_expired_authority 3|3|unavailable|ca-expired|CA certificate|--renew-ca|cert --renew-ca
 restart_copied 2|1|unavailable|unconfirmed-copy|node 2|confirm-move|confirm_move 2
 fill_by_another_program 3|1 2|degraded|disk-full|node 3|free space|free_space 3
 fill_disk 3|1 2 3|read-only|no-space|node 3|delete files|delete_files 1

@@ -30,11 +30,17 @@ cl_addr()
 	echo "$CL_IP:$((7000 + $1))"
 }
 
+# A case that gives each node a host of its own redefines this and cl_addr.
+cl_on_host() # ID COMMAND...
+{
+	"${@:2}"
+}
+
 cl_launch() # ID OPTIONS
 {
 	mkdir -p "$T/m$1" 2>/dev/null
-	timeout 120 veristore "$T/d$1" "$T/m$1" -o "$CL_OPTIONS,$2" >"$T/start$1.err" 2>&1 </dev/null ||
-		fail "node $1 does not start: $(cat "$T/start$1.err")"
+	cl_on_host "$1" timeout 120 veristore "$T/d$1" "$T/m$1" -o "$CL_OPTIONS,$2" \
+		>"$T/start$1.err" 2>&1 </dev/null || fail "node $1 does not start: $(cat "$T/start$1.err")"
 }
 
 cl_start()

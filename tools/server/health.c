@@ -100,7 +100,8 @@ static const struct {
 		      "start all nodes, so that the majority can decide; if this lasts, run "
 		      "'veristore-admin rebuild' on the node that is wrong"},
 	[DISK_HUNG] = {"disk-hung", HEALTH_DEGRADED,
-		       "check the disk and the kernel log of that node"},
+		       "check the disk and the kernel log of that node; its daemon exits if a "
+		       "write takes 20 s, so start it again once the disk works"},
 	[DISK_SLOW] = {"disk-slow", HEALTH_DEGRADED,
 		       "check the disk of that node, its kernel log and what else uses that disk; "
 		       "the other nodes go on at their own pace"},
