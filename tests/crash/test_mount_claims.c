@@ -16,7 +16,14 @@
 #include <sys/mman.h>
 #include <sys/wait.h>
 
-enum { NODES = 3, WORKERS = 2 * NODES, LOCK_FILES = 16, STALLS = 2, STALL_PERIOD = 1000, PATH_LEN = 32 };
+enum {
+	NODES = 3,
+	WORKERS = 2 * NODES,
+	LOCK_FILES = 16,
+	STALLS = 2,
+	STALL_PERIOD = 1000,
+	PATH_LEN = 32
+};
 
 static struct board {
 	_Atomic uint32_t arrivals, winners, wrong_rounds, stalled;
@@ -152,7 +159,8 @@ static int claim_around_stall(uint32_t worker, uint32_t round, uint32_t stall, u
 
 static void work(const char *digit)
 {
-	const uint32_t worker = (uint32_t)(*digit - '0'), period = rounds / STALLS < STALL_PERIOD ? rounds / STALLS + 1 : STALL_PERIOD;
+	const uint32_t worker = (uint32_t)(*digit - '0'),
+		       period = rounds / STALLS < STALL_PERIOD ? rounds / STALLS + 1 : STALL_PERIOD;
 	uint32_t meetings = 0;
 
 	for (uint32_t round = 0; round < rounds; round++) {
