@@ -6,6 +6,7 @@
 #include "consensus/node/node_space.h"
 #include "consensus/node/node_writer.h"
 #include "engine/store/replog_int.h"
+#include "tests/lib/coop.h"
 #include "tests/lib/mesh.h"
 
 #include <setjmp.h>
@@ -300,7 +301,7 @@ static void full(void **state)
 		mutex_unlock(&n->mutex);
 	}
 	/* longer than a disk may hang */
-	usleep(30000000);
+	coop_sleep(30);
 	OK(mesh_add(m, leader, "a", 1));
 	env_mem_set_capacity(mesh_disk(m, id), 0);
 	expect(m, id, 2);
