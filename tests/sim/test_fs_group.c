@@ -27,8 +27,10 @@
 #define OK(e) assert_int_equal(e, VS_OK)
 #if defined(__SANITIZE_ADDRESS__) || defined(__SANITIZE_THREAD__)
 #define SEEDS 48u
+#define COUNTS_CASES 0 /* that takes many seeds, and has the same result in every build */
 #else
 #define SEEDS 128u
+#define COUNTS_CASES 1
 #endif
 
 /* --- schedules --- */
@@ -199,6 +201,7 @@ static void F29_F37_F63_F64_F94_F95_F96_F97_weather(void **state)
 	runs(WEATHER_FAULTS, 1);
 }
 
+#if COUNTS_CASES
 /* The seeds prove something only if they meet the cases of group_sim_counts: these bytes of it. */
 static void meet_cases(uint32_t with, size_t from, size_t to)
 {
@@ -241,6 +244,7 @@ static void runs_meet_every_activity(void **state)
 	meet_cases(GROUP_DEFAULT, offsetof(struct group_sim_counts, snapshots),
 		   sizeof(struct group_sim_counts));
 }
+#endif
 
 /* Seeds that failed once; tests/README.md says why. */
 static void found_before(void **state)
@@ -266,8 +270,10 @@ int main(void)
 		cmocka_unit_test(F29_F37_F63_F64_F94_F95_F96_F97_weather),
 		cmocka_unit_test(F97_made_without_answer),
 		cmocka_unit_test(F85_two_collectors),
+#if COUNTS_CASES
 		cmocka_unit_test(runs_meet_every_case),
 		cmocka_unit_test(runs_meet_every_activity),
+#endif
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
