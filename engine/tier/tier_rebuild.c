@@ -352,6 +352,9 @@ static enum vs_err rebuild(struct rebuild *r, struct env *original, bool damaged
 	if (!err && damaged && next.mode == TIER_NONE) {
 		err = tier_address_load(original, &next);
 		r->result->address = !err;
+		if (err ==
+		    VS_ERR_CORRUPT_VALUE) /* as if it were missing: what is local is still saved */
+			err = VS_ERR_NOENT;
 	}
 	if (err || next.mode == TIER_NONE)
 		return err == VS_ERR_NOENT ? VS_OK : err;

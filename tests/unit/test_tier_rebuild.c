@@ -190,6 +190,12 @@ static void the_index_of_encrypted_packs_is_rebuilt(void **state)
 	assert_true(status(&b).state.key[0].id == keyring_id(ring, 0) &&
 		    status(&b).state.key[0].packs == 4);
 	get_all(&b);
+	discard(&b);
+	/* With a damaged address file too, repair saves what is local. */
+	start_copy(env_mem_clone(a.disk), true);
+	assert_true(env_mem_flip(b.disk, "veristore.tier", 10, 1));
+	ok(tier_rebuild(b.tier, b.store->env, true, &result));
+	assert_false(result.address || result.tier);
 	discard(&a);
 	discard(&b);
 	keys = NULL;
