@@ -117,10 +117,7 @@ void tier_log(struct tier *t, enum tier_event kind, const char *format, ...)
 	__attribute__((format(printf, 3, 4)));
 /* The state with which the configured tier would be attached now. */
 struct tier_state tier_new_state(struct tier *t);
-/*
- * Commit txn durably if the state is still old, and free it.  next may be NULL.  If old is NULL
- * too, any tier will do.  VS_ERR_COND.
- */
+/* Commit txn durably and free it; VS_ERR_COND unless the state is old.  Both may be NULL. */
 enum vs_err VS_MUST_USE tier_commit(struct tier *t, struct txn *txn, const struct tier_state *old,
 				    const struct tier_state *next);
 enum vs_err VS_MUST_USE tier_change(struct tier *t, const struct tier_state *old,
@@ -215,8 +212,7 @@ bool tier_cache_has_space(struct tier *t);
 enum vs_err VS_MUST_USE tier_cache_make_space(struct tier *t, uint32_t len);
 /* Read the tier's state into *st.  If it is active, evict what exceeds the limits. */
 enum vs_err VS_MUST_USE tier_cache_trim(struct tier *t, struct tier_state *st, bool *more);
-/* Adds to *bytes.  VS_ERR_NOTSUP: the tier is not active; _TIER_REFUSED, _BUSY: packs are missing.
- */
+/* Adds to *bytes.  VS_ERR_NOTSUP: no active tier; _TIER_REFUSED, _BUSY: packs are missing. */
 enum vs_err VS_MUST_USE tier_cache_evict_chunk(struct tier *t, struct chunk_id id, uint64_t *bytes);
 
 /* --- tier_download.c --- */
