@@ -200,24 +200,23 @@ bool testfs_signal(const struct testfs *t, int sig)
 	return t->plain || (t->pid > 0 && kill(t->pid, sig) == 0);
 }
 
-/* A zombie is gone: nobody may ever reap it. */
+/* A zombie is gone once its other threads, which can hold files and locks, have ended too. */
 static bool gone(pid_t pid)
 {
 	char path[64], line[512];
-	bool dead = true;
-	const char *p;
+	bool running = false;
 	FILE *f;
 
-	snprintf(path, sizeof(path), "/proc/%d/stat", (int)pid);
+	snprintf(path, sizeof(path), "/proc/%d/status", (int)pid);
 	f = fopen(path, "r");
 	if (!f)
 		return true;
-	if (fgets(line, sizeof(line), f)) {
-		p = strrchr(line, ')');
-		dead = !p || p[1] == '\0' || p[2] == 'Z' || p[2] == 'X';
+	while (fgets(line, sizeof(line), f)) {
+		running |= !strncmp(line, "State:\t", 7) && line[7] != 'Z' && line[7] != 'X';
+		running |= !strncmp(line, "Threads:\t", 9) && strtol(line + 9, NULL, 10) > 1;
 	}
 	fclose(f);
-	return dead;
+	return !running;
 }
 
 bool testfs_wait_gone(struct testfs *t, uint32_t seconds)

@@ -92,13 +92,13 @@ vs_wait()
 	done
 }
 
+# A zombie is gone too, since a container's init may never reap it.  But the main thread becomes
+# one while other threads can still hold the process's files and locks.
 vs_gone() # PID
 {
-	# a zombie is gone too: its parent (a container's init) may never reap it
-	case $(cut -d' ' -f3 "/proc/$1/stat" 2>/dev/null) in
-	'' | Z | X) return 0 ;;
-	esac
-	return 1
+	local status
+	status=$(cat "/proc/$1/status" 2>/dev/null) || return 0
+	[[ $status == *$'\nState:\t'[ZX]* && $status == *$'\nThreads:\t'[01]$'\n'* ]]
 }
 
 vs_mount()
