@@ -17,10 +17,8 @@
  *
  *   NODE_RESERVE  a reservation; the reply is u8 1: kept, 0: refused
  *   NODE_COLLECT  u32 holder, u64 joined, u64 epoch; the reply is the reservations, or absent
- *   reservation   u64 joined, u64 sequence, u64 index, u64 object, u16 slot, u16 length, u64
- * session,
- *
- * transaction
+ *   reservation   u64 joined, u64 sequence, u64 index, u64 object, u16 slot, u16 length,
+ *                 u64 session, transaction
  *
  * Thread rule: thread-safe.
  */

@@ -1,7 +1,7 @@
 #include "fs/coherence/handover.h"
 
-#include "engine/object/object_recover.h"
 #include "fs/coherence/coherence_int.h"
+#include "fs/record/aside.h"
 
 #define POLL_MS 2u
 #define POLLS_MAX 5000u
@@ -9,14 +9,10 @@
 
 static uint64_t saver_of(struct fs *fs, uint64_t id)
 {
-	struct object_aside a;
 	struct object_raw raw;
 	struct object o;
 
-	if (record_get(fs, id, &raw, &o) || !S_ISREG(o.mode) || !o.rdev || o.rdev == fs->session ||
-	    object_aside_get(fs->keys, o.rdev, id, &a))
-		return 0;
-	return o.rdev;
+	return record_get(fs, id, &raw, &o) ? 0 : aside_other_saver(fs, id, &o);
 }
 
 void handover_request(struct fs *fs, uint64_t id, enum question_kind what)

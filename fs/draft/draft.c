@@ -30,13 +30,6 @@ static enum vs_err VS_MUST_USE draft_load(struct draft *d, const struct object *
 	return wbuf_write(&d->buf, 0, o->tail.p, o->tail.len, zeros, zeros);
 }
 
-/* Readers see another node's unfinished version, whose commit would undo a change in place. */
-static bool is_being_replaced(struct fs *fs, uint64_t id, const struct object *o)
-{
-	return S_ISREG(o->mode) && o->rdev && o->rdev != fs->session &&
-	       !object_aside_get(fs->keys, o->rdev, id, &(struct object_aside){0});
-}
-
 enum vs_err draft_open(struct fs *fs, struct inode *i, struct draft **out)
 {
 	struct object_raw raw;
@@ -48,7 +41,8 @@ enum vs_err draft_open(struct fs *fs, struct inode *i, struct draft **out)
 	if (d)
 		return draft_rebase(fs, i);
 	err = record_get(fs, i->id, &raw, &o);
-	if (!err && is_being_replaced(fs, i->id, &o)) {
+	/* The commit of another node's unfinished version would undo a change in place. */
+	if (!err && aside_other_saver(fs, i->id, &o)) {
 		fs->rules->take_over(fs, i->id);
 		err = record_get(fs, i->id, &raw, &o);
 	}
@@ -56,7 +50,7 @@ enum vs_err draft_open(struct fs *fs, struct inode *i, struct draft **out)
 		return err;
 	if (!S_ISREG(o.mode))
 		return S_ISDIR(o.mode) ? VS_ERR_ISDIR : VS_ERR_INVAL;
-	if (is_being_replaced(fs, i->id, &o))
+	if (aside_other_saver(fs, i->id, &o))
 		return VS_ERR_BUSY;
 	err = data_begin(fs, i, fs->rules->in_place, &d);
 	if (err)

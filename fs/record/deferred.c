@@ -181,6 +181,7 @@ static enum vs_err txn_later_changes(struct fs *fs, const struct create *c, stru
 static void store_later_changes(struct fs *fs, const struct create *c)
 {
 	struct txn_result result;
+	uint32_t rounds = 0;
 	struct inode *i;
 	enum vs_err err;
 
@@ -193,7 +194,7 @@ static void store_later_changes(struct fs *fs, const struct create *c)
 		if (!err && !txn_is_empty(&t))
 			err = replica_propose(fs->replica, &t, &result);
 		txn_fini(&t);
-	} while (err == VS_ERR_COND);
+	} while (record_retry(&err, &rounds));
 	i = err && err != VS_ERR_NOENT ? inode_find(&fs->table, c->entry.object) : NULL;
 	if (i) {
 		record_note_error(fs, i, err);
