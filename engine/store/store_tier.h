@@ -65,7 +65,10 @@ void store_keep_rebuild_space(struct store *s, bool keep);
 bool store_chunk_is_evicted(struct store *s, struct chunk_id id);
 /* Drop the local copies of those of these chunks, or of a segment's chunks, that are in packs. */
 enum vs_err VS_MUST_USE store_evict_chunk(struct store *s, struct chunk_id id, uint64_t *bytes);
-enum vs_err VS_MUST_USE store_evict_segment(struct store *s, uint64_t segment, uint64_t *bytes);
+/* may_evict is asked before each chunk; false ends the eviction. */
+enum vs_err VS_MUST_USE store_evict_segment(struct store *s, uint64_t segment,
+					    bool (*may_evict)(void *arg, struct chunk_id id),
+					    void *arg, uint64_t *bytes);
 /* Give a chunk a local copy if it has none.  VS_ERR_NOENT, _CORRUPT_CHUNK, _NOSPC, _IO_*. */
 enum vs_err VS_MUST_USE store_cache_chunk(struct store *s, struct chunk_id id, struct bytes data);
 

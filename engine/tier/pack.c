@@ -453,6 +453,21 @@ enum vs_err pack_is_recorded(struct store *s, const struct pack_id *id)
 	return err || block.pack.nonce == id->nonce ? err : VS_ERR_NOENT;
 }
 
+void pack_census_add(void *census, const char *name, uint64_t len)
+{
+	struct pack_census *c = census;
+	struct pack_id id;
+	enum vs_err err;
+
+	(void)len;
+	if (c->err || !pack_name_parse(c->tier, name, &id))
+		return;
+	err = pack_is_recorded(c->store, &id);
+	c->recorded += !err;
+	c->unknown += err == VS_ERR_NOENT;
+	c->err = err == VS_ERR_NOENT ? VS_OK : err;
+}
+
 static void txn_blocks(struct txn *t, const struct pack *p, bool add)
 {
 	for (uint32_t i = 0, off = 0; i < p->count;) {

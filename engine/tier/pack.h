@@ -183,6 +183,15 @@ enum vs_err VS_MUST_USE pack_from(struct store *s, struct chunk_id id, struct pa
 /* VS_OK if the index refers to this pack, else VS_ERR_NOENT. */
 enum vs_err VS_MUST_USE pack_is_recorded(struct store *s, const struct pack_id *id);
 
+/* Counts the packs of a listing; pack_census_add is its callback. */
+struct pack_census {
+	struct store *store;
+	uint64_t tier;
+	uint64_t recorded, unknown;
+	enum vs_err err;
+};
+void pack_census_add(void *census, const char *name, uint64_t len);
+
 /* Add a pack to the index, or move it from there to the garbage; both adjust *state. */
 void pack_txn_add(struct txn *t, const struct pack *p, struct tier_state *state);
 void pack_txn_retire(struct txn *t, const struct pack *p, uint64_t now_ns,

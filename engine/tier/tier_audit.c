@@ -73,33 +73,11 @@ enum vs_err tier_backup_verify(struct tier *t, const struct tier_state *st,
 
 /* --- the risks of a take-over --- */
 
-struct census {
-	struct tier *t;
-	uint64_t tier;
-	uint64_t recorded, unknown; /* packs */
-	enum vs_err err;
-};
-
-static void count_pack(void *arg, const char *name, uint64_t len)
-{
-	struct census *c = arg;
-	struct pack_id id;
-	enum vs_err err;
-
-	(void)len;
-	if (c->err || !pack_name_parse(c->tier, name, &id))
-		return;
-	err = pack_is_recorded(c->t->store, &id);
-	c->recorded += !err;
-	c->unknown += err == VS_ERR_NOENT;
-	c->err = err == VS_ERR_NOENT ? VS_OK : err;
-}
-
 /* Packs of another copy may hold the data of those that this store misses. */
 static enum vs_err count_replaced_packs(struct tier *t, const struct tier_state *st, uint64_t *out)
 {
-	struct census c = {.t = t, .tier = st->id};
-	struct objstore_listing listing = {.each = count_pack, .arg = &c};
+	struct pack_census c = {.store = t->store, .tier = st->id};
+	struct objstore_listing listing = {.each = pack_census_add, .arg = &c};
 	enum vs_err err;
 
 	do

@@ -1,16 +1,18 @@
 /*
  * The local disk as a cache.  Whole segments are evicted, the least recently used first, so that
  * space comes back without copying.  Only chunks that are in a pack lose their copy, and only
- * while the tier is active (E41) and this node has its keys (E46).  While the bucket is known to
- * lack packs, a local copy may be the last one.
+ * while the tier is active (E41) and this node has its keys (E46).  A local copy may be the last
+ * one, so the bucket is first asked whether it still has the pack.  Waiting writers and an outage
+ * skip that, because a full disk would stop the whole cluster.
  */
 #include "engine/tier/tier_int.h"
 
 #include <stdlib.h>
 
-#define FREE_MAX (UINT64_C(4) << 30)
 #define FUTILE_MS 200u
 #define USE_SLOTS 65536u
+#define FOUND_SLOTS 256u
+#define PATIENCE_DIVISOR 8u /* of the timeout, for one answer of the bucket */
 
 struct tier_cache {
 	atomic_bool pressure;        /* a writer waits for space */
@@ -22,6 +24,7 @@ struct tier_cache {
 	/* Owned by the cache step. */
 	struct chunk_id seen_next;
 	uint64_t futile_until_ms;
+	uint64_t outage_until_ms; /* the bucket is not asked for packs before */
 };
 
 struct tier_cache *tier_cache_new(void)
@@ -48,14 +51,6 @@ void tier_cache_touch(void *tier, uint64_t segment)
 		c->used[segment % USE_SLOTS] = c->newest_segment;
 }
 
-/* The free space to keep for writers. */
-static uint64_t free_target(const struct store_space *space)
-{
-	uint64_t third = (space->avail_bytes + space->live_bytes) / 3;
-
-	return third < FREE_MAX ? third : FREE_MAX;
-}
-
 uint64_t tier_cache_capacity(struct tier *t)
 {
 	struct store_space space;
@@ -63,15 +58,8 @@ uint64_t tier_cache_capacity(struct tier *t)
 
 	if (store_space(t->store, &space))
 		return 0;
-	fits = space.avail_bytes + space.live_bytes - free_target(&space) * 5 / 4;
+	fits = space.avail_bytes + space.live_bytes - tier_free_target(&space) * 5 / 4;
 	return t->config.cache_bytes && t->config.cache_bytes < fits ? t->config.cache_bytes : fits;
-}
-
-bool tier_cache_has_space(struct tier *t)
-{
-	struct store_space space;
-
-	return !store_space(t->store, &space) && space.ready_bytes > free_target(&space) / 2;
 }
 
 bool tier_stalled(struct tier *t)
@@ -101,7 +89,7 @@ bool tier_wait_for_space(void *tier)
 }
 
 /* Leave the store's reserve alone, since deleting and the replicated log depend on it. */
-enum vs_err tier_cache_make_space(struct tier *t, uint32_t len)
+static enum vs_err make_space(struct tier *t, uint32_t len)
 {
 	struct store_space space;
 	enum vs_err err;
@@ -112,6 +100,64 @@ enum vs_err tier_cache_make_space(struct tier *t, uint32_t len)
 			break;
 	}
 	return err;
+}
+
+enum vs_err tier_fetch(struct tier *t, struct chunk_id id, uint32_t len)
+{
+	uint8_t *buf = malloc(len);
+	enum vs_err err = buf ? tier_load(t, id, buf, len) : VS_ERR_NOMEM;
+
+	if (!err)
+		err = make_space(t, len);
+	if (!err)
+		err = store_cache_chunk(t->store, id, bytes_of(buf, len));
+	free(buf);
+	return err == VS_ERR_NOENT ? VS_OK : err;
+}
+
+struct proof {
+	struct tier *t;
+	uint64_t found[FOUND_SLOTS]; /* nonces of packs that the bucket has shown */
+	bool lost;                   /* it lacks one */
+};
+
+static bool may_evict(void *arg, struct chunk_id id)
+{
+	struct proof *p = arg;
+	struct tier *t = p->t;
+	const uint64_t until_ms = tier_now_ms() + t->config.timeout_ms / PATIENCE_DIVISOR;
+	struct pack_range range;
+	uint64_t *found;
+	uint32_t off;
+	enum vs_err err = pack_range_from(t->store, NULL, id, 0, &range);
+
+	/* The store keeps a chunk that it does not find in the index. */
+	if (err || !pack_range_find(&range, id, &off))
+		return true;
+	found = &p->found[range.pack.nonce % FOUND_SLOTS];
+	if (*found == range.pack.nonce || tier_now_ms() < t->cache->outage_until_ms)
+		return true;
+	do {
+		if (t->cache->waiting_ms)
+			return true;
+		err = tier_look_up_pack(t, &range.pack);
+	} while (err == VS_ERR_TIMEOUT && !t->stop && tier_now_ms() < until_ms);
+	p->lost = err == VS_ERR_NOENT;
+	if (!err)
+		*found = range.pack.nonce;
+	else if (!p->lost)
+		t->cache->outage_until_ms = tier_now_ms() + t->config.timeout_ms;
+	return !p->lost;
+}
+
+/* This stops eviction on all nodes, and makes the leader upload the lost packs again. */
+static void report_lost_pack(struct tier *t, const struct tier_state *st)
+{
+	struct tier_state next = *st;
+
+	next.missing = 1;
+	if (!t->read_only && !st->missing)
+		(void)!tier_change(t, st, &next); /* otherwise the next eviction tries again */
 }
 
 struct candidate {
@@ -131,6 +177,7 @@ static enum vs_err evict(struct tier *t, const struct tier_state *st, uint64_t w
 			 uint64_t *evicted)
 {
 	const struct store_pins pins = store_pins_now(t->store);
+	struct proof proof = {.t = t};
 	uint32_t count, candidates = 0;
 	struct log_segment *segs = store_segments(t->store, &count);
 	struct candidate *order = malloc((count + 1) * sizeof *order);
@@ -146,8 +193,9 @@ static enum vs_err evict(struct tier *t, const struct tier_state *st, uint64_t w
 	}
 	if (!err)
 		qsort(order, candidates, sizeof *order, by_use);
-	for (uint32_t i = 0; !err && i < candidates && *evicted < wanted && !t->stop; i++) {
-		err = store_evict_segment(t->store, order[i].id, evicted);
+	for (uint32_t i = 0; !err && !proof.lost && i < candidates && *evicted < wanted && !t->stop;
+	     i++) {
+		err = store_evict_segment(t->store, order[i].id, may_evict, &proof, evicted);
 		/* Still being written, just freed, or damaged, which scrub reports. */
 		if (err == VS_ERR_BUSY || err == VS_ERR_STALE || err == VS_ERR_IO_READ ||
 		    vs_err_class(err) == VS_CLASS_DAMAGE)
@@ -155,6 +203,8 @@ static enum vs_err evict(struct tier *t, const struct tier_state *st, uint64_t w
 	}
 	free(order);
 	free(segs);
+	if (proof.lost)
+		report_lost_pack(t, st);
 	return err;
 }
 
@@ -162,7 +212,7 @@ static enum vs_err evict(struct tier *t, const struct tier_state *st, uint64_t w
  */
 static uint64_t excess(struct tier *t, const struct tier_state *st, const struct store_space *space)
 {
-	uint64_t target = free_target(space), limit = t->config.cache_bytes, wanted = 0;
+	uint64_t target = tier_free_target(space), limit = t->config.cache_bytes, wanted = 0;
 
 	if (space->avail_bytes < target)
 		wanted = target - space->avail_bytes + target / 4;

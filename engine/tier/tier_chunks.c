@@ -1,6 +1,8 @@
 /* Walking the chunks of the store, and counting their bytes. */
 #include "engine/tier/tier_int.h"
 
+#define FREE_MAX (UINT64_C(4) << 30)
+
 #define RECOUNT_FACTOR 20u /* counting takes at most this fraction of the time */
 #define RECOUNT_FREE_MS 20u
 
@@ -57,4 +59,11 @@ uint64_t tier_pending_bytes(struct tier *t, const struct tier_state *st)
 uint64_t tier_remote_bytes(struct tier *t)
 {
 	return store_data_bytes(t->store).absent;
+}
+
+uint64_t tier_free_target(const struct store_space *space)
+{
+	uint64_t third = (space->avail_bytes + space->live_bytes) / 3;
+
+	return third < FREE_MAX ? third : FREE_MAX;
 }

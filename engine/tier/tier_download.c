@@ -19,6 +19,7 @@
 #define WORKERS 6u
 #define AHEAD 4u
 #define OUTAGE_WAIT_MS 1000u
+#define LOOKUP_OFF UINT32_MAX /* of an empty range, which only asks whether its pack exists */
 
 enum slot_state { EMPTY, QUEUED, LOADING, DONE };
 
@@ -58,8 +59,9 @@ static bool awaits_storing(const struct slot *s)
 static void store_range(struct tier *t, const struct slot *s)
 {
 	const uint8_t *data = s->data;
+	struct store_space space;
 
-	if (!tier_cache_has_space(t))
+	if (store_space(t->store, &space) || space.ready_bytes <= tier_free_target(&space) / 2)
 		return;
 	/* A chunk that cannot be cached is downloaded again when it is needed. */
 	for (uint32_t i = 0; i < s->range.count; data += s->range.entry[i++].len)
@@ -80,13 +82,17 @@ static struct slot *next_job(struct downloads *d) REQUIRES(d->mutex)
 
 static void load_slot(struct downloads *d, struct slot *s) REQUIRES(d->mutex)
 {
+	const bool lookup = s->range.off == LOOKUP_OFF;
 	enum vs_err err = VS_ERR_NOMEM;
+	uint8_t byte;
 
 	s->state = LOADING;
 	mutex_unlock(&d->mutex);
-	if (!s->data)
+	if (!s->data && !lookup)
 		s->data = malloc(d->slot_bytes);
-	if (s->range.bytes > d->slot_bytes)
+	if (lookup)
+		err = bucket_get(d->t, &s->range.pack, 0, &byte, 1);
+	else if (s->range.bytes > d->slot_bytes)
 		err = VS_ERR_CORRUPT_VALUE;
 	else if (s->data)
 		err = tier_read_pack(d->t, &s->range.pack, &s->range.layout, s->range.off, s->data,
@@ -381,6 +387,31 @@ enum vs_err tier_download(void *tier, const struct chunk_request *r)
 	return err;
 }
 
+enum vs_err tier_look_up_pack(struct tier *t, const struct pack_id *id)
+{
+	const struct pack_range empty = {.pack = *id, .off = LOOKUP_OFF};
+	struct downloads *d = t->downloads;
+	enum vs_err err = VS_ERR_TIMEOUT;
+	struct slot *s;
+
+	mutex_lock(&d->mutex);
+	s = request(d, &empty, false);
+	if (s)
+		s->users++;
+	if (!s || s->state != DONE)
+		(void)cond_wait_ms(&d->done, &d->mutex, TIER_POLL_MS);
+	if (s && s->state == DONE) {
+		err = s->err == VS_ERR_CORRUPT_CHUNK ? VS_ERR_NOENT : s->err;
+		/* The answer counts once, and the slot is the next to be reused. */
+		s->state = EMPTY;
+		s->stamp = 0;
+	}
+	if (s)
+		s->users--;
+	mutex_unlock(&d->mutex);
+	return err;
+}
+
 enum vs_err tier_load(struct tier *t, struct chunk_id id, void *buf, uint32_t len)
 {
 	uint8_t value[CHUNK_VALUE_MAX];
@@ -397,19 +428,6 @@ enum vs_err tier_load(struct tier *t, struct chunk_id id, void *buf, uint32_t le
 	if (!err || err == VS_ERR_TIER_DOWN || err == VS_ERR_TIER_REFUSED)
 		return err;
 	return store_chunk_read(t->store, id.index, id.data_off, 0, buf, len);
-}
-
-enum vs_err tier_fetch(struct tier *t, struct chunk_id id, uint32_t len)
-{
-	uint8_t *buf = malloc(len);
-	enum vs_err err = buf ? tier_load(t, id, buf, len) : VS_ERR_NOMEM;
-
-	if (!err)
-		err = tier_cache_make_space(t, len);
-	if (!err)
-		err = store_cache_chunk(t->store, id, bytes_of(buf, len));
-	free(buf);
-	return err == VS_ERR_NOENT ? VS_OK : err;
 }
 
 /* --- life cycle --- */

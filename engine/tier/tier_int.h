@@ -137,6 +137,7 @@ enum vs_err VS_MUST_USE tier_walk_chunks(struct tier *t, struct chunk_id from, t
 bool tier_is_unindexed(struct tier *t, struct chunk_id id, const struct chunk_record *c);
 uint64_t tier_pending_bytes(struct tier *t, const struct tier_state *st);
 uint64_t tier_remote_bytes(struct tier *t);
+uint64_t tier_free_target(const struct store_space *space); /* the bytes to keep for writers */
 
 /* --- tier_damage.c: a bounded list of the chunks that could not be read from their packs --- */
 
@@ -195,6 +196,19 @@ enum vs_err VS_MUST_USE tier_read_pack(struct tier *t, const struct pack_id *id,
 				       const struct pack_layout *l, uint32_t off, void *buf,
 				       uint32_t len);
 
+/* --- tier_download.c --- */
+
+enum vs_err VS_MUST_USE downloads_new(struct tier *t);
+void downloads_join(struct downloads *d);
+void downloads_free(struct downloads *d);
+/* Wait for downloads that are being stored, and forget the rest. */
+void downloads_drop(struct downloads *d);
+enum vs_err VS_MUST_USE tier_download(void *tier, const struct chunk_request *r);
+/* Whether the bucket has a pack.  As bucket_get; VS_ERR_TIMEOUT: no answer yet, so ask again. */
+enum vs_err VS_MUST_USE tier_look_up_pack(struct tier *t, const struct pack_id *id);
+/* A whole chunk from wherever it is, without caching it. */
+enum vs_err VS_MUST_USE tier_load(struct tier *t, struct chunk_id id, void *buf, uint32_t len);
+
 /* --- tier_cache.c --- */
 
 struct tier_cache *tier_cache_new(void);
@@ -205,28 +219,13 @@ bool tier_wait_for_space(void *tier);
 bool tier_stalled(struct tier *t);
 /* Work that will free space goes on, so writers keep waiting for it. */
 void tier_cache_note_progress(struct tier *t);
-/* How much data the cache may hold, and whether a download can be stored right now. */
-uint64_t tier_cache_capacity(struct tier *t);
-bool tier_cache_has_space(struct tier *t);
-/* Wait until len bytes can be stored.  VS_ERR_NOSPC. */
-enum vs_err VS_MUST_USE tier_cache_make_space(struct tier *t, uint32_t len);
+uint64_t tier_cache_capacity(struct tier *t); /* how much data it may hold */
+/* Download a chunk to the local disk.  VS_OK if it has been deleted. */
+enum vs_err VS_MUST_USE tier_fetch(struct tier *t, struct chunk_id id, uint32_t len);
 /* Read the tier's state into *st.  If it is active, evict what exceeds the limits. */
 enum vs_err VS_MUST_USE tier_cache_trim(struct tier *t, struct tier_state *st, bool *more);
 /* Adds to *bytes.  VS_ERR_NOTSUP: no active tier; _TIER_REFUSED, _BUSY: packs are missing. */
 enum vs_err VS_MUST_USE tier_cache_evict_chunk(struct tier *t, struct chunk_id id, uint64_t *bytes);
-
-/* --- tier_download.c --- */
-
-enum vs_err VS_MUST_USE downloads_new(struct tier *t);
-void downloads_join(struct downloads *d);
-void downloads_free(struct downloads *d);
-/* Wait for downloads that are being stored, and forget the rest. */
-void downloads_drop(struct downloads *d);
-enum vs_err VS_MUST_USE tier_download(void *tier, const struct chunk_request *r);
-/* A whole chunk from wherever it is, without caching it. */
-enum vs_err VS_MUST_USE tier_load(struct tier *t, struct chunk_id id, void *buf, uint32_t len);
-/* Download a chunk to the local disk.  VS_OK if it has been deleted. */
-enum vs_err VS_MUST_USE tier_fetch(struct tier *t, struct chunk_id id, uint32_t len);
 
 /* --- tier_local.c --- */
 

@@ -116,39 +116,27 @@ enum vs_err tier_restore_choose(struct tier_restore *r, const struct listed_back
 
 /* --- the imported state --- */
 
-struct census {
+struct losses {
 	struct store *store;
-	uint64_t tier, packs, lost;
-	enum vs_err err;
+	uint64_t chunks;
 };
-
-static void count_pack(void *arg, const char *name, uint64_t len)
-{
-	struct census *c = arg;
-	struct pack_id id;
-	enum vs_err err;
-
-	(void)len;
-	if (c->err || !pack_name_parse(c->tier, name, &id))
-		return;
-	err = pack_is_recorded(c->store, &id);
-	c->packs += !err;
-	c->err = err == VS_ERR_NOENT ? VS_OK : err;
-}
 
 static enum vs_err count_lost(void *arg, struct chunk_id id, const struct chunk_record *record)
 {
-	struct census *c = arg;
+	struct losses *c = arg;
 
-	c->lost += record->place.segment == 0 && !store_tier_has(c->store, NULL, id);
+	c->chunks += record->place.segment == 0 && !store_tier_has(c->store, NULL, id);
 	return VS_OK;
 }
 
 static enum vs_err find_losses(struct tier_restore *r, struct store *s, const struct tier_state *st)
 {
 	char packs[PACK_NAME_MAX];
-	struct census census = {.store = s, .tier = st->id};
-	struct objstore_listing listing = {.prefix = packs, .each = count_pack, .arg = &census};
+	struct pack_census census = {.store = s, .tier = st->id};
+	struct losses losses = {.store = s};
+	struct objstore_listing listing = {.prefix = packs,
+					   .each = pack_census_add,
+					   .arg = &census};
 	struct tier_config passive = *r->config;
 	struct tier *t;
 	enum vs_err err;
@@ -161,10 +149,10 @@ static enum vs_err find_losses(struct tier_restore *r, struct store *s, const st
 		err = census.err ? census.err : tier_open(s, &passive, NULL, &t);
 	if (err)
 		return err;
-	err = tier_walk_chunks(t, (struct chunk_id){0, 0}, count_lost, &census);
+	err = tier_walk_chunks(t, (struct chunk_id){0, 0}, count_lost, &losses);
 	tier_close(t);
-	r->result.missing_packs = st->packs > census.packs ? st->packs - census.packs : 0;
-	r->result.lost = census.lost;
+	r->result.missing_packs = st->packs > census.recorded ? st->packs - census.recorded : 0;
+	r->result.lost = losses.chunks;
 	return err;
 }
 

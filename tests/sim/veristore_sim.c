@@ -89,7 +89,7 @@ static const char usage[] =
 	"                 a group: kill power together cut parts loss pause clock slow\n"
 	"                 fail full read rot gone admin break memory options restore ruin\n"
 	"                 scatter suspend crawl mtu liveness\n"
-	"  --with LIST    what else a group may do, likewise (all but tier):\n"
+	"  --with LIST    what else a group may do, likewise (all):\n"
 	"                 snapshots backups offline damage tier\n"
 	"  --only LIST    only these operations, as a failing run prints them\n"
 	"  --trace        print every operation\n"

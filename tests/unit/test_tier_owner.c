@@ -290,6 +290,35 @@ static void nothing_is_evicted_while_the_bucket_lacks_packs(void **state)
 	get_all(&a);
 }
 
+/* E41 */
+static void eviction_notices_lost_packs_before_a_listing_does(void **state)
+{
+	(void)state;
+	rounds(&a, 2);
+	objstore_mem_lose(&bucket, "/packs/");
+	assert_int_equal(trim(&a), 0);
+	assert_int_not_equal(status(&a).state.missing, 0);
+	rounds(&a, 2);
+	assert_true(packs() == 4 && !status(&a).state.missing);
+	open_tier(&a, PATIENT_MS, NULL);
+	rounds(&a, 1);
+	assert_int_not_equal(trim(&a), 0);
+	get_all(&a);
+}
+
+static void a_hanging_bucket_does_not_stop_eviction(void **state)
+{
+	uint64_t evicted;
+
+	(void)state;
+	rounds(&a, 2);
+	a.tier->config.timeout_ms = HASTY_MS;
+	bucket.fault = OBJSTORE_SLOW;
+	evicted = trim(&a);
+	bucket.fault = OBJSTORE_WORKS;
+	assert_int_not_equal(evicted, 0);
+}
+
 static void a_store_can_be_marked_as_a_copy(void **state)
 {
 	(void)state;
@@ -334,6 +363,8 @@ int main(void)
 		TEST(a_scrub_records_no_pack_in_an_epoch_without_a_marker),
 		TEST(a_deposed_leader_leaves_later_markers),
 		TEST(nothing_is_evicted_while_the_bucket_lacks_packs),
+		TEST(eviction_notices_lost_packs_before_a_listing_does),
+		TEST(a_hanging_bucket_does_not_stop_eviction),
 		TEST(a_store_can_be_marked_as_a_copy),
 		TEST(an_address_that_never_worked_does_not_stick),
 	};

@@ -68,15 +68,20 @@ enum vs_err store_evict_chunk(struct store *s, struct chunk_id id, uint64_t *byt
 	return err;
 }
 
-enum vs_err store_evict_segment(struct store *s, uint64_t segment, uint64_t *bytes)
+enum vs_err store_evict_segment(struct store *s, uint64_t segment,
+				bool (*may_evict)(void *arg, struct chunk_id id), void *arg,
+				uint64_t *bytes)
 {
 	struct move_batch batch = {.segment = segment};
 	enum vs_err err = mover_list(s, &batch);
 
-	for (uint32_t i = 0; i < batch.count && !err; i++)
-		err = evict_from(s,
-				 (struct chunk_id){batch.chunks[i].index, batch.chunks[i].data_off},
-				 segment, bytes);
+	for (uint32_t i = 0; i < batch.count && !err; i++) {
+		const struct chunk_id id = {batch.chunks[i].index, batch.chunks[i].data_off};
+
+		if (!may_evict(arg, id))
+			break;
+		err = evict_from(s, id, segment, bytes);
+	}
 	free(batch.chunks);
 	return err;
 }
