@@ -54,6 +54,7 @@ enum node_request_kind {
 	NODE_RESERVE,
 	NODE_COLLECT,
 	NODE_QUESTION,
+	NODE_FETCH_UNVERIFIED, /* as NODE_FETCH_ENTRY, but the payload may be damaged */
 };
 
 #endif

@@ -148,6 +148,7 @@ static void dispatch(struct node *n, uint32_t from, uint16_t kind, uint64_t toke
 		break;
 	case NODE_FETCH:
 	case NODE_FETCH_ENTRY:
+	case NODE_FETCH_UNVERIFIED:
 		node_repair_on_fetch(n, from, kind, token, body);
 		break;
 	case NODE_CHUNK:

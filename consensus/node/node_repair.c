@@ -17,6 +17,7 @@ struct request {
 	uint64_t term; /* of an entry; 0: a chunk is wanted */
 	uint32_t from, data_off;
 	uint32_t off, len; /* of a part of the chunk; len 0: all of it */
+	bool unverified;   /* the entry is wanted even if it is damaged */
 };
 
 struct node_repair {
@@ -119,6 +120,29 @@ static uint8_t *read_entry(struct store *s, uint64_t index, uint64_t term, uint3
 	return buf;
 }
 
+/* No node has the whole entry, but each part may be intact on one of them. */
+static enum vs_err merge_entry(struct node *n, const struct peers *peers, struct bytes body,
+			       uint64_t index, uint32_t len) EXCLUDES(n->mutex)
+{
+	uint8_t *copies = malloc((peers->count + 1) * (size_t)len);
+	uint32_t count = 1;
+	enum vs_err err =
+		copies ? replog_read_unverified(n->store, index, copies, len) : VS_ERR_NOMEM;
+
+	mutex_lock(&n->mutex);
+	for (uint32_t i = 0; !err && i < peers->count; i++) {
+		struct peers one = {{peers->id[i]}, 1};
+
+		if (!fetch(n, &one, NODE_FETCH_UNVERIFIED, body, copies + count * (size_t)len, len))
+			count++;
+	}
+	mutex_unlock(&n->mutex);
+	if (!err)
+		err = replog_merge(n->store, index, copies, count, len);
+	free(copies);
+	return err;
+}
+
 static enum vs_err fetch_entry(struct node *n, uint64_t index, uint64_t term) EXCLUDES(n->mutex)
 {
 	uint8_t body[FETCH_ENTRY_LEN], type, *buf;
@@ -138,10 +162,13 @@ static enum vs_err fetch_entry(struct node *n, uint64_t index, uint64_t term) EX
 	peers.count = node_members_peers(n, peers.id);
 	err = fetch(n, &peers, NODE_FETCH_ENTRY, bytes_of(body, sizeof body), buf, len);
 	mutex_unlock(&n->mutex);
-	if (!err)
+	if (!err) {
 		err = replog_decode(bytes_of(buf, len), type, index, term, &e);
-	if (!err)
-		err = replog_repair(n->store, index, &e);
+		if (!err)
+			err = replog_repair(n->store, index, &e);
+	} else if (peers.count) {
+		err = merge_entry(n, &peers, bytes_of(body, sizeof body), index, len);
+	}
 	if (!err)
 		node_notify(n, NODE_NEWS_DISK,
 			    "entry %llu of the log was repaired from another node",
@@ -185,6 +212,7 @@ void node_repair_on_fetch(struct node *n, uint32_t from, uint16_t kind, uint64_t
 		q.data_off = reader_le32(&in);
 	else
 		q.term = reader_le64(&in);
+	q.unverified = kind == NODE_FETCH_UNVERIFIED;
 	if (kind == NODE_FETCH && body.len == FETCH_BLOCK_LEN) {
 		q.off = reader_le32(&in);
 		q.len = reader_le32(&in);
@@ -223,6 +251,22 @@ static uint8_t *read_chunk(struct store *s, const struct request *q, uint32_t *l
 	return buf;
 }
 
+/* As read_entry, but the asker verifies it. */
+static uint8_t *read_unverified(struct store *s, const struct request *q, uint32_t *len)
+{
+	uint64_t term;
+	uint8_t *buf;
+
+	if (replog_info(s, q->index, &term, NULL, len) || term != q->term)
+		return NULL;
+	buf = malloc(*len);
+	if (buf && replog_read_unverified(s, q->index, buf, *len)) {
+		free(buf);
+		buf = NULL;
+	}
+	return buf;
+}
+
 bool node_repair_serve(struct node *n)
 {
 	struct node_repair *r = n->repair;
@@ -235,8 +279,12 @@ bool node_repair_serve(struct node *n)
 	q = r->request[0];
 	memmove(r->request, r->request + 1, --r->count * sizeof q);
 	mutex_unlock(&n->mutex);
-	data = q.term ? read_entry(n->store, q.index, q.term, &len)
-		      : read_chunk(n->store, &q, &len);
+	if (!q.term)
+		data = read_chunk(n->store, &q, &len);
+	else if (q.unverified)
+		data = read_unverified(n->store, &q, &len);
+	else
+		data = read_entry(n->store, q.index, q.term, &len);
 	mutex_lock(&n->mutex);
 	(void)node_send(n, q.from, NODE_CHUNK, q.token, bytes_of(data, data ? len : 0));
 	free(data);

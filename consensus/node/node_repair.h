@@ -3,6 +3,7 @@
  * asks one peer after another for it (node_fetch), and then for each of its blocks.
  * Index and term identify an entry, so any peer
  * can supply that too, and nodes whose logs are all damaged repair each other without a leader.
+ * An entry that no peer has intact is merged from the damaged copies.
  *
  * The transfer thread serves such requests, since they read the disk.  It reads only this node's
  * own data and never asks a peer in turn, or two nodes would wait for each other.
@@ -19,7 +20,7 @@
 /* NULL: no memory.  Release it with free. */
 struct node_repair *node_repair_new(void);
 
-/* Handle NODE_FETCH and NODE_FETCH_ENTRY: queue it, or drop it if the queue is full. */
+/* Handle a NODE_FETCH of any kind: queue it, or drop it if the queue is full. */
 void node_repair_on_fetch(struct node *n, uint32_t from, uint16_t kind, uint64_t token,
 			  struct bytes body) REQUIRES(n->mutex);
 /* Answer one queued request.  False: there is none. */

@@ -121,6 +121,21 @@ enum vs_err VS_MUST_USE replog_write(struct store *s, const struct replog_write 
 enum vs_err VS_MUST_USE replog_repair(struct store *s, uint64_t index,
 				      const struct replog_entry *e);
 
+/*
+ * Read the payload of an entry without verifying it, for replog_merge on any member.  Its header
+ * and the blocks that cannot be read are zeros.  VS_ERR_NOENT, also if len is not its length.
+ */
+enum vs_err VS_MUST_USE replog_read_unverified(struct store *s, uint64_t index, uint8_t *buf,
+					       uint32_t len);
+
+/*
+ * replog_repair from count unverified payloads, each len bytes, which follow one another.  The
+ * first is overwritten.  Only what matches the checksums of this store's own record is written.
+ * VS_ERR_CORRUPT_RECORD: they do not add up to the entry; _NOENT; _IO_*.
+ */
+enum vs_err VS_MUST_USE replog_merge(struct store *s, uint64_t index, uint8_t *copies,
+				     uint32_t count, uint32_t len);
+
 /* Return when all of replog_write so far is durable.  VS_ERR_STOPPED, _IO_SYNC. */
 enum vs_err VS_MUST_USE replog_sync(struct store *s);
 

@@ -420,6 +420,64 @@ static void F59_logs_damaged_on_several_nodes(void **state)
 	}
 }
 
+/* No node has the whole entry, but each part of it is intact somewhere. */
+static void F59_one_entry_damaged_on_every_node(void **state)
+{
+	enum { META_AT = LOG_RECORD_HEADER + 1, TABLE_AT = 1, NONE = 0 };
+	/* The damaged bytes of each node's record.  The last two rows need a vote on each byte. */
+	static const uint32_t rows[][3][2] = {
+		{{5000}, {10000}, {60000}},
+		{{META_AT}, {TABLE_AT}, {5000}},
+		{{META_AT, 5000}, {META_AT, 10000}, {5000, 10000}},
+		{{TABLE_AT}, {TABLE_AT, 5000}, {META_AT, 5000}},
+		{{META_AT}, {META_AT + 1}, {META_AT + 2}},
+		{{META_AT, 10000}, {10001}, {10002}},
+	};
+
+	(void)state;
+	for (uint32_t row = 0; row < sizeof rows / sizeof *rows; row++) {
+		struct spot spots[3][2] = {0};
+
+		begin(row, 600000);
+		put_on_all(6);
+		for (uint32_t i = 0; i < 6; i++) {
+			const uint32_t id = 1 + i / 2, at = rows[row][id - 1][i % 2];
+			struct spot *spot = &spots[id - 1][i % 2];
+			struct replog_slot slot;
+
+			if (at == NONE)
+				continue;
+			assert_true(replog_find(store_of(id)->replog, g.index[2], &slot));
+			*spot = spot_of(id, g.index[2], DATA);
+			spot->off = slot.off + at + (at == TABLE_AT ? META_AT + slot.meta_len : 0);
+		}
+		crash_all((struct wound[]){{INTACT, 0}, {INTACT, 0}, {INTACT, 0}});
+		for (uint32_t i = 0; i < 6; i++)
+			strike(1 + i / 2, &spots[i / 2][i % 2]);
+		for (uint32_t id = 1; id <= 3; id++)
+			mesh_start(g.m, id);
+		run(30);
+		end_healthy();
+	}
+}
+
+/* Copies that agree on a wrong byte are not taken for a good one. */
+static void F59_entry_without_a_good_copy_is_not_invented(void **state)
+{
+	(void)state;
+	begin(1, 600000);
+	put_on_all(6);
+	crash_all((struct wound[]){{META, 2}, {META, 2}, {META, 2}});
+	for (uint32_t id = 1; id <= 3; id++)
+		mesh_start(g.m, id);
+	run(30);
+	for (uint32_t id = 1; id <= 3; id++) {
+		assert_int_equal(status_of(id).leader, 0);
+		assert_false(node_is_whole(node_of(id)));
+	}
+	mesh_free(g.m);
+}
+
 /* Node 3 lacks the entries, so nothing may happen until node 1 brings the good copy. */
 static void F59_no_leader_without_the_last_good_copy(void **state)
 {
@@ -643,6 +701,8 @@ int main(void)
 		cmocka_unit_test(a_chunk_that_is_lost_everywhere_holds_up_no_rebuild),
 		cmocka_unit_test(snapshot_keeps_the_receivers_good_chunk),
 		cmocka_unit_test(F59_logs_damaged_on_several_nodes),
+		cmocka_unit_test(F59_one_entry_damaged_on_every_node),
+		cmocka_unit_test(F59_entry_without_a_good_copy_is_not_invented),
 		cmocka_unit_test(F59_no_leader_without_the_last_good_copy),
 		cmocka_unit_test(F59_damaged_uncommitted_entry_is_replaced),
 		cmocka_unit_test(two_damaged_nodes_rebuild_from_the_third),

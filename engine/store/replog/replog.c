@@ -118,6 +118,30 @@ enum vs_err replog_read(struct store *s, uint64_t index, void *buf, uint32_t cap
 	return err || header_crc != slot.crc ? VS_ERR_CORRUPT_RECORD : VS_OK;
 }
 
+enum vs_err replog_read_unverified(struct store *s, uint64_t index, uint8_t *buf, uint32_t len)
+{
+	struct replog_slot slot;
+	uint32_t part;
+
+	if (!replog_find(s->replog, index, &slot) ||
+	    len != replog_payload_len(slot.meta_len, slot.data_len))
+		return VS_ERR_NOENT;
+	memset(buf, 0, REPLOG_HEADER);
+	for (uint32_t at = REPLOG_HEADER; at < len; at += part) {
+		const uint32_t off = slot.off + LOG_RECORD_HEADER + (at - REPLOG_HEADER);
+		enum vs_err err;
+
+		part = RECORD_BLOCK - off % RECORD_BLOCK;
+		part = part < len - at ? part : len - at;
+		err = log_read(s->log, 0, (struct log_place){slot.segment, off}, 0, buf + at, part);
+		if (err == VS_ERR_IO_READ)
+			memset(buf + at, 0, part);
+		else if (err)
+			return VS_ERR_NOENT;
+	}
+	return VS_OK;
+}
+
 /* --- writing --- */
 
 enum vs_err replog_put_state(struct store *s, const struct replog_state *st)
@@ -240,6 +264,83 @@ enum vs_err replog_repair(struct store *s, uint64_t index, const struct replog_e
 	if (!err && e)
 		err = repair_body(s, &slot, &h, e);
 	return err == VS_ERR_STALE ? VS_OK : store_stop_if_fatal(s, err);
+}
+
+struct copies {
+	uint32_t count;
+	size_t stride; /* from a byte of one copy to the same byte of the next */
+};
+
+/* The value that most copies have at first, if there is one (Boyer and Moore's vote). */
+static uint8_t majority_byte(struct copies c, const uint8_t *first)
+{
+	uint32_t lead = 0;
+	uint8_t value = 0;
+
+	for (uint32_t i = 0; i < c.count; i++) {
+		if (!lead)
+			value = first[i * c.stride];
+		lead = first[i * c.stride] == value ? lead + 1 : lead - 1;
+	}
+	return value;
+}
+
+/* Make a part of the first copy match crc: take it from an intact copy, or else vote on each byte.
+ */
+static bool merge_part(struct copies c, uint8_t *first, uint32_t len, uint32_t crc)
+{
+	for (uint32_t i = 0; i < c.count; i++) {
+		if (checksum_crc32c(first + i * c.stride, len) == crc) {
+			memmove(first, first + i * c.stride, len);
+			return true;
+		}
+	}
+	for (uint32_t at = 0; at < len; at++)
+		first[at] = majority_byte(c, first + at);
+	return checksum_crc32c(first, len) == crc;
+}
+
+/* *e points into the first copy. */
+static bool merge_body(struct copies c, uint8_t *meta, const struct record *h,
+		       struct replog_entry *e)
+{
+	uint8_t *table = meta + h->meta_len, *data = table + record_table_len(h->data_len);
+	bool whole = merge_part(c, meta, h->meta_len, h->meta_crc) &&
+		     merge_part(c, table, record_table_len(h->data_len), h->table_crc);
+
+	for (uint32_t off = 0; whole && off < h->data_len; off += CHECKSUM_BLOCK) {
+		const uint32_t left = h->data_len - off;
+
+		whole = merge_part(c, data + off, left < CHECKSUM_BLOCK ? left : CHECKSUM_BLOCK,
+				   get_le32(table + record_table_len(off)));
+	}
+	*e = (struct replog_entry){.index = h->index,
+				   .term = h->term,
+				   .type = h->type,
+				   .meta = bytes_of(meta, h->meta_len),
+				   .data = bytes_of(data, h->data_len),
+				   .table = table};
+	return whole;
+}
+
+enum vs_err replog_merge(struct store *s, uint64_t index, uint8_t *copies, uint32_t count,
+			 uint32_t len)
+{
+	struct replog_slot slot;
+	struct replog_entry e;
+	struct record h;
+	enum vs_err err;
+
+	vs_assert(count > 0);
+	if (!replog_find(s->replog, index, &slot))
+		return VS_ERR_NOENT;
+	err = repair_header(s, &slot, &h);
+	if (err)
+		return err == VS_ERR_STALE ? VS_ERR_NOENT : store_stop_if_fatal(s, err);
+	if (len != replog_payload_len(h.meta_len, h.data_len) ||
+	    !merge_body((struct copies){count, len}, copies + REPLOG_HEADER, &h, &e))
+		return VS_ERR_CORRUPT_RECORD;
+	return replog_repair(s, index, &e);
 }
 
 enum vs_err replog_write(struct store *s, const struct replog_write *w)
