@@ -54,6 +54,7 @@ struct rebuild {
 	/* The maintenance thread's. */
 	struct rebuild_check check;
 	bool wanted;
+	bool held; /* it would be wanted, but the node is read-only */
 };
 
 struct cluster {

@@ -9,6 +9,7 @@
  *      of all voters, it commits the system key "rebuild", which admits one node at a time, and
  *      answers NODE_REBUILD_GRANT: u64 term, u32 chunk bytes, u32 segment bytes.
  *   4. The node restarts with an empty store, catches up without a vote and removes the key.
+ * A read-only node does not ask.  It keeps its store, and reports NODE_FAULT_REBUILD_HELD.
  */
 #include "consensus/cluster_int.h"
 #include "consensus/raft/quorum.h"
@@ -327,17 +328,20 @@ enum vs_err cluster_rebuild_ask(struct cluster *c)
 	struct node_status st;
 	const char *reason;
 	char text[160];
-	bool granted;
+	bool wanted, held, granted;
 
 	node_status(cluster_node(c), &st);
 	reason = st.count > 1 ? rebuild_reason(c) : NULL;
-	if (reason && !r->wanted) {
-		snprintf(text, sizeof text,
-			 "the store %s; it will be rebuilt once another node has verified its copy",
-			 reason);
+	wanted = node_note_rebuild_need(cluster_node(c), reason != NULL);
+	held = reason && !wanted;
+	if ((wanted && !r->wanted) || (held && !r->held)) {
+		snprintf(text, sizeof text, "the store %s; %s", reason,
+			 held ? "it is kept for as long as this node is mounted read-only"
+			      : "it will be rebuilt once another node has verified its copy");
 		cluster_say(c, NODE_NEWS_DISK, text);
 	}
-	r->wanted = reason != NULL;
+	r->wanted = wanted;
+	r->held = held;
 	mutex_lock(&c->mutex);
 	granted = r->granted;
 	r->granted = false;

@@ -57,7 +57,7 @@ struct replica_config {
 	struct env *env; /* of the data directory */
 	/*
 	 * The replica has closed its store: open the next one, as a member.  If damage is not
-	 * VS_OK, call cluster_heal first.
+	 * VS_OK, call cluster_heal first, or fail if the replica is read-only.
 	 */
 	enum vs_err (*open_store)(void *arg, enum vs_err damage, struct store **out);
 	bool rebuilds; /* replace a damaged store, instead of calling `failed` */
@@ -99,8 +99,8 @@ void replica_step_follow(struct replica *r);
 bool replica_step_maintain(struct replica *r);
 
 /*
- * A read-only replica starts no change of its own.  A member still applies the changes of the
- * others, and as their leader collects the data that they removed.
+ * A read-only replica starts no change of its own, and asks for no rebuild.  A member still applies
+ * the changes of the others, and as their leader collects the data that they removed.
  */
 void replica_set_read_only(struct replica *r, bool read_only);
 

@@ -12,7 +12,7 @@
 struct node_health_state {
 	uint64_t cert_expiry_s;
 	uint32_t cert_faults;
-	bool read_only;
+	bool read_only, needs_rebuild;
 	uint64_t elections, counted_term;
 };
 
@@ -57,6 +57,7 @@ void node_health_fill(const struct node *n, struct node_health *h)
 	h->cert_expiry_s = s->cert_expiry_s;
 	h->faults = s->cert_faults;
 	h->faults |= s->read_only ? NODE_FAULT_READ_ONLY : 0;
+	h->faults |= s->read_only && s->needs_rebuild ? NODE_FAULT_REBUILD_HELD : 0;
 	h->faults |= blocked || node_space_is_full(n) ? NODE_FAULT_DISK_FULL : 0;
 	h->faults |= n->st.hung && !blocked ? NODE_FAULT_DISK_HUNG : 0;
 	h->faults |= node_health_disk_is_slow(n) ? NODE_FAULT_DISK_SLOW : 0;
@@ -80,6 +81,17 @@ void node_set_read_only(struct node *n, bool read_only)
 	mutex_lock(&n->mutex);
 	n->health->read_only = read_only;
 	mutex_unlock(&n->mutex);
+}
+
+bool node_note_rebuild_need(struct node *n, bool needed)
+{
+	bool wanted;
+
+	mutex_lock(&n->mutex);
+	n->health->needs_rebuild = needed;
+	wanted = needed && !n->health->read_only;
+	mutex_unlock(&n->mutex);
+	return wanted;
 }
 
 uint64_t node_damaged_items(const struct store_stats *stats)

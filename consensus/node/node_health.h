@@ -25,6 +25,7 @@ enum node_fault {
 	NODE_FAULT_CA_FIRST = 1 << 7,  /* not a fault: cert_expiry_s is that of the CA */
 	NODE_FAULT_READ_ONLY = 1 << 8, /* not a fault: it starts no change of its own */
 	NODE_FAULT_DISK_SLOW = 1 << 9, /* its writes take much longer than those of the others */
+	NODE_FAULT_REBUILD_HELD = 1 << 10, /* it needs a rebuild, but is read-only */
 	/* Added by the observer, in node_status. */
 	NODE_FAULT_UNREACHABLE = 1 << 16,
 	NODE_FAULT_BEHIND = 1 << 17,   /* it has not applied what was committed seconds ago */
@@ -44,6 +45,8 @@ void node_set_certificate(struct node *n, int64_t expires_at, bool ca_first, boo
 
 /* Tell the others that this node leaves scheduled work to them. */
 void node_set_read_only(struct node *n, bool read_only);
+/* Record whether the store needs a rebuild.  Returns whether to start one: never if read-only. */
+bool node_note_rebuild_need(struct node *n, bool needed);
 
 /* Unrepaired damage, as far as reads and the last scrub have found it.  Pure. */
 uint64_t node_damaged_items(const struct store_stats *stats);

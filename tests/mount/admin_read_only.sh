@@ -73,3 +73,13 @@ cl_start 1 ro
 vs_wait 60 cl_admin 2 transfer-leader 1 >"$T/out" 2>&1 || fail "node 1 does not lead"
 vs_wait 60 cl_admin 2 snapshot schedule --weekly 1 >"$T/out" 2>&1 || fail "cannot set the schedule"
 vs_wait 60 has "$T/m1/.snapshots/weekly-*" || fail "no scheduled snapshot under a read-only leader"
+
+# A read-only member keeps a store that does not open, although the others would let it be rebuilt.
+vs_wait 60 eval "echo precious >'$T/m2/file'" || fail "cannot write"
+cl_kill 1
+cl_damage 1 super
+before=$(cat "$T"/d1/{super,tree,log/*} | cksum)
+cl_refused 1 "node=1,cluster=$CL_MEMBERS,ro" 'start this node without ro'
+[ "$(cat "$T"/d1/{super,tree,log/*} | cksum)" = "$before" ] || fail "a read-only start changed the store"
+cl_start 1 timeout=100
+cl_holds 1 file precious

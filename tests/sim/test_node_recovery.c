@@ -560,6 +560,48 @@ static void F75_diverged_node_hands_over_its_good_chunk(void **state)
 	}
 }
 
+/* Damaged or diverged, as the leader or a follower.  The others go on meanwhile. */
+static void read_only_node_keeps_its_store(void **state)
+{
+	(void)state;
+	for (uint32_t how = 0; how < 4; how++) {
+		const uint32_t id = 1 + how % 2;
+
+		begin(how, 0);
+		put_many(1, 60);
+		drop_log();
+		replica_set_read_only(mesh_replica(g.m, id), true);
+		if (how < 2)
+			damage_segment_header(id, 16);
+		else
+			diverge(store_of(id));
+		put_many(3, 1);
+		run(90);
+		put_many(3, 1);
+		assert_int_equal(g.rebuilds[id], 0);
+		assert_true(status_of(3).peer[id - 1].health.faults & NODE_FAULT_REBUILD_HELD);
+		replica_set_read_only(mesh_replica(g.m, id), false);
+		run(40);
+		assert_int_equal(g.rebuilds[id], 1);
+		end_healthy();
+	}
+}
+
+static void read_only_node_holds_up_no_other_rebuild(void **state)
+{
+	(void)state;
+	begin(1, 0);
+	put_many(1, 60);
+	drop_log();
+	replica_set_read_only(mesh_replica(g.m, 2), true);
+	damage_segment_header(2, 16);
+	run(10);
+	damage_segment_header(3, 32);
+	run(60);
+	assert_true(g.rebuilds[3] == 1 && !g.rebuilds[2]);
+	mesh_free(g.m);
+}
+
 /*
  * Both followers need a snapshot.  The restored one ignores the leader until a majority without
  * it has confirmed that leader, so its transfer must not keep the other one waiting.
@@ -707,6 +749,8 @@ int main(void)
 		cmocka_unit_test(F59_damaged_uncommitted_entry_is_replaced),
 		cmocka_unit_test(two_damaged_nodes_rebuild_from_the_third),
 		cmocka_unit_test(F75_diverged_node_hands_over_its_good_chunk),
+		cmocka_unit_test(read_only_node_keeps_its_store),
+		cmocka_unit_test(read_only_node_holds_up_no_other_rebuild),
 		cmocka_unit_test(stalled_transfer_makes_way_for_another),
 		cmocka_unit_test(F56_foreign_fill_leaves_the_node_out),
 		cmocka_unit_test(F56_foreign_fill_of_a_majority_refuses_writes),

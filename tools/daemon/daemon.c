@@ -142,6 +142,12 @@ static bool is_to_end(void *arg)
 
 static bool open_log(struct daemon *d);
 
+/* A remount outlives the replacement of the store. */
+static bool is_read_only(struct daemon *d)
+{
+	return d->commands.config ? atomic_load(&d->commands.read_only) : d->config->read_only;
+}
+
 /* Replace the closed store by an empty one.  Once mounted, wait for as long as that takes. */
 static bool heal(struct daemon *d, enum vs_err damage)
 {
@@ -149,6 +155,11 @@ static bool heal(struct daemon *d, enum vs_err damage)
 
 	if (!open_log(d))
 		return false;
+	if (is_read_only(d))
+		return cannot_start("data directory %s: %s, and a read-only mount does not rebuild "
+				    "the store; start this node without ro to rebuild it from the "
+				    "others; if this is the last copy, use veristore-admin repair",
+				    d->place.data_dir, vs_err_text(damage));
 	return clustering_heal(d->config, d->env, damage, d->fs != NULL, &d->on_signal, why) ||
 	       cannot_start("data directory %s: %s", d->place.data_dir, why);
 }
@@ -357,12 +368,6 @@ static bool make_mount(struct daemon *d)
 		return cannot_start("%s cannot be mounted on %s: %s", d->place.data_dir,
 				    d->place.path, text[0] ? text : vs_err_text(err));
 	return true;
-}
-
-/* A remount outlives the replacement of the store. */
-static bool is_read_only(struct daemon *d)
-{
-	return d->commands.config ? atomic_load(&d->commands.read_only) : d->config->read_only;
 }
 
 static void start_admin(struct daemon *d)

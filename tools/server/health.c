@@ -21,6 +21,7 @@ enum cause {
 	LOG_DAMAGED,
 	NO_LEADER,
 	NO_SPACE,
+	REBUILD_HELD,
 	DIVERGED,
 	DISK_HUNG,
 	DISK_SLOW,
@@ -96,9 +97,15 @@ static const struct {
 	[NO_SPACE] = {"no-space", HEALTH_READ_ONLY,
 		      "delete files or snapshots, or free space on the disk that holds the data "
 		      "directory"},
-	[DIVERGED] = {"node-diverged", HEALTH_DEGRADED,
-		      "start all nodes, so that the majority can decide; if this lasts, run "
-		      "'veristore-admin rebuild' on the node that is wrong"},
+	[REBUILD_HELD] = {"rebuild-held", HEALTH_DEGRADED,
+			  "mount that node without ro: it then discards its store and rebuilds it, "
+			  "once another node has verified its copy"},
+	[DIVERGED] =
+		{"node-diverged", HEALTH_DEGRADED,
+		 "start all nodes, so that a majority can rebuild the wrong one; if this lasts "
+		 "with all of them running, stop them, run 'veristore-admin force-new-cluster "
+		 "DATA_DIR' on one whose files are right, and join the others with empty "
+		 "directories"},
 	[DISK_HUNG] = {"disk-hung", HEALTH_DEGRADED,
 		       "check the disk and the kernel log of that node; its daemon exits if a "
 		       "write takes 20 s, so start it again once the disk works"},
@@ -175,6 +182,7 @@ static const struct {
 	const char *text;
 } member_faults[] = {
 	{NODE_FAULT_UNREACHABLE, UNREACHABLE, "is unreachable"},
+	{NODE_FAULT_REBUILD_HELD, REBUILD_HELD, "needs a rebuild, but is mounted read-only"},
 	{NODE_FAULT_DIVERGED, DIVERGED, "has a different state than the leader"},
 	{NODE_FAULT_DISK_FULL, DISK_FULL, "cannot write: its disk is full"},
 	{NODE_FAULT_DISK_HUNG, DISK_HUNG, "cannot write: its disk does not respond"},
@@ -379,7 +387,8 @@ static void check_member(const struct health_facts *f, const struct node_peer *p
 		h->state = HEALTH_UNAVAILABLE;
 	if (has(p, NODE_FAULT_UNREACHABLE))
 		return;
-	if (damaged)
+	/* The advice for REPLICA_DAMAGE promises a rebuild. */
+	if (damaged && !(has(p, NODE_FAULT_REBUILD_HELD) && damage_cause(f, p) == REPLICA_DAMAGE))
 		report(h, damage_cause(f, p), p->id,
 		       "node %u has damaged %s (checksum errors: %" PRIu64 ")", p->id,
 		       p->damage.other ? "metadata, and waits for an intact copy" : "data",
