@@ -1,6 +1,6 @@
 #!/bin/bash
 # The runbook for faults of links, disks and membership, with a network namespace for each node.
-# Also checks that every cause is followed by some test, or has a reason why it is not.
+# Also checks that every cause is followed by some test.
 # test-suite: long
 # shellcheck disable=SC2317 # faults and cures are called from the tables
 # shellcheck source=tests/mount/lib.sh
@@ -15,7 +15,7 @@ vs_unshare --net
 
 # --- every cause has a test
 
-# The causes that are in no table.  With a reason, only the report is tested, from made-up facts.
+# The causes that are in no table.
 cat >"$T/elsewhere" <<'END'
 starting|mount/health_runbook_hosts.sh
 mounted-read-only|mount/health_runbook.sh
@@ -25,12 +25,13 @@ tier-unavailable|s3/single.sh
 tier-damaged|s3/single.sh
 tier-shared|s3/single.sh
 tier-backup-overdue|s3/restore.sh
-device-failed|unit/test_tools_health.c|it is reported only in the moment before the daemon exits
-io-errors|unit/test_tools_health.c|it needs a read or an allocation that fails while all writes succeed
-node-diverged|unit/test_tools_health.c|only a bug or bad memory causes it; sim/test_node_recovery.c has the cure
-rebuild-waiting|unit/test_tools_health.c|the nodes end it by themselves, at a time that a test cannot choose
+device-failed|sim/test_tools_runbook.c
+io-errors|sim/test_tools_runbook.c
+node-diverged|sim/test_tools_runbook.c
+rebuild-held|sim/test_tools_runbook.c
+rebuild-waiting|sim/test_tools_runbook.c
 END
-while IFS='|' read -r cause test _; do
+while IFS='|' read -r cause test; do
 	grep -v "^$cause|" "$SRC/tests/$test" | grep -w -- "$cause" >/dev/null || fail "$test lacks $cause"
 done <"$T/elsewhere"
 grep -zoP '\] =\s*\{"\K[a-z-]+(?=", HEALTH_)' "$SRC/tools/server/health.c" | tr '\0' '\n' | sort -u >"$T/causes"
