@@ -48,11 +48,13 @@ expect_file() # NAME ID...
 	done
 }
 
-need rsync
+need rsync getfattr setfattr
 cl_form 3
 store blocks block-1 block-2 block-3
 store dead dead-marker
 store single single-marker
+store whole whole-marker
+touch "$T/m1/tagged" && setfattr -n user.note -v note-marker "$T/m1/tagged" || fail "cannot set an attribute"
 # The first of these names share a leaf with the places of the chunks above.
 (cd "$T/m1" && touch name-{100..599}-"$(printf 'x%.0s' {1..200})") || fail "cannot write"
 
@@ -90,7 +92,8 @@ expect_file single 1 2 3
 vs_wait 120 eval "cl_admin 1 status | grep -q 'node 2 has damaged data'" || fail "no damage is reported"
 ! grep -q 'rebuilding this node' "$T"/d[23]/veristore.log || fail "a rebuild that cures nothing"
 
-# Each node has lost other names.  The runbook's merge brings all of them back.
+# Each node has lost other names, and node 1 also places of data and an attribute.  The manual's
+# merge brings all of them back.
 vs_wait 120 eval "! cl_admin 2 status | grep -qE 'rebuil|unreachable'" || fail "node 1 stays behind"
 stop_all
 for id in 1 2 3; do
@@ -100,11 +103,49 @@ start_all
 vs_expect 3 DAMAGED cl_admin 1 scrub
 vs_wait 60 eval "cl_admin 1 health --json | grep -q metadata-damaged" || fail "$(cl_admin 1 health)"
 cl_stop 1 2 3
+damage name-100-x "$T/d1/tree"
+damage note-marker "$T/d1/tree"
+mkdir "$T/merge"
 for id in 1 2 3; do
 	vs_expect 3 '' veristore-admin repair "$T/d$id" "$T/d1$id"
 	cl_launch "1$id" ''
+	ln -s "$T/m1$id" "$T/merge/m$id"
 done
-for id in 12 13; do
-	vs_expect 0 '' rsync -aHAX --ignore-existing --exclude=/lost+found "$T/m$id/" "$T/m11/"
-done
+ln -s "$T/d11" "$T/merge/new1"
+ln -s merge/attributes "$T/attributes" # for ../attributes behind a link
+sed -n '/^    sed .*veristore.fsck/,/^$/p' "$SRC/docs/cluster.md" | grep . >"$T/advice" || fail "no advice"
+(cd "$T/merge" && bash "$T/advice") >"$T/merge.err" 2>&1
+cl_stop 11 12 13
+cl_launch 11 "node=11,cluster=11@$(cl_addr 11)"
+expect_file whole 11
+vs_expect 0 note-marker getfattr --absolute-names -n user.note "$T/m11/tagged"
 [ "$(compgen -G "$T/m11/name-*" | wc -l)" = 500 ] || fail "names are missing after the merge"
+cl_stop 11
+
+# A majority has lost its superblocks, and the survivor lacks a write.
+rm -r "$T"/d[123]
+cl_form 3
+store early early-marker
+expect_file early 3
+cl_stop 3
+store late late-marker
+expect_file late 2
+for id in 1 2; do
+	vs_expect 0 '' cl_admin "$id" --timeout 100 snapshot
+done
+cl_stop 1 2
+cl_damage 1 super
+cl_damage 2 super
+cl_start 3
+cl_refused 1 "node=1,cluster=$CL_MEMBERS,timeout=2" force-new-cluster
+cl_stop 3
+vs_expect 0 '' veristore-admin force-new-cluster --yes "$T/d3"
+cl_start 3
+expect_file early 3
+for id in 1 2; do
+	vs_expect 3 'no superblock is valid' veristore-admin repair "$T/d$id" "$T/d2$id"
+	cl_launch "2$id" ''
+	vs_expect 0 '' rsync -aHAX --update --exclude=/lost+found "$T/m2$id/" "$T/m3/"
+done
+expect_file early 3
+expect_file late 3
