@@ -45,6 +45,19 @@ collect()
 	vs_expect 0 '' vs_admin gc
 }
 
+create_over_store()
+{
+	vs_expect 0 '' vs_admin backup --snapshot empty "$T/empty.vsb"
+	vs_unmount
+	cp -a "$DATA" "$T/source"
+	mv "$DATA/super" "$T/super"
+	! veristore "$DATA" "$MNT" 2>"$T/out" || fail "a store without a superblock was mounted"
+	vs_expect 3 '' veristore-admin restore "$T/empty.vsb" "$DATA"
+	vs_expect 3 '' veristore-admin repair "$T/source" "$DATA"
+	mv "$T/super" "$DATA/super"
+	vs_mount "$OPTIONS"
+}
+
 repair_into_itself()
 {
 	vs_unmount
@@ -90,6 +103,12 @@ Expiry of `.recovered`|expiry
 `member remove`|mount/cluster_rebuild.sh|member remove 4
 Automatic rebuild|sim/test_node_recovery.c|F75_diverged_node_hands_over_its_good_chunk
 Installing a snapshot transfer|sim/test_node_recovery.c|snapshot_keeps_the_receivers_good_chunk
+Replacing log entries|sim/test_raft_faults.c|F30_stale_leader_rolls_nothing_back
+Cutting a [damaged log](cluster.md#damaged-logs)|sim/test_node_recovery.c|F59_no_leader_without_the_last_good_copy
+Repairing a log entry or a chunk|sim/test_node_recovery.c|F59_entry_without_a_good_copy_is_not_invented
+Compaction|sim/test_store_clean.c|F81_copies_outlive_a_checkpoint
+Recovery of unfinished files|crash/test_mount_recovered.c|unfinished_files
+Creating a store|create_over_store
 `repair`|repair_into_itself
 `restore`|restore_over_store
 `fsck --repair`|fsck_repair
@@ -97,7 +116,9 @@ Installing a snapshot transfer|sim/test_node_recovery.c|snapshot_keeps_the_recei
 Eviction|unit/test_tier_owner.c|nothing_is_evicted_while_the_bucket_lacks_packs
 Deleting packs|unit/test_tier_owner.c|a_copied_store_deletes_nothing
 Expiry of metadata backups|unit/test_tier_backup.c|only_the_owner_writes_and_deletes_backups
+`tier detach`|unit/test_tier.c|detach_waits_for_every_member
 `tier take-over`|unit/test_tier_backup.c|a_stale_copy_sees_what_a_take_over_would_delete
+`confirm-move`|mount/cluster_restore.sh|confirm-move
 `force-new-cluster`|s3/cluster.sh|force-new-cluster
 END
 sed -n '/^| Step | Safeguard/,/^$/s/^| \([^|]*\) | .*/\1/p' "$SRC/docs/runbook.md" | tail -n +2 |
