@@ -40,7 +40,6 @@ void group_bucket_step(struct group_sim *s)
 	for (uint32_t id = 1; id <= s->o.nodes; id++)
 		if (!node || id == node)
 			t->outage[id] = outage;
-	s->bucket_garbled |= outage.fault == BUCKET_GARBLES;
 	group_event(s, "the bucket has fault %d for node %u (0: all) until %.3f", (int)outage.fault,
 		    node, (double)outage.until_ns / 1e9);
 }
@@ -157,7 +156,7 @@ static enum vs_err client_get(struct objstore *o, const char *name, uint32_t off
 
 	if (!err && r.fault == BUCKET_GARBLES) {
 		((uint8_t *)buf)[rnd_below(&s->tier->rnd, len)] ^= 4;
-		s->tier->garbled = true;
+		s->tier->garbled = s->bucket_garbled = true;
 	}
 	return answer(&r, err, why);
 }
