@@ -32,7 +32,7 @@ static enum vs_err verify_part(struct verification *v, const struct manifest_par
 	return err;
 }
 
-static enum vs_err verify_backup(struct verification *v, struct catalog_entry *e)
+static enum vs_err verify_objects(struct verification *v, const struct catalog_entry *e)
 {
 	struct manifest m = {.part = NULL};
 	enum vs_err err = tier_manifest_get(v->t, &v->inventory, e, &m);
@@ -40,6 +40,17 @@ static enum vs_err verify_backup(struct verification *v, struct catalog_entry *e
 	for (size_t i = 0; !err && i < m.count; i++)
 		err = verify_part(v, &m.part[i]);
 	manifest_fini(&m);
+	return err;
+}
+
+static enum vs_err verify_backup(struct verification *v, struct catalog_entry *e)
+{
+	enum vs_err err = verify_objects(v, e);
+
+	/* One mismatch may be a fault of the network.  Parts that have passed are not read again.
+	 */
+	if (err == VS_ERR_BAD_SNAPSHOT)
+		err = verify_objects(v, e);
 	if (err == VS_ERR_NOENT || err == VS_ERR_BAD_SNAPSHOT)
 		e->state = BACKUP_DAMAGED;
 	/* One with a key that was rotated out cannot be checked here. */

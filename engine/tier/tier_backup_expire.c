@@ -8,12 +8,17 @@
  */
 #include "engine/tier/tier_backup_int.h"
 
-/* A backup that is thought to be damaged stays until there is a better one. */
-static const struct catalog_entry *last_resort(const struct catalog *c)
+/*
+ * The number from which backups stay whatever their age.  One that is thought to be damaged may be
+ * intact, so it stays until there is a later one.
+ */
+static uint64_t first_spared(const struct catalog *c)
 {
 	const struct catalog_entry *newest = catalog_newest(c, BACKUP_COMPLETE);
 
-	return newest ? newest : catalog_newest(c, BACKUP_DAMAGED);
+	if (!newest)
+		newest = catalog_newest(c, BACKUP_DAMAGED);
+	return newest ? newest->number : UINT64_MAX;
 }
 
 enum vs_err tier_backup_plan(struct tier *t, const struct tier_state *st, const struct catalog *c,
@@ -26,7 +31,7 @@ enum vs_err tier_backup_plan(struct tier *t, const struct tier_state *st, const 
 	*next = *c;
 	catalog_fail(next, VS_ERR_COND);
 	catalog_expire(next, below, now_s > keep_s ? now_s - keep_s : 0,
-		       st->mode == TIER_DETACHED ? NULL : last_resort(next));
+		       st->mode == TIER_DETACHED ? UINT64_MAX : first_spared(next));
 	return err;
 }
 

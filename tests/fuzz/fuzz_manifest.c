@@ -40,7 +40,7 @@ static void try_catalog(struct bytes input)
 	vs_assert(!bytes_cmp(catalog_encode(&c, buf), input));
 	catalog_begin(&c, c.next, 1, 1);
 	catalog_complete(&c, 1);
-	catalog_expire(&c, 2, 2, catalog_newest(&c, BACKUP_COMPLETE));
+	catalog_expire(&c, 2, 2, c.next - 1);
 	catalog_remove_expired(&c);
 	vs_assert(c.count <= CATALOG_COMPLETE_MAX);
 }

@@ -139,7 +139,7 @@ static enum vs_err VS_MUST_USE scrub(struct call *u)
 	struct command c;
 	enum vs_err err = tier_scrub(tier_of(u), begin_command(&c), &result, name_damaged, u->s);
 
-	/* A bad download makes the leader distrust a metadata backup for good. */
+	/* Two bad downloads make the leader distrust a metadata backup for good. */
 	if (u->s->tier->garbled && strstr(result.first_error, "metadata backup"))
 		result.errors = 0;
 	/* A repair would hide that a pack was lost. */

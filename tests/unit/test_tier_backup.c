@@ -279,6 +279,53 @@ static void the_last_backup_stays_although_it_is_damaged(void **state)
 	assert_int_equal(next.entry[1].state, BACKUP_EXPIRED);
 }
 
+static void an_older_backup_does_not_replace_a_damaged_one(void **state)
+{
+	const struct tier_state st = {.mode = TIER_ACTIVE};
+	struct catalog c = {.count = 3}, next;
+
+	(void)state;
+	c.entry[0] = (struct catalog_entry){.number = 1, .state = BACKUP_COMPLETE};
+	c.entry[1] = (struct catalog_entry){.number = 2, .state = BACKUP_COMPLETE};
+	c.entry[2] = (struct catalog_entry){.number = 3, .state = BACKUP_DAMAGED};
+	ok(tier_backup_plan(a.tier, &st, &c, &next));
+	assert_int_equal(next.entry[0].state, BACKUP_EXPIRED);
+	assert_int_equal(next.entry[1].state, BACKUP_COMPLETE);
+	assert_int_equal(next.entry[2].state, BACKUP_DAMAGED);
+}
+
+/* arg points to a part of the object's name, and to NULL once the download was garbled. */
+static void garble_once(void *arg, const char *name)
+{
+	const char **part = arg;
+	bool garble = *part && !strcmp(name, object_with(*part)->name);
+
+	bucket.fault = garble ? OBJSTORE_WRONG : OBJSTORE_WORKS;
+	if (garble)
+		*part = NULL;
+}
+
+static void one_bad_download_condemns_no_backup(void **state)
+{
+	static const char *const objects[] = {"/metadata/", MANIFEST_FOLDER};
+
+	(void)state;
+	upload_and_evict(&a);
+	ok(back_up(&a));
+	for (size_t i = 0; i < sizeof objects / sizeof *objects; i++) {
+		const char *part = objects[i];
+		uint64_t errors;
+
+		bucket.hook_arg = &part;
+		bucket.hook = garble_once;
+		errors = scrub_errors();
+		bucket.hook = NULL;
+		assert_null(part);
+		assert_int_equal(errors, 0);
+		assert_true(!status(&a).backups.damaged && status(&a).backups.count == 1);
+	}
+}
+
 static struct tier_risks risks(struct rig *r)
 {
 	struct tier_risks found;
@@ -671,6 +718,8 @@ int main(void)
 		TEST(a_scrub_has_damaged_backups_replaced),
 		TEST(the_leader_replaces_missing_backups),
 		TEST(the_last_backup_stays_although_it_is_damaged),
+		TEST(an_older_backup_does_not_replace_a_damaged_one),
+		TEST(one_bad_download_condemns_no_backup),
 		TEST(a_stale_copy_sees_what_a_take_over_would_delete),
 		TEST(packs_are_kept_until_their_backups_expire),
 		TEST(packs_that_no_backup_names_are_deleted),
