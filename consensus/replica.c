@@ -315,6 +315,11 @@ bool replica_lease_reserve(struct replica *r, uint64_t epoch, uint32_t slot, uin
 	return cluster_reserve(r->cluster, epoch, slot, object, t);
 }
 
+void replica_lease_abandon(struct replica *r)
+{
+	lease_abandon(cluster_lease(r->cluster));
+}
+
 /* --- space --- */
 
 /* store_space, with no more available than the other nodes have. */

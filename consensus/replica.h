@@ -138,6 +138,11 @@ enum vs_err VS_MUST_USE replica_lease_announce(struct replica *r, uint64_t id, u
 #define REPLICA_RESERVATIONS 128u
 bool replica_lease_reserve(struct replica *r, uint64_t epoch, uint32_t slot, uint64_t object,
 			   const struct txn *t);
+/*
+ * A reserved transaction was given up.  Whether it takes effect is settled before the next
+ * replica_lease_barrier returns, and before another node changes anything.  Does not block.
+ */
+void replica_lease_abandon(struct replica *r);
 
 /* --- space --- */
 

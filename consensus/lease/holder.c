@@ -106,6 +106,42 @@ enum vs_err lease_read_roster(struct lease *l, struct roster *out, uint64_t *sin
 	return VS_OK;
 }
 
+void lease_abandon(struct lease *l)
+{
+	mutex_lock(&l->mutex);
+	l->abandoned = l->joined > l->roster.epoch ? l->joined : l->roster.epoch;
+	stop_using(l);
+	cond_signal(&l->wake);
+	mutex_unlock(&l->mutex);
+}
+
+static const struct roster_holder *find_abandoned(const struct lease *l, const struct roster *r)
+{
+	const struct roster_holder *h = roster_find(r, l->cfg.id);
+
+	return h && h->joined <= l->abandoned ? h : NULL;
+}
+
+/* Read the roster, once it has no lease that this node has abandoned. */
+static enum vs_err end_abandoned(struct lease *l, struct roster *r) EXCLUDES(l->mutex)
+{
+	enum vs_err err;
+
+	while (!(err = lease_read_roster(l, r, NULL))) {
+		const struct roster_holder *h;
+
+		mutex_lock(&l->mutex);
+		h = find_abandoned(l, r);
+		mutex_unlock(&l->mutex);
+		if (!h)
+			break;
+		err = h->revoked ? lease_remove_revoked(l) : lease_revoke(l, r, *h);
+		if (err && err != VS_ERR_COND)
+			break;
+	}
+	return err == VS_ERR_NOSPC ? VS_OK : err; /* reads go on when the disks are full (P7) */
+}
+
 enum vs_err lease_barrier(struct lease *l, const struct vs_cancel *cancel)
 {
 	uint64_t began_ms = lease_now(l);
@@ -113,7 +149,7 @@ enum vs_err lease_barrier(struct lease *l, const struct vs_cancel *cancel)
 	enum vs_err err = l->cfg.barrier(l->cfg.arg, cancel);
 
 	if (!err)
-		err = lease_read_roster(l, &r, NULL);
+		err = end_abandoned(l, &r);
 	if (err)
 		return err;
 	mutex_lock(&l->mutex);
@@ -185,8 +221,9 @@ void lease_on_announce(struct lease *l, uint32_t from, uint64_t token, struct by
 	if (r.bad || (r.len - r.off) % LEASE_CHANGE_LEN || lease_read_roster(l, &roster, NULL))
 		return;
 	mutex_lock(&l->mutex);
-	/* A paused file system may have reserved creates, which the lease's revocation stores. */
-	if (!l->recall) {
+	/* A paused file system or an abandoned lease may have reservations.  A revocation stores
+	 * them. */
+	if (!l->recall || find_abandoned(l, &roster)) {
 		mutex_unlock(&l->mutex);
 		return;
 	}

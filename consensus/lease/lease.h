@@ -13,8 +13,8 @@
  *   4. A writer that gets no acknowledgement commits the lease's revocation, waits lease_ms, and
  *      removes the holder.
  *   5. The leader revokes the lease of a holder that is silent.  It removes a revoked holder as
- * soon as that has been silent for lease_ms (node_silence_ms), because barriers pass through the
- *      leader.  The lease of a failed leader thus runs out during the election.
+ *      soon as that has been silent for lease_ms (node_silence_ms), because barriers pass through
+ *      the leader.  The lease of a failed leader thus runs out during the election.
  *
  * Only reads depend on clocks.  They can be stale if a holder's clock runs at less than 2/3 of
  * the rate of a writer's.
@@ -80,6 +80,11 @@ typedef bool (*lease_recall_fn)(void *arg, const struct lease_change *change, bo
 void lease_attach(struct lease *l, uint32_t lease_ms, lease_recall_fn recall, void *arg);
 /* Stop using the lease, and return it if the cluster answers.  No recall is under way then. */
 void lease_detach(struct lease *l);
+/*
+ * Stop using the lease, and have it revoked before this node's next barrier ends and before another
+ * node changes anything.  That settles its reservations (witness.h).  Does not block.
+ */
+void lease_abandon(struct lease *l);
 
 struct lease_cover {
 	bool object;       /* the replica has every committed change of the object */

@@ -46,7 +46,9 @@ struct lease {
 	void *recall_arg;
 	uint32_t recalls; /* under way */
 	uint32_t lease_ms, backoff_ms;
-	uint64_t joined; /* of the lease in use; 0: none */
+	uint64_t joined;    /* of the lease in use; 0: none */
+	uint64_t abandoned; /* a lease of this node that joined in this epoch or before must be
+			       revoked */
 	uint64_t valid_ms, used_ms, retry_ms;
 	uint64_t ended_ms;      /* no earlier lease of this node was used after this */
 	uint64_t keep_epoch_ms; /* a slow writer needs the epoch to last until then */
@@ -86,6 +88,9 @@ enum vs_err VS_MUST_USE lease_read_roster(struct lease *l, struct roster *out, u
 void lease_mark(struct lease *l, const struct lease_change *c, uint64_t epoch) REQUIRES(l->mutex);
 /* Releases the mutex meanwhile.  False: not done yet. */
 bool lease_recall(struct lease *l, const struct lease_change *c, bool own) REQUIRES(l->mutex);
+/* Commit the revocation of h, unless the roster is no longer r. */
+enum vs_err VS_MUST_USE lease_revoke(struct lease *l, const struct roster *r,
+				     struct roster_holder h) EXCLUDES(l->mutex);
 /* Wait until a revoked lease, if there is one, has run out, and remove its holder. */
 enum vs_err VS_MUST_USE lease_remove_revoked(struct lease *l) EXCLUDES(l->mutex);
 /* As the leader, end the lease of a holder that is silent, if there is one. */

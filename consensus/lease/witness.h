@@ -12,6 +12,8 @@
  *      majority that has applied the revocation, and proposes them.  No other change commits
  *      meanwhile.
  *
+ * A holder that gives up a reserved create abandons its lease, so that step 3 follows at once.
+ *
  * A restart loses a member's reservations.  One is lost only if its holder stalls while the other
  * members of its majority restart.
  *

@@ -133,14 +133,14 @@ enum vs_err lease_remove_revoked(struct lease *l)
 	}
 }
 
-static enum vs_err revoke(struct lease *l, const struct roster *r, struct roster_holder h)
+enum vs_err lease_revoke(struct lease *l, const struct roster *r, struct roster_holder h)
 {
 	enum vs_err err;
 
 	h.revoked = true;
 	err = roster_change(l->cfg.store, r, h.node, &h);
 	mutex_lock(&l->mutex);
-	l->stats.revocations += !err;
+	l->stats.revocations += !err && h.node != l->cfg.id;
 	mutex_unlock(&l->mutex);
 	return err == VS_ERR_COND ? VS_OK : err;
 }
@@ -168,7 +168,7 @@ enum vs_err lease_expire_silent(struct lease *l)
 		err = lease_read_roster(l, &r, NULL);
 	h = err ? NULL : find_silent(l, &r);
 	if (h && !h->revoked)
-		err = revoke(l, &r, *h);
+		err = lease_revoke(l, &r, *h);
 	return err ? err : lease_remove_revoked(l);
 }
 
@@ -303,7 +303,7 @@ static enum vs_err announce(struct lease *l, const struct lease_change *v, uint3
 		}
 		if (!failed)
 			break;
-		err = failed->revoked ? lease_remove_revoked(l) : revoke(l, r, *failed);
+		err = failed->revoked ? lease_remove_revoked(l) : lease_revoke(l, r, *failed);
 		if (err)
 			break;
 	}

@@ -202,12 +202,21 @@ static void store_later_changes(struct fs *fs, const struct create *c)
 	}
 }
 
+static bool is_stored(struct fs *fs, uint64_t id)
+{
+	struct object_raw raw;
+	struct object o;
+
+	return !object_get(fs->keys, id, &raw, &o);
+}
+
 /* Propose the create, followed by `with` unless that is NULL.  Releases the mutex meanwhile. */
 static enum vs_err propose(struct fs *fs, struct deferred *d, struct create *c,
 			   const struct txn *with, struct txn_result *out) REQUIRES(d->mutex)
 {
 	struct object_raw record = c->record;
 	enum vs_err err = c->txn.bad;
+	bool ends, abandons;
 	struct key k;
 	struct txn t;
 
@@ -228,13 +237,19 @@ static enum vs_err propose(struct fs *fs, struct deferred *d, struct create *c,
 	txn_fini(&t);
 	if (err == VS_ERR_COND && !with && c->reserved)
 		store_later_changes(fs, c);
+	/* It is tried again only when it is certain not to have happened (V11). */
+	ends = !with || (err != VS_ERR_COND && err != VS_ERR_TOOBIG && err != VS_ERR_NOSPC &&
+			 err != VS_ERR_NOMEM);
+	/* A revocation could otherwise store it long after the name was seen to be free. */
+	abandons =
+		err && err != VS_ERR_COND && ends && c->reserved && !is_stored(fs, c->entry.object);
+	if (abandons)
+		replica_lease_abandon(fs->replica);
 	d->stored(fs, c->dir);
 	mutex_lock(&d->mutex);
 	c->busy = false;
-	d->unanswered += err == VS_ERR_NO_QUORUM || err == VS_ERR_DIVERGED;
-	/* It is tried again only when it is certain not to have happened (V11). */
-	if (!with || (err != VS_ERR_COND && err != VS_ERR_TOOBIG && err != VS_ERR_NOSPC &&
-		      err != VS_ERR_NOMEM))
+	d->unanswered += abandons || err == VS_ERR_NO_QUORUM || err == VS_ERR_DIVERGED;
+	if (ends)
 		forget(d, c);
 	cond_broadcast(&d->done);
 	return err;
@@ -485,7 +500,7 @@ bool deferred_recheck(struct fs *fs, uint64_t *mark, enum vs_err *err)
 
 	if (!d || unanswered == *mark)
 		return false;
-	failed = replica_barrier(fs->replica);
+	failed = replica_lease_barrier(fs->replica, NULL);
 	if (failed)
 		*err = failed;
 	else

@@ -114,6 +114,9 @@ static void begin(uint64_t seed, uint32_t count, uint32_t lease_ms)
 		for (uint32_t id = 1; id <= nodes; id++)
 			valid += covers(id, 1);
 	}
+	/* liveness_write is not conditional on the roster, so each node must know all holders. */
+	for (uint32_t id = 1; id <= nodes; id++)
+		OK(replica_barrier(mesh_replica(m, id)));
 }
 
 static void end(void)
