@@ -9,6 +9,7 @@
 
 #include <stdarg.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <unistd.h>
 
 #define MS UINT64_C(1000000)
@@ -75,6 +76,18 @@ void weather_node_failed(struct weather *w, uint32_t id)
 {
 	w->node[id].failed = true;
 	w->failures += id == w->victim && w->rotten;
+}
+
+void weather_hear(struct weather *w, uint32_t id, const char *text)
+{
+	static const char lacks[] = "the snapshot for node ";
+	unsigned long member;
+
+	if (strncmp(text, lacks, sizeof lacks - 1) != 0 || !strstr(text, "damaged chunks") ||
+	    !(weather_excuses(w, id) || w->node[id].incomplete))
+		return;
+	member = strtoul(text + sizeof lacks - 1, NULL, 10);
+	w->node[(member - 1) % MESH_NODES + 1].incomplete = true;
 }
 
 static void end_node(struct weather *w, uint32_t id, bool power)
@@ -567,7 +580,9 @@ static void chore(struct weather *w, uint32_t id, struct replica *r)
 
 		err = store_scrub(replica_store(r), NULL, &scrub);
 		say(w, "node %u: scrub: %s", id, err ? vs_err_name(err) : scrub.first_error);
+		/* The good copies may be out of reach.  Without faults, a scrub must be clean. */
 		vs_assert(err || !scrub.errors || (w->node[id].scarred && !whole) ||
+			  (w->node[id].incomplete && !scrub.other_errors) ||
 			  weather_excuses(w, id) || env_mem_is_off(mesh_disk(w->m, id))); /* P5 */
 	} else if (what == 3 && id == w->victim) {
 		say(w, "node %u: rebuild: %s", id, vs_err_name(replica_rebuild(r)));

@@ -72,6 +72,7 @@ struct weather {
 		bool power;                  /* what happens when its disk goes off */
 		bool hurt;                   /* its disk gave it a reason to end, in this life */
 		bool scarred;                /* WEATHER_SCATTER has struck it */
+		bool incomplete;             /* a damaged node sent it a snapshot without chunks */
 		bool failed;                 /* it cannot go on */
 	} node[MESH_NODES + 1];
 	bool rotten;       /* the victim's disk may hold damage */
@@ -104,5 +105,7 @@ uint32_t weather_clock_speed(const struct weather *w, uint32_t id);
 bool weather_excuses(const struct weather *w, uint32_t id);
 /* Node id cannot go on: it is ended and started again. */
 void weather_node_failed(struct weather *w, uint32_t id);
+/* Pass on what node id has logged. */
+void weather_hear(struct weather *w, uint32_t id, const char *text);
 
 #endif

@@ -107,10 +107,13 @@ static void node_failed(void *arg, uint32_t id, enum vs_err err)
 
 static void node_says(void *arg, uint32_t id, const char *text)
 {
-	group_event(arg, "node %u says: %s", id, text);
-	group_damage_hear(arg, id, text);
+	struct group_sim *s = arg;
+
+	group_event(s, "node %u says: %s", id, text);
+	weather_hear(&s->weather, id, text);
+	group_damage_hear(s, id, text);
 	if (strstr(text, "state at index"))
-		group_wrong(arg, "F75: node %u: %s", id, text);
+		group_wrong(s, "F75: node %u: %s", id, text);
 }
 
 /* --- between the rounds --- */
