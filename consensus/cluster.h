@@ -157,5 +157,10 @@ bool cluster_sessions_keep_up(struct cluster *c);
 
 /* Do what is due; every second, and when kicked. */
 void cluster_tend(struct cluster *c);
+/*
+ * Write the identity file if the node's standing or the membership has changed.  cluster_tend does
+ * this too, but may first wait for a majority; this never does.
+ */
+void cluster_identity_save(struct cluster *c);
 
 #endif

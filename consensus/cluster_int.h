@@ -126,8 +126,6 @@ uint32_t cluster_record_count(struct store *s);
 enum vs_err VS_MUST_USE cluster_identity_load(struct cluster *c);
 /* Load or create it, and begin a new incarnation. */
 enum vs_err VS_MUST_USE cluster_identity_begin(struct cluster *c);
-/* Write it if the node's standing or the membership has changed. */
-void cluster_identity_save(struct cluster *c);
 /* Put the addresses from datadir_readdress into the log, one a call. */
 enum vs_err VS_MUST_USE cluster_publish_addresses(struct cluster *c);
 /*

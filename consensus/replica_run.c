@@ -3,7 +3,8 @@
  * what nobody waits for.
  *
  *   follow    keeps a spare segment ready, and syncs what was acknowledged without a sync at most
- *             FOLLOW_MS after it was ordered; in a cluster it watches the free space instead
+ *             FOLLOW_MS after it was ordered; in a cluster it watches the free space instead,
+ *             and records when a restored node has caught up
  *   maintain  checkpoints, collects garbage, cleans, and does the cluster's maintenance
  */
 #include "consensus/replica_int.h"
@@ -42,6 +43,7 @@ void replica_step_follow(struct replica *r)
 	if (r->cluster) {
 		node_update_free_space(cluster_node(r->cluster));
 		advance_grace_clock(r);
+		cluster_identity_save(r->cluster);
 	}
 }
 

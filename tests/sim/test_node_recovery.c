@@ -29,12 +29,14 @@ static struct {
 	uint64_t index[CHUNKS]; /* of the entry that brought each chunk; 0: it is deleted */
 	uint32_t count;
 	uint32_t rebuilds[MESH_NODES + 1];
+	bool caught_up; /* a restored node has said so */
 } g;
 
 static void news(void *arg, uint32_t id, const char *text)
 {
 	(void)arg;
 	g.rebuilds[id] += strstr(text, "rebuilding this node") != NULL;
+	g.caught_up |= strstr(text, "votes again") != NULL;
 	if (getenv("TRACE"))
 		printf("%8.3f node %u: %s\n", (double)coop_now_ns() / 1e9, id, text);
 }
@@ -631,6 +633,35 @@ static void stalled_transfer_makes_way_for_another(void **state)
 	}
 }
 
+/* Its maintenance waits for a leader that is gone, and must not be needed to record this. */
+static void caught_up_node_still_votes_after_a_crash(void **state)
+{
+	(void)state;
+	for (uint64_t seed = 0; seed < 2 * SEEDS; seed++) {
+		begin(seed, 0);
+		mesh_stop(g.m, 2);
+		mesh_save_disk(g.m, 2);
+		assert_true(mesh_restore_disk(g.m, 2));
+		mesh_set_link(g.m, 2, 1, &(struct mesh_link){.late_ms = 300});
+		mesh_start(g.m, 2);
+		for (uint32_t ms = 0; !g.caught_up; ms++) {
+			assert_true(ms < 60000);
+			usleep(1000);
+		}
+		mesh_cut(g.m, 2, true);
+		mesh_kill_process(g.m, 1);
+		usleep(300000);
+		mesh_kill_process(g.m, 2);
+		mesh_start(g.m, 2);
+		mesh_cut(g.m, 2, false);
+		run(10);
+		OK(put(2));
+		mesh_start(g.m, 1);
+		run(10);
+		end_healthy();
+	}
+}
+
 /* --- full disks --- */
 
 static uint64_t free_bytes(uint32_t id)
@@ -752,6 +783,7 @@ int main(void)
 		cmocka_unit_test(read_only_node_keeps_its_store),
 		cmocka_unit_test(read_only_node_holds_up_no_other_rebuild),
 		cmocka_unit_test(stalled_transfer_makes_way_for_another),
+		cmocka_unit_test(caught_up_node_still_votes_after_a_crash),
 		cmocka_unit_test(F56_foreign_fill_leaves_the_node_out),
 		cmocka_unit_test(F56_foreign_fill_of_a_majority_refuses_writes),
 		cmocka_unit_test(F56_overfull_node_returns_after_a_delete),
