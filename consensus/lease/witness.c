@@ -7,9 +7,8 @@
 #define COLLECT_LEN 20u
 #define WRITTEN_SLOTS 4093u
 #define RESERVE_MS 100u      /* then the create is proposed instead */
-#define COLLECT_FIRST_MS 10u /* doubles up to COLLECT_MS */
-#define COLLECT_MS 100u
-#define COLLECT_TRIES 100u
+#define COLLECT_FIRST_MS 10u /* doubles with each try, because a late reply does not count */
+#define COLLECT_TRIES 10u
 
 struct reservation {
 	struct reservation *next;
@@ -342,7 +341,7 @@ enum vs_err witness_recover(struct witness *w, const struct roster *r,
 	err = node_barrier(w->node);
 	for (uint32_t tries = 1; !err && !collect(w, r->epoch, h, wait_ms); tries++) {
 		err = tries < COLLECT_TRIES ? node_barrier(w->node) : VS_ERR_NO_QUORUM;
-		wait_ms = 2 * wait_ms < COLLECT_MS ? 2 * wait_ms : COLLECT_MS;
+		wait_ms *= 2;
 	}
 	if (!err)
 		err = seal(w, h->node, h->joined, r->epoch, &all, &left.len);

@@ -415,6 +415,20 @@ static void write_that_is_slower_than_an_epoch(void **state)
 	end();
 }
 
+static void lease_is_revoked_over_a_slow_network(void **state)
+{
+	(void)state;
+	for (uint32_t delay_ms = 30; delay_ms <= 240; delay_ms *= 2) {
+		begin(delay_ms, 3, LEASE_MS);
+		mesh_set_link(m, 1, 2, &(struct mesh_link){.delay_ms = delay_ms});
+		mesh_set_link(m, 2, 1, &(struct mesh_link){.delay_ms = delay_ms});
+		mesh_cut(m, 3, true);
+		OK(liveness_write(m, 2, 7));
+		assert_false(holds_lease(2, 3));
+		end();
+	}
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -429,6 +443,7 @@ int main(void)
 		cmocka_unit_test(no_work_before_the_session_is_recorded),
 		cmocka_unit_test(clean_stop_returns_the_lease),
 		cmocka_unit_test(write_that_is_slower_than_an_epoch),
+		cmocka_unit_test(lease_is_revoked_over_a_slow_network),
 	};
 
 	if (getenv("VS_CASE"))
