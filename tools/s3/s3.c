@@ -69,8 +69,7 @@ static void append(struct request *r, const char *text, const char *keep)
 
 	for (; *text; text++) {
 		unsigned char c = (unsigned char)*text;
-		bool plain = (c >= '0' && c <= '9') || ((c | 32) >= 'a' && (c | 32) <= 'z') ||
-			     strchr("-._~", c) || strchr(keep, c);
+		bool plain = sigv4_is_unreserved(c) || strchr(keep, c);
 
 		vs_assert(len + 4 < sizeof r->target);
 		len += (size_t)snprintf(r->target + len, 4, plain ? "%c" : "%%%02X", c);

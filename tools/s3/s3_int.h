@@ -3,6 +3,7 @@
 #define VS_TOOLS_S3_INT_H
 
 #include "tools/s3/s3.h"
+#include "tools/s3/sigv4.h"
 
 #include <time.h>
 
@@ -11,7 +12,7 @@
 #define S3_HOST_MAX (2 * OBJSTORE_URL_MAX)
 
 struct s3_credentials {
-	char key[256], secret[256], token[S3_TOKEN_MAX];
+	char key[256], secret[SIGV4_SECRET_MAX], token[S3_TOKEN_MAX];
 };
 
 /* From the environment, or else the profile's files.  VS_ERR_TIER_REFUSED, with why. */
@@ -19,17 +20,8 @@ enum vs_err VS_MUST_USE s3_credentials(struct s3_credentials *out, char *why);
 /* NULL: the system's. */
 const char *s3_ca_file(void);
 
-struct s3_header {
-	const char *name, *value; /* lower case; one with an empty value is left out */
-};
-
-struct s3_message {
-	const char *method, *path, *query; /* in canonical form */
-	const struct s3_header *headers;   /* sorted; the last has no name */
-	const char *payload_hash, *date, *region;
-};
-
-/* The value of the Authorization header.  False: out of memory. */
+/* The value of the Authorization header, without the headers that are empty.  False: out of memory.
+ */
 bool s3_sign(const struct s3_message *m, const struct s3_credentials *credentials,
 	     char out[S3_AUTHORIZATION_MAX]);
 
