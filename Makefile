@@ -74,6 +74,7 @@ TESTS_FS := $(filter $(B)/tests/unit/test_fs_% $(B)/tests/crash/test_fs_% \
 TESTS_LOW := $(filter-out $(TESTS_FS) $(TESTS_TOOLS),$(TEST_PROGS))
 SIM := $(if $(FUSE_LIBS),$(B)/veristore-sim)
 MANUAL := $(B)/write-manual
+S3_LOAD := $(B)/s3-load
 FUZZERS := $(call progs,tests/fuzz/fuzz_*.c)
 # Programs whose threads take turns by a seed (tests/lib/coop.h), and the calls that go there.
 COOP := $(SIM) $(addprefix $(B)/tests/,sim/test_coop sim/test_group_counters sim/test_fs_group \
@@ -91,7 +92,7 @@ ALL_SRC := $(wildcard engine/store/*/*.[ch] consensus/*.[ch] fs/*.[ch] \
 
 # --- building
 
-.PHONY: all programs tests run stop demo test test-long test-guest test-systemd test-s3 bench-s3 check lint soak mutants fuzz bench coverage install uninstall \
+.PHONY: all programs tests run stop demo test test-long test-guest test-systemd test-s3 bench-s3 bench-endpoint check lint soak mutants fuzz bench coverage install uninstall \
 	deb help clean deps format manual tidy FORCE
 .DELETE_ON_ERROR:
 .SECONDARY:
@@ -131,7 +132,7 @@ define link
 $(call show,LD,$@)$(CC) $(LINK_FLAGS) -o $@ $(filter %.o %.a,$^)
 endef
 
-$(PROG_FILES) $(MANUAL): $(B)/%: $(B)/libtools.a $(B)/libfs.a $(LOW)
+$(PROG_FILES) $(MANUAL) $(S3_LOAD): $(B)/%: $(B)/libtools.a $(B)/libfs.a $(LOW)
 	$(call show,LD,$@)$(CC) $(LINK_FLAGS) -o $@ $(filter %.o,$^) $(filter %.a,$^) $(TOOL_LIBS) $(LIBS)
 $(B)/veristore: $(OBJ)/tools/daemon/main.o
 $(B)/veristore: LINK_FLAGS += -rdynamic # function names in backtraces
@@ -139,9 +140,10 @@ $(OBJ)/tools/daemon/http_page.o: $(wildcard tools/daemon/status_page.*)
 $(B)/veristore-admin: $(OBJ)/tools/admin/main.o
 $(B)/veristore-bench: $(OBJ)/tools/bench/main.o
 $(MANUAL): $(OBJ)/tools/manual/main.o
+$(S3_LOAD): $(OBJ)/tests/s3/load.o
 $(TESTS_LOW): $(B)/%: $(OBJ)/%.o $(TEST) $(LOW)
 	$(link) -lcmocka $(LIBS)
-$(SIM): $(OBJ)/tests/sim/veristore_sim.o $(TEST) $(B)/libfs.a $(LOW)
+$(SIM): $(OBJ)/tests/sim/veristore_sim.o $(TEST) $(B)/libtools.a $(B)/libfs.a $(LOW)
 	$(link) $(FUSE_LIBS) $(LIBS)
 ifeq ($(VARIANT),release)
 	@mkdir -p build/bin
@@ -151,17 +153,17 @@ $(COOP) $(addprefix $(B)/tests/,crash/test_alloc_fail crash/test_fs_alloc sim/te
 	LINK_FLAGS += -Wl,-u,__wrap_malloc,--wrap=malloc,--wrap=calloc,--wrap=realloc
 $(B)/tests/unit/test_env_posix: LINK_FLAGS += -Wl,--wrap=pread64,--wrap=pwritev64
 $(COOP): LINK_FLAGS += $(COOP_CALLS:%=-Wl,--wrap=%)
-$(TESTS_FS): $(B)/%: $(OBJ)/%.o $(TEST) $(B)/libfs.a $(LOW)
+$(TESTS_FS): $(B)/%: $(OBJ)/%.o $(TEST) $(B)/libtools.a $(B)/libfs.a $(LOW)
 	$(link) -lcmocka $(FUSE_LIBS) $(LIBS)
 $(TESTS_TOOLS): $(B)/%: $(OBJ)/%.o $(TEST) $(B)/libtools.a $(B)/libfs.a $(LOW)
 	$(link) -lcmocka $(TOOL_LIBS) $(LIBS)
 ifeq ($(VARIANT),fuzz)
 $(FUZZERS): LINK_FLAGS = -fsanitize=fuzzer,address,undefined -pthread $(LDFLAGS)
-$(FUZZERS): $(B)/%: $(OBJ)/%.o $(TEST) $(B)/libfs.a $(LOW)
+$(FUZZERS): $(B)/%: $(OBJ)/%.o $(TEST) $(B)/libtools.a $(B)/libfs.a $(LOW)
 else
-$(FUZZERS): $(B)/%: $(OBJ)/%.o $(OBJ)/tests/lib/fuzz_main.o $(TEST) $(B)/libfs.a $(LOW)
+$(FUZZERS): $(B)/%: $(OBJ)/%.o $(OBJ)/tests/lib/fuzz_main.o $(TEST) $(B)/libtools.a $(B)/libfs.a $(LOW)
 endif
-	$(link) $(FUSE_LIBS) $(LIBS)
+	$(link) $(TOOL_LIBS) $(LIBS)
 
 -include $(wildcard $(foreach d,$(OBJ) build/lint,$(d)/*/*.d $(d)/*/*/*.d $(d)/*/*/*/*.d))
 
@@ -190,13 +192,16 @@ test-guest: programs $(filter $(GUEST_PROGS),$(TEST_PROGS) $(FUZZERS)) ## tests 
 test-systemd: programs ## the Debian package in a guest with systemd; as root
 	@bash tests/guest/systemd.sh $(B)
 
-test-s3: programs ## the tier against a real S3 server; as root
+test-s3: programs ## the tier against a real S3 server, and S3 clients against the endpoint; as root
 	@sh tests/deps.sh s3
-	@for t in single cluster keys restore; do VS_BIN=$(CURDIR)/$(B) timeout 1800 bash tests/s3/$$t.sh || \
+	@for t in single cluster keys restore clients; do VS_BIN=$(CURDIR)/$(B) timeout 1800 bash tests/s3/$$t.sh || \
 		[ "$$?$$CI" = 77 ] || exit 1; done
 bench-s3: programs ## compare the tier with rclone and s3fs; as root
 	@sh tests/deps.sh s3
 	@bash tests/s3/bench.sh
+
+bench-endpoint: programs $(S3_LOAD) ## compare the S3 endpoint with minio and garage from PATH; as root
+	@VS_BIN=$(CURDIR)/$(B) bash tests/s3/bench_endpoint.sh
 
 # These have one thread, and would take minutes under the thread sanitizer.
 ONE_THREAD := unit/test_tree unit/test_log_crash

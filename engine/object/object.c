@@ -192,7 +192,7 @@ static void touch_bucket(struct txn *t, uint64_t bucket, int64_t d, int64_t now_
 	txn_add(t, &k, OBJECT_OFF_CHANGE, 1);
 }
 
-static void put_entry(struct txn *t, uint64_t bucket, struct bytes name,
+void object_txn_entry(struct txn *t, uint64_t bucket, struct bytes name,
 		      const struct object_entry *e)
 {
 	uint8_t v[ENTRY_FIXED], d[9 + KEY_NAME_MAX];
@@ -226,7 +226,7 @@ void object_txn_link(struct txn *t, uint64_t bucket, struct bytes name,
 	vs_assert(name.len && name.len <= KEY_NAME_MAX && e->object && e->cookie);
 	key_u64_name(&k, KEY_ENTRY, bucket, name);
 	txn_if_absent(t, &k);
-	put_entry(t, bucket, name, e);
+	object_txn_entry(t, bucket, name, e);
 	touch_bucket(t, bucket, 1, now_ns);
 }
 
@@ -250,8 +250,27 @@ void object_txn_relink(struct txn *t, uint64_t bucket, struct bytes name,
 	struct object_entry e = {object, old->cookie, type};
 
 	if_entry(t, bucket, name, old);
-	put_entry(t, bucket, name, &e);
+	object_txn_entry(t, bucket, name, &e);
 	touch_bucket(t, bucket, 0, now_ns);
+}
+
+void object_txn_hidden_root(struct txn *t, uint64_t cookie, int64_t now_ns)
+{
+	const struct object_entry self = {OBJECT_HIDDEN_ROOT, cookie, S_IFDIR >> 12};
+	const struct object root = {.mode = S_IFDIR | 0700,
+				    .nlink = 3,
+				    .entries = 1,
+				    .atime_ns = now_ns,
+				    .mtime_ns = now_ns,
+				    .ctime_ns = now_ns,
+				    .btime_ns = now_ns,
+				    .parent = OBJECT_HIDDEN_ROOT};
+	struct key k;
+
+	key_u64(&k, KEY_OBJECT, OBJECT_HIDDEN_ROOT);
+	txn_if_absent(t, &k);
+	object_txn_put(t, OBJECT_HIDDEN_ROOT, &root, NULL);
+	object_txn_entry(t, OBJECT_HIDDEN_ROOT, bytes_text("."), &self);
 }
 
 enum vs_err object_format(struct keyspace *ks, uint32_t uid, uint32_t gid, uint32_t mode)

@@ -3,10 +3,8 @@
  *
  * What it is: the meaning of the keys of keys.h: record formats, functions
  * that add the changes of one thing to a transaction, reading of file
- * contents, and the object API by path (object_api.h) that the admin tool and
- * the mount share.
- *
- * What it is not: POSIX rules, permissions, caches and handles live in fs/.
+ * contents, and reading by path (object_api.h).  POSIX rules, permissions,
+ * caches and handles live in fs/.
  *
  * Contents.  A file's bytes belong to a *content*, a number in its record, not
  * to the object: replacing a file builds a new content beside the old one and
@@ -37,6 +35,7 @@
 
 #define OBJECT_ROOT 1u
 #define OBJECT_RECOVERED_ROOT 2u /* optional, and without an entry */
+#define OBJECT_HIDDEN_ROOT 3u    /* optional; no path leads to it */
 #define OBJECT_BLOCK 4096u
 #define OBJECT_INLINE_MAX 2048u /* bytes of file data kept in the record */
 #define OBJECT_TARGET_MAX 4095u /* bytes of a symlink's target */
@@ -171,6 +170,9 @@ void object_txn_put(struct txn *t, uint64_t id, const struct object *o,
  */
 void object_txn_link(struct txn *t, uint64_t bucket, struct bytes name,
 		     const struct object_entry *e, int64_t now_ns);
+/* Only the entry, for a bucket whose record the same transaction creates. */
+void object_txn_entry(struct txn *t, uint64_t bucket, struct bytes name,
+		      const struct object_entry *e);
 /* Remove the entry if it still is e; entries -1, mtime and ctime to now. */
 void object_txn_unlink(struct txn *t, uint64_t bucket, struct bytes name,
 		       const struct object_entry *e, int64_t now_ns);
@@ -288,6 +290,8 @@ enum vs_err VS_MUST_USE object_txn_drop_pending(struct keyspace *ks, struct txn 
 enum vs_err VS_MUST_USE object_first_key(struct keyspace *ks, const struct key *prefix,
 					 struct key *k);
 
+/* Its only name is "." in itself, so the checks of every release find it in order. */
+void object_txn_hidden_root(struct txn *t, uint64_t cookie, int64_t now_ns);
 /* Make the root bucket (id 1) of a new store. */
 enum vs_err VS_MUST_USE object_format(struct keyspace *ks, uint32_t uid, uint32_t gid,
 				      uint32_t mode);

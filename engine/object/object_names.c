@@ -247,6 +247,10 @@ enum vs_err object_path_of(struct store *s, const struct store_pin *pin, uint64_
 			(void)prepend(path, &at, bytes_of(".recovered", 10), false);
 			break;
 		}
+		if (bucket == OBJECT_HIDDEN_ROOT) {
+			(void)prepend(path, &at, bytes_text("(uploads)"), false);
+			break;
+		}
 		*l = (struct lookup){.id = bucket};
 		err = find_bucket(s, pin, l);
 		if (err)

@@ -26,7 +26,7 @@
  *   'Y' ...                 the object store tier        (engine/tier/pack.h)
  *   'Z' session64           session: {sequence64le, ...}
  *   'K' bytes               keys of the key-value shell
- *   'S' text                system values
+ *   'S' text                system values, among them the access keys of the S3 endpoint
  *
  * Thread rule: pure.
  */

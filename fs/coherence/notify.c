@@ -139,6 +139,15 @@ static void end_call(struct fs *fs)
 	mutex_unlock(&n->mutex);
 }
 
+bool notify_is_known(struct fs *fs, uint64_t id)
+{
+	struct vfs_notify to = begin_call(fs);
+	bool known = to.knows && to.knows(to.arg, id);
+
+	end_call(fs);
+	return known;
+}
+
 void notify_view(struct fs *fs, const struct view_update *update)
 {
 	struct vfs_notify to = begin_call(fs);

@@ -31,6 +31,7 @@ struct vfs_notify {
 	 * NULL. */
 	void (*moved)(void *arg, uint64_t id, uint64_t dir, struct bytes name);
 	void *arg;
+	bool (*knows)(void *arg, uint64_t id); /* whether it has that inode; may be NULL */
 };
 void vfs_set_notify(struct fs *fs, const struct vfs_notify *n);
 
@@ -51,6 +52,8 @@ void notify_entry(struct fs *fs, uint64_t dir, struct bytes name);
 void notify_run(struct fs *fs);
 /* Whether a notify_inode of id has yet to reach the kernel. */
 bool notify_is_pending(struct fs *fs, uint64_t id);
+/* Whether the kernel has inode id, and will therefore send a FORGET for it.  Does not block. */
+bool notify_is_known(struct fs *fs, uint64_t id);
 /* Call vfs_notify.view now; with `pages`, no claim may be held. */
 void notify_view(struct fs *fs, const struct view_update *update);
 void notify_moved(struct fs *fs, uint64_t id, uint64_t dir, struct bytes name);

@@ -138,7 +138,7 @@ enum vs_err pending_make_way(struct fs *fs, uint64_t id)
 enum vs_err vfs_reveal(struct fs *fs, uint64_t dir, struct bytes name)
 {
 	struct object_entry e = {0};
-	enum vs_err err = coherence_is_shared(fs) ? record_lookup(fs, dir, name, &e) : VS_ERR_EXIST;
+	enum vs_err err = record_lookup(fs, dir, name, &e);
 
 	return err ? err : pending_reveal(fs, e.object, true);
 }

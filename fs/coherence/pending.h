@@ -34,7 +34,7 @@ enum vs_err VS_MUST_USE pending_reread(struct fs *fs, uint64_t dir, struct bytes
 enum vs_err VS_MUST_USE pending_make_way(struct fs *fs, uint64_t id);
 /*
  * A file is to be opened, or made when there is none, but another session has the
- * name pending: make it visible.  VS_ERR_EXIST when there are no other nodes.
+ * name pending: make it visible.
  */
 enum vs_err VS_MUST_USE vfs_reveal(struct fs *fs, uint64_t dir, struct bytes name);
 /* t shows file id, with record o, to other nodes: add the change of its directory's times. */

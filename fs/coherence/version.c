@@ -24,6 +24,8 @@ enum vs_err version_get(struct fs *fs, struct vfs_handle *h, uint64_t off, struc
 	bool binds = coherence_is_shared(fs) && !(h->flags & VFS_OPEN_WRITE);
 	enum vs_err err;
 
+	if (h->flags & VFS_OPEN_COMMITTED)
+		return record_get(fs, h->inode->id, raw, o);
 	if (binds && (!off || off != h->next_off))
 		h->content = 0;
 	err = hold_get_version(fs, h->inode->id, binds ? version_bound(fs, h) : 0, raw, o);

@@ -173,6 +173,7 @@ void kernel_attach(struct fuse_glue *g)
 						   .size = raise_size,
 						   .pages = drop_pages,
 						   .moved = follow,
+						   .knows = drop_attributes,
 						   .arg = g});
 	cache_set_kernel(g->fs, &(struct grant_kernel){drop_attributes, has_returned, g});
 }

@@ -44,8 +44,9 @@ static enum vs_err VS_MUST_USE txn_drop_privileges(struct update *u, uint32_t fo
 		return err ? err : VS_ERR_PERM;
 	caps = xattr_has_caps(u->fs, id, &o);
 	*killed = u->call->kill_priv && kill_mode(u->call, &o);
-	if (!*killed && !caps)
-		return VS_OK;
+	err = xattr_txn_drop_digest(u->fs, &u->txn, id, &o);
+	if (err || (!*killed && !caps && txn_is_empty(&u->txn)))
+		return err;
 	if (caps)
 		err = xattr_txn_drop_caps(u->fs, &u->txn, id);
 	if (!err && (o.flags & OBJECT_HAS_ACL))

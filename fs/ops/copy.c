@@ -26,9 +26,20 @@ struct copying {
 	struct draft *d; /* of to */
 };
 
+/* The inode whose draft the copy reads; NULL: it reads the record. */
+static struct inode *drafted_source(const struct copying *k)
+{
+	return k->reader->flags & VFS_OPEN_COMMITTED ? NULL : k->from;
+}
+
+static struct draft *source_draft(const struct copying *k)
+{
+	return drafted_source(k) ? inode_draft(k->from) : NULL;
+}
+
 static enum vs_err VS_MUST_USE load_source(struct copying *k)
 {
-	struct draft *d = inode_draft(k->from);
+	struct draft *d = source_draft(k);
 	enum vs_err err = d ? record_get(k->fs, k->from->id, &k->raw, &k->o)
 			    : version_get(k->fs, k->reader, k->start, &k->raw, &k->o);
 
@@ -39,7 +50,7 @@ static enum vs_err VS_MUST_USE load_source(struct copying *k)
 /* The content that has all bytes of the source; 0: some are elsewhere. */
 static uint64_t source_content(const struct copying *k)
 {
-	struct draft *d = inode_draft(k->from);
+	struct draft *d = source_draft(k);
 
 	if (d && (draft_unstored(d, &k->o) || !wbuf_empty(&d->buf)))
 		return 0;
@@ -129,7 +140,8 @@ static enum vs_err VS_MUST_USE copy_bytes(struct copying *k, uint64_t len, uint6
 		if (!err && k->from == k->to)
 			err = load_source(k);
 		if (!err)
-			err = draft_read(k->fs, k->from, &k->o, k->from_off + *copied, buf, n);
+			err = draft_read(k->fs, drafted_source(k), &k->o, k->from_off + *copied,
+					 buf, n);
 		err = merge_source_error(k->fs, err);
 		if (!err)
 			err = draft_write(k->fs, k->to, k->d, k->c, k->to_off + *copied, buf, n);
@@ -145,9 +157,9 @@ static enum vs_err VS_MUST_USE copy_bytes(struct copying *k, uint64_t len, uint6
 /* Make both sides ready and clip the range to the source. */
 static enum vs_err VS_MUST_USE prepare(struct copying *k)
 {
-	enum vs_err err = merge_fix_appends(k->fs, k->from);
+	enum vs_err err = source_draft(k) ? merge_fix_appends(k->fs, k->from) : VS_OK;
 
-	if (!err && inode_draft(k->from) && view_hides_draft(k->fs, k->reader))
+	if (!err && source_draft(k) && view_hides_draft(k->fs, k->reader))
 		err = VS_ERR_NOTSUP; /* the kernel reads and writes instead */
 	if (!err)
 		err = draft_rebase(k->fs, k->from);
@@ -166,8 +178,7 @@ static enum vs_err VS_MUST_USE prepare(struct copying *k)
 		return VS_OK;
 	err = draft_open(k->fs, k->to, &k->d);
 	/* The source's dirty bytes become extents; the record is read again. */
-	if (!err && inode_draft(k->from) && inode_draft(k->from)->changed &&
-	    k->len >= OBJECT_BLOCK) {
+	if (!err && source_draft(k) && source_draft(k)->changed && k->len >= OBJECT_BLOCK) {
 		err = commit_early(k->fs, k->from, k->c);
 		if (!err)
 			err = load_source(k);

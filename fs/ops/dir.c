@@ -66,6 +66,46 @@ enum vs_err dir_txn_change(struct fs *fs, struct txn *t, uint64_t dir, uint32_t 
 	return VS_OK;
 }
 
+enum vs_err dir_txn_inherit(struct fs *fs, const struct vfs_call *c, struct txn *t,
+			    uint64_t acl_dir, const struct object *parent, uint64_t id,
+			    struct object *o)
+{
+	o->uid = c->uid;
+	o->gid = c->gid;
+	o->flags |= parent->flags & (OBJECT_NODUMP | OBJECT_NOATIME);
+	if (parent->mode & S_ISGID) {
+		o->gid = parent->gid;
+		if (S_ISDIR(o->mode))
+			o->mode |= S_ISGID;
+	}
+	return S_ISLNK(o->mode) ? VS_OK : xattr_inherit(fs, t, acl_dir, parent, id, c->umask, o);
+}
+
+enum vs_err dir_check_condition(struct fs *fs, struct vfs_condition condition,
+				const struct inode *i, const struct object *o)
+{
+	const struct draft *d = i ? inode_draft(i) : NULL;
+	struct object_raw raw;
+	struct vfs_target target;
+	struct object now;
+	enum vs_err err;
+
+	if (!condition.check || !i)
+		return condition.check ? condition.check(condition.arg, NULL) : VS_OK;
+	/* Another node has taken the name since it was read. */
+	if (!o->nlink)
+		return VS_ERR_COND;
+	record_attr(o, i->id, &target.attr);
+	target.pending = o->session;
+	target.dirty = (d && d->changed) || (S_ISREG(o->mode) && o->rdev);
+	err = condition.check(condition.arg, &target);
+	/* A refusal may rest on the xattrs of a later record. */
+	if (err &&
+	    (record_get(fs, i->id, &raw, &now) || (!S_ISDIR(o->mode) && now.change != o->change)))
+		return VS_ERR_COND;
+	return err;
+}
+
 /* --- looking */
 
 /* A file handle leads here.  A removed file that is only held for other nodes is gone. */
@@ -199,28 +239,17 @@ static enum vs_err VS_MUST_USE make_build(struct fs *fs, struct vfs_call *c, con
 		err = dir_txn_change(fs, t, m->dir, DIR_ADD, now);
 	if (err)
 		return err;
-	*o = (struct object){.mode = m->mode,
-			     .uid = c->uid,
-			     .gid = c->gid,
-			     .rdev = S_ISREG(m->mode) ? 0 : m->rdev};
+	*o = (struct object){.mode = m->mode, .rdev = S_ISREG(m->mode) ? 0 : m->rdev};
 	o->nlink = S_ISDIR(m->mode) ? 2 : !m->nameless;
 	o->atime_ns = o->mtime_ns = o->ctime_ns = o->btime_ns = now;
 	o->content = S_ISREG(m->mode) ? m->ids[2] : 0;
 	o->session = m->pending ? fs->session : 0;
 	o->parent = S_ISDIR(m->mode) ? m->dir : 0;
-	o->flags = dir.flags & (OBJECT_NODUMP | OBJECT_NOATIME);
 	o->tail = m->target;
 	o->size = m->target.len;
-	if (dir.mode & S_ISGID) {
-		o->gid = dir.gid;
-		if (S_ISDIR(m->mode))
-			o->mode |= S_ISGID;
-	}
-	if (!S_ISLNK(m->mode)) {
-		err = xattr_inherit(fs, t, m->dir, &dir, m->ids[0], c->umask, o);
-		if (err)
-			return err;
-	}
+	err = dir_txn_inherit(fs, c, t, m->dir, &dir, m->ids[0], o);
+	if (err)
+		return err;
 	object_txn_put(t, m->ids[0], o, NULL);
 	if (m->nameless) {
 		hold_txn_add(fs, t, KEY_UNLINKED, m->ids[0], m->ids[0], false);

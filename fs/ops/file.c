@@ -83,7 +83,7 @@ enum vs_err vfs_read(struct fs *fs, struct vfs_handle *h, uint64_t off, void *bu
 		     size_t *got)
 {
 	struct inode *i = h->inode;
-	bool dirty = inode_draft(i);
+	bool dirty = inode_draft(i) && !(h->flags & VFS_OPEN_COMMITTED);
 	enum vs_err err = VS_OK;
 
 	*got = 0;

@@ -10,7 +10,7 @@
 #include "fs/coherence/notify.h"
 #include "fs/coherence/pending.h"
 #include "fs/draft/draft.h"
-#include "fs/ops/vfs.h"
+#include "fs/ops/whole.h"
 
 /* --- names (dir.c, remove.c) --- */
 
@@ -29,6 +29,25 @@ enum dir_change { DIR_ADD = 1, DIR_REMOVE = 2 };
 /* Begin a change (enum dir_change) of the entries of dir in t.  VS_ERR_NOTDIR, _PERM. */
 enum vs_err VS_MUST_USE dir_txn_change(struct fs *fs, struct txn *t, uint64_t dir, uint32_t change,
 				       int64_t now);
+/*
+ * Give the new object o its owner, and what it inherits from directory `parent`.  The default ACL
+ * is read from directory acl_dir.
+ */
+enum vs_err VS_MUST_USE dir_txn_inherit(struct fs *fs, const struct vfs_call *c, struct txn *t,
+					uint64_t acl_dir, const struct object *parent, uint64_t id,
+					struct object *o);
+/* Ask the condition about the claimed object i with this record; i NULL: about a free name. */
+enum vs_err VS_MUST_USE dir_check_condition(struct fs *fs, struct vfs_condition condition,
+					    const struct inode *i, const struct object *o);
+/*
+ * V9: a thread that has just looked the replaced file up may still open it.  A grace period covers
+ * that.  It also needs no FORGET, which never comes for a file that another node has just created.
+ */
+static inline bool dir_keeps_replaced(const struct fs *fs)
+{
+	return !fs->grace_ms;
+}
+
 /*
  * Adds the loss of one name of o; the record goes when it was the last, nobody
  * has it open and it need not be kept until the kernel forgets it.
@@ -53,9 +72,9 @@ void dir_delete(struct fs *fs, struct inode *i);
 /* Whether the caller belongs to the group. */
 bool attr_in_group(const struct vfs_call *c, uint32_t gid);
 /*
- * Call before the content of the claimed inode changes.  Removes security.capability, and
- * the set-id bits that the caller may not keep.  VS_ERR_PERM: the object has one of the
- * flags in `forbidden`.
+ * Call before the content of the claimed inode changes.  Removes security.capability,
+ * VFS_XATTR_DIGEST, and the set-id bits that the caller may not keep.  VS_ERR_PERM: the object has
+ * one of the flags in `forbidden`.
  */
 enum vs_err VS_MUST_USE attr_before_write(struct fs *fs, struct inode *i, struct vfs_call *c,
 					  uint32_t forbidden);
@@ -66,11 +85,17 @@ enum vs_err VS_MUST_USE xattr_inherit(struct fs *fs, struct txn *t, uint64_t dir
 /* chmod: the access ACL follows o->mode. */
 enum vs_err VS_MUST_USE xattr_chmod(struct fs *fs, struct txn *t, uint64_t id,
 				    const struct object *o);
+/* Give object `to` the access ACL of object `from`, or with `from` 0 none. */
+enum vs_err VS_MUST_USE xattr_txn_copy_acl(struct fs *fs, struct txn *t, uint64_t from,
+					   uint64_t to);
 /* vfs_listxattr in any keyspace.  old: leave out security.capability. */
 enum vs_err VS_MUST_USE xattr_list(struct keyspace *ks, uint64_t id, bool privileged, bool old,
 				   void *buf, size_t cap, size_t *len);
 /* Whether the object has security.capability. */
 bool xattr_has_caps(struct fs *fs, uint64_t id, const struct object *o);
 enum vs_err VS_MUST_USE xattr_txn_drop_caps(struct fs *fs, struct txn *t, uint64_t id);
+/* Add the removal of VFS_XATTR_DIGEST, if the object has it. */
+enum vs_err VS_MUST_USE xattr_txn_drop_digest(struct fs *fs, struct txn *t, uint64_t id,
+					      const struct object *o);
 
 #endif

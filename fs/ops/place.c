@@ -1,120 +1,356 @@
 /*
- * place: whole files that appear at once: written without a name (vfs_tmpfile),
- * then given one.  For writers that are no FUSE user and may stop half-way
- * (objects put by the admin tool): a reader finds the old file or the new one,
- * whole.
+ * place: whole files that appear at once, for writers that may stop half-way.
+ *
+ * A small content is part of the transaction that names it.  A larger one is written to a file
+ * without a name first.  Either way a reader finds the old file or the new one, whole.
  */
 #include "fs/ops/ops.h"
 #include "fs/record/hold.h"
+#include "fs/record/space.h"
 
-/* The name that is to be given, and what has it. */
+#define IDS_PER_NAME 2u /* an object and its cookie; the content of the last follows them */
+
 struct place {
-	uint64_t dir, cookie;
-	struct bytes name;
-	struct object_entry e;
+	struct fs *fs;
+	struct vfs_placement *what;
+	struct update u; /* its inode is that of what->file, and claimed */
+	uint32_t new_dirs;
+	uint64_t first_id;
+	int64_t now;
+	/* Where the next name goes: at first into what->dir, then into each new directory. */
+	uint64_t dir;
+	struct object parent;
+	/* What has the first name of the path. */
 	bool there;
-	struct inode *i; /* of what is there, claimed */
+	struct object_entry e;
+	struct inode *i; /* claimed */
 	struct object_raw raw;
 	struct object o;
 };
 
-/* The new file takes over what belongs to the name: owner and permissions. */
-static void inherit(struct object *o, const struct object *old)
+static enum vs_err VS_MUST_USE txn_xattr(struct place *p, uint64_t id, struct object *o,
+					 const struct vfs_xattr *x)
 {
-	if (!S_ISREG(old->mode))
-		return;
-	o->uid = old->uid;
-	o->gid = old->gid;
-	o->mode = S_IFREG | (old->mode & 0777);
-	/* with an ACL these bits were its mask: the group itself may have had less */
-	if (old->flags & OBJECT_HAS_ACL)
-		o->mode &= ~(uint32_t)S_IRWXG;
+	vs_assert(x->value.len <= VFS_PLACE_XATTR_MAX);
+	o->flags |= OBJECT_HAS_XATTR;
+	return object_txn_xattr(p->fs->keys, &p->u.txn, id, x->name, x->value);
 }
 
-static enum vs_err VS_MUST_USE place_build(struct fs *fs, struct inode *i, struct place *p,
-					   struct txn *t)
+static enum vs_err VS_MUST_USE txn_xattrs(struct place *p, uint64_t id, struct object *o)
 {
-	struct object_entry e = {i->id, p->cookie, S_IFREG >> 12};
-	int64_t now = fs_now(fs);
-	struct object_raw raw;
-	struct object o;
-	enum vs_err err = record_get(fs, i->id, &raw, &o);
+	enum vs_err err = VS_OK;
 
-	if (!err)
-		err = dir_txn_change(fs, t, p->dir, DIR_ADD | (p->there ? DIR_REMOVE : 0), now);
-	if (!err && p->there) {
-		err = record_get(fs, p->e.object, &p->raw, &p->o);
-		if (err == VS_ERR_NOENT)
-			err = pending_make_way(fs, p->e.object);
-	}
-	if (err)
-		return err;
-	if (p->there) {
-		inherit(&o, &p->o);
-		object_txn_relink(t, p->dir, p->name, &p->e, i->id, e.type, now);
-		err = dir_txn_drop_name(fs, t, p->i, &p->raw, &p->o, now, false);
-	} else {
-		object_txn_link(t, p->dir, p->name, &e, now);
-	}
-	o.nlink = 1;
-	o.ctime_ns = now;
-	record_txn_put(t, i->id, &o, &raw);
-	hold_txn_remove(fs, t, KEY_UNLINKED, i->id);
+	for (uint32_t n = 0; n < p->what->xattr_count && !err; n++)
+		err = txn_xattr(p, id, o, &p->what->xattrs[n]);
 	return err;
 }
 
-/* Claim the new file and the present one, which the caller releases, and build the transaction. */
-static enum vs_err VS_MUST_USE attempt(struct fs *fs, struct update *u, uint64_t id,
-				       struct place *p)
-{
-	struct object_raw raw;
-	struct object o;
-	enum vs_err err = record_get(fs, p->dir, &raw, &o);
+/* --- a directory on a directory --- */
 
-	if (err || !S_ISDIR(o.mode))
+static enum vs_err drop_obsolete(void *arg, struct bytes key, struct bytes value)
+{
+	struct place *p = arg;
+	const struct vfs_xattr x = {.name = key_name(key)};
+
+	(void)value;
+	for (uint32_t n = 0; n < p->what->xattr_count; n++)
+		if (!bytes_cmp(x.name, p->what->xattrs[n].name))
+			return VS_OK;
+	return txn_xattr(p, p->e.object, &p->o, &x);
+}
+
+static enum vs_err VS_MUST_USE txn_update_dir(struct place *p)
+{
+	enum vs_err err = p->o.flags & OBJECT_PROTECTED ? VS_ERR_PERM : VS_OK;
+	struct key prefix;
+
+	key_u64_name(&prefix, KEY_XATTR, p->e.object, p->what->obsolete);
+	if (!err && p->what->obsolete.len)
+		err = keyspace_walk(p->fs->keys, &prefix, &prefix, drop_obsolete, p);
+	if (!err)
+		err = txn_xattrs(p, p->e.object, &p->o);
+	p->u.txn.use_reserve = true;
+	for (uint32_t n = 0; n < p->what->xattr_count; n++)
+		p->u.txn.use_reserve &= !p->what->xattrs[n].value.p;
+	p->o.ctime_ns = p->now;
+	record_txn_put(&p->u.txn, p->e.object, &p->o, &p->raw);
+	record_attr(&p->o, p->e.object, &p->what->attr);
+	return err;
+}
+
+/* --- new names --- */
+
+static struct object new_object(const struct place *p, uint32_t mode)
+{
+	return (struct object){.mode = mode,
+			       .nlink = S_ISDIR(mode) ? 2 : 1,
+			       .parent = S_ISDIR(mode) ? p->dir : 0,
+			       .atime_ns = p->now,
+			       .mtime_ns = p->now,
+			       .ctime_ns = p->now,
+			       .btime_ns = p->now};
+}
+
+/* A new directory's record counts its entry already. */
+static void txn_link(struct place *p, struct bytes name, const struct object_entry *e)
+{
+	if (p->dir != p->what->dir) {
+		object_txn_entry(&p->u.txn, p->dir, name, e);
+		return;
+	}
+	object_txn_link(&p->u.txn, p->dir, name, e, p->now);
+	record_txn_nlink(&p->u.txn, p->dir, e->type == S_IFDIR >> 12);
+}
+
+/* A default ACL is passed down unchanged, so every level inherits that of what->dir. */
+static enum vs_err VS_MUST_USE txn_inherit(struct place *p, uint64_t id, struct object *o)
+{
+	return dir_txn_inherit(p->fs, p->u.call, &p->u.txn, p->what->dir, &p->parent, id, o);
+}
+
+static enum vs_err VS_MUST_USE txn_mark_dir(struct place *p, uint64_t id, struct object *o)
+{
+	const struct vfs_xattr *mark = &p->what->new_dirs;
+
+	return S_ISDIR(o->mode) && mark->name.len ? txn_xattr(p, id, o, mark) : VS_OK;
+}
+
+static enum vs_err VS_MUST_USE txn_new_dir(struct place *p, uint32_t level, struct bytes name)
+{
+	const uint64_t id = p->first_id + level * IDS_PER_NAME;
+	struct object o = new_object(p, S_IFDIR | 0777);
+	enum vs_err err = txn_inherit(p, id, &o);
+
+	if (!err)
+		err = txn_mark_dir(p, id, &o);
+	o.entries = 1;
+	o.nlink += level + 1 < p->new_dirs || S_ISDIR(p->what->mode);
+	object_txn_put(&p->u.txn, id, &o, NULL);
+	txn_link(p, name, &(struct object_entry){id, id + 1, S_IFDIR >> 12});
+	p->dir = id;
+	p->parent = o;
+	return err;
+}
+
+static enum vs_err VS_MUST_USE txn_data(struct place *p, uint64_t content, struct object *o)
+{
+	const struct bytes data = p->what->data;
+	const struct object_extent extent = {.end = data.len};
+	int64_t allocated = 0;
+	enum vs_err err;
+
+	o->content = content;
+	o->size = data.len;
+	if (data.len <= OBJECT_INLINE_MAX) {
+		o->flags |= data.len ? OBJECT_INLINE : 0;
+		o->tail = data;
+		return VS_OK;
+	}
+	p->u.txn.data = data;
+	txn_chunk(&p->u.txn, 0, (uint32_t)data.len, 1);
+	err = object_txn_extents(p->fs->keys, &p->u.txn, content, &extent, 1, UINT64_MAX, 1,
+				 &allocated);
+	o->alloc_bytes = (uint64_t)allocated;
+	return err;
+}
+
+/* Owner and permissions belong to the name.  Those of a temporary file count for nothing. */
+static enum vs_err VS_MUST_USE txn_permissions(struct place *p, uint64_t id, struct object *o)
+{
+	bool had_acl = o->flags & OBJECT_HAS_ACL;
+	enum vs_err err = VS_OK;
+
+	o->flags &= ~(uint32_t)(OBJECT_HAS_ACL | OBJECT_USER_FLAGS);
+	o->mode = p->what->mode;
+	if (p->there && S_ISREG(p->o.mode)) {
+		o->uid = p->o.uid;
+		o->gid = p->o.gid;
+		o->mode = S_IFREG | (p->o.mode & 0777);
+		o->flags |= p->o.flags & (OBJECT_HAS_ACL | OBJECT_NODUMP | OBJECT_NOATIME);
+		if (o->flags & OBJECT_HAS_ACL)
+			err = xattr_txn_copy_acl(p->fs, &p->u.txn, p->e.object, id);
+	} else {
+		err = txn_inherit(p, id, o);
+	}
+	if (!err && had_acl && !(o->flags & OBJECT_HAS_ACL))
+		err = xattr_txn_copy_acl(p->fs, &p->u.txn, 0, id);
+	return err;
+}
+
+static enum vs_err VS_MUST_USE txn_object(struct place *p, uint64_t id, uint64_t content)
+{
+	struct object o = new_object(p, p->what->mode);
+	struct object_raw raw;
+	enum vs_err err = VS_OK;
+
+	if (p->what->file)
+		err = record_get(p->fs, id, &raw, &o);
+	else if (S_ISREG(o.mode))
+		err = txn_data(p, content, &o);
+	if (!err)
+		err = txn_permissions(p, id, &o);
+	if (!err)
+		err = txn_xattrs(p, id, &o);
+	if (!err)
+		err = txn_mark_dir(p, id, &o);
+	if (err) /* a temporary file goes with its session */
+		return err == VS_ERR_NOENT ? VS_ERR_LOST : err;
+	o.mtime_ns = p->what->mtime_ns ? p->what->mtime_ns : p->now;
+	if (p->what->file) {
+		o.nlink = 1;
+		o.ctime_ns = p->now;
+		record_txn_put(&p->u.txn, id, &o, &raw);
+		hold_txn_remove(p->fs, &p->u.txn, KEY_UNLINKED, id);
+	} else {
+		object_txn_put(&p->u.txn, id, &o, NULL);
+	}
+	record_attr(&o, id, &p->what->attr);
+	return VS_OK;
+}
+
+static enum vs_err VS_MUST_USE txn_path(struct place *p)
+{
+	struct vfs_placement *w = p->what;
+	const uint64_t id = p->first_id + p->new_dirs * IDS_PER_NAME;
+	const struct object_entry e = {w->file ? vfs_handle_id(w->file) : id, id + 1,
+				       (uint8_t)(w->mode >> 12)};
+	struct bytes rest = w->path, name = object_path_next(&rest);
+	struct txn *t = &p->u.txn;
+	enum vs_err err =
+		dir_txn_change(p->fs, t, w->dir, DIR_ADD | (p->there ? DIR_REMOVE : 0), p->now);
+
+	for (uint32_t level = 0; level < p->new_dirs && !err; level++) {
+		err = txn_new_dir(p, level, name);
+		name = object_path_next(&rest);
+	}
+	if (!err)
+		err = txn_object(p, e.object, id + IDS_PER_NAME);
+	if (err)
+		return err;
+	if (!p->there) {
+		txn_link(p, name, &e);
+		return VS_OK;
+	}
+	object_txn_relink(t, w->dir, name, &p->e, e.object, e.type, p->now);
+	err = dir_txn_drop_name(p->fs, t, p->i, &p->raw, &p->o, p->now, dir_keeps_replaced(p->fs));
+	t->use_reserve &= !w->data.len;
+	return err;
+}
+
+/* --- the operation --- */
+
+/* Read the directory and what has the first name, and claim that and the file. */
+static enum vs_err VS_MUST_USE load(struct place *p)
+{
+	const struct vfs_placement *w = p->what;
+	struct bytes rest = w->path;
+	enum vs_err err = record_get(p->fs, w->dir, &p->raw, &p->parent);
+
+	if (err || !S_ISDIR(p->parent.mode))
 		return err ? err : VS_ERR_NOTDIR;
-	err = record_lookup(fs, p->dir, p->name, &p->e);
+	p->dir = w->dir;
+	err = record_lookup(p->fs, w->dir, object_path_next(&rest), &p->e);
 	p->there = !err;
 	if (err && err != VS_ERR_NOENT)
 		return err;
-	if (p->there && p->e.type == S_IFDIR >> 12)
-		return VS_ERR_ISDIR;
-	err = inode_take2(&fs->table, id, p->there ? p->e.object : 0, &u->inode, &p->i);
-	if (!err)
-		err = commit_all(fs, u->inode, u->call);
-	return err ? err : place_build(fs, u->inode, p, &u->txn);
+	if (p->there && p->new_dirs)
+		return p->e.type == S_IFDIR >> 12 ? VS_ERR_CHANGED : VS_ERR_NOTDIR;
+	if (p->there && (p->e.type == S_IFDIR >> 12) != S_ISDIR(w->mode))
+		return S_ISDIR(w->mode) ? VS_ERR_NOTDIR : VS_ERR_ISDIR;
+	err = inode_take2(&p->fs->table, w->file ? vfs_handle_id(w->file) : 0,
+			  p->there ? p->e.object : 0, &p->u.inode, &p->i);
+	if (!err && w->file)
+		err = commit_all(p->fs, p->u.inode, p->u.call);
+	if (err || !p->there)
+		return err;
+	err = record_get(p->fs, p->e.object, &p->raw, &p->o);
+	return err == VS_ERR_NOENT ? pending_make_way(p->fs, p->e.object) : err;
 }
 
-static void unclaim(struct fs *fs, struct update *u, struct place *p)
+static enum vs_err VS_MUST_USE attempt(struct place *p)
 {
-	if (u->inode)
-		inode_give(&fs->table, u->inode);
-	if (p->i)
-		inode_give(&fs->table, p->i);
-	u->inode = p->i = NULL;
-}
-
-enum vs_err vfs_place(struct fs *fs, struct vfs_call *c, struct vfs_handle *h, uint64_t dir,
-		      struct bytes name, uint64_t *replaced)
-{
-	struct place p = {.dir = dir, .name = name};
-	struct update u;
-	enum vs_err err = h->lost ? VS_ERR_LOST : dir_check_name(name);
+	enum vs_err err = load(p);
 
 	if (!err)
-		err = keyspace_new_ids(fs->keys, 1, &p.cookie);
+		err = dir_check_condition(p->fs, p->what->condition, p->i, &p->o);
 	if (err)
 		return err;
+	p->now = fs_now(p->fs);
+	return p->there && S_ISDIR(p->o.mode) ? txn_update_dir(p) : txn_path(p);
+}
+
+static void unclaim(struct place *p)
+{
+	if (p->u.inode)
+		inode_give(&p->fs->table, p->u.inode);
+	if (p->i)
+		inode_give(&p->fs->table, p->i);
+	p->u.inode = p->i = NULL;
+}
+
+static enum vs_err VS_MUST_USE prepare(struct place *p)
+{
+	const struct vfs_placement *w = p->what;
+	struct bytes rest = w->path;
+	enum vs_err err = dir_check_name(object_path_next(&rest));
+
+	vs_assert(S_ISREG(w->mode) || (S_ISDIR(w->mode) && !w->file && !w->data.len));
+	vs_assert(w->data.len <= (w->file ? 0 : p->fs->chunk_bytes));
+	for (struct bytes name; !err && (name = object_path_next(&rest)).len; p->new_dirs++)
+		err = dir_check_name(name);
+	if (!err && w->file && w->file->lost)
+		err = VS_ERR_LOST;
+	if (!err && w->data.len)
+		err = space_check(p->fs, w->data.len);
+	return err ? err
+		   : keyspace_new_ids(p->fs->keys, (p->new_dirs + 1) * IDS_PER_NAME + 1,
+				      &p->first_id);
+}
+
+enum vs_err vfs_place(struct fs *fs, struct vfs_call *c, struct vfs_placement *what)
+{
+	struct place p = {.fs = fs, .what = what};
+	enum vs_err err = prepare(&p);
+
+	what->replaced = 0;
+	if (err)
+		return err;
+	update_begin(&p.u, fs, c, NULL);
+	do {
+		unclaim(&p);
+		err = attempt(&p);
+	} while (update_again(&p.u, &err));
+	if (!err && what->file && p.u.inode->name == NAME_TEMPORARY)
+		name_move(&fs->table, p.u.inode, NAME_LINKED);
+	if (!err && p.there && !S_ISDIR(p.o.mode)) {
+		dir_name_dropped(fs, p.i, &p.o, dir_keeps_replaced(fs));
+		what->replaced = p.e.object;
+	}
+	unclaim(&p);
+	return err;
+}
+
+/* vfs_changed has waited for the lookups under way, so the kernel cannot learn of id any more. */
+void vfs_let_go(struct fs *fs, uint64_t id)
+{
+	if (id && !notify_is_known(fs, id))
+		vfs_forget(fs, id);
+}
+
+enum vs_err vfs_make_hidden_root(struct fs *fs, struct vfs_call *c)
+{
+	struct object_raw raw;
+	struct object o;
+	struct update u;
+	enum vs_err err;
+
 	update_begin(&u, fs, c, NULL);
 	do {
-		unclaim(fs, &u, &p);
-		err = attempt(fs, &u, vfs_handle_id(h), &p);
+		uint64_t cookie;
+
+		err = object_get(fs->keys, OBJECT_HIDDEN_ROOT, &raw, &o);
+		if (err == VS_ERR_NOENT && !(err = keyspace_new_ids(fs->keys, 1, &cookie)))
+			object_txn_hidden_root(&u.txn, cookie, fs_now(fs));
 	} while (update_again(&u, &err));
-	if (!err && u.inode->name == NAME_TEMPORARY)
-		name_move(&fs->table, u.inode, NAME_LINKED);
-	if (!err && p.there)
-		dir_name_dropped(fs, p.i, &p.o, false);
-	unclaim(fs, &u, &p);
-	*replaced = p.there ? p.e.object : 0;
 	return err;
 }

@@ -135,8 +135,8 @@ static enum vs_err VS_MUST_USE txn_rmdir(struct fs *fs, struct txn *t, struct re
 	return err ? err : object_txn_delete(fs->keys, t, r->e.object, &r->raw, &r->o);
 }
 
-static enum vs_err VS_MUST_USE remove_name(struct fs *fs, struct vfs_call *c, uint64_t dir,
-					   struct bytes name, bool is_dir)
+enum vs_err vfs_remove_if(struct fs *fs, struct vfs_call *c, uint64_t dir, struct bytes name,
+			  bool is_dir, struct vfs_condition condition, uint64_t *removed)
 {
 	struct removal r = {.dir = dir, .name = name};
 	enum vs_err err;
@@ -144,6 +144,8 @@ static enum vs_err VS_MUST_USE remove_name(struct fs *fs, struct vfs_call *c, ui
 	update_begin(&r.u, fs, c, NULL);
 	do {
 		err = load(fs, &r, is_dir);
+		if (!err)
+			err = dir_check_condition(fs, condition, r.u.inode, &r.o);
 		if (!err)
 			err = (is_dir ? txn_rmdir : txn_unlink)(fs, &r.u.txn, &r);
 	} while (update_again(&r.u, &err));
@@ -153,15 +155,17 @@ static enum vs_err VS_MUST_USE remove_name(struct fs *fs, struct vfs_call *c, ui
 		dir_name_dropped(fs, r.u.inode, &r.o, false);
 	if (r.u.inode)
 		inode_give(&fs->table, r.u.inode);
+	if (!err)
+		*removed = r.e.object;
 	return err;
 }
 
 enum vs_err vfs_unlink(struct fs *fs, struct vfs_call *c, uint64_t dir, struct bytes name)
 {
-	return remove_name(fs, c, dir, name, false);
+	return vfs_remove_if(fs, c, dir, name, false, (struct vfs_condition){0}, &(uint64_t){0});
 }
 
 enum vs_err vfs_rmdir(struct fs *fs, struct vfs_call *c, uint64_t dir, struct bytes name)
 {
-	return remove_name(fs, c, dir, name, true);
+	return vfs_remove_if(fs, c, dir, name, true, (struct vfs_condition){0}, &(uint64_t){0});
 }

@@ -177,15 +177,6 @@ static void put_moved(const struct renaming *r, struct txn *t, struct side *s, u
 	record_txn_put(t, s->e.object, &s->o, s->raw);
 }
 
-/*
- * V9: a thread that has just looked the replaced file up may still open it.  A grace period covers
- * that.  It also needs no FORGET, which never comes for a file that another node has just created.
- */
-static bool keeps_replaced(const struct fs *fs)
-{
-	return !fs->grace_ms;
-}
-
 /* What the new name stood for loses it. */
 static enum vs_err VS_MUST_USE drop_replaced(struct renaming *r, struct txn *t)
 {
@@ -194,7 +185,7 @@ static enum vs_err VS_MUST_USE drop_replaced(struct renaming *r, struct txn *t)
 
 	if (!is_dir(s))
 		return dir_txn_drop_name(r->fs, t, s->i, s->raw, &s->o, r->now,
-					 keeps_replaced(r->fs));
+					 dir_keeps_replaced(r->fs));
 	key_u64(&k, KEY_ENTRY, s->e.object);
 	txn_if_empty(t, &k);
 	return object_txn_delete(r->fs->keys, t, s->e.object, s->raw, &s->o);
@@ -344,7 +335,7 @@ static void finish_target(struct renaming *r)
 	if (is_dir(&r->to))
 		dir_removed(r->fs, r->to.i, &r->to.o);
 	else
-		dir_name_dropped(r->fs, r->to.i, &r->to.o, keeps_replaced(r->fs));
+		dir_name_dropped(r->fs, r->to.i, &r->to.o, dir_keeps_replaced(r->fs));
 }
 
 enum vs_err vfs_rename(struct fs *fs, struct vfs_call *c, uint64_t dir, struct bytes name,

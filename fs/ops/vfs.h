@@ -57,16 +57,6 @@ enum vs_err VS_MUST_USE vfs_rename(struct fs *fs, struct vfs_call *c, uint64_t d
 /* The target of a symlink into buf (at least OBJECT_TARGET_MAX + 1 bytes), with a final NUL. */
 enum vs_err VS_MUST_USE vfs_readlink(struct fs *fs, uint64_t id, char *buf);
 
-/* --- whole files that appear at once (place.c) */
-
-/*
- * Commit h, a file of vfs_tmpfile, and give it the name, in one transaction with the loss of the
- * file that has it (*replaced, 0: none); mode and owner are that one's then.  Who has that one open
- * keeps it.  VS_ERR_ISDIR, _NOTDIR.
- */
-enum vs_err VS_MUST_USE vfs_place(struct fs *fs, struct vfs_call *c, struct vfs_handle *h,
-				  uint64_t dir, struct bytes name, uint64_t *replaced);
-
 /* --- directories (readdir.c) */
 
 struct vfs_dirent {

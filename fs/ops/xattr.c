@@ -182,7 +182,20 @@ enum vs_err xattr_chmod(struct fs *fs, struct txn *t, uint64_t id, const struct 
 	return acl_store(fs, t, id, ACL_ACCESS, &a);
 }
 
-/* --- security.capability */
+enum vs_err xattr_txn_copy_acl(struct fs *fs, struct txn *t, uint64_t from, uint64_t to)
+{
+	struct acl a;
+	enum vs_err err;
+
+	if (!from)
+		return object_txn_xattr(fs->keys, t, to, bytes_text(ACL_ACCESS), bytes_of(NULL, 0));
+	err = acl_load(fs, from, ACL_ACCESS, &a);
+	if (err)
+		return err == VS_ERR_NODATA ? VS_ERR_COND : err;
+	return acl_store(fs, t, to, ACL_ACCESS, &a);
+}
+
+/* --- attributes that a write removes */
 
 bool xattr_has_caps(struct fs *fs, uint64_t id, const struct object *o)
 {
@@ -196,6 +209,20 @@ bool xattr_has_caps(struct fs *fs, uint64_t id, const struct object *o)
 enum vs_err xattr_txn_drop_caps(struct fs *fs, struct txn *t, uint64_t id)
 {
 	return object_txn_xattr(fs->keys, t, id, bytes_text(XATTR_CAPS), bytes_of(NULL, 0));
+}
+
+enum vs_err xattr_txn_drop_digest(struct fs *fs, struct txn *t, uint64_t id, const struct object *o)
+{
+	const struct bytes name = bytes_text(VFS_XATTR_DIGEST);
+	uint8_t none;
+	size_t len;
+	enum vs_err err =
+		may_have(name, o) ? read_value(fs, id, name, &none, 0, &len) : VS_ERR_NODATA;
+
+	if (err)
+		return err == VS_ERR_NODATA ? VS_OK : err;
+	t->use_reserve = true; /* a full disk must not keep the file from being truncated */
+	return object_txn_xattr(fs->keys, t, id, name, bytes_of(NULL, 0));
 }
 
 /* --- changing */

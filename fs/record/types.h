@@ -84,13 +84,14 @@ enum vfs_open_flags {
 	VFS_OPEN_NOATIME = 4,
 	VFS_OPEN_SYNC = 8, /* O_SYNC, O_DSYNC: every write is a commit */
 	VFS_OPEN_WRITE = 16,
-	VFS_OPEN_CREATED = 32,  /* set by vfs_create */
-	VFS_WRITE_CACHED = 64,  /* vfs_write_with: the bytes are in the kernel's page cache */
-	VFS_WRITE_BACK = 128,   /* and are whole pages of a mapping */
-	VFS_WRITE_PART = 256,   /* and the kernel may send the rest of this append next */
-	VFS_OPEN_MAP = 512,     /* it can be mapped for writing */
-	VFS_OPEN_DIRECT = 1024, /* its writes pass by the kernel's page cache */
-	VFS_OPEN_EXCL = 2048,   /* vfs_create: no other node may create the name too */
+	VFS_OPEN_CREATED = 32,     /* set by vfs_create */
+	VFS_WRITE_CACHED = 64,     /* vfs_write_with: the bytes are in the kernel's page cache */
+	VFS_WRITE_BACK = 128,      /* and are whole pages of a mapping */
+	VFS_WRITE_PART = 256,      /* and the kernel may send the rest of this append next */
+	VFS_OPEN_MAP = 512,        /* it can be mapped for writing */
+	VFS_OPEN_DIRECT = 1024,    /* its writes pass by the kernel's page cache */
+	VFS_OPEN_EXCL = 2048,      /* vfs_create: no other node may create the name too */
+	VFS_OPEN_COMMITTED = 4096, /* it reads and copies the record's version, never a draft */
 };
 
 /* Whether a handle with these flags reads, writes and maps through the kernel's page cache. */

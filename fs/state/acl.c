@@ -141,3 +141,28 @@ uint32_t acl_create(struct acl *a, uint32_t mode, bool *minimal)
 	other->perm &= mode & 7;
 	return acl_mode(a, minimal);
 }
+
+bool acl_permits(const struct acl *a, const struct acl_user *user, uint32_t group, uint32_t perm)
+{
+	bool in_a_group = false;
+	uint32_t mask = 7;
+
+	for (const struct acl_entry *e = a->e; e < a->e + a->count; e++)
+		if (e->tag == TAG_MASK)
+			mask = e->perm;
+	for (const struct acl_entry *e = a->e; e < a->e + a->count; e++) {
+		bool enough = (e->perm & mask & perm) == perm;
+
+		if (e->tag == TAG_USER && e->id == user->uid)
+			return enough;
+		if ((e->tag == TAG_GROUP_OBJ || e->tag == TAG_GROUP) &&
+		    user->in_group(user->arg, e->tag == TAG_GROUP ? e->id : group)) {
+			if (enough)
+				return true;
+			in_a_group = true;
+		}
+		if (e->tag == TAG_OTHER)
+			return !in_a_group && (e->perm & perm) == perm;
+	}
+	return false;
+}

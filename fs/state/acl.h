@@ -51,4 +51,12 @@ void acl_chmod(struct acl *a, uint32_t mode);
  */
 uint32_t acl_create(struct acl *a, uint32_t mode, bool *minimal);
 
+struct acl_user {
+	uint32_t uid;
+	bool (*in_group)(const void *arg, uint32_t gid);
+	const void *arg;
+};
+/* Whether a gives the permissions (07) to a user who does not own the object of that group. */
+bool acl_permits(const struct acl *a, const struct acl_user *user, uint32_t group, uint32_t perm);
+
 #endif

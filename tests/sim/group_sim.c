@@ -290,6 +290,8 @@ static void round_of_work(struct group_sim *s)
 	pthread_t thread[USERS_MAX] = {0};
 
 	insist(s, 1, group_data_begin, "P7: no new file");
+	if (s->with & GROUP_OBJECTS)
+		insist(s, 1, group_objects_begin, "P7: no new bucket");
 	s->count = 0;
 	s->first = s->next;
 	s->room = gm_room(&s->start);
@@ -322,6 +324,8 @@ static void round_of_work(struct group_sim *s)
 	if (s->tier)
 		check_tier(s, &rnd);
 	insist_on_all(s, load_tree, "P5: the tree cannot be read");
+	if (s->with & GROUP_OBJECTS)
+		insist(s, s->o.nodes, group_objects_check, "P1: the objects cannot be read");
 	insist(s, 1 + s->next / GROUP_ROUND % s->o.nodes, group_data_check,
 	       "P5: a file cannot be read");
 	if (!s->failed)

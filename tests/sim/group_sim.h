@@ -36,7 +36,8 @@ enum group_activity {
 	GROUP_OFFLINE = 4,   /* the stores of stopped nodes are opened */
 	GROUP_DAMAGE = 8,    /* several nodes are damaged and rebuilt, in place of the victim */
 	GROUP_TIER = 16,     /* file data goes to a bucket; with GROUP_OFFLINE, copies use it too */
-	GROUP_ACTIVITIES = 31,
+	GROUP_OBJECTS = 32,  /* the S3 gateway puts, copies and deletes objects, with conditions */
+	GROUP_ACTIVITIES = 63,
 	GROUP_DEFAULT = GROUP_ACTIVITIES,
 };
 
@@ -64,6 +65,7 @@ struct group_sim_counts {
 	uint64_t replaced_records; /* found in /.recovered only */
 	uint64_t full_backups, backups_continued_elsewhere, snapshot_backups;
 	uint64_t read_only_opens;
+	uint64_t object_puts, object_copies, object_deletes, object_conflicts;
 	uint64_t last_chunk_copies;       /* a chunk was damaged on all nodes but one */
 	uint64_t damaged_snapshot_chunks; /* that no live file had */
 	uint64_t trees_damaged_together, requested_rebuilds;

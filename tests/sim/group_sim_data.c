@@ -13,6 +13,7 @@
 #include "engine/base/assert.h"
 #include "fs/coherence/coherence_int.h"
 #include "fs/coherence/lock.h"
+#include "fs/ops/whole.h"
 #include "tests/lib/alloc_sure.h"
 
 #include <stdlib.h>
@@ -36,16 +37,13 @@ static uint32_t record_words(uint32_t mark)
 /* As `veristore-admin object put` does. */
 static enum vs_err VS_MUST_USE put_empty(struct call *u, const char *name, uint64_t *id)
 {
-	struct vfs_handle *h;
-	struct vfs_attr a;
-	uint64_t replaced;
-	enum vs_err err = vfs_tmpfile(u->fs, &u->c, OBJECT_ROOT, 0644, VFS_OPEN_WRITE, &h, &a);
+	struct vfs_placement p = {.dir = OBJECT_ROOT,
+				  .path = bytes_text(name),
+				  .mode = S_IFREG | 0644};
+	enum vs_err err = vfs_place(u->fs, &u->c, &p);
 
-	if (err)
-		return err;
-	*id = a.id;
-	err = vfs_place(u->fs, &u->c, h, OBJECT_ROOT, bytes_of(name, strlen(name)), &replaced);
-	vfs_release(u->fs, h);
+	vfs_let_go(u->fs, p.replaced);
+	*id = p.attr.id;
 	return err;
 }
 

@@ -5,6 +5,7 @@
 #include "engine/base/thread.h"
 #include "fs/fs.h"
 #include "tests/sim/group_sim.h"
+#include "tests/sim/group_sim_objects.h"
 #include "tests/sim/linear.h"
 
 enum {
@@ -86,6 +87,7 @@ struct group_sim {
 	uint8_t sessions;
 	uint64_t root; /* the directory that the model is about */
 	struct group_data data;
+	struct group_objects objects;
 	struct group_promise promise[GROUP_PROMISES];
 	uint64_t second, messages; /* sent in that second */
 

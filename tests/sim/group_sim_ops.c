@@ -374,6 +374,7 @@ static const struct {
 	{group_op_maintain, 4, false, GROUP_DAMAGE},
 	{group_op_tier, 6, false, GROUP_TIER},
 	{group_op_copy, 1, false, GROUP_TIER},
+	{group_op_object, 40, false, GROUP_OBJECTS},
 };
 enum { OPS = sizeof ops / sizeof *ops };
 

@@ -2,6 +2,7 @@
 #include "consensus/replica_host.h"
 
 #include "engine/snapshot/snapshots.h"
+#include "fs/ops/whole.h"
 #include "fs/record/aside.h"
 #include "fs/snapshot/restore.h"
 #include "fs/snapshot/snapdir.h"
@@ -32,7 +33,7 @@ static enum vs_err op_replace(struct op *o)
 {
 	struct vfs_handle *h;
 	struct vfs_attr attr;
-	uint64_t replaced;
+	struct vfs_placement p = {.dir = o->dir_id, .path = name_of(o->f), .mode = S_IFREG | 0644};
 	enum vs_err err = vfs_tmpfile(o->fs, &o->call, o->dir_id, 0644, VFS_OPEN_WRITE, &h, &attr);
 
 	*o->file =
@@ -42,8 +43,10 @@ static enum vs_err op_replace(struct op *o)
 	if (err)
 		return err;
 	err = vfs_write(o->fs, &o->call, h, 0, data, o->file->blocks * BLOCK, false);
+	p.file = h;
 	if (!err)
-		err = vfs_place(o->fs, &o->call, h, o->dir_id, name_of(o->f), &replaced);
+		err = vfs_place(o->fs, &o->call, &p);
+	vfs_let_go(o->fs, p.replaced);
 	vfs_release(o->fs, h);
 	return err;
 }

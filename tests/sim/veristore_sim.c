@@ -69,6 +69,7 @@ static const struct fault activities[] = {
 	{"snapshots", GROUP_SNAPSHOTS},
 	{"backups", GROUP_BACKUPS},
 	{"offline", GROUP_OFFLINE},
+	{"objects", GROUP_OBJECTS},
 	{"damage", GROUP_DAMAGE},
 	{"tier", GROUP_TIER},
 	{"all", GROUP_ACTIVITIES},
@@ -90,7 +91,7 @@ static const char usage[] =
 	"                 fail full read rot gone admin break memory options restore ruin\n"
 	"                 scatter suspend crawl mtu liveness\n"
 	"  --with LIST    what else a group may do, likewise (all):\n"
-	"                 snapshots backups offline damage tier\n"
+	"                 snapshots backups offline damage tier objects\n"
 	"  --only LIST    only these operations, as a failing run prints them\n"
 	"  --trace        print every operation\n"
 	"  --keep         do not make a failing run shorter\n";

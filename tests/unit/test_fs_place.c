@@ -4,6 +4,7 @@
  * moment leaves the old file or the new one.
  */
 #include "engine/object/object_api.h"
+#include "fs/ops/whole.h"
 #include "tests/unit/test_fs_util.h"
 
 #define BIG (CHUNK * 2 + 777)
@@ -28,12 +29,23 @@ static struct vfs_handle *written(struct world *w, size_t len)
 	return h;
 }
 
+static enum vs_err place_file(struct world *w, struct vfs_handle *h, uint64_t dir, const char *path,
+			      uint64_t *replaced)
+{
+	struct vfs_placement p = {.dir = dir, .path = nm(path), .mode = S_IFREG | 0644, .file = h};
+	enum vs_err err = vfs_place(w->fs, &w->c, &p);
+
+	vfs_let_go(w->fs, p.replaced);
+	*replaced = p.replaced;
+	return err;
+}
+
 static uint64_t place(struct world *w, const char *name, size_t len)
 {
 	struct vfs_handle *h = written(w, len);
 	uint64_t replaced = 0;
 
-	OK(vfs_place(w->fs, &w->c, h, OBJECT_ROOT, nm(name), &replaced));
+	OK(place_file(w, h, OBJECT_ROOT, name, &replaced));
 	vfs_release(w->fs, h);
 	OK(replica_sync(w->replica, w->c.index));
 	return replaced;
@@ -110,10 +122,10 @@ static void place_keeps_the_rules(void **state)
 	/* a directory is not replaced */
 	OK(vfs_make(w.fs, &w.c, OBJECT_ROOT, nm("d"), S_IFDIR | 0755, 0, &dir));
 	h = written(&w, 5);
-	assert_int_equal(vfs_place(w.fs, &w.c, h, OBJECT_ROOT, nm("d"), &replaced), VS_ERR_ISDIR);
-	assert_int_equal(vfs_place(w.fs, &w.c, h, a.id, nm("x"), &replaced), VS_ERR_NOTDIR);
-	assert_int_equal(vfs_place(w.fs, &w.c, h, dir.id, nm(".."), &replaced), VS_ERR_EXIST);
-	OK(vfs_place(w.fs, &w.c, h, dir.id, nm("x"), &replaced));
+	assert_int_equal(place_file(&w, h, OBJECT_ROOT, "d", &replaced), VS_ERR_ISDIR);
+	assert_int_equal(place_file(&w, h, a.id, "x", &replaced), VS_ERR_NOTDIR);
+	assert_int_equal(place_file(&w, h, dir.id, "..", &replaced), VS_ERR_EXIST);
+	OK(place_file(&w, h, dir.id, "x", &replaced));
 	vfs_release(w.fs, h);
 	assert_true(has(&w, "/d//x/", 5));
 	/* pending: known to the mount only */

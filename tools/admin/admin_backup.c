@@ -5,11 +5,11 @@
 #include "tools/admin/backup_list.h"
 #include "tools/admin/output_check.h"
 #include "tools/admin/output_file.h"
-#include "tools/admin/progress_bar.h"
 #include "tools/admin/zfile.h"
 #include "tools/common/human.h"
 #include "tools/common/json.h"
 #include "tools/common/key_file.h"
+#include "tools/common/progress_bar.h"
 #include "tools/common/words.h"
 
 #include <errno.h>

@@ -2,10 +2,10 @@
 
 #include "tools/admin/admin_direct.h"
 #include "tools/admin/admin_options.h"
-#include "tools/admin/progress_bar.h"
 #include "tools/common/advice.h"
 #include "tools/common/mountinfo.h"
 #include "tools/common/probe.h"
+#include "tools/common/progress_bar.h"
 #include "tools/common/words.h"
 
 #include <stdarg.h>

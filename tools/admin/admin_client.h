@@ -102,6 +102,7 @@ enum admin_exit admin_metrics(struct admin_client *c, int argc, char **argv);
 enum admin_exit admin_kv(struct admin_client *c, int argc, char **argv);
 enum admin_exit admin_object(struct admin_client *c, int argc, char **argv);
 enum admin_exit admin_bucket(struct admin_client *c, int argc, char **argv);
+enum admin_exit admin_key(struct admin_client *c, int argc, char **argv);
 enum admin_exit admin_backup(struct admin_client *c, int argc, char **argv);
 enum admin_exit admin_restore(struct admin_client *c, int argc, char **argv);
 enum admin_exit admin_fsck(struct admin_client *c, int argc, char **argv);

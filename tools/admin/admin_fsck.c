@@ -11,8 +11,8 @@
 #include "engine/transfer/transfer.h"
 #include "tools/admin/admin_options.h"
 #include "tools/admin/output_check.h"
-#include "tools/admin/progress_bar.h"
 #include "tools/common/human.h"
+#include "tools/common/progress_bar.h"
 #include "tools/common/words.h"
 #include "tools/server/serve_tier.h"
 

@@ -2,10 +2,10 @@
 #include "tools/admin/admin_options.h"
 #include "tools/admin/output_check.h"
 #include "tools/admin/output_file.h"
-#include "tools/admin/progress_bar.h"
 #include "tools/common/human.h"
 #include "tools/common/json.h"
 #include "tools/common/mountinfo.h"
+#include "tools/common/progress_bar.h"
 #include "tools/common/words.h"
 
 #include <errno.h>

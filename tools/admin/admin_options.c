@@ -104,19 +104,36 @@ static bool take_common(struct admin_client *c, int o, const char *word, const s
 	}
 }
 
+static bool take_value(const struct admin_option *own)
+{
+	const char **slot = own->text;
+
+	while (strstr(own->name, ADMIN_REPEATED) && *slot)
+		slot++;
+	if (slot == own->text + ADMIN_VALUES_MAX) {
+		admin_say("--%.*s can be given at most %u times", (int)strcspn(own->name, "."),
+			  own->name, ADMIN_VALUES_MAX);
+		return false;
+	}
+	*slot = optarg;
+	return true;
+}
+
 int admin_options(struct admin_client *c, int argc, char **argv, const struct admin_option *own,
 		  bool ordered)
 {
 	struct option all[COMMON + ADMIN_OPTIONS_MAX + 1];
-	char letters[16];
+	char letters[16], names[ADMIN_OPTIONS_MAX][32];
 	int n = 0, o, options = -1, repeated = 0;
 
 	memset(all, 0, sizeof all);
 	memcpy(all, common, sizeof common);
 	for (; own && own[n].name; n++) {
 		vs_assert(n < (int)ADMIN_OPTIONS_MAX);
+		snprintf(names[n], sizeof names[n], "%.*s", (int)strcspn(own[n].name, "."),
+			 own[n].name);
 		all[COMMON + (size_t)n] =
-			(struct option){own[n].name, own[n].text ? required_argument : no_argument,
+			(struct option){names[n], own[n].text ? required_argument : no_argument,
 					NULL, OWN + n};
 		if (own[n].text && !strcmp(own[n].name, "options"))
 			options = n;
@@ -129,11 +146,10 @@ int admin_options(struct admin_client *c, int argc, char **argv, const struct ad
 			wrong("-o can be given once; separate the options with commas", "");
 			return -1;
 		}
-		if (o >= OWN && own && own[o - OWN].text)
-			*own[o - OWN].text = optarg;
-		else if (o >= OWN && own)
+		if (o >= OWN && own && !own[o - OWN].text)
 			*own[o - OWN].flag = true;
-		else if (!take_common(c, o, argv[optind - 1], all))
+		else if (o >= OWN && own ? !take_value(&own[o - OWN])
+					 : !take_common(c, o, argv[optind - 1], all))
 			return -1;
 	}
 	return argc - optind;

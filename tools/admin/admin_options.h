@@ -12,6 +12,9 @@
 #include "tools/admin/admin_client.h"
 
 #define ADMIN_OPTIONS_MAX 16u /* of one command */
+/* With this after its name, an option's text is an array of ADMIN_VALUES_MAX + 1, all NULL. */
+#define ADMIN_REPEATED "..."
+#define ADMIN_VALUES_MAX 64u
 
 /*
  * An option "--name", or "--name VALUE" when text is set.  A table ends with an empty row.

@@ -6,10 +6,10 @@
 #include "tools/admin/admin_options.h"
 #include "tools/admin/backup_chain.h"
 #include "tools/admin/output_check.h"
-#include "tools/admin/progress_bar.h"
 #include "tools/common/config.h"
 #include "tools/common/human.h"
 #include "tools/common/key_file.h"
+#include "tools/common/progress_bar.h"
 #include "tools/common/words.h"
 #include "tools/s3/s3.h"
 

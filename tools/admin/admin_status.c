@@ -92,6 +92,17 @@ static void print_disk(const struct admin_frame *f)
 	putchar('\n');
 }
 
+static void print_s3(const struct admin_frame *f)
+{
+	struct admin_field url;
+
+	if (*admin_text(f, "s3_endpoint", &url))
+		printf("  s3           %s, %" PRIu64 " connections; %" PRIu64 " requests, %" PRIu64
+		       " denied, %" PRIu64 " failed\n",
+		       url.text, admin_number(f, "s3_connections"), admin_number(f, "s3_requests"),
+		       admin_number(f, "s3_denied"), admin_number(f, "s3_server_errors"));
+}
+
 static void print_memory(const struct admin_frame *f)
 {
 	char a[HUMAN_MAX], b[HUMAN_MAX];
@@ -180,6 +191,7 @@ static enum admin_exit once(struct admin_client *c)
 		print_node(&f);
 		print_disk(&f);
 		admin_tier_print(&f);
+		print_s3(&f);
 		print_memory(&f);
 		print_scrub(&f);
 		admin_damaged_print(&f, "  damaged file ");

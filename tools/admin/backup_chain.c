@@ -2,8 +2,8 @@
 
 #include "engine/base/assert.h"
 #include "tools/admin/admin_client.h"
-#include "tools/admin/progress_bar.h"
 #include "tools/common/file_limit.h"
+#include "tools/common/progress_bar.h"
 
 #include <dirent.h>
 #include <inttypes.h>

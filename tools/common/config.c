@@ -204,9 +204,9 @@ static enum vs_err check(struct config *c, char *why)
 		return config_error(why,
 				    "unexpected argument %.128s: --no-mount takes only DATA_DIR",
 				    c->mountpoint);
-	if (c->no_mount && !c->cluster.node)
-		return config_error(why,
-				    "--no-mount is for cluster nodes: option node= is missing");
+	if (c->no_mount && !c->cluster.node && !*c->s3.address)
+		return config_error(why, "--no-mount is for cluster nodes: option node= is "
+					 "missing, or s3= for an S3 endpoint alone");
 	if (chunk & (chunk - 1))
 		return config_error(why, "invalid option chunk=%s: expected a power of two",
 				    units_size_text(chunk, text));
@@ -220,7 +220,7 @@ static enum vs_err check(struct config *c, char *why)
 	if (c->log == CONFIG_LOG_STDERR && !c->foreground)
 		return config_error(
 			why, "option log=stderr needs -f: in the background there is no stderr");
-	if (config_tier_check(c, why))
+	if (config_tier_check(c, why) || config_s3_check(&c->s3, why))
 		return VS_ERR_CONFIG;
 	return config_cluster_check(&c->cluster, why);
 }

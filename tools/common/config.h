@@ -42,11 +42,23 @@ enum config_loglevel {
 	CONFIG_LEVEL_DEBUG,
 };
 
+#define CONFIG_S3_CONNECTIONS 256u
+#define CONFIG_S3_CONNECTIONS_MAX 4096u
+
+struct config_s3 {
+	char address[MEMBER_ADDR_MAX];                  /* HOST:PORT; empty: no endpoint */
+	char cert[CONFIG_TLS_MAX], key[CONFIG_TLS_MAX]; /* paths; empty: no TLS */
+	char domain[256];                               /* empty: not given */
+	bool insecure;
+	uint32_t connections; /* 0: not given */
+	uint32_t idle_s, upload_expiry_s;
+};
+
 struct config {
 	char data_dir[CONFIG_PATH_MAX];
 	char mountpoint[CONFIG_PATH_MAX];
 	bool foreground, debug, help, version;
-	bool no_mount;               /* a node that keeps a copy and serves no files */
+	bool no_mount;               /* a member of a cluster, or an S3 endpoint */
 	bool read_only;              /* ro; is among fuse_options as well */
 	bool allow_other;            /* allow_other; likewise */
 	bool no_allow_other;         /* root asks for a private mount */
@@ -71,6 +83,7 @@ struct config {
 	char unknown[CONFIG_WHY_MAX];       /* with no_mount: a warning about an unknown option */
 	char http[MEMBER_ADDR_MAX];         /* HOST:PORT; empty: no HTTP server */
 	struct config_cluster cluster;
+	struct config_s3 s3;
 	struct objstore_address tier; /* an empty url: not given */
 	uint64_t tier_cache_bytes;    /* 0: as much as fits */
 	uint32_t tier_grace_s;

@@ -110,12 +110,13 @@ enum vs_err config_parse_join(const char *value, struct config *config, char *wh
 	return VS_OK;
 }
 
-enum vs_err config_parse_http(const char *value, struct config *c, char *why)
+enum vs_err config_listen_address(const char *option, const char *value, char out[MEMBER_ADDR_MAX],
+				  char *why)
 {
 	char text[2 * MEMBER_ADDR_MAX];
 
 	if (config_same_name(value, "off")) {
-		*c->http = 0;
+		*out = 0;
 		return VS_OK;
 	}
 	/* Without a host, stay on loopback. */
@@ -123,12 +124,17 @@ enum vs_err config_parse_http(const char *value, struct config *c, char *why)
 		snprintf(text, sizeof text, "127.0.0.1:%s", value + (*value == ':'));
 	else
 		snprintf(text, sizeof text, "%s", value);
-	if (!address(text, strlen(text), c->http) || strchr(text, '/'))
+	if (!address(text, strlen(text), out) || strchr(text, '/'))
 		return config_error(why,
-				    "invalid option http=%.64s: expected PORT or HOST:PORT, with a "
+				    "invalid option %s=%.64s: expected PORT or HOST:PORT, with a "
 				    "port from 1 to 65535",
-				    value);
+				    option, value);
 	return VS_OK;
+}
+
+enum vs_err config_parse_http(const char *value, struct config *c, char *why)
+{
+	return config_listen_address("http", value, c->http, why);
 }
 
 enum vs_err config_cluster_check(struct config_cluster *c, char *why)

@@ -6,6 +6,7 @@
  *   config_options.c  their values and help text
  *   config_cluster.c  node ids and addresses
  *   config_tier.c     the address of the object store
+ *   config_s3.c       the S3 endpoint
  *   config_mount.c    the options of mount(8) and libfuse
  */
 #ifndef VS_TOOLS_CONFIG_INT_H
@@ -39,7 +40,13 @@ enum vs_err VS_MUST_USE config_mount_finish(struct config *c, char *why);
 
 config_parser config_parse_log, config_parse_node, config_parse_members, config_parse_join,
 	config_parse_feature_level, config_parse_http, config_parse_tier,
-	config_parse_tier_endpoint, config_parse_tier_region;
+	config_parse_tier_endpoint, config_parse_tier_region, config_parse_s3,
+	config_parse_s3_domain, config_parse_s3_connections;
+
+/* [HOST:]PORT or "off", as the value of that option. */
+enum vs_err VS_MUST_USE config_listen_address(const char *option, const char *value,
+					      char out[MEMBER_ADDR_MAX], char *why);
+enum vs_err VS_MUST_USE config_s3_check(const struct config_s3 *c, char *why);
 
 enum vs_err VS_MUST_USE config_tier_check(const struct config *c, char *why);
 

@@ -178,6 +178,39 @@ const struct config_option config_options[] = {
 	 "kept until the tier is detached. The store remembers the value with each backup.",
 	 FIELD(SECONDS, tier_backup_keep_s), .min = UNITS_SECOND, .max = 3650 * UNITS_DAY,
 	 .default_text = "as stored; at first 1 day"},
+	{SECTION_S3, "s3", "[HOST:]PORT", "serve the files to S3 clients",
+	 "Serve the directories in the root as buckets, and their files as objects. Without a "
+	 "host, "
+	 "listen on 127.0.0.1. An address beyond loopback needs TLS or `s3-insecure-plaintext`.",
+	 FIELD(CUSTOM, s3.address), .parse = config_parse_s3, .default_text = "off"},
+	{SECTION_S3, "s3-tls-cert", "FILE", "certificate of the S3 endpoint",
+	 "Serve HTTPS with this certificate, followed by its chain, in PEM format. It is read at "
+	 "the start.",
+	 FIELD(FILE, s3.cert)},
+	{SECTION_S3, "s3-tls-key", "FILE", "private key of the S3 endpoint",
+	 "The private key of that certificate.", FIELD(FILE, s3.key)},
+	{SECTION_S3, "s3-insecure-plaintext", NULL, "no TLS: the network can read the objects",
+	 "Serve plain HTTP beyond loopback. Anyone on the network can read the objects in transit, "
+	 "and can repeat a request for 15 minutes.",
+	 FIELD(FLAG, s3.insecure), .default_text = "off"},
+	{SECTION_S3, "s3-domain", "NAME", "host BUCKET.NAME names a bucket",
+	 "A request to the host `BUCKET.NAME` is for that bucket. With any other host, the path "
+	 "begins with the bucket.",
+	 FIELD(CUSTOM, s3.domain), .parse = config_parse_s3_domain, .default_text = "`localhost`"},
+	{SECTION_S3, "s3-connections", "N", "most open S3 connections (default 256)",
+	 "The most open connections. A further one is closed at once.",
+	 FIELD(CUSTOM, s3.connections), .parse = config_parse_s3_connections, .default_text = "256",
+	 .range_text = "1 to 4096"},
+	{SECTION_S3, "s3-idle", "DURATION", "longest wait for an S3 client",
+	 "How long a connection may take to present an authenticated request, and how long a "
+	 "transfer may stall.",
+	 FIELD(SECONDS, s3.idle_s), .initial = 60 * UNITS_SECOND, .min = UNITS_SECOND,
+	 .max = UNITS_HOUR},
+	{SECTION_S3, "s3-upload-expiry", "DURATION", "lifetime of abandoned uploads",
+	 "How long a multipart upload is kept after its last part. In a cluster, the shortest "
+	 "value of any endpoint counts.",
+	 FIELD(SECONDS, s3.upload_expiry_s), .initial = 7 * UNITS_DAY, .min = UNITS_SECOND,
+	 .max = 3650 * UNITS_DAY},
 	{.name = NULL},
 };
 
@@ -231,6 +264,9 @@ const struct config_section config_sections[SECTION_COUNT] = {
 		{.title = "Object store options",
 		 .before = "Credentials come from `AWS_ACCESS_KEY_ID` and `AWS_SECRET_ACCESS_KEY`, "
 			   "or from `~/.aws/credentials` or `~/.aws/config`."},
+	[SECTION_S3] =
+		{.title = "S3 endpoint options",
+		 .before = "Clients sign their requests with the keys of `veristore-admin key`."},
 	[SECTION_GENERIC] =
 		{.title = "Generic mount options",
 		 .terms = generic,

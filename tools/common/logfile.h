@@ -68,7 +68,13 @@
 	X(ADMIN_UNAVAILABLE, "VS4005", WARNING, "admin")     \
 	X(TIER, "VS5001", INFO, "tier")                      \
 	X(TIER_FAILED, "VS5002", ERROR, "tier")              \
-	X(TIER_DAMAGE, "VS5003", ERROR, "tier")
+	X(TIER_DAMAGE, "VS5003", ERROR, "tier")              \
+	X(S3_LISTEN, "VS6001", INFO, "s3")                   \
+	X(S3_FAILED, "VS6002", WARNING, "s3")                \
+	X(S3_DENIED, "VS6003", INFO, "s3")                   \
+	X(S3_REQUEST, "VS6004", DEBUG, "s3")                 \
+	X(S3_BUSY, "VS6005", WARNING, "s3")                  \
+	X(S3_EXPIRED, "VS6006", INFO, "s3")
 
 enum logfile_id {
 #define X(name, id, level, component) LOG_ID_##name,

@@ -14,6 +14,7 @@
 #include "tools/common/version.h"
 #include "tools/daemon/background.h"
 #include "tools/daemon/clustering.h"
+#include "tools/daemon/endpoint.h"
 #include "tools/daemon/http.h"
 #include "tools/daemon/mountpoint.h"
 #include "tools/daemon/shutdown.h"
@@ -58,6 +59,7 @@ struct daemon {
 	struct admin_server *admin;
 	struct admin_commands commands;
 	struct http_server *http; /* NULL: none */
+	struct endpoint s3;
 	struct keeper *keeper;
 	struct shutdown_guard guard;
 	pthread_t signal_thread;
@@ -318,7 +320,10 @@ static void ready(void *arg)
 {
 	struct daemon *d = arg;
 
-	if (d->config->no_mount)
+	if (d->config->no_mount && !d->config->cluster.node)
+		logfile(LOG_ID_STARTED, "version " VS_VERSION ": %s is running without a mount",
+			d->place.data_dir);
+	else if (d->config->no_mount)
 		logfile(LOG_ID_STARTED, "version " VS_VERSION ": %s is running as node %u",
 			d->place.data_dir, d->config->cluster.node);
 	else
@@ -381,15 +386,18 @@ static void start_admin(struct daemon *d)
 	if (err)
 		logfile(LOG_ID_SCRUBBED, "there will be no periodic scrub: %s", vs_err_text(err));
 	keeper_manage_snapshots(d->keeper, d->replica, d->fs);
-	d->commands = (struct admin_commands){.store = d->store,
-					      .keeper = d->keeper,
-					      .replica = d->replica,
-					      .fs = d->fs,
-					      .data_dir = d->place.data_dir,
-					      .mountpoint = d->place.path,
-					      .config = d->config,
-					      .read_only = read_only,
-					      .never_writable = d->overlay != NULL};
+	d->commands =
+		(struct admin_commands){.store = d->store,
+					.keeper = d->keeper,
+					.replica = d->replica,
+					.fs = d->fs,
+					.data_dir = d->place.data_dir,
+					.mountpoint = d->place.path,
+					.config = d->config,
+					.s3 = d->s3.gateway ? gateway_stats(d->s3.gateway) : NULL,
+					.s3_url = d->s3.url,
+					.read_only = read_only,
+					.never_writable = d->overlay != NULL};
 	http_attach(d->http, &d->commands);
 	err = admin_server_start(&ac, &d->admin);
 	/* the files are served all the same */
@@ -560,6 +568,8 @@ static void *wait_for_signal(void *arg)
 	atomic_store(&d->signalled, true);
 	replica_replacer_stop(d->replica);
 	shutdown_guard_start(&d->guard, replica_node(d->replica));
+	/* Before the mount goes: an S3 request may be waiting for the kernel. */
+	gateway_stop(d->s3.gateway);
 	if (!atomic_load(&d->ending)) {
 		logfile(LOG_ID_STOPPING, "%s: committing and unmounting", strsignal(sig));
 		if (d->mount)
@@ -632,6 +642,8 @@ static bool set_up(struct daemon *d)
 	pthread_sigmask(SIG_BLOCK, &set, NULL);
 	if (*d->config->http && http_start(d->config->http, &d->http, why))
 		return cannot_start("%s", why);
+	if (endpoint_open(&d->s3, d->config, why))
+		return cannot_start("%s", why);
 	if (!open_replica(d))
 		return false;
 	/* a node that joins has nothing to show before it has its copy */
@@ -644,6 +656,8 @@ static bool set_up(struct daemon *d)
 		return store_unusable(d, "", err);
 	if (!d->config->no_mount && !make_mount(d))
 		return false;
+	if (endpoint_start(&d->s3, d->config, d->fs, why))
+		return cannot_start("%s", why);
 	start_admin(d);
 	return start_threads(d);
 }
@@ -658,6 +672,7 @@ static enum vs_err take_down(struct daemon *d)
 	http_stop(d->http);
 	d->http = NULL;
 	stop_admin(d);
+	endpoint_close(&d->s3);
 	if (d->mount)
 		mount_free(d->mount);
 	set_fs_running(d, false);
@@ -737,6 +752,8 @@ enum daemon_exit daemon_run(const struct config *config)
 	make_absolute(own.cluster.key);
 	make_absolute(own.cluster.ca);
 	make_absolute(own.tier_key);
+	make_absolute(own.s3.cert);
+	make_absolute(own.s3.key);
 	d.config = &own;
 	d.on_signal = (struct vs_cancel){is_to_end, &d};
 	limits();

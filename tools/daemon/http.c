@@ -184,7 +184,7 @@ static int listen_on(const struct addrinfo *ai, int *out)
 }
 
 /* Not socket_listen, which widens a host name to every interface. */
-enum vs_err http_listen(const char *address, int *fd, char *why)
+enum vs_err http_listen(const char *option, const char *address, int *fd, char *why)
 {
 	char host[SOCKET_HOST_MAX];
 	struct addrinfo *list;
@@ -193,16 +193,15 @@ enum vs_err http_listen(const char *address, int *fd, char *why)
 	enum vs_err err;
 
 	if (socket_split(address, host, &port))
-		return config_error(why,
-				    "invalid option http=%s: expected HOST:PORT or [IPV6]:PORT",
-				    address);
+		return config_error(why, "invalid option %s=%s: expected HOST:PORT or [IPV6]:PORT",
+				    option, address);
 	err = socket_resolve(strcmp(host, "localhost") != 0 ? host : "127.0.0.1", port, &list);
 	if (err)
-		return config_error(why, "option http=%s: %s", address, socket_error(err));
+		return config_error(why, "option %s=%s: %s", option, address, socket_error(err));
 	for (const struct addrinfo *ai = list; ai && error && error != EADDRINUSE; ai = ai->ai_next)
 		error = listen_on(ai, fd);
 	freeaddrinfo(list);
-	return error ? config_error(why, "option http=: cannot listen on %s: %s", address,
+	return error ? config_error(why, "option %s=: cannot listen on %s: %s", option, address,
 				    strerror(error))
 		     : VS_OK;
 }
@@ -223,7 +222,7 @@ enum vs_err http_start(const char *address, struct http_server **out, char *why)
 	if (!s)
 		return config_error(why, "cannot start the HTTP server: out of memory");
 	mutex_init(&s->lock);
-	if (http_listen(address, &fd, why)) {
+	if (http_listen("http", address, &fd, why)) {
 		server_free(s);
 		return VS_ERR_CONFIG;
 	}

@@ -15,8 +15,8 @@
 
 struct http_server;
 
-/* Listen on exactly HOST:PORT.  VS_ERR_CONFIG: why (CONFIG_WHY_MAX bytes) names the cause. */
-enum vs_err VS_MUST_USE http_listen(const char *address, int *fd, char *why);
+/* Listen on exactly HOST:PORT, that option's value.  VS_ERR_CONFIG: why (CONFIG_WHY_MAX bytes). */
+enum vs_err VS_MUST_USE http_listen(const char *option, const char *address, int *fd, char *why);
 
 /* Errors as for http_listen. */
 enum vs_err VS_MUST_USE http_start(const char *address, struct http_server **out, char *why);

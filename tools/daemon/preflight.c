@@ -2,6 +2,7 @@
 
 #include "consensus/net/socket.h"
 #include "tools/common/mountinfo.h"
+#include "tools/daemon/endpoint.h"
 #include "tools/daemon/http.h"
 
 #include <errno.h>
@@ -117,14 +118,18 @@ static enum vs_err listen_for_peers(const struct config_cluster *c, int *fd, cha
 		   : VS_OK;
 }
 
-/* Both at once, in case they are the same port. */
+/* All at once, in case two are the same port. */
 static enum vs_err check_ports(const struct config *c, char *why)
 {
+	struct endpoint s3 = {.listens = false};
 	int peers = -1, http = -1;
 	enum vs_err err = c->cluster.node ? listen_for_peers(&c->cluster, &peers, why) : VS_OK;
 
 	if (!err && *c->http)
-		err = http_listen(c->http, &http, why);
+		err = http_listen("http", c->http, &http, why);
+	if (!err)
+		err = endpoint_open(&s3, c, why);
+	endpoint_close(&s3);
 	if (peers >= 0)
 		close(peers);
 	if (http >= 0)

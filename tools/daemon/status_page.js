@@ -139,6 +139,21 @@ function showStore(status) {
   });
 }
 
+function showEndpoint(status) {
+  byId("endpoint").hidden = !status.s3_endpoint;
+  if (!status.s3_endpoint) return;
+  fillList("s3", {
+    Address: status.s3_endpoint,
+    Connections: count(status.s3_connections),
+    Requests: count(status.s3_requests),
+    "Mean latency": status.s3_requests ? nanoseconds(status.s3_request_ns / status.s3_requests) : NONE,
+    Denied: count(status.s3_denied),
+    Failed: count(status.s3_server_errors),
+    Received: bytes(status.s3_received_bytes),
+    Sent: bytes(status.s3_sent_bytes),
+  });
+}
+
 // --- plots
 
 // A series is the change of one counter divided by the change of another.
@@ -233,6 +248,7 @@ function show(status) {
   if (!open) return;
   showNodes(status);
   showStore(status);
+  showEndpoint(status);
 }
 
 function showSilence() {

@@ -5,6 +5,7 @@
 #include "tools/server/damaged_files.h"
 #include "tools/server/serve_backup.h"
 #include "tools/server/serve_cluster.h"
+#include "tools/server/serve_key.h"
 #include "tools/server/serve_object.h"
 #include "tools/server/serve_remount.h"
 #include "tools/server/serve_snapshot.h"
@@ -160,6 +161,9 @@ const struct admin_command vs_admin_commands[] = {
 	{"object_list", false, false, serve_object_list, NULL, false},
 	{"bucket_create", false, false, serve_bucket_create, NULL, true},
 	{"bucket_delete", false, false, serve_bucket_delete, NULL, true},
+	{"key_create", false, false, serve_key_create, NULL, true},
+	{"key_list", false, false, serve_key_list, NULL, false},
+	{"key_delete", false, false, serve_key_delete, NULL, true},
 	{"backup", false, false, NULL, serve_backup, false},
 	{"member", true, false, serve_member, NULL, true},
 	{"transfer", true, false, serve_transfer, NULL, false},

@@ -7,8 +7,8 @@
  * scrub      verify everything stored             (exclusive)
  * member, transfer, wait: see serve_cluster.h
  *
- * Others: serve_kv.h, serve_object.h.  Names of fields end in their unit: _bytes,
- * _ns, _us, _s.
+ * Others: serve_kv.h, serve_object.h, serve_key.h.  Names of fields end in their unit:
+ * _bytes, _ns, _us, _s.
  *
  * Thread rule: thread-safe.
  */
@@ -28,9 +28,11 @@ struct admin_commands {
 	struct fs *fs;
 	struct keeper *keeper; /* NULL: none */
 	const char *data_dir, *mountpoint;
-	const struct config *config; /* NULL without a daemon */
-	atomic_bool read_only;       /* a remount changes it */
-	bool never_writable;         /* opened for inspection: remount,rw is refused */
+	const struct config *config;    /* NULL without a daemon */
+	const struct gateway_stats *s3; /* NULL: there is no S3 endpoint */
+	const char *s3_url;
+	atomic_bool read_only; /* a remount changes it */
+	bool never_writable;   /* opened for inspection: remount,rw is refused */
 };
 
 /* Ends with an entry without a name. */

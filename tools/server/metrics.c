@@ -28,7 +28,8 @@ static const struct metric node_metrics[] = {
 	{"scrub_errors", "scrub_errors", "Damaged items found by the last scrub."},
 	{"scrub_finished_s", "scrub_finished_timestamp_seconds",
 	 "When the last scrub ended, 0 for never."},
-	STATISTICS(SKIP, ROW) CLUSTER_STATISTICS(SKIP, ROW) TIER_STATISTICS(ROW)};
+	STATISTICS(SKIP, ROW) CLUSTER_STATISTICS(SKIP, ROW) TIER_STATISTICS(ROW)
+		S3_STATISTICS(ROW)};
 
 /* From the fields nodeID_KEY. */
 static const struct metric peer_metrics[] = {

@@ -1,24 +1,23 @@
 #include "tools/server/serve_object.h"
 
-#include "engine/base/assert.h"
-#include "engine/object/object_api.h"
-#include "fs/coherence/notify.h"
 #include "tools/common/advice.h"
+#include "tools/gateway/path.h"
+#include "tools/gateway/sink.h"
 
 #include <stdio.h>
 #include <stdlib.h>
-#include <sys/stat.h>
 #include <unistd.h>
 
-#define SYNC_BYTES (64u << 20) /* a put is paced: at most this much waits for the disk */
 #define READ_BYTES (512u << 10)
 #define FRAME_BYTES (64u << 10)
 #define PAGE 400u
 
-static struct vfs_call call_of_daemon(void)
-{
-	return (struct vfs_call){.uid = geteuid(), .gid = getegid(), .umask = 022};
-}
+/* One command: who runs it, and where its path leads. */
+struct visit {
+	struct actor actor;
+	struct bytes text;
+	struct path path;
+};
 
 static struct bytes field(struct bytes request, const char *name)
 {
@@ -58,71 +57,58 @@ static struct bytes above(struct bytes path)
 	return bytes_of(p, n ? n - 1 : 0);
 }
 
-static enum vs_err VS_MUST_USE find(const struct admin_commands *c, struct bytes request,
-				    struct bytes *path, struct object_path *p, char *why)
+static enum vs_err VS_MUST_USE find(struct visit *v, const struct admin_commands *c,
+				    struct bytes request, char *why)
 {
-	enum vs_err err;
+	enum vs_err err = vfs_fresh(c->fs);
 
-	*path = field(request, "path");
-	err = replica_barrier(c->replica);
+	*v = (struct visit){.actor = {.fs = c->fs,
+				      .call = {.uid = geteuid(), .gid = getegid(), .umask = 022},
+				      .privileged = true},
+			    .text = field(request, "path")};
 	if (!err)
-		err = object_api_find(store_keyspace(c->store), *path, p);
-	if (err == VS_ERR_NOENT)
-		return say(why, err, above(*path),
+		err = path_resolve(&v->actor, OBJECT_ROOT, v->text, &v->path);
+	if (err == VS_ERR_NXIO || (!err && !v->path.has_parent))
+		return say(why, VS_ERR_NOENT, above(v->text),
 			   "no such bucket; make it with: veristore-admin bucket create");
 	if (err == VS_ERR_NOTDIR)
-		return say(why, err, *path, "a path component is an object, not a bucket");
-	return err ? say(why, err, *path, vs_err_text(err)) : VS_OK;
+		return say(why, err, v->text, "a path component is an object, not a bucket");
+	return err ? say(why, err, v->text, vs_err_text(err)) : VS_OK;
 }
 
 /* An object that is there. */
-static enum vs_err VS_MUST_USE find_object(const struct admin_commands *c, struct bytes request,
-					   struct bytes *path, struct object_path *p, char *why)
+static enum vs_err VS_MUST_USE find_object(struct visit *v, const struct admin_commands *c,
+					   struct bytes request, char *why)
 {
-	enum vs_err err = find(c, request, path, p, why);
+	enum vs_err err = find(v, c, request, why);
 
 	if (err)
 		return err;
-	if (!p->id)
-		return say(why, VS_ERR_NOENT, *path, "no such object");
-	if (S_ISDIR(p->o.mode))
-		return say(why, VS_ERR_ISDIR, *path,
+	if (!v->path.found)
+		return say(why, VS_ERR_NOENT, v->text, "no such object");
+	if (S_ISDIR(v->path.attr.mode))
+		return say(why, VS_ERR_ISDIR, v->text,
 			   "is a bucket; see veristore-admin bucket --help");
 	return VS_OK;
 }
 
-/* The change is durable, and the kernel hears of it. */
-static enum vs_err VS_MUST_USE settle(const struct admin_commands *c, const struct vfs_call *call,
-				      const struct object_path *p, uint64_t id)
+static enum vs_err VS_MUST_USE remove_found(struct visit *v, bool is_dir)
 {
-	vfs_changed(c->fs, p->bucket, p->name, id);
-	return replica_sync(c->replica, call->index);
+	enum vs_err err = actor_remove(&v->actor, v->path.dir.id, v->path.rest, is_dir,
+				       (struct vfs_condition){0});
+
+	return err ? err : actor_sync(&v->actor);
 }
 
 /* --- put --- */
 
-/* What comes, to the file, until it ends. */
-static enum vs_err VS_MUST_USE take_data(const struct admin_commands *c, struct admin_stream *s,
-					 struct vfs_handle *h, struct vfs_call *call,
-					 uint64_t *size)
+static enum vs_err VS_MUST_USE take_data(struct admin_stream *s, struct sink *sink)
 {
 	struct admin_frame *f = malloc(sizeof *f);
-	uint64_t unsynced = 0;
 	enum vs_err err = f ? admin_stream_begin(s, 0) : VS_ERR_NOMEM;
 
-	*size = 0;
-	while (!err) {
-		err = admin_stream_receive(s, f);
-		if (err || !f->len)
-			break;
-		err = vfs_write(c->fs, call, h, *size, f->buf, f->len, false);
-		*size += f->len;
-		unsynced += f->len;
-		if (!err && unsynced >= SYNC_BYTES) {
-			err = replica_sync(c->replica, store_last_index(c->store));
-			unsynced = 0;
-		}
-	}
+	while (!err && !(err = admin_stream_receive(s, f)) && f->len)
+		err = sink_write(sink, bytes_of(f->buf, f->len));
 	free(f);
 	return err;
 }
@@ -139,57 +125,46 @@ static uint32_t new_mode(struct bytes request)
 enum vs_err serve_object_put(void *arg, struct bytes request, struct admin_stream *s,
 			     struct writer *w, char *why)
 {
-	const struct admin_commands *c = arg;
-	struct vfs_call call = call_of_daemon();
-	struct object_path *p = malloc(sizeof *p);
-	uint64_t size = 0, replaced = 0;
-	struct vfs_handle *h;
-	struct vfs_attr attr;
-	struct bytes path;
-	enum vs_err err = p ? find(c, request, &path, p, why) : VS_ERR_NOMEM;
+	struct vfs_placement p = {.mode = S_IFREG | new_mode(request)};
+	struct sink sink;
+	struct visit v;
+	enum vs_err err = find(&v, arg, request, why);
 
 	if (err)
-		goto out;
-	if (p->id && S_ISDIR(p->o.mode)) {
-		err = say(why, VS_ERR_ISDIR, path, "is a bucket; name the object in it");
-		goto out;
-	}
-	err = vfs_tmpfile(c->fs, &call, p->bucket, new_mode(request), VFS_OPEN_WRITE, &h, &attr);
-	if (err)
-		goto out;
-	err = take_data(c, s, h, &call, &size);
+		return err;
+	if (v.path.found && S_ISDIR(v.path.attr.mode))
+		return say(why, VS_ERR_ISDIR, v.text, "is a bucket; name the object in it");
+	p.dir = v.path.dir.id;
+	p.path = v.path.rest;
+	sink_init(&sink, &v.actor, p.dir);
+	err = take_data(s, &sink);
 	if (!err)
-		err = vfs_place(c->fs, &call, h, p->bucket, p->name, &replaced);
-	vfs_release(c->fs, h);
+		err = sink_content(&sink, &p);
 	if (!err)
-		err = settle(c, &call, p, replaced);
+		err = actor_place(&v.actor, &p);
+	sink_fini(&sink);
 	if (!err)
-		admin_put_number(w, "size", size);
-out:
-	if (err && !why[0] && p)
-		failed(why, err, path);
-	free(p);
-	return err;
+		err = actor_sync(&v.actor);
+	admin_put_number(w, "size", p.attr.size);
+	return err ? failed(why, err, v.text) : VS_OK;
 }
 
 /* --- get --- */
 
-static enum vs_err VS_MUST_USE give_data(const struct admin_commands *c, struct admin_stream *s,
-					 const struct object_path *p)
+static enum vs_err VS_MUST_USE give_data(struct admin_stream *s, struct source *source)
 {
+	const uint64_t size = source->version.attr.size;
 	uint8_t *buf = malloc(READ_BYTES);
-	enum vs_err err = buf ? admin_stream_begin(s, p->o.size) : VS_ERR_NOMEM;
+	enum vs_err err = buf ? admin_stream_begin(s, size) : VS_ERR_NOMEM;
 
-	for (uint64_t off = 0; off < p->o.size && !err;) {
-		uint64_t left = p->o.size - off;
-		size_t len = left < READ_BYTES ? (size_t)left : READ_BYTES;
+	for (uint64_t off = 0; off < size && !err; off += READ_BYTES) {
+		size_t len = size - off < READ_BYTES ? (size_t)(size - off) : READ_BYTES;
 
-		err = object_api_read(store_keyspace(c->store), p->id, &p->o, off, buf, len);
+		err = source_read(source, off, buf, len);
 		for (size_t at = 0; at < len && !err; at += FRAME_BYTES)
 			err = admin_stream_send(s, bytes_of(buf + at, len - at < FRAME_BYTES
 									      ? len - at
 									      : FRAME_BYTES));
-		off += len;
 	}
 	free(buf);
 	return err;
@@ -198,33 +173,22 @@ static enum vs_err VS_MUST_USE give_data(const struct admin_commands *c, struct 
 enum vs_err serve_object_get(void *arg, struct bytes request, struct admin_stream *s,
 			     struct writer *w, char *why)
 {
-	const struct admin_commands *c = arg;
-	struct vfs_call call = call_of_daemon();
-	struct object_path *p = malloc(sizeof *p);
-	struct vfs_handle *h;
-	struct bytes path;
-	enum vs_err err = p ? find_object(c, request, &path, p, why) : VS_ERR_NOMEM;
+	struct source source;
+	struct visit v;
+	enum vs_err err = find_object(&v, arg, request, why);
 
 	if (err)
-		goto out;
-	if (!S_ISREG(p->o.mode)) {
-		err = say(why, VS_ERR_INVAL, path, "is neither an object nor a bucket");
-		goto out;
-	}
-	/* who deletes or replaces it now does not take it from us */
-	err = vfs_open(c->fs, &call, p->id, VFS_OPEN_NOATIME, &h);
-	if (!err) {
-		err = give_data(c, s, p);
-		vfs_release(c->fs, h);
-	}
+		return err;
+	if (!S_ISREG(v.path.attr.mode))
+		return say(why, VS_ERR_INVAL, v.text, "is neither an object nor a bucket");
+	err = source_open(&v.actor, v.path.dir.id, v.path.rest, &source);
+	if (!err)
+		err = give_data(s, &source);
+	source_close(&source);
 	if (err == VS_ERR_STALE)
-		err = say(why, err, path, "was modified during the read; try again");
-	if (!err) {
-		admin_put_number(w, "size", p->o.size);
-		admin_put_number(w, "mode", p->o.mode);
-	}
-out:
-	free(p);
+		return say(why, err, v.text, "was modified during the read; try again");
+	admin_put_number(w, "size", source.version.attr.size);
+	admin_put_number(w, "mode", source.version.attr.mode);
 	return err;
 }
 
@@ -233,43 +197,37 @@ out:
 enum vs_err serve_object_head(void *arg, struct bytes request, const struct vs_progress *progress,
 			      struct writer *w, char *why)
 {
-	const struct admin_commands *c = arg;
-	struct object_path p;
-	struct bytes path;
+	struct visit v;
+	const struct vfs_attr *a = &v.path.attr;
 	char mode[16];
-	enum vs_err err = find_object(c, request, &path, &p, why);
+	enum vs_err err = find_object(&v, arg, request, why);
 
 	(void)progress;
 	if (err)
 		return err;
-	snprintf(mode, sizeof mode, "%04o", p.o.mode & 07777);
-	admin_put_bytes(w, "path", path);
-	admin_put_number(w, "size", p.o.size);
+	snprintf(mode, sizeof mode, "%04o", a->mode & 07777);
+	admin_put_bytes(w, "path", v.text);
+	admin_put_number(w, "size", a->size);
 	admin_put_text(w, "mode", mode);
-	admin_put_number(w, "uid", p.o.uid);
-	admin_put_number(w, "gid", p.o.gid);
-	admin_put_number(w, "links", p.o.nlink);
-	admin_put_number(w, "inode", p.id);
-	admin_put_number(w, "version", p.o.change);
-	admin_put_number(w, "modified_ns", (uint64_t)p.o.mtime_ns);
-	admin_put_number(w, "created_ns", (uint64_t)p.o.btime_ns);
+	admin_put_number(w, "uid", a->uid);
+	admin_put_number(w, "gid", a->gid);
+	admin_put_number(w, "links", a->nlink);
+	admin_put_number(w, "inode", a->id);
+	admin_put_number(w, "version", a->change);
+	admin_put_number(w, "modified_ns", (uint64_t)a->mtime_ns);
+	admin_put_number(w, "created_ns", (uint64_t)a->btime_ns);
 	return VS_OK;
 }
 
 enum vs_err serve_object_delete(void *arg, struct bytes request, const struct vs_progress *progress,
 				struct writer *w, char *why)
 {
-	const struct admin_commands *c = arg;
-	struct vfs_call call = call_of_daemon();
-	struct object_path p;
-	struct bytes path;
-	enum vs_err err = find_object(c, request, &path, &p, why);
+	struct visit v;
+	enum vs_err err = find_object(&v, arg, request, why);
 
 	(void)progress;
 	(void)w;
-	if (!err)
-		err = vfs_unlink(c->fs, &call, p.bucket, p.name);
-	return err ? err : settle(c, &call, &p, p.id);
+	return err ? err : remove_found(&v, false);
 }
 
 /* --- buckets --- */
@@ -277,107 +235,97 @@ enum vs_err serve_object_delete(void *arg, struct bytes request, const struct vs
 enum vs_err serve_bucket_create(void *arg, struct bytes request, const struct vs_progress *progress,
 				struct writer *w, char *why)
 {
-	const struct admin_commands *c = arg;
-	struct vfs_call call = call_of_daemon();
-	struct object_path p;
-	struct vfs_attr attr;
-	struct bytes path;
-	enum vs_err err = find(c, request, &path, &p, why);
+	struct vfs_placement p = {.mode = S_IFDIR | 0777, .condition = actor_if_free};
+	struct visit v;
+	enum vs_err err = find(&v, arg, request, why);
 
 	(void)progress;
 	(void)w;
 	if (err)
 		return err;
-	if (p.id)
-		return say(why, VS_ERR_EXIST, path, "already exists");
-	err = vfs_make(c->fs, &call, p.bucket, p.name, S_IFDIR | 0777, 0, &attr);
-	return err ? failed(why, err, path) : settle(c, &call, &p, 0);
+	if (v.path.found)
+		return say(why, VS_ERR_EXIST, v.text, "already exists");
+	p.dir = v.path.dir.id;
+	p.path = v.path.rest;
+	err = actor_place(&v.actor, &p);
+	return err ? failed(why, err == VS_ERR_NOTDIR ? VS_ERR_EXIST : err, v.text)
+		   : actor_sync(&v.actor);
 }
 
 enum vs_err serve_bucket_delete(void *arg, struct bytes request, const struct vs_progress *progress,
 				struct writer *w, char *why)
 {
-	const struct admin_commands *c = arg;
-	struct vfs_call call = call_of_daemon();
-	struct object_path p;
-	struct bytes path;
-	enum vs_err err = find(c, request, &path, &p, why);
+	struct visit v;
+	enum vs_err err = find(&v, arg, request, why);
 
 	(void)progress;
 	(void)w;
 	if (err)
 		return err;
-	if (!p.id)
-		return say(why, VS_ERR_NOENT, path, "no such bucket");
-	if (!p.bucket)
-		return say(why, VS_ERR_BUSY, path, "the root bucket cannot be deleted");
-	err = vfs_rmdir(c->fs, &call, p.bucket, p.name);
+	if (!v.path.found)
+		return say(why, VS_ERR_NOENT, v.text, "no such bucket");
+	if (!v.path.dir.id)
+		return say(why, VS_ERR_BUSY, v.text, "the root bucket cannot be deleted");
+	err = remove_found(&v, true);
 	if (err == VS_ERR_NOTEMPTY)
-		return say(why, err, path, "is not empty; delete its contents first");
+		return say(why, err, v.text, "is not empty; delete its contents first");
 	if (err == VS_ERR_NOTDIR)
-		return say(why, err, path, "is an object, not a bucket");
-	return err ? failed(why, err, path) : settle(c, &call, &p, 0);
+		return say(why, err, v.text, "is an object, not a bucket");
+	return err ? failed(why, err, v.text) : VS_OK;
 }
 
 /* --- list --- */
 
-struct page {
-	struct object_listed v[PAGE];
-	struct object_path at;
-};
-
-/* Put the entries into the answer as long as they fit. */
-static enum vs_err VS_MUST_USE put_entries(struct store *s, const struct page *p, uint32_t count,
-					   bool buckets, bool *more, struct writer *w)
+static enum vs_err VS_MUST_USE put_entry(struct fs *fs, const struct vfs_name *e, bool buckets,
+					 struct writer *w)
 {
-	struct object_raw raw;
-	struct object o;
+	struct vfs_attr attr;
+	enum vs_err err =
+		buckets && !e->is_dir ? VS_ERR_NOENT : vfs_stat_committed(fs, e->id, &attr);
 
-	for (uint32_t i = 0; i < count; i++) {
-		const struct object_listed *e = &p->v[i];
-		bool bucket = e->type == S_IFDIR >> 12;
-		enum vs_err err;
-
-		if (w->len + KEY_NAME_MAX + 128 > w->cap) {
-			*more = true;
-			break;
-		}
-		admin_put_bytes(w, "last", bytes_of(e->name, e->name_len));
-		if (buckets && !bucket)
-			continue;
-		err = object_get(store_keyspace(s), e->id, &raw, &o);
-		if (err == VS_ERR_NOENT || (!err && o.session))
-			continue; /* gone meanwhile, or not there yet */
-		if (err)
-			return err;
-		admin_put_text(w, "type", bucket ? "bucket" : "object");
-		admin_put_number(w, "size", bucket ? o.entries : o.size);
-		admin_put_bytes(w, "name", bytes_of(e->name, e->name_len));
-	}
+	admin_put_bytes(w, "last", bytes_of(e->text, e->len));
+	if (err)
+		return err == VS_ERR_NOENT ? VS_OK : err;
+	admin_put_text(w, "type", e->is_dir ? "bucket" : "object");
+	admin_put_number(w, "size", attr.size);
+	admin_put_bytes(w, "name", bytes_of(e->text, e->len));
 	return VS_OK;
+}
+
+/* The first entry with the prefix whose name is above `after`.  VS_ERR_END. */
+static enum vs_err VS_MUST_USE next_entry(const struct visit *v, struct bytes prefix,
+					  struct bytes after, struct vfs_name *out)
+{
+	char above_after[KEY_NAME_MAX + 1] = {0};
+	const struct bytes from = bytes_of(above_after, after.len + 1);
+	enum vs_err err;
+
+	if (prefix.len > KEY_NAME_MAX || after.len > KEY_NAME_MAX)
+		return VS_ERR_NAMETOOLONG;
+	memcpy(above_after, after.p, after.len);
+	err = vfs_next_name(v->actor.fs, v->path.attr.id,
+			    bytes_cmp(from, prefix) > 0 ? from : prefix, out);
+	return err || bytes_starts(bytes_of(out->text, out->len), prefix) ? err : VS_ERR_END;
 }
 
 enum vs_err serve_object_list(void *arg, struct bytes request, const struct vs_progress *progress,
 			      struct writer *w, char *why)
 {
-	const struct admin_commands *c = arg;
-	struct page *p = malloc(sizeof *p);
+	const struct bytes prefix = field(request, "prefix");
 	struct admin_field kind;
-	uint32_t count;
-	struct bytes path;
-	bool more = false;
-	enum vs_err err = p ? find(c, request, &path, &p->at, why) : VS_ERR_NOMEM;
+	const bool buckets = !admin_find(request, "buckets", ADMIN_NUMBER, &kind);
+	struct vfs_name e;
+	struct visit v;
+	enum vs_err err = find(&v, arg, request, why);
 
 	(void)progress;
-	if (!err && (!p->at.id || !S_ISDIR(p->at.o.mode)))
-		err = say(why, VS_ERR_NOENT, path, "no such bucket");
+	if (!err && (!v.path.found || !S_ISDIR(v.path.attr.mode)))
+		err = say(why, VS_ERR_NOENT, v.text, "no such bucket");
 	if (!err)
-		err = object_api_list(store_keyspace(c->store), p->at.id, field(request, "prefix"),
-				      field(request, "after"), p->v, PAGE, &count, &more);
-	if (!err)
-		err = put_entries(c->store, p, count,
-				  !admin_find(request, "buckets", ADMIN_NUMBER, &kind), &more, w);
-	admin_put_number(w, "more", more);
-	free(p);
-	return err;
+		err = next_entry(&v, prefix, field(request, "after"), &e);
+	for (uint32_t n = 0; !err && n < PAGE && w->len + 2 * KEY_NAME_MAX + 128 <= w->cap; n++)
+		if (!(err = put_entry(v.actor.fs, &e, buckets, w)))
+			err = next_entry(&v, prefix, bytes_of(e.text, e.len), &e);
+	admin_put_number(w, "more", !err);
+	return err == VS_ERR_END ? VS_OK : err;
 }

@@ -141,6 +141,14 @@ static void put_statistics(const struct statistics *s, struct writer *w)
 			log->syncs ? log->batch_records_total * 1000 / log->syncs : 0);
 }
 
+static void put_s3(const struct admin_commands *c, struct writer *w)
+{
+	const struct gateway_stats *s = c->s3;
+
+	admin_put_text(w, "s3_endpoint", c->s3_url);
+	S3_STATISTICS(PUT_METRIC)
+}
+
 static void put_cluster(const struct admin_commands *c, const struct statistics *s,
 			struct writer *w)
 {
@@ -248,6 +256,8 @@ static void put_status(const struct admin_commands *c, bool with_names, struct w
 		serve_put_tier(&s.tier, w);
 	if (!s.tier.writable)
 		put_growth(c, w);
+	if (c->s3)
+		put_s3(c, w);
 	put_slowest(c->fs, w);
 	if (s.clustered)
 		put_cluster(c, &s, w);

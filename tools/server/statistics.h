@@ -15,6 +15,7 @@
 #include "consensus/node/node.h"
 #include "consensus/replica_host.h"
 #include "fs/fs.h"
+#include "tools/gateway/gateway.h"
 
 /* Filled by collect() in serve_status.c. */
 struct statistics {
@@ -118,5 +119,25 @@ struct statistics {
 	       "Read leases revoked.")                                                     \
 	METRIC("read_barriers", s->counts.barriers, "read_barriers_total",                 \
 	       "Read barriers requested by this node.")
+
+/* Reported only with an S3 endpoint; s is its struct gateway_stats. */
+#define S3_STATISTICS(METRIC)                                                                     \
+	METRIC("s3_requests", s->requests, "s3_requests_total", "S3 requests answered.")          \
+	METRIC("s3_request_ns", s->request_ns, "s3_request_seconds_total",                        \
+	       "Time from the head of S3 requests to the start of their replies.")                \
+	METRIC("s3_denied", s->denied, "s3_denied_total", "S3 requests refused with status 403.") \
+	METRIC("s3_client_errors", s->client_errors, "s3_client_errors_total",                    \
+	       "S3 requests refused with another status 4xx, or with 501.")                       \
+	METRIC("s3_server_errors", s->server_errors, "s3_server_errors_total",                    \
+	       "S3 requests that failed with status 500, 503 or 507, or were broken off.")        \
+	METRIC("s3_received_bytes", s->received_bytes, "s3_received_bytes_total",                 \
+	       "Bytes in the bodies of S3 requests.")                                             \
+	METRIC("s3_sent_bytes", s->sent_bytes, "s3_sent_bytes_total",                             \
+	       "Bytes in the bodies of S3 replies.")                                              \
+	METRIC("s3_connections", s->connections, "s3_connections", "Open S3 connections.")        \
+	METRIC("s3_refused_connections", s->refused_connections, "s3_refused_connections_total",  \
+	       "S3 connections closed because of s3-connections.")                                \
+	METRIC("s3_expired_uploads", s->expired_uploads, "s3_expired_uploads_total",              \
+	       "Abandoned multipart uploads that this node deleted.")
 
 #endif

@@ -1,4 +1,4 @@
-#include "tools/admin/progress_bar.h"
+#include "tools/common/progress_bar.h"
 
 #include "tools/common/human.h"
 

@@ -1,0 +1,53 @@
+/* access: the permission checks that the kernel makes for a mount, for users without one. */
+#include "fs/ops/ops.h"
+#include "fs/state/acl.h"
+
+static bool is_member(const void *call, uint32_t gid)
+{
+	return attr_in_group(call, gid);
+}
+
+/* VS_ERR_NODATA: there is none. */
+static enum vs_err VS_MUST_USE check_acl(struct fs *fs, const struct vfs_call *c,
+					 const struct vfs_attr *a, uint32_t access)
+{
+	const struct acl_user user = {c->uid, is_member, c};
+	uint8_t value[ACL_BYTES_MAX];
+	struct acl acl;
+	size_t len;
+	enum vs_err err =
+		vfs_getxattr(fs, a->id, bytes_text(ACL_ACCESS), value, sizeof value, &len);
+
+	if (!err)
+		err = acl_decode(bytes_of(value, len), &acl);
+	return err || acl_permits(&acl, &user, a->gid, access) ? err : VS_ERR_ACCES;
+}
+
+enum vs_err vfs_access(struct fs *fs, const struct vfs_call *c, const struct vfs_attr *a,
+		       uint32_t access)
+{
+	uint32_t granted = c->uid == a->uid           ? a->mode >> 6
+			   : attr_in_group(c, a->gid) ? a->mode >> 3
+						      : a->mode;
+
+	if (!c->uid)
+		return VS_OK;
+	/* Linux ignores an ACL whose mask is empty. */
+	if (c->uid != a->uid && (a->mode & S_IRWXG)) {
+		enum vs_err err = check_acl(fs, c, a, access);
+
+		if (err != VS_ERR_NODATA)
+			return err;
+	}
+	return (granted & access) == access ? VS_OK : VS_ERR_ACCES;
+}
+
+enum vs_err vfs_access_name(struct fs *fs, const struct vfs_call *c, const struct vfs_attr *dir,
+			    const struct vfs_attr *entry)
+{
+	enum vs_err err = vfs_access(fs, c, dir, VFS_MAY_WRITE | VFS_MAY_SEARCH);
+
+	if (err || !entry || !(dir->mode & S_ISVTX))
+		return err;
+	return !c->uid || c->uid == dir->uid || c->uid == entry->uid ? VS_OK : VS_ERR_PERM;
+}

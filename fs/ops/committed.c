@@ -1,0 +1,70 @@
+/* committed: names and attributes as the records have them, in the order of names. */
+#include "fs/ops/ops.h"
+
+enum vs_err vfs_stat_committed(struct fs *fs, uint64_t id, struct vfs_attr *out)
+{
+	struct object_raw raw;
+	struct object o;
+	enum vs_err err = object_get(fs->keys, id, &raw, &o);
+
+	if (err || o.session)
+		return err ? err : VS_ERR_NOENT;
+	record_attr(&o, id, out);
+	return VS_OK;
+}
+
+enum vs_err vfs_find(struct fs *fs, uint64_t dir, struct bytes name, struct vfs_attr *out)
+{
+	struct object_entry e;
+	uint64_t missing = 0;
+	enum vs_err err;
+
+	/* A record that is gone may have been replaced since the entry was read. */
+	while (!(err = object_lookup(fs->keys, dir, name, &e)) && e.object != missing) {
+		err = vfs_stat_committed(fs, e.object, out);
+		if (err != VS_ERR_NOENT)
+			return err;
+		missing = e.object;
+	}
+	return err ? err : VS_ERR_NOENT;
+}
+
+struct next_name {
+	struct vfs_name name;
+	enum vs_err err;
+};
+
+static bool take_name(void *arg, struct bytes key, struct bytes value)
+{
+	struct next_name *next = arg;
+	struct bytes name = key_name(key);
+	struct object_entry e;
+
+	next->err = name.len && name.len <= KEY_NAME_MAX ? object_entry_decode(value, &e)
+							 : VS_ERR_CORRUPT_VALUE;
+	if (next->err)
+		return false;
+	next->name.id = e.object;
+	next->name.is_dir = e.type == S_IFDIR >> 12;
+	next->name.len = (uint8_t)name.len;
+	memcpy(next->name.text, name.p, name.len);
+	return false;
+}
+
+enum vs_err vfs_next_name(struct fs *fs, uint64_t dir, struct bytes from, struct vfs_name *out)
+{
+	struct next_name next = {.err = VS_ERR_END};
+	struct key prefix, first;
+	enum vs_err err;
+
+	/* No name is longer, so further bytes do not change the order. */
+	if (from.len > KEY_NAME_MAX + 1)
+		from.len = KEY_NAME_MAX + 1;
+	key_u64(&prefix, KEY_ENTRY, dir);
+	key_u64_name(&first, KEY_ENTRY, dir, from);
+	err = keyspace_scan(fs->keys, &prefix, &first, take_name, &next);
+	if (err || next.err)
+		return err ? err : next.err;
+	*out = next.name;
+	return VS_OK;
+}

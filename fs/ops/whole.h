@@ -1,0 +1,109 @@
+/*
+ * whole: the operations for users that have no kernel and work with whole files.
+ *
+ * Such a user reads only what is committed, and changes a name in one transaction that may depend
+ * on what has the name.  It also does what the kernel does for a mount: it checks permissions with
+ * vfs_access, and reports its changes with vfs_changed (notify.h).  vfs.h has the common errors.
+ *
+ * Thread rule: thread-safe.
+ */
+#ifndef VS_FS_WHOLE_H
+#define VS_FS_WHOLE_H
+
+#include "fs/ops/vfs.h"
+
+/* This attribute describes a file's content, so the first change of the content removes it. */
+#define VFS_XATTR_DIGEST "trusted.veristore.digest"
+
+/* --- reading (committed.c); a pending file does not exist, and drafts do not show --- */
+
+enum vs_err VS_MUST_USE vfs_stat_committed(struct fs *fs, uint64_t id, struct vfs_attr *out);
+/* name is neither "." nor "..".  The reserved directories of the root are not found. */
+enum vs_err VS_MUST_USE vfs_find(struct fs *fs, uint64_t dir, struct bytes name,
+				 struct vfs_attr *out);
+
+struct vfs_name {
+	uint64_t id;
+	bool is_dir;
+	uint8_t len;
+	char text[KEY_NAME_MAX];
+};
+/* The first entry of dir that is not below `from` in byte order; it may be pending.  VS_ERR_END. */
+enum vs_err VS_MUST_USE vfs_next_name(struct fs *fs, uint64_t dir, struct bytes from,
+				      struct vfs_name *out);
+
+/* --- permissions (access.c), as Linux checks them; uid 0 has all --- */
+
+enum vfs_access { VFS_MAY_SEARCH = 1, VFS_MAY_WRITE = 2, VFS_MAY_READ = 4 };
+/* Check the mode and the ACL.  VS_ERR_ACCES. */
+enum vs_err VS_MUST_USE vfs_access(struct fs *fs, const struct vfs_call *c,
+				   const struct vfs_attr *a, uint32_t access);
+/* Check that the caller may add a name to dir, or take one from `entry`.  VS_ERR_ACCES, _PERM. */
+enum vs_err VS_MUST_USE vfs_access_name(struct fs *fs, const struct vfs_call *c,
+					const struct vfs_attr *dir, const struct vfs_attr *entry);
+
+/* --- changing (place.c, remove.c) --- */
+
+/* What has a name that is about to change. */
+struct vfs_target {
+	struct vfs_attr attr;
+	bool pending; /* it is created, but not committed */
+	bool dirty;   /* a writer is known to have changes that are not committed */
+};
+
+/*
+ * check is called before each attempt, with NULL if the name is free, and an error of it ends the
+ * operation.  The transaction takes effect only if the name, the record and the xattrs of the
+ * target are still as they were then.  check may read, but must not change or open anything.
+ */
+struct vfs_condition {
+	enum vs_err (*check)(void *arg, const struct vfs_target *target); /* may be NULL */
+	void *arg;
+};
+
+#define VFS_PLACE_XATTR_MAX 4096u /* bytes of a value */
+
+struct vfs_xattr {
+	struct bytes name, value; /* value.p NULL: remove it */
+};
+
+struct vfs_placement {
+	uint64_t dir;
+	struct bytes path; /* names with '/' between them; all but the last are new directories */
+	uint32_t mode;     /* of a regular file or a directory */
+	int64_t mtime_ns;  /* 0: now */
+	struct vfs_handle *file; /* of vfs_tmpfile, with the content; or else */
+	struct bytes data;       /* the content, at most a chunk */
+	const struct vfs_xattr *xattrs;
+	uint32_t xattr_count;
+	struct bytes obsolete;     /* if not empty: see vfs_place */
+	struct vfs_xattr new_dirs; /* if it has a name: each directory that is created gets it */
+	struct vfs_condition condition;
+	struct vfs_attr attr; /* out: of what has the name now */
+	uint64_t replaced;    /* out: the file that lost it, or 0 */
+};
+
+/*
+ * Give a name to a complete file or an empty directory, in one transaction with the directories
+ * above it and with the loss of the file that has the name.  That file passes on its owner, mode
+ * and ACL, and whoever has it open keeps it.
+ *
+ * A directory that is placed on a directory only changes its xattrs: it gets those given, and
+ * loses the others that begin with `obsolete`.
+ *
+ * VS_ERR_ISDIR, _NOTDIR: the name has the other type.  VS_ERR_CHANGED: the first directory of the
+ * path exists.  VS_ERR_TOOBIG: too many directories or xattrs for one transaction.
+ */
+enum vs_err VS_MUST_USE vfs_place(struct fs *fs, struct vfs_call *c, struct vfs_placement *p);
+
+/* vfs_unlink or vfs_rmdir with a condition, which is not called for a free name. */
+enum vs_err VS_MUST_USE vfs_remove_if(struct fs *fs, struct vfs_call *c, uint64_t dir,
+				      struct bytes name, bool is_dir,
+				      struct vfs_condition condition, uint64_t *removed);
+/* After vfs_changed: let go of what lost its name (0: nothing), unless the kernel has it (V9). */
+void vfs_let_go(struct fs *fs, uint64_t id);
+
+/* Create the directory OBJECT_HIDDEN_ROOT unless it exists. */
+enum vs_err VS_MUST_USE vfs_make_hidden_root(struct fs *fs, struct vfs_call *c);
+
+#endif

@@ -1,0 +1,401 @@
+/*
+ * test_tools_gateway: objects above the vfs: a put is one transaction, a listing has the order of
+ * whole keys and a cost that depends on the page alone, and a reader gets one version.
+ */
+#include "tests/unit/test_fs_util.h"
+
+#include "fs/record/record.h"
+#include "tools/gateway/change.h"
+#include "tools/gateway/listing.h"
+#include "tools/gateway/sum.h"
+
+#include <stdlib.h>
+
+#define BIG (3 * CHUNK + 100)
+#define KEYS_MAX 200u
+
+struct site {
+	struct world w;
+	struct actor a;
+	uint64_t bucket;
+};
+
+static uint8_t data[BIG];
+
+static void site_new(struct site *s, uint64_t seed)
+{
+	struct rnd r = rnd_of(seed);
+	struct vfs_attr bucket;
+
+	world_new(&s->w, seed);
+	rnd_fill(&r, data, sizeof data);
+	OK(vfs_make(s->w.fs, &s->w.c, OBJECT_ROOT, nm("bucket"), S_IFDIR | 0755, 0, &bucket));
+	s->a = (struct actor){.fs = s->w.fs, .call = s->w.c};
+	s->bucket = bucket.id;
+	OK(actor_sync(&s->a));
+}
+
+static enum vs_err put_if(struct site *s, const char *key, size_t len, const char *if_match)
+{
+	const struct digest digest = {.md5 = {(uint8_t)len}};
+	const struct change c = {s->bucket, nm(key), if_match, NULL, NULL, &digest};
+	struct version v;
+	struct sink sink;
+	enum vs_err err;
+
+	sink_init(&sink, &s->a, s->bucket);
+	err = sink_write(&sink, bytes_of(data, len));
+	if (!err)
+		err = change_put(&s->a, &c, &sink, &v);
+	sink_fini(&sink);
+	return err ? err : actor_sync(&s->a);
+}
+
+/* -1: there is no such object. */
+static int64_t size_of(struct site *s, const char *key)
+{
+	static uint8_t buf[BIG];
+	struct source source;
+	enum vs_err err = source_open(&s->a, s->bucket, nm(key), &source);
+
+	if (err == VS_ERR_NOENT)
+		return -1;
+	OK(err);
+	OK(source_read(&source, 0, buf, source.version.attr.size));
+	assert_memory_equal(buf, data, source.version.attr.size);
+	assert_true(source.version.has_digest);
+	source_close(&source);
+	return (int64_t)source.version.attr.size;
+}
+
+static uint64_t entries_of(struct site *s)
+{
+	struct vfs_attr attr;
+
+	OK(vfs_stat_committed(s->w.fs, s->bucket, &attr));
+	return attr.size;
+}
+
+/* --- changes --- */
+
+static void a_put_is_one_transaction(void **state)
+{
+	struct site s;
+	uint64_t before;
+
+	(void)state;
+	site_new(&s, 1);
+	before = replica_last_index(s.w.replica);
+	assert_int_equal(put_if(&s, "a/b/c", 10, "*"), VS_ERR_NOENT);
+	assert_int_equal(entries_of(&s), 0);
+	OK(put_if(&s, "a/b/c", CHUNK, NULL));
+	assert_int_equal(replica_last_index(s.w.replica), before + 1);
+	assert_int_equal(put_if(&s, "a/b/c", 10, "\"other\""), VS_ERR_EXIST);
+	assert_int_equal(put_if(&s, "a/b", 10, NULL), VS_ERR_ISDIR);
+	assert_int_equal(put_if(&s, "a/b/c/d", 10, NULL), VS_ERR_NOTDIR);
+	assert_int_equal(size_of(&s, "a/b/c"), CHUNK);
+	OK(change_delete(&s.a, &(struct change){.bucket = s.bucket, .key = nm("a/b/c")}));
+	assert_int_equal(entries_of(&s), 0);
+	world_free(&s.w);
+}
+
+/* P1 and P2: the power fails at each write or sync of a put in turn. */
+static void a_put_survives_power_loss_or_leaves_nothing(void **state)
+{
+	enum vs_err err = VS_ERR_STOPPED;
+
+	(void)state;
+	for (uint64_t at = 1; err; at++) {
+		struct site s;
+		int64_t size;
+
+		site_new(&s, at);
+		env_mem_fail_mask(s.w.env, ENV_MEM_CHANGES);
+		env_mem_fail_at(s.w.env, at, ENV_MEM_FAIL_POWER);
+		err = put_if(&s, "a/b/c", BIG, NULL);
+		if (env_mem_is_off(s.w.env))
+			world_revive(&s.w, ENV_MEM_LOSE);
+		else
+			world_crash(&s.w, ENV_MEM_LOSE);
+		s.a.fs = s.w.fs;
+		size = size_of(&s, "a/b/c");
+		assert_true(size == BIG || (err && size == -1));
+		assert_int_equal(entries_of(&s), size == BIG);
+		world_free(&s.w);
+	}
+}
+
+static void a_reader_gets_one_version(void **state)
+{
+	static uint8_t buf[BIG];
+	struct source pinned, plain, later;
+	struct vfs_handle *h;
+	struct site s;
+
+	(void)state;
+	site_new(&s, 2);
+	OK(put_if(&s, "k", BIG, NULL));
+	OK(source_open(&s.a, s.bucket, nm("k"), &pinned));
+	OK(source_open(&s.a, s.bucket, nm("k"), &plain));
+	OK(source_pin(&pinned, s.bucket, 5000, BIG - 5000));
+	OK(vfs_open(s.w.fs, &s.w.c, plain.version.attr.id, VFS_OPEN_WRITE, &h));
+	OK(vfs_write(s.w.fs, &s.w.c, h, 6000, "new", 3, false));
+	/* A draft does not show, but it has removed the MD5, and it holds off If-Match. */
+	OK(source_open(&s.a, s.bucket, nm("k"), &later));
+	OK(source_read(&later, 0, buf, BIG));
+	assert_memory_equal(buf, data, BIG);
+	assert_false(later.version.has_digest);
+	assert_int_equal(put_if(&s, "k", 1, plain.version.etag), VS_ERR_EXIST);
+	assert_int_equal(put_if(&s, "k", 1, later.version.etag), VS_ERR_BUSY);
+	OK(vfs_flush(s.w.fs, &s.w.c, h));
+	vfs_release(s.w.fs, h);
+	assert_int_equal(put_if(&s, "k", 1, later.version.etag), VS_ERR_EXIST);
+	assert_int_equal(source_read(&plain, 0, buf, BIG), VS_ERR_STALE);
+	OK(put_if(&s, "k", 1, NULL));
+	OK(source_read(&pinned, 5000, buf, BIG - 5000));
+	assert_memory_equal(buf, data + 5000, BIG - 5000);
+	source_close(&pinned);
+	source_close(&plain);
+	source_close(&later);
+	world_free(&s.w);
+}
+
+/* --- listings --- */
+
+struct names {
+	uint32_t count;
+	char name[KEYS_MAX][16];
+};
+
+static void take_name(void *arg, struct bytes key, const struct version *v)
+{
+	struct names *n = arg;
+
+	assert_true(n->count < KEYS_MAX);
+	snprintf(n->name[n->count++], sizeof *n->name, "%s%s", (const char *)key.p, v ? "" : "*");
+}
+
+static void draw(struct rnd *r, char *out, uint64_t max_len)
+{
+	uint64_t len = rnd_below(r, max_len + 1);
+
+	for (out[len] = 0; len; len--)
+		out[len - 1] = "ab/-.0\xff/"[rnd_below(r, 8)];
+}
+
+static int compare_names(const void *a, const void *b)
+{
+	return strcmp(a, b);
+}
+
+/* S3's definition, on the sorted keys. */
+static void expect(const struct names *keys, const struct listing_query *q, struct names *out)
+{
+	char last[16] = "";
+
+	for (uint32_t n = 0; n < keys->count; n++) {
+		struct bytes key = nm(keys->name[n]);
+		size_t common;
+
+		if (!bytes_starts(key, q->prefix))
+			continue;
+		common = listing_common_prefix(key, q->prefix, q->delimiter);
+		key.len = common ? common : key.len;
+		if (bytes_cmp(key, q->after) <= 0 || !bytes_cmp(key, nm(last)))
+			continue;
+		snprintf(last, sizeof last, "%.*s", (int)key.len, keys->name[n]);
+		take_name(out, nm(last), common ? NULL : &(struct version){0});
+	}
+}
+
+static void lists_as_s3_does(void **state)
+{
+	static const char *const delimiters[] = {"", "/", "-", "a/", "/b", "\xff"};
+	static struct names keys, got, wanted;
+	struct rnd r = rnd_of(3);
+	char prefix[8], after[8];
+	struct site s;
+	bool more;
+
+	(void)state;
+	site_new(&s, 3);
+	while (keys.count < KEYS_MAX) {
+		char *key = keys.name[keys.count];
+
+		draw(&r, key, 7);
+		keys.count += !path_check_key(nm(key)) && size_of(&s, key) < 0 &&
+			      !put_if(&s, key, 1, NULL);
+	}
+	qsort(keys.name, keys.count, sizeof *keys.name, compare_names);
+	for (uint32_t round = 0; round < 3000; round++) {
+		struct listing_query q = {.bucket = s.bucket, .each = take_name, .arg = &got};
+
+		draw(&r, prefix, round % 4);
+		draw(&r, after, round % 7);
+		q.prefix = nm(prefix);
+		q.after = nm(after);
+		q.delimiter = nm(delimiters[rnd_below(&r, 6)]);
+		q.max = (uint32_t)rnd_below(&r, KEYS_MAX);
+		got.count = wanted.count = 0;
+		OK(listing_run(&s.a, &q, &more));
+		expect(&keys, &q, &wanted);
+		assert_int_equal(more, wanted.count > q.max);
+		assert_int_equal(got.count, more ? q.max : wanted.count);
+		for (uint32_t n = 0; n < got.count; n++)
+			assert_string_equal(got.name[n], wanted.name[n]);
+	}
+	world_free(&s.w);
+}
+
+/* A keyspace that counts its gets, its seeks and the pairs that it shows. */
+struct counter {
+	struct keyspace *below;
+	uint64_t count;
+	keyspace_scan_fn each;
+	void *arg;
+};
+
+static enum vs_err count_get(void *self, const struct key *k, void *buf, size_t cap, size_t *len)
+{
+	struct counter *c = self;
+
+	c->count++;
+	return keyspace_get(c->below, k, buf, cap, len);
+}
+
+static bool count_pair(void *self, struct bytes key, struct bytes value)
+{
+	struct counter *c = self;
+
+	c->count++;
+	return c->each(c->arg, key, value);
+}
+
+static enum vs_err count_scan(void *self, const struct key *prefix, const struct key *first,
+			      keyspace_scan_fn each, void *arg)
+{
+	struct counter *c = self;
+
+	*c = (struct counter){c->below, c->count + 1, each, arg};
+	return keyspace_scan(c->below, prefix, first, count_pair, c);
+}
+
+static uint64_t cost_of_page(struct site *s, const char *prefix, const char *after)
+{
+	static const struct keyspace_ops ops = {.get = count_get, .scan = count_scan};
+	static struct names got;
+	struct counter c = {.below = s->w.fs->keys};
+	struct keyspace counting = {&ops, &c};
+	const struct listing_query q = {s->bucket, nm(prefix), nm("/"), nm(after),
+					99,        take_name,  &got};
+	bool more;
+
+	got.count = 0;
+	s->w.fs->keys = &counting;
+	OK(listing_run(&s->a, &q, &more));
+	s->w.fs->keys = c.below;
+	assert_true(more && got.count == q.max);
+	return c.count;
+}
+
+/* Only the index of names grows: all entries stand for one file. */
+static void add_names(struct site *s, const struct key_pair *entry, uint32_t from, uint32_t to)
+{
+	struct txn_result result;
+	struct txn t;
+
+	txn_init(&t);
+	for (uint32_t n = from; n < to; n++) {
+		char name[16];
+		struct key k;
+
+		snprintf(name, sizeof name, "k%07u", n);
+		key_u64_name(&k, KEY_ENTRY, s->bucket, nm(name));
+		txn_put(&t, &k, pair_value(entry));
+		if (n % 100 == 99) {
+			OK(replica_propose(s->w.replica, &t, &result));
+			txn_reset(&t);
+		}
+	}
+	txn_fini(&t);
+}
+
+static void a_page_costs_the_same_among_a_million(void **state)
+{
+	struct key_pair entry;
+	struct site s;
+	struct key k;
+	uint64_t cost;
+
+	(void)state;
+	site_new(&s, 4);
+	world_down(&s.w);
+	s.w.stepped = true; /* nobody else uses the keyspace */
+	s.w.cache_bytes = 256u << 20;
+	world_up(&s.w);
+	s.a.fs = s.w.fs;
+	OK(put_if(&s, "z", 1, NULL));
+	key_u64_name(&k, KEY_ENTRY, s.bucket, nm("z"));
+	OK(keyspace_find(s.w.fs->keys, &k, &entry));
+	add_names(&s, &entry, 0, 1000);
+	cost = cost_of_page(&s, "", "k0000500");
+	assert_true(cost < 1000);
+	add_names(&s, &entry, 1000, 1000000);
+	assert_int_equal(cost_of_page(&s, "", "k0000500"), cost);
+	assert_int_equal(cost_of_page(&s, "", "k0987654"), cost);
+	assert_true(cost_of_page(&s, "k05", "") <= cost);
+	OK(fs_free(s.w.fs));
+	replica_close(s.w.replica);
+	OK(store_close(s.w.store));
+	env_mem_free(s.w.env);
+}
+
+/* --- checksums --- */
+
+static struct sum sum_of(enum sum_kind kind, const char *text)
+{
+	struct digest d;
+	struct summer s;
+
+	summer_init(&s, kind, false);
+	summer_add(&s, bytes_of(text, 1));
+	summer_add(&s, nm(text + 1));
+	assert_true(summer_take(&s, &d));
+	summer_fini(&s);
+	return d.sum;
+}
+
+/* The check values of the catalogue of CRCs. */
+static void crcs_are_right_and_combine(void **state)
+{
+	static const char *const checks[] = {[SUM_CRC32] = "cbf43926",
+					     [SUM_CRC32C] = "e3069283",
+					     [SUM_CRC64NVME] = "ae8b14860a799888"};
+
+	(void)state;
+	for (enum sum_kind kind = SUM_CRC32; kind <= SUM_CRC64NVME; kind++) {
+		const struct sum first = sum_of(kind, "1234"), second = sum_of(kind, "56789");
+		struct sum whole = sum_of(kind, "123456789"), joined = {.kind = kind};
+		uint8_t check[8];
+
+		assert_true(text_from_hex(checks[kind], check, meta_sum_len(kind)));
+		assert_memory_equal(whole.value, check, meta_sum_len(kind));
+		sum_append_crc(&joined, &first, 4);
+		sum_append_crc(&joined, &second, 5);
+		assert_memory_equal(joined.value, check, meta_sum_len(kind));
+	}
+}
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(a_put_is_one_transaction),
+		cmocka_unit_test(a_put_survives_power_loss_or_leaves_nothing),
+		cmocka_unit_test(a_reader_gets_one_version),
+		cmocka_unit_test(lists_as_s3_does),
+		cmocka_unit_test(a_page_costs_the_same_among_a_million),
+		cmocka_unit_test(crcs_are_right_and_combine),
+	};
+
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}

@@ -1,0 +1,253 @@
+/* veristore-admin key: the access keys of the S3 endpoint. */
+#include "tools/admin/admin_options.h"
+#include "tools/common/json.h"
+#include "tools/gateway/credential.h"
+
+#include <grp.h>
+#include <inttypes.h>
+#include <pwd.h>
+#include <unistd.h>
+
+#define USAGE                                                                                    \
+	"key create NAME   make an access key for the S3 endpoint, and print its secret\n"       \
+	"    --user UID[:GID]  whom it acts as (default: you)\n"                                 \
+	"    --bucket BUCKET   only for this bucket; may be repeated\n"                          \
+	"    --read-only       only for reading\n"                                               \
+	"    --env             print shell commands that set AWS_ACCESS_KEY_ID and its secret\n" \
+	"  key list          show the keys, without their secrets\n"                             \
+	"  key delete NAME   revoke a key on all nodes"
+
+#define ID_MAX (UINT32_MAX - 1)
+
+struct key_options {
+	const char *user;
+	const char *buckets[ADMIN_VALUES_MAX + 1];
+	bool read_only, env;
+};
+
+static struct admin_request request;
+static struct admin_frame answer;
+
+/* --- create --- */
+
+/* Without a group, it is the user's primary one, or has the user's number. */
+static bool parse_user(const char *text, uint64_t *uid, uint64_t *gid)
+{
+	const char *group = strchr(text, ':');
+	struct passwd user_buf, *user = NULL;
+	struct group group_buf, *named = NULL;
+	static char strings[65536];
+	char name[256];
+
+	snprintf(name, sizeof name, "%.*s", (int)strcspn(text, ":"), text);
+	if (admin_digits(name, ID_MAX, uid))
+		(void)getpwuid_r((uid_t)*uid, &user_buf, strings, sizeof strings, &user);
+	else if (!getpwnam_r(name, &user_buf, strings, sizeof strings, &user) && user)
+		*uid = user->pw_uid;
+	else
+		return false;
+	*gid = user ? user->pw_gid : *uid;
+	if (!group || admin_digits(group + 1, ID_MAX, gid))
+		return true;
+	if (getgrnam_r(group + 1, &group_buf, strings, sizeof strings, &named) || !named)
+		return false;
+	*gid = named->gr_gid;
+	return true;
+}
+
+static bool join_buckets(const char *const *buckets, char out[CREDENTIAL_BUCKETS_MAX + 1])
+{
+	size_t len = 0;
+
+	*out = 0;
+	for (unsigned n = 0; buckets[n]; n++) {
+		if (!credential_is_name(buckets[n], KEY_NAME_MAX)) {
+			admin_say("invalid --bucket '%s': expected letters, digits, '.', '_' and "
+				  "'-', "
+				  "without a leading '.'",
+				  buckets[n]);
+			return false;
+		}
+		len += (size_t)snprintf(out + len, CREDENTIAL_BUCKETS_MAX + 1 - len, "%s%s",
+					n ? " " : "", buckets[n]);
+		if (len > CREDENTIAL_BUCKETS_MAX) {
+			admin_say("the names of the buckets exceed %u bytes",
+				  CREDENTIAL_BUCKETS_MAX);
+			return false;
+		}
+	}
+	return true;
+}
+
+static json_t *json_of_buckets(const char *list)
+{
+	json_t *array = json_array();
+
+	for (size_t len; *list; list += len + (list[len] == ' ')) {
+		len = strcspn(list, " ");
+		json_array_append_new(array, json_stringn(list, len));
+	}
+	return array;
+}
+
+static void add_json_field(json_t *key, const struct admin_field *f)
+{
+	json_t *value;
+
+	if (!strcmp(f->name, "buckets"))
+		value = json_of_buckets(f->text);
+	else if (!strcmp(f->name, "read_only"))
+		value = json_boolean(f->number);
+	else
+		value = f->kind == ADMIN_TEXT ? json_of_text(f->text)
+					      : json_integer((json_int_t)f->number);
+	json_object_set_new(key, f->name, value);
+}
+
+static void print_created(const struct admin_client *c, const struct key_options *o)
+{
+	struct reader r = reader_of(answer.buf, answer.len);
+	struct admin_field id, secret;
+
+	if (c->json) {
+		json_t *key = json_object();
+
+		while (!admin_next(&r, &id))
+			add_json_field(key, &id);
+		json_line(stdout, key);
+		return;
+	}
+	printf(o->env ? "export AWS_ACCESS_KEY_ID=%s AWS_SECRET_ACCESS_KEY=%s\n"
+		      : "access_key  %s\nsecret_key  %s\n",
+	       admin_text(&answer, "access_key", &id), admin_text(&answer, "secret_key", &secret));
+}
+
+static enum admin_exit create(struct admin_client *c, const char *name, const struct key_options *o)
+{
+	char buckets[CREDENTIAL_BUCKETS_MAX + 1];
+	uint64_t uid = geteuid(), gid = getegid();
+	enum admin_exit rc;
+
+	if (o->user && !parse_user(o->user, &uid, &gid)) {
+		admin_say("invalid --user '%s': expected UID or UID:GID, as numbers or known names",
+			  o->user);
+		return ADMIN_USAGE;
+	}
+	if (!join_buckets(o->buckets, buckets))
+		return ADMIN_USAGE;
+	admin_request_init(&request, "key_create", true);
+	admin_put_text(&request.w, "name", name);
+	admin_put_number(&request.w, "uid", uid);
+	admin_put_number(&request.w, "gid", gid);
+	admin_put_number(&request.w, "read_only", o->read_only);
+	admin_put_text(&request.w, "buckets", buckets);
+	rc = admin_call(c, &request, &answer);
+	if (!rc)
+		print_created(c, o);
+	return rc;
+}
+
+/* --- list and delete --- */
+
+/* Add the keys of the answer to the array; "name" is the last field of each. */
+static void take_keys(json_t *keys, char last[CREDENTIAL_NAME_MAX + 1])
+{
+	struct reader r = reader_of(answer.buf, answer.len);
+	json_t *key = json_object();
+	struct admin_field f;
+
+	while (!admin_next(&r, &f)) {
+		add_json_field(key, &f);
+		if (strcmp(f.name, "name") != 0)
+			continue;
+		snprintf(last, CREDENTIAL_NAME_MAX + 1, "%.*s", (int)CREDENTIAL_NAME_MAX, f.text);
+		json_array_append_new(keys, key);
+		key = json_object();
+	}
+	json_decref(key);
+}
+
+static void print_row(const json_t *key)
+{
+	const json_t *buckets = json_object_get(key, "buckets");
+	char user[48];
+
+	snprintf(user, sizeof user, "%lld:%lld", json_integer_value(json_object_get(key, "uid")),
+		 json_integer_value(json_object_get(key, "gid")));
+	printf("%-16s %-20s  %-11s %-10s ", json_string_value(json_object_get(key, "name")),
+	       json_string_value(json_object_get(key, "access_key")), user,
+	       json_is_true(json_object_get(key, "read_only")) ? "read-only" : "read-write");
+	for (size_t n = 0; n < json_array_size(buckets); n++)
+		printf(" %s", json_string_value(json_array_get(buckets, n)));
+	puts(json_array_size(buckets) ? "" : " (all)");
+}
+
+static enum admin_exit list(struct admin_client *c)
+{
+	char last[CREDENTIAL_NAME_MAX + 1] = "";
+	json_t *keys = json_array();
+	enum admin_exit rc;
+
+	do {
+		admin_request_init(&request, "key_list", true);
+		request.reads = true;
+		admin_put_text(&request.w, "after", last);
+		rc = admin_call(c, &request, &answer);
+		if (!rc)
+			take_keys(keys, last);
+	} while (!rc && admin_number(&answer, "more"));
+	if (!rc && c->json) {
+		json_line(stdout, json_pack("{s:O}", "keys", keys));
+	} else if (!rc) {
+		printf("%-16s %-20s  %-11s %-10s  %s\n", "NAME", "ACCESS KEY", "USER", "ACCESS",
+		       "BUCKETS");
+		for (size_t n = 0; n < json_array_size(keys); n++)
+			print_row(json_array_get(keys, n));
+	}
+	json_decref(keys);
+	return rc;
+}
+
+static enum admin_exit revoke_key(struct admin_client *c, const char *name)
+{
+	enum admin_exit rc;
+
+	admin_request_init(&request, "key_delete", true);
+	admin_put_text(&request.w, "name", name);
+	rc = admin_call(c, &request, &answer);
+	if (!rc && c->json)
+		json_line(stdout, json_pack("{s:s}", "deleted", name));
+	else if (!rc)
+		printf("deleted key %s\n", name);
+	return rc;
+}
+
+enum admin_exit admin_key(struct admin_client *c, int argc, char **argv)
+{
+	struct key_options o = {.user = NULL};
+	const struct admin_option options[] = {{"user", NULL, &o.user},
+					       {"bucket" ADMIN_REPEATED, NULL, o.buckets},
+					       {"read-only", &o.read_only, NULL},
+					       {"env", &o.env, NULL},
+					       {0}};
+	bool creates;
+	enum admin_exit rc;
+
+	if (admin_usage(c, &argc, &argv, options, 1, 2, USAGE, &rc))
+		return rc;
+	creates = !strcmp(argv[0], "create");
+	if (argc == 1 ? strcmp(argv[0], "list") != 0 : !creates && strcmp(argv[0], "delete") != 0) {
+		admin_say("key: expected create NAME, list or delete NAME");
+		return ADMIN_USAGE;
+	}
+	if (!creates && (o.user || *o.buckets || o.read_only || o.env)) {
+		admin_say("--user, --bucket, --read-only and --env are options of key create");
+		return ADMIN_USAGE;
+	}
+	if (argc == 2 && !credential_is_name(argv[1], CREDENTIAL_NAME_MAX)) {
+		admin_say("invalid name '%s': expected up to %u letters, digits, '.', '_' and '-'",
+			  argv[1], CREDENTIAL_NAME_MAX);
+		return ADMIN_USAGE;
+	}
+	return creates ? create(c, argv[1], &o) : argc == 2 ? revoke_key(c, argv[1]) : list(c);
+}

@@ -1,0 +1,31 @@
+/*
+ * endpoint: from the s3 options to a running gateway.
+ *
+ * Each function does nothing without the option s3=.  why has CONFIG_WHY_MAX bytes, and names the
+ * cause of VS_ERR_CONFIG.
+ *
+ * Thread rule: one thread at a time.
+ */
+#ifndef VS_TOOLS_ENDPOINT_H
+#define VS_TOOLS_ENDPOINT_H
+
+#include "tools/common/config.h"
+#include "tools/gateway/gateway.h"
+
+/* Zeroed, it is closed. */
+struct endpoint {
+	bool listens; /* on socket, which no gateway has yet */
+	int socket;
+	char *cert, *key;
+	char url[MEMBER_ADDR_MAX + 16];
+	struct gateway *gateway;
+};
+
+/* Read the TLS files and take the address.  Call endpoint_close in any case. */
+enum vs_err VS_MUST_USE endpoint_open(struct endpoint *e, const struct config *c, char *why);
+/* c and fs outlive the gateway. */
+enum vs_err VS_MUST_USE endpoint_start(struct endpoint *e, const struct config *c, struct fs *fs,
+				       char *why);
+void endpoint_close(struct endpoint *e);
+
+#endif

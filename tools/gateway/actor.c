@@ -1,0 +1,105 @@
+#include "tools/gateway/actor.h"
+
+#include "fs/coherence/notify.h"
+
+#include <unistd.h>
+
+#define POLL_MS 10u
+
+enum vs_err actor_enter(struct actor *a)
+{
+	if (!a->gate || a->entered)
+		return VS_OK;
+	for (uint32_t ms = 0; !fs_enter(a->fs); ms += POLL_MS) {
+		if (ms >= a->gate->timeout_ms || atomic_load(&a->gate->closed))
+			return VS_ERR_TIMEOUT;
+		usleep(POLL_MS * 1000);
+	}
+	a->entered = true;
+	return VS_OK;
+}
+
+void actor_leave(struct actor *a)
+{
+	if (a->entered)
+		fs_leave(a->fs);
+	a->entered = false;
+}
+
+enum vs_err actor_may(const struct actor *a, const struct vfs_attr *attr, uint32_t access)
+{
+	return a->privileged ? VS_OK : vfs_access(a->fs, &a->call, attr, access);
+}
+
+enum vs_err actor_may_rename(const struct actor *a, const struct vfs_attr *dir,
+			     const struct vfs_attr *entry)
+{
+	return a->privileged ? VS_OK : vfs_access_name(a->fs, &a->call, dir, entry);
+}
+
+/* False: the gate is closed, and fs_free does what is left to do. */
+static bool enter_patiently(struct actor *a)
+{
+	while (actor_enter(a))
+		if (atomic_load(&a->gate->closed))
+			return false;
+	return true;
+}
+
+/*
+ * The kernel takes the directory's lock for this.  A request that holds the lock may be waiting for
+ * a pause to end, and the pause waits for all who have entered.
+ */
+static enum vs_err VS_MUST_USE tell_kernel(struct actor *a, uint64_t dir, struct bytes name,
+					   uint64_t id)
+{
+	actor_leave(a);
+	vfs_changed(a->fs, dir, name, id);
+	return actor_enter(a);
+}
+
+static enum vs_err check_free(void *arg, const struct vfs_target *t)
+{
+	(void)arg;
+	return t ? VS_ERR_EXIST : VS_OK;
+}
+
+const struct vfs_condition actor_if_free = {check_free, NULL};
+
+enum vs_err actor_place(struct actor *a, struct vfs_placement *p)
+{
+	struct bytes rest = p->path;
+	enum vs_err err = vfs_place(a->fs, &a->call, p);
+
+	if (!err)
+		err = tell_kernel(a, p->dir, object_path_next(&rest),
+				  S_ISDIR(p->mode) ? p->attr.id : p->replaced);
+	if (!err)
+		vfs_let_go(a->fs, p->replaced);
+	return err;
+}
+
+enum vs_err actor_remove(struct actor *a, uint64_t dir, struct bytes name, bool is_dir,
+			 struct vfs_condition condition)
+{
+	uint64_t removed = 0;
+	enum vs_err err = vfs_remove_if(a->fs, &a->call, dir, name, is_dir, condition, &removed);
+
+	if (!err)
+		err = tell_kernel(a, dir, name, removed);
+	if (!err)
+		vfs_let_go(a->fs, removed);
+	return err;
+}
+
+enum vs_err actor_sync(struct actor *a)
+{
+	return replica_sync(actor_replica(a), replica_last_index(actor_replica(a)));
+}
+
+void actor_release(struct actor *a, struct vfs_handle **h)
+{
+	if (*h && enter_patiently(a))
+		vfs_release(a->fs, *h);
+	*h = NULL;
+}

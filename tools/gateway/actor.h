@@ -1,0 +1,67 @@
+/*
+ * actor: one user of the file system who has no kernel, for the length of one request.
+ *
+ * It does for its changes what a mount would: it tells the kernel, and waits for the disk.  The
+ * functions of this folder that take an actor need it to have entered.  They block.
+ *
+ * Thread rule: one thread per actor.
+ */
+#ifndef VS_TOOLS_ACTOR_H
+#define VS_TOOLS_ACTOR_H
+
+#include "fs/fs.h"
+#include "fs/ops/whole.h"
+
+#include <stdatomic.h>
+#include <sys/stat.h>
+
+/* How long actors wait while the replica replaces its store. */
+struct actor_gate {
+	uint32_t timeout_ms;
+	atomic_bool closed; /* nobody waits any more */
+};
+
+struct actor {
+	struct fs *fs;
+	const struct actor_gate *gate; /* NULL: the caller keeps the file system from pausing */
+	struct vfs_call call;
+	bool privileged; /* no permission is checked, whatever the uid */
+	bool entered;
+};
+
+static inline struct replica *actor_replica(const struct actor *a)
+{
+	return fs_config(a->fs)->replica;
+}
+
+static inline int64_t actor_now_ns(const struct actor *a)
+{
+	return (int64_t)keyspace_now_ns(replica_keyspace(actor_replica(a)));
+}
+
+/* Both may be repeated.  Leave before waiting for a client.  VS_ERR_TIMEOUT. */
+enum vs_err VS_MUST_USE actor_enter(struct actor *a);
+void actor_leave(struct actor *a);
+
+/* vfs_access and vfs_access_name for this user. */
+enum vs_err VS_MUST_USE actor_may(const struct actor *a, const struct vfs_attr *attr,
+				  uint32_t access);
+enum vs_err VS_MUST_USE actor_may_rename(const struct actor *a, const struct vfs_attr *dir,
+					 const struct vfs_attr *entry);
+
+/*
+ * vfs_place and vfs_remove_if, after which this node's mount shows the change.  They leave and
+ * enter again, so after VS_ERR_TIMEOUT the change may have happened, and the actor is outside.
+ */
+enum vs_err VS_MUST_USE actor_place(struct actor *a, struct vfs_placement *p);
+enum vs_err VS_MUST_USE actor_remove(struct actor *a, uint64_t dir, struct bytes name, bool is_dir,
+				     struct vfs_condition condition);
+/* For actor_place: VS_ERR_EXIST unless the name is free. */
+extern const struct vfs_condition actor_if_free;
+/* Wait until everything that the actor has changed or seen is durable (P1). */
+enum vs_err VS_MUST_USE actor_sync(struct actor *a);
+
+/* Close a file, unless *h is NULL.  The actor need not have entered. */
+void actor_release(struct actor *a, struct vfs_handle **h);
+
+#endif

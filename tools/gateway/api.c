@@ -1,0 +1,210 @@
+#include "tools/gateway/api.h"
+
+#include <stdio.h>
+#include <strings.h>
+
+#define USER_PREFIX "x-amz-meta-"
+#define USER_BYTES_MAX 2048u /* names without the prefix, and values */
+#define TOKEN_CHARS "abcdefghijklmnopqrstuvwxyz0123456789!#$%&'*+-.^_`|~"
+
+/* --- reading the request --- */
+
+enum fault api_fault(struct api_call *c, enum vs_err err)
+{
+	if (err)
+		c->cause = err;
+	return fault_of(err);
+}
+
+enum fault api_refuse(struct api_call *c, enum fault fault, const char *name)
+{
+	c->culprit = name;
+	return fault;
+}
+
+/* No name begins with a dot, so .snapshots and .recovered are no buckets. */
+enum fault api_find_bucket(struct api_call *c, const char *name, struct vfs_attr *out)
+{
+	struct path p;
+	enum vs_err err;
+
+	if (!credential_allows(&c->credential, name))
+		return FAULT_OTHER_BUCKET;
+	if (!credential_is_name(name, KEY_NAME_MAX))
+		return FAULT_NO_BUCKET;
+	err = path_resolve(&c->actor, OBJECT_ROOT, bytes_text(name), &p);
+	if (err)
+		return api_fault(c, err);
+	*out = p.attr;
+	return p.found && S_ISDIR(p.attr.mode) ? FAULT_NONE : FAULT_NO_BUCKET;
+}
+
+enum fault api_find_upload(struct api_call *c)
+{
+	enum vs_err err = upload_open(&c->actor, c->bucket.id,
+				      request_param(&c->request, "uploadId"), &c->upload);
+
+	if (err == VS_ERR_NOENT || (!err && strcmp(c->upload.key, c->request.key) != 0))
+		return FAULT_NO_UPLOAD;
+	return api_fault(c, err);
+}
+
+enum fault api_number(struct api_call *c, const char *name, const char *value, uint64_t *out)
+{
+	return !value || text_number(value, INT64_MAX, out) ? FAULT_NONE
+							    : api_refuse(c, FAULT_ARGUMENT, name);
+}
+
+enum fault api_page_size(struct api_call *c, const char *name, const char *value, uint32_t *out)
+{
+	uint64_t size = API_PAGE_MAX;
+	enum fault fault = api_number(c, name, value, &size);
+
+	*out = size < API_PAGE_MAX ? (uint32_t)size : API_PAGE_MAX;
+	return fault;
+}
+
+static bool is_stored_name(const char *name)
+{
+	return !strncmp(name, USER_PREFIX, strlen(USER_PREFIX)) ||
+	       request_word_in("cache-control content-disposition content-encoding "
+			       "content-language content-type expires ",
+			       name);
+}
+
+/* The encoding aws-chunked belongs to the request, not to the object. */
+static bool add_encoding(struct meta_headers *m, const char *name, const char *list)
+{
+	struct text kept = {0};
+	bool fits;
+
+	if (!strcasestr(list, "aws-chunked"))
+		return meta_headers_add(m, name, bytes_text(list));
+	for (size_t len; *(list += strspn(list, ", ")); list += len) {
+		len = strcspn(list, ", ");
+		if (len != strlen("aws-chunked") || strncasecmp(list, "aws-chunked", len) != 0)
+			text_printf(&kept, "%s%.*s", kept.len ? ", " : "", (int)len, list);
+	}
+	fits = !kept.bad && (!kept.len || meta_headers_add(m, name, bytes_of(kept.p, kept.len)));
+	text_fini(&kept);
+	return fits;
+}
+
+enum fault api_take_headers(struct api_call *c)
+{
+	const struct request *r = &c->request;
+	size_t user_bytes = 0;
+
+	meta_headers_init(&c->headers);
+	for (const struct s3_header *h = r->header; h < r->header + r->header_count; h++) {
+		if (!is_stored_name(h->name))
+			continue;
+		if (!api_is_stored_header(h->name, h->value))
+			return api_refuse(c, FAULT_ARGUMENT, h->name);
+		if (*h->name == *USER_PREFIX)
+			user_bytes += strlen(h->name) - strlen(USER_PREFIX) + strlen(h->value);
+		if (user_bytes > USER_BYTES_MAX ||
+		    !(strcmp(h->name, "content-encoding")
+			      ? meta_headers_add(&c->headers, h->name, bytes_text(h->value))
+			      : add_encoding(&c->headers, h->name, h->value)))
+			return FAULT_METADATA;
+	}
+	return FAULT_NONE;
+}
+
+struct change api_change(const struct api_call *c)
+{
+	return (struct change){.bucket = c->bucket.id,
+			       .key = bytes_text(c->request.key),
+			       .if_match = request_header(&c->request, "if-match"),
+			       .if_none_match = request_header(&c->request, "if-none-match"),
+			       .headers = &c->headers};
+}
+
+static const char *condition(const struct api_call *c, const char *prefix, const char *name)
+{
+	char header[64];
+
+	snprintf(header, sizeof header, "%sif-%s", prefix, name);
+	return request_header(&c->request, header);
+}
+
+/* A time that cannot be parsed is no condition. */
+enum api_verdict api_preconditions(const struct api_call *c, const char *prefix,
+				   const struct version *v)
+{
+	const int64_t modified_s = v->attr.mtime_ns / 1000000000;
+	const char *etags = condition(c, prefix, "match");
+	const char *since = condition(c, prefix, "unmodified-since");
+	int64_t since_s;
+
+	if (etags ? !meta_etag_listed(etags, v->etag)
+		  : since && text_parse_time(since, &since_s) && modified_s > since_s)
+		return API_FAILED;
+	etags = condition(c, prefix, "none-match");
+	since = condition(c, prefix, "modified-since");
+	if (etags ? meta_etag_listed(etags, v->etag)
+		  : since && text_parse_time(since, &since_s) && modified_s <= since_s)
+		return API_NOT_MODIFIED;
+	return API_PROCEED;
+}
+
+/* --- writing the reply --- */
+
+bool api_is_header_value(const char *value)
+{
+	for (const unsigned char *p = (const unsigned char *)value; *p; p++)
+		if ((*p < ' ' && *p != '\t') || *p == 0x7f)
+			return false;
+	return true;
+}
+
+bool api_is_stored_header(const char *name, const char *value)
+{
+	return is_stored_name(name) && !name[strspn(name, TOKEN_CHARS)] &&
+	       api_is_header_value(value);
+}
+
+void api_header(struct api_call *c, const char *name, const char *value)
+{
+	text_add(&c->reply.headers, bytes_of(name, strlen(name) + 1));
+	text_add(&c->reply.headers, bytes_of(value, strlen(value) + 1));
+}
+
+void api_sum_header(struct api_call *c, const struct sum *sum, uint32_t parts)
+{
+	char value[TEXT_BASE64_MAX];
+
+	if (sum->kind)
+		api_header(c, sum_names[sum->kind].header, sum_text(sum, parts, value));
+}
+
+void api_xml_sum(struct api_call *c, const struct sum *sum, uint32_t parts)
+{
+	char value[TEXT_BASE64_MAX];
+
+	if (sum->kind)
+		text_xml(&c->reply.body, sum_names[sum->kind].element, sum_text(sum, parts, value));
+}
+
+struct text *api_xml_begin(struct api_call *c, const char *root)
+{
+	api_header(c, "Content-Type", "application/xml");
+	text_printf(&c->reply.body,
+		    "<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n"
+		    "<%s xmlns=\"http://s3.amazonaws.com/doc/2006-03-01/\">",
+		    root);
+	return &c->reply.body;
+}
+
+enum fault api_xml_end(struct api_call *c, const char *root)
+{
+	text_printf(&c->reply.body, "</%s>", root);
+	return FAULT_NONE;
+}
+
+void api_xml_user(struct api_call *c, const char *element, uint32_t uid)
+{
+	text_printf(&c->reply.body, "<%s><ID>%u</ID><DisplayName>%u</DisplayName></%s>", element,
+		    uid, uid, element);
+}

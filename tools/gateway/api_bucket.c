@@ -1,0 +1,190 @@
+/* The operations on buckets, which are the directories in the root. */
+#include "tools/gateway/api.h"
+
+#include "tools/gateway/document.h"
+
+#include <arpa/inet.h>
+#include <stdio.h>
+
+#define XATTR_LOCATION "trusted.veristore.location"
+#define BUCKETS_MAX 10000u /* in one reply */
+#define NAME_MIN 3u
+#define NAME_MAX_NEW 63u
+
+/* Change name to that of the next bucket that the access key may use.  VS_ERR_END. */
+static enum vs_err VS_MUST_USE next_bucket(struct api_call *c, const char *prefix,
+					   char name[KEY_NAME_MAX + 1], struct vfs_attr *attr)
+{
+	for (;;) {
+		struct bytes from = bytes_of(name, strlen(name) + 1);
+		struct vfs_name next;
+		enum vs_err err =
+			vfs_next_name(c->actor.fs, OBJECT_ROOT,
+				      strcmp(name, prefix) < 0 ? bytes_text(prefix) : from, &next);
+
+		if (err || !bytes_starts(bytes_of(next.text, next.len), bytes_text(prefix)))
+			return err ? err : VS_ERR_END;
+		snprintf(name, KEY_NAME_MAX + 1, "%.*s", (int)next.len, next.text);
+		if (!next.is_dir || !credential_is_name(name, KEY_NAME_MAX) ||
+		    !credential_allows(&c->credential, name))
+			continue;
+		err = vfs_stat_committed(c->actor.fs, next.id, attr);
+		if (err != VS_ERR_NOENT)
+			return err;
+	}
+}
+
+enum fault api_list_buckets(struct api_call *c)
+{
+	const char *prefix = request_param(&c->request, "prefix");
+	const char *token = request_param(&c->request, "continuation-token");
+	char name[KEY_NAME_MAX + 1], last[KEY_NAME_MAX + 1] = "";
+	uint64_t max = BUCKETS_MAX;
+	struct vfs_attr attr;
+	struct text *t;
+	enum vs_err err = vfs_stat_committed(c->actor.fs, OBJECT_ROOT, &attr);
+
+	if (api_number(c, "max-buckets", request_param(&c->request, "max-buckets"), &max) || !max ||
+	    max > BUCKETS_MAX)
+		return api_refuse(c, FAULT_ARGUMENT, "max-buckets");
+	if (!err)
+		err = actor_may(&c->actor, &attr, VFS_MAY_READ | VFS_MAY_SEARCH);
+	snprintf(name, sizeof name, "%s", token ? token : "");
+	t = api_xml_begin(c, "ListAllMyBucketsResult");
+	api_xml_user(c, "Owner", c->credential.uid);
+	text_put(t, "<Buckets>");
+	while (!err && !(err = next_bucket(c, prefix ? prefix : "", name, &attr)) && max--) {
+		text_put(t, "<Bucket>");
+		text_xml(t, "Name", name);
+		text_xml_time(t, "CreationDate", attr.btime_ns);
+		text_put(t, "</Bucket>");
+		memcpy(last, name, sizeof last);
+	}
+	text_put(t, "</Buckets>");
+	if (!err)
+		text_xml(t, "ContinuationToken", last);
+	if (prefix)
+		text_xml(t, "Prefix", prefix);
+	return err && err != VS_ERR_END ? api_fault(c, err)
+					: api_xml_end(c, "ListAllMyBucketsResult");
+}
+
+/* The rules of S3, which keep it usable in a host name. */
+static bool is_new_name(const char *name)
+{
+	const size_t len = strspn(name, "abcdefghijklmnopqrstuvwxyz0123456789.-");
+	struct in_addr address;
+
+	return !name[len] && len >= NAME_MIN && len <= NAME_MAX_NEW && !strchr(".-", *name) &&
+	       !strchr(".-", name[len - 1]) && !strstr(name, "..") && !strstr(name, ".-") &&
+	       !strstr(name, "-.") && inet_pton(AF_INET, name, &address) != 1;
+}
+
+static enum vs_err VS_MUST_USE make_bucket(struct api_call *c, const char *location)
+{
+	const struct vfs_xattr xattr = {bytes_text(XATTR_LOCATION), bytes_text(location)};
+	struct vfs_placement p = {.dir = OBJECT_ROOT,
+				  .path = bytes_text(c->request.bucket),
+				  .mode = S_IFDIR | 0777,
+				  .xattrs = &xattr,
+				  .xattr_count = *location != 0,
+				  .condition = actor_if_free};
+	struct vfs_attr root;
+	enum vs_err err = vfs_stat_committed(c->actor.fs, OBJECT_ROOT, &root);
+
+	if (!err)
+		err = actor_may_rename(&c->actor, &root, NULL);
+	return err ? err : actor_place(&c->actor, &p);
+}
+
+/* As in the region us-east-1, it is no error to create a bucket again that one can write to. */
+enum fault api_create_bucket(struct api_call *c)
+{
+	char location[DOCUMENT_LOCATION_MAX], path[KEY_NAME_MAX + 2];
+	enum fault fault = document_location(bytes_of(c->document.p, c->document.len), location);
+
+	if (!fault)
+		fault = api_find_bucket(c, c->request.bucket, &c->bucket);
+	if (fault == FAULT_NO_BUCKET) {
+		enum vs_err err;
+
+		if (!is_new_name(c->request.bucket))
+			return FAULT_BUCKET_NAME;
+		err = make_bucket(c, location);
+		if (err && err != VS_ERR_EXIST && err != VS_ERR_NOTDIR)
+			return api_fault(c, err);
+		fault = api_find_bucket(c, c->request.bucket, &c->bucket);
+	}
+	if (fault == FAULT_NO_BUCKET || (!fault && actor_may_rename(&c->actor, &c->bucket, NULL)))
+		return FAULT_BUCKET_EXISTS;
+	if (fault)
+		return fault;
+	snprintf(path, sizeof path, "/%s", c->request.bucket);
+	api_header(c, "Location", path);
+	return FAULT_NONE;
+}
+
+static enum vs_err check_removal(void *arg, const struct vfs_target *t)
+{
+	const struct actor *a = arg;
+	struct vfs_attr root;
+	enum vs_err err = vfs_stat_committed(a->fs, OBJECT_ROOT, &root);
+
+	return err ? err : actor_may_rename(a, &root, &t->attr);
+}
+
+enum fault api_delete_bucket(struct api_call *c)
+{
+	enum vs_err err = check_removal(&c->actor, &(struct vfs_target){.attr = c->bucket});
+
+	if (!err)
+		err = change_prune_below(&c->actor, &c->bucket);
+	if (!err)
+		err = actor_remove(&c->actor, OBJECT_ROOT, bytes_text(c->request.bucket), true,
+				   (struct vfs_condition){check_removal, &c->actor});
+	c->reply.status = 204;
+	c->ended_upload = !err; /* its uploads go with it */
+	return err == VS_ERR_NOENT || err == VS_ERR_NOTDIR ? FAULT_NO_BUCKET : api_fault(c, err);
+}
+
+/* It is empty for us-east-1. */
+static enum fault read_location(struct api_call *c, char out[DOCUMENT_LOCATION_MAX])
+{
+	size_t len = 0;
+	enum vs_err err = actor_may(&c->actor, &c->bucket, VFS_MAY_SEARCH);
+
+	if (!err)
+		err = vfs_getxattr(c->actor.fs, c->bucket.id, bytes_text(XATTR_LOCATION), out,
+				   DOCUMENT_LOCATION_MAX - 1, &len);
+	out[err ? 0 : len] = 0;
+	if (!credential_is_name(out, DOCUMENT_LOCATION_MAX) || !strcmp(out, "us-east-1"))
+		*out = 0;
+	if (err == VS_ERR_NODATA || err == VS_ERR_RANGE)
+		return FAULT_NONE;
+	return err == VS_ERR_NOENT ? FAULT_NO_BUCKET : api_fault(c, err);
+}
+
+enum fault api_head_bucket(struct api_call *c)
+{
+	char location[DOCUMENT_LOCATION_MAX];
+	enum fault fault = read_location(c, location);
+
+	api_header(c, "x-amz-bucket-region", *location ? location : "us-east-1");
+	return fault;
+}
+
+enum fault api_get_location(struct api_call *c)
+{
+	char location[DOCUMENT_LOCATION_MAX];
+	enum fault fault = read_location(c, location);
+
+	text_put(api_xml_begin(c, "LocationConstraint"), location);
+	return fault ? fault : api_xml_end(c, "LocationConstraint");
+}
+
+/* Versioning was never enabled.  rclone asks before it empties a bucket. */
+enum fault api_get_versioning(struct api_call *c)
+{
+	(void)api_xml_begin(c, "VersioningConfiguration");
+	return api_xml_end(c, "VersioningConfiguration");
+}

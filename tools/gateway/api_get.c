@@ -1,0 +1,273 @@
+/* The operations that read one object. */
+#include "tools/gateway/api.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#define READ_ATTEMPTS 20u            /* while a mount writes to the file */
+#define PIN_MAX (UINT64_C(16) << 30) /* pinning more would delay the first byte too long */
+
+static enum fault open_object(struct api_call *c)
+{
+	source_close(&c->source);
+	return api_fault(c, source_open(&c->actor, c->bucket.id, bytes_text(c->request.key),
+					&c->source));
+}
+
+/* The table of parts; it stays empty for an object without one. */
+static enum fault load_parts(struct api_call *c, struct text *table)
+{
+	char *buf = text_take(table, OBJECT_XATTR_MAX);
+	enum vs_err err =
+		buf ? vfs_getxattr(c->actor.fs, c->source.version.attr.id,
+				   bytes_text(META_XATTR_PARTS), buf, OBJECT_XATTR_MAX, &table->len)
+		    : VS_ERR_NOMEM;
+
+	if (err)
+		table->len = 0;
+	return api_fault(c, err == VS_ERR_NODATA ? VS_OK : err);
+}
+
+/* --- GetObject and HeadObject --- */
+
+/* Each of these narrows *part, which is at first the whole object. */
+static enum fault select_part(struct api_call *c, const char *value, struct meta_part *part)
+{
+	const struct version *v = &c->source.version;
+	struct text table = {0};
+	char count[16];
+	uint64_t number;
+	enum fault fault;
+
+	if (!text_number(value, UPLOAD_PARTS_MAX, &number) || !number)
+		return api_refuse(c, FAULT_ARGUMENT, "partNumber");
+	if (!v->digest.parts)
+		return number == 1 ? FAULT_NONE : FAULT_PART;
+	fault = load_parts(c, &table);
+	if (!fault && (!meta_parts_get(bytes_of(table.p, table.len), v->digest.sum.kind,
+				       (uint32_t)number, part) ||
+		       part->off + part->size > v->attr.size))
+		fault = FAULT_PART;
+	text_fini(&table);
+	snprintf(count, sizeof count, "%u", v->digest.parts);
+	api_header(c, "x-amz-mp-parts-count", count);
+	c->reply.status = part->size ? 206 : 200;
+	return fault;
+}
+
+static bool range_applies(const struct api_call *c)
+{
+	const char *validator = request_header(&c->request, "if-range");
+	const struct version *v = &c->source.version;
+	char modified[TEXT_TIME_MAX];
+
+	return !validator || !strcmp(validator, v->etag) ||
+	       !strcmp(validator, text_http_time(v->attr.mtime_ns / 1000000000, modified));
+}
+
+/* A malformed range, or a list of them, is ignored. */
+static enum fault select_range(struct api_call *c, const char *value, struct meta_part *part)
+{
+	enum range_result result =
+		range_applies(c) ? request_range(value, part->size, false, &part->off, &part->size)
+				 : RANGE_MALFORMED;
+
+	if (result == RANGE_OK) {
+		c->reply.status = 206;
+		part->sum.kind = SUM_NONE;
+	}
+	return result == RANGE_UNSATISFIABLE ? FAULT_RANGE : FAULT_NONE;
+}
+
+static enum fault select_bytes(struct api_call *c)
+{
+	const char *number = request_param(&c->request, "partNumber");
+	const char *range = request_header(&c->request, "range");
+	const char *mode = request_header(&c->request, "x-amz-checksum-mode");
+	const struct version *v = &c->source.version;
+	struct meta_part part = {0, v->attr.size, v->digest.sum};
+	enum fault fault = FAULT_NONE;
+	char text[96];
+
+	if (number)
+		fault = range ? FAULT_RANGE_AND_PART : select_part(c, number, &part);
+	else if (range)
+		fault = select_range(c, range, &part);
+	if (fault)
+		return fault;
+	c->reply.off = part.off;
+	c->reply.len = part.size;
+	snprintf(text, sizeof text, "bytes %" PRIu64 "-%" PRIu64 "/%" PRIu64, part.off,
+		 part.off + part.size - 1, v->attr.size);
+	if (c->reply.status == 206)
+		api_header(c, "Content-Range", text);
+	if (mode && part.sum.kind) {
+		api_sum_header(c, &part.sum, v->digest.parts);
+		api_header(c, "x-amz-checksum-type", sum_type(&v->digest.sum));
+	}
+	return FAULT_NONE;
+}
+
+/* The parameter response-NAME overrides the stored header NAME. */
+static enum fault put_stored_headers(struct api_call *c)
+{
+	const struct request *r = &c->request;
+	bool has_type = request_param(r, "response-content-type");
+	enum vs_err err = meta_headers_load(&c->actor, c->source.version.attr.id, &c->headers);
+
+	for (const struct s3_header *p = r->param; p < r->param + r->param_count; p++) {
+		if (strncmp(p->name, "response-", 9) != 0)
+			continue;
+		if (!api_is_header_value(p->value))
+			return api_refuse(c, FAULT_ARGUMENT, p->name);
+		api_header(c, p->name + 9, p->value);
+	}
+	for (uint32_t n = 0; !err && n < c->headers.count; n++) {
+		const char *name = meta_header_name(&c->headers, n);
+		const char *value = c->headers.xattr[n].value.p;
+		char override[16 + KEY_NAME_MAX];
+
+		snprintf(override, sizeof override, "response-%s", name);
+		if (!api_is_stored_header(name, value) || request_param(r, override))
+			continue;
+		has_type |= !strcmp(name, "content-type");
+		api_header(c, name, value);
+	}
+	if (!has_type)
+		api_header(c, "Content-Type", "binary/octet-stream");
+	return api_fault(c, err == VS_ERR_NOENT ? VS_ERR_STALE : err);
+}
+
+static void put_modified(struct api_call *c)
+{
+	char time[TEXT_TIME_MAX];
+
+	api_header(c, "Last-Modified",
+		   text_http_time(c->source.version.attr.mtime_ns / 1000000000, time));
+}
+
+/* A short body is read before the reply begins, so that a failure can still be reported. */
+static enum vs_err VS_MUST_USE prepare_body(struct api_call *c)
+{
+	struct reply *reply = &c->reply;
+	char *buf;
+
+	reply->is_range = reply->len > API_PIECE_BYTES || !strcmp(c->request.method, "HEAD");
+	if (!strcmp(c->request.method, "HEAD") || reply->len > PIN_MAX)
+		return VS_OK;
+	if (reply->is_range)
+		return source_pin(&c->source, c->bucket.id, reply->off, reply->len);
+	buf = text_take(&reply->body, (size_t)reply->len);
+	return buf ? source_read(&c->source, reply->off, buf, (size_t)reply->len) : VS_ERR_NOMEM;
+}
+
+static enum fault get_once(struct api_call *c)
+{
+	enum fault fault = open_object(c);
+	enum api_verdict verdict;
+
+	if (fault)
+		return fault;
+	verdict = api_preconditions(c, "", &c->source.version);
+	if (verdict == API_FAILED)
+		return FAULT_PRECONDITION;
+	api_header(c, "ETag", c->source.version.etag);
+	put_modified(c);
+	c->reply.status = verdict == API_NOT_MODIFIED ? 304 : 200;
+	if (verdict == API_NOT_MODIFIED)
+		return FAULT_NONE;
+	api_header(c, "Accept-Ranges", "bytes");
+	fault = select_bytes(c);
+	if (!fault)
+		fault = put_stored_headers(c);
+	return fault ? fault : api_fault(c, prepare_body(c));
+}
+
+enum fault api_get_object(struct api_call *c)
+{
+	enum fault fault = get_once(c);
+
+	for (uint32_t n = 1; fault && c->cause == VS_ERR_STALE && n < READ_ATTEMPTS; n++) {
+		c->cause = VS_OK;
+		c->reply.headers.len = c->reply.body.len = 0;
+		fault = get_once(c);
+	}
+	return fault;
+}
+
+/* --- GetObjectAttributes and GetObjectTagging --- */
+
+static enum fault put_parts(struct api_call *c)
+{
+	const struct request *r = &c->request;
+	const struct digest *d = &c->source.version.digest;
+	struct text *t = &c->reply.body, table = {0};
+	struct meta_part part;
+	uint64_t after = 0, last;
+	uint32_t max;
+	enum fault fault =
+		api_page_size(c, "x-amz-max-parts", request_header(r, "x-amz-max-parts"), &max);
+
+	if (!fault)
+		fault = api_number(c, "x-amz-part-number-marker",
+				   request_header(r, "x-amz-part-number-marker"), &after);
+	if (!fault)
+		fault = load_parts(c, &table);
+	text_put(t, "<ObjectParts>");
+	for (last = after; !fault && last < d->parts && last - after < max &&
+			   meta_parts_get(bytes_of(table.p, table.len), d->sum.kind,
+					  (uint32_t)last + 1, &part);) {
+		text_put(t, "<Part>");
+		text_xml_number(t, "PartNumber", ++last);
+		text_xml_number(t, "Size", part.size);
+		api_xml_sum(c, &part.sum, 0);
+		text_put(t, "</Part>");
+	}
+	text_xml_number(t, "PartsCount", d->parts);
+	text_xml_number(t, "PartNumberMarker", after);
+	text_xml_number(t, "NextPartNumberMarker", last);
+	text_xml_number(t, "MaxParts", max);
+	text_xml_bool(t, "IsTruncated", last > after && last < d->parts);
+	text_put(t, "</ObjectParts>");
+	text_fini(&table);
+	return fault;
+}
+
+enum fault api_get_attributes(struct api_call *c)
+{
+	const char *wanted = request_header(&c->request, "x-amz-object-attributes");
+	const struct version *v = &c->source.version;
+	enum fault fault =
+		wanted ? open_object(c) : api_refuse(c, FAULT_ARGUMENT, "x-amz-object-attributes");
+	struct text *t;
+
+	if (!wanted || fault)
+		return fault;
+	put_modified(c);
+	t = api_xml_begin(c, "GetObjectAttributesResponse");
+	if (strstr(wanted, "ETag"))
+		text_printf(t, "<ETag>%.*s</ETag>", (int)strlen(v->etag) - 2, v->etag + 1);
+	if (strstr(wanted, "Checksum") && v->digest.sum.kind) {
+		text_put(t, "<Checksum>");
+		api_xml_sum(c, &v->digest.sum, v->digest.parts);
+		text_xml(t, "ChecksumType", sum_type(&v->digest.sum));
+		text_put(t, "</Checksum>");
+	}
+	if (strstr(wanted, "ObjectParts") && v->digest.parts)
+		fault = put_parts(c);
+	if (strstr(wanted, "StorageClass"))
+		text_xml(t, "StorageClass", "STANDARD");
+	if (strstr(wanted, "ObjectSize"))
+		text_xml_number(t, "ObjectSize", v->attr.size);
+	return fault ? fault : api_xml_end(c, "GetObjectAttributesResponse");
+}
+
+/* No object has tags.  The aws CLI asks for them before it copies a large one. */
+enum fault api_get_tagging(struct api_call *c)
+{
+	enum fault fault = open_object(c);
+
+	text_put(api_xml_begin(c, "Tagging"), "<TagSet></TagSet>");
+	return fault ? fault : api_xml_end(c, "Tagging");
+}

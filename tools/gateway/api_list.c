@@ -1,0 +1,291 @@
+/* The listings of a bucket: objects in both versions of the API, object versions, and uploads. */
+#include "tools/gateway/api.h"
+
+#include "tools/gateway/listing.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+struct page {
+	struct api_call *call;
+	const char *prefix, *delimiter, *after; /* "": none */
+	uint32_t max, count;
+	bool url_encoded, with_owner, as_versions, more;
+	struct text prefixes; /* they follow the objects */
+	char last[PATH_KEY_MAX + 1];
+};
+
+static const char *param(const struct api_call *c, const char *name)
+{
+	const char *value = request_param(&c->request, name);
+
+	return value ? value : "";
+}
+
+static void put_key(const struct page *p, struct text *t, const char *element, const char *key)
+{
+	if (!p->url_encoded) {
+		text_xml(t, element, key);
+		return;
+	}
+	text_printf(t, "<%s>", element);
+	text_put_url(t, key, "/");
+	text_printf(t, "</%s>", element);
+}
+
+static enum fault page_begin(struct page *p, struct api_call *c, const char *root,
+			     const char *max_name)
+{
+	const char *encoding = request_param(&c->request, "encoding-type");
+
+	*p = (struct page){.call = c,
+			   .prefix = param(c, "prefix"),
+			   .delimiter = param(c, "delimiter"),
+			   .url_encoded = encoding};
+	(void)api_xml_begin(c, root);
+	if (encoding && strcmp(encoding, "url") != 0)
+		return api_refuse(c, FAULT_ARGUMENT, "encoding-type");
+	return api_page_size(c, max_name, request_param(&c->request, max_name), &p->max);
+}
+
+static void put_common_prefix(struct page *p, const char *key)
+{
+	text_put(&p->prefixes, "<CommonPrefixes>");
+	put_key(p, &p->prefixes, "Prefix", key);
+	text_put(&p->prefixes, "</CommonPrefixes>");
+}
+
+static enum fault page_end(struct page *p, const char *root)
+{
+	struct text *t = &p->call->reply.body;
+
+	text_add(t, bytes_of(p->prefixes.p, p->prefixes.len));
+	t->bad |= p->prefixes.bad;
+	text_fini(&p->prefixes);
+	if (*p->delimiter)
+		put_key(p, t, "Delimiter", p->delimiter);
+	if (p->url_encoded)
+		text_xml(t, "EncodingType", "url");
+	text_xml_bool(t, "IsTruncated", p->more);
+	return api_xml_end(p->call, root);
+}
+
+/* --- objects --- */
+
+static void put_item(void *arg, struct bytes key, const struct version *v)
+{
+	struct page *p = arg;
+	struct text *t = &p->call->reply.body;
+
+	p->count++;
+	memcpy(p->last, key.p, key.len + 1);
+	if (!v) {
+		put_common_prefix(p, p->last);
+		return;
+	}
+	text_put(t, p->as_versions ? "<Version>" : "<Contents>");
+	put_key(p, t, "Key", p->last);
+	if (p->as_versions)
+		text_put(t, "<VersionId>null</VersionId><IsLatest>true</IsLatest>");
+	text_xml_time(t, "LastModified", v->attr.mtime_ns);
+	text_xml(t, "ETag", v->etag);
+	text_xml_number(t, "Size", v->attr.size);
+	if (p->with_owner)
+		api_xml_user(p->call, "Owner", v->attr.uid);
+	text_put(t, "<StorageClass>STANDARD</StorageClass>");
+	text_put(t, p->as_versions ? "</Version>" : "</Contents>");
+}
+
+static enum fault put_objects(struct page *p)
+{
+	struct api_call *c = p->call;
+	const struct listing_query q = {c->bucket.id,
+					bytes_text(p->prefix),
+					bytes_text(p->delimiter),
+					bytes_text(p->after),
+					p->max,
+					put_item,
+					p};
+	enum vs_err err;
+
+	text_xml(&c->reply.body, "Name", c->request.bucket);
+	text_xml_number(&c->reply.body, "MaxKeys", p->max);
+	err = listing_run(&c->actor, &q, &p->more);
+	p->more &= p->max > 0;
+	if (err)
+		text_fini(&p->prefixes);
+	return api_fault(c, err);
+}
+
+enum fault api_list_objects(struct api_call *c)
+{
+	struct text *t = &c->reply.body;
+	struct page p;
+	enum fault fault = page_begin(&p, c, "ListBucketResult", "max-keys");
+
+	p.after = param(c, "marker");
+	p.with_owner = true;
+	if (fault || (fault = put_objects(&p)))
+		return fault;
+	text_xml(t, "Prefix", p.prefix); /* this version of the API does not encode it */
+	put_key(&p, t, "Marker", p.after);
+	if (p.more)
+		put_key(&p, t, "NextMarker", p.last);
+	return page_end(&p, "ListBucketResult");
+}
+
+/* A continuation token is the last key, percent-encoded. */
+enum fault api_list_objects_v2(struct api_call *c)
+{
+	const char *token = request_param(&c->request, "continuation-token");
+	const char *start = request_param(&c->request, "start-after");
+	struct text *t = &c->reply.body;
+	char after[3 * PATH_KEY_MAX + 1];
+	struct page p;
+	enum fault fault = page_begin(&p, c, "ListBucketResult", "max-keys");
+
+	if (strcmp(param(c, "list-type"), "2") != 0)
+		return api_refuse(c, FAULT_ARGUMENT, "list-type");
+	if (snprintf(after, sizeof after, "%s", token ? token : "") >= (int)sizeof after ||
+	    !text_unescape(after, false))
+		return api_refuse(c, FAULT_ARGUMENT, "continuation-token");
+	p.after = *after || !start ? after : start;
+	p.with_owner = !strcmp(param(c, "fetch-owner"), "true");
+	if (fault || (fault = put_objects(&p)))
+		return fault;
+	put_key(&p, t, "Prefix", p.prefix);
+	text_xml_number(t, "KeyCount", p.count);
+	if (start)
+		put_key(&p, t, "StartAfter", start);
+	if (token)
+		text_xml(t, "ContinuationToken", token);
+	p.url_encoded = true;
+	if (p.more)
+		put_key(&p, t, "NextContinuationToken", p.last);
+	p.url_encoded = request_param(&c->request, "encoding-type");
+	return page_end(&p, "ListBucketResult");
+}
+
+enum fault api_list_versions(struct api_call *c)
+{
+	struct text *t = &c->reply.body;
+	struct page p;
+	enum fault fault = page_begin(&p, c, "ListVersionsResult", "max-keys");
+
+	p.after = param(c, "key-marker");
+	p.with_owner = p.as_versions = true;
+	if (fault || (fault = put_objects(&p)))
+		return fault;
+	put_key(&p, t, "Prefix", p.prefix);
+	put_key(&p, t, "KeyMarker", p.after);
+	text_xml(t, "VersionIdMarker", param(c, "version-id-marker"));
+	if (p.more) {
+		put_key(&p, t, "NextKeyMarker", p.last);
+		text_xml(t, "NextVersionIdMarker", "null");
+	}
+	return page_end(&p, "ListVersionsResult");
+}
+
+/* --- uploads: they are stored by id, so the first of them by key are selected in one pass --- */
+
+struct selection {
+	const struct page *page;
+	const char *after_id;
+	uint32_t count;
+	uint32_t order[API_PAGE_MAX + 1];
+	struct upload item[API_PAGE_MAX + 1]; /* an empty id: a common prefix */
+};
+
+static int compare(const struct upload *u, const char *key, const char *id)
+{
+	int order = strcmp(u->key, key);
+
+	return order ? order : strcmp(u->id, id);
+}
+
+static void select_upload(void *arg, const struct upload *found)
+{
+	struct selection *s = arg;
+	const struct page *p = s->page;
+	struct upload u = *found;
+	uint32_t at = s->count, slot = s->count;
+	size_t common;
+	int order = -1;
+
+	if (!bytes_starts(bytes_text(u.key), bytes_text(p->prefix)))
+		return;
+	common = listing_common_prefix(bytes_text(u.key), bytes_text(p->prefix),
+				       bytes_text(p->delimiter));
+	if (common)
+		u.key[common] = *u.id = 0;
+	if (*s->after_id ? compare(&u, p->after, s->after_id) <= 0 : strcmp(u.key, p->after) <= 0)
+		return;
+	while (at && (order = compare(&s->item[s->order[at - 1]], u.key, u.id)) > 0)
+		at--;
+	if (!order || at > p->max)
+		return;
+	if (s->count > p->max)
+		slot = s->order[--s->count];
+	memmove(s->order + at + 1, s->order + at, (s->count++ - at) * sizeof *s->order);
+	s->order[at] = slot;
+	s->item[slot] = u;
+}
+
+static void put_upload(struct page *p, const struct upload *u)
+{
+	struct text *t = &p->call->reply.body;
+
+	if (!*u->id) {
+		put_common_prefix(p, u->key);
+		return;
+	}
+	text_put(t, "<Upload>");
+	put_key(p, t, "Key", u->key);
+	text_xml(t, "UploadId", u->id);
+	api_xml_user(p->call, "Initiator", u->dir.uid);
+	api_xml_user(p->call, "Owner", u->dir.uid);
+	text_xml(t, "StorageClass", "STANDARD");
+	text_xml_time(t, "Initiated", u->dir.btime_ns);
+	text_put(t, "</Upload>");
+}
+
+static enum vs_err VS_MUST_USE put_uploads(struct page *p, const char *after_id)
+{
+	struct api_call *c = p->call;
+	struct selection *s = calloc(1, sizeof *s);
+	enum vs_err err;
+
+	if (!s)
+		return VS_ERR_NOMEM;
+	s->page = p;
+	s->after_id = after_id;
+	err = upload_each(&c->actor, c->bucket.id, select_upload, s);
+	for (uint32_t n = 0; !err && n < s->count && n < p->max; n++)
+		put_upload(p, &s->item[s->order[n]]);
+	p->more = p->max && s->count > p->max;
+	if (p->more) {
+		put_key(p, &c->reply.body, "NextKeyMarker", s->item[s->order[p->max - 1]].key);
+		text_xml(&c->reply.body, "NextUploadIdMarker", s->item[s->order[p->max - 1]].id);
+	}
+	free(s);
+	return err;
+}
+
+enum fault api_list_uploads(struct api_call *c)
+{
+	struct text *t = &c->reply.body;
+	struct page p;
+	enum fault fault = page_begin(&p, c, "ListMultipartUploadsResult", "max-uploads");
+
+	p.after = param(c, "key-marker");
+	if (!fault)
+		fault = api_fault(c, actor_may(&c->actor, &c->bucket, VFS_MAY_READ));
+	if (fault || (fault = api_fault(c, put_uploads(&p, param(c, "upload-id-marker")))))
+		return fault;
+	text_xml(t, "Bucket", c->request.bucket);
+	put_key(&p, t, "Prefix", p.prefix);
+	put_key(&p, t, "KeyMarker", p.after);
+	text_xml(t, "UploadIdMarker", param(c, "upload-id-marker"));
+	text_xml_number(t, "MaxUploads", p.max);
+	return page_end(&p, "ListMultipartUploadsResult");
+}

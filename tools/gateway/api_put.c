@@ -1,0 +1,305 @@
+/* The operations that store content, as an object or as a part, and those that delete objects. */
+#include "tools/gateway/api.h"
+
+#include "tools/gateway/document.h"
+
+#include <stdlib.h>
+
+#define COPY_ATTEMPTS 5u /* while a mount writes to the source */
+
+static void put_headers(struct api_call *c, const struct version *v)
+{
+	api_header(c, "ETag", v->etag);
+	api_sum_header(c, &v->digest.sum, 0);
+}
+
+/* --- PutObject --- */
+
+static enum fault check_put(struct api_call *c)
+{
+	const struct change change = api_change(c);
+	uint64_t dir = 0;
+	enum vs_err err = text_is_utf8(c->request.key) ? change_check_put(&c->actor, &change, &dir)
+						       : VS_ERR_INVAL;
+
+	sink_init(&c->sink, &c->actor, dir);
+	return api_fault(c, err);
+}
+
+enum fault api_begin_put(struct api_call *c)
+{
+	enum fault fault = api_take_headers(c);
+
+	return fault ? fault : check_put(c);
+}
+
+enum fault api_put_object(struct api_call *c)
+{
+	struct change change = api_change(c);
+	struct version v;
+	enum vs_err err;
+
+	change.digest = &c->digest;
+	err = change_put(&c->actor, &change, &c->sink, &v);
+	if (err)
+		return api_fault(c, err);
+	put_headers(c, &v);
+	if (v.digest.sum.kind)
+		api_header(c, "x-amz-checksum-type", sum_type(&v.digest.sum));
+	return FAULT_NONE;
+}
+
+/* --- UploadPart --- */
+
+static enum fault part_number(struct api_call *c, uint32_t *out)
+{
+	const char *value = request_param(&c->request, "partNumber");
+	uint64_t number;
+
+	if (!value || !text_number(value, UPLOAD_PARTS_MAX, &number) || !number)
+		return api_refuse(c, FAULT_ARGUMENT, "partNumber");
+	*out = (uint32_t)number;
+	return FAULT_NONE;
+}
+
+enum fault api_begin_part(struct api_call *c)
+{
+	enum fault fault = part_number(c, &(uint32_t){0});
+
+	if (!fault)
+		fault = api_find_upload(c);
+	if (fault)
+		return fault;
+	sink_init(&c->sink, &c->actor, c->upload.dir.id);
+	c->digest.sum.kind = c->upload.sum.kind;
+	return FAULT_NONE;
+}
+
+static enum fault store_part(struct api_call *c, struct version *out)
+{
+	uint32_t number = 0;
+	enum fault fault = part_number(c, &number);
+	enum vs_err err;
+
+	if (fault)
+		return fault;
+	err = upload_put_part(&c->actor, &c->upload, number, &c->sink, &c->digest, out);
+	return err == VS_ERR_NOENT ? FAULT_NO_UPLOAD : api_fault(c, err);
+}
+
+enum fault api_put_part(struct api_call *c)
+{
+	struct version v;
+	enum fault fault = store_part(c, &v);
+
+	if (!fault)
+		put_headers(c, &v);
+	return fault;
+}
+
+/* --- CopyObject and UploadPartCopy --- */
+
+struct copy {
+	struct vfs_attr bucket;
+	const char *key;
+	bool keeps_headers;
+	enum sum_kind kind; /* that the copy is to have */
+};
+
+static enum fault find_source(struct api_call *c, struct copy *k)
+{
+	const char *bucket;
+	enum fault fault = request_copy_source(&c->request, &bucket, &k->key);
+	const char *owner = request_header(&c->request, "x-amz-source-expected-bucket-owner");
+	uint64_t uid;
+
+	if (fault)
+		return api_refuse(c, fault, "x-amz-copy-source");
+	fault = api_find_bucket(c, bucket, &k->bucket);
+	if (!fault && owner && (!text_number(owner, UINT32_MAX, &uid) || uid != k->bucket.uid))
+		return FAULT_OTHER_OWNER;
+	return fault ? fault : api_fault(c, path_check_key(bytes_text(k->key)));
+}
+
+static enum vs_err VS_MUST_USE compute_digest(struct api_call *c, enum sum_kind kind, uint64_t off,
+					      uint64_t len)
+{
+	uint8_t *buf = malloc(API_PIECE_BYTES);
+	enum vs_err err = buf ? VS_OK : VS_ERR_NOMEM;
+	struct summer s;
+
+	summer_init(&s, kind, true);
+	for (size_t n; len && !err; off += n, len -= n) {
+		n = len < API_PIECE_BYTES ? (size_t)len : API_PIECE_BYTES;
+		err = source_read(&c->source, off, buf, n);
+		summer_add(&s, bytes_of(buf, err ? 0 : n));
+	}
+	c->digest = (struct digest){.parts = 0};
+	if (!err && !summer_take(&s, &c->digest))
+		err = VS_ERR_NOMEM;
+	summer_fini(&s);
+	free(buf);
+	return err;
+}
+
+/* Fill the sink.  The content is read only for a digest that is needed, and is not known. */
+static enum fault copy_once(struct api_call *c, const struct copy *k, bool needs_digest,
+			    bool *has_digest)
+{
+	const char *range = request_header(&c->request, "x-amz-copy-source-range");
+	const struct version *v = &c->source.version;
+	uint64_t off = 0, len;
+	enum range_result result;
+	enum vs_err err = source_open(&c->actor, k->bucket.id, bytes_text(k->key), &c->source);
+
+	if (err)
+		return api_fault(c, err);
+	if (api_preconditions(c, "x-amz-copy-source-", v) != API_PROCEED)
+		return FAULT_PRECONDITION;
+	len = v->attr.size;
+	result = range ? request_range(range, len, true, &off, &len) : RANGE_OK;
+	if (result != RANGE_OK)
+		return api_refuse(c, result == RANGE_MALFORMED ? FAULT_ARGUMENT : FAULT_RANGE,
+				  "x-amz-copy-source-range");
+	c->digest = v->digest;
+	*has_digest = v->has_digest && !v->digest.parts && len == v->attr.size &&
+		      (!k->kind || k->kind == v->digest.sum.kind);
+	if (k->keeps_headers)
+		err = meta_headers_load(&c->actor, v->attr.id, &c->headers);
+	if (!err)
+		err = sink_copy(&c->sink, &c->source, off, len);
+	if (!err && !*has_digest && (needs_digest || len <= API_PIECE_BYTES)) {
+		err = compute_digest(c, k->kind, off, len);
+		*has_digest = true;
+	}
+	return api_fault(c, err);
+}
+
+static enum fault copy_content(struct api_call *c, const struct copy *k, bool needs_digest,
+			       bool *has_digest)
+{
+	enum fault fault = copy_once(c, k, needs_digest, has_digest);
+
+	for (uint32_t n = 1; fault && c->cause == VS_ERR_STALE && n < COPY_ATTEMPTS; n++) {
+		c->cause = VS_OK;
+		source_close(&c->source);
+		sink_fini(&c->sink);
+		fault = copy_once(c, k, needs_digest, has_digest);
+	}
+	source_close(&c->source);
+	return fault;
+}
+
+static enum fault put_copy_result(struct api_call *c, const char *root, const struct version *v)
+{
+	struct text *t = api_xml_begin(c, root);
+
+	text_xml_time(t, "LastModified", v->attr.mtime_ns);
+	text_xml(t, "ETag", v->etag);
+	api_xml_sum(c, &v->digest.sum, 0);
+	return api_xml_end(c, root);
+}
+
+enum fault api_copy_object(struct api_call *c)
+{
+	const char *directive = request_header(&c->request, "x-amz-metadata-directive");
+	const char *algorithm = request_header(&c->request, "x-amz-checksum-algorithm");
+	struct copy k = {.keeps_headers = !directive || strcmp(directive, "REPLACE") != 0,
+			 .kind = algorithm ? sum_kind_of(algorithm) : SUM_NONE};
+	struct change change = api_change(c);
+	bool has_digest = false;
+	struct version v;
+	enum fault fault = find_source(c, &k);
+
+	if (fault)
+		return fault;
+	if (request_header(&c->request, "x-amz-copy-source-range"))
+		return api_refuse(c, FAULT_ARGUMENT, "x-amz-copy-source-range");
+	if (k.keeps_headers && !k.kind && k.bucket.id == c->bucket.id &&
+	    !strcmp(k.key, c->request.key))
+		return FAULT_COPY_TO_SELF;
+	fault = k.keeps_headers ? check_put(c) : api_begin_put(c);
+	if (!fault)
+		fault = copy_content(c, &k, k.kind || path_names_dir(change.key), &has_digest);
+	change.digest = has_digest ? &c->digest : NULL;
+	if (fault || (fault = api_fault(c, change_put(&c->actor, &change, &c->sink, &v))))
+		return fault;
+	return put_copy_result(c, "CopyObjectResult", &v);
+}
+
+enum fault api_copy_part(struct api_call *c)
+{
+	struct copy k = {.keeps_headers = false};
+	struct version v;
+	enum fault fault = api_begin_part(c);
+
+	if (fault || (fault = find_source(c, &k)))
+		return fault;
+	k.kind = c->upload.sum.kind;
+	fault = copy_content(c, &k, true, &(bool){false});
+	if (!fault && c->sink.size > API_CONTENT_MAX)
+		fault = FAULT_TOO_LARGE;
+	if (!k.kind)
+		c->digest.sum.kind = SUM_NONE;
+	if (fault || (fault = store_part(c, &v)))
+		return fault;
+	return put_copy_result(c, "CopyPartResult", &v);
+}
+
+/* --- DeleteObject and DeleteObjects --- */
+
+enum fault api_delete_object(struct api_call *c)
+{
+	const struct change change = api_change(c);
+
+	c->reply.status = 204;
+	return api_fault(c, change_delete(&c->actor, &change));
+}
+
+static enum fault delete_listed(struct api_call *c, const char *key, const char *version,
+				const char *etag)
+{
+	const struct change change = {.bucket = c->bucket.id,
+				      .key = bytes_text(key),
+				      .if_match = *etag ? etag : NULL};
+	enum vs_err err = path_check_key(change.key);
+
+	if (*version && strcmp(version, "null") != 0)
+		return FAULT_NO_VERSION;
+	return api_fault(c, err ? err : change_delete(&c->actor, &change));
+}
+
+static void put_outcome(struct text *t, const char *key, const char *version, enum fault fault)
+{
+	text_put(t, fault ? "<Error>" : "<Deleted>");
+	text_xml(t, "Key", key);
+	if (*version)
+		text_xml(t, "VersionId", version);
+	if (fault) {
+		text_xml(t, "Code", fault_text(fault)->code);
+		text_xml(t, "Message", fault_text(fault)->message);
+	}
+	text_put(t, fault ? "</Error>" : "</Deleted>");
+}
+
+/* When the node is unavailable, the whole request fails, and the client repeats it. */
+enum fault api_delete_objects(struct api_call *c)
+{
+	struct document_keys keys;
+	enum fault fault = document_keys(bytes_of(c->document.p, c->document.len), &keys);
+	struct text *t = api_xml_begin(c, "DeleteResult");
+	const char *key = keys.strings.p;
+
+	for (uint32_t n = 0; n < keys.count && !fault; n++) {
+		const char *version = key + strlen(key) + 1, *etag = version + strlen(version) + 1;
+		enum fault outcome = delete_listed(c, key, version, etag);
+
+		if (outcome == FAULT_UNAVAILABLE)
+			fault = outcome;
+		else if (outcome || !keys.quiet)
+			put_outcome(t, key, version, outcome);
+		key = etag + strlen(etag) + 1;
+	}
+	text_fini(&keys.strings);
+	return fault ? fault : api_xml_end(c, "DeleteResult");
+}

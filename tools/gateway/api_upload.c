@@ -1,0 +1,289 @@
+/* The operations that begin, list and end a multipart upload.  api_put.c stores the parts. */
+#include "tools/gateway/api.h"
+
+#include "tools/gateway/document.h"
+
+#include <openssl/rand.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#define PART_MIN (5u << 20) /* bytes of each but the last */
+
+static void put_names(struct api_call *c)
+{
+	text_xml(&c->reply.body, "Bucket", c->request.bucket);
+	text_xml(&c->reply.body, "Key", c->request.key);
+}
+
+/* Only CRCs can be combined into that of the whole, and CRC64NVME is never composite. */
+static enum fault choose_sum(const struct request *r, struct sum *out)
+{
+	const char *algorithm = request_header(r, "x-amz-checksum-algorithm");
+	const char *type = request_header(r, "x-amz-checksum-type");
+
+	*out = (struct sum){.kind = algorithm ? sum_kind_of(algorithm) : SUM_NONE};
+	if (!out->kind)
+		return type ? FAULT_SUM_KIND : FAULT_NONE;
+	out->composite = type ? !strcmp(type, "COMPOSITE") : out->kind != SUM_CRC64NVME;
+	if (out->composite ? out->kind == SUM_CRC64NVME : !sum_is_crc(out->kind))
+		return FAULT_SUM_KIND;
+	return FAULT_NONE;
+}
+
+enum fault api_create_upload(struct api_call *c)
+{
+	struct upload *u = &c->upload;
+	uint8_t id[META_UPLOAD_LEN];
+	enum fault fault = choose_sum(&c->request, &u->sum);
+
+	if (!fault && path_names_dir(bytes_text(c->request.key)))
+		fault = FAULT_COLLISION;
+	if (fault || (fault = api_begin_put(c)))
+		return fault;
+	/* The time comes first, because the uploads of one key are listed in the order of ids. */
+	put_be64(id, (uint64_t)actor_now_ns(&c->actor));
+	if (RAND_bytes(id + 8, sizeof id - 8) != 1)
+		return api_fault(c, VS_ERR_INTERNAL);
+	sigv4_hex(id, sizeof id, u->id);
+	u->bucket = c->bucket.id;
+	snprintf(u->key, sizeof u->key, "%s", c->request.key);
+	if (u->sum.kind) {
+		api_header(c, "x-amz-checksum-algorithm", sum_names[u->sum.kind].algorithm);
+		api_header(c, "x-amz-checksum-type", sum_type(&u->sum));
+	}
+	text_xml(api_xml_begin(c, "InitiateMultipartUploadResult"), "UploadId", u->id);
+	put_names(c);
+	fault = api_fault(c, upload_create(&c->actor, u, &c->headers));
+	return fault ? fault : api_xml_end(c, "InitiateMultipartUploadResult");
+}
+
+enum fault api_abort_upload(struct api_call *c)
+{
+	enum fault fault = api_find_upload(c);
+	enum vs_err err = fault ? VS_OK : upload_end(&c->actor, &c->upload);
+
+	c->reply.status = 204;
+	c->ended_upload = !fault;
+	return fault ? fault : err == VS_ERR_NOENT ? FAULT_NO_UPLOAD : api_fault(c, err);
+}
+
+static void put_part(struct api_call *c, uint32_t number, const struct version *v)
+{
+	struct text *t = &c->reply.body;
+
+	text_put(t, "<Part>");
+	text_xml_number(t, "PartNumber", number);
+	text_xml_time(t, "LastModified", v->attr.mtime_ns);
+	text_xml(t, "ETag", v->etag);
+	text_xml_number(t, "Size", v->attr.size);
+	api_xml_sum(c, &v->digest.sum, 0);
+	text_put(t, "</Part>");
+}
+
+enum fault api_list_parts(struct api_call *c)
+{
+	const struct request *r = &c->request;
+	struct text *t = api_xml_begin(c, "ListPartsResult");
+	uint32_t max, number, last, count = 0;
+	uint64_t after = 0;
+	struct version v;
+	enum vs_err err;
+	enum fault fault = api_page_size(c, "max-parts", request_param(r, "max-parts"), &max);
+
+	if (!fault)
+		fault = api_number(c, "part-number-marker", request_param(r, "part-number-marker"),
+				   &after);
+	if (fault || (fault = api_find_upload(c)))
+		return fault;
+	last = number = after < UPLOAD_PARTS_MAX ? (uint32_t)after : UPLOAD_PARTS_MAX;
+	while (!(err = upload_next_part(&c->actor, &c->upload, &number, &v)) && count++ < max)
+		put_part(c, last = number, &v);
+	put_names(c);
+	text_xml(t, "UploadId", c->upload.id);
+	api_xml_user(c, "Initiator", c->upload.dir.uid);
+	api_xml_user(c, "Owner", c->upload.dir.uid);
+	text_xml(t, "StorageClass", "STANDARD");
+	text_xml_number(t, "PartNumberMarker", after);
+	text_xml_number(t, "NextPartNumberMarker", last);
+	text_xml_number(t, "MaxParts", max);
+	text_xml_bool(t, "IsTruncated", !err && max);
+	if (c->upload.sum.kind) {
+		text_xml(t, "ChecksumAlgorithm", sum_names[c->upload.sum.kind].algorithm);
+		text_xml(t, "ChecksumType", sum_type(&c->upload.sum));
+	}
+	return err && err != VS_ERR_END ? api_fault(c, err) : api_xml_end(c, "ListPartsResult");
+}
+
+/* --- CompleteMultipartUpload --- */
+
+/* The digest of the object, from those of its parts. */
+struct assembly {
+	struct summer md5s, sums;
+	struct sum crc;
+	struct writer table;
+};
+
+static enum fault check_part(const struct document_part *listed, const struct version *v,
+			     bool is_last)
+{
+	const struct sum *sum = &v->digest.sum;
+
+	if (listed->malformed || !v->has_digest ||
+	    memcmp(listed->md5, v->digest.md5, sizeof listed->md5) != 0 ||
+	    (listed->sum.kind && (listed->sum.kind != sum->kind ||
+				  memcmp(listed->sum.value, sum->value, sizeof sum->value) != 0)))
+		return FAULT_PART;
+	return v->attr.size < PART_MIN && !is_last ? FAULT_PART_TOO_SMALL : FAULT_NONE;
+}
+
+static enum fault add_part(struct api_call *c, struct assembly *a,
+			   const struct document_part *listed, bool is_last)
+{
+	const struct version *v = &c->source.version;
+	const struct sum *sum = &v->digest.sum;
+	enum vs_err err = upload_open_part(&c->actor, &c->upload, listed->number, &c->source);
+	enum fault fault = err == VS_ERR_NOENT ? FAULT_PART : api_fault(c, err);
+
+	if (!fault)
+		fault = check_part(listed, v, is_last);
+	if (!fault)
+		fault = api_fault(c, sink_copy(&c->sink, &c->source, 0, v->attr.size));
+	source_close(&c->source);
+	if (fault)
+		return fault;
+	summer_add(&a->md5s, bytes_of(v->digest.md5, sizeof v->digest.md5));
+	summer_add(&a->sums, bytes_of(sum->value, meta_sum_len(sum->kind)));
+	if (a->crc.kind && !a->crc.composite)
+		sum_append_crc(&a->crc, sum, v->attr.size);
+	meta_parts_add(&a->table, v->attr.size, sum);
+	return FAULT_NONE;
+}
+
+/* Fill the sink and c->digest. */
+static enum fault assemble(struct api_call *c, const struct document_parts *parts)
+{
+	uint8_t *table = malloc(OBJECT_XATTR_MAX);
+	struct assembly a = {.crc = c->upload.sum, .table = writer_of(table, OBJECT_XATTR_MAX)};
+	enum fault fault = FAULT_NONE;
+
+	if (!table)
+		return api_fault(c, VS_ERR_NOMEM);
+	summer_init(&a.md5s, SUM_NONE, true);
+	summer_init(&a.sums, a.crc.composite ? a.crc.kind : SUM_NONE, false);
+	meta_parts_begin(&a.table, parts->count, a.crc.kind);
+	for (uint32_t n = 0; n < parts->count && !fault; n++)
+		fault = add_part(c, &a, &parts->part[n], n + 1 == parts->count);
+	c->digest = (struct digest){.parts = (uint16_t)parts->count};
+	if (!fault && (!summer_take(&a.md5s, &c->digest) || !summer_take(&a.sums, &c->digest)))
+		fault = api_fault(c, VS_ERR_NOMEM);
+	if (a.crc.composite)
+		c->digest.sum.composite = true;
+	else
+		c->digest.sum = a.crc;
+	(void)text_from_hex(c->upload.id, c->digest.upload, sizeof c->digest.upload);
+	if (!fault)
+		fault = api_fault(c, sink_set_xattr(&c->sink, META_XATTR_PARTS,
+						    bytes_of(table, a.table.len)));
+	summer_fini(&a.md5s);
+	summer_fini(&a.sums);
+	free(table);
+	return fault;
+}
+
+/* What the headers say about the whole object.  A composite checksum may lack its suffix. */
+static enum fault check_whole(struct api_call *c)
+{
+	const struct request *r = &c->request;
+	const char *type = request_header(r, "x-amz-checksum-type");
+	const struct sum *sum = &c->digest.sum;
+	char text[TEXT_BASE64_MAX], bare[TEXT_BASE64_MAX];
+	uint64_t size = c->sink.size;
+
+	if (api_number(c, "x-amz-mp-object-size", request_header(r, "x-amz-mp-object-size"),
+		       &size) ||
+	    size != c->sink.size)
+		return FAULT_OBJECT_SIZE;
+	if (type && sum->kind && strcmp(type, sum_type(sum)) != 0)
+		return FAULT_SUM_KIND;
+	for (enum sum_kind kind = SUM_NONE + 1; kind < SUM_KINDS; kind++) {
+		const char *value = request_header(r, sum_names[kind].header);
+
+		if (value && kind != sum->kind)
+			return FAULT_SUM_KIND;
+		if (value && strcmp(value, sum_text(sum, c->digest.parts, text)) != 0 &&
+		    strcmp(value, text_base64(sum->value, meta_sum_len(kind), bare)) != 0)
+			return FAULT_DIGEST;
+	}
+	return FAULT_NONE;
+}
+
+static enum fault put_object(struct api_call *c, const struct document_parts *parts,
+			     struct version *out)
+{
+	struct change change = api_change(c);
+	uint64_t dir = 0;
+	enum fault fault = api_fault(c, change_check_put(&c->actor, &change, &dir));
+
+	sink_init(&c->sink, &c->actor, dir);
+	if (!fault)
+		fault = api_fault(c, meta_headers_load(&c->actor, c->upload.dir.id, &c->headers));
+	if (!fault)
+		fault = assemble(c, parts);
+	if (!fault)
+		fault = check_whole(c);
+	change.digest = &c->digest;
+	return fault ? fault : api_fault(c, change_put(&c->actor, &change, &c->sink, out));
+}
+
+/* Whether the object is what an earlier attempt at this request has made. */
+static bool is_complete(struct api_call *c, struct version *out)
+{
+	uint8_t id[META_UPLOAD_LEN];
+	struct path p;
+
+	return text_from_hex(request_param(&c->request, "uploadId"), id, sizeof id) &&
+	       !path_resolve(&c->actor, c->bucket.id, bytes_text(c->request.key), &p) && p.found &&
+	       !meta_version_load(&c->actor, &p.attr, out) && out->digest.parts &&
+	       !memcmp(out->digest.upload, id, sizeof id);
+}
+
+static enum fault complete(struct api_call *c, const struct document_parts *parts,
+			   struct version *out)
+{
+	enum fault fault = api_find_upload(c);
+	const bool is_open = !fault;
+	enum vs_err err;
+
+	if (is_open && !is_complete(c, out))
+		fault = put_object(c, parts, out);
+	/* Another attempt may have overtaken this one, and have ended the upload. */
+	if (fault && (fault_text(fault)->status >= 500 || !is_complete(c, out)))
+		return fault;
+	err = is_open ? upload_end(&c->actor, &c->upload) : VS_OK;
+	c->ended_upload = true;
+	return err == VS_ERR_NOENT ? FAULT_NONE : api_fault(c, err);
+}
+
+enum fault api_complete_upload(struct api_call *c)
+{
+	struct document_parts parts;
+	struct version v;
+	struct text *t;
+	enum fault fault = document_parts(bytes_of(c->document.p, c->document.len), &parts);
+
+	if (!fault)
+		fault = complete(c, &parts, &v);
+	free(parts.part);
+	if (fault)
+		return fault;
+	t = api_xml_begin(c, "CompleteMultipartUploadResult");
+	text_put(t, "<Location>");
+	text_put_url(t, c->request.path, "/");
+	text_put(t, "</Location>");
+	put_names(c);
+	text_xml(t, "ETag", v.etag);
+	api_xml_sum(c, &v.digest.sum, v.digest.parts);
+	if (v.digest.sum.kind)
+		text_xml(t, "ChecksumType", sum_type(&v.digest.sum));
+	return api_xml_end(c, "CompleteMultipartUploadResult");
+}

@@ -1,0 +1,280 @@
+#include "tools/gateway/auth.h"
+
+#include "tools/gateway/text.h"
+
+#include <openssl/crypto.h>
+#include <stdlib.h>
+#include <time.h>
+
+/* Take the text up to the separator off *list. */
+static struct bytes next_item(struct bytes *list, char separator)
+{
+	const char *p = list->p, *end = memchr(p, separator, list->len);
+	const size_t len = end ? (size_t)(end - p) : list->len, taken = len + (end != NULL);
+
+	*list = bytes_of(p + taken, list->len - taken);
+	return bytes_of(p, len);
+}
+
+static bool copy_item(struct bytes item, char *out, size_t cap)
+{
+	if (item.len >= cap)
+		return false;
+	memcpy(out, item.p, item.len);
+	out[item.len] = 0;
+	return true;
+}
+
+static bool is_signed(const struct auth *a, const char *name)
+{
+	for (struct bytes list = a->signed_headers; list.len;)
+		if (!bytes_cmp(next_item(&list, ';'), bytes_text(name)))
+			return true;
+	return false;
+}
+
+/* --- what the request claims --- */
+
+/* KEY/DAY/REGION/s3/aws4_request, where DAY is that of the date. */
+static bool take_claims(struct auth *a, struct bytes credential, struct bytes signature)
+{
+	return copy_item(next_item(&credential, '/'), a->key_id, sizeof a->key_id) &&
+	       !bytes_cmp(next_item(&credential, '/'), bytes_of(a->date, 8)) &&
+	       copy_item(next_item(&credential, '/'), a->region, sizeof a->region) &&
+	       !bytes_cmp(credential, bytes_text("s3/aws4_request")) && a->signed_headers.len &&
+	       signature.len && copy_item(signature, a->signature, sizeof a->signature);
+}
+
+static bool take_date(struct auth *a, const char *value, int64_t *time_s)
+{
+	struct tm tm;
+	time_t t;
+
+	if (!value || !text_parse_time(value, time_s))
+		return false;
+	t = *time_s;
+	return gmtime_r(&t, &tm) && strftime(a->date, sizeof a->date, "%Y%m%dT%H%M%SZ", &tm) == 16;
+}
+
+/* The value of NAME=VALUE in a list with commas; empty if it is not there. */
+static struct bytes field(const char *list, const char *name)
+{
+	for (size_t len; *(list += strspn(list, ", ")); list += len) {
+		len = strcspn(list, ", ");
+		if (!strncmp(list, name, strlen(name)))
+			return bytes_of(list + strlen(name), len - strlen(name));
+	}
+	return bytes_text("");
+}
+
+static enum fault parse_header(const struct request *r, const char *value, int64_t now_s,
+			       struct auth *a)
+{
+	const char *date = request_header(r, "x-amz-date");
+	int64_t time_s;
+
+	if (!strncmp(value, "AWS ", 4))
+		return FAULT_SIGNATURE_V2;
+	if (strncmp(value, SIGV4_ALGORITHM " ", sizeof SIGV4_ALGORITHM) != 0)
+		return FAULT_AUTH_HEADER;
+	if (!take_date(a, date ? date : request_header(r, "date"), &time_s))
+		return FAULT_NO_DATE;
+	a->signed_headers = field(value, "SignedHeaders=");
+	if (!take_claims(a, field(value, "Credential="), field(value, "Signature=")))
+		return FAULT_AUTH_HEADER;
+	if (llabs(time_s - now_s) > AUTH_SKEW_S)
+		return FAULT_SKEWED;
+	a->payload_hash = request_header(r, "x-amz-content-sha256");
+	return a->payload_hash ? FAULT_NONE : FAULT_NO_PAYLOAD_HASH;
+}
+
+static const char *param(const struct request *r, const char *name)
+{
+	const char *value = request_param(r, name);
+
+	return value ? value : "";
+}
+
+static enum fault parse_query(const struct request *r, int64_t now_s, struct auth *a)
+{
+	uint64_t expires_s;
+	int64_t time_s;
+
+	if (*param(r, "X-Amz-Expires") == '-')
+		return FAULT_EXPIRED;
+	a->signed_headers = bytes_text(param(r, "X-Amz-SignedHeaders"));
+	if (strcmp(param(r, "X-Amz-Algorithm"), SIGV4_ALGORITHM) != 0 ||
+	    !take_date(a, param(r, "X-Amz-Date"), &time_s) ||
+	    !text_number(param(r, "X-Amz-Expires"), AUTH_EXPIRES_MAX_S, &expires_s) ||
+	    !take_claims(a, bytes_text(param(r, "X-Amz-Credential")),
+			 bytes_text(param(r, "X-Amz-Signature"))))
+		return FAULT_AUTH_QUERY;
+	if (time_s - now_s > AUTH_SKEW_S)
+		return FAULT_SKEWED;
+	a->payload_hash = request_header(r, "x-amz-content-sha256");
+	if (!a->payload_hash)
+		a->payload_hash = request_param(r, "X-Amz-Content-Sha256");
+	if (!a->payload_hash)
+		a->payload_hash = AUTH_UNSIGNED;
+	return now_s >= time_s + (int64_t)expires_s ? FAULT_EXPIRED : FAULT_NONE;
+}
+
+enum fault auth_parse(const struct request *r, int64_t now_s, struct auth *out)
+{
+	const char *header = request_header(r, "authorization");
+	const bool in_query = request_param(r, "X-Amz-Algorithm");
+	enum fault fault;
+
+	*out = (struct auth){.payload_hash = NULL};
+	if (!header && !in_query)
+		return request_param(r, "AWSAccessKeyId") ? FAULT_SIGNATURE_V2 : FAULT_ANONYMOUS;
+	if (header && in_query)
+		return FAULT_AUTH_QUERY;
+	fault = header ? parse_header(r, header, now_s, out) : parse_query(r, now_s, out);
+	for (uint32_t n = 0; n < r->header_count && !fault; n++) {
+		const char *name = r->header[n].name;
+
+		/* The payload's hash is signed in any case. */
+		if (!strncmp(name, "x-amz-", 6) && !is_signed(out, name) &&
+		    strcmp(name, "x-amz-content-sha256") != 0)
+			fault = FAULT_UNSIGNED_HEADER;
+	}
+	return fault || is_signed(out, "host") ? fault : FAULT_UNSIGNED_HEADER;
+}
+
+/* --- the canonical request; its strings lie one after another in one text --- */
+
+static void end_string(struct text *t)
+{
+	text_add(t, bytes_of("", 1));
+}
+
+static const char *next_string(const char **at)
+{
+	const char *s = *at;
+
+	*at += strlen(s) + 1;
+	return s;
+}
+
+static int compare_params(const void *a, const void *b)
+{
+	const struct s3_header *x = a, *y = b;
+	int order = strcmp(x->name, y->name);
+
+	return order ? order : strcmp(x->value, y->value);
+}
+
+static void put_query(struct text *t, const struct request *r)
+{
+	struct s3_header params[REQUEST_PARAMS_MAX];
+	struct text encoded = {0};
+	uint32_t count = 0;
+	const char *at;
+
+	for (const struct s3_header *p = r->param; p < r->param + r->param_count; p++) {
+		if (!strcmp(p->name, "X-Amz-Signature"))
+			continue;
+		text_put_url(&encoded, p->name, "");
+		end_string(&encoded);
+		text_put_url(&encoded, p->value, "");
+		end_string(&encoded);
+		count++;
+	}
+	t->bad |= encoded.bad;
+	count = encoded.bad ? 0 : count;
+	at = encoded.p;
+	for (uint32_t n = 0; n < count; n++) {
+		params[n].name = next_string(&at);
+		params[n].value = next_string(&at);
+	}
+	qsort(params, count, sizeof *params, compare_params);
+	for (uint32_t n = 0; n < count; n++)
+		text_printf(t, "%s%s=%s", n ? "&" : "", params[n].name, params[n].value);
+	text_fini(&encoded);
+}
+
+/* Each run of blanks becomes one space. */
+static void put_value(struct text *t, const char *value)
+{
+	while (*value) {
+		const size_t len = strcspn(value, " \t");
+
+		text_add(t, bytes_of(value, len));
+		value += len;
+		text_put(t, *value ? " " : "");
+		value += strspn(value, " \t");
+	}
+}
+
+/* False: they are not in ascending order, or one is missing. */
+static bool put_headers(struct text *t, const struct auth *a, const struct request *r,
+			uint32_t *count)
+{
+	struct bytes list = a->signed_headers, last = bytes_text("");
+
+	for (*count = 0; list.len; ++*count) {
+		const struct bytes name = next_item(&list, ';');
+		const struct s3_header *h = r->header, *end = h + r->header_count;
+
+		while (h < end && bytes_cmp(bytes_text(h->name), name))
+			h++;
+		if (h == end || bytes_cmp(name, last) <= 0)
+			return false;
+		last = name;
+		text_add(t, name);
+		end_string(t);
+		put_value(t, h->value);
+		end_string(t);
+	}
+	return true;
+}
+
+static bool sign(struct auth *a, const struct request *r, const char *strings, uint32_t count,
+		 char out[SIGV4_HEX_MAX])
+{
+	struct s3_header headers[REQUEST_HEADERS_MAX + 1];
+	struct s3_message m = {.method = r->method,
+			       .headers = headers,
+			       .payload_hash = a->payload_hash};
+	const char *names = next_string(&strings);
+
+	m.path = next_string(&strings);
+	m.query = next_string(&strings);
+	for (uint32_t n = 0; n < count; n++) {
+		headers[n].name = next_string(&strings);
+		headers[n].value = next_string(&strings);
+	}
+	headers[count].name = NULL;
+	return sigv4_sign_message(&a->signer, &m, names, out);
+}
+
+enum fault auth_verify(struct auth *a, const struct request *r, const char *secret)
+{
+	char expected[SIGV4_HEX_MAX];
+	enum fault fault = FAULT_SIGNATURE;
+	struct text t = {0};
+	uint32_t count;
+
+	text_add(&t, a->signed_headers);
+	end_string(&t);
+	text_put_url(&t, r->path, "/");
+	end_string(&t);
+	put_query(&t, r);
+	end_string(&t);
+	if (put_headers(&t, a, r, &count)) {
+		if (t.bad || !sigv4_signer_init(&a->signer, secret, a->date, a->region) ||
+		    !sign(a, r, t.p, count, expected))
+			fault = FAULT_UNAVAILABLE;
+		else if (auth_same_signature(expected, a->signature))
+			fault = FAULT_NONE;
+	}
+	text_fini(&t);
+	return fault;
+}
+
+bool auth_same_signature(const char expected[SIGV4_HEX_MAX], const char *given)
+{
+	return strlen(given) == SIGV4_HEX_MAX - 1 &&
+	       !CRYPTO_memcmp(expected, given, SIGV4_HEX_MAX - 1);
+}

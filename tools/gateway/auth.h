@@ -1,0 +1,32 @@
+/*
+ * auth: Signature Version 4 in the Authorization header or in a presigned URL.
+ *
+ * Any region is accepted.
+ *
+ * Thread rule: no shared state; hostile input is fine.
+ */
+#ifndef VS_TOOLS_AUTH_H
+#define VS_TOOLS_AUTH_H
+
+#include "tools/gateway/request.h"
+
+#define AUTH_SKEW_S 900
+#define AUTH_EXPIRES_MAX_S 604800u
+#define AUTH_UNSIGNED "UNSIGNED-PAYLOAD"
+
+/* What the request claims.  It points into the request. */
+struct auth {
+	char key_id[129], region[SIGV4_REGION_MAX], date[17];
+	char signature[SIGV4_HEX_MAX];
+	struct bytes signed_headers;
+	const char *payload_hash;
+	struct sigv4_signer signer; /* set by auth_verify */
+};
+
+/* Check all that needs no secret. */
+enum fault auth_parse(const struct request *r, int64_t now_s, struct auth *out);
+enum fault auth_verify(struct auth *a, const struct request *r, const char *secret);
+/* Compare in constant time. */
+bool auth_same_signature(const char expected[SIGV4_HEX_MAX], const char *given);
+
+#endif

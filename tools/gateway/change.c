@@ -1,0 +1,289 @@
+#include "tools/gateway/change.h"
+
+#define ATTEMPTS 1000u /* while others make and remove the directories on the way */
+
+struct guard {
+	struct actor *actor;
+	const struct change *change;
+	struct path path;
+};
+
+static const struct vfs_xattr made = {{META_XATTR_MADE, sizeof META_XATTR_MADE - 1}, {"", 0}};
+
+/* --- conditions --- */
+
+/* A pending file is no object yet, but its creator has won the name. */
+static enum vs_err VS_MUST_USE check_conditions(const struct guard *g, const struct vfs_target *t)
+{
+	const struct change *c = g->change;
+	struct version v;
+	enum vs_err err;
+
+	if (!c->if_match && !c->if_none_match)
+		return VS_OK;
+	err = t ? meta_version_load(g->actor, &t->attr, &v) : VS_ERR_NOENT;
+	if (err)
+		return err == VS_ERR_NOENT && !c->if_match ? VS_OK : err;
+	if (c->if_none_match && meta_etag_listed(c->if_none_match, v.etag))
+		return VS_ERR_EXIST;
+	if (!c->if_match)
+		return VS_OK;
+	if (t->pending)
+		return VS_ERR_NOENT;
+	if (!meta_etag_listed(c->if_match, v.etag))
+		return VS_ERR_EXIST;
+	return t->dirty ? VS_ERR_BUSY : VS_OK;
+}
+
+/* Replacing a file takes the permission to write it, since it keeps its owner and its mode. */
+static enum vs_err check_put(void *arg, const struct vfs_target *t)
+{
+	const struct guard *g = arg;
+	bool is_dir = t && S_ISDIR(t->attr.mode);
+	enum vs_err err = VS_OK;
+
+	if (t && is_dir != path_names_dir(g->change->key))
+		return is_dir ? VS_ERR_ISDIR : VS_ERR_NOTDIR;
+	if (t && !is_dir && !S_ISREG(t->attr.mode))
+		return VS_ERR_NOTDIR;
+	if (t)
+		err = actor_may(g->actor, &t->attr, VFS_MAY_WRITE);
+	/* The xattrs of a sticky directory are its owner's. */
+	if (!err && is_dir)
+		err = actor_may_rename(g->actor, &t->attr, &t->attr);
+	else if (!err)
+		err = actor_may_rename(g->actor, &g->path.dir, t ? &t->attr : NULL);
+	return err ? err : check_conditions(g, t);
+}
+
+static enum vs_err check_unmark(void *arg, const struct vfs_target *t)
+{
+	const struct guard *g = arg;
+	struct version v;
+	enum vs_err err = t ? meta_version_load(g->actor, &t->attr, &v) : VS_ERR_NOENT;
+
+	return err ? err : check_put(arg, t);
+}
+
+static enum vs_err check_unlink(void *arg, const struct vfs_target *t)
+{
+	const struct guard *g = arg;
+	enum vs_err err = S_ISREG(t->attr.mode) && !t->pending
+				  ? actor_may_rename(g->actor, &g->path.dir, &t->attr)
+				  : VS_ERR_NOENT;
+
+	return err ? err : check_conditions(g, t);
+}
+
+/* --- directories that were made for keys --- */
+
+/* VS_ERR_NOTEMPTY: it is to stay. */
+static enum vs_err VS_MUST_USE check_disposable(struct actor *a, const struct vfs_attr *dir)
+{
+	struct version v;
+	size_t len;
+	enum vs_err err = vfs_getxattr(a->fs, dir->id, made.name, NULL, 0, &len);
+
+	if (err)
+		return err == VS_ERR_NODATA ? VS_ERR_NOTEMPTY : err;
+	err = meta_version_load(a, dir, &v);
+	return err == VS_ERR_NOENT ? VS_OK : err ? err : VS_ERR_NOTEMPTY;
+}
+
+static enum vs_err check_prune(void *arg, const struct vfs_target *t)
+{
+	const struct guard *g = arg;
+	enum vs_err err = t->attr.size ? VS_ERR_NOTEMPTY : check_disposable(g->actor, &t->attr);
+
+	return err ? err : actor_may_rename(g->actor, &g->path.dir, &t->attr);
+}
+
+static enum vs_err VS_MUST_USE prune(struct actor *a, const struct vfs_attr *parent,
+				     struct bytes name)
+{
+	struct guard g = {.actor = a, .path.dir = *parent};
+
+	return actor_remove(a, parent->id, name, true, (struct vfs_condition){check_prune, &g});
+}
+
+/* A directory that stays is no failure of the operation. */
+static enum vs_err VS_MUST_USE unless_refused(enum vs_err err)
+{
+	return vs_err_class(err) == VS_CLASS_USER || vs_err_class(err) == VS_CLASS_SPACE ? VS_OK
+											 : err;
+}
+
+/* Remove directory `key` and those above it, as far as they are empty and disposable. */
+static enum vs_err VS_MUST_USE prune_upwards(struct actor *a, uint64_t bucket, struct bytes key)
+{
+	enum vs_err err = VS_OK;
+	struct path p;
+
+	for (; key.len && !err; key = path_parent(key)) {
+		err = path_resolve(a, bucket, key, &p);
+		if (!err && p.found)
+			err = prune(a, &p.dir, p.rest);
+	}
+	return unless_refused(err);
+}
+
+/* Descend along the first entries, and remove the directory at the end.  VS_ERR_END: it is top. */
+static enum vs_err VS_MUST_USE prune_first_leaf(struct actor *a, const struct vfs_attr *top)
+{
+	struct vfs_attr parent = *top, dir = *top;
+	struct vfs_name name = {.len = 0}, next;
+	enum vs_err err;
+
+	while (!(err = vfs_next_name(a->fs, dir.id, bytes_text(""), &next))) {
+		parent = dir;
+		name = next;
+		err = name.is_dir ? actor_may(a, &parent, VFS_MAY_READ | VFS_MAY_SEARCH)
+				  : VS_ERR_NOTEMPTY;
+		if (!err)
+			err = vfs_stat_committed(a->fs, name.id, &dir);
+		if (!err)
+			err = check_disposable(a, &dir);
+		if (err)
+			return err;
+	}
+	return err == VS_ERR_END && name.len ? prune(a, &parent, bytes_of(name.text, name.len))
+					     : err;
+}
+
+enum vs_err change_prune_below(struct actor *a, const struct vfs_attr *dir)
+{
+	enum vs_err err;
+
+	do
+		err = prune_first_leaf(a, dir);
+	while (!err);
+	return err == VS_ERR_END ? VS_OK : unless_refused(err);
+}
+
+/* --- put --- */
+
+/* Resolve the key.  A directory that is left over from deleted keys gives way to a file. */
+static enum vs_err VS_MUST_USE find_place(struct guard *g)
+{
+	const struct change *c = g->change;
+	struct path *p = &g->path;
+	enum vs_err err = path_resolve(g->actor, c->bucket, c->key, p);
+
+	if (err || !p->found || !S_ISDIR(p->attr.mode) || path_names_dir(c->key) ||
+	    check_disposable(g->actor, &p->attr))
+		return err;
+	err = change_prune_below(g->actor, &p->attr);
+	if (!err)
+		err = unless_refused(prune(g->actor, &p->dir, p->rest));
+	return err ? err : path_resolve(g->actor, c->bucket, c->key, p);
+}
+
+enum vs_err change_check_put(struct actor *a, const struct change *c, uint64_t *dir)
+{
+	struct guard g = {.actor = a, .change = c};
+	struct vfs_attr again;
+	enum vs_err err = find_place(&g);
+
+	if (err)
+		return err;
+	*dir = g.path.dir.id;
+	if (!g.path.found) /* a pending file may have the name */
+		return c->if_match ? VS_ERR_NOENT : check_put(&g, NULL);
+	err = check_put(&g, &(struct vfs_target){.attr = g.path.attr});
+	/* Without a claim, the answer counts only if the object has not changed meanwhile. */
+	if (err && (vfs_stat_committed(a->fs, g.path.attr.id, &again) || !again.nlink ||
+		    again.change != g.path.attr.change))
+		return VS_OK;
+	return err;
+}
+
+/* A directory keeps its content in an attribute. */
+static enum vs_err VS_MUST_USE as_directory(struct vfs_placement *p, struct vfs_xattr *xattrs)
+{
+	if (p->file || p->data.len > VFS_PLACE_XATTR_MAX)
+		return VS_ERR_FBIG;
+	xattrs[p->xattr_count++] =
+		(struct vfs_xattr){bytes_text(META_XATTR_BODY),
+				   bytes_of(p->data.len ? p->data.p : NULL, p->data.len)};
+	p->mode = S_IFDIR | 0777;
+	p->obsolete = bytes_text(META_HEADER_PREFIX);
+	p->data = bytes_of(NULL, 0);
+	return VS_OK;
+}
+
+static bool is_gone(struct actor *a, uint64_t dir)
+{
+	struct vfs_attr attr;
+
+	return vfs_stat_committed(a->fs, dir, &attr) == VS_ERR_NOENT;
+}
+
+enum vs_err change_put(struct actor *a, const struct change *c, struct sink *content,
+		       struct version *out)
+{
+	struct vfs_xattr xattrs[META_HEADERS_MAX + META_OWN_XATTRS];
+	struct guard g = {.actor = a, .change = c};
+	struct vfs_placement p = {.mode = S_IFREG | 0666,
+				  .mtime_ns = actor_now_ns(a),
+				  .xattrs = xattrs,
+				  .xattr_count = meta_headers_list(c->headers, xattrs),
+				  .new_dirs = made,
+				  .condition = {check_put, &g}};
+	uint8_t buf[META_DIGEST_MAX];
+	struct bytes digest = {buf, 0};
+	enum vs_err err = sink_content(content, &p);
+
+	if (c->digest) {
+		digest = meta_digest_encode(c->digest, content->size, p.mtime_ns, buf);
+		xattrs[p.xattr_count++] = (struct vfs_xattr){bytes_text(VFS_XATTR_DIGEST), digest};
+	}
+	if (!err && path_names_dir(c->key))
+		err = as_directory(&p, xattrs);
+	for (uint32_t n = 1; !err && !(err = find_place(&g)); n++) {
+		p.dir = g.path.dir.id;
+		p.path = g.path.rest;
+		err = actor_place(a, &p);
+		if (err != VS_ERR_CHANGED && (err != VS_ERR_NOENT || !is_gone(a, p.dir)))
+			break;
+		err = n < ATTEMPTS ? VS_OK : VS_ERR_CHANGED;
+	}
+	if (!err)
+		meta_version_of(&p.attr, digest, out);
+	return err;
+}
+
+/* --- delete --- */
+
+/* The directory stops being an object. */
+static enum vs_err VS_MUST_USE unmark(struct guard *g)
+{
+	const struct vfs_xattr xattrs[] = {{.name = bytes_text(VFS_XATTR_DIGEST)},
+					   {.name = bytes_text(META_XATTR_BODY)}};
+	struct vfs_placement p = {.dir = g->path.dir.id,
+				  .path = g->path.rest,
+				  .mode = S_IFDIR,
+				  .xattrs = xattrs,
+				  .xattr_count = sizeof xattrs / sizeof *xattrs,
+				  .obsolete = bytes_text(META_HEADER_PREFIX),
+				  .condition = {check_unmark, g}};
+
+	return actor_place(g->actor, &p);
+}
+
+enum vs_err change_delete(struct actor *a, const struct change *c)
+{
+	struct guard g = {.actor = a, .change = c};
+	bool is_dir = path_names_dir(c->key);
+	enum vs_err err = path_resolve(a, c->bucket, c->key, &g.path);
+
+	if (!err && !g.path.found)
+		err = VS_ERR_NOENT;
+	else if (!err && is_dir)
+		err = unmark(&g);
+	else if (!err)
+		err = actor_remove(a, g.path.dir.id, g.path.rest, false,
+				   (struct vfs_condition){check_unlink, &g});
+	if (err == VS_ERR_NOENT || err == VS_ERR_NOTDIR || err == VS_ERR_ISDIR)
+		err = c->if_match ? VS_ERR_NOENT : VS_OK;
+	return err ? err : prune_upwards(a, c->bucket, is_dir ? c->key : path_parent(c->key));
+}

@@ -1,0 +1,40 @@
+/*
+ * change: putting and deleting objects by key.
+ *
+ * A put is one transaction, with the directories that its key needs.  Its conditions and the
+ * permissions of what it replaces are checked against the state that the transaction depends on.
+ * Nothing here waits for the disk; see actor_sync.
+ *
+ * Errors besides those of the vfs and of path.h:
+ *   EXIST          a condition does not hold       NOENT  If-Match, but there is no object
+ *   ISDIR, NOTDIR  the key collides with a directory, a file on its way, or a special file
+ *   BUSY           If-Match, but a writer on a mount has changes that are not committed
+ *
+ * Thread rule: that of the actor.
+ */
+#ifndef VS_TOOLS_CHANGE_H
+#define VS_TOOLS_CHANGE_H
+
+#include "tools/gateway/path.h"
+#include "tools/gateway/sink.h"
+
+struct change {
+	uint64_t bucket;
+	struct bytes key;                     /* has passed path_check_key */
+	const char *if_match, *if_none_match; /* lists of ETags, or NULL */
+	const struct meta_headers *headers;   /* of a put; may be NULL */
+	const struct digest *digest;          /* of a put; may be NULL for a file */
+};
+
+/* Refuse early what change_put would refuse now.  *dir is for sink_init. */
+enum vs_err VS_MUST_USE change_check_put(struct actor *a, const struct change *c, uint64_t *dir);
+/* VS_ERR_FBIG: more than VFS_PLACE_XATTR_MAX bytes for a directory. */
+enum vs_err VS_MUST_USE change_put(struct actor *a, const struct change *c, struct sink *content,
+				   struct version *out);
+/* A missing object is no error.  The directories that were made for the key go if they are empty.
+ */
+enum vs_err VS_MUST_USE change_delete(struct actor *a, const struct change *c);
+/* Remove the empty directories below dir that were made for keys, until something else is met. */
+enum vs_err VS_MUST_USE change_prune_below(struct actor *a, const struct vfs_attr *dir);
+
+#endif

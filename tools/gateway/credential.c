@@ -1,0 +1,204 @@
+#include "tools/gateway/credential.h"
+
+#include <openssl/rand.h>
+#include <stdio.h>
+
+#define BY_ID "s3/key/"
+#define BY_NAME "s3/name/"
+#define RECORD_VERSION 1u
+#define UPPER "ABCDEFGHIJKLMNOPQRSTUVWXYZ"
+#define ALPHANUMERIC UPPER "abcdefghijklmnopqrstuvwxyz0123456789"
+
+_Static_assert(18 + CREDENTIAL_SECRET_LEN + CREDENTIAL_NAME_MAX + 1 + CREDENTIAL_BUCKETS_MAX <=
+		       TREE_VALUE_MAX,
+	       "a credential is one value");
+
+bool credential_is_name(const char *name, size_t max)
+{
+	size_t len = strspn(name, ALPHANUMERIC "._-");
+
+	return len && len <= max && !name[len] && *name != '.';
+}
+
+bool credential_allows(const struct credential *c, const char *bucket)
+{
+	for (const char *p = c->buckets; *p; p += *p == ' ') {
+		size_t len = strcspn(p, " ");
+
+		if (len == strlen(bucket) && !memcmp(p, bucket, len))
+			return true;
+		p += len;
+	}
+	return !*c->buckets;
+}
+
+static void system_key(struct key *k, const char *prefix, const char *name)
+{
+	char text[sizeof BY_NAME + CREDENTIAL_NAME_MAX];
+
+	snprintf(text, sizeof text, "%s%s", prefix, name);
+	key_text(k, KEY_SYSTEM, bytes_text(text));
+}
+
+/* Each character of the alphabet is equally likely. */
+static bool random_text(char *out, size_t len, const char *alphabet)
+{
+	for (size_t n = 0; n < len;) {
+		uint8_t byte;
+
+		if (RAND_bytes(&byte, 1) != 1)
+			return false;
+		if (byte % 64u < strlen(alphabet))
+			out[n++] = alphabet[byte % 64u];
+	}
+	out[len] = 0;
+	return true;
+}
+
+static struct bytes encode(const struct credential *c, uint8_t buf[TREE_VALUE_MAX])
+{
+	struct writer w = writer_of(buf, TREE_VALUE_MAX);
+
+	writer_u8(&w, RECORD_VERSION);
+	writer_u8(&w, c->read_only);
+	writer_le32(&w, c->uid);
+	writer_le32(&w, c->gid);
+	writer_le64(&w, c->created_s);
+	writer_bytes(&w, c->secret, CREDENTIAL_SECRET_LEN);
+	writer_bytes(&w, c->name, strlen(c->name) + 1);
+	writer_bytes(&w, c->buckets, strlen(c->buckets));
+	return bytes_of(buf, w.len);
+}
+
+static bool read_text(struct reader *r, size_t len, char *out, size_t cap)
+{
+	const uint8_t *p = len < cap ? reader_take(r, len) : NULL;
+
+	if (!p || memchr(p, 0, len))
+		return false;
+	memcpy(out, p, len);
+	out[len] = 0;
+	return true;
+}
+
+static enum vs_err VS_MUST_USE decode(struct bytes value, struct credential *c)
+{
+	struct reader r = reader_of(value.p, value.len);
+
+	if (reader_u8(&r) != RECORD_VERSION)
+		return VS_ERR_NEWER_FORMAT;
+	c->read_only = reader_u8(&r);
+	c->uid = reader_le32(&r);
+	c->gid = reader_le32(&r);
+	c->created_s = reader_le64(&r);
+	if (!read_text(&r, CREDENTIAL_SECRET_LEN, c->secret, sizeof c->secret) ||
+	    !read_text(&r, strnlen((const char *)r.p + r.off, r.len - r.off), c->name,
+		       sizeof c->name) ||
+	    !reader_take(&r, 1) || !read_text(&r, r.len - r.off, c->buckets, sizeof c->buckets))
+		return VS_ERR_CORRUPT_VALUE;
+	return VS_OK;
+}
+
+static enum vs_err VS_MUST_USE propose(struct keyspace *ks, struct txn *t)
+{
+	struct txn_result result;
+	enum vs_err err = keyspace_propose(ks, t, &result);
+
+	txn_fini(t);
+	return err;
+}
+
+enum vs_err credential_create(struct keyspace *ks, struct credential *c)
+{
+	uint8_t buf[TREE_VALUE_MAX];
+	struct key by_id, by_name;
+	struct txn t;
+	enum vs_err err;
+
+	if (!credential_is_name(c->name, CREDENTIAL_NAME_MAX))
+		return VS_ERR_INVAL;
+	memcpy(c->id, "VS", 2);
+	if (!random_text(c->id + 2, CREDENTIAL_ID_LEN - 2, UPPER "234567") ||
+	    !random_text(c->secret, CREDENTIAL_SECRET_LEN, ALPHANUMERIC))
+		return VS_ERR_INTERNAL;
+	c->created_s = keyspace_now_ns(ks) / 1000000000;
+	system_key(&by_id, BY_ID, c->id);
+	system_key(&by_name, BY_NAME, c->name);
+	txn_init(&t);
+	txn_if_absent(&t, &by_name);
+	txn_if_absent(&t, &by_id);
+	txn_put(&t, &by_name, bytes_text(c->id));
+	txn_put(&t, &by_id, encode(c, buf));
+	err = propose(ks, &t);
+	return err == VS_ERR_COND ? VS_ERR_EXIST : err;
+}
+
+static enum vs_err VS_MUST_USE id_of(const struct key_pair *by_name, char id[CREDENTIAL_ID_LEN + 1])
+{
+	if (by_name->len != CREDENTIAL_ID_LEN)
+		return VS_ERR_CORRUPT_VALUE;
+	memcpy(id, by_name->value, CREDENTIAL_ID_LEN);
+	id[CREDENTIAL_ID_LEN] = 0;
+	return VS_OK;
+}
+
+enum vs_err credential_delete(struct keyspace *ks, const char *name)
+{
+	char id[CREDENTIAL_ID_LEN + 1];
+	struct key by_id, by_name;
+	struct key_pair pair;
+	struct txn t;
+	enum vs_err err;
+
+	if (!credential_is_name(name, CREDENTIAL_NAME_MAX))
+		return VS_ERR_NOENT;
+	system_key(&by_name, BY_NAME, name);
+	err = keyspace_find(ks, &by_name, &pair);
+	if (!err)
+		err = id_of(&pair, id);
+	if (err)
+		return err;
+	system_key(&by_id, BY_ID, id);
+	txn_init(&t);
+	t.use_reserve = true;
+	txn_if_value(&t, &by_name, pair_value(&pair));
+	txn_del(&t, &by_name);
+	txn_del(&t, &by_id);
+	err = propose(ks, &t);
+	return err == VS_ERR_COND ? VS_ERR_NOENT : err;
+}
+
+enum vs_err credential_find(struct keyspace *ks, const char *id, struct credential *out)
+{
+	struct key_pair pair;
+	struct key k;
+	enum vs_err err;
+
+	if (strlen(id) != CREDENTIAL_ID_LEN)
+		return VS_ERR_NOENT;
+	system_key(&k, BY_ID, id);
+	memcpy(out->id, id, sizeof out->id);
+	err = keyspace_find(ks, &k, &pair);
+	return err ? err : decode(pair_value(&pair), out);
+}
+
+enum vs_err credential_next(struct keyspace *ks, const char *after, struct credential *out)
+{
+	char id[CREDENTIAL_ID_LEN + 1];
+	struct key prefix, from;
+	struct key_pair pair;
+	enum vs_err err;
+
+	system_key(&prefix, BY_NAME, "");
+	system_key(&pair.key, BY_NAME, after);
+	do {
+		from = pair.key;
+		key_advance(&from);
+		err = keyspace_first(ks, &prefix, &from, &pair);
+		if (!err)
+			err = id_of(&pair, id);
+		if (!err)
+			err = credential_find(ks, id, out);
+	} while (err == VS_ERR_NOENT); /* it was deleted just now */
+	return err;
+}

@@ -1,0 +1,52 @@
+/*
+ * exchange: one request from its head to its reply, without the HTTP library.
+ *
+ *   exchange_new, request_add_header..., exchange_begin, exchange_feed..., exchange_finish,
+ *   exchange_read... if the reply is a range, exchange_free
+ *
+ * After a fault the rest of the body is ignored, and the reply reports it.  In a cluster each
+ * request passes a read barrier, so it sees every acknowledged change of files and of keys (P4).
+ *
+ * Thread rule: one thread per exchange.  The calls block.
+ */
+#ifndef VS_TOOLS_EXCHANGE_H
+#define VS_TOOLS_EXCHANGE_H
+
+#include "tools/gateway/gateway.h"
+#include "tools/gateway/payload.h"
+#include "tools/gateway/route.h"
+
+/* What all exchanges of an endpoint share. */
+struct exchange_host {
+	struct fs *fs;
+	const char *domain;
+	struct actor_gate gate;
+	struct gateway_stats stats;
+	_Atomic uint64_t next_id;
+};
+
+struct exchange {
+	struct exchange_host *host;
+	uint64_t started_ns;
+	char id[17];
+	const struct route *route; /* NULL: not known */
+	enum fault fault;
+	bool begun, authenticated;
+	struct auth auth;
+	struct payload payload;
+	struct api_call call;
+};
+
+/* NULL: out of memory. */
+struct exchange *exchange_new(struct exchange_host *host, const char *uri);
+void exchange_free(struct exchange *x);
+
+/* method outlives the exchange's other calls. */
+void exchange_begin(struct exchange *x, const char *method);
+void exchange_feed(struct exchange *x, struct bytes body);
+/* Run the operation, and complete x->call.reply.  What it changed is durable then (P1). */
+void exchange_finish(struct exchange *x);
+/* Bytes of the reply's range.  False: the connection must be broken off; the cause is logged. */
+bool exchange_read(struct exchange *x, uint64_t at, void *buf, size_t len);
+
+#endif

@@ -1,0 +1,94 @@
+/*
+ * fault: the errors of S3, each with its HTTP status, its code and a message.
+ *
+ * Thread rule: pure.
+ */
+#ifndef VS_TOOLS_FAULT_H
+#define VS_TOOLS_FAULT_H
+
+#include "engine/base/err.h"
+
+/* clang-format off */
+#define FAULT_TABLE(X) \
+	X(NONE, 200, "", "") \
+	X(URI, 400, "InvalidURI", "The URI has a bad escape or a zero byte.") \
+	X(HEAD_TOO_LARGE, 400, "RequestHeaderSectionTooLarge", "The URI and the headers exceed 16 KiB, 128 headers or 32 parameters.") \
+	X(ARGUMENT, 400, "InvalidArgument", "A header or parameter has an invalid value.") \
+	X(PREFLIGHT, 400, "BadRequest", "Cross-origin requests are not supported.") \
+	X(NOT_IMPLEMENTED, 501, "NotImplemented", "This operation or option is not implemented.") \
+	/* authentication */ \
+	X(ANONYMOUS, 403, "AccessDenied", "The request is not signed.") \
+	X(SIGNATURE_V2, 400, "InvalidRequest", "Only AWS4-HMAC-SHA256 is supported. With boto3, set Config(signature_version='s3v4'); with the aws CLI, run: aws configure set s3.signature_version s3v4") \
+	X(AUTH_HEADER, 400, "AuthorizationHeaderMalformed", "The Authorization header is malformed, or its scope is not DAY/REGION/s3/aws4_request.") \
+	X(AUTH_QUERY, 400, "AuthorizationQueryParametersError", "The X-Amz parameters are malformed, or X-Amz-Expires is above 604800.") \
+	X(NO_DATE, 403, "AccessDenied", "The request needs a valid x-amz-date or Date header.") \
+	X(SKEWED, 403, "RequestTimeTooSkewed", "The time of the request is more than 15 minutes from that of the server.") \
+	X(EXPIRED, 403, "AccessDenied", "Request has expired") \
+	X(UNSIGNED_HEADER, 403, "AccessDenied", "The Host header and all x-amz headers must be signed.") \
+	X(NO_PAYLOAD_HASH, 400, "InvalidRequest", "The header x-amz-content-sha256 is missing.") \
+	X(UNKNOWN_KEY, 403, "InvalidAccessKeyId", "There is no such access key.") \
+	X(SIGNATURE, 403, "SignatureDoesNotMatch", "The signature does not match. Check the secret key.") \
+	/* access */ \
+	X(DENIED, 403, "AccessDenied", "The permissions or flags of a file or directory forbid this.") \
+	X(OTHER_BUCKET, 403, "AccessDenied", "The access key is not for this bucket.") \
+	X(OTHER_OWNER, 403, "AccessDenied", "The bucket has another owner than expected.") \
+	X(READ_ONLY_KEY, 403, "AccessDenied", "The access key is read-only.") \
+	X(READ_ONLY_NODE, 403, "AccessDenied", "The file system is read-only on this node.") \
+	/* bodies */ \
+	X(NO_LENGTH, 411, "MissingContentLength", "The length of the content is missing.") \
+	X(TOO_LARGE, 400, "EntityTooLarge", "One request takes at most 5 GiB, or 4 KiB for a key that ends in a slash.") \
+	X(DOCUMENT_TOO_LARGE, 400, "MaxMessageLengthExceeded", "The body exceeds 2 MiB.") \
+	X(INCOMPLETE, 400, "IncompleteBody", "The body does not have the announced length.") \
+	X(CHUNKS, 400, "InvalidRequest", "The aws-chunked encoding is malformed.") \
+	X(TRAILER, 400, "MalformedTrailerError", "The trailer is missing or is not the announced one.") \
+	X(PAYLOAD_HASH, 400, "XAmzContentSHA256Mismatch", "The body does not match x-amz-content-sha256.") \
+	X(BAD_MD5, 400, "InvalidDigest", "Content-MD5 is not an MD5 in base64.") \
+	X(DIGEST, 400, "BadDigest", "The content does not match its checksum.") \
+	X(SUM_KIND, 400, "InvalidRequest", "The checksum algorithms or types do not agree.") \
+	X(XML, 400, "MalformedXML", "The XML is not well-formed, or not what this operation takes.") \
+	X(METADATA, 400, "MetadataTooLarge", "User metadata may have 2 KiB, a name 247 bytes, and another stored header 4 KiB.") \
+	/* buckets */ \
+	X(BUCKET_NAME, 400, "InvalidBucketName", "A new bucket's name has 3 to 63 lower-case letters, digits, dots and hyphens.") \
+	X(NO_BUCKET, 404, "NoSuchBucket", "The bucket does not exist.") \
+	X(BUCKET_EXISTS, 409, "BucketAlreadyExists", "The name is taken.") \
+	X(BUCKET_NOT_EMPTY, 409, "BucketNotEmpty", "The bucket has objects, or directories or special files that were made on a mount.") \
+	/* objects */ \
+	X(KEY, 400, "InvalidArgument", "A key is a UTF-8 path without empty, '.' or '..' parts.") \
+	X(KEY_TOO_LONG, 400, "KeyTooLongError", "A key may have 1024 bytes, and 255 between two slashes.") \
+	X(TOO_MUCH, 400, "InvalidRequest", "The new directories and the metadata do not fit one transaction.") \
+	X(NO_KEY, 404, "NoSuchKey", "The key does not exist.") \
+	X(NO_VERSION, 404, "NoSuchVersion", "The only version of an object is 'null'.") \
+	X(COLLISION, 409, "KeyConflict", "The key names a directory or a special file, or leads through a file.") \
+	X(PRECONDITION, 412, "PreconditionFailed", "At least one of the conditions does not hold.") \
+	X(BEING_WRITTEN, 409, "ConditionalRequestConflict", "The file is being written on a mount. Try again.") \
+	X(RANGE, 416, "InvalidRange", "The range is not satisfiable.") \
+	X(RANGE_AND_PART, 400, "InvalidRequest", "A request cannot have both Range and partNumber.") \
+	X(COPY_TO_SELF, 400, "InvalidRequest", "A copy of an object to itself must replace its metadata.") \
+	/* multipart uploads */ \
+	X(NO_UPLOAD, 404, "NoSuchUpload", "The upload does not exist. It may have been completed or aborted, or have expired.") \
+	X(PART, 400, "InvalidPart", "A part does not exist, or has another ETag or checksum.") \
+	X(PART_ORDER, 400, "InvalidPartOrder", "The parts are not in ascending order.") \
+	X(PART_TOO_SMALL, 400, "EntityTooSmall", "Each part but the last must have at least 5 MiB.") \
+	X(OBJECT_SIZE, 400, "InvalidRequest", "The parts do not add up to x-amz-mp-object-size.") \
+	/* the server */ \
+	X(FULL, 507, "InsufficientStorage", "No space is left.") \
+	X(UNAVAILABLE, 503, "ServiceUnavailable", "This node cannot serve the request now. A change may or may not have happened.") \
+	X(INTERNAL, 500, "InternalError", "The request failed. The log of the daemon has the cause.")
+/* clang-format on */
+
+enum fault {
+#define X(name, status, code, message) FAULT_##name,
+	FAULT_TABLE(X)
+#undef X
+};
+
+struct fault_text {
+	unsigned status;
+	const char *code, *message;
+};
+
+const struct fault_text *fault_text(enum fault f);
+/* For the errors of this folder's object functions. */
+enum fault fault_of(enum vs_err err);
+
+#endif

@@ -1,0 +1,52 @@
+/*
+ * gateway: the S3 endpoint of a daemon.
+ *
+ * Each connection has a thread, which serves one request at a time and blocks while it does.  A
+ * connection beyond the limit is closed at once, and so is one that takes too long to present an
+ * authenticated request.  Further threads sync while large bodies arrive, and delete the multipart
+ * uploads that have ended or expired.
+ *
+ * Thread rule: start, stop and free by one thread at a time; the statistics from any.
+ */
+#ifndef VS_TOOLS_GATEWAY_H
+#define VS_TOOLS_GATEWAY_H
+
+#include "fs/fs.h"
+
+#include <stdatomic.h>
+
+struct gateway_config {
+	struct fs *fs;
+	int socket; /* it listens, and becomes the gateway's even if that does not start */
+	const char *cert, *key; /* PEM text; NULL: no TLS */
+	const char *domain;     /* a host BUCKET.domain names a bucket */
+	uint32_t connections;
+	uint32_t idle_s;     /* for the head of a request, and between two bytes after that */
+	uint32_t timeout_ms; /* for the end of a pause of the file system */
+	uint32_t upload_expiry_s;
+};
+
+struct gateway_stats {
+	_Atomic uint64_t requests, request_ns;
+	_Atomic uint64_t denied, client_errors,
+		server_errors; /* a request is at most one of them */
+	_Atomic uint64_t received_bytes, sent_bytes;
+	_Atomic uint64_t connections, refused_connections;
+	_Atomic uint64_t expired_uploads;
+};
+
+struct gateway;
+
+/* What config points to outlives it.  VS_ERR_NOMEM; VS_ERR_CONFIG: why has the library's reason. */
+enum vs_err VS_MUST_USE gateway_start(const struct gateway_config *config, struct gateway **out,
+				      char *why, size_t why_cap);
+/*
+ * Refuse new requests, give those under way a few seconds, and break off the rest.  On return the
+ * file system is not in use.  It may be repeated, and g may be NULL here and in gateway_free.
+ */
+void gateway_stop(struct gateway *g);
+void gateway_free(struct gateway *g);
+
+const struct gateway_stats *gateway_stats(const struct gateway *g);
+
+#endif

@@ -1,0 +1,287 @@
+#include "tools/gateway/listing.h"
+
+#include <stdlib.h>
+
+#define TEXT_MAX (PATH_KEY_MAX + KEY_NAME_MAX + 2)
+#define DEPTH_MAX (PATH_KEY_MAX / 2 + 1)
+
+struct text_buffer {
+	size_t len;
+	uint8_t b[TEXT_MAX];
+};
+
+struct listing {
+	struct actor *actor;
+	const struct listing_query *query;
+	uint32_t count;
+	struct text_buffer bound; /* the next item is not below it */
+	struct text_buffer key;   /* of the entry at hand */
+	/* The directories that the walk is in, and the lengths of their keys. */
+	uint32_t depth;
+	struct level {
+		uint64_t dir;
+		size_t len;
+	} level[DEPTH_MAX];
+};
+
+static struct bytes text_of(const struct text_buffer *t)
+{
+	return bytes_of(t->b, t->len);
+}
+
+size_t listing_common_prefix(struct bytes key, struct bytes prefix, struct bytes delimiter)
+{
+	const char *p = key.p;
+	const char *at = delimiter.len ? memmem(p + prefix.len, key.len - prefix.len, delimiter.p,
+						delimiter.len)
+				       : NULL;
+
+	return at ? (size_t)(at - p) + delimiter.len : 0;
+}
+
+/* --- the order within one directory --- */
+
+/* Whether `name` sorts before directory `dir` although it is above dir's name: "a-b" and "a". */
+static bool precedes_dir(struct bytes name, struct bytes dir)
+{
+	return name.len > dir.len && bytes_starts(name, dir) &&
+	       ((const uint8_t *)name.p)[dir.len] < '/';
+}
+
+static struct bytes name_of(const struct vfs_name *n)
+{
+	return bytes_of(n->text, n->len);
+}
+
+/* The entry that sorts first among those whose names are not below `from`. */
+static enum vs_err VS_MUST_USE first_from(struct fs *fs, uint64_t dir, struct bytes from,
+					  struct vfs_name *out)
+{
+	enum vs_err err = vfs_next_name(fs, dir, from, out);
+
+	while (!err && out->is_dir) {
+		char after[KEY_NAME_MAX + 1] = {0};
+		struct vfs_name next;
+
+		memcpy(after, out->text, out->len);
+		err = vfs_next_name(fs, dir, bytes_of(after, out->len + 1u), &next);
+		if (err || !precedes_dir(name_of(&next), name_of(out)))
+			return err == VS_ERR_END ? VS_OK : err;
+		*out = next;
+	}
+	return err;
+}
+
+/* The first entry that sorts at or after `from`, which has a '/' at most at its end. */
+static enum vs_err VS_MUST_USE next_entry(struct fs *fs, uint64_t dir, struct bytes from,
+					  struct vfs_name *out)
+{
+	enum vs_err err = first_from(fs, dir, from, out);
+
+	if (err && err != VS_ERR_END)
+		return err;
+	/* A directory whose name is a prefix of `from` may still be due, the longest one first. */
+	for (size_t len = from.len ? from.len - 1 : 0; len; len--) {
+		const struct bytes name = bytes_of(from.p, len);
+		struct vfs_attr attr;
+		enum vs_err find_err;
+
+		if (!err && precedes_dir(name_of(out), name))
+			break;
+		if (len > KEY_NAME_MAX || ((const uint8_t *)from.p)[len] > '/')
+			continue;
+		find_err = vfs_find(fs, dir, name, &attr);
+		if (find_err && find_err != VS_ERR_NOENT)
+			return find_err;
+		if (!find_err && S_ISDIR(attr.mode)) {
+			*out = (struct vfs_name){.id = attr.id,
+						 .is_dir = true,
+						 .len = (uint8_t)len};
+			memcpy(out->text, name.p, len);
+			return VS_OK;
+		}
+	}
+	return err;
+}
+
+/* --- the walk --- */
+
+static void raise_bound(struct listing *l, struct bytes to)
+{
+	if (bytes_cmp(to, text_of(&l->bound)) <= 0)
+		return;
+	l->bound.len = to.len;
+	memcpy(l->bound.b, to.p, to.len);
+}
+
+/* Go on after this key.  Keys have no zero byte, and none is longer than the buffer. */
+static void pass_key(struct listing *l, struct bytes key)
+{
+	struct text_buffer next = {.len = key.len < TEXT_MAX ? key.len : TEXT_MAX - 1};
+
+	memcpy(next.b, key.p, next.len);
+	next.len++;
+	raise_bound(l, text_of(&next));
+}
+
+/* Go on after all keys that begin with the first len bytes of l->key.  False: none can follow. */
+static bool pass_prefix(struct listing *l, size_t len)
+{
+	struct text_buffer next;
+
+	while (len && l->key.b[len - 1] == UINT8_MAX)
+		len--;
+	if (!len)
+		return false;
+	memcpy(next.b, l->key.b, len);
+	next.b[len - 1]++;
+	raise_bound(l, bytes_of(next.b, len));
+	return true;
+}
+
+/* VS_ERR_RANGE: the page is full. */
+static enum vs_err VS_MUST_USE emit(struct listing *l, size_t len, const struct version *v)
+{
+	char key[TEXT_MAX + 1];
+
+	if (l->count++ == l->query->max)
+		return VS_ERR_RANGE;
+	memcpy(key, l->key.b, len);
+	key[len] = 0;
+	l->query->each(l->query->arg, bytes_of(key, len), v);
+	return VS_OK;
+}
+
+/* Show what l->key stands for, if it is an object and is due. */
+static enum vs_err VS_MUST_USE visit_object(struct listing *l, const struct vfs_attr *attr)
+{
+	struct version v;
+	enum vs_err err;
+
+	if (bytes_cmp(text_of(&l->key), text_of(&l->bound)) < 0)
+		return VS_OK;
+	err = meta_version_load(l->actor, attr, &v);
+	return err ? err : emit(l, l->key.len, &v);
+}
+
+static enum vs_err VS_MUST_USE enter(struct listing *l, const struct vfs_attr *dir)
+{
+	enum vs_err err = actor_may(l->actor, dir, VFS_MAY_READ | VFS_MAY_SEARCH);
+
+	if (!err)
+		l->level[l->depth++] = (struct level){dir->id, l->key.len};
+	return err;
+}
+
+/* Deal with the entry whose key is l->key.  VS_ERR_NOENT: it is to be left out. */
+static enum vs_err VS_MUST_USE visit(struct listing *l, const struct vfs_name *entry)
+{
+	const struct listing_query *q = l->query;
+	const size_t common = listing_common_prefix(text_of(&l->key), q->prefix, q->delimiter);
+	struct vfs_attr attr;
+	enum vs_err err;
+
+	if (l->key.len > PATH_KEY_MAX)
+		return VS_ERR_NOENT;
+	err = vfs_stat_committed(l->actor->fs, entry->id, &attr);
+	if (err == VS_ERR_NOENT) /* it may have been replaced just now */
+		err = vfs_find(l->actor->fs, l->level[l->depth - 1].dir, name_of(entry), &attr);
+	if (err || (entry->is_dir ? !S_ISDIR(attr.mode) : !S_ISREG(attr.mode)))
+		return err ? err : VS_ERR_NOENT;
+	if (common) {
+		if (bytes_cmp(bytes_of(l->key.b, common), q->after) > 0)
+			err = emit(l, common, NULL);
+		return err || pass_prefix(l, common) ? err : VS_ERR_END;
+	}
+	err = visit_object(l, &attr);
+	if (!entry->is_dir || (err && err != VS_ERR_NOENT))
+		return err;
+	err = enter(l, &attr);
+	return err == VS_ERR_ACCES ? VS_ERR_NOENT : err;
+}
+
+/* What the bound says about the directory at hand.  False: it lies beyond the directory. */
+static bool bound_within(const struct listing *l, struct bytes dir_key, struct bytes *from)
+{
+	const uint8_t *start = l->bound.b + dir_key.len, *slash;
+
+	*from = bytes_text("");
+	if (!bytes_starts(text_of(&l->bound), dir_key))
+		return bytes_cmp(text_of(&l->bound), dir_key) < 0;
+	slash = memchr(start, '/', l->bound.len - dir_key.len);
+	*from = bytes_of(start, slash ? (size_t)(slash - start) + 1 : l->bound.len - dir_key.len);
+	return true;
+}
+
+/* Take one entry, or leave the directory.  VS_ERR_END: no key with the prefix is left. */
+static enum vs_err VS_MUST_USE step(struct listing *l)
+{
+	const struct level *at = &l->level[l->depth - 1];
+	const uint32_t depth = l->depth;
+	struct vfs_name entry;
+	struct bytes from;
+	enum vs_err err = bound_within(l, bytes_of(l->key.b, at->len), &from)
+				  ? next_entry(l->actor->fs, at->dir, from, &entry)
+				  : VS_ERR_END;
+
+	if (err == VS_ERR_END && --l->depth)
+		return pass_prefix(l, at->len) ? VS_OK : VS_ERR_END;
+	if (err)
+		return err;
+	memcpy(l->key.b + at->len, entry.text, entry.len);
+	l->key.len = at->len + entry.len;
+	if (entry.is_dir)
+		l->key.b[l->key.len++] = '/';
+	if (!bytes_starts(text_of(&l->key), l->query->prefix))
+		return VS_ERR_END;
+	err = visit(l, &entry);
+	if (err && err != VS_ERR_NOENT)
+		return err;
+	if (!entry.is_dir || l->depth > depth)
+		pass_key(l, text_of(&l->key));
+	else
+		(void)pass_prefix(l, l->key.len);
+	return VS_OK;
+}
+
+/* Enter the directory that the prefix lies in.  VS_ERR_END: there is none. */
+static enum vs_err VS_MUST_USE start(struct listing *l)
+{
+	const struct listing_query *q = l->query;
+	const struct bytes dir = path_names_dir(q->prefix) ? q->prefix : path_parent(q->prefix);
+	struct path p;
+	enum vs_err err;
+
+	if (q->prefix.len > PATH_KEY_MAX || (dir.len && path_check_key(dir)))
+		return VS_ERR_END;
+	err = path_resolve(l->actor, q->bucket, dir, &p);
+	if (err == VS_ERR_NOTDIR || (!err && (!p.found || !S_ISDIR(p.attr.mode))))
+		return VS_ERR_END;
+	if (err)
+		return err;
+	raise_bound(l, q->prefix);
+	if (q->after.len)
+		pass_key(l, q->after);
+	memcpy(l->key.b, dir.p, dir.len);
+	l->key.len = dir.len;
+	err = enter(l, &p.attr);
+	if (!err && dir.len)
+		err = visit_object(l, &p.attr);
+	return err == VS_ERR_NOENT ? VS_OK : err;
+}
+
+enum vs_err listing_run(struct actor *a, const struct listing_query *q, bool *more)
+{
+	struct listing *l = calloc(1, sizeof *l);
+	enum vs_err err;
+
+	if (!l)
+		return VS_ERR_NOMEM;
+	l->actor = a;
+	l->query = q;
+	for (err = start(l); !err;)
+		err = step(l);
+	free(l);
+	*more = err == VS_ERR_RANGE;
+	return err == VS_ERR_RANGE || err == VS_ERR_END ? VS_OK : err;
+}

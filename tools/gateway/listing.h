@@ -1,0 +1,34 @@
+/*
+ * listing: the keys of a bucket in byte order.
+ *
+ * A directory sorts as its name and a '/', so "a-b" precedes "a/b".  Each step seeks in the index
+ * of names, so the cost of a page depends on what it shows, not on the size of the bucket.
+ *
+ * Left out are pending files, symbolic links, special files, keys above PATH_KEY_MAX, and the
+ * contents of directories that the user may not read.  A directory counts as a common prefix even
+ * if it has no objects.
+ *
+ * Thread rule: that of the actor.
+ */
+#ifndef VS_TOOLS_LISTING_H
+#define VS_TOOLS_LISTING_H
+
+#include "tools/gateway/meta.h"
+#include "tools/gateway/path.h"
+
+struct listing_query {
+	uint64_t bucket;
+	struct bytes prefix, delimiter, after; /* each may be empty */
+	uint32_t max;
+	/* version is NULL for a common prefix.  key also ends in a NUL. */
+	void (*each)(void *arg, struct bytes key, const struct version *version);
+	void *arg;
+};
+
+/* *more: there are further items.  VS_ERR_ACCES: for the directory that the prefix lies in. */
+enum vs_err VS_MUST_USE listing_run(struct actor *a, const struct listing_query *q, bool *more);
+
+/* The length of the common prefix that stands for key, which has the prefix; 0: there is none. */
+size_t listing_common_prefix(struct bytes key, struct bytes prefix, struct bytes delimiter);
+
+#endif

@@ -1,0 +1,211 @@
+#include "tools/gateway/meta.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#define DIGEST_VERSION 1u
+#define PART_SIZE_LEN 5u
+#define NAMES_MAX 65536u /* as for listxattr(2) */
+
+size_t meta_sum_len(enum sum_kind kind)
+{
+	static const uint8_t lengths[SUM_KINDS] = {[SUM_CRC32] = 4,
+						   [SUM_CRC32C] = 4,
+						   [SUM_CRC64NVME] = 8,
+						   [SUM_SHA1] = 20,
+						   [SUM_SHA256] = 32};
+
+	return lengths[kind];
+}
+
+/* --- digests and ETags --- */
+
+struct bytes meta_digest_encode(const struct digest *d, uint64_t size, int64_t mtime_ns,
+				uint8_t buf[META_DIGEST_MAX])
+{
+	struct writer w = writer_of(buf, META_DIGEST_MAX);
+
+	writer_u8(&w, DIGEST_VERSION);
+	writer_le64(&w, size);
+	writer_le64(&w, (uint64_t)mtime_ns);
+	writer_bytes(&w, d->md5, sizeof d->md5);
+	writer_le16(&w, d->parts);
+	writer_bytes(&w, d->upload, sizeof d->upload);
+	writer_u8(&w, (uint8_t)d->sum.kind);
+	writer_u8(&w, d->sum.composite);
+	writer_bytes(&w, d->sum.value, meta_sum_len(d->sum.kind));
+	return bytes_of(buf, w.len);
+}
+
+static void read_bytes(struct reader *r, uint8_t *out, size_t len)
+{
+	const uint8_t *p = reader_take(r, len);
+
+	if (p)
+		memcpy(out, p, len);
+}
+
+static bool decode_digest(struct bytes value, struct version *v)
+{
+	struct reader r = reader_of(value.p, value.len);
+	struct digest d = {.parts = 0};
+	uint8_t format = reader_u8(&r), kind;
+	uint64_t size = reader_le64(&r);
+	int64_t mtime_ns = (int64_t)reader_le64(&r);
+
+	read_bytes(&r, d.md5, sizeof d.md5);
+	d.parts = reader_le16(&r);
+	read_bytes(&r, d.upload, sizeof d.upload);
+	kind = reader_u8(&r);
+	if (format != DIGEST_VERSION || kind >= SUM_KINDS)
+		return false;
+	d.sum.kind = kind;
+	d.sum.composite = reader_u8(&r);
+	read_bytes(&r, d.sum.value, meta_sum_len(kind));
+	if (!reader_done(&r) ||
+	    (S_ISDIR(v->attr.mode) ? size > VFS_PLACE_XATTR_MAX
+				   : size != v->attr.size || mtime_ns != v->attr.mtime_ns))
+		return false;
+	v->attr.size = size;
+	v->attr.mtime_ns = mtime_ns;
+	v->digest = d;
+	return true;
+}
+
+/* Clients take an ETag with "-1" for that of a multipart upload, not for an MD5 of the content. */
+static void hash_version(const struct vfs_attr *a, uint8_t out[META_MD5_LEN])
+{
+	const uint64_t fields[] = {a->id, a->content, a->size, (uint64_t)a->mtime_ns, a->change};
+	uint8_t b[sizeof fields];
+
+	for (size_t n = 0; n < sizeof fields / sizeof *fields; n++)
+		put_le64(b + 8 * n, fields[n]);
+	put_be64(out, checksum_xxh3(b, sizeof b));
+	put_be64(out + 8, checksum_xxh3(b + 8, sizeof b - 8));
+}
+
+void meta_version_of(const struct vfs_attr *attr, struct bytes digest, struct version *out)
+{
+	uint8_t hash[META_MD5_LEN];
+	unsigned parts;
+
+	*out = (struct version){.attr = *attr};
+	out->has_digest = decode_digest(digest, out);
+	parts = out->has_digest ? out->digest.parts : 1;
+	if (out->has_digest)
+		memcpy(hash, out->digest.md5, sizeof hash);
+	else
+		hash_version(attr, hash);
+	snprintf(out->etag, sizeof out->etag, "\"%016" PRIx64 "%016" PRIx64 "%s%.0u\"",
+		 get_be64(hash), get_be64(hash + 8), parts ? "-" : "", parts);
+}
+
+enum vs_err meta_version_load(struct actor *a, const struct vfs_attr *attr, struct version *out)
+{
+	uint8_t value[META_DIGEST_MAX];
+	size_t len = 0;
+	enum vs_err err = S_ISREG(attr->mode) || S_ISDIR(attr->mode)
+				  ? vfs_getxattr(a->fs, attr->id, bytes_text(VFS_XATTR_DIGEST),
+						 value, sizeof value, &len)
+				  : VS_ERR_NOENT;
+
+	if (err && err != VS_ERR_NODATA && err != VS_ERR_RANGE)
+		return err;
+	meta_version_of(attr, bytes_of(value, err ? 0 : len), out);
+	return S_ISDIR(attr->mode) && !out->has_digest ? VS_ERR_NOENT : VS_OK;
+}
+
+bool meta_etag_listed(const char *list, const char *etag)
+{
+	const size_t etag_len = strlen(etag) - 2;
+
+	for (size_t len; *(list += strspn(list, " \t,\"")); list += len) {
+		len = strcspn(list, " \t,\"");
+		if ((len == 1 && *list == '*') || (len == etag_len && !memcmp(list, etag + 1, len)))
+			return true;
+	}
+	return false;
+}
+
+/* --- stored headers --- */
+
+bool meta_headers_add(struct meta_headers *m, const char *name, struct bytes value)
+{
+	const size_t name_len = strlen(META_HEADER_PREFIX) + strlen(name);
+	char *at = m->text + m->len;
+
+	if (m->count == META_HEADERS_MAX || name_len > KEY_NAME_MAX ||
+	    value.len > VFS_PLACE_XATTR_MAX || name_len + value.len + 2 > sizeof m->text - m->len)
+		return false;
+	snprintf(at, name_len + 1, META_HEADER_PREFIX "%s", name);
+	memcpy(at + name_len + 1, value.p, value.len);
+	at[name_len + 1 + value.len] = 0;
+	m->xattr[m->count++] = (struct vfs_xattr){{at, name_len}, {at + name_len + 1, value.len}};
+	m->len += name_len + value.len + 2;
+	return true;
+}
+
+enum vs_err meta_headers_load(struct actor *a, uint64_t id, struct meta_headers *out)
+{
+	char *names = malloc(NAMES_MAX), value[VFS_PLACE_XATTR_MAX];
+	size_t names_len = 0, len;
+	enum vs_err err = names ? vfs_listxattr(a->fs, id, false, names, NAMES_MAX, &names_len)
+				: VS_ERR_NOMEM;
+
+	meta_headers_init(out);
+	for (size_t at = 0; !err && at < names_len; at += strlen(names + at) + 1) {
+		struct bytes name = bytes_text(names + at);
+
+		if (!bytes_starts(name, bytes_text(META_HEADER_PREFIX)))
+			continue;
+		err = vfs_getxattr(a->fs, id, name, value, sizeof value, &len);
+		if (!err)
+			(void)meta_headers_add(out, names + at + strlen(META_HEADER_PREFIX),
+					       bytes_of(value, len));
+		if (err == VS_ERR_NODATA || err == VS_ERR_RANGE)
+			err = VS_OK;
+	}
+	free(names);
+	return err == VS_ERR_RANGE ? VS_OK : err;
+}
+
+uint32_t meta_headers_list(const struct meta_headers *m, struct vfs_xattr *xattrs)
+{
+	for (uint32_t n = 0; m && n < m->count; n++)
+		xattrs[n] = m->xattr[n];
+	return m ? m->count : 0;
+}
+
+/* --- the table of parts --- */
+
+void meta_parts_begin(struct writer *w, uint32_t count, enum sum_kind kind)
+{
+	const size_t len = meta_sum_len(kind);
+
+	writer_u8(w, 1 + count * (PART_SIZE_LEN + len) <= w->cap ? (uint8_t)len : 0);
+}
+
+void meta_parts_add(struct writer *w, uint64_t size, const struct sum *sum)
+{
+	writer_le32(w, (uint32_t)size);
+	writer_u8(w, (uint8_t)(size >> 32));
+	writer_bytes(w, sum->value, w->p[0]);
+}
+
+bool meta_parts_get(struct bytes table, enum sum_kind kind, uint32_t number, struct meta_part *part)
+{
+	struct reader r = reader_of(table.p, table.len);
+	const uint8_t sum_len = reader_u8(&r);
+
+	*part = (struct meta_part){.sum.kind = sum_len ? kind : SUM_NONE};
+	if (sum_len != meta_sum_len(part->sum.kind))
+		return false;
+	for (uint32_t n = 0; n < number && !r.bad; n++) {
+		part->off += part->size;
+		part->size = reader_le32(&r);
+		part->size |= (uint64_t)reader_u8(&r) << 32;
+		read_bytes(&r, part->sum.value, sum_len);
+	}
+	return number && !r.bad;
+}

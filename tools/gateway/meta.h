@@ -1,0 +1,109 @@
+/*
+ * meta: what an object has besides its bytes, and how that is kept in extended attributes.
+ *
+ *   user.s3.HEADER            a stored header, such as content-type or x-amz-meta-color
+ *   trusted.veristore.digest  u8 version (1) | u64 size | i64 mtime | 16 bytes MD5 | u16 parts |
+ *                             16 bytes upload id | u8 checksum kind | u8 composite | checksum
+ *   trusted.veristore.parts   u8 checksum length | for each part: u32, u8 size | checksum
+ *   trusted.veristore.body    the bytes of an object that is a directory
+ *   trusted.veristore.made    empty; the directory was made for a key, and goes with its last one
+ *
+ * A write through a mount removes the digest.  Older releases do not, so it also counts only while
+ * size and mtime agree.  A directory is an object if it has a digest.
+ *
+ * Thread rule: that of the actor; the rest is pure.
+ */
+#ifndef VS_TOOLS_META_H
+#define VS_TOOLS_META_H
+
+#include "tools/gateway/actor.h"
+
+#define META_HEADER_PREFIX "user.s3."
+#define META_XATTR_PARTS "trusted.veristore.parts"
+#define META_XATTR_BODY "trusted.veristore.body"
+#define META_XATTR_MADE "trusted.veristore.made"
+
+#define META_MD5_LEN 16u
+#define META_UPLOAD_LEN 16u
+#define META_SUM_MAX 32u
+#define META_DIGEST_MAX (53u + META_SUM_MAX)
+#define META_ETAG_MAX 48u /* with its quotes and the NUL */
+#define META_HEADERS_MAX 128u
+#define META_HEADER_BYTES 12288u
+#define META_OWN_XATTRS 2u /* that a transaction sets besides the headers */
+
+/* The numbers are stored. */
+enum sum_kind { SUM_NONE, SUM_CRC32, SUM_CRC32C, SUM_CRC64NVME, SUM_SHA1, SUM_SHA256, SUM_KINDS };
+
+struct sum {
+	enum sum_kind kind;
+	bool composite; /* it is the checksum of the parts' checksums */
+	uint8_t value[META_SUM_MAX];
+};
+
+size_t meta_sum_len(enum sum_kind kind);
+
+struct digest {
+	uint8_t md5[META_MD5_LEN]; /* with parts: of their MD5s */
+	uint16_t parts;            /* 0: it was not a multipart upload */
+	uint8_t upload[META_UPLOAD_LEN];
+	struct sum sum;
+};
+
+/* One version of an object. */
+struct version {
+	struct vfs_attr attr; /* the size of a directory is that of its body */
+	bool has_digest;
+	struct digest digest;
+	char etag[META_ETAG_MAX];
+};
+
+/* The value of the attribute, in buf. */
+struct bytes meta_digest_encode(const struct digest *d, uint64_t size, int64_t mtime_ns,
+				uint8_t buf[META_DIGEST_MAX]);
+/* Describe attr with that value, which is untrusted and may be empty. */
+void meta_version_of(const struct vfs_attr *attr, struct bytes digest, struct version *out);
+/* Read the value, too.  VS_ERR_NOENT: it is gone, or is neither a file nor a directory object. */
+enum vs_err VS_MUST_USE meta_version_load(struct actor *a, const struct vfs_attr *attr,
+					  struct version *out);
+/* Whether the list of an If-Match or If-None-Match header names the ETag. */
+bool meta_etag_listed(const char *list, const char *etag);
+
+/* Stored headers, as attributes whose names and values also end in a NUL.  Not to be copied. */
+struct meta_headers {
+	uint32_t count;
+	size_t len;
+	struct vfs_xattr xattr[META_HEADERS_MAX];
+	char text[META_HEADER_BYTES];
+};
+
+static inline void meta_headers_init(struct meta_headers *m)
+{
+	m->count = 0;
+	m->len = 0;
+}
+
+static inline const char *meta_header_name(const struct meta_headers *m, uint32_t n)
+{
+	return (const char *)m->xattr[n].name.p + strlen(META_HEADER_PREFIX);
+}
+
+/* False: the name, the value or all together are too long. */
+bool meta_headers_add(struct meta_headers *m, const char *name, struct bytes value);
+/* Those of object id, as far as they fit. */
+enum vs_err VS_MUST_USE meta_headers_load(struct actor *a, uint64_t id, struct meta_headers *out);
+/* Copy them to xattrs, which has room for META_HEADERS_MAX.  m may be NULL.  Returns the count. */
+uint32_t meta_headers_list(const struct meta_headers *m, struct vfs_xattr *xattrs);
+
+/* The table of parts is written with these, and read by meta_parts_get. */
+struct meta_part {
+	uint64_t off, size;
+	struct sum sum; /* SUM_NONE if the checksums did not fit */
+};
+void meta_parts_begin(struct writer *w, uint32_t count, enum sum_kind kind);
+void meta_parts_add(struct writer *w, uint64_t size, const struct sum *sum);
+/* Parts are counted from 1, and the table is untrusted.  False: there is no such part. */
+bool meta_parts_get(struct bytes table, enum sum_kind kind, uint32_t number,
+		    struct meta_part *part);
+
+#endif

@@ -1,0 +1,120 @@
+#include "tools/gateway/route.h"
+
+#define LISTING "prefix delimiter encoding-type "
+#define READING                                                                      \
+	"versionId partNumber response-cache-control response-content-disposition "  \
+	"response-content-encoding response-content-language response-content-type " \
+	"response-expires "
+
+/* The first that fits counts. */
+/* clang-format off */
+static const struct route routes[] = {
+	{"ListBuckets", "GET", ROUTE_SERVICE, 0, NULL, "prefix max-buckets continuation-token ", api_list_buckets, NULL},
+
+	{"GetBucketLocation", "GET", ROUTE_BUCKET, 0, "location", "", api_get_location, NULL},
+	{"GetBucketVersioning", "GET", ROUTE_BUCKET, 0, "versioning", "", api_get_versioning, NULL},
+	{"ListMultipartUploads", "GET", ROUTE_BUCKET, 0, "uploads", LISTING "max-uploads key-marker upload-id-marker ", api_list_uploads, NULL},
+	{"ListObjectVersions", "GET", ROUTE_BUCKET, 0, "versions", LISTING "max-keys key-marker version-id-marker ", api_list_versions, NULL},
+	{"ListObjectsV2", "GET", ROUTE_BUCKET, 0, "list-type", LISTING "max-keys start-after continuation-token fetch-owner ", api_list_objects_v2, NULL},
+	{"ListObjects", "GET", ROUTE_BUCKET, 0, NULL, LISTING "max-keys marker ", api_list_objects, NULL},
+	{"HeadBucket", "HEAD", ROUTE_BUCKET, 0, NULL, "", api_head_bucket, NULL},
+	{"CreateBucket", "PUT", ROUTE_BUCKET, ROUTE_NEW_BUCKET, NULL, "", api_create_bucket, NULL},
+	{"DeleteBucket", "DELETE", ROUTE_BUCKET, 0, NULL, "", api_delete_bucket, NULL},
+	{"DeleteObjects", "POST", ROUTE_BUCKET, 0, "delete", "", api_delete_objects, NULL},
+
+	{"ListParts", "GET", ROUTE_OBJECT, 0, "uploadId", "max-parts part-number-marker ", api_list_parts, NULL},
+	{"GetObjectAttributes", "GET", ROUTE_OBJECT, 0, "attributes", "versionId ", api_get_attributes, NULL},
+	{"GetObjectTagging", "GET", ROUTE_OBJECT, 0, "tagging", "versionId ", api_get_tagging, NULL},
+	{"GetObject", "GET", ROUTE_OBJECT, 0, NULL, READING, api_get_object, NULL},
+	{"HeadObject", "HEAD", ROUTE_OBJECT, 0, NULL, READING, api_get_object, NULL},
+	{"UploadPartCopy", "PUT", ROUTE_OBJECT, ROUTE_COPY, "uploadId", "partNumber ", api_copy_part, NULL},
+	{"UploadPart", "PUT", ROUTE_OBJECT, ROUTE_CONTENT, "uploadId", "partNumber ", api_put_part, api_begin_part},
+	{"CopyObject", "PUT", ROUTE_OBJECT, ROUTE_COPY, NULL, "", api_copy_object, NULL},
+	{"PutObject", "PUT", ROUTE_OBJECT, ROUTE_CONTENT, NULL, "", api_put_object, api_begin_put},
+	{"CreateMultipartUpload", "POST", ROUTE_OBJECT, 0, "uploads", "", api_create_upload, NULL},
+	{"CompleteMultipartUpload", "POST", ROUTE_OBJECT, ROUTE_FOREIGN_SUM, "uploadId", "", api_complete_upload, NULL},
+	{"AbortMultipartUpload", "DELETE", ROUTE_OBJECT, 0, "uploadId", "", api_abort_upload, NULL},
+	{"DeleteObject", "DELETE", ROUTE_OBJECT, 0, NULL, "versionId ", api_delete_object, NULL},
+};
+/* clang-format on */
+
+/* Without "x-amz-".  These are evaluated, or do not ask for anything. */
+static const char known_headers[] =
+	"date content-sha256 decoded-content-length trailer sdk-checksum-algorithm checksum-crc32 "
+	"checksum-crc32c checksum-crc64nvme checksum-sha1 checksum-sha256 copy-source "
+	"copy-source-range copy-source-if-match copy-source-if-none-match "
+	"copy-source-if-modified-since copy-source-if-unmodified-since expected-bucket-owner "
+	"source-expected-bucket-owner mp-object-size object-attributes max-parts "
+	"part-number-marker user-agent api-version te request-payer bypass-governance-retention "
+	"optional-object-attributes ";
+
+/* These are accepted with the values that describe what happens anyway, or that are implemented. */
+static const struct s3_header restricted_headers[] = {
+	{"acl", "private bucket-owner-full-control "},
+	{"storage-class", "STANDARD "},
+	{"bucket-object-lock-enabled", "false False "},
+	{"object-ownership", "BucketOwnerEnforced ObjectWriter "},
+	{"tagging", " "},
+	{"tagging-directive", "COPY REPLACE "},
+	{"metadata-directive", "COPY REPLACE "},
+	{"object-annotation-directive", "COPY EXCLUDE "},
+	{"checksum-mode", "ENABLED enabled "},
+	{"checksum-type", "COMPOSITE FULL_OBJECT "},
+};
+
+static bool is_supported(const struct s3_header *h)
+{
+	const char *name = h->name;
+
+	if (strncmp(name, "x-amz-", 6) != 0)
+		return strcmp(name, "content-range") != 0;
+	name += 6;
+	for (size_t n = 0; n < sizeof restricted_headers / sizeof *restricted_headers; n++)
+		if (!strcmp(name, restricted_headers[n].name))
+			return request_word_in(restricted_headers[n].value, h->value);
+	if (!strcmp(name, "checksum-algorithm"))
+		return sum_kind_of(h->value) != SUM_NONE;
+	return !strncmp(name, "meta-", 5) || request_word_in(known_headers, name);
+}
+
+static bool fits(const struct route *route, const struct request *r)
+{
+	const enum route_scope scope = *r->key      ? ROUTE_OBJECT
+				       : *r->bucket ? ROUTE_BUCKET
+						    : ROUTE_SERVICE;
+
+	return route->scope == scope && !strcmp(route->method, r->method) &&
+	       (!route->selector || request_param(r, route->selector)) &&
+	       !(route->flags & ROUTE_COPY) == !request_header(r, "x-amz-copy-source");
+}
+
+/* Some SDKs name the operation in x-id. */
+static bool takes(const struct route *route, const char *param)
+{
+	return request_word_in(route->params, param) || !strcmp(param, "x-id") ||
+	       (route->selector && !strcmp(param, route->selector));
+}
+
+enum fault route_find(const struct request *r, const struct route **out, const char **culprit)
+{
+	const struct route *route = routes, *end = routes + sizeof routes / sizeof *routes;
+	const char *version = request_param(r, "versionId");
+
+	while (route < end && !fits(route, r))
+		route++;
+	if (route == end)
+		return FAULT_NOT_IMPLEMENTED;
+	for (const struct s3_header *p = r->param; p < r->param + r->param_count; p++) {
+		*culprit = p->name;
+		if (!takes(route, p->name))
+			return FAULT_NOT_IMPLEMENTED;
+	}
+	for (const struct s3_header *h = r->header; h < r->header + r->header_count; h++) {
+		*culprit = h->name;
+		if (!is_supported(h))
+			return FAULT_NOT_IMPLEMENTED;
+	}
+	*culprit = NULL;
+	*out = route;
+	return version && strcmp(version, "null") != 0 ? FAULT_NO_VERSION : FAULT_NONE;
+}

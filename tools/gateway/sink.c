@@ -1,0 +1,127 @@
+#include "tools/gateway/sink.h"
+
+#include <stdlib.h>
+
+#define BUFFER_MIN 8192u
+#define SYNC_BYTES (64u << 20) /* at most this much waits for the disk */
+
+void sink_init(struct sink *s, struct actor *a, uint64_t dir)
+{
+	*s = (struct sink){.actor = a, .dir = dir};
+}
+
+void sink_fini(struct sink *s)
+{
+	actor_release(s->actor, &s->file);
+	free(s->buf);
+	sink_init(s, s->actor, s->dir);
+}
+
+/* The directory may have gone with its last object.  vfs_place discards what it passes on. */
+static enum vs_err VS_MUST_USE make_file(struct sink *s)
+{
+	struct actor *a = s->actor;
+	struct vfs_attr attr;
+	enum vs_err err =
+		vfs_tmpfile(a->fs, &a->call, s->dir, 0600, VFS_OPEN_WRITE, &s->file, &attr);
+
+	if (err != VS_ERR_NOENT)
+		return err;
+	return vfs_tmpfile(a->fs, &a->call, OBJECT_ROOT, 0600, VFS_OPEN_WRITE, &s->file, &attr);
+}
+
+/* The file goes when this node's session ends. */
+static enum vs_err VS_MUST_USE outcome(enum vs_err err)
+{
+	return err == VS_ERR_NOENT ? VS_ERR_LOST : err;
+}
+
+static enum vs_err VS_MUST_USE flush(struct sink *s)
+{
+	struct actor *a = s->actor;
+	enum vs_err err = s->file ? VS_OK : make_file(s);
+
+	if (!err)
+		err = vfs_write(a->fs, &a->call, s->file, s->size - s->len, s->buf, s->len, false);
+	if (err)
+		return outcome(err);
+	s->len = 0;
+	if (s->size - s->synced_size < SYNC_BYTES)
+		return VS_OK;
+	s->synced_size = s->size;
+	return actor_sync(a);
+}
+
+/* Make room for some of len more bytes. */
+static enum vs_err VS_MUST_USE make_room(struct sink *s, size_t len)
+{
+	const size_t chunk = replica_chunk_bytes(actor_replica(s->actor));
+	size_t cap = s->cap ? s->cap : BUFFER_MIN;
+	uint8_t *buf;
+
+	if (s->len == chunk)
+		return flush(s);
+	while (cap < chunk && cap - s->len < len)
+		cap *= 2;
+	if (cap == s->cap)
+		return VS_OK;
+	buf = realloc(s->buf, cap);
+	if (!buf)
+		return VS_ERR_NOMEM;
+	s->buf = buf;
+	s->cap = cap;
+	return VS_OK;
+}
+
+enum vs_err sink_write(struct sink *s, struct bytes data)
+{
+	for (size_t at = 0, n; at < data.len; at += n) {
+		enum vs_err err = make_room(s, data.len - at);
+
+		if (err)
+			return err;
+		n = data.len - at < s->cap - s->len ? data.len - at : s->cap - s->len;
+		memcpy(s->buf + s->len, (const uint8_t *)data.p + at, n);
+		s->len += n;
+		s->size += n;
+	}
+	return VS_OK;
+}
+
+enum vs_err sink_copy(struct sink *s, struct source *from, uint64_t off, uint64_t len)
+{
+	uint8_t small[OBJECT_BLOCK];
+	enum vs_err err;
+
+	_Static_assert(VFS_PLACE_XATTR_MAX <= sizeof small, "a directory's body is read");
+	if (len <= OBJECT_INLINE_MAX || !from->file) {
+		err = source_read(from, off, small, (size_t)len);
+		return err ? err : sink_write(s, bytes_of(small, (size_t)len));
+	}
+	err = flush(s);
+	if (!err)
+		err = source_share(from, off, len, s->file, s->size);
+	if (!err)
+		s->size += len;
+	return outcome(err);
+}
+
+enum vs_err sink_set_xattr(struct sink *s, const char *name, struct bytes value)
+{
+	struct actor *a = s->actor;
+	enum vs_err err = flush(s);
+
+	if (!err)
+		err = vfs_setxattr(a->fs, &a->call, vfs_handle_id(s->file), bytes_text(name), value,
+				   0);
+	return outcome(err);
+}
+
+enum vs_err sink_content(struct sink *s, struct vfs_placement *p)
+{
+	enum vs_err err = s->file ? flush(s) : VS_OK;
+
+	p->file = s->file;
+	p->data = bytes_of(s->buf, s->len);
+	return err;
+}

@@ -1,0 +1,142 @@
+#include "tools/gateway/source.h"
+
+#include "engine/base/assert.h"
+#include "tools/gateway/path.h"
+
+#define OPEN_ATTEMPTS 100u
+
+enum vs_err source_open_found(struct actor *a, const struct vfs_attr *attr, struct source *out)
+{
+	struct vfs_attr now = *attr;
+	enum vs_err err = VS_OK;
+
+	*out = (struct source){.actor = a};
+	if (S_ISREG(attr->mode)) {
+		err = vfs_open(a->fs, &a->call, attr->id, VFS_OPEN_NOATIME | VFS_OPEN_COMMITTED,
+			       &out->file);
+		if (!err)
+			err = vfs_stat_committed(a->fs, attr->id, &now);
+		/* Losing the name has changed its record, and so its ETag. */
+		if (err == VS_ERR_NOENT || (!err && !now.nlink))
+			err = VS_ERR_STALE;
+	}
+	if (!err)
+		err = meta_version_load(a, &now, &out->version);
+	if (!err)
+		err = actor_may(a, &now, VFS_MAY_READ);
+	if (err)
+		source_close(out);
+	return err == VS_ERR_NOENT && S_ISREG(attr->mode) ? VS_ERR_STALE : err;
+}
+
+enum vs_err source_open(struct actor *a, uint64_t bucket, struct bytes key, struct source *out)
+{
+	enum vs_err err = VS_ERR_STALE;
+	struct path p;
+
+	*out = (struct source){.actor = a};
+	for (uint32_t n = 0; n < OPEN_ATTEMPTS && err == VS_ERR_STALE; n++) {
+		err = path_resolve(a, bucket, key, &p);
+		if (err == VS_ERR_NOTDIR ||
+		    (!err && (!p.found || S_ISDIR(p.attr.mode) != path_names_dir(key))))
+			return VS_ERR_NOENT;
+		if (!err)
+			err = source_open_found(a, &p.attr, out);
+	}
+	return err;
+}
+
+void source_close(struct source *s)
+{
+	actor_release(s->actor, &s->pin);
+	actor_release(s->actor, &s->file);
+}
+
+/*
+ * Call after reading: the bytes count only if the file is still that version.  The record also
+ * changes when the file loses its name.  A digest tells that from a write that kept the mtime.
+ */
+static enum vs_err VS_MUST_USE confirm(const struct source *s, enum vs_err read_err)
+{
+	const struct vfs_attr *then = &s->version.attr;
+	struct vfs_attr now;
+	size_t len;
+	enum vs_err err = vfs_stat_committed(s->actor->fs, then->id, &now);
+
+	if (!err && (now.content != then->content || now.size != then->size ||
+		     now.mtime_ns != then->mtime_ns))
+		return VS_ERR_STALE;
+	if (!err && now.change != then->change && s->version.has_digest)
+		err = vfs_getxattr(s->actor->fs, then->id, bytes_text(VFS_XATTR_DIGEST), NULL, 0,
+				   &len);
+	if (err == VS_ERR_NOENT || err == VS_ERR_NODATA)
+		return VS_ERR_STALE;
+	return err ? err : read_err;
+}
+
+static enum vs_err VS_MUST_USE read_body(const struct source *s, uint64_t off, void *buf,
+					 size_t len)
+{
+	uint8_t body[VFS_PLACE_XATTR_MAX];
+	struct version now;
+	size_t body_len;
+	enum vs_err err = vfs_getxattr(s->actor->fs, s->version.attr.id,
+				       bytes_text(META_XATTR_BODY), body, sizeof body, &body_len);
+
+	if (!err)
+		err = meta_version_load(s->actor, &s->version.attr, &now);
+	if (err)
+		return vs_err_class(err) == VS_CLASS_USER ? VS_ERR_STALE : err;
+	if (body_len != s->version.attr.size || now.attr.mtime_ns != s->version.attr.mtime_ns)
+		return VS_ERR_STALE;
+	memcpy(buf, body + off, len);
+	return VS_OK;
+}
+
+enum vs_err source_read(struct source *s, uint64_t off, void *buf, size_t len)
+{
+	size_t got;
+	enum vs_err err;
+
+	vs_assert(off <= s->version.attr.size && len <= s->version.attr.size - off);
+	if (!len || !s->file)
+		return len ? read_body(s, off, buf, len) : VS_OK;
+	/* A pin ends with this node's session. */
+	if (s->pin && !vfs_read(s->actor->fs, s->pin, off - s->pin_off, buf, len, &got) &&
+	    got == len)
+		return VS_OK;
+	err = vfs_read(s->actor->fs, s->file, off, buf, len, &got);
+	return confirm(s, err || got == len ? err : VS_ERR_STALE);
+}
+
+enum vs_err source_share(struct source *s, uint64_t off, uint64_t len, struct vfs_handle *to,
+			 uint64_t to_off)
+{
+	enum vs_err err = VS_OK;
+
+	vs_assert(s->file && off <= s->version.attr.size && len <= s->version.attr.size - off);
+	for (uint64_t done = 0, copied = 0; done < len && !err; done += copied) {
+		err = vfs_copy(s->actor->fs, &s->actor->call, s->file, off + done, to,
+			       to_off + done, len - done, &copied);
+		err = confirm(s, err || copied ? err : VS_ERR_STALE);
+	}
+	return err;
+}
+
+enum vs_err source_pin(struct source *s, uint64_t dir, uint64_t off, uint64_t len)
+{
+	const uint64_t start = off - off % OBJECT_BLOCK, size = s->version.attr.size;
+	const uint64_t end = (off + len + OBJECT_BLOCK - 1) / OBJECT_BLOCK * OBJECT_BLOCK;
+	struct actor *a = s->actor;
+	struct vfs_attr attr;
+	enum vs_err err;
+
+	if (!s->file || replica_is_read_only(actor_replica(a)) ||
+	    vfs_tmpfile(a->fs, &a->call, dir, 0, VFS_OPEN_WRITE | VFS_OPEN_NOATIME, &s->pin, &attr))
+		return VS_OK;
+	s->pin_off = start;
+	err = source_share(s, start, (end < size ? end : size) - start, s->pin, 0);
+	if (err)
+		actor_release(a, &s->pin);
+	return err == VS_ERR_STALE ? err : VS_OK;
+}

@@ -1,0 +1,42 @@
+/*
+ * source: one version of an object, open for reading.
+ *
+ * The open file outlasts the loss of its name, so a PUT, a DELETE or a rename does not disturb the
+ * reader.  A write through a mount does: a read then fails, and never mixes two versions.
+ *
+ * Thread rule: that of the actor.
+ */
+#ifndef VS_TOOLS_SOURCE_H
+#define VS_TOOLS_SOURCE_H
+
+#include "tools/gateway/meta.h"
+
+struct source {
+	struct actor *actor;
+	struct version version;
+	struct vfs_handle *file; /* NULL: closed, or a directory */
+	struct vfs_handle *pin;  /* a temporary file with the chunks from pin_off on, or NULL */
+	uint64_t pin_off;
+};
+
+/* VS_ERR_NOENT: there is no such object.  VS_ERR_ACCES; VS_ERR_NXIO: the bucket is gone. */
+enum vs_err VS_MUST_USE source_open(struct actor *a, uint64_t bucket, struct bytes key,
+				    struct source *out);
+/* The same for an object that was just found.  VS_ERR_STALE: it is gone. */
+enum vs_err VS_MUST_USE source_open_found(struct actor *a, const struct vfs_attr *attr,
+					  struct source *out);
+/* s may be zeroed, or closed already. */
+void source_close(struct source *s);
+
+/* In the next three, the range lies within the object.  VS_ERR_STALE: the file was written to. */
+enum vs_err VS_MUST_USE source_read(struct source *s, uint64_t off, void *buf, size_t len);
+/* Write the range to a file; whole blocks at the same offset within a block are shared. */
+enum vs_err VS_MUST_USE source_share(struct source *s, uint64_t off, uint64_t len,
+				     struct vfs_handle *to, uint64_t to_off);
+/*
+ * Protect the range against writes by sharing its chunks with a temporary file in dir.  Where no
+ * file can be made, as on a read-only node, this succeeds without protecting it.
+ */
+enum vs_err VS_MUST_USE source_pin(struct source *s, uint64_t dir, uint64_t off, uint64_t len);
+
+#endif

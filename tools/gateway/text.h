@@ -1,0 +1,62 @@
+/*
+ * text: a growing buffer for replies, and the encodings of HTTP and XML.
+ *
+ * Running out of memory sets `bad`, and later calls do nothing.
+ *
+ * Thread rule: no shared state; hostile input is fine.
+ */
+#ifndef VS_TOOLS_TEXT_H
+#define VS_TOOLS_TEXT_H
+
+#include "engine/base/bytes.h"
+
+#define TEXT_TIME_MAX 40u
+#define TEXT_BASE64_MAX 64u /* for up to 32 bytes and a suffix */
+
+/* Zeroed, it is empty. */
+struct text {
+	char *p; /* ends in a NUL, once there is anything */
+	size_t len, cap;
+	bool bad;
+};
+
+void text_fini(struct text *t);
+/* Append len bytes for the caller to fill.  NULL: out of memory. */
+char *text_take(struct text *t, size_t len);
+void text_add(struct text *t, struct bytes b);
+void text_put(struct text *t, const char *s);
+void text_printf(struct text *t, const char *format, ...) __attribute__((format(printf, 2, 3)));
+/* Percent-encode all but the unreserved characters and those in `keep`. */
+void text_put_url(struct text *t, const char *s, const char *keep);
+
+static inline const char *text_string(const struct text *t)
+{
+	return t->p ? t->p : "";
+}
+
+/* <name>value</name>.  What XML 1.0 cannot hold becomes U+FFFD. */
+void text_xml(struct text *t, const char *name, const char *value);
+void text_xml_number(struct text *t, const char *name, uint64_t value);
+void text_xml_bool(struct text *t, const char *name, bool value);
+void text_xml_time(struct text *t, const char *name, int64_t time_ns);
+
+bool text_is_utf8(const char *s);
+/* Decimal digits only, up to max.  *s moves past them. */
+bool text_take_number(const char **s, uint64_t max, uint64_t *out);
+/* The same for a whole string. */
+bool text_number(const char *s, uint64_t max, uint64_t *out);
+/* The value of a hexadecimal digit, or -1. */
+int text_hex_digit(char c);
+/* These two succeed if s encodes exactly len bytes, at most 32. */
+bool text_from_hex(const char *s, uint8_t *out, size_t len);
+bool text_from_base64(const char *s, uint8_t *out, size_t len);
+const char *text_base64(const uint8_t *p, size_t len, char out[TEXT_BASE64_MAX]);
+/* Decode in place; in a query, '+' is a space.  False: a bad escape, or a zero byte. */
+bool text_unescape(char *s, bool is_query);
+
+/* Like "Sun, 06 Nov 1994 08:49:37 GMT". */
+const char *text_http_time(int64_t time_s, char out[TEXT_TIME_MAX]);
+/* That form, the two older ones of HTTP, or 19941106T084937Z. */
+bool text_parse_time(const char *s, int64_t *time_s);
+
+#endif

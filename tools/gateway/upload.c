@@ -1,0 +1,248 @@
+#include "tools/gateway/upload.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#define XATTR_UPLOAD "trusted.veristore.upload"
+#define RECORD_VERSION 1u
+#define RECORD_FIXED 3u
+#define BUCKET_DIGITS 16u
+#define NAME_LEN (BUCKET_DIGITS + UPLOAD_ID_LEN)
+#define PART_NAME_MAX 12u
+
+static struct bytes dir_name(uint64_t bucket, const char *id, char name[NAME_LEN + 1])
+{
+	snprintf(name, NAME_LEN + 1, "%016" PRIx64 "%s", bucket, id);
+	return bytes_text(name);
+}
+
+static struct bytes part_name(uint32_t number, char name[PART_NAME_MAX])
+{
+	snprintf(name, PART_NAME_MAX, "%05" PRIu32, number);
+	return bytes_text(name);
+}
+
+/* --- uploads --- */
+
+enum vs_err upload_create(struct actor *a, struct upload *u, const struct meta_headers *headers)
+{
+	uint8_t record[RECORD_FIXED + PATH_KEY_MAX] = {RECORD_VERSION, (uint8_t)u->sum.kind,
+						       u->sum.composite};
+	struct vfs_xattr xattrs[META_HEADERS_MAX + META_OWN_XATTRS];
+	const size_t key_len = strlen(u->key);
+	char name[NAME_LEN + 1];
+	struct vfs_placement p = {.dir = OBJECT_HIDDEN_ROOT,
+				  .path = dir_name(u->bucket, u->id, name),
+				  .mode = S_IFDIR | 0700,
+				  .xattrs = xattrs,
+				  .xattr_count = meta_headers_list(headers, xattrs)};
+	enum vs_err err = vfs_make_hidden_root(a->fs, &a->call);
+
+	memcpy(record + RECORD_FIXED, u->key, key_len);
+	xattrs[p.xattr_count++] = (struct vfs_xattr){bytes_text(XATTR_UPLOAD),
+						     bytes_of(record, RECORD_FIXED + key_len)};
+	if (!err)
+		err = actor_place(a, &p);
+	u->dir = p.attr;
+	return err;
+}
+
+/* Read the upload whose directory has this name.  VS_ERR_NODATA: it has ended; out->dir is set. */
+static enum vs_err VS_MUST_USE load(struct actor *a, const char *name, struct upload *out)
+{
+	uint8_t record[RECORD_FIXED + PATH_KEY_MAX];
+	char digits[BUCKET_DIGITS + 1];
+	size_t len;
+	enum vs_err err = vfs_find(a->fs, OBJECT_HIDDEN_ROOT, bytes_text(name), &out->dir);
+
+	if (!err)
+		err = vfs_getxattr(a->fs, out->dir.id, bytes_text(XATTR_UPLOAD), record,
+				   sizeof record, &len);
+	if (err)
+		return err;
+	/* It may be that of a later release, which must not be swept away. */
+	if (len <= RECORD_FIXED || record[0] != RECORD_VERSION || record[1] >= SUM_KINDS)
+		return VS_ERR_NOENT;
+	snprintf(digits, sizeof digits, "%.*s", (int)BUCKET_DIGITS, name);
+	out->bucket = strtoull(digits, NULL, 16);
+	snprintf(out->id, sizeof out->id, "%.*s", (int)UPLOAD_ID_LEN, name + BUCKET_DIGITS);
+	snprintf(out->key, sizeof out->key, "%.*s", (int)(len - RECORD_FIXED),
+		 (const char *)record + RECORD_FIXED);
+	out->sum = (struct sum){.kind = record[1], .composite = record[2]};
+	return VS_OK;
+}
+
+static enum vs_err VS_MUST_USE load_own(struct actor *a, const char *name, struct upload *out)
+{
+	enum vs_err err = load(a, name, out);
+
+	if (err)
+		return err == VS_ERR_NODATA ? VS_ERR_NOENT : err;
+	return actor_may(a, &out->dir, VFS_MAY_READ | VFS_MAY_WRITE);
+}
+
+enum vs_err upload_open(struct actor *a, uint64_t bucket, const char *id, struct upload *out)
+{
+	char name[NAME_LEN + 1];
+
+	if (strlen(id) != UPLOAD_ID_LEN)
+		return VS_ERR_NOENT;
+	(void)dir_name(bucket, id, name);
+	return load_own(a, name, out);
+}
+
+/* Change name, which may be a prefix of one, to that of the next upload.  VS_ERR_END. */
+static enum vs_err VS_MUST_USE next_name(struct actor *a, char name[NAME_LEN + 1])
+{
+	struct vfs_name next;
+	enum vs_err err =
+		vfs_next_name(a->fs, OBJECT_HIDDEN_ROOT, bytes_of(name, strlen(name) + 1), &next);
+
+	if (err || next.len != NAME_LEN)
+		return err ? err : VS_ERR_CORRUPT_VALUE;
+	memcpy(name, next.text, NAME_LEN);
+	name[NAME_LEN] = 0;
+	return VS_OK;
+}
+
+enum vs_err upload_each(struct actor *a, uint64_t bucket,
+			void (*each)(void *arg, const struct upload *u), void *arg)
+{
+	char name[NAME_LEN + 1], first[NAME_LEN + 1];
+	const struct bytes prefix = dir_name(bucket, "", first);
+	struct upload u;
+	enum vs_err err;
+
+	(void)dir_name(bucket, "", name);
+	while (!(err = next_name(a, name)) && bytes_starts(bytes_text(name), prefix)) {
+		err = load_own(a, name, &u);
+		if (!err)
+			each(arg, &u);
+		else if (err != VS_ERR_NOENT && err != VS_ERR_ACCES)
+			return err;
+	}
+	return err == VS_ERR_END ? VS_OK : err;
+}
+
+enum vs_err upload_end(struct actor *a, const struct upload *u)
+{
+	enum vs_err err = vfs_removexattr(a->fs, &a->call, u->dir.id, bytes_text(XATTR_UPLOAD));
+
+	return err == VS_ERR_NODATA ? VS_ERR_NOENT : err;
+}
+
+/* --- parts --- */
+
+enum vs_err upload_put_part(struct actor *a, const struct upload *u, uint32_t number,
+			    struct sink *content, const struct digest *digest, struct version *out)
+{
+	uint8_t buf[META_DIGEST_MAX];
+	char name[PART_NAME_MAX];
+	const int64_t now_ns = actor_now_ns(a);
+	const struct vfs_xattr xattr = {bytes_text(VFS_XATTR_DIGEST),
+					meta_digest_encode(digest, content->size, now_ns, buf)};
+	struct vfs_placement p = {.dir = u->dir.id,
+				  .path = part_name(number, name),
+				  .mode = S_IFREG | 0644, /* the directory protects it */
+				  .mtime_ns = now_ns,
+				  .xattrs = &xattr,
+				  .xattr_count = 1};
+	size_t len;
+	enum vs_err err = sink_content(content, &p);
+
+	if (!err)
+		err = actor_place(a, &p);
+	/* A part that came after the end is swept away with the others. */
+	if (!err)
+		err = vfs_getxattr(a->fs, u->dir.id, bytes_text(XATTR_UPLOAD), NULL, 0, &len);
+	if (!err)
+		meta_version_of(&p.attr, xattr.value, out);
+	return err == VS_ERR_NODATA ? VS_ERR_NOENT : err;
+}
+
+enum vs_err upload_open_part(struct actor *a, const struct upload *u, uint32_t number,
+			     struct source *out)
+{
+	char name[PART_NAME_MAX];
+	enum vs_err err = source_open(a, u->dir.id, part_name(number, name), out);
+
+	return err == VS_ERR_NXIO ? VS_ERR_NOENT : err;
+}
+
+enum vs_err upload_next_part(struct actor *a, const struct upload *u, uint32_t *number,
+			     struct version *out)
+{
+	char name[PART_NAME_MAX];
+	struct vfs_name next;
+	struct vfs_attr attr;
+	enum vs_err err;
+
+	do {
+		err = *number < UPLOAD_PARTS_MAX
+			      ? vfs_next_name(a->fs, u->dir.id, part_name(*number + 1, name), &next)
+			      : VS_ERR_END;
+		if (err)
+			return err;
+		snprintf(name, sizeof name, "%.*s", (int)next.len, next.text);
+		*number = (uint32_t)strtoul(name, NULL, 10);
+		err = vfs_find(a->fs, u->dir.id, bytes_text(name), &attr);
+		if (!err)
+			err = meta_version_load(a, &attr, out);
+	} while (err == VS_ERR_NOENT);
+	return err;
+}
+
+/* --- the sweep --- */
+
+static bool is_stopping(const struct actor *a)
+{
+	return a->gate && atomic_load(&a->gate->closed);
+}
+
+/* Other nodes may be deleting it, too, and a late part may arrive. */
+static enum vs_err VS_MUST_USE delete_upload(struct actor *a, const char *name, uint64_t dir)
+{
+	const struct vfs_condition always = {0};
+	struct vfs_name part;
+	enum vs_err err;
+
+	while (!(err = vfs_next_name(a->fs, dir, bytes_text(""), &part))) {
+		err = is_stopping(a)
+			      ? VS_ERR_INTR
+			      : actor_remove(a, dir, bytes_of(part.text, part.len), false, always);
+		if (err && err != VS_ERR_NOENT)
+			return err;
+	}
+	if (err == VS_ERR_END)
+		err = actor_remove(a, OBJECT_HIDDEN_ROOT, bytes_text(name), true, always);
+	return err == VS_ERR_NOTEMPTY ? VS_OK : err;
+}
+
+static bool is_abandoned(struct actor *a, const struct upload *u, int64_t expiry_ns)
+{
+	struct vfs_attr bucket;
+
+	return actor_now_ns(a) - u->dir.mtime_ns > expiry_ns ||
+	       vfs_stat_committed(a->fs, u->bucket, &bucket) == VS_ERR_NOENT;
+}
+
+enum vs_err upload_sweep(struct actor *a, int64_t expiry_ns, uint64_t *expired)
+{
+	char name[NAME_LEN + 1] = "0"; /* after "." */
+	struct upload u;
+	enum vs_err err;
+
+	while (!(err = next_name(a, name))) {
+		err = load(a, name, &u);
+		if (!err && is_abandoned(a, &u, expiry_ns) && !(err = upload_end(a, &u))) {
+			++*expired;
+			err = VS_ERR_NODATA;
+		}
+		if (err == VS_ERR_NODATA)
+			err = delete_upload(a, name, u.dir.id);
+		if (err && err != VS_ERR_NOENT)
+			return err;
+	}
+	return err == VS_ERR_END ? VS_OK : err;
+}

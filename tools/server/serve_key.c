@@ -1,0 +1,104 @@
+#include "tools/server/serve_key.h"
+
+#include "tools/gateway/credential.h"
+
+#include <stdio.h>
+
+#define PAGE 16u
+
+_Static_assert(PAGE *(CREDENTIAL_BUCKETS_MAX + 512) < ADMIN_PAYLOAD_MAX, "a page fits a frame");
+
+/* False: it is missing or too long. */
+static bool text_field(struct bytes request, const char *name, char *out, size_t cap)
+{
+	struct admin_field f;
+
+	return !admin_find(request, name, ADMIN_TEXT, &f) &&
+	       (size_t)snprintf(out, cap, "%s", f.text) < cap;
+}
+
+static bool id_field(struct bytes request, const char *name, uint32_t *out)
+{
+	struct admin_field f;
+
+	if (admin_find(request, name, ADMIN_NUMBER, &f) || f.number >= UINT32_MAX)
+		return false;
+	*out = (uint32_t)f.number;
+	return true;
+}
+
+static void put_key(const struct credential *key, struct writer *w)
+{
+	admin_put_text(w, "access_key", key->id);
+	admin_put_number(w, "uid", key->uid);
+	admin_put_number(w, "gid", key->gid);
+	admin_put_number(w, "read_only", key->read_only);
+	admin_put_number(w, "created_s", key->created_s);
+	admin_put_text(w, "buckets", key->buckets);
+	admin_put_text(w, "name", key->name);
+}
+
+enum vs_err serve_key_create(void *arg, struct bytes request, const struct vs_progress *progress,
+			     struct writer *w, char *why)
+{
+	const struct admin_commands *c = arg;
+	struct credential key = {.uid = 0};
+	uint32_t read_only;
+	enum vs_err err;
+
+	(void)progress;
+	if (!text_field(request, "name", key.name, sizeof key.name) ||
+	    !text_field(request, "buckets", key.buckets, sizeof key.buckets) ||
+	    !id_field(request, "uid", &key.uid) || !id_field(request, "gid", &key.gid) ||
+	    !id_field(request, "read_only", &read_only))
+		return VS_ERR_INVAL;
+	key.read_only = read_only;
+	err = credential_create(replica_keyspace(c->replica), &key);
+	if (err == VS_ERR_EXIST)
+		snprintf(why, ADMIN_WHY_MAX, "key %s already exists", key.name);
+	if (!err)
+		err = replica_sync(c->replica, replica_last_index(c->replica));
+	if (err)
+		return err;
+	put_key(&key, w);
+	admin_put_text(w, "secret_key", key.secret);
+	return VS_OK;
+}
+
+enum vs_err serve_key_list(void *arg, struct bytes request, const struct vs_progress *progress,
+			   struct writer *w, char *why)
+{
+	const struct admin_commands *c = arg;
+	struct credential key;
+	enum vs_err err = text_field(request, "after", key.name, sizeof key.name)
+				  ? replica_barrier(c->replica)
+				  : VS_ERR_INVAL;
+
+	(void)progress;
+	(void)why;
+	for (uint32_t n = 0; n < PAGE && !err; n++)
+		if (!(err = credential_next(replica_keyspace(c->replica), key.name, &key)))
+			put_key(&key, w);
+	admin_put_number(w, "more", !err);
+	return err == VS_ERR_END ? VS_OK : err;
+}
+
+enum vs_err serve_key_delete(void *arg, struct bytes request, const struct vs_progress *progress,
+			     struct writer *w, char *why)
+{
+	const struct admin_commands *c = arg;
+	char name[CREDENTIAL_NAME_MAX + 1];
+	enum vs_err err;
+
+	(void)progress;
+	(void)w;
+	if (!text_field(request, "name", name, sizeof name))
+		return VS_ERR_INVAL;
+	err = replica_barrier(c->replica);
+	if (!err)
+		err = credential_delete(replica_keyspace(c->replica), name);
+	if (err == VS_ERR_NOENT)
+		snprintf(why, ADMIN_WHY_MAX, "no key has the name %s; see veristore-admin key list",
+			 name);
+	return err ? err : replica_sync(c->replica, replica_last_index(c->replica));
+}
