@@ -20,7 +20,7 @@ BUILD='gcc make pkg-config libfuse3-dev fuse3 libcmocka-dev libisal-dev libxxhas
 	libcurl4-openssl-dev libexpat1-dev'
 MOUNT='acl attr sqlite3 git openssl curl jq iproute2 chromium zstd rsync e2fsprogs
 	python3 vim libcap2-bin dpkg-dev lintian systemd lmdb-utils'
-S3='radosgw ceph-mon ceph-osd rclone s3fs curl jq openssl iproute2'
+S3='radosgw ceph-mon ceph-osd rclone s3fs curl jq openssl iproute2 restic awscli python3-boto3'
 GUEST='qemu-system-x86 kmod e2fsprogs xz-utils'
 CHECK='clang clang-format clang-tidy cppcheck shellcheck libclang-rt-14-dev'
 
@@ -82,6 +82,19 @@ fetch_promtool()
 	rm -rf "$dir"
 }
 
+# Debian's aws CLI and boto3 predate conditional writes and trailing checksums.
+fetch_s3_clients()
+{
+	if [ "${DEPS:-}" = skip ] || [ -x build/s3-clients/bin/aws ] || ! command -v micromamba >/dev/null; then
+		return 0
+	fi
+	timeout 300 micromamba create -y -q -p "$PWD/build/s3-clients" -c conda-forge \
+		awscli=2.36.47 boto3=1.43.107 >/dev/null || {
+		echo "cannot install a current aws CLI and boto3: the tests will use Debian's" >&2
+		rm -rf build/s3-clients
+	}
+}
+
 # download_kernel VERSION: into the current directory.  A metapackage names the latest build.
 download_kernel()
 {
@@ -111,7 +124,10 @@ mount)
 	once mount $MOUNT
 	fetch_promtool
 	;;
-s3) once s3 $S3 ;;
+s3)
+	once s3 $S3
+	fetch_s3_clients
+	;;
 guest) once guest $GUEST ;;
 systemd) once systemd mmdebstrap dpkg-dev ;;
 kernel)

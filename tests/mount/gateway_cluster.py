@@ -1,0 +1,124 @@
+"""The cases of gateway_cluster.sh: IP TOP LEADER CASE..."""
+import concurrent.futures
+import http.client
+import os
+import signal
+import sys
+import threading
+
+from gateway_client import Client, until
+
+IP, TOP, LEADER = sys.argv[1], sys.argv[2], int(sys.argv[3])
+NODES = 1, 2, 3
+WRITERS = 16
+key = {"access_key": os.environ["AWS_ACCESS_KEY_ID"], "secret_key": os.environ["AWS_SECRET_ACCESS_KEY"]}
+s3 = {n: Client(f"{IP}:{9000 + n}", key) for n in NODES}
+
+
+def read(node, path):
+    with open(f"{TOP}/m{node}{path}", "rb") as f:
+        return f.read()
+
+
+def settled(request):
+    """A node may be unavailable during an election."""
+    replies = []
+    until("the node answers", lambda: replies.append(request()) or replies[-1].status != 503)
+    return replies[-1]
+
+
+def visible():
+    """P4, also where a kernel has the old file in its caches."""
+    settled(lambda: s3[1]("PUT", "/bucket")).expect(200)
+    for n in range(12):
+        data = os.urandom(1 + n * 100000)
+        settled(lambda: s3[1 + n % 3]("PUT", "/bucket/d/k", data)).expect(200)
+        for node in NODES:
+            assert read(node, "/bucket/d/k") == data and os.listdir(f"{TOP}/m{node}/bucket/d") == ["k"]
+            assert settled(lambda: s3[node]("GET", "/bucket/d/k")).body == data
+    settled(lambda: s3[2]("DELETE", "/bucket/d/k")).expect(204)
+    assert not any(os.path.exists(f"{TOP}/m{node}/bucket/d") for node in NODES)
+
+
+def race(path, condition, mount):
+    """All write at once.  One wins, unless an outcome is unknown; then at most one is told so."""
+    start = threading.Barrier(WRITERS + bool(mount))
+
+    def by_s3(n):
+        start.wait()
+        return s3[1 + n % 3]("PUT", path, b"%s %d" % (tag, n), headers=condition).status
+
+    def by_mount():
+        start.wait()
+        try:
+            with open(f"{TOP}/m{mount}{path}", "xb") as f:
+                f.write(b"%s %d" % (tag, WRITERS))
+        except OSError as e:
+            return 412 if isinstance(e, FileExistsError) else 503
+        return 200
+
+    tag = os.urandom(4).hex().encode()
+    with concurrent.futures.ThreadPoolExecutor(WRITERS + 1) as pool:
+        jobs = [pool.submit(by_s3, n) for n in range(WRITERS)] + ([pool.submit(by_mount)] if mount else [])
+    results = [job.result() for job in jobs]
+    assert set(results) <= {200, 412, 503} and results.count(200) <= 1, results
+    assert 200 in results or 503 in results, results
+    if 200 in results:
+        assert {read(node, path) for node in NODES} == {b"%s %d" % (tag, results.index(200))}, results
+
+
+def races():
+    for n in range(12):
+        path = f"/bucket/race{n // 2}/k{n}"
+        if n % 2:
+            os.makedirs(os.path.dirname(f"{TOP}/m1{path}"), exist_ok=True)
+        race(path, {"if-none-match": "*"}, 1 + n % 3 if n % 2 else None)
+        reply = settled(lambda: s3[1]("HEAD", path))
+        if reply.status == 200:
+            race(path, {"if-match": reply.headers["ETag"]}, None)
+
+
+def leader_dies():
+    """What was acknowledged stays, and an upload that began on the leader ends elsewhere."""
+    first, second = (s3[n] for n in NODES if n != LEADER)
+    parts, acknowledged = [os.urandom(5 << 20), b"end"], []
+    upload = settled(lambda: s3[LEADER]("POST", "/bucket/big", query={"uploads": ""})).all("UploadId")[0]
+    settled(lambda: s3[LEADER].put_part("/bucket/big", upload, 1, parts[0])).expect(200)
+
+    def put_until_killed():
+        try:
+            while True:
+                path = f"/bucket/stream/{len(acknowledged)}"
+                if s3[LEADER]("PUT", path, path.encode()).status == 200:
+                    acknowledged.append(path)
+        except (OSError, http.client.HTTPException):
+            pass
+
+    writer = threading.Thread(target=put_until_killed)
+    writer.start()
+    until("objects are put", lambda: len(acknowledged) > 20)
+    with open(f"{TOP}/d{LEADER}/veristore.pid") as f:
+        os.kill(int(f.readline()), signal.SIGKILL)
+    writer.join()
+    for path in acknowledged:
+        assert settled(lambda: first("GET", path)).body == path.encode()
+    settled(lambda: first.put_part("/bucket/big", upload, 2, parts[1])).expect(200)
+    settled(lambda: second.complete("/bucket/big", upload, parts)).expect(200)
+    assert settled(lambda: first("GET", "/bucket/big")).body == b"".join(parts)
+
+
+def no_majority():
+    """A node alone neither writes nor reads."""
+    for method in "PUT", "GET":
+        s3[LEADER](method, "/bucket/after").expect(503, "ServiceUnavailable")
+
+
+def rebuilt():
+    """After its replica was replaced."""
+    assert settled(lambda: s3[LEADER]("GET", "/bucket/big")).body.endswith(b"end")
+    settled(lambda: s3[LEADER]("PUT", "/bucket/after", b"x")).expect(200)
+    assert read(LEADER, "/bucket/after") == b"x"
+
+
+for case in sys.argv[4:]:
+    globals()[case]()

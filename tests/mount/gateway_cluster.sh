@@ -1,0 +1,37 @@
+# shellcheck shell=bash
+# Three S3 endpoints and their mounts: visibility, races for one key, the leader's death, a replica
+# that is replaced, and the loss of the majority.  The cases are in gateway_cluster.py.
+# test-suite: long
+. "$(dirname "$0")/lib.sh"
+. "$SRC/tests/mount/lib_cluster.sh"
+need python3
+
+cases()
+{
+	python3 -B "$SRC/tests/mount/gateway_cluster.py" "$CL_IP" "$T" "$leader" "$@" || fail "cases $*"
+}
+
+CL_COUNT=3
+CL_MEMBERS=1@$(cl_addr 1)+2@$(cl_addr 2)+3@$(cl_addr 3)
+for id in 1 2 3; do
+	cl_start $id "s3=$CL_IP:900$id"
+done
+leader=$(cl_leader)
+eval "$(cl_admin "$leader" key create test --env)"
+cases visible races leader_dies
+cl_kill "$leader"
+
+cl_start "$leader" "s3=$CL_IP:900$leader"
+cl_voters "$leader" 3
+vs_wait 120 cl_admin "$leader" rebuild >"$T/out" 2>&1 || fail "no rebuild: $(cat "$T/out")"
+cl_logged "$leader" 'rebuilding this node'
+cases rebuilt
+cl_voters "$leader" 3
+
+cl_stop 1 2 3
+cl_start "$leader" "s3=$CL_IP:900$leader,timeout=1"
+cases no_majority
+cl_stop "$leader"
+for id in 1 2 3; do
+	vs_expect 0 '' veristore-admin fsck "$T/d$id"
+done

@@ -1,0 +1,334 @@
+"""The cases of gateway_single.sh: ADDRESS DATA_DIR MOUNTPOINT CASE..."""
+import errno
+import http.client
+import json
+import os
+import signal
+import socket
+import subprocess
+import sys
+import threading
+import time
+
+from gateway_client import ALGORITHM, PATIENCE_S, Client, admin, aws_chunked, crc32, etag_of, until
+
+ADDRESS, DATA, MNT = sys.argv[1:4]
+MIB = 1 << 20
+PARTS = [bytes([n]) * 5 * MIB for n in (1, 2)] + [b"tail"]
+NOBODY = 54321
+os.chdir(MNT)
+
+
+def new_client(*options):
+    return Client(ADDRESS, admin(DATA, "key", "create", os.urandom(6).hex(), *options))
+
+
+def read(path):
+    with open(path, "rb") as f:
+        return f.read()
+
+
+def write(path, data, mode="wb"):
+    with open(path, mode) as f:
+        f.write(data)
+
+
+def status(name):
+    """The exit status is about the health, which a slow disk may lower."""
+    return json.loads(subprocess.run(["veristore-admin", "-s", DATA, "--json", "status"],
+                                     stdout=subprocess.PIPE).stdout)[name]
+
+
+s3 = new_client()
+
+
+def files():
+    """Objects are files at once, and the reverse."""
+    s3("PUT", "/files").expect(200)
+    assert os.listdir("files") == [] and not os.path.exists("files/a/b")
+    for data in b"one", os.urandom(5000), os.urandom(3 * MIB + 1), b"":
+        reply = s3("PUT", "/files/a/b", data, headers={"x-amz-meta-color": "red"}).expect(200)
+        assert reply.headers["ETag"] == etag_of(data)
+        assert read("files/a/b") == data == s3("GET", "/files/a/b").body
+    assert os.getxattr("files/a/b", "user.s3.x-amz-meta-color") == b"red"
+    os.setxattr("files/a/b", "user.s3.content-type", b"text/plain")
+    os.setxattr("files/a/b", "user.s3.x-amz-meta-bad", b"x\r\nInjected: 1")
+    os.setxattr("files/a/b", "user.s3.set-cookie", b"x")
+    headers = s3("HEAD", "/files/a/b").expect(200).headers
+    assert headers["Content-Type"] == "text/plain" and headers["ETag"] == etag_of(b"")
+    assert "Injected" not in headers and "Set-Cookie" not in headers
+
+    # A write drops the MD5, even if it keeps the size and the time.
+    s3("PUT", "/files/k", b"abc").expect(200)
+    before = os.stat("files/k")
+    write("files/k", b"x", "r+b")
+    os.utime("files/k", ns=(before.st_atime_ns, before.st_mtime_ns))
+    reply = s3("GET", "/files/k")
+    assert reply.body == b"xbc" and reply.headers["ETag"].endswith('-1"')
+    s3("PUT", "/files/k", b"new", headers={"if-match": etag_of(b"abc")}).expect(412)
+    s3("PUT", "/files/k", b"new", headers={"if-match": reply.headers["ETag"]}).expect(200)
+
+    os.mkdir("files/kept")
+    for key in "kept/x", "a-b", "empty/":
+        s3("PUT", "/files/" + key).expect(200)
+    write(b"files/odd<&\x01\xff", b"odd")
+    assert s3.keys("/files") == ["a-b", "a/b", "empty/", "k", "kept/x", "odd<&\ufffd\ufffd"]
+    assert s3.keys("/files", prefix="o", **{"encoding-type": "url"}) == ["odd%3C%26%01%FF"]
+    for key in "a", "k/x", "k/":
+        s3("PUT", "/files/" + key).expect(409, "KeyConflict")
+    for key in "x//y", "./x", "a/../k", "x" * 256:
+        s3("PUT", "/files/" + key).expect(400)
+    for key in "a/b", "a-b", "empty/", "k", "kept/x", "odd<&\x01\udcff", "missing":
+        s3("DELETE", "/files/" + key).expect(204)
+    assert os.listdir("files") == ["kept"]
+    s3("DELETE", "/files").expect(409, "BucketNotEmpty")
+    s3("PUT", "/files/kept/left/over").expect(200)
+    os.rename("files/kept/left", "files/left")
+    os.unlink("files/left/over")
+    os.rmdir("files/kept")
+    s3("DELETE", "/files").expect(204)
+
+
+def readers():
+    """A reader on the mount always finds a whole file, and a GET keeps its version."""
+    s3("PUT", "/readers").expect(200)
+    versions = [bytes([n]) * (3000 + n) for n in range(100)]
+    s3("PUT", "/readers/k", versions[0]).expect(200)
+    writer = threading.Thread(target=lambda: [s3("PUT", "/readers/k", v).expect(200) for v in versions])
+    writer.start()
+    while writer.is_alive():
+        assert read("readers/k") in versions and os.stat("readers/k").st_size >= 3000
+    assert read("readers/k") == versions[-1]
+
+    data = os.urandom(24 * MIB)
+    for change in (lambda: write("readers/big", b"short"), lambda: s3("DELETE", "/readers/big"),
+                   lambda: write("readers/big", bytes(len(data)), "r+b")):
+        s3("PUT", "/readers/big", data).expect(200)
+        uri, headers, _ = s3.prepare("GET", "/readers/big")
+        connection = s3.connect()
+        connection.request("GET", uri, headers=headers)
+        response = connection.getresponse()
+        change()
+        assert response.read() == data
+        connection.close()
+
+
+def bodies():
+    """Each form of a body is accepted, and none that is damaged leaves anything."""
+    s3("PUT", "/bodies").expect(200)
+    data = os.urandom(MIB + 150000)
+    for form in ("STREAMING-UNSIGNED-PAYLOAD-TRAILER", f"STREAMING-{ALGORITHM}-PAYLOAD",
+                 f"STREAMING-{ALGORITHM}-PAYLOAD-TRAILER"):
+        headers = {"content-encoding": "aws-chunked", "x-amz-decoded-content-length": len(data)}
+        if form.endswith("TRAILER"):
+            headers["x-amz-trailer"] = "x-amz-checksum-crc32"
+        uri, headers, signer = s3.prepare("PUT", "/bodies/d/k", headers=headers, payload=form)
+        body = aws_chunked(signer, data, form, crc32(data))
+        flipped = body[:500] + bytes([body[500] ^ 1]) + body[501:]
+        s3.send("PUT", uri, flipped, headers).expect(403 if ALGORITHM in form else 400)
+        s3.send("PUT", uri, body[:-200], headers).expect(400)
+        s3.send("PUT", uri, b"zz\r\n" + body, headers).expect(400)
+        assert os.listdir("bodies") == []
+        s3.send("PUT", uri, iter([body[:77], body[77:]]), headers).expect(200)
+        reply = s3("GET", "/bodies/d/k", headers={"x-amz-checksum-mode": "ENABLED"})
+        assert reply.body == data and "Content-Encoding" not in reply.headers
+        assert reply.headers["x-amz-checksum-crc32"] == (crc32(data) if "TRAILER" in form else None)
+        s3("DELETE", "/bodies/d/k").expect(204)
+    s3("PUT", "/bodies/k", b"x", payload="0" * 64).expect(400, "XAmzContentSHA256Mismatch")
+    s3("PUT", "/bodies/k", b"x", headers={"content-md5": "A" * 22 + "=="}).expect(400, "BadDigest")
+    s3("PUT", "/bodies/k", b"x", headers={"x-amz-checksum-crc32": crc32(b"y")}).expect(400, "BadDigest")
+    s3("PUT", "/bodies/k", headers={"x-amz-meta-a": "x" * 2048}).expect(400, "MetadataTooLarge")
+    s3("PUT", "/bodies/k", headers={"other": "x" * 17000}).expect(400, "RequestHeaderSectionTooLarge")
+    s3("PUT", "/bodies/k", headers={"content-length": 6 << 30}).expect(400, "EntityTooLarge")
+    s3("POST", "/bodies", bytes(3 * MIB), query={"delete": ""}).expect(400, "MaxMessageLengthExceeded")
+    s3("POST", "/bodies", b"<!DOCTYPE a><Delete/>", query={"delete": ""}).expect(400, "MalformedXML")
+    for options in ({"query": {"acl": ""}}, {"query": {"tagging": ""}},
+                    {"headers": {"x-amz-acl": "public-read"}},
+                    {"headers": {"x-amz-server-side-encryption": "AES256"}}):
+        s3("PUT", "/bodies/k", **options).expect(501, "NotImplemented")
+    assert os.listdir("bodies") == []
+
+
+def signatures():
+    s3("PUT", "/signed").expect(200)
+    s3("PUT", "/signed/k", b"data").expect(200)
+    s3.send("GET", "/signed/k").expect(403, "AccessDenied")
+    Client(ADDRESS, {**s3.key, "secret_key": "x"})("GET", "/signed/k").expect(403, "SignatureDoesNotMatch")
+    s3("GET", "/signed/k", age_s=3600).expect(403, "RequestTimeTooSkewed")
+    uri, headers, _ = s3.prepare("PUT", "/signed/other")
+    s3.send("PUT", uri, b"", {**headers, "x-amz-copy-source": "/signed/k"}).expect(403, "AccessDenied")
+    url = s3.presign("GET", "/signed/k", 3600)
+    assert s3.send("GET", url).expect(200).body == b"data"
+    s3.send("DELETE", url).expect(403, "SignatureDoesNotMatch")
+    s3.send("GET", s3.presign("GET", "/signed/k", 60, age_s=120)).expect(403, "AccessDenied")
+    assert b"s3v4" in s3.send("GET", "/signed/k?AWSAccessKeyId=a&Signature=b&Expires=1").expect(400).body
+    assert s3("GET", "/k", headers={"host": "signed.localhost:1"}).expect(200).body == b"data"
+    gone = new_client()
+    gone("GET", "/signed/k").expect(200)
+    admin(DATA, "key", "delete", gone.key["name"])
+    gone("GET", "/signed/k").expect(403, "InvalidAccessKeyId")
+
+
+def confinement():
+    for bucket in "mine", "other":
+        s3("PUT", "/" + bucket).expect(200)
+        s3("PUT", f"/{bucket}/k", b"data").expect(200)
+    limited, reader = new_client("--bucket", "mine", "--bucket", "new"), new_client("--read-only")
+    assert limited("GET", "/").all("Name") == ["mine"]
+    for method, path in ("GET", "/other/k"), ("GET", "/other"), ("PUT", "/third"), ("GET", "/missing"):
+        limited(method, path).expect(403)
+    limited("PUT", "/mine/c", headers={"x-amz-copy-source": "/other/k"}).expect(403)
+    limited("PUT", "/mine/c", headers={"x-amz-copy-source": "/mine/../other/k"}).expect(400)
+    reader("GET", "/mine/k").expect(200)
+    for method in "PUT", "DELETE":
+        reader(method, "/mine/k").expect(403)
+    os.symlink("../other/k", "mine/link")
+    os.symlink("../other", "mine/dir")
+    os.symlink("other", "linked")
+    os.mkfifo("mine/fifo")
+    subprocess.check_output(["veristore-admin", "-s", DATA, "snapshot", "create", "s"])
+    for path in "/mine/link", "/mine/dir/k", "/mine/fifo", "/linked/k", "/.snapshots/s/mine/k", "/.recovered":
+        s3("GET", path).expect(404)
+    for key in "link", "dir/k", "fifo":
+        s3("PUT", "/mine/" + key).expect(409)
+        s3("PUT", "/mine/c", headers={"x-amz-copy-source": "/mine/" + key}).expect(404)
+        s3("DELETE", "/mine/" + key).expect(204)
+    assert s3.keys("/mine") == ["k"] and s3.keys("/mine", prefix="dir/") == []
+    assert read("mine/link") == b"data"
+    subprocess.check_output(["veristore-admin", "-s", DATA, "snapshot", "delete", "s"])
+
+
+def permissions():
+    user = new_client("--user", f"{NOBODY}:{NOBODY}")
+    s3("PUT", "/modes").expect(200)
+    s3("PUT", "/modes/k", b"data").expect(200)
+    s3("PUT", "/modes/private/k", b"data").expect(200)
+    os.chmod("modes/private", 0o700)
+    user("GET", "/modes/k").expect(200)
+    assert user.keys("/modes") == ["k"]
+    for method, path in (("PUT", "/modes/new"), ("DELETE", "/modes/k"), ("PUT", "/theirs"),
+                         ("GET", "/modes/private/k"), ("GET", "/modes/private/missing"),
+                         ("DELETE", "/modes")):
+        user(method, path).expect(403)
+    os.chmod("modes", 0o1777)
+    user("PUT", "/modes/d/new").expect(200)
+    assert {os.stat(p).st_uid for p in ("modes/d", "modes/d/new")} == {NOBODY}
+    user("DELETE", "/modes/k").expect(403)
+    os.chmod("modes", 0o777)
+    user("PUT", "/modes/k").expect(403)
+    os.chmod("modes/k", 0o600)
+    user("GET", "/modes/k").expect(403)
+    user("PUT", "/modes/c", headers={"x-amz-copy-source": "/modes/k"}).expect(403)
+    subprocess.check_call(["setfacl", "-m", f"u:{NOBODY}:rw", "modes/k"])
+    acl = os.getxattr("modes/k", "system.posix_acl_access")
+    for data in b"small", bytes(2 * MIB):
+        user("PUT", "/modes/k", data).expect(200)
+        assert os.getxattr("modes/k", "system.posix_acl_access") == acl
+        assert os.stat("modes/k").st_uid == os.getuid()
+    subprocess.check_call(["setfacl", "-d", "-m", f"g:{NOBODY}:---", "modes"])
+    s3("PUT", "/modes/x/y/k", bytes(2 * MIB)).expect(200)
+    user("GET", "/modes/x/y/k").expect(403)
+    upload = s3.begin_upload("/modes/up")
+    user.put_part("/modes/up", upload, 1, b"x").expect(403)
+    s3("DELETE", "/modes/up", query={"uploadId": upload}).expect(204)
+    if os.getuid() == 0:
+        subprocess.check_call(["chattr", "+i", "modes/k"])
+        for method in "PUT", "DELETE":
+            s3(method, "/modes/k").expect(403)
+        subprocess.check_call(["chattr", "-i", "modes/k"])
+
+
+def upload_begins():
+    s3("PUT", "/uploads").expect(200)
+    upload = s3.begin_upload("/uploads/d/big")
+    s3.begin_upload("/uploads/abandoned")
+    for number in 1, 2:
+        s3.put_part("/uploads/d/big", upload, number, PARTS[number - 1]).expect(200)
+    assert os.listdir("uploads") == [] and not [n for n in os.listdir(".") if n.startswith(".")]
+
+
+def upload_ends():
+    """After a crash.  Neither the completion nor a copy writes the data again."""
+    listing = s3("GET", "/uploads", query={"uploads": ""}).expect(200)
+    assert listing.all("Key") == ["abandoned", "d/big"]
+    upload = listing.all("UploadId")[1]
+    assert s3("GET", "/uploads/d/big", query={"uploadId": upload}).all("PartNumber") == ["1", "2"]
+    s3.complete("/uploads/d/big", upload, PARTS).expect(400, "InvalidPart")
+    s3.put_part("/uploads/d/big", upload, 3, PARTS[2]).expect(200)
+    live = status("live_bytes")
+    for _ in range(2):
+        s3.complete("/uploads/d/big", upload, PARTS, headers={"if-none-match": "*"}).expect(200)
+    s3("PUT", "/uploads/copy", headers={"x-amz-copy-source": "uploads/d/big"}).expect(200)
+    assert status("live_bytes") - live < 2 * MIB
+    assert read("uploads/d/big") == read("uploads/copy") == b"".join(PARTS)
+    assert s3("GET", "/uploads/d/big", query={"partNumber": 3}).expect(206).body == PARTS[2]
+    assert s3("GET", "/uploads/copy", headers={"range": "bytes=-5"}).expect(206).body == b"\2tail"
+
+
+def full_disk():
+    s3("PUT", "/full").expect(200)
+    data, count = os.urandom(3 * MIB), 0
+    while (reply := s3("PUT", f"/full/d/{count}", data)).status == 200:
+        count += 1
+    reply.expect(507, "InsufficientStorage")
+    assert len(s3.keys("/full")) == count and s3("GET", "/full/d/0").body == data
+    for key in s3.keys("/full"):
+        s3("DELETE", "/full/" + key).expect(204)
+    until("there is space again", lambda: s3("PUT", "/full/again", data).status == 200)
+
+
+def is_closed(sock):
+    try:
+        return sock.recv(1) == b""
+    except ConnectionError:
+        return True
+
+
+def connect():
+    host, port = ADDRESS.split(":")
+    return socket.create_connection((host, int(port)), PATIENCE_S)
+
+
+def connection_limit():
+    """With s3-connections=4."""
+    until("no connection is open", lambda: status("s3_connections") == 0)
+    held = [connect() for _ in range(4)]
+    until("they are accepted", lambda: status("s3_connections") == 4)
+    assert is_closed(connect()) and status("s3_refused_connections") == 1
+    for sock in held:
+        sock.close()
+    until("they are closed", lambda: status("s3_connections") == 0)
+    s3("GET", "/").expect(200)
+
+
+def slow_head():
+    """With s3-idle=1.  A steady trickle of bytes does not keep a connection."""
+    def trickle():
+        try:
+            sock.sendall(b"x")
+            return False
+        except OSError as e:
+            return e.errno in (errno.EPIPE, errno.ECONNRESET)
+
+    sock = connect()
+    until("the connection is closed", trickle)
+
+
+def stop_in_flight():
+    """The daemon stops although a client stalls in a body, and the object does not appear."""
+    uri, headers, _ = s3.prepare("PUT", "/uploads/stalled", payload="UNSIGNED-PAYLOAD")
+    connection = s3.connect()
+    connection.request("PUT", uri, bytes(3 * MIB), {**headers, "content-length": 9 * MIB})
+    until("the body has arrived", lambda: status("s3_received_bytes") >= 3 * MIB)
+    os.chdir("/")
+    os.kill(status("pid"), signal.SIGTERM)
+    try:
+        raise AssertionError(connection.getresponse().status)
+    except (http.client.HTTPException, ConnectionError):
+        pass
+
+
+for case in sys.argv[4:]:
+    started = time.monotonic()
+    globals()[case]()
+    print(f"{case}: {time.monotonic() - started:.1f} s")
