@@ -2,12 +2,13 @@
 # A file system to try:  run.sh start|stop   (make run, make stop)
 #
 # Environment: DATA (./veristore-data), MNT (./mnt), BIN (./build/bin),
-# OPTIONS (mount options).
+# OPTIONS (mount options), S3 (the port of an S3 endpoint; it gets the bucket "demo").
 set -eu
 cd "$(dirname "$0")/.."
 data=${DATA:-veristore-data}
 mnt=${MNT:-mnt}
 bin=${BIN:-build/bin}
+[ -z "${S3:-}" ] || OPTIONS=s3=$S3${OPTIONS:+,$OPTIONS}
 
 # The directory as /proc writes it; MNT need not exist.
 absolute()
@@ -62,6 +63,10 @@ start()
 	path=$(absolute "$mnt")
 	if mounted "$path" && alive "$data"; then
 		echo "already mounted: $data on $mnt"
+		if [ -n "${S3:-}" ] && ! "$bin/veristore-admin" -s "$data" status | grep -q '^  s3 '; then
+			echo "veristore: it has no S3 endpoint; run make stop first" >&2
+			exit 1
+		fi
 		hints
 		return
 	fi
@@ -74,6 +79,7 @@ start()
 		exit 1
 	}
 	echo "mounted: $data on $mnt"
+	[ -z "${S3:-}" ] || mkdir -p "$mnt/demo"
 	hints
 }
 
