@@ -22,7 +22,7 @@ char *text_take(struct text *t, size_t len)
 {
 	if (!t->bad && len >= t->cap - t->len) {
 		size_t cap = t->len + len + 1 + (t->cap > 512 ? t->cap : 512);
-		char *p = realloc(t->p, cap);
+		char *p = cap > len ? realloc(t->p, cap) : NULL;
 
 		t->bad = !p;
 		if (p) {
