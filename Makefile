@@ -223,7 +223,7 @@ tidy: $(call objs,$(filter-out tests/% %.h,$(ALL_SRC))) ## rules for includes, c
 
 # One stamp a file, so that lint runs in parallel and repeats only what changed.
 LINT_EXEMPT := $(shell grep ^t tests/lint-exempt.txt)
-SCRIPTS := .ci/run $(wildcard tests/*.sh tests/*/*.sh tools/*.sh tools/*/*.sh tools/packaging/debian/p*) \
+SCRIPTS := .ci/run $(wildcard tests/*.sh tests/*/*.sh tests/*/*.py tools/*.sh tools/*/*.sh tools/packaging/debian/p*) \
 	tools/packaging/mount.veristore
 FILES ?= $(ALL_SRC) $(filter-out $(LINT_EXEMPT),$(SCRIPTS))
 CPPCHECK := cppcheck -q -j$$(nproc) --error-exitcode=1 --std=c11 --enable=warning,portability,performance \
@@ -239,6 +239,8 @@ build/lint/%.c.ok: %.c .clang-format .clang-tidy tests/lint-exempt.txt
 	@touch $@
 build/lint/%.h.ok: %.h .clang-format
 	@clang-format --dry-run -Werror $< && mkdir -p $(@D) && touch $@
+build/lint/%.py.ok: %.py
+	$(call show,LINT,$<)/usr/bin/flake8 --max-line-length=120 $< && mkdir -p $(@D) && touch $@
 build/lint/%.ok: % .shellcheckrc $(wildcard tests/mount/lib*.sh)
 	$(call show,LINT,$<)shellcheck -x $< && mkdir -p $(@D) && touch $@
 

@@ -22,7 +22,7 @@ MOUNT='acl attr sqlite3 git openssl curl jq iproute2 chromium zstd rsync e2fspro
 	python3 vim libcap2-bin dpkg-dev lintian systemd lmdb-utils'
 S3='radosgw ceph-mon ceph-osd rclone s3fs curl jq openssl iproute2 restic awscli python3-boto3'
 GUEST='qemu-system-x86 kmod e2fsprogs xz-utils'
-CHECK='clang clang-format clang-tidy cppcheck shellcheck libclang-rt-14-dev'
+CHECK='clang clang-format clang-tidy cppcheck shellcheck flake8 libclang-rt-14-dev'
 
 missing()
 {

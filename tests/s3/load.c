@@ -13,6 +13,8 @@
 #include "tools/s3/s3_int.h"
 
 #include <curl/curl.h>
+#include <netinet/in.h>
+#include <netinet/tcp.h>
 #include <pthread.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -33,6 +35,22 @@ static size_t count_bytes(char *p, size_t size, size_t count, void *total)
 {
 	(void)p;
 	*(uint64_t *)total += size * count;
+	return size * count;
+}
+
+static int note_socket(void *out, curl_socket_t fd, curlsocktype purpose)
+{
+	(void)purpose;
+	*(curl_socket_t *)out = fd;
+	return CURL_SOCKOPT_OK;
+}
+
+/* A server with Nagle's algorithm holds the body back until its head is acknowledged. */
+static size_t acknowledge(char *p, size_t size, size_t count, void *fd)
+{
+	if (size * count == 2 && *p == '\r')
+		(void)setsockopt(*(curl_socket_t *)fd, IPPROTO_TCP, TCP_QUICKACK, &(int){1},
+				 sizeof(int));
 	return size * count;
 }
 
@@ -90,12 +108,17 @@ static void *connection_main(void *arg)
 {
 	const unsigned connection = (unsigned)(uintptr_t)arg;
 	CURL *curl = curl_easy_init();
+	curl_socket_t fd = CURL_SOCKET_BAD;
 
 	vs_assert(curl);
 	curl_easy_setopt(curl, CURLOPT_PROXY, "");
 	curl_easy_setopt(curl, CURLOPT_NOSIGNAL, 1L);
 	curl_easy_setopt(curl, CURLOPT_BUFFERSIZE, 512L << 10);
 	curl_easy_setopt(curl, CURLOPT_WRITEFUNCTION, count_bytes);
+	curl_easy_setopt(curl, CURLOPT_SOCKOPTFUNCTION, note_socket);
+	curl_easy_setopt(curl, CURLOPT_SOCKOPTDATA, &fd);
+	curl_easy_setopt(curl, CURLOPT_HEADERFUNCTION, acknowledge);
+	curl_easy_setopt(curl, CURLOPT_HEADERDATA, &fd);
 	if (!strcmp(run.method, "PUT")) {
 		curl_easy_setopt(curl, CURLOPT_CUSTOMREQUEST, "PUT");
 		curl_easy_setopt(curl, CURLOPT_POSTFIELDS, run.data + connection * run.bytes);
