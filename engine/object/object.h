@@ -3,7 +3,7 @@
  *
  * What it is: the meaning of the keys of keys.h: record formats, functions
  * that add the changes of one thing to a transaction, reading of file
- * contents, and reading by path (object_api.h).  POSIX rules, permissions,
+ * contents, and lookup by path (object_api.h).  POSIX rules, permissions,
  * caches and handles live in fs/.
  *
  * Contents.  A file's bytes belong to a *content*, a number in its record, not

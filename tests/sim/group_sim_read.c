@@ -1,12 +1,12 @@
 /* Operations that only read, and reading a whole tree. */
 #include "tests/sim/group_sim_int.h"
 
-#include "engine/object/object_api.h"
 #include "fs/background/background.h"
 #include "fs/coherence/cache.h"
 #include "fs/coherence/view.h"
 #include "tests/lib/alloc_sure.h"
 #include "tests/lib/coop.h"
+#include "tools/gateway/source.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -232,25 +232,27 @@ void group_op_read(struct call *u)
 	group_read(u, group_pick(u, 1u << GM_FILE));
 }
 
-/* As `veristore-admin object get root/NAME` does, past the file system. */
+/* As a GET and `veristore-admin object get` do, beside the writers of the mounts. */
 void group_op_object_get(struct call *u)
 {
+	struct actor a = {.fs = u->fs, .call = u->c, .privileged = true};
 	struct gm_op op = {.kind = GM_READ};
-	struct object_path p;
-	char path[16];
+	struct source source;
 	uint8_t *buf;
+	size_t size;
 	enum vs_err err;
 
-	snprintf(path, sizeof path, "/root/%c", (char)('a' + group_pick_name(u)));
-	if (vfs_fresh(u->fs) || object_api_find(u->fs->keys, group_text(path), &p) || !p.id ||
-	    !S_ISREG(p.o.mode))
+	if (vfs_fresh(u->fs) ||
+	    source_open(&a, u->s->root, group_name(group_pick_name(u)), &source))
 		return;
-	op.tag = p.o.uid;
-	buf = alloc_sure(p.o.size);
+	op.tag = source.version.attr.uid;
+	size = source.version.attr.size;
+	buf = alloc_sure(size);
 	group_dawdle(u);
-	err = object_api_read(u->fs->keys, p.id, &p.o, 0, buf, p.o.size);
-	if (!err && !gm_which(buf, p.o.size, &op.value))
-		group_wrong(u->s, "P2: the object %s has bytes that nobody wrote", path);
+	err = source_read(&source, 0, buf, size);
+	source_close(&source);
+	if (!err && !gm_which(buf, size, &op.value))
+		group_wrong(u->s, "P2: object #%u has bytes that nobody wrote", op.tag);
 	if (err != VS_ERR_STALE) /* else it was replaced meanwhile */
 		(void)group_end(u, group_begin(u, &op), err);
 	free(buf);
@@ -342,26 +344,23 @@ static enum vs_err VS_MUST_USE load_object(struct call *u, uint64_t id, struct g
 	return err;
 }
 
-/* The object API lists the same, page by page. */
+/* A bucket lists the same, in the order of names. */
 static enum vs_err VS_MUST_USE list_objects(const struct listing *l, uint64_t dir)
 {
-	struct object_listed page[2];
 	uint64_t id[GM_NAMES] = {0};
-	enum vs_err err = VS_OK;
-	char after[2] = "";
-	uint32_t count;
+	struct vfs_name name;
+	char from[2] = "";
+	enum vs_err err;
 
-	for (bool more = true; more && !err;) {
-		err = object_api_list(l->fs->keys, dir, group_text(""), group_text(after), page, 2,
-				      &count, &more);
-		for (uint32_t i = 0; !err && i < count; i++) {
-			after[0] = page[i].name[0];
-			id[(uint32_t)(after[0] - 'a') % GM_NAMES] = page[i].id;
-		}
+	while (!(err = vfs_next_name(l->fs, dir, group_text(from), &name))) {
+		id[(uint32_t)(name.text[0] - 'a') % GM_NAMES] = name.id;
+		from[0] = (char)(name.text[0] + 1);
 	}
-	if (!err && memcmp(id, l->id, sizeof id) != 0)
+	if (err != VS_ERR_END)
+		return err;
+	if (memcmp(id, l->id, sizeof id) != 0)
 		group_wrong(l->s, "P3: bucket %llu is not its directory", (unsigned long long)dir);
-	return err;
+	return VS_OK;
 }
 
 /* The entries of directory `tag` and their objects. */

@@ -60,7 +60,9 @@ static bool has(struct world *w, const char *path, size_t len)
 	OK(object_api_find(store_keyspace(w->store), nm(path), &p));
 	if (!p.id || p.o.size != len)
 		return !p.id && !len;
-	OK(object_api_read(store_keyspace(w->store), p.id, &p.o, 0, buf, len));
+	if (p.o.flags & OBJECT_INLINE)
+		return !bytes_cmp(p.o.tail, bytes_of(data, len));
+	OK(object_read(store_keyspace(w->store), p.o.content, 0, buf, len));
 	return !memcmp(buf, data, len);
 }
 
@@ -143,50 +145,12 @@ static void place_keeps_the_rules(void **state)
 	world_free(&w);
 }
 
-static void lists_in_order(void **state)
-{
-	static const struct {
-		const char *prefix, *after;
-		uint32_t max;
-		const char *names;
-		bool more;
-	} rows[] = {
-		{"", "", 10, "a ab abc b ", false}, {"", "", 3, "a ab abc ", true},
-		{"ab", "", 10, "ab abc ", false},   {"ab", "ab", 10, "abc ", false},
-		{"", "abb", 10, "abc b ", false},   {"b", "a", 10, "b ", false},
-		{"x", "", 10, "", false},           {"", "b", 10, "", false},
-	};
-	struct object_listed v[10];
-	struct world w;
-
-	(void)state;
-	world_new(&w, 3);
-	place(&w, "abc", 1);
-	place(&w, "b", 1);
-	place(&w, "a", 1);
-	place(&w, "ab", 1);
-	for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
-		char got[64] = "";
-		uint32_t count;
-		bool more;
-
-		OK(object_api_list(store_keyspace(w.store), OBJECT_ROOT, nm(rows[i].prefix),
-				   nm(rows[i].after), v, rows[i].max, &count, &more));
-		for (uint32_t n = 0; n < count; n++)
-			snprintf(got + strlen(got), sizeof got - strlen(got), "%.*s ",
-				 v[n].name_len, v[n].name);
-		assert_string_equal(got, rows[i].names);
-		assert_int_equal(more, rows[i].more);
-	}
-	world_free(&w);
-}
-
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(placed_as_a_whole),
 		cmocka_unit_test(place_keeps_the_rules),
-		cmocka_unit_test(lists_in_order),
+
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
