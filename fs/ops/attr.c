@@ -44,7 +44,7 @@ static enum vs_err VS_MUST_USE txn_drop_privileges(struct update *u, uint32_t fo
 		return err ? err : VS_ERR_PERM;
 	caps = xattr_has_caps(u->fs, id, &o);
 	*killed = u->call->kill_priv && kill_mode(u->call, &o);
-	err = xattr_txn_drop_digest(u->fs, &u->txn, id, &o);
+	err = xattr_txn_drop(u->fs, &u->txn, id, &o, VFS_XATTR_DIGEST);
 	if (err || (!*killed && !caps && txn_is_empty(&u->txn)))
 		return err;
 	if (caps)
@@ -154,6 +154,8 @@ static enum vs_err VS_MUST_USE set_build(struct fs *fs, struct vfs_call *c, stru
 		err = xattr_txn_drop_caps(fs, t, i->id);
 	if (!err && (s->set & VFS_SET_MODE) && (o.flags & OBJECT_HAS_ACL))
 		err = xattr_chmod(fs, t, i->id, &o);
+	if (!err && S_ISDIR(o.mode) && (s->set & (VFS_SET_MODE | VFS_SET_UID | VFS_SET_GID)))
+		err = xattr_txn_drop(fs, t, i->id, &o, VFS_XATTR_MADE);
 	if (err)
 		return err;
 	set_times(fs, inode_draft(i), s, &o);

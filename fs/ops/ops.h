@@ -94,8 +94,8 @@ enum vs_err VS_MUST_USE xattr_list(struct keyspace *ks, uint64_t id, bool privil
 /* Whether the object has security.capability. */
 bool xattr_has_caps(struct fs *fs, uint64_t id, const struct object *o);
 enum vs_err VS_MUST_USE xattr_txn_drop_caps(struct fs *fs, struct txn *t, uint64_t id);
-/* Add the removal of VFS_XATTR_DIGEST, if the object has it. */
-enum vs_err VS_MUST_USE xattr_txn_drop_digest(struct fs *fs, struct txn *t, uint64_t id,
-					      const struct object *o);
+/* Add the removal of an xattr such as VFS_XATTR_DIGEST, if the object has it. */
+enum vs_err VS_MUST_USE xattr_txn_drop(struct fs *fs, struct txn *t, uint64_t id,
+				       const struct object *o, const char *text);
 
 #endif

@@ -14,6 +14,8 @@
 
 /* This attribute describes a file's content, so the first change of the content removes it. */
 #define VFS_XATTR_DIGEST "trusted.veristore.digest"
+/* This marks a directory as disposable, until its owner, mode or xattrs are set. */
+#define VFS_XATTR_MADE "trusted.veristore.made"
 
 /* --- reading (committed.c); a pending file does not exist, and drafts do not show --- */
 

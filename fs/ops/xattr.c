@@ -195,7 +195,7 @@ enum vs_err xattr_txn_copy_acl(struct fs *fs, struct txn *t, uint64_t from, uint
 	return acl_store(fs, t, to, ACL_ACCESS, &a);
 }
 
-/* --- attributes that a write removes */
+/* --- attributes that another change removes */
 
 bool xattr_has_caps(struct fs *fs, uint64_t id, const struct object *o)
 {
@@ -211,9 +211,10 @@ enum vs_err xattr_txn_drop_caps(struct fs *fs, struct txn *t, uint64_t id)
 	return object_txn_xattr(fs->keys, t, id, bytes_text(XATTR_CAPS), bytes_of(NULL, 0));
 }
 
-enum vs_err xattr_txn_drop_digest(struct fs *fs, struct txn *t, uint64_t id, const struct object *o)
+enum vs_err xattr_txn_drop(struct fs *fs, struct txn *t, uint64_t id, const struct object *o,
+			   const char *text)
 {
-	const struct bytes name = bytes_text(VFS_XATTR_DIGEST);
+	const struct bytes name = bytes_text(text);
 	uint8_t none;
 	size_t len;
 	enum vs_err err =
@@ -221,7 +222,7 @@ enum vs_err xattr_txn_drop_digest(struct fs *fs, struct txn *t, uint64_t id, con
 
 	if (err)
 		return err == VS_ERR_NODATA ? VS_OK : err;
-	t->use_reserve = true; /* a full disk must not keep the file from being truncated */
+	t->use_reserve |= !S_ISDIR(o->mode); /* a full disk must not prevent a truncation */
 	return object_txn_xattr(fs->keys, t, id, name, bytes_of(NULL, 0));
 }
 
@@ -311,6 +312,8 @@ static enum vs_err VS_MUST_USE change_build(struct fs *fs, struct vfs_call *c, s
 		o.flags |= OBJECT_HAS_XATTR;
 		err = object_txn_xattr(fs->keys, t, i->id, name, value);
 	}
+	if (!err && S_ISDIR(o.mode) && !is(name, VFS_XATTR_MADE))
+		err = xattr_txn_drop(fs, t, i->id, &o, VFS_XATTR_MADE);
 	if (err)
 		return err;
 	o.ctime_ns = fs_now(fs);

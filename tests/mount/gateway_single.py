@@ -144,6 +144,7 @@ def bodies():
     s3("POST", "/bodies", b"<!DOCTYPE a><Delete/>", query={"delete": ""}).expect(400, "MalformedXML")
     for options in ({"query": {"acl": ""}}, {"query": {"tagging": ""}},
                     {"headers": {"x-amz-acl": "public-read"}},
+                    {"headers": {"if-unmodified-since": "Sat, 01 Jan 2000 00:00:00 GMT"}},
                     {"headers": {"x-amz-server-side-encryption": "AES256"}}):
         s3("PUT", "/bodies/k", **options).expect(501, "NotImplemented")
     assert os.listdir("bodies") == []
@@ -236,6 +237,19 @@ def permissions():
         for method in "PUT", "DELETE":
             s3(method, "/modes/k").expect(403)
         subprocess.check_call(["chattr", "-i", "modes/k"])
+
+
+def adopted():
+    """A directory that was made for a key stays once a mount has given it permissions of its own."""
+    s3("PUT", "/adopted").expect(200)
+    changes = {"mode": lambda d: os.chmod(d, 0o700), "owner": lambda d: os.chown(d, os.getuid(), -1),
+               "acl": lambda d: subprocess.check_call(["setfacl", "-d", "-m", "o::---", d]),
+               "xattr": lambda d: os.setxattr(d, "user.note", b"x"), "time": os.utime}
+    for name, change in changes.items():
+        s3("PUT", f"/adopted/{name}/k").expect(200)
+        change("adopted/" + name)
+        s3("DELETE", f"/adopted/{name}/k").expect(204)
+    assert sorted(os.listdir("adopted")) == ["acl", "mode", "owner", "xattr"]
 
 
 def upload_begins():

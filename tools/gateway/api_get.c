@@ -147,17 +147,28 @@ static void put_modified(struct api_call *c)
 		   text_http_time(c->source.version.attr.mtime_ns / 1000000000, time));
 }
 
-/* A short body is read before the reply begins, so that a failure can still be reported. */
+/* Read the first byte of a long body, so that an outage of the tier can still be reported. */
+static enum vs_err VS_MUST_USE prepare_range(struct api_call *c)
+{
+	const struct reply *reply = &c->reply;
+	uint8_t first;
+	enum vs_err err = source_read(&c->source, reply->off, &first, 1);
+
+	if (err || reply->len > PIN_MAX)
+		return err;
+	return source_pin(&c->source, c->bucket.id, reply->off, reply->len);
+}
+
+/* A short body is read before the reply begins. */
 static enum vs_err VS_MUST_USE prepare_body(struct api_call *c)
 {
 	struct reply *reply = &c->reply;
+	const bool is_head = !strcmp(c->request.method, "HEAD");
 	char *buf;
 
-	reply->is_range = reply->len > API_PIECE_BYTES || !strcmp(c->request.method, "HEAD");
-	if (!strcmp(c->request.method, "HEAD") || reply->len > PIN_MAX)
-		return VS_OK;
+	reply->is_range = reply->len > API_PIECE_BYTES || is_head;
 	if (reply->is_range)
-		return source_pin(&c->source, c->bucket.id, reply->off, reply->len);
+		return is_head ? VS_OK : prepare_range(c);
 	buf = text_take(&reply->body, (size_t)reply->len);
 	return buf ? source_read(&c->source, reply->off, buf, (size_t)reply->len) : VS_ERR_NOMEM;
 }

@@ -8,7 +8,7 @@ struct guard {
 	struct path path;
 };
 
-static const struct vfs_xattr made = {{META_XATTR_MADE, sizeof META_XATTR_MADE - 1}, {"", 0}};
+static const struct vfs_xattr made = {{VFS_XATTR_MADE, sizeof VFS_XATTR_MADE - 1}, {"", 0}};
 
 /* --- conditions --- */
 

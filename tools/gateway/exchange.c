@@ -47,7 +47,9 @@ static enum fault authenticate(struct exchange *x)
 
 	if (fault)
 		return fault;
-	err = atomic_load(&x->host->gate.closed) ? VS_ERR_STOPPED : actor_enter(&c->actor);
+	if (atomic_load(&x->host->gate.closed))
+		return FAULT_STOPPING;
+	err = actor_enter(&c->actor);
 	if (!err)
 		err = vfs_fresh(c->actor.fs);
 	if (!err)
@@ -223,7 +225,8 @@ static void account(const struct exchange *x)
 	atomic_fetch_add(&s->request_ns, opstats_now_ns() - x->started_ns);
 	if (f->status >= 500 && x->fault != FAULT_NOT_IMPLEMENTED) {
 		atomic_fetch_add(&s->server_errors, 1);
-		log_outcome(x, LOG_ID_S3_FAILED, vs_err_text(x->call.cause));
+		log_outcome(x, LOG_ID_S3_FAILED,
+			    x->call.cause ? vs_err_text(x->call.cause) : f->message);
 	} else if (f->status == 403) {
 		atomic_fetch_add(&s->denied, 1);
 		log_outcome(x, LOG_ID_S3_DENIED, f->message);

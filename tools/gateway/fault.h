@@ -73,6 +73,7 @@
 	/* the server */ \
 	X(FULL, 507, "InsufficientStorage", "No space is left.") \
 	X(UNAVAILABLE, 503, "ServiceUnavailable", "This node cannot serve the request now. A change may or may not have happened.") \
+	X(STOPPING, 503, "ServiceUnavailable", "This node is shutting down.") \
 	X(INTERNAL, 500, "InternalError", "The request failed. The log of the daemon has the cause.")
 /* clang-format on */
 

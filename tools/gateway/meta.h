@@ -21,7 +21,6 @@
 #define META_HEADER_PREFIX "user.s3."
 #define META_XATTR_PARTS "trusted.veristore.parts"
 #define META_XATTR_BODY "trusted.veristore.body"
-#define META_XATTR_MADE "trusted.veristore.made"
 
 #define META_MD5_LEN 16u
 #define META_UPLOAD_LEN 16u

@@ -62,10 +62,12 @@ static const struct s3_header restricted_headers[] = {
 	{"checksum-type", "COMPOSITE FULL_OBJECT "},
 };
 
-static bool is_supported(const struct s3_header *h)
+static bool is_supported(const struct route *route, const struct s3_header *h)
 {
 	const char *name = h->name;
 
+	if (request_word_in("if-modified-since if-unmodified-since ", name))
+		return request_word_in("GET HEAD ", route->method);
 	if (strncmp(name, "x-amz-", 6) != 0)
 		return strcmp(name, "content-range") != 0;
 	name += 6;
@@ -111,7 +113,7 @@ enum fault route_find(const struct request *r, const struct route **out, const c
 	}
 	for (const struct s3_header *h = r->header; h < r->header + r->header_count; h++) {
 		*culprit = h->name;
-		if (!is_supported(h))
+		if (!is_supported(route, h))
 			return FAULT_NOT_IMPLEMENTED;
 	}
 	*culprit = NULL;

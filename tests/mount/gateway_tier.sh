@@ -1,0 +1,44 @@
+# shellcheck shell=bash
+# A GET of an evicted object gets 503 while the tier is unreachable, not a broken body.
+# The tier is the S3 endpoint of another store.
+# test-suite: long
+. "$(dirname "$0")/lib.sh"
+need curl
+
+IP=127.$((RANDOM % 250 + 1)).$((RANDOM % 250 + 1)).$((RANDOM % 250 + 1))
+
+get() # STATUS
+{
+	vs_expect 0 "status $1" curl -sS --noproxy '*' -w 'status %{http_code}' -o "$T/copy" \
+		--aws-sigv4 aws:amz:us-east-1:s3 --user "$AWS_ACCESS_KEY_ID:$AWS_SECRET_ACCESS_KEY" \
+		-H 'x-amz-content-sha256: UNSIGNED-PAYLOAD' "http://$IP:9001/files/large"
+}
+
+mount_tiered() # OPTIONS
+{
+	(eval "$tier_key" && no_proxy='*' vs_mount "s3=$IP:9001,tier=s3://bucket/fs,tier-endpoint=http://$IP:9000,$1") ||
+		exit 1
+}
+
+vs_mount "s3=$IP:9000"
+mkdir "$MNT/bucket"
+tier_key=$(vs_admin key create tier --env)
+server=$(vs_pid)
+
+DATA=$T/tiered MNT=$T/tiered-mnt
+mkdir "$MNT"
+mount_tiered timeout=120
+eval "$(vs_admin key create user --env)"
+head -c 6M /dev/urandom >"$T/large"
+mkdir "$MNT/files" && cp "$T/large" "$MNT/files" || fail "cannot write"
+vs_expect 0 evicted vs_admin tier evict /
+get 200
+cmp "$T/large" "$T/copy" || fail "the object differs"
+
+vs_expect 0 evicted vs_admin tier evict /
+vs_unmount
+kill "$server"
+vs_wait 60 vs_gone "$server" || fail "the tier's server does not stop"
+mount_tiered timeout=2
+get 503
+vs_unmount
