@@ -61,7 +61,7 @@ def race(path, condition, mount):
     with concurrent.futures.ThreadPoolExecutor(WRITERS + 1) as pool:
         jobs = [pool.submit(by_s3, n) for n in range(WRITERS)] + ([pool.submit(by_mount)] if mount else [])
     results = [job.result() for job in jobs]
-    assert set(results) <= {200, 412, 503} and results.count(200) <= 1, results
+    assert set(results) <= {200, 409, 412, 503} and results.count(200) <= 1, results
     assert 200 in results or 503 in results, results
     if 200 in results:
         assert {read(node, path) for node in NODES} == {b"%s %d" % (tag, results.index(200))}, results

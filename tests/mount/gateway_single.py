@@ -68,6 +68,11 @@ def files():
     s3("PUT", "/files/k", b"new", headers={"if-match": etag_of(b"abc")}).expect(412)
     s3("PUT", "/files/k", b"new", headers={"if-match": reply.headers["ETag"]}).expect(200)
 
+    with open("files/new", "xb"):
+        s3("PUT", "/files/new", headers={"if-none-match": "*"}).expect(409, "ConditionalRequestConflict")
+    s3("PUT", "/files/new", headers={"if-none-match": "*"}).expect(412)
+    os.unlink("files/new")
+
     os.mkdir("files/kept")
     for key in "kept/x", "a-b", "empty/":
         s3("PUT", "/files/" + key).expect(200)

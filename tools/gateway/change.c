@@ -12,7 +12,7 @@ static const struct vfs_xattr made = {{VFS_XATTR_MADE, sizeof VFS_XATTR_MADE - 1
 
 /* --- conditions --- */
 
-/* A pending file is no object yet, but its creator has won the name. */
+/* A pending file is no object yet, and may never become one, but its creator has the name. */
 static enum vs_err VS_MUST_USE check_conditions(const struct guard *g, const struct vfs_target *t)
 {
 	const struct change *c = g->change;
@@ -21,6 +21,8 @@ static enum vs_err VS_MUST_USE check_conditions(const struct guard *g, const str
 
 	if (!c->if_match && !c->if_none_match)
 		return VS_OK;
+	if (t && t->pending)
+		return c->if_match ? VS_ERR_NOENT : VS_ERR_BUSY;
 	err = t ? meta_version_load(g->actor, &t->attr, &v) : VS_ERR_NOENT;
 	if (err)
 		return err == VS_ERR_NOENT && !c->if_match ? VS_OK : err;
@@ -28,8 +30,6 @@ static enum vs_err VS_MUST_USE check_conditions(const struct guard *g, const str
 		return VS_ERR_EXIST;
 	if (!c->if_match)
 		return VS_OK;
-	if (t->pending)
-		return VS_ERR_NOENT;
 	if (!meta_etag_listed(c->if_match, v.etag))
 		return VS_ERR_EXIST;
 	return t->dirty ? VS_ERR_BUSY : VS_OK;

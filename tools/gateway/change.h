@@ -8,7 +8,7 @@
  * Errors besides those of the vfs and of path.h:
  *   EXIST          a condition does not hold       NOENT  If-Match, but there is no object
  *   ISDIR, NOTDIR  the key collides with a directory, a file on its way, or a special file
- *   BUSY           If-Match, but a writer on a mount has changes that are not committed
+ *   BUSY           a condition, but a writer on a mount has changes that are not committed
  *
  * Thread rule: that of the actor.
  */
