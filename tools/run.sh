@@ -42,9 +42,10 @@ hints()
   try it        cp -a /etc/services $mnt/ && ls -l $mnt
                 git clone . $mnt/veristore
   look at it    $bin/veristore-admin -s $mnt status
-  kill it       kill -9 \$(cat $data/veristore.pid) && make run    # nothing is lost
+  kill it       kill -9 \$(cat $data/veristore.pid) && make run${S3:+ S3=$S3}    # nothing is lost
   unmount       make stop    (or: fusermount3 -u $mnt)
 END
+	[ -z "${S3:-}" ] || echo "  S3 on $S3    get a key with: $bin/veristore-admin -s $mnt key create NAME --env"
 }
 
 no_fuse()

@@ -347,6 +347,9 @@ enum vs_err vfs_setxattr(struct fs *fs, struct vfs_call *c, uint64_t id, struct 
 {
 	if (value.len > OBJECT_XATTR_MAX)
 		return VS_ERR_TOOBIG;
+	/* A copy of a disposable directory is not disposable.  An error would make cp fail. */
+	if (is(name, VFS_XATTR_MADE))
+		return VS_OK;
 	if (!value.p)
 		value.p = "";
 	return change(fs, c, id, name, value, flags);

@@ -94,6 +94,32 @@ def files():
     s3("DELETE", "/files").expect(204)
 
 
+def markers():
+    """Pages continue exactly behind names that XML cannot hold."""
+    def walk(query, marker, element):
+        found = []
+        for _ in range(len(names) + 1):
+            reply = s3("GET", "/markers", query={**query, "max-uploads" if "uploads" in query else "max-keys": 1})
+            found += reply.expect(200).all("Key")
+            if reply.all("IsTruncated") == ["false"]:
+                break
+            query = {**query, marker: reply.all(element)[0]}
+        return found
+
+    s3("PUT", "/markers").expect(200)
+    names = [b"\1", b"%41", b"a\1%", b"apple", b"b\xfc", b"b\xfe", b"c"]
+    for name in names:
+        write(b"markers/" + name, b"")
+    shown = ["\ufffd", "%41", "a\ufffd%", "apple", "b\ufffd", "b\ufffd", "c"]
+    assert walk({}, "marker", "NextMarker") == shown
+    assert walk({"versions": ""}, "key-marker", "NextKeyMarker") == shown
+    assert walk({"list-type": 2}, "continuation-token", "NextContinuationToken") == shown
+    uploads = {key: s3.begin_upload("/markers/" + key) for key in ("a\1", "apple")}
+    assert walk({"uploads": ""}, "key-marker", "NextKeyMarker") == ["a\ufffd", "apple"]
+    for key, upload in uploads.items():
+        s3("DELETE", "/markers/" + key, query={"uploadId": upload}).expect(204)
+
+
 def readers():
     """A reader on the mount always finds a whole file, and a GET keeps its version."""
     s3("PUT", "/readers").expect(200)
@@ -255,6 +281,9 @@ def adopted():
         change("adopted/" + name)
         s3("DELETE", f"/adopted/{name}/k").expect(204)
     assert sorted(os.listdir("adopted")) == ["acl", "mode", "owner", "xattr"]
+    if os.getuid() == 0:
+        os.setxattr("adopted/mode", "trusted.veristore.made", b"")
+        assert os.listxattr("adopted/mode") == []
 
 
 def upload_begins():

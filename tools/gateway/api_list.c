@@ -6,6 +6,9 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+/* No key begins with this.  A marker that does is a key, percent-encoded. */
+#define ENCODED_MARKER "//"
+
 struct page {
 	struct api_call *call;
 	const char *prefix, *delimiter, *after; /* "": none */
@@ -13,6 +16,7 @@ struct page {
 	bool url_encoded, with_owner, as_versions, more;
 	struct text prefixes; /* they follow the objects */
 	char last[PATH_KEY_MAX + 1];
+	char decoded[3 * PATH_KEY_MAX + 1]; /* `after` may point here */
 };
 
 static const char *param(const struct api_call *c, const char *name)
@@ -31,6 +35,37 @@ static void put_key(const struct page *p, struct text *t, const char *element, c
 	text_printf(t, "<%s>", element);
 	text_put_url(t, key, "/");
 	text_printf(t, "</%s>", element);
+}
+
+/* The next page must begin exactly behind the key, also if the client cannot read that. */
+static void put_marker(const struct page *p, const char *element, const char *key)
+{
+	struct text *t = &p->call->reply.body, marker = {0};
+
+	if (!text_fits_xml(key)) {
+		text_put(&marker, ENCODED_MARKER);
+		text_put_url(&marker, key, "/");
+		t->bad |= marker.bad;
+		key = text_string(&marker);
+	}
+	put_key(p, t, element, key);
+	text_fini(&marker);
+}
+
+static bool decode_after(struct page *p, const char *encoded)
+{
+	p->after = p->decoded;
+	return snprintf(p->decoded, sizeof p->decoded, "%s", encoded) < (int)sizeof p->decoded &&
+	       text_unescape(p->decoded, false);
+}
+
+static enum fault take_marker(struct page *p, const char *name)
+{
+	p->after = param(p->call, name);
+	if (strncmp(p->after, ENCODED_MARKER, strlen(ENCODED_MARKER)) != 0 ||
+	    decode_after(p, p->after + strlen(ENCODED_MARKER)))
+		return FAULT_NONE;
+	return api_refuse(p->call, FAULT_ARGUMENT, name);
 }
 
 static enum fault page_begin(struct page *p, struct api_call *c, const char *root,
@@ -123,14 +158,15 @@ enum fault api_list_objects(struct api_call *c)
 	struct page p;
 	enum fault fault = page_begin(&p, c, "ListBucketResult", "max-keys");
 
-	p.after = param(c, "marker");
+	if (!fault)
+		fault = take_marker(&p, "marker");
 	p.with_owner = true;
 	if (fault || (fault = put_objects(&p)))
 		return fault;
 	text_xml(t, "Prefix", p.prefix); /* this version of the API does not encode it */
-	put_key(&p, t, "Marker", p.after);
+	put_marker(&p, "Marker", p.after);
 	if (p.more)
-		put_key(&p, t, "NextMarker", p.last);
+		put_marker(&p, "NextMarker", p.last);
 	return page_end(&p, "ListBucketResult");
 }
 
@@ -140,16 +176,15 @@ enum fault api_list_objects_v2(struct api_call *c)
 	const char *token = request_param(&c->request, "continuation-token");
 	const char *start = request_param(&c->request, "start-after");
 	struct text *t = &c->reply.body;
-	char after[3 * PATH_KEY_MAX + 1];
 	struct page p;
 	enum fault fault = page_begin(&p, c, "ListBucketResult", "max-keys");
 
 	if (strcmp(param(c, "list-type"), "2") != 0)
 		return api_refuse(c, FAULT_ARGUMENT, "list-type");
-	if (snprintf(after, sizeof after, "%s", token ? token : "") >= (int)sizeof after ||
-	    !text_unescape(after, false))
+	if (!decode_after(&p, token ? token : ""))
 		return api_refuse(c, FAULT_ARGUMENT, "continuation-token");
-	p.after = *after || !start ? after : start;
+	if (!*p.after && start)
+		p.after = start;
 	p.with_owner = !strcmp(param(c, "fetch-owner"), "true");
 	if (fault || (fault = put_objects(&p)))
 		return fault;
@@ -172,15 +207,16 @@ enum fault api_list_versions(struct api_call *c)
 	struct page p;
 	enum fault fault = page_begin(&p, c, "ListVersionsResult", "max-keys");
 
-	p.after = param(c, "key-marker");
+	if (!fault)
+		fault = take_marker(&p, "key-marker");
 	p.with_owner = p.as_versions = true;
 	if (fault || (fault = put_objects(&p)))
 		return fault;
 	put_key(&p, t, "Prefix", p.prefix);
-	put_key(&p, t, "KeyMarker", p.after);
+	put_marker(&p, "KeyMarker", p.after);
 	text_xml(t, "VersionIdMarker", param(c, "version-id-marker"));
 	if (p.more) {
-		put_key(&p, t, "NextKeyMarker", p.last);
+		put_marker(&p, "NextKeyMarker", p.last);
 		text_xml(t, "NextVersionIdMarker", "null");
 	}
 	return page_end(&p, "ListVersionsResult");
@@ -264,7 +300,7 @@ static enum vs_err VS_MUST_USE put_uploads(struct page *p, const char *after_id)
 		put_upload(p, &s->item[s->order[n]]);
 	p->more = p->max && s->count > p->max;
 	if (p->more) {
-		put_key(p, &c->reply.body, "NextKeyMarker", s->item[s->order[p->max - 1]].key);
+		put_marker(p, "NextKeyMarker", s->item[s->order[p->max - 1]].key);
 		text_xml(&c->reply.body, "NextUploadIdMarker", s->item[s->order[p->max - 1]].id);
 	}
 	free(s);
@@ -277,14 +313,15 @@ enum fault api_list_uploads(struct api_call *c)
 	struct page p;
 	enum fault fault = page_begin(&p, c, "ListMultipartUploadsResult", "max-uploads");
 
-	p.after = param(c, "key-marker");
+	if (!fault)
+		fault = take_marker(&p, "key-marker");
 	if (!fault)
 		fault = api_fault(c, actor_may(&c->actor, &c->bucket, VFS_MAY_READ));
 	if (fault || (fault = api_fault(c, put_uploads(&p, param(c, "upload-id-marker")))))
 		return fault;
 	text_xml(t, "Bucket", c->request.bucket);
 	put_key(&p, t, "Prefix", p.prefix);
-	put_key(&p, t, "KeyMarker", p.after);
+	put_marker(&p, "KeyMarker", p.after);
 	text_xml(t, "UploadIdMarker", param(c, "upload-id-marker"));
 	text_xml_number(t, "MaxUploads", p.max);
 	return page_end(&p, "ListMultipartUploadsResult");

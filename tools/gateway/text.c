@@ -79,6 +79,12 @@ void text_put_url(struct text *t, const char *s, const char *keep)
 
 /* --- XML --- */
 
+static bool is_beyond_xml(const unsigned char *p, unsigned len)
+{
+	return !len || (*p < ' ' && *p != '\t' && *p != '\n' && *p != '\r') ||
+	       (len == 3 && p[0] == 0xef && p[1] == 0xbf && p[2] >= 0xbe);
+}
+
 /* What stands for the character of len bytes at p; NULL: itself. */
 static const char *xml_escape(const unsigned char *p, unsigned len)
 {
@@ -88,14 +94,24 @@ static const char *xml_escape(const unsigned char *p, unsigned len)
 
 	if (*p < 128 && entities[*p])
 		return entities[*p];
-	if (!len || *p < ' ' || (len == 3 && p[0] == 0xef && p[1] == 0xbf && p[2] >= 0xbe))
-		return "\xef\xbf\xbd";
-	return NULL;
+	return is_beyond_xml(p, len) ? "\xef\xbf\xbd" : NULL;
 }
 
 static unsigned character_len(const unsigned char *p, size_t left)
 {
 	return *p < 128 ? 1 : words_utf8(p, left);
+}
+
+bool text_fits_xml(const char *s)
+{
+	const unsigned char *p = (const unsigned char *)s, *end = p + strlen(s);
+
+	for (unsigned len; p < end; p += len) {
+		len = character_len(p, (size_t)(end - p));
+		if (is_beyond_xml(p, len))
+			return false;
+	}
+	return true;
 }
 
 static void put_tag(struct text *t, const char *open, const char *name)

@@ -41,6 +41,7 @@ void text_xml_bool(struct text *t, const char *name, bool value);
 void text_xml_time(struct text *t, const char *name, int64_t time_ns);
 
 bool text_is_utf8(const char *s);
+bool text_fits_xml(const char *s); /* text_xml loses nothing of it */
 /* Decimal digits only, up to max.  *s moves past them. */
 bool text_take_number(const char **s, uint64_t max, uint64_t *out);
 /* The same for a whole string. */
