@@ -144,6 +144,34 @@ def readers():
         connection.close()
 
 
+def self_copies():
+    """A change of metadata undoes no write, whatever the interleaving."""
+    def touch():
+        return s3("PUT", "/self/k", headers={"x-amz-copy-source": "/self/k", "x-amz-metadata-directive": "REPLACE"})
+
+    def touch_until_done():
+        while not done.is_set():
+            statuses.add(touch().status)
+
+    s3("PUT", "/self").expect(200)
+    s3("PUT", "/self/k", b"old").expect(200)
+    touch().expect(200)
+    with open("self/k", "ab", buffering=0) as f:
+        f.write(b", new")
+        assert touch().status in (200, 409)
+    assert read("self/k") == b"old, new"
+    done, statuses = threading.Event(), set()
+    toucher = threading.Thread(target=touch_until_done, daemon=True)
+    toucher.start()
+    for n in range(100):
+        data = b"%d " % n * 3000
+        s3("PUT", "/self/k", data).expect(200)
+        assert all(s3("GET", "/self/k").body == data for _ in range(3))
+    done.set()
+    toucher.join()
+    assert statuses <= {200, 409, 503}, statuses
+
+
 def bodies():
     """Each form of a body is accepted, and none that is damaged leaves anything."""
     s3("PUT", "/bodies").expect(200)

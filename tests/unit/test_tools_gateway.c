@@ -38,7 +38,10 @@ static void site_new(struct site *s, uint64_t seed)
 static enum vs_err put_if(struct site *s, const char *key, size_t len, const char *if_match)
 {
 	const struct digest digest = {.md5 = {(uint8_t)len}};
-	const struct change c = {s->bucket, nm(key), if_match, NULL, NULL, &digest};
+	const struct change c = {.bucket = s->bucket,
+				 .key = nm(key),
+				 .if_match = if_match,
+				 .digest = &digest};
 	struct version v;
 	struct sink sink;
 	enum vs_err err;

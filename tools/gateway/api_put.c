@@ -207,7 +207,7 @@ enum fault api_copy_object(struct api_call *c)
 	struct copy k = {.keeps_headers = !directive || strcmp(directive, "REPLACE") != 0,
 			 .kind = algorithm ? sum_kind_of(algorithm) : SUM_NONE};
 	struct change change = api_change(c);
-	bool has_digest = false;
+	bool has_digest = false, onto_itself;
 	struct version v;
 	enum fault fault = find_source(c, &k);
 
@@ -215,13 +215,14 @@ enum fault api_copy_object(struct api_call *c)
 		return fault;
 	if (request_header(&c->request, "x-amz-copy-source-range"))
 		return api_refuse(c, FAULT_ARGUMENT, "x-amz-copy-source-range");
-	if (k.keeps_headers && !k.kind && k.bucket.id == c->bucket.id &&
-	    !strcmp(k.key, c->request.key))
+	onto_itself = k.bucket.id == c->bucket.id && !strcmp(k.key, c->request.key);
+	if (onto_itself && k.keeps_headers && !k.kind)
 		return FAULT_COPY_TO_SELF;
 	fault = k.keeps_headers ? check_put(c) : api_begin_put(c);
 	if (!fault)
 		fault = copy_content(c, &k, k.kind || path_names_dir(change.key), &has_digest);
 	change.digest = has_digest ? &c->digest : NULL;
+	change.source_etag = onto_itself ? c->source.version.etag : NULL;
 	if (fault || (fault = api_fault(c, change_put(&c->actor, &change, &c->sink, &v))))
 		return fault;
 	return put_copy_result(c, "CopyObjectResult", &v);

@@ -35,6 +35,21 @@ static enum vs_err VS_MUST_USE check_conditions(const struct guard *g, const str
 	return t->dirty ? VS_ERR_BUSY : VS_OK;
 }
 
+/* A copy onto itself would undo what has been written since it read the object. */
+static enum vs_err VS_MUST_USE check_source(const struct guard *g, const struct vfs_target *t)
+{
+	struct version v;
+	enum vs_err err;
+
+	if (!g->change->source_etag)
+		return VS_OK;
+	err = t && !t->pending && !t->dirty ? meta_version_load(g->actor, &t->attr, &v)
+					    : VS_ERR_NOENT;
+	if (err == VS_ERR_NOENT || (!err && strcmp(v.etag, g->change->source_etag) != 0))
+		return VS_ERR_BUSY;
+	return err;
+}
+
 /* Replacing a file takes the permission to write it, since it keeps its owner and its mode. */
 static enum vs_err check_put(void *arg, const struct vfs_target *t)
 {
@@ -53,7 +68,9 @@ static enum vs_err check_put(void *arg, const struct vfs_target *t)
 		err = actor_may_rename(g->actor, &t->attr, &t->attr);
 	else if (!err)
 		err = actor_may_rename(g->actor, &g->path.dir, t ? &t->attr : NULL);
-	return err ? err : check_conditions(g, t);
+	if (!err)
+		err = check_conditions(g, t);
+	return err ? err : check_source(g, t);
 }
 
 static enum vs_err check_unmark(void *arg, const struct vfs_target *t)

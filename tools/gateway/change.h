@@ -8,7 +8,8 @@
  * Errors besides those of the vfs and of path.h:
  *   EXIST          a condition does not hold       NOENT  If-Match, but there is no object
  *   ISDIR, NOTDIR  the key collides with a directory, a file on its way, or a special file
- *   BUSY           a condition, but a writer on a mount has changes that are not committed
+ *   BUSY           a condition, but a writer on a mount has changes that are not committed;
+ *                  or the object is no longer the source
  *
  * Thread rule: that of the actor.
  */
@@ -24,6 +25,7 @@ struct change {
 	const char *if_match, *if_none_match; /* lists of ETags, or NULL */
 	const struct meta_headers *headers;   /* of a put; may be NULL */
 	const struct digest *digest;          /* of a put; may be NULL for a file */
+	const char *source_etag; /* of a copy onto itself: the version that it has read; or NULL */
 };
 
 /* Refuse early what change_put would refuse now.  *dir is for sink_init. */
