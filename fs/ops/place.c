@@ -267,12 +267,30 @@ static enum vs_err VS_MUST_USE load(struct place *p)
 	return err == VS_ERR_NOENT ? pending_make_way(p->fs, p->e.object) : err;
 }
 
+static enum vs_err VS_MUST_USE txn_take_token(struct place *p)
+{
+	const struct vfs_token *token = &p->what->token;
+	struct object_raw raw;
+	struct object o;
+	size_t len;
+	enum vs_err err = record_get(p->fs, token->id, &raw, &o);
+
+	if (!err)
+		err = vfs_getxattr(p->fs, token->id, token->name, NULL, 0, &len);
+	if (err)
+		return err == VS_ERR_NOENT ? VS_ERR_NODATA : err;
+	record_txn_put(&p->u.txn, token->id, &o, &raw);
+	return txn_xattr(p, token->id, &o, &(struct vfs_xattr){.name = token->name});
+}
+
 static enum vs_err VS_MUST_USE attempt(struct place *p)
 {
 	enum vs_err err = load(p);
 
 	if (!err)
 		err = dir_check_condition(p->fs, p->what->condition, p->i, &p->o);
+	if (!err && p->what->token.id)
+		err = txn_take_token(p);
 	if (err)
 		return err;
 	p->now = fs_now(p->fs);

@@ -69,6 +69,12 @@ struct vfs_xattr {
 	struct bytes name, value; /* value.p NULL: remove it */
 };
 
+/* An xattr of another object, which one operation at most can remove. */
+struct vfs_token {
+	uint64_t id; /* 0: there is none */
+	struct bytes name;
+};
+
 struct vfs_placement {
 	uint64_t dir;
 	struct bytes path; /* names with '/' between them; all but the last are new directories */
@@ -81,8 +87,9 @@ struct vfs_placement {
 	struct bytes obsolete;     /* if not empty: see vfs_place */
 	struct vfs_xattr new_dirs; /* if it has a name: each directory that is created gets it */
 	struct vfs_condition condition;
-	struct vfs_attr attr; /* out: of what has the name now */
-	uint64_t replaced;    /* out: the file that lost it, or 0 */
+	struct vfs_token token; /* the transaction removes it; VS_ERR_NODATA: it is gone */
+	struct vfs_attr attr;   /* out: of what has the name now */
+	uint64_t replaced;      /* out: the file that lost it, or 0 */
 };
 
 /*

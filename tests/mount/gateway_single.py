@@ -1,4 +1,5 @@
 """The cases of gateway_single.sh: ADDRESS DATA_DIR MOUNTPOINT CASE..."""
+import concurrent.futures
 import errno
 import http.client
 import json
@@ -312,6 +313,20 @@ def adopted():
     if os.getuid() == 0:
         os.setxattr("adopted/mode", "trusted.veristore.made", b"")
         assert os.listxattr("adopted/mode") == []
+
+
+def completions():
+    """Of a completion and an abort at once, exactly one succeeds."""
+    s3("PUT", "/completions").expect(200)
+    with concurrent.futures.ThreadPoolExecutor(2) as pool:
+        for n in range(60):
+            path, part = f"/completions/{n}", bytes(20000)
+            upload = s3.begin_upload(path)
+            s3.put_part(path, upload, 1, part).expect(200)
+            jobs = (pool.submit(s3.complete, path, upload, [part]),
+                    pool.submit(s3, "DELETE", path, query={"uploadId": upload}))
+            results = [job.result().status for job in jobs] + [os.path.exists(path[1:])]
+            assert results in ([200, 404, True], [404, 204, False]), results
 
 
 def upload_begins():

@@ -232,6 +232,7 @@ static enum fault put_object(struct api_call *c, const struct document_parts *pa
 	if (!fault)
 		fault = check_whole(c);
 	change.digest = &c->digest;
+	change.upload = upload_token(&c->upload);
 	return fault ? fault : api_fault(c, change_put(&c->actor, &change, &c->sink, out));
 }
 
@@ -251,17 +252,19 @@ static enum fault complete(struct api_call *c, const struct document_parts *part
 			   struct version *out)
 {
 	enum fault fault = api_find_upload(c);
-	const bool is_open = !fault;
-	enum vs_err err;
 
-	if (is_open && !is_complete(c, out))
+	if (!fault)
 		fault = put_object(c, parts, out);
-	/* Another attempt may have overtaken this one, and have ended the upload. */
-	if (fault && (fault_text(fault)->status >= 500 || !is_complete(c, out)))
+	c->ended_upload = !fault;
+	if (!fault)
 		return fault;
-	err = is_open ? upload_end(&c->actor, &c->upload) : VS_OK;
-	c->ended_upload = true;
-	return err == VS_ERR_NOENT ? FAULT_NONE : api_fault(c, err);
+	/* An abort or another attempt may have overtaken this one, and have deleted the parts. */
+	if (fault != FAULT_NO_UPLOAD && api_find_upload(c) != FAULT_NO_UPLOAD)
+		return fault;
+	if (fault_text(fault)->status >= 500 && c->cause != VS_ERR_NODATA &&
+	    c->cause != VS_ERR_STALE)
+		return fault;
+	return is_complete(c, out) ? FAULT_NONE : FAULT_NO_UPLOAD;
 }
 
 enum fault api_complete_upload(struct api_call *c)

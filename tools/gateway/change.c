@@ -245,6 +245,7 @@ enum vs_err change_put(struct actor *a, const struct change *c, struct sink *con
 				  .xattrs = xattrs,
 				  .xattr_count = meta_headers_list(c->headers, xattrs),
 				  .new_dirs = made,
+				  .token = c->upload,
 				  .condition = {check_put, &g}};
 	uint8_t buf[META_DIGEST_MAX];
 	struct bytes digest = {buf, 0};

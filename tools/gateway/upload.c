@@ -125,6 +125,11 @@ enum vs_err upload_each(struct actor *a, uint64_t bucket,
 	return err == VS_ERR_END ? VS_OK : err;
 }
 
+struct vfs_token upload_token(const struct upload *u)
+{
+	return (struct vfs_token){u->dir.id, bytes_text(XATTR_UPLOAD)};
+}
+
 enum vs_err upload_end(struct actor *a, const struct upload *u)
 {
 	enum vs_err err = vfs_removexattr(a->fs, &a->call, u->dir.id, bytes_text(XATTR_UPLOAD));
