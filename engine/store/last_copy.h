@@ -16,6 +16,8 @@ struct store_log_end {
 	uint64_t index, term;
 };
 struct store_log_end store_member_end(const struct store *s);
+/* The same for any store that is opened outside a group. */
+struct store_log_end store_opened_end(const struct store *s);
 
 /*
  * Read a chunk whose place the tree cannot tell: search the log for its record, which has

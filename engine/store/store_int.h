@@ -33,7 +33,7 @@ struct store {
 	uint32_t chunk_bytes, segment_bytes, segments_max, tree_pages_max;
 	uint64_t cache_bytes, started_ns;
 	bool read_only;
-	struct store_log_end member_end;
+	struct store_log_end member_end, opened_end;
 	bool building; /* it is being filled by store_build.h, and its log has no records */
 	struct log *log;
 	struct tree *tree; /* its contents are guarded by lock */

@@ -53,6 +53,9 @@ for store in copy data; do
 	vs_expect 0 '' veristore-admin -s $store object put file "$store.file"
 	vs_expect 0 '' veristore-admin -s $store backup "$store.vsb"
 done
+# Opening a store for the backup adds entries that are not kept, so they must not count.
+last=$(veristore-admin dump data | sed -n 's/.*, index [0-9]* to //p' | sort -n | tail -n1)
+vs_expect 0 "as of index $last" vs_admin backup data.vsb
 vs_expect 0 '' vs_admin object put more data.file
 vs_expect 3 'does not belong to the history' vs_admin backup --since copy.vsb refused
 [ ! -e refused ] || fail "a refused backup left a file"

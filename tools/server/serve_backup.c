@@ -95,6 +95,20 @@ static struct store_log_end history_end(const struct admin_commands *c)
 	return c->never_writable ? store_member_end(c->store) : (struct store_log_end){0, 0};
 }
 
+/*
+ * Inspecting any store adds entries that are not kept.  Later data gets their indexes, and an
+ * incremental backup must not leave it out.  A base from an earlier release may count them.
+ */
+static struct store_log_end backup_end(const struct admin_commands *c, uint64_t base_index)
+{
+	struct store_log_end end = history_end(c);
+
+	if (end.index || !c->never_writable)
+		return end;
+	end = store_opened_end(c->store);
+	return end.index < base_index ? (struct store_log_end){base_index, end.term} : end;
+}
+
 /* A stopped member's log may end with entries that a later leader has replaced. */
 static bool base_is_later(const struct admin_commands *c, const struct store_pin *pin,
 			  struct bytes request, bool named)
@@ -173,7 +187,8 @@ enum vs_err serve_backup(void *arg, struct bytes request, struct admin_stream *s
 	const struct admin_commands *c = arg;
 	struct losses *l = calloc(1, sizeof *l);
 	struct transfer_export_config config = {.base_index = number(request, "base_index"),
-						.as_of = history_end(c),
+						.as_of = backup_end(c,
+								    number(request, "base_index")),
 						.features = FRAME_FEATURES,
 						.lost = note_loss,
 						.arg = l};

@@ -335,6 +335,7 @@ static enum vs_err begin_term(struct store *s)
 	uint64_t index = 0;
 	enum vs_err err;
 
+	s->opened_end = (struct store_log_end){store_last_index(s), s->term};
 	s->term++;
 	a.term = s->term;
 	err = store_append(s, &a, &index, &place);
@@ -391,6 +392,11 @@ enum vs_err store_open(const struct store_config *config, struct store_report *r
 	checkpoint_reset_age(s);
 	*out = s;
 	return VS_OK;
+}
+
+struct store_log_end store_opened_end(const struct store *s)
+{
+	return s->opened_end;
 }
 
 struct store_log_end store_member_end(const struct store *s)
