@@ -14,7 +14,7 @@ healthy()
 }
 
 cl_form 3
-mkdir "$T/m1/dir" && cp "$SRC"/tests/mount/*.sh "$T/m1/dir/" || fail "cannot write"
+mkdir "$T/m1/dir" && cp -r "$SRC"/tests/mount/. "$T/m1/dir/" || fail "cannot write"
 
 # --- the disk of node 3 is gone
 cl_kill 3
