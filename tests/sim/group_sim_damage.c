@@ -35,7 +35,11 @@ uint32_t group_damage_begin(struct group_sim *s, uint32_t faults)
 		s->damage.fragile |= 1u << (1 + (first + i) % s->o.nodes);
 	group_event(s, "damage: the keeper is node %u, the fragile nodes are %#x", s->damage.keeper,
 		    s->damage.fragile);
-	return plan == SPREAD ? faults : plan == MINORITY ? faults & ~WEATHER_SCATTER : 0;
+	if (plan != MINORITY)
+		return plan == SPREAD ? faults : 0;
+	/* A read error during a start rebuilds that node, which could make the minority a majority.
+	 */
+	return faults & ~(uint32_t)(WEATHER_SCATTER | WEATHER_FAIL);
 }
 
 static bool is_fragile(const struct group_sim *s, uint32_t id)
