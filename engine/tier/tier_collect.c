@@ -17,7 +17,7 @@
 
 #define LISTING_ROUNDS 16u
 #define REFENCE_NS (5 * TIER_NS_PER_S) /* between fences while uploads go on */
-#define BATCH 16u
+#define BATCH 16u                      /* changes of one transaction */
 #define SCAN_PACKS 64u
 #define MERGE_MIN 8u /* at the end of the index, where more small packs may follow */
 #define MERGE_MAX 32u
@@ -35,18 +35,13 @@ static uint64_t grace_ns(struct tier *t)
 	return tier_grace_s(t) * TIER_NS_PER_S;
 }
 
-/* Walk the keys with a prefix, and commit what each added to p->txn. */
-static enum vs_err walk_and_commit(struct pass *p, const struct key *prefix,
-				   const struct key *first, keyspace_walk_fn each, bool *more)
+/* Free txn, and commit it first if there is no error and it has changes. */
+static enum vs_err commit_unless(enum vs_err err, struct tier *t, struct txn *txn,
+				 const struct tier_state *st)
 {
-	enum vs_err err;
-
-	txn_init(&p->txn);
-	err = store_walk(p->t->store, NULL, prefix, first, each, p);
-	*more = p->txn.changes >= BATCH;
-	if (!err && !txn_is_empty(&p->txn))
-		return tier_commit(p->t, &p->txn, p->st, NULL);
-	txn_fini(&p->txn);
+	if (!err && !txn_is_empty(txn))
+		return tier_commit(t, txn, st, NULL);
+	txn_fini(txn);
 	return err;
 }
 
@@ -58,14 +53,6 @@ static enum vs_err drop_any_key(void *txn, struct bytes key, struct bytes value)
 	key_set(&k, key);
 	txn_del(txn, &k);
 	return VS_OK;
-}
-
-static enum vs_err drop_key(void *arg, struct bytes key, struct bytes value)
-{
-	struct pass *p = arg;
-
-	(void)drop_any_key(&p->txn, key, value);
-	return p->txn.changes >= BATCH ? VS_ERR_END : VS_OK;
 }
 
 /* --- fence --- */
@@ -117,10 +104,25 @@ static bool fence_is_due(struct tier *t)
 
 /* --- delete --- */
 
-static enum vs_err delete_pack(void *arg, struct bytes key, struct bytes value)
-{
-	struct pass *p = arg;
+struct deletion {
+	struct tier *t;
 	char name[PACK_NAME_MAX];
+	bool threaded;
+	pthread_t thread;
+	enum vs_err err;
+};
+
+struct deletions {
+	struct pass pass;
+	uint32_t count;
+	struct deletion of[BATCH / 2]; /* each takes two changes */
+};
+
+static enum vs_err plan_deletion(void *arg, struct bytes key, struct bytes value)
+{
+	struct deletions *all = arg;
+	struct pass *p = &all->pass;
+	struct deletion *d = &all->of[all->count];
 	struct pack_id id;
 	bool needed = true;
 	enum vs_err err;
@@ -131,23 +133,62 @@ static enum vs_err delete_pack(void *arg, struct bytes key, struct bytes value)
 	err = tier_backups_need(p->t, &id, &p->txn, &needed);
 	if (err || needed || get_le64(value.p) + grace_ns(p->t) > p->t->collector.round_ns)
 		return !err && p->txn.changes >= BATCH ? VS_ERR_END : err;
-	pack_name(p->st->id, &id, name);
+	d->t = p->t;
+	pack_name(p->st->id, &id, d->name);
 	tier_number_del(&p->txn, TIER_KEPT, id.nonce);
-	err = bucket_remove(p->t, name);
-	return err ? err : drop_key(p, key, value);
+	(void)drop_any_key(&p->txn, key, value);
+	all->count++;
+	return p->txn.changes >= BATCH ? VS_ERR_END : VS_OK;
+}
+
+static void *delete_pack(void *arg)
+{
+	struct deletion *d = arg;
+
+	d->err = bucket_remove(d->t, d->name);
+	return NULL;
+}
+
+/* The requests run in parallel, so that a step holds up uploads for only one round trip. */
+static enum vs_err delete_packs(struct deletions *all)
+{
+	enum vs_err err = VS_OK;
+
+	for (struct deletion *d = all->of; d < all->of + all->count; d++) {
+		d->threaded = !pthread_create(&d->thread, NULL, delete_pack, d);
+		if (!d->threaded)
+			delete_pack(d);
+	}
+	for (struct deletion *d = all->of; d < all->of + all->count; d++) {
+		if (d->threaded)
+			pthread_join(d->thread, NULL);
+		err = err ? err : d->err;
+	}
+	return err;
+}
+
+static enum vs_err delete_batch(struct tier *t, const struct tier_state *st, bool *more)
+{
+	struct deletions all = {.pass = {.t = t, .st = st}};
+	struct txn *txn = &all.pass.txn;
+	struct key prefix;
+	enum vs_err err;
+
+	tier_key(&prefix, TIER_DEAD);
+	txn_init(txn);
+	err = store_walk(t->store, NULL, &prefix, &t->collector.dead, plan_deletion, &all);
+	*more = txn->changes >= BATCH;
+	return commit_unless(err ? err : delete_packs(&all), t, txn, st);
 }
 
 static enum vs_err delete_step(struct tier *t, const struct tier_state *st)
 {
 	struct tier_collector *c = &t->collector;
-	struct pass p = {.t = t, .st = st};
 	enum vs_err err = VS_OK;
-	struct key prefix;
 	bool more = false;
 
-	tier_key(&prefix, TIER_DEAD);
 	if (!tier_is_shared(t, st) && !tier_is_held(t))
-		err = walk_and_commit(&p, &prefix, &c->dead, delete_pack, &more);
+		err = delete_batch(t, st, &more);
 	if (more && !err)
 		return VS_OK;
 	if (c->rounds_to_listing && c->failed_epoch < c->listed_epoch && !st->missing &&
@@ -398,6 +439,26 @@ static bool is_released(struct tier *t, const struct tier_state *st)
 	       store_first(t->store, NULL, &dead, &dead, &pair) == VS_ERR_END;
 }
 
+static enum vs_err drop_key(void *arg, struct bytes key, struct bytes value)
+{
+	struct txn *txn = arg;
+
+	(void)drop_any_key(txn, key, value);
+	return txn->changes >= BATCH ? VS_ERR_END : VS_OK;
+}
+
+static enum vs_err drop_batch(struct tier *t, const struct tier_state *st, const struct key *prefix,
+			      bool *more)
+{
+	struct txn txn;
+	enum vs_err err;
+
+	txn_init(&txn);
+	err = store_walk(t->store, NULL, prefix, prefix, drop_key, &txn);
+	*more = txn.changes >= BATCH;
+	return commit_unless(err, t, &txn, st);
+}
+
 /* In one transaction: a crash must not leave a copy with its state but without its mark. */
 static enum vs_err drop_rest(struct tier *t, const struct tier_state *st)
 {
@@ -406,16 +467,12 @@ static enum vs_err drop_rest(struct tier *t, const struct tier_state *st)
 
 	txn_init(&txn);
 	err = store_walk_kind(t->store, NULL, KEY_TIER, drop_any_key, &txn);
-	if (!err)
-		return tier_commit(t, &txn, st, NULL);
-	txn_fini(&txn);
-	return err;
+	return commit_unless(err, t, &txn, st);
 }
 
 static enum vs_err forget_tier(struct tier *t, const struct tier_state *st)
 {
 	static const enum tier_record bulky[] = {TIER_DEAD, TIER_INDEX, TIER_KEPT, TIER_MARKER};
-	struct pass p = {.t = t, .st = st};
 	bool failing = bucket_failing(t, NULL), shared = tier_is_shared(t, st);
 	char name[PACK_NAME_MAX];
 	struct key prefix;
@@ -426,7 +483,7 @@ static enum vs_err forget_tier(struct tier *t, const struct tier_state *st)
 	for (size_t i = 0; i < sizeof bulky / sizeof *bulky; i++) {
 		tier_key(&prefix, bulky[i]);
 		for (bool more = true; !err && more;)
-			err = walk_and_commit(&p, &prefix, &prefix, drop_key, &more);
+			err = drop_batch(t, st, &prefix, &more);
 	}
 	if (!err)
 		err = drop_rest(t, st);

@@ -2,6 +2,8 @@
 #include "engine/transfer/transfer.h"
 #include "tests/unit/test_tier_util.h"
 
+#include <unistd.h>
+
 /* E40, E41 */
 static void only_verified_uploads_allow_eviction(void **state)
 {
@@ -252,6 +254,44 @@ static void one_step_retires_many_packs(void **state)
 		ok(tier_step_bucket(a.tier, &more));
 	while (more && status(&a).state.packs == 16);
 	assert_int_equal(status(&a).state.packs, 0);
+}
+
+struct gathering {
+	atomic_uint arrived;
+	atomic_bool gave_up;
+};
+
+/* Hold the first requests for packs until eight are under way. */
+static void gather_requests(void *arg, const char *name)
+{
+	struct gathering *g = arg;
+
+	if (!strstr(name, "/packs/") || g->gave_up)
+		return;
+	g->arrived++;
+	for (uint32_t ms = 0; g->arrived < 8 && ms < PATIENT_MS; ms++)
+		usleep(1000);
+	if (g->arrived < 8)
+		g->gave_up = true;
+}
+
+/* One after another, they would hold up uploads for many round trips, or fall behind them. */
+static void deletions_share_a_round_trip(void **state)
+{
+	static struct gathering requests;
+
+	(void)state;
+	for (uint32_t n = VALUES; n < 4 * VALUES; n++)
+		ok(set(&a, n, true));
+	rounds(&a, 2);
+	for (uint32_t n = 0; n < 4 * VALUES; n++)
+		ok(set(&a, n, false));
+	assert_int_equal(packs(), 16);
+	bucket.hook = gather_requests;
+	bucket.hook_arg = &requests;
+	rounds(&a, 4);
+	assert_int_equal(packs(), 0);
+	assert_false(requests.gave_up);
 }
 
 static void small_packs_are_merged(void **state)
@@ -543,6 +583,7 @@ int main(void)
 		TEST(a_read_within_a_large_chunk_downloads_a_window),
 		TEST(a_read_waits_for_a_refusal_to_pass),
 		TEST(garbage_is_deleted_while_uploads_are_busy),
+		TEST(deletions_share_a_round_trip),
 		TEST(one_step_retires_many_packs),
 		TEST(small_packs_are_merged),
 		TEST(a_disk_full_of_metadata_has_no_space_to_spare),
