@@ -24,7 +24,7 @@ struct tier_cache {
 	/* Owned by the cache step. */
 	struct chunk_id seen_next;
 	uint64_t futile_until_ms;
-	uint64_t outage_until_ms; /* the bucket is not asked for packs before */
+	uint64_t no_lookup_until_ms; /* after one failed, evictions do not wait for the bucket */
 };
 
 struct tier_cache *tier_cache_new(void)
@@ -135,7 +135,7 @@ static bool may_evict(void *arg, struct chunk_id id)
 	if (err || !pack_range_find(&range, id, &off))
 		return true;
 	found = &p->found[range.pack.nonce % FOUND_SLOTS];
-	if (*found == range.pack.nonce || tier_now_ms() < t->cache->outage_until_ms)
+	if (*found == range.pack.nonce || tier_now_ms() < t->cache->no_lookup_until_ms)
 		return true;
 	do {
 		if (t->cache->waiting_ms)
@@ -146,7 +146,7 @@ static bool may_evict(void *arg, struct chunk_id id)
 	if (!err)
 		*found = range.pack.nonce;
 	else if (!p->lost)
-		t->cache->outage_until_ms = tier_now_ms() + t->config.timeout_ms;
+		t->cache->no_lookup_until_ms = tier_now_ms() + t->config.timeout_ms;
 	return !p->lost;
 }
 
