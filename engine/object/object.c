@@ -254,46 +254,36 @@ void object_txn_relink(struct txn *t, uint64_t bucket, struct bytes name,
 	touch_bucket(t, bucket, 0, now_ns);
 }
 
+/* Create a directory that is its own parent, unless it exists. */
+static void txn_new_root(struct txn *t, uint64_t id, struct object *root, int64_t now_ns)
+{
+	struct key k;
+
+	root->atime_ns = root->mtime_ns = root->ctime_ns = root->btime_ns = now_ns;
+	root->parent = id;
+	key_u64(&k, KEY_OBJECT, id);
+	txn_if_absent(t, &k);
+	object_txn_put(t, id, root, NULL);
+}
+
 void object_txn_hidden_root(struct txn *t, uint64_t cookie, int64_t now_ns)
 {
 	const struct object_entry self = {OBJECT_HIDDEN_ROOT, cookie, S_IFDIR >> 12};
-	const struct object root = {.mode = S_IFDIR | 0700,
-				    .nlink = 3,
-				    .entries = 1,
-				    .atime_ns = now_ns,
-				    .mtime_ns = now_ns,
-				    .ctime_ns = now_ns,
-				    .btime_ns = now_ns,
-				    .parent = OBJECT_HIDDEN_ROOT};
-	struct key k;
+	struct object root = {.mode = S_IFDIR | 0700, .nlink = 3, .entries = 1};
 
-	key_u64(&k, KEY_OBJECT, OBJECT_HIDDEN_ROOT);
-	txn_if_absent(t, &k);
-	object_txn_put(t, OBJECT_HIDDEN_ROOT, &root, NULL);
+	txn_new_root(t, OBJECT_HIDDEN_ROOT, &root, now_ns);
 	object_txn_entry(t, OBJECT_HIDDEN_ROOT, bytes_text("."), &self);
 }
 
 enum vs_err object_format(struct keyspace *ks, uint32_t uid, uint32_t gid, uint32_t mode)
 {
-	int64_t now = (int64_t)keyspace_now_ns(ks);
-	struct object root = {.mode = S_IFDIR | (mode & 07777),
-			      .uid = uid,
-			      .gid = gid,
-			      .nlink = 2,
-			      .atime_ns = now,
-			      .mtime_ns = now,
-			      .ctime_ns = now,
-			      .btime_ns = now,
-			      .parent = OBJECT_ROOT};
+	struct object root = {.mode = S_IFDIR | (mode & 07777), .uid = uid, .gid = gid, .nlink = 2};
 	struct txn_result res;
-	struct key k;
 	struct txn t;
 	enum vs_err err;
 
 	txn_init(&t);
-	key_u64(&k, KEY_OBJECT, OBJECT_ROOT);
-	txn_if_absent(&t, &k);
-	object_txn_put(&t, OBJECT_ROOT, &root, NULL);
+	txn_new_root(&t, OBJECT_ROOT, &root, (int64_t)keyspace_now_ns(ks));
 	err = keyspace_propose(ks, &t, &res);
 	txn_fini(&t);
 	if (err == VS_ERR_COND)
