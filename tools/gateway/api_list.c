@@ -59,19 +59,12 @@ static bool decode_after(struct page *p, const char *encoded)
 	       text_unescape(p->decoded, false);
 }
 
-static enum fault take_marker(struct page *p, const char *name)
-{
-	p->after = param(p->call, name);
-	if (strncmp(p->after, ENCODED_MARKER, strlen(ENCODED_MARKER)) != 0 ||
-	    decode_after(p, p->after + strlen(ENCODED_MARKER)))
-		return FAULT_NONE;
-	return api_refuse(p->call, FAULT_ARGUMENT, name);
-}
-
+/* marker_name: the parameter that says where the page begins, or NULL. */
 static enum fault page_begin(struct page *p, struct api_call *c, const char *root,
-			     const char *max_name)
+			     const char *max_name, const char *marker_name)
 {
 	const char *encoding = request_param(&c->request, "encoding-type");
+	enum fault fault;
 
 	*p = (struct page){.call = c,
 			   .prefix = param(c, "prefix"),
@@ -80,7 +73,14 @@ static enum fault page_begin(struct page *p, struct api_call *c, const char *roo
 	(void)api_xml_begin(c, root);
 	if (encoding && strcmp(encoding, "url") != 0)
 		return api_refuse(c, FAULT_ARGUMENT, "encoding-type");
-	return api_page_size(c, max_name, request_param(&c->request, max_name), &p->max);
+	fault = api_page_size(c, max_name, request_param(&c->request, max_name), &p->max);
+	if (fault || !marker_name)
+		return fault;
+	p->after = param(c, marker_name);
+	if (!strncmp(p->after, ENCODED_MARKER, strlen(ENCODED_MARKER)) &&
+	    !decode_after(p, p->after + strlen(ENCODED_MARKER)))
+		return api_refuse(c, FAULT_ARGUMENT, marker_name);
+	return FAULT_NONE;
 }
 
 static void put_common_prefix(struct page *p, const char *key)
@@ -156,10 +156,8 @@ enum fault api_list_objects(struct api_call *c)
 {
 	struct text *t = &c->reply.body;
 	struct page p;
-	enum fault fault = page_begin(&p, c, "ListBucketResult", "max-keys");
+	enum fault fault = page_begin(&p, c, "ListBucketResult", "max-keys", "marker");
 
-	if (!fault)
-		fault = take_marker(&p, "marker");
 	p.with_owner = true;
 	if (fault || (fault = put_objects(&p)))
 		return fault;
@@ -177,7 +175,7 @@ enum fault api_list_objects_v2(struct api_call *c)
 	const char *start = request_param(&c->request, "start-after");
 	struct text *t = &c->reply.body;
 	struct page p;
-	enum fault fault = page_begin(&p, c, "ListBucketResult", "max-keys");
+	enum fault fault = page_begin(&p, c, "ListBucketResult", "max-keys", NULL);
 
 	if (strcmp(param(c, "list-type"), "2") != 0)
 		return api_refuse(c, FAULT_ARGUMENT, "list-type");
@@ -205,10 +203,8 @@ enum fault api_list_versions(struct api_call *c)
 {
 	struct text *t = &c->reply.body;
 	struct page p;
-	enum fault fault = page_begin(&p, c, "ListVersionsResult", "max-keys");
+	enum fault fault = page_begin(&p, c, "ListVersionsResult", "max-keys", "key-marker");
 
-	if (!fault)
-		fault = take_marker(&p, "key-marker");
 	p.with_owner = p.as_versions = true;
 	if (fault || (fault = put_objects(&p)))
 		return fault;
@@ -311,10 +307,9 @@ enum fault api_list_uploads(struct api_call *c)
 {
 	struct text *t = &c->reply.body;
 	struct page p;
-	enum fault fault = page_begin(&p, c, "ListMultipartUploadsResult", "max-uploads");
+	enum fault fault =
+		page_begin(&p, c, "ListMultipartUploadsResult", "max-uploads", "key-marker");
 
-	if (!fault)
-		fault = take_marker(&p, "key-marker");
 	if (!fault)
 		fault = api_fault(c, actor_may(&c->actor, &c->bucket, VFS_MAY_READ));
 	if (fault || (fault = api_fault(c, put_uploads(&p, param(c, "upload-id-marker")))))
