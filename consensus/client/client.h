@@ -1,0 +1,87 @@
+/*
+ * client: a replica (replica.h) without a store, served by one member of a cluster at a time.
+ *
+ * It caches the keys that it reads.  Its member sends it, in log order, every transaction that
+ * changes one of them, so the cache and each fetch show one state that only moves forward.  The
+ * member also extends its read lease to the client (service.h).
+ *
+ * When the member fails, calls wait while the client attaches its session to another one.  That
+ * settles which proposals took effect, and the others are sent again.  A call that finds no member
+ * for timeout_ms returns VS_ERR_NO_QUORUM.  If the session has expired, a new one with the same id
+ * begins, without the locks and files of the old one.
+ *
+ * Thread rule: thread-safe, but for open and close.
+ */
+#ifndef VS_CONSENSUS_CLIENT_H
+#define VS_CONSENSUS_CLIENT_H
+
+#include "consensus/net/channel.h"
+#include "consensus/raft/membership.h"
+#include "consensus/replica.h"
+#include "engine/base/env.h"
+
+#define CLIENT_SEEDS_MAX MEMBERS_MAX
+#define CLIENT_LABEL_MAX 256u /* bytes with the NUL */
+#define CLIENT_CACHE_DEFAULT (128u << 20)
+
+struct client;
+
+enum client_event {
+	CLIENT_CONNECTED,
+	CLIENT_DISCONNECTED, /* also when no member can be reached, once for each cause */
+	CLIENT_SESSION_LOST,
+};
+
+struct client_config {
+	uint32_t seed_count; /* addresses of members, at least one; the others are learned */
+	char seed[CLIENT_SEEDS_MAX][MEMBER_ADDR_MAX];
+	char label[CLIENT_LABEL_MAX]; /* for operators, such as HOST:MOUNTPOINT */
+	struct channel_dialer dialer;
+	struct env *env;      /* for clocks and random bits only; outlives the client */
+	uint64_t cache_bytes; /* 0: CLIENT_CACHE_DEFAULT */
+	uint32_t timeout_ms;  /* 0: 30 s */
+	bool read_only;       /* see client_set_read_only */
+	/* One sentence for the log; from any thread, must be quick.  May be NULL. */
+	void (*event)(void *arg, enum client_event what, const char *text);
+	void *arg;
+	const struct vs_cancel *cancel; /* ends the wait of client_open; may be NULL */
+};
+
+/*
+ * Begin a session.  Waits up to timeout_ms for a member with a majority, but fails at once if every
+ * seed refuses this client.  why is the cause of an error.
+ */
+enum vs_err VS_MUST_USE client_open(const struct client_config *config, struct client **out,
+				    char why[CHANNEL_WHY_MAX]);
+/* From now on calls wait only briefly for a member, so that an unmount ends soon. */
+void client_hurry(struct client *c);
+/* End the session if a member answers.  No call is under way. */
+void client_close(struct client *c);
+
+/* Valid as long as the client. */
+struct replica *client_replica(struct client *c);
+/* A read-only client starts no change of its own. */
+void client_set_read_only(struct client *c, bool read_only);
+
+struct client_status {
+	uint64_t session, cluster;
+	bool connected;
+	bool has_majority;   /* as its member last reported */
+	bool may_write;      /* its certificate allows that */
+	uint32_t member;     /* that it is connected to, or was last */
+	uint32_t lease_ms;   /* the member's read lease; 0: none yet */
+	uint32_t session_ms; /* a session expires after so long without a member */
+	char address[MEMBER_ADDR_MAX];
+	char problem[CHANNEL_WHY_MAX]; /* why it is not connected */
+	struct membership members;
+	uint64_t cache_bytes, cache_limit_bytes;
+	/* Since client_open. */
+	uint64_t requests; /* all but renewals and heartbeats */
+	uint64_t fetches, proposals, barriers, renewals, recalls;
+	uint64_t bytes_read, bytes_written; /* of file data */
+	uint64_t connections, sessions_lost;
+};
+/* Does not block. */
+void client_status(struct client *c, struct client_status *out);
+
+#endif

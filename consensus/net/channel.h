@@ -1,0 +1,60 @@
+/*
+ * channel: the byte stream between a client and a member, in both directions at once.
+ *
+ * Thread rule: one thread reads while another writes or waits to write.  Any thread may cut.
+ * Nothing else is under way at close.
+ */
+#ifndef VS_CONSENSUS_CHANNEL_H
+#define VS_CONSENSUS_CHANNEL_H
+
+#include "engine/base/err.h"
+
+#include <stddef.h>
+#include <stdint.h>
+
+#define CHANNEL_TEXT_MAX 64u /* bytes of a name or an address, with the NUL */
+#define CHANNEL_WHY_MAX 256u
+#define CHANNEL_CERTIFICATE_LEN 32u
+
+struct channel;
+
+struct channel_ops {
+	/* Blocks for at least one byte.  0: the stream has ended, failed or was cut. */
+	size_t (*read)(struct channel *c, void *buf, size_t cap);
+	/*
+	 * Does not block.  Returns the bytes taken, which may be 0, or -1 if the stream is broken.
+	 * The next call begins with the bytes that were not taken, and has at least as many.
+	 */
+	long (*write)(struct channel *c, const void *buf, size_t len);
+	/* Blocks until a write may take something, or would fail. */
+	void (*await_writable)(struct channel *c);
+	/* End the calls under way, and make later ones fail. */
+	void (*cut)(struct channel *c);
+	void (*close)(struct channel *c);
+};
+
+/* Implementations embed this as their first member. */
+struct channel {
+	const struct channel_ops *ops;
+};
+
+/* What the member knows about the client at the other end before it has said anything. */
+struct channel_peer {
+	char name[CHANNEL_TEXT_MAX];                  /* from its certificate; "" without TLS */
+	uint8_t certificate[CHANNEL_CERTIFICATE_LEN]; /* identifies that; zeros without TLS */
+	char address[CHANNEL_TEXT_MAX];
+	bool read_only;
+};
+
+/* How a client reaches members. */
+struct channel_dialer {
+	/*
+	 * Connect to HOST:PORT; gives up after about two seconds.  why is the cause of an error.
+	 * VS_ERR_ACCES or _CONFIG: another attempt cannot succeed until an operator has acted.
+	 */
+	enum vs_err (*dial)(void *arg, const char *address, struct channel **out,
+			    char why[CHANNEL_WHY_MAX]);
+	void *arg;
+};
+
+#endif

@@ -1,0 +1,49 @@
+/*
+ * session: the replicated records of client sessions.  A session belongs to its client, and is
+ * attached to one member at a time.
+ *
+ *   'S' "client/" id64         the record: u32 member, u64 generation, u64 began, u64 since_ns,
+ *                              u8 read-only, 32 bytes certificate, then name, address and label,
+ *                              each as u16 length and text
+ *   'S' "client-slot/" id64 u8 the last proposal of that slot: u64 sequence, u64 index
+ *   'S' "client-era/" id64     u64; reservations are conditional on it
+ *   'S' "client-ended/" id64   empty; what the session holds is being released
+ *
+ * Each attachment has a higher generation, and each proposal is conditional on the record.  So a
+ * proposal cannot take effect after the next attachment, and the slots then say which ones did.
+ *
+ * Thread rule: thread-safe.
+ */
+#ifndef VS_CONSENSUS_SESSION_H
+#define VS_CONSENSUS_SESSION_H
+
+#include "consensus/net/channel.h"
+#include "engine/store/keyspace.h"
+
+#define SESSION_KEYS "client"  /* the system keys above begin with this */
+#define SESSION_LABEL_MAX 256u /* bytes with the NUL */
+
+/* The texts come from the client or its certificate: escape them for display. */
+struct session {
+	uint64_t id;
+	uint32_t member;
+	uint64_t generation;
+	uint64_t began;    /* the generation that began it */
+	uint64_t since_ns; /* when that was, on the wall clock */
+	struct channel_peer peer;
+	char label[SESSION_LABEL_MAX];
+};
+
+/* VS_ERR_NOENT, VS_ERR_CORRUPT_VALUE. */
+enum vs_err VS_MUST_USE session_get(struct keyspace *ks, uint64_t id, struct session *out);
+/* Call each for every session, as keyspace_walk does. */
+enum vs_err VS_MUST_USE session_each(struct keyspace *ks,
+				     enum vs_err (*each)(void *arg, const struct session *s),
+				     void *arg);
+/*
+ * End a session now and release its locks and files.  Its client is disconnected, and begins a new
+ * session if it is still let in.  VS_ERR_NOENT, and the errors of a proposal.
+ */
+enum vs_err VS_MUST_USE session_evict(struct keyspace *ks, uint64_t id);
+
+#endif
