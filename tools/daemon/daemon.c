@@ -4,49 +4,37 @@
 #include "engine/base/assert.h"
 #include "engine/base/env_overlay.h"
 #include "engine/base/env_posix.h"
-#include "fs/fuse/mount.h"
 #include "tools/common/admin_io.h"
 #include "tools/common/advice.h"
-#include "tools/common/file_limit.h"
 #include "tools/common/key_file.h"
 #include "tools/common/logfile.h"
-#include "tools/common/mountinfo.h"
-#include "tools/common/version.h"
 #include "tools/daemon/background.h"
 #include "tools/daemon/clustering.h"
 #include "tools/daemon/endpoint.h"
 #include "tools/daemon/http.h"
-#include "tools/daemon/mountpoint.h"
 #include "tools/daemon/shutdown.h"
-#include "tools/daemon/systemd.h"
 #include "tools/daemon/tiering.h"
 #include "tools/server/admin_commands.h"
 #include "tools/server/maintenance.h"
-#include "tools/server/serve_remount.h"
 
 #include <fcntl.h>
-#include <pthread.h>
-#include <signal.h>
-#include <stdarg.h>
 #include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/stat.h>
 #include <unistd.h>
 
 #define PID_FILE "veristore.pid"
-#define LOG_FILE "veristore.log"
 /* A killed daemon holds its lock until its last I/O is done. */
 #define LOCK_WAIT_MS 10000
 #define LOCK_STEP_MS 50
 #define DRAIN_MS 10000
-#define OPTIONS_MAX (CONFIG_FUSE_MAX + 2 * CONFIG_PATH_MAX + 64)
 
 struct daemon {
-	const struct config *config;
-	struct mountpoint place;
-	struct keyring *keys; /* of tier-key=; NULL: none */
+	struct process process;
+	const struct config *config; /* that of the process */
+	const char *data_dir;        /* absolute */
+	struct keyring *keys;        /* of tier-key=; NULL: none */
 	struct env *env;
 	struct env *overlay; /* keeps a member that is mounted alone unchanged; else NULL */
 	struct store *store;
@@ -55,34 +43,13 @@ struct daemon {
 	struct mutex fs_mutex;
 	bool fs_running GUARDED_BY(fs_mutex); /* the node's threads may use fs */
 	bool fs_paused;                       /* while the replica replaces its store */
-	struct mount *mount;
 	struct admin_server *admin;
 	struct admin_commands commands;
 	struct http_server *http; /* NULL: none */
 	struct endpoint s3;
 	struct keeper *keeper;
 	struct shutdown_guard guard;
-	pthread_t signal_thread;
-	bool signals, logging;
-	atomic_bool ending;
-	atomic_bool signalled; /* the signal thread has taken a signal */
-	struct vs_cancel on_signal;
-	char options[OPTIONS_MAX];
 };
-
-/* Say why it cannot start, to the user and to the log. */
-static bool __attribute__((format(printf, 1, 2))) cannot_start(const char *format, ...)
-{
-	char text[CONFIG_WHY_MAX + CONFIG_PATH_MAX];
-	va_list ap;
-
-	va_start(ap, format);
-	vsnprintf(text, sizeof text, format, ap);
-	va_end(ap);
-	logfile(LOG_ID_START_FAILED, "%s", text);
-	background_failed(text);
-	return false;
-}
 
 /* --- the store ---------------------------------------------------------------------- */
 
@@ -112,37 +79,25 @@ static bool refuse_locked(const struct daemon *d, int pid)
 {
 	char where[CONFIG_PATH_MAX];
 
-	if (mountpoint_of(d->place.data_dir, where))
-		return cannot_start("data directory %s is in use by process %d and mounted on %s",
-				    d->place.data_dir, pid, where);
+	if (mountpoint_of(d->data_dir, where))
+		return process_cannot_start(
+			"data directory %s is in use by process %d and mounted on %s", d->data_dir,
+			pid, where);
 	if (pid)
-		return cannot_start("data directory %s is in use by process %d", d->place.data_dir,
-				    pid);
-	return cannot_start("data directory %s is in use by another veristore process",
-			    d->place.data_dir);
+		return process_cannot_start("data directory %s is in use by process %d",
+					    d->data_dir, pid);
+	return process_cannot_start("data directory %s is in use by another veristore process",
+				    d->data_dir);
 }
 
 /* text: what the store says itself, which is all there is to say; or "". */
 static bool store_unusable(const struct daemon *d, const char *text, enum vs_err err)
 {
 	if (*text)
-		return cannot_start("data directory %s: %s", d->place.data_dir, text);
-	return cannot_start("data directory %s: %s%s", d->place.data_dir, vs_err_text(err),
-			    advice(err));
+		return process_cannot_start("data directory %s: %s", d->data_dir, text);
+	return process_cannot_start("data directory %s: %s%s", d->data_dir, vs_err_text(err),
+				    advice(err));
 }
-
-/* Whether a signal has asked the daemon to end, even if no thread has taken it yet. */
-static bool is_to_end(void *arg)
-{
-	struct daemon *d = arg;
-	sigset_t pending;
-
-	return sigpending(&pending) || sigismember(&pending, SIGTERM) ||
-	       sigismember(&pending, SIGINT) || sigismember(&pending, SIGHUP) ||
-	       atomic_load(&d->signalled) || atomic_load(&d->ending);
-}
-
-static bool open_log(struct daemon *d);
 
 /* A remount outlives the replacement of the store. */
 static bool is_read_only(struct daemon *d)
@@ -155,15 +110,17 @@ static bool heal(struct daemon *d, enum vs_err damage)
 {
 	char why[CONFIG_WHY_MAX];
 
-	if (!open_log(d))
+	if (!process_open_log(&d->process))
 		return false;
 	if (is_read_only(d))
-		return cannot_start("data directory %s: %s, and a read-only mount does not rebuild "
-				    "the store; start this node without ro to rebuild it from the "
-				    "others; if this is the last copy, use veristore-admin repair",
-				    d->place.data_dir, vs_err_text(damage));
-	return clustering_heal(d->config, d->env, damage, d->fs != NULL, &d->on_signal, why) ||
-	       cannot_start("data directory %s: %s", d->place.data_dir, why);
+		return process_cannot_start(
+			"data directory %s: %s, and a read-only mount does not rebuild "
+			"the store; start this node without ro to rebuild it from the "
+			"others; if this is the last copy, use veristore-admin repair",
+			d->data_dir, vs_err_text(damage));
+	return clustering_heal(d->config, d->env, damage, d->fs != NULL, &d->process.on_signal,
+			       why) ||
+	       process_cannot_start("data directory %s: %s", d->data_dir, why);
 }
 
 /* Outside its cluster, a member's store can only be read. */
@@ -190,7 +147,7 @@ static bool open_store(struct daemon *d, struct store_report *report)
 				  .create = true,
 				  .member = c->cluster.node != 0};
 	int waited = 0, pid = 0;
-	enum vs_err err = d->env ? VS_OK : env_posix_open(d->place.data_dir, true, &d->env);
+	enum vs_err err = d->env ? VS_OK : env_posix_open(d->data_dir, true, &d->env);
 
 	if (err)
 		return store_unusable(d, "", err);
@@ -198,8 +155,7 @@ static bool open_store(struct daemon *d, struct store_report *report)
 	for (;;) {
 		memset(report, 0, sizeof *report);
 		err = open_checked(d, sc, report);
-		if (err != VS_ERR_LOCKED || waited >= LOCK_WAIT_MS ||
-		    holder_of(d->place.data_dir, &pid))
+		if (err != VS_ERR_LOCKED || waited >= LOCK_WAIT_MS || holder_of(d->data_dir, &pid))
 			break;
 		usleep(LOCK_STEP_MS * 1000);
 		waited += LOCK_STEP_MS;
@@ -221,7 +177,7 @@ static bool open_store(struct daemon *d, struct store_report *report)
 
 static void log_report(const struct daemon *d, const struct store_report *r)
 {
-	const char *dir = d->place.data_dir;
+	const char *dir = d->data_dir;
 
 	if (r->created)
 		logfile(LOG_ID_CREATED, "new store in %s", dir);
@@ -258,7 +214,7 @@ static void write_pid(const struct daemon *d)
 	char path[CONFIG_PATH_MAX + 32], text[32];
 	int fd, n;
 
-	snprintf(path, sizeof path, "%s/" PID_FILE, d->place.data_dir);
+	snprintf(path, sizeof path, "%s/" PID_FILE, d->data_dir);
 	n = snprintf(text, sizeof text, "%d\n", (int)getpid());
 	fd = open(path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC | O_NOFOLLOW, 0644);
 	/* for people and scripts only; a full disk must not keep the store closed */
@@ -272,113 +228,16 @@ static void remove_pid(const struct daemon *d)
 {
 	char path[CONFIG_PATH_MAX + 32];
 
-	snprintf(path, sizeof path, "%s/" PID_FILE, d->place.data_dir);
+	snprintf(path, sizeof path, "%s/" PID_FILE, d->data_dir);
 	unlink(path);
 }
 
-static bool open_log(struct daemon *d)
-{
-	const struct config *c = d->config;
-	enum config_log kind = c->log;
-	char path[CONFIG_PATH_MAX + 32];
-	enum vs_err err;
-
-	if (d->logging)
-		return true;
-	d->logging = true;
-	if (kind == CONFIG_LOG_DEFAULT)
-		kind = c->foreground ? CONFIG_LOG_STDERR : CONFIG_LOG_FILE;
-	if (*d->place.log_file)
-		snprintf(path, sizeof path, "%s", d->place.log_file);
-	else
-		snprintf(path, sizeof path, "%s/" LOG_FILE, d->place.data_dir);
-	err = logfile_open(kind, path, c->debug ? CONFIG_LEVEL_DEBUG : c->loglevel);
-	if (err && c->log == CONFIG_LOG_FILE && err != VS_ERR_NOSPC)
-		return cannot_start("log file %s: %s%s", path, vs_err_text(err), advice(err));
-	/* a full disk, or a data directory that takes no new file: rather syslog than no mount */
-	return !err || logfile_open(CONFIG_LOG_SYSLOG, "", c->loglevel) == VS_OK;
-}
-
-/* --- the mount --------------------------------------------------------------------------- */
-
-/* Append name=value with the commas and backslashes of value escaped. */
-static void add_option(char *options, const char *name, const char *value)
-{
-	size_t n = strlen(options);
-
-	n += (size_t)snprintf(options + n, OPTIONS_MAX - n, "%s%s", n ? "," : "", name);
-	for (const char *p = value; *p; p++) {
-		vs_assert(n + 3 < OPTIONS_MAX);
-		if (*p == ',' || *p == '\\')
-			options[n++] = '\\';
-		options[n++] = *p;
-	}
-	options[n] = 0;
-}
-
-static void ready(void *arg)
-{
-	struct daemon *d = arg;
-
-	if (d->config->no_mount && !d->config->cluster.node)
-		logfile(LOG_ID_STARTED, "version " VS_VERSION ": %s is running without a mount",
-			d->place.data_dir);
-	else if (d->config->no_mount)
-		logfile(LOG_ID_STARTED, "version " VS_VERSION ": %s is running as node %u",
-			d->place.data_dir, d->config->cluster.node);
-	else
-		logfile(LOG_ID_STARTED, "version " VS_VERSION ": %s is mounted on %s",
-			d->place.data_dir, d->place.path);
-	if (d->mount)
-		serve_remount_initial(d->config, d->fs, d->place.path);
-	background_ready(logfile_fd());
-	systemd_notify("READY=1");
-}
-
-/* The signal thread may be past its wait already: the signal then stays pending, blocked. */
-static void begin_ending(void *arg)
-{
-	struct daemon *d = arg;
-
-	if (!atomic_exchange(&d->ending, true) && d->signals)
-		pthread_kill(d->signal_thread, SIGINT);
-}
-
-static bool make_mount(struct daemon *d)
-{
-	static char name[] = "veristore", dash_o[] = "-o", dash_d[] = "-d";
-	const struct config *c = d->config;
-	char *argv[] = {name, dash_o, d->options, c->debug ? dash_d : NULL, NULL};
-	struct mount_config mc = {.fs = d->fs,
-				  /* they wait for other nodes or the tier */
-				  .threads =
-					  c->cluster.node || tiering_is_used(c, d->store) ? 64 : 0,
-				  .timeout_ms = c->cluster.timeout_s * 1000,
-				  .mountpoint = d->place.path,
-				  .argc = c->debug ? 4 : 3,
-				  .argv = argv,
-				  .ready = ready,
-				  .ending = begin_ending,
-				  .arg = d};
-	char text[CONFIG_WHY_MAX] = "";
-	enum vs_err err;
-
-	snprintf(d->options, sizeof d->options, "%s", c->fuse_options);
-	add_option(d->options, "fsname=", d->place.data_dir);
-	/* what root mounts, everybody expects to see; permissions decide */
-	if (geteuid() == 0 && !c->allow_other && !c->no_allow_other)
-		add_option(d->options, "allow_other", "");
-	err = mount_new(&mc, text, sizeof text, &d->mount);
-	if (err)
-		return cannot_start("%s cannot be mounted on %s: %s", d->place.data_dir,
-				    d->place.path, text[0] ? text : vs_err_text(err));
-	return true;
-}
+/* --- the admin server --- */
 
 static void start_admin(struct daemon *d)
 {
 	bool read_only = is_read_only(d);
-	struct admin_server_config ac = {d->place.data_dir, vs_admin_commands, &d->commands,
+	struct admin_server_config ac = {d->data_dir, vs_admin_commands, &d->commands,
 					 &d->commands.read_only};
 	enum vs_err err =
 		keeper_start(d->store, replica_node(d->replica), d->config->scrub_s, &d->keeper);
@@ -391,8 +250,8 @@ static void start_admin(struct daemon *d)
 					.keeper = d->keeper,
 					.replica = d->replica,
 					.fs = d->fs,
-					.data_dir = d->place.data_dir,
-					.mountpoint = d->place.path,
+					.data_dir = d->data_dir,
+					.mountpoint = d->process.place.path,
 					.config = d->config,
 					.s3 = d->s3.gateway ? gateway_stats(d->s3.gateway) : NULL,
 					.s3_url = d->s3.url,
@@ -431,21 +290,9 @@ static void device_failed(void *arg, enum vs_err err)
 	else
 		snprintf(text, sizeof text, "this node cannot take part in its cluster: %s",
 			 *clustering_why() ? clustering_why() : vs_err_text(err));
-	logfile(LOG_ID_DEVICE_FAILED, "%s: %s", d->place.data_dir, text);
+	logfile(LOG_ID_DEVICE_FAILED, "%s: %s", d->data_dir, text);
 	background_failed(text);
 	_exit(DAEMON_DEVICE_FAILED);
-}
-
-/* The signals that end the daemon. */
-static sigset_t own_signals(void)
-{
-	sigset_t set;
-
-	sigemptyset(&set);
-	sigaddset(&set, SIGTERM);
-	sigaddset(&set, SIGINT);
-	sigaddset(&set, SIGHUP);
-	return set;
 }
 
 /* --- the replica --------------------------------------------------------------------------- */
@@ -498,7 +345,7 @@ static bool replica_unusable(const struct daemon *d, enum vs_err err)
 	if (!d->store)
 		return false; /* open_next_store has said why */
 	if (node && *clustering_why())
-		return cannot_start("node %u cannot take part: %s", node, clustering_why());
+		return process_cannot_start("node %u cannot take part: %s", node, clustering_why());
 	return store_unusable(d, "", err);
 }
 
@@ -509,8 +356,9 @@ static void reopened(void *arg, enum vs_err err)
 
 	if (err) {
 		(void)replica_unusable(d, err);
-		if (d->mount && is_to_end(d) && !atomic_load(&d->ending))
-			(void)mountpoint_detach(d->place.path);
+		if (d->process.mount && process_is_to_end(&d->process) &&
+		    !atomic_load(&d->process.ending))
+			(void)mountpoint_detach(d->process.place.path);
 		_exit(DAEMON_DEVICE_FAILED);
 	}
 	if (d->fs)
@@ -547,7 +395,7 @@ static bool open_replica(struct daemon *d)
 	tc.passive = d->overlay != NULL;
 	if (d->config->cluster.node) {
 		clustering_config(d->config, &cc);
-		cc.cancel = &d->on_signal;
+		cc.cancel = &d->process.on_signal;
 		rc.cluster = &cc;
 		rc.rebuilds = true;
 	}
@@ -557,49 +405,14 @@ static bool open_replica(struct daemon *d)
 
 /* --- start and end ------------------------------------------------------------------------- */
 
-static void *wait_for_signal(void *arg)
+static void stopping(void *arg)
 {
 	struct daemon *d = arg;
-	sigset_t set = own_signals();
-	int sig = 0;
 
-	while (sigwait(&set, &sig))
-		;
-	atomic_store(&d->signalled, true);
 	replica_replacer_stop(d->replica);
 	shutdown_guard_start(&d->guard, replica_node(d->replica));
 	/* Before the mount goes: an S3 request may be waiting for the kernel. */
 	gateway_stop(d->s3.gateway);
-	if (!atomic_load(&d->ending)) {
-		logfile(LOG_ID_STOPPING, "%s: committing and unmounting", strsignal(sig));
-		if (d->mount)
-			mount_stop(d->mount);
-	}
-	return NULL;
-}
-
-static bool start_threads(struct daemon *d)
-{
-	d->signals = !replica_replacer_start(d->replica) &&
-		     !pthread_create(&d->signal_thread, NULL, wait_for_signal, d);
-	return d->signals || cannot_start("cannot create a thread");
-}
-
-static void stop_threads(struct daemon *d)
-{
-	begin_ending(d);
-	if (d->signals)
-		pthread_join(d->signal_thread, NULL);
-	if (d->replica)
-		replica_replacer_stop(d->replica);
-}
-
-static void limits(void)
-{
-	file_limit_raise();
-	signal(SIGPIPE, SIG_IGN);
-	signal(SIGUSR1, SIG_IGN);
-	umask(077);
 }
 
 static void log_expiry(struct bytes name, bool for_space)
@@ -613,53 +426,45 @@ static bool set_up(struct daemon *d)
 {
 	char why[CONFIG_WHY_MAX] = "";
 	struct store_report report = {0};
-	struct fs_config fc = {.durability = d->config->durability,
-			       .old_versions = d->config->old_versions,
-			       .commit_ms = d->config->commit_s * 1000,
-			       .recovered_s = d->config->recovered_s,
-			       .expiring = log_expiry,
-			       .lease_ms = d->config->lease_ms,
-			       .attr_timeout_ms = d->config->attr_timeout_ms,
-			       .entry_timeout_ms = d->config->entry_timeout_ms,
-			       .negative_timeout_ms = d->config->negative_timeout_ms,
-			       .dirty_bytes = d->config->dirty_bytes};
-	sigset_t set = own_signals();
+	struct fs_config fc = process_fs_config(&d->process);
 	enum vs_err err;
 
 	if (*d->config->tier_key && !key_file_load(d->config->tier_key, &d->keys, why, sizeof why))
-		return cannot_start("%s", why);
-	if (mountpoint_prepare(d->config, &d->place, why))
-		return cannot_start("%s", why);
-	if (!open_store(d, &report) || !open_log(d))
+		return process_cannot_start("%s", why);
+	if (mountpoint_prepare(d->config, &d->process.place, why))
+		return process_cannot_start("%s", why);
+	if (!open_store(d, &report) || !process_open_log(&d->process))
 		return false;
-	if (d->place.stale)
-		logfile(LOG_ID_STALE_MOUNT, "removed a stale mount from %s", d->place.path);
 	log_report(d, &report);
 	if (!tiering_check(d->config, d->keys, d->store, why))
-		return cannot_start("%s", why);
+		return process_cannot_start("%s", why);
 	write_pid(d);
-	/* until here a signal just ends the process; from here on there are threads */
-	pthread_sigmask(SIG_BLOCK, &set, NULL);
+	process_block_signals();
 	if (*d->config->http && http_start(d->config->http, &d->http, why))
-		return cannot_start("%s", why);
+		return process_cannot_start("%s", why);
 	if (endpoint_open(&d->s3, d->config, why))
-		return cannot_start("%s", why);
+		return process_cannot_start("%s", why);
 	if (!open_replica(d))
 		return false;
 	/* a node that joins has nothing to show before it has its copy */
 	if (report.created && *d->config->cluster.join && replica_catch_up(d->replica))
 		return false;
 	fc.replica = d->replica;
+	fc.expiring = log_expiry;
 	err = fs_new(&fc, &d->fs);
 	set_fs_running(d, !err);
 	if (err)
 		return store_unusable(d, "", err);
-	if (!d->config->no_mount && !make_mount(d))
+	if (!d->config->no_mount &&
+	    !process_mount(&d->process, d->fs,
+			   d->config->cluster.node || tiering_is_used(d->config, d->store)))
 		return false;
 	if (endpoint_start(&d->s3, d->config, d->fs, why))
-		return cannot_start("%s", why);
+		return process_cannot_start("%s", why);
 	start_admin(d);
-	return start_threads(d);
+	if (replica_replacer_start(d->replica))
+		return process_cannot_start("cannot create a thread");
+	return process_watch_signals(&d->process, stopping, d);
 }
 
 /* The opposite of set_up, from wherever it came; the first error. */
@@ -667,14 +472,15 @@ static enum vs_err take_down(struct daemon *d)
 {
 	enum vs_err err = VS_OK, e;
 
-	systemd_notify("STOPPING=1");
-	stop_threads(d);
+	process_stop(&d->process);
+	if (d->replica)
+		replica_replacer_stop(d->replica);
 	http_stop(d->http);
 	d->http = NULL;
 	stop_admin(d);
 	endpoint_close(&d->s3);
-	if (d->mount)
-		mount_free(d->mount);
+	if (d->process.mount)
+		mount_free(d->process.mount);
 	set_fs_running(d, false);
 	if (d->fs)
 		err = fs_free(d->fs);
@@ -692,70 +498,16 @@ static enum vs_err take_down(struct daemon *d)
 	return err;
 }
 
-/* Until the file system is unmounted, or without a mount until a signal comes. */
-static enum vs_err serve(struct daemon *d)
-{
-	if (d->mount)
-		return mount_run(d->mount);
-	ready(d);
-	vs_assert(!pthread_join(d->signal_thread, NULL));
-	d->signals = false;
-	return VS_OK;
-}
-
-static enum daemon_exit run(struct daemon *d)
-{
-	enum daemon_exit rc = DAEMON_OK;
-	enum vs_err err;
-
-	if (set_up(d)) {
-		err = serve(d);
-		if (err) {
-			logfile(LOG_ID_STOP_FAILED, "%s: %s", d->place.path, vs_err_text(err));
-			background_failed(vs_err_text(err));
-			rc = DAEMON_CANNOT_STOP;
-		}
-		if (d->mount)
-			logfile(LOG_ID_STOPPING, "%s is unmounted", d->place.path);
-	} else {
-		rc = DAEMON_CANNOT_START;
-	}
-	err = take_down(d);
-	if (err) {
-		logfile(LOG_ID_STOP_FAILED, "the last commit failed: %s", vs_err_text(err));
-		rc = rc ? rc : DAEMON_CANNOT_STOP;
-	} else {
-		logfile(LOG_ID_STOPPED, "%s is closed", d->place.data_dir);
-	}
-	logfile_close();
-	return rc;
-}
-
-/* The daemon leaves its working directory, and reads this file again when the store is replaced. */
-static void make_absolute(char file[CONFIG_TLS_MAX])
-{
-	char path[MOUNTINFO_PATH_MAX];
-
-	if (*file && !mountinfo_absolute(file, path) && strlen(path) < CONFIG_TLS_MAX)
-		memcpy(file, path, strlen(path) + 1);
-}
-
 enum daemon_exit daemon_run(const struct config *config)
 {
 	static struct daemon d; /* large, and a failing device may ask for it at any time */
-	static struct config own;
+	enum daemon_exit status;
 
 	vs_assert(!d.config);
 	mutex_init(&d.fs_mutex);
-	own = *config;
-	make_absolute(own.cluster.cert);
-	make_absolute(own.cluster.key);
-	make_absolute(own.cluster.ca);
-	make_absolute(own.tier_key);
-	make_absolute(own.s3.cert);
-	make_absolute(own.s3.key);
-	d.config = &own;
-	d.on_signal = (struct vs_cancel){is_to_end, &d};
-	limits();
-	return run(&d);
+	process_init(&d.process, config);
+	d.config = &d.process.config;
+	d.data_dir = d.process.place.source;
+	status = set_up(&d) ? process_serve(&d.process) : DAEMON_CANNOT_START;
+	return process_finish(&d.process, status, take_down(&d));
 }

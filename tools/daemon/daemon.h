@@ -16,14 +16,7 @@
 #ifndef VS_TOOLS_DAEMON_H
 #define VS_TOOLS_DAEMON_H
 
-#include "tools/common/config.h"
-
-enum daemon_exit {
-	DAEMON_OK = 0,
-	DAEMON_CANNOT_START = 1,
-	DAEMON_CANNOT_STOP = 2, /* the last commit failed; the log says why */
-	DAEMON_DEVICE_FAILED = 3,
-};
+#include "tools/daemon/process.h"
 
 /*
  * Serve until told to stop.  Call background_start first; what cannot be

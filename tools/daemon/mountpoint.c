@@ -200,17 +200,17 @@ static enum vs_err real_of(const char *given, char *out)
 
 static enum vs_err check_places(const struct mountpoint *m, char *why)
 {
-	if (!strcmp(m->data_dir, m->path))
+	if (!strcmp(m->source, m->path))
 		return refuse(why, VS_ERR_CONFIG, "%.256s is both DATA_DIR and MOUNTPOINT",
 			      m->path);
-	if (mountinfo_below(m->data_dir, m->path))
+	if (mountinfo_below(m->source, m->path))
 		return refuse(why, VS_ERR_CONFIG,
-			      "data directory %.192s is inside the mount point %.192s", m->data_dir,
+			      "data directory %.192s is inside the mount point %.192s", m->source,
 			      m->path);
-	if (mountinfo_below(m->path, m->data_dir))
+	if (mountinfo_below(m->path, m->source))
 		return refuse(why, VS_ERR_CONFIG,
 			      "mount point %.192s is inside the data directory %.192s", m->path,
-			      m->data_dir);
+			      m->source);
 	if (*m->log_file && mountinfo_below(m->log_file, m->path))
 		return refuse(why, VS_ERR_CONFIG,
 			      "log file %.192s is inside the mount point %.192s", m->log_file,
@@ -232,7 +232,7 @@ enum vs_err mountpoint_prepare(const struct config *c, struct mountpoint *out, c
 		if (err)
 			return err;
 	}
-	err = real_of(c->data_dir, out->data_dir);
+	err = real_of(c->data_dir, out->source);
 	if (err)
 		return refuse(why, err, "data directory %.256s: %s", c->data_dir, vs_err_text(err));
 	if (c->log == CONFIG_LOG_FILE) {

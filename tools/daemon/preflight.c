@@ -74,7 +74,7 @@ static enum vs_err check_log_file(const struct config *config, const struct moun
 	bool exists = !stat(path, &st);
 
 	snprintf(copy, sizeof copy, "%s", path);
-	if (is_store_file(path, place->data_dir))
+	if (is_store_file(path, place->source))
 		return config_error(why, "log file %.256s: that name belongs to the store", path);
 	if (exists && S_ISDIR(st.st_mode))
 		return config_error(why, "log file %.256s: is a directory", path);
@@ -154,7 +154,7 @@ enum vs_err preflight_check(const struct config *c, const struct mountpoint *pla
 	if (!err && *c->cluster.cert)
 		err = check_certificates(&c->cluster, why);
 	/* A store's previous daemon may hold the ports until it releases the store's lock. */
-	if (!err && !store_exists(place->data_dir))
+	if (!err && !store_exists(place->source))
 		err = check_ports(c, why);
 	return err;
 }

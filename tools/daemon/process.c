@@ -1,0 +1,282 @@
+#include "tools/daemon/process.h"
+
+#include "engine/base/assert.h"
+#include "tools/common/advice.h"
+#include "tools/common/file_limit.h"
+#include "tools/common/logfile.h"
+#include "tools/common/mountinfo.h"
+#include "tools/common/version.h"
+#include "tools/daemon/background.h"
+#include "tools/daemon/systemd.h"
+#include "tools/server/serve_remount.h"
+
+#include <signal.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#define LOG_FILE "veristore.log"
+#define OPTIONS_MAX (CONFIG_FUSE_MAX + 2 * CONFIG_PATH_MAX + 64)
+#define WAITING_THREADS 64u
+
+/* The daemon leaves its working directory, and reads these files again later. */
+static void make_absolute(char file[CONFIG_TLS_MAX])
+{
+	char path[MOUNTINFO_PATH_MAX];
+
+	if (*file && !mountinfo_absolute(file, path) && strlen(path) < CONFIG_TLS_MAX)
+		memcpy(file, path, strlen(path) + 1);
+}
+
+static bool is_cancelled(void *arg)
+{
+	return process_is_to_end(arg);
+}
+
+void process_init(struct process *p, const struct config *config)
+{
+	struct config *c = &p->config;
+
+	*c = *config;
+	make_absolute(c->cluster.cert);
+	make_absolute(c->cluster.key);
+	make_absolute(c->cluster.ca);
+	make_absolute(c->tier_key);
+	make_absolute(c->s3.cert);
+	make_absolute(c->s3.key);
+	p->on_signal = (struct vs_cancel){is_cancelled, p};
+	file_limit_raise();
+	signal(SIGPIPE, SIG_IGN);
+	signal(SIGUSR1, SIG_IGN);
+	umask(077);
+}
+
+bool process_cannot_start(const char *format, ...)
+{
+	char text[CONFIG_WHY_MAX + CONFIG_PATH_MAX];
+	va_list ap;
+
+	va_start(ap, format);
+	vsnprintf(text, sizeof text, format, ap);
+	va_end(ap);
+	logfile(LOG_ID_START_FAILED, "%s", text);
+	background_failed(text);
+	return false;
+}
+
+struct fs_config process_fs_config(const struct process *p)
+{
+	const struct config *c = &p->config;
+
+	return (struct fs_config){.durability = c->durability,
+				  .old_versions = c->old_versions,
+				  .commit_ms = c->commit_s * 1000,
+				  .recovered_s = c->recovered_s,
+				  .lease_ms = c->lease_ms,
+				  .attr_timeout_ms = c->attr_timeout_ms,
+				  .entry_timeout_ms = c->entry_timeout_ms,
+				  .negative_timeout_ms = c->negative_timeout_ms,
+				  .dirty_bytes = c->dirty_bytes};
+}
+
+bool process_open_log(struct process *p)
+{
+	const struct config *c = &p->config;
+	enum config_log kind = c->log;
+	char path[CONFIG_PATH_MAX + 32];
+	enum vs_err err;
+
+	if (p->logging)
+		return true;
+	p->logging = true;
+	if (kind == CONFIG_LOG_DEFAULT)
+		kind = c->foreground ? CONFIG_LOG_STDERR : CONFIG_LOG_FILE;
+	if (*p->place.log_file)
+		snprintf(path, sizeof path, "%s", p->place.log_file);
+	else
+		snprintf(path, sizeof path, "%s/" LOG_FILE, p->place.source);
+	err = logfile_open(kind, path, c->debug ? CONFIG_LEVEL_DEBUG : c->loglevel);
+	if (err && c->log == CONFIG_LOG_FILE && err != VS_ERR_NOSPC)
+		return process_cannot_start("log file %s: %s%s", path, vs_err_text(err),
+					    advice(err));
+	/* A full disk, or a data directory that takes no new file, must not prevent the mount. */
+	if (err && logfile_open(CONFIG_LOG_SYSLOG, "", c->loglevel))
+		return false;
+	if (p->place.stale)
+		logfile(LOG_ID_STALE_MOUNT, "removed a stale mount from %s", p->place.path);
+	return true;
+}
+
+/* --- signals --- */
+
+static sigset_t ending_signals(void)
+{
+	sigset_t set;
+
+	sigemptyset(&set);
+	sigaddset(&set, SIGTERM);
+	sigaddset(&set, SIGINT);
+	sigaddset(&set, SIGHUP);
+	return set;
+}
+
+void process_block_signals(void)
+{
+	sigset_t set = ending_signals();
+
+	pthread_sigmask(SIG_BLOCK, &set, NULL);
+}
+
+bool process_is_to_end(struct process *p)
+{
+	sigset_t pending;
+
+	return sigpending(&pending) || sigismember(&pending, SIGTERM) ||
+	       sigismember(&pending, SIGINT) || sigismember(&pending, SIGHUP) ||
+	       atomic_load(&p->signalled) || atomic_load(&p->ending);
+}
+
+static void *wait_for_signal(void *arg)
+{
+	struct process *p = arg;
+	sigset_t set = ending_signals();
+	int sig = 0;
+
+	while (sigwait(&set, &sig))
+		;
+	atomic_store(&p->signalled, true);
+	p->stopping(p->arg);
+	if (!atomic_load(&p->ending)) {
+		logfile(LOG_ID_STOPPING, "%s: committing and unmounting", strsignal(sig));
+		if (p->mount)
+			mount_stop(p->mount);
+	}
+	return NULL;
+}
+
+bool process_watch_signals(struct process *p, void (*stopping)(void *arg), void *arg)
+{
+	p->stopping = stopping;
+	p->arg = arg;
+	p->has_signal_thread = !pthread_create(&p->signal_thread, NULL, wait_for_signal, p);
+	return p->has_signal_thread || process_cannot_start("cannot create a thread");
+}
+
+/* The signal thread may be past its wait already: the signal then stays pending, blocked. */
+static void begin_ending(void *arg)
+{
+	struct process *p = arg;
+
+	if (!atomic_exchange(&p->ending, true) && p->has_signal_thread)
+		pthread_kill(p->signal_thread, SIGINT);
+}
+
+static void join_signal_thread(struct process *p)
+{
+	if (p->has_signal_thread)
+		vs_assert(!pthread_join(p->signal_thread, NULL));
+	p->has_signal_thread = false;
+}
+
+/* --- the mount --- */
+
+/* Append name and value, with the commas and backslashes of value escaped. */
+static void add_option(char options[OPTIONS_MAX], const char *name, const char *value)
+{
+	size_t n = strlen(options);
+
+	n += (size_t)snprintf(options + n, OPTIONS_MAX - n, "%s%s", n ? "," : "", name);
+	for (const char *p = value; *p; p++) {
+		vs_assert(n + 3 < OPTIONS_MAX);
+		if (*p == ',' || *p == '\\')
+			options[n++] = '\\';
+		options[n++] = *p;
+	}
+	options[n] = 0;
+}
+
+static void ready(void *arg)
+{
+	const struct process *p = arg;
+
+	if (p->config.no_mount && !p->config.cluster.node)
+		logfile(LOG_ID_STARTED, "version " VS_VERSION ": %s is running without a mount",
+			p->place.source);
+	else if (p->config.no_mount)
+		logfile(LOG_ID_STARTED, "version " VS_VERSION ": %s is running as node %u",
+			p->place.source, p->config.cluster.node);
+	else
+		logfile(LOG_ID_STARTED, "version " VS_VERSION ": %s is mounted on %s",
+			p->place.source, p->place.path);
+	if (p->mount)
+		serve_remount_initial(&p->config, p->fs, p->place.path);
+	background_ready(logfile_fd());
+	systemd_notify("READY=1");
+}
+
+bool process_mount(struct process *p, struct fs *fs, bool may_wait)
+{
+	static char name[] = "veristore", dash_o[] = "-o", dash_d[] = "-d";
+	const struct config *c = &p->config;
+	char options[OPTIONS_MAX], text[CONFIG_WHY_MAX] = "";
+	char *argv[] = {name, dash_o, options, c->debug ? dash_d : NULL, NULL};
+	struct mount_config mc = {.fs = fs,
+				  .threads = may_wait ? WAITING_THREADS : 0,
+				  .timeout_ms = c->cluster.timeout_s * 1000,
+				  .mountpoint = p->place.path,
+				  .argc = c->debug ? 4 : 3,
+				  .argv = argv,
+				  .ready = ready,
+				  .ending = begin_ending,
+				  .arg = p};
+	enum vs_err err;
+
+	p->fs = fs;
+	snprintf(options, sizeof options, "%s", c->fuse_options);
+	add_option(options, "fsname=", p->place.source);
+	/* Users expect to see what root mounts, subject to its permissions. */
+	if (geteuid() == 0 && !c->allow_other && !c->no_allow_other)
+		add_option(options, "allow_other", "");
+	err = mount_new(&mc, text, sizeof text, &p->mount);
+	return !err || process_cannot_start("%s cannot be mounted on %s: %s", p->place.source,
+					    p->place.path, text[0] ? text : vs_err_text(err));
+}
+
+enum daemon_exit process_serve(struct process *p)
+{
+	enum vs_err err;
+
+	if (!p->mount) {
+		ready(p);
+		join_signal_thread(p);
+		return DAEMON_OK;
+	}
+	err = mount_run(p->mount);
+	if (err) {
+		logfile(LOG_ID_STOP_FAILED, "%s: %s", p->place.path, vs_err_text(err));
+		background_failed(vs_err_text(err));
+	}
+	logfile(LOG_ID_STOPPING, "%s is unmounted", p->place.path);
+	return err ? DAEMON_CANNOT_STOP : DAEMON_OK;
+}
+
+/* --- the end --- */
+
+void process_stop(struct process *p)
+{
+	systemd_notify("STOPPING=1");
+	begin_ending(p);
+	join_signal_thread(p);
+}
+
+enum daemon_exit process_finish(struct process *p, enum daemon_exit status, enum vs_err commit)
+{
+	if (commit)
+		logfile(LOG_ID_STOP_FAILED, "the last commit failed: %s", vs_err_text(commit));
+	else
+		logfile(LOG_ID_STOPPED, "%s is closed", p->place.source);
+	logfile_close();
+	return commit && !status ? DAEMON_CANNOT_STOP : status;
+}
