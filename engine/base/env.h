@@ -31,6 +31,9 @@
 #include <stdint.h>
 #include <sys/uio.h>
 
+/* Background work syncs after so many bytes, because a sync of the log waits behind them. */
+#define ENV_BACKGROUND_BYTES (2u << 20)
+
 struct env;
 struct env_file; /* an open file; opaque, each implementation has its own */
 

@@ -21,7 +21,6 @@ enum vs_err log_new(const struct log_config *config, struct log **out)
 	l->config = *config;
 	l->env = config->env;
 	l->waiters_end = &l->waiters;
-	l->small_syncs = !config->streaming;
 	for (int i = 0; i < 2; i++) {
 		l->queues[i].buf = malloc(LOG_QUEUE_BYTES);
 		l->queues[i].iov = calloc(LOG_QUEUE_IOV, sizeof *l->queues[i].iov);

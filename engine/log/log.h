@@ -58,7 +58,6 @@ struct log_config {
 	 * what is lost.
 	 */
 	bool lossy;
-	bool streaming; /* much data comes first: see log_prepare */
 };
 
 struct log_record {
@@ -99,8 +98,8 @@ struct log_report {
 struct log;
 
 /*
- * Start an empty log in an empty "log" directory, the reserved spares prepared
- * and zero-filled, everything durable.  VS_ERR_EXIST (not empty: the remains of
+ * Start an empty log in an empty "log" directory, the reserved spares prepared,
+ * everything durable.  VS_ERR_EXIST (not empty: the remains of
  * a crashed attempt are the caller's to remove), _NOSPC, _IO_*, _NOMEM.
  */
 enum vs_err VS_MUST_USE log_create(const struct log_config *config, struct log **out);
@@ -227,10 +226,10 @@ enum vs_err VS_MUST_USE log_reread(struct log *l, uint64_t segment);
 
 /*
  * Write out the queue, then prepare spare segments up to the reserve plus one
- * (recycling free ones, else creating files).  New files are zero-filled when recent commits were
- * small (a sync in never-written blocks costs nearly twice), only allocated
- * when data streams (each byte is then written once).  If small commits follow, the
- * writer fills such a file just ahead of them.  Blocking.  One caller
+ * (recycling free ones, else creating files).  New files are only allocated: filling one would
+ * stall the syncs of the log.  Since a sync in never-written blocks costs nearly twice, the writer
+ * puts zeros just ahead of small commits.  Segments that a fast stream of large records has
+ * filled leave the page cache, except for the newest.  Blocking.  One caller
  * works, others wait for it.  VS_ERR_NOSPC, _IO_*.
  */
 enum vs_err VS_MUST_USE log_prepare(struct log *l);

@@ -45,7 +45,8 @@
 #define LOG_ORDER_IOV 8u            /* most that one log_order adds, final padding included */
 #define LOG_WRITE_IOV 1024          /* per pwritev */
 #define LOG_OPEN_FILES 256u         /* beyond it unpinned files are closed */
-#define LOG_SMALL_SYNC (256u << 10) /* below this mean, new files are zero-filled */
+#define LOG_LARGE_BYTES (64u << 10) /* of a record or a sync that is not small */
+#define LOG_STREAM_NS_PER_BYTE 32u  /* large records that come faster are a stream: 30 MiB/s */
 #define LOG_SMALL_STREAK 8u         /* small syncs in a row, after which zeros are written ahead */
 #define LOG_ZERO_AHEAD 64u          /* blocks */
 #define LOG_SYNC_SAMPLES 1024u
@@ -62,13 +63,14 @@ struct segment {
 	struct log_segment info;
 	uint32_t bytes;        /* size of the file */
 	uint32_t cut;          /* nothing is written below it any more (E21) */
-	uint32_t unwritten;    /* blocks from here on are only allocated; 0: none are known to be */
+	uint32_t unwritten;    /* blocks from here on may be only allocated */
 	struct env_file *file; /* NULL: not open */
 	struct segment *next_open;
 	uint64_t used_at; /* when it was unpinned last, in log.ticks */
 	uint32_t pins;    /* readers, writers, and one while dirty */
 	bool opening;
 	bool dirty;           /* written since its last sync; on a dirty list */
+	bool streamed;        /* a stream has filled it, and it is still in the page cache */
 	bool known;           /* log_open: the checkpoint lists it */
 	struct segment *next; /* on a dirty list or the free list */
 };
@@ -148,10 +150,10 @@ struct log {
 	bool nospc; /* the last log_prepare found the disk full */
 	uint64_t prepare_gen;
 	enum vs_err prepare_err;
-	bool small_syncs;
-	uint32_t small_streak;           /* up to LOG_SMALL_STREAK */
-	uint64_t sync_bytes;             /* written as of the last sync */
-	uint64_t roll_bytes, roll_syncs; /* as of the last roll */
+	uint32_t small_streak; /* up to LOG_SMALL_STREAK */
+	uint64_t sync_bytes;   /* written as of the last sync */
+	uint64_t roll_ns;      /* when the active segment was begun */
+	uint64_t large_bytes;  /* of its large records */
 
 	bool value_busy;
 	struct segment *value; /* the value segment being filled */

@@ -2,7 +2,7 @@
 
 #include <stdlib.h>
 
-#define ZERO_STEP (1u << 20) /* bytes written at once when a file is filled */
+#define RECENT_SEGMENTS 32u /* are searched for streamed ones */
 
 enum vs_err segment_write_header(struct log *l, struct segment *s)
 {
@@ -21,21 +21,8 @@ enum vs_err segment_write_header(struct log *l, struct segment *s)
 	return err ? err : l->env->ops->sync(s->file);
 }
 
-static enum vs_err fill(struct log *l, struct segment *s)
-{
-	uint8_t *zeros = calloc(1, ZERO_STEP);
-	enum vs_err err = zeros ? VS_OK : VS_ERR_NOMEM;
-
-	for (uint32_t off = 0, n; !err && off < s->bytes; off += n) {
-		n = s->bytes - off < ZERO_STEP ? s->bytes - off : ZERO_STEP;
-		err = env_pwrite(l->env, s->file, zeros, n, off);
-	}
-	free(zeros);
-	return err;
-}
-
 /* Create the file of s, which nobody else knows yet; durable, name included. */
-static enum vs_err create(struct log *l, struct segment *s, bool zero)
+static enum vs_err create(struct log *l, struct segment *s)
 {
 	const struct env_ops *ops = l->env->ops;
 	enum vs_err err;
@@ -49,9 +36,7 @@ static enum vs_err create(struct log *l, struct segment *s, bool zero)
 	if (err)
 		return err;
 	err = ops->allocate(s->file, 0, s->bytes);
-	if (!err && zero)
-		err = fill(l, s);
-	/* size and zeros first: a durable header says that the file is ready (F48) */
+	/* the size first: a durable header says that the file is ready (F48) */
 	if (!err)
 		err = ops->sync(s->file);
 	if (!err)
@@ -105,7 +90,7 @@ static void announce(struct log *l, struct segment *s, enum vs_err err, bool fre
 enum vs_err prepare_spare(struct log *l)
 {
 	struct segment *s;
-	bool fresh, zero = l->small_syncs;
+	bool fresh;
 	enum vs_err err;
 
 	/* One more may be out of the table while it becomes a value segment. */
@@ -134,10 +119,11 @@ enum vs_err prepare_spare(struct log *l)
 	};
 	s->bytes = l->config.segment_bytes;
 	s->cut = 0;
-	s->unwritten = fresh && !zero ? RECORD_BLOCK : 0;
+	s->unwritten = RECORD_BLOCK;
+	s->streamed = false;
 	if (!err) {
 		mutex_unlock(&l->mutex);
-		err = fresh ? create(l, s, zero) : recycle(l, s);
+		err = fresh ? create(l, s) : recycle(l, s);
 		mutex_lock(&l->mutex);
 	}
 	announce(l, s, err, fresh);
@@ -200,10 +186,43 @@ static enum vs_err alone(struct log *l, enum vs_err (*work)(struct log *l)) REQU
 	return err;
 }
 
+/* A streamed segment that is synced and is not the newest; NULL. */
+static struct segment *find_streamed(struct log *l) REQUIRES(l->mutex)
+{
+	const uint32_t first =
+		l->table_count > RECENT_SEGMENTS ? l->table_count - RECENT_SEGMENTS : 0;
+	struct segment *found = NULL;
+
+	for (uint32_t i = first; i < l->table_count; i++) {
+		if (found && l->table[i]->streamed)
+			return found;
+		if (l->table[i]->streamed && !l->table[i]->dirty)
+			found = l->table[i];
+	}
+	return NULL;
+}
+
+/* A stream then reuses the same pages, instead of displacing all else from the page cache. */
+static void uncache_stream(struct log *l) REQUIRES(l->mutex)
+{
+	struct segment *s;
+
+	while ((s = find_streamed(l))) {
+		s->streamed = false;
+		if (segment_pin(l, s))
+			continue;
+		mutex_unlock(&l->mutex);
+		l->env->ops->drop_cache(s->file);
+		mutex_lock(&l->mutex);
+		segment_unpin(l, s);
+	}
+}
+
 static enum vs_err prepare(struct log *l) REQUIRES(l->mutex)
 {
 	enum vs_err err = write_until(l, l->ordered);
 
+	uncache_stream(l);
 	while (!err && l->spare_count < l->config.reserve_segments + 1)
 		err = prepare_spare(l);
 	l->nospc = err == VS_ERR_NOSPC;

@@ -11,7 +11,7 @@ static void note_sync(struct log *l, uint64_t ns) REQUIRES(l->mutex)
 {
 	l->sync_us[l->stats.syncs % LOG_SYNC_SAMPLES] = (uint32_t)(ns / 1000);
 	l->stats.syncs++;
-	if (l->stats.bytes_written - l->sync_bytes > LOG_SMALL_SYNC / 4)
+	if (l->stats.bytes_written - l->sync_bytes > LOG_LARGE_BYTES)
 		l->small_streak = 0;
 	else if (l->small_streak < LOG_SMALL_STREAK)
 		l->small_streak++;

@@ -142,8 +142,7 @@ static uint32_t put_record(struct log *l, const struct log_append *a, uint64_t i
 static void roll(struct log *l) REQUIRES(l->mutex)
 {
 	struct segment *next = segment_spare(l, false);
-	uint64_t bytes = l->stats.bytes_written - l->roll_bytes;
-	uint64_t syncs = l->stats.syncs - l->roll_syncs;
+	const uint64_t now_ns = l->env->ops->now_mono_ns(l->env);
 	uint8_t id[8];
 
 	vs_assert(next && next->info.id > l->active->info.id); /* E22 */
@@ -154,14 +153,15 @@ static void roll(struct log *l) REQUIRES(l->mutex)
 					.meta = bytes_of(id, sizeof id)},
 		   l->last);
 	l->active->info.state = LOG_SEG_SEALED;
+	l->active->streamed = l->large_bytes > l->active->bytes / 2 &&
+			      now_ns - l->roll_ns < l->large_bytes * LOG_STREAM_NS_PER_BYTE;
 	l->active = next;
 	next->info.state = LOG_SEG_ACTIVE;
 	l->spare_count--;
 	l->tail = RECORD_BLOCK;
 	l->leave = false;
-	l->small_syncs = bytes < LOG_SMALL_SYNC * (syncs ? syncs : 1);
-	l->roll_bytes = l->stats.bytes_written;
-	l->roll_syncs = l->stats.syncs;
+	l->large_bytes = 0;
+	l->roll_ns = now_ns;
 }
 
 enum vs_err log_order(struct log *l, const struct log_append *a, uint64_t *index,
@@ -191,6 +191,7 @@ enum vs_err log_order(struct log *l, const struct log_append *a, uint64_t *index
 		l->active->info.first_index = l->last;
 	l->active->info.last_index = l->last;
 	l->filling->last = ++l->ordered;
+	l->large_bytes += a->data.len >= LOG_LARGE_BYTES ? a->data.len : 0;
 	l->stats.records++;
 	*index = l->last;
 	*data = (struct log_place){l->active->info.id, off};
@@ -228,8 +229,7 @@ static enum vs_err zero_ahead(struct log *l, struct segment *s, uint32_t end) RE
 	enum vs_err err;
 
 	vs_assert(l->writing && end % RECORD_BLOCK == 0);
-	if (!s->unwritten || end <= s->unwritten || s != l->active ||
-	    l->small_streak < LOG_SMALL_STREAK)
+	if (end <= s->unwritten || s != l->active || l->small_streak < LOG_SMALL_STREAK)
 		return VS_OK;
 	for (s->unwritten = end; count < LOG_ZERO_AHEAD && s->unwritten < s->bytes;
 	     s->unwritten += RECORD_BLOCK)

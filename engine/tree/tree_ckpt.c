@@ -109,7 +109,7 @@ enum vs_err tree_write_frozen(struct tree *t, uint64_t *bytes)
 	struct iovec iov[JOIN_PAGES];
 	const struct tree_write *w = t->write;
 	enum vs_err e = VS_OK;
-	uint32_t n;
+	uint32_t n, synced = 0;
 
 	vs_assert(t->ckpt == TREE_CKPT_FROZEN); /* E17 */
 	qsort(t->write, t->write_count, sizeof *t->write, by_page);
@@ -120,6 +120,10 @@ enum vs_err tree_write_frozen(struct tree *t, uint64_t *bytes)
 			iov[n] = (struct iovec){(void *)(uintptr_t)w[i + n].bytes, TREE_PAGE};
 		}
 		e = t->env->ops->pwritev(t->file, iov, (int)n, w[i].page * TREE_PAGE);
+		if (e == VS_OK && i + n - synced >= ENV_BACKGROUND_BYTES / TREE_PAGE) {
+			e = t->env->ops->sync(t->file);
+			synced = i + n;
+		}
 	}
 	/* Before the superblock names this root: a crash must not find a root without its pages. */
 	if (e == VS_OK)

@@ -573,7 +573,9 @@ static void mem_random(struct env *e, void *buf, size_t len)
 /* Simulated damage is visible to reads at once, so there is nothing to evict. */
 static void mem_drop_cache(struct env_file *f)
 {
-	(void)f;
+	mutex_lock(&f->m->lock);
+	f->m->stats.cache_drops++;
+	mutex_unlock(&f->m->lock);
 }
 
 static enum vs_err mem_change_id(struct env_file *f, uint64_t *out)

@@ -414,6 +414,49 @@ static void mending_fails_anywhere(void **state)
 	shelf_free(f);
 }
 
+/* --- the budget of background work --- */
+
+static uint32_t most_unsynced_blocks;
+
+static void note_unsynced(void *disk, const char *name)
+{
+	const uint32_t blocks = env_mem_unsynced_blocks(disk);
+
+	(void)name;
+	if (blocks > most_unsynced_blocks)
+		most_unsynced_blocks = blocks;
+}
+
+/* A sync of the log waits for all that the device has been given before. */
+static void background_work_syncs_in_small_steps(void **state)
+{
+	struct shelf *f = shelf_blank(false);
+	struct store_checkpoint_result checkpoint;
+	uint64_t cleaned = 0, moved = 0;
+	struct key k;
+
+	(void)state;
+	f->config.segment_bytes = 16u << 20;
+	f->config.cache_bytes = 64u << 20;
+	env_mem_set_sync_hook(f->disk, note_unsynced, f->disk);
+	OK(shelf_open(f));
+	for (uint32_t n = 0; n < 240; n++)
+		shelf_put(f, 1, SHELF_CHUNK);
+	shelf_drop(f, 0, 1, 3);
+	for (uint64_t n = 0; n < 6000; n++) {
+		key_u64(&k, KEY_KV, UINT32_MAX + n);
+		OK(shelf_set(f, &k, 1000));
+		OK(store_sync(f->s, store_last_index(f->s)));
+	}
+	OK(store_checkpoint(f->s, &checkpoint));
+	OK(cleaner_step(f->s, true, &cleaned, &moved));
+	assert_true(checkpoint.bytes_written > 2 * ENV_BACKGROUND_BYTES);
+	assert_true(moved > 2 * ENV_BACKGROUND_BYTES);
+	assert_in_range(most_unsynced_blocks, 1, 3 * ENV_BACKGROUND_BYTES / 2 / CHECKSUM_BLOCK);
+	shelf_check(f);
+	shelf_free(f);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -431,6 +474,7 @@ int main(void)
 		cmocka_unit_test(pages_out_of_place),
 		cmocka_unit_test(the_chosen_segment_is_freed_meanwhile),
 		cmocka_unit_test(mending_fails_anywhere),
+		cmocka_unit_test(background_work_syncs_in_small_steps),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -384,7 +384,6 @@ static void small_syncs_write_zeros_ahead(void **state)
 
 	(void)state;
 	r->config.segment_bytes = 1u << 20;
-	r->config.streaming = true;
 	ok(rig_create(r));
 	ok(log_prepare(r->l));
 	env_mem_fail_mask(r->m, ENV_MEM_WRITE);
@@ -402,6 +401,46 @@ static void small_syncs_write_zeros_ahead(void **state)
 	rig_free(r);
 }
 
+/* Append 40 records of len bytes, one every pause_ns.  Returns how many files left the cache. */
+static uint64_t cache_drops_after(uint32_t len, uint64_t pause_ns)
+{
+	struct rig *r = rig_new(1);
+	struct env_mem_stats stats;
+
+	r->config.segment_bytes = 512u << 10;
+	ok(rig_create(r));
+	for (unsigned n = 0; n < 40; n++) {
+		ok(log_prepare(r->l));
+		ok(rig_append(r, LOG_TXN, 20, len, false));
+		ok(log_sync(r->l, r->last));
+		env_mem_advance(r->m, pause_ns);
+	}
+	assert_true(env_mem_stats(r->m, NULL, &stats));
+	rig_free(r);
+	return stats.cache_drops;
+}
+
+static void only_a_fast_stream_leaves_the_page_cache(void **state)
+{
+	(void)state;
+	/* Of the five sealed segments, the first has no known start and the last stays. */
+	assert_int_equal(cache_drops_after(64u << 10, 1000000), 3);
+	assert_int_equal(cache_drops_after(64u << 10, 10000000), 0);
+	assert_int_equal(cache_drops_after(60u << 10, 1000000), 0);
+}
+
+static void preparing_a_segment_writes_only_its_header(void **state)
+{
+	struct rig *r = rig_new(1);
+	struct env_mem_stats stats;
+
+	(void)state;
+	ok(rig_create(r));
+	assert_true(env_mem_stats(r->m, NULL, &stats));
+	assert_int_equal(stats.bytes_written, (r->config.reserve_segments + 1) * RECORD_BLOCK);
+	rig_free(r);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -409,6 +448,8 @@ int main(void)
 		cmocka_unit_test(limits_are_told),
 		cmocka_unit_test(full_queue),
 		cmocka_unit_test(small_syncs_write_zeros_ahead),
+		cmocka_unit_test(only_a_fast_stream_leaves_the_page_cache),
+		cmocka_unit_test(preparing_a_segment_writes_only_its_header),
 		cmocka_unit_test(recycle_F50_E22_E26),
 		cmocka_unit_test(reader_holds_freed_segment_F81_E26),
 		cmocka_unit_test(full_disk_F56_F84),

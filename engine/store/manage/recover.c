@@ -22,8 +22,7 @@ static struct log_config log_config_of(struct store *s)
 				   .segment_bytes = s->segment_bytes,
 				   .reserve_segments = RESERVE_SEGS,
 				   .keep_free = KEEP_FREE,
-				   .segments_max = s->segments_max,
-				   .streaming = s->building};
+				   .segments_max = s->segments_max};
 }
 
 static struct tree_config tree_config_of(struct store *s)

@@ -28,6 +28,7 @@ static enum vs_err clean_segment(struct store *s, uint64_t id, uint64_t *moved)
 {
 	struct move_batch batch = {.segment = id};
 	uint8_t *buf = malloc(s->chunk_bytes);
+	uint64_t synced = *moved;
 	bool full = false;
 	enum vs_err err = buf ? VS_OK : VS_ERR_NOMEM;
 
@@ -37,6 +38,10 @@ static enum vs_err clean_segment(struct store *s, uint64_t id, uint64_t *moved)
 		err = move_chunk(s, &batch.chunks[i], buf, moved);
 		full = err == VS_ERR_NOSPC;
 		err = full ? VS_OK : err;
+		if (!err && *moved - synced >= ENV_BACKGROUND_BYTES) {
+			err = log_value_sync(s->log);
+			synced = *moved;
+		}
 	}
 	/* what was moved before the disk was full stays moved: the next attempt has less to do */
 	if (!err)
