@@ -9,7 +9,9 @@
 #define MAGIC_MESSAGE 0x4d525356u /* "VSRM" */
 #define MAGIC_HELLO 0x48525356u   /* "VSRH" */
 #define MAGIC_REQUEST 0x51525356u /* "VSRQ" */
+#define MAGIC_ANSWER 0x43525356u  /* "VSRC" */
 
+enum { PROTOCOL_MIN_OFF = 4, VERDICT_OFF = 6, FROM_OFF = 16 };
 enum { PROTOCOL_MAX_OFF = 36, BODY_LEN_OFF = 80, BODY_CRC_OFF = 88, HEADER_CRC_OFF = 92 };
 
 static bool header_ok(const uint8_t *h)
@@ -197,4 +199,70 @@ const char *frame_verdict_text(enum frame_verdict v)
 	};
 
 	return v < FRAME_VERDICTS ? text[v] : "?";
+}
+
+void frame_preface_encode(void *header)
+{
+	uint8_t *h = header;
+
+	memset(h, 0, FRAME_HEADER_LEN);
+	put_le32(h, MAGIC_HELLO);
+	h[PROTOCOL_MIN_OFF] = h[PROTOCOL_MAX_OFF] = FRAME_CLIENT_PROTOCOL;
+	header_seal(h, 0, checksum_crc32c(NULL, 0));
+}
+
+bool frame_is_preface(const void *header)
+{
+	const uint8_t *h = header;
+
+	return get_le32(h) == MAGIC_HELLO && header_ok(h) && !get_le32(h + BODY_LEN_OFF) &&
+	       h[PROTOCOL_MIN_OFF] >= FRAME_CLIENT_PROTOCOL;
+}
+
+bool frame_preface_is_supported(const void *header)
+{
+	return ((const uint8_t *)header)[PROTOCOL_MIN_OFF] == FRAME_CLIENT_PROTOCOL;
+}
+
+void frame_client_answer_encode(const struct frame_client_answer *a, void *header)
+{
+	uint8_t *h = header;
+
+	vs_assert(a->verdict < FRAME_CLIENT_VERDICTS && a->member);
+	memset(h, 0, FRAME_HEADER_LEN);
+	put_le32(h, MAGIC_ANSWER);
+	h[PROTOCOL_MIN_OFF] = FRAME_CLIENT_PROTOCOL;
+	put_le16(h + VERDICT_OFF, (uint16_t)a->verdict);
+	put_le32(h + FROM_OFF, a->member);
+	header_seal(h, 0, checksum_crc32c(NULL, 0));
+}
+
+enum vs_err frame_client_answer_decode(const void *header, struct frame_client_answer *out)
+{
+	const uint8_t *h = header;
+	const uint32_t magic = get_le32(h);
+	uint16_t verdict = get_le16(h + VERDICT_OFF);
+
+	if ((magic != MAGIC_ANSWER && magic != MAGIC_HELLO) || !header_ok(h))
+		return VS_ERR_BAD_FRAME;
+	if (magic == MAGIC_HELLO || h[PROTOCOL_MIN_OFF] != FRAME_CLIENT_PROTOCOL ||
+	    verdict >= FRAME_CLIENT_VERDICTS)
+		verdict = FRAME_CLIENT_OTHER_VERSION;
+	*out = (struct frame_client_answer){.verdict = verdict, .member = get_le32(h + FROM_OFF)};
+	return VS_OK;
+}
+
+const char *frame_client_verdict_text(enum frame_client_verdict v)
+{
+	static const char *const text[FRAME_CLIENT_VERDICTS] = {
+		[FRAME_CLIENT_WELCOME] = "welcome",
+		[FRAME_CLIENT_NOT_READY] = "the member is not ready for clients yet",
+		[FRAME_CLIENT_OTHER_VERSION] =
+			"the member's release does not serve this client; upgrade the member",
+		[FRAME_CLIENT_NEEDS_TLS] =
+			"the member requires TLS; give the client tls-cert, tls-key and tls-ca",
+		[FRAME_CLIENT_REVOKED] = "the client's certificate is revoked",
+	};
+
+	return v < FRAME_CLIENT_VERDICTS ? text[v] : "?";
 }

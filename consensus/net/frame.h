@@ -19,6 +19,12 @@
  *     8 u64 token         16 u32 from       20 u32 to    24 zero ...
  *    80 u32 body_len      84 u32 zero       88, 92 as above
  *
+ * A client (channel_tcp.h) sends a preface and gets an answer, each a header without a body.  The
+ * preface is a hello that is zero but for protocols from 128 up.  So a member that knows no clients
+ * answers it too, with a hello that refuses the protocol.  Otherwise the answer is:
+ *     0 u32 magic "VSRC"   4 u8 protocol     5 u8 zero    6 u16 verdict
+ *     8 u64 zero          16 u32 from       20 zero ...  80 to 95 as above
+ *
  * Two nodes use the highest protocol in both their ranges, and refuse each other if there is none.
  *
  * A length is believed only after the header's checksum verified.
@@ -38,6 +44,7 @@
 
 #define FRAME_PROTOCOL_MIN 3u
 #define FRAME_PROTOCOL_MAX 3u
+#define FRAME_CLIENT_PROTOCOL 128u
 #define FRAME_INCARNATIONS 4u
 
 enum frame_type { FRAME_MESSAGE, FRAME_HELLO, FRAME_REQUEST };
@@ -60,6 +67,21 @@ enum frame_verdict {
 	FRAME_NOT_YET,       /* dial again */
 	FRAME_MUST_JOIN,     /* it founds a cluster with a node that has one already */
 	FRAME_VERDICTS,
+};
+
+/* The answer to a client's preface. */
+enum frame_client_verdict {
+	FRAME_CLIENT_WELCOME,
+	FRAME_CLIENT_NOT_READY, /* dial again */
+	FRAME_CLIENT_OTHER_VERSION,
+	FRAME_CLIENT_NEEDS_TLS,
+	FRAME_CLIENT_REVOKED,
+	FRAME_CLIENT_VERDICTS,
+};
+
+struct frame_client_answer {
+	enum frame_client_verdict verdict;
+	uint32_t member;
 };
 
 /* What a node says of itself. */
@@ -105,5 +127,16 @@ enum vs_err VS_MUST_USE frame_request_decode(struct bytes b, struct frame_reques
 
 /* "belongs to another cluster"; static. */
 const char *frame_verdict_text(enum frame_verdict v);
+
+/* Each of these takes or fills FRAME_HEADER_LEN bytes. */
+void frame_preface_encode(void *header);
+bool frame_is_preface(const void *header);
+bool frame_preface_is_supported(const void *header);
+void frame_client_answer_encode(const struct frame_client_answer *a, void *header);
+/* VS_ERR_BAD_FRAME. */
+enum vs_err VS_MUST_USE frame_client_answer_decode(const void *header,
+						   struct frame_client_answer *out);
+/* "the client's certificate is revoked"; static. */
+const char *frame_client_verdict_text(enum frame_client_verdict v);
 
 #endif

@@ -15,7 +15,7 @@
 #include <sys/time.h>
 #include <unistd.h>
 
-#define BACKLOG 64
+#define BACKLOG 4096 /* all clients of a failed member arrive at once */
 #define DEAD_MS 5000 /* sent bytes that nobody acknowledged for so long: the peer is gone */
 
 enum vs_err socket_split(const char *addr, char host[SOCKET_HOST_MAX], uint16_t *port)
@@ -212,6 +212,25 @@ enum vs_err socket_listen(const char *host, uint16_t port, bool wide, int *fd, u
 	return err;
 }
 
+enum vs_err socket_connect(const struct addrinfo *ai, uint32_t ms, int *fd, const char **why)
+{
+	int made = socket(ai->ai_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
+
+	if (made >= 0) {
+		socket_timeout(made, ms);
+		socket_tune_patient(made);
+		errno = ECONNREFUSED; /* if it meets itself, nobody listens */
+		if (!connect(made, ai->ai_addr, ai->ai_addrlen) && !socket_met_itself(made)) {
+			*fd = made;
+			return VS_OK;
+		}
+	}
+	*why = errno == ECONNREFUSED ? "connection refused" : socket_error(VS_ERR_IO_OPEN);
+	if (made >= 0)
+		close(made);
+	return VS_ERR_IO_OPEN;
+}
+
 void socket_timeout(int fd, uint32_t ms)
 {
 	struct timeval tv = {.tv_sec = ms / 1000, .tv_usec = (suseconds_t)(ms % 1000) * 1000};
@@ -220,10 +239,9 @@ void socket_timeout(int fd, uint32_t ms)
 	setsockopt(fd, SOL_SOCKET, SO_SNDTIMEO, &tv, sizeof tv);
 }
 
-void socket_tune(int fd)
+static void tune(int fd, int idle, int interval, unsigned dead)
 {
-	int on = 1, idle = 5, interval = 2, count = 3;
-	unsigned dead = DEAD_MS;
+	int on = 1, count = 3;
 
 	setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
 	setsockopt(fd, SOL_SOCKET, SO_KEEPALIVE, &on, sizeof on);
@@ -231,6 +249,16 @@ void socket_tune(int fd)
 	setsockopt(fd, IPPROTO_TCP, TCP_KEEPINTVL, &interval, sizeof interval);
 	setsockopt(fd, IPPROTO_TCP, TCP_KEEPCNT, &count, sizeof count);
 	setsockopt(fd, IPPROTO_TCP, TCP_USER_TIMEOUT, &dead, sizeof dead);
+}
+
+void socket_tune(int fd)
+{
+	tune(fd, 5, 2, DEAD_MS);
+}
+
+void socket_tune_patient(int fd)
+{
+	tune(fd, 600, 60, 0);
 }
 
 bool socket_met_itself(int fd)
@@ -300,6 +328,13 @@ bool stream_read_all(struct stream *s, void *buf, size_t len)
 			return false;
 	}
 	return true;
+}
+
+int stream_peek(const struct stream *s)
+{
+	uint8_t byte;
+
+	return recv(s->fd, &byte, 1, MSG_PEEK) == 1 ? byte : -1;
 }
 
 bool stream_waiting(const struct stream *s)

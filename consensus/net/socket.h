@@ -19,6 +19,8 @@
 #include <sys/uio.h>
 
 #define SOCKET_HOST_MAX 64u
+#define SOCKET_NEEDS_TLS \
+	"a non-loopback address needs tls-cert, tls-key and tls-ca, or insecure-plaintext"
 
 /* "HOST:PORT", "[v6]:PORT" or ":PORT" into its parts.  VS_ERR_CONFIG. */
 enum vs_err VS_MUST_USE socket_split(const char *addr, char host[SOCKET_HOST_MAX], uint16_t *port);
@@ -44,10 +46,16 @@ bool socket_peer(int fd, char text[INET6_ADDRSTRLEN]);
 enum vs_err VS_MUST_USE socket_listen(const char *host, uint16_t port, bool wide, int *fd,
 				      uint16_t *bound);
 
+/* Connect, and leave ms as the socket's timeout.  VS_ERR_IO_OPEN with a static text in *why. */
+enum vs_err VS_MUST_USE socket_connect(const struct addrinfo *ai, uint32_t ms, int *fd,
+				       const char **why);
+
 /* Each blocking read, write and connect on fd ends after ms (0: never). */
 void socket_timeout(int fd, uint32_t ms);
 /* Send at once; notice a dead peer within seconds. */
 void socket_tune(int fd);
+/* Send at once; bear with a silent peer for minutes. */
+void socket_tune_patient(int fd);
 
 /*
  * A connect to a free port of this machine can meet itself: the kernel may
@@ -74,6 +82,8 @@ void stream_close(struct stream *s);
 size_t stream_read(struct stream *s, void *buf, size_t cap);
 /* Blocking.  All or false. */
 bool stream_read_all(struct stream *s, void *buf, size_t len);
+/* Blocking.  The next byte on the socket, which stays there; -1 at the end or on any failure. */
+int stream_peek(const struct stream *s);
 /* Whether something more has arrived; a hint. */
 bool stream_waiting(const struct stream *s);
 bool stream_write_all(struct stream *s, const void *buf, size_t len);

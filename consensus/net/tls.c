@@ -28,6 +28,8 @@ struct tls {
 struct tls_session {
 	SSL *ssl;
 	unsigned long error; /* OpenSSL's code of the last failure */
+	BIO *network;        /* the caller's end of the buffers; NULL: it uses its socket */
+	struct tls_identity peer;
 };
 
 enum vs_err tls_new(const char *cert, const char *key, const char *ca, struct tls **out,
@@ -95,7 +97,7 @@ static bool names_host(X509 *cert, const char *host)
 	const unsigned flags = X509_CHECK_FLAG_ALWAYS_CHECK_SUBJECT | X509_CHECK_FLAG_NO_WILDCARDS;
 
 	/* X509_check_host takes a leading dot to mean any subdomain. */
-	return cert && *host && *host != '.' &&
+	return cert && tls_role_of(cert) == TLS_MEMBER && *host && *host != '.' &&
 	       (X509_check_host(cert, host, 0, flags, NULL) == 1 ||
 		X509_check_ip_asc(cert, host, 0) == 1);
 }
@@ -116,9 +118,15 @@ static const char *expiring_part(const struct tls_credentials *c)
 static bool names_owner(const struct tls_credentials *c, uint32_t id, const char *host,
 			char why[TLS_WHY_MAX])
 {
-	if (names_node(SSL_CTX_get0_certificate(c->ctx), id, host))
+	X509 *cert = SSL_CTX_get0_certificate(c->ctx);
+
+	if (!id || names_node(cert, id, host))
 		return true;
-	snprintf(why, TLS_WHY_MAX, "the certificate names neither node-%u nor %s", id, host);
+	if (tls_role_of(cert) == TLS_MEMBER)
+		snprintf(why, TLS_WHY_MAX, "the certificate names neither node-%u nor %s", id,
+			 host);
+	else
+		snprintf(why, TLS_WHY_MAX, "the certificate is a client's");
 	return false;
 }
 
@@ -264,13 +272,14 @@ const char *tls_date(int64_t time, char out[TLS_DATE_MAX])
 	return out;
 }
 
-static bool explain_alert(unsigned long error, char why[TLS_WHY_MAX])
+static bool explain_alert(const SSL *ssl, unsigned long error, char why[TLS_WHY_MAX])
 {
 	int alert = ERR_GET_REASON(error) - SSL_AD_REASON_OFFSET;
 
 	if (ERR_GET_LIB(error) != ERR_LIB_SSL || alert <= 0 || alert > UINT8_MAX)
 		return false;
-	snprintf(why, TLS_WHY_MAX, "the peer rejected this node's TLS handshake: %s",
+	snprintf(why, TLS_WHY_MAX, "the peer rejected this %s's TLS handshake: %s",
+		 tls_role_of(SSL_get_certificate(ssl)) == TLS_MEMBER ? "node" : "client",
 		 alert == SSL_AD_DECRYPT_ERROR ? "bad signature; is its tls-ca a different one?"
 					       : SSL_alert_desc_string_long(alert));
 	return true;
@@ -283,23 +292,29 @@ static enum vs_err explain_handshake(SSL *ssl, int rc, char why[TLS_WHY_MAX])
 	const unsigned long error = ERR_peek_last_error();
 	const long verify = SSL_get_verify_result(ssl);
 	const char *cause = ERR_reason_error_string(error);
+	enum vs_err err = VS_ERR_IO_READ;
 
 	ERR_clear_error();
-	if (timeout)
+	if (timeout) {
 		cause = "the handshake timed out";
-	else if (ERR_GET_REASON(error) == SSL_R_WRONG_VERSION_NUMBER)
+		err = VS_ERR_TIMEOUT;
+	} else if (ERR_GET_REASON(error) == SSL_R_WRONG_VERSION_NUMBER) {
 		cause = "the peer does not use TLS";
-	else if (ERR_GET_REASON(error) == SSL_R_UNEXPECTED_EOF_WHILE_READING ||
-		 system_error == ECONNRESET)
+		err = VS_ERR_ACCES;
+	} else if (ERR_GET_REASON(error) == SSL_R_UNEXPECTED_EOF_WHILE_READING ||
+		   system_error == ECONNRESET) {
 		cause = "the peer closed the connection; is it configured for TLS?";
-	else if (!error || !cause)
+	} else if (!error || !cause) {
 		cause = system_error ? strerror(system_error) : "the peer closed the connection";
+	} else {
+		err = VS_ERR_ACCES;
+	}
 	if (verify != X509_V_OK)
 		snprintf(why, TLS_WHY_MAX, "certificate refused: %s",
 			 X509_verify_cert_error_string(verify));
-	else if (!explain_alert(error, why))
+	else if (!explain_alert(ssl, error, why))
 		snprintf(why, TLS_WHY_MAX, "no TLS connection: %s", cause);
-	return timeout ? VS_ERR_TIMEOUT : VS_ERR_ACCES;
+	return verify != X509_V_OK ? VS_ERR_ACCES : err;
 }
 
 enum vs_err tls_handshake(struct tls *t, int fd, bool server, struct tls_session **out,
@@ -322,19 +337,25 @@ enum vs_err tls_handshake(struct tls *t, int fd, bool server, struct tls_session
 	ERR_clear_error();
 	errno = 0;
 	rc = server ? SSL_accept(s->ssl) : SSL_connect(s->ssl);
-	if (rc == 1) {
+	if (rc != 1) {
+		err = explain_handshake(s->ssl, rc, why);
+	} else if (!tls_identify(SSL_get0_peer_certificate(s->ssl), &s->peer)) {
+		snprintf(why, TLS_WHY_MAX, "no TLS connection: out of memory");
+		err = VS_ERR_NOMEM;
+	} else {
 		*out = s;
 		return VS_OK;
 	}
-	err = explain_handshake(s->ssl, rc, why);
 	tls_session_free(s);
 	return err;
 }
 
 void tls_session_free(struct tls_session *s)
 {
-	if (s)
-		SSL_free(s->ssl);
+	if (!s)
+		return;
+	SSL_free(s->ssl);
+	BIO_free(s->network);
 	free(s);
 }
 
@@ -346,7 +367,12 @@ bool tls_rejected(struct tls_session *s, char why[TLS_WHY_MAX])
 	 */
 	if (!s->error && !SSL_want_read(s->ssl))
 		(void)tls_read(s, &byte, 1);
-	return explain_alert(s->error, why);
+	return explain_alert(s->ssl, s->error, why);
+}
+
+void tls_peer(const struct tls_session *s, struct tls_identity *out)
+{
+	*out = s->peer;
 }
 
 bool tls_names_host(struct tls_session *s, const char *host)
@@ -365,6 +391,13 @@ static int int_len(size_t len)
 	return len > INT_MAX ? INT_MAX : (int)len;
 }
 
+/* SSL_get_error takes an error that other code left in this thread for the session's own. */
+static void forget_errors(void)
+{
+	if (ERR_peek_error())
+		ERR_clear_error();
+}
+
 /* Result of a read or write that moved nothing. */
 static long outcome(struct tls_session *s, int rc)
 {
@@ -380,14 +413,62 @@ static long outcome(struct tls_session *s, int rc)
 
 long tls_read(struct tls_session *s, void *buf, size_t len)
 {
-	int n = SSL_read(s->ssl, buf, int_len(len));
+	int n;
 
+	forget_errors();
+	n = SSL_read(s->ssl, buf, int_len(len));
 	return n > 0 ? n : outcome(s, n);
 }
 
 long tls_write(struct tls_session *s, const void *buf, size_t len)
 {
-	int n = SSL_write(s->ssl, buf, int_len(len));
+	int n;
 
+	forget_errors();
+	n = SSL_write(s->ssl, buf, int_len(len));
 	return n > 0 ? n : outcome(s, n);
+}
+
+bool tls_detach(struct tls_session *s)
+{
+	const size_t size = TLS_BATCH_BYTES + 1024; /* with the headers and tags of its records */
+	BIO *inner;
+
+	vs_assert(!s->network);
+	if (BIO_new_bio_pair(&inner, size, &s->network, size) != 1)
+		return false;
+	SSL_set_bio(s->ssl, inner, inner);
+	return true;
+}
+
+size_t tls_input_space(struct tls_session *s, void **space)
+{
+	char *p = NULL;
+	int n = BIO_nwrite0(s->network, &p);
+
+	*space = p;
+	return n > 0 ? (size_t)n : 0;
+}
+
+void tls_input_add(struct tls_session *s, size_t len)
+{
+	char *p;
+
+	vs_assert(!len || BIO_nwrite(s->network, &p, (int)len) == (int)len);
+}
+
+size_t tls_output(struct tls_session *s, const void **records)
+{
+	char *p = NULL;
+	int n = BIO_ctrl_pending(s->network) ? BIO_nread0(s->network, &p) : 0;
+
+	*records = p;
+	return n > 0 ? (size_t)n : 0;
+}
+
+void tls_output_remove(struct tls_session *s, size_t len)
+{
+	char *p;
+
+	vs_assert(!len || BIO_nread(s->network, &p, (int)len) == (int)len);
 }

@@ -1,5 +1,5 @@
 /*
- * tls: mutual TLS 1.3 between nodes.  Keeps OpenSSL out of the transport.
+ * tls: mutual TLS 1.3 for nodes and clients.  Keeps OpenSSL out of the transport.
  *
  * A node has one struct tls and one session per connection.  When the PEM files
  * change, new sessions use the new credentials and established ones continue.
@@ -23,6 +23,25 @@ struct tls_session; /* one connection */
 #define TLS_DATE_MAX 32u
 #define TLS_DAY_S INT64_C(86400)
 #define TLS_EXPIRY_WARNING_S (30 * TLS_DAY_S)
+
+#define TLS_NAME_MAX 64u /* bytes with the NUL */
+#define TLS_FINGERPRINT_LEN 32u
+#define TLS_FIRST_BYTE 0x16 /* of every connection: a handshake record */
+
+/* An organizational unit in the subject marks a client's certificate. */
+#define TLS_CLIENT_UNIT "veristore-client"
+#define TLS_READ_ONLY_UNIT TLS_CLIENT_UNIT "-read-only"
+
+/* From the most rights to the fewest. */
+enum tls_role { TLS_MEMBER, TLS_CLIENT, TLS_READ_ONLY_CLIENT };
+
+/* What a certificate says about its holder. */
+struct tls_identity {
+	enum tls_role role;
+	char name[TLS_NAME_MAX]; /* the subject's user id, or else its common name; UTF-8 */
+	/* SHA-256 of the public key (RFC 7469), so a renewal that keeps the key keeps this too. */
+	uint8_t fingerprint[TLS_FINGERPRINT_LEN];
+};
 
 struct tls_status {
 	int64_t expires_at;        /* Unix seconds; the earliest in the chain in use.  0: no TLS */
@@ -50,9 +69,9 @@ enum tls_event {
 
 /*
  * Reload the files if they changed, have been stable since the previous call, and
- * are valid at `now` (Unix seconds) for node `id` on `host`.  Call about once a
- * second; further calls with the same `now` do nothing.  Blocks on file reads.
- * Unless it returns TLS_QUIET, message is a line for the log.
+ * are valid at `now` (Unix seconds) for node `id` on `host`, or with id 0 for a client.
+ * Call about once a second; further calls with the same `now` do nothing.  Blocks on
+ * file reads.  It writes message, a line for the log, unless it returns TLS_QUIET.
  */
 enum tls_event tls_poll(struct tls *t, int64_t now, uint32_t id, const char *host,
 			char message[TLS_WHY_MAX]);
@@ -65,7 +84,8 @@ const char *tls_date(int64_t time, char out[TLS_DATE_MAX]);
 
 /*
  * Handshake on a connected, blocking socket, whose timeouts bound each step.
- * VS_ERR_ACCES (rejected by either side), VS_ERR_TIMEOUT, VS_ERR_NOMEM; why has the cause.
+ * VS_ERR_ACCES (rejected by either side), VS_ERR_IO_READ (the connection ended),
+ * VS_ERR_TIMEOUT, VS_ERR_NOMEM; why has the cause.
  */
 enum vs_err VS_MUST_USE tls_handshake(struct tls *t, int fd, bool server, struct tls_session **out,
 				      char why[TLS_WHY_MAX]);
@@ -77,7 +97,12 @@ void tls_session_free(struct tls_session *s);
  */
 bool tls_rejected(struct tls_session *s, char why[TLS_WHY_MAX]);
 
-/* Whether the peer's certificate has host as a name or an IP address; "" matches nothing. */
+/* The holder of the certificate at the other end. */
+void tls_peer(const struct tls_session *s, struct tls_identity *out);
+/*
+ * Whether the peer's certificate has host as a name or an IP address.  "" matches nothing, and
+ * neither does a client's certificate.
+ */
 bool tls_names_host(struct tls_session *s, const char *host);
 /* Whether it has the name "node-ID", or host. */
 bool tls_names(struct tls_session *s, uint32_t id, const char *host);
@@ -90,5 +115,18 @@ bool tls_names(struct tls_session *s, uint32_t id, const char *host);
 #define TLS_AGAIN (-2)
 long tls_read(struct tls_session *s, void *buf, size_t len);
 long tls_write(struct tls_session *s, const void *buf, size_t len);
+
+/*
+ * From now on the session uses two buffers instead of its socket, and never blocks.  The caller
+ * moves the records.  An empty output buffer takes TLS_BATCH_BYTES.  False: out of memory.
+ */
+#define TLS_BATCH_BYTES (64u << 10)
+bool tls_detach(struct tls_session *s);
+/* Where to put received bytes, and how many fit.  *space is valid until the next tls_read. */
+size_t tls_input_space(struct tls_session *s, void **space);
+void tls_input_add(struct tls_session *s, size_t len);
+/* The next bytes to send; 0: none.  *records is valid until tls_output_remove. */
+size_t tls_output(struct tls_session *s, const void **records);
+void tls_output_remove(struct tls_session *s, size_t len);
 
 #endif

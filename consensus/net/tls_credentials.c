@@ -116,6 +116,69 @@ EVP_PKEY *tls_read_key(BIO *pem, const char **why)
 	return key;
 }
 
+/* A unit that cannot be read, or names an unknown kind of client, gives the fewest rights. */
+static enum tls_role role_of_unit(const X509_NAME_ENTRY *unit)
+{
+	const size_t prefix_len = strlen(TLS_CLIENT_UNIT);
+	enum tls_role role = TLS_READ_ONLY_CLIENT;
+	unsigned char *text = NULL;
+	int len = ASN1_STRING_to_UTF8(&text, X509_NAME_ENTRY_get_data(unit));
+
+	if (len >= 0 &&
+	    ((size_t)len < prefix_len || memcmp(text, TLS_CLIENT_UNIT, prefix_len) != 0))
+		role = TLS_MEMBER;
+	else if (len == (int)prefix_len)
+		role = TLS_CLIENT;
+	OPENSSL_free(text);
+	return role;
+}
+
+enum tls_role tls_role_of(const X509 *cert)
+{
+	const X509_NAME *subject = X509_get_subject_name(cert);
+	enum tls_role role = TLS_MEMBER;
+	int i = -1;
+
+	while ((i = X509_NAME_get_index_by_NID(subject, NID_organizationalUnitName, i)) >= 0) {
+		const enum tls_role unit = role_of_unit(X509_NAME_get_entry(subject, i));
+
+		role = unit > role ? unit : role;
+	}
+	return role;
+}
+
+/* False: the subject has no such attribute.  A long value is cut between two characters. */
+static bool subject_text(const X509 *cert, int nid, char out[TLS_NAME_MAX])
+{
+	const X509_NAME *subject = X509_get_subject_name(cert);
+	const X509_NAME_ENTRY *entry =
+		X509_NAME_get_entry(subject, X509_NAME_get_index_by_NID(subject, nid, -1));
+	unsigned char *text = NULL;
+	int len = entry ? ASN1_STRING_to_UTF8(&text, X509_NAME_ENTRY_get_data(entry)) : -1;
+
+	if (len >= (int)TLS_NAME_MAX)
+		for (len = TLS_NAME_MAX - 1; len && (text[len] & 0xc0) == 0x80;)
+			len--;
+	if (len > 0)
+		snprintf(out, TLS_NAME_MAX, "%.*s", len, (const char *)text);
+	OPENSSL_free(text);
+	return len > 0;
+}
+
+bool tls_identify(const X509 *cert, struct tls_identity *out)
+{
+	unsigned char *key = NULL;
+	int len = i2d_X509_PUBKEY(X509_get_X509_PUBKEY(cert), &key);
+	bool ok;
+
+	*out = (struct tls_identity){.role = tls_role_of(cert)};
+	if (!subject_text(cert, NID_userId, out->name))
+		(void)subject_text(cert, NID_commonName, out->name);
+	ok = len > 0 && SHA256(key, (size_t)len, out->fingerprint);
+	OPENSSL_free(key);
+	return ok;
+}
+
 int64_t tls_unix_time(const ASN1_TIME *time)
 {
 	struct tm tm;
@@ -231,9 +294,10 @@ bool tls_credentials_parse(const struct tls_files *f, struct tls_credentials *ou
 		return false;
 	}
 	narrow_validity(&c, SSL_CTX_get0_certificate(c.ctx), false);
-	c.chain_error = verify_chain(&c, X509_PURPOSE_SSL_SERVER);
-	if (c.chain_error == X509_V_OK)
-		c.chain_error = verify_chain(&c, X509_PURPOSE_SSL_CLIENT);
+	c.chain_error = verify_chain(&c, X509_PURPOSE_SSL_CLIENT);
+	if (c.chain_error == X509_V_OK &&
+	    tls_role_of(SSL_CTX_get0_certificate(c.ctx)) == TLS_MEMBER)
+		c.chain_error = verify_chain(&c, X509_PURPOSE_SSL_SERVER);
 	*out = c;
 	return true;
 }

@@ -45,6 +45,10 @@ STACK_OF(X509) * tls_read_certificates(BIO *pem);
 /* The private key of a PEM stream, or NULL with a static text in *why.  The caller frees. */
 EVP_PKEY *tls_read_key(BIO *pem, const char **why);
 
+enum tls_role tls_role_of(const X509 *cert);
+/* False: out of memory. */
+bool tls_identify(const X509 *cert, struct tls_identity *out);
+
 /* Unix seconds; 0 if the time is malformed. */
 int64_t tls_unix_time(const ASN1_TIME *time);
 

@@ -98,19 +98,17 @@ struct frame_hello transport_hello(struct transport *t, uint32_t to, enum frame_
 	return h;
 }
 
-enum vs_err transport_read_hello(struct stream *s, struct frame_hello *out)
+enum vs_err transport_read_hello(struct stream *s, uint8_t buf[FRAME_HELLO_MAX],
+				 struct frame_hello *out)
 {
-	uint8_t buf[FRAME_HELLO_MAX];
 	enum frame_type type;
 	uint32_t rest;
 	enum vs_err err;
 
-	if (!stream_read_all(s, buf, FRAME_HEADER_LEN))
-		return VS_ERR_IO_READ;
 	err = frame_peek(buf, &type, &rest);
 	if (err || type != FRAME_HELLO)
 		return VS_ERR_BAD_FRAME;
-	vs_assert(FRAME_HEADER_LEN + rest <= sizeof buf);
+	vs_assert(FRAME_HEADER_LEN + rest <= FRAME_HELLO_MAX);
 	if (!stream_read_all(s, buf + FRAME_HEADER_LEN, rest))
 		return VS_ERR_IO_READ;
 	return frame_hello_decode(bytes_of(buf, FRAME_HEADER_LEN + rest), out);
@@ -182,7 +180,7 @@ static enum vs_err open_listener(struct transport *t)
 		err = socket_listen(host, port, t->tls || c->insecure, &t->listener, &t->port);
 		if (!err)
 			return VS_OK;
-		why = err == VS_ERR_CONFIG ? NEEDS_TLS : socket_error(err);
+		why = err == VS_ERR_CONFIG ? SOCKET_NEEDS_TLS : socket_error(err);
 	}
 	snprintf(text, sizeof text, "cannot listen on %.64s: %s", c->listen, why);
 	c->notice(c->arg, text);

@@ -27,6 +27,8 @@
  * alternative name "node-ID", or the host of the node's address.  A node whose
  * address is not known here must also connect from that host.
  *
+ * Clients (channel_tcp.h) connect to the same port.  The transport only introduces them.
+ *
  * Thread rule: thread-safe.  Callbacks come from the transport's threads,
  * several at once, in order for one connection; they must not block for long
  * (a blocked one holds up that peer's connection) and may call anything here
@@ -35,6 +37,7 @@
 #ifndef VS_CONSENSUS_TRANSPORT_H
 #define VS_CONSENSUS_TRANSPORT_H
 
+#include "consensus/net/channel.h"
 #include "consensus/net/frame.h"
 #include "consensus/net/tls.h"
 #include "consensus/raft/message.h"
@@ -82,6 +85,10 @@ struct transport_config {
 	 * FRAME_WELCOME or the reason to refuse.
 	 */
 	enum frame_verdict (*admit)(void *arg, const struct frame_hello *h);
+	/* Whether to serve this client, whose certificate has been checked. */
+	enum frame_client_verdict (*admit_client)(void *arg, const struct channel_peer *peer);
+	/* Takes the channel of a client that was admitted.  NULL: no client is. */
+	void (*client)(void *arg, struct channel *channel, const struct channel_peer *peer);
 	/*
 	 * Both connections to peer are up: what is sent now arrives if nothing
 	 * breaks; or one of them is down.  In order, from one thread per peer.

@@ -1,5 +1,6 @@
 #include "consensus/net/transport_int.h"
 
+#include "consensus/net/channel_tcp.h"
 #include "engine/base/assert.h"
 
 #include <netinet/in.h>
@@ -14,7 +15,9 @@
 
 #define INBOX_BYTES (64u << 10) /* frames up to this size are read many at a time */
 #define STRANGER_MS 15000u      /* longest that an introduction may take in all */
+#define CROWDED_MS 1000u        /* the same while all slots are taken */
 #define SWEEP_MS 1000
+#define SAID_NOTHING "said nothing, or half of it"
 
 /* --- frames --- */
 
@@ -207,25 +210,47 @@ static void call_back(struct transport *t, uint32_t id)
 	mutex_unlock(&t->mutex);
 }
 
-/* Who calls?  NULL when welcome, else why not; *h is filled as far as known. */
-static const char *introduce(struct guest *g, bool loopback, struct stream *s,
-			     struct frame_hello *h, char text[TLS_WHY_MAX])
+/*
+ * Set up TLS, and read the first header into buf.  NULL, or why the connection ends.  A caller that
+ * disagrees about TLS gets an answer in plaintext, from which it can tell the cause.
+ */
+static const char *open_stream(struct transport *t, bool loopback, struct stream *s, uint8_t *buf,
+			       char text[TLS_WHY_MAX])
 {
-	struct transport *t = g->t;
-	char host[SOCKET_HOST_MAX];
-	uint8_t buf[FRAME_HELLO_MAX];
-	struct frame_hello answer;
-	enum vs_err err;
+	int first;
 
 	if (!t->tls && !t->config.insecure && !loopback)
 		return "came without TLS from another machine";
 	socket_timeout(s->fd, INTRODUCTION_MS);
 	socket_tune(s->fd);
-	if (t->tls && tls_handshake(t->tls, s->fd, true, &s->tls, text))
+	first = stream_peek(s);
+	if (first == TLS_FIRST_BYTE && t->tls && tls_handshake(t->tls, s->fd, true, &s->tls, text))
 		return text;
-	err = transport_read_hello(s, h);
+	if (first < 0 || !stream_read_all(s, buf, FRAME_HEADER_LEN))
+		return SAID_NOTHING;
+	if (first == TLS_FIRST_BYTE && !t->tls) {
+		(void)client_answer(t, s, FRAME_CLIENT_OTHER_VERSION);
+		return "uses TLS, but this node has no certificate";
+	}
+	if (first != TLS_FIRST_BYTE && t->tls) {
+		if (frame_is_preface(buf))
+			(void)client_answer(t, s, FRAME_CLIENT_NEEDS_TLS);
+		return "no TLS connection: the peer does not use TLS";
+	}
+	return NULL;
+}
+
+/* buf has the first header.  NULL when welcome, else why not; *h is filled as far as known. */
+static const char *introduce(struct guest *g, struct stream *s, uint8_t buf[FRAME_HELLO_MAX],
+			     struct frame_hello *h)
+{
+	struct transport *t = g->t;
+	char host[SOCKET_HOST_MAX];
+	struct frame_hello answer;
+	enum vs_err err = transport_read_hello(s, buf, h);
+
 	if (err == VS_ERR_IO_READ)
-		return "said nothing, or half of it";
+		return SAID_NOTHING;
 	if (err == VS_ERR_BAD_FRAME)
 		return "is no node: it speaks another protocol";
 	answer = transport_hello(t, h->from, h->lane);
@@ -242,34 +267,78 @@ static const char *introduce(struct guest *g, bool loopback, struct stream *s,
 	return answer.verdict ? frame_verdict_text(answer.verdict) : NULL;
 }
 
+/* Introduce a node and deliver its frames.  Returns why that ended; "": the stream did. */
+static const char *serve_node(struct guest *g, struct stream *s, uint8_t buf[FRAME_HELLO_MAX],
+			      struct frame_hello *h)
+{
+	struct inbox in = {.buf = malloc(INBOX_BYTES), .stream = s};
+	const char *why = in.buf ? introduce(g, s, buf, h) : "no memory";
+
+	if (!why) {
+		call_back(g->t, h->from);
+		socket_timeout(s->fd, 0);
+		delivering = &in;
+		while (!why)
+			why = receive(g->t, h->from, &in);
+	}
+	delivering = NULL;
+	free(in.buf);
+	return why;
+}
+
+/* From now on others do not cut the guest's socket, so it can be closed or handed over. */
+static void withdraw(struct guest *g)
+{
+	mutex_lock(&g->t->mutex);
+	g->stream.fd = -1;
+	mutex_unlock(&g->t->mutex);
+}
+
+/* Introduce a client and hand it over.  Returns why that failed, or "". */
+static const char *serve_client(struct guest *g, struct stream *s, const uint8_t *preface,
+				struct channel_peer *peer)
+{
+	struct transport *t = g->t;
+	const char *why = client_introduce(t, s, preface, peer);
+	struct channel *channel;
+
+	if (why)
+		return why;
+	withdraw(g);
+	channel = channel_tcp_new(s);
+	if (!channel)
+		return "no memory";
+	t->config.client(t->config.arg, channel, peer);
+	return "";
+}
+
 static void *guest_main(void *arg)
 {
 	struct guest *g = arg;
 	struct transport *t = g->t;
 	struct stream s = {.fd = g->stream.fd};
-	struct inbox in = {.buf = malloc(INBOX_BYTES), .stream = &s};
 	struct frame_hello h = {0};
-	char text[TLS_WHY_MAX] = "no TLS", from[INET6_ADDRSTRLEN], who[INET6_ADDRSTRLEN + 24];
-	bool near = socket_peer(s.fd, from);
-	const char *why = in.buf ? introduce(g, near, &s, &h, text) : "no memory";
+	struct channel_peer client;
+	uint8_t buf[FRAME_HELLO_MAX];
+	char text[TLS_WHY_MAX], from[INET6_ADDRSTRLEN], who[INET6_ADDRSTRLEN + 16 + TLS_NAME_MAX];
+	const char *why = open_stream(t, socket_peer(s.fd, from), &s, buf, text);
 
-	if (!why) {
-		call_back(t, h.from);
-		socket_timeout(s.fd, 0);
-		delivering = &in;
-		while (!why)
-			why = receive(t, h.from, &in);
+	if (!why && frame_is_preface(buf)) {
+		why = serve_client(g, &s, buf, &client);
+		snprintf(who, sizeof who, *client.name ? "%s, client %s" : "%s, a client", from,
+			 client.name);
+	} else {
+		why = why ? why : serve_node(g, &s, buf, &h);
+		snprintf(who, sizeof who, h.from ? "%s, node %u" : "%s", from, h.from);
 	}
-	delivering = NULL;
-	snprintf(who, sizeof who, h.from ? "%s, node %u" : "%s", from, h.from);
 	if (*why && !atomic_load(&t->stop))
 		transport_say(t, NULL, who, why);
-	free(in.buf);
+	withdraw(g);
+	stream_close(&s);
 	mutex_lock(&t->mutex);
-	g->stream.fd = -1;
 	g->done = true;
 	mutex_unlock(&t->mutex);
-	stream_close(&s);
+	transport_wake(t->wake);
 	return NULL;
 }
 
@@ -287,19 +356,15 @@ void guests_cut(struct transport *t, uint32_t id)
 	mutex_unlock(&t->mutex);
 }
 
-/* Join threads that ended, all with `wait`; hang up on who takes too long to say who it is. */
+/* Join the threads that ended, or all of them with `wait`. */
 static void sweep(struct transport *t, bool wait)
 {
-	uint64_t now = transport_now_ms();
-
 	for (uint32_t i = 0; i < GUESTS_MAX; i++) {
 		struct guest *g = &t->guests[i];
 		bool ended;
 
 		mutex_lock(&t->mutex);
 		ended = g->used && (g->done || wait);
-		if (g->used && !g->introduced && now - g->since_ms > STRANGER_MS)
-			stream_cut(&g->stream);
 		mutex_unlock(&t->mutex);
 		if (!ended)
 			continue;
@@ -311,38 +376,44 @@ static void sweep(struct transport *t, bool wait)
 }
 
 /*
- * Let fd in.  When all places are taken, the stranger that is silent for the
- * longest goes, and so does fd: who is honest calls again.
+ * Cut callers whose introduction takes too long, and return a free slot or NULL.  While there is
+ * none, callers wait their turn in the listen queue: a crowd of clients delays a peer, but does
+ * not displace it.
  */
-static void welcome(struct transport *t, int fd)
+static struct guest *free_slot(struct transport *t)
 {
-	struct guest *g = NULL, *oldest = NULL;
+	const uint64_t now = transport_now_ms();
+	struct guest *slot = NULL;
 
 	mutex_lock(&t->mutex);
-	for (uint32_t i = 0; i < GUESTS_MAX && !g; i++) {
-		struct guest *o = &t->guests[i];
+	for (uint32_t i = 0; i < GUESTS_MAX && !slot; i++)
+		if (!t->guests[i].used)
+			slot = &t->guests[i];
+	for (uint32_t i = 0; i < GUESTS_MAX; i++) {
+		const struct guest *g = &t->guests[i];
 
-		if (!o->used)
-			g = o;
-		else if (!o->introduced && (!oldest || o->since_ms < oldest->since_ms))
-			oldest = o;
+		if (g->used && !g->introduced &&
+		    now - g->since_ms > (slot ? STRANGER_MS : CROWDED_MS))
+			stream_cut(&g->stream);
 	}
-	if (g)
-		*g = (struct guest){.t = t,
-				    .used = true,
-				    .since_ms = transport_now_ms(),
-				    .stream = {.fd = fd}};
-	else if (oldest)
-		stream_cut(&oldest->stream);
 	mutex_unlock(&t->mutex);
-	if (g && transport_thread(&g->thread, guest_main, g))
+	return slot;
+}
+
+static void welcome(struct transport *t, struct guest *g, int fd)
+{
+	mutex_lock(&t->mutex);
+	*g = (struct guest){.t = t,
+			    .used = true,
+			    .since_ms = transport_now_ms(),
+			    .stream = {.fd = fd}};
+	mutex_unlock(&t->mutex);
+	if (transport_thread(&g->thread, guest_main, g))
 		return;
+	mutex_lock(&t->mutex);
+	g->used = false;
+	mutex_unlock(&t->mutex);
 	close(fd);
-	if (g) {
-		mutex_lock(&t->mutex);
-		g->used = false;
-		mutex_unlock(&t->mutex);
-	}
 }
 
 static void poll_certificates(struct transport *t)
@@ -365,18 +436,22 @@ void *accept_main(void *arg)
 	struct transport *t = arg;
 
 	while (!atomic_load(&t->stop)) {
-		struct pollfd p[2] = {{.fd = t->listener, .events = POLLIN},
+		struct guest *slot = free_slot(t);
+		struct pollfd p[2] = {{.fd = slot ? t->listener : -1, .events = POLLIN},
 				      {.fd = t->wake, .events = POLLIN}};
+		eventfd_t count;
 
 		poll_certificates(t);
-		if (poll(p, 2, SWEEP_MS) > 0 && p[0].revents) {
+		if (poll(p, 2, slot ? SWEEP_MS : SWEEP_MS / 10) > 0 && slot && p[0].revents) {
 			int fd = accept4(t->listener, NULL, NULL, SOCK_CLOEXEC);
 
 			if (fd >= 0)
-				welcome(t, fd);
+				welcome(t, slot, fd);
 			else
 				poll(&p[1], 1, 10); /* out of files: do not spin */
 		}
+		if (p[1].revents)
+			(void)eventfd_read(t->wake, &count);
 		sweep(t, false);
 	}
 	guests_cut(t, 0);

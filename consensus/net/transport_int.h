@@ -4,6 +4,7 @@
  *   transport.c      life cycle, peers, sending
  *   transport_out.c  a thread per outgoing connection: dial, flush, dial again
  *   transport_in.c   a thread that accepts, a thread per accepted connection
+ *   transport_client.c  the introduction of a client
  *
  * Peers and their threads stay until transport_free: a peer that is forgotten
  * leaves a free slot with two sleeping threads.  So nothing here is counted,
@@ -23,14 +24,12 @@
 
 #include <stdatomic.h>
 
-#define PEERS_MAX (MEMBERS_MAX + 1u)  /* the members and the seed */
-#define GUESTS_MAX (4u * MEMBERS_MAX) /* accepted connections */
-#define INTRODUCTION_MS 5000u         /* for TLS and hello, each step */
+#define PEERS_MAX (MEMBERS_MAX + 1u) /* the members and the seed */
+#define GUESTS_MAX 256u              /* accepted connections of peers, and those being introduced */
+#define INTRODUCTION_MS 5000u        /* for TLS and hello, each step */
 #define NOTICE_MAX 320u
 #define NOTICES_KEPT 8u
 #define SEND_PARTS 300 /* buffers of one frame: one for each entry, and some */
-
-#define NEEDS_TLS "a non-loopback address needs tls-cert, tls-key and tls-ca, or insecure-plaintext"
 
 /* Bytes the kernel did not take yet. */
 struct waiting {
@@ -128,8 +127,12 @@ void transport_wake(int eventfd);
 uint64_t transport_now_ms(void);
 /* pthread_create without signals: they are for the threads of the program. */
 bool transport_thread(pthread_t *thread, void *(*main)(void *), void *arg);
-/* Read a hello, the first frame.  VS_ERR_BAD_FRAME, VS_ERR_NEWER_FORMAT, VS_ERR_IO_READ. */
-enum vs_err transport_read_hello(struct stream *s, struct frame_hello *out);
+/*
+ * Read the rest of a hello whose header is in buf.  VS_ERR_BAD_FRAME, VS_ERR_NEWER_FORMAT,
+ * VS_ERR_IO_READ.
+ */
+enum vs_err transport_read_hello(struct stream *s, uint8_t buf[FRAME_HELLO_MAX],
+				 struct frame_hello *out);
 
 /* transport_out.c */
 /* Make a line and its thread; false: no memory, nothing is left. */
@@ -141,6 +144,13 @@ void line_fini(struct line *l); /* after both lines of the peer were joined */
 bool line_send(struct line *l, uint32_t id, const struct iovec *frame, int n);
 /* Break the connection, if any, and look again whom to reach. */
 void line_cut(struct line *l);
+
+/* transport_client.c */
+/* False: the client hung up. */
+bool client_answer(const struct transport *t, struct stream *s, enum frame_client_verdict verdict);
+/* Answer this preface, and fill *peer.  NULL if the client is admitted, else why not. */
+const char *client_introduce(struct transport *t, struct stream *s, const uint8_t *preface,
+			     struct channel_peer *peer);
 
 /* transport_in.c */
 void *accept_main(void *transport);

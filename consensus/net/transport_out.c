@@ -174,7 +174,7 @@ static const char *reach(struct line *l, const struct target *to, const struct a
 
 	for (const struct addrinfo *ai = list; ai; ai = ai->ai_next) {
 		if (!t->tls && !t->config.insecure && !socket_is_loopback(ai->ai_addr))
-			return NEEDS_TLS;
+			return SOCKET_NEEDS_TLS;
 		s->fd = socket(ai->ai_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
 		if (s->fd < 0)
 			return socket_error(VS_ERR_IO_OPEN);
@@ -202,11 +202,13 @@ static const char *greet(struct line *l, const struct target *to, const char *ho
 
 	socket_timeout(s->fd, INTRODUCTION_MS);
 	err = l->t->tls ? tls_handshake(l->t->tls, s->fd, false, &s->tls, text) : VS_OK;
-	*in_tls = err == VS_ERR_ACCES;
+	*in_tls = err == VS_ERR_ACCES || err == VS_ERR_IO_READ;
 	if (err)
 		return text;
-	err = stream_write_all(s, buf, frame_hello_encode(&h, buf)) ? transport_read_hello(s, &h)
-								    : VS_ERR_IO_READ;
+	err = VS_ERR_IO_READ;
+	if (stream_write_all(s, buf, frame_hello_encode(&h, buf)) &&
+	    stream_read_all(s, buf, FRAME_HEADER_LEN))
+		err = transport_read_hello(s, buf, &h);
 	*in_tls = err == VS_ERR_IO_READ && s->tls && tls_rejected(s->tls, text);
 	if (*in_tls)
 		return text;

@@ -2,99 +2,23 @@
  * test_tls: which certificates admit a node, and when changed files replace the
  * loaded ones.  The certificates come from the openssl program.
  */
-#include "tests/unit/test_transport_util.h"
+#include "tests/unit/test_tls_util.h"
 
 #include <time.h>
 #include <unistd.h>
 
-static char dir[128];
-
-/* The library is not built for ThreadSanitizer, which sees no lock in it. */
-const char *__tsan_default_suppressions(void);
-
-const char *__tsan_default_suppressions(void)
-{
-	return "race:libcrypto.so\nrace:libssl.so\n";
-}
-
-static void run(const char *format, ...) __attribute__((format(printf, 1, 2)));
-
-/* A shell command in dir. */
-static void run(const char *format, ...)
-{
-	char command[1024];
-	va_list args;
-	int len = snprintf(command, sizeof command, "cd %s && exec 2>>log && ", dir);
-
-	va_start(args, format);
-	vsnprintf(command + len, sizeof command - (size_t)len, format, args);
-	va_end(args);
-	assert_int_equal(system(command), 0);
-}
-
-static void authority(const char *name)
-{
-	run("openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 2 "
-	    "-subj '/CN=%s' -keyout %s.key -out %s.crt",
-	    name, name, name);
-}
-
-/* A certificate for a common name and an alternative name. */
-static void certificate(const char *file, const char *cn, const char *alt, const char *ca)
-{
-	run("openssl req -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj '/CN=%s' "
-	    "-addext 'subjectAltName=%s' -keyout %s.key -out %s.csr",
-	    cn, alt, file, file);
-	run("openssl x509 -req -in %s.csr -copy_extensions copy -days 2 -CA %s.crt -CAkey %s.key "
-	    "-CAcreateserial -out %s.crt",
-	    file, ca, ca, file);
-}
-
 static int group_setup(void **state)
 {
-	const char *tmp = getenv("TMPDIR");
-
 	(void)state;
-	snprintf(dir, sizeof dir, "%.100s/tls.XXXXXX", tmp ? tmp : "/tmp");
-	assert_non_null(mkdtemp(dir));
-	authority("ca");
-	authority("other");
+	pki_begin();
 	certificate("one", "node-1", "DNS:node-1", "ca");
 	certificate("two", "whatever", "DNS:node-2", "ca");
 	certificate("host", "localhost", "DNS:localhost", "ca");
 	certificate("ip", "whatever", "IP:127.0.0.1", "ca");
+	issue("client", "/OU=veristore-client/CN=node-2", "subjectAltName=DNS:node-2,IP:127.0.0.1",
+	      "ca");
 	certificate("foreign", "node-2", "DNS:node-2", "other");
 	return 0;
-}
-
-static int group_teardown(void **state)
-{
-	(void)state;
-	run("rm -r %s", dir);
-	return 0;
-}
-
-/* Node id with the certificate `file`; false when it cannot be opened. */
-static bool open_node(struct end *e, uint32_t id, const char *file, const char *ca)
-{
-	struct transport_config c;
-	char cert[200], key[200], root[200];
-
-	end_init(e);
-	c = end_config(e, id);
-	if (file) {
-		snprintf(cert, sizeof cert, "%s/%s.crt", dir, file);
-		snprintf(key, sizeof key, "%s/%s.key", dir, file);
-		snprintf(root, sizeof root, "%s/%s.crt", dir, ca);
-		c.tls_cert = cert;
-		c.tls_key = key;
-		c.tls_ca = root;
-	}
-	if (transport_new(&c, &e->t))
-		return false;
-	assert_int_equal(transport_start(e->t), VS_OK);
-	snprintf(e->addr, sizeof e->addr, "127.0.0.1:%u", transport_port(e->t));
-	return true;
 }
 
 static void named(void **state)
@@ -137,6 +61,8 @@ static void not_named(void **state)
 		const char *file, *ca, *a_says, *n_says;
 	} rows[] = {
 		{"one", "ca", "node 2: has a certificate that does not name it",
+		 "this node has a certificate that does not name it"},
+		{"client", "ca", "node 2: has a certificate that does not name it",
 		 "this node has a certificate that does not name it"},
 		{"foreign", "ca", "certificate refused", "TLS handshake: unknown CA"},
 		{"two", "other", "rejected this node's TLS handshake: unknown CA",
@@ -238,6 +164,7 @@ static void bad_files_never_replace_good_ones(void **state)
 		{"openssl pkey -in next.key -aes128 -passout pass:test >live.key", "passphrase", 0},
 		{"cp other.crt live.ca", "does not verify", 0},
 		{"cp two.crt live.crt && cp two.key live.key", "neither node-1 nor alpha", 0},
+		{"cp client.crt live.crt && cp client.key live.key", "is a client's", 0},
 		{"true", "expired on", 1},
 		{"true", "not valid before", -1},
 	};
@@ -316,5 +243,5 @@ int main(void)
 		printf("the openssl program is missing\n");
 		return 77;
 	}
-	return cmocka_run_group_tests(tests, group_setup, group_teardown);
+	return cmocka_run_group_tests(tests, group_setup, pki_end);
 }

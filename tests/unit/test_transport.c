@@ -132,6 +132,8 @@ static void F86_slow_peer(void **state)
 static void peer_restarts(void **state)
 {
 	struct transport_config c = end_config(&b, 2);
+	char addr[FRAME_ADDR_MAX], text[160];
+	int held;
 
 	(void)state;
 	ends_join(&a, 1, &b, 2);
@@ -154,10 +156,13 @@ static void peer_restarts(void **state)
 	/* and it can be forgotten, and come back with another address */
 	assert_int_equal(transport_peer(a.t, 2, NULL), VS_OK);
 	END_WAIT(&a, !a.up[2]);
-	assert_int_equal(transport_peer(a.t, 2, "127.0.0.1:1"), VS_OK);
-	end_said(&a, "node 2 (127.0.0.1:1): connection refused");
+	held = hold_port(addr);
+	assert_int_equal(transport_peer(a.t, 2, addr), VS_OK);
+	snprintf(text, sizeof text, "node 2 (%s): connection refused", addr);
+	end_said(&a, text);
 	assert_int_equal(transport_peer(a.t, 2, b.addr), VS_OK);
 	END_WAIT(&a, a.up[2]);
+	close(held);
 }
 
 /* A node that joins knows an address, and neither the id there nor the cluster. */
@@ -251,8 +256,10 @@ static void bad_config(void **state)
 	memcpy(c.listen, a.addr, sizeof c.listen);
 	assert_int_equal(transport_new(&c, &t), VS_ERR_IO_OPEN);
 	assert_int_equal(transport_peer(a.t, 5, "nonsense"), VS_ERR_CONFIG);
-	assert_int_equal(transport_peer(a.t, 5, "192.0.2.1:7000"), VS_OK);
-	end_said(&a, "node 5 (192.0.2.1:7000): a non-loopback address needs tls-cert");
+	/* This is not a loopback address, but would lead to b. */
+	snprintf(c.listen, sizeof c.listen, "0.0.0.0:%u", transport_port(b.t));
+	assert_int_equal(transport_peer(a.t, 5, c.listen), VS_OK);
+	end_said(&a, "): a non-loopback address needs tls-cert");
 	snprintf(c.listen, sizeof c.listen, ":0");
 	c.insecure = true;
 	assert_int_equal(transport_new(&c, &t), VS_OK);
@@ -380,13 +387,13 @@ static void F88_other_version(void **state)
 /* More silent callers than there is room: a node still gets in. */
 static void crowd(void **state)
 {
-	int fd[100];
+	int fd[300];
 
 	(void)state;
-	for (uint32_t i = 0; i < 100; i++)
+	for (uint32_t i = 0; i < 300; i++)
 		fd[i] = raw();
 	ends_join(&a, 1, &b, 2);
-	for (uint32_t i = 0; i < 100; i++)
+	for (uint32_t i = 0; i < 300; i++)
 		close(fd[i]);
 }
 

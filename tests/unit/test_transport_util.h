@@ -8,12 +8,14 @@
 #include "consensus/net/transport.h"
 #include "engine/base/thread.h"
 
+#include <netinet/in.h>
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/socket.h>
 
 #include <cmocka.h>
 
@@ -36,8 +38,12 @@ struct end {
 	struct bytes kept_bytes;
 	bool keep;
 	bool up[8];
-	enum frame_verdict verdict; /* what admit says */
-	enum frame_verdict refusal; /* the last one received */
+	enum frame_verdict verdict;               /* what admit says */
+	enum frame_verdict refusal;               /* the last one received */
+	enum frame_client_verdict client_verdict; /* what admit_client says */
+	uint32_t clients;
+	struct channel *channel; /* of the last client; the one before is closed */
+	struct channel_peer client;
 	char notices[4096];
 };
 
@@ -104,6 +110,32 @@ static inline enum frame_verdict end_admit(void *arg, const struct frame_hello *
 	return v;
 }
 
+static inline enum frame_client_verdict end_admit_client(void *arg, const struct channel_peer *peer)
+{
+	struct end *e = arg;
+	enum frame_client_verdict v;
+
+	(void)peer;
+	mutex_lock(&e->mutex);
+	v = e->client_verdict;
+	mutex_unlock(&e->mutex);
+	return v;
+}
+
+static inline void end_client(void *arg, struct channel *channel, const struct channel_peer *peer)
+{
+	struct end *e = arg;
+
+	mutex_lock(&e->mutex);
+	if (e->channel)
+		e->channel->ops->close(e->channel);
+	e->channel = channel;
+	e->client = *peer;
+	e->clients++;
+	cond_broadcast(&e->cond);
+	mutex_unlock(&e->mutex);
+}
+
 static inline void end_contact(void *arg, uint32_t peer, bool up)
 {
 	struct end *e = arg;
@@ -136,6 +168,8 @@ static inline struct transport_config end_config(struct end *e, uint32_t id)
 					 .message = end_message,
 					 .request = end_request,
 					 .admit = end_admit,
+					 .admit_client = end_admit_client,
+					 .client = end_client,
 					 .contact = end_contact,
 					 .notice = end_notice,
 					 .arg = e};
@@ -159,6 +193,8 @@ static inline void end_close(struct end *e)
 {
 	if (e->t)
 		transport_free(e->t);
+	if (e->channel)
+		e->channel->ops->close(e->channel);
 	free(e->kept);
 	mutex_fini(&e->mutex);
 	cond_fini(&e->cond);
@@ -188,6 +224,19 @@ static inline void end_close(struct end *e)
 static inline void end_said(struct end *e, const char *text)
 {
 	END_WAIT(e, strstr(e->notices, text));
+}
+
+/* A loopback port that the test holds, so that connections to it are refused. */
+static inline int hold_port(char addr[FRAME_ADDR_MAX])
+{
+	struct sockaddr_in sa = {.sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
+	socklen_t len = sizeof sa;
+	int fd = socket(AF_INET, SOCK_STREAM, 0);
+
+	assert_int_equal(bind(fd, (struct sockaddr *)&sa, len), 0);
+	assert_int_equal(getsockname(fd, (struct sockaddr *)&sa, &len), 0);
+	snprintf(addr, FRAME_ADDR_MAX, "127.0.0.1:%u", ntohs(sa.sin_port));
+	return fd;
 }
 
 /* Both know and reach each other. */

@@ -1,0 +1,197 @@
+/* The dialer of channel_tcp.h. */
+#include "consensus/net/channel_tcp.h"
+
+#include "consensus/net/frame.h"
+#include "consensus/net/socket.h"
+#include "engine/base/thread.h"
+
+#include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <time.h>
+
+#define STEP_MS 2000u /* for connecting, and for each wait for the member */
+
+_Static_assert(CHANNEL_WHY_MAX == TLS_WHY_MAX, "one buffer serves both");
+
+struct dialer {
+	struct tls *tls; /* NULL: plain */
+	bool insecure;
+
+	struct mutex mutex;                     /* held while the files are read */
+	enum tls_event event GUARDED_BY(mutex); /* the latest that was not reported */
+	char message[TLS_WHY_MAX] GUARDED_BY(mutex);
+};
+
+static enum vs_err fail(enum vs_err err, const char *cause, char why[CHANNEL_WHY_MAX])
+{
+	snprintf(why, CHANNEL_WHY_MAX, "%s", cause);
+	return err;
+}
+
+static void poll_files(struct dialer *d) REQUIRES(d->mutex)
+{
+	enum tls_event event = d->tls ? tls_poll(d->tls, time(NULL), 0, "", d->message) : TLS_QUIET;
+
+	if (event != TLS_QUIET)
+		d->event = event;
+}
+
+static enum vs_err reach(const struct dialer *d, const char *host, uint16_t port, struct stream *s,
+			 char why[CHANNEL_WHY_MAX])
+{
+	struct addrinfo *list;
+	enum vs_err err = socket_resolve(host, port, &list);
+
+	if (err)
+		return fail(err, socket_error(err), why);
+	for (const struct addrinfo *ai = list; ai && s->fd < 0; ai = ai->ai_next) {
+		const char *cause = SOCKET_NEEDS_TLS;
+
+		err = VS_ERR_CONFIG;
+		if (d->tls || d->insecure || socket_is_loopback(ai->ai_addr))
+			err = socket_connect(ai, STEP_MS, &s->fd, &cause);
+		if (err)
+			fail(err, cause, why);
+	}
+	freeaddrinfo(list);
+	return err;
+}
+
+static enum vs_err check_member(struct tls_session *tls, uint32_t id, const char *host,
+				char why[CHANNEL_WHY_MAX])
+{
+	struct tls_identity member;
+
+	tls_peer(tls, &member);
+	if (member.role != TLS_MEMBER)
+		return fail(VS_ERR_ACCES, "it has a client's certificate, not a member's", why);
+	if (tls_names(tls, id, host))
+		return VS_OK;
+	snprintf(why, CHANNEL_WHY_MAX, "its certificate names neither node-%u nor %s", id, host);
+	return VS_ERR_ACCES;
+}
+
+static enum vs_err explain_verdict(enum frame_client_verdict verdict, char why[CHANNEL_WHY_MAX])
+{
+	const char *text = frame_client_verdict_text(verdict);
+
+	switch (verdict) {
+	case FRAME_CLIENT_WELCOME:
+		return VS_OK;
+	case FRAME_CLIENT_NOT_READY:
+		return fail(VS_ERR_BUSY, text, why);
+	case FRAME_CLIENT_REVOKED:
+		return fail(VS_ERR_ACCES, text, why);
+	default:
+		return fail(VS_ERR_CONFIG, text, why);
+	}
+}
+
+static enum vs_err greet(const struct dialer *d, const char *host, struct stream *s,
+			 char why[CHANNEL_WHY_MAX])
+{
+	uint8_t frame[FRAME_HEADER_LEN];
+	struct frame_client_answer answer;
+	enum vs_err err = d->tls ? tls_handshake(d->tls, s->fd, false, &s->tls, why) : VS_OK;
+
+	if (err)
+		return err;
+	frame_preface_encode(frame);
+	if (!stream_write_all(s, frame, sizeof frame) || !stream_read_all(s, frame, sizeof frame)) {
+		if (s->tls && tls_rejected(s->tls, why))
+			return VS_ERR_ACCES;
+		return fail(VS_ERR_IO_READ,
+			    "it closed the connection or did not answer; its log may say why", why);
+	}
+	if (frame_client_answer_decode(frame, &answer))
+		return fail(VS_ERR_CONFIG, "it is not a VeriStore member", why);
+	err = s->tls ? check_member(s->tls, answer.member, host, why) : VS_OK;
+	return err ? err : explain_verdict(answer.verdict, why);
+}
+
+static enum vs_err dial(void *arg, const char *address, struct channel **out,
+			char why[CHANNEL_WHY_MAX])
+{
+	struct dialer *d = arg;
+	struct stream s = {.fd = -1};
+	struct channel *channel = NULL;
+	char host[SOCKET_HOST_MAX];
+	uint16_t port;
+	enum vs_err err;
+
+	if (socket_split(address, host, &port) || !*host)
+		return fail(VS_ERR_CONFIG, "invalid address: expected HOST:PORT", why);
+	mutex_lock(&d->mutex);
+	poll_files(d);
+	mutex_unlock(&d->mutex);
+	err = reach(d, host, port, &s, why);
+	if (!err)
+		err = greet(d, host, &s, why);
+	if (!err)
+		channel = channel_tcp_new(&s);
+	stream_close(&s);
+	if (!channel)
+		return err ? err : fail(VS_ERR_NOMEM, "out of memory", why);
+	*out = channel;
+	return VS_OK;
+}
+
+enum vs_err channel_tcp_dialer_new(const char *cert, const char *key, const char *ca, bool insecure,
+				   struct channel_dialer *out, char why[CHANNEL_WHY_MAX])
+{
+	struct dialer *d;
+	enum vs_err err;
+
+	if ((cert || key || ca) && !(cert && key && ca))
+		return fail(VS_ERR_CONFIG, "TLS needs tls-cert, tls-key and tls-ca", why);
+	d = calloc(1, sizeof *d);
+	err = d ? VS_OK : VS_ERR_NOMEM;
+	if (d && cert) {
+		/* The handshake writes with write(2). */
+		signal(SIGPIPE, SIG_IGN);
+		err = tls_new(cert, key, ca, &d->tls, why);
+	}
+	if (err) {
+		free(d);
+		return err == VS_ERR_NOMEM ? fail(err, "out of memory", why) : err;
+	}
+	d->insecure = insecure;
+	mutex_init(&d->mutex);
+	*out = (struct channel_dialer){.dial = dial, .arg = d};
+	return VS_OK;
+}
+
+void channel_tcp_dialer_free(struct channel_dialer *dialer)
+{
+	struct dialer *d = dialer->arg;
+
+	if (!d)
+		return;
+	tls_free(d->tls);
+	mutex_fini(&d->mutex);
+	free(d);
+	*dialer = (struct channel_dialer){0};
+}
+
+enum tls_event channel_tcp_dialer_poll(const struct channel_dialer *dialer,
+				       char message[TLS_WHY_MAX])
+{
+	struct dialer *d = dialer->arg;
+	enum tls_event event;
+
+	mutex_lock(&d->mutex);
+	poll_files(d);
+	event = d->event;
+	d->event = TLS_QUIET;
+	snprintf(message, TLS_WHY_MAX, "%s", d->message);
+	mutex_unlock(&d->mutex);
+	return event;
+}
+
+void channel_tcp_dialer_tls_status(const struct channel_dialer *dialer, struct tls_status *out)
+{
+	const struct dialer *d = dialer->arg;
+
+	tls_status(d ? d->tls : NULL, out);
+}

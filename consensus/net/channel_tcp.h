@@ -1,0 +1,52 @@
+/*
+ * channel_tcp: channels (channel.h) over TCP, plain or with mutual TLS, and the dialer of a client.
+ *
+ * Clients use the port on which the members talk to each other:
+ *
+ *   client                          member
+ *     | --- TLS 1.3, both sides --- |   (plain TCP: loopback, or `insecure`)
+ *     | ------- preface ----------> |   frame.h
+ *     | <------ verdict ----------- |
+ *     | <------ the channel ------> |
+ *
+ * The member's certificate must not be a client's, and must name the member ("node-ID") or the
+ * host that was dialed.  Nothing here notices a silent peer in less than minutes.
+ *
+ * Thread rule: a dialer is thread-safe, but for new and free.  It has no thread of its own.
+ */
+#ifndef VS_CONSENSUS_CHANNEL_TCP_H
+#define VS_CONSENSUS_CHANNEL_TCP_H
+
+#include "consensus/net/channel.h"
+#include "consensus/net/tls.h"
+
+struct stream;
+
+/*
+ * Make a channel of a connected, blocking stream.  The channel takes the stream and leaves *s
+ * closed.  NULL: out of memory; the caller must still close *s.
+ */
+struct channel *channel_tcp_new(struct stream *s);
+
+/*
+ * cert, key and ca are PEM files, all three or all NULL.  With them SIGPIPE is ignored from now
+ * on.  Without them the dialer reaches only loopback addresses, unless `insecure`.
+ * VS_ERR_CONFIG, VS_ERR_NOMEM; why is the cause.
+ *
+ * The `why` of dial does not repeat the address.
+ */
+enum vs_err VS_MUST_USE channel_tcp_dialer_new(const char *cert, const char *key, const char *ca,
+					       bool insecure, struct channel_dialer *out,
+					       char why[CHANNEL_WHY_MAX]);
+/* Its channels may outlive it.  d may be all zero. */
+void channel_tcp_dialer_free(struct channel_dialer *d);
+
+/*
+ * Call about once a second to load renewed files for later connections; see tls_poll.  Blocks on
+ * file reads.  Unless it returns TLS_QUIET, message is a line for the log.
+ */
+enum tls_event channel_tcp_dialer_poll(const struct channel_dialer *d, char message[TLS_WHY_MAX]);
+/* All zero without TLS.  Does no I/O. */
+void channel_tcp_dialer_tls_status(const struct channel_dialer *d, struct tls_status *out);
+
+#endif

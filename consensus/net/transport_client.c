@@ -1,0 +1,36 @@
+/* The member's side of a client's introduction (channel_tcp.h). */
+#include "consensus/net/transport_int.h"
+
+#include <stdio.h>
+#include <string.h>
+
+_Static_assert(CHANNEL_CERTIFICATE_LEN == TLS_FINGERPRINT_LEN, "the fingerprint identifies it");
+_Static_assert(CHANNEL_TEXT_MAX == TLS_NAME_MAX, "any name fits");
+
+bool client_answer(const struct transport *t, struct stream *s, enum frame_client_verdict verdict)
+{
+	const struct frame_client_answer answer = {.verdict = verdict, .member = t->config.id};
+	uint8_t frame[FRAME_HEADER_LEN];
+
+	frame_client_answer_encode(&answer, frame);
+	return stream_write_all(s, frame, sizeof frame);
+}
+
+const char *client_introduce(struct transport *t, struct stream *s, const uint8_t *preface,
+			     struct channel_peer *peer)
+{
+	enum frame_client_verdict verdict = FRAME_CLIENT_OTHER_VERSION;
+	struct tls_identity identity = {0};
+
+	if (s->tls)
+		tls_peer(s->tls, &identity);
+	*peer = (struct channel_peer){.read_only = identity.role == TLS_READ_ONLY_CLIENT};
+	memcpy(peer->name, identity.name, sizeof peer->name);
+	memcpy(peer->certificate, identity.fingerprint, sizeof peer->certificate);
+	(void)socket_peer(s->fd, peer->address);
+	if (t->config.client && frame_preface_is_supported(preface))
+		verdict = t->config.admit_client(t->config.arg, peer);
+	if (!client_answer(t, s, verdict))
+		return "hung up";
+	return verdict ? frame_client_verdict_text(verdict) : NULL;
+}
