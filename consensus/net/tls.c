@@ -272,6 +272,29 @@ const char *tls_date(int64_t time, char out[TLS_DATE_MAX])
 	return out;
 }
 
+const char *tls_role_name(enum tls_role role)
+{
+	return role == TLS_MEMBER ? "member" : role == TLS_CLIENT ? "client" : "read-only-client";
+}
+
+const char *tls_fingerprint_text(const uint8_t fingerprint[TLS_FINGERPRINT_LEN],
+				 char out[TLS_FINGERPRINT_TEXT_MAX])
+{
+	for (size_t i = 0; i < TLS_FINGERPRINT_LEN; i++)
+		snprintf(out + 2 * i, 3, "%02x", fingerprint[i]);
+	return out;
+}
+
+bool tls_fingerprint_parse(const char *text, uint8_t out[TLS_FINGERPRINT_LEN])
+{
+	size_t len = 0;
+	bool ok = strlen(text) == TLS_FINGERPRINT_TEXT_MAX - 1 &&
+		  OPENSSL_hexstr2buf_ex(out, TLS_FINGERPRINT_LEN, &len, text, '\0') == 1;
+
+	ERR_clear_error();
+	return ok;
+}
+
 static bool explain_alert(const SSL *ssl, unsigned long error, char why[TLS_WHY_MAX])
 {
 	int alert = ERR_GET_REASON(error) - SSL_AD_REASON_OFFSET;

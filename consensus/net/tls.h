@@ -26,6 +26,7 @@ struct tls_session; /* one connection */
 
 #define TLS_NAME_MAX 64u /* bytes with the NUL */
 #define TLS_FINGERPRINT_LEN 32u
+#define TLS_FINGERPRINT_TEXT_MAX (2 * TLS_FINGERPRINT_LEN + 1)
 #define TLS_FIRST_BYTE 0x16 /* of every connection: a handshake record */
 
 /* An organizational unit in the subject marks a client's certificate. */
@@ -81,6 +82,13 @@ void tls_status(struct tls *t, struct tls_status *out);
 
 /* Formats Unix seconds as "2030-01-31 12:00 UTC" and returns out. */
 const char *tls_date(int64_t time, char out[TLS_DATE_MAX]);
+
+/* "member", "client" or "read-only-client"; static. */
+const char *tls_role_name(enum tls_role role);
+/* Formats a fingerprint in hexadecimal and returns out. */
+const char *tls_fingerprint_text(const uint8_t fingerprint[TLS_FINGERPRINT_LEN],
+				 char out[TLS_FINGERPRINT_TEXT_MAX]);
+bool tls_fingerprint_parse(const char *text, uint8_t out[TLS_FINGERPRINT_LEN]);
 
 /*
  * Handshake on a connected, blocking socket, whose timeouts bound each step.

@@ -51,6 +51,29 @@ cert --new-key 1
 cmp -s node-1.key ../old/node-1.key && fail "--new-key kept the key"
 [ "$(stat -c %a node-1.key)" = 640 ] || fail "the key lost its permissions"
 
+# A client's certificate matches no name of a node, whatever it is called.
+cert --client node-1 --client 127.0.0.1
+cert --client kiosk --read-only
+for name in node-1 127.0.0.1 kiosk; do
+	openssl verify -x509_strict -purpose sslclient -CAfile ca.crt client-$name.crt >/dev/null ||
+		fail "client $name is invalid"
+	for use in "-purpose sslserver" "-verify_hostname $name" "-verify_ip 127.0.0.1"; do
+		# shellcheck disable=SC2086
+		openssl verify $use -CAfile ca.crt client-$name.crt &>/dev/null &&
+			fail "client $name passes $use"
+	done
+done
+[ "$(openssl x509 -noout -subject -nameopt compat -in client-kiosk.crt)" = \
+	subject=/OU=veristore-client-read-only/UID=kiosk ] || fail "wrong subject"
+old=$(openssl pkey -in client-kiosk.key -pubout -outform der | sha256sum | cut -c1-64)
+cert --client kiosk --read-only --new-key
+grep -q "fingerprint is $old" "$T/cert.err" || fail "the old key's fingerprint is not shown"
+refused 3 "client-kiosk.crt: it is read-only" 1 --client kiosk
+refused 3 "client-node-1.crt: it allows writing" --client node-1 --read-only
+refused 1 "invalid client name '../x'" --client ../x
+refused 1 "invalid client name" --client "$(printf %064d 1)"
+refused 1 "--read-only needs --client" --read-only 1
+
 refused 1 "no node ID"
 refused 1 "invalid node ID 'x'" 3 x
 refused 1 "invalid node ID '0'" 0

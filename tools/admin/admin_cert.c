@@ -1,10 +1,11 @@
-/* veristore-admin cert: create the certificate authority, and create or renew node certificates. */
+/* veristore-admin cert: the certificate authority, and the certificates of nodes and clients. */
 #include "tools/admin/admin_cert.h"
 
 #include "consensus/net/tls_credentials.h"
 #include "tools/admin/admin_options.h"
 #include "tools/admin/certificate.h"
 #include "tools/common/json.h"
+#include "tools/gateway/credential.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -22,25 +23,34 @@
 #define CA_DAYS 7300u
 #define DAYS_MAX 36500u
 #define IDS_MAX 256
-#define FILE_NAME_MAX 40u
+#define FILE_NAME_MAX (TLS_NAME_MAX + 16u)
 #define CA_CERT "ca.crt"
 #define CA_KEY "ca.key"
 
 static const char usage[] =
-	"cert [--dir DIR] [--days N] [--new-key] [--renew-ca] [ID...]\n"
+	"cert [OPTIONS] [ID...]\n"
 	"\n"
 	"Create or renew node-ID.crt and node-ID.key for each node ID. The first run\n"
 	"also creates the certificate authority, ca.crt and ca.key.\n"
 	"\n"
-	"  --dir DIR   directory of these files (default: the current directory)\n"
-	"  --days N    lifetime of the node certificates (default: 3650)\n"
-	"  --new-key   replace the nodes' keys instead of keeping them\n"
-	"  --renew-ca  extend ca.crt; the certificates it has signed stay valid";
+	"  --client NAME  the same for client-NAME.crt and client-NAME.key; may be repeated\n"
+	"  --read-only    these clients can only read\n"
+	"  --dir DIR      directory of these files (default: the current directory)\n"
+	"  --days N       lifetime of the certificates (default: 3650)\n"
+	"  --new-key      replace the keys instead of keeping them\n"
+	"  --renew-ca     extend ca.crt; the certificates it has signed stay valid";
+
+/* A node or a client that gets a certificate. */
+struct holder {
+	uint32_t id;
+	const char *client; /* its name; NULL: a node */
+};
 
 struct issuer {
 	const char *dir;
-	uint32_t days, ids[IDS_MAX], id_count;
-	bool new_key, renew_ca;
+	struct holder holders[IDS_MAX + ADMIN_VALUES_MAX];
+	uint32_t days, holder_count;
+	bool new_key, renew_ca, read_only;
 
 	int dir_fd;
 	EVP_PKEY *ca_key;
@@ -162,9 +172,12 @@ static uint32_t ca_days(const struct issuer *is)
 	return is->days < CA_DAYS ? CA_DAYS : is->days + 1;
 }
 
-static void node_file(uint32_t id, const char *suffix, char out[FILE_NAME_MAX])
+static void holder_file(const struct holder *h, const char *suffix, char out[FILE_NAME_MAX])
 {
-	snprintf(out, FILE_NAME_MAX, "node-%" PRIu32 ".%s", id, suffix);
+	if (h->client)
+		snprintf(out, FILE_NAME_MAX, "client-%s.%s", h->client, suffix);
+	else
+		snprintf(out, FILE_NAME_MAX, "node-%" PRIu32 ".%s", h->id, suffix);
 }
 
 /* Whether an authority exists, here or elsewhere.  Its nodes would not trust a new one. */
@@ -172,8 +185,8 @@ static bool expects_ca(const struct issuer *is)
 {
 	char name[FILE_NAME_MAX];
 
-	for (uint32_t i = 0; i < is->id_count; i++) {
-		node_file(is->ids[i], "crt", name);
+	for (uint32_t i = 0; i < is->holder_count; i++) {
+		holder_file(&is->holders[i], "crt", name);
 		if (exists(is, name))
 			return true;
 	}
@@ -241,27 +254,66 @@ static bool renew_ca(struct issuer *is)
 	return true;
 }
 
-/* A renewal keeps the key by default, so that it is a single atomic rename. */
-static bool issue(struct issuer *is, uint32_t id)
+/* False: the certificate is missing or damaged. */
+static bool identify(const struct issuer *is, const char *name, struct tls_identity *out)
 {
-	char name[FILE_NAME_MAX], key_name[FILE_NAME_MAX];
-	bool new_key, renewal, ok;
+	BIO *pem = exists(is, name) ? open_pem(is, name) : NULL;
+	STACK_OF(X509) *chain = pem ? tls_read_certificates(pem) : NULL;
+	bool ok = chain && tls_identify(sk_X509_value(chain, 0), out);
+
+	sk_X509_pop_free(chain, X509_free);
+	BIO_free(pem);
+	return ok;
+}
+
+/* A forgotten option must not grant write access, and a new certificate cannot take it away. */
+static bool keeps_access(const struct issuer *is, const struct holder *h)
+{
+	char name[FILE_NAME_MAX];
+	struct tls_identity old;
+
+	holder_file(h, "crt", name);
+	if (!h->client || !identify(is, name, &old) ||
+	    (old.role == TLS_READ_ONLY_CLIENT) == is->read_only)
+		return true;
+	return fail(is, name,
+		    is->read_only
+			    ? "it allows writing; to change that, revoke it and delete its files"
+			    : "it is read-only; add --read-only to renew it, or delete its files");
+}
+
+/* A renewal keeps the key by default, so that it is a single atomic rename. */
+static bool issue(struct issuer *is, const struct holder *h)
+{
+	char name[FILE_NAME_MAX], key_name[FILE_NAME_MAX], text[TLS_FINGERPRINT_TEXT_MAX];
+	bool new_key, renewal, retires_key, ok;
+	struct tls_identity old;
 	EVP_PKEY *key;
 	X509 *cert;
 
-	node_file(id, "crt", name);
-	node_file(id, "key", key_name);
+	holder_file(h, "crt", name);
+	holder_file(h, "key", key_name);
 	renewal = exists(is, name);
 	new_key = is->new_key || !exists(is, key_name);
+	retires_key = new_key && identify(is, name, &old);
 	key = new_key ? EVP_EC_gen("P-256") : read_key(is, key_name);
 	if (!key)
 		return new_key ? fail_crypto(is, key_name) : false;
-	cert = certificate_new_node(id, key, is->ca, is->ca_key, is->days);
+	cert = h->client ? certificate_new_client(h->client, is->read_only, key, is->ca, is->ca_key,
+						  is->days)
+			 : certificate_new_node(h->id, key, is->ca, is->ca_key, is->days);
 	ok = (cert || fail_crypto(is, name)) &&
 	     (!new_key || write_pem(is, key_name, key, NULL, NULL)) &&
 	     write_pem(is, name, NULL, cert, NULL);
 	if (ok)
 		report(is, renewal ? "renewed" : "created", name, new_key ? key_name : NULL, cert);
+	/* The old certificate is gone, so this is the last chance to learn what to revoke. */
+	if (ok && retires_key && is->json)
+		json_object_set_new(json_object_get(is->json, name), "old_fingerprint",
+				    json_string(tls_fingerprint_text(old.fingerprint, text)));
+	else if (ok && retires_key)
+		printf("  the old key stays valid until it is revoked; its fingerprint is %s\n",
+		       tls_fingerprint_text(old.fingerprint, text));
 	X509_free(cert);
 	EVP_PKEY_free(key);
 	return ok;
@@ -282,11 +334,15 @@ static bool run(struct issuer *is)
 {
 	char date[TLS_DATE_MAX];
 
-	if (!lock_directory(is) || (!expects_ca(is) && !create_ca(is)) || !load_ca(is) ||
-	    (is->renew_ca && !renew_ca(is)))
+	if (!lock_directory(is))
 		return false;
-	for (uint32_t i = 0; i < is->id_count; i++)
-		if (!issue(is, is->ids[i]))
+	for (uint32_t i = 0; i < is->holder_count; i++)
+		if (!keeps_access(is, &is->holders[i]))
+			return false;
+	if ((!expects_ca(is) && !create_ca(is)) || !load_ca(is) || (is->renew_ca && !renew_ca(is)))
+		return false;
+	for (uint32_t i = 0; i < is->holder_count; i++)
+		if (!issue(is, &is->holders[i]))
 			return false;
 	if (expiry(is->ca) < time(NULL) + is->days * TLS_DAY_S)
 		admin_say("warning: " CA_CERT " expires earlier, on %s; extend it with --renew-ca",
@@ -306,11 +362,32 @@ static bool parse_number(const char *what, const char *text, uint32_t max, uint3
 	return true;
 }
 
+static bool parse_holders(struct issuer *is, int argc, char **argv, const char *const *clients)
+{
+	for (int i = 0; i < argc; i++)
+		if (!parse_number("node ID", argv[i], UINT32_MAX,
+				  &is->holders[is->holder_count++].id))
+			return false;
+	for (; *clients; clients++) {
+		if (!credential_is_name(*clients, TLS_NAME_MAX - 1)) {
+			admin_say(
+				"invalid client name '%s': expected up to %u letters, digits, '.', "
+				"'_' and '-'",
+				*clients, TLS_NAME_MAX - 1);
+			return false;
+		}
+		is->holders[is->holder_count++].client = *clients;
+	}
+	return true;
+}
+
 enum admin_exit admin_cert(struct admin_client *c, int argc, char **argv)
 {
 	struct issuer is = {.dir = ".", .days = NODE_DAYS, .dir_fd = -1};
-	const char *days = NULL;
+	const char *days = NULL, *clients[ADMIN_VALUES_MAX + 1] = {0};
 	const struct admin_option options[] = {{.name = "dir", .text = &is.dir},
+					       {.name = "client" ADMIN_REPEATED, .text = clients},
+					       {.name = "read-only", .flag = &is.read_only},
 					       {.name = "days", .text = &days},
 					       {.name = "new-key", .flag = &is.new_key},
 					       {.name = "renew-ca", .flag = &is.renew_ca},
@@ -319,15 +396,18 @@ enum admin_exit admin_cert(struct admin_client *c, int argc, char **argv)
 
 	if (admin_usage(c, &argc, &argv, options, 0, IDS_MAX, usage, &rc))
 		return rc;
-	if (!argc && (!is.renew_ca || is.new_key)) {
-		admin_say("no node ID given; for example: veristore-admin cert 1 2 3");
+	if (is.read_only && !*clients) {
+		admin_say("--read-only needs --client NAME");
+		return ADMIN_USAGE;
+	}
+	if (!argc && !*clients && (!is.renew_ca || is.new_key)) {
+		admin_say("no node ID or --client given; for example: veristore-admin cert 1 2 3");
 		return ADMIN_USAGE;
 	}
 	if (days && !parse_number("number of days", days, DAYS_MAX, &is.days))
 		return ADMIN_USAGE;
-	for (int i = 0; i < argc; i++)
-		if (!parse_number("node ID", argv[i], UINT32_MAX, &is.ids[is.id_count++]))
-			return ADMIN_USAGE;
+	if (!parse_holders(&is, argc, argv, clients))
+		return ADMIN_USAGE;
 	is.json = c->json ? json_object() : NULL;
 	rc = run(&is) ? ADMIN_OK : ADMIN_FAILED;
 	if (is.json)

@@ -1,5 +1,7 @@
 #include "tools/admin/certificate.h"
 
+#include "consensus/net/tls.h"
+
 #include <inttypes.h>
 #include <openssl/rand.h>
 #include <openssl/x509v3.h>
@@ -9,11 +11,16 @@
 #define SERIAL_BITS 127
 #define BACKDATE_DAYS 1 /* for nodes whose clock is behind */
 
-static bool set_subject(X509 *cert, const char *name, EVP_PKEY *key)
+static bool add_to_subject(X509 *cert, int nid, const char *text)
+{
+	return X509_NAME_add_entry_by_NID(X509_get_subject_name(cert), nid, MBSTRING_ASC,
+					  (const unsigned char *)text, -1, -1, 0);
+}
+
+static bool set_subject(X509 *cert, int nid, const char *name, EVP_PKEY *key)
 {
 	return X509_set_version(cert, X509_VERSION_3) && X509_set_pubkey(cert, key) &&
-	       X509_NAME_add_entry_by_NID(X509_get_subject_name(cert), NID_commonName, MBSTRING_ASC,
-					  (const unsigned char *)name, -1, -1, 0);
+	       add_to_subject(cert, nid, name);
 }
 
 static bool add_extension(X509 *cert, X509 *issuer, int nid, const char *value)
@@ -54,7 +61,7 @@ X509 *certificate_new_ca(EVP_PKEY *key, uint32_t days)
 		return NULL;
 	snprintf(name, sizeof name, "veristore-ca-%08" PRIx32, suffix);
 	cert = X509_new();
-	if (cert && set_subject(cert, name, key) &&
+	if (cert && set_subject(cert, NID_commonName, name, key) &&
 	    add_extension(cert, cert, NID_basic_constraints, "critical,CA:TRUE,pathlen:0") &&
 	    add_extension(cert, cert, NID_key_usage, "critical,keyCertSign,cRLSign") &&
 	    add_extension(cert, cert, NID_subject_key_identifier, "hash") &&
@@ -79,6 +86,17 @@ X509 *certificate_renew_ca(const X509 *ca, EVP_PKEY *key, uint32_t days)
 	return NULL;
 }
 
+static bool sign_leaf(X509 *cert, const char *usage, X509 *ca, EVP_PKEY *ca_key, uint32_t days)
+{
+	return add_extension(cert, ca, NID_basic_constraints, "critical,CA:FALSE") &&
+	       add_extension(cert, ca, NID_key_usage, "critical,digitalSignature") &&
+	       add_extension(cert, ca, NID_ext_key_usage, usage) &&
+	       add_extension(cert, ca, NID_subject_key_identifier, "hash") &&
+	       (!X509_get0_subject_key_id(ca) ||
+		add_extension(cert, ca, NID_authority_key_identifier, "keyid")) &&
+	       sign(cert, ca, ca_key, days);
+}
+
 X509 *certificate_new_node(uint32_t id, EVP_PKEY *key, X509 *ca, EVP_PKEY *ca_key, uint32_t days)
 {
 	X509 *cert = X509_new();
@@ -86,15 +104,23 @@ X509 *certificate_new_node(uint32_t id, EVP_PKEY *key, X509 *ca, EVP_PKEY *ca_ke
 
 	snprintf(name, sizeof name, "node-%" PRIu32, id);
 	snprintf(alt_name, sizeof alt_name, "DNS:%s", name);
-	if (cert && set_subject(cert, name, key) &&
-	    add_extension(cert, ca, NID_basic_constraints, "critical,CA:FALSE") &&
-	    add_extension(cert, ca, NID_key_usage, "critical,digitalSignature") &&
-	    add_extension(cert, ca, NID_ext_key_usage, "serverAuth,clientAuth") &&
+	if (cert && set_subject(cert, NID_commonName, name, key) &&
 	    add_extension(cert, ca, NID_subject_alt_name, alt_name) &&
-	    add_extension(cert, ca, NID_subject_key_identifier, "hash") &&
-	    (!X509_get0_subject_key_id(ca) ||
-	     add_extension(cert, ca, NID_authority_key_identifier, "keyid")) &&
-	    sign(cert, ca, ca_key, days))
+	    sign_leaf(cert, "serverAuth,clientAuth", ca, ca_key, days))
+		return cert;
+	X509_free(cert);
+	return NULL;
+}
+
+X509 *certificate_new_client(const char *name, bool read_only, EVP_PKEY *key, X509 *ca,
+			     EVP_PKEY *ca_key, uint32_t days)
+{
+	const char *unit = read_only ? TLS_READ_ONLY_UNIT : TLS_CLIENT_UNIT;
+	X509 *cert = X509_new();
+
+	if (cert && set_subject(cert, NID_organizationalUnitName, unit, key) &&
+	    add_to_subject(cert, NID_userId, name) &&
+	    sign_leaf(cert, "clientAuth", ca, ca_key, days))
 		return cert;
 	X509_free(cert);
 	return NULL;

@@ -9,6 +9,7 @@
 #define VS_TOOLS_CERTIFICATE_H
 
 #include <openssl/x509.h>
+#include <stdbool.h>
 #include <stdint.h>
 
 /* A self-signed authority. */
@@ -17,5 +18,11 @@ X509 *certificate_new_ca(EVP_PKEY *key, uint32_t days);
 X509 *certificate_renew_ca(const X509 *ca, EVP_PKEY *key, uint32_t days);
 /* A client and server certificate for the name "node-ID". */
 X509 *certificate_new_node(uint32_t id, EVP_PKEY *key, X509 *ca, EVP_PKEY *ca_key, uint32_t days);
+/*
+ * A certificate for a client.  Members of every release look for a node's name in the common name
+ * and the alternative names; this has neither, and cannot authenticate a server.
+ */
+X509 *certificate_new_client(const char *name, bool read_only, EVP_PKEY *key, X509 *ca,
+			     EVP_PKEY *ca_key, uint32_t days);
 
 #endif

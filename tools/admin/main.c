@@ -35,7 +35,7 @@ static const struct command {
 	{"key", admin_key, "create, list or delete access keys for the S3 endpoint"},
 	{"backup", admin_backup, "write a full or incremental backup, or list one"},
 	{"restore", admin_restore, "create a new store from backups"},
-	{"cert", admin_cert, "create or renew TLS certificates for nodes"},
+	{"cert", admin_cert, "create or renew TLS certificates for nodes and clients"},
 	{"member", admin_member, "list, add, promote or remove cluster members"},
 	{"transfer-leader", admin_transfer_leader, "make another node the leader"},
 	{"rebuild", admin_rebuild, "replace this node's data with a copy from its peers"},
