@@ -4,6 +4,7 @@
 #include "fs/background/background.h"
 #include "fs/coherence/cache.h"
 #include "fs/coherence/notify.h"
+#include "fs/draft/stage.h"
 #include "fs/draft/step.h"
 #include "fs/ops/writeback.h"
 #include "fs/record/atime.h"
@@ -32,6 +33,7 @@ static void deallocate(struct fs *fs)
 {
 	writeback_free(fs);
 	coherence_free(fs);
+	stage_free(fs);
 	records_free(fs);
 	inode_table_fini(&fs->table);
 	worker_fini(&fs->committer);
@@ -71,6 +73,8 @@ enum vs_err fs_new(const struct fs_config *config, struct fs **out)
 	cond_init(&fs->admission->idle);
 	opstats_init(&fs->admission->ops);
 	err = records_new(fs);
+	if (!err)
+		err = stage_new(fs);
 	if (!err)
 		err = coherence_new(fs);
 	if (!err)
@@ -118,6 +122,7 @@ static void stop_threads(struct fs *fs)
 {
 	(void)worker_stop(&fs->committer);
 	sweeper_stop(fs);
+	stage_stop(fs);
 	cache_stop(fs);
 }
 
@@ -227,6 +232,7 @@ enum vs_err fs_free(struct fs *fs)
 		data_end(fs, i);
 		inode_give(&fs->table, i);
 	}
+	stage_stop(fs);
 	sync_err = replica_sync(fs->replica, replica_last_index(fs->replica));
 	cache_stop(fs);
 	deallocate(fs);

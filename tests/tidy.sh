@@ -33,7 +33,7 @@ FOLDER_FILES=28
 # Modules that touch nothing outside: no OS header, lock, clock or errno.
 PURE='engine/base/bytes engine/base/checksum engine/log/record engine/transfer/transfer_format engine/store/keys engine/store/txn
 	engine/store/chunk_record engine/store/snapshot_record engine/tree/tree_page consensus/raft/*
-	consensus/net/frame fs/state/spans'
+	consensus/net/frame fs/state/spans fs/state/pace'
 PURE_HEADERS='^(stdbool|stddef|stdint|inttypes|limits|string|stdlib|stdalign|isa-l/crc|xxhash)[.]h$'
 # Where the errno of the system comes in or goes out.
 ERRNO='^((engine/base/(err|env_posix)|consensus/net/(transport|tls|socket)[a-z_]*|fs/fuse/[a-z_]*|tools/[a-z_/]*)[.]c|tests/.*)$'

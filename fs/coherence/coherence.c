@@ -28,10 +28,10 @@ static void take_over(struct fs *fs, uint64_t id)
 
 enum vs_err coherence_new(struct fs *fs)
 {
-	static const struct commit_rules alone = {DATA_IN_PLACE, admit, usage_txn_unmapped,
-						  pending_txn_appear, take_over};
-	static const struct commit_rules shared = {DATA_MERGING, admit, usage_txn_unmapped,
-						   pending_txn_appear, take_over};
+	static const struct commit_rules alone = {
+		DATA_IN_PLACE, false, admit, usage_txn_unmapped, pending_txn_appear, take_over};
+	static const struct commit_rules shared = {
+		DATA_MERGING, true, admit, usage_txn_unmapped, pending_txn_appear, take_over};
 	bool clustered = replica_clustered(fs->replica);
 	bool leases = clustered && fs->config.lease_ms && !fs->config.stepped;
 	struct coherence *co = calloc(1, sizeof *co);
@@ -78,6 +78,8 @@ static void observe(void *arg, const struct txn_effect *e)
 	struct object_entry entry;
 	struct inode *i;
 
+	if (e->kind == TXN_RECORD_WRITTEN || e->kind == TXN_RECORD_UPDATED)
+		atomic_store_explicit(&fs->last_changed, e->object, memory_order_relaxed);
 	if (e->kind == TXN_RECORD_WRITTEN && (i = inode_find(&fs->table, e->object))) {
 		i->foreign_changes++;
 		inode_put(&fs->table, i);

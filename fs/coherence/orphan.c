@@ -52,7 +52,7 @@ bool orphan_is_needed(struct fs *fs, struct inode *i, uint64_t id)
 	for (struct vfs_handle *h = i->handles; h; h = h->next)
 		if (version_bound(fs, h) == id)
 			return true;
-	return d && d->content == id;
+	return d && (d->content == id || wbuf_has_copy(&d->buf, id)); /* V15 */
 }
 
 void orphan_found(struct fs *fs, uint64_t id, uint64_t file)

@@ -1,6 +1,7 @@
 /* commit: storing a draft, in as few steps as it takes. */
 #include "engine/object/object_recover.h"
 #include "fs/draft/draft.h"
+#include "fs/draft/stage.h"
 
 #define SHADOW_EXTENTS 8192u /* of the largest file that gets a shadow */
 
@@ -79,75 +80,99 @@ enum vs_err commit_shadow(struct fs *fs, struct inode *i, struct draft *d, struc
 	return vs_err_class(err) == VS_CLASS_SPACE ? VS_OK : err;
 }
 
-/*
- * Fill run[] from the first pieces of the buffer; *pieces = how many were taken
- * as a whole.  Of a piece longer than len_max only the beginning is taken, alone.
- */
-static void choose(const struct draft *d, uint32_t max, uint32_t len_max, struct run *run,
-		   uint32_t *count, uint32_t *pieces)
+enum reach {
+	REACH_ARRIVED, /* up to a window that is still in flight */
+	REACH_BYTES,   /* commit_early */
+	REACH_DRAFT,   /* commit_draft */
+	REACH_ALL,     /* commit_all */
+};
+
+/* The runs of a step, from the front of the buffer. */
+struct choice {
+	uint32_t max,
+		len_max; /* of a piece longer than len_max only the beginning is taken, alone */
+	uint32_t pieces; /* that were taken as a whole */
+	struct run run[STEP_RUNS];
+};
+
+static enum vs_err VS_MUST_USE run_of(const struct step *s, const struct wbuf_piece *p,
+				      uint32_t len_max, struct run *r)
 {
-	uint32_t n = 0, i;
+	const uint64_t left = s->d->size - p->off;
+	uint64_t index = 0;
+	enum vs_err err = p->copy ? stage_find(s->fs, s->i, p->copy, &index) : VS_OK;
+
+	*r = (struct run){.off = p->off,
+			  .len = left < p->len ? (uint32_t)left : p->len,
+			  .p = p->p,
+			  .skip = p->skip,
+			  .staged = index ? p->copy : 0};
+	if (wbuf_copy_is_current(&s->d->buf, p) && r->len == p->len && r->len <= len_max)
+		r->index = index;
+	return err;
+}
+
+static enum vs_err VS_MUST_USE choose(struct step *s, struct choice *c, enum reach reach)
+{
+	const struct draft *d = s->d;
 	uint64_t bytes = 0;
 
-	for (i = 0; i < d->buf.count && n < max; i++) {
-		const struct wbuf_piece *p = &d->buf.v[i];
+	for (s->count = c->pieces = 0; c->pieces < d->buf.count && s->count < c->max; c->pieces++) {
+		const struct wbuf_piece *p = &d->buf.v[c->pieces];
+		struct run *r = &c->run[s->count];
+		enum vs_err err;
 
-		if (p->off >= d->size || bytes + p->len > STEP_BYTES)
+		if (p->off >= d->size || (reach == REACH_ARRIVED && s->count && p->copy &&
+					  stage_is_in_flight(s->fs, p->copy)))
 			break;
-		run[n].off = p->off;
-		run[n].len = p->len;
-		run[n].skip = p->skip;
-		if (d->size - p->off < p->len)
-			run[n].len = (uint32_t)(d->size - p->off);
-		run[n++].p = p->p;
-		bytes += p->len;
-		if (run[n - 1].len > len_max) {
-			run[n - 1].len = len_max;
+		err = run_of(s, p, c->len_max, r);
+		if (err)
+			return guard_outcome(s->fs, s->i, err);
+		bytes += r->index ? 0 : p->len;
+		if (bytes > STEP_BYTES)
+			break;
+		s->count++;
+		if (r->len > c->len_max) {
+			r->len = c->len_max;
 			break;
 		}
 	}
-	*count = n;
-	*pieces = i;
+	return VS_OK;
 }
 
 /* What to try when a step was too large: less of what it has. */
-static bool step_less(struct step *s, uint32_t *max, uint32_t *len_max)
+static bool step_less(struct step *s, struct choice *c)
 {
 	const struct run *r = s->run;
 
 	if (s->cut && s->final) { /* what lies behind the end can go later */
 		s->cut = false;
 	} else if (s->count > 1) {
-		*max = s->count / 2;
+		c->max = s->count / 2;
 	} else if (s->count && r->len > WBUF_BLOCK) {
-		*len_max = (r->len / 2 + WBUF_BLOCK - 1) & ~(WBUF_BLOCK - 1);
+		c->len_max = (r->len / 2 + WBUF_BLOCK - 1) & ~(WBUF_BLOCK - 1);
 	} else {
 		return false;
 	}
 	return true;
 }
 
-enum reach {
-	REACH_BYTES, /* commit_early */
-	REACH_DRAFT, /* commit_draft */
-	REACH_ALL,   /* commit_all */
-};
-
 /* Store from the front of the buffer: one step; *done when nothing is left. */
 static enum vs_err VS_MUST_USE store_front(struct fs *fs, struct inode *i, struct vfs_call *c,
 					   enum reach reach, bool *done)
 {
-	bool final = reach != REACH_BYTES;
-	struct run run[STEP_RUNS];
-	uint32_t max = STEP_RUNS, len_max = STEP_BYTES, pieces;
+	bool final = reach >= REACH_DRAFT;
+	struct choice choice;
+	const struct run *run = choice.run;
 	struct draft *d = inode_draft(i);
 	struct step s = {
 		.fs = fs, .i = i, .d = d, .run = run, .cut = true, .settle = reach == REACH_ALL};
-	enum vs_err err = VS_OK;
+	enum vs_err err;
 
-	for (;;) {
-		choose(d, max, len_max, run, &s.count, &pieces);
-		s.final = final && pieces == d->buf.count;
+	choice.max = STEP_RUNS;
+	choice.len_max = STEP_BYTES;
+	while (!(err = choose(&s, &choice, reach))) {
+		s.final = final && choice.pieces == d->buf.count;
 		if (!s.count && !s.final)
 			break;
 		err = s.final ? VS_OK : commit_shadow(fs, i, d, c, run->off);
@@ -159,15 +184,15 @@ static enum vs_err VS_MUST_USE store_front(struct fs *fs, struct inode *i, struc
 		/* One node may be short of tree pages only, and a smaller step needs fewer. */
 		if ((err != VS_ERR_TOOBIG &&
 		     (err != VS_ERR_NOSPC || fs->rules->in_place == DATA_MERGING)) ||
-		    !step_less(&s, &max, &len_max))
+		    !step_less(&s, &choice))
 			break;
 	}
 	if (err)
 		return err;
-	if (s.count && !pieces)
+	if (s.count && !choice.pieces)
 		err = wbuf_drop(&d->buf, run->off, run->off + run->len);
 	else
-		wbuf_drop_first(&d->buf, pieces);
+		wbuf_drop_first(&d->buf, choice.pieces);
 	data_count(fs, i);
 	*done = final ? s.final : wbuf_empty(&d->buf);
 	/* Too much lay behind the new end: it goes now, unseen. */
@@ -187,8 +212,9 @@ enum vs_err commit_early(struct fs *fs, struct inode *i, struct vfs_call *c)
 	return err;
 }
 
-enum vs_err commit_window(struct fs *fs, struct inode *i, struct draft *d, struct vfs_call *c,
-			  uint64_t off, const void *buf)
+/* As commit_window, in a step of its own. */
+static enum vs_err VS_MUST_USE store_window(struct fs *fs, struct inode *i, struct draft *d,
+					    struct vfs_call *c, uint64_t off, const void *buf)
 {
 	struct run run = {.off = off, .len = fs->chunk_bytes, .p = buf};
 	struct step s = {.fs = fs, .i = i, .d = d, .run = &run, .count = 1};
@@ -229,6 +255,29 @@ enum vs_err commit_window(struct fs *fs, struct inode *i, struct draft *d, struc
 		d->buf.next_off = off + run.len;
 	data_count(fs, i);
 	return err;
+}
+
+enum vs_err commit_window(struct fs *fs, struct inode *i, struct draft *d, struct vfs_call *c,
+			  uint64_t off, const void *buf)
+{
+	const uint64_t limit = stage_limit(fs, d);
+	const struct wbuf_piece *window;
+	enum vs_err err;
+	bool done;
+
+	if (!limit && !d->rebased && !wbuf_has_copy(&d->buf, 0))
+		return store_window(fs, i, d, c, off, buf);
+	err = buf ? draft_write(fs, i, d, c, off, buf, fs->chunk_bytes) : VS_OK;
+	if (err)
+		return err;
+	window = wbuf_full(&d->buf, off);
+	/* Staging a window again with each small write at its end would multiply the data. */
+	if (!limit || !window || window->copy)
+		return commit_early(fs, i, c);
+	err = guard_outcome(fs, i, stage_window(fs, i, d, off));
+	d->buf.next_off = off + fs->chunk_bytes;
+	return err || d->buf.alloc_bytes < limit ? err
+						 : store_front(fs, i, c, REACH_ARRIVED, &done);
 }
 
 /* The commit of a file without changes only ends its pending state. */

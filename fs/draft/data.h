@@ -57,11 +57,13 @@ struct draft {
 	uint64_t base;        /* `change` of the record that size and buffer are based on */
 	struct spans written; /* the bytes of the buffer that users wrote; the rest fills blocks */
 	bool appends;         /* they belong at the end of the file, wherever that is */
+	bool rebased;         /* another node writes too, so the buffer should stay small */
 };
 
 /* What other sessions require of this one's commits.  fs/coherence provides it. */
 struct commit_rules {
 	enum data_state in_place; /* the first state of a draft: DATA_IN_PLACE or DATA_MERGING */
+	bool stages; /* a step takes a round trip, so full windows are sent ahead (stage.h) */
 	/* Before a commit; it may wait. */
 	enum vs_err (*admit)(struct fs *fs, const struct inode *i);
 	/* Add conditions to a transaction that changes bytes which other sessions can read. */

@@ -110,6 +110,7 @@ enum vs_err draft_rebase(struct fs *fs, struct inode *i)
 	if (!err)
 		err = write_again(fs, i, d, &old);
 	d->appends = old.appends;
+	d->rebased = old.changed;
 	d->atime_ns = old.atime_ns;
 	d->mtime_ns = d->changed ? old.mtime_ns : DRAFT_NO_TIME;
 	data_free_old(fs, i, &old);

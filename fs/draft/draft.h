@@ -47,7 +47,8 @@ enum vs_err VS_MUST_USE commit_shadow(struct fs *fs, struct inode *i, struct dra
 				      struct vfs_call *c, uint64_t off);
 /* Store everything in the buffer; a version beside the record stays beside it. */
 enum vs_err VS_MUST_USE commit_early(struct fs *fs, struct inode *i, struct vfs_call *c);
-/* Store one window from the caller's bytes, or from the buffer (buf NULL: it is full there). */
+/* Store or stage one window from the caller's bytes, or from the buffer (buf NULL: it is full
+ * there). */
 enum vs_err VS_MUST_USE commit_window(struct fs *fs, struct inode *i, struct draft *d,
 				      struct vfs_call *c, uint64_t off, const void *buf);
 /* The commit: everything becomes current, the pending mark goes, the draft is gone. */

@@ -2,6 +2,7 @@
 
 #include "engine/object/object_reserve.h"
 #include "fs/draft/guard.h"
+#include "fs/draft/stage.h"
 #include "fs/record/aside.h"
 #include "fs/record/hold.h"
 #include "fs/record/space.h"
@@ -14,17 +15,20 @@
 /* The data of the transaction: the runs as they stand when they are neighbours, else a copy. */
 static enum vs_err VS_MUST_USE step_data(struct step *s, struct txn *t)
 {
+	const uint8_t *first = NULL;
 	bool joined = true;
 	size_t total = 0;
 
-	for (uint32_t n = 0; n < s->count; n++) {
-		if (n && s->run[n].p != s->run[n - 1].p + s->run[n - 1].len)
-			joined = false;
-		total += s->run[n].len;
+	for (const struct run *r = s->run; r < s->run + s->count; r++) {
+		if (r->index)
+			continue;
+		first = first ? first : r->p;
+		joined = joined && r->p == first + total;
+		total += r->len;
 	}
 	vs_assert(total <= REPLICA_DATA_MAX);
 	if (joined) {
-		t->data = bytes_of(s->count ? s->run[0].p : NULL, total);
+		t->data = bytes_of(first, total);
 		return VS_OK;
 	}
 	free(s->data);
@@ -32,9 +36,11 @@ static enum vs_err VS_MUST_USE step_data(struct step *s, struct txn *t)
 	if (!s->data)
 		return VS_ERR_NOMEM;
 	total = 0;
-	for (uint32_t n = 0; n < s->count; n++) {
-		memcpy(s->data + total, s->run[n].p, s->run[n].len);
-		total += s->run[n].len;
+	for (const struct run *r = s->run; r < s->run + s->count; r++) {
+		if (r->index)
+			continue;
+		memcpy(s->data + total, r->p, r->len);
+		total += r->len;
 	}
 	t->data = bytes_of(s->data, total);
 	return VS_OK;
@@ -57,6 +63,7 @@ static enum vs_err VS_MUST_USE step_runs(struct step *s, struct txn *t, const st
 	const uint64_t size = cut_from(s, o);
 	struct object_extent e[STEP_RUNS];
 	uint32_t at = 0;
+	struct key k;
 
 	vs_assert(s->count <= STEP_RUNS);
 	if (!s->count && size == UINT64_MAX)
@@ -66,13 +73,30 @@ static enum vs_err VS_MUST_USE step_runs(struct step *s, struct txn *t, const st
 
 		e[n] = (struct object_extent){.start = r->off + r->skip,
 					      .end = r->off + r->len,
-					      .data_off = at,
+					      .index = r->index,
+					      .data_off = r->index ? 0 : at,
 					      .skip = r->skip};
-		txn_chunk(t, at, r->len, 1);
-		at += r->len;
+		if (r->index) {
+			key_chunk(&k, r->index, 0);
+			txn_ref(t, &k, 1);
+		} else {
+			txn_chunk(t, at, r->len, 1);
+			at += r->len;
+		}
 	}
 	return object_txn_extents(s->fs->keys, t, o->content, e, s->count, size,
 				  s->count ? CUT_EXTENTS * 4 : CUT_EXTENTS, &s->delta);
+}
+
+/* This follows step_runs, whose references keep the chunks. */
+static enum vs_err VS_MUST_USE step_unstage(const struct step *s, struct txn *t)
+{
+	enum vs_err err = VS_OK;
+
+	for (uint32_t n = 0; n < s->count && !err; n++)
+		if (s->run[n].staged)
+			err = stage_txn_remove(s->fs, t, s->run[n].staged);
+	return err;
 }
 
 /* After a conflict: another node may have overwritten the source of the shared chunks. */
@@ -217,6 +241,8 @@ static enum vs_err VS_MUST_USE step_build(struct step *s, struct txn *t)
 		err = step_data(s, t);
 	if (!err && !inl)
 		err = step_runs(s, t, &o);
+	if (!err)
+		err = step_unstage(s, t);
 	if (!err)
 		err = step_clones(s, t, o.content);
 	if (!err)

@@ -16,14 +16,17 @@
 #include "fs/draft/data.h"
 
 #define STEP_RUNS 512u
-#define STEP_BYTES (4u << 20) /* at least a chunk */
+#define STEP_BYTES (4u << 20) /* that it carries; at least a chunk */
 #define STEP_CLONES 256u
 
 struct run {
 	uint64_t off;
 	uint32_t len; /* a multiple of WBUF_BLOCK but for a run that ends the file */
 	const uint8_t *p;
-	uint32_t skip; /* its first bytes, which the file does not get from it (wbuf.h) */
+	uint32_t skip;   /* its first bytes, which the file does not get from it (wbuf.h) */
+	uint64_t staged; /* a content that the step removes (stage.h); or 0 */
+	uint64_t index;  /* of that content's chunk, if it has the run's bytes; 0: the step carries
+			    them */
 };
 
 struct step {

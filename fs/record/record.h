@@ -38,11 +38,15 @@ struct fs {
 	struct worker committer, sweeper;
 	_Atomic uint64_t fragmented[FS_FRAGMENTED_MAX]; /* files to look at; 0: none */
 
+	/* An event for fs/draft: an object that some node has just changed; 0: none. */
+	_Atomic uint64_t last_changed;
+
 	_Atomic uint64_t dirty_bytes, commits, errors;
 	_Atomic(enum vs_err) last_error;
 
 	/* Each of these is private to its folder. */
 	struct records *records;
+	struct stager *stager;
 	struct coherence *coherence;
 	struct writeback *writeback;
 	struct background *background;

@@ -10,7 +10,8 @@ struct records {
 	struct deferred *deferred;            /* NULL: no create is deferred */
 	_Atomic uint64_t dir_hint[DIR_HINTS]; /* aside.c */
 	_Atomic int64_t space_budget;         /* space.c: may be written without a look */
-	_Atomic uint64_t expiring;            /* the entry of /.recovered that was reported last */
+	_Atomic bool space_is_ample;
+	_Atomic uint64_t expiring; /* the entry of /.recovered that was reported last */
 	/* atime.c */
 	_Atomic(enum vfs_atime) file_atime, dir_atime;
 	_Atomic uint32_t atimes; /* inodes with an access time to be written */

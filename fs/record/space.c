@@ -87,6 +87,7 @@ enum vs_err space_check(struct fs *fs, uint64_t len)
 	err = make_room(fs, len, &left);
 	if (err)
 		return err;
+	fs->records->space_is_ample = left > (int64_t)(2 * fs->config.dirty_bytes + BUDGET_MAX);
 	if (left < 0 || (uint64_t)left < len) {
 		space_forget(fs);
 		replica_kick(fs->replica);
@@ -96,6 +97,11 @@ enum vs_err space_check(struct fs *fs, uint64_t len)
 	atomic_store_explicit(&fs->records->space_budget, left < BUDGET_MAX ? left : BUDGET_MAX,
 			      memory_order_relaxed);
 	return VS_OK;
+}
+
+bool space_is_ample(const struct fs *fs)
+{
+	return fs->records->space_is_ample;
 }
 
 void space_forget(struct fs *fs)

@@ -10,6 +10,8 @@
 
 /* VS_ERR_NOSPC if len more bytes do not fit, even after recovered files were deleted. */
 enum vs_err VS_MUST_USE space_check(struct fs *fs, uint64_t len);
+/* Whether space_check has found space for much more than can be dirty. */
+bool space_is_ample(const struct fs *fs);
 /* A reservation has changed, so the next check reads the free space again. */
 void space_forget(struct fs *fs);
 /* Whether one more chunk would be refused.  Does not block. */

@@ -190,6 +190,7 @@ enum vs_err wbuf_write(struct wbuf *w, uint64_t off, const void *data, size_t le
 		}
 		if (end > stop)
 			end = stop;
+		w->v[i].changed = true;
 		memcpy(w->v[i].p + (at - w->v[i].off), from + (at - off), (size_t)(end - at));
 		at = end;
 	}
@@ -250,6 +251,7 @@ void wbuf_cut(struct wbuf *w, uint64_t size)
 
 		memset(p->p + keep, 0, len - keep);
 		p->len = len;
+		p->changed = true;
 	}
 	while (w->count > i)
 		piece_remove(w, w->count - 1);
@@ -328,6 +330,23 @@ const struct wbuf_piece *wbuf_full(const struct wbuf *w, uint64_t off)
 	if (i == w->count || w->v[i].len != w->window_bytes || w->v[i].skip || w->v[i].off > off)
 		return NULL;
 	return &w->v[i];
+}
+
+void wbuf_note_copy(struct wbuf *w, uint64_t off, uint64_t copy)
+{
+	struct wbuf_piece *p = &w->v[find(w, off)];
+
+	vs_assert(p == wbuf_full(w, off) && copy);
+	p->copy = copy;
+	p->changed = false;
+}
+
+bool wbuf_has_copy(const struct wbuf *w, uint64_t copy)
+{
+	for (uint32_t i = 0; i < w->count; i++)
+		if (w->v[i].copy && (!copy || w->v[i].copy == copy))
+			return true;
+	return false;
 }
 
 void wbuf_check(const struct wbuf *w)

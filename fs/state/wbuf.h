@@ -38,6 +38,8 @@ struct wbuf_piece {
 	uint32_t len, cap;
 	uint32_t skip; /* bytes that are left out; less than a block */
 	uint8_t *p;
+	uint64_t copy; /* the owner's name for a copy that it has made of the piece; 0: none */
+	bool changed;  /* since that copy was made */
 };
 
 struct wbuf {
@@ -97,6 +99,17 @@ void wbuf_drop_first(struct wbuf *w, uint32_t count);
 
 /* The piece that fills the window around off, or NULL. */
 const struct wbuf_piece *wbuf_full(const struct wbuf *w, uint64_t off);
+
+/* The owner has made a copy of that piece. */
+void wbuf_note_copy(struct wbuf *w, uint64_t off, uint64_t copy);
+/* Whether a piece has this copy; with 0, whether one has any. */
+bool wbuf_has_copy(const struct wbuf *w, uint64_t copy);
+
+/* Whether the copy has exactly the bytes of the piece. */
+static inline bool wbuf_copy_is_current(const struct wbuf *w, const struct wbuf_piece *p)
+{
+	return p->copy && !p->changed && p->len == w->window_bytes;
+}
 
 /* Assert V1. */
 void wbuf_check(const struct wbuf *w);

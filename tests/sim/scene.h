@@ -21,7 +21,8 @@ struct scene {
 	struct km *kernel[NODES + 1], *old_kernel[NODES + 1];
 	struct km_stats stats;
 	struct node_counts counted[NODES + 1]; /* at the last `count` */
-	uint32_t delay_us, pid;
+	uint64_t counted_ns;
+	uint32_t delay_us, round_trip_ms, pid;
 	struct file file[26];
 	struct vfs_call c;
 	uint8_t *buf; /* FILE_MAX */

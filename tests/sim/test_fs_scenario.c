@@ -65,6 +65,23 @@ static enum vs_err do_block(struct scene *s)
 	return VS_OK;
 }
 
+static enum vs_err do_lag(struct scene *s)
+{
+	s->round_trip_ms = (uint32_t)number(s, 1);
+	for (uint32_t from = 1; from <= NODES; from++)
+		for (uint32_t to = 1; to <= NODES; to++)
+			mesh_set_link(s->m, from, to,
+				      &(struct mesh_link){.delay_ms = s->round_trip_ms / 2});
+	return VS_OK;
+}
+
+static enum vs_err do_within(struct scene *s)
+{
+	const uint64_t trips = (coop_now_ns() - s->counted_ns) / 1000000 / s->round_trip_ms;
+
+	return trips <= number(s, 1) ? VS_OK : answer(s, trips);
+}
+
 static enum vs_err do_wait(struct scene *s)
 {
 	usleep((useconds_t)number(s, 1) * 1000);
@@ -138,6 +155,7 @@ static struct node_counts counts_of(const struct scene *s, uint32_t id)
 
 static enum vs_err do_count(struct scene *s)
 {
+	s->counted_ns = coop_now_ns();
 	for (uint32_t id = 1; id <= NODES; id++)
 		s->counted[id] = counts_of(s, id);
 	return VS_OK;
@@ -373,24 +391,60 @@ static const struct {
 	const char *name;
 	enum vs_err (*run)(struct scene *s);
 } commands[] = {
-	{"sleep", do_sleep},       {"cut", do_links},           {"deaf", do_links},
-	{"heal", do_links},        {"kill", do_kill},           {"start", do_start},
-	{"disk", do_disk},         {"expel", do_expel},         {"snapshot", do_snapshot},
-	{"live", do_live},         {"segments", do_segments},   {"rm", do_rm},
-	{"truncate", do_truncate}, {"open", do_open},           {"sync", do_sync},
-	{"close", do_close},       {"seek", do_seek},           {"write", do_write},
-	{"read", do_read},         {"lock", do_lock},           {"share", do_lock},
-	{"unlock", do_lock},       {"put", do_whole},           {"cat", do_whole},
-	{"rot", do_rot},           {"copy", do_copy},           {"block", do_block},
-	{"wait", do_wait},         {"recovered", do_recovered}, {"lookup", scene_stat},
-	{"oldstat", scene_stat},   {"mount", scene_mount},      {"settle", scene_settle},
-	{"epoch", scene_epoch},    {"delay", scene_delay},      {"stat", scene_stat},
-	{"mkdir", scene_mkdir},    {"chmod", scene_chmod},      {"rename", scene_remove},
-	{"rmdir", scene_remove},   {"list", scene_list},        {"noacl", scene_noacl},
-	{"preserve", do_preserve}, {"count", do_count},         {"rounds", do_rounds},
-	{"barriers", do_barriers}, {"mv", scene_remove},        {"xattr", scene_xattr},
-	{"cached", scene_cached},  {"pause", scene_pause},      {"flock", scene_flock},
+	{"sleep", do_sleep},
+	{"cut", do_links},
+	{"deaf", do_links},
+	{"heal", do_links},
+	{"kill", do_kill},
+	{"start", do_start},
+	{"disk", do_disk},
+	{"expel", do_expel},
+	{"snapshot", do_snapshot},
+	{"live", do_live},
+	{"segments", do_segments},
+	{"rm", do_rm},
+	{"truncate", do_truncate},
+	{"open", do_open},
+	{"sync", do_sync},
+	{"close", do_close},
+	{"seek", do_seek},
+	{"write", do_write},
+	{"read", do_read},
+	{"lock", do_lock},
+	{"share", do_lock},
+	{"unlock", do_lock},
+	{"put", do_whole},
+	{"cat", do_whole},
+	{"rot", do_rot},
+	{"copy", do_copy},
+	{"block", do_block},
+	{"wait", do_wait},
+	{"recovered", do_recovered},
+	{"lookup", scene_stat},
+	{"oldstat", scene_stat},
+	{"mount", scene_mount},
+	{"settle", scene_settle},
+	{"epoch", scene_epoch},
+	{"delay", scene_delay},
+	{"stat", scene_stat},
+	{"mkdir", scene_mkdir},
+	{"chmod", scene_chmod},
+	{"rename", scene_remove},
+	{"rmdir", scene_remove},
+	{"list", scene_list},
+	{"noacl", scene_noacl},
+	{"preserve", do_preserve},
+	{"count", do_count},
+	{"rounds", do_rounds},
+	{"barriers", do_barriers},
+	{"mv", scene_remove},
+	{"xattr", scene_xattr},
+	{"cached", scene_cached},
+	{"pause", scene_pause},
+	{"flock", scene_flock},
 	{"exit", scene_exit},
+	{"lag", do_lag},
+	{"within", do_within},
 };
 
 /* Carry out the command in line; its result is in s->result. */

@@ -1,0 +1,274 @@
+#include "fs/draft/stage.h"
+
+#include "fs/record/hold.h"
+#include "fs/record/space.h"
+#include "fs/state/pace.h"
+
+#include <stdlib.h>
+#include <unistd.h>
+
+#define FLIGHTS PACE_LIMIT_MAX
+#define WINDOWS_MAX 32u /* of one buffer */
+
+/* A thread, and the window that it proposes. */
+struct flight {
+	struct fs *fs;
+	struct worker worker;
+	uint64_t content; /* 0: the thread is idle */
+	uint64_t file;
+	uint8_t *bytes;
+	uint64_t rest_ns, began_ns;
+	uint64_t unanswered; /* the last content that got no answer */
+};
+
+struct stager {
+	struct mutex mutex; /* guards the flights */
+	struct cond landed;
+	struct flight flight[FLIGHTS];
+	uint32_t count; /* in flight */
+	struct pace pace;
+};
+
+/* --- the threads --- */
+
+static enum vs_err propose(const struct flight *f)
+{
+	struct fs *fs = f->fs;
+	const struct object_extent e = {.end = fs->chunk_bytes};
+	struct txn_result result;
+	int64_t allocated = 0;
+	struct txn t;
+	enum vs_err err;
+
+	txn_init(&t);
+	t.data = bytes_of(f->bytes, fs->chunk_bytes);
+	hold_txn_add(fs, &t, KEY_PENDING_CONTENT, f->content, f->file, false);
+	txn_chunk(&t, 0, fs->chunk_bytes, 1);
+	err = object_txn_extent(fs->keys, &t, f->content, e.start, e.end, &e, 0, &allocated);
+	if (!err)
+		err = replica_propose(fs->replica, &t, &result);
+	txn_fini(&t);
+	return err;
+}
+
+static void land(struct stager *s, struct flight *f, enum vs_err err) REQUIRES(s->mutex)
+{
+	const uint64_t changed = atomic_exchange(&f->fs->last_changed, 0);
+
+	if (!err || err == VS_ERR_NO_QUORUM)
+		pace_note(&s->pace, replica_mono_ns(f->fs->replica) - f->began_ns,
+			  changed && changed != f->file);
+	if (err == VS_ERR_NO_QUORUM)
+		f->unanswered = f->content;
+	f->content = 0;
+	free(f->bytes);
+	atomic_fetch_sub(&f->fs->dirty_bytes, f->fs->chunk_bytes);
+	s->count--;
+	cond_broadcast(&s->landed);
+}
+
+static uint32_t fly(void *arg, bool timed_out)
+{
+	struct flight *f = arg;
+	struct stager *s = f->fs->stager;
+	enum vs_err err;
+
+	(void)timed_out;
+	mutex_lock(&s->mutex);
+	if (f->content) {
+		mutex_unlock(&s->mutex);
+		if (f->rest_ns)
+			usleep((useconds_t)(f->rest_ns / 1000));
+		f->began_ns = replica_mono_ns(f->fs->replica);
+		err = propose(f);
+		mutex_lock(&s->mutex);
+		land(s, f, err);
+	}
+	mutex_unlock(&s->mutex);
+	return WORKER_IDLE;
+}
+
+enum vs_err stage_new(struct fs *fs)
+{
+	struct stager *s = calloc(1, sizeof *s);
+
+	if (!s)
+		return VS_ERR_NOMEM;
+	mutex_init(&s->mutex);
+	cond_init(&s->landed);
+	pace_init(&s->pace);
+	for (struct flight *f = s->flight; f < s->flight + FLIGHTS; f++) {
+		f->fs = fs;
+		worker_init(&f->worker);
+	}
+	fs->stager = s;
+	return VS_OK;
+}
+
+void stage_stop(struct fs *fs)
+{
+	struct stager *s = fs->stager;
+
+	mutex_lock(&s->mutex);
+	while (s->count)
+		cond_wait(&s->landed, &s->mutex);
+	mutex_unlock(&s->mutex);
+	for (struct flight *f = s->flight; f < s->flight + FLIGHTS; f++)
+		(void)worker_stop(&f->worker);
+}
+
+void stage_free(struct fs *fs)
+{
+	struct stager *s = fs->stager;
+
+	if (!s)
+		return;
+	for (struct flight *f = s->flight; f < s->flight + FLIGHTS; f++)
+		worker_fini(&f->worker);
+	cond_fini(&s->landed);
+	mutex_fini(&s->mutex);
+	free(s);
+}
+
+/* --- sending --- */
+
+uint64_t stage_limit(struct fs *fs, const struct draft *d)
+{
+	const uint64_t most = (uint64_t)WINDOWS_MAX * fs->chunk_bytes;
+
+	/* A staged window takes space twice in the admission of writes: as stored, and as dirty. */
+	if (!fs->rules->stages || fs->config.stepped || d->rebased || !space_is_ample(fs) ||
+	    atomic_load(&fs->dirty_bytes) + 2ull * fs->chunk_bytes > fs->config.dirty_bytes)
+		return 0;
+	return most < fs->config.dirty_bytes / 4 ? most : fs->config.dirty_bytes / 4;
+}
+
+static struct flight *find(struct stager *s, uint64_t content) REQUIRES(s->mutex)
+{
+	for (struct flight *f = s->flight; f < s->flight + FLIGHTS; f++)
+		if (f->content == content)
+			return f;
+	return NULL;
+}
+
+/* Ids rise, so this is the one with the lowest. */
+static struct flight *find_oldest(struct stager *s) REQUIRES(s->mutex)
+{
+	struct flight *oldest = NULL;
+
+	for (struct flight *f = s->flight; f < s->flight + FLIGHTS; f++)
+		if (f->content && (!oldest || f->content < oldest->content))
+			oldest = f;
+	return oldest;
+}
+
+/* The writer of the file learns of a missing majority now, and not after a second timeout. */
+static enum vs_err await(struct stager *s, const struct flight *f, uint64_t file) REQUIRES(s->mutex)
+{
+	const uint64_t content = f->content;
+	const bool own = f->file == file;
+
+	while (f->content == content)
+		cond_wait(&s->landed, &s->mutex);
+	return own && f->unanswered == content ? VS_ERR_NO_QUORUM : VS_OK;
+}
+
+/* On success the flight owns bytes. */
+static enum vs_err launch(struct stager *s, uint64_t file, uint64_t content, uint8_t *bytes)
+	REQUIRES(s->mutex)
+{
+	enum vs_err err = VS_OK;
+	struct flight *f;
+
+	while (!err && s->count >= s->pace.limit)
+		err = await(s, find_oldest(s), file);
+	if (err)
+		return err;
+	f = find(s, 0);
+	err = f->worker.step ? VS_OK : worker_start(&f->worker, fly, f);
+	if (err)
+		return err;
+	f->content = content;
+	f->file = file;
+	f->bytes = bytes;
+	f->rest_ns = s->pace.rest_ns;
+	s->count++;
+	worker_wake(&f->worker);
+	return VS_OK;
+}
+
+enum vs_err stage_window(struct fs *fs, struct inode *i, struct draft *d, uint64_t off)
+{
+	struct stager *s = fs->stager;
+	uint64_t content;
+	uint8_t *bytes;
+	enum vs_err err = keyspace_new_ids(fs->keys, 1, &content);
+
+	if (err)
+		return err;
+	/* The writer may change or free the window meanwhile. */
+	bytes = malloc(fs->chunk_bytes);
+	if (!bytes)
+		return VS_ERR_NOMEM;
+	memcpy(bytes, wbuf_full(&d->buf, off)->p, fs->chunk_bytes);
+	atomic_fetch_add(&fs->dirty_bytes, fs->chunk_bytes);
+	mutex_lock(&s->mutex);
+	err = launch(s, i->id, content, bytes);
+	mutex_unlock(&s->mutex);
+	if (err) {
+		atomic_fetch_sub(&fs->dirty_bytes, fs->chunk_bytes);
+		free(bytes);
+		return err;
+	}
+	wbuf_note_copy(&d->buf, off, content);
+	return VS_OK;
+}
+
+/* --- storing --- */
+
+bool stage_is_in_flight(struct fs *fs, uint64_t content)
+{
+	struct stager *s = fs->stager;
+	bool found;
+
+	vs_assert(content);
+	mutex_lock(&s->mutex);
+	found = find(s, content);
+	mutex_unlock(&s->mutex);
+	return found;
+}
+
+enum vs_err stage_find(struct fs *fs, const struct inode *i, uint64_t content, uint64_t *index)
+{
+	struct stager *s = fs->stager;
+	const struct flight *f;
+	struct object_extent e;
+	uint32_t count = 0;
+	struct key k;
+	bool more;
+	enum vs_err err;
+
+	vs_assert(content);
+	mutex_lock(&s->mutex);
+	f = find(s, content);
+	err = f ? await(s, f, i->id) : VS_OK;
+	mutex_unlock(&s->mutex);
+	if (!err)
+		err = hold_find(fs, &k, KEY_PENDING_CONTENT, content);
+	if (!err)
+		err = object_extents(fs->keys, content, 0, UINT64_MAX, &e, 1, &count, &more);
+	*index = !err && count ? e.index : 0;
+	return err == VS_ERR_NOENT ? VS_OK : err;
+}
+
+enum vs_err stage_txn_remove(struct fs *fs, struct txn *t, uint64_t content)
+{
+	struct key k;
+	enum vs_err err = hold_find(fs, &k, KEY_PENDING_CONTENT, content);
+
+	if (err)
+		return err == VS_ERR_NOENT ? VS_ERR_CHANGED : err;
+	txn_if_present(t, &k);
+	txn_del(t, &k);
+	return object_txn_drop_content(fs->keys, t, content);
+}

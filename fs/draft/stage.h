@@ -1,0 +1,40 @@
+/*
+ * stage: sending the full windows of a write buffer ahead of the step that stores them.
+ *
+ * In a cluster a step takes a round trip, and the steps of a file follow each other.  So a thread
+ * proposes each full window as the only chunk of a content of its own, which the session holds
+ * (hold.h), while the writer goes on.  Such transactions have no conditions and change no file, so
+ * several can be in flight.  One later step moves many of these chunks into the draft's content.
+ *
+ * The bytes stay in the buffer until that step.  If a window did not arrive, or has changed since,
+ * the step carries the bytes as usual.  The sweep removes what no buffer refers to (V15).
+ *
+ * Thread rule: the inode is claimed.  Nothing else runs during new, stop and free.
+ */
+#ifndef VS_FS_STAGE_H
+#define VS_FS_STAGE_H
+
+#include "fs/draft/data.h"
+
+/* VS_ERR_NOMEM. */
+enum vs_err VS_MUST_USE stage_new(struct fs *fs);
+/* Wait for the windows in flight, and end the threads.  They start again when they are needed. */
+void stage_stop(struct fs *fs);
+void stage_free(struct fs *fs);
+
+/* How many bytes the draft may buffer before a step stores them; 0: it should stage nothing. */
+uint64_t stage_limit(struct fs *fs, const struct draft *d);
+/*
+ * Stage the full window at off.  Waits while too many are in flight.  VS_ERR_NO_QUORUM: an earlier
+ * one of this file got no answer meanwhile.
+ */
+enum vs_err VS_MUST_USE stage_window(struct fs *fs, struct inode *i, struct draft *d, uint64_t off);
+
+bool stage_is_in_flight(struct fs *fs, uint64_t content);
+/* Wait for a staged content, and find its chunk; *index is 0 if it has none.  As stage_window. */
+enum vs_err VS_MUST_USE stage_find(struct fs *fs, const struct inode *i, uint64_t content,
+				   uint64_t *index);
+/* Add the removal of a content that stage_find has found.  VS_ERR_CHANGED: it is gone. */
+enum vs_err VS_MUST_USE stage_txn_remove(struct fs *fs, struct txn *t, uint64_t content);
+
+#endif
