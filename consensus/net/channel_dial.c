@@ -101,8 +101,11 @@ static enum vs_err greet(const struct dialer *d, const char *host, struct stream
 	if (!stream_write_all(s, frame, sizeof frame) || !stream_read_all(s, frame, sizeof frame)) {
 		if (s->tls && tls_rejected(s->tls, why))
 			return VS_ERR_ACCES;
-		return fail(VS_ERR_IO_READ,
-			    "it closed the connection or did not answer; its log may say why", why);
+		return fail(
+			VS_ERR_IO_READ,
+			s->tls ? "it closed the connection or did not answer; its log may say why"
+			       : "it closed the connection or did not answer; does it require TLS?",
+			why);
 	}
 	if (frame_client_answer_decode(frame, &answer))
 		return fail(VS_ERR_CONFIG, "it is not a VeriStore member", why);

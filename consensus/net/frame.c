@@ -196,6 +196,7 @@ const char *frame_verdict_text(enum frame_verdict v)
 		[FRAME_NOT_YET] = "cannot be admitted yet",
 		[FRAME_MUST_JOIN] =
 			"belongs to another cluster; a new member needs join=, not cluster=",
+		[FRAME_REVOKED] = "has a revoked certificate",
 	};
 
 	return v < FRAME_VERDICTS ? text[v] : "?";

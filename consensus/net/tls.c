@@ -122,7 +122,7 @@ static bool names_owner(const struct tls_credentials *c, uint32_t id, const char
 
 	if (!id || names_node(cert, id, host))
 		return true;
-	if (tls_role_of(cert) == TLS_MEMBER)
+	if (c->identity.role == TLS_MEMBER)
 		snprintf(why, TLS_WHY_MAX, "the certificate names neither node-%u nor %s", id,
 			 host);
 	else
@@ -258,6 +258,7 @@ void tls_status(struct tls *t, struct tls_status *out)
 	mutex_lock(&t->mutex);
 	out->expires_at = t->current.expires_at;
 	out->ca_expires_first = t->current.ca_expires_first;
+	memcpy(out->fingerprint, t->current.identity.fingerprint, sizeof out->fingerprint);
 	memcpy(out->problem, t->problem, sizeof out->problem);
 	mutex_unlock(&t->mutex);
 }
@@ -270,11 +271,6 @@ const char *tls_date(int64_t time, char out[TLS_DATE_MAX])
 	if (!gmtime_r(&seconds, &tm) || !strftime(out, TLS_DATE_MAX, "%Y-%m-%d %H:%M UTC", &tm))
 		snprintf(out, TLS_DATE_MAX, "an invalid date");
 	return out;
-}
-
-const char *tls_role_name(enum tls_role role)
-{
-	return role == TLS_MEMBER ? "member" : role == TLS_CLIENT ? "client" : "read-only-client";
 }
 
 const char *tls_fingerprint_text(const uint8_t fingerprint[TLS_FINGERPRINT_LEN],

@@ -48,6 +48,7 @@ struct tls_status {
 	int64_t expires_at;        /* Unix seconds; the earliest in the chain in use.  0: no TLS */
 	bool ca_expires_first;     /* expires_at belongs to an authority */
 	char problem[TLS_WHY_MAX]; /* why the files on disk are unusable; "" if they are fine */
+	uint8_t fingerprint[TLS_FINGERPRINT_LEN]; /* of the key in use */
 };
 
 /*
@@ -83,8 +84,6 @@ void tls_status(struct tls *t, struct tls_status *out);
 /* Formats Unix seconds as "2030-01-31 12:00 UTC" and returns out. */
 const char *tls_date(int64_t time, char out[TLS_DATE_MAX]);
 
-/* "member", "client" or "read-only-client"; static. */
-const char *tls_role_name(enum tls_role role);
 /* Formats a fingerprint in hexadecimal and returns out. */
 const char *tls_fingerprint_text(const uint8_t fingerprint[TLS_FINGERPRINT_LEN],
 				 char out[TLS_FINGERPRINT_TEXT_MAX]);

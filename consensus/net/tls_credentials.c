@@ -289,14 +289,15 @@ bool tls_credentials_parse(const struct tls_files *f, struct tls_credentials *ou
 	if (!c.ctx)
 		return reject(f, TLS_FILE_CERT, "OpenSSL cannot set up TLS 1.3", why);
 	if (!use_certificates(c.ctx, f, TLS_FILE_CERT, why) || !use_key(c.ctx, f, why) ||
-	    !use_certificates(c.ctx, f, TLS_FILE_CA, why)) {
+	    !use_certificates(c.ctx, f, TLS_FILE_CA, why) ||
+	    !(tls_identify(SSL_CTX_get0_certificate(c.ctx), &c.identity) ||
+	      reject(f, TLS_FILE_CERT, strerror(ENOMEM), why))) {
 		SSL_CTX_free(c.ctx);
 		return false;
 	}
 	narrow_validity(&c, SSL_CTX_get0_certificate(c.ctx), false);
 	c.chain_error = verify_chain(&c, X509_PURPOSE_SSL_CLIENT);
-	if (c.chain_error == X509_V_OK &&
-	    tls_role_of(SSL_CTX_get0_certificate(c.ctx)) == TLS_MEMBER)
+	if (c.chain_error == X509_V_OK && c.identity.role == TLS_MEMBER)
 		c.chain_error = verify_chain(&c, X509_PURPOSE_SSL_SERVER);
 	*out = c;
 	return true;

@@ -27,6 +27,7 @@ struct tls_files {
 
 struct tls_credentials {
 	SSL_CTX *ctx;
+	struct tls_identity identity;
 	int64_t valid_from, expires_at; /* Unix seconds in which the whole chain is valid */
 	bool ca_expires_first;
 	int chain_error; /* X509_V_OK, or why the CA file rejects the certificate, dates aside */

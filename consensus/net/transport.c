@@ -114,11 +114,23 @@ enum vs_err transport_read_hello(struct stream *s, uint8_t buf[FRAME_HELLO_MAX],
 	return frame_hello_decode(bytes_of(buf, FRAME_HEADER_LEN + rest), out);
 }
 
+bool transport_is_revoked(const struct transport *t, const struct tls_session *tls)
+{
+	struct tls_identity remote;
+
+	if (!tls || !t->config.revoked)
+		return false;
+	tls_peer(tls, &remote);
+	return t->config.revoked(t->config.arg, remote.fingerprint);
+}
+
 enum frame_verdict transport_judge(struct transport *t, const struct frame_hello *h,
 				   struct tls_session *tls, uint32_t expected, const char *host)
 {
 	uint64_t cluster = atomic_load(&t->cluster);
 
+	if (transport_is_revoked(t, tls))
+		return FRAME_REVOKED;
 	if (cluster && h->cluster && h->cluster != cluster &&
 	    (h->cluster ^ h->origin) != (cluster ^ t->config.origin)) {
 		if (h->cluster == t->config.fenced_cluster)
@@ -401,6 +413,19 @@ void transport_cut(struct transport *t, uint32_t id, const char *why)
 	mutex_unlock(&t->mutex);
 	transport_say(t, p, "a stranger", why);
 	guests_cut(t, id);
+}
+
+void transport_cut_key(struct transport *t, const uint8_t fingerprint[TLS_FINGERPRINT_LEN])
+{
+	uint32_t count;
+
+	mutex_lock(&t->mutex);
+	count = t->peer_count;
+	mutex_unlock(&t->mutex);
+	for (uint32_t i = 0; i < count; i++)
+		for (uint32_t k = 0; k < FRAME_LANES; k++)
+			line_cut_key(&t->peers[i].lines[k], fingerprint);
+	guests_cut_key(t, fingerprint);
 }
 
 /* --- sending --- */

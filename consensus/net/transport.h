@@ -85,6 +85,8 @@ struct transport_config {
 	 * FRAME_WELCOME or the reason to refuse.
 	 */
 	enum frame_verdict (*admit)(void *arg, const struct frame_hello *h);
+	/* Whether the key of a node or client is revoked.  May be NULL. */
+	bool (*revoked)(void *arg, const uint8_t fingerprint[TLS_FINGERPRINT_LEN]);
 	/* Whether to serve this client, whose certificate has been checked. */
 	enum frame_client_verdict (*admit_client)(void *arg, const struct channel_peer *peer);
 	/* Takes the channel of a client that was admitted.  NULL: no client is. */
@@ -152,6 +154,9 @@ bool transport_send_request(struct transport *t, uint32_t to, uint16_t kind, uin
 
 /* The peer sent nonsense inside valid frames: cut its connections to here. */
 void transport_cut(struct transport *t, uint32_t peer, const char *why);
+
+/* Cut the connections to and from nodes that use this key.  revoked() already says so. */
+void transport_cut_key(struct transport *t, const uint8_t fingerprint[TLS_FINGERPRINT_LEN]);
 
 /* Inside message() or request(): whether more has arrived by the same connection. */
 bool transport_more(void);

@@ -28,7 +28,9 @@ const char *client_introduce(struct transport *t, struct stream *s, const uint8_
 	memcpy(peer->name, identity.name, sizeof peer->name);
 	memcpy(peer->certificate, identity.fingerprint, sizeof peer->certificate);
 	(void)socket_peer(s->fd, peer->address);
-	if (t->config.client && frame_preface_is_supported(preface))
+	if (transport_is_revoked(t, s->tls))
+		verdict = FRAME_CLIENT_REVOKED;
+	else if (t->config.client && frame_preface_is_supported(preface))
 		verdict = t->config.admit_client(t->config.arg, peer);
 	if (!client_answer(t, s, verdict))
 		return "hung up";

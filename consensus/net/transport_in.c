@@ -15,7 +15,7 @@
 
 #define INBOX_BYTES (64u << 10) /* frames up to this size are read many at a time */
 #define STRANGER_MS 15000u      /* longest that an introduction may take in all */
-#define CROWDED_MS 1000u        /* the same while all slots are taken */
+#define CROWDED_MS 1000u        /* longest wait for the first byte while all slots are taken */
 #define SWEEP_MS 1000
 #define SAID_NOTHING "said nothing, or half of it"
 
@@ -214,9 +214,10 @@ static void call_back(struct transport *t, uint32_t id)
  * Set up TLS, and read the first header into buf.  NULL, or why the connection ends.  A caller that
  * disagrees about TLS gets an answer in plaintext, from which it can tell the cause.
  */
-static const char *open_stream(struct transport *t, bool loopback, struct stream *s, uint8_t *buf,
+static const char *open_stream(struct guest *g, bool loopback, struct stream *s, uint8_t *buf,
 			       char text[TLS_WHY_MAX])
 {
+	struct transport *t = g->t;
 	int first;
 
 	if (!t->tls && !t->config.insecure && !loopback)
@@ -224,6 +225,9 @@ static const char *open_stream(struct transport *t, bool loopback, struct stream
 	socket_timeout(s->fd, INTRODUCTION_MS);
 	socket_tune(s->fd);
 	first = stream_peek(s);
+	mutex_lock(&t->mutex);
+	g->spoke = true;
+	mutex_unlock(&t->mutex);
 	if (first == TLS_FIRST_BYTE && t->tls && tls_handshake(t->tls, s->fd, true, &s->tls, text))
 		return text;
 	if (first < 0 || !stream_read_all(s, buf, FRAME_HEADER_LEN))
@@ -253,6 +257,11 @@ static const char *introduce(struct guest *g, struct stream *s, uint8_t buf[FRAM
 		return SAID_NOTHING;
 	if (err == VS_ERR_BAD_FRAME)
 		return "is no node: it speaks another protocol";
+	if (s->tls) {
+		mutex_lock(&t->mutex);
+		tls_peer(s->tls, &g->remote);
+		mutex_unlock(&t->mutex);
+	}
 	answer = transport_hello(t, h->from, h->lane);
 	if (err) {
 		answer.verdict = FRAME_OTHER_VERSION;
@@ -321,7 +330,7 @@ static void *guest_main(void *arg)
 	struct channel_peer client;
 	uint8_t buf[FRAME_HELLO_MAX];
 	char text[TLS_WHY_MAX], from[INET6_ADDRSTRLEN], who[INET6_ADDRSTRLEN + 16 + TLS_NAME_MAX];
-	const char *why = open_stream(t, socket_peer(s.fd, from), &s, buf, text);
+	const char *why = open_stream(g, socket_peer(s.fd, from), &s, buf, text);
 
 	if (!why && frame_is_preface(buf)) {
 		why = serve_client(g, &s, buf, &client);
@@ -353,6 +362,15 @@ void guests_cut(struct transport *t, uint32_t id)
 		if (g->used && !g->done && (!id || (g->introduced && g->hello.from == id)))
 			stream_cut(&g->stream);
 	}
+	mutex_unlock(&t->mutex);
+}
+
+void guests_cut_key(struct transport *t, const uint8_t *fingerprint)
+{
+	mutex_lock(&t->mutex);
+	for (const struct guest *g = t->guests; g < t->guests + GUESTS_MAX; g++)
+		if (g->used && !memcmp(g->remote.fingerprint, fingerprint, TLS_FINGERPRINT_LEN))
+			stream_cut(&g->stream);
 	mutex_unlock(&t->mutex);
 }
 
@@ -391,9 +409,9 @@ static struct guest *free_slot(struct transport *t)
 			slot = &t->guests[i];
 	for (uint32_t i = 0; i < GUESTS_MAX; i++) {
 		const struct guest *g = &t->guests[i];
+		const uint32_t limit_ms = slot || g->spoke ? STRANGER_MS : CROWDED_MS;
 
-		if (g->used && !g->introduced &&
-		    now - g->since_ms > (slot ? STRANGER_MS : CROWDED_MS))
+		if (g->used && !g->introduced && now - g->since_ms > limit_ms)
 			stream_cut(&g->stream);
 	}
 	mutex_unlock(&t->mutex);

@@ -48,9 +48,10 @@ struct line {
 	_Atomic bool stop;
 
 	struct mutex mutex;
-	struct stream stream GUARDED_BY(mutex); /* fd -1: none; changed by the thread only */
-	bool up GUARDED_BY(mutex);              /* introduced; bytes can be sent */
-	uint32_t id GUARDED_BY(mutex);          /* the peer that was dialled */
+	struct stream stream GUARDED_BY(mutex);       /* fd -1: none; changed by the thread only */
+	bool up GUARDED_BY(mutex);                    /* introduced; bytes can be sent */
+	uint32_t id GUARDED_BY(mutex);                /* the peer that was dialled */
+	struct tls_identity remote GUARDED_BY(mutex); /* set before it is checked */
 	struct waiting *first GUARDED_BY(mutex), *last GUARDED_BY(mutex);
 	size_t queued GUARDED_BY(mutex); /* bytes from first to last */
 };
@@ -84,10 +85,11 @@ struct guest {
 	struct transport *t;
 	pthread_t thread;
 	/* All under transport.mutex. */
-	bool used, done; /* done: the thread can be joined */
-	bool introduced;
+	bool used, done;        /* done: the thread can be joined */
+	bool spoke, introduced; /* spoke: a byte has arrived */
 	uint64_t since_ms;
-	struct stream stream; /* others only cut it */
+	struct stream stream;       /* others only cut it */
+	struct tls_identity remote; /* set before it is checked */
 	struct frame_hello hello;
 };
 
@@ -110,6 +112,8 @@ struct transport {
 
 /* transport.c */
 struct frame_hello transport_hello(struct transport *t, uint32_t to, enum frame_lane lane);
+/* tls may be NULL. */
+bool transport_is_revoked(const struct transport *t, const struct tls_session *tls);
 /*
  * Judge who is at the other end: it says h; expected is the id that was
  * dialled (0: any), host the name the certificate may have instead of node-ID.
@@ -144,6 +148,7 @@ void line_fini(struct line *l); /* after both lines of the peer were joined */
 bool line_send(struct line *l, uint32_t id, const struct iovec *frame, int n);
 /* Break the connection, if any, and look again whom to reach. */
 void line_cut(struct line *l);
+void line_cut_key(struct line *l, const uint8_t *fingerprint);
 
 /* transport_client.c */
 /* False: the client hung up. */
@@ -155,5 +160,6 @@ const char *client_introduce(struct transport *t, struct stream *s, const uint8_
 /* transport_in.c */
 void *accept_main(void *transport);
 void guests_cut(struct transport *t, uint32_t id); /* 0: all */
+void guests_cut_key(struct transport *t, const uint8_t *fingerprint);
 
 #endif

@@ -161,6 +161,7 @@ static void hang_up(struct line *l, struct stream *s)
 	l->up = false;
 	queue_clear(l);
 	l->stream = (struct stream){.fd = -1};
+	l->remote = (struct tls_identity){0};
 	mutex_unlock(&l->mutex);
 	stream_close(s);
 }
@@ -191,6 +192,15 @@ static const char *reach(struct line *l, const struct target *to, const struct a
 	return why;
 }
 
+/* Let line_cut_key see the peer's key.  False: it is revoked already. */
+static bool check_key(struct line *l, const struct tls_session *tls)
+{
+	mutex_lock(&l->mutex);
+	tls_peer(tls, &l->remote);
+	mutex_unlock(&l->mutex);
+	return !transport_is_revoked(l->t, tls);
+}
+
 /* Introduce both sides.  NULL, or why not; *in_tls: TLS or a certificate is the cause. */
 static const char *greet(struct line *l, const struct target *to, const char *host,
 			 struct stream *s, char text[TLS_WHY_MAX], bool *in_tls)
@@ -205,6 +215,10 @@ static const char *greet(struct line *l, const struct target *to, const char *ho
 	*in_tls = err == VS_ERR_ACCES || err == VS_ERR_IO_READ;
 	if (err)
 		return text;
+	/* Before its answer is read: a revoked node must not be able to stop this one. */
+	*in_tls = s->tls && !check_key(l, s->tls);
+	if (*in_tls)
+		return frame_verdict_text(FRAME_REVOKED);
 	err = VS_ERR_IO_READ;
 	if (stream_write_all(s, buf, frame_hello_encode(&h, buf)) &&
 	    stream_read_all(s, buf, FRAME_HEADER_LEN))
@@ -224,12 +238,12 @@ static const char *greet(struct line *l, const struct target *to, const char *ho
 			l->t->config.refused(l->t->config.arg, h.verdict);
 		snprintf(text, TLS_WHY_MAX, "it refuses: this node %s",
 			 frame_verdict_text(h.verdict));
-		*in_tls = h.verdict == FRAME_BAD_NAME;
+		*in_tls = h.verdict == FRAME_BAD_NAME || h.verdict == FRAME_REVOKED;
 		return text;
 	}
 	h.dialed = to->id != 0;
 	v = transport_judge(l->t, &h, s->tls, to->id, host);
-	*in_tls = v == FRAME_BAD_NAME;
+	*in_tls = v == FRAME_BAD_NAME || v == FRAME_REVOKED;
 	return v ? frame_verdict_text(v) : NULL;
 }
 
@@ -399,6 +413,14 @@ void line_cut(struct line *l)
 	stream_cut(&l->stream);
 	mutex_unlock(&l->mutex);
 	transport_wake(l->wake);
+}
+
+void line_cut_key(struct line *l, const uint8_t *fingerprint)
+{
+	mutex_lock(&l->mutex);
+	if (!memcmp(l->remote.fingerprint, fingerprint, TLS_FINGERPRINT_LEN))
+		stream_cut(&l->stream);
+	mutex_unlock(&l->mutex);
 }
 
 void line_stop(struct line *l)

@@ -38,12 +38,23 @@ static void decode(struct bytes frame, uint32_t payload)
 	}
 }
 
+static void introduction_of_client(const uint8_t *header)
+{
+	struct frame_client_answer answer;
+
+	if (frame_is_preface(header))
+		vs_assert(!get_le32(header + 80));
+	if (!frame_client_answer_decode(header, &answer))
+		vs_assert(answer.verdict < FRAME_CLIENT_VERDICTS);
+}
+
 static void frames(const uint8_t *p, size_t len)
 {
 	while (len >= FRAME_HEADER_LEN) {
 		uint32_t rest, body = 0, payload = 0;
 		enum frame_type type;
 
+		introduction_of_client(p);
 		if (frame_peek(p, &type, &rest))
 			return;
 		vs_assert(rest + (size_t)FRAME_HEADER_LEN <= FRAME_LEN_MAX);

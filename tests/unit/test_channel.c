@@ -6,7 +6,7 @@
 #include "tests/unit/test_tls_util.h"
 
 #define CLIENT_USAGE "extendedKeyUsage=clientAuth"
-#define STREAM_BYTES (24u << 20) /* more than the sockets hold */
+#define STREAM_BYTES (16u << 20) /* more than the sockets hold */
 #define ATTEMPTS 30u
 #define CROWD 300u
 
@@ -156,6 +156,21 @@ static void each_refusal_names_its_cause(void **state)
 			END_WAIT(&a, !a.clients);
 		end_close(&a);
 	}
+}
+
+static void revocation_covers_every_certificate_of_the_key(void **state)
+{
+	struct channel *c;
+	struct end a;
+
+	(void)state;
+	run("cp laptop.key renewed.key && openssl x509 -req -in laptop.csr -days 1 -CA ca.crt "
+	    "-CAkey ca.key -out renewed.crt");
+	c = connect_as("laptop", &a);
+	c->ops->close(c);
+	END_SET(&a, memcpy(a.revoked, a.client.certificate, sizeof a.revoked));
+	expect_refusal("renewed", a.addr, VS_ERR_ACCES, "is revoked");
+	end_close(&a);
 }
 
 static void bad_addresses_and_files(void **state)
@@ -394,6 +409,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(the_certificate_gives_name_and_rights),
 		cmocka_unit_test(each_refusal_names_its_cause),
+		cmocka_unit_test(revocation_covers_every_certificate_of_the_key),
 		cmocka_unit_test(bad_addresses_and_files),
 		cmocka_unit_test(a_member_of_an_older_release),
 		cmocka_unit_test(bytes_flow_both_ways_at_once),
@@ -402,7 +418,7 @@ int main(void)
 		cmocka_unit_test(a_crowd_of_clients_displaces_no_peer),
 	};
 
-	if (system("openssl version >/dev/null 2>&1")) {
+	if (!shell("openssl version >/dev/null 2>&1")) {
 		printf("the openssl program is missing\n");
 		return 77;
 	}

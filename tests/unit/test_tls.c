@@ -105,6 +105,36 @@ static void by_host(void **state)
 	end_close(&a);
 }
 
+static void a_revoked_key_is_cut_off_and_kept_out(void **state)
+{
+	char why[TLS_WHY_MAX];
+	struct tls_status status;
+	struct end a, b, c;
+
+	(void)state;
+	assert_true(open_node(&a, 1, "one", "ca"));
+	assert_true(open_node(&b, 2, "two", "ca"));
+	assert_true(open_node(&c, 3, "ip", "ca"));
+	ends_join(&a, 1, &b, 2);
+	ends_join(&a, 1, &c, 3);
+	transport_tls_status(b.t, &status);
+	END_SET(&a, memcpy(a.revoked, status.fingerprint, sizeof a.revoked));
+	transport_cut_key(a.t, status.fingerprint);
+	END_WAIT(&a, !a.up[2]);
+	END_WAIT(&b, !b.up[1]);
+	end_said(&a, "): has a revoked certificate");
+	end_said(&b, "it refuses: this node has a revoked certificate");
+	while (!transport_tls_failure(b.t, 1, why))
+		usleep(1000);
+	assert_non_null(strstr(why, "revoked"));
+	assert_true(transport_send_request(c.t, 1, 1, 1, NULL, 0));
+	END_WAIT(&a, a.requests == 1);
+	END_WAIT(&c, !strstr(c.notices, "connection lost"));
+	end_close(&c);
+	end_close(&b);
+	end_close(&a);
+}
+
 static void bad_files(void **state)
 {
 	struct end e;
@@ -233,13 +263,14 @@ int main(void)
 		cmocka_unit_test(named),
 		cmocka_unit_test(not_named),
 		cmocka_unit_test(by_host),
+		cmocka_unit_test(a_revoked_key_is_cut_off_and_kept_out),
 		cmocka_unit_test(bad_files),
 		cmocka_unit_test(bad_files_never_replace_good_ones),
 		cmocka_unit_test(expiry_is_announced_daily_from_30_days),
 		cmocka_unit_test(expiry_includes_the_ca),
 	};
 
-	if (system("openssl version >/dev/null 2>&1")) {
+	if (!shell("openssl version >/dev/null 2>&1")) {
 		printf("the openssl program is missing\n");
 		return 77;
 	}

@@ -20,6 +20,11 @@ const char *__tsan_default_suppressions(void)
 	return "race:libcrypto.so\nrace:libssl.so\n";
 }
 
+static inline bool shell(const char *command)
+{
+	return !system(command); // NOLINT(cert-env33-c): the commands are the test's own
+}
+
 static inline void run(const char *format, ...) __attribute__((format(printf, 1, 2)));
 
 /* A shell command in dir. */
@@ -32,7 +37,7 @@ static inline void run(const char *format, ...)
 	va_start(args, format);
 	vsnprintf(command + len, sizeof command - (size_t)len, format, args);
 	va_end(args);
-	assert_int_equal(system(command), 0);
+	assert_true(shell(command));
 }
 
 static inline void authority(const char *name)

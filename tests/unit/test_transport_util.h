@@ -41,6 +41,7 @@ struct end {
 	enum frame_verdict verdict;               /* what admit says */
 	enum frame_verdict refusal;               /* the last one received */
 	enum frame_client_verdict client_verdict; /* what admit_client says */
+	uint8_t revoked[TLS_FINGERPRINT_LEN];
 	uint32_t clients;
 	struct channel *channel; /* of the last client; the one before is closed */
 	struct channel_peer client;
@@ -110,6 +111,17 @@ static inline enum frame_verdict end_admit(void *arg, const struct frame_hello *
 	return v;
 }
 
+static inline bool end_revoked(void *arg, const uint8_t fingerprint[TLS_FINGERPRINT_LEN])
+{
+	struct end *e = arg;
+	bool revoked;
+
+	mutex_lock(&e->mutex);
+	revoked = !memcmp(e->revoked, fingerprint, sizeof e->revoked);
+	mutex_unlock(&e->mutex);
+	return revoked;
+}
+
 static inline enum frame_client_verdict end_admit_client(void *arg, const struct channel_peer *peer)
 {
 	struct end *e = arg;
@@ -168,6 +180,7 @@ static inline struct transport_config end_config(struct end *e, uint32_t id)
 					 .message = end_message,
 					 .request = end_request,
 					 .admit = end_admit,
+					 .revoked = end_revoked,
 					 .admit_client = end_admit_client,
 					 .client = end_client,
 					 .contact = end_contact,
