@@ -137,6 +137,77 @@ static void node_applied(void *arg, const struct log_record *rec)
 	const struct cluster *c = arg;
 
 	witness_applied(c->witness, rec);
+	service_applied(c->service, rec->index, rec->meta);
+}
+
+/* --- clients --- */
+
+static bool recall_clients(void *arg, uint64_t party, const struct lease_change *change)
+{
+	const struct cluster *c = arg;
+
+	return service_recall(c->service, party, change);
+}
+
+static bool clients_reserve(void *arg)
+{
+	const struct cluster *c = arg;
+
+	return service_has_reservations(c->service);
+}
+
+static void relay_question(void *arg, uint64_t session, uint32_t from, uint64_t token,
+			   struct bytes question)
+{
+	const struct cluster *c = arg;
+
+	service_ask(c->service, session, from, token, question);
+}
+
+static enum vs_err admit_session(void *arg, uint64_t session, const struct vs_cancel *cancel)
+{
+	struct cluster *c = arg;
+	struct node_record r;
+	struct node_view view;
+	uint32_t blocker;
+	enum vs_err err = barrier(c, cancel);
+
+	if (err)
+		return err;
+	node_view(cluster_node(c), &view);
+	for (uint32_t i = 0; i < view.members.count; i++)
+		if (!cluster_record(c, view.members.m[i].id, &r) &&
+		    (r.session == session || r.old_session == session))
+			return VS_ERR_ACCES;
+	return cluster_require_feature(c, CLUSTER_FEATURE_CLIENTS, &blocker);
+}
+
+static bool sessions_keep_up(void *arg)
+{
+	return cluster_sessions_keep_up(arg);
+}
+
+static void service_told(void *arg, const char *text)
+{
+	cluster_say(arg, NODE_NEWS_PEER, text);
+}
+
+static enum vs_err make_service(struct cluster *c, struct node *n)
+{
+	const struct service_config sc = {.id = c->cfg.id,
+					  .session_ms = c->cfg.lease_ms,
+					  .store = c->store,
+					  .node = n,
+					  .lease = c->lease,
+					  .witness = c->witness,
+					  .questions = &c->questions,
+					  .space = c->owner.space,
+					  .admit = admit_session,
+					  .sessions_keep_up = sessions_keep_up,
+					  .news = service_told,
+					  .arg = c};
+
+	return service_new(&sc, &c->service);
 }
 
 /* --- life --- */
@@ -169,6 +240,8 @@ static enum vs_err make_node(struct cluster *c)
 				  .timeout_ms = c->cfg.timeout_ms,
 				  .barrier = barrier,
 				  .recover = recover,
+				  .recall_clients = recall_clients,
+				  .clients_reserve = clients_reserve,
 				  .arg = c};
 	enum vs_err err;
 
@@ -185,6 +258,8 @@ static enum vs_err make_node(struct cluster *c)
 		c->witness = witness_new(c->store, lc.node, &c->calls, c->session);
 		err = c->witness ? lease_new(&lc, &c->lease) : VS_ERR_NOMEM;
 	}
+	if (!err)
+		err = make_service(c, lc.node);
 	if (err)
 		node_free(lc.node);
 	else
@@ -239,7 +314,7 @@ struct cluster *cluster_new(const struct cluster_config *config, const struct cl
 		owner->env->ops->random(owner->env, &c->session, sizeof c->session);
 	owner->env->ops->random(owner->env, &c->rebuild.token, sizeof c->rebuild.token);
 	calls_init(&c->calls);
-	questions_init(&c->questions, &c->calls, c->session);
+	questions_init(&c->questions, &c->calls, c->session, relay_question, c);
 	return c;
 }
 
@@ -266,6 +341,7 @@ void cluster_close(struct cluster *c)
 	if (n)
 		node_stop(n);
 	lease_stop(c->lease);
+	service_stop(c->service);
 	cluster_disconnect(c);
 	if (n) {
 		cluster_identity_save(c);
@@ -273,6 +349,7 @@ void cluster_close(struct cluster *c)
 		store_set_fetch(c->store, NULL, NULL);
 	}
 	node_free(n);
+	service_free(c->service);
 	lease_free(c->lease);
 	witness_free(c->witness);
 	questions_fini(&c->questions);
@@ -306,6 +383,11 @@ struct lease *cluster_lease(struct cluster *c)
 struct questions *cluster_questions(struct cluster *c)
 {
 	return &c->questions;
+}
+
+struct service *cluster_service(struct cluster *c)
+{
+	return cluster_node(c) ? c->service : NULL;
 }
 
 enum vs_err cluster_barrier(struct cluster *c)

@@ -22,6 +22,7 @@
 #include "consensus/lease/lease.h"
 #include "consensus/lease/question.h"
 #include "consensus/net/tls.h"
+#include "consensus/service/service.h"
 
 #define CLUSTER_STORE_LOCK "lock" /* the file that an open store holds (store.h) */
 
@@ -35,6 +36,7 @@ enum cluster_feature {
 	CLUSTER_FEATURE_FRAMED_PACKS = 3, /* compressed and encrypted packs */
 	CLUSTER_FEATURE_SPLIT_BLOCKS = 3, /* extents that begin or end inside a block */
 	CLUSTER_FEATURE_RESERVATIONS = 3, /* lease/witness.h */
+	CLUSTER_FEATURE_CLIENTS = 3,      /* service/session.h */
 	CLUSTER_FEATURE_LATEST = CLUSTER_FEATURE_FRAMED_PACKS,
 };
 
@@ -70,6 +72,7 @@ struct cluster_owner {
 	uint32_t uid, gid;
 	void (*failed)(void *arg, enum vs_err err);
 	void (*kick)(void *arg); /* cluster_tend has something to do */
+	struct service_space space;
 	/* See node_config. */
 	bool rebuilds;
 	void (*renew)(void *arg);
@@ -111,6 +114,8 @@ bool cluster_was_removed(struct cluster *c, uint32_t id);
 struct node *cluster_node(struct cluster *c);
 struct lease *cluster_lease(struct cluster *c);
 struct questions *cluster_questions(struct cluster *c);
+/* NULL while the node is joining. */
+struct service *cluster_service(struct cluster *c);
 /* witness_reserve, if this node still has the lease that it had in that epoch. */
 bool cluster_reserve(struct cluster *c, uint64_t epoch, uint32_t slot, uint64_t object,
 		     const struct txn *t);

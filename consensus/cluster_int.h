@@ -64,10 +64,11 @@ struct cluster {
 	struct node_net net;
 	struct transport *transport; /* NULL: the network is the caller's */
 	struct node *_Atomic node;   /* NULL while joining */
-	struct lease *lease;         /* this and the next three are set before node */
+	struct lease *lease;         /* this and the next four are set before node */
 	struct calls calls;
 	struct questions questions;
 	struct witness *witness;
+	struct service *service;
 	uint64_t session;
 	atomic_bool entered;  /* this life is in the node's record */
 	atomic_bool expelled; /* a peer refused this node for good; the reason is logged */

@@ -4,6 +4,7 @@
  */
 #include "consensus/cluster_int.h"
 
+#include "consensus/service/session.h"
 #include "engine/base/assert.h"
 #include "engine/object/object.h"
 
@@ -228,8 +229,8 @@ static enum vs_err sweep_lanes(struct cluster *c, uint64_t lanes)
 
 enum vs_err cluster_forget(struct store *s)
 {
-	static const char *const names[] = {"members", "cluster",   "rebuild", "node/",
-					    "ended/",  "supports/", "removed/"};
+	static const char *const names[] = {"members", "cluster",   "rebuild",  "node/",
+					    "ended/",  "supports/", "removed/", SESSION_KEYS};
 	const size_t count = sizeof names / sizeof *names;
 	enum vs_err err = VS_ERR_END;
 	struct txn_result res;
@@ -468,4 +469,6 @@ void cluster_tend(struct cluster *c)
 		err = cluster_feature_tend(c);
 	if (!err && node_leads(n))
 		tend_sessions(c);
+	if (!err)
+		service_expire_sessions(c->service);
 }

@@ -2,8 +2,8 @@
  * replica: the replicated state as the file system sees it.
  *
  * This is the only interface between fs/ and the layers below it, and it hands out nothing of
- * theirs but keyspaces.  Every call could be served over a network.  The process that runs a
- * replica opens and manages it through replica_host.h.
+ * theirs but keyspaces.  A replica has a store (replica_host.h), or is a network client of one
+ * that has (client/client.h).  On a client, any read may wait for the network.
  *
  * Without a cluster, a proposal is ordered and applied in the calling thread, and reads are always
  * current.  In a cluster, a proposal returns when a majority has it and this node has applied it.
@@ -73,7 +73,7 @@ enum vs_err VS_MUST_USE replica_barrier(struct replica *r);
  */
 enum vs_err VS_MUST_USE replica_snapshot_open(struct replica *r, uint64_t id,
 					      struct keyspace **out);
-void replica_snapshot_close(struct keyspace *view); /* may be NULL */
+void replica_snapshot_close(struct replica *r, struct keyspace *view); /* may be NULL */
 
 /* Whether reading a chunk needs the object store tier. */
 bool replica_chunk_is_evicted(struct replica *r, uint64_t index, uint32_t data_off);
@@ -86,14 +86,19 @@ enum vs_err VS_MUST_USE replica_allow_split_blocks(struct replica *r);
  * Report the effects of each transaction that another node committed, in log order.  observe runs
  * in the thread that applies, so it must be quick and must not propose.  After this returns, the
  * previous observer is not called any more.  observe may be NULL.
+ *
+ * A client hears only about objects whose records it has read: of the first change after each read,
+ * and always of a hold, a changed ACL and a moved directory.  A NULL effect says that some were
+ * missed, and that the records have to be read again.
  */
-void replica_set_observer(struct replica *r, txn_effect_fn observe, void *arg);
+typedef void (*replica_observer_fn)(void *arg, const struct txn_effect *effect);
+void replica_set_observer(struct replica *r, replica_observer_fn observe, void *arg);
 
 /* Ask the file system that has this session.  False: no answer came soon. */
 bool replica_ask(struct replica *r, uint64_t session, struct bytes question, uint8_t *answer);
 /* Answer for this session, like the observer but in a thread of the network.  May be NULL. */
-void replica_set_answer(struct replica *r, uint8_t (*answer)(void *arg, struct bytes question),
-			void *arg);
+typedef uint8_t (*replica_answer_fn)(void *arg, struct bytes question);
+void replica_set_answer(struct replica *r, replica_answer_fn answer, void *arg);
 
 /* --- the read lease; in a cluster only.  lease/lease.h states the protocol. --- */
 
@@ -125,8 +130,12 @@ struct replica_cover {
 };
 /* Does not block; counts as a use of the lease. */
 struct replica_cover replica_lease_covers(struct replica *r, uint64_t id);
-/* A barrier that also renews the lease.  cancel may be NULL.  VS_ERR_INTR. */
-enum vs_err VS_MUST_USE replica_lease_barrier(struct replica *r, const struct vs_cancel *cancel);
+/*
+ * A barrier that also renews the lease.  If object id exists outside /.recovered, it may leave out
+ * the changes of all others; pass 0 for everything.  cancel may be NULL.  VS_ERR_INTR.
+ */
+enum vs_err VS_MUST_USE replica_lease_barrier(struct replica *r, uint64_t id,
+					      const struct vs_cancel *cancel);
 /* Recall an object from the other nodes ahead of a change.  It stays so during *epoch. */
 enum vs_err VS_MUST_USE replica_lease_announce(struct replica *r, uint64_t id, uint64_t *epoch);
 

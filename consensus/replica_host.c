@@ -9,7 +9,7 @@
 #define RETRY_MS 50u /* between barriers that fail while the node catches up */
 
 /* empty: the store to put in its place; NULL: a complete one is beside it, or it stays. */
-static enum vs_err swap_store(struct replica *r, enum vs_err damage,
+static enum vs_err swap_store(struct local_replica *r, enum vs_err damage,
 			      const struct node_empty_store *empty)
 {
 	struct env *env = r->config.env;
@@ -26,7 +26,7 @@ static enum vs_err swap_store(struct replica *r, enum vs_err damage,
 }
 
 /* replica_start; a store that proves to be damaged is replaced, once. */
-static enum vs_err start_or_rebuild(struct replica *r)
+static enum vs_err start_or_rebuild(struct local_replica *r)
 {
 	enum vs_err err = replica_start(r);
 
@@ -38,13 +38,16 @@ static enum vs_err start_or_rebuild(struct replica *r)
 
 enum vs_err replica_open(const struct replica_config *config, struct replica **out)
 {
-	struct replica *r = calloc(1, sizeof *r);
+	struct local_replica *r = calloc(1, sizeof *r);
 	enum vs_err err;
 
 	if (!r)
 		return VS_ERR_NOMEM;
 	vs_assert(config->cluster ? config->open_store != NULL : !config->rebuilds);
-	r->keyspace = (struct keyspace){&replica_keyspace_ops, r};
+	r->base.keyspace = (struct keyspace){&replica_keyspace_ops, r};
+	r->base.ops = &replica_local_ops;
+	r->base.clustered = config->cluster;
+	r->base.chunk_bytes = store_chunk_bytes(config->store);
 	r->config = *config;
 	if (config->cluster) {
 		r->cluster_config = *config->cluster;
@@ -55,22 +58,24 @@ enum vs_err replica_open(const struct replica_config *config, struct replica **o
 		r->config.tier = &r->tier_config;
 	}
 	r->store = config->store;
-	atomic_init(&r->read_only, config->read_only);
+	atomic_init(&r->base.read_only, config->read_only);
 	mutex_init(&r->mutex);
 	cond_init(&r->follow_cond);
 	cond_init(&r->maintain_cond);
 	cond_init(&r->replace_cond);
 	err = start_or_rebuild(r);
 	if (err)
-		replica_close(r);
+		replica_close(&r->base);
 	else
-		*out = r;
+		*out = &r->base;
 	return err;
 }
 
-void replica_close(struct replica *r)
+void replica_close(struct replica *replica)
 {
-	replica_replacer_stop(r);
+	struct local_replica *r = local_replica_of(replica);
+
+	replica_replacer_stop(&r->base);
 	replica_stop(r);
 	mutex_fini(&r->mutex);
 	cond_fini(&r->follow_cond);
@@ -81,8 +86,9 @@ void replica_close(struct replica *r)
 
 /* --- replacing the store --- */
 
-bool replica_replacement_due(struct replica *r)
+bool replica_replacement_due(struct replica *replica)
 {
+	struct local_replica *r = local_replica_of(replica);
 	bool due;
 
 	mutex_lock(&r->mutex);
@@ -91,13 +97,14 @@ bool replica_replacement_due(struct replica *r)
 	return due;
 }
 
-enum vs_err replica_replace_store(struct replica *r)
+enum vs_err replica_replace_store(struct replica *replica)
 {
+	struct local_replica *r = local_replica_of(replica);
 	struct node_empty_store empty;
 	enum vs_err damage, err;
 	bool in_place;
 
-	vs_assert(r->cluster && replica_replacement_due(r));
+	vs_assert(r->cluster && replica_replacement_due(&r->base));
 	/* Calls that wait for a majority would hold up the pause. */
 	node_stop(cluster_node(r->cluster));
 	in_place = node_rebuilds_in_place(cluster_node(r->cluster), &empty);
@@ -113,7 +120,7 @@ enum vs_err replica_replace_store(struct replica *r)
 	return err;
 }
 
-static bool is_cancelled(struct replica *r)
+static bool is_cancelled(struct local_replica *r)
 {
 	const struct vs_cancel *cancel = r->cluster_config.cancel;
 
@@ -125,17 +132,18 @@ static bool is_due_or_cancelled(void *arg)
 	return replica_replacement_due(arg) || is_cancelled(arg);
 }
 
-enum vs_err replica_catch_up(struct replica *r)
+enum vs_err replica_catch_up(struct replica *replica)
 {
+	struct local_replica *r = local_replica_of(replica);
 	const struct vs_cancel cancel = {is_due_or_cancelled, r};
 	enum vs_err err = VS_OK;
 
 	while (!err && !is_cancelled(r)) {
-		if (replica_replacement_due(r)) {
-			err = replica_replace_store(r);
+		if (replica_replacement_due(&r->base)) {
+			err = replica_replace_store(&r->base);
 			continue;
 		}
-		if (!replica_lease_barrier(r, &cancel))
+		if (!replica_lease_barrier(replica, 0, &cancel))
 			break;
 		mutex_lock(&r->mutex);
 		if (!r->replacement_due)
@@ -146,7 +154,7 @@ enum vs_err replica_catch_up(struct replica *r)
 }
 
 /* False: the replacer is to stop. */
-static bool await_replacement(struct replica *r)
+static bool await_replacement(struct local_replica *r)
 {
 	mutex_lock(&r->mutex);
 	while (!r->replacement_due && !atomic_load(&r->replacer_stops))
@@ -157,15 +165,18 @@ static bool await_replacement(struct replica *r)
 
 static void *replacer_main(void *arg)
 {
-	struct replica *r = arg;
+	struct local_replica *r = arg;
 
-	while (await_replacement(r) && !replica_replace_store(r) && !replica_catch_up(r))
+	while (await_replacement(r) && !replica_replace_store(&r->base) &&
+	       !replica_catch_up(&r->base))
 		r->config.users.resume(r->config.arg);
 	return NULL;
 }
 
-enum vs_err replica_replacer_start(struct replica *r)
+enum vs_err replica_replacer_start(struct replica *replica)
 {
+	struct local_replica *r = local_replica_of(replica);
+
 	vs_assert(!r->replacer_runs);
 	if (!r->config.cluster)
 		return VS_OK;
@@ -173,8 +184,10 @@ enum vs_err replica_replacer_start(struct replica *r)
 	return r->replacer_runs ? VS_OK : VS_ERR_NOMEM;
 }
 
-void replica_replacer_stop(struct replica *r)
+void replica_replacer_stop(struct replica *replica)
 {
+	struct local_replica *r = local_replica_of(replica);
+
 	if (!r->replacer_runs)
 		return;
 	mutex_lock(&r->mutex);
@@ -187,42 +200,56 @@ void replica_replacer_stop(struct replica *r)
 
 /* --- the parts --- */
 
-bool replica_cluster_status(struct replica *r, struct node_status *out)
+bool replica_cluster_status(struct replica *replica, struct node_status *out)
 {
+	struct local_replica *r = local_replica_of(replica);
+
 	if (r->cluster)
 		node_status(cluster_node(r->cluster), out);
 	return r->cluster;
 }
 
-enum vs_err replica_rebuild(struct replica *r)
+enum vs_err replica_rebuild(struct replica *replica)
 {
+	struct local_replica *r = local_replica_of(replica);
+
 	return r->cluster ? cluster_rebuild(r->cluster) : VS_ERR_NOTSUP;
 }
 
-struct node *replica_node(struct replica *r)
+struct node *replica_node(struct replica *replica)
 {
+	struct local_replica *r = local_replica_of(replica);
+
 	return r->cluster ? cluster_node(r->cluster) : NULL;
 }
 
-struct cluster *replica_cluster(struct replica *r)
+struct cluster *replica_cluster(struct replica *replica)
 {
+	struct local_replica *r = local_replica_of(replica);
+
 	return r->cluster;
 }
 
-struct tier *replica_tier(struct replica *r)
+struct tier *replica_tier(struct replica *replica)
 {
+	struct local_replica *r = local_replica_of(replica);
+
 	return r->tier;
 }
 
-void replica_tier_status(struct replica *r, struct tier_status *out)
+void replica_tier_status(struct replica *replica, struct tier_status *out)
 {
+	struct local_replica *r = local_replica_of(replica);
+
 	if (r->tier)
 		tier_status(r->tier, out);
 	else
 		memset(out, 0, sizeof *out);
 }
 
-struct store *replica_store(struct replica *r)
+struct store *replica_store(struct replica *replica)
 {
+	struct local_replica *r = local_replica_of(replica);
+
 	return r->store;
 }

@@ -1,7 +1,8 @@
 /*
- * replica_int: the state of a replica.  Each of these files calls only those before it:
+ * replica_int: the state of a replica that has a store.  Each of these files calls only those
+ * before it:
  *
- *   replica.c       the interface of the file system
+ *   replica_local.c the interface of the file system
  *   replica_run.c   running on one store
  *   replica_host.c  opening, closing, and going from one store to the next
  */
@@ -9,18 +10,18 @@
 #define VS_CONSENSUS_REPLICA_INT_H
 
 #include "consensus/replica_host.h"
+#include "consensus/replica_ops.h"
 #include "engine/base/run_clock.h"
 #include "engine/base/thread.h"
 
 #include <stdatomic.h>
 
-struct replica {
-	struct keyspace keyspace;
+struct local_replica {
+	struct replica base;
 	struct replica_config config; /* its pointers refer to the two copies below */
 	struct cluster_config cluster_config;
 	struct tier_config tier_config;
-	uint64_t session;
-	_Atomic bool failed, read_only;
+	_Atomic bool failed;
 	_Atomic uint64_t grace_ns;     /* see replica_grace_ns */
 	struct run_clock follow_clock; /* of the follow thread, which advances grace_ns */
 
@@ -29,7 +30,7 @@ struct replica {
 	struct cluster *cluster; /* NULL: a group of one */
 	struct tier *tier;
 
-	txn_effect_fn observe;
+	replica_observer_fn observe;
 	void *observe_arg;
 	replica_recall_fn recall;
 	void *recall_arg;
@@ -46,19 +47,25 @@ struct replica {
 	pthread_t follow, maintain, replacer;
 };
 
-/* --- replica.c --- */
+static inline struct local_replica *local_replica_of(struct replica *replica)
+{
+	return (struct local_replica *)replica;
+}
+
+/* --- replica_local.c --- */
 
 extern const struct keyspace_ops replica_keyspace_ops;
+extern const struct replica_ops replica_local_ops;
 
-void replica_request_replacement(struct replica *r, enum vs_err damage) EXCLUDES(r->mutex);
+void replica_request_replacement(struct local_replica *r, enum vs_err damage) EXCLUDES(r->mutex);
 /* The store cannot go on: have it replaced, or tell the host.  Only the first call counts. */
-void replica_fail(struct replica *r, enum vs_err err) EXCLUDES(r->mutex);
+void replica_fail(struct local_replica *r, enum vs_err err) EXCLUDES(r->mutex);
 
 /* --- replica_run.c --- */
 
 /* Open the tier and the cluster on r->store, and start the threads.  On error it is stopped. */
-enum vs_err VS_MUST_USE replica_start(struct replica *r);
+enum vs_err VS_MUST_USE replica_start(struct local_replica *r);
 /* The store stays open.  Does nothing if the replica is stopped. */
-void replica_stop(struct replica *r);
+void replica_stop(struct local_replica *r);
 
 #endif

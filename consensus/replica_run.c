@@ -23,7 +23,7 @@ static void fail(void *arg, enum vs_err err)
 	replica_fail(arg, err);
 }
 
-static void advance_grace_clock(struct replica *r)
+static void advance_grace_clock(struct local_replica *r)
 {
 	const uint64_t before_ms = r->follow_clock.run_ms;
 	const uint64_t now_ms =
@@ -34,10 +34,12 @@ static void advance_grace_clock(struct replica *r)
 			 cluster_sessions_keep_up(r->cluster) ? step_ns : step_ns / GRACE_SLOWDOWN);
 }
 
-void replica_step_follow(struct replica *r)
+void replica_step_follow(struct replica *replica)
 {
+	struct local_replica *r = local_replica_of(replica);
+
 	if (!r->cluster)
-		(void)!replica_sync(r, replica_last_index(r));
+		(void)!replica_sync(&r->base, replica_last_index(&r->base));
 	store_prepare(r->store);
 	/* what needs space fails before the writer of the log runs out of it */
 	if (r->cluster) {
@@ -47,8 +49,9 @@ void replica_step_follow(struct replica *r)
 	}
 }
 
-bool replica_step_maintain(struct replica *r)
+bool replica_step_maintain(struct replica *replica)
 {
+	struct local_replica *r = local_replica_of(replica);
 	struct store_stats st;
 	bool more;
 
@@ -64,7 +67,7 @@ bool replica_step_maintain(struct replica *r)
 }
 
 /* In a cluster nothing waits for a sync: the room on the disk is looked at. */
-static void follow_wait(struct replica *r) REQUIRES(r->mutex)
+static void follow_wait(struct local_replica *r) REQUIRES(r->mutex)
 {
 	if (r->cluster) {
 		cond_wait_ms(&r->follow_cond, &r->mutex, WATCH_MS);
@@ -79,7 +82,7 @@ static void follow_wait(struct replica *r) REQUIRES(r->mutex)
 
 static void *follow_main(void *arg)
 {
-	struct replica *r = arg;
+	struct local_replica *r = arg;
 
 	mutex_lock(&r->mutex);
 	while (!r->stop) {
@@ -87,7 +90,7 @@ static void *follow_main(void *arg)
 		if (r->stop)
 			break;
 		mutex_unlock(&r->mutex);
-		replica_step_follow(r);
+		replica_step_follow(&r->base);
 		mutex_lock(&r->mutex);
 	}
 	mutex_unlock(&r->mutex);
@@ -96,7 +99,7 @@ static void *follow_main(void *arg)
 
 static void *maintain_main(void *arg)
 {
-	struct replica *r = arg;
+	struct local_replica *r = arg;
 
 	mutex_lock(&r->mutex);
 	while (!r->stop) {
@@ -104,7 +107,7 @@ static void *maintain_main(void *arg)
 
 		r->kick = false;
 		mutex_unlock(&r->mutex);
-		more = replica_step_maintain(r);
+		more = replica_step_maintain(&r->base);
 		mutex_lock(&r->mutex);
 		if (!r->stop && !r->kick)
 			cond_wait_ms(&r->maintain_cond, &r->mutex, more ? PACE_MS : MAINTAIN_MS);
@@ -120,7 +123,7 @@ static void kick(void *arg)
 
 static void drain(void *arg)
 {
-	struct replica *r = arg;
+	struct local_replica *r = arg;
 
 	r->config.users.drain(r->config.arg);
 }
@@ -130,7 +133,32 @@ static void renew(void *arg)
 	replica_request_replacement(arg, VS_OK);
 }
 
-static enum vs_err begin_cluster(struct replica *r)
+static enum vs_err measure_space(void *arg, struct wire_space *out)
+{
+	struct replica_space all, majority;
+	enum vs_err err = replica_space(arg, &all);
+
+	if (!err)
+		err = replica_majority_space(arg, &majority);
+	if (!err)
+		*out = (struct wire_space){all.total_bytes,      all.avail_bytes,
+					   all.sure_bytes,       majority.total_bytes,
+					   majority.avail_bytes, majority.sure_bytes};
+	return err;
+}
+
+static enum vs_err measure_capacity(void *arg, uint64_t reserved_bytes, struct wire_capacity *out)
+{
+	struct replica_capacity c;
+	enum vs_err err = replica_capacity(arg, reserved_bytes, &c);
+
+	if (!err)
+		*out = (struct wire_capacity){c.total_bytes, c.avail_bytes, c.metadata_bytes,
+					      c.objects};
+	return err;
+}
+
+static enum vs_err begin_cluster(struct local_replica *r)
 {
 	struct cluster_owner owner = {.store = r->store,
 				      .env = r->config.env,
@@ -139,30 +167,31 @@ static enum vs_err begin_cluster(struct replica *r)
 				      .rebuilds = r->config.rebuilds,
 				      .failed = fail,
 				      .kick = kick,
+				      .space = {measure_space, measure_capacity, kick, r},
 				      .renew = renew,
 				      .drain = r->config.users.drain ? drain : NULL,
 				      .arg = r};
 	enum vs_err err = cluster_open(r->config.cluster, &owner, &r->cluster);
 
-	if (!err && !r->session)
-		r->session = r->cluster_config.session = cluster_session(r->cluster);
+	if (!err && !r->base.session)
+		r->base.session = r->cluster_config.session = cluster_session(r->cluster);
 	return err;
 }
 
 /* Whoever owned anything here is gone: this store has one mount. */
-static enum vs_err begin_alone(struct replica *r)
+static enum vs_err begin_alone(struct local_replica *r)
 {
 	const struct replica_config *c = &r->config;
 	enum vs_err err = object_sweep_sessions(store_keyspace(r->store), 0);
 
 	if (!err)
 		err = object_format(store_keyspace(r->store), c->uid, c->gid, 0755);
-	return err ? err : store_new_ids(r->store, 1, &r->session);
+	return err ? err : store_new_ids(r->store, 1, &r->base.session);
 }
 
 static enum vs_err prepare_tier(void *arg)
 {
-	struct replica *r = arg;
+	struct local_replica *r = arg;
 	uint32_t blocker;
 	enum vs_err err = cluster_barrier(r->cluster);
 
@@ -171,7 +200,7 @@ static enum vs_err prepare_tier(void *arg)
 
 static uint32_t member_ids(void *arg, uint32_t ids[TIER_MEMBERS_MAX])
 {
-	const struct replica *r = arg;
+	const struct local_replica *r = arg;
 	struct node_status st;
 
 	_Static_assert(MEMBERS_MAX <= TIER_MEMBERS_MAX, "every member takes part in a detach");
@@ -183,19 +212,19 @@ static uint32_t member_ids(void *arg, uint32_t ids[TIER_MEMBERS_MAX])
 
 static enum vs_err transfer_leadership(void *arg, uint32_t to)
 {
-	const struct replica *r = arg;
+	const struct local_replica *r = arg;
 
 	return node_transfer_leadership(cluster_node(r->cluster), to);
 }
 
 static bool members_read_frames(void *arg)
 {
-	const struct replica *r = arg;
+	const struct local_replica *r = arg;
 
 	return cluster_feature_level(r->store) >= CLUSTER_FEATURE_FRAMED_PACKS;
 }
 
-static enum vs_err open_tier(struct replica *r)
+static enum vs_err open_tier(struct local_replica *r)
 {
 	const struct replica_config *c = &r->config;
 	const struct tier_group group = {c->cluster ? c->cluster->id : 0,
@@ -208,7 +237,7 @@ static enum vs_err open_tier(struct replica *r)
 	return c->tier ? tier_open(r->store, c->tier, c->cluster ? &group : NULL, &r->tier) : VS_OK;
 }
 
-static enum vs_err start_threads(struct replica *r)
+static enum vs_err start_threads(struct local_replica *r)
 {
 	if (pthread_create(&r->follow, NULL, follow_main, r))
 		return VS_ERR_NOMEM;
@@ -224,7 +253,7 @@ static enum vs_err start_threads(struct replica *r)
 	return VS_ERR_NOMEM;
 }
 
-enum vs_err replica_start(struct replica *r)
+enum vs_err replica_start(struct local_replica *r)
 {
 	enum vs_err err;
 
@@ -240,7 +269,7 @@ enum vs_err replica_start(struct replica *r)
 	if (!err)
 		err = r->config.cluster ? begin_cluster(r) : begin_alone(r);
 	if (!err)
-		replica_set_read_only(r, replica_is_read_only(r));
+		replica_set_read_only(&r->base, replica_is_read_only(&r->base));
 	if (!err && !r->config.stepped)
 		err = start_threads(r);
 	if (!err && !r->config.stepped && r->tier)
@@ -250,7 +279,7 @@ enum vs_err replica_start(struct replica *r)
 	return err;
 }
 
-void replica_stop(struct replica *r)
+void replica_stop(struct local_replica *r)
 {
 	mutex_lock(&r->mutex);
 	r->stop = true;
@@ -277,9 +306,11 @@ void replica_stop(struct replica *r)
 	r->tier = NULL;
 }
 
-void replica_set_read_only(struct replica *r, bool read_only)
+void replica_set_read_only(struct replica *replica, bool read_only)
 {
-	atomic_store(&r->read_only, read_only);
+	struct local_replica *r = local_replica_of(replica);
+
+	atomic_store(&r->base.read_only, read_only);
 	if (r->cluster)
 		node_set_read_only(cluster_node(r->cluster), read_only);
 	else

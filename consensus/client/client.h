@@ -41,7 +41,7 @@ struct client_config {
 	uint64_t cache_bytes; /* 0: CLIENT_CACHE_DEFAULT */
 	uint32_t timeout_ms;  /* 0: 30 s */
 	bool read_only;       /* see client_set_read_only */
-	/* One sentence for the log; from any thread, must be quick.  May be NULL. */
+	/* One sentence for the log; it must be quick, and not call the client.  May be NULL. */
 	void (*event)(void *arg, enum client_event what, const char *text);
 	void *arg;
 	const struct vs_cancel *cancel; /* ends the wait of client_open; may be NULL */

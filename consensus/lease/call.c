@@ -24,7 +24,7 @@ bool calls_run(struct calls *c, struct peer_call *call, const struct membership 
 	       uint32_t timeout_ms)
 {
 	struct peer_call **at;
-	bool sent = false;
+	bool sent = call->ask_self;
 
 	cond_init(&call->replied);
 	call->done = false;
@@ -33,6 +33,8 @@ bool calls_run(struct calls *c, struct peer_call *call, const struct membership 
 	call->next = c->first;
 	c->first = call;
 	mutex_unlock(&c->mutex);
+	if (call->ask_self)
+		call->ask_self(call->arg, call->token);
 	for (uint32_t i = 0; i < to->count; i++)
 		if (to->m[i].id != c->id)
 			sent |= c->net.request(c->net.arg, to->m[i].id, (uint16_t)call->kind,
@@ -48,11 +50,14 @@ bool calls_run(struct calls *c, struct peer_call *call, const struct membership 
 	return call->done;
 }
 
-void calls_reply(const struct calls *c, uint32_t to, uint64_t token, struct bytes reply)
+void calls_reply(struct calls *c, uint32_t to, uint64_t token, struct bytes reply)
 {
 	struct iovec body = {(void *)(uintptr_t)reply.p, reply.len};
 
-	(void)c->net.request(c->net.arg, to, NODE_CALL_REPLY, token, &body, reply.len > 0);
+	if (to == c->id)
+		calls_on_reply(c, to, token, reply);
+	else
+		(void)c->net.request(c->net.arg, to, NODE_CALL_REPLY, token, &body, reply.len > 0);
 }
 
 void calls_on_reply(struct calls *c, uint32_t from, uint64_t token, struct bytes reply)

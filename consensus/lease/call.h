@@ -27,6 +27,8 @@ struct peer_call {
 	int body_count;
 	/* Called for one reply at a time, and must not block.  True: that is enough. */
 	bool (*on_reply)(void *arg, uint32_t from, struct bytes reply);
+	/* If set, this node gets the request too, through this function. */
+	void (*ask_self)(void *arg, uint64_t token);
 	void *arg;
 
 	/* Private. */
@@ -44,7 +46,7 @@ void calls_fini(struct calls *c);
 /* False: the replies were not enough after timeout_ms. */
 bool calls_run(struct calls *c, struct peer_call *call, const struct membership *to,
 	       uint32_t timeout_ms);
-void calls_reply(const struct calls *c, uint32_t to, uint64_t token, struct bytes reply);
+void calls_reply(struct calls *c, uint32_t to, uint64_t token, struct bytes reply);
 /* Handle NODE_CALL_REPLY.  One that no call expects is ignored. */
 void calls_on_reply(struct calls *c, uint32_t from, uint64_t token, struct bytes reply);
 

@@ -21,6 +21,7 @@ enum vs_err lease_new(const struct lease_config *config, struct lease **out)
 	l->token = node_first_session(
 		config->node); /* random: answers to an earlier process do not match */
 	l->backoff_ms = BACKOFF_MIN_MS;
+	l->abandoned = UINT64_MAX; /* clients may outlive the process that had their reservations */
 	mutex_init(&l->mutex);
 	cond_init(&l->wake);
 	cond_init(&l->answered);
@@ -57,6 +58,16 @@ void lease_stats(struct lease *l, struct lease_stats *out)
 	mutex_lock(&l->mutex);
 	*out = l->stats;
 	mutex_unlock(&l->mutex);
+}
+
+uint32_t lease_length_ms(struct lease *l)
+{
+	uint32_t ms;
+
+	mutex_lock(&l->mutex);
+	ms = l->recall ? l->lease_ms : 0;
+	mutex_unlock(&l->mutex);
+	return ms;
 }
 
 /* --- the lease --- */
@@ -109,7 +120,7 @@ enum vs_err lease_read_roster(struct lease *l, struct roster *out, uint64_t *sin
 void lease_abandon(struct lease *l)
 {
 	mutex_lock(&l->mutex);
-	l->abandoned = l->joined > l->roster.epoch ? l->joined : l->roster.epoch;
+	l->abandoned = UINT64_MAX;
 	stop_using(l);
 	cond_signal(&l->wake);
 	mutex_unlock(&l->mutex);
@@ -163,27 +174,33 @@ enum vs_err lease_barrier(struct lease *l, const struct vs_cancel *cancel)
 
 /* --- marks --- */
 
-static void mark_slot(struct lease *l, struct lease_slot *table, uint64_t id, uint64_t epoch)
+static void mark_slot(struct lease *l, struct lease_mark *table, struct lease_mark m)
 {
-	struct lease_slot *s = &table[lease_slot_of(id)];
+	struct lease_mark *s = &table[lease_slot_of(m.id)];
+	const bool in_use = s->epoch && s->epoch >= l->roster.epoch;
 
-	s->id = s->epoch && s->epoch >= l->roster.epoch && s->id != id ? 0 : id;
-	if (epoch > s->epoch)
-		s->epoch = epoch;
+	s->id = in_use && s->id != m.id ? 0 : m.id;
+	s->party = in_use && s->party != m.party ? LEASE_ELSEWHERE : m.party;
+	if (m.epoch > s->epoch)
+		s->epoch = m.epoch;
 }
 
-static bool is_marked(const struct lease *l, const struct lease_slot *table, uint64_t id)
+static bool is_marked(const struct lease *l, const struct lease_mark *table, uint64_t party,
+		      uint64_t id)
 {
-	const struct lease_slot *s = &table[lease_slot_of(id)];
+	const struct lease_mark *s = &table[lease_slot_of(id)];
 
-	return s->epoch >= l->roster.epoch && (!s->id || s->id == id);
+	return s->epoch >= l->roster.epoch && (!s->id || s->id == id) && s->party != party;
 }
 
-void lease_mark(struct lease *l, const struct lease_change *c, uint64_t epoch)
+void lease_mark(struct lease *l, uint64_t party, const struct lease_change *c, uint64_t epoch)
 {
-	mark_slot(l, l->marks, c->id, epoch);
+	struct lease_marks *marks = party == LEASE_ELSEWHERE ? &l->remote : &l->local;
+	const struct lease_mark m = {c->id, epoch, party};
+
+	mark_slot(l, marks->objects, m);
 	if (c->dir)
-		mark_slot(l, l->name_marks, c->id, epoch);
+		mark_slot(l, marks->names, m);
 }
 
 /* A kernel may still cache what it was given under an earlier lease, which nobody can recall. */
@@ -194,16 +211,20 @@ static bool earlier_lease_lingers(const struct lease *l)
 	return h && !l->joined && lease_now(l) < l->ended_ms + h->lease_ms * 2 / 3;
 }
 
-bool lease_recall(struct lease *l, const struct lease_change *c, bool own)
+bool lease_recall(struct lease *l, uint64_t party, bool visible, const struct lease_change *c)
 {
-	lease_recall_fn recall = l->recall;
-	bool done = !earlier_lease_lingers(l);
+	const bool own = party == LEASE_SELF;
+	lease_recall_fn recall = own && visible ? NULL : l->recall;
+	bool done;
 
-	if (!recall || !done)
-		return done;
+	if (earlier_lease_lingers(l))
+		return false;
 	l->recalls++;
 	mutex_unlock(&l->mutex);
-	done = recall(l->recall_arg, c, own);
+	/* Clients first, because a recall of this node's own change must not be repeated. */
+	done = l->cfg.recall_clients(l->cfg.arg, party, c);
+	if (recall && (done || !own))
+		done &= recall(l->recall_arg, c, own);
 	mutex_lock(&l->mutex);
 	if (!--l->recalls && !l->recall)
 		cond_broadcast(&l->answered);
@@ -234,8 +255,8 @@ void lease_on_announce(struct lease *l, uint32_t from, uint64_t token, struct by
 		struct lease_change c = {.id = reader_le64(&r)};
 
 		c.dir = reader_le64(&r);
-		lease_mark(l, &c, epoch);
-		done &= lease_recall(l, &c, false);
+		lease_mark(l, LEASE_ELSEWHERE, &c, epoch);
+		done &= lease_recall(l, LEASE_ELSEWHERE, false, &c);
 	}
 	mutex_unlock(&l->mutex);
 	(void)l->cfg.net.request(l->cfg.net.arg, from, NODE_ANNOUNCED, token, &answer, 1);
@@ -275,26 +296,25 @@ static enum task next_task(const struct lease *l, uint64_t now)
 	return l->used_ms + l->lease_ms / 4 > l->valid_ms ? TASK_RENEW : TASK_NONE;
 }
 
-struct lease_cover lease_covers(struct lease *l, uint64_t id)
+struct lease_cover lease_covers(struct lease *l, uint64_t party, uint64_t id)
 {
 	struct lease_cover cover = {0};
 
 	mutex_lock(&l->mutex);
+	cover.lease_ms = l->lease_ms;
 	l->used_ms = lease_now(l);
 	if (l->used_ms < l->valid_ms) {
-		cover = (struct lease_cover){.object = !is_marked(l, l->marks, id),
-					     .names = !is_marked(l, l->name_marks, id),
-					     .until_ms = l->valid_ms,
-					     .epoch = l->roster.epoch};
-		l->mark_hit |= !cover.object;
+		cover.object = !is_marked(l, l->remote.objects, party, id) &&
+			       !is_marked(l, l->local.objects, party, id);
+		cover.names = !is_marked(l, l->remote.names, party, id) &&
+			      !is_marked(l, l->local.names, party, id);
+		cover.until_ms = l->valid_ms;
+		cover.epoch = l->roster.epoch;
+		cover.joined = l->joined;
+		l->mark_hit |= id && !cover.object;
 	}
 	/* Another node may already see a change of this one that is not applied here. */
-	for (const struct lease_changes *p = l->proposed; p; p = p->next) {
-		for (uint32_t i = 0; i < p->count; i++) {
-			cover.object &= p->v[i].id != id;
-			cover.names &= p->v[i].id != id || !p->v[i].dir;
-		}
-	}
+	lease_changes_uncover(l->proposed, id, &cover.object, &cover.names);
 	if (next_task(l, l->used_ms))
 		cond_signal(&l->wake);
 	mutex_unlock(&l->mutex);
@@ -309,11 +329,15 @@ static enum vs_err join(struct lease *l, const struct roster *r) EXCLUDES(l->mut
 	mutex_lock(&l->mutex);
 	h.lease_ms = l->lease_ms;
 	err = earlier_lease_lingers(l) ? VS_ERR_COND : VS_OK;
+	if (!err && find_abandoned(l, r))
+		err = VS_ERR_BUSY;
+	if (!err)
+		l->abandoned = r->epoch;
 	mutex_unlock(&l->mutex);
 	if (!err)
 		err = roster_change(l->cfg.store, r, h.node, &h);
 	mutex_lock(&l->mutex);
-	if (!err && l->recall && !l->leave_ms)
+	if (!err && l->recall && !l->leave_ms && l->abandoned < h.joined)
 		l->joined = h.joined;
 	mutex_unlock(&l->mutex);
 	return err;
@@ -325,8 +349,11 @@ static enum vs_err perform(struct lease *l, enum task task) EXCLUDES(l->mutex)
 	/* Writers would have to wait for a holder that is slow to apply its own admission. */
 	bool able =
 		node_keeps_up(l->cfg.node) && !(task == TASK_JOIN && node_is_impaired(l->cfg.node));
-	enum vs_err err = able ? lease_barrier(l, NULL) : VS_ERR_NO_QUORUM;
+	enum vs_err err;
 
+	if (task == TASK_LEAVE && l->cfg.clients_reserve(l->cfg.arg))
+		lease_abandon(l);
+	err = able ? lease_barrier(l, NULL) : VS_ERR_NO_QUORUM;
 	if (!err)
 		err = lease_read_roster(l, &r, NULL);
 	if (err || task == TASK_RENEW)
@@ -419,6 +446,7 @@ void lease_detach(struct lease *l)
 	if (can_leave && l->joined)
 		leave(l);
 	stop_using(l);
+	l->abandoned = UINT64_MAX;
 	l->recall = NULL;
 	while (l->recalls)
 		cond_wait(&l->answered, &l->mutex);

@@ -16,6 +16,9 @@
  *      soon as that has been silent for lease_ms (node_silence_ms), because barriers pass through
  *      the leader.  The lease of a failed leader thus runs out during the election.
  *
+ * A node shares its lease among parties: itself and its clients' connections.  Steps 1 and 2 also
+ * hold between them, without messages.  A lease of an earlier process is revoked, not replaced.
+ *
  * Only reads depend on clocks.  They can be stale if a holder's clock runs at less than 2/3 of
  * the rate of a writer's.
  *
@@ -24,17 +27,13 @@
 #ifndef VS_CONSENSUS_LEASE_H
 #define VS_CONSENSUS_LEASE_H
 
+#include "consensus/lease/change.h"
 #include "consensus/lease/roster.h"
 #include "consensus/node/node.h"
 
 struct lease;
 
-/* An object that a transaction changes. */
-struct lease_change {
-	uint64_t id;
-	uint64_t dir; /* the directory where it loses a name; 0: none; or LEASE_ACL */
-};
-#define LEASE_ACL UINT64_MAX /* its ACL changes, which a kernel keeps as long as its name */
+#define LEASE_SELF 0u /* the party that is the node itself */
 
 struct lease_config {
 	uint32_t id;
@@ -45,6 +44,10 @@ struct lease_config {
 	enum vs_err (*barrier)(void *arg, const struct vs_cancel *cancel);
 	/* Keep the promises of a revoked holder, which is removed next (witness.h). */
 	enum vs_err (*recover)(void *arg, const struct roster *r, const struct roster_holder *h);
+	/* Recall c from all clients but that party.  Must not block.  False: not done yet. */
+	bool (*recall_clients)(void *arg, uint64_t party, const struct lease_change *c);
+	/* Whether a client has a reservation under this node's lease. */
+	bool (*clients_reserve)(void *arg);
 	void *arg;
 };
 
@@ -62,7 +65,10 @@ void lease_free(struct lease *l);
 enum vs_err VS_MUST_USE lease_propose(struct lease *l, const struct txn *t, const uint8_t *table,
 				      struct txn_result *out);
 /* Announce an object ahead of a change.  *epoch: the one in which it is announced. */
-enum vs_err VS_MUST_USE lease_announce(struct lease *l, uint64_t id, uint64_t *epoch);
+enum vs_err VS_MUST_USE lease_announce(struct lease *l, uint64_t party, uint64_t id,
+				       uint64_t *epoch);
+/* A client has finished a recall, so recall_clients is worth calling again. */
+void lease_recalled(struct lease *l);
 /* Handle NODE_ANNOUNCE, _ANNOUNCED and _KEEP_EPOCH.  Malformed requests are ignored. */
 void lease_request(struct lease *l, uint32_t from, uint16_t kind, uint64_t token,
 		   struct bytes body);
@@ -91,11 +97,16 @@ struct lease_cover {
 	bool names;        /* and at least every loss of one of its names */
 	uint64_t until_ms; /* a later change is recalled first, until then (store_mono_ns) */
 	uint64_t epoch;
+	uint64_t joined; /* identifies the lease */
+	uint32_t lease_ms;
 };
 /* Does not block; counts as a use of the lease. */
-struct lease_cover lease_covers(struct lease *l, uint64_t id);
+struct lease_cover lease_covers(struct lease *l, uint64_t party, uint64_t id);
 /* A read barrier that also renews the lease.  cancel may be NULL. */
 enum vs_err VS_MUST_USE lease_barrier(struct lease *l, const struct vs_cancel *cancel);
+
+/* The length of the lease; 0: the node holds none. */
+uint32_t lease_length_ms(struct lease *l);
 
 struct lease_stats {
 	uint64_t renewals;      /* barriers in the background */

@@ -13,6 +13,7 @@
 #include "engine/base/run_clock.h"
 #include "engine/base/thread.h"
 
+#define LEASE_ELSEWHERE UINT64_MAX /* in place of a party: another node */
 #define LEASE_SLOT_BITS 12u
 #define LEASE_CHANGE_LEN 16u
 #define LEASE_EPOCH_MS 500u /* marks that cost barriers are cleared this often */
@@ -22,11 +23,14 @@ struct lease_slot {
 	uint64_t id, epoch;
 };
 
-/* The changes of one transaction. */
-struct lease_changes {
-	struct lease_changes *next;
-	uint32_t count;
-	struct lease_change v[];
+/* Objects that collide in a slot make its id 0, which marks all objects of the slot. */
+struct lease_mark {
+	uint64_t id, epoch;
+	uint64_t party; /* the only one that has marked it, or LEASE_ELSEWHERE */
+};
+
+struct lease_marks {
+	struct lease_mark objects[1u << LEASE_SLOT_BITS], names[1u << LEASE_SLOT_BITS];
 };
 
 struct lease {
@@ -46,9 +50,9 @@ struct lease {
 	void *recall_arg;
 	uint32_t recalls; /* under way */
 	uint32_t lease_ms, backoff_ms;
-	uint64_t joined;    /* of the lease in use; 0: none */
-	uint64_t abandoned; /* a lease of this node that joined in this epoch or before must be
-			       revoked */
+	uint64_t joined; /* of the lease in use; 0: none */
+	/* A lease that joined in this epoch or before must be revoked; a join lowers it. */
+	uint64_t abandoned;
 	uint64_t valid_ms, used_ms, retry_ms;
 	uint64_t ended_ms;      /* no earlier lease of this node was used after this */
 	uint64_t keep_epoch_ms; /* a slow writer needs the epoch to last until then */
@@ -56,8 +60,8 @@ struct lease {
 	bool mark_hit;          /* a read found a mark in this epoch */
 	bool running;
 	pthread_t thread;
-	/* Objects that collide in a slot make its id 0, which marks all objects of the slot. */
-	struct lease_slot marks[1u << LEASE_SLOT_BITS], name_marks[1u << LEASE_SLOT_BITS];
+	/* Apart, so that a party's own marks never widen those that hold for it. */
+	struct lease_marks remote, local;
 
 	/* The writer. */
 	struct lease_changes *proposed; /* this node's transactions without an outcome */
@@ -85,9 +89,12 @@ static inline uint64_t lease_run_ms(struct lease *l) REQUIRES(l->mutex)
 /* Read the roster from the replica; *since_ms (may be NULL): when its epoch was first read. */
 enum vs_err VS_MUST_USE lease_read_roster(struct lease *l, struct roster *out, uint64_t *since_ms)
 	EXCLUDES(l->mutex);
-void lease_mark(struct lease *l, const struct lease_change *c, uint64_t epoch) REQUIRES(l->mutex);
-/* Releases the mutex meanwhile.  False: not done yet. */
-bool lease_recall(struct lease *l, const struct lease_change *c, bool own) REQUIRES(l->mutex);
+/* Mark a change for all parties but the one that makes it. */
+void lease_mark(struct lease *l, uint64_t party, const struct lease_change *c, uint64_t epoch)
+	REQUIRES(l->mutex);
+/* Recall that change.  Releases the mutex meanwhile.  False: not done yet. */
+bool lease_recall(struct lease *l, uint64_t party, bool visible, const struct lease_change *c)
+	REQUIRES(l->mutex);
 /* Commit the revocation of h, unless the roster is no longer r. */
 enum vs_err VS_MUST_USE lease_revoke(struct lease *l, const struct roster *r,
 				     struct roster_holder h) EXCLUDES(l->mutex);

@@ -2,9 +2,13 @@
 
 #define ANSWER_MS 100u
 
-void questions_init(struct questions *q, struct calls *calls, uint64_t session)
+void questions_init(struct questions *q, struct calls *calls, uint64_t session,
+		    question_relay_fn relay, void *arg)
 {
-	*q = (struct questions){.calls = calls, .session = session};
+	*q = (struct questions){.calls = calls,
+				.relay = relay,
+				.relay_arg = arg,
+				.session = session};
 	mutex_init(&q->mutex);
 }
 
@@ -21,11 +25,46 @@ void questions_set_answer(struct questions *q, question_fn answer, void *arg)
 	mutex_unlock(&q->mutex);
 }
 
-static bool on_answer(void *answer, uint32_t from, struct bytes reply)
+static void deliver(struct questions *q, uint64_t session, uint32_t from, uint64_t token,
+		    struct bytes question)
 {
+	uint8_t answer = 0;
+	bool answered;
+
+	if (session != q->session) {
+		q->relay(q->relay_arg, session, from, token, question);
+		return;
+	}
+	mutex_lock(&q->mutex);
+	answered = q->answer;
+	if (answered)
+		answer = q->answer(q->arg, question);
+	mutex_unlock(&q->mutex);
+	if (answered)
+		calls_reply(q->calls, from, token, bytes_of(&answer, sizeof answer));
+}
+
+struct asking {
+	struct questions *q;
+	uint64_t session;
+	struct bytes question;
+	uint8_t answer;
+};
+
+static void ask_self(void *arg, uint64_t token)
+{
+	const struct asking *a = arg;
+
+	deliver(a->q, a->session, a->q->calls->id, token, a->question);
+}
+
+static bool on_answer(void *arg, uint32_t from, struct bytes reply)
+{
+	struct asking *a = arg;
+
 	(void)from;
 	if (reply.len == 1)
-		memcpy(answer, reply.p, 1);
+		a->answer = *(const uint8_t *)reply.p;
 	return reply.len == 1;
 }
 
@@ -34,30 +73,26 @@ bool questions_ask(struct questions *q, struct node *n, uint64_t session, struct
 {
 	uint8_t head[8];
 	struct iovec body[] = {{head, sizeof head}, {(void *)(uintptr_t)question.p, question.len}};
+	struct asking a = {q, session, question, 0};
 	struct peer_call call = {.kind = NODE_QUESTION,
 				 .body = body,
 				 .body_count = 2,
-				 .on_reply = on_answer};
+				 .on_reply = on_answer,
+				 .ask_self = ask_self,
+				 .arg = &a};
 	struct node_view view;
 
-	call.arg = answer;
 	put_le64(head, session);
 	node_view(n, &view);
-	return calls_run(q->calls, &call, &view.members, ANSWER_MS);
+	if (!calls_run(q->calls, &call, &view.members, ANSWER_MS))
+		return false;
+	*answer = a.answer;
+	return true;
 }
 
 void questions_on_request(struct questions *q, uint32_t from, uint64_t token, struct bytes body)
 {
-	uint8_t answer = 0;
-	bool answered;
-
-	if (body.len < 8 || get_le64(body.p) != q->session)
-		return;
-	mutex_lock(&q->mutex);
-	answered = q->answer;
-	if (answered)
-		answer = q->answer(q->arg, bytes_of((const uint8_t *)body.p + 8, body.len - 8));
-	mutex_unlock(&q->mutex);
-	if (answered)
-		calls_reply(q->calls, from, token, bytes_of(&answer, sizeof answer));
+	if (body.len >= 8)
+		deliver(q, get_le64(body.p), from, token,
+			bytes_of((const uint8_t *)body.p + 8, body.len - 8));
 }

@@ -14,15 +14,22 @@
 /* Runs in a thread of the network, so it must not block.  The question is not validated. */
 typedef uint8_t (*question_fn)(void *arg, struct bytes question);
 
+/* Pass a question for another session on to that client, if it is attached to this node. */
+typedef void (*question_relay_fn)(void *arg, uint64_t session, uint32_t from, uint64_t token,
+				  struct bytes question);
+
 struct questions {
 	struct calls *calls;
+	question_relay_fn relay;
+	void *relay_arg;
 	uint64_t session;
 	struct mutex mutex; /* held during an answer */
 	question_fn answer GUARDED_BY(mutex);
 	void *arg GUARDED_BY(mutex);
 };
 
-void questions_init(struct questions *q, struct calls *calls, uint64_t session);
+void questions_init(struct questions *q, struct calls *calls, uint64_t session,
+		    question_relay_fn relay, void *arg);
 void questions_fini(struct questions *q);
 /* After this returns, the previous function is not called any more.  NULL: do not answer. */
 void questions_set_answer(struct questions *q, question_fn answer, void *arg);

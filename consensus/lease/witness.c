@@ -228,7 +228,8 @@ bool witness_reserve(struct witness *w, uint64_t joined, uint32_t slot, uint64_t
 	/* The majorities of two configurations overlap only if the earlier one is committed. */
 	if (!v.view.committed || !accept(w, w->calls->id, bytes_of(encoded, body.iov_len)))
 		return false;
-	return vote(&v, w->calls->id) || calls_run(w->calls, &call, &v.view.members, RESERVE_MS);
+	return (slot < WITNESS_OWN_SLOTS && vote(&v, w->calls->id)) ||
+	       calls_run(w->calls, &call, &v.view.members, RESERVE_MS);
 }
 
 void witness_on_reserve(struct witness *w, uint32_t from, uint64_t token, struct bytes body)
@@ -351,7 +352,7 @@ enum vs_err witness_recover(struct witness *w, const struct roster *r,
 
 		if (!one)
 			err = VS_ERR_NOMEM;
-		else if (one->session == session)
+		else if (one->session == session || one->slot >= WITNESS_OWN_SLOTS)
 			err = propose(w, r, one);
 		free(one);
 	}

@@ -17,6 +17,8 @@
  * A restart loses a member's reservations.  One is lost only if its holder stalls while the other
  * members of its majority restart.
  *
+ * A client outlives its member, so for its reservations the member does not count in the majority.
+ *
  *   NODE_RESERVE  a reservation; the reply is u8 1: kept, 0: refused
  *   NODE_COLLECT  u32 holder, u64 joined, u64 epoch; the reply is the reservations, or absent
  *   reservation   u64 joined, u64 sequence, u64 index, u64 object, u16 slot, u16 length,
@@ -31,7 +33,8 @@
 #include "consensus/lease/roster.h"
 #include "consensus/node/node.h"
 
-#define WITNESS_SLOTS 128u
+#define WITNESS_SLOTS 512u
+#define WITNESS_OWN_SLOTS 128u /* the others are for the node's clients */
 
 struct witness;
 

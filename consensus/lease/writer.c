@@ -1,8 +1,6 @@
 /* writer: announcing the changes of a transaction, and revoking the leases of silent holders. */
 #include "consensus/lease/lease_int.h"
 
-#include "engine/object/object.h"
-
 #include <stdlib.h>
 
 #define SILENCE_MS 400u /* without an answer for so long, a holder loses its lease */
@@ -24,68 +22,6 @@ struct exchange {
 	} holder[MEMBERS_MAX];
 };
 
-/* --- what a transaction changes --- */
-
-static void add_change(struct lease_changes *c, uint64_t id, uint64_t dir)
-{
-	for (uint32_t i = c->count; i--;) {
-		if (c->v[i].id == id && (!dir || !c->v[i].dir || c->v[i].dir == dir)) {
-			c->v[i].dir |= dir;
-			return;
-		}
-	}
-	c->v[c->count++] = (struct lease_change){id, dir};
-}
-
-static enum vs_err add_name(struct keyspace *ks, struct lease_changes *c,
-			    const struct txn_effect *e)
-{
-	struct object_entry old;
-	enum vs_err err = object_lookup(ks, e->object, e->name, &old);
-
-	add_change(c, e->object, 0);
-	if (!err)
-		add_change(c, old.object, e->object);
-	return err == VS_ERR_NOENT ? VS_OK : err;
-}
-
-/* No holder knows an object before it has applied its creation. */
-static enum vs_err add_object(struct keyspace *ks, struct lease_changes *c,
-			      const struct txn_effect *e)
-{
-	struct object_raw raw;
-	struct object o;
-	enum vs_err err = e->may_create ? object_get(ks, e->object, &raw, &o) : VS_OK;
-
-	if (!err)
-		add_change(c, e->object, e->kind == TXN_ACL_CHANGED ? LEASE_ACL : 0);
-	return err == VS_ERR_NOENT ? VS_OK : err;
-}
-
-static enum vs_err add_effect(struct keyspace *ks, struct lease_changes *c,
-			      const struct txn_effect *e)
-{
-	switch (e->kind) {
-	case TXN_NAME_ADDED:
-	case TXN_NAME_REMOVED:
-		return add_name(ks, c, e);
-	case TXN_RECORD_WRITTEN:
-	case TXN_RECORD_UPDATED:
-	case TXN_RECORD_DELETED:
-	case TXN_XATTR_CHANGED:
-	case TXN_ACL_CHANGED:
-	case TXN_LOCKS_CHANGED:
-		return add_object(ks, c, e);
-	case TXN_ATIME_UPDATED: /* leases do not cover access times */
-	case TXN_OBJECT_HELD:
-	case TXN_NEEDS_RECORD:
-	case TXN_NEEDS_EXISTENCE:
-	case TXN_OTHER_KEYS: /* extents and listings change only together with a record */
-		break;
-	}
-	return VS_OK;
-}
-
 /* --- revocation --- */
 
 static const struct roster_holder *find_revoked(const struct roster *r)
@@ -104,6 +40,16 @@ static enum vs_err remove_holder(struct lease *l, const struct roster *r,
 	return err ? err : roster_change(l->cfg.store, r, h->node, NULL);
 }
 
+static uint64_t last_use_ms(struct lease *l)
+{
+	uint64_t ms;
+
+	mutex_lock(&l->mutex);
+	ms = l->ended_ms;
+	mutex_unlock(&l->mutex);
+	return ms;
+}
+
 /* A renewal that did not see the revocation began before it was committed. */
 enum vs_err lease_remove_revoked(struct lease *l)
 {
@@ -117,7 +63,7 @@ enum vs_err lease_remove_revoked(struct lease *l)
 		if (!h)
 			return err;
 		if (h->joined != joined)
-			until_ms = since_ms + h->lease_ms;
+			until_ms = (h->node == l->cfg.id ? last_use_ms(l) : since_ms) + h->lease_ms;
 		joined = h->joined;
 		now = lease_now(l);
 		if (now < until_ms && node_silence_ms(l->cfg.node, h->node) < h->lease_ms) {
@@ -310,33 +256,43 @@ static enum vs_err announce(struct lease *l, const struct lease_change *v, uint3
 	return err;
 }
 
-enum vs_err lease_announce(struct lease *l, uint64_t id, uint64_t *epoch)
-{
-	struct roster r;
-	enum vs_err err = announce(l, &(struct lease_change){.id = id}, 1, &r);
-
-	*epoch = r.epoch;
-	return err;
-}
-
-/* --- proposing --- */
-
-static enum vs_err recall_own(struct lease *l, const struct lease_changes *c)
+/* Mark the objects for the other parties of this node, and recall them.  visible: see txn.h. */
+static enum vs_err recall_locally(struct lease *l, uint64_t party, bool visible,
+				  const struct lease_change *v, uint32_t count, uint64_t epoch)
 {
 	uint64_t until_ms;
 	uint32_t i = 0;
 
 	mutex_lock(&l->mutex);
+	for (uint32_t n = 0; n < count; n++)
+		lease_mark(l, party, &v[n], epoch);
 	until_ms = lease_run_ms(l) + l->cfg.timeout_ms;
-	while (i < c->count && lease_run_ms(l) < until_ms) {
-		if (lease_recall(l, &c->v[i], true))
+	while (i < count && lease_run_ms(l) < until_ms && !l->stop) {
+		if (lease_recall(l, party, visible, &v[i]))
 			i++;
 		else
 			(void)cond_wait_ms(&l->answered, &l->mutex, POLL_MS);
 	}
 	mutex_unlock(&l->mutex);
-	return i == c->count ? VS_OK : VS_ERR_NO_QUORUM;
+	return i == count ? VS_OK : VS_ERR_NO_QUORUM;
 }
+
+enum vs_err lease_announce(struct lease *l, uint64_t party, uint64_t id, uint64_t *epoch)
+{
+	const struct lease_change change = {.id = id};
+	struct roster r;
+	enum vs_err err = announce(l, &change, 1, &r);
+
+	*epoch = r.epoch;
+	return err ? err : recall_locally(l, party, true, &change, 1, r.epoch);
+}
+
+void lease_recalled(struct lease *l)
+{
+	cond_broadcast(&l->answered);
+}
+
+/* --- proposing --- */
 
 /* VS_ERR_CHANGED: the roster is no longer r. */
 static enum vs_err propose_in_epoch(struct lease *l, const struct roster *r, const struct txn *t,
@@ -383,8 +339,8 @@ static enum vs_err announce_and_propose(struct lease *l, const struct lease_chan
 	const uint64_t began_ms = lease_now(l);
 	enum vs_err err = announce(l, c->v, c->count, r);
 
-	if (!err && !t->visible)
-		err = recall_own(l, c);
+	if (!err)
+		err = recall_locally(l, t->party, t->visible, c->v, c->count, r->epoch);
 	if (!err)
 		err = propose_in_epoch(l, r, t, table, out);
 	if (err == VS_ERR_CHANGED)
@@ -401,7 +357,7 @@ static enum vs_err propose_changes(struct lease *l, struct lease_changes *c, con
 
 	mutex_lock(&l->mutex);
 	c->next = l->proposed;
-	if (!t->visible)
+	if (t->party == LEASE_SELF && !t->visible)
 		l->proposed = c;
 	mutex_unlock(&l->mutex);
 	do
@@ -412,13 +368,8 @@ static enum vs_err propose_changes(struct lease *l, struct lease_changes *c, con
 	mutex_lock(&l->mutex);
 	/* Without an outcome it may still happen, as long as the epoch lasts. */
 	for (uint32_t i = 0; err && err != VS_ERR_COND && i < c->count; i++)
-		lease_mark(l, &c->v[i], r.epoch);
-	for (struct lease_changes **at = &l->proposed; *at; at = &(*at)->next) {
-		if (*at == c) {
-			*at = c->next;
-			break;
-		}
-	}
+		lease_mark(l, LEASE_ELSEWHERE, &c->v[i], r.epoch);
+	lease_changes_remove(&l->proposed, c);
 	mutex_unlock(&l->mutex);
 	return err;
 }
@@ -426,17 +377,13 @@ static enum vs_err propose_changes(struct lease *l, struct lease_changes *c, con
 enum vs_err lease_propose(struct lease *l, const struct txn *t, const uint8_t *table,
 			  struct txn_result *out)
 {
-	struct lease_changes *c = malloc(sizeof *c + 2 * (size_t)t->effect_count * sizeof *c->v);
-	enum vs_err err = VS_OK;
+	struct lease_changes *c;
+	enum vs_err err = lease_changes_new(store_keyspace(l->cfg.store), t, &c);
 
-	if (!c)
-		return VS_ERR_NOMEM;
-	c->count = 0;
-	for (uint32_t i = 0; !err && i < t->effect_count; i++)
-		err = add_effect(store_keyspace(l->cfg.store), c, &t->effects[i]);
-	if (!err)
-		err = c->count ? propose_changes(l, c, t, table, out)
-			       : node_propose(l->cfg.node, t, table, out);
+	if (err)
+		return err;
+	err = c->count ? propose_changes(l, c, t, table, out)
+		       : node_propose(l->cfg.node, t, table, out);
 	free(c);
 	return err;
 }

@@ -1,14 +1,77 @@
 /*
  * service: what a member does for its clients (client/client.h).
  *
- * Thread rule: thread-safe.
+ * Caches.  It remembers the ids whose keys each connection may cache.  It sends a client its own
+ * transactions, and those of others that change such an id, after which the client caches that id
+ * no longer.  A connection that caches too many ids is closed, and its client begins anew.
+ *
+ * Leases.  Each connection is a party of the member's read lease (lease.h):
+ *
+ *   1. A reply says how long that lease still lasts.  The client counts from its request.
+ *   2. The member grants single objects that the lease covers for that party.
+ *   3. A change recalls an object from the clients that have a grant, and waits for their answers.
+ *      It waits for a silent client, or a closed connection, until that one's lease has run out.
+ *   4. The reservations of a connection that ends are stored before a recall of them succeeds.
+ *
+ * Sessions (session.h).  A member ends those attached to it whose client stays away.  The leader
+ * ends those of a member that is away.  Time counts within one term only.
+ *
+ * Thread rule: thread-safe, but for new, stop and free.
  */
 #ifndef VS_CONSENSUS_SERVICE_H
 #define VS_CONSENSUS_SERVICE_H
 
+#include "consensus/lease/lease.h"
+#include "consensus/lease/question.h"
+#include "consensus/lease/witness.h"
 #include "consensus/net/channel.h"
+#include "consensus/wire/protocol.h"
+
+#define SERVICE_CLIENTS_MAX 2048u /* connections to one member */
 
 struct service;
+
+/* The space of the cluster, as replica.h reports it. */
+struct service_space {
+	enum vs_err (*measure)(void *arg, struct wire_space *out);
+	enum vs_err (*capacity)(void *arg, uint64_t reserved_bytes, struct wire_capacity *out);
+	void (*collect)(void *arg);
+	void *arg;
+};
+
+/* The parts outlive the service. */
+struct service_config {
+	uint32_t id;
+	uint32_t session_ms; /* a session ends after so long without a connection */
+	struct store *store;
+	struct node *node;
+	struct lease *lease;
+	struct witness *witness;
+	struct questions *questions;
+	struct service_space space;
+	/* Wait until the cluster can take this session.  VS_ERR_NOTSUP: a member is too old. */
+	enum vs_err (*admit)(void *arg, uint64_t session, const struct vs_cancel *cancel);
+	bool (*sessions_keep_up)(void *arg);
+	void (*news)(void *arg, const char *text); /* one sentence for the log; must be quick */
+	void *arg;
+};
+
+/* VS_ERR_NOMEM. */
+enum vs_err VS_MUST_USE service_new(const struct service_config *config, struct service **out);
+/* Close all connections and end the threads; call after node_stop.  s may be NULL in both. */
+void service_stop(struct service *s);
+void service_free(struct service *s);
+
+/* Call for each transaction that took effect, in log order. */
+void service_applied(struct service *s, uint64_t index, struct bytes meta);
+/* For lease_config. */
+bool service_recall(struct service *s, uint64_t party, const struct lease_change *change);
+bool service_has_reservations(struct service *s);
+/* See question_relay_fn. */
+void service_ask(struct service *s, uint64_t session, uint32_t from, uint64_t token,
+		 struct bytes question);
+/* Call about once a second, from one thread, while the node keeps up.  May block. */
+void service_expire_sessions(struct service *s);
 
 /* Serve a client whose certificate has been checked.  Takes the channel, and does not block. */
 void service_accept(struct service *s, struct channel *channel, const struct channel_peer *peer);

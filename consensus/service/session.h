@@ -18,6 +18,7 @@
 #define VS_CONSENSUS_SESSION_H
 
 #include "consensus/net/channel.h"
+#include "consensus/wire/protocol.h"
 #include "engine/store/keyspace.h"
 
 #define SESSION_KEYS "client"  /* the system keys above begin with this */
@@ -45,5 +46,35 @@ enum vs_err VS_MUST_USE session_each(struct keyspace *ks,
  * session if it is still let in.  VS_ERR_NOENT, and the errors of a proposal.
  */
 enum vs_err VS_MUST_USE session_evict(struct keyspace *ks, uint64_t id);
+
+/* --- for the service --- */
+
+struct session_slot {
+	uint64_t sequence, index;
+};
+
+/*
+ * Store *s as the record, and fill in when it began.  The slots are as they stay until a proposal
+ * of this attachment.  VS_ERR_ACCES: it is another client's; VS_ERR_STALE: a later attachment
+ * exists.
+ */
+enum vs_err VS_MUST_USE session_attach(struct keyspace *ks, struct session *s, uint64_t era,
+				       struct session_slot slots[WIRE_TOKENS]);
+/* Add to t its condition on the attachment, and then the change of its slot. */
+void session_txn_proposal(struct txn *t, const struct session *s, uint32_t slot, uint64_t sequence);
+/* Add the condition of a reservation. */
+void session_txn_if_era(struct txn *t, uint64_t id, uint64_t era);
+
+/* Mark it as ended.  VS_ERR_COND: its record is no longer *s. */
+enum vs_err VS_MUST_USE session_end(struct keyspace *ks, const struct session *s);
+/* Release what the session holds, if it is marked so, and remove the mark. */
+enum vs_err VS_MUST_USE session_sweep(struct keyspace *ks, uint64_t id);
+/* The lowest id from *id on that has the mark.  VS_ERR_END. */
+enum vs_err VS_MUST_USE session_next_ended(struct keyspace *ks, uint64_t *id);
+
+/* The session whose slot this item changes; else 0. */
+uint64_t session_of_slot(const struct txn_item *it);
+/* The session whose record it changes; else 0.  *generation: UINT64_MAX if it ends. */
+uint64_t session_of_record(const struct txn_item *it, uint64_t *generation);
 
 #endif

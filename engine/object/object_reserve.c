@@ -127,7 +127,7 @@ enum vs_err object_reserve_get(struct keyspace *ks, uint64_t id, struct reserve 
 
 static void sum_key(struct key *k)
 {
-	key_text(k, KEY_SYSTEM, bytes_of("reserved", 8));
+	key_set(k, bytes_text(KEY_RESERVED_SUM));
 }
 
 static enum vs_err get_sum(struct keyspace *ks, bool *there, uint64_t *bytes)

@@ -149,6 +149,11 @@ static inline void key_text(struct key *k, enum key_kind kind, struct bytes text
 	k->len = (uint16_t)(1 + text.len);
 }
 
+/* System values that a file system uses, and that network clients may therefore read. */
+#define KEY_NEXT_ID "Snext-id"
+#define KEY_RESERVED_SUM "Sreserved"
+#define KEY_DIR_RENAME "Sdir-rename"
+
 /*
  * The key, with an empty value, that allows split blocks: extents that begin or end inside a block.
  * It sets a feature bit in the superblock and in backups.

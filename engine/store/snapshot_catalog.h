@@ -51,6 +51,9 @@ enum vs_err VS_MUST_USE snapshot_txn_add(struct store *s, struct txn *t,
 					 struct snapshot_record *snapshot);
 void snapshot_txn_remove(struct txn *t, const struct snapshot_catalog *c, uint64_t id);
 
+/* The ids_end of the newest snapshot, as of the last transaction.  0: there is none. */
+uint64_t snapshot_ids_end(struct store *s);
+
 /* --- reading --- */
 
 /*

@@ -60,3 +60,8 @@ uint64_t store_mono_ns(struct store *s)
 {
 	return s->env->ops->now_mono_ns(s->env);
 }
+
+uint32_t store_chunk_bytes(const struct store *s)
+{
+	return s->chunk_bytes;
+}

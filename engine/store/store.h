@@ -108,6 +108,7 @@ void store_set_order(struct store *s, store_order_fn fn, void *arg);
  * are named snapshots, the share of the cache is halved.
  */
 uint32_t store_changes_max(struct store *s);
+uint32_t store_chunk_bytes(const struct store *s);
 
 /*
  * Durability; see log_sync and log_sync_async.  In a group what is applied is
@@ -124,6 +125,9 @@ uint64_t store_synced_index(struct store *s);
  * consecutive.  VS_ERR_NOSPC, _STOPPED.
  */
 enum vs_err VS_MUST_USE store_new_ids(struct store *s, uint32_t count, uint64_t *first);
+/* STORE_ID_BLOCK ids for somebody else to give out. */
+#define STORE_ID_BLOCK 65536u
+enum vs_err VS_MUST_USE store_new_id_block(struct store *s, uint64_t *first);
 /* Above every id given out so far, by any node whose changes are seen here. */
 enum vs_err VS_MUST_USE store_ids_end(struct store *s, uint64_t *end);
 /* The ids in [*from, *to) belong to this node, which has not given them out yet. */

@@ -107,6 +107,8 @@ void txn_reset(struct txn *t)
 	t->changes = 0;
 	t->bad = VS_OK;
 	t->data = bytes_of(NULL, 0);
+	t->table = NULL;
+	t->party = 0;
 	t->use_reserve = false;
 	t->lazy = false;
 	t->visible = false;
@@ -348,6 +350,11 @@ void txn_append(struct txn *t, const struct txn *from, const struct key *except)
 void txn_append_encoded(struct txn *t, struct bytes meta)
 {
 	append(t, meta, NULL);
+}
+
+void txn_append_item(struct txn *t, const struct txn_item *it)
+{
+	add_item(t, *it);
 }
 
 /* --- reading --- */

@@ -104,9 +104,11 @@ struct txn {
 	uint32_t changes; /* items that change a key */
 	enum vs_err bad;
 	struct bytes data;
-	bool use_reserve; /* frees space: may use what is reserved for that */
-	bool lazy;        /* promises nothing yet: need not be in the kernel when answered */
-	bool visible;     /* readers on the proposing node already see its effects */
+	const uint8_t *table; /* the checksums of data, if the proposer has them; borrowed */
+	uint64_t party;       /* on whose behalf a member proposes it (lease.h); 0: its own */
+	bool use_reserve;     /* frees space: may use what is reserved for that */
+	bool lazy;            /* promises nothing yet: need not be in the kernel when answered */
+	bool visible;         /* readers on the proposing node already see its effects */
 	/* In the order of the items.  A run of updates, lock changes or other keys counts once. */
 	struct txn_effect *effects;
 	uint32_t effect_count, effect_cap;
@@ -173,6 +175,9 @@ struct txn_reader {
 enum vs_err VS_MUST_USE txn_reader_init(struct txn_reader *r, struct bytes meta);
 /* Next item, borrowed from meta.  VS_ERR_END, VS_ERR_CORRUPT_VALUE. */
 enum vs_err VS_MUST_USE txn_reader_next(struct txn_reader *r, struct txn_item *out);
+
+/* Add an item that was read from another transaction. */
+void txn_append_item(struct txn *t, const struct txn_item *it);
 
 /* Report the effects of an encoded transaction, up to the first malformed item.  Uses no heap. */
 typedef void (*txn_effect_fn)(void *arg, const struct txn_effect *effect);

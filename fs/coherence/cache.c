@@ -100,7 +100,7 @@ static enum vs_err VS_MUST_USE fresh(struct fs *fs, uint64_t id, const struct vs
 	    (id && cache_is_current(fs, id) && !record_get(fs, id, &raw, &o) &&
 	     !(o.flags & OBJECT_IN_RECOVERED)))
 		return VS_OK;
-	return replica_lease_barrier(fs->replica, cancel);
+	return replica_lease_barrier(fs->replica, fs->coherence->grants ? id : 0, cancel);
 }
 
 void cache_pass_fences(struct fs *fs, uint64_t id, uint32_t caller)

@@ -78,6 +78,11 @@ static void observe(void *arg, const struct txn_effect *e)
 	struct object_entry entry;
 	struct inode *i;
 
+	if (!e) {
+		fs->coherence->unobserved++;
+		orphan_missed(fs);
+		return;
+	}
 	if (e->kind == TXN_RECORD_WRITTEN || e->kind == TXN_RECORD_UPDATED)
 		atomic_store_explicit(&fs->last_changed, e->object, memory_order_relaxed);
 	if (e->kind == TXN_RECORD_WRITTEN && (i = inode_find(&fs->table, e->object))) {
@@ -112,6 +117,8 @@ void coherence_watch(struct fs *fs, bool on)
 	fs->coherence->unobserved += on;
 	if (!on)
 		orphan_forget_found(fs);
+	else if (fs->coherence->unobserved > 1)
+		orphan_missed(fs);
 }
 
 bool vfs_shared(const struct fs *fs)

@@ -28,6 +28,7 @@ struct coherence {
 	_Atomic uint64_t *page_version;             /* PAGE_VERSIONS of them (view.c) */
 	struct found *found;                        /* FOUND_SLOTS of them, by thread */
 	_Atomic uint32_t unobserved; /* periods in which other nodes' changes were not counted */
+	_Atomic bool missed;         /* since the open files were last looked at (orphan.c) */
 	struct mutex mutex;          /* of what follows */
 	struct vfs_attr *seen_dir;   /* SEEN_DIRS of them (cache.c) */
 	struct orphan *orphans;      /* holds to add (orphan.c) */

@@ -88,8 +88,57 @@ void orphan_forget_found(struct fs *fs)
 	}
 }
 
+void orphan_missed(struct fs *fs)
+{
+	fs->coherence->missed = true;
+	worker_wake(&fs->sweeper);
+}
+
+/* Hold whatever the handles of a file need and has lost its name. */
+static enum vs_err VS_MUST_USE hold_needed(struct fs *fs, uint64_t id)
+{
+	struct inode *i = inode_find(&fs->table, id);
+	const struct draft *d;
+	enum vs_err err = VS_OK;
+
+	if (!i)
+		return VS_OK;
+	inode_claim(&fs->table, i);
+	i->foreign_changes++;
+	d = inode_draft(i);
+	if (orphan_is_needed(fs, i, id))
+		err = orphan_hold(fs, i, id);
+	if (!err && d && d->content)
+		err = orphan_hold(fs, i, d->content);
+	for (struct vfs_handle *h = i->handles; h && (!err || err == VS_ERR_NOENT); h = h->next)
+		if (version_bound(fs, h))
+			err = orphan_hold(fs, i, version_bound(fs, h));
+	restart_replaced(fs, i);
+	inode_give(&fs->table, i);
+	return err == VS_ERR_NOENT ? VS_OK : err;
+}
+
+static enum vs_err VS_MUST_USE hold_missed(struct fs *fs)
+{
+	enum vs_err err = VS_OK;
+
+	for (uint32_t stripe = 0; stripe < INODE_STRIPES && !err; stripe++) {
+		uint64_t *ids;
+		size_t count;
+
+		err = inode_ids(&fs->table, stripe, &ids, &count);
+		for (size_t n = 0; !err && n < count; n++)
+			err = worker_is_stopping(&fs->sweeper) ? VS_ERR_INTR
+							       : hold_needed(fs, ids[n]);
+		free(ids);
+	}
+	return err;
+}
+
 void orphan_hold_found(struct fs *fs)
 {
+	if (atomic_exchange(&fs->coherence->missed, false) && hold_missed(fs))
+		fs->coherence->missed = true;
 	for (struct orphan *at = take_found(fs->coherence), *next; at; at = next) {
 		struct inode *i;
 

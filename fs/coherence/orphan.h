@@ -21,4 +21,7 @@ enum vs_err VS_MUST_USE orphan_hold(struct fs *fs, struct inode *i, uint64_t id)
 /* Whether i needs object or content id: its file, an old version, or the next one. */
 bool orphan_is_needed(struct fs *fs, struct inode *i, uint64_t id);
 
+/* Changes of other nodes went unobserved: have orphan_hold_found look at every open file. */
+void orphan_missed(struct fs *fs);
+
 #endif

@@ -125,7 +125,7 @@ static enum vs_err VS_MUST_USE order_move(const struct renaming *r, struct txn *
 	size_t len;
 	enum vs_err err;
 
-	key_text(&k, KEY_SYSTEM, bytes_of("dir-rename", 10));
+	key_set(&k, bytes_text(KEY_DIR_RENAME));
 	err = keyspace_get(r->fs->keys, &k, v, sizeof v, &len);
 	if (err == VS_ERR_NOENT)
 		txn_if_absent(t, &k);

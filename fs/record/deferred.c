@@ -500,7 +500,7 @@ bool deferred_recheck(struct fs *fs, uint64_t *mark, enum vs_err *err)
 
 	if (!d || unanswered == *mark)
 		return false;
-	failed = replica_lease_barrier(fs->replica, NULL);
+	failed = replica_lease_barrier(fs->replica, 0, NULL);
 	if (failed)
 		*err = failed;
 	else

@@ -315,3 +315,28 @@ struct inode *inode_any_open(struct inode_table *t)
 	}
 	return NULL;
 }
+
+static size_t list_ids(const struct inode_table *t, uint32_t stripe, uint64_t *ids)
+{
+	size_t count = 0;
+
+	for (uint32_t b = 0; b < t->stripe[stripe].buckets; b++) {
+		for (const struct inode *i = t->stripe[stripe].bucket[b]; i; i = i->next) {
+			if (ids)
+				ids[count] = i->id;
+			count++;
+		}
+	}
+	return count;
+}
+
+enum vs_err inode_ids(struct inode_table *t, uint32_t stripe, uint64_t **ids, size_t *count)
+{
+	mutex_lock(&t->stripe[stripe].lock);
+	*count = list_ids(t, stripe, NULL);
+	*ids = *count ? calloc(*count, sizeof **ids) : NULL;
+	if (*ids)
+		(void)list_ids(t, stripe, *ids);
+	mutex_unlock(&t->stripe[stripe].lock);
+	return *count && !*ids ? VS_ERR_NOMEM : VS_OK;
+}

@@ -157,6 +157,10 @@ static inline struct draft *inode_draft(const struct inode *i)
  * else is at work. */
 struct inode *inode_any_open(struct inode_table *t);
 
+/* The ids of all inodes in one stripe.  The caller frees *ids.  VS_ERR_NOMEM. */
+enum vs_err VS_MUST_USE inode_ids(struct inode_table *t, uint32_t stripe, uint64_t **ids,
+				  size_t *count);
+
 /* The lowest id above `id` of an inode in that stripe whose pages can be mapped; 0: none. */
 uint64_t inode_next_mappable(struct inode_table *t, uint32_t stripe, uint64_t id);
 

@@ -140,7 +140,7 @@ void recovered_expire(struct fs *fs)
 			 .written_before_ns = before_ns,
 			 .last.dir = OBJECT_RECOVERED_ROOT};
 
-	if (replica_is_read_only(fs->replica))
+	if (replica_is_read_only(fs->replica) || fs->config.leaves_expiry)
 		return;
 	for (uint32_t n = 0;
 	     n < EXPIRE_MAX && fs->config.recovered_s && replica_has_leader(fs->replica); n++)

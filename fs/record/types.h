@@ -41,8 +41,9 @@ struct fs_config {
 	uint32_t attr_timeout_ms, entry_timeout_ms, negative_timeout_ms;
 	/* The deletion of an entry of /.recovered has begun.  May be NULL. */
 	void (*expiring)(struct bytes name, bool for_space);
-	bool stepped; /* start no thread: the owner calls fs_step */
-	bool shared;  /* others change the same store, also without a cluster */
+	bool leaves_expiry; /* the age of entries of /.recovered is for other mounts to judge */
+	bool stepped;       /* start no thread: the owner calls fs_step */
+	bool shared;        /* others change the same store, also without a cluster */
 };
 
 /* Who asks, and what comes of it. */

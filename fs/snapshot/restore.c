@@ -398,7 +398,7 @@ static enum vs_err run(struct fs *fs, uint64_t snapshot, struct bytes path, bool
 		err = perform(r);
 	r->result.space_short = r->result.replaced && space_evicts(fs, fs->chunk_bytes);
 	*out = r->result;
-	replica_snapshot_close(r->staging.view);
+	replica_snapshot_close(fs->replica, r->staging.view);
 	free(r);
 	return err;
 }

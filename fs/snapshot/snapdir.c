@@ -102,7 +102,7 @@ enum vs_err snapdir_getattr(struct fs *fs, uint64_t ino, struct vfs_attr *out)
 	err = open_ino(fs, ino, &n);
 	if (!err)
 		attr_of(&n, out);
-	replica_snapshot_close(n.view);
+	replica_snapshot_close(fs->replica, n.view);
 	return err;
 }
 
@@ -143,7 +143,7 @@ enum vs_err snapdir_lookup(struct fs *fs, uint64_t dir, struct bytes name, struc
 		err = snapdir_getattr(fs, parent_of(&n), out);
 	else if (!err && !(err = snapshot_file_lookup(n.view, n.file.id, name, &n.file)))
 		attr_of(&n, out);
-	replica_snapshot_close(n.view);
+	replica_snapshot_close(fs->replica, n.view);
 	return err;
 }
 
@@ -208,7 +208,7 @@ enum vs_err snapdir_readdir(struct fs *fs, uint64_t dir, uint64_t off, vfs_diren
 	if (!err)
 		err = top ? snapshot_list(fs->keys, off - DIR_DOTS, list_snapshot, &l)
 			  : keyspace_walk(l.n.view, &prefix, &first, list_entry, &l);
-	replica_snapshot_close(l.n.view);
+	replica_snapshot_close(fs->replica, l.n.view);
 	return err == VS_ERR_END ? VS_OK : err;
 }
 
@@ -217,7 +217,7 @@ enum vs_err snapdir_readlink(struct fs *fs, uint64_t ino, char *buf)
 	struct opened n;
 	enum vs_err err = open_ino(fs, ino, &n);
 
-	replica_snapshot_close(n.view);
+	replica_snapshot_close(fs->replica, n.view);
 	if (err || !S_ISLNK(n.file.o.mode))
 		return err ? err : VS_ERR_INVAL;
 	memcpy(buf, n.file.o.tail.p, n.file.o.tail.len);
@@ -233,7 +233,7 @@ enum vs_err snapdir_read(struct fs *fs, uint64_t ino, uint64_t off, void *buf, s
 
 	if (!err)
 		err = snapshot_file_read(n.view, &n.file.o, off, buf, len, got);
-	replica_snapshot_close(n.view);
+	replica_snapshot_close(fs->replica, n.view);
 	return err;
 }
 
@@ -244,7 +244,7 @@ enum vs_err snapdir_seek(struct fs *fs, uint64_t ino, uint64_t off, bool hole, u
 
 	if (!err)
 		err = snapshot_file_seek(n.view, &n.file.o, off, hole, out);
-	replica_snapshot_close(n.view);
+	replica_snapshot_close(fs->replica, n.view);
 	return err;
 }
 
@@ -259,7 +259,7 @@ enum vs_err snapdir_getxattr(struct fs *fs, uint64_t ino, struct bytes name, voi
 	err = open_ino(fs, ino, &n);
 	if (!err)
 		err = snapshot_file_xattr(n.view, n.file.id, name, buf, cap, len);
-	replica_snapshot_close(n.view);
+	replica_snapshot_close(fs->replica, n.view);
 	return !err && cap && *len > cap ? VS_ERR_RANGE : err;
 }
 
@@ -275,6 +275,6 @@ enum vs_err snapdir_listxattr(struct fs *fs, uint64_t ino, bool privileged, void
 	err = open_ino(fs, ino, &n);
 	if (!err)
 		err = xattr_list(n.view, n.file.id, privileged, true, buf, cap, len);
-	replica_snapshot_close(n.view);
+	replica_snapshot_close(fs->replica, n.view);
 	return err;
 }

@@ -399,9 +399,9 @@ void mesh_stop(struct mesh *m, uint32_t id)
 {
 	struct mesh_node *n = &m->node[id];
 
-	mutex_lock(&n->replica->mutex);
-	n->damage = n->replica->damage;
-	mutex_unlock(&n->replica->mutex);
+	mutex_lock(&local_replica_of(n->replica)->mutex);
+	n->damage = local_replica_of(n->replica)->damage;
+	mutex_unlock(&local_replica_of(n->replica)->mutex);
 	stop(n);
 	(void)!store_close(n->store); /* it may have stopped */
 }

@@ -80,7 +80,7 @@ static enum vs_err VS_MUST_USE read_snapshot(struct call *u, struct archive_op *
 		return err;
 	*id = record.id;
 	err = archive_check_snapshot(u->s, snapshot, view, "a snapshot");
-	replica_snapshot_close(view);
+	replica_snapshot_close(u->fs->replica, view);
 	u->s->counts.snapshot_reads += !err;
 	return err;
 }

@@ -64,7 +64,7 @@ enum vs_err scene_epoch(struct scene *s)
 
 	if (!err)
 		err = roster_change(replica_store(fs->replica), &r, 0, NULL);
-	return err ? err : replica_lease_barrier(fs->replica, NULL);
+	return err ? err : replica_lease_barrier(fs->replica, 0, NULL);
 }
 
 enum vs_err scene_settle(struct scene *s)
@@ -77,7 +77,7 @@ enum vs_err scene_settle(struct scene *s)
 	s->id = 1;
 	err = scene_epoch(s);
 	for (uint32_t id = 1; id <= NODES && !err; id++)
-		err = replica_lease_barrier(s->fs[id]->replica, NULL);
+		err = replica_lease_barrier(s->fs[id]->replica, 0, NULL);
 	return err;
 }
 

@@ -355,7 +355,7 @@ static void lease_of_the_old_leader_is_over_before_a_write(void **state)
 		mesh_set_link(m, 1, 2, &cut);
 		mesh_set_link(m, 2, 1, &cut);
 		for (uint64_t i = 0; i < 100 + 5 * seed; i++) {
-			OK(replica_lease_barrier(mesh_replica(m, 1), NULL));
+			OK(replica_lease_barrier(mesh_replica(m, 1), 0, NULL));
 			assert_true(covers(1, 7));
 			usleep(20000);
 		}

@@ -343,7 +343,7 @@ enum vs_err serve_snapshot_diff(void *arg, struct bytes request, struct admin_st
 				    send_change, s);
 	if (err == VS_ERR_STALE)
 		snprintf(why, ADMIN_WHY_MAX, "the snapshot was deleted during the comparison");
-	replica_snapshot_close(from);
-	replica_snapshot_close(to);
+	replica_snapshot_close(c->replica, from);
+	replica_snapshot_close(c->replica, to);
 	return err;
 }

@@ -10,6 +10,7 @@
 #ifndef VS_ENGINE_STORE_SNAPSHOT_SAVE_H
 #define VS_ENGINE_STORE_SNAPSHOT_SAVE_H
 
+#include "engine/store/snapshot_catalog.h"
 #include "engine/store/store_int.h"
 
 struct snapshot_saver *snapshot_saver_new(void);
@@ -18,9 +19,8 @@ struct snapshot_saver *snapshot_saver_new(void);
 void snapshot_forget_head(struct store *s) REQUIRES(s->lock);
 /* Call it for each pair that is put, so that the cached head follows its key. */
 void snapshot_note_put(struct store *s, struct bytes key, struct bytes value) REQUIRES(s->lock);
-/* The newest snapshot as of the last evaluation or change: its id, and its ids_end.  0: none. */
+/* The newest snapshot as of the last evaluation or change: its id.  0: none. */
 uint64_t snapshot_newest_id(struct store *s) REQUIRES_RD(s->lock);
-uint64_t snapshot_ids_end(struct store *s);
 
 /* Start an empty plan.  VS_ERR_MISS. */
 enum vs_err VS_MUST_USE snapshot_plan_begin(struct store *s, struct tree_ref *miss)

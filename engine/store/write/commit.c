@@ -65,7 +65,10 @@ enum vs_err commit_init(struct store *s, const struct txn *t, struct commit *c)
 	c->table = table_len > sizeof c->small_table ? malloc(table_len) : c->small_table;
 	if (!c->table)
 		return VS_ERR_NOMEM;
-	checksum_table(t->data.p, t->data.len, c->table);
+	if (t->table)
+		memcpy(c->table, t->table, table_len);
+	else
+		checksum_table(t->data.p, t->data.len, c->table);
 	return VS_OK;
 }
 

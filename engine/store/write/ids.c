@@ -4,7 +4,6 @@
 
 #include <stdlib.h>
 
-#define ID_BLOCK 65536u
 #define FIRST_ID 1024u /* below are the root and what a format may need */
 
 struct ids {
@@ -30,7 +29,7 @@ void ids_free(struct ids *ids)
 
 void store_ids_key(struct key *k)
 {
-	key_text(k, KEY_SYSTEM, bytes_of("next-id", 7));
+	key_set(k, bytes_text(KEY_NEXT_ID));
 }
 
 enum vs_err store_ids_end(struct store *s, uint64_t *end)
@@ -74,7 +73,7 @@ enum vs_err store_txn_ids_end(struct store *s, struct txn *t, uint64_t *end)
 }
 
 /* Take the next block of ids from the replicated counter (E6). */
-static enum vs_err next_id_block(struct store *s, uint64_t *first)
+enum vs_err store_new_id_block(struct store *s, uint64_t *first)
 {
 	struct txn_result res;
 	struct key k;
@@ -91,7 +90,7 @@ static enum vs_err next_id_block(struct store *s, uint64_t *first)
 		err = store_txn_ids_end(s, &t, first);
 		if (err)
 			break;
-		put_le64(new, *first + ID_BLOCK);
+		put_le64(new, *first + STORE_ID_BLOCK);
 		txn_put(&t, &k, bytes_of(new, sizeof new));
 		err = store_propose(s, &t, &res);
 	} while (err == VS_ERR_COND);
@@ -108,7 +107,7 @@ enum vs_err store_new_ids(struct store *s, uint32_t count, uint64_t *first)
 {
 	struct ids *ids = s->ids;
 
-	vs_assert(count && count <= ID_BLOCK);
+	vs_assert(count && count <= STORE_ID_BLOCK);
 	for (;;) {
 		uint64_t block;
 		enum vs_err err;
@@ -124,13 +123,13 @@ enum vs_err store_new_ids(struct store *s, uint32_t count, uint64_t *first)
 			return VS_OK;
 		}
 		mutex_unlock(&ids->mutex);
-		err = next_id_block(s, &block);
+		err = store_new_id_block(s, &block);
 		if (err)
 			return err;
 		mutex_lock(&ids->mutex);
 		if (ids->end - ids->next < count) {
 			ids->next = block;
-			ids->end = block + ID_BLOCK;
+			ids->end = block + STORE_ID_BLOCK;
 		}
 		mutex_unlock(&ids->mutex);
 	}

@@ -1,0 +1,245 @@
+/* call: requests: their tokens, waiting for a connection, and sending them to the next member. */
+#include "consensus/client/client_int.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+#define PROPOSALS_MAX 16u /* in flight; this and the next leave tokens for what a recall needs */
+#define READS_MAX 8u
+#define INFLIGHT_BYTES (WIRE_INFLIGHT_BYTES / 2)
+#define CANCEL_POLL_MS 20u
+#define POLL_MS 100u
+#define HURRY_MS 3000u
+#define MEMBER_FAULTS_MAX 3u /* then the fault is taken to be that of all members */
+
+/* A call in progress. */
+struct attempt {
+	struct call *call;
+	struct token *token;
+	uint64_t began_ms;
+	uint64_t session_began; /* when it was last sent; 0: never */
+	uint32_t member_faults;
+};
+
+/* --- the connection --- */
+
+void client_disconnect(struct client *c, const char *why)
+{
+	if (!c->wire)
+		return;
+	if (!*c->stats.problem)
+		snprintf(c->stats.problem, sizeof c->stats.problem, "%s: %s", c->stats.address,
+			 why);
+	wire_cut(c->wire);
+	c->attached = false;
+	c->lease = c->valid_ms = 0;
+}
+
+enum vs_err client_reject_reply(struct client *c)
+{
+	mutex_lock(&c->mutex);
+	client_disconnect(c, "it sent a damaged or malformed reply");
+	mutex_unlock(&c->mutex);
+	return VS_ERR_BAD_FRAME;
+}
+
+void client_send(struct client *c, struct wire_message *m)
+{
+	struct wire *wire = c->wire;
+
+	if (!wire) {
+		free(m);
+		return;
+	}
+	c->senders++;
+	mutex_unlock(&c->mutex);
+	wire_queue(wire, m);
+	wire_flush(wire);
+	mutex_lock(&c->mutex);
+	if (!--c->senders && !c->wire)
+		cond_broadcast(&c->changed);
+}
+
+/* --- waiting --- */
+
+static bool is_cancelled(struct client *c, const struct call *call) REQUIRES(c->mutex)
+{
+	bool cancelled;
+
+	if (!call->cancel)
+		return false;
+	mutex_unlock(&c->mutex);
+	cancelled = call->cancel->wanted(call->cancel->arg);
+	mutex_lock(&c->mutex);
+	return cancelled;
+}
+
+static bool is_overdue(struct client *c, const struct attempt *a) REQUIRES(c->mutex)
+{
+	const uint64_t now = client_run_ms(c);
+
+	return a->call->once || now >= a->began_ms + c->cfg.timeout_ms ||
+	       (c->hurry_ms && now >= c->hurry_ms + HURRY_MS);
+}
+
+/* Wait once for a change.  While there is a member, its own timeouts bound every request. */
+static enum vs_err VS_MUST_USE await_change(struct client *c, const struct attempt *a)
+	REQUIRES(c->mutex)
+{
+	if (!c->attached && is_overdue(c, a))
+		return VS_ERR_NO_QUORUM;
+	(void)cond_wait_ms(&c->changed, &c->mutex, a->call->cancel ? CANCEL_POLL_MS : POLL_MS);
+	return is_cancelled(c, a->call) ? VS_ERR_INTR : VS_OK;
+}
+
+/* --- tokens --- */
+
+static size_t body_len(const struct call *call)
+{
+	size_t len = call->data.len;
+
+	for (uint32_t i = 0; i < CALL_PARTS; i++)
+		len += call->part[i].len;
+	return len;
+}
+
+/* NULL: the call has to wait. */
+static struct token *take_token(struct client *c, struct call *call)
+{
+	const uint32_t most = call->urgent              ? WIRE_TOKENS
+			      : call->kind == WIRE_READ ? READS_MAX
+							: PROPOSALS_MAX;
+	struct token *free_token = NULL;
+	uint32_t same_kind = 0;
+	size_t bytes = 0;
+
+	for (struct token *t = c->token; t < c->token + RENEWAL_TOKEN; t++) {
+		if (t->call || t->in_flight) {
+			same_kind += t->kind == call->kind;
+			bytes += t->bytes;
+		} else if (!free_token) {
+			free_token = t;
+		}
+	}
+	if (!free_token || same_kind >= most ||
+	    (call->data.len && bytes + body_len(call) > INFLIGHT_BYTES))
+		return NULL;
+	free_token->call = call;
+	free_token->kind = call->kind;
+	free_token->bytes = body_len(call);
+	return free_token;
+}
+
+/* --- one attempt --- */
+
+static struct wire_message *encode(const struct call *call)
+{
+	struct wire_message *m = wire_message_new((uint8_t)call->kind, body_len(call));
+
+	if (!m)
+		return NULL;
+	for (uint32_t i = 0; i < CALL_PARTS; i++)
+		writer_bytes(&m->body, call->part[i].p, call->part[i].len);
+	writer_bytes(&m->body, call->data.p, call->data.len);
+	m->data_len = (uint32_t)call->data.len;
+	m->lease = call->lease;
+	return m;
+}
+
+/* Takes m.  VS_OK without a reply: the connection has ended. */
+static enum vs_err VS_MUST_USE exchange(struct client *c, struct attempt *a, struct wire_message *m)
+	REQUIRES(c->mutex)
+{
+	struct call *call = a->call;
+
+	m->token = (uint32_t)(a->token - c->token);
+	a->token->in_flight = true;
+	a->token->sent_ms = client_now_ms(c);
+	a->session_began = c->began;
+	c->stats.requests += call->kind != WIRE_SPACE;
+	client_send(c, m);
+	while (a->token->in_flight) {
+		if (!call->cancel)
+			cond_wait(&call->replied, &c->mutex);
+		else if (!cond_wait_ms(&call->replied, &c->mutex, CANCEL_POLL_MS) &&
+			 is_cancelled(c, call))
+			return VS_ERR_INTR;
+	}
+	return VS_OK;
+}
+
+/* Whether another member may do better. */
+static bool is_member_fault(struct attempt *a, enum vs_err status)
+{
+	if (status == VS_ERR_NO_QUORUM || status == VS_ERR_INTR)
+		return true;
+	return (vs_err_class(status) == VS_CLASS_FATAL || status == VS_ERR_DIVERGED ||
+		status == VS_ERR_CORRUPT_PAGE) &&
+	       ++a->member_faults < MEMBER_FAULTS_MAX;
+}
+
+/* For a call that was sent before the present attachment. */
+static bool has_taken_effect(const struct attempt *a)
+{
+	return a->call->sequence && a->token->sequence == a->call->sequence;
+}
+
+/* VS_ERR_CHANGED: try again. */
+static enum vs_err VS_MUST_USE try_once(struct client *c, struct attempt *a, struct wire_message *m)
+	REQUIRES(c->mutex)
+{
+	struct call *call = a->call;
+	enum vs_err err = VS_OK;
+	uint64_t generation;
+
+	while (!err && !(c->attached && (a->token || (a->token = take_token(c, call)))))
+		err = await_change(c, a);
+	if (!err && a->session_began && has_taken_effect(a)) {
+		call->index = a->token->index;
+		free(m);
+		return VS_OK;
+	}
+	/* The end of a session takes the outcome of its proposals with it. */
+	if (!err && a->session_began &&
+	    (is_overdue(c, a) || (call->sequence && a->session_began != c->began)))
+		err = VS_ERR_NO_QUORUM;
+	if (err) {
+		free(m);
+		return err;
+	}
+	generation = c->generation;
+	err = exchange(c, a, m);
+	if (err || !call->reply)
+		return err ? err : VS_ERR_CHANGED;
+	if (!is_member_fault(a, call->reply->status))
+		return call->reply->status == VS_ERR_CHANGED ? VS_ERR_BAD_FRAME
+							     : call->reply->status;
+	if (generation == c->generation)
+		client_disconnect(c, vs_err_text(call->reply->status));
+	free(call->reply);
+	call->reply = NULL;
+	return VS_ERR_CHANGED;
+}
+
+enum vs_err client_call(struct client *c, struct call *call)
+{
+	struct attempt a = {.call = call};
+	struct wire_message *m = encode(call);
+	enum vs_err err;
+
+	call->reply = NULL;
+	if (!m)
+		return VS_ERR_NOMEM;
+	cond_init(&call->replied);
+	mutex_lock(&c->mutex);
+	a.began_ms = client_run_ms(c);
+	while ((err = try_once(c, &a, m)) == VS_ERR_CHANGED && (m = encode(call)))
+		;
+	if (a.token) {
+		a.token->call = NULL;
+		cond_broadcast(&c->changed);
+	}
+	mutex_unlock(&c->mutex);
+	cond_fini(&call->replied);
+	return err == VS_ERR_CHANGED ? VS_ERR_NO_QUORUM : err;
+}

@@ -1,0 +1,396 @@
+/* client: life cycle, and the calls of replica.h that concern neither keys nor the lease. */
+#include "consensus/client/client_int.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+#define TIMEOUT_MS 30000u
+#define FIRST_HEARTBEAT_MS 1000u /* until a member has said its own */
+#define OPEN_POLL_MS 20u
+#define DETACH_MS 2000u
+#define PLENTY_BYTES (256u << 20) /* with less, the figures of the last heartbeat are too old */
+
+/* --- properties --- */
+
+static bool has_leader(struct replica *r)
+{
+	struct client *c = client_of(r);
+	bool has;
+
+	mutex_lock(&c->mutex);
+	has = c->attached && c->status.flags & WIRE_KEEPS_UP;
+	mutex_unlock(&c->mutex);
+	return has;
+}
+
+static uint64_t mono_ns(struct replica *r)
+{
+	const struct client *c = client_of(r);
+
+	return c->cfg.env->ops->now_mono_ns(c->cfg.env);
+}
+
+static uint64_t read_number(struct client *c, const uint64_t *field)
+{
+	uint64_t number;
+
+	mutex_lock(&c->mutex);
+	number = *field;
+	mutex_unlock(&c->mutex);
+	return number;
+}
+
+static int64_t grace_ns(struct replica *r)
+{
+	return (int64_t)read_number(client_of(r), &client_of(r)->grace_ns);
+}
+
+static uint64_t last_index(struct replica *r)
+{
+	return read_number(client_of(r), &client_of(r)->last_index);
+}
+
+/* Clients need a feature level that has them. */
+static bool knows_split_blocks(struct replica *r)
+{
+	(void)r;
+	return true;
+}
+
+static enum vs_err ids(struct replica *r, struct replica_ids *out)
+{
+	struct client *c = client_of(r);
+	uint8_t value[8] = {0};
+	struct key k;
+	size_t len;
+	enum vs_err err;
+
+	mutex_lock(&c->mutex);
+	out->unused_from = c->next_id;
+	out->unused_to = c->ids_end;
+	mutex_unlock(&c->mutex);
+	key_set(&k, bytes_text(KEY_NEXT_ID));
+	err = keyspace_get(&r->keyspace, &k, value, sizeof value, &len);
+	out->end = get_le64(value);
+	return err == VS_ERR_NOENT ? VS_OK : err;
+}
+
+static void sync_async(struct replica *r, struct sync_waiter *w)
+{
+	w->done(w, keyspace_sync(&r->keyspace, w->index));
+}
+
+static enum vs_err barrier(struct replica *r)
+{
+	return sublease_barrier(r, 0, NULL);
+}
+
+/* --- the file system's callbacks --- */
+
+static void set_observer(struct replica *r, replica_observer_fn observe, void *arg)
+{
+	struct client *c = client_of(r);
+
+	mutex_lock(&c->callback_mutex);
+	c->observe = observe;
+	c->observe_arg = arg;
+	mutex_unlock(&c->callback_mutex);
+}
+
+static void set_answer(struct replica *r, replica_answer_fn answer, void *arg)
+{
+	struct client *c = client_of(r);
+
+	mutex_lock(&c->callback_mutex);
+	c->answer = answer;
+	c->answer_arg = arg;
+	mutex_unlock(&c->callback_mutex);
+}
+
+/* The member decides how long a lease lasts. */
+static void lease_attach(struct replica *r, uint32_t lease_ms, replica_recall_fn recall, void *arg)
+{
+	struct client *c = client_of(r);
+
+	(void)lease_ms;
+	mutex_lock(&c->callback_mutex);
+	mutex_lock(&c->mutex);
+	c->recall = recall;
+	c->recall_arg = arg;
+	mutex_unlock(&c->mutex);
+	mutex_unlock(&c->callback_mutex);
+}
+
+static void lease_detach(struct replica *r)
+{
+	lease_attach(r, 0, NULL, NULL);
+}
+
+static bool ask(struct replica *r, uint64_t session, struct bytes question, uint8_t *answer)
+{
+	uint8_t head[8];
+	struct call call = {.kind = WIRE_ASK,
+			    .part = {{head, sizeof head}, question},
+			    .once = true};
+	bool answered;
+
+	put_le64(head, session);
+	answered = !client_call(client_of(r), &call) && call.reply->body.len == 1;
+	if (answered)
+		*answer = *call.reply->body.p;
+	free(call.reply);
+	return answered;
+}
+
+/* --- space --- */
+
+/* receive.c takes the figures from the reply. */
+static bool measure_space(struct client *c, enum wire_space_action action)
+{
+	const uint8_t body = (uint8_t)action;
+	struct call call = {.kind = WIRE_SPACE, .part = {{&body, 1}}, .once = true};
+	enum vs_err err = client_call(c, &call);
+
+	free(call.reply);
+	return !err;
+}
+
+/* Without a member the last figures have to do. */
+static struct wire_space known_space(struct client *c)
+{
+	struct wire_space space;
+	bool is_plenty;
+
+	mutex_lock(&c->mutex);
+	is_plenty = c->status.space.sure_bytes > c->bytes_since_status + PLENTY_BYTES;
+	mutex_unlock(&c->mutex);
+	if (!is_plenty)
+		(void)measure_space(c, WIRE_SPACE_MEASURE);
+	mutex_lock(&c->mutex);
+	space = c->status.space;
+	if (is_plenty && space.sure_bytes > c->bytes_since_status) {
+		space.avail_bytes -= c->bytes_since_status;
+		space.sure_bytes -= c->bytes_since_status;
+	}
+	mutex_unlock(&c->mutex);
+	return space;
+}
+
+static enum vs_err space(struct replica *r, struct replica_space *out)
+{
+	const struct wire_space s = known_space(client_of(r));
+
+	*out = (struct replica_space){s.total_bytes, s.avail_bytes, s.sure_bytes};
+	return VS_OK;
+}
+
+static enum vs_err majority_space(struct replica *r, struct replica_space *out)
+{
+	const struct wire_space s = known_space(client_of(r));
+
+	*out = (struct replica_space){s.majority_total_bytes, s.majority_avail_bytes,
+				      s.majority_sure_bytes};
+	return VS_OK;
+}
+
+static enum vs_err capacity(struct replica *r, uint64_t reserved_bytes,
+			    struct replica_capacity *out)
+{
+	struct client *c = client_of(r);
+	uint8_t body[8];
+	struct call call = {.kind = WIRE_CAPACITY, .part = {{body, sizeof body}}, .once = true};
+
+	put_le64(body, reserved_bytes);
+	if (!client_call(c, &call) && call.reply->body.len == 32) {
+		const uint8_t *p = call.reply->body.p;
+
+		*out = (struct replica_capacity){get_le64(p), get_le64(p + 8), get_le64(p + 16),
+						 get_le64(p + 24)};
+	} else {
+		const struct wire_space s = known_space(c);
+
+		*out = (struct replica_capacity){s.total_bytes, s.avail_bytes, s.avail_bytes, 0};
+	}
+	free(call.reply);
+	return VS_OK;
+}
+
+static bool wait_for_space(struct replica *r)
+{
+	return measure_space(client_of(r), WIRE_SPACE_WAIT);
+}
+
+static void kick(struct replica *r)
+{
+	(void)measure_space(client_of(r), WIRE_SPACE_COLLECT);
+}
+
+static const struct replica_ops ops = {
+	.has_leader = has_leader,
+	.mono_ns = mono_ns,
+	.grace_ns = grace_ns,
+	.ids = ids,
+	.last_index = last_index,
+	.sync_async = sync_async,
+	.barrier = barrier,
+	.snapshot_open = client_snapshot_open,
+	.snapshot_close = client_snapshot_close,
+	.chunk_is_evicted = client_chunk_is_evicted,
+	.knows_split_blocks = knows_split_blocks,
+	.set_observer = set_observer,
+	.ask = ask,
+	.set_answer = set_answer,
+	.lease_attach = lease_attach,
+	.lease_detach = lease_detach,
+	.lease_covers = sublease_covers,
+	.lease_barrier = sublease_barrier,
+	.lease_announce = sublease_announce,
+	.lease_reserve = sublease_reserve,
+	.lease_abandon = sublease_abandon,
+	.space = space,
+	.majority_space = majority_space,
+	.capacity = capacity,
+	.wait_for_space = wait_for_space,
+	.kick = kick,
+};
+
+/* --- life cycle --- */
+
+static void deallocate(struct client *c)
+{
+	link_stop(c);
+	key_cache_free(c->cache);
+	cond_fini(&c->changed);
+	cond_fini(&c->wake);
+	mutex_fini(&c->mutex);
+	mutex_fini(&c->ids_mutex);
+	mutex_fini(&c->callback_mutex);
+	free(c);
+}
+
+static struct client *allocate(const struct client_config *config)
+{
+	struct client *c = calloc(1, sizeof *c);
+
+	if (!c)
+		return NULL;
+	c->cfg = *config;
+	c->cfg.timeout_ms = config->timeout_ms ? config->timeout_ms : TIMEOUT_MS;
+	c->cfg.cache_bytes = config->cache_bytes ? config->cache_bytes : CLIENT_CACHE_DEFAULT;
+	c->base.ops = &ops;
+	c->base.keyspace = (struct keyspace){&client_keyspace_ops, c};
+	c->base.clustered = true;
+	c->base.read_only = config->read_only;
+	config->env->ops->random(config->env, &c->base.session, sizeof c->base.session);
+	c->base.session |= WIRE_SESSION_BIT;
+	c->status.heartbeat_ms = FIRST_HEARTBEAT_MS;
+	mutex_init(&c->callback_mutex);
+	mutex_init(&c->ids_mutex);
+	mutex_init(&c->mutex);
+	cond_init(&c->wake);
+	cond_init(&c->changed);
+	c->cache = key_cache_new(c->cfg.cache_bytes);
+	return c;
+}
+
+static enum vs_err VS_MUST_USE await_session(struct client *c, char why[CHANNEL_WHY_MAX])
+{
+	const struct vs_cancel *cancel = c->cfg.cancel;
+	enum vs_err err = VS_OK;
+	uint64_t until_ms;
+
+	mutex_lock(&c->mutex);
+	until_ms = client_run_ms(c) + c->cfg.timeout_ms;
+	while (!err && !c->began) {
+		if (c->refusal)
+			err = c->refusal;
+		else if (cancel && cancel->wanted(cancel->arg))
+			err = VS_ERR_INTR;
+		else if (client_run_ms(c) >= until_ms)
+			err = VS_ERR_TIMEOUT;
+		else
+			(void)cond_wait_ms(&c->changed, &c->mutex, OPEN_POLL_MS);
+		if (*c->stats.problem)
+			memcpy(why, c->stats.problem, CHANNEL_WHY_MAX);
+	}
+	c->base.chunk_bytes = c->status.chunk_bytes;
+	if (!err && !(c->status.flags & WIRE_MAY_WRITE))
+		c->base.read_only = true;
+	mutex_unlock(&c->mutex);
+	return err;
+}
+
+enum vs_err client_open(const struct client_config *config, struct client **out,
+			char why[CHANNEL_WHY_MAX])
+{
+	struct client *c;
+	enum vs_err err;
+
+	vs_assert(config->seed_count && config->seed_count <= CLIENT_SEEDS_MAX);
+	*why = 0;
+	c = allocate(config);
+	err = c && c->cache ? link_start(c) : VS_ERR_NOMEM;
+	if (!err)
+		err = await_session(c, why);
+	if (!err) {
+		*out = c;
+		return VS_OK;
+	}
+	if (!*why || err == VS_ERR_INTR)
+		snprintf(why, CHANNEL_WHY_MAX, "%s", vs_err_text(err));
+	if (c)
+		deallocate(c);
+	return err;
+}
+
+void client_hurry(struct client *c)
+{
+	mutex_lock(&c->mutex);
+	if (!c->hurry_ms)
+		c->hurry_ms = client_run_ms(c);
+	mutex_unlock(&c->mutex);
+}
+
+/* The member answers by closing the connection.  `stop` keeps the session from beginning again. */
+void client_close(struct client *c)
+{
+	mutex_lock(&c->mutex);
+	c->stop = true;
+	if (c->attached) {
+		const uint64_t until_ms = client_now_ms(c) + DETACH_MS;
+
+		client_send(c, wire_message_new(WIRE_DETACH, 0));
+		while (c->wire && client_now_ms(c) < until_ms)
+			(void)cond_wait_ms(&c->changed, &c->mutex, OPEN_POLL_MS);
+	}
+	mutex_unlock(&c->mutex);
+	deallocate(c);
+}
+
+struct replica *client_replica(struct client *c)
+{
+	return &c->base;
+}
+
+void client_set_read_only(struct client *c, bool read_only)
+{
+	c->base.read_only = read_only;
+}
+
+void client_status(struct client *c, struct client_status *out)
+{
+	mutex_lock(&c->mutex);
+	*out = c->stats;
+	out->session = c->base.session;
+	out->cluster = c->status.cluster;
+	out->connected = c->attached;
+	out->has_majority = c->attached && c->status.flags & WIRE_KEEPS_UP;
+	out->may_write = c->status.flags & WIRE_MAY_WRITE;
+	out->member = c->status.member;
+	out->lease_ms = c->status.lease_ms;
+	out->session_ms = c->status.session_ms;
+	out->members = c->status.members;
+	out->cache_bytes = key_cache_bytes(c->cache);
+	out->cache_limit_bytes = c->cfg.cache_bytes;
+	mutex_unlock(&c->mutex);
+}

@@ -1,0 +1,174 @@
+/*
+ * client_int: the state of a client.  Each of these files calls only those before it:
+ *
+ *   call.c      requests: their tokens, and sending them again to the next member
+ *   sublease.c  the lease from the member: grants, recalls and renewal
+ *   keys.c      the keyspace, and those of snapshots
+ *   receive.c   what the member sends
+ *   link.c      the threads: one connects and receives, the other sends heartbeats and judges
+ *   client.c    life cycle, and the rest of replica.h
+ *
+ * One mutex guards the state.  The file system's callbacks run without it, under callback_mutex,
+ * which comes first.
+ */
+#ifndef VS_CONSENSUS_CLIENT_INT_H
+#define VS_CONSENSUS_CLIENT_INT_H
+
+#include "consensus/client/client.h"
+#include "consensus/client/key_cache.h"
+#include "consensus/lease/change.h"
+#include "consensus/replica_ops.h"
+#include "consensus/wire/wire.h"
+#include "engine/base/run_clock.h"
+#include "engine/base/thread.h"
+
+#define RENEWAL_TOKEN (WIRE_TOKENS - 1) /* no call takes it */
+#define CALL_PARTS 3u
+
+/* One request.  It lives on the stack of the caller, who sets the first fields. */
+struct call {
+	enum wire_kind kind;
+	struct bytes part[CALL_PARTS], data; /* the body */
+	const struct vs_cancel *cancel;      /* may be NULL */
+	bool once;                           /* it does not wait for a connection */
+	bool urgent;                         /* a recall may be waiting for it */
+	uint64_t lease;                      /* for the header */
+	uint64_t sequence;                   /* of a proposal */
+
+	struct wire_message
+		*reply; /* the caller frees it; NULL if an attachment told the outcome */
+	uint64_t index; /* of a proposal in that case */
+	struct cond replied;
+};
+
+struct token {
+	struct call *call; /* NULL: nobody waits for the reply */
+	bool in_flight;    /* on this connection */
+	enum wire_kind kind;
+	size_t bytes;
+	uint64_t sent_ms;
+	uint64_t sequence, index; /* the last proposal that took effect before the attachment */
+};
+
+struct client {
+	struct replica base;
+	struct client_config cfg;
+	_Atomic uint64_t queued_bytes;
+
+	struct mutex callback_mutex;
+	replica_observer_fn observe GUARDED_BY(callback_mutex);
+	replica_answer_fn answer GUARDED_BY(callback_mutex);
+	void *observe_arg, *answer_arg;
+	replica_recall_fn recall; /* changing it needs both mutexes */
+	void *recall_arg;
+	struct pending_recall *recalls GUARDED_BY(callback_mutex);
+
+	struct mutex ids_mutex; /* held while a block of ids is fetched; before the others */
+	struct mutex mutex;
+	struct cond changed; /* the connection, or a token became free */
+	struct cond wake;    /* of the thread that judges */
+	struct run_clock clock;
+	struct client_status stats; /* its counters, address and problem */
+	bool stop;
+	uint64_t hurry_ms; /* on the run clock; 0: no hurry */
+	pthread_t receiver, judge;
+	uint32_t thread_count;
+
+	/* The connection. */
+	struct wire *wire; /* NULL: none */
+	uint32_t senders;  /* use the wire without the mutex */
+	bool attached;
+	uint64_t generation, began, era; /* see session.h */
+	enum vs_err refusal;             /* of all seeds, before the first attachment */
+	struct wire_status status;
+	uint64_t bytes_since_status;
+	uint64_t progress, heard_ms, healthy_ms, unimpaired_ms, heartbeat_ms,
+		attached_ms; /* run clock */
+	struct token token[WIRE_TOKENS];
+	uint64_t sequence;
+
+	/* The state. */
+	struct key_cache *cache;
+	uint64_t last_index;
+	uint64_t next_id, ids_end;
+	uint64_t grace_ns;
+
+	/* The lease; its times are on the monotonic clock. */
+	uint64_t lease, valid_ms, used_ms, renewed_ms;
+	uint64_t epochs;
+	bool has_recalls;
+	uint32_t wanted_count;
+	uint64_t wanted[WIRE_WANTED_MAX]; /* objects that it did not cover */
+	struct lease_changes *proposed;   /* without an outcome */
+};
+
+static inline struct client *client_of(struct replica *r)
+{
+	return (struct client *)r;
+}
+
+static inline uint64_t client_now_ms(const struct client *c)
+{
+	return c->cfg.env->ops->now_mono_ns(c->cfg.env) / 1000000 + 1;
+}
+
+/* The clock of timeouts: it leaves out this machine's own suspensions. */
+static inline uint64_t client_run_ms(struct client *c) REQUIRES(c->mutex)
+{
+	return run_clock_read(&c->clock, client_now_ms(c), c->status.heartbeat_ms);
+}
+
+/* --- call.c --- */
+
+/* The status of the reply, which is set whenever one came.  VS_ERR_NO_QUORUM, _INTR, _NOMEM. */
+enum vs_err VS_MUST_USE client_call(struct client *c, struct call *call) EXCLUDES(c->mutex);
+/* Send m, which may be NULL, if there is a connection.  Releases the mutex meanwhile. */
+void client_send(struct client *c, struct wire_message *m) REQUIRES(c->mutex);
+/* End the connection, if there is one. */
+void client_disconnect(struct client *c, const char *why) REQUIRES(c->mutex);
+/* The same for a reply that cannot be used.  Returns VS_ERR_BAD_FRAME. */
+enum vs_err client_reject_reply(struct client *c) EXCLUDES(c->mutex);
+
+/* --- sublease.c --- */
+
+struct replica_cover sublease_covers(struct replica *r, uint64_t id);
+enum vs_err VS_MUST_USE sublease_barrier(struct replica *r, uint64_t id,
+					 const struct vs_cancel *cancel);
+enum vs_err VS_MUST_USE sublease_announce(struct replica *r, uint64_t id, uint64_t *epoch);
+bool sublease_reserve(struct replica *r, uint64_t epoch, uint32_t slot, uint64_t object,
+		      const struct txn *t);
+void sublease_abandon(struct replica *r);
+/* Recall the changes from this mount, and leave them uncovered until sublease_end_change. */
+enum vs_err VS_MUST_USE sublease_begin_change(struct client *c, struct lease_changes *changes,
+					      bool visible) EXCLUDES(c->mutex);
+void sublease_end_change(struct client *c, const struct lease_changes *changes) EXCLUDES(c->mutex);
+/* The lease in a reply to a request that was sent at sent_ms. */
+void sublease_extend(struct client *c, const struct wire_message *reply, uint64_t sent_ms)
+	REQUIRES(c->mutex);
+void sublease_on_grant(struct client *c, const struct wire_message *m) EXCLUDES(c->mutex);
+void sublease_on_recall(struct client *c, const struct wire_message *m) EXCLUDES(c->mutex);
+/* Repeat unfinished recalls, or without `again` drop them. */
+void sublease_finish_recalls(struct client *c, bool again) EXCLUDES(c->mutex);
+/* Renew the lease if that is due.  Returns the milliseconds until the next call. */
+uint32_t sublease_tend(struct client *c) REQUIRES(c->mutex);
+
+/* --- keys.c --- */
+
+extern const struct keyspace_ops client_keyspace_ops;
+enum vs_err VS_MUST_USE client_snapshot_open(struct replica *r, uint64_t id, struct keyspace **out);
+void client_snapshot_close(struct keyspace *view);
+bool client_chunk_is_evicted(struct replica *r, uint64_t index, uint32_t data_off);
+
+/* --- receive.c --- */
+
+/* Handle m and free it.  False: it is malformed. */
+bool client_receive(struct client *c, struct wire_message *m) EXCLUDES(c->mutex);
+/* The member's state, from a heartbeat or an attachment.  False: it is malformed. */
+bool client_take_status(struct client *c, struct reader *r) REQUIRES(c->mutex);
+
+/* --- link.c --- */
+
+enum vs_err VS_MUST_USE link_start(struct client *c);
+void link_stop(struct client *c) EXCLUDES(c->mutex);
+
+#endif

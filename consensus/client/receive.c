@@ -1,0 +1,162 @@
+/* receive: what the member sends.  One thread handles it in order, which keeps the cache right. */
+#include "consensus/client/client_int.h"
+
+#include <stdlib.h>
+
+bool client_take_status(struct client *c, struct reader *r)
+{
+	struct wire_status status;
+
+	if (!wire_status_decode(r, &status))
+		return false;
+	/* A member that is still joining may know neither of these. */
+	if (!status.members.count || !c->attached)
+		status.members = c->status.members;
+	if (!c->attached)
+		status.cluster = c->status.cluster;
+	c->status = status;
+	c->bytes_since_status = 0;
+	return true;
+}
+
+/* --- replies --- */
+
+static bool take_ranges(struct client *c, struct reader *r) REQUIRES(c->mutex)
+{
+	while (r->off < r->len) {
+		struct wire_range range;
+
+		if (!wire_range_decode(r, &range))
+			return false;
+		if (range.flags & WIRE_RANGE_CACHEABLE)
+			key_cache_add_range(c->cache, range);
+	}
+	return true;
+}
+
+static bool take_contents(struct client *c, enum wire_kind request, const struct wire_message *m)
+	REQUIRES(c->mutex)
+{
+	struct reader r = wire_reader(m);
+
+	if (request == WIRE_FETCH || request == WIRE_BARRIER)
+		return take_ranges(c, &r);
+	if (request == WIRE_IDS) {
+		c->next_id = reader_le64(&r);
+		c->ids_end = c->next_id + reader_le32(&r);
+	} else if (request == WIRE_SPACE) {
+		c->status.space = wire_space_decode(&r);
+		c->bytes_since_status = 0;
+	}
+	return !r.bad;
+}
+
+static bool on_reply(struct client *c, struct wire_message *m)
+{
+	struct token *t = &c->token[m->token % WIRE_TOKENS];
+	bool is_valid;
+
+	mutex_lock(&c->mutex);
+	is_valid = m->token < WIRE_TOKENS && t->in_flight &&
+		   (m->status || take_contents(c, t->kind, m));
+	if (is_valid) {
+		t->in_flight = false;
+		sublease_extend(c, m, t->sent_ms);
+	}
+	if (is_valid && t->call) {
+		t->call->reply = m;
+		m = NULL;
+		cond_signal(&t->call->replied);
+	} else {
+		cond_broadcast(&c->changed);
+	}
+	mutex_unlock(&c->mutex);
+	free(m);
+	return is_valid;
+}
+
+/* --- the rest --- */
+
+static bool on_change(struct client *c, const struct wire_message *m)
+{
+	struct reader r = wire_reader(m);
+	const uint64_t index = reader_le64(&r);
+	const struct bytes changes = wire_rest(&r);
+
+	if (r.bad)
+		return false;
+	mutex_lock(&c->mutex);
+	if (m->kind == WIRE_OWN_CHANGE)
+		key_cache_apply(c->cache, index, changes);
+	else
+		key_cache_invalidate(c->cache, changes);
+	c->last_index = index;
+	mutex_unlock(&c->mutex);
+	if (m->kind == WIRE_OWN_CHANGE)
+		return true;
+	mutex_lock(&c->callback_mutex);
+	if (c->observe)
+		txn_decode_effects(changes, c->observe, c->observe_arg);
+	mutex_unlock(&c->callback_mutex);
+	return true;
+}
+
+static void on_question(struct client *c, const struct wire_message *question)
+{
+	struct wire_message *m;
+
+	mutex_lock(&c->callback_mutex);
+	m = c->answer ? wire_message_new(WIRE_ANSWER, 1) : NULL;
+	if (m) {
+		m->token = question->token;
+		writer_u8(&m->body,
+			  c->answer(c->answer_arg, bytes_of(question->body.p, question->body.len)));
+	}
+	mutex_unlock(&c->callback_mutex);
+	if (!m)
+		return;
+	mutex_lock(&c->mutex);
+	client_send(c, m);
+	mutex_unlock(&c->mutex);
+}
+
+static bool on_status(struct client *c, const struct wire_message *m)
+{
+	struct reader r = wire_reader(m);
+	bool is_valid;
+
+	mutex_lock(&c->mutex);
+	is_valid = client_take_status(c, &r);
+	mutex_unlock(&c->mutex);
+	return is_valid;
+}
+
+bool client_receive(struct client *c, struct wire_message *m)
+{
+	bool is_valid = true;
+
+	switch (m->kind) {
+	case WIRE_REPLY:
+		return on_reply(c, m);
+	case WIRE_STATUS:
+		is_valid = on_status(c, m);
+		break;
+	case WIRE_OWN_CHANGE:
+	case WIRE_CHANGE:
+		is_valid = on_change(c, m);
+		break;
+	case WIRE_GRANT:
+		sublease_on_grant(c, m);
+		break;
+	case WIRE_RECALL:
+		sublease_on_recall(c, m);
+		break;
+	case WIRE_QUESTION:
+		on_question(c, m);
+		break;
+	default:
+		is_valid = false;
+	}
+	free(m);
+	return is_valid;
+}

@@ -1,0 +1,342 @@
+/* sublease: the read lease that a client has from its member (service.h). */
+#include "consensus/client/client_int.h"
+
+#include <stdlib.h>
+#include <unistd.h>
+
+#define RECALL_POLL_MS 1u
+
+/* A recall that the file system has not finished. */
+struct pending_recall {
+	struct pending_recall *next;
+	struct replica_recall what;
+	uint32_t token;
+	uint64_t generation;
+};
+
+/* --- what it covers --- */
+
+/* NULL: there is none under the present lease. */
+static struct object_grant *find_grant(struct client *c, uint64_t id) REQUIRES(c->mutex)
+{
+	struct object_grant *g = key_cache_grant(c->cache, id, false);
+
+	return g && c->lease && g->lease == c->lease ? g : NULL;
+}
+
+/* NULL unless the object has been covered without a break since that epoch. */
+static struct object_grant *find_unbroken(struct client *c, uint64_t id, uint64_t epoch)
+	REQUIRES(c->mutex)
+{
+	struct object_grant *g = find_grant(c, id);
+
+	return g && g->cover & WIRE_COVER_OBJECT && g->epoch == epoch ? g : NULL;
+}
+
+static void want(struct client *c, uint64_t id)
+{
+	for (uint32_t i = 0; i < c->wanted_count; i++)
+		if (c->wanted[i] == id)
+			return;
+	if (c->wanted_count < WIRE_WANTED_MAX)
+		c->wanted[c->wanted_count++] = id;
+}
+
+static void take_wanted(struct client *c, uint64_t except, struct writer *w)
+{
+	while (c->wanted_count)
+		if (c->wanted[--c->wanted_count] != except)
+			writer_le64(w, c->wanted[c->wanted_count]);
+}
+
+/* Its renewal goes on for a while after the last use, so that deferred creates stay covered. */
+static bool is_in_use(const struct client *c, uint64_t now)
+{
+	return c->has_recalls || (c->used_ms && now < c->used_ms + c->status.lease_ms);
+}
+
+struct replica_cover sublease_covers(struct replica *r, uint64_t id)
+{
+	struct client *c = client_of(r);
+	struct replica_cover cover = {0};
+	uint64_t now;
+
+	mutex_lock(&c->mutex);
+	now = client_now_ms(c);
+	if (!is_in_use(c, now))
+		cond_signal(&c->wake);
+	c->used_ms = now;
+	if (now < c->valid_ms) {
+		const struct object_grant *g = find_grant(c, id);
+
+		cover.until_ms = c->valid_ms;
+		if (g) {
+			cover.object = g->cover & WIRE_COVER_OBJECT;
+			cover.names = g->cover & WIRE_COVER_NAMES;
+			cover.epoch = g->epoch;
+		}
+		if (!cover.object)
+			want(c, id);
+	}
+	lease_changes_uncover(c->proposed, id, &cover.object, &cover.names);
+	mutex_unlock(&c->mutex);
+	return cover;
+}
+
+void sublease_on_grant(struct client *c, const struct wire_message *m)
+{
+	struct reader r = wire_reader(m);
+
+	mutex_lock(&c->mutex);
+	while (r.len - r.off > 8) {
+		struct object_grant *g = key_cache_grant(c->cache, reader_le64(&r), true);
+		const uint8_t cover = reader_u8(&r);
+
+		if (!g)
+			continue;
+		if (g->lease != m->lease)
+			*g = (struct object_grant){.lease = m->lease};
+		if (cover & ~g->cover & WIRE_COVER_OBJECT) {
+			g->epoch = ++c->epochs;
+			g->announced = false;
+		}
+		g->cover |= cover;
+	}
+	mutex_unlock(&c->mutex);
+}
+
+/* --- its length --- */
+
+void sublease_extend(struct client *c, const struct wire_message *reply, uint64_t sent_ms)
+{
+	if (!reply->lease || !c->attached)
+		return;
+	if (reply->lease != c->lease || sent_ms + reply->lease_left_ms > c->valid_ms)
+		c->valid_ms = sent_ms + reply->lease_left_ms;
+	c->lease = reply->lease;
+}
+
+uint32_t sublease_tend(struct client *c)
+{
+	const uint32_t step_ms = c->status.lease_ms / 8 + 1;
+	const uint64_t now = client_now_ms(c);
+	struct token *t = &c->token[RENEWAL_TOKEN];
+
+	if (!c->attached || !is_in_use(c, now))
+		return UINT32_MAX;
+	if (!t->in_flight && now + 2 * (uint64_t)step_ms >= c->valid_ms &&
+	    now >= c->renewed_ms + step_ms) {
+		struct wire_message *m = wire_message_new(WIRE_RENEW, sizeof c->wanted);
+
+		if (m) {
+			m->token = RENEWAL_TOKEN;
+			take_wanted(c, 0, &m->body);
+		}
+		t->kind = WIRE_RENEW;
+		t->in_flight = true;
+		t->sent_ms = c->renewed_ms = now;
+		c->stats.renewals++;
+		client_send(c, m);
+	}
+	return c->has_recalls ? RECALL_POLL_MS : step_ms;
+}
+
+enum vs_err sublease_barrier(struct replica *r, uint64_t id, const struct vs_cancel *cancel)
+{
+	struct client *c = client_of(r);
+	uint8_t body[8 + sizeof c->wanted];
+	struct writer w = writer_of(body, sizeof body);
+	struct call call = {.kind = WIRE_BARRIER, .cancel = cancel};
+	enum vs_err err;
+
+	writer_le64(&w, id);
+	mutex_lock(&c->mutex);
+	take_wanted(c, id, &w);
+	c->stats.barriers++;
+	mutex_unlock(&c->mutex);
+	call.part[0] = bytes_of(body, w.len);
+	err = client_call(c, &call);
+	free(call.reply);
+	return err;
+}
+
+/* --- recalls --- */
+
+static void answer_recall(struct client *c, const struct pending_recall *p) EXCLUDES(c->mutex)
+{
+	struct wire_message *m = wire_message_new(WIRE_RECALLED, 0);
+
+	if (m)
+		m->token = p->token;
+	mutex_lock(&c->mutex);
+	if (p->generation == c->generation)
+		client_send(c, m);
+	else
+		free(m);
+	mutex_unlock(&c->mutex);
+}
+
+static bool try_recall(struct client *c, const struct pending_recall *p) REQUIRES(c->callback_mutex)
+{
+	if (c->recall && !c->recall(c->recall_arg, &p->what, false))
+		return false;
+	answer_recall(c, p);
+	return true;
+}
+
+static void note_recalls(struct client *c) REQUIRES(c->callback_mutex)
+{
+	mutex_lock(&c->mutex);
+	if (c->recalls && !c->has_recalls)
+		cond_signal(&c->wake);
+	c->has_recalls = c->recalls;
+	mutex_unlock(&c->mutex);
+}
+
+/* Without memory it stays unanswered, and the member waits until the lease has run out. */
+void sublease_on_recall(struct client *c, const struct wire_message *m)
+{
+	struct reader r = wire_reader(m);
+	struct pending_recall now = {.what.id = reader_le64(&r), .token = m->token}, *later;
+	struct object_grant *g;
+
+	now.what.dir = reader_le64(&r);
+	mutex_lock(&c->mutex);
+	g = key_cache_grant(c->cache, now.what.id, false);
+	if (g)
+		g->cover &= now.what.dir ? 0 : WIRE_COVER_NAMES;
+	now.generation = c->generation;
+	c->stats.recalls++;
+	mutex_unlock(&c->mutex);
+	mutex_lock(&c->callback_mutex);
+	if (!try_recall(c, &now) && (later = malloc(sizeof *later))) {
+		*later = now;
+		later->next = c->recalls;
+		c->recalls = later;
+		note_recalls(c);
+	}
+	mutex_unlock(&c->callback_mutex);
+}
+
+void sublease_finish_recalls(struct client *c, bool again)
+{
+	mutex_lock(&c->callback_mutex);
+	for (struct pending_recall **at = &c->recalls, *p; (p = *at);) {
+		if (again && !try_recall(c, p)) {
+			at = &p->next;
+		} else {
+			*at = p->next;
+			free(p);
+		}
+	}
+	note_recalls(c);
+	mutex_unlock(&c->callback_mutex);
+}
+
+/* --- this client's own changes --- */
+
+enum vs_err sublease_begin_change(struct client *c, struct lease_changes *changes, bool visible)
+{
+	replica_recall_fn recall;
+	uint32_t done = 0, waited_ms = 0;
+
+	if (visible)
+		return VS_OK;
+	mutex_lock(&c->mutex);
+	changes->next = c->proposed;
+	c->proposed = changes;
+	recall = c->recall;
+	mutex_unlock(&c->mutex);
+	while (recall && done < changes->count) {
+		const struct replica_recall what = {changes->v[done].id, changes->v[done].dir};
+
+		if (recall(c->recall_arg, &what, true))
+			done++;
+		else if ((waited_ms += RECALL_POLL_MS) > c->cfg.timeout_ms)
+			return VS_ERR_NO_QUORUM;
+		else
+			usleep(RECALL_POLL_MS * 1000);
+	}
+	return VS_OK;
+}
+
+void sublease_end_change(struct client *c, const struct lease_changes *changes)
+{
+	mutex_lock(&c->mutex);
+	lease_changes_remove(&c->proposed, changes);
+	mutex_unlock(&c->mutex);
+}
+
+/* Another mount has to recall the object before it can defer a create there, so once is enough. */
+enum vs_err sublease_announce(struct replica *r, uint64_t id, uint64_t *epoch)
+{
+	struct client *c = client_of(r);
+	uint8_t body[8];
+	struct call call = {.kind = WIRE_ANNOUNCE, .part = {{body, sizeof body}}};
+	struct object_grant *g;
+	bool is_announced;
+	enum vs_err err;
+
+	mutex_lock(&c->mutex);
+	g = find_grant(c, id);
+	*epoch = g && g->cover & WIRE_COVER_OBJECT ? g->epoch : 0;
+	is_announced = *epoch && g->announced;
+	mutex_unlock(&c->mutex);
+	if (is_announced)
+		return VS_OK;
+	put_le64(body, id);
+	err = client_call(c, &call);
+	free(call.reply);
+	mutex_lock(&c->mutex);
+	g = err ? NULL : find_unbroken(c, id, *epoch);
+	if (g)
+		g->announced = true;
+	mutex_unlock(&c->mutex);
+	return err;
+}
+
+static uint64_t directory_of(const struct txn *t)
+{
+	for (uint32_t i = 0; i < t->effect_count; i++)
+		if (t->effects[i].kind == TXN_NAME_ADDED)
+			return t->effects[i].object;
+	return 0;
+}
+
+/* The member chooses the slot. */
+bool sublease_reserve(struct replica *r, uint64_t epoch, uint32_t slot, uint64_t object,
+		      const struct txn *t)
+{
+	struct client *c = client_of(r);
+	const uint64_t dir = directory_of(t);
+	uint8_t head[16];
+	struct call call = {.kind = WIRE_RESERVE,
+			    .part = {{head, sizeof head}, {t->buf, t->len}},
+			    .once = true};
+	enum vs_err err;
+
+	(void)slot;
+	mutex_lock(&c->mutex);
+	/* A member cannot count itself, so it needs two others. */
+	if (!t->bad && membership_voters(&c->status.members) > 2 && find_unbroken(c, dir, epoch))
+		call.lease = c->lease;
+	mutex_unlock(&c->mutex);
+	if (!call.lease)
+		return false;
+	put_le64(head, dir);
+	put_le64(head + 8, object);
+	err = client_call(c, &call);
+	free(call.reply);
+	return !err;
+}
+
+/* The next attachment stores the new era, which voids the reservations of this one. */
+void sublease_abandon(struct replica *r)
+{
+	struct client *c = client_of(r);
+
+	mutex_lock(&c->mutex);
+	c->era++;
+	client_disconnect(c, "a create got no answer");
+	mutex_unlock(&c->mutex);
+}

@@ -1,0 +1,418 @@
+/* The calls of replica.h on a store: each passes on to the store, the cluster or the lease. */
+#include "consensus/replica_int.h"
+
+#include "consensus/lease/witness.h"
+#include "engine/snapshot/snapshots.h"
+#include "engine/store/store_tier.h"
+
+_Static_assert(REPLICA_DATA_MAX == LOG_DATA_MAX, "a transaction is one log record");
+_Static_assert(REPLICA_RESERVATIONS == WITNESS_OWN_SLOTS, "slots are passed on unchanged");
+_Static_assert(REPLICA_RECALL_ACL == LEASE_ACL, "recalls are passed on unchanged");
+
+void replica_request_replacement(struct local_replica *r, enum vs_err damage)
+{
+	mutex_lock(&r->mutex);
+	r->replacement_due = true;
+	if (damage)
+		r->damage = damage;
+	cond_broadcast(&r->replace_cond);
+	mutex_unlock(&r->mutex);
+}
+
+void replica_fail(struct local_replica *r, enum vs_err err)
+{
+	if (atomic_exchange(&r->failed, true))
+		return;
+	if (r->config.rebuilds && replica_rebuild_cures(err))
+		replica_request_replacement(r, err);
+	else if (r->config.failed)
+		r->config.failed(r->config.arg, err);
+}
+
+static enum vs_err check(struct local_replica *r, enum vs_err err)
+{
+	if (vs_err_stops(err))
+		replica_fail(r, err);
+	return err;
+}
+
+/* --- properties --- */
+
+static bool local_has_leader(struct replica *replica)
+{
+	struct local_replica *r = local_replica_of(replica);
+
+	/* Nobody would release what background work holds for a session that is not recorded. */
+	return !r->cluster ||
+	       (cluster_has_entered(r->cluster) && node_keeps_up(cluster_node(r->cluster)));
+}
+
+static uint64_t local_mono_ns(struct replica *replica)
+{
+	struct local_replica *r = local_replica_of(replica);
+
+	return store_mono_ns(r->store);
+}
+
+static int64_t local_grace_ns(struct replica *replica)
+{
+	struct local_replica *r = local_replica_of(replica);
+
+	return (int64_t)(r->config.cluster ? atomic_load(&r->grace_ns) : store_now_ns(r->store));
+}
+
+/* --- reading and changing --- */
+
+static enum vs_err local_ids(struct replica *replica, struct replica_ids *out)
+{
+	struct local_replica *r = local_replica_of(replica);
+
+	store_unused_ids(r->store, &out->unused_from, &out->unused_to);
+	return store_ids_end(r->store, &out->end);
+}
+
+static enum vs_err propose(void *self, const struct txn *t, struct txn_result *out)
+{
+	struct local_replica *r = self;
+	enum vs_err err = store_propose(r->store, t, out);
+
+	if (!err && !r->cluster) {
+		mutex_lock(&r->mutex);
+		if (!r->unsynced) {
+			r->unsynced = true;
+			cond_signal(&r->follow_cond);
+		}
+		mutex_unlock(&r->mutex);
+	}
+	return check(r, err);
+}
+
+static uint64_t local_last_index(struct replica *replica)
+{
+	struct local_replica *r = local_replica_of(replica);
+
+	return store_last_index(r->store);
+}
+
+static enum vs_err sync_index(void *self, uint64_t index)
+{
+	struct local_replica *r = self;
+
+	return check(r, store_sync(r->store, index));
+}
+
+static bool knows_split_blocks(struct replica *replica)
+{
+	const struct local_replica *r = local_replica_of(replica);
+
+	return !r->cluster || cluster_feature_level(r->store) >= CLUSTER_FEATURE_SPLIT_BLOCKS;
+}
+
+static void local_sync_async(struct replica *replica, struct sync_waiter *w)
+{
+	struct local_replica *r = local_replica_of(replica);
+
+	store_sync_async(r->store, w);
+}
+
+static enum vs_err local_barrier(struct replica *replica)
+{
+	struct local_replica *r = local_replica_of(replica);
+
+	return r->cluster ? cluster_barrier(r->cluster) : VS_OK;
+}
+
+static enum vs_err local_snapshot_open(struct replica *replica, uint64_t id, struct keyspace **out)
+{
+	struct local_replica *r = local_replica_of(replica);
+
+	return snapshot_keyspace_open(r->store, id, out);
+}
+
+static bool local_chunk_is_evicted(struct replica *replica, uint64_t index, uint32_t data_off)
+{
+	struct local_replica *r = local_replica_of(replica);
+
+	return store_chunk_is_evicted(r->store, (struct chunk_id){index, data_off});
+}
+
+/* --- the keyspace: that of whichever store the replica has --- */
+
+static enum vs_err get(void *self, const struct key *k, void *buf, size_t cap, size_t *len)
+{
+	const struct local_replica *r = self;
+
+	return store_get(r->store, k, buf, cap, len);
+}
+
+static enum vs_err scan(void *self, const struct key *prefix, const struct key *first,
+			keyspace_scan_fn each, void *arg)
+{
+	const struct local_replica *r = self;
+
+	return store_scan(r->store, NULL, prefix, first, each, arg);
+}
+
+static enum vs_err chunk_read(void *self, uint64_t index, uint32_t data_off, uint32_t off,
+			      void *buf, uint32_t len)
+{
+	const struct local_replica *r = self;
+
+	return store_chunk_read(r->store, index, data_off, off, buf, len);
+}
+
+static enum vs_err chunk_len(void *self, uint64_t index, uint32_t data_off, uint32_t *len)
+{
+	const struct local_replica *r = self;
+
+	return store_chunk_len(r->store, index, data_off, len);
+}
+
+static enum vs_err new_ids(void *self, uint32_t count, uint64_t *first)
+{
+	const struct local_replica *r = self;
+
+	return store_new_ids(r->store, count, first);
+}
+
+static uint32_t changes_max(void *self)
+{
+	const struct local_replica *r = self;
+
+	return store_changes_max(r->store);
+}
+
+static uint64_t now_ns(void *self)
+{
+	const struct local_replica *r = self;
+
+	return store_now_ns(r->store);
+}
+
+const struct keyspace_ops replica_keyspace_ops = {
+	.get = get,
+	.scan = scan,
+	.chunk_read = chunk_read,
+	.chunk_len = chunk_len,
+	.propose = propose,
+	.sync = sync_index,
+	.new_ids = new_ids,
+	.changes_max = changes_max,
+	.now_ns = now_ns,
+};
+
+/* --- changes by other nodes --- */
+
+static void on_applied(void *arg, const struct log_record *rec)
+{
+	const struct local_replica *r = arg;
+
+	txn_decode_effects(rec->meta, r->observe, r->observe_arg);
+}
+
+static void local_set_observer(struct replica *replica, replica_observer_fn observe, void *arg)
+{
+	struct local_replica *r = local_replica_of(replica);
+
+	if (!r->cluster)
+		return;
+	node_set_observer(cluster_node(r->cluster), NULL, NULL);
+	r->observe = observe;
+	r->observe_arg = arg;
+	if (observe)
+		node_set_observer(cluster_node(r->cluster), on_applied, r);
+}
+
+static bool local_ask(struct replica *replica, uint64_t session, struct bytes question,
+		      uint8_t *answer)
+{
+	struct local_replica *r = local_replica_of(replica);
+
+	return r->cluster && questions_ask(cluster_questions(r->cluster), cluster_node(r->cluster),
+					   session, question, answer);
+}
+
+static void local_set_answer(struct replica *replica, replica_answer_fn answer, void *arg)
+{
+	struct local_replica *r = local_replica_of(replica);
+
+	if (r->cluster)
+		questions_set_answer(cluster_questions(r->cluster), answer, arg);
+}
+
+/* --- the read lease --- */
+
+static bool on_recall(void *arg, const struct lease_change *change, bool own)
+{
+	const struct local_replica *r = arg;
+
+	return r->recall(r->recall_arg, &(struct replica_recall){change->id, change->dir}, own);
+}
+
+static void local_lease_attach(struct replica *replica, uint32_t lease_ms, replica_recall_fn recall,
+			       void *arg)
+{
+	struct local_replica *r = local_replica_of(replica);
+
+	r->recall = recall;
+	r->recall_arg = arg;
+	lease_attach(cluster_lease(r->cluster), lease_ms, on_recall, r);
+}
+
+static void local_lease_detach(struct replica *replica)
+{
+	struct local_replica *r = local_replica_of(replica);
+
+	lease_detach(cluster_lease(r->cluster));
+}
+
+static struct replica_cover local_lease_covers(struct replica *replica, uint64_t id)
+{
+	struct local_replica *r = local_replica_of(replica);
+	struct lease_cover c = lease_covers(cluster_lease(r->cluster), LEASE_SELF, id);
+
+	return (struct replica_cover){c.object, c.names, c.until_ms, c.epoch};
+}
+
+static enum vs_err local_lease_barrier(struct replica *replica, uint64_t id,
+				       const struct vs_cancel *cancel)
+{
+	struct local_replica *r = local_replica_of(replica);
+
+	(void)id;
+	return lease_barrier(cluster_lease(r->cluster), cancel);
+}
+
+static enum vs_err local_lease_announce(struct replica *replica, uint64_t id, uint64_t *epoch)
+{
+	struct local_replica *r = local_replica_of(replica);
+
+	return lease_announce(cluster_lease(r->cluster), LEASE_SELF, id, epoch);
+}
+
+static bool local_lease_reserve(struct replica *replica, uint64_t epoch, uint32_t slot,
+				uint64_t object, const struct txn *t)
+{
+	struct local_replica *r = local_replica_of(replica);
+
+	return cluster_reserve(r->cluster, epoch, slot, object, t);
+}
+
+static void local_lease_abandon(struct replica *replica)
+{
+	struct local_replica *r = local_replica_of(replica);
+
+	lease_abandon(cluster_lease(r->cluster));
+}
+
+/* --- space --- */
+
+/* store_space, with no more available than the other nodes have. */
+static enum vs_err group_space(struct local_replica *r, struct store_space *out)
+{
+	uint64_t limit = r->cluster ? node_free_space(cluster_node(r->cluster)) : UINT64_MAX;
+	enum vs_err err = store_space(r->store, out);
+
+	if (!err && limit < out->avail_bytes) {
+		out->total_bytes -= out->avail_bytes - limit;
+		out->avail_bytes = limit;
+	}
+	if (!err && limit < out->sure_bytes)
+		out->sure_bytes = limit;
+	return err;
+}
+
+static enum vs_err local_space(struct replica *replica, struct replica_space *out)
+{
+	struct local_replica *r = local_replica_of(replica);
+	struct store_space space;
+	enum vs_err err = group_space(r, &space);
+
+	if (!err)
+		*out = (struct replica_space){space.total_bytes, space.avail_bytes,
+					      space.sure_bytes};
+	return err;
+}
+
+static enum vs_err local_majority_space(struct replica *replica, struct replica_space *out)
+{
+	struct local_replica *r = local_replica_of(replica);
+	enum vs_err err = local_space(replica, out);
+	uint64_t bytes = r->cluster ? node_majority_space(cluster_node(r->cluster)) : 0;
+
+	if (!err && bytes > out->avail_bytes) {
+		out->total_bytes += bytes - out->avail_bytes;
+		out->avail_bytes = bytes;
+	}
+	if (!err && bytes > out->sure_bytes)
+		out->sure_bytes = bytes;
+	return err;
+}
+
+static enum vs_err local_capacity(struct replica *replica, uint64_t reserved_bytes,
+				  struct replica_capacity *out)
+{
+	struct local_replica *r = local_replica_of(replica);
+	struct store_space space;
+	struct store_stats stats;
+	enum vs_err err = group_space(r, &space);
+
+	if (err)
+		return err;
+	space.avail_bytes -=
+		reserved_bytes < space.avail_bytes ? reserved_bytes : space.avail_bytes;
+	out->metadata_bytes = space.avail_bytes;
+	if (r->tier)
+		tier_space(r->tier, &space);
+	store_stats(r->store, &stats);
+	out->total_bytes = space.total_bytes;
+	out->avail_bytes = space.avail_bytes;
+	out->objects = stats.objects;
+	return VS_OK;
+}
+
+static bool local_wait_for_space(struct replica *replica)
+{
+	struct local_replica *r = local_replica_of(replica);
+
+	return store_tier_wait(r->store);
+}
+
+static void local_kick(struct replica *replica)
+{
+	struct local_replica *r = local_replica_of(replica);
+
+	mutex_lock(&r->mutex);
+	r->kick = true;
+	cond_signal(&r->maintain_cond);
+	mutex_unlock(&r->mutex);
+}
+
+const struct replica_ops replica_local_ops = {
+	.has_leader = local_has_leader,
+	.mono_ns = local_mono_ns,
+	.grace_ns = local_grace_ns,
+	.ids = local_ids,
+	.last_index = local_last_index,
+	.sync_async = local_sync_async,
+	.barrier = local_barrier,
+	.snapshot_open = local_snapshot_open,
+	.chunk_is_evicted = local_chunk_is_evicted,
+	.set_observer = local_set_observer,
+	.ask = local_ask,
+	.set_answer = local_set_answer,
+	.lease_attach = local_lease_attach,
+	.lease_detach = local_lease_detach,
+	.lease_covers = local_lease_covers,
+	.lease_barrier = local_lease_barrier,
+	.lease_announce = local_lease_announce,
+	.lease_reserve = local_lease_reserve,
+	.lease_abandon = local_lease_abandon,
+	.space = local_space,
+	.majority_space = local_majority_space,
+	.capacity = local_capacity,
+	.wait_for_space = local_wait_for_space,
+	.kick = local_kick,
+	.snapshot_close = snapshot_keyspace_close,
+	.knows_split_blocks = knows_split_blocks,
+};

@@ -1,0 +1,55 @@
+/*
+ * replica_ops: what an implementation of replica.h provides; see the functions of the same names.
+ */
+#ifndef VS_CONSENSUS_REPLICA_OPS_H
+#define VS_CONSENSUS_REPLICA_OPS_H
+
+#include "consensus/replica.h"
+
+#include <stdatomic.h>
+
+struct replica_ops {
+	bool (*has_leader)(struct replica *r);
+	uint64_t (*mono_ns)(struct replica *r);
+	int64_t (*grace_ns)(struct replica *r);
+	enum vs_err (*ids)(struct replica *r, struct replica_ids *out);
+	uint64_t (*last_index)(struct replica *r);
+	void (*sync_async)(struct replica *r, struct sync_waiter *w);
+	enum vs_err (*barrier)(struct replica *r);
+	enum vs_err (*snapshot_open)(struct replica *r, uint64_t id, struct keyspace **out);
+	bool (*chunk_is_evicted)(struct replica *r, uint64_t index, uint32_t data_off);
+	void (*set_observer)(struct replica *r, replica_observer_fn observe, void *arg);
+	bool (*ask)(struct replica *r, uint64_t session, struct bytes question, uint8_t *answer);
+	void (*set_answer)(struct replica *r, replica_answer_fn answer, void *arg);
+	void (*lease_attach)(struct replica *r, uint32_t lease_ms, replica_recall_fn recall,
+			     void *arg);
+	void (*lease_detach)(struct replica *r);
+	struct replica_cover (*lease_covers)(struct replica *r, uint64_t id);
+	enum vs_err (*lease_barrier)(struct replica *r, uint64_t id,
+				     const struct vs_cancel *cancel);
+	enum vs_err (*lease_announce)(struct replica *r, uint64_t id, uint64_t *epoch);
+	bool (*lease_reserve)(struct replica *r, uint64_t epoch, uint32_t slot, uint64_t object,
+			      const struct txn *t);
+	void (*lease_abandon)(struct replica *r);
+	enum vs_err (*space)(struct replica *r, struct replica_space *out);
+	enum vs_err (*majority_space)(struct replica *r, struct replica_space *out);
+	enum vs_err (*capacity)(struct replica *r, uint64_t reserved_bytes,
+				struct replica_capacity *out);
+	bool (*wait_for_space)(struct replica *r);
+	void (*kick)(struct replica *r);
+	void (*snapshot_close)(struct keyspace *view);
+	/* Whether every member can read split blocks. */
+	bool (*knows_split_blocks)(struct replica *r);
+};
+
+/* Implementations embed this as their first member.  Only read_only changes once it is open. */
+struct replica {
+	const struct replica_ops *ops;
+	struct keyspace keyspace;
+	uint64_t session;
+	uint32_t chunk_bytes;
+	bool clustered;
+	_Atomic bool read_only;
+};
+
+#endif

@@ -1,0 +1,182 @@
+/*
+ * connection: the threads that serve one client.
+ *
+ * One of them reads.  It serves a short request itself.  Before one that may wait for other nodes
+ * or clients it lets another thread read, so that answers to recalls always get through.
+ */
+#include "consensus/service/service_int.h"
+
+#include <stdlib.h>
+#include <unistd.h>
+
+#define LARGE_BYTES (64u << 10)
+#define BUFFER_POLL_US 2000u
+
+static void *connection_main(void *arg);
+
+static bool add_thread(struct connection *c) REQUIRES(c->service->mutex)
+{
+	if (c->thread_count == WIRE_TOKENS + 1 ||
+	    pthread_create(&c->thread[c->thread_count], NULL, connection_main, c))
+		return false;
+	c->thread_count++;
+	c->running_count++;
+	return true;
+}
+
+static void await_buffers(struct connection *c)
+{
+	while (c->service->buffer_bytes > SERVICE_BUFFER_BYTES && !c->closed)
+		usleep(BUFFER_POLL_US);
+}
+
+static enum vs_err VS_MUST_USE receive(struct connection *c, struct wire_message **out)
+{
+	size_t len;
+	enum vs_err err = wire_peek(c->wire, &len);
+
+	if (err)
+		return err;
+	if (len > LARGE_BYTES)
+		await_buffers(c);
+	c->service->buffer_bytes += len;
+	err = wire_receive(c->wire, out);
+	if (err)
+		c->service->buffer_bytes -= len;
+	return err;
+}
+
+static void release(struct connection *c, struct wire_message *m)
+{
+	c->service->buffer_bytes -= m->body.len;
+	free(m);
+}
+
+/* Count the request as in flight.  False: it breaks the rules of the protocol. */
+static bool admit(struct connection *c, const struct wire_message *m) REQUIRES(c->service->mutex)
+{
+	uint64_t bytes = m->body.len;
+
+	if (m->kind == WIRE_DETACH)
+		return c->attached;
+
+	for (uint32_t token = 0; token < WIRE_TOKENS; token++)
+		bytes += c->tokens >> token & 1 ? c->request_bytes[token] : 0;
+	if (m->token >= WIRE_TOKENS || c->tokens >> m->token & 1 || bytes > WIRE_INFLIGHT_BYTES ||
+	    (m->kind == WIRE_ATTACH) == c->attached || (!c->attached && c->tokens))
+		return false;
+	c->request_bytes[m->token] = (uint32_t)m->body.len;
+	c->service->stats.requests++;
+	c->tokens |= 1u << m->token;
+	return true;
+}
+
+static bool is_short(const struct wire_message *m)
+{
+	return m->kind == WIRE_FETCH || m->kind == WIRE_CHUNK || m->kind == WIRE_CAPACITY;
+}
+
+/* Serve what arrives until a request needs a thread of its own.  NULL: the connection is closed. */
+static struct wire_message *read_requests(struct connection *c)
+{
+	struct service *s = c->service;
+	struct wire_message *m;
+	enum vs_err err = VS_OK;
+
+	while (!c->closed && !(err = receive(c, &m))) {
+		const bool is_request = m->kind < WIRE_REQUESTS_END;
+		bool admitted = false;
+
+		if (is_request) {
+			mutex_lock(&s->mutex);
+			admitted = admit(c, m);
+			mutex_unlock(&s->mutex);
+		}
+		if (admitted && !is_short(m))
+			return m;
+		if (admitted)
+			serve_request(c, m);
+		else if (is_request)
+			request_refuse(c, "it sent a request out of turn, or too many");
+		else
+			serve_notice(c, m);
+		release(c, m);
+	}
+	if (err == VS_ERR_BAD_FRAME)
+		request_refuse(c, "it sent a damaged or malformed message");
+	connection_close(c);
+	return NULL;
+}
+
+static void *connection_main(void *arg) NO_TSA
+{
+	struct connection *c = arg;
+	struct service *s = c->service;
+
+	mutex_lock(&s->mutex);
+	while (!c->has_ended) {
+		struct wire_message *m;
+
+		if (c->is_read) {
+			c->idle_count++;
+			cond_wait(&c->turn, &s->mutex);
+			c->idle_count--;
+			continue;
+		}
+		c->is_read = true;
+		mutex_unlock(&s->mutex);
+		m = read_requests(c);
+		if (!m)
+			reservations_store(c);
+		mutex_lock(&s->mutex);
+		if (!m) {
+			c->has_ended = true;
+			cond_broadcast(&c->turn);
+			break;
+		}
+		c->is_read = false;
+		/* Without another thread, the first one to finish its request reads on. */
+		if (!c->idle_count)
+			(void)add_thread(c);
+		mutex_unlock(&s->mutex);
+		cond_signal(&c->turn);
+		if (m->kind == WIRE_READ)
+			await_buffers(c);
+		serve_request(c, m);
+		release(c, m);
+		mutex_lock(&s->mutex);
+	}
+	c->running_count--;
+	mutex_unlock(&s->mutex);
+	return NULL;
+}
+
+void connection_start(struct service *s, struct wire *wire, const struct channel_peer *peer) NO_TSA
+{
+	struct connection *c = calloc(1, sizeof *c);
+
+	if (!c) {
+		wire_free(wire);
+		return;
+	}
+	c->service = s;
+	c->wire = wire;
+	c->party = ++s->parties;
+	c->session.peer = *peer;
+	c->heard_ms = c->status_ms = service_run_ms(s);
+	cond_init(&c->turn);
+	c->next = s->connections;
+	s->connections = c;
+	s->count++;
+	if (!add_thread(c))
+		connection_close(c);
+}
+
+void connection_free(struct connection *c)
+{
+	for (uint32_t i = 0; i < c->thread_count; i++)
+		pthread_join(c->thread[i], NULL);
+	wire_free(c->wire);
+	cond_fini(&c->turn);
+	free(c);
+}

@@ -1,0 +1,448 @@
+/*
+ * fetch: the requests that read.  A reply also brings what the client is likely to read next: with
+ * a record its xattrs, locks and first extents, and with names the objects that they stand for.
+ */
+#include "consensus/service/service_int.h"
+
+#include "engine/object/object.h"
+#include "engine/snapshot/snapshots.h"
+#include "engine/store/chunk_record.h"
+#include "engine/store/store_tier.h"
+
+#include <stdlib.h>
+#include <sys/stat.h>
+
+#define PAGE_PAIRS 128u  /* of a scan, and of a directory that is fetched as a whole */
+#define NAMES_PAIRS 512u /* up to so many names come with the first lookup */
+#define NEAR_PAIRS 16u   /* around one key, and of each kind beside a record */
+#define RANGE_BYTES (64u << 10)
+#define REPLY_BYTES (512u << 10) /* nothing more is added unasked */
+#define OBJECTS_MAX (PAGE_PAIRS + WIRE_WANTED_MAX + 1)
+
+struct fetch {
+	struct connection *connection;
+	struct keyspace *keys;
+	struct wire_message *reply;
+	enum vs_err err;
+	uint64_t mark;
+	/* The range being added. */
+	size_t start;
+	uint32_t pairs_left;
+	bool is_cut;
+	/* To be granted. */
+	uint32_t object_count;
+	uint64_t objects[OBJECTS_MAX];
+};
+
+static void fetch_begin(struct fetch *f, struct connection *c, uint64_t id)
+{
+	struct service *s = c->service;
+
+	f->connection = c;
+	f->keys = s->keys;
+	f->reply = wire_message_new(WIRE_REPLY, 1024);
+	f->err = f->reply ? VS_OK : VS_ERR_NOMEM;
+	f->object_count = 0;
+	mutex_lock(&s->mutex);
+	f->mark = watch_mark(s);
+	/* Before the read, because the client uses the result also if it must not cache it. */
+	if (id)
+		(void)watch_add(c, id, WATCH_RECORD | WATCH_SEEN);
+	mutex_unlock(&s->mutex);
+}
+
+/* --- ranges --- */
+
+static bool add_pair(void *arg, struct bytes key, struct bytes value)
+{
+	struct fetch *f = arg;
+
+	f->is_cut = !f->pairs_left || f->reply->body.len - f->start > RANGE_BYTES;
+	if (f->is_cut || (f->err = wire_message_reserve(&f->reply, 4 + key.len + value.len)))
+		return false;
+	f->pairs_left--;
+	writer_le16(&f->reply->body, (uint16_t)key.len);
+	writer_le16(&f->reply->body, (uint16_t)value.len);
+	writer_bytes(&f->reply->body, key.p, key.len);
+	writer_bytes(&f->reply->body, value.p, value.len);
+	return true;
+}
+
+/* Returns where the range begins in the reply.  Afterwards f->is_cut says whether more follows. */
+static size_t add_range(struct fetch *f, const struct key *prefix, const struct key *from,
+			uint32_t pairs)
+{
+	const size_t head_len = WIRE_RANGE_HEADER_LEN + from->len;
+	enum vs_err err;
+	uint8_t *head;
+
+	if (f->err || (f->err = wire_message_reserve(&f->reply, head_len)))
+		return 0;
+	f->start = f->reply->body.len;
+	f->reply->body.len += head_len;
+	f->pairs_left = pairs;
+	f->is_cut = false;
+	err = keyspace_scan(f->keys, prefix, from, add_pair, f);
+	f->err = f->err ? f->err : err;
+	head = f->reply->body.p + f->start;
+	head[0] = f->is_cut ? 0 : WIRE_RANGE_LAST;
+	put_le16(head + 1, from->len);
+	memcpy(head + 3, from->b, from->len);
+	put_le32(head + 3 + from->len, (uint32_t)(f->reply->body.len - f->start - head_len));
+	return f->start;
+}
+
+static size_t add_kind(struct fetch *f, enum key_kind kind, uint64_t id, uint32_t pairs)
+{
+	struct key prefix;
+
+	key_u64(&prefix, kind, id);
+	return add_range(f, &prefix, &prefix, pairs);
+}
+
+/* It is valid until the next range is added.  False: there was an error. */
+static bool range_at(const struct fetch *f, size_t start, struct wire_range *out)
+{
+	struct reader r;
+
+	if (f->err)
+		return false;
+	r = reader_of(f->reply->body.p + start, f->reply->body.len - start);
+	return wire_range_decode(&r, out);
+}
+
+/* --- what goes with them --- */
+
+static void want_grant(struct fetch *f, uint64_t id)
+{
+	if (f->object_count < OBJECTS_MAX)
+		f->objects[f->object_count++] = id;
+}
+
+static void add_object(struct fetch *f, uint64_t id)
+{
+	struct bytes key, value;
+	struct wire_range range;
+	struct object o;
+
+	if (!range_at(f, add_kind(f, KEY_OBJECT, id, 1), &range) ||
+	    !wire_range_next(&range, &key, &value) || object_decode(value, &o))
+		return;
+	want_grant(f, id);
+	(void)add_kind(f, KEY_XATTR, id, NEAR_PAIRS);
+	(void)add_kind(f, KEY_LOCK, id, NEAR_PAIRS);
+	if (S_ISREG(o.mode) && o.content)
+		(void)add_kind(f, KEY_EXTENT, o.content, NEAR_PAIRS);
+}
+
+static void add_unless_cached(struct fetch *f, uint64_t id)
+{
+	struct service *s = f->connection->service;
+	const uint8_t *flags;
+	bool cached;
+
+	mutex_lock(&s->mutex);
+	flags = watch_find(f->connection, id);
+	cached = flags && *flags & WATCH_CACHED;
+	mutex_unlock(&s->mutex);
+	if (cached)
+		want_grant(f, id);
+	else if (!f->err && f->reply->body.len < REPLY_BYTES)
+		add_object(f, id);
+}
+
+/* The names and objects of the page of a listing that begins the reply. */
+static void add_listed(struct fetch *f, uint64_t dir, bool is_whole)
+{
+	struct wire_range page;
+	struct key prefix, k;
+	size_t off = 0;
+
+	key_u64(&prefix, KEY_ENTRY, dir);
+	if (is_whole)
+		(void)add_range(f, &prefix, &prefix, NAMES_PAIRS);
+	if (!range_at(f, 0, &page))
+		return;
+	for (const size_t first = (size_t)(page.pairs.p - f->reply->body.p); !f->err;
+	     off = page.pairs.off) {
+		struct bytes key, value, name;
+		struct object_entry e;
+
+		page.pairs.p = f->reply->body.p + first;
+		page.pairs.off = off;
+		if (!wire_range_next(&page, &key, &value) ||
+		    object_dirent_decode(key, value, &e, &name))
+			break;
+		key_u64_name(&k, KEY_ENTRY, dir, name);
+		if (!is_whole)
+			(void)add_range(f, &prefix, &k, 1);
+		add_unless_cached(f, e.object);
+	}
+}
+
+static void add_cached(struct fetch *f, const struct key *prefix, const struct key *first,
+		       bool one_key)
+{
+	const uint8_t kind = prefix->b[0];
+	const uint64_t id = key_id(key_bytes(prefix));
+	struct object_entry e;
+	bool is_whole;
+
+	if (kind == KEY_OBJECT) {
+		add_object(f, id);
+		return;
+	}
+	(void)add_range(f, prefix, prefix, kind == KEY_ENTRY ? NAMES_PAIRS : PAGE_PAIRS);
+	is_whole = !f->is_cut;
+	if (!f->err && !is_whole && first->len > prefix->len) {
+		f->reply->body.len = 0;
+		(void)add_range(f, prefix, first, one_key ? NEAR_PAIRS : PAGE_PAIRS);
+	}
+	if (kind == KEY_DIRENT)
+		add_listed(f, id, is_whole);
+	else if (kind == KEY_ENTRY && one_key && first->len > prefix->len &&
+		 first->len <= prefix->len + KEY_NAME_MAX &&
+		 !object_lookup(f->keys, id, key_name(key_bytes(first)), &e))
+		add_unless_cached(f, e.object);
+}
+
+/* --- replying --- */
+
+/* Keys that did not change since the mark are current, and later changes follow the reply. */
+static void allow_caching(struct fetch *f)
+{
+	struct reader r = wire_reader(f->reply);
+
+	while (r.off < r.len) {
+		uint8_t *flags = f->reply->body.p + r.off;
+		struct wire_range range;
+
+		if (!wire_range_decode(&r, &range))
+			break;
+		if (wire_cached_prefix(range.from) &&
+		    !watch_changed_since(f->connection->service, key_id(range.from), f->mark) &&
+		    watch_add(f->connection, key_id(range.from), WATCH_READ))
+			*flags |= WIRE_RANGE_CACHEABLE;
+	}
+}
+
+static void fetch_reply(struct fetch *f, const struct wire_message *request)
+{
+	struct connection *c = f->connection;
+	struct service *s = c->service;
+
+	/* The store shows a transaction just before it is reported. */
+	if (!f->err)
+		f->err = node_wait(s->cfg.node, store_last_index(s->cfg.store));
+	if (f->err) {
+		free(f->reply);
+		reply_status(c, request, f->err);
+		return;
+	}
+	mutex_lock(&s->mutex);
+	if (f->keys == s->keys)
+		allow_caching(f);
+	grant_objects(c, f->objects, f->object_count);
+	reply_queue(c, request->token, f->reply, true);
+	mutex_unlock(&s->mutex);
+	wire_flush(c->wire);
+}
+
+/* Of the keys that are not cached, clients need the list of snapshots and the garbage queue. */
+static bool may_read(const struct key *prefix, uint64_t snapshot)
+{
+	return wire_cached_prefix(key_bytes(prefix)) ||
+	       (!snapshot && (prefix->b[0] == KEY_SNAPSHOT || prefix->b[0] == KEY_GARBAGE));
+}
+
+void serve_fetch(struct connection *c, const struct wire_message *request)
+{
+	struct reader r = wire_reader(request);
+	const uint64_t snapshot = reader_le64(&r);
+	const bool one_key = reader_u8(&r);
+	const uint16_t prefix_len = reader_le16(&r);
+	const struct bytes key = wire_rest(&r);
+	struct keyspace *view = NULL;
+	struct key prefix, first;
+	struct fetch f;
+	bool cached;
+
+	if (r.bad || !prefix_len || prefix_len > key.len || key.len > TREE_KEY_MAX) {
+		request_refuse(c, "it sent a malformed fetch");
+		return;
+	}
+	key_set(&first, key);
+	key_set(&prefix, bytes_of(key.p, prefix_len));
+	if (!may_read(&prefix, snapshot)) {
+		request_refuse(c, "it asked for keys that are not part of the file system");
+		return;
+	}
+	cached = !snapshot && wire_cached_prefix(key_bytes(&prefix));
+	fetch_begin(&f, c, cached ? key_id(key) : 0);
+	if (!f.err && snapshot)
+		f.err = snapshot_keyspace_open(c->service->cfg.store, snapshot, &view);
+	if (view)
+		f.keys = view;
+	if (cached) {
+		prefix.len = (uint16_t)wire_cached_prefix(key_bytes(&prefix));
+		add_cached(&f, &prefix, &first, one_key);
+	} else {
+		(void)add_range(&f, &prefix, &first, one_key ? 1 : PAGE_PAIRS);
+	}
+	fetch_reply(&f, request);
+	snapshot_keyspace_close(view);
+}
+
+/* --- barriers --- */
+
+static void reply_with_grants(struct connection *c, const struct wire_message *request,
+			      struct reader *r, uint64_t id, enum vs_err err)
+{
+	struct fetch f;
+
+	fetch_begin(&f, c, 0);
+	f.err = f.err ? f.err : err;
+	while (r->len - r->off >= 8 && f.object_count < WIRE_WANTED_MAX)
+		want_grant(&f, reader_le64(r));
+	if (id)
+		add_unless_cached(&f, id);
+	fetch_reply(&f, request);
+}
+
+/* The creation of an object is not announced, and neither is what goes to /.recovered. */
+static bool is_covered(struct connection *c, uint64_t id)
+{
+	struct object_raw raw;
+	struct object o;
+
+	return id && lease_covers(c->service->cfg.lease, c->party, id).object &&
+	       !object_get(c->service->keys, id, &raw, &o) && !(o.flags & OBJECT_IN_RECOVERED);
+}
+
+void serve_barrier(struct connection *c, const struct wire_message *request)
+{
+	const struct vs_cancel cancel = {connection_is_closed, c};
+	struct reader r = wire_reader(request);
+	const uint64_t id = reader_le64(&r);
+
+	if (r.bad)
+		request_refuse(c, "it sent a malformed barrier");
+	else
+		reply_with_grants(c, request, &r, id,
+				  is_covered(c, id)
+					  ? VS_OK
+					  : lease_barrier(c->service->cfg.lease, &cancel));
+}
+
+void serve_renew(struct connection *c, const struct wire_message *request)
+{
+	const struct vs_cancel cancel = {connection_is_closed, c};
+	struct service *s = c->service;
+	const struct lease_cover cover = lease_covers(s->cfg.lease, c->party, 0);
+	const bool lasts = cover.until_ms > service_now_ms(s) + cover.lease_ms / 2;
+	struct reader r = wire_reader(request);
+
+	reply_with_grants(c, request, &r, 0, lasts ? VS_OK : lease_barrier(s->cfg.lease, &cancel));
+}
+
+/* --- chunks --- */
+
+static enum vs_err VS_MUST_USE find_chunk(struct service *s, struct chunk_id id,
+					  struct key_pair *pair, struct chunk_record *out)
+{
+	struct key k;
+	enum vs_err err;
+
+	key_chunk(&k, id.index, id.data_off);
+	err = keyspace_get(s->keys, &k, pair->value, sizeof pair->value, &pair->len);
+	return err ? err : chunk_decode(pair_value(pair), out);
+}
+
+/* The checksums are those that the writer computed. */
+static enum vs_err VS_MUST_USE read_blocks(struct service *s, struct chunk_id id, uint32_t off,
+					   uint32_t len, struct wire_message **out)
+{
+	const size_t table_len = 4 * (size_t)checksum_blocks(len);
+	struct chunk_record chunk;
+	struct key_pair pair;
+	struct wire_message *m;
+	enum vs_err err = find_chunk(s, id, &pair, &chunk);
+
+	if (err)
+		return err;
+	if (off > chunk.len || len > chunk.len - off)
+		return VS_ERR_CORRUPT_VALUE;
+	len = checksum_blocks(len) * CHECKSUM_BLOCK;
+	if (len > chunk.len - off)
+		len = chunk.len - off;
+	m = wire_message_new(WIRE_REPLY, table_len + len);
+	if (!m)
+		return VS_ERR_NOMEM;
+	m->data_len = len;
+	writer_bytes(&m->body, chunk.table + 4 * (size_t)(off / CHECKSUM_BLOCK), table_len);
+	err = keyspace_chunk_read(s->keys, id.index, id.data_off, off, writer_take(&m->body, len),
+				  len);
+	if (err)
+		free(m);
+	else
+		*out = m;
+	return err;
+}
+
+static struct chunk_id read_chunk_id(struct reader *r)
+{
+	struct chunk_id id = {.index = reader_le64(r)};
+
+	id.data_off = reader_le32(r);
+	return id;
+}
+
+void serve_read(struct connection *c, const struct wire_message *request)
+{
+	struct reader r = wire_reader(request);
+	const struct chunk_id id = read_chunk_id(&r);
+	const uint32_t off = reader_le32(&r);
+	const uint32_t len = reader_le32(&r);
+	struct wire_message *m = NULL;
+	enum vs_err err;
+
+	if (!reader_done(&r) || off % CHECKSUM_BLOCK || !len || len > WIRE_READ_MAX) {
+		request_refuse(c, "it sent a malformed read");
+		return;
+	}
+	err = read_blocks(c->service, id, off, len, &m);
+	/* The client must hear of the change that has removed the chunk. */
+	if (err == VS_ERR_NOENT &&
+	    node_wait(c->service->cfg.node, store_last_index(c->service->cfg.store)))
+		err = VS_ERR_NO_QUORUM;
+	if (err)
+		reply_status(c, request, err);
+	else
+		reply_send(c, request, m);
+}
+
+void serve_chunk(struct connection *c, const struct wire_message *request)
+{
+	struct reader r = wire_reader(request);
+	const struct chunk_id id = read_chunk_id(&r);
+	struct chunk_record chunk;
+	struct wire_message *m;
+	struct key_pair pair;
+	enum vs_err err;
+
+	if (!reader_done(&r)) {
+		request_refuse(c, "it sent a malformed question about a chunk");
+		return;
+	}
+	err = find_chunk(c->service, id, &pair, &chunk);
+	if (err) {
+		reply_status(c, request, err);
+		return;
+	}
+	m = wire_message_new(WIRE_REPLY, 5);
+	if (m) {
+		writer_le32(&m->body, chunk.len);
+		writer_u8(&m->body, store_chunk_is_evicted(c->service->cfg.store, id));
+	}
+	reply_send(c, request, m);
+}

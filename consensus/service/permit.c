@@ -1,0 +1,198 @@
+#include "consensus/service/permit.h"
+
+#include "engine/object/object.h"
+
+#define ID_KEY_LEN 9u
+#define PAIR_KEY_LEN 17u
+#define LOCK_KEY_LEN 34u
+#define LOCK_SESSION_OFF 10u
+#define LOCK_VALUE_LEN 13u
+#define CHUNK_BYTES_MAX (4u << 20)
+
+static uint8_t kind_of(const struct txn_item *it)
+{
+	return it->key.len ? *(const uint8_t *)it->key.p : 0;
+}
+
+static bool is_put(const struct txn_item *it)
+{
+	return it->kind == TXN_PUT || it->kind == TXN_PUT_SELF;
+}
+
+static bool is_name(struct bytes name)
+{
+	return name.len && name.len <= KEY_NAME_MAX && !memchr(name.p, 0, name.len);
+}
+
+static bool is_entry_name(struct bytes name)
+{
+	return is_name(name) && !memchr(name.p, '/', name.len);
+}
+
+static bool permits_record(const struct txn_item *it)
+{
+	struct object o;
+
+	if (it->key.len != ID_KEY_LEN)
+		return false;
+	if (it->kind == TXN_PUT)
+		return !object_decode(it->value, &o) && o.tail.len <= OBJECT_TARGET_MAX;
+	if (it->kind == TXN_DEL)
+		return key_id(it->key) != OBJECT_ROOT;
+	return it->kind != TXN_PUT_SELF && it->off >= OBJECT_OFF_FLAGS &&
+	       it->off + 8u <= OBJECT_FIXED;
+}
+
+static bool permits_lock(const struct txn_item *it, uint64_t session)
+{
+	if (it->key.len == ID_KEY_LEN)
+		return it->kind == TXN_DEL || (it->kind == TXN_PUT_SELF && it->value.len == 8);
+	return it->key.len == LOCK_KEY_LEN &&
+	       get_be64((const uint8_t *)it->key.p + LOCK_SESSION_OFF) == session &&
+	       (it->kind == TXN_DEL || (it->kind == TXN_PUT && it->value.len == LOCK_VALUE_LEN));
+}
+
+/* Committing or removing another session's pending file ends that one's key for it. */
+static bool permits_session_key(const struct txn_item *it, uint64_t session)
+{
+	return it->key.len == PAIR_KEY_LEN &&
+	       (key_id(it->key) == session || (kind_of(it) == KEY_PENDING && it->kind == TXN_DEL));
+}
+
+static bool permits_system_key(const struct txn_item *it)
+{
+	if (key_is_split_blocks(it->key))
+		return it->kind == TXN_PUT && !it->value.len;
+	return wire_cached_prefix(it->key) && bytes_cmp(it->key, bytes_text(KEY_NEXT_ID)) != 0 &&
+	       (is_put(it) ? it->value.len == 8 : it->kind == TXN_ADD);
+}
+
+static bool permits_change(const struct txn_item *it, uint64_t session)
+{
+	const bool removes = it->kind == TXN_DEL;
+	struct object_extent extent;
+	struct object_entry entry;
+	struct bytes name;
+
+	switch (kind_of(it)) {
+	case KEY_OBJECT:
+		return permits_record(it);
+	case KEY_ENTRY:
+		return is_entry_name(key_name(it->key)) &&
+		       (removes ||
+			(it->kind == TXN_PUT && !object_entry_decode(it->value, &entry)));
+	case KEY_DIRENT:
+		return it->key.len == PAIR_KEY_LEN &&
+		       (removes || (it->kind == TXN_PUT &&
+				    !object_dirent_decode(it->key, it->value, &entry, &name) &&
+				    is_entry_name(name)));
+	case KEY_EXTENT:
+		return it->key.len == PAIR_KEY_LEN &&
+		       (removes ||
+			(is_put(it) && !object_extent_decode(it->key, it->value, &extent)));
+	case KEY_XATTR:
+		return is_name(key_name(it->key)) && (removes || (is_put(it) && it->value.len));
+	case KEY_RESERVE:
+	case KEY_GARBAGE:
+		return it->key.len == ID_KEY_LEN && (removes || it->kind == TXN_PUT);
+	case KEY_CHUNK:
+		return it->kind == TXN_REF;
+	case KEY_LOCK:
+		return permits_lock(it, session);
+	case KEY_PENDING:
+	case KEY_PENDING_CONTENT:
+	case KEY_UNLINKED:
+	case KEY_LOCK_HOLDER:
+	case KEY_RECOVERED:
+		return permits_session_key(it, session);
+	case KEY_SYSTEM:
+		return permits_system_key(it);
+	default:
+		return false;
+	}
+}
+
+/* Chunks follow each other, and each has its own checksums.  *end: of the one before. */
+static bool permits_chunk(const struct txn_item *it, size_t data_len, size_t *end)
+{
+	const size_t start = *end;
+
+	*end = (size_t)it->data_off + it->len;
+	return it->data_off >= start && it->len <= CHUNK_BYTES_MAX && *end <= data_len &&
+	       (*end == data_len || it->len % CHECKSUM_BLOCK == 0);
+}
+
+/* A condition would reveal something about any key, so it is bound like a read. */
+static bool permits_item(const struct txn_item *it, uint64_t session, size_t data_len,
+			 size_t *data_end)
+{
+	if (it->kind == TXN_CHUNK)
+		return permits_chunk(it, data_len, data_end);
+	if (txn_is_condition(it->kind))
+		return wire_cached_prefix(it->key) || kind_of(it) == KEY_GARBAGE ||
+		       kind_of(it) == KEY_CHUNK;
+	return permits_change(it, session);
+}
+
+/* --- read-only clients --- */
+
+static enum vs_err VS_MUST_USE txn_hold(struct keyspace *ks, const struct key *k,
+					struct bytes value, struct txn *t)
+{
+	const uint64_t id = get_be64(k->b + ID_KEY_LEN);
+	struct object_raw raw;
+	struct object o;
+	enum vs_err err = object_get(ks, id, &raw, &o);
+
+	if (err)
+		return err == VS_ERR_NOENT ? VS_ERR_COND : err;
+	if (o.nlink || value.len != KEY_HOLD_LEN)
+		return VS_ERR_ROFS;
+	o.parent = o.parent > 1 ? o.parent + 1 : 2; /* see object_txn_let_go */
+	o.change++;
+	object_txn_put(t, id, &o, &raw);
+	txn_if_absent(t, k);
+	txn_put(t, k, value);
+	return VS_OK;
+}
+
+static enum vs_err VS_MUST_USE txn_change_hold(struct keyspace *ks, const struct txn_item *it,
+					       struct txn *t)
+{
+	struct key k;
+
+	key_set(&k, it->key);
+	return it->kind == TXN_DEL ? object_txn_sweep(ks, t, &k) : txn_hold(ks, &k, it->value, t);
+}
+
+enum vs_err permit_txn(struct keyspace *ks, const struct session *s, struct bytes meta,
+		       size_t data_len, struct txn *t)
+{
+	struct txn_item it, hold = {0};
+	struct txn_reader r;
+	size_t data_end = 0;
+	uint32_t holds = 0;
+	bool writes = data_len;
+	enum vs_err err = txn_reader_init(&r, meta);
+
+	while (!err && !(err = txn_reader_next(&r, &it))) {
+		if (!permits_item(&it, s->id, data_len, &data_end))
+			return VS_ERR_BAD_FRAME;
+		if (txn_is_condition(it.kind))
+			continue;
+		writes |= kind_of(&it) != KEY_LOCK && kind_of(&it) != KEY_LOCK_HOLDER;
+		if (kind_of(&it) == KEY_UNLINKED) {
+			hold = it;
+			holds++;
+		}
+	}
+	if (err != VS_ERR_END)
+		return VS_ERR_BAD_FRAME;
+	if (!s->peer.read_only || !writes) {
+		txn_append_encoded(t, meta);
+		return t->bad;
+	}
+	if (!holds || data_len)
+		return VS_ERR_ROFS;
+	return holds > 1 ? VS_ERR_TOOBIG : txn_change_hold(ks, &hold, t);
+}

@@ -1,0 +1,218 @@
+/* service: life cycle, and the thread that sends heartbeats and removes closed connections. */
+#include "consensus/service/service_int.h"
+
+#include <stdlib.h>
+
+#define SILENT_HEARTBEATS 5u /* then the connection is closed; the session lasts longer */
+#define IDLE_MS 60000u
+#define IDLE_WATCHES_MAX 8192u /* an idle client that has more begins anew */
+#define CLOSED_MAX 1024u       /* connections that wait for the end of their lease */
+
+enum vs_err service_new(const struct service_config *config, struct service **out)
+{
+	struct service *s = calloc(1, sizeof *s);
+
+	if (!s)
+		return VS_ERR_NOMEM;
+	s->cfg = *config;
+	s->keys = store_keyspace(config->store);
+	mutex_init(&s->mutex);
+	cond_init(&s->wake);
+	*out = s;
+	return VS_OK;
+}
+
+/* --- the thread --- */
+
+static void send_status(struct connection *c, const struct wire_status *status, uint64_t now)
+{
+	struct wire_message *m = wire_message_new(WIRE_STATUS, WIRE_STATUS_MAX);
+
+	if (m)
+		status_encode(c, *status, &m->body);
+	c->status_ms = now;
+	c->status_flags = status->flags;
+	wire_queue(c->wire, m);
+	wire_flush_soon(c->wire);
+}
+
+static void tend(struct connection *c, const struct wire_status *status, uint64_t run_ms,
+		 uint64_t now)
+{
+	if (c->progress != wire_progress(c->wire)) {
+		c->progress = wire_progress(c->wire);
+		c->heard_ms = run_ms;
+	}
+	if (run_ms > c->heard_ms + (uint64_t)SILENT_HEARTBEATS * status->heartbeat_ms ||
+	    (c->watch_count > IDLE_WATCHES_MAX && c->lease_until_ms &&
+	     now > c->lease_until_ms + IDLE_MS))
+		connection_close(c);
+	else if (run_ms >= c->status_ms + status->heartbeat_ms || c->status_flags != status->flags)
+		send_status(c, status, run_ms);
+}
+
+/* Take a connection out that nothing needs any more.  NULL: there is none. */
+static struct connection *take_finished(struct service *s, uint64_t now) REQUIRES(s->mutex)
+{
+	for (struct connection **at = &s->connections, *c; (c = *at); at = &c->next) {
+		if (c->closed && !c->running_count && (now >= c->lease_until_ms || s->stop)) {
+			*at = c->next;
+			watch_forget(c);
+			recall_forget(c);
+			s->count--;
+			return c;
+		}
+	}
+	return NULL;
+}
+
+static void tick(struct service *s) REQUIRES(s->mutex)
+{
+	struct wire_status status;
+	struct connection *c;
+	uint64_t run_ms, now;
+
+	mutex_unlock(&s->mutex);
+	status_measure(s, &status);
+	mutex_lock(&s->mutex);
+	run_ms = service_run_ms(s);
+	now = service_now_ms(s);
+	for (c = s->connections; c; c = c->next)
+		if (!c->closed)
+			tend(c, &status, run_ms, now);
+	while ((c = take_finished(s, now))) {
+		mutex_unlock(&s->mutex);
+		connection_free(c);
+		mutex_lock(&s->mutex);
+	}
+}
+
+static void *service_main(void *arg)
+{
+	struct service *s = arg;
+
+	mutex_lock(&s->mutex);
+	while (!s->stop || s->connections) {
+		if (s->connections)
+			(void)cond_wait_ms(&s->wake, &s->mutex, s->stop ? 1 : SERVICE_TICK_MS);
+		else
+			cond_wait(&s->wake, &s->mutex);
+		tick(s);
+	}
+	mutex_unlock(&s->mutex);
+	return NULL;
+}
+
+/* --- connections --- */
+
+static uint32_t count_open(const struct service *s)
+{
+	uint32_t count = 0;
+
+	for (const struct connection *c = s->connections; c; c = c->next)
+		count += !c->closed;
+	return count;
+}
+
+/* A member without clients needs neither the table nor the thread. */
+static bool can_accept(struct service *s) REQUIRES(s->mutex)
+{
+	if (s->stop || s->count >= SERVICE_CLIENTS_MAX + CLOSED_MAX ||
+	    count_open(s) >= SERVICE_CLIENTS_MAX)
+		return false;
+	if (!s->table)
+		s->table = watch_table_new();
+	if (s->table && !s->running)
+		s->running = !pthread_create(&s->thread, NULL, service_main, s);
+	return s->running;
+}
+
+void service_accept(struct service *s, struct channel *channel, const struct channel_peer *peer)
+{
+	struct wire *wire;
+
+	if (wire_new(channel, &s->buffer_bytes, &wire))
+		return;
+	mutex_lock(&s->mutex);
+	if (can_accept(s)) {
+		if (!s->connections)
+			cond_signal(&s->wake);
+		connection_start(s, wire, peer);
+		wire = NULL;
+	}
+	mutex_unlock(&s->mutex);
+	if (wire)
+		wire_free(wire);
+}
+
+void service_disconnect(struct service *s, bool (*match)(void *arg, const struct channel_peer *p),
+			void *arg)
+{
+	mutex_lock(&s->mutex);
+	for (struct connection *c = s->connections; c; c = c->next)
+		if (match(arg, &c->session.peer))
+			connection_close(c);
+	mutex_unlock(&s->mutex);
+}
+
+void service_applied(struct service *s, uint64_t index, struct bytes meta)
+{
+	if (!s->count)
+		return;
+	mutex_lock(&s->mutex);
+	watch_report(s, index, meta);
+	reservations_applied(s, meta);
+	mutex_unlock(&s->mutex);
+}
+
+void service_stats(struct service *s, struct service_stats *out)
+{
+	mutex_lock(&s->mutex);
+	*out = s->stats;
+	out->buffer_bytes = s->buffer_bytes;
+	for (const struct connection *c = s->connections; c; c = c->next) {
+		out->connected += c->attached && !c->closed;
+		out->watch_bytes += c->watch_count * sizeof(struct watch);
+	}
+	mutex_unlock(&s->mutex);
+}
+
+bool service_is_connected(struct service *s, uint64_t session, uint64_t *silent_ms)
+{
+	const struct connection *c;
+
+	mutex_lock(&s->mutex);
+	for (c = s->connections; c && (c->session_id != session || c->closed);)
+		c = c->next;
+	if (c)
+		*silent_ms = service_run_ms(s) - c->heard_ms;
+	mutex_unlock(&s->mutex);
+	return c;
+}
+
+void service_stop(struct service *s)
+{
+	if (!s)
+		return;
+	mutex_lock(&s->mutex);
+	s->stop = true;
+	for (struct connection *c = s->connections; c; c = c->next)
+		connection_close(c);
+	cond_signal(&s->wake);
+	mutex_unlock(&s->mutex);
+	if (s->running)
+		pthread_join(s->thread, NULL);
+	s->running = false;
+}
+
+void service_free(struct service *s)
+{
+	if (!s)
+		return;
+	vs_assert(!s->running && !s->connections && !s->reservations);
+	cond_fini(&s->wake);
+	mutex_fini(&s->mutex);
+	free(s->table);
+	free(s->absences);
+	free(s);
+}

@@ -1,0 +1,216 @@
+/*
+ * service_int: the state of the service.  Each of these files calls only those before it:
+ *
+ *   watch.c       who caches and may use which ids; sending them the changes
+ *   recall.c      grants, recalls and replies, which carry the lease
+ *   fetch.c       reading keys and chunks
+ *   propose.c     transactions and reservations
+ *   request.c     all other requests
+ *   connection.c  the threads of a connection
+ *   service.c     life cycle and heartbeats
+ *   expiry.c      ending the sessions of absent clients
+ *
+ * One mutex guards the service and its connections.  Messages are queued under it, which fixes
+ * their order.  It comes before the mutexes of the lease and of a wire.
+ */
+#ifndef VS_CONSENSUS_SERVICE_INT_H
+#define VS_CONSENSUS_SERVICE_INT_H
+
+#include "consensus/service/service.h"
+#include "consensus/service/session.h"
+#include "consensus/wire/wire.h"
+#include "engine/base/run_clock.h"
+
+#include <stdatomic.h>
+
+#define SERVICE_TICK_MS 100u
+#define SERVICE_BUFFER_BYTES (256u << 20) /* large messages of all clients wait above this */
+#define QUESTIONS_MAX 8u
+#define RESERVATION_SLOTS (WITNESS_SLOTS - WITNESS_OWN_SLOTS)
+
+enum watch_flags {
+	WATCH_OBJECT = WIRE_COVER_OBJECT,
+	WATCH_NAMES = WIRE_COVER_NAMES,
+	WATCH_RECALLING = 4, /* a recall may be unanswered */
+	WATCH_CACHED = 8,    /* the client may cache keys with the id */
+	WATCH_RECORD = 16,   /* it has heard of no new record since it read one */
+	WATCH_SEEN = 32,     /* it may have the object open, or in its kernel */
+	WATCH_READ = WATCH_CACHED | WATCH_RECORD | WATCH_SEEN,
+};
+
+/* The flags of one connection for a run of ids, which are given out in order. */
+#define WATCH_IDS 32u
+struct watch {
+	struct watch *next, *next_of_connection;
+	struct connection *connection;
+	uint64_t run; /* id / WATCH_IDS */
+	uint8_t flags[WATCH_IDS];
+};
+
+struct recall {
+	struct recall *next;
+	uint64_t id, sent_ms;
+	uint32_t token;
+};
+
+struct reservation {
+	struct reservation *next;
+	struct connection *connection;
+	uint64_t dir, object;
+	uint32_t slot;
+	bool is_storing; /* only the thread that stores it may free it */
+	size_t len;
+	uint8_t meta[];
+};
+
+struct connection {
+	struct connection *next;
+	struct service *service;
+	struct wire *wire;
+	uint64_t party;
+	struct session session; /* constant once it is attached */
+	uint64_t era;
+	uint64_t session_id, generation; /* that it has, or is attaching */
+	bool attached;
+	_Atomic bool closed;
+
+	/* connection.c */
+	struct cond turn; /* nobody reads */
+	bool is_read, has_ended;
+	uint32_t thread_count, idle_count, running_count;
+	pthread_t thread[WIRE_TOKENS + 1];
+	uint32_t tokens; /* in flight, a bit for each */
+	uint32_t request_bytes[WIRE_TOKENS];
+	/* service.c, on the run clock */
+	uint64_t progress, heard_ms, status_ms;
+	uint8_t status_flags; /* as last sent */
+	/* watch.c */
+	struct watch *watches;
+	uint32_t watch_count;
+	struct connection *next_concerned;
+	bool is_concerned;
+	/* recall.c */
+	uint64_t lease_until_ms; /* by then the client and its kernel have stopped using it */
+	struct recall *recalls;
+	uint32_t recall_count, recall_token;
+	/* request.c: the latest questions to the client, by token */
+	struct {
+		uint32_t from, token;
+		uint64_t call;
+	} question[QUESTIONS_MAX];
+	uint32_t question_token;
+};
+
+struct service {
+	struct service_config cfg;
+	struct keyspace *keys;
+	_Atomic uint32_t count; /* of connections, also closed ones */
+	_Atomic uint64_t buffer_bytes;
+
+	struct mutex mutex;
+	struct cond wake;
+	pthread_t thread;
+	bool running, stop;
+	struct run_clock clock;
+	struct service_stats stats;
+	struct connection *connections;
+	uint64_t parties;
+	struct watch_table *table; /* NULL until the first client comes */
+	struct reservation *reservations;
+
+	struct absences *absences; /* expiry.c; needs no mutex */
+};
+
+static inline uint64_t service_now_ms(const struct service *s)
+{
+	return store_mono_ns(s->cfg.store) / 1000000 + 1;
+}
+
+/* The clock for judging clients: it leaves out this member's own suspensions. */
+static inline uint64_t service_run_ms(struct service *s) REQUIRES(s->mutex)
+{
+	return run_clock_read(&s->clock, service_now_ms(s), 4 * SERVICE_TICK_MS);
+}
+
+static inline uint32_t service_heartbeat_ms(const struct service *s)
+{
+	return s->cfg.session_ms < 10000 ? s->cfg.session_ms / 10 + 1 : 1000;
+}
+
+/* Its client will attach again.  Needs no mutex, and does not block. */
+static inline void connection_close(struct connection *c)
+{
+	c->closed = true;
+	wire_cut(c->wire);
+}
+
+/* For a struct vs_cancel. */
+static inline bool connection_is_closed(void *connection)
+{
+	return ((struct connection *)connection)->closed;
+}
+
+/* --- watch.c; all need the mutex --- */
+
+/* NULL: no memory.  Release it with free, once no connection is left. */
+struct watch_table *watch_table_new(void);
+/* The first or next entry of any connection for the id. */
+struct watch *watch_next(const struct service *s, const struct watch *after, uint64_t id);
+uint8_t *watch_find(const struct connection *c, uint64_t id);
+/* False: c is closed, possibly because it watches too many ids. */
+bool watch_add(struct connection *c, uint64_t id, uint8_t flags);
+void watch_forget(struct connection *c);
+/* Take a mark before reading, to learn afterwards whether keys with an id may have changed. */
+uint64_t watch_mark(const struct service *s);
+bool watch_changed_since(const struct service *s, uint64_t id, uint64_t mark);
+/* Report a transaction to the clients that it concerns. */
+void watch_report(struct service *s, uint64_t index, struct bytes meta);
+
+/* --- recall.c; all need the mutex --- */
+
+/* Grant what the lease covers of these objects. */
+void grant_objects(struct connection *c, const uint64_t *ids, size_t count);
+/* Queue the reply to a request, with the lease if that is wanted.  Takes m, which may be NULL. */
+void reply_queue(struct connection *c, uint32_t token, struct wire_message *m, bool with_lease);
+void recall_answered(struct connection *c, uint32_t token);
+void recall_forget(struct connection *c);
+
+/* --- requests: each replies or closes the connection, and needs no mutex --- */
+
+/* recall.c: reply_queue with the lease, and flush. */
+void reply_send(struct connection *c, const struct wire_message *request, struct wire_message *m);
+void reply_status(struct connection *c, const struct wire_message *request, enum vs_err status);
+/* Close the connection over a request that no client of ours sends. */
+void request_refuse(struct connection *c, const char *why);
+
+/* fetch.c */
+void serve_fetch(struct connection *c, const struct wire_message *request);
+void serve_barrier(struct connection *c, const struct wire_message *request);
+void serve_renew(struct connection *c, const struct wire_message *request);
+void serve_read(struct connection *c, const struct wire_message *request);
+void serve_chunk(struct connection *c, const struct wire_message *request);
+
+/* propose.c */
+void serve_propose(struct connection *c, const struct wire_message *request);
+void serve_reserve(struct connection *c, const struct wire_message *request);
+/* Propose those of a closed connection.  Blocks. */
+void reservations_store(struct connection *c);
+/* Forget those that a transaction has fulfilled.  Needs the mutex. */
+void reservations_applied(struct service *s, struct bytes meta);
+
+/* request.c */
+void serve_request(struct connection *c, const struct wire_message *request);
+/* A message without a reply.  Does not block. */
+void serve_notice(struct connection *c, const struct wire_message *m);
+void status_measure(struct service *s, struct wire_status *out);
+void status_encode(const struct connection *c, struct wire_status status, struct writer *w);
+
+/* --- connection.c --- */
+
+/* Add a connection to the service, and start its first thread.  Needs the mutex.  Takes the wire.
+ */
+void connection_start(struct service *s, struct wire *wire, const struct channel_peer *peer);
+/* Its threads have ended or are about to, and it is out of the list and the table. */
+void connection_free(struct connection *c);
+
+#endif

@@ -1,0 +1,331 @@
+#include "consensus/service/session.h"
+
+#include "engine/object/object.h"
+
+#define RECORD_KEY "S" SESSION_KEYS "/"
+#define SLOT_KEY "S" SESSION_KEYS "-slot/"
+#define ERA_KEY "S" SESSION_KEYS "-era/"
+#define ENDED_KEY "S" SESSION_KEYS "-ended/"
+#define RECORD_MAX (35u + CHANNEL_CERTIFICATE_LEN + 2 * CHANNEL_TEXT_MAX + SESSION_LABEL_MAX)
+#define SLOT_LEN 16u
+#define SLOTS_AT_ONCE 8u /* deleted by one transaction */
+#define ATTEMPTS_MAX 100u
+
+/* --- formats --- */
+
+static void make_key(struct key *k, const char *prefix, uint64_t id)
+{
+	key_set(k, bytes_text(prefix));
+	put_be64(k->b + k->len, id);
+	k->len += 8;
+}
+
+/* 0: the key does not have that prefix. */
+static uint64_t id_of(struct bytes key, const char *prefix)
+{
+	const struct bytes p = bytes_text(prefix);
+
+	return key.len >= p.len + 8 && bytes_starts(key, p)
+		       ? get_be64((const uint8_t *)key.p + p.len)
+		       : 0;
+}
+
+static void write_text(struct writer *w, const char *text)
+{
+	writer_le16(w, (uint16_t)strlen(text));
+	writer_bytes(w, text, strlen(text));
+}
+
+static void read_text(struct reader *r, char *text, size_t cap)
+{
+	const size_t len = reader_le16(r);
+	const uint8_t *p = reader_take(r, len);
+
+	if (!p || len >= cap || memchr(p, 0, len))
+		r->bad = true;
+	else
+		memcpy(text, p, len);
+}
+
+static struct bytes encode(const struct session *s, uint8_t out[RECORD_MAX])
+{
+	struct writer w = writer_of(out, RECORD_MAX);
+
+	writer_le32(&w, s->member);
+	writer_le64(&w, s->generation);
+	writer_le64(&w, s->began);
+	writer_le64(&w, s->since_ns);
+	writer_u8(&w, s->peer.read_only);
+	writer_bytes(&w, s->peer.certificate, sizeof s->peer.certificate);
+	write_text(&w, s->peer.name);
+	write_text(&w, s->peer.address);
+	write_text(&w, s->label);
+	return bytes_of(out, w.len);
+}
+
+static enum vs_err VS_MUST_USE decode(uint64_t id, struct bytes value, struct session *out)
+{
+	struct reader r = reader_of(value.p, value.len);
+	const uint8_t *certificate;
+
+	*out = (struct session){.id = id, .member = reader_le32(&r)};
+	out->generation = reader_le64(&r);
+	out->began = reader_le64(&r);
+	out->since_ns = reader_le64(&r);
+	out->peer.read_only = reader_u8(&r);
+	certificate = reader_take(&r, sizeof out->peer.certificate);
+	if (certificate)
+		memcpy(out->peer.certificate, certificate, sizeof out->peer.certificate);
+	read_text(&r, out->peer.name, sizeof out->peer.name);
+	read_text(&r, out->peer.address, sizeof out->peer.address);
+	read_text(&r, out->label, sizeof out->label);
+	return reader_done(&r) ? VS_OK : VS_ERR_CORRUPT_VALUE;
+}
+
+uint64_t session_of_slot(const struct txn_item *it)
+{
+	return it->kind == TXN_PUT_SELF ? id_of(it->key, SLOT_KEY) : 0;
+}
+
+uint64_t session_of_record(const struct txn_item *it, uint64_t *generation)
+{
+	const uint64_t id = txn_is_condition(it->kind) ? 0 : id_of(it->key, RECORD_KEY);
+	struct session s;
+
+	if (id)
+		*generation = it->kind == TXN_PUT && !decode(id, it->value, &s) ? s.generation
+										: UINT64_MAX;
+	return id;
+}
+
+/* --- reading --- */
+
+enum vs_err session_get(struct keyspace *ks, uint64_t id, struct session *out)
+{
+	struct key_pair pair;
+	struct key k;
+	enum vs_err err;
+
+	make_key(&k, RECORD_KEY, id);
+	err = keyspace_find(ks, &k, &pair);
+	return err ? err : decode(id, pair_value(&pair), out);
+}
+
+struct visit {
+	enum vs_err (*each)(void *arg, const struct session *s);
+	void *arg;
+};
+
+static enum vs_err visit_record(void *arg, struct bytes key, struct bytes value)
+{
+	const struct visit *v = arg;
+	struct session s;
+	enum vs_err err = decode(id_of(key, RECORD_KEY), value, &s);
+
+	return err ? err : v->each(v->arg, &s);
+}
+
+enum vs_err session_each(struct keyspace *ks,
+			 enum vs_err (*each)(void *arg, const struct session *s), void *arg)
+{
+	struct visit v = {each, arg};
+	struct key prefix;
+
+	key_set(&prefix, bytes_text(RECORD_KEY));
+	return keyspace_walk(ks, &prefix, &prefix, visit_record, &v);
+}
+
+enum vs_err session_next_ended(struct keyspace *ks, uint64_t *id)
+{
+	struct key prefix, k;
+	enum vs_err err;
+
+	key_set(&prefix, bytes_text(ENDED_KEY));
+	make_key(&k, ENDED_KEY, *id);
+	err = object_first_key(ks, &prefix, &k);
+	if (!err)
+		*id = id_of(key_bytes(&k), ENDED_KEY);
+	return err;
+}
+
+/* --- conditions --- */
+
+static void txn_if_record(struct txn *t, const struct session *s)
+{
+	uint8_t value[RECORD_MAX];
+	struct key k;
+
+	make_key(&k, RECORD_KEY, s->id);
+	txn_if_value(t, &k, encode(s, value));
+}
+
+void session_txn_proposal(struct txn *t, const struct session *s, uint32_t slot, uint64_t sequence)
+{
+	uint8_t value[SLOT_LEN] = {0};
+	struct key k;
+
+	txn_if_record(t, s);
+	make_key(&k, SLOT_KEY, s->id);
+	k.b[k.len++] = (uint8_t)slot;
+	put_le64(value, sequence);
+	txn_put_self(t, &k, bytes_of(value, sizeof value), 8);
+}
+
+void session_txn_if_era(struct txn *t, uint64_t id, uint64_t era)
+{
+	uint8_t value[8];
+	struct key k;
+
+	make_key(&k, ERA_KEY, id);
+	put_le64(value, era);
+	txn_if_value(t, &k, bytes_of(value, sizeof value));
+}
+
+/* Sessions begin and end also when the disks are full (P7).  Finalizes t. */
+static enum vs_err VS_MUST_USE propose(struct keyspace *ks, struct txn *t)
+{
+	struct txn_result result;
+	enum vs_err err;
+
+	t->use_reserve = true;
+	err = keyspace_propose(ks, t, &result);
+	txn_fini(t);
+	return err;
+}
+
+/* --- ending --- */
+
+enum vs_err session_end(struct keyspace *ks, const struct session *s)
+{
+	struct key k;
+	struct txn t;
+
+	txn_init(&t);
+	txn_if_record(&t, s);
+	make_key(&k, RECORD_KEY, s->id);
+	txn_del(&t, &k);
+	make_key(&k, ERA_KEY, s->id);
+	txn_del(&t, &k);
+	make_key(&k, ENDED_KEY, s->id);
+	txn_put(&t, &k, bytes_of(NULL, 0));
+	return propose(ks, &t);
+}
+
+/* Delete some slots, and with the last of them the mark. */
+static enum vs_err VS_MUST_USE drop_slots(struct keyspace *ks, uint64_t id, const struct key *ended,
+					  bool *done)
+{
+	struct key prefix, k;
+	struct txn t;
+	enum vs_err err = VS_OK;
+
+	make_key(&prefix, SLOT_KEY, id);
+	txn_init(&t);
+	txn_if_present(&t, ended);
+	for (k = prefix; t.changes < SLOTS_AT_ONCE && !(err = object_first_key(ks, &prefix, &k));
+	     key_advance(&k))
+		txn_del(&t, &k);
+	*done = err == VS_ERR_END;
+	if (*done)
+		txn_del(&t, ended);
+	else if (err)
+		t.bad = err;
+	return propose(ks, &t);
+}
+
+enum vs_err session_sweep(struct keyspace *ks, uint64_t id)
+{
+	struct key_pair pair;
+	struct key ended;
+	bool done = false;
+	enum vs_err err;
+
+	make_key(&ended, ENDED_KEY, id);
+	err = keyspace_find(ks, &ended, &pair);
+	if (err)
+		return err == VS_ERR_NOENT ? VS_OK : err;
+	err = object_sweep_session(ks, id, &ended);
+	while (!err && !done)
+		err = drop_slots(ks, id, &ended, &done);
+	/* Another member has finished it. */
+	return err == VS_ERR_COND || err == VS_ERR_STALE ? VS_OK : err;
+}
+
+enum vs_err session_evict(struct keyspace *ks, uint64_t id)
+{
+	enum vs_err err = VS_ERR_COND;
+
+	for (uint32_t n = 0; n < ATTEMPTS_MAX && err == VS_ERR_COND; n++) {
+		struct session s;
+
+		err = session_get(ks, id, &s);
+		if (!err)
+			err = session_end(ks, &s);
+	}
+	return err ? err : session_sweep(ks, id);
+}
+
+/* --- attaching --- */
+
+static enum vs_err VS_MUST_USE attach_once(struct keyspace *ks, struct session *s, uint64_t era)
+{
+	uint8_t value[RECORD_MAX];
+	struct session old;
+	struct key k;
+	struct txn t;
+	enum vs_err err = session_get(ks, s->id, &old);
+	const bool begins = err == VS_ERR_NOENT;
+
+	if (begins)
+		err = session_sweep(ks, s->id);
+	else if (!err && strcmp(old.peer.name, s->peer.name) != 0)
+		err = VS_ERR_ACCES;
+	else if (!err && old.generation >= s->generation)
+		err = VS_ERR_STALE;
+	if (err)
+		return err;
+	s->began = begins ? s->generation : old.began;
+	s->since_ns = begins ? keyspace_now_ns(ks) : old.since_ns;
+	txn_init(&t);
+	make_key(&k, ENDED_KEY, s->id);
+	txn_if_absent(&t, &k);
+	make_key(&k, RECORD_KEY, s->id);
+	if (begins)
+		txn_if_absent(&t, &k);
+	else
+		txn_if_record(&t, &old);
+	txn_put(&t, &k, encode(s, value));
+	make_key(&k, ERA_KEY, s->id);
+	put_le64(value, era);
+	txn_put(&t, &k, bytes_of(value, 8));
+	return propose(ks, &t);
+}
+
+static bool take_slot(void *arg, struct bytes key, struct bytes value)
+{
+	struct session_slot *slots = arg;
+	const uint8_t slot = ((const uint8_t *)key.p)[key.len - 1], *v = value.p;
+
+	if (slot < WIRE_TOKENS && value.len == SLOT_LEN)
+		slots[slot] = (struct session_slot){get_le64(v), get_le64(v + 8)};
+	return true;
+}
+
+enum vs_err session_attach(struct keyspace *ks, struct session *s, uint64_t era,
+			   struct session_slot slots[WIRE_TOKENS])
+{
+	enum vs_err err = VS_ERR_COND;
+	struct session now;
+	struct key prefix;
+
+	for (uint32_t n = 0; n < ATTEMPTS_MAX && err == VS_ERR_COND; n++)
+		err = attach_once(ks, s, era);
+	memset(slots, 0, WIRE_TOKENS * sizeof *slots);
+	make_key(&prefix, SLOT_KEY, s->id);
+	if (!err)
+		err = keyspace_scan(ks, &prefix, &prefix, take_slot, slots);
+	/* The end of the session may have taken slots away before they were read. */
+	if (!err)
+		err = session_get(ks, s->id, &now);
+	return !err && now.generation != s->generation ? VS_ERR_STALE : err;
+}

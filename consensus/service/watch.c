@@ -1,0 +1,220 @@
+/* watch: which connection caches or may use which ids, and the changes that it has to hear of. */
+#include "consensus/service/service_int.h"
+
+#include "engine/object/object.h"
+
+#include <stdlib.h>
+#include <sys/stat.h>
+
+#define BUCKET_BITS 16u
+#define CHANGE_SLOTS 16381u
+#define WATCHES_MAX (1u << 21) /* of all connections together */
+#define WATCHES_EACH_MAX (32u << 10)
+#define WATCHES_EACH_MIN (3u << 10) /* a block of new ids fits */
+
+struct watch_table {
+	uint64_t count;
+	uint64_t changes;               /* transactions so far */
+	uint64_t changed[CHANGE_SLOTS]; /* by id: the last of them that changed such a key */
+	struct watch *bucket[1u << BUCKET_BITS];
+};
+
+struct watch_table *watch_table_new(void)
+{
+	return calloc(1, sizeof(struct watch_table));
+}
+
+static struct watch **bucket_of(struct watch_table *t, uint64_t run)
+{
+	return &t->bucket[run * 0x9e3779b97f4a7c15u >> (64 - BUCKET_BITS)];
+}
+
+struct watch *watch_next(const struct service *s, const struct watch *after, uint64_t id)
+{
+	struct watch *w = after ? after->next : *bucket_of(s->table, id / WATCH_IDS);
+
+	while (w && w->run != id / WATCH_IDS)
+		w = w->next;
+	return w;
+}
+
+uint8_t *watch_find(const struct connection *c, uint64_t id)
+{
+	struct watch *w = NULL;
+
+	while ((w = watch_next(c->service, w, id)))
+		if (w->connection == c)
+			return &w->flags[id % WATCH_IDS];
+	return NULL;
+}
+
+static bool has_room(const struct connection *c)
+{
+	const struct service *s = c->service;
+
+	return c->watch_count < WATCHES_EACH_MIN ||
+	       (c->watch_count < WATCHES_EACH_MAX && s->table->count < WATCHES_MAX);
+}
+
+bool watch_add(struct connection *c, uint64_t id, uint8_t flags)
+{
+	struct watch_table *t = c->service->table;
+	uint8_t *known = watch_find(c, id);
+	struct watch *w, **bucket;
+
+	if (known) {
+		*known |= flags;
+		return true;
+	}
+	w = !c->closed && has_room(c) ? calloc(1, sizeof *w) : NULL;
+	if (!w) {
+		connection_close(c);
+		return false;
+	}
+	bucket = bucket_of(t, id / WATCH_IDS);
+	*w = (struct watch){.next = *bucket,
+			    .next_of_connection = c->watches,
+			    .connection = c,
+			    .run = id / WATCH_IDS};
+	w->flags[id % WATCH_IDS] = flags;
+	*bucket = c->watches = w;
+	c->watch_count++;
+	t->count++;
+	return true;
+}
+
+void watch_forget(struct connection *c)
+{
+	struct watch_table *t = c->service->table;
+
+	for (struct watch *w; (w = c->watches); free(w)) {
+		struct watch **at = bucket_of(t, w->run);
+
+		while (*at != w)
+			at = &(*at)->next;
+		*at = w->next;
+		c->watches = w->next_of_connection;
+	}
+	t->count -= c->watch_count;
+	c->watch_count = 0;
+}
+
+uint64_t watch_mark(const struct service *s)
+{
+	return s->table->changes;
+}
+
+bool watch_changed_since(const struct service *s, uint64_t id, uint64_t mark)
+{
+	return s->table->changed[id % CHANGE_SLOTS] > mark;
+}
+
+/* --- reporting a transaction --- */
+
+struct report {
+	struct service *service;
+	uint64_t origin; /* the session that proposed it; 0: no client did */
+	struct connection *concerned;
+};
+
+static bool is_cached_change(const struct txn_item *it)
+{
+	return !txn_is_condition(it->kind) && wire_cached_prefix(it->key);
+}
+
+/* Include the connections that have a flag for the id.  With `once`, all but the origin lose it. */
+static void concern(struct report *r, uint64_t id, uint8_t flag, bool once)
+{
+	for (struct watch *w = NULL; (w = watch_next(r->service, w, id));) {
+		struct connection *c = w->connection;
+
+		if (!(w->flags[id % WATCH_IDS] & flag))
+			continue;
+		if (once && c->session_id != r->origin)
+			w->flags[id % WATCH_IDS] &= (uint8_t)~flag;
+		if (!c->is_concerned) {
+			c->is_concerned = true;
+			c->next_concerned = r->concerned;
+			r->concerned = c;
+		}
+	}
+}
+
+/* What replica_set_observer promises. */
+static void concern_observers(void *arg, const struct txn_effect *e)
+{
+	struct object_entry entry;
+
+	if (e->kind == TXN_RECORD_WRITTEN)
+		concern(arg, e->object, WATCH_RECORD, true);
+	else if (e->kind == TXN_OBJECT_HELD)
+		concern(arg, e->file, WATCH_SEEN, false);
+	else if (e->kind == TXN_ACL_CHANGED)
+		concern(arg, e->object, WATCH_SEEN, false);
+	else if (e->kind == TXN_NAME_ADDED && !object_entry_decode(e->value, &entry) &&
+		 S_ISDIR((uint32_t)entry.type << 12))
+		concern(arg, entry.object, WATCH_SEEN, false);
+}
+
+/* Find the origin, and close the connections whose attachment the transaction ends. */
+static void follow_sessions(struct report *r, struct txn_reader items)
+{
+	struct txn_item it;
+
+	while (!txn_reader_next(&items, &it)) {
+		uint64_t generation = 0, id = session_of_record(&it, &generation);
+
+		for (struct connection *c = id ? r->service->connections : NULL; c; c = c->next)
+			if (c->session_id == id && c->generation < generation)
+				connection_close(c);
+		if (!r->origin)
+			r->origin = session_of_slot(&it);
+	}
+}
+
+static void send_change(struct connection *c, bool own, uint64_t index, const struct txn *changes)
+{
+	struct wire_message *m =
+		changes->bad
+			? NULL
+			: wire_message_new(own ? WIRE_OWN_CHANGE : WIRE_CHANGE, 8 + changes->len);
+
+	if (m) {
+		writer_le64(&m->body, index);
+		writer_bytes(&m->body, changes->buf, changes->len);
+	}
+	wire_queue(c->wire, m);
+	/* Its own goes with the reply. */
+	if (!own)
+		wire_flush_soon(c->wire);
+}
+
+void watch_report(struct service *s, uint64_t index, struct bytes meta)
+{
+	struct report r = {.service = s};
+	struct txn_reader all, items;
+	struct txn_item it;
+	struct txn changes;
+
+	if (txn_reader_init(&all, meta))
+		return;
+	follow_sessions(&r, all);
+	s->table->changes++;
+	for (items = all; !txn_reader_next(&items, &it);) {
+		if (!is_cached_change(&it))
+			continue;
+		s->table->changed[key_id(it.key) % CHANGE_SLOTS] = s->table->changes;
+		concern(&r, key_id(it.key), WATCH_CACHED, true);
+	}
+	txn_decode_effects(meta, concern_observers, &r);
+	txn_init(&changes);
+	for (items = all; r.concerned && !txn_reader_next(&items, &it);)
+		if (is_cached_change(&it))
+			txn_append_item(&changes, &it);
+	for (struct connection *c = r.concerned; c; c = c->next_concerned) {
+		c->is_concerned = false;
+		if (!c->closed)
+			send_change(c, c->session_id == r.origin, index, &changes);
+	}
+	txn_fini(&changes);
+}

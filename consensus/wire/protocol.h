@@ -1,0 +1,136 @@
+/*
+ * protocol: the messages between a client and its member, and the parts of them that both use.
+ *
+ * A request has a token below WIRE_TOKENS that no other request in flight has.  Its WIRE_REPLY has
+ * the same token, a status, and the member's read lease (service.h).  Everything that a member
+ * sends is in the order of its state: a reply follows the changes that it reflects.
+ *
+ * Thread rule: pure.
+ */
+#ifndef VS_CONSENSUS_WIRE_PROTOCOL_H
+#define VS_CONSENSUS_WIRE_PROTOCOL_H
+
+#include "consensus/raft/membership.h"
+#include "engine/store/keys.h"
+
+#define WIRE_VERSION 1u
+#define WIRE_TOKENS 32u
+#define WIRE_INFLIGHT_BYTES (32u << 20) /* of one client's requests */
+#define WIRE_READ_MAX (1u << 20)
+#define WIRE_WANTED_MAX 8u
+#define WIRE_QUESTION_MAX 64u
+#define WIRE_SESSION_BIT (UINT64_C(1) << 63) /* keeps clients' sessions apart from object ids */
+
+/* Bodies are little-endian.  "->" gives that of a successful reply. */
+enum wire_kind {
+	/*
+	 * The first request: u32 version, u64 cluster or 0, u64 session, u64 generation, u64 era,
+	 * label (session.h) -> u64 began, WIRE_TOKENS x {u64 sequence, u64 index}, status
+	 */
+	WIRE_ATTACH = 1,
+	WIRE_DETACH, /* ends the session and the connection; its token is ignored */
+	/* u64 snapshot or 0, u8 one key only, u16 length of the prefix, first key -> ranges */
+	WIRE_FETCH,
+	WIRE_READ,  /* u64 index, u32 data_off, u32 off, u32 len -> checksums; whole blocks */
+	WIRE_CHUNK, /* u64 index, u32 data_off -> u32 length, u8 evicted */
+	/* u64 sequence, u8 use_reserve, transaction, checksums; data -> u64 index, u32 failed item
+	 */
+	WIRE_PROPOSE,
+	WIRE_BARRIER,  /* u64 id (replica_lease_barrier), u64 ids to cover -> ranges */
+	WIRE_RENEW,    /* u64 ids to cover */
+	WIRE_ANNOUNCE, /* u64 id */
+	WIRE_RESERVE,  /* u64 directory, u64 object, transaction; under the lease in the header */
+	WIRE_IDS,      /* -> u64 first, u32 count; no key has one of these ids */
+	WIRE_ASK,      /* u64 session, question -> u8 answer */
+	WIRE_SPACE,    /* u8 enum wire_space_action -> space */
+	WIRE_CAPACITY, /* u64 reserved bytes -> the four numbers of struct wire_capacity */
+	WIRE_REQUESTS_END,
+
+	/* From the client, without a reply. */
+	WIRE_HEARTBEAT = 32,
+	WIRE_RECALLED, /* token of the WIRE_RECALL */
+	WIRE_ANSWER,   /* token of the WIRE_QUESTION; u8 answer */
+
+	/* From the member. */
+	WIRE_REPLY = 64,
+	WIRE_STATUS,     /* its heartbeat */
+	WIRE_OWN_CHANGE, /* u64 index, the changes of a transaction: apply them */
+	WIRE_CHANGE,     /* the same from another session: forget the keys with those ids */
+	WIRE_GRANT,      /* {u64 id, u8 enum wire_cover} under the lease in the header */
+	WIRE_RECALL,     /* u64 id, u64 dir (struct replica_recall) */
+	WIRE_QUESTION,
+};
+
+enum wire_cover { WIRE_COVER_OBJECT = 1, WIRE_COVER_NAMES = 2 };
+enum wire_space_action { WIRE_SPACE_MEASURE, WIRE_SPACE_COLLECT, WIRE_SPACE_WAIT };
+
+/* --- keys --- */
+
+/*
+ * A client caches keys by prefix: a kind and an id, or a whole system key.  Returns the length of
+ * the prefix that key has, or 0 if such a key is never cached.  key_id gives the id.
+ */
+size_t wire_cached_prefix(struct bytes key);
+
+/*
+ * All pairs with one prefix from a key on, up to the last one given.
+ *
+ *   u8 flags, u16 length, from, u32 length, then for each pair u16, u16 lengths, key, value
+ */
+enum wire_range_flags {
+	WIRE_RANGE_LAST = 1,      /* no further key has the prefix */
+	WIRE_RANGE_CACHEABLE = 2, /* the member will report changes */
+};
+#define WIRE_RANGE_HEADER_LEN 7u
+
+struct wire_range {
+	uint8_t flags;
+	struct bytes from;
+	struct reader pairs;
+};
+
+/* Checks the order and the lengths of the pairs.  False: it is malformed. */
+bool wire_range_decode(struct reader *r, struct wire_range *out);
+/* Take the next pair.  False: there is none. */
+bool wire_range_next(struct wire_range *range, struct bytes *key, struct bytes *value);
+
+/* --- the state of a member --- */
+
+/* See replica_space and replica_majority_space. */
+struct wire_space {
+	uint64_t total_bytes, avail_bytes, sure_bytes;
+	uint64_t majority_total_bytes, majority_avail_bytes, majority_sure_bytes;
+};
+#define WIRE_SPACE_LEN 48u
+
+struct wire_capacity {
+	uint64_t total_bytes, avail_bytes, metadata_bytes, objects;
+};
+
+enum wire_status_flags {
+	WIRE_KEEPS_UP = 1,         /* node_keeps_up */
+	WIRE_IMPAIRED = 2,         /* node_is_impaired */
+	WIRE_SESSIONS_KEEP_UP = 4, /* see replica_grace_ns */
+	WIRE_MAY_WRITE = 8,        /* this client */
+};
+
+struct wire_status {
+	uint8_t flags;
+	uint32_t member, heartbeat_ms, session_ms, lease_ms, chunk_bytes, changes_max;
+	uint64_t cluster;
+	uint64_t ids_floor; /* lower ids are older than a snapshot, and cost it a version */
+	struct wire_space space;
+	struct membership members;
+};
+#define WIRE_STATUS_MAX (41u + WIRE_SPACE_LEN + MEMBERSHIP_ENCODED_MAX)
+
+void wire_space_encode(struct writer *w, const struct wire_space *s);
+struct wire_space wire_space_decode(struct reader *r);
+void wire_status_encode(struct writer *w, const struct wire_status *s);
+/* It takes the rest of r.  False: it is malformed. */
+bool wire_status_decode(struct reader *r, struct wire_status *out);
+
+/* Take all that is left of r. */
+struct bytes wire_rest(struct reader *r);
+
+#endif

@@ -1,0 +1,329 @@
+#include "consensus/wire/wire.h"
+
+#include "engine/base/checksum.h"
+#include "engine/base/thread.h"
+
+#include <stdatomic.h>
+#include <stdlib.h>
+
+#define BUFFER_BYTES 16384u /* small messages are read and written many at a time */
+
+struct wire {
+	struct channel *channel;
+	_Atomic uint64_t *queued_total;
+	_Atomic uint64_t progress;
+	pthread_t thread;
+
+	struct mutex mutex;
+	struct cond wake;
+	struct wire_message *first GUARDED_BY(mutex), *last GUARDED_BY(mutex);
+	size_t queued_bytes GUARDED_BY(mutex);
+	bool cut GUARDED_BY(mutex);
+	bool writing GUARDED_BY(mutex); /* one thread owns the three fields below */
+	bool due GUARDED_BY(mutex);     /* the wire's thread has to write */
+	struct bytes unsent;            /* part of `out` or of `large` */
+	struct wire_message *large;
+	uint8_t out[BUFFER_BYTES];
+
+	/* The receiver's. */
+	size_t in_off, in_len;
+	uint8_t in[BUFFER_BYTES];
+};
+
+struct wire_message *wire_message_new(uint8_t kind, size_t cap)
+{
+	struct wire_message *m = malloc(sizeof *m + WIRE_HEADER_LEN + cap);
+
+	if (m) {
+		*m = (struct wire_message){.kind = kind};
+		m->body = writer_of(m->bytes + WIRE_HEADER_LEN, cap);
+	}
+	return m;
+}
+
+enum vs_err wire_message_reserve(struct wire_message **m, size_t len)
+{
+	const size_t cap = 2 * (*m)->body.len + len;
+	struct wire_message *grown;
+
+	if (len <= (*m)->body.cap - (*m)->body.len)
+		return VS_OK;
+	grown = realloc(*m, sizeof **m + WIRE_HEADER_LEN + cap);
+	if (!grown)
+		return VS_ERR_NOMEM;
+	grown->body.p = grown->bytes + WIRE_HEADER_LEN;
+	grown->body.cap = cap;
+	*m = grown;
+	return VS_OK;
+}
+
+/* --- sending --- */
+
+static size_t encoded_len(const struct wire_message *m)
+{
+	return WIRE_HEADER_LEN + m->body.len;
+}
+
+static void encode_header(struct wire_message *m)
+{
+	struct writer w = writer_of(m->bytes, WIRE_HEADER_LEN);
+
+	vs_assert(!m->body.bad && m->body.len <= WIRE_BODY_MAX && m->data_len <= m->body.len);
+	writer_le32(&w, (uint32_t)m->body.len);
+	writer_le32(&w, m->data_len);
+	writer_le16(&w, m->kind);
+	writer_le16(&w, (uint16_t)m->status);
+	writer_le32(&w, m->token);
+	writer_le64(&w, m->lease);
+	writer_le32(&w, m->lease_left_ms);
+	writer_le32(&w, checksum_crc32c(m->body.p, m->body.len - m->data_len));
+	writer_le32(&w, checksum_crc32c(m->bytes, w.len));
+}
+
+static struct wire_message *dequeue(struct wire *w) REQUIRES(w->mutex)
+{
+	struct wire_message *m = w->first;
+
+	w->first = m->next;
+	w->queued_bytes -= encoded_len(m);
+	*w->queued_total -= encoded_len(m);
+	return m;
+}
+
+static void cut(struct wire *w) REQUIRES(w->mutex)
+{
+	if (!w->cut)
+		w->channel->ops->cut(w->channel);
+	w->cut = true;
+	while (w->first)
+		free(dequeue(w));
+	cond_signal(&w->wake);
+}
+
+void wire_cut(struct wire *w)
+{
+	mutex_lock(&w->mutex);
+	cut(w);
+	mutex_unlock(&w->mutex);
+}
+
+void wire_queue(struct wire *w, struct wire_message *m)
+{
+	if (m)
+		encode_header(m);
+	mutex_lock(&w->mutex);
+	if (!m || w->cut || w->queued_bytes + encoded_len(m) > WIRE_QUEUE_MAX) {
+		cut(w);
+		free(m);
+	} else {
+		m->next = NULL;
+		*(w->first ? &w->last->next : &w->first) = m;
+		w->last = m;
+		w->queued_bytes += encoded_len(m);
+		*w->queued_total += encoded_len(m);
+	}
+	mutex_unlock(&w->mutex);
+}
+
+/* Choose the next bytes to write: one large message, or a copy of some small ones. */
+static void take_next(struct wire *w) REQUIRES(w->mutex)
+{
+	size_t len = 0;
+
+	free(w->large);
+	w->large = w->first && encoded_len(w->first) > sizeof w->out ? dequeue(w) : NULL;
+	while (!w->large && w->first && len + encoded_len(w->first) <= sizeof w->out) {
+		struct wire_message *m = dequeue(w);
+
+		memcpy(w->out + len, m->bytes, encoded_len(m));
+		len += encoded_len(m);
+		free(m);
+	}
+	w->unsent =
+		w->large ? bytes_of(w->large->bytes, encoded_len(w->large)) : bytes_of(w->out, len);
+}
+
+/* Write until nothing is left, or without `waits` until the channel is full. */
+static void drain(struct wire *w, bool waits) REQUIRES(w->mutex)
+{
+	long n = 1;
+
+	if (w->writing)
+		return;
+	w->writing = true;
+	while (!w->cut && (n || waits)) {
+		if (!w->unsent.len)
+			take_next(w);
+		if (!w->unsent.len)
+			break;
+		mutex_unlock(&w->mutex);
+		if (!n)
+			w->channel->ops->await_writable(w->channel);
+		n = w->channel->ops->write(w->channel, w->unsent.p, w->unsent.len);
+		mutex_lock(&w->mutex);
+		if (n < 0)
+			cut(w);
+		else
+			w->unsent = bytes_of((const uint8_t *)w->unsent.p + n,
+					     w->unsent.len - (size_t)n);
+	}
+	w->writing = false;
+	if (w->unsent.len) {
+		w->due = true;
+		cond_signal(&w->wake);
+	}
+}
+
+void wire_flush(struct wire *w)
+{
+	mutex_lock(&w->mutex);
+	drain(w, false);
+	mutex_unlock(&w->mutex);
+}
+
+void wire_flush_soon(struct wire *w)
+{
+	mutex_lock(&w->mutex);
+	w->due = true;
+	mutex_unlock(&w->mutex);
+	cond_signal(&w->wake);
+}
+
+static void *writer_main(void *arg)
+{
+	struct wire *w = arg;
+
+	mutex_lock(&w->mutex);
+	while (!w->cut) {
+		if (w->due) {
+			w->due = false;
+			drain(w, true);
+		} else {
+			cond_wait(&w->wake, &w->mutex);
+		}
+	}
+	mutex_unlock(&w->mutex);
+	return NULL;
+}
+
+/* --- receiving --- */
+
+static size_t read_some(struct wire *w, void *buf, size_t cap)
+{
+	size_t n = w->channel->ops->read(w->channel, buf, cap);
+
+	w->progress += n != 0;
+	return n;
+}
+
+enum vs_err wire_peek(struct wire *w, size_t *body_len)
+{
+	const uint8_t *h;
+
+	while (w->in_len - w->in_off < WIRE_HEADER_LEN) {
+		size_t n;
+
+		w->in_len -= w->in_off;
+		memmove(w->in, w->in + w->in_off, w->in_len);
+		w->in_off = 0;
+		n = read_some(w, w->in + w->in_len, sizeof w->in - w->in_len);
+		if (!n)
+			return VS_ERR_END;
+		w->in_len += n;
+	}
+	h = w->in + w->in_off;
+	if (get_le32(h + 32) != checksum_crc32c(h, 32) || get_le32(h) > WIRE_BODY_MAX ||
+	    get_le32(h + 4) > get_le32(h) || h[9] || get_le16(h + 10) >= VS_ERR_COUNT)
+		return VS_ERR_BAD_FRAME;
+	*body_len = get_le32(h);
+	return VS_OK;
+}
+
+static enum vs_err VS_MUST_USE read_body(struct wire *w, struct writer *body)
+{
+	const size_t buffered =
+		w->in_len - w->in_off < body->cap ? w->in_len - w->in_off : body->cap;
+
+	writer_bytes(body, w->in + w->in_off, buffered);
+	w->in_off += buffered;
+	while (body->len < body->cap) {
+		size_t n = read_some(w, body->p + body->len, body->cap - body->len);
+
+		if (!n)
+			return VS_ERR_END;
+		body->len += n;
+	}
+	return VS_OK;
+}
+
+enum vs_err wire_receive(struct wire *w, struct wire_message **out)
+{
+	struct wire_message *m;
+	const uint8_t *h;
+	size_t len;
+	enum vs_err err = wire_peek(w, &len);
+
+	if (err)
+		return err;
+	h = w->in + w->in_off;
+	w->in_off += WIRE_HEADER_LEN;
+	m = wire_message_new(h[8], len);
+	if (!m)
+		return VS_ERR_NOMEM;
+	m->data_len = get_le32(h + 4);
+	m->status = get_le16(h + 10);
+	m->token = get_le32(h + 12);
+	m->lease = get_le64(h + 16);
+	m->lease_left_ms = get_le32(h + 24);
+	err = read_body(w, &m->body);
+	if (!err && get_le32(h + 28) != checksum_crc32c(m->body.p, len - m->data_len))
+		err = VS_ERR_BAD_FRAME;
+	if (err)
+		free(m);
+	else
+		*out = m;
+	return err;
+}
+
+uint64_t wire_progress(const struct wire *w)
+{
+	return w->progress;
+}
+
+/* --- life cycle --- */
+
+static void deallocate(struct wire *w)
+{
+	w->channel->ops->close(w->channel);
+	cond_fini(&w->wake);
+	mutex_fini(&w->mutex);
+	free(w->large);
+	free(w);
+}
+
+enum vs_err wire_new(struct channel *channel, _Atomic uint64_t *queued_bytes, struct wire **out)
+{
+	struct wire *w = calloc(1, sizeof *w);
+
+	if (!w) {
+		channel->ops->close(channel);
+		return VS_ERR_NOMEM;
+	}
+	w->channel = channel;
+	w->queued_total = queued_bytes;
+	mutex_init(&w->mutex);
+	cond_init(&w->wake);
+	if (pthread_create(&w->thread, NULL, writer_main, w)) {
+		deallocate(w);
+		return VS_ERR_NOMEM;
+	}
+	*out = w;
+	return VS_OK;
+}
+
+void wire_free(struct wire *w)
+{
+	wire_cut(w);
+	pthread_join(w->thread, NULL);
+	deallocate(w);
+}

@@ -1,0 +1,77 @@
+/*
+ * wire: messages on the channel between a client and a member.  protocol.h says what they mean.
+ *
+ * Header, little-endian:
+ *    0 u32 length of the body   4 u32 length of the file data at its end
+ *    8 u8 kind   9 u8 zero   10 u16 status   12 u32 token
+ *   16 u64 lease   24 u32 its remaining milliseconds
+ *   28 u32 CRC32C of the body without the file data   32 u32 CRC32C of bytes 0..31
+ * File data has checksums of its own, which go from the client to the disks and back.
+ *
+ * Thread rule: one thread receives; the rest is thread-safe, but for wire_free.
+ */
+#ifndef VS_CONSENSUS_WIRE_H
+#define VS_CONSENSUS_WIRE_H
+
+#include "consensus/net/channel.h"
+#include "engine/base/bytes.h"
+
+#define WIRE_HEADER_LEN 36u
+#define WIRE_BODY_MAX (9u << 20)
+#define WIRE_QUEUE_MAX (64u << 20) /* bytes that wait to be sent; more cut the channel */
+
+struct wire_message {
+	struct wire_message *next;
+	uint8_t kind;
+	enum vs_err status;
+	uint32_t token;
+	uint64_t lease; /* 0: none */
+	uint32_t lease_left_ms;
+	uint32_t data_len;
+	struct writer body; /* it follows the header in bytes */
+	uint8_t bytes[];
+};
+
+/* A message with room for a body of cap bytes.  NULL: no memory.  Release it with free. */
+struct wire_message *wire_message_new(uint8_t kind, size_t cap);
+/* Make room for len more bytes, which may move the message.  VS_ERR_NOMEM: *m is unchanged. */
+enum vs_err VS_MUST_USE wire_message_reserve(struct wire_message **m, size_t len);
+
+/* Reads the body up to the file data. */
+static inline struct reader wire_reader(const struct wire_message *m)
+{
+	return reader_of(m->body.p, m->body.len - m->data_len);
+}
+
+static inline struct bytes wire_data(const struct wire_message *m)
+{
+	return bytes_of(m->body.p + m->body.len - m->data_len, m->data_len);
+}
+
+struct wire;
+
+/*
+ * Takes the channel, also on error.  The bytes that wait to be sent are added to *queued_bytes,
+ * which outlives the wire.  VS_ERR_NOMEM.
+ */
+enum vs_err VS_MUST_USE wire_new(struct channel *channel, _Atomic uint64_t *queued_bytes,
+				 struct wire **out);
+/* End a receive, drop what is queued, and send nothing more.  Does not block. */
+void wire_cut(struct wire *w);
+void wire_free(struct wire *w);
+
+/* Take m, and send it at the next flush.  NULL, from a failed allocation, cuts the wire. */
+void wire_queue(struct wire *w, struct wire_message *m);
+/* Send what the channel takes now, and leave the rest to the wire's thread.  Does not block. */
+void wire_flush(struct wire *w);
+/* Leave all of it to that thread. */
+void wire_flush_soon(struct wire *w);
+
+/* Wait for the next header, and tell the length of its body.  VS_ERR_END, _BAD_FRAME. */
+enum vs_err VS_MUST_USE wire_peek(struct wire *w, size_t *body_len);
+/* Wait for the next message.  The caller frees it.  VS_ERR_END, _BAD_FRAME, _NOMEM. */
+enum vs_err VS_MUST_USE wire_receive(struct wire *w, struct wire_message **out);
+/* Counts the reads of the channel, so it moves while a large message is arriving. */
+uint64_t wire_progress(const struct wire *w);
+
+#endif
