@@ -31,7 +31,7 @@
 #include <sanitizer/common_interface_defs.h>
 #endif
 
-#define FIBERS 256u
+#define FIBERS 512u
 #define GROUPS 8u
 #define STACK_BYTES (1u << 20)
 #define TURN_NS 1000u

@@ -238,8 +238,8 @@ enum vs_err mesh_try_start(struct mesh *m, uint32_t id)
 	enum vs_err err;
 
 	vs_assert(!n->up);
-	err = open_node(n);
-	if (!err)
+	err = mesh_is_client(id) ? mesh_client_open(n) : open_node(n);
+	if (!err && !mesh_is_client(id))
 		admit_users(n, VS_OK);
 	work_for(before);
 	return err;
@@ -295,6 +295,10 @@ static void stop(struct mesh_node *n)
 {
 	if (coop_pause)
 		coop_pause(n->id, 0);
+	if (mesh_is_client(n->id)) {
+		mesh_client_close(n);
+		return;
+	}
 	pause_users(n);
 	replica_close(n->replica);
 	n->replica = NULL;
@@ -304,10 +308,11 @@ static void switch_off(struct mesh_node *n)
 {
 	/* from this moment on nothing it does reaches the disk or the others */
 	env_mem_power_off(n->disk);
-	if (n->up) {
-		stop(n);
+	if (!n->up)
+		return;
+	stop(n);
+	if (!mesh_is_client(n->id))
 		(void)store_close(n->store);
-	}
 }
 
 void mesh_kill(struct mesh *m, uint32_t id, enum env_mem_crash mode)
@@ -325,7 +330,8 @@ void mesh_kill_process(struct mesh *m, uint32_t id)
 {
 	switch_off(&m->node[id]);
 	env_mem_kill(m->node[id].disk);
-	mesh_hang_up(&m->node[id]);
+	if (!mesh_is_client(id))
+		mesh_hang_up(&m->node[id]);
 }
 
 static void new_disk(struct mesh_node *n)
@@ -399,6 +405,10 @@ void mesh_stop(struct mesh *m, uint32_t id)
 {
 	struct mesh_node *n = &m->node[id];
 
+	if (mesh_is_client(id)) {
+		stop(n);
+		return;
+	}
 	mutex_lock(&local_replica_of(n->replica)->mutex);
 	n->damage = local_replica_of(n->replica)->damage;
 	mutex_unlock(&local_replica_of(n->replica)->mutex);
@@ -408,7 +418,8 @@ void mesh_stop(struct mesh *m, uint32_t id)
 
 bool mesh_wants_renewal(struct mesh *m, uint32_t id)
 {
-	return m->node[id].replica && replica_replacement_due(m->node[id].replica);
+	return !mesh_is_client(id) && m->node[id].replica &&
+	       replica_replacement_due(m->node[id].replica);
 }
 
 void mesh_renew(struct mesh *m, uint32_t id)
@@ -434,7 +445,8 @@ static void init_node(struct mesh *m, uint32_t id)
 	struct mesh_node *n = &m->node[id];
 
 	n->mesh = m;
-	n->id = n->member = id;
+	n->id = id;
+	n->member = mesh_is_client(id) ? id << 16 : id; /* it seeds the disk */
 	new_disk(n);
 	mutex_init(&n->mutex);
 	cond_init(&n->cond);
@@ -459,7 +471,7 @@ void mesh_new_with(const struct mesh_config *config, struct mesh **out)
 
 		vs_assert(membership_set(&m->members, &one) == VS_OK);
 	}
-	for (uint32_t id = 1; id <= MESH_NODES; id++)
+	for (uint32_t id = 1; id <= MESH_MOUNTS; id++)
 		init_node(m, id);
 	for (uint32_t id = 1; id <= config->count; id++)
 		mesh_start(m, id);
@@ -476,6 +488,9 @@ struct mesh *mesh_new(uint32_t count, uint32_t timeout_ms)
 
 void mesh_free(struct mesh *m)
 {
+	for (uint32_t id = MESH_NODES + 1; id <= MESH_MOUNTS; id++)
+		if (m->node[id].up)
+			stop(&m->node[id]);
 	for (uint32_t id = 1; id <= MESH_NODES; id++) {
 		struct mesh_node *n = &m->node[id];
 
@@ -484,7 +499,7 @@ void mesh_free(struct mesh *m)
 			vs_assert(store_close(n->store) == VS_OK);
 		}
 	}
-	for (uint32_t id = 1; id <= MESH_NODES; id++) {
+	for (uint32_t id = 1; id <= MESH_MOUNTS; id++) {
 		struct mesh_node *n = &m->node[id];
 
 		env_mem_free(n->disk);

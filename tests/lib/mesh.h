@@ -8,22 +8,31 @@
 #ifndef VS_TESTS_MESH_H
 #define VS_TESTS_MESH_H
 
+#include "consensus/client/client.h"
 #include "consensus/replica_host.h"
 #include "tests/lib/env_mem.h"
 
 #define MESH_NODES 5u
+#define MESH_MOUNTS 7u /* the ids above MESH_NODES are network clients */
+
+/* A client is started, entered, cut off and killed like a node, but only when the owner asks. */
+static inline bool mesh_is_client(uint32_t id)
+{
+	return id > MESH_NODES;
+}
 
 struct mesh;
 
 struct mesh_config {
-	uint32_t count;         /* nodes 1..count are the first members */
-	uint32_t timeout_ms;    /* of calls; 0: 60 s */
-	uint32_t lease_ms;      /* see cluster_config */
-	uint32_t absent_ms;     /* see node_config; 0: half a second */
-	uint32_t segment_bytes; /* 0: 1 MiB */
-	uint64_t seed;          /* of disks and network */
-	bool scrubs;            /* nodes scrub when they are asked to, as the daemon does */
-	bool heals;             /* likewise, they rebuild a damaged store, also when they start */
+	uint32_t count;              /* nodes 1..count are the first members */
+	uint32_t timeout_ms;         /* of calls; 0: 60 s */
+	uint32_t lease_ms;           /* see cluster_config */
+	uint32_t absent_ms;          /* see node_config; 0: half a second */
+	uint32_t segment_bytes;      /* 0: 1 MiB */
+	uint32_t client_cache_bytes; /* 0: 1 MiB */
+	uint64_t seed;               /* of disks and network */
+	bool scrubs;                 /* nodes scrub when they are asked to, as the daemon does */
+	bool heals; /* likewise, they rebuild a damaged store, also when they start */
 	/*
 	 * What stands on a node: made when it is up, ended when no call is under way
 	 * any more.  May be NULL.
@@ -49,6 +58,10 @@ void mesh_free(struct mesh *m);
 
 struct replica *mesh_replica(struct mesh *m, uint32_t id);
 struct env_mem *mesh_disk(struct mesh *m, uint32_t id);
+
+/* For the next start of a client: the node that it tries first, and what its certificate allows. */
+void mesh_prepare_client(struct mesh *m, uint32_t id, uint32_t member, bool read_only);
+struct client *mesh_client(struct mesh *m, uint32_t id);
 
 /* Nothing comes or goes (cut), or all does again. */
 void mesh_cut(struct mesh *m, uint32_t id, bool cut);

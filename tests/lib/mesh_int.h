@@ -1,4 +1,4 @@
-/* mesh_int: what mesh.c and mesh_net.c share. */
+/* mesh_int: what the files of the mesh share. */
 #ifndef VS_TESTS_MESH_INT_H
 #define VS_TESTS_MESH_INT_H
 
@@ -8,7 +8,14 @@
 
 #include <stdatomic.h>
 
+#define MESH_BACKLOG 8u
+
 struct parcel;
+
+struct mesh_caller {
+	struct channel *channel;
+	uint32_t client;
+};
 
 struct mesh_node {
 	struct mesh *mesh;
@@ -21,6 +28,9 @@ struct mesh_node {
 	uint64_t heal_until_ns;
 	struct store *store;
 	struct replica *replica;
+	struct client *client; /* this and the next two: of a client */
+	uint32_t first_member;
+	bool is_read_only;
 	atomic_bool cut;
 	struct node_net net;
 	pthread_t postman, scrubber;
@@ -29,6 +39,8 @@ struct mesh_node {
 	struct cond cond;
 	struct parcel *first; /* by the time they are due */
 	uint64_t queued_bytes;
+	struct mesh_caller backlog[MESH_BACKLOG];
+	uint32_t backlog_count;
 	bool up, stop;
 	cluster_receive_fn *receive; /* while the node is down and waits for its rebuild */
 	void *receiver;
@@ -39,11 +51,11 @@ struct mesh {
 	struct mesh_config config;
 	struct membership members;
 	uint32_t heals;
-	struct mesh_node node[MESH_NODES + 1];
+	struct mesh_node node[MESH_MOUNTS + 1];
 	struct mutex mutex; /* of what follows */
 	struct rnd rnd;
-	struct mesh_link link[MESH_NODES + 1][MESH_NODES + 1]; /* from, to */
-	atomic_bool breaks[MESH_NODES + 1][MESH_NODES + 1];
+	struct mesh_link link[MESH_MOUNTS + 1][MESH_MOUNTS + 1]; /* from, to */
+	atomic_bool breaks[MESH_MOUNTS + 1][MESH_MOUNTS + 1];
 };
 
 static inline uint64_t mesh_now_ns(void)
@@ -62,5 +74,18 @@ struct node_net mesh_net(struct mesh_node *n);
 void mesh_hang_up(struct mesh_node *n);
 /* Hands over what arrives, in a thread of its own, until n->stop. */
 void *mesh_postman(void *node);
+
+/* --- mesh_channel.c */
+
+/* For a channel_dialer.  An address is the id of a node. */
+enum vs_err mesh_dial(void *client, const char *address, struct channel **out,
+		      char why[CHANNEL_WHY_MAX]);
+/* Hand the backlog to the node's service.  Releases the mutex meanwhile. */
+void mesh_accept(struct mesh_node *n) REQUIRES(n->mutex);
+
+/* --- mesh_client.c */
+
+enum vs_err VS_MUST_USE mesh_client_open(struct mesh_node *n);
+void mesh_client_close(struct mesh_node *n);
 
 #endif

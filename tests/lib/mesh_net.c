@@ -247,8 +247,10 @@ void *mesh_postman(void *node)
 
 	mutex_lock(&n->mutex);
 	while (!n->stop) {
-		struct parcel *p = next(n);
+		struct parcel *p;
 
+		mesh_accept(n);
+		p = n->stop ? NULL : next(n);
 		if (!p)
 			continue;
 		mutex_unlock(&n->mutex);
@@ -260,6 +262,7 @@ void *mesh_postman(void *node)
 		free(p);
 		mutex_lock(&n->mutex);
 	}
+	mesh_accept(n);
 	while (n->first) {
 		struct parcel *p = n->first;
 

@@ -1,6 +1,7 @@
 #include "tests/sim/fault_schedule.h"
 
 #include "consensus/datadir.h"
+#include "consensus/service/session.h"
 #include "engine/base/assert.h"
 #include "engine/log/record.h"
 #include "engine/store/replog_int.h"
@@ -31,6 +32,19 @@ static void say(struct weather *w, const char *format, ...)
 static uint32_t any(struct weather *w)
 {
 	return 1 + (uint32_t)rnd_below(&w->rnd, w->nodes);
+}
+
+static uint32_t any_mount(struct weather *w)
+{
+	const uint32_t n = 1 + (uint32_t)rnd_below(&w->rnd, w->nodes + w->clients);
+
+	return n <= w->nodes ? n : MESH_NODES + n - w->nodes;
+}
+
+uint32_t weather_next_mount(const struct weather *w, uint32_t id)
+{
+	id = id == w->nodes ? MESH_NODES + 1 : id + 1;
+	return id <= MESH_NODES + w->clients ? id : 0;
 }
 
 /* Short ones are more frequent. */
@@ -69,6 +83,10 @@ uint32_t weather_clock_speed(const struct weather *w, uint32_t id)
 
 bool weather_excuses(const struct weather *w, uint32_t id)
 {
+	/* A client passes on the errors of its members. */
+	for (uint32_t n = 1; mesh_is_client(id) && n <= w->nodes; n++)
+		if (weather_excuses(w, n) || w->node[n].was_hurt)
+			return true;
 	return w->ruined || w->damaged || w->node[id].hurt || (id == w->victim && w->rotten);
 }
 
@@ -102,6 +120,7 @@ static void end_node(struct weather *w, uint32_t id, bool power)
 	else
 		mesh_kill_process(w->m, id);
 	w->node[id].begin_ns = coop_now_ns() + a_while(w, 4000);
+	w->node[id].was_hurt |= w->node[id].hurt;
 	w->node[id].hurt = w->node[id].failed = false;
 	w->crashes++;
 }
@@ -115,10 +134,26 @@ static void replace_victim(struct weather *w)
 	w->failures = 0;
 }
 
+/* It fails while the nodes have no majority. */
+static void begin_client(struct weather *w, uint32_t id)
+{
+	enum vs_err err;
+
+	env_mem_set_speed(mesh_disk(w->m, id), weather_clock_speed(w, id));
+	mesh_prepare_client(w->m, id, any(w), false);
+	err = mesh_try_start(w->m, id);
+	say(w, "client %u starts: %s", id, vs_err_name(err));
+	w->node[id].begin_ns = coop_now_ns() + a_while(w, 4000);
+}
+
 static void begin_node(struct weather *w, uint32_t id)
 {
 	enum vs_err err;
 
+	if (mesh_is_client(id)) {
+		begin_client(w, id);
+		return;
+	}
 	if (id == w->victim && w->failures >= FAILURES_MAX && !w->ruined)
 		replace_victim(w);
 	if (!w->calm && w->every[0] + w->every[1] && rnd_chance(&w->rnd, 1, 6))
@@ -138,10 +173,12 @@ static void begin_node(struct weather *w, uint32_t id)
 /* Ends at one of the next calls of its disk; weather_step sees it. */
 static void fault_kill(struct weather *w)
 {
-	uint32_t id = any(w);
+	uint32_t id = any_mount(w);
 
 	w->node[id].power = false;
-	if (mesh_is_up(w->m, id))
+	if (mesh_is_client(id) && mesh_is_up(w->m, id))
+		env_mem_power_off(mesh_disk(w->m, id));
+	else if (mesh_is_up(w->m, id))
 		fail_soon(w, id, ENV_MEM_CHANGES, ENV_MEM_FAIL_POWER);
 }
 
@@ -167,7 +204,7 @@ static void fault_all(struct weather *w)
 
 static void fault_cut(struct weather *w)
 {
-	uint32_t id = any(w);
+	uint32_t id = any_mount(w);
 
 	say(w, "node %u is cut off", id);
 	mesh_cut(w->m, id, true);
@@ -176,9 +213,9 @@ static void fault_cut(struct weather *w)
 
 static void fault_parts(struct weather *w)
 {
-	uint32_t id = any(w);
+	uint32_t id = any_mount(w);
 
-	for (uint32_t to = 1; to <= w->nodes; to++) {
+	for (uint32_t to = 1; to; to = weather_next_mount(w, to)) {
 		struct mesh_link l = {.cut = rnd_chance(&w->rnd, 1, 2)};
 
 		if (to != id && l.cut)
@@ -190,20 +227,20 @@ static void fault_parts(struct weather *w)
 
 static void fault_loss(struct weather *w)
 {
-	uint32_t id = any(w);
+	uint32_t id = any_mount(w);
 	struct mesh_link l = {.lost = (uint32_t)rnd_below(&w->rnd, 400),
 			      .twice = (uint32_t)rnd_below(&w->rnd, 200),
 			      .late_ms = (uint32_t)rnd_below(&w->rnd, 60)};
 
 	say(w, "from node %u: lost %u, twice %u, late %u ms", id, l.lost, l.twice, l.late_ms);
-	for (uint32_t to = 1; to <= w->nodes; to++)
+	for (uint32_t to = 1; to; to = weather_next_mount(w, to))
 		mesh_set_link(w->m, id, to, &l);
 	w->node[id].heal_ns = coop_now_ns() + a_while(w, 8000);
 }
 
 static void fault_pause(struct weather *w)
 {
-	uint32_t id = any(w);
+	uint32_t id = any_mount(w);
 	uint64_t ns = a_while(w, 6000);
 
 	say(w, "node %u stands still for %u ms", id, (unsigned)(ns / MS));
@@ -212,7 +249,7 @@ static void fault_pause(struct weather *w)
 
 static void fault_clock(struct weather *w)
 {
-	uint32_t id = any(w);
+	uint32_t id = any_mount(w);
 	bool far = rnd_chance(&w->rnd, 1, 4); /* maybe further than read leases allow */
 	uint32_t percent = (uint32_t)rnd_between(&w->rnd, far ? 40 : 85, far ? 150 : 115);
 
@@ -446,7 +483,7 @@ static void fault_admin(struct weather *w)
 
 static void fault_break(struct weather *w)
 {
-	uint32_t from = any(w), to = any(w);
+	uint32_t from = any_mount(w), to = any_mount(w);
 
 	say(w, "the connection from node %u to %u is about to break", from, to);
 	mesh_break(w->m, from, to);
@@ -467,7 +504,7 @@ static bool allocation_fails(void)
 
 static void fault_memory(struct weather *w)
 {
-	uint32_t id = any(w);
+	uint32_t id = any_mount(w);
 
 	w->node[id].allocations = (uint32_t)rnd_between(&w->rnd, 1, 60);
 	starving = w;
@@ -506,10 +543,10 @@ static void fault_restore(struct weather *w)
 /* The longest suspensions exceed every timeout, including that of a hung disk. */
 static void fault_suspend(struct weather *w)
 {
-	uint32_t one = rnd_chance(&w->rnd, 1, 4) ? 0 : any(w);
+	uint32_t one = rnd_chance(&w->rnd, 1, 4) ? 0 : any_mount(w);
 	uint64_t ns = a_while(w, rnd_chance(&w->rnd, 1, 4) ? 40000 : 8000);
 
-	for (uint32_t id = 1; id <= w->nodes; id++) {
+	for (uint32_t id = 1; id; id = weather_next_mount(w, id)) {
 		if (one && id != one)
 			continue;
 		say(w, "node %u is suspended for %u ms", id, (unsigned)(ns / MS));
@@ -532,12 +569,12 @@ static void fault_crawl(struct weather *w)
 static void fault_mtu(struct weather *w)
 {
 	const struct mesh_link narrow = {.mtu = 1400};
-	uint32_t id = any(w);
+	uint32_t id = any_mount(w);
 	bool inbound = rnd_chance(&w->rnd, 1, 2);
 	uint64_t heal_ns = coop_now_ns() + a_while(w, 15000);
 
 	say(w, "large messages %s node %u are lost", inbound ? "to" : "from", id);
-	for (uint32_t other = 1; other <= w->nodes; other++) {
+	for (uint32_t other = 1; other; other = weather_next_mount(w, other)) {
 		uint32_t from = inbound ? other : id;
 
 		if (other == id)
@@ -560,6 +597,24 @@ static const struct {
 };
 
 /* --- the operator: a thread, since his commands wait --- */
+
+static enum vs_err take_session(void *id, const struct session *s)
+{
+	*(uint64_t *)id = s->id;
+	return VS_ERR_END;
+}
+
+static enum vs_err evict_a_client(struct weather *w, struct replica *r)
+{
+	uint64_t id = 0;
+	enum vs_err err = session_each(replica_keyspace(r), take_session, &id);
+
+	w->evictions++;
+	if (!err)
+		err = session_evict(replica_keyspace(r), id);
+	w->evictions++;
+	return err;
+}
 
 static void chore(struct weather *w, uint32_t id, struct replica *r)
 {
@@ -586,6 +641,8 @@ static void chore(struct weather *w, uint32_t id, struct replica *r)
 			  weather_excuses(w, id) || env_mem_is_off(mesh_disk(w->m, id))); /* P5 */
 	} else if (what == 3 && id == w->victim) {
 		say(w, "node %u: rebuild: %s", id, vs_err_name(replica_rebuild(r)));
+	} else if (what == 4 && w->clients) {
+		say(w, "node %u: client evict: %s", id, vs_err_name(evict_a_client(w, r)));
 	} else {
 		say(w, "node %u: snapshot: %s", id,
 		    vs_err_name(store_checkpoint(replica_store(r), NULL)));
@@ -655,6 +712,7 @@ void weather_begin(struct weather *w, uint64_t seed, uint32_t faults)
 	}
 	for (uint32_t id = 1; id <= w->nodes; id++) {
 		w->node[id].w = w;
+		w->node[id].was_hurt = false;
 		env_mem_set_sync_hook(mesh_disk(w->m, id), sync_takes, &w->node[id]);
 	}
 	if (!w->enrolled)
@@ -669,7 +727,7 @@ static void heal(struct weather *w, uint32_t id)
 	static const struct mesh_link good;
 
 	mesh_cut(w->m, id, false);
-	for (uint32_t to = 1; to <= w->nodes; to++)
+	for (uint32_t to = 1; to; to = weather_next_mount(w, to))
 		mesh_set_link(w->m, id, to, &good);
 	w->node[id].heal_ns = 0;
 }
@@ -702,7 +760,7 @@ static void tend(struct weather *w, uint32_t id)
 
 void weather_tend(struct weather *w)
 {
-	for (uint32_t id = 1; id <= w->nodes; id++)
+	for (uint32_t id = 1; id; id = weather_next_mount(w, id))
 		tend(w, id);
 	if (w->calm && !is_enrolled(w))
 		operate(w);
@@ -721,7 +779,7 @@ void weather_end(struct weather *w)
 	say(w, "everything is good from now on");
 	w->calm = true;
 	alloc_fail_ask = NULL;
-	for (uint32_t id = 1; id <= w->nodes; id++) {
+	for (uint32_t id = 1; id; id = weather_next_mount(w, id)) {
 		coop_pause(id, 0);
 		env_mem_set_speed(mesh_disk(w->m, id), 100);
 		env_mem_fail_at(mesh_disk(w->m, id), 0, ENV_MEM_FAIL_NONE);

@@ -55,6 +55,7 @@ struct weather {
 	/* The owner sets these, and the rest to zero. */
 	struct mesh *m;
 	uint32_t nodes, victim;
+	uint32_t clients; /* they suffer all that does not need a disk, and are evicted */
 	void (*say)(void *arg, const char *text); /* what happens */
 	void *arg;
 
@@ -71,10 +72,11 @@ struct weather {
 		int32_t drift;               /* of its clock, in percent */
 		bool power;                  /* what happens when its disk goes off */
 		bool hurt;                   /* its disk gave it a reason to end, in this life */
+		bool was_hurt;               /* in an earlier life of this round */
 		bool scarred;                /* WEATHER_SCATTER has struck it */
 		bool incomplete;             /* a damaged node sent it a snapshot without chunks */
 		bool failed;                 /* it cannot go on */
-	} node[MESH_NODES + 1];
+	} node[MESH_MOUNTS + 1];
 	bool rotten;       /* the victim's disk may hold damage */
 	uint32_t failures; /* of the victim with that disk */
 	uint32_t chores;   /* for the operator to do */
@@ -83,7 +85,11 @@ struct weather {
 	bool damaged; /* set by the owner while any disk may hold damage that it has made */
 	pthread_t operator_thread;
 	uint64_t crashes;
+	uint64_t evictions; /* counts their beginnings and their ends */
 };
+
+/* The id after this one among the nodes, then the clients.  0: before the first, after the last. */
+uint32_t weather_next_mount(const struct weather *w, uint32_t id);
 
 /* faults: those allowed. */
 void weather_begin(struct weather *w, uint64_t seed, uint32_t faults);

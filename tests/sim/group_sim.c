@@ -19,6 +19,7 @@
 #define LONG_PATIENCE_NS (5 * PATIENCE_NS)
 #define BRIEF_RECOVERED_S 5u
 #define USERS_MAX 16u
+#define TINY_CACHE_BYTES 4096u
 #define RUIN_STEPS 12u
 /* With all faults at once, nodes seldom keep a lease; so one round in three has only these. */
 #define LEASE_FAULTS                                                                 \
@@ -67,6 +68,13 @@ static void weather_says(void *arg, const char *text)
 
 /* --- what stands on a node --- */
 
+uint32_t group_pick_mount(const struct group_sim *s, struct rnd *rnd)
+{
+	if (s->weather.clients && rnd_chance(rnd, 3, 5))
+		return MESH_NODES + 1 + (uint32_t)rnd_below(rnd, s->weather.clients);
+	return 1 + (uint32_t)rnd_below(rnd, s->o.nodes);
+}
+
 static void node_up(void *arg, uint32_t id)
 {
 	struct group_sim *s = arg;
@@ -76,6 +84,7 @@ static void node_up(void *arg, uint32_t id)
 			       .commit_ms = GROUP_COMMIT_MS,
 			       .lease_ms = n->lease_ms,
 			       .recovered_s = s->recovered_s,
+			       .leaves_expiry = mesh_is_client(id),
 			       .grace_ms = GRACE_MS};
 	enum vs_err err;
 
@@ -160,6 +169,13 @@ static void insist_on_all(struct group_sim *s, enum vs_err (*step)(struct call *
 			  const char *what)
 {
 	for (uint32_t id = 1; id <= s->o.nodes; id++)
+		insist(s, id, step, what);
+}
+
+static void insist_on_mounts(struct group_sim *s, enum vs_err (*step)(struct call *u),
+			     const char *what)
+{
+	for (uint32_t id = 1; id; id = weather_next_mount(&s->weather, id))
 		insist(s, id, step, what);
 }
 
@@ -318,12 +334,12 @@ static void round_of_work(struct group_sim *s)
 	usleep(200000); /* what is late arrives */
 	if (s->with & GROUP_DAMAGE)
 		cure_damage(s);
-	insist_on_all(s, group_forget_all, "P6: no service");
+	insist_on_mounts(s, group_forget_all, "P6: no service");
 	for (int twice = 0; twice < 2; twice++)
-		insist_on_all(s, group_check_settled, "P6: not back in order");
+		insist_on_mounts(s, group_check_settled, "P6: not back in order");
 	if (s->tier)
 		check_tier(s, &rnd);
-	insist_on_all(s, load_tree, "P5: the tree cannot be read");
+	insist_on_mounts(s, load_tree, "P5: the tree cannot be read");
 	if (s->with & GROUP_OBJECTS)
 		insist(s, s->o.nodes, group_objects_check, "P1: the objects cannot be read");
 	insist(s, 1 + s->next / GROUP_ROUND % s->o.nodes, group_data_check,
@@ -331,7 +347,7 @@ static void round_of_work(struct group_sim *s)
 	if (!s->failed)
 		check(s, &s->end);
 	if (s->with)
-		check_archive(s, 1 + (uint32_t)rnd_below(&rnd, s->o.nodes));
+		check_archive(s, group_pick_mount(s, &rnd));
 	s->weather.damaged = s->bucket_garbled = false;
 	s->start = s->end;
 }
@@ -376,7 +392,7 @@ static void check_liveness(struct group_sim *s)
 	l.sickness = (enum sickness)rnd_below(&rnd, SICKNESSES);
 	if (!liveness_check(&l))
 		group_wrong(s, "P6: %s", l.why);
-	insist_on_all(s, group_forget_all, "P6: no service");
+	insist_on_mounts(s, group_forget_all, "P6: no service");
 }
 
 static void all_rounds(struct group_sim *s)
@@ -385,6 +401,10 @@ static void all_rounds(struct group_sim *s)
 	insist(s, 1, make_root, "P6: the group does not form");
 	if (s->o.faults & WEATHER_LIVENESS && !s->with)
 		check_liveness(s);
+	if (s->with & GROUP_CLIENTS) {
+		s->weather.clients = MESH_MOUNTS - MESH_NODES;
+		insist_on_mounts(s, group_forget_all, "P6: a client cannot mount");
+	}
 	if (s->with)
 		insist(s, 1, group_archive_make, "P7: no new directory");
 	if (s->tier)
@@ -401,7 +421,7 @@ static void all_rounds(struct group_sim *s)
 	insist_for(s, s->weather.victim % s->o.nodes + 1, group_snapshots_delete,
 		   "P7: deleting snapshots fails", LONG_PATIENCE_NS);
 	insist(s, 1, group_delete_all, "P7: deleting fails");
-	insist_on_all(s, group_forget_all, "P6: no service");
+	insist_on_mounts(s, group_forget_all, "P6: no service");
 	insist_on_all(s, group_check_empty, "F85: something is left");
 	if (!s->tier)
 		return;
@@ -430,6 +450,8 @@ static void draw_options(struct group_sim *s, struct rnd *rnd)
 
 	for (uint32_t id = 1; kind && id <= MESH_NODES; id++)
 		s->node[id].lease_ms = kind == 1 ? mixed_ms[rnd_below(rnd, 3)] : READ_LEASE_MS;
+	for (uint32_t id = MESH_NODES + 1; id <= MESH_MOUNTS; id++)
+		s->node[id].lease_ms = s->node[id - MESH_NODES].lease_ms;
 	s->recovered_s = recovered_s[rnd_below(rnd, 4)];
 }
 
@@ -480,7 +502,7 @@ bool group_sim_run(const struct group_sim_options *o, struct group_sim_result *r
 	s->weather.nodes = s->o.nodes;
 	s->weather.victim = (uint32_t)rnd_between(&rnd, 1, s->o.nodes);
 	coop_begin(o->seed, calms[rnd_below(&rnd, 4)]);
-	for (uint32_t id = 1; id <= MESH_NODES; id++)
+	for (uint32_t id = 1; id <= MESH_MOUNTS; id++)
 		rwlock_init(&s->node[id].moving);
 	draw_options(s, &rnd);
 	draw_activities(s, &rnd);
@@ -489,6 +511,7 @@ bool group_sim_run(const struct group_sim_options *o, struct group_sim_result *r
 	if (s->with & GROUP_TIER)
 		group_tier_new(s);
 	mc.count = s->o.nodes;
+	mc.client_cache_bytes = o->seed % 4 ? 0 : TINY_CACHE_BYTES;
 	mc.scrubs = mc.heals = s->with & GROUP_DAMAGE;
 	mesh_new_with(&mc, &s->m);
 	s->weather.m = s->m;
@@ -501,11 +524,13 @@ bool group_sim_run(const struct group_sim_options *o, struct group_sim_result *r
 	r->known = s->known;
 	r->unknown = s->unknown;
 	r->crashes = (uint32_t)s->weather.crashes;
+	for (uint32_t id = MESH_NODES + 1; id <= MESH_MOUNTS; id++)
+		mesh_kill_process(s->m, id);
 	for (uint32_t id = 1; id <= s->o.nodes; id++)
 		mesh_kill_process(s->m, id);
 	s->counts.heals = mesh_heals(s->m);
 	mesh_free(s->m);
-	for (uint32_t id = 1; id <= MESH_NODES; id++)
+	for (uint32_t id = 1; id <= MESH_MOUNTS; id++)
 		rwlock_fini(&s->node[id].moving);
 	r->counts = s->counts;
 	group_free_mounts(s);

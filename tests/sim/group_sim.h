@@ -37,7 +37,8 @@ enum group_activity {
 	GROUP_DAMAGE = 8,    /* several nodes are damaged and rebuilt, in place of the victim */
 	GROUP_TIER = 16,     /* file data goes to a bucket; with GROUP_OFFLINE, copies use it too */
 	GROUP_OBJECTS = 32,  /* the S3 gateway puts, copies and deletes objects, with conditions */
-	GROUP_ACTIVITIES = 63,
+	GROUP_CLIENTS = 64,  /* two network clients have users too */
+	GROUP_ACTIVITIES = 127,
 	GROUP_DEFAULT = GROUP_ACTIVITIES,
 };
 
@@ -75,6 +76,7 @@ struct group_sim_counts {
 	uint64_t packs_rewritten; /* to merge them, or to drop their garbage */
 	uint64_t bucket_restores, take_overs;
 	uint64_t copies_run, images_run, repairs_run, pack_indexes_rebuilt;
+	uint64_t client_failovers, client_sessions_lost, client_recalls, client_deferred_creates;
 };
 
 struct group_sim_result {

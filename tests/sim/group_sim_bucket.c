@@ -211,7 +211,7 @@ static enum vs_err client_list(struct objstore *o, struct objstore_listing *list
 	return VS_OK;
 }
 
-static void client_close(struct objstore *o)
+static void close_client(struct objstore *o)
 {
 	free(o);
 }
@@ -222,7 +222,7 @@ enum vs_err group_bucket_open(void *arg, const struct objstore_address *address,
 	struct client *c = alloc_sure(sizeof *c);
 
 	(void)address;
-	*c = (struct client){{client_put, client_get, client_remove, client_list, client_close,
+	*c = (struct client){{client_put, client_get, client_remove, client_list, close_client,
 			      false},
 			     arg,
 			     timeout_ms,

@@ -40,6 +40,15 @@ void group_unmount(struct group_sim *s, uint32_t id)
 	struct lease_stats stats;
 
 	km_disconnect(s->node[id].kernel);
+	if (mesh_is_client(id)) {
+		struct client_status client;
+
+		client_status(mesh_client(s->m, id), &client);
+		s->counts.client_failovers += client.connections - 1;
+		s->counts.client_sessions_lost += client.sessions_lost;
+		s->counts.client_recalls += client.recalls;
+		return;
+	}
 	lease_stats(cluster_lease(replica_cluster(s->node[id].fs->replica)), &stats);
 	s->counts.revocations += stats.revocations;
 }
@@ -55,6 +64,11 @@ void group_free_mounts(struct group_sim *s)
 /* --- the assumption of P4 --- */
 
 /* 2/3 of the lease and the delay, on the holder's clock, must fit the lease on any other. */
+static bool outlasts(uint32_t lease_ms, uint32_t delay_ms, uint32_t speed, uint32_t fastest)
+{
+	return (lease_ms * 2 / 3 + delay_ms) * fastest > lease_ms * speed;
+}
+
 void group_check_clocks(struct group_sim *s)
 {
 	uint64_t now = coop_now_ns();
@@ -73,8 +87,16 @@ void group_check_clocks(struct group_sim *s)
 			m->delay_ms = delay_ms;
 			m->delay_until_ns = now + DOUBT_NS;
 		}
-		if ((n->lease_ms * 2 / 3 + m->delay_ms) * fastest > n->lease_ms * speed)
+		if (outlasts(n->lease_ms, m->delay_ms, speed, fastest))
 			n->doubt_until_ns = now + DOUBT_NS;
+		/* A client uses the lease of any node, which runs on both their clocks. */
+		for (uint32_t id = 1; mesh_is_client(m->node) && id <= s->o.nodes; id++) {
+			const uint32_t its = weather_clock_speed(&s->weather, id);
+
+			if (s->node[id].lease_ms && outlasts(s->node[id].lease_ms, m->delay_ms,
+							     its < speed ? its : speed, fastest))
+				n->doubt_until_ns = now + DOUBT_NS;
+		}
 	}
 }
 
@@ -197,7 +219,7 @@ static void start_watcher(struct call *u, const struct gm_op *op)
 	w->home.rnd = rnd_of(rnd_next(&u->rnd));
 	w->home.kc.pid = ~u->number;
 	w->home.fs = NULL;
-	move_to(&w->home, (uint32_t)rnd_between(&u->rnd, 1, u->s->o.nodes));
+	move_to(&w->home, group_pick_mount(u->s, &u->rnd));
 	if (op->tag && op->tag != u->number && rnd_chance(&u->rnd, 1, 4))
 		km_evict(w->home.kc.k, group_id_of(u, op->tag));
 	mutex_init(&w->mutex);

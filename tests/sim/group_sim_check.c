@@ -1,6 +1,7 @@
 /* What must hold of the nodes themselves: of their messages, and of their stores. */
 #include "tests/sim/group_sim_int.h"
 
+#include "consensus/service/session.h"
 #include "engine/repair/object_check.h"
 #include "fs/ops/ops.h"
 #include "tests/lib/coop.h"
@@ -91,9 +92,30 @@ enum vs_err group_none_of(struct call *u, const char *kinds)
 	return err;
 }
 
+static enum vs_err is_of_running_client(void *sim, const struct session *session)
+{
+	struct group_sim *s = sim;
+
+	for (uint32_t id = MESH_NODES + 1; id <= MESH_MOUNTS; id++)
+		if (mesh_is_up(s->m, id) && replica_session(mesh_replica(s->m, id)) == session->id)
+			return VS_OK;
+	return VS_ERR_BUSY;
+}
+
+/* Until the session of a dead client has ended, one of its proposals may still take effect. */
+static enum vs_err VS_MUST_USE check_sessions(struct call *u)
+{
+	uint64_t ended = 0;
+	enum vs_err err = session_each(u->fs->keys, is_of_running_client, u->s);
+
+	if (!err)
+		err = session_next_ended(u->fs->keys, &ended);
+	return err == VS_ERR_END ? VS_OK : err ? err : VS_ERR_BUSY;
+}
+
 enum vs_err group_check_settled(struct call *u)
 {
-	struct node *n = replica_node(u->fs->replica);
+	struct node *n;
 	struct node_status st;
 	struct fs_stats fs;
 	struct vfs_attr a;
@@ -103,8 +125,14 @@ enum vs_err group_check_settled(struct call *u)
 
 	if (err)
 		return err;
-	node_status(n, &st);
 	fs_stats(u->fs, &fs);
+	if (mesh_is_client(u->node))
+		return fs.dirty_bytes ? VS_ERR_BUSY : VS_OK;
+	err = check_sessions(u);
+	if (err)
+		return err;
+	n = replica_node(u->fs->replica);
+	node_status(n, &st);
 	for (uint32_t i = 0; i < st.count; i++)
 		votes |= st.peer[i].id == st.id && st.peer[i].member == MEMBER_VOTER;
 	if (votes && node_is_whole(n) && st.applied == st.last && !fs.dirty_bytes) /* P8 */

@@ -73,7 +73,7 @@ struct group_sim {
 	struct group_sim_options o;
 	struct mesh *m;
 	struct weather weather;
-	struct group_node node[MESH_NODES + 1];
+	struct group_node node[MESH_MOUNTS + 1];
 	struct group_mount *mounts;
 	struct group_sim_counts counts;
 	uint32_t with; /* enum group_activity: those of this run */
@@ -134,6 +134,9 @@ void group_event(struct group_sim *s, const char *format, ...)
 /* Something does not hold; the first counts. */
 void group_wrong(struct group_sim *s, const char *format, ...)
 	__attribute__((format(printf, 2, 3)));
+
+/* A node or a client. */
+uint32_t group_pick_mount(const struct group_sim *s, struct rnd *rnd);
 
 /* --- group_sim_ops.c */
 

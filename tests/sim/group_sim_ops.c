@@ -65,7 +65,8 @@ static void linger(struct call *u, uint32_t tag)
 	struct call reader = *u;
 
 	usleep((useconds_t)rnd_between(&u->rnd, 500, 2000) * GROUP_COMMIT_MS);
-	reader.node = u->node % s->o.nodes + 1;
+	reader.node = weather_next_mount(&s->weather, u->node);
+	reader.node += !reader.node;
 	if (s->peeking)
 		return;
 	s->peeking = true;
@@ -130,13 +131,15 @@ static void begin_version(struct call *u, const struct gm_op *op)
 							  .end = UINT64_MAX};
 }
 
-/* Identifies the node's lease in its replica; 0: none. */
+/* Identifies the node's lease in its replica; 0: none, or a client's, which ends without a trace.
+ */
 static uint64_t lease_of(const struct call *u)
 {
 	struct roster r;
-	const struct roster_holder *h = roster_load(replica_store(u->fs->replica), &r)
-						? NULL
-						: roster_find(&r, mesh_member(u->s->m, u->node));
+	const struct roster_holder *h =
+		mesh_is_client(u->node) || roster_load(replica_store(u->fs->replica), &r)
+			? NULL
+			: roster_find(&r, mesh_member(u->s->m, u->node));
 
 	return h && !h->revoked ? h->joined : 0;
 }
@@ -170,7 +173,8 @@ static void op_create(struct call *u)
 	uint32_t at, created;
 	const bool exclusive = u->number % 2;
 	const uint64_t crashes = u->s->weather.crashes, began_ns = coop_now_ns();
-	bool known, deferred;
+	const uint64_t evictions = u->s->weather.evictions;
+	bool known, deferred, lasts;
 
 	op.dir = group_pick_dir(u);
 	op.name = group_pick_name(u);
@@ -182,6 +186,7 @@ static void op_create(struct call *u)
 			 VFS_OPEN_WRITE | VFS_OPEN_TRUNC | (exclusive ? VFS_OPEN_EXCL : 0), &h, &a);
 	deferred = !err && !u->c.index;
 	u->s->counts.deferred_creates += deferred;
+	u->s->counts.client_deferred_creates += deferred && mesh_is_client(u->node);
 	if (err)
 		u->s->version[u->number].tag = 0;
 	else
@@ -202,8 +207,13 @@ static void op_create(struct call *u)
 		known = group_end(u, at, err) && !err;
 	}
 	/* A reservation lasts unless nodes restart, or its node gives up storing the create. */
-	if (exclusive && crashes == u->s->weather.crashes &&
-	    coop_now_ns() - began_ns < GROUP_TIMEOUT_MS * UINT64_C(1000000))
+	lasts = crashes == u->s->weather.crashes;
+	/* A client's also outlasts its member, but not its session. */
+	if (mesh_is_client(u->node))
+		lasts = u->s->weather.crashes - crashes <= 1 && evictions % 2 == 0 &&
+			evictions == u->s->weather.evictions &&
+			!env_mem_is_off(mesh_disk(u->s->m, u->node));
+	if (exclusive && lasts && coop_now_ns() - began_ns < GROUP_TIMEOUT_MS * UINT64_C(1000000))
 		deferred = false;
 	if (deferred && (u->s->o.faults || u->s->with & GROUP_DAMAGE) &&
 	    (!known || !lease || lease != lease_of(u)))
@@ -343,38 +353,39 @@ static const struct {
 	uint32_t weight;
 	bool moves;    /* alone among the users of its node */
 	uint32_t with; /* only in runs with one of these activities; 0: in all */
+	bool needs_store;
 } ops[] = {
-	{op_make, 14, false, 0},
-	{op_create, 14, true, 0},
-	{op_replace, 10, true, 0},
-	{op_remove, 14, true, 0},
-	{op_rename, 16, true, 0},
-	{op_link, 5, true, 0},
-	{op_chmod, 4, false, 0},
-	{op_setxattr, 3, false, 0},
-	{group_op_getxattr, 3, false, 0},
-	{group_op_lookup, 14, false, 0},
-	{group_op_look, 8, false, 0},
-	{group_op_read, 10, false, 0},
-	{group_op_list, 8, false, 0},
-	{group_op_append, 14, false, 0},
-	{group_op_update, 14, false, 0},
-	{group_op_count, 8, false, 0},
-	{op_check_data, 3, false, 0},
-	{group_op_object_get, 6, false, 0},
-	{group_op_save, 16, false, GROUP_ACTIVITIES},
-	{group_op_extend, 8, false, GROUP_ACTIVITIES},
-	{group_op_discard, 4, false, GROUP_ACTIVITIES},
-	{group_op_snapshot, 5, false, GROUP_SNAPSHOTS},
-	{group_op_snapshot_read, 2, false, GROUP_SNAPSHOTS},
-	{group_op_restore, 4, false, GROUP_SNAPSHOTS},
-	{group_op_sweep, 1, false, GROUP_SNAPSHOTS},
-	{group_op_backup, 3, false, GROUP_BACKUPS},
-	{group_op_damage, 10, false, GROUP_DAMAGE},
-	{group_op_maintain, 4, false, GROUP_DAMAGE},
-	{group_op_tier, 6, false, GROUP_TIER},
-	{group_op_copy, 1, false, GROUP_TIER},
-	{group_op_object, 40, false, GROUP_OBJECTS},
+	{op_make, 14, false, 0, false},
+	{op_create, 14, true, 0, false},
+	{op_replace, 10, true, 0, false},
+	{op_remove, 14, true, 0, false},
+	{op_rename, 16, true, 0, false},
+	{op_link, 5, true, 0, false},
+	{op_chmod, 4, false, 0, false},
+	{op_setxattr, 3, false, 0, false},
+	{group_op_getxattr, 3, false, 0, false},
+	{group_op_lookup, 14, false, 0, false},
+	{group_op_look, 8, false, 0, false},
+	{group_op_read, 10, false, 0, false},
+	{group_op_list, 8, false, 0, false},
+	{group_op_append, 14, false, 0, false},
+	{group_op_update, 14, false, 0, false},
+	{group_op_count, 8, false, 0, false},
+	{op_check_data, 3, false, 0, false},
+	{group_op_object_get, 6, false, 0, false},
+	{group_op_save, 16, false, GROUP_ACTIVITIES, false},
+	{group_op_extend, 8, false, GROUP_ACTIVITIES, false},
+	{group_op_discard, 4, false, GROUP_ACTIVITIES, false},
+	{group_op_snapshot, 5, false, GROUP_SNAPSHOTS, true},
+	{group_op_snapshot_read, 2, false, GROUP_SNAPSHOTS, false},
+	{group_op_restore, 4, false, GROUP_SNAPSHOTS, true},
+	{group_op_sweep, 1, false, GROUP_SNAPSHOTS, true},
+	{group_op_backup, 3, false, GROUP_BACKUPS, true},
+	{group_op_damage, 10, false, GROUP_DAMAGE, true},
+	{group_op_maintain, 4, false, GROUP_DAMAGE, true},
+	{group_op_tier, 6, false, GROUP_TIER, true},
+	{group_op_copy, 1, false, GROUP_TIER, true},
+	{group_op_object, 40, false, GROUP_OBJECTS, true},
 };
 enum { OPS = sizeof ops / sizeof *ops };
 
@@ -417,9 +428,11 @@ void group_operation(struct group_sim *s)
 	if (s->o.skip && s->o.skip[u.number - GM_FIRST_TAG])
 		return;
 	u.rnd = rnd_of(s->o.seed ^ (uint64_t)u.number * 0xd1342543de82ef95u);
-	u.node = 1 + (uint32_t)rnd_below(&u.rnd, s->o.nodes);
+	u.node = group_pick_mount(s, &u.rnd);
 	u.c = (struct vfs_call){.uid = u.number};
 	what = choose(&u);
+	if (ops[what].needs_store && mesh_is_client(u.node))
+		u.node = 1 + (uint32_t)rnd_below(&u.rnd, s->o.nodes);
 	n = &s->node[u.node];
 	take(&n->moving, ops[what].moves);
 	if (enter(&u)) {

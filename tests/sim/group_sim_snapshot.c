@@ -36,12 +36,38 @@ struct archive_op *archive_pick_snapshot(struct call *u)
 	return chosen;
 }
 
+struct search {
+	struct bytes name;
+	uint64_t id;
+};
+
+static enum vs_err match_name(void *arg, const struct snapshot_entry *e)
+{
+	struct search *s = arg;
+
+	if (!bytes_cmp(e->name, s->name))
+		s->id = e->id;
+	return VS_OK;
+}
+
+/* A client learns the id only. */
+static enum vs_err find_by_name(struct call *u, struct bytes name, struct snapshot_record *out)
+{
+	struct search s = {.name = name};
+	enum vs_err err;
+
+	if (!mesh_is_client(u->node))
+		return snapshot_find(replica_store(u->fs->replica), name, out);
+	err = snapshot_list(u->fs->keys, 0, match_name, &s);
+	*out = (struct snapshot_record){.id = s.id};
+	return err || s.id ? err : VS_ERR_NOENT;
+}
+
 enum vs_err archive_find_snapshot(struct call *u, const struct archive_op *snapshot,
 				  struct snapshot_record *out)
 {
 	char name[ARCHIVE_NAME_MAX];
-	enum vs_err err = snapshot_find(replica_store(u->fs->replica),
-					archive_name(snapshot->number, name), out);
+	enum vs_err err = find_by_name(u, archive_name(snapshot->number, name), out);
 
 	if (err == VS_ERR_NOENT && snapshot->acknowledged && snapshot->end < u->begin &&
 	    !snapshot->deleting)

@@ -72,6 +72,7 @@ static const struct fault activities[] = {
 	{"objects", GROUP_OBJECTS},
 	{"damage", GROUP_DAMAGE},
 	{"tier", GROUP_TIER},
+	{"clients", GROUP_CLIENTS},
 	{"all", GROUP_ACTIVITIES},
 	{"none", 0},
 	{NULL, 0},
@@ -91,7 +92,7 @@ static const char usage[] =
 	"                 fail full read rot gone admin break memory options restore ruin\n"
 	"                 scatter suspend crawl mtu liveness\n"
 	"  --with LIST    what else a group may do, likewise (all):\n"
-	"                 snapshots backups offline damage tier objects\n"
+	"                 snapshots backups offline damage tier objects clients\n"
 	"  --only LIST    only these operations, as a failing run prints them\n"
 	"  --trace        print every operation\n"
 	"  --keep         do not make a failing run shorter\n";
