@@ -90,6 +90,9 @@ enum vs_err VS_MUST_USE replica_allow_split_blocks(struct replica *r);
  * A client hears only about objects whose records it has read: of the first change after each read,
  * and always of a hold, a changed ACL and a moved directory.  A NULL effect says that some were
  * missed, and that the records have to be read again.
+ *
+ * A record that another node has failed to write may be reported too, as a refused
+ * TXN_NEEDS_RECORD.  That is a hint for fairness, and can be left out.
  */
 typedef void (*replica_observer_fn)(void *arg, const struct txn_effect *effect);
 void replica_set_observer(struct replica *r, replica_observer_fn observe, void *arg);

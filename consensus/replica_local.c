@@ -203,11 +203,24 @@ const struct keyspace_ops replica_keyspace_ops = {
 
 /* --- changes by other nodes --- */
 
-static void on_applied(void *arg, const struct log_record *rec)
+static void on_refused_effect(void *arg, const struct txn_effect *e)
 {
 	const struct local_replica *r = arg;
 
-	txn_decode_effects(rec->meta, r->observe, r->observe_arg);
+	if (e->kind == TXN_RECORD_WRITTEN)
+		r->observe(r->observe_arg, &(struct txn_effect){.kind = TXN_NEEDS_RECORD,
+								.refused = true,
+								.object = e->object});
+}
+
+static void on_applied(void *arg, const struct log_record *rec, bool happened)
+{
+	const struct local_replica *r = arg;
+
+	if (happened)
+		txn_decode_effects(rec->meta, r->observe, r->observe_arg);
+	else
+		txn_decode_effects(rec->meta, on_refused_effect, arg);
 }
 
 static void local_set_observer(struct replica *replica, replica_observer_fn observe, void *arg)

@@ -149,12 +149,12 @@ enum vs_err VS_MUST_USE node_wait(struct node *n, uint64_t index);
 void node_sleep(struct node *n, uint32_t ms);
 
 /*
- * Called for each transaction that another node proposed and that happened,
+ * Called for each transaction that another node proposed, whether or not it happened,
  * in log order, from the thread that applies: it must be quick and call neither
  * the node nor the store's changes.  After setting another (or NULL) the old one
  * is not called any more.
  */
-typedef void (*node_seen_fn)(void *arg, const struct log_record *rec);
+typedef void (*node_seen_fn)(void *arg, const struct log_record *rec, bool happened);
 void node_set_observer(struct node *n, node_seen_fn seen, void *arg);
 
 /* For store_set_fetch, arg is the node: data of a damaged chunk from another node. */

@@ -100,17 +100,17 @@ static void on_record(void *arg, const struct log_record *rec, bool happened)
 	enum vs_err err;
 
 	a->at_mark |= rec->type == LOG_CHECKPOINT;
-	if (!happened || rec->type != LOG_TXN)
+	if (rec->type != LOG_TXN)
 		return;
-	if (n->cfg.applied)
+	if (happened && n->cfg.applied)
 		n->cfg.applied(n->cfg.arg, rec);
 	err = txn_reader_init(&r, rec->meta);
-	vs_assert(!err);
-	if (node_slots_owns(n, r.session))
+	vs_assert(!err || !happened);
+	if (err || node_slots_owns(n, r.session))
 		return;
 	mutex_lock(&a->observer_mutex);
 	if (a->observer)
-		a->observer(a->observer_arg, rec);
+		a->observer(a->observer_arg, rec, happened);
 	mutex_unlock(&a->observer_mutex);
 }
 

@@ -84,6 +84,7 @@ enum txn_effect_kind {
 struct txn_effect {
 	enum txn_effect_kind kind;
 	bool may_create; /* a write without a condition before it: the object may not exist yet */
+	bool refused;    /* only for an observer: the transaction did not happen */
 	uint64_t object;
 	uint64_t file; /* 0 if the hold does not name it */
 	struct bytes name, value;

@@ -4,6 +4,7 @@
 #include "fs/coherence/notify.h"
 #include "fs/coherence/orphan.h"
 #include "fs/coherence/pending.h"
+#include "fs/coherence/turn.h"
 #include "fs/coherence/usage.h"
 
 #include <stdlib.h>
@@ -29,9 +30,11 @@ static void take_over(struct fs *fs, uint64_t id)
 enum vs_err coherence_new(struct fs *fs)
 {
 	static const struct commit_rules alone = {
-		DATA_IN_PLACE, false, admit, usage_txn_unmapped, pending_txn_appear, take_over};
+		DATA_IN_PLACE,      false,     admit,     usage_txn_unmapped,
+		pending_txn_appear, take_over, turn_await};
 	static const struct commit_rules shared = {
-		DATA_MERGING, true, admit, usage_txn_unmapped, pending_txn_appear, take_over};
+		DATA_MERGING,       true,      admit,     usage_txn_unmapped,
+		pending_txn_appear, take_over, turn_await};
 	bool clustered = replica_clustered(fs->replica);
 	bool leases = clustered && fs->config.lease_ms && !fs->config.stepped;
 	struct coherence *co = calloc(1, sizeof *co);
@@ -83,6 +86,10 @@ static void observe(void *arg, const struct txn_effect *e)
 		orphan_missed(fs);
 		return;
 	}
+	if (e->refused)
+		turn_note_refusal(fs, e->object);
+	if (e->kind == TXN_RECORD_WRITTEN)
+		turn_note_success(fs, e->object);
 	if (e->kind == TXN_RECORD_WRITTEN || e->kind == TXN_RECORD_UPDATED)
 		atomic_store_explicit(&fs->last_changed, e->object, memory_order_relaxed);
 	if (e->kind == TXN_RECORD_WRITTEN && (i = inode_find(&fs->table, e->object))) {

@@ -10,12 +10,18 @@
 #define SEEN_DIRS 1021u
 #define LOCK_CACHES 31u
 #define HANDOVERS_MAX 32u
+#define TURNS 61u
 #define FOUND_SLOTS 65536u
 
 /* The objects that a thread found under its last two names; 0: none (moved.c). */
 struct found {
 	_Atomic uint64_t id, previous;
 	_Atomic uint32_t name, names; /* the hash of the last one; their number */
+};
+
+/* A file that another node is waiting to change; id 0: none (turn.c). */
+struct turn {
+	_Atomic uint64_t id, until_ms;
 };
 
 struct coherence {
@@ -27,6 +33,7 @@ struct coherence {
 	_Atomic uint64_t cached_locks[LOCK_CACHES]; /* files (lock_cache.h), or 0 */
 	_Atomic uint64_t *page_version;             /* PAGE_VERSIONS of them (view.c) */
 	struct found *found;                        /* FOUND_SLOTS of them, by thread */
+	struct turn turn[TURNS];
 	_Atomic uint32_t unobserved; /* periods in which other nodes' changes were not counted */
 	_Atomic bool missed;         /* since the open files were last looked at (orphan.c) */
 	struct mutex mutex;          /* of what follows */

@@ -207,6 +207,8 @@ enum vs_err commit_early(struct fs *fs, struct inode *i, struct vfs_call *c)
 	bool done = !d || wbuf_empty(&d->buf);
 	enum vs_err err = VS_OK;
 
+	if (!done && draft_merges(d))
+		fs->rules->await_turn(fs, i->id);
 	while (!done && !err)
 		err = store_front(fs, i, c, REACH_BYTES, &done);
 	return err;
@@ -309,6 +311,8 @@ static enum vs_err VS_MUST_USE commit(struct fs *fs, struct inode *i, struct vfs
 	bool done = false;
 	enum vs_err err = VS_OK;
 
+	if (d && d->changed && d->state != DATA_ONE_SHOT)
+		fs->rules->await_turn(fs, i->id);
 	if (d && d->changed)
 		err = fs->rules->admit(fs, i);
 	while (d && d->changed && !done && !err)

@@ -72,6 +72,8 @@ struct commit_rules {
 	void (*txn_appear)(struct fs *fs, struct txn *t, uint64_t id, const struct object *o);
 	/* Have another session commit the version of file id that it has saved; this may wait. */
 	void (*take_over)(struct fs *fs, uint64_t id);
+	/* Before the first attempt to store a draft: wait if another session has lost a race. */
+	void (*await_turn)(struct fs *fs, uint64_t id);
 };
 
 /* Make a transition that the table allows, between two states that have a draft. */

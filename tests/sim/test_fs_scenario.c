@@ -268,6 +268,20 @@ static enum vs_err do_write(struct scene *s)
 	return write_run(s, s->word[2]);
 }
 
+static enum vs_err do_appends(struct scene *s)
+{
+	const struct file f = *s->f; /* other commands run meanwhile */
+	struct vfs_call c = {0};
+	enum vs_err err = VS_OK;
+
+	for (uint64_t left = number(s, 2); left && !err; left--) {
+		err = vfs_write(f.fs, &c, f.h, 0, "x", 1, false);
+		if (!err)
+			err = vfs_fsync(f.fs, &c, f.h);
+	}
+	return err;
+}
+
 static enum vs_err read_runs(struct scene *s, size_t len)
 {
 	size_t got = 0, used = 0;
@@ -445,6 +459,7 @@ static const struct {
 	{"exit", scene_exit},
 	{"lag", do_lag},
 	{"within", do_within},
+	{"appends", do_appends},
 };
 
 /* Carry out the command in line; its result is in s->result. */

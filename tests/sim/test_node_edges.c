@@ -470,8 +470,9 @@ static void late_refusal(void **state)
 	end();
 }
 
-static void checkpoint_now(void *n, const struct log_record *rec)
+static void checkpoint_now(void *n, const struct log_record *rec, bool happened)
 {
+	(void)happened;
 	(void)rec;
 	OK(store_checkpoint(((struct node *)n)->store, NULL));
 	node_maintain(n);

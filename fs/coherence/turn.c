@@ -1,0 +1,35 @@
+#include "fs/coherence/turn.h"
+
+#include "fs/coherence/coherence_int.h"
+
+#include <unistd.h>
+
+#define TURN_MS 250u /* the other node may have given up */
+#define POLL_US 200u
+
+static struct turn *turn_of(struct fs *fs, uint64_t id)
+{
+	return &fs->coherence->turn[id % TURNS];
+}
+
+void turn_note_refusal(struct fs *fs, uint64_t id)
+{
+	struct turn *t = turn_of(fs, id);
+
+	t->until_ms = fs_now_ms(fs) + TURN_MS;
+	t->id = id;
+}
+
+void turn_note_success(struct fs *fs, uint64_t id)
+{
+	atomic_compare_exchange_strong(&turn_of(fs, id)->id, &id, 0);
+}
+
+void turn_await(struct fs *fs, uint64_t id)
+{
+	const struct turn *t = turn_of(fs, id);
+	const uint64_t until_ms = t->until_ms;
+
+	while (t->id == id && fs_now_ms(fs) < until_ms)
+		usleep(POLL_US);
+}
