@@ -23,8 +23,9 @@ void merge_write_ended(struct vfs_handle *h, uint32_t thread);
 /* The claim is released meanwhile. */
 void merge_await_append(struct fs *fs, struct inode *i);
 
-/* Call before reading the draft.  Appended bytes get their final offset when they are stored. */
-enum vs_err VS_MUST_USE merge_fix_appends(struct fs *fs, struct inode *i);
+/* Call before reading the draft up to `end`.  Appended bytes get their offset when they are stored.
+ */
+enum vs_err VS_MUST_USE merge_fix_appends(struct fs *fs, struct inode *i, uint64_t end);
 
 /*
  * Have change(arg) do something to the draft that is no write: a new size, holes, shared

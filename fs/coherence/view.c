@@ -9,6 +9,7 @@
 #define PROBE_MS 100u /* at least, between two probes of a pinned view */
 
 #define FIRST_READ_MS 100u /* after an open, a read from the start may be the first one */
+#define SCAN_MS 1000u      /* a scan keeps the old size for so long */
 #define FOLLOW_STATS 4u
 #define FOLLOW_READS 2u
 
@@ -169,6 +170,29 @@ void view_count_read(struct vfs_handle *h)
 	h->empty_reads++;
 }
 
+bool view_has_grown(struct fs *fs, struct vfs_handle *h, const struct vfs_attr *a)
+{
+	const struct view *v = h->view;
+	bool grown;
+
+	if (!v || !h->next_off)
+		return false;
+	inode_claim(&fs->table, h->inode);
+	grown = v->checked_ms && a->size > v->size && h->next_off < v->size;
+	inode_unclaim(&fs->table, h->inode);
+	return grown;
+}
+
+bool view_scans(struct fs *fs, struct vfs_handle *h, uint64_t off, uint64_t len)
+{
+	bool inside;
+
+	inode_claim(&fs->table, h->inode);
+	inside = len && off < h->view->size && len <= h->view->size - off;
+	inode_unclaim(&fs->table, h->inode);
+	return atomic_exchange(&h->scan_end, off + len) <= off && off && inside;
+}
+
 bool view_content(const struct vfs_handle *h, uint64_t *content)
 {
 	if (!h->view || !handle_reads_pages(h))
@@ -282,7 +306,22 @@ static enum vs_err VS_MUST_USE adjust(struct fs *fs, struct inode *i, struct vie
 	else
 		v->size = a->size;
 	v->foreign_changes = i->foreign_changes;
+	if (request == VIEW_READ && !v->writers && !view_shows_older(v, a))
+		v->checked_ms = fs_now_ms(fs);
 	return VS_OK;
+}
+
+/* Give a scan the size and mtime that the kernel has, so that it keeps its pages. */
+static bool postpone_growth(struct fs *fs, const struct inode *i, const struct view *v,
+			    struct vfs_attr *a)
+{
+	if (!v->checked_ms || fs_now_ms(fs) - v->checked_ms >= SCAN_MS || inode_draft(i) ||
+	    v->content != a->content || a->size <= v->size)
+		return false;
+	a->size = v->size;
+	a->mtime_ns = v->mtime_ns;
+	a->volatile_ = true;
+	return true;
 }
 
 static enum vs_err VS_MUST_USE adjust_to_view(struct fs *fs, struct inode *i,
@@ -302,7 +341,9 @@ static enum vs_err VS_MUST_USE adjust_to_view(struct fs *fs, struct inode *i,
 		now.view = request == VIEW_LOOKUP ? choose(i, &now) : a->view;
 		*a = now;
 		v = view_find(i, a->view);
-		err = v ? adjust(fs, i, v, request, a, &drop) : VS_OK;
+		if (v && !(request == VIEW_SCAN && postpone_growth(fs, i, v, a)))
+			err = adjust(fs, i, v, request == VIEW_SCAN ? VIEW_READ : request, a,
+				     &drop);
 	}
 	if (drop && !err)
 		drop_pages(fs, i, a, true);

@@ -11,7 +11,9 @@
  * That of a running program does not.
  *
  * Pages stay from one open to the next while the file is unchanged.  For an open file the kernel
- * drops them when it sees another size or mtime.  mapping.h has the rules for mappings.
+ * drops them when it sees another size or mtime.  So a reader that moves forward through a
+ * growing file learns the new size only when it needs it, or after a second: else it would lose its
+ * read-ahead with each append.  mapping.h has the rules for mappings.
  *
  * Thread rule: thread-safe.  Functions that take an inode need its claim; the others take it.
  */
@@ -44,6 +46,10 @@ enum vs_err VS_MUST_USE view_open(struct fs *fs, struct vfs_handle *h, uint32_t 
 bool view_has_writer(const struct vfs_handle *h);
 /* Count the check before a read through h; call before view_attr with VIEW_READ. */
 void view_count_read(struct vfs_handle *h);
+/* Whether another node has made the file grow to *a while h is part-way. */
+bool view_has_grown(struct fs *fs, struct vfs_handle *h, const struct vfs_attr *a);
+/* Such a handle reads len bytes (0: unknown) at off.  True: that is a VIEW_SCAN. */
+bool view_scans(struct fs *fs, struct vfs_handle *h, uint64_t off, uint64_t len);
 /* The kernel is about to read pages through h. */
 void view_fill(struct fs *fs, struct vfs_handle *h);
 /* A lock was taken through h: drop pages from before what its last holder wrote. */
@@ -52,7 +58,8 @@ void view_locked(struct fs *fs, struct vfs_handle *h);
 enum view_request {
 	VIEW_LOOKUP, /* chooses a->view; the others are for the view given there */
 	VIEW_STAT,
-	VIEW_READ,    /* the kernel checks its pages before a read */
+	VIEW_READ, /* the kernel checks its pages before a read */
+	VIEW_SCAN, /* the same for a read that moves forward within the size that the kernel has */
 	VIEW_WRITER,  /* a writable handle needs the present size */
 	VIEW_SETATTR, /* this and the next hold kernel locks that a page notification may need */
 	VIEW_RESIZE,

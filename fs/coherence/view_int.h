@@ -17,6 +17,7 @@ struct view {
 	uint64_t size;            /* no page was filled while the file was shorter */
 	uint64_t version;         /* no page is older */
 	int64_t mtime_ns;         /* as last sent to the kernel */
+	uint64_t checked_ms;      /* when a read last got the present size; 0: the next one must */
 	/* Cached reads are invisible, so a probe drops the pages and waits for a READ. */
 	_Atomic bool probing;
 	uint64_t probe_ms; /* when the last one began, or the view was found pinned; 0: it is not */
@@ -50,7 +51,7 @@ static inline void view_bind(struct view *v, const struct vfs_attr *a)
 {
 	v->content = v->readers && a->size ? a->content : 0;
 	v->probing = false;
-	v->probe_ms = v->busy_ms = 0;
+	v->probe_ms = v->busy_ms = v->checked_ms = 0;
 	v->nameless = false;
 }
 

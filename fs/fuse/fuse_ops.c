@@ -194,6 +194,15 @@ static void op_readlink(fuse_req_t req, fuse_ino_t ino)
 
 /* --- attributes */
 
+static bool is_scan(fuse_req_t req, struct vfs_handle *h, const struct vfs_attr *a)
+{
+	uint64_t off, len;
+
+	return view_has_grown(fuse_fs_of(req), h, a) &&
+	       proc_is_reading(fuse_ops_request()->caller, false, &off, &len) &&
+	       view_scans(fuse_fs_of(req), h, off, len);
+}
+
 static enum vs_err VS_MUST_USE getattr_live(fuse_req_t req, fuse_ino_t ino,
 					    struct fuse_file_info *fi, struct vfs_attr *a)
 {
@@ -217,6 +226,8 @@ static enum vs_err VS_MUST_USE getattr_live(fuse_req_t req, fuse_ino_t ino,
 	if (request == VIEW_READ) {
 		view_count_read(fuse_handle_of(fi));
 		fuse_restart_read(req, fuse_handle_of(fi));
+		if (!err && is_scan(req, fuse_handle_of(fi), a))
+			request = VIEW_SCAN;
 	} else if (!fi && !err && S_ISREG(a->mode)) {
 		fuse_restart_stat(req, ino);
 	}

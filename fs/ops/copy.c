@@ -157,7 +157,7 @@ static enum vs_err VS_MUST_USE copy_bytes(struct copying *k, uint64_t len, uint6
 /* Make both sides ready and clip the range to the source. */
 static enum vs_err VS_MUST_USE prepare(struct copying *k)
 {
-	enum vs_err err = source_draft(k) ? merge_fix_appends(k->fs, k->from) : VS_OK;
+	enum vs_err err = source_draft(k) ? merge_fix_appends(k->fs, k->from, UINT64_MAX) : VS_OK;
 
 	if (!err && source_draft(k) && view_hides_draft(k->fs, k->reader))
 		err = VS_ERR_NOTSUP; /* the kernel reads and writes instead */

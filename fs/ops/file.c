@@ -69,6 +69,8 @@ static enum vs_err VS_MUST_USE read_dirty(struct fs *fs, struct inode *i, uint64
 	do {
 		err = draft_rebase(fs, i);
 		if (!err)
+			err = merge_fix_appends(fs, i, off + len);
+		if (!err)
 			err = record_get(fs, i->id, &raw, &o);
 		if (err)
 			return err;
@@ -92,10 +94,8 @@ enum vs_err vfs_read(struct fs *fs, struct vfs_handle *h, uint64_t off, void *bu
 	if (dirty) {
 		inode_claim(&fs->table, i);
 		merge_await_append(fs, i);
-		err = merge_fix_appends(fs, i);
-		dirty = err ||
-			(inode_draft(i) && inode_draft(i)->changed && !view_hides_draft(fs, h));
-		if (dirty && !err)
+		dirty = inode_draft(i) && inode_draft(i)->changed && !view_hides_draft(fs, h);
+		if (dirty)
 			err = read_dirty(fs, i, off, buf, len, got);
 		inode_unclaim(&fs->table, i);
 	}

@@ -86,6 +86,7 @@ struct vfs_handle {
 	uint64_t may_have_read_ms; /* from then on it may have read cached pages; 0: it has not */
 	uint32_t starts;           /* [claim] how often it began again since its view was pinned */
 	struct span pinned_read;   /* [claim] its last read since then */
+	_Atomic uint64_t scan_end; /* view_scans */
 	_Atomic bool locks;        /* a lock was requested through it */
 	_Atomic bool reads;        /* read(2) fills pages through it */
 	bool maps;                 /* the kernel can write mapped pages back through it */

@@ -44,6 +44,32 @@ static void no_requests_for_rereading(void)
 	}
 }
 
+/* The kernel drops all pages when it sees a new size, so a scan gets that once a second. */
+static void scan_keeps_its_read_ahead(void)
+{
+	enum { APPENDS = 200, SIZE = 32 << 20 };
+	static char buf[32 << 10];
+	uint64_t reads, began_ms;
+	int log, fd;
+
+	assert_quiet("truncate -s 32M A/log");
+	log = file_open("A/log", O_WRONLY | O_APPEND | O_DSYNC);
+	fd = file_open("B/log", O_RDONLY);
+	reads = metric(1, READS);
+	began_ms = testfs_now_ms();
+	for (int n = 0; n < APPENDS; n++) {
+		assert_int_equal(read(fd, buf, sizeof buf), sizeof buf);
+		file_write(log, "x");
+	}
+	assert_in_range(metric(1, READS) - reads, 1, 40 + (testfs_now_ms() - began_ms) / 100);
+	/* Neither a read past the old end nor stat sees the old size. */
+	wait_until(pread(fd, buf, sizeof buf, SIZE) == APPENDS);
+	assert_int_equal(read(fd, buf, sizeof buf), sizeof buf);
+	file_write(log, "x");
+	assert_int_equal(read(fd, buf, sizeof buf), sizeof buf);
+	assert_int_equal(file_stat("B/log").st_size, SIZE + APPENDS + 1);
+}
+
 static void barriers_without_leases(void)
 {
 	file_put("A/f", "text");
@@ -264,6 +290,7 @@ int main(void)
 		MOUNTCASE(copies_keep_attributes, 3, ""),
 		MOUNTCASE(default_acl_is_removed, 3, ""),
 		MOUNTCASE(no_requests_for_rereading, 3, ""),
+		MOUNTCASE(scan_keeps_its_read_ahead, 3, ""),
 		MOUNTCASE(stopped_lease_holder, 3, ""),
 		MOUNTCASE(stopped_creator, 3, ""),
 		MOUNTCASE(killed_under_readers, 3, ""),
