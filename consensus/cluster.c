@@ -134,10 +134,11 @@ static enum vs_err recover(void *arg, const struct roster *r, const struct roste
 
 static void node_applied(void *arg, const struct log_record *rec)
 {
-	const struct cluster *c = arg;
+	struct cluster *c = arg;
 
 	witness_applied(c->witness, rec);
 	service_applied(c->service, rec->index, rec->meta);
+	cluster_revocation_applied(c, rec);
 }
 
 /* --- clients --- */

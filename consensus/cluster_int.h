@@ -22,6 +22,7 @@
 _Static_assert(FRAME_INCARNATIONS == IDENTITY_INCARNATIONS, "a hello carries them all");
 
 struct transport;
+struct revocation_set;
 
 struct rebuild_result {
 	uint32_t node;
@@ -62,9 +63,10 @@ struct cluster {
 	struct cluster_owner owner;
 	struct store *store;
 	struct node_net net;
-	struct transport *transport; /* NULL: the network is the caller's */
-	struct node *_Atomic node;   /* NULL while joining */
-	struct lease *lease;         /* this and the next four are set before node */
+	struct transport *transport;    /* NULL: the network is the caller's */
+	struct revocation_set *revoked; /* NULL without TLS; lives as long as the transport */
+	struct node *_Atomic node;      /* NULL while joining */
+	struct lease *lease;            /* this and the next four are set before node */
 	struct calls calls;
 	struct questions questions;
 	struct witness *witness;
@@ -107,6 +109,13 @@ enum vs_err VS_MUST_USE cluster_connect(struct cluster *c);
 /* Begin to talk to peers, once the node that checks them exists. */
 enum vs_err VS_MUST_USE cluster_accept(struct cluster *c);
 void cluster_disconnect(struct cluster *c);
+bool cluster_is_revoked(struct cluster *c, const uint8_t *fingerprint);
+/* Call for each transaction that has taken effect.  Does not block. */
+void cluster_revocation_applied(struct cluster *c, const struct log_record *rec);
+/* Bring the file of revoked keys up to date.  Calls must not overlap. */
+void cluster_revocations_save(struct cluster *c);
+/* Record this node's key; as the leader, end the sessions of revoked keys. */
+void cluster_revocation_tend(struct cluster *c);
 
 /* This life is entered, and the others have not ended its session; needs no lock. */
 bool cluster_in_session(struct cluster *c);

@@ -4,6 +4,7 @@
  */
 #include "consensus/cluster_int.h"
 
+#include "consensus/revocation.h"
 #include "consensus/service/session.h"
 #include "engine/base/assert.h"
 #include "engine/object/object.h"
@@ -229,8 +230,11 @@ static enum vs_err sweep_lanes(struct cluster *c, uint64_t lanes)
 
 enum vs_err cluster_forget(struct store *s)
 {
-	static const char *const names[] = {"members", "cluster",   "rebuild",  "node/",
-					    "ended/",  "supports/", "removed/", SESSION_KEYS};
+	static const char *const names[] = {"members",   "cluster",
+					    "rebuild",   "node/",
+					    "ended/",    "supports/",
+					    "removed/",  REVOCATION_MEMBER_KEYS,
+					    SESSION_KEYS};
 	const size_t count = sizeof names / sizeof *names;
 	enum vs_err err = VS_ERR_END;
 	struct txn_result res;
@@ -445,6 +449,7 @@ void cluster_tend(struct cluster *c)
 		return;
 	}
 	cluster_identity_save(c);
+	cluster_revocations_save(c);
 	store_set_leader(c->store, node_leads(n));
 	node_maintain(n);
 	if (cluster_rebuild_ask(c))
@@ -471,4 +476,6 @@ void cluster_tend(struct cluster *c)
 		tend_sessions(c);
 	if (!err)
 		service_expire_sessions(c->service);
+	if (!err)
+		cluster_revocation_tend(c);
 }

@@ -3,7 +3,10 @@
  */
 #include "consensus/cluster_origin.h"
 #include "consensus/net/transport.h"
+#include "consensus/revocation.h"
 #include "engine/base/assert.h"
+
+#include <stdio.h>
 
 #define JOIN_STEP_MS 200u
 
@@ -102,6 +105,104 @@ static enum frame_verdict on_admit(void *arg, const struct frame_hello *h)
 	if (verdict || !n || !h->cluster || node_knows(n, h->from))
 		return verdict;
 	return recorded ? FRAME_STRANGER : admit_unknown(c, h, met);
+}
+
+bool cluster_is_revoked(struct cluster *c, const uint8_t *fingerprint)
+{
+	return c->revoked && revocation_set_has(c->revoked, fingerprint);
+}
+
+static enum vs_err load_revocations(struct cluster *c)
+{
+	char text[160];
+	enum vs_err err;
+
+	if (!c->cfg.cert)
+		return VS_OK;
+	c->revoked = revocation_set_new();
+	if (!c->revoked)
+		return VS_ERR_NOMEM;
+	err = revocation_set_load(c->revoked, c->owner.env,
+				  c->store ? store_keyspace(c->store) : NULL);
+	if (!err || err == VS_ERR_NOMEM)
+		return err;
+	/* The other copy stands in.  A node with a damaged store must connect to be rebuilt. */
+	snprintf(text, sizeof text, "cannot read one of the two copies of the revoked keys: %s",
+		 vs_err_text(err));
+	cluster_say(c, NODE_NEWS_CERTIFICATE, text);
+	return VS_OK;
+}
+
+void cluster_revocations_save(struct cluster *c)
+{
+	/* After an error, such as a full disk, the next call tries again. */
+	if (c->revoked)
+		(void)!revocation_set_save(c->revoked, c->owner.env);
+}
+
+static bool has_revoked_key(void *cluster, const struct channel_peer *peer)
+{
+	return cluster_is_revoked(cluster, peer->certificate);
+}
+
+static void disconnect_revoked(struct cluster *c)
+{
+	struct service *service = cluster_service(c);
+
+	if (service)
+		service_disconnect(service, has_revoked_key, c);
+}
+
+void cluster_revocation_applied(struct cluster *c, const struct log_record *rec)
+{
+	char key[TLS_FINGERPRINT_TEXT_MAX], text[TLS_WHY_MAX];
+	struct revocation r;
+
+	if (!c->revoked || !revocation_in_txn(rec->meta, &r))
+		return;
+	/* In this order, a connection that is being made either fails its check or is cut. */
+	revocation_set_add(c->revoked, r.fingerprint);
+	transport_cut_key(c->transport, r.fingerprint);
+	disconnect_revoked(c);
+	snprintf(text, sizeof text, "the key %s%s%s is revoked",
+		 tls_fingerprint_text(r.fingerprint, key), *r.name ? " of " : "", r.name);
+	cluster_say(c, NODE_NEWS_MEMBERS, text);
+}
+
+/* After an error the next call tries again. */
+void cluster_revocation_tend(struct cluster *c)
+{
+	struct keyspace *ks = store_keyspace(c->store);
+	struct tls_status own;
+
+	if (!c->revoked)
+		return;
+	cluster_tls_status(c, &own);
+	(void)!revocation_record_member_key(ks, c->cfg.id, own.fingerprint);
+	/* The revoking node may have failed, or a lagging one may have admitted the client. */
+	if (node_leads(cluster_node(c)))
+		(void)!revocation_set_evict(c->revoked, ks);
+}
+
+static bool on_revoked(void *arg, const uint8_t fingerprint[TLS_FINGERPRINT_LEN])
+{
+	return cluster_is_revoked(arg, fingerprint);
+}
+
+static enum frame_client_verdict on_admit_client(void *arg, const struct channel_peer *peer)
+{
+	(void)peer;
+	return cluster_service(arg) ? FRAME_CLIENT_WELCOME : FRAME_CLIENT_NOT_READY;
+}
+
+static void on_client(void *arg, struct channel *channel, const struct channel_peer *peer)
+{
+	struct cluster *c = arg;
+
+	service_accept(cluster_service(c), channel, peer);
+	/* A revocation since the transport's check has not seen this connection. */
+	if (cluster_is_revoked(c, peer->certificate))
+		disconnect_revoked(c);
 }
 
 static void on_contact(void *arg, uint32_t peer, bool up)
@@ -210,6 +311,9 @@ static enum vs_err listen_there(struct cluster *c)
 				      .message = on_message,
 				      .request = on_request,
 				      .admit = on_admit,
+				      .revoked = on_revoked,
+				      .admit_client = on_admit_client,
+				      .client = on_client,
 				      .contact = on_contact,
 				      .refused = on_refused,
 				      .notice = on_notice,
@@ -288,8 +392,10 @@ static enum vs_err join(struct cluster *c)
 
 enum vs_err cluster_connect(struct cluster *c)
 {
-	enum vs_err err = listen_there(c);
+	enum vs_err err = load_revocations(c);
 
+	if (!err)
+		err = listen_there(c);
 	c->net = (struct node_net){net_message, net_request, net_peer, net_more, c->transport};
 	if (err || !c->must_join)
 		return err;
@@ -317,4 +423,7 @@ void cluster_disconnect(struct cluster *c)
 	if (c->transport)
 		transport_free(c->transport);
 	c->transport = NULL;
+	cluster_revocations_save(c);
+	revocation_set_free(c->revoked);
+	c->revoked = NULL;
 }

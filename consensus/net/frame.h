@@ -66,7 +66,7 @@ enum frame_verdict {
 	FRAME_OTHER_ORIGIN,  /* a founder that began with other files */
 	FRAME_NOT_YET,       /* dial again */
 	FRAME_MUST_JOIN,     /* it founds a cluster with a node that has one already */
-	FRAME_REVOKED, /* its key is; only from feature level 4, as older nodes cannot decode this
+	FRAME_REVOKED, /* its key is; only from feature level 3, as older nodes cannot decode this
 			*/
 	FRAME_VERDICTS,
 };

@@ -19,6 +19,7 @@ vs_unshare --net
 cat >"$T/elsewhere" <<'END'
 starting|mount/health_runbook_hosts.sh
 mounted-read-only|mount/health_runbook.sh
+certificate-revoked|mount/cluster_revoke.sh
 replica-damaged|mount/cluster_heal.sh
 metadata-damaged|mount/cluster_damage.sh
 tier-unavailable|s3/single.sh

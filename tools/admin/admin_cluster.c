@@ -36,12 +36,14 @@ static void print_node(const struct admin_frame *f, const char *id)
 
 	if (strtoull(id, NULL, 10) != admin_number(f, "node"))
 		human_ns(admin_cluster_number(f, id, "contact_ms") * 1000000, heard);
-	printf("  %-4s %-9s %-24s %10" PRIu64 " %10" PRIu64 " %8" PRIu64 " %9s %9s %9s  %s\n", id,
-	       admin_cluster_text(f, id, "role", &a), admin_cluster_text(f, id, "addr", &b),
+	printf("  %-4s %-9s %-24s %10" PRIu64 " %10" PRIu64 " %8" PRIu64 " %9s %9s %9s %7" PRIu64
+	       "\n",
+	       id, admin_cluster_text(f, id, "role", &a), admin_cluster_text(f, id, "addr", &b),
 	       admin_cluster_number(f, id, "match"), admin_cluster_number(f, id, "applied"),
 	       admin_cluster_number(f, id, "lag"), heard,
 	       human_bytes(admin_cluster_number(f, id, "free_bytes"), space),
-	       human_ns(admin_cluster_number(f, id, "fsync_p99_us") * 1000, sync), "");
+	       human_ns(admin_cluster_number(f, id, "fsync_p99_us") * 1000, sync),
+	       admin_cluster_number(f, id, "clients"));
 }
 
 void admin_cluster_print(const struct admin_frame *f)
@@ -51,8 +53,8 @@ void admin_cluster_print(const struct admin_frame *f)
 
 	if (!*admin_text(f, "node_ids", &ids))
 		return;
-	printf("\n  %-4s %-9s %-24s %10s %10s %8s %9s %9s %9s\n", "node", "role", "address",
-	       "match", "applied", "lag", "heard", "free", "fsync p99");
+	printf("\n  %-4s %-9s %-24s %10s %10s %8s %9s %9s %9s %7s\n", "node", "role", "address",
+	       "match", "applied", "lag", "heard", "free", "fsync p99", "clients");
 	for (id = strtok_r(ids.text, " ", &at); id; id = strtok_r(NULL, " ", &at))
 		print_node(f, id);
 }

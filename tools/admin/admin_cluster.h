@@ -21,6 +21,10 @@ enum admin_exit admin_transfer_leader(struct admin_client *c, int argc, char **a
 enum admin_exit admin_rebuild(struct admin_client *c, int argc, char **argv);
 enum admin_exit admin_wait(struct admin_client *c, int argc, char **argv);
 
+/* admin_access.c */
+enum admin_exit admin_clients(struct admin_client *c, int argc, char **argv);
+enum admin_exit admin_revoke(struct admin_client *c, int argc, char **argv);
+
 /* On the data directory of a stopped member (admin_datadir.c). */
 enum admin_exit admin_force_new_cluster(struct admin_client *c, int argc, char **argv);
 enum admin_exit admin_readdress(struct admin_client *c, int argc, char **argv);

@@ -103,6 +103,16 @@ static void print_s3(const struct admin_frame *f)
 		       admin_number(f, "s3_denied"), admin_number(f, "s3_server_errors"));
 }
 
+static void print_clients(const struct admin_frame *f)
+{
+	if (admin_number(f, "clients") || admin_number(f, "served_requests"))
+		printf("  clients      %" PRIu64 " in the cluster, %" PRIu64
+		       " connected here; %" PRIu64 " requests, %" PRIu64 " refused\n",
+		       admin_number(f, "clients"), admin_number(f, "clients_connected"),
+		       admin_number(f, "served_requests"),
+		       admin_number(f, "served_refused_requests"));
+}
+
 static void print_memory(const struct admin_frame *f)
 {
 	char a[HUMAN_MAX], b[HUMAN_MAX];
@@ -192,6 +202,7 @@ static enum admin_exit once(struct admin_client *c)
 		print_disk(&f);
 		admin_tier_print(&f);
 		print_s3(&f);
+		print_clients(&f);
 		print_memory(&f);
 		print_scrub(&f);
 		admin_damaged_print(&f, "  damaged file ");

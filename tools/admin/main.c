@@ -36,6 +36,8 @@ static const struct command {
 	{"backup", admin_backup, "write a full or incremental backup, or list one"},
 	{"restore", admin_restore, "create a new store from backups"},
 	{"cert", admin_cert, "create or renew TLS certificates for nodes and clients"},
+	{"revoke", admin_revoke, "revoke the certificate of a client or node, or list revocations"},
+	{"client", admin_clients, "list or evict the clients that have mounted the cluster"},
 	{"member", admin_member, "list, add, promote or remove cluster members"},
 	{"transfer-leader", admin_transfer_leader, "make another node the leader"},
 	{"rebuild", admin_rebuild, "replace this node's data with a copy from its peers"},

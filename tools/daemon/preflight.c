@@ -47,6 +47,7 @@ static bool is_store_file(const char *path, const char *data_dir)
 					       "/veristore.pid",
 					       "/veristore.fsck",
 					       "/veristore.node*",
+					       "/veristore.revoked*",
 					       "/veristore.stamp[01]",
 					       "/veristore.tier*"};
 

@@ -97,6 +97,7 @@ function nodeRow(status, id) {
     field("addr"),
     count(field("lag")),
     local ? NONE : `${duration(field("contact_ms") / 1000)} ago`,
+    count(field("clients")),
     up ? bytes(field("free_bytes")) : NONE,
     up ? nanoseconds(field("fsync_p99_us") * 1000) : NONE,
     certificateText(field("certificate_expiry_s"), status.time_s),
@@ -136,6 +137,21 @@ function showStore(status) {
     "Open files": count(status.open_files),
     Cache: `${bytes(status.cache_bytes)} of ${bytes(status.cache_limit_bytes)}`,
     "Dirty data": `${bytes(status.dirty_bytes)} of ${bytes(status.dirty_limit_bytes)}`,
+  });
+}
+
+function showClients(status) {
+  byId("service").hidden = !(status.clients || status.served_requests);
+  if (byId("service").hidden) return;
+  fillList("clients", {
+    "In the cluster": count(status.clients),
+    "Connected here": count(status.clients_connected),
+    Requests: count(status.served_requests),
+    Refused: count(status.served_refused_requests),
+    "Unanswered recalls": `${count(status.served_unanswered_recalls)} of ${count(status.served_recalls)}`,
+    "Expired sessions": count(status.served_expired_sessions),
+    Memory: bytes(status.served_buffer_bytes + status.served_watch_bytes),
+    "Revoked keys": status.revoked_keys && count(status.revoked_keys),
   });
 }
 
@@ -248,6 +264,7 @@ function show(status) {
   if (!open) return;
   showNodes(status);
   showStore(status);
+  showClients(status);
   showEndpoint(status);
 }
 

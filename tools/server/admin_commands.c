@@ -3,6 +3,7 @@
 #include "fs/snapshot/restore.h"
 #include "tools/common/logfile.h"
 #include "tools/server/damaged_files.h"
+#include "tools/server/serve_access.h"
 #include "tools/server/serve_backup.h"
 #include "tools/server/serve_cluster.h"
 #include "tools/server/serve_key.h"
@@ -166,6 +167,10 @@ const struct admin_command vs_admin_commands[] = {
 	{"key_delete", false, false, serve_key_delete, NULL, true},
 	{"backup", false, false, NULL, serve_backup, false},
 	{"member", true, false, serve_member, NULL, true},
+	{"client_list", false, false, NULL, serve_client_list, false},
+	{"client_evict", true, false, serve_client_evict, NULL, true},
+	{"revoke", true, false, serve_revoke, NULL, true},
+	{"revoke_list", false, false, NULL, serve_revoke_list, false},
 	{"transfer", true, false, serve_transfer, NULL, false},
 	{"wait", true, false, serve_wait, NULL, false},
 	{"rebuild", true, false, serve_rebuild, NULL, true},

@@ -7,8 +7,8 @@
  * scrub      verify everything stored             (exclusive)
  * member, transfer, wait: see serve_cluster.h
  *
- * Others: serve_kv.h, serve_object.h, serve_key.h.  Names of fields end in their unit:
- * _bytes, _ns, _us, _s.
+ * Others: serve_kv.h, serve_object.h, serve_key.h, serve_access.h.  Names of fields end in their
+ * unit: _bytes, _ns, _us, _s.
  *
  * Thread rule: thread-safe.
  */

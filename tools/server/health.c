@@ -14,6 +14,7 @@ enum cause {
 	NOT_MEMBER,
 	CERT_EXPIRED,
 	CA_EXPIRED,
+	CERT_REVOKED,
 	TLS_REFUSED,
 	NO_MAJORITY,
 	NO_MAJORITY_IN_TLS,
@@ -72,6 +73,10 @@ static const struct {
 		 "directory, a new id and join="},
 	[CERT_EXPIRED] = {"certificate-expired", HEALTH_DEGRADED, renew_certificate},
 	[CA_EXPIRED] = {"ca-expired", HEALTH_DEGRADED, renew_authority},
+	[CERT_REVOKED] = {"certificate-revoked", HEALTH_DEGRADED,
+			  "if that machine can be trusted, run 'veristore-admin cert --new-key ID' "
+			  "in the directory that holds ca.key and copy both files to it; otherwise "
+			  "run 'veristore-admin member remove ID'"},
 	[TLS_REFUSED] = {"tls-refused", HEALTH_DEGRADED,
 			 "give both nodes the tls- options, the same ca.crt, and their own valid "
 			 "certificates from that same authority ('veristore-admin cert ID' in the "
@@ -268,7 +273,8 @@ static void check_certificates(const struct health_facts *f, bool expired, struc
 /* A member that refuses a connection is running, although nothing is heard from it. */
 static bool is_kept_out_by_tls(const struct health_facts *f, uint32_t i)
 {
-	return f->tls_failure[i] && has(&f->cluster->peer[i], NODE_FAULT_UNREACHABLE);
+	return f->revoked[i] ||
+	       (f->tls_failure[i] && has(&f->cluster->peer[i], NODE_FAULT_UNREACHABLE));
 }
 
 /* True if there is such a member. */
@@ -276,10 +282,19 @@ static bool check_tls(const struct health_facts *f, struct health *h)
 {
 	bool any = false;
 
+	/* First, because this node's own revocation makes all others refuse it. */
 	for (uint32_t i = 0; i < f->cluster->count; i++) {
 		const struct node_peer *p = &f->cluster->peer[i];
 
-		if (!is_kept_out_by_tls(f, i))
+		if (f->revoked[i])
+			report(h, CERT_REVOKED, p->id, "the certificate of node %u (%s) is revoked",
+			       p->id, p->addr);
+		any |= f->revoked[i];
+	}
+	for (uint32_t i = 0; i < f->cluster->count; i++) {
+		const struct node_peer *p = &f->cluster->peer[i];
+
+		if (f->revoked[i] || !is_kept_out_by_tls(f, i))
 			continue;
 		report(h, TLS_REFUSED, p->id, "TLS with node %u (%s) fails: %s", p->id, p->addr,
 		       f->tls_failure[i]);

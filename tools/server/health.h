@@ -40,6 +40,7 @@ struct health_facts {
 	const char *schedule_failure;      /* why a scheduled snapshot is missing; NULL: none is */
 	const char
 		*tls_failure[MEMBERS_MAX]; /* why TLS with each of cluster->peer fails, or NULL */
+	bool revoked[MEMBERS_MAX];         /* whether the key of each of them is */
 };
 
 struct health_problem {

@@ -39,6 +39,7 @@ static const struct metric peer_metrics[] = {
 	{"behind", "peer_behind", "1 if the member is more than 5 seconds behind."},
 	{"contact_ms", "peer_last_contact_seconds", "Time since the member's last message."},
 	{"free_bytes", "peer_disk_free_bytes", "Free space on the member's disk."},
+	{"clients", "peer_clients", "Sessions of clients that are attached to the member."},
 };
 
 static bool ends_with(const char *text, const char *suffix)

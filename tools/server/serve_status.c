@@ -1,5 +1,7 @@
 #include "tools/server/serve_status.h"
 
+#include "consensus/cluster_revocation.h"
+#include "consensus/service/session.h"
 #include "engine/store/snapshot_catalog.h"
 #include "tools/common/json.h"
 #include "tools/common/version.h"
@@ -23,6 +25,27 @@ static void collect_snapshots(const struct admin_commands *c, struct statistics 
 	}
 	snapshot_catalog_free(&catalog);
 	s->schedule_failure = keeper_schedule_failure(c->keeper);
+}
+
+static enum vs_err count_client(void *statistics, const struct session *session)
+{
+	struct statistics *s = statistics;
+
+	s->clients++;
+	for (uint32_t i = 0; i < s->cluster.count; i++)
+		s->member_clients[i] += s->cluster.peer[i].id == session->member;
+	return VS_OK;
+}
+
+/* Damage leaves the counts too low, and is reported as damage. */
+static void collect_clients(const struct admin_commands *c, struct statistics *s)
+{
+	struct service *service = cluster_service(replica_cluster(c->replica));
+
+	if (service)
+		service_stats(service, &s->service);
+	(void)!session_each(store_keyspace(c->store), count_client, s);
+	(void)!revocation_count(store_keyspace(c->store), &s->revoked_keys);
 }
 
 /* Gather everything that statistics.h refers to, and the facts for the health check. */
@@ -52,6 +75,7 @@ static void collect(const struct admin_commands *c, struct statistics *s,
 		node_counts(replica_node(c->replica), &s->counts);
 		lease_stats(cluster_lease(replica_cluster(c->replica)), &s->lease);
 		s->elections = node_elections(replica_node(c->replica));
+		collect_clients(c, s);
 	}
 	*facts = (struct health_facts){.device_error = s->store.stopped,
 				       .space_error = store_space(c->store, &s->space),
@@ -64,10 +88,13 @@ static void collect(const struct admin_commands *c, struct statistics *s,
 				       .now_s = store_now_ns(c->store) / 1000000000,
 				       .cluster = s->clustered ? &s->cluster : NULL,
 				       .schedule_failure = s->schedule_failure};
-	for (uint32_t i = 0; i < s->cluster.count; i++)
-		if (cluster_tls_failure(replica_cluster(c->replica), s->cluster.peer[i].id,
-					s->tls_failure[i]))
+	for (uint32_t i = 0; i < s->cluster.count; i++) {
+		struct cluster *cluster = replica_cluster(c->replica);
+
+		facts->revoked[i] = cluster_member_is_revoked(cluster, s->cluster.peer[i].id);
+		if (cluster_tls_failure(cluster, s->cluster.peer[i].id, s->tls_failure[i]))
 			facts->tls_failure[i] = s->tls_failure[i];
+	}
 }
 
 /* A field name such as node3_lag. */
@@ -123,6 +150,8 @@ void serve_print_health_json(FILE *out, struct bytes status)
 		json_object_set_new(json, "cause", json_of_field(status, "cause"));
 		json_object_set_new(json, "advice", json_of_field(status, "advice"));
 	}
+	if (!admin_find(status, "clients", ADMIN_NUMBER, &field))
+		json_object_set_new(json, "clients", json_integer((json_int_t)field.number));
 	json_line(out, json);
 }
 
@@ -165,6 +194,7 @@ static void put_cluster(const struct admin_commands *c, const struct statistics 
 		admin_put_number(w, numbered(name, "node", id, "behind"),
 				 !!(h->faults & NODE_FAULT_BEHIND));
 		admin_put_number(w, numbered(name, "node", id, "damaged"), h->damaged);
+		admin_put_number(w, numbered(name, "node", id, "clients"), s->member_clients[i]);
 		if (!h->cert_expiry_s)
 			continue;
 		admin_put_number(w, numbered(name, "node", id, "certificate_expiry_s"),

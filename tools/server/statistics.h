@@ -14,6 +14,7 @@
 #include "consensus/lease/lease.h"
 #include "consensus/node/node.h"
 #include "consensus/replica_host.h"
+#include "consensus/service/service.h"
 #include "fs/fs.h"
 #include "tools/gateway/gateway.h"
 
@@ -32,6 +33,9 @@ struct statistics {
 	struct node_counts counts;
 	struct lease_stats lease;
 	uint64_t elections;
+	struct service_stats service;
+	uint32_t clients, revoked_keys;
+	uint32_t member_clients[MEMBERS_MAX];       /* for each of cluster.peer */
 	char tls_failure[MEMBERS_MAX][TLS_WHY_MAX]; /* for each of cluster.peer */
 };
 
@@ -102,23 +106,45 @@ struct statistics {
 	FIELD("sync_operation_ns", s->sync_operation_ns)
 
 /* Reported only by the nodes of a cluster. */
-#define CLUSTER_STATISTICS(FIELD, METRIC)                                                  \
-	METRIC("has_leader", s->cluster.leader != 0, "has_leader",                         \
-	       "1 if this node knows a leader.")                                           \
-	METRIC("is_leader", s->cluster.role == RAFT_LEADER, "is_leader",                   \
-	       "1 if this node is the leader.")                                            \
-	METRIC("elections", s->elections, "elections_total",                               \
-	       "Completed leader elections seen by this node.")                            \
-	METRIC("raft_proposals", s->counts.proposals, "raft_proposals_total",              \
-	       "Raft rounds started by this node.")                                        \
-	METRIC("lease_renewals", s->lease.renewals, "lease_renewals_total",                \
-	       "Renewals of the read lease.")                                              \
-	METRIC("lease_announcements", s->lease.announcements, "lease_announcements_total", \
-	       "Changes announced to lease holders.")                                      \
-	METRIC("lease_revocations", s->lease.revocations, "lease_revocations_total",       \
-	       "Read leases revoked.")                                                     \
-	METRIC("read_barriers", s->counts.barriers, "read_barriers_total",                 \
-	       "Read barriers requested by this node.")
+#define CLUSTER_STATISTICS(FIELD, METRIC)                                                     \
+	METRIC("has_leader", s->cluster.leader != 0, "has_leader",                            \
+	       "1 if this node knows a leader.")                                              \
+	METRIC("is_leader", s->cluster.role == RAFT_LEADER, "is_leader",                      \
+	       "1 if this node is the leader.")                                               \
+	METRIC("elections", s->elections, "elections_total",                                  \
+	       "Completed leader elections seen by this node.")                               \
+	METRIC("raft_proposals", s->counts.proposals, "raft_proposals_total",                 \
+	       "Raft rounds started by this node.")                                           \
+	METRIC("lease_renewals", s->lease.renewals, "lease_renewals_total",                   \
+	       "Renewals of the read lease.")                                                 \
+	METRIC("lease_announcements", s->lease.announcements, "lease_announcements_total",    \
+	       "Changes announced to lease holders.")                                         \
+	METRIC("lease_revocations", s->lease.revocations, "lease_revocations_total",          \
+	       "Read leases revoked.")                                                        \
+	METRIC("read_barriers", s->counts.barriers, "read_barriers_total",                    \
+	       "Read barriers requested by this node.")                                       \
+	METRIC("clients", s->clients, "clients", "Sessions of clients in the whole cluster.") \
+	METRIC("clients_connected", s->service.connected, "clients_connected",                \
+	       "Clients connected to this node.")                                             \
+	METRIC("served_requests", s->service.requests, "served_requests_total",               \
+	       "Requests from clients to this node.")                                         \
+	METRIC("served_refused_requests", s->service.refused_requests,                        \
+	       "served_refused_requests_total",                                               \
+	       "Requests from clients that were malformed or not permitted.")                 \
+	METRIC("served_recalls", s->service.recalls, "served_recalls_total",                  \
+	       "Changes announced to clients that had cached the object.")                    \
+	METRIC("served_unanswered_recalls", s->service.unanswered_recalls,                    \
+	       "served_unanswered_recalls_total",                                             \
+	       "Recalls for which a writer had to wait out a client's lease.")                \
+	METRIC("served_expired_sessions", s->service.expired_sessions,                        \
+	       "served_expired_sessions_total",                                               \
+	       "Sessions of silent clients that this node ended.")                            \
+	METRIC("served_buffer_bytes", s->service.buffer_bytes, "served_buffer_bytes",         \
+	       "Memory for messages from and to clients.")                                    \
+	METRIC("served_watch_bytes", s->service.watch_bytes, "served_watch_bytes",            \
+	       "Memory that records what clients have cached.")                               \
+	METRIC("revoked_keys", s->revoked_keys, "revoked_keys",                               \
+	       "Keys whose certificates are revoked.")
 
 /* Reported only with an S3 endpoint; s is its struct gateway_stats. */
 #define S3_STATISTICS(METRIC)                                                                     \

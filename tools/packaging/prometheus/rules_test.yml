@@ -185,3 +185,15 @@ tests:
           - exp_labels: {severity: warning, instance: a}
             exp_annotations: {summary: "The bucket of a has no recent metadata backup."}
       - {eval_time: 90m, alertname: VeriStoreMetadataBackupOverdue}
+
+  - interval: 1m
+    input_series:
+      - {series: 'veristore_served_unanswered_recalls_total{instance="a"}', values: 0x29 0+5x29 145x59}
+    alert_rule_test:
+      - {eval_time: 30m, alertname: VeriStoreClientsDelayWriters}
+      - eval_time: 55m
+        alertname: VeriStoreClientsDelayWriters
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: a}
+            exp_annotations: {summary: "Writers keep waiting for clients of a that do not answer."}
+      - {eval_time: 90m, alertname: VeriStoreClientsDelayWriters}

@@ -93,6 +93,13 @@ groups:
         annotations:
           summary: "The bucket of {{ $labels.instance }} has no recent metadata backup."
 
+      - alert: VeriStoreClientsDelayWriters
+        expr: increase(veristore_served_unanswered_recalls_total[10m]) > 20
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "Writers keep waiting for clients of {{ $labels.instance }} that do not answer."
+
       - alert: VeriStoreCertificateExpiring
         expr: veristore_certificate_expiry_timestamp_seconds - time() < 30 * 86400
         for: 5m

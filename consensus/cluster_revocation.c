@@ -1,0 +1,133 @@
+#include "consensus/cluster_revocation.h"
+
+#include "consensus/cluster_int.h"
+
+/* A member records its key a moment after it has started. */
+enum { RECORD_WAIT_MS = 5000, RECORD_POLL_MS = 50 };
+
+/* A voter with one of these cannot stand in for a revoked one. */
+#define UNFIT                                                                   \
+	(NODE_FAULT_UNREACHABLE | NODE_FAULT_RESTORED | NODE_FAULT_RECOVERING | \
+	 NODE_FAULT_DIVERGED | NODE_FAULT_DISK_FULL | NODE_FAULT_DISK_HUNG)
+
+enum vs_err cluster_member_key(struct cluster *c, uint32_t id,
+			       uint8_t fingerprint[TLS_FINGERPRINT_LEN])
+{
+	return revocation_member_key(store_keyspace(c->store), id, fingerprint);
+}
+
+bool cluster_member_is_revoked(struct cluster *c, uint32_t id)
+{
+	uint8_t fingerprint[TLS_FINGERPRINT_LEN];
+	struct tls_status own;
+
+	cluster_tls_status(c, &own);
+	if (id == c->cfg.id)
+		return cluster_is_revoked(c, own.fingerprint);
+	return c->revoked && !cluster_member_key(c, id, fingerprint) &&
+	       cluster_is_revoked(c, fingerprint);
+}
+
+/* --- revoking --- */
+
+/* What the revocation of one key would do to the members. */
+struct impact {
+	uint32_t node;       /* a member that uses the key; 0: none */
+	uint32_t voters;     /* in all */
+	uint32_t hit;        /* voters that use the key */
+	uint32_t unrecorded; /* reachable voters that may use it */
+	uint32_t left;       /* working voters that would still be admitted */
+	bool hits_leader;
+};
+
+static struct impact assess(struct cluster *c, const uint8_t *fingerprint)
+{
+	struct impact im = {0};
+	struct node_status st;
+
+	node_status(cluster_node(c), &st);
+	for (const struct node_peer *p = st.peer; p < st.peer + st.count; p++) {
+		const bool reachable = !(p->health.faults & NODE_FAULT_UNREACHABLE);
+		uint8_t used[TLS_FINGERPRINT_LEN];
+		const bool recorded = !cluster_member_key(c, p->id, used);
+		const bool hit = recorded && !memcmp(used, fingerprint, sizeof used);
+
+		if (hit)
+			im.node = p->id;
+		if (p->member != MEMBER_VOTER)
+			continue;
+		im.voters++;
+		im.hit += hit;
+		im.hits_leader |= hit && p->id == st.leader;
+		im.unrecorded += reachable && !recorded;
+		im.left += !(p->health.faults & UNFIT) && recorded && !hit &&
+			   !cluster_is_revoked(c, used);
+	}
+	return im;
+}
+
+/* Check that a majority remains, and set r->node. */
+static enum vs_err prepare(struct cluster *c, struct revocation *r)
+{
+	struct impact im = assess(c, r->fingerprint);
+
+	for (uint32_t ms = 0; im.unrecorded && ms < RECORD_WAIT_MS; ms += RECORD_POLL_MS) {
+		node_sleep(cluster_node(c), RECORD_POLL_MS);
+		im = assess(c, r->fingerprint);
+	}
+	if ((im.hit || im.unrecorded) && im.left <= im.voters / 2)
+		return VS_ERR_BUSY;
+	if (im.node)
+		r->node = im.node;
+	/* This only saves an election: without it the others lose their leader. */
+	if (im.hits_leader)
+		(void)!node_transfer_leadership(cluster_node(c), c->cfg.id);
+	return VS_OK;
+}
+
+/* The count is read first, so a revocation that the check has missed fails the condition. */
+static enum vs_err try_revoke(struct cluster *c, struct revocation *r)
+{
+	struct keyspace *ks = store_keyspace(c->store);
+	struct revocation earlier;
+	uint32_t count = 0;
+	struct txn t;
+	enum vs_err err = cluster_barrier(c);
+
+	if (!err)
+		err = revocation_count(ks, &count);
+	if (err)
+		return err;
+	err = revocation_get(ks, r->fingerprint, &earlier);
+	if (!err)
+		*r = earlier;
+	if (err != VS_ERR_NOENT)
+		return err;
+	err = count < REVOCATIONS_MAX ? prepare(c, r) : VS_ERR_RANGE;
+	if (err)
+		return err;
+	r->when_ns = keyspace_now_ns(ks);
+	txn_init(&t);
+	revocation_add(&t, count, r);
+	return cluster_propose(c, &t);
+}
+
+enum vs_err cluster_revoke(struct cluster *c, struct revocation *r)
+{
+	struct tls_status own;
+	enum vs_err err;
+
+	vs_assert(c->revoked);
+	cluster_tls_status(c, &own);
+	if (!memcmp(own.fingerprint, r->fingerprint, sizeof own.fingerprint))
+		return VS_ERR_PERM;
+	do
+		err = try_revoke(c, r);
+	while (err == VS_ERR_COND);
+	return err;
+}
+
+enum vs_err cluster_evict_revoked(struct cluster *c)
+{
+	return revocation_set_evict(c->revoked, store_keyspace(c->store));
+}

@@ -1,0 +1,163 @@
+/* test_revocation: the replicated list of revoked keys, and a member's copy of it. */
+#include "consensus/revocation.h"
+#include "engine/store/store.h"
+#include "tests/lib/env_mem.h"
+
+#include <setjmp.h>
+#include <stdarg.h>
+
+#include <cmocka.h>
+
+#define OK(e) assert_int_equal(e, VS_OK)
+
+/* Keys in no particular order. */
+static struct revocation entry(uint32_t n)
+{
+	struct revocation r = {.when_ns = 1000 + n, .node = n % 3};
+
+	put_le32(r.fingerprint, n * 2654435761u);
+	put_le32(r.fingerprint + 28, n + 1);
+	memset(r.name, 'x', n % sizeof r.name);
+	return r;
+}
+
+static bool has(struct revocation_set *s, uint32_t n)
+{
+	const struct revocation r = entry(n);
+
+	return revocation_set_has(s, r.fingerprint);
+}
+
+static void add(struct revocation_set *s, uint32_t n)
+{
+	const struct revocation r = entry(n);
+
+	revocation_set_add(s, r.fingerprint);
+}
+
+static struct store *new_store(struct env_mem *disk)
+{
+	struct store_config c = {.env = env_mem_env(disk),
+				 .cache_bytes = 4u << 20,
+				 .chunk_bytes = 64u << 10,
+				 .segment_bytes = 512u << 10,
+				 .create = true};
+	struct store_report report;
+	struct store *s = NULL;
+
+	OK(store_open(&c, &report, &s));
+	return s;
+}
+
+static void assert_same(const struct revocation *a, const struct revocation *b)
+{
+	assert_memory_equal(a->fingerprint, b->fingerprint, sizeof a->fingerprint);
+	assert_int_equal(a->when_ns, b->when_ns);
+	assert_int_equal(a->node, b->node);
+	assert_string_equal(a->name, b->name);
+}
+
+static enum vs_err propose(struct keyspace *ks, uint32_t count, uint32_t n)
+{
+	const struct revocation r = entry(n);
+	struct revocation seen;
+	struct txn_result result;
+	struct txn t;
+	enum vs_err err;
+
+	txn_init(&t);
+	revocation_add(&t, count, &r);
+	assert_true(revocation_in_txn(bytes_of(t.buf, t.len), &seen));
+	assert_same(&seen, &r);
+	for (size_t len = 0; len < t.len; len++)
+		assert_false(revocation_in_txn(bytes_of(t.buf, len), &seen));
+	err = keyspace_propose(ks, &t, &result);
+	txn_fini(&t);
+	return err;
+}
+
+static void of_two_concurrent_revocations_one_fails(void **state)
+{
+	struct env_mem *disk = env_mem_new(1);
+	struct store *store = new_store(disk);
+	struct keyspace *ks = store_keyspace(store);
+
+	(void)state;
+	for (uint32_t n = 0; n < 70; n++) {
+		const struct revocation r = entry(n);
+		struct revocation got;
+		uint32_t count = 99;
+
+		OK(revocation_count(ks, &count));
+		assert_int_equal(count, n);
+		assert_int_equal(revocation_get(ks, r.fingerprint, &got), VS_ERR_NOENT);
+		OK(propose(ks, count, n));
+		assert_int_equal(propose(ks, count, n + 1), VS_ERR_COND);
+		OK(revocation_get(ks, r.fingerprint, &got));
+		assert_same(&got, &r);
+	}
+	OK(store_close(store));
+	env_mem_free(disk);
+}
+
+static void either_copy_stands_in_for_the_other(void **state)
+{
+	struct env_mem *disk = env_mem_new(1);
+	struct env *env = env_mem_env(disk);
+	struct store *store = new_store(disk);
+	struct keyspace *ks = store_keyspace(store);
+
+	(void)state;
+	for (uint32_t n = 0; n < 100; n++)
+		OK(propose(ks, n, n));
+	/* Only the store; only the file; a damaged file, which is written anew; only that file. */
+	for (uint32_t round = 0; round < 4; round++) {
+		struct revocation_set *s = revocation_set_new();
+
+		if (round == 2)
+			assert_true(env_mem_flip(disk, REVOCATION_FILE, 100, 1));
+		assert_int_equal(revocation_set_load(s, env, round % 2 ? NULL : ks),
+				 round == 2 ? VS_ERR_CORRUPT_VALUE : VS_OK);
+		for (uint32_t n = 0; n < 200; n++)
+			assert_int_equal(has(s, n), n < 100);
+		OK(revocation_set_save(s, env));
+		revocation_set_free(s);
+	}
+	OK(store_close(store));
+	env_mem_free(disk);
+}
+
+static void a_power_loss_keeps_what_was_saved(void **state)
+{
+	(void)state;
+	for (uint64_t k = 0; k < 40; k++) {
+		struct env_mem *disk = env_mem_new(k);
+		struct env *env = env_mem_env(disk);
+		struct revocation_set *s = revocation_set_new();
+		bool saved;
+
+		add(s, 1);
+		OK(revocation_set_save(s, env));
+		add(s, 2);
+		env_mem_fail_at(disk, k % 10, ENV_MEM_FAIL_POWER);
+		saved = !revocation_set_save(s, env);
+		revocation_set_free(s);
+		env_mem_crash(disk, ENV_MEM_TORN, k);
+		s = revocation_set_new();
+		OK(revocation_set_load(s, env, NULL));
+		assert_true(has(s, 1) && (has(s, 2) || !saved));
+		revocation_set_free(s);
+		env_mem_free(disk);
+	}
+}
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(of_two_concurrent_revocations_one_fails),
+		cmocka_unit_test(either_copy_stands_in_for_the_other),
+		cmocka_unit_test(a_power_loss_keeps_what_was_saved),
+	};
+
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}

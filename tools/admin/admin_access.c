@@ -1,0 +1,267 @@
+/* veristore-admin client and revoke: who has mounted the file system, and who is kept out. */
+#include "consensus/net/tls_credentials.h"
+#include "tools/admin/admin_cluster.h"
+#include "tools/admin/admin_options.h"
+#include "tools/common/human.h"
+#include "tools/common/json.h"
+#include "tools/common/words.h"
+
+#include <errno.h>
+#include <inttypes.h>
+#include <openssl/x509v3.h>
+#include <string.h>
+
+#define CLIENT_USAGE                                                    \
+	"client list           show the clients of the whole cluster\n" \
+	"  client evict SESSION  end a session and release its locks; the client may return"
+
+#define REVOKE_USAGE                                                                        \
+	"revoke WHAT\n"                                                                     \
+	"\n"                                                                                \
+	"Keep a key, and every certificate for it, out of the cluster for good.\n"          \
+	"\n"                                                                                \
+	"  revoke file FILE            the key of this certificate\n"                       \
+	"  revoke client NAME|SESSION  the key of a client that 'client list' shows\n"      \
+	"  revoke node ID              the key that a present or former member last used\n" \
+	"  revoke fingerprint HEX      the key with this SHA-256 fingerprint\n"             \
+	"  revoke list                 show the revoked keys"
+
+static struct admin_request request;
+static struct admin_frame answer;
+
+/* --- lists --- */
+
+struct table {
+	const char *command, *json_key;
+	void (*print_heading)(void);
+	void (*print_row)(const struct admin_frame *row);
+};
+
+static json_t *json_of_row(const struct admin_frame *row)
+{
+	struct reader r = reader_of(row->buf, row->len);
+	json_t *object = json_object();
+	struct admin_field f;
+
+	while (!admin_next(&r, &f)) {
+		json_t *value;
+
+		if (f.kind == ADMIN_TEXT)
+			value = json_of_text(f.text);
+		else if (!strcmp(f.name, "read_only"))
+			value = json_boolean(f.number);
+		else
+			value = json_integer((json_int_t)f.number);
+		json_object_set_new(object, f.name, value);
+	}
+	return object;
+}
+
+static enum admin_exit list(struct admin_client *c, const struct table *t)
+{
+	json_t *rows = json_array();
+	bool last = false;
+	enum admin_exit rc;
+	uint64_t total;
+
+	admin_request_init(&request, t->command, false);
+	rc = admin_begin(c, &request, &total);
+	if (!rc && !c->json)
+		t->print_heading();
+	while (!rc && !last) {
+		rc = admin_take(c, &request, &answer, &last);
+		if (rc || answer.type != ADMIN_DATA || !answer.len)
+			continue;
+		if (c->json)
+			json_array_append_new(rows, json_of_row(&answer));
+		else
+			t->print_row(&answer);
+	}
+	if (!rc && c->json)
+		json_line(stdout, json_pack("{s:O}", t->json_key, rows));
+	json_decref(rows);
+	return rc;
+}
+
+static const char *text_or_dash(const struct admin_frame *f, const char *name,
+				struct admin_field *field)
+{
+	return *admin_text(f, name, field) ? field->text : "-";
+}
+
+/* --- client --- */
+
+#define CLIENT_ROW "%-16s  %-16s %-15s %-6s %-10s  %-19s %9s  %s"
+
+static void print_client_heading(void)
+{
+	words_line(stdout, CLIENT_ROW, "SESSION", "NAME", "ADDRESS", "MEMBER", "ACCESS", "SINCE",
+		   "HEARD", "MOUNT");
+}
+
+static void print_client(const struct admin_frame *row)
+{
+	static struct admin_field session, name, address, mount, contact;
+	char member[16], since[HUMAN_MAX], heard[HUMAN_MAX] = "-";
+
+	snprintf(member, sizeof member, "%" PRIu32, (uint32_t)admin_number(row, "member"));
+	if (!admin_find(bytes_of(row->buf, row->len), "contact_ms", ADMIN_NUMBER, &contact))
+		human_seconds(contact.number / 1000, heard);
+	words_line(stdout, CLIENT_ROW, admin_text(row, "session", &session),
+		   text_or_dash(row, "name", &name), admin_text(row, "address", &address), member,
+		   admin_number(row, "read_only") ? "read-only" : "read-write",
+		   human_time(admin_number(row, "since_s"), since), heard,
+		   text_or_dash(row, "mount", &mount));
+}
+
+static enum admin_exit evict(struct admin_client *c, const char *session)
+{
+	struct admin_field mount;
+	enum admin_exit rc;
+
+	admin_request_init(&request, "client_evict", false);
+	admin_put_text(&request.w, "session", session);
+	rc = admin_call(c, &request, &answer);
+	if (!rc && c->json)
+		json_line(stdout, json_pack("{s:o}", "evicted", json_of_row(&answer)));
+	else if (!rc)
+		words_line(stdout, "evicted session %s (%s)", session,
+			   text_or_dash(&answer, "mount", &mount));
+	return rc;
+}
+
+enum admin_exit admin_clients(struct admin_client *c, int argc, char **argv)
+{
+	static const struct table clients = {"client_list", "clients", print_client_heading,
+					     print_client};
+	enum admin_exit rc;
+
+	if (admin_usage(c, &argc, &argv, NULL, 1, 2, CLIENT_USAGE, &rc))
+		return rc;
+	if (strcmp(argv[0], argc == 1 ? "list" : "evict") != 0) {
+		admin_say("client: expected list or evict SESSION");
+		return ADMIN_USAGE;
+	}
+	return argc == 1 ? list(c, &clients) : evict(c, argv[1]);
+}
+
+/* --- revoke --- */
+
+#define REVOKED_ROW "%-64s  %-19s  %-4s  %s"
+
+static void print_revoked_heading(void)
+{
+	words_line(stdout, REVOKED_ROW, "FINGERPRINT", "REVOKED", "NODE", "NAME");
+}
+
+static void print_revoked(const struct admin_frame *row)
+{
+	char when[HUMAN_MAX], node[16] = "-";
+	struct admin_field key, name;
+
+	if (admin_number(row, "node"))
+		snprintf(node, sizeof node, "%" PRIu32, (uint32_t)admin_number(row, "node"));
+	words_line(stdout, REVOKED_ROW, admin_text(row, "fingerprint", &key),
+		   human_time(admin_number(row, "revoked_s"), when), node,
+		   text_or_dash(row, "name", &name));
+}
+
+/* NULL, or why the file does not identify a node or a client. */
+static const char *read_identity(const char *path, struct tls_identity *out)
+{
+	BIO *pem = BIO_new_file(path, "re");
+	const char *why = pem ? "not a complete certificate in PEM format" : strerror(errno);
+	STACK_OF(X509) *chain = pem ? tls_read_certificates(pem) : NULL;
+	X509 *cert = sk_X509_value(chain, 0);
+
+	if (cert && X509_check_ca(cert))
+		why = "the certificate of an authority cannot be revoked; replace the CA";
+	else if (cert)
+		why = tls_identify(cert, out) ? NULL : strerror(ENOMEM);
+	sk_X509_pop_free(chain, X509_free);
+	BIO_free(pem);
+	return why;
+}
+
+static enum admin_exit put_file(const char *path)
+{
+	char key[TLS_FINGERPRINT_TEXT_MAX];
+	struct tls_identity holder;
+	const char *why = read_identity(path, &holder);
+
+	if (why) {
+		admin_say("%s: %s", path, why);
+		return ADMIN_FAILED;
+	}
+	admin_put_text(&request.w, "fingerprint", tls_fingerprint_text(holder.fingerprint, key));
+	admin_put_text(&request.w, "name", holder.name);
+	return ADMIN_OK;
+}
+
+/* Add to the request which key is meant. */
+static enum admin_exit put_key(const char *kind, const char *text)
+{
+	uint8_t fingerprint[TLS_FINGERPRINT_LEN];
+	uint64_t id = 0;
+
+	if (!strcmp(kind, "file"))
+		return put_file(text);
+	if (!strcmp(kind, "node")) {
+		if (!admin_digits(text, UINT32_MAX, &id) || !id) {
+			admin_say("invalid node id '%s': expected a number from 1", text);
+			return ADMIN_USAGE;
+		}
+		admin_put_number(&request.w, kind, id);
+		return ADMIN_OK;
+	}
+	if (!strcmp(kind, "fingerprint") && !tls_fingerprint_parse(text, fingerprint)) {
+		admin_say("invalid fingerprint '%s': expected 64 hexadecimal digits", text);
+		return ADMIN_USAGE;
+	}
+	admin_put_text(&request.w, kind, text);
+	return ADMIN_OK;
+}
+
+static bool is_key_kind(const char *word)
+{
+	return !strcmp(word, "file") || !strcmp(word, "client") || !strcmp(word, "node") ||
+	       !strcmp(word, "fingerprint");
+}
+
+static void print_outcome(void)
+{
+	struct admin_field key, name;
+
+	admin_text(&answer, "name", &name);
+	words_line(stdout, "revoked key %s%s%s", admin_text(&answer, "fingerprint", &key),
+		   *name.text ? " of " : "", name.text);
+	if (admin_number(&answer, "node"))
+		printf("node %" PRIu64 " is kept out until it has a new key\n",
+		       admin_number(&answer, "node"));
+}
+
+enum admin_exit admin_revoke(struct admin_client *c, int argc, char **argv)
+{
+	static const struct table revoked = {"revoke_list", "revoked", print_revoked_heading,
+					     print_revoked};
+	enum admin_exit rc;
+
+	if (admin_usage(c, &argc, &argv, NULL, 1, 2, REVOKE_USAGE, &rc))
+		return rc;
+	if (argc == 1 && !strcmp(argv[0], "list"))
+		return list(c, &revoked);
+	if (argc == 1 || !is_key_kind(argv[0])) {
+		admin_say("revoke: expected file FILE, client NAME, node ID, fingerprint HEX or "
+			  "list");
+		return ADMIN_USAGE;
+	}
+	admin_request_init(&request, "revoke", false);
+	rc = put_key(argv[0], argv[1]);
+	if (!rc)
+		rc = admin_call(c, &request, &answer);
+	if (!rc && c->json)
+		json_line(stdout, json_of_row(&answer));
+	else if (!rc)
+		print_outcome();
+	return rc;
+}

@@ -1,0 +1,309 @@
+#include "tools/server/serve_access.h"
+
+#include "consensus/cluster_revocation.h"
+#include "consensus/service/service.h"
+#include "consensus/service/session.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#define SESSION_DIGITS 16u
+#define ROW_MAX 1024u
+
+/* NULL with a sentence if this daemon is no member. */
+static struct cluster *cluster_of(const struct admin_commands *c, char *why)
+{
+	struct cluster *cluster = replica_cluster(c->replica);
+
+	if (!cluster)
+		snprintf(why, ADMIN_WHY_MAX,
+			 "this file system is not part of a cluster, so it has no clients or "
+			 "certificates");
+	return cluster;
+}
+
+/* Without a leader a list shows what this node knows. */
+static enum vs_err begin_list(const struct admin_commands *c, struct admin_stream *s, char *why)
+{
+	struct cluster *cluster = cluster_of(c, why);
+	enum vs_err err = cluster ? VS_OK : VS_ERR_NOTSUP;
+
+	if (!err && node_keeps_up(cluster_node(cluster)))
+		err = replica_barrier(c->replica);
+	return err ? err : admin_stream_begin(s, 0);
+}
+
+/* --- clients --- */
+
+static bool parse_session(const char *text, uint64_t *id)
+{
+	if (strlen(text) != SESSION_DIGITS || strspn(text, "0123456789abcdef") != SESSION_DIGITS)
+		return false;
+	*id = strtoull(text, NULL, 16);
+	return true;
+}
+
+static bool has_certificate(const struct session *s)
+{
+	static const uint8_t none[CHANNEL_CERTIFICATE_LEN];
+
+	return memcmp(s->peer.certificate, none, sizeof none) != 0;
+}
+
+static void put_session(const struct session *s, struct writer *w)
+{
+	char id[SESSION_DIGITS + 1], key[TLS_FINGERPRINT_TEXT_MAX];
+
+	snprintf(id, sizeof id, "%016" PRIx64, s->id);
+	admin_put_text(w, "session", id);
+	admin_put_text(w, "name", s->peer.name);
+	admin_put_text(w, "address", s->peer.address);
+	admin_put_text(w, "mount", s->label);
+	admin_put_number(w, "member", s->member);
+	admin_put_number(w, "read_only", s->peer.read_only);
+	admin_put_number(w, "since_s", s->since_ns / 1000000000);
+	admin_put_text(w, "fingerprint",
+		       has_certificate(s) ? tls_fingerprint_text(s->peer.certificate, key) : "");
+}
+
+struct listing {
+	struct admin_stream *stream;
+	struct service *service; /* may be NULL */
+};
+
+static enum vs_err send_session(void *arg, const struct session *s)
+{
+	const struct listing *l = arg;
+	uint8_t buf[ROW_MAX];
+	struct writer row = writer_of(buf, sizeof buf);
+	uint64_t silent_ms;
+
+	put_session(s, &row);
+	if (l->service && service_is_connected(l->service, s->id, &silent_ms))
+		admin_put_number(&row, "contact_ms", silent_ms);
+	return admin_stream_send(l->stream, bytes_of(buf, row.len));
+}
+
+enum vs_err serve_client_list(void *arg, struct bytes request, struct admin_stream *s,
+			      struct writer *w, char *why)
+{
+	const struct admin_commands *c = arg;
+	struct listing l = {.stream = s};
+	enum vs_err err = begin_list(c, s, why);
+
+	(void)request;
+	(void)w;
+	if (err)
+		return err;
+	l.service = cluster_service(replica_cluster(c->replica));
+	return session_each(store_keyspace(c->store), send_session, &l);
+}
+
+enum vs_err serve_client_evict(void *arg, struct bytes request, const struct vs_progress *progress,
+			       struct writer *w, char *why)
+{
+	const struct admin_commands *c = arg;
+	struct admin_field f;
+	struct session s;
+	uint64_t id = 0;
+	enum vs_err err;
+
+	(void)progress;
+	if (!cluster_of(c, why))
+		return VS_ERR_NOTSUP;
+	if (admin_find(request, "session", ADMIN_TEXT, &f))
+		return VS_ERR_INVAL;
+	err = parse_session(f.text, &id) ? replica_barrier(c->replica) : VS_ERR_NOENT;
+	if (!err)
+		err = session_get(store_keyspace(c->store), id, &s);
+	if (!err)
+		err = session_evict(store_keyspace(c->store), id);
+	if (!err)
+		put_session(&s, w);
+	if (err == VS_ERR_NOENT)
+		snprintf(why, ADMIN_WHY_MAX,
+			 "no client has the session %.100s; see veristore-admin client list",
+			 f.text);
+	return err;
+}
+
+/* --- revoked keys --- */
+
+static void put_revocation(const struct revocation *r, struct writer *w)
+{
+	char key[TLS_FINGERPRINT_TEXT_MAX];
+
+	admin_put_text(w, "fingerprint", tls_fingerprint_text(r->fingerprint, key));
+	admin_put_text(w, "name", r->name);
+	admin_put_number(w, "node", r->node);
+	admin_put_number(w, "revoked_s", r->when_ns / 1000000000);
+}
+
+static enum vs_err send_revocation(void *stream, const struct revocation *r)
+{
+	uint8_t buf[ROW_MAX];
+	struct writer row = writer_of(buf, sizeof buf);
+
+	put_revocation(r, &row);
+	return admin_stream_send(stream, bytes_of(buf, row.len));
+}
+
+enum vs_err serve_revoke_list(void *arg, struct bytes request, struct admin_stream *s,
+			      struct writer *w, char *why)
+{
+	const struct admin_commands *c = arg;
+	enum vs_err err = begin_list(c, s, why);
+
+	(void)request;
+	(void)w;
+	return err ? err : revocation_each(store_keyspace(c->store), send_revocation, s);
+}
+
+struct search {
+	const char *text;
+	bool found, ambiguous;
+	struct channel_peer peer;
+};
+
+static enum vs_err match_client(void *arg, const struct session *s)
+{
+	struct search *q = arg;
+	uint64_t id;
+
+	if (!has_certificate(s) ||
+	    !((parse_session(q->text, &id) && id == s->id) || !strcmp(q->text, s->peer.name)))
+		return VS_OK;
+	q->ambiguous |= q->found && memcmp(q->peer.certificate, s->peer.certificate,
+					   CHANNEL_CERTIFICATE_LEN) != 0;
+	q->found = true;
+	q->peer = s->peer;
+	return VS_OK;
+}
+
+static enum vs_err key_of_client(struct store *store, const char *text, struct revocation *r,
+				 char *why)
+{
+	struct search q = {.text = text};
+	enum vs_err err = session_each(store_keyspace(store), match_client, &q);
+
+	if (err)
+		return err;
+	if (!q.found) {
+		snprintf(
+			why, ADMIN_WHY_MAX,
+			"no mounted client has the name or session %.100s; revoke an absent one by "
+			"its certificate file",
+			text);
+		return VS_ERR_NOENT;
+	}
+	if (q.ambiguous) {
+		snprintf(why, ADMIN_WHY_MAX,
+			 "clients with different keys have the name %.100s; give a session from "
+			 "veristore-admin client list",
+			 text);
+		return VS_ERR_EXIST;
+	}
+	memcpy(r->fingerprint, q.peer.certificate, sizeof r->fingerprint);
+	memcpy(r->name, q.peer.name, sizeof r->name);
+	return VS_OK;
+}
+
+static enum vs_err key_of_node(struct cluster *cluster, uint32_t id, struct revocation *r,
+			       char *why)
+{
+	enum vs_err err = cluster_member_key(cluster, id, r->fingerprint);
+
+	r->node = id;
+	snprintf(r->name, sizeof r->name, "node-%u", id);
+	if (err == VS_ERR_NOENT)
+		snprintf(why, ADMIN_WHY_MAX,
+			 "the cluster knows no key of node %u; revoke it by its certificate file",
+			 id);
+	return err;
+}
+
+static enum vs_err find_key(const struct admin_commands *c, struct bytes request,
+			    struct revocation *r, char *why)
+{
+	struct admin_field f;
+
+	if (!admin_find(request, "node", ADMIN_NUMBER, &f))
+		return key_of_node(replica_cluster(c->replica), (uint32_t)f.number, r, why);
+	if (!admin_find(request, "client", ADMIN_TEXT, &f))
+		return key_of_client(c->store, f.text, r, why);
+	if (admin_find(request, "fingerprint", ADMIN_TEXT, &f) ||
+	    !tls_fingerprint_parse(f.text, r->fingerprint))
+		return VS_ERR_INVAL;
+	if (!admin_find(request, "name", ADMIN_TEXT, &f))
+		snprintf(r->name, sizeof r->name, "%.*s", (int)sizeof r->name - 1, f.text);
+	return VS_OK;
+}
+
+static enum vs_err require_revocations(struct cluster *cluster, char *why)
+{
+	struct tls_status tls;
+	uint32_t blocker = 0;
+	enum vs_err err;
+
+	cluster_tls_status(cluster, &tls);
+	if (!tls.expires_at) {
+		snprintf(why, ADMIN_WHY_MAX,
+			 "this cluster does not use TLS, so it has no certificates");
+		return VS_ERR_PERM;
+	}
+	err = cluster_barrier(cluster);
+	if (!err)
+		err = cluster_require_feature(cluster, CLUSTER_FEATURE_CLIENTS, &blocker);
+	if (err != VS_ERR_NOTSUP)
+		return err;
+	snprintf(why, ADMIN_WHY_MAX,
+		 "revocation needs the support of every member, and node %u runs an older feature "
+		 "level or is unreachable",
+		 blocker);
+	return VS_ERR_PERM;
+}
+
+static enum vs_err revoke_key(struct cluster *cluster, struct revocation *r, char *why)
+{
+	enum vs_err err = cluster_revoke(cluster, r);
+
+	if (err == VS_ERR_PERM)
+		snprintf(why, ADMIN_WHY_MAX,
+			 "this node uses that key; give it a new one first, or run the command on "
+			 "another member");
+	else if (err == VS_ERR_BUSY)
+		snprintf(why, ADMIN_WHY_MAX,
+			 "revoking that key would leave no majority; first give its member a new "
+			 "key, "
+			 "or bring back the members that are down, revoked or rebuilding");
+	else if (err == VS_ERR_RANGE)
+		snprintf(why, ADMIN_WHY_MAX,
+			 "%u keys are revoked, which is the limit; replace the CA",
+			 REVOCATIONS_MAX);
+	return err;
+}
+
+enum vs_err serve_revoke(void *arg, struct bytes request, const struct vs_progress *progress,
+			 struct writer *w, char *why)
+{
+	const struct admin_commands *c = arg;
+	struct cluster *cluster = cluster_of(c, why);
+	struct revocation r = {0};
+	enum vs_err err = cluster ? require_revocations(cluster, why) : VS_ERR_NOTSUP;
+
+	(void)progress;
+	if (!err)
+		err = find_key(c, request, &r, why);
+	if (!err)
+		err = revoke_key(cluster, &r, why);
+	if (err)
+		return err;
+	put_revocation(&r, w);
+	err = cluster_evict_revoked(cluster);
+	if (err)
+		snprintf(why, ADMIN_WHY_MAX,
+			 "the key is revoked, but its sessions have not ended yet: %s",
+			 vs_err_text(err));
+	return err;
+}
