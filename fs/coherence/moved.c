@@ -113,8 +113,8 @@ static enum vs_err VS_MUST_USE climb(struct fs *fs, struct climb *c)
 	return err ? err : c->err;
 }
 
-enum vs_err moved_path(struct fs *fs, uint64_t id, uint64_t dir, struct bytes name, char *path,
-		       size_t cap)
+enum vs_err moved_path(struct fs *fs, uint64_t root, uint64_t id, uint64_t dir, struct bytes name,
+		       char *path, size_t cap)
 {
 	struct climb c = {.path = path, .at = cap - 1, .child = dir};
 	struct object_entry e;
@@ -122,8 +122,8 @@ enum vs_err moved_path(struct fs *fs, uint64_t id, uint64_t dir, struct bytes na
 
 	if (!err)
 		err = e.object == id ? prepend(&c, name) : VS_ERR_NOENT;
-	while (!err && c.child != OBJECT_ROOT)
-		err = climb(fs, &c);
+	while (!err && c.child != root)
+		err = c.child == OBJECT_ROOT ? VS_ERR_NOENT : climb(fs, &c);
 	path[cap - 1] = 0;
 	memmove(path, path + c.at, cap - c.at);
 	return err;

@@ -22,6 +22,7 @@ struct move {
 
 struct follower {
 	struct fs *fs;
+	uint64_t root;
 	const char *mountpoint;
 	struct worker worker;
 	struct mutex mutex;
@@ -49,7 +50,7 @@ static enum vs_err path_of(const struct follower *f, const struct move *m, char 
 	if (!fs_enter(f->fs))
 		return VS_ERR_STOPPED;
 	memcpy(path, f->mountpoint, len);
-	err = moved_path(f->fs, m->id, m->dir, bytes_of(m->name, m->name_len), path + len,
+	err = moved_path(f->fs, f->root, m->id, m->dir, bytes_of(m->name, m->name_len), path + len,
 			 PATH_MAX - len);
 	fs_leave(f->fs);
 	return err;
@@ -108,13 +109,15 @@ void follower_add(struct follower *f, uint64_t id, uint64_t dir, struct bytes na
 	worker_wake(&f->worker);
 }
 
-enum vs_err follower_start(struct fs *fs, const char *mountpoint, struct follower **out)
+enum vs_err follower_start(struct fs *fs, uint64_t root, const char *mountpoint,
+			   struct follower **out)
 {
 	struct follower *f = calloc(1, sizeof *f);
 
 	if (!f)
 		return VS_ERR_NOMEM;
 	f->fs = fs;
+	f->root = root;
 	f->mountpoint = mountpoint;
 	mutex_init(&f->mutex);
 	worker_init(&f->worker);

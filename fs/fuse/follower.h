@@ -12,8 +12,8 @@
 
 struct follower;
 
-/* mountpoint is absolute, and borrowed.  VS_ERR_NOMEM. */
-enum vs_err VS_MUST_USE follower_start(struct fs *fs, const char *mountpoint,
+/* The directory root is mounted on mountpoint, which is absolute and borrowed.  VS_ERR_NOMEM. */
+enum vs_err VS_MUST_USE follower_start(struct fs *fs, uint64_t root, const char *mountpoint,
 				       struct follower **out);
 /* Does not wait for a lookup that nobody answers any more.  f may be NULL. */
 void follower_stop(struct follower *f);

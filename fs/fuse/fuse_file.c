@@ -147,7 +147,8 @@ static void open_live(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 {
 	struct vfs_call c = fuse_call_of(req);
 	uint32_t view = fuse_ops_request()->view;
-	bool by_name = atomic_exchange(fuse_looked_up(req), 0) == fuse_node_of(ino, view) ||
+	bool by_name = atomic_exchange(fuse_looked_up(req), 0) ==
+			       fuse_node_of(fuse_glue_of(req), ino, view) ||
 		       fs_config(fuse_fs_of(req))->entry_timeout_ms;
 	struct vfs_handle *h;
 	enum vs_err err = vfs_open(fuse_fs_of(req), &c, ino, open_flags(req, fi->flags), &h);

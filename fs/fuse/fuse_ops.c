@@ -62,7 +62,7 @@ static void lookup_live(fuse_req_t req, fuse_ino_t parent, const char *name)
 	if (!self)
 		moved_found(fuse_fs_of(req), &l, err ? NULL : &a);
 	if (!err)
-		*fuse_looked_up(req) = fuse_node_of(a.id, a.view);
+		*fuse_looked_up(req) = fuse_node_of(fuse_glue_of(req), a.id, a.view);
 	if (!err)
 		fuse_reply_entry_of(req, &a);
 	else if (err == VS_ERR_NOENT && !self)
@@ -73,7 +73,16 @@ static void lookup_live(fuse_req_t req, fuse_ino_t parent, const char *name)
 
 static void op_lookup(fuse_req_t req, fuse_ino_t parent, const char *name)
 {
-	(is_snapshot(req, parent, name) ? lookup_snapshot : lookup_live)(req, parent, name);
+	uint64_t root = fuse_glue_of(req)->root;
+	bool up = !strcmp(name, "..");
+
+	/* The kernel climbs from a file handle, which may lie outside the mounted directory. */
+	if (up && parent == root)
+		name = ".";
+	if (up && parent == OBJECT_ROOT && parent != root)
+		fuse_reply_vs(req, VS_ERR_STALE);
+	else
+		(is_snapshot(req, parent, name) ? lookup_snapshot : lookup_live)(req, parent, name);
 }
 
 static void op_forget(fuse_req_t req, fuse_ino_t ino, uint64_t count)
@@ -86,7 +95,7 @@ static void op_forget(fuse_req_t req, fuse_ino_t ino, uint64_t count)
 static void op_forget_multi(fuse_req_t req, size_t count, struct fuse_forget_data *forgets)
 {
 	for (size_t i = 0; i < count; i++)
-		vfs_forget(fuse_fs_of(req), rawreq_object_of(forgets[i].ino));
+		vfs_forget(fuse_fs_of(req), fuse_object_of(req, forgets[i].ino));
 	fuse_reply_none(req);
 }
 
@@ -117,10 +126,11 @@ static void op_symlink(fuse_req_t req, const char *target, fuse_ino_t parent, co
 static void op_link(fuse_req_t req, fuse_ino_t ino, fuse_ino_t parent, const char *name)
 {
 	struct vfs_call c = fuse_call_of(req);
+	uint64_t id = fuse_object_of(req, ino);
 	struct vfs_attr a;
-	enum vs_err err = snapdir_owns(ino) ? VS_ERR_XDEV
-					    : vfs_link(fuse_fs_of(req), &c, rawreq_object_of(ino),
-						       parent, bytes_text(name), &a);
+	enum vs_err err = snapdir_owns(id)
+				  ? VS_ERR_XDEV
+				  : vfs_link(fuse_fs_of(req), &c, id, parent, bytes_text(name), &a);
 
 	if (!err)
 		err = view_attr(fuse_fs_of(req), VIEW_LOOKUP, &a);
@@ -161,7 +171,7 @@ static void op_rename(fuse_req_t req, fuse_ino_t parent, const char *name, fuse_
 		      const char *new_name, unsigned flags)
 {
 	struct vfs_call c = fuse_call_of(req);
-	uint64_t new_dir = rawreq_object_of(new_parent);
+	uint64_t new_dir = fuse_object_of(req, new_parent);
 	enum vs_err err = is_snapshot(req, parent, name) || is_snapshot(req, new_dir, new_name)
 				  ? VS_ERR_ROFS
 				  : vfs_rename(fuse_fs_of(req), &c, parent, bytes_text(name),
@@ -210,11 +220,11 @@ static enum vs_err VS_MUST_USE getattr_live(fuse_req_t req, fuse_ino_t ino,
 	enum view_request request = VIEW_STAT;
 	enum vs_err err = (raw->view ? vfs_getattr : cache_getattr)(fuse_fs_of(req), ino, a);
 
-	/* A cluster that has never had a majority has no root yet. */
-	if (err == VS_ERR_NOENT && ino == OBJECT_ROOT) {
+	/* A cluster that has never had a majority has no root yet.  A subdirectory may be gone. */
+	if (err == VS_ERR_NOENT && ino == fuse_glue_of(req)->root) {
 		*a = (struct vfs_attr){.id = ino,
 				       .mode = S_IFDIR | 0755,
-				       .nlink = 2,
+				       .nlink = ino == OBJECT_ROOT ? 2 : 0,
 				       .uid = geteuid(),
 				       .gid = getegid(),
 				       .volatile_ = true};
@@ -244,6 +254,9 @@ static void op_getattr(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi
 	enum vs_err err = snapdir_owns(ino) ? snapdir_getattr(fuse_fs_of(req), ino, &a)
 					    : getattr_live(req, ino, fi, &a);
 
+	if (ino == fuse_glue_of(req)->root)
+		atomic_store(&fuse_glue_of(req)->root_removed,
+			     err ? err == VS_ERR_STALE : !a.nlink);
 	if (err)
 		answer_walk_error(req, err);
 	else if (fuse_ops_request()->statx)

@@ -27,6 +27,8 @@
 struct fuse_glue {
 	struct fs *fs;
 	struct fuse_session *se;
+	uint64_t root; /* the mounted directory */
+	atomic_bool root_removed;
 	/* With other nodes only.  Granting a lock can wait for a page fault, so each has a thread.
 	 */
 	struct fuse_locks *locks, *faults;
@@ -65,14 +67,20 @@ struct opstats_op fuse_ops_defer(void);
 const struct rawreq *fuse_ops_request(void);
 struct vfs_call fuse_call_of(fuse_req_t req);
 
-static inline fuse_ino_t fuse_node_of(uint64_t id, uint32_t view)
+static inline fuse_ino_t fuse_node_of(const struct fuse_glue *g, uint64_t id, uint32_t view)
 {
-	return id | (uint64_t)view << RAWREQ_VIEW_SHIFT;
+	return rawreq_node_of(g->root, id, view);
 }
 
 static inline struct fuse_glue *fuse_glue_of(fuse_req_t req)
 {
 	return fuse_req_userdata(req);
+}
+
+/* For the node ids in the body of a request; rawreq_take has converted that of the header. */
+static inline uint64_t fuse_object_of(fuse_req_t req, fuse_ino_t node)
+{
+	return rawreq_object_of(fuse_glue_of(req)->root, node);
 }
 
 static inline _Atomic uint64_t *fuse_looked_up(fuse_req_t req)

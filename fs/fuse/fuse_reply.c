@@ -54,7 +54,7 @@ void fuse_entry_of(fuse_req_t req, const struct vfs_attr *a, struct fuse_entry_p
 	struct cache_timeouts t = timeouts_of(req, a);
 
 	*e = (struct fuse_entry_param){
-		.ino = fuse_node_of(a->id, a->view),
+		.ino = fuse_node_of(fuse_glue_of(req), a->id, a->view),
 		.generation = 1,
 		.attr_timeout = t.attr_ms / 1e3,
 		.entry_timeout = t.name_ms / 1e3,
@@ -175,7 +175,10 @@ static void give(const struct later *l, enum vs_err err)
 		break;
 	case LATER_IOCTL:
 		/* the reply does not carry the new ctime */
-		(void)fuse_lowlevel_notify_inval_inode(fuse_glue_of(l->req)->se, l->attr.id, -1, 0);
+		(void)fuse_lowlevel_notify_inval_inode(fuse_glue_of(l->req)->se,
+						       fuse_node_of(fuse_glue_of(l->req),
+								    l->attr.id, 0),
+						       -1, 0);
 		fuse_reply_ioctl(l->req, 0, NULL, 0);
 		break;
 	case LATER_WRITE:

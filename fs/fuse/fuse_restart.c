@@ -95,6 +95,7 @@ void fuse_restart_splice(fuse_req_t req, struct vfs_handle *h, uint64_t off, uin
 		return;
 	if (a.size && vfs_read(fs, h, a.size - 1, &last_byte, 1, &got))
 		a.size = 0;
-	kernel_change_version(fuse_glue_of(req), fuse_node_of(a.id, fuse_ops_request()->view),
+	kernel_change_version(fuse_glue_of(req),
+			      fuse_node_of(fuse_glue_of(req), a.id, fuse_ops_request()->view),
 			      (struct span){off, off + len}, a.size, last_byte);
 }

@@ -232,7 +232,7 @@ static enum vs_err VS_MUST_USE admit(struct gate *g, const struct rawreq *raw,
 	/* The others follow a GETATTR in the same system call, unless that may have been skipped.
 	 */
 	if (raw->needs == RAWREQ_OBJECT || fs_config(fs)->attr_timeout_ms ||
-	    (raw->inode == OBJECT_ROOT && since_ms < g->root_stale_ms))
+	    (raw->inode == g->glue->root && since_ms < g->root_stale_ms))
 		err = cache_fresh(fs, raw->inode, raw->caller, &cancel);
 	if (!err && raw->needs == RAWREQ_ENTRY)
 		err = cache_fresh_entry(fs, raw->inode, bytes_text(rawreq_name(b->mem)), &cancel);

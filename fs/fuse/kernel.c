@@ -25,14 +25,14 @@ static bool drop_attributes(void *arg, uint64_t id)
 {
 	const struct fuse_glue *g = arg;
 
-	return fuse_lowlevel_notify_inval_inode(g->se, id, -1, 0) != -ENOENT;
+	return fuse_lowlevel_notify_inval_inode(g->se, fuse_node_of(g, id, 0), -1, 0) != -ENOENT;
 }
 
 static void drop_inode(void *arg, uint64_t id)
 {
 	const struct fuse_glue *g = arg;
 
-	(void)fuse_lowlevel_notify_inval_inode(g->se, id, 0, 0);
+	(void)fuse_lowlevel_notify_inval_inode(g->se, fuse_node_of(g, id, 0), 0, 0);
 }
 
 static void drop_entry(void *arg, uint64_t dir, struct bytes name)
@@ -42,7 +42,7 @@ static void drop_entry(void *arg, uint64_t dir, struct bytes name)
 
 	memcpy(text, name.p, name.len);
 	text[name.len] = 0;
-	(void)fuse_lowlevel_notify_inval_entry(g->se, dir, text, name.len);
+	(void)fuse_lowlevel_notify_inval_entry(g->se, fuse_node_of(g, dir, 0), text, name.len);
 }
 
 static void store_last_byte(struct fuse_glue *g, fuse_ino_t node, uint64_t size, uint8_t byte)
@@ -56,7 +56,7 @@ static void store_last_byte(struct fuse_glue *g, fuse_ino_t node, uint64_t size,
 static void drop_view(void *arg, const struct view_update *u)
 {
 	struct fuse_glue *g = arg;
-	fuse_ino_t node = fuse_node_of(u->id, u->view);
+	fuse_ino_t node = fuse_node_of(g, u->id, u->view);
 	/* Beyond the limit the kernel drops the pages itself, when it sees the new attributes. */
 	bool pages = atomic_fetch_add(&g->page_drops, 1) < g->page_drops_max && u->pages;
 
@@ -89,7 +89,7 @@ static bool raise_size(void *arg, uint64_t id, uint32_t view, uint64_t size, uin
 	bool allowed = begin_wait(g);
 
 	if (allowed)
-		store_last_byte(g, fuse_node_of(id, view), size, last_byte);
+		store_last_byte(g, fuse_node_of(g, id, view), size, last_byte);
 	atomic_fetch_sub(&g->page_drops, 1);
 	return allowed;
 }
@@ -146,12 +146,12 @@ static bool drop_pages(void *arg, uint64_t id, uint32_t view, uint64_t off, uint
 	bool allowed;
 
 	if (soon)
-		return change_pages_soon(&(struct page_errand){g, fuse_node_of(id, view),
+		return change_pages_soon(&(struct page_errand){g, fuse_node_of(g, id, view),
 							       .off = (off_t)off,
 							       .len = (off_t)len});
 	allowed = begin_wait(g);
 	if (allowed)
-		(void)fuse_lowlevel_notify_inval_inode(g->se, fuse_node_of(id, view), (off_t)off,
+		(void)fuse_lowlevel_notify_inval_inode(g->se, fuse_node_of(g, id, view), (off_t)off,
 						       (off_t)len);
 	atomic_fetch_sub(&g->page_drops, 1);
 	return allowed;

@@ -171,6 +171,7 @@ enum vs_err mount_new(const struct mount_config *config, char *text, size_t cap,
 	cond_init(&m->changed);
 	cond_init(&m->unpark);
 	m->glue.fs = config->fs;
+	m->glue.root = config->root ? config->root : OBJECT_ROOT;
 	m->threads = config->threads ? config->threads : THREADS_DEFAULT;
 	if (m->threads > THREADS_MAX)
 		m->threads = THREADS_MAX;
@@ -321,7 +322,7 @@ static void serve(struct mount *m)
 				atomic_store(&m->device_failed, true);
 			break;
 		}
-		rawreq_take(b.mem, &b.size, &raw);
+		rawreq_take(b.mem, &b.size, m->glue.root, &raw);
 		fuse_ops_begin(&raw, opstats_now_ns());
 		if (m->gate)
 			gate_serve(m->gate, &raw, &b);
@@ -412,7 +413,7 @@ enum vs_err mount_run(struct mount *m)
 	if (!err && vfs_shared(m->glue.fs))
 		err = gate_start(&m->glue, &m->gate);
 	if (!err && vfs_shared(m->glue.fs))
-		err = follower_start(m->glue.fs, m->mountpoint, &m->glue.follower);
+		err = follower_start(m->glue.fs, m->glue.root, m->mountpoint, &m->glue.follower);
 	if (!err)
 		kernel_attach(&m->glue);
 	while (!err && started < m->threads) {
@@ -462,6 +463,11 @@ enum vs_err mount_run(struct mount *m)
 	if (!err && atomic_load(&m->device_failed))
 		err = VS_ERR_IO_READ;
 	return err;
+}
+
+bool mount_root_is_removed(const struct mount *m)
+{
+	return atomic_load(&m->glue.root_removed);
 }
 
 /* --- the end */

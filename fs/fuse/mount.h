@@ -27,6 +27,7 @@ struct mount;
 
 struct mount_config {
 	struct fs *fs;          /* outlives the mount */
+	uint64_t root;          /* the directory that it shows (subdir.h); 0: OBJECT_ROOT */
 	const char *mountpoint; /* borrowed until mount_free */
 	/*
 	 * Program name and FUSE options ("-o", "allow_other,ro,fsname=...", "-d"):
@@ -67,6 +68,9 @@ enum vs_err VS_MUST_USE mount_run(struct mount *m);
  * Returns when mount_run is about to return.  Blocks.
  */
 void mount_stop(struct mount *m);
+
+/* Whether the root was gone when the kernel last asked for it.  Any thread; does not block. */
+bool mount_root_is_removed(const struct mount *m);
 
 /* Unmount if that did not happen yet and free.  mount_run has returned. */
 void mount_free(struct mount *m);

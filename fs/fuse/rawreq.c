@@ -14,6 +14,8 @@
 #define FUSE_DIRECT_IO_ALLOW_MMAP (1ULL << 36) /* Linux 6.6 */
 #endif
 
+_Static_assert(RAWREQ_ROOT_NODE == FUSE_ROOT_ID, "linux/fuse.h");
+
 enum {
 	RAWREQ_STATX = 52, /* FUSE_STATX since 7.39: younger than the headers we build with */
 	MINOR_MIN = 36,    /* flags2, SETXATTR_EXT, HANDLE_KILLPRIV_V2 */
@@ -180,7 +182,7 @@ void rawreq_error(uint64_t unique, int eno, void *out)
 	memcpy(out, &h, sizeof h);
 }
 
-void rawreq_take(void *req, size_t *len, struct rawreq *out)
+void rawreq_take(void *req, size_t *len, uint64_t root, struct rawreq *out)
 {
 	union {
 		struct fuse_open_in open;
@@ -201,16 +203,16 @@ void rawreq_take(void *req, size_t *len, struct rawreq *out)
 	out->statx = head.opcode == RAWREQ_STATX;
 	if (out->tmpfile || out->statx)
 		head.opcode = out->tmpfile ? FUSE_CREATE : FUSE_GETATTR;
-	out->inode = rawreq_object_of(head.nodeid);
-	out->view = (uint32_t)((head.nodeid - out->inode) >> RAWREQ_VIEW_SHIFT);
+	out->inode = rawreq_object_of(root, head.nodeid);
+	out->view = rawreq_view_of(head.nodeid);
 	head.nodeid = out->inode;
 	memcpy(req, &head, sizeof head);
 	out->opcode = head.opcode;
 	out->unique = head.unique;
 	out->caller = head.pid;
 	out->needs = needs(head.opcode, (const uint8_t *)req + sizeof head, *len - sizeof head);
-	out->mount_point = head.nodeid == FUSE_ROOT_ID &&
-			   (head.opcode == FUSE_GETATTR || head.opcode == FUSE_GETXATTR);
+	out->mount_point =
+		out->inode == root && (head.opcode == FUSE_GETATTR || head.opcode == FUSE_GETXATTR);
 	switch (head.opcode) {
 	case FUSE_GETATTR:
 		argument(req, *len, &a.getattr, sizeof a.getattr);

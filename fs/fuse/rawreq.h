@@ -29,12 +29,34 @@ struct rawreq_kernel {
 size_t rawreq_init(const void *req, size_t len, bool shared, void *out,
 		   struct rawreq_kernel *kernel);
 
-/* A node id is an object id and a view (view.h), unless its highest bit is set (snapshots). */
+/*
+ * A node id is an object id and a view (view.h), unless its highest bit is set (snapshots).
+ * The kernel calls the root of a mount 1, so that id and the id of the mounted directory, root,
+ * change places.  Inode numbers stay the object ids.
+ */
 #define RAWREQ_VIEW_SHIFT 48u
+#define RAWREQ_ROOT_NODE 1u
 
-static inline uint64_t rawreq_object_of(uint64_t node)
+static inline uint64_t rawreq_swap_root(uint64_t root, uint64_t id)
 {
-	return node >> 63 ? node : node & ((UINT64_C(1) << RAWREQ_VIEW_SHIFT) - 1);
+	if (id == RAWREQ_ROOT_NODE)
+		return root;
+	return id == root ? RAWREQ_ROOT_NODE : id;
+}
+
+static inline uint32_t rawreq_view_of(uint64_t node)
+{
+	return node >> 63 ? 0 : (uint32_t)(node >> RAWREQ_VIEW_SHIFT);
+}
+
+static inline uint64_t rawreq_object_of(uint64_t root, uint64_t node)
+{
+	return rawreq_swap_root(root, node ^ (uint64_t)rawreq_view_of(node) << RAWREQ_VIEW_SHIFT);
+}
+
+static inline uint64_t rawreq_node_of(uint64_t root, uint64_t id, uint32_t view)
+{
+	return rawreq_swap_root(root, id) | (uint64_t)view << RAWREQ_VIEW_SHIFT;
 }
 
 /* What a cluster node has to make sure of before it serves a request. */
@@ -68,9 +90,10 @@ struct rawreq {
 /*
  * Note the flags of a request in memory and bring it into the form that
  * libfuse expects (SETXATTR gets its short header back).  Requests it does not
- * know become the ones they are variants of.  *len may shrink.
+ * know become the ones they are variants of.  *len may shrink.  The node id in the header
+ * becomes an object id.
  */
-void rawreq_take(void *req, size_t *len, struct rawreq *out);
+void rawreq_take(void *req, size_t *len, uint64_t root, struct rawreq *out);
 
 /* Whether such a request always has the same answer within a snapshot: *error, an errno or 0. */
 bool rawreq_snapshot_reply(uint32_t opcode, int *error);

@@ -1,0 +1,37 @@
+#include "fs/fuse/subdir.h"
+
+#include "fs/coherence/cache.h"
+#include "fs/snapshot/snapdir.h"
+
+#include <string.h>
+#include <sys/stat.h>
+
+static enum vs_err VS_MUST_USE look_up(struct fs *fs, uint64_t dir, struct bytes name,
+				       struct vfs_attr *out)
+{
+	if (name.len > KEY_NAME_MAX)
+		return VS_ERR_NAMETOOLONG;
+	if (snapdir_owns(dir))
+		return snapdir_lookup(fs, dir, name, out);
+	if (snapdir_is_named(fs, dir, name))
+		return snapdir_getattr(fs, SNAPDIR_INO, out);
+	return vfs_lookup(fs, dir, name, out);
+}
+
+enum vs_err subdir_resolve(struct fs *fs, const char *path, uint64_t *id)
+{
+	struct vfs_attr a = {.id = OBJECT_ROOT};
+	enum vs_err err = *path ? cache_fresh(fs, 0, 0, NULL) : VS_OK;
+
+	for (path += strspn(path, "/"); *path && !err; path += strspn(path, "/")) {
+		struct bytes name = bytes_of(path, strcspn(path, "/"));
+
+		err = look_up(fs, a.id, name, &a);
+		if (!err && !S_ISDIR(a.mode))
+			err = VS_ERR_NOTDIR;
+		path += name.len;
+	}
+	if (!err)
+		*id = a.id;
+	return err;
+}
