@@ -252,10 +252,14 @@ void fs_stats(struct fs *fs, struct fs_stats *out)
 	struct object_raw raw;
 	struct object recovered;
 
+	fs_local_stats(fs, out);
+	if (!record_get(fs, OBJECT_RECOVERED_ROOT, &raw, &recovered))
+		out->recovered = recovered.entries;
+}
+
+void fs_local_stats(struct fs *fs, struct fs_stats *out)
+{
 	*out = (struct fs_stats){
-		.recovered = record_get(fs, OBJECT_RECOVERED_ROOT, &raw, &recovered)
-				     ? 0
-				     : recovered.entries,
 		.last_error = atomic_load(&fs->last_error),
 		.open_files = atomic_load(&fs->table.handles),
 		.inodes = atomic_load(&fs->table.count),

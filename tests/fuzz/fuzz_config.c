@@ -4,6 +4,7 @@
  */
 #include "engine/base/assert.h"
 #include "tools/common/config.c"         // NOLINT(bugprone-suspicious-include)
+#include "tools/common/config_client.c"  // NOLINT(bugprone-suspicious-include)
 #include "tools/common/config_cluster.c" // NOLINT(bugprone-suspicious-include)
 #include "tools/common/config_mount.c"   // NOLINT(bugprone-suspicious-include)
 #include "tools/common/config_options.c" // NOLINT(bugprone-suspicious-include)
@@ -32,9 +33,11 @@ static void check_accepted(const struct config *c)
 	vs_assert(c->durability <= FS_DURABILITY_FSYNC && c->loglevel <= CONFIG_LEVEL_DEBUG);
 	if (c->help || c->version)
 		return;
-	vs_assert(*c->data_dir && !*c->mountpoint == c->no_mount);
+	vs_assert(*c->source && !*c->mountpoint == c->no_mount);
 	membership_check(&c->cluster.members);
 	vs_assert(!c->cluster.node || *c->cluster.addr);
+	vs_assert(c->client.seed_count <= CLIENT_SEEDS_MAX);
+	vs_assert(!c->client.seed_count || (!c->cluster.node && !c->no_mount));
 	vs_assert(!(chunk & (chunk - 1)) && segment >= SEGMENT_CHUNKS * chunk);
 	vs_assert(c->log != CONFIG_LOG_FILE || *c->log_file);
 }

@@ -1,6 +1,6 @@
 /* test_tools_config: the daemon's command line, good, wrong and hostile (F99). */
 #include "engine/store/store.h"
-#include "tools/common/config.h"
+#include "tools/common/config_table.h"
 #include "tools/common/units.h"
 
 #include <setjmp.h>
@@ -170,7 +170,7 @@ static void defaults(void **state)
 
 	(void)state;
 	assert_int_equal(parse(args, &c, why), VS_OK);
-	assert_string_equal(c.data_dir, "data");
+	assert_string_equal(c.source, "data");
 	assert_string_equal(c.mountpoint, "mnt");
 	assert_false(c.foreground || c.debug || c.help || c.version || c.read_only);
 	assert_int_equal(c.durability, FS_DURABILITY_CLOSE);
@@ -449,6 +449,89 @@ static void too_long(void **state)
 	free(path);
 }
 
+static void client_sources(void **state)
+{
+	static const struct {
+		const char *source, *error;
+	} wrong[] = {
+		{"veristore://", "an address is missing"},
+		{"veristore:///dir", "an address is missing"},
+		{"veristore://a:1+", "an address is missing"},
+		{"veristore://a", "the port is missing"},
+		{"veristore://[::1]", "the port is missing"},
+		{"veristore://:7000", "the host is missing"},
+		{"veristore://a:", "from 1 to 65535"},
+		{"veristore://a:0", "from 1 to 65535"},
+		{"veristore://a:65536", "from 1 to 65535"},
+		{"veristore://a:1?x=y", "from 1 to 65535"},
+		{"veristore://::1:7000", "[IPV6]:PORT"},
+		{"veristore://[::1:7000", "[IPV6]:PORT"},
+		{"veristore://[]:7000", "[IPV6]:PORT"},
+		{"veristore://a:1:/dir", "[IPV6]:PORT"},
+		{"veristore://a:1,b:1", "not with commas"},
+		{"veristore://1@a:1", "no node id"},
+		{"veristore://a123456789b123456789c123456789d123456789e123456789f123456789:7000",
+		 "longer than 63"},
+		{"veristore://a:1+a:2+a:3+a:4+a:5+a:6+a:7+a:8+a:9+b:1+b:2+b:3+b:4+b:5+b:6+b:7+b:8",
+		 "more than"},
+		{"veristore://a:1/x/../y", "'..'"},
+		{"veristore:/a:1", "expected DATA_DIR or veristore://"},
+		{"VERISTORE://a:1", "expected DATA_DIR or veristore://"},
+		{"http://a:1", "expected DATA_DIR or veristore://"},
+	};
+	char why[CONFIG_WHY_MAX];
+	struct config c;
+
+	(void)state;
+	for (size_t i = 0; i < sizeof wrong / sizeof *wrong; i++)
+		if (!parse((const char *[]){wrong[i].source, "m", NULL}, &c, why) ||
+		    !strstr(why, wrong[i].error))
+			fail_msg("%s: %s", wrong[i].source, why);
+	assert_int_equal(parse((const char *[]){"veristore://a:1", "--no-mount", NULL}, &c, why),
+			 VS_ERR_CONFIG);
+	assert_int_equal(parse((const char *[]){"veristore://a:1+[::1]:2/x+y/..z", "m", NULL}, &c,
+			       why),
+			 VS_OK);
+	assert_int_equal(c.client.seed_count, 2);
+	assert_string_equal(c.client.seed[0], "a:1");
+	assert_string_equal(c.client.seed[1], "[::1]:2");
+	assert_string_equal(c.client.subdirectory, "/x+y/..z");
+	assert_int_equal(parse((const char *[]){"./veristore://a:1", "m", NULL}, &c, why), VS_OK);
+	assert_int_equal(c.client.seed_count, 0);
+}
+
+static bool is_listed_for_clients(const struct config_option *o)
+{
+	char word[64], words[256];
+
+	snprintf(word, sizeof word, " %s%s ", o->name, o->argument ? "=" : "");
+	for (const struct config_term *t = config_sections[SECTION_CLIENT].terms; t->words; t++) {
+		snprintf(words, sizeof words, " %s ", t->words);
+		if (strstr(words, word))
+			return true;
+	}
+	return false;
+}
+
+static void client_options(void **state)
+{
+	const char *args[] = {"veristore://a:1", "m", "-o",
+			      "cache=8M,timeout=5,insecure-plaintext,noatime", NULL};
+	char why[CONFIG_WHY_MAX];
+	struct config c;
+
+	(void)state;
+	for (const struct config_option *o = config_options; o->name; o++)
+		if (o->for_clients != is_listed_for_clients(o))
+			fail_msg("the manual is wrong about %s on a client", o->name);
+	assert_int_equal(parse(args, &c, why), VS_OK);
+	config_make_read_only(&c);
+	assert_string_equal(c.fuse_options, "noatime,ro");
+	args[3] = "cache=8M,node=1";
+	assert_int_equal(parse(args, &c, why), VS_ERR_CONFIG);
+	assert_non_null(strstr(why, "option node does not apply to a client"));
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -458,6 +541,7 @@ int main(void)
 		cmocka_unit_test(arguments),       cmocka_unit_test(too_long),
 		cmocka_unit_test(cluster_options), cmocka_unit_test(durations),
 		cmocka_unit_test(usual_spellings), cmocka_unit_test(remount_changes_only_flags),
+		cmocka_unit_test(client_sources),  cmocka_unit_test(client_options),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -3,6 +3,7 @@
 #include "tools/admin/admin_direct.h"
 #include "tools/admin/admin_options.h"
 #include "tools/common/advice.h"
+#include "tools/common/config_client.h"
 #include "tools/common/mountinfo.h"
 #include "tools/common/probe.h"
 #include "tools/common/progress_bar.h"
@@ -27,24 +28,25 @@ void admin_say(const char *format, ...)
 
 /* --- finding the daemon -------------------------------------------------------------- */
 
-/* Whether path (absolute) is in a veristore mount; then its source. */
-static bool in_mount(const char *path, char *data_dir)
+/* Whether path (absolute) is in a veristore mount, which is then *m. */
+static bool in_mount(const char *path, struct mountinfo *m)
 {
-	struct mountinfo m;
-
-	if (mountinfo_find(path, &m) || strcmp(m.type, "fuse.veristore") != 0 || m.source[0] != '/')
-		return false;
-	memcpy(data_dir, m.source, sizeof m.source);
-	return true;
+	return !mountinfo_find(path, m) && !strcmp(m->type, "fuse.veristore") &&
+	       (m->source[0] == '/' || config_is_client_source(m->source));
 }
 
-/* The data directory that path stands for, to data_dir (MOUNTINFO_PATH_MAX bytes). */
-static enum admin_exit locate(const struct admin_client *c, char *data_dir)
+/* The mount that c->path is in.  If it is a data directory, only m->source is set. */
+static enum admin_exit locate(const struct admin_client *c, struct mountinfo *m)
 {
 	char path[MOUNTINFO_PATH_MAX], name[MOUNTINFO_PATH_MAX + 16];
 	enum vs_err err = mountinfo_absolute(c->path, path);
 
-	if (!err && in_mount(path, data_dir))
+	if (config_is_client_source(c->path)) {
+		admin_say("-s takes a data directory or a mount point, not an address: %s",
+			  c->path);
+		return ADMIN_USAGE;
+	}
+	if (!err && in_mount(path, m))
 		return ADMIN_OK;
 	if (!err)
 		err = probe_realpath(c->path, c->timeout_ms, path);
@@ -57,7 +59,7 @@ static enum admin_exit locate(const struct admin_client *c, char *data_dir)
 		admin_say("%s: %s%s", c->path, vs_err_text(err), advice(err));
 		return ADMIN_UNREACHABLE;
 	}
-	if (in_mount(path, data_dir))
+	if (in_mount(path, m))
 		return ADMIN_OK;
 	snprintf(name, sizeof name, "%s/super", path);
 	if (access(name, F_OK) < 0) {
@@ -66,7 +68,7 @@ static enum admin_exit locate(const struct admin_client *c, char *data_dir)
 			  c->path);
 		return ADMIN_UNREACHABLE;
 	}
-	memcpy(data_dir, path, sizeof path);
+	memcpy(m->source, path, sizeof path);
 	return ADMIN_OK;
 }
 
@@ -74,7 +76,10 @@ static enum admin_exit unreachable(const struct admin_client *c, enum vs_err err
 {
 	const char *dir = c->data_dir;
 
-	if (err == VS_ERR_NOENT)
+	if (err == VS_ERR_NOENT && config_is_client_source(dir))
+		admin_say("the client of %s is not running, or runs in another network namespace",
+			  c->path);
+	else if (err == VS_ERR_NOENT)
 		admin_say("no daemon runs on %s; start it with: veristore %s MOUNTPOINT", dir, dir);
 	else if (err == VS_ERR_ACCES)
 		admin_say("%s: permission denied; only the daemon's user and root may connect",
@@ -92,15 +97,17 @@ static enum admin_exit unreachable(const struct admin_client *c, enum vs_err err
 }
 
 /* The daemon, or else this process.  A store that somebody just lets go of is waited for. */
-static enum admin_exit connect_to(struct admin_client *c, const struct admin_request *r)
+static enum admin_exit connect_to(struct admin_client *c, const struct mountinfo *m,
+				  const struct admin_request *r)
 {
 	char text[512] = "";
 	uint32_t waited = 0;
 	enum vs_err err;
 
+	memcpy(c->data_dir, m->source, sizeof c->data_dir);
 	for (;;) {
-		err = admin_connect(c->data_dir, c->timeout_ms, &c->fd);
-		if (err != VS_ERR_NOENT || !r->direct)
+		err = admin_connect_mount(m, c->timeout_ms, &c->fd);
+		if (err != VS_ERR_NOENT || !r->direct || config_is_client_source(m->source))
 			break;
 		err = admin_direct_open(c->data_dir, r->reads, c->keys, &c->direct, text,
 					sizeof text);
@@ -229,9 +236,11 @@ static enum admin_exit send_request(struct admin_client *c, const struct admin_r
 		err = admin_direct_connect(c->direct, &c->fd);
 		rc = err ? unreachable(c, err) : ADMIN_OK;
 	} else {
-		rc = locate(c, c->data_dir);
+		struct mountinfo m;
+
+		rc = locate(c, &m);
 		if (!rc)
-			rc = connect_to(c, r);
+			rc = connect_to(c, &m, r);
 	}
 	if (rc)
 		return rc;

@@ -2,8 +2,10 @@
 #include "tools/admin/admin_cluster.h"
 
 #include "tools/admin/admin_options.h"
+#include "tools/common/config_client.h"
 #include "tools/common/human.h"
 #include "tools/common/json.h"
+#include "tools/server/admin_server.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -71,6 +73,10 @@ static enum admin_exit member_list(struct admin_client *c)
 	rc = admin_call(c, &r, &f);
 	if (rc)
 		return rc;
+	if (config_is_client_source(c->data_dir)) {
+		admin_say(ADMIN_NEEDS_MEMBER);
+		return ADMIN_UNREACHABLE;
+	}
 	if (c->json)
 		json_fields(stdout, bytes_of(f.buf, f.len));
 	else

@@ -28,6 +28,13 @@ static void print_problem(const struct admin_frame *f, const char *prefix)
 		words_line(stdout, "  to do    %s", a.text);
 }
 
+static bool is_client(const struct admin_frame *f)
+{
+	struct admin_field role;
+
+	return !strcmp(admin_text(f, "role", &role), "client");
+}
+
 static void print_state(const struct admin_frame *f)
 {
 	uint64_t problems = admin_number(f, "problems");
@@ -35,7 +42,7 @@ static void print_state(const struct admin_frame *f)
 	char prefix[32];
 
 	printf("%s", admin_text(f, "state", &a));
-	words_line(stdout, "  %s on %s", admin_text(f, "data_dir", &a),
+	words_line(stdout, "  %s on %s", admin_text(f, is_client(f) ? "source" : "data_dir", &a),
 		   admin_text(f, "mountpoint", &b));
 	/* An older daemon reports one problem, without a number. */
 	if (!problems)
@@ -46,9 +53,8 @@ static void print_state(const struct admin_frame *f)
 	}
 }
 
-static void print_node(const struct admin_frame *f)
+static void print_daemon(const struct admin_frame *f)
 {
-	uint64_t last = admin_number(f, "last_index"), applied = admin_number(f, "applied_index");
 	struct admin_field a;
 	char t[HUMAN_MAX];
 
@@ -56,6 +62,15 @@ static void print_node(const struct admin_frame *f)
 	printf("process %" PRIu64 ", up %s, ", admin_number(f, "pid"),
 	       human_seconds(admin_number(f, "uptime_s"), t));
 	printf("durability %s\n", admin_text(f, "durability", &a));
+}
+
+static void print_node(const struct admin_frame *f)
+{
+	uint64_t last = admin_number(f, "last_index"), applied = admin_number(f, "applied_index");
+	struct admin_field a;
+	char t[HUMAN_MAX];
+
+	print_daemon(f);
 	printf("  role         %s, term %" PRIu64 "\n", admin_text(f, "role", &a),
 	       admin_number(f, "term"));
 	printf("  indexes      last %" PRIu64 ", committed %" PRIu64 ", applied %" PRIu64
@@ -113,6 +128,14 @@ static void print_clients(const struct admin_frame *f)
 		       admin_number(f, "served_refused_requests"));
 }
 
+static void print_dirty(const struct admin_frame *f)
+{
+	char a[HUMAN_MAX], b[HUMAN_MAX];
+
+	printf("  dirty        %s of %s\n", human_bytes(admin_number(f, "dirty_bytes"), a),
+	       human_bytes(admin_number(f, "dirty_limit_bytes"), b));
+}
+
 static void print_memory(const struct admin_frame *f)
 {
 	char a[HUMAN_MAX], b[HUMAN_MAX];
@@ -122,8 +145,7 @@ static void print_memory(const struct admin_frame *f)
 	printf("  cache        %s of %s, ", human_bytes(admin_number(f, "cache_bytes"), a),
 	       human_bytes(admin_number(f, "cache_limit_bytes"), b));
 	printf("%.1f %% hits\n", (double)admin_number(f, "cache_hit_percent") / 1000);
-	printf("  dirty        %s of %s\n", human_bytes(admin_number(f, "dirty_bytes"), a),
-	       human_bytes(admin_number(f, "dirty_limit_bytes"), b));
+	print_dirty(f);
 }
 
 static void print_scrub(const struct admin_frame *f)
@@ -172,6 +194,33 @@ static void print_slowest(const struct admin_frame *f)
 	}
 }
 
+static void print_client(const struct admin_frame *f)
+{
+	char a[HUMAN_MAX], b[HUMAN_MAX];
+	struct admin_field text;
+
+	print_daemon(f);
+	printf("  role         client, session %s; %" PRIu64 " sessions lost\n",
+	       admin_text(f, "session", &text), admin_number(f, "sessions_lost"));
+	words_line(stdout, "  member       %snode %" PRIu64 " (%s); %" PRIu64 " connections so far",
+		   admin_number(f, "connected") ? "" : "none, last ", admin_number(f, "member"),
+		   admin_text(f, "member_addr", &text), admin_number(f, "connections"));
+	words_line(stdout, "  cluster      %s", admin_text(f, "members", &text));
+	printf("  requests     %" PRIu64 ": %" PRIu64 " fetches, %" PRIu64 " proposals, %" PRIu64
+	       " barriers\n",
+	       admin_number(f, "requests"), admin_number(f, "fetches"),
+	       admin_number(f, "proposals"), admin_number(f, "barriers"));
+	printf("  data         %s read, %s written; %" PRIu64 " open files\n",
+	       human_bytes(admin_number(f, "data_read_bytes"), a),
+	       human_bytes(admin_number(f, "data_written_bytes"), b),
+	       admin_number(f, "open_files"));
+	printf("  cache        %s of %s; %" PRIu64 " recalls\n",
+	       human_bytes(admin_number(f, "cache_bytes"), a),
+	       human_bytes(admin_number(f, "cache_limit_bytes"), b), admin_number(f, "recalls"));
+	print_dirty(f);
+	print_slowest(f);
+}
+
 /* The state is also known when there is nobody to ask; the reason is on stderr. */
 static void print_unavailable(const struct admin_client *c)
 {
@@ -195,6 +244,9 @@ static enum admin_exit once(struct admin_client *c)
 		return rc;
 	if (c->json) {
 		json_fields(stdout, bytes_of(f.buf, f.len));
+	} else if (is_client(&f)) {
+		print_state(&f);
+		print_client(&f);
 	} else {
 		print_state(&f);
 		admin_cluster_print(&f);

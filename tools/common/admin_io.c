@@ -1,17 +1,24 @@
 #include "tools/common/admin_io.h"
 
 #include "engine/base/assert.h"
+#include "tools/common/config_client.h"
 
 #include <errno.h>
 #include <fcntl.h>
+#include <inttypes.h>
 #include <poll.h>
 #include <stdio.h>
+#include <string.h>
+#include <sys/random.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
 #include <sys/time.h>
 #include <sys/un.h>
 #include <time.h>
 #include <unistd.h>
+
+#define CLIENT_PREFIX "veristore/%u/"
+#define CLIENT_NAME_MAX 64u
 
 static uint64_t now_ms(void)
 {
@@ -96,32 +103,120 @@ void admin_unlisten(const char *data_dir)
 	close(dir_fd);
 }
 
-enum vs_err admin_connect(const char *data_dir, uint32_t ms, int *fd)
+/* With the daemon's queue full, connect waits for up to ms. */
+static enum vs_err connect_to(const struct sockaddr_un *a, socklen_t len, uint32_t ms, int *fd)
 {
 	struct timeval limit = {ms / 1000, (ms % 1000) * 1000};
+	int s = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0), rc;
+	enum vs_err err;
+
+	if (s < 0)
+		return err_of(errno);
+	setsockopt(s, SOL_SOCKET, SO_SNDTIMEO, &limit, sizeof limit);
+	do
+		rc = connect(s, (const struct sockaddr *)a, len);
+	while (rc < 0 && errno == EINTR);
+	if (rc == 0) {
+		*fd = s;
+		return VS_OK;
+	}
+	err = err_of(errno);
+	close(s);
+	return err;
+}
+
+enum vs_err admin_connect(const char *data_dir, uint32_t ms, int *fd)
+{
 	struct sockaddr_un a;
-	int dir_fd, s, rc;
+	int dir_fd;
 	enum vs_err err = address(data_dir, &a, &dir_fd);
 
 	if (err)
 		return err;
-	s = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
-	if (s < 0) {
-		err = err_of(errno);
-	} else {
-		/* with the daemon's queue full connect waits as a send does */
-		setsockopt(s, SOL_SOCKET, SO_SNDTIMEO, &limit, sizeof limit);
-		do
-			rc = connect(s, (struct sockaddr *)&a, sizeof a);
-		while (rc < 0 && errno == EINTR);
-		err = rc < 0 ? err_of(errno) : VS_OK;
-	}
+	err = connect_to(&a, sizeof a, ms, fd);
 	close(dir_fd);
-	if (err && s >= 0)
-		close(s);
-	if (!err)
-		*fd = s;
 	return err;
+}
+
+/* Returns the length of the address. */
+static socklen_t abstract_address(const char *name, struct sockaddr_un *a)
+{
+	size_t len = strnlen(name, sizeof a->sun_path - 1);
+
+	*a = (struct sockaddr_un){.sun_family = AF_UNIX};
+	memcpy(a->sun_path + 1, name, len);
+	return (socklen_t)(offsetof(struct sockaddr_un, sun_path) + 1 + len);
+}
+
+enum vs_err admin_listen_client(const struct mountinfo *m, int backlog, int *fd)
+{
+	char name[CLIENT_NAME_MAX];
+	struct sockaddr_un a;
+	uint64_t random;
+	enum vs_err err;
+	int s;
+
+	if (getrandom(&random, sizeof random, 0) != sizeof random)
+		return err_of(errno);
+	snprintf(name, sizeof name, CLIENT_PREFIX "%016" PRIx64, m->minor, random);
+	s = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
+	if (s < 0)
+		return err_of(errno);
+	if (!bind(s, (struct sockaddr *)&a, abstract_address(name, &a)) && !listen(s, backlog)) {
+		*fd = s;
+		return VS_OK;
+	}
+	err = err_of(errno);
+	close(s);
+	return err;
+}
+
+static enum vs_err connect_to_owner(const char *name, uint32_t owner, uint32_t ms, int *fd)
+{
+	struct sockaddr_un a;
+	uint32_t uid;
+	int s, pid;
+	enum vs_err err = connect_to(&a, abstract_address(name, &a), ms, &s);
+
+	if (err)
+		return err;
+	if (admin_peer(s, &uid, &pid) && uid == owner) {
+		*fd = s;
+		return VS_OK;
+	}
+	close(s);
+	return VS_ERR_NOENT;
+}
+
+static enum vs_err connect_to_client(const struct mountinfo *m, uint32_t ms, int *fd)
+{
+	FILE *sockets = fopen("/proc/self/net/unix", "re");
+	char line[256], prefix[CLIENT_NAME_MAX];
+	enum vs_err err = VS_ERR_NOENT;
+
+	if (!sockets)
+		return err_of(errno);
+	snprintf(prefix, sizeof prefix, " @" CLIENT_PREFIX, m->minor);
+	while (err && fgets(line, sizeof line, sockets)) {
+		char *found = strstr(line, prefix);
+		enum vs_err attempt;
+
+		if (!found)
+			continue;
+		found[strcspn(found, "\n")] = 0;
+		/* Waiting connections are listed under the same name, so wait in full only once. */
+		attempt = connect_to_owner(found + 2, m->owner, err == VS_ERR_TIMEOUT ? 1 : ms, fd);
+		if (attempt != VS_ERR_NOENT)
+			err = attempt;
+	}
+	fclose(sockets);
+	return err;
+}
+
+enum vs_err admin_connect_mount(const struct mountinfo *m, uint32_t ms, int *fd)
+{
+	return config_is_client_source(m->source) ? connect_to_client(m, ms, fd)
+						  : admin_connect(m->source, ms, fd);
 }
 
 bool admin_peer(int fd, uint32_t *uid, int *pid)

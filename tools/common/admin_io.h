@@ -4,6 +4,10 @@
  * Paths: a socket address holds 107 bytes, a data directory may be deeper; both
  * sides therefore open the directory and go through /proc/self/fd.
  *
+ * A client has no directory.  It listens on the abstract address veristore/DEVICE/RANDOM, where
+ * DEVICE is its mount's minor number.  Anybody can bind such an address, so the random part keeps
+ * others from taking it first, and the caller accepts only a socket of the mount's owner.
+ *
  * Thread rule: thread-safe; one thread per direction of a socket.  Blocking,
  * at most the time given for each frame.
  */
@@ -11,6 +15,7 @@
 #define VS_TOOLS_ADMIN_IO_H
 
 #include "tools/common/admin_proto.h"
+#include "tools/common/mountinfo.h"
 
 #include <stdatomic.h>
 
@@ -35,6 +40,11 @@ void admin_unlisten(const char *data_dir);
  * or no such directory; VS_ERR_ACCES, VS_ERR_TIMEOUT, VS_ERR_IO_OPEN.
  */
 enum vs_err VS_MUST_USE admin_connect(const char *data_dir, uint32_t ms, int *fd);
+
+/* The same for the client that serves this mount.  Closing the socket removes it. */
+enum vs_err VS_MUST_USE admin_listen_client(const struct mountinfo *m, int backlog, int *fd);
+/* Connect to the daemon of a mount, whether it has a store or is a client.  As admin_connect. */
+enum vs_err VS_MUST_USE admin_connect_mount(const struct mountinfo *m, uint32_t ms, int *fd);
 
 /* User and process at the other end; false when unknown. */
 bool admin_peer(int fd, uint32_t *uid, int *pid);

@@ -154,7 +154,7 @@ enum vs_err config_remount(const struct config *running, const char *options, un
 /* DATA_DIR, then MOUNTPOINT. */
 static enum vs_err take_path(const char *arg, struct config *c, char *why)
 {
-	char *to = *c->data_dir ? c->mountpoint : c->data_dir;
+	char *to = *c->source ? c->mountpoint : c->source;
 
 	if (*c->mountpoint)
 		return config_error(
@@ -162,10 +162,10 @@ static enum vs_err take_path(const char *arg, struct config *c, char *why)
 			arg);
 	if (!*arg)
 		return config_error(why, "%s is empty",
-				    to == c->data_dir ? "DATA_DIR" : "MOUNTPOINT");
+				    to == c->source ? "DATA_DIR" : "MOUNTPOINT");
 	if (strlen(arg) >= CONFIG_PATH_MAX)
 		return config_error(why, "%s is longer than %u bytes",
-				    to == c->data_dir ? "DATA_DIR" : "MOUNTPOINT",
+				    to == c->source ? "DATA_DIR" : "MOUNTPOINT",
 				    CONFIG_PATH_MAX - 1);
 	memcpy(to, arg, strlen(arg) + 1);
 	return VS_OK;
@@ -196,10 +196,17 @@ static enum vs_err check(struct config *c, char *why)
 	uint64_t segment = c->segment_bytes ? c->segment_bytes : STORE_SEGMENT_DEFAULT;
 	char text[UNITS_TEXT_MAX];
 
-	if (!*c->data_dir)
+	if (!*c->source)
 		return config_error(why, "DATA_DIR and MOUNTPOINT are missing");
+	if (config_client_parse(c->source, &c->client, why))
+		return VS_ERR_CONFIG;
 	if (!*c->mountpoint && !c->no_mount)
 		return config_error(why, "MOUNTPOINT is missing");
+	if (c->log == CONFIG_LOG_STDERR && !c->foreground)
+		return config_error(
+			why, "option log=stderr needs -f: in the background there is no stderr");
+	if (c->client.seed_count)
+		return config_client_check(c, why);
 	if (*c->mountpoint && c->no_mount)
 		return config_error(why,
 				    "unexpected argument %.128s: --no-mount takes only DATA_DIR",
@@ -217,9 +224,6 @@ static enum vs_err check(struct config *c, char *why)
 		return config_error(why, "a segment must hold %d chunks: use segment=%lluK or more",
 				    SEGMENT_CHUNKS,
 				    (unsigned long long)(SEGMENT_CHUNKS * chunk / UNITS_KIB));
-	if (c->log == CONFIG_LOG_STDERR && !c->foreground)
-		return config_error(
-			why, "option log=stderr needs -f: in the background there is no stderr");
 	if (config_tier_check(c, why) || config_s3_check(&c->s3, why))
 		return VS_ERR_CONFIG;
 	return config_cluster_check(&c->cluster, why);

@@ -3,6 +3,7 @@
  *
  *   veristore DATA_DIR MOUNTPOINT [-f] [-d] [-o OPTION[,OPTION...]]...
  *   veristore DATA_DIR --no-mount -o node=...
+ *   veristore veristore://HOST:PORT[+HOST:PORT...][/PATH] MOUNTPOINT ...
  *
  * Every option is validated here, before anything is created.  A comma inside a
  * value is written \, and a backslash \\.  To add an option, add a field below and a row
@@ -16,6 +17,7 @@
 #include "consensus/replica_host.h"
 #include "engine/base/err.h"
 #include "fs/fs.h"
+#include "tools/common/config_client.h"
 #include "tools/common/config_cluster.h"
 
 #include <stdbool.h>
@@ -29,7 +31,7 @@
 #define CONFIG_GIVEN_MAX 8192u /* bytes of all options, with the NUL */
 
 enum config_log {
-	CONFIG_LOG_DEFAULT, /* stderr with -f, else DATA_DIR/veristore.log */
+	CONFIG_LOG_DEFAULT, /* stderr with -f, else DATA_DIR/veristore.log; syslog for a client */
 	CONFIG_LOG_FILE,
 	CONFIG_LOG_SYSLOG,
 	CONFIG_LOG_STDERR,
@@ -55,7 +57,7 @@ struct config_s3 {
 };
 
 struct config {
-	char data_dir[CONFIG_PATH_MAX];
+	char source[CONFIG_PATH_MAX]; /* as given: DATA_DIR, or that of a client */
 	char mountpoint[CONFIG_PATH_MAX];
 	bool foreground, debug, help, version;
 	bool no_mount;               /* a member of a cluster, or an S3 endpoint */
@@ -83,6 +85,7 @@ struct config {
 	char unknown[CONFIG_WHY_MAX];       /* with no_mount: a warning about an unknown option */
 	char http[MEMBER_ADDR_MAX];         /* HOST:PORT; empty: no HTTP server */
 	struct config_cluster cluster;
+	struct config_client client;
 	struct config_s3 s3;
 	struct objstore_address tier; /* an empty url: not given */
 	uint64_t tier_cache_bytes;    /* 0: as much as fits */
@@ -107,6 +110,9 @@ enum vs_err VS_MUST_USE config_parse(int argc, const char *const *argv, struct c
  */
 enum vs_err VS_MUST_USE config_remount(const struct config *running, const char *options,
 				       unsigned long *flags, char *why);
+
+/* As if ro had been the last option. */
+void config_make_read_only(struct config *c);
 
 /* Whether some mount flags are unknown to libfuse and must be set after mounting. */
 bool config_needs_remount(const struct config *c);

@@ -18,8 +18,7 @@ static bool number(const char **text, const char *stop, uint32_t min, uint32_t m
 	return true;
 }
 
-/* HOST:PORT, len bytes of text, to out (MEMBER_ADDR_MAX bytes). */
-static bool address(const char *text, size_t len, char *out)
+bool config_address(const char *text, size_t len, char out[MEMBER_ADDR_MAX])
 {
 	const char *colon = NULL, *port;
 	uint32_t n;
@@ -44,7 +43,7 @@ enum vs_err config_parse_node(const char *value, struct config *config, char *wh
 	const char *p = value;
 
 	if (!number(&p, "@", 1, UINT32_MAX, &c->node) ||
-	    (*p && !address(p + 1, strlen(p + 1), c->addr)))
+	    (*p && !config_address(p + 1, strlen(p + 1), c->addr)))
 		return config_error(why,
 				    "invalid option node=%.64s: expected ID or ID@HOST:PORT, with "
 				    "an id of 1 or more",
@@ -63,7 +62,7 @@ enum vs_err config_members(const char *value, struct membership *out, char *why)
 
 		if (number(&p, "@", 1, UINT32_MAX, &m.id) && *p == '@')
 			len = strcspn(++p, "+");
-		if (!len || !address(p, len, m.addr))
+		if (!len || !config_address(p, len, m.addr))
 			return config_error(why,
 					    "invalid option cluster=%.128s: expected "
 					    "ID@HOST:PORT+ID@HOST:PORT..., as in "
@@ -103,7 +102,7 @@ enum vs_err config_parse_join(const char *value, struct config *config, char *wh
 {
 	struct config_cluster *c = &config->cluster;
 
-	if (!address(value, strlen(value), c->join))
+	if (!config_address(value, strlen(value), c->join))
 		return config_error(
 			why, "invalid option join=%.64s: expected HOST:PORT of a cluster member",
 			value);
@@ -124,7 +123,7 @@ enum vs_err config_listen_address(const char *option, const char *value, char ou
 		snprintf(text, sizeof text, "127.0.0.1:%s", value + (*value == ':'));
 	else
 		snprintf(text, sizeof text, "%s", value);
-	if (!address(text, strlen(text), out) || strchr(text, '/'))
+	if (!config_address(text, strlen(text), out) || strchr(text, '/'))
 		return config_error(why,
 				    "invalid option %s=%.64s: expected PORT or HOST:PORT, with a "
 				    "port from 1 to 65535",
@@ -137,10 +136,17 @@ enum vs_err config_parse_http(const char *value, struct config *c, char *why)
 	return config_listen_address("http", value, c->http, why);
 }
 
+enum vs_err config_tls_check(const struct config_cluster *c, char *why)
+{
+	if (!*c->cert == !*c->key && !*c->key == !*c->ca)
+		return VS_OK;
+	return config_error(why, "options tls-cert=, tls-key= and tls-ca= must be given together");
+}
+
 enum vs_err config_cluster_check(struct config_cluster *c, char *why)
 {
 	const struct member *self = membership_find(&c->members, c->node);
-	int tls = !!*c->cert + !!*c->key + !!*c->ca;
+	bool tls = *c->cert || *c->key || *c->ca;
 
 	if (!c->node) {
 		if (c->members.count || *c->join || tls || c->insecure || c->feature_level)
@@ -160,8 +166,5 @@ enum vs_err config_cluster_check(struct config_cluster *c, char *why)
 		return config_error(
 			why, "option join= needs the address of this node: node=%u@HOST:PORT",
 			c->node);
-	if (tls && tls != 3)
-		return config_error(
-			why, "options tls-cert=, tls-key= and tls-ca= must be given together");
-	return VS_OK;
+	return config_tls_check(c, why);
 }

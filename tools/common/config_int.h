@@ -5,6 +5,7 @@
  *   config_table.c    the table of VeriStore's own options
  *   config_options.c  their values and help text
  *   config_cluster.c  node ids and addresses
+ *   config_client.c   the source of a client
  *   config_tier.c     the address of the object store
  *   config_s3.c       the S3 endpoint
  *   config_mount.c    the options of mount(8) and libfuse
@@ -49,6 +50,14 @@ enum vs_err VS_MUST_USE config_listen_address(const char *option, const char *va
 enum vs_err VS_MUST_USE config_s3_check(const struct config_s3 *c, char *why);
 
 enum vs_err VS_MUST_USE config_tier_check(const struct config *c, char *why);
+
+/* Copy HOST:PORT, len bytes of text, to out.  False: it is invalid. */
+bool config_address(const char *text, size_t len, char out[MEMBER_ADDR_MAX]);
+enum vs_err VS_MUST_USE config_tls_check(const struct config_cluster *c, char *why);
+
+/* Leaves *c alone if the source is a data directory. */
+enum vs_err VS_MUST_USE config_client_parse(const char *source, struct config_client *c, char *why);
+enum vs_err VS_MUST_USE config_client_check(const struct config *c, char *why);
 
 /* Check the cluster options against each other, and fill in addr. */
 enum vs_err VS_MUST_USE config_cluster_check(struct config_cluster *c, char *why);

@@ -5,6 +5,7 @@
 #include <strings.h>
 #include <sys/mount.h>
 
+#define READ_ONLY ",ro" /* fuse_options always has space left for this */
 #define ATIME_MODES (MS_NOATIME | MS_STRICTATIME)
 /* The flags that libfuse 3.14 has words for. */
 #define FUSE_FLAGS \
@@ -93,7 +94,8 @@ static enum vs_err pass_to_fuse(const char *name, const char *value, struct conf
 	char *out = c->fuse_options;
 	size_t len = strlen(out);
 
-	if (len + strlen(name) + (value ? 2 * strlen(value) : 0) + sizeof ",=" > CONFIG_FUSE_MAX)
+	if (len + strlen(name) + (value ? 2 * strlen(value) : 0) + sizeof ",=" READ_ONLY >
+	    CONFIG_FUSE_MAX)
 		return config_error(why, "the mount options are longer than %u bytes",
 				    CONFIG_FUSE_MAX);
 	len += (size_t)snprintf(out + len, CONFIG_FUSE_MAX - len, "%s%s%s", len ? "," : "", name,
@@ -184,6 +186,15 @@ enum vs_err config_mount_finish(struct config *c, char *why)
 		return err;
 	snprintf(number, sizeof number, "%u", c->max_read_bytes);
 	return pass_to_fuse("max_read", number, c, why);
+}
+
+void config_make_read_only(struct config *c)
+{
+	size_t len = strlen(c->fuse_options);
+
+	c->read_only = true;
+	c->mount_flags |= MS_RDONLY;
+	snprintf(c->fuse_options + len, CONFIG_FUSE_MAX - len, "%s", len ? READ_ONLY : "ro");
 }
 
 bool config_needs_remount(const struct config *c)

@@ -144,6 +144,8 @@ enum vs_err config_options_take(const char *name, const char *value, struct conf
 		o++;
 	if (!o->name)
 		return VS_ERR_NOENT;
+	if (!o->for_clients && !c->client.member_option)
+		c->client.member_option = o->name;
 	if (o->type == TYPE_FLAG)
 		return parse_flag(o, value, c, why);
 	if (!value)

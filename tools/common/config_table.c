@@ -24,30 +24,31 @@ const struct config_option config_options[] = {
 	 "Which calls wait for the disk. With `close`, the calls `close`, `fsync` and synchronous "
 	 "writes do. With `strict`, so does every change of a name or an attribute. With `fsync`, "
 	 "the call `close` does not wait, as on most file systems.",
-	 FIELD(KEYWORD, durability), .keywords = durabilities},
+	 FIELD(KEYWORD, durability), .for_clients = true, .keywords = durabilities},
 	{SECTION_STORE, "commit", "DURATION", "commit interval for open files",
 	 "Interval at which data written to open files is made durable.", FIELD(SECONDS, commit_s),
-	 .initial = 5 * UNITS_SECOND, .min = UNITS_SECOND, .max = UNITS_HOUR},
+	 .for_clients = true, .initial = 5 * UNITS_SECOND, .min = UNITS_SECOND, .max = UNITS_HOUR},
 	{SECTION_STORE, "scrub", "DURATION", "interval between scrubs",
 	 "Interval between background scrubs, which verify all stored data. 0 disables them.",
 	 FIELD(SECONDS, scrub_s), .initial = 7 * UNITS_DAY, .min = UNITS_SECOND,
 	 .max = 365 * UNITS_DAY, .can_disable = true},
 	{SECTION_STORE, "recovered", "DURATION", "lifetime of /.recovered entries",
 	 "How long unfinished file versions are kept in `/.recovered` after a crash or a stop. "
-	 "With 0, nothing is saved there and existing entries stay.",
-	 FIELD(SECONDS, recovered_s), .initial = 7 * UNITS_DAY, .min = UNITS_SECOND,
-	 .max = 3650 * UNITS_DAY, .can_disable = true},
+	 "With 0, nothing is saved there and existing entries stay. On a client only 0 has an "
+	 "effect, because the members expire the entries.",
+	 FIELD(SECONDS, recovered_s), .for_clients = true, .initial = 7 * UNITS_DAY,
+	 .min = UNITS_SECOND, .max = 3650 * UNITS_DAY, .can_disable = true},
 	{SECTION_STORE, "old-versions", "all|root|hidden",
 	 "who can enter .snapshots and .recovered",
 	 "Who can enter `/.snapshots` and `/.recovered` on this mount: all users, only root, or "
 	 "nobody.",
-	 FIELD(KEYWORD, old_versions), .keywords = audiences},
+	 FIELD(KEYWORD, old_versions), .for_clients = true, .keywords = audiences},
 	{SECTION_STORE, "cache", "SIZE", "memory for cached metadata",
-	 "Memory for cached metadata.", FIELD(SIZE, cache_bytes), .initial = STORE_CACHE_DEFAULT,
-	 .min = 4 * UNITS_MIB, .max = UNITS_TIB},
+	 "Memory for cached metadata.", FIELD(SIZE, cache_bytes), .for_clients = true,
+	 .initial = STORE_CACHE_DEFAULT, .min = 4 * UNITS_MIB, .max = UNITS_TIB},
 	{SECTION_STORE, "dirty", "SIZE", "memory for unwritten data",
 	 "Memory for written data that is not yet stored.", FIELD(SIZE, dirty_bytes),
-	 .initial = FS_DIRTY_DEFAULT, .min = FS_DIRTY_MIN, .max = UNITS_TIB},
+	 .for_clients = true, .initial = FS_DIRTY_DEFAULT, .min = FS_DIRTY_MIN, .max = UNITS_TIB},
 	{SECTION_STORE, "chunk", "SIZE", "chunk size of a new store (default 1M)",
 	 "Maximum size of a chunk of file data. It must be a power of two, and is fixed when the "
 	 "store is created.",
@@ -59,22 +60,23 @@ const struct config_option config_options[] = {
 	 .default_text = "64M"},
 	{SECTION_STORE, "max_read", "SIZE", "largest read request from the kernel",
 	 "Largest read request that the kernel may send.", FIELD(SIZE, max_read_bytes),
-	 .max = UINT32_MAX, .default_text = "no limit"},
+	 .for_clients = true, .max = UINT32_MAX, .default_text = "no limit"},
 	{SECTION_STORE, "log", "FILE|syslog|stderr",
 	 "where to log (default DATA_DIR/veristore.log)",
 	 "Where to log. At 8 MiB, `FILE` is renamed to `FILE.1`.", FIELD(CUSTOM, log_file),
-	 .parse = config_parse_log,
-	 .default_text = "`DATA_DIR/veristore.log`, or stderr with `-f`"},
+	 .for_clients = true, .parse = config_parse_log,
+	 .default_text = "`DATA_DIR/veristore.log`, syslog for a client, or stderr with `-f`"},
 	{SECTION_STORE, "loglevel", "error|warning|info|debug", "how much to log",
-	 "How much to log.", FIELD(KEYWORD, loglevel), .initial = CONFIG_LEVEL_INFO,
-	 .keywords = levels},
+	 "How much to log.", FIELD(KEYWORD, loglevel), .for_clients = true,
+	 .initial = CONFIG_LEVEL_INFO, .keywords = levels},
 	{SECTION_STORE, "http", "[HOST:]PORT", "serve the status page and metrics",
 	 "Serve a status page, `/health`, `/metrics` and `/status.json`. Without a host, listen on "
 	 "127.0.0.1. The server is read-only and has no authentication.",
-	 FIELD(CUSTOM, http), .parse = config_parse_http, .default_text = "off"},
+	 FIELD(CUSTOM, http), .for_clients = true, .parse = config_parse_http,
+	 .default_text = "off"},
 	{SECTION_STORE, "no_allow_other", NULL, "keep other users out of a mount made by root",
 	 "Keep other users out of a mount made by root.", FIELD(FLAG, no_allow_other),
-	 .default_text = "off"},
+	 .for_clients = true, .default_text = "off"},
 	{SECTION_CLUSTER, "node", "ID[@HOST:PORT]", "id of this node in a cluster, from 1",
 	 "The id of this node. A joining node also gives the address at which the others can reach "
 	 "it. A node whose data directory was lost must join under a new id.",
@@ -90,50 +92,51 @@ const struct config_option config_options[] = {
 	{SECTION_CLUSTER, "timeout", "DURATION", "longest wait for a majority or tier",
 	 "How long a call waits for a majority, or for the object store, before it fails with "
 	 "`EIO`.",
-	 FIELD(SECONDS, cluster.timeout_s), .initial = 30 * UNITS_SECOND, .min = UNITS_SECOND,
-	 .max = UNITS_HOUR},
+	 FIELD(SECONDS, cluster.timeout_s), .for_clients = true, .initial = 30 * UNITS_SECOND,
+	 .min = UNITS_SECOND, .max = UNITS_HOUR},
 	{SECTION_CLUSTER, "lease", "DURATION", "read lease in a cluster",
 	 "Length of the read lease, during which a node serves reads without asking the leader. A "
 	 "bare number is milliseconds. With 0, every request performs a read barrier.",
-	 FIELD(MILLISECONDS, lease_ms), .initial = 300, .min = 100, .max = 10 * UNITS_SECOND,
-	 .can_disable = true, .bare_ms = true},
+	 FIELD(MILLISECONDS, lease_ms), .for_clients = true, .initial = 300, .min = 100,
+	 .max = 10 * UNITS_SECOND, .can_disable = true, .bare_ms = true},
 	{SECTION_CLUSTER, "attr_timeout", "DURATION",
 	 "accepted staleness of attributes in a cluster",
 	 "How stale file attributes may be after a change on another node. Anything but 0 relaxes "
 	 "promise P4 on this mount.",
-	 FIELD(MILLISECONDS, attr_timeout_ms), .min = 1, .max = UNITS_DAY, .can_disable = true,
-	 .default_text = "0"},
+	 FIELD(MILLISECONDS, attr_timeout_ms), .for_clients = true, .min = 1, .max = UNITS_DAY,
+	 .can_disable = true, .default_text = "0"},
 	{SECTION_CLUSTER, "entry_timeout", "DURATION", "accepted staleness of names in a cluster",
 	 "How stale a cached name may be after a change on another node. Anything but 0 relaxes "
 	 "promise P4 on this mount.",
-	 FIELD(MILLISECONDS, entry_timeout_ms), .min = 1, .max = UNITS_DAY, .can_disable = true,
-	 .default_text = "0"},
+	 FIELD(MILLISECONDS, entry_timeout_ms), .for_clients = true, .min = 1, .max = UNITS_DAY,
+	 .can_disable = true, .default_text = "0"},
 	{SECTION_CLUSTER, "negative_timeout", "DURATION",
 	 "accepted staleness of missing names in a cluster",
 	 "How stale the cached absence of a name may be after a change on another node. Anything "
 	 "but 0 relaxes promise P4 on this mount.",
-	 FIELD(MILLISECONDS, negative_timeout_ms), .min = 1, .max = UNITS_DAY, .can_disable = true,
-	 .default_text = "0"},
+	 FIELD(MILLISECONDS, negative_timeout_ms), .for_clients = true, .min = 1, .max = UNITS_DAY,
+	 .can_disable = true, .default_text = "0"},
 	{SECTION_CLUSTER, "feature-level", "N", "hold the cluster at older formats",
 	 "The highest feature level that this node agrees to. It holds the cluster at older "
 	 "formats during an upgrade.",
 	 FIELD(CUSTOM, cluster.feature_level), .parse = config_parse_feature_level,
 	 .default_text = "the newest", .range_text = "1 to 255"},
-	{SECTION_CLUSTER, "tls-cert", "FILE", "certificate of this node",
-	 "This node's certificate. It must name the node's host or `node-ID`. All three TLS files "
+	{SECTION_CLUSTER, "tls-cert", "FILE", "certificate of this node or client",
+	 "This node's or client's certificate. That of a node must name its host or `node-ID`. All "
+	 "three TLS files "
 	 "are in PEM format; `veristore-admin cert` creates them, and the daemon reloads them when "
 	 "they change. Without them, only loopback addresses are allowed.",
-	 FIELD(FILE, cluster.cert)},
-	{SECTION_CLUSTER, "tls-key", "FILE", "private key of this node", "This node's private key.",
-	 FIELD(FILE, cluster.key)},
+	 FIELD(FILE, cluster.cert), .for_clients = true},
+	{SECTION_CLUSTER, "tls-key", "FILE", "private key of that certificate",
+	 "The private key of that certificate.", FIELD(FILE, cluster.key), .for_clients = true},
 	{SECTION_CLUSTER, "tls-ca", "FILE", "certificate authority of the cluster",
 	 "The certificate of the authority that signed the certificates of all nodes.",
-	 FIELD(FILE, cluster.ca)},
+	 FIELD(FILE, cluster.ca), .for_clients = true},
 	{SECTION_CLUSTER, "insecure-plaintext", NULL,
 	 "no TLS: anyone on the network has full access",
 	 "Connect to other machines without TLS. Anyone who can reach the port can read and change "
 	 "everything.",
-	 FIELD(FLAG, cluster.insecure), .default_text = "off"},
+	 FIELD(FLAG, cluster.insecure), .for_clients = true, .default_text = "off"},
 	{SECTION_TIER, "tier", "s3://BUCKET/PREFIX", "keep file data in an object store",
 	 "Move file data to this bucket and use the local disk as its cache, until "
 	 "`veristore-admin tier detach`. Whoever can read the bucket can read the data. Several "
@@ -224,6 +227,22 @@ static const struct config_term values[] = {
 	{.words = NULL},
 };
 
+/* tests/unit/test_tools_config.c compares this list with for_clients. */
+static const struct config_term client[] = {
+	{"tls-cert= tls-key= tls-ca= insecure-plaintext",
+	 "The certificate comes from `veristore-admin cert --client NAME`. A read-only certificate "
+	 "implies `ro`."},
+	{"timeout=",
+	 "How long the mount command and each later call wait for a member with a majority."},
+	{"cache= dirty=", "The client's memory for metadata and for written data."},
+	{"durability= commit= recovered= old-versions= max_read= no_allow_other",
+	 "As on a member, for this mount."},
+	{"lease= attr_timeout= entry_timeout= negative_timeout=",
+	 "As on a member. A member with `lease=0` gives its clients no lease."},
+	{"log= loglevel= http=", "As on a member. The server reports on this client."},
+	{.words = NULL},
+};
+
 static const struct config_term generic[] = {
 	{"ro nosuid nodev noexec nosymfollow",
 	 "These and their opposites work as on ext4. `nosuid` and `nodev` are the default, except "
@@ -260,6 +279,10 @@ const struct config_section config_sections[SECTION_COUNT] = {
 		{.title = "Cluster options",
 		 .before = "Each node has its own data directory and mount. An acknowledged change "
 			   "is on the disks of a majority of the nodes."},
+	[SECTION_CLIENT] = {.title = "Client options",
+			    .terms = client,
+			    .before = "A client takes the generic mount options and those below. "
+				      "It refuses the others, which concern a store."},
 	[SECTION_TIER] =
 		{.title = "Object store options",
 		 .before = "Credentials come from `AWS_ACCESS_KEY_ID` and `AWS_SECRET_ACCESS_KEY`, "

@@ -28,6 +28,7 @@ enum option_section {
 	SECTION_VALUES,
 	SECTION_STORE,
 	SECTION_CLUSTER,
+	SECTION_CLIENT,
 	SECTION_TIER,
 	SECTION_S3,
 	SECTION_GENERIC,
@@ -44,6 +45,7 @@ struct config_option {
 	uint64_t initial, min, max; /* bytes, milliseconds or a keyword's index */
 	bool can_disable;           /* 0, off, never and none are accepted */
 	bool bare_ms;               /* a number without a unit is milliseconds, not seconds */
+	bool for_clients;           /* it applies to a client too */
 	const char *const *keywords;
 	config_parser *parse;
 	/* For the manual, where the numbers above do not give them. */

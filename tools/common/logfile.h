@@ -74,7 +74,12 @@
 	X(S3_DENIED, "VS6003", INFO, "s3")                   \
 	X(S3_REQUEST, "VS6004", DEBUG, "s3")                 \
 	X(S3_BUSY, "VS6005", WARNING, "s3")                  \
-	X(S3_EXPIRED, "VS6006", INFO, "s3")
+	X(S3_EXPIRED, "VS6006", INFO, "s3")                  \
+	X(CLIENT_CONNECTED, "VS7001", INFO, "client")        \
+	X(CLIENT_DISCONNECTED, "VS7002", WARNING, "client")  \
+	X(CLIENT_SESSION_LOST, "VS7003", ERROR, "client")    \
+	X(CLIENT_RELOADED, "VS7004", INFO, "client")         \
+	X(CLIENT_CERTIFICATE, "VS7005", WARNING, "client")
 
 enum logfile_id {
 #define X(name, id, level, component) LOG_ID_##name,

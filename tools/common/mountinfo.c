@@ -37,7 +37,7 @@ static bool word(const char **p, char *out, size_t cap)
 enum vs_err mountinfo_line(const char *line, struct mountinfo *out)
 {
 	char skip[MOUNTINFO_PATH_MAX];
-	const char *p = line;
+	const char *p = line, *owner;
 
 	vs_assert(line && out);
 	out->minor = 0;
@@ -60,6 +60,8 @@ enum vs_err mountinfo_line(const char *line, struct mountinfo *out)
 		return VS_ERR_CORRUPT_VALUE;
 	if (!word(&p, out->source, sizeof out->source))
 		*out->source = 0; /* some file systems have none */
+	owner = strstr(p, "user_id=");
+	out->owner = owner ? (unsigned)strtoul(strchr(owner, '=') + 1, NULL, 10) : 0;
 	return VS_OK;
 }
 

@@ -22,6 +22,7 @@ struct mountinfo {
 	char source[MOUNTINFO_PATH_MAX];
 	char type[MOUNTINFO_TYPE_MAX];
 	unsigned minor; /* of the device; for FUSE, the number of the connection */
+	unsigned owner; /* for FUSE, the user who mounted it; else 0 */
 };
 
 /* Take one line apart.  VS_ERR_CORRUPT_VALUE. */

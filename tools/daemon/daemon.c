@@ -237,8 +237,10 @@ static void remove_pid(const struct daemon *d)
 static void start_admin(struct daemon *d)
 {
 	bool read_only = is_read_only(d);
-	struct admin_server_config ac = {d->data_dir, vs_admin_commands, &d->commands,
-					 &d->commands.read_only};
+	struct admin_server_config ac = {.data_dir = d->data_dir,
+					 .commands = vs_admin_commands,
+					 .arg = &d->commands,
+					 .read_only = &d->commands.read_only};
 	enum vs_err err =
 		keeper_start(d->store, replica_node(d->replica), d->config->scrub_s, &d->keeper);
 
@@ -456,7 +458,7 @@ static bool set_up(struct daemon *d)
 	if (err)
 		return store_unusable(d, "", err);
 	if (!d->config->no_mount &&
-	    !process_mount(&d->process, d->fs,
+	    !process_mount(&d->process, d->fs, OBJECT_ROOT,
 			   d->config->cluster.node || tiering_is_used(d->config, d->store)))
 		return false;
 	if (endpoint_start(&d->s3, d->config, d->fs, why))

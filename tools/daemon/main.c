@@ -1,10 +1,11 @@
 /*
- * veristore: mount a VeriStore data directory.  This file is the command line;
- * daemon.c is the life of the process.
+ * veristore: mount a data directory (daemon.c) or a cluster (client_daemon.c).  This file is the
+ * command line.
  */
 #include "tools/common/version.h"
 #include "tools/common/words.h"
 #include "tools/daemon/background.h"
+#include "tools/daemon/client_daemon.h"
 #include "tools/daemon/crash.h"
 #include "tools/daemon/daemon.h"
 #include "tools/daemon/remount.h"
@@ -16,8 +17,11 @@ static void print_help(void)
 {
 	puts("usage: veristore DATA_DIR MOUNTPOINT [-f] [-d] [-o OPTION[,OPTION...]]\n"
 	     "       veristore DATA_DIR --no-mount [-f] -o node=...\n"
+	     "       veristore veristore://HOST:PORT[+HOST:PORT...][/PATH] MOUNTPOINT [-f] [-o "
+	     "...]\n"
 	     "\n"
 	     "Mount the VeriStore file system in DATA_DIR, creating it on first use.\n"
+	     "With veristore://, mount a running cluster as a client, which stores nothing.\n"
 	     "\n"
 	     "  -f                  stay in the foreground and log to stderr\n"
 	     "  -d                  like -f, and print every FUSE request\n"
@@ -63,5 +67,5 @@ int main(int argc, char **argv)
 	/* a node may have to wait for the others before its mount answers */
 	background_start(config.foreground, config.cluster.node ? NULL : config.mountpoint);
 	crash_handler_install();
-	return (int)daemon_run(&config);
+	return (int)(config.client.seed_count ? client_daemon_run(&config) : daemon_run(&config));
 }

@@ -1,6 +1,7 @@
 #include "tools/daemon/mountpoint.h"
 
 #include "engine/base/assert.h"
+#include "tools/common/admin_io.h"
 #include "tools/common/mountinfo.h"
 #include "tools/common/probe.h"
 #include "tools/daemon/preflight.h"
@@ -77,16 +78,31 @@ static bool read_first_line(const char *path, char *line, int cap)
 	return found;
 }
 
-/* Whether the main thread of the daemon of data_dir is a zombie, or has SIGKILL pending. */
-static bool daemon_is_dying(const char *data_dir)
+/* 0: unknown. */
+static unsigned long daemon_pid(const struct mountinfo *m)
 {
-	char path[CONFIG_PATH_MAX + 32], line[1024];
+	char path[CONFIG_PATH_MAX + 32], line[32];
+	uint32_t uid;
+	int fd, pid = 0;
+
+	if (!config_is_client_source(m->source)) {
+		snprintf(path, sizeof path, "%s/veristore.pid", m->source);
+		return read_first_line(path, line, sizeof line) ? strtoul(line, NULL, 10) : 0;
+	}
+	if (admin_connect_mount(m, FIRST_ANSWER_MS, &fd))
+		return 0;
+	(void)admin_peer(fd, &uid, &pid);
+	close(fd);
+	return (unsigned long)pid;
+}
+
+/* Whether the main thread of the mount's daemon is a zombie, or has SIGKILL pending. */
+static bool daemon_is_dying(const struct mountinfo *m)
+{
+	char path[64], line[1024];
 	const char *field;
 
-	snprintf(path, sizeof path, "%s/veristore.pid", data_dir);
-	if (!read_first_line(path, line, sizeof line))
-		return false;
-	snprintf(path, sizeof path, "/proc/%lu/stat", strtoul(line, NULL, 10));
+	snprintf(path, sizeof path, "/proc/%lu/stat", daemon_pid(m));
 	field = read_first_line(path, line, sizeof line) ? strstr(line, "(veristore) ") : NULL;
 	if (field && strstr(field, ") Z"))
 		return true;
@@ -105,7 +121,7 @@ static void abort_if_dying(const char *point)
 	char path[64];
 	FILE *f;
 
-	if (!mountinfo_veristore(point, &m) || !daemon_is_dying(m.source))
+	if (!mountinfo_veristore(point, &m) || !daemon_is_dying(&m))
 		return;
 	snprintf(path, sizeof path, "/sys/fs/fuse/connections/%u/abort", m.minor);
 	f = fopen(path, "we");
@@ -211,7 +227,30 @@ static enum vs_err check_places(const struct mountpoint *m, char *why)
 		return refuse(why, VS_ERR_CONFIG,
 			      "mount point %.192s is inside the data directory %.192s", m->path,
 			      m->source);
-	if (*m->log_file && mountinfo_below(m->log_file, m->path))
+	return VS_OK;
+}
+
+static enum vs_err find_source(const struct config *c, struct mountpoint *m, char *why)
+{
+	enum vs_err err;
+
+	if (c->client.seed_count) {
+		memcpy(m->source, c->source, sizeof m->source);
+		return VS_OK;
+	}
+	err = real_of(c->source, m->source);
+	if (err)
+		return refuse(why, err, "data directory %.256s: %s", c->source, vs_err_text(err));
+	return c->no_mount ? VS_OK : check_places(m, why);
+}
+
+static enum vs_err find_log_file(const struct config *c, struct mountpoint *m, char *why)
+{
+	enum vs_err err = real_of(c->log_file, m->log_file);
+
+	if (err)
+		return refuse(why, err, "log file %.256s: %s", c->log_file, vs_err_text(err));
+	if (!c->no_mount && mountinfo_below(m->log_file, m->path))
 		return refuse(why, VS_ERR_CONFIG,
 			      "log file %.192s is inside the mount point %.192s", m->log_file,
 			      m->path);
@@ -232,16 +271,9 @@ enum vs_err mountpoint_prepare(const struct config *c, struct mountpoint *out, c
 		if (err)
 			return err;
 	}
-	err = real_of(c->data_dir, out->source);
-	if (err)
-		return refuse(why, err, "data directory %.256s: %s", c->data_dir, vs_err_text(err));
-	if (c->log == CONFIG_LOG_FILE) {
-		err = real_of(c->log_file, out->log_file);
-		if (err)
-			return refuse(why, err, "log file %.256s: %s", c->log_file,
-				      vs_err_text(err));
-	}
-	err = c->no_mount ? VS_OK : check_places(out, why);
+	err = find_source(c, out, why);
+	if (!err && c->log == CONFIG_LOG_FILE)
+		err = find_log_file(c, out, why);
 	return err ? err : preflight_check(c, out, why);
 }
 

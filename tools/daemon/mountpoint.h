@@ -11,7 +11,7 @@
 #include "tools/common/config.h"
 
 struct mountpoint {
-	char source[CONFIG_PATH_MAX];   /* DATA_DIR: absolute, without links; may not exist yet */
+	char source[CONFIG_PATH_MAX];   /* a client's, or DATA_DIR without links; may not exist */
 	char path[CONFIG_PATH_MAX];     /* absolute, without links; "" with --no-mount */
 	char log_file[CONFIG_PATH_MAX]; /* absolute; "" when there is none */
 	int stale;                      /* dead mounts that were taken away */

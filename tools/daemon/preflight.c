@@ -152,6 +152,9 @@ enum vs_err preflight_check(const struct config *c, const struct mountpoint *pla
 
 	if (!err && *place->log_file)
 		err = check_log_file(c, place, why);
+	/* A client creates nothing, so it can find the other mistakes as it starts. */
+	if (c->client.seed_count)
+		return err;
 	if (!err && *c->cluster.cert)
 		err = check_certificates(&c->cluster, why);
 	/* A store's previous daemon may hold the ports until it releases the store's lock. */

@@ -91,8 +91,10 @@ bool process_open_log(struct process *p)
 	if (p->logging)
 		return true;
 	p->logging = true;
-	if (kind == CONFIG_LOG_DEFAULT)
-		kind = c->foreground ? CONFIG_LOG_STDERR : CONFIG_LOG_FILE;
+	if (kind == CONFIG_LOG_DEFAULT && c->foreground)
+		kind = CONFIG_LOG_STDERR;
+	else if (kind == CONFIG_LOG_DEFAULT)
+		kind = c->client.seed_count ? CONFIG_LOG_SYSLOG : CONFIG_LOG_FILE;
 	if (*p->place.log_file)
 		snprintf(path, sizeof path, "%s", p->place.log_file);
 	else
@@ -216,13 +218,14 @@ static void ready(void *arg)
 	systemd_notify("READY=1");
 }
 
-bool process_mount(struct process *p, struct fs *fs, bool may_wait)
+bool process_mount(struct process *p, struct fs *fs, uint64_t root, bool may_wait)
 {
 	static char name[] = "veristore", dash_o[] = "-o", dash_d[] = "-d";
 	const struct config *c = &p->config;
 	char options[OPTIONS_MAX], text[CONFIG_WHY_MAX] = "";
 	char *argv[] = {name, dash_o, options, c->debug ? dash_d : NULL, NULL};
 	struct mount_config mc = {.fs = fs,
+				  .root = root,
 				  .threads = may_wait ? WAITING_THREADS : 0,
 				  .timeout_ms = c->cluster.timeout_s * 1000,
 				  .mountpoint = p->place.path,

@@ -54,8 +54,8 @@ void process_block_signals(void);
 /* Whether the daemon is to end, even if no thread has taken the signal yet.  Any thread. */
 bool process_is_to_end(struct process *p);
 
-/* Mount fs on p->place.  may_wait: requests can wait for the network. */
-bool process_mount(struct process *p, struct fs *fs, bool may_wait);
+/* Mount the directory root on p->place.  may_wait: requests can wait for the network. */
+bool process_mount(struct process *p, struct fs *fs, uint64_t root, bool may_wait);
 
 /* Start the thread that calls stopping once, at a signal or an unmount, and then ends the mount. */
 bool process_watch_signals(struct process *p, void (*stopping)(void *arg), void *arg);

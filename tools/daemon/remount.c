@@ -15,11 +15,12 @@ static bool failed(const struct config *c, const char *reason)
 	return false;
 }
 
-static enum vs_err call_daemon(const char *data_dir, const char *options, struct admin_frame *frame)
+static enum vs_err call_daemon(const struct mountinfo *m, const char *options,
+			       struct admin_frame *frame)
 {
 	struct writer w = writer_of(frame->buf, sizeof frame->buf);
 	int fd;
-	enum vs_err err = admin_connect(data_dir, TIMEOUT_MS, &fd);
+	enum vs_err err = admin_connect_mount(m, TIMEOUT_MS, &fd);
 
 	if (err)
 		return err;
@@ -44,7 +45,7 @@ bool remount_request(const struct config *c)
 		return failed(c, vs_err_text(err));
 	if (!mountinfo_veristore(path, &m))
 		return failed(c, "no VeriStore file system is mounted there");
-	err = call_daemon(m.source, c->given, &reply);
+	err = call_daemon(&m, c->given, &reply);
 	if (err)
 		return failed(c,
 			      err == VS_ERR_NOENT ? "its daemon is not running" : vs_err_text(err));

@@ -132,7 +132,15 @@ function showStore(status) {
     "Unrepaired errors": count(status.damaged),
     "Repaired from peers": status.node && count(status.mended_chunks),
   });
+}
+
+function showDaemon(status) {
+  const client = status.role === "client";
+  for (const id of ["space", "scrub"]) byId(id).parentNode.hidden = client;
+  byId("throughput").hidden = client;
   fillList("daemon", {
+    Member: client && (status.connected ? `node ${status.member} (${status.member_addr})` : "none"),
+    Session: status.session,
     Uptime: duration(status.uptime_s),
     "Open files": count(status.open_files),
     Cache: `${bytes(status.cache_bytes)} of ${bytes(status.cache_limit_bytes)}`,
@@ -254,7 +262,7 @@ function addSample(status) {
 function show(status) {
   const [tone, summary] = STATES[status.state];
   const open = "role" in status;
-  const name = status.node ? `node ${status.node}` : "single node";
+  const name = status.source ?? (status.node ? `node ${status.node}` : "single node");
   lastResponse = new Date();
   showHealth(status.state, status.attention ? tone : "good", summary, problemsOf(status));
   fill("identity", [open && name, status.mountpoint, `version ${status.version}`].filter(Boolean).join(" · "));
@@ -263,8 +271,9 @@ function show(status) {
   addSample(status);
   if (!open) return;
   showNodes(status);
-  showStore(status);
   showClients(status);
+  if (status.role !== "client") showStore(status);
+  showDaemon(status);
   showEndpoint(status);
 }
 

@@ -3,6 +3,8 @@
 # place of one whose disk is missing.  The unit creates MARKER after its first start.
 set -eu
 
+case $1 in veristore://*) exit 0 ;; esac # a client has no store
+
 if [ -e "$1/super" ] || [ -e "$1/tree" ] || [ -e "$1/veristore.node" ]; then
 	exit 0
 elif [ -e "$2" ]; then

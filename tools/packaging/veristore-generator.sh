@@ -47,6 +47,16 @@ mount_unit()
 	END
 }
 
+# A client starts after the members on its machine that have no mount, and stops before them.
+# It does not depend on them otherwise, so that it outlasts their restarts.
+after_local_members()
+{
+	for other in /etc/veristore/*.conf; do
+		[ -f "$other" ] && [ "$(setting MOUNTPOINT "$other")" = --no-mount ] || continue
+		echo "After=veristore@$(basename "$other" .conf).service"
+	done
+}
+
 generate()
 {
 	data=$(setting DATA_DIR "$conf")
@@ -55,7 +65,10 @@ generate()
 	mkdir -p "$normal/$service.d"
 	{
 		printf '[Unit]\nSourcePath=%s\n' "$conf"
-		requires_mounts_for "$(realpath -ms -- "$data")"
+		case $data in
+		veristore://*) after_local_members ;;
+		*) requires_mounts_for "$(realpath -ms -- "$data")" ;;
+		esac
 		case $point in
 		'' | --no-mount) return 0 ;;
 		esac

@@ -176,4 +176,12 @@ const struct admin_command vs_admin_commands[] = {
 	{"rebuild", true, false, serve_rebuild, NULL, true},
 	{NULL, false, false, NULL, NULL, false},
 };
+
+const struct admin_command vs_client_commands[] = {
+	{"status", false, false, serve_status, NULL, false},
+	{"ops", false, false, serve_ops, NULL, false},
+	{"remount", true, false, serve_remount, NULL, false},
+	{"sync", true, false, sync_all, NULL, false},
+	{NULL, false, false, NULL, NULL, false},
+};
 /* clang-format on */

@@ -18,7 +18,8 @@
 
 struct admin_server {
 	struct admin_server_config config;
-	char data_dir[4096];
+	char data_dir[4096]; /* "" for a client */
+	bool is_client;
 	int listen_fd;
 	int wake_fd; /* readable once the server stops */
 	atomic_int stop;
@@ -258,6 +259,10 @@ static void serve_request(struct admin_server *s, int fd, const struct admin_fra
 		return;
 	}
 	j->command = command_of(s, f.text);
+	if (!j->command && s->is_client) {
+		answer_error(fd, VS_ERR_NOTSUP, ADMIN_NEEDS_MEMBER);
+		goto out;
+	}
 	if (!j->command) {
 		snprintf(text, sizeof text,
 			 "the daemon (version " VS_VERSION ") does not know the command %.64s",
@@ -346,7 +351,8 @@ static void free_server(struct admin_server *s)
 	if (s->wake_fd >= 0)
 		close(s->wake_fd);
 	if (s->listen_fd >= 0) {
-		admin_unlisten(s->data_dir);
+		if (!s->is_client)
+			admin_unlisten(s->data_dir);
 		close(s->listen_fd);
 	}
 	mutex_fini(&s->lock);
@@ -364,15 +370,17 @@ enum vs_err admin_server_start(const struct admin_server_config *config, struct 
 	mutex_init(&s->lock);
 	s->config = *config;
 	s->listen_fd = s->wake_fd = -1;
-	if (!config->data_dir) {
+	s->is_client = config->client_mount;
+	if (!config->data_dir && !s->is_client) {
 		*out = s;
 		return VS_OK;
 	}
-	snprintf(s->data_dir, sizeof s->data_dir, "%s", config->data_dir);
+	snprintf(s->data_dir, sizeof s->data_dir, "%s", s->is_client ? "" : config->data_dir);
 	s->wake_fd = eventfd(0, EFD_CLOEXEC);
 	if (s->wake_fd < 0)
 		goto fail;
-	err = admin_listen(s->data_dir, ADMIN_BACKLOG, &s->listen_fd);
+	err = s->is_client ? admin_listen_client(config->client_mount, ADMIN_BACKLOG, &s->listen_fd)
+			   : admin_listen(s->data_dir, ADMIN_BACKLOG, &s->listen_fd);
 	if (err)
 		goto fail;
 	for (; s->thread_count < ADMIN_THREADS; s->thread_count++) {
@@ -382,7 +390,8 @@ enum vs_err admin_server_start(const struct admin_server_config *config, struct 
 			goto fail;
 		}
 	}
-	logfile(LOG_ID_ADMIN_LISTEN, "listening on %s/" ADMIN_SOCKET, s->data_dir);
+	if (!s->is_client)
+		logfile(LOG_ID_ADMIN_LISTEN, "listening on %s/" ADMIN_SOCKET, s->data_dir);
 	*out = s;
 	return VS_OK;
 fail:

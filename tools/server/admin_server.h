@@ -35,6 +35,9 @@
 #define ADMIN_BACKLOG 1024
 #define ADMIN_IO_MS 5000u
 #define ADMIN_WHY_MAX 512u /* bytes of an error's text, with the NUL */
+#define ADMIN_NEEDS_MEMBER                                                                     \
+	"this command needs a member, and this mount is a client; run it on a member with -s " \
+	"DATA_DIR"
 
 /* The bytes that come or go between request and answer. */
 struct admin_stream;
@@ -66,6 +69,9 @@ struct admin_server_config {
 	const struct admin_command *commands; /* up to one without a name; outlive the server */
 	void *arg;                            /* for run */
 	const atomic_bool *read_only;         /* NULL: never; outlives the server */
+	/* Instead of data_dir: listen as the client that serves this mount.  Used at the start
+	 * only. */
+	const struct mountinfo *client_mount;
 };
 
 struct admin_server;

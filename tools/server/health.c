@@ -47,6 +47,9 @@ enum cause {
 	CERT_EXPIRING,
 	CA_EXPIRING,
 	MOUNTED_READ_ONLY,
+	NO_MEMBER,
+	ROOT_REMOVED,
+	CLIENT_CERTIFICATE,
 };
 
 static const char renew_certificate[] =
@@ -61,6 +64,15 @@ static const struct {
 	enum health_state state;
 	const char *advice;
 } causes[] = {
+	[NO_MEMBER] = {"no-member", HEALTH_UNAVAILABLE,
+		       "check the network and this client's certificate, and run 'veristore-admin "
+		       "health' on the members; the mount resumes by itself"},
+	[CLIENT_CERTIFICATE] =
+		{"client-certificate", HEALTH_DEGRADED,
+		 "renew it with 'veristore-admin cert --client NAME' in the directory that holds "
+		 "ca.key, and copy it and ca.crt to this machine; no new mount is needed"},
+	[ROOT_REMOVED] = {"directory-removed", HEALTH_UNAVAILABLE,
+			  "unmount, and mount a directory that exists"},
 	[DEVICE_FAILED] = {"device-failed", HEALTH_UNAVAILABLE,
 			   "check the disk and the kernel log, then mount again"},
 	[STARTING] = {"starting", HEALTH_UNAVAILABLE,
@@ -505,6 +517,47 @@ void health_assess(const struct health_facts *f, struct health *out)
 		       f->schedule_failure);
 	if (f->read_only)
 		report(out, MOUNTED_READ_ONLY, 0, "it was mounted with -o ro");
+}
+
+static void check_client_certificate(const struct tls_status *tls, uint64_t now_s, struct health *h)
+{
+	uint64_t expiry = (uint64_t)tls->expires_at;
+	char date[TLS_DATE_MAX];
+
+	if (*tls->problem)
+		report(h, CLIENT_CERTIFICATE, 0, "the certificate files are unusable: %.200s",
+		       tls->problem);
+	if (!expiry || expiry > now_s + TLS_EXPIRY_WARNING_S)
+		return;
+	tls_date(tls->expires_at, date);
+	report(h, CLIENT_CERTIFICATE, 0, "the %s certificate %s on %s",
+	       tls->ca_expires_first ? "CA" : "client's", expiry <= now_s ? "expired" : "expires",
+	       date);
+}
+
+void health_assess_client(const struct health_client_facts *f, struct health *out)
+{
+	const struct client_status *c = f->client;
+
+	*out = (struct health){.state = HEALTH_HEALTHY};
+	if (!c->connected)
+		report(out, NO_MEMBER, 0, "no member serves this client%s%.200s",
+		       *c->problem ? ": " : "", c->problem);
+	else if (!c->has_majority)
+		report(out, NO_MEMBER, c->member, "node %u (%s) has no majority", c->member,
+		       c->address);
+	if (f->root_removed)
+		report(out, ROOT_REMOVED, 0, "the mounted directory was removed");
+	if (f->full && c->connected)
+		report(out, NO_SPACE, 0,
+		       "no space left on the members; reading and deleting still work");
+	if (f->commit_error == VS_ERR_NOMEM || vs_err_class(f->commit_error) == VS_CLASS_DAMAGE)
+		report(out, IO_ERRORS, 0, "the last commit failed: %s",
+		       vs_err_text(f->commit_error));
+	check_client_certificate(f->tls, f->now_s, out);
+	if (f->read_only)
+		report(out, MOUNTED_READ_ONLY, 0, "%s",
+		       c->may_write ? "it was mounted with -o ro" : "its certificate is read-only");
 }
 
 void health_starting(struct health *out)

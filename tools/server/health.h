@@ -13,6 +13,8 @@
 #ifndef VS_TOOLS_HEALTH_H
 #define VS_TOOLS_HEALTH_H
 
+#include "consensus/client/client.h"
+#include "consensus/net/tls.h"
 #include "consensus/node/node.h"
 #include "engine/tier/tier.h"
 
@@ -58,6 +60,17 @@ struct health {
 };
 
 void health_assess(const struct health_facts *facts, struct health *out);
+
+struct health_client_facts {
+	const struct client_status *client;
+	const struct tls_status *tls;
+	uint64_t now_s;
+	enum vs_err commit_error;
+	bool full, read_only;
+	bool root_removed; /* the directory that it mounts */
+};
+
+void health_assess_client(const struct health_client_facts *facts, struct health *out);
 
 /* The health of a daemon whose store is not open yet, or is being replaced. */
 void health_starting(struct health *out);

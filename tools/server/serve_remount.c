@@ -1,5 +1,6 @@
 #include "tools/server/serve_remount.h"
 
+#include "consensus/client/client.h"
 #include "fs/fs.h"
 #include "tools/common/logfile.h"
 #include "tools/common/mountinfo.h"
@@ -65,8 +66,11 @@ enum vs_err serve_remount(void *arg, struct bytes request, const struct vs_progr
 	if (config_remount(c->config, options.text, &flags, why))
 		return VS_ERR_CONFIG;
 	if (c->never_writable && !(flags & MS_RDONLY))
-		return refuse(why,
-			      "the store was opened for reading only; unmount and mount again");
+		return refuse(
+			why,
+			c->client
+				? "the client's certificate is read-only"
+				: "the store was opened for reading only; unmount and mount again");
 	if ((flags & (MS_SYNCHRONOUS | MS_DIRSYNC)) &&
 	    fs_config(c->fs)->durability != FS_DURABILITY_STRICT)
 		return refuse(why,
@@ -79,6 +83,9 @@ enum vs_err serve_remount(void *arg, struct bytes request, const struct vs_progr
 						  : strerror(error));
 	set_atime(c->fs, flags);
 	c->read_only = flags & MS_RDONLY;
-	replica_set_read_only(c->replica, flags & MS_RDONLY);
+	if (c->client)
+		client_set_read_only(c->client, flags & MS_RDONLY);
+	else
+		replica_set_read_only(c->replica, flags & MS_RDONLY);
 	return VS_OK;
 }

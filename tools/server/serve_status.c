@@ -5,6 +5,7 @@
 #include "engine/store/snapshot_catalog.h"
 #include "tools/common/json.h"
 #include "tools/common/version.h"
+#include "tools/server/client_report.h"
 #include "tools/server/damaged_files.h"
 #include "tools/server/health.h"
 #include "tools/server/maintenance.h"
@@ -52,24 +53,11 @@ static void collect_clients(const struct admin_commands *c, struct statistics *s
 static void collect(const struct admin_commands *c, struct statistics *s,
 		    struct health_facts *facts)
 {
-	const struct opstats *ops = fs_ops(c->fs);
-
 	memset(s, 0, sizeof *s);
 	store_stats(c->store, &s->store);
 	fs_stats(c->fs, &s->fs);
 	collect_snapshots(c, s);
 	replica_tier_status(c->replica, &s->tier);
-	for (enum opstats_kind kind = 0; kind < OPSTATS_KINDS; kind++) {
-		uint64_t count = atomic_load(&ops->latency[kind].count);
-		uint64_t ns = atomic_load(&ops->latency[kind].sum);
-
-		s->operations += count;
-		s->operation_ns += ns;
-		if (kind == OPSTATS_CLOSE || kind == OPSTATS_FSYNC) {
-			s->sync_operations += count;
-			s->sync_operation_ns += ns;
-		}
-	}
 	s->clustered = replica_cluster_status(c->replica, &s->cluster);
 	if (s->clustered) {
 		node_counts(replica_node(c->replica), &s->counts);
@@ -258,25 +246,66 @@ static void put_damaged_files(const struct admin_commands *c, struct writer *w)
 	damaged_files_put(&damaged, w);
 }
 
-static void put_status(const struct admin_commands *c, bool with_names, struct writer *w)
+static void put_operations(struct fs *fs, struct writer *w)
+{
+	const struct hist *latency = fs_ops(fs)->latency;
+	const struct hist *closes = &latency[OPSTATS_CLOSE], *syncs = &latency[OPSTATS_FSYNC];
+	uint64_t count = 0, ns = 0;
+
+	for (enum opstats_kind kind = 0; kind < OPSTATS_KINDS; kind++) {
+		count += atomic_load(&latency[kind].count);
+		ns += atomic_load(&latency[kind].sum);
+	}
+	admin_put_number(w, "operations", count);
+	admin_put_number(w, "operation_ns", ns);
+	admin_put_number(w, "sync_operations",
+			 atomic_load(&closes->count) + atomic_load(&syncs->count));
+	admin_put_number(w, "sync_operation_ns",
+			 atomic_load(&closes->sum) + atomic_load(&syncs->sum));
+}
+
+/* What every daemon reports about itself. */
+static void put_daemon(const struct admin_commands *c, uint64_t now_s, struct writer *w)
 {
 	static const char *const durability[] = {"close", "strict", "fsync"};
+
+	admin_put_text(w, "version", VS_VERSION);
+	admin_put_number(w, "pid", (uint64_t)getpid());
+	admin_put_number(w, "time_s", now_s);
+	admin_put_text(w, c->client ? "source" : "data_dir", c->data_dir);
+	admin_put_text(w, "mountpoint", c->mountpoint);
+	admin_put_text(w, "durability", durability[fs_config(c->fs)->durability]);
+	put_operations(c->fs, w);
+}
+
+static void put_client_status(const struct admin_commands *c, struct writer *w)
+{
+	struct client_report report;
+
+	client_report_collect(c, &report);
+	put_health(&report.health, w);
+	put_daemon(c, report.now_s, w);
+	client_report_put(&report, w);
+	put_slowest(c->fs, w);
+}
+
+static void put_status(const struct admin_commands *c, bool with_names, struct writer *w)
+{
 	struct health_facts facts;
 	struct statistics s;
 	struct health health;
 	char id[32];
 
+	if (c->client) {
+		put_client_status(c, w);
+		return;
+	}
 	collect(c, &s, &facts);
 	if (!with_names)
 		s.store.scrub.first_error[0] = 0;
 	health_assess(&facts, &health);
 	put_health(&health, w);
-	admin_put_text(w, "version", VS_VERSION);
-	admin_put_number(w, "pid", (uint64_t)getpid());
-	admin_put_number(w, "time_s", facts.now_s);
-	admin_put_text(w, "data_dir", c->data_dir);
-	admin_put_text(w, "mountpoint", c->mountpoint);
-	admin_put_text(w, "durability", durability[fs_config(c->fs)->durability]);
+	put_daemon(c, facts.now_s, w);
 	snprintf(id, sizeof id, "%016llx", (unsigned long long)s.store.cluster_id);
 	admin_put_text(w, "cluster_id", id);
 	admin_put_text(w, "role", serve_role(c->replica));

@@ -26,9 +26,7 @@ struct statistics {
 	struct tier_status tier;
 	uint64_t snapshots, newest_snapshot_s;
 	const char *schedule_failure; /* NULL: none */
-	uint64_t operations, operation_ns;
-	uint64_t sync_operations, sync_operation_ns; /* close and fsync */
-	bool clustered;                              /* the rest is zero on a single node */
+	bool clustered;               /* the rest is zero on a single node */
 	struct node_status cluster;
 	struct node_counts counts;
 	struct lease_stats lease;
@@ -99,11 +97,7 @@ struct statistics {
 	METRIC("mended_chunks", s->store.mended_chunks, "mended_chunks_total",                  \
 	       "Damaged chunks repaired from another node.")                                    \
 	METRIC("damaged", node_damaged_items(&s->store), "damaged_items",                       \
-	       "Unrepaired damage found by reads or the last scrub.")                           \
-	FIELD("operations", s->operations)                                                      \
-	FIELD("operation_ns", s->operation_ns)                                                  \
-	FIELD("sync_operations", s->sync_operations)                                            \
-	FIELD("sync_operation_ns", s->sync_operation_ns)
+	       "Unrepaired damage found by reads or the last scrub.")
 
 /* Reported only by the nodes of a cluster. */
 #define CLUSTER_STATISTICS(FIELD, METRIC)                                                     \

@@ -1,0 +1,28 @@
+/*
+ * config_client: the source that makes a daemon a client of a cluster.
+ *
+ *   veristore://HOST:PORT[+HOST:PORT...][/PATH]
+ *
+ * PATH is taken literally: there is no percent-encoding.
+ *
+ * Thread rule: pure; hostile input is fine.
+ */
+#ifndef VS_TOOLS_CONFIG_CLIENT_H
+#define VS_TOOLS_CONFIG_CLIENT_H
+
+#include "consensus/client/client.h"
+
+#define CONFIG_SCHEME "veristore://"
+#define CONFIG_SUBDIRECTORY_MAX 2048u /* bytes with the NUL */
+
+struct config_client {
+	uint32_t seed_count; /* 0: the source is a data directory */
+	char seed[CLIENT_SEEDS_MAX][MEMBER_ADDR_MAX];
+	char subdirectory[CONFIG_SUBDIRECTORY_MAX]; /* "" or PATH with its first slash */
+	const char *member_option; /* the first option that needs a store; static */
+};
+
+/* Whether a source, as given or as the kernel lists it, is that of a client. */
+bool config_is_client_source(const char *source);
+
+#endif

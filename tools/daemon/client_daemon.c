@@ -1,0 +1,241 @@
+#include "tools/daemon/client_daemon.h"
+
+#include "consensus/net/channel_tcp.h"
+#include "engine/base/env_posix.h"
+#include "fs/fuse/subdir.h"
+#include "fs/state/worker.h"
+#include "tools/common/logfile.h"
+#include "tools/common/mountinfo.h"
+#include "tools/daemon/http.h"
+#include "tools/server/admin_commands.h"
+
+#include <limits.h>
+#include <stdio.h>
+#include <string.h>
+#include <unistd.h>
+
+#define RELOAD_MS 1000u
+
+struct client_daemon {
+	struct process process;
+	struct env *env;
+	struct channel_dialer dialer;
+	struct worker reloader; /* of renewed certificates */
+	struct client *client;
+	struct fs *fs;
+	struct admin_commands commands;
+	struct admin_server *admin; /* NULL: none */
+	struct http_server *http;   /* NULL: none */
+};
+
+static void log_event(void *arg, enum client_event what, const char *text)
+{
+	static const enum logfile_id ids[] = {
+		[CLIENT_CONNECTED] = LOG_ID_CLIENT_CONNECTED,
+		[CLIENT_DISCONNECTED] = LOG_ID_CLIENT_DISCONNECTED,
+		[CLIENT_SESSION_LOST] = LOG_ID_CLIENT_SESSION_LOST,
+	};
+	const struct process *p = arg;
+
+	/* The clients of a machine share the system log. */
+	logfile(ids[what], "%s: %s", p->place.path, text);
+}
+
+static void make_label(const char *mountpoint, char label[CLIENT_LABEL_MAX])
+{
+	char host[HOST_NAME_MAX + 1] = "";
+
+	(void)gethostname(host, sizeof host - 1);
+	snprintf(label, CLIENT_LABEL_MAX, "%s:%.*s", host,
+		 (int)(CLIENT_LABEL_MAX - sizeof host - 1), mountpoint);
+}
+
+static uint32_t reload_certificates(void *arg, bool timed_out)
+{
+	const struct client_daemon *d = arg;
+	char message[TLS_WHY_MAX];
+	enum tls_event event = channel_tcp_dialer_poll(&d->dialer, message);
+
+	(void)timed_out;
+	if (event != TLS_QUIET)
+		logfile(event == TLS_RELOADED ? LOG_ID_CLIENT_RELOADED : LOG_ID_CLIENT_CERTIFICATE,
+			"%s: %s", d->process.place.path, message);
+	return RELOAD_MS;
+}
+
+static enum vs_err open_dialer(struct client_daemon *d, char why[CHANNEL_WHY_MAX])
+{
+	const struct config_cluster *c = &d->process.config.cluster;
+	enum vs_err err;
+
+	if (!*c->cert)
+		return channel_tcp_dialer_new(NULL, NULL, NULL, c->insecure, &d->dialer, why);
+	err = channel_tcp_dialer_new(c->cert, c->key, c->ca, c->insecure, &d->dialer, why);
+	return err ? err : worker_start(&d->reloader, reload_certificates, d);
+}
+
+static bool open_session(struct client_daemon *d)
+{
+	struct process *p = &d->process;
+	const struct config *c = &p->config;
+	struct client_config cc = {.seed_count = c->client.seed_count,
+				   .cache_bytes = c->cache_bytes,
+				   .timeout_ms = c->cluster.timeout_s * 1000,
+				   .read_only = c->read_only,
+				   .event = log_event,
+				   .arg = p,
+				   .cancel = &p->on_signal};
+	char why[CHANNEL_WHY_MAX] = "";
+	enum vs_err err = env_posix_open("/", false, &d->env);
+
+	memcpy(cc.seed, c->client.seed, sizeof cc.seed);
+	make_label(p->place.path, cc.label);
+	cc.env = d->env;
+	if (!err)
+		err = open_dialer(d, why);
+	cc.dialer = d->dialer;
+	if (!err)
+		err = client_open(&cc, &d->client, why);
+	if (err && process_is_to_end(p))
+		return process_cannot_start("interrupted while waiting for %s", c->source);
+	return !err || process_cannot_start("cannot mount %s: %s", c->source,
+					    *why ? why : vs_err_text(err));
+}
+
+/* Returns whether the certificate allows writing.  If not, the mount becomes read-only. */
+static bool obey_certificate(struct client_daemon *d)
+{
+	struct config *c = &d->process.config;
+	struct client_status status;
+
+	client_status(d->client, &status);
+	if (!status.may_write && !c->read_only) {
+		logfile(LOG_ID_MOUNT_FLAGS, "mounting %s read-only: the certificate is read-only",
+			d->process.place.path);
+		config_make_read_only(c);
+		client_set_read_only(d->client, true);
+	}
+	return status.may_write;
+}
+
+static bool find_root(const struct client_daemon *d, uint64_t *root)
+{
+	const struct config *c = &d->process.config;
+	const char *path = c->client.subdirectory;
+	enum vs_err err = subdir_resolve(d->fs, path, root);
+
+	if (err == VS_ERR_NOENT)
+		return process_cannot_start("cannot mount %s: the directory %s does not exist",
+					    c->source, path);
+	if (err == VS_ERR_NOTDIR)
+		return process_cannot_start(
+			"cannot mount %s: %s is not a directory, or leads through a symbolic link",
+			c->source, path);
+	return !err || process_cannot_start("cannot mount %s: %s", c->source, vs_err_text(err));
+}
+
+static void start_admin(struct client_daemon *d, bool may_write)
+{
+	const struct process *p = &d->process;
+	struct mountinfo m;
+	struct admin_server_config ac = {.commands = vs_client_commands,
+					 .arg = &d->commands,
+					 .client_mount = &m};
+	enum vs_err err = VS_ERR_NOENT;
+
+	d->commands = (struct admin_commands){.client = d->client,
+					      .dialer = &d->dialer,
+					      .mount = p->mount,
+					      .fs = d->fs,
+					      .data_dir = p->place.source,
+					      .mountpoint = p->place.path,
+					      .config = &p->config,
+					      .started_ns = opstats_now_ns(),
+					      .read_only = p->config.read_only,
+					      .never_writable = !may_write};
+	http_attach(d->http, &d->commands);
+	if (mountinfo_veristore(p->place.path, &m))
+		err = admin_server_start(&ac, &d->admin);
+	if (err)
+		logfile(LOG_ID_ADMIN_UNAVAILABLE, "cannot create the admin socket: %s",
+			vs_err_text(err));
+}
+
+static void stop_admin(struct client_daemon *d)
+{
+	admin_server_stop(d->admin);
+	d->admin = NULL;
+}
+
+/* The socket is named after the mount's device, which the next mount may get. */
+static void stopping(void *arg)
+{
+	struct client_daemon *d = arg;
+
+	client_hurry(d->client);
+	stop_admin(d);
+}
+
+/* False: the cause was reported, and take_down undoes the rest. */
+static bool set_up(struct client_daemon *d)
+{
+	struct process *p = &d->process;
+	struct fs_config fc = process_fs_config(p);
+	char why[CONFIG_WHY_MAX] = "";
+	bool may_write;
+	uint64_t root;
+	enum vs_err err;
+
+	if (mountpoint_prepare(&p->config, &p->place, why))
+		return process_cannot_start("%s", why);
+	if (!process_open_log(p))
+		return false;
+	process_block_signals();
+	if (*p->config.http && http_start(p->config.http, &d->http, why))
+		return process_cannot_start("%s", why);
+	if (!open_session(d))
+		return false;
+	may_write = obey_certificate(d);
+	fc.replica = client_replica(d->client);
+	fc.leaves_expiry = true;
+	err = fs_new(&fc, &d->fs);
+	if (err)
+		return process_cannot_start("cannot mount %s: %s", p->config.source,
+					    vs_err_text(err));
+	if (!find_root(d, &root) || !process_mount(p, d->fs, root, true))
+		return false;
+	start_admin(d, may_write);
+	return process_watch_signals(p, stopping, d);
+}
+
+/* Returns the error of the last commit. */
+static enum vs_err take_down(struct client_daemon *d)
+{
+	enum vs_err err = VS_OK;
+
+	process_stop(&d->process);
+	http_stop(d->http);
+	stop_admin(d);
+	if (d->process.mount)
+		mount_free(d->process.mount);
+	if (d->fs)
+		err = fs_free(d->fs);
+	if (d->client)
+		client_close(d->client);
+	(void)worker_stop(&d->reloader);
+	worker_fini(&d->reloader);
+	channel_tcp_dialer_free(&d->dialer);
+	env_posix_close(d->env);
+	return err;
+}
+
+enum daemon_exit client_daemon_run(const struct config *config)
+{
+	static struct client_daemon d; /* too large for the stack */
+	enum daemon_exit status;
+
+	process_init(&d.process, config);
+	worker_init(&d.reloader);
+	status = set_up(&d) ? process_serve(&d.process) : DAEMON_CANNOT_START;
+	return process_finish(&d.process, status, take_down(&d));
+}

@@ -1,0 +1,61 @@
+#include "tools/server/client_report.h"
+
+#include "consensus/net/channel_tcp.h"
+#include "fs/fuse/mount.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <time.h>
+
+void client_report_collect(const struct admin_commands *c, struct client_report *out)
+{
+	client_status(c->client, &out->client);
+	fs_local_stats(c->fs, &out->fs);
+	channel_tcp_dialer_tls_status(c->dialer, &out->tls);
+	out->now_s = (uint64_t)time(NULL);
+	out->uptime_s = (opstats_now_ns() - c->started_ns) / 1000000000;
+	health_assess_client(&(struct health_client_facts){.client = &out->client,
+							   .tls = &out->tls,
+							   .now_s = out->now_s,
+							   .commit_error = out->fs.last_error,
+							   .full = fs_is_full(c->fs),
+							   .root_removed =
+								   mount_root_is_removed(c->mount),
+							   .read_only = c->read_only},
+			     &out->health);
+}
+
+static void put_id(struct writer *w, const char *key, uint64_t id)
+{
+	char text[17];
+
+	snprintf(text, sizeof text, "%016" PRIx64, id);
+	admin_put_text(w, key, text);
+}
+
+/* In the form of the option cluster=. */
+static void put_members(const struct membership *members, struct writer *w)
+{
+	char text[MEMBERS_MAX * (MEMBER_ADDR_MAX + 16)] = "";
+	size_t len = 0;
+
+	for (uint32_t i = 0; i < members->count; i++)
+		len += (size_t)snprintf(text + len, sizeof text - len, "%s%u@%s", i ? "+" : "",
+					members->m[i].id, members->m[i].addr);
+	admin_put_text(w, "members", text);
+}
+
+#define PUT_FIELD(key, value) admin_put_number(w, key, value);
+#define PUT_METRIC(key, value, metric, help) PUT_FIELD(key, value)
+
+void client_report_put(const struct client_report *s, struct writer *w)
+{
+	admin_put_text(w, "role", "client");
+	put_id(w, "cluster_id", s->client.cluster);
+	put_id(w, "session", s->client.session);
+	admin_put_text(w, "member_addr", s->client.address);
+	put_members(&s->client.members, w);
+	if (s->tls.expires_at)
+		admin_put_number(w, "certificate_expiry_s", (uint64_t)s->tls.expires_at);
+	CLIENT_REPORT(PUT_FIELD, PUT_METRIC)
+}
