@@ -3,7 +3,7 @@
 #
 #   deps.sh FILE    packages for building; writes FILE, the make fragment that
 #                   says which libraries there are (FILE is the stamp)
-#   deps.sh mount   packages for the mount tests, and promtool
+#   deps.sh mount   packages for the mount tests, promtool and PostgreSQL
 #   deps.sh s3      an S3 server and clients, for make test-s3
 #   deps.sh guest   qemu and tools, for make test-guest
 #   deps.sh systemd packages for make test-systemd
@@ -19,7 +19,7 @@ BUILD='gcc make pkg-config libfuse3-dev fuse3 libcmocka-dev libisal-dev libxxhas
 	libssl-dev libjansson-dev libmicrohttpd-dev libedit-dev libzstd-dev
 	libcurl4-openssl-dev libexpat1-dev'
 MOUNT='acl attr sqlite3 git openssl curl jq iproute2 chromium zstd rsync e2fsprogs
-	python3 vim libcap2-bin dpkg-dev lintian systemd lmdb-utils'
+	python3 vim libcap2-bin dpkg-dev lintian systemd lmdb-utils libpq5 libxml2'
 S3='radosgw ceph-mon ceph-osd rclone s3fs curl jq openssl iproute2 restic awscli python3-boto3'
 GUEST='qemu-system-x86 kmod e2fsprogs xz-utils'
 CHECK='clang clang-format clang-tidy cppcheck shellcheck flake8 libclang-rt-14-dev'
@@ -82,6 +82,21 @@ fetch_promtool()
 	rm -rf "$dir"
 }
 
+# Unpacked, because installing it would create a database and start a server.
+fetch_postgresql()
+{
+	for program in /usr/lib/postgresql/*/bin/pgbench build/postgresql/usr/lib/postgresql/*/bin/pgbench; do
+		[ "${DEPS:-}" != skip ] && [ ! -x "$program" ] || return 0
+	done
+	dir=$(mktemp -d)
+	server=$(apt-cache depends postgresql 2>/dev/null | awk '/Depends: postgresql-[0-9]/ {print $2; exit}')
+	(cd "$dir" && apt-get -qq download "$server" "postgresql-client-${server#*-}" &&
+		for deb in *.deb; do dpkg-deb -x "$deb" root; done) >/dev/null 2>&1 &&
+		rm -rf build/postgresql && mv "$dir/root" build/postgresql ||
+		echo "cannot download PostgreSQL: the test that needs it will be skipped" >&2
+	rm -rf "$dir"
+}
+
 # Debian's aws CLI and boto3 predate conditional writes and trailing checksums.
 fetch_s3_clients()
 {
@@ -123,6 +138,7 @@ case ${1:?usage: deps.sh FILE|mount|s3|guest|systemd|kernel|deb|check} in
 mount)
 	once mount $MOUNT
 	fetch_promtool
+	fetch_postgresql
 	;;
 s3)
 	once s3 $S3

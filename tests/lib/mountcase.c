@@ -184,9 +184,10 @@ const char *shell_output(const char *format, ...)
 
 uint64_t metric(uint32_t n, const char *name)
 {
+	bool of_client = !strncmp(name, "mount_", strlen("mount_"));
 	const char *text =
-		shell_output("veristore-admin -s d%u metrics | sed -n 's/^veristore_%s //p'", n + 1,
-			     name);
+		shell_output("veristore-admin -s %c%u metrics | sed -n 's/^veristore_%s //p'",
+			     of_client ? 'm' : 'd', n + 1, name);
 	char *end;
 	uint64_t value = strtoull(text, &end, 10);
 

@@ -89,7 +89,7 @@ const char *shell_output(const char *format, ...) __attribute__((format(printf, 
 
 /* A counter of mounts.node[n], named without the prefix "veristore_". */
 uint64_t metric(uint32_t n, const char *name);
-#define BARRIERS "read_barriers_total"
+#define BARRIERS (mounts.clients ? "mount_barriers_total" : "read_barriers_total")
 /* Wait until node 2's read lease covers the file at path, below B.  The file is not opened. */
 void await_lease(const char *path);
 

@@ -8,10 +8,30 @@
 
 enum { WAIT_SECONDS = 120 };
 
+enum { OPTIONS_MAX = 512 };
+
+static const char *options_of(const struct testcluster *c, uint32_t n, char out[OPTIONS_MAX])
+{
+	char members[128] = "";
+
+	if (c->count > 1)
+		snprintf(members, sizeof members, ",node=%u,cluster=1@%s1+2@%s2+3@%s3", n + 1,
+			 c->address, c->address, c->address);
+	else if (c->clients)
+		snprintf(members, sizeof members, ",node=1,cluster=1@%s1", c->address);
+	snprintf(out, OPTIONS_MAX, "segment=8M,cache=32M,dirty=32M%s%s%s", members,
+		 *c->options ? "," : "", c->options);
+	return out;
+}
+
 static bool start_all(struct testcluster *c)
 {
 	uint64_t end = testfs_now_ms() + WAIT_SECONDS * 1000;
+	char options[OPTIONS_MAX];
 
+	for (uint32_t n = 0; c->clients && n < c->count; n++)
+		if (!testfs_start_member(&c->node[n], options_of(c, n, options)))
+			return false;
 	for (uint32_t n = 0; n < c->count; n++)
 		if (!testcluster_start(c, n))
 			return false;
@@ -30,7 +50,7 @@ bool testcluster_init(struct testcluster *c, uint32_t count, const char *options
 	static uint32_t clusters; /* killed daemons may still hold the ports of the last one */
 	uint32_t pid = (uint32_t)getpid(); /* at most 22 bits: no other test has this address */
 
-	*c = (struct testcluster){.options = options};
+	*c = (struct testcluster){.options = options, .clients = testfs_env("VS_CLIENT", 0)};
 	snprintf(c->address, sizeof c->address, "127.%u.%u.%u:%u", 128 + (pid >> 16 & 63),
 		 pid >> 8 & 255, pid & 255, 710 + clusters++ % 100);
 	for (; c->count < count; c->count++)
@@ -51,14 +71,12 @@ void testcluster_fini(struct testcluster *c)
 
 bool testcluster_start(struct testcluster *c, uint32_t n)
 {
-	char members[128] = "", options[512];
+	char options[OPTIONS_MAX], source[64];
 
-	if (c->count > 1)
-		snprintf(members, sizeof members, ",node=%u,cluster=1@%s1+2@%s2+3@%s3", n + 1,
-			 c->address, c->address, c->address);
-	snprintf(options, sizeof options, "segment=8M,cache=32M,dirty=32M%s%s%s", members,
-		 *c->options ? "," : "", c->options);
-	return testfs_start(&c->node[n], options);
+	if (!c->clients)
+		return testfs_start(&c->node[n], options_of(c, n, options));
+	snprintf(source, sizeof source, "veristore://%s%u", c->address, n + 1);
+	return testfs_start_client(&c->node[n], source, options_of(c, n, options));
 }
 
 bool testcluster_crash(struct testcluster *c)
@@ -67,7 +85,8 @@ bool testcluster_crash(struct testcluster *c)
 		if (!testfs_signal(&c->node[n], SIGKILL))
 			return false;
 	for (uint32_t n = 0; n < c->count; n++)
-		if (!testfs_wait_gone(&c->node[n], WAIT_SECONDS))
+		if (!testfs_wait_gone(&c->node[n], WAIT_SECONDS) ||
+		    !testfs_kill_member(&c->node[n]))
 			return false;
 	return start_all(c);
 }

@@ -1,6 +1,9 @@
 /*
  * testcluster: one real daemon, or a cluster of three on a loopback address, each with a mount.
  *
+ * With VS_CLIENT=1 in the environment each node runs without a mount, and a client of it has the
+ * mount instead.  Signals then go to that client.
+ *
  * Thread rule: as for testfs.h.
  */
 #ifndef VS_TESTS_TESTCLUSTER_H
@@ -12,6 +15,7 @@ enum { TESTCLUSTER_MAX = 3 };
 
 struct testcluster {
 	uint32_t count;
+	bool clients;                        /* VS_CLIENT */
 	struct testfs node[TESTCLUSTER_MAX]; /* node[n] has the id n + 1 */
 	char address[24];    /* HOST:PORT without the last digit, which is the node id */
 	const char *options; /* mount options for the next start; owned by the caller */

@@ -91,6 +91,7 @@ void testfs_fini(struct testfs *t)
 		(void)testfs_signal(t, SIGCONT);
 		(void)testfs_kill(t);
 	}
+	(void)testfs_kill_member(t);
 	for (int k = 0; k < 5 && testfs_mounted(t); k++)
 		(void)testfs_unmount(t, true);
 	if (testfs_env("VS_KEEP", 0))
@@ -165,33 +166,105 @@ static pid_t read_pid(const struct testfs *t)
 	return pid;
 }
 
-bool testfs_start(struct testfs *t, const char *options)
+/* Run veristore SOURCE PLACE [-o OPTIONS], and show its messages if it fails. */
+static bool run_daemon(const struct testfs *t, const char *source, const char *place,
+		       const char *options)
 {
 	char program[TESTFS_PATH + 16], out[TESTFS_PATH + 32], opt[] = "-o";
-	char *argv[] = {program, t->data, t->mnt, NULL, NULL, NULL};
-	char *copy = options ? strdup(options) : NULL;
+	char *argv[] = {program,
+			strdup(source),
+			strdup(place),
+			options ? opt : NULL,
+			options ? strdup(options) : NULL,
+			NULL};
 	int rc;
 
-	if (t->plain) {
-		free(copy);
-		return true;
-	}
 	snprintf(program, sizeof(program), "%s/veristore", t->bin);
 	snprintf(out, sizeof(out), "%s/start.err", t->top);
-	if (copy) {
-		argv[3] = opt;
-		argv[4] = copy;
-	}
 	rc = testfs_run(argv, out, START_SECONDS);
-	free(copy);
-	if (rc != 0 || !testfs_mounted(t)) {
-		fprintf(stderr, "start: exit %d, %smounted\n", rc, testfs_mounted(t) ? "" : "not ");
-		show(out);
-		snprintf(out, sizeof(out), "%s/veristore.log", t->data);
-		show(out);
+	free(argv[1]);
+	free(argv[2]);
+	free(argv[4]);
+	if (rc == 0 && (*place == '-' || testfs_mounted(t)))
+		return true;
+	fprintf(stderr, "start: exit %d, %smounted\n", rc, testfs_mounted(t) ? "" : "not ");
+	show(out);
+	snprintf(out, sizeof(out), "%s/veristore.log", t->data);
+	show(out);
+	return false;
+}
+
+bool testfs_start(struct testfs *t, const char *options)
+{
+	if (t->plain)
+		return true;
+	if (!run_daemon(t, t->data, t->mnt, options))
 		return false;
-	}
 	t->pid = read_pid(t);
+	return t->pid > 0;
+}
+
+bool testfs_start_member(struct testfs *t, const char *options)
+{
+	if (!run_daemon(t, t->data, "--no-mount", options))
+		return false;
+	t->member_pid = read_pid(t);
+	return t->member_pid > 0;
+}
+
+static bool needs_store(const char *option)
+{
+	static const char *const prefixes[] = {"node=",  "cluster=", "segment=",
+					       "chunk=", "scrub=",   "feature-level="};
+
+	for (size_t i = 0; i < sizeof(prefixes) / sizeof(*prefixes); i++)
+		if (!strncmp(option, prefixes[i], strlen(prefixes[i])))
+			return true;
+	return false;
+}
+
+static int run_admin(const struct testfs *t, const char *path, const char *command, char *out,
+		     size_t cap)
+{
+	char program[TESTFS_PATH + 32], file[TESTFS_PATH + 16], dash_s[] = "-s", json[] = "--json";
+	char place[sizeof(t->data)], word[32];
+	char *const argv[] = {program, dash_s, place, word, json, NULL};
+	size_t got = 0;
+	FILE *f;
+	int rc;
+
+	snprintf(program, sizeof(program), "%s/veristore-admin", t->bin);
+	snprintf(file, sizeof(file), "%s/admin.out", t->top);
+	snprintf(place, sizeof(place), "%s", path);
+	snprintf(word, sizeof(word), "%s", command);
+	rc = testfs_run(argv, file, 300);
+	f = fopen(file, "r");
+	if (f) {
+		got = fread(out, 1, cap - 1, f);
+		fclose(f);
+	}
+	out[got] = '\0';
+	return rc;
+}
+
+bool testfs_start_client(struct testfs *t, const char *source, const char *options)
+{
+	char own[2 * TESTFS_PATH + 32], status[8192];
+	size_t len = (size_t)snprintf(own, sizeof(own), "log=%s/client.log", t->top);
+	uint64_t pid;
+
+	for (const char *p = options; *p && len < sizeof(own); p += strspn(p, ",")) {
+		int n = (int)strcspn(p, ",");
+
+		if (!needs_store(p))
+			len += (size_t)snprintf(own + len, sizeof(own) - len, ",%.*s", n, p);
+		p += n;
+	}
+	if (!run_daemon(t, source, t->mnt, own))
+		return false;
+	(void)run_admin(t, t->mnt, "status", status, sizeof(status));
+	pid = testfs_number(status, "pid");
+	t->pid = pid == UINT64_MAX ? 0 : (pid_t)pid;
 	return t->pid > 0;
 }
 
@@ -219,19 +292,29 @@ static bool gone(pid_t pid)
 	return !running;
 }
 
-bool testfs_wait_gone(struct testfs *t, uint32_t seconds)
+static bool await_end(pid_t *pid, uint32_t seconds)
 {
 	uint64_t end = testfs_now_ms() + (uint64_t)seconds * 1000;
 
-	if (t->plain || !t->pid)
-		return true;
-	while (!gone(t->pid)) {
+	while (*pid && !gone(*pid)) {
 		if (testfs_now_ms() > end)
 			return false;
 		testfs_sleep_ms(2);
 	}
-	t->pid = 0;
+	*pid = 0;
 	return true;
+}
+
+bool testfs_wait_gone(struct testfs *t, uint32_t seconds)
+{
+	return await_end(&t->pid, seconds);
+}
+
+bool testfs_kill_member(struct testfs *t)
+{
+	if (t->member_pid)
+		(void)kill(t->member_pid, SIGKILL);
+	return await_end(&t->member_pid, STOP_SECONDS);
 }
 
 bool testfs_kill(struct testfs *t)
@@ -277,28 +360,8 @@ bool testfs_unmount_idle(const struct testfs *t)
 
 int testfs_admin(const struct testfs *t, const char *command, char *out, size_t cap)
 {
-	char program[TESTFS_PATH + 32], file[TESTFS_PATH + 16], dash_s[] = "-s", json[] = "--json";
-	char data[sizeof(t->data)], word[32];
-	char *const argv[] = {program, dash_s, data, word, json, NULL};
-	size_t got = 0;
-	FILE *f;
-	int rc;
-
 	out[0] = '\0';
-	if (t->plain)
-		return 0;
-	snprintf(program, sizeof(program), "%s/veristore-admin", t->bin);
-	snprintf(file, sizeof(file), "%s/admin.out", t->top);
-	memcpy(data, t->data, sizeof(data));
-	snprintf(word, sizeof(word), "%s", command);
-	rc = testfs_run(argv, file, 300);
-	f = fopen(file, "r");
-	if (f) {
-		got = fread(out, 1, cap - 1, f);
-		fclose(f);
-	}
-	out[got] = '\0';
-	return rc;
+	return t->plain ? 0 : run_admin(t, t->data, command, out, cap);
 }
 
 uint64_t testfs_number(const char *json, const char *key)

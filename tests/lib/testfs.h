@@ -26,6 +26,7 @@ struct testfs {
 	char data[TESTFS_PATH + 8], mnt[TESTFS_PATH + 8];
 	char bin[TESTFS_PATH]; /* where the programs are: $VS_BIN */
 	pid_t pid;             /* the daemon; 0 when none was started */
+	pid_t member_pid;      /* with a client: the daemon that holds data */
 	bool plain;
 };
 
@@ -38,6 +39,12 @@ void testfs_fini(struct testfs *t);
 
 /* Start on data and mnt; options (-o) may be NULL.  Says on stderr why it failed. */
 bool testfs_start(struct testfs *t, const char *options);
+/* Start a member on data, without a mount. */
+bool testfs_start_member(struct testfs *t, const char *options);
+/* Mount a client on mnt, without those options that need a store.  It is the daemon from now on. */
+bool testfs_start_client(struct testfs *t, const char *source, const char *options);
+/* kill -9 and wait; true also if there is none. */
+bool testfs_kill_member(struct testfs *t);
 bool testfs_signal(const struct testfs *t, int sig);
 /* Until the daemon is gone; false when the time is over. */
 bool testfs_wait_gone(struct testfs *t, uint32_t seconds);

@@ -63,6 +63,22 @@ mounted_with noatime
 vs_admin status --json | grep -q '"durability": "fsync"' || fail "own option lost"
 off
 
+# a client, also through the helper
+member=127.$((RANDOM % 250 + 1)).$((RANDOM % 250 + 1)).9:7001
+veristore "$DATA" --no-mount -o "node=1,cluster=1@$member" || fail "the member does not start"
+echo "veristore://$member/ $MNT fuse.veristore noatime,_netdev,noauto,cache=8M 0 0" >"$T/fstab"
+mount -T "$T/fstab" "$MNT" && [ "$(cat "$MNT/f")" = one ] || fail "a client in fstab"
+mounted_with noatime
+mount -o remount,ro "$MNT" || fail "remount of a client"
+mounted_with ro noatime
+umount "$MNT" || fail "umount"
+"$SRC/tools/packaging/mount.veristore" "veristore://$member" "$MNT" -o nodev || fail "a client through the helper"
+mounted_with nodev
+umount "$MNT" || fail "umount"
+pid=$(vs_pid)
+kill "$pid" && vs_wait 60 vs_gone "$pid" || fail "the member does not end"
+DATA=$T/second
+
 # the helper
 helper=$SRC/tools/packaging/mount.veristore
 "$helper" "$DATA" "$MNT" -o rw,nodev,noatime || fail "mount.veristore"

@@ -22,6 +22,9 @@
 #   skip TEXT                end the case as skipped
 #   need PROGRAM...          skip the case unless these are installed
 #
+# With VS_CLIENT=1, vs_mount starts a cluster of one without a mount, and mounts a client of it.
+# vs_pid is then the client; vs_kill and vs_unmount end both.
+#
 # $SRC is the top of the source tree.  DATA and MNT may be changed by the case as
 # long as they stay below $T.  Daemons are ended by the pid in DATA's
 # veristore.pid, never by name.
@@ -72,7 +75,34 @@ mkdir "$MNT"
 
 vs_pid()
 {
-	head -n1 "$DATA/veristore.pid" 2>/dev/null
+	if [ -n "${VS_CLIENT:-}" ]; then cat "$MNT.pid"; else head -n1 "$DATA/veristore.pid"; fi 2>/dev/null
+}
+
+# The pid goes to MOUNTPOINT.pid and the log to MOUNTPOINT.err.  Options for a store are left out.
+vs_mount_client() # SOURCE MOUNTPOINT OPTIONS [COMMAND THAT RUNS ON ITS HOST...]
+{
+	local own
+	own=$(tr , '\n' <<<"$3" | grep -vE '^(node|cluster|join|segment|chunk|scrub|feature-level)=' | paste -sd,)
+	"${@:4}" timeout 120 veristore "$1" "$2" -o "log=$2.err,$own" >"$T/start.err" 2>&1 </dev/null ||
+		fail "the client on $2 does not start"
+	"${@:4}" veristore-admin -s "$2" --timeout 60 status --json | sed -n 's/^ *"pid": \([0-9]*\).*/\1/p' >"$2.pid"
+	[ -s "$2.pid" ] || fail "the client on $2 has no status"
+}
+
+vs_mount_through_client() # OPTIONS
+{
+	: "${VS_MEMBER:=127.$((RANDOM % 250 + 1)).$((RANDOM % 250 + 1)).$((RANDOM % 250 + 1)):7001}"
+	timeout 60 veristore "$DATA" --no-mount -o "node=1,cluster=1@$VS_MEMBER,$1" >"$T/start.err" 2>&1 </dev/null ||
+		fail "the member does not start"
+	vs_mount_client "veristore://$VS_MEMBER" "$MNT" "$1"
+}
+
+vs_end_member() # SIGNAL
+{
+	local pid
+	[ -n "${VS_CLIENT:-}" ] || return 0
+	pid=$(head -n1 "$DATA/veristore.pid")
+	kill "-$1" "$pid" && vs_wait 60 vs_gone "$pid" || fail "the member does not end"
 }
 
 vs_mounted()
@@ -103,6 +133,10 @@ vs_gone() # PID
 
 vs_mount()
 {
+	if [ -n "${VS_CLIENT:-}" ]; then
+		vs_mount_through_client "${1:-}"
+		return
+	fi
 	timeout 60 veristore "$DATA" "$MNT" ${1:+-o "$1"} >"$T/start.err" 2>&1 </dev/null ||
 		fail "start failed: $(cat "$T/start.err")"
 	vs_mounted || fail "started, but nothing is mounted"
@@ -122,6 +156,7 @@ vs_kill()
 	[ -n "$pid" ] || fail "no pid file"
 	kill -KILL "$pid" 2>/dev/null
 	vs_wait 30 vs_gone "$pid" || fail "the daemon does not die"
+	vs_end_member KILL
 }
 
 vs_unmount()
@@ -131,6 +166,7 @@ vs_unmount()
 	vs_wait 60 fusermount3 -u "$MNT" 2>"$T/umount.err" ||
 		fail "unmount failed: $(cat "$T/umount.err")"
 	[ -z "$pid" ] || vs_wait 60 vs_gone "$pid" || fail "the daemon does not end after the unmount"
+	vs_end_member TERM
 }
 
 vs_remount()

@@ -21,6 +21,9 @@
 #
 # Node ID has its data in $T/dID, its mount on $T/mID.  An address of 127.0.0.0/8
 # of our own: no port can be somebody else's.
+#
+# With CL_NO_MOUNT=1 the nodes have no mounts.  With VS_CLIENT=1 neither, and cl_form mounts a
+# client of node ID on $T/mID.
 
 CL_IP=127.$((RANDOM % 250 + 1)).$((RANDOM % 250 + 1)).$((RANDOM % 250 + 1))
 CL_OPTIONS=segment=8M,cache=32M,dirty=32M
@@ -38,8 +41,10 @@ cl_on_host() # ID COMMAND...
 
 cl_launch() # ID OPTIONS
 {
-	mkdir -p "$T/m$1" 2>/dev/null
-	cl_on_host "$1" timeout 120 veristore "$T/d$1" "$T/m$1" -o "$CL_OPTIONS,$2" \
+	local place=$T/m$1
+	mkdir -p "$place" 2>/dev/null
+	[ -z "${CL_NO_MOUNT:-}${VS_CLIENT:-}" ] || place=--no-mount
+	cl_on_host "$1" timeout 120 veristore "$T/d$1" "$place" -o "$CL_OPTIONS,$2" \
 		>"$T/start$1.err" 2>&1 </dev/null || fail "node $1 does not start: $(cat "$T/start$1.err")"
 }
 
@@ -65,6 +70,9 @@ cl_form()
 		cl_start "$i" "${2:-}"
 	done
 	cl_leader >/dev/null
+	for i in $(seq "$1"); do
+		[ -z "${VS_CLIENT:-}" ] || vs_mount_client "veristore://$(cl_addr "$i")" "$T/m$i" "$CL_OPTIONS,${2:-}"
+	done
 }
 
 cl_pid()

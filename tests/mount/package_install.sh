@@ -78,6 +78,22 @@ grep -qF "Requires: $unit" "$T/out" && grep -qF "After: $unit" "$T/out" || fail 
 ! grep -e 'ordering cycle' -e 'job veristore@unused' "$T/out" || fail "the units are wrong"
 
 mkdir /var/lib/veristore-units
+
+# A client follows the member on its machine, but does not end with it.
+printf '%s\n' DATA_DIR=veristore://127.0.0.1:7000 MOUNTPOINT=/mnt/client >/etc/veristore/client.conf
+vs_expect 0 '' /lib/systemd/system-generators/veristore-generator /run/systemd/system
+SYSTEMD_LOG_LEVEL=debug vs_expect 0 'After: veristore@witness.service' \
+	systemd-analyze verify --man=no veristore@client.service
+! grep -e 'ordering cycle' -e 'job veristore@witness' -e 'RequiresMountsFor: .*veristore:' "$T/out" ||
+	fail "the client's unit is wrong"
+DATA=veristore://127.0.0.1:7000 MNT=$T/overlay/client
+mkdir "$MNT"
+vs_expect 0 '' unit_command ExecStartPre
+unit_command ExecStart 2>"$T/client.err" &
+vs_expect 0 '' veristore "$T/member" --no-mount -o node=1,cluster=1@127.0.0.1:7000,segment=4M
+vs_wait 60 vs_mounted && vs_expect 0 '' touch "$MNT/file" || fail "the unit does not mount a client"
+umount "$MNT" && wait $! && kill "$(cat "$T/member/veristore.pid")" || fail "the client does not end cleanly"
+
 # In memory, so that a failed test leaves no immutable directory.
 MNT=$T/overlay/point
 mkdir "$MNT"

@@ -1,7 +1,7 @@
 /*
  * client_report: the health and the statistics of a client's own daemon.
  *
- * Thread rule: thread-safe.  Nothing here waits for a member.
+ * Thread rule: thread-safe.  It asks a connected member only when space is short.
  */
 #ifndef VS_TOOLS_CLIENT_REPORT_H
 #define VS_TOOLS_CLIENT_REPORT_H
