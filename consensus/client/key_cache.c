@@ -250,7 +250,8 @@ bool key_cache_scan(struct key_cache *c, const struct key *prefix, struct key *f
 		if (!it->is_dense) {
 			key_set(from, item_key(it));
 			key_advance(from);
-			return false;
+			if (!is_at(g, at + 1, key_bytes(from)))
+				return false;
 		}
 	}
 	return true;

@@ -274,7 +274,7 @@ void serve_fetch(struct connection *c, const struct wire_message *request)
 	key_set(&first, key);
 	key_set(&prefix, bytes_of(key.p, prefix_len));
 	if (!may_read(&prefix, snapshot)) {
-		request_refuse(c, "it asked for keys that are not part of the file system");
+		request_deny(c, request);
 		return;
 	}
 	cached = !snapshot && wire_cached_prefix(key_bytes(&prefix));

@@ -177,7 +177,7 @@ enum vs_err permit_txn(struct keyspace *ks, const struct session *s, struct byte
 
 	while (!err && !(err = txn_reader_next(&r, &it))) {
 		if (!permits_item(&it, s->id, data_len, &data_end))
-			return VS_ERR_BAD_FRAME;
+			return VS_ERR_ACCES;
 		if (txn_is_condition(it.kind))
 			continue;
 		writes |= kind_of(&it) != KEY_LOCK && kind_of(&it) != KEY_LOCK_HOLDER;
@@ -187,7 +187,7 @@ enum vs_err permit_txn(struct keyspace *ks, const struct session *s, struct byte
 		}
 	}
 	if (err != VS_ERR_END)
-		return VS_ERR_BAD_FRAME;
+		return VS_ERR_ACCES;
 	if (!s->peer.read_only || !writes) {
 		txn_append_encoded(t, meta);
 		return t->bad;

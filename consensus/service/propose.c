@@ -7,7 +7,6 @@
 
 #define GRANTS_MAX 8u
 #define RESERVATION_LEN_MAX 2048u
-#define NOT_PERMITTED "it sent a transaction that is malformed or not permitted"
 
 /* --- transactions --- */
 
@@ -70,8 +69,8 @@ void serve_propose(struct connection *c, const struct wire_message *request)
 	t.use_reserve = use_reserve;
 	if (!err)
 		err = keyspace_propose(c->service->keys, &t, &result);
-	if (err == VS_ERR_BAD_FRAME)
-		request_refuse(c, NOT_PERMITTED);
+	if (err == VS_ERR_ACCES)
+		request_deny(c, request);
 	else if (err && (!is_refusal(err) ||
 			 (err == VS_ERR_COND && result.failed_item == attachment_item)))
 		connection_close(c); /* the next attachment settles the outcome */
@@ -210,7 +209,7 @@ void serve_reserve(struct connection *c, const struct wire_message *request)
 
 	txn_init(&t);
 	if (r.bad || !object || request->data_len)
-		err = VS_ERR_BAD_FRAME;
+		err = VS_ERR_ACCES;
 	else if (c->session.peer.read_only || meta.len > RESERVATION_LEN_MAX)
 		err = VS_ERR_BUSY;
 	else
@@ -219,8 +218,8 @@ void serve_reserve(struct connection *c, const struct wire_message *request)
 	if (!err)
 		err = t.bad ? t.bad : reserve(c, request->lease, dir, object, &t);
 	txn_fini(&t);
-	if (err == VS_ERR_BAD_FRAME)
-		request_refuse(c, NOT_PERMITTED);
+	if (err == VS_ERR_ACCES)
+		request_deny(c, request);
 	else
 		reply_status(c, request, err);
 }

@@ -102,6 +102,14 @@ void request_refuse(struct connection *c, const char *why)
 	connection_close(c);
 }
 
+void request_deny(struct connection *c, const struct wire_message *request)
+{
+	mutex_lock(&c->service->mutex);
+	c->service->stats.refused_requests++;
+	mutex_unlock(&c->service->mutex);
+	reply_status(c, request, VS_ERR_ACCES);
+}
+
 /* --- grants --- */
 
 /* The lease is checked under the mutex, so a recall either finds a grant or prevents it. */

@@ -182,6 +182,8 @@ void reply_send(struct connection *c, const struct wire_message *request, struct
 void reply_status(struct connection *c, const struct wire_message *request, enum vs_err status);
 /* Close the connection over a request that no client of ours sends. */
 void request_refuse(struct connection *c, const char *why);
+/* Answer one that is well-formed but not permitted with VS_ERR_ACCES. */
+void request_deny(struct connection *c, const struct wire_message *request);
 
 /* fetch.c */
 void serve_fetch(struct connection *c, const struct wire_message *request);

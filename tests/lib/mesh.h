@@ -62,6 +62,8 @@ struct env_mem *mesh_disk(struct mesh *m, uint32_t id);
 /* For the next start of a client: the node that it tries first, and what its certificate allows. */
 void mesh_prepare_client(struct mesh *m, uint32_t id, uint32_t member, bool read_only);
 struct client *mesh_client(struct mesh *m, uint32_t id);
+/* For further clients, which share the links and the clock of client id. */
+struct client_config mesh_client_config(struct mesh *m, uint32_t id, uint32_t member);
 
 /* Nothing comes or goes (cut), or all does again. */
 void mesh_cut(struct mesh *m, uint32_t id, bool cut);

@@ -15,9 +15,10 @@ static void on_event(void *arg, enum client_event what, const char *text)
 		c->news(c->arg, n->id, text);
 }
 
-enum vs_err mesh_client_open(struct mesh_node *n)
+struct client_config mesh_client_config(struct mesh *m, uint32_t id, uint32_t member)
 {
-	const struct mesh_config *c = &n->mesh->config;
+	const struct mesh_config *c = &m->config;
+	struct mesh_node *n = &m->node[id];
 	struct client_config cc = {.seed_count = c->count,
 				   .dialer = {mesh_dial, n},
 				   .env = env_mem_env(n->disk),
@@ -26,12 +27,19 @@ enum vs_err mesh_client_open(struct mesh_node *n)
 				   .timeout_ms = c->timeout_ms,
 				   .event = on_event,
 				   .arg = n};
-	char why[CHANNEL_WHY_MAX];
-	enum vs_err err;
 
 	for (uint32_t i = 0; i < c->count; i++)
-		snprintf(cc.seed[i], sizeof cc.seed[i], "%u", (n->first_member + i) % c->count + 1);
-	err = client_open(&cc, &n->client, why);
+		snprintf(cc.seed[i], sizeof cc.seed[i], "%u", (member - 1 + i) % c->count + 1);
+	return cc;
+}
+
+enum vs_err mesh_client_open(struct mesh_node *n)
+{
+	const struct mesh_config *c = &n->mesh->config;
+	const struct client_config cc = mesh_client_config(n->mesh, n->id, n->first_member + 1);
+	char why[CHANNEL_WHY_MAX];
+	enum vs_err err = client_open(&cc, &n->client, why);
+
 	if (err)
 		return err;
 	n->replica = client_replica(n->client);

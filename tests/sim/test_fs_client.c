@@ -1,0 +1,592 @@
+/*
+ * test_fs_client: network clients, each promise with a schedule of its own.  The simulator
+ * (group_sim.h) mixes them with everything else.
+ */
+#include "consensus/service/session.h"
+#include "fs/coherence/cache.h"
+#include "fs/coherence/lock.h"
+#include "fs/fs.h"
+#include "fs/record/record.h"
+#include "tests/lib/coop.h"
+#include "tests/lib/mesh.h"
+
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include <cmocka.h>
+
+#define OK(e) assert_int_equal(e, VS_OK)
+#define MS UINT64_C(1000000)
+
+enum { A = MESH_NODES + 1, B, LEASE_MS = 300, SESSION_MS = 10000, GRACE_MS = 8000 };
+
+struct group {
+	struct mesh *m;
+	struct fs *fs[MESH_MOUNTS + 1];
+	struct vfs_call c;
+	uint32_t member, other; /* of client A at first, and of client B; neither leads */
+};
+
+static void up(void *arg, uint32_t id)
+{
+	struct group *g = arg;
+	struct fs_config fc = {.replica = mesh_replica(g->m, id),
+			       .dirty_bytes = FS_DIRTY_MIN,
+			       .lease_ms = LEASE_MS,
+			       .grace_ms = GRACE_MS};
+
+	OK(fs_new(&fc, &g->fs[id]));
+}
+
+static void down(void *arg, uint32_t id)
+{
+	struct group *g = arg;
+
+	(void)fs_free(g->fs[id]);
+}
+
+static void pass_ms(uint32_t ms)
+{
+	for (; ms >= 100; ms -= 100)
+		usleep(100000);
+}
+
+static void begin_with(struct group *g, uint32_t nodes, bool read_only)
+{
+	struct mesh_config mc = {.count = nodes,
+				 .timeout_ms = 30000,
+				 .lease_ms = SESSION_MS,
+				 .seed = 1,
+				 .up = up,
+				 .down = down,
+				 .arg = g};
+
+	*g = (struct group){0};
+	coop_begin(1, 30);
+	mesh_new_with(&mc, &g->m);
+	for (uint32_t id = 1; id <= nodes; id++)
+		OK(vfs_fresh(g->fs[id]));
+	pass_ms(2000);
+	g->member = mesh_leader(g->m) % nodes + 1;
+	g->other = g->member % nodes + 1;
+	mesh_prepare_client(g->m, A, g->member, read_only);
+	mesh_prepare_client(g->m, B, g->other, false);
+	mesh_start(g->m, A);
+	mesh_start(g->m, B);
+}
+
+static void begin(struct group *g)
+{
+	begin_with(g, 3, false);
+}
+
+static struct client_status status_of(struct group *g, uint32_t id)
+{
+	struct client_status st;
+
+	client_status(mesh_client(g->m, id), &st);
+	return st;
+}
+
+static struct service_stats service_of(struct group *g, uint32_t id)
+{
+	struct service_stats st;
+
+	service_stats(cluster_service(replica_cluster(mesh_replica(g->m, id))), &st);
+	return st;
+}
+
+/* --- as a kernel would call --- */
+
+static enum vs_err look_up(struct group *g, uint32_t id, uint64_t dir, const char *name,
+			   struct vfs_attr *a)
+{
+	enum vs_err err = cache_fresh(g->fs[id], dir, 0, NULL);
+
+	if (!err)
+		err = cache_fresh_entry(g->fs[id], dir, bytes_text(name), NULL);
+	return err ? err : vfs_lookup(g->fs[id], dir, bytes_text(name), a);
+}
+
+static uint64_t make_dir(struct group *g, uint32_t id, const char *name)
+{
+	struct vfs_attr a;
+
+	OK(vfs_make(g->fs[id], &g->c, OBJECT_ROOT, bytes_text(name), S_IFDIR | 0755, 0, &a));
+	return a.id;
+}
+
+static uint64_t write_file(struct group *g, uint32_t id, uint64_t dir, const char *name, size_t len)
+{
+	uint8_t *data = malloc(len + 1);
+	struct vfs_handle *h;
+	struct vfs_attr a;
+
+	assert_non_null(data);
+	memset(data, name[0], len);
+	OK(cache_fresh(g->fs[id], dir, 0, NULL));
+	OK(vfs_create(g->fs[id], &g->c, dir, bytes_text(name), 0644, VFS_OPEN_WRITE | VFS_OPEN_EXCL,
+		      &h, &a));
+	OK(vfs_write(g->fs[id], &g->c, h, 0, data, len, false));
+	OK(vfs_flush(g->fs[id], &g->c, h));
+	vfs_release(g->fs[id], h);
+	free(data);
+	return a.id;
+}
+
+static struct vfs_handle *open_file(struct group *g, uint32_t id, uint64_t file, uint32_t flags)
+{
+	struct vfs_handle *h;
+
+	OK(cache_fresh(g->fs[id], file, 0, NULL));
+	OK(vfs_open(g->fs[id], &g->c, file, flags, &h));
+	return h;
+}
+
+static void expect_byte(struct group *g, uint32_t id, struct vfs_handle *h, uint64_t off, char want)
+{
+	size_t got;
+	char byte;
+
+	OK(vfs_read(g->fs[id], h, off, &byte, 1, &got));
+	assert_int_equal(got, 1);
+	assert_int_equal(byte, want);
+}
+
+static enum vs_err lock(struct group *g, uint32_t id, struct vfs_handle *h)
+{
+	struct object_lock want = {.flock = true, .write = true, .owner = 1, .end = UINT64_MAX};
+
+	OK(vfs_fresh(g->fs[id]));
+	return lock_take_with(g->fs[id], &g->c, h, &want);
+}
+
+/* Until the lease of a mount covers the object. */
+static void cover(struct group *g, uint32_t id, uint64_t object)
+{
+	for (uint32_t n = 0; !cache_is_current(g->fs[id], object); n++) {
+		assert_true(n < 1000);
+		OK(cache_fresh(g->fs[id], object, 0, NULL));
+		usleep(10000);
+	}
+}
+
+/* --- caches --- */
+
+struct listing {
+	struct group *g;
+	uint64_t dir;
+	uint32_t count;
+};
+
+static bool stat_entry(void *arg, const struct vfs_dirent *d)
+{
+	struct listing *l = arg;
+	char name[16];
+	struct vfs_attr a;
+
+	snprintf(name, sizeof name, "%.*s", (int)d->name.len, (const char *)d->name.p);
+	if (*name != '.') {
+		OK(look_up(l->g, A, l->dir, name, &a));
+		l->count++;
+	}
+	return true;
+}
+
+static uint64_t requests_to_list(struct group *g, uint64_t dir, uint32_t files)
+{
+	const uint64_t before = status_of(g, A).requests;
+	struct listing l = {g, dir, 0};
+
+	OK(cache_fresh(g->fs[A], dir, 0, NULL));
+	OK(vfs_readdir(g->fs[A], dir, 0, NULL, false, stat_entry, &l));
+	assert_int_equal(l.count, files);
+	return status_of(g, A).requests - before;
+}
+
+static void a_listing_is_fetched_by_pages_and_only_once(void **state)
+{
+	enum { FILES = 600 };
+	struct group g;
+	uint64_t dir;
+
+	(void)state;
+	begin(&g);
+	vfs_set_atime(g.fs[A], VFS_ATIME_NEVER, false);
+	dir = make_dir(&g, B, "d");
+	for (uint32_t n = 0; n < FILES; n++) {
+		char name[16];
+
+		snprintf(name, sizeof name, "f%u", n);
+		(void)write_file(&g, B, dir, name, 10);
+	}
+	cover(&g, A, dir);
+	assert_in_range(requests_to_list(&g, dir, FILES), 1, 12);
+	assert_int_equal(requests_to_list(&g, dir, FILES), 0);
+	mesh_free(g.m);
+}
+
+static void a_small_file_takes_one_proposal(void **state)
+{
+	struct client_status before;
+	struct group g;
+	uint64_t dir;
+
+	(void)state;
+	begin(&g);
+	dir = make_dir(&g, A, "d");
+	cover(&g, A, dir);
+	(void)write_file(&g, A, dir, "first", 4096);
+	before = status_of(&g, A);
+	(void)write_file(&g, A, dir, "second", 4096);
+	assert_int_equal(status_of(&g, A).proposals - before.proposals, 1);
+	assert_int_equal(status_of(&g, A).requests - before.requests, 2); /* and its reservation */
+	mesh_free(g.m);
+}
+
+/* Each block of new ids takes space in the member's table, until the connection is closed. */
+static void a_client_that_caches_too_much_begins_anew(void **state)
+{
+	struct group g;
+	uint64_t first;
+
+	(void)state;
+	begin(&g);
+	for (uint32_t n = 0; n < 20; n++) {
+		OK(keyspace_new_ids(g.fs[A]->keys, STORE_ID_BLOCK, &first));
+		assert_true(service_of(&g, g.member).watch_bytes <= 2u << 20);
+	}
+	assert_int_equal(status_of(&g, A).connections, 2);
+	assert_int_equal(status_of(&g, A).sessions_lost, 0);
+	(void)make_dir(&g, A, "d");
+	mesh_free(g.m);
+}
+
+static void a_silent_client_delays_only_changes_of_what_it_has(void **state)
+{
+	const struct vfs_setattr chmod = {.set = VFS_SET_MODE, .mode = 0600};
+	uint64_t cached, other, began_ns;
+	struct vfs_attr a;
+	struct group g;
+
+	(void)state;
+	begin(&g);
+	cached = make_dir(&g, B, "cached");
+	other = make_dir(&g, B, "other");
+	cover(&g, A, cached);
+	mesh_cut(g.m, A, true);
+	began_ns = coop_now_ns();
+	OK(vfs_setattr(g.fs[B], &g.c, other, &chmod, &a));
+	assert_true(coop_now_ns() - began_ns < 50 * MS);
+	OK(vfs_setattr(g.fs[B], &g.c, cached, &chmod, &a));
+	assert_false(cache_is_current(g.fs[A], cached));
+	assert_true(coop_now_ns() - began_ns < 500 * MS);
+	assert_int_equal(service_of(&g, g.member).unanswered_recalls, 1);
+	mesh_cut(g.m, A, false);
+	mesh_free(g.m);
+}
+
+/* --- failover --- */
+
+static void a_proposal_whose_reply_is_lost_happens_once(void **state)
+{
+	struct vfs_attr a;
+	struct group g;
+
+	(void)state;
+	begin(&g);
+	(void)make_dir(&g, A, "first");
+	assert_int_equal(look_up(&g, A, OBJECT_ROOT, "d", &a), VS_ERR_NOENT);
+	mesh_set_link(g.m, g.member, A, &(struct mesh_link){.cut = true});
+	(void)make_dir(&g, A, "d"); /* a second attempt would find the name */
+	assert_int_equal(status_of(&g, A).connections, 2);
+	OK(vfs_getattr(g.fs[A], OBJECT_ROOT, &a));
+	assert_int_equal(a.size, 2);
+	mesh_free(g.m);
+}
+
+static void a_proposal_that_is_late_does_not_happen_again(void **state)
+{
+	struct vfs_attr a;
+	struct group g;
+
+	(void)state;
+	begin(&g);
+	(void)make_dir(&g, A, "first");
+	assert_int_equal(look_up(&g, A, OBJECT_ROOT, "d", &a), VS_ERR_NOENT);
+	for (uint32_t id = 1; id <= 3; id++) {
+		mesh_set_link(g.m, g.member, id, &(struct mesh_link){.cut = true});
+		mesh_set_link(g.m, id, g.member, &(struct mesh_link){.cut = true});
+	}
+	(void)make_dir(&g, A, "d");
+	OK(vfs_rmdir(g.fs[A], &g.c, OBJECT_ROOT, bytes_text("d")));
+	for (uint32_t id = 1; id <= 3; id++) {
+		mesh_set_link(g.m, g.member, id, &(struct mesh_link){0});
+		mesh_set_link(g.m, id, g.member, &(struct mesh_link){0});
+	}
+	pass_ms(5000);
+	assert_int_equal(look_up(&g, B, OBJECT_ROOT, "d", &a), VS_ERR_NOENT);
+	mesh_free(g.m);
+}
+
+static void locks_and_unsaved_data_outlive_each_member(void **state)
+{
+	struct vfs_handle *h, *rival;
+	struct group g;
+	uint64_t file;
+
+	(void)state;
+	begin(&g);
+	file = write_file(&g, A, OBJECT_ROOT, "f", 10000);
+	h = open_file(&g, A, file, VFS_OPEN_WRITE);
+	rival = open_file(&g, B, file, 0);
+	OK(lock(&g, A, h));
+	for (uint32_t n = 0; n < 3; n++) {
+		const uint32_t member = status_of(&g, A).member;
+
+		OK(vfs_write(g.fs[A], &g.c, h, n, "x", 1, false));
+		mesh_kill(g.m, member, ENV_MEM_LOSE);
+		pass_ms(3 * SESSION_MS);
+		assert_int_equal(lock(&g, B, rival), VS_ERR_BUSY);
+		mesh_start(g.m, member);
+		OK(vfs_fresh(g.fs[mesh_leader(g.m)]));
+		pass_ms(3000);
+		while (mesh_wants_renewal(g.m, member)) {
+			mesh_renew(g.m, member);
+			pass_ms(3000);
+		}
+	}
+	OK(vfs_flush(g.fs[A], &g.c, h));
+	vfs_release(g.fs[A], h);
+	OK(lock(&g, B, rival));
+	expect_byte(&g, B, rival, 2, 'x');
+	expect_byte(&g, B, rival, 3, 'f');
+	vfs_release(g.fs[B], rival);
+	assert_int_equal(status_of(&g, A).sessions_lost, 0);
+	mesh_free(g.m);
+}
+
+static void a_file_removed_during_a_failover_stays_open(void **state)
+{
+	struct vfs_handle *h;
+	struct group g;
+
+	(void)state;
+	begin(&g);
+	h = open_file(&g, A, write_file(&g, B, OBJECT_ROOT, "f", 10000), 0);
+	mesh_cut(g.m, A, true);
+	OK(vfs_unlink(g.fs[B], &g.c, OBJECT_ROOT, bytes_text("f")));
+	pass_ms(4000);
+	mesh_cut(g.m, A, false);
+	pass_ms(4 * GRACE_MS);
+	expect_byte(&g, A, h, 9000, 'f');
+	vfs_release(g.fs[A], h);
+	mesh_free(g.m);
+}
+
+enum mishap { CLIENT_STALLS, MEMBER_DIES, MEMBER_RESTARTS, MISHAPS };
+
+static void an_exclusive_create_has_one_winner(void **state)
+{
+	(void)state;
+	for (enum mishap what = 0; what < MISHAPS; what++) {
+		const uint32_t flags = VFS_OPEN_WRITE | VFS_OPEN_EXCL;
+		struct vfs_handle *h, *second;
+		struct vfs_attr a, b;
+		struct group g;
+		uint64_t dir;
+
+		begin(&g);
+		dir = make_dir(&g, A, "d");
+		(void)write_file(&g, B, OBJECT_ROOT, "ids", 1);
+		cover(&g, A, dir);
+		g.c.index = 0;
+		OK(vfs_create(g.fs[A], &g.c, dir, bytes_text("f"), 0644, flags, &h, &a));
+		assert_int_equal(g.c.index, 0); /* it is deferred */
+		coop_pause(A, 2500 * MS);
+		mesh_cut(g.m, A, true);
+		if (what != CLIENT_STALLS)
+			mesh_kill_process(g.m, g.member);
+		if (what == MEMBER_RESTARTS)
+			mesh_start(g.m, g.member);
+		OK(vfs_fresh(g.fs[B]));
+		assert_int_equal(vfs_create(g.fs[B], &g.c, dir, bytes_text("f"), 0644, flags,
+					    &second, &b),
+				 VS_ERR_EXIST);
+		mesh_cut(g.m, A, false);
+		OK(vfs_write(g.fs[A], &g.c, h, 0, "x", 1, false));
+		OK(vfs_flush(g.fs[A], &g.c, h));
+		vfs_release(g.fs[A], h);
+		OK(look_up(&g, B, dir, "f", &b));
+		assert_int_equal(b.id, a.id);
+		assert_int_equal(b.size, 1);
+		mesh_free(g.m);
+	}
+}
+
+static void a_cluster_of_one_serves_clients_across_its_restart(void **state)
+{
+	struct vfs_handle *h;
+	struct vfs_attr a;
+	struct group g;
+
+	(void)state;
+	begin_with(&g, 1, false);
+	h = open_file(&g, A, write_file(&g, A, OBJECT_ROOT, "f", 10000), VFS_OPEN_WRITE);
+	OK(vfs_write(g.fs[A], &g.c, h, 10000, "x", 1, false));
+	mesh_kill(g.m, 1, ENV_MEM_LOSE);
+	pass_ms(2 * SESSION_MS);
+	mesh_start(g.m, 1);
+	OK(vfs_flush(g.fs[A], &g.c, h));
+	vfs_release(g.fs[A], h);
+	OK(look_up(&g, B, OBJECT_ROOT, "f", &a));
+	assert_int_equal(a.size, 10001);
+	assert_int_equal(status_of(&g, A).sessions_lost, 0);
+	mesh_free(g.m);
+}
+
+/* --- sessions --- */
+
+static void a_client_that_returns_has_lost_only_its_locks(void **state)
+{
+	struct vfs_handle *locked, *plain, *rival;
+	struct group g;
+	uint64_t file;
+
+	(void)state;
+	for (uint32_t member_dies = 0; member_dies < 2; member_dies++) {
+		begin(&g);
+		file = write_file(&g, A, OBJECT_ROOT, "f", 10000);
+		locked = open_file(&g, A, file, VFS_OPEN_WRITE);
+		plain = open_file(&g, A, write_file(&g, A, OBJECT_ROOT, "g", 10000), 0);
+		rival = open_file(&g, B, file, 0);
+		OK(lock(&g, A, locked));
+		OK(vfs_write(g.fs[A], &g.c, locked, 0, "x", 1, false));
+		coop_pause(A, 3 * SESSION_MS * MS);
+		if (member_dies)
+			mesh_kill(g.m, g.member, ENV_MEM_LOSE);
+		pass_ms(SESSION_MS - 1000);
+		assert_int_equal(lock(&g, B, rival), VS_ERR_BUSY);
+		pass_ms(SESSION_MS);
+		OK(lock(&g, B, rival));
+		pass_ms(2 * SESSION_MS);
+		assert_int_equal(status_of(&g, A).sessions_lost, 1);
+		expect_byte(&g, A, plain, 9000, 'g');
+		assert_int_equal(vfs_flush(g.fs[A], &g.c, locked), VS_ERR_LOST);
+		expect_byte(&g, B, rival, 0, 'f');
+		(void)write_file(&g, A, OBJECT_ROOT, "h", 10);
+		vfs_release(g.fs[A], locked);
+		vfs_release(g.fs[A], plain);
+		vfs_release(g.fs[B], rival);
+		mesh_free(g.m);
+	}
+}
+
+static void an_unmount_ends_the_session_at_once(void **state)
+{
+	struct session s;
+	struct group g;
+	uint64_t id, ended = 0;
+
+	(void)state;
+	begin(&g);
+	id = status_of(&g, A).session;
+	(void)write_file(&g, A, OBJECT_ROOT, "f", 10);
+	mesh_stop(g.m, A);
+	pass_ms(100);
+	OK(vfs_fresh(g.fs[1]));
+	assert_int_equal(session_get(g.fs[1]->keys, id, &s), VS_ERR_NOENT);
+	assert_int_equal(session_next_ended(g.fs[1]->keys, &ended), VS_ERR_END);
+	mesh_free(g.m);
+}
+
+/* --- who may do what --- */
+
+static void a_read_only_client_locks_and_keeps_files_but_changes_none(void **state)
+{
+	const struct vfs_setattr chmod = {.set = VFS_SET_MODE, .mode = 0600};
+	struct vfs_handle *h;
+	struct vfs_attr a;
+	struct group g;
+	uint64_t file;
+
+	(void)state;
+	begin_with(&g, 3, true);
+	assert_false(status_of(&g, A).may_write);
+	file = write_file(&g, B, OBJECT_ROOT, "f", 10000);
+	h = open_file(&g, A, file, 0);
+	assert_int_equal(vfs_setattr(g.fs[A], &g.c, file, &chmod, &a), VS_ERR_ROFS);
+	assert_int_equal(vfs_unlink(g.fs[A], &g.c, OBJECT_ROOT, bytes_text("f")), VS_ERR_ROFS);
+	assert_int_equal(vfs_make(g.fs[A], &g.c, OBJECT_ROOT, bytes_text("d"), S_IFDIR, 0, &a),
+			 VS_ERR_ROFS);
+	OK(lock(&g, A, h));
+	OK(look_up(&g, B, OBJECT_ROOT, "f", &a));
+	assert_int_equal(a.mode & 0777, 0644);
+	OK(vfs_unlink(g.fs[B], &g.c, OBJECT_ROOT, bytes_text("f")));
+	pass_ms(4 * GRACE_MS);
+	expect_byte(&g, A, h, 9000, 'f');
+	vfs_release(g.fs[A], h);
+	pass_ms(3000);
+	OK(vfs_fresh(g.fs[1]));
+	assert_int_equal(vfs_getattr(g.fs[1], file, &a), VS_ERR_NOENT);
+	mesh_free(g.m);
+}
+
+static void system_keys_and_other_sessions_are_out_of_reach(void **state)
+{
+	struct key forbidden[6];
+	struct txn_result result;
+	struct key_pair pair;
+	struct group g;
+	struct txn t;
+
+	(void)state;
+	begin(&g);
+	key_set(&forbidden[0], bytes_text("Scluster"));
+	key_set(&forbidden[1], bytes_text("Kkey"));
+	key_kind(&forbidden[2], KEY_LEASE);
+	key_u64(&forbidden[3], KEY_SESSION, 1);
+	key_u64_u64(&forbidden[4], KEY_UNLINKED, status_of(&g, B).session, 5000);
+	key_u64(&forbidden[5], KEY_OBJECT, 5000); /* with a value that is no record */
+	for (uint32_t n = 0; n < 6; n++) {
+		if (n < 4)
+			assert_int_equal(keyspace_find(g.fs[A]->keys, &forbidden[n], &pair),
+					 VS_ERR_ACCES);
+		txn_init(&t);
+		txn_put(&t, &forbidden[n], bytes_text("planted"));
+		assert_int_equal(replica_propose(g.fs[A]->replica, &t, &result), VS_ERR_ACCES);
+		txn_fini(&t);
+		OK(vfs_fresh(g.fs[1]));
+		assert_true(keyspace_find(g.fs[1]->keys, &forbidden[n], &pair) ||
+			    bytes_cmp(pair_value(&pair), bytes_text("planted")) != 0);
+	}
+	assert_int_equal(service_of(&g, g.member).refused_requests, 10);
+	mesh_free(g.m);
+}
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(a_listing_is_fetched_by_pages_and_only_once),
+		cmocka_unit_test(a_small_file_takes_one_proposal),
+		cmocka_unit_test(a_client_that_caches_too_much_begins_anew),
+		cmocka_unit_test(a_silent_client_delays_only_changes_of_what_it_has),
+		cmocka_unit_test(a_proposal_whose_reply_is_lost_happens_once),
+		cmocka_unit_test(a_proposal_that_is_late_does_not_happen_again),
+		cmocka_unit_test(locks_and_unsaved_data_outlive_each_member),
+		cmocka_unit_test(a_file_removed_during_a_failover_stays_open),
+		cmocka_unit_test(an_exclusive_create_has_one_winner),
+		cmocka_unit_test(a_cluster_of_one_serves_clients_across_its_restart),
+		cmocka_unit_test(a_client_that_returns_has_lost_only_its_locks),
+		cmocka_unit_test(an_unmount_ends_the_session_at_once),
+		cmocka_unit_test(a_read_only_client_locks_and_keeps_files_but_changes_none),
+		cmocka_unit_test(system_keys_and_other_sessions_are_out_of_reach),
+	};
+
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}
