@@ -24,13 +24,15 @@ expect() # ROW CONDITION, on its first two values a and b
 
 GIT_DIR=$T/users-repository bench --variants plain,veristore || fail "the benchmark failed"
 for row in 'cp -a' untar find 'read a tree' 'git clone' 'git status, warm' durable stat 'ls -l' \
-	'sequential write' '4 KiB random read' '256 B append' SQLite mkdir rename unlink; do
+	'sequential write' '4 KiB random read' '256 B append' SQLite mkdir rename unlink \
+	'4 KiB create, idle, longest' '4 KiB create, mixed, median'; do
 	expect "$row" 'a > 0 && b > 0'
 done
 [ ! -e "$T/users-repository" ] || fail "it used the caller's GIT_DIR"
 
-bench --only list --variants leader,follower || fail "the benchmark failed on three nodes"
+bench --only list,mixed --variants leader,follower || fail "the benchmark failed on three nodes"
 expect 'stat, cold' 'a > 0 && b > 0'
+expect '4 KiB create, mixed, p99' 'a > 0 && b > 0'
 grep -q untar "$T/bench.err" && fail "--only was ignored"
 
 # A durable append takes at least one round trip.  Load can only make it slower.

@@ -18,6 +18,7 @@
 #define TREE_FANOUT 100u
 #define SOURCE_FANOUT 10u
 #define APPEND_BYTES 256
+#define LATENCIES_MAX (1u << 20)
 #define NAME_CAP 64u
 
 struct client {
@@ -249,6 +250,78 @@ static bool for_small(struct client *c, bool (*each)(struct client *c, const cha
 bool client_create(struct client *c)
 {
 	return for_small(c, make_small);
+}
+
+static int by_value(const void *a, const void *b)
+{
+	const uint64_t x = *(const uint64_t *)a, y = *(const uint64_t *)b;
+
+	return (x > y) - (x < y);
+}
+
+/* Returns how many it has created, or 0 after an error. */
+static uint32_t time_creates(struct client *c, uint64_t end_ns, uint64_t *took_ns)
+{
+	uint64_t now_ns = proc_now_ns();
+	char name[NAME_CAP];
+	uint32_t count = 0;
+
+	do {
+		const uint64_t began_ns = now_ns;
+
+		small_name(name, count);
+		if (!make_small(c, name))
+			return 0;
+		now_ns = proc_now_ns();
+		took_ns[count++] = now_ns - began_ns;
+	} while (now_ns < end_ns && count < LATENCIES_MAX);
+	return count;
+}
+
+static bool record_latency(struct client *c, uint64_t end_ns)
+{
+	uint64_t *took_ns = malloc(LATENCIES_MAX * sizeof *took_ns);
+	const uint32_t count = took_ns ? time_creates(c, end_ns, took_ns) : 0;
+
+	if (!took_ns)
+		return fail(c, "allocate", "latencies");
+	if (count) {
+		const uint32_t median = count / 2, p99 = count - 1 - count / 100;
+
+		qsort(took_ns, count, sizeof *took_ns, by_value);
+		c->slot->latency = (struct client_latency){(double)took_ns[median] / 1e6,
+							   (double)took_ns[p99] / 1e6,
+							   (double)took_ns[count - 1] / 1e6};
+	}
+	free(took_ns);
+	return count;
+}
+
+static bool keep_writing(struct client *c, uint64_t end_ns)
+{
+	if (chdir(c->job->other_dir))
+		return fail(c, "enter", c->job->other_dir);
+	while (proc_now_ns() < end_ns) {
+		int fd = open("big", O_CREAT | O_WRONLY | O_TRUNC, 0644);
+
+		if (fd < 0)
+			return fail(c, "create", "big");
+		for (uint64_t done = 0; done < c->job->bytes && proc_now_ns() < end_ns;
+		     done += BIG_STEP)
+			if (!write_all(c, fd, BIG_STEP, "big"))
+				return false;
+		if (fsync(fd) || close(fd))
+			return fail(c, "sync", "big");
+	}
+	return true;
+}
+
+bool client_mixed(struct client *c)
+{
+	go(c);
+	return (c->who ? keep_writing
+		       : record_latency)(c,
+					 c->slot->start_ns + c->job->span_ms * UINT64_C(1000000));
 }
 
 bool client_read_small(struct client *c)

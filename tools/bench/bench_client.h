@@ -27,20 +27,27 @@ struct client_job {
 	const char *dir; /* of the target */
 	const char *sub; /* directory in it, made when missing: where the work happens */
 	unsigned processes;
-	uint64_t count;  /* operations of each process */
-	unsigned passes; /* of those over names: how often over all; 0 = once */
-	uint64_t bytes;  /* size of a file */
-	bool sync;       /* fsync before close: the file system does not promise it at close */
-	bool forget;     /* take the file out of the client's page cache first */
+	uint64_t count;   /* operations of each process */
+	unsigned passes;  /* of those over names: how often over all; 0 = once */
+	uint64_t bytes;   /* size of a file */
+	uint32_t span_ms; /* for client_mixed */
+	bool sync;        /* fsync before close: the file system does not promise it at close */
+	bool forget;      /* take the file out of the client's page cache first */
 
-	const char *script; /* for client_script */
-	const char *source; /* directory of the script's input, outside the target */
+	const char *other_dir; /* for client_mixed: the same file system, perhaps on another node */
+	const char *script;    /* for client_script */
+	const char *source;    /* directory of the script's input, outside the target */
+};
+
+struct client_latency {
+	double median_ms, p99_ms, longest_ms;
 };
 
 struct client_result {
-	double seconds;       /* first start to last end */
-	double cpu_s;         /* clients and daemon */
-	uint64_t write_bytes; /* to a device, clients and daemon */
+	double seconds;                /* first start to last end */
+	double cpu_s;                  /* clients and daemon */
+	uint64_t write_bytes;          /* to a device, clients and daemon */
+	struct client_latency latency; /* of process 0, if its work records it */
 	char why[CLIENT_WHY_MAX];
 };
 
@@ -72,5 +79,9 @@ bool client_unlink_renamed(struct client *c); /* the files that client_rename le
 bool client_append(struct client *c);         /* count appends of 256 bytes, fsync each */
 bool client_source_tree(struct client *c);    /* "tree": count text files of 256 B to 64 KiB */
 bool client_script(struct client *c);         /* sh -c script, with source as $1 and count as $2 */
+
+/* Process 0 creates 4 KiB files for span_ms and records their latency.  Process 1 writes "big" in
+ * other_dir meanwhile, over and over. */
+bool client_mixed(struct client *c);
 
 #endif

@@ -12,6 +12,7 @@
 /* What a child tells its parent, in shared memory. */
 struct slot {
 	uint64_t start_ns, end_ns, cpu_ns, write_bytes;
+	struct client_latency latency;
 	char why[CLIENT_WHY_MAX];
 };
 

@@ -14,6 +14,7 @@
 
 #define WARM_UP_FILES 10u
 #define WARM_NS 200000000u /* a cached pass is too short to time, so it repeats this long */
+#define SPAN_FILES 1000u   /* with so many or more, latency is measured for 4 s */
 #define MEASURED 0u        /* the node whose mount is used */
 
 enum role { PLAIN, SINGLE, LEADER, FOLLOWER };
@@ -48,7 +49,9 @@ struct step {
 	uint64_t count;                 /* operations; 0: the number of files */
 	enum cache cache;
 	unsigned processes; /* 0: one; several work in a directory of their own */
-	bool megabytes;     /* the rate is of the large file, not of operations */
+	const struct table_row
+		*tail;  /* two more rows: it measures latency, and `row` is the median */
+	bool megabytes; /* the rate is of the large file, not of operations */
 };
 
 #define ROW(name, unit) .row = {name, unit, TABLE_MORE, NULL}
@@ -72,6 +75,24 @@ static const struct step git_steps[] = {
 static const struct step file_steps[] = {
 	{ROW("durable 4 KiB files, 1 process", "files/s"), .work = client_create},
 	{ROW("durable 4 KiB files, 8 processes", "files/s"), .work = client_create, .processes = 8},
+};
+
+#define LATENCY(name)                        \
+	{                                    \
+		name, "ms", TABLE_LESS, NULL \
+	}
+
+static const struct table_row idle_tail[] = {LATENCY("4 KiB create, idle, p99"),
+					     LATENCY("4 KiB create, idle, longest")};
+static const struct table_row mixed_tail[] = {LATENCY("4 KiB create, mixed, p99"),
+					      LATENCY("4 KiB create, mixed, longest")};
+
+static const struct step mixed_steps[] = {
+	{.row = LATENCY("4 KiB create, idle, median"), .work = client_mixed, .tail = idle_tail},
+	{.row = LATENCY("4 KiB create, mixed, median"),
+	 .work = client_mixed,
+	 .processes = 2,
+	 .tail = mixed_tail},
 };
 
 static const struct step list_steps[] = {
@@ -125,6 +146,8 @@ static const struct group {
 	 "git -c gc.auto=0 -c user.name=bench -c user.email=bench@localhost commit -qm tree && "
 	 "git repack -qa"},
 	{"create", "durable 4 KiB files by 1 and 8 processes", STEPS(file_steps), NULL, NULL},
+	{"mixed", "latency of durable 4 KiB files, idle and beside a large writer",
+	 STEPS(mixed_steps), NULL, NULL},
 	{"list", "stat and ls -l", STEPS(list_steps), NULL, NULL},
 	{"stream", "a large file: write, cold and warm reads", STEPS(stream_steps), NULL, NULL},
 	{"append", "small appends, each with fsync", STEPS(append_steps), NULL, NULL},
@@ -218,6 +241,26 @@ static bool warm_up(struct bench *b)
 	return assign_role(b) && (client_run(&job, 0, &result) || fail(b, result.why));
 }
 
+/* In a cluster the large file is written on a follower other than the measured node. */
+static bool measure_latency(struct bench *b, const struct step *step)
+{
+	struct client_job job = new_job(b, b->target->dir, step->processes ? "parallel" : "work");
+	struct client_result result;
+
+	job.work = step->work;
+	job.processes = step->processes ? step->processes : 1;
+	job.span_ms = 4 * (job.count < SPAN_FILES ? (uint32_t)job.count : SPAN_FILES);
+	job.other_dir = role_of(b) < LEADER ? job.dir : b->nodes.node[NODES - 1].dir;
+	if (!client_run(&job, 0, &result))
+		return fail(b, result.why);
+	if (!check_role(b))
+		return false;
+	table_add(b->table, &step->row, b->column, result.latency.median_ms, -1);
+	table_add(b->table, &step->tail[0], b->column, result.latency.p99_ms, -1);
+	table_add(b->table, &step->tail[1], b->column, result.latency.longest_ms, -1);
+	return true;
+}
+
 static bool measure(struct bench *b, const struct step *step)
 {
 	struct client_job job = new_job(b, b->target->dir, step->processes ? "parallel" : "work");
@@ -280,7 +323,7 @@ static void take_turn(struct bench *b, const struct group *g)
 	bool ok = start_target(b) && warm_up(b);
 
 	for (size_t i = 0; i < g->step_count && !proc_interrupted(); i++) {
-		ok = ok && measure(b, &g->steps[i]);
+		ok = ok && (g->steps[i].tail ? measure_latency : measure)(b, &g->steps[i]);
 		if (!ok && !proc_interrupted())
 			table_failed(b->table, &g->steps[i].row, b->column, b->why);
 	}

@@ -50,6 +50,7 @@ static void collect(const struct slot *slot, unsigned processes, pid_t daemon,
 		cpu += slot[i].cpu_ns;
 		written += slot[i].write_bytes;
 	}
+	out->latency = slot->latency;
 	/* behind a daemon the device is written by the daemon alone */
 	out->write_bytes += daemon ? 0 : written;
 	out->seconds = end > start ? (double)(end - start) * 1e-9 : 1e-9;
