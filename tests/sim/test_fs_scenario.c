@@ -459,6 +459,7 @@ static const struct {
 	{"exit", scene_exit},
 	{"lag", do_lag},
 	{"within", do_within},
+	{"chown", scene_chown},
 	{"appends", do_appends},
 };
 
