@@ -11,6 +11,7 @@
 #   client_holds NAME FILE TEXT             FILE holds TEXT now
 #   holder_start NAME                       hold files there: one locked, one unsaved, one only read
 #   holder_finish NAME                      use and close them; the outcomes are in $T/NAME.held
+#   holder_saved NAME HOLDER                NAME finds all that was written to the unsaved file
 #   is_locked NAME HOLDER                   whether NAME finds both of that holder's locks taken
 
 need jq python3
@@ -60,7 +61,7 @@ client_reports()
 
 client_holds()
 {
-	[ "$(cat "$T/$1/$2" 2>&1)" = "$3" ] || fail "client $1: $2 holds '$(cat "$T/$1/$2" 2>&1)', not '$3'"
+	[ "$(cat "$T/$1/$2" 2>&1)" = "$3" ] || fail "client $1: $2 holds '$(head -c 200 "$T/$1/$2" 2>&1)', not '$3'"
 }
 
 # Not the shell's own descriptors: each child that closes one would commit the file.
@@ -75,6 +76,12 @@ holder_finish()
 {
 	touch "$T/$1.go"
 	vs_wait 120 test -s "$T/$1.held" || fail "the holder on $1 does not finish"
+}
+
+holder_saved()
+{
+	python3 -c 'print("x" * 3000000, "first", "second", sep="\n")' | cmp - "$T/$1/$2.unsaved" ||
+		fail "unsaved data of $2 was lost"
 }
 
 is_locked()
