@@ -11,6 +11,21 @@
 
 /* --- the state of this member --- */
 
+/* A learner or a removed node never campaigns, so it keeps the id of a leader that is out of reach.
+ */
+static bool can_serve(struct service *s)
+{
+	bool is_member = false, hears_leader = false;
+	struct node_status node;
+
+	node_status(s->cfg.node, &node);
+	for (const struct node_peer *p = node.peer; p < node.peer + node.count; p++) {
+		is_member |= p->id == node.id;
+		hears_leader |= p->id == node.leader && p->known;
+	}
+	return is_member && hears_leader && node_keeps_up(s->cfg.node);
+}
+
 void status_measure(struct service *s, struct wire_status *out)
 {
 	struct node_status node;
@@ -27,7 +42,7 @@ void status_measure(struct service *s, struct wire_status *out)
 				    .cluster = node.cluster,
 				    .ids_floor = snapshot_ids_end(s->cfg.store),
 				    .members = view.members};
-	if (!s->cfg.space.measure(s->cfg.space.arg, &out->space) && node_keeps_up(s->cfg.node))
+	if (!s->cfg.space.measure(s->cfg.space.arg, &out->space) && can_serve(s))
 		out->flags |= WIRE_KEEPS_UP;
 	if (node_is_impaired(s->cfg.node))
 		out->flags |= WIRE_IMPAIRED;
@@ -57,8 +72,7 @@ static enum vs_err VS_MUST_USE attach(struct connection *c, struct session *sess
 	c->session_id = session->id;
 	c->generation = session->generation;
 	mutex_unlock(&s->mutex);
-	err = node_keeps_up(s->cfg.node) ? s->cfg.admit(s->cfg.arg, session->id, &cancel)
-					 : VS_ERR_NO_QUORUM;
+	err = can_serve(s) ? s->cfg.admit(s->cfg.arg, session->id, &cancel) : VS_ERR_NO_QUORUM;
 	if (!err)
 		err = session_attach(s->keys, session, era, slots);
 	if (err)
