@@ -145,7 +145,8 @@ void sublease_end_change(struct client *c, const struct lease_changes *changes) 
 /* The lease in a reply to a request that was sent at sent_ms. */
 void sublease_extend(struct client *c, const struct wire_message *reply, uint64_t sent_ms)
 	REQUIRES(c->mutex);
-void sublease_on_grant(struct client *c, const struct wire_message *m) EXCLUDES(c->mutex);
+void sublease_grant(struct client *c, uint64_t lease, uint64_t id, uint8_t cover)
+	REQUIRES(c->mutex);
 void sublease_on_recall(struct client *c, const struct wire_message *m) EXCLUDES(c->mutex);
 /* Repeat unfinished recalls, or without `again` drop them. */
 void sublease_finish_recalls(struct client *c, bool again) EXCLUDES(c->mutex);

@@ -101,6 +101,19 @@ static bool on_change(struct client *c, const struct wire_message *m)
 	return true;
 }
 
+static void on_grant(struct client *c, const struct wire_message *m)
+{
+	struct reader r = wire_reader(m);
+
+	mutex_lock(&c->mutex);
+	while (r.len - r.off > 8) {
+		const uint64_t id = reader_le64(&r);
+
+		sublease_grant(c, m->lease, id, reader_u8(&r));
+	}
+	mutex_unlock(&c->mutex);
+}
+
 static void on_question(struct client *c, const struct wire_message *question)
 {
 	struct wire_message *m;
@@ -146,7 +159,7 @@ bool client_receive(struct client *c, struct wire_message *m)
 		is_valid = on_change(c, m);
 		break;
 	case WIRE_GRANT:
-		sublease_on_grant(c, m);
+		on_grant(c, m);
 		break;
 	case WIRE_RECALL:
 		sublease_on_recall(c, m);

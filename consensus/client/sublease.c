@@ -83,26 +83,19 @@ struct replica_cover sublease_covers(struct replica *r, uint64_t id)
 	return cover;
 }
 
-void sublease_on_grant(struct client *c, const struct wire_message *m)
+void sublease_grant(struct client *c, uint64_t lease, uint64_t id, uint8_t cover)
 {
-	struct reader r = wire_reader(m);
+	struct object_grant *g = key_cache_grant(c->cache, id, true);
 
-	mutex_lock(&c->mutex);
-	while (r.len - r.off > 8) {
-		struct object_grant *g = key_cache_grant(c->cache, reader_le64(&r), true);
-		const uint8_t cover = reader_u8(&r);
-
-		if (!g)
-			continue;
-		if (g->lease != m->lease)
-			*g = (struct object_grant){.lease = m->lease};
-		if (cover & ~g->cover & WIRE_COVER_OBJECT) {
-			g->epoch = ++c->epochs;
-			g->announced = false;
-		}
-		g->cover |= cover;
+	if (!g)
+		return;
+	if (g->lease != lease)
+		*g = (struct object_grant){.lease = lease};
+	if (cover & ~g->cover & WIRE_COVER_OBJECT) {
+		g->epoch = ++c->epochs;
+		g->announced = false;
 	}
-	mutex_unlock(&c->mutex);
+	g->cover |= cover;
 }
 
 /* --- its length --- */

@@ -5,7 +5,6 @@
 
 #include <stdlib.h>
 
-#define GRANTS_MAX 8u
 #define RESERVATION_LEN_MAX 2048u
 
 /* --- transactions --- */
@@ -17,26 +16,17 @@ static bool is_refusal(enum vs_err err)
 	       (vs_err_class(err) == VS_CLASS_USER && err != VS_ERR_STALE);
 }
 
-static void reply_outcome(struct connection *c, const struct wire_message *request,
-			  const struct txn *t, enum vs_err err, const struct txn_result *result)
+static void reply_outcome(struct connection *c, const struct wire_message *request, enum vs_err err,
+			  const struct txn_result *result)
 {
 	struct wire_message *m = wire_message_new(WIRE_REPLY, 12);
-	uint64_t written[GRANTS_MAX];
-	size_t count = 0;
 
 	if (m) {
 		m->status = err;
 		writer_le64(&m->body, result->index);
 		writer_le32(&m->body, result->failed_item);
 	}
-	for (uint32_t i = 0; !err && i < t->effect_count && count < GRANTS_MAX; i++)
-		if (t->effects[i].kind == TXN_RECORD_WRITTEN)
-			written[count++] = t->effects[i].object;
-	mutex_lock(&c->service->mutex);
-	grant_objects(c, written, count);
-	reply_queue(c, request->token, m, true);
-	mutex_unlock(&c->service->mutex);
-	wire_flush(c->wire);
+	reply_send(c, request, m);
 }
 
 void serve_propose(struct connection *c, const struct wire_message *request)
@@ -75,7 +65,7 @@ void serve_propose(struct connection *c, const struct wire_message *request)
 			 (err == VS_ERR_COND && result.failed_item == attachment_item)))
 		connection_close(c); /* the next attachment settles the outcome */
 	else
-		reply_outcome(c, request, &t, err, &result);
+		reply_outcome(c, request, err, &result);
 	txn_fini(&t);
 }
 

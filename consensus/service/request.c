@@ -182,7 +182,7 @@ static enum vs_err serve_ids(struct connection *c, struct writer *w)
 		return err;
 	mutex_lock(&s->mutex);
 	for (uint64_t id = first; id < first + STORE_ID_BLOCK; id++)
-		if (!watch_add(c, id, WATCH_READ))
+		if (!watch_add(c, id, WATCH_READ | WATCH_OBJECT | WATCH_NAMES))
 			break;
 	mutex_unlock(&s->mutex);
 	writer_le64(w, first);

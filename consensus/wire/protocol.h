@@ -40,7 +40,7 @@ enum wire_kind {
 	WIRE_RENEW,    /* u64 ids to cover */
 	WIRE_ANNOUNCE, /* u64 id */
 	WIRE_RESERVE,  /* u64 directory, u64 object, transaction; under the lease in the header */
-	WIRE_IDS,      /* -> u64 first, u32 count; no key has one of these ids */
+	WIRE_IDS,      /* -> u64 first, u32 count; they have no keys, and are granted */
 	WIRE_ASK,      /* u64 session, question -> u8 answer */
 	WIRE_SPACE,    /* u8 enum wire_space_action -> space */
 	WIRE_CAPACITY, /* u64 reserved bytes -> the four numbers of struct wire_capacity */

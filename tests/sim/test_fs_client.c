@@ -132,6 +132,7 @@ static uint64_t write_file(struct group *g, uint32_t id, uint64_t dir, const cha
 	OK(cache_fresh(g->fs[id], dir, 0, NULL));
 	OK(vfs_create(g->fs[id], &g->c, dir, bytes_text(name), 0644, VFS_OPEN_WRITE | VFS_OPEN_EXCL,
 		      &h, &a));
+	OK(cache_fresh(g->fs[id], a.id, 0, NULL));
 	OK(vfs_write(g->fs[id], &g->c, h, 0, data, len, false));
 	OK(vfs_flush(g->fs[id], &g->c, h));
 	vfs_release(g->fs[id], h);
