@@ -157,7 +157,7 @@ enum vs_err VS_MUST_USE cluster_require_feature(struct cluster *c, enum cluster_
 /* The level in force according to a member's store.  It never falls. */
 uint32_t cluster_feature_level(struct store *s);
 
-/* Whether every member that still has a session follows the log without delay. */
+/* Whether every member and client that still has a session follows the log without delay. */
 bool cluster_sessions_keep_up(struct cluster *c);
 
 /* Do what is due; every second, and when kicked. */

@@ -15,7 +15,9 @@
 #define RECORD_LEN 40u
 #define SWEEP_LANES 16u /* in one transaction */
 #define REPORT_LATE_MS 1500u
-#define LAGGING (NODE_FAULT_BEHIND | NODE_FAULT_NO_LEADER | NODE_FAULT_DISK_SLOW | NODE_FAULT_LOSSY)
+#define LAGGING                                                                               \
+	(NODE_FAULT_BEHIND | NODE_FAULT_NO_LEADER | NODE_FAULT_DISK_SLOW | NODE_FAULT_LOSSY | \
+	 NODE_FAULT_CLIENT_AWAY)
 
 void cluster_key(struct key *k, const char *name)
 {

@@ -38,7 +38,7 @@ uint32_t replica_chunk_bytes(struct replica *r);
 uint64_t replica_mono_ns(struct replica *r);
 /*
  * The clock of the time that other nodes get to react to a change.  It stops while this process is
- * suspended, and runs at a fifth of its speed while a node is away or behind but has a session.
+ * suspended, and runs at a fifth of its speed while a mount is away or behind but has a session.
  */
 int64_t replica_grace_ns(struct replica *r);
 

@@ -78,8 +78,8 @@ struct client {
 	struct wire *wire; /* NULL: none */
 	uint32_t senders;  /* use the wire without the mutex */
 	bool attached;
-	uint64_t generation, began, era; /* see session.h */
-	enum vs_err refusal;             /* of all seeds, before the first attachment */
+	uint64_t history, generation, began, era; /* see session.h */
+	enum vs_err refusal;                      /* of all seeds, before the first attachment */
 	struct wire_status status;
 	uint64_t bytes_since_status;
 	uint64_t progress, heard_ms, healthy_ms, unimpaired_ms, heartbeat_ms,

@@ -203,11 +203,15 @@ static enum vs_err view_chunk_len(void *self, uint64_t index, uint32_t data_off,
 
 bool client_chunk_is_evicted(struct replica *r, uint64_t index, uint32_t data_off)
 {
-	bool is_evicted = false;
+	struct client *c = client_of(r);
+	bool has_tier, is_evicted = false;
 	uint32_t len;
 
-	return !describe_chunk(client_of(r), (struct chunk_id){index, data_off}, &len,
-			       &is_evicted) &&
+	mutex_lock(&c->mutex);
+	has_tier = c->status.flags & WIRE_HAS_TIER;
+	mutex_unlock(&c->mutex);
+	return has_tier &&
+	       !describe_chunk(c, (struct chunk_id){index, data_off}, &len, &is_evicted) &&
 	       is_evicted;
 }
 

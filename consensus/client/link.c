@@ -31,7 +31,7 @@ static struct wire_message *attach_request(struct client *c) REQUIRES(c->mutex)
 	if (!m)
 		return NULL;
 	writer_le32(&m->body, WIRE_VERSION);
-	writer_le64(&m->body, c->status.cluster);
+	writer_le64(&m->body, c->history);
 	writer_le64(&m->body, c->base.session);
 	writer_le64(&m->body, ++c->generation);
 	writer_le64(&m->body, c->era);
@@ -48,7 +48,8 @@ static const char *refusal_text(enum vs_err status)
 	case VS_ERR_NEWER_FORMAT:
 		return "it speaks another version of the client protocol";
 	case VS_ERR_CONFIG:
-		return "it belongs to another cluster";
+		return "it belongs to another cluster, or to a restored one: mount again to use "
+		       "that";
 	case VS_ERR_ACCES:
 		return "the session belongs to a certificate with another name";
 	case VS_ERR_NO_QUORUM:
@@ -63,6 +64,7 @@ static enum vs_err VS_MUST_USE take_attachment(struct client *c, const struct wi
 					       bool *lost) REQUIRES(c->mutex)
 {
 	struct reader r = wire_reader(reply);
+	const uint64_t history = reader_le64(&r);
 	const uint64_t began = reader_le64(&r);
 
 	for (struct token *t = c->token; t < c->token + WIRE_TOKENS; t++) {
@@ -73,6 +75,7 @@ static enum vs_err VS_MUST_USE take_attachment(struct client *c, const struct wi
 	if (!began || !client_take_status(c, &r))
 		return VS_ERR_BAD_FRAME;
 	*lost = c->began && c->began != began;
+	c->history = history;
 	c->began = began;
 	key_cache_clear(c->cache);
 	c->next_id = c->ids_end = 0;

@@ -12,7 +12,7 @@
 struct node_health_state {
 	uint64_t cert_expiry_s;
 	uint32_t cert_faults;
-	bool read_only, needs_rebuild;
+	bool read_only, needs_rebuild, client_away;
 	uint64_t elections, counted_term;
 };
 
@@ -57,6 +57,7 @@ void node_health_fill(const struct node *n, struct node_health *h)
 	h->cert_expiry_s = s->cert_expiry_s;
 	h->faults = s->cert_faults;
 	h->faults |= s->read_only ? NODE_FAULT_READ_ONLY : 0;
+	h->faults |= s->client_away ? NODE_FAULT_CLIENT_AWAY : 0;
 	h->faults |= s->read_only && s->needs_rebuild ? NODE_FAULT_REBUILD_HELD : 0;
 	h->faults |= blocked || node_space_is_full(n) ? NODE_FAULT_DISK_FULL : 0;
 	h->faults |= n->st.hung && !blocked ? NODE_FAULT_DISK_HUNG : 0;
@@ -80,6 +81,13 @@ void node_set_read_only(struct node *n, bool read_only)
 {
 	mutex_lock(&n->mutex);
 	n->health->read_only = read_only;
+	mutex_unlock(&n->mutex);
+}
+
+void node_set_client_away(struct node *n, bool away)
+{
+	mutex_lock(&n->mutex);
+	n->health->client_away = away;
 	mutex_unlock(&n->mutex);
 }
 

@@ -27,6 +27,7 @@ enum node_fault {
 	NODE_FAULT_DISK_SLOW = 1 << 9, /* its writes take much longer than those of the others */
 	NODE_FAULT_REBUILD_HELD = 1 << 10, /* it needs a rebuild, but is read-only */
 	/* Added by the observer, in node_status. */
+	NODE_FAULT_CLIENT_AWAY = 1 << 11, /* not a fault: see node_set_client_away */
 	NODE_FAULT_UNREACHABLE = 1 << 16,
 	NODE_FAULT_BEHIND = 1 << 17,   /* it has not applied what was committed seconds ago */
 	NODE_FAULT_ISOLATED = 1 << 18, /* it has had no leader for seconds, unlike the observer */
@@ -45,6 +46,8 @@ void node_set_certificate(struct node *n, int64_t expires_at, bool ca_first, boo
 
 /* Tell the others that this node leaves scheduled work to them. */
 void node_set_read_only(struct node *n, bool read_only);
+/* Tell them that a client has a session, but may not be hearing of their changes. */
+void node_set_client_away(struct node *n, bool away);
 /* Record whether the store needs a rebuild.  Returns whether to start one: never if read-only. */
 bool node_note_rebuild_need(struct node *n, bool needed);
 

@@ -11,15 +11,34 @@
 
 #define LARGE_BYTES (64u << 10)
 #define BUFFER_POLL_US 2000u
+#define IDLE_THREAD_MS 10000u
 
 static void *connection_main(void *arg);
 
+void connection_join_ended(struct connection *c)
+{
+	for (struct connection_thread *t = c->thread; t <= c->thread + WIRE_TOKENS; t++) {
+		if (t->has_ended) {
+			pthread_join(t->id, NULL);
+			*t = (struct connection_thread){0};
+		}
+	}
+}
+
 static bool add_thread(struct connection *c) REQUIRES(c->service->mutex)
 {
-	if (c->thread_count == WIRE_TOKENS + 1 ||
-	    pthread_create(&c->thread[c->thread_count], NULL, connection_main, c))
+	struct connection_thread *t = c->thread;
+
+	connection_join_ended(c);
+	while (t < c->thread + WIRE_TOKENS && t->connection)
+		t++;
+	if (t->connection)
 		return false;
-	c->thread_count++;
+	t->connection = c;
+	if (pthread_create(&t->id, NULL, connection_main, t)) {
+		t->connection = NULL;
+		return false;
+	}
 	c->running_count++;
 	return true;
 }
@@ -110,7 +129,8 @@ static struct wire_message *read_requests(struct connection *c)
 
 static void *connection_main(void *arg) NO_TSA
 {
-	struct connection *c = arg;
+	struct connection_thread *self = arg;
+	struct connection *c = self->connection;
 	struct service *s = c->service;
 
 	mutex_lock(&s->mutex);
@@ -118,9 +138,13 @@ static void *connection_main(void *arg) NO_TSA
 		struct wire_message *m;
 
 		if (c->is_read) {
+			bool is_needed;
+
 			c->idle_count++;
-			cond_wait(&c->turn, &s->mutex);
+			is_needed = cond_wait_ms(&c->turn, &s->mutex, IDLE_THREAD_MS);
 			c->idle_count--;
+			if (!is_needed && c->is_read)
+				break;
 			continue;
 		}
 		c->is_read = true;
@@ -147,6 +171,7 @@ static void *connection_main(void *arg) NO_TSA
 		mutex_lock(&s->mutex);
 	}
 	c->running_count--;
+	self->has_ended = true;
 	mutex_unlock(&s->mutex);
 	return NULL;
 }
@@ -163,7 +188,7 @@ void connection_start(struct service *s, struct wire *wire, const struct channel
 	c->wire = wire;
 	c->party = ++s->parties;
 	c->session.peer = *peer;
-	c->heard_ms = c->status_ms = service_run_ms(s);
+	c->heard_ms = c->taken_ms = c->status_ms = service_run_ms(s);
 	cond_init(&c->turn);
 	c->next = s->connections;
 	s->connections = c;
@@ -174,8 +199,7 @@ void connection_start(struct service *s, struct wire *wire, const struct channel
 
 void connection_free(struct connection *c)
 {
-	for (uint32_t i = 0; i < c->thread_count; i++)
-		pthread_join(c->thread[i], NULL);
+	connection_join_ended(c);
 	wire_free(c->wire);
 	cond_fini(&c->turn);
 	free(c);

@@ -29,6 +29,7 @@ struct round {
 	struct node_status node;
 	const struct absences *before; /* NULL: nothing counts */
 	struct absences *now;
+	bool is_any_away;
 };
 
 static enum vs_err VS_MUST_USE note_absence(struct round *r, uint64_t id, uint64_t generation)
@@ -48,6 +49,7 @@ static enum vs_err VS_MUST_USE note_absence(struct round *r, uint64_t id, uint64
 		if (r->before->v[i].id == id && r->before->v[i].generation == generation)
 			a = r->before->v[i];
 	r->now->v[r->now->count++] = a;
+	r->is_any_away |= generation != 0;
 	return VS_OK;
 }
 
@@ -149,5 +151,6 @@ void service_expire_sessions(struct service *s)
 	}
 	free(s->absences);
 	s->absences = r.now;
+	node_set_client_away(s->cfg.node, r.is_any_away || s->has_silent);
 	end_overdue(s, r.now);
 }

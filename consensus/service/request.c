@@ -44,6 +44,8 @@ void status_measure(struct service *s, struct wire_status *out)
 				    .members = view.members};
 	if (!s->cfg.space.measure(s->cfg.space.arg, &out->space) && can_serve(s))
 		out->flags |= WIRE_KEEPS_UP;
+	if (store_tier_attached(s->cfg.store))
+		out->flags |= WIRE_HAS_TIER;
 	if (node_is_impaired(s->cfg.node))
 		out->flags |= WIRE_IMPAIRED;
 	if (s->cfg.sessions_keep_up(s->cfg.arg))
@@ -59,8 +61,19 @@ void status_encode(const struct connection *c, struct wire_status status, struct
 
 /* --- sessions --- */
 
+/* *history: the one that the client has known, or 0.  VS_ERR_CONFIG: this is another one. */
+static enum vs_err VS_MUST_USE check_history(struct service *s, uint64_t session, uint64_t *history)
+{
+	const uint64_t known = *history;
+	enum vs_err err =
+		session_history(s->keys, known ? 0 : (session ^ keyspace_now_ns(s->keys)) | 1,
+				history);
+
+	return err == VS_ERR_NOENT || (!err && known && known != *history) ? VS_ERR_CONFIG : err;
+}
+
 static enum vs_err VS_MUST_USE attach(struct connection *c, struct session *session, uint64_t era,
-				      struct wire_message *reply)
+				      uint64_t history, struct wire_message *reply)
 {
 	const struct vs_cancel cancel = {connection_is_closed, c};
 	struct session_slot slots[WIRE_TOKENS];
@@ -74,10 +87,13 @@ static enum vs_err VS_MUST_USE attach(struct connection *c, struct session *sess
 	mutex_unlock(&s->mutex);
 	err = can_serve(s) ? s->cfg.admit(s->cfg.arg, session->id, &cancel) : VS_ERR_NO_QUORUM;
 	if (!err)
+		err = check_history(s, session->id, &history);
+	if (!err)
 		err = session_attach(s->keys, session, era, slots);
 	if (err)
 		return err;
 	status_measure(s, &status);
+	writer_le64(&reply->body, history);
 	writer_le64(&reply->body, session->began);
 	for (uint32_t i = 0; i < WIRE_TOKENS; i++) {
 		writer_le64(&reply->body, slots[i].sequence);
@@ -87,20 +103,12 @@ static enum vs_err VS_MUST_USE attach(struct connection *c, struct session *sess
 	return VS_OK;
 }
 
-static bool is_other_cluster(struct service *s, uint64_t cluster)
-{
-	struct node_status node;
-
-	node_status(s->cfg.node, &node);
-	return cluster && node.cluster && cluster != node.cluster;
-}
-
 static void serve_attach(struct connection *c, const struct wire_message *request)
 {
 	struct service *s = c->service;
 	struct reader r = wire_reader(request);
 	const uint32_t version = reader_le32(&r);
-	const uint64_t cluster = reader_le64(&r);
+	const uint64_t history = reader_le64(&r);
 	struct session session = {.id = reader_le64(&r),
 				  .member = s->cfg.id,
 				  .peer = c->session.peer};
@@ -111,9 +119,8 @@ static void serve_attach(struct connection *c, const struct wire_message *reques
 	session.generation = reader_le64(&r);
 	era = reader_le64(&r);
 	label = wire_rest(&r);
-	if (version != WIRE_VERSION || is_other_cluster(s, cluster)) {
-		reply_status(c, request,
-			     version != WIRE_VERSION ? VS_ERR_NEWER_FORMAT : VS_ERR_CONFIG);
+	if (version != WIRE_VERSION) {
+		reply_status(c, request, VS_ERR_NEWER_FORMAT);
 		return;
 	}
 	if (r.bad || c->session_id || !(session.id & WIRE_SESSION_BIT) ||
@@ -123,9 +130,9 @@ static void serve_attach(struct connection *c, const struct wire_message *reques
 		return;
 	}
 	memcpy(session.label, label.p, label.len);
-	reply = wire_message_new(WIRE_REPLY, 8 + 16 * WIRE_TOKENS + WIRE_STATUS_MAX);
+	reply = wire_message_new(WIRE_REPLY, 16 + 16 * WIRE_TOKENS + WIRE_STATUS_MAX);
 	if (reply)
-		reply->status = attach(c, &session, era, reply);
+		reply->status = attach(c, &session, era, history, reply);
 	mutex_lock(&s->mutex);
 	if (reply && !reply->status) {
 		c->session.id = session.id;

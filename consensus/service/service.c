@@ -39,11 +39,18 @@ static void send_status(struct connection *c, const struct wire_status *status, 
 static void tend(struct connection *c, const struct wire_status *status, uint64_t run_ms,
 		 uint64_t now)
 {
+	const uint64_t patience_ms = (uint64_t)SILENT_HEARTBEATS * status->heartbeat_ms;
+
+	connection_join_ended(c);
 	if (c->progress != wire_progress(c->wire)) {
 		c->progress = wire_progress(c->wire);
 		c->heard_ms = run_ms;
 	}
-	if (run_ms > c->heard_ms + (uint64_t)SILENT_HEARTBEATS * status->heartbeat_ms ||
+	if (c->sent != wire_sent(c->wire) || !wire_is_waiting(c->wire)) {
+		c->sent = wire_sent(c->wire);
+		c->taken_ms = run_ms;
+	}
+	if (run_ms > c->heard_ms + patience_ms || run_ms > c->taken_ms + patience_ms ||
 	    (c->watch_count > IDLE_WATCHES_MAX && c->lease_until_ms &&
 	     now > c->lease_until_ms + IDLE_MS))
 		connection_close(c);
@@ -71,15 +78,20 @@ static void tick(struct service *s) REQUIRES(s->mutex)
 	struct wire_status status;
 	struct connection *c;
 	uint64_t run_ms, now;
+	bool has_silent = false;
 
 	mutex_unlock(&s->mutex);
 	status_measure(s, &status);
 	mutex_lock(&s->mutex);
 	run_ms = service_run_ms(s);
 	now = service_now_ms(s);
-	for (c = s->connections; c; c = c->next)
+	for (c = s->connections; c; c = c->next) {
 		if (!c->closed)
 			tend(c, &status, run_ms, now);
+		has_silent |= c->attached && !c->closed &&
+			      run_ms > c->heard_ms + 2 * (uint64_t)status.heartbeat_ms;
+	}
+	s->has_silent = has_silent;
 	while ((c = take_finished(s, now))) {
 		mutex_unlock(&s->mutex);
 		connection_free(c);

@@ -63,6 +63,12 @@ struct reservation {
 	uint8_t meta[];
 };
 
+struct connection_thread {
+	struct connection *connection; /* NULL: the place is free */
+	pthread_t id;
+	bool has_ended;
+};
+
 struct connection {
 	struct connection *next;
 	struct service *service;
@@ -77,13 +83,14 @@ struct connection {
 	/* connection.c */
 	struct cond turn; /* nobody reads */
 	bool is_read, has_ended;
-	uint32_t thread_count, idle_count, running_count;
-	pthread_t thread[WIRE_TOKENS + 1];
+	uint32_t idle_count, running_count;
+	struct connection_thread thread[WIRE_TOKENS + 1];
 	uint32_t tokens; /* in flight, a bit for each */
 	uint32_t request_bytes[WIRE_TOKENS];
 	/* service.c, on the run clock */
 	uint64_t progress, heard_ms, status_ms;
-	uint8_t status_flags; /* as last sent */
+	uint64_t sent, taken_ms; /* when it last took what was waiting for it */
+	uint8_t status_flags;    /* as last sent */
 	/* watch.c */
 	struct watch *watches;
 	uint32_t watch_count;
@@ -118,6 +125,7 @@ struct service {
 	struct watch_table *table; /* NULL until the first client comes */
 	struct reservation *reservations;
 
+	_Atomic bool has_silent;   /* an attached client has missed heartbeats */
 	struct absences *absences; /* expiry.c; needs no mutex */
 };
 
@@ -212,7 +220,9 @@ void status_encode(const struct connection *c, struct wire_status status, struct
 /* Add a connection to the service, and start its first thread.  Needs the mutex.  Takes the wire.
  */
 void connection_start(struct service *s, struct wire *wire, const struct channel_peer *peer);
-/* Its threads have ended or are about to, and it is out of the list and the table. */
+/* Join the threads that have ended.  Needs the mutex. */
+void connection_join_ended(struct connection *c);
+/* Its threads have ended, and it is out of the list and the table. */
 void connection_free(struct connection *c);
 
 #endif

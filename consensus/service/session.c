@@ -6,6 +6,7 @@
 #define SLOT_KEY "S" SESSION_KEYS "-slot/"
 #define ERA_KEY "S" SESSION_KEYS "-era/"
 #define ENDED_KEY "S" SESSION_KEYS "-ended/"
+#define HISTORY_KEY "S" SESSION_KEYS "-history"
 #define RECORD_MAX (35u + CHANNEL_CERTIFICATE_LEN + 2 * CHANNEL_TEXT_MAX + SESSION_LABEL_MAX)
 #define SLOT_LEN 16u
 #define SLOTS_AT_ONCE 8u /* deleted by one transaction */
@@ -266,6 +267,29 @@ enum vs_err session_evict(struct keyspace *ks, uint64_t id)
 }
 
 /* --- attaching --- */
+
+enum vs_err session_history(struct keyspace *ks, uint64_t fresh, uint64_t *out)
+{
+	uint8_t value[8] = {0};
+	struct key k;
+	struct txn t;
+	size_t len;
+	enum vs_err err;
+
+	key_set(&k, bytes_text(HISTORY_KEY));
+	err = keyspace_get(ks, &k, value, sizeof value, &len);
+	if (err == VS_ERR_NOENT && fresh) {
+		put_le64(value, fresh);
+		txn_init(&t);
+		txn_if_absent(&t, &k);
+		txn_put(&t, &k, bytes_of(value, sizeof value));
+		err = propose(ks, &t);
+	}
+	if (err == VS_ERR_COND)
+		err = keyspace_get(ks, &k, value, sizeof value, &len);
+	*out = get_le64(value);
+	return err;
+}
 
 static enum vs_err VS_MUST_USE attach_once(struct keyspace *ks, struct session *s, uint64_t era)
 {

@@ -8,6 +8,8 @@
  *   'S' "client-slot/" id64 u8 the last proposal of that slot: u64 sequence, u64 index
  *   'S' "client-era/" id64     u64; reservations are conditional on it
  *   'S' "client-ended/" id64   empty; what the session holds is being released
+ *   'S' "client-history"       u64, random.  A restored or forced cluster gets another, because
+ *                              the object ids that its clients know may mean other files there
  *
  * Each attachment has a higher generation, and each proposal is conditional on the record.  So a
  * proposal cannot take effect after the next attachment, and the slots then say which ones did.
@@ -52,6 +54,9 @@ enum vs_err VS_MUST_USE session_evict(struct keyspace *ks, uint64_t id);
 struct session_slot {
 	uint64_t sequence, index;
 };
+
+/* Read that number, or make it `fresh` if there is none and that is not 0.  VS_ERR_NOENT. */
+enum vs_err VS_MUST_USE session_history(struct keyspace *ks, uint64_t fresh, uint64_t *out);
 
 /*
  * Store *s as the record, and fill in when it began.  The slots are as they stay until a proposal

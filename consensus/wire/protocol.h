@@ -24,8 +24,9 @@
 /* Bodies are little-endian.  "->" gives that of a successful reply. */
 enum wire_kind {
 	/*
-	 * The first request: u32 version, u64 cluster or 0, u64 session, u64 generation, u64 era,
-	 * label (session.h) -> u64 began, WIRE_TOKENS x {u64 sequence, u64 index}, status
+	 * The first request: u32 version, u64 history or 0, u64 session, u64 generation, u64 era,
+	 * label (session.h) -> u64 history, u64 began, WIRE_TOKENS x {u64 sequence, u64 index},
+	 * status
 	 */
 	WIRE_ATTACH = 1,
 	WIRE_DETACH, /* ends the session and the connection; its token is ignored */
@@ -112,6 +113,7 @@ enum wire_status_flags {
 	WIRE_IMPAIRED = 2,         /* node_is_impaired */
 	WIRE_SESSIONS_KEEP_UP = 4, /* see replica_grace_ns */
 	WIRE_MAY_WRITE = 8,        /* this client */
+	WIRE_HAS_TIER = 16,        /* chunks may be evicted */
 };
 
 struct wire_status {

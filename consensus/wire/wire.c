@@ -11,7 +11,7 @@
 struct wire {
 	struct channel *channel;
 	_Atomic uint64_t *queued_total;
-	_Atomic uint64_t progress;
+	_Atomic uint64_t progress, sent;
 	pthread_t thread;
 
 	struct mutex mutex;
@@ -161,6 +161,7 @@ static void drain(struct wire *w, bool waits) REQUIRES(w->mutex)
 			w->channel->ops->await_writable(w->channel);
 		n = w->channel->ops->write(w->channel, w->unsent.p, w->unsent.len);
 		mutex_lock(&w->mutex);
+		w->sent += n > 0;
 		if (n < 0)
 			cut(w);
 		else
@@ -288,6 +289,21 @@ enum vs_err wire_receive(struct wire *w, struct wire_message **out)
 uint64_t wire_progress(const struct wire *w)
 {
 	return w->progress;
+}
+
+uint64_t wire_sent(const struct wire *w)
+{
+	return w->sent;
+}
+
+bool wire_is_waiting(struct wire *w)
+{
+	bool waits;
+
+	mutex_lock(&w->mutex);
+	waits = w->first || w->writing || w->unsent.len;
+	mutex_unlock(&w->mutex);
+	return waits;
 }
 
 /* --- life cycle --- */

@@ -74,4 +74,8 @@ enum vs_err VS_MUST_USE wire_receive(struct wire *w, struct wire_message **out);
 /* Counts the reads of the channel, so it moves while a large message is arriving. */
 uint64_t wire_progress(const struct wire *w);
 
+/* The same for writes that took something; and whether bytes wait to be sent. */
+uint64_t wire_sent(const struct wire *w);
+bool wire_is_waiting(struct wire *w);
+
 #endif

@@ -390,6 +390,23 @@ static void a_file_removed_during_a_failover_stays_open(void **state)
 	mesh_free(g.m);
 }
 
+static void a_file_stays_open_while_the_session_lasts(void **state)
+{
+	struct vfs_handle *h;
+	struct group g;
+
+	(void)state;
+	begin(&g);
+	h = open_file(&g, A, write_file(&g, B, OBJECT_ROOT, "f", 10000), 0);
+	coop_pause(A, (SESSION_MS + 2000) * MS);
+	OK(vfs_unlink(g.fs[B], &g.c, OBJECT_ROOT, bytes_text("f")));
+	pass_ms(SESSION_MS + 4 * GRACE_MS);
+	assert_int_equal(status_of(&g, A).sessions_lost, 0);
+	expect_byte(&g, A, h, 9000, 'f');
+	vfs_release(g.fs[A], h);
+	mesh_free(g.m);
+}
+
 enum mishap { CLIENT_STALLS, MEMBER_DIES, MEMBER_RESTARTS, MISHAPS };
 
 static void an_exclusive_create_has_one_winner(void **state)
@@ -506,6 +523,29 @@ static void an_unmount_ends_the_session_at_once(void **state)
 	mesh_free(g.m);
 }
 
+static void a_client_does_not_attach_to_a_restored_cluster(void **state)
+{
+	struct txn_result result;
+	struct group g;
+	struct key k;
+	struct txn t;
+
+	(void)state;
+	begin(&g);
+	key_set(&k, bytes_text("S" SESSION_KEYS "-history")); /* as cluster_forget */
+	txn_init(&t);
+	txn_del(&t, &k);
+	OK(replica_propose(g.fs[1]->replica, &t, &result));
+	txn_fini(&t);
+	mesh_stop(g.m, B);
+	mesh_start(g.m, B);
+	OK(session_evict(g.fs[1]->keys, status_of(&g, A).session));
+	assert_int_equal(vfs_fresh(g.fs[A]), VS_ERR_NO_QUORUM);
+	assert_non_null(strstr(status_of(&g, A).problem, "restored"));
+	OK(vfs_fresh(g.fs[B]));
+	mesh_free(g.m);
+}
+
 /* --- who may do what --- */
 
 static void a_read_only_client_locks_and_keeps_files_but_changes_none(void **state)
@@ -581,10 +621,12 @@ int main(void)
 		cmocka_unit_test(a_proposal_that_is_late_does_not_happen_again),
 		cmocka_unit_test(locks_and_unsaved_data_outlive_each_member),
 		cmocka_unit_test(a_file_removed_during_a_failover_stays_open),
+		cmocka_unit_test(a_file_stays_open_while_the_session_lasts),
 		cmocka_unit_test(an_exclusive_create_has_one_winner),
 		cmocka_unit_test(a_cluster_of_one_serves_clients_across_its_restart),
 		cmocka_unit_test(a_client_that_returns_has_lost_only_its_locks),
 		cmocka_unit_test(an_unmount_ends_the_session_at_once),
+		cmocka_unit_test(a_client_does_not_attach_to_a_restored_cluster),
 		cmocka_unit_test(a_read_only_client_locks_and_keeps_files_but_changes_none),
 		cmocka_unit_test(system_keys_and_other_sessions_are_out_of_reach),
 	};
