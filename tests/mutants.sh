@@ -26,6 +26,7 @@ consensus='unit/test_raft_parts sim/test_raft_faults sim/test_raft_faults_more
 fs='unit/test_fs_states unit/test_fs_names unit/test_fs_data unit/test_fs_update
 	unit/test_fs_shared sim/test_fs_sim unit/test_fs_mount'
 group='sim/test_fs_scenario sim/test_node sim/test_node_sick sim/test_node_space sim/test_fs_group'
+client='sim/test_fs_client sim/test_fs_group'
 pages='crash/test_mount_pages'
 posix='unit/test_env_posix crash/test_mount_power_loss'
 
@@ -87,7 +88,7 @@ build()
 	END
 	# shellcheck disable=SC2046,SC2086
 	make -C "$dir/src" -j"$(nproc)" $([[ ${TESTS:-mount} != *mount* ]] || echo programs) \
-		$(printf 'build/release/tests/%s\n' ${TESTS:-$engine $store $consensus $fs $group $posix $pages} |
+		$(printf 'build/release/tests/%s\n' ${TESTS:-$engine $store $consensus $fs $group $client $posix $pages} |
 			sort -u) >"$dir/build.log" 2>&1 ||
 		{ tail -n 20 "$dir/build.log"; return 1; }
 }
@@ -120,6 +121,7 @@ while read -r name file; do
 	[ $# = 0 ] || [[ " $* " == *" $name "* ]] || continue
 	case $file:$name in
 	*:group-* | *:lease-*) tests=$group ;;
+	*:client-*) tests=$client ;;
 	*:pages-*) tests=$pages ;;
 	*:edge-*) tests=$store ;;
 	engine/base/env_posix.c:*) tests=$posix ;;

@@ -9,6 +9,7 @@
 #define LEAVE_MS 1000u /* a node that stops waits so long for its removal from the roster */
 #define BACKOFF_MIN_MS 1000u
 #define BACKOFF_MAX_MS 32000u
+#define ANY_EARLIER_LEASE UINT64_MAX /* for lease.abandoned */
 
 enum vs_err lease_new(const struct lease_config *config, struct lease **out)
 {
@@ -21,7 +22,8 @@ enum vs_err lease_new(const struct lease_config *config, struct lease **out)
 	l->token = node_first_session(
 		config->node); /* random: answers to an earlier process do not match */
 	l->backoff_ms = BACKOFF_MIN_MS;
-	l->abandoned = UINT64_MAX; /* clients may outlive the process that had their reservations */
+	/* Clients may outlive the process that had their reservations. */
+	l->abandoned = ANY_EARLIER_LEASE;
 	mutex_init(&l->mutex);
 	cond_init(&l->wake);
 	cond_init(&l->answered);
@@ -120,7 +122,7 @@ enum vs_err lease_read_roster(struct lease *l, struct roster *out, uint64_t *sin
 void lease_abandon(struct lease *l)
 {
 	mutex_lock(&l->mutex);
-	l->abandoned = UINT64_MAX;
+	l->abandoned = ANY_EARLIER_LEASE;
 	stop_using(l);
 	cond_signal(&l->wake);
 	mutex_unlock(&l->mutex);
@@ -446,7 +448,7 @@ void lease_detach(struct lease *l)
 	if (can_leave && l->joined)
 		leave(l);
 	stop_using(l);
-	l->abandoned = UINT64_MAX;
+	l->abandoned = ANY_EARLIER_LEASE;
 	l->recall = NULL;
 	while (l->recalls)
 		cond_wait(&l->answered, &l->mutex);

@@ -292,6 +292,34 @@ static void a_silent_client_delays_only_changes_of_what_it_has(void **state)
 	mesh_free(g.m);
 }
 
+static void damage_on_the_way_is_noticed(void **state)
+{
+	enum { LEN = 60000 };
+	static char want[LEN], have[LEN];
+	struct group g;
+
+	(void)state;
+	begin(&g);
+	for (uint32_t id = 1; id <= 3; id++) {
+		mesh_set_link(g.m, id, A, &(struct mesh_link){.twice = 1000});
+		mesh_set_link(g.m, A, id, &(struct mesh_link){.twice = 1000});
+	}
+	for (uint32_t n = 0; n < 100; n++) {
+		const char name[] = {(char)('a' + n % 26), (char)('a' + n / 26), 0};
+		struct vfs_handle *h =
+			open_file(&g, A, write_file(&g, A, OBJECT_ROOT, name, LEN), 0);
+		size_t got;
+
+		memset(want, name[0], LEN);
+		OK(vfs_read(g.fs[A], h, 0, have, LEN, &got));
+		assert_int_equal(got, LEN);
+		assert_memory_equal(have, want, LEN);
+		vfs_release(g.fs[A], h);
+	}
+	assert_true(status_of(&g, A).connections > 10);
+	mesh_free(g.m);
+}
+
 /* --- failover --- */
 
 static void a_proposal_whose_reply_is_lost_happens_once(void **state)
@@ -617,6 +645,7 @@ int main(void)
 		cmocka_unit_test(a_small_file_takes_one_proposal),
 		cmocka_unit_test(a_client_that_caches_too_much_begins_anew),
 		cmocka_unit_test(a_silent_client_delays_only_changes_of_what_it_has),
+		cmocka_unit_test(damage_on_the_way_is_noticed),
 		cmocka_unit_test(a_proposal_whose_reply_is_lost_happens_once),
 		cmocka_unit_test(a_proposal_that_is_late_does_not_happen_again),
 		cmocka_unit_test(locks_and_unsaved_data_outlive_each_member),
