@@ -35,13 +35,13 @@ mutate()
 {
 	local f
 	# shellcheck disable=SC2013
-	for f in $(grep '^[a-z_/]*\.c$' "$list" | sort -u); do
+	for f in $(grep '^[a-z_/]*\.[ch]$' "$list" | sort -u); do
 		awk -v file="$f" '
 		FNR == NR {
 			if (/^#/ || $0 == "") next
 			if (/^- /) old[n] = substr($0, 3)
 			else if (/^\+ /) new[n] = substr($0, 3)
-			else if (/^[a-z_\/]+\.c$/) {if ($0 == file) mine[n] = 1}
+			else if (/^[a-z_\/]+\.[ch]$/) {if ($0 == file) mine[n] = 1}
 			else name[++n] = $1
 			next
 		}
@@ -76,6 +76,7 @@ build()
 	cp -a -u Makefile engine consensus fs tools tests "$dir/src/"
 	mutate || return 1
 	cat >"$dir/mutant.h" <<-'END'
+		#pragma once
 		#include <stdlib.h>
 		static inline int vs_mutant(void)
 		{
@@ -135,6 +136,6 @@ while read -r name file; do
 	printf '%-22s %-40s %4d s\n' "$name" "${by:-NOBODY NOTICES}" $((SECONDS - began))
 	done=$((done + 1))
 	[ -n "$by" ] || survived=$((survived + 1))
-done < <(awk '/^#/ || /^[-+] / || $0 == "" {next} /^[a-z_\/]+\.c$/ {print name, $0; next} {name = $1}' "$list")
+done < <(awk '/^#/ || /^[-+] / || $0 == "" {next} /^[a-z_\/]+\.[ch]$/ {print name, $0; next} {name = $1}' "$list")
 echo "$done mutations, $survived not noticed"
 [ "$survived" = 0 ]
