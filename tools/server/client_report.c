@@ -7,6 +7,15 @@
 #include <stdio.h>
 #include <time.h>
 
+/* Unlike fs_is_full this reads no key, which would wait for a member. */
+static bool is_full(struct replica *r, const struct fs_stats *fs)
+{
+	struct replica_space space;
+
+	return !replica_space(r, &space) &&
+	       space.avail_bytes < fs->dirty_bytes + 2 * (uint64_t)replica_chunk_bytes(r);
+}
+
 void client_report_collect(const struct admin_commands *c, struct client_report *out)
 {
 	client_status(c->client, &out->client);
@@ -14,15 +23,15 @@ void client_report_collect(const struct admin_commands *c, struct client_report 
 	channel_tcp_dialer_tls_status(c->dialer, &out->tls);
 	out->now_s = (uint64_t)time(NULL);
 	out->uptime_s = (opstats_now_ns() - c->started_ns) / 1000000000;
-	health_assess_client(&(struct health_client_facts){.client = &out->client,
-							   .tls = &out->tls,
-							   .now_s = out->now_s,
-							   .commit_error = out->fs.last_error,
-							   .full = fs_is_full(c->fs),
-							   .root_removed =
-								   mount_root_is_removed(c->mount),
-							   .read_only = c->read_only},
-			     &out->health);
+	health_assess_client(
+		&(struct health_client_facts){.client = &out->client,
+					      .tls = &out->tls,
+					      .now_s = out->now_s,
+					      .commit_error = out->fs.last_error,
+					      .full = is_full(client_replica(c->client), &out->fs),
+					      .root_removed = mount_root_is_removed(c->mount),
+					      .read_only = c->read_only},
+		&out->health);
 }
 
 static void put_id(struct writer *w, const char *key, uint64_t id)
