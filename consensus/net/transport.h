@@ -27,6 +27,8 @@
  * alternative name "node-ID", or the host of the node's address.  A node whose
  * address is not known here must also connect from that host.
  *
+ * A revoked key is refused in both directions.
+ *
  * Clients (channel_tcp.h) connect to the same port.  The transport only introduces them.
  *
  * Thread rule: thread-safe.  Callbacks come from the transport's threads,

@@ -7,6 +7,8 @@
 need promtool
 # shellcheck source=tests/mount/lib_cluster.sh
 . "$SRC/tests/mount/lib_cluster.sh"
+# shellcheck source=tests/mount/lib_client.sh
+. "$SRC/tests/mount/lib_client.sh"
 
 command -v chromium >/dev/null || skip "chromium is not installed"
 vs_unshare --net
@@ -105,6 +107,12 @@ while read -r name; do
 	grep -q "^${name}[ {]" "$T/body" || fail "an alert rule uses the unknown series $name"
 done < <(grep -o 'veristore_[a-z0-9_]*' "$SRC/tools/packaging/prometheus/veristore.rules.yml" |
 	grep -v ^veristore_tier_) # those need a tier; tests/s3/restore.sh checks them
+
+vs_expect 0 '' veristore-admin cert --dir "$T" --client secret
+client_start c 1 "tls-ca=$T/ca.crt,tls-cert=$T/client-secret.crt,tls-key=$T/client-secret.key"
+has_metric 1 'clients 1' || fail "the client is not counted"
+page_shows 1 '<section id="service"><h2>Clients' '<dt>In the cluster</dt><dd>1<'
+client_stop c
 
 cl_kill 3
 echo secret >"$T/m1/secret" || fail "cannot write with two nodes"
