@@ -232,6 +232,54 @@ static void a_listing_is_fetched_by_pages_and_only_once(void **state)
 	mesh_free(g.m);
 }
 
+struct changer {
+	struct group *g;
+	uint64_t file;
+	uint32_t delay_us;
+};
+
+static void *change_mode(void *arg)
+{
+	const struct vfs_setattr chmod = {.set = VFS_SET_MODE, .mode = 0600};
+	const struct changer *c = arg;
+	struct vfs_attr a;
+
+	usleep(c->delay_us);
+	OK(vfs_setattr(c->g->fs[1], &(struct vfs_call){0}, c->file, &chmod, &a));
+	return NULL;
+}
+
+/* The member reads the first file of a page long before it replies. */
+static void what_changes_during_its_fetch_is_not_cached(void **state)
+{
+	enum { FILES = 60, ROUNDS = 30 };
+	struct group g;
+
+	(void)state;
+	begin_with(&g, 1, false);
+	for (uint32_t round = 0; round < ROUNDS; round++) {
+		struct changer changer = {&g, 0, 20 * round};
+		struct vfs_attr a;
+		pthread_t thread;
+		char name[16];
+		uint64_t dir;
+
+		snprintf(name, sizeof name, "d%u", round);
+		dir = make_dir(&g, 1, name);
+		for (uint32_t n = 0; n < FILES; n++) {
+			snprintf(name, sizeof name, "f%u", n);
+			OK(vfs_make(g.fs[1], &g.c, dir, bytes_text(name), S_IFREG | 0644, 0, &a));
+			changer.file = n ? changer.file : a.id;
+		}
+		assert_int_equal(pthread_create(&thread, NULL, change_mode, &changer), 0);
+		(void)requests_to_list(&g, dir, FILES);
+		assert_int_equal(pthread_join(thread, NULL), 0);
+		OK(look_up(&g, A, dir, "f0", &a));
+		assert_int_equal(a.mode & 0777, 0600);
+	}
+	mesh_free(g.m);
+}
+
 static void a_small_file_takes_one_proposal(void **state)
 {
 	struct client_status before;
@@ -322,6 +370,14 @@ static void damage_on_the_way_is_noticed(void **state)
 
 /* --- failover --- */
 
+static void isolate(struct group *g, uint32_t member, bool cut)
+{
+	for (uint32_t id = 1; id <= 3; id++) {
+		mesh_set_link(g->m, member, id, &(struct mesh_link){.cut = cut});
+		mesh_set_link(g->m, id, member, &(struct mesh_link){.cut = cut});
+	}
+}
+
 static void a_proposal_whose_reply_is_lost_happens_once(void **state)
 {
 	struct vfs_attr a;
@@ -348,16 +404,10 @@ static void a_proposal_that_is_late_does_not_happen_again(void **state)
 	begin(&g);
 	(void)make_dir(&g, A, "first");
 	assert_int_equal(look_up(&g, A, OBJECT_ROOT, "d", &a), VS_ERR_NOENT);
-	for (uint32_t id = 1; id <= 3; id++) {
-		mesh_set_link(g.m, g.member, id, &(struct mesh_link){.cut = true});
-		mesh_set_link(g.m, id, g.member, &(struct mesh_link){.cut = true});
-	}
+	isolate(&g, g.member, true);
 	(void)make_dir(&g, A, "d");
 	OK(vfs_rmdir(g.fs[A], &g.c, OBJECT_ROOT, bytes_text("d")));
-	for (uint32_t id = 1; id <= 3; id++) {
-		mesh_set_link(g.m, g.member, id, &(struct mesh_link){0});
-		mesh_set_link(g.m, id, g.member, &(struct mesh_link){0});
-	}
+	isolate(&g, g.member, false);
 	pass_ms(5000);
 	assert_int_equal(look_up(&g, B, OBJECT_ROOT, "d", &a), VS_ERR_NOENT);
 	mesh_free(g.m);
@@ -473,6 +523,37 @@ static void an_exclusive_create_has_one_winner(void **state)
 		assert_int_equal(b.size, 1);
 		mesh_free(g.m);
 	}
+}
+
+/* While A's member has no lease, B can begin to defer creates without recalling anything from A. */
+static void a_new_lease_needs_a_new_announcement(void **state)
+{
+	const uint32_t flags = VFS_OPEN_WRITE | VFS_OPEN_EXCL;
+	struct vfs_handle *h, *second;
+	struct vfs_attr a;
+	struct group g;
+	uint64_t dir, epoch;
+
+	(void)state;
+	begin(&g);
+	dir = make_dir(&g, A, "d");
+	(void)write_file(&g, B, OBJECT_ROOT, "ids", 1);
+	cover(&g, A, dir);
+	(void)write_file(&g, A, dir, "a", 1);
+	isolate(&g, g.member, true);
+	cover(&g, B, dir);
+	OK(replica_lease_announce(g.fs[B]->replica, dir, &epoch));
+	isolate(&g, g.member, false);
+	pass_ms(500);
+	cover(&g, A, OBJECT_ROOT);
+	cover(&g, A, dir);
+	cover(&g, B, dir);
+	assert_int_equal(status_of(&g, A).connections, 1);
+	OK(vfs_create(g.fs[B], &g.c, dir, bytes_text("f"), 0644, flags, &h, &a));
+	assert_int_equal(vfs_create(g.fs[A], &g.c, dir, bytes_text("f"), 0644, flags, &second, &a),
+			 VS_ERR_EXIST);
+	vfs_release(g.fs[B], h);
+	mesh_free(g.m);
 }
 
 static void a_cluster_of_one_serves_clients_across_its_restart(void **state)
@@ -642,6 +723,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(a_listing_is_fetched_by_pages_and_only_once),
+		cmocka_unit_test(what_changes_during_its_fetch_is_not_cached),
 		cmocka_unit_test(a_small_file_takes_one_proposal),
 		cmocka_unit_test(a_client_that_caches_too_much_begins_anew),
 		cmocka_unit_test(a_silent_client_delays_only_changes_of_what_it_has),
@@ -652,6 +734,7 @@ int main(void)
 		cmocka_unit_test(a_file_removed_during_a_failover_stays_open),
 		cmocka_unit_test(a_file_stays_open_while_the_session_lasts),
 		cmocka_unit_test(an_exclusive_create_has_one_winner),
+		cmocka_unit_test(a_new_lease_needs_a_new_announcement),
 		cmocka_unit_test(a_cluster_of_one_serves_clients_across_its_restart),
 		cmocka_unit_test(a_client_that_returns_has_lost_only_its_locks),
 		cmocka_unit_test(an_unmount_ends_the_session_at_once),
