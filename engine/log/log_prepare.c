@@ -110,6 +110,7 @@ enum vs_err prepare_spare(struct log *l)
 		vs_assert(!s->pins && s->info.state == LOG_SEG_FREE); /* E26 */
 		err = segment_pin(l, s);
 	}
+	s->unwritten = s->info.used_bytes; /* of its earlier life */
 	s->info = (struct log_segment){
 		.id = l->next_id++,
 		.slot = s->info.slot,
@@ -119,7 +120,6 @@ enum vs_err prepare_spare(struct log *l)
 	};
 	s->bytes = l->config.segment_bytes;
 	s->cut = 0;
-	s->unwritten = RECORD_BLOCK;
 	s->streamed = false;
 	if (!err) {
 		mutex_unlock(&l->mutex);

@@ -429,6 +429,36 @@ static void only_a_fast_stream_leaves_the_page_cache(void **state)
 	assert_int_equal(cache_drops_after(60u << 10, 1000000), 0);
 }
 
+static void a_recycled_segment_gets_no_zeros(void **state)
+{
+	struct rig *r = rig_new(1);
+	struct log_segment first, active;
+	uint64_t writes;
+
+	(void)state;
+	r->config.segment_bytes = 1u << 20;
+	ok(rig_create(r));
+	ok(log_segment_get(r->l, 1, &first));
+	do {
+		ok(rig_append(r, LOG_TXN, 20, 100000, false));
+		ok(log_sync(r->l, r->last));
+		rig_checkpoint(r);
+		log_adopt(r->l, r->pos.segment);
+		if (r->pos.segment == 2 && !log_segment_get(r->l, 1, &active))
+			ok(log_free(r->l, 1));
+		ok(log_segment_get(r->l, r->pos.segment, &active));
+	} while (active.id == 1 || active.slot != first.slot);
+	env_mem_fail_mask(r->m, ENV_MEM_WRITE);
+	ok(log_prepare(r->l));
+	writes = env_mem_io_count(r->m);
+	for (unsigned n = 0; n < 100; n++) {
+		ok(rig_append(r, LOG_TXN, 20, 100, false));
+		ok(log_sync(r->l, r->last));
+	}
+	assert_int_equal(env_mem_io_count(r->m) - writes, 100);
+	rig_free(r);
+}
+
 static void preparing_a_segment_writes_only_its_header(void **state)
 {
 	struct rig *r = rig_new(1);
@@ -449,6 +479,7 @@ int main(void)
 		cmocka_unit_test(full_queue),
 		cmocka_unit_test(small_syncs_write_zeros_ahead),
 		cmocka_unit_test(only_a_fast_stream_leaves_the_page_cache),
+		cmocka_unit_test(a_recycled_segment_gets_no_zeros),
 		cmocka_unit_test(preparing_a_segment_writes_only_its_header),
 		cmocka_unit_test(recycle_F50_E22_E26),
 		cmocka_unit_test(reader_holds_freed_segment_F81_E26),
