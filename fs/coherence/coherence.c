@@ -90,8 +90,6 @@ static void observe(void *arg, const struct txn_effect *e)
 		turn_note_refusal(fs, e->object);
 	if (e->kind == TXN_RECORD_WRITTEN)
 		turn_note_success(fs, e->object);
-	if (e->kind == TXN_RECORD_WRITTEN || e->kind == TXN_RECORD_UPDATED)
-		atomic_store_explicit(&fs->last_changed, e->object, memory_order_relaxed);
 	if (e->kind == TXN_RECORD_WRITTEN && (i = inode_find(&fs->table, e->object))) {
 		i->foreign_changes++;
 		inode_put(&fs->table, i);

@@ -27,15 +27,18 @@ struct stager {
 	struct flight flight[FLIGHTS];
 	uint32_t count; /* in flight */
 	struct pace pace;
+	/* Since the last moment without a window in flight: */
+	uint64_t index; /* the highest in the log that is known */
+	int64_t gaps; /* entries up to there that are neither an arrived window nor a step with some
+		       */
 };
 
 /* --- the threads --- */
 
-static enum vs_err propose(const struct flight *f)
+static enum vs_err propose(const struct flight *f, struct txn_result *out)
 {
 	struct fs *fs = f->fs;
 	const struct object_extent e = {.end = fs->chunk_bytes};
-	struct txn_result result;
 	int64_t allocated = 0;
 	struct txn t;
 	enum vs_err err;
@@ -46,18 +49,32 @@ static enum vs_err propose(const struct flight *f)
 	txn_chunk(&t, 0, fs->chunk_bytes, 1);
 	err = object_txn_extent(fs->keys, &t, f->content, e.start, e.end, &e, 0, &allocated);
 	if (!err)
-		err = replica_propose(fs->replica, &t, &result);
+		err = replica_propose(fs->replica, &t, out);
 	txn_fini(&t);
 	return err;
 }
 
-static void land(struct stager *s, struct flight *f, enum vs_err err) REQUIRES(s->mutex)
+/* A window has arrived at this index.  True: the log has got other entries while it was in flight.
+ */
+static bool met_others(struct stager *s, uint64_t index) REQUIRES(s->mutex)
 {
-	const uint64_t changed = atomic_exchange(&f->fs->last_changed, 0);
+	if (index > s->index) {
+		s->gaps += (int64_t)(index - s->index);
+		s->index = index;
+	}
+	/* The windows that are still in flight may be among them. */
+	if (--s->gaps < s->count)
+		return false;
+	s->gaps = 0;
+	return true;
+}
 
+static void land(struct stager *s, struct flight *f, enum vs_err err, uint64_t index)
+	REQUIRES(s->mutex)
+{
 	if (!err || err == VS_ERR_NO_QUORUM)
 		pace_note(&s->pace, replica_mono_ns(f->fs->replica) - f->began_ns,
-			  changed && changed != f->file);
+			  !err && met_others(s, index));
 	if (err == VS_ERR_NO_QUORUM)
 		f->unanswered = f->content;
 	f->content = 0;
@@ -71,6 +88,7 @@ static uint32_t fly(void *arg, bool timed_out)
 {
 	struct flight *f = arg;
 	struct stager *s = f->fs->stager;
+	struct txn_result result = {0};
 	enum vs_err err;
 
 	(void)timed_out;
@@ -80,9 +98,9 @@ static uint32_t fly(void *arg, bool timed_out)
 		if (f->rest_ns)
 			usleep((useconds_t)(f->rest_ns / 1000));
 		f->began_ns = replica_mono_ns(f->fs->replica);
-		err = propose(f);
+		err = propose(f, &result);
 		mutex_lock(&s->mutex);
-		land(s, f, err);
+		land(s, f, err, result.index);
 	}
 	mutex_unlock(&s->mutex);
 	return WORKER_IDLE;
@@ -192,7 +210,10 @@ static enum vs_err launch(struct stager *s, uint64_t file, uint64_t content, uin
 	f->file = file;
 	f->bytes = bytes;
 	f->rest_ns = s->pace.rest_ns;
-	s->count++;
+	if (!s->count++) {
+		s->index = replica_last_index(f->fs->replica);
+		s->gaps = 0;
+	}
 	worker_wake(&f->worker);
 	return VS_OK;
 }
@@ -259,6 +280,13 @@ enum vs_err stage_find(struct fs *fs, const struct inode *i, uint64_t content, u
 		err = object_extents(fs->keys, content, 0, UINT64_MAX, &e, 1, &count, &more);
 	*index = !err && count ? e.index : 0;
 	return err == VS_ERR_NOENT ? VS_OK : err;
+}
+
+void stage_note_step(struct fs *fs)
+{
+	mutex_lock(&fs->stager->mutex);
+	fs->stager->gaps--;
+	mutex_unlock(&fs->stager->mutex);
 }
 
 enum vs_err stage_txn_remove(struct fs *fs, struct txn *t, uint64_t content)

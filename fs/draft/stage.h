@@ -34,6 +34,8 @@ bool stage_is_in_flight(struct fs *fs, uint64_t content);
 /* Wait for a staged content, and find its chunk; *index is 0 if it has none.  As stage_window. */
 enum vs_err VS_MUST_USE stage_find(struct fs *fs, const struct inode *i, uint64_t content,
 				   uint64_t *index);
+/* A step with staged windows is about to be proposed; those in flight need not yield to it. */
+void stage_note_step(struct fs *fs);
 /* Add the removal of a content that stage_find has found.  VS_ERR_CHANGED: it is gone. */
 enum vs_err VS_MUST_USE stage_txn_remove(struct fs *fs, struct txn *t, uint64_t content);
 

@@ -91,11 +91,14 @@ static enum vs_err VS_MUST_USE step_runs(struct step *s, struct txn *t, const st
 /* This follows step_runs, whose references keep the chunks. */
 static enum vs_err VS_MUST_USE step_unstage(const struct step *s, struct txn *t)
 {
+	const uint32_t changes = t->changes;
 	enum vs_err err = VS_OK;
 
 	for (uint32_t n = 0; n < s->count && !err; n++)
 		if (s->run[n].staged)
 			err = stage_txn_remove(s->fs, t, s->run[n].staged);
+	if (!err && t->changes != changes)
+		stage_note_step(s->fs);
 	return err;
 }
 

@@ -118,7 +118,6 @@ enum vs_err record_propose(struct fs *fs, const struct txn *t, struct vfs_call *
 
 	if (err)
 		return err;
-	atomic_store_explicit(&fs->last_changed, i ? i->id : OBJECT_ROOT, memory_order_relaxed);
 	if (c)
 		c->index = r.index;
 	if (i)

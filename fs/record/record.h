@@ -38,9 +38,6 @@ struct fs {
 	struct worker committer, sweeper;
 	_Atomic uint64_t fragmented[FS_FRAGMENTED_MAX]; /* files to look at; 0: none */
 
-	/* An event for fs/draft: an object that some node has just changed; 0: none. */
-	_Atomic uint64_t last_changed;
-
 	_Atomic uint64_t dirty_bytes, commits, errors;
 	_Atomic(enum vs_err) last_error;
 

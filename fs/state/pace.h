@@ -25,7 +25,7 @@ struct pace {
 };
 
 void pace_init(struct pace *p);
-/* A chunk took latency_ns.  changed: something else has changed since the previous one. */
+/* A chunk took latency_ns.  changed: another change was made meanwhile. */
 void pace_note(struct pace *p, uint64_t latency_ns, bool changed);
 
 #endif
