@@ -140,10 +140,18 @@ enum vs_err sublease_barrier(struct replica *r, uint64_t id, const struct vs_can
 	uint8_t body[8 + sizeof c->wanted];
 	struct writer w = writer_of(body, sizeof body);
 	struct call call = {.kind = WIRE_BARRIER, .cancel = cancel};
+	bool settled = true, names = true;
 	enum vs_err err;
 
-	writer_le64(&w, id);
 	mutex_lock(&c->mutex);
+	/*
+	 * The member's lease covers an object that this client is changing.  But other nodes may
+	 * see that change before the member has applied it, so only a full barrier will do.
+	 */
+	lease_changes_uncover(c->proposed, id, &settled, &names);
+	if (!settled)
+		id = 0;
+	writer_le64(&w, id);
 	take_wanted(c, id, &w);
 	c->stats.barriers++;
 	mutex_unlock(&c->mutex);

@@ -719,6 +719,44 @@ static void system_keys_and_other_sessions_are_out_of_reach(void **state)
 	mesh_free(g.m);
 }
 
+static void *close_root(void *group)
+{
+	const struct vfs_setattr to = {.set = VFS_SET_MODE, .mode = 0700};
+	struct group *g = group;
+	struct vfs_attr a;
+
+	vs_assert(!vfs_setattr(g->fs[A], &g->c, OBJECT_ROOT, &to, &a));
+	return NULL;
+}
+
+static uint32_t root_mode(struct group *g, uint32_t id)
+{
+	struct vfs_attr a;
+
+	OK(vfs_getattr(g->fs[id], OBJECT_ROOT, &a));
+	return a.mode & 0777;
+}
+
+static void a_client_sees_its_own_change_when_others_do(void **state)
+{
+	pthread_t thread;
+	struct group g;
+	uint32_t leader;
+
+	(void)state;
+	begin(&g);
+	leader = mesh_leader(g.m);
+	cover(&g, A, OBJECT_ROOT);
+	mesh_set_link(g.m, leader, g.member, &(struct mesh_link){.delay_ms = 30});
+	assert_int_equal(pthread_create(&thread, NULL, close_root, &g), 0);
+	while (root_mode(&g, leader) != 0700)
+		usleep(1000);
+	OK(cache_fresh(g.fs[A], OBJECT_ROOT, 0, NULL));
+	assert_int_equal(root_mode(&g, A), 0700);
+	assert_int_equal(pthread_join(thread, NULL), 0);
+	mesh_free(g.m);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -727,6 +765,7 @@ int main(void)
 		cmocka_unit_test(a_small_file_takes_one_proposal),
 		cmocka_unit_test(a_client_that_caches_too_much_begins_anew),
 		cmocka_unit_test(a_silent_client_delays_only_changes_of_what_it_has),
+		cmocka_unit_test(a_client_sees_its_own_change_when_others_do),
 		cmocka_unit_test(damage_on_the_way_is_noticed),
 		cmocka_unit_test(a_proposal_whose_reply_is_lost_happens_once),
 		cmocka_unit_test(a_proposal_that_is_late_does_not_happen_again),
