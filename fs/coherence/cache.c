@@ -90,11 +90,6 @@ bool cache_is_current(struct fs *fs, uint64_t id)
 	       (fs->coherence->grants && replica_lease_covers(fs->replica, id).object);
 }
 
-bool cache_spares_round(struct fs *fs, uint64_t id)
-{
-	return coherence_is_shared(fs) && cache_is_current(fs, id);
-}
-
 static enum vs_err VS_MUST_USE fresh(struct fs *fs, uint64_t id, const struct vs_cancel *cancel)
 {
 	struct object_raw raw;

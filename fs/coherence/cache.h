@@ -32,9 +32,6 @@ void cache_pass_fences(struct fs *fs, uint64_t id, uint32_t caller);
 enum vs_err VS_MUST_USE cache_fresh_child(struct fs *fs, uint64_t id);
 /* Whether this node has every acknowledged change of the object.  Does not block. */
 bool cache_is_current(struct fs *fs, uint64_t id);
-/* The same in a cluster, where what is read is durable too: a change without effect needs no round.
- */
-bool cache_spares_round(struct fs *fs, uint64_t id);
 /* Call before building a create in dir.  *epoch is for deferred_add; 0: do not defer. */
 enum vs_err VS_MUST_USE cache_prepare_create(struct fs *fs, uint64_t dir, uint64_t *epoch);
 /* Call after a rename has moved a name out of dir. */

@@ -5,8 +5,6 @@
 #include "fs/ops/ops.h"
 #include "fs/record/atime.h"
 
-#define TICK_NS 10000000 /* the coarsest clock that Linux uses for the times of files */
-
 enum vs_err vfs_getattr(struct fs *fs, uint64_t id, struct vfs_attr *out)
 {
 	return draft_stat_id(fs, id, out);
@@ -137,20 +135,9 @@ static bool needs_owner(const struct vfs_setattr *s)
 	       (s->set & (VFS_SET_MTIME | VFS_SET_MTIME_NOW)) == VFS_SET_MTIME;
 }
 
-/* cp -a and tar give each directory the owner that it has, just after they have set its times. */
-static bool repeats_owner(struct fs *fs, const struct vfs_setattr *s, const struct object *o)
-{
-	const int64_t age_ns = fs_now(fs) - o->ctime_ns;
-
-	return S_ISDIR(o->mode) && s->set && !(s->set & ~(uint32_t)(VFS_SET_UID | VFS_SET_GID)) &&
-	       (!(s->set & VFS_SET_UID) || s->uid == o->uid) &&
-	       (!(s->set & VFS_SET_GID) || s->gid == o->gid) && age_ns >= 0 && age_ns < TICK_NS;
-}
-
 static enum vs_err VS_MUST_USE set_build(struct fs *fs, struct vfs_call *c, struct inode *i,
 					 const struct vfs_setattr *s, struct txn *t)
 {
-	bool may_skip = cache_spares_round(fs, i->id);
 	struct object_raw raw;
 	struct object o;
 	enum vs_err err = record_get(fs, i->id, &raw, &o);
@@ -162,7 +149,6 @@ static enum vs_err VS_MUST_USE set_build(struct fs *fs, struct vfs_call *c, stru
 	/* The kernel sends an empty request for any user; a write removes privileges by itself. */
 	if (!s->set && c->uid && c->uid != o.uid)
 		return VS_OK;
-	may_skip = may_skip && repeats_owner(fs, s, &o);
 	set_owner(c, s, &o);
 	if (chowns(s) && xattr_has_caps(fs, i->id, &o))
 		err = xattr_txn_drop_caps(fs, t, i->id);
@@ -170,7 +156,7 @@ static enum vs_err VS_MUST_USE set_build(struct fs *fs, struct vfs_call *c, stru
 		err = xattr_chmod(fs, t, i->id, &o);
 	if (!err && S_ISDIR(o.mode) && (s->set & (VFS_SET_MODE | VFS_SET_UID | VFS_SET_GID)))
 		err = xattr_txn_drop(fs, t, i->id, &o, VFS_XATTR_MADE);
-	if (err || (may_skip && txn_is_empty(t)))
+	if (err)
 		return err;
 	set_times(fs, inode_draft(i), s, &o);
 	record_txn_put(t, i->id, &o, &raw);

@@ -24,7 +24,6 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/statfs.h>
-#include <time.h>
 #include <unistd.h>
 
 #include <cmocka.h>
@@ -210,29 +209,17 @@ static int64_t ctime_of(const struct side *s, const struct op *o)
 	return st.st_ctim.tv_sec * INT64_C(1000000000) + st.st_ctim.tv_nsec;
 }
 
-/* In a cluster, a chown may keep a directory's ctime that is under 10 ms old (docs/posix.md). */
-static bool may_keep_ctime(const struct op *o, int64_t ctime_ns)
-{
-	struct timespec now;
-
-	clock_gettime(CLOCK_REALTIME, &now);
-	return (cluster.count > 1 || cluster.clients) &&
-	       (o->call == C_CHOWN || o->call == C_LCHOWN || o->call == C_FCHOWN) &&
-	       now.tv_sec * INT64_C(1000000000) + now.tv_nsec - ctime_ns < 10000000;
-}
-
 static void compare_call(uint64_t seed, uint32_t at, const struct op *o)
 {
 	/* Only for some calls, because stat refreshes the kernel's attributes. */
 	bool timed = o->n % 7 < 2 && o->call != C_CLOSE && o->call != C_MAP_WRITE;
 	int64_t mount_ctime = timed ? ctime_of(&mount_side, o) : 0;
-	bool may_keep = may_keep_ctime(o, mount_ctime);
 	int64_t plain_ctime = ctime_of(&plain_side, o);
 	struct result p = syscalls_perform(&plain_side, o), m = syscalls_perform(&mount_side, o);
 	const char *fault = equal(o, &m, &p) ? NULL : "the results differ";
 
 	/* The clock of ext4 is coarse, so an unchanged time there proves nothing. */
-	if (!fault && timed && !may_keep && !p.err && ctime_of(&plain_side, o) != plain_ctime &&
+	if (!fault && timed && !p.err && ctime_of(&plain_side, o) != plain_ctime &&
 	    ctime_of(&mount_side, o) == mount_ctime)
 		fault = "ctime did not change";
 	if (!fault)

@@ -214,16 +214,6 @@ enum vs_err scene_chmod(struct scene *s)
 	return err ? err : vfs_setattr(s->fs[s->id], &s->c, a.id, &to, &a);
 }
 
-enum vs_err scene_chown(struct scene *s)
-{
-	struct vfs_setattr to = {.set = VFS_SET_UID,
-				 .uid = (uint32_t)strtoul(s->word[3], NULL, 10)};
-	struct vfs_attr a;
-	enum vs_err err = scene_walk(s, &a);
-
-	return err ? err : vfs_setattr(s->fs[s->id], &s->c, a.id, &to, &a);
-}
-
 enum vs_err scene_remove(struct scene *s)
 {
 	struct km_removal r = {.kind = *s->word[3] ? KM_RENAME : KM_RMDIR,

@@ -459,7 +459,6 @@ static const struct {
 	{"exit", scene_exit},
 	{"lag", do_lag},
 	{"within", do_within},
-	{"chown", scene_chown},
 	{"appends", do_appends},
 };
 
