@@ -10,6 +10,7 @@
 #include "tools/common/config_options.c" // NOLINT(bugprone-suspicious-include)
 #include "tools/common/config_s3.c"      // NOLINT(bugprone-suspicious-include)
 #include "tools/common/config_table.c"   // NOLINT(bugprone-suspicious-include)
+#include "tools/common/config_text.c"    // NOLINT(bugprone-suspicious-include)
 #include "tools/common/config_tier.c"    // NOLINT(bugprone-suspicious-include)
 #include "tools/common/suggest.c"        // NOLINT(bugprone-suspicious-include)
 #include "tools/common/units.c"          // NOLINT(bugprone-suspicious-include)

@@ -5,37 +5,11 @@
 #include "tools/common/units.h"
 
 #include <ctype.h>
-#include <stdarg.h>
 #include <string.h>
 #include <sys/mount.h>
 
 #define OPTION_MAX 4096u /* bytes of one option, unescaped */
 #define SEGMENT_CHUNKS 4 /* a segment holds at least this many chunks */
-
-enum vs_err config_error(char *why, const char *format, ...)
-{
-	va_list ap;
-
-	va_start(ap, format);
-	vsnprintf(why, CONFIG_WHY_MAX, format, ap);
-	va_end(ap);
-	for (char *p = why; *p; p++)
-		if (iscntrl((unsigned char)*p))
-			*p = '?';
-	return VS_ERR_CONFIG;
-}
-
-static int fold(char c)
-{
-	return c == '_' ? '-' : tolower((unsigned char)c);
-}
-
-bool config_same_name(const char *a, const char *b)
-{
-	for (; *a && fold(*a) == fold(*b); a++)
-		b++;
-	return !*a && !*b;
-}
 
 /* --- option lists --- */
 

@@ -9,6 +9,7 @@
  *   config_tier.c     the address of the object store
  *   config_s3.c       the S3 endpoint
  *   config_mount.c    the options of mount(8) and libfuse
+ *   config_text.c     error messages and names
  */
 #ifndef VS_TOOLS_CONFIG_INT_H
 #define VS_TOOLS_CONFIG_INT_H
