@@ -31,7 +31,7 @@
 #include <sanitizer/common_interface_defs.h>
 #endif
 
-#define FIBERS 512u
+#define FIBERS 8192u
 #define GROUPS 8u
 #define STACK_BYTES (1u << 20)
 #define TURN_NS 1000u
@@ -171,7 +171,7 @@ static uint32_t list_ready(uint32_t ready[FIBERS])
 {
 	uint32_t count = 0;
 
-	for (uint32_t word = 0; word < FIBERS / 64; word++) {
+	for (uint32_t word = 0; word < (fibers + 63) / 64; word++) {
 		for (uint64_t bits = awake[word]; bits; bits &= bits - 1) {
 			uint32_t i = 64 * word + (uint32_t)__builtin_ctzll(bits);
 
@@ -185,7 +185,8 @@ static uint32_t list_ready(uint32_t ready[FIBERS])
 static struct fiber *choose(void)
 {
 	for (;;) {
-		uint32_t ready[FIBERS], count;
+		static uint32_t ready[FIBERS];
+		uint32_t count;
 
 		now_ns += TURN_NS;
 		if (next_wake_ns <= now_ns)

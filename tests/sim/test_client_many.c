@@ -1,10 +1,11 @@
 /*
- * test_client_many: a thousand clients of three members, with real threads.  Each caches one
- * record, and must hear of its change; a change of another record must cost none of them anything.
+ * test_client_many: a thousand clients of three members.  Each caches one record, and must hear
+ * of its change; a change of another record must cost none of them anything.
  *
  * test-suite: long
  */
 #include "engine/object/object.h"
+#include "tests/lib/coop.h"
 #include "tests/lib/mesh.h"
 
 #include <setjmp.h>
@@ -58,6 +59,14 @@ static uint64_t size_of(struct replica *r, uint64_t id)
 	return o.size;
 }
 
+static void await_grant(struct replica *r, uint64_t id)
+{
+	for (uint32_t n = 0; size_of(r, id) && !replica_lease_covers(r, id).object; n++) {
+		assert_true(n < 1000);
+		usleep(10000);
+	}
+}
+
 static struct service_stats sum_of(struct mesh *m)
 {
 	struct service_stats sum = {0}, one;
@@ -74,12 +83,14 @@ static struct service_stats sum_of(struct mesh *m)
 static void a_thousand_clients_stay_coherent(void **state)
 {
 	struct client **clients = calloc(CLIENTS, sizeof(struct client *));
-	struct mesh *m = mesh_new(NODES, 60000);
+	struct mesh *m;
 	struct replica *writer;
 	uint64_t recalls;
 
 	(void)state;
 	assert_non_null(clients);
+	coop_begin(1, 30);
+	m = mesh_new(NODES, 60000);
 	for (uint32_t id = 1; id <= NODES; id++) {
 		replica_lease_attach(mesh_replica(m, id), LEASE_MS, recall_nothing, NULL);
 		OK(replica_barrier(mesh_replica(m, id)));
@@ -96,10 +107,13 @@ static void a_thousand_clients_stay_coherent(void **state)
 		set_size(writer, SHARED, size);
 		for (uint32_t n = 0; n < CLIENTS; n++)
 			assert_int_equal(size_of(client_replica(clients[n]), SHARED), size);
+		for (uint32_t n = 0; n < CLIENTS; n++)
+			await_grant(client_replica(clients[n]), SHARED);
 	}
 	recalls = sum_of(m).recalls;
 	for (uint64_t size = 1; size <= 100; size++)
 		set_size(mesh_replica(m, 1), UNSHARED, size);
+	assert_true(recalls >= CLIENTS);
 	assert_int_equal(sum_of(m).recalls, recalls);
 	assert_true(sum_of(m).watch_bytes <= CLIENTS * UINT64_C(1024));
 	assert_int_equal(sum_of(m).expired_sessions, 0);

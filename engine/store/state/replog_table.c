@@ -90,11 +90,12 @@ enum vs_err replog_grow(struct replog *r, uint64_t last)
 
 struct log_position replog_behind(const struct replog *r, uint64_t index)
 {
-	const struct replog_slot *e = &r->slot[index & (r->cap - 1)];
+	const struct replog_slot *e;
 
 	vs_assert(index >= r->base.index && index <= r->last);
 	if (index == r->base.index)
 		return r->base;
+	e = &r->slot[index & (r->cap - 1)];
 	return (struct log_position){
 		.segment = e->segment,
 		.off = e->off + record_len(e->meta_len, e->data_len),
