@@ -22,7 +22,7 @@ static enum vs_err VS_MUST_USE step_data(struct step *s, struct txn *t)
 	for (const struct run *r = s->run; r < s->run + s->count; r++) {
 		if (r->index)
 			continue;
-		first = first ? first : r->p;
+		first = total ? first : r->p;
 		joined = joined && r->p == first + total;
 		total += r->len;
 	}

@@ -559,7 +559,7 @@ static void a_new_lease_needs_a_new_announcement(void **state)
 static void a_cluster_of_one_serves_clients_across_its_restart(void **state)
 {
 	struct vfs_handle *h;
-	struct vfs_attr a;
+	struct vfs_attr a = {0};
 	struct group g;
 
 	(void)state;

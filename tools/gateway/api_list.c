@@ -69,6 +69,7 @@ static enum fault page_begin(struct page *p, struct api_call *c, const char *roo
 	*p = (struct page){.call = c,
 			   .prefix = param(c, "prefix"),
 			   .delimiter = param(c, "delimiter"),
+			   .after = "",
 			   .url_encoded = encoding};
 	(void)api_xml_begin(c, root);
 	if (encoding && strcmp(encoding, "url") != 0)
