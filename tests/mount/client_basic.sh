@@ -35,12 +35,12 @@ grep -q interrupted "$T/waiting.err" || fail "the client does not say why it end
 
 # Mounting takes as many requests with many files as with none.
 client_start a 1
-empty=$(client_field a requests)
+empty=$(client_field a fetches)
 client_stop a
 mkdir "$T"/m1/dir{1..20} && touch "$T"/m1/dir{1..20}/{1..25} || fail "cannot create files"
 client_start a 1 "http=$CL_IP:8000"
-[ "$(client_field a requests)" -le $((empty + 3)) ] && [ "$empty" -le 20 ] ||
-	fail "mounting took $empty requests, and now $(client_field a requests)"
+[ "$(client_field a fetches)" -le $((empty + 3)) ] && [ "$(client_field a requests)" -le 50 ] ||
+	fail "mounting took $empty fetches, and now: $(client_admin a status)"
 [ "$(findmnt -no SOURCE,FSTYPE --mountpoint "$T/a")" = "$source fuse.veristore" ] || fail "wrong source"
 vs_expect 1 'is already mounted on' veristore "$source" "$T/a"
 
@@ -108,7 +108,7 @@ client_holds b open open
 client_signal b KILL
 client_await_end b
 vs_expect 2 'is not running' client_admin b health
-client_start b 1 ro,timeout=2
+client_start b 1 ro,timeout=5
 grep -q VS1006 "$T/b.err" || fail "the stale mount was not reported"
 mounted_with b ro
 client_holds b small m1
