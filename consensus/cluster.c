@@ -132,10 +132,14 @@ static enum vs_err recover(void *arg, const struct roster *r, const struct roste
 	return witness_recover(c->witness, r, h, record.session);
 }
 
-static void node_applied(void *arg, const struct log_record *rec)
+static void node_applied(void *arg, const struct log_record *rec, bool happened)
 {
 	struct cluster *c = arg;
 
+	if (!happened) {
+		service_refused(c->service, rec->meta);
+		return;
+	}
 	witness_applied(c->witness, rec);
 	service_applied(c->service, rec->index, rec->meta);
 	cluster_revocation_applied(c, rec);

@@ -2,6 +2,7 @@
 #include "consensus/replica_int.h"
 
 #include "consensus/lease/witness.h"
+#include "consensus/service/session.h"
 #include "engine/snapshot/snapshots.h"
 #include "engine/store/store_tier.h"
 
@@ -213,10 +214,13 @@ static void on_refused_effect(void *arg, const struct txn_effect *e)
 								.object = e->object});
 }
 
-static void on_applied(void *arg, const struct log_record *rec, bool happened)
+static void on_applied(void *arg, const struct log_record *rec, bool happened, bool own)
 {
 	const struct local_replica *r = arg;
 
+	/* What this node proposes for a client is another mount's change too. */
+	if (own && !session_of_txn(rec->meta))
+		return;
 	if (happened)
 		txn_decode_effects(rec->meta, r->observe, r->observe_arg);
 	else

@@ -101,6 +101,19 @@ static bool on_change(struct client *c, const struct wire_message *m)
 	return true;
 }
 
+static void on_refusal(struct client *c, const struct wire_message *m)
+{
+	struct reader r = wire_reader(m);
+	const struct txn_effect e = {.kind = TXN_NEEDS_RECORD,
+				     .refused = true,
+				     .object = reader_le64(&r)};
+
+	mutex_lock(&c->callback_mutex);
+	if (c->observe)
+		c->observe(c->observe_arg, &e);
+	mutex_unlock(&c->callback_mutex);
+}
+
 static void on_grant(struct client *c, const struct wire_message *m)
 {
 	struct reader r = wire_reader(m);
@@ -166,6 +179,9 @@ bool client_receive(struct client *c, struct wire_message *m)
 		break;
 	case WIRE_QUESTION:
 		on_question(c, m);
+		break;
+	case WIRE_REFUSED:
+		on_refusal(c, m);
 		break;
 	default:
 		is_valid = false;

@@ -87,8 +87,8 @@ struct node_config {
 	/* The same for NODE_REBUILD_*. */
 	void (*rebuild_request)(void *arg, uint32_t from, uint16_t kind, uint64_t token,
 				struct bytes body);
-	/* A transaction has taken effect.  In log order, without the node's mutex; may be NULL. */
-	void (*applied)(void *arg, const struct log_record *rec);
+	/* A transaction has had its turn.  In log order, without the node's mutex; may be NULL. */
+	void (*applied)(void *arg, const struct log_record *rec, bool happened);
 	void *arg; /* of the functions above */
 };
 
@@ -149,12 +149,12 @@ enum vs_err VS_MUST_USE node_wait(struct node *n, uint64_t index);
 void node_sleep(struct node *n, uint32_t ms);
 
 /*
- * Called for each transaction that another node proposed, whether or not it happened,
+ * Called for each transaction, whether or not it happened and whether this node proposed it,
  * in log order, from the thread that applies: it must be quick and call neither
  * the node nor the store's changes.  After setting another (or NULL) the old one
  * is not called any more.
  */
-typedef void (*node_seen_fn)(void *arg, const struct log_record *rec, bool happened);
+typedef void (*node_seen_fn)(void *arg, const struct log_record *rec, bool happened, bool own);
 void node_set_observer(struct node *n, node_seen_fn seen, void *arg);
 
 /* For store_set_fetch, arg is the node: data of a damaged chunk from another node. */

@@ -102,15 +102,15 @@ static void on_record(void *arg, const struct log_record *rec, bool happened)
 	a->at_mark |= rec->type == LOG_CHECKPOINT;
 	if (rec->type != LOG_TXN)
 		return;
-	if (happened && n->cfg.applied)
-		n->cfg.applied(n->cfg.arg, rec);
+	if (n->cfg.applied)
+		n->cfg.applied(n->cfg.arg, rec, happened);
 	err = txn_reader_init(&r, rec->meta);
 	vs_assert(!err || !happened);
-	if (err || node_slots_owns(n, r.session))
+	if (err)
 		return;
 	mutex_lock(&a->observer_mutex);
 	if (a->observer)
-		a->observer(a->observer_arg, rec, happened);
+		a->observer(a->observer_arg, rec, happened, node_slots_owns(n, r.session));
 	mutex_unlock(&a->observer_mutex);
 }
 

@@ -177,6 +177,15 @@ void service_applied(struct service *s, uint64_t index, struct bytes meta)
 	mutex_unlock(&s->mutex);
 }
 
+void service_refused(struct service *s, struct bytes meta)
+{
+	if (!s->count)
+		return;
+	mutex_lock(&s->mutex);
+	watch_report_refusal(s, meta);
+	mutex_unlock(&s->mutex);
+}
+
 void service_stats(struct service *s, struct service_stats *out)
 {
 	mutex_lock(&s->mutex);

@@ -62,8 +62,9 @@ enum vs_err VS_MUST_USE service_new(const struct service_config *config, struct 
 void service_stop(struct service *s);
 void service_free(struct service *s);
 
-/* Call for each transaction that took effect, in log order. */
+/* Call one of these for each transaction, in log order. */
 void service_applied(struct service *s, uint64_t index, struct bytes meta);
+void service_refused(struct service *s, struct bytes meta);
 /* For lease_config. */
 bool service_recall(struct service *s, uint64_t party, const struct lease_change *change);
 bool service_has_reservations(struct service *s);

@@ -173,6 +173,7 @@ uint64_t watch_mark(const struct service *s);
 bool watch_changed_since(const struct service *s, uint64_t id, uint64_t mark);
 /* Report a transaction to the clients that it concerns. */
 void watch_report(struct service *s, uint64_t index, struct bytes meta);
+void watch_report_refusal(struct service *s, struct bytes meta);
 
 /* --- recall.c; all need the mutex --- */
 

@@ -83,9 +83,16 @@ static enum vs_err VS_MUST_USE decode(uint64_t id, struct bytes value, struct se
 	return reader_done(&r) ? VS_OK : VS_ERR_CORRUPT_VALUE;
 }
 
-uint64_t session_of_slot(const struct txn_item *it)
+uint64_t session_of_txn(struct bytes meta)
 {
-	return it->kind == TXN_PUT_SELF ? id_of(it->key, SLOT_KEY) : 0;
+	struct txn_reader r;
+	struct txn_item it;
+	enum vs_err err = txn_reader_init(&r, meta);
+
+	while (!err && !(err = txn_reader_next(&r, &it)))
+		if (it.kind == TXN_PUT_SELF && id_of(it.key, SLOT_KEY))
+			return id_of(it.key, SLOT_KEY);
+	return 0;
 }
 
 uint64_t session_of_record(const struct txn_item *it, uint64_t *generation)

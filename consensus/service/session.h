@@ -77,9 +77,9 @@ enum vs_err VS_MUST_USE session_sweep(struct keyspace *ks, uint64_t id);
 /* The lowest id from *id on that has the mark.  VS_ERR_END. */
 enum vs_err VS_MUST_USE session_next_ended(struct keyspace *ks, uint64_t *id);
 
-/* The session whose slot this item changes; else 0. */
-uint64_t session_of_slot(const struct txn_item *it);
-/* The session whose record it changes; else 0.  *generation: UINT64_MAX if it ends. */
+/* The session that proposed an encoded transaction; 0: no client did. */
+uint64_t session_of_txn(struct bytes meta);
+/* The session whose record an item changes; else 0.  *generation: UINT64_MAX if it ends. */
 uint64_t session_of_record(const struct txn_item *it, uint64_t *generation);
 
 #endif

@@ -156,7 +156,7 @@ static void concern_observers(void *arg, const struct txn_effect *e)
 		concern(arg, entry.object, WATCH_SEEN, false);
 }
 
-/* Find the origin, and close the connections whose attachment the transaction ends. */
+/* Close the connections whose attachment the transaction ends. */
 static void follow_sessions(struct report *r, struct txn_reader items)
 {
 	struct txn_item it;
@@ -167,8 +167,6 @@ static void follow_sessions(struct report *r, struct txn_reader items)
 		for (struct connection *c = id ? r->service->connections : NULL; c; c = c->next)
 			if (c->session_id == id && c->generation < generation)
 				connection_close(c);
-		if (!r->origin)
-			r->origin = session_of_slot(&it);
 	}
 }
 
@@ -191,7 +189,7 @@ static void send_change(struct connection *c, bool own, uint64_t index, const st
 
 void watch_report(struct service *s, uint64_t index, struct bytes meta)
 {
-	struct report r = {.service = s};
+	struct report r = {.service = s, .origin = session_of_txn(meta)};
 	struct txn_reader all, items;
 	struct txn_item it;
 	struct txn changes;
@@ -217,4 +215,34 @@ void watch_report(struct service *s, uint64_t index, struct bytes meta)
 			send_change(c, c->session_id == r.origin, index, &changes);
 	}
 	txn_fini(&changes);
+}
+
+/* Only a client that is in use can be in the way.  It is to hear of the next record too. */
+static void report_refusal(void *arg, const struct txn_effect *e)
+{
+	const struct report *r = arg;
+	const uint64_t now = service_now_ms(r->service);
+
+	for (struct watch *w = NULL;
+	     e->kind == TXN_RECORD_WRITTEN && (w = watch_next(r->service, w, e->object));) {
+		struct connection *c = w->connection;
+		uint8_t *flags = &w->flags[e->object % WATCH_IDS];
+		struct wire_message *m;
+
+		if (!(*flags & WATCH_SEEN) || c->session_id == r->origin ||
+		    now >= c->lease_until_ms)
+			continue;
+		*flags |= WATCH_RECORD;
+		m = wire_message_new(WIRE_REFUSED, 8);
+		if (m)
+			writer_le64(&m->body, e->object);
+		wire_queue(c->wire, m);
+		wire_flush_soon(c->wire);
+	}
+}
+
+void watch_report_refusal(struct service *s, struct bytes meta)
+{
+	txn_decode_effects(meta, report_refusal,
+			   &(struct report){.service = s, .origin = session_of_txn(meta)});
 }

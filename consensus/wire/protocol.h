@@ -60,6 +60,7 @@ enum wire_kind {
 	WIRE_GRANT,      /* {u64 id, u8 enum wire_cover} under the lease in the header */
 	WIRE_RECALL,     /* u64 id, u64 dir (struct replica_recall) */
 	WIRE_QUESTION,
+	WIRE_REFUSED, /* u64 id: another session has failed to write that record */
 };
 
 enum wire_cover { WIRE_COVER_OBJECT = 1, WIRE_COVER_NAMES = 2 };

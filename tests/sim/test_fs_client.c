@@ -368,6 +368,83 @@ static void damage_on_the_way_is_noticed(void **state)
 	mesh_free(g.m);
 }
 
+/* Each pair of a member's own mount, its two clients and another member's mount. */
+static void every_mount_keeps_a_file_that_another_removes(void **state)
+{
+	struct vfs_handle *h[4][4];
+	uint32_t mounts[] = {A, B, 0, 0};
+	struct group g;
+
+	(void)state;
+	begin(&g);
+	mesh_stop(g.m, B);
+	mesh_prepare_client(g.m, B, g.member, false);
+	mesh_start(g.m, B);
+	mounts[2] = g.member;
+	mounts[3] = g.other;
+	for (uint32_t n = 0; n < 16; n++) {
+		const uint32_t reader = mounts[n / 4], remover = mounts[n % 4];
+
+		h[n / 4][n % 4] =
+			open_file(&g, reader, write_file(&g, remover, OBJECT_ROOT, "f", 10000), 0);
+		OK(vfs_unlink(g.fs[remover], &g.c, OBJECT_ROOT, bytes_text("f")));
+	}
+	pass_ms(4 * GRACE_MS);
+	for (uint32_t n = 0; n < 16; n++) {
+		expect_byte(&g, mounts[n / 4], h[n / 4][n % 4], 9000, 'f');
+		vfs_release(g.fs[mounts[n / 4]], h[n / 4][n % 4]);
+	}
+	mesh_free(g.m);
+}
+
+struct appender {
+	struct group *g;
+	uint32_t id;
+	uint64_t file;
+	bool stop;
+};
+
+static void append_line(struct group *g, uint32_t id, uint64_t file)
+{
+	struct vfs_handle *h = open_file(g, id, file, VFS_OPEN_WRITE | VFS_OPEN_APPEND);
+	struct vfs_call c = {0};
+
+	OK(vfs_write(g->fs[id], &c, h, 0, "line\n", 5, false));
+	OK(vfs_flush(g->fs[id], &c, h));
+	vfs_release(g->fs[id], h);
+}
+
+static void *append_all_the_time(void *arg)
+{
+	const struct appender *a = arg;
+
+	for (uint32_t n = 0; n < 3000 && !a->stop; n++)
+		append_line(a->g, a->id, a->file);
+	return NULL;
+}
+
+static void a_distant_client_gets_its_turn_to_append(void **state)
+{
+	struct group g;
+	struct appender near = {&g, B, 0, false};
+	pthread_t thread;
+	uint64_t before;
+
+	(void)state;
+	begin(&g);
+	near.file = write_file(&g, B, OBJECT_ROOT, "log", 10000);
+	mesh_set_link(g.m, A, g.member, &(struct mesh_link){.delay_ms = 10});
+	mesh_set_link(g.m, g.member, A, &(struct mesh_link){.delay_ms = 10});
+	assert_int_equal(pthread_create(&thread, NULL, append_all_the_time, &near), 0);
+	before = status_of(&g, A).proposals;
+	for (uint32_t n = 0; n < 5; n++)
+		append_line(&g, A, near.file);
+	assert_in_range(status_of(&g, A).proposals - before, 5, 20);
+	near.stop = true;
+	assert_int_equal(pthread_join(thread, NULL), 0);
+	mesh_free(g.m);
+}
+
 /* --- failover --- */
 
 static void isolate(struct group *g, uint32_t member, bool cut)
@@ -767,6 +844,8 @@ int main(void)
 		cmocka_unit_test(a_silent_client_delays_only_changes_of_what_it_has),
 		cmocka_unit_test(a_client_sees_its_own_change_when_others_do),
 		cmocka_unit_test(damage_on_the_way_is_noticed),
+		cmocka_unit_test(every_mount_keeps_a_file_that_another_removes),
+		cmocka_unit_test(a_distant_client_gets_its_turn_to_append),
 		cmocka_unit_test(a_proposal_whose_reply_is_lost_happens_once),
 		cmocka_unit_test(a_proposal_that_is_late_does_not_happen_again),
 		cmocka_unit_test(locks_and_unsaved_data_outlive_each_member),

@@ -470,10 +470,12 @@ static void late_refusal(void **state)
 	end();
 }
 
-static void checkpoint_now(void *n, const struct log_record *rec, bool happened)
+static void checkpoint_now(void *n, const struct log_record *rec, bool happened, bool own)
 {
 	(void)happened;
 	(void)rec;
+	if (own)
+		return;
 	OK(store_checkpoint(((struct node *)n)->store, NULL));
 	node_maintain(n);
 }
