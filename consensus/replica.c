@@ -6,6 +6,11 @@ uint64_t replica_session(struct replica *r)
 	return r->session;
 }
 
+uint64_t replica_incarnation(struct replica *r)
+{
+	return atomic_load(&r->sessions_lost) + 1;
+}
+
 bool replica_clustered(const struct replica *r)
 {
 	return r->clustered;

@@ -27,6 +27,11 @@ struct replica;
 
 /* The session of this mount, which owns its pending and unlinked objects and its locks. */
 uint64_t replica_session(struct replica *r);
+/*
+ * It rises when a client's session has ended and begun again.  A proposal of an earlier
+ * txn.incarnation then fails with VS_ERR_LOST.  Always 1 with a store.
+ */
+uint64_t replica_incarnation(struct replica *r);
 bool replica_clustered(const struct replica *r);
 /* Whether a proposal can be expected to finish soon.  Always true without a cluster. */
 bool replica_has_leader(struct replica *r);

@@ -42,7 +42,7 @@ struct replica_ops {
 	bool (*knows_split_blocks)(struct replica *r);
 };
 
-/* Implementations embed this as their first member.  Only read_only changes once it is open. */
+/* Implementations embed this as their first member.  Only the atomics change once it is open. */
 struct replica {
 	const struct replica_ops *ops;
 	struct keyspace keyspace;
@@ -50,6 +50,7 @@ struct replica {
 	uint32_t chunk_bytes;
 	bool clustered;
 	_Atomic bool read_only;
+	_Atomic uint64_t sessions_lost;
 };
 
 #endif

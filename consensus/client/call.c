@@ -203,6 +203,8 @@ static enum vs_err VS_MUST_USE try_once(struct client *c, struct attempt *a, str
 	if (!err && a->session_began &&
 	    (is_overdue(c, a) || (call->sequence && a->session_began != c->began)))
 		err = VS_ERR_NO_QUORUM;
+	if (!err && call->incarnation && call->incarnation != replica_incarnation(&c->base))
+		err = VS_ERR_LOST;
 	if (err) {
 		free(m);
 		return err;

@@ -23,6 +23,16 @@ static bool has_leader(struct replica *r)
 	return has;
 }
 
+static bool has_flag(struct client *c, uint8_t flag)
+{
+	bool has;
+
+	mutex_lock(&c->mutex);
+	has = c->status.flags & flag;
+	mutex_unlock(&c->mutex);
+	return has;
+}
+
 static uint64_t mono_ns(struct replica *r)
 {
 	const struct client *c = client_of(r);
@@ -145,17 +155,17 @@ static bool ask(struct replica *r, uint64_t session, struct bytes question, uint
 /* --- space --- */
 
 /* receive.c takes the figures from the reply. */
-static bool measure_space(struct client *c, enum wire_space_action action)
+static enum vs_err measure_space(struct client *c, enum wire_space_action action)
 {
 	const uint8_t body = (uint8_t)action;
 	struct call call = {.kind = WIRE_SPACE, .part = {{&body, 1}}, .once = true};
 	enum vs_err err = client_call(c, &call);
 
 	free(call.reply);
-	return !err;
+	return err;
 }
 
-/* Without a member the last figures have to do. */
+/* Without a member, the last figures of the majority have to do: the next member is one of it. */
 static struct wire_space known_space(struct client *c)
 {
 	struct wire_space space;
@@ -168,6 +178,10 @@ static struct wire_space known_space(struct client *c)
 		(void)measure_space(c, WIRE_SPACE_MEASURE);
 	mutex_lock(&c->mutex);
 	space = c->status.space;
+	if (!c->attached) {
+		space.avail_bytes = space.majority_avail_bytes;
+		space.sure_bytes = space.majority_sure_bytes;
+	}
 	if (is_plenty && space.sure_bytes > c->bytes_since_status) {
 		space.avail_bytes -= c->bytes_since_status;
 		space.sure_bytes -= c->bytes_since_status;
@@ -181,7 +195,8 @@ static enum vs_err space(struct replica *r, struct replica_space *out)
 	const struct wire_space s = known_space(client_of(r));
 
 	*out = (struct replica_space){s.total_bytes, s.avail_bytes, s.sure_bytes};
-	return VS_OK;
+	/* Its certificate may have been replaced: fail the write, not only the close. */
+	return has_flag(client_of(r), WIRE_MAY_WRITE) ? VS_OK : VS_ERR_ROFS;
 }
 
 static enum vs_err majority_space(struct replica *r, struct replica_space *out)
@@ -217,7 +232,7 @@ static enum vs_err capacity(struct replica *r, uint64_t reserved_bytes,
 
 static bool wait_for_space(struct replica *r)
 {
-	return measure_space(client_of(r), WIRE_SPACE_WAIT);
+	return !measure_space(client_of(r), WIRE_SPACE_WAIT);
 }
 
 static void kick(struct replica *r)
@@ -382,6 +397,7 @@ void client_status(struct client *c, struct client_status *out)
 	mutex_lock(&c->mutex);
 	*out = c->stats;
 	out->session = c->base.session;
+	out->sessions_lost = c->base.sessions_lost;
 	out->cluster = c->status.cluster;
 	out->connected = c->attached;
 	out->has_majority = c->attached && c->status.flags & WIRE_KEEPS_UP;

@@ -33,7 +33,7 @@ struct call {
 	bool once;                           /* it does not wait for a connection */
 	bool urgent;                         /* a recall may be waiting for it */
 	uint64_t lease;                      /* for the header */
-	uint64_t sequence;                   /* of a proposal */
+	uint64_t sequence, incarnation;      /* of a proposal */
 
 	struct wire_message
 		*reply; /* the caller frees it; NULL if an attachment told the outcome */

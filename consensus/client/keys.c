@@ -271,6 +271,7 @@ static enum vs_err VS_MUST_USE send_txn(struct client *c, const struct txn *t, c
 				     {t->buf, t->len},
 				     {table, 4 * (size_t)checksum_blocks(t->data.len)}},
 			    .data = t->data,
+			    .incarnation = t->incarnation,
 			    .urgent = t->visible};
 	enum vs_err err;
 

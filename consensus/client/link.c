@@ -53,7 +53,8 @@ static const char *refusal_text(enum vs_err status)
 	case VS_ERR_ACCES:
 		return "the session belongs to a certificate with another name";
 	case VS_ERR_NO_QUORUM:
-		return "it has no contact with a majority of the members";
+		return "it has no contact with a majority of the members, or its disk cannot keep "
+		       "up";
 	default:
 		return vs_err_text(status);
 	}
@@ -81,7 +82,7 @@ static enum vs_err VS_MUST_USE take_attachment(struct client *c, const struct wi
 	c->next_id = c->ids_end = 0;
 	c->attached_ms = client_run_ms(c);
 	c->stats.connections++;
-	c->stats.sessions_lost += *lost;
+	c->base.sessions_lost += *lost;
 	cond_broadcast(&c->changed);
 	return VS_OK;
 }

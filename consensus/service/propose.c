@@ -6,12 +6,27 @@
 #include <stdlib.h>
 
 #define RESERVATION_LEN_MAX 2048u
+#define FULL_BYTES (UINT64_C(5) << 20) /* the largest chunk no longer fits */
 
 /* --- transactions --- */
 
-/* Whether the transaction is certain not to have happened, and not for a fault of this member. */
-static bool is_refusal(enum vs_err err)
+bool service_is_alone_full(struct service *s)
 {
+	struct store_space space;
+	struct node_view view;
+
+	if (store_space(s->cfg.store, &space) || space.avail_bytes >= FULL_BYTES)
+		return false;
+	node_view(s->cfg.node, &view);
+	return membership_voters(&view.members) > 2 &&
+	       node_majority_space(s->cfg.node) >= 4 * FULL_BYTES;
+}
+
+/* Whether the transaction is certain not to have happened, and not for a fault of this member. */
+static bool is_refusal(struct service *s, enum vs_err err)
+{
+	if (err == VS_ERR_NOSPC && service_is_alone_full(s))
+		return false;
 	return err == VS_ERR_COND || err == VS_ERR_NOMEM || vs_err_class(err) == VS_CLASS_SPACE ||
 	       (vs_err_class(err) == VS_CLASS_USER && err != VS_ERR_STALE);
 }
@@ -61,7 +76,7 @@ void serve_propose(struct connection *c, const struct wire_message *request)
 		err = keyspace_propose(c->service->keys, &t, &result);
 	if (err == VS_ERR_ACCES)
 		request_deny(c, request);
-	else if (err && (!is_refusal(err) ||
+	else if (err && (!is_refusal(c->service, err) ||
 			 (err == VS_ERR_COND && result.failed_item == attachment_item)))
 		connection_close(c); /* the next attachment settles the outcome */
 	else

@@ -23,7 +23,7 @@ static bool can_serve(struct service *s)
 		is_member |= p->id == node.id;
 		hears_leader |= p->id == node.leader && p->known;
 	}
-	return is_member && hears_leader && node_keeps_up(s->cfg.node);
+	return is_member && hears_leader && node_keeps_up(s->cfg.node) && !service_is_alone_full(s);
 }
 
 void status_measure(struct service *s, struct wire_status *out)
@@ -220,6 +220,8 @@ static enum vs_err serve_space(struct service *s, struct reader *r, struct write
 
 	if (!reader_done(r))
 		return VS_ERR_BAD_FRAME;
+	if (service_is_alone_full(s))
+		return VS_ERR_NO_QUORUM;
 	if (action == WIRE_SPACE_COLLECT)
 		s->cfg.space.collect(s->cfg.space.arg);
 	if (action == WIRE_SPACE_WAIT && !store_tier_wait(s->cfg.store))

@@ -204,6 +204,8 @@ void serve_chunk(struct connection *c, const struct wire_message *request);
 /* propose.c */
 void serve_propose(struct connection *c, const struct wire_message *request);
 void serve_reserve(struct connection *c, const struct wire_message *request);
+/* This member cannot write, but the others go on, so its clients should move. */
+bool service_is_alone_full(struct service *s);
 /* Propose those of a closed connection.  Blocks. */
 void reservations_store(struct connection *c);
 /* Forget those that a transaction has fulfilled.  Needs the mutex. */

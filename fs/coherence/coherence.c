@@ -30,11 +30,11 @@ static void take_over(struct fs *fs, uint64_t id)
 enum vs_err coherence_new(struct fs *fs)
 {
 	static const struct commit_rules alone = {
-		DATA_IN_PLACE,      false,     admit,     usage_txn_unmapped,
-		pending_txn_appear, take_over, turn_await};
+		DATA_IN_PLACE,      false,     admit,      usage_txn_unmapped,
+		pending_txn_appear, take_over, turn_await, turn_request};
 	static const struct commit_rules shared = {
-		DATA_MERGING,       true,      admit,     usage_txn_unmapped,
-		pending_txn_appear, take_over, turn_await};
+		DATA_MERGING,       true,      admit,      usage_txn_unmapped,
+		pending_txn_appear, take_over, turn_await, turn_request};
 	bool clustered = replica_clustered(fs->replica);
 	bool leases = clustered && fs->config.lease_ms && !fs->config.stepped;
 	struct coherence *co = calloc(1, sizeof *co);

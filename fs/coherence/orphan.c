@@ -3,6 +3,7 @@
 #include "fs/coherence/coherence_int.h"
 #include "fs/coherence/restart.h"
 #include "fs/coherence/version.h"
+#include "fs/draft/guard.h"
 #include "fs/record/hold.h"
 
 #include <stdlib.h>
@@ -105,6 +106,7 @@ static enum vs_err VS_MUST_USE hold_needed(struct fs *fs, uint64_t id)
 		return VS_OK;
 	inode_claim(&fs->table, i);
 	i->foreign_changes++;
+	guard_check_session(fs, i);
 	d = inode_draft(i);
 	if (orphan_is_needed(fs, i, id))
 		err = orphan_hold(fs, i, id);

@@ -25,6 +25,24 @@ void turn_note_success(struct fs *fs, uint64_t id)
 	atomic_compare_exchange_strong(&turn_of(fs, id)->id, &id, 0);
 }
 
+void turn_request(struct fs *fs, uint64_t id)
+{
+	struct txn_result result;
+	struct object_raw raw;
+	struct object o;
+	struct key k;
+	struct txn t;
+
+	if (object_get(fs->keys, id, &raw, &o))
+		return;
+	key_u64(&k, KEY_OBJECT, id);
+	txn_init(&t);
+	txn_if_absent(&t, &k);
+	object_txn_put(&t, id, &o, &raw);
+	(void)!replica_propose(fs->replica, &t, &result);
+	txn_fini(&t);
+}
+
 void turn_await(struct fs *fs, uint64_t id)
 {
 	const struct turn *t = turn_of(fs, id);

@@ -18,6 +18,11 @@
 /* Another node has failed to write the record of id, or has written it.  Does not block. */
 void turn_note_refusal(struct fs *fs, uint64_t id);
 void turn_note_success(struct fs *fs, uint64_t id);
+/*
+ * Fail on purpose, to get a turn.  A distant client may never get as far as a proposal, because the
+ * record changes between two of its reads.
+ */
+void turn_request(struct fs *fs, uint64_t id);
 /* Wait while it is another node's turn. */
 void turn_await(struct fs *fs, uint64_t id);
 

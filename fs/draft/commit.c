@@ -3,6 +3,7 @@
 #include "fs/draft/draft.h"
 #include "fs/draft/stage.h"
 
+#define CONFLICTS_PER_REQUEST 3u
 #define SHADOW_EXTENTS 8192u /* of the largest file that gets a shadow */
 
 /* Whether content has more than SHADOW_EXTENTS extents. */
@@ -179,6 +180,9 @@ static enum vs_err VS_MUST_USE store_front(struct fs *fs, struct inode *i, struc
 		if (err)
 			return err;
 		err = step_run(&s, c);
+		d->conflicts = err == VS_ERR_CHANGED ? d->conflicts + 1 : 0;
+		if (d->conflicts && d->conflicts % CONFLICTS_PER_REQUEST == 0)
+			fs->rules->request_turn(fs, i->id);
 		if (err == VS_ERR_CHANGED)
 			return guard_outcome(fs, i, draft_rebase(fs, i));
 		/* One node may be short of tree pages only, and a smaller step needs fewer. */

@@ -88,6 +88,8 @@ void data_count(struct fs *fs, struct inode *i)
 
 void data_touch(struct fs *fs, struct draft *d)
 {
+	if (!d->incarnation)
+		d->incarnation = replica_incarnation(fs->replica);
 	d->changed = true;
 	d->mtime_ns = d->ctime_ns = fs_now(fs);
 }

@@ -57,6 +57,8 @@ struct draft {
 	uint64_t base;        /* `change` of the record that size and buffer are based on */
 	struct spans written; /* the bytes of the buffer that users wrote; the rest fills blocks */
 	bool appends;         /* they belong at the end of the file, wherever that is */
+	uint64_t incarnation; /* of the session when it was first changed */
+	uint32_t conflicts;   /* of its steps, since the last one that was stored */
 	bool rebased;         /* another node writes too, so the buffer should stay small */
 };
 
@@ -74,6 +76,8 @@ struct commit_rules {
 	void (*take_over)(struct fs *fs, uint64_t id);
 	/* Before the first attempt to store a draft: wait if another session has lost a race. */
 	void (*await_turn)(struct fs *fs, uint64_t id);
+	/* After several conflicts in a row: have the others wait. */
+	void (*request_turn)(struct fs *fs, uint64_t id);
 };
 
 /* Make a transition that the table allows, between two states that have a draft. */

@@ -111,6 +111,8 @@ enum vs_err draft_rebase(struct fs *fs, struct inode *i)
 		err = write_again(fs, i, d, &old);
 	d->appends = old.appends;
 	d->rebased = old.changed;
+	d->incarnation = old.incarnation;
+	d->conflicts = old.conflicts;
 	d->atime_ns = old.atime_ns;
 	d->mtime_ns = d->changed ? old.mtime_ns : DRAFT_NO_TIME;
 	data_free_old(fs, i, &old);

@@ -25,14 +25,29 @@ enum vs_err guard_txn_locks(struct fs *fs, struct txn *t, struct inode *i)
 	return err;
 }
 
-void guard_check_locks(struct fs *fs, struct inode *i)
+/* Others may have taken over the locks, also on other files, that these bytes were written under.
+ */
+static enum vs_err VS_MUST_USE require_incarnation(struct fs *fs, struct txn *t, struct inode *i)
+{
+	const struct draft *d = inode_draft(i);
+
+	t->incarnation = d ? d->incarnation : 0;
+	if (!t->incarnation || t->incarnation == replica_incarnation(fs->replica))
+		return VS_OK;
+	for (struct vfs_handle *h = i->handles; h; h = h->next)
+		if (h->written && !h->closed)
+			h->lost = true;
+	return VS_ERR_LOST;
+}
+
+void guard_check_session(struct fs *fs, struct inode *i)
 {
 	struct txn unused;
+	enum vs_err err;
 
-	if (!i->locked)
-		return;
 	txn_init(&unused);
-	(void)!guard_outcome(fs, i, guard_txn_locks(fs, &unused, i));
+	err = guard_txn_locks(fs, &unused, i);
+	(void)!guard_outcome(fs, i, err ? err : require_incarnation(fs, &unused, i));
 	txn_fini(&unused);
 }
 
@@ -42,6 +57,8 @@ enum vs_err guard_txn_draft(struct fs *fs, struct txn *t, struct inode *i, const
 	enum vs_err err = guard_txn_locks(fs, t, i);
 	struct key k;
 
+	if (!err)
+		err = require_incarnation(fs, t, i);
 	if (!err && draft_merges(d) && o->change != d->base) /* V10 */
 		return VS_ERR_CHANGED;
 	if (err || !d->content)

@@ -2,7 +2,8 @@
  * guard: what a transaction of a draft depends on, and what follows when that is lost.
  *
  * A session can end while its node still runs, and its locks and separate contents end with it.
- * Each transaction is therefore conditional on them.
+ * Each transaction is therefore conditional on them.  A client's unsaved bytes end with its session
+ * too.
  *
  * A transaction without an answer may have happened, or may yet.  Its draft is given up and never
  * proposed again (V11): the error is reported, and the change happened once at most (F97).
@@ -27,7 +28,7 @@ enum vs_err VS_MUST_USE guard_outcome(struct fs *fs, struct inode *i, enum vs_er
  */
 void guard_give_up(struct fs *fs, struct inode *i, enum vs_err err);
 
-/* Call before a new handle is added: locks that are lost by then cost only the older ones. */
-void guard_check_locks(struct fs *fs, struct inode *i);
+/* Call before a new handle is added: what is lost by then costs only the older ones. */
+void guard_check_session(struct fs *fs, struct inode *i);
 
 #endif

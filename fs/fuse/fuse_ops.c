@@ -256,7 +256,7 @@ static void op_getattr(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi
 
 	if (ino == fuse_glue_of(req)->root)
 		atomic_store(&fuse_glue_of(req)->root_removed,
-			     err ? err == VS_ERR_STALE : !a.nlink);
+			     err ? err == VS_ERR_STALE || err == VS_ERR_NOENT : !a.nlink);
 	if (err)
 		answer_walk_error(req, err);
 	else if (fuse_ops_request()->statx)

@@ -81,6 +81,20 @@ static enum vs_err VS_MUST_USE read_dirty(struct fs *fs, struct inode *i, uint64
 	return err ? err : read_err;
 }
 
+/* Whether what the handle wrote is missing, or the lock that it reads under has gone. */
+static bool is_lost(struct fs *fs, struct vfs_handle *h)
+{
+	const uint64_t incarnation = replica_incarnation(fs->replica);
+
+	if (h->locks && incarnation > 1 && h->incarnation != incarnation) {
+		inode_claim(&fs->table, h->inode);
+		guard_check_session(fs, h->inode);
+		inode_unclaim(&fs->table, h->inode);
+		h->incarnation = incarnation;
+	}
+	return h->lost && (h->locks || h->flags & VFS_OPEN_WRITE);
+}
+
 enum vs_err vfs_read(struct fs *fs, struct vfs_handle *h, uint64_t off, void *buf, size_t len,
 		     size_t *got)
 {
@@ -101,8 +115,7 @@ enum vs_err vfs_read(struct fs *fs, struct vfs_handle *h, uint64_t off, void *bu
 	}
 	if (!dirty)
 		err = read_clean(fs, h, off, buf, len, got);
-	/* what it wrote is missing */
-	if (h->lost && (h->flags & VFS_OPEN_WRITE))
+	if (is_lost(fs, h))
 		err = VS_ERR_LOST;
 	if (err)
 		*got = 0;

@@ -54,7 +54,7 @@ enum vs_err vfs_open(struct fs *fs, struct vfs_call *c, uint64_t id, uint32_t op
 	if (!err && o.rdev && (open_flags & (VFS_OPEN_MAP | VFS_OPEN_TRUNC)) == VFS_OPEN_MAP)
 		handover_request(fs, id, QUESTION_SAVE);
 	if (!err) {
-		guard_check_locks(fs, i);
+		guard_check_session(fs, i);
 		err = handle_new(&fs->table, i, open_flags, h);
 	}
 	if (!err && (open_flags & VFS_OPEN_TRUNC)) {

@@ -70,6 +70,7 @@ struct vfs_handle {
 	_Atomic bool written, closed; /* closed: it was flushed after its last write */
 	_Atomic bool lost;            /* it writes no more (guard.h) */
 	bool incomplete;              /* [claim] and the new version that it wrote was given up */
+	_Atomic uint64_t incarnation; /* of the session when a read last checked its locks */
 	_Atomic uint32_t err_seen;
 	_Atomic uint8_t usage;    /* [claim] to change; enum object_usage */
 	_Atomic uint64_t content; /* it reads this version to its end; 0: the present one */

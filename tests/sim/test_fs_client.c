@@ -433,6 +433,7 @@ static void a_distant_client_gets_its_turn_to_append(void **state)
 	(void)state;
 	begin(&g);
 	near.file = write_file(&g, B, OBJECT_ROOT, "log", 10000);
+	mesh_set_link(g.m, B, g.other, &(struct mesh_link){.delay_ms = 1});
 	mesh_set_link(g.m, A, g.member, &(struct mesh_link){.delay_ms = 10});
 	mesh_set_link(g.m, g.member, A, &(struct mesh_link){.delay_ms = 10});
 	assert_int_equal(pthread_create(&thread, NULL, append_all_the_time, &near), 0);
@@ -440,6 +441,7 @@ static void a_distant_client_gets_its_turn_to_append(void **state)
 	for (uint32_t n = 0; n < 5; n++)
 		append_line(&g, A, near.file);
 	assert_in_range(status_of(&g, A).proposals - before, 5, 20);
+	assert_true(status_of(&g, B).proposals < 2000); /* it is still at work */
 	near.stop = true;
 	assert_int_equal(pthread_join(thread, NULL), 0);
 	mesh_free(g.m);
@@ -654,11 +656,28 @@ static void a_cluster_of_one_serves_clients_across_its_restart(void **state)
 	mesh_free(g.m);
 }
 
+static void a_client_leaves_a_member_whose_disk_alone_is_full(void **state)
+{
+	struct group g;
+
+	(void)state;
+	begin(&g);
+	env_mem_set_capacity(mesh_disk(g.m, g.member), 1);
+	pass_ms(30000); /* until the others go on without it */
+	(void)write_file(&g, g.other, OBJECT_ROOT, "member", 2000000);
+	(void)write_file(&g, A, OBJECT_ROOT, "client", 2000000);
+	assert_int_not_equal(status_of(&g, A).member, g.member);
+	env_mem_set_capacity(mesh_disk(g.m, g.member), 0);
+	mesh_free(g.m);
+}
+
 /* --- sessions --- */
 
-static void a_client_that_returns_has_lost_only_its_locks(void **state)
+static void a_client_that_returns_has_lost_only_locks_and_unsaved_data(void **state)
 {
-	struct vfs_handle *locked, *plain, *rival;
+	struct vfs_handle *locked, *plain, *rival, *unsaved, *reader;
+	size_t got;
+	char byte;
 	struct group g;
 	uint64_t file;
 
@@ -671,6 +690,11 @@ static void a_client_that_returns_has_lost_only_its_locks(void **state)
 		rival = open_file(&g, B, file, 0);
 		OK(lock(&g, A, locked));
 		OK(vfs_write(g.fs[A], &g.c, locked, 0, "x", 1, false));
+		file = write_file(&g, A, OBJECT_ROOT, "u", 10000);
+		unsaved = open_file(&g, A, file, VFS_OPEN_WRITE);
+		OK(vfs_write(g.fs[A], &g.c, unsaved, 0, "x", 1, false));
+		reader = open_file(&g, A, write_file(&g, A, OBJECT_ROOT, "r", 10000), 0);
+		OK(lock(&g, A, reader));
 		coop_pause(A, 3 * SESSION_MS * MS);
 		if (member_dies)
 			mesh_kill(g.m, g.member, ENV_MEM_LOSE);
@@ -683,6 +707,13 @@ static void a_client_that_returns_has_lost_only_its_locks(void **state)
 		expect_byte(&g, A, plain, 9000, 'g');
 		assert_int_equal(vfs_flush(g.fs[A], &g.c, locked), VS_ERR_LOST);
 		expect_byte(&g, B, rival, 0, 'f');
+		assert_int_equal(vfs_read(g.fs[A], reader, 0, &byte, 1, &got), VS_ERR_LOST);
+		assert_int_equal(vfs_flush(g.fs[A], &g.c, unsaved), VS_ERR_LOST);
+		vfs_release(g.fs[A], reader);
+		reader = open_file(&g, A, file, 0);
+		expect_byte(&g, A, reader, 0, 'u');
+		vfs_release(g.fs[A], reader);
+		vfs_release(g.fs[A], unsaved);
 		(void)write_file(&g, A, OBJECT_ROOT, "h", 10);
 		vfs_release(g.fs[A], locked);
 		vfs_release(g.fs[A], plain);
@@ -854,7 +885,8 @@ int main(void)
 		cmocka_unit_test(an_exclusive_create_has_one_winner),
 		cmocka_unit_test(a_new_lease_needs_a_new_announcement),
 		cmocka_unit_test(a_cluster_of_one_serves_clients_across_its_restart),
-		cmocka_unit_test(a_client_that_returns_has_lost_only_its_locks),
+		cmocka_unit_test(a_client_leaves_a_member_whose_disk_alone_is_full),
+		cmocka_unit_test(a_client_that_returns_has_lost_only_locks_and_unsaved_data),
 		cmocka_unit_test(an_unmount_ends_the_session_at_once),
 		cmocka_unit_test(a_client_does_not_attach_to_a_restored_cluster),
 		cmocka_unit_test(a_read_only_client_locks_and_keeps_files_but_changes_none),
