@@ -1,5 +1,7 @@
 #include "consensus/client/key_cache.h"
 
+#include "engine/base/assert.h"
+
 #include <stdlib.h>
 
 #define GROUP_ITEMS_MAX (256u << 10) /* keeps an insertion cheap */
@@ -93,6 +95,7 @@ static bool is_at(const struct group *g, uint32_t at, struct bytes key)
 /* Whether the keys of key's kind just before position `at` are known to be absent. */
 static bool gap_is_known(const struct group *g, uint32_t at, struct bytes key)
 {
+	vs_assert(at <= g->count && (!at || g->items));
 	return g->complete & kind_bit(key) ||
 	       (at && g->items[at - 1]->bytes[0] == kind_of(key) && g->items[at - 1]->is_dense);
 }

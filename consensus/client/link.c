@@ -203,6 +203,7 @@ static uint32_t list_addresses(const struct client *c, const char *list[ADDRESSE
 	const struct membership *members = &c->status.members;
 	uint32_t count = 0;
 
+	vs_assert(c->cfg.seed_count);
 	for (; count < c->cfg.seed_count; count++)
 		list[count] = c->cfg.seed[count];
 	for (const struct member *m = members->m; m < members->m + members->count; m++) {

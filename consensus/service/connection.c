@@ -98,7 +98,6 @@ static bool is_short(const struct wire_message *m)
 /* Serve what arrives until a request needs a thread of its own.  NULL: the connection is closed. */
 static struct wire_message *read_requests(struct connection *c)
 {
-	struct service *s = c->service;
 	struct wire_message *m;
 	enum vs_err err = VS_OK;
 
@@ -107,9 +106,9 @@ static struct wire_message *read_requests(struct connection *c)
 		bool admitted = false;
 
 		if (is_request) {
-			mutex_lock(&s->mutex);
+			mutex_lock(&c->service->mutex);
 			admitted = admit(c, m);
-			mutex_unlock(&s->mutex);
+			mutex_unlock(&c->service->mutex);
 		}
 		if (admitted && !is_short(m))
 			return m;

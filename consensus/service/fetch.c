@@ -42,6 +42,7 @@ static void fetch_begin(struct fetch *f, struct connection *c, uint64_t id)
 	f->keys = s->keys;
 	f->reply = wire_message_new(WIRE_REPLY, 1024);
 	f->err = f->reply ? VS_OK : VS_ERR_NOMEM;
+	f->is_cut = false;
 	f->object_count = 0;
 	mutex_lock(&s->mutex);
 	f->mark = watch_mark(s);
