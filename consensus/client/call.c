@@ -9,7 +9,7 @@
 #define INFLIGHT_BYTES (WIRE_INFLIGHT_BYTES / 2)
 #define CANCEL_POLL_MS 20u
 #define POLL_MS 100u
-#define HURRY_MS 3000u
+#define HURRY_MS 5000u
 #define MEMBER_FAULTS_MAX 3u /* then the fault is taken to be that of all members */
 
 /* A call in progress. */
@@ -31,6 +31,9 @@ void client_disconnect(struct client *c, const char *why)
 		snprintf(c->stats.problem, sizeof c->stats.problem, "%s: %s", c->stats.address,
 			 why);
 	wire_cut(c->wire);
+	/* An unmount still gives the other members their chance. */
+	if (c->attached && c->hurry_ms)
+		c->hurry_ms = client_run_ms(c);
 	c->attached = false;
 	c->lease = c->valid_ms = 0;
 }

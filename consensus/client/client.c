@@ -79,6 +79,10 @@ static enum vs_err ids(struct replica *r, struct replica_ids *out)
 	out->unused_from = c->next_id;
 	out->unused_to = c->ids_end;
 	mutex_unlock(&c->mutex);
+	/* df opens the mount point, which must not wait for a member. */
+	out->end = UINT64_MAX;
+	if (!has_leader(r))
+		return VS_OK;
 	key_set(&k, bytes_text(KEY_NEXT_ID));
 	err = keyspace_get(&r->keyspace, &k, value, sizeof value, &len);
 	out->end = get_le64(value);

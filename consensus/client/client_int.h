@@ -83,7 +83,7 @@ struct client {
 	struct wire_status status;
 	uint64_t bytes_since_status;
 	uint64_t progress, heard_ms, healthy_ms, unimpaired_ms, heartbeat_ms,
-		attached_ms; /* run clock */
+		next_move_ms; /* run clock */
 	struct token token[WIRE_TOKENS];
 	uint64_t sequence;
 

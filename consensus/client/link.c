@@ -80,7 +80,7 @@ static enum vs_err VS_MUST_USE take_attachment(struct client *c, const struct wi
 	c->began = began;
 	key_cache_clear(c->cache);
 	c->next_id = c->ids_end = 0;
-	c->attached_ms = client_run_ms(c);
+
 	c->stats.connections++;
 	c->base.sessions_lost += *lost;
 	cond_broadcast(&c->changed);
@@ -296,15 +296,16 @@ static const char *find_fault(struct client *c, uint64_t now) REQUIRES(c->mutex)
 	}
 	if (st->flags & WIRE_KEEPS_UP)
 		c->healthy_ms = now;
-	if (!(st->flags & WIRE_IMPAIRED) || !c->attached || st->members.count < 2)
+	if (!(st->flags & WIRE_IMPAIRED) || !c->attached || st->members.count < 3)
 		c->unimpaired_ms = now;
 	if (now > c->heard_ms + patience_ms)
 		return "it does not answer";
 	if (now > c->healthy_ms + patience_ms)
 		return refusal_text(VS_ERR_NO_QUORUM);
-	if (now > c->unimpaired_ms + patience_ms &&
-	    now > c->attached_ms + (uint64_t)IMPAIRED_HEARTBEATS * st->heartbeat_ms)
+	if (now > c->unimpaired_ms + st->heartbeat_ms && now >= c->next_move_ms) {
+		c->next_move_ms = now + (uint64_t)IMPAIRED_HEARTBEATS * st->heartbeat_ms;
 		return "its disk or its network is slow";
+	}
 	return NULL;
 }
 

@@ -4,7 +4,7 @@
 . "$(dirname "$0")/lib.sh"
 . "$SRC/tests/mount/lib_cluster.sh"
 . "$SRC/tests/mount/lib_client.sh"
-need curl
+need curl promtool
 
 refused() # TEXT SOURCE [ARGUMENT...]
 {

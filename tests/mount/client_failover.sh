@@ -58,7 +58,9 @@ cl_start "$member"
 cl_voters "$member" 3
 fail_over cl_pause
 cl_go "$member"
-cl_voters "$member" 3
+for id in 1 2 3; do
+	vs_wait 60 cl_admin $id health >/dev/null || fail "node $id is not healthy after the pause"
+done
 fail_over remove
 
 # Without a majority the client waits.

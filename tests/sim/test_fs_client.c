@@ -671,6 +671,59 @@ static void a_client_leaves_a_member_whose_disk_alone_is_full(void **state)
 	mesh_free(g.m);
 }
 
+static void hang(void *arg, const char *name)
+{
+	(void)name;
+	while (*(const bool *)arg)
+		usleep(100000);
+}
+
+static void a_client_leaves_a_member_whose_disk_hangs(void **state)
+{
+	bool hangs = true;
+	uint64_t began_ns;
+	struct group g;
+
+	(void)state;
+	begin(&g);
+	(void)make_dir(&g, A, "first");
+	env_mem_set_sync_hook(mesh_disk(g.m, g.member), hang, &hangs);
+	began_ns = coop_now_ns();
+	(void)make_dir(&g, A, "d");
+	assert_true(coop_now_ns() - began_ns < 6000 * MS);
+	hangs = false;
+	mesh_free(g.m);
+}
+
+static void an_unmount_fails_over_to_save_its_files(void **state)
+{
+	struct vfs_handle *h;
+	struct group g;
+
+	(void)state;
+	begin(&g);
+	h = open_file(&g, A, write_file(&g, A, OBJECT_ROOT, "f", 10), VFS_OPEN_WRITE);
+	OK(vfs_write(g.fs[A], &g.c, h, 0, "x", 1, false));
+	coop_pause(g.member, 20000 * MS);
+	client_hurry(mesh_client(g.m, A));
+	OK(vfs_flush(g.fs[A], &g.c, h));
+	vfs_release(g.fs[A], h);
+	mesh_free(g.m);
+}
+
+static void a_directory_opens_without_a_member(void **state)
+{
+	struct replica_ids end;
+	struct group g;
+
+	(void)state;
+	begin(&g);
+	mesh_cut(g.m, A, true);
+	pass_ms(5000);
+	OK(vfs_dir_end(g.fs[A], &end));
+	mesh_free(g.m);
+}
+
 /* --- sessions --- */
 
 static void a_client_that_returns_has_lost_only_locks_and_unsaved_data(void **state)
@@ -886,6 +939,9 @@ int main(void)
 		cmocka_unit_test(a_new_lease_needs_a_new_announcement),
 		cmocka_unit_test(a_cluster_of_one_serves_clients_across_its_restart),
 		cmocka_unit_test(a_client_leaves_a_member_whose_disk_alone_is_full),
+		cmocka_unit_test(a_client_leaves_a_member_whose_disk_hangs),
+		cmocka_unit_test(an_unmount_fails_over_to_save_its_files),
+		cmocka_unit_test(a_directory_opens_without_a_member),
 		cmocka_unit_test(a_client_that_returns_has_lost_only_locks_and_unsaved_data),
 		cmocka_unit_test(an_unmount_ends_the_session_at_once),
 		cmocka_unit_test(a_client_does_not_attach_to_a_restored_cluster),
