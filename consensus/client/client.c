@@ -404,6 +404,8 @@ void client_status(struct client *c, struct client_status *out)
 	out->sessions_lost = c->base.sessions_lost;
 	out->cluster = c->status.cluster;
 	out->connected = c->attached;
+	if (*c->refused) /* it says more than that another member is down */
+		memcpy(out->problem, c->refused, sizeof out->problem);
 	out->has_majority = c->attached && c->status.flags & WIRE_KEEPS_UP;
 	out->may_write = c->status.flags & WIRE_MAY_WRITE;
 	out->member = c->status.member;

@@ -30,6 +30,7 @@ enum client_event {
 	CLIENT_CONNECTED,
 	CLIENT_DISCONNECTED, /* also when no member can be reached, once for each cause */
 	CLIENT_SESSION_LOST,
+	CLIENT_DAMAGE, /* not again for the same chunk, until another has failed */
 };
 
 struct client_config {

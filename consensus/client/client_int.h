@@ -80,6 +80,7 @@ struct client {
 	bool attached;
 	uint64_t history, generation, began, era; /* see session.h */
 	enum vs_err refusal;                      /* of all seeds, before the first attachment */
+	char refused[CHANNEL_WHY_MAX];            /* why, if a member did so lately; else empty */
 	struct wire_status status;
 	uint64_t bytes_since_status;
 	uint64_t progress, heard_ms, healthy_ms, unimpaired_ms, heartbeat_ms,
@@ -92,6 +93,7 @@ struct client {
 	uint64_t last_index;
 	uint64_t next_id, ids_end;
 	uint64_t grace_ns;
+	struct chunk_id damaged; /* the last one that was reported */
 
 	/* The lease; its times are on the monotonic clock. */
 	uint64_t lease, valid_ms, used_ms, renewed_ms;
@@ -116,6 +118,12 @@ static inline uint64_t client_now_ms(const struct client *c)
 static inline uint64_t client_run_ms(struct client *c) REQUIRES(c->mutex)
 {
 	return run_clock_read(&c->clock, client_now_ms(c), c->status.heartbeat_ms);
+}
+
+static inline void client_tell(const struct client *c, enum client_event what, const char *text)
+{
+	if (c->cfg.event)
+		c->cfg.event(c->cfg.arg, what, text);
 }
 
 /* --- call.c --- */

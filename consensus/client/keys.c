@@ -3,6 +3,8 @@
 
 #include "engine/store/chunk_record.h"
 
+#include <inttypes.h>
+#include <stdio.h>
 #include <stdlib.h>
 
 #define READ_ATTEMPTS 3u
@@ -157,6 +159,20 @@ static enum vs_err VS_MUST_USE read_piece(struct client *c, struct chunk_id id, 
 	return err == VS_ERR_BAD_FRAME ? VS_ERR_CORRUPT_CHUNK : err;
 }
 
+static void report_damage(struct client *c, struct chunk_id id) REQUIRES(c->mutex)
+{
+	char text[160];
+
+	if (id.index == c->damaged.index && id.data_off == c->damaged.data_off)
+		return;
+	c->damaged = id;
+	snprintf(text, sizeof text,
+		 "a read failed because the file data of log entry %" PRIu64
+		 " is damaged; run veristore-admin health on a member",
+		 id.index);
+	client_tell(c, CLIENT_DAMAGE, text);
+}
+
 static enum vs_err view_chunk_read(void *self, uint64_t index, uint32_t data_off, uint32_t off,
 				   void *buf, uint32_t len)
 {
@@ -169,6 +185,8 @@ static enum vs_err view_chunk_read(void *self, uint64_t index, uint32_t data_off
 				 len - done < WIRE_READ_MAX ? len - done : WIRE_READ_MAX);
 	mutex_lock(&c->mutex);
 	c->stats.bytes_read += err ? 0 : len;
+	if (err == VS_ERR_CORRUPT_CHUNK)
+		report_damage(c, (struct chunk_id){index, data_off});
 	mutex_unlock(&c->mutex);
 	return err;
 }

@@ -16,12 +16,6 @@
 #define GRACE_SLOWDOWN 5u /* see replica_grace_ns */
 #define ADDRESSES_MAX (CLIENT_SEEDS_MAX + MEMBERS_MAX)
 
-static void tell(const struct client *c, enum client_event what, const char *text)
-{
-	if (c->cfg.event)
-		c->cfg.event(c->cfg.arg, what, text);
-}
-
 /* --- attaching --- */
 
 static struct wire_message *attach_request(struct client *c) REQUIRES(c->mutex)
@@ -78,6 +72,7 @@ static enum vs_err VS_MUST_USE take_attachment(struct client *c, const struct wi
 	*lost = c->began && c->began != began;
 	c->history = history;
 	c->began = began;
+	*c->refused = 0;
 	key_cache_clear(c->cache);
 	c->next_id = c->ids_end = 0;
 
@@ -92,11 +87,12 @@ static void report_attachment(struct client *c, const char *address, bool lost) 
 	char text[MEMBER_ADDR_MAX + 64];
 
 	snprintf(text, sizeof text, "connected to the member at %s", address);
-	tell(c, CLIENT_CONNECTED, text);
+	client_tell(c, CLIENT_CONNECTED, text);
 	if (lost)
-		tell(c, CLIENT_SESSION_LOST,
-		     "the session had ended, with its locks and unsaved files; a new one has "
-		     "begun");
+		client_tell(
+			c, CLIENT_SESSION_LOST,
+			"the session had ended, with its locks and unsaved files; a new one has "
+			"begun");
 	mutex_lock(&c->callback_mutex);
 	if (c->observe)
 		c->observe(c->observe_arg, NULL);
@@ -241,14 +237,18 @@ static void note_outcome(struct client *c, struct search *s, enum vs_err err, co
 	if (!err)
 		*s = (struct search){.position = s->position};
 	if (s->told[s->position] != hash && !c->stop)
-		tell(c, CLIENT_DISCONNECTED, why);
+		client_tell(c, CLIENT_DISCONNECTED, why);
 	s->told[s->position] = hash;
 	/* The clients of a failed member spread over the others. */
 	s->position += 1 + (!err && count > 1 ? (uint32_t)(c->base.session % (count - 1)) : 0);
 	s->failures++;
 	s->refusals += is_refusal(err);
+	if (is_refusal(err))
+		snprintf(c->refused, sizeof c->refused, "%s", why);
 	if (s->failures < count)
 		return;
+	if (!s->refusals)
+		*c->refused = 0;
 	if (s->refusals == s->failures && !c->began) {
 		c->refusal = err;
 		cond_broadcast(&c->changed);

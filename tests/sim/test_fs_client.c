@@ -811,7 +811,11 @@ static void a_client_does_not_attach_to_a_restored_cluster(void **state)
 	mesh_start(g.m, B);
 	OK(session_evict(g.fs[1]->keys, status_of(&g, A).session));
 	assert_int_equal(vfs_fresh(g.fs[A]), VS_ERR_NO_QUORUM);
-	assert_non_null(strstr(status_of(&g, A).problem, "restored"));
+	mesh_kill(g.m, g.other % 3 + 1, ENV_MEM_LOSE); /* that is not the cause */
+	for (uint32_t n = 0; n < 100; n++) {
+		assert_non_null(strstr(status_of(&g, A).problem, "restored"));
+		pass_ms(100);
+	}
 	OK(vfs_fresh(g.fs[B]));
 	mesh_free(g.m);
 }

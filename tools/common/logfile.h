@@ -79,7 +79,8 @@
 	X(CLIENT_DISCONNECTED, "VS7002", WARNING, "client")  \
 	X(CLIENT_SESSION_LOST, "VS7003", ERROR, "client")    \
 	X(CLIENT_RELOADED, "VS7004", INFO, "client")         \
-	X(CLIENT_CERTIFICATE, "VS7005", WARNING, "client")
+	X(CLIENT_CERTIFICATE, "VS7005", WARNING, "client")   \
+	X(CLIENT_DAMAGE, "VS7006", ERROR, "client")
 
 enum logfile_id {
 #define X(name, id, level, component) LOG_ID_##name,

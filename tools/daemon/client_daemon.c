@@ -34,6 +34,7 @@ static void log_event(void *arg, enum client_event what, const char *text)
 		[CLIENT_CONNECTED] = LOG_ID_CLIENT_CONNECTED,
 		[CLIENT_DISCONNECTED] = LOG_ID_CLIENT_DISCONNECTED,
 		[CLIENT_SESSION_LOST] = LOG_ID_CLIENT_SESSION_LOST,
+		[CLIENT_DAMAGE] = LOG_ID_CLIENT_DAMAGE,
 	};
 	const struct process *p = arg;
 
