@@ -1,0 +1,325 @@
+/* test_fs_client_cache: what network clients cache and send, and when they see changes. */
+#include "tests/sim/client_group.h"
+
+struct listing {
+	struct group *g;
+	uint64_t dir;
+	uint32_t count;
+};
+
+static bool stat_entry(void *arg, const struct vfs_dirent *d)
+{
+	struct listing *l = arg;
+	char name[16];
+	struct vfs_attr a;
+
+	snprintf(name, sizeof name, "%.*s", (int)d->name.len, (const char *)d->name.p);
+	if (*name != '.') {
+		OK(look_up(l->g, A, l->dir, name, &a));
+		l->count++;
+	}
+	return true;
+}
+
+static uint64_t requests_to_list(struct group *g, uint64_t dir, uint32_t files)
+{
+	const uint64_t before = status_of(g, A).requests;
+	struct listing l = {g, dir, 0};
+
+	OK(cache_fresh(g->fs[A], dir, 0, NULL));
+	OK(vfs_readdir(g->fs[A], dir, 0, NULL, false, stat_entry, &l));
+	assert_int_equal(l.count, files);
+	return status_of(g, A).requests - before;
+}
+
+static void a_listing_is_fetched_by_pages_and_only_once(void **state)
+{
+	enum { FILES = 600 };
+	struct group g;
+	uint64_t dir;
+
+	(void)state;
+	begin(&g);
+	vfs_set_atime(g.fs[A], VFS_ATIME_NEVER, false);
+	dir = make_dir(&g, B, "d");
+	for (uint32_t n = 0; n < FILES; n++) {
+		char name[16];
+
+		snprintf(name, sizeof name, "f%u", n);
+		(void)write_file(&g, B, dir, name, 10);
+	}
+	cover(&g, A, dir);
+	assert_in_range(requests_to_list(&g, dir, FILES), 1, 12);
+	assert_int_equal(requests_to_list(&g, dir, FILES), 0);
+	mesh_free(g.m);
+}
+
+struct changer {
+	struct group *g;
+	uint64_t file;
+	uint32_t delay_us;
+};
+
+static void *change_mode(void *arg)
+{
+	const struct vfs_setattr chmod = {.set = VFS_SET_MODE, .mode = 0600};
+	const struct changer *c = arg;
+	struct vfs_attr a;
+
+	usleep(c->delay_us);
+	OK(vfs_setattr(c->g->fs[1], &(struct vfs_call){0}, c->file, &chmod, &a));
+	return NULL;
+}
+
+/* The member reads the first file of a page long before it replies. */
+static void what_changes_during_its_fetch_is_not_cached(void **state)
+{
+	enum { FILES = 60, ROUNDS = 30 };
+	struct group g;
+
+	(void)state;
+	begin_with(&g, 1, false);
+	for (uint32_t round = 0; round < ROUNDS; round++) {
+		struct changer changer = {&g, 0, 20 * round};
+		struct vfs_attr a;
+		pthread_t thread;
+		char name[16];
+		uint64_t dir;
+
+		snprintf(name, sizeof name, "d%u", round);
+		dir = make_dir(&g, 1, name);
+		for (uint32_t n = 0; n < FILES; n++) {
+			snprintf(name, sizeof name, "f%u", n);
+			OK(vfs_make(g.fs[1], &g.c, dir, bytes_text(name), S_IFREG | 0644, 0, &a));
+			changer.file = n ? changer.file : a.id;
+		}
+		assert_int_equal(pthread_create(&thread, NULL, change_mode, &changer), 0);
+		(void)requests_to_list(&g, dir, FILES);
+		assert_int_equal(pthread_join(thread, NULL), 0);
+		OK(look_up(&g, A, dir, "f0", &a));
+		assert_int_equal(a.mode & 0777, 0600);
+	}
+	mesh_free(g.m);
+}
+
+static void a_small_file_takes_one_proposal(void **state)
+{
+	struct client_status before;
+	struct group g;
+	uint64_t dir;
+
+	(void)state;
+	begin(&g);
+	dir = make_dir(&g, A, "d");
+	cover(&g, A, dir);
+	(void)write_file(&g, A, dir, "first", 4096);
+	before = status_of(&g, A);
+	(void)write_file(&g, A, dir, "second", 4096);
+	assert_int_equal(status_of(&g, A).proposals - before.proposals, 1);
+	assert_int_equal(status_of(&g, A).requests - before.requests, 2); /* and its reservation */
+	mesh_free(g.m);
+}
+
+/* Each block of new ids takes space in the member's table, until the connection is closed. */
+static void a_client_that_caches_too_much_begins_anew(void **state)
+{
+	struct group g;
+	uint64_t first;
+
+	(void)state;
+	begin(&g);
+	for (uint32_t n = 0; n < 20; n++) {
+		OK(keyspace_new_ids(g.fs[A]->keys, STORE_ID_BLOCK, &first));
+		assert_true(service_of(&g, g.member).watch_bytes <= 2u << 20);
+	}
+	assert_int_equal(status_of(&g, A).connections, 2);
+	assert_int_equal(status_of(&g, A).sessions_lost, 0);
+	(void)make_dir(&g, A, "d");
+	mesh_free(g.m);
+}
+
+static void a_silent_client_delays_only_changes_of_what_it_has(void **state)
+{
+	const struct vfs_setattr chmod = {.set = VFS_SET_MODE, .mode = 0600};
+	uint64_t cached, other, began_ns;
+	struct vfs_attr a;
+	struct group g;
+
+	(void)state;
+	begin(&g);
+	cached = make_dir(&g, B, "cached");
+	other = make_dir(&g, B, "other");
+	cover(&g, A, cached);
+	mesh_cut(g.m, A, true);
+	began_ns = coop_now_ns();
+	OK(vfs_setattr(g.fs[B], &g.c, other, &chmod, &a));
+	assert_true(coop_now_ns() - began_ns < 50 * MS);
+	OK(vfs_setattr(g.fs[B], &g.c, cached, &chmod, &a));
+	assert_false(cache_is_current(g.fs[A], cached));
+	assert_true(coop_now_ns() - began_ns < 500 * MS);
+	assert_int_equal(service_of(&g, g.member).unanswered_recalls, 1);
+	mesh_cut(g.m, A, false);
+	mesh_free(g.m);
+}
+
+static void damage_on_the_way_is_noticed(void **state)
+{
+	enum { LEN = 60000 };
+	static char want[LEN], have[LEN];
+	struct group g;
+
+	(void)state;
+	begin(&g);
+	for (uint32_t id = 1; id <= 3; id++) {
+		mesh_set_link(g.m, id, A, &(struct mesh_link){.twice = 1000});
+		mesh_set_link(g.m, A, id, &(struct mesh_link){.twice = 1000});
+	}
+	for (uint32_t n = 0; n < 100; n++) {
+		const char name[] = {(char)('a' + n % 26), (char)('a' + n / 26), 0};
+		struct vfs_handle *h =
+			open_file(&g, A, write_file(&g, A, OBJECT_ROOT, name, LEN), 0);
+		size_t got;
+
+		memset(want, name[0], LEN);
+		OK(vfs_read(g.fs[A], h, 0, have, LEN, &got));
+		assert_int_equal(got, LEN);
+		assert_memory_equal(have, want, LEN);
+		vfs_release(g.fs[A], h);
+	}
+	assert_true(status_of(&g, A).connections > 10);
+	mesh_free(g.m);
+}
+
+/* Each pair of a member's own mount, its two clients and another member's mount. */
+static void every_mount_keeps_a_file_that_another_removes(void **state)
+{
+	struct vfs_handle *h[4][4];
+	uint32_t mounts[] = {A, B, 0, 0};
+	struct group g;
+
+	(void)state;
+	begin(&g);
+	mesh_stop(g.m, B);
+	mesh_prepare_client(g.m, B, g.member, false);
+	mesh_start(g.m, B);
+	mounts[2] = g.member;
+	mounts[3] = g.other;
+	for (uint32_t n = 0; n < 16; n++) {
+		const uint32_t reader = mounts[n / 4], remover = mounts[n % 4];
+
+		h[n / 4][n % 4] =
+			open_file(&g, reader, write_file(&g, remover, OBJECT_ROOT, "f", 10000), 0);
+		OK(vfs_unlink(g.fs[remover], &g.c, OBJECT_ROOT, bytes_text("f")));
+	}
+	pass_ms(4 * GRACE_MS);
+	for (uint32_t n = 0; n < 16; n++) {
+		expect_byte(&g, mounts[n / 4], h[n / 4][n % 4], 9000, 'f');
+		vfs_release(g.fs[mounts[n / 4]], h[n / 4][n % 4]);
+	}
+	mesh_free(g.m);
+}
+
+struct appender {
+	struct group *g;
+	uint32_t id;
+	uint64_t file;
+	bool stop;
+};
+
+static void append_line(struct group *g, uint32_t id, uint64_t file)
+{
+	struct vfs_handle *h = open_file(g, id, file, VFS_OPEN_WRITE | VFS_OPEN_APPEND);
+	struct vfs_call c = {0};
+
+	OK(vfs_write(g->fs[id], &c, h, 0, "line\n", 5, false));
+	OK(vfs_flush(g->fs[id], &c, h));
+	vfs_release(g->fs[id], h);
+}
+
+static void *append_all_the_time(void *arg)
+{
+	const struct appender *a = arg;
+
+	for (uint32_t n = 0; n < 3000 && !a->stop; n++)
+		append_line(a->g, a->id, a->file);
+	return NULL;
+}
+
+static void a_distant_client_gets_its_turn_to_append(void **state)
+{
+	struct group g;
+	struct appender near = {&g, B, 0, false};
+	pthread_t thread;
+	uint64_t before;
+
+	(void)state;
+	begin(&g);
+	near.file = write_file(&g, B, OBJECT_ROOT, "log", 10000);
+	mesh_set_link(g.m, B, g.other, &(struct mesh_link){.delay_ms = 1});
+	mesh_set_link(g.m, A, g.member, &(struct mesh_link){.delay_ms = 10});
+	mesh_set_link(g.m, g.member, A, &(struct mesh_link){.delay_ms = 10});
+	assert_int_equal(pthread_create(&thread, NULL, append_all_the_time, &near), 0);
+	before = status_of(&g, A).proposals;
+	for (uint32_t n = 0; n < 5; n++)
+		append_line(&g, A, near.file);
+	assert_in_range(status_of(&g, A).proposals - before, 5, 20);
+	assert_true(status_of(&g, B).proposals < 2000); /* it is still at work */
+	near.stop = true;
+	assert_int_equal(pthread_join(thread, NULL), 0);
+	mesh_free(g.m);
+}
+
+static void *close_root(void *group)
+{
+	const struct vfs_setattr to = {.set = VFS_SET_MODE, .mode = 0700};
+	struct group *g = group;
+	struct vfs_attr a;
+
+	vs_assert(!vfs_setattr(g->fs[A], &g->c, OBJECT_ROOT, &to, &a));
+	return NULL;
+}
+
+static uint32_t root_mode(struct group *g, uint32_t id)
+{
+	struct vfs_attr a;
+
+	OK(vfs_getattr(g->fs[id], OBJECT_ROOT, &a));
+	return a.mode & 0777;
+}
+
+static void a_client_sees_its_own_change_when_others_do(void **state)
+{
+	pthread_t thread;
+	struct group g;
+	uint32_t leader;
+
+	(void)state;
+	begin(&g);
+	leader = mesh_leader(g.m);
+	cover(&g, A, OBJECT_ROOT);
+	mesh_set_link(g.m, leader, g.member, &(struct mesh_link){.delay_ms = 30});
+	assert_int_equal(pthread_create(&thread, NULL, close_root, &g), 0);
+	while (root_mode(&g, leader) != 0700)
+		usleep(1000);
+	OK(cache_fresh(g.fs[A], OBJECT_ROOT, 0, NULL));
+	assert_int_equal(root_mode(&g, A), 0700);
+	assert_int_equal(pthread_join(thread, NULL), 0);
+	mesh_free(g.m);
+}
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(a_listing_is_fetched_by_pages_and_only_once),
+		cmocka_unit_test(what_changes_during_its_fetch_is_not_cached),
+		cmocka_unit_test(a_small_file_takes_one_proposal),
+		cmocka_unit_test(a_client_that_caches_too_much_begins_anew),
+		cmocka_unit_test(a_silent_client_delays_only_changes_of_what_it_has),
+		cmocka_unit_test(damage_on_the_way_is_noticed),
+		cmocka_unit_test(every_mount_keeps_a_file_that_another_removes),
+		cmocka_unit_test(a_distant_client_gets_its_turn_to_append),
+		cmocka_unit_test(a_client_sees_its_own_change_when_others_do),
+	};
+
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}
