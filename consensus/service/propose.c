@@ -177,7 +177,8 @@ static enum vs_err VS_MUST_USE reserve(struct connection *c, uint64_t lease, uin
 
 	if (!r)
 		return VS_ERR_NOMEM;
-	*r = (struct reservation){.connection = c, .dir = dir, .object = object, .len = t->len};
+	*r = (struct reservation){
+		.connection = c, .dir = dir, .object = object, .lease = lease, .len = t->len};
 	memcpy(r->meta, t->buf, t->len);
 	mutex_lock(&s->mutex);
 	mark = watch_mark(s);
@@ -229,21 +230,34 @@ void serve_reserve(struct connection *c, const struct wire_message *request)
 		reply_status(c, request, err);
 }
 
+/*
+ * Only while its lease lasts.  A revocation stores it too, and the file may then be removed before
+ * this member has seen either.
+ */
 static void store(struct connection *c, const struct reservation *r)
 {
-	struct txn_result result;
+	const struct service_config *cfg = &c->service->cfg;
+	struct txn_result result = {0};
+	struct roster roster;
 	struct txn t;
-	enum vs_err err;
+	enum vs_err err = roster_load(cfg->store, &roster);
+	const struct roster_holder *h = err ? NULL : roster_find(&roster, cfg->id);
 
+	if (!err && (!h || h->revoked || h->joined != r->lease))
+		return;
 	txn_init(&t);
+	if (!err)
+		roster_txn_require(&t, &roster);
 	txn_append_encoded(&t, bytes_of(r->meta, r->len));
 	t.party = c->party;
 	t.use_reserve = true;
-	err = keyspace_propose(c->service->keys, &t, &result);
+	if (!err)
+		err = keyspace_propose(c->service->keys, &t, &result);
 	txn_fini(&t);
-	/* The witnesses still have it, and the end of the lease stores it. */
-	if (err && err != VS_ERR_COND)
-		lease_abandon(c->service->cfg.lease);
+	/* The witnesses still have it, and the end of the lease stores it.  Item 0 is the roster.
+	 */
+	if (err && (err != VS_ERR_COND || result.failed_item == 0))
+		lease_abandon(cfg->lease);
 }
 
 void reservations_store(struct connection *c)

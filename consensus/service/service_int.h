@@ -57,6 +57,7 @@ struct reservation {
 	struct reservation *next;
 	struct connection *connection;
 	uint64_t dir, object;
+	uint64_t lease; /* of this member, as roster_holder.joined */
 	uint32_t slot;
 	bool is_storing; /* only the thread that stores it may free it */
 	size_t len;

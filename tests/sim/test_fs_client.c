@@ -161,6 +161,39 @@ static void an_exclusive_create_has_one_winner(void **state)
 	}
 }
 
+/* The member still has the reservation when it returns, and has not seen the create. */
+static void a_late_member_does_not_bring_back_a_removed_file(void **state)
+{
+	struct vfs_handle *h;
+	struct vfs_attr a;
+	struct group g;
+	uint64_t dir;
+
+	(void)state;
+	begin(&g);
+	dir = make_dir(&g, A, "d");
+	cover(&g, A, dir);
+	g.c.index = 0;
+	OK(vfs_create(g.fs[A], &g.c, dir, bytes_text("f"), 0644, VFS_OPEN_WRITE | VFS_OPEN_EXCL, &h,
+		      &a));
+	assert_int_equal(g.c.index, 0); /* it is deferred */
+	coop_pause(g.member, 5000 * MS);
+	isolate(&g, g.member, true);
+	mesh_set_link(g.m, A, g.member, &(struct mesh_link){.cut = true});
+	OK(vfs_flush(g.fs[A], &g.c, h));
+	vfs_release(g.fs[A], h);
+	OK(vfs_unlink(g.fs[A], &g.c, dir, bytes_text("f")));
+	pass_ms(SESSION_MS + GRACE_MS);
+	isolate(&g, g.member, false);
+	for (uint32_t n = 0; n < 500; n++) {
+		usleep(10000);
+		assert_int_equal(record_lookup(g.fs[g.other], dir, bytes_text("f"),
+					       &(struct object_entry){0}),
+				 VS_ERR_NOENT);
+	}
+	mesh_free(g.m);
+}
+
 /* While A's member has no lease, B can begin to defer creates without recalling anything from A. */
 static void a_new_lease_needs_a_new_announcement(void **state)
 {
@@ -450,6 +483,7 @@ int main(void)
 		cmocka_unit_test(a_file_removed_during_a_failover_stays_open),
 		cmocka_unit_test(a_file_stays_open_while_the_session_lasts),
 		cmocka_unit_test(an_exclusive_create_has_one_winner),
+		cmocka_unit_test(a_late_member_does_not_bring_back_a_removed_file),
 		cmocka_unit_test(a_new_lease_needs_a_new_announcement),
 		cmocka_unit_test(a_cluster_of_one_serves_clients_across_its_restart),
 		cmocka_unit_test(a_client_leaves_a_member_whose_disk_alone_is_full),
