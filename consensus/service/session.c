@@ -346,7 +346,7 @@ enum vs_err session_attach(struct keyspace *ks, struct session *s, uint64_t era,
 			   struct session_slot slots[WIRE_TOKENS])
 {
 	enum vs_err err = VS_ERR_COND;
-	struct session now;
+	struct session now = {0};
 	struct key prefix;
 
 	for (uint32_t n = 0; n < ATTEMPTS_MAX && err == VS_ERR_COND; n++)
