@@ -546,8 +546,13 @@ static void handles_survive(void **state)
 	assert_memory_equal(b, "handle", 6);
 	close(fd);
 	assert_int_equal(unlink(at("hd/f")), 0);
-	fd = open_by_handle_at(dir, &fh.h, O_RDONLY);
-	assert_true(fd < 0 && errno == ESTALE);
+	/* The file is open until its RELEASE, for which close() does not wait. */
+	for (int n = 0; (fd = open_by_handle_at(dir, &fh.h, O_RDONLY)) >= 0; n++) {
+		close(fd);
+		assert_true(n < 100);
+		usleep(100000);
+	}
+	assert_int_equal(errno, ESTALE);
 	close(dir);
 }
 
