@@ -138,7 +138,7 @@ static enum vs_err plan_deletion(void *arg, struct bytes key, struct bytes value
 	tier_number_del(&p->txn, TIER_KEPT, id.nonce);
 	(void)drop_any_key(&p->txn, key, value);
 	all->count++;
-	return p->txn.changes >= BATCH ? VS_ERR_END : VS_OK;
+	return p->txn.changes >= BATCH ? VS_ERR_END : p->txn.bad;
 }
 
 static void *delete_pack(void *arg)
