@@ -295,6 +295,7 @@ static enum vs_err VS_MUST_USE adjust(struct fs *fs, struct inode *i, struct vie
 	    !handles_use(i, USAGE_MAP))
 		*drop = true;
 	v->mtime_ns = a->mtime_ns;
+	v->newest_size = a->size;
 	/*
 	 * The kernel sets a new size before it drops the pages.  In between, another reader would
 	 * take the rest of the last page for zeros.  While the file is mapped, only local writes
@@ -311,12 +312,15 @@ static enum vs_err VS_MUST_USE adjust(struct fs *fs, struct inode *i, struct vie
 	return VS_OK;
 }
 
-/* Give a scan the size and mtime that the kernel has, so that it keeps its pages. */
+/*
+ * Give a scan the size and mtime that the kernel has, so that it keeps its pages.  While another
+ * request raises that size, the old one would cut that request's read short (P4).
+ */
 static bool postpone_growth(struct fs *fs, const struct inode *i, const struct view *v,
 			    struct vfs_attr *a)
 {
 	if (!v->checked_ms || fs_now_ms(fs) - v->checked_ms >= SCAN_MS || inode_draft(i) ||
-	    v->content != a->content || a->size <= v->size)
+	    v->content != a->content || a->size <= v->size || v->size != v->newest_size)
 		return false;
 	a->size = v->size;
 	a->mtime_ns = v->mtime_ns;

@@ -7,7 +7,9 @@
 #include "fs/background/background.h"
 #include "fs/coherence/lock.h"
 #include "fs/coherence/merge.h"
+#include "fs/coherence/notify.h"
 #include "fs/coherence/pending.h"
+#include "fs/coherence/view.h"
 #include "fs/draft/guard.h"
 #include "fs/record/aside.h"
 #include "tests/unit/test_fs_util.h"
@@ -337,6 +339,46 @@ static void an_overtaken_rename_is_not_one_between_hard_links(void **state)
 	assert_int_equal(err, VS_ERR_NOENT);
 }
 
+/* ---- a file that the other session makes grow ---- */
+
+static uint64_t size_for(enum view_request request, uint64_t id)
+{
+	struct vfs_attr a = attr_of(&w, id);
+
+	OK(view_attr(w.fs, request, &a));
+	return a.size;
+}
+
+static void scan_once(void *size, const struct view_update *u)
+{
+	if (*(uint64_t *)size)
+		return;
+	*(uint64_t *)size = UINT64_MAX;
+	*(uint64_t *)size = size_for(VIEW_SCAN, u->id);
+}
+
+/* The kernel would take the old size, and cut short the read that asked for the new one (P4). */
+static void a_scan_does_not_take_back_a_new_size(void **state)
+{
+	uint64_t id = make_file(&w, OBJECT_ROOT, "f", "old"), scanned = 0;
+	struct vfs_handle *reader = open_id(&w, id, 0), *writer;
+	bool keep_pages;
+
+	(void)state;
+	OK(view_open(w.fs, reader, 0, true, &keep_pages));
+	assert_int_equal(size_for(VIEW_READ, id), 3);
+	OK(vfs_open(other, &w.c, id, VFS_OPEN_WRITE, &writer));
+	OK(vfs_write(other, &w.c, writer, 3, "new", 3, false));
+	OK(vfs_flush(other, &w.c, writer));
+	vfs_release(other, writer);
+	assert_int_equal(size_for(VIEW_SCAN, id), 3);
+	vfs_set_notify(w.fs, &(struct vfs_notify){.view = scan_once, .arg = &scanned});
+	assert_int_equal(size_for(VIEW_READ, id), 6);
+	vfs_set_notify(w.fs, NULL);
+	assert_int_equal(scanned, 6);
+	vfs_release(w.fs, reader);
+}
+
 int main(void)
 {
 #define T(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
@@ -347,6 +389,7 @@ int main(void)
 					   T(foreign_files),
 					   T(an_overtaken_rename_is_not_one_between_hard_links),
 					   T(an_overtaken_truncation_is_repeated),
+					   T(a_scan_does_not_take_back_a_new_size),
 					   T(recovery_meets_late_write),
 					   T(incomplete_tmpfile_gets_no_name)};
 #undef T
