@@ -107,6 +107,24 @@ static enum vs_err VS_MUST_USE sweep_key(struct fs *fs, const struct key *k, str
 	return err;
 }
 
+static bool note_id(void *id, struct bytes key, struct bytes value)
+{
+	(void)value;
+	*(uint64_t *)id = get_be64((const uint8_t *)key.p + 9);
+	return true;
+}
+
+/* Where a pass ends.  Writers can stage new contents faster than it gets their claims. */
+static uint64_t last_id(struct fs *fs, const struct key *prefix)
+{
+	uint64_t id = 0;
+
+	if (prefix->b[0] != KEY_PENDING_CONTENT ||
+	    keyspace_scan(fs->keys, prefix, prefix, note_id, &id))
+		return UINT64_MAX;
+	return id;
+}
+
 /* What fails is met again the next time. */
 static void sweep(struct fs *fs)
 {
@@ -114,9 +132,12 @@ static void sweep(struct fs *fs)
 		struct batch b = {0};
 		struct key prefix, k;
 		bool going = true;
+		uint64_t last;
 
 		key_u64(&prefix, (enum key_kind)kind[0], fs->session);
-		for (k = prefix; going && !object_first_key(fs->keys, &prefix, &k);
+		last = last_id(fs, &prefix);
+		for (k = prefix;
+		     going && !object_first_key(fs->keys, &prefix, &k) && get_be64(k.b + 9) <= last;
 		     key_advance(&k)) {
 			if (!b.count) {
 				(void)lock_cache_expire(fs);

@@ -134,7 +134,7 @@ static enum vs_err do_live(struct scene *s)
 	struct store_stats st;
 
 	store_stats(replica_store(s->fs[s->id]->replica), &st);
-	return answer(s, st.live_bytes);
+	return answer(s, number(s, 2) ? st.live_bytes % number(s, 2) : st.live_bytes);
 }
 
 static enum vs_err do_segments(struct scene *s)
@@ -265,7 +265,13 @@ static enum vs_err write_run(struct scene *s, const char *run)
 
 static enum vs_err do_write(struct scene *s)
 {
-	return write_run(s, s->word[2]);
+	enum vs_err err = write_run(s, s->word[2]);
+
+	for (uint64_t n = 1; n < number(s, 3) && !err; n++) {
+		usleep(100); /* as between the requests of a kernel */
+		err = write_run(s, s->word[2]);
+	}
+	return err;
 }
 
 static enum vs_err do_appends(struct scene *s)
