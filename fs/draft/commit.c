@@ -101,7 +101,7 @@ static enum vs_err VS_MUST_USE run_of(const struct step *s, const struct wbuf_pi
 {
 	const uint64_t left = s->d->size - p->off;
 	uint64_t index = 0;
-	enum vs_err err = p->copy ? stage_find(s->fs, s->i, p->copy, &index) : VS_OK;
+	enum vs_err err = p->copy ? stage_find(s->fs, p->copy, &index) : VS_OK;
 
 	*r = (struct run){.off = p->off,
 			  .len = left < p->len ? (uint32_t)left : p->len,
@@ -281,6 +281,8 @@ enum vs_err commit_window(struct fs *fs, struct inode *i, struct draft *d, struc
 	if (!limit || !window || window->copy)
 		return commit_early(fs, i, c);
 	err = guard_outcome(fs, i, stage_window(fs, i, d, off));
+	if (err == VS_ERR_BUSY)
+		return commit_early(fs, i, c);
 	d->buf.next_off = off + fs->chunk_bytes;
 	return err || d->buf.alloc_bytes < limit ? err
 						 : store_front(fs, i, c, REACH_ARRIVED, &done);

@@ -29,8 +29,7 @@ struct stager {
 	struct pace pace;
 	/* Since the last moment without a window in flight: */
 	uint64_t index; /* the highest in the log that is known */
-	int64_t gaps; /* entries up to there that are neither an arrived window nor a step with some
-		       */
+	int64_t gaps;   /* entries up to there, other than arrived windows and their steps */
 };
 
 /* --- the threads --- */
@@ -54,8 +53,7 @@ static enum vs_err propose(const struct flight *f, struct txn_result *out)
 	return err;
 }
 
-/* A window has arrived at this index.  True: the log has got other entries while it was in flight.
- */
+/* A window has arrived at this index.  True: other entries entered the log meanwhile. */
 static bool met_others(struct stager *s, uint64_t index) REQUIRES(s->mutex)
 {
 	if (index > s->index) {
@@ -181,27 +179,29 @@ static struct flight *find_oldest(struct stager *s) REQUIRES(s->mutex)
 }
 
 /* The writer of the file learns of a missing majority now, and not after a second timeout. */
-static enum vs_err await(struct stager *s, const struct flight *f, uint64_t file) REQUIRES(s->mutex)
+static enum vs_err await(struct stager *s, const struct flight *f) REQUIRES(s->mutex)
 {
 	const uint64_t content = f->content;
-	const bool own = f->file == file;
 
 	while (f->content == content)
 		cond_wait(&s->landed, &s->mutex);
-	return own && f->unanswered == content ? VS_ERR_NO_QUORUM : VS_OK;
+	return f->unanswered == content ? VS_ERR_NO_QUORUM : VS_OK;
 }
 
 /* On success the flight owns bytes. */
 static enum vs_err launch(struct stager *s, uint64_t file, uint64_t content, uint8_t *bytes)
 	REQUIRES(s->mutex)
 {
-	enum vs_err err = VS_OK;
 	struct flight *f;
+	enum vs_err err;
 
-	while (!err && s->count >= s->pace.limit)
-		err = await(s, find_oldest(s), file);
-	if (err)
-		return err;
+	while (s->count >= s->pace.limit) {
+		const struct flight *oldest = find_oldest(s);
+		const bool own = oldest->file == file;
+
+		if (await(s, oldest))
+			return own ? VS_ERR_NO_QUORUM : VS_ERR_BUSY;
+	}
 	f = find(s, 0);
 	err = f->worker.step ? VS_OK : worker_start(&f->worker, fly, f);
 	if (err)
@@ -259,7 +259,7 @@ bool stage_is_in_flight(struct fs *fs, uint64_t content)
 	return found;
 }
 
-enum vs_err stage_find(struct fs *fs, const struct inode *i, uint64_t content, uint64_t *index)
+enum vs_err stage_find(struct fs *fs, uint64_t content, uint64_t *index)
 {
 	struct stager *s = fs->stager;
 	const struct flight *f;
@@ -272,7 +272,7 @@ enum vs_err stage_find(struct fs *fs, const struct inode *i, uint64_t content, u
 	vs_assert(content);
 	mutex_lock(&s->mutex);
 	f = find(s, content);
-	err = f ? await(s, f, i->id) : VS_OK;
+	err = f ? await(s, f) : VS_OK;
 	mutex_unlock(&s->mutex);
 	if (!err)
 		err = hold_find(fs, &k, KEY_PENDING_CONTENT, content);

@@ -26,14 +26,14 @@ void stage_free(struct fs *fs);
 uint64_t stage_limit(struct fs *fs, const struct draft *d);
 /*
  * Stage the full window at off.  Waits while too many are in flight.  VS_ERR_NO_QUORUM: an earlier
- * one of this file got no answer meanwhile.
+ * one of this file got no answer meanwhile.  VS_ERR_BUSY: one of another file did; the caller
+ * stores the window itself, because writers that take turns here would wait for one timeout each.
  */
 enum vs_err VS_MUST_USE stage_window(struct fs *fs, struct inode *i, struct draft *d, uint64_t off);
 
 bool stage_is_in_flight(struct fs *fs, uint64_t content);
-/* Wait for a staged content, and find its chunk; *index is 0 if it has none.  As stage_window. */
-enum vs_err VS_MUST_USE stage_find(struct fs *fs, const struct inode *i, uint64_t content,
-				   uint64_t *index);
+/* Wait for a staged content, and find its chunk; *index is 0 if it has none.  VS_ERR_NO_QUORUM. */
+enum vs_err VS_MUST_USE stage_find(struct fs *fs, uint64_t content, uint64_t *index);
 /* A step with staged windows is about to be proposed; those in flight need not yield to it. */
 void stage_note_step(struct fs *fs);
 /* Add the removal of a content that stage_find has found.  VS_ERR_CHANGED: it is gone. */

@@ -25,8 +25,7 @@ struct run {
 	const uint8_t *p;
 	uint32_t skip;   /* its first bytes, which the file does not get from it (wbuf.h) */
 	uint64_t staged; /* a content that the step removes (stage.h); or 0 */
-	uint64_t index;  /* of that content's chunk, if it has the run's bytes; 0: the step carries
-			    them */
+	uint64_t index;  /* of that content's chunk, if it has the run's bytes; or 0 */
 };
 
 struct step {

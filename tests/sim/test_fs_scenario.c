@@ -20,6 +20,8 @@
 
 #include <cmocka.h>
 
+#define BACKGROUND_MAX 4u
+
 static uint64_t number(const struct scene *s, int n)
 {
 	return strtoull(s->word[n], NULL, 10);
@@ -513,36 +515,53 @@ static void *take_step(void *arg)
 	return NULL;
 }
 
+struct background {
+	struct step step;
+	struct scene scene;
+	pthread_t thread;
+};
+
+/* Returns whether one of them failed. */
+static bool join_all(struct background *all, uint32_t *count)
+{
+	bool failed = false;
+
+	while (*count) {
+		const struct background *b = &all[--*count];
+
+		vs_assert(!pthread_join(b->thread, NULL));
+		failed |= b->step.failed;
+	}
+	return failed;
+}
+
 static bool follow(struct scene *s, const char *path)
 {
-	struct step t = {.s = s, .path = path}, background = {0};
+	struct step t = {.s = s, .path = path};
+	struct background all[BACKGROUND_MAX];
 	FILE *script = fopen(path, "r");
-	pthread_t thread = 0;
-	struct scene copy;
+	uint32_t count = 0;
 
 	vs_assert(script);
 	while (!t.failed && fgets(t.line, sizeof t.line, script)) {
 		t.number++;
 		t.line[strcspn(t.line, "\n")] = 0;
 		if (t.line[0] == '&') {
-			vs_assert(!background.s);
-			copy = *s;
-			copy.pid++;
-			background = t;
-			background.s = &copy;
-			vs_assert(!pthread_create(&thread, NULL, take_step, &background));
+			struct background *b = &all[count];
+
+			vs_assert(count < BACKGROUND_MAX);
+			*b = (struct background){.step = t, .scene = *s};
+			b->scene.pid += ++count;
+			b->step.s = &b->scene;
+			vs_assert(!pthread_create(&b->thread, NULL, take_step, &b->step));
 		} else if (!strcmp(t.line, "join")) {
-			vs_assert(!pthread_join(thread, NULL));
-			t.failed = background.failed;
-			background.s = NULL;
+			t.failed = join_all(all, &count);
 		} else if (t.line[0] && t.line[0] != '#') {
 			(void)take_step(&t);
 		}
 	}
-	if (background.s)
-		vs_assert(!pthread_join(thread, NULL));
 	fclose(script);
-	return !t.failed && !background.failed;
+	return !join_all(all, &count) && !t.failed;
 }
 
 static bool run(const void *path, uint64_t seed, volatile uint64_t *at)
