@@ -51,13 +51,8 @@ vs_wait 180 is_free b sleeper || fail "the locks outlast the session"
 client_signal sleeper CONT
 client_holds sleeper cached new
 holder_finish sleeper
-# A replacement may outlast the session, but is all or nothing.
-if [ "$(<"$T/sleeper.held")" = 'read=ok locked=EIO unsaved=ok' ]; then
-	holder_saved b sleeper
-else
-	client_holds . sleeper.held 'read=ok locked=EIO unsaved=EIO'
-	client_holds b sleeper.unsaved unchanged
-fi
+client_holds . sleeper.held 'read=ok locked=EIO unsaved=EIO'
+client_holds b sleeper.unsaved unchanged
 client_holds b sleeper.locked unchanged
 client_is sleeper sessions_lost 1 && grep -q VS7003 "$T/sleeper.err" || fail "the loss was not reported"
 holder_start sleeper
