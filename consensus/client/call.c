@@ -6,6 +6,7 @@
 
 #define PROPOSALS_MAX 16u /* in flight; this and the next leave tokens for what a recall needs */
 #define READS_MAX 8u
+#define READS_US 400000u /* the reads in flight together occupy the link for about so long */
 #define INFLIGHT_BYTES (WIRE_INFLIGHT_BYTES / 2)
 #define CANCEL_POLL_MS 20u
 #define POLL_MS 100u
@@ -131,6 +132,21 @@ static struct token *take_token(struct client *c, struct call *call)
 	free_token->kind = call->kind;
 	free_token->bytes = body_len(call);
 	return free_token;
+}
+
+/* Replies come in order, so on a slow link every other request waits for the reads before it. */
+uint32_t client_read_limit(struct client *c)
+{
+	uint64_t bytes, reads = 1;
+
+	mutex_lock(&c->mutex);
+	for (const struct token *t = c->token; t < c->token + RENEWAL_TOKEN; t++)
+		reads += t->in_flight && t->kind == WIRE_READ;
+	bytes = c->link_bytes * READS_US / (c->link_us + 1) / reads;
+	mutex_unlock(&c->mutex);
+	if (bytes < READ_PIECE_MIN)
+		return READ_PIECE_MIN;
+	return bytes < WIRE_READ_MAX ? (uint32_t)(bytes - bytes % CHECKSUM_BLOCK) : WIRE_READ_MAX;
 }
 
 /* --- one attempt --- */

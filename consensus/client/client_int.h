@@ -24,6 +24,7 @@
 
 #define RENEWAL_TOKEN (WIRE_TOKENS - 1) /* no call takes it */
 #define CALL_PARTS 3u
+#define READ_PIECE_MIN (32u << 10) /* a shorter message says little about the speed of the link */
 
 /* One request.  It lives on the stack of the caller, who sets the first fields. */
 struct call {
@@ -87,6 +88,7 @@ struct client {
 		next_move_ms; /* run clock */
 	struct token token[WIRE_TOKENS];
 	uint64_t sequence;
+	uint64_t link_bytes, link_us; /* recent large messages, and how long they took to arrive */
 
 	/* The state. */
 	struct key_cache *cache;
@@ -130,6 +132,8 @@ static inline void client_tell(const struct client *c, enum client_event what, c
 
 /* The status of the reply, which is set whenever one came.  VS_ERR_NO_QUORUM, _INTR, _NOMEM. */
 enum vs_err VS_MUST_USE client_call(struct client *c, struct call *call) EXCLUDES(c->mutex);
+/* How many bytes the next WIRE_READ may ask for, in whole blocks. */
+uint32_t client_read_limit(struct client *c) EXCLUDES(c->mutex);
 /* Send m, which may be NULL, if there is a connection.  Releases the mutex meanwhile. */
 void client_send(struct client *c, struct wire_message *m) REQUIRES(c->mutex);
 /* End the connection, if there is one. */

@@ -179,10 +179,11 @@ static enum vs_err view_chunk_read(void *self, uint64_t index, uint32_t data_off
 	struct client *c = ((struct view *)self)->client;
 	enum vs_err err = VS_OK;
 
-	for (uint32_t done = 0; !err && done < len; done += WIRE_READ_MAX)
+	for (uint32_t done = 0, most; !err && done < len; done += most) {
+		most = client_read_limit(c);
 		err = read_piece(c, (struct chunk_id){index, data_off}, off + done,
-				 (uint8_t *)buf + done,
-				 len - done < WIRE_READ_MAX ? len - done : WIRE_READ_MAX);
+				 (uint8_t *)buf + done, len - done < most ? len - done : most);
+	}
 	mutex_lock(&c->mutex);
 	c->stats.bytes_read += err ? 0 : len;
 	if (err == VS_ERR_CORRUPT_CHUNK)

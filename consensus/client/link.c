@@ -13,7 +13,8 @@
 #define IMPAIRED_HEARTBEATS 30u /* at least, between two moves because of a slow member */
 #define PAUSE_MS 100u           /* after all addresses have failed */
 #define REFUSED_PAUSE_MS 2000u
-#define GRACE_SLOWDOWN 5u /* see replica_grace_ns */
+#define GRACE_SLOWDOWN 5u       /* see replica_grace_ns */
+#define FIRST_BYTES_PER_MS 500u /* a link counts as slow until it has been measured */
 #define ADDRESSES_MAX (CLIENT_SEEDS_MAX + MEMBERS_MAX)
 
 /* --- attaching --- */
@@ -134,6 +135,8 @@ static void begin_connection(struct client *c, struct wire *wire, const char *ad
 	mutex_lock(&c->mutex);
 	c->wire = wire;
 	c->progress = 0;
+	c->link_bytes = FIRST_BYTES_PER_MS;
+	c->link_us = 1000;
 	c->heard_ms = c->healthy_ms = c->unimpaired_ms = client_run_ms(c);
 	snprintf(c->stats.address, sizeof c->stats.address, "%s", address);
 	*c->stats.problem = 0;
@@ -166,6 +169,30 @@ static void end_connection(struct client *c, enum vs_err err, char why[CHANNEL_W
 	sublease_finish_recalls(c, false);
 }
 
+static uint64_t now_us(struct client *c)
+{
+	return replica_mono_ns(&c->base) / 1000;
+}
+
+/* The time from a header to the end of its body includes neither a round trip nor a disk. */
+static enum vs_err VS_MUST_USE receive_and_measure(struct client *c, struct wire *wire,
+						   struct wire_message **out) EXCLUDES(c->mutex)
+{
+	size_t len;
+	uint64_t began_us;
+	enum vs_err err = wire_peek(wire, &len);
+
+	if (err || len < READ_PIECE_MIN)
+		return err ? err : wire_receive(wire, out);
+	began_us = now_us(c);
+	err = wire_receive(wire, out);
+	mutex_lock(&c->mutex);
+	c->link_bytes = c->link_bytes * 3 / 4 + len;
+	c->link_us = c->link_us * 3 / 4 + (now_us(c) - began_us);
+	mutex_unlock(&c->mutex);
+	return err;
+}
+
 /* VS_OK: the session was attached there, until the connection ended.  why says how it ended. */
 static enum vs_err VS_MUST_USE use_member(struct client *c, const char *address,
 					  char why[CHANNEL_WHY_MAX])
@@ -184,7 +211,7 @@ static enum vs_err VS_MUST_USE use_member(struct client *c, const char *address,
 	}
 	begin_connection(c, wire, address);
 	end = err = await_attachment(c, wire, address);
-	while (!end && !(end = wire_receive(wire, &m)))
+	while (!end && !(end = receive_and_measure(c, wire, &m)))
 		if (!client_receive(c, m))
 			end = VS_ERR_BAD_FRAME;
 	end_connection(c, end, why);

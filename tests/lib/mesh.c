@@ -123,7 +123,7 @@ static enum vs_err open_store(void *arg, enum vs_err damage, struct store **out)
 	struct mesh_node *n = arg;
 	struct store_config sc = {.env = env_mem_env(n->disk),
 				  .cache_bytes = 8u << 20,
-				  .chunk_bytes = 64u << 10,
+				  .chunk_bytes = n->mesh->config.chunk_bytes,
 				  .segment_bytes = n->mesh->config.segment_bytes,
 				  .create = true,
 				  .member = true};
@@ -460,6 +460,8 @@ void mesh_new_with(const struct mesh_config *config, struct mesh **out)
 	m->config = *config;
 	if (!config->timeout_ms)
 		m->config.timeout_ms = TIMEOUT_MS;
+	if (!config->chunk_bytes)
+		m->config.chunk_bytes = 64u << 10;
 	if (!config->segment_bytes)
 		m->config.segment_bytes = 1u << 20;
 	if (!config->absent_ms)

@@ -29,6 +29,7 @@ struct mesh_config {
 	uint32_t lease_ms;           /* see cluster_config */
 	uint32_t absent_ms;          /* see node_config; 0: half a second */
 	uint32_t segment_bytes;      /* 0: 1 MiB */
+	uint32_t chunk_bytes;        /* 0: 64 KiB */
 	uint32_t client_cache_bytes; /* 0: 1 MiB */
 	uint64_t seed;               /* of disks and network */
 	bool scrubs;                 /* nodes scrub when they are asked to, as the daemon does */
@@ -71,10 +72,11 @@ void mesh_cut(struct mesh *m, uint32_t id, bool cut);
 /* How what goes from one node to another travels. */
 struct mesh_link {
 	bool cut;
-	uint32_t lost, twice; /* of 1000 */
-	uint32_t late_ms;     /* at most; late ones overtake each other */
-	uint32_t delay_ms;    /* of every message, in addition */
-	uint32_t mtu;         /* longer messages are lost; 0: no limit */
+	uint32_t lost, twice;  /* of 1000 */
+	uint32_t late_ms;      /* at most; late ones overtake each other */
+	uint32_t delay_ms;     /* of every message, in addition */
+	uint32_t mtu;          /* longer messages are lost; 0: no limit */
+	uint32_t bytes_per_ms; /* of each stream between a client and a node; 0: no limit */
 };
 void mesh_set_link(struct mesh *m, uint32_t from, uint32_t to, const struct mesh_link *l);
 /*

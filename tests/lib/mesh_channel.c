@@ -8,8 +8,10 @@
 
 #include <stdio.h>
 #include <stdlib.h>
+#include <unistd.h>
 
 #define WINDOW_BYTES (96u << 10)
+#define PACKET_BYTES 1500u
 #define RESEND_MS 200u
 #define POLL_MS 20u
 #define GARBLE_RARITY 20000u /* a write is damaged in link.twice of so many cases */
@@ -83,13 +85,14 @@ static size_t take(struct end *e, void *buf, size_t cap)
 static size_t channel_read(struct channel *c, void *buf, size_t cap)
 {
 	struct end *e = (struct end *)c;
+	struct mesh_link l = {0};
 	size_t n = 0;
 
 	mutex_lock(&e->pair->mutex);
 	while (!e->is_cut && !n) {
-		const struct mesh_link l = link_of(e->other);
 		const uint64_t now = mesh_now_ns();
 
+		l = link_of(e->other);
 		if (!e->first && !e->is_reset)
 			cond_wait(&e->changed, &e->pair->mutex);
 		else if (l.cut || (e->first && l.mtu && e->first->len > l.mtu))
@@ -100,9 +103,11 @@ static size_t channel_read(struct channel *c, void *buf, size_t cap)
 			(void)cond_wait_ms(&e->changed, &e->pair->mutex,
 					   (uint32_t)((e->first->due_ns - now) / 1000000) + 1);
 		else
-			n = take(e, buf, cap);
+			n = take(e, buf, l.bytes_per_ms && cap > PACKET_BYTES ? PACKET_BYTES : cap);
 	}
 	mutex_unlock(&e->pair->mutex);
+	if (l.bytes_per_ms)
+		usleep((useconds_t)(1000 * n / l.bytes_per_ms));
 	return n;
 }
 

@@ -56,16 +56,17 @@ static inline void pass_ms(uint32_t ms)
 		usleep(100000);
 }
 
-static inline void begin_with(struct group *g, uint32_t nodes, bool read_only)
+/* mc has the number of nodes, and may have sizes. */
+static inline void begin_from(struct group *g, struct mesh_config mc, bool read_only)
 {
-	struct mesh_config mc = {.count = nodes,
-				 .timeout_ms = 30000,
-				 .lease_ms = SESSION_MS,
-				 .seed = 1,
-				 .up = up,
-				 .down = down,
-				 .arg = g};
+	const uint32_t nodes = mc.count;
 
+	mc.timeout_ms = 30000;
+	mc.lease_ms = SESSION_MS;
+	mc.seed = 1;
+	mc.up = up;
+	mc.down = down;
+	mc.arg = g;
 	*g = (struct group){0};
 	coop_begin(1, 30);
 	mesh_new_with(&mc, &g->m);
@@ -78,6 +79,11 @@ static inline void begin_with(struct group *g, uint32_t nodes, bool read_only)
 	mesh_prepare_client(g->m, B, g->other, false);
 	mesh_start(g->m, A);
 	mesh_start(g->m, B);
+}
+
+static inline void begin_with(struct group *g, uint32_t nodes, bool read_only)
+{
+	begin_from(g, (struct mesh_config){.count = nodes}, read_only);
 }
 
 static inline void begin(struct group *g)

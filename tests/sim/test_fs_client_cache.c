@@ -269,6 +269,75 @@ static void a_distant_client_gets_its_turn_to_append(void **state)
 	mesh_free(g.m);
 }
 
+enum { BULK_BYTES = 2 << 20 };
+
+struct bulk_reader {
+	struct group *g;
+	struct vfs_handle *h;
+	pthread_t thread;
+};
+
+static void *read_bulk(void *arg)
+{
+	const struct bulk_reader *r = arg;
+	char *buf = malloc(BULK_BYTES);
+	size_t got;
+
+	assert_non_null(buf);
+	OK(vfs_read(r->g->fs[A], r->h, 0, buf, BULK_BYTES, &got));
+	assert_int_equal(got, BULK_BYTES);
+	assert_true(*buf == 'f' && !memcmp(buf, buf + 1, BULK_BYTES - 1));
+	free(buf);
+	return NULL;
+}
+
+static void large_reads_leave_a_slow_link_usable(void **state)
+{
+	enum { READERS = 6, BYTES_PER_MS = 500 };
+	struct bulk_reader readers[READERS];
+	uint64_t file, began_ns, requests;
+	struct group g;
+
+	(void)state;
+	begin_from(&g,
+		   (struct mesh_config){.count = 1,
+					.segment_bytes = 8u << 20,
+					.chunk_bytes = 1u << 20},
+		   false);
+	file = write_file(&g, B, OBJECT_ROOT, "f", BULK_BYTES);
+	for (uint32_t n = 0; n < READERS; n++)
+		readers[n] = (struct bulk_reader){.g = &g, .h = open_file(&g, A, file, 0)};
+	mesh_set_link(g.m, g.member, A,
+		      &(struct mesh_link){.delay_ms = 20, .bytes_per_ms = BYTES_PER_MS});
+	began_ns = coop_now_ns();
+	for (struct bulk_reader *r = readers; r < readers + READERS; r++)
+		assert_int_equal(pthread_create(&r->thread, NULL, read_bulk, r), 0);
+	for (uint32_t n = 0; n < 10; n++) {
+		uint64_t asked_ns;
+
+		pass_ms(500);
+		asked_ns = coop_now_ns();
+		OK(replica_barrier(g.fs[A]->replica));
+		assert_in_range((coop_now_ns() - asked_ns) / MS, 20, 1000);
+	}
+	for (uint32_t n = 0; n < READERS; n++)
+		assert_int_equal(pthread_join(readers[n].thread, NULL), 0);
+	assert_true((coop_now_ns() - began_ns) / MS < READERS * BULK_BYTES / BYTES_PER_MS * 5 / 4);
+
+	/* Once the link is fast, a read is one request for each chunk again. */
+	mesh_set_link(g.m, g.member, A, &(struct mesh_link){0});
+	for (uint32_t n = 0; n < 3; n++) {
+		requests = status_of(&g, A).requests;
+		(void)read_bulk(readers);
+	}
+	assert_int_equal(status_of(&g, A).requests - requests,
+			 BULK_BYTES / replica_chunk_bytes(g.fs[A]->replica));
+	assert_int_equal(status_of(&g, A).connections, 1);
+	for (uint32_t n = 0; n < READERS; n++)
+		vfs_release(g.fs[A], readers[n].h);
+	mesh_free(g.m);
+}
+
 static void *close_root(void *group)
 {
 	const struct vfs_setattr to = {.set = VFS_SET_MODE, .mode = 0700};
@@ -318,6 +387,7 @@ int main(void)
 		cmocka_unit_test(damage_on_the_way_is_noticed),
 		cmocka_unit_test(every_mount_keeps_a_file_that_another_removes),
 		cmocka_unit_test(a_distant_client_gets_its_turn_to_append),
+		cmocka_unit_test(large_reads_leave_a_slow_link_usable),
 		cmocka_unit_test(a_client_sees_its_own_change_when_others_do),
 	};
 
