@@ -167,7 +167,7 @@ static void tick(struct node *n) REQUIRES(n->mutex)
 	/* The thread that applies entries may be the one that receives the leader's heartbeats. */
 	struct raft_event ev = {.type = RAFT_TICK, .u.tick.busy = node_apply_is_claimed(n)};
 
-	node_health_count_election(n);
+	node_health_tick(n);
 	(void)node_step(n, &ev, NULL);
 	hand_over_if_unfit(n);
 	if (node_reports_is_due(n))

@@ -1,5 +1,7 @@
 #include "consensus/node/node_health_int.h"
 
+#include "consensus/node/node_apply.h"
+#include "consensus/node/node_log.h"
 #include "consensus/node/node_reports.h"
 #include "consensus/node/node_space.h"
 #include "consensus/node/node_writer.h"
@@ -8,12 +10,14 @@
 
 #define SLOW_FOR_MS 2000u /* long enough for the others to report a stall that hits all disks */
 #define SLOW_FACTOR 5u
+#define STALLED_FOR_MS 5000u /* by then its clients have left it */
 
 struct node_health_state {
 	uint64_t cert_expiry_s;
 	uint32_t cert_faults;
 	bool read_only, needs_rebuild, client_away;
 	uint64_t elections, counted_term;
+	uint64_t stalled_ms; /* since when; 0: it is not */
 };
 
 struct node_health_state *node_health_new(void)
@@ -21,10 +25,19 @@ struct node_health_state *node_health_new(void)
 	return calloc(1, sizeof(struct node_health_state));
 }
 
-void node_health_count_election(struct node *n)
+bool node_health_is_stalled(const struct node *n)
+{
+	return node_apply_is_stuck(n) || node_space_is_blocked(n) || node_log_has_hole(n);
+}
+
+void node_health_tick(struct node *n)
 {
 	struct node_health_state *s = n->health;
 
+	if (!node_health_is_stalled(n))
+		s->stalled_ms = 0;
+	else if (!s->stalled_ms)
+		s->stalled_ms = n->now_ms;
 	if (!n->st.leader || n->st.hard.term == s->counted_term)
 		return;
 	s->counted_term = n->st.hard.term;
@@ -53,6 +66,7 @@ void node_health_fill(const struct node *n, struct node_health *h)
 {
 	const struct node_health_state *s = n->health;
 	const bool blocked = node_space_is_blocked(n);
+	const bool stalled = s->stalled_ms && n->now_ms >= s->stalled_ms + STALLED_FOR_MS;
 
 	h->cert_expiry_s = s->cert_expiry_s;
 	h->faults = s->cert_faults;
@@ -62,6 +76,7 @@ void node_health_fill(const struct node *n, struct node_health *h)
 	h->faults |= blocked || node_space_is_full(n) ? NODE_FAULT_DISK_FULL : 0;
 	h->faults |= n->st.hung && !blocked ? NODE_FAULT_DISK_HUNG : 0;
 	h->faults |= node_health_disk_is_slow(n) ? NODE_FAULT_DISK_SLOW : 0;
+	h->faults |= stalled ? NODE_FAULT_STALLED : 0;
 	h->faults |= n->suspect ? NODE_FAULT_DIVERGED : 0;
 	h->faults |= n->st.damaged ? NODE_FAULT_RECOVERING : 0;
 	h->faults |= n->st.restored ? NODE_FAULT_RESTORED : 0;
@@ -115,7 +130,7 @@ uint64_t node_elections(struct node *n)
 	uint64_t elections;
 
 	mutex_lock(&n->mutex);
-	node_health_count_election(n);
+	node_health_tick(n);
 	elections = n->health->elections;
 	mutex_unlock(&n->mutex);
 	return elections;

@@ -26,8 +26,9 @@ enum node_fault {
 	NODE_FAULT_READ_ONLY = 1 << 8, /* not a fault: it starts no change of its own */
 	NODE_FAULT_DISK_SLOW = 1 << 9, /* its writes take much longer than those of the others */
 	NODE_FAULT_REBUILD_HELD = 1 << 10, /* it needs a rebuild, but is read-only */
+	NODE_FAULT_CLIENT_AWAY = 1 << 11,  /* not a fault: see node_set_client_away */
+	NODE_FAULT_STALLED = 1 << 12,      /* for seconds it could not store or apply entries */
 	/* Added by the observer, in node_status. */
-	NODE_FAULT_CLIENT_AWAY = 1 << 11, /* not a fault: see node_set_client_away */
 	NODE_FAULT_UNREACHABLE = 1 << 16,
 	NODE_FAULT_BEHIND = 1 << 17,   /* it has not applied what was committed seconds ago */
 	NODE_FAULT_ISOLATED = 1 << 18, /* it has had no leader for seconds, unlike the observer */

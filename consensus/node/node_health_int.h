@@ -11,9 +11,11 @@
 /* NULL: no memory.  Release it with free. */
 struct node_health_state *node_health_new(void);
 
-/* Count the current term for node_elections, if it has a leader.  Call at every tick. */
-void node_health_count_election(struct node *n) REQUIRES(n->mutex);
+/* Time a stall, and count the current term for node_elections if it has a leader. */
+void node_health_tick(struct node *n) REQUIRES(n->mutex);
 bool node_health_disk_is_slow(const struct node *n) REQUIRES(n->mutex);
+/* Whether it cannot store or apply entries now. */
+bool node_health_is_stalled(const struct node *n) REQUIRES(n->mutex);
 /* Set everything in *h but the damage, which comes from the store. */
 void node_health_fill(const struct node *n, struct node_health *h) REQUIRES(n->mutex);
 

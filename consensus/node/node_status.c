@@ -59,8 +59,7 @@ bool node_keeps_up(struct node *n)
 	bool keeps_up;
 
 	mutex_lock(&n->mutex);
-	keeps_up = n->st.leader && !node_has_ended(n) && !node_apply_is_stuck(n) &&
-		   !node_space_is_blocked(n) && !node_log_has_hole(n);
+	keeps_up = n->st.leader && !node_has_ended(n) && !node_health_is_stalled(n);
 	mutex_unlock(&n->mutex);
 	return keeps_up;
 }

@@ -53,11 +53,13 @@ static enum vs_err VS_MUST_USE note_absence(struct round *r, uint64_t id, uint64
 	return VS_OK;
 }
 
+/* A stalled member ends no session, and its living clients have left it. */
 static bool member_is_away(const struct round *r, uint32_t id)
 {
 	for (const struct node_peer *p = r->node.peer; p < r->node.peer + r->node.count; p++)
 		if (p->id == id)
-			return p->contact_ms > 2 * (uint64_t)service_heartbeat_ms(r->service);
+			return p->health.faults & NODE_FAULT_STALLED ||
+			       p->contact_ms > 2 * (uint64_t)service_heartbeat_ms(r->service);
 	return true;
 }
 
@@ -68,7 +70,7 @@ static enum vs_err note_if_absent(void *arg, const struct session *session)
 	const bool judges = session->member == r->node.id ||
 			    (r->node.role == RAFT_LEADER && member_is_away(r, session->member));
 
-	return judges && !service_is_connected(r->service, session->id, &silent_ms)
+	return judges && !service_is_connected(r->service, session, &silent_ms)
 		       ? note_absence(r, session->id, session->generation)
 		       : VS_OK;
 }

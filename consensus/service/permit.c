@@ -1,10 +1,12 @@
 #include "consensus/service/permit.h"
 
 #include "engine/object/object.h"
+#include "engine/object/object_lock.h"
 
 #define ID_KEY_LEN 9u
 #define PAIR_KEY_LEN 17u
 #define LOCK_KEY_LEN 34u
+#define LOCK_CLASSES 3u
 #define LOCK_SESSION_OFF 10u
 #define LOCK_VALUE_LEN 13u
 #define CHUNK_BYTES_MAX (4u << 20)
@@ -43,12 +45,19 @@ static bool permits_record(const struct txn_item *it)
 	       it->off + 8u <= OBJECT_FIXED;
 }
 
+static bool is_own_lock(struct bytes key, uint64_t session)
+{
+	const uint8_t *k = key.p;
+
+	return key.len == LOCK_KEY_LEN && k[ID_KEY_LEN] < LOCK_CLASSES &&
+	       get_be64(k + LOCK_SESSION_OFF) == session;
+}
+
 static bool permits_lock(const struct txn_item *it, uint64_t session)
 {
 	if (it->key.len == ID_KEY_LEN)
 		return it->kind == TXN_DEL || (it->kind == TXN_PUT_SELF && it->value.len == 8);
-	return it->key.len == LOCK_KEY_LEN &&
-	       get_be64((const uint8_t *)it->key.p + LOCK_SESSION_OFF) == session &&
+	return is_own_lock(it->key, session) &&
 	       (it->kind == TXN_DEL || (it->kind == TXN_PUT && it->value.len == LOCK_VALUE_LEN));
 }
 
@@ -165,34 +174,135 @@ static enum vs_err VS_MUST_USE txn_change_hold(struct keyspace *ks, const struct
 	return it->kind == TXN_DEL ? object_txn_sweep(ks, t, &k) : txn_hold(ks, &k, it->value, t);
 }
 
-enum vs_err permit_txn(struct keyspace *ks, const struct session *s, struct bytes meta,
-		       size_t data_len, struct txn *t)
+/* The locks of one object (object_lock.h), and what a transaction leaves of them. */
+struct lock_change {
+	struct bytes meta;
+	uint64_t session, object;
+	uint32_t count; /* those that exist, and those that it puts */
+	bool had_own, has_own, has_other;
+	uint8_t version[8];
+	bool had_version;
+};
+
+/* The kind of the last item that changes the key; 0: none does. */
+static uint8_t last_change(struct bytes meta, struct bytes key)
 {
+	struct txn_reader r;
+	struct txn_item it;
+	uint8_t kind = 0;
+	enum vs_err err = txn_reader_init(&r, meta);
+
+	while (!err && !(err = txn_reader_next(&r, &it)))
+		if (!txn_is_condition(it.kind) && !bytes_cmp(it.key, key))
+			kind = it.kind;
+	return kind;
+}
+
+static bool note_lock(void *arg, struct bytes key, struct bytes value)
+{
+	struct lock_change *c = arg;
+
+	if (key.len == ID_KEY_LEN && value.len == sizeof c->version) {
+		memcpy(c->version, value.p, sizeof c->version);
+		c->had_version = true;
+		return true;
+	}
+	c->count++;
+	if (is_own_lock(key, c->session)) {
+		c->had_own = true;
+		c->has_own = c->has_own || last_change(c->meta, key) != TXN_DEL;
+	} else {
+		c->has_other = true;
+	}
+	return true;
+}
+
+/*
+ * The end of a session finds its locks by their mark, and other sessions rely on the version to
+ * see a change.  VS_ERR_COND: those two would be wrong, which a client that is behind cannot know.
+ */
+static enum vs_err VS_MUST_USE txn_check_locks(struct keyspace *ks, struct lock_change *c,
+					       struct txn *t)
+{
+	const bool puts = c->count;
+	struct key version, mark;
+	uint8_t mark_change;
+	enum vs_err err;
+
+	c->has_own = puts;
+	key_u64(&version, KEY_LOCK, c->object);
+	key_u64_u64(&mark, KEY_LOCK_HOLDER, c->session, c->object);
+	err = keyspace_scan(ks, &version, &version, note_lock, c);
+	if (err)
+		return err;
+	/* An unlock that splits a range may exceed the usual limit. */
+	if (puts && c->count > 2 * OBJECT_LOCKS_MAX)
+		return VS_ERR_RANGE;
+	mark_change = last_change(c->meta, key_bytes(&mark));
+	if (c->has_own != (mark_change ? mark_change != TXN_DEL : c->had_own) ||
+	    last_change(c->meta, key_bytes(&version)) !=
+		    (c->has_own || c->has_other ? TXN_PUT_SELF : TXN_DEL))
+		return VS_ERR_COND;
+	if (c->had_version)
+		txn_if_value(t, &version, bytes_of(c->version, sizeof c->version));
+	else
+		txn_if_absent(t, &version);
+	return VS_OK;
+}
+
+static enum vs_err VS_MUST_USE permit_read_only(struct keyspace *ks, uint64_t session,
+						struct bytes meta, struct txn *t)
+{
+	struct lock_change locks = {.meta = meta, .session = session};
 	struct txn_item it, hold = {0};
 	struct txn_reader r;
-	size_t data_end = 0;
-	uint32_t holds = 0;
-	bool writes = data_len;
+	bool writes = false;
 	enum vs_err err = txn_reader_init(&r, meta);
 
 	while (!err && !(err = txn_reader_next(&r, &it))) {
-		if (!permits_item(&it, s->id, data_len, &data_end))
-			return VS_ERR_ACCES;
 		if (txn_is_condition(it.kind))
 			continue;
-		writes |= kind_of(&it) != KEY_LOCK && kind_of(&it) != KEY_LOCK_HOLDER;
-		if (kind_of(&it) == KEY_UNLINKED) {
+		if (kind_of(&it) == KEY_LOCK || kind_of(&it) == KEY_LOCK_HOLDER) {
+			const uint64_t object = kind_of(&it) == KEY_LOCK
+							? key_id(it.key)
+							: get_be64(key_name(it.key).p);
+
+			if (!object || (locks.object && locks.object != object))
+				return VS_ERR_ACCES;
+			locks.object = object;
+			locks.count += it.key.len == LOCK_KEY_LEN && it.kind == TXN_PUT;
+		} else if (kind_of(&it) == KEY_UNLINKED) {
+			if (hold.kind)
+				return VS_ERR_TOOBIG;
 			hold = it;
-			holds++;
+		} else {
+			writes = true;
 		}
 	}
+	if (hold.kind)
+		return txn_change_hold(ks, &hold, t);
+	if (writes)
+		return VS_ERR_ROFS;
+	txn_append_encoded(t, meta);
+	err = locks.object ? txn_check_locks(ks, &locks, t) : VS_OK;
+	return err ? err : t->bad;
+}
+
+enum vs_err permit_txn(struct keyspace *ks, const struct session *s, struct bytes meta,
+		       size_t data_len, struct txn *t)
+{
+	struct txn_reader r;
+	struct txn_item it;
+	size_t data_end = 0;
+	enum vs_err err = txn_reader_init(&r, meta);
+
+	while (!err && !(err = txn_reader_next(&r, &it)))
+		if (!permits_item(&it, s->id, data_len, &data_end))
+			return VS_ERR_ACCES;
 	if (err != VS_ERR_END)
 		return VS_ERR_ACCES;
-	if (!s->peer.read_only || !writes) {
-		txn_append_encoded(t, meta);
-		return t->bad;
-	}
-	if (!holds || data_len)
-		return VS_ERR_ROFS;
-	return holds > 1 ? VS_ERR_TOOBIG : txn_change_hold(ks, &hold, t);
+	if (s->peer.read_only)
+		return data_len ? VS_ERR_ROFS : permit_read_only(ks, s->id, meta, t);
+	txn_append_encoded(t, meta);
+	return t->bad;
 }

@@ -135,12 +135,7 @@ static void serve_attach(struct connection *c, const struct wire_message *reques
 		reply->status = attach(c, &session, era, history, reply);
 	mutex_lock(&s->mutex);
 	if (reply && !reply->status) {
-		c->session.id = session.id;
-		c->session.member = session.member;
-		c->session.generation = session.generation;
-		c->session.began = session.began;
-		c->session.since_ns = session.since_ns;
-		memcpy(c->session.label, session.label, sizeof session.label);
+		c->session = session;
 		c->era = era;
 		c->attached = true;
 	}

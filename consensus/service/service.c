@@ -198,12 +198,18 @@ void service_stats(struct service *s, struct service_stats *out)
 	mutex_unlock(&s->mutex);
 }
 
-bool service_is_connected(struct service *s, uint64_t session, uint64_t *silent_ms)
+/* Any client can ask to attach any session, but only the name that has it will succeed. */
+static bool belongs_to(const struct connection *c, const struct session *session)
+{
+	return c->session_id == session->id && !strcmp(c->session.peer.name, session->peer.name);
+}
+
+bool service_is_connected(struct service *s, const struct session *session, uint64_t *silent_ms)
 {
 	const struct connection *c;
 
 	mutex_lock(&s->mutex);
-	for (c = s->connections; c && (c->session_id != session || c->closed);)
+	for (c = s->connections; c && (c->closed || !belongs_to(c, session));)
 		c = c->next;
 	if (c)
 		*silent_ms = service_run_ms(s) - c->heard_ms;

@@ -14,7 +14,7 @@
  *   4. The reservations of a connection that ends are stored before a recall of them succeeds.
  *
  * Sessions (session.h).  A member ends those attached to it whose client stays away.  The leader
- * ends those of a member that is away.  Time counts within one term only.
+ * ends those of a member that is away or stalled.  Time counts within one term only.
  *
  * Thread rule: thread-safe, but for new, stop and free.
  */
@@ -25,6 +25,7 @@
 #include "consensus/lease/question.h"
 #include "consensus/lease/witness.h"
 #include "consensus/net/channel.h"
+#include "consensus/service/session.h"
 #include "consensus/wire/protocol.h"
 
 #define SERVICE_CLIENTS_MAX 2048u /* connections to one member */
@@ -92,7 +93,7 @@ struct service_stats {
 };
 /* Does not block. */
 void service_stats(struct service *s, struct service_stats *out);
-/* False: the session is not connected to this member.  Else *silent_ms: since its last message. */
-bool service_is_connected(struct service *s, uint64_t session, uint64_t *silent_ms);
+/* Whether its client is attached or attaching here.  If so, *silent_ms: since its last message. */
+bool service_is_connected(struct service *s, const struct session *session, uint64_t *silent_ms);
 
 #endif

@@ -2,6 +2,7 @@
  * test_fs_client: failover, sessions and access of network clients, each promise with a schedule of
  * its own.  The simulator (group_sim.h) mixes them with everything else.
  */
+#include "consensus/wire/wire.h"
 #include "tests/sim/client_group.h"
 
 /* --- failover --- */
@@ -365,6 +366,61 @@ static void a_client_that_returns_has_lost_only_locks_and_unsaved_data(void **st
 	}
 }
 
+static void a_session_expires_although_its_member_has_a_full_disk(void **state)
+{
+	struct vfs_handle *h, *rival;
+	struct group g;
+	uint64_t file;
+
+	(void)state;
+	begin(&g);
+	file = write_file(&g, A, OBJECT_ROOT, "f", 10);
+	h = open_file(&g, A, file, 0);
+	rival = open_file(&g, B, file, 0);
+	OK(lock(&g, A, h));
+	mesh_cut(g.m, A, true);
+	env_mem_set_capacity(mesh_disk(g.m, g.member), 1);
+	mesh_fill(g.m, mesh_leader(g.m), 4u << 20);
+	pass_ms(6 * SESSION_MS);
+	OK(lock(&g, B, rival));
+	env_mem_set_capacity(mesh_disk(g.m, g.member), 0);
+	mesh_cut(g.m, A, false);
+	vfs_release(g.fs[A], h);
+	vfs_release(g.fs[B], rival);
+	mesh_free(g.m);
+}
+
+static void sessions_last_while_most_disks_are_full(void **state)
+{
+	static const uint8_t data[64u << 10];
+	struct replica *leader;
+	struct txn_result result;
+	struct group g;
+	struct txn t;
+
+	(void)state;
+	begin(&g);
+	env_mem_set_capacity(mesh_disk(g.m, g.member), 1);
+	env_mem_set_capacity(mesh_disk(g.m, g.other), 1);
+	leader = mesh_replica(g.m, mesh_leader(g.m));
+	txn_init(&t);
+	t.data = bytes_of(data, sizeof data);
+	t.use_reserve = true;
+	txn_chunk(&t, 0, sizeof data, 1);
+	while (!replica_propose(leader, &t, &result))
+		;
+	txn_fini(&t);
+	assert_false(replica_has_leader(mesh_replica(g.m, g.member)));
+	pass_ms(10 * SESSION_MS);
+	env_mem_set_capacity(mesh_disk(g.m, g.member), 0);
+	env_mem_set_capacity(mesh_disk(g.m, g.other), 0);
+	pass_ms(2 * SESSION_MS);
+	OK(vfs_fresh(g.fs[A]));
+	OK(vfs_fresh(g.fs[B]));
+	assert_int_equal(status_of(&g, A).sessions_lost + status_of(&g, B).sessions_lost, 0);
+	mesh_free(g.m);
+}
+
 static void an_unmount_ends_the_session_at_once(void **state)
 {
 	struct session s;
@@ -442,6 +498,105 @@ static void a_read_only_client_locks_and_keeps_files_but_changes_none(void **sta
 	mesh_free(g.m);
 }
 
+static enum vs_err propose(struct group *g, uint32_t id, struct txn *t)
+{
+	struct txn_result result;
+	const enum vs_err err = replica_propose(g->fs[id]->replica, t, &result);
+
+	txn_reset(t);
+	return err;
+}
+
+/* Such locks would outlast the session, or let two other mounts take the same one. */
+static void a_read_only_client_cannot_put_locks_in_disorder(void **state)
+{
+	struct object_lock want = {.write = true, .owner = 1, .end = 9};
+	struct key version, mark, odd;
+	struct vfs_handle *h;
+	struct txn take, t;
+	struct group g;
+	uint64_t file;
+
+	(void)state;
+	begin_with(&g, 3, true);
+	file = write_file(&g, B, OBJECT_ROOT, "f", 10);
+	h = open_file(&g, B, file, 0);
+	OK(lock(&g, B, h));
+	OK(vfs_fresh(g.fs[A]));
+	want.session = status_of(&g, A).session;
+	key_u64(&version, KEY_LOCK, file);
+	key_u64_u64(&mark, KEY_LOCK_HOLDER, want.session, file);
+	txn_init(&t);
+	txn_init(&take);
+	OK(object_txn_lock(g.fs[A]->keys, &take, file, &want, false));
+
+	txn_append(&t, &take, &mark);
+	assert_int_equal(propose(&g, A, &t), VS_ERR_COND);
+	txn_append(&t, &take, &version);
+	assert_int_equal(propose(&g, A, &t), VS_ERR_COND);
+	txn_del(&t, &version);
+	assert_int_equal(propose(&g, A, &t), VS_ERR_COND);
+	odd = version; /* a lock of no known class */
+	memset(odd.b + 9, 3, 25);
+	put_be64(odd.b + 10, want.session);
+	odd.len = 34;
+	txn_append(&t, &take, NULL);
+	txn_put(&t, &odd, bytes_text("thirteen byte"));
+	assert_int_equal(propose(&g, A, &t), VS_ERR_ACCES);
+	key_u64(&odd, KEY_LOCK, file + 1);
+	txn_append(&t, &take, NULL);
+	txn_del(&t, &odd);
+	assert_int_equal(propose(&g, A, &t), VS_ERR_ACCES);
+
+	OK(propose(&g, A, &take));
+	txn_put_self(&t, &version, bytes_text("12345678"), 0);
+	txn_del(&t, &mark);
+	assert_int_equal(propose(&g, A, &t), VS_ERR_COND);
+	OK(object_txn_lock(g.fs[A]->keys, &t, file, &want, true));
+	OK(propose(&g, A, &t));
+	txn_fini(&t);
+	txn_fini(&take);
+	vfs_release(g.fs[B], h);
+	mesh_free(g.m);
+}
+
+static void another_client_cannot_keep_a_session_alive(void **state)
+{
+	struct wire_message *m = wire_message_new(WIRE_ATTACH, 36);
+	_Atomic uint64_t queued_bytes = 0;
+	struct client_config config;
+	char why[CHANNEL_WHY_MAX];
+	struct channel *channel;
+	struct session session;
+	struct wire *wire;
+	struct group g;
+	uint64_t id;
+
+	(void)state;
+	begin(&g);
+	id = status_of(&g, A).session;
+	config = mesh_client_config(g.m, B, g.member);
+	OK(config.dialer.dial(config.dialer.arg, config.seed[0], &channel, why));
+	OK(wire_new(channel, &queued_bytes, &wire));
+	assert_non_null(m);
+	writer_le32(&m->body, WIRE_VERSION);
+	writer_le64(&m->body, 0);
+	writer_le64(&m->body, id);
+	writer_le64(&m->body, 1000);
+	writer_le64(&m->body, 0);
+	wire_queue(wire, m);
+	mesh_cut(g.m, A, true);
+	for (uint32_t ms = 0; ms < 3 * SESSION_MS; ms += 500) {
+		wire_queue(wire, wire_message_new(WIRE_HEARTBEAT, 0));
+		wire_flush(wire);
+		pass_ms(500);
+	}
+	assert_int_equal(session_get(g.fs[g.member]->keys, id, &session), VS_ERR_NOENT);
+	wire_free(wire);
+	mesh_cut(g.m, A, false);
+	mesh_free(g.m);
+}
+
 static void system_keys_and_other_sessions_are_out_of_reach(void **state)
 {
 	struct key forbidden[6];
@@ -491,9 +646,13 @@ int main(void)
 		cmocka_unit_test(an_unmount_fails_over_to_save_its_files),
 		cmocka_unit_test(a_directory_opens_without_a_member),
 		cmocka_unit_test(a_client_that_returns_has_lost_only_locks_and_unsaved_data),
+		cmocka_unit_test(a_session_expires_although_its_member_has_a_full_disk),
+		cmocka_unit_test(sessions_last_while_most_disks_are_full),
 		cmocka_unit_test(an_unmount_ends_the_session_at_once),
 		cmocka_unit_test(a_client_does_not_attach_to_a_restored_cluster),
 		cmocka_unit_test(a_read_only_client_locks_and_keeps_files_but_changes_none),
+		cmocka_unit_test(a_read_only_client_cannot_put_locks_in_disorder),
+		cmocka_unit_test(another_client_cannot_keep_a_session_alive),
 		cmocka_unit_test(system_keys_and_other_sessions_are_out_of_reach),
 	};
 
