@@ -194,6 +194,51 @@ enum vs_err object_txn_if_usage_unchanged(struct keyspace *ks, struct txn *t, ui
 	return err;
 }
 
+/* *index = the value of k, or 0 if it is absent.  Unless t is NULL, require that it stays so. */
+static enum vs_err VS_MUST_USE read_index(struct keyspace *ks, struct txn *t, const struct key *k,
+					  uint64_t *index)
+{
+	uint8_t v[8] = {0};
+	size_t len;
+	enum vs_err err = keyspace_get(ks, k, v, sizeof v, &len);
+
+	*index = get_le64(v);
+	if (t && err)
+		txn_if_absent(t, k);
+	else if (t)
+		txn_if_value(t, k, bytes_of(v, sizeof v));
+	return err == VS_ERR_NOENT ? VS_OK : err;
+}
+
+enum vs_err object_txn_if_locks_unchanged(struct keyspace *ks, struct txn *t, uint64_t object)
+{
+	struct key k;
+
+	key_u64(&k, KEY_LOCK, object);
+	return read_index(ks, t, &k, &(uint64_t){0});
+}
+
+enum vs_err object_lock_epoch(struct keyspace *ks, struct txn *t, uint64_t session, uint64_t *epoch)
+{
+	struct key k;
+
+	key_u64_u64(&k, KEY_LOCK_HOLDER, session, 0);
+	return read_index(ks, t, &k, epoch);
+}
+
+enum vs_err object_txn_keep_lock_epoch(struct keyspace *ks, struct txn *t, uint64_t session)
+{
+	static const uint8_t self[8];
+	uint64_t epoch;
+	struct key k;
+	enum vs_err err = object_lock_epoch(ks, t, session, &epoch);
+
+	key_u64_u64(&k, KEY_LOCK_HOLDER, session, 0);
+	if (!epoch)
+		txn_put_self(t, &k, bytes_of(self, sizeof self), 0);
+	return err;
+}
+
 /* The transaction is about the locks as they were read. */
 static void change(struct txn *t, uint64_t object, const struct locks *all)
 {

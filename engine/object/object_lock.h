@@ -10,12 +10,13 @@
  *   'L' object64                                      {u64 index of the last change}
  *   'L' object64 class8 session64 owner64 start64     {u64 end, u32 pid, u8 write}
  *   'M' session64 object64                            the session has locks there
+ *   'M' session64 0                                   {u64 its lock epoch}
  *
  * The class is 0 for fcntl, 1 for flock, and 2 for a use of the file by a whole session.
  *
  * Each change is conditional on the first key, so evaluating without a lock is
  * safe: VS_ERR_COND means evaluate again.  When a session ends its locks go
- * (object_sweep_session).
+ * (object_sweep_session).  Its *lock epoch* goes before them, and the next lock begins a new one.
  *
  * Thread rule: thread-safe.
  */
@@ -59,6 +60,16 @@ enum vs_err VS_MUST_USE object_lock_find(struct keyspace *ks, uint64_t object,
 enum vs_err VS_MUST_USE object_txn_lock(struct keyspace *ks, struct txn *t, uint64_t object,
 					const struct object_lock *want, bool unlock);
 
+/* *epoch = the session's lock epoch, or 0.  Unless t is NULL, add the condition that it stays. */
+enum vs_err VS_MUST_USE object_lock_epoch(struct keyspace *ks, struct txn *t, uint64_t session,
+					  uint64_t *epoch);
+/* The same condition, for a t that takes a lock.  It begins an epoch if there is none. */
+enum vs_err VS_MUST_USE object_txn_keep_lock_epoch(struct keyspace *ks, struct txn *t,
+						   uint64_t session);
+
+/* Add a condition that fails if the locks of the object change from now on. */
+enum vs_err VS_MUST_USE object_txn_if_locks_unchanged(struct keyspace *ks, struct txn *t,
+						      uint64_t object);
 /* Add a condition that fails if a use of the object begins from now on. */
 enum vs_err VS_MUST_USE object_txn_if_usage_unchanged(struct keyspace *ks, struct txn *t,
 						      uint64_t object);

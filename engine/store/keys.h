@@ -16,7 +16,7 @@
  *   'N' session64 content64 content of an uncommitted replacement  (values: fs/record/hold.h)
  *   'U' session64 object64  object without a name that is still open
  *   'L' object64 ...        locks on an object           (object_lock.h)
- *   'M' session64 object64  the session has locks there
+ *   'M' session64 object64  the session has locks there; object 0: its lock epoch
  *   'G' id64                content, or xattrs of an object that is gone, to be collected
  *   'R' object64            space kept for a file        (object_reserve.h)
  *   'V' session64 id64      unfinished version of a file, recovered if the session dies

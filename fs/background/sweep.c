@@ -73,6 +73,8 @@ static enum vs_err VS_MUST_USE sweep_key(struct fs *fs, const struct key *k, str
 	enum vs_err err;
 	struct inode *i;
 
+	if (!id) /* the lock epoch lasts as long as the session */
+		return VS_OK;
 	if (k->b[0] == KEY_RECOVERED)
 		return sweep_aside(fs, k);
 	if (k->b[0] == KEY_UNLINKED || k->b[0] == KEY_PENDING_CONTENT) {

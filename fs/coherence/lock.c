@@ -16,16 +16,19 @@ struct holder {
 	struct holder *next;
 	const struct vfs_handle *handle; /* of its last request; may be NULL */
 	uint64_t id, owner;
+	uint32_t pid;
 	bool flock;
 };
 
 struct lock_table {
 	struct mutex mutex;
 	struct holder *bucket[BUCKETS];
+	uint64_t epoch GUARDED_BY(mutex); /* of the first lock since the table was empty; or 0 */
 };
 
 /* Remove the holder at `at`, if there is one.  *all becomes the request that ends its locks. */
-static bool forget(struct holder **at, struct object_lock *all)
+static bool forget(struct fs *fs, struct lock_table *t, struct holder **at, struct object_lock *all)
+	REQUIRES(t->mutex)
 {
 	struct holder *h = *at;
 
@@ -34,6 +37,8 @@ static bool forget(struct holder **at, struct object_lock *all)
 	*all = (struct object_lock){.flock = h->flock, .owner = h->owner, .end = UINT64_MAX};
 	*at = h->next;
 	free(h);
+	if (!--fs->lock_owners)
+		t->epoch = 0;
 	return true;
 }
 
@@ -52,9 +57,12 @@ void lock_table_free(struct lock_table *t)
 {
 	if (!t)
 		return;
-	for (uint32_t i = 0; i < BUCKETS; i++)
-		while (forget(&t->bucket[i], &(struct object_lock){0}))
-			;
+	for (uint32_t i = 0; i < BUCKETS; i++) {
+		for (struct holder *h = t->bucket[i], *next; h; h = next) {
+			next = h->next;
+			free(h);
+		}
+	}
 	mutex_fini(&t->mutex);
 	free(t);
 }
@@ -75,20 +83,22 @@ static struct holder **find(struct lock_table *t, uint64_t id, uint64_t owner, b
 	return p;
 }
 
-static enum vs_err VS_MUST_USE remember(struct lock_table *t, uint64_t id,
-					const struct vfs_handle *handle,
+static enum vs_err VS_MUST_USE remember(struct fs *fs, uint64_t id, const struct vfs_handle *handle,
 					const struct object_lock *l)
 {
+	struct lock_table *t = fs->coherence->locks;
 	struct holder *h = malloc(sizeof *h), **at;
 
 	if (!h)
 		return VS_ERR_NOMEM;
-	*h = (struct holder){.handle = handle, .id = id, .owner = l->owner, .flock = l->flock};
+	*h = (struct holder){
+		.handle = handle, .id = id, .owner = l->owner, .pid = l->pid, .flock = l->flock};
 	mutex_lock(&t->mutex);
 	at = find(t, id, l->owner, l->flock);
 	if (!*at) {
 		*at = h;
 		h = NULL;
+		fs->lock_owners++;
 	} else if (handle) {
 		/* The kernel reuses an owner, possibly before the release of its last handle. */
 		(*at)->handle = handle;
@@ -168,11 +178,24 @@ bool lock_looks_free(struct fs *fs, uint64_t id, struct object_lock *want)
 	return object_lock_test(fs->keys, id, want, &there) != VS_ERR_BUSY;
 }
 
+static void note_epoch(struct fs *fs)
+{
+	struct lock_table *t = fs->coherence->locks;
+	uint64_t epoch;
+
+	if (object_lock_epoch(fs->keys, NULL, fs->session, &epoch))
+		return;
+	mutex_lock(&t->mutex);
+	if (!t->epoch && fs->lock_owners)
+		t->epoch = epoch;
+	mutex_unlock(&t->mutex);
+}
+
 enum vs_err lock_take(struct fs *fs, struct vfs_call *c, uint64_t id, struct object_lock *want)
 {
 	struct object_lock there;
 	/* First, or a close that comes at once would not find it. */
-	enum vs_err err = remember(fs->coherence->locks, id, NULL, want);
+	enum vs_err err = remember(fs, id, NULL, want);
 
 	while (!err && (err = change_id(fs, c, id, want, false)) == VS_ERR_BUSY) {
 		/* it may have been given up before this call, which this node has yet to hear (P4)
@@ -181,13 +204,15 @@ enum vs_err lock_take(struct fs *fs, struct vfs_call *c, uint64_t id, struct obj
 		if (!err)
 			err = lock_test(fs, id, want, &there);
 	}
+	if (!err)
+		note_epoch(fs);
 	return err;
 }
 
 enum vs_err lock_take_with(struct fs *fs, struct vfs_call *c, struct vfs_handle *h,
 			   struct object_lock *want)
 {
-	enum vs_err err = remember(fs->coherence->locks, h->inode->id, h, want);
+	enum vs_err err = remember(fs, h->inode->id, h, want);
 
 	h->locks = true;
 	return err ? err : lock_take(fs, c, h->inode->id, want);
@@ -204,7 +229,7 @@ void lock_release(struct fs *fs, const struct vfs_handle *h)
 		mutex_lock(&t->mutex);
 		for (at = bucket_of(t, h->inode->id); *at && (*at)->handle != h;)
 			at = &(*at)->next;
-		found = forget(at, &all);
+		found = forget(fs, t, at, &all);
 		mutex_unlock(&t->mutex);
 		if (found)
 			(void)!lock_change(fs, NULL, h->inode, &all,
@@ -279,11 +304,89 @@ void lock_close(struct fs *fs, uint64_t id, uint64_t owner, bool flock)
 	if (!t)
 		return;
 	mutex_lock(&t->mutex);
-	found = forget(find(t, id, owner, flock), &all);
+	found = forget(fs, t, find(t, id, owner, flock), &all);
 	mutex_unlock(&t->mutex);
 	if (found)
 		(void)!change_id(fs, NULL, id, &all, true); /* or lock_sweep does it */
 }
+
+/* --- processes that have lost a lock --- */
+
+/* A copy of a holder. */
+struct suspect {
+	uint64_t session, id, owner;
+	uint32_t pid;
+	bool lost; /* its handle knows it */
+};
+
+/* The holders, unless none can have lost a lock before this epoch.  The caller frees *out. */
+static enum vs_err VS_MUST_USE list_suspects(struct fs *fs, uint64_t epoch, struct suspect **out,
+					     uint32_t *count)
+{
+	struct lock_table *t = fs->coherence->locks;
+	bool any;
+
+	mutex_lock(&t->mutex);
+	any = fs->lock_owners && (!epoch || epoch != t->epoch);
+	*out = any ? calloc(fs->lock_owners, sizeof **out) : NULL;
+	*count = 0;
+	for (uint32_t n = 0; *out && n < BUCKETS; n++)
+		for (const struct holder *h = t->bucket[n]; h; h = h->next)
+			(*out)[(*count)++] = (struct suspect){fs->session, h->id, h->owner, h->pid,
+							      h->handle && h->handle->lost};
+	mutex_unlock(&t->mutex);
+	return any && !*out ? VS_ERR_NOMEM : VS_OK;
+}
+
+static bool has_lost(struct fs *fs, const struct suspect *s)
+{
+	struct inode *i = inode_find(&fs->table, s->id);
+	const bool lost = s->lost || (i && guard_lost_locks(fs, i));
+
+	if (i)
+		inode_put(&fs->table, i);
+	return lost;
+}
+
+static bool is_successor(void *arg, const struct object_lock *l)
+{
+	const struct suspect *s = arg;
+
+	return !l->usage &&
+	       (l->session != s->session || (l->owner != s->owner && l->pid != s->pid));
+}
+
+static enum vs_err VS_MUST_USE txn_if_no_successor(struct fs *fs, struct txn *t, struct suspect *s)
+{
+	struct object_lock there;
+	enum vs_err err = object_txn_if_locks_unchanged(fs->keys, t, s->id);
+
+	if (err)
+		return err;
+	err = object_lock_find(fs->keys, s->id, is_successor, s, &there);
+	return err == VS_ERR_NOENT ? VS_OK : err ? err : VS_ERR_LOST;
+}
+
+enum vs_err lock_txn_fence(struct fs *fs, struct txn *t, const struct vfs_call *c)
+{
+	struct suspect *all = NULL;
+	uint32_t count = 0;
+	uint64_t epoch;
+	enum vs_err err;
+
+	if (!fs->lock_owners || !c || !c->is_process)
+		return VS_OK;
+	err = object_lock_epoch(fs->keys, t, fs->session, &epoch);
+	if (!err)
+		err = list_suspects(fs, epoch, &all, &count);
+	for (uint32_t n = 0; n < count && !err; n++)
+		if (has_lost(fs, &all[n]) && c->is_process(c->caller, all[n].pid))
+			err = txn_if_no_successor(fs, t, &all[n]);
+	free(all);
+	return err;
+}
+
+/* --- sweeping --- */
 
 struct sweep {
 	struct fs *fs;

@@ -34,6 +34,8 @@ enum vs_err lock_store(struct fs *fs, struct vfs_call *c, struct inode *i, struc
 	do {
 		u.txn.use_reserve = true;
 		err = object_txn_lock(fs->keys, &u.txn, i->id, want, unlock);
+		if (!err && !unlock && !want->usage && !txn_is_empty(&u.txn))
+			err = object_txn_keep_lock_epoch(fs->keys, &u.txn, fs->session);
 		if (!err)
 			err = guard_outcome(fs, i, guard_txn_locks(fs, &u.txn, i));
 	} while (update_again(&u, &err));

@@ -50,6 +50,9 @@ struct draft {
 	uint64_t size;
 	int64_t atime_ns, mtime_ns, ctime_ns; /* or DRAFT_NO_TIME */
 	int64_t saved_ctime_ns;               /* ctime_ns when it was last saved (aside.h) */
+	/* It ends with either of these (guard.h): */
+	uint64_t incarnation; /* of the session when it was first changed */
+	uint64_t lock_epoch;  /* when it was first changed while there were lock owners; or 0 */
 	/* With a separate content: */
 	uint64_t content; /* held under 'N' (hold.h); 0 until something is stored */
 	uint64_t alloc_bytes;
@@ -57,7 +60,6 @@ struct draft {
 	uint64_t base;        /* `change` of the record that size and buffer are based on */
 	struct spans written; /* the bytes of the buffer that users wrote; the rest fills blocks */
 	bool appends;         /* they belong at the end of the file, wherever that is */
-	uint64_t incarnation; /* of the session when it was first changed */
 	uint32_t conflicts;   /* of its steps, since the last one that was stored */
 	bool rebased;         /* another node writes too, so the buffer should stay small */
 };

@@ -112,6 +112,7 @@ enum vs_err draft_rebase(struct fs *fs, struct inode *i)
 	d->appends = old.appends;
 	d->rebased = old.changed;
 	d->incarnation = old.incarnation;
+	d->lock_epoch = old.lock_epoch;
 	d->conflicts = old.conflicts;
 	d->atime_ns = old.atime_ns;
 	d->mtime_ns = d->changed ? old.mtime_ns : DRAFT_NO_TIME;

@@ -1,5 +1,6 @@
 #include "fs/draft/guard.h"
 
+#include "engine/object/object_lock.h"
 #include "fs/record/atime.h"
 #include "fs/record/hold.h"
 
@@ -25,19 +26,30 @@ enum vs_err guard_txn_locks(struct fs *fs, struct txn *t, struct inode *i)
 	return err;
 }
 
-/* Others may have taken over the locks, also on other files, that these bytes were written under.
- */
-static enum vs_err VS_MUST_USE require_incarnation(struct fs *fs, struct txn *t, struct inode *i)
+/* Others may have taken over the locks, also on other files, that the draft was written under. */
+static enum vs_err VS_MUST_USE require_session(struct fs *fs, struct txn *t, struct inode *i)
 {
 	const struct draft *d = inode_draft(i);
+	uint64_t epoch = 0;
+	enum vs_err err;
 
-	t->incarnation = d ? d->incarnation : 0;
-	if (!t->incarnation || t->incarnation == replica_incarnation(fs->replica))
+	if (!d || !d->incarnation)
 		return VS_OK;
+	t->incarnation = d->incarnation;
+	err = d->lock_epoch ? object_lock_epoch(fs->keys, t, fs->session, &epoch) : VS_OK;
+	if (err || (epoch == d->lock_epoch && d->incarnation == replica_incarnation(fs->replica)))
+		return err;
 	for (struct vfs_handle *h = i->handles; h; h = h->next)
 		if (h->written && !h->closed)
 			h->lost = true;
 	return VS_ERR_LOST;
+}
+
+bool guard_lost_locks(struct fs *fs, const struct inode *i)
+{
+	struct key k;
+
+	return i->locked && hold_find(fs, &k, KEY_LOCK_HOLDER, i->id) == VS_ERR_NOENT;
 }
 
 void guard_check_session(struct fs *fs, struct inode *i)
@@ -47,7 +59,7 @@ void guard_check_session(struct fs *fs, struct inode *i)
 
 	txn_init(&unused);
 	err = guard_txn_locks(fs, &unused, i);
-	(void)!guard_outcome(fs, i, err ? err : require_incarnation(fs, &unused, i));
+	(void)!guard_outcome(fs, i, err ? err : require_session(fs, &unused, i));
 	txn_fini(&unused);
 }
 
@@ -58,7 +70,7 @@ enum vs_err guard_txn_draft(struct fs *fs, struct txn *t, struct inode *i, const
 	struct key k;
 
 	if (!err)
-		err = require_incarnation(fs, t, i);
+		err = require_session(fs, t, i);
 	if (!err && draft_merges(d) && o->change != d->base) /* V10 */
 		return VS_ERR_CHANGED;
 	if (err || !d->content)
@@ -72,7 +84,6 @@ enum vs_err guard_txn_draft(struct fs *fs, struct txn *t, struct inode *i, const
 
 enum vs_err guard_outcome(struct fs *fs, struct inode *i, enum vs_err err)
 {
-
 	if (err == VS_ERR_NOENT)
 		err = VS_ERR_LOST;
 	if (err == VS_ERR_LOST || err == VS_ERR_NO_QUORUM || err == VS_ERR_DIVERGED)

@@ -84,13 +84,10 @@ static enum vs_err VS_MUST_USE read_dirty(struct fs *fs, struct inode *i, uint64
 /* Whether what the handle wrote is missing, or the lock that it reads under has gone. */
 static bool is_lost(struct fs *fs, struct vfs_handle *h)
 {
-	const uint64_t incarnation = replica_incarnation(fs->replica);
-
-	if (h->locks && incarnation > 1 && h->incarnation != incarnation) {
+	if (h->locks && guard_lost_locks(fs, h->inode)) {
 		inode_claim(&fs->table, h->inode);
 		guard_check_session(fs, h->inode);
 		inode_unclaim(&fs->table, h->inode);
-		h->incarnation = incarnation;
 	}
 	return h->lost && (h->locks || h->flags & VFS_OPEN_WRITE);
 }

@@ -6,6 +6,7 @@
  * ordered: each is conditional on the system value "dir-rename" being what it
  * was before the ancestors were looked at, and changes it (V8).
  */
+#include "fs/coherence/lock.h"
 #include "fs/coherence/moved.h"
 #include "fs/ops/ops.h"
 #include "fs/record/aside.h"
@@ -316,6 +317,8 @@ static enum vs_err VS_MUST_USE attempt(struct renaming *r, struct txn *t)
 	if (to->there && to->e.object == from->e.object)
 		return between_links(r);
 	err = begin_dirs(r, t);
+	if (!err)
+		err = lock_txn_fence(r->fs, t, r->c);
 	if (!err)
 		err = inode_take2(&r->fs->table, claim_id(from, false), claim_id(to, !exchange),
 				  &from->i, &to->i);

@@ -43,9 +43,9 @@ struct inode {
 	struct object *ghost;          /* [claim] the attributes of a removed directory */
 
 	/* The keys that this session has for the file, as far as it knows. */
-	bool locked;       /* [claim] locks */
-	bool aside;        /* [claim] an unfinished version (aside.h) */
-	uint64_t saved_ms; /* [claim] when that version was begun or last saved */
+	_Atomic bool locked; /* [claim] to change; locks */
+	bool aside;          /* [claim] an unfinished version (aside.h) */
+	uint64_t saved_ms;   /* [claim] when that version was begun or last saved */
 
 	_Atomic uint64_t index;     /* the last log index that concerns the object; 0: none */
 	_Atomic int64_t atime_ns;   /* not yet in the record; 0: none */
@@ -70,7 +70,6 @@ struct vfs_handle {
 	_Atomic bool written, closed; /* closed: it was flushed after its last write */
 	_Atomic bool lost;            /* it writes no more (guard.h) */
 	bool incomplete;              /* [claim] and the new version that it wrote was given up */
-	_Atomic uint64_t incarnation; /* of the session when a read last checked its locks */
 	_Atomic uint32_t err_seen;
 	_Atomic uint8_t usage;    /* [claim] to change; enum object_usage */
 	_Atomic uint64_t content; /* it reads this version to its end; 0: the present one */

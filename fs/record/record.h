@@ -33,6 +33,7 @@ struct fs {
 	/* fs/coherence sets these at the start. */
 	uint32_t grace_ms;                /* see hold.h */
 	const struct commit_rules *rules; /* see data.h */
+	_Atomic uint32_t lock_owners;     /* it counts those that may have locks (guard.h) */
 
 	/* Events for fs/background. */
 	struct worker committer, sweeper;

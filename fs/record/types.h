@@ -57,6 +57,8 @@ struct vfs_call {
 	bool (*in_group)(void *caller, uint32_t gid);
 	/* Whether the caller surely may not act as the owner of others' files; NULL: unknown. */
 	bool (*unprivileged)(void *caller);
+	/* Whether the caller is a thread of the process that has thread pid; NULL: unknown. */
+	bool (*is_process)(void *caller, uint32_t pid);
 	void *caller;
 };
 

@@ -145,7 +145,88 @@ static void locks_end_with_session(void **state)
 		key_kind(&k, i ? KEY_LOCK : KEY_LOCK_HOLDER);
 		OK(store_scan(w.store, NULL, &k, &k, count_one, &left));
 	}
-	assert_int_equal(left, 0);
+	assert_int_equal(left, 1); /* the lock epoch of the session that goes on */
+}
+
+static void end_session(void)
+{
+	OK(object_sweep_session(store_keyspace(w.store), w.fs->session, NULL));
+}
+
+static struct vfs_handle *hold_lock(uint64_t id, uint32_t pid)
+{
+	struct object_lock l = {.write = true, .owner = pid, .pid = pid};
+	struct vfs_handle *h = open_id(&w, id, 0);
+
+	OK(lock_take_with(w.fs, &w.c, h, &l));
+	return h;
+}
+
+static void writes_under_a_lost_lock_are_dropped(void **state)
+{
+	uint64_t lock = make_file(&w, OBJECT_ROOT, "lock", "l");
+	uint64_t id = make_file(&w, OBJECT_ROOT, "f", "old");
+	struct vfs_handle *locked, *h = open_id(&w, id, VFS_OPEN_WRITE), *again;
+	size_t got;
+
+	(void)state;
+	for (uint32_t locks_again = 0; locks_again < 2; locks_again++) {
+		locked = hold_lock(lock, 7);
+		put(&w, h, 0, "new");
+		end_session();
+		again = locks_again ? hold_lock(id_of(&w, OBJECT_ROOT, "later"), 8) : NULL;
+		assert_int_equal(vfs_flush(w.fs, &w.c, h), VS_ERR_LOST);
+		assert_int_equal(vfs_read(w.fs, locked, 0, &(char){0}, 1, &got), VS_ERR_LOST);
+		vfs_release(w.fs, h);
+		expect_text(&w, id, "old");
+		/* What begins after the loss does not depend on that lock. */
+		if (again)
+			vfs_release(w.fs, again);
+		else
+			expect_text(&w, make_file(&w, OBJECT_ROOT, "later", "kept"), "kept");
+		vfs_release(w.fs, locked);
+		h = open_id(&w, id, VFS_OPEN_WRITE);
+	}
+	/* Neither does what is written while nobody uses locks. */
+	vfs_release(w.fs, hold_lock(lock, 7));
+	put(&w, h, 0, "new");
+	end_session();
+	close_handle(&w, h);
+	expect_text(&w, id, "new");
+}
+
+static bool is_process(void *caller, uint32_t pid)
+{
+	return *(uint32_t *)caller == pid;
+}
+
+static void a_lost_lock_keeps_its_process_from_the_successors_names(void **state)
+{
+	struct object_lock l = {.write = true, .owner = 9, .pid = 7};
+	uint64_t db = make_file(&w, OBJECT_ROOT, "db", "d");
+	struct vfs_handle *h = hold_lock(db, 7);
+	uint32_t pid = 7;
+	struct vfs_call c = {.is_process = is_process, .caller = &pid};
+
+	(void)state;
+	(void)make_file(&w, OBJECT_ROOT, "a", "");
+	OK(vfs_rename(w.fs, &c, OBJECT_ROOT, nm("a"), OBJECT_ROOT, nm("b"), 0));
+	end_session();
+	OK(vfs_rename(w.fs, &c, OBJECT_ROOT, nm("b"), OBJECT_ROOT, nm("journal"), 0));
+	OK(lock_take(other, &w.c, db, &l));
+	for (uint32_t was_told = 0; was_told < 2; was_told++) {
+		assert_int_equal(vfs_unlink(w.fs, &c, OBJECT_ROOT, nm("journal")), VS_ERR_LOST);
+		assert_int_equal(vfs_rename(w.fs, &c, OBJECT_ROOT, nm("journal"), OBJECT_ROOT,
+					    nm("c"), 0),
+				 VS_ERR_LOST);
+		assert_int_equal(vfs_read(w.fs, h, 0, &(char){0}, 1, &(size_t){0}), VS_ERR_LOST);
+	}
+	pid = 8;
+	OK(vfs_rename(w.fs, &c, OBJECT_ROOT, nm("journal"), OBJECT_ROOT, nm("c"), 0));
+	pid = 7;
+	vfs_release(w.fs, h);
+	OK(vfs_unlink(w.fs, &c, OBJECT_ROOT, nm("c")));
+	lock_close(other, db, 9, false);
 }
 
 /* The kernel derives the owner of a flock from an address, which it uses again after a close. */
@@ -382,16 +463,19 @@ static void a_scan_does_not_take_back_a_new_size(void **state)
 int main(void)
 {
 #define T(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
-	const struct CMUnitTest tests[] = {T(locks_against_model),
-					   T(locks_end_with_session),
-					   T(late_release_keeps_the_next_lock),
-					   T(a_close_announces_the_release),
-					   T(foreign_files),
-					   T(an_overtaken_rename_is_not_one_between_hard_links),
-					   T(an_overtaken_truncation_is_repeated),
-					   T(a_scan_does_not_take_back_a_new_size),
-					   T(recovery_meets_late_write),
-					   T(incomplete_tmpfile_gets_no_name)};
+	const struct CMUnitTest tests[] = {
+		T(locks_against_model),
+		T(locks_end_with_session),
+		T(writes_under_a_lost_lock_are_dropped),
+		T(a_lost_lock_keeps_its_process_from_the_successors_names),
+		T(late_release_keeps_the_next_lock),
+		T(a_close_announces_the_release),
+		T(foreign_files),
+		T(an_overtaken_rename_is_not_one_between_hard_links),
+		T(an_overtaken_truncation_is_repeated),
+		T(a_scan_does_not_take_back_a_new_size),
+		T(recovery_meets_late_write),
+		T(incomplete_tmpfile_gets_no_name)};
 #undef T
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
