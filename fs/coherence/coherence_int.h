@@ -8,6 +8,7 @@
 
 #define PAGE_VERSIONS (1u << 18)
 #define SEEN_DIRS 1021u
+#define UNSEEN_DIRS 31u
 #define LOCK_CACHES 31u
 #define HANDOVERS_MAX 32u
 #define TURNS 61u
@@ -34,6 +35,7 @@ struct coherence {
 	_Atomic uint64_t *page_version;             /* PAGE_VERSIONS of them (view.c) */
 	struct found *found;                        /* FOUND_SLOTS of them, by thread */
 	struct turn turn[TURNS];
+	_Atomic uint64_t unseen_dir[UNSEEN_DIRS]; /* cache_note_setattr; or 0 */
 	_Atomic uint32_t unobserved; /* periods in which other nodes' changes were not counted */
 	_Atomic bool missed;         /* since the open files were last looked at (orphan.c) */
 	struct mutex mutex;          /* of what follows */

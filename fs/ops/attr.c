@@ -135,9 +135,17 @@ static bool needs_owner(const struct vfs_setattr *s)
 	       (s->set & (VFS_SET_MTIME | VFS_SET_MTIME_NOW)) == VFS_SET_MTIME;
 }
 
+static bool keeps_owner(const struct vfs_setattr *s, const struct object *o)
+{
+	return !(s->set & ~(uint32_t)(VFS_SET_UID | VFS_SET_GID)) &&
+	       (!(s->set & VFS_SET_UID) || s->uid == o->uid) &&
+	       (!(s->set & VFS_SET_GID) || s->gid == o->gid);
+}
+
 static enum vs_err VS_MUST_USE set_build(struct fs *fs, struct vfs_call *c, struct inode *i,
 					 const struct vfs_setattr *s, struct txn *t)
 {
+	bool changes = !chowns(s) || !cache_is_current(fs, i->id);
 	struct object_raw raw;
 	struct object o;
 	enum vs_err err = record_get(fs, i->id, &raw, &o);
@@ -149,6 +157,7 @@ static enum vs_err VS_MUST_USE set_build(struct fs *fs, struct vfs_call *c, stru
 	/* The kernel sends an empty request for any user; a write removes privileges by itself. */
 	if (!s->set && c->uid && c->uid != o.uid)
 		return VS_OK;
+	changes |= !keeps_owner(s, &o);
 	set_owner(c, s, &o);
 	if (chowns(s) && xattr_has_caps(fs, i->id, &o))
 		err = xattr_txn_drop_caps(fs, t, i->id);
@@ -158,6 +167,11 @@ static enum vs_err VS_MUST_USE set_build(struct fs *fs, struct vfs_call *c, stru
 		err = xattr_txn_drop(fs, t, i->id, &o, VFS_XATTR_MADE);
 	if (err)
 		return err;
+	/* cp -a and tar set the times of each directory, and then the owner that it has. */
+	if (!changes && txn_is_empty(t) && cache_ctime_is_fresh(fs, i->id, &o))
+		return VS_OK;
+	if (S_ISDIR(o.mode))
+		cache_note_setattr(fs, i->id);
 	set_times(fs, inode_draft(i), s, &o);
 	record_txn_put(t, i->id, &o, &raw);
 	return VS_OK;
