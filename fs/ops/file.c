@@ -14,7 +14,7 @@
 #include "fs/record/hold.h"
 #include "fs/record/space.h"
 
-enum { READ_ROUNDS_MAX = 1000 };
+enum { READ_ROUNDS_MAX = 1000, DIRTY_ROUNDS_MAX = 3 };
 
 /* --- reading */
 
@@ -57,7 +57,10 @@ static enum vs_err VS_MUST_USE read_clean(struct fs *fs, struct vfs_handle *h, u
 	return err ? err : VS_ERR_INTERNAL;
 }
 
-/* Read the draft of the claimed inode; again when another node changed what lies under it. */
+/*
+ * Read the draft of the claimed inode; again when another node changed what lies under it.
+ * VS_ERR_CHANGED: that went on, so the draft was committed.
+ */
 static enum vs_err VS_MUST_USE read_dirty(struct fs *fs, struct inode *i, uint64_t off, void *buf,
 					  size_t len, size_t *got)
 {
@@ -65,15 +68,21 @@ static enum vs_err VS_MUST_USE read_dirty(struct fs *fs, struct inode *i, uint64
 	struct object_raw raw;
 	struct object o;
 	enum vs_err err, read_err;
+	uint32_t rounds = 0;
 
 	do {
+		if (++rounds > DIRTY_ROUNDS_MAX) {
+			err = commit_draft(fs, i, NULL);
+			if (err != VS_ERR_NOSPC && err != VS_ERR_BUSY) /* reads go on (P7) */
+				return err ? err : VS_ERR_CHANGED;
+		}
 		err = draft_rebase(fs, i);
 		if (!err)
 			err = merge_fix_appends(fs, i, off + len);
 		if (!err)
 			err = record_get(fs, i->id, &raw, &o);
 		if (err)
-			return err;
+			return err == VS_ERR_NOENT ? guard_outcome(fs, i, err) : err;
 		*got = clip(d->size, off, len);
 		read_err = *got ? draft_read(fs, i, &o, off, buf, *got) : VS_OK;
 		err = merge_check(fs, i);
@@ -110,7 +119,7 @@ enum vs_err vfs_read(struct fs *fs, struct vfs_handle *h, uint64_t off, void *bu
 			err = read_dirty(fs, i, off, buf, len, got);
 		inode_unclaim(&fs->table, i);
 	}
-	if (!dirty)
+	if (!dirty || err == VS_ERR_CHANGED)
 		err = read_clean(fs, h, off, buf, len, got);
 	if (is_lost(fs, h))
 		err = VS_ERR_LOST;

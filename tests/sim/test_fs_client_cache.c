@@ -269,6 +269,35 @@ static void a_distant_client_gets_its_turn_to_append(void **state)
 	mesh_free(g.m);
 }
 
+static void a_distant_client_reads_what_it_writes_beside_a_busy_writer(void **state)
+{
+	struct group g;
+	struct appender near = {&g, B, 0, false};
+	struct vfs_handle *h;
+	pthread_t thread;
+	uint64_t before;
+
+	(void)state;
+	begin(&g);
+	near.file = write_file(&g, B, OBJECT_ROOT, "log", 100000);
+	h = open_file(&g, A, near.file, VFS_OPEN_WRITE);
+	OK(vfs_write(g.fs[A], &g.c, h, 0, "x", 1, false));
+	mesh_set_link(g.m, B, g.other, &(struct mesh_link){.delay_ms = 1});
+	mesh_set_link(g.m, A, g.member, &(struct mesh_link){.delay_ms = 10});
+	mesh_set_link(g.m, g.member, A, &(struct mesh_link){.delay_ms = 10});
+	assert_int_equal(pthread_create(&thread, NULL, append_all_the_time, &near), 0);
+	pass_ms(500);
+	before = status_of(&g, A).requests;
+	expect_byte(&g, A, h, 50000, 'l');
+	expect_byte(&g, A, h, 0, 'x');
+	assert_in_range(status_of(&g, A).requests - before, 1, 100);
+	assert_true(status_of(&g, B).proposals < 2000); /* it is still at work */
+	near.stop = true;
+	assert_int_equal(pthread_join(thread, NULL), 0);
+	vfs_release(g.fs[A], h);
+	mesh_free(g.m);
+}
+
 enum { BULK_BYTES = 2 << 20 };
 
 struct bulk_reader {
@@ -387,6 +416,7 @@ int main(void)
 		cmocka_unit_test(damage_on_the_way_is_noticed),
 		cmocka_unit_test(every_mount_keeps_a_file_that_another_removes),
 		cmocka_unit_test(a_distant_client_gets_its_turn_to_append),
+		cmocka_unit_test(a_distant_client_reads_what_it_writes_beside_a_busy_writer),
 		cmocka_unit_test(large_reads_leave_a_slow_link_usable),
 		cmocka_unit_test(a_client_sees_its_own_change_when_others_do),
 	};

@@ -195,6 +195,17 @@ static void writes_under_a_lost_lock_are_dropped(void **state)
 	expect_text(&w, id, "new");
 }
 
+static void a_new_file_that_ended_with_the_session_reads_as_lost(void **state)
+{
+	struct vfs_handle *h = create(&w, OBJECT_ROOT, "f");
+
+	(void)state;
+	put(&w, h, 0, "new");
+	end_session();
+	assert_int_equal(vfs_read(w.fs, h, 0, &(char){0}, 1, &(size_t){0}), VS_ERR_LOST);
+	vfs_release(w.fs, h);
+}
+
 static bool is_process(void *caller, uint32_t pid)
 {
 	return *(uint32_t *)caller == pid;
@@ -468,6 +479,7 @@ int main(void)
 		T(locks_end_with_session),
 		T(writes_under_a_lost_lock_are_dropped),
 		T(a_lost_lock_keeps_its_process_from_the_successors_names),
+		T(a_new_file_that_ended_with_the_session_reads_as_lost),
 		T(late_release_keeps_the_next_lock),
 		T(a_close_announces_the_release),
 		T(foreign_files),
