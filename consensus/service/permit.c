@@ -263,10 +263,13 @@ static enum vs_err VS_MUST_USE permit_read_only(struct keyspace *ks, uint64_t se
 		if (txn_is_condition(it.kind))
 			continue;
 		if (kind_of(&it) == KEY_LOCK || kind_of(&it) == KEY_LOCK_HOLDER) {
-			const uint64_t object = kind_of(&it) == KEY_LOCK
-							? key_id(it.key)
-							: get_be64(key_name(it.key).p);
+			const uint64_t object =
+				kind_of(&it) == KEY_LOCK
+					? key_id(it.key)
+					: get_be64((const uint8_t *)it.key.p + ID_KEY_LEN);
 
+			if (!object && kind_of(&it) == KEY_LOCK_HOLDER)
+				continue; /* its own lock epoch */
 			if (!object || (locks.object && locks.object != object))
 				return VS_ERR_ACCES;
 			locks.object = object;
