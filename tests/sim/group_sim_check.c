@@ -66,12 +66,32 @@ void group_check_memory(struct call *u)
 
 /* --- stores --- */
 
+struct leftovers {
+	struct group_sim *sim;
+	bool any;
+};
+
+static bool is_lock_epoch_of_running_mount(const struct group_sim *s, struct bytes key)
+{
+	for (uint32_t id = 1; id <= MESH_MOUNTS; id++) {
+		struct key k;
+
+		if (!mesh_is_up(s->m, id))
+			continue;
+		key_u64_u64(&k, KEY_LOCK_HOLDER, replica_session(mesh_replica(s->m, id)), 0);
+		if (!bytes_cmp(key, key_bytes(&k)))
+			return true;
+	}
+	return false;
+}
+
 static bool found(void *arg, struct bytes key, struct bytes value)
 {
-	(void)key;
+	struct leftovers *l = arg;
+
 	(void)value;
-	*(bool *)arg = true;
-	return false;
+	l->any = !is_lock_epoch_of_running_mount(l->sim, key);
+	return !l->any;
 }
 
 enum vs_err group_none_of(struct call *u, const char *kinds)
@@ -79,12 +99,12 @@ enum vs_err group_none_of(struct call *u, const char *kinds)
 	enum vs_err err = VS_OK;
 
 	for (; *kinds && !err; kinds++) {
-		bool any = false;
+		struct leftovers left = {.sim = u->s};
 		struct key k;
 
 		key_kind(&k, (enum key_kind)kinds[0]);
-		err = keyspace_scan(u->fs->keys, &k, &k, found, &any);
-		if (any) {
+		err = keyspace_scan(u->fs->keys, &k, &k, found, &left);
+		if (left.any) {
 			group_event(u->s, "node %u still has a key '%c'", u->node, *kinds);
 			err = VS_ERR_BUSY;
 		}
