@@ -2,6 +2,7 @@
 
 #include "engine/base/assert.h"
 #include "tools/common/advice.h"
+#include "tools/common/config_client.h"
 #include "tools/common/file_limit.h"
 #include "tools/common/logfile.h"
 #include "tools/common/mountinfo.h"
@@ -20,6 +21,7 @@
 #define LOG_FILE "veristore.log"
 #define OPTIONS_MAX (CONFIG_FUSE_MAX + 2 * CONFIG_PATH_MAX + 64)
 #define WAITING_THREADS 64u
+#define CLIENT_READ_AHEAD_KIB 4096u /* several requests in flight hide the round trip */
 
 /* The daemon leaves its working directory, and reads these files again later. */
 static void make_absolute(char file[CONFIG_TLS_MAX])
@@ -227,6 +229,9 @@ bool process_mount(struct process *p, struct fs *fs, uint64_t root, bool may_wai
 	struct mount_config mc = {.fs = fs,
 				  .root = root,
 				  .threads = may_wait ? WAITING_THREADS : 0,
+				  .read_ahead_kib = config_is_client_source(c->source)
+							    ? CLIENT_READ_AHEAD_KIB
+							    : 0,
 				  .timeout_ms = c->cluster.timeout_s * 1000,
 				  .mountpoint = p->place.path,
 				  .argc = c->debug ? 4 : 3,
