@@ -83,6 +83,18 @@ for command in scrub gc 'member list' 'snapshot create s' 'bucket list' 'key lis
 	vs_expect 2 'needs a member' client_admin a $command
 done
 vs_expect 1 'not an address' veristore-admin -s "$source" status
+names=$(ls -A "$T/a")
+for command in 'fsck @' 'fsck --repair @' '-s @ fsck' 'dump @/dir1' "repair @ $T/repaired"; do
+	# shellcheck disable=SC2086
+	vs_expect 3 "needs a member's data directory" veristore-admin ${command/@/$T/a}
+done
+for command in 'force-new-cluster @ --yes' 'confirm-move @ --yes' "readdress @ $CL_MEMBERS"; do
+	# shellcheck disable=SC2086
+	vs_expect 2 "needs a member's data directory" veristore-admin ${command/@/$T/a}
+done
+vs_expect 3 "needs its data directory, $T/d1" veristore-admin fsck "$T/m1"
+vs_expect 3 'is an address' veristore-admin fsck "$source"
+[ "$(ls -A "$T/a")" = "$names" ] && [ ! -e "$T/repaired" ] || fail "a refused command leaves files"
 
 if [ "$(id -u)" = 0 ]; then
 	vs_expect 2 'only the daemon' setpriv --reuid=65534 --regid=65534 --clear-groups \

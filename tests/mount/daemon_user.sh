@@ -1,5 +1,5 @@
 # As an ordinary user through fusermount3: mount, use, kill -9, mount again,
-# unmount; others do not get in; nobody else may ask the daemon.
+# unmount; others do not get in; nobody else may ask the daemon.  Then the same for a client.
 . "$(dirname "$0")/lib.sh"
 
 if [ "$(id -u)" = 0 ]; then
@@ -56,6 +56,32 @@ start || fail "start over the dead mount: $(cat "$T/start.err")"
 pid=$(vs_pid)
 as_user fusermount3 -u "$MNT" || fail "unmount"
 vs_wait 60 vs_gone "$pid" || fail "the daemon does not end"
+
+# The same as a client of a cluster of one.
+address=127.$((RANDOM % 250 + 1)).$((RANDOM % 250 + 1)).$((RANDOM % 250 + 1)):7001
+start_client()
+{
+	vs_mount_client "veristore://$address" "$MNT" '' as_user
+}
+vs_expect 0 '' as_user veristore "$T/home/member" --no-mount -o "node=1,cluster=1@$address,segment=8M"
+start_client
+as_user sh -c "echo hello >'$MNT/f'" || fail "cannot write on the client"
+vs_expect 0 healthy as_user veristore-admin -s "$MNT" status
+vs_expect 3 "a member's data directory" as_user veristore-admin fsck "$MNT"
+if [ "$(id -u)" = 0 ]; then
+	vs_expect 0 healthy veristore-admin -s "$MNT" status
+	vs_expect 2 'only the daemon' setpriv --reuid=65533 --regid=65533 --clear-groups \
+		veristore-admin -s "$MNT" status
+fi
+pid=$(<"$MNT.pid")
+kill -KILL "$pid" && vs_wait 60 vs_gone "$pid" || fail "the client does not die"
+start_client
+vs_expect 0 hello as_user cat "$MNT/f"
+pid=$(<"$MNT.pid")
+kill "$pid" && vs_wait 60 vs_gone "$pid" || fail "the client does not end"
+! vs_mounted || fail "SIGTERM leaves the client's mount"
+start_client
+as_user fusermount3 -u "$MNT" && vs_wait 60 vs_gone "$(<"$MNT.pid")" || fail "the client outlasts its mount"
 
 if ! grep -q '^user_allow_other' /etc/fuse.conf 2>/dev/null; then
 	start -o allow_other && fail "allow_other without user_allow_other"

@@ -11,6 +11,7 @@
 
 #include <stdarg.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -35,10 +36,18 @@ static bool in_mount(const char *path, struct mountinfo *m)
 	       (m->source[0] == '/' || config_is_client_source(m->source));
 }
 
+static bool has_entry(const char *dir, const char *name)
+{
+	char path[MOUNTINFO_PATH_MAX + 16];
+
+	snprintf(path, sizeof path, "%s/%s", dir, name);
+	return !access(path, F_OK);
+}
+
 /* The mount that c->path is in.  If it is a data directory, only m->source is set. */
 static enum admin_exit locate(const struct admin_client *c, struct mountinfo *m)
 {
-	char path[MOUNTINFO_PATH_MAX], name[MOUNTINFO_PATH_MAX + 16];
+	char path[MOUNTINFO_PATH_MAX];
 	enum vs_err err = mountinfo_absolute(c->path, path);
 
 	if (config_is_client_source(c->path)) {
@@ -61,8 +70,7 @@ static enum admin_exit locate(const struct admin_client *c, struct mountinfo *m)
 	}
 	if (in_mount(path, m))
 		return ADMIN_OK;
-	snprintf(name, sizeof name, "%s/super", path);
-	if (access(name, F_OK) < 0) {
+	if (!has_entry(path, "super")) {
 		admin_say("no VeriStore data directory or mount is accessible at %s; name one "
 			  "with -s PATH",
 			  c->path);
@@ -70,6 +78,28 @@ static enum admin_exit locate(const struct admin_client *c, struct mountinfo *m)
 	}
 	memcpy(m->source, path, sizeof path);
 	return ADMIN_OK;
+}
+
+bool admin_refuses_mount(const char *dir)
+{
+	char path[MOUNTINFO_PATH_MAX];
+	struct mountinfo m;
+
+	if (config_is_client_source(dir)) {
+		admin_say("%s is an address; this command needs a data directory", dir);
+		return true;
+	}
+	/* A mount may hold a copy of a store, even one that has lost its superblock. */
+	if (!realpath(dir, path) || !in_mount(path, &m) || has_entry(path, "super") ||
+	    (has_entry(path, "tree") && has_entry(path, "log")))
+		return false;
+	if (config_is_client_source(m.source))
+		admin_say("%s is in a client's mount; this command needs a member's data directory",
+			  dir);
+	else
+		admin_say("%s is in a mount; this command needs its data directory, %s", dir,
+			  m.source);
+	return true;
 }
 
 static enum admin_exit unreachable(const struct admin_client *c, enum vs_err err)

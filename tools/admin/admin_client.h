@@ -75,6 +75,9 @@ enum admin_exit admin_end(struct admin_client *c, const struct admin_request *r,
 /* End the request without waiting for its answer: the server gives it up. */
 void admin_break(struct admin_client *c);
 
+/* For commands that work on a store's files: true if dir is a mount or an address; says so. */
+bool admin_refuses_mount(const char *dir);
+
 /* Let go of the store, if this process holds it. */
 enum admin_exit admin_close(struct admin_client *c);
 

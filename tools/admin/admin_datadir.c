@@ -77,6 +77,8 @@ enum admin_exit admin_force_new_cluster(struct admin_client *c, int argc, char *
 
 	if (admin_usage(c, &argc, &argv, options, 1, 1, "force-new-cluster DATA_DIR [--yes]", &rc))
 		return rc;
+	if (admin_refuses_mount(argv[0]))
+		return ADMIN_UNREACHABLE;
 	err = open_target(&t, argv[0]);
 	if (!err) {
 		warn_of_force(&t.info);
@@ -96,6 +98,8 @@ enum admin_exit admin_confirm_move(struct admin_client *c, int argc, char **argv
 
 	if (admin_usage(c, &argc, &argv, options, 1, 1, "confirm-move DATA_DIR [--yes]", &rc))
 		return rc;
+	if (admin_refuses_mount(argv[0]))
+		return ADMIN_UNREACHABLE;
 	err = open_target(&t, argv[0]);
 	if (!err) {
 		fprintf(stderr,
@@ -122,6 +126,8 @@ enum admin_exit admin_readdress(struct admin_client *c, int argc, char **argv)
 		admin_say("invalid addresses: %s", why);
 		return ADMIN_USAGE;
 	}
+	if (admin_refuses_mount(argv[0]))
+		return ADMIN_UNREACHABLE;
 	err = open_target(&t, argv[0]);
 	/* A damaged store needs the addresses too, in order to be rebuilt. */
 	if (vs_err_class(err) == VS_CLASS_DAMAGE)

@@ -387,6 +387,8 @@ enum admin_exit admin_dump(struct admin_client *c, int argc, char **argv)
 	if (admin_usage(c, &argc, &argv, NULL, 0, 3, USAGE, &rc))
 		return rc;
 	dir = argc ? argv[0] : c->path;
+	if (admin_refuses_mount(dir))
+		return ADMIN_FAILED;
 	err = env_posix_open(dir, false, &d.env);
 	if (!err) {
 		d.ops = d.env->ops;

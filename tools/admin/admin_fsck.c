@@ -314,6 +314,8 @@ enum admin_exit admin_fsck(struct admin_client *c, int argc, char **argv)
 	if (admin_usage(c, &argc, &argv, own, 0, 1, FSCK_USAGE, &rc))
 		return rc;
 	w.dir = argc ? argv[0] : c->path;
+	if (admin_refuses_mount(w.dir))
+		return ADMIN_FAILED;
 	err = env_posix_open(w.dir, false, &env);
 	if (err)
 		return failed(w.dir, err);
@@ -455,6 +457,8 @@ enum admin_exit admin_repair(struct admin_client *c, int argc, char **argv)
 
 	if (admin_usage(c, &argc, &argv, NULL, 2, 2, REPAIR_USAGE, &rc))
 		return rc;
+	if (admin_refuses_mount(argv[0]))
+		return ADMIN_FAILED;
 	rc = output_check_new_store(argv[1], argv[0]);
 	if (rc)
 		return rc;
