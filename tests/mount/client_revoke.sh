@@ -68,14 +68,17 @@ cl_admin 1 metrics | grep -x 'veristore_clients 4' >/dev/null || fail "no metric
 holder_start laptop
 is_locked 007 laptop || fail "the locks are not taken"
 vs_expect 4 "no client has the session" cl_admin 2 client evict 0123456789abcdef
-vs_expect 4 "no client has the session" cl_admin 2 client evict laptop
+vs_expect 4 "no client has the session" cl_admin 2 client evict desktop
 vs_expect 1 "expected list or evict" cl_admin 2 client evict
 session=$(client_field laptop session)
-vs_expect 0 "evicted session $session" cl_admin 2 client evict "$session"
+vs_expect 0 "evicted session $session" cl_admin 2 client evict laptop
 vs_wait 60 is_free 007 laptop || fail "the locks outlast the eviction"
 holder_finish laptop
 grep -q "read=ok locked=E" "$T/laptop.held" || fail "after the eviction: $(cat "$T/laptop.held")"
 echo back >"$T/laptop/back" || fail "the evicted client does not return"
+session=$(client_field laptop session)
+vs_expect 0 "evicted session $session" cl_admin 2 client evict "$session"
+vs_wait 60 client_is laptop sessions_lost 2 || fail "the client is not evicted by its session"
 
 # --- a revoked one does not, until it has a new key
 
@@ -102,6 +105,7 @@ holder_finish laptop
 cp -a "$T/pki" "$T/twin-pki"
 cert --dir "$T/twin-pki" --client 007 --new-key
 client_start twin 1 "$(tls client-007 twin-pki)"
+vs_expect 3 "2 clients have the name" cl_admin 1 client evict 007
 vs_expect 3 "different keys" cl_admin 1 revoke client 007
 vs_expect 0 "of 007" cl_admin 1 revoke client "$(client_field twin session)"
 client_start near 3 "$(tls client-kiosk)"

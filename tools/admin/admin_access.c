@@ -11,9 +11,9 @@
 #include <openssl/x509v3.h>
 #include <string.h>
 
-#define CLIENT_USAGE                                                    \
-	"client list           show the clients of the whole cluster\n" \
-	"  client evict SESSION  end a session and release its locks; the client may return"
+#define CLIENT_USAGE                                                         \
+	"client list                show the clients of the whole cluster\n" \
+	"  client evict NAME|SESSION  end its session and release its locks; it may return"
 
 #define REVOKE_USAGE                                                                        \
 	"revoke WHAT\n"                                                                     \
@@ -114,18 +114,19 @@ static void print_client(const struct admin_frame *row)
 		   text_or_dash(row, "mount", &mount));
 }
 
-static enum admin_exit evict(struct admin_client *c, const char *session)
+static enum admin_exit evict(struct admin_client *c, const char *name_or_session)
 {
-	struct admin_field mount;
+	struct admin_field session, mount;
 	enum admin_exit rc;
 
 	admin_request_init(&request, "client_evict", false);
-	admin_put_text(&request.w, "session", session);
+	admin_put_text(&request.w, "session", name_or_session);
 	rc = admin_call(c, &request, &answer);
 	if (!rc && c->json)
 		json_line(stdout, json_pack("{s:o}", "evicted", json_of_row(&answer)));
 	else if (!rc)
-		words_line(stdout, "evicted session %s (%s)", session,
+		words_line(stdout, "evicted session %s (%s)",
+			   admin_text(&answer, "session", &session),
 			   text_or_dash(&answer, "mount", &mount));
 	return rc;
 }
@@ -139,7 +140,7 @@ enum admin_exit admin_clients(struct admin_client *c, int argc, char **argv)
 	if (admin_usage(c, &argc, &argv, NULL, 1, 2, CLIENT_USAGE, &rc))
 		return rc;
 	if (strcmp(argv[0], argc == 1 ? "list" : "evict") != 0) {
-		admin_say("client: expected list or evict SESSION");
+		admin_say("client: expected list or evict NAME|SESSION");
 		return ADMIN_USAGE;
 	}
 	return argc == 1 ? list(c, &clients) : evict(c, argv[1]);

@@ -100,13 +100,37 @@ enum vs_err serve_client_list(void *arg, struct bytes request, struct admin_stre
 	return session_each(store_keyspace(c->store), send_session, &l);
 }
 
+struct matches {
+	const char *text;
+	uint32_t count;
+	struct session last;
+};
+
+static bool is_called(const struct session *s, const char *name_or_session)
+{
+	uint64_t id;
+
+	return (parse_session(name_or_session, &id) && id == s->id) ||
+	       (*s->peer.name && !strcmp(name_or_session, s->peer.name));
+}
+
+static enum vs_err match_session(void *arg, const struct session *s)
+{
+	struct matches *m = arg;
+
+	if (is_called(s, m->text)) {
+		m->count++;
+		m->last = *s;
+	}
+	return VS_OK;
+}
+
 enum vs_err serve_client_evict(void *arg, struct bytes request, const struct vs_progress *progress,
 			       struct writer *w, char *why)
 {
 	const struct admin_commands *c = arg;
 	struct admin_field f;
-	struct session s;
-	uint64_t id = 0;
+	struct matches m = {.text = f.text};
 	enum vs_err err;
 
 	(void)progress;
@@ -114,17 +138,25 @@ enum vs_err serve_client_evict(void *arg, struct bytes request, const struct vs_
 		return VS_ERR_NOTSUP;
 	if (admin_find(request, "session", ADMIN_TEXT, &f))
 		return VS_ERR_INVAL;
-	err = parse_session(f.text, &id) ? replica_barrier(c->replica) : VS_ERR_NOENT;
+	err = replica_barrier(c->replica);
 	if (!err)
-		err = session_get(store_keyspace(c->store), id, &s);
-	if (!err)
-		err = session_evict(store_keyspace(c->store), id);
-	if (!err)
-		put_session(&s, w);
-	if (err == VS_ERR_NOENT)
+		err = session_each(store_keyspace(c->store), match_session, &m);
+	if (!err && m.count > 1) {
 		snprintf(why, ADMIN_WHY_MAX,
-			 "no client has the session %.100s; see veristore-admin client list",
-			 f.text);
+			 "%u clients have the name %.100s; give a session from veristore-admin "
+			 "client list",
+			 m.count, f.text);
+		return VS_ERR_EXIST;
+	}
+	if (!err)
+		err = m.count ? session_evict(store_keyspace(c->store), m.last.id) : VS_ERR_NOENT;
+	if (!err)
+		put_session(&m.last, w);
+	if (err == VS_ERR_NOENT)
+		snprintf(
+			why, ADMIN_WHY_MAX,
+			"no client has the session or name %.100s; see veristore-admin client list",
+			f.text);
 	return err;
 }
 
@@ -169,10 +201,8 @@ struct search {
 static enum vs_err match_client(void *arg, const struct session *s)
 {
 	struct search *q = arg;
-	uint64_t id;
 
-	if (!has_certificate(s) ||
-	    !((parse_session(q->text, &id) && id == s->id) || !strcmp(q->text, s->peer.name)))
+	if (!has_certificate(s) || !is_called(s, q->text))
 		return VS_OK;
 	q->ambiguous |= q->found && memcmp(q->peer.certificate, s->peer.certificate,
 					   CHANNEL_CERTIFICATE_LEN) != 0;
