@@ -126,7 +126,7 @@ static void mapping_outlives_another(void)
 	assert_int_equal(q[0], '0');
 	assert_ok(munmap(p, PAGE));
 	assert_ok(close(first));
-	wait_until(metric(0, "open_files") == 1);
+	wait_until(metric(0, mounts.clients ? "mount_open_files" : "open_files") == 1);
 	q[0]++;
 	assert_errno(truncate("B/f", 1), EBUSY);
 	assert_ok(munmap(q, PAGE));

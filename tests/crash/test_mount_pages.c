@@ -424,7 +424,8 @@ static void readable_without_majority(void)
 	mountcase_discard();
 	file_put("A/f", "text");
 	fd = file_open("A/f", O_RDWR);
-	assert_true(testfs_kill(&mounts.node[1]) && testfs_kill(&mounts.node[2]));
+	for (uint32_t n = 1; n < 3; n++)
+		assert_true(testfs_kill(&mounts.node[n]) && testfs_kill_member(&mounts.node[n]));
 	wait_until(access("A/f", F_OK) && errno == EIO);
 	assert_int_equal(read(fd, text, sizeof text), 4);
 	assert_string_equal(text, "text");

@@ -11,18 +11,11 @@ truncate -s 128M "$T/image"
 mkfs.ext4 -q -m 0 "$T/image" && mount -o loop "$T/image" "$T/disk" 2>/dev/null ||
 	skip "no loop device here"
 DATA=$T/disk/data
+base=80000000
+[ -z "${VS_CLIENT:-}" ] || base=72000000 # a member has less room than a single node
 
 free_bytes() { stat -f -c '%a %S' "$1" | awk '{print $1 * $2}'; }
-# vs_remount, but a start with zero bytes free has no room for a pid file.
-kill_and_start()
-{
-	local pid
-	pid=$(vs_admin status --json | sed -n 's/.*"pid": \([0-9]*\).*/\1/p')
-	[ -n "$pid" ] || fail "no pid in the status"
-	kill -KILL "$pid"
-	vs_wait 30 vs_gone "$pid" || fail "the daemon does not die"
-	vs_mount
-}
+has_room() { [ "$(free_bytes "$MNT")" -ge "$1" ]; }
 # Write files until one fails; the good ones go to $T/good.
 fill()
 {
@@ -51,7 +44,11 @@ vs_mount "segment=4M,chunk=64K"
 echo keep >"$MNT/keep"
 for size in 2500000 50000; do
 	# few small ones are enough when most is taken
-	[ $size = 2500000 ] || head -c 80000000 /dev/urandom >"$MNT/s.base" || fail "80 MB"
+	if [ $size = 50000 ]; then
+		# A cluster keeps a removed file for a while.
+		vs_wait 120 has_room $((base + 4000000)) || fail "only $(free_bytes "$MNT") bytes are free again"
+		head -c $base /dev/urandom >"$MNT/s.base" || fail "$base bytes do not fit"
+	fi
 	fill "s$size" $size
 	check_good "full"
 	[ "$(cat "$MNT/keep")" = keep ] || fail "keep"
@@ -59,13 +56,13 @@ for size in 2500000 50000; do
 	case $(cat "$MNT/keep") in keep | new | '') ;; *) fail "keep is neither old nor new" ;; esac
 	echo keep >"$MNT/keep" 2>/dev/null
 	vs_admin status >"$T/status" || grep -q 'because' "$T/status" || fail "status: $(cat "$T/status")"
-	kill_and_start
+	vs_remount
 	check_good "full and kill -9"
 
 	# nothing at all is free below
 	dd if=/dev/zero of="$T/disk/filler" bs=64k status=none 2>/dev/null
 	dd if=/dev/zero of="$T/disk/filler2" bs=512 status=none 2>/dev/null
-	kill_and_start
+	vs_remount
 	check_good "zero bytes free and kill -9"
 	vs_scrub_clean
 	ls -l "$MNT" >/dev/null || fail "ls"
@@ -79,7 +76,8 @@ for size in 2500000 50000; do
 	vs_admin gc >/dev/null || fail "gc"
 	head -c 20000000 /dev/urandom >"$T/one"
 	resumed() { cp "$T/one" "$MNT/again" 2>"$T/cp.err"; }
-	vs_wait 30 resumed || fail "service does not resume: $(cat "$T/cp.err")"
+	# Removed files keep their space until the sessions of killed clients have expired.
+	vs_wait 120 resumed || fail "service does not resume: $(cat "$T/cp.err")"
 	cmp "$T/one" "$MNT/again" || fail "content"
 	rm "$MNT/again"
 	echo keep >"$MNT/keep" || fail "a small file when there is room"
@@ -113,7 +111,7 @@ size = os.stat('toobig').st_size if os.path.exists('toobig') else 0
 assert os.path.exists('keep')
 END
 check_good "late errors"
-kill_and_start
+vs_remount
 check_good "the end"
 vs_scrub_clean
 vs_unmount

@@ -9,6 +9,19 @@ inodes() { stat -f -c '%c %d' . | awk '{print $1 - $2}'; }
 du_bytes() { du -s -B1 "$@" | cut -f1; }
 # between WHAT LOW HIGH VALUE
 between() { [ "$4" -ge "$2" ] && [ "$4" -le "$3" ] || fail "$1: $4, not in $2..$3"; }
+has_settled() # LOW HIGH
+{
+	vs_admin gc >/dev/null
+	grown=$(($(used) - u0))
+	[ "$grown" -ge "$1" ] && [ "$grown" -le "$2" ]
+}
+# A cluster keeps a removed file for a while, and that of a killed client until its session expires.
+settles() # WHAT LOW HIGH
+{
+	local seconds=0
+	[ -z "${VS_CLIENT:-}" ] || seconds=120
+	vs_wait $seconds has_settled "$2" "$3" || fail "$1: $grown, not in $2..$3"
+}
 
 vs_admin gc >/dev/null
 u0=$(used)
@@ -47,13 +60,11 @@ between "du of a sparse copy" 1 1200000 "$(du_bytes sparse)"
 # all gone again
 exec 5<big
 rm -f big hard hole sparse
-vs_admin gc >/dev/null # contents are collected a little later
-between "an unlinked open file counts" 19900000 21500000 $(($(used) - u0))
+settles "an unlinked open file counts" 19900000 21500000
 exec 5<&-
 released() { [ "$(inodes)" = "$i0" ]; } # the kernel sends the release asynchronously
 vs_wait 60 released || fail "inodes when all is gone: $(inodes), not $i0"
-vs_admin gc >/dev/null
-between "df when all is gone" -200000 200000 $(($(used) - u0))
+settles "df when all is gone" -200000 200000
 
 # an unlinked open file dies with the daemon
 head -c 5000000 /dev/urandom >gone
@@ -63,8 +74,7 @@ cd / || exit 1
 vs_remount
 exec 5<&-
 cd "$MNT" || fail "cd"
-vs_admin gc >/dev/null
-between "df after kill -9" -300000 300000 $(($(used) - u0))
+settles "df after kill -9" -300000 300000
 [ "$(inodes)" = "$i0" ] || fail "inodes after kill -9"
 cd / || exit 1
 vs_scrub_clean

@@ -73,9 +73,16 @@ DATA=$T/data
 MNT=$T/mnt
 mkdir "$MNT"
 
+# A daemon that started on a full disk has no pid file.
+vs_store_pid()
+{
+	head -n1 "$DATA/veristore.pid" 2>/dev/null | grep . ||
+		vs_admin status --json 2>/dev/null | sed -n 's/^ *"pid": \([0-9]*\).*/\1/p'
+}
+
 vs_pid()
 {
-	if [ -n "${VS_CLIENT:-}" ]; then cat "$MNT.pid"; else head -n1 "$DATA/veristore.pid"; fi 2>/dev/null
+	if [ -n "${VS_CLIENT:-}" ]; then cat "$MNT.pid" 2>/dev/null; else vs_store_pid; fi
 }
 
 # The pid goes to MOUNTPOINT.pid and the log to MOUNTPOINT.err.  Options for a store are left out.
@@ -101,7 +108,7 @@ vs_end_member() # SIGNAL
 {
 	local pid
 	[ -n "${VS_CLIENT:-}" ] || return 0
-	pid=$(head -n1 "$DATA/veristore.pid")
+	pid=$(vs_store_pid)
 	kill "-$1" "$pid" && vs_wait 60 vs_gone "$pid" || fail "the member does not end"
 }
 
