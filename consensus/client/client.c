@@ -299,7 +299,7 @@ static struct client *allocate(const struct client_config *config)
 	c->base.ops = &ops;
 	c->base.keyspace = (struct keyspace){&client_keyspace_ops, c};
 	c->base.clustered = true;
-	c->base.read_only = config->read_only;
+	c->base.read_only = c->wants_read_only = config->read_only;
 	config->env->ops->random(config->env, &c->base.session, sizeof c->base.session);
 	c->base.session |= WIRE_SESSION_BIT;
 	c->status.heartbeat_ms = FIRST_HEARTBEAT_MS;
@@ -333,8 +333,6 @@ static enum vs_err VS_MUST_USE await_session(struct client *c, char why[CHANNEL_
 			memcpy(why, c->stats.problem, CHANNEL_WHY_MAX);
 	}
 	c->base.chunk_bytes = c->status.chunk_bytes;
-	if (!err && !(c->status.flags & WIRE_MAY_WRITE))
-		c->base.read_only = true;
 	mutex_unlock(&c->mutex);
 	return err;
 }
@@ -393,7 +391,10 @@ struct replica *client_replica(struct client *c)
 
 void client_set_read_only(struct client *c, bool read_only)
 {
-	c->base.read_only = read_only;
+	mutex_lock(&c->mutex);
+	c->wants_read_only = read_only;
+	c->base.read_only = read_only || !(c->status.flags & WIRE_MAY_WRITE);
+	mutex_unlock(&c->mutex);
 }
 
 void client_status(struct client *c, struct client_status *out)

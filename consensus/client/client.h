@@ -61,7 +61,7 @@ void client_close(struct client *c);
 
 /* Valid as long as the client. */
 struct replica *client_replica(struct client *c);
-/* A read-only client starts no change of its own. */
+/* A read-only client starts no change of its own.  A read-only certificate also makes it one. */
 void client_set_read_only(struct client *c, bool read_only);
 
 struct client_status {

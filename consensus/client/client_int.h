@@ -83,6 +83,7 @@ struct client {
 	enum vs_err refusal;                      /* of all seeds, before the first attachment */
 	char refused[CHANNEL_WHY_MAX];            /* why, if a member did so lately; else empty */
 	struct wire_status status;
+	bool wants_read_only; /* whatever its certificate allows */
 	uint64_t bytes_since_status;
 	uint64_t progress, heard_ms, healthy_ms, unimpaired_ms, heartbeat_ms,
 		next_move_ms; /* run clock */

@@ -15,6 +15,7 @@ bool client_take_status(struct client *c, struct reader *r)
 	if (!c->attached)
 		status.cluster = c->status.cluster;
 	c->status = status;
+	c->base.read_only = c->wants_read_only || !(status.flags & WIRE_MAY_WRITE);
 	c->bytes_since_status = 0;
 	return true;
 }

@@ -254,9 +254,6 @@ static void op_getattr(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi
 	enum vs_err err = snapdir_owns(ino) ? snapdir_getattr(fuse_fs_of(req), ino, &a)
 					    : getattr_live(req, ino, fi, &a);
 
-	if (ino == fuse_glue_of(req)->root)
-		atomic_store(&fuse_glue_of(req)->root_removed,
-			     err ? err == VS_ERR_STALE || err == VS_ERR_NOENT : !a.nlink);
 	if (err)
 		answer_walk_error(req, err);
 	else if (fuse_ops_request()->statx)

@@ -28,7 +28,6 @@ struct fuse_glue {
 	struct fs *fs;
 	struct fuse_session *se;
 	uint64_t root; /* the mounted directory */
-	atomic_bool root_removed;
 	/* With other nodes only.  Granting a lock can wait for a page fault, so each has a thread.
 	 */
 	struct fuse_locks *locks, *faults;

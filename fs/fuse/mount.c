@@ -465,11 +465,6 @@ enum vs_err mount_run(struct mount *m)
 	return err;
 }
 
-bool mount_root_is_removed(const struct mount *m)
-{
-	return atomic_load(&m->glue.root_removed);
-}
-
 /* --- the end */
 
 /* Whether the path leads to another file system, as after a lazy unmount. */

@@ -69,9 +69,6 @@ enum vs_err VS_MUST_USE mount_run(struct mount *m);
  */
 void mount_stop(struct mount *m);
 
-/* Whether the root was gone when the kernel last asked for it.  Any thread; does not block. */
-bool mount_root_is_removed(const struct mount *m);
-
 /* Unmount if that did not happen yet and free.  mount_run has returned. */
 void mount_free(struct mount *m);
 

@@ -1,6 +1,7 @@
 #include "fs/fuse/subdir.h"
 
 #include "fs/coherence/cache.h"
+#include "fs/record/record.h"
 #include "fs/snapshot/snapdir.h"
 
 #include <string.h>
@@ -34,4 +35,30 @@ enum vs_err subdir_resolve(struct fs *fs, const char *path, uint64_t *id)
 	if (!err)
 		*id = a.id;
 	return err;
+}
+
+enum vs_err subdir_check(struct fs *fs, uint64_t id, enum subdir_state *out)
+{
+	struct vfs_attr a = {0};
+	enum vs_err err = cache_fresh(fs, snapdir_owns(id) ? 0 : id, 0, NULL);
+
+	if (err)
+		return err;
+	err = (snapdir_owns(id) ? snapdir_getattr : vfs_getattr)(fs, id, &a);
+	if (err && err != VS_ERR_NOENT && err != VS_ERR_STALE)
+		return err;
+	if (err || !a.nlink)
+		*out = SUBDIR_REMOVED;
+	else
+		*out = subdir_is_recovered(fs, id) ? SUBDIR_RECOVERED : SUBDIR_PRESENT;
+	return VS_OK;
+}
+
+bool subdir_is_recovered(struct fs *fs, uint64_t id)
+{
+	struct object_raw raw;
+	struct object o;
+
+	return id != OBJECT_ROOT && !snapdir_owns(id) && !record_get(fs, id, &raw, &o) &&
+	       (o.flags & OBJECT_IN_RECOVERED);
 }

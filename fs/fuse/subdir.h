@@ -1,5 +1,5 @@
 /*
- * subdir: find the directory that a mount shows as its root.
+ * subdir: find the directory that a mount shows as its root, and what has become of it.
  *
  * Thread rule: thread-safe.  Blocks.
  */
@@ -14,5 +14,16 @@
  * VS_ERR_NAMETOOLONG, and the errors of a read barrier.
  */
 enum vs_err VS_MUST_USE subdir_resolve(struct fs *fs, const char *path, uint64_t *id);
+
+enum subdir_state {
+	SUBDIR_PRESENT,
+	SUBDIR_REMOVED,   /* or the snapshot that held it was deleted */
+	SUBDIR_RECOVERED, /* it is in /.recovered, and expires there */
+};
+
+/* The state of directory id after every acknowledged change.  The errors of a read barrier. */
+enum vs_err VS_MUST_USE subdir_check(struct fs *fs, uint64_t id, enum subdir_state *out);
+/* Whether it is in /.recovered, without a barrier. */
+bool subdir_is_recovered(struct fs *fs, uint64_t id);
 
 #endif

@@ -45,6 +45,18 @@ client_start brief 1 "$(tls client-brief)"
 client_reports brief client-certificate
 vs_expect 0 '' veristore-admin cert --dir "$T/pki" --client brief
 vs_wait 60 client_is brief state healthy || fail "a renewed certificate is not loaded"
+
+# Write access is taken from a mounted client.  A shell would not notice an error at close.
+echo before >"$T/brief/note" || fail "cannot write"
+vs_expect 0 '' cl_admin 1 revoke client brief
+rm "$T"/pki/client-brief.{crt,key}
+vs_expect 0 '' veristore-admin cert --dir "$T/pki" --client brief --read-only
+client_reports brief mounted-read-only
+for name in note new; do
+	vs_expect 1 Read-only bash -c "echo after >'$T/brief/$name'"
+done
+client_holds brief note before
+vs_wait 60 grep -q VS7008 "$T/brief.err" || fail "the change is not logged"
 client_stop brief
 
 ssh() # HOST COMMAND...

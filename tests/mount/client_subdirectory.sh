@@ -68,10 +68,36 @@ END
 fi
 
 vs_wait 60 cl_admin 1 snapshot create before >"$T/snapshot.err" 2>&1 || fail "cannot take a snapshot"
+
+# A restore above the directory takes the mount to /.recovered, where nothing new may be written.
+mkdir -p "$all/jobs/one" && echo first >"$all/jobs/one/log" || fail "cannot write"
+vs_expect 0 '' cl_admin 1 snapshot create jobs
+client_start job 1/jobs/one
+client_start idle 1/jobs
+echo second >>"$T/job/log" || fail "cannot append"
+vs_expect 0 .recovered cl_admin 1 snapshot restore --yes jobs /jobs
+vs_expect 1 Read-only tee -a "$T/job/log" </dev/null
+vs_expect 1 Read-only tee "$T/job/new" </dev/null
+client_holds job log $'first\nsecond'
+vs_wait 60 grep -q 'VS7007.*mount again' "$T/job.err" || fail "the replacement is not logged"
+client_reports idle directory-replaced
+client_stop idle
+client_stop job
+client_start job 1/jobs/one
+client_holds job log first
+client_stop job
+replaced=("$all"/.recovered/*/jobs/one)
+client_start job "1${replaced[0]#"$all"}"
+vs_expect 0 healthy client_admin job health
+client_stop job
+
 rm -r "$dir" || fail "cannot remove"
 client_start old '1/.snapshots/before/moved/sub, dir'
 client_holds old f one
 vs_expect 1 Read-only touch "$T/old/new"
+vs_expect 0 '' cl_admin 1 snapshot delete before
+client_reports old directory-removed
+grep -q 'VS7007.*removed' "$T/old.err" || fail "the removal is not logged"
 client_stop old
 
 # As with a bind mount, a removed root is empty for good.

@@ -80,7 +80,9 @@
 	X(CLIENT_SESSION_LOST, "VS7003", ERROR, "client")    \
 	X(CLIENT_RELOADED, "VS7004", INFO, "client")         \
 	X(CLIENT_CERTIFICATE, "VS7005", WARNING, "client")   \
-	X(CLIENT_DAMAGE, "VS7006", ERROR, "client")
+	X(CLIENT_DAMAGE, "VS7006", ERROR, "client")          \
+	X(CLIENT_DIRECTORY, "VS7007", ERROR, "client")       \
+	X(CLIENT_READ_ONLY, "VS7008", WARNING, "client")
 
 enum logfile_id {
 #define X(name, id, level, component) LOG_ID_##name,

@@ -8,6 +8,7 @@
 #include "tools/common/mountinfo.h"
 #include "tools/daemon/http.h"
 #include "tools/server/admin_commands.h"
+#include "tools/server/client_watch.h"
 
 #include <limits.h>
 #include <stdio.h>
@@ -23,6 +24,7 @@ struct client_daemon {
 	struct worker reloader; /* of renewed certificates */
 	struct client *client;
 	struct fs *fs;
+	struct client_watch *watch;
 	struct admin_commands commands;
 	struct admin_server *admin; /* NULL: none */
 	struct http_server *http;   /* NULL: none */
@@ -103,8 +105,7 @@ static bool open_session(struct client_daemon *d)
 					    *why ? why : vs_err_text(err));
 }
 
-/* Returns whether the certificate allows writing.  If not, the mount becomes read-only. */
-static bool obey_certificate(struct client_daemon *d)
+static void obey_certificate(struct client_daemon *d)
 {
 	struct config *c = &d->process.config;
 	struct client_status status;
@@ -116,7 +117,6 @@ static bool obey_certificate(struct client_daemon *d)
 		config_make_read_only(c);
 		client_set_read_only(d->client, true);
 	}
-	return status.may_write;
 }
 
 static bool find_root(const struct client_daemon *d, uint64_t *root)
@@ -135,7 +135,7 @@ static bool find_root(const struct client_daemon *d, uint64_t *root)
 	return !err || process_cannot_start("cannot mount %s: %s", c->source, vs_err_text(err));
 }
 
-static void start_admin(struct client_daemon *d, bool may_write)
+static void start_admin(struct client_daemon *d)
 {
 	const struct process *p = &d->process;
 	struct mountinfo m;
@@ -146,14 +146,13 @@ static void start_admin(struct client_daemon *d, bool may_write)
 
 	d->commands = (struct admin_commands){.client = d->client,
 					      .dialer = &d->dialer,
-					      .mount = p->mount,
+					      .watch = d->watch,
 					      .fs = d->fs,
 					      .data_dir = p->place.source,
 					      .mountpoint = p->place.path,
 					      .config = &p->config,
 					      .started_ns = opstats_now_ns(),
-					      .read_only = p->config.read_only,
-					      .never_writable = !may_write};
+					      .read_only = p->config.read_only};
 	http_attach(d->http, &d->commands);
 	if (mountinfo_veristore(p->place.path, &m))
 		err = admin_server_start(&ac, &d->admin);
@@ -183,7 +182,6 @@ static bool set_up(struct client_daemon *d)
 	struct process *p = &d->process;
 	struct fs_config fc = process_fs_config(p);
 	char why[CONFIG_WHY_MAX] = "";
-	bool may_write;
 	uint64_t root;
 	enum vs_err err;
 
@@ -196,16 +194,22 @@ static bool set_up(struct client_daemon *d)
 		return process_cannot_start("%s", why);
 	if (!open_session(d))
 		return false;
-	may_write = obey_certificate(d);
+	obey_certificate(d);
 	fc.replica = client_replica(d->client);
 	fc.leaves_expiry = true;
 	err = fs_new(&fc, &d->fs);
 	if (err)
 		return process_cannot_start("cannot mount %s: %s", p->config.source,
 					    vs_err_text(err));
-	if (!find_root(d, &root) || !process_mount(p, d->fs, root, true))
+	if (!find_root(d, &root))
 		return false;
-	start_admin(d, may_write);
+	err = client_watch_start(d->client, d->fs, root, p->place.path, &d->watch);
+	if (err)
+		return process_cannot_start("cannot mount %s: %s", p->config.source,
+					    vs_err_text(err));
+	if (!process_mount(p, d->fs, root, true))
+		return false;
+	start_admin(d);
 	return process_watch_signals(p, stopping, d);
 }
 
@@ -217,6 +221,7 @@ static enum vs_err take_down(struct client_daemon *d)
 	process_stop(&d->process);
 	http_stop(d->http);
 	stop_admin(d);
+	client_watch_stop(d->watch);
 	if (d->process.mount)
 		mount_free(d->process.mount);
 	if (d->fs)

@@ -32,11 +32,11 @@ struct admin_commands {
 	const struct gateway_stats *s3; /* NULL: there is no S3 endpoint */
 	const char *s3_url;
 	atomic_bool read_only; /* a remount changes it */
-	bool never_writable;   /* for inspection, or by certificate: remount,rw is refused */
+	bool never_writable;   /* opened for inspection: remount,rw is refused */
 	/* A client has these instead of store and replica, and its source in data_dir. */
 	struct client *client;
 	const struct channel_dialer *dialer;
-	struct mount *mount;
+	struct client_watch *watch;
 	uint64_t started_ns; /* opstats_now_ns */
 };
 

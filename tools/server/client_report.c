@@ -1,7 +1,7 @@
 #include "tools/server/client_report.h"
 
 #include "consensus/net/channel_tcp.h"
-#include "fs/fuse/mount.h"
+#include "tools/server/client_watch.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -29,7 +29,7 @@ void client_report_collect(const struct admin_commands *c, struct client_report 
 					      .now_s = out->now_s,
 					      .commit_error = out->fs.last_error,
 					      .full = is_full(client_replica(c->client), &out->fs),
-					      .root_removed = mount_root_is_removed(c->mount),
+					      .root = client_watch_root(c->watch),
 					      .read_only = c->read_only},
 		&out->health);
 }

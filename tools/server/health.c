@@ -49,6 +49,8 @@ enum cause {
 	MOUNTED_READ_ONLY,
 	NO_MEMBER,
 	ROOT_REMOVED,
+	ROOT_REPLACED,
+	CERT_READ_ONLY,
 	CLIENT_CERTIFICATE,
 };
 
@@ -73,6 +75,12 @@ static const struct {
 		 "ca.key, and copy it and ca.crt to this machine; no new mount is needed"},
 	[ROOT_REMOVED] = {"directory-removed", HEALTH_UNAVAILABLE,
 			  "unmount, and mount a directory that exists"},
+	[ROOT_REPLACED] =
+		{"directory-replaced", HEALTH_UNAVAILABLE,
+		 "stop the programs that use this mount, copy what they have written since "
+		 "the restore, and mount again"},
+	[CERT_READ_ONLY] = {"mounted-read-only", HEALTH_READ_ONLY,
+			    "to write, give it a certificate made without --read-only"},
 	[DEVICE_FAILED] = {"device-failed", HEALTH_UNAVAILABLE,
 			   "check the disk and the kernel log, then mount again"},
 	[STARTING] = {"starting", HEALTH_UNAVAILABLE,
@@ -222,6 +230,7 @@ const char *health_state_name(enum health_state state)
 static void __attribute__((format(printf, 4, 5)))
 report(struct health *h, enum cause cause, uint32_t node, const char *format, ...)
 {
+	const bool intended = cause == MOUNTED_READ_ONLY || cause == CERT_READ_ONLY;
 	struct health_problem *p;
 	va_list ap;
 
@@ -229,9 +238,9 @@ report(struct health *h, enum cause cause, uint32_t node, const char *format, ..
 	if (cause == UNREACHABLE && h->state == HEALTH_UNAVAILABLE)
 		cause = MISSING;
 	/* A mount that is read-only on purpose must not hide a fault. */
-	if (causes[cause].state > h->state && !(cause == MOUNTED_READ_ONLY && h->attention))
+	if (causes[cause].state > h->state && !(intended && h->attention))
 		h->state = causes[cause].state;
-	h->attention |= cause != MOUNTED_READ_ONLY;
+	h->attention |= !intended;
 	if (h->count == HEALTH_PROBLEMS_MAX)
 		return;
 	p = &h->problem[h->count++];
@@ -546,8 +555,12 @@ void health_assess_client(const struct health_client_facts *f, struct health *ou
 	else if (!c->has_majority)
 		report(out, NO_MEMBER, c->member, "node %u (%s) has no majority", c->member,
 		       c->address);
-	if (f->root_removed)
+	if (f->root == SUBDIR_REMOVED)
 		report(out, ROOT_REMOVED, 0, "the mounted directory was removed");
+	else if (f->root == SUBDIR_RECOVERED)
+		report(out, ROOT_REPLACED, 0,
+		       "a snapshot restore moved the mounted directory to /.recovered, where it "
+		       "expires");
 	if (f->full && c->connected)
 		report(out, NO_SPACE, 0,
 		       "no space left on the members; reading and deleting still work");
@@ -555,9 +568,10 @@ void health_assess_client(const struct health_client_facts *f, struct health *ou
 		report(out, IO_ERRORS, 0, "the last commit failed: %s",
 		       vs_err_text(f->commit_error));
 	check_client_certificate(f->tls, f->now_s, out);
-	if (f->read_only)
-		report(out, MOUNTED_READ_ONLY, 0, "%s",
-		       c->may_write ? "it was mounted with -o ro" : "its certificate is read-only");
+	if (!c->may_write)
+		report(out, CERT_READ_ONLY, 0, "its certificate is read-only");
+	else if (f->read_only)
+		report(out, MOUNTED_READ_ONLY, 0, "it was mounted with -o ro");
 }
 
 void health_starting(struct health *out)

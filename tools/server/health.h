@@ -17,6 +17,7 @@
 #include "consensus/net/tls.h"
 #include "consensus/node/node.h"
 #include "engine/tier/tier.h"
+#include "fs/fuse/subdir.h"
 
 #define HEALTH_PROBLEMS_MAX 16u /* the least urgent beyond this are dropped */
 #define HEALTH_REASON_MAX 256u
@@ -67,7 +68,7 @@ struct health_client_facts {
 	uint64_t now_s;
 	enum vs_err commit_error;
 	bool full, read_only;
-	bool root_removed; /* the directory that it mounts */
+	enum subdir_state root; /* of the directory that it mounts */
 };
 
 void health_assess_client(const struct health_client_facts *facts, struct health *out);

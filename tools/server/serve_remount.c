@@ -47,6 +47,14 @@ static enum vs_err refuse(char *why, const char *reason)
 	return VS_ERR_CONFIG;
 }
 
+static bool may_write(struct client *client)
+{
+	struct client_status status;
+
+	client_status(client, &status);
+	return status.may_write;
+}
+
 enum vs_err serve_remount(void *arg, struct bytes request, const struct vs_progress *progress,
 			  struct writer *out, char *why)
 {
@@ -66,11 +74,10 @@ enum vs_err serve_remount(void *arg, struct bytes request, const struct vs_progr
 	if (config_remount(c->config, options.text, &flags, why))
 		return VS_ERR_CONFIG;
 	if (c->never_writable && !(flags & MS_RDONLY))
-		return refuse(
-			why,
-			c->client
-				? "the client's certificate is read-only"
-				: "the store was opened for reading only; unmount and mount again");
+		return refuse(why,
+			      "the store was opened for reading only; unmount and mount again");
+	if (c->client && !may_write(c->client) && !(flags & MS_RDONLY))
+		return refuse(why, "the client's certificate is read-only");
 	if ((flags & (MS_SYNCHRONOUS | MS_DIRSYNC)) &&
 	    fs_config(c->fs)->durability != FS_DURABILITY_STRICT)
 		return refuse(why,
