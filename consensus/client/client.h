@@ -77,7 +77,7 @@ struct client_status {
 	struct membership members;
 	uint64_t cache_bytes, cache_limit_bytes;
 	/* Since client_open. */
-	uint64_t requests; /* all but renewals and heartbeats */
+	uint64_t requests; /* all but renewals, heartbeats and questions about free space */
 	uint64_t fetches, proposals, barriers, renewals, recalls;
 	uint64_t bytes_read, bytes_written; /* of file data */
 	uint64_t connections, sessions_lost;

@@ -9,7 +9,6 @@
 #define LOCK_CLASSES 3u
 #define LOCK_SESSION_OFF 10u
 #define LOCK_VALUE_LEN 13u
-#define CHUNK_BYTES_MAX (4u << 20)
 
 static uint8_t kind_of(const struct txn_item *it)
 {
@@ -127,7 +126,7 @@ static bool permits_chunk(const struct txn_item *it, size_t data_len, size_t *en
 	const size_t start = *end;
 
 	*end = (size_t)it->data_off + it->len;
-	return it->data_off >= start && it->len <= CHUNK_BYTES_MAX && *end <= data_len &&
+	return it->data_off >= start && it->len <= WIRE_CHUNK_MAX && *end <= data_len &&
 	       (*end == data_len || it->len % CHECKSUM_BLOCK == 0);
 }
 

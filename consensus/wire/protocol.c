@@ -3,7 +3,6 @@
 #include "engine/base/checksum.h"
 
 #define ID_PREFIX_LEN 9u
-#define CHUNK_BYTES_MAX (4u << 20)
 
 size_t wire_cached_prefix(struct bytes key)
 {
@@ -129,8 +128,7 @@ bool wire_status_decode(struct reader *r, struct wire_status *out)
 	out->space = wire_space_decode(r);
 	members = wire_rest(r);
 	return !r->bad && out->heartbeat_ms && out->chunk_bytes >= CHECKSUM_BLOCK &&
-	       out->chunk_bytes <= CHUNK_BYTES_MAX &&
-	       !(out->chunk_bytes & (out->chunk_bytes - 1)) &&
+	       out->chunk_bytes <= WIRE_CHUNK_MAX && !(out->chunk_bytes & (out->chunk_bytes - 1)) &&
 	       !membership_decode(&out->members, members);
 }
 

@@ -17,6 +17,7 @@
 #define WIRE_TOKENS 32u
 #define WIRE_INFLIGHT_BYTES (32u << 20) /* of one client's requests */
 #define WIRE_READ_MAX (1u << 20)
+#define WIRE_CHUNK_MAX (4u << 20)
 #define WIRE_WANTED_MAX 8u
 #define WIRE_QUESTION_MAX 64u
 #define WIRE_SESSION_BIT (UINT64_C(1) << 63) /* keeps clients' sessions apart from object ids */
