@@ -59,6 +59,8 @@ struct env_ops {
 	 * VS_ERR_IO_READ.
 	 */
 	enum vs_err (*pread)(struct env_file *f, void *buf, size_t len, uint64_t off, size_t *got);
+	/* Read all len bytes without filling the page cache.  False: use pread. */
+	bool (*read_direct)(struct env_file *f, void *buf, size_t len, uint64_t off);
 
 	/*
 	 * Write all of iov[0..n-1] at off; on error any part may have been

@@ -490,6 +490,15 @@ static void overlay_random(struct env *e, void *buf, size_t len)
 	self(e)->below->ops->random(self(e)->below, buf, len);
 }
 
+static bool overlay_read_direct(struct env_file *f, void *buf, size_t len, uint64_t off)
+{
+	(void)f;
+	(void)buf;
+	(void)len;
+	(void)off;
+	return false;
+}
+
 static void overlay_drop_cache(struct env_file *f)
 {
 	if (f->n->below)
@@ -512,6 +521,7 @@ static const struct env_ops overlay_ops = {
 	.open = overlay_open,
 	.close = overlay_close,
 	.pread = overlay_pread,
+	.read_direct = overlay_read_direct,
 	.pwritev = overlay_pwritev,
 	.sync = overlay_sync,
 	.sync_reread = overlay_sync_reread,

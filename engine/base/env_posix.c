@@ -20,6 +20,7 @@
 #define IOV_PIECE 256
 /* Linux moves at most 0x7ffff000 bytes per call; stay well below. */
 #define IO_PIECE_BYTES ((size_t)1 << 30)
+#define DIRECT_ALIGN 4096u
 
 _Static_assert(IOV_PIECE <= IOV_MAX, "a piece fits one call");
 
@@ -210,6 +211,29 @@ static enum vs_err posix_sync(struct env_file *f)
 		rc = fdatasync(f->fd);
 	while (rc < 0 && errno == EINTR);
 	return rc < 0 ? VS_ERR_IO_SYNC : VS_OK;
+}
+
+/* O_DIRECT is a flag of the open file, so this opens it again. */
+static bool posix_read_direct(struct env_file *f, void *buf, size_t len, uint64_t off)
+{
+	const size_t skip = off % DIRECT_ALIGN;
+	const size_t span = (skip + len + DIRECT_ALIGN - 1) / DIRECT_ALIGN * DIRECT_ALIGN;
+	uint8_t *blocks;
+	char path[32];
+	bool whole;
+	int fd;
+
+	snprintf(path, sizeof path, "/proc/self/fd/%d", f->fd);
+	fd = open(path, O_RDONLY | O_DIRECT | O_CLOEXEC);
+	if (fd < 0)
+		return false;
+	blocks = aligned_alloc(DIRECT_ALIGN, span);
+	whole = blocks && pread(fd, blocks, span, (off_t)(off - skip)) >= (ssize_t)(skip + len);
+	if (whole)
+		memcpy(buf, blocks + skip, len);
+	free(blocks);
+	close(fd);
+	return whole;
 }
 
 static void posix_drop_cache(struct env_file *f)
@@ -478,6 +502,7 @@ static const struct env_ops posix_ops = {
 	.open = posix_open,
 	.close = posix_close,
 	.pread = posix_pread,
+	.read_direct = posix_read_direct,
 	.pwritev = posix_pwritev,
 	.sync = posix_sync,
 	.sync_reread = posix_sync_reread,

@@ -64,6 +64,7 @@ struct segment {
 	uint32_t bytes;        /* size of the file */
 	uint32_t cut;          /* nothing is written below it any more (E21) */
 	uint32_t unwritten;    /* blocks from here on may be only allocated */
+	uint32_t cold_bytes;   /* so much more of large reads bypasses the page cache */
 	struct env_file *file; /* NULL: not open */
 	struct segment *next_open;
 	uint64_t used_at; /* when it was unpinned last, in log.ticks */

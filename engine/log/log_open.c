@@ -237,6 +237,7 @@ static enum vs_err match_known(struct opening *o, const struct log_segment *k)
 	s->info.state = is_pos ? LOG_SEG_ACTIVE : in_log ? LOG_SEG_SPARE : LOG_SEG_ADOPTED;
 	/* not read: only bounds what log_read asks for */
 	s->bytes = in_log ? h.bytes : LOG_SEGMENT_MAX;
+	s->cold_bytes = k->used_bytes;
 	s->known = true;
 	return VS_OK;
 }

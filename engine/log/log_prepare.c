@@ -119,7 +119,7 @@ enum vs_err prepare_spare(struct log *l)
 		.used_bytes = RECORD_BLOCK,
 	};
 	s->bytes = l->config.segment_bytes;
-	s->cut = 0;
+	s->cut = s->cold_bytes = 0;
 	s->streamed = false;
 	if (!err) {
 		mutex_unlock(&l->mutex);
@@ -209,6 +209,7 @@ static void uncache_stream(struct log *l) REQUIRES(l->mutex)
 
 	while ((s = find_streamed(l))) {
 		s->streamed = false;
+		s->cold_bytes = s->bytes;
 		if (segment_pin(l, s))
 			continue;
 		mutex_unlock(&l->mutex);

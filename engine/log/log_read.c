@@ -1,13 +1,28 @@
 #include "engine/log/log_int.h"
 #include "engine/log/log_scan.h"
 
+#define LARGE_READ_BYTES (256u << 10)
+
+/*
+ * The reader of a large file caches it itself, and filling a second cache doubles the work.  A
+ * segment that is read over again does go into the page cache.
+ */
+static bool is_first_scan(struct segment *s, uint32_t len)
+{
+	if (len < LARGE_READ_BYTES || len > s->cold_bytes)
+		return false;
+	s->cold_bytes -= len;
+	return true;
+}
+
 enum vs_err log_read(struct log *l, uint64_t index, struct log_place place, uint32_t off, void *buf,
 		     uint32_t len)
 {
 	uint64_t at = (uint64_t)place.off + off;
 	struct segment *s;
 	enum vs_err err = VS_OK;
-	size_t got = 0;
+	size_t got = len;
+	bool direct;
 
 	mutex_lock(&l->mutex);
 	if (index && log_count_of(l, index) > l->written)
@@ -19,10 +34,12 @@ enum vs_err log_read(struct log *l, uint64_t index, struct log_place place, uint
 		err = VS_ERR_IO_READ;
 	if (!err)
 		err = segment_pin(l, s); /* from here on it is not recycled (F81) */
+	direct = !err && is_first_scan(s, len);
 	mutex_unlock(&l->mutex);
 	if (err)
 		return err;
-	err = l->env->ops->pread(s->file, buf, len, at, &got);
+	if (!direct || !l->env->ops->read_direct(s->file, buf, len, at))
+		err = l->env->ops->pread(s->file, buf, len, at, &got);
 	mutex_lock(&l->mutex);
 	segment_unpin(l, s);
 	mutex_unlock(&l->mutex);

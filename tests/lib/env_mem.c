@@ -570,6 +570,18 @@ static void mem_random(struct env *e, void *buf, size_t len)
 	mutex_unlock(&m->lock);
 }
 
+/* It is only counted, so that all reads meet the same faults. */
+static bool mem_read_direct(struct env_file *f, void *buf, size_t len, uint64_t off)
+{
+	(void)buf;
+	(void)len;
+	(void)off;
+	mutex_lock(&f->m->lock);
+	f->m->stats.direct_reads++;
+	mutex_unlock(&f->m->lock);
+	return false;
+}
+
 /* Simulated damage is visible to reads at once, so there is nothing to evict. */
 static void mem_drop_cache(struct env_file *f)
 {
@@ -590,6 +602,7 @@ static const struct env_ops mem_ops = {
 	.open = mem_open,
 	.close = mem_close,
 	.pread = mem_pread,
+	.read_direct = mem_read_direct,
 	.pwritev = mem_pwritev,
 	.sync = mem_sync,
 	.sync_reread = mem_sync_reread,

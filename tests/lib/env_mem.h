@@ -159,7 +159,7 @@ void env_mem_each_file(struct env_mem *m, void (*each)(void *arg, const char *na
 
 struct env_mem_stats {
 	uint64_t writes, bytes_written, syncs; /* calls that succeeded */
-	uint64_t cache_drops;                  /* only counted for all files */
+	uint64_t cache_drops, direct_reads;    /* only counted for all files */
 };
 
 /* Of one file, or of all that ever were when name is NULL. */

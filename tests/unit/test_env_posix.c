@@ -2,6 +2,7 @@
 #include "engine/base/env_posix.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <limits.h>
 #include <setjmp.h>
 #include <stdarg.h>
@@ -66,6 +67,29 @@ static void open_modes(void **state)
 	assert_int_equal(e->ops->open(e, "a", ENV_READ, &f), VS_OK);
 	e->ops->close(f);
 	assert_int_equal(e->ops->open(e, "a/b", ENV_READ, &f), VS_ERR_NOTDIR);
+}
+
+static void a_direct_read_takes_any_range_and_sees_unsynced_bytes(void **state)
+{
+	static uint8_t data[20000], back[sizeof data];
+	struct env_file *f = open_new("a");
+	char name[PATH_MAX + 2];
+	int probe;
+
+	(void)state;
+	e->ops->random(e, data, sizeof data);
+	assert_int_equal(env_pwrite(e, f, data, sizeof data, 0), VS_OK);
+	snprintf(name, sizeof name, "%s/a", path);
+	probe = open(name, O_RDONLY | O_DIRECT); /* not every file system has it */
+	for (size_t off = 0; off < sizeof data; off += 4095) {
+		assert_int_equal(e->ops->read_direct(f, back, sizeof data - off, off), probe >= 0);
+		if (probe >= 0)
+			assert_memory_equal(back, data + off, sizeof data - off);
+	}
+	assert_false(e->ops->read_direct(f, back, sizeof data, 1));
+	if (probe >= 0)
+		close(probe);
+	e->ops->close(f);
 }
 
 static void pwritev_writes_more_than_iov_max(void **state)
@@ -238,6 +262,7 @@ int main(void)
 #define T(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
 	const struct CMUnitTest tests[] = {
 		T(open_modes),
+		T(a_direct_read_takes_any_range_and_sees_unsynced_bytes),
 		T(pwritev_writes_more_than_iov_max),
 		T(allocate_keeps_data_and_extends),
 		T(F55_short_reads_and_writes),

@@ -429,6 +429,35 @@ static void only_a_fast_stream_leaves_the_page_cache(void **state)
 	assert_int_equal(cache_drops_after(60u << 10, 1000000), 0);
 }
 
+static uint64_t direct_reads_after(struct rig *r, uint32_t len, unsigned times)
+{
+	static uint8_t buf[300000];
+	struct env_mem_stats stats;
+
+	while (times--)
+		ok(log_read(r->l, 1, r->rec[1].place, 0, buf, len));
+	assert_true(env_mem_stats(r->m, NULL, &stats));
+	return stats.direct_reads;
+}
+
+static void only_the_first_scan_of_old_data_bypasses_the_page_cache(void **state)
+{
+	struct rig *r = rig_new(1);
+
+	(void)state;
+	r->config.segment_bytes = 1u << 20;
+	ok(rig_create(r));
+	for (unsigned n = 0; n < 2; n++)
+		ok(rig_append(r, LOG_TXN, 20, 300000, false));
+	ok(log_sync(r->l, r->last));
+	assert_int_equal(direct_reads_after(r, 300000, 1), 0);
+	rig_checkpoint(r);
+	ok(rig_restart(r, ENV_MEM_LOSE, 1));
+	assert_int_equal(direct_reads_after(r, 65536, 1), 0);
+	assert_int_equal(direct_reads_after(r, 300000, 5), 2);
+	rig_free(r);
+}
+
 static void a_recycled_segment_gets_no_zeros(void **state)
 {
 	struct rig *r = rig_new(1);
@@ -479,6 +508,7 @@ int main(void)
 		cmocka_unit_test(full_queue),
 		cmocka_unit_test(small_syncs_write_zeros_ahead),
 		cmocka_unit_test(only_a_fast_stream_leaves_the_page_cache),
+		cmocka_unit_test(only_the_first_scan_of_old_data_bypasses_the_page_cache),
 		cmocka_unit_test(a_recycled_segment_gets_no_zeros),
 		cmocka_unit_test(preparing_a_segment_writes_only_its_header),
 		cmocka_unit_test(recycle_F50_E22_E26),
