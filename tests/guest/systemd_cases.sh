@@ -6,6 +6,7 @@ export LC_ALL=C
 
 FILES=/mnt/files
 NODES=1@127.0.0.1:7001+2@127.0.0.1:7002+3@127.0.0.1:7003
+MEMBER=127.0.0.1:7004
 
 fail()
 {
@@ -255,6 +256,37 @@ cluster_restart_keeps_open_files()
 	expect_held_files_kept /mnt/node3
 }
 
+# The set-up of docs/clients.md for a member's own machine.  The client is started first.
+client_beside_member()
+{
+	printf 'DATA_DIR=/srv/disk/member\nMOUNTPOINT=--no-mount\nOPTIONS=%s\n' \
+		node=1,cluster=1@$MEMBER,segment=8M,cache=16M >/etc/veristore/member.conf
+	printf 'DATA_DIR=veristore://%s\nMOUNTPOINT=/mnt/client\nOPTIONS=timeout=600\n' $MEMBER >/etc/veristore/client.conf
+	must mkdir -m 700 /srv/disk/member
+	must mkdir /mnt/client
+	must systemctl enable --now veristore@client veristore@member
+	must is_mounted /mnt/client
+	dependant client-job /mnt/client
+	must systemctl start client-job
+}
+
+client_outlasts_its_member()
+{
+	local pid
+	pid=$(systemctl show -P MainPID veristore@client)
+	hold_files /mnt/client
+	must systemctl restart veristore@member
+	must systemctl kill --kill-whom=main --signal=KILL veristore@member
+	await has_property veristore@member NRestarts 1
+	must cp /etc/passwd /mnt/client/
+	must has_property veristore@client MainPID "$pid"
+	must holds /mnt/client/client-job.log start
+	must systemctl restart veristore@client
+	kill $holder
+	expect_held_files_kept /mnt/client
+	await log_ends /mnt/client/client-job.log start stop start
+}
+
 upgrade_while_running()
 {
 	local pid
@@ -270,7 +302,8 @@ first_boot()
 	run_cases install_package dependant_starts_the_mount restart_keeps_open_files \
 		crash_restarts_dependants trouble_is_outlasted missing_disk_fails_dependants \
 		failed_disk_leaves_no_mount nested_mount_with_odd_name fstab_line form_cluster \
-		cluster_restart_keeps_open_files upgrade_while_running
+		cluster_restart_keeps_open_files client_beside_member client_outlasts_its_member \
+		upgrade_while_running
 	# For the next boot: no majority, and a service that writes before anything is mounted.
 	must systemctl disable veristore@node2 veristore@node3
 	cat >/etc/systemd/system/early.service <<-END
@@ -310,8 +343,10 @@ dependants_stop_first_and_start_last()
 	must log_ends $FILES/job.log stop start
 	must log_ends "$FILES/my files/a-b/inner.log" stop start
 	must log_ends /mnt/fstab/fstab-job.log stop start
+	must log_ends /mnt/client/client-job.log start stop start stop start
 	must log_ends /mnt/node1/cluster-job.log start
-	! journalctl --boot --no-pager -u veristore@files -u veristore@inner-1 -u 'veristore@node*' |
+	! journalctl --boot --no-pager -u veristore@files -u veristore@inner-1 -u 'veristore@node*' \
+		-u veristore@member |
 		grep VS2003 || fail "a daemon did not stop cleanly"
 }
 
@@ -329,10 +364,10 @@ after_reboot()
 {
 	local name
 	run_cases boot_without_majority boot_is_complete dependants_stop_first_and_start_last
-	for name in files node1 node2 node3; do
+	for name in files node1 node2 node3 client; do
 		writer $name &
 	done
-	for name in files node1 node2 node3; do
+	for name in files node1 node2 node3 client; do
 		await awk 'END {exit NR < 20}' "/job/closed-$name"
 	done
 	touch /job/finished /job/cut-power
@@ -350,6 +385,7 @@ closed_files_survive()
 		must veristore-admin -s /srv/disk/node$id scrub
 	done
 	must veristore-admin -s /srv/disk/files scrub
+	must env -C /mnt/client md5sum --quiet --check /job/closed-client
 }
 
 remove_package()
@@ -359,7 +395,7 @@ remove_package()
 	must systemctl stop cluster-job
 	must apt-get purge -y veristore
 	must has_property job ActiveState inactive
-	for dir in $FILES /mnt/node{1,2,3} /mnt/failing; do
+	for dir in $FILES /mnt/node{1,2,3} /mnt/failing /mnt/client; do
 		must rmdir "$dir"
 	done
 	must test -e /etc/veristore/files.conf -a -e /srv/disk/files/super
