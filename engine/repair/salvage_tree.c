@@ -56,10 +56,12 @@ static enum vs_err walk_damaged_branch(struct walk *w, const uint8_t *p, uint32_
 	enum vs_err err = VS_OK;
 
 	for (uint32_t i = 0; i < tpage_count(p) && i < slots_max && !err; i++) {
+		const uint32_t cell = get_le16(p + TPAGE_HEAD + 2 * i);
 		struct tree_ref child = {0, 0};
 
-		if (get_le16(p + TPAGE_HEAD + 2 * i) <= TREE_PAGE - TPAGE_BRANCH_CELL)
-			child = tpage_child(p, i);
+		/* Not tpage_child, which trusts the page to be a branch. */
+		if (cell <= TREE_PAGE - TPAGE_BRANCH_CELL)
+			child = (struct tree_ref){get_le64(p + cell + 2), get_le64(p + cell + 10)};
 		if (salvage_page_is_used(w->s, child.page, child_page) &&
 		    salvage_page(w->s, child, level - 1, child_page))
 			err = walk(w, child, level - 1, bytes_of("", 0));

@@ -293,7 +293,12 @@ static void test_damaged_branch(void **state)
 {
 	static const struct {
 		uint32_t off, lost_leaves;
-	} flips[] = {{0, 0}, {7, 0}, {TPAGE_HEAD + 7, 1}, {TREE_PAGE / 2, 0}, {TREE_PAGE - 1, 1}};
+	} flips[] = {{0, 0},
+		     {4, 0},
+		     {7, 0},
+		     {TPAGE_HEAD + 7, 1},
+		     {TREE_PAGE / 2, 0},
+		     {TREE_PAGE - 1, 1}};
 	const uint32_t count = 300, leaf_keys = TREE_PAGE / 1000;
 
 	(void)state;
