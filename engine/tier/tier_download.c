@@ -254,7 +254,7 @@ static enum vs_err read_range(struct downloads *d, const struct target *at,
 {
 	enum vs_err err = VS_OK;
 	struct slot *s = NULL;
-	bool ahead = false;
+	bool ahead = false, is_old;
 	uint32_t off;
 
 	mutex_lock(&d->mutex);
@@ -265,6 +265,7 @@ static enum vs_err read_range(struct downloads *d, const struct target *at,
 		return err;
 	}
 	off = at->off - s->range.off;
+	is_old = s->state == DONE;
 	s->read_end = at->off + r->len;
 	s->read = true;
 	s->users++;
@@ -291,7 +292,8 @@ static enum vs_err read_range(struct downloads *d, const struct target *at,
 	if (!--s->users)
 		cond_broadcast(&d->done);
 	mutex_unlock(&d->mutex);
-	return err;
+	/* What an earlier download brought says nothing about the pack now. */
+	return err == VS_ERR_CORRUPT_CHUNK && is_old ? VS_ERR_STALE : err;
 }
 
 /* The range of at most max_bytes that has the chunk, and where the read begins in the pack. */

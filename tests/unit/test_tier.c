@@ -45,6 +45,29 @@ static void reads_fail_rather_than_return_wrong_bytes(void **state)
 	get_all(&a);
 }
 
+static void garble_next(void *left, const char *name)
+{
+	(void)name;
+	bucket.fault =
+		atomic_exchange((atomic_bool *)left, false) ? OBJSTORE_WRONG : OBJSTORE_WORKS;
+}
+
+static void an_earlier_bad_download_does_not_use_up_the_retry(void **state)
+{
+	static atomic_bool left = true;
+
+	(void)state;
+	upload_and_evict(&a);
+	open_tier(&a, PATIENT_MS, NULL);
+	bucket.fault = OBJSTORE_WRONG;
+	ok(get(&a, 1)); /* the wrong bit is in the value before it */
+	bucket.hook_arg = &left;
+	bucket.hook = garble_next;
+	ok(get(&a, 0));
+	bucket.hook = NULL;
+	assert_false(left);
+}
+
 static void lost_packs_are_uploaded_again(void **state)
 {
 	struct store_scrub_result result = {.errors = 0};
@@ -576,6 +599,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		TEST(only_verified_uploads_allow_eviction),
 		TEST(reads_fail_rather_than_return_wrong_bytes),
+		TEST(an_earlier_bad_download_does_not_use_up_the_retry),
 		TEST(lost_packs_are_uploaded_again),
 		TEST(a_chunk_that_the_cleaner_moves_is_evicted),
 		TEST(eviction_prefers_unused_segments),
