@@ -292,16 +292,39 @@ static enum vs_err sweep_batch(struct keyspace *ks, const struct key *first,
 	return object_sweep_unlinked(ks, session, ids, count, guard);
 }
 
-/* Everything under prefix but what is of session keep. */
-static enum vs_err sweep_kind(struct keyspace *ks, const struct key *prefix, uint64_t keep,
-			      const struct key *guard)
+static enum vs_err drop_key(struct keyspace *ks, const struct key *k)
 {
-	struct key k = *prefix;
+	struct txn_result res;
+	struct txn t;
+	enum vs_err err;
+
+	txn_init(&t);
+	t.use_reserve = true;
+	txn_del(&t, k);
+	err = keyspace_propose(ks, &t, &res);
+	txn_fini(&t);
+	return err;
+}
+
+/*
+ * Everything under prefix but what is of session keep.  alone: nobody else changes files.  A key
+ * that stays then refers to something that damage has taken, and is dropped; fsck mends the rest.
+ */
+static enum vs_err sweep_kind(struct keyspace *ks, const struct key *prefix, uint64_t keep,
+			      const struct key *guard, bool alone)
+{
+	enum { REPEATS_MAX = 1000 }; /* more than the locks of one file take */
+	struct key k = *prefix, last = *prefix;
 	enum vs_err err = VS_OK;
+	uint32_t repeats = 0;
 
 	while (!err && !(err = object_first_key(ks, prefix, &k))) {
+		repeats = bytes_cmp(key_bytes(&k), key_bytes(&last)) ? 0 : repeats + 1;
+		last = k;
 		if (keep && get_be64(k.b + 1) == keep)
 			key_advance(&k);
+		else if (alone && repeats > REPEATS_MAX)
+			err = drop_key(ks, &k);
 		else if (k.b[0] == KEY_UNLINKED)
 			err = sweep_batch(ks, &k, guard);
 		else
@@ -317,7 +340,7 @@ enum vs_err object_sweep_sessions(struct keyspace *ks, uint64_t keep)
 
 	for (const char *kind = OBJECT_SESSION_KINDS; *kind && !err; kind++) {
 		key_kind(&prefix, (enum key_kind)kind[0]);
-		err = sweep_kind(ks, &prefix, keep, NULL);
+		err = sweep_kind(ks, &prefix, keep, NULL, true);
 	}
 	return err;
 }
@@ -329,7 +352,7 @@ enum vs_err object_sweep_session(struct keyspace *ks, uint64_t session, const st
 
 	for (const char *kind = OBJECT_SESSION_KINDS; *kind && !err; kind++) {
 		key_u64(&prefix, (enum key_kind)kind[0], session);
-		err = sweep_kind(ks, &prefix, 0, guard);
+		err = sweep_kind(ks, &prefix, 0, guard, false);
 	}
 	return err;
 }

@@ -36,7 +36,7 @@ struct check {
 	uint64_t reserved; /* bytes kept for files */
 	enum vs_err err;   /* the first error of a lookup */
 	struct sums sums;
-	uint64_t content, end; /* of the previous extent */
+	uint64_t content, end, index; /* of the previous extent */
 	struct tally tally;
 };
 
@@ -241,9 +241,15 @@ static void check_extent(struct check *c, struct bytes key, struct bytes value)
 		found(c, NULL, "an extent does not decode");
 		return;
 	}
-	if (key_id(key) == c->content && e.start < c->end)
-		found(c, NULL, "extents of content %llu overlap at %llu", (ull)c->content,
+	if (key_id(key) == c->content && e.start < c->end) {
+		struct flaw f = {.mend = MEND_OVERLAP};
+
+		/* The older gives way.  A repair's marks of lost data are older than any. */
+		key_u64_u64(&f.k, KEY_EXTENT, c->content, c->index < e.index ? c->end : e.end);
+		found(c, &f, "extents of content %llu overlap at %llu", (ull)c->content,
 		      (ull)e.start);
+	}
+	c->index = e.index;
 	c->content = key_id(key);
 	c->end = e.end;
 	check_reference(c, key, value, "content", c->content);

@@ -16,6 +16,7 @@ enum mend {
 	MEND_REFS,     /* chunk k has b references more than it should (two's complement)
 			*/
 	MEND_UNOWNED,  /* content a is garbage */
+	MEND_OVERLAP,  /* extent k is to keep only what no other extent has */
 	MEND_RESERVED, /* the sum of what is kept for files is a */
 };
 

@@ -222,6 +222,71 @@ static enum vs_err mend_refs(struct store *s, const struct flaw *f)
 	return propose(s, &t);
 }
 
+/* Add [start, end) of e as an extent of its own. */
+static void txn_piece(struct txn *t, uint64_t content, struct object_extent e, uint64_t start,
+		      uint64_t end)
+{
+	uint8_t v[OBJECT_EXTENT_BYTES];
+	struct key k;
+
+	e.skip += (uint32_t)(start - e.start);
+	e.start = start;
+	e.end = end;
+	object_extent_encode(&e, v);
+	key_u64_u64(&k, KEY_EXTENT, content, end);
+	txn_put(t, &k, bytes_of(v, sizeof v));
+	key_chunk(&k, e.index, e.data_off);
+	txn_ref(t, &k, 1);
+}
+
+/* The first extent of a content that ends behind off.  VS_ERR_NOENT. */
+static enum vs_err extent_behind(struct store *s, uint64_t content, uint64_t off,
+				 struct object_extent *out)
+{
+	struct pair p = {.found = false};
+	struct key prefix, from;
+	enum vs_err err;
+
+	key_u64(&prefix, KEY_EXTENT, content);
+	key_u64_u64(&from, KEY_EXTENT, content, off + 1);
+	err = store_scan(s, NULL, &prefix, &from, take_pair, &p);
+	if (err || !p.found)
+		return err ? err : VS_ERR_NOENT;
+	return object_extent_decode(key_bytes(&p.k), bytes_of(p.value, p.len), out);
+}
+
+/* Its pieces are stored before it goes, and the next pass corrects the counts. */
+static enum vs_err mend_overlap(struct store *s, const struct key *k)
+{
+	const uint64_t content = key_id(key_bytes(k)), end = get_be64(k->b + 9);
+	struct object_extent old, next;
+	struct txn t;
+	enum vs_err err = extent_behind(s, content, end - 1, &old);
+	uint64_t at;
+
+	if (err || old.end != end)
+		return err == VS_ERR_NOENT ? VS_OK : err;
+	for (at = old.start; at < end; at = next.end) {
+		err = extent_behind(s, content, at, &next);
+		if (!err && next.end == end)
+			err = extent_behind(s, content, end, &next);
+		if (err == VS_ERR_NOENT || (!err && next.start >= end))
+			break;
+		if (!err && next.start > at) {
+			txn_init(&t);
+			txn_piece(&t, content, old, at, next.start);
+			err = propose(s, &t);
+		}
+		if (err)
+			return err;
+	}
+	if (at >= end)
+		return mend_key(s, k);
+	txn_init(&t);
+	txn_piece(&t, content, old, at, end);
+	return propose(s, &t);
+}
+
 static enum vs_err mend_unowned(struct store *s, uint64_t content)
 {
 	struct key k;
@@ -257,6 +322,8 @@ enum vs_err object_mend(struct store *s, const struct flaw *f)
 		return mend_refs(s, f);
 	case MEND_UNOWNED:
 		return mend_unowned(s, f->a);
+	case MEND_OVERLAP:
+		return mend_overlap(s, &f->k);
 	case MEND_RESERVED:
 		return mend_reserved(s, f->a);
 	case MEND_NOTHING:

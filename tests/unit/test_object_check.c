@@ -161,6 +161,87 @@ static void add_nonsense(struct store *s, const struct pick *p)
 	change(s, &k, bytes_of("\x01\0\0\0\0\0\0\0\x08name", 13));
 }
 
+enum { CONTENT = 1 << 30, BLOCKS = 5 };
+
+/* Store a chunk with one extent.  Returns its index. */
+static uint64_t add_blocks(struct store *s, uint64_t first, uint32_t count)
+{
+	static const uint8_t data[BLOCKS * OBJECT_BLOCK];
+	struct object_extent e = {first * OBJECT_BLOCK, (first + count) * OBJECT_BLOCK, 0, 0, 0};
+	uint8_t v[OBJECT_EXTENT_BYTES];
+	struct txn_result res;
+	struct key k;
+	struct txn t;
+
+	txn_init(&t);
+	t.data = bytes_of(data, count * (size_t)OBJECT_BLOCK);
+	txn_chunk(&t, 0, (uint32_t)t.data.len, 1);
+	assert_int_equal(store_propose(s, &t, &res), VS_OK);
+	txn_fini(&t);
+	e.index = res.index;
+	object_extent_encode(&e, v);
+	key_u64_u64(&k, KEY_EXTENT, CONTENT, e.end);
+	change(s, &k, bytes_of(v, sizeof v));
+	return res.index;
+}
+
+/* As when a repair marks a hole as lost, and the log then writes into it. */
+static void the_older_of_overlapping_extents_gives_way(void **state)
+{
+	struct work *w = work_new(1);
+	struct said said = {.count = 0};
+	uint64_t index[BLOCKS];
+	struct key k;
+
+	(void)state;
+	key_u64(&k, KEY_GARBAGE, CONTENT); /* its owner */
+	change(w->s, &k, bytes_of("", 0));
+	index[0] = index[2] = index[4] = add_blocks(w->s, 0, BLOCKS);
+	index[1] = add_blocks(w->s, 1, 1);
+	index[3] = add_blocks(w->s, 3, 1);
+	assert_true(check(w->s, false, &said).errors > 0);
+	assert_int_equal(check(w->s, true, &said).left, 0);
+	sound(w->s);
+	for (uint32_t n = 0; n < BLOCKS; n++) {
+		struct object_extent e;
+		struct pick p;
+
+		assert_true(pick(w->s, KEY_EXTENT, n, false, &p));
+		assert_int_equal(object_extent_decode(key_bytes(&p.k), bytes_of(p.v, p.len), &e),
+				 VS_OK);
+		assert_true(e.start == n * OBJECT_BLOCK && e.end == e.start + OBJECT_BLOCK);
+		assert_true(e.index == index[n] && e.skip == (n % 2 ? 0 : e.start));
+	}
+	work_free(w);
+}
+
+/* A repair has lost the record of the directory that a pending file is in. */
+static void a_session_key_that_cannot_be_swept_is_dropped(void **state)
+{
+	enum { SESSION = 7, DIR = 1 << 30, ID };
+	const struct object o = {.mode = S_IFREG, .nlink = 1, .session = SESSION};
+	const struct object_entry e = {ID, ID + 1, S_IFREG >> 12};
+	struct work *w = work_new(1);
+	struct txn_result res;
+	struct key_pair pair;
+	uint8_t place[17] = {[16] = 'f'};
+	struct key k;
+	struct txn t;
+
+	(void)state;
+	put_le64(place, DIR);
+	key_u64_u64(&k, KEY_PENDING, SESSION, ID);
+	txn_init(&t);
+	object_txn_put(&t, ID, &o, NULL);
+	object_txn_entry(&t, DIR, bytes_text("f"), &e);
+	txn_put(&t, &k, bytes_of(place, sizeof place));
+	assert_int_equal(store_propose(w->s, &t, &res), VS_OK);
+	txn_fini(&t);
+	assert_int_equal(object_sweep_sessions(store_keyspace(w->s), 0), VS_OK);
+	assert_int_equal(keyspace_find(store_keyspace(w->s), &k, &pair), VS_ERR_NOENT);
+	work_free(w);
+}
+
 static void test_broken_and_mended(void **state)
 {
 	static const struct {
@@ -217,6 +298,8 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(test_broken_and_mended),
+		cmocka_unit_test(the_older_of_overlapping_extents_gives_way),
+		cmocka_unit_test(a_session_key_that_cannot_be_swept_is_dropped),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
