@@ -2,29 +2,14 @@
 
 #include "fs/coherence/coherence_int.h"
 #include "fs/coherence/lock_cache.h"
+#include "fs/coherence/lock_int.h"
 #include "fs/record/deferred.h"
 
 #include <stdlib.h>
 
-#define BUCKETS 256u
 #define TEST_POLL_MS 5u
 #define RELEASE_MS 5000u /* for a release that is under way, which may need an election */
 #define UNMAP_MS 1000u   /* for a mapping, whose end no close need precede */
-
-/* An owner that may have locks on an object, so that other closes cost nothing. */
-struct holder {
-	struct holder *next;
-	const struct vfs_handle *handle; /* of its last request; may be NULL */
-	uint64_t id, owner;
-	uint32_t pid;
-	bool flock;
-};
-
-struct lock_table {
-	struct mutex mutex;
-	struct holder *bucket[BUCKETS];
-	uint64_t epoch GUARDED_BY(mutex); /* of the first lock since the table was empty; or 0 */
-};
 
 /* Remove the holder at `at`, if there is one.  *all becomes the request that ends its locks. */
 static bool forget(struct fs *fs, struct lock_table *t, struct holder **at, struct object_lock *all)
@@ -38,7 +23,7 @@ static bool forget(struct fs *fs, struct lock_table *t, struct holder **at, stru
 	*at = h->next;
 	free(h);
 	if (!--fs->lock_owners)
-		t->epoch = 0;
+		t->epoch = t->own_count = 0;
 	return true;
 }
 
@@ -91,8 +76,12 @@ static enum vs_err VS_MUST_USE remember(struct fs *fs, uint64_t id, const struct
 
 	if (!h)
 		return VS_ERR_NOMEM;
-	*h = (struct holder){
-		.handle = handle, .id = id, .owner = l->owner, .pid = l->pid, .flock = l->flock};
+	*h = (struct holder){.handle = handle,
+			     .id = id,
+			     .owner = l->owner,
+			     .since_ns = fs_now(fs),
+			     .pid = l->pid,
+			     .flock = l->flock};
 	mutex_lock(&t->mutex);
 	at = find(t, id, l->owner, l->flock);
 	if (!*at) {
@@ -309,84 +298,6 @@ void lock_close(struct fs *fs, uint64_t id, uint64_t owner, bool flock)
 	if (found)
 		(void)!change_id(fs, NULL, id, &all, true); /* or lock_sweep does it */
 }
-
-/* --- processes that have lost a lock --- */
-
-/* A copy of a holder. */
-struct suspect {
-	uint64_t session, id, owner;
-	uint32_t pid;
-	bool lost; /* its handle knows it */
-};
-
-/* The holders, unless none can have lost a lock before this epoch.  The caller frees *out. */
-static enum vs_err VS_MUST_USE list_suspects(struct fs *fs, uint64_t epoch, struct suspect **out,
-					     uint32_t *count)
-{
-	struct lock_table *t = fs->coherence->locks;
-	bool any;
-
-	mutex_lock(&t->mutex);
-	any = fs->lock_owners && (!epoch || epoch != t->epoch);
-	*out = any ? calloc(fs->lock_owners, sizeof **out) : NULL;
-	*count = 0;
-	for (uint32_t n = 0; *out && n < BUCKETS; n++)
-		for (const struct holder *h = t->bucket[n]; h; h = h->next)
-			(*out)[(*count)++] = (struct suspect){fs->session, h->id, h->owner, h->pid,
-							      h->handle && h->handle->lost};
-	mutex_unlock(&t->mutex);
-	return any && !*out ? VS_ERR_NOMEM : VS_OK;
-}
-
-static bool has_lost(struct fs *fs, const struct suspect *s)
-{
-	struct inode *i = inode_find(&fs->table, s->id);
-	const bool lost = s->lost || (i && guard_lost_locks(fs, i));
-
-	if (i)
-		inode_put(&fs->table, i);
-	return lost;
-}
-
-static bool is_successor(void *arg, const struct object_lock *l)
-{
-	const struct suspect *s = arg;
-
-	return !l->usage &&
-	       (l->session != s->session || (l->owner != s->owner && l->pid != s->pid));
-}
-
-static enum vs_err VS_MUST_USE txn_if_no_successor(struct fs *fs, struct txn *t, struct suspect *s)
-{
-	struct object_lock there;
-	enum vs_err err = object_txn_if_locks_unchanged(fs->keys, t, s->id);
-
-	if (err)
-		return err;
-	err = object_lock_find(fs->keys, s->id, is_successor, s, &there);
-	return err == VS_ERR_NOENT ? VS_OK : err ? err : VS_ERR_LOST;
-}
-
-enum vs_err lock_txn_fence(struct fs *fs, struct txn *t, const struct vfs_call *c)
-{
-	struct suspect *all = NULL;
-	uint32_t count = 0;
-	uint64_t epoch;
-	enum vs_err err;
-
-	if (!fs->lock_owners || !c || !c->is_process)
-		return VS_OK;
-	err = object_lock_epoch(fs->keys, t, fs->session, &epoch);
-	if (!err)
-		err = list_suspects(fs, epoch, &all, &count);
-	for (uint32_t n = 0; n < count && !err; n++)
-		if (has_lost(fs, &all[n]) && c->is_process(c->caller, all[n].pid))
-			err = txn_if_no_successor(fs, t, &all[n]);
-	free(all);
-	return err;
-}
-
-/* --- sweeping --- */
 
 struct sweep {
 	struct fs *fs;

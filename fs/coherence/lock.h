@@ -59,11 +59,6 @@ enum vs_err VS_MUST_USE lock_drop(struct fs *fs, struct vfs_call *c, uint64_t id
 				  struct object_lock *want);
 /* The owner closed the file: all its locks there go.  Costs nothing when it has none. */
 void lock_close(struct fs *fs, uint64_t id, uint64_t owner, bool flock);
-/*
- * For a t that takes a name away.  VS_ERR_LOST: the caller's process has lost a lock on a file that
- * another has locked since, so the name may be that one's, such as its journal.
- */
-enum vs_err VS_MUST_USE lock_txn_fence(struct fs *fs, struct txn *t, const struct vfs_call *c);
 /* Give up the locks on the claimed inode whose owners have closed it. */
 enum vs_err VS_MUST_USE lock_sweep(struct fs *fs, struct inode *i);
 

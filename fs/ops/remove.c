@@ -1,5 +1,5 @@
 /* remove: unlink and rmdir, and what becomes of an object that loses a name. */
-#include "fs/coherence/lock.h"
+#include "fs/coherence/lock_fence.h"
 #include "fs/ops/ops.h"
 #include "fs/record/aside.h"
 #include "fs/record/atime.h"

@@ -6,7 +6,7 @@
  * ordered: each is conditional on the system value "dir-rename" being what it
  * was before the ancestors were looked at, and changes it (V8).
  */
-#include "fs/coherence/lock.h"
+#include "fs/coherence/lock_fence.h"
 #include "fs/coherence/moved.h"
 #include "fs/ops/ops.h"
 #include "fs/record/aside.h"

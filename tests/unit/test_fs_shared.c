@@ -240,6 +240,45 @@ static void a_lost_lock_keeps_its_process_from_the_successors_names(void **state
 	lock_close(other, db, 9, false);
 }
 
+static void a_lost_lock_keeps_its_process_from_files_that_changed_since(void **state)
+{
+	const struct vfs_setattr empty = {.set = VFS_SET_SIZE};
+	uint64_t quiet = make_file(&w, OBJECT_ROOT, "quiet", "old");
+	uint64_t journal = make_file(&w, OBJECT_ROOT, "journal", "old");
+	struct vfs_handle *locked = hold_lock(make_file(&w, OBJECT_ROOT, "db", "d"), 7), *h, *next;
+	uint32_t pid = 7;
+	struct vfs_call c = {.is_process = is_process, .caller = &pid};
+	struct vfs_attr a;
+
+	(void)state;
+	h = open_id(&w, journal, VFS_OPEN_WRITE);
+	end_session();
+	env_mem_advance(w.env, 1000000);
+	OK(vfs_open(other, &w.c, journal, VFS_OPEN_WRITE, &next));
+	OK(vfs_write(other, &w.c, next, 0, "new", 3, false));
+	OK(vfs_flush(other, &w.c, next));
+	vfs_release(other, next);
+	assert_int_equal(vfs_write(w.fs, &c, h, 0, "x", 1, false), VS_ERR_PERM);
+	assert_int_equal(vfs_setattr(w.fs, &c, journal, &empty, &a), VS_ERR_PERM);
+	assert_int_equal(vfs_open(w.fs, &c, journal, VFS_OPEN_WRITE | VFS_OPEN_TRUNC, &next),
+			 VS_ERR_PERM);
+	expect_text(&w, journal, "new");
+	/* Its own changes of another file do not count, and other processes are free. */
+	for (uint64_t off = 0; off < 3; off++) {
+		next = open_id(&w, quiet, VFS_OPEN_WRITE);
+		OK(vfs_write(w.fs, &c, next, off, "x", 1, false));
+		close_handle(&w, next);
+	}
+	expect_text(&w, quiet, "xxx");
+	pid = 8;
+	OK(vfs_write(w.fs, &c, h, 0, "y", 1, false));
+	pid = 7;
+	vfs_release(w.fs, locked);
+	OK(vfs_write(w.fs, &c, h, 1, "z", 1, false));
+	close_handle(&w, h);
+	expect_text(&w, journal, "yzw");
+}
+
 /* The kernel derives the owner of a flock from an address, which it uses again after a close. */
 static void late_release_keeps_the_next_lock(void **state)
 {
@@ -480,6 +519,7 @@ int main(void)
 		T(writes_under_a_lost_lock_are_dropped),
 		T(a_lost_lock_keeps_its_process_from_the_successors_names),
 		T(a_new_file_that_ended_with_the_session_reads_as_lost),
+		T(a_lost_lock_keeps_its_process_from_files_that_changed_since),
 		T(late_release_keeps_the_next_lock),
 		T(a_close_announces_the_release),
 		T(foreign_files),

@@ -1,0 +1,131 @@
+#include "fs/coherence/lock_fence.h"
+
+#include "engine/object/object_lock.h"
+#include "fs/coherence/coherence_int.h"
+#include "fs/coherence/lock_int.h"
+
+#include <stdlib.h>
+
+/* A copy of a holder. */
+struct suspect {
+	uint64_t session, id, owner;
+	int64_t since_ns;
+	uint32_t pid;
+	bool lost; /* its handle knows it */
+};
+
+/* The holders, unless none can have lost a lock before this epoch.  The caller frees *out. */
+static enum vs_err VS_MUST_USE list_suspects(struct fs *fs, uint64_t epoch, struct suspect **out,
+					     uint32_t *count)
+{
+	struct lock_table *t = fs->coherence->locks;
+	bool any;
+
+	mutex_lock(&t->mutex);
+	any = fs->lock_owners && (!epoch || epoch != t->epoch);
+	*out = any ? calloc(fs->lock_owners, sizeof **out) : NULL;
+	*count = 0;
+	for (uint32_t n = 0; *out && n < BUCKETS; n++)
+		for (const struct holder *h = t->bucket[n]; h; h = h->next)
+			(*out)[(*count)++] =
+				(struct suspect){fs->session, h->id,  h->owner,
+						 h->since_ns, h->pid, h->handle && h->handle->lost};
+	mutex_unlock(&t->mutex);
+	return any && !*out ? VS_ERR_NOMEM : VS_OK;
+}
+
+static bool has_lost(struct fs *fs, const struct suspect *s)
+{
+	struct inode *i = inode_find(&fs->table, s->id);
+	const bool lost = s->lost || (i && guard_lost_locks(fs, i));
+
+	if (i)
+		inode_put(&fs->table, i);
+	return lost;
+}
+
+static bool is_successor(void *arg, const struct object_lock *l)
+{
+	const struct suspect *s = arg;
+
+	return !l->usage &&
+	       (l->session != s->session || (l->owner != s->owner && l->pid != s->pid));
+}
+
+static enum vs_err VS_MUST_USE txn_if_no_successor(struct fs *fs, struct txn *t, struct suspect *s)
+{
+	struct object_lock there;
+	enum vs_err err = object_txn_if_locks_unchanged(fs->keys, t, s->id);
+
+	if (err)
+		return err;
+	err = object_lock_find(fs->keys, s->id, is_successor, s, &there);
+	return err == VS_ERR_NOENT ? VS_OK : err ? err : VS_ERR_LOST;
+}
+
+/* The caller's holders that have lost their locks.  Unless t is NULL, require that no more do. */
+static enum vs_err VS_MUST_USE list_lost(struct fs *fs, struct txn *t, const struct vfs_call *c,
+					 struct suspect **out, uint32_t *count)
+{
+	uint32_t suspects = 0;
+	uint64_t epoch;
+	enum vs_err err;
+
+	*out = NULL;
+	*count = 0;
+	if (!fs->lock_owners || !c || !c->is_process)
+		return VS_OK;
+	err = object_lock_epoch(fs->keys, t, fs->session, &epoch);
+	if (!err)
+		err = list_suspects(fs, epoch, out, &suspects);
+	for (uint32_t n = 0; n < suspects; n++)
+		if (has_lost(fs, &(*out)[n]) && c->is_process(c->caller, (*out)[n].pid))
+			(*out)[(*count)++] = (*out)[n];
+	return err;
+}
+
+enum vs_err lock_txn_fence(struct fs *fs, struct txn *t, const struct vfs_call *c)
+{
+	struct suspect *lost;
+	uint32_t count;
+	enum vs_err err = list_lost(fs, t, c, &lost, &count);
+
+	for (uint32_t n = 0; n < count && !err; n++)
+		err = txn_if_no_successor(fs, t, &lost[n]);
+	free(lost);
+	return err;
+}
+
+/* Whether the file is one of own_file.  With `add` it becomes one. */
+static bool is_own_file(struct lock_table *t, uint64_t id, bool add)
+{
+	bool found = false;
+
+	mutex_lock(&t->mutex);
+	for (uint32_t n = 0; n < t->own_count && n < OWN_FILES; n++)
+		found |= t->own_file[n] == id;
+	if (add && !found)
+		t->own_file[t->own_count++ % OWN_FILES] = id;
+	mutex_unlock(&t->mutex);
+	return found || add;
+}
+
+enum vs_err lock_check_write(struct fs *fs, const struct vfs_call *c, uint64_t id)
+{
+	struct object_raw raw;
+	struct suspect *lost;
+	struct object o;
+	uint32_t count;
+	bool is_quiet = true;
+	enum vs_err err = list_lost(fs, NULL, c, &lost, &count);
+
+	if (!err && count)
+		err = record_get(fs, id, &raw, &o);
+	for (uint32_t n = 0; n < count && !err; n++)
+		is_quiet &= id == lost[n].id || o.session == fs->session ||
+			    o.ctime_ns <= lost[n].since_ns;
+	free(lost);
+	if (err || !count)
+		return err;
+	return is_own_file(fs->coherence->locks, id, is_quiet) ? VS_OK : VS_ERR_PERM;
+}
