@@ -114,7 +114,7 @@ enum vs_err lock_check_write(struct fs *fs, const struct vfs_call *c, uint64_t i
 {
 	struct object_raw raw;
 	struct suspect *lost;
-	struct object o;
+	struct object o = {0};
 	uint32_t count;
 	bool is_quiet = true;
 	enum vs_err err = list_lost(fs, NULL, c, &lost, &count);
