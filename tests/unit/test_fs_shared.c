@@ -167,7 +167,7 @@ static void writes_under_a_lost_lock_are_dropped(void **state)
 	uint64_t lock = make_file(&w, OBJECT_ROOT, "lock", "l");
 	uint64_t id = make_file(&w, OBJECT_ROOT, "f", "old");
 	struct vfs_handle *locked, *h = open_id(&w, id, VFS_OPEN_WRITE), *again;
-	size_t got;
+	size_t got = 0;
 
 	(void)state;
 	for (uint32_t locks_again = 0; locks_again < 2; locks_again++) {
