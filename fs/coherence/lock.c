@@ -23,7 +23,7 @@ static bool forget(struct fs *fs, struct lock_table *t, struct holder **at, stru
 	*at = h->next;
 	free(h);
 	if (!--fs->lock_owners)
-		t->epoch = t->own_count = 0;
+		fs->lock_epoch = t->own_count = 0;
 	return true;
 }
 
@@ -92,6 +92,7 @@ static enum vs_err VS_MUST_USE remember(struct fs *fs, uint64_t id, const struct
 		/* The kernel reuses an owner, possibly before the release of its last handle. */
 		(*at)->handle = handle;
 	}
+	(*at)->write |= l->write;
 	mutex_unlock(&t->mutex);
 	free(h);
 	return VS_OK;
@@ -172,11 +173,11 @@ static void note_epoch(struct fs *fs)
 	struct lock_table *t = fs->coherence->locks;
 	uint64_t epoch;
 
-	if (object_lock_epoch(fs->keys, NULL, fs->session, &epoch))
+	if (fs->lock_epoch || object_lock_epoch(fs->keys, NULL, fs->session, &epoch))
 		return;
 	mutex_lock(&t->mutex);
-	if (!t->epoch && fs->lock_owners)
-		t->epoch = epoch;
+	if (!fs->lock_epoch && fs->lock_owners)
+		fs->lock_epoch = epoch;
 	mutex_unlock(&t->mutex);
 }
 

@@ -9,10 +9,27 @@
 /* A copy of a holder. */
 struct suspect {
 	uint64_t session, id, owner;
-	int64_t since_ns;
+	int64_t held_ns; /* the next holder came later */
 	uint32_t pid;
-	bool lost; /* its handle knows it */
+	uint32_t opener; /* of a flock, which the descendants of that thread share; or 0 */
+	bool write;
+	bool lost;      /* its handle knows it */
+	bool inherited; /* the caller did not take the lock itself */
 };
+
+static struct suspect suspect_of(const struct fs *fs, const struct holder *h)
+{
+	const int64_t held_ns = fs->locks_held_ns;
+
+	return (struct suspect){.session = fs->session,
+				.id = h->id,
+				.owner = h->owner,
+				.held_ns = held_ns > h->since_ns ? held_ns : h->since_ns,
+				.pid = h->pid,
+				.opener = h->flock && h->handle ? h->handle->opener : 0,
+				.write = h->write,
+				.lost = h->handle && h->handle->lost};
+}
 
 /* The holders, unless none can have lost a lock before this epoch.  The caller frees *out. */
 static enum vs_err VS_MUST_USE list_suspects(struct fs *fs, uint64_t epoch, struct suspect **out,
@@ -22,14 +39,12 @@ static enum vs_err VS_MUST_USE list_suspects(struct fs *fs, uint64_t epoch, stru
 	bool any;
 
 	mutex_lock(&t->mutex);
-	any = fs->lock_owners && (!epoch || epoch != t->epoch);
+	any = fs->lock_owners && (!epoch || epoch != fs->lock_epoch);
 	*out = any ? calloc(fs->lock_owners, sizeof **out) : NULL;
 	*count = 0;
 	for (uint32_t n = 0; *out && n < BUCKETS; n++)
 		for (const struct holder *h = t->bucket[n]; h; h = h->next)
-			(*out)[(*count)++] =
-				(struct suspect){fs->session, h->id,  h->owner,
-						 h->since_ns, h->pid, h->handle && h->handle->lost};
+			(*out)[(*count)++] = suspect_of(fs, h);
 	mutex_unlock(&t->mutex);
 	return any && !*out ? VS_ERR_NOMEM : VS_OK;
 }
@@ -48,19 +63,35 @@ static bool is_successor(void *arg, const struct object_lock *l)
 {
 	const struct suspect *s = arg;
 
-	return !l->usage &&
+	return !l->usage && (l->write || s->write) &&
 	       (l->session != s->session || (l->owner != s->owner && l->pid != s->pid));
 }
 
-static enum vs_err VS_MUST_USE txn_if_no_successor(struct fs *fs, struct txn *t, struct suspect *s)
+/* VS_ERR_LOST: another owner has the lock. */
+static enum vs_err VS_MUST_USE check_successor(struct fs *fs, struct suspect *s)
 {
 	struct object_lock there;
-	enum vs_err err = object_txn_if_locks_unchanged(fs->keys, t, s->id);
+	const enum vs_err err = object_lock_find(fs->keys, s->id, is_successor, s, &there);
 
-	if (err)
-		return err;
-	err = object_lock_find(fs->keys, s->id, is_successor, s, &there);
 	return err == VS_ERR_NOENT ? VS_OK : err ? err : VS_ERR_LOST;
+}
+
+static bool shares_flock(const struct vfs_call *c, const struct suspect *s)
+{
+	return s->opener && c->descends_from && c->descends_from(c->caller, s->opener);
+}
+
+/* Whether the caller acts under the lost lock of s.  One that it has taken anew is no successor. */
+static bool is_callers(const struct vfs_call *c, struct suspect *s, const struct suspect *all,
+		       uint32_t count)
+{
+	s->inherited = !c->is_process(c->caller, s->pid);
+	if (s->inherited && !shares_flock(c, s))
+		return false;
+	for (uint32_t n = 0; n < count; n++)
+		if (all[n].id == s->id && !all[n].lost && shares_flock(c, &all[n]))
+			s->owner = all[n].owner;
+	return true;
 }
 
 /* The caller's holders that have lost their locks.  Unless t is NULL, require that no more do. */
@@ -79,8 +110,16 @@ static enum vs_err VS_MUST_USE list_lost(struct fs *fs, struct txn *t, const str
 	if (!err)
 		err = list_suspects(fs, epoch, out, &suspects);
 	for (uint32_t n = 0; n < suspects; n++)
-		if (has_lost(fs, &(*out)[n]) && c->is_process(c->caller, (*out)[n].pid))
-			(*out)[(*count)++] = (*out)[n];
+		(*out)[n].lost = has_lost(fs, &(*out)[n]);
+	/* A swap keeps all of them in the list for is_callers. */
+	for (uint32_t n = 0; n < suspects; n++) {
+		struct suspect s = (*out)[n];
+
+		if (s.lost && is_callers(c, &s, *out, suspects)) {
+			(*out)[n] = (*out)[*count];
+			(*out)[(*count)++] = s;
+		}
+	}
 	return err;
 }
 
@@ -90,8 +129,11 @@ enum vs_err lock_txn_fence(struct fs *fs, struct txn *t, const struct vfs_call *
 	uint32_t count;
 	enum vs_err err = list_lost(fs, t, c, &lost, &count);
 
-	for (uint32_t n = 0; n < count && !err; n++)
-		err = txn_if_no_successor(fs, t, &lost[n]);
+	for (uint32_t n = 0; n < count && !err; n++) {
+		err = object_txn_if_locks_unchanged(fs->keys, t, lost[n].id);
+		if (!err)
+			err = check_successor(fs, &lost[n]);
+	}
 	free(lost);
 	return err;
 }
@@ -110,6 +152,16 @@ static bool is_own_file(struct lock_table *t, uint64_t id, bool add)
 	return found || add;
 }
 
+void lock_note_create(struct fs *fs, const struct vfs_call *c, uint64_t id)
+{
+	struct suspect *lost;
+	uint32_t count;
+
+	if (!list_lost(fs, NULL, c, &lost, &count) && count)
+		(void)is_own_file(fs->coherence->locks, id, true);
+	free(lost);
+}
+
 enum vs_err lock_check_write(struct fs *fs, const struct vfs_call *c, uint64_t id)
 {
 	struct object_raw raw;
@@ -123,7 +175,8 @@ enum vs_err lock_check_write(struct fs *fs, const struct vfs_call *c, uint64_t i
 		err = record_get(fs, id, &raw, &o);
 	for (uint32_t n = 0; n < count && !err; n++)
 		is_quiet &= id == lost[n].id || o.session == fs->session ||
-			    o.ctime_ns <= lost[n].since_ns;
+			    o.ctime_ns <= lost[n].held_ns ||
+			    (lost[n].inherited && !check_successor(fs, &lost[n]));
 	free(lost);
 	if (err || !count)
 		return err;

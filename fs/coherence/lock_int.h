@@ -15,12 +15,12 @@ struct holder {
 	int64_t since_ns; /* its first request */
 	uint32_t pid;
 	bool flock;
+	bool write; /* it has asked for a write lock */
 };
 
 struct lock_table {
 	struct mutex mutex;
 	struct holder *bucket[BUCKETS];
-	uint64_t epoch GUARDED_BY(mutex); /* of the first lock since the table was empty; or 0 */
 	/* The last files that processes changed after they had lost a lock (lock_fence.c). */
 	uint64_t own_file[OWN_FILES] GUARDED_BY(mutex);
 	uint32_t own_count GUARDED_BY(mutex);

@@ -103,6 +103,8 @@ void guard_give_up(struct fs *fs, struct inode *i, enum vs_err err)
 		i->aside = false;
 	}
 	if (d) {
+		for (struct vfs_handle *h = i->handles; h; h = h->next)
+			h->dropped |= d->changed && h->written && !h->closed;
 		data_take(fs, d, &old);
 		data_move(d, DATA_LOST);
 		data_free_old(fs, i, &old);

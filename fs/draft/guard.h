@@ -25,7 +25,8 @@ enum vs_err VS_MUST_USE guard_txn_draft(struct fs *fs, struct txn *t, struct ino
 enum vs_err VS_MUST_USE guard_outcome(struct fs *fs, struct inode *i, enum vs_err err);
 /*
  * Enter DATA_LOST, and have all handles report err.  Those of a new or replaced file write no
- * more, because the rest of it is of no use (P2).
+ * more, because the rest of it is of no use (P2).  Others that had written report it at their next
+ * write too, which would otherwise follow the lost bytes as if there were none.
  */
 void guard_give_up(struct fs *fs, struct inode *i, enum vs_err err);
 

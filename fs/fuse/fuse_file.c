@@ -3,7 +3,6 @@
 #include "fs/coherence/merge.h"
 #include "fs/fuse/fuse_ops.h"
 #include "fs/fuse/proc.h"
-#include "fs/fuse/subdir.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -93,15 +92,6 @@ static bool opens_for_writing(int how)
 	return (how & O_ACCMODE) != O_RDONLY || (how & O_TRUNC);
 }
 
-/*
- * The kernel does not know that a client's certificate has become read-only, or that a restore has
- * moved the root of the mount to where writes expire.  Many programs ignore a later error.
- */
-static bool refuses_writers(const struct fuse_glue *g)
-{
-	return replica_is_read_only(g->fs->replica) || subdir_is_recovered(g->fs, g->root);
-}
-
 /* Other nodes may create and remove the name at any time; the kernel retries only once. */
 static enum vs_err VS_MUST_USE create(struct fs *fs, struct vfs_call *c, fuse_ino_t parent,
 				      struct bytes name, mode_t mode, int how, struct later *l)
@@ -110,7 +100,7 @@ static enum vs_err VS_MUST_USE create(struct fs *fs, struct vfs_call *c, fuse_in
 		open_flags(l->req, how) | (how & O_EXCL ? VFS_OPEN_TRUNC | VFS_OPEN_EXCL : 0);
 	enum vs_err err;
 
-	if (opens_for_writing(how) && refuses_writers(fuse_glue_of(l->req)))
+	if (opens_for_writing(how) && fuse_refuses_changes(l->req))
 		return VS_ERR_ROFS;
 	if (fuse_ops_request()->tmpfile)
 		return vfs_tmpfile(fs, c, parent, mode, flags, &l->handle, &l->attr);
@@ -179,8 +169,7 @@ static void open_live(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 
 void fuse_op_open(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 {
-	if (opens_for_writing(fi->flags) &&
-	    (snapdir_owns(ino) || refuses_writers(fuse_glue_of(req))))
+	if (opens_for_writing(fi->flags) && (snapdir_owns(ino) || fuse_refuses_changes(req)))
 		fuse_reply_vs(req, VS_ERR_ROFS);
 	else
 		(snapdir_owns(ino) ? open_snapshot : open_live)(req, ino, fi);

@@ -65,6 +65,11 @@ struct opstats_op fuse_ops_defer(void);
 /* The request that this thread serves. */
 const struct rawreq *fuse_ops_request(void);
 struct vfs_call fuse_call_of(fuse_req_t req);
+/*
+ * The kernel does not know that a client's certificate has become read-only, or that a restore has
+ * moved the root of the mount to where changes expire.  Many programs ignore a later error.
+ */
+bool fuse_refuses_changes(fuse_req_t req);
 
 static inline fuse_ino_t fuse_node_of(const struct fuse_glue *g, uint64_t id, uint32_t view)
 {

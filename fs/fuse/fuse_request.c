@@ -2,6 +2,8 @@
 #include "fs/fuse/caller.h"
 #include "fs/fuse/fuse_ops.h"
 #include "fs/fuse/proc.h"
+#include "fs/fuse/subdir.h"
+#include "fs/record/record.h"
 
 #include <errno.h>
 #include <signal.h>
@@ -113,6 +115,11 @@ static bool is_process(void *req, uint32_t pid)
 	return proc_is_in_process((uint32_t)fuse_req_ctx(req)->pid, pid);
 }
 
+static bool descends_from(void *req, uint32_t pid)
+{
+	return proc_descends_from((uint32_t)fuse_req_ctx(req)->pid, pid);
+}
+
 struct vfs_call fuse_call_of(fuse_req_t req)
 {
 	const struct fuse_ctx *ctx = fuse_req_ctx(req);
@@ -125,6 +132,14 @@ struct vfs_call fuse_call_of(fuse_req_t req)
 				 .in_group = in_group,
 				 .unprivileged = is_unprivileged,
 				 .is_process = is_process,
+				 .descends_from = descends_from,
 				 .caller = req,
 				 .kill_priv = raw.kill_priv};
+}
+
+bool fuse_refuses_changes(fuse_req_t req)
+{
+	const struct fuse_glue *g = fuse_glue_of(req);
+
+	return replica_is_read_only(g->fs->replica) || subdir_is_recovered(g->fs, g->root);
 }

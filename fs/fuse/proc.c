@@ -64,6 +64,18 @@ bool proc_is_in_process(uint32_t caller, uint32_t other)
 	return caller && (caller == other || !access(path, F_OK));
 }
 
+bool proc_descends_from(uint32_t caller, uint32_t other)
+{
+	char line[LINE_LEN];
+
+	while (caller && !proc_is_in_process(caller, other)) {
+		const char *parent = proc_field(caller, "status", "PPid:\t", line);
+
+		caller = parent ? (uint32_t)strtoul(parent, NULL, 10) : 0;
+	}
+	return caller;
+}
+
 bool proc_is_unprivileged(uint32_t caller, uint32_t uid)
 {
 	char line[LINE_LEN];

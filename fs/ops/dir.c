@@ -4,6 +4,7 @@
  * Pending objects ('P' session object -> bucket, cookie, name) are those of
  * create; everything else acts at once.
  */
+#include "fs/coherence/lock_fence.h"
 #include "fs/coherence/merge.h"
 #include "fs/ops/ops.h"
 #include "fs/record/aside.h"
@@ -333,8 +334,9 @@ static enum vs_err VS_MUST_USE open_made(struct fs *fs, struct vfs_call *c, cons
 
 	if (m->pending && (open_flags & (VFS_OPEN_TRUNC | VFS_OPEN_APPEND)) == VFS_OPEN_TRUNC)
 		err = merge_created(fs, i, c);
+	lock_note_create(fs, c, i->id);
 	if (!err)
-		err = handle_new(&fs->table, i, open_flags | VFS_OPEN_CREATED, h);
+		err = handle_new(&fs->table, i, open_flags | VFS_OPEN_CREATED, c->thread, h);
 	if (err) {
 		data_end(fs, i);
 		inode_give(&fs->table, i);

@@ -237,6 +237,14 @@ static enum vs_err VS_MUST_USE write_back(struct fs *fs, struct vfs_call *c, str
 	return err;
 }
 
+static enum vs_err VS_MUST_USE refuse_write(struct fs *fs, const struct inode *i, uint32_t flags,
+					    enum vs_err err)
+{
+	if (flags & VFS_WRITE_CACHED)
+		notify_inode(fs, i->id); /* the kernel keeps refused bytes in its pages */
+	return err;
+}
+
 enum vs_err vfs_write(struct fs *fs, struct vfs_call *c, struct vfs_handle *h, uint64_t off,
 		      const void *buf, size_t len, bool place)
 {
@@ -260,6 +268,11 @@ enum vs_err vfs_write_with(struct fs *fs, struct vfs_call *c, struct vfs_handle 
 	if (err && err != VS_ERR_NOSPC)
 		return err;
 	inode_claim(&fs->table, i);
+	if (h->dropped && !h->lost && !(flags & VFS_WRITE_BACK)) {
+		h->dropped = false;
+		inode_unclaim(&fs->table, i);
+		return refuse_write(fs, i, flags, (enum vs_err)atomic_load(&i->err));
+	}
 	view_unbind(h);
 	h->written = true;
 	h->closed = false;
@@ -272,12 +285,14 @@ enum vs_err vfs_write_with(struct fs *fs, struct vfs_call *c, struct vfs_handle 
 			mapping_written(fs, c, h, off, at, data, flags & VFS_WRITE_CACHED);
 	}
 	err = merge_written(fs, i, err);
+	if (err && !(flags & VFS_WRITE_BACK))
+		h->dropped = false;
 	inode_unclaim(&fs->table, i);
-	if (err && (flags & VFS_WRITE_CACHED))
-		notify_inode(fs, i->id); /* the kernel keeps refused bytes in its pages */
-	if (!err && atomic_load(&fs->dirty_bytes) > fs->config.dirty_bytes)
+	if (err)
+		return refuse_write(fs, i, flags, err);
+	if (atomic_load(&fs->dirty_bytes) > fs->config.dirty_bytes)
 		writeback_relieve(fs);
-	return err;
+	return VS_OK;
 }
 
 /* --- commit points */
@@ -306,6 +321,7 @@ static enum vs_err VS_MUST_USE commit_handle(struct fs *fs, struct vfs_call *c,
 		err = commit_all(fs, i, c);
 	if (err && !h->lost)
 		record_note_error(fs, i, err);
+	h->dropped = false;
 	inode_unclaim(&fs->table, i);
 	old = unseen_error(h);
 	return err ? err : old;

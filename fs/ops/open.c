@@ -55,7 +55,7 @@ enum vs_err vfs_open(struct fs *fs, struct vfs_call *c, uint64_t id, uint32_t op
 		handover_request(fs, id, QUESTION_SAVE);
 	if (!err) {
 		guard_check_session(fs, i);
-		err = handle_new(&fs->table, i, open_flags, h);
+		err = handle_new(&fs->table, i, open_flags, c ? c->thread : 0, h);
 	}
 	if (!err && (open_flags & VFS_OPEN_TRUNC)) {
 		err = attr_before_write(fs, i, c, OBJECT_PROTECTED);

@@ -70,6 +70,7 @@ struct vfs_handle {
 	_Atomic bool written, closed; /* closed: it was flushed after its last write */
 	_Atomic bool lost;            /* it writes no more (guard.h) */
 	bool incomplete;              /* [claim] and the new version that it wrote was given up */
+	bool dropped; /* [claim] its writes were given up, and it has not been told */
 	_Atomic uint32_t err_seen;
 	_Atomic uint8_t usage;    /* [claim] to change; enum object_usage */
 	_Atomic uint64_t content; /* it reads this version to its end; 0: the present one */
@@ -89,6 +90,7 @@ struct vfs_handle {
 	_Atomic uint64_t scan_end; /* view_scans */
 	_Atomic bool locks;        /* a lock was requested through it */
 	_Atomic bool reads;        /* read(2) fills pages through it */
+	uint32_t opener;           /* the thread that opened it; 0: unknown */
 	bool maps;                 /* the kernel can write mapped pages back through it */
 };
 
@@ -169,7 +171,7 @@ uint64_t inode_next_mappable(struct inode_table *t, uint32_t stripe, uint64_t id
 
 /* The caller's reference to i becomes the handle's.  VS_ERR_NOMEM. */
 enum vs_err VS_MUST_USE handle_new(struct inode_table *t, struct inode *i, uint32_t flags,
-				   struct vfs_handle **out);
+				   uint32_t opener, struct vfs_handle **out);
 /* The handle's reference becomes the caller's. */
 void handle_free(struct inode_table *t, struct vfs_handle *h);
 /* Whether a handle has this use (enum object_usage). */

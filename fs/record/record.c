@@ -1,5 +1,6 @@
 #include "fs/record/record.h"
 
+#include "engine/object/object_lock.h"
 #include "engine/object/object_recover.h"
 #include "fs/record/deferred.h"
 #include "fs/record/record_int.h"
@@ -113,11 +114,17 @@ void record_txn_nlink(struct txn *t, uint64_t dir, int64_t delta)
 
 enum vs_err record_propose(struct fs *fs, const struct txn *t, struct vfs_call *c, struct inode *i)
 {
+	const int64_t began_ns = fs->lock_epoch ? fs_now(fs) : 0;
 	struct txn_result r = {0};
 	enum vs_err err = deferred_propose(fs, t, &r);
+	uint64_t epoch;
 
 	if (err)
 		return err;
+	/* Only after a commit is the replica known to be current. */
+	if (began_ns && !object_lock_epoch(fs->keys, NULL, fs->session, &epoch) && epoch &&
+	    epoch == fs->lock_epoch)
+		fs->locks_held_ns = began_ns;
 	if (c)
 		c->index = r.index;
 	if (i)

@@ -34,6 +34,8 @@ struct fs {
 	uint32_t grace_ms;                /* see hold.h */
 	const struct commit_rules *rules; /* see data.h */
 	_Atomic uint32_t lock_owners;     /* it counts those that may have locks (guard.h) */
+	_Atomic uint64_t lock_epoch;      /* of the first lock since there were no owners; or 0 */
+	_Atomic int64_t locks_held_ns;    /* a time at which that epoch had not ended */
 
 	/* Events for fs/background. */
 	struct worker committer, sweeper;

@@ -59,6 +59,8 @@ struct vfs_call {
 	bool (*unprivileged)(void *caller);
 	/* Whether the caller is a thread of the process that has thread pid; NULL: unknown. */
 	bool (*is_process)(void *caller, uint32_t pid);
+	/* Whether it is in that process or in one of its descendants; NULL: unknown. */
+	bool (*descends_from)(void *caller, uint32_t pid);
 	void *caller;
 };
 

@@ -279,6 +279,105 @@ static void a_lost_lock_keeps_its_process_from_files_that_changed_since(void **s
 	expect_text(&w, journal, "yzw");
 }
 
+static void a_lost_lock_leaves_its_process_the_files_that_it_wrote_before(void **state)
+{
+	struct vfs_handle *locked = hold_lock(make_file(&w, OBJECT_ROOT, "pid", "1"), 7), *h;
+	uint32_t pid = 7;
+	struct vfs_call c = {.is_process = is_process, .caller = &pid};
+	uint64_t log;
+
+	(void)state;
+	env_mem_advance(w.env, 1000000);
+	log = make_file(&w, OBJECT_ROOT, "log", "a");
+	h = open_id(&w, log, VFS_OPEN_WRITE);
+	end_session();
+	OK(vfs_write(w.fs, &c, h, 1, "b", 1, false));
+	close_handle(&w, h);
+	expect_text(&w, log, "ab");
+	vfs_release(w.fs, locked);
+}
+
+/* Process 71 is a child of 7, and 711 one of 71. */
+static bool descends_from(void *caller, uint32_t pid)
+{
+	uint32_t at = *(uint32_t *)caller;
+
+	while (at > pid)
+		at /= 10;
+	return at == pid;
+}
+
+/* As flock(1) does it, in a child of the process that has opened the file. */
+static struct vfs_handle *hold_flock(uint64_t id, uint32_t opener, bool write)
+{
+	struct object_lock l = {.flock = true,
+				.write = write,
+				.owner = opener,
+				.pid = opener * 10,
+				.end = UINT64_MAX};
+	struct vfs_handle *h;
+
+	OK(vfs_open(w.fs, &(struct vfs_call){.thread = opener}, id, 0, &h));
+	OK(lock_take_with(w.fs, &w.c, h, &l));
+	return h;
+}
+
+static void a_lost_flock_stops_a_script_while_another_holds_it(void **state)
+{
+	struct object_lock l = {.flock = true, .write = true, .owner = 9, .end = UINT64_MAX};
+	const struct vfs_setattr empty = {.set = VFS_SET_SIZE};
+	uint64_t lock = make_file(&w, OBJECT_ROOT, "lock", ""), result;
+	struct vfs_handle *h = hold_flock(lock, 7, true), *again;
+	uint32_t pid = 711;
+	struct vfs_call c = {.is_process = is_process,
+			     .descends_from = descends_from,
+			     .caller = &pid};
+	struct vfs_attr a;
+
+	(void)state;
+	(void)make_file(&w, OBJECT_ROOT, "tmp", "old");
+	end_session();
+	env_mem_advance(w.env, 1000000);
+	OK(lock_take(other, &w.c, lock, &l));
+	result = make_file(&w, OBJECT_ROOT, "result", "new");
+	assert_int_equal(vfs_rename(w.fs, &c, OBJECT_ROOT, nm("tmp"), OBJECT_ROOT, nm("result"), 0),
+			 VS_ERR_LOST);
+	assert_int_equal(vfs_setattr(w.fs, &c, result, &empty, &a), VS_ERR_PERM);
+	expect_text(&w, result, "new");
+	pid = 81;
+	OK(vfs_rename(w.fs, &c, OBJECT_ROOT, nm("tmp"), OBJECT_ROOT, nm("a"), 0));
+	lock_close(other, lock, 9, true);
+	pid = 711;
+	OK(vfs_setattr(w.fs, &c, result, &empty, &a));
+	/* A part of the script takes the lock anew. */
+	again = hold_flock(lock, 71, true);
+	OK(vfs_unlink(w.fs, &c, OBJECT_ROOT, nm("a")));
+	pid = 72;
+	assert_int_equal(vfs_unlink(w.fs, &c, OBJECT_ROOT, nm("result")), VS_ERR_LOST);
+	vfs_release(w.fs, again);
+	vfs_release(w.fs, h);
+}
+
+static void a_lost_shared_lock_has_no_successor_among_readers(void **state)
+{
+	struct object_lock l = {.flock = true, .owner = 9, .end = UINT64_MAX};
+	uint64_t lock = make_file(&w, OBJECT_ROOT, "lock", "");
+	struct vfs_handle *h = hold_flock(lock, 7, false);
+	uint32_t pid = 70;
+	struct vfs_call c = {.is_process = is_process, .caller = &pid};
+
+	(void)state;
+	(void)make_file(&w, OBJECT_ROOT, "a", "");
+	end_session();
+	OK(lock_take(other, &w.c, lock, &l));
+	OK(vfs_rename(w.fs, &c, OBJECT_ROOT, nm("a"), OBJECT_ROOT, nm("b"), 0));
+	l.write = true;
+	OK(lock_take(other, &w.c, lock, &l));
+	assert_int_equal(vfs_unlink(w.fs, &c, OBJECT_ROOT, nm("b")), VS_ERR_LOST);
+	lock_close(other, lock, 9, true);
+	vfs_release(w.fs, h);
+}
+
 /* The kernel derives the owner of a flock from an address, which it uses again after a close. */
 static void late_release_keeps_the_next_lock(void **state)
 {
@@ -520,6 +619,9 @@ int main(void)
 		T(a_lost_lock_keeps_its_process_from_the_successors_names),
 		T(a_new_file_that_ended_with_the_session_reads_as_lost),
 		T(a_lost_lock_keeps_its_process_from_files_that_changed_since),
+		T(a_lost_lock_leaves_its_process_the_files_that_it_wrote_before),
+		T(a_lost_flock_stops_a_script_while_another_holds_it),
+		T(a_lost_shared_lock_has_no_successor_among_readers),
 		T(late_release_keeps_the_next_lock),
 		T(a_close_announces_the_release),
 		T(foreign_files),

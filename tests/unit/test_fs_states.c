@@ -173,6 +173,27 @@ static void a_lost_draft_begins_again(void **state)
 	expect_text(&w, id, "older");
 }
 
+/* As when a background commit gets no answer. */
+static void the_next_write_reports_dropped_appends(void **state)
+{
+	uint64_t id = make_file(&w, OBJECT_ROOT, "f", "old");
+	struct vfs_handle *h = open_id(&w, id, VFS_OPEN_WRITE | VFS_OPEN_APPEND);
+	struct vfs_handle *idle = open_id(&w, id, VFS_OPEN_WRITE | VFS_OPEN_APPEND);
+
+	(void)state;
+	put(&w, h, 0, "lost");
+	inode_claim(&w.fs->table, h->inode);
+	guard_give_up(w.fs, h->inode, VS_ERR_NO_QUORUM);
+	inode_unclaim(&w.fs->table, h->inode);
+	put(&w, idle, 0, "e");
+	assert_int_equal(vfs_write(w.fs, &w.c, h, 0, "gap", 3, false), VS_ERR_NO_QUORUM);
+	put(&w, h, 0, "r");
+	assert_int_equal(vfs_flush(w.fs, &w.c, h), VS_ERR_NO_QUORUM);
+	vfs_release(w.fs, h);
+	vfs_release(w.fs, idle);
+	expect_text(&w, id, "older");
+}
+
 int main(void)
 {
 #define T(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
@@ -181,7 +202,8 @@ int main(void)
 					   T(a_replaced_file_is_kept),
 					   T(a_truncation_replaces_a_shadow),
 					   T(without_a_shadow_it_goes_in_steps),
-					   T(a_lost_draft_begins_again)};
+					   T(a_lost_draft_begins_again),
+					   T(the_next_write_reports_dropped_appends)};
 #undef T
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,0 +1,37 @@
+#!/bin/bash
+# The commands of a script that has lost its flock leave the next holder's files alone.
+. "$(dirname "$0")/lib.sh"
+. "$SRC/tests/mount/lib_cluster.sh"
+. "$SRC/tests/mount/lib_client.sh"
+
+cat >"$T/job" <<'END'
+echo stale >tmp && touch "$1/ready"
+until [ -e "$1/go" ] || [ ! -d "$1" ]; do sleep 0.05; done
+mv tmp result && echo moved
+rm result && echo removed
+truncate -s 0 result && echo truncated
+echo own >own || echo refused
+END
+
+cl_form 1
+client_start a 1
+losses=0
+# shellcheck disable=SC2016 # the job's shell expands them
+for form in 'exec 9>lock; flock 9; sh "$0/job" "$0"' 'flock lock sh "$0/job" "$0"' \
+	'(flock 9; sh "$0/job" "$0") 9>lock'; do
+	rm -f "$T"/{ready,go} "$T"/m1/{own,result}
+	(cd "$T/a" && exec bash -c "$form" "$T") >"$T/did" 2>"$T/job.err" &
+	vs_wait 60 test -e "$T/ready" || fail "$form: it does not start"
+	vs_expect 0 evicted cl_admin 1 client evict "$(client_field a session)"
+	losses=$((losses + 1))
+	vs_wait 60 client_is a sessions_lost $losses || fail "the client does not return"
+	exec 8<"$T/m1/lock"
+	flock -w 60 8 && echo fresh >"$T/m1/result" || fail "$form: the lock stays"
+	touch "$T/a/other" && rm "$T/a/other" || fail "$form: another process is fenced"
+	touch "$T/go"
+	wait $!
+	[ ! -s "$T/did" ] || fail "$form: $(cat "$T/did")"
+	client_holds m1 result fresh
+	client_holds m1 own own
+	exec 8<&-
+done
