@@ -299,7 +299,8 @@ static void op_setattr(fuse_req_t req, fuse_ino_t ino, struct stat *st, int to_s
 	s.size = (uint64_t)st->st_size;
 	s.atime_ns = ns_of(st->st_atim);
 	s.mtime_ns = ns_of(st->st_mtim);
-	err = vfs_setattr(fuse_fs_of(req), &c, ino, &s, &a);
+	err = !fi && fuse_refuses_changes(req) ? VS_ERR_ROFS
+					       : vfs_setattr(fuse_fs_of(req), &c, ino, &s, &a);
 	a.view = fuse_ops_request()->view;
 	if (!err)
 		err = view_attr(fuse_fs_of(req), s.set & VFS_SET_SIZE ? VIEW_RESIZE : VIEW_SETATTR,
@@ -332,8 +333,10 @@ static void op_setxattr(fuse_req_t req, fuse_ino_t ino, const char *name, const 
 	uint32_t f = (flags & XATTR_CREATE ? VFS_XATTR_CREATE : 0) |
 		     (flags & XATTR_REPLACE ? VFS_XATTR_REPLACE : 0) |
 		     (fuse_ops_request()->acl_kill_sgid ? VFS_XATTR_KILL_SGID : 0);
-	enum vs_err err =
-		vfs_setxattr(fuse_fs_of(req), &c, ino, bytes_text(name), bytes_of(value, size), f);
+	enum vs_err err = fuse_refuses_changes(req)
+				  ? VS_ERR_ROFS
+				  : vfs_setxattr(fuse_fs_of(req), &c, ino, bytes_text(name),
+						 bytes_of(value, size), f);
 
 	fuse_answer_name(req, &c, err, LATER_ERR, NULL);
 }
@@ -341,9 +344,11 @@ static void op_setxattr(fuse_req_t req, fuse_ino_t ino, const char *name, const 
 static void op_removexattr(fuse_req_t req, fuse_ino_t ino, const char *name)
 {
 	struct vfs_call c = fuse_call_of(req);
+	enum vs_err err = fuse_refuses_changes(req)
+				  ? VS_ERR_ROFS
+				  : vfs_removexattr(fuse_fs_of(req), &c, ino, bytes_text(name));
 
-	fuse_answer_name(req, &c, vfs_removexattr(fuse_fs_of(req), &c, ino, bytes_text(name)),
-			 LATER_ERR, NULL);
+	fuse_answer_name(req, &c, err, LATER_ERR, NULL);
 }
 
 static void answer_xattr(fuse_req_t req, enum vs_err err, size_t size, const void *buf, size_t len)

@@ -78,6 +78,9 @@ echo second >>"$T/job/log" || fail "cannot append"
 vs_expect 0 .recovered cl_admin 1 snapshot restore --yes jobs /jobs
 vs_expect 1 Read-only tee -a "$T/job/log" </dev/null
 vs_expect 1 Read-only tee "$T/job/new" </dev/null
+vs_expect 1 Read-only chmod 600 "$T/job/log"
+vs_expect 1 Read-only python3 -c 'import os, sys; os.truncate(sys.argv[1], 0)' "$T/job/log"
+vs_expect 1 Read-only python3 -c 'import os, sys; os.setxattr(sys.argv[1], "user.a", b"")' "$T/job/log"
 client_holds job log $'first\nsecond'
 vs_wait 60 grep -q 'VS7007.*mount again' "$T/job.err" || fail "the replacement is not logged"
 client_reports idle directory-replaced
