@@ -1,6 +1,7 @@
 /*
  * fetch: the requests that read.  A reply also brings what the client is likely to read next: with
- * a record its xattrs, locks and first extents, and with names the objects that they stand for.
+ * a record its xattrs, locks and first extents, with names the objects that they stand for, and
+ * during a scan the objects that were created at about the same time.
  */
 #include "consensus/service/service_int.h"
 
@@ -17,6 +18,8 @@
 #define NEAR_PAIRS 16u   /* around one key, and of each kind beside a record */
 #define RANGE_BYTES (64u << 10)
 #define REPLY_BYTES (512u << 10) /* nothing more is added unasked */
+#define SCAN_OBJECTS 4u          /* granted in a run of ids and the one before: the client scans */
+#define SETTLED_NS INT64_C(1000000000)
 #define OBJECTS_MAX (PAGE_PAIRS + WIRE_WANTED_MAX + 1)
 
 struct fetch {
@@ -152,6 +155,47 @@ static void add_unless_cached(struct fetch *f, uint64_t id)
 		add_object(f, id);
 }
 
+/* A grant of an object that is still changing would delay its writer. */
+static bool is_settled(struct fetch *f, uint64_t id)
+{
+	struct object_raw raw;
+	struct object o;
+
+	return !object_get(f->keys, id, &raw, &o) && !o.session &&
+	       o.ctime_ns < (int64_t)keyspace_now_ns(f->keys) - SETTLED_NS;
+}
+
+/* How many objects the client has been granted in the run of ids that begins at first. */
+static uint32_t count_granted(struct connection *c, uint64_t first)
+{
+	const uint8_t *flags;
+	uint32_t count = 0;
+
+	mutex_lock(&c->service->mutex);
+	flags = watch_find(c, first);
+	for (uint32_t n = 0; flags && n < WATCH_IDS; n++)
+		count += (flags[n] & WATCH_CACHED) && (flags[n] & WATCH_OBJECT);
+	mutex_unlock(&c->service->mutex);
+	return count;
+}
+
+/* Cached ones are granted again, because their grants may have ended with the member's lease. */
+static void add_with_neighbours(struct fetch *f, uint64_t id)
+{
+	struct connection *c = f->connection;
+	const uint64_t first = id - id % WATCH_IDS;
+
+	add_unless_cached(f, id);
+	/* A file that others are changing is asked for again and again, and is no sign of a scan.
+	 */
+	if (count_granted(c, first) + count_granted(c, first - WATCH_IDS) < SCAN_OBJECTS ||
+	    !lease_covers(c->service->cfg.lease, c->party, id).object)
+		return;
+	for (uint32_t n = 0; n < WATCH_IDS; n++)
+		if (first + n != id && is_settled(f, first + n))
+			add_unless_cached(f, first + n);
+}
+
 /* The names and objects of the page of a listing that begins the reply. */
 static void add_listed(struct fetch *f, uint64_t dir, bool is_whole)
 {
@@ -204,7 +248,7 @@ static void add_cached(struct fetch *f, const struct key *prefix, const struct k
 	else if (kind == KEY_ENTRY && one_key && first->len > prefix->len &&
 		 first->len <= prefix->len + KEY_NAME_MAX &&
 		 !object_lookup(f->keys, id, key_name(key_bytes(first)), &e))
-		add_unless_cached(f, e.object);
+		add_with_neighbours(f, e.object);
 }
 
 /* --- replying --- */
@@ -306,7 +350,7 @@ static void reply_with_grants(struct connection *c, const struct wire_message *r
 	while (r->len - r->off >= 8 && f.object_count < WIRE_WANTED_MAX)
 		want_grant(&f, reader_le64(r));
 	if (id)
-		add_unless_cached(&f, id);
+		add_with_neighbours(&f, id);
 	fetch_reply(&f, request);
 }
 

@@ -68,6 +68,18 @@ rereads_quietly()
 }
 vs_wait 60 rereads_quietly || fail "rereading causes requests: $(client_admin b status)"
 
+# The 500 files come in groups, without a listing.  That too needs the lease.
+scans_cheaply()
+{
+	local requests
+	client_start scan 1
+	stat "$T"/scan/dir{1..20}/{1..25} >/dev/null || fail "cannot stat"
+	requests=$(client_field scan requests)
+	client_stop scan
+	[ "$requests" -le 200 ]
+}
+vs_wait 60 scans_cheaply || fail "a scan takes a request for each file"
+
 vs_expect 0 healthy client_admin a health
 vs_expect 0 "healthy  $source on $T/a" veristore-admin -s "$T/a/dir1" status
 grep -qF "node 1 ($(cl_addr 1))" "$T/out" || fail "the status lacks the member: $(cat "$T/out")"
