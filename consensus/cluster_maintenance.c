@@ -355,11 +355,17 @@ static enum vs_err enter_again(struct cluster *c)
 	txn_init(&t);
 	txn_del(&t, &k);
 	err = cluster_propose(c, &t);
-	if (!err)
-		cluster_say(c, NODE_NEWS_MEMBERS,
-			    "this node was away too long: others released its locks and the files "
-			    "it was making");
-	return err;
+	if (err)
+		return err;
+	cluster_say(c, NODE_NEWS_MEMBERS,
+		    "this node was away too long: others released its locks and the files "
+		    "it was making");
+	cluster_say(
+		c, NODE_NEWS_SESSION_LOST,
+		"the session of this node has expired: unfinished new files are dropped, and so "
+		"are unsaved writes made while any file was locked; their descriptors and those "
+		"that held locks fail with EIO");
+	return VS_OK;
 }
 
 /* The term in which this node, as the leader, finds that node id stays away; 0: it does not. */

@@ -34,16 +34,17 @@ struct node;
 
 /* What an operator may want to know. */
 enum node_news {
-	NODE_NEWS_LEADER,      /* somebody began to lead */
-	NODE_NEWS_ALONE,       /* no leader: calls wait */
-	NODE_NEWS_TIMEOUT,     /* a call gave up */
-	NODE_NEWS_REFUSED,     /* this node may not take part */
-	NODE_NEWS_DISK,        /* disk full, slow or hung */
-	NODE_NEWS_MEMBERS,     /* the membership changed */
-	NODE_NEWS_TRANSFER,    /* a state transfer is sent or received */
-	NODE_NEWS_DIVERGED,    /* the state differs from that of the others */
-	NODE_NEWS_PEER,        /* a connection to another node came, went or was refused */
-	NODE_NEWS_CERTIFICATE, /* it expires soon, or new TLS files cannot be used */
+	NODE_NEWS_LEADER,       /* somebody began to lead */
+	NODE_NEWS_ALONE,        /* no leader: calls wait */
+	NODE_NEWS_TIMEOUT,      /* a call gave up */
+	NODE_NEWS_REFUSED,      /* this node may not take part */
+	NODE_NEWS_DISK,         /* disk full, slow or hung */
+	NODE_NEWS_MEMBERS,      /* the membership changed */
+	NODE_NEWS_TRANSFER,     /* a state transfer is sent or received */
+	NODE_NEWS_DIVERGED,     /* the state differs from that of the others */
+	NODE_NEWS_PEER,         /* a connection to another node came, went or was refused */
+	NODE_NEWS_CERTIFICATE,  /* it expires soon, or new TLS files cannot be used */
+	NODE_NEWS_SESSION_LOST, /* the others ended its session while it was away */
 };
 
 struct node_config {

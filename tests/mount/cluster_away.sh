@@ -26,6 +26,7 @@ back()
 	grep -q 'away too long' "$T/d3/veristore.log"
 }
 vs_wait 100 back || fail "the node does not come back"
+cl_logged 3 'error cluster VS3011'
 held "$T/m3/b" b
 flock -n "$T/m1/b" true && fail "two nodes have the lock"
 cl_kill 3

@@ -80,6 +80,7 @@ for id in 1 2 3; do
 done
 start_all
 expect_file blocks 1 2 3
+cl_logged 1 'VS2006 damaged file data was found'
 
 # Only node 1 has one file, but its tree does not know where.  The dead file is no obstacle.
 stop_all

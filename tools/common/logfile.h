@@ -61,6 +61,7 @@
 	X(CLUSTER_DIVERGED, "VS3008", ERROR, "cluster")      \
 	X(CLUSTER_PEER, "VS3009", INFO, "cluster")           \
 	X(CLUSTER_CERTIFICATE, "VS3010", WARNING, "cluster") \
+	X(CLUSTER_SESSION_LOST, "VS3011", ERROR, "cluster")  \
 	X(ADMIN_LISTEN, "VS4001", DEBUG, "admin")            \
 	X(ADMIN_REFUSED, "VS4002", WARNING, "admin")         \
 	X(ADMIN_REQUEST, "VS4003", INFO, "admin")            \

@@ -24,6 +24,7 @@ static void news(void *arg, enum node_news what, const char *text)
 		[NODE_NEWS_DIVERGED] = LOG_ID_CLUSTER_DIVERGED,
 		[NODE_NEWS_PEER] = LOG_ID_CLUSTER_PEER,
 		[NODE_NEWS_CERTIFICATE] = LOG_ID_CLUSTER_CERTIFICATE,
+		[NODE_NEWS_SESSION_LOST] = LOG_ID_CLUSTER_SESSION_LOST,
 	};
 
 	(void)arg;

@@ -18,6 +18,7 @@
 /* A scrub works a fifth of the time. */
 #define REST 4u
 #define REST_MS_MAX 500u
+#define DAMAGE_LOG_S 60u
 
 struct sample {
 	uint64_t mono_ns, avail_bytes;
@@ -39,6 +40,7 @@ struct keeper {
 	uint64_t complete_ns; /* when no scheduled snapshot was missing */
 	_Atomic(const char *) schedule_failure;
 	uint64_t damage_hash, search_ns; /* what the paths were found for; no new search before */
+	uint64_t repaired, corrupt, logged_ns; /* the counts of chunks at the last log line */
 	pthread_t thread;
 	struct mutex lock;
 	struct cond wake;
@@ -207,6 +209,28 @@ void keeper_damaged_files(struct keeper *k, struct damaged_files *out)
 	mutex_unlock(&k->lock);
 }
 
+/* A failing disk can damage many chunks, so there is one line a minute at most. */
+static void log_damaged_chunks(struct keeper *k)
+{
+	struct store_stats st;
+
+	store_stats(k->store, &st);
+	if (st.corrupt_chunks < k->corrupt) /* a scrub has reset it */
+		k->corrupt = 0;
+	if ((st.mended_chunks == k->repaired && st.corrupt_chunks == k->corrupt) ||
+	    (k->logged_ns && mono_ns() - k->logged_ns < DAMAGE_LOG_S * NS_PER_S))
+		return;
+	logfile(LOG_ID_DAMAGE,
+		"damaged file data was found: %llu chunks were replaced from another node, and "
+		"%llu "
+		"reads failed; check the disk, and run veristore-admin health",
+		(unsigned long long)(st.mended_chunks - k->repaired),
+		(unsigned long long)(st.corrupt_chunks - k->corrupt));
+	k->repaired = st.mended_chunks;
+	k->corrupt = st.corrupt_chunks;
+	k->logged_ns = mono_ns();
+}
+
 /* --- scrub --- */
 
 static bool step(void *arg, uint64_t done, uint64_t total)
@@ -221,6 +245,7 @@ static bool step(void *arg, uint64_t done, uint64_t total)
 	if (go && mono_ns() - k->snapshots_ns >= NS_PER_S) {
 		manage_snapshots(k);
 		name_damaged_files(k);
+		log_damaged_chunks(k);
 	}
 	if (ms)
 		k->worked_ns = mono_ns();
@@ -341,6 +366,7 @@ static void *keep(void *arg)
 		look_at_space(k);
 		manage_snapshots(k);
 		name_damaged_files(k);
+		log_damaged_chunks(k);
 		scrub_if_due(k);
 	} while (rest(k, TICK_MS));
 	return NULL;

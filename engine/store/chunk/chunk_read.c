@@ -127,7 +127,8 @@ static enum vs_err read_evicted(struct store *s, const struct chunk_request *r, 
 	*fetched = true;
 	if (store_chunk_repair(s, r->id.index, r->id.data_off, (struct log_place){0, 0}))
 		return err == VS_ERR_NOENT ? VS_ERR_STALE : err;
-	integrity_count(s, INTEGRITY_REPAIRED_CHUNK);
+	if (vs_err_class(err) == VS_CLASS_DAMAGE) /* not when the tier is only unreachable */
+		integrity_count(s, INTEGRITY_REPAIRED_CHUNK);
 	return VS_ERR_STALE;
 }
 
