@@ -219,6 +219,8 @@ vs_cleanup()
 {
 	local rc=$? f pid m
 	trap - EXIT INT TERM HUP
+	# A member without a mount would outlive its data directory on another disk.
+	[ -z "${VS_MEMBER:-}" ] || vs_store_pid >"$T/member.pid"
 	find "$T" -xdev -name '*.pid' -type f 2>/dev/null | while read -r f; do
 		pid=$(head -n1 "$f" | tr -cd 0-9)
 		case $(readlink "/proc/${pid:-none}/exe" 2>/dev/null) in
