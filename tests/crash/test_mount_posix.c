@@ -186,8 +186,23 @@ static bool excluded(const struct op *o)
 	       o->call == C_MAP_WRITE;
 }
 
+static bool names_one_file(const struct op *o)
+{
+	char a[2 * PATH_CAP], b[2 * PATH_CAP];
+	struct stat first, second;
+
+	snprintf(a, sizeof a, "%s%s", plain_side.root, o->a);
+	snprintf(b, sizeof b, "%s%s", plain_side.root, o->b);
+	return !lstat(a, &first) && !lstat(b, &second) && first.st_ino == second.st_ino &&
+	       first.st_nlink > 1 && !S_ISDIR(first.st_mode);
+}
+
 static bool equal(const struct op *o, const struct result *m, const struct result *p)
 {
+	/* In a cluster the kernel does not see that a rename between hard links does nothing. */
+	if ((cluster.count > 1 || cluster.clients) && o->call == C_RENAME && !p->err &&
+	    (m->err == EPERM || m->err == EACCES) && names_one_file(o))
+		return true;
 	/* ext4 has only one block for the extended attributes of a file. */
 	if (o->call == C_SETXATTR && p->err == ENOSPC)
 		return true;
