@@ -15,7 +15,9 @@ bool service_is_alone_full(struct service *s)
 	struct store_space space;
 	struct node_view view;
 
-	if (store_space(s->cfg.store, &space) || space.avail_bytes >= FULL_BYTES)
+	/* A mount checks the first figure, and the admission of a proposal the second. */
+	if (store_space(s->cfg.store, &space) ||
+	    (space.avail_bytes >= FULL_BYTES && space.sure_bytes >= FULL_BYTES))
 		return false;
 	node_view(s->cfg.node, &view);
 	return membership_voters(&view.members) > 2 &&

@@ -262,6 +262,28 @@ static void a_client_leaves_a_member_whose_disk_alone_is_full(void **state)
 	mesh_free(g.m);
 }
 
+/* The rest of the open segment counts as available, but no proposal is admitted on it. */
+static void a_client_leaves_a_member_that_has_only_its_open_segment(void **state)
+{
+	struct store_space space;
+	struct store *store;
+	struct group g;
+
+	(void)state;
+	begin_from(&g, (struct mesh_config){.count = 3, .segment_bytes = 8u << 20}, false);
+	store = replica_store(mesh_replica(g.m, g.member));
+	env_mem_set_capacity(mesh_disk(g.m, g.member), 256u << 20);
+	pass_ms(3000);
+	OK(store_space(store, &space));
+	env_mem_set_capacity(mesh_disk(g.m, g.member), space.disk_bytes - space.sure_bytes);
+	pass_ms(5000); /* until the others go on without it */
+	OK(store_space(store, &space));
+	assert_true(!space.sure_bytes && space.avail_bytes > 6u << 20);
+	(void)write_file(&g, A, OBJECT_ROOT, "client", 2000000);
+	assert_int_not_equal(status_of(&g, A).member, g.member);
+	mesh_free(g.m);
+}
+
 static void hang(void *arg, const char *name)
 {
 	(void)name;
@@ -642,6 +664,7 @@ int main(void)
 		cmocka_unit_test(a_new_lease_needs_a_new_announcement),
 		cmocka_unit_test(a_cluster_of_one_serves_clients_across_its_restart),
 		cmocka_unit_test(a_client_leaves_a_member_whose_disk_alone_is_full),
+		cmocka_unit_test(a_client_leaves_a_member_that_has_only_its_open_segment),
 		cmocka_unit_test(a_client_leaves_a_member_whose_disk_hangs),
 		cmocka_unit_test(an_unmount_fails_over_to_save_its_files),
 		cmocka_unit_test(a_directory_opens_without_a_member),
