@@ -90,14 +90,20 @@ static enum vs_err VS_MUST_USE read_dirty(struct fs *fs, struct inode *i, uint64
 	return err ? err : read_err;
 }
 
-/* Whether what the handle wrote is missing, or the lock that it reads under has gone. */
-static bool is_lost(struct fs *fs, struct vfs_handle *h)
+/* Mark the handle as lost if its locks have gone. */
+static void check_locks(struct fs *fs, const struct vfs_handle *h)
 {
 	if (h->locks && guard_lost_locks(fs, h->inode)) {
 		inode_claim(&fs->table, h->inode);
 		guard_check_session(fs, h->inode);
 		inode_unclaim(&fs->table, h->inode);
 	}
+}
+
+/* Whether what the handle wrote is missing, or the lock that it reads under has gone. */
+static bool is_lost(struct fs *fs, const struct vfs_handle *h)
+{
+	check_locks(fs, h);
 	return h->lost && (h->locks || h->flags & VFS_OPEN_WRITE);
 }
 
@@ -267,6 +273,7 @@ enum vs_err vfs_write_with(struct fs *fs, struct vfs_call *c, struct vfs_handle 
 	err = space_check(fs, len);
 	if (err && err != VS_ERR_NOSPC)
 		return err;
+	check_locks(fs, h);
 	inode_claim(&fs->table, i);
 	if (h->dropped && !h->lost && !(flags & VFS_WRITE_BACK)) {
 		h->dropped = false;

@@ -162,6 +162,20 @@ static struct vfs_handle *hold_lock(uint64_t id, uint32_t pid)
 	return h;
 }
 
+static void the_first_write_after_a_lost_lock_fails(void **state)
+{
+	struct object_lock l = {.write = true, .owner = 7, .pid = 7};
+	uint64_t id = make_file(&w, OBJECT_ROOT, "f", "old");
+	struct vfs_handle *h = open_id(&w, id, VFS_OPEN_WRITE);
+
+	(void)state;
+	OK(lock_take_with(w.fs, &w.c, h, &l));
+	end_session();
+	assert_int_equal(vfs_write(w.fs, &w.c, h, 0, "new", 3, false), VS_ERR_LOST);
+	vfs_release(w.fs, h);
+	expect_text(&w, id, "old");
+}
+
 static void writes_under_a_lost_lock_are_dropped(void **state)
 {
 	uint64_t lock = make_file(&w, OBJECT_ROOT, "lock", "l");
@@ -615,6 +629,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		T(locks_against_model),
 		T(locks_end_with_session),
+		T(the_first_write_after_a_lost_lock_fails),
 		T(writes_under_a_lost_lock_are_dropped),
 		T(a_lost_lock_keeps_its_process_from_the_successors_names),
 		T(a_new_file_that_ended_with_the_session_reads_as_lost),
