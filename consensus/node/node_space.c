@@ -21,6 +21,7 @@ struct node_space {
 	uint64_t reserved; /* by this node's proposals in flight */
 	uint32_t full;     /* a node whose disk is full; 0: none */
 	uint64_t share;    /* the store's files plus the free space, when it last had enough */
+	uint64_t squeezed; /* that sum when another program had filled the disk; 0: it has not */
 	bool caught_up;
 	/* Since when, or when last; 0: not. */
 	uint64_t blocked_ms, crowded_ms, failed_transfer_ms;
@@ -245,13 +246,21 @@ static void watch_share(struct node *n, const struct store_space *disk) REQUIRES
 {
 	const uint64_t share = disk->file_bytes + disk->disk_free_bytes;
 	const bool full = disk->sure_bytes < FULL_BYTES;
+	const bool has_room = disk->disk_free_bytes >= disk->segment_bytes;
 	struct node_space *s = n->space;
+	bool has_shrunk;
 
+	if (share >= s->squeezed + disk->segment_bytes / 2)
+		s->squeezed = 0;
 	if (!s->share && disk->disk_free_bytes < NO_BYTES)
 		s->share = disk->disk_bytes;
-	else if (!s->share || (!full && disk->disk_free_bytes >= disk->segment_bytes))
+	else if (!s->share || (!full && has_room && !s->squeezed))
 		s->share = share;
-	if (!full || share + disk->segment_bytes / 2 > s->share)
+	has_shrunk = share + disk->segment_bytes / 2 <= s->share;
+	/* Space that the store gives back afterwards does not make it a small disk. */
+	if (has_shrunk && !has_room)
+		s->squeezed = share;
+	if (!full || !has_shrunk)
 		s->crowded_ms = 0;
 	else if (!s->crowded_ms)
 		s->crowded_ms = node_now(n);

@@ -723,6 +723,30 @@ static void F56_foreign_fill_leaves_the_node_out(void **state)
 	}
 }
 
+/* The space that the store itself gives back does not make the disk a small one. */
+static void F56_foreign_fill_is_remembered_across_a_delete(void **state)
+{
+	(void)state;
+	begin(1, 0);
+	env_mem_set_capacity(mesh_disk(g.m, 2), 64 * MIB);
+	put_many(3, 16 * MIB / CHUNK);
+	run(2);
+	fill_disk(2, 0);
+	run(10);
+	delete_from(3, 0);
+	run(30);
+	assert_true(free_bytes(2) > 2 * MIB);
+	/* A write is refused each time that the node runs out of the space that it has cleaned. */
+	for (uint32_t n = 0, refused = 0; n < 20 * MIB / CHUNK; n++)
+		if (put(3)) {
+			assert_true(++refused <= 5);
+			run(3);
+		}
+	free_disk(2);
+	run(30);
+	end_healthy();
+}
+
 static void F56_foreign_fill_of_a_majority_refuses_writes(void **state)
 {
 	(void)state;
@@ -785,6 +809,7 @@ int main(void)
 		cmocka_unit_test(stalled_transfer_makes_way_for_another),
 		cmocka_unit_test(caught_up_node_still_votes_after_a_crash),
 		cmocka_unit_test(F56_foreign_fill_leaves_the_node_out),
+		cmocka_unit_test(F56_foreign_fill_is_remembered_across_a_delete),
 		cmocka_unit_test(F56_foreign_fill_of_a_majority_refuses_writes),
 		cmocka_unit_test(F56_overfull_node_returns_after_a_delete),
 	};
