@@ -81,16 +81,23 @@ static bool shares_flock(const struct vfs_call *c, const struct suspect *s)
 	return s->opener && c->descends_from && c->descends_from(c->caller, s->opener);
 }
 
-/* Whether the caller acts under the lost lock of s.  One that it has taken anew is no successor. */
+/*
+ * Whether the caller acts under the lost lock of s.  An exclusive flock that it has taken anew
+ * replaces that lock, and a shared one is no successor.
+ */
 static bool is_callers(const struct vfs_call *c, struct suspect *s, const struct suspect *all,
 		       uint32_t count)
 {
 	s->inherited = !c->is_process(c->caller, s->pid);
 	if (s->inherited && !shares_flock(c, s))
 		return false;
-	for (uint32_t n = 0; n < count; n++)
-		if (all[n].id == s->id && !all[n].lost && shares_flock(c, &all[n]))
-			s->owner = all[n].owner;
+	for (uint32_t n = 0; n < count; n++) {
+		if (all[n].id != s->id || all[n].lost || !shares_flock(c, &all[n]))
+			continue;
+		if (all[n].write && s->opener)
+			return false;
+		s->owner = all[n].owner;
+	}
 	return true;
 }
 
@@ -173,10 +180,12 @@ enum vs_err lock_check_write(struct fs *fs, const struct vfs_call *c, uint64_t i
 
 	if (!err && count)
 		err = record_get(fs, id, &raw, &o);
-	for (uint32_t n = 0; n < count && !err; n++)
-		is_quiet &= id == lost[n].id || o.session == fs->session ||
-			    o.ctime_ns <= lost[n].held_ns ||
+	for (uint32_t n = 0; n < count && !err; n++) {
+		if (id == lost[n].id && check_successor(fs, &lost[n]))
+			err = VS_ERR_PERM;
+		is_quiet &= o.session == fs->session || o.ctime_ns <= lost[n].held_ns ||
 			    (lost[n].inherited && !check_successor(fs, &lost[n]));
+	}
 	free(lost);
 	if (err || !count)
 		return err;

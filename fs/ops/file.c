@@ -275,10 +275,12 @@ enum vs_err vfs_write_with(struct fs *fs, struct vfs_call *c, struct vfs_handle 
 		return err;
 	check_locks(fs, h);
 	inode_claim(&fs->table, i);
-	if (h->dropped && !h->lost && !(flags & VFS_WRITE_BACK)) {
+	/* Neither failure concerns the draft, which may hold later writes of others. */
+	if ((h->lost || h->dropped) && !(flags & VFS_WRITE_BACK)) {
+		err = h->lost ? VS_ERR_LOST : (enum vs_err)atomic_load(&i->err);
 		h->dropped = false;
 		inode_unclaim(&fs->table, i);
-		return refuse_write(fs, i, flags, (enum vs_err)atomic_load(&i->err));
+		return refuse_write(fs, i, flags, err);
 	}
 	view_unbind(h);
 	h->written = true;

@@ -166,14 +166,19 @@ static void the_first_write_after_a_lost_lock_fails(void **state)
 {
 	struct object_lock l = {.write = true, .owner = 7, .pid = 7};
 	uint64_t id = make_file(&w, OBJECT_ROOT, "f", "old");
-	struct vfs_handle *h = open_id(&w, id, VFS_OPEN_WRITE);
+	struct vfs_handle *h = open_id(&w, id, VFS_OPEN_WRITE), *later;
 
 	(void)state;
 	OK(lock_take_with(w.fs, &w.c, h, &l));
 	end_session();
 	assert_int_equal(vfs_write(w.fs, &w.c, h, 0, "new", 3, false), VS_ERR_LOST);
+	/* Another attempt leaves alone what others have written since. */
+	later = open_id(&w, id, VFS_OPEN_WRITE);
+	put(&w, later, 0, "g");
+	assert_int_equal(vfs_write(w.fs, &w.c, h, 0, "new", 3, false), VS_ERR_LOST);
+	close_handle(&w, later);
 	vfs_release(w.fs, h);
-	expect_text(&w, id, "old");
+	expect_text(&w, id, "gld");
 }
 
 static void writes_under_a_lost_lock_are_dropped(void **state)
@@ -370,6 +375,60 @@ static void a_lost_flock_stops_a_script_while_another_holds_it(void **state)
 	assert_int_equal(vfs_unlink(w.fs, &c, OBJECT_ROOT, nm("result")), VS_ERR_LOST);
 	vfs_release(w.fs, again);
 	vfs_release(w.fs, h);
+}
+
+static void a_lost_lock_keeps_its_process_from_the_locked_file(void **state)
+{
+	struct object_lock l = {.flock = true, .write = true, .owner = 9, .end = UINT64_MAX};
+	uint64_t id = make_file(&w, OBJECT_ROOT, "f", "old");
+	struct vfs_handle *lost = hold_flock(id, 7, true), *h, *next, *again;
+	uint32_t pid = 70;
+	struct vfs_call c = {.is_process = is_process,
+			     .descends_from = descends_from,
+			     .caller = &pid};
+
+	(void)state;
+	end_session();
+	env_mem_advance(w.env, 1000000);
+	h = open_id(&w, id, VFS_OPEN_WRITE);
+	OK(vfs_write(w.fs, &c, h, 0, "a", 1, false));
+	OK(vfs_flush(w.fs, &c, h));
+	OK(lock_take(other, &w.c, id, &l));
+	assert_int_equal(vfs_write(w.fs, &c, h, 0, "x", 1, false), VS_ERR_PERM);
+	OK(vfs_open(other, &w.c, id, VFS_OPEN_WRITE, &next));
+	OK(vfs_write(other, &w.c, next, 0, "new", 3, false));
+	OK(vfs_flush(other, &w.c, next));
+	vfs_release(other, next);
+	assert_int_equal(vfs_open(w.fs, &c, id, VFS_OPEN_WRITE | VFS_OPEN_TRUNC, &next),
+			 VS_ERR_PERM);
+	expect_text(&w, id, "new");
+	/* The process takes the lock anew, through another descriptor. */
+	lock_close(other, id, 9, true);
+	again = hold_flock(id, 70, true);
+	OK(vfs_write(w.fs, &c, h, 0, "f", 1, false));
+	close_handle(&w, h);
+	expect_text(&w, id, "few");
+	vfs_release(w.fs, again);
+	vfs_release(w.fs, lost);
+}
+
+static void a_lost_lock_keeps_its_process_from_what_the_successor_left(void **state)
+{
+	uint64_t id = make_file(&w, OBJECT_ROOT, "f", "old");
+	struct vfs_handle *lost = hold_lock(id, 7), *h;
+	uint32_t pid = 7;
+	struct vfs_call c = {.is_process = is_process, .caller = &pid};
+
+	(void)state;
+	end_session();
+	env_mem_advance(w.env, 1000000);
+	OK(vfs_open(other, &w.c, id, VFS_OPEN_WRITE, &h));
+	OK(vfs_write(other, &w.c, h, 0, "new", 3, false));
+	OK(vfs_flush(other, &w.c, h));
+	vfs_release(other, h);
+	assert_int_equal(vfs_open(w.fs, &c, id, VFS_OPEN_WRITE | VFS_OPEN_TRUNC, &h), VS_ERR_PERM);
+	expect_text(&w, id, "new");
+	vfs_release(w.fs, lost);
 }
 
 static void a_lost_shared_lock_has_no_successor_among_readers(void **state)
@@ -636,6 +695,8 @@ int main(void)
 		T(a_lost_lock_keeps_its_process_from_files_that_changed_since),
 		T(a_lost_lock_leaves_its_process_the_files_that_it_wrote_before),
 		T(a_lost_flock_stops_a_script_while_another_holds_it),
+		T(a_lost_lock_keeps_its_process_from_the_locked_file),
+		T(a_lost_lock_keeps_its_process_from_what_the_successor_left),
 		T(a_lost_shared_lock_has_no_successor_among_readers),
 		T(late_release_keeps_the_next_lock),
 		T(a_close_announces_the_release),
