@@ -28,6 +28,7 @@ enum node_fault {
 	NODE_FAULT_REBUILD_HELD = 1 << 10, /* it needs a rebuild, but is read-only */
 	NODE_FAULT_CLIENT_AWAY = 1 << 11,  /* not a fault: see node_set_client_away */
 	NODE_FAULT_STALLED = 1 << 12,      /* for seconds it could not store or apply entries */
+	NODE_FAULT_SQUEEZED = 1 << 13,     /* not a fault: see node_space_is_squeezed */
 	/* Added by the observer, in node_status. */
 	NODE_FAULT_UNREACHABLE = 1 << 16,
 	NODE_FAULT_BEHIND = 1 << 17,   /* it has not applied what was committed seconds ago */

@@ -21,10 +21,10 @@ struct node_space {
 	uint64_t reserved; /* by this node's proposals in flight */
 	uint32_t full;     /* a node whose disk is full; 0: none */
 	uint64_t share;    /* the store's files plus the free space, when it last had enough */
-	uint64_t squeezed; /* that sum when another program had filled the disk; 0: it has not */
+	uint64_t squeezed; /* that sum when another program had filled the disk */
 	bool caught_up;
 	/* Since when, or when last; 0: not. */
-	uint64_t blocked_ms, crowded_ms, failed_transfer_ms;
+	uint64_t blocked_ms, crowded_ms, squeezed_ms, failed_transfer_ms;
 };
 
 struct node_space *node_space_new(void)
@@ -43,34 +43,47 @@ static uint64_t ready_bytes(const struct node *n, struct node_capacity c) REQUIR
 	return c.end > position ? c.end - position : 0;
 }
 
-/* The least capacity of the nodes that count; *fullest has the fewest bytes. */
-static struct node_capacity least_capacity(const struct node *n, uint32_t *fullest)
-	REQUIRES(n->mutex)
+/* The least capacity of the nodes that count.  False: because of full disks they are no majority.
+ */
+static bool find_least(const struct node *n, bool with_squeezed, struct node_capacity *least,
+		       uint32_t *fullest) REQUIRES(n->mutex)
 {
 	const struct membership *m = raft_members(n->raft);
 	const struct node_report *reports = node_reports_all(n);
 	uint32_t able = membership_is_voter(m, n->cfg.id), blocked = 0;
-	struct node_capacity least = n->space->own;
 
+	*least = n->space->own;
 	*fullest = n->cfg.id;
 	for (const struct node_report *r = reports; r < reports + MEMBERS_MAX; r++) {
 		if (!node_reports_is_live_voter(n, r))
 			continue;
-		if (r->disk != NODE_DISK_COUNTS) {
+		if (r->disk != NODE_DISK_COUNTS ||
+		    (!with_squeezed && r->health.faults & NODE_FAULT_SQUEEZED)) {
 			blocked = r->id;
 			continue;
 		}
 		able++;
-		if (r->capacity.end < least.end)
-			least.end = r->capacity.end;
-		if (r->capacity.bytes < least.bytes) {
-			least.bytes = r->capacity.bytes;
+		if (r->capacity.end < least->end)
+			least->end = r->capacity.end;
+		if (r->capacity.bytes < least->bytes) {
+			least->bytes = r->capacity.bytes;
 			*fullest = r->id;
 		}
 	}
 	if (!blocked || able >= quorum_size(membership_voters(m)))
-		return least;
+		return true;
 	*fullest = blocked;
+	return false;
+}
+
+/* *fullest has the fewest bytes. */
+static struct node_capacity least_capacity(const struct node *n, uint32_t *fullest)
+	REQUIRES(n->mutex)
+{
+	struct node_capacity least;
+
+	if (find_least(n, false, &least, fullest) || find_least(n, true, &least, fullest))
+		return least;
 	return (struct node_capacity){0, 0};
 }
 
@@ -141,6 +154,11 @@ void node_space_note_failed_transfer(struct node *n)
 static bool has_lasted(const struct node *n, uint64_t since_ms, uint64_t ms) REQUIRES(n->mutex)
 {
 	return since_ms && n->now_ms - since_ms >= ms;
+}
+
+bool node_space_is_squeezed(const struct node *n)
+{
+	return has_lasted(n, n->space->squeezed_ms, CROWDED_MS);
 }
 
 enum node_disk node_space_disk(const struct node *n)
@@ -251,15 +269,18 @@ static void watch_share(struct node *n, const struct store_space *disk) REQUIRES
 	bool has_shrunk;
 
 	if (share >= s->squeezed + disk->segment_bytes / 2)
-		s->squeezed = 0;
+		s->squeezed_ms = 0;
 	if (!s->share && disk->disk_free_bytes < NO_BYTES)
 		s->share = disk->disk_bytes;
-	else if (!s->share || (!full && has_room && !s->squeezed))
+	else if (!s->share || (!full && has_room && !s->squeezed_ms))
 		s->share = share;
 	has_shrunk = share + disk->segment_bytes / 2 <= s->share;
 	/* Space that the store gives back afterwards does not make it a small disk. */
-	if (has_shrunk && !has_room)
+	if (has_shrunk && !has_room) {
 		s->squeezed = share;
+		if (!s->squeezed_ms)
+			s->squeezed_ms = node_now(n);
+	}
 	if (!full || !has_shrunk)
 		s->crowded_ms = 0;
 	else if (!s->crowded_ms)

@@ -6,8 +6,8 @@
  * between two reports.  Garbage counts once it is cleaned; a proposal that needs it waits.
  *
  * The fullest disk decides.  As long as the others are a majority (P6), a node is left out if it
- * is silent or cannot write at all, or if its disk is full and either it is still catching up or
- * another program has taken the space.
+ * is silent or cannot write at all, if its disk is full and it is still catching up, or if another
+ * program has filled its disk.
  *
  * A node whose own store has filled the disk while it was behind is overfull: the entries that free
  * space come after some that it cannot store.  The leader stops keeping the log for it, so that it
@@ -35,6 +35,8 @@ uint64_t node_space_reserved(const struct node *n) REQUIRES(n->mutex);
 uint64_t node_space_ready(const struct node *n) REQUIRES(n->mutex);
 /* Whether this node's own disk is the full one. */
 bool node_space_is_full(const struct node *n) REQUIRES(n->mutex);
+/* Whether another program has filled this node's disk, and has not given any of it back. */
+bool node_space_is_squeezed(const struct node *n) REQUIRES(n->mutex);
 
 /* The writer waits for space, or no longer does. */
 void node_space_set_blocked(struct node *n, bool blocked) REQUIRES(n->mutex);

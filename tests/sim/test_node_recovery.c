@@ -736,12 +736,7 @@ static void F56_foreign_fill_is_remembered_across_a_delete(void **state)
 	delete_from(3, 0);
 	run(30);
 	assert_true(free_bytes(2) > 2 * MIB);
-	/* A write is refused each time that the node runs out of the space that it has cleaned. */
-	for (uint32_t n = 0, refused = 0; n < 20 * MIB / CHUNK; n++)
-		if (put(3)) {
-			assert_true(++refused <= 5);
-			run(3);
-		}
+	put_many(3, 20 * MIB / CHUNK);
 	free_disk(2);
 	run(30);
 	end_healthy();
@@ -758,6 +753,32 @@ static void F56_foreign_fill_of_a_majority_refuses_writes(void **state)
 		fill_disk(id, 0);
 	run(10);
 	assert_int_equal(put(3), VS_ERR_NOSPC);
+	for (uint32_t id = 1; id <= 2; id++)
+		free_disk(id);
+	run(5);
+	end_healthy();
+}
+
+static void F56_a_crowded_majority_has_the_space_that_deletes_free(void **state)
+{
+	enum vs_err err = VS_OK;
+	uint32_t count;
+
+	(void)state;
+	begin(1, 0);
+	for (uint32_t id = 1; id <= 2; id++)
+		env_mem_set_capacity(mesh_disk(g.m, id), 64 * MIB);
+	put_many(3, 16 * MIB / CHUNK);
+	run(2);
+	for (uint32_t id = 1; id <= 2; id++)
+		fill_disk(id, 0);
+	run(10);
+	delete_from(3, 0);
+	run(30);
+	for (count = 0; count < 20 * MIB / CHUNK && !(err = put(3)); count++)
+		;
+	assert_int_equal(err, VS_ERR_NOSPC);
+	assert_true(count > 8 * MIB / CHUNK);
 	for (uint32_t id = 1; id <= 2; id++)
 		free_disk(id);
 	run(5);
@@ -811,6 +832,7 @@ int main(void)
 		cmocka_unit_test(F56_foreign_fill_leaves_the_node_out),
 		cmocka_unit_test(F56_foreign_fill_is_remembered_across_a_delete),
 		cmocka_unit_test(F56_foreign_fill_of_a_majority_refuses_writes),
+		cmocka_unit_test(F56_a_crowded_majority_has_the_space_that_deletes_free),
 		cmocka_unit_test(F56_overfull_node_returns_after_a_delete),
 	};
 
