@@ -90,6 +90,7 @@ static enum vs_err VS_MUST_USE remember(struct fs *fs, uint64_t id, const struct
 		fs->lock_owners++;
 	} else if (handle) {
 		/* The kernel reuses an owner, possibly before the release of its last handle. */
+		(*at)->lost_before |= (*at)->handle && (*at)->handle->lost && (*at)->pid == l->pid;
 		(*at)->handle = handle;
 	}
 	(*at)->write |= l->write;
@@ -181,6 +182,18 @@ static void note_epoch(struct fs *fs)
 	mutex_unlock(&t->mutex);
 }
 
+static void note_write_lock(struct fs *fs, uint64_t id, const struct object_lock *l)
+{
+	struct lock_table *t = fs->coherence->locks;
+	struct holder *h;
+
+	mutex_lock(&t->mutex);
+	h = *find(t, id, l->owner, l->flock);
+	if (h)
+		h->lost_before = false;
+	mutex_unlock(&t->mutex);
+}
+
 enum vs_err lock_take(struct fs *fs, struct vfs_call *c, uint64_t id, struct object_lock *want)
 {
 	struct object_lock there;
@@ -196,14 +209,19 @@ enum vs_err lock_take(struct fs *fs, struct vfs_call *c, uint64_t id, struct obj
 	}
 	if (!err)
 		note_epoch(fs);
+	if (!err && want->write)
+		note_write_lock(fs, id, want);
 	return err;
 }
 
 enum vs_err lock_take_with(struct fs *fs, struct vfs_call *c, struct vfs_handle *h,
 			   struct object_lock *want)
 {
-	enum vs_err err = remember(fs, h->inode->id, h, want);
+	enum vs_err err;
 
+	if (!h->locks)
+		guard_check_locks(fs, h->inode);
+	err = remember(fs, h->inode->id, h, want);
 	h->locks = true;
 	return err ? err : lock_take(fs, c, h->inode->id, want);
 }

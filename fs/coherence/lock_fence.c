@@ -13,13 +13,15 @@ struct suspect {
 	uint32_t pid;
 	uint32_t opener; /* of a flock, which the descendants of that thread share; or 0 */
 	bool write;
-	bool lost;      /* its handle knows it */
-	bool inherited; /* the caller did not take the lock itself */
+	bool lost; /* its handle knows it */
+	/* The caller has inherited the lock or asked for it anew, so only a successor stops it. */
+	bool lenient;
 };
 
 static struct suspect suspect_of(const struct fs *fs, const struct holder *h)
 {
 	const int64_t held_ns = fs->locks_held_ns;
+	const bool lost = h->handle && h->handle->lost;
 
 	return (struct suspect){.session = fs->session,
 				.id = h->id,
@@ -28,7 +30,8 @@ static struct suspect suspect_of(const struct fs *fs, const struct holder *h)
 				.pid = h->pid,
 				.opener = h->flock && h->handle ? h->handle->opener : 0,
 				.write = h->write,
-				.lost = h->handle && h->handle->lost};
+				.lost = lost || h->lost_before,
+				.lenient = !lost && h->lost_before};
 }
 
 /* The holders, unless none can have lost a lock before this epoch.  The caller frees *out. */
@@ -81,22 +84,21 @@ static bool shares_flock(const struct vfs_call *c, const struct suspect *s)
 	return s->opener && c->descends_from && c->descends_from(c->caller, s->opener);
 }
 
-/*
- * Whether the caller acts under the lost lock of s.  An exclusive flock that it has taken anew
- * replaces that lock, and a shared one is no successor.
- */
+/* Whether the caller acts under the lost lock of s.  One that it has taken anew is no successor. */
 static bool is_callers(const struct vfs_call *c, struct suspect *s, const struct suspect *all,
 		       uint32_t count)
 {
-	s->inherited = !c->is_process(c->caller, s->pid);
-	if (s->inherited && !shares_flock(c, s))
-		return false;
-	for (uint32_t n = 0; n < count; n++) {
-		if (all[n].id != s->id || all[n].lost || !shares_flock(c, &all[n]))
-			continue;
-		if (all[n].write && s->opener)
+	if (!c->is_process(c->caller, s->pid)) {
+		if (!shares_flock(c, s))
 			return false;
-		s->owner = all[n].owner;
+		s->lenient = true;
+	}
+	for (uint32_t n = 0; n < count; n++) {
+		if (all[n].id == s->id && !all[n].lost &&
+		    (c->is_process(c->caller, all[n].pid) || shares_flock(c, &all[n]))) {
+			s->owner = all[n].owner;
+			s->lenient = true;
+		}
 	}
 	return true;
 }
@@ -181,10 +183,11 @@ enum vs_err lock_check_write(struct fs *fs, const struct vfs_call *c, uint64_t i
 	if (!err && count)
 		err = record_get(fs, id, &raw, &o);
 	for (uint32_t n = 0; n < count && !err; n++) {
-		if (id == lost[n].id && check_successor(fs, &lost[n]))
+		if (lost[n].lenient && !check_successor(fs, &lost[n]))
+			continue;
+		if (id == lost[n].id)
 			err = VS_ERR_PERM;
-		is_quiet &= o.session == fs->session || o.ctime_ns <= lost[n].held_ns ||
-			    (lost[n].inherited && !check_successor(fs, &lost[n]));
+		is_quiet &= o.session == fs->session || o.ctime_ns <= lost[n].held_ns;
 	}
 	free(lost);
 	if (err || !count)

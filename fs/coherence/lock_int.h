@@ -15,7 +15,8 @@ struct holder {
 	int64_t since_ns; /* its first request */
 	uint32_t pid;
 	bool flock;
-	bool write; /* it has asked for a write lock */
+	bool write;       /* it has asked for a write lock */
+	bool lost_before; /* an earlier handle lost its locks, and it has had no write lock since */
 };
 
 struct lock_table {

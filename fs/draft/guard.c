@@ -14,13 +14,21 @@ static enum vs_err VS_MUST_USE require(struct fs *fs, struct txn *t, enum key_ki
 	return err == VS_ERR_NOENT ? VS_ERR_LOST : err;
 }
 
+/* The kernel writes mapped pages back through any handle. */
+static bool depends_on_locks(const struct inode *i, const struct vfs_handle *h)
+{
+	return h->locks || h->usage || handles_use(i, USAGE_MAP) ||
+	       (inode_draft(i) && h->written && !h->closed);
+}
+
 enum vs_err guard_txn_locks(struct fs *fs, struct txn *t, struct inode *i)
 {
 	enum vs_err err = i->locked ? require(fs, t, KEY_LOCK_HOLDER, i->id) : VS_OK;
 
 	if (err == VS_ERR_LOST) {
 		for (struct vfs_handle *h = i->handles; h; h = h->next)
-			h->lost = true;
+			if (depends_on_locks(i, h))
+				h->lost = true;
 		i->locked = false;
 	}
 	return err;
@@ -52,6 +60,15 @@ bool guard_lost_locks(struct fs *fs, const struct inode *i)
 	return i->locked && hold_find(fs, &k, KEY_LOCK_HOLDER, i->id) == VS_ERR_NOENT;
 }
 
+void guard_check_locks(struct fs *fs, struct inode *i)
+{
+	if (!guard_lost_locks(fs, i))
+		return;
+	inode_claim(&fs->table, i);
+	guard_check_session(fs, i);
+	inode_unclaim(&fs->table, i);
+}
+
 void guard_check_session(struct fs *fs, struct inode *i)
 {
 	struct txn unused;
@@ -59,7 +76,9 @@ void guard_check_session(struct fs *fs, struct inode *i)
 
 	txn_init(&unused);
 	err = guard_txn_locks(fs, &unused, i);
-	(void)!guard_outcome(fs, i, err ? err : require_session(fs, &unused, i));
+	/* Without unsaved changes, the other handles have nothing to report. */
+	if (inode_draft(i) || i->name == NAME_PENDING || i->name == NAME_TEMPORARY)
+		(void)!guard_outcome(fs, i, err ? err : require_session(fs, &unused, i));
 	txn_fini(&unused);
 }
 

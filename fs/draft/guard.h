@@ -16,7 +16,10 @@
 
 #include "fs/draft/data.h"
 
-/* Add the condition that the session still has its locks.  After VS_ERR_LOST no handle writes. */
+/*
+ * Add the condition that the session still has its locks.  After VS_ERR_LOST the handles with locks
+ * or unsaved bytes write no more.
+ */
 enum vs_err VS_MUST_USE guard_txn_locks(struct fs *fs, struct txn *t, struct inode *i);
 /* And the conditions of the draft, with o as the record.  VS_ERR_CHANGED: rebase it. */
 enum vs_err VS_MUST_USE guard_txn_draft(struct fs *fs, struct txn *t, struct inode *i,
@@ -34,5 +37,7 @@ void guard_give_up(struct fs *fs, struct inode *i, enum vs_err err);
 bool guard_lost_locks(struct fs *fs, const struct inode *i);
 /* Call before a new handle is added: what is lost by then costs only the older ones. */
 void guard_check_session(struct fs *fs, struct inode *i);
+/* The same before a handle writes or locks, if the locks have gone.  Call it without the claim. */
+void guard_check_locks(struct fs *fs, struct inode *i);
 
 #endif

@@ -90,20 +90,11 @@ static enum vs_err VS_MUST_USE read_dirty(struct fs *fs, struct inode *i, uint64
 	return err ? err : read_err;
 }
 
-/* Mark the handle as lost if its locks have gone. */
-static void check_locks(struct fs *fs, const struct vfs_handle *h)
-{
-	if (h->locks && guard_lost_locks(fs, h->inode)) {
-		inode_claim(&fs->table, h->inode);
-		guard_check_session(fs, h->inode);
-		inode_unclaim(&fs->table, h->inode);
-	}
-}
-
 /* Whether what the handle wrote is missing, or the lock that it reads under has gone. */
 static bool is_lost(struct fs *fs, const struct vfs_handle *h)
 {
-	check_locks(fs, h);
+	if (h->locks)
+		guard_check_locks(fs, h->inode);
 	return h->lost && (h->locks || h->flags & VFS_OPEN_WRITE);
 }
 
@@ -273,7 +264,7 @@ enum vs_err vfs_write_with(struct fs *fs, struct vfs_call *c, struct vfs_handle 
 	err = space_check(fs, len);
 	if (err && err != VS_ERR_NOSPC)
 		return err;
-	check_locks(fs, h);
+	guard_check_locks(fs, i);
 	inode_claim(&fs->table, i);
 	/* Neither failure concerns the draft, which may hold later writes of others. */
 	if ((h->lost || h->dropped) && !(flags & VFS_WRITE_BACK)) {

@@ -157,13 +157,13 @@ static enum vs_err VS_MUST_USE count_and_unlock(struct call *u, struct vfs_handl
 						struct object_lock *l, uint64_t *count)
 {
 	const uint64_t id = u->s->data.counter;
-	enum vs_err err = lock_take(u->fs, &u->c, id, l);
+	enum vs_err err = lock_take_with(u->fs, &u->c, h, l);
 
 	/* An owner that locks again and again gets a cached lock. */
 	for (uint32_t n = rnd_chance(&u->rnd, 1, 4) ? 6 : 0; n && !err; n--) {
 		err = vfs_unlock(u->fs, &u->c, h, l);
 		if (!err)
-			err = lock_take(u->fs, &u->c, id, l);
+			err = lock_take_with(u->fs, &u->c, h, l);
 	}
 	u->s->counts.cached_locks += !err && u->fs->coherence->cached_locks[id % LOCK_CACHES] == id;
 	if (!err)

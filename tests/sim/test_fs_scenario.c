@@ -357,7 +357,7 @@ static enum vs_err do_lock(struct scene *s)
 
 	if (!strcmp(s->word[0], "unlock"))
 		return vfs_unlock(s->f->fs, &s->c, s->f->h, &l);
-	err = lock_take(s->f->fs, &s->c, vfs_handle_id(s->f->h), &l);
+	err = lock_take_with(s->f->fs, &s->c, s->f->h, &l);
 	if (!err)
 		view_locked(s->f->fs, s->f->h);
 	return err;

@@ -181,6 +181,26 @@ static void the_first_write_after_a_lost_lock_fails(void **state)
 	expect_text(&w, id, "gld");
 }
 
+static void a_lost_lock_spares_the_other_descriptors_of_its_file(void **state)
+{
+	struct object_lock l = {.write = true, .owner = 8, .pid = 8};
+	uint64_t id = make_file(&w, OBJECT_ROOT, "f", "old");
+
+	(void)state;
+	for (uint32_t locks = 0; locks < 2; locks++) {
+		struct vfs_handle *h = open_id(&w, id, VFS_OPEN_WRITE), *lost = hold_lock(id, 7);
+
+		end_session();
+		if (locks)
+			OK(lock_take_with(w.fs, &w.c, h, &l));
+		put(&w, h, locks, "x");
+		close_handle(&w, h);
+		assert_int_equal(vfs_read(w.fs, lost, 0, &(char){0}, 1, &(size_t){0}), VS_ERR_LOST);
+		vfs_release(w.fs, lost);
+	}
+	expect_text(&w, id, "xxd");
+}
+
 static void writes_under_a_lost_lock_are_dropped(void **state)
 {
 	uint64_t lock = make_file(&w, OBJECT_ROOT, "lock", "l");
@@ -391,20 +411,21 @@ static void a_lost_lock_keeps_its_process_from_the_locked_file(void **state)
 	end_session();
 	env_mem_advance(w.env, 1000000);
 	h = open_id(&w, id, VFS_OPEN_WRITE);
-	OK(vfs_write(w.fs, &c, h, 0, "a", 1, false));
-	OK(vfs_flush(w.fs, &c, h));
-	OK(lock_take(other, &w.c, id, &l));
 	assert_int_equal(vfs_write(w.fs, &c, h, 0, "x", 1, false), VS_ERR_PERM);
+	OK(lock_take(other, &w.c, id, &l));
 	OK(vfs_open(other, &w.c, id, VFS_OPEN_WRITE, &next));
 	OK(vfs_write(other, &w.c, next, 0, "new", 3, false));
 	OK(vfs_flush(other, &w.c, next));
 	vfs_release(other, next);
+	/* The process asks for the lock anew, through another descriptor. */
+	OK(vfs_open(w.fs, &(struct vfs_call){.thread = 70}, id, 0, &again));
+	l.owner = l.pid = 70;
+	assert_int_equal(lock_take_with(w.fs, &w.c, again, &l), VS_ERR_BUSY);
 	assert_int_equal(vfs_open(w.fs, &c, id, VFS_OPEN_WRITE | VFS_OPEN_TRUNC, &next),
 			 VS_ERR_PERM);
 	expect_text(&w, id, "new");
-	/* The process takes the lock anew, through another descriptor. */
 	lock_close(other, id, 9, true);
-	again = hold_flock(id, 70, true);
+	OK(lock_take_with(w.fs, &w.c, again, &l));
 	OK(vfs_write(w.fs, &c, h, 0, "f", 1, false));
 	close_handle(&w, h);
 	expect_text(&w, id, "few");
@@ -412,8 +433,9 @@ static void a_lost_lock_keeps_its_process_from_the_locked_file(void **state)
 	vfs_release(w.fs, lost);
 }
 
-static void a_lost_lock_keeps_its_process_from_what_the_successor_left(void **state)
+static void a_lost_record_lock_keeps_its_process_from_the_file_until_it_locks_anew(void **state)
 {
+	struct object_lock ofd = {.write = true, .owner = 8, .pid = 7};
 	uint64_t id = make_file(&w, OBJECT_ROOT, "f", "old");
 	struct vfs_handle *lost = hold_lock(id, 7), *h;
 	uint32_t pid = 7;
@@ -427,7 +449,40 @@ static void a_lost_lock_keeps_its_process_from_what_the_successor_left(void **st
 	OK(vfs_flush(other, &w.c, h));
 	vfs_release(other, h);
 	assert_int_equal(vfs_open(w.fs, &c, id, VFS_OPEN_WRITE | VFS_OPEN_TRUNC, &h), VS_ERR_PERM);
-	expect_text(&w, id, "new");
+	h = open_id(&w, id, VFS_OPEN_WRITE);
+	OK(lock_take_with(w.fs, &w.c, h, &ofd));
+	OK(vfs_write(w.fs, &c, h, 0, "f", 1, false));
+	close_handle(&w, h);
+	expect_text(&w, id, "few");
+	vfs_release(w.fs, lost);
+}
+
+/* All descriptors of a process have one owner for fcntl locks. */
+static void a_refused_request_does_not_make_up_for_a_lost_lock(void **state)
+{
+	struct object_lock mine = {.write = true, .owner = 7, .pid = 7};
+	struct object_lock theirs = {.write = true, .owner = 9};
+	uint64_t db = make_file(&w, OBJECT_ROOT, "db", "d");
+	struct vfs_handle *lost = hold_lock(db, 7), *h;
+	uint32_t pid = 7;
+	struct vfs_call c = {.is_process = is_process, .caller = &pid};
+
+	(void)state;
+	(void)make_file(&w, OBJECT_ROOT, "journal", "");
+	end_session();
+	OK(lock_take(other, &w.c, db, &theirs));
+	h = open_id(&w, db, VFS_OPEN_WRITE);
+	assert_int_equal(lock_take_with(w.fs, &w.c, h, &mine), VS_ERR_BUSY);
+	assert_int_equal(vfs_unlink(w.fs, &c, OBJECT_ROOT, nm("journal")), VS_ERR_LOST);
+	assert_int_equal(vfs_write(w.fs, &c, h, 0, "x", 1, false), VS_ERR_PERM);
+	/* One that is granted does, even while another owner locks other bytes. */
+	lock_close(other, db, 9, false);
+	OK(lock_take_with(w.fs, &w.c, h, &mine));
+	theirs.start = theirs.end = 1;
+	OK(lock_take(other, &w.c, db, &theirs));
+	OK(vfs_unlink(w.fs, &c, OBJECT_ROOT, nm("journal")));
+	lock_close(other, db, 9, false);
+	vfs_release(w.fs, h);
 	vfs_release(w.fs, lost);
 }
 
@@ -689,6 +744,7 @@ int main(void)
 		T(locks_against_model),
 		T(locks_end_with_session),
 		T(the_first_write_after_a_lost_lock_fails),
+		T(a_lost_lock_spares_the_other_descriptors_of_its_file),
 		T(writes_under_a_lost_lock_are_dropped),
 		T(a_lost_lock_keeps_its_process_from_the_successors_names),
 		T(a_new_file_that_ended_with_the_session_reads_as_lost),
@@ -696,7 +752,8 @@ int main(void)
 		T(a_lost_lock_leaves_its_process_the_files_that_it_wrote_before),
 		T(a_lost_flock_stops_a_script_while_another_holds_it),
 		T(a_lost_lock_keeps_its_process_from_the_locked_file),
-		T(a_lost_lock_keeps_its_process_from_what_the_successor_left),
+		T(a_lost_record_lock_keeps_its_process_from_the_file_until_it_locks_anew),
+		T(a_refused_request_does_not_make_up_for_a_lost_lock),
 		T(a_lost_shared_lock_has_no_successor_among_readers),
 		T(late_release_keeps_the_next_lock),
 		T(a_close_announces_the_release),
