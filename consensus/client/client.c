@@ -332,6 +332,11 @@ static enum vs_err VS_MUST_USE await_session(struct client *c, char why[CHANNEL_
 		if (*c->stats.problem)
 			memcpy(why, c->stats.problem, CHANNEL_WHY_MAX);
 	}
+	if (err == VS_ERR_TIMEOUT && c->wire && !*why)
+		snprintf(why, CHANNEL_WHY_MAX,
+			 "%.63s: it gave no session in time; it may wait for a majority, or for "
+			 "members to be upgraded to feature level 3",
+			 c->stats.address);
 	c->base.chunk_bytes = c->status.chunk_bytes;
 	mutex_unlock(&c->mutex);
 	return err;

@@ -9,8 +9,11 @@ bool client_take_status(struct client *c, struct reader *r)
 
 	if (!wire_status_decode(r, &status))
 		return false;
-	/* A member that is still joining may know neither of these. */
-	if (!status.members.count || !c->attached)
+	/*
+	 * A member that is still joining may know neither of these.  One that cannot give this
+	 * client its first session tells it whom else to ask.
+	 */
+	if (!status.members.count || (!c->attached && (c->began || status.flags & WIRE_KEEPS_UP)))
 		status.members = c->status.members;
 	if (!c->attached)
 		status.cluster = c->status.cluster;

@@ -103,6 +103,18 @@ static enum vs_err VS_MUST_USE attach(struct connection *c, struct session *sess
 	return VS_OK;
 }
 
+/* The status names the other members. */
+static void refer_to_others(struct connection *c)
+{
+	struct wire_message *m = wire_message_new(WIRE_STATUS, WIRE_STATUS_MAX);
+	struct wire_status status;
+
+	status_measure(c->service, &status);
+	if (m)
+		status_encode(c, status, &m->body);
+	wire_queue(c->wire, m);
+}
+
 static void serve_attach(struct connection *c, const struct wire_message *request)
 {
 	struct service *s = c->service;
@@ -133,6 +145,8 @@ static void serve_attach(struct connection *c, const struct wire_message *reques
 	reply = wire_message_new(WIRE_REPLY, 16 + 16 * WIRE_TOKENS + WIRE_STATUS_MAX);
 	if (reply)
 		reply->status = attach(c, &session, era, history, reply);
+	if (reply && reply->status == VS_ERR_NO_QUORUM)
+		refer_to_others(c);
 	mutex_lock(&s->mutex);
 	if (reply && !reply->status) {
 		c->session = session;

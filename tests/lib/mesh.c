@@ -471,6 +471,8 @@ void mesh_new_with(const struct mesh_config *config, struct mesh **out)
 	for (uint32_t id = 1; id <= config->count; id++) {
 		struct member one = {.id = id, .role = MEMBER_VOTER};
 
+		if (config->one_address)
+			snprintf(one.addr, sizeof one.addr, "%u", id);
 		vs_assert(membership_set(&m->members, &one) == VS_OK);
 	}
 	for (uint32_t id = 1; id <= MESH_MOUNTS; id++)

@@ -32,6 +32,7 @@ struct mesh_config {
 	uint32_t chunk_bytes;        /* 0: 64 KiB */
 	uint32_t client_cache_bytes; /* 0: 1 MiB */
 	uint64_t seed;               /* of disks and network */
+	bool one_address;            /* clients are given one, and learn the others */
 	bool scrubs;                 /* nodes scrub when they are asked to, as the daemon does */
 	bool heals; /* likewise, they rebuild a damaged store, also when they start */
 	/*

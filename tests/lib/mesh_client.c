@@ -19,7 +19,7 @@ struct client_config mesh_client_config(struct mesh *m, uint32_t id, uint32_t me
 {
 	const struct mesh_config *c = &m->config;
 	struct mesh_node *n = &m->node[id];
-	struct client_config cc = {.seed_count = c->count,
+	struct client_config cc = {.seed_count = c->one_address ? 1 : c->count,
 				   .dialer = {mesh_dial, n},
 				   .env = env_mem_env(n->disk),
 				   .cache_bytes = c->client_cache_bytes ? c->client_cache_bytes

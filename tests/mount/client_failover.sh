@@ -43,6 +43,7 @@ cl_form 3 feature-level=2
 upgrade 1
 upgrade 2
 vs_expect 1 'feature level' veristore "veristore://$(cl_addr 1)" "$MNT" -o timeout=120
+vs_expect 1 'feature level' veristore "veristore://$(cl_addr 1)" "$MNT" -o timeout=2
 upgrade 3
 vs_wait 60 is_upgraded || fail "the feature level does not rise"
 client_start a 1 timeout=120
