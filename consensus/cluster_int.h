@@ -58,6 +58,12 @@ struct rebuild {
 	bool held; /* it would be wanted, but the node is read-only */
 };
 
+/* Since when a leader has seen a member stalled while a majority was not. */
+struct stall {
+	uint32_t id; /* 0: it is not */
+	uint64_t term, since_ns;
+};
+
 struct cluster {
 	struct cluster_config cfg;
 	struct cluster_owner owner;
@@ -75,6 +81,7 @@ struct cluster {
 	atomic_bool entered;  /* this life is in the node's record */
 	atomic_bool expelled; /* a peer refused this node for good; the reason is logged */
 	bool must_join;
+	struct stall stall[MEMBERS_MAX]; /* used by cluster_tend only */
 
 	/* Guards these once the transport runs; held while the file is written. */
 	struct mutex identity_mutex;

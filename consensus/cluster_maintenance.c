@@ -368,6 +368,35 @@ static enum vs_err enter_again(struct cluster *c)
 	return VS_OK;
 }
 
+static bool majority_works(const struct node_status *st)
+{
+	uint32_t voters = 0, working = 0;
+
+	for (const struct node_peer *p = st->peer; p < st->peer + st->count; p++) {
+		voters += p->member == MEMBER_VOTER;
+		working += p->member == MEMBER_VOTER && p->known &&
+			   !(p->health.faults & NODE_FAULT_STALLED);
+	}
+	return 2 * working > voters;
+}
+
+/* A node that cannot apply entries still answers, but cannot release its locks. */
+static bool stays_stalled(struct cluster *c, const struct node_status *st, uint32_t position)
+{
+	const struct node_peer *p = &st->peer[position];
+	const uint64_t now = store_mono_ns(c->store);
+	struct stall *s = &c->stall[position];
+
+	if (!(p->health.faults & NODE_FAULT_STALLED) || !majority_works(st))
+		*s = (struct stall){0};
+	else if (s->id != p->id || s->term != st->term)
+		*s = (struct stall){p->id, st->term, now};
+	if (!s->id || now - s->since_ns < c->cfg.lease_ms * UINT64_C(1000000))
+		return false;
+	s->id = 0; /* the node may begin again before its next report */
+	return true;
+}
+
 /* The term in which this node, as the leader, finds that node id stays away; 0: it does not. */
 static uint64_t term_of_absence(struct cluster *c, uint32_t id)
 {
@@ -377,7 +406,9 @@ static uint64_t term_of_absence(struct cluster *c, uint32_t id)
 	if (st.role != RAFT_LEADER)
 		return 0;
 	for (uint32_t i = 0; i < st.count; i++)
-		if (st.peer[i].id == id && (id == st.id || st.peer[i].contact_ms < c->cfg.lease_ms))
+		if (st.peer[i].id == id &&
+		    (id == st.id ||
+		     (st.peer[i].contact_ms < c->cfg.lease_ms && !stays_stalled(c, &st, i))))
 			return 0;
 	return st.term;
 }

@@ -412,16 +412,62 @@ static void a_session_expires_although_its_member_has_a_full_disk(void **state)
 	mesh_free(g.m);
 }
 
+static void the_address_of_a_member_with_a_full_disk_is_enough(void **state)
+{
+	struct group g;
+
+	(void)state;
+	begin_from(&g, (struct mesh_config){.count = 3, .one_address = true}, false);
+	mesh_stop(g.m, A);
+	env_mem_set_capacity(mesh_disk(g.m, g.member), 1);
+	mesh_fill(g.m, mesh_leader(g.m), 4u << 20);
+	pass_ms(SESSION_MS);
+	OK(mesh_try_start(g.m, A));
+	assert_int_not_equal(status_of(&g, A).member, g.member);
+	env_mem_set_capacity(mesh_disk(g.m, g.member), 0);
+	mesh_free(g.m);
+}
+
+/* It answers the leader, but can neither use its locks nor release them. */
+static void a_member_that_stays_stalled_loses_its_locks(void **state)
+{
+	struct vfs_handle *h, *rival;
+	struct group g;
+	uint64_t file;
+
+	(void)state;
+	begin(&g);
+	file = write_file(&g, g.member, OBJECT_ROOT, "f", 10);
+	h = open_file(&g, g.member, file, 0);
+	rival = open_file(&g, B, file, 0);
+	OK(lock(&g, g.member, h));
+	env_mem_set_capacity(mesh_disk(g.m, g.member), 1);
+	mesh_fill(g.m, mesh_leader(g.m), 4u << 20);
+	assert_int_equal(lock(&g, B, rival), VS_ERR_BUSY);
+	pass_ms(3 * SESSION_MS);
+	OK(lock(&g, B, rival));
+	env_mem_set_capacity(mesh_disk(g.m, g.member), 0);
+	pass_ms(2 * SESSION_MS);
+	assert_int_equal(vfs_read(g.fs[g.member], h, 0, &(char){0}, 1, &(size_t){0}), VS_ERR_LOST);
+	(void)write_file(&g, g.member, OBJECT_ROOT, "later", 10);
+	vfs_release(g.fs[g.member], h);
+	vfs_release(g.fs[B], rival);
+	mesh_free(g.m);
+}
+
 static void sessions_last_while_most_disks_are_full(void **state)
 {
 	static const uint8_t data[64u << 10];
 	struct replica *leader;
 	struct txn_result result;
+	struct vfs_handle *h;
 	struct group g;
 	struct txn t;
 
 	(void)state;
 	begin(&g);
+	h = open_file(&g, g.member, write_file(&g, g.member, OBJECT_ROOT, "f", 10), 0);
+	OK(lock(&g, g.member, h));
 	env_mem_set_capacity(mesh_disk(g.m, g.member), 1);
 	env_mem_set_capacity(mesh_disk(g.m, g.other), 1);
 	leader = mesh_replica(g.m, mesh_leader(g.m));
@@ -440,6 +486,8 @@ static void sessions_last_while_most_disks_are_full(void **state)
 	OK(vfs_fresh(g.fs[A]));
 	OK(vfs_fresh(g.fs[B]));
 	assert_int_equal(status_of(&g, A).sessions_lost + status_of(&g, B).sessions_lost, 0);
+	OK(vfs_read(g.fs[g.member], h, 0, &(char){0}, 1, &(size_t){0}));
+	vfs_release(g.fs[g.member], h);
 	mesh_free(g.m);
 }
 
@@ -670,6 +718,8 @@ int main(void)
 		cmocka_unit_test(a_directory_opens_without_a_member),
 		cmocka_unit_test(a_client_that_returns_has_lost_only_locks_and_unsaved_data),
 		cmocka_unit_test(a_session_expires_although_its_member_has_a_full_disk),
+		cmocka_unit_test(the_address_of_a_member_with_a_full_disk_is_enough),
+		cmocka_unit_test(a_member_that_stays_stalled_loses_its_locks),
 		cmocka_unit_test(sessions_last_while_most_disks_are_full),
 		cmocka_unit_test(an_unmount_ends_the_session_at_once),
 		cmocka_unit_test(a_client_does_not_attach_to_a_restored_cluster),
