@@ -23,7 +23,7 @@ END {
 	printf "<svg xmlns=\"http://www.w3.org/2000/svg\" width=\"760\" height=\"%d\"", bottom + 28
 	print " font-family=\"sans-serif\" font-size=\"13\">"
 	print "<rect width=\"100%\" height=\"100%\" fill=\"white\"/>"
-	text(380, 20, "middle", "Three nodes, through a follower: speed relative to the best peer")
+	text(380, 20, "middle", "Three nodes, through a client: speed relative to the best peer")
 	for (tick = 0.25; tick <= 64; tick *= 4) {
 		printf "<path d=\"M%d 34V%d\" stroke=\"%s\"/>\n", position(tick), bottom,
 			tick == 1 ? "black" : "#ddd"
