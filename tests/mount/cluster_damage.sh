@@ -69,7 +69,7 @@ vs_expect 3 DAMAGED cl_admin 2 scrub
 cl_logged 2 'it will be rebuilt'
 vs_wait 60 eval "cl_admin 3 health | grep -q 'node 2 has damaged'" || fail "the damage is not reported"
 cl_start 1
-cl_logged 2 'takes the place'
+cl_logged 2 'rebuilding this node'
 vs_wait 120 cl_admin 3 health >/dev/null || fail "the nodes do not heal"
 
 # Every block of one file has two good copies, and another file has none.
