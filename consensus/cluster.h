@@ -37,7 +37,8 @@ enum cluster_feature {
 	CLUSTER_FEATURE_SPLIT_BLOCKS = 3, /* extents that begin or end inside a block */
 	CLUSTER_FEATURE_RESERVATIONS = 3, /* lease/witness.h */
 	CLUSTER_FEATURE_CLIENTS = 3,      /* service/session.h */
-	CLUSTER_FEATURE_LATEST = CLUSTER_FEATURE_FRAMED_PACKS,
+	CLUSTER_FEATURE_OWNERS = 4,       /* owner records of files, and expired locks */
+	CLUSTER_FEATURE_LATEST = CLUSTER_FEATURE_OWNERS,
 };
 
 typedef void cluster_receive_fn(void *receiver, uint32_t from, uint16_t kind, uint64_t token,

@@ -42,11 +42,11 @@ upgrade 2
 level_is 1 1 || fail "the level rose while node 3 did not support it"
 upgrade 3
 for i in 1 2 3; do
-	vs_wait 60 level_is $i 3 || fail "the level does not rise on node $i"
+	vs_wait 60 level_is $i 4 || fail "the level does not rise on node $i"
 done
 
 cl_stop 3
-cl_refused 3 "node=3,cluster=$CL_MEMBERS,feature-level=1" 'feature level 3'
+cl_refused 3 "node=3,cluster=$CL_MEMBERS,feature-level=1" 'feature level 4'
 cl_refused 4 "node=4@$(cl_addr 4),join=$(cl_addr 1),feature-level=1" 'feature level'
 [ "$(cl_number 1 nodes)" = 3 ] || fail "the refused node became a member"
 
