@@ -118,7 +118,15 @@ bool cluster_reserve(struct cluster *c, uint64_t epoch, uint32_t slot, uint64_t 
 						? roster_find(&r, c->cfg.id)
 						: NULL;
 
-	return h && h->joined <= epoch && witness_reserve(c->witness, h->joined, slot, object, t);
+	return h && h->joined <= epoch &&
+	       witness_reserve(c->witness, LEASE_SELF, h->joined, slot, object, t);
+}
+
+static bool has_create(void *arg, const struct roster *r, uint64_t party, uint64_t dir)
+{
+	const struct cluster *c = arg;
+
+	return witness_has_create(c->witness, r, party, dir);
 }
 
 static enum vs_err recover(void *arg, const struct roster *r, const struct roster_holder *h)
@@ -187,6 +195,13 @@ static enum vs_err admit_session(void *arg, uint64_t session, const struct vs_ca
 	return cluster_require_feature(c, CLUSTER_FEATURE_CLIENTS, &blocker);
 }
 
+static bool knows_owners(void *arg)
+{
+	const struct cluster *c = arg;
+
+	return cluster_feature_level(c->store) >= CLUSTER_FEATURE_OWNERS;
+}
+
 static bool sessions_keep_up(void *arg)
 {
 	return cluster_sessions_keep_up(arg);
@@ -208,6 +223,7 @@ static enum vs_err make_service(struct cluster *c, struct node *n)
 					  .questions = &c->questions,
 					  .space = c->owner.space,
 					  .admit = admit_session,
+					  .knows_owners = knows_owners,
 					  .sessions_keep_up = sessions_keep_up,
 					  .news = service_told,
 					  .arg = c};
@@ -247,6 +263,7 @@ static enum vs_err make_node(struct cluster *c)
 				  .recover = recover,
 				  .recall_clients = recall_clients,
 				  .clients_reserve = clients_reserve,
+				  .has_create = has_create,
 				  .arg = c};
 	enum vs_err err;
 
@@ -260,8 +277,11 @@ static enum vs_err make_node(struct cluster *c)
 	err = node_new(&nc, &lc.node);
 	if (!err) {
 		calls_connect(&c->calls, c->cfg.id, &c->net, node_first_session(lc.node));
-		c->witness = witness_new(c->store, lc.node, &c->calls, c->session);
-		err = c->witness ? lease_new(&lc, &c->lease) : VS_ERR_NOMEM;
+		err = lease_new(&lc, &c->lease);
+	}
+	if (!err) {
+		c->witness = witness_new(c->store, lc.node, &c->calls, c->lease, c->session);
+		err = c->witness ? VS_OK : VS_ERR_NOMEM;
 	}
 	if (!err)
 		err = make_service(c, lc.node);

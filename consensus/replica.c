@@ -69,6 +69,11 @@ enum vs_err replica_allow_split_blocks(struct replica *r)
 	return err;
 }
 
+bool replica_knows_owners(struct replica *r)
+{
+	return r->ops->knows_owners(r);
+}
+
 bool replica_has_leader(struct replica *r)
 {
 	return r->ops->has_leader(r);

@@ -37,6 +37,8 @@ bool replica_clustered(const struct replica *r);
 bool replica_has_leader(struct replica *r);
 /* Background work that adds or deletes anything asks this first. */
 bool replica_is_read_only(struct replica *r);
+/* Whether every member accepts owner records (object_owner.h). */
+bool replica_knows_owners(struct replica *r);
 /* The largest chunk: a power of two that never changes. */
 uint32_t replica_chunk_bytes(struct replica *r);
 /* The clock of leases.  It keeps running while the machine is suspended. */

@@ -109,6 +109,13 @@ static bool knows_split_blocks(struct replica *replica)
 	return !r->cluster || cluster_feature_level(r->store) >= CLUSTER_FEATURE_SPLIT_BLOCKS;
 }
 
+static bool knows_owners(struct replica *replica)
+{
+	const struct local_replica *r = local_replica_of(replica);
+
+	return r->cluster && cluster_feature_level(r->store) >= CLUSTER_FEATURE_OWNERS;
+}
+
 static void local_sync_async(struct replica *replica, struct sync_waiter *w)
 {
 	struct local_replica *r = local_replica_of(replica);
@@ -431,5 +438,6 @@ const struct replica_ops replica_local_ops = {
 	.wait_for_space = local_wait_for_space,
 	.kick = local_kick,
 	.snapshot_close = snapshot_keyspace_close,
+	.knows_owners = knows_owners,
 	.knows_split_blocks = knows_split_blocks,
 };

@@ -38,6 +38,7 @@ struct replica_ops {
 	bool (*wait_for_space)(struct replica *r);
 	void (*kick)(struct replica *r);
 	void (*snapshot_close)(struct keyspace *view);
+	bool (*knows_owners)(struct replica *r);
 	/* Whether every member can read split blocks. */
 	bool (*knows_split_blocks)(struct replica *r);
 };

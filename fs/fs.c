@@ -38,6 +38,7 @@ static void deallocate(struct fs *fs)
 	inode_table_fini(&fs->table);
 	worker_fini(&fs->committer);
 	worker_fini(&fs->sweeper);
+	worker_fini(&fs->handover);
 	cond_fini(&fs->admission->idle);
 	mutex_fini(&fs->admission->mutex);
 	opstats_fini(&fs->admission->ops);
@@ -69,6 +70,7 @@ enum vs_err fs_new(const struct fs_config *config, struct fs **out)
 	vs_assert(fs->chunk_bytes <= STEP_BYTES && fs->chunk_bytes % WBUF_BLOCK == 0);
 	worker_init(&fs->committer);
 	worker_init(&fs->sweeper);
+	worker_init(&fs->handover);
 	mutex_init(&fs->admission->mutex);
 	cond_init(&fs->admission->idle);
 	opstats_init(&fs->admission->ops);
@@ -95,10 +97,6 @@ static uint32_t committer_step(void *arg, bool timed_out)
 	uint32_t tick_ms = (fs->config.commit_ms + COMMITTER_TICKS - 1) / COMMITTER_TICKS;
 
 	notify_run(fs);
-	if (fs_enter(fs)) {
-		committer_hand_over(fs);
-		fs_leave(fs);
-	}
 	if (!tick_ms)
 		return WORKER_IDLE;
 	/* Frequent wake-ups must not put the commits off. */
@@ -112,6 +110,19 @@ static uint32_t committer_step(void *arg, bool timed_out)
 	return tick_ms;
 }
 
+static uint32_t handover_step(void *arg, bool timed_out)
+{
+	enum { RETRY_MS = 1 };
+	bool left = false;
+
+	(void)timed_out;
+	if (fs_enter(arg)) {
+		left = committer_hand_over(arg);
+		fs_leave(arg);
+	}
+	return left ? RETRY_MS : WORKER_IDLE;
+}
+
 void fs_step(struct fs *fs)
 {
 	notify_run(fs);
@@ -121,6 +132,7 @@ void fs_step(struct fs *fs)
 static void stop_threads(struct fs *fs)
 {
 	(void)worker_stop(&fs->committer);
+	(void)worker_stop(&fs->handover);
 	sweeper_stop(fs);
 	stage_stop(fs);
 	cache_stop(fs);
@@ -160,6 +172,8 @@ enum vs_err fs_resume(struct fs *fs)
 	mutex_unlock(&fs->admission->mutex);
 	if (!err)
 		err = worker_start(&fs->committer, committer_step, fs);
+	if (!err && fs->grace_ms)
+		err = worker_start(&fs->handover, handover_step, fs);
 	if (err)
 		stop_threads(fs);
 	return err;
@@ -221,6 +235,7 @@ enum vs_err fs_free(struct fs *fs)
 	struct inode *i;
 
 	(void)worker_stop(&fs->committer);
+	(void)worker_stop(&fs->handover);
 	sweeper_stop(fs);
 	fs->ending = true;
 	err = commit_open_files(fs);

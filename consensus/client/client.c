@@ -67,6 +67,17 @@ static bool knows_split_blocks(struct replica *r)
 	return true;
 }
 
+static bool knows_owners(struct replica *replica)
+{
+	struct client *c = client_of(replica);
+	bool knows;
+
+	mutex_lock(&c->mutex);
+	knows = c->status.flags & WIRE_KNOWS_OWNERS;
+	mutex_unlock(&c->mutex);
+	return knows;
+}
+
 static enum vs_err ids(struct replica *r, struct replica_ids *out)
 {
 	struct client *c = client_of(r);
@@ -255,6 +266,7 @@ static const struct replica_ops ops = {
 	.snapshot_open = client_snapshot_open,
 	.snapshot_close = client_snapshot_close,
 	.chunk_is_evicted = client_chunk_is_evicted,
+	.knows_owners = knows_owners,
 	.knows_split_blocks = knows_split_blocks,
 	.set_observer = set_observer,
 	.ask = ask,

@@ -233,6 +233,16 @@ bool lease_recall(struct lease *l, uint64_t party, bool visible, const struct le
 	return done;
 }
 
+bool lease_try_recall(struct lease *l, uint64_t party, uint64_t id)
+{
+	bool done;
+
+	mutex_lock(&l->mutex);
+	done = lease_recall(l, party, true, &(struct lease_change){.id = id});
+	mutex_unlock(&l->mutex);
+	return done;
+}
+
 void lease_on_announce(struct lease *l, uint32_t from, uint64_t token, struct bytes body)
 {
 	struct reader r = reader_of(body.p, body.len);
@@ -314,6 +324,8 @@ struct lease_cover lease_covers(struct lease *l, uint64_t party, uint64_t id)
 		cover.epoch = l->roster.epoch;
 		cover.joined = l->joined;
 		l->mark_hit |= id && !cover.object;
+		cover.object =
+			cover.object && !l->cfg.has_create(l->cfg.arg, &l->roster, party, id);
 	}
 	/* Another node may already see a change of this one that is not applied here. */
 	lease_changes_uncover(l->proposed, id, &cover.object, &cover.names);

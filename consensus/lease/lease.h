@@ -48,6 +48,8 @@ struct lease_config {
 	bool (*recall_clients)(void *arg, uint64_t party, const struct lease_change *c);
 	/* Whether a client has a reservation under this node's lease. */
 	bool (*clients_reserve)(void *arg);
+	/* See witness_has_create.  Must not call the lease. */
+	bool (*has_create)(void *arg, const struct roster *r, uint64_t party, uint64_t dir);
 	void *arg;
 };
 
@@ -102,6 +104,9 @@ struct lease_cover {
 };
 /* Does not block; counts as a use of the lease. */
 struct lease_cover lease_covers(struct lease *l, uint64_t party, uint64_t id);
+/* Recall an object from all parties of this node but that one.  Does not block.  False: not done.
+ */
+bool lease_try_recall(struct lease *l, uint64_t party, uint64_t id);
 /* A read barrier that also renews the lease.  cancel may be NULL. */
 enum vs_err VS_MUST_USE lease_barrier(struct lease *l, const struct vs_cancel *cancel);
 

@@ -1,4 +1,5 @@
 #include "consensus/lease/witness.h"
+#include "consensus/lease/lease_int.h"
 
 #include <stdlib.h>
 
@@ -14,7 +15,8 @@ struct reservation {
 	struct reservation *next;
 	uint32_t holder, slot;
 	uint64_t joined, sequence, object, session;
-	uint64_t index; /* the holder had applied this entry, so the create comes later */
+	uint64_t dir, party; /* of one that was accepted; a collected one has no dir */
+	uint64_t index;      /* the holder had applied this entry, so the create comes later */
 	size_t len;
 	uint8_t encoded[]; /* with the header */
 };
@@ -23,6 +25,7 @@ struct witness {
 	struct store *store;
 	struct node *node;
 	struct calls *calls;
+	struct lease *lease;
 	uint64_t session;
 	uint64_t first_index; /* earlier entries were applied without this witness */
 	_Atomic uint64_t sequence;
@@ -33,7 +36,8 @@ struct witness {
 	uint64_t written[WRITTEN_SLOTS] GUARDED_BY(mutex);
 };
 
-struct witness *witness_new(struct store *s, struct node *n, struct calls *calls, uint64_t session)
+struct witness *witness_new(struct store *s, struct node *n, struct calls *calls,
+			    struct lease *lease, uint64_t session)
 {
 	struct witness *w = calloc(1, sizeof *w);
 
@@ -42,6 +46,7 @@ struct witness *witness_new(struct store *s, struct node *n, struct calls *calls
 	w->store = s;
 	w->node = n;
 	w->calls = calls;
+	w->lease = lease;
 	w->session = session;
 	w->first_index = store_last_index(s);
 	mutex_init(&w->mutex);
@@ -125,15 +130,42 @@ static void drop_ended(struct witness *w, const struct roster *roster) REQUIRES(
 	}
 }
 
+bool witness_has_create(struct witness *w, const struct roster *roster, uint64_t party,
+			uint64_t dir)
+{
+	bool found = false;
+
+	mutex_lock(&w->mutex);
+	drop_ended(w, roster);
+	for (const struct reservation *r = w->first; r && dir && !found; r = r->next)
+		found = r->dir == dir && r->party != party;
+	mutex_unlock(&w->mutex);
+	return found;
+}
+
+static void note_dir(void *dir, const struct txn_effect *e)
+{
+	if (e->kind == TXN_NAME_ADDED)
+		*(uint64_t *)dir = e->object;
+}
+
 /* A reservation that arrives after its create could bring back a file that was removed since. */
-static bool accept(struct witness *w, uint32_t holder, struct bytes encoded) EXCLUDES(w->mutex)
+static bool accept(struct witness *w, uint32_t holder, uint64_t party, struct bytes encoded)
+	EXCLUDES(w->mutex)
 {
 	struct reservation *r = decode(holder, &encoded);
 	struct roster roster;
 	const struct roster_holder *h =
 		!r || roster_load(w->store, &roster) ? NULL : roster_find(&roster, holder);
 	bool kept = h && h->joined == r->joined && !h->revoked && r->index >= w->first_index;
+	uint64_t dir = 0;
 
+	if (kept) {
+		txn_decode_effects(bytes_of(r->encoded + HEADER_LEN, r->len - HEADER_LEN), note_dir,
+				   &dir);
+		r->dir = dir;
+		r->party = party;
+	}
 	mutex_lock(&w->mutex);
 	kept = kept && roster.epoch >= w->collected_epoch &&
 	       r->index >= w->written[r->object % WRITTEN_SLOTS];
@@ -144,7 +176,7 @@ static bool accept(struct witness *w, uint32_t holder, struct bytes encoded) EXC
 		free(r);
 	}
 	mutex_unlock(&w->mutex);
-	return kept;
+	return kept && lease_try_recall(w->lease, party, dir);
 }
 
 struct applied {
@@ -196,22 +228,47 @@ static bool vote(struct vote *v, uint32_t id)
 
 /* --- reserving --- */
 
-static bool on_kept(void *arg, uint32_t from, struct bytes reply)
+struct reserving {
+	struct vote vote;
+	struct roster roster;
+	uint32_t awaited; /* a bit for each holder of the roster */
+	bool has_majority;
+};
+
+static uint32_t holder_bit(const struct roster *roster, uint32_t node)
 {
-	return reply.len == 1 && *(const uint8_t *)reply.p && vote(arg, from);
+	const struct roster_holder *h = roster_find(roster, node);
+
+	return h ? 1u << (h - roster->holder) : 0;
 }
 
-bool witness_reserve(struct witness *w, uint64_t joined, uint32_t slot, uint64_t object,
-		     const struct txn *t)
+static bool is_reserved(const struct reserving *r)
+{
+	return r->has_majority && !r->awaited;
+}
+
+static bool on_kept(void *arg, uint32_t from, struct bytes reply)
+{
+	struct reserving *r = arg;
+
+	if (reply.len != 1 || !*(const uint8_t *)reply.p)
+		return r->awaited & holder_bit(&r->roster, from);
+	r->awaited &= ~holder_bit(&r->roster, from);
+	r->has_majority = vote(&r->vote, from);
+	return is_reserved(r);
+}
+
+bool witness_reserve(struct witness *w, uint64_t party, uint64_t joined, uint32_t slot,
+		     uint64_t object, const struct txn *t)
 {
 	uint8_t encoded[HEADER_LEN + TXN_LEN_MAX];
 	struct iovec body = {encoded, HEADER_LEN + t->len};
-	struct vote v = {.w = w};
+	struct reserving r = {.vote.w = w};
 	struct peer_call call = {.kind = NODE_RESERVE,
 				 .body = &body,
 				 .body_count = 1,
 				 .on_reply = on_kept,
-				 .arg = &v};
+				 .arg = &r};
 
 	vs_assert(slot < WITNESS_SLOTS && !t->data.len);
 	if (t->bad || t->len > TXN_LEN_MAX)
@@ -224,17 +281,21 @@ bool witness_reserve(struct witness *w, uint64_t joined, uint32_t slot, uint64_t
 	put_le16(encoded + 34, (uint16_t)t->len);
 	put_le64(encoded + 36, w->session);
 	memcpy(encoded + HEADER_LEN, t->buf, t->len);
-	node_view(w->node, &v.view);
+	node_view(w->node, &r.vote.view);
 	/* The majorities of two configurations overlap only if the earlier one is committed. */
-	if (!v.view.committed || !accept(w, w->calls->id, bytes_of(encoded, body.iov_len)))
+	if (!r.vote.view.committed || roster_load(w->store, &r.roster) ||
+	    !accept(w, w->calls->id, party, bytes_of(encoded, body.iov_len)))
 		return false;
-	return (slot < WITNESS_OWN_SLOTS && vote(&v, w->calls->id)) ||
-	       calls_run(w->calls, &call, &v.view.members, RESERVE_MS);
+	r.awaited = ((1u << r.roster.count) - 1) & ~holder_bit(&r.roster, w->calls->id);
+	r.has_majority = party == LEASE_SELF && vote(&r.vote, w->calls->id);
+	if (!is_reserved(&r))
+		(void)calls_run(w->calls, &call, &r.vote.view.members, RESERVE_MS);
+	return is_reserved(&r);
 }
 
 void witness_on_reserve(struct witness *w, uint32_t from, uint64_t token, struct bytes body)
 {
-	uint8_t kept = accept(w, from, body);
+	uint8_t kept = accept(w, from, LEASE_ELSEWHERE, body);
 
 	calls_reply(w->calls, from, token, bytes_of(&kept, sizeof kept));
 }

@@ -2,7 +2,7 @@
  * witness: reservations, which keep a lease holder's promise when its lease is revoked.
  *
  * A holder may acknowledge a create before it proposes it, because others recall the directory
- * first.  But if it stalls, they revoke its lease and could take the name.  So an exclusive create
+ * first.  But if it stalls, they revoke its lease and could take the name.  So a create
  * is first reserved, as in CURP (Park and Ousterhout, NSDI 2019):
  *
  *   1. The holder sends the transaction to every member.  Each keeps it in memory, unless it has
@@ -14,12 +14,15 @@
  *
  * A holder that gives up a reserved create abandons its lease, so that step 3 follows at once.
  *
+ * A lookup anywhere has to find the name (P4).  So a lease does not cover a directory in which
+ * another party has a reservation, and step 2 also waits until every lease holder has recalled it.
+ *
  * A restart loses a member's reservations.  One is lost only if its holder stalls while the other
  * members of its majority restart.
  *
  * A client outlives its member, so for its reservations the member does not count in the majority.
  *
- *   NODE_RESERVE  a reservation; the reply is u8 1: kept, 0: refused
+ *   NODE_RESERVE  a reservation; the reply is u8 1: kept and recalled, else 0
  *   NODE_COLLECT  u32 holder, u64 joined, u64 epoch; the reply is the reservations, or absent
  *   reservation   u64 joined, u64 sequence, u64 index, u64 object, u16 slot, u16 length,
  *                 u64 session, transaction
@@ -30,6 +33,7 @@
 #define VS_CONSENSUS_WITNESS_H
 
 #include "consensus/lease/call.h"
+#include "consensus/lease/lease.h"
 #include "consensus/lease/roster.h"
 #include "consensus/node/node.h"
 
@@ -39,15 +43,19 @@
 struct witness;
 
 /* NULL: out of memory. */
-struct witness *witness_new(struct store *s, struct node *n, struct calls *calls, uint64_t session);
+struct witness *witness_new(struct store *s, struct node *n, struct calls *calls,
+			    struct lease *lease, uint64_t session);
 void witness_free(struct witness *w);
 
 /*
  * Reserve t, which creates the object, under this node's lease `joined`.  It replaces the earlier
  * reservation in that slot, whose outcome must be known.  False: no majority keeps it.
  */
-bool witness_reserve(struct witness *w, uint64_t joined, uint32_t slot, uint64_t object,
-		     const struct txn *t);
+bool witness_reserve(struct witness *w, uint64_t party, uint64_t joined, uint32_t slot,
+		     uint64_t object, const struct txn *t);
+/* Whether another party has a reservation in the directory, under a lease that is in the roster. */
+bool witness_has_create(struct witness *w, const struct roster *roster, uint64_t party,
+			uint64_t dir);
 /*
  * Step 3 for a holder that is revoked in r.  session: the present one of that node; nobody would
  * remove the pending files of an earlier one.  Errors of a proposal.

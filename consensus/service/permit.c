@@ -2,6 +2,7 @@
 
 #include "engine/object/object.h"
 #include "engine/object/object_lock.h"
+#include "engine/object/object_owner.h"
 
 #define ID_KEY_LEN 9u
 #define PAIR_KEY_LEN 17u
@@ -52,11 +53,18 @@ static bool is_own_lock(struct bytes key, uint64_t session)
 	       get_be64(k + LOCK_SESSION_OFF) == session;
 }
 
+/* Whoever ends the pending state of another session's file makes that session its owner. */
+static bool adds_owner(const struct txn_item *it, size_t key_len, size_t object_off)
+{
+	return it->kind == TXN_PUT && it->key.len == key_len &&
+	       (get_be64((const uint8_t *)it->key.p + object_off) & OBJECT_OWNER_BIT);
+}
+
 static bool permits_lock(const struct txn_item *it, uint64_t session)
 {
 	if (it->key.len == ID_KEY_LEN)
 		return it->kind == TXN_DEL || (it->kind == TXN_PUT_SELF && it->value.len == 8);
-	return is_own_lock(it->key, session) &&
+	return (is_own_lock(it->key, session) || adds_owner(it, LOCK_KEY_LEN, 1)) &&
 	       (it->kind == TXN_DEL || (it->kind == TXN_PUT && it->value.len == LOCK_VALUE_LEN));
 }
 
@@ -64,7 +72,8 @@ static bool permits_lock(const struct txn_item *it, uint64_t session)
 static bool permits_session_key(const struct txn_item *it, uint64_t session)
 {
 	return it->key.len == PAIR_KEY_LEN &&
-	       (key_id(it->key) == session || (kind_of(it) == KEY_PENDING && it->kind == TXN_DEL));
+	       (key_id(it->key) == session || (kind_of(it) == KEY_PENDING && it->kind == TXN_DEL) ||
+		(kind_of(it) == KEY_LOCK_HOLDER && adds_owner(it, PAIR_KEY_LEN, ID_KEY_LEN)));
 }
 
 static bool permits_system_key(const struct txn_item *it)
@@ -269,6 +278,8 @@ static enum vs_err VS_MUST_USE permit_read_only(struct keyspace *ks, uint64_t se
 
 			if (!object && kind_of(&it) == KEY_LOCK_HOLDER)
 				continue; /* its own lock epoch */
+			if (object & OBJECT_OWNER_BIT)
+				return VS_ERR_ROFS;
 			if (!object || (locks.object && locks.object != object))
 				return VS_ERR_ACCES;
 			locks.object = object;

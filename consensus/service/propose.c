@@ -196,7 +196,7 @@ static enum vs_err VS_MUST_USE reserve(struct connection *c, uint64_t lease, uin
 		free(r);
 		return VS_ERR_BUSY;
 	}
-	if (witness_reserve(s->cfg.witness, lease, WITNESS_OWN_SLOTS + slot, object, t))
+	if (witness_reserve(s->cfg.witness, c->party, lease, WITNESS_OWN_SLOTS + slot, object, t))
 		return VS_OK;
 	mutex_lock(&s->mutex);
 	r = find(s, c, object);

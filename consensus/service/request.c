@@ -46,6 +46,8 @@ void status_measure(struct service *s, struct wire_status *out)
 		out->flags |= WIRE_KEEPS_UP;
 	if (store_tier_attached(s->cfg.store))
 		out->flags |= WIRE_HAS_TIER;
+	if (s->cfg.knows_owners(s->cfg.arg))
+		out->flags |= WIRE_KNOWS_OWNERS;
 	if (node_is_impaired(s->cfg.node))
 		out->flags |= WIRE_IMPAIRED;
 	if (s->cfg.sessions_keep_up(s->cfg.arg))

@@ -116,6 +116,7 @@ enum wire_status_flags {
 	WIRE_SESSIONS_KEEP_UP = 4, /* see replica_grace_ns */
 	WIRE_MAY_WRITE = 8,        /* this client */
 	WIRE_HAS_TIER = 16,        /* chunks may be evicted */
+	WIRE_KNOWS_OWNERS = 128,   /* replica_knows_owners */
 };
 
 struct wire_status {

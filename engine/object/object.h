@@ -54,7 +54,7 @@ enum object_flags {
 	OBJECT_APPEND_ONLY = 1 << 6,
 	OBJECT_NODUMP = 1 << 7,
 	OBJECT_NOATIME = 1 << 8,
-	OBJECT_SHOWN = 1 << 9,         /* pending, but visible to other sessions */
+	OBJECT_SHOWN = 1 << 9,         /* pending; older releases hide it without this */
 	OBJECT_IN_RECOVERED = 1 << 10, /* a directory of /.recovered (object_recover.h) */
 };
 #define OBJECT_PROTECTED (OBJECT_IMMUTABLE | OBJECT_APPEND_ONLY)
@@ -70,8 +70,11 @@ struct object {
 	uint64_t session; /* pending: the session that made it; 0 = committed */
 	uint64_t parent;  /* buckets: the bucket that holds it; others: see object_txn_let_go */
 	uint64_t entries; /* buckets: number of entries */
-	uint64_t rdev;   /* regular files: the session whose unfinished version readers see, or 0 */
-	uint64_t change; /* counts changes */
+	union {
+		uint64_t rdev;
+		uint64_t saver; /* regular files: see object_owner.h */
+	};
+	uint64_t change;   /* counts changes */
 	struct bytes tail; /* inline data or symlink target; borrowed */
 };
 
@@ -199,7 +202,6 @@ enum vs_err VS_MUST_USE object_txn_extents(struct keyspace *ks, struct txn *t, u
 enum vs_err VS_MUST_USE object_txn_hole(struct keyspace *ks, struct txn *t, uint64_t content,
 					uint64_t start, uint64_t end, uint32_t max_extents,
 					int64_t *alloc_delta);
-
 enum vs_err VS_MUST_USE object_txn_extent(struct keyspace *ks, struct txn *t, uint64_t content,
 					  uint64_t start, uint64_t end,
 					  const struct object_extent *e, uint32_t max_extents,
@@ -258,10 +260,7 @@ bool object_xattr_chunk(struct bytes v, uint64_t *index, uint32_t *data_off);
 
 /* --- garbage ----------------------------------------------------------------------- */
 
-/*
- * One bounded step of collecting queued contents ('G').  *more = there is
- * more.  Called by store maintenance.
- */
+/* One bounded step of collecting queued contents ('G').  *more: some are left. */
 enum vs_err VS_MUST_USE object_gc_step(struct keyspace *ks, bool *more, uint64_t *contents);
 /*
  * Undo what sessions other than `keep` left behind: pending objects, pending

@@ -350,7 +350,8 @@ enum vs_err object_sweep_session(struct keyspace *ks, uint64_t session, const st
 	enum vs_err err = VS_OK;
 	struct key prefix;
 
-	for (const char *kind = OBJECT_SESSION_KINDS; *kind && !err; kind++) {
+	/* Until its pending files are gone, another session can give it an owner record. */
+	for (const char *kind = OBJECT_SESSION_KINDS "M"; *kind && !err; kind++) {
 		key_u64(&prefix, (enum key_kind)kind[0], session);
 		err = sweep_kind(ks, &prefix, 0, guard, false);
 	}

@@ -378,6 +378,16 @@ enum vs_err object_txn_lock(struct keyspace *ks, struct txn *t, uint64_t object,
 	return err;
 }
 
+void object_txn_share(struct txn *t, uint64_t object, uint64_t session, bool holds)
+{
+	const struct object_lock l = {.session = session};
+
+	(holds ? lock_put : lock_del)(t, object, &l);
+	if (!holds)
+		forget(t, object);
+	mark(t, object, session, !holds, holds);
+}
+
 enum vs_err object_txn_unlock_session(struct keyspace *ks, struct txn *t, uint64_t object,
 				      uint64_t session)
 {

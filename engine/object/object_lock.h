@@ -60,6 +60,9 @@ enum vs_err VS_MUST_USE object_lock_find(struct keyspace *ks, uint64_t object,
 enum vs_err VS_MUST_USE object_txn_lock(struct keyspace *ks, struct txn *t, uint64_t object,
 					const struct object_lock *want, bool unlock);
 
+/* Add the put or the removal of a lock, without a condition, where all locks are shared ones. */
+void object_txn_share(struct txn *t, uint64_t object, uint64_t session, bool holds);
+
 /* *epoch = the session's lock epoch, or 0.  Unless t is NULL, add the condition that it stays. */
 enum vs_err VS_MUST_USE object_lock_epoch(struct keyspace *ks, struct txn *t, uint64_t session,
 					  uint64_t *epoch);

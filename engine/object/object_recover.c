@@ -1,6 +1,7 @@
 #include "engine/object/object_recover.h"
 
 #include "engine/base/assert.h"
+#include "engine/object/object_owner.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -406,7 +407,7 @@ static enum vs_err txn_keep(struct keyspace *ks, struct txn *t, struct recovery 
 	o->flags &= OBJECT_INLINE | OBJECT_HAS_ACL;
 	o->mode &= S_IFREG | 0777;
 	o->nlink = 1;
-	o->session = o->parent = o->rdev = 0;
+	o->session = o->parent = o->saver = 0;
 	if (!find_path(ks, &r->aside, &r->path)) {
 		o->flags &= OBJECT_INLINE;
 		o->mode = S_IFREG | 0600;
@@ -439,8 +440,12 @@ enum vs_err object_txn_recover(struct keyspace *ks, struct txn *t, uint64_t sess
 	if (!err && keep && r->file.nlink)
 		err = txn_keep(ks, t, r);
 	if (!err && r->aside.kind == ASIDE_NEXT) {
-		if (r->file.rdev == session)
-			r->file.rdev = 0;
+		uint64_t owner = r->file.session;
+
+		if (!owner)
+			err = object_find_owner(ks, r->aside.file, 0, &owner);
+		if (r->file.saver == session)
+			r->file.saver = owner ? OBJECT_UNSAVED : 0;
 		r->file.change++;
 		object_txn_put(t, r->aside.file, &r->file, &r->file_raw);
 	}

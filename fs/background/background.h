@@ -23,8 +23,8 @@ struct background {
 
 /* The work of one tick.  commits: also that which is due once in commit_ms. */
 void committer_tick(struct fs *fs, bool commits);
-/* Save or commit the files that other nodes have asked for (handover.h). */
-void committer_hand_over(struct fs *fs);
+/* Save or commit the files that other nodes have asked for (handover.h).  True: some are left. */
+bool committer_hand_over(struct fs *fs);
 /* Save the unfinished versions that are due (aside.h).  When the mount ends, all are. */
 void save_run(struct fs *fs);
 /* Store a few fragmented windows of the queued files again. */

@@ -2,6 +2,7 @@
 #include "fs/background/background.h"
 #include "fs/coherence/handover.h"
 #include "fs/coherence/pending.h"
+#include "fs/coherence/replace.h"
 #include "fs/draft/draft.h"
 #include "fs/ops/writeback.h"
 #include "fs/record/aside.h"
@@ -15,13 +16,15 @@ static enum vs_err VS_MUST_USE txn_publish(struct fs *fs, struct txn *t, struct 
 	struct object o;
 	enum vs_err err = record_get(fs, i->id, &raw, &o);
 
+	if (!err)
+		err = owner_check(i, &o);
 	if (err)
 		return err;
 	if (d) {
 		a.content = d->content;
 		a.size = d->size;
 		a.mtime_ns = d->mtime_ns;
-		o.rdev = fs->session;
+		o.saver = fs->session;
 		err = guard_txn_draft(fs, t, i, &o);
 	}
 	object_txn_aside(t, fs->session, i->id, &a);
@@ -48,7 +51,7 @@ static enum vs_err VS_MUST_USE save(struct fs *fs, struct inode *i)
 	while (update_again(&u, &err));
 	if (!err && replaces)
 		d->saved_ctime_ns = d->ctime_ns;
-	return err;
+	return err == VS_ERR_CHANGED ? replace_end(fs, i) : err;
 }
 
 static bool save_is_due(struct fs *fs, struct inode *i)
@@ -86,19 +89,39 @@ void save_run(struct fs *fs)
 	}
 }
 
-/* After a failure the data stays in the draft, and the other node finds the file busy. */
-void committer_hand_over(struct fs *fs)
+static enum vs_err VS_MUST_USE hand_over(struct fs *fs, struct inode *i, enum question_kind what)
 {
-	for (struct question q; handover_next(fs, &q); handover_done(fs)) {
-		struct inode *i = inode_find(&fs->table, q.id);
+	if (what == QUESTION_COMMIT)
+		return replace_end(fs, i);
+	if (draft_replaces(inode_draft(i)))
+		return save(fs, i);
+	return handles_use(i, USAGE_MAP) ? commit_draft(fs, i, NULL) : VS_OK;
+}
 
-		if (!i)
-			continue;
-		inode_claim(&fs->table, i);
-		if (i->aside && !name_is_unlinked(i) && replica_has_leader(fs->replica))
-			(void)!(q.kind == QUESTION_SAVE ? save(fs, i) : commit_all(fs, i, NULL));
-		inode_give(&fs->table, i);
+/* After a failure the data stays in the draft, and the other mount asks again. */
+static bool serve(struct fs *fs, const struct question *q)
+{
+	struct inode *i;
+	bool served = true;
+
+	if (!replica_has_leader(fs->replica) || inode_get(&fs->table, q->id, &i))
+		return true;
+	if (inode_try_claim(&fs->table, i)) {
+		(void)!hand_over(fs, i, q->kind);
+		inode_unclaim(&fs->table, i);
+	} else {
+		/* The claimant of a file that this mount does not own may be waiting for the asker.
+		 */
+		served = !i->owner && q->kind == QUESTION_COMMIT &&
+			 replica_knows_owners(fs->replica);
 	}
+	inode_put(&fs->table, i);
+	return served;
+}
+
+bool committer_hand_over(struct fs *fs)
+{
+	return handover_serve(fs, serve);
 }
 
 void committer_tick(struct fs *fs, bool commits)

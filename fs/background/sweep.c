@@ -10,6 +10,7 @@
 #include "fs/coherence/lock_cache.h"
 #include "fs/coherence/orphan.h"
 #include "fs/record/aside.h"
+#include "fs/record/owner.h"
 
 #include <stdlib.h>
 
@@ -69,7 +70,7 @@ static enum vs_err VS_MUST_USE sweep_batch(struct fs *fs, struct batch *b)
 
 static enum vs_err VS_MUST_USE sweep_key(struct fs *fs, const struct key *k, struct batch *b)
 {
-	uint64_t id = get_be64(k->b + 9), file = id;
+	uint64_t id = get_be64(k->b + 9), file = id & ~OBJECT_OWNER_BIT;
 	enum vs_err err;
 	struct inode *i;
 
@@ -97,7 +98,7 @@ static enum vs_err VS_MUST_USE sweep_key(struct fs *fs, const struct key *k, str
 	if (err)
 		return err;
 	if (k->b[0] == KEY_LOCK_HOLDER) {
-		err = lock_sweep(fs, i);
+		err = file == id ? lock_sweep(fs, i) : owner_sweep(fs, i);
 	} else if (!orphan_is_needed(fs, i, id) && !is_aside(fs, file, id)) {
 		if (k->b[0] == KEY_UNLINKED && file == id) {
 			b->inode[b->count++] = i;

@@ -3,7 +3,7 @@
 #include "fs/coherence/lock.h"
 #include "fs/coherence/notify.h"
 #include "fs/coherence/orphan.h"
-#include "fs/coherence/pending.h"
+#include "fs/coherence/replace.h"
 #include "fs/coherence/turn.h"
 #include "fs/coherence/usage.h"
 
@@ -12,29 +12,22 @@
 #define GRACE_MS 10000u
 
 /* A use may have begun since the write.  A running program keeps a replaced version (view.h). */
-static enum vs_err admit(struct fs *fs, const struct inode *i)
+static enum vs_err admit(struct fs *fs, struct inode *i)
 {
-	const struct draft *d = inode_draft(i);
+	const uint32_t usages = draft_is_separate(inode_draft(i)) ? 1u << USAGE_MAP : USAGE_ANY;
+	const enum vs_err err = usage_check_write(fs, i->id, usages);
 
-	/* A truncation must not be undone by the next save of a log that another node has open. */
-	if (draft_replaces(d) && !d->size && !name_is_pending(i))
-		handover_request(fs, i->id, QUESTION_COMMIT);
-	return usage_check_write(fs, i->id, draft_is_separate(d) ? 1u << USAGE_MAP : USAGE_ANY);
-}
-
-static void take_over(struct fs *fs, uint64_t id)
-{
-	handover_request(fs, id, QUESTION_COMMIT);
+	return err ? err : replace_before_commit(fs, i);
 }
 
 enum vs_err coherence_new(struct fs *fs)
 {
-	static const struct commit_rules alone = {
-		DATA_IN_PLACE,      false,     admit,      usage_txn_unmapped,
-		pending_txn_appear, take_over, turn_await, turn_request};
-	static const struct commit_rules shared = {
-		DATA_MERGING,       true,      admit,      usage_txn_unmapped,
-		pending_txn_appear, take_over, turn_await, turn_request};
+	static const struct commit_rules alone = {DATA_IN_PLACE,      false,          admit,
+						  usage_txn_unmapped, handover_await, turn_await,
+						  turn_request};
+	static const struct commit_rules shared = {DATA_MERGING,       true,           admit,
+						   usage_txn_unmapped, handover_await, turn_await,
+						   turn_request};
 	bool clustered = replica_clustered(fs->replica);
 	bool leases = clustered && fs->config.lease_ms && !fs->config.stepped;
 	struct coherence *co = calloc(1, sizeof *co);

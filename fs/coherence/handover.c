@@ -1,38 +1,112 @@
 #include "fs/coherence/handover.h"
-
+#include "engine/base/run_clock.h"
 #include "fs/coherence/coherence_int.h"
-#include "fs/record/aside.h"
+#include "fs/record/owner.h"
 
 #define POLL_MS 2u
-#define POLLS_MAX 5000u
-#define UNANSWERED_MAX 20u /* in a row */
+#define RETRY_MS 20u
+#define GAP_MS 1000u /* of a longer time between two polls, the daemon was suspended */
+#define TIMEOUT_MS 10000u
+#define UNANSWERED_MAX 3u /* questions in a row, after which a mount counts as silent */
 
-static uint64_t saver_of(struct fs *fs, uint64_t id)
+/* --- asking --- */
+
+static enum vs_err VS_MUST_USE find_rival(struct fs *fs, uint64_t id, uint64_t *rival)
 {
 	struct object_raw raw;
 	struct object o;
+	const enum vs_err err = record_get(fs, id, &raw, &o);
 
-	return record_get(fs, id, &raw, &o) ? 0 : aside_other_saver(fs, id, &o);
+	return err ? err : owner_find_rival(fs, id, &o, rival);
 }
 
-void handover_request(struct fs *fs, uint64_t id, enum question_kind what)
+static bool is_overdue(struct fs *fs, struct run_clock *waited)
 {
-	const uint64_t session = replica_clustered(fs->replica) ? saver_of(fs, id) : 0;
-	struct question q = {.kind = what, .id = id};
-	uint32_t unanswered = 0;
+	return run_clock_read(waited, fs_now_ms(fs), GAP_MS) >=
+	       (fs->config.timeout_ms ? fs->config.timeout_ms : TIMEOUT_MS);
+}
 
-	for (uint32_t n = 0; session && n < POLLS_MAX && unanswered < UNANSWERED_MAX; n++) {
+/* Wait until the session has served q, and this node sees the result.  VS_ERR_BUSY. */
+static enum vs_err VS_MUST_USE request(struct fs *fs, uint64_t session, struct question q,
+				       struct run_clock *waited)
+{
+	for (uint32_t unanswered = 0; unanswered < UNANSWERED_MAX && !is_overdue(fs, waited);) {
 		uint8_t busy = false;
 
 		unanswered = question_ask(fs, session, &q, &busy) ? 0 : unanswered + 1;
-		if (!unanswered && !busy && q.kind == QUESTION_BUSY) {
-			(void)!replica_barrier(fs->replica);
-			return;
-		}
+		if (!unanswered && !busy && q.kind == QUESTION_BUSY)
+			return replica_barrier(fs->replica) ? VS_ERR_BUSY : VS_OK;
 		if (busy)
 			q.kind = QUESTION_BUSY;
 		fs_sleep(POLL_MS);
 	}
+	return VS_ERR_BUSY;
+}
+
+static enum vs_err VS_MUST_USE recall(struct fs *fs, uint64_t id, bool waits)
+{
+	struct run_clock waited = {.mono_ms = fs_now_ms(fs)};
+	uint64_t rival = 0;
+	enum vs_err err;
+
+	for (uint64_t asked = 0; !(err = find_rival(fs, id, &rival)) && rival; asked = rival) {
+		if (is_overdue(fs, &waited) || (rival == asked && !waits))
+			return VS_ERR_BUSY;
+		if (rival == asked)
+			fs_sleep(RETRY_MS);
+		/* The record shows whether it has committed.  A stopping replica ends the wait. */
+		if (request(fs, rival, (struct question){.kind = QUESTION_COMMIT, .id = id},
+			    &waited) &&
+		    waits && replica_barrier(fs->replica))
+			return VS_ERR_BUSY;
+	}
+	return err;
+}
+
+enum vs_err handover_await(struct fs *fs, uint64_t id)
+{
+	return coherence_is_shared(fs) ? recall(fs, id, true) : VS_OK;
+}
+
+enum vs_err handover_try(struct fs *fs, uint64_t id)
+{
+	return coherence_is_shared(fs) ? recall(fs, id, false) : VS_OK;
+}
+
+static bool is_mapping(void *arg, const struct object_lock *l)
+{
+	(void)arg;
+	return l->usage && l->owner == USAGE_MAP;
+}
+
+void handover_before_open(struct fs *fs, uint64_t id, uint32_t open_flags)
+{
+	struct object_lock other = {0};
+
+	if (!replica_clustered(fs->replica) || (open_flags & VFS_OPEN_TRUNC))
+		return;
+	/*
+	 * munmap writes its pages back, but only the RELEASE commits them, which nobody waits for.
+	 * And what a program copies before it truncates a log must include the latest lines.
+	 */
+	if (object_lock_find(fs->keys, id, is_mapping, NULL, &other) && (open_flags & VFS_OPEN_MAP))
+		(void)!find_rival(fs, id, &other.session);
+	if (other.session && other.session != fs->session)
+		(void)!request(fs, other.session,
+			       (struct question){.kind = QUESTION_SAVE, .id = id},
+			       &(struct run_clock){.mono_ms = fs_now_ms(fs)});
+}
+
+/* --- answering --- */
+
+static bool is_whole(struct fs *fs, uint64_t id)
+{
+	struct inode *i = inode_find(&fs->table, id);
+	const bool whole = i && i->owner == OWNER_WHOLE;
+
+	if (i)
+		inode_put(&fs->table, i);
+	return whole;
 }
 
 bool handover_answer(struct fs *fs, const struct question *q)
@@ -40,6 +114,8 @@ bool handover_answer(struct fs *fs, const struct question *q)
 	struct coherence *co = fs->coherence;
 	bool busy = false;
 
+	if (q->kind == QUESTION_WHOLE)
+		return is_whole(fs, q->id);
 	mutex_lock(&co->mutex);
 	if (q->kind == QUESTION_BUSY) {
 		for (uint32_t n = 0; n < co->handover_count; n++)
@@ -47,30 +123,32 @@ bool handover_answer(struct fs *fs, const struct question *q)
 	} else if (co->handover_count < HANDOVERS_MAX) {
 		co->handover[co->handover_count++] = *q;
 		busy = true;
-		worker_wake(&fs->committer);
+		worker_wake(&fs->handover);
 	}
 	mutex_unlock(&co->mutex);
 	return busy;
 }
 
-bool handover_next(struct fs *fs, struct question *out)
+bool handover_serve(struct fs *fs, bool (*serve)(struct fs *fs, const struct question *q))
 {
 	struct coherence *co = fs->coherence;
-	bool any;
+	uint32_t n = 0;
 
 	mutex_lock(&co->mutex);
-	any = co->handover_count;
-	*out = co->handover[0];
-	mutex_unlock(&co->mutex);
-	return any;
-}
+	/* Other threads only append, so the position stays valid without the mutex. */
+	while (n < co->handover_count) {
+		const struct question q = co->handover[n];
+		bool served;
 
-void handover_done(struct fs *fs)
-{
-	struct coherence *co = fs->coherence;
-
-	mutex_lock(&co->mutex);
-	vs_assert(co->handover_count);
-	memmove(co->handover, co->handover + 1, --co->handover_count * sizeof *co->handover);
+		mutex_unlock(&co->mutex);
+		served = serve(fs, &q);
+		mutex_lock(&co->mutex);
+		if (served)
+			memmove(co->handover + n, co->handover + n + 1,
+				(--co->handover_count - n) * sizeof q);
+		else
+			n++;
+	}
 	mutex_unlock(&co->mutex);
+	return n;
 }

@@ -1,9 +1,9 @@
 /*
- * handover: changing a file whose replacement another node has saved but still writes (aside.h).
+ * handover: having another mount commit or save a file that it owns (owner.h) or maps.
  *
- * A log that was opened with O_TRUNC stays in that state for as long as it is open, and its commit
- * would undo any other change.  So the other node is asked to commit now.  Its later writes are
- * updates in place, which merge.
+ * This is the recall of an NFSv4 delegation.  The owner's later writes are changes in place, which
+ * merge.  A mount gives up its own ownership of a file before it waits, and serves requests in a
+ * thread that waits for no claim, so two mounts do not wait for each other.
  *
  * Thread rule: thread-safe.
  */
@@ -13,15 +13,18 @@
 #include "fs/coherence/question.h"
 
 /*
- * If another session has saved a version of file id, have it do QUESTION_SAVE or QUESTION_COMMIT,
- * and wait until this node sees that.  The record shows whether it did.  A claim may be held.
+ * Have all other owners of file id commit, and return when this node sees that.  It waits for a
+ * silent one until its session ends.  VS_ERR_BUSY: fs_config.timeout_ms has passed.
  */
-void handover_request(struct fs *fs, uint64_t id, enum question_kind what);
+enum vs_err VS_MUST_USE handover_await(struct fs *fs, uint64_t id);
+/* The same, but VS_ERR_BUSY as soon as an owner is silent or has failed to commit. */
+enum vs_err VS_MUST_USE handover_try(struct fs *fs, uint64_t id);
+/* Call without a claim before file id is opened.  It does not wait for a silent mount. */
+void handover_before_open(struct fs *fs, uint64_t id, uint32_t open_flags);
 
-/* Answer one of its questions; does not block.  True: the file has work waiting or under way. */
+/* Answer another mount's question; does not block. */
 bool handover_answer(struct fs *fs, const struct question *q);
-/* For the committer: the oldest request, which stays until handover_done.  False: there is none. */
-bool handover_next(struct fs *fs, struct question *out);
-void handover_done(struct fs *fs);
+/* Offer each request to `serve`, which returns false to put it off.  True: some are left. */
+bool handover_serve(struct fs *fs, bool (*serve)(struct fs *fs, const struct question *q));
 
 #endif

@@ -2,6 +2,7 @@
 
 #include "fs/coherence/coherence_int.h"
 #include "fs/coherence/notify.h"
+#include "fs/coherence/replace.h"
 #include "fs/coherence/view.h"
 
 #include <stdlib.h>
@@ -59,7 +60,10 @@ static enum vs_err VS_MUST_USE begin_claimed(struct fs *fs, struct vfs_handle *h
 
 	if (!coherence_is_shared(fs) || h->usage)
 		return VS_OK;
-	err = usage_lock(fs, h->inode, usage);
+	/* An owner could not commit any more once the file is mapped here. */
+	err = usage == USAGE_MAP ? replace_catch_up(fs, h->inode, false) : VS_OK;
+	if (!err)
+		err = usage_lock(fs, h->inode, usage);
 	note_foreign_changes(fs, h->inode);
 	if (!err)
 		h->usage = usage;

@@ -113,12 +113,6 @@ enum vs_err merge_written(struct fs *fs, struct inode *i, enum vs_err err)
 	return coherence_is_shared(fs) ? guard_outcome(fs, i, err) : err;
 }
 
-/* Another node may commit the file and write to it too.  One of the two wins as a whole (F94). */
-enum vs_err merge_created(struct fs *fs, struct inode *i, struct vfs_call *c)
-{
-	return coherence_is_shared(fs) ? draft_replace(fs, i, c) : VS_OK;
-}
-
 enum vs_err merge_replace(struct fs *fs, struct inode *i, struct vfs_call *c)
 {
 	view_replacing(fs, i);

@@ -15,7 +15,8 @@ enum question_kind {
 	QUESTION_FLOCK,
 	QUESTION_SAVE, /* this and the next: begin that for the file (handover.h) */
 	QUESTION_COMMIT,
-	QUESTION_BUSY, /* is it still under way? */
+	QUESTION_BUSY,  /* is it still under way? */
+	QUESTION_WHOLE, /* is the file in OWNER_WHOLE? */
 };
 
 struct question {

@@ -62,7 +62,8 @@ static enum vs_err VS_MUST_USE attach(struct inode *i, struct vfs_handle *h, uin
 			return VS_ERR_NOMEM;
 		v->number = number;
 		v->size = a->size;
-		v->mtime_ns = a->mtime_ns;
+		/* While the file has an owner, the kernel may have looked up another version. */
+		v->mtime_ns = a->volatile_ ? DRAFT_NO_TIME : a->mtime_ns;
 		v->foreign_changes = i->foreign_changes;
 		v->version = version_of(a, number);
 		v->next = i->views;

@@ -183,6 +183,8 @@ static enum vs_err VS_MUST_USE store_front(struct fs *fs, struct inode *i, struc
 		d->conflicts = err == VS_ERR_CHANGED ? d->conflicts + 1 : 0;
 		if (d->conflicts && d->conflicts % CONFLICTS_PER_REQUEST == 0)
 			fs->rules->request_turn(fs, i->id);
+		if (err == VS_ERR_CHANGED && i->owner) /* see owner_check */
+			data_discard(fs, i);
 		if (err == VS_ERR_CHANGED)
 			return guard_outcome(fs, i, draft_rebase(fs, i));
 		/* One node may be short of tree pages only, and a smaller step needs fewer. */
@@ -302,8 +304,7 @@ static enum vs_err VS_MUST_USE settle(struct fs *fs, struct inode *i, struct vfs
 		if (!err && i->aside)
 			object_txn_aside(&u.txn, fs->session, i->id, NULL);
 		if (!err && (o.session || i->aside)) {
-			fs->rules->txn_appear(fs, &u.txn, i->id, &o);
-			record_txn_settle(&u.txn, i->id, &o);
+			record_txn_settle(fs, &u.txn, i->id, &o);
 			record_txn_put(&u.txn, i->id, &o, &raw);
 		}
 	} while (update_again(&u, &err));

@@ -44,6 +44,7 @@ void data_end(struct fs *fs, struct inode *i)
 		if (data_drop_content(fs, d))
 			record_note_error(fs, i, VS_ERR_NOSPC);
 		data_move(d, DATA_CLEAN);
+		owner_move(i, OWNER_NONE);
 		atomic_fetch_sub(&fs->dirty_bytes, d->counted);
 		atomic_store_explicit(&i->draft, NULL, memory_order_release);
 		wbuf_fini(&d->buf);
@@ -76,6 +77,16 @@ void data_free_old(struct fs *fs, struct inode *i, struct draft *old)
 	data_count(fs, i);
 }
 
+void data_discard(struct fs *fs, struct inode *i)
+{
+	struct draft *d = inode_draft(i), old;
+
+	data_take(fs, d, &old);
+	data_move(d, DATA_LOST);
+	owner_move(i, OWNER_NONE);
+	data_free_old(fs, i, &old);
+}
+
 void data_count(struct fs *fs, struct inode *i)
 {
 	struct draft *d = inode_draft(i);
@@ -103,6 +114,7 @@ void data_check(const struct inode *i)
 	const struct draft *d = inode_draft(i);
 
 	name_check(i);
+	vs_assert(i->owner < OWNER_STATES && (!i->owner || draft_replaces(d))); /* V16 */
 	if (!d)
 		return;
 	/* V14 */

@@ -10,6 +10,7 @@
 #ifndef VS_FS_DATA_H
 #define VS_FS_DATA_H
 
+#include "fs/record/owner.h"
 #include "fs/record/record.h"
 #include "fs/state/spans.h"
 #include "fs/state/wbuf.h"
@@ -69,13 +70,11 @@ struct commit_rules {
 	enum data_state in_place; /* the first state of a draft: DATA_IN_PLACE or DATA_MERGING */
 	bool stages; /* a step takes a round trip, so full windows are sent ahead (stage.h) */
 	/* Before a commit; it may wait. */
-	enum vs_err (*admit)(struct fs *fs, const struct inode *i);
+	enum vs_err (*admit)(struct fs *fs, struct inode *i);
 	/* Add conditions to a transaction that changes bytes which other sessions can read. */
 	enum vs_err (*txn_require)(struct fs *fs, struct txn *t, const struct inode *i);
-	/* Add to the commit of file id, whose record is o, what follows if that shows its name. */
-	void (*txn_appear)(struct fs *fs, struct txn *t, uint64_t id, const struct object *o);
-	/* Have another session commit the version of file id that it has saved; this may wait. */
-	void (*take_over)(struct fs *fs, uint64_t id);
+	/* Wait until no other session owns file id (owner.h).  VS_ERR_BUSY. */
+	enum vs_err (*take_over)(struct fs *fs, uint64_t id);
 	/* Before the first attempt to store a draft: wait if another session has lost a race. */
 	void (*await_turn)(struct fs *fs, uint64_t id);
 	/* After several conflicts in a row: have the others wait. */
@@ -94,11 +93,13 @@ enum vs_err data_drop_content(struct fs *fs, struct draft *d);
 /* Empty the draft in its state.  Its bytes move to *old, which data_free_old frees. */
 void data_take(struct fs *fs, struct draft *d, struct draft *old);
 void data_free_old(struct fs *fs, struct inode *i, struct draft *old);
+/* Enter DATA_LOST.  The sweep removes what is stored of the draft. */
+void data_discard(struct fs *fs, struct inode *i);
 /* The buffer has changed: update fs->dirty_bytes, and put the inode on the dirty list. */
 void data_count(struct fs *fs, struct inode *i);
 /* The content has changed now. */
 void data_touch(struct fs *fs, struct draft *d);
-/* Assert the invariants of both state machines; see inode_table_init. */
+/* Assert the invariants of the state machines; see inode_table_init. */
 void data_check(const struct inode *i);
 
 /* In the next three, d may be NULL. */

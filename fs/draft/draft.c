@@ -42,16 +42,15 @@ enum vs_err draft_open(struct fs *fs, struct inode *i, struct draft **out)
 		return draft_rebase(fs, i);
 	err = record_get(fs, i->id, &raw, &o);
 	/* The commit of another node's unfinished version would undo a change in place. */
-	if (!err && aside_other_saver(fs, i->id, &o)) {
-		fs->rules->take_over(fs, i->id);
-		err = record_get(fs, i->id, &raw, &o);
+	if (!err && S_ISREG(o.mode) && o.saver) {
+		err = fs->rules->take_over(fs, i->id);
+		if (!err)
+			err = record_get(fs, i->id, &raw, &o);
 	}
 	if (err)
 		return err;
 	if (!S_ISREG(o.mode))
 		return S_ISDIR(o.mode) ? VS_ERR_ISDIR : VS_ERR_INVAL;
-	if (aside_other_saver(fs, i->id, &o))
-		return VS_ERR_BUSY;
 	err = data_begin(fs, i, fs->rules->in_place, &d);
 	if (err)
 		return err;

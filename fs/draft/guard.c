@@ -112,7 +112,7 @@ enum vs_err guard_outcome(struct fs *fs, struct inode *i, enum vs_err err)
 
 void guard_give_up(struct fs *fs, struct inode *i, enum vs_err err)
 {
-	struct draft *d = inode_draft(i), old;
+	const struct draft *d = inode_draft(i);
 
 	/* The sweep removes what is stored of it. */
 	if (i->name == NAME_PENDING || i->name == NAME_TEMPORARY || draft_is_separate(d)) {
@@ -124,9 +124,7 @@ void guard_give_up(struct fs *fs, struct inode *i, enum vs_err err)
 	if (d) {
 		for (struct vfs_handle *h = i->handles; h; h = h->next)
 			h->dropped |= d->changed && h->written && !h->closed;
-		data_take(fs, d, &old);
-		data_move(d, DATA_LOST);
-		data_free_old(fs, i, &old);
+		data_discard(fs, i);
 	}
 	atime_unlist(fs, i);
 	record_note_error(fs, i, err);

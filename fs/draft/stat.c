@@ -5,7 +5,8 @@
 #include "fs/record/hold.h"
 
 /* Laid over the record: what the draft has changed, and the access time not yet written. */
-static void overlay(const struct draft *d, const struct object *o, struct vfs_attr *out)
+static void overlay(struct fs *fs, const struct draft *d, const struct object *o,
+		    struct vfs_attr *out)
 {
 	uint64_t base = draft_is_separate(d) ? d->alloc_bytes : o->alloc_bytes;
 
@@ -14,7 +15,7 @@ static void overlay(const struct draft *d, const struct object *o, struct vfs_at
 		out->content = 0;
 	if (d->mtime_ns != DRAFT_NO_TIME)
 		out->mtime_ns = d->mtime_ns;
-	if (d->ctime_ns > out->ctime_ns)
+	if (time_supersedes(fs, d->ctime_ns, out->ctime_ns))
 		out->ctime_ns = d->ctime_ns;
 	if (d->atime_ns != DRAFT_NO_TIME)
 		out->atime_ns = d->atime_ns;
@@ -49,11 +50,13 @@ static enum vs_err VS_MUST_USE read_attr(struct fs *fs, uint64_t id, const struc
 
 	if (err)
 		return err;
-	if (created_ns > o.ctime_ns)
+	if (time_supersedes(fs, created_ns, o.ctime_ns))
 		o.mtime_ns = o.ctime_ns = created_ns;
 	record_attr(&o, id, out);
+	/* A writer that seeks to the end has to ask, so that the owner commits first. */
+	out->volatile_ |= S_ISREG(o.mode) && o.saver;
 	if (d)
-		overlay(d, &o, out);
+		overlay(fs, d, &o, out);
 	reserve_attr(fs, id, &o, draft_is_separate(d) ? d->alloc_bytes : o.alloc_bytes, out);
 	return VS_OK;
 }

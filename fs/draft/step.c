@@ -146,14 +146,29 @@ static enum vs_err VS_MUST_USE step_reserve(const struct step *s, struct txn *t,
 					 draft_is_separate(s->d));
 }
 
+/* V16.  A new owner changes the record, and so fails the transaction. */
+static enum vs_err VS_MUST_USE require_no_owner(struct fs *fs, uint64_t id, const struct object *o)
+{
+	uint64_t rival;
+	enum vs_err err = owner_find_rival(fs, id, o, &rival);
+
+	if (err || !rival)
+		return err;
+	err = fs->rules->take_over(fs, id);
+	return err ? err : VS_ERR_COND;
+}
+
 /* The conditions of a transaction on record o.  visible: it changes the record's content. */
 static enum vs_err VS_MUST_USE require(struct fs *fs, struct txn *t, struct inode *i,
 				       const struct object *o, bool visible)
 {
-	bool hidden = o->session && !(o->flags & OBJECT_SHOWN);
 	enum vs_err err = guard_txn_draft(fs, t, i, o);
 
-	return err || hidden || !visible ? err : fs->rules->txn_require(fs, t, i);
+	/* A file stops being pending when another session opens it for writing. */
+	if (err || !visible || o->session == fs->session)
+		return err;
+	err = draft_replaces(inode_draft(i)) ? owner_check(i, o) : require_no_owner(fs, i->id, o);
+	return err ? err : fs->rules->txn_require(fs, t, i);
 }
 
 static bool fits_inline(const struct step *s, const struct object *o)
@@ -170,7 +185,9 @@ static enum vs_err VS_MUST_USE step_content(struct step *s, struct txn *t, struc
 
 	if (s->final && draft_replaces(d))
 		has_readers |= aside_txn_previous(s->fs, t, s->i, o);
-	if (!draft_is_separate(d) || (fits_inline(s, o) && !o->alloc_bytes && !has_readers))
+	/* The remaining owners notice a replacement by its new content. */
+	if (!draft_is_separate(d) ||
+	    (fits_inline(s, o) && !o->alloc_bytes && !has_readers && !o->saver))
 		return VS_OK;
 	if (!d->content && !s->fresh) {
 		enum vs_err err = keyspace_new_ids(s->fs->keys, 1, &s->fresh);
@@ -213,17 +230,14 @@ static void step_record(const struct step *s, struct txn *t, struct object *o)
 	o->tail = bytes_of(NULL, 0);
 	if (d->mtime_ns != DRAFT_NO_TIME)
 		o->mtime_ns = d->mtime_ns;
-	if (d->ctime_ns > o->ctime_ns)
+	if (time_supersedes(s->fs, d->ctime_ns, o->ctime_ns))
 		o->ctime_ns = d->ctime_ns;
 	if (d->atime_ns != DRAFT_NO_TIME)
 		o->atime_ns = d->atime_ns;
-	if (s->final && s->settle) {
-		s->fs->rules->txn_appear(s->fs, t, s->i->id, o);
-		record_txn_settle(t, s->i->id, o);
-	}
+	if (s->final && s->settle)
+		record_txn_settle(s->fs, t, s->i->id, o);
 	if (s->final && s->settle && s->i->aside)
 		object_txn_aside(t, s->fs->session, s->i->id, NULL);
-	o->rdev = 0; /* readers see this commit, not an older unfinished version (P4) */
 }
 
 static enum vs_err VS_MUST_USE step_build(struct step *s, struct txn *t)
@@ -236,6 +250,10 @@ static enum vs_err VS_MUST_USE step_build(struct step *s, struct txn *t)
 
 	if (!err)
 		err = require(s->fs, t, s->i, &o, s->final || !draft_is_separate(s->d));
+	if (!err && s->final && draft_replaces(s->d))
+		err = owner_txn_commit(s->fs, t, s->i, &o);
+	else
+		o.saver = 0;
 	if (err)
 		return err;
 	inl = fits_inline(s, &o);

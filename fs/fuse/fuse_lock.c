@@ -43,8 +43,10 @@ struct fuse_locks {
 
 static void answer(struct fuse_glue *g, fuse_req_t req, struct vfs_handle *h, enum vs_err err)
 {
-	if (!err)
+	if (!err) {
+		(void)!vfs_catch_up(g->fs, h, false); /* else the first change waits */
 		view_locked(g->fs, h);
+	}
 	fuse_reply_err(req, err == VS_ERR_BUSY ? EAGAIN : vs_err_errno(err));
 }
 

@@ -2,6 +2,7 @@
 #include "fs/coherence/lock_fence.h"
 #include "fs/coherence/mapping.h"
 #include "fs/coherence/merge.h"
+#include "fs/coherence/replace.h"
 #include "fs/draft/reserve.h"
 #include "fs/ops/ops.h"
 #include "fs/record/atime.h"
@@ -228,6 +229,8 @@ static enum vs_err VS_MUST_USE set_size(struct fs *fs, struct vfs_call *c, struc
 	enum vs_err err = size > OBJECT_SIZE_MAX ? VS_ERR_FBIG
 						 : attr_before_write(fs, i, c, OBJECT_PROTECTED);
 
+	if (!err)
+		err = replace_before_change(fs, i, false);
 	return err ? err : merge_at_once(fs, i, c, resize, &to);
 }
 

@@ -2,6 +2,7 @@
  * copy: copy_file_range: whole blocks share their chunks, the rest is copied.
  */
 #include "fs/coherence/merge.h"
+#include "fs/coherence/replace.h"
 #include "fs/coherence/version.h"
 #include "fs/coherence/view.h"
 #include "fs/ops/ops.h"
@@ -248,7 +249,9 @@ enum vs_err vfs_copy(struct fs *fs, struct vfs_call *c, struct vfs_handle *from,
 	c->view = to->view_number;
 	err = attr_before_write(fs, b, c, OBJECT_PROTECTED);
 	if (!err)
-		err = to->lost ? VS_ERR_LOST : merge_at_once(fs, b, c, copy, &k);
+		err = to->lost ? VS_ERR_LOST : replace_before_change(fs, b, !to_off);
+	if (!err)
+		err = merge_at_once(fs, b, c, copy, &k);
 	if (!err && (to->flags & VFS_OPEN_SYNC) && !name_is_unlinked(b))
 		err = commit_all(fs, b, c);
 	if (!err) {

@@ -6,6 +6,7 @@
  */
 #include "fs/coherence/lock_fence.h"
 #include "fs/coherence/merge.h"
+#include "fs/coherence/replace.h"
 #include "fs/ops/ops.h"
 #include "fs/record/aside.h"
 #include "fs/record/atime.h"
@@ -43,11 +44,24 @@ bool dir_is_reserved(struct fs *fs, uint64_t dir, struct bytes name, const char 
 			       !object_lookup(fs->keys, dir, usual, &e));
 }
 
+/* A change of entries only raises a time, so one that lies ahead is set back first. */
+static void txn_set_back(struct fs *fs, struct txn *t, uint64_t dir, enum object_field field,
+			 int64_t stored_ns, int64_t now)
+{
+	struct key k;
+
+	if (stored_ns <= fs_now(fs))
+		return;
+	key_u64(&k, KEY_OBJECT, dir);
+	/* Together these set it, whatever other transactions have made of it meanwhile. */
+	txn_max(t, &k, field, INT64_MAX);
+	txn_add(t, &k, field, now - INT64_MAX);
+}
+
 enum vs_err dir_txn_change(struct fs *fs, struct txn *t, uint64_t dir, uint32_t change, int64_t now)
 {
 	struct object_raw raw;
 	struct object o;
-	struct key k;
 	enum vs_err err = record_get(fs, dir, &raw, &o);
 
 	if (err)
@@ -58,12 +72,8 @@ enum vs_err dir_txn_change(struct fs *fs, struct txn *t, uint64_t dir, uint32_t 
 		return VS_ERR_PERM;
 	if ((o.flags & OBJECT_IN_RECOVERED) && (change & DIR_ADD))
 		return VS_ERR_PERM;
-	/* A change of entries only raises the mtime, so one that a user set ahead is taken back. */
-	if (o.mtime_ns > o.ctime_ns && o.mtime_ns > now) {
-		key_u64(&k, KEY_OBJECT, dir);
-		txn_add(t, &k, OBJECT_OFF_MTIME, now - o.mtime_ns);
-		txn_max(t, &k, OBJECT_OFF_MTIME, now);
-	}
+	txn_set_back(fs, t, dir, OBJECT_OFF_MTIME, o.mtime_ns, now);
+	txn_set_back(fs, t, dir, OBJECT_OFF_CTIME, o.ctime_ns, now);
 	return VS_OK;
 }
 
@@ -89,6 +99,7 @@ enum vs_err dir_check_condition(struct fs *fs, struct vfs_condition condition,
 	struct object_raw raw;
 	struct vfs_target target;
 	struct object now;
+	uint64_t rival;
 	enum vs_err err;
 
 	if (!condition.check || !i)
@@ -96,9 +107,12 @@ enum vs_err dir_check_condition(struct fs *fs, struct vfs_condition condition,
 	/* Another node has taken the name since it was read. */
 	if (!o->nlink)
 		return VS_ERR_COND;
+	err = owner_find_rival(fs, i->id, o, &rival);
+	if (err)
+		return err;
 	record_attr(o, i->id, &target.attr);
 	target.pending = o->session;
-	target.dirty = (d && d->changed) || (S_ISREG(o->mode) && o->rdev);
+	target.dirty = (d && d->changed) || rival;
 	err = condition.check(condition.arg, &target);
 	/* A refusal may rest on the xattrs of a later record. */
 	if (err &&
@@ -137,7 +151,7 @@ enum vs_err vfs_lookup(struct fs *fs, uint64_t dir, struct bytes name, struct vf
 			err = VS_ERR_NOTDIR;
 		return err ? err : vfs_getattr(fs, o.parent, out);
 	}
-	err = record_lookup(fs, dir, name, &e);
+	err = pending_lookup(fs, dir, name, &e);
 	if (err == VS_ERR_NOENT && dir_is_reserved(fs, dir, name, DIR_RECOVERED)) {
 		err = vfs_getattr(fs, OBJECT_RECOVERED_ROOT, out);
 		out->volatile_name = true;
@@ -195,10 +209,12 @@ struct making {
 	uint32_t mode;
 	uint64_t rdev;
 	struct bytes target; /* symlinks */
-	bool pending, exclusive;
-	bool nameless;   /* O_TMPFILE */
-	uint64_t ids[3]; /* object, cookie, content */
-	struct inode *i; /* pending, nameless: claimed before its key can be seen (sweep.c) */
+	bool pending;
+	uint32_t open_flags;
+	struct object record; /* as it was made */
+	bool nameless;        /* O_TMPFILE */
+	uint64_t ids[3];      /* object, cookie, content */
+	struct inode *i;      /* pending, nameless: claimed before its key can be seen (sweep.c) */
 };
 
 static struct object_entry entry_of(const struct making *m)
@@ -233,7 +249,7 @@ static enum vs_err VS_MUST_USE make_build(struct fs *fs, struct vfs_call *c, con
 		return VS_ERR_NOTDIR;
 	err = m->nameless ? VS_ERR_NOENT : record_lookup(fs, m->dir, m->name, &there);
 	if (err != VS_ERR_NOENT)
-		return err ? err : pending_refuse_existing(fs, there.object);
+		return err ? err : VS_ERR_EXIST;
 	if (m->nameless)
 		err = dir.flags & OBJECT_IMMUTABLE ? VS_ERR_PERM : VS_OK;
 	else
@@ -244,7 +260,8 @@ static enum vs_err VS_MUST_USE make_build(struct fs *fs, struct vfs_call *c, con
 	o->nlink = S_ISDIR(m->mode) ? 2 : !m->nameless;
 	o->atime_ns = o->mtime_ns = o->ctime_ns = o->btime_ns = now;
 	o->content = S_ISREG(m->mode) ? m->ids[2] : 0;
-	o->session = m->pending ? fs->session : 0;
+	if (m->pending)
+		replace_init_record(fs, m->open_flags, o);
 	o->parent = S_ISDIR(m->mode) ? m->dir : 0;
 	o->tail = m->target;
 	o->size = m->target.len;
@@ -270,7 +287,6 @@ static enum vs_err VS_MUST_USE make_build(struct fs *fs, struct vfs_call *c, con
 static enum vs_err VS_MUST_USE make(struct fs *fs, struct vfs_call *c, struct making *m,
 				    struct vfs_attr *out)
 {
-	struct object o;
 	struct update u;
 	uint64_t epoch = 0;
 	enum vs_err err = m->nameless ? VS_OK : dir_check_name(m->name);
@@ -290,18 +306,17 @@ static enum vs_err VS_MUST_USE make(struct fs *fs, struct vfs_call *c, struct ma
 	do {
 		struct object_entry e = entry_of(m);
 
-		err = make_build(fs, c, m, &u.txn, &o);
+		err = make_build(fs, c, m, &u.txn, &m->record);
 		/* a crash takes such a file back anyhow: it reaches the log with its commit */
 		u.txn.lazy = (m->pending || m->nameless) && !u.txn.data.len;
 		if (!err && deferred_add(fs, epoch, m->dir, m->name, &e, &u.txn)) {
-			if (m->exclusive)
-				err = deferred_reserve(fs, epoch, e.object, &u.txn);
+			err = deferred_reserve(fs, epoch, e.object, &u.txn);
 			txn_reset(&u.txn);
 			epoch = 0;
 		}
 	} while (update_again(&u, &err));
 	if (!err)
-		record_attr(&o, m->ids[0], out);
+		record_attr(&m->record, m->ids[0], out);
 	else if (m->i)
 		inode_give(&fs->table, m->i);
 	return err;
@@ -332,8 +347,8 @@ static enum vs_err VS_MUST_USE open_made(struct fs *fs, struct vfs_call *c, cons
 	struct inode *i = m->i;
 	enum vs_err err = VS_OK;
 
-	if (m->pending && (open_flags & (VFS_OPEN_TRUNC | VFS_OPEN_APPEND)) == VFS_OPEN_TRUNC)
-		err = merge_created(fs, i, c);
+	if (m->pending)
+		err = replace_created(fs, i, c, open_flags, &m->record);
 	lock_note_create(fs, c, i->id);
 	if (!err)
 		err = handle_new(&fs->table, i, open_flags | VFS_OPEN_CREATED, c->thread, h);
@@ -374,7 +389,7 @@ enum vs_err vfs_create(struct fs *fs, struct vfs_call *c, uint64_t dir, struct b
 			   .name = name,
 			   .mode = S_IFREG | (mode & 07777),
 			   .pending = true,
-			   .exclusive = open_flags & VFS_OPEN_EXCL};
+			   .open_flags = open_flags};
 	enum vs_err err = make(fs, c, &m, out);
 
 	if (err)
@@ -401,7 +416,7 @@ static enum vs_err VS_MUST_USE link_build(struct fs *fs, struct txn *t, uint64_t
 		return err;
 	err = record_lookup(fs, dir, name, &there);
 	if (err != VS_ERR_NOENT)
-		return err ? err : pending_refuse_existing(fs, there.object);
+		return err ? err : VS_ERR_EXIST;
 	err = record_get(fs, e->object, &raw, &o);
 	if (err)
 		return err;
@@ -414,7 +429,7 @@ static enum vs_err VS_MUST_USE link_build(struct fs *fs, struct txn *t, uint64_t
 	if (o.nlink >= OBJECT_LINK_MAX)
 		return VS_ERR_MLINK;
 	e->type = type_of(o.mode);
-	record_txn_settle(t, e->object, &o); /* its create may have got no answer */
+	record_txn_settle(fs, t, e->object, &o); /* its create may have got no answer */
 	o.nlink++;
 	o.ctime_ns = now;
 	object_txn_link(t, dir, name, e, now);

@@ -5,6 +5,7 @@
 #include "fs/coherence/mapping.h"
 #include "fs/coherence/merge.h"
 #include "fs/coherence/notify.h"
+#include "fs/coherence/replace.h"
 #include "fs/coherence/version.h"
 #include "fs/coherence/view.h"
 #include "fs/draft/reserve.h"
@@ -186,8 +187,10 @@ static enum vs_err VS_MUST_USE write_claimed(struct fs *fs, struct vfs_call *c,
 	size_t len = data.len;
 	struct draft *d = NULL;
 	bool appends = flags & VFS_OPEN_APPEND;
-	enum vs_err err = h->lost ? VS_ERR_LOST : draft_open(fs, i, &d);
+	enum vs_err err = h->lost ? VS_ERR_LOST : replace_before_change(fs, i, !off && !appends);
 
+	if (!err)
+		err = draft_open(fs, i, &d);
 	if (!err)
 		err = attr_before_write(fs, i, c,
 					appends || off == d->size ? OBJECT_IMMUTABLE
@@ -293,6 +296,18 @@ enum vs_err vfs_write_with(struct fs *fs, struct vfs_call *c, struct vfs_handle 
 	if (atomic_load(&fs->dirty_bytes) > fs->config.dirty_bytes)
 		writeback_relieve(fs);
 	return VS_OK;
+}
+
+enum vs_err vfs_catch_up(struct fs *fs, struct vfs_handle *h, bool waits)
+{
+	enum vs_err err;
+
+	if (!(h->flags & VFS_OPEN_WRITE) || !replica_has_leader(fs->replica))
+		return VS_OK;
+	inode_claim(&fs->table, h->inode);
+	err = replace_catch_up(fs, h->inode, waits);
+	inode_unclaim(&fs->table, h->inode);
+	return err;
 }
 
 /* --- commit points */
@@ -434,7 +449,9 @@ enum vs_err vfs_fallocate(struct fs *fs, struct vfs_call *c, struct vfs_handle *
 				mode & ~(uint32_t)VFS_FALLOC_KEEP_SIZE ? OBJECT_PROTECTED
 								       : OBJECT_IMMUTABLE);
 	if (!err)
-		err = h->lost ? VS_ERR_LOST : merge_at_once(fs, i, c, allocate, &a);
+		err = h->lost ? VS_ERR_LOST : replace_before_change(fs, i, false);
+	if (!err)
+		err = merge_at_once(fs, i, c, allocate, &a);
 	if (!err && (h->flags & VFS_OPEN_SYNC) && !name_is_unlinked(i))
 		err = commit_all(fs, i, c);
 	if (!err && (mode & (VFS_FALLOC_PUNCH_HOLE | VFS_FALLOC_ZERO_RANGE)))

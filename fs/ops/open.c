@@ -4,6 +4,7 @@
 #include "fs/coherence/mapping.h"
 #include "fs/coherence/merge.h"
 #include "fs/coherence/orphan.h"
+#include "fs/coherence/replace.h"
 #include "fs/coherence/view.h"
 #include "fs/draft/reserve.h"
 #include "fs/ops/ops.h"
@@ -11,8 +12,8 @@
 #include "fs/record/aside.h"
 
 /* The record may show what another node did, or what a proposal without an answer did. */
-static enum vs_err VS_MUST_USE follow_record(struct fs *fs, struct inode *i, const struct object *o,
-					     bool writes)
+static enum vs_err VS_MUST_USE follow_record(struct fs *fs, struct vfs_call *c, struct inode *i,
+					     const struct object *o, bool writes)
 {
 	if (!o->nlink)
 		return orphan_hold(fs, i, i->id);
@@ -22,7 +23,7 @@ static enum vs_err VS_MUST_USE follow_record(struct fs *fs, struct inode *i, con
 		return VS_OK;
 	/* What this node writes must not vanish with the session of the file's creator. */
 	if (o->session != fs->session)
-		return pending_reveal(fs, i->id, true);
+		return pending_settle(fs, c, i->id);
 	if (i->name == NAME_LINKED)
 		name_move(&fs->table, i, NAME_PENDING);
 	return VS_OK;
@@ -34,8 +35,10 @@ enum vs_err vfs_open(struct fs *fs, struct vfs_call *c, uint64_t id, uint32_t op
 	struct object_raw raw;
 	struct object o;
 	struct inode *i;
-	enum vs_err err = inode_take(&fs->table, id, &i);
+	enum vs_err err;
 
+	handover_before_open(fs, id, open_flags);
+	err = inode_take(&fs->table, id, &i);
 	if (err)
 		return err;
 	err = record_get(fs, id, &raw, &o);
@@ -49,10 +52,7 @@ enum vs_err vfs_open(struct fs *fs, struct vfs_call *c, uint64_t id, uint32_t op
 	if (!err && (open_flags & VFS_OPEN_WRITE))
 		err = usage_check_write(fs, id, 1u << USAGE_EXECUTE);
 	if (!err)
-		err = follow_record(fs, i, &o, open_flags & VFS_OPEN_WRITE);
-	/* What a program copies before it truncates a log must include the latest lines. */
-	if (!err && o.rdev && (open_flags & (VFS_OPEN_MAP | VFS_OPEN_TRUNC)) == VFS_OPEN_MAP)
-		handover_request(fs, id, QUESTION_SAVE);
+		err = follow_record(fs, c, i, &o, open_flags & VFS_OPEN_WRITE);
 	if (!err) {
 		guard_check_session(fs, i);
 		err = handle_new(&fs->table, i, open_flags, c ? c->thread : 0, h);
@@ -62,7 +62,7 @@ enum vs_err vfs_open(struct fs *fs, struct vfs_call *c, uint64_t id, uint32_t op
 		if (!err && (o.flags & OBJECT_RESERVED))
 			err = reserve_change(fs, i, c, 0, UINT64_MAX, false);
 		if (!err)
-			err = merge_replace(fs, i, c);
+			err = replace_begin(fs, i, c);
 		if (err)
 			handle_free(&fs->table, *h);
 		else if (!i->truncator)
@@ -98,10 +98,8 @@ enum vs_err vfs_open_existing(struct fs *fs, struct vfs_call *c, uint64_t dir, s
 			  (open_flags & (VFS_OPEN_WRITE | VFS_OPEN_TRUNC) ? S_IWOTH : 0);
 	struct object_raw raw;
 	struct object parent, o;
-	enum vs_err err = vfs_reveal(fs, dir, name);
+	enum vs_err err = vfs_fresh(fs);
 
-	if (!err)
-		err = vfs_fresh(fs);
 	if (!err)
 		err = vfs_lookup(fs, dir, name, out);
 	if (!err)

@@ -264,7 +264,7 @@ static enum vs_err VS_MUST_USE load(struct place *p)
 	if (err || !p->there)
 		return err;
 	err = record_get(p->fs, p->e.object, &p->raw, &p->o);
-	return err == VS_ERR_NOENT ? pending_make_way(p->fs, p->e.object) : err;
+	return err == VS_ERR_NOENT ? VS_ERR_COND : err;
 }
 
 static enum vs_err VS_MUST_USE txn_take_token(struct place *p)

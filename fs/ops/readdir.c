@@ -46,12 +46,6 @@ static enum vs_err list_entry(void *arg, struct bytes key, struct bytes value)
 		return err ? err : VS_ERR_END;
 	if (l->end && e.cookie >= l->end->unused_from && e.cookie < l->end->unused_to)
 		return VS_OK;
-	/* The directory's lease need not cover the commit of a pending file. */
-	if (e.type == S_IFREG >> 12 && pending_is_foreign(l->fs, e.object)) {
-		err = cache_fresh_child(l->fs, e.object);
-		if (err || pending_is_foreign(l->fs, e.object))
-			return err;
-	}
 	aside_note_dir(l->fs, e.object, l->dir);
 	d.id = e.object;
 	d.off = e.cookie;
@@ -80,8 +74,10 @@ enum vs_err vfs_readdir(struct fs *fs, uint64_t dir, uint64_t off, const struct 
 		return err == VS_ERR_NOENT ? VS_OK : err;
 	if (!S_ISDIR(o.mode))
 		return VS_ERR_NOTDIR;
-	if (!off)
+	if (!off) {
 		atime_note(fs, dir, &o, NULL);
+		err = pending_collect(fs, dir);
+	}
 	deferred_store(fs, dir);
 	(void)deferred_recheck(fs, &mark, &err);
 	if (err || !dir_list_dots(dir, o.parent, &off, each, arg))

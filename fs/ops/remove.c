@@ -15,7 +15,7 @@ enum vs_err dir_txn_drop_name(struct fs *fs, struct txn *t, struct inode *i,
 	if (o->flags & OBJECT_PROTECTED)
 		return VS_ERR_PERM;
 	t->use_reserve = true;
-	record_txn_settle(t, i->id, o);
+	record_txn_settle(fs, t, i->id, o);
 	o->nlink -= o->nlink ? 1 : 0;
 	/* A hold would end at once. */
 	if (!o->nlink && !i->opens && !keep && !fs->grace_ms)
@@ -92,7 +92,7 @@ static enum vs_err VS_MUST_USE load(struct fs *fs, struct removal *r, bool is_di
 	if (r->u.inode)
 		inode_give(&fs->table, r->u.inode);
 	r->u.inode = NULL;
-	err = record_lookup(fs, r->dir, r->name, &r->e);
+	err = pending_lookup(fs, r->dir, r->name, &r->e);
 	if (!err)
 		err = inode_take(&fs->table, r->e.object, &r->u.inode);
 	if (err)
@@ -100,10 +100,9 @@ static enum vs_err VS_MUST_USE load(struct fs *fs, struct removal *r, bool is_di
 	err = is_dir ? cache_fresh_child(fs, r->e.object) : VS_OK;
 	if (!err)
 		err = record_get(fs, r->e.object, &r->raw, &r->o);
-	/* It went between the lookup and the claim, or is hidden. */
+	/* It went between the lookup and the claim. */
 	if (err)
-		return err == VS_ERR_NOENT && !pending_is_foreign(fs, r->e.object) ? VS_ERR_COND
-										   : err;
+		return err == VS_ERR_NOENT ? VS_ERR_COND : err;
 	if (S_ISDIR(r->o.mode) == is_dir)
 		return VS_OK;
 	return is_dir ? VS_ERR_NOTDIR : VS_ERR_ISDIR;
@@ -127,7 +126,7 @@ static enum vs_err VS_MUST_USE txn_rmdir(struct fs *fs, struct txn *t, struct re
 				  : dir_txn_change(fs, t, r->dir, DIR_REMOVE, fs_now(fs));
 
 	if (!err && r->o.entries)
-		err = pending_refuse_not_empty(fs, r->e.object);
+		err = VS_ERR_NOTEMPTY;
 	err = pending_confirm_refusal(fs, r->dir, r->name, &r->e, err);
 	key_u64(&k, KEY_ENTRY, r->e.object);
 	txn_if_empty(t, &k);

@@ -47,7 +47,7 @@ static enum vs_err VS_MUST_USE look(struct fs *fs, struct side *s)
 }
 
 /* The object, and for what may be open the claim on it; VS_ERR_COND: it went meanwhile. */
-static enum vs_err VS_MUST_USE load(struct fs *fs, struct side *s, bool moves)
+static enum vs_err VS_MUST_USE load(struct fs *fs, struct side *s)
 {
 	enum vs_err err;
 
@@ -57,8 +57,6 @@ static enum vs_err VS_MUST_USE load(struct fs *fs, struct side *s, bool moves)
 	err = is_dir(s) ? cache_fresh_child(fs, s->e.object) : VS_OK;
 	if (!err)
 		err = record_get(fs, s->e.object, s->raw, &s->o);
-	if (err == VS_ERR_NOENT && pending_is_foreign(fs, s->e.object))
-		return moves ? VS_ERR_NOENT : pending_make_way(fs, s->e.object);
 	if (!err && S_ISDIR(s->o.mode) != is_dir(s))
 		err = VS_ERR_CORRUPT_VALUE;
 	return err == VS_ERR_NOENT ? VS_ERR_COND : err;
@@ -160,7 +158,7 @@ static enum vs_err VS_MUST_USE check_types(const struct renaming *r)
 		return VS_ERR_NOTDIR;
 	if (b && !a)
 		return VS_ERR_ISDIR;
-	return b && r->to.o.entries ? pending_refuse_not_empty(r->fs, r->to.e.object) : VS_OK;
+	return b && r->to.o.entries ? VS_ERR_NOTEMPTY : VS_OK;
 }
 
 /*
@@ -169,7 +167,7 @@ static enum vs_err VS_MUST_USE check_types(const struct renaming *r)
  */
 static void put_moved(const struct renaming *r, struct txn *t, struct side *s, uint64_t dir)
 {
-	record_txn_settle(t, s->e.object, &s->o);
+	record_txn_settle(r->fs, t, s->e.object, &s->o);
 	aside_note_dir(r->fs, s->e.object, dir);
 	s->o.ctime_ns = r->now;
 
@@ -268,10 +266,10 @@ static enum vs_err VS_MUST_USE commit_side(struct renaming *r, struct side *s)
 static enum vs_err VS_MUST_USE evaluate(struct renaming *r, struct txn *t)
 {
 	const struct side *from = &r->from, *to = &r->to;
-	enum vs_err err = load(r->fs, &r->from, true);
+	enum vs_err err = load(r->fs, &r->from);
 
 	if (!err)
-		err = load(r->fs, &r->to, false);
+		err = load(r->fs, &r->to);
 	if (!err)
 		err = check_types(r);
 	if (!err)
@@ -291,8 +289,6 @@ static enum vs_err VS_MUST_USE between_links(const struct renaming *r)
 	if (!again.there || again.e.object != r->from.e.object ||
 	    again.e.cookie != r->from.e.cookie)
 		return VS_ERR_COND;
-	if (pending_is_foreign(r->fs, again.e.object))
-		return VS_ERR_NOENT;
 	return r->flags & VFS_RENAME_NOREPLACE ? VS_ERR_EXIST : VS_OK;
 }
 

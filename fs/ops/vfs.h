@@ -202,4 +202,10 @@ enum vs_err VS_MUST_USE vfs_copy(struct fs *fs, struct vfs_call *c, struct vfs_h
 				 uint64_t from_off, struct vfs_handle *to, uint64_t to_off,
 				 uint64_t len, uint64_t *copied);
 
+/*
+ * A program locks h or asks for its size.  If h is writable, have the file's other owners commit
+ * first.  waits: for a silent one too.  VS_ERR_BUSY.
+ */
+enum vs_err VS_MUST_USE vfs_catch_up(struct fs *fs, struct vfs_handle *h, bool waits);
+
 #endif

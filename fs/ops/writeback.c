@@ -1,5 +1,6 @@
 #include "fs/ops/writeback.h"
 
+#include "fs/coherence/handover.h"
 #include "fs/coherence/merge.h"
 #include "fs/record/atime.h"
 
@@ -35,6 +36,13 @@ bool writeback_commits(struct inode *i)
 	return due(i, inode_draft(i), false);
 }
 
+/* A silent owner must not hold up the background commits of other files. */
+static bool is_owned_elsewhere(struct fs *fs, const struct inode *i)
+{
+	return !fs->ending && draft_merges(inode_draft(i)) &&
+	       handover_try(fs, i->id) == VS_ERR_BUSY;
+}
+
 enum vs_err writeback_run(struct fs *fs, bool all)
 {
 	struct inode *v[ATIME_BATCH];
@@ -52,7 +60,7 @@ enum vs_err writeback_run(struct fs *fs, bool all)
 			merge_await_append(fs, i);
 		unlinked = name_is_unlinked(i);
 		if (due(i, inode_draft(i), all || (fs->ending && name_is_pending(i))) &&
-		    !merge_append_is_split(fs, i))
+		    !merge_append_is_split(fs, i) && (all || !is_owned_elsewhere(fs, i)))
 			err = commit_all(fs, i, NULL);
 		if (err)
 			record_note_error(fs, i, err);
@@ -93,7 +101,8 @@ void writeback_relieve(struct fs *fs)
 		if (!i)
 			continue;
 		inode_claim(&fs->table, i);
-		if (inode_draft(i) && inode_draft(i)->changed && !merge_append_is_split(fs, i))
+		if (inode_draft(i) && inode_draft(i)->changed && !merge_append_is_split(fs, i) &&
+		    !is_owned_elsewhere(fs, i))
 			err = commit_early(fs, i, NULL);
 		/* The bytes stay where they are; the owner's next commit tries again. */
 		if (err && vs_err_class(err) != VS_CLASS_SPACE)

@@ -9,16 +9,6 @@ void aside_note_dir(struct fs *fs, uint64_t id, uint64_t dir)
 	atomic_store_explicit(&fs->records->dir_hint[id % DIR_HINTS], dir, memory_order_relaxed);
 }
 
-uint64_t aside_other_saver(struct fs *fs, uint64_t id, const struct object *o)
-{
-	struct object_aside a;
-
-	if (!S_ISREG(o->mode) || !o->rdev || o->rdev == fs->session ||
-	    object_aside_get(fs->keys, o->rdev, id, &a))
-		return 0;
-	return o->rdev;
-}
-
 struct object_aside aside_of(struct fs *fs, enum aside_kind kind, uint64_t file)
 {
 	return (struct object_aside){.kind = kind,

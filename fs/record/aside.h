@@ -16,9 +16,6 @@
 /* File id has a name in dir.  Records do not say that, and a recovery needs the path. */
 void aside_note_dir(struct fs *fs, uint64_t id, uint64_t dir);
 
-/* The other session that has saved a replacement of file id, whose record is o; 0: none. */
-uint64_t aside_other_saver(struct fs *fs, uint64_t id, const struct object *o);
-
 /* The description of a version of the file, with its directory if that is known. */
 struct object_aside aside_of(struct fs *fs, enum aside_kind kind, uint64_t file);
 /* The saved version is obsolete.  With `recover` it moves to /.recovered. */

@@ -134,12 +134,11 @@ static uint64_t sole_file(const struct txn *t, bool *attributes)
 	return id;
 }
 
-/* The record as it was created, apart from the mark that another node has met it. */
+/* The record as it was created, apart from its count of changes. */
 static bool is_untouched(const struct create *c, struct object stored)
 {
 	struct object_raw a, b;
 
-	stored.flags &= ~(uint32_t)OBJECT_SHOWN;
 	stored.change = c->created.change;
 	a.len = object_encode(&c->created, a.b);
 	b.len = object_encode(&stored, b.b);
@@ -171,7 +170,6 @@ static enum vs_err txn_later_changes(struct fs *fs, const struct create *c, stru
 		else
 			txn_del(t, &k);
 	}
-	own.flags |= stored.flags & OBJECT_SHOWN;
 	own.change += stored.change;
 	record_txn_put(t, c->entry.object, &own, &raw);
 	return VS_OK;

@@ -6,9 +6,8 @@
  * attributes and xattrs, and send it with the file's commit.
  *
  * The create is stored by itself, as an ordinary pending file, before any other change of the
- * directory or the file, before a listing, and after 100 ms at the latest.  It stays conditional
- * on the name being free: if the lease was revoked and the name taken, the commit fails.  An
- * exclusive create is reserved, so that the node which revokes the lease stores it instead.
+ * directory or the file, before a listing, and after 100 ms at the latest.  It is reserved, so that
+ * a node which revokes the lease stores it instead, and other nodes know to ask for it.
  *
  * Thread rule: thread-safe, but for start and stop.  No claim is taken, so callers may hold any.
  */

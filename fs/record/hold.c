@@ -1,5 +1,6 @@
 #include "fs/record/hold.h"
 
+#include "engine/object/object_owner.h"
 #include "engine/object/object_recover.h"
 
 enum vs_err hold_find(struct fs *fs, struct key *k, enum key_kind kind, uint64_t id)
@@ -65,7 +66,7 @@ void hold_txn_version(struct fs *fs, struct txn *t, uint64_t id, const struct ob
 	struct object old = *o;
 
 	old.flags &= OBJECT_INLINE;
-	old.nlink = old.session = old.parent = old.rdev = 0;
+	old.nlink = old.session = old.parent = old.saver = 0;
 	object_txn_put(t, o->content, &old, NULL);
 	hold_txn_add(fs, t, KEY_UNLINKED, o->content, id, true);
 }
@@ -74,13 +75,13 @@ void hold_txn_version(struct fs *fs, struct txn *t, uint64_t id, const struct ob
 static enum vs_err VS_MUST_USE show_saved(struct fs *fs, uint64_t id, struct object_raw *raw,
 					  struct object *o)
 {
-	while (S_ISREG(o->mode) && o->rdev) {
+	while (S_ISREG(o->mode) && o->saver > OBJECT_UNSAVED) {
 		uint64_t change = o->change;
 		struct object_aside a;
-		enum vs_err err = object_aside_get(fs->keys, o->rdev, id, &a);
+		enum vs_err err = object_aside_get(fs->keys, o->saver, id, &a);
 
 		if (!err && a.kind == ASIDE_NEXT)
-			err = object_aside_view(fs->keys, o->rdev, &a, o);
+			err = object_aside_view(fs->keys, o->saver, &a, o);
 		if (err != VS_ERR_NOENT)
 			return err;
 		/* It was committed or given up after the record was read. */

@@ -162,6 +162,18 @@ void inode_claim(struct inode_table *t, struct inode *i)
 	mutex_unlock(&t->stripe[s].lock);
 }
 
+bool inode_try_claim(struct inode_table *t, struct inode *i)
+{
+	const uint32_t s = stripe_of(i->id);
+	bool was_free;
+
+	mutex_lock(&t->stripe[s].lock);
+	was_free = !i->claimed;
+	i->claimed = true;
+	mutex_unlock(&t->stripe[s].lock);
+	return was_free;
+}
+
 void inode_unclaim(struct inode_table *t, struct inode *i)
 {
 	uint32_t s = stripe_of(i->id);

@@ -42,6 +42,9 @@ struct inode {
 	struct vfs_handle *truncator;  /* [claim] keeps the version that the next commit replaces */
 	struct object *ghost;          /* [claim] the attributes of a removed directory */
 
+	_Atomic uint8_t owner;  /* [claim] to change; enum owner_state */
+	uint64_t owned_content; /* [claim] the record's content when this mount became an owner */
+
 	/* The keys that this session has for the file, as far as it knows. */
 	_Atomic bool locked; /* [claim] to change; locks */
 	bool aside;          /* [claim] an unfinished version (aside.h) */
@@ -125,6 +128,8 @@ void inode_hold(struct inode_table *t, struct inode *i);
 void inode_put(struct inode_table *t, struct inode *i);
 
 void inode_claim(struct inode_table *t, struct inode *i);
+/* The same without waiting.  False: another thread has the claim. */
+bool inode_try_claim(struct inode_table *t, struct inode *i);
 void inode_unclaim(struct inode_table *t, struct inode *i);
 /* Reference and claim. */
 enum vs_err VS_MUST_USE inode_take(struct inode_table *t, uint64_t id, struct inode **out);

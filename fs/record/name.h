@@ -2,9 +2,8 @@
  * name: the state of a file's name.
  *
  * The state says what this session still has to do about the name.  What other nodes do to it
- * shows only in the record.  A pending file passes through three more stages that need no claim,
- * and are therefore not in the inode: its create is deferred (deferred.h), then stored but hidden
- * from other sessions, then shown to them (OBJECT_SHOWN).
+ * shows only in the record.  Whether the create of a pending file is still deferred (deferred.h)
+ * changes without a claim, and is therefore not in the inode.
  *
  * Thread rule: the inode is claimed.
  */

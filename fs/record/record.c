@@ -1,6 +1,7 @@
 #include "fs/record/record.h"
 
 #include "engine/object/object_lock.h"
+#include "engine/object/object_owner.h"
 #include "engine/object/object_recover.h"
 #include "fs/record/deferred.h"
 #include "fs/record/record_int.h"
@@ -46,7 +47,8 @@ enum vs_err record_get(struct fs *fs, uint64_t id, struct object_raw *raw, struc
 	}
 	if (!err && id == OBJECT_RECOVERED_ROOT && fs->config.old_versions != FS_OLD_VERSIONS_ALL)
 		o->mode &= S_IFDIR | S_IRWXU;
-	return !err && !record_is_visible(fs, o) ? VS_ERR_NOENT : err;
+	return !err && o->session && o->session != fs->session && !fs->grace_ms ? VS_ERR_NOENT
+										: err;
 }
 
 enum vs_err record_lookup(struct fs *fs, uint64_t dir, struct bytes name, struct object_entry *out)
@@ -91,12 +93,14 @@ void record_txn_put(struct txn *t, uint64_t id, struct object *o, const struct o
 	object_txn_put(t, id, o, raw);
 }
 
-void record_txn_settle(struct txn *t, uint64_t id, struct object *o)
+void record_txn_settle(struct fs *fs, struct txn *t, uint64_t id, struct object *o)
 {
 	struct key k;
 
 	if (!o->session)
 		return;
+	if (o->saver && o->session != fs->session && replica_knows_owners(fs->replica))
+		object_txn_owner(t, id, o->session, true);
 	key_u64_u64(&k, KEY_PENDING, o->session, id);
 	o->session = 0;
 	o->flags &= ~(uint32_t)OBJECT_SHOWN;

@@ -38,7 +38,7 @@ struct fs {
 	_Atomic int64_t locks_held_ns;    /* a time at which that epoch had not ended */
 
 	/* Events for fs/background. */
-	struct worker committer, sweeper;
+	struct worker committer, sweeper, handover;
 	_Atomic uint64_t fragmented[FS_FRAGMENTED_MAX]; /* files to look at; 0: none */
 
 	_Atomic uint64_t dirty_bytes, commits, errors;
@@ -67,16 +67,17 @@ static inline uint64_t fs_now_ms(struct fs *fs)
 	return replica_mono_ns(fs->replica) / 1000000;
 }
 
+/* Whether the time of a change replaces a stored one.  A fast clock must not freeze that. */
+static inline bool time_supersedes(struct fs *fs, int64_t time_ns, int64_t stored_ns)
+{
+	return time_ns > stored_ns || (time_ns != INT64_MIN && stored_ns > fs_now(fs));
+}
+
 void fs_sleep(uint32_t ms);
 
 /* --- reading; these also find deferred creates --- */
 
-static inline bool record_is_visible(const struct fs *fs, const struct object *o)
-{
-	return !o->session || o->session == fs->session || (o->flags & OBJECT_SHOWN);
-}
-
-/* object_get, but VS_ERR_NOENT for the hidden pending files of other sessions. */
+/* object_get, but VS_ERR_NOENT for the pending files that a crash has left on a single node. */
 enum vs_err VS_MUST_USE record_get(struct fs *fs, uint64_t id, struct object_raw *raw,
 				   struct object *o);
 enum vs_err VS_MUST_USE record_lookup(struct fs *fs, uint64_t dir, struct bytes name,
@@ -87,8 +88,8 @@ void record_attr(const struct object *o, uint64_t id, struct vfs_attr *out);
 
 /* Count a change of o, and add it to t on the condition that the record is still raw. */
 void record_txn_put(struct txn *t, uint64_t id, struct object *o, const struct object_raw *raw);
-/* Take the pending mark off o, and add the removal of its key to t. */
-void record_txn_settle(struct txn *t, uint64_t id, struct object *o);
+/* Take the pending mark off o, and add the removal of its key to t.  Its owner stays one. */
+void record_txn_settle(struct fs *fs, struct txn *t, uint64_t id, struct object *o);
 /* Add delta to the link count of a directory. */
 void record_txn_nlink(struct txn *t, uint64_t dir, int64_t delta);
 

@@ -37,6 +37,7 @@ struct fs_config {
 	uint32_t recovered_s; /* entries of /.recovered expire after this; 0: none are made or
 				 expire */
 	uint32_t lease_ms;    /* read lease in a cluster; 0: a barrier for each read */
+	uint32_t timeout_ms;  /* a change waits so long for the owner of its file; 0: 10 s */
 	/* Staleness that the user accepts in a cluster. */
 	uint32_t attr_timeout_ms, entry_timeout_ms, negative_timeout_ms;
 	/* The deletion of an entry of /.recovered has begun.  May be NULL. */
@@ -95,7 +96,7 @@ enum vfs_open_flags {
 	VFS_WRITE_PART = 256,      /* and the kernel may send the rest of this append next */
 	VFS_OPEN_MAP = 512,        /* it can be mapped for writing */
 	VFS_OPEN_DIRECT = 1024,    /* its writes pass by the kernel's page cache */
-	VFS_OPEN_EXCL = 2048,      /* vfs_create: no other node may create the name too */
+	VFS_OPEN_EXCL = 2048,      /* vfs_create: with O_EXCL */
 	VFS_OPEN_COMMITTED = 4096, /* it reads and copies the record's version, never a draft */
 };
 

@@ -30,8 +30,6 @@ static enum vs_err remove_first(struct fs *fs, uint64_t *dir)
 		err = object_get(fs->keys, e.object, &raw, &o);
 	if (err)
 		return err;
-	if (o.session && o.session != fs->session)
-		return pending_make_way(fs, e.object);
 	if (o.flags & OBJECT_PROTECTED)
 		return vfs_set_flags(fs, &call, e.object, 0);
 	if (S_ISDIR(o.mode) && o.entries) {

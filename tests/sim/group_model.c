@@ -131,11 +131,6 @@ uint32_t gm_room(const struct gm *s)
 
 /* --- operations that change names --- */
 
-static bool hidden(const struct gm_object *o, const struct gm_op *op)
-{
-	return o->session && o->session != op->session && o->session != GM_SHOWN;
-}
-
 static enum vs_err check_place(struct gm *s, uint32_t dir, uint32_t name)
 {
 	const struct gm_object *d = find(s, dir);
@@ -166,7 +161,7 @@ static enum vs_err link_to(struct gm *s, const struct gm_op *op)
 	enum vs_err err = check_place(s, op->dir, op->name);
 
 	/* When both paths are wrong, either error may be reported. */
-	if (!o || hidden(o, op))
+	if (!o)
 		return err && op->err != VS_ERR_NOENT ? err : VS_ERR_NOENT;
 	if (err)
 		return err;
@@ -181,7 +176,7 @@ static enum vs_err drop(struct gm *s, const struct gm_op *op)
 {
 	const struct gm_object *o = named(s, op->dir, op->name);
 
-	if (!o || hidden(o, op))
+	if (!o)
 		return VS_ERR_NOENT;
 	if (op->kind == GM_UNLINK && o->type == GM_DIR)
 		return VS_ERR_ISDIR;
@@ -212,9 +207,6 @@ static enum vs_err check_rename(struct gm *s, const struct gm_op *op, const stru
 {
 	bool exchange = op->value & VFS_RENAME_EXCHANGE;
 
-	/* A call that is wrong in any case need not notice a hidden target. */
-	if (to && hidden(to, op) && (op->err == VS_ERR_NOENT || op->err == VS_ERR_INVAL))
-		to = NULL;
 	if (!to && exchange)
 		return VS_ERR_NOENT;
 	if (to && op->value & VFS_RENAME_NOREPLACE)
@@ -240,7 +232,7 @@ static enum vs_err rename_it(struct gm *s, const struct gm_op *op)
 	uint32_t tag;
 	enum vs_err err;
 
-	if (!from || hidden(from, op))
+	if (!from)
 		return VS_ERR_NOENT;
 	if (from == to)
 		return op->value & VFS_RENAME_NOREPLACE ? VS_ERR_EXIST : VS_OK;
@@ -264,25 +256,11 @@ static enum vs_err rename_it(struct gm *s, const struct gm_op *op)
 	return VS_OK;
 }
 
-static enum vs_err reveal(struct gm *s, const struct gm_op *op)
-{
-	struct gm_object *o = named(s, op->dir, op->name);
-
-	if (!o)
-		return VS_ERR_NOENT;
-	if (!o->session || o->session == op->session)
-		return op->known ? VS_OK : VS_ERR_NOENT; /* it changes nothing */
-	/* Who made a visible file is not kept, so the file may still be discarded. */
-	if (hidden(o, op) || !op->known)
-		o->session = 0;
-	return VS_OK;
-}
-
-static bool show(struct gm_object *o, uint8_t session)
+static bool settle(struct gm_object *o)
 {
 	if (!o || !o->session)
 		return false;
-	o->session = session;
+	o->session = 0;
 	return true;
 }
 
@@ -348,7 +326,7 @@ static bool step_object(struct gm *s, const struct gm_op *op)
 {
 	struct gm_object *o = find(s, op->tag);
 
-	if (!o || hidden(o, op))
+	if (!o)
 		return op->known && may_be_gone(op->err);
 	if (op->known && op->err)
 		return false;
@@ -380,8 +358,8 @@ static bool step_lookup(struct gm *s, const struct gm_op *op)
 	const struct gm_object *o = named(s, op->dir, op->name);
 
 	if (op->kind == GM_NAME)
-		return op->tag == (o && !hidden(o, op) ? o->tag : 0);
-	if (!o || hidden(o, op))
+		return op->tag == (o ? o->tag : 0);
+	if (!o)
 		return op->err == VS_ERR_NOENT;
 	return !op->err && looks_like(s, o, &op->seen);
 }
@@ -395,7 +373,7 @@ static bool step_list(struct gm *s, const struct gm_op *op)
 	for (uint32_t name = 0; name < GM_NAMES; name++) {
 		const struct gm_object *o = named(s, op->dir, name);
 
-		if (op->list[name] != (o && !hidden(o, op) ? o->tag : 0))
+		if (op->list[name] != (o ? o->tag : 0))
 			return false;
 	}
 	return !op->err;
@@ -435,9 +413,6 @@ bool gm_step(struct gm *s, const struct gm_op *op)
 	case GM_RENAME:
 		err = rename_it(s, op);
 		break;
-	case GM_REVEAL:
-		err = reveal(s, op);
-		break;
 	case GM_DISCARD:
 		err = discard(s, op);
 		break;
@@ -446,9 +421,8 @@ bool gm_step(struct gm *s, const struct gm_op *op)
 		return step_lookup(s, op);
 	case GM_LIST:
 		return step_list(s, op);
-	case GM_SHOW:
 	case GM_SETTLE:
-		return show(find(s, op->tag), op->kind == GM_SHOW ? GM_SHOWN : 0);
+		return settle(find(s, op->tag));
 	case GM_TREE:
 		return gm_is(s, op->tree);
 	default:
@@ -495,9 +469,9 @@ bool gm_which(const uint8_t *buf, size_t len, uint32_t *content)
 /* --- text --- */
 
 static const char *const kinds[GM_KINDS] = {
-	"make",   "create",   "commit", "replace",  "reveal", "unlink", "rmdir",
-	"rename", "link",     "chmod",  "setxattr", "lookup", "name",   "look",
-	"read",   "getxattr", "list",   "discard",  "show",   "settle", "tree",
+	"make",     "create", "commit",   "replace", "unlink", "rmdir", "rename",
+	"link",     "chmod",  "setxattr", "lookup",  "name",   "look",  "read",
+	"getxattr", "list",   "discard",  "settle",  "tree",
 };
 
 void gm_print(const struct gm_op *op, char *to, size_t cap)

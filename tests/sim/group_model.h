@@ -7,8 +7,7 @@
  * the operation that wrote it, which says all its bytes.  Names and directories
  * are few, so that users meet.
  *
- * A file that is being made belongs to a session until its first commit: others do
- * not see it, but its name is taken.
+ * A file that is being made belongs to a session until its first commit, and may go with it.
  */
 #ifndef VS_TESTS_GROUP_MODEL_H
 #define VS_TESTS_GROUP_MODEL_H
@@ -25,7 +24,6 @@ enum {
 	GM_ENTRIES = 60,
 	GM_ROOT = 1, /* tag */
 	GM_FIRST_TAG = 2,
-	GM_SHOWN = UINT8_MAX,       /* in place of the session that is making a file */
 	GM_CONTENT_MAX = 200 << 10, /* bytes */
 };
 /* Of a content: its writer failed on the way and closed; there may be any part from the start. */
@@ -51,10 +49,9 @@ struct gm {
 
 enum gm_kind {
 	GM_MAKE,     /* tag as name in dir: type, mode; at once */
-	GM_CREATE,   /* the same for a file that is invisible until GM_COMMIT */
+	GM_CREATE,   /* the same for a file that is being made until GM_COMMIT */
 	GM_COMMIT,   /* tag has content value, and is no longer being made */
 	GM_REPLACE,  /* the same for a file that is there */
-	GM_REVEAL,   /* the file that somebody makes as name in dir becomes an empty one */
 	GM_UNLINK,   /* name in dir */
 	GM_RMDIR,    /* likewise */
 	GM_RENAME,   /* name in dir to to_name in to_dir; value: enum vfs_rename_flags */
@@ -68,7 +65,6 @@ enum gm_kind {
 	GM_GETXATTR, /* tag has value */
 	GM_LIST,     /* dir has `list` */
 	GM_DISCARD,  /* tag, which is still being made, is gone */
-	GM_SHOW,     /* tag, which is still being made, becomes visible to other sessions */
 	GM_SETTLE,   /* tag, which is still being made, is opened for writing and so stays */
 	GM_TREE,     /* everything is `tree` */
 	GM_KINDS

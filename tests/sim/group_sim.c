@@ -91,7 +91,7 @@ static void node_up(void *arg, uint32_t id)
 	while ((err = fs_new(&fc, &n->fs)))
 		vs_assert(err == VS_ERR_NOMEM);
 	group_mount(s, id);
-	n->session = s->sessions = s->sessions % (GM_SHOWN - 1) + 1;
+	n->session = s->sessions = s->sessions % (UINT8_MAX - 1) + 1;
 }
 
 static void node_down(void *arg, uint32_t id)

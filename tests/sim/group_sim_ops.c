@@ -112,16 +112,6 @@ static enum vs_err write_file(struct call *u, struct vfs_handle *h, uint32_t at)
 	return err;
 }
 
-static void reveal(struct call *u, uint32_t dir, uint32_t name)
-{
-	struct gm_op op = {.kind = GM_REVEAL, .dir = dir, .name = name};
-	uint32_t at = group_begin(u, &op);
-
-	/* For a file that was visible already, the model cannot tell whether it had an effect. */
-	if (group_end(u, at, vfs_reveal(u->fs, group_id_of(u, dir), group_name(name))))
-		(void)group_begin(u, &op);
-}
-
 static void begin_version(struct call *u, const struct gm_op *op)
 {
 	u->s->version[u->number] = (struct group_version){.tag = op->tag,
@@ -192,11 +182,6 @@ static void op_create(struct call *u)
 	else
 		km_changed(u->kc.k, group_id_of(u, op.dir));
 	known = group_end(u, at, err);
-	/* any operation of another node that collides with the file shows it */
-	if (!known || !err)
-		(void)group_begin(u, &(struct gm_op){.kind = GM_SHOW, .tag = op.tag});
-	if (known && err == VS_ERR_EXIST && rnd_chance(&u->rnd, 1, 2))
-		reveal(u, op.dir, op.name);
 	if (!err) {
 		group_learn(u->s, &a);
 		u->begin = ++u->s->moment;
@@ -213,7 +198,7 @@ static void op_create(struct call *u)
 		lasts = u->s->weather.crashes - crashes <= 1 && evictions % 2 == 0 &&
 			evictions == u->s->weather.evictions &&
 			!env_mem_is_off(mesh_disk(u->s->m, u->node));
-	if (exclusive && lasts && coop_now_ns() - began_ns < GROUP_TIMEOUT_MS * UINT64_C(1000000))
+	if (lasts && coop_now_ns() - began_ns < GROUP_TIMEOUT_MS * UINT64_C(1000000))
 		deferred = false;
 	if (deferred && (u->s->o.faults || u->s->with & GROUP_DAMAGE) &&
 	    (!known || !lease || lease != lease_of(u)))

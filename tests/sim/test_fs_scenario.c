@@ -219,8 +219,7 @@ static enum vs_err open_as(struct scene *s, char mode, char letter)
 	if (err == VS_ERR_NOENT && mode != 'r') {
 		err = vfs_create(s->f->fs, &s->c, OBJECT_ROOT, name(s, 2), 0644, flags, &s->f->h,
 				 &a);
-		if (err != VS_ERR_EXIST || mode == 'x' ||
-		    vfs_reveal(s->f->fs, OBJECT_ROOT, name(s, 2)))
+		if (err != VS_ERR_EXIST || mode == 'x')
 			return err;
 		err = look_up(s, &a);
 	}

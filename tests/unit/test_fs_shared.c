@@ -557,17 +557,9 @@ static void foreign_files(void **state)
 	(void)state;
 	OK(vfs_create(other, &w.c, OBJECT_ROOT, nm("new"), 0644, VFS_OPEN_WRITE, &h, &a));
 	OK(vfs_write(other, &w.c, h, 0, "half", 4, false));
-	assert_int_equal(vfs_lookup(w.fs, OBJECT_ROOT, nm("new"), &a), VS_ERR_NOENT);
-	assert_int_equal(vfs_unlink(w.fs, &w.c, OBJECT_ROOT, nm("new")), VS_ERR_NOENT);
-	assert_int_equal(vfs_rmdir(w.fs, &w.c, OBJECT_ROOT, nm("new")), VS_ERR_NOENT);
-	assert_int_equal(vfs_rename(w.fs, &w.c, OBJECT_ROOT, nm("new"), OBJECT_ROOT, nm("x"), 0),
-			 VS_ERR_NOENT);
-	assert_int_equal(vfs_rename(w.fs, &w.c, OBJECT_ROOT, nm("new"), OBJECT_ROOT, nm("new"), 0),
-			 VS_ERR_NOENT);
+	assert_int_equal(vfs_rmdir(w.fs, &w.c, OBJECT_ROOT, nm("new")), VS_ERR_NOTDIR);
 	assert_int_equal(vfs_create(w.fs, &w.c, OBJECT_ROOT, nm("new"), 0644, 0, &h2, &a),
 			 VS_ERR_EXIST);
-	/* who does not insist on a new file has it made real, and its maker goes on */
-	OK(vfs_reveal(w.fs, OBJECT_ROOT, nm("new")));
 	OK(vfs_lookup(w.fs, OBJECT_ROOT, nm("new"), &a));
 	assert_int_equal(a.size, 0);
 	OK(vfs_flush(other, &w.c, h));

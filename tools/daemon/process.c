@@ -77,6 +77,7 @@ struct fs_config process_fs_config(const struct process *p)
 				  .commit_ms = c->commit_s * 1000,
 				  .recovered_s = c->recovered_s,
 				  .lease_ms = c->lease_ms,
+				  .timeout_ms = c->cluster.timeout_s * 1000,
 				  .attr_timeout_ms = c->attr_timeout_ms,
 				  .entry_timeout_ms = c->entry_timeout_ms,
 				  .negative_timeout_ms = c->negative_timeout_ms,

@@ -1,0 +1,29 @@
+/*
+ * object_owner: the sessions that are replacing a file, from their open until their commit.
+ *
+ * An owner record is a shared lock (object_lock.h) on the file's id with OBJECT_OWNER_BIT set, so
+ * it ends with its session.  The session of a pending file is its owner without such a record.
+ *
+ * The field `saver` of the file's record is set together with each new owner, and every change in
+ * place clears it, also in releases that know no owners.  So a file without it has no owner that
+ * could still commit.  Its value is the session whose saved version readers see
+ * (object_recover.h), or OBJECT_UNSAVED.
+ *
+ * Thread rule: thread-safe.
+ */
+#ifndef VS_ENGINE_OBJECT_OWNER_H
+#define VS_ENGINE_OBJECT_OWNER_H
+
+#include "engine/object/object_lock.h"
+
+#define OBJECT_OWNER_BIT (UINT64_C(1) << 62)
+#define OBJECT_UNSAVED 1u
+
+/* Add the put or the removal of an owner record.  A put must go with a change of the file's record.
+ */
+void object_txn_owner(struct txn *t, uint64_t file, uint64_t session, bool owns);
+/* *owner = a session other than `except` that has an owner record; 0: there is none. */
+enum vs_err VS_MUST_USE object_find_owner(struct keyspace *ks, uint64_t file, uint64_t except,
+					  uint64_t *owner);
+
+#endif

@@ -1,0 +1,27 @@
+/*
+ * replace: the transitions of a file's owner (owner.h), from its open to its commit.
+ *
+ * Thread rule: functions that take an inode need its claim.
+ */
+#ifndef VS_FS_REPLACE_H
+#define VS_FS_REPLACE_H
+
+#include "fs/record/record.h"
+
+/* Fill in the record of a pending file that is created with these flags. */
+void replace_init_record(struct fs *fs, uint32_t open_flags, struct object *o);
+/* That file was just created, with that record. */
+enum vs_err VS_MUST_USE replace_created(struct fs *fs, struct inode *i, struct vfs_call *c,
+					uint32_t open_flags, const struct object *o);
+/* O_TRUNC: become an owner, with an empty draft. */
+enum vs_err VS_MUST_USE replace_begin(struct fs *fs, struct inode *i, struct vfs_call *c);
+/* Call before a change of the data, which may end the draft.  from_start: it writes byte 0. */
+enum vs_err VS_MUST_USE replace_before_change(struct fs *fs, struct inode *i, bool from_start);
+/* Call before a commit. */
+enum vs_err VS_MUST_USE replace_before_commit(struct fs *fs, struct inode *i);
+/* Commit a replacement, so that all mounts can change the file in place.  Waits for no owner. */
+enum vs_err VS_MUST_USE replace_end(struct fs *fs, struct inode *i);
+/* A writer depends on the file's present size or content.  waits: for a silent owner too. */
+enum vs_err VS_MUST_USE replace_catch_up(struct fs *fs, struct inode *i, bool waits);
+
+#endif

@@ -1,0 +1,97 @@
+#include "fs/record/owner.h"
+#include "fs/record/aside.h"
+#include "fs/record/hold.h"
+
+void owner_move(struct inode *i, enum owner_state to)
+{
+	vs_assert(owner_transitions[i->owner] & TO(to));
+	i->owner = (uint8_t)to;
+}
+
+static enum vs_err VS_MUST_USE txn_record(struct fs *fs, struct txn *t, uint64_t id,
+					  uint64_t *content)
+{
+	struct object_raw raw;
+	struct object o;
+	const enum vs_err err = record_get(fs, id, &raw, &o);
+
+	if (err)
+		return err;
+	t->use_reserve = true; /* a truncation frees space (P7) */
+	if (o.session != fs->session) {
+		record_txn_settle(fs, t, id, &o);
+		object_txn_owner(t, id, fs->session, true);
+	}
+	if (!o.saver)
+		o.saver = OBJECT_UNSAVED;
+	record_txn_put(t, id, &o, &raw);
+	*content = o.content;
+	return VS_OK;
+}
+
+enum vs_err owner_record(struct fs *fs, struct inode *i, struct vfs_call *c)
+{
+	uint64_t content = 0;
+	struct update u;
+	enum vs_err err;
+
+	update_begin(&u, fs, c, i);
+	do
+		err = txn_record(fs, &u.txn, i->id, &content);
+	while (update_again(&u, &err));
+	if (!err)
+		i->owned_content = content;
+	return err;
+}
+
+enum vs_err owner_sweep(struct fs *fs, const struct inode *i)
+{
+	struct key k;
+	const enum vs_err err =
+		i->owner ? VS_ERR_NOENT
+			 : hold_find(fs, &k, KEY_LOCK_HOLDER, i->id | OBJECT_OWNER_BIT);
+
+	if (err)
+		return err == VS_ERR_NOENT ? VS_OK : err;
+	return object_sweep_key(fs->keys, &k, NULL);
+}
+
+enum vs_err owner_find_rival(struct fs *fs, uint64_t id, const struct object *o, uint64_t *rival)
+{
+	struct object_aside saved;
+	enum vs_err err;
+
+	*rival = 0;
+	if (!S_ISREG(o->mode) || !o->saver || o->session == fs->session)
+		return VS_OK;
+	*rival = o->session;
+	err = *rival ? VS_OK : object_find_owner(fs->keys, id, fs->session, rival);
+	if (err || *rival || o->saver == OBJECT_UNSAVED || o->saver == fs->session)
+		return err;
+	/* A mount that stores no owner records shows when it saves its version. */
+	err = object_aside_get(fs->keys, o->saver, id, &saved);
+	*rival = err ? 0 : o->saver;
+	return err == VS_ERR_NOENT ? VS_OK : err;
+}
+
+enum vs_err owner_check(const struct inode *i, const struct object *o)
+{
+	if (!i->owner)
+		return VS_OK;
+	if (i->owner != OWNER_WHOLE && o->content != i->owned_content)
+		return VS_ERR_CHANGED;
+	return o->saver ? VS_OK : VS_ERR_LOST;
+}
+
+enum vs_err owner_txn_commit(struct fs *fs, struct txn *t, const struct inode *i, struct object *o)
+{
+	uint64_t rival = 0;
+	enum vs_err err = VS_OK;
+
+	if (o->saver && !o->session)
+		err = object_find_owner(fs->keys, i->id, fs->session, &rival);
+	if (i->owner && !o->session)
+		object_txn_owner(t, i->id, fs->session, false);
+	o->saver = rival ? OBJECT_UNSAVED : 0;
+	return err;
+}
