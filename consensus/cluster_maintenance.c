@@ -8,6 +8,7 @@
 #include "consensus/service/session.h"
 #include "engine/base/assert.h"
 #include "engine/object/object.h"
+#include "engine/object/object_session.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -453,8 +454,13 @@ static enum vs_err tend_sessions_of(struct cluster *c, uint32_t id)
 	if (!err && !has_ended(c, r.session))
 		err = end_session_if_absent(c, id, &r);
 	if (!err && has_ended(c, r.session)) {
+		struct node_view view;
+
+		node_view(cluster_node(c), &view);
 		ended_key(&ended, r.session);
-		err = object_sweep_session(store_keyspace(c->store), r.session, &ended);
+		err = object_end_session(store_keyspace(c->store), r.session, &ended,
+					 membership_find(&view.members, id) ? SESSION_EXPIRED
+									    : SESSION_CLOSED);
 	}
 	return err ? err : object_sweep_session(store_keyspace(c->store), r.old_session, NULL);
 }

@@ -347,7 +347,7 @@ static enum vs_err evict_if_revoked(void *arg, const struct session *s)
 {
 	const struct eviction *e = arg;
 	enum vs_err err = revocation_set_has(e->set, s->peer.certificate)
-				  ? session_evict(e->ks, s->id)
+				  ? session_evict(e->ks, s->id, SESSION_CLOSED)
 				  : VS_OK;
 
 	return err == VS_ERR_NOENT ? VS_OK : err;

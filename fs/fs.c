@@ -3,6 +3,7 @@
 
 #include "fs/background/background.h"
 #include "fs/coherence/cache.h"
+#include "fs/coherence/lock_loss.h"
 #include "fs/coherence/notify.h"
 #include "fs/draft/stage.h"
 #include "fs/draft/step.h"
@@ -276,6 +277,7 @@ void fs_local_stats(struct fs *fs, struct fs_stats *out)
 {
 	*out = (struct fs_stats){
 		.last_error = atomic_load(&fs->last_error),
+		.lost_lock = lock_lost_file(fs),
 		.open_files = atomic_load(&fs->table.handles),
 		.inodes = atomic_load(&fs->table.count),
 		.dirty_bytes = atomic_load(&fs->dirty_bytes),

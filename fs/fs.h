@@ -62,6 +62,7 @@ struct fs_stats {
 	uint64_t commits;       /* commits of file data since the start */
 	uint64_t errors;        /* commits that failed */
 	enum vs_err last_error; /* of the latest commit */
+	uint64_t lost_lock;     /* a file whose lost lock stops changes; or 0 */
 	uint64_t recovered;     /* entries of /.recovered, one for each time of recovery */
 };
 void fs_stats(struct fs *fs, struct fs_stats *out);

@@ -100,7 +100,7 @@ static enum vs_err VS_MUST_USE end_session(struct service *s, const struct absen
 	if (!err && (session.generation != a->generation || node.term != term))
 		err = VS_ERR_COND;
 	if (!err)
-		err = session_end(s->keys, &session);
+		err = session_end(s->keys, &session, SESSION_EXPIRED);
 	if (err)
 		return err;
 	snprintf(text, sizeof text,

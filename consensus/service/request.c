@@ -172,7 +172,7 @@ static void serve_detach(struct connection *c)
 	mutex_unlock(&s->mutex);
 	key_u64(&prefix, KEY_UNLINKED, c->session.id);
 	k = prefix;
-	if (!session_end(s->keys, &c->session) &&
+	if (!session_end(s->keys, &c->session, SESSION_CLOSED) &&
 	    object_first_key(s->keys, &prefix, &k) == VS_ERR_END)
 		(void)!session_sweep(s->keys, c->session.id);
 	connection_close(c);

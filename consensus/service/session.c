@@ -203,7 +203,7 @@ static enum vs_err VS_MUST_USE propose(struct keyspace *ks, struct txn *t)
 
 /* --- ending --- */
 
-enum vs_err session_end(struct keyspace *ks, const struct session *s)
+enum vs_err session_end(struct keyspace *ks, const struct session *s, enum session_ending how)
 {
 	struct key k;
 	struct txn t;
@@ -215,7 +215,7 @@ enum vs_err session_end(struct keyspace *ks, const struct session *s)
 	make_key(&k, ERA_KEY, s->id);
 	txn_del(&t, &k);
 	make_key(&k, ENDED_KEY, s->id);
-	txn_put(&t, &k, bytes_of(NULL, 0));
+	txn_put(&t, &k, bytes_of(&(uint8_t){(uint8_t)how}, 1));
 	return propose(ks, &t);
 }
 
@@ -245,6 +245,7 @@ enum vs_err session_sweep(struct keyspace *ks, uint64_t id)
 {
 	struct key_pair pair;
 	struct key ended;
+	struct bytes how;
 	bool done = false;
 	enum vs_err err;
 
@@ -252,14 +253,16 @@ enum vs_err session_sweep(struct keyspace *ks, uint64_t id)
 	err = keyspace_find(ks, &ended, &pair);
 	if (err)
 		return err == VS_ERR_NOENT ? VS_OK : err;
-	err = object_sweep_session(ks, id, &ended);
+	how = pair_value(&pair);
+	err = object_end_session(ks, id, &ended,
+				 how.len ? *(const uint8_t *)how.p : SESSION_CLOSED);
 	while (!err && !done)
 		err = drop_slots(ks, id, &ended, &done);
 	/* Another member has finished it. */
 	return err == VS_ERR_COND || err == VS_ERR_STALE ? VS_OK : err;
 }
 
-enum vs_err session_evict(struct keyspace *ks, uint64_t id)
+enum vs_err session_evict(struct keyspace *ks, uint64_t id, enum session_ending how)
 {
 	enum vs_err err = VS_ERR_COND;
 
@@ -268,7 +271,7 @@ enum vs_err session_evict(struct keyspace *ks, uint64_t id)
 
 		err = session_get(ks, id, &s);
 		if (!err)
-			err = session_end(ks, &s);
+			err = session_end(ks, &s, how);
 	}
 	return err ? err : session_sweep(ks, id);
 }

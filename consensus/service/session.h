@@ -7,7 +7,7 @@
  *                              each as u16 length and text
  *   'S' "client-slot/" id64 u8 the last proposal of that slot: u64 sequence, u64 index
  *   'S' "client-era/" id64     u64; reservations are conditional on it
- *   'S' "client-ended/" id64   empty; what the session holds is being released
+ *   'S' "client-ended/" id64   u8 enum session_ending, or empty; its holds are being released
  *   'S' "client-history"       u64, random.  A restored or forced cluster gets another, because
  *                              the object ids that its clients know may mean other files there
  *
@@ -21,6 +21,7 @@
 
 #include "consensus/net/channel.h"
 #include "consensus/wire/protocol.h"
+#include "engine/object/object_session.h"
 #include "engine/store/keyspace.h"
 
 #define SESSION_KEYS "client"  /* the system keys above begin with this */
@@ -47,7 +48,7 @@ enum vs_err VS_MUST_USE session_each(struct keyspace *ks,
  * End a session now and release its locks and files.  Its client is disconnected, and begins a new
  * session if it is still let in.  VS_ERR_NOENT, and the errors of a proposal.
  */
-enum vs_err VS_MUST_USE session_evict(struct keyspace *ks, uint64_t id);
+enum vs_err VS_MUST_USE session_evict(struct keyspace *ks, uint64_t id, enum session_ending how);
 
 /* --- for the service --- */
 
@@ -71,7 +72,8 @@ void session_txn_proposal(struct txn *t, const struct session *s, uint32_t slot,
 void session_txn_if_era(struct txn *t, uint64_t id, uint64_t era);
 
 /* Mark it as ended.  VS_ERR_COND: its record is no longer *s. */
-enum vs_err VS_MUST_USE session_end(struct keyspace *ks, const struct session *s);
+enum vs_err VS_MUST_USE session_end(struct keyspace *ks, const struct session *s,
+				    enum session_ending how);
 /* Release what the session holds, if it is marked so, and remove the mark. */
 enum vs_err VS_MUST_USE session_sweep(struct keyspace *ks, uint64_t id);
 /* The lowest id from *id on that has the mark.  VS_ERR_END. */

@@ -6,6 +6,7 @@
 #include "engine/object/object_reserve.h"
 
 #include "engine/base/assert.h"
+#include "engine/object/object_lock.h"
 
 #include <sys/stat.h>
 
@@ -477,5 +478,5 @@ enum vs_err object_txn_delete(struct keyspace *ks, struct txn *t, uint64_t id,
 		err = object_txn_drop_content(ks, t, o->content);
 	if (!err && (o->flags & OBJECT_RESERVED))
 		err = object_txn_unreserve(ks, t, id);
-	return err;
+	return err || !S_ISREG(o->mode) ? err : object_txn_drop_expiry_mark(ks, t, id);
 }

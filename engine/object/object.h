@@ -56,6 +56,8 @@ enum object_flags {
 	OBJECT_NOATIME = 1 << 8,
 	OBJECT_SHOWN = 1 << 9,         /* pending; older releases hide it without this */
 	OBJECT_IN_RECOVERED = 1 << 10, /* a directory of /.recovered (object_recover.h) */
+	OBJECT_EXCLUSIVE = 1 << 11,    /* pending, and created with O_EXCL */
+	OBJECT_ABANDONED = 1 << 12,    /* the same after its session (object_session.h) */
 };
 #define OBJECT_PROTECTED (OBJECT_IMMUTABLE | OBJECT_APPEND_ONLY)
 #define OBJECT_USER_FLAGS (OBJECT_PROTECTED | OBJECT_NODUMP | OBJECT_NOATIME)

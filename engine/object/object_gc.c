@@ -7,6 +7,7 @@
 #include "engine/object/object_recover.h"
 
 #include "engine/base/assert.h"
+#include "engine/object/object_session.h"
 
 #include <sys/stat.h>
 
@@ -201,7 +202,7 @@ enum vs_err object_txn_sweep(struct keyspace *ks, struct txn *t, const struct ke
 	case KEY_UNLINKED:
 		return sweep_unlinked(ks, t, k);
 	case KEY_LOCK_HOLDER:
-		return object_txn_unlock_session(ks, t, id, session);
+		return object_txn_unlock_session(ks, t, id, session, false);
 	case KEY_RECOVERED:
 		return object_txn_recover(ks, t, session, id, true);
 	default:
@@ -210,9 +211,42 @@ enum vs_err object_txn_sweep(struct keyspace *ks, struct txn *t, const struct ke
 	}
 }
 
+bool object_key_is_abandoned(struct keyspace *ks, const struct key *k)
+{
+	struct object_raw raw;
+	struct object o;
+
+	return k->b[0] == KEY_PENDING && !object_get(ks, get_be64(k->b + 9), &raw, &o) &&
+	       object_is_abandoned(&o);
+}
+
+/* object_txn_sweep, except for what stays after such an ending. */
+static enum vs_err txn_end(struct keyspace *ks, struct txn *t, const struct key *k,
+			   enum session_ending how)
+{
+	const uint64_t session = get_be64(k->b + 1), id = get_be64(k->b + 9);
+	const bool may_stay = k->b[0] == KEY_PENDING
+				      ? how != SESSION_CLOSED
+				      : k->b[0] == KEY_LOCK_HOLDER && how == SESSION_EXPIRED;
+	struct object_raw raw;
+	struct object o;
+
+	if (!may_stay || object_get(ks, id, &raw, &o))
+		return object_txn_sweep(ks, t, k);
+	if (k->b[0] == KEY_LOCK_HOLDER)
+		return object_txn_unlock_session(ks, t, id, session, o.nlink);
+	if (o.session != session || !(o.flags & OBJECT_EXCLUSIVE))
+		return object_txn_sweep(ks, t, k);
+	o.flags = (o.flags & ~(uint32_t)OBJECT_SHOWN) | OBJECT_ABANDONED;
+	o.saver = 0;
+	o.change++;
+	object_txn_put(t, id, &o, &raw);
+	return VS_OK;
+}
+
 /* With `discard`, k is a 'V' key whose version is not to be kept. */
 static enum vs_err sweep_once(struct keyspace *ks, const struct key *k, const struct key *guard,
-			      bool discard)
+			      enum session_ending how, bool discard)
 {
 	struct txn_result res = {.failed_item = UINT32_MAX};
 	struct txn t;
@@ -223,7 +257,7 @@ static enum vs_err sweep_once(struct keyspace *ks, const struct key *k, const st
 	if (guard)
 		txn_if_present(&t, guard);
 	err = discard ? object_txn_recover(ks, &t, get_be64(k->b + 1), get_be64(k->b + 9), false)
-		      : object_txn_sweep(ks, &t, k);
+		      : txn_end(ks, &t, k, how);
 	if (!err)
 		err = keyspace_propose(ks, &t, &res);
 	txn_fini(&t);
@@ -232,13 +266,19 @@ static enum vs_err sweep_once(struct keyspace *ks, const struct key *k, const st
 	return err;
 }
 
-enum vs_err object_sweep_key(struct keyspace *ks, const struct key *k, const struct key *guard)
+static enum vs_err end_key(struct keyspace *ks, const struct key *k, const struct key *guard,
+			   enum session_ending how)
 {
-	enum vs_err err = sweep_once(ks, k, guard, false);
+	enum vs_err err = sweep_once(ks, k, guard, how, false);
 
 	/* A node has to start on a full disk (P7). */
-	return err == VS_ERR_NOSPC && k->b[0] == KEY_RECOVERED ? sweep_once(ks, k, guard, true)
+	return err == VS_ERR_NOSPC && k->b[0] == KEY_RECOVERED ? sweep_once(ks, k, guard, how, true)
 							       : err;
+}
+
+enum vs_err object_sweep_key(struct keyspace *ks, const struct key *k, const struct key *guard)
+{
+	return end_key(ks, k, guard, SESSION_CLOSED);
 }
 
 enum vs_err object_sweep_unlinked(struct keyspace *ks, uint64_t session, const uint64_t *ids,
@@ -311,7 +351,7 @@ static enum vs_err drop_key(struct keyspace *ks, const struct key *k)
  * that stays then refers to something that damage has taken, and is dropped; fsck mends the rest.
  */
 static enum vs_err sweep_kind(struct keyspace *ks, const struct key *prefix, uint64_t keep,
-			      const struct key *guard, bool alone)
+			      const struct key *guard, bool alone, enum session_ending how)
 {
 	enum { REPEATS_MAX = 1000 }; /* more than the locks of one file take */
 	struct key k = *prefix, last = *prefix;
@@ -321,14 +361,15 @@ static enum vs_err sweep_kind(struct keyspace *ks, const struct key *prefix, uin
 	while (!err && !(err = object_first_key(ks, prefix, &k))) {
 		repeats = bytes_cmp(key_bytes(&k), key_bytes(&last)) ? 0 : repeats + 1;
 		last = k;
-		if (keep && get_be64(k.b + 1) == keep)
+		if ((keep && get_be64(k.b + 1) == keep) ||
+		    (how != SESSION_CLOSED && object_key_is_abandoned(ks, &k)))
 			key_advance(&k);
 		else if (alone && repeats > REPEATS_MAX)
 			err = drop_key(ks, &k);
 		else if (k.b[0] == KEY_UNLINKED)
 			err = sweep_batch(ks, &k, guard);
 		else
-			err = object_sweep_key(ks, &k, guard);
+			err = end_key(ks, &k, guard, how);
 	}
 	return err == VS_ERR_END ? VS_OK : err;
 }
@@ -340,12 +381,18 @@ enum vs_err object_sweep_sessions(struct keyspace *ks, uint64_t keep)
 
 	for (const char *kind = OBJECT_SESSION_KINDS; *kind && !err; kind++) {
 		key_kind(&prefix, (enum key_kind)kind[0]);
-		err = sweep_kind(ks, &prefix, keep, NULL, true);
+		err = sweep_kind(ks, &prefix, keep, NULL, true, SESSION_CLOSED);
 	}
 	return err;
 }
 
 enum vs_err object_sweep_session(struct keyspace *ks, uint64_t session, const struct key *guard)
+{
+	return object_end_session(ks, session, guard, SESSION_CLOSED);
+}
+
+enum vs_err object_end_session(struct keyspace *ks, uint64_t session, const struct key *guard,
+			       enum session_ending how)
 {
 	enum vs_err err = VS_OK;
 	struct key prefix;
@@ -353,7 +400,7 @@ enum vs_err object_sweep_session(struct keyspace *ks, uint64_t session, const st
 	/* Until its pending files are gone, another session can give it an owner record. */
 	for (const char *kind = OBJECT_SESSION_KINDS "M"; *kind && !err; kind++) {
 		key_u64(&prefix, (enum key_kind)kind[0], session);
-		err = sweep_kind(ks, &prefix, 0, guard, false);
+		err = sweep_kind(ks, &prefix, 0, guard, false, how);
 	}
 	return err;
 }

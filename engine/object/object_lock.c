@@ -8,9 +8,10 @@ enum {
 	VERSION_KEY_LEN = 9,
 	LOCK_KEY_LEN = 34,
 	LOCK_VALUE_LEN = 13,
-	SWEEP_MAX =
-		16, /* locks that one transaction of a sweep removes; it fits the smallest cache */
+	/* Locks that one transaction of a sweep removes; it fits the smallest cache. */
+	SWEEP_MAX = OBJECT_RECLAIM_MAX + 1,
 };
+#define EXPIRY_BIT (UINT64_C(1) << 63)
 
 /* All locks of an object, as of one moment or not: the version tells. */
 struct locks {
@@ -210,14 +211,6 @@ static enum vs_err VS_MUST_USE read_index(struct keyspace *ks, struct txn *t, co
 	return err == VS_ERR_NOENT ? VS_OK : err;
 }
 
-enum vs_err object_txn_if_locks_unchanged(struct keyspace *ks, struct txn *t, uint64_t object)
-{
-	struct key k;
-
-	key_u64(&k, KEY_LOCK, object);
-	return read_index(ks, t, &k, &(uint64_t){0});
-}
-
 enum vs_err object_lock_epoch(struct keyspace *ks, struct txn *t, uint64_t session, uint64_t *epoch)
 {
 	struct key k;
@@ -226,15 +219,15 @@ enum vs_err object_lock_epoch(struct keyspace *ks, struct txn *t, uint64_t sessi
 	return read_index(ks, t, &k, epoch);
 }
 
-enum vs_err object_txn_keep_lock_epoch(struct keyspace *ks, struct txn *t, uint64_t session)
+enum vs_err object_txn_keep_lock_epoch(struct keyspace *ks, struct txn *t, uint64_t session,
+				       uint64_t *epoch)
 {
 	static const uint8_t self[8];
-	uint64_t epoch;
 	struct key k;
-	enum vs_err err = object_lock_epoch(ks, t, session, &epoch);
+	enum vs_err err = object_lock_epoch(ks, t, session, epoch);
 
 	key_u64_u64(&k, KEY_LOCK_HOLDER, session, 0);
-	if (!epoch)
+	if (!*epoch)
 		txn_put_self(t, &k, bytes_of(self, sizeof self), 0);
 	return err;
 }
@@ -388,30 +381,75 @@ void object_txn_share(struct txn *t, uint64_t object, uint64_t session, bool hol
 	mark(t, object, session, !holds, holds);
 }
 
-enum vs_err object_txn_unlock_session(struct keyspace *ks, struct txn *t, uint64_t object,
-				      uint64_t session)
+static void unlock_session(struct txn *t, uint64_t object, const struct locks *all,
+			   uint64_t session, bool expired)
 {
-	uint32_t gone = 0, others = 0;
+	uint32_t mine = 0, left;
+	uint8_t expiry[8];
+	struct key k;
+
+	for (uint32_t i = 0; i < all->count; i++) {
+		mine += all->v[i].session == session;
+		expired &= all->v[i].session != session || !all->v[i].usage;
+	}
+	/* Only full steps remain, so the last of several leaves no expiry mark. */
+	left = mine ? (mine - 1) / SWEEP_MAX * SWEEP_MAX : 0;
+	change(t, object, all);
+	for (uint32_t i = 0, seen = 0; i < all->count; i++)
+		if (all->v[i].session == session && ++seen > left)
+			lock_del(t, object, &all->v[i]);
+	mark(t, object, session, true, left);
+	key_u64(&k, KEY_LOCK, object);
+	put_le64(expiry, session | EXPIRY_BIT);
+	if (expired && mine && mine <= OBJECT_RECLAIM_MAX)
+		txn_put(t, &k, bytes_of(expiry, sizeof expiry));
+	else if (mine == all->count && !left)
+		forget(t, object);
+}
+
+enum vs_err object_txn_unlock_session(struct keyspace *ks, struct txn *t, uint64_t object,
+				      uint64_t session, bool expired)
+{
 	struct locks all = {0};
 	enum vs_err err = load(ks, object, &all);
-	bool more = false;
 
-	if (!err) {
+	if (!err)
+		unlock_session(t, object, &all, session, expired);
+	free(all.v);
+	return err;
+}
+
+enum vs_err object_txn_reclaim_locks(struct keyspace *ks, struct txn *t, uint64_t object,
+				     const struct object_lock *v, uint32_t count)
+{
+	struct locks all = {0};
+	const enum vs_err err = load(ks, object, &all);
+
+	vs_assert(count && count <= OBJECT_RECLAIM_MAX);
+	change(t, object, &all);
+	free(all.v);
+	if (err || get_le64(all.version) != (v->session | EXPIRY_BIT))
+		return err ? err : VS_ERR_LOST;
+	for (uint32_t i = 0; i < count; i++)
+		lock_put(t, object, &v[i]);
+	mark(t, object, v->session, false, true);
+	return VS_OK;
+}
+
+bool object_is_expiry_mark(struct bytes key, struct bytes value)
+{
+	return key.len == VERSION_KEY_LEN && *(const uint8_t *)key.p == KEY_LOCK &&
+	       value.len == 8 && (get_le64(value.p) & EXPIRY_BIT);
+}
+
+enum vs_err object_txn_drop_expiry_mark(struct keyspace *ks, struct txn *t, uint64_t object)
+{
+	struct locks all = {0};
+	const enum vs_err err = load(ks, object, &all);
+
+	if (!err && all.any && !all.count) {
 		change(t, object, &all);
-		for (uint32_t i = 0; i < all.count; i++) {
-			others += all.v[i].session != session;
-			if (all.v[i].session != session)
-				continue;
-			if (gone == SWEEP_MAX) {
-				more = true;
-				continue;
-			}
-			lock_del(t, object, &all.v[i]);
-			gone++;
-		}
-		mark(t, object, session, true, more);
-		if (!others && !more)
-			forget(t, object);
+		forget(t, object);
 	}
 	free(all.v);
 	return err;

@@ -18,6 +18,9 @@
  * safe: VS_ERR_COND means evaluate again.  When a session ends its locks go
  * (object_sweep_session).  Its *lock epoch* goes before them, and the next lock begins a new one.
  *
+ * An expiry leaves the session's id, with the highest bit set, in place of the index.  Any later
+ * change of the object's locks removes that *expiry mark*, so while it stands nobody has held them.
+ *
  * Thread rule: thread-safe.
  */
 #ifndef VS_ENGINE_OBJECT_LOCK_H
@@ -66,19 +69,29 @@ void object_txn_share(struct txn *t, uint64_t object, uint64_t session, bool hol
 /* *epoch = the session's lock epoch, or 0.  Unless t is NULL, add the condition that it stays. */
 enum vs_err VS_MUST_USE object_lock_epoch(struct keyspace *ks, struct txn *t, uint64_t session,
 					  uint64_t *epoch);
-/* The same condition, for a t that takes a lock.  It begins an epoch if there is none. */
+/* The same condition, for a t that takes a lock.  With *epoch 0, its index begins an epoch. */
 enum vs_err VS_MUST_USE object_txn_keep_lock_epoch(struct keyspace *ks, struct txn *t,
-						   uint64_t session);
+						   uint64_t session, uint64_t *epoch);
 
-/* Add a condition that fails if the locks of the object change from now on. */
-enum vs_err VS_MUST_USE object_txn_if_locks_unchanged(struct keyspace *ks, struct txn *t,
-						      uint64_t object);
 /* Add a condition that fails if a use of the object begins from now on. */
 enum vs_err VS_MUST_USE object_txn_if_usage_unchanged(struct keyspace *ks, struct txn *t,
 						      uint64_t object);
 
-/* Add the loss of all locks that session has on object, at most a bounded number at a time. */
+/*
+ * Add the loss of all locks that session has on object, at most a bounded number at a time.
+ * expired: leave an expiry mark, unless they are too many for one transaction or include a use.
+ */
 enum vs_err VS_MUST_USE object_txn_unlock_session(struct keyspace *ks, struct txn *t,
-						  uint64_t object, uint64_t session);
+						  uint64_t object, uint64_t session, bool expired);
+#define OBJECT_RECLAIM_MAX 15u
+/* Add the return of these locks of one session.  VS_ERR_LOST: its expiry mark is gone. */
+enum vs_err VS_MUST_USE object_txn_reclaim_locks(struct keyspace *ks, struct txn *t,
+						 uint64_t object, const struct object_lock *v,
+						 uint32_t count);
+/* Whether that pair is an expiry mark. */
+bool object_is_expiry_mark(struct bytes key, struct bytes value);
+/* t deletes the object: add the removal of an expiry mark that is all it has. */
+enum vs_err VS_MUST_USE object_txn_drop_expiry_mark(struct keyspace *ks, struct txn *t,
+						    uint64_t object);
 
 #endif

@@ -8,6 +8,7 @@
 #include "fs/background/background.h"
 #include "fs/coherence/coherence.h"
 #include "fs/coherence/lock_cache.h"
+#include "fs/coherence/lock_loss.h"
 #include "fs/coherence/orphan.h"
 #include "fs/record/aside.h"
 #include "fs/record/owner.h"
@@ -74,7 +75,8 @@ static enum vs_err VS_MUST_USE sweep_key(struct fs *fs, const struct key *k, str
 	enum vs_err err;
 	struct inode *i;
 
-	if (!id) /* the lock epoch lasts as long as the session */
+	/* The lock epoch lasts as long as the session, and an abandoned file as the mount. */
+	if (!id || object_key_is_abandoned(fs->keys, k))
 		return VS_OK;
 	if (k->b[0] == KEY_RECOVERED)
 		return sweep_aside(fs, k);
@@ -164,6 +166,7 @@ static uint32_t sweeper_step(void *arg, bool timed_out)
 	wait_ms = lock_cache_expire(fs) ? LOCK_CACHE_MS / 4 : SWEEP_MS;
 	if (llabs(fs_now(fs) - fs->background->swept_ns) >= SWEEP_MS * MS &&
 	    replica_has_leader(fs->replica)) {
+		(void)!lock_reclaim(fs);
 		sweep(fs);
 		fs->background->swept_ns = fs_now(fs);
 	}

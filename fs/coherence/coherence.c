@@ -1,6 +1,7 @@
 #include "fs/coherence/coherence_int.h"
 #include "fs/coherence/handover.h"
 #include "fs/coherence/lock.h"
+#include "fs/coherence/lock_loss.h"
 #include "fs/coherence/notify.h"
 #include "fs/coherence/orphan.h"
 #include "fs/coherence/replace.h"
@@ -24,10 +25,10 @@ enum vs_err coherence_new(struct fs *fs)
 {
 	static const struct commit_rules alone = {DATA_IN_PLACE,      false,          admit,
 						  usage_txn_unmapped, handover_await, turn_await,
-						  turn_request};
+						  lock_reclaim,       turn_request};
 	static const struct commit_rules shared = {DATA_MERGING,       true,           admit,
 						   usage_txn_unmapped, handover_await, turn_await,
-						   turn_request};
+						   lock_reclaim,       turn_request};
 	bool clustered = replica_clustered(fs->replica);
 	bool leases = clustered && fs->config.lease_ms && !fs->config.stepped;
 	struct coherence *co = calloc(1, sizeof *co);
@@ -38,6 +39,7 @@ enum vs_err coherence_new(struct fs *fs)
 	mutex_init(&co->mutex);
 	co->shared = clustered || fs->config.shared;
 	co->notifier = notifier_new();
+	fs->require_locks = lock_require;
 	fs->rules = co->shared ? &shared : &alone;
 	if (!co->notifier || !co->shared)
 		return co->notifier ? VS_OK : VS_ERR_NOMEM;

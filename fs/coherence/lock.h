@@ -5,7 +5,7 @@
  * A lock is replicated state (engine/object/object_lock.h).  Taking one is a
  * transaction that this node has applied when it returns, so whoever has a lock
  * sees what the one before did under it: giving a lock up commits the file.  A
- * node that lost a lock with its session commits nothing under it (guard.h).
+ * node that lost a lock with its session changes nothing (lock_loss.h).
  *
  * Thread rule: thread-safe.  Nothing waits for a lock here; fuse_lock.c does.
  */
@@ -24,10 +24,7 @@ void lock_table_free(struct lock_table *t);
 /* want->session is set here.  VS_ERR_BUSY: *there excludes it. */
 enum vs_err VS_MUST_USE lock_test(struct fs *fs, uint64_t id, struct object_lock *want,
 				  struct object_lock *there);
-/* VS_ERR_BUSY: somebody else has it. */
-enum vs_err VS_MUST_USE lock_take(struct fs *fs, struct vfs_call *c, uint64_t id,
-				  struct object_lock *want);
-/* The same through a handle.  Locks that no lock_close removes go with it: OFD locks. */
+/* VS_ERR_BUSY: somebody else has it.  Locks that no lock_close removes go with h: OFD locks. */
 enum vs_err VS_MUST_USE lock_take_with(struct fs *fs, struct vfs_call *c, struct vfs_handle *h,
 				       struct object_lock *want);
 /* Call before h, of a claimed inode, is released. */

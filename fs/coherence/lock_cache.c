@@ -1,7 +1,7 @@
 #include "fs/coherence/lock_cache.h"
 
 #include "engine/base/run_clock.h"
-#include "fs/coherence/coherence_int.h"
+#include "fs/coherence/lock_int.h"
 #include "fs/record/hold.h"
 
 #include <stdlib.h>
@@ -22,20 +22,21 @@ struct lock_cache {
 	struct spans ranges[LOCK_RANGES];
 };
 
-enum vs_err lock_store(struct fs *fs, struct vfs_call *c, struct inode *i, struct object_lock *want,
-		       bool unlock)
+enum vs_err lock_store(struct fs *fs, struct inode *i, struct object_lock *want, bool unlock)
 {
+	struct vfs_call c = {0};
+	uint64_t epoch = 0;
 	struct update u;
 	struct key k;
 	enum vs_err err;
 
 	want->session = fs->session;
-	update_begin(&u, fs, c, NULL);
+	update_begin(&u, fs, &c, NULL);
 	do {
 		u.txn.use_reserve = true;
 		err = object_txn_lock(fs->keys, &u.txn, i->id, want, unlock);
 		if (!err && !unlock && !want->usage && !txn_is_empty(&u.txn))
-			err = object_txn_keep_lock_epoch(fs->keys, &u.txn, fs->session);
+			err = object_txn_keep_lock_epoch(fs->keys, &u.txn, fs->session, &epoch);
 		if (!err)
 			err = guard_outcome(fs, i, guard_txn_locks(fs, &u.txn, i));
 	} while (update_again(&u, &err));
@@ -44,13 +45,9 @@ enum vs_err lock_store(struct fs *fs, struct vfs_call *c, struct inode *i, struc
 		i->locked = false;
 	else if (!unlock && !err)
 		i->locked = true;
+	if (!unlock && !err && !want->usage)
+		i->lock_epoch = epoch ? epoch : c.index;
 	return err;
-}
-
-/* An end of UINT64_MAX means "to the end" in both notations. */
-static uint64_t span_end(const struct object_lock *l)
-{
-	return l->end == UINT64_MAX ? l->end : l->end + 1;
 }
 
 static enum vs_err VS_MUST_USE note(struct lock_cache *cache, const struct object_lock *l,
@@ -59,7 +56,7 @@ static enum vs_err VS_MUST_USE note(struct lock_cache *cache, const struct objec
 	enum vs_err err = VS_OK;
 
 	for (uint32_t r = 0; r < LOCK_RANGES && !err; r++)
-		err = spans_set(&cache->ranges[r], l->start, span_end(l), r == range);
+		err = spans_set(&cache->ranges[r], l->start, lock_span_end(l), r == range);
 	return err;
 }
 
@@ -88,9 +85,9 @@ enum vs_err lock_cache_end(struct fs *fs, struct inode *i)
 						.owner = cache->owner,
 						.pid = cache->pid,
 						.start = s.start,
-						.end = s.end == UINT64_MAX ? s.end : s.end - 1};
+						.end = lock_last_byte(s)};
 
-			err = lock_store(fs, NULL, i, &l, r == LOCK_FREE);
+			err = lock_store(fs, i, &l, r == LOCK_FREE);
 		}
 	}
 	forget(fs, i);
@@ -123,7 +120,7 @@ static enum vs_err VS_MUST_USE try_to_begin(struct fs *fs, struct inode *i,
 	cache->until_ms = fs_now_ms(fs) + LOCK_CACHE_MS;
 	err = note(cache, &all, LOCK_FREE);
 	if (!err)
-		err = lock_store(fs, NULL, i, &all, false);
+		err = lock_store(fs, i, &all, false);
 	if (err)
 		forget(fs, i);
 	else
@@ -131,8 +128,7 @@ static enum vs_err VS_MUST_USE try_to_begin(struct fs *fs, struct inode *i,
 	return err == VS_ERR_BUSY ? VS_OK : err;
 }
 
-enum vs_err lock_cache_change(struct fs *fs, struct vfs_call *c, struct inode *i,
-			      struct object_lock *want, bool unlock)
+enum vs_err lock_cache_change(struct fs *fs, struct inode *i, struct object_lock *want, bool unlock)
 {
 	struct lock_cache *cache = i->lock_cache;
 	bool same;
@@ -143,12 +139,14 @@ enum vs_err lock_cache_change(struct fs *fs, struct vfs_call *c, struct inode *i
 	if (!cache && fs->coherence->grants && i->opens)
 		cache = i->lock_cache = calloc(1, sizeof *cache);
 	if (!cache)
-		return lock_store(fs, c, i, want, unlock);
+		return lock_store(fs, i, want, unlock);
 	same = !want->flock && !want->usage && want->owner == cache->owner;
 	cover = replica_lease_covers(fs->replica, i->id);
 	if (cover.until_ms && !cover.object)
 		cache->shared_ms = now + SHARED_MS;
-	if (!same || !i->locked || now >= cache->until_ms || now < cache->shared_ms ||
+	/* Only the real locks are reclaimed in a later epoch. */
+	if (!same || !i->locked || fs->lock_epoch > i->lock_epoch || now >= cache->until_ms ||
+	    now < cache->shared_ms ||
 	    cache->ranges[LOCK_READ].count + cache->ranges[LOCK_WRITE].count >= RANGES_MAX)
 		err = lock_cache_end(fs, i);
 	cache->streak = same ? cache->streak + 1 : 0;
@@ -156,7 +154,7 @@ enum vs_err lock_cache_change(struct fs *fs, struct vfs_call *c, struct inode *i
 	if (!err && !unlock && cover.object)
 		err = try_to_begin(fs, i, want);
 	if (err || !cache->until_ms)
-		return err ? err : lock_store(fs, c, i, want, unlock);
+		return err ? err : lock_store(fs, i, want, unlock);
 	err = note(cache, want, unlock ? LOCK_FREE : want->write ? LOCK_WRITE : LOCK_READ);
 	if (err)
 		forget(fs, i);

@@ -17,11 +17,11 @@
 #define LOCK_CACHE_PID UINT32_MAX
 
 /* The transaction that takes or gives up a lock. */
-enum vs_err VS_MUST_USE lock_store(struct fs *fs, struct vfs_call *c, struct inode *i,
-				   struct object_lock *want, bool unlock);
+enum vs_err VS_MUST_USE lock_store(struct fs *fs, struct inode *i, struct object_lock *want,
+				   bool unlock);
 /* lock_store, through the cache where that is possible. */
-enum vs_err VS_MUST_USE lock_cache_change(struct fs *fs, struct vfs_call *c, struct inode *i,
-					  struct object_lock *want, bool unlock);
+enum vs_err VS_MUST_USE lock_cache_change(struct fs *fs, struct inode *i, struct object_lock *want,
+					  bool unlock);
 /* Store the real locks, if they are cached. */
 enum vs_err lock_cache_end(struct fs *fs, struct inode *i);
 /* The same, and forget the past requests: the file is not open any more. */

@@ -17,7 +17,11 @@ void replace_init_record(struct fs *fs, uint32_t open_flags, struct object *o)
 	o->session = fs->session;
 	if (coherence_is_shared(fs))
 		o->flags |= OBJECT_SHOWN;
-	if (creates_whole(fs, open_flags) && replica_knows_owners(fs->replica))
+	if (!replica_knows_owners(fs->replica))
+		return;
+	if (open_flags & VFS_OPEN_EXCL)
+		o->flags |= OBJECT_EXCLUSIVE;
+	if (creates_whole(fs, open_flags))
 		o->saver = OBJECT_UNSAVED;
 }
 

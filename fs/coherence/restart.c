@@ -21,9 +21,9 @@ static uint64_t pinned_size(struct fs *fs, const struct inode *i, const struct v
 	return hold_get_version(fs, i->id, v->content, &raw, &old) ? UINT64_MAX : old.size;
 }
 
-static void follow(struct inode *i, struct view *v, const struct vfs_attr *a)
+static void follow(struct fs *fs, struct inode *i, struct view *v, const struct vfs_attr *a)
 {
-	view_bind(v, a);
+	view_bind(fs, v, a);
 	for (struct vfs_handle *h = i->handles; h; h = h->next) {
 		if (h->view == v) {
 			h->starts = 0;
@@ -90,7 +90,7 @@ bool restart_read(struct fs *fs, struct vfs_handle *h, uint32_t thread, uint64_t
 	follows = follows && !draft_stat(fs, h->inode, &a) && can_follow(v, &a) &&
 		  (v->readers == 1 || (h->starts > 1 && !others_are_part_way(fs, h, now)));
 	if (follows)
-		follow(h->inode, v, &a);
+		follow(fs, h->inode, v, &a);
 	inode_unclaim(&fs->table, h->inode);
 	return follows;
 }
@@ -133,7 +133,7 @@ void restart_stat(struct fs *fs, uint64_t id, uint32_t number, uint64_t off)
 	for (const struct vfs_handle *h = v && !off ? i->handles : NULL; h; h = h->next)
 		follows |= h->view == v && handle_reads_pages(h) && h->next_off >= size;
 	if (follows)
-		follow(i, v, &a);
+		follow(fs, i, v, &a);
 	if (i)
 		inode_give(&fs->table, i);
 }
@@ -187,7 +187,7 @@ static void look_up_pinned(struct fs *fs, struct inode *i, struct pinned *p,
 		if (is_stat)
 			v->stat_thread = l->thread;
 		if (mounted && !v->nameless)
-			follow(i, v, &p->now);
+			follow(fs, i, v, &p->now);
 		else
 			v->nameless |= named;
 	}

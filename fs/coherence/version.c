@@ -29,6 +29,8 @@ enum vs_err version_get(struct fs *fs, struct vfs_handle *h, uint64_t off, struc
 	if (binds && (!off || off != h->next_off))
 		h->content = 0;
 	err = hold_get_version(fs, h->inode->id, binds ? version_bound(fs, h) : 0, raw, o);
+	if (!err && object_is_abandoned(o))
+		return VS_ERR_LOST;
 	if (!err && binds && !off) {
 		h->ended_ns = 0;
 		h->content = o->content;

@@ -96,7 +96,7 @@ enum vs_err view_open(struct fs *fs, struct vfs_handle *h, uint32_t number, bool
 		      handle_reads_pages(h))) {
 		bool rebinds = handle_reads_pages(h) && h->view->content != a.content;
 
-		view_bind(h->view, &a);
+		view_bind(fs, h->view, &a);
 		h->version = version_of(&a, number);
 		*keep_pages &= *cached_version(fs, i->id) == h->version;
 		if (*keep_pages || h->view->readers > 1)
@@ -153,7 +153,7 @@ void view_locked(struct fs *fs, struct vfs_handle *h)
 	inode_claim(&fs->table, h->inode);
 	if (!draft_stat(fs, h->inode, &a)) {
 		a.view = v->number;
-		view_bind(v, &a);
+		view_bind(fs, v, &a);
 		if (v->version != version_of(&a, a.view))
 			drop_pages(fs, h->inode, &a, false);
 		v->version = version_of(&a, a.view);
@@ -280,7 +280,7 @@ static enum vs_err VS_MUST_USE adjust(struct fs *fs, struct inode *i, struct vie
 	if (!view_shows_older(v, a) || request == VIEW_WRITER || request == VIEW_RESIZE ||
 	    (request != VIEW_SETATTR && !v->programs &&
 	     only_polls(i, v, request, fs_now_ms(fs), drop))) {
-		view_bind(v, a);
+		view_bind(fs, v, a);
 	} else {
 		err = hold_get_version(fs, a->id, v->content, &raw, &old);
 		if (err)

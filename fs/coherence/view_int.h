@@ -48,9 +48,11 @@ static inline bool view_shows_older(const struct view *v, const struct vfs_attr 
 }
 
 /* An empty version is not kept when it is replaced, and it cannot be part of a mixture. */
-static inline void view_bind(struct view *v, const struct vfs_attr *a)
+static inline void view_bind(const struct fs *fs, struct view *v, const struct vfs_attr *a)
 {
-	v->content = v->readers && a->size ? a->content : 0;
+	v->content = a->size && (fs->config.readers == FS_READERS_KEEP ? v->readers : v->programs)
+			     ? a->content
+			     : 0;
 	v->probing = false;
 	v->probe_ms = v->busy_ms = v->checked_ms = 0;
 	v->nameless = false;

@@ -301,6 +301,8 @@ static enum vs_err VS_MUST_USE settle(struct fs *fs, struct inode *i, struct vfs
 	update_begin(&u, fs, c, i);
 	do {
 		err = record_get(fs, i->id, &raw, &o);
+		if (!err && object_is_abandoned(&o))
+			err = VS_ERR_LOST;
 		if (!err && i->aside)
 			object_txn_aside(&u.txn, fs->session, i->id, NULL);
 		if (!err && (o.session || i->aside)) {

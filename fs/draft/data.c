@@ -102,9 +102,8 @@ void data_touch(struct fs *fs, struct draft *d)
 {
 	if (!d->incarnation)
 		d->incarnation = replica_incarnation(fs->replica);
-	/* A store that cannot be read fails the commit too. */
-	if (!d->lock_epoch && fs->lock_owners)
-		(void)!object_lock_epoch(fs->keys, NULL, fs->session, &d->lock_epoch);
+	if (!d->lock_epoch)
+		d->lock_epoch = fs->lock_epoch;
 	d->changed = true;
 	d->mtime_ns = d->ctime_ns = fs_now(fs);
 }

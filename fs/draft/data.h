@@ -53,7 +53,7 @@ struct draft {
 	int64_t saved_ctime_ns;               /* ctime_ns when it was last saved (aside.h) */
 	/* It ends with either of these (guard.h): */
 	uint64_t incarnation; /* of the session when it was first changed */
-	uint64_t lock_epoch;  /* when it was first changed while there were lock owners; or 0 */
+	uint64_t lock_epoch;  /* when it was first changed while the mount held locks; or 0 */
 	/* With a separate content: */
 	uint64_t content; /* held under 'N' (hold.h); 0 until something is stored */
 	uint64_t alloc_bytes;
@@ -77,6 +77,8 @@ struct commit_rules {
 	enum vs_err (*take_over)(struct fs *fs, uint64_t id);
 	/* Before the first attempt to store a draft: wait if another session has lost a race. */
 	void (*await_turn)(struct fs *fs, uint64_t id);
+	/* Take back the locks that nobody has held since the session expired. */
+	enum vs_err (*reclaim_locks)(struct fs *fs);
 	/* After several conflicts in a row: have the others wait. */
 	void (*request_turn)(struct fs *fs, uint64_t id);
 };

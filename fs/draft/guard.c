@@ -21,10 +21,20 @@ static bool depends_on_locks(const struct inode *i, const struct vfs_handle *h)
 	       (inode_draft(i) && h->written && !h->closed);
 }
 
+/* Needs no claim, and without one may be true while the last lock is being given up. */
+static bool locks_are_gone(struct fs *fs, const struct inode *i)
+{
+	struct key k;
+
+	return i->locked && hold_find(fs, &k, KEY_LOCK_HOLDER, i->id) == VS_ERR_NOENT;
+}
+
 enum vs_err guard_txn_locks(struct fs *fs, struct txn *t, struct inode *i)
 {
-	enum vs_err err = i->locked ? require(fs, t, KEY_LOCK_HOLDER, i->id) : VS_OK;
+	enum vs_err err = locks_are_gone(fs, i) ? fs->rules->reclaim_locks(fs) : VS_OK;
 
+	if (!err && i->locked)
+		err = require(fs, t, KEY_LOCK_HOLDER, i->id);
 	if (err == VS_ERR_LOST) {
 		for (struct vfs_handle *h = i->handles; h; h = h->next)
 			if (depends_on_locks(i, h))
@@ -53,16 +63,9 @@ static enum vs_err VS_MUST_USE require_session(struct fs *fs, struct txn *t, str
 	return VS_ERR_LOST;
 }
 
-bool guard_lost_locks(struct fs *fs, const struct inode *i)
-{
-	struct key k;
-
-	return i->locked && hold_find(fs, &k, KEY_LOCK_HOLDER, i->id) == VS_ERR_NOENT;
-}
-
 void guard_check_locks(struct fs *fs, struct inode *i)
 {
-	if (!guard_lost_locks(fs, i))
+	if (!locks_are_gone(fs, i))
 		return;
 	inode_claim(&fs->table, i);
 	guard_check_session(fs, i);
@@ -89,7 +92,7 @@ enum vs_err guard_txn_draft(struct fs *fs, struct txn *t, struct inode *i, const
 	struct key k;
 
 	if (!err)
-		err = require_session(fs, t, i);
+		err = object_is_abandoned(o) ? VS_ERR_LOST : require_session(fs, t, i);
 	if (!err && draft_merges(d) && o->change != d->base) /* V10 */
 		return VS_ERR_CHANGED;
 	if (err || !d->content)

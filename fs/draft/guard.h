@@ -3,8 +3,8 @@
  *
  * A session can end while its node still runs, and its locks and separate contents end with it.
  * Each transaction is therefore conditional on them.  A lock may protect any file, so bytes that
- * are written while a program of the mount uses locks end with the lock epoch (object_lock.h).  All
- * the unsaved bytes of a client end with its session.
+ * are written while a program of the mount holds a lock end with the lock epoch (object_lock.h).
+ * All the unsaved bytes of a client end with its session.
  *
  * A transaction without an answer may have happened, or may yet.  Its draft is given up and never
  * proposed again (V11): the error is reported, and the change happened once at most (F97).
@@ -33,8 +33,6 @@ enum vs_err VS_MUST_USE guard_outcome(struct fs *fs, struct inode *i, enum vs_er
  */
 void guard_give_up(struct fs *fs, struct inode *i, enum vs_err err);
 
-/* Needs no claim, and without one may be true while the last lock is being given up. */
-bool guard_lost_locks(struct fs *fs, const struct inode *i);
 /* Call before a new handle is added: what is lost by then costs only the older ones. */
 void guard_check_session(struct fs *fs, struct inode *i);
 /* The same before a handle writes or locks, if the locks have gone.  Call it without the claim. */

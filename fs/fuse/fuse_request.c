@@ -110,16 +110,6 @@ static bool is_unprivileged(void *req)
 	return proc_is_unprivileged((uint32_t)ctx->pid, ctx->uid);
 }
 
-static bool is_process(void *req, uint32_t pid)
-{
-	return proc_is_in_process((uint32_t)fuse_req_ctx(req)->pid, pid);
-}
-
-static bool descends_from(void *req, uint32_t pid)
-{
-	return proc_descends_from((uint32_t)fuse_req_ctx(req)->pid, pid);
-}
-
 struct vfs_call fuse_call_of(fuse_req_t req)
 {
 	const struct fuse_ctx *ctx = fuse_req_ctx(req);
@@ -131,8 +121,7 @@ struct vfs_call fuse_call_of(fuse_req_t req)
 				 .view = raw.view,
 				 .in_group = in_group,
 				 .unprivileged = is_unprivileged,
-				 .is_process = is_process,
-				 .descends_from = descends_from,
+				 .of_program = true,
 				 .caller = req,
 				 .kill_priv = raw.kill_priv};
 }

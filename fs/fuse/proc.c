@@ -56,26 +56,6 @@ bool proc_is_killing(uint32_t caller)
 	return mask && (strtoull(mask, NULL, 16) >> (SIGKILL - 1) & 1);
 }
 
-bool proc_is_in_process(uint32_t caller, uint32_t other)
-{
-	char path[64];
-
-	snprintf(path, sizeof path, "/proc/%u/task/%u", caller, other);
-	return caller && (caller == other || !access(path, F_OK));
-}
-
-bool proc_descends_from(uint32_t caller, uint32_t other)
-{
-	char line[LINE_LEN];
-
-	while (caller && !proc_is_in_process(caller, other)) {
-		const char *parent = proc_field(caller, "status", "PPid:\t", line);
-
-		caller = parent ? (uint32_t)strtoul(parent, NULL, 10) : 0;
-	}
-	return caller;
-}
-
 bool proc_is_unprivileged(uint32_t caller, uint32_t uid)
 {
 	char line[LINE_LEN];

@@ -16,10 +16,6 @@
 
 /* Whether a signal is killing the thread. */
 bool proc_is_killing(uint32_t caller);
-/* Whether it is in the same process as the other thread. */
-bool proc_is_in_process(uint32_t caller, uint32_t other);
-/* Whether it is in that process, or in one of its descendants. */
-bool proc_descends_from(uint32_t caller, uint32_t other);
 /* Whether the thread acts as user uid, with neither CAP_FOWNER nor CAP_CHOWN. */
 bool proc_is_unprivileged(uint32_t caller, uint32_t uid);
 /* Whether the thread is certain to have finished the unlink or rename that was last answered. */

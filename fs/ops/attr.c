@@ -1,5 +1,5 @@
 /* attr: attributes of objects, and of the file system. */
-#include "fs/coherence/lock_fence.h"
+#include "fs/coherence/lock_loss.h"
 #include "fs/coherence/mapping.h"
 #include "fs/coherence/merge.h"
 #include "fs/coherence/replace.h"
@@ -65,8 +65,8 @@ enum vs_err attr_before_write(struct fs *fs, struct inode *i, struct vfs_call *c
 	struct update u;
 	enum vs_err err = usage_check_write(fs, i->id, USAGE_ANY);
 
-	if (!err)
-		err = lock_check_write(fs, c, i->id);
+	if (!err && c->of_program)
+		err = lock_require(fs, NULL, i->id);
 	if (err)
 		return err;
 	mapping_changing(i, c->view);

@@ -4,7 +4,7 @@
  * Pending objects ('P' session object -> bucket, cookie, name) are those of
  * create; everything else acts at once.
  */
-#include "fs/coherence/lock_fence.h"
+#include "fs/coherence/lock_loss.h"
 #include "fs/coherence/merge.h"
 #include "fs/coherence/replace.h"
 #include "fs/ops/ops.h"
@@ -309,6 +309,8 @@ static enum vs_err VS_MUST_USE make(struct fs *fs, struct vfs_call *c, struct ma
 		err = make_build(fs, c, m, &u.txn, &m->record);
 		/* a crash takes such a file back anyhow: it reaches the log with its commit */
 		u.txn.lazy = (m->pending || m->nameless) && !u.txn.data.len;
+		if (!err && epoch && c->of_program)
+			err = lock_require(fs, &u.txn, 0);
 		if (!err && deferred_add(fs, epoch, m->dir, m->name, &e, &u.txn)) {
 			err = deferred_reserve(fs, epoch, e.object, &u.txn);
 			txn_reset(&u.txn);
@@ -349,9 +351,8 @@ static enum vs_err VS_MUST_USE open_made(struct fs *fs, struct vfs_call *c, cons
 
 	if (m->pending)
 		err = replace_created(fs, i, c, open_flags, &m->record);
-	lock_note_create(fs, c, i->id);
 	if (!err)
-		err = handle_new(&fs->table, i, open_flags | VFS_OPEN_CREATED, c->thread, h);
+		err = handle_new(&fs->table, i, open_flags | VFS_OPEN_CREATED, h);
 	if (err) {
 		data_end(fs, i);
 		inode_give(&fs->table, i);
@@ -422,6 +423,8 @@ static enum vs_err VS_MUST_USE link_build(struct fs *fs, struct txn *t, uint64_t
 		return err;
 	if (S_ISDIR(o.mode) || (o.flags & OBJECT_PROTECTED))
 		return VS_ERR_PERM;
+	if (object_is_abandoned(&o))
+		return VS_ERR_LOST;
 	if (!o.nlink && !nameless)
 		return VS_ERR_NOENT;
 	if (!o.nlink)

@@ -2,6 +2,7 @@
  * file: open files: read, write, commit on close and fsync,
  * allocation and holes.  What a draft is: data.h.
  */
+#include "fs/coherence/lock_loss.h"
 #include "fs/coherence/mapping.h"
 #include "fs/coherence/merge.h"
 #include "fs/coherence/notify.h"
@@ -287,6 +288,9 @@ enum vs_err vfs_write_with(struct fs *fs, struct vfs_call *c, struct vfs_handle 
 		if (!err)
 			mapping_written(fs, c, h, off, at, data, flags & VFS_WRITE_CACHED);
 	}
+	/* A draft that began after a loss was noticed is tied to no lock epoch. */
+	if (!err && c->of_program)
+		err = lock_check_lost(fs, i->id);
 	err = merge_written(fs, i, err);
 	if (err && !(flags & VFS_WRITE_BACK))
 		h->dropped = false;

@@ -1,6 +1,7 @@
 /* open: opening and releasing files. */
 #include "fs/coherence/handover.h"
 #include "fs/coherence/lock_cache.h"
+#include "fs/coherence/lock_loss.h"
 #include "fs/coherence/mapping.h"
 #include "fs/coherence/merge.h"
 #include "fs/coherence/orphan.h"
@@ -29,6 +30,17 @@ static enum vs_err VS_MUST_USE follow_record(struct fs *fs, struct vfs_call *c, 
 	return VS_OK;
 }
 
+/* An abandoned file can only be replaced, which its creator's handles must not undo. */
+static enum vs_err VS_MUST_USE replace_abandoned(struct fs *fs, struct vfs_call *c, struct inode *i,
+						 uint32_t open_flags)
+{
+	if (!(open_flags & VFS_OPEN_TRUNC))
+		return VS_ERR_LOST;
+	if (name_is_pending(i))
+		guard_give_up(fs, i, VS_ERR_LOST);
+	return pending_settle(fs, c, i->id);
+}
+
 enum vs_err vfs_open(struct fs *fs, struct vfs_call *c, uint64_t id, uint32_t open_flags,
 		     struct vfs_handle **h)
 {
@@ -51,11 +63,13 @@ enum vs_err vfs_open(struct fs *fs, struct vfs_call *c, uint64_t id, uint32_t op
 		err = VS_ERR_PERM;
 	if (!err && (open_flags & VFS_OPEN_WRITE))
 		err = usage_check_write(fs, id, 1u << USAGE_EXECUTE);
-	if (!err)
+	if (!err && object_is_abandoned(&o))
+		err = replace_abandoned(fs, c, i, open_flags);
+	else if (!err)
 		err = follow_record(fs, c, i, &o, open_flags & VFS_OPEN_WRITE);
 	if (!err) {
 		guard_check_session(fs, i);
-		err = handle_new(&fs->table, i, open_flags, c ? c->thread : 0, h);
+		err = handle_new(&fs->table, i, open_flags, h);
 	}
 	if (!err && (open_flags & VFS_OPEN_TRUNC)) {
 		err = attr_before_write(fs, i, c, OBJECT_PROTECTED);
@@ -138,6 +152,7 @@ void vfs_release(struct fs *fs, struct vfs_handle *h)
 {
 	struct inode *i = h->inode;
 
+	lock_forget_lost(fs, h); /* the claimant may be waiting for this */
 	inode_claim(&fs->table, i);
 	lock_release(fs, h);
 	/* The previous version stays if the mount ends before the writer has finished. */

@@ -1,5 +1,4 @@
 /* remove: unlink and rmdir, and what becomes of an object that loses a name. */
-#include "fs/coherence/lock_fence.h"
 #include "fs/ops/ops.h"
 #include "fs/record/aside.h"
 #include "fs/record/atime.h"
@@ -146,8 +145,6 @@ enum vs_err vfs_remove_if(struct fs *fs, struct vfs_call *c, uint64_t dir, struc
 		err = load(fs, &r, is_dir);
 		if (!err)
 			err = dir_check_condition(fs, condition, r.u.inode, &r.o);
-		if (!err)
-			err = lock_txn_fence(fs, &r.u.txn, c);
 		if (!err)
 			err = (is_dir ? txn_rmdir : txn_unlink)(fs, &r.u.txn, &r);
 	} while (update_again(&r.u, &err));

@@ -6,7 +6,7 @@
  * ordered: each is conditional on the system value "dir-rename" being what it
  * was before the ancestors were looked at, and changes it (V8).
  */
-#include "fs/coherence/lock_fence.h"
+#include "fs/coherence/lock_loss.h"
 #include "fs/coherence/moved.h"
 #include "fs/ops/ops.h"
 #include "fs/record/aside.h"
@@ -148,6 +148,9 @@ static enum vs_err VS_MUST_USE check_types(const struct renaming *r)
 		return VS_ERR_PERM;
 	if (r->from.o.flags & OBJECT_IN_RECOVERED)
 		return VS_ERR_XDEV; /* mv(1) copies it */
+	if (object_is_abandoned(&r->from.o) ||
+	    ((r->flags & VFS_RENAME_EXCHANGE) && r->to.there && object_is_abandoned(&r->to.o)))
+		return VS_ERR_LOST;
 	if (!r->to.there)
 		return r->flags & VFS_RENAME_EXCHANGE ? VS_ERR_NOENT : VS_OK;
 	if (r->flags & VFS_RENAME_NOREPLACE)
@@ -314,10 +317,10 @@ static enum vs_err VS_MUST_USE attempt(struct renaming *r, struct txn *t)
 		return between_links(r);
 	err = begin_dirs(r, t);
 	if (!err)
-		err = lock_txn_fence(r->fs, t, r->c);
-	if (!err)
 		err = inode_take2(&r->fs->table, claim_id(from, false), claim_id(to, !exchange),
 				  &from->i, &to->i);
+	if (!err && to->i && r->c->of_program)
+		err = lock_require(r->fs, NULL, to->i->id);
 	if (!err)
 		err = commit_side(r, from);
 	if (!err && exchange)

@@ -3,7 +3,7 @@
 
 #include <stdlib.h>
 
-enum vs_err handle_new(struct inode_table *t, struct inode *i, uint32_t flags, uint32_t opener,
+enum vs_err handle_new(struct inode_table *t, struct inode *i, uint32_t flags,
 		       struct vfs_handle **out)
 {
 	struct vfs_handle *h = calloc(1, sizeof *h);
@@ -12,7 +12,6 @@ enum vs_err handle_new(struct inode_table *t, struct inode *i, uint32_t flags, u
 		return VS_ERR_NOMEM;
 	h->inode = i;
 	h->flags = flags;
-	h->opener = opener;
 	atomic_init(&h->err_seen, atomic_load(&i->err_count));
 	h->next = i->handles;
 	if (h->next)

@@ -47,6 +47,7 @@ struct inode {
 
 	/* The keys that this session has for the file, as far as it knows. */
 	_Atomic bool locked; /* [claim] to change; locks */
+	uint64_t lock_epoch; /* [claim] in which the last of them was stored */
 	bool aside;          /* [claim] an unfinished version (aside.h) */
 	uint64_t saved_ms;   /* [claim] when that version was begun or last saved */
 
@@ -93,7 +94,6 @@ struct vfs_handle {
 	_Atomic uint64_t scan_end; /* view_scans */
 	_Atomic bool locks;        /* a lock was requested through it */
 	_Atomic bool reads;        /* read(2) fills pages through it */
-	uint32_t opener;           /* the thread that opened it; 0: unknown */
 	bool maps;                 /* the kernel can write mapped pages back through it */
 };
 
@@ -176,7 +176,7 @@ uint64_t inode_next_mappable(struct inode_table *t, uint32_t stripe, uint64_t id
 
 /* The caller's reference to i becomes the handle's.  VS_ERR_NOMEM. */
 enum vs_err VS_MUST_USE handle_new(struct inode_table *t, struct inode *i, uint32_t flags,
-				   uint32_t opener, struct vfs_handle **out);
+				   struct vfs_handle **out);
 /* The handle's reference becomes the caller's. */
 void handle_free(struct inode_table *t, struct vfs_handle *h);
 /* Whether a handle has this use (enum object_usage). */

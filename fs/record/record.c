@@ -103,7 +103,7 @@ void record_txn_settle(struct fs *fs, struct txn *t, uint64_t id, struct object 
 		object_txn_owner(t, id, o->session, true);
 	key_u64_u64(&k, KEY_PENDING, o->session, id);
 	o->session = 0;
-	o->flags &= ~(uint32_t)OBJECT_SHOWN;
+	o->flags &= ~(uint32_t)(OBJECT_SHOWN | OBJECT_EXCLUSIVE | OBJECT_ABANDONED);
 	txn_del(t, &k);
 }
 
@@ -118,17 +118,11 @@ void record_txn_nlink(struct txn *t, uint64_t dir, int64_t delta)
 
 enum vs_err record_propose(struct fs *fs, const struct txn *t, struct vfs_call *c, struct inode *i)
 {
-	const int64_t began_ns = fs->lock_epoch ? fs_now(fs) : 0;
 	struct txn_result r = {0};
 	enum vs_err err = deferred_propose(fs, t, &r);
-	uint64_t epoch;
 
 	if (err)
 		return err;
-	/* Only after a commit is the replica known to be current. */
-	if (began_ns && !object_lock_epoch(fs->keys, NULL, fs->session, &epoch) && epoch &&
-	    epoch == fs->lock_epoch)
-		fs->locks_held_ns = began_ns;
 	if (c)
 		c->index = r.index;
 	if (i)
@@ -155,8 +149,24 @@ void update_begin(struct update *u, struct fs *fs, struct vfs_call *c, struct in
 	txn_init(&u->txn);
 }
 
+static enum vs_err VS_MUST_USE require_locks(struct update *u)
+{
+	const uint64_t id = u->inode ? u->inode->id : 0;
+	struct object_raw raw;
+
+	if (!u->call || !u->call->of_program)
+		return VS_OK;
+	/* A deferred create has the condition already, and another would end its deferral. */
+	return u->fs->require_locks(u->fs,
+				    u->fs->lock_epoch && !deferred_record(u->fs, id, &raw) ? &u->txn
+											   : NULL,
+				    id);
+}
+
 bool update_again(struct update *u, enum vs_err *err)
 {
+	if (!*err && !txn_is_empty(&u->txn))
+		*err = require_locks(u);
 	if (!*err && !txn_is_empty(&u->txn))
 		*err = record_propose(u->fs, &u->txn, u->call, u->inode);
 	txn_fini(&u->txn);

@@ -14,6 +14,7 @@
 #ifndef VS_FS_RECORD_H
 #define VS_FS_RECORD_H
 
+#include "engine/object/object_session.h"
 #include "fs/record/name.h"
 #include "fs/state/worker.h"
 
@@ -33,9 +34,11 @@ struct fs {
 	/* fs/coherence sets these at the start. */
 	uint32_t grace_ms;                /* see hold.h */
 	const struct commit_rules *rules; /* see data.h */
-	_Atomic uint32_t lock_owners;     /* it counts those that may have locks (guard.h) */
-	_Atomic uint64_t lock_epoch;      /* of the first lock since there were no owners; or 0 */
-	_Atomic int64_t locks_held_ns;    /* a time at which that epoch had not ended */
+	/* Refuse a program's change of object id (or 0), or make t conditional on the mount's
+	 * locks. */
+	enum vs_err (*require_locks)(struct fs *fs, struct txn *t, uint64_t id);
+	_Atomic uint64_t
+		lock_epoch; /* the oldest in which a held lock was granted; 0: none is held */
 
 	/* Events for fs/background. */
 	struct worker committer, sweeper, handover;

@@ -22,6 +22,12 @@ enum fs_old_versions {
 	FS_OLD_VERSIONS_HIDDEN,
 };
 
+/* What a mount may not change while a descriptor of a lost lock is open. */
+enum fs_lost_lock { FS_LOST_LOCK_MOUNT, FS_LOST_LOCK_FILE };
+
+/* What an open reader sees when another mount replaces the content of its file. */
+enum fs_readers { FS_READERS_KEEP, FS_READERS_CURRENT };
+
 #define FS_COMMIT_MS_DEFAULT 5000u
 #define FS_DIRTY_DEFAULT (128u << 20)
 #define FS_DIRTY_MIN (8u << 20)
@@ -30,6 +36,8 @@ struct fs_config {
 	struct replica *replica; /* outlives the fs */
 	enum fs_durability durability;
 	enum fs_old_versions old_versions;
+	enum fs_lost_lock lost_lock;
+	enum fs_readers readers;
 	uint32_t commit_ms;   /* files updated in place are committed this often; 0: never */
 	uint64_t dirty_bytes; /* memory for data not yet stored; 0 = default, at least FS_DIRTY_MIN
 			       */
@@ -51,6 +59,7 @@ struct fs_config {
 struct vfs_call {
 	uint32_t uid, gid, umask;
 	uint32_t thread, view; /* of a kernel's request; else 0 */
+	bool of_program;       /* on the mount, so it may be acting under one of its locks */
 	bool kill_priv;        /* in: the caller may not keep suid and sgid of what it changes */
 	bool killed;    /* out: it lost them, which a kernel that caches the mode has to hear */
 	uint64_t index; /* out: last log index of this operation; 0 when it changed nothing */
@@ -58,10 +67,6 @@ struct vfs_call {
 	bool (*in_group)(void *caller, uint32_t gid);
 	/* Whether the caller surely may not act as the owner of others' files; NULL: unknown. */
 	bool (*unprivileged)(void *caller);
-	/* Whether the caller is a thread of the process that has thread pid; NULL: unknown. */
-	bool (*is_process)(void *caller, uint32_t pid);
-	/* Whether it is in that process or in one of its descendants; NULL: unknown. */
-	bool (*descends_from)(void *caller, uint32_t pid);
 	void *caller;
 };
 

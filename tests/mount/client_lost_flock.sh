@@ -10,7 +10,7 @@ until [ -e "$1/go" ] || [ ! -d "$1" ]; do sleep 0.05; done
 mv tmp result && echo moved
 rm result && echo removed
 truncate -s 0 result && echo truncated
-echo own >own || echo refused
+echo own >own && echo created
 END
 
 cl_form 1
@@ -19,7 +19,7 @@ losses=0
 # shellcheck disable=SC2016 # the job's shell expands them
 for form in 'exec 9>lock; flock 9; sh "$0/job" "$0"' 'flock lock sh "$0/job" "$0"' \
 	'(flock 9; sh "$0/job" "$0") 9>lock'; do
-	rm -f "$T"/{ready,go} "$T"/m1/{own,result}
+	rm -f "$T"/{ready,go} "$T"/m1/result
 	(cd "$T/a" && exec bash -c "$form" "$T") >"$T/did" 2>"$T/job.err" &
 	vs_wait 60 test -e "$T/ready" || fail "$form: it does not start"
 	vs_expect 0 evicted cl_admin 1 client evict "$(client_field a session)"
@@ -27,11 +27,12 @@ for form in 'exec 9>lock; flock 9; sh "$0/job" "$0"' 'flock lock sh "$0/job" "$0
 	vs_wait 60 client_is a sessions_lost $losses || fail "the client does not return"
 	exec 8<"$T/m1/lock"
 	flock -w 60 8 && echo fresh >"$T/m1/result" || fail "$form: the lock stays"
-	touch "$T/a/other" && rm "$T/a/other" || fail "$form: another process is fenced"
+	vs_expect 1 'Input/output error' touch "$T/a/other"
+	client_holds a result fresh
 	touch "$T/go"
 	wait $!
 	[ ! -s "$T/did" ] || fail "$form: $(cat "$T/did")"
 	client_holds m1 result fresh
-	client_holds m1 own own
+	touch "$T/a/other" || fail "$form: changes stay refused after the script"
 	exec 8<&-
 done

@@ -611,7 +611,7 @@ static enum vs_err evict_a_client(struct weather *w, struct replica *r)
 
 	w->evictions++;
 	if (!err)
-		err = session_evict(replica_keyspace(r), id);
+		err = session_evict(replica_keyspace(r), id, SESSION_EVICTED);
 	w->evictions++;
 	return err;
 }

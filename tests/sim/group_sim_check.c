@@ -2,6 +2,7 @@
 #include "tests/sim/group_sim_int.h"
 
 #include "consensus/service/session.h"
+#include "engine/object/object_lock.h"
 #include "engine/repair/object_check.h"
 #include "fs/ops/ops.h"
 #include "tests/lib/coop.h"
@@ -68,7 +69,7 @@ void group_check_memory(struct call *u)
 
 struct leftovers {
 	struct group_sim *sim;
-	bool any;
+	bool files_remain, any;
 };
 
 static bool is_lock_epoch_of_running_mount(const struct group_sim *s, struct bytes key)
@@ -89,17 +90,18 @@ static bool found(void *arg, struct bytes key, struct bytes value)
 {
 	struct leftovers *l = arg;
 
-	(void)value;
-	l->any = !is_lock_epoch_of_running_mount(l->sim, key);
+	l->any = !(l->files_remain && object_is_expiry_mark(key, value)) &&
+		 !is_lock_epoch_of_running_mount(l->sim, key);
 	return !l->any;
 }
 
 enum vs_err group_none_of(struct call *u, const char *kinds)
 {
+	const bool files_remain = !strchr(kinds, KEY_ENTRY);
 	enum vs_err err = VS_OK;
 
 	for (; *kinds && !err; kinds++) {
-		struct leftovers left = {.sim = u->s};
+		struct leftovers left = {.sim = u->s, .files_remain = files_remain};
 		struct key k;
 
 		key_kind(&k, (enum key_kind)kinds[0]);
@@ -133,6 +135,19 @@ static enum vs_err VS_MUST_USE check_sessions(struct call *u)
 	return err == VS_ERR_END ? VS_OK : err ? err : VS_ERR_BUSY;
 }
 
+/* As an operator would.  For the model, that is the GM_DISCARD of their failed creates. */
+static enum vs_err VS_MUST_USE remove_abandoned(struct keyspace *ks)
+{
+	struct key prefix, k;
+	enum vs_err err = VS_OK;
+
+	key_kind(&prefix, KEY_PENDING);
+	for (k = prefix; !err && !(err = object_first_key(ks, &prefix, &k)); key_advance(&k))
+		if (object_key_is_abandoned(ks, &k))
+			err = object_sweep_key(ks, &k, NULL);
+	return err == VS_ERR_END ? VS_OK : err;
+}
+
 enum vs_err group_check_settled(struct call *u)
 {
 	struct node *n;
@@ -149,6 +164,8 @@ enum vs_err group_check_settled(struct call *u)
 	if (mesh_is_client(u->node))
 		return fs.dirty_bytes ? VS_ERR_BUSY : VS_OK;
 	err = check_sessions(u);
+	if (!err)
+		err = remove_abandoned(u->fs->keys);
 	if (err)
 		return err;
 	n = replica_node(u->fs->replica);

@@ -414,7 +414,7 @@ void group_operation(struct group_sim *s)
 		return;
 	u.rnd = rnd_of(s->o.seed ^ (uint64_t)u.number * 0xd1342543de82ef95u);
 	u.node = group_pick_mount(s, &u.rnd);
-	u.c = (struct vfs_call){.uid = u.number};
+	u.c = (struct vfs_call){.uid = u.number, .of_program = true};
 	what = choose(&u);
 	if (ops[what].needs_store && mesh_is_client(u.node))
 		u.node = 1 + (uint32_t)rnd_below(&u.rnd, s->o.nodes);

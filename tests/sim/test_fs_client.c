@@ -373,7 +373,7 @@ static void a_client_that_returns_has_lost_only_locks_and_unsaved_data(void **st
 		expect_byte(&g, A, plain, 9000, 'g');
 		assert_int_equal(vfs_flush(g.fs[A], &g.c, locked), VS_ERR_LOST);
 		expect_byte(&g, B, rival, 0, 'f');
-		assert_int_equal(vfs_read(g.fs[A], reader, 0, &byte, 1, &got), VS_ERR_LOST);
+		OK(vfs_read(g.fs[A], reader, 0, &byte, 1, &got)); /* nobody has had its lock */
 		assert_int_equal(vfs_flush(g.fs[A], &g.c, unsaved), VS_ERR_LOST);
 		vfs_release(g.fs[A], reader);
 		reader = open_file(&g, A, file, 0);
@@ -525,7 +525,7 @@ static void a_client_does_not_attach_to_a_restored_cluster(void **state)
 	txn_fini(&t);
 	mesh_stop(g.m, B);
 	mesh_start(g.m, B);
-	OK(session_evict(g.fs[1]->keys, status_of(&g, A).session));
+	OK(session_evict(g.fs[1]->keys, status_of(&g, A).session, SESSION_EVICTED));
 	assert_int_equal(vfs_fresh(g.fs[A]), VS_ERR_NO_QUORUM);
 	mesh_kill(g.m, g.other % 3 + 1, ENV_MEM_LOSE); /* that is not the cause */
 	for (uint32_t n = 0; n < 100; n++) {

@@ -214,6 +214,7 @@ static enum vs_err open_as(struct scene *s, char mode, char letter)
 	enum vs_err err = mode == 'x' ? VS_ERR_NOENT : look_up(s, &a);
 
 	vs_assert(letter >= 'a' && letter <= 'z');
+	s->c.of_program = true;
 	s->f = &s->file[letter - 'a'];
 	*s->f = (struct file){.fs = s->fs[s->id], .node = s->id};
 	if (err == VS_ERR_NOENT && mode != 'r') {

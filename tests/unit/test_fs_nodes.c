@@ -48,7 +48,7 @@ static void *append(void *arg)
 
 		vs_assert(!vfs_fresh(fs));
 		vs_assert(!vfs_open(fs, &c, file.id, VFS_OPEN_WRITE | VFS_OPEN_APPEND, &h));
-		vs_assert(!lock_take(fs, &c, file.id, &l));
+		vs_assert(!lock_take_with(fs, &c, h, &l));
 		vs_assert(!vfs_write(fs, &c, h, 0, buf, sizeof buf, false));
 		vs_assert(!vfs_flush(fs, &c, h));
 		lock_close(fs, file.id, l.owner, false);

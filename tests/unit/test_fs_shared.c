@@ -6,6 +6,7 @@
 #include "engine/object/object_lock.h"
 #include "fs/background/background.h"
 #include "fs/coherence/lock.h"
+#include "fs/coherence/lock_loss.h"
 #include "fs/coherence/merge.h"
 #include "fs/coherence/notify.h"
 #include "fs/coherence/pending.h"
@@ -19,6 +20,7 @@
 
 static struct world w;
 static struct fs *other; /* the second session */
+static struct vfs_handle *lockers[2];
 
 static int setup(void **state)
 {
@@ -41,6 +43,7 @@ static int setup(void **state)
 	OK(fs_new(&fc, &w.fs));
 	fc.replica = second;
 	OK(fs_new(&fc, &other));
+	lockers[0] = lockers[1] = NULL;
 	*state = second;
 	return 0;
 }
@@ -54,6 +57,16 @@ static int teardown(void **state)
 }
 
 /* ---- locks ---- */
+
+/* Through a handle that stays open until the end of the test. */
+static enum vs_err lock_take(struct fs *fs, struct vfs_call *c, uint64_t id, struct object_lock *l)
+{
+	struct vfs_handle **h = &lockers[fs == other];
+
+	if (!*h || vfs_handle_id(*h) != id)
+		OK(vfs_open(fs, c, id, 0, h));
+	return lock_take_with(fs, c, *h, l);
+}
 
 /* 0: free, 1: read, 2: write, by owner and byte. */
 static uint8_t model[OWNERS][BYTES];
@@ -245,264 +258,114 @@ static void a_new_file_that_ended_with_the_session_reads_as_lost(void **state)
 	vfs_release(w.fs, h);
 }
 
-static bool is_process(void *caller, uint32_t pid)
+static struct vfs_call program = {.of_program = true};
+
+static void expire_session(void)
 {
-	return *(uint32_t *)caller == pid;
+	OK(object_end_session(store_keyspace(w.store), w.fs->session, NULL, SESSION_EXPIRED));
 }
 
-static void a_lost_lock_keeps_its_process_from_the_successors_names(void **state)
+/* Each kind of change of a file in the root, which stays there. */
+static void expect_changes(const char *name, enum vs_err want)
 {
-	struct object_lock l = {.write = true, .owner = 9, .pid = 7};
-	uint64_t db = make_file(&w, OBJECT_ROOT, "db", "d");
-	struct vfs_handle *h = hold_lock(db, 7);
-	uint32_t pid = 7;
-	struct vfs_call c = {.is_process = is_process, .caller = &pid};
-
-	(void)state;
-	(void)make_file(&w, OBJECT_ROOT, "a", "");
-	OK(vfs_rename(w.fs, &c, OBJECT_ROOT, nm("a"), OBJECT_ROOT, nm("b"), 0));
-	end_session();
-	OK(vfs_rename(w.fs, &c, OBJECT_ROOT, nm("b"), OBJECT_ROOT, nm("journal"), 0));
-	OK(lock_take(other, &w.c, db, &l));
-	for (uint32_t was_told = 0; was_told < 2; was_told++) {
-		assert_int_equal(vfs_unlink(w.fs, &c, OBJECT_ROOT, nm("journal")), VS_ERR_LOST);
-		assert_int_equal(vfs_rename(w.fs, &c, OBJECT_ROOT, nm("journal"), OBJECT_ROOT,
-					    nm("c"), 0),
-				 VS_ERR_LOST);
-		assert_int_equal(vfs_read(w.fs, h, 0, &(char){0}, 1, &(size_t){0}), VS_ERR_LOST);
-	}
-	pid = 8;
-	OK(vfs_rename(w.fs, &c, OBJECT_ROOT, nm("journal"), OBJECT_ROOT, nm("c"), 0));
-	pid = 7;
-	vfs_release(w.fs, h);
-	OK(vfs_unlink(w.fs, &c, OBJECT_ROOT, nm("c")));
-	lock_close(other, db, 9, false);
-}
-
-static void a_lost_lock_keeps_its_process_from_files_that_changed_since(void **state)
-{
-	const struct vfs_setattr empty = {.set = VFS_SET_SIZE};
-	uint64_t quiet = make_file(&w, OBJECT_ROOT, "quiet", "old");
-	uint64_t journal = make_file(&w, OBJECT_ROOT, "journal", "old");
-	struct vfs_handle *locked = hold_lock(make_file(&w, OBJECT_ROOT, "db", "d"), 7), *h, *next;
-	uint32_t pid = 7;
-	struct vfs_call c = {.is_process = is_process, .caller = &pid};
+	const uint64_t id = id_of(&w, OBJECT_ROOT, name);
+	struct vfs_handle *h = open_id(&w, id, VFS_OPEN_WRITE);
 	struct vfs_attr a;
 
-	(void)state;
-	h = open_id(&w, journal, VFS_OPEN_WRITE);
-	end_session();
-	env_mem_advance(w.env, 1000000);
-	OK(vfs_open(other, &w.c, journal, VFS_OPEN_WRITE, &next));
-	OK(vfs_write(other, &w.c, next, 0, "new", 3, false));
-	OK(vfs_flush(other, &w.c, next));
-	vfs_release(other, next);
-	assert_int_equal(vfs_write(w.fs, &c, h, 0, "x", 1, false), VS_ERR_PERM);
-	assert_int_equal(vfs_setattr(w.fs, &c, journal, &empty, &a), VS_ERR_PERM);
-	assert_int_equal(vfs_open(w.fs, &c, journal, VFS_OPEN_WRITE | VFS_OPEN_TRUNC, &next),
-			 VS_ERR_PERM);
-	expect_text(&w, journal, "new");
-	/* Its own changes of another file do not count, and other processes are free. */
-	for (uint64_t off = 0; off < 3; off++) {
-		next = open_id(&w, quiet, VFS_OPEN_WRITE);
-		OK(vfs_write(w.fs, &c, next, off, "x", 1, false));
-		close_handle(&w, next);
-	}
-	expect_text(&w, quiet, "xxx");
-	pid = 8;
-	OK(vfs_write(w.fs, &c, h, 0, "y", 1, false));
-	pid = 7;
-	vfs_release(w.fs, locked);
-	OK(vfs_write(w.fs, &c, h, 1, "z", 1, false));
-	close_handle(&w, h);
-	expect_text(&w, journal, "yzw");
-}
-
-static void a_lost_lock_leaves_its_process_the_files_that_it_wrote_before(void **state)
-{
-	struct vfs_handle *locked = hold_lock(make_file(&w, OBJECT_ROOT, "pid", "1"), 7), *h;
-	uint32_t pid = 7;
-	struct vfs_call c = {.is_process = is_process, .caller = &pid};
-	uint64_t log;
-
-	(void)state;
-	env_mem_advance(w.env, 1000000);
-	log = make_file(&w, OBJECT_ROOT, "log", "a");
-	h = open_id(&w, log, VFS_OPEN_WRITE);
-	end_session();
-	OK(vfs_write(w.fs, &c, h, 1, "b", 1, false));
-	close_handle(&w, h);
-	expect_text(&w, log, "ab");
-	vfs_release(w.fs, locked);
-}
-
-/* Process 71 is a child of 7, and 711 one of 71. */
-static bool descends_from(void *caller, uint32_t pid)
-{
-	uint32_t at = *(uint32_t *)caller;
-
-	while (at > pid)
-		at /= 10;
-	return at == pid;
-}
-
-/* As flock(1) does it, in a child of the process that has opened the file. */
-static struct vfs_handle *hold_flock(uint64_t id, uint32_t opener, bool write)
-{
-	struct object_lock l = {.flock = true,
-				.write = write,
-				.owner = opener,
-				.pid = opener * 10,
-				.end = UINT64_MAX};
-	struct vfs_handle *h;
-
-	OK(vfs_open(w.fs, &(struct vfs_call){.thread = opener}, id, 0, &h));
-	OK(lock_take_with(w.fs, &w.c, h, &l));
-	return h;
-}
-
-static void a_lost_flock_stops_a_script_while_another_holds_it(void **state)
-{
-	struct object_lock l = {.flock = true, .write = true, .owner = 9, .end = UINT64_MAX};
-	const struct vfs_setattr empty = {.set = VFS_SET_SIZE};
-	uint64_t lock = make_file(&w, OBJECT_ROOT, "lock", ""), result;
-	struct vfs_handle *h = hold_flock(lock, 7, true), *again;
-	uint32_t pid = 711;
-	struct vfs_call c = {.is_process = is_process,
-			     .descends_from = descends_from,
-			     .caller = &pid};
-	struct vfs_attr a;
-
-	(void)state;
-	(void)make_file(&w, OBJECT_ROOT, "tmp", "old");
-	end_session();
-	env_mem_advance(w.env, 1000000);
-	OK(lock_take(other, &w.c, lock, &l));
-	result = make_file(&w, OBJECT_ROOT, "result", "new");
-	assert_int_equal(vfs_rename(w.fs, &c, OBJECT_ROOT, nm("tmp"), OBJECT_ROOT, nm("result"), 0),
-			 VS_ERR_LOST);
-	assert_int_equal(vfs_setattr(w.fs, &c, result, &empty, &a), VS_ERR_PERM);
-	expect_text(&w, result, "new");
-	pid = 81;
-	OK(vfs_rename(w.fs, &c, OBJECT_ROOT, nm("tmp"), OBJECT_ROOT, nm("a"), 0));
-	lock_close(other, lock, 9, true);
-	pid = 711;
-	OK(vfs_setattr(w.fs, &c, result, &empty, &a));
-	/* A part of the script takes the lock anew. */
-	again = hold_flock(lock, 71, true);
-	OK(vfs_unlink(w.fs, &c, OBJECT_ROOT, nm("a")));
-	pid = 72;
-	assert_int_equal(vfs_unlink(w.fs, &c, OBJECT_ROOT, nm("result")), VS_ERR_LOST);
-	vfs_release(w.fs, again);
+	assert_int_equal(vfs_write(w.fs, &program, h, 0, "x", 1, false), want);
 	vfs_release(w.fs, h);
+	assert_int_equal(vfs_setattr(w.fs, &program, id, &(struct vfs_setattr){.set = VFS_SET_SIZE},
+				     &a),
+			 want);
+	assert_int_equal(vfs_setxattr(w.fs, &program, id, nm("user.a"), nm("b"), 0), want);
+	assert_int_equal(vfs_open(w.fs, &program, id, VFS_OPEN_WRITE | VFS_OPEN_TRUNC, &h), want);
+	if (!want)
+		vfs_release(w.fs, h);
+	assert_int_equal(vfs_link(w.fs, &program, id, OBJECT_ROOT, nm("link"), &a), want);
+	assert_int_equal(vfs_unlink(w.fs, &program, OBJECT_ROOT, nm(name)), want);
+	if (want)
+		(void)make_file(&w, OBJECT_ROOT, "link", "other");
+	assert_int_equal(vfs_rename(w.fs, &program, OBJECT_ROOT, nm("link"), OBJECT_ROOT, nm(name),
+				    0),
+			 want);
+	if (want)
+		OK(vfs_unlink(w.fs, &w.c, OBJECT_ROOT, nm("link")));
 }
 
-static void a_lost_lock_keeps_its_process_from_the_locked_file(void **state)
+/* V17, also when the next holder has released the lock again. */
+static void a_lost_lock_stops_all_changes_until_its_descriptor_is_closed(void **state)
 {
-	struct object_lock l = {.flock = true, .write = true, .owner = 9, .end = UINT64_MAX};
-	uint64_t id = make_file(&w, OBJECT_ROOT, "f", "old");
-	struct vfs_handle *lost = hold_flock(id, 7, true), *h, *next, *again;
-	uint32_t pid = 70;
-	struct vfs_call c = {.is_process = is_process,
-			     .descends_from = descends_from,
-			     .caller = &pid};
-
-	(void)state;
-	end_session();
-	env_mem_advance(w.env, 1000000);
-	h = open_id(&w, id, VFS_OPEN_WRITE);
-	assert_int_equal(vfs_write(w.fs, &c, h, 0, "x", 1, false), VS_ERR_PERM);
-	OK(lock_take(other, &w.c, id, &l));
-	OK(vfs_open(other, &w.c, id, VFS_OPEN_WRITE, &next));
-	OK(vfs_write(other, &w.c, next, 0, "new", 3, false));
-	OK(vfs_flush(other, &w.c, next));
-	vfs_release(other, next);
-	/* The process asks for the lock anew, through another descriptor. */
-	OK(vfs_open(w.fs, &(struct vfs_call){.thread = 70}, id, 0, &again));
-	l.owner = l.pid = 70;
-	assert_int_equal(lock_take_with(w.fs, &w.c, again, &l), VS_ERR_BUSY);
-	assert_int_equal(vfs_open(w.fs, &c, id, VFS_OPEN_WRITE | VFS_OPEN_TRUNC, &next),
-			 VS_ERR_PERM);
-	expect_text(&w, id, "new");
-	lock_close(other, id, 9, true);
-	OK(lock_take_with(w.fs, &w.c, again, &l));
-	OK(vfs_write(w.fs, &c, h, 0, "f", 1, false));
-	close_handle(&w, h);
-	expect_text(&w, id, "few");
-	vfs_release(w.fs, again);
-	vfs_release(w.fs, lost);
-}
-
-static void a_lost_record_lock_keeps_its_process_from_the_file_until_it_locks_anew(void **state)
-{
-	struct object_lock ofd = {.write = true, .owner = 8, .pid = 7};
-	uint64_t id = make_file(&w, OBJECT_ROOT, "f", "old");
-	struct vfs_handle *lost = hold_lock(id, 7), *h;
-	uint32_t pid = 7;
-	struct vfs_call c = {.is_process = is_process, .caller = &pid};
-
-	(void)state;
-	end_session();
-	env_mem_advance(w.env, 1000000);
-	OK(vfs_open(other, &w.c, id, VFS_OPEN_WRITE, &h));
-	OK(vfs_write(other, &w.c, h, 0, "new", 3, false));
-	OK(vfs_flush(other, &w.c, h));
-	vfs_release(other, h);
-	assert_int_equal(vfs_open(w.fs, &c, id, VFS_OPEN_WRITE | VFS_OPEN_TRUNC, &h), VS_ERR_PERM);
-	h = open_id(&w, id, VFS_OPEN_WRITE);
-	OK(lock_take_with(w.fs, &w.c, h, &ofd));
-	OK(vfs_write(w.fs, &c, h, 0, "f", 1, false));
-	close_handle(&w, h);
-	expect_text(&w, id, "few");
-	vfs_release(w.fs, lost);
-}
-
-/* All descriptors of a process have one owner for fcntl locks. */
-static void a_refused_request_does_not_make_up_for_a_lost_lock(void **state)
-{
-	struct object_lock mine = {.write = true, .owner = 7, .pid = 7};
 	struct object_lock theirs = {.write = true, .owner = 9};
-	uint64_t db = make_file(&w, OBJECT_ROOT, "db", "d");
-	struct vfs_handle *lost = hold_lock(db, 7), *h;
-	uint32_t pid = 7;
-	struct vfs_call c = {.is_process = is_process, .caller = &pid};
+	const uint64_t db = make_file(&w, OBJECT_ROOT, "db", "d");
+	const uint64_t journal = make_file(&w, OBJECT_ROOT, "journal", "theirs");
+	struct vfs_handle *lost = hold_lock(db, 7);
+	struct vfs_attr a;
 
 	(void)state;
-	(void)make_file(&w, OBJECT_ROOT, "journal", "");
+	expire_session();
+	OK(lock_take(other, &w.c, db, &theirs));
+	lock_close(other, db, 9, false);
+	lock_close(w.fs, db, 7, false); /* of another descriptor */
+	expect_changes("journal", VS_ERR_LOST);
+	vfs_release(w.fs, hold_lock(db, 7));
+	expect_changes("db", VS_ERR_LOST);
+	assert_int_equal(vfs_make(w.fs, &program, OBJECT_ROOT, nm("d"), S_IFDIR, 0, &a),
+			 VS_ERR_LOST);
+	expect_text(&w, journal, "theirs");
+	assert_int_equal(lock_lost_file(w.fs), db);
+	vfs_release(w.fs, lost);
+	assert_int_equal(lock_lost_file(w.fs), 0);
+	expect_changes("journal", VS_OK);
+}
+
+static void an_option_limits_the_refusal_to_the_locked_file(void **state)
+{
+	struct vfs_handle *lost = hold_lock(make_file(&w, OBJECT_ROOT, "db", "d"), 7);
+
+	(void)state;
+	(void)make_file(&w, OBJECT_ROOT, "log", "");
+	w.fs->config.lost_lock = FS_LOST_LOCK_FILE;
 	end_session();
-	OK(lock_take(other, &w.c, db, &theirs));
-	h = open_id(&w, db, VFS_OPEN_WRITE);
-	assert_int_equal(lock_take_with(w.fs, &w.c, h, &mine), VS_ERR_BUSY);
-	assert_int_equal(vfs_unlink(w.fs, &c, OBJECT_ROOT, nm("journal")), VS_ERR_LOST);
-	assert_int_equal(vfs_write(w.fs, &c, h, 0, "x", 1, false), VS_ERR_PERM);
-	/* One that is granted does, even while another owner locks other bytes. */
-	lock_close(other, db, 9, false);
-	OK(lock_take_with(w.fs, &w.c, h, &mine));
-	theirs.start = theirs.end = 1;
-	OK(lock_take(other, &w.c, db, &theirs));
-	OK(vfs_unlink(w.fs, &c, OBJECT_ROOT, nm("journal")));
-	lock_close(other, db, 9, false);
-	vfs_release(w.fs, h);
+	expect_changes("log", VS_OK);
+	expect_changes("db", VS_ERR_LOST);
 	vfs_release(w.fs, lost);
 }
 
-static void a_lost_shared_lock_has_no_successor_among_readers(void **state)
+static void a_released_or_refused_lock_cannot_be_lost(void **state)
 {
-	struct object_lock l = {.flock = true, .owner = 9, .end = UINT64_MAX};
-	uint64_t lock = make_file(&w, OBJECT_ROOT, "lock", "");
-	struct vfs_handle *h = hold_flock(lock, 7, false);
-	uint32_t pid = 70;
-	struct vfs_call c = {.is_process = is_process, .caller = &pid};
+	struct object_lock mine = {.write = true, .owner = 7}, theirs = {.write = true, .owner = 9};
+	const uint64_t db = make_file(&w, OBJECT_ROOT, "db", "d");
+	struct vfs_handle *h = hold_lock(db, 7);
 
 	(void)state;
-	(void)make_file(&w, OBJECT_ROOT, "a", "");
+	OK(vfs_unlock(w.fs, &w.c, h, &mine));
+	OK(lock_take(other, &w.c, db, &theirs));
+	assert_int_equal(lock_take_with(w.fs, &w.c, h, &mine), VS_ERR_BUSY);
 	end_session();
-	OK(lock_take(other, &w.c, lock, &l));
-	OK(vfs_rename(w.fs, &c, OBJECT_ROOT, nm("a"), OBJECT_ROOT, nm("b"), 0));
-	l.write = true;
-	OK(lock_take(other, &w.c, lock, &l));
-	assert_int_equal(vfs_unlink(w.fs, &c, OBJECT_ROOT, nm("b")), VS_ERR_LOST);
-	lock_close(other, lock, 9, true);
+	expect_changes("db", VS_OK);
+	vfs_release(w.fs, h);
+}
+
+static void locks_that_nobody_held_meanwhile_are_reclaimed(void **state)
+{
+	struct object_lock shared = {.owner = 7, .start = 5, .end = 6}, l = {.owner = 9}, there;
+	const uint64_t db = make_file(&w, OBJECT_ROOT, "db", "d");
+	struct vfs_handle *h = hold_lock(db, 7);
+
+	(void)state;
+	OK(lock_take_with(w.fs, &w.c, h, &shared));
+	for (uint32_t n = 0; n < 2; n++) {
+		expire_session();
+		expect_changes("db", VS_OK);
+	}
+	for (uint32_t n = 0; n < 16; n++) {
+		l.start = l.end = n / 2;
+		l.write = n % 2;
+		assert_int_equal(lock_test(other, db, &l, &there),
+				 !l.start || (l.write && l.start >= 5 && l.start <= 6) ? VS_ERR_BUSY
+										       : VS_OK);
+	}
+	OK(vfs_read(w.fs, h, 0, &(char){0}, 1, &(size_t){0}));
 	vfs_release(w.fs, h);
 }
 
@@ -689,6 +552,31 @@ static void an_overtaken_rename_is_not_one_between_hard_links(void **state)
 	assert_int_equal(err, VS_ERR_NOENT);
 }
 
+static void a_change_sets_back_the_times_of_a_fast_clock(void **state)
+{
+	const uint64_t ids[] = {OBJECT_ROOT, make_file(&w, OBJECT_ROOT, "f", "old")};
+	struct vfs_handle *h = open_id(&w, ids[1], VFS_OPEN_WRITE);
+	struct txn t;
+	struct key k;
+
+	(void)state;
+	txn_init(&t);
+	for (uint32_t n = 0; n < 2; n++) {
+		key_u64(&k, KEY_OBJECT, ids[n]);
+		txn_max(&t, &k, OBJECT_OFF_MTIME, INT64_MAX / 2);
+		txn_max(&t, &k, OBJECT_OFF_CTIME, INT64_MAX / 2);
+	}
+	OK(record_propose(other, &t, NULL, NULL));
+	txn_fini(&t);
+	(void)make_file(&w, OBJECT_ROOT, "g", "");
+	put(&w, h, 0, "new");
+	close_handle(&w, h);
+	for (uint32_t n = 0; n < 2; n++) {
+		assert_in_range(attr_of(&w, ids[n]).mtime_ns, 1, fs_now(w.fs));
+		assert_in_range(attr_of(&w, ids[n]).ctime_ns, 1, fs_now(w.fs));
+	}
+}
+
 /* ---- a file that the other session makes grow ---- */
 
 static uint64_t size_for(enum view_request request, uint64_t id)
@@ -738,15 +626,12 @@ int main(void)
 		T(the_first_write_after_a_lost_lock_fails),
 		T(a_lost_lock_spares_the_other_descriptors_of_its_file),
 		T(writes_under_a_lost_lock_are_dropped),
-		T(a_lost_lock_keeps_its_process_from_the_successors_names),
 		T(a_new_file_that_ended_with_the_session_reads_as_lost),
-		T(a_lost_lock_keeps_its_process_from_files_that_changed_since),
-		T(a_lost_lock_leaves_its_process_the_files_that_it_wrote_before),
-		T(a_lost_flock_stops_a_script_while_another_holds_it),
-		T(a_lost_lock_keeps_its_process_from_the_locked_file),
-		T(a_lost_record_lock_keeps_its_process_from_the_file_until_it_locks_anew),
-		T(a_refused_request_does_not_make_up_for_a_lost_lock),
-		T(a_lost_shared_lock_has_no_successor_among_readers),
+		T(a_lost_lock_stops_all_changes_until_its_descriptor_is_closed),
+		T(an_option_limits_the_refusal_to_the_locked_file),
+		T(a_released_or_refused_lock_cannot_be_lost),
+		T(locks_that_nobody_held_meanwhile_are_reclaimed),
+		T(a_change_sets_back_the_times_of_a_fast_clock),
 		T(late_release_keeps_the_next_lock),
 		T(a_close_announces_the_release),
 		T(foreign_files),

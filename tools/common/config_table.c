@@ -13,9 +13,11 @@ _Static_assert(FS_DIRTY_MIN >= 2 * CHUNK_MAX, "a chunk can fill while another is
 	.type = TYPE_##kind, .offset = offsetof(struct config, member), \
 	.size = sizeof(((struct config *)0)->member)
 
-/* In the order of enum fs_durability, enum fs_old_versions and enum config_loglevel. */
+/* Each is in the order of the enum of its field. */
 static const char *const durabilities[] = {"close", "strict", "fsync", NULL};
 static const char *const audiences[] = {"all", "root", "hidden", NULL};
+static const char *const lock_scopes[] = {"mount", "file", NULL};
+static const char *const reader_modes[] = {"keep", "current", NULL};
 static const char *const levels[] = {"error", "warning", "info", "debug", NULL};
 static const char *const addressings[] = {"path", "virtual", NULL};
 
@@ -99,6 +101,16 @@ const struct config_option config_options[] = {
 	 "bare number is milliseconds. With 0, every request performs a read barrier.",
 	 FIELD(MILLISECONDS, lease_ms), .for_clients = true, .initial = 300, .min = 100,
 	 .max = 10 * UNITS_SECOND, .can_disable = true, .bare_ms = true},
+	{SECTION_CLUSTER, "lost-lock", "mount|file", "what a lost lock keeps from changing",
+	 "What this mount may not change while a descriptor whose lock was lost is open: anything, "
+	 "or "
+	 "only the locked file. With `file`, a program can overwrite other files of the next "
+	 "holder.",
+	 FIELD(KEYWORD, lost_lock), .for_clients = true, .keywords = lock_scopes},
+	{SECTION_CLUSTER, "readers", "keep|current", "what open readers see of an overwritten file",
+	 "Whether a reader that is part-way keeps its version when another mount overwrites the "
+	 "file, or reads the current one as on ext4, and so possibly a mixture.",
+	 FIELD(KEYWORD, readers), .for_clients = true, .keywords = reader_modes},
 	{SECTION_CLUSTER, "attr_timeout", "DURATION",
 	 "accepted staleness of attributes in a cluster",
 	 "How stale file attributes may be after a change on another node. Anything but 0 relaxes "

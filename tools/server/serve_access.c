@@ -149,7 +149,8 @@ enum vs_err serve_client_evict(void *arg, struct bytes request, const struct vs_
 		return VS_ERR_EXIST;
 	}
 	if (!err)
-		err = m.count ? session_evict(store_keyspace(c->store), m.last.id) : VS_ERR_NOENT;
+		err = m.count ? session_evict(store_keyspace(c->store), m.last.id, SESSION_EVICTED)
+			      : VS_ERR_NOENT;
 	if (!err)
 		put_session(&m.last, w);
 	if (err == VS_ERR_NOENT)

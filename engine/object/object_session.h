@@ -1,0 +1,34 @@
+/*
+ * object_session: what stays when a session ends although its mount may still run.
+ *
+ * A pending file that was created with O_EXCL may be a lock file, which its creator will remove by
+ * name.  So it keeps its name, and its 'P' key, as an *abandoned* file.  It may also be half a
+ * copy, so it cannot be read (P2).  It goes when it is removed or replaced, or when its mount ends.
+ *
+ * Thread rule: thread-safe.
+ */
+#ifndef VS_ENGINE_OBJECT_SESSION_H
+#define VS_ENGINE_OBJECT_SESSION_H
+
+#include "engine/object/object.h"
+
+/* These numbers are stored. */
+enum session_ending {
+	SESSION_CLOSED,  /* its mount has ended: nothing stays */
+	SESSION_EVICTED, /* abandoned files stay */
+	SESSION_EXPIRED, /* and it can reclaim its locks (object_lock.h) */
+};
+
+/* As object_sweep_session, which is for SESSION_CLOSED. */
+enum vs_err VS_MUST_USE object_end_session(struct keyspace *ks, uint64_t session,
+					   const struct key *guard, enum session_ending how);
+
+static inline bool object_is_abandoned(const struct object *o)
+{
+	return o->session && (o->flags & OBJECT_ABANDONED);
+}
+
+/* Whether k is the 'P' key of an abandoned file. */
+bool object_key_is_abandoned(struct keyspace *ks, const struct key *k);
+
+#endif

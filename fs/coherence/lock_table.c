@@ -1,0 +1,112 @@
+#include "fs/coherence/lock.h"
+#include "fs/coherence/lock_int.h"
+
+#include <stdlib.h>
+
+enum vs_err lock_table_new(struct lock_table **out)
+{
+	struct lock_table *t = calloc(1, sizeof *t);
+
+	if (!t)
+		return VS_ERR_NOMEM;
+	mutex_init(&t->mutex);
+	*out = t;
+	return VS_OK;
+}
+
+void lock_table_free(struct lock_table *t)
+{
+	if (!t)
+		return;
+	for (uint32_t state = 0; state < HOLDER_STATES; state++)
+		vs_assert(!t->count[state]); /* each has gone with its handle */
+	mutex_fini(&t->mutex);
+	free(t);
+}
+
+struct holder **holder_find(struct lock_table *t, uint64_t id, uint64_t owner, bool flock)
+{
+	struct holder **p = holder_bucket(t, id);
+
+	while (*p && ((*p)->id != id || (*p)->owner != owner || (*p)->flock != flock ||
+		      (*p)->state == HOLDER_LOST))
+		p = &(*p)->next;
+	return p;
+}
+
+struct holder *holder_get(struct lock_table *t, struct vfs_handle *handle,
+			  const struct object_lock *l)
+{
+	struct holder **at = holder_find(t, handle->inode->id, l->owner, l->flock);
+
+	if (!*at && (*at = malloc(sizeof **at))) {
+		**at = (struct holder){.id = handle->inode->id,
+				       .owner = l->owner,
+				       .pid = l->pid,
+				       .flock = l->flock};
+		t->count[HOLDER_IDLE]++;
+	}
+	/* The kernel reuses an owner, possibly before the release of its last handle. */
+	if (*at)
+		(*at)->handle = handle;
+	return *at;
+}
+
+static bool has_ranges(const struct holder *h)
+{
+	return h->ranges[false].count || h->ranges[true].count;
+}
+
+void holder_move(struct fs *fs, struct holder *h, enum holder_state to)
+{
+	struct lock_table *t = fs->coherence->locks;
+
+	vs_assert(holder_transitions[h->state] & TO(to));
+	t->count[to]++;
+	t->count[h->state]--;
+	h->state = to;
+	if (to == HOLDER_LOST)
+		h->handle->lost = true;
+	if (to != HOLDER_HELD) {
+		spans_clear(&h->ranges[false]);
+		spans_clear(&h->ranges[true]);
+	} else if (!fs->lock_epoch || h->epoch < fs->lock_epoch) {
+		fs->lock_epoch = h->epoch;
+	}
+	if (!t->count[HOLDER_HELD])
+		fs->lock_epoch = 0;
+	vs_assert(!fs->lock_epoch == !t->count[HOLDER_HELD]); /* V17 */
+}
+
+enum vs_err holder_note(struct fs *fs, struct holder *h, const struct object_lock *l,
+			uint64_t epoch)
+{
+	enum vs_err err = VS_OK;
+
+	for (uint32_t write = 0; write < 2 && !err; write++)
+		err = spans_set(&h->ranges[write], l->start, lock_span_end(l),
+				epoch && write == l->write);
+	if (h->state == HOLDER_IDLE && has_ranges(h)) {
+		h->epoch = epoch;
+		holder_move(fs, h, HOLDER_HELD);
+	}
+	if (h->state == HOLDER_HELD && (err || !has_ranges(h)))
+		holder_move(fs, h, err ? HOLDER_LOST : HOLDER_IDLE);
+	return err;
+}
+
+bool holder_remove(struct fs *fs, struct holder **at, struct object_lock *all)
+{
+	struct holder *h = *at;
+
+	if (!h)
+		return false;
+	*all = (struct object_lock){.flock = h->flock, .owner = h->owner, .end = UINT64_MAX};
+	if (h->state != HOLDER_IDLE)
+		holder_move(fs, h, HOLDER_IDLE);
+	vs_assert(!has_ranges(h));
+	fs->coherence->locks->count[HOLDER_IDLE]--;
+	*at = h->next;
+	free(h);
+	return true;
+}
