@@ -80,7 +80,8 @@ does_not_start() # TEXT OPTIONS
 
 # Node 3 begins with an expired certificate and joins in once that is renewed.
 cert --days 10 1 2
-openssl_cert node-3 -1
+openssl_cert node-3 0
+sleep 1 # it is valid during its last second
 for id in 1 2 3; do
 	cl_start $id "$(tls node-$id)"
 done

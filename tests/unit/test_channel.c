@@ -21,8 +21,8 @@ static int group_setup(void **state)
 	issue("future", "/OU=veristore-client-x/OU=veristore-client/CN=host", CLIENT_USAGE, "ca");
 	issue("foreign", "/OU=veristore-client/UID=laptop", CLIENT_USAGE, "other");
 	issue("posing", "/OU=veristore-client/CN=node-1", "subjectAltName=DNS:node-1", "ca");
-	run("cp laptop.key expired.key && openssl x509 -req -in laptop.csr -days -1 -CA ca.crt "
-	    "-CAkey ca.key -out expired.crt");
+	run("cp laptop.key expired.key && openssl x509 -req -in laptop.csr -days 0 -CA ca.crt "
+	    "-CAkey ca.key -out expired.crt && sleep 1"); /* it is valid during its last second */
 	return 0;
 }
 
