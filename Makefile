@@ -74,6 +74,7 @@ TESTS_FS := $(filter $(B)/tests/unit/test_fs_% $(B)/tests/crash/test_fs_% \
 TESTS_LOW := $(filter-out $(TESTS_FS) $(TESTS_TOOLS),$(TEST_PROGS))
 SIM := $(if $(FUSE_LIBS),$(B)/veristore-sim)
 MANUAL := $(B)/write-manual
+TORTURE_PROG := $(B)/veristore-torture
 S3_LOAD := $(B)/s3-load
 FUZZERS := $(call progs,tests/fuzz/fuzz_*.c)
 # Programs whose threads take turns by a seed (tests/lib/coop.h), and the calls that go there.
@@ -142,6 +143,8 @@ $(B)/veristore-admin: $(OBJ)/tools/admin/main.o
 $(B)/veristore-bench: $(OBJ)/tools/bench/main.o
 $(MANUAL): $(OBJ)/tools/manual/main.o
 $(S3_LOAD): $(OBJ)/tests/s3/load.o
+$(TORTURE_PROG): $(call objs,$(wildcard tests/torture/*.c)) $(B)/libtest.a
+	$(link)
 $(TESTS_LOW): $(B)/%: $(OBJ)/%.o $(TEST) $(LOW)
 	$(link) -lcmocka $(LIBS)
 $(SIM): $(OBJ)/tests/sim/veristore_sim.o $(TEST) $(B)/libtools.a $(B)/libfs.a $(LOW)
@@ -252,6 +255,11 @@ soak: tests ## simulators with SEEDS=n seeds from FIRST=seed on, on all processo
 		bash tests/run.sh $(or $(ONLY),test_raft_sim test_group_counters test_random test_mount_cluster test_mount_posix)
 	@$(if $(ONLY),,VS_MOUNT_SECONDS=$(SEEDS) VARIANT=$(VARIANT) TEST_SECONDS=86400 \
 		bash tests/run.sh 'test_mount_power_loss*')
+
+.PHONY: torture
+tests test-guest: $(TORTURE_PROG)
+torture: deps programs $(TORTURE_PROG) ## shared files and faults against ext4; as root; TORTURE="--seconds 600"
+	$(TORTURE_PROG) --bin $(B) $(or $(TORTURE),--seconds 600)
 
 mutants: build/deps.mk ## mutation testing; ONLY="name..."
 	@bash tests/mutants.sh $(ONLY)

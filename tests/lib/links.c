@@ -98,13 +98,13 @@ static void *wire_main(void *arg)
 	uint8_t hello[FROM_OFF + 4];
 	struct sockaddr_in a = address(w->l, OWN_PORT + w->to);
 	int there = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0), one = 1;
-	uint32_t from = 0;
+	uint32_t from = UINT32_MAX;
 
 	setsockopt(w->fd, IPPROTO_TCP, TCP_NODELAY, &one, sizeof one);
 	setsockopt(there, IPPROTO_TCP, TCP_NODELAY, &one, sizeof one);
 	if (recv(w->fd, hello, sizeof hello, MSG_PEEK | MSG_WAITALL) == (ssize_t)sizeof hello)
 		from = hello[FROM_OFF];
-	if (from && from <= w->l->count && !connect(there, (struct sockaddr *)&a, sizeof a))
+	if (from <= w->l->count && !connect(there, (struct sockaddr *)&a, sizeof a))
 		carry(w, &w->l->state[from][w->to], there);
 	close(there);
 	close(w->fd);
@@ -219,7 +219,7 @@ void links_set(struct links *l, uint32_t from, uint32_t to, enum link_state stat
 
 void links_set_all(struct links *l, enum link_state state)
 {
-	for (uint32_t from = 1; from <= l->count; from++)
+	for (uint32_t from = 0; from <= l->count; from++)
 		for (uint32_t to = 1; to <= l->count; to++)
 			links_set(l, from, to, state);
 }

@@ -34,7 +34,7 @@ void links_free(struct links *l);
 void links_addr(const struct links *l, uint32_t id, char out[LINKS_ADDR]);
 void links_own(const struct links *l, uint32_t id, char out[LINKS_ADDR]);
 
-/* What node from says to node to.  Acts at once. */
+/* What node from says to node to; from is 0 for the clients.  Acts at once. */
 void links_set(struct links *l, uint32_t from, uint32_t to, enum link_state state);
 /* All of them. */
 void links_set_all(struct links *l, enum link_state state);

@@ -17,6 +17,17 @@
 #include <unistd.h>
 
 static uint8_t buf[DATA_MAX], names[65536];
+static struct stat last_stat;
+
+const uint8_t *syscalls_last_read(void)
+{
+	return buf;
+}
+
+const struct stat *syscalls_last_stat(void)
+{
+	return &last_stat;
+}
 
 uint64_t syscalls_hash(uint64_t h, const void *data, size_t len)
 {
@@ -58,6 +69,7 @@ static uint64_t hash_stat(const struct stat *st)
 {
 	uint64_t h = 1;
 
+	last_stat = *st;
 	h = hash_number(h, st->st_mode);
 	h = hash_number(h, st->st_nlink);
 	h = hash_number(h, st->st_uid);

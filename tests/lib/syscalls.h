@@ -108,6 +108,9 @@ const char *syscalls_name(enum call call);
 bool syscalls_on_fd(enum call call);
 
 struct result syscalls_perform(struct side *s, const struct op *o);
+/* What the last read and the last stat of syscalls_perform have returned. */
+const uint8_t *syscalls_last_read(void);
+const struct stat *syscalls_last_stat(void);
 /* The INODE_FLAGS of an open file, or -1. */
 int syscalls_get_flags(int fd);
 /* Replace the INODE_FLAGS and keep all others, as chattr(1) does. */

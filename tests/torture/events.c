@@ -1,0 +1,357 @@
+#include "tests/torture/events.h"
+
+#include "tests/lib/links.h"
+#include "tests/torture/turns.h"
+
+#include <err.h>
+#include <fcntl.h>
+#include <signal.h>
+#include <sys/file.h>
+#include <unistd.h>
+
+enum {
+	STRIKE_SPREAD_US = 2000,
+	SAVE_MS = 2500,   /* more than two intervals of commit= */
+	RELEASE_MS = 500, /* for the kernel's RELEASE requests, and for cached locks to end */
+	TIER_OUTAGE_MS = 2000,
+	OUTAGE_MS = (OUTAGE_TIMEOUT_SECONDS + 4) * 1000,
+};
+
+static void admin(struct play *p, int daemon, const char *command, const char *verb,
+		  const char *name)
+{
+	if (*p->finding || rig_admin(p->rig, daemon, command, verb, name))
+		return;
+	play_note(p, "%s", p->rig->output);
+	play_fail(p, "veristore-admin %s fails", command);
+}
+
+static bool usable(const struct play *p, int mount)
+{
+	return !p->fault.kind || p->fault.daemon != mount;
+}
+
+static void enter_mount(struct play *p, int mount)
+{
+	for (int n = mount; n < PROCESSES; n += MOUNTS)
+		play_enter(p, n);
+}
+
+static void strike(struct play *p)
+{
+	int daemon = p->fault.daemon;
+
+	usleep((p->fault.random >> 32) % STRIKE_SPREAD_US);
+	if (p->fault.kind == SET_PAUSE)
+		kill(p->rig->pid[daemon], SIGSTOP);
+	else if (p->fault.kind == SET_PARTITION)
+		rig_partition(p->rig, daemon, p->fault.random & 2);
+	else
+		rig_end_daemon(p->rig, daemon, p->fault.kind == SET_KILL ? SIGKILL : SIGTERM);
+}
+
+static void heal(struct play *p)
+{
+	void (*pending)(struct play *) = p->during_call;
+	int daemon = p->fault.daemon;
+
+	if (p->hung)
+		return;
+	p->during_call = NULL;
+	if (pending)
+		pending(p);
+	if (!p->fault.kind)
+		return;
+	play_note(p, "  -- member %d returns\n", daemon - MEMBER_MOUNT + 1);
+	if (p->fault.kind == SET_PAUSE)
+		kill(p->rig->pid[daemon], SIGCONT);
+	else if (p->fault.kind == SET_PARTITION)
+		links_set_all(p->rig->links, LINK_GOOD);
+	else
+		rig_start_daemon(p->rig, daemon);
+	p->fault.kind = 0;
+	rig_await_member(p->rig, daemon);
+	if (daemon == MEMBER_MOUNT)
+		enter_mount(p, daemon);
+}
+
+/* Mostly the member that a client uses, otherwise any. */
+static void fail_member(struct play *p, const struct step *s)
+{
+	uint64_t used, id;
+
+	admin(p, s->process, "status", NULL, NULL);
+	used = testfs_number(p->rig->output, "member");
+	id = (s->random & 12) && used >= 1 && used <= MEMBERS ? used : 1 + s->len % MEMBERS;
+	if (id == 1) { /* Difference D5. */
+		turns_close_mount(p, MEMBER_MOUNT, false);
+		testfs_sleep_ms(RELEASE_MS);
+	}
+	if (*p->finding)
+		return;
+	p->fault.kind = (enum setting)s->flags;
+	p->fault.daemon = MEMBER_MOUNT + (int)id - 1;
+	p->fault.random = s->random;
+	play_note(p, "  -- %s member %d%s; %c uses member %d\n",
+		  plan_setting_names[__builtin_ctz(p->fault.kind)], (int)id,
+		  s->random & 1 ? " during the next call" : "", 'A' + s->process, (int)used);
+	if (s->random & 1)
+		p->during_call = strike;
+	else
+		strike(p);
+}
+
+static void outage(struct play *p)
+{
+	turns_close_mount(p, MEMBER_MOUNT, false);
+	if (*p->finding)
+		return;
+	play_note(p, "  -- all members pause for longer than timeout=\n");
+	for (int n = MEMBER_MOUNT; n < TIER_SERVER; n++)
+		kill(p->rig->pid[n], SIGSTOP);
+	testfs_sleep_ms(OUTAGE_MS);
+	for (int n = MEMBER_MOUNT; n < TIER_SERVER; n++)
+		kill(p->rig->pid[n], SIGCONT);
+	for (int n = MEMBER_MOUNT; n < TIER_SERVER; n++)
+		rig_await_member(p->rig, n);
+}
+
+static void lock_byte(struct play *p, int process, int action, int64_t off)
+{
+	turns_call(p,
+		   (struct step){C_OPEN, process, SPARE_SLOT, O_RDWR | O_CREAT, .path = "/lock"});
+	turns_call(p, (struct step){C_FSYNC, process, .slot = SPARE_SLOT});
+	turns_call(p, (struct step){action, process, SPARE_SLOT,
+				    action == C_FLOCK ? LOCK_EX : F_WRLCK, .off = off, .len = 1});
+}
+
+/* The lock of an evicted client passes to another, and the former holder keeps trying changes. */
+static void evict(struct play *p, const struct step *s)
+{
+	static const int changes[] = {A_WRITE_FILE, A_WRITE_FILE, C_TRUNCATE, C_UNLINK, C_RENAME};
+	int client = s->process, heir = client + 1, lock = s->random & 1 ? C_FLOCK : A_POSIX_LOCK;
+	struct step save = {A_WRITE_FILE, client, .flags = O_CREAT | O_TRUNC, .path = "/state",
+			    .len = s->len};
+	struct rnd r = rnd_of(s->random);
+	char session[128];
+
+	lock_byte(p, client, lock, 0);
+	play_call(p, &save);
+	turns_commit_mount(p, client);
+	admin(p, client, "status", NULL, NULL);
+	if (*p->finding)
+		return;
+	rig_text(p->rig, "session", session);
+	play_note(p, "  -- evict %c; ext4 does not get its further changes\n", 'A' + client);
+	admin(p, MEMBER_MOUNT, "client", "evict", session);
+	play_oracle(p, &(struct step){C_CLOSE, client, .slot = SPARE_SLOT});
+	lock_byte(p, heir, lock, 0);
+	for (int n = 0; n < 4; n++) {
+		struct step change = save;
+
+		testfs_sleep_ms((uint32_t)rnd_below(&r, 300));
+		change.action = changes[rnd_below(&r, sizeof changes / sizeof *changes)];
+		change.process = client + MOUNTS * (int)rnd_below(&r, 2);
+		change.flags = change.action == A_WRITE_FILE ? (n % 2 ? O_APPEND : O_TRUNC) : 0;
+		change.target = change.action == C_RENAME ? "/moved" : NULL;
+		change.random = rnd_next(&r);
+		if (!play_mount(p, &change).err)
+			play_fail(p, "a mount changes a file after its lock has passed to another");
+		play_call(p, &(struct step){A_READ_FILE, heir, .path = save.path});
+		save.process = heir;
+		save.random = rnd_next(&r);
+		play_call(p, &save);
+	}
+	turns_close_mount(p, client, true);
+	turns_call(p, (struct step){C_CLOSE, heir, .slot = SPARE_SLOT});
+	testfs_sleep_ms(RELEASE_MS);
+	turns_compare_tree(p, heir);
+}
+
+/* A client dies while it replaces a file.  What it had committed stays, and nothing else (P2). */
+static void crash(struct play *p, const struct step *s)
+{
+	int client = s->process;
+
+	play_call(p, &(struct step){A_WRITE_FILE, client, .flags = O_CREAT, .path = "/state",
+				    .len = 5000, .random = s->random});
+	turns_commit_mount(p, client);
+	play_note(p, "  -- ext4 does not get the next two calls\n");
+	if (play_mount(p, &(struct step){C_OPEN, client, SPARE_SLOT, O_WRONLY | O_TRUNC,
+					 .path = "/state"})
+		    .err ||
+	    play_mount(p, &(struct step){C_WRITE, client, SPARE_SLOT, .len = s->len}).err)
+		play_fail(p, "cannot replace a file");
+	if (*p->finding)
+		return;
+	testfs_sleep_ms(s->random & 1 ? SAVE_MS : 0);
+	play_note(p, "  -- kill %c%s and mount it again\n", 'A' + client,
+		  s->random & 1 ? " after a save" : "");
+	rig_end_daemon(p->rig, client, SIGKILL);
+	play_mount(p, &(struct step){C_CLOSE, client, .slot = SPARE_SLOT});
+	turns_close_mount(p, client, true);
+	rig_start_daemon(p->rig, client);
+	enter_mount(p, client);
+	play_call(p, &(struct step){A_READ_FILE, client, .path = "/state"});
+	turns_compare_tree(p, client);
+}
+
+static void fault(struct play *p, const struct step *s)
+{
+	if (s->flags == SET_OUTAGE)
+		outage(p);
+	else if (s->flags == SET_EVICT)
+		evict(p, s);
+	else if (s->flags == SET_CRASH)
+		crash(p, s);
+	else
+		fail_member(p, s);
+}
+
+/* Two processes of one mount wait for each other's byte. */
+static void deadlock(struct play *p, int mount)
+{
+	struct step steps[2];
+
+	for (int n = 0; n < 2; n++) {
+		steps[n] = (struct step){A_LOCK_AND_RELEASE, mount + n * MOUNTS, SPARE_SLOT,
+					 .off = 1 - n, .len = 1};
+		lock_byte(p, steps[n].process, A_POSIX_LOCK, n);
+	}
+	play_together(p, steps, 2);
+	for (int n = 0; n < 2; n++)
+		turns_call(p, (struct step){C_CLOSE, steps[n].process, .slot = SPARE_SLOT});
+}
+
+static void race(struct play *p, const struct step *s)
+{
+	struct step steps[MOUNTS];
+	int count = usable(p, MEMBER_MOUNT) ? MOUNTS : CLIENTS;
+
+	for (int n = 0; n < count; n++) {
+		steps[n] = *s;
+		steps[n].process = n;
+	}
+	play_together(p, steps, count);
+}
+
+/* The model: GET reads the file, DELETE unlinks it, and PUT renames a new one over it. */
+static void s3(struct play *p, const struct step *s)
+{
+	const char *method = s->action == E_S3_GET   ? "GET"
+			     : s->action == E_S3_PUT ? "PUT"
+						     : "DELETE";
+	char key[PATH_CAP], file[2 * PATH_CAP], body[PATH_CAP];
+	struct stat st = {.st_mode = 0644};
+	int got, want = 204;
+	bool exists;
+
+	snprintf(key, sizeof key, "%s%s", p->name, s->path);
+	snprintf(file, sizeof file, "%s%s", p->oracle->root, s->path);
+	snprintf(body, sizeof body, "%s/body", p->rig->top);
+	exists = !stat(file, &st);
+	if (s->action == E_S3_GET) {
+		turns_commit_file(p, s->path);
+		want = exists ? 200 : 404;
+	} else if (s->action == E_S3_PUT) {
+		play_oracle(p,
+			    &(struct step){A_WRITE_FILE, .flags = O_CREAT | O_TRUNC,
+					   .path = "/../body", .len = s->len, .random = s->random});
+		want = exists && s->flags ? 412 : 200;
+	}
+	if (*p->finding)
+		return;
+	got = rig_s3(p->rig, method, key, body, s->flags);
+	play_note(p, "  S3 %s %s%s = %d\n", method, s->path, s->flags ? " If-None-Match" : "", got);
+	if (got != want)
+		play_fail(p, "S3 %s: status %d instead of %d", method, got, want);
+	else if (s->action == E_S3_GET && exists &&
+		 !rig_command(p->rig, (const char *[]){"cmp", body, file, NULL}))
+		play_fail(p, "S3 GET: wrong data");
+	else if ((s->action == E_S3_PUT && got == 200 &&
+		  (chmod(body, st.st_mode) || rename(body, file))) ||
+		 (s->action == E_S3_DELETE && exists && unlink(file)))
+		err(2, "%s", file);
+}
+
+static void check_and_delete_snapshot(struct play *p, int process)
+{
+	if (!p->has_snapshot)
+		return;
+	for (int n = 0; n < FILE_NAMES; n++)
+		play_call(p, &(struct step){A_READ_FILE, process, .path = plan_file_names[n],
+					    .base = IN_SNAPSHOT});
+	admin(p, MEMBER_MOUNT, "snapshot", "delete", p->name);
+	testfs_remove(p->oracle->snapshot);
+}
+
+static void snapshot(struct play *p, const struct step *s)
+{
+	check_and_delete_snapshot(p, s->process);
+	for (int n = 0; n < MOUNTS; n++)
+		turns_commit_mount(p, n);
+	play_note(p, "  -- snapshot\n");
+	admin(p, MEMBER_MOUNT, "snapshot", "create", p->name);
+	if (!rig_command(p->rig,
+			 (const char *[]){"cp", "-a", p->oracle->root, p->oracle->snapshot, NULL}))
+		errx(2, "%s", p->rig->output);
+	p->has_snapshot = true;
+}
+
+static void resume_tier(struct play *p)
+{
+	testfs_sleep_ms(TIER_OUTAGE_MS);
+	kill(p->rig->pid[TIER_SERVER], SIGCONT);
+}
+
+static void evict_to_tier(struct play *p, bool with_outage)
+{
+	play_note(p, "  -- evict all data to the tier%s\n",
+		  with_outage ? ", which then pauses" : "");
+	for (int n = MEMBER_MOUNT; n < TIER_SERVER; n++)
+		admin(p, n, "tier", "evict", "/");
+	if (with_outage && !*p->finding) {
+		kill(p->rig->pid[TIER_SERVER], SIGSTOP);
+		p->during_call = resume_tier;
+	}
+}
+
+static void play_step(struct play *p, const struct step *s)
+{
+	if (s->action > E_DEADLOCK)
+		heal(p);
+	if (!usable(p, s->process % MOUNTS))
+		return;
+	if (s->race)
+		race(p, s);
+	else if (s->action < E_DEADLOCK)
+		turns_call(p, *s);
+	else if (s->action == E_DEADLOCK)
+		deadlock(p, s->process % MOUNTS);
+	else if (s->action <= E_S3_DELETE)
+		s3(p, s);
+	else if (s->action == E_SNAPSHOT)
+		snapshot(p, s);
+	else if (s->action == E_TIER)
+		evict_to_tier(p, s->flags);
+	else if (s->action == E_FAULT)
+		fault(p, s);
+}
+
+uint32_t events_play(struct play *p, const struct plan *plan)
+{
+	uint32_t played = 0;
+
+	while (played < plan->count && !*p->finding)
+		play_step(p, &plan->step[played++]);
+	heal(p);
+	for (int n = 0; n < MOUNTS; n++)
+		turns_close_mount(p, n, false);
+	for (int n = 0; n < MOUNTS; n++)
+		turns_compare_tree(p, n);
+	check_and_delete_snapshot(p, 0);
+	/* The others would hide the crash of one member. */
+	for (int n = MEMBER_MOUNT; n < TIER_SERVER && !p->hung; n++)
+		rig_await_member(p->rig, n);
+	return played;
+}

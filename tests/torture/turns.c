@@ -1,0 +1,302 @@
+#include "tests/torture/turns.h"
+
+#include <err.h>
+#include <fcntl.h>
+#include <sys/file.h>
+#include <unistd.h>
+
+enum { HANDLES = PROCESSES * SLOTS };
+
+/* What a call does with the content of a file. */
+struct use {
+	ino_t file;
+	int mount;
+	bool reads, replaces, range_lock, maps_writable;
+	bool locked_writer;
+	int64_t from, to; /* covers its changes; to is 0 without any */
+};
+
+static struct handle *handle_at(struct play *p, int n)
+{
+	return &p->handle[n / SLOTS][n % SLOTS];
+}
+
+static int mount_of(int n)
+{
+	return n / SLOTS % MOUNTS;
+}
+
+static struct step step_for(int action, int n)
+{
+	return (struct step){action, n / SLOTS, .slot = n % SLOTS, .random = 1};
+}
+
+static void oracle_path(const struct play *p, const struct step *s, char out[2 * PATH_CAP])
+{
+	if (s->base == IN_CWD)
+		snprintf(out, 2 * PATH_CAP, "/proc/%d/cwd%s", p->oracle[s->process].pid, s->path);
+	else
+		snprintf(out, 2 * PATH_CAP, "%s%s", p->oracle->root, s->path);
+}
+
+static ino_t file_named(const struct play *p, const struct step *s)
+{
+	char path[2 * PATH_CAP];
+	struct stat st;
+
+	oracle_path(p, s, path);
+	return stat(path, &st) || !S_ISREG(st.st_mode) ? 0 : st.st_ino;
+}
+
+static void committed(struct handle *h)
+{
+	h->replacing = false;
+	h->from = h->to = 0;
+}
+
+static void released(struct handle *h, int action)
+{
+	*(action == C_CLOSE ? &h->open : &h->mapped) = false;
+	if (action == C_CLOSE)
+		committed(h);
+	if (!h->open && !h->mapped) {
+		close(h->probe);
+		*h = (struct handle){0};
+	}
+}
+
+static void commit(struct play *p, int n)
+{
+	struct handle *h = handle_at(p, n);
+	struct step s = step_for(h->open ? C_FSYNC : A_MSYNC, n);
+
+	if (h->to || h->replacing)
+		play_call(p, &s);
+	committed(h);
+}
+
+static void release(struct play *p, int n, bool lost)
+{
+	struct handle *h = handle_at(p, n);
+
+	while (h->file) {
+		struct step s = step_for(h->mapped ? A_MUNMAP : C_CLOSE, n);
+
+		if (lost) {
+			play_oracle(p, &s);
+			play_mount(p, &s);
+		} else {
+			play_call(p, &s);
+		}
+		released(h, s.action);
+	}
+}
+
+static struct use use_of(const struct play *p, const struct step *s, const struct handle *h)
+{
+	struct use u = {.file = step_on_slot(s) ? h->file : file_named(p, s),
+			.mount = s->process % MOUNTS};
+	int a = s->action;
+
+	u.replaces = (a == C_OPEN || a == A_WRITE_FILE) && (s->flags & O_TRUNC);
+	u.range_lock = a == C_OFD_LOCK || a == A_POSIX_LOCK;
+	u.maps_writable = (a == A_LOAD || a == A_STORE) && h->mapped_writable;
+	u.locked_writer = step_on_slot(s) && h->locked && (h->flags & O_ACCMODE);
+	/* A store writes back a whole page, so it reads the rest of it. */
+	u.reads = a == C_PREAD || a == C_READ || a == C_LSEEK || a == C_FSTAT || a == C_STAT ||
+		  a == A_READ_FILE || a == A_READ_AGAIN || a == A_MMAP || a == A_LOAD ||
+		  a == A_STORE;
+	if (a == C_PWRITE && !(h->flags & O_APPEND)) {
+		u.from = s->off;
+		u.to = s->off + (int64_t)s->len;
+	} else if (a == C_PWRITE || a == C_WRITE || a == C_FTRUNCATE || a == C_TRUNCATE ||
+		   a == C_FALLOCATE || a == A_STORE || a == A_WRITE_FILE) {
+		u.to = INT64_MAX;
+	}
+	return u;
+}
+
+/* Difference D1: whether the uncommitted state of h, on another mount, leaves two right answers. */
+static bool must_commit(const struct handle *h, const struct use *u)
+{
+	if (u->replaces)
+		return true;
+	if (u->reads)
+		return h->to || !u->locked_writer;
+	/* A change in place makes the owner of a new or truncated file commit first. */
+	return !h->replacing && u->from < h->to && h->from < u->to;
+}
+
+static void take_turn(struct play *p, const struct use *u)
+{
+	for (int n = 0; u->file && n < HANDLES; n++) {
+		struct handle *h = handle_at(p, n);
+		bool changes = u->to || u->replaces;
+
+		if (h->file != u->file || mount_of(n) == u->mount)
+			continue;
+		/* Difference D2. */
+		if ((h->mapped && changes) || (h->mapped_writable && (changes || u->range_lock)) ||
+		    (h->stored && u->maps_writable))
+			release(p, n, false);
+		else if (must_commit(h, u))
+			commit(p, n);
+		/* Its lock would keep the pages from being written back. */
+		if (h->range_locked && u->maps_writable)
+			release(p, n, false);
+	}
+}
+
+/* Difference D3: read-only descriptors on the other mounts may stay with the old version. */
+static void keep_versions(struct play *p, ino_t file, int replacer)
+{
+	for (int n = 0; file && n < HANDLES; n++) {
+		struct handle *h = handle_at(p, n);
+
+		if (h->file == file && mount_of(n) != replacer &&
+		    !(h->flags & (O_ACCMODE | O_PATH)))
+			h->kept = !p->rig->options || !strstr(p->rig->options, "readers=current");
+	}
+}
+
+/* Descriptors of one kernel inode show one version, and an O_PATH descriptor cannot leave it. */
+static bool may_be_kept(struct play *p, const struct handle *h, int mount)
+{
+	for (int n = 0; (h->flags & O_PATH) && n < HANDLES; n++)
+		if (mount_of(n) == mount && handle_at(p, n)->file == h->file &&
+		    handle_at(p, n)->kept)
+			return true;
+	return h->kept;
+}
+
+static void opened(struct play *p, const struct step *s, struct handle *h, bool created)
+{
+	const struct worker *w = &p->oracle[s->process];
+	char path[64];
+	struct stat st;
+
+	snprintf(path, sizeof path, "/proc/%d/fd/%d", w->pid, w->reply->fd);
+	*h = (struct handle){.flags = s->flags,
+			     .open = true,
+			     .replacing = created || (s->flags & O_TRUNC),
+			     .probe = open(path, O_PATH | O_CLOEXEC)};
+	if (fstat(h->probe, &st))
+		err(2, "%s", path);
+	h->file = st.st_ino;
+}
+
+static void record(struct play *p, const struct step *s, struct handle *h, const struct use *u)
+{
+	int a = s->action;
+
+	if (a == C_OPEN) {
+		opened(p, s, h, !u->file);
+	} else if (a == C_CLOSE || a == A_MUNMAP) {
+		released(h, a);
+	} else if (a == C_FSYNC || (a == A_MSYNC && h->mapped_writable)) {
+		committed(h);
+	} else if (a == A_MMAP) {
+		h->mapped = true;
+		h->mapped_writable = h->flags & O_RDWR;
+	} else if (a == C_FLOCK || u->range_lock) {
+		bool unlocks = a == C_FLOCK ? s->flags & LOCK_UN : s->flags == F_UNLCK;
+
+		if (unlocks && h->locked == a)
+			committed(h);
+		h->locked = unlocks ? 0 : a;
+		h->range_locked |= u->range_lock;
+		h->kept &= unlocks || h->mapped;
+	} else if (step_on_slot(s) && u->to) {
+		h->from = h->to && h->from < u->from ? h->from : u->from;
+		h->to = h->to > u->to ? h->to : u->to;
+		h->stored |= a == A_STORE;
+		if ((h->flags & O_DSYNC) && (a == C_WRITE || a == C_PWRITE))
+			committed(h);
+	}
+	if (u->replaces || ((a == C_TRUNCATE || a == C_FTRUNCATE) && !s->off))
+		keep_versions(p, u->file, u->mount);
+	for (int n = 0; n < HANDLES; n++)
+		if (handle_at(p, n)->replacing && (handle_at(p, n)->flags & O_TRUNC))
+			keep_versions(p, handle_at(p, n)->file, mount_of(n));
+}
+
+/* Whether the slot allows the call.  Moves an access to a mapping inside the file. */
+static bool fit(struct step *s, const struct handle *h)
+{
+	struct stat st;
+
+	if (s->action == A_MSYNC || s->action == A_MUNMAP)
+		return h->mapped;
+	if (s->action != A_LOAD && s->action != A_STORE)
+		return h->open && !(s->action == A_MMAP && h->mapped);
+	if (!h->mapped || fstat(h->probe, &st) || !st.st_size)
+		return false;
+	s->off %= st.st_size;
+	if ((int64_t)s->len > st.st_size - s->off)
+		s->len = (size_t)(st.st_size - s->off);
+	return s->action == A_LOAD || h->mapped_writable;
+}
+
+/* Make the call.  If it changes the mtime of the root on ext4, it must do so on the mount. */
+static bool call_with_mtime(struct play *p, const struct step *s)
+{
+	const struct step look = {A_MTIME, s->process, .path = "/"};
+	int64_t oracle = play_oracle(p, &look).ret, mount = play_mount(p, &look).ret;
+	bool done = play_call(p, s);
+
+	if (play_oracle(p, &look).ret != oracle && play_mount(p, &look).ret == mount)
+		play_fail(p, "the mtime of the directory has not changed");
+	return done;
+}
+
+void turns_call(struct play *p, struct step s)
+{
+	struct handle *h = &p->handle[s.process][s.slot];
+	/* Not always, because stat refreshes what the kernel has cached. */
+	bool timed = (s.action == C_UNLINK || s.action == C_RENAME || s.action == C_LINK) &&
+		     s.random % 3 == 0;
+	struct use u;
+
+	if (step_on_slot(&s) && !fit(&s, h))
+		return;
+	if (s.action == C_OPEN)
+		release(p, s.process * SLOTS + s.slot, false);
+	u = use_of(p, &s, h);
+	if (step_on_slot(&s) && u.reads && may_be_kept(p, h, u.mount))
+		return;
+	take_turn(p, &u);
+	/* As a program does to learn the length; a page fault does not revalidate the size. */
+	if (s.action == A_MMAP)
+		play_call(p, &(struct step){C_FSTAT, s.process, .slot = s.slot});
+	if (timed ? call_with_mtime(p, &s) : play_call(p, &s))
+		record(p, &s, h, &u);
+}
+
+void turns_commit_mount(struct play *p, int mount)
+{
+	for (int n = 0; n < HANDLES; n++)
+		if (mount_of(n) == mount)
+			commit(p, n);
+}
+
+void turns_commit_file(struct play *p, const char *path)
+{
+	take_turn(p, &(struct use){.file = file_named(p, &(struct step){.path = path}),
+				   .mount = -1,
+				   .reads = true});
+}
+
+void turns_close_mount(struct play *p, int mount, bool lost)
+{
+	for (int n = 0; n < HANDLES; n++)
+		if (mount_of(n) == mount)
+			release(p, n, lost);
+}
+
+void turns_compare_tree(struct play *p, int mount)
+{
+	for (int n = 0; n < FILE_NAMES; n++)
+		turns_call(p, (struct step){A_READ_FILE, mount, .path = plan_file_names[n]});
+	turns_call(p, (struct step){A_READ_FILE, mount, .path = "/counter"});
+	turns_call(p, (struct step){C_READDIR, mount, .path = "/"});
+}
