@@ -1,6 +1,7 @@
 /* committer: periodic commits, and saved versions of the files that cannot be committed yet. */
 #include "fs/background/background.h"
 #include "fs/coherence/handover.h"
+#include "fs/coherence/mapping.h"
 #include "fs/coherence/pending.h"
 #include "fs/coherence/replace.h"
 #include "fs/draft/draft.h"
@@ -45,7 +46,7 @@ static enum vs_err VS_MUST_USE save(struct fs *fs, struct inode *i)
 	err = replaces ? commit_early(fs, i, NULL) : commit_draft(fs, i, NULL);
 	if (err)
 		return err;
-	update_begin(&u, fs, NULL, NULL);
+	update_begin(&u, fs, NULL, i);
 	do
 		err = txn_publish(fs, &u.txn, i);
 	while (update_again(&u, &err));
@@ -93,6 +94,10 @@ static enum vs_err VS_MUST_USE hand_over(struct fs *fs, struct inode *i, enum qu
 {
 	if (what == QUESTION_COMMIT)
 		return replace_end(fs, i);
+	if (what != QUESTION_SAVE) {
+		mapping_yield(fs, i, what == QUESTION_SHARE);
+		return VS_OK;
+	}
 	if (draft_replaces(inode_draft(i)))
 		return save(fs, i);
 	return handles_use(i, USAGE_MAP) ? commit_draft(fs, i, NULL) : VS_OK;

@@ -14,10 +14,12 @@
 #define TURNS 61u
 #define FOUND_SLOTS 65536u
 
-/* The objects that a thread found under its last two names; 0: none (moved.c). */
+/* An object as the kernel last looked it up (alias.c). */
 struct found {
-	_Atomic uint64_t id, previous;
-	_Atomic uint32_t name, names; /* the hash of the last one; their number */
+	uint64_t id, change;
+	uint32_t name; /* its hash */
+	uint8_t names; /* counts them */
+	bool moved;    /* a rename under way may have found it under an earlier one */
 };
 
 /* A file that another node is waiting to change; id 0: none (turn.c). */
@@ -33,12 +35,12 @@ struct coherence {
 	struct lock_table *locks;
 	_Atomic uint64_t cached_locks[LOCK_CACHES]; /* files (lock_cache.h), or 0 */
 	_Atomic uint64_t *page_version;             /* PAGE_VERSIONS of them (view.c) */
-	struct found *found;                        /* FOUND_SLOTS of them, by thread */
 	struct turn turn[TURNS];
 	_Atomic uint64_t unseen_dir[UNSEEN_DIRS]; /* cache_note_setattr; or 0 */
 	_Atomic uint32_t unobserved; /* periods in which other nodes' changes were not counted */
 	_Atomic bool missed;         /* since the open files were last looked at (orphan.c) */
 	struct mutex mutex;          /* of what follows */
+	struct found *found;         /* FOUND_SLOTS of them */
 	struct vfs_attr *seen_dir;   /* SEEN_DIRS of them (cache.c) */
 	struct orphan *orphans;      /* holds to add (orphan.c) */
 	struct question handover[HANDOVERS_MAX]; /* handover.c */

@@ -32,10 +32,12 @@ static enum vs_err VS_MUST_USE request(struct fs *fs, uint64_t session, struct q
 {
 	for (uint32_t unanswered = 0; unanswered < UNANSWERED_MAX && !is_overdue(fs, waited);) {
 		uint8_t busy = false;
+		const bool answered = question_ask(fs, session, &q, &busy);
 
-		unanswered = question_ask(fs, session, &q, &busy) ? 0 : unanswered + 1;
-		if (!unanswered && !busy && q.kind == QUESTION_BUSY)
+		if (answered && !busy && q.kind == QUESTION_BUSY)
 			return replica_barrier(fs->replica) ? VS_ERR_BUSY : VS_OK;
+		/* An older release, or one whose queue is full, answers but does nothing. */
+		unanswered = busy ? 0 : unanswered + 1;
 		if (busy)
 			q.kind = QUESTION_BUSY;
 		fs_sleep(POLL_MS);
@@ -94,6 +96,23 @@ void handover_before_open(struct fs *fs, uint64_t id, uint32_t open_flags)
 	if (other.session && other.session != fs->session)
 		(void)!request(fs, other.session,
 			       (struct question){.kind = QUESTION_SAVE, .id = id},
+			       &(struct run_clock){.mono_ms = fs_now_ms(fs)});
+}
+
+static bool is_of_program(void *arg, const struct object_lock *l)
+{
+	(void)arg;
+	return !l->usage;
+}
+
+/* Programs that lock a mapped file, such as SQLite and LMDB, expect to share its memory. */
+void handover_mapping(struct fs *fs, uint64_t id, enum question_kind what)
+{
+	struct object_lock l;
+
+	if (object_lock_find(fs->keys, id, is_of_program, NULL, &l) == VS_ERR_NOENT &&
+	    !object_lock_find(fs->keys, id, is_mapping, NULL, &l) && l.session != fs->session)
+		(void)!request(fs, l.session, (struct question){.kind = what, .id = id},
 			       &(struct run_clock){.mono_ms = fs_now_ms(fs)});
 }
 

@@ -21,6 +21,8 @@ enum vs_err VS_MUST_USE handover_await(struct fs *fs, uint64_t id);
 enum vs_err VS_MUST_USE handover_try(struct fs *fs, uint64_t id);
 /* Call without a claim before file id is opened.  It does not wait for a silent mount. */
 void handover_before_open(struct fs *fs, uint64_t id, uint32_t open_flags);
+/* Ask the mount that maps file id to QUESTION_YIELD or _SHARE.  The locks show whether it did. */
+void handover_mapping(struct fs *fs, uint64_t id, enum question_kind what);
 
 /* Answer another mount's question; does not block. */
 bool handover_answer(struct fs *fs, const struct question *q);

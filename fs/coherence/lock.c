@@ -1,6 +1,7 @@
 #include "fs/coherence/lock.h"
 
 #include "fs/coherence/coherence_int.h"
+#include "fs/coherence/handover.h"
 #include "fs/coherence/lock_cache.h"
 #include "fs/coherence/lock_int.h"
 #include "fs/coherence/lock_loss.h"
@@ -78,6 +79,17 @@ bool lock_looks_free(struct fs *fs, uint64_t id, struct object_lock *want)
 	return object_lock_test(fs->keys, id, want, &there) != VS_ERR_BUSY;
 }
 
+bool lock_is_held_here(struct fs *fs, uint64_t id, struct object_lock *want, uint64_t *holder)
+{
+	struct object_lock there;
+
+	want->session = fs->session;
+	if (object_lock_test(fs->keys, id, want, &there) != VS_ERR_BUSY)
+		return false;
+	*holder = there.owner;
+	return there.session == fs->session && there.pid != LOCK_CACHE_PID;
+}
+
 /* Enter the owner of l in the table; with an epoch, also the lock that it was granted. */
 static enum vs_err VS_MUST_USE remember(struct fs *fs, struct vfs_handle *handle,
 					const struct object_lock *l, uint64_t epoch)
@@ -122,6 +134,8 @@ enum vs_err lock_take_with(struct fs *fs, struct vfs_call *c, struct vfs_handle 
 	if (!err)
 		err = h->lost ? VS_ERR_LOST : remember(fs, h, want, 0);
 	while (!err && (err = take_once(fs, c, h, want)) == VS_ERR_BUSY) {
+		if (!want->flock)
+			handover_mapping(fs, h->inode->id, QUESTION_YIELD);
 		/* It may have been given up before this call, which this node has yet to hear (P4).
 		 */
 		err = replica_barrier(fs->replica);
@@ -152,8 +166,7 @@ void lock_release(struct fs *fs, const struct vfs_handle *h)
 
 void lock_note_close(struct fs *fs, struct vfs_handle *h)
 {
-	if (h->locks)
-		h->release_until_ms = fs_now_ms(fs) + LOCK_LATE_MS;
+	h->release_until_ms = fs_now_ms(fs) + LOCK_LATE_MS;
 	if (h->locks && h->lost)
 		fs->coherence->locks->lost_closes++;
 }

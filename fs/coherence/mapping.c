@@ -14,7 +14,8 @@
 struct mappable {
 	struct mappable *next;
 	uint32_t view, handles;
-	uint32_t foreign_changes; /* those that `pages` knows of */
+	uint32_t foreign_changes; /* the reports that `pages` knows of */
+	uint64_t foreign_count;   /* see count_foreign */
 	/* The READs since the last cached write: their extent, and their thread unless several. */
 	struct span read;
 	uint32_t reader;
@@ -28,20 +29,40 @@ static uint32_t foreign_changes(const struct fs *fs, const struct inode *i)
 	return i->foreign_changes + fs->coherence->unobserved;
 }
 
-/* While this node maps the file, other nodes can change only its attributes. */
-static void note_foreign_changes(const struct fs *fs, struct inode *i)
+/* The changes of the record that are not this mount's.  UINT64_MAX: unknown. */
+static uint64_t count_foreign(struct fs *fs, const struct inode *i)
 {
-	uint32_t count = foreign_changes(fs, i);
+	struct object_raw raw;
+	struct object o;
+
+	return !coherence_is_shared(fs) || record_get(fs, i->id, &raw, &o)
+		       ? UINT64_MAX
+		       : o.change - i->own_changes;
+}
+
+/*
+ * A reconnection is reported like a change, so the record decides.  While this node maps the file,
+ * other nodes can change only its attributes.
+ */
+static void note_foreign_changes(struct fs *fs, struct inode *i)
+{
+	const uint32_t reports = foreign_changes(fs, i);
 
 	for (struct mappable *m = i->mappable; m; m = m->next) {
-		if (m->foreign_changes != count && !(i->locked && handles_use(i, USAGE_MAP)))
+		const uint64_t known = m->foreign_count;
+
+		if (m->foreign_changes == reports)
+			continue;
+		m->foreign_changes = reports;
+		m->foreign_count = count_foreign(fs, i);
+		if ((m->foreign_count != known || known == UINT64_MAX) &&
+		    !(i->locked && handles_use(i, USAGE_MAP)))
 			pages_outdate(&m->pages, 0);
-		m->foreign_changes = count;
 	}
 }
 
 /* The pages of h's view, of a claimed inode; NULL: they cannot be written back. */
-static struct mappable *mappable_of(const struct fs *fs, const struct vfs_handle *h)
+static struct mappable *mappable_of(struct fs *fs, const struct vfs_handle *h)
 {
 	struct mappable *m = h->inode->mappable;
 
@@ -156,6 +177,7 @@ enum vs_err mapping_open(struct fs *fs, struct vfs_handle *h, uint32_t view, boo
 	if (!m && (m = calloc(1, sizeof *m))) {
 		m->view = view;
 		m->foreign_changes = foreign_changes(fs, i);
+		m->foreign_count = count_foreign(fs, i);
 		m->next = i->mappable;
 		i->mappable = m;
 	}
@@ -245,6 +267,25 @@ void mapping_drop_inherited(struct fs *fs, struct vfs_handle *h)
 	if (m->handles > 1)
 		drop_pages(fs, h->inode, m);
 	inode_unclaim(&fs->table, h->inode);
+}
+
+void mapping_yield(struct fs *fs, struct inode *i, bool shares)
+{
+	struct mappable *m = i->mappable;
+
+	/* Dropping the pages writes back those that a program has stored to. */
+	if (!m || m->next || m->written_back || !drop_pages(fs, i, m))
+		return;
+	m = i->mappable;
+	if (!m || m->next || m->written_back || (!shares && pages_are_cached(&m->pages)))
+		return;
+	for (struct vfs_handle *h = i->handles; h; h = h->next) {
+		if (h->usage != USAGE_MAP)
+			continue;
+		usage_end(fs, i, h);
+		if (shares)
+			h->read_only_until_ms = UINT64_MAX;
+	}
 }
 
 static void drop_fragmented(struct fs *fs, struct inode *i)

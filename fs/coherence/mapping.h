@@ -18,6 +18,11 @@
 enum vs_err VS_MUST_USE mapping_begin(struct fs *fs, struct vfs_handle *h, enum object_usage usage);
 /* h is about to be released: end its use, and stop tracking its pages. */
 void mapping_end(struct fs *fs, struct inode *i, struct vfs_handle *h);
+/*
+ * End the exclusion, if no program has stored to a page.  The next fault begins it again, or with
+ * `shares` only the next write-back.  The claim is released meanwhile.
+ */
+void mapping_yield(struct fs *fs, struct inode *i, bool shares);
 
 /* --- detecting a mapping --- */
 

@@ -3,64 +3,6 @@
 #include "fs/coherence/coherence_int.h"
 #include "fs/coherence/notify.h"
 
-#define ALIAS_VIEW 0x4000u /* this and the next are far above the views of open files */
-
-static struct found *found_by(struct fs *fs, uint32_t thread)
-{
-	return &fs->coherence->found[thread % FOUND_SLOTS];
-}
-
-/*
- * Whether the thread found this object under its previous name too.  The kernel repeats a lookup
- * when the answer differs from its cached entry, so a repetition is not a new name.
- */
-static bool found_again(struct found *f, uint32_t name, uint64_t id)
-{
-	if (f->name != name) {
-		f->previous = f->id;
-		f->name = name;
-		f->names++;
-	}
-	f->id = id;
-	return id && f->previous == id;
-}
-
-void moved_found(struct fs *fs, const struct moved_lookup *l, struct vfs_attr *a)
-{
-	struct grants *grants = fs->coherence->grants;
-	uint32_t name = grant_name_hash(l->dir, l->name);
-	struct found *f;
-	bool again;
-
-	if (!coherence_is_shared(fs))
-		return;
-	f = found_by(fs, l->thread);
-	again = found_again(f, name, a ? a->id : 0);
-	if (!a || !(again || (grants && grants_has_other_name(grants, a->id, name))))
-		return;
-	/* Both names of a rename may get an alias, so those of consecutive names differ. */
-	if (l->is_renaming(l->thread))
-		a->view = ALIAS_VIEW + f->names % 2;
-	else
-		f->previous = 0;
-	if (S_ISDIR(a->mode))
-		notify_moved(fs, a->id, l->dir, l->name);
-}
-
-void moved_rename_sent(struct fs *fs, uint32_t thread)
-{
-	if (coherence_is_shared(fs))
-		found_by(fs, thread)->id = found_by(fs, thread)->previous = 0;
-}
-
-void moved_followed(struct fs *fs, uint64_t id, uint64_t dir, struct bytes name)
-{
-	if (fs->coherence->grants)
-		grants_renamed(fs->coherence->grants, id, grant_name_hash(dir, name));
-}
-
-/* --- paths --- */
-
 /* A path that grows towards the start of its buffer. */
 struct climb {
 	char *path;

@@ -17,6 +17,8 @@ enum question_kind {
 	QUESTION_COMMIT,
 	QUESTION_BUSY,  /* is it still under way? */
 	QUESTION_WHOLE, /* is the file in OWNER_WHOLE? */
+	QUESTION_YIELD, /* this and the next: begin mapping_yield, for a writer or for a mapping */
+	QUESTION_SHARE,
 };
 
 struct question {

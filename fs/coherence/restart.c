@@ -5,20 +5,12 @@
 #include "fs/coherence/view_int.h"
 #include "fs/record/hold.h"
 
-#define WATCHED_MAX 8u /* pinned views of one file */
+#define PAGE_BYTES 65536u /* the largest of Linux */
+#define WATCHED_MAX 8u    /* pinned views of one file */
 
 static bool can_follow(const struct view *v, const struct vfs_attr *a)
 {
 	return view_shows_older(v, a) && !v->programs;
-}
-
-/* UINT64_MAX: unknown. */
-static uint64_t pinned_size(struct fs *fs, const struct inode *i, const struct view *v)
-{
-	struct object_raw raw;
-	struct object old;
-
-	return hold_get_version(fs, i->id, v->content, &raw, &old) ? UINT64_MAX : old.size;
 }
 
 static void follow(struct fs *fs, struct inode *i, struct view *v, const struct vfs_attr *a)
@@ -26,7 +18,9 @@ static void follow(struct fs *fs, struct inode *i, struct view *v, const struct 
 	view_bind(fs, v, a);
 	for (struct vfs_handle *h = i->handles; h; h = h->next) {
 		if (h->view == v) {
-			h->starts = 0;
+			h->starts = h->first_page_reads = 0;
+			h->awaits_read = false;
+			h->max_off = 0;
 			h->pinned_read = (struct span){0};
 		}
 	}
@@ -52,7 +46,7 @@ bool restart_is_possible(struct fs *fs, struct vfs_handle *h)
 static bool others_are_part_way(struct fs *fs, const struct vfs_handle *h, uint64_t now)
 {
 	const struct view *v = h->view;
-	const uint64_t size = pinned_size(fs, h->inode, v);
+	const uint64_t size = view_pinned_size(fs, h->inode, v);
 
 	for (const struct vfs_handle *o = h->inode->handles; o; o = o->next)
 		if (o->view == v && !o->starts && o->next_off && o->next_off < size)
@@ -95,11 +89,40 @@ bool restart_read(struct fs *fs, struct vfs_handle *h, uint32_t thread, uint64_t
 	return follows;
 }
 
+/* --- callers whose offset is unknown --- */
+
+void restart_watch_read(struct fs *fs, struct vfs_handle *h)
+{
+	inode_claim(&fs->table, h->inode);
+	if (h->awaits_read)
+		h->first_page_reads = PAGE_BYTES; /* the last read was past that page */
+	h->awaits_read = true;
+	inode_unclaim(&fs->table, h->inode);
+	(void)notify_pages(fs, h->inode->id, h->view->number, 0, 1, true);
+}
+
+bool restart_first_page(struct fs *fs, struct vfs_handle *h)
+{
+	const uint64_t size = view_pinned_size(fs, h->inode, h->view);
+	bool starts;
+
+	inode_claim(&fs->table, h->inode);
+	/* Each read(2) takes a byte at least.  Without one, it is sendfile or a page fault,
+	 * and the descriptor of a mapping has usually been closed. */
+	if (h->awaits_read)
+		starts = ++h->first_page_reads > (size < PAGE_BYTES ? size : PAGE_BYTES);
+	else
+		starts = !h->release_until_ms;
+	h->awaits_read = false;
+	inode_unclaim(&fs->table, h->inode);
+	return starts && restart_read(fs, h, 0, 0, 0);
+}
+
 /* --- fstat --- */
 
-/* The view, if it can follow and has one reader.  Its inode *i is claimed unless that is NULL. */
-static struct view *take_sole(struct fs *fs, uint64_t id, uint32_t number, struct inode **i,
-			      struct vfs_attr *a)
+/* The view, if it can follow.  Its inode *i is claimed unless that is NULL. */
+static struct view *take_pinned(struct fs *fs, uint64_t id, uint32_t number, struct inode **i,
+				struct vfs_attr *a)
 {
 	struct view *v;
 
@@ -108,32 +131,47 @@ static struct view *take_sole(struct fs *fs, uint64_t id, uint32_t number, struc
 		return NULL;
 	inode_claim(&fs->table, *i);
 	v = view_find(*i, number);
-	return v && v->readers == 1 && !draft_stat(fs, *i, a) && can_follow(v, a) ? v : NULL;
+	return v && !draft_stat(fs, *i, a) && can_follow(v, a) ? v : NULL;
 }
 
 bool restart_stat_matters(struct fs *fs, uint64_t id, uint32_t number)
 {
 	struct vfs_attr a;
 	struct inode *i;
-	const bool matters = take_sole(fs, id, number, &i, &a);
+	const bool matters = take_pinned(fs, id, number, &i, &a);
 
 	if (i)
 		inode_give(&fs->table, i);
 	return matters;
 }
 
+static void note_fstat(struct fs *fs, struct inode *i, struct view *v, const struct vfs_attr *a,
+		       uint64_t off)
+{
+	const uint64_t size = view_pinned_size(fs, i, v);
+	struct vfs_handle *h = i->handles;
+
+	/* The request does not name its handle, so it tells nothing about one of several. */
+	if (v->readers != 1 || (off && off < size)) {
+		v->stats = 0;
+		return;
+	}
+	while (h->view != v || !handle_reads_pages(h))
+		h = h->next;
+	if (off)
+		h->max_off = off;
+	if (off ? a->size < off : h->next_off >= size)
+		follow(fs, i, v, a);
+}
+
 void restart_stat(struct fs *fs, uint64_t id, uint32_t number, uint64_t off)
 {
 	struct vfs_attr a;
 	struct inode *i;
-	struct view *v = take_sole(fs, id, number, &i, &a);
-	const uint64_t size = v ? pinned_size(fs, i, v) : 0;
-	bool follows = v && off >= size && a.size < off;
+	struct view *v = take_pinned(fs, id, number, &i, &a);
 
-	for (const struct vfs_handle *h = v && !off ? i->handles : NULL; h; h = h->next)
-		follows |= h->view == v && handle_reads_pages(h) && h->next_off >= size;
-	if (follows)
-		follow(fs, i, v, &a);
+	if (v)
+		note_fstat(fs, i, v, &a, off);
 	if (i)
 		inode_give(&fs->table, i);
 }

@@ -23,11 +23,17 @@ bool restart_is_possible(struct fs *fs, struct vfs_handle *h);
 /* A thread reads len bytes (0: unknown) through such a handle.  True: its view follows now. */
 bool restart_read(struct fs *fs, struct vfs_handle *h, uint32_t thread, uint64_t off, uint64_t len);
 
-/* Whether that view is pinned and has one reader, so that the next function applies. */
+/* Such a handle is about to read(2) at an unknown offset.  A READ will show one in the first page.
+ */
+void restart_watch_read(struct fs *fs, struct vfs_handle *h);
+/* It fills the first page, for an unknown caller.  As restart_read. */
+bool restart_first_page(struct fs *fs, struct vfs_handle *h);
+
+/* Whether that view is pinned, so that the next function applies. */
 bool restart_stat_matters(struct fs *fs, uint64_t id, uint32_t number);
 /*
- * That reader calls fstat at offset off.  The view follows if it is about to read again from the
- * start, or if it waits at the end and has to notice a truncation, as tail -f does.
+ * A reader calls fstat at offset off.  The view follows if its only one is about to read again from
+ * the start, or if it waits at the end and has to notice a truncation, as tail -f does.
  */
 void restart_stat(struct fs *fs, uint64_t id, uint32_t number, uint64_t off);
 

@@ -1,6 +1,7 @@
 #include "fs/coherence/usage.h"
 
 #include "fs/coherence/coherence_int.h"
+#include "fs/coherence/handover.h"
 
 static struct object_lock lock_of(enum object_usage usage)
 {
@@ -53,6 +54,8 @@ enum vs_err usage_check_write(struct fs *fs, uint64_t id, uint32_t usages)
 			return err == VS_ERR_NOENT ? VS_OK : err;
 		if (ms >= LOCK_LATE_MS)
 			return l.owner == USAGE_EXECUTE ? VS_ERR_TXTBSY : VS_ERR_BUSY;
+		if (!ms)
+			handover_mapping(fs, id, QUESTION_YIELD);
 		fs_sleep(USAGE_POLL_MS);
 		err = replica_barrier(fs->replica);
 		if (err)

@@ -43,6 +43,8 @@ void version_note_read(struct fs *fs, struct vfs_handle *h, uint64_t off, uint64
 	if (!coherence_is_shared(fs))
 		return;
 	h->next_off = off + got;
+	if (off + got > h->max_off)
+		h->max_off = off + got;
 	if (!got && !h->ended_ns)
 		h->ended_ns = fs_now(fs);
 }

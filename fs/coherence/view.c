@@ -49,6 +49,14 @@ static void drop_pages(struct fs *fs, struct inode *i, const struct vfs_attr *a,
 		v->size = a->size;
 }
 
+uint64_t view_pinned_size(struct fs *fs, const struct inode *i, const struct view *v)
+{
+	struct object_raw raw;
+	struct object old;
+
+	return hold_get_version(fs, i->id, v->content, &raw, &old) ? UINT64_MAX : old.size;
+}
+
 /* --- handles --- */
 
 static enum vs_err VS_MUST_USE attach(struct inode *i, struct vfs_handle *h, uint32_t number,
@@ -243,10 +251,11 @@ static uint32_t choose(const struct inode *i, const struct vfs_attr *a)
 }
 
 /* Count a request for a pinned view.  True: its readers wait for the file to change. */
-static bool only_polls(struct inode *i, struct view *v, enum view_request request, uint64_t now,
+static bool only_polls(struct fs *fs, struct inode *i, struct view *v, enum view_request request,
 		       bool *drop)
 {
-	bool all_at_end = true;
+	const uint64_t now = fs_now_ms(fs), size = view_pinned_size(fs, i, v);
+	bool all_at_end = true, part_way = false;
 
 	if (!v->probe_ms)
 		v->probe_ms = now;
@@ -263,11 +272,10 @@ static bool only_polls(struct inode *i, struct view *v, enum view_request reques
 		if (*drop)
 			h->empty_reads = v->readers == 1 && request == VIEW_READ;
 		all_at_end &= h->empty_reads >= FOLLOW_READS;
+		part_way |= h->max_off && h->max_off < size && size != UINT64_MAX;
 	}
-	/* fstat does not name its handle, so it counts only for a sole reader. */
 	return v->probing && now - v->probe_ms >= VIEW_FOLLOW_MS &&
-	       (all_at_end ||
-		(request == VIEW_STAT && v->readers == 1 && v->stats >= FOLLOW_STATS));
+	       (all_at_end || (request == VIEW_STAT && !part_way && v->stats >= FOLLOW_STATS));
 }
 
 static enum vs_err VS_MUST_USE adjust(struct fs *fs, struct inode *i, struct view *v,
@@ -278,8 +286,7 @@ static enum vs_err VS_MUST_USE adjust(struct fs *fs, struct inode *i, struct vie
 	enum vs_err err;
 
 	if (!view_shows_older(v, a) || request == VIEW_WRITER || request == VIEW_RESIZE ||
-	    (request != VIEW_SETATTR && !v->programs &&
-	     only_polls(i, v, request, fs_now_ms(fs), drop))) {
+	    (request != VIEW_SETATTR && !v->programs && only_polls(fs, i, v, request, drop))) {
 		view_bind(fs, v, a);
 	} else {
 		err = hold_get_version(fs, a->id, v->content, &raw, &old);

@@ -37,6 +37,9 @@ static inline struct view *view_find(const struct inode *i, uint32_t number)
 	return v;
 }
 
+/* The size of the version that v shows.  UINT64_MAX: unknown. */
+uint64_t view_pinned_size(struct fs *fs, const struct inode *i, const struct view *v);
+
 static inline bool handle_reads_pages(const struct vfs_handle *h)
 {
 	return !(h->flags & VFS_OPEN_WRITE);

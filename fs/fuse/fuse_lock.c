@@ -7,6 +7,8 @@
  * transaction arrives here.
  */
 #include "engine/base/run_clock.h"
+#include "fs/coherence/cache.h"
+#include "fs/coherence/handover.h"
 #include "fs/coherence/mapping.h"
 #include "fs/coherence/merge.h"
 #include "fs/fuse/kernel.h"
@@ -20,6 +22,9 @@
 #define LOOK_MS 10u
 #define GAP_MS 250u /* of a longer time between two looks, the daemon was suspended */
 #define ASK_MS 50u  /* how often the holder is asked about a lock that may be about to go */
+#define SHARE_MS \
+	1000u /* a fault waits so long before it asks whether the other mapping only reads */
+#define CYCLE_MAX 10u /* owners in a deadlock that is detected, as in Linux */
 
 struct waiting_lock {
 	struct waiting_lock *next;
@@ -29,9 +34,13 @@ struct waiting_lock {
 	struct object_lock want;
 	struct run_clock waited;
 	uint64_t until_ms; /* on that clock; 0: it waits until it is interrupted */
+	/* A flock that does not wait, and found a holder: the size of the file then. */
+	bool met_holder;
+	uint64_t file_size;
 	/* A page fault, when size is not 0: */
 	size_t size;
 	off_t off;
+	uint64_t asked_ms;
 };
 
 struct fuse_locks {
@@ -41,8 +50,23 @@ struct fuse_locks {
 	struct waiting_lock *first;
 };
 
-static void answer(struct fuse_glue *g, fuse_req_t req, struct vfs_handle *h, enum vs_err err)
+static uint64_t stored_size(struct fs *fs, uint64_t id)
 {
+	struct object_raw raw;
+	struct object o;
+
+	return record_get(fs, id, &raw, &o) ? 0 : o.size;
+}
+
+static void answer(struct fuse_glue *g, fuse_req_t req, struct waiting_lock *w, enum vs_err err)
+{
+	struct vfs_handle *h = w->handle;
+
+	/* The holder was still writing, so on one machine the request would have failed at once. */
+	if (!err && w->met_holder && stored_size(g->fs, w->ino) != w->file_size) {
+		lock_close(g->fs, w->ino, w->want.owner, true);
+		err = VS_ERR_BUSY;
+	}
 	if (!err) {
 		(void)!vfs_catch_up(g->fs, h, false); /* else the first change waits */
 		view_locked(g->fs, h);
@@ -78,8 +102,13 @@ static bool try(struct fuse_glue *g, struct waiting_lock *w)
 	if (!fs_enter(g->fs))
 		return false;
 	if (w->size) {
-		bool answered = try_fault(g, w, last);
+		bool answered;
 
+		if (last || waited_ms >= w->asked_ms + SHARE_MS) {
+			handover_mapping(g->fs, vfs_handle_id(w->handle), QUESTION_SHARE);
+			w->asked_ms = waited_ms;
+		}
+		answered = try_fault(g, w, last);
 		fs_leave(g->fs);
 		return answered;
 	}
@@ -90,9 +119,46 @@ static bool try(struct fuse_glue *g, struct waiting_lock *w)
 	if (last || lock_looks_free(g->fs, w->ino, &w->want))
 		err = lock_take_with(g->fs, &c, w->handle, &w->want);
 	if (last || err != VS_ERR_BUSY)
-		answer(g, w->req, w->handle, err);
+		answer(g, w->req, w, err);
 	fs_leave(g->fs);
 	return last || err != VS_ERR_BUSY;
+}
+
+static bool sleeps_in_fcntl(const struct waiting_lock *w)
+{
+	return !w->size && !w->until_ms && !w->want.flock;
+}
+
+/* Whether w closes a cycle with the requests before it, which are still waiting. */
+static bool is_deadlock(struct fs *fs, struct waiting_lock *first, struct waiting_lock *w)
+{
+	struct waiting_lock *at = w;
+	uint64_t holder;
+
+	for (uint32_t n = 0; n < CYCLE_MAX && lock_is_held_here(fs, at->ino, &at->want, &holder);
+	     n++) {
+		if (holder == w->want.owner)
+			return true;
+		for (at = first; at != w && !(sleeps_in_fcntl(at) && at->want.owner == holder);)
+			at = at->next;
+		if (at == w)
+			break;
+	}
+	return false;
+}
+
+/* False: w goes on waiting. */
+static bool refuse_deadlock(struct fs *fs, struct waiting_lock *first, struct waiting_lock *w)
+{
+	bool found;
+
+	if (w == first || !sleeps_in_fcntl(w) || !fs_enter(fs))
+		return false;
+	found = is_deadlock(fs, first, w);
+	fs_leave(fs);
+	if (found)
+		fuse_reply_err(w->req, EDEADLK);
+	return found;
 }
 
 /* Try the waiting requests in the order in which they came, without holding the mutex. */
@@ -110,7 +176,7 @@ static uint32_t look(void *arg, bool timed_out)
 	while (*end) {
 		struct waiting_lock *w = *end;
 
-		if (try(l->glue, w)) {
+		if (try(l->glue, w) || refuse_deadlock(l->glue->fs, list, w)) {
 			*end = w->next;
 			free(w);
 		} else {
@@ -216,6 +282,10 @@ static void set(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi, struc
 		fuse_reply_vs(req, err);
 		return;
 	}
+	if (want->flock && !sleep && !cache_fresh(g->fs, ino, 0, NULL)) {
+		w.file_size = stored_size(g->fs, ino);
+		w.met_holder = !lock_looks_free(g->fs, ino, want);
+	}
 	err = lock_take_with(g->fs, &c, fuse_handle_of(fi), want);
 	w.want = *want;
 	if (err == VS_ERR_BUSY && !sleep && lock_may_be_released(g->fs, ino, want, 0))
@@ -223,7 +293,7 @@ static void set(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi, struc
 	if (err == VS_ERR_BUSY && (sleep || w.until_ms))
 		put_aside(req, &w);
 	else
-		answer(g, req, fuse_handle_of(fi), err);
+		answer(g, req, &w, err);
 }
 
 /* libfuse gives l_len 0 for "to the end". */

@@ -52,15 +52,15 @@ static void lookup_live(fuse_req_t req, fuse_ino_t parent, const char *name)
 	struct vfs_attr a;
 	enum vs_err err = vfs_lookup_cached(fuse_fs_of(req), parent, bytes_text(name), false, &a);
 	bool self = !strcmp(name, ".") || !strcmp(name, "..");
-	const struct moved_lookup l = {fuse_ops_request()->caller, parent, bytes_text(name),
-				       proc_is_renaming};
+	const struct alias_lookup l = {fuse_ops_request()->caller, parent, bytes_text(name),
+				       proc_may_be_renaming};
 
 	a.view = self ? fuse_ops_request()->view : 0;
 	if (!err)
 		err = self ? view_attr(fuse_fs_of(req), VIEW_STAT, &a)
 			   : fuse_choose_view(req, name, &a);
-	if (!self)
-		moved_found(fuse_fs_of(req), &l, err ? NULL : &a);
+	if (!err && !self)
+		alias_choose(fuse_fs_of(req), &l, &a);
 	if (!err)
 		*fuse_looked_up(req) = fuse_node_of(fuse_glue_of(req), a.id, a.view);
 	if (!err)
@@ -177,7 +177,6 @@ static void op_rename(fuse_req_t req, fuse_ino_t parent, const char *name, fuse_
 				  : vfs_rename(fuse_fs_of(req), &c, parent, bytes_text(name),
 					       new_dir, bytes_text(new_name), flags);
 
-	moved_rename_sent(fuse_fs_of(req), c.thread);
 	answer_removal(req, &c, err, c.view || new_dir != new_parent);
 }
 
@@ -247,6 +246,7 @@ static enum vs_err VS_MUST_USE getattr_live(fuse_req_t req, fuse_ino_t ino,
 	    mapping_is_fault(fuse_fs_of(req), fuse_handle_of(fi)) && !proc_is_seeking(raw->caller))
 		mapping_note_read(fuse_handle_of(fi));
 	a->view = raw->view;
+	alias_note_use(fuse_fs_of(req), ino, raw->view);
 	return err ? err : view_attr(fuse_fs_of(req), request, a);
 }
 

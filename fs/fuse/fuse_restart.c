@@ -60,20 +60,20 @@ static void catch_up(struct fs *fs, const struct vfs_handle *h)
 		(void)!cache_fresh(fs, 0, 0, &(struct vs_cancel){takes_long, &since_ns});
 }
 
-static bool restarts(struct fs *fs, struct vfs_handle *h, bool spliced)
-{
-	const uint32_t caller = fuse_ops_request()->caller;
-	uint64_t off, len;
-
-	return restart_is_possible(fs, h) && proc_is_reading(caller, spliced, &off, &len) &&
-	       restart_read(fs, h, caller, off, len);
-}
-
 void fuse_restart_read(fuse_req_t req, struct vfs_handle *h)
 {
-	catch_up(fuse_fs_of(req), h);
-	if (restarts(fuse_fs_of(req), h, false))
-		view_locked(fuse_fs_of(req), h);
+	const uint32_t caller = fuse_ops_request()->caller;
+	struct fs *fs = fuse_fs_of(req);
+	uint64_t off, len;
+
+	catch_up(fs, h);
+	if (!restart_is_possible(fs, h))
+		return;
+	if (!proc_shows_calls(caller))
+		restart_watch_read(fs, h);
+	else if (proc_is_reading(caller, false, &off, &len) &&
+		 restart_read(fs, h, caller, off, len))
+		view_locked(fs, h);
 }
 
 void fuse_restart_copy(fuse_req_t req, struct vfs_handle *h, uint64_t off, uint64_t len)
@@ -84,6 +84,19 @@ void fuse_restart_copy(fuse_req_t req, struct vfs_handle *h, uint64_t off, uint6
 		view_locked(fs, h);
 }
 
+/* For a READ of the pages from page_off on. */
+static bool restarts(struct fs *fs, struct vfs_handle *h, uint64_t page_off)
+{
+	const uint32_t caller = fuse_ops_request()->caller;
+	uint64_t off, len;
+
+	if (!restart_is_possible(fs, h))
+		return false;
+	if (!proc_shows_calls(caller))
+		return !page_off && restart_first_page(fs, h);
+	return proc_is_reading(caller, true, &off, &len) && restart_read(fs, h, caller, off, len);
+}
+
 void fuse_restart_splice(fuse_req_t req, struct vfs_handle *h, uint64_t off, uint64_t len)
 {
 	struct fs *fs = fuse_fs_of(req);
@@ -91,7 +104,7 @@ void fuse_restart_splice(fuse_req_t req, struct vfs_handle *h, uint64_t off, uin
 	struct vfs_attr a;
 	size_t got;
 
-	if (!restarts(fs, h, true) || vfs_getattr(fs, vfs_handle_id(h), &a))
+	if (!restarts(fs, h, off) || vfs_getattr(fs, vfs_handle_id(h), &a))
 		return;
 	if (a.size && vfs_read(fs, h, a.size - 1, &last_byte, 1, &got))
 		a.size = 0;

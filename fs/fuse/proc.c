@@ -23,12 +23,21 @@
 #define NAMESPACES_MAX 1024u
 #define MOUNTS_MAX 256u /* of one device in one namespace */
 
+/* A /proc that was mounted in another PID namespace has other threads under the same numbers. */
+static bool is_own_namespace(void)
+{
+	char self[16] = "";
+
+	return readlink("/proc/self", self, sizeof self - 1) > 0 &&
+	       strtol(self, NULL, 10) == getpid();
+}
+
 static FILE *proc_open(uint32_t thread, const char *file)
 {
 	char path[64];
 
 	snprintf(path, sizeof path, "/proc/%u/%s", thread, file);
-	return fopen(path, "re");
+	return thread && is_own_namespace() ? fopen(path, "re") : NULL;
 }
 
 /* The text after `field` in a file of the thread in /proc, in line; NULL: unknown. */
@@ -89,16 +98,28 @@ static long system_call(uint32_t caller, uint32_t tries, uint64_t *arg)
 	return number;
 }
 
+bool proc_shows_calls(uint32_t caller)
+{
+	char line[LINE_LEN];
+
+	return proc_field(caller, "syscall", "", line);
+}
+
 bool proc_is_seeking(uint32_t caller)
 {
 	return system_call(caller, SLEEP_TRIES, NULL) == SYS_lseek;
 }
 
 /* A caller that was preempted before it could sleep is waited for much longer here. */
-bool proc_is_renaming(uint32_t caller)
+bool proc_may_be_renaming(uint32_t caller)
 {
-	long call = system_call(caller, 200 * SLEEP_TRIES, NULL);
+	long call;
 
+	if (caller && !tgkill(getpid(), (pid_t)caller, 0))
+		return false; /* a thread of the daemon */
+	call = system_call(caller, 200 * SLEEP_TRIES, NULL);
+	if (call < 0 || call == SYS_io_uring_enter || call == SYS_io_uring_setup)
+		return true;
 #ifdef __x86_64__
 	/* Those of 32-bit programs.  No 64-bit call with these numbers looks a name up. */
 	if (call == 38 || call == 302 || call == 353)
@@ -118,7 +139,7 @@ bool proc_has_returned(uint32_t caller)
 	const char *state = proc_field(caller, "status", "State:\t", line);
 
 	if (!state)
-		return kill((pid_t)caller, 0) && errno == ESRCH;
+		return caller && kill((pid_t)caller, 0) && errno == ESRCH;
 	return *state != 'R' && *state != 'D';
 }
 
@@ -209,7 +230,7 @@ static bool maps_read_only(const void *arg)
 {
 	const struct maps_query *q = arg;
 	FILE *f = proc_open(q->caller, "maps");
-	bool mapped = false, writable = false;
+	bool writable = !f;
 	char *line = NULL;
 	size_t cap = 0;
 
@@ -218,13 +239,12 @@ static bool maps_read_only(const void *arg)
 
 		if (strtoull(after_fields(line, 4), NULL, 10) != q->inode)
 			continue;
-		mapped = true;
 		writable = mode[1] == 'w' && mode[3] == 's';
 	}
 	free(line);
 	if (f)
 		fclose(f);
-	return mapped && !writable;
+	return !writable;
 }
 
 /* Reading the list needs a lock, which the fault that waits for the answer may hold. */

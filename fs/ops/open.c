@@ -92,13 +92,17 @@ enum vs_err vfs_open(struct fs *fs, struct vfs_call *c, uint64_t id, uint32_t op
 }
 
 /* The kernel checks no permissions after a create.  True only where its check is sure to pass. */
-static bool surely_permitted(const struct vfs_call *c, const struct object *dir,
-			     const struct object *o, uint32_t access)
+static bool surely_permitted(struct fs *fs, const struct vfs_call *c, const struct object *dir,
+			     const struct vfs_attr *a, const struct object *o, uint32_t access)
 {
 	if (c->uid == o->uid)
 		return (o->mode >> 6 & access) == access;
-	if ((dir->mode & S_ISVTX) || (o->flags & OBJECT_HAS_ACL))
+	if (dir->mode & S_ISVTX)
 		return false;
+	/* An entry for a group that the caller is not known to have can take rights from others
+	 * only. */
+	if (o->flags & OBJECT_HAS_ACL)
+		return c->uid && (o->mode & access) != access && !vfs_access(fs, c, a, access);
 	if (attr_in_group(c, o->gid))
 		return (o->mode >> 3 & access) == access;
 	return (o->mode >> 3 & o->mode & access) == access;
@@ -122,7 +126,7 @@ enum vs_err vfs_open_existing(struct fs *fs, struct vfs_call *c, uint64_t dir, s
 		err = record_get(fs, out->id, &raw, &o);
 	if (err)
 		return err;
-	if (!S_ISREG(o.mode) || !surely_permitted(c, &parent, &o, access))
+	if (!S_ISREG(o.mode) || !surely_permitted(fs, c, &parent, out, &o, access))
 		return VS_ERR_STALE;
 	if (open_flags & VFS_OPEN_TRUNC)
 		out->size = 0;

@@ -51,10 +51,11 @@ struct inode {
 	bool aside;          /* [claim] an unfinished version (aside.h) */
 	uint64_t saved_ms;   /* [claim] when that version was begun or last saved */
 
-	_Atomic uint64_t index;     /* the last log index that concerns the object; 0: none */
-	_Atomic int64_t atime_ns;   /* not yet in the record; 0: none */
-	_Atomic uint32_t err_count; /* failures of commits that nobody waited for */
-	_Atomic int err;            /* the last of them (enum vs_err) */
+	_Atomic uint64_t index;       /* the last log index that concerns the object; 0: none */
+	_Atomic uint64_t own_changes; /* of its record, by proposals that name this inode */
+	_Atomic int64_t atime_ns;     /* not yet in the record; 0: none */
+	_Atomic uint32_t err_count;   /* failures of commits that nobody waited for */
+	_Atomic int err;              /* the last of them (enum vs_err) */
 
 	/* Private to fs/coherence. */
 	struct view *views;                  /* [claim] */
@@ -81,6 +82,7 @@ struct vfs_handle {
 
 	/* Private to fs/coherence. */
 	_Atomic uint64_t next_off; /* where its last read ended */
+	_Atomic uint64_t max_off;  /* and the furthest one */
 	_Atomic int64_t ended_ns;  /* when it first met the end of the file; or 0 */
 	struct view *view;         /* NULL: not opened through a cluster node's kernel */
 	uint32_t view_number;
@@ -90,6 +92,8 @@ struct vfs_handle {
 	_Atomic uint64_t read_only_until_ms; /* mapping_note_read_only */
 	uint64_t may_have_read_ms; /* from then on it may have read cached pages; 0: it has not */
 	uint32_t starts;           /* [claim] how often it began again since its view was pinned */
+	uint32_t first_page_reads; /* [claim] since then, by a caller whose offset is unknown */
+	bool awaits_read; /* [claim] no READ of the first page has followed the last of those */
 	struct span pinned_read;   /* [claim] its last read since then */
 	_Atomic uint64_t scan_end; /* view_scans */
 	_Atomic bool locks;        /* a lock was requested through it */

@@ -127,6 +127,9 @@ enum vs_err record_propose(struct fs *fs, const struct txn *t, struct vfs_call *
 		c->index = r.index;
 	if (i)
 		atomic_store_explicit(&i->index, r.index, memory_order_relaxed);
+	for (uint32_t n = 0; i && n < t->effect_count; n++)
+		if (t->effects[n].kind == TXN_RECORD_WRITTEN && t->effects[n].object == i->id)
+			i->own_changes++;
 	return VS_OK;
 }
 

@@ -123,15 +123,12 @@ static bool same_time(struct timespec a, struct timespec b)
 /* git and make take a directory with the same mtime to have the same names. */
 static void a_new_name_changes_the_directory(void)
 {
+	const struct stat before = file_stat("B/.");
 	pid_t writer = hold("A/f", O_WRONLY | O_CREAT, "text");
-	struct stat before;
 
-	assert_output("ls A/", "f"); /* this stores the create */
-	assert_output("ls B/", "");
-	before = file_stat("B/.");
-	assert_int_equal(release(writer), 0);
 	assert_output("ls B/", "f");
 	assert_false(same_time(file_stat("B/.").st_mtim, before.st_mtim));
+	assert_int_equal(release(writer), 0);
 }
 
 static void a_new_name_keeps_a_time_that_was_set(void)

@@ -312,18 +312,19 @@ static enum vs_err send_lookup(const struct km_call *c, uint64_t dir, struct byt
 			       struct reply *r)
 {
 	struct km *k = c->k;
-	struct moved_lookup l = {c->pid, dir, name, is_walking};
+	struct alias_lookup l = {c->pid, dir, name, is_walking};
 	enum vs_err err;
 
 	if (k->remover == c->pid)
-		l.is_renaming = is_renaming;
+		l.may_be_renaming = is_renaming;
 	*r = (struct reply){.version = k->version};
 	if (!enter_daemon(k))
 		return VS_ERR_STOPPED;
 	err = cache_fresh_entry(k->fs, dir, name, NULL);
 	if (!err)
 		err = fill_entry(k, dir, name, false, r);
-	moved_found(k->fs, &l, err ? NULL : &r->attr);
+	if (!err)
+		alias_choose(k->fs, &l, &r->attr);
 	if (!err)
 		choose_timeouts(k, r);
 	return leave_daemon(c, err, is_cacheable(r));
@@ -482,7 +483,6 @@ enum vs_err km_remove(struct km_call *c, struct vfs_call *who, const struct km_r
 	if (r->looks_up && finds_same_inode(c, r)) {
 		err = VS_OK;
 	} else if (enter_daemon(k)) {
-		moved_rename_sent(k->fs, c->pid);
 		if (r->kind == KM_RENAME)
 			err = vfs_rename(k->fs, who, r->dir, r->name, r->to_dir, r->to_name,
 					 r->flags);

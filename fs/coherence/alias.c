@@ -1,0 +1,83 @@
+#include "fs/coherence/alias.h"
+#include "fs/coherence/coherence_int.h"
+#include "fs/coherence/notify.h"
+
+#include <sys/stat.h>
+
+#define ALIAS_VIEW 0x4000u /* the first; far above the views of open files */
+
+static struct found *slot_of(struct coherence *co, uint64_t id)
+{
+	return &co->found[(id + (id >> 16) * 40503u) % FOUND_SLOTS];
+}
+
+/* Both names of a rename may get an alias, so those of consecutive names differ. */
+static uint32_t alias_of(const struct found *f)
+{
+	return ALIAS_VIEW + f->names;
+}
+
+void alias_choose(struct fs *fs, const struct alias_lookup *l, struct vfs_attr *a)
+{
+	struct coherence *co = fs->coherence;
+	const uint32_t name = grant_name_hash(l->dir, l->name);
+	struct found *f;
+	uint32_t alias;
+	bool cached;
+
+	if (!co->shared)
+		return;
+	cached = co->grants && grants_has_other_name(co->grants, a->id, name);
+	mutex_lock(&co->mutex);
+	f = slot_of(co, a->id);
+	if (f->id != a->id)
+		*f = (struct found){.id = a->id, .name = name, .names = f->names};
+	/* Two names of an unchanged file are hard links. */
+	f->moved |= cached || (f->name != name &&
+			       (f->change != a->change || a->nlink == 1 || S_ISDIR(a->mode)));
+	f->names += f->name != name;
+	f->name = name;
+	f->change = a->change;
+	alias = f->moved ? alias_of(f) : 0;
+	mutex_unlock(&co->mutex);
+	if (alias && l->may_be_renaming(l->thread))
+		a->view = alias;
+	if (alias && S_ISDIR(a->mode))
+		notify_moved(fs, a->id, l->dir, l->name);
+}
+
+void alias_note_use(struct fs *fs, uint64_t id, uint32_t view)
+{
+	struct coherence *co = fs->coherence;
+	struct found *f;
+	uint32_t name;
+	bool ends;
+
+	if (view < ALIAS_VIEW)
+		return;
+	mutex_lock(&co->mutex);
+	f = slot_of(co, id);
+	ends = f->id == id && view == alias_of(f);
+	f->moved &= !ends;
+	name = f->name;
+	mutex_unlock(&co->mutex);
+	if (ends && co->grants)
+		grants_renamed(co->grants, id, name);
+}
+
+void moved_followed(struct fs *fs, uint64_t id, uint64_t dir, struct bytes name)
+{
+	struct coherence *co = fs->coherence;
+	const uint32_t hash = grant_name_hash(dir, name);
+	struct found *f;
+
+	if (!co->shared)
+		return;
+	if (co->grants)
+		grants_renamed(co->grants, id, hash);
+	mutex_lock(&co->mutex);
+	f = slot_of(co, id);
+	if (f->id == id)
+		*f = (struct found){.id = id, .name = hash, .names = (uint8_t)(f->names + 1)};
+	mutex_unlock(&co->mutex);
+}

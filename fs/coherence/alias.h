@@ -1,0 +1,33 @@
+/*
+ * alias: one winner when two mounts make the same rename.
+ *
+ * rename(2) looks up the old name and then the new one.  If both give the same inode it returns 0
+ * without a request, as it must for two hard links (vfs_rename in fs/namei.c).  When another mount
+ * makes the same rename between the two lookups, both callers would succeed.
+ *
+ * So an object that the kernel last found under another name is given a node id of its own: an
+ * alias, which is never cached.  The kernel then sends the request, and the transaction decides.
+ * A rename locks its directories, so once the kernel uses the alias, none is between its lookups.
+ *
+ * Thread rule: thread-safe.  Without other nodes nothing here has an effect.
+ */
+#ifndef VS_FS_ALIAS_H
+#define VS_FS_ALIAS_H
+
+#include "fs/record/types.h"
+
+struct alias_lookup {
+	uint32_t thread;
+	uint64_t dir;
+	struct bytes name;
+	bool (*may_be_renaming)(uint32_t thread); /* may be slow */
+};
+
+/* Call before answering the lookup with *a.  May set a->view. */
+void alias_choose(struct fs *fs, const struct alias_lookup *l, struct vfs_attr *a);
+/* The kernel has sent a request for that view of object id. */
+void alias_note_use(struct fs *fs, uint64_t id, uint32_t view);
+/* The kernel has object id under this name now, and no rename under way uses an older one. */
+void moved_followed(struct fs *fs, uint64_t id, uint64_t dir, struct bytes name);
+
+#endif

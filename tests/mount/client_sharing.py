@@ -1,0 +1,170 @@
+"""Programs that share files between two mounts: client_sharing.py A B [MEMBER_PID]."""
+import ctypes
+import errno
+import fcntl
+import mmap
+import os
+import signal
+import sys
+import time
+import traceback
+
+A, B = sys.argv[1:3]
+
+
+def put(path, data):
+    with open(path, "wb") as file:
+        file.write(data)
+
+
+def get(path):
+    with open(path, "rb") as file:
+        return file.read()
+
+
+def wait_until(condition):
+    end = time.monotonic() + 120
+    while not condition():
+        assert time.monotonic() < end, "timed out"
+        time.sleep(0.05)
+
+
+def spawn(function, *arguments):
+    pid = os.fork()
+    if pid:
+        return pid
+    try:
+        os._exit(function(*arguments) or 0)
+    except Exception:
+        traceback.print_exc()
+        os._exit(255)
+
+
+def join(pid):
+    return os.waitstatus_to_exitcode(os.waitpid(pid, 0)[1])
+
+
+def records_under_a_lock_all_stay(a, b):
+    for first, second in (os.O_CREAT | os.O_EXCL, 0), (os.O_TRUNC, 0), (os.O_TRUNC, os.O_TRUNC):
+        early = os.open(a, os.O_RDWR | first)
+        for fd, record in (os.open(b, os.O_RDWR | second), b"one "), (early, b"two"):
+            fcntl.lockf(fd, fcntl.LOCK_EX)
+            os.lseek(fd, 0, os.SEEK_END)
+            os.write(fd, record)
+            os.close(fd)
+        assert get(b) == b"one two", get(b)
+
+
+def a_mapping_is_complete_after_munmap(a, b):
+    libc = ctypes.CDLL(None)
+    libc.mmap.restype = ctypes.c_void_p
+    size = ctypes.c_size_t(1 << 19)
+    for n in range(1, 6):
+        fd = os.open(f"{a}{n}", os.O_RDWR | os.O_CREAT | os.O_TRUNC)
+        os.ftruncate(fd, size.value)
+        pages = ctypes.c_void_p(libc.mmap(None, size, mmap.PROT_WRITE, mmap.MAP_SHARED, fd, ctypes.c_long(0)))
+        os.close(fd)
+        ctypes.memset(pages, n, size.value)
+        libc.munmap(pages, size)
+        assert get(f"{b}{n}") == bytes([n]) * size.value
+
+
+def writable_mappings_that_only_read_share_a_file(a, b):
+    put(a, b"x" * 65536)
+    maps = [mmap.mmap(os.open(path, os.O_RDWR), 0) for path in (a, b)]
+    for pages in maps * 2:
+        assert pages[:] == b"x" * 65536
+
+
+def read_ahead_excludes_no_writer(a, b):
+    put(a, b"x" * 65536)
+    reader = os.open(a, os.O_RDWR)
+    os.posix_fadvise(reader, 0, 0, os.POSIX_FADV_WILLNEED)
+    time.sleep(0.5)
+    with open(b, "ab") as file:
+        file.write(b"more")
+    assert os.stat(a).st_size == 65540
+
+
+def a_reader_that_calls_fstat_finishes_its_version(a, b):
+    put(b, b"A" * (16 << 20))
+    with open(a, "rb", buffering=0) as file:
+        file.read(4096)
+        put(b, b"B" * 100)
+        for _ in range(8):
+            os.fstat(file.fileno())
+            time.sleep(0.25)
+        assert file.read() == b"A" * ((16 << 20) - 4096)
+
+
+def a_reader_that_starts_again_gets_the_new_version(a, b):
+    put(b, b"old page")
+    fd = os.open(a, os.O_RDONLY)
+    assert os.read(fd, 2) == b"ol"
+    put(b, b"a longer page")
+    assert get(a) == b"a longer page"
+    assert os.read(fd, 2) + os.read(fd, 100) == b"d page"
+    wait_until(lambda: os.pread(fd, 100, 0) == b"a longer page")
+
+
+def each_job_is_claimed_once(a, b):
+    jobs = 60
+    arrived = mmap.mmap(-1, 2 * jobs)
+
+    def claim(path, me):
+        claimed = 0
+        for n in range(jobs):
+            arrived[2 * n + me] = 1
+            while not arrived[2 * n + 1 - me]:
+                time.sleep(0.0002)
+            time.sleep(me * (n % 30) / 10000)
+            try:
+                os.rename(f"{path}{n}", f"{path}{n}.running")
+                claimed += 1
+            except FileNotFoundError:
+                pass
+        return claimed
+
+    for n in range(jobs):
+        put(f"{a}{n}", b"")
+    assert sum(map(join, [spawn(claim, a, 0), spawn(claim, b, 1)])) == jobs
+
+
+def a_deadlock_is_refused(a, _):
+    locked = mmap.mmap(-1, 2)
+
+    def lock_both(first):
+        signal.alarm(120)
+        fd = os.open(a, os.O_RDWR)
+        fcntl.lockf(fd, fcntl.LOCK_EX, 1, first)
+        locked[first] = 1
+        wait_until(lambda: locked[1 - first])
+        try:
+            fcntl.lockf(fd, fcntl.LOCK_EX, 1, 1 - first)
+        except OSError as error:
+            return error.errno
+        return 0
+
+    put(a, b"")
+    assert sorted(map(join, [spawn(lock_both, 0), spawn(lock_both, 1)])) == [0, errno.EDEADLK]
+
+
+def mapped_stores_outlast_the_member(a, b):
+    put(a, b"-" * 8192)
+    reader = os.open(a, os.O_RDONLY)
+    fd = os.open(a, os.O_RDWR)
+    os.pread(reader, 100, 0)  # so that the mapping sends no request
+    pages = mmap.mmap(fd, 0)
+    pages[:6] = b"stored"
+    os.kill(int(sys.argv[3]), signal.SIGKILL)
+    os.mkdir(a + ".after")
+    pages.flush()
+    assert get(b)[:6] == b"stored"
+
+
+CASES = [mapped_stores_outlast_the_member] if sys.argv[3:] else [
+    records_under_a_lock_all_stay, a_mapping_is_complete_after_munmap, writable_mappings_that_only_read_share_a_file,
+    read_ahead_excludes_no_writer, a_reader_that_calls_fstat_finishes_its_version,
+    a_reader_that_starts_again_gets_the_new_version, each_job_is_claimed_once, a_deadlock_is_refused]
+failed = [case.__name__ for case in CASES if join(spawn(case, f"{A}/{case.__name__}", f"{B}/{case.__name__}"))]
+sys.exit(", ".join(failed) or 0)

@@ -1,0 +1,29 @@
+#!/bin/bash
+# Two clients share files, both when their daemons see the callers in /proc and when they do not.
+# test-schedule: slow
+. "$(dirname "$0")/lib.sh"
+. "$SRC/tests/mount/lib_cluster.sh"
+. "$SRC/tests/mount/lib_client.sh"
+
+unshare --pid --fork true 2>/dev/null || skip "needs root, for a PID namespace"
+
+share() # MOUNT MOUNT [PID]
+{
+	mkdir -p "$T/$1/$1" || fail "cannot write"
+	python3 "$SRC/tests/mount/client_sharing.py" "$T/$1/$1" "$T/$2/$1" "${@:3}" || fail "on $1 and $2"
+}
+
+cl_form 3
+for n in 1 2; do
+	client_start seen$n $n
+	mkdir "$T/unseen$n"
+	unshare --pid --fork --kill-child veristore "veristore://$(cl_addr $n)" "$T/unseen$n" -f \
+		>"$T/unseen$n.err" 2>&1 </dev/null &
+	vs_wait 120 mountpoint -q "$T/unseen$n" || fail "the client in a PID namespace does not start"
+done
+share seen1 seen2
+share unseen1 unseen2
+for n in 1 2; do
+	vs_wait 60 fusermount3 -u "$T/unseen$n" || fail "cannot unmount"
+done
+share seen1 seen2 "$(cat "$T/d$(client_field seen1 member)/veristore.pid")"
