@@ -175,15 +175,23 @@ static void attempt(struct attempt *a)
 	fclose(trace);
 }
 
-/* Keep the plan without steps [from, to) of a process, or of all (-1), if it fails the same way. */
-static bool try_without(struct attempt *best, uint32_t from, uint32_t to, int process, uint64_t end)
+enum property { POSITION, PROCESS, ACTION };
+
+/* Drop the steps whose property is in [from, to), if the rest fails the same way. */
+static bool try_without(struct attempt *best, enum property by, uint32_t from, uint32_t to,
+			uint64_t end)
 {
 	static struct attempt next;
 
 	next.plan.count = 0;
-	for (uint32_t n = 0; n < best->plan.count; n++)
-		if (n < from || n >= to || (process >= 0 && best->plan.step[n].process != process))
-			next.plan.step[next.plan.count++] = best->plan.step[n];
+	for (uint32_t n = 0; n < best->plan.count; n++) {
+		const struct step *s = &best->plan.step[n];
+		uint32_t value =
+			by == POSITION ? n : (uint32_t)(by == PROCESS ? s->process : s->action);
+
+		if (value < from || value >= to)
+			next.plan.step[next.plan.count++] = *s;
+	}
 	if (next.plan.count == best->plan.count || best->play.hung || next.play.hung ||
 	    testfs_now_ms() >= end)
 		return false;
@@ -197,18 +205,20 @@ static bool try_without(struct attempt *best, uint32_t from, uint32_t to, int pr
 	return true;
 }
 
-/* Delta debugging: leave out processes, then ever shorter runs of steps. */
+/* Delta debugging: leave out kinds of events, processes, then ever shorter runs of steps. */
 static void shrink(struct attempt *best)
 {
 	uint64_t end = testfs_now_ms() + config.shrink_seconds * 1000;
 
-	while (try_without(best, 0, best->plan.count / 2, -1, end))
+	while (try_without(best, POSITION, 0, best->plan.count / 2, end))
 		;
-	for (int process = 0; process < PROCESSES; process++)
-		try_without(best, 0, STEPS_MAX, process, end);
+	for (uint32_t action = E_DEADLOCK; action < ACTIONS; action++)
+		try_without(best, ACTION, action, action + 1, end);
+	for (uint32_t process = 0; process < PROCESSES; process++)
+		try_without(best, PROCESS, process, process + 1, end);
 	for (uint32_t len = (best->plan.count + 2) / 3; len; len /= 2)
 		for (uint32_t at = 0; at < best->plan.count;)
-			if (!try_without(best, at, at + len, -1, end))
+			if (!try_without(best, POSITION, at, at + len, end))
 				at += len;
 }
 

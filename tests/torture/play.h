@@ -21,11 +21,15 @@ struct handle {
 	bool mapped_writable; /* since the open */
 	bool stored;          /* to the mapping, since the open */
 	bool replacing;       /* has created or truncated the file, and not committed */
-	bool kept;            /* may show a version that another mount has replaced */
-	bool range_locked;    /* since the open */
-	int locked;           /* the call that took its latest lock; 0 after an unlock */
-	int64_t from, to;     /* covers its uncommitted changes; to is 0 without any */
-	int probe;            /* our own O_PATH descriptor of the file on ext4 */
+	bool disturbed;    /* since the open, a call may have committed the file as a side effect */
+	bool in_place;     /* has changed the file after that */
+	bool misplaced;    /* its offset comes from an append while it was behind */
+	bool behind;       /* another mount may have committed since its open, lock or fstat */
+	bool kept;         /* may show a version that another mount has replaced */
+	bool range_locked; /* since the open */
+	int locked;        /* the call that took its latest lock; 0 after an unlock */
+	int64_t from, to;  /* covers its uncommitted changes; to is 0 without any */
+	int probe;         /* our own O_PATH descriptor of the file on ext4 */
 };
 
 struct play {

@@ -124,7 +124,7 @@ static bool must_commit(const struct handle *h, const struct use *u)
 	if (u->reads)
 		return h->to || !u->locked_writer;
 	/* A change in place makes the owner of a new or truncated file commit first. */
-	return !h->replacing && u->from < h->to && h->from < u->to;
+	return (!h->replacing || h->in_place) && u->from < h->to && h->from < u->to;
 }
 
 static void take_turn(struct play *p, const struct use *u)
@@ -144,18 +144,6 @@ static void take_turn(struct play *p, const struct use *u)
 		/* Its lock would keep the pages from being written back. */
 		if (h->range_locked && u->maps_writable)
 			release(p, n, false);
-	}
-}
-
-/* Difference D3: read-only descriptors on the other mounts may stay with the old version. */
-static void keep_versions(struct play *p, ino_t file, int replacer)
-{
-	for (int n = 0; file && n < HANDLES; n++) {
-		struct handle *h = handle_at(p, n);
-
-		if (h->file == file && mount_of(n) != replacer &&
-		    !(h->flags & (O_ACCMODE | O_PATH)))
-			h->kept = !p->rig->options || !strstr(p->rig->options, "readers=current");
 	}
 }
 
@@ -185,6 +173,21 @@ static void opened(struct play *p, const struct step *s, struct handle *h, bool 
 	h->file = st.st_ino;
 }
 
+/* Tell the descriptors on the other mounts of a change that is made or still to be committed. */
+static void outdate(struct play *p, ino_t file, int writer, bool replaces)
+{
+	bool keeps = replaces && !(p->rig->options && strstr(p->rig->options, "readers=current"));
+
+	for (int n = 0; file && n < HANDLES; n++) {
+		struct handle *h = handle_at(p, n);
+
+		if (h->file != file || mount_of(n) == writer)
+			continue;
+		h->behind = true;
+		h->kept |= keeps && !(h->flags & (O_ACCMODE | O_PATH)); /* Difference D3. */
+	}
+}
+
 static void record(struct play *p, const struct step *s, struct handle *h, const struct use *u)
 {
 	int a = s->action;
@@ -206,18 +209,28 @@ static void record(struct play *p, const struct step *s, struct handle *h, const
 		h->locked = unlocks ? 0 : a;
 		h->range_locked |= u->range_lock;
 		h->kept &= unlocks || h->mapped;
+		h->behind &= unlocks;
+	} else if (a == C_FSTAT) {
+		h->behind = false;
 	} else if (step_on_slot(s) && u->to) {
 		h->from = h->to && h->from < u->from ? h->from : u->from;
 		h->to = h->to > u->to ? h->to : u->to;
 		h->stored |= a == A_STORE;
+		h->misplaced |= a == C_WRITE && (h->flags & O_APPEND) && h->behind;
+		h->in_place = h->disturbed;
 		if ((h->flags & O_DSYNC) && (a == C_WRITE || a == C_PWRITE))
 			committed(h);
 	}
-	if (u->replaces || ((a == C_TRUNCATE || a == C_FTRUNCATE) && !s->off))
-		keep_versions(p, u->file, u->mount);
-	for (int n = 0; n < HANDLES; n++)
-		if (handle_at(p, n)->replacing && (handle_at(p, n)->flags & O_TRUNC))
-			keep_versions(p, handle_at(p, n)->file, mount_of(n));
+	if (u->replaces || u->to)
+		outdate(p, u->file, u->mount,
+			u->replaces || ((a == C_TRUNCATE || a == C_FTRUNCATE) && !s->off));
+	for (int n = 0; n < HANDLES; n++) {
+		const struct handle *writer = handle_at(p, n);
+
+		if (writer->replacing || writer->to)
+			outdate(p, writer->file, mount_of(n),
+				writer->replacing && (writer->flags & O_TRUNC));
+	}
 }
 
 /* Whether the slot allows the call.  Moves an access to a mapping inside the file. */
@@ -265,9 +278,19 @@ void turns_call(struct play *p, struct step s)
 	if (step_on_slot(&s) && u.reads && may_be_kept(p, h, u.mount))
 		return;
 	take_turn(p, &u);
-	/* As a program does to learn the length; a page fault does not revalidate the size. */
-	if (s.action == A_MMAP)
-		play_call(p, &(struct step){C_FSTAT, s.process, .slot = s.slot});
+	for (int n = 0; n < HANDLES; n++) {
+		struct handle *other = handle_at(p, n);
+		bool own_access = other == h && step_on_slot(&s) && (u.reads || u.to);
+
+		other->disturbed |= s.target || (other->file == u.file && !own_access);
+	}
+	/* Difference D1: a read alone does not ask for the commits of other mounts. */
+	if (h->behind && h->open &&
+	    (s.action == C_READ || s.action == C_PREAD || s.action == A_MMAP))
+		h->behind = !play_call(p, &(struct step){C_FSTAT, s.process, .slot = s.slot});
+	if (h->misplaced && s.action == C_READ) /* Difference D6. */
+		h->misplaced = !play_call(p, &(struct step){C_LSEEK, s.process, s.slot, SEEK_SET,
+							    .off = s.off});
 	if (timed ? call_with_mtime(p, &s) : play_call(p, &s))
 		record(p, &s, h, &u);
 }
