@@ -277,7 +277,6 @@ void fs_local_stats(struct fs *fs, struct fs_stats *out)
 {
 	*out = (struct fs_stats){
 		.last_error = atomic_load(&fs->last_error),
-		.lost_lock = lock_lost_file(fs),
 		.open_files = atomic_load(&fs->table.handles),
 		.inodes = atomic_load(&fs->table.count),
 		.dirty_bytes = atomic_load(&fs->dirty_bytes),
@@ -285,6 +284,7 @@ void fs_local_stats(struct fs *fs, struct fs_stats *out)
 		.commits = atomic_load(&fs->commits),
 		.errors = atomic_load(&fs->errors),
 	};
+	lock_lost_file(fs, out->lost_lock);
 }
 
 bool fs_has_leader(struct fs *fs)

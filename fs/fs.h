@@ -59,11 +59,11 @@ struct fs_stats {
 	uint64_t inodes;      /* objects kept in memory: open or dirty */
 	uint64_t dirty_bytes; /* memory of data not yet stored */
 	uint64_t dirty_limit_bytes;
-	uint64_t commits;       /* commits of file data since the start */
-	uint64_t errors;        /* commits that failed */
-	enum vs_err last_error; /* of the latest commit */
-	uint64_t lost_lock;     /* a file whose lost lock stops changes; or 0 */
-	uint64_t recovered;     /* entries of /.recovered, one for each time of recovery */
+	uint64_t commits;                 /* commits of file data since the start */
+	uint64_t errors;                  /* commits that failed */
+	enum vs_err last_error;           /* of the latest commit */
+	char lost_lock[FS_PATH_TEXT_MAX]; /* a file whose lost lock stops changes; or empty */
+	uint64_t recovered; /* entries of /.recovered, one for each time of recovery */
 };
 void fs_stats(struct fs *fs, struct fs_stats *out);
 /* The same without `recovered`, for which a client may have to wait. */

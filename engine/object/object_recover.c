@@ -143,6 +143,19 @@ static bool find_path(struct keyspace *ks, const struct object_aside *a, struct 
 	return id == OBJECT_ROOT;
 }
 
+void object_describe_file(struct keyspace *ks, uint64_t file, uint64_t dir, char *text, size_t cap)
+{
+	struct path *p = malloc(sizeof *p);
+	size_t len = 0;
+
+	snprintf(text, cap, "inode %llu", (unsigned long long)file);
+	if (p && find_path(ks, &(struct object_aside){.file = file, .dir = dir}, p))
+		for (uint32_t n = p->count - 1; n-- && len < cap;)
+			len += (size_t)snprintf(text + len, cap - len, "/%.*s", p->at[n].len,
+						p->at[n].name);
+	free(p);
+}
+
 /* --- directories of /.recovered --- */
 
 struct object object_recovered_root(void)

@@ -51,6 +51,9 @@ enum vs_err VS_MUST_USE object_aside_view(struct keyspace *ks, uint64_t session,
 enum vs_err VS_MUST_USE object_txn_recover(struct keyspace *ks, struct txn *t, uint64_t session,
 					   uint64_t id, bool keep);
 
+/* A path of the file for messages, cut to cap, or its inode number.  dir: as in object_aside. */
+void object_describe_file(struct keyspace *ks, uint64_t file, uint64_t dir, char *text, size_t cap);
+
 #define OBJECT_TIME_NAME_MAX 32u /* bytes of the name of an entry of /.recovered, with the NUL */
 
 /*

@@ -31,6 +31,7 @@ struct holder {
 	uint32_t pid;
 	bool flock;
 	uint64_t epoch;         /* in which its ranges were granted */
+	char *path;             /* of a lost one; may be NULL */
 	struct spans ranges[2]; /* by object_lock.write */
 };
 

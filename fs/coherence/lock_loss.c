@@ -1,5 +1,8 @@
 #include "fs/coherence/lock_loss.h"
 #include "fs/coherence/lock_int.h"
+#include "fs/record/aside.h"
+
+#include <stdio.h>
 
 /* The locks on one file that were granted in one epoch. */
 struct expired {
@@ -57,6 +60,7 @@ static bool find_oldest(struct fs *fs, struct expired *e)
 static enum vs_err VS_MUST_USE reclaim_file(struct fs *fs, const struct expired *e)
 {
 	struct lock_table *t = fs->coherence->locks;
+	char path[FS_PATH_TEXT_MAX] = "";
 	struct vfs_call c = {0};
 	uint64_t epoch = 0;
 	struct update u;
@@ -73,12 +77,17 @@ static enum vs_err VS_MUST_USE reclaim_file(struct fs *fs, const struct expired 
 	} while (update_again(&u, &err));
 	if (err && err != VS_ERR_LOST && err != VS_ERR_TOOBIG)
 		return err;
+	if (err)
+		object_describe_file(fs->keys, e->id, aside_of(fs, ASIDE_PENDING, e->id).dir, path,
+				     sizeof path);
 	mutex_lock(&t->mutex);
 	for (struct holder *h = *holder_bucket(t, e->id); h; h = h->next) {
-		if (is_among(e, h) && err)
+		if (is_among(e, h) && err) {
 			holder_move(fs, h, HOLDER_LOST);
-		else if (is_among(e, h))
+			h->path = strdup(path);
+		} else if (is_among(e, h)) {
 			h->epoch = epoch ? epoch : c.index;
+		}
 	}
 	mutex_unlock(&t->mutex);
 	return VS_OK;
@@ -111,31 +120,37 @@ enum vs_err lock_reclaim(struct fs *fs)
 	return err;
 }
 
-/* A file with a lost lock, among all or with that id.  Their releases may come until *until_ms. */
-static uint64_t find_lost(struct lock_table *t, bool any, uint64_t id, uint64_t *until_ms)
+/*
+ * Whether a lock is lost, on any file or on that one.  All their releases may come until *until_ms.
+ * path may be NULL.
+ */
+static bool find_lost(struct lock_table *t, bool any, uint64_t id, uint64_t *until_ms, char *path)
 {
-	uint64_t file = 0;
+	const struct holder *first = NULL;
 
 	*until_ms = UINT64_MAX;
 	if (!t || !t->count[HOLDER_LOST])
-		return 0;
+		return false;
 	mutex_lock(&t->mutex);
 	for (uint32_t n = 0; n < BUCKETS; n++) {
 		for (const struct holder *h = t->bucket[n]; h; h = h->next) {
 			if (h->state == HOLDER_LOST && (any || h->id == id) &&
 			    h->handle->release_until_ms < *until_ms) {
-				file = h->id;
+				first = h;
 				*until_ms = h->handle->release_until_ms;
 			}
 		}
 	}
+	if (first && path)
+		snprintf(path, FS_PATH_TEXT_MAX, "%s", first->path ? first->path : "a file");
 	mutex_unlock(&t->mutex);
-	return file;
+	return *until_ms != UINT64_MAX;
 }
 
-uint64_t lock_lost_file(struct fs *fs)
+void lock_lost_file(struct fs *fs, char path[FS_PATH_TEXT_MAX])
 {
-	return find_lost(fs->coherence->locks, true, 0, &(uint64_t){0});
+	if (!find_lost(fs->coherence->locks, true, 0, &(uint64_t){0}, path))
+		*path = 0;
 }
 
 enum vs_err lock_check_lost(struct fs *fs, uint64_t id)
@@ -146,7 +161,7 @@ enum vs_err lock_check_lost(struct fs *fs, uint64_t id)
 	uint64_t until_ms;
 
 	/* The last close may have returned already.  A later one must not let this change pass. */
-	while (find_lost(t, any, id, &until_ms)) {
+	while (find_lost(t, any, id, &until_ms, NULL)) {
 		fs_sleep(1);
 		if (fs_now_ms(fs) >= until_ms || t->lost_closes != closes)
 			return VS_ERR_LOST;

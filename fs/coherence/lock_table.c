@@ -107,6 +107,7 @@ bool holder_remove(struct fs *fs, struct holder **at, struct object_lock *all)
 	vs_assert(!has_ranges(h));
 	fs->coherence->locks->count[HOLDER_IDLE]--;
 	*at = h->next;
+	free(h->path);
 	free(h);
 	return true;
 }

@@ -28,6 +28,7 @@ enum fs_lost_lock { FS_LOST_LOCK_MOUNT, FS_LOST_LOCK_FILE };
 /* What an open reader sees when another mount replaces the content of its file. */
 enum fs_readers { FS_READERS_KEEP, FS_READERS_CURRENT };
 
+#define FS_PATH_TEXT_MAX 200u /* bytes of a path in a message, with the NUL */
 #define FS_COMMIT_MS_DEFAULT 5000u
 #define FS_DIRTY_DEFAULT (128u << 20)
 #define FS_DIRTY_MIN (8u << 20)

@@ -29,6 +29,8 @@ for form in 'exec 9>lock; flock 9; sh "$0/job" "$0"' 'flock lock sh "$0/job" "$0
 	flock -w 60 8 && echo fresh >"$T/m1/result" || fail "$form: the lock stays"
 	vs_expect 1 'Input/output error' touch "$T/a/other"
 	client_holds a result fresh
+	client_reports a lock-lost
+	vs_expect 1 'lock on /lock' client_admin a health
 	touch "$T/go"
 	wait $!
 	[ ! -s "$T/did" ] || fail "$form: $(cat "$T/did")"
@@ -36,3 +38,15 @@ for form in 'exec 9>lock; flock 9; sh "$0/job" "$0"' 'flock lock sh "$0/job" "$0
 	touch "$T/a/other" || fail "$form: changes stay refused after the script"
 	exec 8<&-
 done
+
+# A lock file that is not committed keeps its name until its mount ends.
+python3 -c 'import os, sys, time; os.open(sys.argv[1], os.O_CREAT | os.O_EXCL); time.sleep(600)' "$T/a/job.lock" &
+vs_wait 60 test -e "$T/m1/job.lock" || fail "the lock file does not show"
+vs_expect 0 evicted cl_admin 1 client evict "$(client_field a session)"
+kill $!
+wait $!
+vs_wait 60 client_is a sessions_lost $((losses + 1)) || fail "the client does not return"
+vs_expect 1 'Input/output error' cat "$T/m1/job.lock"
+vs_expect 0 'abandoned  */job.lock' cl_admin 1 status
+client_stop a
+vs_wait 60 test ! -e "$T/m1/job.lock" || fail "the lock file outlasts its mount"

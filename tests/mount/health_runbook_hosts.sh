@@ -22,6 +22,7 @@ mounted-read-only|mount/health_runbook.sh
 certificate-revoked|mount/cluster_revoke.sh
 no-member|mount/client_basic.sh
 directory-removed|mount/client_subdirectory.sh
+lock-lost|mount/client_lost_flock.sh
 directory-replaced|mount/client_subdirectory.sh
 client-certificate|mount/client_access.sh
 replica-damaged|mount/cluster_heal.sh

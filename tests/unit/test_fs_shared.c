@@ -298,6 +298,7 @@ static void a_lost_lock_stops_all_changes_until_its_descriptor_is_closed(void **
 	struct object_lock theirs = {.write = true, .owner = 9};
 	const uint64_t db = make_file(&w, OBJECT_ROOT, "db", "d");
 	const uint64_t journal = make_file(&w, OBJECT_ROOT, "journal", "theirs");
+	char path[FS_PATH_TEXT_MAX];
 	struct vfs_handle *lost = hold_lock(db, 7);
 	struct vfs_attr a;
 
@@ -312,9 +313,11 @@ static void a_lost_lock_stops_all_changes_until_its_descriptor_is_closed(void **
 	assert_int_equal(vfs_make(w.fs, &program, OBJECT_ROOT, nm("d"), S_IFDIR, 0, &a),
 			 VS_ERR_LOST);
 	expect_text(&w, journal, "theirs");
-	assert_int_equal(lock_lost_file(w.fs), db);
+	lock_lost_file(w.fs, path);
+	assert_string_equal(path, "/db");
 	vfs_release(w.fs, lost);
-	assert_int_equal(lock_lost_file(w.fs), 0);
+	lock_lost_file(w.fs, path);
+	assert_string_equal(path, "");
 	expect_changes("journal", VS_OK);
 }
 

@@ -164,6 +164,22 @@ static void print_scrub(const struct admin_frame *f)
 		putchar('\n');
 }
 
+static void print_abandoned(const struct admin_frame *f)
+{
+	uint64_t left = admin_number(f, "abandoned_files");
+	struct reader r = reader_of(f->buf, f->len);
+	struct admin_field field;
+
+	while (left && !admin_next(&r, &field)) {
+		if (!strncmp(field.name, "abandoned_path", strlen("abandoned_path"))) {
+			words_line(stdout, "  abandoned    %s", field.text);
+			left--;
+		}
+	}
+	if (left)
+		printf("  abandoned    (and %" PRIu64 " more)\n", left);
+}
+
 static void print_snapshots(const struct admin_frame *f)
 {
 	uint64_t count = admin_number(f, "snapshots");
@@ -258,6 +274,7 @@ static enum admin_exit once(struct admin_client *c)
 		print_memory(&f);
 		print_scrub(&f);
 		admin_damaged_print(&f, "  damaged file ");
+		print_abandoned(&f);
 		print_snapshots(&f);
 		if (admin_number(&f, "recovered"))
 			printf("  recovered    %" PRIu64 " in /.recovered: files saved after a "

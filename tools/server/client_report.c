@@ -27,6 +27,7 @@ void client_report_collect(const struct admin_commands *c, struct client_report 
 		&(struct health_client_facts){.client = &out->client,
 					      .tls = &out->tls,
 					      .now_s = out->now_s,
+					      .lost_lock = out->fs.lost_lock,
 					      .commit_error = out->fs.last_error,
 					      .full = is_full(client_replica(c->client), &out->fs),
 					      .root = client_watch_root(c->watch),

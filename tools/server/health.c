@@ -50,6 +50,7 @@ enum cause {
 	NO_MEMBER,
 	ROOT_REMOVED,
 	ROOT_REPLACED,
+	LOCK_LOST,
 	CERT_READ_ONLY,
 	CLIENT_CERTIFICATE,
 };
@@ -73,6 +74,8 @@ static const struct {
 		{"client-certificate", HEALTH_DEGRADED,
 		 "renew it with 'veristore-admin cert --client NAME' in the directory that holds "
 		 "ca.key, and copy it and ca.crt to this machine; no new mount is needed"},
+	[LOCK_LOST] = {"lock-lost", HEALTH_DEGRADED,
+		       "restart the program that has this file open; 'fuser FILE' names it"},
 	[ROOT_REMOVED] = {"directory-removed", HEALTH_UNAVAILABLE,
 			  "unmount, and mount a directory that exists"},
 	[ROOT_REPLACED] =
@@ -501,6 +504,13 @@ static void check_tier(const struct tier_status *tier, struct health *h)
 		       human_seconds(tier->backups.age_s, age));
 }
 
+static void check_locks(const char *lost_lock, struct health *h)
+{
+	if (lost_lock && *lost_lock)
+		report(h, LOCK_LOST, 0, "this mount refuses changes: it has lost the lock on %s",
+		       lost_lock);
+}
+
 void health_assess(const struct health_facts *f, struct health *out)
 {
 	*out = (struct health){.state = HEALTH_HEALTHY};
@@ -513,6 +523,7 @@ void health_assess(const struct health_facts *f, struct health *out)
 		check_single_node(f, out);
 	if (f->tier)
 		check_tier(f->tier, out);
+	check_locks(f->lost_lock, out);
 	if (f->space_error)
 		report(out, IO_ERRORS, 0, "cannot determine the free space: %s",
 		       vs_err_text(f->space_error));
@@ -561,6 +572,7 @@ void health_assess_client(const struct health_client_facts *f, struct health *ou
 		report(out, ROOT_REPLACED, 0,
 		       "a snapshot restore moved the mounted directory to /.recovered, where it "
 		       "expires");
+	check_locks(f->lost_lock, out);
 	if (f->full && c->connected)
 		report(out, NO_SPACE, 0,
 		       "no space left on the members; reading and deleting still work");

@@ -33,6 +33,7 @@ enum health_state {
 struct health_facts {
 	enum vs_err device_error;          /* the store has stopped */
 	enum vs_err space_error;           /* free space could not be determined */
+	const char *lost_lock;             /* as in fs_stats; may be NULL */
 	enum vs_err commit_error;          /* of the most recent commit */
 	bool full;                         /* writes fail with ENOSPC */
 	bool read_only;                    /* mounted with ro */
@@ -66,6 +67,7 @@ struct health_client_facts {
 	const struct client_status *client;
 	const struct tls_status *tls;
 	uint64_t now_s;
+	const char *lost_lock; /* as in fs_stats; may be NULL */
 	enum vs_err commit_error;
 	bool full, read_only;
 	enum subdir_state root; /* of the directory that it mounts */

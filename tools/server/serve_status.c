@@ -5,6 +5,7 @@
 #include "engine/store/snapshot_catalog.h"
 #include "tools/common/json.h"
 #include "tools/common/version.h"
+#include "tools/server/abandoned_files.h"
 #include "tools/server/client_report.h"
 #include "tools/server/damaged_files.h"
 #include "tools/server/health.h"
@@ -67,6 +68,7 @@ static void collect(const struct admin_commands *c, struct statistics *s,
 	}
 	*facts = (struct health_facts){.device_error = s->store.stopped,
 				       .space_error = store_space(c->store, &s->space),
+				       .lost_lock = s->fs.lost_lock,
 				       .commit_error = s->fs.last_error,
 				       .full = !c->never_writable && !s->tier.writable &&
 					       fs_is_full(c->fs),
@@ -321,7 +323,8 @@ static void put_status(const struct admin_commands *c, bool with_names, struct w
 	if (s.clustered)
 		put_cluster(c, &s, w);
 	if (with_names)
-		put_damaged_files(c, w);
+		abandoned_files_put(store_keyspace(c->store), w);
+	put_damaged_files(c, w);
 }
 
 void serve_put_public_status(const struct admin_commands *c, struct writer *w)
