@@ -6,9 +6,12 @@
 #   deps.sh mount   packages for the mount tests, promtool and PostgreSQL
 #   deps.sh s3      an S3 server and clients, for make test-s3
 #   deps.sh guest   qemu and tools, for make test-guest
-#   deps.sh systemd packages for make test-systemd
+#   deps.sh root    packages that install Debian into a directory
+#   deps.sh arm64   a cross compiler and an emulator, for make test-arm64
 #   deps.sh kernel VERSION DIR
 #                   download the packages of Linux VERSION and of busybox to DIR
+#   deps.sh libraries
+#                   print the packages of the libraries
 #   deps.sh deb     packages for make deb
 #   deps.sh check   packages for make check and make fuzz
 #
@@ -19,10 +22,11 @@ BUILD='gcc make pkg-config libfuse3-dev fuse3 libcmocka-dev libisal-dev libxxhas
 	libssl-dev libjansson-dev libmicrohttpd-dev libedit-dev libzstd-dev
 	libcurl4-openssl-dev libexpat1-dev'
 MOUNT='acl attr sqlite3 git openssl curl jq iproute2 chromium zstd rsync e2fsprogs
-	python3 vim libcap2-bin dpkg-dev lintian systemd lmdb-utils libpq5 libxml2'
+	python3 vim libcap2-bin dpkg-dev lintian systemd lmdb-utils libpq5 libxml2 procps'
 S3='radosgw ceph-mon ceph-osd rclone s3fs curl jq openssl iproute2 restic awscli python3-boto3'
 GUEST='qemu-system-x86 kmod e2fsprogs xz-utils'
-CHECK='clang clang-format clang-tidy cppcheck shellcheck flake8 libclang-rt-14-dev'
+CHECK='clang clang-format clang-tidy cppcheck shellcheck flake8 libclang-rt-dev'
+APT_FAILED=100 # sudo fails with 1
 
 missing()
 {
@@ -32,28 +36,41 @@ missing()
 	done
 }
 
+# Whether apt can run as root.  sudo asks for a password only at a terminal.
+may_install()
+{
+	[ "$(id -u)" = 0 ] || sudo -n true 2>/dev/null || { command -v sudo >/dev/null && at_terminal; }
+}
+
+# A parallel make gives its standard input to one job only, and sudo reads from /dev/tty anyway.
+at_terminal()
+{
+	[ -t 2 ] && (: </dev/tty) 2>/dev/null
+}
+
+# apt waits for the lock of dpkg, but not for those of its lists and downloads.
 apt()
 {
-	if [ "$(id -u)" = 0 ]; then
-		DEBIAN_FRONTEND=noninteractive apt-get -o DPkg::Lock::Timeout=300 -qq "$@"
-	else
-		sudo -n DEBIAN_FRONTEND=noninteractive \
-			apt-get -o DPkg::Lock::Timeout=300 -qq "$@"
-	fi
+	set -- env DEBIAN_FRONTEND=noninteractive flock /var/lib/apt apt-get -o DPkg::Lock::Timeout=300 -qq "$@"
+	[ "$(id -u)" = 0 ] || set -- sudo "$@"
+	"$@" >/dev/null
 }
 
 need()
 {
 	[ "${DEPS:-}" != skip ] && command -v dpkg-query >/dev/null || return 0
-	lack=$(missing "$@")
+	lack=$(missing "$@" | xargs)
 	[ -n "$lack" ] || return 0
-	echo "installing:" $lack
-	# shellcheck disable=SC2086
-	apt install -y --no-install-recommends $lack >/dev/null 2>&1 && return 0
-	apt update >/dev/null &&
-		apt install -y --no-install-recommends $lack >/dev/null && return 0
-	echo "cannot install:" $lack >&2
-	echo "install them by hand, or use DEPS=skip to build without" >&2
+	if may_install; then
+		echo "installing: $lack"
+		# The lists may be out of date.  A source that cannot be reached need not be one of ours.
+		apt update || [ $? = $APT_FAILED ] &&
+			apt install -y --no-install-recommends $lack && return 0
+	fi
+	cat >&2 <<-END
+		Packages are missing.  Install them with this command, or set DEPS=skip to go without:
+		  sudo apt-get install --no-install-recommends $lack
+	END
 	return 1
 }
 
@@ -69,14 +86,15 @@ flags()
 	done
 }
 
-# promtool alone: its package would start a server.
+# In Debian 12, promtool is part of a package that would start a server.
 fetch_promtool()
 {
 	if [ "${DEPS:-}" = skip ] || [ -x build/promtool ] || command -v promtool >/dev/null; then
 		return 0
 	fi
 	dir=$(mktemp -d)
-	(cd "$dir" && apt-get -qq download prometheus && dpkg-deb -x prometheus_*.deb .) >/dev/null 2>&1 &&
+	(cd "$dir" && { apt-get -qq download promtool || apt-get -qq download prometheus; } &&
+		dpkg-deb -x ./*.deb .) >/dev/null 2>&1 &&
 		mkdir -p build && cp "$dir/usr/bin/promtool" build/promtool ||
 		echo "cannot download promtool: the tests that need it will be skipped" >&2
 	rm -rf "$dir"
@@ -128,13 +146,14 @@ once()
 	if [ -e "$stamp" ] && [ "$stamp" -nt "$0" ]; then
 		return 0
 	fi
+	[ "${DEPS:-}" != skip ] || return 0
 	need "$@"
 	mkdir -p build
 	touch "$stamp"
 }
 
 # shellcheck disable=SC2086
-case ${1:?usage: deps.sh FILE|mount|s3|guest|systemd|kernel|deb|check} in
+case ${1:?usage: deps.sh FILE|mount|s3|guest|root|arm64|kernel|libraries|deb|check} in
 mount)
 	once mount $MOUNT
 	fetch_promtool
@@ -145,15 +164,17 @@ s3)
 	fetch_s3_clients
 	;;
 guest) once guest $GUEST ;;
-systemd) once systemd mmdebstrap dpkg-dev ;;
+root) once root mmdebstrap dpkg-dev git rsync ;;
+arm64) once arm64 gcc-aarch64-linux-gnu libc6-dev-arm64-cross qemu-user mmdebstrap ;;
 kernel)
 	cd "$3"
 	# The package lists may be empty or out of date.
-	download_kernel "$2" || { apt update >/dev/null && download_kernel "$2"; } || {
+	download_kernel "$2" || { may_install && apt update && download_kernel "$2"; } || {
 		echo "cannot download Linux $2: apt offers no such linux-image package" >&2
 		exit 1
 	}
 	;;
+libraries) printf '%s\n' $BUILD | grep -e '-dev$' | xargs ;;
 deb) once package dpkg-dev ;;
 check) once check $CHECK ;;
 *)

@@ -13,7 +13,7 @@
 build=$(realpath "$1") limit=${GUEST_SECONDS:-1200}
 cd "$SRC"
 guest_prepare
-sh tests/deps.sh systemd
+sh tests/deps.sh root
 
 job=$(mktemp -d)
 share=$job/share
