@@ -49,9 +49,14 @@ static void scan_keeps_its_read_ahead(void)
 {
 	enum { APPENDS = 200, SIZE = 32 << 20 };
 	static char buf[32 << 10];
-	uint64_t reads, began_ms;
+	uint64_t read_ahead =
+		strtoull(shell_output("veristore-admin -s m2 status --json | jq .read_ahead_bytes"),
+			 NULL, 10);
+	uint64_t reads, began_ms, windows;
 	int log, fd;
 
+	assert_true(read_ahead > sizeof buf);
+	windows = APPENDS * sizeof buf / read_ahead;
 	assert_quiet("truncate -s 32M A/log");
 	log = file_open("A/log", O_WRONLY | O_APPEND | O_DSYNC);
 	fd = file_open("B/log", O_RDONLY);
@@ -61,7 +66,8 @@ static void scan_keeps_its_read_ahead(void)
 		assert_int_equal(read(fd, buf, sizeof buf), sizeof buf);
 		file_write(log, "x");
 	}
-	assert_in_range(metric(1, READS) - reads, 1, 40 + (testfs_now_ms() - began_ms) / 100);
+	assert_in_range(metric(1, READS) - reads, 1,
+			windows + 34 + (testfs_now_ms() - began_ms) / 100);
 	/* Neither a read past the old end nor stat sees the old size. */
 	wait_until(pread(fd, buf, sizeof buf, SIZE) == APPENDS);
 	assert_int_equal(read(fd, buf, sizeof buf), sizeof buf);

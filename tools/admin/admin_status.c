@@ -128,12 +128,14 @@ static void print_clients(const struct admin_frame *f)
 		       admin_number(f, "served_refused_requests"));
 }
 
-static void print_dirty(const struct admin_frame *f)
+static void print_buffers(const struct admin_frame *f)
 {
 	char a[HUMAN_MAX], b[HUMAN_MAX];
 
 	printf("  dirty        %s of %s\n", human_bytes(admin_number(f, "dirty_bytes"), a),
 	       human_bytes(admin_number(f, "dirty_limit_bytes"), b));
+	if (admin_number(f, "read_ahead_bytes"))
+		printf("  read-ahead   %s\n", human_bytes(admin_number(f, "read_ahead_bytes"), a));
 }
 
 static void print_memory(const struct admin_frame *f)
@@ -145,7 +147,7 @@ static void print_memory(const struct admin_frame *f)
 	printf("  cache        %s of %s, ", human_bytes(admin_number(f, "cache_bytes"), a),
 	       human_bytes(admin_number(f, "cache_limit_bytes"), b));
 	printf("%.1f %% hits\n", (double)admin_number(f, "cache_hit_percent") / 1000);
-	print_dirty(f);
+	print_buffers(f);
 }
 
 static void print_scrub(const struct admin_frame *f)
@@ -233,7 +235,7 @@ static void print_client(const struct admin_frame *f)
 	printf("  cache        %s of %s; %" PRIu64 " recalls\n",
 	       human_bytes(admin_number(f, "cache_bytes"), a),
 	       human_bytes(admin_number(f, "cache_limit_bytes"), b), admin_number(f, "recalls"));
-	print_dirty(f);
+	print_buffers(f);
 	print_slowest(f);
 }
 

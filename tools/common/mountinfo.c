@@ -104,6 +104,24 @@ bool mountinfo_veristore(const char *path, struct mountinfo *out)
 	       !strcmp(out->type, "fuse.veristore");
 }
 
+uint64_t mountinfo_read_ahead_bytes(const char *path)
+{
+	char name[64], kib[32];
+	struct mountinfo m;
+	uint64_t bytes;
+	FILE *f;
+
+	if (!mountinfo_veristore(path, &m))
+		return 0;
+	snprintf(name, sizeof name, "/sys/class/bdi/0:%u/read_ahead_kb", m.minor);
+	f = fopen(name, "re");
+	if (!f)
+		return 0;
+	bytes = fgets(kib, sizeof kib, f) ? strtoull(kib, NULL, 10) << 10 : 0;
+	fclose(f);
+	return bytes;
+}
+
 enum vs_err mountinfo_absolute(const char *path, char *out)
 {
 	char whole[2 * MOUNTINFO_PATH_MAX], cwd[MOUNTINFO_PATH_MAX] = "";

@@ -13,6 +13,7 @@
 #include "engine/base/err.h"
 
 #include <stdbool.h>
+#include <stdint.h>
 
 #define MOUNTINFO_PATH_MAX 4096u /* bytes with the NUL */
 #define MOUNTINFO_TYPE_MAX 64u
@@ -37,6 +38,10 @@ enum vs_err VS_MUST_USE mountinfo_find(const char *path, struct mountinfo *out);
 
 /* Whether the top mount on exactly this path is a VeriStore file system. */
 bool mountinfo_veristore(const char *path, struct mountinfo *out);
+
+/* The kernel's read-ahead for the VeriStore mount on path; 0 without that mount, or without /sys.
+ */
+uint64_t mountinfo_read_ahead_bytes(const char *path);
 
 /* Whether path is dir or below it; both absolute and without . and .. */
 bool mountinfo_below(const char *path, const char *dir);

@@ -4,6 +4,7 @@
 #include "consensus/service/session.h"
 #include "engine/store/snapshot_catalog.h"
 #include "tools/common/json.h"
+#include "tools/common/mountinfo.h"
 #include "tools/common/version.h"
 #include "tools/server/abandoned_files.h"
 #include "tools/server/client_report.h"
@@ -276,6 +277,7 @@ static void put_daemon(const struct admin_commands *c, uint64_t now_s, struct wr
 	admin_put_number(w, "time_s", now_s);
 	admin_put_text(w, c->client ? "source" : "data_dir", c->data_dir);
 	admin_put_text(w, "mountpoint", c->mountpoint);
+	admin_put_number(w, "read_ahead_bytes", mountinfo_read_ahead_bytes(c->mountpoint));
 	admin_put_text(w, "durability", durability[fs_config(c->fs)->durability]);
 	put_operations(c->fs, w);
 }
