@@ -25,6 +25,8 @@ cd "$(dirname "$0")/.." || exit 1
 build=$PWD/build/${VARIANT:=release}
 limit=${TEST_SECONDS:-900}
 top=${TMPDIR:-/tmp}
+# Debian 13 keeps /tmp in memory, and the tests need a disk.
+[ -n "${TMPDIR:-}" ] || [ "$(stat -f -c %T /tmp)" != tmpfs ] || top=/var/tmp
 run=$top/veristore-test.$$
 
 # A new mount namespace keeps a copy of every mount that it sees, and so keeps the daemons
@@ -180,6 +182,23 @@ count()
 	}' "$2"
 }
 
+# Print what test $1 with output $2 has skipped, and why.  A cmocka test prints "skipped: REASON"
+# first, and any other program ends with the reason.
+skips()
+{
+	awk -v test="$1" '
+	/^skipped: / {reason = substr($0, 10)}
+	/^not ok [0-9]+ # SKIP/ {cases[reason] = cases[reason] " " $6; named = 1}
+	/^(not )?ok [0-9]+/ {reason = ""}
+	{last = $0}
+	END {
+		for (reason in cases)
+			print "SKIP " test ": " reason " (" substr(cases[reason], 2) ")"
+		if (!named)
+			print "SKIP " test ": " last
+	}' "$2"
+}
+
 # Print the selected tests whose schedule is $1: slow, alone, or "" for the others.
 scheduled()
 {
@@ -204,11 +223,12 @@ one()
 	secs=$(awk -v a="$began" -v b="$EPOCHREALTIME" 'BEGIN {printf "%.1f", b - a}')
 	[ "$rc" = 124 ] || [ "$rc" = 137 ] && note=" (killed after $limit s)"
 	read -r p f s <<<"$(count "$rc" "$out" "$t")"
+	[ "$s" = 0 ] || skips "$t" "$out" >>"$run/skipped"
 	if [ -n "${CI:-}${VS_GUEST:-}" ] && [ "$s" -gt 0 ]; then
 		note=" ($s skipped, which CI and the guest do not allow)" f=$((f + s)) s=0
 	fi
 	word=PASS
-	[ "$s" -gt 0 ] && [ "$p" = 0 ] && word=SKIP && note=": $(tail -n1 "$out")"
+	[ "$s" -gt 0 ] && [ "$p" = 0 ] && word=SKIP
 	[ "$f" -gt 0 ] && word=FAIL && note="$note exit $rc"
 	{
 		flock 9
@@ -260,6 +280,7 @@ for t in $(scheduled alone); do
 	wait
 done
 
+[ ! -f "$run/skipped" ] || sort "$run/skipped"
 [ ! -f "$run/bad" ] || cat "$run/bad"
 read -r p f s <<<"$(awk '{p += $1; f += $2; s += $3} END {print p + 0, f + 0, s + 0}' "$run/counts")"
 [ "$(wc -l <"$run/counts")" = ${#tests[@]} ] || f=$((f + 1))

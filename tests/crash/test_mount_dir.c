@@ -3,6 +3,7 @@
  * and go, file handles that outlive the daemon, and which times an operation
  * changes (as on ext4).  F92, F98, F99.
  */
+#include "tests/lib/skip.h"
 #include "tests/lib/testfs.h"
 
 #include <dirent.h>
@@ -138,7 +139,8 @@ static void test_handles_outlive_the_daemon(void **state)
 	int mount_id, root, fd;
 
 	(void)state;
-	if (testfs_missing() || geteuid() != 0)
+	skip_unless_root();
+	if (testfs_missing())
 		skip();
 	path_of(path, tfs.mnt, "handle");
 	assert_int_equal(mkdir(path, 0755), 0);

@@ -6,6 +6,7 @@
 #define VS_TESTS_MOUNT_RULES_RUN_H
 
 #include "tests/crash/test_mount_rules_util.h"
+#include "tests/lib/skip.h"
 
 struct rules_case {
 	const char *name;
@@ -65,7 +66,8 @@ static void test_rules(void **state)
 	struct statfs f;
 
 	(void)state;
-	if (testfs_missing() || geteuid() != 0)
+	skip_unless_root();
+	if (testfs_missing())
 		skip();
 	if (statfs(tfs.top, &f) != 0 || f.f_type != EXT4_MAGIC) {
 		print_message("skipped: nothing to compare with, %s is not on ext4\n", tfs.top);

@@ -10,7 +10,7 @@ fi
 # shellcheck source=tests/mount/lib_cluster.sh
 . "$SRC/tests/mount/lib_cluster.sh"
 
-[ -n "${VS_UNSHARED:-}" ] || skip "cannot create a network namespace"
+[ -n "${VS_UNSHARED:-}" ] || skip "creating a network namespace needs root"
 command -v openssl >/dev/null || skip "openssl is not installed"
 ip link set lo up || skip "cannot configure the loopback device"
 for id in 1 2 4; do

@@ -208,6 +208,7 @@ vs_unshare()
 		[ "${1:-}" != --net ] || ip link set lo up || fail "cannot enable loopback"
 		return 0
 	fi
+	[ "$(id -u)" = 0 ] || skip "creating namespaces needs root"
 	unshare -m "$@" true 2>/dev/null || skip "cannot create namespaces"
 	trap - EXIT
 	rm -rf "$T"

@@ -7,6 +7,7 @@
 #include "engine/object/object.h"
 #include "fs/fuse/mount.h"
 #include "tests/lib/rand.h"
+#include "tests/lib/skip.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -447,8 +448,7 @@ static void suid_cleared(void **state)
 
 	(void)state;
 	need_mount();
-	if (getuid())
-		skip();
+	skip_unless_root();
 	write_file("s", "x", 1);
 	assert_int_equal(chown(at("s"), 1000, 1000), 0);
 	assert_int_equal(chmod(at("s"), 06777), 0);
@@ -532,8 +532,7 @@ static void handles_survive(void **state)
 
 	(void)state;
 	need_mount();
-	if (getuid())
-		skip();
+	skip_unless_root();
 	assert_int_equal(mkdir(at("hd"), 0700), 0);
 	write_file("hd/f", "handle", 6);
 	assert_int_equal(name_to_handle_at(AT_FDCWD, at("hd/f"), &fh.h, &id, 0), 0);
