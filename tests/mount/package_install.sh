@@ -45,6 +45,7 @@ make_built install DESTDIR="$T/stage"
 vs_expect 0 '' ls "$T"/stage/{sbin/mount.veristore,usr/local/bin/veristore}
 
 package_install
+vs_expect 0 "+deb$(cut -d. -f1 /etc/debian_version)" dpkg-query -W veristore
 vs_expect 0 '' lintian --fail-on error,warning "$T"/veristore_*.deb
 for type in veristore fuse.veristore; do
 	echo "$DATA $MNT $type defaults,nofail,_netdev,x-systemd.requires-mounts-for=$T 0 0" >/etc/fstab

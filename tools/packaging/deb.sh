@@ -15,12 +15,17 @@ if ! grep -qF "\"$version\"" tools/common/version.h; then
 	exit 1
 fi
 
+# The package depends on this release's libraries.  The suffix sorts as the releases do.
+# shellcheck source=/dev/null
+release=$(. /etc/os-release && echo "${ID/#debian/deb}${VERSION_ID:-${VERSION_CODENAME:-}}" | tr -cd a-z0-9.)
+
 env -i PATH="$PATH" DESTDIR="$root" prefix=/usr helperdir=/sbin unitdir=/lib/systemd/system \
 	bash tools/packaging/install.sh install "$build"
-cp "$source"/{control,changelog} "$work/debian/"
+cp "$source/control" "$work/debian/"
+sed "1s/)/+$release)/" "$source/changelog" >"$work/debian/changelog"
 install -d "$root/DEBIAN" "$root/etc/veristore"
 install -m 755 "$source"/{postinst,prerm,postrm} "$root/DEBIAN/"
-install -m 644 "$source"/{copyright,changelog} "$doc/"
+install -m 644 "$source/copyright" "$work/debian/changelog" "$doc/"
 strip --remove-section=.comment "$root"/usr/bin/*
 gzip -9n "$doc/changelog" "$root"/usr/share/man/*/*
 ln -s veristore.8.gz "$root/usr/share/man/man8/mount.veristore.8.gz"
