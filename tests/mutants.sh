@@ -2,14 +2,14 @@
 # Break the code in one place at a time and see which test notices.
 #
 #   mutants.sh [NAME...]    mutations of tests/mutants.txt (all)
+#   mutants.sh --check      only verify that each mutation applies and compiles
 #
-# Builds a copy of the sources below build/mutants with every mutation in it; the
-# environment variable VS_MUTANT chooses the one that acts.  Prints a line for each:
-# its name, the test that failed, with which seed, and after how long;
-# exit 1 when one was noticed by
-# none, or its text is not in the code any more.  MUTANT_SECONDS (300) is what one
-# test may take; one that does not end has noticed.  SEEDS (60): for the simulated
-# node.  TESTS: these instead of those of the mutation's layer.
+# Builds a copy of the sources in build/mutants with all mutations; VS_MUTANT enables one.
+# Prints for each its name, the test that failed, the seed and the time.  The exit status is 1
+# if a mutation survives or does not apply.
+#
+# Environment: MUTANT_SECONDS (300) for one test, after which it counts as failed; SEEDS (60) for
+# the simulated node; TESTS, to run instead of those of the mutation's layer.
 set -u
 cd "$(dirname "$0")/.." || exit 1
 list=$PWD/tests/mutants.txt
@@ -30,18 +30,20 @@ client='sim/test_fs_client sim/test_fs_client_cache sim/test_fs_group'
 pages='crash/test_mount_pages'
 posix='unit/test_env_posix crash/test_mount_power_loss'
 
-# Copy the sources with all mutations to $dir/src; prints "NAME FILE" for each.
+mapfile -t files < <(grep '^[a-z0-9_/]*\.[ch]$' "$list" | sort -u)
+
+# Write the mutated files to $dir/src.
 mutate()
 {
-	local f
-	# shellcheck disable=SC2013
-	for f in $(grep '^[a-z_/]*\.[ch]$' "$list" | sort -u); do
+	local f status=0
+	for f in "${files[@]}"; do
+		mkdir -p "$dir/src/${f%/*}"
 		awk -v file="$f" '
 		FNR == NR {
 			if (/^#/ || $0 == "") next
 			if (/^- /) old[n] = substr($0, 3)
 			else if (/^\+ /) new[n] = substr($0, 3)
-			else if (/^[a-z_\/]+\.[ch]$/) {if ($0 == file) mine[n] = 1}
+			else if (/^[a-z0-9_\/]+\.[ch]$/) {if ($0 == file) mine[n] = 1}
 			else name[++n] = $1
 			next
 		}
@@ -65,16 +67,9 @@ mutate()
 			print "#include \"../mutant.h\""
 			for (i = 1; i <= last; i++) print line[i]
 			exit bad
-		}' "$list" "$f" >"$dir/new.c" || return 1
+		}' "$list" "$f" >"$dir/new.c" || status=1
 		cmp -s "$dir/new.c" "$dir/src/$f" || cp "$dir/new.c" "$dir/src/$f"
 	done
-}
-
-build()
-{
-	mkdir -p "$dir/src"
-	cp -a -u Makefile engine consensus fs tools tests "$dir/src/"
-	mutate || return 1
 	cat >"$dir/mutant.h" <<-'END'
 		#pragma once
 		#include <stdlib.h>
@@ -87,6 +82,25 @@ build()
 			return n;
 		}
 	END
+	return $status
+}
+
+check()
+{
+	local source=$PWD
+	dir=$(mktemp -d) || return 1
+	trap 'rm -rf "$dir"' EXIT
+	mutate && cd "$dir/src" || return 1
+	# shellcheck disable=SC2046
+	${CC:-gcc} -fsyntax-only -std=c11 -D_GNU_SOURCE -D_FILE_OFFSET_BITS=64 -I. -I"$source" \
+		-Werror=implicit-function-declaration $(pkg-config --cflags fuse3) "${files[@]}"
+}
+
+build()
+{
+	mkdir -p "$dir/src"
+	cp -a -u Makefile engine consensus fs tools tests "$dir/src/"
+	mutate || return 1
 	# shellcheck disable=SC2046,SC2086
 	make -C "$dir/src" -j"$(nproc)" $([[ ${TESTS:-mount} != *mount* ]] || echo programs) \
 		$(printf 'build/release/tests/%s\n' ${TESTS:-$engine $store $consensus $fs $group $client $posix $pages} |
@@ -114,6 +128,13 @@ notice()
 	done
 }
 
+if [ "${1:-}" = --check ]; then
+	check
+	exit
+fi
+for name; do
+	grep -q "^$name " "$list" || { echo "no mutation is named $name" >&2; exit 1; }
+done
 build || exit 1
 mkdir -p "$dir/tmp"
 n=0 done=0 survived=0
@@ -136,6 +157,6 @@ while read -r name file; do
 	printf '%-22s %-40s %4d s\n' "$name" "${by:-NOBODY NOTICES}" $((SECONDS - began))
 	done=$((done + 1))
 	[ -n "$by" ] || survived=$((survived + 1))
-done < <(awk '/^#/ || /^[-+] / || $0 == "" {next} /^[a-z_\/]+\.[ch]$/ {print name, $0; next} {name = $1}' "$list")
+done < <(awk '/^#/ || /^[-+] / || $0 == "" {next} /^[a-z0-9_\/]+\.[ch]$/ {print name, $0; next} {name = $1}' "$list")
 echo "$done mutations, $survived not noticed"
 [ "$survived" = 0 ]

@@ -250,16 +250,19 @@ number()
 	echo "(^|[^A-Za-z0-9])$1([^0-9]|\$)"
 }
 
-# Each invariant "- E3 ..." of a folder's README has code and a test.
+# Each invariant of a layer's README, "- E3 ..." or "| E3 | ...", is named by code and by a test.
 check_invariants()
 {
 	for row in E:engine C:consensus V:fs; do
 		dir=${row#*:}
 		[ -f "$dir/README.md" ] || continue
-		sed -nE "s/^[-*] +\**(${row%%:*}[0-9]+)\b.*/\1/p" "$dir/README.md" | while read -r n; do
+		numbers=$(sed -nE "s/^[-*|] +\**(${row%%:*}[0-9]+)\b.*/\1/p" "$dir/README.md")
+		[ -n "$numbers" ] || echo "$dir/README.md:1: lists no invariant"
+		for n in $numbers; do
 			grep -rqE --include='*.[ch]' "$(number "$n")" "$dir" ||
 				echo "$dir/README.md:1: invariant $n has no assert or comment in code"
-			grep -rqE "$(number "$n")" tests --include='*.[ch]' --include='*.sh' --include='*.txt' ||
+			grep -rqE "$(number "$n")" tests --include='*.[ch]' --include='*.sh' --include='*.txt' \
+				--exclude=tidy.sh --exclude=mutants.txt ||
 				echo "$dir/README.md:1: invariant $n has no test"
 		done
 	done
@@ -269,7 +272,7 @@ check_faults()
 {
 	[ -f "$1" ] || return 0
 	sed -nE 's/^[-*] +(F[0-9]+)\b.*/\1/p' "$1" | while read -r n; do
-		grep -rqE --include='*.[ch]' --include='*.sh' "$(number "$n")" tests ||
+		grep -rqE --include='*.[ch]' --include='*.sh' --exclude=tidy.sh "$(number "$n")" tests ||
 			echo "$1:1: fault $n has no test"
 	done
 }
@@ -347,6 +350,10 @@ selftest()
 		>"$dir/engine/log/long.c"
 	yes '' | head -n $((C_LINES + 1)) >"$dir/engine/log/big.c"
 	seed engine/README.md '- E1 has all' '- E2 has no test' '- E3 has no code'
+	seed fs/README.md '| V1 | is named only by a mutation |'
+	seed fs/ops/inv.c '/* V1 */'
+	seed tests/mutants.txt 'V1'
+	seed consensus/README.md '1. C1 is in an unknown form'
 	seed engine/inv.c '/* E1 E2 */'
 	seed tests/unit/t.c '/* E1 E3 F07 */'
 	seed engine/store/a.c '#include "engine/object/a.h"' '#include "engine/log/log_int.h"'
@@ -389,9 +396,11 @@ selftest()
 	expect 'tools/admin/a.c:2: includes engine/store/state/pin.h, which is a part'
 	expect 'tools/admin:1: folder has more'
 	expect 'invariant E2 has no test'
+	expect 'invariant V1 has no test'
+	expect 'consensus/README.md:1: lists no invariant'
 	expect 'invariant E3 has no assert'
 	expect 'engine/inv.c:1: has no object file'
-	[ "$(grep -vc 'no object file' "$dir/report")" = 29 ] ||
+	[ "$(grep -vc 'no object file' "$dir/report")" = 31 ] ||
 		{ echo 'selftest: too much reported:'; cat "$dir/report"; exit 1; }
 	TIDY_ROOT=$dir sh "$self" faults "$dir/faults.md" >"$dir/report"
 	expect 'fault F08 has no test'

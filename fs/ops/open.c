@@ -134,7 +134,7 @@ enum vs_err vfs_open_existing(struct fs *fs, struct vfs_call *c, uint64_t dir, s
 	return vfs_open(fs, c, out->id, open_flags, h);
 }
 
-/* The last handle of the claimed inode is gone. */
+/* The last handle of the claimed inode is gone: a pending object is committed or removed (V3). */
 static void release_last(struct fs *fs, struct inode *i)
 {
 	const struct draft *d;

@@ -195,6 +195,7 @@ static void step(struct play *p)
 		do_remount(p);
 }
 
+/* V6: a file that shrinks and grows again shows zeros, before and after a commit. */
 static void files_against_arrays(void **state)
 {
 	static struct play p;
@@ -252,7 +253,7 @@ static void expect_file(struct world *w, uint64_t id, uint8_t byte, size_t len)
 	vfs_release(w->fs, h);
 }
 
-/* P2, F74: from open with O_TRUNC to close the old file, then the new one, whatever its size. */
+/* P2, V2, F74: a crash between O_TRUNC and close leaves the old file, whatever its size. */
 static void replacement_is_atomic(void **state)
 {
 	static const size_t sizes[] = {10, 3000, 70000, 300000};
@@ -307,6 +308,52 @@ static void reader_during_replacement(void **state)
 	vfs_release(w.fs, r);
 	expect_text(&w, id, "newer");
 	world_free(&w);
+}
+
+static struct {
+	struct world w;
+	struct keyspace *keys;
+	uint64_t id;
+} race;
+
+/* A reader has the record and asks for the extents.  Replace the file first, once. */
+static enum vs_err scan_after_replacement(void *self, const struct key *prefix,
+					  const struct key *first, keyspace_scan_fn each, void *arg)
+{
+	struct vfs_handle *h;
+
+	if (race.w.fs->keys != race.keys && *(const uint8_t *)key_bytes(prefix).p == KEY_EXTENT) {
+		race.w.fs->keys = race.keys;
+		h = open_id(&race.w, race.id, VFS_OPEN_WRITE | VFS_OPEN_TRUNC);
+		fill_file(&race.w, h, 'n', CHUNK);
+		close_handle(&race.w, h);
+	}
+	return race.keys->ops->scan(self, prefix, first, each, arg);
+}
+
+/* V7: the dropped content would read as a hole. */
+static void replacement_during_a_read(void **state)
+{
+	static struct keyspace_ops ops;
+	static struct keyspace keys;
+	struct vfs_handle *h;
+
+	(void)state;
+	world_new(&race.w, 3);
+	race.w.stepped = true;
+	world_remount(&race.w);
+	h = create(&race.w, ROOT, "f");
+	race.id = vfs_handle_id(h);
+	fill_file(&race.w, h, 'o', CHUNK);
+	close_handle(&race.w, h);
+
+	race.keys = race.w.fs->keys;
+	ops = *race.keys->ops;
+	ops.scan = scan_after_replacement;
+	keys = (struct keyspace){&ops, race.keys->self};
+	race.w.fs->keys = &keys;
+	expect_file(&race.w, race.id, 'n', CHUNK);
+	world_free(&race.w);
 }
 
 /* Appending handles do not overwrite each other, wherever the kernel thinks the end is. */
@@ -550,6 +597,7 @@ int main(void)
 		cmocka_unit_test(files_against_arrays),
 		cmocka_unit_test(replacement_is_atomic),
 		cmocka_unit_test(reader_during_replacement),
+		cmocka_unit_test(replacement_during_a_read),
 		cmocka_unit_test(appends_join),
 		cmocka_unit_test(full_disk),
 		cmocka_unit_test(errors_told_once),

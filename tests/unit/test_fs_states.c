@@ -60,6 +60,25 @@ static void a_commit_ends_pending(void **state)
 	close_handle(&w, log);
 }
 
+/* V3: nothing could commit or remove the object after its inode has gone. */
+static void the_last_release_ends_pending(void **state)
+{
+	struct vfs_handle *creator = create(&w, OBJECT_ROOT, "file");
+	uint64_t id = vfs_handle_id(creator);
+	struct vfs_handle *reader = open_id(&w, id, 0);
+	struct object_raw raw;
+	struct object o;
+
+	(void)state;
+	vfs_release(w.fs, creator);
+	OK(record_get(w.fs, id, &raw, &o));
+	assert_int_equal(o.session, w.fs->session);
+	assert_int_equal(reader->inode->name, NAME_PENDING);
+	vfs_release(w.fs, reader);
+	OK(record_get(w.fs, id, &raw, &o));
+	assert_int_equal(o.session, 0);
+}
+
 static void a_link_ends_temporary(void **state)
 {
 	struct vfs_handle *h;
@@ -197,13 +216,11 @@ static void the_next_write_reports_dropped_appends(void **state)
 int main(void)
 {
 #define T(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
-	const struct CMUnitTest tests[] = {T(a_commit_ends_pending),
-					   T(a_link_ends_temporary),
-					   T(a_replaced_file_is_kept),
-					   T(a_truncation_replaces_a_shadow),
-					   T(without_a_shadow_it_goes_in_steps),
-					   T(a_lost_draft_begins_again),
-					   T(the_next_write_reports_dropped_appends)};
+	const struct CMUnitTest tests[] = {
+		T(a_commit_ends_pending),          T(the_last_release_ends_pending),
+		T(a_link_ends_temporary),          T(a_replaced_file_is_kept),
+		T(a_truncation_replaces_a_shadow), T(without_a_shadow_it_goes_in_steps),
+		T(a_lost_draft_begins_again),      T(the_next_write_reports_dropped_appends)};
 #undef T
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

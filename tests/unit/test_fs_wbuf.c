@@ -90,6 +90,7 @@ static void compare(const struct wbuf *w, const struct model *m)
 	}
 }
 
+/* V1: each comparison with the array also checks the pieces. */
 static void against_array(void **state)
 {
 	static struct model m;
