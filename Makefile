@@ -207,14 +207,29 @@ bench-s3: programs ## compare the tier with rclone and s3fs; as root
 bench-endpoint: programs $(S3_LOAD) ## compare the S3 endpoint with minio and garage from PATH; as root
 	@VS_BIN=$(CURDIR)/$(B) bash tests/s3/bench_endpoint.sh
 
+.PHONY: unit-tests test-unit test-debian test-arm64 release-check mutants-apply deps-check
+SHORT_UNITS := $(patsubst tests/%.c,%,$(shell grep -L 'test-suite: long' tests/unit/test_*.c))
+unit-tests: programs $(SHORT_UNITS:%=$(B)/tests/%) $(FUZZERS)
+test-unit: unit-tests ## the short unit tests and the fuzz corpora
+	@VARIANT=$(VARIANT) bash tests/run.sh $(SHORT_UNITS) fuzz
+
+test-debian: ## make run, test and deb in a fresh Debian 13, or RELEASE=bookworm; as root
+	@bash tests/platform/debian.sh $(or $(RELEASE),trixie)
+test-arm64: ## cross-build, and open the format fixtures under qemu-user; as root
+	+@bash tests/platform/arm64.sh
+
+STEPS := test test-long test-guest test-s3 check test-systemd test-debian test-arm64 mutants
+release-check: ## every suite, for hours; STEPS="target..." selects; as root
+	@failed=; for step in $(STEPS); do CI=true $(MAKE) $$step || failed="$$failed $$step"; done; \
+	[ -z "$$failed" ] || { echo "release-check: failed:$$failed"; exit 1; }
+	@echo 'release-check: passed: $(STEPS)'
+
 # These have one thread, and would take minutes under the thread sanitizer.
 ONE_THREAD := unit/test_tree unit/test_log_crash
 THREADED := $(filter-out $(ONE_THREAD),$(patsubst tests/%.c,%,$(wildcard tests/unit/test_*.c)))
 
-check: ## tests under sanitizers, and every linter
-	@sh tests/deps.sh mount
-	@sh tests/deps.sh check
-	$(MAKE) tidy
+check: deps-check ## tests under sanitizers, and every linter
+	$(MAKE) tidy mutants-apply
 	$(MAKE) lint
 	$(MAKE) VARIANT=asan tests
 	VARIANT=asan bash tests/run.sh unit crash sim fuzz
@@ -230,10 +245,14 @@ LINT_EXEMPT := $(shell grep ^t tests/lint-exempt.txt)
 SCRIPTS := .ci/run $(wildcard tests/*.sh tests/*/*.sh tests/*/*.py tools/*.sh tools/*/*.sh tools/packaging/debian/p*) \
 	tools/packaging/mount.veristore
 FILES ?= $(ALL_SRC) $(filter-out $(LINT_EXEMPT),$(SCRIPTS))
+# Without that commit, as in a shallow clone, the pattern % keeps every file.
+ifdef SINCE
+FILES := $(filter $(shell git diff --name-only $(SINCE) -- && git ls-files -o --exclude-standard || echo %),$(FILES))
+endif
 CPPCHECK := cppcheck -q -j$$(nproc) --error-exitcode=1 --std=c11 --enable=warning,portability,performance \
 	--inline-suppr --library=posix --suppress=missingIncludeSystem --suppress=readdirCalled \
 	--suppress=ctunullpointer --cppcheck-build-dir=build/lint -D_GNU_SOURCE -D__GNUC__ -I.
-lint: $(FILES:%=build/lint/%.ok) ## formatter and static analysers; FILES="path..." selects
+lint: $(FILES:%=build/lint/%.ok) ## formatter and static analysers; FILES="path..." or SINCE=commit selects
 	$(if $(filter %.c,$(FILES)),$(call show,LINT,cppcheck)$(CPPCHECK) $(filter %.c,$(FILES)))
 build/lint/%.c.ok: %.c .clang-format .clang-tidy tests/lint-exempt.txt
 	@mkdir -p $(@D)
@@ -263,6 +282,8 @@ torture: deps programs $(TORTURE_PROG) ## shared files and faults against ext4; 
 
 mutants: build/deps.mk ## mutation testing; ONLY="name..."
 	@bash tests/mutants.sh $(ONLY)
+mutants-apply: ## check that every mutation applies and compiles
+	@CC='$(CC)' bash tests/mutants.sh --check
 
 fuzz: ## libFuzzer on every parser, FUZZ_SECONDS each
 	@sh tests/deps.sh check
@@ -295,6 +316,8 @@ deb: programs ## build a Debian package in build/
 
 deps: build/deps.mk ## install the Debian packages that are missing
 	@sh tests/deps.sh mount
+deps-check: deps
+	@sh tests/deps.sh check
 
 format: ## clang-format every file in place
 	clang-format -i $(ALL_SRC)
@@ -307,5 +330,5 @@ clean: ## remove build/
 	rm -rf build
 
 help: ## this list
-	@awk -F':.*## ' '/^[a-z0-9-]+:.*## / {printf "  make %-12s %s\n", $$1, $$2}' Makefile
+	@awk -F':.*## ' '/^[a-z0-9-]+:.*## / {printf "  make %-14s %s\n", $$1, $$2}' Makefile
 	@echo '  VARIANT=release|asan|tsan|coverage|fuzz, CFLAGS, prefix, DESTDIR'
