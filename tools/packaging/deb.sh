@@ -19,7 +19,11 @@ fi
 # shellcheck source=/dev/null
 release=$(. /etc/os-release && echo "${ID/#debian/deb}${VERSION_ID:-${VERSION_CODENAME:-}}" | tr -cd a-z0-9.)
 
-env -i PATH="$PATH" DESTDIR="$root" prefix=/usr helperdir=/sbin unitdir=/lib/systemd/system \
+# Debian 13 forbids packages to use /lib and /sbin.  Follow the system's own packages.
+base=
+! dpkg-query -S /usr/bin/bash >/dev/null 2>&1 || base=/usr
+
+env -i PATH="$PATH" DESTDIR="$root" prefix=/usr helperdir="$base/sbin" unitdir="$base/lib/systemd/system" \
 	bash tools/packaging/install.sh install "$build"
 cp "$source/control" "$work/debian/"
 sed "1s/)/+$release)/" "$source/changelog" >"$work/debian/changelog"
@@ -31,7 +35,7 @@ gzip -9n "$doc/changelog" "$root"/usr/share/man/*/*
 ln -s veristore.8.gz "$root/usr/share/man/man8/mount.veristore.8.gz"
 
 cd "$work"
-(cd "$root" && find lib sbin usr -type f -print0 | sort -z | xargs -0 md5sum >DEBIAN/md5sums)
+(cd "$root" && find . -path ./DEBIAN -prune -o -type f -printf '%P\0' | sort -z | xargs -0 md5sum >DEBIAN/md5sums)
 dpkg-shlibdeps "$root"/usr/bin/*
 dpkg-gencontrol -P"$root"
 dpkg-deb --root-owner-group --build "$root" "$output"
