@@ -200,6 +200,8 @@ enum vs_err mount_new(const struct mount_config *config, char *text, size_t cap,
 	m->glue.max_read = max_read ? (uint32_t)strtoul(max_read, NULL, 10) : 0;
 	log_to(text, cap);
 	err = make_session(m, config);
+	if (!err && cap) /* libfuse logs nothing in this case */
+		snprintf(text, cap, "fusermount3 failed; it gives the reason on standard error");
 	if (!err && fuse_session_mount(m->se, m->mountpoint))
 		err = VS_ERR_IO_OPEN;
 	log_to(NULL, 0);
