@@ -166,8 +166,8 @@ count()
 {
 	awk -v rc="$1" -v tap="$(case $3 in unit/* | crash/* | sim/*) echo 1 ;; esac)" '
 	tap && /^1\.\.[0-9]+$/ {plan += substr($0, 4)}
+	tap && /^(not )?ok [0-9]+ # SKIP/ {s++; next} # the form depends on the version of cmocka
 	tap && /^ok [0-9]+/ {p++}
-	tap && /^not ok [0-9]+ # SKIP/ {s++; next}
 	tap && /^not ok [0-9]+/ {f++}
 	END {
 		if (rc == 77 && !f && !p)
@@ -188,7 +188,7 @@ skips()
 {
 	awk -v test="$1" '
 	/^skipped: / {reason = substr($0, 10)}
-	/^not ok [0-9]+ # SKIP/ {cases[reason] = cases[reason] " " $6; named = 1}
+	/^(not )?ok [0-9]+ # SKIP/ {cases[reason] = cases[reason] " " $NF; named = 1}
 	/^(not )?ok [0-9]+/ {reason = ""}
 	{last = $0}
 	END {

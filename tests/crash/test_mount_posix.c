@@ -10,6 +10,7 @@
  * VS_SEED_FIRST: the first seed (1).  VS_CASE: a pattern of tests to run.
  * VS_TRACE=1 prints every call; 2 also compares the trees after each.
  */
+#include "tests/lib/skip.h"
 #include "tests/lib/syscalls.h"
 #include "tests/lib/testcluster.h"
 
@@ -314,11 +315,12 @@ static void start(uint32_t nodes)
 
 	memset(mount_side.fd, -1, sizeof mount_side.fd);
 	memset(plain_side.fd, -1, sizeof plain_side.fd);
+	skip_unless_root(); /* the trees are read and removed whatever their modes */
 	if (testfs_missing()) {
 		print_message("skipped: %s\n", testfs_missing());
 		skip();
 	}
-	assert_true(testcluster_init(&cluster, nodes, geteuid() ? "chunk=64K" : "chunk=64K,dev"));
+	assert_true(testcluster_init(&cluster, nodes, "chunk=64K,dev"));
 	if (statfs(cluster.node[0].top, &sfs) || sfs.f_type != EXT4_MAGIC) {
 		print_message("skipped: %s is not on ext4\n", cluster.node[0].top);
 		skip();

@@ -95,6 +95,8 @@ static void test_rules(void **state)
 static int setup(void **state)
 {
 	(void)state;
+	if (geteuid())
+		return 0;
 	if (testfs_missing()) {
 		print_message("skipped: %s\n", testfs_missing());
 		return 0;

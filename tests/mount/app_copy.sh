@@ -18,7 +18,7 @@ ln -s ../f4097 "$tree/a/b/soft"
 ln -s /nowhere/at/all "$tree/a/dangling"
 mkfifo "$tree/a/fifo"
 chmod 4755 "$tree/a/f1" && chmod 1777 "$tree/empty" && chmod 2750 "$tree/a/b"
-chmod 000 "$tree/a/f0"
+[ "$(id -u)" != 0 ] || chmod 000 "$tree/a/f0" # only root can copy it
 touch -d '1999-12-31 23:59:59.123456789' "$tree/a/f2048"
 touch -d '2100-01-01' "$tree/a/f2049"
 touch -hd '1970-01-01 00:00:01' "$tree/a/dangling"

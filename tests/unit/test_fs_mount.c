@@ -20,7 +20,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/mman.h>
-#include <sys/mount.h>
 #include <sys/stat.h>
 #include <sys/wait.h>
 #include <sys/xattr.h>
@@ -80,7 +79,7 @@ static int serve(int ready_fd)
 	pthread_sigmask(SIG_BLOCK, &set, NULL);
 	if (env_posix_open(data, true, &sc.env) || store_open(&sc, &report, &rc.store))
 		return 1;
-	if (object_format(store_keyspace(rc.store), 0, 0, 0755) ||
+	if (object_format(store_keyspace(rc.store), geteuid(), getegid(), 0755) ||
 	    object_sweep_sessions(store_keyspace(rc.store), 0) || replica_open(&rc, &fc.replica) ||
 	    fs_new(&fc, &mc.fs))
 		return 2;
@@ -135,12 +134,27 @@ static int down(void)
 	return WIFEXITED(status) ? WEXITSTATUS(status) : 200;
 }
 
+static bool succeeds(char *const argv[])
+{
+	int status;
+	pid_t pid;
+
+	return !posix_spawnp(&pid, argv[0], NULL, NULL, argv, environ) &&
+	       waitpid(pid, &status, 0) == pid && !status;
+}
+
+/* Unlike umount2, this works for an ordinary user. */
+static bool detach(void)
+{
+	return succeeds((char *[]){"fusermount3", "-uzq", mnt, NULL});
+}
+
 static void crash(void)
 {
 	kill(server, SIGKILL);
 	waitpid(server, NULL, 0);
 	server = 0;
-	umount2(mnt, MNT_DETACH);
+	assert_true(detach());
 	assert_true(up());
 }
 
@@ -198,16 +212,14 @@ static int group_setup(void **state)
 static int group_teardown(void **state)
 {
 	char *argv[] = {"rm", "-rf", "--one-file-system", top, NULL};
-	int rc = 0, status = 0;
-	pid_t pid;
+	int rc = 0;
 
 	(void)state;
 	if (server)
 		rc = down();
 	if (*mnt)
-		umount2(mnt, MNT_DETACH);
-	if (*data && (posix_spawnp(&pid, argv[0], NULL, NULL, argv, environ) ||
-		      waitpid(pid, &status, 0) < 0 || status))
+		(void)detach();
+	if (*data && !succeeds(argv))
 		return 1;
 	if (rc)
 		fprintf(stderr, "the server ended with %d\n", rc);
