@@ -64,8 +64,10 @@ case $1 in
 create) create "$3" ;;
 run)
 	[ -e "$root/etc/sudoers.d/user" ] && [ "$root" != / ] || die "$root was not made by 'root.sh create'"
+	exec 9<"$root"
+	flock -n 9 || die "$root is in use"
 	copy_sources "$3"
-	unshare --mount --pid --fork --kill-child --propagation private bash "$self" enter "$root" "${@:3}"
+	unshare --mount --pid --fork --kill-child --propagation private bash "$self" enter "$root" "${@:3}" 9<&-
 	;;
 enter)
 	[ $$ = 1 ] || die "'enter' is a step of 'run'"
