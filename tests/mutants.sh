@@ -142,7 +142,7 @@ while read -r name file; do
 	n=$((n + 1))
 	[ $# = 0 ] || [[ " $* " == *" $name "* ]] || continue
 	case $file:$name in
-	*:group-* | *:lease-*) tests=$group ;;
+	*:group-* | *:lease-* | *:rename-*) tests=$group ;;
 	*:client-*) tests=$client ;;
 	*:pages-*) tests=$pages ;;
 	*:edge-*) tests=$store ;;
