@@ -218,7 +218,7 @@ test-debian: ## make run, test and deb in a fresh Debian 13, or RELEASE=bookworm
 test-arm64: ## cross-build, and open the format fixtures under qemu-user; as root
 	+@bash tests/platform/arm64.sh
 
-STEPS := test test-long test-guest test-s3 check test-systemd test-debian test-arm64 mutants
+STEPS := test test-long test-guest test-s3 check test-systemd test-debian test-arm64 torture mutants
 release-check: ## every suite, for hours; STEPS="target..." selects; as root
 	@failed=; for step in $(STEPS); do CI=true $(MAKE) $$step || failed="$$failed $$step"; done; \
 	[ -z "$$failed" ] || { echo "release-check: failed:$$failed"; exit 1; }
