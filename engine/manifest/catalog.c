@@ -160,9 +160,3 @@ void catalog_expire(struct catalog *c, uint64_t number, uint64_t time_s, uint64_
 		    (e->number < number || (e->time_s < time_s && e->number < spared)))
 			e->state = BACKUP_EXPIRED;
 }
-
-void catalog_remove_expired(struct catalog *c)
-{
-	while (catalog_count(c, BACKUP_EXPIRED))
-		remove_first_expired(c);
-}

@@ -3,7 +3,7 @@
  *
  * Each call is one attempt, and blocks.  Errors, with a sentence in why:
  *   VS_ERR_TIER_DOWN     a later attempt may succeed; this one may have taken effect
- *   VS_ERR_TIER_REFUSED  credentials, bucket or endpoint are wrong
+ *   VS_ERR_TIER_REFUSED  credentials, bucket or endpoint are wrong, or the object is protected
  *
  * Thread rule: thread-safe, except close.
  */
@@ -18,6 +18,7 @@
 #define OBJSTORE_WHY_MAX 200u
 #define OBJSTORE_URL_MAX 512u
 #define OBJSTORE_TOKEN_MAX 2048u
+#define OBJSTORE_BULK_BYTES 1024u /* smaller transfers are markers and probes */
 
 /* Strings; without credentials, since this is replicated. */
 struct objstore_address {
@@ -38,7 +39,8 @@ struct objstore {
 	/* *confirmed: the server is known to have compared what it stored with a checksum. */
 	enum vs_err (*put)(struct objstore *o, const char *name, struct bytes data, bool *confirmed,
 			   char *why);
-	/* Exactly len bytes.  VS_ERR_NOENT: the object is missing or too short. */
+	/* Exactly len bytes.  VS_ERR_NOENT: the server says that the object is missing or too
+	 * short. */
 	enum vs_err (*get)(struct objstore *o, const char *name, uint32_t off, void *buf,
 			   uint32_t len, char *why);
 	/* A missing object is no error. */
@@ -48,9 +50,11 @@ struct objstore {
 	void (*close)(struct objstore *o);
 	/* An upload has shown that the bucket keeps deleted objects as old versions. */
 	atomic_bool versioned;
+	/* The bytes of bulk transfers, counted while they are under way. */
+	_Atomic uint64_t sent, received;
 };
 
-/* Sends nothing yet.  Requests end after timeout_ms without progress, or once *stop is set. */
+/* Sends nothing yet.  A request ends within timeout_ms of silence, or once *stop is set. */
 typedef enum vs_err objstore_open_fn(void *arg, const struct objstore_address *address,
 				     uint32_t timeout_ms, const atomic_bool *stop,
 				     struct objstore **out);

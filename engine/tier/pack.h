@@ -23,6 +23,7 @@
  *   'Y' 'q' kind64          u64 number of a backup: a request to the leader
  *   'Y' 'r' nonce64         u64 number from which on no backup names that garbage pack
  *   'Y' 'f' node64          u64 the leader's request for a successor (node 0), or an answer
+ *   'Y' 'p' 0               u64 that changes while a slow upload makes progress
  *   'Y' 'g' 0               u64 grace period in seconds
  *   'Y' 'n' node64          u64 stamp of that node's data directory
  *
@@ -57,6 +58,7 @@ enum tier_record {
 	TIER_KEY = 'k',
 	TIER_MARKER = 'm',
 	TIER_STAMP = 'n',
+	TIER_PROGRESS = 'p',
 	TIER_REQUEST = 'q',
 	TIER_KEPT = 'r',
 	TIER_STATE = 's',

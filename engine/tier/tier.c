@@ -56,12 +56,16 @@ static enum vs_err hold_for_pins(struct tier *t, const struct tier_state *st)
 /* Keep the health of an idle node up to date, and answer the marker of a copy. */
 static void probe(struct tier *t, const struct tier_state *st)
 {
+	const bool troubled = bucket_failing(t, NULL) || bucket_refuses_objects(t, NULL);
 	bool changed = false;
 
-	if (t->probed_ms && tier_now_ms() - t->probed_ms <
-				    (bucket_failing(t, NULL) ? PROBE_FAILING_MS : TIER_PROBE_MS))
+	if (t->probed_ms &&
+	    tier_now_ms() - t->probed_ms < (troubled ? PROBE_FAILING_MS : TIER_PROBE_MS))
 		return;
-	(void)!tier_probe(t, st, &changed);
+	if (!tier_probe(t, st, &changed))
+		bucket_recheck(t);
+	if (changed)
+		t->collector.unmarked_ns = 0;
 	t->collector.fenced &= !changed;
 	t->probed_ms = tier_now_ms();
 }
@@ -126,8 +130,8 @@ enum vs_err tier_step_bucket(struct tier *t, bool *more)
 		return err ? err : lead(t, &st, more);
 	t->collector = (struct tier_collector){.phase = COLLECT_IDLE};
 	err = keyless ? VS_OK : tier_handover_answer(t, &st); /* E46 */
-	(void)bucket_note(t, TIER_WRITING, VS_OK, "");
-	(void)bucket_note(t, TIER_DELETING, VS_OK, "");
+	tier_upload_forget(t);
+	bucket_resign(t);
 	return err;
 }
 
@@ -145,6 +149,8 @@ enum vs_err tier_step_cache(struct tier *t, bool *more)
 	/* Not in the bucket step, which may hang in a request. */
 	if (!err && st.mode == TIER_ACTIVE)
 		err = tier_handover_ask(t, &st);
+	if (!err && st.mode == TIER_ACTIVE)
+		err = tier_cache_watch_uploads(t);
 	return err ? err : tier_damage_log_files(t);
 }
 
@@ -294,6 +300,7 @@ void tier_close(struct tier *t)
 	(void)!store_set_tier(t->store, NULL, NULL);
 	if (t->downloads)
 		downloads_free(t->downloads);
+	tier_upload_forget(t);
 	tier_cache_free(t->cache);
 	bucket_free(t->bucket);
 	tier_damage_free(t->damage);
@@ -321,6 +328,8 @@ void tier_status(struct tier *t, struct tier_status *out)
 	if (out->state.mode == TIER_NONE)
 		return;
 	out->writable = out->state.mode == TIER_ACTIVE && !*out->error && !tier_stalled(t);
+	if (!*out->error)
+		(void)bucket_refuses_objects(t, out->error);
 	out->versioned = bucket_is_versioned(t);
 	out->copy = tier_is_copy(t);
 	out->grace_s = tier_grace_s(t);

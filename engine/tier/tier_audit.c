@@ -73,9 +73,13 @@ enum vs_err tier_backup_verify(struct tier *t, const struct tier_state *st,
 	struct verification v = {t, {.tier = st->id}, read_back};
 	enum vs_err err = tier_inventory(t, &v.inventory);
 
-	for (uint32_t i = 0; !err && i < c->count; i++)
+	for (uint32_t i = 0; !err && i < c->count; i++) {
 		if (c->entry[i].state == BACKUP_COMPLETE)
 			err = verify_backup(&v, &c->entry[i]);
+		/* Health names that object.  A scrub must not call it verified. */
+		if (err == VS_ERR_TIER_REFUSED && !read_back)
+			err = VS_OK;
+	}
 	if (!err)
 		*superseded = is_superseded(&v.inventory, c);
 	inventory_fini(&v.inventory);

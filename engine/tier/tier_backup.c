@@ -90,12 +90,14 @@ static enum vs_err sweep(struct tier *t, const struct tier_state *st, struct cat
 	struct catalog planned;
 	enum vs_err err = tier_backup_plan(t, st, c, &planned);
 
-	if (err || !c->count || (t->backups.swept && !catalog_count(&planned, BACKUP_EXPIRED)))
+	if (err || (!c->count && !t->backups.leftover) ||
+	    (t->backups.swept && !catalog_count(&planned, BACKUP_EXPIRED)))
 		return err;
 	err = check_owner(t, st);
 	if (!err)
 		err = tier_backup_sweep(t, st, c, &planned);
 	t->backups.swept = !err;
+	t->backups.leftover = err != VS_OK;
 	return err;
 }
 
@@ -126,7 +128,7 @@ enum vs_err tier_step_backup(struct tier *t, bool *more)
 		return err;
 	}
 	/* A fence comes after the check for a copied directory. */
-	if (t->marked_epoch != st.epoch || !st.epoch)
+	if (t->begun_epoch != st.epoch || !st.epoch)
 		return VS_OK;
 	err = tier_catalog_get(t->store, NULL, &c);
 	if (err)
@@ -135,7 +137,7 @@ enum vs_err tier_step_backup(struct tier *t, bool *more)
 		err = rest_after(t, verify(t, &st, &c), &b->verify_ns);
 	if (err)
 		return err;
-	if (st.mode == TIER_ACTIVE &&
+	if (st.mode == TIER_ACTIVE && t->marked_epoch == st.epoch &&
 	    (is_requested(t, &c) || (now_ns >= b->write_ns && is_scheduled(t, &st, &c)))) {
 		err = back_up(t, &st, &c);
 		if (err && is_requested(t, &c))

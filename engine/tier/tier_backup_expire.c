@@ -43,18 +43,35 @@ static bool is_kept(const struct catalog *c, const struct backup_id *id)
 	return false;
 }
 
-static enum vs_err remove_manifests(struct tier *t, const struct inventory *v,
-				    const struct catalog *c)
+/* A refusal concerns that object only, and sets *refused. */
+static enum vs_err remove_object(struct tier *t, const char *name, bool *refused)
+{
+	enum vs_err err = bucket_remove(t, name);
+
+	*refused |= err == VS_ERR_TIER_REFUSED;
+	return err == VS_ERR_TIER_REFUSED ? VS_OK : err;
+}
+
+/* Leaves in *v the manifests that remain. */
+static enum vs_err remove_manifests(struct tier *t, struct inventory *v, const struct catalog *c,
+				    bool *refused)
 {
 	enum vs_err err = VS_OK;
+	size_t left = 0;
 
 	for (size_t i = 0; !err && i < v->backup_count; i++) {
 		char name[MANIFEST_NAME_MAX];
+		bool remains = is_kept(c, &v->backup[i].id);
 
 		manifest_name(&v->backup[i].id, name);
-		if (!is_kept(c, &v->backup[i].id))
-			err = bucket_remove(t, name);
+		if (!remains) {
+			err = remove_object(t, name, &remains);
+			*refused |= remains;
+		}
+		if (remains)
+			v->backup[left++] = v->backup[i];
 	}
+	v->backup_count = left;
 	return err;
 }
 
@@ -73,22 +90,28 @@ static enum vs_err mark_parts(struct tier *t, struct inventory *v, const struct 
 	return err;
 }
 
-static enum vs_err remove_parts(struct tier *t, struct inventory *v, const struct catalog *c)
+static enum vs_err remove_parts(struct tier *t, struct inventory *v, const struct catalog *c,
+				bool *refused)
 {
 	enum vs_err err = VS_OK;
 
 	for (uint32_t i = 0; !err && i < c->count; i++)
 		if (catalog_is_kept(&c->entry[i]))
 			err = mark_parts(t, v, &c->entry[i]);
+	for (size_t i = 0; !err && i < v->backup_count; i++)
+		if (!is_kept(c, &v->backup[i].id))
+			err = mark_parts(t, v,
+					 &(struct catalog_entry){.nonce = v->backup[i].id.nonce});
+	*refused |= err == VS_ERR_TIER_REFUSED;
 	/* Any part may belong to a manifest that cannot be read, until its backup expires. */
-	if (tier_manifest_is_unusable(err))
+	if (tier_manifest_is_unusable(err) || err == VS_ERR_TIER_REFUSED)
 		return VS_OK;
 	for (size_t i = 0; !err && i < v->part_count; i++) {
 		char name[MANIFEST_NAME_MAX];
 
 		manifest_part_name(v->tier, v->part[i].nonce, name);
 		if (!v->part[i].used)
-			err = t->read_only ? VS_ERR_COND : bucket_remove(t, name);
+			err = t->read_only ? VS_ERR_COND : remove_object(t, name, refused);
 	}
 	return err;
 }
@@ -97,18 +120,22 @@ enum vs_err tier_backup_sweep(struct tier *t, const struct tier_state *st, struc
 			      struct catalog *planned)
 {
 	struct inventory v = {.tier = st->id};
+	bool refused = false;
 	enum vs_err err = tier_inventory(t, &v);
 
 	vs_assert(!catalog_count(planned, BACKUP_RUNNING));
 	if (!err)
 		err = tier_catalog_change(t, c, planned);
 	if (!err)
-		err = remove_manifests(t, &v, c);
+		err = remove_manifests(t, &v, c, &refused);
 	if (!err)
-		err = remove_parts(t, &v, c);
+		err = remove_parts(t, &v, c, &refused);
+	planned->count = 0;
+	for (const struct catalog_entry *e = c->entry; e < c->entry + c->count; e++)
+		if (e->state != BACKUP_EXPIRED || inventory_backup(&v, e->nonce))
+			planned->entry[planned->count++] = *e;
 	inventory_fini(&v);
-	if (err || !catalog_count(c, BACKUP_EXPIRED))
-		return err;
-	catalog_remove_expired(planned);
-	return tier_catalog_change(t, c, planned);
+	if (!err && planned->count < c->count)
+		err = tier_catalog_change(t, c, planned);
+	return !err && refused ? VS_ERR_TIER_REFUSED : err;
 }

@@ -37,7 +37,7 @@ static enum vs_err load_base(struct backup *b, const struct catalog *c)
 		manifest_fini(&b->base);
 	else
 		qsort(b->base.part, b->base.count, sizeof *b->base.part, by_digest);
-	return tier_manifest_is_unusable(err) ? VS_OK : err;
+	return tier_manifest_is_unusable(err) || err == VS_ERR_TIER_REFUSED ? VS_OK : err;
 }
 
 /* The part with the same content, if the bucket still has it. */

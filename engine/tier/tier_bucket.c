@@ -1,4 +1,5 @@
 /* Requests to the bucket: retries, verification of uploads, and the record of failures. */
+#include "engine/bucket/refusals.h"
 #include "engine/tier/tier_int.h"
 
 #include <inttypes.h>
@@ -10,6 +11,7 @@
 #define BACKOFF_MS 25u
 #define BACKOFF_DOUBLINGS 6u
 #define VERIFY_BYTES (1u << 20)
+#define UNVERIFIED_MAX 8u
 
 struct failure {
 	uint32_t count; /* in a row */
@@ -22,12 +24,23 @@ struct client {
 	struct objstore *objstore;
 };
 
+/* An upload that the server has accepted. */
+struct receipt {
+	uint64_t name_hash; /* 0: none */
+	bool confirmed;
+};
+
 struct tier_bucket {
-	atomic_bool versioned; /* as in struct objstore */
+	atomic_bool versioned;     /* as in struct objstore */
+	atomic_bool upload_failed; /* the last one of bulk data, after all its attempts */
+	_Atomic uint64_t verified_bytes;
 	_Atomic uint64_t requests, failures, uploaded_bytes, downloaded_bytes;
 	struct mutex mutex;
 	struct client *client GUARDED_BY(mutex);
 	struct failure failure[TIER_ACTIVITIES] GUARDED_BY(mutex);
+	struct refusals unreadable GUARDED_BY(mutex), undeletable GUARDED_BY(mutex);
+	struct receipt unverified[UNVERIFIED_MAX] GUARDED_BY(mutex);
+	uint32_t unverified_count GUARDED_BY(mutex);
 };
 
 struct tier_bucket *bucket_new(void)
@@ -123,6 +136,84 @@ bool bucket_failing(struct tier *t, char *why)
 	return failing;
 }
 
+uint64_t bucket_upload_progress(struct tier *t)
+{
+	struct tier_bucket *b = t->bucket;
+	uint64_t bytes = 0;
+
+	mutex_lock(&b->mutex);
+	if (b->client && !b->upload_failed)
+		bytes = b->client->objstore->sent + b->verified_bytes;
+	mutex_unlock(&b->mutex);
+	return bytes;
+}
+
+uint64_t bucket_download_progress(struct tier *t)
+{
+	struct tier_bucket *b = t->bucket;
+	uint64_t bytes;
+
+	mutex_lock(&b->mutex);
+	bytes = b->client ? b->client->objstore->received : 0;
+	mutex_unlock(&b->mutex);
+	return bytes;
+}
+
+bool bucket_refuses_objects(struct tier *t, char *why)
+{
+	struct tier_bucket *b = t->bucket;
+	const struct refusals *r;
+	bool any;
+
+	mutex_lock(&b->mutex);
+	r = b->unreadable.count ? &b->unreadable : &b->undeletable;
+	any = r->count > 0;
+	if (any && why)
+		snprintf(why, OBJSTORE_WHY_MAX, "cannot %s %.72s: %.110s",
+			 b->unreadable.count ? "read" : "delete", r->of[0].name, r->of[0].why);
+	mutex_unlock(&b->mutex);
+	return any;
+}
+
+bool bucket_refuses_to_read(struct tier *t, const char *name)
+{
+	bool refuses;
+
+	mutex_lock(&t->bucket->mutex);
+	refuses = refusals_has(&t->bucket->unreadable, name);
+	mutex_unlock(&t->bucket->mutex);
+	return refuses;
+}
+
+/* Record how a read or a deletion has ended.  Other objects are not affected by it. */
+static void note_object(struct tier *t, const char *name, bool deletion, enum vs_err err,
+			const char *why)
+{
+	const bool gone = deletion ? !err : err == VS_ERR_NOENT;
+	const bool failed = !t->stop && (deletion ? err != VS_OK : err == VS_ERR_TIER_REFUSED);
+	struct tier_bucket *b = t->bucket;
+
+	if (failed && !bucket_refuses_objects(t, NULL))
+		tier_log(t, TIER_EVENT_ERROR, "cannot %s %s: %s", deletion ? "delete" : "read",
+			 name, why);
+	mutex_lock(&b->mutex);
+	if (failed)
+		refusals_add(deletion ? &b->undeletable : &b->unreadable, name, why);
+	if (gone || !err)
+		refusals_remove(&b->unreadable, name);
+	if (gone)
+		refusals_remove(&b->undeletable, name);
+	mutex_unlock(&b->mutex);
+}
+
+void bucket_resign(struct tier *t)
+{
+	(void)bucket_note(t, TIER_WRITING, VS_OK, "");
+	mutex_lock(&t->bucket->mutex);
+	t->bucket->undeletable.count = 0;
+	mutex_unlock(&t->bucket->mutex);
+}
+
 /* A slow upload is no failure, but a follower cannot see the leader's errors. */
 bool tier_has_waited_too_long(struct tier *t, uint64_t since_ms)
 {
@@ -185,7 +276,7 @@ static enum vs_err counted(struct tier *t, enum vs_err err)
 	return err;
 }
 
-/* Read the object back from off on. */
+/* Read the object back from off on.  VS_ERR_NOENT: it is missing or differs. */
 static enum vs_err verify(struct tier *t, struct objstore *o, const char *name, struct bytes data,
 			  uint32_t off, char *why)
 {
@@ -199,12 +290,61 @@ static enum vs_err verify(struct tier *t, struct objstore *o, const char *name, 
 		while (retry(t, err, &attempts));
 		if (!err && memcmp(buf, (const uint8_t *)data.p + off, len) != 0)
 			err = VS_ERR_NOENT;
+		if (!err && len >= OBJSTORE_BULK_BYTES)
+			t->bucket->verified_bytes += len;
 	}
 	free(buf);
-	if (err != VS_ERR_NOENT)
+	return err;
+}
+
+/* Complete *r from the receipt for the same name, and remove that.  False if there is none. */
+static bool take_receipt(struct tier_bucket *b, struct receipt *r)
+{
+	bool found = false;
+
+	mutex_lock(&b->mutex);
+	for (uint32_t i = 0; i < UNVERIFIED_MAX && !found; i++) {
+		found = b->unverified[i].name_hash == r->name_hash;
+		if (found) {
+			*r = b->unverified[i];
+			b->unverified[i].name_hash = 0;
+		}
+	}
+	mutex_unlock(&b->mutex);
+	return found;
+}
+
+/* Take a free place, or else that of another receipt, whose object is then uploaded again. */
+static void keep_receipt(struct tier_bucket *b, struct receipt r)
+{
+	uint32_t i = 0;
+
+	mutex_lock(&b->mutex);
+	while (i < UNVERIFIED_MAX && b->unverified[i].name_hash)
+		i++;
+	b->unverified[i < UNVERIFIED_MAX ? i : b->unverified_count++ % UNVERIFIED_MAX] = r;
+	mutex_unlock(&b->mutex);
+}
+
+static enum vs_err put_once(struct tier *t, struct client c, const char *name, struct bytes data,
+			    char *why)
+{
+	struct receipt r = {checksum_xxh3(name, strlen(name)) | 1, false};
+	enum vs_err err = VS_OK;
+
+	if (!take_receipt(t->bucket, &r))
+		err = counted(t, c.objstore->put(c.objstore, name, data, &r.confirmed, why));
+	if (err)
 		return err;
-	snprintf(why, OBJSTORE_WHY_MAX, "the server accepted an upload but does not return it");
-	return VS_ERR_TIER_DOWN;
+	err = verify(t, c.objstore, name, data, r.confirmed ? (uint32_t)data.len - 1 : 0, why);
+	if (err == VS_ERR_NOENT) {
+		snprintf(why, OBJSTORE_WHY_MAX,
+			 "the server accepted an upload but does not return it");
+		return VS_ERR_TIER_DOWN;
+	}
+	if (err)
+		keep_receipt(t->bucket, r);
+	return err;
 }
 
 enum vs_err bucket_put(struct tier *t, const char *name, struct bytes data)
@@ -217,14 +357,11 @@ enum vs_err bucket_put(struct tier *t, const char *name, struct bytes data)
 	vs_assert(data.len && !t->config.passive);
 	if (err)
 		return err;
-	do {
-		bool confirmed = false;
-
-		err = counted(t, c.objstore->put(c.objstore, name, data, &confirmed, why));
-		if (!err)
-			err = verify(t, c.objstore, name, data,
-				     confirmed ? (uint32_t)data.len - 1 : 0, why);
-	} while (retry(t, bucket_note(t, TIER_WRITING, err, why), &attempts));
+	do
+		err = put_once(t, c, name, data, why);
+	while (retry(t, bucket_note(t, TIER_WRITING, err, why), &attempts));
+	if (data.len >= OBJSTORE_BULK_BYTES)
+		t->bucket->upload_failed = err != VS_OK;
 	t->bucket->uploaded_bytes += err ? 0 : data.len;
 	if (c.objstore->versioned && !atomic_exchange(&t->bucket->versioned, true))
 		tier_log(t, TIER_EVENT_INFO,
@@ -245,7 +382,10 @@ enum vs_err bucket_get_object(struct tier *t, const char *name, uint32_t off, vo
 		return err;
 	do
 		err = counted(t, c.objstore->get(c.objstore, name, off, buf, len, why));
-	while (retry(t, bucket_note(t, TIER_READING, err, why), &attempts));
+	while (err != VS_ERR_TIER_REFUSED &&
+	       retry(t, bucket_note(t, TIER_READING, err, why), &attempts));
+	/* Whether the whole bucket refuses, the next probe will show. */
+	note_object(t, name, false, err, why);
 	t->bucket->downloaded_bytes += err ? 0 : len;
 	return err == VS_ERR_NOENT && bucket_is_wrong(t) ? VS_ERR_TIER_REFUSED : err;
 }
@@ -275,8 +415,39 @@ enum vs_err bucket_remove(struct tier *t, const char *name)
 		return err;
 	do
 		err = counted(t, c.objstore->remove(c.objstore, name, why));
-	while (retry(t, bucket_note(t, TIER_DELETING, err, why), &attempts));
+	while (retry(t, err, &attempts));
+	note_object(t, name, true, err, why);
 	return err;
+}
+
+/* True if the next object of that list has left it. */
+static bool recheck_next(struct tier *t, bool deletion)
+{
+	struct tier_bucket *b = t->bucket;
+	struct refusal r;
+	struct client c;
+	uint8_t byte;
+	enum vs_err err;
+	bool any;
+
+	_Static_assert(sizeof r.why >= OBJSTORE_WHY_MAX && sizeof r.name >= PACK_NAME_MAX,
+		       "they fit");
+	mutex_lock(&b->mutex);
+	any = refusals_next(deletion ? &b->undeletable : &b->unreadable, &r);
+	mutex_unlock(&b->mutex);
+	if (!any || client(t, &c))
+		return false;
+	err = counted(t, c.objstore->get(c.objstore, r.name, 0, &byte, 1, r.why));
+	note_object(t, r.name, false, err, r.why);
+	return err == VS_ERR_NOENT || (!err && !deletion);
+}
+
+void bucket_recheck(struct tier *t)
+{
+	for (uint32_t i = 0; i < REFUSALS_MAX && recheck_next(t, false); i++)
+		;
+	for (uint32_t i = 0; i < REFUSALS_MAX && recheck_next(t, true); i++)
+		;
 }
 
 enum vs_err bucket_list_prefix(struct tier *t, struct objstore_listing *listing)

@@ -2,14 +2,15 @@
  * The local disk as a cache.  Whole segments are evicted, the least recently used first, so that
  * space comes back without copying.  Only chunks that are in a pack lose their copy, and only
  * while the tier is active (E41) and this node has its keys (E46).  A local copy may be the last
- * one, so the bucket is first asked whether it still has the pack.  Waiting writers and an outage
- * skip that, because a full disk would stop the whole cluster.
+ * one, so it goes only after a successful read of its pack.  That is waived as a last resort for
+ * waiting writers, because a full disk would stop the whole cluster.
  */
 #include "engine/tier/tier_int.h"
 
 #include <stdlib.h>
 
 #define FUTILE_MS 200u
+#define REST_MS 5000u /* without lookups, after they have led nowhere */
 #define USE_SLOTS 65536u
 #define FOUND_SLOTS 256u
 #define PATIENCE_DIVISOR 8u /* of the timeout, for one answer of the bucket */
@@ -24,7 +25,8 @@ struct tier_cache {
 	/* Owned by the cache step. */
 	struct chunk_id seen_next;
 	uint64_t futile_until_ms;
-	uint64_t no_lookup_until_ms; /* after one failed, evictions do not wait for the bucket */
+	uint64_t silent_until_ms, refused_until_ms;
+	uint64_t sent, announced, announce_ms; /* the progress of uploads, as last seen */
 };
 
 struct tier_cache *tier_cache_new(void)
@@ -74,6 +76,31 @@ void tier_cache_note_progress(struct tier *t)
 	t->cache->waiting_ms = 0;
 }
 
+enum vs_err tier_cache_watch_uploads(struct tier *t)
+{
+	const uint64_t sent = bucket_upload_progress(t), now_ms = tier_now_ms();
+	struct tier_cache *c = t->cache;
+	const bool sending = sent && sent != c->sent;
+	uint64_t announced = 0;
+	struct txn txn;
+	enum vs_err err = tier_number_or_zero(t->store, TIER_PROGRESS, 0, &announced);
+
+	if (err)
+		return err;
+	if (sending || announced != c->announced) {
+		t->progress_ms = now_ms;
+		tier_cache_note_progress(t);
+	}
+	c->sent = sent;
+	c->announced = announced;
+	if (!sending || !t->group.members || now_ms < c->announce_ms)
+		return VS_OK;
+	c->announce_ms = now_ms + t->config.timeout_ms / 4;
+	txn_init(&txn);
+	tier_number_put(&txn, TIER_PROGRESS, 0, announced + 1);
+	return tier_commit(t, &txn, NULL, NULL);
+}
+
 bool tier_wait_for_space(void *tier)
 {
 	struct tier *t = tier;
@@ -117,37 +144,54 @@ enum vs_err tier_fetch(struct tier *t, struct chunk_id id, uint32_t len)
 
 struct proof {
 	struct tier *t;
-	uint64_t found[FOUND_SLOTS]; /* nonces of packs that the bucket has shown */
-	bool lost;                   /* it lacks one */
+	uint64_t found[FOUND_SLOTS]; /* nonces of packs that the bucket has returned */
+	uint64_t until_ms;           /* the next one is due by then */
+	uint32_t failures;
+	bool lost; /* the bucket lacks a pack */
+	bool waived;
 };
+
+static void extend(struct proof *p)
+{
+	p->until_ms = tier_now_ms() + p->t->config.timeout_ms / PATIENCE_DIVISOR;
+}
+
+static bool is_silent(const struct tier *t)
+{
+	return tier_now_ms() < t->cache->silent_until_ms;
+}
 
 static bool may_evict(void *arg, struct chunk_id id)
 {
 	struct proof *p = arg;
 	struct tier *t = p->t;
-	const uint64_t until_ms = tier_now_ms() + t->config.timeout_ms / PATIENCE_DIVISOR;
 	struct pack_range range;
 	uint64_t *found;
 	uint32_t off;
 	enum vs_err err = pack_range_from(t->store, NULL, id, 0, &range);
 
 	/* The store keeps a chunk that it does not find in the index. */
-	if (err || !pack_range_find(&range, id, &off))
+	if (err || !pack_range_find(&range, id, &off) || p->waived ||
+	    store_chunk_is_evicted(t->store, id))
 		return true;
 	found = &p->found[range.pack.nonce % FOUND_SLOTS];
-	if (*found == range.pack.nonce || tier_now_ms() < t->cache->no_lookup_until_ms)
+	if (*found == range.pack.nonce)
 		return true;
-	do {
-		if (t->cache->waiting_ms)
-			return true;
+	if (!p->failures)
+		extend(p);
+	do
 		err = tier_look_up_pack(t, &range.pack);
-	} while (err == VS_ERR_TIMEOUT && !t->stop && tier_now_ms() < until_ms);
-	p->lost = err == VS_ERR_NOENT;
-	if (!err)
+	while (err == VS_ERR_TIMEOUT && !t->stop && tier_now_ms() < p->until_ms);
+	if (!err) {
 		*found = range.pack.nonce;
-	else if (!p->lost)
-		t->cache->no_lookup_until_ms = tier_now_ms() + t->config.timeout_ms;
-	return !p->lost;
+		extend(p);
+		return true;
+	}
+	p->failures++;
+	p->lost |= err == VS_ERR_NOENT;
+	if (tier_now_ms() >= p->until_ms)
+		t->cache->silent_until_ms = tier_now_ms() + REST_MS;
+	return false;
 }
 
 /* This stops eviction on all nodes, and makes the leader upload the lost packs again. */
@@ -173,11 +217,26 @@ static int by_use(const void *a, const void *b)
 	return (x->id > y->id) - (x->id < y->id);
 }
 
-static enum vs_err evict(struct tier *t, const struct tier_state *st, uint64_t wanted,
-			 uint64_t *evicted)
+static enum vs_err evict_segment(struct proof *p, uint64_t id, uint64_t *evicted)
 {
+	const uint32_t failures = p->failures;
+	enum vs_err err = store_evict_segment(p->t->store, id, may_evict, p, evicted);
+
+	/* The other segments come first next time. */
+	if (p->failures > failures && !is_silent(p->t))
+		tier_cache_touch(p->t, id);
+	/* Still being written, just freed, or damaged, which scrub reports. */
+	if (err == VS_ERR_BUSY || err == VS_ERR_STALE || err == VS_ERR_IO_READ ||
+	    vs_err_class(err) == VS_CLASS_DAMAGE)
+		return VS_OK;
+	return err;
+}
+
+static enum vs_err evict_oldest(struct proof *p, const struct tier_state *st, uint64_t wanted,
+				uint64_t *evicted)
+{
+	struct tier *t = p->t;
 	const struct store_pins pins = store_pins_now(t->store);
-	struct proof proof = {.t = t};
 	uint32_t count, candidates = 0;
 	struct log_segment *segs = store_segments(t->store, &count);
 	struct candidate *order = malloc((count + 1) * sizeof *order);
@@ -193,16 +252,42 @@ static enum vs_err evict(struct tier *t, const struct tier_state *st, uint64_t w
 	}
 	if (!err)
 		qsort(order, candidates, sizeof *order, by_use);
-	for (uint32_t i = 0; !err && !proof.lost && i < candidates && *evicted < wanted && !t->stop;
-	     i++) {
-		err = store_evict_segment(t->store, order[i].id, may_evict, &proof, evicted);
-		/* Still being written, just freed, or damaged, which scrub reports. */
-		if (err == VS_ERR_BUSY || err == VS_ERR_STALE || err == VS_ERR_IO_READ ||
-		    vs_err_class(err) == VS_CLASS_DAMAGE)
-			err = VS_OK;
-	}
+	for (uint32_t i = 0; !err && i < candidates && *evicted < wanted && !t->stop; i++)
+		if (p->waived || !is_silent(t))
+			err = evict_segment(p, order[i].id, evicted);
 	free(order);
 	free(segs);
+	return err;
+}
+
+/* A member does not see the writers of other nodes, which its full disk would hold up. */
+static bool writers_wait(struct tier *t, const struct store_space *space)
+{
+	const uint64_t waited_ms = t->cache->waited_ms;
+
+	return (waited_ms && tier_now_ms() - waited_ms < REST_MS) ||
+	       (t->group.members && space->avail_bytes < tier_free_target(space) / 2);
+}
+
+static enum vs_err evict(struct tier *t, const struct tier_state *st,
+			 const struct store_space *space, uint64_t wanted, uint64_t *evicted)
+{
+	const uint64_t target = tier_free_target(space);
+	const bool urgent = writers_wait(t, space);
+	struct proof proof = {.t = t};
+	enum vs_err err;
+
+	if (!urgent && tier_now_ms() < t->cache->refused_until_ms)
+		return VS_OK;
+	err = evict_oldest(&proof, st, wanted, evicted);
+	if (proof.failures && *evicted < wanted)
+		t->cache->refused_until_ms = tier_now_ms() + REST_MS;
+	/* Uploads that are under way will soon offer something better. */
+	proof.waived = urgent && (proof.failures || is_silent(t)) &&
+		       (is_silent(t) || bucket_hinders_uploads(t) ||
+			tier_pending_bytes(t, st) < t->store->segment_bytes);
+	if (!err && !*evicted && proof.waived)
+		err = evict_oldest(&proof, st, wanted < target ? wanted : target, evicted);
 	if (proof.lost)
 		report_lost_pack(t, st);
 	return err;
@@ -235,8 +320,10 @@ static enum vs_err trim(struct tier *t, const struct tier_state *st, bool *more)
 
 	log_position_now(t->store->log, &position);
 	t->cache->newest_segment = position.next_segment_id;
-	if (chunk_id_cmp(t->cache->seen_next, st->next))
+	if (chunk_id_cmp(t->cache->seen_next, st->next)) {
 		t->cache->waiting_ms = t->cache->futile_until_ms = 0;
+		t->cache->announce_ms = tier_now_ms() + t->config.timeout_ms / 4;
+	}
 	t->cache->seen_next = st->next;
 	if (tier_now_ms() < t->cache->futile_until_ms)
 		return VS_OK;
@@ -245,7 +332,7 @@ static enum vs_err trim(struct tier *t, const struct tier_state *st, bool *more)
 		return err;
 	wanted = excess(t, st, &space);
 	if (wanted)
-		err = evict(t, st, wanted, &evicted);
+		err = evict(t, st, &space, wanted, &evicted);
 	if (evicted || (!wanted && tier_now_ms() - waited_ms > t->config.timeout_ms / 2))
 		t->cache->waiting_ms = 0;
 	if (wanted && !evicted)

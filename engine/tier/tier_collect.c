@@ -9,7 +9,8 @@
  *           key is rewritten, and small neighbours are merged
  *
  * Garbage is recorded by a transaction and never becomes live again, so even a deposed leader
- * deletes only what nobody needs (E42).
+ * deletes only what nobody needs (E42).  A round goes on if its marker cannot be written, because
+ * only deleting frees a full bucket.
  */
 #include "engine/tier/tier_int.h"
 
@@ -79,12 +80,13 @@ static enum vs_err begin_round(struct tier *t, const struct tier_state *st)
 	uint64_t now = store_now_ns(t->store);
 	enum vs_err err = tier_fence(t, st);
 
-	if (err)
+	if (err && !c->unmarked_ns)
 		return err;
 	c->round_epoch = c->epoch;
 	c->round_ns = now;
 	c->round_mono_ns = store_mono_ns(t->store);
 	c->unlisted = st->packs;
+	c->rewrite_failed = false;
 	c->phase = COLLECT_DELETE;
 	tier_key(&c->dead, TIER_DEAD);
 	c->listing.token[0] = 0;
@@ -97,6 +99,8 @@ static bool fence_is_due(struct tier *t)
 	const struct tier_collector *c = &t->collector;
 	uint64_t newest;
 
+	if (c->unmarked_ns && c->phase != COLLECT_IDLE)
+		return store_mono_ns(t->store) - c->unmarked_ns >= REFENCE_NS;
 	return !c->fenced ||
 	       (!tier_number_get(t->store, TIER_NEWEST, 0, &newest) && newest == c->epoch &&
 		(!c->uploading || store_mono_ns(t->store) - c->marked_ns >= REFENCE_NS));
@@ -106,6 +110,7 @@ static bool fence_is_due(struct tier *t)
 
 struct deletion {
 	struct tier *t;
+	struct pack_id id;
 	char name[PACK_NAME_MAX];
 	bool threaded;
 	pthread_t thread;
@@ -117,6 +122,11 @@ struct deletions {
 	uint32_t count;
 	struct deletion of[BATCH / 2]; /* each takes two changes */
 };
+
+static bool is_full(const struct deletions *all)
+{
+	return all->pass.txn.changes + 2 * all->count >= BATCH;
+}
 
 static enum vs_err plan_deletion(void *arg, struct bytes key, struct bytes value)
 {
@@ -130,15 +140,15 @@ static enum vs_err plan_deletion(void *arg, struct bytes key, struct bytes value
 	if (value.len != 8 || !pack_dead_parse(key, &id))
 		return VS_ERR_CORRUPT_VALUE;
 	key_set(&p->t->collector.dead, key);
+	key_advance(&p->t->collector.dead);
 	err = tier_backups_need(p->t, &id, &p->txn, &needed);
 	if (err || needed || get_le64(value.p) + grace_ns(p->t) > p->t->collector.round_ns)
-		return !err && p->txn.changes >= BATCH ? VS_ERR_END : err;
+		return !err && is_full(all) ? VS_ERR_END : err;
 	d->t = p->t;
 	pack_name(p->st->id, &id, d->name);
-	tier_number_del(&p->txn, TIER_KEPT, id.nonce);
-	(void)drop_any_key(&p->txn, key, value);
+	d->id = id;
 	all->count++;
-	return p->txn.changes >= BATCH ? VS_ERR_END : p->txn.bad;
+	return is_full(all) ? VS_ERR_END : p->txn.bad;
 }
 
 static void *delete_pack(void *arg)
@@ -149,10 +159,15 @@ static void *delete_pack(void *arg)
 	return NULL;
 }
 
-/* The requests run in parallel, so that a step holds up uploads for only one round trip. */
+/*
+ * The requests run in parallel, so that a step holds up uploads for only one round trip.  A pack
+ * that fails stays garbage for the next round.  VS_ERR_TIER_DOWN: the bucket answered none of
+ * a full batch.
+ */
 static enum vs_err delete_packs(struct deletions *all)
 {
-	enum vs_err err = VS_OK;
+	uint32_t unanswered = 0;
+	struct key k;
 
 	for (struct deletion *d = all->of; d < all->of + all->count; d++) {
 		d->threaded = !pthread_create(&d->thread, NULL, delete_pack, d);
@@ -162,9 +177,14 @@ static enum vs_err delete_packs(struct deletions *all)
 	for (struct deletion *d = all->of; d < all->of + all->count; d++) {
 		if (d->threaded)
 			pthread_join(d->thread, NULL);
-		err = err ? err : d->err;
+		unanswered += d->err && d->err != VS_ERR_TIER_REFUSED;
+		if (d->err)
+			continue;
+		tier_number_del(&all->pass.txn, TIER_KEPT, d->id.nonce);
+		pack_dead_key(&k, &d->id);
+		txn_del(&all->pass.txn, &k);
 	}
-	return err;
+	return unanswered == BATCH / 2 ? VS_ERR_TIER_DOWN : VS_OK;
 }
 
 static enum vs_err delete_batch(struct tier *t, const struct tier_state *st, bool *more)
@@ -177,7 +197,7 @@ static enum vs_err delete_batch(struct tier *t, const struct tier_state *st, boo
 	tier_key(&prefix, TIER_DEAD);
 	txn_init(txn);
 	err = store_walk(t->store, NULL, &prefix, &t->collector.dead, plan_deletion, &all);
-	*more = txn->changes >= BATCH;
+	*more = is_full(&all);
 	return commit_unless(err ? err : delete_packs(&all), t, txn, st);
 }
 
@@ -335,6 +355,20 @@ static enum vs_err retire(struct tier *t, struct tier_state *st, const struct pa
 	return tier_commit(t, &txn, &old, st);
 }
 
+/* Whether rewriting these packs would only hold up the rest of the scan. */
+static bool is_blocked(struct tier *t, const struct tier_state *st, const struct pack *run,
+		       uint32_t count)
+{
+	bool blocked = !t->collector.fenced || t->collector.rewrite_failed; /* E40 */
+	char name[PACK_NAME_MAX];
+
+	for (uint32_t i = 0; i < count && !blocked; i++) {
+		pack_name(st->id, &run[i].id, name);
+		blocked = bucket_refuses_to_read(t, name);
+	}
+	return blocked;
+}
+
 /*
  * run[0] is the pack, with space for MERGE_MAX.  *requested: it took a request, which ends the
  * step.  Retiring does not, or garbage would arise faster than the steps between uploads find it.
@@ -361,6 +395,10 @@ static enum vs_err scan_pack(struct tier *t, struct tier_state *st, struct pack 
 	*requested = rewrite || st->missing;
 	if (err || !*requested)
 		return err;
+	if (is_blocked(t, st, run, count)) {
+		t->collector.scanned = *requested = false;
+		return VS_OK;
+	}
 	if (!rewrite) {
 		err = bucket_get(t, &run->id, 0, &byte, 1);
 		if (err != VS_ERR_NOENT)
@@ -405,6 +443,13 @@ static enum vs_err scan_step(struct tier *t, const struct tier_state *st)
 			c->scan = pack_end(p);
 			err = scan_pack(t, &now, p, &requested);
 		}
+		/* The scan goes on, since retiring the later packs needs no request. */
+		if (err == VS_ERR_TIER_DOWN || err == VS_ERR_TIER_REFUSED) {
+			c->rewrite_failed = bucket_failing(t, NULL);
+			c->scanned = false;
+			c->rounds_to_listing = 0;
+			err = VS_OK;
+		}
 	}
 	free(p);
 	if (err)
@@ -418,6 +463,11 @@ static enum vs_err scan_step(struct tier *t, const struct tier_state *st)
 
 /* --- after a detach --- */
 
+static bool cannot_delete(struct tier *t)
+{
+	return bucket_failing(t, NULL) || bucket_refuses_objects(t, NULL);
+}
+
 /* Whether all packs are deleted, or cannot be. */
 static bool is_released(struct tier *t, const struct tier_state *st)
 {
@@ -430,7 +480,7 @@ static bool is_released(struct tier *t, const struct tier_state *st)
 	if (tier_is_shared(t, st))
 		return true;
 	/* A bucket that never got a pack is not waited for. */
-	if (bucket_failing(t, NULL) &&
+	if (cannot_delete(t) &&
 	    (!st->next.index || store_now_ns(t->store) > st->since_ns + grace_ns(t) + ABANDON_NS))
 		return true;
 	tier_key(&dead, TIER_DEAD);
@@ -473,7 +523,7 @@ static enum vs_err drop_rest(struct tier *t, const struct tier_state *st)
 static enum vs_err forget_tier(struct tier *t, const struct tier_state *st)
 {
 	static const enum tier_record bulky[] = {TIER_DEAD, TIER_INDEX, TIER_KEPT, TIER_MARKER};
-	bool failing = bucket_failing(t, NULL), shared = tier_is_shared(t, st);
+	bool failing = cannot_delete(t), shared = tier_is_shared(t, st);
 	char name[PACK_NAME_MAX];
 	struct key prefix;
 	enum vs_err err;

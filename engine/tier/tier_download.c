@@ -49,6 +49,12 @@ struct downloads {
 	uint32_t workers, storing;
 };
 
+/* Only time without progress counts: a range may share a slow line, or wait for a worker. */
+struct deadline {
+	uint64_t at_ms, progress;
+	bool fixed; /* the range has failed, so what arrives may be its beginning again and again */
+};
+
 /* --- workers --- */
 
 static bool awaits_storing(const struct slot *s)
@@ -235,11 +241,15 @@ static void read_ahead(struct downloads *d, const struct pack_range *after)
 	}
 }
 
-static enum vs_err await(struct downloads *d, uint64_t deadline_ms) REQUIRES(d->mutex)
+static enum vs_err await(struct downloads *d, struct deadline *deadline) REQUIRES(d->mutex)
 {
+	const uint64_t progress = bucket_download_progress(d->t);
 	bool interrupted;
 
-	if (d->t->stop || tier_now_ms() >= deadline_ms)
+	if (progress != deadline->progress && !deadline->fixed)
+		deadline->at_ms = tier_now_ms() + d->t->config.timeout_ms;
+	deadline->progress = progress;
+	if (d->t->stop || tier_now_ms() >= deadline->at_ms)
 		return VS_ERR_TIER_DOWN;
 	if (cond_wait_ms(&d->done, &d->mutex, 5 * TIER_POLL_MS))
 		return VS_OK;
@@ -250,7 +260,7 @@ static enum vs_err await(struct downloads *d, uint64_t deadline_ms) REQUIRES(d->
 }
 
 static enum vs_err read_range(struct downloads *d, const struct target *at,
-			      const struct chunk_request *r, uint64_t deadline_ms)
+			      const struct chunk_request *r, struct deadline *deadline)
 {
 	enum vs_err err = VS_OK;
 	struct slot *s = NULL;
@@ -259,7 +269,7 @@ static enum vs_err read_range(struct downloads *d, const struct target *at,
 
 	mutex_lock(&d->mutex);
 	while (!err && !(s = choose(d, at, r, &ahead)))
-		err = await(d, deadline_ms);
+		err = await(d, deadline);
 	if (err) {
 		mutex_unlock(&d->mutex);
 		return err;
@@ -275,7 +285,7 @@ static enum vs_err read_range(struct downloads *d, const struct target *at,
 		read_ahead(d, &at->range);
 	mutex_lock(&d->mutex);
 	while (!err && s->state != DONE)
-		err = await(d, deadline_ms);
+		err = await(d, deadline);
 	err = err ? err : s->err;
 	mutex_unlock(&d->mutex);
 	if (!err && !chunk_matches(s->data + off, r->len, r->table))
@@ -329,7 +339,8 @@ static void narrow(struct pack_range *w, const struct chunk_request *r)
 	w->count = 0;
 }
 
-static enum vs_err read_once(struct tier *t, const struct chunk_request *r, uint64_t deadline_ms)
+static enum vs_err read_once(struct tier *t, const struct chunk_request *r,
+			     struct deadline *deadline)
 {
 	struct target at;
 	enum vs_err err = locate(t, r, RANGE_BYTES, &at.range, &at.off);
@@ -342,7 +353,7 @@ static enum vs_err read_once(struct tier *t, const struct chunk_request *r, uint
 		return VS_ERR_STALE; /* it was rewritten in between */
 	if (at.window.count == 1)
 		narrow(&at.window, r);
-	return read_range(t->downloads, &at, r, deadline_ms);
+	return read_range(t->downloads, &at, r, deadline);
 }
 
 /* Refusals can pass too, as when credentials are being replaced.  They come without a delay. */
@@ -365,23 +376,28 @@ enum vs_err tier_download(void *tier, const struct chunk_request *r)
 {
 	struct tier *t = tier;
 	struct downloads *d = t->downloads;
-	uint64_t now = tier_now_ms(), deadline = now + t->config.timeout_ms;
+	const uint64_t now = tier_now_ms(), timeout_ms = t->config.timeout_ms;
+	const bool repeated = now < d->outage_until_ms && timeout_ms > OUTAGE_WAIT_MS;
+	const uint64_t give_up_ms = now + (repeated ? OUTAGE_WAIT_MS : timeout_ms);
+	struct deadline deadline = {.at_ms = repeated && bucket_failing(t, NULL) ? give_up_ms
+										 : now + timeout_ms,
+				    .progress = bucket_download_progress(t)};
 	uint32_t mismatches = 0, refusals = 0;
 	enum vs_err err;
 
-	if (now < d->outage_until_ms && t->config.timeout_ms > OUTAGE_WAIT_MS &&
-	    bucket_failing(t, NULL))
-		deadline = now + OUTAGE_WAIT_MS;
 	/* One mismatch may be a fault of the network, or the pack was just replaced. */
 	do {
-		err = read_once(t, r, deadline);
+		const uint64_t before_ms = deadline.at_ms;
+
+		err = read_once(t, r, &deadline);
+		deadline.fixed |= err == VS_ERR_TIER_DOWN && deadline.at_ms != before_ms;
 		if (err == VS_ERR_TIER_REFUSED)
-			err = back_off(t, &refusals, deadline);
+			err = back_off(t, &refusals, give_up_ms);
 	} while (err == VS_ERR_STALE || (err == VS_ERR_CORRUPT_CHUNK && !mismatches++) ||
-		 (err == VS_ERR_TIER_DOWN && !t->stop && tier_now_ms() < deadline));
+		 (err == VS_ERR_TIER_DOWN && !t->stop && tier_now_ms() < deadline.at_ms));
 	if (err == VS_ERR_TIER_DOWN || err == VS_ERR_TIER_REFUSED) {
-		d->outage_until_ms = tier_now_ms() + t->config.timeout_ms;
-		if (!bucket_failing(t, NULL))
+		d->outage_until_ms = tier_now_ms() + timeout_ms;
+		if (err == VS_ERR_TIER_DOWN && !bucket_failing(t, NULL))
 			(void)bucket_note(t, TIER_READING, VS_ERR_TIMEOUT, "a download timed out");
 	}
 	if (err == VS_ERR_CORRUPT_CHUNK && !r->pin)

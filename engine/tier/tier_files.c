@@ -50,6 +50,8 @@ enum vs_err tier_flush(struct tier *t, const struct vs_progress *p)
 			reached = first;
 			reached_ms = tier_now_ms();
 		}
+		if (t->progress_ms > reached_ms)
+			reached_ms = t->progress_ms;
 		if (tier_has_waited_too_long(t, reached_ms))
 			return VS_ERR_TIER_DOWN;
 		t->hurry = true;
@@ -68,7 +70,8 @@ struct visit {
 	uint64_t done, total, bytes;
 	uint64_t *directories; /* still to be visited */
 	size_t count, cap;
-	uint64_t seen_pack; /* the nonce of the last pack that was found in the bucket */
+	uint64_t seen_pack;    /* the nonce of the last pack that was found in the bucket */
+	uint64_t refused_pack; /* and of the last that could not be read */
 };
 
 static enum vs_err report(const struct visit *v)
@@ -168,8 +171,13 @@ static enum vs_err find_pack(struct visit *v, struct chunk_id id)
 
 	if (err || range.pack.nonce == v->seen_pack)
 		return err;
+	if (range.pack.nonce == v->refused_pack)
+		return VS_ERR_TIER_REFUSED;
 	err = bucket_get(v->t, &range.pack, 0, &byte, 1);
-	v->seen_pack = range.pack.nonce;
+	if (err == VS_ERR_TIER_REFUSED)
+		v->refused_pack = range.pack.nonce;
+	else
+		v->seen_pack = range.pack.nonce;
 	if (err != VS_ERR_NOENT)
 		return err;
 	/* It may have been rewritten and deleted meanwhile. */
@@ -184,6 +192,8 @@ static enum vs_err evict_chunk(struct visit *v, struct chunk_id id)
 	if (store_chunk_is_evicted(v->t->store, id))
 		return VS_OK;
 	err = find_pack(v, id);
+	if (err == VS_ERR_TIER_REFUSED)
+		return VS_OK; /* reported when the rest is evicted */
 	return err ? err : tier_cache_evict_chunk(v->t, id, &v->bytes);
 }
 
@@ -216,5 +226,7 @@ enum vs_err tier_evict(struct tier *t, uint64_t object, const struct vs_progress
 	if (!err)
 		err = visit_tree(&v, object);
 	*bytes += v.bytes;
-	return err ? err : store_checkpoint(t->store, NULL);
+	if (!err)
+		err = store_checkpoint(t->store, NULL);
+	return !err && v.refused_pack ? VS_ERR_TIER_REFUSED : err;
 }

@@ -2,8 +2,8 @@
  * tier_int: what the files of the tier share.  Each file calls only those declared before it here;
  * the commands (tier_files.c, tier_scrub.c, tier_rebuild.c) and tier.c come last.
  *
- * Locks: the cache's eviction mutex is taken before those of the store.  All other mutexes are
- * leaves, and are not held across I/O.
+ * Locks: the cache's eviction mutex is taken before those of the store, and that of the downloads
+ * before the bucket's.  All other mutexes are leaves, and are not held across I/O.
  */
 #ifndef VS_ENGINE_TIER_INT_H
 #define VS_ENGINE_TIER_INT_H
@@ -26,7 +26,6 @@ enum tier_activity {
 	TIER_KEYING,
 	TIER_READING,
 	TIER_WRITING,
-	TIER_DELETING,
 	TIER_ATTACHING,
 	TIER_IDENTIFYING,
 	TIER_ACTIVITIES
@@ -37,9 +36,10 @@ enum collect_phase { COLLECT_IDLE, COLLECT_DELETE, COLLECT_LIST, COLLECT_SCAN };
 /* What the leader's fences, uploads and rounds share.  All zero when a node becomes the leader. */
 struct tier_collector {
 	enum collect_phase phase;
-	uint64_t epoch, marker;              /* of the last fence */
-	bool fenced;                         /* it succeeded, so uploads may go on */
-	bool uploading;                      /* the last step uploaded something */
+	uint64_t epoch, marker; /* of the last fence */
+	bool fenced;            /* it succeeded, so uploads may go on */
+	uint64_t unmarked_ns;   /* when only its marker failed, so collecting may go on; else 0 */
+	bool uploading;         /* the last step uploaded something */
 	uint64_t first_marked_ns, marked_ns; /* monotonic */
 	uint64_t round_epoch, round_ns, round_mono_ns;
 	uint32_t rounds_to_listing;
@@ -50,6 +50,7 @@ struct tier_collector {
 	uint64_t credit_ns;     /* how long it may work before uploads go on */
 	uint32_t small_packs;   /* uploaded since the last scan */
 	bool scanned;
+	bool rewrite_failed;    /* in this round, and not for the sake of one pack */
 	uint64_t scanned_freed; /* the store's freed_bytes at the last scan */
 	struct key dead;        /* cursors */
 	struct objstore_listing listing;
@@ -70,7 +71,8 @@ struct tier_backups {
 	uint64_t write_ns, sweep_ns, verify_ns; /* no attempt before */
 	bool superseded; /* the bucket has a newer manifest than the catalog */
 	enum vs_err logged;
-	bool swept; /* the bucket has no metadata beyond the catalog */
+	bool leftover; /* it has refused to delete some */
+	bool swept;    /* the bucket has no metadata beyond the catalog */
 };
 
 struct tier {
@@ -96,12 +98,15 @@ struct tier {
 	_Atomic uint64_t
 		following_ns; /* since when this node, with a new stamp, has had a leader */
 	_Atomic uint64_t marked_epoch; /* the last whose marker this node has written */
+	_Atomic uint64_t begun_epoch;  /* the last that it has begun */
+	_Atomic uint64_t progress_ms;  /* when an upload of any node last made progress */
 	_Atomic uint64_t pending_bytes, pending_until_ms;
 	struct tier_handover handover;
 	struct tier_backups backups;
 
 	/* Owned by the bucket step. */
 	struct tier_collector collector;
+	struct upload *uploads; /* those of a failed step, to be resumed; or NULL */
 	uint64_t partial_since_ns, probed_ms;
 	uint64_t saved_address; /* a hash of what its file holds */
 };
@@ -158,6 +163,17 @@ void bucket_counters(struct tier *t, struct tier_status *out);
 bool bucket_is_versioned(struct tier *t);
 /* Whether the last probe found that the bucket is not the one that has the packs. */
 bool bucket_is_wrong(struct tier *t);
+/* Numbers that change while data is sent or received; the first is 0 while uploads fail. */
+uint64_t bucket_upload_progress(struct tier *t);
+uint64_t bucket_download_progress(struct tier *t);
+/* Whether some object cannot be read or deleted; why may be NULL. */
+bool bucket_refuses_objects(struct tier *t, char *why);
+bool bucket_refuses_to_read(struct tier *t, const char *name);
+/* Ask again for some of those objects, and forget the ones that are readable or gone. */
+void bucket_recheck(struct tier *t);
+/* This node no longer uploads or deletes, so forget those failures. */
+void bucket_resign(struct tier *t);
+/* Upload and verify.  If only the verification fails, the next call for name repeats only that. */
 enum vs_err VS_MUST_USE bucket_put(struct tier *t, const char *name, struct bytes data);
 enum vs_err VS_MUST_USE bucket_get(struct tier *t, const struct pack_id *id, uint32_t off,
 				   void *buf, uint32_t len);
@@ -219,6 +235,8 @@ bool tier_wait_for_space(void *tier);
 bool tier_stalled(struct tier *t);
 /* Work that will free space goes on, so writers keep waiting for it. */
 void tier_cache_note_progress(struct tier *t);
+/* Do that if a slow upload has advanced, here or on the leader. */
+enum vs_err VS_MUST_USE tier_cache_watch_uploads(struct tier *t);
 uint64_t tier_cache_capacity(struct tier *t); /* how much data it may hold */
 /* Download a chunk to the local disk.  VS_OK if it has been deleted. */
 enum vs_err VS_MUST_USE tier_fetch(struct tier *t, struct chunk_id id, uint32_t len);
@@ -257,6 +275,8 @@ uint64_t tier_grace_s(struct tier *t);
 /* Upload a bounded number of packs, and fewer once the monotonic time yield_ns has come. */
 enum vs_err VS_MUST_USE tier_upload(struct tier *t, const struct tier_state *st, uint64_t yield_ns,
 				    bool *more);
+/* Free what failed uploads have kept. */
+void tier_upload_forget(struct tier *t);
 /* Whether a pack is worth merging with its neighbours. */
 bool tier_pack_is_small(const struct tier *t, const struct pack *p);
 /*

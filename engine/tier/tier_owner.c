@@ -21,6 +21,7 @@
 
 #define MARKER_EPOCHS 1024u /* a deposed leader's marker is recognised for so many */
 #define MARKERS_MAX 64u
+#define REFUSED_MARKERS_MAX 4u /* in one fence; the next begins with another */
 #define GRACE_DEFAULT_S 600u
 #define NOTICE_S (2 * TIER_PROBE_MS / 1000) /* a running leader answers a marker within this */
 #define WRONG_BUCKET                                                                              \
@@ -246,12 +247,18 @@ enum vs_err tier_mark_epoch(struct tier *t, const struct tier_state *st)
 /* A failure is reported by the request, and must not hold up the uploads. */
 static void remove_markers(struct tier *t, const struct owners *o)
 {
-	char name[PACK_NAME_MAX];
+	const uint32_t count = o->own.count < MARKERS_MAX ? o->own.count : MARKERS_MAX;
 
-	for (uint32_t i = 0; i < o->own.count && i < MARKERS_MAX; i++) {
-		pack_marker_name(o->st->id, o->own.nonce[i], name);
-		if (o->own.nonce[i] != t->collector.marker && bucket_remove(t, name))
+	for (uint32_t i = 0, refused = 0; i < count && refused < REFUSED_MARKERS_MAX; i++) {
+		const uint64_t nonce = o->own.nonce[(o->st->epoch + i) % count];
+		char name[PACK_NAME_MAX];
+		enum vs_err err;
+
+		pack_marker_name(o->st->id, nonce, name);
+		err = nonce == t->collector.marker ? VS_OK : bucket_remove(t, name);
+		if (err && err != VS_ERR_TIER_REFUSED)
 			return;
+		refused += err != VS_OK;
 	}
 }
 
@@ -263,6 +270,7 @@ enum vs_err tier_fence(struct tier *t, const struct tier_state *st)
 	enum vs_err err;
 
 	c->fenced = false;
+	c->unmarked_ns = 0;
 	err = identify(t, st, &o);
 	if (err)
 		return err;
@@ -272,10 +280,14 @@ enum vs_err tier_fence(struct tier *t, const struct tier_state *st)
 		err = begin_epoch(t, &o, &next);
 	else if (next.rival != st->rival)
 		err = tier_change(t, st, &next);
-	if (!err)
-		err = tier_put_marker(t, st, c->marker);
 	if (err)
 		return err;
+	t->begun_epoch = c->epoch;
+	err = tier_put_marker(t, st, c->marker);
+	if (err) {
+		c->unmarked_ns = store_mono_ns(t->store);
+		return err;
+	}
 	t->marked_epoch = c->epoch;
 	c->fenced = true;
 	c->marked_ns = store_mono_ns(t->store);

@@ -15,7 +15,7 @@ struct scrub {
 	uint8_t data[PACK_BYTES];
 	struct object_chunk bad[NAMED_MAX + PACK_CHUNKS];
 	uint32_t bad_count;
-	bool missing;
+	bool missing, refused;
 };
 
 /* Put the live chunks that do not verify behind c->bad_count, and count them in *bad. */
@@ -101,7 +101,8 @@ static enum vs_err scrub_packs(struct scrub *c, const struct tier_state *st,
 			err = scrub_pack(c, st);
 		if (err == VS_ERR_COND && conflicts++ < CONFLICTS_MAX)
 			continue;
-		if (err)
+		c->refused |= err == VS_ERR_TIER_REFUSED;
+		if (err && (err != VS_ERR_TIER_REFUSED || bucket_failing(c->t, NULL)))
 			return err;
 		conflicts = 0;
 		at = pack_end(&c->pack);
@@ -180,7 +181,7 @@ enum vs_err tier_scrub(struct tier *t, const struct vs_progress *p,
 {
 	struct tier_state st;
 	struct scrub *c;
-	bool changed;
+	bool changed, refused;
 	enum vs_err err = tier_state_get(t->store, NULL, &st);
 
 	/* The scrub of the store reports damaged pages. */
@@ -198,10 +199,13 @@ enum vs_err tier_scrub(struct tier *t, const struct vs_progress *p,
 	c->t = t;
 	c->result = result;
 	err = scrub_packs(c, &st, p);
-	if (!err)
+	refused = c->refused;
+	if (!err && !refused)
 		publish(c);
 	if (!err && c->bad_count)
 		err = object_names(t->store, NULL, c->bad, c->bad_count, damaged, arg);
 	free(c);
-	return err ? err : scrub_backups(t, &st, p, result);
+	if (!err)
+		err = scrub_backups(t, &st, p, result);
+	return !err && refused && !result->errors ? VS_ERR_TIER_REFUSED : err;
 }

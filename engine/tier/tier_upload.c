@@ -3,7 +3,8 @@
  *
  * A pack gets a new random name, so no upload overwrites another.  It is recorded only after it
  * was verified, and only if its epoch still lasts (E40).  A crash or a change of leader in between
- * leaves an object that nothing refers to, which the collector finds by listing.
+ * leaves an object that nothing refers to, which the collector finds by listing.  After a failed
+ * request the packs are kept for the next step, so that nothing that has arrived is sent again.
  */
 #include "engine/tier/pack_trailer.h"
 #include "engine/tier/tier_int.h"
@@ -20,7 +21,9 @@ struct upload {
 	const struct pack *replaces; /* or NULL, and it covers the chunks in [from, to) */
 	uint32_t replaced;           /* how many */
 	struct chunk_id from, to;
-	bool full, threaded;
+	uint8_t *object; /* until it is verified */
+	size_t len;
+	bool full, threaded, built;
 	pthread_t thread;
 	enum vs_err err;
 };
@@ -71,20 +74,35 @@ static enum vs_err build(struct upload *u, uint8_t *object, size_t *len)
 	return err;
 }
 
+static void drop_object(struct upload *u)
+{
+	free(u->object);
+	u->object = NULL;
+}
+
 static void *send_pack(void *arg)
 {
 	struct upload *u = arg;
-	uint8_t *object = malloc(u->pack.bytes + PACK_OVERHEAD_MAX);
 	char name[PACK_NAME_MAX];
-	size_t len = 0;
 
-	u->err = object ? build(u, object, &len) : VS_ERR_NOMEM;
-	if (!u->err && u->pack.count) {
-		pack_name(u->how.tier, &u->pack.id, name);
-		u->err = bucket_put(u->t, name, bytes_of(object, len));
+	if (!u->built) {
+		u->object = malloc(u->pack.bytes + PACK_OVERHEAD_MAX);
+		u->err = u->object ? build(u, u->object, &u->len) : VS_ERR_NOMEM;
+		u->built = !u->err;
 	}
-	free(object);
+	if (u->built && u->object && u->pack.count) {
+		pack_name(u->how.tier, &u->pack.id, name);
+		u->err = bucket_put(u->t, name, bytes_of(u->object, u->len));
+	}
+	if (!u->err || !u->built)
+		drop_object(u);
 	return NULL;
+}
+
+static bool is_current(const struct upload *u, const struct tier_state *st)
+{
+	return st->mode == TIER_ACTIVE && st->id == u->how.tier && st->epoch == u->pack.id.epoch &&
+	       st->key[0].id == u->how.key_id;
 }
 
 static enum vs_err record(const struct upload *u)
@@ -95,8 +113,7 @@ static enum vs_err record(const struct upload *u)
 
 	if (err)
 		return err;
-	if (st.mode != TIER_ACTIVE || st.id != u->how.tier || st.epoch != u->pack.id.epoch ||
-	    st.key[0].id != u->how.key_id || (!u->replaces && chunk_id_cmp(st.next, u->from)))
+	if (!is_current(u, &st) || (!u->replaces && chunk_id_cmp(st.next, u->from)))
 		return VS_ERR_COND;
 	next = st;
 	txn_init(&txn);
@@ -133,21 +150,32 @@ static bool partial_is_due(struct tier *t)
 	return atomic_exchange(&t->hurry, false) || now - t->partial_since_ns >= PARTIAL_NS;
 }
 
-/* Plan the pack that begins at `from` and start sending it.  VS_ERR_END: none is due. */
-static enum vs_err begin(struct tier *t, const struct tier_state *st, struct chunk_id from,
-			 bool partial, struct upload *u)
+/* Plan the pack that begins at `from`.  VS_ERR_END: none is due. */
+static enum vs_err plan(struct tier *t, const struct tier_state *st, struct chunk_id from,
+			bool partial, struct upload *u)
 {
 	enum vs_err err;
 
+	drop_object(u);
 	*u = (struct upload){.t = t, .pack.id.epoch = st->epoch, .from = from};
 	err = tier_walk_chunks(t, from, plan_chunk, u);
 	if (err)
 		return err;
 	if (!u->pack.count || !(u->full || (partial && partial_is_due(t))))
 		return VS_ERR_END;
-	err = choose_encoding(t, st, &u->how);
+	return choose_encoding(t, st, &u->how);
+}
+
+/* Start sending the pack that begins at `from`, which *u may have from an earlier step. */
+static enum vs_err begin(struct tier *t, const struct tier_state *st, struct chunk_id from,
+			 bool partial, struct upload *u)
+{
+	const bool resumed = u->built && is_current(u, st) && !chunk_id_cmp(u->from, from);
+	enum vs_err err = resumed ? choose_encoding(t, st, &u->how) : plan(t, st, from, partial, u);
+
 	if (err)
 		return err;
+	t->collector.scanned &= !resumed; /* its chunks may have been deleted meanwhile */
 	u->threaded = !pthread_create(&u->thread, NULL, send_pack, u);
 	if (!u->threaded)
 		send_pack(u);
@@ -160,17 +188,46 @@ static bool may_go_on(struct tier *t, uint32_t begun, uint64_t yield_ns)
 	return begun < PARALLEL || (begun < 8 * PARALLEL && store_mono_ns(t->store) < yield_ns);
 }
 
+void tier_upload_forget(struct tier *t)
+{
+	for (uint32_t i = 0; t->uploads && i < PARALLEL; i++)
+		drop_object(&t->uploads[i]);
+	free(t->uploads);
+	t->uploads = NULL;
+}
+
+/* Where in the ring a failed step has stopped. */
+static uint32_t first_slot(const struct upload *ring, struct chunk_id from)
+{
+	for (uint32_t i = 0; i < PARALLEL; i++)
+		if (ring[i].built && !chunk_id_cmp(ring[i].from, from))
+			return i;
+	return 0;
+}
+
+static struct upload *new_ring(void)
+{
+	struct upload *ring = malloc(PARALLEL * sizeof *ring);
+
+	for (uint32_t i = 0; ring && i < PARALLEL; i++) {
+		ring[i].object = NULL;
+		ring[i].built = false;
+	}
+	return ring;
+}
+
 /* Packs are sent in parallel and recorded in order. */
 enum vs_err tier_upload(struct tier *t, const struct tier_state *st, uint64_t yield_ns, bool *more)
 {
-	struct upload *ring = malloc(PARALLEL * sizeof *ring), *u;
+	struct upload *ring = t->uploads ? t->uploads : new_ring(), *u;
+	const uint32_t first = ring ? first_slot(ring, st->next) : 0;
 	struct chunk_id from = st->next;
 	uint32_t begun = 0, ended = 0;
 	enum vs_err err = ring ? VS_OK : VS_ERR_NOMEM;
 
 	for (;;) {
 		while (!err && begun - ended < PARALLEL && may_go_on(t, begun, yield_ns)) {
-			u = &ring[begun % PARALLEL];
+			u = &ring[(first + begun) % PARALLEL];
 			err = begin(t, st, from, !begun, u);
 			from = err ? from : u->to;
 			begun += !err;
@@ -179,14 +236,16 @@ enum vs_err tier_upload(struct tier *t, const struct tier_state *st, uint64_t yi
 			err = VS_OK;
 		if (ended == begun)
 			break;
-		u = &ring[ended++ % PARALLEL];
+		u = &ring[(first + ended++) % PARALLEL];
 		if (u->threaded)
 			pthread_join(u->thread, NULL);
 		if (!err)
 			err = record(u);
 		t->collector.small_packs += !err && tier_pack_is_small(t, &u->pack);
 	}
-	free(ring);
+	t->uploads = ring;
+	if (err != VS_ERR_TIER_DOWN && err != VS_ERR_TIER_REFUSED)
+		tier_upload_forget(t);
 	*more |= t->collector.uploading && !err;
 	t->collector.uploading = begun && !err;
 	if (err) {
@@ -223,6 +282,7 @@ enum vs_err tier_repack(struct tier *t, const struct tier_state *st, const struc
 		}
 		u->pack.id.epoch = st->epoch;
 		send_pack(u);
+		drop_object(u);
 		err = record(u);
 	}
 	free(u);

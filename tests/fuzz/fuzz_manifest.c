@@ -41,8 +41,7 @@ static void try_catalog(struct bytes input)
 	catalog_begin(&c, c.next, 1, 1);
 	catalog_complete(&c, 1);
 	catalog_expire(&c, 2, 2, c.next - 1);
-	catalog_remove_expired(&c);
-	vs_assert(c.count <= CATALOG_COMPLETE_MAX);
+	vs_assert(c.count - catalog_count(&c, BACKUP_EXPIRED) <= CATALOG_COMPLETE_MAX);
 }
 
 static void try_object(const struct keyring *keys, struct bytes input)

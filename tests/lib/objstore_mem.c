@@ -16,6 +16,11 @@ static enum objstore_fault begin(struct objstore_mem *m, const char *name, char 
 	return m->fault;
 }
 
+static bool refuses(const char *part, const char *name)
+{
+	return part && strstr(name, part);
+}
+
 /* An unused object has the empty name. */
 static struct objstore_mem_object *find(struct objstore_mem *m, const char *name)
 {
@@ -34,6 +39,9 @@ static enum vs_err mem_put(struct objstore *base, const char *name, struct bytes
 
 	if (fault == OBJSTORE_ABSENT)
 		return VS_ERR_TIER_DOWN;
+	if (refuses(m->unwritable, name))
+		return VS_ERR_TIER_REFUSED;
+	m->uploads++;
 	*confirmed = fault != OBJSTORE_WRONG;
 	mutex_lock(&m->mutex);
 	o = find(m, name);
@@ -61,6 +69,8 @@ static enum vs_err mem_get(struct objstore *base, const char *name, uint32_t off
 
 	if (fault == OBJSTORE_ABSENT || fault == OBJSTORE_REFUSING)
 		return fault == OBJSTORE_ABSENT ? VS_ERR_TIER_DOWN : VS_ERR_TIER_REFUSED;
+	if (refuses(m->unreadable, name))
+		return VS_ERR_TIER_REFUSED;
 	mutex_lock(&m->mutex);
 	o = find(m, name);
 	if (o && (size_t)off + len <= o->len) {
@@ -77,6 +87,8 @@ static enum vs_err mem_remove(struct objstore *base, const char *name, char *why
 	struct objstore_mem *m = (struct objstore_mem *)base;
 	enum objstore_fault fault = begin(m, name, why);
 
+	if (refuses(m->undeletable, name))
+		return VS_ERR_TIER_REFUSED;
 	if (fault != OBJSTORE_ABSENT)
 		objstore_mem_lose(m, name);
 	return fault == OBJSTORE_ABSENT || fault == OBJSTORE_NO_REPLY ? VS_ERR_TIER_DOWN : VS_OK;
@@ -120,7 +132,7 @@ static void mem_close(struct objstore *base)
 void objstore_mem_init(struct objstore_mem *m)
 {
 	*m = (struct objstore_mem){
-		.base = {mem_put, mem_get, mem_remove, mem_list, mem_close, false}};
+		.base = {mem_put, mem_get, mem_remove, mem_list, mem_close, false, 0, 0}};
 	mutex_init(&m->mutex);
 }
 

@@ -31,6 +31,9 @@ struct objstore_mem_object {
 struct objstore_mem {
 	struct objstore base;
 	_Atomic enum objstore_fault fault;
+	/* Requests for names that contain these are refused; NULL: none are. */
+	_Atomic(const char *) unreadable, unwritable, undeletable;
+	_Atomic uint32_t uploads;
 	/* Called before each request, without a lock; may be NULL. */
 	void (*hook)(void *arg, const char *name);
 	void *hook_arg;

@@ -12,6 +12,8 @@
 #define OUTAGE_MS 8000u
 #define OUTAGE_EVERY 300u /* steps of the fault schedule */
 
+enum method { PUT = 1, GET = 2, REMOVE = 4, LIST = 8, ALL_METHODS = 15 };
+
 struct client {
 	struct objstore base;
 	const struct bucket_user *user;
@@ -26,6 +28,31 @@ struct request {
 	uint32_t group;
 };
 
+static void draw_reply(struct bucket_outage *outage)
+{
+	struct rnd rnd = rnd_of(outage->until_ns);
+
+	outage->reply = &bucket_replies[rnd_below(&rnd, bucket_reply_count)];
+	outage->methods =
+		rnd_chance(&rnd, 1, 3) ? ALL_METHODS : (uint32_t)rnd_between(&rnd, 1, ALL_METHODS);
+	outage->objects =
+		rnd_chance(&rnd, 1, 2) ? UINT32_MAX : (uint32_t)rnd_below(&rnd, UINT32_MAX);
+}
+
+/* What the client makes of the outage's reply to this request; VS_OK if it is spared. */
+static enum vs_err reply_to(const struct bucket_outage *outage, enum method method,
+			    const char *name)
+{
+	if (!(outage->methods & method) ||
+	    !(outage->objects >> checksum_xxh3(name, strlen(name)) % 32 & 1))
+		return VS_OK;
+	if (outage->reply->err != VS_ERR_NOENT)
+		return outage->reply->err;
+	/* The bucket does not lie about an object, but the reply can come where it makes no sense.
+	 */
+	return method & (PUT | LIST) ? VS_ERR_TIER_DOWN : VS_OK;
+}
+
 void group_bucket_step(struct group_sim *s)
 {
 	struct group_tier *t = s->tier;
@@ -36,6 +63,7 @@ void group_bucket_step(struct group_sim *s)
 		return;
 	outage.fault = (enum bucket_fault)rnd_between(&t->rnd, BUCKET_DOWN, BUCKET_FAULTS - 1);
 	outage.until_ns = coop_now_ns() + rnd_below(&t->rnd, OUTAGE_MS) * MS;
+	draw_reply(&outage);
 	node = rnd_chance(&t->rnd, 1, 2) ? 0 : (uint32_t)rnd_between(&t->rnd, 1, s->o.nodes);
 	for (uint32_t id = 1; id <= s->o.nodes; id++)
 		if (!node || id == node)
@@ -63,7 +91,7 @@ static void travel(const struct client *c, enum bucket_fault fault)
 }
 
 /* The bucket is no part of the node: it neither stands still with it nor shares its memory. */
-static struct request send_request(struct objstore *o)
+static struct request send_request(struct objstore *o, enum method method, const char *name)
 {
 	const struct client *c = (const struct client *)o;
 	struct group_sim *s = c->user->s;
@@ -75,8 +103,11 @@ static struct request send_request(struct objstore *o)
 		r.fault = BUCKET_WORKS;
 	if (c->user->node && env_mem_is_off(mesh_disk(s->m, c->user->node)))
 		r.fault = BUCKET_DOWN;
-	if (r.fault >= BUCKET_DOWN && r.fault <= BUCKET_FLAKY) {
-		r.err = r.fault == BUCKET_REFUSES ? VS_ERR_TIER_REFUSED : VS_ERR_TIER_DOWN;
+	if (r.fault == BUCKET_REPLIES)
+		r.err = reply_to(&s->tier->outage[c->user->node], method, name);
+	else if (r.fault >= BUCKET_DOWN && r.fault <= BUCKET_FLAKY)
+		r.err = VS_ERR_TIER_DOWN;
+	if (r.err) {
 		if (r.fault < BUCKET_HANGS || rnd_chance(rnd, 1, 2))
 			r.bucket = NULL;
 		s->counts.bucket_errors++;
@@ -135,7 +166,7 @@ static enum vs_err client_put(struct objstore *o, const char *name, struct bytes
 			      bool *confirmed, char *why)
 {
 	const struct bucket_user *user = ((const struct client *)o)->user;
-	struct request r = send_request(o);
+	struct request r = send_request(o, PUT, name);
 	enum vs_err err = VS_OK;
 
 	*confirmed = true;
@@ -151,7 +182,7 @@ static enum vs_err client_get(struct objstore *o, const char *name, uint32_t off
 			      uint32_t len, char *why)
 {
 	struct group_sim *s = ((const struct client *)o)->user->s;
-	struct request r = send_request(o);
+	struct request r = send_request(o, GET, name);
 	enum vs_err err = r.err ? r.err : r.bucket->get(r.bucket, name, off, buf, len, why);
 
 	if (!err && r.fault == BUCKET_GARBLES) {
@@ -164,7 +195,7 @@ static enum vs_err client_get(struct objstore *o, const char *name, uint32_t off
 static enum vs_err client_remove(struct objstore *o, const char *name, char *why)
 {
 	const struct bucket_user *user = ((const struct client *)o)->user;
-	struct request r = send_request(o);
+	struct request r = send_request(o, REMOVE, name);
 	enum vs_err err = VS_OK;
 
 	if (r.bucket) {
@@ -195,7 +226,7 @@ static void add_to_page(void *arg, const char *name, uint64_t len)
 /* The caller sees the page when it has arrived, and as its own node again. */
 static enum vs_err client_list(struct objstore *o, struct objstore_listing *listing, char *why)
 {
-	struct request r = send_request(o);
+	struct request r = send_request(o, LIST, listing->prefix);
 	struct objstore_listing own = *listing;
 	struct page page = {.count = 0};
 	enum vs_err err;
@@ -223,7 +254,7 @@ enum vs_err group_bucket_open(void *arg, const struct objstore_address *address,
 
 	(void)address;
 	*c = (struct client){{client_put, client_get, client_remove, client_list, close_client,
-			      false},
+			      false, 0, 0},
 			     arg,
 			     timeout_ms,
 			     stop};

@@ -5,6 +5,7 @@
 #ifndef VS_TESTS_GROUP_SIM_TIER_H
 #define VS_TESTS_GROUP_SIM_TIER_H
 
+#include "engine/bucket/bucket_reply.h"
 #include "tests/lib/objstore_mem.h"
 #include "tests/sim/group_sim_archive.h"
 
@@ -26,7 +27,7 @@ struct bucket_user {
 enum bucket_fault {
 	BUCKET_WORKS,
 	BUCKET_DOWN,
-	BUCKET_REFUSES,
+	BUCKET_REPLIES, /* with one row of the table, to some kinds of request and some objects */
 	BUCKET_HANGS,   /* requests time out, and may take effect all the same */
 	BUCKET_FLAKY,   /* some fail at once, likewise */
 	BUCKET_FORGETS, /* some uploads are confirmed and dropped */
@@ -42,6 +43,8 @@ struct group_tier {
 	struct bucket_outage {
 		enum bucket_fault fault;
 		uint64_t until_ns;
+		const struct bucket_reply *reply;
+		uint32_t methods, objects; /* bit masks; the second is over hashes of names */
 	} outage[MESH_NODES + 1];
 	bool garbled; /* a download has been wrong in this run */
 	struct rnd rnd;

@@ -19,8 +19,9 @@ static void only_verified_uploads_allow_eviction(void **state)
 		assert_int_equal(status(&a).remote_bytes, 0);
 		assert_true(status(&a).error[0]);
 		get_all(&a);
+		if (faults[i] == OBJSTORE_NO_REPLY)
+			assert_int_equal(packs(), 3); /* they are left to the collector */
 	}
-	assert_true(packs() > 4);
 	bucket.fault = OBJSTORE_WORKS;
 	upload_and_evict(&a);
 	rounds(&a, 4);

@@ -396,6 +396,32 @@ static void packs_that_no_backup_names_are_deleted(void **state)
 	assert_int_equal(packs() + manifests() + parts(), 0);
 }
 
+/* E48 */
+static void a_retained_manifest_keeps_only_what_it_needs(void **state)
+{
+	static char name[PACK_NAME_MAX];
+
+	(void)state;
+	upload_and_evict(&a);
+	ok(back_up(&a));
+	memcpy(name, object_with(MANIFEST_FOLDER)->name, sizeof name);
+	bucket.undeletable = name;
+	rounds(&a, 1);
+	ok(set(&a, VALUES, true));
+	rounds(&a, 3);
+	ok(back_up(&a));
+	set_all(&a, false);
+	ok(set(&a, VALUES, false));
+	bucket.unwritable = "/";
+	ok(tier_drop_backups(a.tier));
+	live(&a, 4 * GRACE_S);
+	assert_true(manifests() == 1 && packs() == 4);
+	restore_whole(0);
+	bucket.undeletable = NULL;
+	live(&a, 8 * GRACE_S);
+	assert_int_equal(packs() + manifests() + parts(), 0);
+}
+
 static void delete_and_collect(void *arg, const char *name)
 {
 	(void)arg;
@@ -653,7 +679,10 @@ static void a_full_catalog_is_thinned_out(void **state)
 		catalog_complete(&c, n);
 		ok(catalog_decode(catalog_encode(&c, buf), &decoded));
 	}
-	catalog_remove_expired(&c);
+	c.count = 0;
+	for (uint32_t i = 0; i < decoded.count; i++)
+		if (catalog_is_kept(&decoded.entry[i]))
+			c.entry[c.count++] = decoded.entry[i];
 	assert_true(c.count == CATALOG_COMPLETE_MAX && c.entry[0].number == 1 &&
 		    c.entry[c.count - 1].number == 1000);
 	for (uint32_t i = 1; i < c.count; i++)
@@ -723,6 +752,7 @@ int main(void)
 		TEST(a_stale_copy_sees_what_a_take_over_would_delete),
 		TEST(packs_are_kept_until_their_backups_expire),
 		TEST(packs_that_no_backup_names_are_deleted),
+		TEST(a_retained_manifest_keeps_only_what_it_needs),
 		TEST(a_running_backup_keeps_its_packs),
 		TEST(a_detached_tier_keeps_its_backups_for_the_retention),
 		TEST(an_interruption_leaves_every_manifest_usable),

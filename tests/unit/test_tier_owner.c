@@ -306,16 +306,20 @@ static void eviction_notices_lost_packs_before_a_listing_does(void **state)
 	get_all(&a);
 }
 
-static void a_hanging_bucket_does_not_stop_eviction(void **state)
+static void a_hanging_bucket_stops_eviction_until_writers_wait(void **state)
 {
-	uint64_t evicted;
+	uint64_t unasked, evicted = 0;
 
 	(void)state;
 	rounds(&a, 2);
 	a.tier->config.timeout_ms = HASTY_MS;
 	bucket.fault = OBJSTORE_SLOW;
-	evicted = trim(&a);
+	unasked = trim(&a);
+	a.tier->config.timeout_ms = PATIENT_MS;
+	while (!evicted && tier_wait_for_space(a.tier))
+		evicted = trim(&a);
 	bucket.fault = OBJSTORE_WORKS;
+	assert_int_equal(unasked, 0);
 	assert_int_not_equal(evicted, 0);
 }
 
@@ -364,7 +368,7 @@ int main(void)
 		TEST(a_deposed_leader_leaves_later_markers),
 		TEST(nothing_is_evicted_while_the_bucket_lacks_packs),
 		TEST(eviction_notices_lost_packs_before_a_listing_does),
-		TEST(a_hanging_bucket_does_not_stop_eviction),
+		TEST(a_hanging_bucket_stops_eviction_until_writers_wait),
 		TEST(a_store_can_be_marked_as_a_copy),
 		TEST(an_address_that_never_worked_does_not_stick),
 	};

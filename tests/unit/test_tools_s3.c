@@ -13,6 +13,7 @@
 #include <cmocka.h>
 
 #define ERROR(code) "<Error><Code>" code "</Code><Message>dummy-key</Message></Error>"
+#define TIMEOUT_MS 30000u
 #define LISTING(body) "<ListBucketResult>" body "</ListBucketResult>"
 
 enum call { PUT, GET, REMOVE, LIST };
@@ -29,7 +30,14 @@ static const struct row {
 	{PUT, 400, ERROR("BadDigest"), VS_ERR_TIER_DOWN},
 	{PUT, 400, ERROR("EntityTooLarge"), VS_ERR_TIER_REFUSED},
 	{GET, 206, "data", VS_OK},
-	{GET, 206, "da", VS_ERR_NOENT},
+	{GET, 206, "da", VS_ERR_TIER_DOWN},
+	{GET, 200, "", VS_ERR_TIER_DOWN},
+	{GET, 204, "", VS_ERR_TIER_DOWN},
+	{GET, 416, "<html>", VS_ERR_TIER_DOWN},
+	{GET, 416, ERROR("InvalidRange"), VS_ERR_NOENT},
+	{GET, 404, "<html>", VS_ERR_TIER_REFUSED},
+	{GET, 503, ERROR("NoSuchKey"), VS_ERR_TIER_DOWN},
+	{GET, 403, ERROR("InvalidObjectState"), VS_ERR_TIER_REFUSED},
 	{GET, 206, "too much data", VS_ERR_TIER_DOWN},
 	{GET, 200, "the whole object", VS_ERR_TIER_DOWN},
 	{GET, 200, ERROR("InternalError"), VS_ERR_TIER_DOWN},
@@ -127,7 +135,7 @@ static void connect_to(server_fn *fn, const char *host, const char *path)
 	behaviour = fn;
 	requests = 0;
 	snprintf(address.endpoint, sizeof address.endpoint, "http://%s:%u%s", host, port, path);
-	assert_int_equal(s3_open(NULL, &address, 60000, &stop, &client), VS_OK);
+	assert_int_equal(s3_open(NULL, &address, TIMEOUT_MS, &stop, &client), VS_OK);
 }
 
 static void no_key(void *arg, const char *name, uint64_t len)
@@ -311,6 +319,51 @@ static void a_denied_read_of_an_unlisted_object_means_that_it_is_missing(void **
 	assert_int_equal(client->get(client, "b", 0, &byte, 1, why), VS_ERR_NOENT);
 }
 
+static struct answer cut_short(struct MHD_Connection *c, const char *method, const char *url)
+{
+	(void)method, (void)url;
+	if (*header(c, "Range"))
+		return (struct answer){206, "da", "Content-Range", "bytes 0-1/*"};
+	return (struct answer){.status = 200,
+			       .body = LISTING(
+				       "<Contents><Key>p/a</Key><Size>3</Size></Contents>")};
+}
+
+static void a_short_reply_counts_only_if_the_listing_agrees(void **state)
+{
+	char why[OBJSTORE_WHY_MAX], buf[4];
+
+	(void)state;
+	connect_to(cut_short, "127.0.0.1", "");
+	assert_int_equal(client->get(client, "a", 0, buf, 4, why), VS_ERR_NOENT);
+	assert_int_equal(client->get(client, "a", 0, buf, 3, why), VS_ERR_TIER_DOWN);
+	assert_int_equal(client->get(client, "a", 1, buf, 2, why), VS_ERR_TIER_DOWN);
+}
+
+static atomic_bool silent;
+
+/* It would answer shortly before the timeout. */
+static struct answer hesitant(struct MHD_Connection *c, const char *method, const char *url)
+{
+	(void)c, (void)method, (void)url;
+	for (uint32_t ms = 0; silent && ms < TIMEOUT_MS * 3 / 4; ms += 100)
+		usleep(100000);
+	return content;
+}
+
+static void a_silent_connection_is_abandoned_before_the_timeout(void **state)
+{
+	char why[OBJSTORE_WHY_MAX];
+
+	(void)state;
+	connect_to(hesitant, "127.0.0.1", "");
+	expect_reads(2);
+	silent = true;
+	assert_int_equal(call(client, GET, why), VS_ERR_TIER_DOWN);
+	silent = false;
+	expect_reads(5);
+}
+
 static struct answer careless(struct MHD_Connection *c, const char *method, const char *url)
 {
 	(void)c, (void)method, (void)url;
@@ -424,6 +477,8 @@ int main(void)
 		cmocka_unit_test(requests_follow_the_clock_of_the_server),
 		cmocka_unit_test(a_denied_read_of_an_unlisted_object_means_that_it_is_missing),
 		cmocka_unit_test(an_opaque_etag_is_trusted_only_if_the_server_checks_md5),
+		cmocka_unit_test(a_short_reply_counts_only_if_the_listing_agrees),
+		cmocka_unit_test(a_silent_connection_is_abandoned_before_the_timeout),
 		cmocka_unit_test(a_versioned_bucket_is_noticed),
 		cmocka_unit_test(the_signature_is_that_of_the_reference),
 		cmocka_unit_test(

@@ -1,11 +1,17 @@
 /*
  * Paths and queries are built in the canonical form that the signature needs.  An upload is
  * protected by a signed Content-MD5, which the server checks, in place of a payload hash.
+ *
+ * A silent connection is abandoned long before the timeout, so that the caller can try a new one.
+ * That patience grows after each such failure, and follows the server's delays after a success.
  */
 #include "engine/base/thread.h"
+#include "engine/bucket/bucket_reply.h"
 #include "tools/s3/s3_int.h"
 
 #include <curl/curl.h>
+#include <netinet/in.h>
+#include <netinet/tcp.h>
 #include <openssl/evp.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -17,7 +23,10 @@
 #define URL_MAX (3 * (OBJSTORE_TOKEN_MAX + 3 * OBJSTORE_URL_MAX))
 #define TRANSFER_BUFFER (256L << 10)
 #define MD5_LEN 16u
-#define CORRECTIONS_MAX 3u /* of one request: the host, the region and the time */
+#define CORRECTIONS_MAX 3u  /* of one request: the host, the region and the time */
+#define PATIENCE_DIVISOR 6u /* of the timeout */
+#define PATIENCE_MIN_MS 1000u
+#define UNSENT_BYTES (128 << 10)
 #define PAYLOAD_HASH "UNSIGNED-PAYLOAD"
 
 enum md5_check { MD5_UNKNOWN, MD5_CHECKED, MD5_IGNORED };
@@ -27,6 +36,7 @@ struct s3 {
 	char prefix[OBJSTORE_URL_MAX + 1]; /* empty, or ends with a slash */
 	_Atomic enum md5_check md5_check;  /* what the server does with Content-MD5 */
 	uint32_t timeout_ms;
+	_Atomic uint64_t patience_ms[2]; /* without a body, and with one; 0: no reply yet */
 	const atomic_bool *stop;
 	struct mutex mutex;
 	struct s3_route route GUARDED_BY(mutex);
@@ -47,6 +57,9 @@ struct request {
 	size_t text_len;
 	CURL *curl;
 	long status;
+	uint64_t patience_ms, heard_ms, longest_silence_ms;
+	curl_off_t up, down; /* bytes so far */
+	char content_range[64];
 	char etag[2 * MD5_LEN + 4], version[8], region[64], date[64], location[S3_HOST_MAX];
 	struct s3_reply reply;
 };
@@ -127,26 +140,70 @@ static size_t receive(char *buf, size_t size, size_t count, void *arg)
 	return len;
 }
 
-static int is_stopping(void *arg, curl_off_t down_total, curl_off_t down, curl_off_t up_total,
-		       curl_off_t up)
+static uint64_t now_ms(void)
 {
+	struct timespec now = {0, 0};
+
+	clock_gettime(CLOCK_MONOTONIC, &now);
+	return (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000;
+}
+
+/* Called at least once a second.  A result other than 0 ends the request. */
+static int watch_progress(void *arg, curl_off_t down_total, curl_off_t down, curl_off_t up_total,
+			  curl_off_t up)
+{
+	struct request *r = arg;
+	const uint64_t now = now_ms();
+
 	(void)down_total;
-	(void)down;
 	(void)up_total;
-	(void)up;
-	return *((const struct s3 *)arg)->stop;
+	if (now - r->heard_ms > r->longest_silence_ms)
+		r->longest_silence_ms = now - r->heard_ms;
+	if (up != r->up || down != r->down)
+		r->heard_ms = now;
+	if (up > r->up && r->body.len >= OBJSTORE_BULK_BYTES)
+		r->s3->base.sent += (uint64_t)(up - r->up);
+	if (down > r->down && r->data.cap >= OBJSTORE_BULK_BYTES && r->status / 100 == 2)
+		r->s3->base.received += (uint64_t)(down - r->down);
+	r->up = up;
+	r->down = down;
+	return *r->s3->stop || now - r->heard_ms >= r->patience_ms;
+}
+
+/* Megabytes in the kernel's send buffer would make a slow upload look like a silent one. */
+static int limit_unsent(void *arg, curl_socket_t fd, curlsocktype purpose)
+{
+	const int bytes = UNSENT_BYTES;
+
+	(void)arg;
+	(void)purpose;
+	(void)setsockopt(fd, IPPROTO_TCP, TCP_NOTSENT_LOWAT, &bytes, sizeof bytes);
+	return CURL_SOCKOPT_OK;
 }
 
 /* --- one request --- */
 
-static CURL *take_handle(struct s3 *s)
+static CURL *take_idle_handle(struct s3 *s)
 {
 	CURL *curl;
 
 	mutex_lock(&s->mutex);
 	curl = s->idle_count ? s->idle[--s->idle_count] : NULL;
 	mutex_unlock(&s->mutex);
+	return curl;
+}
+
+static CURL *take_handle(struct s3 *s)
+{
+	CURL *curl = take_idle_handle(s);
+
 	return curl ? curl : curl_easy_init();
+}
+
+static void close_idle_handles(struct s3 *s)
+{
+	for (CURL *curl; (curl = take_idle_handle(s));)
+		curl_easy_cleanup(curl);
 }
 
 static void give_handle(struct s3 *s, CURL *curl)
@@ -217,8 +274,9 @@ static bool configure(struct request *r, struct curl_slist *headers)
 	curl_easy_setopt(c, CURLOPT_LOW_SPEED_LIMIT, 256L);
 	curl_easy_setopt(c, CURLOPT_LOW_SPEED_TIME, ((long)r->s3->timeout_ms + 999) / 1000);
 	curl_easy_setopt(c, CURLOPT_NOPROGRESS, 0L);
-	curl_easy_setopt(c, CURLOPT_XFERINFOFUNCTION, is_stopping);
-	curl_easy_setopt(c, CURLOPT_XFERINFODATA, r->s3);
+	curl_easy_setopt(c, CURLOPT_XFERINFOFUNCTION, watch_progress);
+	curl_easy_setopt(c, CURLOPT_XFERINFODATA, r);
+	curl_easy_setopt(c, CURLOPT_SOCKOPTFUNCTION, limit_unsent);
 	curl_easy_setopt(c, CURLOPT_BUFFERSIZE, TRANSFER_BUFFER);
 	curl_easy_setopt(c, CURLOPT_WRITEFUNCTION, receive);
 	curl_easy_setopt(c, CURLOPT_WRITEDATA, r);
@@ -237,47 +295,45 @@ static bool configure(struct request *r, struct curl_slist *headers)
 	       (!s3_ca_file() || !curl_easy_setopt(c, CURLOPT_CAINFO, s3_ca_file()));
 }
 
-static bool is_transient(const struct request *r)
+static uint64_t larger(uint64_t a, uint64_t b)
 {
-	static const char *const codes[] = {"RequestTimeout",       "BadDigest",
-					    "IncompleteBody",       "SlowDown",
-					    "Throttling",           "ThrottlingException",
-					    "RequestLimitExceeded", "RequestThrottled",
-					    "TooManyRequests"};
+	return a > b ? a : b;
+}
 
-	for (size_t i = 0; i < sizeof codes / sizeof *codes; i++)
-		if (!strcmp(r->reply.code, codes[i]))
-			return true;
-	return r->status / 100 == 2 || r->status >= 500 || r->status == 307 || r->status == 408 ||
-	       r->status == 409 || r->status == 429;
+/* CURLE_ABORTED_BY_CALLBACK: the connection was silent, or the client is stopping. */
+static CURLcode transfer(struct request *r)
+{
+	struct s3 *s = r->s3;
+	_Atomic uint64_t *patience_ms = &s->patience_ms[r->body.len != 0];
+	const uint64_t least_ms = larger(s->timeout_ms / PATIENCE_DIVISOR, PATIENCE_MIN_MS);
+	CURLcode code;
+
+	r->patience_ms = *patience_ms;
+	if (!r->patience_ms || r->patience_ms > s->timeout_ms)
+		r->patience_ms = s->timeout_ms;
+	r->up = r->down = 0;
+	r->longest_silence_ms = 0;
+	r->heard_ms = now_ms();
+	code = curl_easy_perform(r->curl);
+	if (code == CURLE_ABORTED_BY_CALLBACK) {
+		*patience_ms = 4 * r->patience_ms;
+		close_idle_handles(s); /* a router that forgot one connection forgot them all */
+	} else if (!code) {
+		*patience_ms =
+			larger(least_ms, larger(2 * r->longest_silence_ms, *patience_ms * 3 / 4));
+	}
+	return code;
 }
 
 static enum vs_err classify(const struct request *r, char *why)
 {
-	static const struct {
-		const char *code, *text;
-	} refusals[] = {
-		{"NoSuchBucket", "the bucket does not exist"},
-		{"InvalidAccessKeyId", "wrong credentials: the access key is unknown"},
-		{"SignatureDoesNotMatch", "wrong credentials: the secret key does not match"},
-		{"ExpiredToken", "the credentials have expired"},
-		{"AccessDenied", "access to the bucket is denied for these credentials"},
-		{"RequestTimeTooSkewed", "the clocks of this machine and the server differ"},
-		{"AuthorizationHeaderMalformed", "wrong region: set tier-region="},
-		{"PermanentRedirect", "the bucket is at another endpoint or in another region"},
-	};
-	const char *code = r->reply.code;
+	const struct bucket_reply *row;
 
 	if (r->status / 100 == 2 && !r->reply.is_error)
 		return VS_OK;
-	if (!strcmp(code, "NoSuchKey") || r->status == 416)
-		return fail(VS_ERR_NOENT, why, "the object does not exist");
-	for (size_t i = 0; i < sizeof refusals / sizeof *refusals; i++)
-		if (!strcmp(code, refusals[i].code))
-			return fail(VS_ERR_TIER_REFUSED, why, "%s (%s: HTTP %ld %s)",
-				    refusals[i].text, r->method, r->status, code);
-	return fail(is_transient(r) ? VS_ERR_TIER_DOWN : VS_ERR_TIER_REFUSED, why,
-		    "the server answered %s with HTTP %ld %s", r->method, r->status, code);
+	row = bucket_reply_find((uint32_t)r->status, r->reply.code);
+	return fail(row->err, why, "%s (%s: HTTP %ld%s%s)", row->text, r->method, r->status,
+		    *r->reply.code ? " " : "", r->reply.code);
 }
 
 static void get_header(const struct request *r, const char *name, char *out, size_t cap)
@@ -302,11 +358,12 @@ static enum vs_err attempt(struct request *r, const struct s3_route *route, char
 		return err;
 	r->curl = take_handle(r->s3);
 	if (r->curl && prepare(r, route, &credentials, &headers) && configure(r, headers)) {
-		code = curl_easy_perform(r->curl);
+		code = transfer(r);
 		curl_easy_getinfo(r->curl, CURLINFO_RESPONSE_CODE, &r->status);
 		get_header(r, "ETag", r->etag, sizeof r->etag);
 		get_header(r, "x-amz-version-id", r->version, sizeof r->version);
 		get_header(r, "x-amz-bucket-region", r->region, sizeof r->region);
+		get_header(r, "Content-Range", r->content_range, sizeof r->content_range);
 		get_header(r, "Date", r->date, sizeof r->date);
 		get_header(r, "Location", r->location, sizeof r->location);
 	}
@@ -319,7 +376,8 @@ static enum vs_err attempt(struct request *r, const struct s3_route *route, char
 			    "name, or set AWS_CA_BUNDLE");
 	if (code)
 		return fail(VS_ERR_TIER_DOWN, why, "the server is unreachable (%s)",
-			    curl_easy_strerror(code));
+			    code == CURLE_ABORTED_BY_CALLBACK ? "no reply in time"
+							      : curl_easy_strerror(code));
 	/* A range that covers the whole object may be answered with 200. */
 	if (r->status == 200 && r->text_len && r->text_len == r->data.cap)
 		writer_bytes(&r->data, r->text, r->text_len);
@@ -419,21 +477,29 @@ static enum vs_err s3_put(struct objstore *o, const char *name, struct bytes dat
 	return err == VS_ERR_NOENT ? VS_ERR_TIER_DOWN : err;
 }
 
-static void note_listed(void *found, const char *name, uint64_t len)
+static void note_listed(void *size, const char *name, uint64_t len)
 {
 	(void)name;
-	(void)len;
-	*(bool *)found = true;
+	*(int64_t *)size = (int64_t)(len & INT64_MAX);
 }
 
-/* A key that may list only its own prefix gets 403 for a missing object, not 404. */
-static bool is_unlisted(struct objstore *o, const char *name)
+/* Whether a listing shows that the object is missing, or has fewer than len bytes. */
+static bool listing_lacks(struct objstore *o, const char *name, int64_t len)
 {
-	bool found = false;
-	struct objstore_listing listing = {.prefix = name, .each = note_listed, .arg = &found};
+	int64_t size = -1;
+	struct objstore_listing listing = {.prefix = name, .each = note_listed, .arg = &size};
 	char why[OBJSTORE_WHY_MAX];
 
-	return !o->list(o, &listing, why) && !found && !*listing.token;
+	return !o->list(o, &listing, why) && size < len && !*listing.token;
+}
+
+static bool is_other_range(const struct request *r, uint32_t off)
+{
+	const char *first = strpbrk(r->content_range, "0123456789");
+
+	if (r->status != 206)
+		return r->text_len > r->data.cap || (off && r->text_len);
+	return first && strtoull(first, NULL, 10) != off;
 }
 
 static enum vs_err s3_get(struct objstore *o, const char *name, uint32_t off, void *buf,
@@ -447,11 +513,17 @@ static enum vs_err s3_get(struct objstore *o, const char *name, uint32_t off, vo
 	r.data = writer_of(buf, len);
 	err = perform(&r, why);
 	free(r.text);
-	if (err && !strcmp(r.reply.code, "AccessDenied") && is_unlisted(o, name))
+	/* A key that may list only its own prefix gets 403 for a missing object, not 404. */
+	if (err && !strcmp(r.reply.code, "AccessDenied") && listing_lacks(o, name, 0))
 		return fail(VS_ERR_NOENT, why, "the object does not exist");
-	if (!err && r.status != 206 && (r.text_len > len || (off && r.text_len)))
+	if (!err && is_other_range(&r, off))
 		return fail(VS_ERR_TIER_DOWN, why, "the server ignores range requests");
-	return !err && r.data.len < len ? VS_ERR_NOENT : err;
+	if (err == VS_ERR_NOENT || (err ? r.status != 416 : r.data.len == len))
+		return err;
+	/* A short reply may be that of a proxy. */
+	if (listing_lacks(o, name, (int64_t)off + len))
+		return fail(VS_ERR_NOENT, why, "the object is too short");
+	return fail(VS_ERR_TIER_DOWN, why, "the reply lacks the data (GET: HTTP %ld)", r.status);
 }
 
 static enum vs_err s3_remove(struct objstore *o, const char *name, char *why)
@@ -511,8 +583,7 @@ static void s3_close(struct objstore *o)
 {
 	struct s3 *s = (struct s3 *)o;
 
-	while (s->idle_count)
-		curl_easy_cleanup(s->idle[--s->idle_count]);
+	close_idle_handles(s);
 	mutex_fini(&s->mutex);
 	free(s);
 	curl_global_cleanup();
@@ -529,7 +600,7 @@ enum vs_err s3_open(void *arg, const struct objstore_address *address, uint32_t 
 		free(s);
 		return VS_ERR_NOMEM;
 	}
-	*s = (struct s3){.base = {s3_put, s3_get, s3_remove, s3_list, s3_close, false},
+	*s = (struct s3){.base = {s3_put, s3_get, s3_remove, s3_list, s3_close, false, 0, 0},
 			 .timeout_ms = timeout_ms,
 			 .stop = stop};
 	if (prefix)

@@ -1,0 +1,177 @@
+/* A bucket that is slow, or refuses some requests while the others work. */
+#include "tests/unit/test_tier_util.h"
+
+#include <unistd.h>
+
+static const char *first_pack(void)
+{
+	static char name[PACK_NAME_MAX];
+	static struct pack pack;
+
+	ok(pack_from(a.store, (struct chunk_id){0, 0}, &pack));
+	pack_name(status(&a).state.id, &pack.id, name);
+	return name;
+}
+
+static void set_range(uint32_t from, uint32_t to, bool present)
+{
+	for (uint32_t n = from; n < to; n++)
+		ok(set(&a, n, present));
+}
+
+static void probe(void)
+{
+	a.tier->probed_ms = 0;
+	rounds(&a, 1);
+}
+
+static void an_unreadable_pack_keeps_its_local_copy(void **state)
+{
+	bool more;
+
+	(void)state;
+	set_range(VALUES, 4 * VALUES, true);
+	rounds(&a, 2);
+	bucket.unreadable = first_pack();
+	assert_true(tier_wait_for_space(a.tier));
+	ok(tier_step_cache(a.tier, &more));
+	assert_int_not_equal(status(&a).remote_bytes, 0);
+	get_all(&a);
+	probe();
+	assert_non_null(strstr(status(&a).error, bucket.unreadable));
+	assert_true(status(&a).writable && !status(&a).state.missing);
+	bucket.unreadable = NULL;
+	probe();
+	assert_string_equal(status(&a).error, "");
+}
+
+static void an_unreadable_pack_does_not_stop_the_scan(void **state)
+{
+	(void)state;
+	upload_and_evict(&a);
+	open_tier(&a, HASTY_MS, NULL);
+	bucket.unreadable = first_pack();
+	set_range(1, VALUES, false);
+	rounds(&a, 5);
+	assert_int_equal(packs(), 1);
+	bucket.unreadable = NULL;
+	a.tier->config.timeout_ms = PATIENT_MS;
+	probe();
+	assert_int_equal(status(&a).state.bytes, VALUE);
+}
+
+static void a_refused_check_is_repeated_without_the_upload(void **state)
+{
+	uint32_t uploads;
+	bool more;
+
+	(void)state;
+	rounds(&a, 2);
+	uploads = bucket.uploads;
+	set_range(VALUES, 2 * VALUES - 2, true); /* three full packs */
+	bucket.unreadable = "/";
+	for (uint32_t i = 0; i < 5; i++)
+		assert_int_equal(tier_step_bucket(a.tier, &more), VS_ERR_TIER_REFUSED);
+	assert_int_equal(status(&a).state.packs, 4);
+	bucket.unreadable = NULL;
+	ok(tier_step_bucket(a.tier, &more));
+	assert_int_equal(status(&a).state.packs, 7);
+	assert_int_equal(bucket.uploads - uploads, 3);
+}
+
+static void a_retained_pack_stays_alone_and_is_reported(void **state)
+{
+	(void)state;
+	set_range(VALUES, 6 * VALUES, true);
+	rounds(&a, 2);
+	bucket.undeletable = first_pack();
+	set_range(0, 6 * VALUES, false);
+	rounds(&a, 4);
+	probe();
+	assert_int_equal(packs(), 1);
+	assert_non_null(strstr(status(&a).error, bucket.undeletable));
+	assert_true(status(&a).writable);
+	bucket.undeletable = NULL;
+	rounds(&a, 1);
+	assert_int_equal(packs(), 0);
+	assert_string_equal(status(&a).error, "");
+}
+
+static void deleting_frees_a_full_bucket(void **state)
+{
+	static const char *const refused[] = {"/", "/packs/"};
+
+	(void)state;
+	for (size_t i = 0; i < sizeof refused / sizeof *refused; i++) {
+		set_all(&a, true);
+		rounds(&a, 6);
+		bucket.unwritable = refused[i];
+		set_range(1, VALUES, false); /* the first pack would be rewritten */
+		rounds(&a, 6);
+		assert_int_equal(packs(), 1);
+		bucket.unwritable = NULL;
+	}
+}
+
+/* A transfer that takes three timeouts. */
+static void crawl(void *counter, const char *name)
+{
+	(void)name;
+	for (uint32_t ms = 0; ms < 3 * a.tier->config.timeout_ms; ms += 10) {
+		++*(_Atomic uint64_t *)counter;
+		usleep(10000);
+	}
+}
+
+static void a_read_waits_while_data_arrives(void **state)
+{
+	(void)state;
+	upload_and_evict(&a);
+	open_tier(&a, 1500, NULL);
+	bucket.hook_arg = &bucket.base.received;
+	bucket.hook = crawl;
+	ok(get(&a, VALUES - 1));
+}
+
+static uint32_t one_member(void *arg, uint32_t ids[TIER_MEMBERS_MAX])
+{
+	(void)arg;
+	ids[0] = 1;
+	return 1;
+}
+
+static void writers_on_every_node_wait_while_data_leaves(void **state)
+{
+	struct rig follower = {a.disk, a.store, NULL};
+
+	(void)state;
+	open_tier(&follower, HASTY_MS, NULL);
+	open_tier(&a, HASTY_MS, &(struct tier_group){.self = 1, .members = one_member});
+	rounds(&a, 2);
+	while (tier_wait_for_space(a.tier) || tier_wait_for_space(follower.tier))
+		;
+	for (uint64_t sent = 0; sent < 2; sent++) {
+		bucket.base.sent = sent;
+		ok(tier_cache_watch_uploads(a.tier));
+		ok(tier_cache_watch_uploads(follower.tier));
+		assert_int_equal(tier_stalled(a.tier), !sent);
+		assert_int_equal(tier_stalled(follower.tier), !sent);
+	}
+	tier_close(follower.tier);
+	open_tier(&a, PATIENT_MS, NULL);
+}
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		TEST(an_unreadable_pack_keeps_its_local_copy),
+		TEST(an_unreadable_pack_does_not_stop_the_scan),
+		TEST(a_refused_check_is_repeated_without_the_upload),
+		TEST(a_retained_pack_stays_alone_and_is_reported),
+		TEST(deleting_frees_a_full_bucket),
+		TEST(a_read_waits_while_data_arrives),
+		TEST(writers_on_every_node_wait_while_data_leaves),
+	};
+
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}
