@@ -46,6 +46,11 @@ static struct bytes take_line(struct bytes *text)
 	size_t len = newline ? (size_t)(newline - p) : text->len, taken = len + (newline != NULL);
 
 	*text = bytes_of(p + taken, text->len - taken);
+	/* Some editors write a byte order mark, and a rotation moves it to the second line. */
+	if (len >= 3 && !memcmp(p, "\xef\xbb\xbf", 3)) {
+		p += 3;
+		len -= 3;
+	}
 	while (len && is_blank(p[len - 1]))
 		len--;
 	for (; len && is_blank(*p); len--)

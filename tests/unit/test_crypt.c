@@ -50,7 +50,8 @@ static void malformed_key_files_are_refused(void **state)
 static void every_key_of_a_file_is_known(void **state)
 {
 	struct keyring *a = ring_of(KEY_A);
-	struct keyring *both = ring_of("# new\r\n " KEY_B "\t\r\n\n" KEY_A "\n");
+	struct keyring *both =
+		ring_of("\xef\xbb\xbf# new\r\n " KEY_B "\t\r\n\n\xef\xbb\xbf" KEY_A "\n");
 
 	(void)state;
 	/* From `openssl kdf`: ids are stored, so they must never change. */

@@ -443,13 +443,15 @@ static char config_path[PATH_MAX];
 static void the_config_file_gives_the_region_and_credentials(void **state)
 {
 	static struct s3_credentials c;
-	char region[64], why[OBJSTORE_WHY_MAX];
+	char region[64], path[64], why[OBJSTORE_WHY_MAX];
 	FILE *file = fopen(config_path, "w");
 
 	(void)state;
 	assert_non_null(file);
 	fputs("[default]\nregion=one\n[profile p]\nregion = two\naws_access_key_id=k\n"
-	      "aws_secret_access_key=s\n[p]\nregion=three\n",
+	      "aws_secret_access_key=s\n[p]\nregion=three\n"
+	      "[profile colons]\naws_access_key_id: k\naws_secret_access_key : s=\n"
+	      "ca_bundle = ~/a:b\n[profile role]\nrole_arn = arn:aws:iam::1:role/r\n",
 	      file);
 	assert_int_equal(fclose(file), 0);
 	s3_default_region(region, sizeof region);
@@ -464,6 +466,15 @@ static void the_config_file_gives_the_region_and_credentials(void **state)
 	unsetenv("AWS_SECRET_ACCESS_KEY");
 	assert_int_equal(s3_credentials(&c, why), VS_OK);
 	assert_true(!strcmp(c.key, "k") && !strcmp(c.secret, "s") && !*c.token);
+	assert_false(s3_ca_file(path, sizeof path));
+	setenv("AWS_PROFILE", "colons", 1);
+	assert_int_equal(s3_credentials(&c, why), VS_OK);
+	assert_string_equal(c.secret, "s=");
+	assert_true(s3_ca_file(path, sizeof path));
+	assert_string_equal(path, "/nonexistent/a:b");
+	setenv("AWS_PROFILE", "role", 1);
+	assert_int_equal(s3_credentials(&c, why), VS_ERR_TIER_REFUSED);
+	assert_non_null(strstr(why, "role_arn"));
 	assert_int_equal(remove(config_path), 0);
 }
 
@@ -491,6 +502,8 @@ int main(void)
 		 (int)getpid());
 	setenv("AWS_CONFIG_FILE", config_path, 1);
 	setenv("AWS_SHARED_CREDENTIALS_FILE", "/dev/null", 1);
+	setenv("HOME", "/nonexistent", 1);
+	unsetenv("AWS_CA_BUNDLE");
 	unsetenv("AWS_PROFILE");
 	unsetenv("AWS_REGION");
 	unsetenv("AWS_DEFAULT_REGION");

@@ -10,6 +10,7 @@
 #include "tools/s3/s3_int.h"
 
 #include <curl/curl.h>
+#include <limits.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
 #include <openssl/evp.h>
@@ -265,6 +266,7 @@ static bool prepare(struct request *r, const struct s3_route *route,
 
 static bool configure(struct request *r, struct curl_slist *headers)
 {
+	char ca_file[2 * PATH_MAX];
 	CURL *c = r->curl;
 
 	curl_easy_setopt(c, CURLOPT_NOSIGNAL, 1L);
@@ -292,7 +294,8 @@ static bool configure(struct request *r, struct curl_slist *headers)
 	/* These copy a string and can fail. */
 	return !curl_easy_setopt(c, CURLOPT_PROTOCOLS_STR, "http,https") &&
 	       !curl_easy_setopt(c, CURLOPT_CUSTOMREQUEST, r->method) &&
-	       (!s3_ca_file() || !curl_easy_setopt(c, CURLOPT_CAINFO, s3_ca_file()));
+	       (!s3_ca_file(ca_file, sizeof ca_file) ||
+		!curl_easy_setopt(c, CURLOPT_CAINFO, ca_file));
 }
 
 static uint64_t larger(uint64_t a, uint64_t b)
@@ -383,7 +386,11 @@ static enum vs_err attempt(struct request *r, const struct s3_route *route, char
 		writer_bytes(&r->data, r->text, r->text_len);
 	else
 		s3_reply_parse(bytes_of(r->text, r->text_len), NULL, NULL, &r->reply);
-	return classify(r, why);
+	err = classify(r, why);
+	if (r->status == 403 && credentials.ignored)
+		snprintf(why + strlen(why), OBJSTORE_WHY_MAX - strlen(why),
+			 "; the profile's %s is not supported", credentials.ignored);
+	return err;
 }
 
 static bool correct(const struct request *r, struct s3_route *route)

@@ -3,7 +3,7 @@
  *
  * There is no default endpoint, and no metadata service is asked.  A redirect is followed only
  * within the endpoint's domain.  Certificates are verified against the system's authorities, or
- * those in AWS_CA_BUNDLE.
+ * those in AWS_CA_BUNDLE or the profile's ca_bundle.
  *
  * Thread rule: thread-safe.
  */

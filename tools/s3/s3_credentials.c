@@ -10,7 +10,8 @@
 #include <strings.h>
 #include <unistd.h>
 
-static char credentials_file[2 * PATH_MAX], config_file[2 * PATH_MAX], ca_file[2 * PATH_MAX];
+static char credentials_file[2 * PATH_MAX], config_file[2 * PATH_MAX];
+static char home_dir[PATH_MAX], start_dir[PATH_MAX];
 
 static const char *variable(const char *name, const char *fallback)
 {
@@ -19,33 +20,32 @@ static const char *variable(const char *name, const char *fallback)
 	return value && *value ? value : fallback;
 }
 
-static void resolve(const char *name, char *out, size_t cap)
+/* No shell has expanded a "~" in a unit's environment or in a profile. */
+static void resolve(const char *path, char *out, size_t cap)
 {
-	const char *path = variable(name, "");
-	char cwd[PATH_MAX];
+	const bool in_home = !strncmp(path, "~/", 2) && *home_dir;
+	const char *dir = in_home ? home_dir : *path == '/' ? "" : start_dir;
 
-	if (*path && *path != '/' && getcwd(cwd, sizeof cwd))
-		snprintf(out, cap, "%s/%s", cwd, path);
-	else
-		snprintf(out, cap, "%s", path);
+	if (snprintf(out, cap, "%s%s%s", dir, *dir ? "/" : "", in_home ? path + 2 : path) >=
+	    (int)cap)
+		*out = 0;
 }
 
 static void resolve_files(void)
 {
-	const char *home = variable("HOME", NULL);
+	const char *home = variable("HOME", "");
 	struct passwd entry, *user = NULL;
 	char buf[4096];
 
-	resolve("AWS_CA_BUNDLE", ca_file, sizeof ca_file);
-	resolve("AWS_SHARED_CREDENTIALS_FILE", credentials_file, sizeof credentials_file);
-	resolve("AWS_CONFIG_FILE", config_file, sizeof config_file);
 	/* A system service has no HOME. */
-	if (!home && !getpwuid_r(geteuid(), &entry, buf, sizeof buf, &user) && user)
+	if (!*home && !getpwuid_r(geteuid(), &entry, buf, sizeof buf, &user) && user)
 		home = user->pw_dir;
-	if (!*credentials_file && home)
-		snprintf(credentials_file, sizeof credentials_file, "%s/.aws/credentials", home);
-	if (!*config_file && home)
-		snprintf(config_file, sizeof config_file, "%s/.aws/config", home);
+	snprintf(home_dir, sizeof home_dir, "%s", home);
+	if (!getcwd(start_dir, sizeof start_dir))
+		*start_dir = 0;
+	resolve(variable("AWS_SHARED_CREDENTIALS_FILE", "~/.aws/credentials"), credentials_file,
+		sizeof credentials_file);
+	resolve(variable("AWS_CONFIG_FILE", "~/.aws/config"), config_file, sizeof config_file);
 }
 
 void s3_read_environment(void)
@@ -53,12 +53,6 @@ void s3_read_environment(void)
 	static pthread_once_t once = PTHREAD_ONCE_INIT;
 
 	pthread_once(&once, resolve_files);
-}
-
-const char *s3_ca_file(void)
-{
-	s3_read_environment();
-	return *ca_file ? ca_file : NULL;
 }
 
 static char *trim(char *text)
@@ -95,7 +89,7 @@ static void read_profile(bool config, const struct setting *settings, size_t cou
 	if (!file)
 		return;
 	while (fgets(line, sizeof line, file)) {
-		char *name = trim(line), *mark = strchr(name, *name == '[' ? ']' : '=');
+		char *name = trim(line), *mark = strpbrk(name, *name == '[' ? "]" : "=:");
 
 		if (!mark)
 			continue;
@@ -107,6 +101,39 @@ static void read_profile(bool config, const struct setting *settings, size_t cou
 				snprintf(s->value, s->cap, "%s", trim(mark + 1));
 	}
 	fclose(file);
+}
+
+/* The credentials file goes before the config file. */
+static bool read_setting(const char *name, char *out, size_t cap)
+{
+	*out = 0;
+	for (uint32_t config = 0; config < 2 && !*out; config++)
+		read_profile(config, &(struct setting){name, out, cap}, 1);
+	return *out != 0;
+}
+
+bool s3_ca_file(char *out, size_t cap)
+{
+	const char *path = variable("AWS_CA_BUNDLE", NULL);
+	char setting[PATH_MAX];
+
+	s3_read_environment();
+	if (!path && !read_setting("ca_bundle", setting, sizeof setting))
+		return false;
+	resolve(path ? path : setting, out, cap);
+	return true;
+}
+
+static const char *unsupported_setting(void)
+{
+	static const char *const names[] = {"role_arn", "credential_process", "sso_session",
+					    "sso_start_url"};
+	char value[64];
+
+	for (size_t i = 0; i < sizeof names / sizeof *names; i++)
+		if (read_setting(names[i], value, sizeof value))
+			return names[i];
+	return NULL;
 }
 
 void s3_default_region(char *out, size_t cap)
@@ -131,11 +158,17 @@ enum vs_err s3_credentials(struct s3_credentials *out, char *why)
 	snprintf(out->key, sizeof out->key, "%s", variable("AWS_ACCESS_KEY_ID", ""));
 	snprintf(out->secret, sizeof out->secret, "%s", variable("AWS_SECRET_ACCESS_KEY", ""));
 	snprintf(out->token, sizeof out->token, "%s", variable("AWS_SESSION_TOKEN", ""));
+	out->ignored = *out->key || *out->secret ? NULL : unsupported_setting();
 	for (uint32_t config = 0; config < 2 && !*out->key && !*out->secret; config++) {
 		*out->token = 0;
 		read_profile(config, settings, sizeof settings / sizeof *settings);
 	}
-	if (!*out->key || !*out->secret)
+	if ((!*out->key || !*out->secret) && out->ignored)
+		snprintf(why, OBJSTORE_WHY_MAX,
+			 "no credentials: %s in profile [%.30s] is not supported; give it "
+			 "aws_access_key_id and aws_secret_access_key",
+			 out->ignored, profile);
+	else if (!*out->key || !*out->secret)
 		snprintf(why, OBJSTORE_WHY_MAX,
 			 "no credentials: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or add "
 			 "[%.30s] to %.90s",

@@ -13,12 +13,13 @@
 
 struct s3_credentials {
 	char key[256], secret[SIGV4_SECRET_MAX], token[S3_TOKEN_MAX];
+	const char *ignored; /* a setting of their profile that asks for other ones; or NULL */
 };
 
 /* From the environment, or else the profile's files.  VS_ERR_TIER_REFUSED, with why. */
 enum vs_err VS_MUST_USE s3_credentials(struct s3_credentials *out, char *why);
-/* NULL: the system's. */
-const char *s3_ca_file(void);
+/* From the environment, or else the profile.  False: use the system's authorities. */
+bool s3_ca_file(char *out, size_t cap);
 
 /* The value of the Authorization header, without the headers that are empty.  False: out of memory.
  */
