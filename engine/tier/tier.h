@@ -137,6 +137,7 @@ struct tier_risks {
 	uint64_t newer_backup; /* the number of a metadata backup that this store did not make */
 	uint64_t
 		missing_packs; /* of this store, while the bucket has packs that it does not know */
+	bool later_data;       /* in a pack of another copy */
 };
 enum vs_err VS_MUST_USE tier_take_over_risks(struct tier *t, struct tier_risks *out);
 /*

@@ -351,6 +351,24 @@ static void a_stale_copy_sees_what_a_take_over_would_delete(void **state)
 	assert_true(!risks(&b).missing_packs && !risks(&b).newer_backup);
 }
 
+static void a_restored_store_sees_data_from_after_its_backup(void **state)
+{
+	(void)state;
+	upload_and_evict(&a);
+	ok(set(&a, VALUES, true));
+	ok(back_up(&a));
+	ok(set(&a, 0, false));
+	ok(set(&a, 1, false));
+	rounds(&a, 3); /* an upload and a rewrite of what the backup has */
+	assert_int_equal(packs(), 6);
+	ok(restore(0));
+	assert_false(risks(&b).later_data);
+	ok(set(&a, VALUES + 1, true));
+	rounds(&a, 3);
+	assert_true(risks(&b).later_data);
+	assert_false(risks(&a).later_data);
+}
+
 /* E47 */
 static void packs_are_kept_until_their_backups_expire(void **state)
 {
@@ -750,6 +768,7 @@ int main(void)
 		TEST(an_older_backup_does_not_replace_a_damaged_one),
 		TEST(one_bad_download_condemns_no_backup),
 		TEST(a_stale_copy_sees_what_a_take_over_would_delete),
+		TEST(a_restored_store_sees_data_from_after_its_backup),
 		TEST(packs_are_kept_until_their_backups_expire),
 		TEST(packs_that_no_backup_names_are_deleted),
 		TEST(a_retained_manifest_keeps_only_what_it_needs),

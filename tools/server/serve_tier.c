@@ -171,7 +171,7 @@ static enum vs_err check_take_over(struct tier *t, char *why)
 	struct tier_risks risks;
 	enum vs_err err = tier_take_over_risks(t, &risks);
 
-	if (err || !(risks.newer_backup || risks.missing_packs))
+	if (err || !(risks.newer_backup || risks.missing_packs || risks.later_data))
 		return err;
 	if (risks.newer_backup)
 		snprintf(why, ADMIN_WHY_MAX,
@@ -180,6 +180,10 @@ static enum vs_err check_take_over(struct tier *t, char *why)
 			 "restore it with 'veristore-admin restore s3://...', or add --force to "
 			 "delete it and its data",
 			 risks.newer_backup);
+	else if (!risks.missing_packs)
+		snprintf(why, ADMIN_WHY_MAX,
+			 "another copy has uploaded file data that this store does not have; use "
+			 "that copy, or add --force to delete the data");
 	else
 		snprintf(why, ADMIN_WHY_MAX,
 			 "%" PRIu64
