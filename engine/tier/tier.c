@@ -11,6 +11,18 @@
 
 /* --- the bucket step --- */
 
+static enum vs_err refuse_own_bucket(struct tier *t)
+{
+	char why[OBJSTORE_WHY_MAX] = "";
+	enum vs_err err = tier_check_not_self(t, why);
+
+	t->is_own_bucket = err == VS_ERR_EXIST;
+	return bucket_note(t, TIER_ATTACHING, err,
+			   t->is_own_bucket ? "tier-endpoint= leads to this file system's own S3 "
+					      "endpoint, so no tier is attached"
+					    : why);
+}
+
 static enum vs_err attach(struct tier *t)
 {
 	const struct tier_state none = {.mode = TIER_NONE};
@@ -29,6 +41,8 @@ static enum vs_err attach(struct tier *t)
 		(void)bucket_note(t, TIER_ATTACHING, VS_ERR_TIER_DOWN,
 				  "attaching needs every node to be running and upgraded, without "
 				  "feature-level=");
+	if (!err)
+		err = refuse_own_bucket(t);
 	if (!err)
 		err = tier_change(t, &none, &next);
 	if (!err)
@@ -104,7 +118,8 @@ enum vs_err tier_step_bucket(struct tier *t, bool *more)
 	*more = false;
 	if (!err && !read_only)
 		err = tier_address_save(t, &st);
-	if (err || (st.mode == TIER_NONE && (t->attached || read_only || !*t->config.address.url)))
+	if (err || (st.mode == TIER_NONE &&
+		    (t->attached || t->is_own_bucket || read_only || !*t->config.address.url)))
 		return err;
 	if (st.mode == TIER_NONE) {
 		*more = true;

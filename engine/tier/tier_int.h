@@ -108,6 +108,7 @@ struct tier {
 	struct tier_collector collector;
 	struct upload *uploads; /* those of a failed step, to be resumed; or NULL */
 	uint64_t partial_since_ns, probed_ms;
+	bool is_own_bucket;     /* the configured tier is never attached */
 	uint64_t saved_address; /* a hash of what its file holds */
 };
 
@@ -260,6 +261,8 @@ enum vs_err VS_MUST_USE tier_address_load(struct env *env, struct tier_state *ou
 
 /* --- tier_owner.c; a wrong bucket gives VS_ERR_TIER_REFUSED --- */
 
+/* VS_ERR_EXIST: the configured bucket is a directory of this store.  Other errors have why. */
+enum vs_err VS_MUST_USE tier_check_not_self(struct tier *t, char *why);
 /* List the markers.  *changed: they call for a fence. */
 enum vs_err VS_MUST_USE tier_probe(struct tier *t, const struct tier_state *st, bool *changed);
 enum vs_err VS_MUST_USE tier_put_marker(struct tier *t, const struct tier_state *st,

@@ -13,6 +13,7 @@
  * one that has the packs.  Nothing is written to it (E45).  So a pack is recorded only in an epoch
  * whose marker has reached the bucket (E40), and a marker is removed only for a later one.
  */
+#include "engine/object/object_api.h"
 #include "engine/tier/tier_int.h"
 
 #include <inttypes.h>
@@ -133,6 +134,40 @@ enum vs_err tier_check_bucket(struct store *s, const struct tier_config *config,
 		return err ? err : o.err;
 	snprintf(why, OBJSTORE_WHY_MAX, WRONG_BUCKET);
 	return VS_ERR_TIER_REFUSED;
+}
+
+static bool has_path(struct tier *t, const char *path, size_t len)
+{
+	struct object_path found;
+
+	return !object_api_find(store_keyspace(t->store), bytes_of(path, len), &found) && found.id;
+}
+
+/* Addresses do not show it, because any member or proxy may answer.  A test object does. */
+enum vs_err tier_check_not_self(struct tier *t, char *why)
+{
+	const struct tier_config *config = &t->config;
+	const char *folder = config->address.url + strlen("s3://");
+	char name[PACK_NAME_MAX], path[OBJSTORE_URL_MAX + PACK_NAME_MAX], unused[OBJSTORE_WHY_MAX];
+	struct objstore *bucket;
+	bool confirmed;
+	enum vs_err err;
+
+	if (!has_path(t, folder, strcspn(folder, "/")))
+		return VS_OK;
+	err = config->open(config->arg, &config->address, config->timeout_ms, &t->stop, &bucket);
+	if (err)
+		return err;
+	snprintf(name, sizeof name, "probe-%016" PRIx64, tier_random(t));
+	snprintf(path, sizeof path, "%s/%s", folder, name);
+	err = bucket->put(bucket, name, bytes_of("\n", 1), &confirmed, why);
+	if (!err && t->group.prepare)
+		err = t->group.prepare(t->group.arg);
+	if (!err && has_path(t, path, strlen(path)))
+		err = VS_ERR_EXIST;
+	(void)!bucket->remove(bucket, name, unused);
+	bucket->close(bucket);
+	return err;
 }
 
 enum vs_err tier_probe(struct tier *t, const struct tier_state *st, bool *changed)

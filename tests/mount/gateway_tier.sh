@@ -23,6 +23,16 @@ mount_tiered() # OPTIONS
 vs_mount "s3=$IP:9000"
 mkdir "$MNT/bucket"
 tier_key=$(vs_admin key create tier --env)
+
+# A store cannot be its own tier.
+refuses_itself()
+{
+	vs_admin tier status | grep -q 'own S3 endpoint'
+}
+vs_unmount
+(eval "$tier_key" && no_proxy='*' vs_mount "s3=$IP:9000,tier=s3://bucket/self,tier-endpoint=http://$IP:9000") || exit 1
+vs_wait 60 refuses_itself || fail "$(vs_admin tier status)"
+vs_expect 0 'no tier' vs_admin tier status
 server=$(vs_pid)
 
 DATA=$T/tiered MNT=$T/tiered-mnt
