@@ -22,6 +22,7 @@
  *   'Y' 'e'                 the catalog of metadata backups (catalog.h)
  *   'Y' 'q' kind64          u64 number of a backup: a request to the leader
  *   'Y' 'r' nonce64         u64 number from which on no backup names that garbage pack
+ *   'Y' 'o' key64           u64 number from which on backups need only that key; all ones: none yet
  *   'Y' 'f' node64          u64 the leader's request for a successor (node 0), or an answer
  *   'Y' 'p' 0               u64 that changes while a slow upload makes progress
  *   'Y' 'g' 0               u64 grace period in seconds
@@ -58,6 +59,7 @@ enum tier_record {
 	TIER_KEY = 'k',
 	TIER_MARKER = 'm',
 	TIER_STAMP = 'n',
+	TIER_SOLE_KEY = 'o',
 	TIER_PROGRESS = 'p',
 	TIER_REQUEST = 'q',
 	TIER_KEPT = 'r',

@@ -89,8 +89,10 @@ struct tier_backup_status {
 	uint64_t time_s;  /* of the newest; 0: there is none */
 	uint64_t age_s;   /* of the newest, or else of the tier */
 	uint64_t keep_s;
-	enum vs_err error; /* of the last attempt */
-	bool overdue;      /* two scheduled backups are missing */
+	enum vs_err error;      /* of the last attempt */
+	bool overdue;           /* two scheduled backups are missing */
+	uint64_t old_key_count; /* of those that may need an older key, or are not encrypted */
+	bool needs_old_key;     /* the newest does, although no pack does any more */
 };
 const char *tier_backup_error_text(enum vs_err err);
 
@@ -102,10 +104,12 @@ struct tier_status {
 	uint64_t requests, failures, uploaded_bytes, downloaded_bytes; /* since the start */
 	uint64_t damaged; /* chunks that could not be read from their packs */
 	uint64_t grace_s;
+	uint32_t other_key_node; /* a member whose first key differs from that of this one; or 0 */
 	struct tier_backup_status backups;
-	bool copy;                    /* this store is a copy, and has not taken over */
-	bool versioned;               /* this node has seen that the bucket keeps deleted objects */
-	bool writable;                /* a full disk only slows writers down */
+	bool rotating;  /* the first key alone would not yet do for a start and a restore */
+	bool copy;      /* this store is a copy, and has not taken over */
+	bool versioned; /* this node has seen that the bucket keeps deleted objects */
+	bool writable;  /* a full disk only slows writers down */
 	char error[OBJSTORE_WHY_MAX]; /* why the bucket cannot be used; empty if it can */
 };
 /* Contacts neither the bucket nor other nodes. */

@@ -16,7 +16,8 @@ static bool is_scheduled(struct tier *t, const struct tier_state *st, const stru
 	/* A clock that was set back must not suspend the schedule. */
 	const uint64_t age_s = now_s > last_s ? now_s - last_s : last_s - now_s;
 
-	if (catalog_count(c, BACKUP_DAMAGED) || t->backups.superseded)
+	if (catalog_count(c, BACKUP_DAMAGED) || t->backups.superseded ||
+	    tier_backup_lags_key(t, st, c))
 		return true;
 	return every_s && age_s >= every_s &&
 	       (age_s >= every_s + every_s / 2 || tier_pending_bytes(t, st) <= BACKLOG_BYTES);

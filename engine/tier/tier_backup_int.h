@@ -30,6 +30,10 @@ uint64_t tier_now_s(struct tier *t);
 uint32_t tier_backup_keep_s(const struct tier *t, const struct catalog *c);
 /* The time of the newest backup, or else that at which the tier became active. */
 uint64_t tier_backup_time_s(const struct tier_state *st, const struct catalog *c);
+/* Whether all packs have the current key, but the newest backup may need another. */
+bool tier_backup_lags_key(struct tier *t, const struct tier_state *st, const struct catalog *c);
+/* Call before the backup with that number is pinned. */
+enum vs_err VS_MUST_USE tier_backup_note_key(struct tier *t, uint64_t key_id, uint64_t number);
 enum vs_err VS_MUST_USE tier_inventory(struct tier *t, struct inventory *v);
 enum vs_err VS_MUST_USE tier_manifest_get(struct tier *t, const struct inventory *v,
 					  const struct catalog_entry *e, struct manifest *out);

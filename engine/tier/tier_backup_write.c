@@ -190,6 +190,8 @@ static enum vs_err run(struct backup *b, struct catalog *c)
 	enum vs_err recorded, err = load_base(b, c);
 
 	if (!err)
+		err = tier_backup_note_key(b->t, b->manifest.key_id, b->id.number);
+	if (!err)
 		err = upload_state(b, &pinned);
 	if (!err)
 		err = upload_manifest(b);

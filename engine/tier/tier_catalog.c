@@ -114,6 +114,50 @@ bool tier_has_backups(struct tier *t)
 	return tier_catalog_get(t->store, NULL, &c) || c.count;
 }
 
+/* The number of the first backup that is known to need only the current key. */
+static uint64_t first_with_sole_key(struct tier *t, const struct tier_state *st)
+{
+	uint64_t number = 0;
+
+	return st->key[0].id && tier_number_get(t->store, TIER_SOLE_KEY, st->key[0].id, &number)
+		       ? UINT64_MAX
+		       : number;
+}
+
+bool tier_backup_lags_key(struct tier *t, const struct tier_state *st, const struct catalog *c)
+{
+	const struct catalog_entry *newest = catalog_newest(c, BACKUP_COMPLETE);
+
+	return newest && !tier_stale_packs(st) && newest->number < first_with_sole_key(t, st);
+}
+
+enum vs_err tier_backup_note_key(struct tier *t, uint64_t key_id, uint64_t number)
+{
+	struct tier_state st;
+	struct txn txn;
+	enum vs_err err = tier_state_get(t->store, NULL, &st);
+
+	if (err || st.key[0].id != key_id || tier_stale_packs(&st) ||
+	    first_with_sole_key(t, &st) <= number)
+		return err;
+	txn_init(&txn);
+	tier_number_put(&txn, TIER_SOLE_KEY, key_id, number);
+	return tier_commit(t, &txn, NULL, NULL);
+}
+
+static void key_status(struct tier *t, const struct tier_state *st, const struct catalog *c,
+		       struct tier_backup_status *out)
+{
+	const uint64_t first = first_with_sole_key(t, st);
+	uint64_t recorded;
+
+	for (uint32_t i = 0; i < c->count; i++)
+		out->old_key_count += catalog_is_kept(&c->entry[i]) && c->entry[i].number < first;
+	/* Under a leader of an earlier release there is no record, and nothing is known. */
+	out->needs_old_key = st->mode == TIER_ACTIVE && tier_backup_lags_key(t, st, c) &&
+			     !tier_number_get(t->store, TIER_SOLE_KEY, st->key[0].id, &recorded);
+}
+
 void tier_backup_status(struct tier *t, const struct tier_state *st, struct tier_backup_status *out)
 {
 	const uint64_t every_s = t->config.backup_s, now_s = tier_now_s(t);
@@ -124,6 +168,7 @@ void tier_backup_status(struct tier *t, const struct tier_state *st, struct tier
 
 	if (err)
 		c = (struct catalog){.error = err};
+	key_status(t, st, &c, out);
 	time_s = tier_backup_time_s(st, &c);
 	out->count = catalog_count(&c, BACKUP_COMPLETE);
 	out->damaged = catalog_count(&c, BACKUP_DAMAGED);

@@ -203,6 +203,7 @@ bool tier_may_frame(const struct tier *t);
 /* The key for what this node writes to the bucket; 0: none.  VS_ERR_NO_KEY: it must not write. */
 enum vs_err VS_MUST_USE tier_write_key(struct tier *t, const struct tier_state *st,
 				       uint64_t *key_id);
+uint32_t tier_other_key_node(struct tier *t);
 /* Report a missing key, and agree with the members on a new one; updates *st.  VS_ERR_NO_KEY. */
 enum vs_err VS_MUST_USE tier_keys_step(struct tier *t, struct tier_state *st);
 

@@ -63,6 +63,13 @@ static enum vs_err poll_members(struct tier *t, struct poll *out)
 	return VS_OK;
 }
 
+uint32_t tier_other_key_node(struct tier *t)
+{
+	struct poll poll;
+
+	return poll_members(t, &poll) ? 0 : poll.dissenter;
+}
+
 enum vs_err tier_write_key(struct tier *t, const struct tier_state *st, uint64_t *key_id)
 {
 	struct poll poll = {.keyed = false};
@@ -95,12 +102,15 @@ static enum vs_err rotate(struct tier *t, struct tier_state *st, const struct po
 {
 	const uint64_t own = keyring_id(t->config.keys, 0);
 	struct tier_state next = *st;
+	struct txn txn;
 	enum vs_err err;
 
 	if (!own || own == st->key[0].id || poll->dissenter || t->store->follows ||
 	    !tier_may_frame(t) || !tier_state_set_key(&next, own))
 		return VS_OK;
-	err = tier_change(t, st, &next);
+	txn_init(&txn);
+	tier_number_put(&txn, TIER_SOLE_KEY, own, UINT64_MAX);
+	err = tier_commit(t, &txn, st, &next);
 	if (err)
 		return err;
 	*st = next;

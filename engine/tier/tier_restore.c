@@ -191,6 +191,9 @@ static enum vs_err adjust(void *arg, struct store *s)
 
 	if (!err && (st.mode != TIER_ACTIVE || st.id != r->id.tier))
 		err = VS_ERR_BAD_SNAPSHOT;
+	/* A backup from the middle of a rotation names packs with the older key. */
+	if (!err)
+		err = tier_require_keys(&st, r->config->keys, r->why);
 	if (!err)
 		err = tier_catalog_get(s, NULL, &c);
 	if (!err)

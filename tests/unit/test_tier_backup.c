@@ -686,6 +686,44 @@ static void a_key_hides_and_authenticates_the_metadata(void **state)
 	keyring_free(wrong);
 }
 
+#define OLD_KEY "000102030405060708090a0b0c0d0e0f101112131415161718191a1b1c1d1e1f\n"
+#define NEW_KEY "ff0102030405060708090a0b0c0d0e0f101112131415161718191a1b1c1d1e1f\n"
+
+static void a_rotation_ends_with_a_backup_for_the_new_key(void **state)
+{
+	struct keyring *old, *both, *fresh;
+	char reason[KEYRING_WHY_MAX];
+	bool more;
+
+	(void)state;
+	ok(keyring_parse(bytes_text(OLD_KEY), &old, reason));
+	ok(keyring_parse(bytes_text(NEW_KEY OLD_KEY), &both, reason));
+	ok(keyring_parse(bytes_text(NEW_KEY), &fresh, reason));
+	keys = old;
+	open_tier(&a, PATIENT_MS, NULL);
+	upload_and_evict(&a);
+	ok(back_up(&a));
+	assert_false(status(&a).rotating || status(&a).backups.old_key_count);
+	keys = both;
+	open_tier(&a, PATIENT_MS, NULL);
+	ok(tier_step_bucket(a.tier, &more));
+	ok(back_up(&a)); /* it has the new key, and its packs have the old one */
+	keys = fresh;
+	assert_int_equal(restore(0), VS_ERR_NO_KEY);
+	rounds(&a, 2);
+	assert_true(status(&a).backups.needs_old_key && status(&a).rotating);
+	live(&a, 2 * GRACE_S);
+	assert_false(status(&a).backups.needs_old_key || status(&a).rotating);
+	assert_true(status(&a).backups.old_key_count == 2 && manifests() == 3);
+	restore_whole(0);
+	discard(&a);
+	discard(&b);
+	keys = NULL;
+	keyring_free(old);
+	keyring_free(both);
+	keyring_free(fresh);
+}
+
 static void a_full_catalog_is_thinned_out(void **state)
 {
 	uint8_t buf[CATALOG_BYTES_MAX];
@@ -781,6 +819,7 @@ int main(void)
 		TEST(a_restored_store_deletes_only_after_taking_over),
 		TEST(missing_packs_are_counted),
 		TEST(a_key_hides_and_authenticates_the_metadata),
+		TEST(a_rotation_ends_with_a_backup_for_the_new_key),
 		TEST(a_backup_is_imported_into_a_tier),
 		cmocka_unit_test(a_full_catalog_is_thinned_out),
 	};

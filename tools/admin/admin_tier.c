@@ -37,6 +37,26 @@ static void print_backups(const struct admin_frame *f)
 		words_line(stdout, "  backup error %s", error.text);
 }
 
+static void print_old_keys(const struct admin_frame *f)
+{
+	struct admin_field backups;
+
+	/* A daemon of an earlier release does not know. */
+	if (admin_find(bytes_of(f->buf, f->len), "tier_stale_backups", ADMIN_NUMBER, &backups))
+		return;
+	if (admin_number(f, "tier_other_key_node"))
+		printf("  older keys   needed: node %" PRIu64 " has another first key\n",
+		       admin_number(f, "tier_other_key_node"));
+	else if (admin_number(f, "tier_rotating"))
+		puts("  older keys   needed until the packs and the newest metadata backup have "
+		     "the new one");
+	else if (backups.number)
+		printf("  older keys   needed only for %" PRIu64 " of the metadata backups\n",
+		       backups.number);
+	else
+		puts("  older keys   not needed");
+}
+
 void admin_tier_print(const struct admin_frame *f)
 {
 	struct admin_field url, endpoint, text;
@@ -57,9 +77,11 @@ void admin_tier_print(const struct admin_frame *f)
 		       admin_number(f, "tier_requests"), admin_number(f, "tier_failures"));
 		print_backups(f);
 	}
-	if (*admin_text(f, "tier_key_id", &text))
+	if (*admin_text(f, "tier_key_id", &text)) {
 		words_line(stdout, "  encryption   key %s; %" PRIu64 " packs to encrypt again",
 			   text.text, admin_number(f, "tier_stale_packs"));
+		print_old_keys(f);
+	}
 	if (admin_number(f, "tier_shared"))
 		puts("  shared       another copy of this store may need the packs; none are "
 		     "deleted");

@@ -41,6 +41,7 @@ enum cause {
 	TIER_UNAVAILABLE,
 	TIER_DAMAGED,
 	TIER_SHARED,
+	TIER_KEYS_DIFFER,
 	TIER_BACKUP_OVERDUE,
 	SCHEDULE_FAILING,
 	CERT_UNUSABLE,
@@ -188,6 +189,8 @@ static const struct {
 	[TIER_SHARED] = {"tier-shared", HEALTH_DEGRADED,
 			 "detach or discard all copies but one, then run 'veristore-admin tier "
 			 "take-over' on that one"},
+	[TIER_KEYS_DIFFER] = {"tier-keys-differ", HEALTH_DEGRADED,
+			      "copy one key file to every node, and restart them one at a time"},
 	[TIER_BACKUP_OVERDUE] = {"tier-backup-overdue", HEALTH_DEGRADED,
 				 "run 'veristore-admin tier backup', which makes one or names the "
 				 "cause"},
@@ -494,9 +497,16 @@ static void check_tier(const struct tier_status *tier, struct health *h)
 		report(h, TIER_SHARED, 0,
 		       "no packs are deleted: this store is a copy, and its original may need "
 		       "them");
+	if (tier->other_key_node)
+		report(h, TIER_KEYS_DIFFER, 0,
+		       "the first key in tier-key= differs between this node and node %" PRIu32,
+		       tier->other_key_node);
 	if (tier->backups.damaged)
 		report(h, TIER_BACKUP_OVERDUE, 0,
 		       "metadata backups in the bucket are missing or altered");
+	else if (tier->backups.needs_old_key)
+		report(h, TIER_BACKUP_OVERDUE, 0,
+		       "the current key alone cannot restore the newest metadata backup");
 	else if (tier->backups.overdue)
 		report(h, TIER_BACKUP_OVERDUE, 0,
 		       tier->backups.count ? "the newest metadata backup in the bucket is %s old"

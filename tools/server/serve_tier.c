@@ -33,6 +33,8 @@ void serve_put_tier(const struct tier_status *tier, struct writer *w)
 	snprintf(key_id, sizeof key_id, "%016" PRIx64, tier->state.key[0].id);
 	if (tier->state.key[0].id)
 		admin_put_text(w, "tier_key_id", key_id);
+	admin_put_number(w, "tier_rotating", tier->rotating);
+	admin_put_number(w, "tier_other_key_node", tier->other_key_node);
 	admin_put_number(w, "tier_backup_time", tier->backups.time_s);
 	if (tier->backups.error)
 		admin_put_text(w, "tier_backup_error", tier_backup_error_text(tier->backups.error));

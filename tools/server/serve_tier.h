@@ -41,6 +41,8 @@ enum vs_err serve_tier_explain(struct tier *t, enum vs_err err, char *why);
 	       "1 if new packs are encrypted.")                                                \
 	METRIC("tier_stale_packs", tier_stale_packs(&tier->state), "tier_stale_packs",         \
 	       "Packs that are yet to be encrypted with the current key.")                     \
+	METRIC("tier_stale_backups", tier->backups.old_key_count, "tier_stale_backups",        \
+	       "Metadata backups that the current key alone may not restore.")                 \
 	METRIC("tier_pending_bytes", tier->pending_bytes, "tier_pending_bytes",                \
 	       "Data that is not uploaded yet.")                                               \
 	METRIC("tier_cached_bytes", tier->cached_bytes, "tier_cached_bytes",                   \

@@ -1,0 +1,101 @@
+#!/bin/bash
+# The manual's key rotation, restore and take-over, executed from its text, with a client mounted.
+# The bucket is the S3 endpoint of another store.
+# test-suite: long
+# shellcheck disable=SC2317 # functions are called by vs_wait and by the manual's commands
+# shellcheck source=tests/mount/lib.sh
+. "$(dirname "$0")/lib.sh"
+# shellcheck source=tests/mount/lib_cluster.sh
+. "$SRC/tests/mount/lib_cluster.sh"
+# shellcheck source=tests/mount/lib_client.sh
+. "$SRC/tests/mount/lib_client.sh"
+need openssl
+
+ENDPOINT=http://$CL_IP:9000
+unset "${!AWS_@}"
+export HOME=$T no_proxy='*'
+vs_mount "s3=$CL_IP:9000,segment=8M"
+mkdir "$MNT/mybucket" "$T"/node{1,2,3}
+eval "$(vs_admin key create tier --env)"
+cd "$T/node1" || exit 1
+
+commands() # PAGE HEADING: the code in that section, with this test's paths
+{
+	awk -v heading="$2" '/^```/ {fenced = !fenced; next}
+		/^#/ && !fenced {sub(/^#+ /, ""); inside = $0 == heading}
+		inside && (fenced || /^       /)' "$SRC/docs/$1" |
+		sed "/^export AWS/d; s|https://s3.example.com|$ENDPOINT|; s|/etc/veristore/files|$T/node1/files|
+			s|/mnt/files|$T/m1|; s|/srv/new|$T/new|"
+}
+
+scp() # -p FILE HOST:DIRECTORY
+{
+	cp "$1" "$2" "$T/${3%%:*}/"
+}
+export -f scp
+export T
+
+follow() # COMMANDS
+{
+	[ -n "$1" ] || fail "the manual lacks a step"
+	vs_expect 0 '' timeout 120 bash -ec "$1"
+}
+
+restart() # NODE
+{
+	cl_stop "$1"
+	cl_start "$1" "tier-key=$T/node$1/files.key"
+}
+
+keys_differ()
+{
+	cl_admin 1 status --json | grep -q '"tier-keys-differ"'
+}
+
+healthy_and_restorable()
+{
+	local node
+	for node in 1 2 3; do
+		vs_wait 120 cl_admin $node health >/dev/null || fail "$(cl_admin $node health)"
+	done
+	cmp "$T/file" "$T/client/file" || fail "the client reads something else"
+	rm -rf "$T/trial" "$T/fetched"
+	vs_expect 0 '' veristore-admin restore -o "tier-endpoint=$ENDPOINT,tier-key=files.key" \
+		s3://mybucket/files "$T/trial"
+	vs_expect 0 '' veristore-admin -s "$T/trial" --key files.key object get file "$T/fetched"
+	cmp "$T/file" "$T/fetched" || fail "the restored file differs"
+}
+
+follow "$(commands encryption.md 'Key files')"
+CL_OPTIONS+=,tier=s3://mybucket/files,tier-endpoint=$ENDPOINT,tier-grace=2
+cl_form 3 "tier-key=$T/node1/files.key"
+client_start client 1
+head -c 3M /dev/urandom | tee "$T/file" >"$T/client/file"
+vs_wait 120 cl_admin 1 tier backup >"$T/out" 2>&1 || fail "no backup: $(cat "$T/out")"
+vs_expect 0 'not needed' cl_admin 1 tier status
+healthy_and_restorable
+
+follow "$(commands encryption.md Rotation | head -n 2)"
+restart 1
+vs_wait 120 keys_differ || fail "different keys are not reported: $(cl_admin 1 health)"
+restart 2
+restart 3
+healthy_and_restorable
+follow "$(commands encryption.md Rotation | tail -n +3)"
+vs_expect 0 'needed only for' cl_admin 1 tier status
+sed -i 2d files.key
+restart 1
+healthy_and_restorable
+
+# Every node is lost, after the upload of a file that no backup has.
+head -c 1M /dev/urandom >"$T/client/later"
+vs_expect 0 '' cl_admin 1 tier flush
+client_stop client
+cl_stop 1 2 3
+vs_expect 3 'add --force' timeout 120 bash -ec "$(commands bucket-restore.md Restore)"
+follow "$(commands bucket-restore.md Restore | tail -n 1) --force"
+DATA=$T/new MNT=$T/m1
+vs_wait 120 vs_admin health >/dev/null || fail "$(vs_admin health)"
+vs_remount tier-key=files.key
+cmp "$T/file" "$MNT/file" || fail "the file differs after the take-over"
+vs_unmount
