@@ -244,11 +244,12 @@ bool log_reserve_stays(struct log *l, uint64_t bytes);
 /* Whether a spare is missing, so that log_prepare had better run before it is needed. */
 bool log_wants_prepare(struct log *l);
 
-/* data in a segment gained (+) or lost (-) bytes that somebody refers to; unknown ids are ignored.
- */
+/* A segment gained (+) or lost (-) bytes that somebody refers to; unknown ids are ignored. */
 void log_segment_live(struct log *l, uint64_t segment, int64_t bytes, int32_t count);
 /* Record in live_from and live_until that checkpoint gen uses the data that is live now. */
 void log_mark_live(struct log *l, uint64_t gen);
+/* Undo that for a segment whose data is available elsewhere.  False if it has live data. */
+bool log_unmark_live(struct log *l, uint64_t segment);
 /* Note that not all live data of a segment can be read, so that cleaning passes it over. */
 void log_segment_spoilt(struct log *l, uint64_t segment);
 /* log_value_append writes to no segment with a lower id from now on. */

@@ -264,6 +264,20 @@ void log_mark_live(struct log *l, uint64_t gen)
 	mutex_unlock(&l->mutex);
 }
 
+bool log_unmark_live(struct log *l, uint64_t segment)
+{
+	struct segment *s;
+	bool empty;
+
+	mutex_lock(&l->mutex);
+	s = segment_find(l, segment);
+	empty = s && !s->info.live_count;
+	if (empty)
+		s->info.live_from = s->info.live_until = 0;
+	mutex_unlock(&l->mutex);
+	return empty;
+}
+
 void log_segment_spoilt(struct log *l, uint64_t segment)
 {
 	struct segment *s;

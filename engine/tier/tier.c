@@ -259,7 +259,8 @@ enum vs_err tier_open(struct store *s, const struct tier_config *config,
 	t->damage = tier_damage_new();
 	t->bucket = bucket_new();
 	t->cache = tier_cache_new();
-	err = t->damage && t->bucket && t->cache ? downloads_new(t) : VS_ERR_NOMEM;
+	t->pinned = tier_pinned_new();
+	err = t->pinned && t->damage && t->bucket && t->cache ? downloads_new(t) : VS_ERR_NOMEM;
 	if (!err)
 		err = store_set_tier(s, &ops, t);
 	if (err)
@@ -317,6 +318,7 @@ void tier_close(struct tier *t)
 		downloads_free(t->downloads);
 	tier_upload_forget(t);
 	tier_cache_free(t->cache);
+	tier_pinned_free(t->pinned);
 	bucket_free(t->bucket);
 	tier_damage_free(t->damage);
 	cond_fini(&t->stopping);

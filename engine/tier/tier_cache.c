@@ -149,6 +149,7 @@ struct proof {
 	uint32_t failures;
 	bool lost; /* the bucket lacks a pack */
 	bool waived;
+	bool pinned; /* the pass is over the segments that running backups hold */
 };
 
 static void extend(struct proof *p)
@@ -172,7 +173,7 @@ static bool may_evict(void *arg, struct chunk_id id)
 
 	/* The store keeps a chunk that it does not find in the index. */
 	if (err || !pack_range_find(&range, id, &off) || p->waived ||
-	    store_chunk_is_evicted(t->store, id))
+	    (!p->pinned && store_chunk_is_evicted(t->store, id)))
 		return true;
 	found = &p->found[range.pack.nonce % FOUND_SLOTS];
 	if (*found == range.pack.nonce)
@@ -232,6 +233,23 @@ static enum vs_err evict_segment(struct proof *p, uint64_t id, uint64_t *evicted
 	return err;
 }
 
+static enum vs_err evict_pinned(struct proof *p, uint64_t id, uint64_t *evicted)
+{
+	const uint32_t failures = p->failures;
+	struct store *s = p->t->store;
+	uint64_t bytes = 0;
+	enum vs_err err;
+
+	if (!tier_pinned_add(p->t, id))
+		return VS_OK;
+	err = evict_segment(p, id, &bytes);
+	if (!err && p->failures == failures && log_unmark_live(s->log, id)) {
+		pins_count_release(s);
+		*evicted += s->segment_bytes;
+	}
+	return err;
+}
+
 static enum vs_err evict_oldest(struct proof *p, const struct tier_state *st, uint64_t wanted,
 				uint64_t *evicted)
 {
@@ -246,7 +264,8 @@ static enum vs_err evict_oldest(struct proof *p, const struct tier_state *st, ui
 		const struct log_segment *g = &segs[i];
 		uint64_t used = t->cache->used[g->id % USE_SLOTS];
 
-		if (g->live_count && g->first_index <= st->next.index && !store_pins_hold(&pins, g))
+		if ((g->live_count || p->pinned) && g->first_index <= st->next.index &&
+		    store_pins_hold(&pins, g) == p->pinned)
 			order[candidates++] =
 				(struct candidate){used > g->id ? used : g->id, g->id};
 	}
@@ -254,7 +273,8 @@ static enum vs_err evict_oldest(struct proof *p, const struct tier_state *st, ui
 		qsort(order, candidates, sizeof *order, by_use);
 	for (uint32_t i = 0; !err && i < candidates && *evicted < wanted && !t->stop; i++)
 		if (p->waived || !is_silent(t))
-			err = evict_segment(p, order[i].id, evicted);
+			err = p->pinned ? evict_pinned(p, order[i].id, evicted)
+					: evict_segment(p, order[i].id, evicted);
 	free(order);
 	free(segs);
 	return err;
@@ -280,6 +300,13 @@ static enum vs_err evict(struct tier *t, const struct tier_state *st,
 	if (!urgent && tier_now_ms() < t->cache->refused_until_ms)
 		return VS_OK;
 	err = evict_oldest(&proof, st, wanted, evicted);
+	/* What follows has a price, so it serves the writers and not the limit of the cache. */
+	wanted = urgent && wanted > target ? target : wanted;
+	if (!err && !*evicted && urgent) {
+		proof.pinned = true;
+		err = evict_oldest(&proof, st, wanted, evicted);
+		proof.pinned = false;
+	}
 	if (proof.failures && *evicted < wanted)
 		t->cache->refused_until_ms = tier_now_ms() + REST_MS;
 	/* Uploads that are under way will soon offer something better. */
@@ -287,7 +314,7 @@ static enum vs_err evict(struct tier *t, const struct tier_state *st,
 		       (is_silent(t) || bucket_hinders_uploads(t) ||
 			tier_pending_bytes(t, st) < t->store->segment_bytes);
 	if (!err && !*evicted && proof.waived)
-		err = evict_oldest(&proof, st, wanted < target ? wanted : target, evicted);
+		err = evict_oldest(&proof, st, wanted, evicted);
 	if (proof.lost)
 		report_lost_pack(t, st);
 	return err;
@@ -368,6 +395,8 @@ enum vs_err tier_cache_trim(struct tier *t, struct tier_state *st, bool *more)
 	mutex_lock(&t->cache->evict_mutex);
 	err = tier_state_get(t->store, NULL, st);
 	store_keep_rebuild_space(t->store, st->mode == TIER_ACTIVE);
+	if (!store_pins_now(t->store).count)
+		tier_pinned_clear(t->pinned);
 	if (!err && st->mode == TIER_ACTIVE && may_trim(t, st))
 		err = trim(t, st, more);
 	mutex_unlock(&t->cache->evict_mutex);

@@ -7,11 +7,11 @@
  * A small read that does not continue another gets only a window around it.  A range or window
  * goes to the local disk only after a user has read from it, and only if it has whole chunks.
  */
+#include "engine/tier/pack_trailer.h"
 #include "engine/tier/tier_int.h"
 
 #include <stdlib.h>
 
-#define RANGE_BYTES (2u << 20)
 #define WINDOW_BYTES PACK_FRAME_BYTES
 #define SMALL_READ_BYTES (128u << 10)
 #define WINDOWS_MAX 2u /* of one range at a time; the next read gets all of it */
@@ -54,6 +54,32 @@ struct deadline {
 	uint64_t at_ms, progress;
 	bool fixed; /* the range has failed, so what arrives may be its beginning again and again */
 };
+
+enum vs_err tier_read_pack(struct tier *t, const struct pack_id *id, const struct pack_layout *l,
+			   uint32_t off, void *buf, uint32_t len)
+{
+	struct cipher *opener;
+	struct pack_span span;
+	struct tier_state st;
+	uint8_t *frames;
+	enum vs_err err;
+
+	if (l->form == PACK_PLAIN)
+		return bucket_get(t, id, off, buf, len);
+	err = tier_state_get(t->store, NULL, &st);
+	if (!err)
+		err = pack_opener(st.id, id, t->config.keys, l, &opener);
+	if (err)
+		return err;
+	span = pack_frames_span(l, off, len);
+	frames = malloc(span.len);
+	err = frames ? bucket_get(t, id, span.off, frames, span.len) : VS_ERR_NOMEM;
+	if (!err)
+		err = pack_frames_decode(l, opener, frames, off, buf, len);
+	free(frames);
+	cipher_free(opener);
+	return err;
+}
 
 /* --- workers --- */
 
@@ -313,9 +339,11 @@ static enum vs_err locate(struct tier *t, const struct chunk_request *r, uint32_
 	const struct pack_entry *entry;
 	enum vs_err err = pack_range_from(t->store, r->pin, r->id, max_bytes, range);
 
-	if (err)
+	if (err && err != VS_ERR_NOENT)
 		return err;
-	entry = pack_range_find(range, r->id, off);
+	entry = err ? NULL : pack_range_find(range, r->id, off);
+	if (!entry && r->pin && tier_pinned_find(t, r->id, range))
+		entry = pack_range_find(range, r->id, off);
 	if (!entry)
 		return VS_ERR_NOENT;
 	*off += range->off + r->off;

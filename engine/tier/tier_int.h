@@ -15,21 +15,12 @@
 #include "engine/store/store_tier.h"
 #include "engine/store/walk.h"
 #include "engine/store/write/load.h"
-#include "engine/tier/tier.h"
+#include "engine/tier/tier_bucket_int.h"
 
 #define TIER_NS_PER_S UINT64_C(1000000000)
 #define TIER_POLL_MS 20u
 #define TIER_PROBE_MS 30000u
-
-/* Failures are tracked by kind, since a bucket may allow reading and refuse writing. */
-enum tier_activity {
-	TIER_KEYING,
-	TIER_READING,
-	TIER_WRITING,
-	TIER_ATTACHING,
-	TIER_IDENTIFYING,
-	TIER_ACTIVITIES
-};
+#define RANGE_BYTES (2u << 20) /* of one download */
 
 enum collect_phase { COLLECT_IDLE, COLLECT_DELETE, COLLECT_LIST, COLLECT_SCAN };
 
@@ -89,6 +80,7 @@ struct tier {
 	struct tier_damage *damage;
 	struct tier_bucket *bucket;
 	struct tier_cache *cache;
+	struct tier_pinned *pinned;
 	struct downloads *downloads;
 
 	atomic_bool attached;   /* a tier was seen: do not attach again after a detach */
@@ -155,46 +147,7 @@ uint32_t tier_damage_count(struct tier *t);
 /* Log the files that newly damaged chunks belong to. */
 enum vs_err VS_MUST_USE tier_damage_log_files(struct tier *t);
 
-/* --- tier_bucket.c: requests, counted and reported; errors as in objstore.h --- */
-
-struct tier_bucket *bucket_new(void);
-void bucket_free(struct tier_bucket *b);
-/* Set the counts of requests, failures and transferred bytes in *out. */
-void bucket_counters(struct tier *t, struct tier_status *out);
-bool bucket_is_versioned(struct tier *t);
-/* Whether the last probe found that the bucket is not the one that has the packs. */
-bool bucket_is_wrong(struct tier *t);
-/* Numbers that change while data is sent or received; the first is 0 while uploads fail. */
-uint64_t bucket_upload_progress(struct tier *t);
-uint64_t bucket_download_progress(struct tier *t);
-/* Whether some object cannot be read or deleted; why may be NULL. */
-bool bucket_refuses_objects(struct tier *t, char *why);
-bool bucket_refuses_to_read(struct tier *t, const char *name);
-/* Ask again for some of those objects, and forget the ones that are readable or gone. */
-void bucket_recheck(struct tier *t);
-/* This node no longer uploads or deletes, so forget those failures. */
-void bucket_resign(struct tier *t);
-/* Upload and verify.  If only the verification fails, the next call for name repeats only that. */
-enum vs_err VS_MUST_USE bucket_put(struct tier *t, const char *name, struct bytes data);
-enum vs_err VS_MUST_USE bucket_get(struct tier *t, const struct pack_id *id, uint32_t off,
-				   void *buf, uint32_t len);
-enum vs_err VS_MUST_USE bucket_get_object(struct tier *t, const char *name, uint32_t off, void *buf,
-					  uint32_t len);
-enum vs_err VS_MUST_USE bucket_remove(struct tier *t, const char *name);
-/* One page of "packs" or "owners". */
-enum vs_err VS_MUST_USE bucket_list(struct tier *t, const char *folder,
-				    struct objstore_listing *listing);
-/* One page of listing->prefix. */
-enum vs_err VS_MUST_USE bucket_list_prefix(struct tier *t, struct objstore_listing *listing);
-uint32_t bucket_backoff_ms(struct tier *t, uint32_t failures);
-enum vs_err bucket_note(struct tier *t, enum tier_activity activity, enum vs_err err,
-			const char *why);
-/* Whether the last request of a kind that uploads need has failed. */
-bool bucket_hinders_uploads(struct tier *t);
-/* Whether requests keep failing; why may be NULL. */
-bool bucket_failing(struct tier *t, char *why);
-/* For a command that has seen no progress of the leader since then. */
-bool tier_has_waited_too_long(struct tier *t, uint64_t since_ms);
+/* --- tier_bucket.c: see tier_bucket_int.h --- */
 
 /* --- tier_keys.c --- */
 
@@ -207,15 +160,21 @@ uint32_t tier_other_key_node(struct tier *t);
 /* Report a missing key, and agree with the members on a new one; updates *st.  VS_ERR_NO_KEY. */
 enum vs_err VS_MUST_USE tier_keys_step(struct tier *t, struct tier_state *st);
 
-/* --- tier_read.c --- */
+/* --- tier_pinned.c --- */
+
+struct tier_pinned *tier_pinned_new(void);
+void tier_pinned_free(struct tier_pinned *p);
+/* Remember where the bucket has each chunk of a segment.  False: the pins need the segment. */
+bool tier_pinned_add(struct tier *t, uint64_t segment);
+bool tier_pinned_find(struct tier *t, struct chunk_id id, struct pack_range *out);
+void tier_pinned_clear(struct tier_pinned *p);
+
+/* --- tier_download.c --- */
 
 /* Read data of a pack with one request; the caller verifies it.  As bucket_get; VS_ERR_NO_KEY. */
 enum vs_err VS_MUST_USE tier_read_pack(struct tier *t, const struct pack_id *id,
 				       const struct pack_layout *l, uint32_t off, void *buf,
 				       uint32_t len);
-
-/* --- tier_download.c --- */
-
 enum vs_err VS_MUST_USE downloads_new(struct tier *t);
 void downloads_join(struct downloads *d);
 void downloads_free(struct downloads *d);

@@ -439,7 +439,7 @@ static void a_deposed_leader_does_no_harm(void **state)
 /* Make b from a pin of a, and return the length of the stream. */
 static size_t copy_pin(struct store_pin *pin, bool keep_tier)
 {
-	static uint8_t stream[2 * VALUES * VALUE];
+	static uint8_t stream[5 * VALUES * VALUE];
 	struct env_mem *disk = env_mem_new(2);
 	struct transfer_import_result result;
 	struct transfer_import *in;
@@ -476,6 +476,30 @@ static void a_long_backup_is_complete_and_independent(void **state)
 	rounds(&a, 40);
 	assert_int_equal(packs(), 4);
 	get_all(&b);
+}
+
+static void waiting_writers_get_the_segments_of_a_backup(void **state)
+{
+	struct store_pin *pin;
+	bool more;
+
+	(void)state;
+	for (uint32_t n = VALUES; n < 4 * VALUES; n++)
+		ok(set(&a, n, true));
+	ok(store_pin(a.store, true, &pin));
+	ok(set(&a, 0, false)); /* it reaches no pack, so its segment must stay */
+	rounds(&a, 2);
+	assert_true(tier_wait_for_space(a.tier));
+	ok(tier_step_cache(a.tier, &more));
+	assert_int_not_equal(status(&a).remote_bytes, 0);
+	for (uint32_t n = 0; n < 4 * VALUES; n++)
+		ok(set(&a, n, false));
+	rounds(&a, 20);
+	assert_int_equal(status(&a).state.packs, 0);
+	(void)copy_pin(pin, false);
+	assert_true(status(&a).downloaded_bytes > VALUE);
+	for (uint32_t n = 0; n < 4 * VALUES; n++)
+		ok(get(&b, n));
 }
 
 static void a_new_replica_gets_only_what_is_not_uploaded(void **state)
@@ -615,6 +639,7 @@ int main(void)
 		TEST(power_loss_at_every_step_loses_and_leaks_nothing),
 		TEST(a_deposed_leader_does_no_harm),
 		TEST(a_long_backup_is_complete_and_independent),
+		TEST(waiting_writers_get_the_segments_of_a_backup),
 		TEST(a_new_replica_gets_only_what_is_not_uploaded),
 		TEST(detach_waits_for_every_member),
 		TEST(a_cut_off_leader_hands_over_to_a_node_that_can_upload),

@@ -1,0 +1,60 @@
+/*
+ * tier_bucket_int: requests to the bucket, counted and reported.  Errors are as in objstore.h.
+ *
+ * Thread rule: thread-safe.
+ */
+#ifndef VS_ENGINE_TIER_BUCKET_INT_H
+#define VS_ENGINE_TIER_BUCKET_INT_H
+
+#include "engine/tier/tier.h"
+
+/* Failures are tracked by kind, since a bucket may allow reading and refuse writing. */
+enum tier_activity {
+	TIER_KEYING,
+	TIER_READING,
+	TIER_WRITING,
+	TIER_ATTACHING,
+	TIER_IDENTIFYING,
+	TIER_ACTIVITIES
+};
+
+struct tier_bucket *bucket_new(void);
+void bucket_free(struct tier_bucket *b);
+/* Set the counts of requests, failures and transferred bytes in *out. */
+void bucket_counters(struct tier *t, struct tier_status *out);
+bool bucket_is_versioned(struct tier *t);
+/* Whether the last probe found that the bucket is not the one that has the packs. */
+bool bucket_is_wrong(struct tier *t);
+/* Numbers that change while data is sent or received; the first is 0 while uploads fail. */
+uint64_t bucket_upload_progress(struct tier *t);
+uint64_t bucket_download_progress(struct tier *t);
+/* Whether some object cannot be read or deleted; why may be NULL. */
+bool bucket_refuses_objects(struct tier *t, char *why);
+bool bucket_refuses_to_read(struct tier *t, const char *name);
+/* Ask again for some of those objects, and forget the ones that are readable or gone. */
+void bucket_recheck(struct tier *t);
+/* This node no longer uploads or deletes, so forget those failures. */
+void bucket_resign(struct tier *t);
+/* Upload and verify.  If only the verification fails, the next call for name repeats only that. */
+enum vs_err VS_MUST_USE bucket_put(struct tier *t, const char *name, struct bytes data);
+enum vs_err VS_MUST_USE bucket_get(struct tier *t, const struct pack_id *id, uint32_t off,
+				   void *buf, uint32_t len);
+enum vs_err VS_MUST_USE bucket_get_object(struct tier *t, const char *name, uint32_t off, void *buf,
+					  uint32_t len);
+enum vs_err VS_MUST_USE bucket_remove(struct tier *t, const char *name);
+/* One page of "packs" or "owners". */
+enum vs_err VS_MUST_USE bucket_list(struct tier *t, const char *folder,
+				    struct objstore_listing *listing);
+/* One page of listing->prefix. */
+enum vs_err VS_MUST_USE bucket_list_prefix(struct tier *t, struct objstore_listing *listing);
+uint32_t bucket_backoff_ms(struct tier *t, uint32_t failures);
+enum vs_err bucket_note(struct tier *t, enum tier_activity activity, enum vs_err err,
+			const char *why);
+/* Whether the last request of a kind that uploads need has failed. */
+bool bucket_hinders_uploads(struct tier *t);
+/* Whether requests keep failing; why may be NULL. */
+bool bucket_failing(struct tier *t, char *why);
+/* For a command that has seen no progress of the leader since then. */
+bool tier_has_waited_too_long(struct tier *t, uint64_t since_ms);
+
+#endif
