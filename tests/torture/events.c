@@ -235,6 +235,15 @@ static void race(struct play *p, const struct step *s)
 	play_together(p, steps, count);
 }
 
+static bool being_replaced(const struct play *p, ino_t file)
+{
+	for (int n = 0; n < PROCESSES; n++)
+		for (int slot = 0; slot < SLOTS; slot++)
+			if (p->handle[n][slot].file == file && p->handle[n][slot].replacing)
+				return true;
+	return false;
+}
+
 /* The model: GET reads the file, DELETE unlinks it, and PUT renames a new one over it. */
 static void s3(struct play *p, const struct step *s)
 {
@@ -263,6 +272,8 @@ static void s3(struct play *p, const struct step *s)
 		return;
 	got = rig_s3(p->rig, method, key, body, s->flags);
 	play_note(p, "  S3 %s %s%s = %d\n", method, s->path, s->flags ? " If-None-Match" : "", got);
+	if (got == 409 && want == 412 && being_replaced(p, st.st_ino))
+		return; /* S3's refusal of a condition during another write */
 	if (got != want)
 		play_fail(p, "S3 %s: status %d instead of %d", method, got, want);
 	else if (s->action == E_S3_GET && exists &&

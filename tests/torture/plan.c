@@ -21,7 +21,10 @@ struct draw {
 	uint32_t settings, kinds, count;
 	int process, slot; /* whose turn it is */
 	const char *path;
-	bool open[PROCESSES][PLAN_SLOTS];
+	struct slot {
+		const char *path; /* NULL: closed */
+		int mode;
+	} open[PROCESSES][PLAN_SLOTS];
 	struct step surplus; /* receives the steps beyond count */
 };
 
@@ -66,7 +69,9 @@ static bool sometimes(struct draw *d, enum kind kind, size_t odds)
 
 static const char *any_file(struct draw *d)
 {
-	return plan_file_names[below(d, one_in(d, 2) ? 2 : FILE_NAMES)];
+	int count = d->kinds & OPS_CWD ? FILE_NAMES : FILE_NAMES - 1; /* /e is a renamed /d */
+
+	return plan_file_names[below(d, one_in(d, 2) ? 2 : count)];
 }
 
 static struct step *add(struct draw *d, int action, int flags)
@@ -112,13 +117,13 @@ static void draw_open(struct draw *d)
 		s->flags = O_TMPFILE | O_RDWR;
 		s->path = "/";
 	}
-	d->open[d->process][d->slot] = true;
+	d->open[d->process][d->slot] = (struct slot){d->path, s->flags & O_ACCMODE};
 }
 
 static void draw_close(struct draw *d)
 {
 	add(d, C_CLOSE, 0);
-	d->open[d->process][d->slot] = false;
+	d->open[d->process][d->slot].path = NULL;
 }
 
 static void draw_mapping(struct draw *d)
@@ -134,11 +139,14 @@ static void draw_mapping(struct draw *d)
 
 static void draw_access(struct draw *d)
 {
-	if (sometimes(d, OPS_MAP, 5)) {
+	int mode = d->open[d->process][d->slot].mode;
+	bool writes = mode == O_RDWR || one_in(d, 10) ? one_in(d, 2) : mode == O_WRONLY;
+
+	if (mode != O_WRONLY && sometimes(d, OPS_MAP, 4)) {
 		draw_mapping(d);
-	} else if (sometimes(d, OPS_RESIZE, 8)) {
+	} else if (writes && sometimes(d, OPS_RESIZE, 5)) {
 		add(d, C_FTRUNCATE, 0);
-	} else if (sometimes(d, OPS_RESIZE, 12)) {
+	} else if (writes && sometimes(d, OPS_RESIZE, 7)) {
 		add(d, C_FALLOCATE,
 		    PICK(d, 0, FALLOC_FL_ZERO_RANGE, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE));
 	} else if (sometimes(d, OPS_ADVISE, 8)) {
@@ -147,9 +155,12 @@ static void draw_access(struct draw *d)
 		add(d, A_READ_AGAIN, 0);
 	} else if (one_in(d, 5)) {
 		add(d, C_LSEEK, PICK(d, SEEK_END, SEEK_END, SEEK_SET))->off = 0;
-		add(d, PICK(d, C_WRITE, C_WRITE, C_READ), 0);
+		add(d, writes ? C_WRITE : C_READ, 0);
 	} else {
-		add(d, PICK(d, C_PWRITE, C_PWRITE, C_WRITE, C_PREAD, C_PREAD, C_READ, C_FSTAT), 0);
+		add(d,
+		    writes ? PICK(d, C_PWRITE, C_PWRITE, C_WRITE)
+			   : PICK(d, C_PREAD, C_PREAD, C_READ, C_FSTAT),
+		    0);
 	}
 }
 
@@ -168,11 +179,12 @@ static void draw_turn(struct draw *d)
 {
 	int lock = sometimes(d, OPS_LOCK, 2) ? PICK(d, C_FLOCK, C_OFD_LOCK, A_POSIX_LOCK) : 0;
 
-	if (!d->open[d->process][d->slot] || one_in(d, 4)) {
+	if (!d->open[d->process][d->slot].path || one_in(d, 4)) {
 		draw_open(d);
 		if (one_in(d, 3))
 			return;
 	}
+	d->path = d->open[d->process][d->slot].path;
 	if (lock)
 		draw_lock(d, lock, PICK(d, F_WRLCK, F_WRLCK, F_RDLCK));
 	for (int n = below(d, 3); n >= 0; n--)
@@ -183,6 +195,10 @@ static void draw_turn(struct draw *d)
 		draw_lock(d, lock, F_UNLCK);
 	else if (one_in(d, 2))
 		add(d, C_FSYNC, 0);
+	if (one_in(d, 4)) {
+		d->process = below(d, PROCESSES);
+		add(d, A_READ_FILE, 0);
+	}
 }
 
 static void draw_name(struct draw *d)
@@ -264,12 +280,18 @@ static void draw_work(struct draw *d)
 
 static void draw_fault(struct draw *d)
 {
-	uint32_t fault = 0;
+	struct step *step = d->plan->step, moved;
+	uint32_t fault = 0, at;
 
 	while (!fault)
 		fault = d->settings & SET_FAULTS & 1u << below(d, 32);
-	d->process %= CLIENTS;
 	add(d, E_FAULT, (int)fault);
+	/* Move it into the last turn, and aim at that turn's client. */
+	at = d->plan->count - 1 - (uint32_t)below(d, d->plan->count < 4 ? 1 : 4);
+	moved = step[d->plan->count - 1];
+	memmove(&step[at + 1], &step[at], (d->plan->count - 1 - at) * sizeof *step);
+	moved.process = step[at].process % MOUNTS % CLIENTS;
+	step[at] = moved;
 	if (fault == SET_OUTAGE) /* it takes long */
 		d->settings &= ~fault;
 }

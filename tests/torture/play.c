@@ -261,9 +261,9 @@ void play_start(struct play *p, struct rig *rig, uint32_t number, FILE *trace)
 	}
 	play_call(p, &(struct step){C_MKDIR, MEMBER_MOUNT, .path = "/"});
 	play_call(p, &(struct step){C_MKDIR, MEMBER_MOUNT, .path = "/d"});
-	for (int n = 0; n < ROOT_FILE_NAMES; n++)
+	for (int n = 0; n < FILE_NAMES - 1; n++)
 		play_call(p, &(struct step){A_WRITE_FILE, MEMBER_MOUNT, .flags = O_CREAT,
-					    .path = plan_file_names[n], .len = 100 << 5 * n,
+					    .path = plan_file_names[n], .len = 200 << 3 * n,
 					    .random = (uint64_t)n});
 	for (int n = 0; n < PROCESSES; n++)
 		play_enter(p, n);

@@ -23,7 +23,7 @@ struct handle {
 	bool replacing;       /* has created or truncated the file, and not committed */
 	bool disturbed;    /* since the open, a call may have committed the file as a side effect */
 	bool in_place;     /* has changed the file after that */
-	bool misplaced;    /* its offset comes from an append while it was behind */
+	bool misplaced;    /* its offset comes from an append */
 	bool behind;       /* another mount may have committed since its open, lock or fstat */
 	bool kept;         /* may show a version that another mount has replaced */
 	bool range_locked; /* since the open */

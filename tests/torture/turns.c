@@ -210,13 +210,15 @@ static void record(struct play *p, const struct step *s, struct handle *h, const
 		h->range_locked |= u->range_lock;
 		h->kept &= unlocks || h->mapped;
 		h->behind &= unlocks;
+	} else if (a == C_LSEEK) {
+		h->misplaced = false;
 	} else if (a == C_FSTAT) {
 		h->behind = false;
 	} else if (step_on_slot(s) && u->to) {
 		h->from = h->to && h->from < u->from ? h->from : u->from;
 		h->to = h->to > u->to ? h->to : u->to;
 		h->stored |= a == A_STORE;
-		h->misplaced |= a == C_WRITE && (h->flags & O_APPEND) && h->behind;
+		h->misplaced |= a == C_WRITE && (h->flags & O_APPEND);
 		h->in_place = h->disturbed;
 		if ((h->flags & O_DSYNC) && (a == C_WRITE || a == C_PWRITE))
 			committed(h);
