@@ -21,6 +21,11 @@ bool replica_is_read_only(struct replica *r)
 	return atomic_load(&r->read_only);
 }
 
+bool replica_may_discard(struct replica *r)
+{
+	return !replica_is_read_only(r) && replica_has_leader(r);
+}
+
 uint32_t replica_chunk_bytes(struct replica *r)
 {
 	return r->chunk_bytes;
@@ -112,6 +117,11 @@ enum vs_err replica_barrier(struct replica *r)
 enum vs_err replica_snapshot_open(struct replica *r, uint64_t id, struct keyspace **out)
 {
 	return r->ops->snapshot_open(r, id, out);
+}
+
+bool replica_has_tier(struct replica *r)
+{
+	return r->ops->has_tier(r);
 }
 
 bool replica_chunk_is_evicted(struct replica *r, uint64_t index, uint32_t data_off)

@@ -39,6 +39,8 @@ bool replica_has_leader(struct replica *r);
 bool replica_is_read_only(struct replica *r);
 /* Whether every member accepts owner records (object_owner.h). */
 bool replica_knows_owners(struct replica *r);
+/* Whether background work may discard what has expired: it is writable, and its state current. */
+bool replica_may_discard(struct replica *r);
 /* The largest chunk: a power of two that never changes. */
 uint32_t replica_chunk_bytes(struct replica *r);
 /* The clock of leases.  It keeps running while the machine is suspended. */
@@ -82,6 +84,8 @@ enum vs_err VS_MUST_USE replica_snapshot_open(struct replica *r, uint64_t id,
 					      struct keyspace **out);
 void replica_snapshot_close(struct replica *r, struct keyspace *view); /* may be NULL */
 
+/* Whether file data goes to an object store tier. */
+bool replica_has_tier(struct replica *r);
 /* Whether reading a chunk needs the object store tier. */
 bool replica_chunk_is_evicted(struct replica *r, uint64_t index, uint32_t data_off);
 /* Allow split blocks (keys.h) for good.  As a proposal; VS_ERR_NOTSUP: a member is too old. */

@@ -137,6 +137,11 @@ static enum vs_err local_snapshot_open(struct replica *replica, uint64_t id, str
 	return snapshot_keyspace_open(r->store, id, out);
 }
 
+static bool local_has_tier(struct replica *replica)
+{
+	return store_tier_active(local_replica_of(replica)->store, NULL);
+}
+
 static bool local_chunk_is_evicted(struct replica *replica, uint64_t index, uint32_t data_off)
 {
 	struct local_replica *r = local_replica_of(replica);
@@ -197,6 +202,13 @@ static uint64_t now_ns(void *self)
 	return store_now_ns(r->store);
 }
 
+static struct expiry *expiry(void *self)
+{
+	const struct local_replica *r = self;
+
+	return keyspace_expiry(store_keyspace(r->store));
+}
+
 const struct keyspace_ops replica_keyspace_ops = {
 	.get = get,
 	.scan = scan,
@@ -207,6 +219,7 @@ const struct keyspace_ops replica_keyspace_ops = {
 	.new_ids = new_ids,
 	.changes_max = changes_max,
 	.now_ns = now_ns,
+	.expiry = expiry,
 };
 
 /* --- changes by other nodes --- */
@@ -421,6 +434,7 @@ const struct replica_ops replica_local_ops = {
 	.sync_async = local_sync_async,
 	.barrier = local_barrier,
 	.snapshot_open = local_snapshot_open,
+	.has_tier = local_has_tier,
 	.chunk_is_evicted = local_chunk_is_evicted,
 	.set_observer = local_set_observer,
 	.ask = local_ask,

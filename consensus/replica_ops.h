@@ -17,6 +17,7 @@ struct replica_ops {
 	void (*sync_async)(struct replica *r, struct sync_waiter *w);
 	enum vs_err (*barrier)(struct replica *r);
 	enum vs_err (*snapshot_open)(struct replica *r, uint64_t id, struct keyspace **out);
+	bool (*has_tier)(struct replica *r);
 	bool (*chunk_is_evicted)(struct replica *r, uint64_t index, uint32_t data_off);
 	void (*set_observer)(struct replica *r, replica_observer_fn observe, void *arg);
 	bool (*ask)(struct replica *r, uint64_t session, struct bytes question, uint8_t *answer);

@@ -214,6 +214,17 @@ static enum vs_err space(struct replica *r, struct replica_space *out)
 	return has_flag(client_of(r), WIRE_MAY_WRITE) ? VS_OK : VS_ERR_ROFS;
 }
 
+static bool has_tier(struct replica *r)
+{
+	struct client *c = client_of(r);
+	bool has;
+
+	mutex_lock(&c->mutex);
+	has = c->status.flags & WIRE_HAS_TIER;
+	mutex_unlock(&c->mutex);
+	return has;
+}
+
 static enum vs_err majority_space(struct replica *r, struct replica_space *out)
 {
 	const struct wire_space s = known_space(client_of(r));
@@ -265,6 +276,7 @@ static const struct replica_ops ops = {
 	.barrier = barrier,
 	.snapshot_open = client_snapshot_open,
 	.snapshot_close = client_snapshot_close,
+	.has_tier = has_tier,
 	.chunk_is_evicted = client_chunk_is_evicted,
 	.knows_owners = knows_owners,
 	.knows_split_blocks = knows_split_blocks,

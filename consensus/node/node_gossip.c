@@ -13,7 +13,7 @@
 
 #include <stdio.h>
 
-#define REPORT_LEN_MAX (176 + NODE_VERSION_MAX + 4 * MEMBERS_MAX)
+#define REPORT_LEN_MAX (184 + NODE_VERSION_MAX + 4 * MEMBERS_MAX)
 #define DEAF_MS 500u /* the thread that waits so long for the disk may be that of a connection */
 
 void node_gossip_collect(struct node *n, struct node_report *out)
@@ -39,8 +39,14 @@ void node_gossip_collect(struct node *n, struct node_report *out)
 
 static void store_report(struct node *n, const struct node_report *report) REQUIRES(n->mutex)
 {
+	uint64_t clock_ns;
+
 	if (!node_reports_store(n, report))
 		return;
+	clock_ns = node_reports_majority_clock(n);
+	if (clock_ns)
+		expiry_set_majority_time(keyspace_expiry(store_keyspace(n->store)),
+					 clock_ns + store_mono_ns(n->store));
 	node_compare_reports(n);
 	node_links_review(n);
 }
@@ -60,6 +66,7 @@ void node_gossip_send(struct node *n, struct node_report *own)
 	own->write_ms = node_writer_pace(n).write_ms;
 	node_health_fill(n, &own->health);
 	node_links_missed(n, node_writer_busy_ms(n) >= DEAF_MS, &own->missed);
+	own->clock_ns = store_now_ns(n->store) - store_mono_ns(n->store);
 	store_report(n, own);
 	writer_le64(&w, own->mark_index);
 	writer_le64(&w, own->mark_hash);
@@ -89,12 +96,13 @@ void node_gossip_send(struct node *n, struct node_report *own)
 	writer_u8(&w, own->missed.count);
 	for (uint32_t i = 0; i < own->missed.count; i++)
 		writer_le32(&w, own->missed.id[i]);
+	writer_le64(&w, store_now_ns(n->store));
 	vs_assert(!w.bad);
 	node_links_probe(n);
 	node_members_broadcast(n, NODE_INFO, 0, bytes_of(buf, w.len));
 }
 
-/* The last two lines of the format. */
+/* Older versions send none of this. */
 static void read_timing_and_links(const struct node *n, struct reader *r,
 				  struct node_report *report) REQUIRES(n->mutex)
 {
@@ -122,7 +130,7 @@ void node_gossip_on_report(struct node *n, uint32_t from, struct bytes body)
 	struct node_report report = {.id = from};
 	struct node_space_report space;
 	const uint8_t *version;
-	uint64_t retention_floor;
+	uint64_t retention_floor, time_ns;
 	uint32_t disk, role;
 
 	report.mark_index = reader_le64(&r);
@@ -158,5 +166,7 @@ void node_gossip_on_report(struct node *n, uint32_t from, struct bytes body)
 		node_retention_set_floor(n, retention_floor);
 	(void)node_now(n);
 	read_timing_and_links(n, &r, &report);
+	time_ns = reader_le64(&r);
+	report.clock_ns = time_ns ? time_ns - store_mono_ns(n->store) : 0;
 	store_report(n, &report);
 }

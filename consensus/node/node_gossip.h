@@ -2,7 +2,7 @@
  * node_gossip: sends this node's report (NODE_INFO) to all peers, and receives theirs.  The
  * reports are kept in node_reports.
  *
- * Format, little-endian; older versions end after `version`, or after the next line:
+ * Format, little-endian; older versions end after `version`, or after a later line:
  *
  *   u64 mark index, mark hash, applied index, free bytes of the disk
  *   u64 retention floor (0 unless the sender leads)
@@ -14,6 +14,7 @@
  *   u64 digest, u32 chunks, u8 other (struct store_damage)
  *   u32 milliseconds of a write, u64 term, u64 milliseconds since raft_status.earlier_support_ms
  *   u8 count, and a u32 for each member whose large messages were missed
+ *   u64 wall clock in nanoseconds
  *
  * Thread rule: the node's mutex, unless a function says otherwise.
  */

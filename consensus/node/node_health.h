@@ -41,6 +41,7 @@ struct node_health {
 	uint32_t faults;        /* enum node_fault */
 	uint64_t damaged;       /* unrepaired pages, records and chunks */
 	uint64_t cert_expiry_s; /* Unix time; 0: no TLS */
+	int64_t clock_ahead_s;  /* of the time of the majority; added by the observer */
 };
 
 /* The state of this node's certificate, as in struct tls_status. */

@@ -137,6 +137,23 @@ uint64_t node_reports_earlier_terms_end(const struct node *n)
 	return n->now_ms - quorum_index(age_ms, count);
 }
 
+uint64_t node_reports_majority_clock(const struct node *n)
+{
+	const struct membership *m = raft_members(n->raft);
+	const uint64_t mono_ns = store_mono_ns(n->store);
+	uint64_t time_ns[MEMBERS_MAX], agreed_ns;
+	uint32_t count = 0;
+
+	for (uint32_t i = 0; i < m->count; i++) {
+		const struct node_report *r = node_reports_find(n, m->m[i].id);
+
+		if (m->m[i].role == MEMBER_VOTER)
+			time_ns[count++] = r && r->clock_ns ? r->clock_ns + mono_ns : 0;
+	}
+	agreed_ns = count ? quorum_index(time_ns, count) : 0;
+	return agreed_ns ? agreed_ns - mono_ns : 0;
+}
+
 uint64_t node_reports_highest_commit(const struct node *n)
 {
 	uint64_t commit = n->st.commit;

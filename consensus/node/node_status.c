@@ -173,13 +173,14 @@ static void fill_from_core(const struct node *n, struct node_peer *p) REQUIRES(n
 void node_status(struct node *n, struct node_status *out)
 {
 	const struct membership *m;
-	uint64_t commit;
+	uint64_t commit, clock_ns;
 
 	memset(out, 0, sizeof *out);
 	mutex_lock(&n->mutex);
 	(void)node_now(n);
 	m = raft_members(n->raft);
 	commit = node_reports_highest_commit(n);
+	clock_ns = node_reports_majority_clock(n);
 	out->id = n->cfg.id;
 	out->leader = n->st.leader;
 	out->cluster = n->cfg.cluster;
@@ -198,6 +199,9 @@ void node_status(struct node *n, struct node_status *out)
 		fill_from_core(n, p);
 		p->lag = commit > p->applied ? commit - p->applied : 0;
 		add_observed_faults(n, report, p);
+		if (clock_ns && report && report->clock_ns)
+			p->health.clock_ahead_s =
+				(int64_t)(report->clock_ns - clock_ns) / 1000000000;
 	}
 	mutex_unlock(&n->mutex);
 }

@@ -191,7 +191,7 @@ static enum vs_err txn_create(struct keyspace *ks, struct txn *t, uint64_t dir,
 	e.cookie = e.object + 1;
 	if (S_ISREG(o->mode) && !o->content)
 		o->content = e.object + 2;
-	o->ctime_ns = o->btime_ns = (int64_t)keyspace_now_ns(ks);
+	o->ctime_ns = o->btime_ns = (int64_t)keyspace_agreed_ns(ks);
 	object_txn_put(t, e.object, o, NULL);
 	object_txn_link(t, dir, bytes_of(c->name, c->len), &e, o->ctime_ns);
 	return VS_OK;
@@ -270,7 +270,7 @@ static void name_after_time(struct component *c, time_t now, uint32_t suffix)
 static enum vs_err make_dirs(struct keyspace *ks, struct path *p, uint64_t *dir)
 {
 	struct component *top = &p->at[p->count - 1];
-	time_t now = (time_t)(keyspace_now_ns(ks) / 1000000000u);
+	time_t now = (time_t)(keyspace_agreed_ns(ks) / 1000000000u);
 	enum vs_err err = VS_ERR_EXIST;
 	struct object_entry e;
 
@@ -291,7 +291,7 @@ static enum vs_err make_dirs(struct keyspace *ks, struct path *p, uint64_t *dir)
 enum vs_err object_recover_dirs(struct keyspace *ks, struct bytes path, uint64_t dir,
 				char time_name[OBJECT_TIME_NAME_MAX], uint64_t *out)
 {
-	time_t now = (time_t)(keyspace_now_ns(ks) / 1000000000u);
+	time_t now = (time_t)(keyspace_agreed_ns(ks) / 1000000000u);
 	struct component c = {.id = OBJECT_ROOT};
 	uint64_t mirror = OBJECT_RECOVERED_ROOT;
 	struct object_entry e;

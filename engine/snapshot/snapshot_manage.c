@@ -109,7 +109,7 @@ static enum vs_err create_once(struct creation *c, struct bytes name, uint32_t a
 		err = VS_ERR_EXIST;
 	txn_reset(&c->txn);
 	c->snapshot->unused_count = 0;
-	c->snapshot->created_ns = store_now_ns(c->s);
+	c->snapshot->created_ns = keyspace_agreed_ns(store_keyspace(c->s));
 	/* If busy files keep failing the conditions, do without them. */
 	for (uint32_t i = 0; !err && i + attempt / UNUSED_ATTEMPTS < sizeof kinds / sizeof *kinds;
 	     i++) {
@@ -231,7 +231,8 @@ enum vs_err snapshot_schedule_set(struct store *s, const struct snapshot_schedul
 /* The name is the start of the period, so a restart or a new leader takes no second one. */
 static bool due_name(struct store *s, enum snapshot_period period, char name[DUE_NAME_MAX])
 {
-	uint64_t now = store_now_ns(s) / NS_PER_S, length = periods[period].seconds;
+	uint64_t now = keyspace_agreed_ns(store_keyspace(s)) / NS_PER_S,
+		 length = periods[period].seconds;
 	time_t start = (time_t)(now - (now + length - MONDAY_S % length) % length);
 	char date[32];
 	struct tm utc;
@@ -275,21 +276,58 @@ static enum vs_err take_due(struct store *s, enum snapshot_period period)
 	return err == VS_ERR_EXIST ? VS_OK : err;
 }
 
+/*
+ * The snapshot to delete next, or NULL.  Each jump of the clock makes a snapshot due, so one beyond
+ * the count stays until it is as old as it would have become without jumps.  At most `keep` do.
+ */
+static const struct snapshot_record *find_expired(struct store *s, const struct snapshot_catalog *c,
+						  enum snapshot_period period, uint32_t keep)
+{
+	const uint64_t lifetime_ns = (keep - 1) * periods[period].seconds * NS_PER_S;
+	const struct snapshot_record *expired = NULL, *youngest_surplus = NULL;
+	uint32_t count = 0;
+
+	for (uint32_t i = c->count; i-- > 0;) {
+		const struct snapshot_record *n = &c->snapshots[i];
+
+		if (n->period != period)
+			continue;
+		if (count++ == keep)
+			youngest_surplus = n;
+		if (keyspace_has_expired(store_keyspace(s), EXPIRY_SNAPSHOT, n->id, n->created_ns,
+					 lifetime_ns) &&
+		    count > keep)
+			expired = n;
+	}
+	return !expired && (count > 2 * keep || c->count == SNAPSHOTS_MAX) ? youngest_surplus
+									   : expired;
+}
+
+enum vs_err snapshot_schedule_follow(struct store *s)
+{
+	struct snapshot_schedule schedule;
+	struct snapshot_catalog catalog;
+	enum vs_err err = snapshot_catalog_load(s, NULL, &catalog);
+
+	if (!err)
+		err = snapshot_schedule_get(s, &schedule);
+	for (enum snapshot_period p = SNAPSHOT_HOURLY; !err && p < SNAPSHOT_PERIODS; p++)
+		if (schedule.keep[p])
+			(void)find_expired(s, &catalog, p, schedule.keep[p]);
+	snapshot_catalog_free(&catalog);
+	return err;
+}
+
 static enum vs_err expire(struct store *s, enum snapshot_period period, uint32_t keep)
 {
 	enum vs_err err;
 
 	do {
-		const struct snapshot_record *oldest = NULL;
 		struct snapshot_catalog catalog;
-		uint32_t count = 0;
 
 		err = snapshot_catalog_load(s, NULL, &catalog);
-		for (uint32_t i = catalog.count; !err && i-- > 0;)
-			if (catalog.snapshots[i].period == period && ++count > keep)
-				oldest = &catalog.snapshots[i];
 		if (!err)
-			err = remove_snapshot(s, &catalog, oldest);
+			err = remove_snapshot(s, &catalog, find_expired(s, &catalog, period, keep));
 		snapshot_catalog_free(&catalog);
 	} while (!err || err == VS_ERR_COND);
 	return err == VS_ERR_NOENT ? VS_OK : err;

@@ -41,6 +41,8 @@ enum vs_err VS_MUST_USE snapshot_schedule_set(struct store *s,
 					      const struct snapshot_schedule *schedule);
 /* *missing: the schedule wants a snapshot of the present hour, day or week that does not exist. */
 enum vs_err VS_MUST_USE snapshot_schedule_missing(struct store *s, bool *missing);
+/* Only run the timers of the scheduled snapshots, on a node that may have to take over. */
+enum vs_err VS_MUST_USE snapshot_schedule_follow(struct store *s);
 /* Take the snapshots that are due and delete the expired ones. */
 enum vs_err VS_MUST_USE snapshot_schedule_run(struct store *s);
 

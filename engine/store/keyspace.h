@@ -7,11 +7,12 @@
  *
  * Besides the errors named below, reads return VS_ERR_CORRUPT_PAGE and VS_ERR_IO_READ.
  *
- * Thread rule: thread-safe.  Any call but keyspace_now_ns and keyspace_changes_max may block.
+ * Thread rule: thread-safe.  Any call but keyspace_changes_max and those about time may block.
  */
 #ifndef VS_ENGINE_KEYSPACE_H
 #define VS_ENGINE_KEYSPACE_H
 
+#include "engine/base/expiry.h"
 #include "engine/store/txn.h"
 
 /* It must be quick and must not call the keyspace.  key and value are valid until it returns. */
@@ -31,6 +32,7 @@ struct keyspace_ops {
 	enum vs_err (*new_ids)(void *self, uint32_t count, uint64_t *first);
 	uint32_t (*changes_max)(void *self);
 	uint64_t (*now_ns)(void *self);
+	struct expiry *(*expiry)(void *self); /* only with a store */
 };
 
 struct keyspace {
@@ -108,6 +110,29 @@ static inline uint32_t keyspace_changes_max(struct keyspace *ks)
 static inline uint64_t keyspace_now_ns(struct keyspace *ks)
 {
 	return ks->ops->now_ns(ks->self);
+}
+
+/* The timers of this node.  NULL on a client, which leaves expiry to the members. */
+static inline struct expiry *keyspace_expiry(struct keyspace *ks)
+{
+	return ks->ops->expiry ? ks->ops->expiry(ks->self) : NULL;
+}
+
+/* As expiry_now_ns.  A client has only its own clock. */
+static inline uint64_t keyspace_agreed_ns(struct keyspace *ks)
+{
+	struct expiry *e = keyspace_expiry(ks);
+
+	return e ? expiry_now_ns(e) : keyspace_now_ns(ks);
+}
+
+/* As expiry_is_due.  Never on a client. */
+static inline bool keyspace_has_expired(struct keyspace *ks, enum expiry_kind kind, uint64_t id,
+					uint64_t stamp_ns, uint64_t lifetime_ns)
+{
+	struct expiry *e = keyspace_expiry(ks);
+
+	return e && expiry_is_due(e, kind, id, stamp_ns, lifetime_ns);
 }
 
 /* --- reads that copy their results, so that the caller may use the keyspace meanwhile --- */

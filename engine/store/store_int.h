@@ -56,6 +56,7 @@ struct store {
 	struct committer *committer;
 	struct collector *collector;
 	struct ids *ids;
+	struct expiry *expiry;
 };
 
 /* Stop the store because its device failed (E3).  Returns err. */

@@ -176,7 +176,7 @@ void tier_backup_status(struct tier *t, const struct tier_state *st, struct tier
 	out->age_s = now_s > time_s ? now_s - time_s : 0;
 	out->keep_s = tier_backup_keep_s(t, &c);
 	out->error = c.error == VS_ERR_COND ? VS_OK : c.error;
-	out->overdue = every_s && st->mode == TIER_ACTIVE && !t->read_only &&
+	out->overdue = every_s && st->mode == TIER_ACTIVE && !t->read_only && tier_may_frame(t) &&
 		       out->age_s > 2 * every_s + OVERDUE_SLACK_S &&
 		       (out->error || up_s > every_s || up_s > STARTING_S);
 }

@@ -19,8 +19,7 @@ struct victim {
 /* One pass over /.recovered, from its oldest entry on. */
 struct pass {
 	bool for_space;
-	int64_t recovered_before_ns, written_before_ns;
-	struct key from;    /* the entries before it are in use */
+	struct key from;    /* the entries before it stay */
 	struct victim top;  /* the entry of /.recovered that is being deleted */
 	struct victim last; /* what was deleted last; at first its dir is OBJECT_RECOVERED_ROOT */
 };
@@ -46,14 +45,36 @@ static enum vs_err VS_MUST_USE first_entry(struct fs *fs, uint64_t dir, const st
 	return err ? err : object_get(fs->keys, v->e.object, &v->raw, &v->o);
 }
 
+static bool has_expired(struct fs *fs, enum expiry_kind kind, const struct victim *top,
+			int64_t since_ns)
+{
+	return keyspace_has_expired(fs->keys, kind, top->e.object, (uint64_t)since_ns,
+				    (uint64_t)(fs->config.recovered_s * NS));
+}
+
+static bool was_written_lately(struct fs *fs, const struct pass *p)
+{
+	const struct object *o = &p->last.o;
+	const int64_t written_ns = o->mtime_ns < o->ctime_ns ? o->mtime_ns : o->ctime_ns;
+	const int64_t period_ns = fs->config.recovered_s * NS + 1;
+
+	if (written_ns <= p->top.o.btime_ns || o->ctime_ns == o->btime_ns)
+		return false;
+	if (p->for_space)
+		return fs->grace_ms &&
+		       written_ns >= (int64_t)keyspace_agreed_ns(fs->keys) - IN_USE_S * NS;
+	/* A pass ends at the first such file, so those of one period share a timer. */
+	return !has_expired(fs, EXPIRY_RECOVERED_WRITE, &p->top,
+			    written_ns - written_ns % period_ns + period_ns);
+}
+
 /* Opens on other nodes are not known here, but their writes are. */
 static bool is_in_use(struct fs *fs, const struct pass *p)
 {
 	const struct object *o = &p->last.o;
 	struct inode *i = S_ISDIR(o->mode) ? NULL : inode_find(&fs->table, p->last.e.object);
 	bool open = i && i->opens;
-	bool written = S_ISREG(o->mode) && o->mtime_ns > p->top.o.btime_ns &&
-		       o->mtime_ns >= p->written_before_ns && o->ctime_ns >= p->written_before_ns;
+	bool written = S_ISREG(o->mode) && was_written_lately(fs, p);
 
 	if (i)
 		inode_put(&fs->table, i);
@@ -98,18 +119,29 @@ static uint64_t next_dir(struct fs *fs, struct victim *v)
 	return v->o.entries ? v->dir : v->o.parent;
 }
 
+/* The next entry of /.recovered that may go.  Every younger one gets its timer on the way. */
+static enum vs_err VS_MUST_USE find_top(struct fs *fs, struct pass *p)
+{
+	enum vs_err err;
+
+	while (!(err = first_entry(fs, OBJECT_RECOVERED_ROOT, &p->from, &p->last))) {
+		p->top = p->last;
+		if (p->for_space || has_expired(fs, EXPIRY_RECOVERED, &p->top, p->top.o.btime_ns))
+			break;
+		p->from = p->top.key;
+		key_advance(&p->from);
+	}
+	return err;
+}
+
 /* Find the next file or empty directory.  Names in /.recovered sort by age.  VS_ERR_END. */
 static enum vs_err VS_MUST_USE find_oldest(struct fs *fs, struct pass *p)
 {
 	struct victim *v = &p->last;
 	const uint64_t dir = next_dir(fs, v);
-	enum vs_err err = first_entry(fs, dir, dir == OBJECT_RECOVERED_ROOT ? &p->from : NULL, v);
+	enum vs_err err =
+		dir == OBJECT_RECOVERED_ROOT ? find_top(fs, p) : first_entry(fs, dir, NULL, v);
 
-	if (!err && dir == OBJECT_RECOVERED_ROOT) {
-		if (v->o.btime_ns >= p->recovered_before_ns)
-			return VS_ERR_END;
-		p->top = *v;
-	}
 	while (!err && S_ISDIR(v->o.mode) && v->o.entries)
 		err = first_entry(fs, v->e.object, NULL, v);
 	return err;
@@ -135,15 +167,12 @@ static enum vs_err VS_MUST_USE delete_oldest(struct fs *fs, struct pass *p)
 
 void recovered_expire(struct fs *fs)
 {
-	const int64_t before_ns = fs_now(fs) - fs->config.recovered_s * NS;
-	struct pass p = {.recovered_before_ns = before_ns,
-			 .written_before_ns = before_ns,
-			 .last.dir = OBJECT_RECOVERED_ROOT};
+	struct pass p = {.last.dir = OBJECT_RECOVERED_ROOT};
 
-	if (replica_is_read_only(fs->replica) || fs->config.leaves_expiry)
+	if (fs->config.leaves_expiry)
 		return;
 	for (uint32_t n = 0;
-	     n < EXPIRE_MAX && fs->config.recovered_s && replica_has_leader(fs->replica); n++)
+	     n < EXPIRE_MAX && fs->config.recovered_s && replica_may_discard(fs->replica); n++)
 		if (delete_oldest(fs, &p))
 			break;
 }
@@ -166,10 +195,7 @@ static enum vs_err VS_MUST_USE drop_kept_version(struct fs *fs)
 /* The oldest file, and the empty directories before it.  False: nothing was deleted. */
 static bool delete_for_space(struct fs *fs)
 {
-	struct pass p = {.for_space = true,
-			 .recovered_before_ns = INT64_MAX,
-			 .written_before_ns = fs->grace_ms ? fs_now(fs) - IN_USE_S * NS : INT64_MAX,
-			 .last.dir = OBJECT_RECOVERED_ROOT};
+	struct pass p = {.for_space = true, .last.dir = OBJECT_RECOVERED_ROOT};
 	uint32_t n = 0;
 
 	while (n < EXPIRE_MAX && (!n || S_ISDIR(p.last.o.mode)) && !delete_oldest(fs, &p))

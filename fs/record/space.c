@@ -42,14 +42,18 @@ static bool is_short(const struct replica_space *space, int64_t left, uint64_t l
 	       left < (int64_t)(len + (ahead < EVICT_AHEAD_MAX ? ahead : EVICT_AHEAD_MAX));
 }
 
-/* One node's disk may have been filled by another program, which must cost the cluster no data. */
+/*
+ * A shortage that has another cure must cost no data.  One node's disk may have been filled by
+ * another program.  With a tier, the disk is full only of data that waits for the bucket.
+ */
 bool space_evicts(struct fs *fs, uint64_t len)
 {
 	struct replica_space space;
 	int64_t left;
 
-	return fs->config.recovered_s && !replica_majority_space(fs->replica, &space) &&
-	       !space_left(fs, &space, &left) && is_short(&space, left, len);
+	return fs->config.recovered_s && !replica_has_tier(fs->replica) &&
+	       !replica_majority_space(fs->replica, &space) && !space_left(fs, &space, &left) &&
+	       is_short(&space, left, len);
 }
 
 /* space_left, after deleting recovered files to make room for len bytes. */

@@ -130,7 +130,8 @@ static enum vs_err sweep_mark(void *arg, const struct staging_mark *mark)
 	enum vs_err err;
 
 	if (mark->session && coherence_session_may_live(w->fs, mark->session) &&
-	    keyspace_now_ns(w->fs->keys) < mark->used_ns + ABANDONED_NS)
+	    !keyspace_has_expired(w->fs->keys, EXPIRY_STAGING, mark->top, mark->used_ns,
+				  ABANDONED_NS))
 		return VS_OK;
 	err = vfs_restore_discard(w->fs, mark->top, w->progress);
 	/* One that is held up by a program must not hold up the others. */

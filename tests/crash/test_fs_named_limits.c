@@ -366,6 +366,28 @@ static void the_schedule_keeps_its_counts(void **state)
 	snapshot_catalog_free(&catalog);
 }
 
+static void clock_jumps_expire_no_snapshot(void **state)
+{
+	struct expiry *expiry = keyspace_expiry(store_keyspace(w.store));
+	struct snapshot_catalog catalog;
+	struct snapshot_record first;
+
+	(void)state;
+	OK(snapshot_schedule_set(w.store, &(struct snapshot_schedule){{0, 2, 0, 0}}));
+	for (uint32_t i = 0; i < 10; i++) {
+		expiry_set_majority_time(expiry, store_now_ns(w.store) + HOUR_NS * 720 * i);
+		OK(snapshot_schedule_run(w.store));
+	}
+	OK(snapshot_find(w.store, nm("hourly-2020-09-13T12"), &first));
+	for (uint32_t count = 4; count; count -= 2) {
+		OK(snapshot_catalog_load(w.store, NULL, &catalog));
+		assert_int_equal(catalog.count, count);
+		snapshot_catalog_free(&catalog);
+		env_mem_advance(w.env, 2 * HOUR_NS);
+		OK(snapshot_schedule_run(w.store));
+	}
+}
+
 static void note_dropped(void *arg, const char *text)
 {
 	*(bool *)arg |= strstr(text, "named snapshots") != NULL;
@@ -428,6 +450,7 @@ int main(void)
 		TEST(a_chunk_is_named_in_every_snapshot),
 		TEST(the_number_is_limited),
 		TEST(the_schedule_keeps_its_counts),
+		TEST(clock_jumps_expire_no_snapshot),
 		TEST(salvage_drops_incomplete_snapshots),
 	};
 

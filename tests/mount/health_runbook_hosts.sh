@@ -19,6 +19,7 @@ vs_unshare --net
 cat >"$T/elsewhere" <<'END'
 starting|mount/health_runbook_hosts.sh
 mounted-read-only|mount/health_runbook.sh
+clock-skew|mount/cluster_clocks.sh
 certificate-revoked|mount/cluster_revoke.sh
 no-member|mount/client_basic.sh
 directory-removed|mount/client_subdirectory.sh

@@ -455,6 +455,7 @@ void sim_delete_all(struct fs_sim *s)
 				      vfs_removexattr(s->fs, &s->call, OBJECT_ROOT,
 						      sim_text(x.name)));
 	}
+	fs_step(s->fs); /* entries of /.recovered age from when they are seen */
 	env_mem_advance(s->env, (SIM_RECOVERED_S + 1) * UINT64_C(1000000000));
 	fs_step(s->fs);
 	if (store_gc(s->store, NULL, &r))

@@ -41,6 +41,7 @@
 	X(NO_PID_FILE, "VS1007", WARNING, "daemon")          \
 	X(CRASHED, "VS1008", ERROR, "daemon")                \
 	X(MOUNT_FLAGS, "VS1009", WARNING, "daemon")          \
+	X(TIMERS_LOST, "VS1010", WARNING, "daemon")          \
 	X(OPENED, "VS2001", INFO, "store")                   \
 	X(CREATED, "VS2002", INFO, "store")                  \
 	X(RECOVERED, "VS2003", INFO, "store")                \

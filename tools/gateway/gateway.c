@@ -294,7 +294,7 @@ static uint32_t sweep(void *arg, bool timed_out)
 	(void)timed_out;
 	if (!err)
 		err = fs_has_leader(a.fs) ? vfs_fresh(a.fs) : VS_ERR_NO_QUORUM;
-	if (!err && !replica_is_read_only(actor_replica(&a)))
+	if (!err && replica_may_discard(actor_replica(&a)))
 		err = upload_sweep(&a, (int64_t)expiry_ms * 1000000, &expired);
 	actor_leave(&a);
 	atomic_fetch_add(&g->host.stats.expired_uploads, expired);

@@ -228,7 +228,8 @@ static bool is_abandoned(struct actor *a, const struct upload *u, int64_t expiry
 {
 	struct vfs_attr bucket;
 
-	return actor_now_ns(a) - u->dir.mtime_ns > expiry_ns ||
+	return keyspace_has_expired(replica_keyspace(actor_replica(a)), EXPIRY_UPLOAD, u->dir.id,
+				    (uint64_t)u->dir.mtime_ns, (uint64_t)expiry_ns) ||
 	       vfs_stat_committed(a->fs, u->bucket, &bucket) == VS_ERR_NOENT;
 }
 

@@ -44,6 +44,7 @@ enum cause {
 	TIER_KEYS_DIFFER,
 	TIER_BACKUP_OVERDUE,
 	SCHEDULE_FAILING,
+	CLOCK_SKEW,
 	CERT_UNUSABLE,
 	CERT_EXPIRING,
 	CA_EXPIRING,
@@ -197,6 +198,8 @@ static const struct {
 	[SCHEDULE_FAILING] = {"snapshot-schedule-failing", HEALTH_DEGRADED,
 			      "delete snapshots that are no longer needed, or free space; the "
 			      "snapshot is then taken within seconds"},
+	[CLOCK_SKEW] = {"clock-skew", HEALTH_DEGRADED,
+			"compare the clocks of the nodes, and synchronize them with NTP"},
 	[CERT_UNUSABLE] =
 		{"certificate-unusable", HEALTH_DEGRADED,
 		 "correct the files before that node restarts; its log names the problem"},
@@ -411,6 +414,17 @@ static enum cause damage_cause(const struct health_facts *f, const struct node_p
 	return all_lack_metadata(f->cluster) ? METADATA_DAMAGE : REBUILD_WAITS;
 }
 
+static void check_clock(const struct node_peer *p, struct health *h)
+{
+	const int64_t ahead_s = p->health.clock_ahead_s;
+	char skew[HUMAN_MAX];
+
+	if (imaxabs(ahead_s) >= EXPIRY_SKEW_S)
+		report(h, CLOCK_SKEW, p->id, "the clock of node %u is %s %s the cluster's", p->id,
+		       human_seconds((uint64_t)imaxabs(ahead_s), skew),
+		       ahead_s > 0 ? "ahead of" : "behind");
+}
+
 /* skip: faults of this member that have already been reported in other words. */
 static void check_member(const struct health_facts *f, const struct node_peer *p, uint32_t skip,
 			 struct health *h)
@@ -435,6 +449,7 @@ static void check_member(const struct health_facts *f, const struct node_peer *p
 		       "node %u has damaged %s (checksum errors: %" PRIu64 ")", p->id,
 		       p->damage.other ? "metadata, and waits for an intact copy" : "data",
 		       damaged);
+	check_clock(p, h);
 	if (has(p, NODE_FAULT_TLS_FILES))
 		report(h, CERT_UNUSABLE, p->id,
 		       "node %u cannot use the certificate files on its disk", p->id);

@@ -19,6 +19,7 @@
 #define REST 4u
 #define REST_MS_MAX 500u
 #define DAMAGE_LOG_S 60u
+#define SAVE_TIMERS_S 600u /* a crash postpones each expiry by at most this */
 
 struct sample {
 	uint64_t mono_ns, avail_bytes;
@@ -29,7 +30,7 @@ struct keeper {
 	struct node *node; /* NULL: there are no others */
 	uint32_t scrub_s;
 	uint64_t tried_ns; /* real time of the last try of ours */
-	uint64_t started_ns;
+	uint64_t started_ns, timers_saved_ns;
 	uint64_t worked_ns; /* when the scrub last rested */
 	bool full;
 	bool resume;             /* a scrub was under way when the daemon last stopped */
@@ -87,7 +88,7 @@ static bool manages_snapshots(const struct keeper *k)
 	struct node_status st;
 	uint32_t chosen = 0;
 
-	if (replica_is_read_only(k->replica))
+	if (!replica_may_discard(k->replica))
 		return false;
 	if (!k->node || node_leads(k->node))
 		return true;
@@ -100,7 +101,7 @@ static bool manages_snapshots(const struct keeper *k)
 		if (!(p->health.faults & NODE_FAULT_UNREACHABLE) && (!chosen || p->id < chosen))
 			chosen = p->id;
 	}
-	return chosen == st.id && node_keeps_up(k->node);
+	return chosen == st.id;
 }
 
 static const char *schedule_error_text(enum vs_err err)
@@ -168,8 +169,31 @@ static void manage_snapshots(struct keeper *k)
 		(void)!vfs_restore_sweep(fs, &progress); /* tried again at the next tick */
 	} else {
 		k->schedule_err = VS_OK;
+		(void)!snapshot_schedule_follow(k->store);
 	}
 	watch_schedule(k);
+}
+
+/* --- expiry --- */
+
+/* A failure only keeps things for longer, and a full or bad disk is reported elsewhere. */
+static void save_timers(struct keeper *k, uint32_t after_s)
+{
+	if (mono_ns() - k->timers_saved_ns < after_s * NS_PER_S || !atomic_load(&k->fs) ||
+	    replica_is_read_only(k->replica))
+		return;
+	k->timers_saved_ns = mono_ns();
+	(void)!expiry_save(keyspace_expiry(store_keyspace(k->store)));
+}
+
+static void load_timers(const struct keeper *k)
+{
+	enum vs_err err = expiry_load(keyspace_expiry(store_keyspace(k->store)));
+
+	if (err)
+		logfile(LOG_ID_TIMERS_LOST,
+			"cannot read " EXPIRY_FILE ": %s; retention periods begin again",
+			vs_err_text(err));
 }
 
 /* --- damage --- */
@@ -246,6 +270,7 @@ static bool step(void *arg, uint64_t done, uint64_t total)
 		manage_snapshots(k);
 		name_damaged_files(k);
 		log_damaged_chunks(k);
+		save_timers(k, SAVE_TIMERS_S);
 	}
 	if (ms)
 		k->worked_ns = mono_ns();
@@ -362,13 +387,16 @@ static void *keep(void *arg)
 {
 	struct keeper *k = arg;
 
+	load_timers(k);
 	do {
 		look_at_space(k);
 		manage_snapshots(k);
 		name_damaged_files(k);
 		log_damaged_chunks(k);
+		save_timers(k, SAVE_TIMERS_S);
 		scrub_if_due(k);
 	} while (rest(k, TICK_MS));
+	save_timers(k, 0);
 	return NULL;
 }
 
@@ -389,7 +417,7 @@ enum vs_err keeper_start(struct store *s, struct node *node, uint32_t scrub_s, s
 	k->node = node;
 	k->scrub_s = scrub_s;
 	k->resume = scrub_s && store_scrub_interrupted(s);
-	k->started_ns = k->complete_ns = mono_ns();
+	k->started_ns = k->timers_saved_ns = k->complete_ns = mono_ns();
 	mutex_init(&k->lock);
 	cond_init(&k->wake);
 	if (pthread_create(&k->thread, NULL, keep, k)) {

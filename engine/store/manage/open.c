@@ -41,13 +41,15 @@ static bool parts_new(struct store *s)
 	s->committer = committer_new();
 	s->collector = collector_new();
 	s->ids = ids_new();
+	s->expiry = expiry_new(s->env);
 	return s->state && s->tier && s->snapshot_saver && s->pins && s->integrity &&
 	       s->checkpointer && s->mover && s->chunk_reader && s->space && s->reclaimer &&
-	       s->committer && s->collector && s->ids;
+	       s->committer && s->collector && s->ids && s->expiry;
 }
 
 static void parts_free(struct store *s)
 {
+	expiry_free(s->expiry);
 	ids_free(s->ids);
 	free(s->collector);
 	free(s->committer);

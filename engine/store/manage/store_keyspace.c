@@ -49,6 +49,13 @@ static uint64_t now_ns(void *self)
 	return store_now_ns(self);
 }
 
+static struct expiry *expiry(void *self)
+{
+	const struct store *s = self;
+
+	return s->expiry;
+}
+
 const struct keyspace_ops store_keyspace_ops = {
 	.get = get,
 	.scan = scan,
@@ -59,6 +66,7 @@ const struct keyspace_ops store_keyspace_ops = {
 	.new_ids = new_ids,
 	.changes_max = changes_max,
 	.now_ns = now_ns,
+	.expiry = expiry,
 };
 
 struct keyspace *store_keyspace(struct store *s)

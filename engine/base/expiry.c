@@ -1,0 +1,212 @@
+#include "engine/base/expiry.h"
+
+#include "engine/base/bytes.h"
+#include "engine/base/checksum.h"
+#include "engine/base/thread.h"
+
+#include <stdatomic.h>
+#include <stdlib.h>
+
+#define NS_PER_S INT64_C(1000000000)
+/* Nobody reports that an item is gone, so a timer is forgotten when it is no longer asked about. */
+#define FORGET_RUNNING_NS (86400 * NS_PER_S)
+#define FORGET_DUE_NS (3600 * NS_PER_S)
+
+#define FILE_VERSION 1u
+#define FILE_FIXED 12u
+#define TIMER_LEN 24u
+
+/* Times are on the monotonic clock, modulo 2^64: a resumed timer may begin before its origin. */
+struct timer {
+	uint64_t key, began_ns, forget_ns;
+};
+
+struct expiry {
+	struct env *env;
+	_Atomic uint64_t majority_ns; /* its time minus the monotonic clock; 0: unknown */
+	struct mutex mutex;
+	struct timer *timer GUARDED_BY(mutex); /* sorted by key */
+	size_t count GUARDED_BY(mutex);
+	size_t cap GUARDED_BY(mutex);
+	uint64_t pruned_ns GUARDED_BY(mutex);
+};
+
+struct expiry *expiry_new(struct env *env)
+{
+	struct expiry *e = calloc(1, sizeof *e);
+
+	if (!e)
+		return NULL;
+	e->env = env;
+	mutex_init(&e->mutex);
+	return e;
+}
+
+void expiry_free(struct expiry *e)
+{
+	if (!e)
+		return;
+	mutex_lock(&e->mutex);
+	free(e->timer);
+	mutex_unlock(&e->mutex);
+	mutex_fini(&e->mutex);
+	free(e);
+}
+
+static uint64_t mono_ns(const struct expiry *e)
+{
+	return e->env->ops->now_mono_ns(e->env);
+}
+
+void expiry_set_majority_time(struct expiry *e, uint64_t now_ns)
+{
+	e->majority_ns = now_ns - mono_ns(e);
+}
+
+uint64_t expiry_now_ns(struct expiry *e)
+{
+	const uint64_t offset = e->majority_ns, own = e->env->ops->now_real_ns(e->env);
+	const uint64_t majority = offset ? offset + mono_ns(e) : own;
+	const uint64_t skew = own > majority ? own - majority : majority - own;
+
+	return skew < EXPIRY_SKEW_S * NS_PER_S ? own : majority;
+}
+
+static void prune(struct expiry *e, uint64_t now) REQUIRES(e->mutex)
+{
+	size_t kept = 0;
+
+	for (size_t i = 0; i < e->count; i++)
+		if (e->timer[i].forget_ns > now)
+			e->timer[kept++] = e->timer[i];
+	e->count = kept;
+	e->pruned_ns = now;
+}
+
+static bool grow(struct expiry *e) REQUIRES(e->mutex)
+{
+	const size_t cap = e->cap ? 2 * e->cap : 64;
+	struct timer *more = cap > EXPIRY_TIMERS_MAX ? NULL : realloc(e->timer, cap * sizeof *more);
+
+	if (!more)
+		return false;
+	e->timer = more;
+	e->cap = cap;
+	return true;
+}
+
+/* NULL: there is no space for another timer. */
+static struct timer *find_or_start(struct expiry *e, uint64_t key, uint64_t now) REQUIRES(e->mutex)
+{
+	size_t at = 0;
+
+	if (e->count == EXPIRY_TIMERS_MAX && now - e->pruned_ns >= NS_PER_S)
+		prune(e, now);
+	for (size_t end = e->count; at < end;) {
+		const size_t middle = (at + end) / 2;
+
+		if (e->timer[middle].key == key)
+			return &e->timer[middle];
+		if (e->timer[middle].key < key)
+			at = middle + 1;
+		else
+			end = middle;
+	}
+	if (e->count == e->cap && !grow(e))
+		return NULL;
+	memmove(e->timer + at + 1, e->timer + at, (e->count++ - at) * sizeof *e->timer);
+	e->timer[at] = (struct timer){.key = key, .began_ns = now};
+	return &e->timer[at];
+}
+
+bool expiry_is_due(struct expiry *e, enum expiry_kind kind, uint64_t id, uint64_t stamp_ns,
+		   uint64_t lifetime_ns)
+{
+	const uint64_t agreed = expiry_now_ns(e);
+	bool due = stamp_ns > agreed || agreed - stamp_ns >= lifetime_ns;
+	uint8_t item[17] = {(uint8_t)kind};
+	struct timer *t;
+	uint64_t now;
+
+	put_le64(item + 1, id);
+	put_le64(item + 9, stamp_ns);
+	mutex_lock(&e->mutex);
+	now = mono_ns(e);
+	t = find_or_start(e, checksum_xxh3(item, sizeof item), now);
+	due = due && (t ? now - t->began_ns : 0) >= lifetime_ns;
+	if (t)
+		t->forget_ns = now + (due ? FORGET_DUE_NS : lifetime_ns + FORGET_RUNNING_NS);
+	mutex_unlock(&e->mutex);
+	return due;
+}
+
+static enum vs_err resume(struct expiry *e, const uint8_t *file, size_t len)
+{
+	uint64_t now;
+
+	if (len % TIMER_LEN != FILE_FIXED || get_le32(file) != FILE_VERSION ||
+	    get_le64(file + len - 8) != checksum_xxh3(file, len - 8))
+		return VS_ERR_CORRUPT_VALUE;
+	mutex_lock(&e->mutex);
+	now = mono_ns(e);
+	for (const uint8_t *p = file + 4; p < file + len - 8; p += TIMER_LEN) {
+		struct timer *t = find_or_start(e, get_le64(p), now);
+
+		if (t && get_le64(p + 8) >= now - t->began_ns) {
+			t->began_ns = now - get_le64(p + 8);
+			t->forget_ns = now + get_le64(p + 16);
+		}
+	}
+	mutex_unlock(&e->mutex);
+	return VS_OK;
+}
+
+enum vs_err expiry_load(struct expiry *e)
+{
+	size_t len = FILE_FIXED + (size_t)EXPIRY_TIMERS_MAX * TIMER_LEN;
+	struct env_file *f;
+	uint8_t *file;
+	enum vs_err err = e->env->ops->open(e->env, EXPIRY_FILE, ENV_READ, &f);
+
+	if (err)
+		return err == VS_ERR_NOENT ? VS_OK : err;
+	file = malloc(len);
+	err = file ? e->env->ops->pread(f, file, len, 0, &len) : VS_ERR_NOMEM;
+	e->env->ops->close(f);
+	if (!err)
+		err = resume(e, file, len);
+	free(file);
+	return err;
+}
+
+enum vs_err expiry_save(struct expiry *e)
+{
+	enum vs_err err = VS_OK;
+	uint8_t *file;
+	uint64_t now;
+	size_t len;
+	bool any;
+
+	mutex_lock(&e->mutex);
+	now = mono_ns(e);
+	any = e->count;
+	prune(e, now);
+	len = FILE_FIXED + e->count * TIMER_LEN;
+	file = malloc(len);
+	for (size_t i = 0; file && i < e->count; i++) {
+		uint8_t *p = file + 4 + i * TIMER_LEN;
+
+		put_le64(p, e->timer[i].key);
+		put_le64(p + 8, now - e->timer[i].began_ns);
+		put_le64(p + 16, e->timer[i].forget_ns - now);
+	}
+	mutex_unlock(&e->mutex);
+	if (!file)
+		return VS_ERR_NOMEM;
+	put_le32(file, FILE_VERSION);
+	put_le64(file + len - 8, checksum_xxh3(file, len - 8));
+	if (any)
+		err = env_replace_file(e->env, EXPIRY_FILE, &(struct iovec){file, len}, 1);
+	free(file);
+	return err;
+}

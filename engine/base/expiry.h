@@ -1,0 +1,61 @@
+/*
+ * expiry: decides when something is old enough to be discarded, whatever the wall clocks do.
+ *
+ * A stored time may come from a wrong clock, and after a restart a jump of the clock looks like
+ * downtime.  So an item expires only when both of these hold:
+ *
+ *   1. This node has been running for the item's lifetime since it first asked about the item.
+ *   2. By the agreed time, the item's stored time is that old too, or lies in the future.
+ *
+ * Each node has its own timers.  Losing one only keeps its item for longer.
+ *
+ * The file EXPIRY_FILE carries them across restarts (little-endian):
+ *   u32 version (1) | n * {u64 key, u64 age in ns, u64 ns until it is forgotten} | u64 XXH3
+ *
+ * Thread rule: thread-safe, but calls of expiry_save must not overlap.
+ */
+#ifndef VS_BASE_EXPIRY_H
+#define VS_BASE_EXPIRY_H
+
+#include "engine/base/env.h"
+
+#define EXPIRY_FILE "veristore.ages"
+#define EXPIRY_TIMERS_MAX 65536u /* further items begin to age when earlier ones are gone */
+#define EXPIRY_SKEW_S 30         /* clocks that differ by less agree */
+
+/* These values are part of the stored keys. */
+enum expiry_kind {
+	EXPIRY_RECOVERED,
+	EXPIRY_RECOVERED_WRITE,
+	EXPIRY_UPLOAD,
+	EXPIRY_SNAPSHOT,
+	EXPIRY_STAGING,
+	EXPIRY_PACK,
+	EXPIRY_BACKUP,
+	EXPIRY_TIER_HOLD,
+};
+
+struct expiry;
+
+/* env outlives the result.  NULL: no memory. */
+struct expiry *expiry_new(struct env *env);
+void expiry_free(struct expiry *e); /* may be NULL */
+
+/* Tell it the present time of a majority of the cluster, in ns since 1970. */
+void expiry_set_majority_time(struct expiry *e, uint64_t now_ns);
+/* The agreed time, for stored times and schedules: the wall clock, unless the majority differs. */
+uint64_t expiry_now_ns(struct expiry *e);
+
+/*
+ * Whether an item has expired.  The first call starts its timer, so ask about every item, and at
+ * least daily.  stamp_ns is its stored time; a different one starts a new timer.  Does no I/O.
+ */
+bool expiry_is_due(struct expiry *e, enum expiry_kind kind, uint64_t id, uint64_t stamp_ns,
+		   uint64_t lifetime_ns);
+
+/* Resume the saved timers, if there are any.  VS_ERR_CORRUPT_VALUE, _NOMEM, and those of env. */
+enum vs_err VS_MUST_USE expiry_load(struct expiry *e);
+/* Writes nothing while there are no timers.  VS_ERR_NOMEM; as env_replace_file. */
+enum vs_err VS_MUST_USE expiry_save(struct expiry *e);
+
+#endif

@@ -1,0 +1,114 @@
+/* test_expiry: only running time counts as age, whatever the clock and the stored times say. */
+#include "engine/base/expiry.h"
+#include "tests/lib/env_mem.h"
+
+#include <setjmp.h>
+#include <stdarg.h>
+
+#include <cmocka.h>
+
+#define DAY_NS UINT64_C(86400000000000)
+
+static struct env_mem *mem;
+static struct env *env;
+static struct expiry *e;
+
+static int setup(void **state)
+{
+	(void)state;
+	mem = env_mem_new(1);
+	env = env_mem_env(mem);
+	e = expiry_new(env);
+	return !e;
+}
+
+static int teardown(void **state)
+{
+	(void)state;
+	expiry_free(e);
+	env_mem_free(mem);
+	return 0;
+}
+
+static bool is_due(uint64_t id, uint64_t stamp_ns)
+{
+	return expiry_is_due(e, EXPIRY_UPLOAD, id, stamp_ns, 7 * DAY_NS);
+}
+
+static void wrong_times_are_no_age(void **state)
+{
+	(void)state;
+	/* The stamp, and then the clock, are a month behind, right, or a month ahead. */
+	for (uint64_t i = 0; i < 9; i++) {
+		const uint64_t behind = env->ops->now_real_ns(env) - 30 * DAY_NS;
+		const uint64_t stamp = behind + i / 3 * 30 * DAY_NS;
+
+		assert_false(is_due(i, stamp));
+		expiry_set_majority_time(e, behind + i % 3 * 30 * DAY_NS);
+		env_mem_advance(mem, 6 * DAY_NS);
+		assert_false(is_due(i, stamp));
+		env_mem_advance(mem, DAY_NS + DAY_NS / 24);
+		assert_true(is_due(i, stamp));
+		assert_false(is_due(i, stamp + 1));
+	}
+}
+
+static void the_majority_overrules_a_fast_node(void **state)
+{
+	const uint64_t stamp = expiry_now_ns(e);
+
+	(void)state;
+	assert_false(is_due(1, stamp));
+	env_mem_advance(mem, 8 * DAY_NS);
+	expiry_set_majority_time(e, stamp + DAY_NS);
+	assert_false(is_due(1, stamp));
+}
+
+static void age_outlasts_a_restart_without_the_downtime(void **state)
+{
+	char damaged[12] = {1};
+
+	(void)state;
+	for (uint32_t day = 0; day < 7; day++) {
+		assert_false(is_due(1, 1));
+		env_mem_advance(mem, DAY_NS);
+		assert_int_equal(expiry_save(e), VS_OK);
+		expiry_free(e);
+		env_mem_advance(mem, 30 * DAY_NS);
+		e = expiry_new(env);
+		assert_int_equal(expiry_load(e), VS_OK);
+	}
+	assert_true(is_due(1, 1));
+	assert_int_equal(env_replace_file(env, EXPIRY_FILE,
+					  &(struct iovec){damaged, sizeof damaged}, 1),
+			 VS_OK);
+	assert_int_equal(expiry_load(e), VS_ERR_CORRUPT_VALUE);
+}
+
+static void an_item_beyond_the_limit_waits(void **state)
+{
+	(void)state;
+	for (uint32_t i = 0; i <= EXPIRY_TIMERS_MAX; i++)
+		assert_false(is_due(i, 1));
+	env_mem_advance(mem, 7 * DAY_NS);
+	assert_true(is_due(0, 1));
+	assert_false(is_due(EXPIRY_TIMERS_MAX, 1));
+	env_mem_advance(mem, DAY_NS / 2);
+	assert_false(is_due(EXPIRY_TIMERS_MAX, 1));
+	env_mem_advance(mem, 7 * DAY_NS);
+	assert_true(is_due(EXPIRY_TIMERS_MAX, 1));
+}
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		cmocka_unit_test_setup_teardown(wrong_times_are_no_age, setup, teardown),
+		cmocka_unit_test_setup_teardown(the_majority_overrules_a_fast_node, setup,
+						teardown),
+		cmocka_unit_test_setup_teardown(age_outlasts_a_restart_without_the_downtime, setup,
+						teardown),
+		cmocka_unit_test_setup_teardown(an_item_beyond_the_limit_waits, setup, teardown),
+	};
+
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}
