@@ -35,8 +35,9 @@ static void drop_pages(struct fs *fs, struct inode *i, const struct vfs_attr *a,
 	struct object_raw raw;
 	struct object o;
 
-	/* The byte could replace a mapping's store. */
-	if ((v->readers || in_reply) && a->size && !handles_use(i, USAGE_MAP) &&
+	/* mmap does not ask for the size.  But the byte could replace a mapping's store. */
+	if ((v->readers || in_reply || (i->mappable && a->size > v->size)) && a->size &&
+	    !handles_use(i, USAGE_MAP) &&
 	    !(draft ? record_get(fs, i->id, &raw, &o)
 		    : hold_get_version(fs, i->id, v->content, &raw, &o)) &&
 	    !draft_read(fs, draft ? i : NULL, &o, a->size - 1, &u.last_byte, 1))
@@ -250,7 +251,7 @@ static uint32_t choose(const struct inode *i, const struct vfs_attr *a)
 	return number;
 }
 
-/* Count a request for a pinned view.  True: its readers wait for the file to change. */
+/* Count a request for a pinned view.  True: it should follow the file. */
 static bool only_polls(struct fs *fs, struct inode *i, struct view *v, enum view_request request,
 		       bool *drop)
 {
@@ -274,6 +275,8 @@ static bool only_polls(struct fs *fs, struct inode *i, struct view *v, enum view
 		all_at_end &= h->empty_reads >= FOLLOW_READS;
 		part_way |= h->max_off && h->max_off < size && size != UINT64_MAX;
 	}
+	if (v->writers && !part_way)
+		return true; /* the old version would hold back a writer */
 	return v->probing && now - v->probe_ms >= VIEW_FOLLOW_MS &&
 	       (all_at_end || (request == VIEW_STAT && !part_way && v->stats >= FOLLOW_STATS));
 }

@@ -51,6 +51,11 @@ enum vs_err VS_MUST_USE commit_early(struct fs *fs, struct inode *i, struct vfs_
  * there). */
 enum vs_err VS_MUST_USE commit_window(struct fs *fs, struct inode *i, struct draft *d,
 				      struct vfs_call *c, uint64_t off, const void *buf);
+/* Nobody else can read a file without a name, unless another mount has opened it before. */
+static inline bool commit_is_needed(const struct fs *fs, const struct inode *i)
+{
+	return !name_is_unlinked(i) || (fs->grace_ms && i->name != NAME_TEMPORARY);
+}
 /* The commit: everything becomes current, the pending mark goes, the draft is gone. */
 enum vs_err VS_MUST_USE commit_all(struct fs *fs, struct inode *i, struct vfs_call *c);
 /* The same, but what is pending stays so. */

@@ -252,7 +252,7 @@ enum vs_err vfs_copy(struct fs *fs, struct vfs_call *c, struct vfs_handle *from,
 		err = to->lost ? VS_ERR_LOST : replace_before_change(fs, b, !to_off);
 	if (!err)
 		err = merge_at_once(fs, b, c, copy, &k);
-	if (!err && (to->flags & VFS_OPEN_SYNC) && !name_is_unlinked(b))
+	if (!err && (to->flags & VFS_OPEN_SYNC) && commit_is_needed(fs, b))
 		err = commit_all(fs, b, c);
 	if (!err) {
 		*copied = k.copied;

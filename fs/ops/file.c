@@ -213,7 +213,7 @@ static enum vs_err VS_MUST_USE write_claimed(struct fs *fs, struct vfs_call *c,
 	err = place_bytes(fs, i, d, c, off, data.p, len);
 	if (!err)
 		err = limit_dirty(fs, i, d, c);
-	if (!err && (flags & VFS_OPEN_SYNC) && !name_is_unlinked(i))
+	if (!err && (flags & VFS_OPEN_SYNC) && commit_is_needed(fs, i))
 		err = commit_all(fs, i, c);
 	return err;
 }
@@ -336,7 +336,7 @@ static enum vs_err VS_MUST_USE commit_handle(struct fs *fs, struct vfs_call *c,
 	merge_await_append(fs, i);
 	if (h->lost)
 		err = VS_ERR_LOST;
-	else if (!name_is_unlinked(i))
+	else if (commit_is_needed(fs, i))
 		err = commit_all(fs, i, c);
 	if (err && !h->lost)
 		record_note_error(fs, i, err);
@@ -456,7 +456,7 @@ enum vs_err vfs_fallocate(struct fs *fs, struct vfs_call *c, struct vfs_handle *
 		err = h->lost ? VS_ERR_LOST : replace_before_change(fs, i, false);
 	if (!err)
 		err = merge_at_once(fs, i, c, allocate, &a);
-	if (!err && (h->flags & VFS_OPEN_SYNC) && !name_is_unlinked(i))
+	if (!err && (h->flags & VFS_OPEN_SYNC) && commit_is_needed(fs, i))
 		err = commit_all(fs, i, c);
 	if (!err && (mode & (VFS_FALLOC_PUNCH_HOLE | VFS_FALLOC_ZERO_RANGE)))
 		mapping_zeroed(fs, h, off, len);

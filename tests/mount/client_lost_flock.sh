@@ -30,7 +30,7 @@ for form in 'exec 9>lock; flock 9; sh "$0/job" "$0"' 'flock lock sh "$0/job" "$0
 	vs_expect 1 'Input/output error' touch "$T/a/other"
 	client_holds a result fresh
 	client_reports a lock-lost
-	vs_expect 1 'lock on /lock' client_admin a health
+	vs_expect 3 'lock on /lock' client_admin a health
 	touch "$T/go"
 	wait $!
 	[ ! -s "$T/did" ] || fail "$form: $(cat "$T/did")"

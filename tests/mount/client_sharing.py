@@ -10,6 +10,8 @@ import time
 import traceback
 
 A, B = sys.argv[1:3]
+libc = ctypes.CDLL(None)  # the module mmap calls fstat, and keeps a descriptor open
+libc.mmap.restype = ctypes.c_void_p
 
 
 def put(path, data):
@@ -56,8 +58,6 @@ def records_under_a_lock_all_stay(a, b):
 
 
 def a_mapping_is_complete_after_munmap(a, b):
-    libc = ctypes.CDLL(None)
-    libc.mmap.restype = ctypes.c_void_p
     size = ctypes.c_size_t(1 << 19)
     for n in range(1, 6):
         fd = os.open(f"{a}{n}", os.O_RDWR | os.O_CREAT | os.O_TRUNC)
@@ -130,6 +130,33 @@ def each_job_is_claimed_once(a, b):
     assert sum(map(join, [spawn(claim, a, 0), spawn(claim, b, 1)])) == jobs
 
 
+def a_removed_file_is_still_shared(a, b):
+    writer = os.open(a, os.O_WRONLY | os.O_CREAT)
+    other = os.open(b, os.O_RDWR)
+    os.unlink(a)
+    os.write(writer, b"line")
+    os.close(writer)
+    assert os.fstat(other).st_size == 4
+
+
+def an_idle_reader_does_not_hold_back_a_writer(a, b):
+    put(a, b"old")
+    os.open(a, os.O_RDONLY)
+    writer = os.open(a, os.O_WRONLY)
+    put(b, b"longer")
+    assert os.fstat(writer).st_size == 6
+
+
+def a_mapping_under_a_lock_has_the_present_size(a, b):
+    put(a, b"-")
+    fd = os.open(a, os.O_RDWR)
+    os.truncate(b, 100)
+    fcntl.lockf(fd, fcntl.LOCK_EX)
+    ctypes.memset(libc.mmap(None, ctypes.c_size_t(100), mmap.PROT_WRITE, mmap.MAP_SHARED, fd, ctypes.c_long(0)), 1, 100)
+    os.fsync(fd)
+    assert get(b) == bytes([1]) * 100
+
+
 def a_deadlock_is_refused(a, _):
     locked = mmap.mmap(-1, 2)
 
@@ -165,6 +192,8 @@ def mapped_stores_outlast_the_member(a, b):
 CASES = [mapped_stores_outlast_the_member] if sys.argv[3:] else [
     records_under_a_lock_all_stay, a_mapping_is_complete_after_munmap, writable_mappings_that_only_read_share_a_file,
     read_ahead_excludes_no_writer, a_reader_that_calls_fstat_finishes_its_version,
-    a_reader_that_starts_again_gets_the_new_version, each_job_is_claimed_once, a_deadlock_is_refused]
+    a_reader_that_starts_again_gets_the_new_version, each_job_is_claimed_once, a_deadlock_is_refused,
+    a_removed_file_is_still_shared, an_idle_reader_does_not_hold_back_a_writer,
+    a_mapping_under_a_lock_has_the_present_size]
 failed = [case.__name__ for case in CASES if join(spawn(case, f"{A}/{case.__name__}", f"{B}/{case.__name__}"))]
 sys.exit(", ".join(failed) or 0)
