@@ -149,7 +149,7 @@ static void node_applied(void *arg, const struct log_record *rec, bool happened)
 		return;
 	}
 	witness_applied(c->witness, rec);
-	service_applied(c->service, rec->index, rec->meta);
+	service_applied(c->service, rec->term, rec->index, rec->meta);
 	cluster_revocation_applied(c, rec);
 }
 
@@ -202,6 +202,13 @@ static bool knows_owners(void *arg)
 	return cluster_feature_level(c->store) >= CLUSTER_FEATURE_OWNERS;
 }
 
+static bool records_terms(void *arg)
+{
+	const struct cluster *c = arg;
+
+	return cluster_feature_level(c->store) >= CLUSTER_FEATURE_TERM_RECORDS;
+}
+
 static bool sessions_keep_up(void *arg)
 {
 	return cluster_sessions_keep_up(arg);
@@ -222,7 +229,9 @@ static enum vs_err make_service(struct cluster *c, struct node *n)
 					  .witness = c->witness,
 					  .questions = &c->questions,
 					  .space = c->owner.space,
+					  .env = c->owner.env,
 					  .admit = admit_session,
+					  .records_terms = records_terms,
 					  .knows_owners = knows_owners,
 					  .sessions_keep_up = sessions_keep_up,
 					  .news = service_told,

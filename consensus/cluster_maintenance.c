@@ -302,6 +302,8 @@ static enum vs_err enter(struct cluster *c)
 	new.old_lanes = old.lanes;
 	err = object_sweep_session(store_keyspace(c->store), old.old_session, NULL);
 	if (!err)
+		err = session_bequeath(store_keyspace(c->store), new.old_session);
+	if (!err)
 		err = object_sweep_session(store_keyspace(c->store), new.old_session, NULL);
 	if (!err)
 		err = sweep_lanes(c, old.old_lanes);
@@ -517,6 +519,8 @@ void cluster_tend(struct cluster *c)
 		err = cluster_publish_addresses(c);
 	if (!err)
 		err = cluster_feature_tend(c);
+	if (!err)
+		service_extend_history(c->service);
 	if (!err && node_leads(n))
 		tend_sessions(c);
 	if (!err)

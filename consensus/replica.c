@@ -1,5 +1,6 @@
 /* The calls of replica.h: each goes to the replica's keyspace or to its implementation. */
 #include "consensus/replica_ops.h"
+#include "engine/base/timeouts.h"
 
 uint64_t replica_session(struct replica *r)
 {
@@ -14,6 +15,17 @@ uint64_t replica_incarnation(struct replica *r)
 bool replica_clustered(const struct replica *r)
 {
 	return r->clustered;
+}
+
+uint32_t replica_failover_ms(const struct replica *r)
+{
+	return r->remote ? TIMEOUT_FAILOVER_MS : TIMEOUT_ELECTION_MS;
+}
+
+void replica_set_patience(struct replica *r, bool (*is_patient)(void *arg), void *arg)
+{
+	if (r->ops->set_patience)
+		r->ops->set_patience(r, is_patient, arg);
 }
 
 bool replica_is_read_only(struct replica *r)

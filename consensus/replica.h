@@ -35,6 +35,8 @@ uint64_t replica_incarnation(struct replica *r);
 bool replica_clustered(const struct replica *r);
 /* Whether a proposal can be expected to finish soon.  Always true without a cluster. */
 bool replica_has_leader(struct replica *r);
+/* How long the failure of one member can make a call wait. */
+uint32_t replica_failover_ms(const struct replica *r);
 /* Background work that adds or deletes anything asks this first. */
 bool replica_is_read_only(struct replica *r);
 /* Whether every member accepts owner records (object_owner.h). */
@@ -113,6 +115,12 @@ bool replica_ask(struct replica *r, uint64_t session, struct bytes question, uin
 /* Answer for this session, like the observer but in a thread of the network.  May be NULL. */
 typedef uint8_t (*replica_answer_fn)(void *arg, struct bytes question);
 void replica_set_answer(struct replica *r, replica_answer_fn answer, void *arg);
+
+/*
+ * A client asks `is_patient` in each thread that waits for a member, and does not count the time
+ * towards the call's timeout while it says yes.  It must not block.  It may be NULL.
+ */
+void replica_set_patience(struct replica *r, bool (*is_patient)(void *arg), void *arg);
 
 /* --- the read lease; in a cluster only.  lease/lease.h states the protocol. --- */
 

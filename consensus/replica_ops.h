@@ -40,6 +40,8 @@ struct replica_ops {
 	void (*kick)(struct replica *r);
 	void (*snapshot_close)(struct keyspace *view);
 	bool (*knows_owners)(struct replica *r);
+	/* NULL with a store. */
+	void (*set_patience)(struct replica *r, bool (*is_patient)(void *arg), void *arg);
 	/* Whether every member can read split blocks. */
 	bool (*knows_split_blocks)(struct replica *r);
 };
@@ -50,7 +52,7 @@ struct replica {
 	struct keyspace keyspace;
 	uint64_t session;
 	uint32_t chunk_bytes;
-	bool clustered;
+	bool clustered, remote;
 	_Atomic bool read_only;
 	_Atomic uint64_t sessions_lost;
 };

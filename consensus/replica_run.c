@@ -10,13 +10,13 @@
 #include "consensus/replica_int.h"
 
 #include "engine/base/assert.h"
+#include "engine/base/timeouts.h"
 #include "engine/object/object.h"
 
 #define FOLLOW_MS 20u
 #define MAINTAIN_MS 1000u
 #define WATCH_MS 100u
-#define GRACE_SLOWDOWN 5u /* a grace period of 10 s then outlasts a silent node's session */
-#define PACE_MS 2u        /* between steps of maintenance, so that it leaves the machine usable */
+#define PACE_MS 2u /* between steps of maintenance, so that it leaves the machine usable */
 
 static void fail(void *arg, enum vs_err err)
 {
@@ -30,8 +30,9 @@ static void advance_grace_clock(struct local_replica *r)
 		run_clock_read(&r->follow_clock, store_mono_ns(r->store) / 1000000, 5 * WATCH_MS);
 	const uint64_t step_ns = before_ms ? (now_ms - before_ms) * 1000000 : 0;
 
-	atomic_fetch_add(&r->grace_ns,
-			 cluster_sessions_keep_up(r->cluster) ? step_ns : step_ns / GRACE_SLOWDOWN);
+	atomic_fetch_add(&r->grace_ns, cluster_sessions_keep_up(r->cluster)
+					       ? step_ns
+					       : step_ns / TIMEOUT_GRACE_SLOWDOWN);
 }
 
 void replica_step_follow(struct replica *replica)

@@ -30,8 +30,18 @@ struct whole {
 	struct background background;
 };
 
+/* A timeout would cost a writer its draft (V11), so the committer has none while nobody waits. */
+static bool is_patient(void *arg)
+{
+	struct fs *fs = arg;
+
+	return pthread_equal(pthread_self(), fs->table.committer) && !fs->table.held_up &&
+	       !worker_is_stopping(&fs->committer) && deferred_is_empty(fs);
+}
+
 static void deallocate(struct fs *fs)
 {
+	replica_set_patience(fs->replica, NULL, NULL);
 	writeback_free(fs);
 	coherence_free(fs);
 	stage_free(fs);
@@ -75,6 +85,7 @@ enum vs_err fs_new(const struct fs_config *config, struct fs **out)
 	mutex_init(&fs->admission->mutex);
 	cond_init(&fs->admission->idle);
 	opstats_init(&fs->admission->ops);
+	replica_set_patience(fs->replica, is_patient, fs);
 	err = records_new(fs);
 	if (!err)
 		err = stage_new(fs);
@@ -97,6 +108,7 @@ static uint32_t committer_step(void *arg, bool timed_out)
 	struct background *b = fs->background;
 	uint32_t tick_ms = (fs->config.commit_ms + COMMITTER_TICKS - 1) / COMMITTER_TICKS;
 
+	fs->table.committer = pthread_self();
 	notify_run(fs);
 	if (!tick_ms)
 		return WORKER_IDLE;

@@ -1,12 +1,14 @@
 /* call: requests: their tokens, waiting for a connection, and sending them to the next member. */
 #include "consensus/client/client_int.h"
 
-#include <stdio.h>
 #include <stdlib.h>
 
-#define PROPOSALS_MAX 16u /* in flight; this and the next leave tokens for what a recall needs */
-#define READS_MAX 8u
-#define READS_US 400000u /* the reads in flight together occupy the link for about so long */
+#define PROPOSALS_MAX 16u /* in flight, as of any other kind */
+#define READS_MAX 8u      /* without those that wait at the member, as for the tier */
+#define ALL_READS_MAX 20u
+#define URGENT_TOKENS 4u      /* stay free for what a recall needs */
+#define TIER_MOVES_MS 120000u /* each member is tried once in that time */
+#define READS_US 400000u      /* the reads in flight together occupy the link for about so long */
 #define INFLIGHT_BYTES (WIRE_INFLIGHT_BYTES / 2)
 #define CANCEL_POLL_MS 20u
 #define POLL_MS 100u
@@ -18,51 +20,9 @@ struct attempt {
 	struct call *call;
 	struct token *token;
 	uint64_t began_ms;
-	uint64_t session_began; /* when it was last sent; 0: never */
+	uint64_t incarnation; /* in which it was last sent; 0: never */
 	uint32_t member_faults;
 };
-
-/* --- the connection --- */
-
-void client_disconnect(struct client *c, const char *why)
-{
-	if (!c->wire)
-		return;
-	if (!*c->stats.problem)
-		snprintf(c->stats.problem, sizeof c->stats.problem, "%s: %s", c->stats.address,
-			 why);
-	wire_cut(c->wire);
-	/* An unmount still gives the other members their chance. */
-	if (c->attached && c->hurry_ms)
-		c->hurry_ms = client_run_ms(c);
-	c->attached = false;
-	c->lease = c->valid_ms = 0;
-}
-
-enum vs_err client_reject_reply(struct client *c)
-{
-	mutex_lock(&c->mutex);
-	client_disconnect(c, "it sent a damaged or malformed reply");
-	mutex_unlock(&c->mutex);
-	return VS_ERR_BAD_FRAME;
-}
-
-void client_send(struct client *c, struct wire_message *m)
-{
-	struct wire *wire = c->wire;
-
-	if (!wire) {
-		free(m);
-		return;
-	}
-	c->senders++;
-	mutex_unlock(&c->mutex);
-	wire_queue(wire, m);
-	wire_flush(wire);
-	mutex_lock(&c->mutex);
-	if (!--c->senders && !c->wire)
-		cond_broadcast(&c->changed);
-}
 
 /* --- waiting --- */
 
@@ -78,19 +38,24 @@ static bool is_cancelled(struct client *c, const struct call *call) REQUIRES(c->
 	return cancelled;
 }
 
-static bool is_overdue(struct client *c, const struct attempt *a) REQUIRES(c->mutex)
+static bool is_overdue(struct client *c, struct attempt *a) REQUIRES(c->mutex)
 {
 	const uint64_t now = client_run_ms(c);
 
+	/* Other threads wait for the one that fetches ids. */
+	if (c->is_patient && a->call->kind != WIRE_IDS && c->is_patient(c->patience_arg))
+		a->began_ms = now;
+	/* The member's wait for the tier may have taken all of the time. */
+	if (a->call->kind == WIRE_READ && a->began_ms < c->monitor.tier_moved_ms)
+		a->began_ms = c->monitor.tier_moved_ms;
 	return a->call->once || now >= a->began_ms + c->cfg.timeout_ms ||
 	       (c->hurry_ms && now >= c->hurry_ms + HURRY_MS);
 }
 
 /* Wait once for a change.  While there is a member, its own timeouts bound every request. */
-static enum vs_err VS_MUST_USE await_change(struct client *c, const struct attempt *a)
-	REQUIRES(c->mutex)
+static enum vs_err VS_MUST_USE await_change(struct client *c, struct attempt *a) REQUIRES(c->mutex)
 {
-	if (!c->attached && is_overdue(c, a))
+	if (!client_is_attached(c) && is_overdue(c, a))
 		return VS_ERR_NO_QUORUM;
 	(void)cond_wait_ms(&c->changed, &c->mutex, a->call->cancel ? CANCEL_POLL_MS : POLL_MS);
 	return is_cancelled(c, a->call) ? VS_ERR_INTR : VS_OK;
@@ -114,21 +79,27 @@ static struct token *take_token(struct client *c, struct call *call)
 			      : call->kind == WIRE_READ ? READS_MAX
 							: PROPOSALS_MAX;
 	struct token *free_token = NULL;
-	uint32_t same_kind = 0;
+	uint32_t same_kind = 0, slow_reads = 0, taken = 0;
 	size_t bytes = 0;
 
 	for (struct token *t = c->token; t < c->token + RENEWAL_TOKEN; t++) {
 		if (t->call || t->in_flight) {
 			same_kind += t->kind == call->kind;
+			slow_reads += t->kind == WIRE_READ && t->is_slow;
+			taken++;
 			bytes += t->bytes;
 		} else if (!free_token) {
 			free_token = t;
 		}
 	}
+	if (call->kind == WIRE_READ && same_kind < ALL_READS_MAX)
+		same_kind -= slow_reads;
 	if (!free_token || same_kind >= most ||
+	    (!call->urgent && taken + URGENT_TOKENS >= RENEWAL_TOKEN) ||
 	    (call->data.len && bytes + body_len(call) > INFLIGHT_BYTES))
 		return NULL;
 	free_token->call = call;
+	free_token->is_slow = false;
 	free_token->kind = call->kind;
 	free_token->bytes = body_len(call);
 	return free_token;
@@ -142,7 +113,7 @@ uint32_t client_read_limit(struct client *c)
 	mutex_lock(&c->mutex);
 	for (const struct token *t = c->token; t < c->token + RENEWAL_TOKEN; t++)
 		reads += t->in_flight && t->kind == WIRE_READ;
-	bytes = c->link_bytes * READS_US / (c->link_us + 1) / reads;
+	bytes = c->monitor.link_bytes * READS_US / (c->monitor.link_us + 1) / reads;
 	mutex_unlock(&c->mutex);
 	if (bytes < READ_PIECE_MIN)
 		return READ_PIECE_MIN;
@@ -174,7 +145,10 @@ static enum vs_err VS_MUST_USE exchange(struct client *c, struct attempt *a, str
 	m->token = (uint32_t)(a->token - c->token);
 	a->token->in_flight = true;
 	a->token->sent_ms = client_now_ms(c);
-	a->session_began = c->began;
+	a->incarnation = replica_incarnation(&c->base);
+	if (!c->monitor.is_alert)
+		cond_signal(&c->wake);
+	c->monitor.is_alert = true;
 	c->stats.requests += call->kind != WIRE_SPACE;
 	client_send(c, m);
 	while (a->token->in_flight) {
@@ -187,9 +161,30 @@ static enum vs_err VS_MUST_USE exchange(struct client *c, struct attempt *a, str
 	return VS_OK;
 }
 
-/* Whether another member may do better. */
-static bool is_member_fault(struct attempt *a, enum vs_err status)
+/* Count a move away from a member that cannot read the tier.  False: the others could not either.
+ */
+static bool count_tier_move(struct client *c) REQUIRES(c->mutex)
 {
+	struct monitor *m = &c->monitor;
+
+	if (client_run_ms(c) > m->tier_moved_ms + TIER_MOVES_MS)
+		m->tier_moves = 0;
+	if (m->tier_moves + 1 >= c->status.members.count)
+		return false;
+	m->tier_moves++;
+	m->tier_moved_ms = client_run_ms(c);
+	return true;
+}
+
+/* Whether another member may do better.  is_current: the client is still with the one that failed.
+ */
+static bool is_member_fault(struct client *c, struct attempt *a, bool is_current) REQUIRES(c->mutex)
+{
+	const enum vs_err status = a->call->reply->status;
+
+	if (status == VS_ERR_TIER_DOWN || status == VS_ERR_TIER_REFUSED)
+		return ++a->member_faults < c->status.members.count &&
+		       (!is_current || count_tier_move(c));
 	if (status == VS_ERR_NO_QUORUM || status == VS_ERR_INTR)
 		return true;
 	return (vs_err_class(status) == VS_CLASS_FATAL || status == VS_ERR_DIVERGED ||
@@ -210,32 +205,37 @@ static enum vs_err VS_MUST_USE try_once(struct client *c, struct attempt *a, str
 	struct call *call = a->call;
 	enum vs_err err = VS_OK;
 	uint64_t generation;
+	bool is_current;
 
-	while (!err && !(c->attached && (a->token || (a->token = take_token(c, call)))))
+	while (!err && !(client_is_attached(c) && (a->token || (a->token = take_token(c, call)))))
 		err = await_change(c, a);
-	if (!err && a->session_began && has_taken_effect(a)) {
+	if (!err && a->incarnation && has_taken_effect(a)) {
 		call->index = a->token->index;
 		free(m);
 		return VS_OK;
 	}
 	/* The end of a session takes the outcome of its proposals with it. */
-	if (!err && a->session_began &&
-	    (is_overdue(c, a) || (call->sequence && a->session_began != c->began)))
+	if (!err && a->incarnation &&
+	    (is_overdue(c, a) ||
+	     (call->sequence && a->incarnation != replica_incarnation(&c->base))))
 		err = VS_ERR_NO_QUORUM;
 	if (!err && call->incarnation && call->incarnation != replica_incarnation(&c->base))
 		err = VS_ERR_LOST;
+	if (!err && call->kind >= WIRE_NAMESAKES && c->attachment.version == WIRE_VERSION_OLDEST)
+		err = VS_ERR_NOTSUP;
 	if (err) {
 		free(m);
 		return err;
 	}
-	generation = c->generation;
+	generation = c->attachment.generation;
 	err = exchange(c, a, m);
 	if (err || !call->reply)
 		return err ? err : VS_ERR_CHANGED;
-	if (!is_member_fault(a, call->reply->status))
+	is_current = generation == c->attachment.generation && client_is_attached(c);
+	if (!is_member_fault(c, a, is_current))
 		return call->reply->status == VS_ERR_CHANGED ? VS_ERR_BAD_FRAME
 							     : call->reply->status;
-	if (generation == c->generation)
+	if (is_current)
 		client_disconnect(c, vs_err_text(call->reply->status));
 	free(call->reply);
 	call->reply = NULL;

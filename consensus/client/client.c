@@ -4,8 +4,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#define TIMEOUT_MS 30000u
-#define FIRST_HEARTBEAT_MS 1000u /* until a member has said its own */
 #define OPEN_POLL_MS 20u
 #define DETACH_MS 2000u
 #define PLENTY_BYTES (256u << 20) /* with less, the figures of the last heartbeat are too old */
@@ -18,7 +16,7 @@ static bool has_leader(struct replica *r)
 	bool has;
 
 	mutex_lock(&c->mutex);
-	has = c->attached && c->status.flags & WIRE_KEEPS_UP;
+	has = client_is_attached(c) && c->status.flags & WIRE_KEEPS_UP;
 	mutex_unlock(&c->mutex);
 	return has;
 }
@@ -132,6 +130,16 @@ static void set_answer(struct replica *r, replica_answer_fn answer, void *arg)
 	mutex_unlock(&c->callback_mutex);
 }
 
+static void set_patience(struct replica *r, bool (*is_patient)(void *arg), void *arg)
+{
+	struct client *c = client_of(r);
+
+	mutex_lock(&c->mutex);
+	c->is_patient = is_patient;
+	c->patience_arg = arg;
+	mutex_unlock(&c->mutex);
+}
+
 /* The member decides how long a lease lasts. */
 static void lease_attach(struct replica *r, uint32_t lease_ms, replica_recall_fn recall, void *arg)
 {
@@ -193,7 +201,7 @@ static struct wire_space known_space(struct client *c)
 		(void)measure_space(c, WIRE_SPACE_MEASURE);
 	mutex_lock(&c->mutex);
 	space = c->status.space;
-	if (!c->attached) {
+	if (!client_is_attached(c)) {
 		space.avail_bytes = space.majority_avail_bytes;
 		space.sure_bytes = space.majority_sure_bytes;
 	}
@@ -281,6 +289,7 @@ static const struct replica_ops ops = {
 	.knows_owners = knows_owners,
 	.knows_split_blocks = knows_split_blocks,
 	.set_observer = set_observer,
+	.set_patience = set_patience,
 	.ask = ask,
 	.set_answer = set_answer,
 	.lease_attach = lease_attach,
@@ -318,15 +327,17 @@ static struct client *allocate(const struct client_config *config)
 	if (!c)
 		return NULL;
 	c->cfg = *config;
-	c->cfg.timeout_ms = config->timeout_ms ? config->timeout_ms : TIMEOUT_MS;
+	c->cfg.timeout_ms = config->timeout_ms ? config->timeout_ms : TIMEOUT_CALL_MS;
 	c->cfg.cache_bytes = config->cache_bytes ? config->cache_bytes : CLIENT_CACHE_DEFAULT;
 	c->base.ops = &ops;
 	c->base.keyspace = (struct keyspace){&client_keyspace_ops, c};
-	c->base.clustered = true;
+	c->base.clustered = c->base.remote = true;
 	c->base.read_only = c->wants_read_only = config->read_only;
-	config->env->ops->random(config->env, &c->base.session, sizeof c->base.session);
+	c->base.session = config->session;
+	if (!config->session)
+		config->env->ops->random(config->env, &c->base.session, sizeof c->base.session);
 	c->base.session |= WIRE_SESSION_BIT;
-	c->status.heartbeat_ms = FIRST_HEARTBEAT_MS;
+	c->status.heartbeat_ms = TIMEOUT_HEARTBEAT_MS; /* until a member has said its own */
 	mutex_init(&c->callback_mutex);
 	mutex_init(&c->ids_mutex);
 	mutex_init(&c->mutex);
@@ -344,7 +355,7 @@ static enum vs_err VS_MUST_USE await_session(struct client *c, char why[CHANNEL_
 
 	mutex_lock(&c->mutex);
 	until_ms = client_run_ms(c) + c->cfg.timeout_ms;
-	while (!err && !c->began) {
+	while (!err && !c->attachment.began) {
 		if (c->refusal)
 			err = c->refusal;
 		else if (cancel && cancel->wanted(cancel->arg))
@@ -356,7 +367,7 @@ static enum vs_err VS_MUST_USE await_session(struct client *c, char why[CHANNEL_
 		if (*c->stats.problem)
 			memcpy(why, c->stats.problem, CHANNEL_WHY_MAX);
 	}
-	if (err == VS_ERR_TIMEOUT && c->wire && !*why)
+	if (err == VS_ERR_TIMEOUT && c->attachment.wire && !*why)
 		snprintf(why, CHANNEL_WHY_MAX,
 			 "%.63s: it gave no session in time; it may wait for a majority, or for "
 			 "members to be upgraded to feature level 3",
@@ -389,6 +400,26 @@ enum vs_err client_open(const struct client_config *config, struct client **out,
 	return err;
 }
 
+uint32_t client_end_predecessors(struct client *c, bool (*is_dead)(void *arg, uint64_t session),
+				 void *arg)
+{
+	struct call list = {.kind = WIRE_NAMESAKES};
+	struct reader r = reader_of(NULL, 0);
+	uint32_t ended = 0;
+
+	if (!client_call(c, &list))
+		r = wire_reader(list.reply);
+	while (r.len - r.off >= 8) {
+		const uint8_t *id = reader_take(&r, 8);
+		struct call end = {.kind = WIRE_SUCCEED, .part = {{id, 8}}};
+
+		ended += is_dead(arg, get_le64(id)) && !client_call(c, &end);
+		free(end.reply);
+	}
+	free(list.reply);
+	return ended;
+}
+
 void client_hurry(struct client *c)
 {
 	mutex_lock(&c->mutex);
@@ -402,11 +433,11 @@ void client_close(struct client *c)
 {
 	mutex_lock(&c->mutex);
 	c->stop = true;
-	if (c->attached) {
+	if (client_is_attached(c)) {
 		const uint64_t until_ms = client_now_ms(c) + DETACH_MS;
 
 		client_send(c, wire_message_new(WIRE_DETACH, 0));
-		while (c->wire && client_now_ms(c) < until_ms)
+		while (c->attachment.wire && client_now_ms(c) < until_ms)
 			(void)cond_wait_ms(&c->changed, &c->mutex, OPEN_POLL_MS);
 	}
 	mutex_unlock(&c->mutex);
@@ -433,10 +464,10 @@ void client_status(struct client *c, struct client_status *out)
 	out->session = c->base.session;
 	out->sessions_lost = c->base.sessions_lost;
 	out->cluster = c->status.cluster;
-	out->connected = c->attached;
+	out->connected = client_is_attached(c);
 	if (*c->refused) /* it says more than that another member is down */
 		memcpy(out->problem, c->refused, sizeof out->problem);
-	out->has_majority = c->attached && c->status.flags & WIRE_KEEPS_UP;
+	out->has_majority = client_is_attached(c) && c->status.flags & WIRE_KEEPS_UP;
 	out->may_write = c->status.flags & WIRE_MAY_WRITE;
 	out->member = c->status.member;
 	out->lease_ms = c->status.lease_ms;

@@ -37,6 +37,7 @@ struct client_config {
 	uint32_t seed_count; /* addresses of members, at least one; the others are learned */
 	char seed[CLIENT_SEEDS_MAX][MEMBER_ADDR_MAX];
 	char label[CLIENT_LABEL_MAX]; /* for operators, such as HOST:MOUNTPOINT */
+	uint64_t session;             /* unique, with WIRE_SESSION_BIT; 0: a random one */
 	struct channel_dialer dialer;
 	struct env *env;      /* for clocks and random bits only; outlives the client */
 	uint64_t cache_bytes; /* 0: CLIENT_CACHE_DEFAULT */
@@ -54,6 +55,12 @@ struct client_config {
  */
 enum vs_err VS_MUST_USE client_open(const struct client_config *config, struct client **out,
 				    char why[CHANNEL_WHY_MAX]);
+/*
+ * End the other sessions with this client's certificate name, address and label that is_dead
+ * confirms and that do not answer.  Returns their number.  After an error they expire as usual.
+ */
+uint32_t client_end_predecessors(struct client *c, bool (*is_dead)(void *arg, uint64_t session),
+				 void *arg);
 /* From now on calls wait only briefly for a member, so that an unmount ends soon. */
 void client_hurry(struct client *c);
 /* End the session if a member answers.  No call is under way. */

@@ -1,12 +1,14 @@
 /*
  * client_int: the state of a client.  Each of these files calls only those before it:
  *
- *   call.c      requests: their tokens, and sending them again to the next member
- *   sublease.c  the lease from the member: grants, recalls and renewal
- *   keys.c      the keyspace, and those of snapshots
- *   receive.c   what the member sends
- *   link.c      the threads: one connects and receives, the other sends heartbeats and judges
- *   client.c    life cycle, and the rest of replica.h
+ *   attachment.c  the state machine of the session and its connection
+ *   call.c        requests: their tokens, and sending them again to the next member
+ *   sublease.c    the lease from the member: grants, recalls and renewal
+ *   keys.c        the keyspace, and those of snapshots
+ *   receive.c     what the member sends
+ *   monitor.c     the thread that sends heartbeats, and leaves a member that is silent or unfit
+ *   link.c        the thread that finds a member, attaches, resynchronizes and receives
+ *   client.c      life cycle, and the rest of replica.h
  *
  * One mutex guards the state.  The file system's callbacks run without it, under callback_mutex,
  * which comes first.
@@ -14,6 +16,7 @@
 #ifndef VS_CONSENSUS_CLIENT_INT_H
 #define VS_CONSENSUS_CLIENT_INT_H
 
+#include "consensus/client/attachment.h"
 #include "consensus/client/client.h"
 #include "consensus/client/key_cache.h"
 #include "consensus/lease/change.h"
@@ -21,8 +24,10 @@
 #include "consensus/wire/wire.h"
 #include "engine/base/run_clock.h"
 #include "engine/base/thread.h"
+#include "engine/base/timeouts.h"
 
 #define RENEWAL_TOKEN (WIRE_TOKENS - 1) /* no call takes it */
+#define UNFIT_TEXT "it has no contact with a majority of the members, or its disk cannot keep up"
 #define CALL_PARTS 3u
 #define READ_PIECE_MIN (32u << 10) /* a shorter message says little about the speed of the link */
 
@@ -45,10 +50,36 @@ struct call {
 struct token {
 	struct call *call; /* NULL: nobody waits for the reply */
 	bool in_flight;    /* on this connection */
+	bool is_slow;      /* it waits at the member, and not for the link */
 	enum wire_kind kind;
 	size_t bytes;
 	uint64_t sent_ms;
 	uint64_t sequence, index; /* the last proposal that took effect before the attachment */
+};
+
+/* The lease; its times are on the monotonic clock. */
+struct sublease {
+	uint64_t id, valid_ms, used_ms, renewed_ms;
+	uint64_t epochs;
+	bool has_recalls;
+	uint32_t wanted_count;
+	uint64_t wanted[WIRE_WANTED_MAX]; /* objects that it did not cover */
+	struct lease_changes *proposed;   /* without an outcome */
+};
+
+/* What the client has observed of its member.  Times are on the run clock. */
+struct monitor {
+	uint64_t progress; /* wire_progress at heard_ms */
+	uint64_t heard_ms, healthy_ms, unimpaired_ms, heartbeat_ms;
+	uint64_t silence_ms;          /* for so long a request has waited without any message */
+	uint64_t delay_ms;            /* the longest such wait that ended lately */
+	uint64_t link_bytes, link_us; /* recent large messages, and how long they took to arrive */
+	bool is_alert;                /* the thread looks every TIMEOUT_PULSE_MS */
+	bool was_silent;              /* that has ended the connection */
+
+	/* These outlast a connection, and limit moves that may not help. */
+	uint64_t next_quick_move_ms, next_impaired_move_ms, tier_moved_ms;
+	uint32_t tier_moves;
 };
 
 struct client {
@@ -67,29 +98,25 @@ struct client {
 	struct mutex ids_mutex; /* held while a block of ids is fetched; before the others */
 	struct mutex mutex;
 	struct cond changed; /* the connection, or a token became free */
-	struct cond wake;    /* of the thread that judges */
+	struct cond wake;    /* of the monitor thread */
 	struct run_clock clock;
 	struct client_status stats; /* its counters, address and problem */
 	bool stop;
 	uint64_t hurry_ms; /* on the run clock; 0: no hurry */
-	pthread_t receiver, judge;
+	pthread_t receiver_thread, monitor_thread;
 	uint32_t thread_count;
 
-	/* The connection. */
-	struct wire *wire; /* NULL: none */
-	uint32_t senders;  /* use the wire without the mutex */
-	bool attached;
-	uint64_t history, generation, began, era; /* see session.h */
-	enum vs_err refusal;                      /* of all seeds, before the first attachment */
-	char refused[CHANNEL_WHY_MAX];            /* why, if a member did so lately; else empty */
+	struct attachment attachment;
+	enum vs_err refusal;           /* of all seeds, before the first attachment */
+	char refused[CHANNEL_WHY_MAX]; /* why, if a member did so lately; else empty */
 	struct wire_status status;
 	bool wants_read_only; /* whatever its certificate allows */
 	uint64_t bytes_since_status;
-	uint64_t progress, heard_ms, healthy_ms, unimpaired_ms, heartbeat_ms,
-		next_move_ms; /* run clock */
+	struct monitor monitor;
 	struct token token[WIRE_TOKENS];
 	uint64_t sequence;
-	uint64_t link_bytes, link_us; /* recent large messages, and how long they took to arrive */
+	bool (*is_patient)(void *arg); /* replica_set_patience */
+	void *patience_arg;
 
 	/* The state. */
 	struct key_cache *cache;
@@ -98,18 +125,22 @@ struct client {
 	uint64_t grace_ns;
 	struct chunk_id damaged; /* the last one that was reported */
 
-	/* The lease; its times are on the monotonic clock. */
-	uint64_t lease, valid_ms, used_ms, renewed_ms;
-	uint64_t epochs;
-	bool has_recalls;
-	uint32_t wanted_count;
-	uint64_t wanted[WIRE_WANTED_MAX]; /* objects that it did not cover */
-	struct lease_changes *proposed;   /* without an outcome */
+	struct sublease lease;
 };
 
 static inline struct client *client_of(struct replica *r)
 {
 	return (struct client *)r;
+}
+
+static inline bool client_is_attached(const struct client *c)
+{
+	return c->attachment.state == ATTACHMENT_ATTACHED;
+}
+
+static inline bool client_is_connected(const struct client *c)
+{
+	return client_is_attached(c) || c->attachment.state == ATTACHMENT_ATTACHING;
 }
 
 static inline uint64_t client_now_ms(const struct client *c)
@@ -129,18 +160,22 @@ static inline void client_tell(const struct client *c, enum client_event what, c
 		c->cfg.event(c->cfg.arg, what, text);
 }
 
-/* --- call.c --- */
+/* --- attachment.c --- */
 
-/* The status of the reply, which is set whenever one came.  VS_ERR_NO_QUORUM, _INTR, _NOMEM. */
-enum vs_err VS_MUST_USE client_call(struct client *c, struct call *call) EXCLUDES(c->mutex);
-/* How many bytes the next WIRE_READ may ask for, in whole blocks. */
-uint32_t client_read_limit(struct client *c) EXCLUDES(c->mutex);
+void attachment_move(struct client *c, enum attachment_state to) REQUIRES(c->mutex);
 /* Send m, which may be NULL, if there is a connection.  Releases the mutex meanwhile. */
 void client_send(struct client *c, struct wire_message *m) REQUIRES(c->mutex);
 /* End the connection, if there is one. */
 void client_disconnect(struct client *c, const char *why) REQUIRES(c->mutex);
 /* The same for a reply that cannot be used.  Returns VS_ERR_BAD_FRAME. */
 enum vs_err client_reject_reply(struct client *c) EXCLUDES(c->mutex);
+
+/* --- call.c --- */
+
+/* The status of the reply, which is set whenever one came.  VS_ERR_NO_QUORUM, _INTR, _NOMEM. */
+enum vs_err VS_MUST_USE client_call(struct client *c, struct call *call) EXCLUDES(c->mutex);
+/* How many bytes the next WIRE_READ may ask for, in whole blocks. */
+uint32_t client_read_limit(struct client *c) EXCLUDES(c->mutex);
 
 /* --- sublease.c --- */
 
@@ -178,7 +213,13 @@ bool client_chunk_is_evicted(struct replica *r, uint64_t index, uint32_t data_of
 /* Handle m and free it.  False: it is malformed. */
 bool client_receive(struct client *c, struct wire_message *m) EXCLUDES(c->mutex);
 /* The member's state, from a heartbeat or an attachment.  False: it is malformed. */
-bool client_take_status(struct client *c, struct reader *r) REQUIRES(c->mutex);
+bool client_take_status(struct client *c, struct reader *r, bool attached) REQUIRES(c->mutex);
+
+/* --- monitor.c --- */
+
+/* A connection begins, whose dialing took so long. */
+void monitor_begin(struct client *c, uint64_t dial_ms) REQUIRES(c->mutex);
+void *monitor_main(void *client);
 
 /* --- link.c --- */
 

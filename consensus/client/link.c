@@ -1,35 +1,29 @@
-/*
- * link: the two threads of a client.
- *
- *   receiver  connects to one member after another, attaches the session, and receives
- *   judge     sends heartbeats and renewals, and leaves a member that is silent or unfit
- */
+/* link: the thread that connects to one member after another, attaches, and receives. */
 #include "consensus/client/client_int.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 
-#define PATIENCE_HEARTBEATS 3u  /* an election takes less */
-#define IMPAIRED_HEARTBEATS 30u /* at least, between two moves because of a slow member */
-#define PAUSE_MS 100u           /* after all addresses have failed */
+#define PAUSE_MS 100u /* after all addresses have failed */
 #define REFUSED_PAUSE_MS 2000u
-#define GRACE_SLOWDOWN 5u       /* see replica_grace_ns */
-#define FIRST_BYTES_PER_MS 500u /* a link counts as slow until it has been measured */
 #define ADDRESSES_MAX (CLIENT_SEEDS_MAX + MEMBERS_MAX)
 
 /* --- attaching --- */
 
 static struct wire_message *attach_request(struct client *c) REQUIRES(c->mutex)
 {
-	struct wire_message *m = wire_message_new(WIRE_ATTACH, 36 + sizeof c->cfg.label);
+	struct wire_message *m =
+		wire_message_new(WIRE_ATTACH, 36 + WIRE_POSITION_LEN + sizeof c->cfg.label);
 
 	if (!m)
 		return NULL;
-	writer_le32(&m->body, WIRE_VERSION);
-	writer_le64(&m->body, c->history);
+	writer_le32(&m->body, c->attachment.version);
+	writer_le64(&m->body, c->attachment.history);
 	writer_le64(&m->body, c->base.session);
-	writer_le64(&m->body, ++c->generation);
-	writer_le64(&m->body, c->era);
+	writer_le64(&m->body, ++c->attachment.generation);
+	writer_le64(&m->body, c->attachment.era);
+	if (c->attachment.version > WIRE_VERSION_OLDEST)
+		wire_position_encode(&m->body, &c->attachment.seen);
 	writer_bytes(&m->body, c->cfg.label, strlen(c->cfg.label));
 	return m;
 }
@@ -48,16 +42,19 @@ static const char *refusal_text(enum vs_err status)
 	case VS_ERR_ACCES:
 		return "the session belongs to a certificate with another name";
 	case VS_ERR_NO_QUORUM:
-		return "it has no contact with a majority of the members, or its disk cannot keep "
-		       "up";
+		return UNFIT_TEXT;
 	default:
 		return vs_err_text(status);
 	}
 }
 
-/* Nothing that was cached is known to be current any more.  *lost: the session is a new one. */
-static enum vs_err VS_MUST_USE take_attachment(struct client *c, const struct wire_message *reply,
-					       bool *lost) REQUIRES(c->mutex)
+/*
+ * Take over the member's state: which proposals took effect, and whether the session is a new one
+ * (*lost).  Nothing that was cached is known to be current, so report_attachment then has the file
+ * system compare what it uses.
+ */
+static enum vs_err VS_MUST_USE resynchronize(struct client *c, const struct wire_message *reply,
+					     bool *lost) REQUIRES(c->mutex)
 {
 	struct reader r = wire_reader(reply);
 	const uint64_t history = reader_le64(&r);
@@ -67,19 +64,19 @@ static enum vs_err VS_MUST_USE take_attachment(struct client *c, const struct wi
 		t->sequence = reader_le64(&r);
 		t->index = reader_le64(&r);
 	}
-	c->attached = true;
-	if (!began || !client_take_status(c, &r))
+	if (!history || !began || began > c->attachment.generation ||
+	    !client_take_status(c, &r, true))
 		return VS_ERR_BAD_FRAME;
-	*lost = c->began && c->began != began;
-	c->history = history;
-	c->began = began;
+	*lost = c->attachment.began && c->attachment.began != began;
+	c->attachment.history = history;
+	c->attachment.began = began;
 	*c->refused = 0;
 	key_cache_clear(c->cache);
 	c->next_id = c->ids_end = 0;
 
 	c->stats.connections++;
 	c->base.sessions_lost += *lost;
-	cond_broadcast(&c->changed);
+	attachment_move(c, ATTACHMENT_ATTACHED);
 	return VS_OK;
 }
 
@@ -101,23 +98,41 @@ static void report_attachment(struct client *c, const char *address, bool lost) 
 }
 
 /* The member may send heartbeats before its reply. */
-static enum vs_err VS_MUST_USE await_attachment(struct client *c, struct wire *wire,
-						const char *address) EXCLUDES(c->mutex)
+static enum vs_err VS_MUST_USE request_attachment(struct client *c, struct wire *wire,
+						  uint32_t version, struct wire_message **reply)
+	EXCLUDES(c->mutex)
+{
+	enum vs_err err;
+
+	mutex_lock(&c->mutex);
+	c->attachment.version = version;
+	client_send(c, attach_request(c));
+	mutex_unlock(&c->mutex);
+	while (!(err = wire_receive(wire, reply)) && (*reply)->kind != WIRE_REPLY)
+		if (!client_receive(c, *reply))
+			return VS_ERR_BAD_FRAME;
+	return err;
+}
+
+static enum vs_err VS_MUST_USE attach(struct client *c, struct wire *wire, const char *address)
+	EXCLUDES(c->mutex)
 {
 	struct wire_message *m;
 	bool lost = false;
-	enum vs_err err;
+	enum vs_err err = request_attachment(c, wire, WIRE_VERSION, &m);
 
-	while (!(err = wire_receive(wire, &m)) && m->kind != WIRE_REPLY)
-		if (!client_receive(c, m))
-			return VS_ERR_BAD_FRAME;
+	/* A cluster that has given out a position has no older member, unless it was put back. */
+	if (!err && m->status == VS_ERR_NEWER_FORMAT && !c->attachment.seen.term) {
+		free(m);
+		err = request_attachment(c, wire, WIRE_VERSION_OLDEST, &m);
+	}
 	if (err)
 		return err;
 	mutex_lock(&c->mutex);
-	if (*c->stats.problem)
+	if (c->attachment.state == ATTACHMENT_CLOSING)
 		err = VS_ERR_END; /* this client has cut the connection meanwhile */
 	else
-		err = m->status ? m->status : take_attachment(c, m, &lost);
+		err = m->status ? m->status : resynchronize(c, m, &lost);
 	if (err)
 		client_disconnect(c, refusal_text(err));
 	mutex_unlock(&c->mutex);
@@ -129,20 +144,17 @@ static enum vs_err VS_MUST_USE await_attachment(struct client *c, struct wire *w
 
 /* --- one connection --- */
 
-static void begin_connection(struct client *c, struct wire *wire, const char *address)
-	EXCLUDES(c->mutex)
+static void begin_connection(struct client *c, struct wire *wire, const char *address,
+			     uint64_t dialed_ms) EXCLUDES(c->mutex)
 {
 	mutex_lock(&c->mutex);
-	c->wire = wire;
-	c->progress = 0;
-	c->link_bytes = FIRST_BYTES_PER_MS;
-	c->link_us = 1000;
-	c->heard_ms = c->healthy_ms = c->unimpaired_ms = client_run_ms(c);
+	c->attachment.wire = wire;
+	attachment_move(c, ATTACHMENT_ATTACHING);
+	monitor_begin(c, client_now_ms(c) - dialed_ms);
 	snprintf(c->stats.address, sizeof c->stats.address, "%s", address);
 	*c->stats.problem = 0;
 	if (c->stop)
 		client_disconnect(c, "the client is ending");
-	client_send(c, attach_request(c));
 	mutex_unlock(&c->mutex);
 }
 
@@ -154,15 +166,15 @@ static void end_connection(struct client *c, enum vs_err err, char why[CHANNEL_W
 	mutex_lock(&c->mutex);
 	client_disconnect(c, err == VS_ERR_END ? "it closed the connection" : vs_err_text(err));
 	memcpy(why, c->stats.problem, CHANNEL_WHY_MAX);
-	wire = c->wire;
-	c->wire = NULL;
+	wire = c->attachment.wire;
+	c->attachment.wire = NULL;
 	for (struct token *t = c->token; t < c->token + WIRE_TOKENS; t++) {
 		t->in_flight = false;
 		if (t->call)
 			cond_signal(&t->call->replied);
 	}
-	cond_broadcast(&c->changed);
-	while (c->senders)
+	attachment_move(c, ATTACHMENT_DETACHED);
+	while (c->attachment.senders)
 		cond_wait(&c->changed, &c->mutex);
 	mutex_unlock(&c->mutex);
 	wire_free(wire);
@@ -187,8 +199,8 @@ static enum vs_err VS_MUST_USE receive_and_measure(struct client *c, struct wire
 	began_us = now_us(c);
 	err = wire_receive(wire, out);
 	mutex_lock(&c->mutex);
-	c->link_bytes = c->link_bytes * 3 / 4 + len;
-	c->link_us = c->link_us * 3 / 4 + (now_us(c) - began_us);
+	c->monitor.link_bytes = c->monitor.link_bytes * 3 / 4 + len;
+	c->monitor.link_us = c->monitor.link_us * 3 / 4 + (now_us(c) - began_us);
 	mutex_unlock(&c->mutex);
 	return err;
 }
@@ -197,6 +209,7 @@ static enum vs_err VS_MUST_USE receive_and_measure(struct client *c, struct wire
 static enum vs_err VS_MUST_USE use_member(struct client *c, const char *address,
 					  char why[CHANNEL_WHY_MAX])
 {
+	const uint64_t dialed_ms = client_now_ms(c);
 	char cause[CHANNEL_WHY_MAX] = "out of memory";
 	struct channel *channel;
 	struct wire_message *m;
@@ -209,8 +222,8 @@ static enum vs_err VS_MUST_USE use_member(struct client *c, const char *address,
 		snprintf(why, CHANNEL_WHY_MAX, "%.63s: %.190s", address, cause);
 		return err;
 	}
-	begin_connection(c, wire, address);
-	end = err = await_attachment(c, wire, address);
+	begin_connection(c, wire, address, dialed_ms);
+	end = err = attach(c, wire, address);
 	while (!end && !(end = receive_and_measure(c, wire, &m)))
 		if (!client_receive(c, m))
 			end = VS_ERR_BAD_FRAME;
@@ -249,7 +262,9 @@ static bool is_refusal(enum vs_err err)
 /* The attempts since the session was last attached. */
 struct search {
 	uint32_t position;
-	uint32_t failures, refusals;  /* since the last pause */
+	uint32_t failures, refusals; /* since the last pause */
+	uint32_t silent;             /* the position of the member that was left for its silence, */
+	uint64_t avoid_ms; /* which is not dialed until then: the others may be electing a leader */
 	uint64_t told[ADDRESSES_MAX]; /* by position: a hash of the cause that was logged last */
 };
 
@@ -263,11 +278,16 @@ static void note_outcome(struct client *c, struct search *s, enum vs_err err, co
 	snprintf(c->stats.problem, sizeof c->stats.problem, "%s", why);
 	if (!err)
 		*s = (struct search){.position = s->position};
+	if (!err && c->monitor.was_silent && count >= 3) {
+		s->silent = s->position;
+		s->avoid_ms = client_now_ms(c) + TIMEOUT_ELECTION_MS;
+	}
 	if (s->told[s->position] != hash && !c->stop)
 		client_tell(c, CLIENT_DISCONNECTED, why);
 	s->told[s->position] = hash;
 	/* The clients of a failed member spread over the others. */
 	s->position += 1 + (!err && count > 1 ? (uint32_t)(c->base.session % (count - 1)) : 0);
+	s->position += s->position % count == s->silent && client_now_ms(c) < s->avoid_ms;
 	s->failures++;
 	s->refusals += is_refusal(err);
 	if (is_refusal(err))
@@ -276,7 +296,7 @@ static void note_outcome(struct client *c, struct search *s, enum vs_err err, co
 		return;
 	if (!s->refusals)
 		*c->refused = 0;
-	if (s->refusals == s->failures && !c->began) {
+	if (s->refusals == s->failures && !c->attachment.began) {
 		c->refusal = err;
 		cond_broadcast(&c->changed);
 	}
@@ -309,83 +329,12 @@ static void *receiver_main(void *arg)
 	return NULL;
 }
 
-/* --- the judge --- */
-
-/* NULL: the member is to be kept. */
-static const char *find_fault(struct client *c, uint64_t now) REQUIRES(c->mutex)
-{
-	const struct wire_status *st = &c->status;
-	const uint64_t patience_ms = (uint64_t)PATIENCE_HEARTBEATS * st->heartbeat_ms;
-
-	if (c->progress != wire_progress(c->wire)) {
-		c->progress = wire_progress(c->wire);
-		c->heard_ms = now;
-	}
-	if (st->flags & WIRE_KEEPS_UP)
-		c->healthy_ms = now;
-	if (!(st->flags & WIRE_IMPAIRED) || !c->attached || st->members.count < 3)
-		c->unimpaired_ms = now;
-	if (now > c->heard_ms + patience_ms)
-		return "it does not answer";
-	if (now > c->healthy_ms + patience_ms)
-		return refusal_text(VS_ERR_NO_QUORUM);
-	if (now > c->unimpaired_ms + st->heartbeat_ms && now >= c->next_move_ms) {
-		c->next_move_ms = now + (uint64_t)IMPAIRED_HEARTBEATS * st->heartbeat_ms;
-		return "its disk or its network is slow";
-	}
-	return NULL;
-}
-
-static void judge_member(struct client *c, uint64_t now) REQUIRES(c->mutex)
-{
-	const char *fault = find_fault(c, now);
-
-	if (fault) {
-		client_disconnect(c, fault);
-	} else if (now >= c->heartbeat_ms + c->status.heartbeat_ms * 9 / 10) {
-		c->heartbeat_ms = now;
-		client_send(c, wire_message_new(WIRE_HEARTBEAT, 0));
-	}
-}
-
-static void *judge_main(void *arg)
-{
-	struct client *c = arg;
-	uint64_t before_ms;
-
-	mutex_lock(&c->mutex);
-	before_ms = client_run_ms(c);
-	while (!c->stop) {
-		const uint64_t now = client_run_ms(c), step_ns = (now - before_ms) * 1000000;
-		uint32_t wait_ms;
-
-		before_ms = now;
-		c->grace_ns += c->attached && c->status.flags & WIRE_SESSIONS_KEEP_UP
-				       ? step_ns
-				       : step_ns / GRACE_SLOWDOWN;
-		if (c->wire)
-			judge_member(c, now);
-		if (c->has_recalls) {
-			mutex_unlock(&c->mutex);
-			sublease_finish_recalls(c, true);
-			mutex_lock(&c->mutex);
-		}
-		wait_ms = sublease_tend(c);
-		if (wait_ms > c->status.heartbeat_ms / 2)
-			wait_ms = c->status.heartbeat_ms / 2 + 1;
-		if (!c->stop)
-			(void)cond_wait_ms(&c->wake, &c->mutex, wait_ms);
-	}
-	mutex_unlock(&c->mutex);
-	return NULL;
-}
-
 enum vs_err link_start(struct client *c)
 {
-	if (pthread_create(&c->judge, NULL, judge_main, c))
+	if (pthread_create(&c->monitor_thread, NULL, monitor_main, c))
 		return VS_ERR_NOMEM;
 	c->thread_count++;
-	if (pthread_create(&c->receiver, NULL, receiver_main, c))
+	if (pthread_create(&c->receiver_thread, NULL, receiver_main, c))
 		return VS_ERR_NOMEM;
 	c->thread_count++;
 	return VS_OK;
@@ -400,7 +349,7 @@ void link_stop(struct client *c)
 	cond_signal(&c->wake);
 	mutex_unlock(&c->mutex);
 	if (c->thread_count > 0)
-		pthread_join(c->judge, NULL);
+		pthread_join(c->monitor_thread, NULL);
 	if (c->thread_count > 1)
-		pthread_join(c->receiver, NULL);
+		pthread_join(c->receiver_thread, NULL);
 }

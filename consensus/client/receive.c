@@ -3,7 +3,7 @@
 
 #include <stdlib.h>
 
-bool client_take_status(struct client *c, struct reader *r)
+bool client_take_status(struct client *c, struct reader *r, bool attached)
 {
 	struct wire_status status;
 
@@ -13,9 +13,10 @@ bool client_take_status(struct client *c, struct reader *r)
 	 * A member that is still joining may know neither of these.  One that cannot give this
 	 * client its first session tells it whom else to ask.
 	 */
-	if (!status.members.count || (!c->attached && (c->began || status.flags & WIRE_KEEPS_UP)))
+	if (!status.members.count ||
+	    (!attached && (c->attachment.began || status.flags & WIRE_KEEPS_UP)))
 		status.members = c->status.members;
-	if (!c->attached)
+	if (!attached)
 		status.cluster = c->status.cluster;
 	c->status = status;
 	c->base.read_only = c->wants_read_only || !(status.flags & WIRE_MAY_WRITE);
@@ -156,9 +157,28 @@ static bool on_status(struct client *c, const struct wire_message *m)
 	bool is_valid;
 
 	mutex_lock(&c->mutex);
-	is_valid = client_take_status(c, &r);
+	is_valid = client_take_status(c, &r, client_is_attached(c));
 	mutex_unlock(&c->mutex);
 	return is_valid;
+}
+
+static bool on_pulse(struct client *c, const struct wire_message *m)
+{
+	struct reader r = wire_reader(m);
+	const struct wire_position position = wire_position_decode(&r);
+	const uint32_t slow = reader_le32(&r);
+
+	if (r.bad)
+		return false;
+	mutex_lock(&c->mutex);
+	if (position.index > c->attachment.seen.index)
+		c->attachment.seen = position;
+	for (uint32_t n = 0; n < WIRE_TOKENS; n++)
+		c->token[n].is_slow = slow >> n & 1;
+	if (slow)
+		cond_broadcast(&c->changed);
+	mutex_unlock(&c->mutex);
+	return true;
 }
 
 bool client_receive(struct client *c, struct wire_message *m)
@@ -174,6 +194,9 @@ bool client_receive(struct client *c, struct wire_message *m)
 	case WIRE_OWN_CHANGE:
 	case WIRE_CHANGE:
 		is_valid = on_change(c, m);
+		break;
+	case WIRE_PULSE:
+		is_valid = on_pulse(c, m);
 		break;
 	case WIRE_GRANT:
 		on_grant(c, m);

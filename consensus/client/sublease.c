@@ -21,7 +21,7 @@ static struct object_grant *find_grant(struct client *c, uint64_t id) REQUIRES(c
 {
 	struct object_grant *g = key_cache_grant(c->cache, id, false);
 
-	return g && c->lease && g->lease == c->lease ? g : NULL;
+	return g && c->lease.id && g->lease == c->lease.id ? g : NULL;
 }
 
 /* NULL unless the object has been covered without a break since that epoch. */
@@ -35,24 +35,25 @@ static struct object_grant *find_unbroken(struct client *c, uint64_t id, uint64_
 
 static void want(struct client *c, uint64_t id)
 {
-	for (uint32_t i = 0; i < c->wanted_count; i++)
-		if (c->wanted[i] == id)
+	for (uint32_t i = 0; i < c->lease.wanted_count; i++)
+		if (c->lease.wanted[i] == id)
 			return;
-	if (c->wanted_count < WIRE_WANTED_MAX)
-		c->wanted[c->wanted_count++] = id;
+	if (c->lease.wanted_count < WIRE_WANTED_MAX)
+		c->lease.wanted[c->lease.wanted_count++] = id;
 }
 
 static void take_wanted(struct client *c, uint64_t except, struct writer *w)
 {
-	while (c->wanted_count)
-		if (c->wanted[--c->wanted_count] != except)
-			writer_le64(w, c->wanted[c->wanted_count]);
+	while (c->lease.wanted_count)
+		if (c->lease.wanted[--c->lease.wanted_count] != except)
+			writer_le64(w, c->lease.wanted[c->lease.wanted_count]);
 }
 
 /* Its renewal goes on for a while after the last use, so that deferred creates stay covered. */
 static bool is_in_use(const struct client *c, uint64_t now)
 {
-	return c->has_recalls || (c->used_ms && now < c->used_ms + c->status.lease_ms);
+	return c->lease.has_recalls ||
+	       (c->lease.used_ms && now < c->lease.used_ms + c->status.lease_ms);
 }
 
 struct replica_cover sublease_covers(struct replica *r, uint64_t id)
@@ -65,11 +66,11 @@ struct replica_cover sublease_covers(struct replica *r, uint64_t id)
 	now = client_now_ms(c);
 	if (!is_in_use(c, now))
 		cond_signal(&c->wake);
-	c->used_ms = now;
-	if (now < c->valid_ms) {
+	c->lease.used_ms = now;
+	if (now < c->lease.valid_ms) {
 		const struct object_grant *g = find_grant(c, id);
 
-		cover.until_ms = c->valid_ms;
+		cover.until_ms = c->lease.valid_ms;
 		if (g) {
 			cover.object = g->cover & WIRE_COVER_OBJECT;
 			cover.names = g->cover & WIRE_COVER_NAMES;
@@ -78,7 +79,7 @@ struct replica_cover sublease_covers(struct replica *r, uint64_t id)
 		if (!cover.object)
 			want(c, id);
 	}
-	lease_changes_uncover(c->proposed, id, &cover.object, &cover.names);
+	lease_changes_uncover(c->lease.proposed, id, &cover.object, &cover.names);
 	mutex_unlock(&c->mutex);
 	return cover;
 }
@@ -92,7 +93,7 @@ void sublease_grant(struct client *c, uint64_t lease, uint64_t id, uint8_t cover
 	if (g->lease != lease)
 		*g = (struct object_grant){.lease = lease};
 	if (cover & ~g->cover & WIRE_COVER_OBJECT) {
-		g->epoch = ++c->epochs;
+		g->epoch = ++c->lease.epochs;
 		g->announced = false;
 	}
 	g->cover |= cover;
@@ -102,11 +103,11 @@ void sublease_grant(struct client *c, uint64_t lease, uint64_t id, uint8_t cover
 
 void sublease_extend(struct client *c, const struct wire_message *reply, uint64_t sent_ms)
 {
-	if (!reply->lease || !c->attached)
+	if (!reply->lease || !client_is_attached(c))
 		return;
-	if (reply->lease != c->lease || sent_ms + reply->lease_left_ms > c->valid_ms)
-		c->valid_ms = sent_ms + reply->lease_left_ms;
-	c->lease = reply->lease;
+	if (reply->lease != c->lease.id || sent_ms + reply->lease_left_ms > c->lease.valid_ms)
+		c->lease.valid_ms = sent_ms + reply->lease_left_ms;
+	c->lease.id = reply->lease;
 }
 
 uint32_t sublease_tend(struct client *c)
@@ -115,11 +116,11 @@ uint32_t sublease_tend(struct client *c)
 	const uint64_t now = client_now_ms(c);
 	struct token *t = &c->token[RENEWAL_TOKEN];
 
-	if (!c->attached || !is_in_use(c, now))
+	if (!client_is_attached(c) || !is_in_use(c, now))
 		return UINT32_MAX;
-	if (!t->in_flight && now + 2 * (uint64_t)step_ms >= c->valid_ms &&
-	    now >= c->renewed_ms + step_ms) {
-		struct wire_message *m = wire_message_new(WIRE_RENEW, sizeof c->wanted);
+	if (!t->in_flight && now + 2 * (uint64_t)step_ms >= c->lease.valid_ms &&
+	    now >= c->lease.renewed_ms + step_ms) {
+		struct wire_message *m = wire_message_new(WIRE_RENEW, sizeof c->lease.wanted);
 
 		if (m) {
 			m->token = RENEWAL_TOKEN;
@@ -127,17 +128,17 @@ uint32_t sublease_tend(struct client *c)
 		}
 		t->kind = WIRE_RENEW;
 		t->in_flight = true;
-		t->sent_ms = c->renewed_ms = now;
+		t->sent_ms = c->lease.renewed_ms = now;
 		c->stats.renewals++;
 		client_send(c, m);
 	}
-	return c->has_recalls ? RECALL_POLL_MS : step_ms;
+	return c->lease.has_recalls ? RECALL_POLL_MS : step_ms;
 }
 
 enum vs_err sublease_barrier(struct replica *r, uint64_t id, const struct vs_cancel *cancel)
 {
 	struct client *c = client_of(r);
-	uint8_t body[8 + sizeof c->wanted];
+	uint8_t body[8 + sizeof c->lease.wanted];
 	struct writer w = writer_of(body, sizeof body);
 	struct call call = {.kind = WIRE_BARRIER, .cancel = cancel};
 	bool settled = true, names = true;
@@ -148,7 +149,7 @@ enum vs_err sublease_barrier(struct replica *r, uint64_t id, const struct vs_can
 	 * The member's lease covers an object that this client is changing.  But other nodes may
 	 * see that change before the member has applied it, so only a full barrier will do.
 	 */
-	lease_changes_uncover(c->proposed, id, &settled, &names);
+	lease_changes_uncover(c->lease.proposed, id, &settled, &names);
 	if (!settled)
 		id = 0;
 	writer_le64(&w, id);
@@ -170,7 +171,7 @@ static void answer_recall(struct client *c, const struct pending_recall *p) EXCL
 	if (m)
 		m->token = p->token;
 	mutex_lock(&c->mutex);
-	if (p->generation == c->generation)
+	if (p->generation == c->attachment.generation)
 		client_send(c, m);
 	else
 		free(m);
@@ -188,9 +189,9 @@ static bool try_recall(struct client *c, const struct pending_recall *p) REQUIRE
 static void note_recalls(struct client *c) REQUIRES(c->callback_mutex)
 {
 	mutex_lock(&c->mutex);
-	if (c->recalls && !c->has_recalls)
+	if (c->recalls && !c->lease.has_recalls)
 		cond_signal(&c->wake);
-	c->has_recalls = c->recalls;
+	c->lease.has_recalls = c->recalls;
 	mutex_unlock(&c->mutex);
 }
 
@@ -206,7 +207,7 @@ void sublease_on_recall(struct client *c, const struct wire_message *m)
 	g = key_cache_grant(c->cache, now.what.id, false);
 	if (g)
 		g->cover &= now.what.dir ? 0 : WIRE_COVER_NAMES;
-	now.generation = c->generation;
+	now.generation = c->attachment.generation;
 	c->stats.recalls++;
 	mutex_unlock(&c->mutex);
 	mutex_lock(&c->callback_mutex);
@@ -244,8 +245,8 @@ enum vs_err sublease_begin_change(struct client *c, struct lease_changes *change
 	if (visible)
 		return VS_OK;
 	mutex_lock(&c->mutex);
-	changes->next = c->proposed;
-	c->proposed = changes;
+	changes->next = c->lease.proposed;
+	c->lease.proposed = changes;
 	recall = c->recall;
 	mutex_unlock(&c->mutex);
 	while (recall && done < changes->count) {
@@ -264,7 +265,7 @@ enum vs_err sublease_begin_change(struct client *c, struct lease_changes *change
 void sublease_end_change(struct client *c, const struct lease_changes *changes)
 {
 	mutex_lock(&c->mutex);
-	lease_changes_remove(&c->proposed, changes);
+	lease_changes_remove(&c->lease.proposed, changes);
 	mutex_unlock(&c->mutex);
 }
 
@@ -320,7 +321,7 @@ bool sublease_reserve(struct replica *r, uint64_t epoch, uint32_t slot, uint64_t
 	mutex_lock(&c->mutex);
 	/* A member cannot count itself, so it needs two others. */
 	if (!t->bad && membership_voters(&c->status.members) > 2 && find_unbroken(c, dir, epoch))
-		call.lease = c->lease;
+		call.lease = c->lease.id;
 	mutex_unlock(&c->mutex);
 	if (!call.lease)
 		return false;
@@ -337,7 +338,7 @@ void sublease_abandon(struct replica *r)
 	struct client *c = client_of(r);
 
 	mutex_lock(&c->mutex);
-	c->era++;
+	c->attachment.era++;
 	client_disconnect(c, "a create got no answer");
 	mutex_unlock(&c->mutex);
 }

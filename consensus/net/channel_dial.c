@@ -4,13 +4,12 @@
 #include "consensus/net/frame.h"
 #include "consensus/net/socket.h"
 #include "engine/base/thread.h"
+#include "engine/base/timeouts.h"
 
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <time.h>
-
-#define STEP_MS 2000u /* for connecting, and for each wait for the member */
 
 _Static_assert(CHANNEL_WHY_MAX == TLS_WHY_MAX, "one buffer serves both");
 
@@ -50,7 +49,7 @@ static enum vs_err reach(const struct dialer *d, const char *host, uint16_t port
 
 		err = VS_ERR_CONFIG;
 		if (d->tls || d->insecure || socket_is_loopback(ai->ai_addr))
-			err = socket_connect(ai, STEP_MS, &s->fd, &cause);
+			err = socket_connect(ai, TIMEOUT_DIAL_MS, &s->fd, &cause);
 		if (err)
 			fail(err, cause, why);
 	}

@@ -29,7 +29,7 @@ struct round {
 	struct node_status node;
 	const struct absences *before; /* NULL: nothing counts */
 	struct absences *now;
-	bool is_any_away;
+	bool is_any_away, is_any_behind;
 };
 
 static enum vs_err VS_MUST_USE note_absence(struct round *r, uint64_t id, uint64_t generation)
@@ -48,6 +48,10 @@ static enum vs_err VS_MUST_USE note_absence(struct round *r, uint64_t id, uint64
 	for (size_t i = 0; r->before && i < r->before->count; i++)
 		if (r->before->v[i].id == id && r->before->v[i].generation == generation)
 			a = r->before->v[i];
+	/* The grace period of what an ended session holds runs as replica_grace_ns does. */
+	if (!generation && r->is_any_behind && r->before && a.since_ms <= r->before->clock.run_ms)
+		a.since_ms += (r->now->clock.run_ms - r->before->clock.run_ms) *
+			      (TIMEOUT_GRACE_SLOWDOWN - 1) / TIMEOUT_GRACE_SLOWDOWN;
 	r->now->v[r->now->count++] = a;
 	r->is_any_away |= generation != 0;
 	return VS_OK;
@@ -79,6 +83,7 @@ static enum vs_err VS_MUST_USE note_ended(struct round *r)
 {
 	enum vs_err err = VS_OK;
 
+	r->is_any_behind = !r->service->cfg.sessions_keep_up(r->service->cfg.arg);
 	for (uint64_t id = 1; id && !err && !(err = session_next_ended(r->service->keys, &id));
 	     id++)
 		err = note_absence(r, id, 0);
@@ -116,10 +121,14 @@ static enum vs_err VS_MUST_USE end_session(struct service *s, const struct absen
 /* What fails is met again in the next round. */
 static void end_overdue(struct service *s, const struct absences *all)
 {
+	const uint32_t grace_ms =
+		s->cfg.session_ms < TIMEOUT_GRACE_MS ? s->cfg.session_ms : TIMEOUT_GRACE_MS;
+
 	for (const struct absence *a = all->v; a < all->v + all->count; a++) {
 		enum vs_err err = VS_OK;
 
-		if (all->clock.run_ms < a->since_ms + s->cfg.session_ms)
+		if (all->clock.run_ms <
+		    a->since_ms + (a->generation ? s->cfg.session_ms : grace_ms))
 			continue;
 		if (a->generation)
 			err = end_session(s, a, all->term);

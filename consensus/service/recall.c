@@ -61,6 +61,30 @@ static void add_lease(struct connection *c, struct wire_message *m)
 	c->lease_until_ms = now + cover.lease_ms;
 }
 
+/* None for a moment after an election, until the term has its record. */
+static struct wire_position position_for(const struct connection *c)
+{
+	const struct service *s = c->service;
+
+	if (!c->attached || s->history.term != s->applied_term)
+		return (struct wire_position){0};
+	return (struct wire_position){s->history.term, s->history.nonce, s->applied_index};
+}
+
+void pulse_queue(struct connection *c)
+{
+	const struct wire_position position = position_for(c);
+	struct wire_message *m = wire_message_new(WIRE_PULSE, WIRE_POSITION_LEN + 4);
+
+	vs_assert(c->takes_pulses);
+	if (m) {
+		wire_position_encode(&m->body, &position);
+		writer_le32(&m->body, c->slow_tokens);
+	}
+	c->told_index = position.index;
+	wire_queue(c->wire, m);
+}
+
 void reply_queue(struct connection *c, uint32_t token, struct wire_message *m, bool with_lease)
 {
 	if (m)
@@ -68,6 +92,10 @@ void reply_queue(struct connection *c, uint32_t token, struct wire_message *m, b
 	if (m && with_lease && c->attached)
 		add_lease(c, m);
 	c->tokens &= ~(1u << token);
+	c->tick_tokens &= c->tokens;
+	c->slow_tokens &= c->tokens;
+	if (c->takes_pulses && position_for(c).index > c->told_index)
+		pulse_queue(c);
 	wire_queue(c->wire, m);
 }
 

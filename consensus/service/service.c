@@ -3,7 +3,6 @@
 
 #include <stdlib.h>
 
-#define SILENT_HEARTBEATS 5u /* then the connection is closed; the session lasts longer */
 #define IDLE_MS 60000u
 #define IDLE_WATCHES_MAX 8192u /* an idle client that has more begins anew */
 #define CLOSED_MAX 1024u       /* connections that wait for the end of their lease */
@@ -36,12 +35,25 @@ static void send_status(struct connection *c, const struct wire_status *status, 
 	wire_flush_soon(c->wire);
 }
 
+/* The client may wait for a request that is being served, is arriving, or has no buffer yet. */
+static void send_pulse(struct connection *c)
+{
+	c->slow_tokens = c->tick_tokens;
+	c->tick_tokens = c->tokens;
+	if (c->takes_pulses && (c->tokens || c->progress != wire_progress(c->wire) ||
+				c->service->buffer_bytes > SERVICE_BUFFER_BYTES)) {
+		pulse_queue(c);
+		wire_flush_soon(c->wire);
+	}
+}
+
 static void tend(struct connection *c, const struct wire_status *status, uint64_t run_ms,
 		 uint64_t now)
 {
-	const uint64_t patience_ms = (uint64_t)SILENT_HEARTBEATS * status->heartbeat_ms;
+	const uint64_t patience_ms = (uint64_t)TIMEOUT_CLOSE_HEARTBEATS * status->heartbeat_ms;
 
 	connection_join_ended(c);
+	send_pulse(c);
 	if (c->progress != wire_progress(c->wire)) {
 		c->progress = wire_progress(c->wire);
 		c->heard_ms = run_ms;
@@ -167,11 +179,13 @@ void service_disconnect(struct service *s, bool (*match)(void *arg, const struct
 	mutex_unlock(&s->mutex);
 }
 
-void service_applied(struct service *s, uint64_t index, struct bytes meta)
+void service_applied(struct service *s, uint64_t term, uint64_t index, struct bytes meta)
 {
 	if (!s->count)
 		return;
 	mutex_lock(&s->mutex);
+	s->applied_term = term;
+	s->applied_index = index;
 	watch_report(s, index, meta);
 	reservations_applied(s, meta);
 	mutex_unlock(&s->mutex);

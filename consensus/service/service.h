@@ -44,6 +44,7 @@ struct service_space {
 struct service_config {
 	uint32_t id;
 	uint32_t session_ms; /* a session ends after so long without a connection */
+	struct env *env;
 	struct store *store;
 	struct node *node;
 	struct lease *lease;
@@ -52,7 +53,8 @@ struct service_config {
 	struct service_space space;
 	/* Wait until the cluster can take this session.  VS_ERR_NOTSUP: a member is too old. */
 	enum vs_err (*admit)(void *arg, uint64_t session, const struct vs_cancel *cancel);
-	bool (*knows_owners)(void *arg); /* see replica_knows_owners */
+	bool (*knows_owners)(void *arg);  /* see replica_knows_owners */
+	bool (*records_terms)(void *arg); /* the feature level allows history.h */
 	bool (*sessions_keep_up)(void *arg);
 	void (*news)(void *arg, const char *text); /* one sentence for the log; must be quick */
 	void *arg;
@@ -65,7 +67,7 @@ void service_stop(struct service *s);
 void service_free(struct service *s);
 
 /* Call one of these for each transaction, in log order. */
-void service_applied(struct service *s, uint64_t index, struct bytes meta);
+void service_applied(struct service *s, uint64_t term, uint64_t index, struct bytes meta);
 void service_refused(struct service *s, struct bytes meta);
 /* For lease_config. */
 bool service_recall(struct service *s, uint64_t party, const struct lease_change *change);
@@ -73,7 +75,8 @@ bool service_has_reservations(struct service *s);
 /* See question_relay_fn. */
 void service_ask(struct service *s, uint64_t session, uint32_t from, uint64_t token,
 		 struct bytes question);
-/* Call about once a second, from one thread, while the node keeps up.  May block. */
+/* Call both about once a second, from one thread, while the node keeps up.  May block. */
+void service_extend_history(struct service *s);
 void service_expire_sessions(struct service *s);
 
 /* Serve a client whose certificate has been checked.  Takes the channel, and does not block. */

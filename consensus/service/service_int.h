@@ -5,6 +5,8 @@
  *   recall.c      grants, recalls and replies, which carry the lease
  *   fetch.c       reading keys and chunks
  *   propose.c     transactions and reservations
+ *   status.c      the state of this member, as clients see it
+ *   attach.c      attaching and ending sessions
  *   request.c     all other requests
  *   connection.c  the threads of a connection
  *   service.c     life cycle and heartbeats
@@ -16,15 +18,18 @@
 #ifndef VS_CONSENSUS_SERVICE_INT_H
 #define VS_CONSENSUS_SERVICE_INT_H
 
+#include "consensus/service/history.h"
 #include "consensus/service/service.h"
 #include "consensus/service/session.h"
 #include "consensus/wire/wire.h"
 #include "engine/base/run_clock.h"
+#include "engine/base/timeouts.h"
 
 #include <stdatomic.h>
 
-#define SERVICE_TICK_MS 100u
+#define SERVICE_TICK_MS TIMEOUT_PULSE_MS
 #define SERVICE_BUFFER_BYTES (256u << 20) /* large messages of all clients wait above this */
+#define MALFORMED "it sent a malformed request"
 #define QUESTIONS_MAX 8u
 #define RESERVATION_SLOTS (WITNESS_SLOTS - WITNESS_OWN_SLOTS)
 
@@ -79,6 +84,7 @@ struct connection {
 	uint64_t era;
 	uint64_t session_id, generation; /* that it has, or is attaching */
 	bool attached;
+	bool takes_pulses; /* its version of the protocol has them */
 	_Atomic bool closed;
 
 	/* connection.c */
@@ -86,7 +92,8 @@ struct connection {
 	bool is_read, has_ended;
 	uint32_t idle_count, running_count;
 	struct connection_thread thread[WIRE_TOKENS + 1];
-	uint32_t tokens; /* in flight, a bit for each */
+	uint32_t tokens;                   /* in flight, a bit for each */
+	uint32_t slow_tokens, tick_tokens; /* of those: for a whole tick; since the last one */
 	uint32_t request_bytes[WIRE_TOKENS];
 	/* service.c, on the run clock */
 	uint64_t progress, heard_ms, status_ms;
@@ -99,6 +106,7 @@ struct connection {
 	bool is_concerned;
 	/* recall.c */
 	uint64_t lease_until_ms; /* by then the client and its kernel have stopped using it */
+	uint64_t told_index;     /* of the position that it was sent last */
 	struct recall *recalls;
 	uint32_t recall_count, recall_token;
 	/* request.c: the latest questions to the client, by token */
@@ -125,6 +133,8 @@ struct service {
 	uint64_t parties;
 	struct watch_table *table; /* NULL until the first client comes */
 	struct reservation *reservations;
+	struct history_term history;          /* the latest record that this member has read */
+	uint64_t applied_term, applied_index; /* of the last transaction that was reported */
 
 	_Atomic bool has_silent;   /* an attached client has missed heartbeats */
 	struct absences *absences; /* expiry.c; needs no mutex */
@@ -143,7 +153,8 @@ static inline uint64_t service_run_ms(struct service *s) REQUIRES(s->mutex)
 
 static inline uint32_t service_heartbeat_ms(const struct service *s)
 {
-	return s->cfg.session_ms < 10000 ? s->cfg.session_ms / 10 + 1 : 1000;
+	return s->cfg.session_ms < 10 * TIMEOUT_HEARTBEAT_MS ? s->cfg.session_ms / 10 + 1
+							     : TIMEOUT_HEARTBEAT_MS;
 }
 
 /* Its client will attach again.  Needs no mutex, and does not block. */
@@ -182,6 +193,7 @@ void watch_report_refusal(struct service *s, struct bytes meta);
 void grant_objects(struct connection *c, const uint64_t *ids, size_t count);
 /* Queue the reply to a request, with the lease if that is wanted.  Takes m, which may be NULL. */
 void reply_queue(struct connection *c, uint32_t token, struct wire_message *m, bool with_lease);
+void pulse_queue(struct connection *c);
 void recall_answered(struct connection *c, uint32_t token);
 void recall_forget(struct connection *c);
 
@@ -212,12 +224,21 @@ void reservations_store(struct connection *c);
 /* Forget those that a transaction has fulfilled.  Needs the mutex. */
 void reservations_applied(struct service *s, struct bytes meta);
 
+/* status.c */
+bool service_can_serve(struct service *s);
+void status_measure(struct service *s, struct wire_status *out);
+void status_encode(const struct connection *c, struct wire_status status, struct writer *w);
+
+/* attach.c */
+void serve_attach(struct connection *c, const struct wire_message *request);
+void serve_detach(struct connection *c, const struct wire_message *request);
+void serve_namesakes(struct connection *c, const struct wire_message *request);
+void serve_succeed(struct connection *c, const struct wire_message *request);
+
 /* request.c */
 void serve_request(struct connection *c, const struct wire_message *request);
 /* A message without a reply.  Does not block. */
 void serve_notice(struct connection *c, const struct wire_message *m);
-void status_measure(struct service *s, struct wire_status *out);
-void status_encode(const struct connection *c, struct wire_status status, struct writer *w);
 
 /* --- connection.c --- */
 

@@ -10,6 +10,7 @@
 #define RECORD_MAX (35u + CHANNEL_CERTIFICATE_LEN + 2 * CHANNEL_TEXT_MAX + SESSION_LABEL_MAX)
 #define SLOT_LEN 16u
 #define SLOTS_AT_ONCE 8u /* deleted by one transaction */
+#define BEQUEST_CHANGES 256u
 #define ATTEMPTS_MAX 100u
 
 /* --- formats --- */
@@ -273,7 +274,77 @@ enum vs_err session_evict(struct keyspace *ks, uint64_t id, enum session_ending 
 		if (!err)
 			err = session_end(ks, &s, how);
 	}
+	if (!err)
+		err = session_bequeath(ks, id);
 	return err ? err : session_sweep(ks, id);
+}
+
+/* --- holds that outlast their session --- */
+
+/* Add the move of hold k if it has a grace period, and is no version for /.recovered. */
+static enum vs_err VS_MUST_USE txn_bequeath(struct keyspace *ks, struct txn *t, const struct key *k,
+					    uint64_t heir)
+{
+	const uint64_t session = get_be64(k->b + 1), object = get_be64(k->b + 9);
+	struct key_pair hold, version;
+	struct key other;
+	enum vs_err err = keyspace_find(ks, k, &hold);
+
+	if (err || hold.len != KEY_HOLD_LEN || !get_le64(hold.value + 8))
+		return err == VS_ERR_NOENT ? VS_OK : err;
+	key_u64_u64(&other, KEY_RECOVERED, session, object);
+	err = keyspace_find(ks, &other, &version);
+	if (err != VS_ERR_NOENT)
+		return err;
+	key_u64_u64(&other, KEY_UNLINKED, heir, object);
+	txn_if_present(t, k);
+	txn_if_absent(t, &other);
+	txn_del(t, k);
+	txn_put(t, &other, pair_value(&hold));
+	return VS_OK;
+}
+
+/* Each batch has its own heir, so that none gains holds while it is being swept. */
+static enum vs_err VS_MUST_USE bequeath_batch(struct keyspace *ks, const struct key *prefix,
+					      struct key *k)
+{
+	const uint64_t heir =
+		(checksum_xxh3(k->b, k->len) ^ keyspace_now_ns(ks)) | WIRE_SESSION_BIT;
+	struct key ended;
+	struct txn t;
+	enum vs_err err = VS_OK;
+
+	txn_init(&t);
+	for (struct key next = *k;
+	     !err && t.changes < BEQUEST_CHANGES && t.changes + 3 <= keyspace_changes_max(ks);
+	     next = *k) {
+		err = object_first_key(ks, prefix, &next);
+		if (err)
+			break;
+		err = txn_bequeath(ks, &t, &next, heir);
+		*k = next;
+		key_advance(k);
+	}
+	if (!t.changes || (err && err != VS_ERR_END)) {
+		txn_fini(&t);
+		return err ? err : VS_ERR_END;
+	}
+	make_key(&ended, ENDED_KEY, heir);
+	txn_put(&t, &ended, bytes_of(NULL, 0));
+	return propose(ks, &t);
+}
+
+enum vs_err session_bequeath(struct keyspace *ks, uint64_t id)
+{
+	struct key prefix, k;
+	enum vs_err err = VS_OK;
+
+	key_u64(&prefix, KEY_UNLINKED, id);
+	/* A failed condition means that another member is sweeping the session already. */
+	for (k = prefix; !err || err == VS_ERR_COND;)
+		err = bequeath_batch(ks, &prefix, &k);
+	/* A member has to start on a full disk (P7). */
+	return err == VS_ERR_END || err == VS_ERR_NOSPC || err == VS_ERR_TOOBIG ? VS_OK : err;
 }
 
 /* --- attaching --- */
@@ -311,6 +382,8 @@ static enum vs_err VS_MUST_USE attach_once(struct keyspace *ks, struct session *
 	const bool begins = err == VS_ERR_NOENT;
 
 	if (begins)
+		err = session_bequeath(ks, s->id);
+	if (begins && !err)
 		err = session_sweep(ks, s->id);
 	else if (!err && strcmp(old.peer.name, s->peer.name) != 0)
 		err = VS_ERR_ACCES;

@@ -50,6 +50,13 @@ enum vs_err VS_MUST_USE session_each(struct keyspace *ks,
  */
 enum vs_err VS_MUST_USE session_evict(struct keyspace *ks, uint64_t id, enum session_ending how);
 
+/*
+ * A session of a client or a member has ended before its time.  Mounts that use what it has just
+ * removed may not hold that yet (fs/record/hold.h).  Move those holds to new ids that are marked as
+ * ended, which the leader sweeps after the grace period.  Errors as of a proposal.
+ */
+enum vs_err VS_MUST_USE session_bequeath(struct keyspace *ks, uint64_t id);
+
 /* --- for the service --- */
 
 struct session_slot {

@@ -72,6 +72,23 @@ bool wire_range_decode(struct reader *r, struct wire_range *out)
 	       (prefix.len || !(out->flags & WIRE_RANGE_CACHEABLE));
 }
 
+void wire_position_encode(struct writer *w, const struct wire_position *p)
+{
+	writer_le64(w, p->term);
+	writer_le64(w, p->nonce);
+	writer_le64(w, p->index);
+}
+
+struct wire_position wire_position_decode(struct reader *r)
+{
+	struct wire_position p;
+
+	p.term = reader_le64(r);
+	p.nonce = reader_le64(r);
+	p.index = reader_le64(r);
+	return p;
+}
+
 void wire_space_encode(struct writer *w, const struct wire_space *s)
 {
 	writer_le64(w, s->total_bytes);

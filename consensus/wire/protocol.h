@@ -13,7 +13,9 @@
 #include "consensus/raft/membership.h"
 #include "engine/store/keys.h"
 
-#define WIRE_VERSION 1u
+#define WIRE_VERSION 2u
+#define WIRE_VERSION_OLDEST 1u /* without positions, WIRE_PULSE, WIRE_NAMESAKES and WIRE_SUCCEED \
+				*/
 #define WIRE_TOKENS 32u
 #define WIRE_INFLIGHT_BYTES (32u << 20) /* of one client's requests */
 #define WIRE_READ_MAX (1u << 20)
@@ -26,8 +28,8 @@
 enum wire_kind {
 	/*
 	 * The first request: u32 version, u64 history or 0, u64 session, u64 generation, u64 era,
-	 * label (session.h) -> u64 history, u64 began, WIRE_TOKENS x {u64 sequence, u64 index},
-	 * status
+	 * position, label (session.h) -> u64 history, u64 began, WIRE_TOKENS x {u64 sequence,
+	 * u64 index}, status.  After VS_ERR_NEWER_FORMAT it may be repeated in an older version.
 	 */
 	WIRE_ATTACH = 1,
 	WIRE_DETACH, /* ends the session and the connection; its token is ignored */
@@ -38,14 +40,16 @@ enum wire_kind {
 	/* u64 sequence, u8 use_reserve, transaction, checksums; data -> u64 index, u32 failed item
 	 */
 	WIRE_PROPOSE,
-	WIRE_BARRIER,  /* u64 id (replica_lease_barrier), u64 ids to cover -> ranges */
-	WIRE_RENEW,    /* u64 ids to cover */
-	WIRE_ANNOUNCE, /* u64 id */
-	WIRE_RESERVE,  /* u64 directory, u64 object, transaction; under the lease in the header */
-	WIRE_IDS,      /* -> u64 first, u32 count; they have no keys, and are granted */
-	WIRE_ASK,      /* u64 session, question -> u8 answer */
-	WIRE_SPACE,    /* u8 enum wire_space_action -> space */
-	WIRE_CAPACITY, /* u64 reserved bytes -> the four numbers of struct wire_capacity */
+	WIRE_BARRIER,   /* u64 id (replica_lease_barrier), u64 ids to cover -> ranges */
+	WIRE_RENEW,     /* u64 ids to cover */
+	WIRE_ANNOUNCE,  /* u64 id */
+	WIRE_RESERVE,   /* u64 directory, u64 object, transaction; under the lease in the header */
+	WIRE_IDS,       /* -> u64 first, u32 count; they have no keys, and are granted */
+	WIRE_ASK,       /* u64 session, question -> u8 answer */
+	WIRE_SPACE,     /* u8 enum wire_space_action -> space */
+	WIRE_CAPACITY,  /* u64 reserved bytes -> the four numbers of struct wire_capacity */
+	WIRE_NAMESAKES, /* -> u64 ids of the other sessions with this name, address and label */
+	WIRE_SUCCEED,   /* u64 one of those: end it, unless its client answers */
 	WIRE_REQUESTS_END,
 
 	/* From the client, without a reply. */
@@ -62,6 +66,11 @@ enum wire_kind {
 	WIRE_RECALL,     /* u64 id, u64 dir (struct replica_recall) */
 	WIRE_QUESTION,
 	WIRE_REFUSED, /* u64 id: another session has failed to write that record */
+	/*
+	 * Position, u32 a bit for each token whose request is slow.  It precedes a reply that shows
+	 * a later position, and comes every TIMEOUT_PULSE_MS while the client may be waiting.
+	 */
+	WIRE_PULSE,
 };
 
 enum wire_cover { WIRE_COVER_OBJECT = 1, WIRE_COVER_NAMES = 2 };
@@ -98,6 +107,15 @@ bool wire_range_decode(struct reader *r, struct wire_range *out);
 bool wire_range_next(struct wire_range *range, struct bytes *key, struct bytes *value);
 
 /* --- the state of a member --- */
+
+/* A log entry of one history (service/history.h).  All zero: none. */
+struct wire_position {
+	uint64_t term, nonce, index;
+};
+#define WIRE_POSITION_LEN 24u
+
+void wire_position_encode(struct writer *w, const struct wire_position *p);
+struct wire_position wire_position_decode(struct reader *r);
 
 /* See replica_space and replica_majority_space. */
 struct wire_space {

@@ -14,8 +14,6 @@
 #define POLL_MS 10u
 #define GAP_MS 1000u /* of a longer time between two polls, the daemon was suspended */
 #define OUTAGE_MS 1000u
-/* Programs do not expect EINTR from stat, so a handled signal lets an election finish. */
-#define HANDLED_SIGNAL_MS 2500u
 #define ROOT_STALE_MS 60000u
 #define QUEUE_BYTES_MAX (8u << 20)
 #define INTERRUPTS 256u
@@ -91,8 +89,10 @@ static int verdict_of(struct gate *g, struct waiter *w, bool entered, uint64_t d
 	}
 	if (g->closed || (!w->raw.ends && waited >= g->glue->timeout_ms))
 		return EIO;
+	/* Programs do not expect EINTR from stat, and SA_RESTART does not repeat a FUSE request. */
 	if (w->raw.needs != RAWREQ_NOTHING && w->interrupted &&
-	    (waited >= HANDLED_SIGNAL_MS || proc_is_killing(w->raw.caller)))
+	    (waited >= replica_failover_ms(fs_config(g->glue->fs)->replica) ||
+	     proc_is_killing(w->raw.caller)))
 		return EINTR;
 	return WAIT;
 }

@@ -156,8 +156,15 @@ void inode_claim(struct inode_table *t, struct inode *i)
 
 	mutex_lock(&t->stripe[s].lock);
 	vs_assert(i->refs > 0);
-	while (i->claimed)
+	while (i->claimed) {
+		const bool held_up = pthread_equal(i->claimant, t->committer) &&
+				     !pthread_equal(pthread_self(), t->sweeper);
+
+		t->held_up += held_up;
 		cond_wait(&t->stripe[s].claim_free, &t->stripe[s].lock);
+		t->held_up -= held_up;
+	}
+	i->claimant = pthread_self();
 	i->claimed = true;
 	mutex_unlock(&t->stripe[s].lock);
 }
@@ -169,6 +176,8 @@ bool inode_try_claim(struct inode_table *t, struct inode *i)
 
 	mutex_lock(&t->stripe[s].lock);
 	was_free = !i->claimed;
+	if (was_free)
+		i->claimant = pthread_self();
 	i->claimed = true;
 	mutex_unlock(&t->stripe[s].lock);
 	return was_free;

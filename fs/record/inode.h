@@ -33,6 +33,7 @@ struct inode {
 	struct inode *next; /* [stripe] */
 	uint32_t refs;      /* [stripe] calls under way, handles, the dirty list, NAME_KEPT */
 	bool claimed;       /* [stripe] */
+	pthread_t claimant; /* [stripe] */
 	struct dirty_link dirty;
 
 	uint8_t name;                  /* [claim] enum name_state */
@@ -114,6 +115,8 @@ struct inode_table {
 	struct dirty_link dirty; /* head of the ring; seq: the last given out */
 	_Atomic uint32_t dirty_count;
 	_Atomic uint64_t count, handles, kept; /* kept: inodes in NAME_KEPT */
+	_Atomic pthread_t committer, sweeper;
+	_Atomic uint32_t held_up; /* other threads that wait for a claim of the committer */
 	void (*check)(const struct inode *i);
 };
 

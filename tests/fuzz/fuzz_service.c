@@ -50,7 +50,7 @@ static bool exchange(struct wire *wire, struct wire_message *m)
 
 static bool attach(struct wire *wire)
 {
-	struct wire_message *m = wire_message_new(WIRE_ATTACH, 36);
+	struct wire_message *m = wire_message_new(WIRE_ATTACH, 36 + WIRE_POSITION_LEN);
 
 	vs_assert(m);
 	writer_le32(&m->body, WIRE_VERSION);
@@ -58,6 +58,7 @@ static bool attach(struct wire *wire)
 	writer_le64(&m->body, SESSION);
 	writer_le64(&m->body, ++generation);
 	writer_le64(&m->body, 0);
+	wire_position_encode(&m->body, &(struct wire_position){0});
 	return exchange(wire, m);
 }
 

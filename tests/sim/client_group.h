@@ -29,6 +29,7 @@ struct group {
 	struct mesh *m;
 	struct fs *fs[MESH_MOUNTS + 1];
 	struct vfs_call c;
+	uint32_t commit_ms;     /* of the mounts that start from now on */
 	uint32_t member, other; /* of client A at first, and of client B; neither leads */
 };
 
@@ -37,6 +38,7 @@ static inline void up(void *arg, uint32_t id)
 	struct group *g = arg;
 	struct fs_config fc = {.replica = mesh_replica(g->m, id),
 			       .dirty_bytes = FS_DIRTY_MIN,
+			       .commit_ms = g->commit_ms,
 			       .lease_ms = LEASE_MS,
 			       .grace_ms = GRACE_MS};
 

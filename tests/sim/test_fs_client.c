@@ -649,7 +649,7 @@ static void another_client_cannot_keep_a_session_alive(void **state)
 	OK(config.dialer.dial(config.dialer.arg, config.seed[0], &channel, why));
 	OK(wire_new(channel, &queued_bytes, &wire));
 	assert_non_null(m);
-	writer_le32(&m->body, WIRE_VERSION);
+	writer_le32(&m->body, WIRE_VERSION_OLDEST);
 	writer_le64(&m->body, 0);
 	writer_le64(&m->body, id);
 	writer_le64(&m->body, 1000);

@@ -1,0 +1,236 @@
+/* attach: the requests that attach a session to this member, and those that end one. */
+#include "consensus/service/service_int.h"
+
+#include "engine/object/object.h"
+
+#include <unistd.h>
+
+#define NAMESAKES_MAX 64u
+
+/* What a client knows of the cluster; all zero before its first attachment. */
+struct knowledge {
+	uint64_t history;
+	struct wire_position seen;
+};
+
+static enum vs_err VS_MUST_USE extend_history(struct service *s)
+{
+	struct history_term latest;
+	enum vs_err err = history_extend(s->cfg.store, s->cfg.env,
+					 s->count && s->cfg.records_terms(s->cfg.arg), &latest);
+
+	mutex_lock(&s->mutex);
+	if (!err && latest.term > s->history.term)
+		s->history = latest;
+	mutex_unlock(&s->mutex);
+	return err == VS_ERR_NOENT ? VS_OK : err;
+}
+
+/* The end of a term has to be recorded while the log still shows it, also without clients. */
+void service_extend_history(struct service *s)
+{
+	(void)!extend_history(s);
+}
+
+/* Fills in k->history if that is 0.  VS_ERR_CONFIG: the client has known another history. */
+static enum vs_err VS_MUST_USE check_history(struct service *s, uint64_t session,
+					     struct knowledge *k)
+{
+	const uint64_t known = k->history;
+	enum vs_err err =
+		session_history(s->keys, known ? 0 : (session ^ keyspace_now_ns(s->keys)) | 1,
+				&k->history);
+
+	if (err == VS_ERR_NOENT || (!err && known && known != k->history))
+		return VS_ERR_CONFIG;
+	if (!err)
+		err = extend_history(s);
+	return err ? err : history_verify(s->cfg.store, &k->seen);
+}
+
+static enum vs_err VS_MUST_USE attach(struct connection *c, struct session *session, uint64_t era,
+				      struct knowledge known, struct wire_message *reply)
+{
+	const struct vs_cancel cancel = {connection_is_closed, c};
+	struct session_slot slots[WIRE_TOKENS];
+	struct service *s = c->service;
+	struct wire_status status;
+	enum vs_err err;
+
+	mutex_lock(&s->mutex);
+	c->session_id = session->id;
+	c->generation = session->generation;
+	mutex_unlock(&s->mutex);
+	err = service_can_serve(s) ? s->cfg.admit(s->cfg.arg, session->id, &cancel)
+				   : VS_ERR_NO_QUORUM;
+	if (!err)
+		err = check_history(s, session->id, &known);
+	if (!err)
+		err = session_attach(s->keys, session, era, slots);
+	if (err)
+		return err;
+	status_measure(s, &status);
+	writer_le64(&reply->body, known.history);
+	writer_le64(&reply->body, session->began);
+	for (uint32_t i = 0; i < WIRE_TOKENS; i++) {
+		writer_le64(&reply->body, slots[i].sequence);
+		writer_le64(&reply->body, slots[i].index);
+	}
+	status_encode(c, status, &reply->body);
+	return VS_OK;
+}
+
+/* The status names the other members. */
+static void refer_to_others(struct connection *c)
+{
+	struct wire_message *m = wire_message_new(WIRE_STATUS, WIRE_STATUS_MAX);
+	struct wire_status status;
+
+	status_measure(c->service, &status);
+	if (m)
+		status_encode(c, status, &m->body);
+	wire_queue(c->wire, m);
+}
+
+void serve_attach(struct connection *c, const struct wire_message *request)
+{
+	struct service *s = c->service;
+	struct reader r = wire_reader(request);
+	const uint32_t version = reader_le32(&r);
+	struct knowledge known = {.history = reader_le64(&r)};
+	struct session session = {.id = reader_le64(&r),
+				  .member = s->cfg.id,
+				  .peer = c->session.peer};
+	struct wire_message *reply;
+	struct bytes label;
+	uint64_t era;
+
+	session.generation = reader_le64(&r);
+	era = reader_le64(&r);
+	if (version > WIRE_VERSION_OLDEST)
+		known.seen = wire_position_decode(&r);
+	label = wire_rest(&r);
+	if (version < WIRE_VERSION_OLDEST || version > WIRE_VERSION) {
+		reply_status(c, request, VS_ERR_NEWER_FORMAT);
+		return;
+	}
+	if (r.bad || c->session_id || !(session.id & WIRE_SESSION_BIT) ||
+	    session.generation == UINT64_MAX || label.len >= sizeof session.label ||
+	    memchr(label.p, 0, label.len)) {
+		request_refuse(c, MALFORMED);
+		return;
+	}
+	memcpy(session.label, label.p, label.len);
+	reply = wire_message_new(WIRE_REPLY, 16 + 16 * WIRE_TOKENS + WIRE_STATUS_MAX);
+	if (reply)
+		reply->status = attach(c, &session, era, known, reply);
+	if (reply && reply->status == VS_ERR_NO_QUORUM)
+		refer_to_others(c);
+	mutex_lock(&s->mutex);
+	if (reply && !reply->status) {
+		c->session = session;
+		c->era = era;
+		c->attached = true;
+		c->takes_pulses = version > WIRE_VERSION_OLDEST;
+	}
+	reply_queue(c, request->token, reply, false);
+	mutex_unlock(&s->mutex);
+	wire_flush(c->wire);
+}
+
+/* The mount is gone, and will not attach again. */
+static enum vs_err VS_MUST_USE end_for_good(struct service *s, const struct session *session)
+{
+	enum vs_err err = session_end(s->keys, session, SESSION_CLOSED);
+
+	if (!err)
+		err = session_bequeath(s->keys, session->id);
+	return err ? err : session_sweep(s->keys, session->id);
+}
+
+/* What it has just removed may be open elsewhere, so the leader releases that later (hold.h). */
+void serve_detach(struct connection *c, const struct wire_message *request)
+{
+	struct service *s = c->service;
+	struct key prefix, k;
+
+	(void)request;
+	mutex_lock(&s->mutex);
+	c->lease_until_ms = 0;
+	recall_forget(c);
+	mutex_unlock(&s->mutex);
+	key_u64(&prefix, KEY_UNLINKED, c->session.id);
+	k = prefix;
+	if (!session_end(s->keys, &c->session, SESSION_CLOSED) &&
+	    object_first_key(s->keys, &prefix, &k) == VS_ERR_END)
+		(void)!session_sweep(s->keys, c->session.id);
+	connection_close(c);
+}
+
+/* --- the successor of a client that has crashed --- */
+
+static bool is_namesake(const struct session *a, const struct session *b)
+{
+	return a->id != b->id && a->peer.read_only == b->peer.read_only &&
+	       !strcmp(a->peer.name, b->peer.name) && !strcmp(a->peer.address, b->peer.address) &&
+	       !strcmp(a->label, b->label);
+}
+
+struct namesakes {
+	const struct session *of;
+	struct writer *ids;
+};
+
+static enum vs_err add_namesake(void *arg, const struct session *s)
+{
+	const struct namesakes *n = arg;
+
+	if (is_namesake(s, n->of) && n->ids->len < n->ids->cap)
+		writer_le64(n->ids, s->id);
+	return VS_OK;
+}
+
+void serve_namesakes(struct connection *c, const struct wire_message *request)
+{
+	struct wire_message *m = wire_message_new(WIRE_REPLY, NAMESAKES_MAX * sizeof(uint64_t));
+
+	if (m)
+		m->status = session_each(c->service->keys, add_namesake,
+					 &(struct namesakes){&c->session, &m->body});
+	mutex_lock(&c->service->mutex);
+	reply_queue(c, request->token, m, false);
+	mutex_unlock(&c->service->mutex);
+	wire_flush(c->wire);
+}
+
+/* A clone behind the same address translation looks like the same machine, but it answers. */
+static bool answers(struct service *s, uint64_t session)
+{
+	const uint64_t until_ms = service_now_ms(s) + service_heartbeat_ms(s);
+	uint8_t answer;
+
+	while (!questions_ask(s->cfg.questions, s->cfg.node, session, bytes_text(""), &answer)) {
+		if (service_now_ms(s) >= until_ms)
+			return false;
+		usleep(SERVICE_TICK_MS * 1000);
+	}
+	return true;
+}
+
+/* The end is conditional on the record, so a client that attaches meanwhile keeps its session. */
+void serve_succeed(struct connection *c, const struct wire_message *request)
+{
+	struct service *s = c->service;
+	struct reader r = wire_reader(request);
+	struct session old;
+	enum vs_err err = session_get(s->keys, reader_le64(&r), &old);
+
+	if (!reader_done(&r))
+		request_refuse(c, MALFORMED);
+	else if (err)
+		reply_status(c, request, err);
+	else if (!is_namesake(&old, &c->session))
+		request_deny(c, request);
+	else
+		reply_status(c, request, answers(s, old.id) ? VS_ERR_BUSY : end_for_good(s, &old));
+}

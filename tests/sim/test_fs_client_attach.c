@@ -1,0 +1,294 @@
+/* test_fs_client_attach: when a client moves, where it may attach, and what outlasts that. */
+#include "consensus/service/history.h"
+#include "engine/tier/tier.h"
+#include "tests/lib/objstore_mem.h"
+#include "tests/sim/client_group.h"
+
+static uint64_t now_ms(struct group *g)
+{
+	return replica_mono_ns(g->fs[B]->replica) / MS;
+}
+
+static void delay_links(struct group *g, uint32_t delay_ms)
+{
+	for (uint32_t id = 1; id <= 3; id++) {
+		mesh_set_link(g->m, A, id, &(struct mesh_link){.delay_ms = delay_ms});
+		mesh_set_link(g->m, id, A, &(struct mesh_link){.delay_ms = delay_ms});
+	}
+}
+
+static void a_waiting_client_leaves_a_silent_member_within_a_second(void **state)
+{
+	struct group g;
+	uint64_t began_ms;
+
+	(void)state;
+	begin(&g);
+	pass_ms(2000);
+	mesh_set_link(g.m, g.member, A, &(struct mesh_link){.cut = true});
+	began_ms = now_ms(&g); /* virtual time */
+	OK(vfs_fresh(g.fs[A]));
+	assert_in_range(now_ms(&g) - began_ms, 1, 1000);
+	assert_int_not_equal(status_of(&g, A).member, g.member);
+	mesh_free(g.m);
+}
+
+static void distance_and_elections_cause_no_move(void **state)
+{
+	struct group g;
+
+	(void)state;
+	begin(&g);
+	delay_links(&g, 25);
+	for (char name[] = "a"; *name < 'k'; ++*name) {
+		if (*name == 'f')
+			mesh_cut(g.m, mesh_leader(g.m), true);
+		(void)write_file(&g, A, OBJECT_ROOT, name, 100000);
+		pass_ms(700);
+	}
+	assert_int_equal(status_of(&g, A).connections, 1);
+	mesh_free(g.m);
+}
+
+static void a_link_that_becomes_very_slow_stays_usable(void **state)
+{
+	struct group g;
+
+	(void)state;
+	begin(&g);
+	delay_links(&g, 450);
+	for (uint32_t n = 0; n < 30; n++)
+		OK(vfs_fresh(g.fs[A]));
+	assert_in_range(status_of(&g, A).connections, 1, 2);
+	mesh_free(g.m);
+}
+
+static struct objstore_mem bucket;
+static uint32_t unrouted; /* a bit for each member that cannot reach the bucket */
+
+static void route(void *arg, const char *name)
+{
+	(void)arg;
+	(void)name;
+	bucket.fault = unrouted >> coop_own_group() & 1 ? OBJSTORE_ABSENT : OBJSTORE_WORKS;
+}
+
+static const struct tier_config *tier_config(void *arg, uint32_t id)
+{
+	static const struct tier_config config = {.address.url = "s3://bucket/files",
+						  .timeout_ms = 31000,
+						  .open = objstore_mem_open,
+						  .arg = &bucket};
+
+	(void)arg;
+	(void)id;
+	return &config;
+}
+
+static bool goes_on(void *arg, uint64_t done, uint64_t total)
+{
+	(void)arg;
+	(void)done;
+	(void)total;
+	return true;
+}
+
+/* The member gives up only after the client's own timeout. */
+static void a_client_tries_each_member_once_for_the_tier(void **state)
+{
+	const struct vs_progress progress = {goes_on, NULL};
+	struct vfs_handle *h;
+	struct group g;
+	uint64_t bytes = 0;
+
+	(void)state;
+	for (uint32_t all = 0; all < 2; all++) {
+		unrouted = 0;
+		objstore_mem_init(&bucket);
+		bucket.hook = route;
+		begin_from(&g, (struct mesh_config){.count = 3, .tier = tier_config}, false);
+		h = open_file(&g, A, write_file(&g, B, OBJECT_ROOT, "f", 10000), 0);
+		pass_ms(5000);
+		for (uint32_t id = 1; id <= 3; id++) {
+			struct tier *tier = replica_tier(mesh_enter(g.m, id));
+
+			OK(tier_flush(tier, &progress));
+			OK(tier_evict(tier, OBJECT_ROOT, &progress, &bytes));
+			mesh_leave(g.m, id);
+		}
+		unrouted = all ? UINT32_MAX : 1u << g.member;
+		assert_int_equal(vfs_read(g.fs[A], h, 0, &(char){0}, 1, &(size_t){0}),
+				 all ? VS_ERR_TIER_DOWN : VS_OK);
+		assert_int_equal(status_of(&g, A).connections, all ? 3 : 2);
+		vfs_release(g.fs[A], h);
+		mesh_free(g.m);
+		objstore_mem_fini(&bucket);
+	}
+}
+
+static void restart_all(struct group *g, uint32_t nodes, bool put_back)
+{
+	for (uint32_t id = 1; id <= nodes; id++) {
+		mesh_kill(g->m, id, ENV_MEM_LOSE);
+		if (put_back)
+			assert_true(mesh_restore_disk(g->m, id));
+		else
+			mesh_save_disk(g->m, id);
+	}
+	for (uint32_t id = 1; id <= nodes; id++)
+		mesh_start(g->m, id);
+}
+
+/* A only reads.  The other history grows longer, and the session expires, before A returns. */
+static void a_client_does_not_attach_to_disks_that_were_put_back(void **state)
+{
+	struct vfs_attr a;
+	struct group g;
+
+	(void)state;
+	for (uint32_t nodes = 1; nodes <= 3; nodes += 2) {
+		begin_with(&g, nodes, false);
+		restart_all(&g, nodes, false);
+		(void)make_dir(&g, B, "lost");
+		OK(look_up(&g, A, OBJECT_ROOT, "lost", &a));
+		mesh_stop(g.m, B);
+		mesh_cut(g.m, A, true);
+		restart_all(&g, nodes, true);
+		mesh_start(g.m, B);
+		for (char name[] = "a"; *name < 'z'; ++*name)
+			(void)make_dir(&g, B, name);
+		pass_ms(2 * SESSION_MS);
+		mesh_cut(g.m, A, false);
+		assert_int_equal(vfs_fresh(g.fs[A]), VS_ERR_NO_QUORUM);
+		assert_non_null(strstr(status_of(&g, A).problem, "restored"));
+		mesh_free(g.m);
+	}
+}
+
+/* A copy of a running member has the record of the term, which then ends at an earlier index. */
+static void a_term_ends_where_the_next_one_begins(void **state)
+{
+	struct history_term before, after;
+	struct store *store;
+	struct group g;
+	uint64_t last;
+
+	(void)state;
+	begin_with(&g, 1, false);
+	store = replica_store(mesh_replica(g.m, 1));
+	OK(history_extend(store, env_mem_env(mesh_disk(g.m, 1)), false, &before));
+	last = store_last_index(store);
+	restart_all(&g, 1, false);
+	(void)make_dir(&g, A, "d");
+	store = replica_store(mesh_replica(g.m, 1));
+	OK(history_extend(store, env_mem_env(mesh_disk(g.m, 1)), false, &after));
+	assert_true(after.term > before.term);
+	OK(history_verify(store, &(struct wire_position){before.term, before.nonce, last}));
+	assert_int_equal(history_verify(store, &(struct wire_position){before.term, before.nonce,
+								       last + 1}),
+			 VS_ERR_CONFIG);
+	mesh_free(g.m);
+}
+
+static void an_open_file_outlasts_the_session_of_its_remover(void **state)
+{
+	struct vfs_handle *h;
+	struct vfs_attr a;
+	struct group g;
+	uint64_t file;
+
+	(void)state;
+	for (uint32_t is_client = 0; is_client < 2; is_client++) {
+		begin(&g);
+		file = write_file(&g, is_client ? B : g.other, OBJECT_ROOT, "f", 10000);
+		h = open_file(&g, A, file, 0);
+		coop_pause(A, 9000 * MS);
+		OK(vfs_unlink(g.fs[is_client ? B : g.other], &g.c, OBJECT_ROOT, bytes_text("f")));
+		if (is_client) {
+			OK(session_evict(g.fs[g.other]->keys, status_of(&g, B).session,
+					 SESSION_CLOSED));
+		} else {
+			mesh_stop(g.m, g.other);
+			mesh_start(g.m, g.other);
+		}
+		pass_ms(4 * GRACE_MS);
+		expect_byte(&g, A, h, 9000, 'f');
+		vfs_release(g.fs[A], h);
+		pass_ms(3000);
+		assert_int_equal(vfs_getattr(g.fs[g.member], file, &a), VS_ERR_NOENT);
+		mesh_free(g.m);
+	}
+}
+
+static void a_background_commit_times_out_only_for_a_call_that_waits(void **state)
+{
+	struct vfs_handle *h;
+	struct group g;
+
+	(void)state;
+	for (uint32_t waits = 0; waits < 2; waits++) {
+		begin_with(&g, 1, false);
+		mesh_stop(g.m, A);
+		g.commit_ms = 1000;
+		mesh_start(g.m, A);
+		h = open_file(&g, A, write_file(&g, A, OBJECT_ROOT, "f", 10000), VFS_OPEN_WRITE);
+		OK(vfs_write(g.fs[A], &g.c, h, 0, "x", 1, false));
+		coop_pause(1, 50000 * MS);
+		pass_ms(waits ? 5000 : 55000);
+		assert_int_equal(vfs_flush(g.fs[A], &g.c, h), waits ? VS_ERR_NO_QUORUM : VS_OK);
+		if (!waits)
+			expect_byte(&g, A, h, 0, 'x');
+		vfs_release(g.fs[A], h);
+		mesh_free(g.m);
+	}
+}
+
+static bool says(void *is_dead, uint64_t session)
+{
+	(void)session;
+	return *(const bool *)is_dead;
+}
+
+static void a_client_ends_its_dead_predecessor_but_no_twin(void **state)
+{
+	struct client_config config;
+	char why[CHANNEL_WHY_MAX];
+	struct client *twin;
+	struct vfs_handle *rival;
+	struct group g;
+	uint64_t file;
+
+	(void)state;
+	begin(&g);
+	file = write_file(&g, A, OBJECT_ROOT, "f", 10);
+	OK(lock(&g, A, open_file(&g, A, file, 0)));
+	rival = open_file(&g, B, file, 0);
+	config = mesh_client_config(g.m, A, g.other);
+	OK(client_open(&config, &twin, why));
+	assert_int_equal(client_end_predecessors(twin, says, &(bool){true}), 0);
+	coop_pause(A, 8000 * MS);
+	assert_int_equal(client_end_predecessors(mesh_client(g.m, B), says, &(bool){true}), 0);
+	assert_int_equal(client_end_predecessors(twin, says, &(bool){false}), 0);
+	assert_int_equal(lock(&g, B, rival), VS_ERR_BUSY);
+	assert_int_equal(client_end_predecessors(twin, says, &(bool){true}), 1);
+	OK(lock(&g, B, rival));
+	client_close(twin);
+	mesh_free(g.m);
+}
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(a_waiting_client_leaves_a_silent_member_within_a_second),
+		cmocka_unit_test(distance_and_elections_cause_no_move),
+		cmocka_unit_test(a_link_that_becomes_very_slow_stays_usable),
+		cmocka_unit_test(a_client_tries_each_member_once_for_the_tier),
+		cmocka_unit_test(a_client_does_not_attach_to_disks_that_were_put_back),
+		cmocka_unit_test(a_term_ends_where_the_next_one_begins),
+		cmocka_unit_test(an_open_file_outlasts_the_session_of_its_remover),
+		cmocka_unit_test(a_background_commit_times_out_only_for_a_call_that_waits),
+		cmocka_unit_test(a_client_ends_its_dead_predecessor_but_no_twin),
+	};
+
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}
