@@ -84,7 +84,8 @@
 	X(CLIENT_CERTIFICATE, "VS7005", WARNING, "client")   \
 	X(CLIENT_DAMAGE, "VS7006", ERROR, "client")          \
 	X(CLIENT_DIRECTORY, "VS7007", ERROR, "client")       \
-	X(CLIENT_READ_ONLY, "VS7008", WARNING, "client")
+	X(CLIENT_READ_ONLY, "VS7008", WARNING, "client")     \
+	X(CLIENT_PREDECESSOR, "VS7009", WARNING, "client")
 
 enum logfile_id {
 #define X(name, id, level, component) LOG_ID_##name,

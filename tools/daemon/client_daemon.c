@@ -7,6 +7,7 @@
 #include "tools/common/logfile.h"
 #include "tools/common/mountinfo.h"
 #include "tools/daemon/http.h"
+#include "tools/daemon/presence.h"
 #include "tools/server/admin_commands.h"
 #include "tools/server/client_watch.h"
 
@@ -22,6 +23,7 @@ struct client_daemon {
 	struct env *env;
 	struct channel_dialer dialer;
 	struct worker reloader; /* of renewed certificates */
+	struct presence presence;
 	struct client *client;
 	struct fs *fs;
 	struct client_watch *watch;
@@ -97,6 +99,9 @@ static bool open_session(struct client_daemon *d)
 	if (!err)
 		err = open_dialer(d, why);
 	cc.dialer = d->dialer;
+	if (!err)
+		presence_begin(&d->presence, d->env);
+	cc.session = d->presence.session;
 	if (!err)
 		err = client_open(&cc, &d->client, why);
 	if (err && process_is_to_end(p))
@@ -194,6 +199,10 @@ static bool set_up(struct client_daemon *d)
 		return process_cannot_start("%s", why);
 	if (!open_session(d))
 		return false;
+	if (client_end_predecessors(d->client, presence_is_dead, &d->presence))
+		logfile(LOG_ID_CLIENT_PREDECESSOR,
+			"%s: ended the session of the previous mount, which had crashed",
+			p->place.path);
 	obey_certificate(d);
 	fc.replica = client_replica(d->client);
 	fc.leaves_expiry = true;
@@ -228,6 +237,7 @@ static enum vs_err take_down(struct client_daemon *d)
 		err = fs_free(d->fs);
 	if (d->client)
 		client_close(d->client);
+	presence_end(&d->presence);
 	(void)worker_stop(&d->reloader);
 	worker_fini(&d->reloader);
 	channel_tcp_dialer_free(&d->dialer);

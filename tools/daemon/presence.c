@@ -1,0 +1,67 @@
+#include "tools/daemon/presence.h"
+
+#include "consensus/wire/protocol.h"
+#include "engine/base/checksum.h"
+
+#include <inttypes.h>
+#include <stddef.h>
+#include <stdio.h>
+#include <sys/socket.h>
+#include <sys/un.h>
+#include <unistd.h>
+
+#define RANDOM_MASK ((UINT64_C(1) << 40) - 1)
+
+/* Containers often have no machine id; the address and the label still tell them apart. */
+static uint64_t hash_machine_id(void)
+{
+	FILE *f = fopen("/etc/machine-id", "re");
+	char id[32] = "";
+	const size_t len = f ? fread(id, 1, sizeof id, f) : 0;
+
+	if (f)
+		fclose(f);
+	return checksum_xxh3(id, len);
+}
+
+/* -1: the name is taken, or there was an error. */
+static int bind_name(uint64_t session)
+{
+	struct sockaddr_un name = {.sun_family = AF_UNIX};
+	const int len = snprintf(name.sun_path + 1, sizeof name.sun_path - 1,
+				 "veristore-session/%016" PRIx64, session);
+	const int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
+
+	if (fd < 0 || !bind(fd, (const struct sockaddr *)&name,
+			    (socklen_t)(offsetof(struct sockaddr_un, sun_path) + 1 + (size_t)len)))
+		return fd;
+	close(fd);
+	return -1;
+}
+
+void presence_begin(struct presence *p, struct env *env)
+{
+	uint64_t session;
+
+	env->ops->random(env, &session, sizeof session);
+	session = WIRE_SESSION_BIT | (hash_machine_id() & ~RANDOM_MASK) | (session & RANDOM_MASK);
+	p->fd = bind_name(session);
+	p->session = p->fd < 0 ? 0 : session;
+}
+
+void presence_end(struct presence *p)
+{
+	if (p->session)
+		close(p->fd);
+	p->session = 0;
+}
+
+bool presence_is_dead(void *presence, uint64_t session)
+{
+	const struct presence *p = presence;
+	const int fd = (p->session ^ session) & ~RANDOM_MASK ? -1 : bind_name(session);
+
+	if (fd >= 0)
+		close(fd);
+	return fd >= 0;
+}
