@@ -10,6 +10,7 @@
 #include "fs/coherence/lock_cache.h"
 #include "fs/coherence/lock_loss.h"
 #include "fs/coherence/orphan.h"
+#include "fs/coherence/reference.h"
 #include "fs/record/aside.h"
 #include "fs/record/owner.h"
 
@@ -74,6 +75,7 @@ static enum vs_err VS_MUST_USE sweep_key(struct fs *fs, const struct key *k, str
 	uint64_t id = get_be64(k->b + 9), file = id & ~OBJECT_OWNER_BIT;
 	enum vs_err err;
 	struct inode *i;
+	bool prunes;
 
 	/* The lock epoch lasts as long as the session, and an abandoned file as the mount. */
 	if (!id || object_key_is_abandoned(fs->keys, k))
@@ -94,14 +96,19 @@ static enum vs_err VS_MUST_USE sweep_key(struct fs *fs, const struct key *k, str
 			return err == VS_ERR_NOENT ? VS_OK : err;
 		file = get_le64(v);
 	}
-	err = file == id ? VS_OK : sweep_batch(fs, b);
+	prunes = k->b[0] == KEY_UNLINKED &&
+		 known_name_of(reference_table(fs), id, &(struct known_name){0});
+	err = file == id && !prunes ? VS_OK : sweep_batch(fs, b);
+	if (prunes)
+		reference_prune(fs, id);
 	if (!err)
 		err = inode_take(&fs->table, file, &i);
 	if (err)
 		return err;
 	if (k->b[0] == KEY_LOCK_HOLDER) {
 		err = file == id ? lock_sweep(fs, i) : owner_sweep(fs, i);
-	} else if (!orphan_is_needed(fs, i, id) && !is_aside(fs, file, id)) {
+	} else if (!orphan_is_needed(fs, i, id) && !is_aside(fs, file, id) &&
+		   !(k->b[0] == KEY_UNLINKED && reference_exists(fs, id))) {
 		if (k->b[0] == KEY_UNLINKED && file == id) {
 			b->inode[b->count++] = i;
 			return b->count == OBJECT_SWEEP_BATCH ? sweep_batch(fs, b) : VS_OK;
@@ -162,6 +169,7 @@ static uint32_t sweeper_step(void *arg, bool timed_out)
 	uint32_t wait_ms;
 
 	(void)timed_out;
+	fs->table.sweeper = pthread_self();
 	orphan_hold_found(fs);
 	wait_ms = lock_cache_expire(fs) ? LOCK_CACHE_MS / 4 : SWEEP_MS;
 	if (llabs(fs_now(fs) - fs->background->swept_ns) >= SWEEP_MS * MS &&
@@ -170,7 +178,7 @@ static uint32_t sweeper_step(void *arg, bool timed_out)
 		sweep(fs);
 		fs->background->swept_ns = fs_now(fs);
 	}
-	return wait_ms;
+	return reference_resync(fs, orphan_found) ? 0 : wait_ms;
 }
 
 enum vs_err sweeper_start(struct fs *fs)

@@ -1,3 +1,4 @@
+#include "engine/base/timeouts.h"
 #include "fs/coherence/coherence_int.h"
 #include "fs/coherence/handover.h"
 #include "fs/coherence/lock.h"
@@ -9,8 +10,6 @@
 #include "fs/coherence/usage.h"
 
 #include <stdlib.h>
-
-#define GRACE_MS 10000u
 
 /* A use may have begun since the write.  A running program keeps a replaced version (view.h). */
 static enum vs_err admit(struct fs *fs, struct inode *i)
@@ -43,14 +42,15 @@ enum vs_err coherence_new(struct fs *fs)
 	fs->rules = co->shared ? &shared : &alone;
 	if (!co->notifier || !co->shared)
 		return co->notifier ? VS_OK : VS_ERR_NOMEM;
-	fs->grace_ms = fs->config.grace_ms ? fs->config.grace_ms : GRACE_MS;
+	fs->grace_ms = fs->config.grace_ms ? fs->config.grace_ms : TIMEOUT_GRACE_MS;
 	co->page_version = calloc(PAGE_VERSIONS, sizeof *co->page_version);
 	co->seen_dir = calloc(SEEN_DIRS, sizeof *co->seen_dir);
 	co->found = calloc(FOUND_SLOTS, sizeof *co->found);
 	co->grants = leases ? grants_new(fs->config.lease_ms) : NULL;
 	if (!co->page_version || !co->seen_dir || !co->found || (leases && !co->grants))
 		return VS_ERR_NOMEM;
-	return lock_table_new(&co->locks);
+	co->references.known = known_new(REFERENCE_BYTES);
+	return co->references.known ? lock_table_new(&co->locks) : VS_ERR_NOMEM;
 }
 
 void coherence_free(struct fs *fs)
@@ -60,6 +60,7 @@ void coherence_free(struct fs *fs)
 	if (!co)
 		return;
 	grants_free(co->grants);
+	known_free(co->references.known);
 	lock_table_free(co->locks);
 	notifier_free(co->notifier);
 	mutex_fini(&co->mutex);
@@ -91,6 +92,8 @@ static void observe(void *arg, const struct txn_effect *e)
 	} else if (e->kind == TXN_OBJECT_HELD && (i = inode_find(&fs->table, e->file))) {
 		orphan_found(fs, e->object, e->file);
 		inode_put(&fs->table, i);
+	} else if (e->kind == TXN_OBJECT_HELD && known_find(reference_table(fs), e->object)) {
+		orphan_found(fs, e->object, e->file);
 	} else if (e->kind == TXN_ACL_CHANGED && fs->coherence->grants) {
 		grants_drop_acl(fs->coherence->grants, e->object);
 	} else if (e->kind == TXN_NAME_ADDED && !object_entry_decode(e->value, &entry) &&

@@ -4,6 +4,7 @@
 
 #include "fs/coherence/coherence.h"
 #include "fs/coherence/question.h"
+#include "fs/coherence/reference.h"
 #include "fs/draft/draft.h"
 
 #define PAGE_VERSIONS (1u << 18)
@@ -35,6 +36,7 @@ struct coherence {
 	struct lock_table *locks;
 	_Atomic uint64_t cached_locks[LOCK_CACHES]; /* files (lock_cache.h), or 0 */
 	_Atomic uint64_t *page_version;             /* PAGE_VERSIONS of them (view.c) */
+	struct references references;
 	struct turn turn[TURNS];
 	_Atomic uint64_t unseen_dir[UNSEEN_DIRS]; /* cache_note_setattr; or 0 */
 	_Atomic uint32_t unobserved; /* periods in which other nodes' changes were not counted */

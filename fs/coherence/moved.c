@@ -70,3 +70,14 @@ enum vs_err moved_path(struct fs *fs, uint64_t root, uint64_t id, uint64_t dir, 
 	memmove(path, path + c.at, cap - c.at);
 	return err;
 }
+
+enum vs_err moved_report(struct fs *fs, uint64_t id)
+{
+	char path[KEY_NAME_MAX + 2] = "";
+	struct climb c = {.path = path, .at = sizeof path - 1, .child = id};
+	enum vs_err err = climb(fs, &c);
+
+	if (!err)
+		notify_moved(fs, id, c.child, bytes_text(path + c.at + 1));
+	return err;
+}

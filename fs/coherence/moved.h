@@ -18,5 +18,7 @@
  */
 enum vs_err VS_MUST_USE moved_path(struct fs *fs, uint64_t root, uint64_t id, uint64_t dir,
 				   struct bytes name, char *path, size_t cap);
+/* Directory id has moved unobserved: find its name and tell the mount.  VS_ERR_NOENT. */
+enum vs_err VS_MUST_USE moved_report(struct fs *fs, uint64_t id);
 
 #endif

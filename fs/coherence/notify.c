@@ -166,6 +166,15 @@ void notify_moved(struct fs *fs, uint64_t id, uint64_t dir, struct bytes name)
 	end_call(fs);
 }
 
+bool notify_prune(struct fs *fs, uint64_t dir, struct bytes name)
+{
+	struct vfs_notify to = begin_call(fs);
+	bool begun = to.prune && to.prune(to.arg, dir, name);
+
+	end_call(fs);
+	return begun;
+}
+
 bool notify_size(struct fs *fs, uint64_t id, uint32_t view, uint64_t size, uint8_t last_byte)
 {
 	struct vfs_notify to = begin_call(fs);

@@ -32,6 +32,8 @@ struct vfs_notify {
 	void (*moved)(void *arg, uint64_t id, uint64_t dir, struct bytes name);
 	void *arg;
 	bool (*knows)(void *arg, uint64_t id); /* whether it has that inode; may be NULL */
+	/* As `entry`, but waits only briefly.  False: try again later.  May be NULL. */
+	bool (*prune)(void *arg, uint64_t dir, struct bytes name);
 };
 void vfs_set_notify(struct fs *fs, const struct vfs_notify *n);
 
@@ -58,6 +60,7 @@ bool notify_is_known(struct fs *fs, uint64_t id);
 void notify_view(struct fs *fs, const struct view_update *update);
 void notify_moved(struct fs *fs, uint64_t id, uint64_t dir, struct bytes name);
 /* Call these of vfs_notify now; no claim may be held. */
+bool notify_prune(struct fs *fs, uint64_t dir, struct bytes name);
 bool notify_size(struct fs *fs, uint64_t id, uint32_t view, uint64_t size, uint8_t last_byte);
 bool notify_pages(struct fs *fs, uint64_t id, uint32_t view, uint64_t off, uint64_t len, bool soon);
 

@@ -124,6 +124,7 @@ static enum vs_err VS_MUST_USE hold_missed(struct fs *fs)
 {
 	enum vs_err err = VS_OK;
 
+	reference_resync_begin(fs);
 	for (uint32_t stripe = 0; stripe < INODE_STRIPES && !err; stripe++) {
 		uint64_t *ids;
 		size_t count;
@@ -137,6 +138,16 @@ static enum vs_err VS_MUST_USE hold_missed(struct fs *fs)
 	return err;
 }
 
+/* A temporary file is held too, and may have got its name since. */
+static void prune_if_removed(struct fs *fs, uint64_t id)
+{
+	struct object_raw raw;
+	struct object o;
+
+	if (known_find(reference_table(fs), id) && !object_get(fs->keys, id, &raw, &o) && !o.nlink)
+		reference_prune(fs, id);
+}
+
 void orphan_hold_found(struct fs *fs)
 {
 	if (atomic_exchange(&fs->coherence->missed, false) && hold_missed(fs))
@@ -144,8 +155,10 @@ void orphan_hold_found(struct fs *fs)
 	for (struct orphan *at = take_found(fs->coherence), *next; at; at = next) {
 		struct inode *i;
 
+		if (!worker_is_stopping(&fs->sweeper))
+			prune_if_removed(fs, at->id);
 		if (!worker_is_stopping(&fs->sweeper) && !inode_take(&fs->table, at->file, &i)) {
-			if (orphan_is_needed(fs, i, at->id))
+			if (orphan_is_needed(fs, i, at->id) || reference_exists(fs, at->id))
 				(void)!orphan_hold(fs, i, at->id);
 			restart_replaced(fs, i);
 			inode_give(&fs->table, i);

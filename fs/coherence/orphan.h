@@ -1,5 +1,5 @@
 /*
- * orphan: holding what another node removes or replaces while this one has it open.
+ * orphan: holding what another node removes or replaces while this one uses it.
  *
  * That node holds the object for the grace period (hold.h).  Meanwhile this one sees the
  * transaction arrive, and adds its own hold: a 'U' key, and a count in the record's parent.

@@ -60,8 +60,10 @@ static void add_granted(const struct filling *f, const struct vfs_dirent *d, con
 	struct vfs_attr a;
 
 	if (d->off > 2 && !vfs_lookup_cached(fs, f->dir, d->name, true, &a) && a.id == d->id &&
-	    !fuse_choose_view(f->req, name, &a))
+	    !fuse_choose_view(f->req, name, &a)) {
+		reference_add(fs, f->dir, name, &a);
 		fuse_entry_of(f->req, &a, e);
+	}
 }
 
 static bool add(void *arg, const struct vfs_dirent *d)

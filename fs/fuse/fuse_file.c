@@ -132,6 +132,7 @@ void fuse_op_create(fuse_req_t req, fuse_ino_t parent, const char *name, mode_t 
 		fuse_reply_vs(req, err);
 		return;
 	}
+	reference_add(fuse_fs_of(req), parent, name, &l.attr);
 	fuse_reply_later(fuse_fs_of(req), &l, c.index, PROMISE_NAME);
 }
 

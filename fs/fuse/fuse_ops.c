@@ -7,6 +7,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/statvfs.h>
@@ -61,6 +62,8 @@ static void lookup_live(fuse_req_t req, fuse_ino_t parent, const char *name)
 			   : fuse_choose_view(req, name, &a);
 	if (!err && !self)
 		alias_choose(fuse_fs_of(req), &l, &a);
+	if (!err && !self)
+		reference_add(fuse_fs_of(req), parent, name, &a);
 	if (!err)
 		*fuse_looked_up(req) = fuse_node_of(fuse_glue_of(req), a.id, a.view);
 	if (!err)
@@ -87,16 +90,28 @@ static void op_lookup(fuse_req_t req, fuse_ino_t parent, const char *name)
 
 static void op_forget(fuse_req_t req, fuse_ino_t ino, uint64_t count)
 {
-	(void)count;
+	known_forget(reference_table(fuse_fs_of(req)), ino, count);
 	vfs_forget(fuse_fs_of(req), ino);
 	fuse_reply_none(req);
 }
 
 static void op_forget_multi(fuse_req_t req, size_t count, struct fuse_forget_data *forgets)
 {
-	for (size_t i = 0; i < count; i++)
-		vfs_forget(fuse_fs_of(req), fuse_object_of(req, forgets[i].ino));
+	for (size_t i = 0; i < count; i++) {
+		const uint64_t id = fuse_object_of(req, forgets[i].ino);
+
+		known_forget(reference_table(fuse_fs_of(req)), id, forgets[i].nlookup);
+		vfs_forget(fuse_fs_of(req), id);
+	}
 	fuse_reply_none(req);
+}
+
+static void answer_entry(fuse_req_t req, const struct vfs_call *c, enum vs_err err, uint64_t dir,
+			 const char *name, const struct vfs_attr *a)
+{
+	if (!err)
+		reference_add(fuse_fs_of(req), dir, name, a);
+	fuse_answer_name(req, c, err, LATER_ENTRY, a);
 }
 
 static void op_mknod(fuse_req_t req, fuse_ino_t parent, const char *name, mode_t mode, dev_t rdev)
@@ -105,7 +120,7 @@ static void op_mknod(fuse_req_t req, fuse_ino_t parent, const char *name, mode_t
 	struct vfs_attr a;
 	enum vs_err err = vfs_make(fuse_fs_of(req), &c, parent, bytes_text(name), mode, rdev, &a);
 
-	fuse_answer_name(req, &c, err, LATER_ENTRY, &a);
+	answer_entry(req, &c, err, parent, name, &a);
 }
 
 static void op_mkdir(fuse_req_t req, fuse_ino_t parent, const char *name, mode_t mode)
@@ -120,7 +135,7 @@ static void op_symlink(fuse_req_t req, const char *target, fuse_ino_t parent, co
 	enum vs_err err =
 		vfs_symlink(fuse_fs_of(req), &c, parent, bytes_text(name), bytes_text(target), &a);
 
-	fuse_answer_name(req, &c, err, LATER_ENTRY, &a);
+	answer_entry(req, &c, err, parent, name, &a);
 }
 
 static void op_link(fuse_req_t req, fuse_ino_t ino, fuse_ino_t parent, const char *name)
@@ -135,7 +150,7 @@ static void op_link(fuse_req_t req, fuse_ino_t ino, fuse_ino_t parent, const cha
 	if (!err)
 		err = view_attr(fuse_fs_of(req), VIEW_LOOKUP, &a);
 
-	fuse_answer_name(req, &c, err, LATER_ENTRY, &a);
+	answer_entry(req, &c, err, parent, name, &a);
 }
 
 /*
@@ -153,8 +168,11 @@ static void answer_removal(fuse_req_t req, const struct vfs_call *c, enum vs_err
 static void op_unlink(fuse_req_t req, fuse_ino_t parent, const char *name)
 {
 	struct vfs_call c = fuse_call_of(req);
+	enum vs_err err = vfs_unlink(fuse_fs_of(req), &c, parent, bytes_text(name));
 
-	answer_removal(req, &c, vfs_unlink(fuse_fs_of(req), &c, parent, bytes_text(name)), false);
+	if (!err)
+		known_unlink(reference_table(fuse_fs_of(req)), parent, bytes_text(name));
+	answer_removal(req, &c, err, false);
 }
 
 static void op_rmdir(fuse_req_t req, fuse_ino_t parent, const char *name)
@@ -177,6 +195,9 @@ static void op_rename(fuse_req_t req, fuse_ino_t parent, const char *name, fuse_
 				  : vfs_rename(fuse_fs_of(req), &c, parent, bytes_text(name),
 					       new_dir, bytes_text(new_name), flags);
 
+	if (!err)
+		known_rename(reference_table(fuse_fs_of(req)), parent, bytes_text(name), new_dir,
+			     bytes_text(new_name), flags & RENAME_EXCHANGE);
 	answer_removal(req, &c, err, c.view || new_dir != new_parent);
 }
 

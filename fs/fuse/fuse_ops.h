@@ -14,6 +14,7 @@
 
 #define FUSE_USE_VERSION 312
 #include "fs/coherence/cache.h"
+#include "fs/coherence/reference.h"
 #include "fs/coherence/view.h"
 #include "fs/fs.h"
 #include "fs/fuse/rawreq.h"

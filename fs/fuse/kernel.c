@@ -157,6 +157,33 @@ static bool drop_pages(void *arg, uint64_t id, uint32_t view, uint64_t off, uint
 	return allowed;
 }
 
+struct name_errand {
+	struct fuse_glue *glue;
+	struct known_name name;
+};
+
+static bool drop_name(const void *arg)
+{
+	const struct name_errand *e = arg;
+
+	drop_entry(e->glue, e->name.dir, bytes_of(e->name.text, e->name.len));
+	atomic_fetch_sub(&e->glue->drop_threads, 1);
+	return true;
+}
+
+/* It needs the directory's lock, which a request may hold for long.  Only one waits at a time. */
+static bool prune(void *arg, uint64_t dir, struct bytes name)
+{
+	struct name_errand e = {arg, {.dir = dir, .len = name.len}};
+
+	memcpy(e.name.text, name.p, name.len);
+	if (!atomic_fetch_add(&e.glue->drop_threads, 1) &&
+	    errand_run(drop_name, &e, sizeof e, SOON_MS) != ERRAND_NOT_RUN)
+		return true;
+	atomic_fetch_sub(&e.glue->drop_threads, 1);
+	return false;
+}
+
 static void follow(void *arg, uint64_t id, uint64_t dir, struct bytes name)
 {
 	const struct fuse_glue *g = arg;
@@ -173,6 +200,7 @@ void kernel_attach(struct fuse_glue *g)
 						   .size = raise_size,
 						   .pages = drop_pages,
 						   .moved = follow,
+						   .prune = prune,
 						   .knows = drop_attributes,
 						   .arg = g});
 	cache_set_kernel(g->fs, &(struct grant_kernel){drop_attributes, has_returned, g});

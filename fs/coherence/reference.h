@@ -1,0 +1,41 @@
+/*
+ * reference: objects that the kernel uses without a handle: bind mounts and working directories.
+ *
+ * The kernel does not tell these from names that it only caches.  So when a file is removed, its
+ * cached names are dropped, and it is held (orphan.h) if the kernel still has it then.
+ *
+ * After changes went unobserved, the objects that were looked up last are compared with the
+ * replica.  Reading them also makes a client's new member report their later changes.
+ *
+ * Thread rule: thread-safe; the resynchronization runs in the sweeper.
+ */
+#ifndef VS_FS_REFERENCE_H
+#define VS_FS_REFERENCE_H
+
+#include "fs/record/types.h"
+#include "fs/state/known.h"
+
+#define REFERENCE_BYTES (8u << 20)
+#define REFERENCE_RESYNC 2048u /* files, and directories; within what an idle client may watch */
+
+struct references {
+	struct known *known; /* NULL without other mounts */
+	uint32_t done, count;
+	uint64_t to_compare[2 * REFERENCE_RESYNC];
+};
+
+/* For the mount, which reports what the kernel forgets, unlinks and renames. */
+struct known *reference_table(struct fs *fs);
+/* Call before answering the kernel with this entry. */
+void reference_add(struct fs *fs, uint64_t dir, const char *name, const struct vfs_attr *a);
+
+/* Have the kernel drop the names of a file that has lost its last one.  No claim may be held. */
+void reference_prune(struct fs *fs, uint64_t id);
+/* Whether the kernel has the file.  Does not block. */
+bool reference_exists(struct fs *fs, uint64_t id);
+
+void reference_resync_begin(struct fs *fs);
+/* Compare a few objects, and call `removed` for files without a name.  True: call again soon. */
+bool reference_resync(struct fs *fs, void (*removed)(struct fs *fs, uint64_t id, uint64_t file));
+
+#endif
