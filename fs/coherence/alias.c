@@ -46,7 +46,7 @@ void alias_choose(struct fs *fs, const struct alias_lookup *l, struct vfs_attr *
 		notify_moved(fs, a->id, l->dir, l->name);
 }
 
-void alias_note_use(struct fs *fs, uint64_t id, uint32_t view)
+bool alias_note_use(struct fs *fs, uint64_t id, uint32_t view)
 {
 	struct coherence *co = fs->coherence;
 	struct found *f;
@@ -54,15 +54,17 @@ void alias_note_use(struct fs *fs, uint64_t id, uint32_t view)
 	bool ends;
 
 	if (view < ALIAS_VIEW)
-		return;
+		return false;
 	mutex_lock(&co->mutex);
 	f = slot_of(co, id);
 	ends = f->id == id && view == alias_of(f);
 	f->moved &= !ends;
+	f->names += ends;
 	name = f->name;
 	mutex_unlock(&co->mutex);
 	if (ends && co->grants)
 		grants_renamed(co->grants, id, name);
+	return ends;
 }
 
 void moved_followed(struct fs *fs, uint64_t id, uint64_t dir, struct bytes name)
@@ -78,6 +80,8 @@ void moved_followed(struct fs *fs, uint64_t id, uint64_t dir, struct bytes name)
 	mutex_lock(&co->mutex);
 	f = slot_of(co, id);
 	if (f->id == id)
-		*f = (struct found){.id = id, .name = hash, .names = (uint8_t)(f->names + 1)};
+		*f = (struct found){.id = id,
+				    .name = hash,
+				    .names = (uint8_t)(f->names + (f->name != hash))};
 	mutex_unlock(&co->mutex);
 }

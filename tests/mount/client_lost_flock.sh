@@ -47,6 +47,6 @@ kill $!
 wait $!
 vs_wait 60 client_is a sessions_lost $((losses + 1)) || fail "the client does not return"
 vs_expect 1 'Input/output error' cat "$T/m1/job.lock"
-vs_expect 0 'abandoned  */job.lock' cl_admin 1 status
+vs_expect 0 'abandoned    /job.lock' cl_admin 1 status
 client_stop a
 vs_wait 60 test ! -e "$T/m1/job.lock" || fail "the lock file outlasts its mount"

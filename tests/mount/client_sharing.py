@@ -157,6 +157,16 @@ def a_mapping_under_a_lock_has_the_present_size(a, b):
     assert get(b) == bytes([1]) * 100
 
 
+def a_renamed_directory_can_be_entered(a, b):
+    os.mkdir(f"{a}0")
+    for n in range(1, 6):
+        os.stat(f"{a}{n - 1}")
+        os.rename(f"{b}{n - 1}", f"{b}{n}")
+        os.chdir(f"{a}{n}")
+        os.stat(f"{a}{n}")
+        assert os.getcwd() == f"{a}{n}"
+
+
 def a_deadlock_is_refused(a, _):
     locked = mmap.mmap(-1, 2)
 
@@ -194,6 +204,6 @@ CASES = [mapped_stores_outlast_the_member] if sys.argv[3:] else [
     read_ahead_excludes_no_writer, a_reader_that_calls_fstat_finishes_its_version,
     a_reader_that_starts_again_gets_the_new_version, each_job_is_claimed_once, a_deadlock_is_refused,
     a_removed_file_is_still_shared, an_idle_reader_does_not_hold_back_a_writer,
-    a_mapping_under_a_lock_has_the_present_size]
+    a_mapping_under_a_lock_has_the_present_size, a_renamed_directory_can_be_entered]
 failed = [case.__name__ for case in CASES if join(spawn(case, f"{A}/{case.__name__}", f"{B}/{case.__name__}"))]
 sys.exit(", ".join(failed) or 0)
