@@ -21,9 +21,11 @@ def outcome(action):
 
 
 def append_and_close(fd):
-    os.write(fd, b"second\n")
-    os.fsync(fd)
-    os.close(fd)
+    try:
+        os.write(fd, b"second\n")
+        os.fsync(fd)
+    finally:
+        os.close(fd)
 
 
 def read(fd):

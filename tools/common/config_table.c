@@ -247,7 +247,8 @@ static const struct config_term client[] = {
 	{"timeout=",
 	 "How long the mount command and each later call wait for a member with a majority."},
 	{"cache= dirty=", "The client's memory for metadata and for written data."},
-	{"durability= commit= recovered= old-versions= max_read= no_allow_other",
+	{"durability= commit= recovered= old-versions= lost-lock= readers= max_read= "
+	 "no_allow_other",
 	 "As on a member, for this mount."},
 	{"lease= attr_timeout= entry_timeout= negative_timeout=",
 	 "As on a member. A member with `lease=0` gives its clients no lease."},
