@@ -12,7 +12,7 @@
 
 #include "tools/gateway/change.h"
 #include "tools/gateway/credential.h"
-#include "tools/gateway/request.h"
+#include "tools/gateway/wire/request.h"
 #include "tools/gateway/sum.h"
 #include "tools/gateway/upload.h"
 

@@ -6,7 +6,7 @@
 #ifndef VS_TOOLS_DOCUMENT_H
 #define VS_TOOLS_DOCUMENT_H
 
-#include "tools/gateway/fault.h"
+#include "tools/gateway/wire/fault.h"
 #include "tools/gateway/sum.h"
 
 #define DOCUMENT_MAX (2u << 20) /* bytes */

@@ -10,8 +10,8 @@
 #ifndef VS_TOOLS_PAYLOAD_H
 #define VS_TOOLS_PAYLOAD_H
 
-#include "tools/gateway/auth.h"
-#include "tools/gateway/chunked.h"
+#include "tools/gateway/wire/auth.h"
+#include "tools/gateway/wire/chunked.h"
 #include "tools/gateway/sum.h"
 
 struct payload_rules {

@@ -7,7 +7,7 @@
 #define VS_TOOLS_SUM_H
 
 #include "tools/gateway/meta.h"
-#include "tools/gateway/text.h"
+#include "tools/gateway/wire/text.h"
 
 #include <openssl/evp.h>
 

@@ -1,6 +1,6 @@
-#include "tools/gateway/chunked.h"
+#include "tools/gateway/wire/chunked.h"
 
-#include "tools/gateway/text.h"
+#include "tools/gateway/wire/text.h"
 
 #define EXTENSION ";chunk-signature="
 #define DIGITS_MAX 15u

@@ -1,6 +1,6 @@
-#include "tools/gateway/auth.h"
+#include "tools/gateway/wire/auth.h"
 
-#include "tools/gateway/text.h"
+#include "tools/gateway/wire/text.h"
 
 #include <openssl/crypto.h>
 #include <stdlib.h>

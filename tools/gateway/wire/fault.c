@@ -1,4 +1,4 @@
-#include "tools/gateway/fault.h"
+#include "tools/gateway/wire/fault.h"
 
 const struct fault_text *fault_text(enum fault f)
 {

@@ -1,6 +1,6 @@
-#include "tools/gateway/request.h"
+#include "tools/gateway/wire/request.h"
 
-#include "tools/gateway/text.h"
+#include "tools/gateway/wire/text.h"
 
 #include <ctype.h>
 #include <strings.h>

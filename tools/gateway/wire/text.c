@@ -1,4 +1,4 @@
-#include "tools/gateway/text.h"
+#include "tools/gateway/wire/text.h"
 
 #include "tools/common/words.h"
 #include "tools/s3/sigv4.h"

@@ -6,7 +6,7 @@
 #ifndef VS_TOOLS_REQUEST_H
 #define VS_TOOLS_REQUEST_H
 
-#include "tools/gateway/fault.h"
+#include "tools/gateway/wire/fault.h"
 #include "tools/s3/sigv4.h"
 
 #define REQUEST_HEAD_MAX 16384u /* bytes of the URI and the headers */

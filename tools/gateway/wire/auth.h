@@ -8,7 +8,7 @@
 #ifndef VS_TOOLS_AUTH_H
 #define VS_TOOLS_AUTH_H
 
-#include "tools/gateway/request.h"
+#include "tools/gateway/wire/request.h"
 
 #define AUTH_SKEW_S 900
 #define AUTH_EXPIRES_MAX_S 604800u
