@@ -89,7 +89,7 @@ COOP_CALLS := $(addprefix pthread_,create join self mutex_init mutex_destroy mut
 LOW := $(B)/libconsensus.a $(B)/libengine.a $(B)/libbase.a
 TEST := $(B)/libsim.a $(B)/libtest.a
 
-ALL_SRC := $(wildcard engine/store/*/*.[ch] consensus/*.[ch] fs/*.[ch] \
+ALL_SRC := $(wildcard engine/store/*/*.[ch] tools/gateway/*/*.[ch] consensus/*.[ch] fs/*.[ch] \
 	$(addsuffix /*/*.[ch],engine consensus fs tools tests))
 
 # --- building

@@ -31,4 +31,8 @@ struct object_path {
 enum vs_err VS_MUST_USE object_api_find(struct keyspace *ks, struct bytes path,
 					struct object_path *out);
 
+/* object_read for a range within one extent.  VS_ERR_NOENT: its chunk is gone. */
+enum vs_err VS_MUST_USE object_read_extent(struct keyspace *ks, const struct object_extent *e,
+					   uint64_t off, uint8_t *buf, size_t len);
+
 #endif

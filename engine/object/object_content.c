@@ -4,6 +4,7 @@
 #include "engine/object/object.h"
 
 #include "engine/base/assert.h"
+#include "engine/object/object_api.h"
 
 #include <stdlib.h>
 
@@ -101,7 +102,7 @@ static enum vs_err find_extents(struct keyspace *ks, uint64_t content, uint64_t 
 
 /* --- reading --- */
 
-static enum vs_err read_extent(struct keyspace *ks, const struct object_extent *e, uint64_t off,
+enum vs_err object_read_extent(struct keyspace *ks, const struct object_extent *e, uint64_t off,
 			       uint8_t *buf, size_t len)
 {
 	const uint32_t skip = e->skip + (uint32_t)(off - e->start), lead = skip % CHECKSUM_BLOCK;
@@ -139,7 +140,7 @@ enum vs_err object_read(struct keyspace *ks, uint64_t content, uint64_t off, voi
 
 			memset(to, 0, (size_t)(from - off));
 			to += from - off;
-			err = read_extent(ks, e, from, to, (size_t)(until - from));
+			err = object_read_extent(ks, e, from, to, (size_t)(until - from));
 			/* the chunk went between the two look-ups: the content changed */
 			if (err == VS_ERR_NOENT)
 				err = VS_ERR_STALE;

@@ -46,7 +46,7 @@ static enum vs_err VS_MUST_USE txn_drop_privileges(struct update *u, uint32_t fo
 		return err ? err : VS_ERR_PERM;
 	caps = xattr_has_caps(u->fs, id, &o);
 	*killed = u->call->kill_priv && kill_mode(u->call, &o);
-	err = xattr_txn_drop(u->fs, &u->txn, id, &o, VFS_XATTR_DIGEST);
+	err = xattr_txn_drop_description(u->fs, &u->txn, u->inode, &o);
 	if (err || (!*killed && !caps && txn_is_empty(&u->txn)))
 		return err;
 	if (caps)

@@ -159,6 +159,63 @@ enum vs_err vfs_remove_if(struct fs *fs, struct vfs_call *c, uint64_t dir, struc
 	return err;
 }
 
+/* Add the removal of a name to t.  False: it is refused, or does not fit. */
+static bool txn_one_of_many(struct fs *fs, struct txn *t, const struct vfs_removal *what,
+			    struct inode *i, struct object *o)
+{
+	struct removal r = {.u.inode = i, .dir = what->dir, .name = what->name};
+	bool fits;
+
+	if (record_lookup(fs, r.dir, r.name, &r.e) || r.e.object != i->id ||
+	    record_get(fs, i->id, &r.raw, &r.o) || S_ISDIR(r.o.mode) != what->is_dir ||
+	    dir_check_condition(fs, what->condition, i, &r.o))
+		return false;
+	txn_init(&r.u.txn);
+	fits = !(what->is_dir ? txn_rmdir : txn_unlink)(fs, &r.u.txn, &r) && !r.u.txn.bad &&
+	       t->changes + r.u.txn.changes <= keyspace_changes_max(fs->keys) / 2;
+	if (fits)
+		txn_append(t, &r.u.txn, NULL);
+	txn_fini(&r.u.txn);
+	*o = r.o;
+	o->tail = bytes_of(NULL, 0);
+	return fits;
+}
+
+enum vs_err vfs_remove_many(struct fs *fs, struct vfs_call *c, struct vfs_removal *const *names,
+			    uint32_t count)
+{
+	struct inode *inodes[VFS_REMOVALS_MAX] = {NULL};
+	struct object records[VFS_REMOVALS_MAX] = {{0}};
+	struct update u;
+	enum vs_err err;
+
+	vs_assert(count <= VFS_REMOVALS_MAX);
+	for (uint32_t n = 0; n < count; n++)
+		if ((n && names[n]->id == names[n - 1]->id) ||
+		    inode_take(&fs->table, names[n]->id, &inodes[n]))
+			inodes[n] = NULL;
+	update_begin(&u, fs, c, NULL);
+	do {
+		err = VS_OK;
+		for (uint32_t n = 0; n < count; n++)
+			names[n]->done =
+				inodes[n] && !u.rounds &&
+				txn_one_of_many(fs, &u.txn, names[n], inodes[n], &records[n]);
+		u.txn.use_reserve = true;
+	} while (update_again(&u, &err));
+	for (uint32_t n = 0; n < count; n++) {
+		names[n]->done &= !err;
+		if (!inodes[n])
+			continue;
+		if (names[n]->done && names[n]->is_dir)
+			dir_removed(fs, inodes[n], &records[n]);
+		else if (names[n]->done)
+			dir_name_dropped(fs, inodes[n], &records[n], false);
+		inode_give(&fs->table, inodes[n]);
+	}
+	return err == VS_ERR_TOOBIG || err == VS_ERR_NOSPC ? VS_OK : err;
+}
+
 enum vs_err vfs_unlink(struct fs *fs, struct vfs_call *c, uint64_t dir, struct bytes name)
 {
 	return vfs_remove_if(fs, c, dir, name, false, (struct vfs_condition){0}, &(uint64_t){0});

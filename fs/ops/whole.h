@@ -14,6 +14,9 @@
 
 /* This attribute describes a file's content, so the first change of the content removes it. */
 #define VFS_XATTR_DIGEST "trusted.veristore.digest"
+/* So do those that begin with these: clients keep times and checksums in user metadata. */
+#define VFS_XATTR_METADATA "user.s3.x-amz-meta-"
+#define VFS_XATTR_STAMP "user.s3-stamp"
 /* This marks a directory as disposable, until its owner, mode or xattrs are set. */
 #define VFS_XATTR_MADE "trusted.veristore.made"
 
@@ -44,7 +47,7 @@ enum vs_err VS_MUST_USE vfs_access(struct fs *fs, const struct vfs_call *c,
 enum vs_err VS_MUST_USE vfs_access_name(struct fs *fs, const struct vfs_call *c,
 					const struct vfs_attr *dir, const struct vfs_attr *entry);
 
-/* --- changing (place.c, remove.c) --- */
+/* --- changing (place.c, remove.c, splice.c) --- */
 
 /* What has a name that is about to change. */
 struct vfs_target {
@@ -109,8 +112,32 @@ enum vs_err VS_MUST_USE vfs_place(struct fs *fs, struct vfs_call *c, struct vfs_
 enum vs_err VS_MUST_USE vfs_remove_if(struct fs *fs, struct vfs_call *c, uint64_t dir,
 				      struct bytes name, bool is_dir,
 				      struct vfs_condition condition, uint64_t *removed);
+
+#define VFS_REMOVALS_MAX 64u
+
+struct vfs_removal {
+	uint64_t dir;
+	struct bytes name;
+	bool is_dir;
+	struct vfs_condition condition;
+	uint64_t id; /* what had the name at the caller's lookup */
+	bool done;   /* out */
+};
+/*
+ * Remove names in one transaction.  Their ids ascend.  Those that are refused, have changed or do
+ * not fit are not done, which is no error; vfs_remove_if decides about them.
+ */
+enum vs_err VS_MUST_USE vfs_remove_many(struct fs *fs, struct vfs_call *c,
+					struct vfs_removal *const *names, uint32_t count);
 /* After vfs_changed: let go of what lost its name (0: nothing), unless the kernel has it (V9). */
 void vfs_let_go(struct fs *fs, uint64_t id);
+
+/*
+ * Append a committed range of file `from` to a file of vfs_tmpfile by sharing its chunks, at any
+ * alignment.  *done may be less than len.  VS_ERR_NOTSUP: use vfs_copy.
+ */
+enum vs_err VS_MUST_USE vfs_splice(struct fs *fs, struct vfs_call *c, uint64_t from, uint64_t off,
+				   uint64_t len, struct vfs_handle *to, uint64_t *done);
 
 /* Create the directory OBJECT_HIDDEN_ROOT unless it exists. */
 enum vs_err VS_MUST_USE vfs_make_hidden_root(struct fs *fs, struct vfs_call *c);

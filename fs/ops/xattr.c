@@ -226,6 +226,45 @@ enum vs_err xattr_txn_drop(struct fs *fs, struct txn *t, uint64_t id, const stru
 	return object_txn_xattr(fs->keys, t, id, name, bytes_of(NULL, 0));
 }
 
+struct dropping {
+	struct keyspace *keys;
+	struct txn *txn;
+	uint64_t id;
+};
+
+/* What does not fit the transaction stays, and so does the stamp, which then outdates it. */
+static enum vs_err drop_one(void *arg, struct bytes key, struct bytes value)
+{
+	const struct dropping *d = arg;
+
+	(void)value;
+	if (d->txn->changes >= keyspace_changes_max(d->keys) / 2)
+		return VS_ERR_TOOBIG;
+	d->txn->use_reserve = true;
+	return object_txn_xattr(d->keys, d->txn, d->id, key_name(key), bytes_of(NULL, 0));
+}
+
+enum vs_err xattr_txn_drop_description(struct fs *fs, struct txn *t, const struct inode *i,
+				       const struct object *o)
+{
+	const struct draft *d = inode_draft(i);
+	const uint32_t changes = t->changes;
+	struct key prefix;
+	enum vs_err err = xattr_txn_drop(fs, t, i->id, o, VFS_XATTR_DIGEST);
+
+	if (err || !(o->flags & OBJECT_HAS_XATTR))
+		return err;
+	/* A program such as tar sets the attributes of a content before it writes that. */
+	if (t->changes == changes && (!o->size || o->session || (d && d->changed)))
+		return VS_OK;
+	key_u64_name(&prefix, KEY_XATTR, i->id, bytes_text(VFS_XATTR_METADATA));
+	err = keyspace_walk(fs->keys, &prefix, &prefix, drop_one,
+			    &(struct dropping){fs->keys, t, i->id});
+	if (err)
+		return err == VS_ERR_TOOBIG ? VS_OK : err;
+	return xattr_txn_drop(fs, t, i->id, o, VFS_XATTR_STAMP);
+}
+
 /* --- changing */
 
 static enum vs_err VS_MUST_USE check_place(struct vfs_call *c, struct bytes name,

@@ -4,6 +4,7 @@ import errno
 import http.client
 import json
 import os
+import shutil
 import signal
 import socket
 import subprocess
@@ -87,12 +88,71 @@ def files():
     for key in "a/b", "a-b", "empty/", "k", "kept/x", "odd<&\x01\udcff", "missing":
         s3("DELETE", "/files/" + key).expect(204)
     assert os.listdir("files") == ["kept"]
-    s3("DELETE", "/files").expect(409, "BucketNotEmpty")
     s3("PUT", "/files/kept/left/over").expect(200)
+    s3("DELETE", "/files").expect(409, "BucketNotEmpty")
     os.rename("files/kept/left", "files/left")
     os.unlink("files/left/over")
     os.rmdir("files/kept")
     s3("DELETE", "/files").expect(204)
+
+
+def metadata():
+    """What describes or validates a content ends with it, however it changes."""
+    def keeping_time(path):
+        before = os.stat(path)
+        write(path, b"x", "r+b")
+        os.utime(path, ns=(before.st_atime_ns, before.st_mtime_ns))
+
+    def like_an_editor(path):
+        write(path + "~", b"edited")
+        for name in os.listxattr(path):
+            if name.startswith("user."):
+                os.setxattr(path + "~", name, os.getxattr(path, name))
+        os.rename(path + "~", path)
+
+    s3("PUT", "/meta").expect(200)
+    write("meta/large", bytes(2 * MIB))
+    given = {"x-amz-meta-mtime": "17", "content-type": "text/plain"}
+    copy = {"x-amz-copy-source": "/meta/large", "x-amz-metadata-directive": "REPLACE"}
+    for change in (lambda p: write(p, b"new"), lambda p: write(p, b"more", "ab"), lambda p: os.truncate(p, 1),
+                   keeping_time, like_an_editor):
+        for body, headers in (b"old", given), (b"", given), (b"", {**given, **copy}):
+            s3("PUT", "/meta/k", body, headers=headers).expect(200)
+            os.chmod("meta/k", 0o640)
+            assert s3("HEAD", "/meta/k").headers["x-amz-meta-mtime"] == "17"
+            change("meta/k")
+            s3("PUT", "/meta/copy", headers={"x-amz-copy-source": "/meta/k"}).expect(200)
+            for path in "/meta/k", "/meta/copy":
+                found = s3("HEAD", path).expect(200).headers
+                assert "x-amz-meta-mtime" not in found and found["content-type"] == "text/plain"
+    os.utime("meta/large", (1, 1))
+    s3("GET", "/meta/large", headers={"if-modified-since": "Sat, 01 Jan 2000 00:00:00 GMT"}).expect(200)
+
+
+def prefixes():
+    """Directories without objects are not listed, and give way only to a request that succeeds."""
+    def listed():
+        return s3("GET", "/ghosts", query={"delimiter": "/"}).expect(200).all("Prefix")[1:]
+
+    for path in "a/empty", "a/z", "b/c/d":
+        os.makedirs("ghosts/" + path)
+    write("ghosts/a/z/k", b"")
+    assert listed() == ["a/"]
+    s3("PUT", "/ghosts/a").expect(409)
+    s3("PUT", "/ghosts/b", b"x", payload="0" * 64).expect(400)
+    s3("DELETE", "/ghosts").expect(409)
+    assert os.path.isdir("ghosts/a/empty") and os.path.isdir("ghosts/b/c/d")
+    s3("PUT", "/ghosts/b").expect(200)
+    deep = "ghosts/a/" + ("x" * 250 + "/") * 5
+    os.makedirs(deep)
+    write(deep + "k", b"")
+    s3("GET", "/ghosts").expect(400, "KeyTooLongError")
+    os.unlink(deep + "k")
+    shutil.rmtree("ghosts/a/" + "x" * 250)
+    for key in "a/z/k", "b":
+        s3("DELETE", "/ghosts/" + key).expect(204)
+    assert listed() == []
+    s3("DELETE", "/ghosts").expect(204)
 
 
 def markers():
@@ -266,7 +326,8 @@ def permissions():
     s3("PUT", "/modes/private/k", b"data").expect(200)
     os.chmod("modes/private", 0o700)
     user("GET", "/modes/k").expect(200)
-    assert user.keys("/modes") == ["k"]
+    assert b"private/" in user("GET", "/modes").expect(403, "AccessDenied").body
+    assert user("GET", "/modes", query={"delimiter": "/"}).expect(200).all("Prefix") == ["", "private/"]
     for method, path in (("PUT", "/modes/new"), ("DELETE", "/modes/k"), ("PUT", "/theirs"),
                          ("GET", "/modes/private/k"), ("GET", "/modes/private/missing"),
                          ("DELETE", "/modes")):

@@ -163,6 +163,109 @@ static void a_reader_gets_one_version(void **state)
 	world_free(&s.w);
 }
 
+static void a_pin_writes_only_after_a_change(void **state)
+{
+	static uint8_t buf[BIG];
+	struct source source;
+	struct vfs_handle *h;
+	struct site s;
+	uint64_t before;
+
+	(void)state;
+	site_new(&s, 5);
+	OK(put_if(&s, "k", BIG, NULL));
+	before = replica_last_index(s.w.replica);
+	OK(source_open(&s.a, s.bucket, nm("k"), &source));
+	OK(source_pin(&source, s.bucket, 0, BIG));
+	OK(source_read(&source, 0, buf, BIG));
+	assert_int_equal(replica_last_index(s.w.replica), before);
+	OK(vfs_open(s.w.fs, &s.w.c, source.version.attr.id, VFS_OPEN_WRITE | VFS_OPEN_TRUNC, &h));
+	vfs_release(s.w.fs, h);
+	OK(source_read(&source, 0, buf, 1));
+	for (uint32_t n = 0; n < 20; n++) { /* the space of the deleted chunks is reused */
+		OK(put_if(&s, "other", BIG, NULL));
+		OK(store_checkpoint(s.w.store, NULL));
+	}
+	memset(buf, 0, BIG);
+	OK(source_read(&source, 0, buf, BIG));
+	assert_memory_equal(buf, data, BIG);
+	source_close(&source);
+	world_free(&s.w);
+}
+
+static void unaligned_ranges_share_their_chunks(void **state)
+{
+	static uint8_t buf[3 * BIG], wanted[3 * BIG];
+	struct object_extent first, shared;
+	struct source source;
+	struct vfs_handle *h;
+	struct version v;
+	struct sink sink;
+	struct site s;
+	size_t got;
+
+	(void)state;
+	site_new(&s, 6);
+	OK(put_if(&s, "part", BIG, NULL));
+	OK(source_open(&s.a, s.bucket, nm("part"), &source));
+	sink_init(&sink, &s.a, s.bucket);
+	for (size_t off = 0; off < 3; off++) {
+		memcpy(wanted + sink.size, data + off, BIG - off);
+		OK(sink_copy(&sink, &source, off, BIG - off));
+	}
+	memcpy(wanted + sink.size, data, 3);
+	OK(sink_copy(&sink, &source, 0, 3));
+	OK(change_put(&s.a, &(struct change){.bucket = s.bucket, .key = nm("k")}, &sink, &v));
+	sink_fini(&sink);
+	source_close(&source);
+	OK(object_extents(s.w.fs->keys, source.version.attr.content, 0, 1, &first, 1,
+			  &(uint32_t){0}, &(bool){false}));
+	OK(object_extents(s.w.fs->keys, v.attr.content, BIG, BIG + 1, &shared, 1, &(uint32_t){0},
+			  &(bool){false}));
+	assert_int_equal(shared.index, first.index);
+	OK(change_delete(&s.a, &(struct change){.bucket = s.bucket, .key = nm("part")}));
+	/* It is an ordinary file. */
+	OK(vfs_open(s.w.fs, &s.w.c, v.attr.id, VFS_OPEN_WRITE, &h));
+	for (size_t off = BIG - 10; off < sizeof wanted - 5000; off += CHUNK / 2) {
+		memcpy(wanted + off, data, 5000);
+		OK(vfs_write(s.w.fs, &s.w.c, h, off, data, 5000, false));
+		OK(vfs_flush(s.w.fs, &s.w.c, h));
+		OK(vfs_read(s.w.fs, h, 0, buf, sizeof buf, &got));
+		assert_int_equal(got, sizeof buf);
+		assert_memory_equal(buf, wanted, got);
+	}
+	vfs_release(s.w.fs, h);
+	world_free(&s.w);
+}
+
+static void many_keys_go_in_few_transactions(void **state)
+{
+	static struct change changes[KEYS_MAX];
+	static char keys[KEYS_MAX][32];
+	enum vs_err outcomes[KEYS_MAX];
+	struct site s;
+	uint64_t before;
+
+	(void)state;
+	site_new(&s, 7);
+	for (uint32_t n = 0; n < KEYS_MAX; n++) {
+		snprintf(keys[n], sizeof *keys, n % 2 ? "job%u/out/k" : "job%u/", n / 2);
+		changes[n] = (struct change){.bucket = s.bucket, .key = nm(keys[n])};
+		OK(put_if(&s, keys[n], 1, NULL));
+	}
+	changes[1].if_match = "other";
+	changes[3] = changes[5];
+	before = replica_last_index(s.w.replica);
+	OK(change_delete_many(&s.a, changes, KEYS_MAX, outcomes));
+	assert_in_range(replica_last_index(s.w.replica) - before, 1, KEYS_MAX / 2);
+	for (uint32_t n = 0; n < KEYS_MAX; n++) {
+		assert_int_equal(outcomes[n], n == 1 ? VS_ERR_EXIST : VS_OK);
+		assert_int_equal(size_of(&s, keys[n]), n == 1 || n == 3 ? 1 : -1);
+	}
+	assert_int_equal(entries_of(&s), 2);
+	world_free(&s.w);
+}
+
 /* --- listings --- */
 
 struct names {
@@ -290,7 +393,7 @@ static uint64_t cost_of_page(struct site *s, const char *prefix, const char *aft
 	struct counter c = {.below = s->w.fs->keys};
 	struct keyspace counting = {&ops, &c};
 	const struct listing_query q = {s->bucket, nm(prefix), nm("/"), nm(after),
-					99,        take_name,  &got};
+					99,        take_name,  &got,    NULL};
 	bool more;
 
 	got.count = 0;
@@ -395,6 +498,9 @@ int main(void)
 		cmocka_unit_test(a_put_is_one_transaction),
 		cmocka_unit_test(a_put_survives_power_loss_or_leaves_nothing),
 		cmocka_unit_test(a_reader_gets_one_version),
+		cmocka_unit_test(a_pin_writes_only_after_a_change),
+		cmocka_unit_test(unaligned_ranges_share_their_chunks),
+		cmocka_unit_test(many_keys_go_in_few_transactions),
 		cmocka_unit_test(lists_as_s3_does),
 		cmocka_unit_test(a_page_costs_the_same_among_a_million),
 		cmocka_unit_test(crcs_are_right_and_combine),

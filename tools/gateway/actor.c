@@ -2,6 +2,7 @@
 
 #include "fs/coherence/notify.h"
 
+#include <stdlib.h>
 #include <unistd.h>
 
 #define POLL_MS 10u
@@ -90,6 +91,45 @@ enum vs_err actor_remove(struct actor *a, uint64_t dir, struct bytes name, bool 
 	if (!err)
 		vfs_let_go(a->fs, removed);
 	return err;
+}
+
+static int by_id(const void *a, const void *b)
+{
+	const struct vfs_removal *const *x = a, *const *y = b;
+
+	return ((*x)->id > (*y)->id) - ((*x)->id < (*y)->id);
+}
+
+enum vs_err actor_remove_many(struct actor *a, struct vfs_removal **names, uint32_t count)
+{
+	enum vs_err err = VS_OK;
+
+	qsort(names, count, sizeof(struct vfs_removal *), by_id);
+	for (uint32_t passed; count && !err; names += passed, count -= passed) {
+		const uint32_t batch = count < VFS_REMOVALS_MAX ? count : VFS_REMOVALS_MAX;
+
+		passed = batch;
+		err = vfs_remove_many(a->fs, &a->call, names, batch);
+		for (uint32_t n = 0; n < batch && !err; n++) {
+			if (!names[n]->done)
+				continue;
+			passed = n + 1; /* the rest may not have fitted */
+			err = tell_kernel(a, names[n]->dir, names[n]->name, names[n]->id);
+			if (!err)
+				vfs_let_go(a->fs, names[n]->id);
+		}
+	}
+	return err;
+}
+
+enum vs_err actor_set_xattr(struct actor *a, uint64_t id, const char *name, struct bytes value)
+{
+	enum vs_err err = value.len ? vfs_setxattr(a->fs, &a->call, id, bytes_text(name), value, 0)
+				    : vfs_removexattr(a->fs, &a->call, id, bytes_text(name));
+
+	if (err)
+		return err == VS_ERR_NODATA ? VS_OK : err;
+	return tell_kernel(a, id, bytes_text("."), 0); /* no name has changed */
 }
 
 enum vs_err actor_sync(struct actor *a)

@@ -129,22 +129,28 @@ static const char *condition(const struct api_call *c, const char *prefix, const
 	return request_header(&c->request, header);
 }
 
+/* A rename can bring an older object to the key, so a later time must cover the ctime too. */
+static bool is_unmodified(const struct version *v, int64_t since_s)
+{
+	return since_s == v->modified_ns / 1000000000 ||
+	       since_s >= (S_ISDIR(v->attr.mode) ? v->modified_ns : v->attr.ctime_ns) / 1000000000;
+}
+
 /* A time that cannot be parsed is no condition. */
 enum api_verdict api_preconditions(const struct api_call *c, const char *prefix,
 				   const struct version *v)
 {
-	const int64_t modified_s = v->attr.mtime_ns / 1000000000;
 	const char *etags = condition(c, prefix, "match");
 	const char *since = condition(c, prefix, "unmodified-since");
 	int64_t since_s;
 
 	if (etags ? !meta_etag_listed(etags, v->etag)
-		  : since && text_parse_time(since, &since_s) && modified_s > since_s)
+		  : since && text_parse_time(since, &since_s) && !is_unmodified(v, since_s))
 		return API_FAILED;
 	etags = condition(c, prefix, "none-match");
 	since = condition(c, prefix, "modified-since");
 	if (etags ? meta_etag_listed(etags, v->etag)
-		  : since && text_parse_time(since, &since_s) && modified_s <= since_s)
+		  : since && text_parse_time(since, &since_s) && is_unmodified(v, since_s))
 		return API_NOT_MODIFIED;
 	return API_PROCEED;
 }
@@ -169,6 +175,20 @@ void api_header(struct api_call *c, const char *name, const char *value)
 {
 	text_add(&c->reply.headers, bytes_of(name, strlen(name) + 1));
 	text_add(&c->reply.headers, bytes_of(value, strlen(value) + 1));
+}
+
+void api_put_location(const struct api_call *c, struct text *t)
+{
+	const struct request *r = &c->request;
+	const char *scheme = request_header(r, "x-forwarded-proto"),
+		   *host = request_header(r, "host");
+
+	text_put(t, c->is_tls || (scheme && !strcmp(scheme, "https")) ? "https://" : "http://");
+	text_put_url(t, host ? host : "", ":[]");
+	if (!r->bucket_in_host)
+		text_printf(t, "/%s", r->bucket);
+	text_put(t, "/");
+	text_put_url(t, r->key, "/");
 }
 
 void api_sum_header(struct api_call *c, const struct sum *sum, uint32_t parts)

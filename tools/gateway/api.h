@@ -12,9 +12,9 @@
 
 #include "tools/gateway/change.h"
 #include "tools/gateway/credential.h"
-#include "tools/gateway/wire/request.h"
 #include "tools/gateway/sum.h"
 #include "tools/gateway/upload.h"
+#include "tools/gateway/wire/request.h"
 
 #define API_CONTENT_MAX (UINT64_C(5) << 30) /* of one request */
 #define API_PAGE_MAX 1000u
@@ -38,6 +38,8 @@ struct api_call {
 	struct reply reply;
 	enum vs_err cause;   /* of the fault, for the log */
 	const char *culprit; /* the header or parameter that the fault is about, or NULL */
+	struct text detail;  /* for the message of the fault */
+	bool is_tls;
 	bool ended_upload;
 	/* The rest is large, and is not cleared. */
 	struct request request;
@@ -91,6 +93,8 @@ enum api_verdict api_preconditions(const struct api_call *c, const char *prefix,
 bool api_is_stored_header(const char *name, const char *value);
 bool api_is_header_value(const char *value);
 void api_header(struct api_call *c, const char *name, const char *value);
+/* Append the absolute URL of the request's object. */
+void api_put_location(const struct api_call *c, struct text *t);
 /* Nothing for SUM_NONE. */
 void api_sum_header(struct api_call *c, const struct sum *sum, uint32_t parts);
 void api_xml_sum(struct api_call *c, const struct sum *sum, uint32_t parts);

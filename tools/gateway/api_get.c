@@ -5,8 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#define READ_ATTEMPTS 20u            /* while a mount writes to the file */
-#define PIN_MAX (UINT64_C(16) << 30) /* pinning more would delay the first byte too long */
+#define READ_ATTEMPTS 100u /* while a mount writes to the file */
 
 static enum fault open_object(struct api_call *c)
 {
@@ -63,7 +62,7 @@ static bool range_applies(const struct api_call *c)
 	char modified[TEXT_TIME_MAX];
 
 	return !validator || !strcmp(validator, v->etag) ||
-	       !strcmp(validator, text_http_time(v->attr.mtime_ns / 1000000000, modified));
+	       !strcmp(validator, text_http_time(v->modified_ns / 1000000000, modified));
 }
 
 /* A malformed range, or a list of them, is ignored. */
@@ -114,7 +113,7 @@ static enum fault put_stored_headers(struct api_call *c)
 {
 	const struct request *r = &c->request;
 	bool has_type = request_param(r, "response-content-type");
-	enum vs_err err = meta_headers_load(&c->actor, c->source.version.attr.id, &c->headers);
+	enum vs_err err = meta_headers_of(&c->actor, &c->source.version, &c->headers);
 
 	for (const struct s3_header *p = r->param; p < r->param + r->param_count; p++) {
 		if (strncmp(p->name, "response-", 9) != 0)
@@ -131,10 +130,12 @@ static enum fault put_stored_headers(struct api_call *c)
 		snprintf(override, sizeof override, "response-%s", name);
 		if (!api_is_stored_header(name, value) || request_param(r, override))
 			continue;
+		if (c->reply.status == 304 && !request_word_in("cache-control expires ", name))
+			continue;
 		has_type |= !strcmp(name, "content-type");
 		api_header(c, name, value);
 	}
-	if (!has_type)
+	if (!has_type && c->reply.status != 304)
 		api_header(c, "Content-Type", "binary/octet-stream");
 	return api_fault(c, err == VS_ERR_NOENT ? VS_ERR_STALE : err);
 }
@@ -144,36 +145,32 @@ static void put_modified(struct api_call *c)
 	char time[TEXT_TIME_MAX];
 
 	api_header(c, "Last-Modified",
-		   text_http_time(c->source.version.attr.mtime_ns / 1000000000, time));
+		   text_http_time(c->source.version.modified_ns / 1000000000, time));
 }
 
-/* Read the first byte of a long body, so that an outage of the tier can still be reported. */
-static enum vs_err VS_MUST_USE prepare_range(struct api_call *c)
-{
-	const struct reply *reply = &c->reply;
-	uint8_t first;
-	enum vs_err err = source_read(&c->source, reply->off, &first, 1);
-
-	if (err || reply->len > PIN_MAX)
-		return err;
-	return source_pin(&c->source, c->bucket.id, reply->off, reply->len);
-}
-
-/* A short body is read before the reply begins. */
-static enum vs_err VS_MUST_USE prepare_body(struct api_call *c)
+/*
+ * A short body is read before the reply begins.  So is the first byte of a long one, so that an
+ * outage of the tier can still be reported.
+ */
+static enum vs_err VS_MUST_USE prepare_body(struct api_call *c, bool is_changing)
 {
 	struct reply *reply = &c->reply;
 	const bool is_head = !strcmp(c->request.method, "HEAD");
-	char *buf;
+	enum vs_err err = VS_OK;
+	char *buf, first;
 
 	reply->is_range = reply->len > API_PIECE_BYTES || is_head;
+	if (!is_head && (reply->is_range || is_changing))
+		err = source_pin(&c->source, c->bucket.id, reply->off, reply->len);
+	if (err || is_head)
+		return err;
 	if (reply->is_range)
-		return is_head ? VS_OK : prepare_range(c);
+		return source_read(&c->source, reply->off, &first, 1);
 	buf = text_take(&reply->body, (size_t)reply->len);
 	return buf ? source_read(&c->source, reply->off, buf, (size_t)reply->len) : VS_ERR_NOMEM;
 }
 
-static enum fault get_once(struct api_call *c)
+static enum fault get_once(struct api_call *c, bool is_changing)
 {
 	enum fault fault = open_object(c);
 	enum api_verdict verdict;
@@ -187,22 +184,22 @@ static enum fault get_once(struct api_call *c)
 	put_modified(c);
 	c->reply.status = verdict == API_NOT_MODIFIED ? 304 : 200;
 	if (verdict == API_NOT_MODIFIED)
-		return FAULT_NONE;
+		return put_stored_headers(c);
 	api_header(c, "Accept-Ranges", "bytes");
 	fault = select_bytes(c);
 	if (!fault)
 		fault = put_stored_headers(c);
-	return fault ? fault : api_fault(c, prepare_body(c));
+	return fault ? fault : api_fault(c, prepare_body(c, is_changing));
 }
 
 enum fault api_get_object(struct api_call *c)
 {
-	enum fault fault = get_once(c);
+	enum fault fault = get_once(c, false);
 
 	for (uint32_t n = 1; fault && c->cause == VS_ERR_STALE && n < READ_ATTEMPTS; n++) {
 		c->cause = VS_OK;
 		c->reply.headers.len = c->reply.body.len = 0;
-		fault = get_once(c);
+		fault = get_once(c, true);
 	}
 	return fault;
 }

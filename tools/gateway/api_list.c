@@ -123,7 +123,7 @@ static void put_item(void *arg, struct bytes key, const struct version *v)
 	put_key(p, t, "Key", p->last);
 	if (p->as_versions)
 		text_put(t, "<VersionId>null</VersionId><IsLatest>true</IsLatest>");
-	text_xml_time(t, "LastModified", v->attr.mtime_ns);
+	text_xml_time(t, "LastModified", v->modified_ns);
 	text_xml(t, "ETag", v->etag);
 	text_xml_number(t, "Size", v->attr.size);
 	if (p->with_owner)
@@ -141,7 +141,8 @@ static enum fault put_objects(struct page *p)
 					bytes_text(p->after),
 					p->max,
 					put_item,
-					p};
+					p,
+					&c->detail};
 	enum vs_err err;
 
 	text_xml(&c->reply.body, "Name", c->request.bucket);
@@ -169,7 +170,10 @@ enum fault api_list_objects(struct api_call *c)
 	return page_end(&p, "ListBucketResult");
 }
 
-/* A continuation token is the last key, percent-encoded. */
+/*
+ * A continuation token is the last key, percent-encoded.  Its first byte is always escaped, so that
+ * no client takes it for a number or a boolean.
+ */
 enum fault api_list_objects_v2(struct api_call *c)
 {
 	const char *token = request_param(&c->request, "continuation-token");
@@ -193,10 +197,11 @@ enum fault api_list_objects_v2(struct api_call *c)
 		put_key(&p, t, "StartAfter", start);
 	if (token)
 		text_xml(t, "ContinuationToken", token);
-	p.url_encoded = true;
-	if (p.more)
-		put_key(&p, t, "NextContinuationToken", p.last);
-	p.url_encoded = request_param(&c->request, "encoding-type");
+	if (p.more) {
+		text_printf(t, "<NextContinuationToken>%%%02X", (unsigned char)*p.last);
+		text_put_url(t, p.last + 1, "/");
+		text_put(t, "</NextContinuationToken>");
+	}
 	return page_end(&p, "ListBucketResult");
 }
 

@@ -5,7 +5,7 @@
 
 #include <stdlib.h>
 
-#define COPY_ATTEMPTS 5u /* while a mount writes to the source */
+#define COPY_ATTEMPTS 100u /* while a mount writes to the source */
 
 static void put_headers(struct api_call *c, const struct version *v)
 {
@@ -103,6 +103,7 @@ struct copy {
 	struct vfs_attr bucket;
 	const char *key;
 	bool keeps_headers;
+	bool is_changing;   /* the source is: sharing its chunks takes too long, so they are read */
 	enum sum_kind kind; /* that the copy is to have */
 };
 
@@ -164,8 +165,10 @@ static enum fault copy_once(struct api_call *c, const struct copy *k, bool needs
 	c->digest = v->digest;
 	*has_digest = v->has_digest && !v->digest.parts && len == v->attr.size &&
 		      (!k->kind || k->kind == v->digest.sum.kind);
-	if (k->keeps_headers)
-		err = meta_headers_load(&c->actor, v->attr.id, &c->headers);
+	if (k->is_changing)
+		err = source_pin(&c->source, c->bucket.id, off, len);
+	if (!err && k->keeps_headers)
+		err = meta_headers_of(&c->actor, v, &c->headers);
 	if (!err)
 		err = sink_copy(&c->sink, &c->source, off, len);
 	if (!err && !*has_digest && (needs_digest || len <= API_PIECE_BYTES)) {
@@ -175,13 +178,14 @@ static enum fault copy_once(struct api_call *c, const struct copy *k, bool needs
 	return api_fault(c, err);
 }
 
-static enum fault copy_content(struct api_call *c, const struct copy *k, bool needs_digest,
+static enum fault copy_content(struct api_call *c, struct copy *k, bool needs_digest,
 			       bool *has_digest)
 {
 	enum fault fault = copy_once(c, k, needs_digest, has_digest);
 
 	for (uint32_t n = 1; fault && c->cause == VS_ERR_STALE && n < COPY_ATTEMPTS; n++) {
 		c->cause = VS_OK;
+		k->is_changing = true;
 		source_close(&c->source);
 		sink_fini(&c->sink);
 		fault = copy_once(c, k, needs_digest, has_digest);
@@ -194,7 +198,7 @@ static enum fault put_copy_result(struct api_call *c, const char *root, const st
 {
 	struct text *t = api_xml_begin(c, root);
 
-	text_xml_time(t, "LastModified", v->attr.mtime_ns);
+	text_xml_time(t, "LastModified", v->modified_ns);
 	text_xml(t, "ETag", v->etag);
 	api_xml_sum(c, &v->digest.sum, 0);
 	return api_xml_end(c, root);
@@ -257,19 +261,6 @@ enum fault api_delete_object(struct api_call *c)
 	return api_fault(c, change_delete(&c->actor, &change));
 }
 
-static enum fault delete_listed(struct api_call *c, const char *key, const char *version,
-				const char *etag)
-{
-	const struct change change = {.bucket = c->bucket.id,
-				      .key = bytes_text(key),
-				      .if_match = *etag ? etag : NULL};
-	enum vs_err err = path_check_key(change.key);
-
-	if (*version && strcmp(version, "null") != 0)
-		return FAULT_NO_VERSION;
-	return api_fault(c, err ? err : change_delete(&c->actor, &change));
-}
-
 static void put_outcome(struct text *t, const char *key, const char *version, enum fault fault)
 {
 	text_put(t, fault ? "<Error>" : "<Deleted>");
@@ -283,24 +274,48 @@ static void put_outcome(struct text *t, const char *key, const char *version, en
 	text_put(t, fault ? "</Error>" : "</Deleted>");
 }
 
+static const char *next_string(const char *s)
+{
+	return s + strlen(s) + 1;
+}
+
+static enum fault delete_listed(struct api_call *c, const struct document_keys *keys,
+				struct change *changes)
+{
+	enum vs_err outcomes[DOCUMENT_KEYS_MAX], err;
+	struct text *t = api_xml_begin(c, "DeleteResult");
+	const char *key = keys->strings.p;
+	uint32_t count = 0;
+
+	for (uint32_t n = 0; n < keys->count; n++) {
+		const char *version = next_string(key), *etag = next_string(version);
+
+		if (*version && strcmp(version, "null") != 0)
+			put_outcome(t, key, version, FAULT_NO_VERSION);
+		else
+			changes[count++] = (struct change){.bucket = c->bucket.id,
+							   .key = bytes_text(key),
+							   .if_match = *etag ? etag : NULL};
+		key = next_string(etag);
+	}
+	err = change_delete_many(&c->actor, changes, count, outcomes);
+	for (uint32_t n = 0; n < count && !err; n++)
+		if (outcomes[n] || !keys->quiet)
+			put_outcome(t, changes[n].key.p, next_string(changes[n].key.p),
+				    fault_of(outcomes[n]));
+	return err ? api_fault(c, err) : api_xml_end(c, "DeleteResult");
+}
+
 /* When the node is unavailable, the whole request fails, and the client repeats it. */
 enum fault api_delete_objects(struct api_call *c)
 {
 	struct document_keys keys;
 	enum fault fault = document_keys(bytes_of(c->document.p, c->document.len), &keys);
-	struct text *t = api_xml_begin(c, "DeleteResult");
-	const char *key = keys.strings.p;
+	struct change *changes = fault ? NULL : calloc(keys.count, sizeof *changes);
 
-	for (uint32_t n = 0; n < keys.count && !fault; n++) {
-		const char *version = key + strlen(key) + 1, *etag = version + strlen(version) + 1;
-		enum fault outcome = delete_listed(c, key, version, etag);
-
-		if (outcome == FAULT_UNAVAILABLE)
-			fault = outcome;
-		else if (outcome || !keys.quiet)
-			put_outcome(t, key, version, outcome);
-		key = etag + strlen(etag) + 1;
-	}
+	if (!fault)
+		fault = changes ? delete_listed(c, &keys, changes) : api_fault(c, VS_ERR_NOMEM);
+	free(changes);
 	text_fini(&keys.strings);
-	return fault ? fault : api_xml_end(c, "DeleteResult");
+	return fault;
 }

@@ -281,7 +281,7 @@ enum fault api_complete_upload(struct api_call *c)
 		return fault;
 	t = api_xml_begin(c, "CompleteMultipartUploadResult");
 	text_put(t, "<Location>");
-	text_put_url(t, c->request.path, "/");
+	api_put_location(c, t);
 	text_put(t, "</Location>");
 	put_names(c);
 	text_xml(t, "ETag", v.etag);

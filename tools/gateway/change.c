@@ -1,5 +1,8 @@
 #include "tools/gateway/change.h"
 
+#include <stdlib.h>
+
+#define DEPTH_MAX (PATH_KEY_MAX / 2)
 #define ATTEMPTS 1000u /* while others make and remove the directories on the way */
 
 struct guard {
@@ -92,35 +95,43 @@ static enum vs_err check_unlink(void *arg, const struct vfs_target *t)
 	return err ? err : check_conditions(g, t);
 }
 
-/* --- directories that were made for keys --- */
+/* --- directories without objects --- */
 
-/* VS_ERR_NOTEMPTY: it is to stay. */
-static enum vs_err VS_MUST_USE check_disposable(struct actor *a, const struct vfs_attr *dir)
+/* In the checks below, VS_ERR_NOTEMPTY means that the directory is to stay. */
+static enum vs_err VS_MUST_USE check_no_object(struct actor *a, const struct vfs_attr *dir)
 {
 	struct version v;
-	size_t len;
-	enum vs_err err = vfs_getxattr(a->fs, dir->id, made.name, NULL, 0, &len);
+	enum vs_err err = meta_version_load(a, dir, &v);
 
-	if (err)
-		return err == VS_ERR_NODATA ? VS_ERR_NOTEMPTY : err;
-	err = meta_version_load(a, dir, &v);
 	return err == VS_ERR_NOENT ? VS_OK : err ? err : VS_ERR_NOTEMPTY;
+}
+
+static enum vs_err check_rmdir(void *arg, const struct vfs_target *t)
+{
+	const struct guard *g = arg;
+	enum vs_err err = t->attr.size ? VS_ERR_NOTEMPTY : check_no_object(g->actor, &t->attr);
+
+	return err ? err : actor_may_rename(g->actor, &g->path.dir, &t->attr);
 }
 
 static enum vs_err check_prune(void *arg, const struct vfs_target *t)
 {
 	const struct guard *g = arg;
-	enum vs_err err = t->attr.size ? VS_ERR_NOTEMPTY : check_disposable(g->actor, &t->attr);
+	size_t len;
+	enum vs_err err = vfs_getxattr(g->actor->fs, t->attr.id, made.name, NULL, 0, &len);
 
-	return err ? err : actor_may_rename(g->actor, &g->path.dir, &t->attr);
+	if (err)
+		return err == VS_ERR_NODATA ? VS_ERR_NOTEMPTY : err;
+	return check_rmdir(arg, t);
 }
 
-static enum vs_err VS_MUST_USE prune(struct actor *a, const struct vfs_attr *parent,
-				     struct bytes name)
+static enum vs_err VS_MUST_USE remove_dir(struct actor *a, const struct vfs_attr *parent,
+					  struct bytes name,
+					  enum vs_err (*check)(void *, const struct vfs_target *))
 {
 	struct guard g = {.actor = a, .path.dir = *parent};
 
-	return actor_remove(a, parent->id, name, true, (struct vfs_condition){check_prune, &g});
+	return actor_remove(a, parent->id, name, true, (struct vfs_condition){check, &g});
 }
 
 /* A directory that stays is no failure of the operation. */
@@ -134,72 +145,102 @@ static enum vs_err VS_MUST_USE unless_refused(enum vs_err err)
 static enum vs_err VS_MUST_USE prune_upwards(struct actor *a, uint64_t bucket, struct bytes key)
 {
 	enum vs_err err = VS_OK;
-	struct path p;
+	struct guard g = {.actor = a};
 
 	for (; key.len && !err; key = path_parent(key)) {
-		err = path_resolve(a, bucket, key, &p);
-		if (!err && p.found)
-			err = prune(a, &p.dir, p.rest);
+		err = path_resolve(a, bucket, key, &g.path);
+		/* Asking first saves a round trip for a directory that stays. */
+		if (!err && g.path.found &&
+		    !(err = check_prune(&g, &(struct vfs_target){.attr = g.path.attr})))
+			err = remove_dir(a, &g.path.dir, g.path.rest, check_prune);
 	}
 	return unless_refused(err);
 }
 
-/* Descend along the first entries, and remove the directory at the end.  VS_ERR_END: it is top. */
-static enum vs_err VS_MUST_USE prune_first_leaf(struct actor *a, const struct vfs_attr *top)
-{
-	struct vfs_attr parent = *top, dir = *top;
-	struct vfs_name name = {.len = 0}, next;
-	enum vs_err err;
+struct level {
+	struct vfs_attr dir;
+	char name[KEY_NAME_MAX + 1]; /* of the entry at hand */
+};
 
-	while (!(err = vfs_next_name(a->fs, dir.id, bytes_text(""), &next))) {
-		parent = dir;
-		name = next;
-		err = name.is_dir ? actor_may(a, &parent, VFS_MAY_READ | VFS_MAY_SEARCH)
-				  : VS_ERR_NOTEMPTY;
-		if (!err)
-			err = vfs_stat_committed(a->fs, name.id, &dir);
-		if (!err)
-			err = check_disposable(a, &dir);
-		if (err)
-			return err;
+/* Go into the next entry of at->dir, which must be a removable directory.  VS_ERR_END. */
+static enum vs_err VS_MUST_USE descend(struct actor *a, struct level *at, struct level *below)
+{
+	struct vfs_name next;
+	enum vs_err err =
+		vfs_next_name(a->fs, at->dir.id, bytes_of(at->name, strlen(at->name) + 1), &next);
+
+	if (err || !next.is_dir)
+		return err ? err : VS_ERR_NOTEMPTY;
+	memcpy(at->name, next.text, next.len);
+	at->name[next.len] = *below->name = 0;
+	err = actor_may(a, &at->dir, VFS_MAY_READ);
+	if (!err)
+		err = vfs_stat_committed(a->fs, next.id, &below->dir);
+	if (!err)
+		err = actor_may_rename(a, &at->dir, &below->dir);
+	return err ? err : check_no_object(a, &below->dir);
+}
+
+/* Check that there are only directories below top, and remove them if asked to. */
+static enum vs_err VS_MUST_USE walk_empty_tree(struct actor *a, const struct vfs_attr *top,
+					       bool removes)
+{
+	struct level *levels = calloc(DEPTH_MAX + 1, sizeof *levels), *at = levels;
+	enum vs_err err = VS_OK;
+
+	if (!levels)
+		return VS_ERR_NOMEM;
+	at->dir = *top;
+	while (!err || err == VS_ERR_NOENT) {
+		err = at < levels + DEPTH_MAX ? descend(a, at, at + 1) : VS_ERR_NOTEMPTY;
+		if (!err) {
+			at++;
+		} else if (err == VS_ERR_END && at > levels) {
+			at--;
+			err = removes ? remove_dir(a, &at->dir, bytes_text(at->name), check_rmdir)
+				      : VS_OK;
+		}
 	}
-	return err == VS_ERR_END && name.len ? prune(a, &parent, bytes_of(name.text, name.len))
-					     : err;
+	free(levels);
+	return err == VS_ERR_END ? VS_OK : unless_refused(err) ? err : VS_ERR_NOTEMPTY;
 }
 
 enum vs_err change_prune_below(struct actor *a, const struct vfs_attr *dir)
 {
-	enum vs_err err;
+	enum vs_err err = walk_empty_tree(a, dir, false);
 
-	do
-		err = prune_first_leaf(a, dir);
-	while (!err);
-	return err == VS_ERR_END ? VS_OK : unless_refused(err);
+	return err ? err : walk_empty_tree(a, dir, true);
 }
 
 /* --- put --- */
 
-/* Resolve the key.  A directory that is left over from deleted keys gives way to a file. */
-static enum vs_err VS_MUST_USE find_place(struct guard *g)
+/* Resolve the key.  Directories without objects give way to a file; `clears` removes them. */
+static enum vs_err VS_MUST_USE find_place(struct guard *g, bool clears)
 {
 	const struct change *c = g->change;
 	struct path *p = &g->path;
 	enum vs_err err = path_resolve(g->actor, c->bucket, c->key, p);
 
-	if (err || !p->found || !S_ISDIR(p->attr.mode) || path_names_dir(c->key) ||
-	    check_disposable(g->actor, &p->attr))
+	if (err || !p->found || !S_ISDIR(p->attr.mode) || path_names_dir(c->key))
 		return err;
-	err = change_prune_below(g->actor, &p->attr);
+	clears &= !c->if_match && !c->source_etag;
+	err = check_no_object(g->actor, &p->attr);
 	if (!err)
-		err = unless_refused(prune(g->actor, &p->dir, p->rest));
-	return err ? err : path_resolve(g->actor, c->bucket, c->key, p);
+		err = actor_may_rename(g->actor, &p->dir, &p->attr);
+	if (!err)
+		err = clears ? change_prune_below(g->actor, &p->attr)
+			     : walk_empty_tree(g->actor, &p->attr, false);
+	if (!err && clears)
+		err = remove_dir(g->actor, &p->dir, p->rest, check_rmdir);
+	p->found = err != VS_OK;
+	return unless_refused(err);
 }
 
 enum vs_err change_check_put(struct actor *a, const struct change *c, uint64_t *dir)
 {
 	struct guard g = {.actor = a, .change = c};
 	struct vfs_attr again;
-	enum vs_err err = find_place(&g);
+	enum vs_err err = find_place(&g, false);
 
 	if (err)
 		return err;
@@ -248,6 +289,7 @@ enum vs_err change_put(struct actor *a, const struct change *c, struct sink *con
 				  .token = c->upload,
 				  .condition = {check_put, &g}};
 	uint8_t buf[META_DIGEST_MAX];
+	char stamp[META_STAMP_MAX];
 	struct bytes digest = {buf, 0};
 	enum vs_err err = sink_content(content, &p);
 
@@ -257,7 +299,11 @@ enum vs_err change_put(struct actor *a, const struct change *c, struct sink *con
 	}
 	if (!err && path_names_dir(c->key))
 		err = as_directory(&p, xattrs);
-	for (uint32_t n = 1; !err && !(err = find_place(&g)); n++) {
+	else if (meta_has_user_metadata(c->headers))
+		xattrs[p.xattr_count++] =
+			(struct vfs_xattr){bytes_text(VFS_XATTR_STAMP),
+					   meta_stamp(content->size, p.mtime_ns, stamp)};
+	for (uint32_t n = 1; !err && !(err = find_place(&g, true)); n++) {
 		p.dir = g.path.dir.id;
 		p.path = g.path.rest;
 		err = actor_place(a, &p);
@@ -292,8 +338,11 @@ enum vs_err change_delete(struct actor *a, const struct change *c)
 {
 	struct guard g = {.actor = a, .change = c};
 	bool is_dir = path_names_dir(c->key);
-	enum vs_err err = path_resolve(a, c->bucket, c->key, &g.path);
+	enum vs_err err;
 
+	if (path_check_key(c->key))
+		return c->if_match ? VS_ERR_NOENT : VS_OK;
+	err = path_resolve(a, c->bucket, c->key, &g.path);
 	if (!err && !g.path.found)
 		err = VS_ERR_NOENT;
 	else if (!err && is_dir)
@@ -304,4 +353,101 @@ enum vs_err change_delete(struct actor *a, const struct change *c)
 	if (err == VS_ERR_NOENT || err == VS_ERR_NOTDIR || err == VS_ERR_ISDIR)
 		err = c->if_match ? VS_ERR_NOENT : VS_OK;
 	return err ? err : prune_upwards(a, c->bucket, is_dir ? c->key : path_parent(c->key));
+}
+
+/* --- deleting many: rounds of batched removals from the leaves up, then the rest one by one --- */
+
+struct deletion {
+	struct guard guard;
+	struct vfs_removal removal;
+	struct bytes next; /* the key, and once that is deleted the directory above it */
+};
+
+/* An empty directory that is an object goes as a whole, if it would be pruned once unmarked. */
+static enum vs_err check_dir_object(void *arg, const struct vfs_target *t)
+{
+	const struct guard *g = arg;
+	size_t len;
+	enum vs_err err =
+		t->attr.size ? VS_ERR_NOTEMPTY
+			     : vfs_getxattr(g->actor->fs, t->attr.id, made.name, NULL, 0, &len);
+
+	if (!err)
+		err = check_unmark(arg, t);
+	return err ? err : actor_may_rename(g->actor, &g->path.dir, &t->attr);
+}
+
+static bool is_deleted(const struct deletion *d)
+{
+	return d->next.len < d->guard.change->key.len;
+}
+
+/* False: nothing can be removed in this round. */
+static bool plan_removal(struct deletion *d)
+{
+	struct guard *g = &d->guard;
+	const bool is_dir = path_names_dir(d->next);
+
+	d->removal.done = false;
+	if (path_check_key(d->next) || (g->change->if_match && !is_deleted(d)) ||
+	    path_resolve(g->actor, g->change->bucket, d->next, &g->path) || !g->path.found ||
+	    (is_dir && g->path.attr.size))
+		return false;
+	d->removal = (struct vfs_removal){.dir = g->path.dir.id,
+					  .name = g->path.rest,
+					  .is_dir = is_dir,
+					  .id = g->path.attr.id,
+					  .condition = {.check = is_dir ? check_dir_object
+									: check_unlink,
+							.arg = g}};
+	if (is_deleted(d))
+		d->removal.condition.check = check_prune;
+	return !d->removal.condition.check(g, &(struct vfs_target){.attr = g->path.attr});
+}
+
+static enum vs_err VS_MUST_USE delete_in_rounds(struct actor *a, struct deletion *all,
+						uint32_t count)
+{
+	struct vfs_removal **round = calloc(count, sizeof(struct vfs_removal *));
+	enum vs_err err = round ? VS_OK : VS_ERR_NOMEM;
+
+	for (bool progress = true; progress && !err;) {
+		uint32_t planned = 0;
+
+		for (struct deletion *d = all; d < all + count; d++)
+			if (plan_removal(d))
+				round[planned++] = &d->removal;
+		err = actor_remove_many(a, round, planned);
+		progress = false;
+		for (struct deletion *d = all; d < all + count; d++) {
+			progress |= d->removal.done;
+			if (d->removal.done)
+				d->next = path_parent(d->next);
+		}
+	}
+	free(round);
+	return err;
+}
+
+enum vs_err change_delete_many(struct actor *a, const struct change *changes, uint32_t count,
+			       enum vs_err *outcomes)
+{
+	struct deletion *all = count ? calloc(count, sizeof *all) : NULL;
+	enum vs_err err;
+
+	if (!all)
+		return count ? VS_ERR_NOMEM : VS_OK;
+	for (uint32_t n = 0; n < count; n++)
+		all[n] = (struct deletion){.guard = {.actor = a, .change = &changes[n]},
+					   .next = changes[n].key};
+	err = delete_in_rounds(a, all, count);
+	for (uint32_t n = 0; n < count && !err; n++) {
+		outcomes[n] = is_deleted(&all[n]) ? prune_upwards(a, changes[n].bucket, all[n].next)
+						  : change_delete(a, &changes[n]);
+		if (outcomes[n] && vs_err_class(outcomes[n]) == VS_CLASS_RETRY &&
+		    outcomes[n] != VS_ERR_BUSY)
+			err = outcomes[n];
+	}
+	free(all);
+	return err;
 }

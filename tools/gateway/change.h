@@ -21,7 +21,7 @@
 
 struct change {
 	uint64_t bucket;
-	struct bytes key;                     /* has passed path_check_key */
+	struct bytes key;                     /* of a put: it has passed path_check_key */
 	const char *if_match, *if_none_match; /* lists of ETags, or NULL */
 	const struct meta_headers *headers;   /* of a put; may be NULL */
 	const struct digest *digest;          /* of a put; may be NULL for a file */
@@ -37,7 +37,13 @@ enum vs_err VS_MUST_USE change_put(struct actor *a, const struct change *c, stru
 /* A missing object is no error.  The directories that were made for the key go if they are empty.
  */
 enum vs_err VS_MUST_USE change_delete(struct actor *a, const struct change *c);
-/* Remove the empty directories below dir that were made for keys, until something else is met. */
+/*
+ * change_delete for each, in few transactions, with its result in outcomes.  The keys are of one
+ * bucket.  After an error any of them may have been deleted.
+ */
+enum vs_err VS_MUST_USE change_delete_many(struct actor *a, const struct change *changes,
+					   uint32_t count, enum vs_err *outcomes);
+/* Remove the directories below dir, if there is nothing else.  VS_ERR_NOTEMPTY. */
 enum vs_err VS_MUST_USE change_prune_below(struct actor *a, const struct vfs_attr *dir);
 
 #endif

@@ -6,8 +6,8 @@
 #ifndef VS_TOOLS_DOCUMENT_H
 #define VS_TOOLS_DOCUMENT_H
 
-#include "tools/gateway/wire/fault.h"
 #include "tools/gateway/sum.h"
+#include "tools/gateway/wire/fault.h"
 
 #define DOCUMENT_MAX (2u << 20) /* bytes */
 #define DOCUMENT_KEYS_MAX 1000u

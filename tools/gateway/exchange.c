@@ -18,6 +18,7 @@ struct exchange *exchange_new(struct exchange_host *host, const char *uri)
 	x->host = host;
 	x->call.actor = (struct actor){.fs = host->fs, .gate = &host->gate};
 	x->call.reply.status = 200;
+	x->call.is_tls = host->is_tls;
 	snprintf(x->id, sizeof x->id, "%016" PRIX64, atomic_fetch_add(&host->next_id, 1));
 	request_init(&x->call.request, uri);
 	return x;
@@ -32,6 +33,7 @@ void exchange_free(struct exchange *x)
 	actor_leave(&c->actor);
 	payload_fini(&x->payload);
 	text_fini(&c->document);
+	text_fini(&c->detail);
 	text_fini(&c->reply.headers);
 	text_fini(&c->reply.body);
 	free(x);
@@ -187,7 +189,7 @@ static void put_fault(struct exchange *x)
 {
 	const struct fault_text *f = fault_text(x->fault);
 	struct api_call *c = &x->call;
-	struct text *t = &c->reply.body;
+	struct text *t = &c->reply.body, message = {0};
 
 	text_fini(&c->reply.headers);
 	text_fini(t);
@@ -195,7 +197,11 @@ static void put_fault(struct exchange *x)
 	api_header(c, "Content-Type", "application/xml");
 	text_put(t, "<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n<Error>");
 	text_xml(t, "Code", f->code);
-	text_xml(t, "Message", f->message);
+	text_put(&message, f->message);
+	if (c->detail.len)
+		text_printf(&message, " (%s)", c->detail.p);
+	text_xml(t, "Message", text_string(&message));
+	text_fini(&message);
 	if (c->culprit)
 		text_xml(t, "ArgumentName", c->culprit);
 	if (c->cause && f->status >= 500)

@@ -20,6 +20,7 @@
 struct exchange_host {
 	struct fs *fs;
 	const char *domain;
+	bool is_tls;
 	struct actor_gate gate;
 	struct gateway_stats stats;
 	_Atomic uint64_t next_id;

@@ -352,6 +352,7 @@ enum vs_err gateway_start(const struct gateway_config *config, struct gateway **
 		return VS_ERR_NOMEM;
 	g->config = *config;
 	g->host.fs = config->fs;
+	g->host.is_tls = config->cert;
 	g->host.domain = config->domain;
 	g->host.gate.timeout_ms = config->timeout_ms;
 	g->host.next_id = keyspace_now_ns(replica_keyspace(fs_config(config->fs)->replica));

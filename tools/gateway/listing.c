@@ -146,58 +146,86 @@ static enum vs_err VS_MUST_USE emit(struct listing *l, size_t len, const struct 
 
 	if (l->count++ == l->query->max)
 		return VS_ERR_RANGE;
+	if (len > PATH_KEY_MAX)
+		return VS_ERR_NAMETOOLONG;
 	memcpy(key, l->key.b, len);
 	key[len] = 0;
 	l->query->each(l->query->arg, bytes_of(key, len), v);
 	return VS_OK;
 }
 
-/* Show what l->key stands for, if it is an object and is due. */
+/* The length of the common prefix that stands for l->key, or 0. */
+static size_t common_len(const struct listing *l)
+{
+	return listing_common_prefix(text_of(&l->key), l->query->prefix, l->query->delimiter);
+}
+
+static enum vs_err VS_MUST_USE emit_prefix(struct listing *l, size_t len)
+{
+	enum vs_err err = emit(l, len, NULL);
+
+	return err || pass_prefix(l, len) ? err : VS_ERR_END;
+}
+
+/* Show l->key or its common prefix, if that is due.  VS_ERR_NOENT: it is no object. */
 static enum vs_err VS_MUST_USE visit_object(struct listing *l, const struct vfs_attr *attr)
 {
+	const size_t common = common_len(l);
 	struct version v;
 	enum vs_err err;
 
 	if (bytes_cmp(text_of(&l->key), text_of(&l->bound)) < 0)
 		return VS_OK;
 	err = meta_version_load(l->actor, attr, &v);
-	return err ? err : emit(l, l->key.len, &v);
+	return err ? err : common ? emit_prefix(l, common) : emit(l, l->key.len, &v);
 }
 
 static enum vs_err VS_MUST_USE enter(struct listing *l, const struct vfs_attr *dir)
 {
-	enum vs_err err = actor_may(l->actor, dir, VFS_MAY_READ | VFS_MAY_SEARCH);
+	enum vs_err err = l->key.len > PATH_KEY_MAX
+				  ? VS_ERR_NAMETOOLONG
+				  : actor_may(l->actor, dir, VFS_MAY_READ | VFS_MAY_SEARCH);
 
 	if (!err)
 		l->level[l->depth++] = (struct level){dir->id, l->key.len};
 	return err;
 }
 
-/* Deal with the entry whose key is l->key.  VS_ERR_NOENT: it is to be left out. */
+static enum vs_err VS_MUST_USE visit_dir(struct listing *l, const struct vfs_attr *dir)
+{
+	const size_t common = common_len(l);
+	enum vs_err err = visit_object(l, dir);
+
+	if ((err && err != VS_ERR_NOENT) || (!err && common) || !dir->size)
+		return err;
+	err = enter(l, dir);
+	/* The prefix covers whatever is inside, so the listing is complete. */
+	if (common && (err == VS_ERR_ACCES || err == VS_ERR_NAMETOOLONG))
+		return emit_prefix(l, common);
+	return err;
+}
+
+/* Deal with the entry whose key is l->key.  VS_ERR_NOENT: it is no object. */
 static enum vs_err VS_MUST_USE visit(struct listing *l, const struct vfs_name *entry)
 {
-	const struct listing_query *q = l->query;
-	const size_t common = listing_common_prefix(text_of(&l->key), q->prefix, q->delimiter);
+	const uint64_t parent = l->level[l->depth - 1].dir;
+	const size_t common = common_len(l);
 	struct vfs_attr attr;
 	enum vs_err err;
 
-	if (l->key.len > PATH_KEY_MAX)
-		return VS_ERR_NOENT;
+	if (common && bytes_cmp(bytes_of(l->key.b, common), l->query->after) <= 0)
+		return pass_prefix(l, common) ? VS_OK : VS_ERR_END;
 	err = vfs_stat_committed(l->actor->fs, entry->id, &attr);
-	if (err == VS_ERR_NOENT) /* it may have been replaced just now */
-		err = vfs_find(l->actor->fs, l->level[l->depth - 1].dir, name_of(entry), &attr);
-	if (err || (entry->is_dir ? !S_ISDIR(attr.mode) : !S_ISREG(attr.mode)))
-		return err ? err : VS_ERR_NOENT;
-	if (common) {
-		if (bytes_cmp(bytes_of(l->key.b, common), q->after) > 0)
-			err = emit(l, common, NULL);
-		return err || pass_prefix(l, common) ? err : VS_ERR_END;
-	}
-	err = visit_object(l, &attr);
-	if (!entry->is_dir || (err && err != VS_ERR_NOENT))
-		return err;
-	err = enter(l, &attr);
-	return err == VS_ERR_ACCES ? VS_ERR_NOENT : err;
+	do {
+		if (err == VS_ERR_NOENT) /* it may have been replaced just now */
+			err = vfs_find(l->actor->fs, parent, name_of(entry), &attr);
+		if (err || (entry->is_dir ? !S_ISDIR(attr.mode) : !S_ISREG(attr.mode)))
+			return err ? err : VS_ERR_NOENT;
+		if (entry->is_dir)
+			return visit_dir(l, &attr);
+		err = visit_object(l, &attr);
+	} while (err == VS_ERR_NOENT);
+	return err;
 }
 
 /* What the bound says about the directory at hand.  False: it lies beyond the directory. */
@@ -265,7 +293,9 @@ static enum vs_err VS_MUST_USE start(struct listing *l)
 	memcpy(l->key.b, dir.p, dir.len);
 	l->key.len = dir.len;
 	err = enter(l, &p.attr);
-	if (!err && dir.len)
+	if (err)
+		return err == VS_ERR_NOENT ? VS_ERR_END : err;
+	if (dir.len && dir.len == q->prefix.len)
 		err = visit_object(l, &p.attr);
 	return err == VS_ERR_NOENT ? VS_OK : err;
 }
@@ -281,6 +311,8 @@ enum vs_err listing_run(struct actor *a, const struct listing_query *q, bool *mo
 	l->query = q;
 	for (err = start(l); !err;)
 		err = step(l);
+	if (q->obstacle && (err == VS_ERR_ACCES || err == VS_ERR_NAMETOOLONG))
+		text_add(q->obstacle, text_of(&l->key));
 	free(l);
 	*more = err == VS_ERR_RANGE;
 	return err == VS_ERR_RANGE || err == VS_ERR_END ? VS_OK : err;

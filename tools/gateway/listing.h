@@ -4,9 +4,9 @@
  * A directory sorts as its name and a '/', so "a-b" precedes "a/b".  Each step seeks in the index
  * of names, so the cost of a page depends on what it shows, not on the size of the bucket.
  *
- * Left out are pending files, symbolic links, special files, keys above PATH_KEY_MAX, and the
- * contents of directories that the user may not read.  A directory counts as a common prefix even
- * if it has no objects.
+ * A listing is complete or fails, because a client deletes its copies of what is missing.  Pending
+ * files, symbolic links and special files are not objects.  A common prefix exists only while a key
+ * has it, so directories without objects are searched to their end.
  *
  * Thread rule: that of the actor.
  */
@@ -15,6 +15,7 @@
 
 #include "tools/gateway/meta.h"
 #include "tools/gateway/path.h"
+#include "tools/gateway/wire/text.h"
 
 struct listing_query {
 	uint64_t bucket;
@@ -23,9 +24,11 @@ struct listing_query {
 	/* version is NULL for a common prefix.  key also ends in a NUL. */
 	void (*each)(void *arg, struct bytes key, const struct version *version);
 	void *arg;
+	struct text *obstacle; /* gets the path that cannot be listed; may be NULL */
 };
 
-/* *more: there are further items.  VS_ERR_ACCES: for the directory that the prefix lies in. */
+/* *more: there are further items.  VS_ERR_ACCES; VS_ERR_NAMETOOLONG: a path is too long for a key.
+ */
 enum vs_err VS_MUST_USE listing_run(struct actor *a, const struct listing_query *q, bool *more);
 
 /* The length of the common prefix that stands for key, which has the prefix; 0: there is none. */

@@ -92,6 +92,8 @@ void meta_version_of(const struct vfs_attr *attr, struct bytes digest, struct ve
 
 	*out = (struct version){.attr = *attr};
 	out->has_digest = decode_digest(digest, out);
+	/* A program can give a new content an old mtime, but not an old ctime. */
+	out->modified_ns = out->has_digest ? out->attr.mtime_ns : attr->ctime_ns;
 	parts = out->has_digest ? out->digest.parts : 1;
 	if (out->has_digest)
 		memcpy(hash, out->digest.md5, sizeof hash);
@@ -168,6 +170,46 @@ enum vs_err meta_headers_load(struct actor *a, uint64_t id, struct meta_headers 
 	}
 	free(names);
 	return err == VS_ERR_RANGE ? VS_OK : err;
+}
+
+enum vs_err meta_headers_of(struct actor *a, const struct version *v, struct meta_headers *out)
+{
+	char stored[META_STAMP_MAX], now[META_STAMP_MAX];
+	size_t len;
+	enum vs_err err = meta_headers_load(a, v->attr.id, out);
+
+	if (err || v->has_digest || !meta_has_user_metadata(out))
+		return err;
+	err = vfs_getxattr(a->fs, v->attr.id, bytes_text(VFS_XATTR_STAMP), stored, sizeof stored,
+			   &len);
+	if (!err &&
+	    bytes_cmp(bytes_of(stored, len), meta_stamp(v->attr.size, v->attr.mtime_ns, now)))
+		meta_headers_drop(out, VFS_XATTR_METADATA);
+	return err == VS_ERR_NODATA || err == VS_ERR_RANGE ? VS_OK : err;
+}
+
+void meta_headers_drop(struct meta_headers *m, const char *prefix)
+{
+	uint32_t kept = 0;
+
+	for (uint32_t n = 0; n < m->count; n++)
+		if (!bytes_starts(m->xattr[n].name, bytes_text(prefix)))
+			m->xattr[kept++] = m->xattr[n];
+	m->count = kept;
+}
+
+bool meta_has_user_metadata(const struct meta_headers *m)
+{
+	for (uint32_t n = 0; m && n < m->count; n++)
+		if (bytes_starts(m->xattr[n].name, bytes_text(VFS_XATTR_METADATA)))
+			return true;
+	return false;
+}
+
+struct bytes meta_stamp(uint64_t size, int64_t mtime_ns, char buf[META_STAMP_MAX])
+{
+	snprintf(buf, META_STAMP_MAX, "%" PRIu64 " %" PRId64, size, mtime_ns);
+	return bytes_text(buf);
 }
 
 uint32_t meta_headers_list(const struct meta_headers *m, struct vfs_xattr *xattrs)

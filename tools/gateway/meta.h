@@ -2,14 +2,16 @@
  * meta: what an object has besides its bytes, and how that is kept in extended attributes.
  *
  *   user.s3.HEADER            a stored header, such as content-type or x-amz-meta-color
+ *   user.s3-stamp             "SIZE MTIME" of the content that the user metadata was put with
  *   trusted.veristore.digest  u8 version (1) | u64 size | i64 mtime | 16 bytes MD5 | u16 parts |
  *                             16 bytes upload id | u8 checksum kind | u8 composite | checksum
  *   trusted.veristore.parts   u8 checksum length | for each part: u32, u8 size | checksum
  *   trusted.veristore.body    the bytes of an object that is a directory
  *   trusted.veristore.made    empty; the directory was made for a key, and goes with its last one
  *
- * A write through a mount removes the digest.  Older releases do not, so it also counts only while
- * size and mtime agree.  A directory is an object if it has a digest.
+ * A write through a mount removes the digest, the stamp and the user metadata.  Older releases do
+ * not, and editors copy attributes to a new file, so these count only while size and mtime agree.
+ * A directory is an object if it has a digest.
  *
  * Thread rule: that of the actor; the rest is pure.
  */
@@ -27,8 +29,9 @@
 #define META_SUM_MAX 32u
 #define META_DIGEST_MAX (53u + META_SUM_MAX)
 #define META_ETAG_MAX 48u /* with its quotes and the NUL */
+#define META_STAMP_MAX 48u
 #define META_HEADERS_MAX 128u
-#define META_HEADER_BYTES 12288u
+#define META_HEADER_BYTES 16384u
 #define META_OWN_XATTRS 2u /* that a transaction sets besides the headers */
 
 /* The numbers are stored. */
@@ -52,6 +55,7 @@ struct digest {
 /* One version of an object. */
 struct version {
 	struct vfs_attr attr; /* the size of a directory is that of its body */
+	int64_t modified_ns;  /* Last-Modified */
 	bool has_digest;
 	struct digest digest;
 	char etag[META_ETAG_MAX];
@@ -91,6 +95,15 @@ static inline const char *meta_header_name(const struct meta_headers *m, uint32_
 bool meta_headers_add(struct meta_headers *m, const char *name, struct bytes value);
 /* Those of object id, as far as they fit. */
 enum vs_err VS_MUST_USE meta_headers_load(struct actor *a, uint64_t id, struct meta_headers *out);
+/* The same for a version, without user metadata that was put with another content. */
+enum vs_err VS_MUST_USE meta_headers_of(struct actor *a, const struct version *v,
+					struct meta_headers *out);
+/* Remove those whose attributes begin with the prefix. */
+void meta_headers_drop(struct meta_headers *m, const char *prefix);
+/* m may be NULL. */
+bool meta_has_user_metadata(const struct meta_headers *m);
+/* The value of the stamp, in buf. */
+struct bytes meta_stamp(uint64_t size, int64_t mtime_ns, char buf[META_STAMP_MAX]);
 /* Copy them to xattrs, which has room for META_HEADERS_MAX.  m may be NULL.  Returns the count. */
 uint32_t meta_headers_list(const struct meta_headers *m, struct vfs_xattr *xattrs);
 

@@ -10,9 +10,9 @@
 #ifndef VS_TOOLS_PAYLOAD_H
 #define VS_TOOLS_PAYLOAD_H
 
+#include "tools/gateway/sum.h"
 #include "tools/gateway/wire/auth.h"
 #include "tools/gateway/wire/chunked.h"
-#include "tools/gateway/sum.h"
 
 struct payload_rules {
 	uint64_t max_len;

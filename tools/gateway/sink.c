@@ -88,16 +88,27 @@ enum vs_err sink_write(struct sink *s, struct bytes data)
 	return VS_OK;
 }
 
+static enum vs_err VS_MUST_USE copy_bytes(struct sink *s, struct source *from, uint64_t off,
+					  uint64_t len)
+{
+	for (size_t n; len; off += n, len -= n) {
+		enum vs_err err = make_room(s, (size_t)len);
+
+		n = len < s->cap - s->len ? (size_t)len : s->cap - s->len;
+		if (err || (err = source_read(from, off, s->buf + s->len, n)))
+			return err;
+		s->len += n;
+		s->size += n;
+	}
+	return VS_OK;
+}
+
 enum vs_err sink_copy(struct sink *s, struct source *from, uint64_t off, uint64_t len)
 {
-	uint8_t small[OBJECT_BLOCK];
 	enum vs_err err;
 
-	_Static_assert(VFS_PLACE_XATTR_MAX <= sizeof small, "a directory's body is read");
-	if (len <= OBJECT_INLINE_MAX || !from->file) {
-		err = source_read(from, off, small, (size_t)len);
-		return err ? err : sink_write(s, bytes_of(small, (size_t)len));
-	}
+	if (len <= OBJECT_INLINE_MAX || !from->file || from->pin)
+		return copy_bytes(s, from, off, len);
 	err = flush(s);
 	if (!err)
 		err = source_share(from, off, len, s->file, s->size);

@@ -1,6 +1,7 @@
 #include "tools/gateway/source.h"
 
 #include "engine/base/assert.h"
+#include "tools/gateway/capture.h"
 #include "tools/gateway/path.h"
 
 #define OPEN_ATTEMPTS 100u
@@ -48,7 +49,8 @@ enum vs_err source_open(struct actor *a, uint64_t bucket, struct bytes key, stru
 
 void source_close(struct source *s)
 {
-	actor_release(s->actor, &s->pin);
+	capture_free(s->pin);
+	s->pin = NULL;
 	actor_release(s->actor, &s->file);
 }
 
@@ -72,6 +74,14 @@ static enum vs_err VS_MUST_USE confirm(const struct source *s, enum vs_err read_
 	if (err == VS_ERR_NOENT || err == VS_ERR_NODATA)
 		return VS_ERR_STALE;
 	return err ? err : read_err;
+}
+
+static bool has_same_ctime(const struct source *s)
+{
+	struct vfs_attr now;
+
+	return !vfs_stat_committed(s->actor->fs, s->version.attr.id, &now) &&
+	       now.ctime_ns == s->version.attr.ctime_ns;
 }
 
 static enum vs_err VS_MUST_USE read_body(const struct source *s, uint64_t off, void *buf,
@@ -101,10 +111,14 @@ enum vs_err source_read(struct source *s, uint64_t off, void *buf, size_t len)
 	vs_assert(off <= s->version.attr.size && len <= s->version.attr.size - off);
 	if (!len || !s->file)
 		return len ? read_body(s, off, buf, len) : VS_OK;
-	/* A pin ends with this node's session. */
-	if (s->pin && !vfs_read(s->actor->fs, s->pin, off - s->pin_off, buf, len, &got) &&
-	    got == len)
-		return VS_OK;
+	if (s->pin) {
+		if (confirm(s, VS_OK) == VS_ERR_STALE)
+			capture_rescue(s->pin, off + len);
+		err = capture_read(s->pin, off, buf, len);
+		/* Defragmentation replaces chunks too, but leaves the version. */
+		if (err != VS_ERR_STALE || (!s->version.has_digest && !has_same_ctime(s)))
+			return err;
+	}
 	err = vfs_read(s->actor->fs, s->file, off, buf, len, &got);
 	return confirm(s, err || got == len ? err : VS_ERR_STALE);
 }
@@ -116,8 +130,13 @@ enum vs_err source_share(struct source *s, uint64_t off, uint64_t len, struct vf
 
 	vs_assert(s->file && off <= s->version.attr.size && len <= s->version.attr.size - off);
 	for (uint64_t done = 0, copied = 0; done < len && !err; done += copied) {
-		err = vfs_copy(s->actor->fs, &s->actor->call, s->file, off + done, to,
-			       to_off + done, len - done, &copied);
+		err = off % OBJECT_BLOCK == to_off % OBJECT_BLOCK
+			      ? VS_ERR_NOTSUP
+			      : vfs_splice(s->actor->fs, &s->actor->call, s->version.attr.id,
+					   off + done, len - done, to, &copied);
+		if (err == VS_ERR_NOTSUP)
+			err = vfs_copy(s->actor->fs, &s->actor->call, s->file, off + done, to,
+				       to_off + done, len - done, &copied);
 		err = confirm(s, err || copied ? err : VS_ERR_STALE);
 	}
 	return err;
@@ -125,18 +144,8 @@ enum vs_err source_share(struct source *s, uint64_t off, uint64_t len, struct vf
 
 enum vs_err source_pin(struct source *s, uint64_t dir, uint64_t off, uint64_t len)
 {
-	const uint64_t start = off - off % OBJECT_BLOCK, size = s->version.attr.size;
-	const uint64_t end = (off + len + OBJECT_BLOCK - 1) / OBJECT_BLOCK * OBJECT_BLOCK;
-	struct actor *a = s->actor;
-	struct vfs_attr attr;
-	enum vs_err err;
+	enum vs_err err =
+		s->file ? capture_take(s->actor, &s->version.attr, dir, off, len, &s->pin) : VS_OK;
 
-	if (!s->file || replica_is_read_only(actor_replica(a)) ||
-	    vfs_tmpfile(a->fs, &a->call, dir, 0, VFS_OPEN_WRITE | VFS_OPEN_NOATIME, &s->pin, &attr))
-		return VS_OK;
-	s->pin_off = start;
-	err = source_share(s, start, (end < size ? end : size) - start, s->pin, 0);
-	if (err)
-		actor_release(a, &s->pin);
-	return err == VS_ERR_STALE ? err : VS_OK;
+	return err == VS_ERR_NOTSUP ? VS_OK : err;
 }

@@ -15,8 +15,7 @@ struct source {
 	struct actor *actor;
 	struct version version;
 	struct vfs_handle *file; /* NULL: closed, or a directory */
-	struct vfs_handle *pin;  /* a temporary file with the chunks from pin_off on, or NULL */
-	uint64_t pin_off;
+	struct capture *pin;     /* or NULL */
 };
 
 /* VS_ERR_NOENT: there is no such object.  VS_ERR_ACCES; VS_ERR_NXIO: the bucket is gone. */
@@ -30,13 +29,10 @@ void source_close(struct source *s);
 
 /* In the next three, the range lies within the object.  VS_ERR_STALE: the file was written to. */
 enum vs_err VS_MUST_USE source_read(struct source *s, uint64_t off, void *buf, size_t len);
-/* Write the range to a file; whole blocks at the same offset within a block are shared. */
+/* Append the range to a temporary file of size to_off, sharing the chunks. */
 enum vs_err VS_MUST_USE source_share(struct source *s, uint64_t off, uint64_t len,
 				     struct vfs_handle *to, uint64_t to_off);
-/*
- * Protect the range against writes by sharing its chunks with a temporary file in dir.  Where no
- * file can be made, as on a read-only node, this succeeds without protecting it.
- */
+/* Let reads of the range, and only those, go on after a write, within the limits of capture.h. */
 enum vs_err VS_MUST_USE source_pin(struct source *s, uint64_t dir, uint64_t off, uint64_t len);
 
 #endif

@@ -51,7 +51,7 @@
 	X(BUCKET_NAME, 400, "InvalidBucketName", "A new bucket's name has 3 to 63 lower-case letters, digits, dots and hyphens.") \
 	X(NO_BUCKET, 404, "NoSuchBucket", "The bucket does not exist.") \
 	X(BUCKET_EXISTS, 409, "BucketAlreadyExists", "The name is taken.") \
-	X(BUCKET_NOT_EMPTY, 409, "BucketNotEmpty", "The bucket has objects, or directories or special files that were made on a mount.") \
+	X(BUCKET_NOT_EMPTY, 409, "BucketNotEmpty", "The bucket has objects, special files, or directories that the user may not remove.") \
 	/* objects */ \
 	X(KEY, 400, "InvalidArgument", "A key is a UTF-8 path without empty, '.' or '..' parts.") \
 	X(KEY_TOO_LONG, 400, "KeyTooLongError", "A key may have 1024 bytes, and 255 between two slashes.") \

@@ -107,6 +107,7 @@ void request_locate(struct request *r, const char *method, const char *domain)
 	size_t len = bucket_in_host(name, domain);
 
 	r->method = method;
+	r->bucket_in_host = len;
 	if (r->fault)
 		return;
 	if (!len) {

@@ -18,6 +18,7 @@ struct request {
 	enum fault fault; /* the first; the rest is incomplete then */
 	const char *method, *path;
 	const char *bucket, *key; /* "": none */
+	bool bucket_in_host;
 	uint32_t header_count, param_count;
 	struct s3_header header[REQUEST_HEADERS_MAX], param[REQUEST_PARAMS_MAX];
 	size_t len;
