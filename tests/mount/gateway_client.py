@@ -127,13 +127,34 @@ class Client:
         uri, headers, _ = self.prepare(method, path, body, **options)
         return self.send(method, uri, body, headers)
 
-    def presign(self, method, path, expires_s, age_s=0):
-        signer = Signer(self.key, age_s)
+    def presign(self, method, path, expires_s, age_s=0, query=None, headers=None):
+        signer, headers = Signer(self.key, age_s), {"host": self.address, **(headers or {})}
         query = query_text({"X-Amz-Algorithm": ALGORITHM, "X-Amz-Credential": signer.credential,
                             "X-Amz-Date": signer.date, "X-Amz-Expires": expires_s,
-                            "X-Amz-SignedHeaders": "host"})
-        signature = signer.sign_request(method, path, query, {"host": self.address}, "UNSIGNED-PAYLOAD")
+                            "X-Amz-SignedHeaders": ";".join(sorted(headers)), **(query or {})})
+        signature = signer.sign_request(method, path, query, headers, "UNSIGNED-PAYLOAD")
         return f"{path}?{query}&X-Amz-Signature={signature}"
+
+    def presign_v2(self, method, path, expires_s):
+        end = int(time.time()) + expires_s
+        mac = hmac.digest(self.key["secret_key"].encode(), f"{method}\n\n\n{end}\n{path}".encode(), "sha1")
+        return path + "?" + query_text({"AWSAccessKeyId": self.key["access_key"], "Expires": end,
+                                        "Signature": base64.b64encode(mac).decode()})
+
+    def sign_form(self, conditions, expires_s=600):
+        """The fields that authorize a form."""
+        signer = Signer(self.key)
+        fields = {"x-amz-algorithm": ALGORITHM, "x-amz-credential": signer.credential, "x-amz-date": signer.date}
+        end = time.strftime("%Y-%m-%dT%H:%M:%S.000Z", time.gmtime(time.time() + expires_s))
+        conditions = conditions + [{name: value} for name, value in fields.items()]
+        policy = base64.b64encode(json.dumps({"expiration": end, "conditions": conditions}).encode())
+        return {**fields, "policy": policy.decode(), "x-amz-signature": hmac.digest(signer.key, policy, "sha256").hex()}
+
+    def post_form(self, bucket, fields, data, end=b"\r\n--limit--\r\n"):
+        part = "--limit\r\nContent-Disposition: form-data; name="
+        head = "".join(f'{part}"{name}"\r\n\r\n{value}\r\n' for name, value in fields.items())
+        body = f'{head}{part}"file"; filename="dir/a;b.txt"\r\n\r\n'.encode() + data + end
+        return self.send("POST", bucket, body, {"content-type": "multipart/form-data; boundary=limit"})
 
     def keys(self, bucket, **query):
         return self("GET", bucket, query={"list-type": 2, **query}).expect(200).all("Key")

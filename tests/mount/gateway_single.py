@@ -12,7 +12,7 @@ import sys
 import threading
 import time
 
-from gateway_client import ALGORITHM, PATIENCE_S, Client, admin, aws_chunked, crc32, etag_of, until
+from gateway_client import ALGORITHM, PATIENCE_S, Client, Reply, admin, aws_chunked, crc32, etag_of, until
 
 ADDRESS, DATA, MNT = sys.argv[1:4]
 MIB = 1 << 20
@@ -262,7 +262,7 @@ def bodies():
     s3("PUT", "/bodies/k", headers={"content-length": 6 << 30}).expect(400, "EntityTooLarge")
     s3("POST", "/bodies", bytes(3 * MIB), query={"delete": ""}).expect(400, "MaxMessageLengthExceeded")
     s3("POST", "/bodies", b"<!DOCTYPE a><Delete/>", query={"delete": ""}).expect(400, "MalformedXML")
-    for options in ({"query": {"acl": ""}}, {"query": {"tagging": ""}},
+    for options in ({"query": {"retention": ""}}, {"query": {"newOperation": ""}}, {"query": {"partNumber": 1}},
                     {"headers": {"x-amz-acl": "public-read"}},
                     {"headers": {"if-unmodified-since": "Sat, 01 Jan 2000 00:00:00 GMT"}},
                     {"headers": {"x-amz-server-side-encryption": "AES256"}}):
@@ -282,7 +282,6 @@ def signatures():
     assert s3.send("GET", url).expect(200).body == b"data"
     s3.send("DELETE", url).expect(403, "SignatureDoesNotMatch")
     s3.send("GET", s3.presign("GET", "/signed/k", 60, age_s=120)).expect(403, "AccessDenied")
-    assert b"s3v4" in s3.send("GET", "/signed/k?AWSAccessKeyId=a&Signature=b&Expires=1").expect(400).body
     assert s3("GET", "/k", headers={"host": "signed.localhost:1"}).expect(200).body == b"data"
     gone = new_client()
     gone("GET", "/signed/k").expect(200)
@@ -442,10 +441,25 @@ def connect():
 
 
 def connection_limit():
-    """With s3-connections=4."""
+    """With s3-connections=4.  Idle connections give way to new ones, and busy ones do not."""
+    def begin_put():
+        connection = s3.connect()
+        connection.request("PUT", uri, b"x", {**headers, "content-length": 2})
+        return connection
+
+    uri, headers, _ = s3.prepare("PUT", "/signed/pooled", payload="UNSIGNED-PAYLOAD")
+    pool = []
+    for _ in range(12):
+        pool.append(begin_put())
+        pool[-1].send(b"y")
+        Reply(pool[-1].getresponse()).expect(200)
+    assert is_closed(pool[0].sock)
+    for connection in pool:
+        connection.close()
     until("no connection is open", lambda: status("s3_connections") == 0)
-    held = [connect() for _ in range(4)]
-    until("they are accepted", lambda: status("s3_connections") == 4)
+    received = status("s3_received_bytes")
+    held = [begin_put() for _ in range(4)]
+    until("they are busy", lambda: status("s3_received_bytes") == received + 4)
     assert is_closed(connect()) and status("s3_refused_connections") == 1
     for sock in held:
         sock.close()

@@ -86,6 +86,17 @@ request 200 --cacert "$T/tls.crt" -o "$T/copy" "https://$S3/uploads/copy"
 request 403 --cacert "$T/tls.crt" -X DELETE "https://$S3/uploads/copy"
 stop
 
+# A new certificate is loaded once its key has come too.
+vs_expect 0 '' veristore "$DATA" --no-mount -o "s3=$S3,s3-tls-cert=$T/tls.crt,s3-tls-key=$T/tls.key"
+cp "$T/tls.crt" "$T/first.crt"
+cp "$T/other.crt" "$T/tls.crt"
+vs_wait 60 grep -q "VS6008.*not the certificate's key" "$DATA/veristore.log" || fail "no refusal"
+request 200 --cacert "$T/first.crt" "https://$S3/signed/k"
+cp "$T/other.key" "$T/tls.key"
+vs_wait 60 grep -q VS6007 "$DATA/veristore.log" || fail "the certificate is not reloaded"
+request 200 --cacert "$T/other.crt" "https://$S3/signed/k"
+stop
+
 # Version 1 of the formats: a key for the bucket "old", two objects and an open upload.
 DATA=$T/fixture
 eval "$(cat "$SRC/tests/fixtures/gateway/1.key")"

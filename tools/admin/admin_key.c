@@ -6,6 +6,7 @@
 #include <grp.h>
 #include <inttypes.h>
 #include <pwd.h>
+#include <stdlib.h>
 #include <unistd.h>
 
 #define USAGE                                                                                    \
@@ -13,14 +14,19 @@
 	"    --user UID[:GID]  whom it acts as (default: you)\n"                                 \
 	"    --bucket BUCKET   only for this bucket; may be repeated\n"                          \
 	"    --read-only       only for reading\n"                                               \
+	"    --umask MASK      of what it creates: 077 private, 007 for the group (default: "    \
+	"022)\n"                                                                                 \
 	"    --env             print shell commands that set AWS_ACCESS_KEY_ID and its secret\n" \
+	"  key import NAME [ACCESS_KEY]\n"                                                       \
+	"                    the same for an existing key, with its secret on standard input\n"  \
 	"  key list          show the keys, without their secrets\n"                             \
 	"  key delete NAME   revoke a key on all nodes"
 
 #define ID_MAX (UINT32_MAX - 1)
 
 struct key_options {
-	const char *user;
+	const char *user, *umask;
+	const char *access_key; /* of an import; else NULL */
 	const char *buckets[ADMIN_VALUES_MAX + 1];
 	bool read_only, env;
 };
@@ -94,7 +100,7 @@ static void add_json_field(json_t *key, const struct admin_field *f)
 {
 	json_t *value;
 
-	if (!strcmp(f->name, "buckets"))
+	if (!strcmp(f->name, "buckets") || !strcmp(f->name, "reads") || !strcmp(f->name, "writes"))
 		value = json_of_buckets(f->text);
 	else if (!strcmp(f->name, "read_only"))
 		value = json_boolean(f->number);
@@ -102,6 +108,37 @@ static void add_json_field(json_t *key, const struct admin_field *f)
 		value = f->kind == ADMIN_TEXT ? json_of_text(f->text)
 					      : json_integer((json_int_t)f->number);
 	json_object_set_new(key, f->name, value);
+}
+
+static void print_buckets(const char *label, const char *field)
+{
+	struct admin_field f;
+
+	fprintf(stderr, "  %s: %s\n", label,
+		*admin_text(&answer, field, &f) ? f.text : "(none yet)");
+}
+
+/* On standard error, because scripts read the key from standard output. */
+static void print_reach(const struct key_options *o)
+{
+	const uint64_t uid = admin_number(&answer, "uid"), mask = admin_number(&answer, "umask");
+	struct admin_field f;
+
+	if (admin_find(bytes_of(answer.buf, answer.len), "reads", ADMIN_TEXT, &f))
+		return; /* an older daemon */
+	fflush(stdout);
+	fprintf(stderr, "The key acts as user %" PRIu64 ":%" PRIu64 " in %s, %s.\n", uid,
+		admin_number(&answer, "gid"), *o->buckets ? "the buckets named" : "all buckets",
+		uid ? "as far as modes and ACLs allow" : "and passes every mode and ACL");
+	print_buckets("can read in", "reads");
+	if (o->read_only)
+		return;
+	print_buckets("can write in", "writes");
+	fprintf(stderr, "  its new objects are readable by %s (--umask %03" PRIo64 ")\n",
+		!(mask & 04)    ? "all users and their keys"
+		: !(mask & 040) ? "its group"
+				: "its user only",
+		mask);
 }
 
 static void print_created(const struct admin_client *c, const struct key_options *o)
@@ -117,9 +154,54 @@ static void print_created(const struct admin_client *c, const struct key_options
 		json_line(stdout, key);
 		return;
 	}
-	printf(o->env ? "export AWS_ACCESS_KEY_ID=%s AWS_SECRET_ACCESS_KEY=%s\n"
-		      : "access_key  %s\nsecret_key  %s\n",
-	       admin_text(&answer, "access_key", &id), admin_text(&answer, "secret_key", &secret));
+	if (o->access_key)
+		printf("access_key  %s\n", o->access_key);
+	else
+		printf(o->env ? "export AWS_ACCESS_KEY_ID=%s AWS_SECRET_ACCESS_KEY=%s\n"
+			      : "access_key  %s\nsecret_key  %s\n",
+		       admin_text(&answer, "access_key", &id),
+		       admin_text(&answer, "secret_key", &secret));
+	print_reach(o);
+}
+
+static bool put_umask(const char *text)
+{
+	const unsigned long mask = strtoul(text, NULL, 8);
+
+	if (!*text || text[strspn(text, "01234567")] || mask > CREDENTIAL_UMASK_MAX) {
+		admin_say("invalid --umask '%s': expected 000 to 077 in octal", text);
+		return false;
+	}
+	admin_put_number(&request.w, "umask", mask);
+	return true;
+}
+
+/* The secret is never an argument, which other users could see. */
+static bool put_imported(const char *access_key)
+{
+	char secret[CREDENTIAL_TEXT_MAX + 4] = "";
+	size_t len = 0;
+
+	if (!credential_is_id(access_key)) {
+		admin_say("invalid access key '%s': expected %u to %u letters, digits and ._-@+",
+			  access_key, CREDENTIAL_ID_MIN, CREDENTIAL_TEXT_MAX);
+		return false;
+	}
+	if (!isatty(STDIN_FILENO))
+		len = fread(secret, 1, sizeof secret - 1, stdin);
+	else if (fputs("secret key: ", stderr) >= 0 && fgets(secret, sizeof secret, stdin))
+		len = strlen(secret);
+	len -= len && secret[len - 1] == '\n';
+	len -= len && secret[len - 1] == '\r';
+	secret[len] = 0;
+	if (strlen(secret) != len || !credential_is_secret(secret)) {
+		admin_say("invalid secret: expected one line of %u to %u bytes on standard input",
+			  CREDENTIAL_SECRET_MIN, CREDENTIAL_TEXT_MAX);
+		return false;
+	}
+	admin_put_text(&request.w, "access_key", access_key);
+	admin_put_text(&request.w, "secret_key", secret);
+	return true;
 }
 
 static enum admin_exit create(struct admin_client *c, const char *name, const struct key_options *o)
@@ -135,7 +217,9 @@ static enum admin_exit create(struct admin_client *c, const char *name, const st
 	}
 	if (!join_buckets(o->buckets, buckets))
 		return ADMIN_USAGE;
-	admin_request_init(&request, "key_create", true);
+	admin_request_init(&request, o->umask || o->access_key ? "key_add" : "key_create", true);
+	if ((o->umask && !put_umask(o->umask)) || (o->access_key && !put_imported(o->access_key)))
+		return ADMIN_USAGE;
 	admin_put_text(&request.w, "name", name);
 	admin_put_number(&request.w, "uid", uid);
 	admin_put_number(&request.w, "gid", gid);
@@ -228,23 +312,32 @@ enum admin_exit admin_key(struct admin_client *c, int argc, char **argv)
 	const struct admin_option options[] = {{"user", NULL, &o.user},
 					       {"bucket" ADMIN_REPEATED, NULL, o.buckets},
 					       {"read-only", &o.read_only, NULL},
+					       {"umask", NULL, &o.umask},
 					       {"env", &o.env, NULL},
 					       {0}};
 	bool creates;
 	enum admin_exit rc;
 
-	if (admin_usage(c, &argc, &argv, options, 1, 2, USAGE, &rc))
+	if (admin_usage(c, &argc, &argv, options, 1, 3, USAGE, &rc))
 		return rc;
-	creates = !strcmp(argv[0], "create");
-	if (argc == 1 ? strcmp(argv[0], "list") != 0 : !creates && strcmp(argv[0], "delete") != 0) {
-		admin_say("key: expected create NAME, list or delete NAME");
+	if (argc > 1 && !strcmp(argv[0], "import"))
+		o.access_key = argv[argc - 1];
+	creates = o.access_key || (argc == 2 && !strcmp(argv[0], "create"));
+	if (!creates && (argc == 3 || strcmp(argv[0], argc == 1 ? "list" : "delete") != 0)) {
+		admin_say(
+			"key: expected create NAME, import NAME [ACCESS_KEY], list or delete NAME");
 		return ADMIN_USAGE;
 	}
-	if (!creates && (o.user || *o.buckets || o.read_only || o.env)) {
-		admin_say("--user, --bucket, --read-only and --env are options of key create");
+	if (!creates && (o.user || *o.buckets || o.read_only || o.umask || o.env)) {
+		admin_say("--user, --bucket, --read-only, --umask and --env are options of key "
+			  "create");
 		return ADMIN_USAGE;
 	}
-	if (argc == 2 && !credential_is_name(argv[1], CREDENTIAL_NAME_MAX)) {
+	if (o.access_key && o.env) {
+		admin_say("--env is not an option of key import, which prints no secret");
+		return ADMIN_USAGE;
+	}
+	if (argc > 1 && !credential_is_name(argv[1], CREDENTIAL_NAME_MAX)) {
 		admin_say("invalid name '%s': expected up to %u letters, digits, '.', '_' and '-'",
 			  argv[1], CREDENTIAL_NAME_MAX);
 		return ADMIN_USAGE;

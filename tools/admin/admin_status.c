@@ -109,13 +109,15 @@ static void print_disk(const struct admin_frame *f)
 
 static void print_s3(const struct admin_frame *f)
 {
-	struct admin_field url;
+	struct admin_field url, names;
 
 	if (*admin_text(f, "s3_endpoint", &url))
 		printf("  s3           %s, %" PRIu64 " connections; %" PRIu64 " requests, %" PRIu64
 		       " denied, %" PRIu64 " failed\n",
 		       url.text, admin_number(f, "s3_connections"), admin_number(f, "s3_requests"),
 		       admin_number(f, "s3_denied"), admin_number(f, "s3_server_errors"));
+	if (*admin_text(f, "s3_public_buckets", &names))
+		printf("  public       %s\n", names.text);
 }
 
 static void print_clients(const struct admin_frame *f)

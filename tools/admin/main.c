@@ -32,7 +32,7 @@ static const struct command {
 	{"kv", admin_kv, "run the key-value shell: PUT, GET, DEL, SCAN, BENCH, ..."},
 	{"object", admin_object, "put, get, head, delete or list files without a mount"},
 	{"bucket", admin_bucket, "create, delete or list directories without a mount"},
-	{"key", admin_key, "create, list or delete access keys for the S3 endpoint"},
+	{"key", admin_key, "create, import, list or delete access keys of the S3 endpoint"},
 	{"backup", admin_backup, "write a full or incremental backup, or list one"},
 	{"restore", admin_restore, "create a new store from backups"},
 	{"cert", admin_cert, "create or renew TLS certificates for nodes and clients"},

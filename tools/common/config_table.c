@@ -199,8 +199,8 @@ const struct config_option config_options[] = {
 	 "listen on 127.0.0.1. An address beyond loopback needs TLS or `s3-insecure-plaintext`.",
 	 FIELD(CUSTOM, s3.address), .parse = config_parse_s3, .default_text = "off"},
 	{SECTION_S3, "s3-tls-cert", "FILE", "certificate of the S3 endpoint",
-	 "Serve HTTPS with this certificate, followed by its chain, in PEM format. It is read at "
-	 "the start.",
+	 "Serve HTTPS with this certificate, followed by its chain, in PEM format. The daemon "
+	 "reloads it when the files change.",
 	 FIELD(FILE, s3.cert)},
 	{SECTION_S3, "s3-tls-key", "FILE", "private key of the S3 endpoint",
 	 "The private key of that certificate.", FIELD(FILE, s3.key)},
@@ -208,12 +208,17 @@ const struct config_option config_options[] = {
 	 "Serve plain HTTP beyond loopback. Anyone on the network can read the objects in transit, "
 	 "and can repeat a request for 15 minutes.",
 	 FIELD(FLAG, s3.insecure), .default_text = "off"},
+	{SECTION_S3, "s3-public", NULL, "let owners make their buckets public",
+	 "Serve unsigned reads that the policy or the ACL of a bucket allows, and let owners set "
+	 "those.",
+	 FIELD(FLAG, s3.serves_public), .default_text = "off"},
 	{SECTION_S3, "s3-domain", "NAME", "host BUCKET.NAME names a bucket",
 	 "A request to the host `BUCKET.NAME` is for that bucket. With any other host, the path "
 	 "begins with the bucket.",
 	 FIELD(CUSTOM, s3.domain), .parse = config_parse_s3_domain, .default_text = "`localhost`"},
 	{SECTION_S3, "s3-connections", "N", "most open S3 connections (default 256)",
-	 "The most open connections. A further one is closed at once.",
+	 "The most open connections. A further one replaces the one that has been idle longest, or "
+	 "is closed if all are in use.",
 	 FIELD(CUSTOM, s3.connections), .parse = config_parse_s3_connections, .default_text = "256",
 	 .range_text = "1 to 4096"},
 	{SECTION_S3, "s3-idle", "DURATION", "longest wait for an S3 client",

@@ -77,6 +77,8 @@
 	X(S3_REQUEST, "VS6004", DEBUG, "s3")                 \
 	X(S3_BUSY, "VS6005", WARNING, "s3")                  \
 	X(S3_EXPIRED, "VS6006", INFO, "s3")                  \
+	X(S3_RELOADED, "VS6007", INFO, "s3")                 \
+	X(S3_NOT_RELOADED, "VS6008", WARNING, "s3")          \
 	X(CLIENT_CONNECTED, "VS7001", INFO, "client")        \
 	X(CLIENT_DISCONNECTED, "VS7002", WARNING, "client")  \
 	X(CLIENT_SESSION_LOST, "VS7003", ERROR, "client")    \

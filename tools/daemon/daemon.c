@@ -414,7 +414,7 @@ static void stopping(void *arg)
 	replica_replacer_stop(d->replica);
 	shutdown_guard_start(&d->guard, replica_node(d->replica));
 	/* Before the mount goes: an S3 request may be waiting for the kernel. */
-	gateway_stop(d->s3.gateway);
+	endpoint_stop(&d->s3);
 }
 
 static void log_expiry(struct bytes name, bool for_space)

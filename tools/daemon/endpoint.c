@@ -10,6 +10,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#define RELOAD_MS 1000u
 #define PEM_MAX ((size_t)64 << 10)
 
 static enum vs_err VS_MUST_USE read_pem(const char *option, const char *path, char **out, char *why)
@@ -27,9 +28,31 @@ static enum vs_err VS_MUST_USE read_pem(const char *option, const char *path, ch
 				       strerror(error));
 }
 
+static enum vs_err VS_MUST_USE read_files(const struct config_s3 *c, struct endpoint_pem *out,
+					  char *why)
+{
+	const enum vs_err err = read_pem("s3-tls-cert", c->cert, &out->cert, why);
+
+	return err ? err : read_pem("s3-tls-key", c->key, &out->key, why);
+}
+
+static uint64_t hash_of(const struct endpoint_pem *pem)
+{
+	const uint64_t both[] = {pem->cert ? checksum_xxh3(pem->cert, strlen(pem->cert)) : 0,
+				 pem->key ? checksum_xxh3(pem->key, strlen(pem->key)) : 0};
+
+	return checksum_xxh3(both, sizeof both);
+}
+
+static bool is_valid_now(const X509 *cert)
+{
+	return X509_cmp_current_time(X509_get0_notBefore(cert)) < 0 &&
+	       X509_cmp_current_time(X509_get0_notAfter(cert)) > 0;
+}
+
 /* The HTTP library would find these mistakes later, and say less about them. */
-static enum vs_err VS_MUST_USE check_pem(const struct endpoint *e, const struct config_s3 *c,
-					 char *why)
+static enum vs_err VS_MUST_USE check_pem(const struct endpoint_pem *e, const struct config_s3 *c,
+					 bool renews, char *why)
 {
 	BIO *cert_text = BIO_new_mem_buf(e->cert, -1), *key_text = BIO_new_mem_buf(e->key, -1);
 	const char *reason = "out of memory";
@@ -46,6 +69,10 @@ static enum vs_err VS_MUST_USE check_pem(const struct endpoint *e, const struct 
 	else if (X509_check_private_key(sk_X509_value(chain, 0), key) != 1)
 		err = config_error(why, "option s3-tls-key=: %.300s is not the certificate's key",
 				   c->key);
+	else if (renews && !is_valid_now(sk_X509_value(chain, 0)))
+		err = config_error(why,
+				   "option s3-tls-cert=: %.300s has expired or is not yet valid",
+				   c->cert);
 	EVP_PKEY_free(key);
 	sk_X509_pop_free(chain, X509_free);
 	BIO_free(cert_text);
@@ -68,14 +95,13 @@ enum vs_err endpoint_open(struct endpoint *e, const struct config *config, char 
 
 	if (!*c->address)
 		return VS_OK;
-	if (*c->cert && (read_pem("s3-tls-cert", c->cert, &e->cert, why) ||
-			 read_pem("s3-tls-key", c->key, &e->key, why) || check_pem(e, c, why)))
+	if (*c->cert && (read_files(c, &e->pem, why) || check_pem(&e->pem, c, false, why)))
 		return VS_ERR_CONFIG;
 	if (http_listen("s3", c->address, &e->socket, why))
 		return VS_ERR_CONFIG;
 	e->listens = true;
-	snprintf(e->url, sizeof e->url, "%s://%s", e->cert ? "https" : "http", c->address);
-	if (!e->cert && !c->insecure && !is_loopback(e->socket))
+	snprintf(e->url, sizeof e->url, "%s://%s", *c->cert ? "https" : "http", c->address);
+	if (!*c->cert && !c->insecure && !is_loopback(e->socket))
 		return config_error(why,
 				    "option s3=%s is not a loopback address, so it needs TLS: set "
 				    "s3-tls-cert= and s3-tls-key=, or s3-insecure-plaintext",
@@ -83,12 +109,44 @@ enum vs_err endpoint_open(struct endpoint *e, const struct config *config, char 
 	return VS_OK;
 }
 
+/* The files are loaded once they have stopped changing.  A refusal is logged once. */
+static uint32_t reload(void *arg, bool timed_out)
+{
+	struct endpoint *e = arg;
+	struct endpoint_pem pem = {NULL, NULL};
+	char why[CONFIG_WHY_MAX] = "";
+	enum vs_err err = read_files(e->config, &pem, why);
+	const uint64_t hash = hash_of(&pem);
+
+	(void)timed_out;
+	if (hash == e->seen && hash != e->loaded) {
+		if (!err && !(err = check_pem(&pem, e->config, true, why))) {
+			e->loaded = hash; /* the library would refuse them again */
+			err = gateway_renew(e->gateway, pem.cert, pem.key, why, sizeof why);
+		}
+		if (err == VS_ERR_NOMEM)
+			e->loaded = 0;
+		if (!err)
+			logfile(LOG_ID_S3_RELOADED, "TLS files reloaded for the S3 endpoint");
+		else if (hash != e->refused)
+			logfile(LOG_ID_S3_NOT_RELOADED,
+				"TLS files not reloaded for the S3 endpoint: %s",
+				*why ? why : vs_err_text(err));
+		e->refused = err ? hash : 0;
+	}
+	e->seen = hash;
+	free(pem.cert);
+	free(pem.key);
+	return RELOAD_MS;
+}
+
 enum vs_err endpoint_start(struct endpoint *e, const struct config *c, struct fs *fs, char *why)
 {
 	const struct gateway_config config = {.fs = fs,
 					      .socket = e->socket,
-					      .cert = e->cert,
-					      .key = e->key,
+					      .cert = e->pem.cert,
+					      .key = e->pem.key,
+					      .serves_public = c->s3.serves_public,
 					      .domain = *c->s3.domain ? c->s3.domain : "localhost",
 					      .connections = c->s3.connections
 								     ? c->s3.connections
@@ -103,6 +161,12 @@ enum vs_err endpoint_start(struct endpoint *e, const struct config *c, struct fs
 		return VS_OK;
 	e->listens = false;
 	err = gateway_start(&config, &e->gateway, reason, sizeof reason);
+	if (!err && e->pem.cert) {
+		e->config = &c->s3;
+		e->loaded = hash_of(&e->pem);
+		worker_init(&e->reloader);
+		err = worker_start(&e->reloader, reload, e);
+	}
 	if (err)
 		return config_error(why, "cannot start the S3 endpoint: %s",
 				    *reason ? reason : vs_err_text(err));
@@ -110,12 +174,23 @@ enum vs_err endpoint_start(struct endpoint *e, const struct config *c, struct fs
 	return VS_OK;
 }
 
+void endpoint_stop(struct endpoint *e)
+{
+	if (e->config) {
+		(void)worker_stop(&e->reloader);
+		worker_fini(&e->reloader);
+		e->config = NULL;
+	}
+	gateway_stop(e->gateway);
+}
+
 void endpoint_close(struct endpoint *e)
 {
+	endpoint_stop(e);
 	gateway_free(e->gateway);
 	if (e->listens)
 		close(e->socket);
-	free(e->cert);
-	free(e->key);
+	free(e->pem.cert);
+	free(e->pem.key);
 	*e = (struct endpoint){.listens = false};
 }

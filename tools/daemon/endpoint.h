@@ -1,5 +1,5 @@
 /*
- * endpoint: from the s3 options to a running gateway.
+ * endpoint: from the s3 options to a running gateway, whose certificate follows its files.
  *
  * Each function does nothing without the option s3=.  why has CONFIG_WHY_MAX bytes, and names the
  * cause of VS_ERR_CONFIG.
@@ -9,14 +9,22 @@
 #ifndef VS_TOOLS_ENDPOINT_H
 #define VS_TOOLS_ENDPOINT_H
 
+#include "fs/state/worker.h"
 #include "tools/common/config.h"
 #include "tools/gateway/gateway.h"
+
+struct endpoint_pem {
+	char *cert, *key;
+};
 
 /* Zeroed, it is closed. */
 struct endpoint {
 	bool listens; /* on socket, which no gateway has yet */
 	int socket;
-	char *cert, *key;
+	const struct config_s3 *config; /* NULL: there is no reloader */
+	struct worker reloader;
+	struct endpoint_pem pem;        /* at the start */
+	uint64_t loaded, seen, refused; /* hashes of the TLS files */
 	char url[MEMBER_ADDR_MAX + 16];
 	struct gateway *gateway;
 };
@@ -26,6 +34,8 @@ enum vs_err VS_MUST_USE endpoint_open(struct endpoint *e, const struct config *c
 /* c and fs outlive the gateway. */
 enum vs_err VS_MUST_USE endpoint_start(struct endpoint *e, const struct config *c, struct fs *fs,
 				       char *why);
+/* As gateway_stop. */
+void endpoint_stop(struct endpoint *e);
 void endpoint_close(struct endpoint *e);
 
 #endif

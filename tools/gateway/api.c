@@ -157,24 +157,15 @@ enum api_verdict api_preconditions(const struct api_call *c, const char *prefix,
 
 /* --- writing the reply --- */
 
-bool api_is_header_value(const char *value)
-{
-	for (const unsigned char *p = (const unsigned char *)value; *p; p++)
-		if ((*p < ' ' && *p != '\t') || *p == 0x7f)
-			return false;
-	return true;
-}
-
 bool api_is_stored_header(const char *name, const char *value)
 {
 	return is_stored_name(name) && !name[strspn(name, TOKEN_CHARS)] &&
-	       api_is_header_value(value);
+	       text_is_header_value(value);
 }
 
 void api_header(struct api_call *c, const char *name, const char *value)
 {
-	text_add(&c->reply.headers, bytes_of(name, strlen(name) + 1));
-	text_add(&c->reply.headers, bytes_of(value, strlen(value) + 1));
+	text_header(&c->reply.headers, name, value);
 }
 
 void api_put_location(const struct api_call *c, struct text *t)
@@ -211,8 +202,7 @@ struct text *api_xml_begin(struct api_call *c, const char *root)
 {
 	api_header(c, "Content-Type", "application/xml");
 	text_printf(&c->reply.body,
-		    "<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n"
-		    "<%s xmlns=\"http://s3.amazonaws.com/doc/2006-03-01/\">",
+		    TEXT_XML_DECLARATION "<%s xmlns=\"http://s3.amazonaws.com/doc/2006-03-01/\">",
 		    root);
 	return &c->reply.body;
 }

@@ -1,22 +1,26 @@
 /*
  * api: the operations of S3, and what they share.
  *
- * An operation sees a request that is authenticated, whose key may use the bucket, and whose actor
- * has entered.  Its `begin` runs before the body and refuses what it can; its `run` follows the
- * verified body and fills in the reply.  exchange.c syncs, and turns a fault into a reply.
+ * An operation sees a request that is authenticated or public, whose key may use the bucket, and
+ * whose actor has entered.  Its `begin` runs before the body and refuses what it can; its `run`
+ * follows the verified body and fills in the reply.  exchange.c syncs, and turns a fault into a
+ * reply.
  *
  * Thread rule: one thread per call.
  */
 #ifndef VS_TOOLS_API_H
 #define VS_TOOLS_API_H
 
+#include "tools/gateway/buckets.h"
 #include "tools/gateway/change.h"
 #include "tools/gateway/credential.h"
 #include "tools/gateway/sum.h"
 #include "tools/gateway/upload.h"
+#include "tools/gateway/wire/form.h"
 #include "tools/gateway/wire/request.h"
 
 #define API_CONTENT_MAX (UINT64_C(5) << 30) /* of one request */
+#define API_TAGS_HEADER "x-amz-tagging"     /* it is stored like the others, but not sent */
 #define API_PAGE_MAX 1000u
 #define API_PIECE_BYTES (1u << 20) /* a longer body is read while it is sent */
 
@@ -36,14 +40,16 @@ struct api_call {
 	struct digest digest; /* of the body */
 	struct source source;
 	struct reply reply;
-	enum vs_err cause;   /* of the fault, for the log */
-	const char *culprit; /* the header or parameter that the fault is about, or NULL */
-	struct text detail;  /* for the message of the fault */
-	bool is_tls;
+	enum vs_err cause;          /* of the fault, for the log */
+	const char *culprit;        /* the header or parameter that the fault is about, or NULL */
+	struct text detail;         /* for the message of the fault */
+	bool is_tls, serves_public; /* of the endpoint */
+	struct form *form;          /* the body of PostObject, or NULL */
+	struct form_limits form_limits;
 	bool ended_upload;
 	/* The rest is large, and is not cleared. */
 	struct request request;
-	struct credential credential;
+	struct credential credential; /* its id is empty for an anonymous reader */
 	struct upload upload;
 	struct meta_headers headers;
 };
@@ -52,14 +58,38 @@ typedef enum fault api_fn(struct api_call *c);
 
 /* api_bucket.c */
 api_fn api_list_buckets, api_create_bucket, api_delete_bucket, api_head_bucket, api_get_location,
-	api_get_versioning;
+	api_get_absent, api_delete_absent;
+/* The parameter that names a feature which those two answer for, or NULL. */
+const char *api_absent_feature(const struct request *r);
+/* api_setting.c */
+api_fn api_get_cors, api_put_cors, api_delete_cors, api_get_policy, api_put_policy,
+	api_delete_policy, api_get_policy_status, api_get_bucket_acl, api_put_bucket_acl,
+	api_get_object_acl, api_put_object_acl;
+/* Refuse x-amz-acl: public-read for a key that the bucket does not make public. */
+api_fn api_check_new_acl;
+bool api_asks_public(const struct api_call *c);
+enum fault api_check_owner(const struct api_call *c, const struct vfs_attr *attr);
+/* buckets_get and buckets_set for the user.  `absent` is the fault if there is no document. */
+enum fault api_get(struct api_call *c, enum bucket_setting which, enum fault absent,
+		   struct text *document);
+enum fault api_set(struct api_call *c, enum bucket_setting which, struct bytes document);
+/* api_tags.c */
+api_fn api_get_tags, api_put_tags, api_delete_tags, api_get_bucket_tags, api_put_bucket_tags,
+	api_delete_bucket_tags;
+/* Replace the tags in c->headers with those of the request, or with those of c->source. */
+api_fn api_take_tags, api_copy_tags;
+void api_tag_count_header(struct api_call *c, const char *stored);
+/* api_form.c; the first checks the policy, and gives the request the form's key and headers. */
+api_fn api_take_form, api_post_object;
 /* api_list.c */
 api_fn api_list_objects, api_list_objects_v2, api_list_versions, api_list_uploads;
 /* api_get.c */
-api_fn api_get_object, api_get_attributes, api_get_tagging;
+api_fn api_get_object, api_get_attributes, api_get_retention;
+api_fn api_open_object; /* as c->source */
 /* api_put.c */
 api_fn api_begin_put, api_put_object, api_copy_object, api_delete_object, api_delete_objects;
 api_fn api_begin_part, api_put_part, api_copy_part;
+enum fault api_store_object(struct api_call *c, struct version *out); /* as api_put_object */
 /* api_upload.c */
 api_fn api_create_upload, api_complete_upload, api_abort_upload, api_list_parts;
 
@@ -91,7 +121,6 @@ enum api_verdict api_preconditions(const struct api_call *c, const char *prefix,
 
 /* Whether it can be a header as it is, and is one of those that are stored. */
 bool api_is_stored_header(const char *name, const char *value);
-bool api_is_header_value(const char *value);
 void api_header(struct api_call *c, const char *name, const char *value);
 /* Append the absolute URL of the request's object. */
 void api_put_location(const struct api_call *c, struct text *t);

@@ -8,6 +8,7 @@
 
 #define XATTR_LOCATION "trusted.veristore.location"
 #define BUCKETS_MAX 10000u /* in one reply */
+#define EMPTY_LIST "<IsTruncated>false</IsTruncated>"
 #define NAME_MIN 3u
 #define NAME_MAX_NEW 63u
 
@@ -15,23 +16,12 @@
 static enum vs_err VS_MUST_USE next_bucket(struct api_call *c, const char *prefix,
 					   char name[KEY_NAME_MAX + 1], struct vfs_attr *attr)
 {
-	for (;;) {
-		struct bytes from = bytes_of(name, strlen(name) + 1);
-		struct vfs_name next;
-		enum vs_err err =
-			vfs_next_name(c->actor.fs, OBJECT_ROOT,
-				      strcmp(name, prefix) < 0 ? bytes_text(prefix) : from, &next);
+	enum vs_err err;
 
-		if (err || !bytes_starts(bytes_of(next.text, next.len), bytes_text(prefix)))
-			return err ? err : VS_ERR_END;
-		snprintf(name, KEY_NAME_MAX + 1, "%.*s", (int)next.len, next.text);
-		if (!next.is_dir || !credential_is_name(name, KEY_NAME_MAX) ||
-		    !credential_allows(&c->credential, name))
-			continue;
-		err = vfs_stat_committed(c->actor.fs, next.id, attr);
-		if (err != VS_ERR_NOENT)
-			return err;
-	}
+	do
+		err = buckets_next(c->actor.fs, prefix, name, attr);
+	while (!err && !credential_allows(&c->credential, name));
+	return err;
 }
 
 enum fault api_list_buckets(struct api_call *c)
@@ -103,6 +93,8 @@ enum fault api_create_bucket(struct api_call *c)
 	char location[DOCUMENT_LOCATION_MAX], path[KEY_NAME_MAX + 2];
 	enum fault fault = document_location(bytes_of(c->document.p, c->document.len), location);
 
+	if (!fault && api_asks_public(c) && !c->serves_public)
+		fault = FAULT_PUBLIC_IS_OFF;
 	if (!fault)
 		fault = api_find_bucket(c, c->request.bucket, &c->bucket);
 	if (fault == FAULT_NO_BUCKET) {
@@ -121,7 +113,8 @@ enum fault api_create_bucket(struct api_call *c)
 		return fault;
 	snprintf(path, sizeof path, "/%s", c->request.bucket);
 	api_header(c, "Location", path);
-	return FAULT_NONE;
+	return api_asks_public(c) ? api_set(c, BUCKET_ACL, bytes_text(BUCKET_PUBLIC_READ))
+				  : FAULT_NONE;
 }
 
 static enum vs_err check_removal(void *arg, const struct vfs_target *t)
@@ -182,9 +175,62 @@ enum fault api_get_location(struct api_call *c)
 	return fault ? fault : api_xml_end(c, "LocationConstraint");
 }
 
-/* Versioning was never enabled.  rclone asks before it empties a bucket. */
-enum fault api_get_versioning(struct api_call *c)
+/* --- absent features: tools read them all, and get the answer of S3 for a bucket without --- */
+
+static const struct absent_feature {
+	const char *param;
+	const char *root, *content; /* of the reply, or else */
+	enum fault fault;
+} absent_features[] = {
+	{"versioning", "VersioningConfiguration", "", FAULT_NONE},
+	{"accelerate", "AccelerateConfiguration", "", FAULT_NONE},
+	{"logging", "BucketLoggingStatus", "", FAULT_NONE},
+	{"notification", "NotificationConfiguration", "", FAULT_NONE},
+	{"requestPayment", "RequestPaymentConfiguration", "<Payer>BucketOwner</Payer>", FAULT_NONE},
+	{"analytics", "ListBucketAnalyticsConfigurationResult", EMPTY_LIST, FAULT_NONE},
+	{"intelligent-tiering", "ListBucketIntelligentTieringConfigurationsOutput", EMPTY_LIST,
+	 FAULT_NONE},
+	{"inventory", "ListInventoryConfigurationsResult", EMPTY_LIST, FAULT_NONE},
+	{"metrics", "ListMetricsConfigurationsResult", EMPTY_LIST, FAULT_NONE},
+	{"lifecycle", NULL, NULL, FAULT_NO_LIFECYCLE},
+	{"encryption", NULL, NULL, FAULT_NO_ENCRYPTION},
+	{"object-lock", NULL, NULL, FAULT_NO_LOCK},
+	{"replication", NULL, NULL, FAULT_NO_REPLICATION},
+	{"website", NULL, NULL, FAULT_NO_WEBSITE},
+	{"publicAccessBlock", NULL, NULL, FAULT_NO_ACCESS_BLOCK},
+	{"ownershipControls", NULL, NULL, FAULT_NO_OWNERSHIP},
+	{NULL, NULL, NULL, FAULT_NOT_IMPLEMENTED},
+};
+
+static const struct absent_feature *find_absent(const struct request *r)
 {
-	(void)api_xml_begin(c, "VersioningConfiguration");
-	return api_xml_end(c, "VersioningConfiguration");
+	const struct absent_feature *f = absent_features;
+
+	while (f->param && !request_param(r, f->param))
+		f++;
+	return f;
+}
+
+const char *api_absent_feature(const struct request *r)
+{
+	return find_absent(r)->param;
+}
+
+enum fault api_get_absent(struct api_call *c)
+{
+	const struct absent_feature *f = find_absent(&c->request);
+	const enum fault denied = api_fault(c, actor_may(&c->actor, &c->bucket, VFS_MAY_SEARCH));
+
+	if (denied)
+		return denied;
+	if (f->fault || request_param(&c->request, "id"))
+		return f->fault ? f->fault : FAULT_NO_CONFIGURATION;
+	text_put(api_xml_begin(c, f->root), f->content);
+	return api_xml_end(c, f->root);
+}
+
+enum fault api_delete_absent(struct api_call *c)
+{
+	c->reply.status = 204;
+	return api_check_owner(c, &c->bucket);
 }

@@ -7,7 +7,7 @@
 
 #define READ_ATTEMPTS 100u /* while a mount writes to the file */
 
-static enum fault open_object(struct api_call *c)
+enum fault api_open_object(struct api_call *c)
 {
 	source_close(&c->source);
 	return api_fault(c, source_open(&c->actor, c->bucket.id, bytes_text(c->request.key),
@@ -118,7 +118,7 @@ static enum fault put_stored_headers(struct api_call *c)
 	for (const struct s3_header *p = r->param; p < r->param + r->param_count; p++) {
 		if (strncmp(p->name, "response-", 9) != 0)
 			continue;
-		if (!api_is_header_value(p->value))
+		if (!text_is_header_value(p->value))
 			return api_refuse(c, FAULT_ARGUMENT, p->name);
 		api_header(c, p->name + 9, p->value);
 	}
@@ -127,6 +127,8 @@ static enum fault put_stored_headers(struct api_call *c)
 		const char *value = c->headers.xattr[n].value.p;
 		char override[16 + KEY_NAME_MAX];
 
+		if (!strcmp(name, API_TAGS_HEADER) && *c->credential.id)
+			api_tag_count_header(c, value);
 		snprintf(override, sizeof override, "response-%s", name);
 		if (!api_is_stored_header(name, value) || request_param(r, override))
 			continue;
@@ -172,7 +174,7 @@ static enum vs_err VS_MUST_USE prepare_body(struct api_call *c, bool is_changing
 
 static enum fault get_once(struct api_call *c, bool is_changing)
 {
-	enum fault fault = open_object(c);
+	enum fault fault = api_open_object(c);
 	enum api_verdict verdict;
 
 	if (fault)
@@ -204,7 +206,7 @@ enum fault api_get_object(struct api_call *c)
 	return fault;
 }
 
-/* --- GetObjectAttributes and GetObjectTagging --- */
+/* --- GetObjectAttributes --- */
 
 static enum fault put_parts(struct api_call *c)
 {
@@ -246,8 +248,8 @@ enum fault api_get_attributes(struct api_call *c)
 {
 	const char *wanted = request_header(&c->request, "x-amz-object-attributes");
 	const struct version *v = &c->source.version;
-	enum fault fault =
-		wanted ? open_object(c) : api_refuse(c, FAULT_ARGUMENT, "x-amz-object-attributes");
+	enum fault fault = wanted ? api_open_object(c)
+				  : api_refuse(c, FAULT_ARGUMENT, "x-amz-object-attributes");
 	struct text *t;
 
 	if (!wanted || fault)
@@ -271,11 +273,10 @@ enum fault api_get_attributes(struct api_call *c)
 	return fault ? fault : api_xml_end(c, "GetObjectAttributesResponse");
 }
 
-/* No object has tags.  The aws CLI asks for them before it copies a large one. */
-enum fault api_get_tagging(struct api_call *c)
+/* No object has a retention or a legal hold. */
+enum fault api_get_retention(struct api_call *c)
 {
-	enum fault fault = open_object(c);
+	const enum fault fault = api_open_object(c);
 
-	text_put(api_xml_begin(c, "Tagging"), "<TagSet></TagSet>");
-	return fault ? fault : api_xml_end(c, "Tagging");
+	return fault ? fault : FAULT_NO_RETENTION;
 }

@@ -23,30 +23,38 @@ static enum fault check_put(struct api_call *c)
 						       : VS_ERR_INVAL;
 
 	sink_init(&c->sink, &c->actor, dir);
-	return api_fault(c, err);
+	return err ? api_fault(c, err) : api_check_new_acl(c);
 }
 
 enum fault api_begin_put(struct api_call *c)
 {
 	enum fault fault = api_take_headers(c);
 
+	if (!fault)
+		fault = api_take_tags(c);
 	return fault ? fault : check_put(c);
+}
+
+enum fault api_store_object(struct api_call *c, struct version *out)
+{
+	struct change change = api_change(c);
+	enum vs_err err;
+
+	change.digest = &c->digest;
+	err = change_put(&c->actor, &change, &c->sink, out);
+	if (err)
+		return api_fault(c, err);
+	put_headers(c, out);
+	if (out->digest.sum.kind)
+		api_header(c, "x-amz-checksum-type", sum_type(&out->digest.sum));
+	return FAULT_NONE;
 }
 
 enum fault api_put_object(struct api_call *c)
 {
-	struct change change = api_change(c);
 	struct version v;
-	enum vs_err err;
 
-	change.digest = &c->digest;
-	err = change_put(&c->actor, &change, &c->sink, &v);
-	if (err)
-		return api_fault(c, err);
-	put_headers(c, &v);
-	if (v.digest.sum.kind)
-		api_header(c, "x-amz-checksum-type", sum_type(&v.digest.sum));
-	return FAULT_NONE;
+	return api_store_object(c, &v);
 }
 
 /* --- UploadPart --- */
@@ -103,6 +111,7 @@ struct copy {
 	struct vfs_attr bucket;
 	const char *key;
 	bool keeps_headers;
+	api_fn *take_tags;  /* or NULL */
 	bool is_changing;   /* the source is: sharing its chunks takes too long, so they are read */
 	enum sum_kind kind; /* that the copy is to have */
 };
@@ -190,6 +199,8 @@ static enum fault copy_content(struct api_call *c, struct copy *k, bool needs_di
 		sink_fini(&c->sink);
 		fault = copy_once(c, k, needs_digest, has_digest);
 	}
+	if (!fault && k->take_tags)
+		fault = k->take_tags(c);
 	source_close(&c->source);
 	return fault;
 }
@@ -208,7 +219,10 @@ enum fault api_copy_object(struct api_call *c)
 {
 	const char *directive = request_header(&c->request, "x-amz-metadata-directive");
 	const char *algorithm = request_header(&c->request, "x-amz-checksum-algorithm");
+	const char *tagging = request_header(&c->request, "x-amz-tagging-directive");
 	struct copy k = {.keeps_headers = !directive || strcmp(directive, "REPLACE") != 0,
+			 .take_tags = tagging && !strcmp(tagging, "REPLACE") ? api_take_tags
+									     : api_copy_tags,
 			 .kind = algorithm ? sum_kind_of(algorithm) : SUM_NONE};
 	struct change change = api_change(c);
 	bool has_digest = false, onto_itself;

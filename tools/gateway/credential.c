@@ -5,11 +5,10 @@
 
 #define BY_ID "s3/key/"
 #define BY_NAME "s3/name/"
-#define RECORD_VERSION 1u
 #define UPPER "ABCDEFGHIJKLMNOPQRSTUVWXYZ"
 #define ALPHANUMERIC UPPER "abcdefghijklmnopqrstuvwxyz0123456789"
 
-_Static_assert(18 + CREDENTIAL_SECRET_LEN + CREDENTIAL_NAME_MAX + 1 + CREDENTIAL_BUCKETS_MAX <=
+_Static_assert(20 + CREDENTIAL_TEXT_MAX + CREDENTIAL_NAME_MAX + 1 + CREDENTIAL_BUCKETS_MAX <=
 		       TREE_VALUE_MAX,
 	       "a credential is one value");
 
@@ -32,9 +31,31 @@ bool credential_allows(const struct credential *c, const char *bucket)
 	return !*c->buckets;
 }
 
+bool credential_is_id(const char *id)
+{
+	const size_t len = strspn(id, ALPHANUMERIC "._-@+");
+
+	return len >= CREDENTIAL_ID_MIN && len <= CREDENTIAL_TEXT_MAX && !id[len];
+}
+
+bool credential_is_secret(const char *secret)
+{
+	size_t len = 0;
+
+	while ((unsigned char)secret[len] >= ' ')
+		len++;
+	return len >= CREDENTIAL_SECRET_MIN && len <= CREDENTIAL_TEXT_MAX && !secret[len];
+}
+
+bool credential_needs_version_2(const struct credential *c)
+{
+	return c->umask != CREDENTIAL_UMASK || strlen(c->id) != CREDENTIAL_ID_LEN ||
+	       strlen(c->secret) != CREDENTIAL_SECRET_LEN;
+}
+
 static void system_key(struct key *k, const char *prefix, const char *name)
 {
-	char text[sizeof BY_NAME + CREDENTIAL_NAME_MAX];
+	char text[sizeof BY_NAME + CREDENTIAL_TEXT_MAX];
 
 	snprintf(text, sizeof text, "%s%s", prefix, name);
 	key_text(k, KEY_SYSTEM, bytes_text(text));
@@ -55,16 +76,29 @@ static bool random_text(char *out, size_t len, const char *alphabet)
 	return true;
 }
 
+enum vs_err credential_generate(struct credential *c)
+{
+	memcpy(c->id, "VS", 2);
+	return random_text(c->id + 2, CREDENTIAL_ID_LEN - 2, UPPER "234567") &&
+			       random_text(c->secret, CREDENTIAL_SECRET_LEN, ALPHANUMERIC)
+		       ? VS_OK
+		       : VS_ERR_INTERNAL;
+}
+
 static struct bytes encode(const struct credential *c, uint8_t buf[TREE_VALUE_MAX])
 {
 	struct writer w = writer_of(buf, TREE_VALUE_MAX);
 
-	writer_u8(&w, RECORD_VERSION);
+	writer_u8(&w, credential_needs_version_2(c) ? 2 : 1);
 	writer_u8(&w, c->read_only);
 	writer_le32(&w, c->uid);
 	writer_le32(&w, c->gid);
 	writer_le64(&w, c->created_s);
-	writer_bytes(&w, c->secret, CREDENTIAL_SECRET_LEN);
+	if (credential_needs_version_2(c)) {
+		writer_u8(&w, (uint8_t)c->umask);
+		writer_u8(&w, (uint8_t)strlen(c->secret));
+	}
+	writer_bytes(&w, c->secret, strlen(c->secret));
 	writer_bytes(&w, c->name, strlen(c->name) + 1);
 	writer_bytes(&w, c->buckets, strlen(c->buckets));
 	return bytes_of(buf, w.len);
@@ -84,14 +118,17 @@ static bool read_text(struct reader *r, size_t len, char *out, size_t cap)
 static enum vs_err VS_MUST_USE decode(struct bytes value, struct credential *c)
 {
 	struct reader r = reader_of(value.p, value.len);
+	const uint8_t version = reader_u8(&r);
 
-	if (reader_u8(&r) != RECORD_VERSION)
+	if (version != 1 && version != 2)
 		return VS_ERR_NEWER_FORMAT;
 	c->read_only = reader_u8(&r);
 	c->uid = reader_le32(&r);
 	c->gid = reader_le32(&r);
 	c->created_s = reader_le64(&r);
-	if (!read_text(&r, CREDENTIAL_SECRET_LEN, c->secret, sizeof c->secret) ||
+	c->umask = version == 2 ? reader_u8(&r) : CREDENTIAL_UMASK;
+	if (!read_text(&r, version == 2 ? reader_u8(&r) : CREDENTIAL_SECRET_LEN, c->secret,
+		       sizeof c->secret) ||
 	    !read_text(&r, strnlen((const char *)r.p + r.off, r.len - r.off), c->name,
 		       sizeof c->name) ||
 	    !reader_take(&r, 1) || !read_text(&r, r.len - r.off, c->buckets, sizeof c->buckets))
@@ -115,12 +152,9 @@ enum vs_err credential_create(struct keyspace *ks, struct credential *c)
 	struct txn t;
 	enum vs_err err;
 
-	if (!credential_is_name(c->name, CREDENTIAL_NAME_MAX))
+	if (!credential_is_name(c->name, CREDENTIAL_NAME_MAX) || !credential_is_id(c->id) ||
+	    !credential_is_secret(c->secret) || c->umask > CREDENTIAL_UMASK_MAX)
 		return VS_ERR_INVAL;
-	memcpy(c->id, "VS", 2);
-	if (!random_text(c->id + 2, CREDENTIAL_ID_LEN - 2, UPPER "234567") ||
-	    !random_text(c->secret, CREDENTIAL_SECRET_LEN, ALPHANUMERIC))
-		return VS_ERR_INTERNAL;
 	c->created_s = keyspace_now_ns(ks) / 1000000000;
 	system_key(&by_id, BY_ID, c->id);
 	system_key(&by_name, BY_NAME, c->name);
@@ -133,18 +167,19 @@ enum vs_err credential_create(struct keyspace *ks, struct credential *c)
 	return err == VS_ERR_COND ? VS_ERR_EXIST : err;
 }
 
-static enum vs_err VS_MUST_USE id_of(const struct key_pair *by_name, char id[CREDENTIAL_ID_LEN + 1])
+static enum vs_err VS_MUST_USE id_of(const struct key_pair *by_name,
+				     char id[CREDENTIAL_TEXT_MAX + 1])
 {
-	if (by_name->len != CREDENTIAL_ID_LEN)
+	if (by_name->len > CREDENTIAL_TEXT_MAX)
 		return VS_ERR_CORRUPT_VALUE;
-	memcpy(id, by_name->value, CREDENTIAL_ID_LEN);
-	id[CREDENTIAL_ID_LEN] = 0;
+	memcpy(id, by_name->value, by_name->len);
+	id[by_name->len] = 0;
 	return VS_OK;
 }
 
 enum vs_err credential_delete(struct keyspace *ks, const char *name)
 {
-	char id[CREDENTIAL_ID_LEN + 1];
+	char id[CREDENTIAL_TEXT_MAX + 1];
 	struct key by_id, by_name;
 	struct key_pair pair;
 	struct txn t;
@@ -174,17 +209,17 @@ enum vs_err credential_find(struct keyspace *ks, const char *id, struct credenti
 	struct key k;
 	enum vs_err err;
 
-	if (strlen(id) != CREDENTIAL_ID_LEN)
+	if (!credential_is_id(id))
 		return VS_ERR_NOENT;
 	system_key(&k, BY_ID, id);
-	memcpy(out->id, id, sizeof out->id);
+	memcpy(out->id, id, strlen(id) + 1);
 	err = keyspace_find(ks, &k, &pair);
 	return err ? err : decode(pair_value(&pair), out);
 }
 
 enum vs_err credential_next(struct keyspace *ks, const char *after, struct credential *out)
 {
-	char id[CREDENTIAL_ID_LEN + 1];
+	char id[CREDENTIAL_TEXT_MAX + 1];
 	struct key prefix, from;
 	struct key_pair pair;
 	enum vs_err err;

@@ -5,6 +5,9 @@
  *                            secret | name, NUL | the buckets with a space between them
  *   'S' "s3/name/NAME"       the access key
  *
+ * Version 2 has "u8 umask | u8 length of the secret" before the secret.  It is used only for keys
+ * that version 1 cannot hold: that has umask 022, and ids and secrets of the generated lengths.
+ *
  * Signature V4 needs the secret itself, so it is stored as it is.  No file, snapshot directory or
  * key of the shell leads to a system value.
  *
@@ -17,13 +20,18 @@
 
 #define CREDENTIAL_ID_LEN 20u
 #define CREDENTIAL_SECRET_LEN 40u
+#define CREDENTIAL_ID_MIN 3u /* of an imported key, as in MinIO */
+#define CREDENTIAL_SECRET_MIN 8u
+#define CREDENTIAL_TEXT_MAX 128u /* of both */
+#define CREDENTIAL_UMASK 022u
+#define CREDENTIAL_UMASK_MAX 077u
 #define CREDENTIAL_NAME_MAX 64u
 #define CREDENTIAL_BUCKETS_MAX 4096u /* bytes */
 
 struct credential {
 	char name[CREDENTIAL_NAME_MAX + 1];
-	char id[CREDENTIAL_ID_LEN + 1], secret[CREDENTIAL_SECRET_LEN + 1];
-	uint32_t uid, gid;
+	char id[CREDENTIAL_TEXT_MAX + 1], secret[CREDENTIAL_TEXT_MAX + 1];
+	uint32_t uid, gid, umask;
 	bool read_only;
 	uint64_t created_s;
 	char buckets[CREDENTIAL_BUCKETS_MAX + 1]; /* empty: all */
@@ -32,8 +40,13 @@ struct credential {
 /* Letters, digits, '.', '_' and '-', of which the first is not '.': a key's or a bucket's name. */
 bool credential_is_name(const char *name, size_t max);
 bool credential_allows(const struct credential *c, const char *bucket);
+bool credential_is_id(const char *id);
+bool credential_is_secret(const char *secret);
 
-/* Set the id, the secret and the time, and store c.  VS_ERR_EXIST; VS_ERR_INVAL: a bad name. */
+/* Set a random id and secret. */
+enum vs_err VS_MUST_USE credential_generate(struct credential *c);
+bool credential_needs_version_2(const struct credential *c);
+/* Set the time, and store c.  VS_ERR_EXIST: its name or its id.  VS_ERR_INVAL. */
 enum vs_err VS_MUST_USE credential_create(struct keyspace *ks, struct credential *c);
 /* VS_ERR_NOENT. */
 enum vs_err VS_MUST_USE credential_delete(struct keyspace *ks, const char *name);

@@ -198,3 +198,43 @@ enum fault document_parts(struct bytes xml, struct document_parts *out)
 	fault = read_document(xml, &p.r, parts_element);
 	return fault || out->count ? fault : FAULT_XML;
 }
+
+/* --- AccessControlPolicy --- */
+
+struct acl_reading {
+	struct reading r;
+	uint32_t owner;
+	bool is_public;
+	bool to_owner, to_all, reads, controls; /* of the grant at hand */
+};
+
+static void acl_element(void *arg, uint32_t depth, const char *name, const char *text)
+{
+	struct acl_reading *a = arg;
+	uint64_t uid;
+
+	if (!text) {
+		refuse(&a->r, FAULT_XML);
+	} else if (depth == 5 && !strcmp(name, "ID")) {
+		a->to_owner = text_number(text, UINT32_MAX, &uid) && uid == a->owner;
+	} else if (depth == 5 && !strcmp(name, "URI")) {
+		a->to_all = !strcmp(text, DOCUMENT_ALL_USERS);
+	} else if (depth == 4 && !strcmp(name, "Permission")) {
+		a->reads = !strcmp(text, "READ");
+		a->controls = !strcmp(text, "FULL_CONTROL");
+	} else if (!strcmp(name, "Grant")) {
+		if (a->to_all ? !a->reads : !a->to_owner || !a->controls)
+			refuse(&a->r, FAULT_ACL);
+		a->is_public |= a->to_all;
+		a->to_owner = a->to_all = a->reads = a->controls = false;
+	}
+}
+
+enum fault document_acl(struct bytes xml, uint32_t owner, bool *is_public)
+{
+	struct acl_reading a = {.r.root = "AccessControlPolicy", .owner = owner};
+	const enum fault fault = read_document(xml, &a.r, acl_element);
+
+	*is_public = a.is_public;
+	return fault;
+}

@@ -36,4 +36,9 @@ struct document_parts {
 };
 enum fault document_parts(struct bytes xml, struct document_parts *out);
 
+#define DOCUMENT_ALL_USERS "http://acs.amazonaws.com/groups/global/AllUsers"
+
+/* AccessControlPolicy: full control for the owner, and perhaps reading for everyone. */
+enum fault document_acl(struct bytes xml, uint32_t owner, bool *is_public);
+
 #endif

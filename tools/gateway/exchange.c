@@ -2,11 +2,10 @@
 
 #include "tools/common/logfile.h"
 #include "tools/gateway/document.h"
+#include "tools/gateway/wire/cors.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
-
-#define UMASK 022u
 
 struct exchange *exchange_new(struct exchange_host *host, const char *uri)
 {
@@ -18,6 +17,7 @@ struct exchange *exchange_new(struct exchange_host *host, const char *uri)
 	x->host = host;
 	x->call.actor = (struct actor){.fs = host->fs, .gate = &host->gate};
 	x->call.reply.status = 200;
+	x->call.serves_public = host->serves_public;
 	x->call.is_tls = host->is_tls;
 	snprintf(x->id, sizeof x->id, "%016" PRIX64, atomic_fetch_add(&host->next_id, 1));
 	request_init(&x->call.request, uri);
@@ -36,38 +36,144 @@ void exchange_free(struct exchange *x)
 	text_fini(&c->detail);
 	text_fini(&c->reply.headers);
 	text_fini(&c->reply.body);
+	text_fini(&x->common_headers);
+	if (c->form)
+		form_fini(c->form);
+	free(c->form);
 	free(x);
 }
 
 /* --- the head --- */
 
+static enum fault enter(struct exchange *x)
+{
+	struct api_call *c = &x->call;
+	enum vs_err err;
+
+	if (atomic_load(&x->host->gate.closed))
+		return FAULT_STOPPING;
+	err = actor_enter(&c->actor);
+	if (!err && !x->is_fresh)
+		err = vfs_fresh(c->actor.fs);
+	x->is_fresh = !err;
+	return api_fault(c, err);
+}
+
+static enum fault find_key(struct exchange *x, struct credential *out)
+{
+	const enum vs_err err = credential_find(replica_keyspace(actor_replica(&x->call.actor)),
+						x->auth.key_id, out);
+
+	return err == VS_ERR_NOENT ? FAULT_UNKNOWN_KEY : api_fault(&x->call, err);
+}
+
+/* Verify what x->auth claims. */
 static enum fault authenticate(struct exchange *x)
 {
 	struct api_call *c = &x->call;
-	enum fault fault = auth_parse(&c->request, time(NULL), &x->auth);
+	enum fault fault = enter(x);
+
+	if (!fault)
+		fault = find_key(x, &c->credential);
+	if (fault || (fault = auth_verify(&x->auth, &c->request, c->credential.secret)))
+		return fault;
+	x->authenticated = x->admitted = true;
+	c->actor.call = (struct vfs_call){.uid = c->credential.uid,
+					  .gid = c->credential.gid,
+					  .umask = c->credential.umask};
+	return FAULT_NONE;
+}
+
+/* False: no grant can allow the request. */
+static bool describe_public(const struct request *r, struct policy_query *q)
+{
+	const char *prefix = request_param(r, "prefix"), *culprit;
+	const char *len = request_header(r, "content-length");
+	const struct route *route;
+
+	/* A slow body would keep the connection, and outlast the grant. */
+	if ((len && strcmp(len, "0") != 0) || request_header(r, "transfer-encoding"))
+		return false;
+	/* With response-content-type, a link could turn any public object into a page. */
+	for (uint32_t n = 0; n < r->param_count; n++)
+		if (!strncmp(r->param[n].name, "response-", 9))
+			return false;
+	if (route_find(r, &route, &culprit))
+		return false;
+	if (route->flags & ROUTE_PUBLIC_GET)
+		*q = (struct policy_query){r->bucket, POLICY_GET, r->key};
+	else if (route->flags & ROUTE_PUBLIC_LIST)
+		*q = (struct policy_query){r->bucket, POLICY_LIST, prefix ? prefix : ""};
+	else
+		*q = (struct policy_query){r->bucket, POLICY_LOCATE, ""};
+	return route->flags & (ROUTE_PUBLIC_GET | ROUTE_PUBLIC_LIST | ROUTE_PUBLIC_LOCATE);
+}
+
+/* Act as the author of a grant of c->bucket.  The refusal does not tell which buckets exist. */
+static enum fault admit_anonymous(struct exchange *x)
+{
+	struct api_call *c = &x->call;
+	struct policy_query q;
+	enum fault fault =
+		c->serves_public && describe_public(&c->request, &q) ? enter(x) : FAULT_ANONYMOUS;
 	enum vs_err err;
 
 	if (fault)
 		return fault;
-	if (atomic_load(&x->host->gate.closed))
-		return FAULT_STOPPING;
-	err = actor_enter(&c->actor);
+	err = buckets_find(c->actor.fs, c->request.bucket, &c->bucket);
 	if (!err)
-		err = vfs_fresh(c->actor.fs);
-	if (!err)
-		err = credential_find(replica_keyspace(actor_replica(&c->actor)), x->auth.key_id,
-				      &c->credential);
+		err = buckets_find_grant(c->actor.fs, c->bucket.id, &q, &c->actor.call);
 	if (err)
-		return err == VS_ERR_NOENT ? FAULT_UNKNOWN_KEY : api_fault(c, err);
-	fault = auth_verify(&x->auth, &c->request, c->credential.secret);
-	if (fault)
+		return err == VS_ERR_NOENT || err == VS_ERR_ACCES ? FAULT_ANONYMOUS
+								  : api_fault(c, err);
+	c->credential = (struct credential){.name = "(anonymous)", .read_only = true};
+	x->auth.payload_hash = AUTH_UNSIGNED;
+	x->admitted = true;
+	return FAULT_NONE;
+}
+
+static enum fault admit(struct exchange *x)
+{
+	struct request *r = &x->call.request;
+	enum fault fault = auth_parse(r, time(NULL), &x->auth);
+
+	if (fault == FAULT_ANONYMOUS)
+		return admit_anonymous(x);
+	if (fault || (fault = authenticate(x)))
 		return fault;
-	x->authenticated = true;
-	c->actor.call = (struct vfs_call){.uid = c->credential.uid,
-					  .gid = c->credential.gid,
-					  .umask = UMASK};
-	request_hoist(&c->request);
-	return c->request.fault;
+	request_hoist(r);
+	return r->fault;
+}
+
+static bool is_preflight(const struct exchange *x)
+{
+	return !strcmp(x->call.request.method, "OPTIONS");
+}
+
+/* Errors get these headers too, or a page could not read them. */
+static enum fault apply_cors(struct exchange *x)
+{
+	struct api_call *c = &x->call;
+	const char *method = request_header(&c->request, "access-control-request-method");
+	const char *headers = request_header(&c->request, "access-control-request-headers");
+	const struct cors_query q = {request_header(&c->request, "origin"),
+				     method ? method : c->request.method, headers ? headers : ""};
+	struct text rules = {0};
+	enum fault fault = FAULT_NONE;
+	enum vs_err err;
+
+	if (is_preflight(x) && (!q.origin || !method))
+		return FAULT_PREFLIGHT;
+	if (!q.origin || (fault = enter(x)))
+		return fault;
+	err = buckets_find(c->actor.fs, c->request.bucket, &c->bucket);
+	if (!err)
+		err = buckets_get(c->actor.fs, c->bucket.id, BUCKET_CORS, &rules, NULL);
+	cors_answer(text_bytes(&rules), &q, &x->common_headers);
+	text_fini(&rules);
+	if (err && err != VS_ERR_NOENT)
+		return api_fault(c, err);
+	return is_preflight(x) && !x->common_headers.len ? FAULT_CROSS_ORIGIN : FAULT_NONE;
 }
 
 static bool changes(const struct exchange *x)
@@ -75,10 +181,22 @@ static bool changes(const struct exchange *x)
 	return !request_word_in("GET HEAD ", x->route->method);
 }
 
+/* A key that is no path cannot be created.  To read or delete it is to miss it. */
+static enum fault check_key(struct exchange *x)
+{
+	const struct bytes key = bytes_text(x->call.request.key);
+	const enum vs_err err = path_check_key(key);
+
+	if (err && key.len <= PATH_KEY_MAX && (!changes(x) || x->route->run == api_delete_object))
+		return changes(x) ? FAULT_NONE : FAULT_NO_KEY;
+	return api_fault(&x->call, err);
+}
+
 static enum fault authorize(struct exchange *x)
 {
 	struct api_call *c = &x->call;
 	const char *owner = request_header(&c->request, "x-amz-expected-bucket-owner");
+	const uint64_t granting_bucket = c->bucket.id;
 	enum fault fault;
 	uint64_t uid;
 
@@ -89,24 +207,59 @@ static enum fault authorize(struct exchange *x)
 	if (x->route->scope == ROUTE_SERVICE || (x->route->flags & ROUTE_NEW_BUCKET))
 		return FAULT_NONE;
 	fault = api_find_bucket(c, c->request.bucket, &c->bucket);
+	if (!fault && !x->authenticated && c->bucket.id != granting_bucket)
+		return FAULT_ANONYMOUS;
 	if (!fault && owner && (!text_number(owner, UINT32_MAX, &uid) || uid != c->bucket.uid))
 		return FAULT_OTHER_OWNER;
 	if (!fault && x->route->scope == ROUTE_OBJECT)
-		fault = api_fault(c, path_check_key(bytes_text(c->request.key)));
+		fault = check_key(x);
 	return fault;
 }
 
 static enum fault expect_body(struct exchange *x)
 {
 	const bool is_content = x->route->flags & ROUTE_CONTENT;
-	const struct payload_rules rules = {.max_len = is_content ? API_CONTENT_MAX : DOCUMENT_MAX,
-					    .too_long = is_content ? FAULT_TOO_LARGE
-								   : FAULT_DOCUMENT_TOO_LARGE,
-					    .is_content = is_content,
-					    .foreign_sum = x->route->flags & ROUTE_FOREIGN_SUM,
-					    .kind = x->call.digest.sum.kind};
+	struct payload_rules rules = {.max_len = is_content ? API_CONTENT_MAX : DOCUMENT_MAX,
+				      .too_long = is_content ? FAULT_TOO_LARGE
+							     : FAULT_DOCUMENT_TOO_LARGE,
+				      .is_content = is_content,
+				      .foreign_sum = x->route->flags & ROUTE_FOREIGN_SUM,
+				      .kind = x->call.digest.sum.kind};
 
+	if (x->call.form) {
+		rules.max_len = x->call.form_limits.max_len;
+		rules.too_long = FAULT_FORM_TOO_LARGE;
+	}
 	return payload_init(&x->payload, &x->call.request, &x->auth, &rules);
+}
+
+static enum fault begin_operation(struct exchange *x)
+{
+	struct api_call *c = &x->call;
+	enum fault fault = route_find(&c->request, &x->route, &c->culprit);
+
+	if (!fault)
+		fault = authorize(x);
+	if (!fault && x->route->begin)
+		fault = x->route->begin(c);
+	return fault ? fault : expect_body(x);
+}
+
+/* A form has its signature in the body, so its operation begins when the fields have arrived. */
+static enum fault begin_request(struct exchange *x)
+{
+	struct api_call *c = &x->call;
+	const struct request *r = &c->request;
+	const char *type = request_header(r, "content-type");
+	enum fault fault;
+
+	if (!strcmp(r->method, "POST") && *r->bucket && !*r->key && form_is_type(type) &&
+	    !request_param(r, "delete")) {
+		c->form = malloc(sizeof *c->form);
+		return c->form ? form_init(c->form, type) : api_fault(c, VS_ERR_NOMEM);
+	}
+	fault = admit(x);
+	return fault ? fault : begin_operation(x);
 }
 
 void exchange_begin(struct exchange *x, const char *method)
@@ -116,17 +269,11 @@ void exchange_begin(struct exchange *x, const char *method)
 	x->begun = true;
 	x->started_ns = opstats_now_ns();
 	request_locate(&c->request, method, x->host->domain);
-	x->fault = strcmp(method, "OPTIONS") ? c->request.fault : FAULT_PREFLIGHT;
-	if (!x->fault)
-		x->fault = authenticate(x);
-	if (!x->fault)
-		x->fault = route_find(&c->request, &x->route, &c->culprit);
-	if (!x->fault)
-		x->fault = authorize(x);
-	if (!x->fault && x->route->begin)
-		x->fault = x->route->begin(c);
-	if (!x->fault)
-		x->fault = expect_body(x);
+	x->fault = c->request.fault ? c->request.fault : apply_cors(x);
+	text_header(&x->common_headers, "x-amz-request-id", x->id);
+	text_header(&x->common_headers, "Vary", "Origin");
+	if (!x->fault && !is_preflight(x))
+		x->fault = begin_request(x);
 	actor_leave(&c->actor);
 }
 
@@ -145,9 +292,27 @@ static enum fault take_content(struct exchange *x, struct bytes content)
 	return api_fault(c, err ? err : sink_write(&c->sink, content));
 }
 
+/* Change *body to the part of it that is the file's content. */
+static enum fault take_form(struct exchange *x, struct bytes *body)
+{
+	struct api_call *c = &x->call;
+	enum fault fault = form_feed(c->form, *body, body);
+
+	if (fault || x->route || c->form->state < FORM_IN_FILE)
+		return fault;
+	fault = auth_parse_form(c->form, &x->auth);
+	if (!fault)
+		fault = authenticate(x);
+	if (!fault)
+		fault = api_take_form(c);
+	return fault ? fault : begin_operation(x);
+}
+
 void exchange_feed(struct exchange *x, struct bytes body)
 {
 	atomic_fetch_add(&x->host->stats.received_bytes, body.len);
+	if (x->call.form && !x->fault)
+		x->fault = take_form(x, &body);
 	while (body.len && !x->fault) {
 		struct bytes content;
 
@@ -162,20 +327,31 @@ void exchange_feed(struct exchange *x, struct bytes body)
 
 /* --- the reply --- */
 
-/* The key may have been deleted, or the node remounted, while the body arrived. */
+/* While the body arrived, the key may have been deleted or replaced, or the node remounted. */
+static enum fault authorize_again(struct exchange *x)
+{
+	const struct credential *then = &x->call.credential;
+	struct credential now;
+	const enum fault fault = find_key(x, &now);
+
+	if (fault)
+		return fault;
+	return now.created_s != then->created_s || strcmp(now.secret, then->secret) != 0
+		       ? FAULT_UNKNOWN_KEY
+		       : authorize(x);
+}
+
 static enum fault run(struct exchange *x)
 {
 	struct api_call *c = &x->call;
-	enum fault fault = payload_end(&x->payload, &c->digest);
+	enum fault fault = c->form && c->form->state != FORM_COMPLETE
+				   ? FAULT_FORM
+				   : payload_end(&x->payload, &c->digest);
 
 	if (!fault)
 		fault = api_fault(c, actor_enter(&c->actor));
-	if (!fault && x->payload.len &&
-	    credential_find(replica_keyspace(actor_replica(&c->actor)), x->auth.key_id,
-			    &c->credential) == VS_ERR_NOENT)
-		fault = FAULT_UNKNOWN_KEY;
-	if (!fault && x->payload.len)
-		fault = authorize(x);
+	if (!fault && (x->payload.len || c->form))
+		fault = authorize_again(x);
 	if (!fault)
 		fault = x->route->run(c);
 	if (!fault && changes(x))
@@ -195,7 +371,7 @@ static void put_fault(struct exchange *x)
 	text_fini(t);
 	c->reply = (struct reply){.status = f->status};
 	api_header(c, "Content-Type", "application/xml");
-	text_put(t, "<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n<Error>");
+	text_put(t, TEXT_XML_DECLARATION "<Error>");
 	text_xml(t, "Code", f->code);
 	text_put(&message, f->message);
 	if (c->detail.len)
@@ -217,7 +393,7 @@ static void log_outcome(const struct exchange *x, enum logfile_id id, const char
 	const struct api_call *c = &x->call;
 
 	logfile(id, "request %s, key %s: %s %.64s/%.512s: %s", x->id,
-		x->authenticated ? c->credential.name : "unknown",
+		x->admitted ? c->credential.name : "unknown",
 		x->route ? x->route->name : c->request.method, c->request.bucket, c->request.key,
 		outcome);
 }
@@ -229,7 +405,7 @@ static void account(const struct exchange *x)
 
 	atomic_fetch_add(&s->requests, 1);
 	atomic_fetch_add(&s->request_ns, opstats_now_ns() - x->started_ns);
-	if (f->status >= 500 && x->fault != FAULT_NOT_IMPLEMENTED) {
+	if (f->status >= 500 && f->status != 501) {
 		atomic_fetch_add(&s->server_errors, 1);
 		log_outcome(x, LOG_ID_S3_FAILED,
 			    x->call.cause ? vs_err_text(x->call.cause) : f->message);
@@ -248,11 +424,10 @@ void exchange_finish(struct exchange *x)
 {
 	struct api_call *c = &x->call;
 
-	if (!x->fault)
+	if (!x->fault && !is_preflight(x))
 		x->fault = run(x);
 	if (x->fault)
 		put_fault(x);
-	api_header(c, "x-amz-request-id", x->id);
 	sink_fini(&c->sink);
 	if (!c->reply.is_range)
 		source_close(&c->source);

@@ -20,7 +20,7 @@
 struct exchange_host {
 	struct fs *fs;
 	const char *domain;
-	bool is_tls;
+	bool is_tls, serves_public;
 	struct actor_gate gate;
 	struct gateway_stats stats;
 	_Atomic uint64_t next_id;
@@ -33,6 +33,10 @@ struct exchange {
 	const struct route *route; /* NULL: not known */
 	enum fault fault;
 	bool begun, authenticated;
+	bool admitted;              /* it is authenticated, or a bucket allows it to everyone */
+	bool is_fresh;              /* it has passed the barrier */
+	struct text common_headers; /* of any reply; constant after exchange_begin */
+	struct slow *slow;          /* for the server (slow.h) */
 	struct auth auth;
 	struct payload payload;
 	struct api_call call;

@@ -3,8 +3,9 @@
 
 #include "fs/state/worker.h"
 #include "tools/common/logfile.h"
-#include "tools/gateway/exchange.h"
+#include "tools/gateway/slow.h"
 
+#include <fcntl.h>
 #include <microhttpd.h>
 #include <stdlib.h>
 #include <unistd.h>
@@ -15,6 +16,8 @@
 #define DISCARD_MAX (UINT64_C(64) << 20) /* of a refused body, so that the client hears why */
 #define SYNC_BYTES (UINT64_C(4) << 20)
 #define DRAIN_MS 5000u
+#define PATIENCE_MS 5000u                /* before the reply of a slow operation begins */
+#define FIRST_REQUEST_NS (2 * SECOND_NS) /* to get admitted, before it counts as idle */
 #define POLL_MS 10u
 #define WATCH_MS 500u
 #define SWEEP_MS 60000u
@@ -24,14 +27,24 @@
 
 struct client {
 	struct client *prev, *next;
+	const struct MHD_Daemon *daemon;
 	int fd;
-	_Atomic uint64_t deadline_ns; /* 0: it is serving an authenticated request */
+	bool evicted;
+	_Atomic uint64_t deadline_ns; /* 0: it is serving an admitted request */
+	_Atomic uint64_t idle_ns;     /* since when it has been waiting for a request */
+};
+
+/* The library cannot change its certificate, so each has a server until its connections end. */
+struct server {
+	struct server *older;
+	struct MHD_Daemon *daemon;
+	int retired_socket; /* -1 while it accepts connections */
 };
 
 struct gateway {
 	struct gateway_config config;
 	struct exchange_host host;
-	struct MHD_Daemon *daemon;
+	struct server *server;
 	struct worker watcher, sweeper, syncer;
 	_Atomic uint32_t busy; /* clients without a deadline */
 	struct mutex lock;
@@ -61,22 +74,50 @@ static void set_deadline(struct gateway *g, struct MHD_Connection *connection, u
 	atomic_fetch_sub(&g->busy, 1);
 }
 
+/* Clients expect an idle connection to be closed, and open another.  False: all are in use. */
+static bool make_room(struct gateway *g)
+{
+	uint64_t oldest_ns = opstats_now_ns();
+	struct client *oldest = NULL;
+	uint32_t count = 0;
+
+	mutex_lock(&g->lock);
+	for (struct client *c = g->clients; c; c = c->next) {
+		const uint64_t idle_ns = atomic_load(&c->idle_ns);
+
+		count += !c->evicted;
+		if (!c->evicted && idle_ns <= oldest_ns && atomic_load(&c->deadline_ns)) {
+			oldest = c;
+			oldest_ns = idle_ns;
+		}
+	}
+	if (oldest && count >= g->config.connections) {
+		oldest->evicted = true;
+		shutdown(oldest->fd, SHUT_RDWR);
+	}
+	mutex_unlock(&g->lock);
+	return oldest || count < g->config.connections;
+}
+
 static enum MHD_Result on_accept(void *arg, const struct sockaddr *address, socklen_t len)
 {
 	struct gateway *g = arg;
 
 	(void)address;
 	(void)len;
-	if (atomic_load(&g->host.stats.connections) < g->config.connections)
+	if (atomic_load(&g->host.stats.connections) < g->config.connections || make_room(g))
 		return MHD_YES;
 	atomic_fetch_add(&g->host.stats.refused_connections, 1);
-	logfile(LOG_ID_S3_BUSY, "refusing a connection: %u are open; see the option s3-connections",
+	logfile(LOG_ID_S3_BUSY,
+		"refusing a connection: %u are in use; see the option s3-connections",
 		g->config.connections);
 	return MHD_NO;
 }
 
-static struct client *add_client(struct gateway *g, int fd)
+static struct client *add_client(struct gateway *g, struct MHD_Connection *connection)
 {
+	const int fd =
+		MHD_get_connection_info(connection, MHD_CONNECTION_INFO_CONNECTION_FD)->connect_fd;
 	struct client *c = calloc(1, sizeof *c);
 
 	if (!c) {
@@ -84,6 +125,8 @@ static struct client *add_client(struct gateway *g, int fd)
 		return NULL;
 	}
 	c->fd = fd;
+	c->daemon = MHD_get_connection_info(connection, MHD_CONNECTION_INFO_DAEMON)->daemon;
+	c->idle_ns = opstats_now_ns() + FIRST_REQUEST_NS;
 	c->deadline_ns = opstats_now_ns() + g->config.idle_s * SECOND_NS;
 	atomic_fetch_add(&g->host.stats.connections, 1);
 	mutex_lock(&g->lock);
@@ -111,10 +154,7 @@ static void on_connection(void *arg, struct MHD_Connection *connection, void **c
 			  enum MHD_ConnectionNotificationCode event)
 {
 	if (event == MHD_CONNECTION_NOTIFY_STARTED)
-		*context =
-			add_client(arg, MHD_get_connection_info(connection,
-								MHD_CONNECTION_INFO_CONNECTION_FD)
-						->connect_fd);
+		*context = add_client(arg, connection);
 	else if (*context)
 		remove_client(arg, *context);
 }
@@ -144,7 +184,8 @@ static void *on_uri(void *arg, const char *uri, struct MHD_Connection *connectio
 {
 	struct gateway *g = arg;
 
-	(void)connection;
+	if (client_of(connection))
+		atomic_store(&client_of(connection)->idle_ns, opstats_now_ns() + FIRST_REQUEST_NS);
 	return exchange_new(&g->host, uri ? uri : "");
 }
 
@@ -165,39 +206,60 @@ static ssize_t on_read(void *arg, uint64_t at, char *buf, size_t max)
 	return exchange_read(x, at, buf, len) ? (ssize_t)len : MHD_CONTENT_READER_END_WITH_ERROR;
 }
 
-/* The exchange outlives the response. */
-static enum MHD_Result respond(struct gateway *g, struct MHD_Connection *connection,
-			       struct exchange *x)
+static ssize_t on_slow_read(void *arg, uint64_t at, char *buf, size_t max)
 {
-	const struct reply *reply = &x->call.reply;
-	struct MHD_Response *response;
-	enum MHD_Result result = MHD_YES;
+	const ssize_t len = slow_read(arg, buf, max);
 
-	exchange_finish(x);
-	if (x->call.ended_upload)
-		worker_wake(&g->sweeper);
-	if (reply->headers.bad || reply->body.bad)
-		return MHD_NO;
-	response =
-		reply->is_range
-			? MHD_create_response_from_callback(reply->len,
-							    strcmp(x->call.request.method, "HEAD")
-								    ? SEND_BYTES
-								    : 1,
-							    on_read, x, NULL)
-			: MHD_create_response_from_buffer(reply->body.len, reply->body.p,
-							  MHD_RESPMEM_PERSISTENT);
-	if (!response)
-		return MHD_NO;
-	for (size_t at = 0; at < reply->headers.len && result == MHD_YES;) {
-		const char *name = reply->headers.p + at, *value = name + strlen(name) + 1;
+	(void)at;
+	return len > 0 ? len
+	       : len   ? MHD_CONTENT_READER_END_WITH_ERROR
+		       : MHD_CONTENT_READER_END_OF_STREAM;
+}
+
+static bool add_headers(struct MHD_Response *response, const struct text *headers)
+{
+	bool added = !headers->bad;
+
+	for (size_t at = 0; at < headers->len && added;) {
+		const char *name = headers->p + at, *value = name + strlen(name) + 1;
 
 		/* The library refuses an empty value, and clients strip the space. */
-		result = MHD_add_response_header(response, name, *value ? value : " ");
+		added = MHD_add_response_header(response, name, *value ? value : " ") == MHD_YES;
 		at += strlen(name) + strlen(value) + 2;
 	}
-	if (result == MHD_YES)
-		result = MHD_queue_response(connection, reply->status, response);
+	return added;
+}
+
+static struct MHD_Response *response_of(struct exchange *x)
+{
+	const struct reply *reply = &x->call.reply;
+	const size_t piece = strcmp(x->call.request.method, "HEAD") ? SEND_BYTES : 1;
+
+	if (reply->is_range)
+		return MHD_create_response_from_callback(reply->len, piece, on_read, x, NULL);
+	return reply->body.bad ? NULL
+			       : MHD_create_response_from_buffer(reply->body.len, reply->body.p,
+								 MHD_RESPMEM_PERSISTENT);
+}
+
+/* The exchange outlives the response. */
+static enum MHD_Result respond(struct MHD_Connection *connection, struct exchange *x)
+{
+	const bool finished = slow_finish(x, PATIENCE_MS);
+	struct MHD_Response *response =
+		finished ? response_of(x)
+			 : MHD_create_response_from_callback(MHD_SIZE_UNKNOWN, SEND_BYTES,
+							     on_slow_read, x, NULL);
+	enum MHD_Result result = MHD_NO;
+
+	if (!response)
+		return MHD_NO;
+	if (add_headers(response, &x->common_headers) &&
+	    (finished ? add_headers(response, &x->call.reply.headers)
+		      : MHD_add_response_header(response, "Content-Type", "application/xml") ==
+				MHD_YES))
+		result = MHD_queue_response(connection, finished ? x->call.reply.status : 200,
+					    response);
 	MHD_destroy_response(response);
 	return result;
 }
@@ -234,6 +296,13 @@ static void feed(struct gateway *g, struct exchange *x, struct bytes body)
 		worker_wake(&g->syncer);
 }
 
+/* The library restarts its timer when a timeout is set where there was none. */
+static void restart_timeout(const struct gateway *g, struct MHD_Connection *connection)
+{
+	MHD_set_connection_option(connection, MHD_CONNECTION_OPTION_TIMEOUT, 0u);
+	MHD_set_connection_option(connection, MHD_CONNECTION_OPTION_TIMEOUT, g->config.idle_s);
+}
+
 /* It is called for the head, for each piece of the body, and at the end. */
 static enum MHD_Result on_request(void *arg, struct MHD_Connection *connection, const char *path,
 				  const char *method, const char *version, const char *body,
@@ -241,30 +310,36 @@ static enum MHD_Result on_request(void *arg, struct MHD_Connection *connection, 
 {
 	struct exchange *x = *context;
 	struct gateway *g = arg;
+	const uint64_t start_ns = opstats_now_ns();
+	enum MHD_Result result = MHD_YES;
+	uint64_t deadline_ns = 0;
 
 	(void)path;
 	(void)version;
 	if (!x || !client_of(connection))
 		return MHD_NO;
+	if (!x->admitted)
+		deadline_ns = suspend_deadline(g, connection);
 	if (!x->begun) {
-		/* The time that authentication takes, as without a majority, is not the client's.
-		 */
-		const uint64_t deadline_ns = suspend_deadline(g, connection);
-
 		MHD_get_connection_values(connection, MHD_HEADER_KIND, on_header, &x->call.request);
 		exchange_begin(x, method);
-		if (!x->authenticated)
-			set_deadline(g, connection, deadline_ns + opstats_now_ns() - x->started_ns);
-		return refuses_at_once(x, connection) ? respond(g, connection, x) : MHD_YES;
+		if (refuses_at_once(x, connection))
+			result = respond(connection, x);
+	} else if (*body_len) {
+		feed(g, x, bytes_of(body, *body_len));
+		*body_len = 0;
+	} else {
+		result = respond(connection, x);
 	}
-	if (!*body_len)
-		return respond(g, connection, x);
-	feed(g, x, bytes_of(body, *body_len));
-	*body_len = 0;
-	return MHD_YES;
+	/* The time spent here, as without a majority, is not the client's. */
+	if (!x->admitted)
+		set_deadline(g, connection, deadline_ns + opstats_now_ns() - start_ns);
+	if (opstats_now_ns() - start_ns > SECOND_NS / 2)
+		restart_timeout(g, connection);
+	return result;
 }
 
-/* Only an authenticated request earns the connection more time. */
+/* Only an admitted request earns the connection more time. */
 static void on_completed(void *arg, struct MHD_Connection *connection, void **context,
 			 enum MHD_RequestTerminationCode how)
 {
@@ -274,7 +349,12 @@ static void on_completed(void *arg, struct MHD_Connection *connection, void **co
 	(void)how;
 	if (!x)
 		return;
-	if (x->authenticated)
+	slow_end(x);
+	if (x->call.ended_upload)
+		worker_wake(&g->sweeper);
+	if (client_of(connection))
+		atomic_store(&client_of(connection)->idle_ns, opstats_now_ns());
+	if (x->admitted)
 		set_deadline(g, connection, opstats_now_ns() + g->config.idle_s * SECOND_NS);
 	exchange_free(x);
 	*context = NULL;
@@ -318,28 +398,90 @@ static void __attribute__((format(printf, 2, 0))) on_log(void *arg, const char *
 }
 
 /* The library's own limit leaves room for connections that are being closed. */
-static struct MHD_Daemon *start_daemon(struct gateway *g)
+static struct MHD_Daemon *start_daemon(struct gateway *g, int socket, const char *cert,
+				       const char *key)
 {
 	const struct gateway_config *c = &g->config;
-	const struct MHD_OptionItem tls[] = {{c->cert ? MHD_OPTION_HTTPS_MEM_CERT : MHD_OPTION_END,
-					      0, (void *)(uintptr_t)c->cert},
-					     {MHD_OPTION_HTTPS_MEM_KEY, 0,
-					      (void *)(uintptr_t)c->key},
+	const struct MHD_OptionItem tls[] = {{cert ? MHD_OPTION_HTTPS_MEM_CERT : MHD_OPTION_END, 0,
+					      (void *)(uintptr_t)cert},
+					     {MHD_OPTION_HTTPS_MEM_KEY, 0, (void *)(uintptr_t)key},
 					     {MHD_OPTION_HTTPS_PRIORITIES, 0,
 					      (void *)(uintptr_t)TLS_PRIORITIES},
 					     {MHD_OPTION_END, 0, NULL}};
 
 	return MHD_start_daemon(MHD_USE_THREAD_PER_CONNECTION | MHD_USE_POLL_INTERNAL_THREAD |
-					MHD_USE_ITC | MHD_USE_ERROR_LOG |
-					(c->cert ? MHD_USE_TLS : 0),
+					MHD_USE_ITC | MHD_USE_ERROR_LOG | (cert ? MHD_USE_TLS : 0),
 				0, on_accept, g, on_request, g, MHD_OPTION_EXTERNAL_LOGGER, on_log,
-				g, MHD_OPTION_LISTEN_SOCKET, c->socket, MHD_OPTION_CONNECTION_LIMIT,
+				g, MHD_OPTION_LISTEN_SOCKET, socket, MHD_OPTION_CONNECTION_LIMIT,
 				2 * c->connections + 16, MHD_OPTION_CONNECTION_MEMORY_LIMIT,
 				CONNECTION_BYTES, MHD_OPTION_CONNECTION_TIMEOUT, c->idle_s,
 				MHD_OPTION_THREAD_STACK_SIZE, STACK_BYTES,
 				MHD_OPTION_NOTIFY_CONNECTION, on_connection, g,
 				MHD_OPTION_URI_LOG_CALLBACK, on_uri, g, MHD_OPTION_NOTIFY_COMPLETED,
 				on_completed, g, MHD_OPTION_ARRAY, tls, MHD_OPTION_END);
+}
+
+static bool has_clients(struct gateway *g, const struct server *s)
+{
+	bool found = false;
+
+	mutex_lock(&g->lock);
+	for (const struct client *c = g->clients; c; c = c->next)
+		found |= c->daemon == s->daemon;
+	mutex_unlock(&g->lock);
+	return found;
+}
+
+static void stop_server(struct server **link)
+{
+	struct server *s = *link;
+
+	*link = s->older;
+	MHD_stop_daemon(s->daemon);
+	if (s->retired_socket >= 0)
+		close(s->retired_socket);
+	free(s);
+}
+
+/* s stops accepting.  It may have accepted just now, so only the older ones can be stopped. */
+static void retire(struct gateway *g, struct server *s)
+{
+	s->retired_socket = MHD_quiesce_daemon(s->daemon);
+	while (s->older) {
+		if (has_clients(g, s->older))
+			s = s->older;
+		else
+			stop_server(&s->older);
+	}
+}
+
+enum vs_err gateway_renew(struct gateway *g, const char *cert, const char *key, char *why,
+			  size_t why_cap)
+{
+	struct server *s = malloc(sizeof *s);
+	const int socket = s ? fcntl(g->config.socket, F_DUPFD_CLOEXEC, 0) : -1;
+
+	if (socket < 0) {
+		free(s);
+		return VS_ERR_NOMEM;
+	}
+	mutex_lock(&g->lock);
+	g->starting = true;
+	*g->why = 0;
+	mutex_unlock(&g->lock);
+	*s = (struct server){g->server, start_daemon(g, socket, cert, key), -1};
+	mutex_lock(&g->lock);
+	g->starting = false;
+	snprintf(why, why_cap, "%.*s", (int)strcspn(g->why, "\n"), g->why);
+	mutex_unlock(&g->lock);
+	if (!s->daemon) {
+		free(s);
+		return VS_ERR_CONFIG;
+	}
+	if (s->older)
+		retire(g, s->older);
+	g->server = s;
+	return VS_OK;
 }
 
 enum vs_err gateway_start(const struct gateway_config *config, struct gateway **out, char *why,
@@ -356,17 +498,14 @@ enum vs_err gateway_start(const struct gateway_config *config, struct gateway **
 	g->host.domain = config->domain;
 	g->host.gate.timeout_ms = config->timeout_ms;
 	g->host.next_id = keyspace_now_ns(replica_keyspace(fs_config(config->fs)->replica));
-	g->starting = true;
+	g->host.serves_public = config->serves_public;
 	mutex_init(&g->lock);
 	worker_init(&g->watcher);
 	worker_init(&g->sweeper);
 	worker_init(&g->syncer);
-	g->daemon = start_daemon(g);
-	mutex_lock(&g->lock);
-	g->starting = false;
-	snprintf(why, why_cap, "%.*s", (int)strcspn(g->why, "\n"), g->why);
-	mutex_unlock(&g->lock);
-	err = g->daemon ? worker_start(&g->watcher, watch, g) : VS_ERR_CONFIG;
+	err = gateway_renew(g, config->cert, config->key, why, why_cap);
+	if (!err)
+		err = worker_start(&g->watcher, watch, g);
 	if (!err)
 		err = worker_start(&g->sweeper, sweep, g);
 	if (!err)
@@ -386,9 +525,11 @@ void gateway_stop(struct gateway *g)
 	atomic_store(&g->host.gate.closed, true);
 	for (uint32_t ms = 0; ms < DRAIN_MS && atomic_load(&g->busy); ms += POLL_MS)
 		usleep(POLL_MS * 1000);
-	if (g->daemon)
-		MHD_stop_daemon(g->daemon);
-	g->daemon = NULL;
+	while (g->server)
+		stop_server(&g->server);
+	if (g->config.socket >= 0)
+		close(g->config.socket);
+	g->config.socket = -1;
 	(void)worker_stop(&g->watcher);
 	(void)worker_stop(&g->sweeper);
 	(void)worker_stop(&g->syncer);

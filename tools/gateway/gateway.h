@@ -1,12 +1,12 @@
 /*
  * gateway: the S3 endpoint of a daemon.
  *
- * Each connection has a thread, which serves one request at a time and blocks while it does.  A
- * connection beyond the limit is closed at once, and so is one that takes too long to present an
- * authenticated request.  Further threads sync while large bodies arrive, and delete the multipart
- * uploads that have ended or expired.
+ * Each connection has a thread, which serves one request at a time and blocks while it does.  At
+ * the limit of connections, a new one takes the place of the one that has been idle longest.  One
+ * that takes too long to present an admitted request is closed.  Further threads sync while large
+ * bodies arrive, and delete the multipart uploads that have ended or expired.
  *
- * Thread rule: start, stop and free by one thread at a time; the statistics from any.
+ * Thread rule: start, renew, stop and free by one thread at a time; the statistics from any.
  */
 #ifndef VS_TOOLS_GATEWAY_H
 #define VS_TOOLS_GATEWAY_H
@@ -18,8 +18,9 @@
 struct gateway_config {
 	struct fs *fs;
 	int socket; /* it listens, and becomes the gateway's even if that does not start */
-	const char *cert, *key; /* PEM text; NULL: no TLS */
+	const char *cert, *key; /* PEM text, read at the start; NULL: no TLS */
 	const char *domain;     /* a host BUCKET.domain names a bucket */
+	bool serves_public;     /* the grants of buckets count */
 	uint32_t connections;
 	uint32_t idle_s;     /* for the head of a request, and between two bytes after that */
 	uint32_t timeout_ms; /* for the end of a pause of the file system */
@@ -39,6 +40,9 @@ struct gateway;
 
 /* What config points to outlives it.  VS_ERR_NOMEM; VS_ERR_CONFIG: why has the library's reason. */
 enum vs_err VS_MUST_USE gateway_start(const struct gateway_config *config, struct gateway **out,
+				      char *why, size_t why_cap);
+/* Present this certificate to new connections.  Errors as above; the old one stays then. */
+enum vs_err VS_MUST_USE gateway_renew(struct gateway *g, const char *cert, const char *key,
 				      char *why, size_t why_cap);
 /*
  * Refuse new requests, give those under way a few seconds, and break off the rest.  On return the

@@ -34,7 +34,7 @@ static enum fault find_form(struct payload *p)
 
 static enum fault find_length(struct payload *p, const struct request *r)
 {
-	const bool in_pieces = request_header(r, "transfer-encoding");
+	const bool in_pieces = r->is_form || request_header(r, "transfer-encoding");
 	const char *len = request_header(r, p->form->chunked ? "x-amz-decoded-content-length"
 							     : "content-length");
 

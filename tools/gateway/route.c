@@ -11,28 +11,48 @@
 static const struct route routes[] = {
 	{"ListBuckets", "GET", ROUTE_SERVICE, 0, NULL, "prefix max-buckets continuation-token ", api_list_buckets, NULL},
 
-	{"GetBucketLocation", "GET", ROUTE_BUCKET, 0, "location", "", api_get_location, NULL},
-	{"GetBucketVersioning", "GET", ROUTE_BUCKET, 0, "versioning", "", api_get_versioning, NULL},
+	{"GetBucketLocation", "GET", ROUTE_BUCKET, ROUTE_PUBLIC_LOCATE, "location", "", api_get_location, NULL},
+	{"GetBucketCors", "GET", ROUTE_BUCKET, 0, "cors", "", api_get_cors, NULL},
+	{"PutBucketCors", "PUT", ROUTE_BUCKET, 0, "cors", "", api_put_cors, NULL},
+	{"DeleteBucketCors", "DELETE", ROUTE_BUCKET, 0, "cors", "", api_delete_cors, NULL},
+	{"GetBucketPolicy", "GET", ROUTE_BUCKET, 0, "policy", "", api_get_policy, NULL},
+	{"PutBucketPolicy", "PUT", ROUTE_BUCKET, 0, "policy", "", api_put_policy, NULL},
+	{"DeleteBucketPolicy", "DELETE", ROUTE_BUCKET, 0, "policy", "", api_delete_policy, NULL},
+	{"GetBucketPolicyStatus", "GET", ROUTE_BUCKET, 0, "policyStatus", "", api_get_policy_status, NULL},
+	{"GetBucketAcl", "GET", ROUTE_BUCKET, 0, "acl", "", api_get_bucket_acl, NULL},
+	{"PutBucketAcl", "PUT", ROUTE_BUCKET, 0, "acl", "", api_put_bucket_acl, NULL},
+	{"GetBucketTagging", "GET", ROUTE_BUCKET, 0, "tagging", "", api_get_bucket_tags, NULL},
+	{"PutBucketTagging", "PUT", ROUTE_BUCKET, 0, "tagging", "", api_put_bucket_tags, NULL},
+	{"DeleteBucketTagging", "DELETE", ROUTE_BUCKET, 0, "tagging", "", api_delete_bucket_tags, NULL},
+	{"GetBucketConfiguration", "GET", ROUTE_BUCKET, ROUTE_ABSENT, NULL, "", api_get_absent, NULL},
+	{"DeleteBucketConfiguration", "DELETE", ROUTE_BUCKET, ROUTE_ABSENT, NULL, "", api_delete_absent, NULL},
 	{"ListMultipartUploads", "GET", ROUTE_BUCKET, 0, "uploads", LISTING "max-uploads key-marker upload-id-marker ", api_list_uploads, NULL},
 	{"ListObjectVersions", "GET", ROUTE_BUCKET, 0, "versions", LISTING "max-keys key-marker version-id-marker ", api_list_versions, NULL},
-	{"ListObjectsV2", "GET", ROUTE_BUCKET, 0, "list-type", LISTING "max-keys start-after continuation-token fetch-owner ", api_list_objects_v2, NULL},
-	{"ListObjects", "GET", ROUTE_BUCKET, 0, NULL, LISTING "max-keys marker ", api_list_objects, NULL},
-	{"HeadBucket", "HEAD", ROUTE_BUCKET, 0, NULL, "", api_head_bucket, NULL},
+	{"ListObjectsV2", "GET", ROUTE_BUCKET, ROUTE_PUBLIC_LIST, "list-type", LISTING "max-keys start-after continuation-token fetch-owner ", api_list_objects_v2, NULL},
+	{"ListObjects", "GET", ROUTE_BUCKET, ROUTE_PUBLIC_LIST, NULL, LISTING "max-keys marker ", api_list_objects, NULL},
+	{"HeadBucket", "HEAD", ROUTE_BUCKET, ROUTE_PUBLIC_LIST, NULL, "", api_head_bucket, NULL},
 	{"CreateBucket", "PUT", ROUTE_BUCKET, ROUTE_NEW_BUCKET, NULL, "", api_create_bucket, NULL},
 	{"DeleteBucket", "DELETE", ROUTE_BUCKET, 0, NULL, "", api_delete_bucket, NULL},
-	{"DeleteObjects", "POST", ROUTE_BUCKET, 0, "delete", "", api_delete_objects, NULL},
+	{"DeleteObjects", "POST", ROUTE_BUCKET, ROUTE_SLOW, "delete", "", api_delete_objects, NULL},
 
 	{"ListParts", "GET", ROUTE_OBJECT, 0, "uploadId", "max-parts part-number-marker ", api_list_parts, NULL},
 	{"GetObjectAttributes", "GET", ROUTE_OBJECT, 0, "attributes", "versionId ", api_get_attributes, NULL},
-	{"GetObjectTagging", "GET", ROUTE_OBJECT, 0, "tagging", "versionId ", api_get_tagging, NULL},
-	{"GetObject", "GET", ROUTE_OBJECT, 0, NULL, READING, api_get_object, NULL},
-	{"HeadObject", "HEAD", ROUTE_OBJECT, 0, NULL, READING, api_get_object, NULL},
-	{"UploadPartCopy", "PUT", ROUTE_OBJECT, ROUTE_COPY, "uploadId", "partNumber ", api_copy_part, NULL},
+	{"GetObjectTagging", "GET", ROUTE_OBJECT, 0, "tagging", "versionId ", api_get_tags, NULL},
+	{"PutObjectTagging", "PUT", ROUTE_OBJECT, 0, "tagging", "versionId ", api_put_tags, NULL},
+	{"DeleteObjectTagging", "DELETE", ROUTE_OBJECT, 0, "tagging", "versionId ", api_delete_tags, NULL},
+	{"GetObjectAcl", "GET", ROUTE_OBJECT, 0, "acl", "versionId ", api_get_object_acl, NULL},
+	{"PutObjectAcl", "PUT", ROUTE_OBJECT, 0, "acl", "versionId ", api_put_object_acl, NULL},
+	{"GetObjectRetention", "GET", ROUTE_OBJECT, 0, "retention", "versionId ", api_get_retention, NULL},
+	{"GetObjectLegalHold", "GET", ROUTE_OBJECT, 0, "legal-hold", "versionId ", api_get_retention, NULL},
+	{"GetObject", "GET", ROUTE_OBJECT, ROUTE_PUBLIC_GET, NULL, READING, api_get_object, NULL},
+	{"HeadObject", "HEAD", ROUTE_OBJECT, ROUTE_PUBLIC_GET, NULL, READING, api_get_object, NULL},
+	{"UploadPartCopy", "PUT", ROUTE_OBJECT, ROUTE_COPY | ROUTE_SLOW, "uploadId", "partNumber ", api_copy_part, NULL},
 	{"UploadPart", "PUT", ROUTE_OBJECT, ROUTE_CONTENT, "uploadId", "partNumber ", api_put_part, api_begin_part},
-	{"CopyObject", "PUT", ROUTE_OBJECT, ROUTE_COPY, NULL, "", api_copy_object, NULL},
+	{"CopyObject", "PUT", ROUTE_OBJECT, ROUTE_COPY | ROUTE_SLOW, NULL, "", api_copy_object, NULL},
 	{"PutObject", "PUT", ROUTE_OBJECT, ROUTE_CONTENT, NULL, "", api_put_object, api_begin_put},
+	{"PostObject", "POST", ROUTE_OBJECT, ROUTE_CONTENT | ROUTE_FORM, NULL, "", api_post_object, api_begin_put},
 	{"CreateMultipartUpload", "POST", ROUTE_OBJECT, 0, "uploads", "", api_create_upload, NULL},
-	{"CompleteMultipartUpload", "POST", ROUTE_OBJECT, ROUTE_FOREIGN_SUM, "uploadId", "", api_complete_upload, NULL},
+	{"CompleteMultipartUpload", "POST", ROUTE_OBJECT, ROUTE_FOREIGN_SUM | ROUTE_SLOW, "uploadId", "", api_complete_upload, NULL},
 	{"AbortMultipartUpload", "DELETE", ROUTE_OBJECT, 0, "uploadId", "", api_abort_upload, NULL},
 	{"DeleteObject", "DELETE", ROUTE_OBJECT, 0, NULL, "versionId ", api_delete_object, NULL},
 };
@@ -46,15 +66,15 @@ static const char known_headers[] =
 	"copy-source-if-modified-since copy-source-if-unmodified-since expected-bucket-owner "
 	"source-expected-bucket-owner mp-object-size object-attributes max-parts "
 	"part-number-marker user-agent api-version te request-payer bypass-governance-retention "
-	"optional-object-attributes ";
+	"optional-object-attributes tagging confirm-remove-self-bucket-access ";
 
 /* These are accepted with the values that describe what happens anyway, or that are implemented. */
 static const struct s3_header restricted_headers[] = {
-	{"acl", "private bucket-owner-full-control "},
-	{"storage-class", "STANDARD "},
+	{"acl", "private public-read bucket-owner-read bucket-owner-full-control "},
+	{"storage-class", "STANDARD REDUCED_REDUNDANCY "},
 	{"bucket-object-lock-enabled", "false False "},
-	{"object-ownership", "BucketOwnerEnforced ObjectWriter "},
-	{"tagging", " "},
+	{"object-ownership", "BucketOwnerEnforced ObjectWriter BucketOwnerPreferred "},
+	{"security-token", " "},
 	{"tagging-directive", "COPY REPLACE "},
 	{"metadata-directive", "COPY REPLACE "},
 	{"object-annotation-directive", "COPY EXCLUDE "},
@@ -87,14 +107,30 @@ static bool fits(const struct route *route, const struct request *r)
 
 	return route->scope == scope && !strcmp(route->method, r->method) &&
 	       (!route->selector || request_param(r, route->selector)) &&
+	       (!(route->flags & ROUTE_ABSENT) || api_absent_feature(r)) &&
+	       !(route->flags & ROUTE_FORM) == !r->is_form &&
 	       !(route->flags & ROUTE_COPY) == !request_header(r, "x-amz-copy-source");
 }
 
-/* Some SDKs name the operation in x-id. */
-static bool takes(const struct route *route, const char *param)
+/* These select an operation or a version in S3, as do those of api_absent_feature. */
+static const char s3_params[] =
+	"abac acl annotation attributes cors delete events legal-hold location "
+	"metadataConfiguration metadataTable partNumber policy policyStatus renameObject restore "
+	"retention select session tagging torrent uploadId uploads versionId versions ";
+
+/* A parameter without a value may name a newer operation, which must not run as a put or delete. */
+static bool takes(const struct route *route, const struct request *r, const struct s3_header *p)
 {
-	return request_word_in(route->params, param) || !strcmp(param, "x-id") ||
-	       (route->selector && !strcmp(param, route->selector));
+	const char *absent = api_absent_feature(r);
+
+	if (absent && !strcmp(p->name, absent))
+		return route->flags & ROUTE_ABSENT;
+	if (request_word_in(route->params, p->name) ||
+	    (route->selector && !strcmp(p->name, route->selector)))
+		return true;
+	return !request_word_in(s3_params, p->name) && strncmp(p->name, "response-", 9) != 0 &&
+	       (*p->value || !strncmp(p->name, "x-", 2) ||
+		request_word_in("GET HEAD ", route->method));
 }
 
 enum fault route_find(const struct request *r, const struct route **out, const char **culprit)
@@ -108,7 +144,7 @@ enum fault route_find(const struct request *r, const struct route **out, const c
 		return FAULT_NOT_IMPLEMENTED;
 	for (const struct s3_header *p = r->param; p < r->param + r->param_count; p++) {
 		*culprit = p->name;
-		if (!takes(route, p->name))
+		if (!takes(route, r, p))
 			return FAULT_NOT_IMPLEMENTED;
 	}
 	for (const struct s3_header *h = r->header; h < r->header + r->header_count; h++) {

@@ -1,7 +1,8 @@
 /*
  * route: which operation a request asks for.
  *
- * A parameter or an x-amz header that the operation would ignore makes the request NotImplemented.
+ * A parameter or an x-amz header that asks for something which the operation does not do makes the
+ * request NotImplemented.  The parameters that applications add for themselves are ignored.
  *
  * Thread rule: pure.
  */
@@ -13,10 +14,16 @@
 enum route_scope { ROUTE_SERVICE, ROUTE_BUCKET, ROUTE_OBJECT };
 
 enum route_flags {
-	ROUTE_COPY = 1,        /* it has x-amz-copy-source */
-	ROUTE_CONTENT = 2,     /* the body goes to the sink, which `begin` sets up */
-	ROUTE_NEW_BUCKET = 4,  /* the bucket need not exist */
-	ROUTE_FOREIGN_SUM = 8, /* a checksum header is not about the body */
+	ROUTE_COPY = 1,         /* it has x-amz-copy-source */
+	ROUTE_CONTENT = 2,      /* the body goes to the sink, which `begin` sets up */
+	ROUTE_NEW_BUCKET = 4,   /* the bucket need not exist */
+	ROUTE_FOREIGN_SUM = 8,  /* a checksum header is not about the body */
+	ROUTE_FORM = 16,        /* the request has come from a form */
+	ROUTE_ABSENT = 32,      /* its selector is api_absent_feature */
+	ROUTE_SLOW = 64,        /* it may take long, and its reply is XML (slow.h) */
+	ROUTE_PUBLIC_GET = 128, /* a bucket can allow it to everyone, as POLICY_GET */
+	ROUTE_PUBLIC_LIST = 256,
+	ROUTE_PUBLIC_LOCATE = 512,
 };
 
 struct route {

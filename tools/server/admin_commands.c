@@ -162,6 +162,7 @@ const struct admin_command vs_admin_commands[] = {
 	{"object_list", false, false, serve_object_list, NULL, false},
 	{"bucket_create", false, false, serve_bucket_create, NULL, true},
 	{"bucket_delete", false, false, serve_bucket_delete, NULL, true},
+	{"key_add", false, false, serve_key_create, NULL, true},
 	{"key_create", false, false, serve_key_create, NULL, true},
 	{"key_list", false, false, serve_key_list, NULL, false},
 	{"key_delete", false, false, serve_key_delete, NULL, true},

@@ -1,5 +1,6 @@
 #include "tools/server/serve_key.h"
 
+#include "tools/gateway/buckets.h"
 #include "tools/gateway/credential.h"
 
 #include <stdio.h>
@@ -32,17 +33,53 @@ static void put_key(const struct credential *key, struct writer *w)
 	admin_put_text(w, "access_key", key->id);
 	admin_put_number(w, "uid", key->uid);
 	admin_put_number(w, "gid", key->gid);
+	admin_put_number(w, "umask", key->umask);
 	admin_put_number(w, "read_only", key->read_only);
 	admin_put_number(w, "created_s", key->created_s);
 	admin_put_text(w, "buckets", key->buckets);
 	admin_put_text(w, "name", key->name);
 }
 
+static void put_reach(struct fs *fs, const struct credential *key, const char *field,
+		      uint32_t access, struct writer *w)
+{
+	struct text names = {0};
+
+	buckets_list_reach(fs, key, access, &names);
+	admin_put_text(w, field, text_string(&names));
+	text_fini(&names);
+}
+
+static enum vs_err VS_MUST_USE add_key(struct replica *replica, struct credential *key, char *why)
+{
+	struct cluster *cluster = replica_cluster(replica);
+	struct credential other;
+	uint32_t blocker = 0;
+	enum vs_err err = VS_OK;
+
+	if (cluster && credential_needs_version_2(key) && !(err = replica_barrier(replica)))
+		err = cluster_require_feature(cluster, CLUSTER_FEATURE_S3_KEYS, &blocker);
+	if (err == VS_ERR_NOTSUP)
+		snprintf(why, ADMIN_WHY_MAX,
+			 "imported keys and --umask need the support of every member, and node %u "
+			 "runs an older feature level",
+			 blocker);
+	if (!err)
+		err = credential_create(replica_keyspace(replica), key);
+	if (err == VS_ERR_EXIST && !credential_find(replica_keyspace(replica), key->id, &other))
+		snprintf(why, ADMIN_WHY_MAX, "key %s already exists with this access key",
+			 other.name);
+	else if (err == VS_ERR_EXIST)
+		snprintf(why, ADMIN_WHY_MAX, "key %s already exists", key->name);
+	return err ? err : replica_sync(replica, replica_last_index(replica));
+}
+
 enum vs_err serve_key_create(void *arg, struct bytes request, const struct vs_progress *progress,
 			     struct writer *w, char *why)
 {
 	const struct admin_commands *c = arg;
-	struct credential key = {.uid = 0};
+	struct credential key = {.umask = CREDENTIAL_UMASK};
+	const bool imports = text_field(request, "access_key", key.id, sizeof key.id);
 	uint32_t read_only;
 	enum vs_err err;
 
@@ -50,18 +87,21 @@ enum vs_err serve_key_create(void *arg, struct bytes request, const struct vs_pr
 	if (!text_field(request, "name", key.name, sizeof key.name) ||
 	    !text_field(request, "buckets", key.buckets, sizeof key.buckets) ||
 	    !id_field(request, "uid", &key.uid) || !id_field(request, "gid", &key.gid) ||
-	    !id_field(request, "read_only", &read_only))
+	    !id_field(request, "read_only", &read_only) ||
+	    (imports && !text_field(request, "secret_key", key.secret, sizeof key.secret)))
 		return VS_ERR_INVAL;
 	key.read_only = read_only;
-	err = credential_create(replica_keyspace(c->replica), &key);
-	if (err == VS_ERR_EXIST)
-		snprintf(why, ADMIN_WHY_MAX, "key %s already exists", key.name);
+	(void)id_field(request, "umask", &key.umask);
+	err = imports ? VS_OK : credential_generate(&key);
 	if (!err)
-		err = replica_sync(c->replica, replica_last_index(c->replica));
+		err = add_key(c->replica, &key, why);
 	if (err)
 		return err;
 	put_key(&key, w);
-	admin_put_text(w, "secret_key", key.secret);
+	put_reach(c->fs, &key, "reads", VFS_MAY_SEARCH, w);
+	put_reach(c->fs, &key, "writes", VFS_MAY_SEARCH | VFS_MAY_WRITE, w);
+	if (!imports)
+		admin_put_text(w, "secret_key", key.secret);
 	return VS_OK;
 }
 

@@ -1,12 +1,14 @@
 /*
  * serve_key: what the daemon answers about the access keys of the S3 endpoint.
  *
- *   key_create  name uid gid read_only buckets -> KEY secret_key
+ *   key_create  name uid gid read_only buckets -> KEY reads writes secret_key
+ *   key_add     the same with [umask] [access_key secret_key], which older daemons would ignore
  *   key_list    after -> KEY* more
  *   key_delete  name
  *
- * KEY is: access_key uid gid read_only created_s buckets name.  Only key_create shows a secret.
- * buckets has a space between two names.  Changes are durable before the answer.
+ * KEY is: access_key uid gid umask read_only created_s buckets name.  Only a generated secret is
+ * shown.  reads and writes are the buckets within its reach.  A list has a space between two names.
+ * Changes are durable before the answer.
  *
  * Thread rule: thread-safe.
  */

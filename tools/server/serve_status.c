@@ -3,9 +3,11 @@
 #include "consensus/cluster_revocation.h"
 #include "consensus/service/session.h"
 #include "engine/store/snapshot_catalog.h"
+#include "tools/common/config.h"
 #include "tools/common/json.h"
 #include "tools/common/mountinfo.h"
 #include "tools/common/version.h"
+#include "tools/gateway/buckets.h"
 #include "tools/server/abandoned_files.h"
 #include "tools/server/client_report.h"
 #include "tools/server/damaged_files.h"
@@ -164,8 +166,13 @@ static void put_statistics(const struct statistics *s, struct writer *w)
 static void put_s3(const struct admin_commands *c, struct writer *w)
 {
 	const struct gateway_stats *s = c->s3;
+	struct text names = {0};
 
 	admin_put_text(w, "s3_endpoint", c->s3_url);
+	if (c->config->s3.serves_public)
+		buckets_list_public(c->fs, &names);
+	admin_put_text(w, "s3_public_buckets", text_string(&names));
+	text_fini(&names);
 	S3_STATISTICS(PUT_METRIC)
 }
 

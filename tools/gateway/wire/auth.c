@@ -1,8 +1,9 @@
 #include "tools/gateway/wire/auth.h"
 
-#include "tools/gateway/wire/text.h"
+#include "tools/gateway/wire/sigv2.h"
 
 #include <openssl/crypto.h>
+#include <openssl/hmac.h>
 #include <stdlib.h>
 #include <time.h>
 
@@ -41,8 +42,9 @@ static bool take_claims(struct auth *a, struct bytes credential, struct bytes si
 	return copy_item(next_item(&credential, '/'), a->key_id, sizeof a->key_id) &&
 	       !bytes_cmp(next_item(&credential, '/'), bytes_of(a->date, 8)) &&
 	       copy_item(next_item(&credential, '/'), a->region, sizeof a->region) &&
-	       !bytes_cmp(credential, bytes_text("s3/aws4_request")) && a->signed_headers.len &&
-	       signature.len && copy_item(signature, a->signature, sizeof a->signature);
+	       !bytes_cmp(credential, bytes_text("s3/aws4_request")) &&
+	       (a->signed_headers.len || a->policy) && signature.len &&
+	       copy_item(signature, a->signature, sizeof a->signature);
 }
 
 static bool take_date(struct auth *a, const char *value, int64_t *time_s)
@@ -67,14 +69,38 @@ static struct bytes field(const char *list, const char *name)
 	return bytes_text("");
 }
 
+static bool take_claims_v2(struct auth *a, struct bytes key_id, struct bytes signature,
+			   const char *date)
+{
+	a->v2_date = date;
+	a->payload_hash = AUTH_UNSIGNED;
+	return signature.len && copy_item(key_id, a->key_id, sizeof a->key_id) &&
+	       copy_item(signature, a->signature, sizeof a->signature);
+}
+
+/* KEY:SIGNATURE */
+static enum fault parse_header_v2(const struct request *r, struct bytes value, int64_t now_s,
+				  struct auth *a)
+{
+	const char *amz_date = request_header(r, "x-amz-date");
+	const char *date = amz_date ? amz_date : request_header(r, "date");
+	const struct bytes key_id = next_item(&value, ':');
+	int64_t time_s;
+
+	/* A date in the URL would be signed in place of the one that is checked here. */
+	if (!take_date(a, date, &time_s) || request_url_header(r, "x-amz-date"))
+		return FAULT_NO_DATE;
+	if (!take_claims_v2(a, key_id, value, amz_date ? "" : date))
+		return FAULT_AUTH_HEADER;
+	return llabs(time_s - now_s) > AUTH_SKEW_S ? FAULT_SKEWED : FAULT_NONE;
+}
+
 static enum fault parse_header(const struct request *r, const char *value, int64_t now_s,
 			       struct auth *a)
 {
 	const char *date = request_header(r, "x-amz-date");
 	int64_t time_s;
 
-	if (!strncmp(value, "AWS ", 4))
-		return FAULT_SIGNATURE_V2;
 	if (strncmp(value, SIGV4_ALGORITHM " ", sizeof SIGV4_ALGORITHM) != 0)
 		return FAULT_AUTH_HEADER;
 	if (!take_date(a, date ? date : request_header(r, "date"), &time_s))
@@ -119,6 +145,37 @@ static enum fault parse_query(const struct request *r, int64_t now_s, struct aut
 	return now_s >= time_s + (int64_t)expires_s ? FAULT_EXPIRED : FAULT_NONE;
 }
 
+static enum fault parse_query_v2(const struct request *r, int64_t now_s, struct auth *a)
+{
+	uint64_t end_s;
+
+	if (!text_number(param(r, "Expires"), INT64_MAX, &end_s) ||
+	    !take_claims_v2(a, bytes_text(param(r, "AWSAccessKeyId")),
+			    bytes_text(param(r, "Signature")), param(r, "Expires")))
+		return FAULT_AUTH_QUERY;
+	return now_s >= (int64_t)end_s ? FAULT_EXPIRED : FAULT_NONE;
+}
+
+enum fault auth_parse_form(const struct form *f, struct auth *out)
+{
+	const char *key_id = form_field(f, "awsaccesskeyid"),
+		   *credential = form_field(f, "x-amz-credential");
+	bool valid;
+
+	*out = (struct auth){.payload_hash = AUTH_UNSIGNED, .policy = form_field(f, "policy")};
+	if (!*out->policy)
+		return *key_id || *credential ? FAULT_FORM_FIELD : FAULT_ANONYMOUS;
+	if (*credential)
+		valid = !strcmp(form_field(f, "x-amz-algorithm"), SIGV4_ALGORITHM) &&
+			take_date(out, form_field(f, "x-amz-date"), &(int64_t){0}) &&
+			take_claims(out, bytes_text(credential),
+				    bytes_text(form_field(f, "x-amz-signature")));
+	else
+		valid = take_claims_v2(out, bytes_text(key_id),
+				       bytes_text(form_field(f, "signature")), "");
+	return valid ? FAULT_NONE : FAULT_FORM_FIELD;
+}
+
 enum fault auth_parse(const struct request *r, int64_t now_s, struct auth *out)
 {
 	const char *header = request_header(r, "authorization");
@@ -127,16 +184,19 @@ enum fault auth_parse(const struct request *r, int64_t now_s, struct auth *out)
 
 	*out = (struct auth){.payload_hash = NULL};
 	if (!header && !in_query)
-		return request_param(r, "AWSAccessKeyId") ? FAULT_SIGNATURE_V2 : FAULT_ANONYMOUS;
+		return request_param(r, "AWSAccessKeyId") ? parse_query_v2(r, now_s, out)
+							  : FAULT_ANONYMOUS;
 	if (header && in_query)
 		return FAULT_AUTH_QUERY;
+	if (header && !strncmp(header, "AWS ", 4))
+		return parse_header_v2(r, bytes_text(header + 4), now_s, out);
 	fault = header ? parse_header(r, header, now_s, out) : parse_query(r, now_s, out);
 	for (uint32_t n = 0; n < r->header_count && !fault; n++) {
 		const char *name = r->header[n].name;
 
-		/* The payload's hash is signed in any case. */
+		/* The payload's hash and the URL are signed in any case. */
 		if (!strncmp(name, "x-amz-", 6) && !is_signed(out, name) &&
-		    strcmp(name, "x-amz-content-sha256") != 0)
+		    !request_url_header(r, name) && strcmp(name, "x-amz-content-sha256") != 0)
 			fault = FAULT_UNSIGNED_HEADER;
 	}
 	return fault || is_signed(out, "host") ? fault : FAULT_UNSIGNED_HEADER;
@@ -249,7 +309,7 @@ static bool sign(struct auth *a, const struct request *r, const char *strings, u
 	return sigv4_sign_message(&a->signer, &m, names, out);
 }
 
-enum fault auth_verify(struct auth *a, const struct request *r, const char *secret)
+static enum fault verify_request(struct auth *a, const struct request *r, const char *secret)
 {
 	char expected[SIGV4_HEX_MAX];
 	enum fault fault = FAULT_SIGNATURE;
@@ -271,6 +331,27 @@ enum fault auth_verify(struct auth *a, const struct request *r, const char *secr
 	}
 	text_fini(&t);
 	return fault;
+}
+
+static enum fault verify_policy(struct auth *a, const char *secret)
+{
+	char expected[SIGV4_HEX_MAX];
+	uint8_t mac[SIGV4_HASH_LEN];
+
+	if (!sigv4_signer_init(&a->signer, secret, a->date, a->region) ||
+	    !HMAC(EVP_sha256(), a->signer.key, sizeof a->signer.key, (const uint8_t *)a->policy,
+		  strlen(a->policy), mac, NULL))
+		return FAULT_UNAVAILABLE;
+	sigv4_hex(mac, sizeof mac, expected);
+	return auth_same_signature(expected, a->signature) ? FAULT_NONE : FAULT_SIGNATURE;
+}
+
+enum fault auth_verify(struct auth *a, const struct request *r, const char *secret)
+{
+	if (!a->v2_date)
+		return a->policy ? verify_policy(a, secret) : verify_request(a, r, secret);
+	return a->policy ? sigv2_verify_text(bytes_text(a->policy), secret, a->signature)
+			 : sigv2_verify_request(r, a->v2_date, secret, a->signature);
 }
 
 bool auth_same_signature(const char expected[SIGV4_HEX_MAX], const char *given)

@@ -1,5 +1,5 @@
 /*
- * auth: Signature Version 4 in the Authorization header or in a presigned URL.
+ * auth: Signature Versions 4 and 2 in the Authorization header, a presigned URL or a form.
  *
  * Any region is accepted.
  *
@@ -8,7 +8,7 @@
 #ifndef VS_TOOLS_AUTH_H
 #define VS_TOOLS_AUTH_H
 
-#include "tools/gateway/wire/request.h"
+#include "tools/gateway/wire/form.h"
 
 #define AUTH_SKEW_S 900
 #define AUTH_EXPIRES_MAX_S 604800u
@@ -18,6 +18,8 @@
 struct auth {
 	char key_id[129], region[SIGV4_REGION_MAX], date[17];
 	char signature[SIGV4_HEX_MAX];
+	const char *v2_date; /* the line that Version 2 signs; NULL: it is Version 4 */
+	const char *policy;  /* of a form, which is all that is signed; or NULL */
 	struct bytes signed_headers;
 	const char *payload_hash;
 	struct sigv4_signer signer; /* set by auth_verify */
@@ -25,6 +27,7 @@ struct auth {
 
 /* Check all that needs no secret. */
 enum fault auth_parse(const struct request *r, int64_t now_s, struct auth *out);
+enum fault auth_parse_form(const struct form *f, struct auth *out);
 enum fault auth_verify(struct auth *a, const struct request *r, const char *secret);
 /* Compare in constant time. */
 bool auth_same_signature(const char expected[SIGV4_HEX_MAX], const char *given);

@@ -14,13 +14,13 @@
 	X(URI, 400, "InvalidURI", "The URI has a bad escape or a zero byte.") \
 	X(HEAD_TOO_LARGE, 400, "RequestHeaderSectionTooLarge", "The URI and the headers exceed 16 KiB, 128 headers or 32 parameters.") \
 	X(ARGUMENT, 400, "InvalidArgument", "A header or parameter has an invalid value.") \
-	X(PREFLIGHT, 400, "BadRequest", "Cross-origin requests are not supported.") \
+	X(PREFLIGHT, 400, "BadRequest", "A preflight request needs Origin and Access-Control-Request-Method.") \
+	X(CROSS_ORIGIN, 403, "AccessForbidden", "No CORS rule of the bucket allows this origin, method and headers.") \
 	X(NOT_IMPLEMENTED, 501, "NotImplemented", "This operation or option is not implemented.") \
 	/* authentication */ \
-	X(ANONYMOUS, 403, "AccessDenied", "The request is not signed.") \
-	X(SIGNATURE_V2, 400, "InvalidRequest", "Only AWS4-HMAC-SHA256 is supported. With boto3, set Config(signature_version='s3v4'); with the aws CLI, run: aws configure set s3.signature_version s3v4") \
+	X(ANONYMOUS, 403, "AccessDenied", "The request is not signed, and this is not public.") \
 	X(AUTH_HEADER, 400, "AuthorizationHeaderMalformed", "The Authorization header is malformed, or its scope is not DAY/REGION/s3/aws4_request.") \
-	X(AUTH_QUERY, 400, "AuthorizationQueryParametersError", "The X-Amz parameters are malformed, or X-Amz-Expires is above 604800.") \
+	X(AUTH_QUERY, 400, "AuthorizationQueryParametersError", "The parameters of the signature are malformed, or X-Amz-Expires is above 604800.") \
 	X(NO_DATE, 403, "AccessDenied", "The request needs a valid x-amz-date or Date header.") \
 	X(SKEWED, 403, "RequestTimeTooSkewed", "The time of the request is more than 15 minutes from that of the server.") \
 	X(EXPIRED, 403, "AccessDenied", "Request has expired") \
@@ -70,6 +70,34 @@
 	X(PART_ORDER, 400, "InvalidPartOrder", "The parts are not in ascending order.") \
 	X(PART_TOO_SMALL, 400, "EntityTooSmall", "Each part but the last must have at least 5 MiB.") \
 	X(OBJECT_SIZE, 400, "InvalidRequest", "The parts do not add up to x-amz-mp-object-size.") \
+	/* settings */ \
+	X(NOT_OWNER, 403, "AccessDenied", "Only the owner may change this setting.") \
+	X(PUBLIC_IS_OFF, 403, "AccessDenied", "Public reading needs the daemon's option s3-public.") \
+	X(SETTING_TOO_LARGE, 400, "MaxMessageLengthExceeded", "A setting of a bucket may have 60 KiB.") \
+	X(POLICY, 400, "MalformedPolicy", "A policy can only allow everyone s3:GetObject, s3:ListBucket and s3:GetBucketLocation in this bucket.") \
+	X(ACL, 501, "NotImplemented", "Only the ACLs private and public-read are implemented.") \
+	X(OBJECT_ACL, 501, "NotImplemented", "An object has no ACL of its own. The policy or ACL of the bucket decides whether it is public.") \
+	X(CORS, 400, "InvalidRequest", "Each of up to 100 CORS rules needs origins with at most one '*', and methods among GET, HEAD, PUT, POST and DELETE.") \
+	X(TAG, 400, "InvalidTag", "An object may have 10 tags of 4 KiB in all, and a bucket 50. Keys are distinct and have 1 to 128 characters, values up to 256.") \
+	X(NO_POLICY, 404, "NoSuchBucketPolicy", "The bucket policy does not exist.") \
+	X(NO_CORS, 404, "NoSuchCORSConfiguration", "The CORS configuration does not exist.") \
+	X(NO_TAGS, 404, "NoSuchTagSet", "The bucket has no tags.") \
+	X(NO_LIFECYCLE, 404, "NoSuchLifecycleConfiguration", "The lifecycle configuration does not exist.") \
+	X(NO_ENCRYPTION, 404, "ServerSideEncryptionConfigurationNotFoundError", "The encryption configuration does not exist.") \
+	X(NO_LOCK, 404, "ObjectLockConfigurationNotFoundError", "The object lock configuration does not exist.") \
+	X(NO_RETENTION, 400, "InvalidRequest", "Bucket is missing Object Lock Configuration") \
+	X(NO_REPLICATION, 404, "ReplicationConfigurationNotFoundError", "The replication configuration does not exist.") \
+	X(NO_WEBSITE, 404, "NoSuchWebsiteConfiguration", "The website configuration does not exist.") \
+	X(NO_ACCESS_BLOCK, 404, "NoSuchPublicAccessBlockConfiguration", "The public access block configuration does not exist.") \
+	X(NO_OWNERSHIP, 404, "OwnershipControlsNotFoundError", "The bucket has no ownership controls.") \
+	X(NO_CONFIGURATION, 404, "NoSuchConfiguration", "The configuration does not exist.") \
+	/* forms */ \
+	X(FORM, 400, "MalformedPOSTRequest", "The body is not multipart/form-data with up to 64 distinct fields in 32 KiB, followed by the field 'file'.") \
+	X(FORM_FIELD, 400, "InvalidArgument", "The form lacks its key, policy or signature, or its credential is malformed.") \
+	X(FORM_POLICY, 400, "InvalidPolicyDocument", "The policy is not JSON in base64 with a valid expiration and conditions.") \
+	X(FORM_CONDITION, 403, "AccessDenied", "Invalid according to Policy: a field fails its condition, or has none.") \
+	X(FORM_TOO_SMALL, 400, "EntityTooSmall", "The file is smaller than the policy allows.") \
+	X(FORM_TOO_LARGE, 400, "EntityTooLarge", "The file is larger than the policy allows, or than 5 GiB.") \
 	/* the server */ \
 	X(FULL, 507, "InsufficientStorage", "No space is left.") \
 	X(UNAVAILABLE, 503, "ServiceUnavailable", "This node cannot serve the request now. A change may or may not have happened.") \

@@ -51,10 +51,13 @@ void request_init(struct request *r, const char *uri)
 	r->method = r->path = r->bucket = r->key = "";
 	r->header_count = r->param_count = 0;
 	r->len = 0;
+	r->is_form = false;
+	*r->raw_path = 0;
 	query = keep(r, uri, strlen(uri));
 	path = strsep(&query, "?");
 	if (!path)
 		return;
+	memcpy(r->raw_path, path, strlen(path) + 1);
 	if (*path == '/' && text_unescape(path, false))
 		r->path = path;
 	else
@@ -124,21 +127,65 @@ void request_locate(struct request *r, const char *method, const char *domain)
 	r->key = key;
 }
 
+void request_set_header(struct request *r, const char *name, const char *value)
+{
+	for (uint32_t n = 0; n < r->header_count; n++)
+		if (!strcasecmp(r->header[n].name, name))
+			r->header[n] = r->header[--r->header_count];
+	request_add_header(r, name, value);
+}
+
+bool request_is_hoisted(const char *name)
+{
+	static const char *const names[] = {"cache-control",    "content-disposition",
+					    "content-encoding", "content-language",
+					    "content-md5",      "content-type",
+					    "expires",          "if-match",
+					    "if-none-match"};
+
+	for (size_t n = 0; n < sizeof names / sizeof *names; n++)
+		if (!strcasecmp(name, names[n]))
+			return true;
+	return !strncasecmp(name, "x-amz-", 6);
+}
+
+/* An SDK that presigns has no body, and adds the checksum of an empty one by default. */
+static bool is_default_checksum(const struct s3_header *p)
+{
+	return !strcasecmp(p->name, "x-amz-sdk-checksum-algorithm") ||
+	       (!strncasecmp(p->name, "x-amz-checksum-", 15) &&
+		request_word_in("AAAAAA== AAAAAAAAAAA= 2jmj7l5rSw0yVb/vlWAYkK/YBwk= "
+				"47DEQpj8HBSa+/TImW+5JCeuQeRkm5NMpJWZG3hSuFU= ",
+				p->value));
+}
+
 void request_hoist(struct request *r)
 {
-	static const char of_signature[] = "X-Amz-Algorithm X-Amz-Credential X-Amz-Date "
-					   "X-Amz-Expires X-Amz-SignedHeaders X-Amz-Signature ";
+	const char *of_signature = request_param(r, "AWSAccessKeyId")
+					   ? "AWSAccessKeyId Expires Signature "
+					   : "X-Amz-Algorithm X-Amz-Credential X-Amz-Date "
+					     "X-Amz-Expires X-Amz-SignedHeaders X-Amz-Signature ";
 	uint32_t kept = 0;
 
 	for (uint32_t n = 0; n < r->param_count; n++) {
 		const struct s3_header p = r->param[n];
 
-		if (strncasecmp(p.name, "x-amz-", 6) != 0)
+		if (request_word_in(of_signature, p.name) || is_default_checksum(&p))
+			continue;
+		if (request_is_hoisted(p.name))
+			request_set_header(r, p.name, p.value);
+		else
 			r->param[kept++] = p;
-		else if (!request_word_in(of_signature, p.name))
-			request_add_header(r, p.name, p.value);
 	}
 	r->param_count = kept;
+}
+
+const char *request_url_header(const struct request *r, const char *name)
+{
+	for (uint32_t n = r->param_count; n; n--)
+		if (!strcasecmp(r->param[n - 1].name, name))
+			return r->param[n - 1].value;
+	return NULL;
 }
 
 static const char *find(const struct s3_header *fields, uint32_t count, const char *name)

@@ -19,10 +19,12 @@ struct request {
 	const char *method, *path;
 	const char *bucket, *key; /* "": none */
 	bool bucket_in_host;
+	bool is_form; /* the key and the headers have come from a form */
 	uint32_t header_count, param_count;
 	struct s3_header header[REQUEST_HEADERS_MAX], param[REQUEST_PARAMS_MAX];
 	size_t len;
 	char text[REQUEST_HEAD_MAX];
+	char raw_path[REQUEST_HEAD_MAX]; /* as it was sent */
 };
 
 /* Begin with the URI as it was sent. */
@@ -31,12 +33,18 @@ void request_init(struct request *r, const char *uri);
 void request_add_header(struct request *r, const char *name, const char *value);
 /* After the last header.  A host BUCKET.domain names the bucket.  method outlives r. */
 void request_locate(struct request *r, const char *method, const char *domain);
-/* After authentication: the x-amz parameters of a presigned URL become headers. */
+/* As request_add_header, but an earlier value is replaced. */
+void request_set_header(struct request *r, const char *name, const char *value);
+/* Whether a parameter with this name, in any case, stands for a header. */
+bool request_is_hoisted(const char *name);
+/* After authentication: those parameters become headers, and those of the signature go. */
 void request_hoist(struct request *r);
 
 /* NULL: absent.  name is in lower case for a header. */
 const char *request_header(const struct request *r, const char *name);
 const char *request_param(const struct request *r, const char *name);
+/* The value that request_hoist will give to the header, or NULL. */
+const char *request_url_header(const struct request *r, const char *name);
 /* Split x-amz-copy-source, which must be present. */
 enum fault request_copy_source(struct request *r, const char **bucket, const char **key);
 

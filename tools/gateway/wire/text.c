@@ -77,6 +77,12 @@ void text_put_url(struct text *t, const char *s, const char *keep)
 	}
 }
 
+void text_header(struct text *t, const char *name, const char *value)
+{
+	text_add(t, bytes_of(name, strlen(name) + 1));
+	text_add(t, bytes_of(value, strlen(value) + 1));
+}
+
 /* --- XML --- */
 
 static bool is_beyond_xml(const unsigned char *p, unsigned len)
@@ -162,6 +168,42 @@ void text_xml_time(struct text *t, const char *name, int64_t time_ns)
 }
 
 /* --- decoding --- */
+
+bool text_is_header_value(const char *value)
+{
+	for (const unsigned char *p = (const unsigned char *)value; *p; p++)
+		if ((*p < ' ' && *p != '\t') || *p == 0x7f)
+			return false;
+	return true;
+}
+
+static const char *next_character(const char *s)
+{
+	do
+		s++;
+	while (((unsigned char)*s & 0xc0) == 0x80);
+	return s;
+}
+
+bool text_matches(const char *pattern, const char *s)
+{
+	const char *after_star = NULL, *resume = s;
+
+	while (*s) {
+		if (*pattern == '*') {
+			after_star = ++pattern;
+			resume = s;
+		} else if (*pattern == '?' || *pattern == *s) {
+			s = *pattern++ == '?' ? next_character(s) : s + 1;
+		} else if (after_star) {
+			pattern = after_star;
+			s = resume = next_character(resume);
+		} else {
+			return false;
+		}
+	}
+	return !pattern[strspn(pattern, "*")];
+}
 
 bool text_is_utf8(const char *s)
 {

@@ -10,6 +10,7 @@
 
 #include "engine/base/bytes.h"
 
+#define TEXT_XML_DECLARATION "<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n"
 #define TEXT_TIME_MAX 40u
 #define TEXT_BASE64_MAX 64u /* for up to 32 bytes and a suffix */
 
@@ -34,12 +35,23 @@ static inline const char *text_string(const struct text *t)
 	return t->p ? t->p : "";
 }
 
+static inline struct bytes text_bytes(const struct text *t)
+{
+	return bytes_of(text_string(t), t->len);
+}
+
+/* Append the name and the value of a header, each with a NUL. */
+void text_header(struct text *t, const char *name, const char *value);
+
 /* <name>value</name>.  What XML 1.0 cannot hold becomes U+FFFD. */
 void text_xml(struct text *t, const char *name, const char *value);
 void text_xml_number(struct text *t, const char *name, uint64_t value);
 void text_xml_bool(struct text *t, const char *name, bool value);
 void text_xml_time(struct text *t, const char *name, int64_t time_ns);
 
+bool text_is_header_value(const char *value);
+/* In the pattern, '*' stands for any characters and '?' for one. */
+bool text_matches(const char *pattern, const char *s);
 bool text_is_utf8(const char *s);
 bool text_fits_xml(const char *s); /* text_xml loses nothing of it */
 /* Decimal digits only, up to max.  *s moves past them. */

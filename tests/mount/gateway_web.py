@@ -1,0 +1,322 @@
+"""The cases of gateway_web.sh: DATA_DIR MOUNTPOINT CASE..."""
+import http.server
+import json
+import os
+import pathlib
+import queue
+import re
+import signal
+import subprocess
+import sys
+import threading
+
+from gateway_client import PATIENCE_S, Client, admin, crc32, etag_of, query_text
+
+ADDRESS, ORIGIN = "127.0.0.1:9000", "http://127.0.0.1:9001"
+DATA, MNT = sys.argv[1:3]
+ROUTES = pathlib.Path(__file__).resolve().parents[2] / "tools/gateway/route.c"
+CORS = (f"<CORSConfiguration><CORSRule><AllowedOrigin>{ORIGIN}</AllowedOrigin><AllowedHeader>content-*</AllowedHeader>"
+        "<AllowedMethod>GET</AllowedMethod><AllowedMethod>PUT</AllowedMethod><AllowedMethod>POST</AllowedMethod>"
+        "<ExposeHeader>ETag</ExposeHeader></CORSRule></CORSConfiguration>").encode()
+TAGS = b"<Tagging><TagSet><Tag><Key>a&amp;b</Key><Value>1 + 1=%</Value></Tag></TagSet></Tagging>"
+PUBLIC, PRIVATE = {"x-amz-acl": "public-read"}, {"x-amz-acl": "private"}
+os.chdir(MNT)
+
+
+def new_client(user, *options):
+    return Client(ADDRESS, admin(DATA, "key", "create", os.urandom(6).hex(), "--user", user, *options))
+
+
+def policy(resource, **changes):
+    statement = {"Effect": "Allow", "Principal": "*", "Action": "s3:GetObject", "Resource": "arn:aws:s3:::" + resource}
+    return json.dumps({"Version": "2012-10-17", "Statement": [{**statement, **changes}]}).encode()
+
+
+s3 = new_client("5001:5001", "--umask", "077")
+imported = Client(ADDRESS, {"access_key": "minio", "secret_key": "an old/secret"})
+
+
+def operations(bucket):
+    """Name, method, path, query, body, headers and the owner's status, in an order that works."""
+    b, k, copy = "/" + bucket, f"/{bucket}/k", {"x-amz-copy-source": f"/{bucket}/k"}
+    upload, aborted = ({"uploadId": s3.begin_upload(k)} for _ in range(2))
+    parts = (f"<CompleteMultipartUpload><Part><PartNumber>1</PartNumber><ETag>{etag_of(b'x')}</ETag></Part>"
+             "</CompleteMultipartUpload>").encode()
+
+    def row(name, method, path, query=None, body=b"", headers=None, status=200):
+        return name, method, path, {query: ""} if isinstance(query, str) else query or {}, body, headers, status
+
+    yield row("ListBuckets", "GET", "/")
+    yield row("CreateBucket", "PUT", b)
+    yield row("HeadBucket", "HEAD", b)
+    yield row("PutObject", "PUT", k, body=b"x")
+    yield row("PostObject", "POST", b, status=204)
+    yield row("CopyObject", "PUT", k + "2", headers=copy)
+    yield row("GetObject", "GET", k)
+    yield row("HeadObject", "HEAD", k)
+    yield row("GetObjectAttributes", "GET", k, "attributes", headers={"x-amz-object-attributes": "ETag"})
+    yield row("GetObjectRetention", "GET", k, "retention", status=400)
+    yield row("GetObjectLegalHold", "GET", k, "legal-hold", status=400)
+    for name, query in (("ListObjects", None), ("ListObjectsV2", {"list-type": 2}), ("ListObjectVersions", "versions"),
+                        ("ListMultipartUploads", "uploads"), ("GetBucketLocation", "location"),
+                        ("GetBucketPolicyStatus", "policyStatus"), ("GetBucketConfiguration", "versioning")):
+        yield row(name, "GET", b, query)
+    yield row("DeleteBucketConfiguration", "DELETE", b, "lifecycle", status=204)
+    for name, path, query, body, status in (("BucketCors", b, "cors", CORS, 200),
+                                            ("BucketPolicy", b, "policy", policy(bucket + "/none"), 204),
+                                            ("BucketTagging", b, "tagging", TAGS, 204),
+                                            ("ObjectTagging", k, "tagging", TAGS, 200)):
+        yield row("Put" + name, "PUT", path, query, body, status=status)
+        yield row("Get" + name, "GET", path, query)
+        yield row("Delete" + name, "DELETE", path, query, status=204)
+    for name, path in ("BucketAcl", b), ("ObjectAcl", k):
+        yield row("Get" + name, "GET", path, "acl")
+        yield row("Put" + name, "PUT", path, "acl", s3("GET", path, query={"acl": ""}).body)
+    yield row("CreateMultipartUpload", "POST", k, "uploads")
+    yield row("UploadPart", "PUT", k, {**upload, "partNumber": 1}, b"x")
+    yield row("UploadPartCopy", "PUT", k, {**upload, "partNumber": 2}, headers=copy)
+    yield row("ListParts", "GET", k, upload)
+    yield row("CompleteMultipartUpload", "POST", k, upload, parts)
+    yield row("AbortMultipartUpload", "DELETE", k, aborted, status=204)
+    yield row("DeleteObjects", "POST", b, "delete", b"<Delete><Object><Key>k2</Key></Object></Delete>")
+    yield row("DeleteObject", "DELETE", k, status=204)
+    yield row("DeleteBucket", "DELETE", b, status=204)
+
+
+def callers():
+    """Every operation for each kind of caller, in a private and in a public bucket."""
+    def attempt(client, age_s=0):
+        if name == "PostObject":
+            fields = client.sign_form([{"bucket": bucket}, {"key": "k"}], 600 - age_s) if client else {}
+            return s3.post_form(path, {"key": "k", **fields}, b"x")
+        uri = client.presign(method, path, 600, age_s, query, headers) if client else f"{path}?{query_text(query)}"
+        return s3.send(method, uri, body, headers)
+
+    reader, elsewhere = new_client("5001:5001", "--read-only"), new_client("5001:5001", "--bucket", "other")
+    stranger = new_client("5002:5002")
+    open_to_all = {"GetObject", "HeadObject", "HeadBucket", "ListObjects", "ListObjectsV2", "GetBucketLocation"}
+    os.chmod(".", 0o1777)
+    for bucket, acl in ("closed", PRIVATE), ("open", PUBLIC):
+        s3("PUT", "/" + bucket, headers=acl).expect(200)
+        covered = set()
+        for name, method, path, query, body, headers, status in operations(bucket):
+            covered.add(name)
+            foreign = attempt(stranger)
+            assert name != "DeleteObjects" or foreign.all("Code") == ["AccessDenied"]
+            for caller, reply, wanted in (
+                    ("anonymous", attempt(None), status if acl is PUBLIC and name in open_to_all else 403),
+                    ("read-only", attempt(reader), status if method in ("GET", "HEAD") else 403),
+                    ("another bucket", attempt(elsewhere), 200 if name == "ListBuckets" else 403),
+                    ("another user", foreign,
+                     {"ListBuckets": 200, "CreateBucket": 409, "DeleteObjects": 200}.get(name, 403)),
+                    ("expired", attempt(s3, 700), 403),
+                    ("owner", attempt(s3), status)):
+                assert reply.status == wanted, (bucket, name, caller, reply.status, reply.body)
+        assert covered == set(re.findall(r'\{"(\w+)", "[A-Z]+", ROUTE_', ROUTES.read_text()))
+
+
+def keys():
+    """A group shares a bucket, and an imported key works."""
+    first = new_client("5003:6000", "--umask", "007")
+    first("PUT", "/team").expect(200)
+    first("PUT", "/team/d/k").expect(200)
+    second = new_client("5004:6000", "--umask", "007")
+    assert second.key["writes"] == ["team"] and new_client("5005:5005").key["reads"] == []
+    second("PUT", "/team/d/k", b"new").expect(200)
+    second("PUT", "/team", headers=PUBLIC, query={"acl": ""}).expect(403)
+    s3("GET", "/team/d/k").expect(403)
+    assert imported("GET", "/").expect(200).all("Name") == ["team"]
+
+
+def urls():
+    """Presigned URLs as the SDKs make them."""
+    def put(query, headers=None):
+        return s3.send("PUT", s3.presign("PUT", "/urls/k", 600, query=query), b"data", headers)
+
+    s3("PUT", "/urls").expect(200)
+    put({"x-amz-checksum-crc32": crc32(b""), "x-amz-sdk-checksum-algorithm": "CRC32"}).expect(200)
+    put({"x-amz-checksum-crc32": crc32(b"other")}).expect(400, "BadDigest")
+    put({"Content-MD5": "A" * 22 + "=="}).expect(400, "BadDigest")
+    put({"If-None-Match": "*"}).expect(412)
+    put({"Content-Type": "image/png", "x-amz-meta-id": 1}, {"content-type": "a/b", "x-amz-meta-id": 2}).expect(200)
+    url = s3.presign_v2("GET", "/urls/k", 600)
+    headers = s3.send("GET", url).expect(200).headers
+    assert (headers["content-type"], headers["x-amz-meta-id"]) == ("image/png", "1")
+    s3.send("GET", s3.presign_v2("GET", "/urls/k", -1)).expect(403, "AccessDenied")
+    for added in "&tagging", "&response-content-type=text/html", "&X-Amz-Meta-A=1":
+        s3.send("GET", url + added).expect(403, "SignatureDoesNotMatch")
+    url = s3.presign_v2("PUT", "/urls/a%20b", 600)
+    s3.send("PUT", url, b"", {"x-amz-copy-source": "/urls/k"}).expect(403, "SignatureDoesNotMatch")
+    s3.send("PUT", url, b"v2").expect(200)
+    reply = s3("GET", "/urls/a b")
+    assert reply.body == b"v2" and "Expires" not in reply.headers
+
+
+def harmless():
+    s3("PUT", "/asked").expect(200)
+    for query, code in ("policy", "NoSuchBucketPolicy"), ("lifecycle", "NoSuchLifecycleConfiguration"):
+        s3("GET", "/asked", query={query: ""}).expect(404, code)
+    for query in "versioning", "object-lock", "lifecycle", "notification":
+        s3("PUT", "/asked", query={query: ""}).expect(501)
+    s3("HEAD", "/asked//k").expect(404)
+    s3("DELETE", "/asked/../urls/k").expect(204)
+    s3("GET", "/urls/k", query={"x-user": 7, "1700000000": ""}).expect(200)
+    for key in "1", "2":
+        path = "/asked/" + key
+        upload = s3.begin_upload(path)
+        s3.put_part(path, upload, 1, b"x").expect(200)
+        assert s3.complete(path, upload, [b"x"]).all("Location") == [f"http://{ADDRESS}{path}"]
+    token, = s3("GET", "/asked", query={"list-type": 2, "max-keys": 1}).all("NextContinuationToken")
+    assert not token.isdigit() and s3.keys("/asked", **{"continuation-token": token}) == ["2"]
+
+
+def forms():
+    s3("PUT", "/forms").expect(200)
+    data = b"\r\n--limi" * 200000
+    fields = {"key": "up/${filename}", "Content-Type": "image/png", "success_action_status": 201, **s3.sign_form(
+        [{"bucket": "forms"}, ["starts-with", "$key", "up/"], ["starts-with", "$content-type", "image/"],
+         ["content-length-range", 2, len(data)], {"success_action_status": "201"}])}
+    for change in ({"key": "other"}, {"x-amz-meta-a": 1}, {"Content-Type": "image/png, text/html"},
+                   {"x-amz-signature": "0" * 64}):
+        s3.post_form("/forms", {**fields, **change}, b"data").expect(403)
+    for change in {"key": "up/../k"}, {"KEY": "up/second"}, {"x-ignore-a": "x" * 40000}:
+        s3.post_form("/forms", {**fields, **change}, b"data").expect(400)
+    s3.post_form("/urls", fields, b"data").expect(403)
+    s3.post_form("/forms", fields, b"x").expect(400, "EntityTooSmall")
+    s3.post_form("/forms", fields, data + b"x").expect(400, "EntityTooLarge")
+    s3.post_form("/forms", fields, data, end=b"").expect(400, "MalformedPOSTRequest")
+    assert s3.keys("/forms") == []
+    assert s3.post_form("/forms", fields, data).expect(201).all("Key") == ["up/a;b.txt"]
+    reply = s3("GET", "/forms/up/a;b.txt")
+    assert reply.body == data and reply.headers["content-type"] == "image/png"
+
+
+def policies():
+    def put(document):
+        return s3("PUT", "/grants", document, query={"policy": ""})
+
+    s3("PUT", "/grants").expect(200)
+    for key in "pub/k", "public":
+        s3("PUT", "/grants/" + key).expect(200)
+    new_client("0", "--umask", "077")("PUT", "/grants/pub/roots").expect(200)
+    for change in ({"Effect": "Deny"}, {"Action": ["s3:GetObject", "s3:PutObject"]}, {"Action": "s3:*"},
+                   {"Principal": {"AWS": "5002"}}, {"NotResource": "x"}, {"Resource": "arn:aws:s3:::grants2/*"},
+                   {"Resource": "arn:aws:s3:::grants/${aws:userid}"}, {"Condition": {"Bool": {"aws:x": "true"}}}):
+        put(policy("grants/*", **change)).expect(400, "MalformedPolicy")
+    put(policy("grants/pub/*")).expect(204)
+    for path, status in (("/pub/k", 200), ("/pub/missing", 404), ("/pub/../public", 404), ("/public", 403), ("", 403),
+                         ("/pub/roots", 403), ("/pub/k?response-content-type=text/html", 403), ("-missing/k", 403)):
+        s3.send("GET", "/grants" + path).expect(status)
+    s3("PUT", "/grants/pub/k", headers=PUBLIC).expect(200)
+    s3("PUT", "/grants/public", headers=PUBLIC).expect(501)
+    s3("PUT", "/grants/pub/k", headers=PRIVATE, query={"acl": ""}).expect(501)
+    put(policy("grants", Action="s3:ListBucket", Condition={"StringLike": {"s3:prefix": "pub/*"}})).expect(204)
+    for path, status in ("?prefix=pub/", 200), ("?prefix=pub", 403), ("/pub/k", 403):
+        s3.send("GET", "/grants" + path).expect(status)
+    s3("DELETE", "/grants", query={"policy": ""}).expect(204)
+    s3.send("GET", "/grants?prefix=pub/").expect(403)
+
+
+def tags():
+    def of(key):
+        reply = s3("GET", "/tags/" + key, query={"tagging": ""}).expect(200)
+        return dict(zip(reply.all("Key"), reply.all("Value")))
+
+    s3("PUT", "/tags").expect(200)
+    for bad in "a=1&a=2", "=1", "a=%zz", "k" * 129, "&".join("abcdefghijk"):
+        s3("PUT", "/tags/k", headers={"x-amz-tagging": bad}).expect(400, "InvalidTag")
+    s3("PUT", "/tags/k", headers={"x-amz-tagging": "b=x%20y&a"}).expect(200)
+    assert of("k") == {"a": "", "b": "x y"} and s3("HEAD", "/tags/k").headers["x-amz-tagging-count"] == "2"
+    s3("PUT", "/tags/k", TAGS, query={"tagging": ""}).expect(200)
+    for metadata in "COPY", "REPLACE":
+        for tagging, wanted in ("COPY", {"a&b": "1 + 1=%"}), ("REPLACE", {"c": "d"}):
+            s3("PUT", "/tags/copy", headers={"x-amz-copy-source": "/tags/k", "x-amz-metadata-directive": metadata,
+                                             "x-amz-tagging-directive": tagging, "x-amz-tagging": "c=d"}).expect(200)
+            assert of("copy") == wanted
+    s3("PUT", "/tags/k").expect(200)
+    assert of("k") == {}
+
+
+PAGE = """<!doctype html><body><script type="module">
+const given = %s, base = given.base;
+const svg = new Blob(['<svg xmlns="http://www.w3.org/2000/svg" width="7" height="7"/>'], {type: "image/svg+xml"});
+const send = (path, options) => fetch(base + path, options).then(r => [r.status, r.headers.has("etag")], () => null);
+const show = path => new Promise(done => {
+    const image = document.body.appendChild(new Image());
+    image.onload = image.onerror = () => done(image.naturalWidth);
+    image.src = base + path;
+});
+const form = new FormData();
+for (const name in given.fields) form.append(name, given.fields[name]);
+form.append("file", svg, "form.svg");
+fetch("/", {method: "POST", body: JSON.stringify({
+    put: await send(given.put, {method: "PUT", body: svg}),
+    form: await send("/site", {method: "POST", body: form}),
+    without_rule: await send(given.remove, {method: "DELETE"}),
+    public: await show("/site/public/form.svg"),
+    private: await show("/site/private.svg"),
+    presigned: await show(given.get),
+    refusal: await send("/site/private.svg"),
+})});
+</script>"""
+
+
+def browser():
+    """A page of another origin uploads in both ways, and can show only the public image."""
+    class Application(http.server.BaseHTTPRequestHandler):
+        def do_GET(self):
+            self.send_response(200)
+            self.send_header("Content-Type", "text/html")
+            self.end_headers()
+            self.wfile.write((PAGE % json.dumps(given)).encode())
+
+        def do_POST(self):
+            reports.put(json.loads(self.rfile.read(int(self.headers["Content-Length"]))))
+
+    s3("PUT", "/site").expect(200)
+    s3("PUT", "/site", CORS, query={"cors": ""}).expect(200)
+    s3("PUT", "/site", policy("site/public/*"), query={"policy": ""}).expect(204)
+    preflight = {"origin": ORIGIN, "access-control-request-method": "PUT"}
+    for change in {"origin": ORIGIN + "0"}, {"access-control-request-headers": "content-type, other"}:
+        s3.send("OPTIONS", "/site/k", b"", {**preflight, **change}).expect(403, "AccessForbidden")
+    kind, reports = {"Content-Type": "image/svg+xml"}, queue.Queue()
+    given = {name: s3.presign(method, "/site/private.svg", 600)
+             for name, method in (("put", "PUT"), ("get", "GET"), ("remove", "DELETE"))}
+    given["base"] = "http://" + ADDRESS
+    given["fields"] = {"key": "public/${filename}", **kind,
+                       **s3.sign_form([{"bucket": "site"}, kind, ["starts-with", "$key", "public/"]])}
+    server = http.server.ThreadingHTTPServer(("127.0.0.1", 9001), Application)
+    threading.Thread(target=server.serve_forever, daemon=True).start()
+    with subprocess.Popen(["chromium", "--headless", "--disable-gpu", "--disable-quic", "--no-first-run",
+                           "--disable-background-networking", "--disable-component-update", "--disable-sync",
+                           "--no-proxy-server", "--log-level=3", "--user-data-dir=" + os.path.expanduser("~/browser"),
+                           *(["--no-sandbox"] if os.geteuid() == 0 else []), ORIGIN],
+                          cwd="/", start_new_session=True) as chromium:
+        try:
+            report = reports.get(timeout=2 * PATIENCE_S)
+        finally:
+            os.killpg(chromium.pid, signal.SIGKILL)
+    assert report == {"put": [200, True], "form": [204, True], "without_rule": None, "public": 7, "private": 0,
+                      "presigned": 7, "refusal": [403, False]}, report
+
+
+def not_public():
+    """Without the daemon's option, a grant has no effect, and can only be removed."""
+    s3.send("GET", "/site/public/form.svg").expect(403)
+    assert b"s3-public" in s3("PUT", "/site", headers=PUBLIC, query={"acl": ""}).expect(403).body
+    s3("DELETE", "/site", query={"policy": ""}).expect(204)
+
+
+def fixture():
+    headers = s3.send("GET", "/old/k", b"", {"origin": ORIGIN}).expect(200).headers
+    assert (headers["access-control-allow-origin"], headers["x-amz-meta-color"]) == (ORIGIN, "red")
+    assert s3.send("GET", "/old").expect(200).all("Key") == ["k"]
+    assert imported("GET", "/old", query={"policy": ""}).body == policy("old/*")
+    for path in "/old", "/old/k":
+        assert imported("GET", path, query={"tagging": ""}).expect(200).all("Key") == ["a&b"]
+    imported("PUT", "/old/new").expect(200)
+    assert os.stat("old/new").st_mode & 0o777 == 0o664
+
+
+for case in sys.argv[3:]:
+    globals()[case]()

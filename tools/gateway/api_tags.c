@@ -1,0 +1,158 @@
+/* The tags of objects and of buckets. */
+#include "tools/gateway/api.h"
+
+#include "tools/gateway/wire/tags.h"
+
+#include <stdio.h>
+
+#define XATTR_TAGS META_HEADER_PREFIX API_TAGS_HEADER
+
+static enum fault put_tagging(struct api_call *c, const char *stored)
+{
+	struct tags tags;
+	const enum fault fault = tags_from_query(stored, &tags);
+
+	tags_put_xml(&tags, api_xml_begin(c, "Tagging"));
+	return fault ? fault : api_xml_end(c, "Tagging");
+}
+
+/* --- objects --- */
+
+static enum fault encode(const struct tags *tags, struct text *stored)
+{
+	tags_put_query(tags, stored);
+	if (stored->bad)
+		return FAULT_UNAVAILABLE;
+	return tags->count > TAGS_OF_OBJECT || stored->len > VFS_PLACE_XATTR_MAX ? FAULT_TAG
+										 : FAULT_NONE;
+}
+
+static enum fault load(struct api_call *c, char stored[VFS_PLACE_XATTR_MAX + 1])
+{
+	size_t len = 0;
+	const enum vs_err err =
+		vfs_getxattr(c->actor.fs, c->source.version.attr.id, bytes_text(XATTR_TAGS), stored,
+			     VFS_PLACE_XATTR_MAX, &len);
+
+	stored[err ? 0 : len] = 0;
+	return err == VS_ERR_NODATA || err == VS_ERR_RANGE ? FAULT_NONE : api_fault(c, err);
+}
+
+static enum fault set_header(struct api_call *c, struct bytes stored)
+{
+	meta_headers_drop(&c->headers, XATTR_TAGS);
+	return !stored.len || meta_headers_add(&c->headers, API_TAGS_HEADER, stored)
+		       ? FAULT_NONE
+		       : FAULT_METADATA;
+}
+
+enum fault api_take_tags(struct api_call *c)
+{
+	const char *query = request_header(&c->request, API_TAGS_HEADER);
+	const char *xml = c->form ? form_field(c->form, "tagging") : "";
+	struct text stored = {0};
+	struct tags tags;
+	enum fault fault = *xml ? tags_from_xml(bytes_text(xml), &tags)
+				: tags_from_query(query ? query : "", &tags);
+
+	if (!fault)
+		fault = encode(&tags, &stored);
+	if (!fault)
+		fault = set_header(c, text_bytes(&stored));
+	text_fini(&stored);
+	return fault;
+}
+
+enum fault api_copy_tags(struct api_call *c)
+{
+	char stored[VFS_PLACE_XATTR_MAX + 1];
+	const enum fault fault = load(c, stored);
+
+	return fault ? fault : set_header(c, bytes_text(stored));
+}
+
+void api_tag_count_header(struct api_call *c, const char *stored)
+{
+	struct tags tags;
+	char count[16];
+
+	if (tags_from_query(stored, &tags))
+		return;
+	snprintf(count, sizeof count, "%u", tags.count);
+	api_header(c, "x-amz-tagging-count", count);
+}
+
+enum fault api_get_tags(struct api_call *c)
+{
+	char stored[VFS_PLACE_XATTR_MAX + 1];
+	enum fault fault = api_open_object(c);
+
+	if (fault || (fault = load(c, stored)))
+		return fault;
+	return put_tagging(c, stored);
+}
+
+static enum fault store(struct api_call *c, struct bytes stored)
+{
+	const struct vfs_attr *attr = &c->source.version.attr;
+	enum fault fault = api_open_object(c);
+
+	if (!fault)
+		fault = api_fault(c, actor_may(&c->actor, attr, VFS_MAY_WRITE));
+	return fault ? fault
+		     : api_fault(c, actor_set_xattr(&c->actor, attr->id, XATTR_TAGS, stored));
+}
+
+enum fault api_put_tags(struct api_call *c)
+{
+	struct text stored = {0};
+	struct tags tags;
+	enum fault fault = tags_from_xml(text_bytes(&c->document), &tags);
+
+	if (!fault)
+		fault = encode(&tags, &stored);
+	if (!fault)
+		fault = store(c, text_bytes(&stored));
+	text_fini(&stored);
+	return fault;
+}
+
+enum fault api_delete_tags(struct api_call *c)
+{
+	c->reply.status = 204;
+	return store(c, bytes_text(""));
+}
+
+/* --- buckets --- */
+
+enum fault api_get_bucket_tags(struct api_call *c)
+{
+	struct text stored = {0};
+	enum fault fault = api_get(c, BUCKET_TAGS, FAULT_NO_TAGS, &stored);
+
+	if (!fault)
+		fault = put_tagging(c, text_string(&stored));
+	text_fini(&stored);
+	return fault;
+}
+
+enum fault api_put_bucket_tags(struct api_call *c)
+{
+	struct text stored = {0};
+	struct tags tags;
+	enum fault fault = tags_from_xml(text_bytes(&c->document), &tags);
+
+	tags_put_query(&tags, &stored);
+	if (!fault)
+		fault = stored.bad ? FAULT_UNAVAILABLE
+				   : api_set(c, BUCKET_TAGS, text_bytes(&stored));
+	text_fini(&stored);
+	c->reply.status = 204;
+	return fault;
+}
+
+enum fault api_delete_bucket_tags(struct api_call *c)
+{
+	c->reply.status = 204;
+	return api_set(c, BUCKET_TAGS, bytes_text(""));
+}

@@ -1,0 +1,147 @@
+#include "tools/gateway/buckets.h"
+
+#include "tools/gateway/credential.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+#define RECORD_VERSION 1u
+#define RECORD_FIXED 9u
+#define LIST_MAX 4096u /* bytes */
+
+static const char *const xattrs[] = {
+	[BUCKET_CORS] = "trusted.veristore.cors",
+	[BUCKET_POLICY] = "trusted.veristore.policy",
+	[BUCKET_ACL] = "trusted.veristore.acl",
+	[BUCKET_TAGS] = "trusted.veristore.tags",
+};
+
+enum vs_err buckets_next(struct fs *fs, const char *prefix, char name[KEY_NAME_MAX + 1],
+			 struct vfs_attr *attr)
+{
+	for (;;) {
+		struct bytes from = bytes_of(name, strlen(name) + 1);
+		struct vfs_name next;
+		enum vs_err err =
+			vfs_next_name(fs, OBJECT_ROOT,
+				      strcmp(name, prefix) < 0 ? bytes_text(prefix) : from, &next);
+
+		if (err || !bytes_starts(bytes_of(next.text, next.len), bytes_text(prefix)))
+			return err ? err : VS_ERR_END;
+		snprintf(name, KEY_NAME_MAX + 1, "%.*s", (int)next.len, next.text);
+		err = next.is_dir ? buckets_find(fs, name, attr) : VS_ERR_NOENT;
+		if (err != VS_ERR_NOENT)
+			return err;
+	}
+}
+
+enum vs_err buckets_find(struct fs *fs, const char *name, struct vfs_attr *out)
+{
+	enum vs_err err = credential_is_name(name, KEY_NAME_MAX)
+				  ? vfs_find(fs, OBJECT_ROOT, bytes_text(name), out)
+				  : VS_ERR_NOENT;
+
+	return err || S_ISDIR(out->mode) ? err : VS_ERR_NOENT;
+}
+
+enum vs_err buckets_get(struct fs *fs, uint64_t bucket, enum bucket_setting which,
+			struct text *document, struct vfs_call *author)
+{
+	uint8_t *record = malloc(OBJECT_XATTR_MAX);
+	size_t len = 0;
+	enum vs_err err = record ? vfs_getxattr(fs, bucket, bytes_text(xattrs[which]), record,
+						OBJECT_XATTR_MAX, &len)
+				 : VS_ERR_NOMEM;
+
+	/* That of a later release counts as absent, and so allows nothing. */
+	if (!err && len > RECORD_FIXED && *record == RECORD_VERSION) {
+		text_add(document, bytes_of(record + RECORD_FIXED, len - RECORD_FIXED));
+		if (author)
+			*author = (struct vfs_call){.uid = get_le32(record + 1),
+						    .gid = get_le32(record + 5)};
+	}
+	free(record);
+	if (document->bad)
+		return VS_ERR_NOMEM;
+	return err == VS_ERR_NODATA || err == VS_ERR_NOENT ? VS_OK : err;
+}
+
+enum vs_err buckets_set(struct actor *a, uint64_t bucket, enum bucket_setting which,
+			struct bytes document)
+{
+	uint8_t fixed[RECORD_FIXED] = {RECORD_VERSION};
+	struct text record = {0};
+	enum vs_err err;
+
+	put_le32(fixed + 1, a->call.uid);
+	put_le32(fixed + 5, a->call.gid);
+	text_add(&record, bytes_of(fixed, document.len ? sizeof fixed : 0));
+	text_add(&record, document);
+	err = record.bad ? VS_ERR_NOMEM
+			 : actor_set_xattr(a, bucket, xattrs[which], text_bytes(&record));
+	text_fini(&record);
+	return err == VS_ERR_NOENT ? VS_ERR_NXIO : err;
+}
+
+enum vs_err buckets_find_grant(struct fs *fs, uint64_t bucket, const struct policy_query *q,
+			       struct vfs_call *author)
+{
+	struct text policy = {0}, acl = {0};
+	enum vs_err err = buckets_get(fs, bucket, BUCKET_POLICY, &policy, author);
+
+	if (!err && !policy_allows(text_bytes(&policy), q)) {
+		err = buckets_get(fs, bucket, BUCKET_ACL, &acl, author);
+		if (!err && strcmp(text_string(&acl), BUCKET_PUBLIC_READ) != 0)
+			err = VS_ERR_ACCES;
+	}
+	text_fini(&policy);
+	text_fini(&acl);
+	return err;
+}
+
+static void add_name(struct text *names, const char *name)
+{
+	text_printf(names, "%s%s", names->len ? " " : "", name);
+}
+
+static bool list_goes_on(struct fs *fs, char name[KEY_NAME_MAX + 1], struct vfs_attr *attr,
+			 struct text *names)
+{
+	const enum vs_err err =
+		names->len < LIST_MAX ? buckets_next(fs, "", name, attr) : VS_ERR_RANGE;
+
+	if (err && err != VS_ERR_END)
+		add_name(names, "...");
+	return !err;
+}
+
+static bool has_setting(struct fs *fs, uint64_t bucket, enum bucket_setting which)
+{
+	return !vfs_getxattr(fs, bucket, bytes_text(xattrs[which]), NULL, 0, &(size_t){0});
+}
+
+void buckets_list_public(struct fs *fs, struct text *names)
+{
+	char name[KEY_NAME_MAX + 1] = "";
+	struct vfs_attr attr;
+
+	while (list_goes_on(fs, name, &attr, names))
+		if (has_setting(fs, attr.id, BUCKET_POLICY) || has_setting(fs, attr.id, BUCKET_ACL))
+			add_name(names, name);
+}
+
+void buckets_list_reach(struct fs *fs, const struct credential *key, uint32_t access,
+			struct text *names)
+{
+	const struct vfs_call user = {.uid = key->uid, .gid = key->gid};
+	char name[KEY_NAME_MAX + 1] = "";
+	struct vfs_attr attr;
+
+	if ((key->read_only && (access & VFS_MAY_WRITE)) ||
+	    (!vfs_stat_committed(fs, OBJECT_ROOT, &attr) &&
+	     vfs_access(fs, &user, &attr, VFS_MAY_SEARCH) == VS_ERR_ACCES))
+		return;
+	while (list_goes_on(fs, name, &attr, names))
+		if (credential_allows(key, name) && !vfs_access(fs, &user, &attr, access))
+			add_name(names, name);
+}

@@ -1,0 +1,50 @@
+/*
+ * buckets: the directories in the root, and the settings that their owners have given them.
+ *
+ * A setting is the attribute trusted.veristore.cors, .policy, .acl or .tags of the directory:
+ *
+ *   u8 version (1) | u32 uid | u32 gid | document
+ *
+ * The ids are those of the key that set it.  Anonymous readers act as that user, so a grant exposes
+ * nothing that its author cannot read.  Only root can write these attributes on a mount.
+ *
+ * Thread rule: that of the actor.
+ */
+#ifndef VS_TOOLS_BUCKETS_H
+#define VS_TOOLS_BUCKETS_H
+
+#include "tools/gateway/actor.h"
+#include "tools/gateway/wire/policy.h"
+
+#define BUCKET_SETTING_MAX (60u << 10)   /* bytes of a document */
+#define BUCKET_PUBLIC_READ "public-read" /* the only document of BUCKET_ACL */
+
+enum bucket_setting { BUCKET_CORS, BUCKET_POLICY, BUCKET_ACL, BUCKET_TAGS };
+
+/* Change name, at first "", to that of the next bucket with the prefix.  VS_ERR_END. */
+enum vs_err VS_MUST_USE buckets_next(struct fs *fs, const char *prefix, char name[KEY_NAME_MAX + 1],
+				     struct vfs_attr *attr);
+/* Without a check of permissions.  VS_ERR_NOENT. */
+enum vs_err VS_MUST_USE buckets_find(struct fs *fs, const char *name, struct vfs_attr *out);
+
+/* Append the document, if there is one.  author may be NULL. */
+enum vs_err VS_MUST_USE buckets_get(struct fs *fs, uint64_t bucket, enum bucket_setting which,
+				    struct text *document, struct vfs_call *author);
+/* An empty document removes the setting. */
+enum vs_err VS_MUST_USE buckets_set(struct actor *a, uint64_t bucket, enum bucket_setting which,
+				    struct bytes document);
+
+/* Find the user who has allowed q to everyone.  VS_ERR_ACCES: nobody has. */
+enum vs_err VS_MUST_USE buckets_find_grant(struct fs *fs, uint64_t bucket,
+					   const struct policy_query *q, struct vfs_call *author);
+
+/*
+ * Lists of names for people, with spaces between them; one that is incomplete ends in "...".  They
+ * have the buckets with a public grant, or those to whose directories the key has that access.
+ */
+struct credential;
+void buckets_list_public(struct fs *fs, struct text *names);
+void buckets_list_reach(struct fs *fs, const struct credential *key, uint32_t access,
+			struct text *names);
+
+#endif

@@ -1,0 +1,21 @@
+/*
+ * slow: keeping the connection alive during a long operation.
+ *
+ * The operation runs in a thread of its own.  If it takes long, the reply begins with status 200
+ * and goes on with spaces, and the result or the error follows in the body, as on S3.
+ *
+ * Thread rule: the thread of the connection.
+ */
+#ifndef VS_TOOLS_SLOW_H
+#define VS_TOOLS_SLOW_H
+
+#include "tools/gateway/exchange.h"
+
+/* exchange_finish, but wait patience_ms at most.  False: it goes on, and slow_read has the body. */
+bool slow_finish(struct exchange *x, uint32_t patience_ms);
+/* The next bytes of the body, within a second.  0: the end.  -1: break off the connection. */
+ssize_t slow_read(struct exchange *x, char *buf, size_t max);
+/* Wait for the operation, if there is one.  Call it before exchange_free. */
+void slow_end(struct exchange *x);
+
+#endif

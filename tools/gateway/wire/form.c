@@ -1,0 +1,174 @@
+#include "tools/gateway/wire/form.h"
+
+#include <ctype.h>
+#include <stdio.h>
+#include <strings.h>
+
+#define TYPE "multipart/form-data"
+#define DISPOSITION "\r\ncontent-disposition:"
+#define FILENAME "${filename}"
+
+/* Find "; NAME=VALUE" in a header.  Browsers send a quote as %22, and a backslash as it is. */
+static bool find_parameter(const char *header, const char *name, size_t *off, size_t *len)
+{
+	for (const char *p = header; (p = strchr(p, ';')); p += *len) {
+		const char *start = p + 1 + strspn(p + 1, " \t");
+		const size_t name_len = strcspn(start, "=;");
+		bool quoted;
+
+		p = start + name_len + (start[name_len] == '=');
+		quoted = *p == '"';
+		p += quoted;
+		*off = (size_t)(p - header);
+		*len = strcspn(p, quoted ? "\"" : "; \t");
+		if (name_len == strlen(name) && !strncasecmp(start, name, name_len))
+			return true;
+	}
+	return false;
+}
+
+bool form_is_type(const char *content_type)
+{
+	return content_type && !strncasecmp(content_type, TYPE, strlen(TYPE));
+}
+
+enum fault form_init(struct form *f, const char *content_type)
+{
+	size_t off, len;
+
+	memset(f, 0, offsetof(struct form, head));
+	if (!find_parameter(content_type, "boundary", &off, &len) || !len ||
+	    len > FORM_BOUNDARY_MAX)
+		return FAULT_FORM;
+	snprintf(f->delimiter, sizeof f->delimiter, "\r\n--%.*s", (int)len, content_type + off);
+	text_put(&f->input, "\r\n"); /* the first delimiter needs none */
+	return FAULT_NONE;
+}
+
+void form_fini(struct form *f)
+{
+	text_fini(&f->input);
+	text_fini(&f->key);
+}
+
+const char *form_field(const struct form *f, const char *name)
+{
+	for (uint32_t n = 0; n < f->count; n++)
+		if (!strcasecmp(f->field[n].name, name))
+			return f->field[n].value;
+	return "";
+}
+
+/* The policy must see the value that is used, so a field cannot have two. */
+static bool take_value(struct form *f, const char *value)
+{
+	f->state = FORM_IN_HEADERS;
+	if (!f->name)
+		return true;
+	for (uint32_t n = 0; n < f->count; n++)
+		if (!strcmp(f->field[n].name, f->name))
+			return !strcmp(f->field[n].value, value);
+	if (f->count == FORM_FIELDS_MAX)
+		return false;
+	f->field[f->count++] = (struct s3_header){f->name, value};
+	return true;
+}
+
+/* Only the last part of the file's path counts. */
+static bool expand_key(struct form *f, const char *disposition)
+{
+	const char *key = form_field(f, "key"), *at;
+	size_t off, len, base;
+
+	if (!find_parameter(disposition, "filename", &off, &len))
+		off = len = 0;
+	for (base = off + len; base > off && !strchr("/\\", disposition[base - 1]);)
+		base--;
+	for (; f->key.len < FORM_HEAD_MAX && (at = strstr(key, FILENAME));
+	     key = at + strlen(FILENAME)) {
+		text_add(&f->key, bytes_of(key, (size_t)(at - key)));
+		text_add(&f->key, bytes_of(disposition + base, off + len - base));
+	}
+	text_put(&f->key, key);
+	return !f->key.bad && f->key.len < FORM_HEAD_MAX;
+}
+
+static bool take_headers(struct form *f, char *headers)
+{
+	char *line = strcasestr(headers, DISPOSITION);
+	size_t off, len;
+
+	if (!line || strncmp(headers + strspn(headers, " \t"), "\r\n", 2) != 0)
+		return false;
+	line += strlen(DISPOSITION);
+	line[strcspn(line, "\r")] = 0;
+	if (!find_parameter(line, "name", &off, &len))
+		return false;
+	for (char *p = line + off; p < line + off + len; p++)
+		*p = (char)tolower((unsigned char)*p);
+	if (!bytes_cmp(bytes_of(line + off, len), bytes_text("file"))) {
+		f->state = FORM_IN_FILE;
+		return expand_key(f, line);
+	}
+	line[off + len] = 0;
+	f->name = line + off;
+	f->state = FORM_IN_VALUE;
+	return true;
+}
+
+static bool read_head(struct form *f)
+{
+	const size_t limit = f->input.len < FORM_HEAD_MAX ? f->input.len : FORM_HEAD_MAX;
+
+	while (f->state < FORM_IN_FILE) {
+		const char *mark = f->state == FORM_IN_VALUE ? f->delimiter : "\r\n\r\n";
+		const char *start = f->input.p + f->used;
+		const char *end = memmem(start, limit - f->used, mark, strlen(mark));
+		char *item = f->head + f->used;
+		size_t len;
+
+		if (!end)
+			return limit < FORM_HEAD_MAX;
+		len = (size_t)(end - start);
+		memcpy(item, start, len);
+		item[len] = 0;
+		f->used += len + strlen(mark);
+		if (strlen(item) != len ||
+		    !(f->state == FORM_IN_VALUE ? take_value(f, item) : take_headers(f, item)))
+			return false;
+	}
+	return true;
+}
+
+/* The last bytes wait, because a delimiter may begin among them. */
+static struct bytes read_file(struct form *f)
+{
+	const size_t left = f->input.len - f->used, held = strlen(f->delimiter);
+	const char *start = f->input.p + f->used, *end = memmem(start, left, f->delimiter, held);
+	const size_t len = end ? (size_t)(end - start) : left > held ? left - held : 0;
+
+	f->used += len;
+	if (end)
+		f->state = FORM_COMPLETE;
+	return bytes_of(start, len);
+}
+
+enum fault form_feed(struct form *f, struct bytes body, struct bytes *content)
+{
+	*content = bytes_text("");
+	if (f->state == FORM_COMPLETE)
+		return FAULT_NONE;
+	if (f->state == FORM_IN_FILE) {
+		f->input.len -= f->used;
+		memmove(f->input.p, f->input.p + f->used, f->input.len);
+		f->used = 0;
+	}
+	text_add(&f->input, body);
+	if (f->input.bad)
+		return FAULT_UNAVAILABLE;
+	if (!read_head(f))
+		return FAULT_FORM;
+	if (f->state == FORM_IN_FILE)
+		*content = read_file(f);
+	return FAULT_NONE;
+}
