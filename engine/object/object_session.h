@@ -28,6 +28,12 @@ static inline bool object_is_abandoned(const struct object *o)
 	return o->session && (o->flags & OBJECT_ABANDONED);
 }
 
+/*
+ * One more of enum object_flags.  The file has lost its last name on the condition that nobody had
+ * changed it, so no write to it may succeed any more.
+ */
+#define OBJECT_SUPERSEDED (1u << 13)
+
 /* Whether k is the 'P' key of an abandoned file. */
 bool object_key_is_abandoned(struct keyspace *ks, const struct key *k);
 

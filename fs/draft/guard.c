@@ -92,7 +92,9 @@ enum vs_err guard_txn_draft(struct fs *fs, struct txn *t, struct inode *i, const
 	struct key k;
 
 	if (!err)
-		err = object_is_abandoned(o) ? VS_ERR_LOST : require_session(fs, t, i);
+		err = object_is_abandoned(o) || (o->flags & OBJECT_SUPERSEDED)
+			      ? VS_ERR_LOST
+			      : require_session(fs, t, i);
 	if (!err && draft_merges(d) && o->change != d->base) /* V10 */
 		return VS_ERR_CHANGED;
 	if (err || !d->content)

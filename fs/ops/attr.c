@@ -1,4 +1,5 @@
 /* attr: attributes of objects, and of the file system. */
+#include "engine/object/object_session.h"
 #include "fs/coherence/lock_loss.h"
 #include "fs/coherence/mapping.h"
 #include "fs/coherence/merge.h"
@@ -44,6 +45,8 @@ static enum vs_err VS_MUST_USE txn_drop_privileges(struct update *u, uint32_t fo
 
 	if (err || (o.flags & forbidden))
 		return err ? err : VS_ERR_PERM;
+	if (o.flags & OBJECT_SUPERSEDED)
+		return VS_ERR_LOST;
 	caps = xattr_has_caps(u->fs, id, &o);
 	*killed = u->call->kill_priv && kill_mode(u->call, &o);
 	err = xattr_txn_drop_description(u->fs, &u->txn, u->inode, &o);

@@ -39,6 +39,8 @@ enum vs_err VS_MUST_USE dir_txn_inherit(struct fs *fs, const struct vfs_call *c,
 /* Ask the condition about the claimed object i with this record; i NULL: about a free name. */
 enum vs_err VS_MUST_USE dir_check_condition(struct fs *fs, struct vfs_condition condition,
 					    const struct inode *i, const struct object *o);
+/* Before o loses a name on that condition: have later writes fail, if they would vanish. */
+void dir_supersede(struct fs *fs, struct vfs_condition condition, struct object *o);
 /*
  * V9: a thread that has just looked the replaced file up may still open it.  A grace period covers
  * that.  It also needs no FORGET, which never comes for a file that another node has just created.

@@ -1,4 +1,5 @@
 /* remove: unlink and rmdir, and what becomes of an object that loses a name. */
+#include "engine/object/object_session.h"
 #include "fs/ops/ops.h"
 #include "fs/record/aside.h"
 #include "fs/record/atime.h"
@@ -6,6 +7,13 @@
 #include "fs/record/space.h"
 
 #include <stdlib.h>
+
+void dir_supersede(struct fs *fs, struct vfs_condition condition, struct object *o)
+{
+	if (condition.on_content && S_ISREG(o->mode) && o->nlink == 1 &&
+	    (!fs->grace_ms || replica_knows_owners(fs->replica)))
+		o->flags |= OBJECT_SUPERSEDED;
+}
 
 enum vs_err dir_txn_drop_name(struct fs *fs, struct txn *t, struct inode *i,
 			      const struct object_raw *raw, struct object *o, int64_t now,
@@ -145,6 +153,7 @@ enum vs_err vfs_remove_if(struct fs *fs, struct vfs_call *c, uint64_t dir, struc
 		err = load(fs, &r, is_dir);
 		if (!err)
 			err = dir_check_condition(fs, condition, r.u.inode, &r.o);
+		dir_supersede(fs, condition, &r.o);
 		if (!err)
 			err = (is_dir ? txn_rmdir : txn_unlink)(fs, &r.u.txn, &r);
 	} while (update_again(&r.u, &err));
@@ -170,6 +179,7 @@ static bool txn_one_of_many(struct fs *fs, struct txn *t, const struct vfs_remov
 	    record_get(fs, i->id, &r.raw, &r.o) || S_ISDIR(r.o.mode) != what->is_dir ||
 	    dir_check_condition(fs, what->condition, i, &r.o))
 		return false;
+	dir_supersede(fs, what->condition, &r.o);
 	txn_init(&r.u.txn);
 	fits = !(what->is_dir ? txn_rmdir : txn_unlink)(fs, &r.u.txn, &r) && !r.u.txn.bad &&
 	       t->changes + r.u.txn.changes <= keyspace_changes_max(fs->keys) / 2;

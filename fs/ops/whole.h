@@ -64,6 +64,7 @@ struct vfs_target {
 struct vfs_condition {
 	enum vs_err (*check)(void *arg, const struct vfs_target *target); /* may be NULL */
 	void *arg;
+	bool on_content; /* it is about the content: writes that are committed later must fail */
 };
 
 #define VFS_PLACE_XATTR_MAX 4096u /* bytes of a value */

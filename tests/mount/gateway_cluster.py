@@ -1,12 +1,13 @@
 """The cases of gateway_cluster.sh: IP TOP LEADER CASE..."""
 import concurrent.futures
+import errno
 import http.client
 import os
 import signal
 import sys
 import threading
 
-from gateway_client import Client, until
+from gateway_client import Client, Reply, until
 
 IP, TOP, LEADER = sys.argv[1], sys.argv[2], int(sys.argv[3])
 NODES = 1, 2, 3
@@ -78,6 +79,69 @@ def races():
             race(path, {"if-match": reply.headers["ETag"]}, None)
 
 
+def buffered_writes():
+    """A conditional change and a write that another node has buffered never both succeed."""
+    for method in "PUT", "DELETE":
+        path = "/bucket/buffered" + method
+        with open(f"{TOP}/m1{path}", "wb") as f:
+            f.write(b"first")
+        etag = settled(lambda: s3[2]("HEAD", path)).expect(200).headers["ETag"]
+        status = None
+        try:
+            with open(f"{TOP}/m1{path}", "r+b", buffering=0) as f:
+                f.write(b"mount")
+                status = s3[2](method, path, headers={"if-match": etag}).status
+                os.fsync(f.fileno())
+        except OSError as e:
+            assert e.errno == errno.EIO and status in (200, 204, 503), (e, status)
+        else:
+            assert status in (409, 412, 503) and read(3, path) == b"mount", status
+
+
+def growing_file():
+    """A download or a copy has one of the versions of a file that is being appended to."""
+    def append():
+        while not done.is_set():
+            with open(f"{TOP}/m1/bucket/log", "ab") as f:
+                f.write(b"line")
+
+    start, done = os.urandom(3 << 20), threading.Event()
+    settled(lambda: s3[1]("PUT", "/bucket/log", start)).expect(200)
+    writer = threading.Thread(target=append, daemon=True)
+    writer.start()
+    for node in NODES:
+        settled(lambda: s3[node]("PUT", "/bucket/copy", headers={"x-amz-copy-source": "/bucket/log"})).expect(200)
+        for path in "/bucket/log", "/bucket/copy":
+            body = settled(lambda: s3[node]("GET", path)).expect(200).body
+            assert body == start + b"line" * ((len(body) - len(start)) // 4)
+    done.set()
+    writer.join()
+
+
+def signal_node(node, number):
+    with open(f"{TOP}/d{node}/veristore.pid") as f:
+        os.kill(int(f.readline()), number)
+
+
+def slow_reply():
+    """While an operation waits for the majority, its reply has begun and goes on with spaces."""
+    body, others = b"<Delete><Object><Key>after</Key></Object></Delete>", set(NODES) - {LEADER}
+    uri, headers, _ = s3[LEADER].prepare("POST", "/bucket", body, query={"delete": ""})
+    connection = s3[LEADER].connect()
+    connection.request("POST", uri, None, {**headers, "content-length": len(body), "expect": "100-continue"})
+    assert b" 100 " in connection.sock.recv(100)
+    try:
+        for node in others:
+            signal_node(node, signal.SIGSTOP)
+        connection.send(body)
+        response = connection.getresponse()
+        assert response.status == 200 and response.readline().startswith(b"<?xml") and response.read(1) == b" "
+    finally:
+        for node in others:
+            signal_node(node, signal.SIGCONT)
+    assert Reply(response).all("Deleted/{*}Key") == ["after"]
+
+
 def leader_dies():
     """What was acknowledged stays, and an upload that began on the leader ends elsewhere."""
     first, second = (s3[n] for n in NODES if n != LEADER)
@@ -97,8 +161,7 @@ def leader_dies():
     writer = threading.Thread(target=put_until_killed)
     writer.start()
     until("objects are put", lambda: len(acknowledged) > 20)
-    with open(f"{TOP}/d{LEADER}/veristore.pid") as f:
-        os.kill(int(f.readline()), signal.SIGKILL)
+    signal_node(LEADER, signal.SIGKILL)
     writer.join()
     for path in acknowledged:
         assert settled(lambda: first("GET", path)).body == path.encode()

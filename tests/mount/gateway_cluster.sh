@@ -18,15 +18,16 @@ for id in 1 2 3; do
 done
 leader=$(cl_leader)
 eval "$(cl_admin "$leader" key create test --env)"
-cases visible races leader_dies
+cases visible races buffered_writes growing_file leader_dies
 cl_kill "$leader"
 
-cl_start "$leader" "s3=$CL_IP:900$leader"
+cl_start "$leader" "s3=$CL_IP:900$leader,timeout=120"
 cl_voters "$leader" 3
 vs_wait 120 cl_admin "$leader" rebuild >"$T/out" 2>&1 || fail "no rebuild: $(cat "$T/out")"
 cl_logged "$leader" 'rebuilding this node'
 cases rebuilt
 cl_voters "$leader" 3
+cases slow_reply
 
 cl_stop 1 2 3
 cl_start "$leader" "s3=$CL_IP:900$leader,timeout=1"

@@ -163,6 +163,26 @@ static void a_reader_gets_one_version(void **state)
 	world_free(&s.w);
 }
 
+static void no_write_follows_a_conditional_put(void **state)
+{
+	struct vfs_handle *h;
+	struct vfs_attr attr;
+	struct site s;
+
+	(void)state;
+	site_new(&s, 8);
+	OK(put_if(&s, "k", 1, NULL));
+	for (int conditional = 0; conditional < 2; conditional++) {
+		OK(vfs_find(s.w.fs, s.bucket, nm("k"), &attr));
+		OK(vfs_open(s.w.fs, &s.w.c, attr.id, VFS_OPEN_WRITE, &h));
+		OK(put_if(&s, "k", 1, conditional ? "*" : NULL));
+		assert_int_equal(vfs_write(s.w.fs, &s.w.c, h, 0, "x", 1, false),
+				 conditional ? VS_ERR_LOST : VS_OK);
+		vfs_release(s.w.fs, h);
+	}
+	world_free(&s.w);
+}
+
 static void a_pin_writes_only_after_a_change(void **state)
 {
 	static uint8_t buf[BIG];
@@ -498,6 +518,7 @@ int main(void)
 		cmocka_unit_test(a_put_is_one_transaction),
 		cmocka_unit_test(a_put_survives_power_loss_or_leaves_nothing),
 		cmocka_unit_test(a_reader_gets_one_version),
+		cmocka_unit_test(no_write_follows_a_conditional_put),
 		cmocka_unit_test(a_pin_writes_only_after_a_change),
 		cmocka_unit_test(unaligned_ranges_share_their_chunks),
 		cmocka_unit_test(many_keys_go_in_few_transactions),

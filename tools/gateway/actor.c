@@ -65,7 +65,7 @@ static enum vs_err check_free(void *arg, const struct vfs_target *t)
 	return t ? VS_ERR_EXIST : VS_OK;
 }
 
-const struct vfs_condition actor_if_free = {check_free, NULL};
+const struct vfs_condition actor_if_free = {.check = check_free};
 
 enum vs_err actor_place(struct actor *a, struct vfs_placement *p)
 {

@@ -131,7 +131,7 @@ static enum vs_err VS_MUST_USE remove_dir(struct actor *a, const struct vfs_attr
 {
 	struct guard g = {.actor = a, .path.dir = *parent};
 
-	return actor_remove(a, parent->id, name, true, (struct vfs_condition){check, &g});
+	return actor_remove(a, parent->id, name, true, (struct vfs_condition){check, &g, false});
 }
 
 /* A directory that stays is no failure of the operation. */
@@ -287,7 +287,7 @@ enum vs_err change_put(struct actor *a, const struct change *c, struct sink *con
 				  .xattr_count = meta_headers_list(c->headers, xattrs),
 				  .new_dirs = made,
 				  .token = c->upload,
-				  .condition = {check_put, &g}};
+				  .condition = {check_put, &g, c->if_match || c->source_etag}};
 	uint8_t buf[META_DIGEST_MAX];
 	char stamp[META_STAMP_MAX];
 	struct bytes digest = {buf, 0};
@@ -329,7 +329,7 @@ static enum vs_err VS_MUST_USE unmark(struct guard *g)
 				  .xattrs = xattrs,
 				  .xattr_count = sizeof xattrs / sizeof *xattrs,
 				  .obsolete = bytes_text(META_HEADER_PREFIX),
-				  .condition = {check_unmark, g}};
+				  .condition = {check_unmark, g, false}};
 
 	return actor_place(g->actor, &p);
 }
@@ -349,7 +349,7 @@ enum vs_err change_delete(struct actor *a, const struct change *c)
 		err = unmark(&g);
 	else if (!err)
 		err = actor_remove(a, g.path.dir.id, g.path.rest, false,
-				   (struct vfs_condition){check_unlink, &g});
+				   (struct vfs_condition){check_unlink, &g, c->if_match != NULL});
 	if (err == VS_ERR_NOENT || err == VS_ERR_NOTDIR || err == VS_ERR_ISDIR)
 		err = c->if_match ? VS_ERR_NOENT : VS_OK;
 	return err ? err : prune_upwards(a, c->bucket, is_dir ? c->key : path_parent(c->key));
@@ -389,7 +389,7 @@ static bool plan_removal(struct deletion *d)
 	const bool is_dir = path_names_dir(d->next);
 
 	d->removal.done = false;
-	if (path_check_key(d->next) || (g->change->if_match && !is_deleted(d)) ||
+	if (path_check_key(d->next) ||
 	    path_resolve(g->actor, g->change->bucket, d->next, &g->path) || !g->path.found ||
 	    (is_dir && g->path.attr.size))
 		return false;
@@ -399,7 +399,8 @@ static bool plan_removal(struct deletion *d)
 					  .id = g->path.attr.id,
 					  .condition = {.check = is_dir ? check_dir_object
 									: check_unlink,
-							.arg = g}};
+							.arg = g,
+							.on_content = g->change->if_match}};
 	if (is_deleted(d))
 		d->removal.condition.check = check_prune;
 	return !d->removal.condition.check(g, &(struct vfs_target){.attr = g->path.attr});
