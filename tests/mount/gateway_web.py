@@ -189,6 +189,10 @@ def forms():
     assert s3.post_form("/forms", fields, data).expect(201).all("Key") == ["up/a;b.txt"]
     reply = s3("GET", "/forms/up/a;b.txt")
     assert reply.body == data and reply.headers["content-type"] == "image/png"
+    fields = {"key": "a b", "success_action_redirect": ORIGIN + "/?n=1", "tagging": TAGS.decode()}
+    reply = s3.post_form("/forms", {**fields, **s3.sign_form([{"bucket": "forms"}, fields])}, b"").expect(303)
+    assert reply.headers["Location"] == f"{ORIGIN}/?n=1&bucket=forms&key=a%20b&etag=%22{etag_of(b'')[1:-1]}%22"
+    assert s3("GET", "/forms/a b").headers["x-amz-tagging-count"] == "1"
 
 
 def policies():

@@ -46,6 +46,14 @@ link = signer.generate_presigned_url("get_object", {"Bucket": "boto", "Key": "a 
 context = ssl.create_default_context(cafile=os.environ.get("AWS_CA_BUNDLE"))
 assert urllib.request.urlopen(link, context=context).read() == data
 
+# By default boto3 presigns with Signature V2, and moves the headers into the URL.
+target = {"Bucket": "boto", "Key": "a b/ü+"}
+link = s3.generate_presigned_url("put_object", {**target, "ContentType": "a/b", "Metadata": {"id": "4 2"}})
+urllib.request.urlopen(urllib.request.Request(link, b"new", {"Content-Type": "a/b"}, method="PUT"), context=context)
+link = s3.generate_presigned_url("get_object", {**target, "ResponseContentDisposition": 'inline; filename="a b"'})
+reply = urllib.request.urlopen(link, context=context)
+assert (reply.read(), reply.headers["Content-Type"], reply.headers["x-amz-meta-id"]) == (b"new", "a/b", "4 2")
+
 pages = s3.get_paginator("list_objects_v2").paginate(Bucket="boto", PaginationConfig={"PageSize": 2})
 keys = [item["Key"] for page in pages for item in page["Contents"]]
 assert keys == sorted(algorithms + ["a b/ü+", "copy", "large"]), keys
