@@ -1,5 +1,4 @@
 /* attr: attributes of objects, and of the file system. */
-#include "engine/object/object_session.h"
 #include "fs/coherence/lock_loss.h"
 #include "fs/coherence/mapping.h"
 #include "fs/coherence/merge.h"

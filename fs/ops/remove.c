@@ -1,5 +1,4 @@
 /* remove: unlink and rmdir, and what becomes of an object that loses a name. */
-#include "engine/object/object_session.h"
 #include "fs/ops/ops.h"
 #include "fs/record/aside.h"
 #include "fs/record/atime.h"

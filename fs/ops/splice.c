@@ -38,7 +38,7 @@ static enum vs_err VS_MUST_USE txn_splice(struct update *u, uint64_t from, uint6
 					  uint64_t *len)
 {
 	struct object_raw raw;
-	struct object source, o;
+	struct object source, o = {0};
 	enum vs_err err = record_get(u->fs, from, &raw, &source);
 
 	if (!err)
