@@ -56,7 +56,7 @@ static enum vs_err VS_MUST_USE fill(struct capture *m, const struct vfs_attr *at
 {
 	struct store *store = replica_store(actor_replica(m->actor));
 	struct object_raw raw;
-	struct object o;
+	struct object o = {0};
 	enum vs_err err = list_pieces(m, attr->content, off, end);
 
 	if (!err)

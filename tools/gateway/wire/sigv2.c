@@ -65,7 +65,7 @@ static bool put_amz_headers(struct text *t, const struct request *r)
 
 static void put_params(struct text *t, const struct request *r)
 {
-	struct s3_header all[REQUEST_PARAMS_MAX];
+	struct s3_header all[REQUEST_PARAMS_MAX] = {{NULL, NULL}};
 	uint32_t count = 0;
 
 	for (const struct s3_header *p = r->param; p < r->param + r->param_count; p++)
