@@ -24,6 +24,8 @@ void replica_fail(struct local_replica *r, enum vs_err err)
 {
 	if (atomic_exchange(&r->failed, true))
 		return;
+	if (err == VS_ERR_STOPPED && r->store && vs_err_is_shortage(replog_stop_cause(r->store)))
+		err = replog_stop_cause(r->store);
 	if (r->config.rebuilds && replica_rebuild_cures(err))
 		replica_request_replacement(r, err);
 	else if (r->config.failed)

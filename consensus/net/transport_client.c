@@ -1,6 +1,8 @@
 /* The member's side of a client's introduction (channel_tcp.h). */
 #include "consensus/net/transport_int.h"
 
+#include "engine/base/descriptors.h"
+
 #include <stdio.h>
 #include <string.h>
 
@@ -28,6 +30,8 @@ const char *client_introduce(struct transport *t, struct stream *s, const uint8_
 	memcpy(peer->name, identity.name, sizeof peer->name);
 	memcpy(peer->certificate, identity.fingerprint, sizeof peer->certificate);
 	(void)socket_peer(s->fd, peer->address);
+	if (!descriptors_admit(DESCRIPTOR_FOR_CLIENT, s->fd))
+		return "was refused: this node is near its limit of open files";
 	if (transport_is_revoked(t, s->tls))
 		verdict = FRAME_CLIENT_REVOKED;
 	else if (t->config.client && frame_preface_is_supported(preface))

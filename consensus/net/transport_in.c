@@ -2,6 +2,7 @@
 
 #include "consensus/net/channel_tcp.h"
 #include "engine/base/assert.h"
+#include "engine/base/descriptors.h"
 
 #include <netinet/in.h>
 #include <poll.h>
@@ -463,8 +464,10 @@ void *accept_main(void *arg)
 		if (poll(p, 2, slot ? SWEEP_MS : SWEEP_MS / 10) > 0 && slot && p[0].revents) {
 			int fd = accept4(t->listener, NULL, NULL, SOCK_CLOEXEC);
 
-			if (fd >= 0)
+			if (fd >= 0 && descriptors_admit(DESCRIPTOR_FOR_PEER, fd))
 				welcome(t, slot, fd);
+			else if (fd >= 0)
+				close(fd);
 			else
 				poll(&p[1], 1, 10); /* out of files: do not spin */
 		}

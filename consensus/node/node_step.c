@@ -176,6 +176,8 @@ static void distribute_update(struct node *n, const struct node_entries *entries
 		node_apply_set_commit(n, up->apply_last);
 	for (uint32_t i = 0; i < up->read_count; i++)
 		node_reads_end_round(n, &up->reads[i]);
+	if (node_writer_is_busy(n) && replog_is_waiting(n->store))
+		node_space_set_blocked(n, true);
 	/* The node waits for a full disk, but not for one that hangs (F57). */
 	if (up->disk_hung && !node_space_is_blocked(n))
 		node_fail(n, VS_ERR_IO_SYNC);

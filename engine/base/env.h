@@ -16,7 +16,7 @@
  *     directory;
  *   - after file_sync returned an error nothing is known about the bytes
  *     written since the last good one, and a later good sync does not bring
- *     them back (Rebello et al., ATC 2020): the caller must stop.
+ *     them back (Rebello et al., ATC 2020): the caller must stop, or write them again.
  *
  * Thread rule: every function may be called from several threads at once,
  * on the same file too; overlapping writes have no defined order.
@@ -49,6 +49,19 @@ struct env_space {
 	uint64_t free_bytes; /* available to this process (f_bavail) */
 };
 
+/* How short the space for overwrites is (env_retry.h). */
+enum env_shortage {
+	ENV_NO_SHORTAGE,
+	ENV_SPACE_LOW, /* admit only changes that free space */
+	ENV_SPACE_OUT, /* admit no change */
+};
+
+/* The state of one loop around env_again; it starts zeroed. */
+struct env_wait {
+	uint32_t pauses;
+	bool for_space;
+};
+
 struct env_ops {
 	/* Open files.  VS_ERR_NOENT, _EXIST, _ACCES, _ROFS, _NOSPC, _IO_OPEN. */
 	enum vs_err (*open)(struct env *e, const char *name, int flags, struct env_file **out);
@@ -68,7 +81,7 @@ struct env_ops {
 	 */
 	enum vs_err (*pwritev)(struct env_file *f, const struct iovec *iov, int n, uint64_t off);
 
-	/* Make completed writes and the size durable.  VS_ERR_IO_SYNC. */
+	/* Make completed writes and the size durable.  VS_ERR_IO_SYNC, _NOSPC, _NOMEM. */
 	enum vs_err (*sync)(struct env_file *f);
 
 	/*
@@ -82,8 +95,8 @@ struct env_ops {
 
 	/*
 	 * Give [off, off+len) blocks of its own (and extend the size), contents
-	 * zero where nothing was written; later writes there do not fail for
-	 * lack of space.  VS_ERR_NOSPC, _IO_WRITE.
+	 * zero where nothing was written.  Later writes there need no more space, unless
+	 * the file system copies on write.  VS_ERR_NOSPC, _IO_WRITE.
 	 */
 	enum vs_err (*allocate)(struct env_file *f, uint64_t off, uint64_t len);
 	enum vs_err (*truncate)(struct env_file *f, uint64_t size);
@@ -115,12 +128,45 @@ struct env_ops {
 	uint64_t (*now_mono_ns)(struct env *e); /* monotonic, from any origin */
 	uint64_t (*now_real_ns)(struct env *e); /* since 1970-01-01 UTC */
 	void (*random)(struct env *e, void *buf, size_t len);
+
+	/* NULL in an environment that never waits.  See the functions below. */
+	enum env_shortage (*shortage)(struct env *e);
+	bool (*is_waiting)(struct env *e);
+	bool (*again)(struct env *e, struct env_wait *w, enum vs_err err);
 };
 
 /* Implementations embed this as their first member. */
 struct env {
 	const struct env_ops *ops;
+	bool copies_on_write; /* a local file system on which an overwrite may need new space */
+	uint32_t files_max;   /* idle files that a store may keep open; 0: no limit */
 };
+
+static inline enum env_shortage env_shortage(struct env *e)
+{
+	return e->ops->shortage ? e->ops->shortage(e) : ENV_NO_SHORTAGE;
+}
+
+/* Whether a call is waiting for space, a descriptor or memory. */
+static inline bool env_is_waiting(struct env *e)
+{
+	return e->ops->is_waiting && e->ops->is_waiting(e);
+}
+
+/*
+ * For a step that cannot be given up: `do err = step(); while (env_again(e, &w, err));`.
+ * True, after a pause, if err is a shortage.
+ */
+static inline bool env_again(struct env *e, struct env_wait *w, enum vs_err err)
+{
+	return e->ops->again && e->ops->again(e, w, err);
+}
+
+/* Whether something has run out, which says nothing about the device. */
+static inline bool vs_err_is_shortage(enum vs_err err)
+{
+	return vs_err_class(err) == VS_CLASS_SPACE || err == VS_ERR_MFILE || err == VS_ERR_NOMEM;
+}
 
 /* One write of one buffer. */
 static inline enum vs_err VS_MUST_USE env_pwrite(struct env *e, struct env_file *f, const void *buf,

@@ -1,17 +1,20 @@
 #include "engine/base/env_posix.h"
 
 #include "engine/base/assert.h"
+#include "engine/base/descriptors.h"
 
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
+#include <linux/magic.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/file.h>
 #include <sys/random.h>
 #include <sys/stat.h>
+#include <sys/statfs.h>
 #include <sys/statvfs.h>
 #include <time.h>
 #include <unistd.h>
@@ -21,6 +24,8 @@
 /* Linux moves at most 0x7ffff000 bytes per call; stay well below. */
 #define IO_PIECE_BYTES ((size_t)1 << 30)
 #define DIRECT_ALIGN 4096u
+#define ZFS_MAGIC 0x2fc12fc1u
+#define BCACHEFS_MAGIC 0xca451a4eu
 
 _Static_assert(IOV_PIECE <= IOV_MAX, "a piece fits one call");
 
@@ -58,9 +63,8 @@ static enum vs_err err_of(int eno, enum vs_err site)
 	case EROFS:
 		return VS_ERR_ROFS;
 	case ENOSPC:
-		return VS_ERR_NOSPC;
 	case EDQUOT:
-		return VS_ERR_DQUOT;
+		return VS_ERR_NOSPC;
 	case EMFILE:
 	case ENFILE:
 		return VS_ERR_MFILE;
@@ -71,10 +75,12 @@ static enum vs_err err_of(int eno, enum vs_err site)
 	}
 }
 
-/* As err_of, for I/O on an open file: only lack of space is not `site`. */
+/* As err_of, for I/O on an open file: only lack of space or memory is not `site`. */
 static enum vs_err io_err_of(int eno, enum vs_err site)
 {
 	vs_assert(eno);
+	if (eno == ENOMEM)
+		return VS_ERR_NOMEM;
 	return eno == ENOSPC || eno == EDQUOT ? VS_ERR_NOSPC : site;
 }
 
@@ -127,7 +133,7 @@ static enum vs_err posix_pread(struct env_file *f, void *buf, size_t len, uint64
 		if (n < 0 && errno == EINTR)
 			continue;
 		if (n < 0)
-			return VS_ERR_IO_READ;
+			return errno == ENOMEM ? VS_ERR_NOMEM : VS_ERR_IO_READ;
 		if (n == 0)
 			break;
 		done += (size_t)n;
@@ -210,7 +216,7 @@ static enum vs_err posix_sync(struct env_file *f)
 	do
 		rc = fdatasync(f->fd);
 	while (rc < 0 && errno == EINTR);
-	return rc < 0 ? VS_ERR_IO_SYNC : VS_OK;
+	return rc < 0 ? io_err_of(errno, VS_ERR_IO_SYNC) : VS_OK;
 }
 
 /* O_DIRECT is a flag of the open file, so this opens it again. */
@@ -373,6 +379,7 @@ static int open_dir(struct env *e, const char *dir)
 static enum vs_err posix_dir_sync(struct env *e, const char *dir)
 {
 	int fd = open_dir(e, dir);
+	bool is_full;
 	int rc;
 
 	if (fd < 0)
@@ -380,7 +387,10 @@ static enum vs_err posix_dir_sync(struct env *e, const char *dir)
 	do
 		rc = fsync(fd);
 	while (rc < 0 && errno == EINTR);
+	is_full = rc < 0 && io_err_of(errno, VS_ERR_IO_SYNC) == VS_ERR_NOSPC;
 	close(fd);
+	if (is_full)
+		return VS_ERR_NOSPC;
 	return rc < 0 ? VS_ERR_IO_SYNC : VS_OK;
 }
 
@@ -543,6 +553,16 @@ static enum vs_err sync_parent(struct env *e)
 	return err;
 }
 
+/* XFS does so after a reflink copy. */
+static bool copies_on_write(int fd)
+{
+	struct statfs s;
+	const uint32_t type = fstatfs(fd, &s) ? 0 : (uint32_t)s.f_type;
+
+	return type == BTRFS_SUPER_MAGIC || type == XFS_SUPER_MAGIC || type == ZFS_MAGIC ||
+	       type == BCACHEFS_MAGIC;
+}
+
 enum vs_err env_posix_open(const char *path, bool create, struct env **out)
 {
 	struct env_posix *p;
@@ -562,7 +582,7 @@ enum vs_err env_posix_open(const char *path, bool create, struct env **out)
 		close(fd);
 		return VS_ERR_NOMEM;
 	}
-	*p = (struct env_posix){{&posix_ops}, fd, -1};
+	*p = (struct env_posix){{&posix_ops, copies_on_write(fd), descriptors_per_store()}, fd, -1};
 	err = create ? sync_parent(&p->env) : VS_OK;
 	if (err)
 		env_posix_close(&p->env);

@@ -96,6 +96,10 @@ enum vs_err prepare_spare(struct log *l)
 	/* One more may be out of the table while it becomes a value segment. */
 	if (l->config.segments_max && l->table_count + 1 >= l->config.segments_max)
 		return VS_ERR_NOSPC;
+	/* A new file would take the space that was released for overwrites. */
+	if (env_shortage(l->env) && l->active && !l->free &&
+	    l->spare_count >= l->config.reserve_segments)
+		return VS_ERR_NOSPC;
 	err = segment_reserve(l);
 	if (err)
 		return err;

@@ -136,7 +136,8 @@ static void close_file(struct log *l, struct segment *s) REQUIRES(l->mutex)
 
 void segment_opened(struct log *l, struct segment *s)
 {
-	while (l->open_count >= LOG_OPEN_FILES) {
+	while (l->open_count >= LOG_OPEN_FILES ||
+	       (l->env->files_max && l->open_count >= l->env->files_max)) {
 		struct segment *oldest = NULL;
 
 		for (struct segment *o = l->open; o; o = o->next_open)

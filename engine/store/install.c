@@ -192,7 +192,12 @@ enum vs_err install_begin(struct env *top, struct env **out)
 	if (!p)
 		return VS_ERR_NOMEM;
 	p->top = top;
+	p->env = *top;
 	p->ops = *top->ops;
+	/* A store that is being built can be given up. */
+	p->ops.shortage = NULL;
+	p->ops.is_waiting = NULL;
+	p->ops.again = NULL;
 	p->ops.open = place_open;
 	p->ops.unlink = place_unlink;
 	p->ops.rename = place_rename;

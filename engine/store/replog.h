@@ -189,4 +189,9 @@ void replog_keep(struct store *s, uint64_t index);
 /* Entries start behind it now. */
 uint64_t replog_base(struct store *s);
 
+/* Whether some I/O of the store waits for space, a descriptor or memory.  Takes no lock. */
+bool replog_is_waiting(struct store *s);
+/* The error that has stopped the store, or VS_OK.  Takes no lock. */
+enum vs_err replog_stop_cause(struct store *s);
+
 #endif

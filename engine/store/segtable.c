@@ -110,8 +110,10 @@ static enum vs_err open_for_writing(struct env *env, uint64_t gen, struct segtab
 		return err;
 	/* After a power loss the superblock must not refer to a file without a name. */
 	err = env->ops->dir_sync(env, "");
-	if (err)
+	if (err) {
 		env->ops->close(*out);
+		(void)!env->ops->unlink(env, file_name(gen)); /* the next attempt starts over */
+	}
 	return err;
 }
 

@@ -1,6 +1,8 @@
 /* The functions that every part of the store may call. */
 #include "engine/store/store_int.h"
 
+#include "engine/store/replog.h"
+
 #include <stdlib.h>
 
 enum vs_err store_stop(struct store *s, enum vs_err err)
@@ -10,6 +12,11 @@ enum vs_err store_stop(struct store *s, enum vs_err err)
 	vs_assert(err != VS_OK);
 	atomic_compare_exchange_strong(&s->stopped, &none, err);
 	return err;
+}
+
+enum vs_err replog_stop_cause(struct store *s)
+{
+	return atomic_load(&s->stopped);
 }
 
 enum vs_err store_stop_if_fatal(struct store *s, enum vs_err err)

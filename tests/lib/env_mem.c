@@ -16,7 +16,7 @@ struct env_file {
 };
 
 /* What happens to a call. */
-enum verdict { GO, FAIL, FAIL_SPACE, POWER_CUT, DEAD };
+enum verdict { GO, FAIL, FAIL_SPACE, FAIL_FULL, FAIL_MFILE, POWER_CUT, DEAD };
 
 static struct env_mem *self(struct env *e)
 {
@@ -38,6 +38,10 @@ static enum verdict judge(struct env_mem *m, enum env_mem_io io)
 		return FAIL;
 	case ENV_MEM_FAIL_NOSPC:
 		return FAIL_SPACE;
+	case ENV_MEM_FAIL_FULL:
+		return FAIL_FULL;
+	case ENV_MEM_FAIL_MFILE:
+		return FAIL_MFILE;
 	case ENV_MEM_FAIL_POWER:
 		m->off = true;
 		return POWER_CUT;
@@ -60,7 +64,10 @@ static enum vs_err err_of(enum verdict v, enum vs_err site)
 	case FAIL:
 		return site;
 	case FAIL_SPACE:
+	case FAIL_FULL:
 		return VS_ERR_NOSPC;
+	case FAIL_MFILE:
+		return VS_ERR_MFILE;
 	default:
 		return VS_ERR_STOPPED;
 	}
@@ -87,7 +94,7 @@ static void check_name(const char *name)
 
 static uint64_t free_bytes(const struct env_mem *m)
 {
-	uint64_t used = disk_used_blocks(&m->disk) * ENV_MEM_BLOCK;
+	uint64_t used = (disk_used_blocks(&m->disk) + m->shared_blocks) * ENV_MEM_BLOCK;
 	uint64_t total = m->capacity ? m->capacity : UINT64_C(1) << 40;
 
 	return used < total ? total - used : 0;
@@ -292,8 +299,8 @@ static enum vs_err sync_file(struct env_file *f, bool reread)
 			disk_reread(f->file);
 		f->file->stats.syncs++;
 		m->stats.syncs++;
-	} else if (v == FAIL || v == FAIL_SPACE) {
-		v = FAIL;
+	} else if (v == FAIL || v == FAIL_SPACE || v == FAIL_FULL) {
+		v = v == FAIL_FULL ? v : FAIL;
 		disk_sync_lost(f->file, &m->rnd);
 	}
 	mutex_unlock(&m->lock);
@@ -777,6 +784,13 @@ void env_mem_set_capacity(struct env_mem *m, uint64_t bytes)
 {
 	mutex_lock(&m->lock);
 	m->capacity = bytes;
+	mutex_unlock(&m->lock);
+}
+
+void env_mem_share_blocks(struct env_mem *m)
+{
+	mutex_lock(&m->lock);
+	m->shared_blocks += disk_disown_blocks(&m->disk);
 	mutex_unlock(&m->lock);
 }
 

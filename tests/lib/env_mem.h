@@ -102,6 +102,8 @@ enum env_mem_fail {
 	ENV_MEM_FAIL_ONCE,   /* this call fails with the error of its kind */
 	ENV_MEM_FAIL_ON,     /* this one and all later ones */
 	ENV_MEM_FAIL_NOSPC,  /* this call gives VS_ERR_NOSPC (reads, syncs: as ONCE) */
+	ENV_MEM_FAIL_FULL,   /* so does a sync, which loses data like any failed one */
+	ENV_MEM_FAIL_MFILE,  /* this call gives VS_ERR_MFILE; for calls that open something */
 	ENV_MEM_FAIL_POWER,  /* from here on every call gives VS_ERR_STOPPED */
 	ENV_MEM_FAIL_GARBLE, /* a read succeeds with one bit wrong; nothing at rest changes */
 	ENV_MEM_FAIL_SHORT,  /* likewise: with only the first part, as if the file ended */
@@ -132,6 +134,12 @@ bool env_mem_is_off(struct env_mem *m);
 
 /* Allocate and writes to new blocks beyond this many bytes fail; 0 = no limit. */
 void env_mem_set_capacity(struct env_mem *m, uint64_t bytes);
+
+/*
+ * A snapshot or reflink copy shares the blocks of all named files: overwriting one needs a new
+ * block, and deleting it frees nothing.
+ */
+void env_mem_share_blocks(struct env_mem *m);
 
 /* Called before each sync, with no lock held: may block (a hanging disk). */
 void env_mem_set_sync_hook(struct env_mem *m, void (*hook)(void *arg, const char *name), void *arg);

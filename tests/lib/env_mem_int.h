@@ -17,7 +17,8 @@ struct env_mem {
 	uint64_t looked_ns; /* the system's time when now_ns was right */
 	uint32_t speed;     /* in percent of the system's clock */
 	uint64_t capacity;
-	uint64_t copies; /* see env_mem_mark_copied */
+	uint64_t shared_blocks; /* see env_mem_share_blocks */
+	uint64_t copies;        /* see env_mem_mark_copied */
 	uint64_t io_count, fail_k;
 	enum env_mem_fail fail;
 	int mask;

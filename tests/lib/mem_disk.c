@@ -124,6 +124,16 @@ uint64_t disk_used_blocks(const struct disk *d)
 	return n;
 }
 
+uint64_t disk_disown_blocks(struct disk *d)
+{
+	const uint64_t before = disk_used_blocks(d);
+
+	for (size_t i = 0; i < d->live.count; i++)
+		if (d->live.v[i].file)
+			unuse_from(d->live.v[i].file, 0);
+	return before - disk_used_blocks(d);
+}
+
 void disk_write(struct disk_file *f, const void *buf, size_t len, uint64_t off)
 {
 	if (!len)

@@ -105,6 +105,8 @@ void disk_sync_lost(struct disk_file *f, struct rnd *r);
 /* How many of the blocks of [off, off+len) have no space yet. */
 uint64_t disk_new_blocks(const struct disk_file *f, uint64_t off, uint64_t len);
 uint64_t disk_used_blocks(const struct disk *d);
+/* The named files keep their contents but no longer own any space.  Returns the blocks. */
+uint64_t disk_disown_blocks(struct disk *d);
 
 /* Nobody has any file open. */
 void disk_abandon(struct disk *d);

@@ -25,7 +25,7 @@ bool work_wrong(struct work *w, const char *format, ...)
 
 static enum vs_err open_store(struct work *w, bool create)
 {
-	struct store_config c = {.env = env_mem_env(w->m),
+	struct store_config c = {.env = w->env ? w->env : env_mem_env(w->m),
 				 .cache_bytes = WORK_CACHE,
 				 .chunk_bytes = WORK_CHUNK,
 				 .segment_bytes = WORK_SEGMENT,
@@ -70,6 +70,7 @@ struct work *work_fork(const struct work *from)
 	vs_assert(w);
 	*w = *from;
 	w->m = env_mem_clone(from->m);
+	w->env = NULL;
 	w->s = NULL;
 	model_init(&w->now);
 	w->step = malloc(from->step_cap * sizeof *w->step);

@@ -71,6 +71,7 @@ struct work_step {
 
 struct work {
 	struct env_mem *m;
+	struct env *env; /* over m, for work_open; NULL: that of m */
 	struct store *s; /* NULL: closed */
 	struct store_report report;
 	struct model now;

@@ -4,12 +4,19 @@
 . "$(dirname "$0")/lib.sh"
 need python3
 [ "$(id -u)" = 0 ] || skip "only root can mount a small disk"
-command -v mkfs.ext4 >/dev/null || skip "no mkfs.ext4"
+type=${VS_DISK_TYPE:-ext4}
+need "mkfs.$type"
 
 mkdir "$T/disk"
-truncate -s 128M "$T/image"
-mkfs.ext4 -q -m 0 "$T/image" && mount -o loop "$T/image" "$T/disk" 2>/dev/null ||
-	skip "no loop device here"
+if [ "$type" = ext4 ]; then
+	truncate -s 128M "$T/image" && mkfs.ext4 -q -m 0 "$T/image"
+else
+	truncate -s 300M "$T/image" && "mkfs.$type" -q "$T/image" >/dev/null
+fi || fail "mkfs.$type"
+mount -o loop "$T/image" "$T/disk" 2>/dev/null || skip "no loop device here"
+# XFS cannot be smaller.  Leave as much as on ext4, plus the ballast.
+[ "$type" = ext4 ] ||
+	fallocate -l $(($(df -m --output=avail "$T/disk" | tail -n1) - 128))M "$T/disk/unused"
 DATA=$T/disk/data
 base=80000000
 [ -z "${VS_CLIENT:-}" ] || base=72000000 # a member has less room than a single node

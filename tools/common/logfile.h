@@ -52,6 +52,7 @@
 	X(FULL, "VS2008", WARNING, "store")                  \
 	X(ROOM, "VS2009", INFO, "store")                     \
 	X(EXPIRED, "VS2010", WARNING, "store")               \
+	X(SHORTAGE, "VS2011", WARNING, "store")              \
 	X(CLUSTER_LEADER, "VS3001", INFO, "cluster")         \
 	X(CLUSTER_ALONE, "VS3002", WARNING, "cluster")       \
 	X(CLUSTER_TIMEOUT, "VS3003", ERROR, "cluster")       \

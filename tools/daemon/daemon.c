@@ -12,6 +12,7 @@
 #include "tools/daemon/clustering.h"
 #include "tools/daemon/endpoint.h"
 #include "tools/daemon/http.h"
+#include "tools/daemon/shortage.h"
 #include "tools/daemon/shutdown.h"
 #include "tools/daemon/tiering.h"
 #include "tools/server/admin_commands.h"
@@ -35,7 +36,8 @@ struct daemon {
 	const struct config *config; /* that of the process */
 	const char *data_dir;        /* absolute */
 	struct keyring *keys;        /* of tier-key=; NULL: none */
-	struct env *env;
+	struct env *disk;
+	struct env *env;     /* waits where disk runs out of something */
 	struct env *overlay; /* keeps a member that is mounted alone unchanged; else NULL */
 	struct store *store;
 	struct replica *replica;
@@ -130,9 +132,9 @@ static enum vs_err open_checked(struct daemon *d, struct store_config sc,
 	enum vs_err err = VS_OK;
 
 	if (!sc.member && !d->overlay)
-		err = datadir_check_standalone(d->env, report->text, sizeof report->text);
+		err = datadir_check_standalone(d->disk, report->text, sizeof report->text);
 	if (err == VS_ERR_CONFIG && d->config->read_only)
-		err = env_overlay_open(d->env, &d->overlay);
+		err = env_overlay_open(d->disk, &d->overlay);
 	if (d->overlay)
 		sc.env = d->overlay;
 	return err ? err : store_open(&sc, report, &d->store);
@@ -147,8 +149,10 @@ static bool open_store(struct daemon *d, struct store_report *report)
 				  .create = true,
 				  .member = c->cluster.node != 0};
 	int waited = 0, pid = 0;
-	enum vs_err err = d->env ? VS_OK : env_posix_open(d->data_dir, true, &d->env);
+	enum vs_err err = d->disk ? VS_OK : env_posix_open(d->data_dir, true, &d->disk);
 
+	if (!err && !d->env)
+		err = shortage_open_env(&d->process, d->disk, &d->env);
 	if (err)
 		return store_unusable(d, "", err);
 	sc.env = d->env;
@@ -168,6 +172,8 @@ static bool open_store(struct daemon *d, struct store_report *report)
 			return false;
 		err = store_open(&sc, report, &d->store);
 	}
+	if (d->fs && vs_err_is_shortage(err))
+		shortage_exit(&d->process, err);
 	if (err == VS_ERR_LOCKED)
 		return refuse_locked(d, pid);
 	if (err)
@@ -281,9 +287,11 @@ static void stop_admin(struct daemon *d)
 /* Nothing may be acknowledged any more, so not even an orderly exit. */
 static void device_failed(void *arg, enum vs_err err)
 {
-	const struct daemon *d = arg;
+	struct daemon *d = arg;
 	char text[256];
 
+	if (vs_err_is_shortage(err))
+		shortage_exit(&d->process, err);
 	if (err != VS_ERR_CONFIG)
 		snprintf(text, sizeof text,
 			 "the device under the data directory failed (%s): the daemon ends, "
@@ -356,6 +364,8 @@ static void reopened(void *arg, enum vs_err err)
 {
 	struct daemon *d = arg;
 
+	if (vs_err_is_shortage(err))
+		shortage_exit(&d->process, err);
 	if (err) {
 		(void)replica_unusable(d, err);
 		if (d->process.mount && process_is_to_end(&d->process) &&
@@ -495,7 +505,8 @@ static enum vs_err take_down(struct daemon *d)
 		err = err ? err : e;
 	}
 	env_overlay_close(d->overlay);
-	env_posix_close(d->env);
+	env_retry_close(d->env);
+	env_posix_close(d->disk);
 	keyring_free(d->keys);
 	return err;
 }

@@ -1,6 +1,7 @@
 /* The HTTP server (libmicrohttpd), its connections, and the threads beside them. */
 #include "tools/gateway/gateway.h"
 
+#include "engine/base/descriptors.h"
 #include "fs/state/worker.h"
 #include "tools/common/logfile.h"
 #include "tools/gateway/slow.h"
@@ -105,12 +106,14 @@ static enum MHD_Result on_accept(void *arg, const struct sockaddr *address, sock
 
 	(void)address;
 	(void)len;
-	if (atomic_load(&g->host.stats.connections) < g->config.connections || make_room(g))
+	if ((atomic_load(&g->host.stats.connections) < g->config.connections || make_room(g)) &&
+	    descriptors_admit(DESCRIPTOR_FOR_HTTP, g->config.socket))
 		return MHD_YES;
 	atomic_fetch_add(&g->host.stats.refused_connections, 1);
 	logfile(LOG_ID_S3_BUSY,
-		"refusing a connection: %u are in use; see the option s3-connections",
-		g->config.connections);
+		"refusing a connection: %u are open; see the option s3-connections and the limit "
+		"of open files",
+		(unsigned)atomic_load(&g->host.stats.connections));
 	return MHD_NO;
 }
 

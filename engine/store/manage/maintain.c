@@ -1,6 +1,7 @@
 /* Background maintenance: one bounded step of each kind that is due. */
 #include "engine/store/space/cleaner.h"
 #include "engine/store/space/reclaim.h"
+#include "engine/store/space/space.h"
 #include "engine/store/state/checkpoint.h"
 #include "engine/store/write/collect.h"
 
@@ -16,11 +17,14 @@ void store_prepare(struct store *s)
 /*
  * A store of its own cleans for the proposal that finds no room.  A member cannot refuse
  * what the group ordered, so it cleans ahead: when most of its room is garbage.
+ * Both clean to end a shortage of space for overwrites.
  */
 static bool cleans_ahead(struct store *s)
 {
 	struct store_space space;
 
+	if (env_shortage(s->env))
+		return space_allows_overwrite(s, true) && space_reclaimable(s).cleanable_bytes;
 	return s->replog && !store_space(s, &space) && space.ready_bytes < space.sure_bytes / 2;
 }
 
@@ -32,6 +36,8 @@ bool store_maintain(struct store *s)
 
 	if (atomic_load(&s->stopped))
 		return false;
+	if (!space_allows_overwrite(s, false))
+		(void)log_delete_free(s->log);
 	store_prepare(s);
 	if (checkpoint_due(s))
 		err = store_checkpoint(s, NULL);
@@ -41,9 +47,9 @@ bool store_maintain(struct store *s)
 		err = VS_OK;
 	if (!err && cleans_ahead(s))
 		more |= store_stop_if_fatal(s, reclaim_space(s, true)) == VS_OK;
-	if (!err && !more)
+	if (!err && !more && !env_shortage(s->env))
 		err = reclaim_tree(s, false, &more);
-	if (!err && !more)
+	if (!err && !more && !env_shortage(s->env))
 		err = cleaner_step(s, false, &cleaned, &moved);
 	store_stop_if_fatal(s, err);
 	return !err && (more || cleaned);

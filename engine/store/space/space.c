@@ -1,5 +1,6 @@
 #include "engine/store/space/space.h"
 
+#include "engine/store/replog.h"
 #include "engine/store/snapshot_catalog.h"
 #include "engine/store/state/checkpoint.h"
 #include "engine/store/state/pin.h"
@@ -200,6 +201,21 @@ void store_keep_rebuild_space(struct store *s, bool keep)
 
 /* --- both together --- */
 
+bool space_allows_overwrite(struct store *s, bool use_reserve)
+{
+	const enum env_shortage tolerated = use_reserve ? ENV_SPACE_LOW : ENV_NO_SHORTAGE;
+	struct env_space disk;
+
+	/* Measuring the disk ends a shortage that is over. */
+	return env_shortage(s->env) <= tolerated ||
+	       (!s->env->ops->space(s->env, &disk) && env_shortage(s->env) <= tolerated);
+}
+
+bool replog_is_waiting(struct store *s)
+{
+	return env_is_waiting(s->env);
+}
+
 enum vs_err store_space(struct store *s, struct store_space *out)
 {
 	/* What deletes, checkpoints and cleaning need is never offered. */
@@ -232,7 +248,7 @@ enum vs_err store_space(struct store *s, struct store_space *out)
 	ready = least(disk.free_bytes + (log.free_segments + log.spare_segments) * s->segment_bytes,
 		      minus(s->segments_max, log.segments) * s->segment_bytes);
 	surplus = space_surplus_pages(&tree) * TREE_PAGE;
-	if (!space_tree_at_limit(s, tree.used_pages)) {
+	if (!space_tree_at_limit(s, tree.used_pages) && !env_shortage(s->env)) {
 		out->ready_bytes = minus(ready, reserve);
 		out->sure_bytes = minus(ready + surplus + reclaim.cleanable_bytes, reserve);
 		out->avail_bytes =

@@ -43,4 +43,7 @@ struct reclaimable space_reclaimable(struct store *s);
 /* The bytes of used segments that are neither live nor still to be written. */
 uint64_t space_garbage(const struct store *s, const struct log_stats *log, uint64_t live);
 
+/* Whether the file system below has space for a change inside the store's files (env_retry.h). */
+bool space_allows_overwrite(struct store *s, bool use_reserve);
+
 #endif

@@ -246,6 +246,7 @@ static enum vs_err write_segments(struct store *s, struct frozen *f)
 static enum vs_err make_durable(struct store *s, struct frozen *f, uint64_t *bytes)
 {
 	enum vs_err err = log_sync(s->log, f->sb.applied_index);
+	struct env_wait wait = {0};
 	struct log_position now;
 
 	/* from here on what is behind the checkpoint cannot be missing unnoticed (F52, F60) */
@@ -255,8 +256,11 @@ static enum vs_err make_durable(struct store *s, struct frozen *f, uint64_t *byt
 		err = log_value_sync(s->log);
 	if (!err)
 		err = tree_write_frozen(s->tree, bytes);
-	if (!err)
-		err = write_segments(s, f);
+	if (!err) {
+		do
+			err = write_segments(s, f);
+		while (env_again(s->env, &wait, err));
+	}
 	f->sb.scrub_cursor = integrity_scrub_cursor(s);
 	f->sb.checkpoint_ns = store_now_ns(s);
 	if (!err)

@@ -79,10 +79,11 @@ void commit_fini(struct commit *c)
 }
 
 /* Evaluate, order and apply under one hold of the lock; what is missing comes back as an error. */
-static enum vs_err try_commit(struct store *s, const struct txn *t, const uint8_t *table,
-			      struct txn_result *out, struct tree_ref *miss, bool *in_log)
-	REQUIRES(s->lock)
+static enum vs_err try_commit(struct store *s, const struct commit *c, struct txn_result *out,
+			      struct tree_ref *miss, bool *in_log) REQUIRES(s->lock)
 {
+	const struct txn *t = c->txn;
+	const uint8_t *table = c->table;
 	struct bytes meta = bytes_of(t->buf, t->len);
 	struct log_append a = {LOG_TXN, s->term, meta, t->data, table};
 	struct log_record rec = {.type = LOG_TXN,
@@ -105,6 +106,8 @@ static enum vs_err try_commit(struct store *s, const struct txn *t, const uint8_
 		return VS_ERR_FBIG;
 	if (err)
 		return err;
+	if (!c->has_space)
+		return VS_ERR_FBIG;
 	*in_log = true;
 	err = log_room(s->log, meta.len, t->data.len, t->use_reserve);
 	if (!err)
@@ -155,8 +158,9 @@ static enum vs_err commit_locally(struct store *s, struct commit *c, struct txn_
 
 		if (err)
 			return VS_ERR_STOPPED;
+		c->has_space = space_allows_overwrite(s, t->use_reserve);
 		rwlock_wrlock(&s->lock);
-		err = try_commit(s, t, c->table, out, &miss, &in_log);
+		err = try_commit(s, c, out, &miss, &in_log);
 		rwlock_unlock(&s->lock);
 		if (!err) {
 			if (t->lazy)
@@ -166,7 +170,7 @@ static enum vs_err commit_locally(struct store *s, struct commit *c, struct txn_
 		}
 		if (err == VS_ERR_EXIST) /* applied before: the first answer */
 			return out->failed_item == STORE_DONE ? VS_OK : VS_ERR_COND;
-		if (err == VS_ERR_FBIG) /* the tree is at its limit, where nothing helps */
+		if (err == VS_ERR_FBIG) /* a limit that this commit cannot lift */
 			return VS_ERR_NOSPC;
 		if (err != VS_ERR_MISS && err != VS_ERR_BUSY && err != VS_ERR_NOSPC)
 			return err;

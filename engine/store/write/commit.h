@@ -21,6 +21,7 @@ struct commit {
 	const struct txn *txn;
 	uint8_t *table; /* the checksums of txn->data, in small_table or on the heap */
 	uint8_t small_table[64];
+	bool has_space;         /* space_allows_overwrite, asked before taking the lock */
 	bool flushed;           /* see paging_resolve */
 	enum shortage shortage; /* what the last run lacked, if collecting garbage may help */
 };

@@ -1,0 +1,96 @@
+#!/bin/bash
+# P7, F56: another program fills a disk on which an overwrite needs new space.
+# test-suite: long
+# shellcheck source=tests/mount/lib.sh
+. "$(dirname "$0")/lib.sh"
+# shellcheck source=tests/mount/lib_cluster.sh
+. "$SRC/tests/mount/lib_cluster.sh"
+need mkfs.xfs mkfs.btrfs btrfs
+[ "$(id -u)" = 0 ] || skip "mounting a disk needs root"
+
+head -c 2M /dev/urandom >"$T/kept"
+
+new_disk() # TYPE
+{
+	DISK=$(mktemp -d "$T/disk.XXXXXX")
+	truncate -s 400M "$DISK.image"
+	"mkfs.$1" -q "$DISK.image" >/dev/null || fail "mkfs.$1"
+	mount -o loop "$DISK.image" "$DISK" || skip "cannot mount $1"
+	rm "$DISK.image"
+}
+
+fill_disk()
+{
+	local size
+	for size in 16M 1M 64K; do
+		while fallocate -l $size "$DISK/other.$((++fillers))"; do :; done
+		sync -f "$DISK"
+	done 2>/dev/null
+	cat /dev/zero >>"$DISK/other.rest" 2>/dev/null
+	sync -f "$DISK"
+}
+
+writes() # MOUNT
+{
+	timeout 60 cp "$T/kept" "$1/new" 2>"$T/cp.err"
+}
+
+is_refused() # MOUNT
+{
+	! writes "$1" && grep -q 'No space left' "$T/cp.err"
+}
+
+one_node() # TYPE plain|stopped|snapshot|reflink
+{
+	echo "$*"
+	new_disk "$1"
+	DATA=$DISK/data
+	vs_mount
+	cp "$T/kept" "$MNT/" || fail "no first file"
+	head -c 60M /dev/zero >"$MNT/old" || fail "no second file"
+	case $2 in
+	stopped) vs_unmount ;;
+	snapshot) btrfs -q subvolume snapshot -r "$DISK" "$DISK/copy" || fail "no snapshot" ;;
+	reflink) cp -a --reflink=always "$DATA" "$DISK/copy" || fail "no copy" ;;
+	esac
+	fill_disk
+	vs_mounted || vs_mount
+	vs_expect 0 '' vs_admin gc
+	vs_wait 60 is_refused "$MNT" || fail "a write is not refused"
+	vs_remount
+	cmp "$T/kept" "$MNT/kept" || fail "no read after a restart"
+	timeout 60 rm "$MNT/old" || fail "no delete"
+	# What a copy shares does not become free.
+	[ ! -d "$DISK/copy" ] || rm "$DISK"/other.*
+	vs_wait 90 writes "$MNT" || fail "writing does not resume"
+	vs_remount
+	cmp "$T/kept" "$MNT/new" || fail "the last write is lost"
+	vs_scrub_clean
+	vs_unmount
+	umount -l "$DISK"
+}
+
+fillers=0
+one_node btrfs plain
+one_node btrfs stopped
+one_node btrfs snapshot
+one_node xfs reflink
+
+echo "the leader of a cluster"
+new_disk btrfs
+mkdir "$DISK/data"
+ln -s "$DISK/data" "$T/d1"
+cl_form 3 segment=4M
+cl_pid 1 >"$T/node1.pid"
+vs_expect 0 '' cl_admin 1 transfer-leader 1
+btrfs -q subvolume snapshot -r "$DISK" "$DISK/copy" || fail "no snapshot"
+fill_disk
+for i in $(seq 20); do
+	vs_wait 90 writes "$T/m2" || fail "the majority does not go on"
+	vs_wait 90 mv "$T/m2/new" "$T/m2/file$i" || fail "no rename"
+done
+rm "$DISK"/other.*
+vs_wait 120 writes "$T/m1" || fail "the full node does not return"
+for i in $(seq 20); do
+	cmp "$T/kept" "$T/m1/file$i" || fail "file$i is lost"
+done

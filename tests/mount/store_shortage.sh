@@ -1,0 +1,37 @@
+#!/bin/bash
+# P7, P8: a daemon that runs out of descriptors keeps its mount, and does not blame the disk.
+# shellcheck source=tests/mount/lib.sh
+. "$(dirname "$0")/lib.sh"
+# shellcheck source=tests/mount/lib_cluster.sh
+. "$SRC/tests/mount/lib_cluster.sh"
+need prlimit
+
+cl_on_host()
+{
+	prlimit --nofile=256 "${@:2}"
+}
+
+head -c 8M /dev/urandom >"$T/data"
+cl_form 1 "segment=256K,chunk=64K,s3=$CL_IP:7100,s3-connections=2048"
+(
+	for _ in $(seq 300); do
+		# shellcheck disable=SC2034
+		exec {idle}<>"/dev/tcp/$CL_IP/7100"
+	done
+	timeout 60 cp "$T/data" "$T/m1/first" && cl_admin 1 gc
+) || fail "idle connections took the descriptors of the store"
+cl_logged 1 'limit of open files'
+! grep VS2011 "$T/d1/veristore.log" || fail "the store had to wait"
+cl_stop 1
+
+# With no descriptor at all, the store waits.
+DATA=$T/alone
+vs_mount segment=256K,chunk=64K
+limit=$(prlimit --pid "$(vs_pid)" --nofile --noheadings --raw -o SOFT)
+prlimit --pid "$(vs_pid)" --nofile=3:
+cp "$T/data" "$MNT/second" &
+vs_wait 60 grep -q 'VS2011.*too many open files' "$DATA/veristore.log" || fail "no wait is logged"
+prlimit --pid "$(vs_pid)" --nofile="$limit":
+wait $! || fail "the write failed"
+vs_remount
+cmp "$T/data" "$MNT/second" || fail "the file is damaged"

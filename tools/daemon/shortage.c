@@ -1,0 +1,53 @@
+#include "tools/daemon/shortage.h"
+
+#include "tools/common/logfile.h"
+#include "tools/common/words.h"
+#include "tools/daemon/background.h"
+
+#include <stdio.h>
+#include <unistd.h>
+
+#define PAUSE_US 100000u
+#define PAUSES_PER_MESSAGE 600u
+#define PAUSES_BEFORE_EXIT 30u
+#define UNSYNCED_SHARE 4u /* of dirty= */
+
+static void pause_store(void *arg, enum vs_err cause, uint32_t count)
+{
+	struct process *p = arg;
+
+	if (count % PAUSES_PER_MESSAGE == 0)
+		logfile(LOG_ID_SHORTAGE, "%s: %s; the store waits, and continues by itself",
+			p->place.source, vs_err_text(cause));
+	/* Whoever starts the daemon is waiting too, and the log may be on the full disk. */
+	if (count == PAUSES_BEFORE_EXIT)
+		words_line(stderr, "veristore: %s: %s; waiting", p->place.source,
+			   vs_err_text(cause));
+	if (count >= PAUSES_BEFORE_EXIT && process_is_to_end(p))
+		shortage_exit(p, cause);
+	usleep(PAUSE_US);
+}
+
+enum vs_err shortage_open_env(struct process *p, struct env *disk, struct env **out)
+{
+	const struct env_retry_config config = {.below = disk,
+						.unsynced_bytes =
+							p->config.dirty_bytes / UNSYNCED_SHARE,
+						.pause = pause_store,
+						.arg = p};
+
+	return env_retry_open(&config, out);
+}
+
+void shortage_exit(struct process *p, enum vs_err cause)
+{
+	char text[160];
+
+	snprintf(text, sizeof text, "%s: the daemon exits, and its next start recovers the store",
+		 vs_err_text(cause));
+	logfile(LOG_ID_STOP_FAILED, "%s: %s", p->place.source, text);
+	background_failed(text);
+	if (p->mount && process_is_to_end(p) && !atomic_load(&p->ending))
+		(void)mountpoint_detach(p->place.path);
+	_exit(DAEMON_CANNOT_STOP);
+}
