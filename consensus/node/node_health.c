@@ -27,7 +27,8 @@ struct node_health_state *node_health_new(void)
 
 bool node_health_is_stalled(const struct node *n)
 {
-	return node_apply_is_stuck(n) || node_space_is_blocked(n) || node_log_has_hole(n);
+	return node_apply_is_stuck(n) || node_space_is_blocked(n) ||
+	       node_space_awaits_transfer(n) || node_log_has_hole(n);
 }
 
 void node_health_tick(struct node *n)

@@ -12,7 +12,7 @@
 #define CLEAN_MS 10000u       /* for the nodes to clean, and to report it */
 #define POLL_MS 10u
 #define NO_BYTES (64u << 10) /* a disk that was filled to the end has less left */
-#define CROWDED_MS 2000u     /* longer than a segment that is being created looks foreign */
+#define SQUEEZED_MS 2000u    /* longer than a segment that is being created looks foreign */
 #define OVERFULL_MS 5000u    /* for applying and cleaning to free space */
 #define REPORTED_MS (3 * NODE_REPORT_MS) /* for the leader to act on a report */
 
@@ -24,7 +24,7 @@ struct node_space {
 	uint64_t squeezed; /* that sum when another program had filled the disk */
 	bool caught_up;
 	/* Since when, or when last; 0: not. */
-	uint64_t blocked_ms, crowded_ms, squeezed_ms, failed_transfer_ms;
+	uint64_t blocked_ms, squeezed_ms, failed_transfer_ms;
 };
 
 struct node_space *node_space_new(void)
@@ -158,18 +158,23 @@ static bool has_lasted(const struct node *n, uint64_t since_ms, uint64_t ms) REQ
 
 bool node_space_is_squeezed(const struct node *n)
 {
-	return has_lasted(n, n->space->squeezed_ms, CROWDED_MS);
+	return has_lasted(n, n->space->squeezed_ms, SQUEEZED_MS);
+}
+
+bool node_space_awaits_transfer(const struct node *n)
+{
+	return n->space->failed_transfer_ms != 0;
 }
 
 enum node_disk node_space_disk(const struct node *n)
 {
 	const struct node_space *s = n->space;
 
-	if ((has_lasted(n, s->blocked_ms, OVERFULL_MS) && !s->crowded_ms) ||
+	if ((has_lasted(n, s->blocked_ms, OVERFULL_MS) && !s->squeezed_ms) ||
 	    (s->failed_transfer_ms && !has_lasted(n, s->failed_transfer_ms, REPORTED_MS)))
 		return NODE_DISK_OVERFULL;
-	if (s->blocked_ms || has_lasted(n, s->crowded_ms, CROWDED_MS) ||
-	    (!s->caught_up && s->own.bytes < FULL_BYTES))
+	if (s->blocked_ms ||
+	    (s->own.bytes < FULL_BYTES && (!s->caught_up || node_space_is_squeezed(n))))
 		return NODE_DISK_LEFT_OUT;
 	return NODE_DISK_COUNTS;
 }
@@ -177,7 +182,7 @@ enum node_disk node_space_disk(const struct node *n)
 bool node_space_wait_is_futile(const struct node *n)
 {
 	return has_lasted(n, n->space->blocked_ms, OVERFULL_MS + REPORTED_MS) &&
-	       !n->space->crowded_ms;
+	       !n->space->squeezed_ms;
 }
 
 struct node_space_report node_space_publish(struct node *n)
@@ -276,15 +281,11 @@ static void watch_share(struct node *n, const struct store_space *disk) REQUIRES
 		s->share = share;
 	has_shrunk = share + disk->segment_bytes / 2 <= s->share;
 	/* Space that the store gives back afterwards does not make it a small disk. */
-	if (has_shrunk && !has_room) {
+	if (has_shrunk && (full || !has_room)) {
 		s->squeezed = share;
 		if (!s->squeezed_ms)
 			s->squeezed_ms = node_now(n);
 	}
-	if (!full || !has_shrunk)
-		s->crowded_ms = 0;
-	else if (!s->crowded_ms)
-		s->crowded_ms = node_now(n);
 }
 
 void node_update_free_space(struct node *n)
@@ -301,8 +302,10 @@ void node_update_free_space(struct node *n)
 		return;
 	mutex_lock(&n->mutex);
 	watch_share(n, &disk);
-	if (n->st.leader && written >= node_reports_highest_commit(n))
+	if (n->st.leader && written >= node_reports_highest_commit(n)) {
 		n->space->caught_up = true;
+		n->space->failed_transfer_ms = 0;
+	}
 	full = set_own(n, (struct node_space_report){disk.sure_bytes, disk.ready_bytes, written});
 	mutex_unlock(&n->mutex);
 	store_set_group_full(n->store, full);

@@ -43,6 +43,8 @@ void node_space_set_blocked(struct node *n, bool blocked) REQUIRES(n->mutex);
 bool node_space_is_blocked(const struct node *n) REQUIRES(n->mutex);
 /* A state transfer to this node has run out of space. */
 void node_space_note_failed_transfer(struct node *n) REQUIRES(n->mutex);
+/* Whether that has happened, and the node has not caught up since. */
+bool node_space_awaits_transfer(const struct node *n) REQUIRES(n->mutex);
 /* The standing of this node's disk, for its report. */
 enum node_disk node_space_disk(const struct node *n) REQUIRES(n->mutex);
 /* The writer has waited so long as overfull that the leader must have heard of it. */

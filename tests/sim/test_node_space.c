@@ -330,6 +330,25 @@ static void F56_copy_without_room_beside_the_store(void **state)
 	mesh_free(g.m);
 }
 
+/* Its session then ends, and no longer delays the deletes that it is waiting for. */
+static void F56_a_node_without_space_for_a_transfer_is_stalled(void **state)
+{
+	struct node_status st;
+
+	(void)state;
+	begin(1);
+	mesh_cut(g.m, 3, true);
+	env_mem_set_capacity(mesh_disk(g.m, 3), 20 * MIB);
+	put_mib(1, 24);
+	drop_log();
+	mesh_cut(g.m, 3, false);
+	coop_sleep(10);
+	node_status(replica_node(mesh_replica(g.m, 1)), &st);
+	assert_int_equal(st.peer[2].id, 3);
+	assert_true(st.peer[2].health.faults & NODE_FAULT_STALLED);
+	mesh_free(g.m);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -338,6 +357,7 @@ int main(void)
 		cmocka_unit_test(F70_copy_of_an_earlier_state_begins_anew),
 		cmocka_unit_test(F70_needless_remains_are_removed),
 		cmocka_unit_test(F56_copy_without_room_beside_the_store),
+		cmocka_unit_test(F56_a_node_without_space_for_a_transfer_is_stalled),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
