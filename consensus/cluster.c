@@ -222,6 +222,7 @@ static void service_told(void *arg, const char *text)
 static enum vs_err make_service(struct cluster *c, struct node *n)
 {
 	const struct service_config sc = {.id = c->cfg.id,
+					  .buffer_bytes = c->cfg.buffer_bytes,
 					  .session_ms = c->cfg.lease_ms,
 					  .store = c->store,
 					  .node = n,
@@ -251,6 +252,7 @@ static enum vs_err make_node(struct cluster *c)
 				 .net = c->net,
 				 .cluster = c->identity.cluster,
 				 .timeout_ms = c->cfg.timeout_ms,
+				 .window_bytes = c->cfg.buffer_bytes / 4,
 				 .absent_ms = c->cfg.absent_ms,
 				 .mark_ms = c->cfg.mark_ms,
 				 .version = c->cfg.version,

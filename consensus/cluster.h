@@ -55,6 +55,7 @@ struct cluster_config {
 	bool insecure;               /* plain anywhere */
 	uint32_t timeout_ms;         /* of a call without a majority; 0: 30 s */
 	uint32_t lease_ms;           /* the session of a silent node ends after this; 0: 30 s */
+	uint64_t buffer_bytes;       /* see service_config */
 	uint32_t absent_ms, mark_ms; /* see node_config */
 	uint32_t feature_level;      /* the highest this node agrees to; 0: the latest */
 	uint64_t session;            /* to go on with after a renewal; 0: a new one */

@@ -49,7 +49,7 @@ static bool create_parts(struct node *n, const struct replog_boot *b, uint64_t s
 {
 	n->rpc = node_rpc_new();
 	n->members = node_members_new();
-	n->log = node_log_new(b->last_index);
+	n->log = node_log_new(b->last_index, n->cfg.window_bytes);
 	n->reports = node_reports_new();
 	n->links = node_links_new();
 	n->space = node_space_new();

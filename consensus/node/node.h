@@ -64,10 +64,11 @@ struct node_config {
 	bool restored;           /* see raft_boot */
 	bool rebuilds; /* after a damaged page, keep the log until the rebuild; else fail */
 	struct node_net net;
-	uint32_t timeout_ms; /* 0: 30 s */
-	uint32_t absent_ms;  /* the log is kept so long for a silent node; 0: 10 minutes */
-	uint32_t mark_ms;    /* states are compared so often; 0: 10 s */
-	const char *version; /* of the program, for status; static */
+	uint32_t timeout_ms;   /* 0: 30 s */
+	uint64_t window_bytes; /* of written entries kept in memory; 0, and at most: 64 MiB */
+	uint32_t absent_ms;    /* the log is kept so long for a silent node; 0: 10 minutes */
+	uint32_t mark_ms;      /* states are compared so often; 0: 10 s */
+	const char *version;   /* of the program, for status; static */
 	/*
 	 * A new store is complete beside the old one (engine/store/install.h), or the old one has
 	 * to be recovered.  Have another thread close this node and its store and start again.

@@ -20,13 +20,14 @@ struct node_log {
 	struct iovec iov[MESSAGE_ENTRIES_MAX];
 };
 
-struct node_log *node_log_new(uint64_t last_index)
+struct node_log *node_log_new(uint64_t last_index, uint64_t window_bytes)
 {
 	struct node_log *log = calloc(1, sizeof *log);
 
 	if (!log)
 		return NULL;
-	window_init(&log->window, last_index, WINDOW_BYTES);
+	window_init(&log->window, last_index,
+		    window_bytes && window_bytes < WINDOW_BYTES ? window_bytes : WINDOW_BYTES);
 	log->written = last_index;
 	return log;
 }

@@ -22,7 +22,7 @@ struct node_entries {
 };
 
 /* The store has the entries up to last_index.  NULL: no memory. */
-struct node_log *node_log_new(uint64_t last_index);
+struct node_log *node_log_new(uint64_t last_index, uint64_t window_bytes);
 void node_log_free(struct node_log *log);
 
 /* --- entries in memory --- */

@@ -7,10 +7,8 @@
 #include "consensus/service/service_int.h"
 
 #include <stdlib.h>
-#include <unistd.h>
 
 #define LARGE_BYTES (64u << 10)
-#define BUFFER_POLL_US 2000u
 #define IDLE_THREAD_MS 10000u
 
 static void *connection_main(void *arg);
@@ -43,10 +41,19 @@ static bool add_thread(struct connection *c) REQUIRES(c->service->mutex)
 	return true;
 }
 
-static void await_buffers(struct connection *c)
+/* Small messages never wait, because requests in flight may depend on them.  False: c is closed. */
+static bool take_buffer(struct connection *c, size_t len)
 {
-	while (c->service->buffer_bytes > SERVICE_BUFFER_BYTES && !c->closed)
-		usleep(BUFFER_POLL_US);
+	bool taken;
+
+	if (len <= LARGE_BYTES) {
+		c->service->budget.used_bytes += len;
+		return true;
+	}
+	c->is_held_back = true;
+	taken = budget_take(&c->service->budget, len, &(struct vs_cancel){connection_is_closed, c});
+	c->is_held_back = false;
+	return taken;
 }
 
 static enum vs_err VS_MUST_USE receive(struct connection *c, struct wire_message **out)
@@ -56,18 +63,17 @@ static enum vs_err VS_MUST_USE receive(struct connection *c, struct wire_message
 
 	if (err)
 		return err;
-	if (len > LARGE_BYTES)
-		await_buffers(c);
-	c->service->buffer_bytes += len;
+	if (!take_buffer(c, len))
+		return VS_ERR_END;
 	err = wire_receive(c->wire, out);
 	if (err)
-		c->service->buffer_bytes -= len;
+		budget_release(&c->service->budget, len);
 	return err;
 }
 
 static void release(struct connection *c, struct wire_message *m)
 {
-	c->service->buffer_bytes -= m->body.len;
+	budget_release(&c->service->budget, m->body.len);
 	free(m);
 }
 
@@ -163,8 +169,6 @@ static void *connection_main(void *arg) NO_TSA
 			(void)add_thread(c);
 		mutex_unlock(&s->mutex);
 		cond_signal(&c->turn);
-		if (m->kind == WIRE_READ)
-			await_buffers(c);
 		serve_request(c, m);
 		release(c, m);
 		mutex_lock(&s->mutex);

@@ -449,12 +449,17 @@ void serve_read(struct connection *c, const struct wire_message *request)
 	const uint32_t off = reader_le32(&r);
 	const uint32_t len = reader_le32(&r);
 	struct wire_message *m = NULL;
+	uint32_t charge;
 	enum vs_err err;
 
 	if (!reader_done(&r) || off % CHECKSUM_BLOCK || !len || len > WIRE_READ_MAX) {
 		request_refuse(c, "it sent a malformed read");
 		return;
 	}
+	/* Reads that wait for an unreachable bucket must not hold back the others. */
+	charge = store_chunk_is_evicted(c->service->cfg.store, id) ? 0 : len;
+	if (!budget_take(&c->service->budget, charge, &(struct vs_cancel){connection_is_closed, c}))
+		return;
 	err = read_blocks(c->service, id, off, len, &m);
 	/* The client must hear of the change that has removed the chunk. */
 	if (err == VS_ERR_NOENT &&
@@ -464,6 +469,7 @@ void serve_read(struct connection *c, const struct wire_message *request)
 		reply_status(c, request, err);
 	else
 		reply_send(c, request, m);
+	budget_release(&c->service->budget, charge);
 }
 
 void serve_chunk(struct connection *c, const struct wire_message *request)

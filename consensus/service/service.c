@@ -15,6 +15,7 @@ enum vs_err service_new(const struct service_config *config, struct service **ou
 		return VS_ERR_NOMEM;
 	s->cfg = *config;
 	s->keys = store_keyspace(config->store);
+	budget_init(&s->budget, config->buffer_bytes ? config->buffer_bytes : SERVICE_BUFFER_BYTES);
 	mutex_init(&s->mutex);
 	cond_init(&s->wake);
 	*out = s;
@@ -40,8 +41,8 @@ static void send_pulse(struct connection *c)
 {
 	c->slow_tokens = c->tick_tokens;
 	c->tick_tokens = c->tokens;
-	if (c->takes_pulses && (c->tokens || c->progress != wire_progress(c->wire) ||
-				c->service->buffer_bytes > SERVICE_BUFFER_BYTES)) {
+	if (c->takes_pulses &&
+	    (c->tokens || c->progress != wire_progress(c->wire) || c->is_held_back)) {
 		pulse_queue(c);
 		wire_flush_soon(c->wire);
 	}
@@ -54,7 +55,7 @@ static void tend(struct connection *c, const struct wire_status *status, uint64_
 
 	connection_join_ended(c);
 	send_pulse(c);
-	if (c->progress != wire_progress(c->wire)) {
+	if (c->progress != wire_progress(c->wire) || c->is_held_back) {
 		c->progress = wire_progress(c->wire);
 		c->heard_ms = run_ms;
 	}
@@ -155,7 +156,7 @@ void service_accept(struct service *s, struct channel *channel, const struct cha
 {
 	struct wire *wire;
 
-	if (wire_new(channel, &s->buffer_bytes, &wire))
+	if (wire_new(channel, &s->budget.used_bytes, &wire))
 		return;
 	mutex_lock(&s->mutex);
 	if (can_accept(s)) {
@@ -204,7 +205,7 @@ void service_stats(struct service *s, struct service_stats *out)
 {
 	mutex_lock(&s->mutex);
 	*out = s->stats;
-	out->buffer_bytes = s->buffer_bytes;
+	out->buffer_bytes = s->budget.used_bytes;
 	for (const struct connection *c = s->connections; c; c = c->next) {
 		out->connected += c->attached && !c->closed;
 		out->watch_bytes += c->watch_count * sizeof(struct watch);
@@ -253,6 +254,7 @@ void service_free(struct service *s)
 	vs_assert(!s->running && !s->connections && !s->reservations);
 	cond_fini(&s->wake);
 	mutex_fini(&s->mutex);
+	budget_fini(&s->budget);
 	free(s->table);
 	free(s->absences);
 	free(s);

@@ -43,7 +43,8 @@ struct service_space {
 /* The parts outlive the service. */
 struct service_config {
 	uint32_t id;
-	uint32_t session_ms; /* a session ends after so long without a connection */
+	uint32_t session_ms;   /* a session ends after so long without a connection */
+	uint64_t buffer_bytes; /* large messages of all clients wait above this; 0: the default */
 	struct env *env;
 	struct store *store;
 	struct node *node;

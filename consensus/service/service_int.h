@@ -22,13 +22,14 @@
 #include "consensus/service/service.h"
 #include "consensus/service/session.h"
 #include "consensus/wire/wire.h"
+#include "engine/base/budget.h"
 #include "engine/base/run_clock.h"
 #include "engine/base/timeouts.h"
 
 #include <stdatomic.h>
 
 #define SERVICE_TICK_MS TIMEOUT_PULSE_MS
-#define SERVICE_BUFFER_BYTES (256u << 20) /* large messages of all clients wait above this */
+#define SERVICE_BUFFER_BYTES (256u << 20) /* the default of service_config.buffer_bytes */
 #define MALFORMED "it sent a malformed request"
 #define QUESTIONS_MAX 8u
 #define RESERVATION_SLOTS (WITNESS_SLOTS - WITNESS_OWN_SLOTS)
@@ -88,7 +89,8 @@ struct connection {
 	_Atomic bool closed;
 
 	/* connection.c */
-	struct cond turn; /* nobody reads */
+	struct cond turn;          /* nobody reads */
+	_Atomic bool is_held_back; /* its next message waits for the budget */
 	bool is_read, has_ended;
 	uint32_t idle_count, running_count;
 	struct connection_thread thread[WIRE_TOKENS + 1];
@@ -121,7 +123,7 @@ struct service {
 	struct service_config cfg;
 	struct keyspace *keys;
 	_Atomic uint32_t count; /* of connections, also closed ones */
-	_Atomic uint64_t buffer_bytes;
+	struct budget budget;
 
 	struct mutex mutex;
 	struct cond wake;

@@ -26,7 +26,7 @@ fill_disk()
 		while fallocate -l $size "$DISK/other.$((++fillers))"; do :; done
 		sync -f "$DISK"
 	done 2>/dev/null
-	cat /dev/zero >>"$DISK/other.rest" 2>/dev/null
+	cat /dev/zero 2>/dev/null >"$DISK/other.rest"
 	sync -f "$DISK"
 }
 

@@ -54,6 +54,7 @@ void clustering_config(const struct config *c, struct cluster_config *out)
 				       .insecure = cc->insecure,
 				       .feature_level = cc->feature_level,
 				       .timeout_ms = cc->timeout_s * 1000,
+				       .buffer_bytes = 2 * c->dirty_bytes,
 				       .version = VS_VERSION,
 				       .news = news};
 	memcpy(out->addr, cc->addr, sizeof out->addr);
