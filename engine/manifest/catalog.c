@@ -152,11 +152,3 @@ void catalog_fail(struct catalog *c, enum vs_err err)
 	e->state = BACKUP_EXPIRED;
 	c->error = err;
 }
-
-void catalog_expire(struct catalog *c, uint64_t number, uint64_t time_s, uint64_t spared)
-{
-	for (struct catalog_entry *e = c->entry; e < c->entry + c->count; e++)
-		if (catalog_is_kept(e) &&
-		    (e->number < number || (e->time_s < time_s && e->number < spared)))
-			e->state = BACKUP_EXPIRED;
-}

@@ -63,7 +63,5 @@ void catalog_begin(struct catalog *c, uint64_t number, uint64_t time_s, uint64_t
  */
 void catalog_complete(struct catalog *c, uint64_t epoch);
 void catalog_fail(struct catalog *c, enum vs_err err);
-/* Expire the kept backups below a number, and those from before a time that are below `spared`. */
-void catalog_expire(struct catalog *c, uint64_t number, uint64_t time_s, uint64_t spared);
 
 #endif

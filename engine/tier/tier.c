@@ -6,7 +6,6 @@
 #define IDLE_MS 1000u
 #define ATTACH_WAIT_MS 3000u
 #define PROBE_FAILING_MS 1000u
-#define HOLD_NS (60 * TIER_NS_PER_S)
 #define DATA_PER_METADATA 400u /* bytes of large files that a byte of the tree can describe */
 
 /* --- the bucket step --- */
@@ -56,15 +55,21 @@ static enum vs_err attach(struct tier *t)
  */
 static enum vs_err hold_for_pins(struct tier *t, const struct tier_state *st)
 {
-	uint64_t until = 0, now = store_now_ns(t->store);
+	const uint64_t now_ns = store_mono_ns(t->store);
+	const bool held = tier_is_held(t); /* asking lets the hold age on followers too */
 	struct txn txn;
+	enum vs_err err;
 
 	if (store_pins_now(t->store).count <= t->backups.pins ||
-	    (!tier_number_get(t->store, TIER_HOLD, 0, &until) && until > now + HOLD_NS / 2))
+	    (held && now_ns < t->renew_hold_ns))
 		return VS_OK;
 	txn_init(&txn);
-	tier_number_put(&txn, TIER_HOLD, 0, now + HOLD_NS);
-	return tier_commit(t, &txn, st, NULL);
+	err = tier_txn_hold(t, &txn, TIER_HOLD_NS);
+	if (!err)
+		err = tier_commit(t, &txn, st, NULL);
+	if (!err)
+		t->renew_hold_ns = now_ns + TIER_HOLD_NS / 2;
+	return err;
 }
 
 /* Keep the health of an idle node up to date, and answer the marker of a copy. */

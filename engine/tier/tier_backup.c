@@ -122,6 +122,8 @@ enum vs_err tier_step_backup(struct tier *t, bool *more)
 	enum vs_err err = tier_state_get(t->store, NULL, &st);
 
 	*more = false;
+	if (!err && st.mode != TIER_NONE)
+		tier_backups_age(t);
 	if (err || st.mode == TIER_NONE || t->read_only || t->store->follows ||
 	    tier_is_shared(t, &st)) {
 		b->swept = b->superseded = false;

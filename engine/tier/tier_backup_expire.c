@@ -21,17 +21,34 @@ static uint64_t first_spared(const struct catalog *c)
 	return newest ? newest->number : UINT64_MAX;
 }
 
+static bool is_old(struct tier *t, const struct catalog *c, const struct catalog_entry *e)
+{
+	return expiry_is_due(t->store->expiry, EXPIRY_BACKUP, e->nonce, e->time_s * TIER_NS_PER_S,
+			     tier_backup_keep_s(t, c) * TIER_NS_PER_S);
+}
+
+void tier_backups_age(struct tier *t)
+{
+	struct catalog c;
+
+	if (!tier_catalog_get(t->store, NULL, &c))
+		for (uint32_t i = 0; i < c.count; i++)
+			(void)is_old(t, &c, &c.entry[i]);
+}
+
 enum vs_err tier_backup_plan(struct tier *t, const struct tier_state *st, const struct catalog *c,
 			     struct catalog *next)
 {
-	const uint64_t now_s = tier_now_s(t), keep_s = tier_backup_keep_s(t, c);
+	const uint64_t spared = st->mode == TIER_DETACHED ? UINT64_MAX : first_spared(c);
 	uint64_t below = 0;
 	enum vs_err err = tier_number_or_zero(t->store, TIER_REQUEST, REQUEST_DROP, &below);
 
 	*next = *c;
 	catalog_fail(next, VS_ERR_COND);
-	catalog_expire(next, below, now_s > keep_s ? now_s - keep_s : 0,
-		       st->mode == TIER_DETACHED ? UINT64_MAX : first_spared(next));
+	for (struct catalog_entry *e = next->entry; e < next->entry + next->count; e++)
+		if (catalog_is_kept(e) &&
+		    ((is_old(t, c, e) && e->number < spared) || e->number < below))
+			e->state = BACKUP_EXPIRED;
 	return err;
 }
 

@@ -61,6 +61,8 @@ enum vs_err VS_MUST_USE tier_backup_write(struct tier *t, const struct tier_stat
 
 /* --- tier_backup_expire.c --- */
 
+/* Keep the timers of all backups running, so that a change of leader does not reset them. */
+void tier_backups_age(struct tier *t);
 /* Set *next to *c with all backups expired that are no longer wanted. */
 enum vs_err VS_MUST_USE tier_backup_plan(struct tier *t, const struct tier_state *st,
 					 const struct catalog *c, struct catalog *next);

@@ -12,6 +12,19 @@ uint64_t tier_now_ms(void)
 	return (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000;
 }
 
+uint64_t tier_now_ns(struct tier *t)
+{
+	return expiry_now_ns(t->store->expiry);
+}
+
+uint64_t tier_garbage_time(struct tier *t, const struct pack_id *id)
+{
+	const uint64_t now_ns = tier_now_ns(t);
+
+	(void)expiry_is_due(t->store->expiry, EXPIRY_PACK, id->nonce, now_ns, TIER_NS_PER_S);
+	return now_ns;
+}
+
 bool tier_sleep(struct tier *t, uint32_t ms)
 {
 	mutex_lock(&t->mutex);
@@ -53,7 +66,7 @@ struct tier_state tier_new_state(struct tier *t)
 
 	return (struct tier_state){.mode = TIER_ACTIVE,
 				   .id = tier_random(t),
-				   .since_ns = store_now_ns(t->store),
+				   .since_ns = tier_now_ns(t),
 				   .address = t->config.address,
 				   .framed = key_id != 0,
 				   .key = {{key_id, 0}}};
@@ -102,10 +115,71 @@ enum vs_err tier_load_txn(struct store *s, const struct txn *txn)
 	return err == VS_ERR_END ? VS_OK : err;
 }
 
+/* Both are 0 without a hold. */
+struct hold {
+	uint64_t until_ns, duration_ns;
+};
+
+static enum vs_err get_hold(struct tier *t, struct hold *h)
+{
+	enum vs_err err;
+
+	*h = (struct hold){0, 0};
+	err = tier_number_or_zero(t->store, TIER_HOLD, 0, &h->until_ns);
+	if (!err)
+		err = tier_number_or_zero(t->store, TIER_HOLD, 1, &h->duration_ns);
+	/* An earlier release stores only the end. */
+	if (h->until_ns && !h->duration_ns) {
+		if (!err)
+			err = tier_number_or_zero(t->store, TIER_GRACE, 0, &h->duration_ns);
+		h->duration_ns = h->duration_ns * TIER_NS_PER_S + TIER_HOLD_NS;
+	}
+	return err;
+}
+
+static bool has_passed(struct tier *t, struct hold h)
+{
+	return expiry_is_due(t->store->expiry, EXPIRY_TIER_HOLD, 0, h.until_ns - h.duration_ns,
+			     h.duration_ns);
+}
+
 bool tier_is_held(struct tier *t)
 {
-	uint64_t until;
-	enum vs_err err = tier_number_get(t->store, TIER_HOLD, 0, &until);
+	struct hold h;
 
-	return err ? err != VS_ERR_NOENT : until > store_now_ns(t->store);
+	return get_hold(t, &h) || (h.until_ns && !has_passed(t, h));
+}
+
+enum vs_err tier_txn_hold(struct tier *t, struct txn *txn, uint64_t duration_ns)
+{
+	struct hold old, next = {tier_now_ns(t) + duration_ns, duration_ns};
+	enum vs_err err = get_hold(t, &old);
+
+	if (err)
+		return err;
+	/* A hold that has more than that left stays as it is, or renewals would keep it for ever.
+	 */
+	if (old.duration_ns > duration_ns &&
+	    !has_passed(t,
+			(struct hold){old.until_ns - duration_ns, old.duration_ns - duration_ns}))
+		next = old;
+	(void)has_passed(t, next); /* starts its timer */
+	tier_number_put(txn, TIER_HOLD, 0, next.until_ns);
+	tier_number_put(txn, TIER_HOLD, 1, next.duration_ns);
+	return VS_OK;
+}
+
+enum vs_err tier_end_hold(struct tier *t)
+{
+	struct hold h;
+	struct txn txn;
+	enum vs_err err = get_hold(t, &h);
+
+	if (err || !h.until_ns || !has_passed(t, h))
+		return err;
+	txn_init(&txn);
+	tier_number_expect(&txn, TIER_HOLD, 0, h.until_ns);
+	tier_number_del(&txn, TIER_HOLD, 0);
+	tier_number_del(&txn, TIER_HOLD, 1);
+	return tier_commit(t, &txn, NULL, NULL);
 }

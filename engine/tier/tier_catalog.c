@@ -60,7 +60,7 @@ enum vs_err tier_catalog_change(struct tier *t, struct catalog *c, const struct 
 
 uint64_t tier_now_s(struct tier *t)
 {
-	return store_now_ns(t->store) / TIER_NS_PER_S;
+	return tier_now_ns(t) / TIER_NS_PER_S;
 }
 
 uint32_t tier_backup_keep_s(const struct tier *t, const struct catalog *c)

@@ -77,13 +77,14 @@ static bool round_is_due(struct tier *t)
 static enum vs_err begin_round(struct tier *t, const struct tier_state *st)
 {
 	struct tier_collector *c = &t->collector;
-	uint64_t now = store_now_ns(t->store);
+	const uint64_t start_ns = store_mono_ns(t->store);
 	enum vs_err err = tier_fence(t, st);
 
 	if (err && !c->unmarked_ns)
 		return err;
 	c->round_epoch = c->epoch;
-	c->round_ns = now;
+	c->round_mode = st->mode;
+	c->fence_mono_ns = start_ns;
 	c->round_mono_ns = store_mono_ns(t->store);
 	c->unlisted = st->packs;
 	c->rewrite_failed = false;
@@ -123,6 +124,13 @@ struct deletions {
 	struct deletion of[BATCH / 2]; /* each takes two changes */
 };
 
+/* Whether its grace period had passed when the round looked for other owners. */
+static bool is_due(struct tier *t, const struct pack_id *id, uint64_t since_ns)
+{
+	return expiry_is_due(t->store->expiry, EXPIRY_PACK, id->nonce, since_ns,
+			     grace_ns(t) + store_mono_ns(t->store) - t->collector.fence_mono_ns);
+}
+
 static bool is_full(const struct deletions *all)
 {
 	return all->pass.txn.changes + 2 * all->count >= BATCH;
@@ -142,7 +150,7 @@ static enum vs_err plan_deletion(void *arg, struct bytes key, struct bytes value
 	key_set(&p->t->collector.dead, key);
 	key_advance(&p->t->collector.dead);
 	err = tier_backups_need(p->t, &id, &p->txn, &needed);
-	if (err || needed || get_le64(value.p) + grace_ns(p->t) > p->t->collector.round_ns)
+	if (err || needed || !is_due(p->t, &id, get_le64(value.p)))
 		return !err && is_full(all) ? VS_ERR_END : err;
 	d->t = p->t;
 	pack_name(p->st->id, &id, d->name);
@@ -201,14 +209,28 @@ static enum vs_err delete_batch(struct tier *t, const struct tier_state *st, boo
 	return commit_unless(err ? err : delete_packs(&all), t, txn, st);
 }
 
+/* Grace periods run during a hold too. */
+static enum vs_err let_age(void *tier, struct bytes key, struct bytes value)
+{
+	struct pack_id id;
+
+	if (value.len == 8 && pack_dead_parse(key, &id))
+		(void)is_due(tier, &id, get_le64(value.p));
+	return VS_OK;
+}
+
 static enum vs_err delete_step(struct tier *t, const struct tier_state *st)
 {
 	struct tier_collector *c = &t->collector;
 	enum vs_err err = VS_OK;
 	bool more = false;
+	struct key dead;
 
+	tier_key(&dead, TIER_DEAD);
 	if (!tier_is_shared(t, st) && !tier_is_held(t))
 		err = delete_batch(t, st, &more);
+	else if (!tier_is_shared(t, st))
+		err = store_walk(t->store, NULL, &dead, &dead, let_age, t);
 	if (more && !err)
 		return VS_OK;
 	if (c->rounds_to_listing && c->failed_epoch < c->listed_epoch && !st->missing &&
@@ -220,7 +242,7 @@ static enum vs_err delete_step(struct tier *t, const struct tier_state *st)
 		c->listed_epoch = c->round_epoch;
 		c->phase = COLLECT_LIST;
 	}
-	return err;
+	return err ? err : tier_end_hold(t);
 }
 
 /* --- list --- */
@@ -272,7 +294,7 @@ static void check_listed(void *arg, const char *name, uint64_t len)
 		err = VS_OK;
 	if (err == VS_ERR_NOENT) {
 		txn_init(&p->txn);
-		pack_txn_dead(&p->txn, &id, store_now_ns(t->store));
+		pack_txn_dead(&p->txn, &id, tier_garbage_time(t, &id));
 		err = tier_commit(t, &p->txn, p->st, NULL);
 	}
 	p->err = err;
@@ -351,7 +373,7 @@ static enum vs_err retire(struct tier *t, struct tier_state *st, const struct pa
 	struct txn txn;
 
 	txn_init(&txn);
-	pack_txn_retire(&txn, p, store_now_ns(t->store), st);
+	pack_txn_retire(&txn, p, tier_garbage_time(t, &p->id), st);
 	return tier_commit(t, &txn, &old, st);
 }
 
@@ -481,10 +503,11 @@ static bool is_released(struct tier *t, const struct tier_state *st)
 		return true;
 	/* A bucket that never got a pack is not waited for. */
 	if (cannot_delete(t) &&
-	    (!st->next.index || store_now_ns(t->store) > st->since_ns + grace_ns(t) + ABANDON_NS))
+	    (!st->next.index || expiry_is_due(t->store->expiry, EXPIRY_TIER_HOLD, 1, st->since_ns,
+					      grace_ns(t) + ABANDON_NS)))
 		return true;
 	tier_key(&dead, TIER_DEAD);
-	return !st->packs && c->round_ns >= st->since_ns && c->rounds_to_listing &&
+	return !st->packs && c->round_mode == TIER_DETACHED && c->rounds_to_listing &&
 	       !tier_has_backups(t) &&
 	       store_first(t->store, NULL, &dead, &dead, &pair) == VS_ERR_END;
 }

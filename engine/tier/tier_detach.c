@@ -13,7 +13,7 @@ struct download {
 static enum vs_err set_mode(struct tier *t, const struct tier_state *st, enum tier_mode mode)
 {
 	struct tier_state next = *st;
-	uint64_t now = store_now_ns(t->store);
+	uint64_t now = tier_now_ns(t);
 
 	next.mode = mode;
 	/* It identifies an attempt, so it must grow even if the clock does not. */

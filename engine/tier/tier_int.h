@@ -8,6 +8,7 @@
 #ifndef VS_ENGINE_TIER_INT_H
 #define VS_ENGINE_TIER_INT_H
 
+#include "engine/base/expiry.h"
 #include "engine/object/object_names.h"
 #include "engine/store/read/read.h"
 #include "engine/store/space/reclaim.h"
@@ -19,6 +20,7 @@
 
 #define TIER_NS_PER_S UINT64_C(1000000000)
 #define TIER_POLL_MS 20u
+#define TIER_HOLD_NS (60 * TIER_NS_PER_S) /* for a pin */
 #define TIER_PROBE_MS 30000u
 #define RANGE_BYTES (2u << 20) /* of one download */
 
@@ -32,7 +34,9 @@ struct tier_collector {
 	uint64_t unmarked_ns;   /* when only its marker failed, so collecting may go on; else 0 */
 	bool uploading;         /* the last step uploaded something */
 	uint64_t first_marked_ns, marked_ns; /* monotonic */
-	uint64_t round_epoch, round_ns, round_mono_ns;
+	uint64_t round_epoch;
+	uint64_t fence_mono_ns, round_mono_ns; /* before and after the round's fence */
+	enum tier_mode round_mode;
 	uint32_t rounds_to_listing;
 	uint64_t listed_epoch;  /* of the last round with a listing */
 	uint64_t highest_epoch; /* of the packs that listings have shown */
@@ -99,7 +103,7 @@ struct tier {
 	/* Owned by the bucket step. */
 	struct tier_collector collector;
 	struct upload *uploads; /* those of a failed step, to be resumed; or NULL */
-	uint64_t partial_since_ns, probed_ms;
+	uint64_t partial_since_ns, probed_ms, renew_hold_ns;
 	bool is_own_bucket;     /* the configured tier is never attached */
 	uint64_t saved_address; /* a hash of what its file holds */
 };
@@ -107,6 +111,9 @@ struct tier {
 /* --- tier_base.c --- */
 
 uint64_t tier_now_ms(void);
+uint64_t tier_now_ns(struct tier *t); /* the agreed time */
+/* Start the grace period of a pack that becomes garbage, and return the time to store with it. */
+uint64_t tier_garbage_time(struct tier *t, const struct pack_id *id);
 /* False if the tier is stopping. */
 bool tier_sleep(struct tier *t, uint32_t ms);
 bool tier_interrupted(const struct tier *t);
@@ -124,6 +131,10 @@ enum vs_err VS_MUST_USE tier_change(struct tier *t, const struct tier_state *old
 enum vs_err VS_MUST_USE tier_load_txn(struct store *s, const struct txn *txn);
 /* Whether nothing may be deleted from the bucket now.  True if the record cannot be read. */
 bool tier_is_held(struct tier *t);
+/* Make txn hold all deletions for at least so long.  Record 1 of TIER_HOLD has that duration. */
+enum vs_err VS_MUST_USE tier_txn_hold(struct tier *t, struct txn *txn, uint64_t duration_ns);
+/* Remove a hold that has passed, so that the next leader does not wait for it again. */
+enum vs_err VS_MUST_USE tier_end_hold(struct tier *t);
 
 /* --- tier_chunks.c --- */
 

@@ -336,12 +336,14 @@ enum vs_err tier_fence(struct tier *t, const struct tier_state *st)
 /* Other stores' markers become this one's, and its next fence removes them. */
 static enum vs_err claim(struct tier *t, const struct owners *o, uint64_t marker)
 {
-	uint64_t grace_s = t->config.grace_s ? t->config.grace_s : tier_grace_s(t), held = 0;
-	uint64_t until = store_now_ns(t->store) + grace_s * TIER_NS_PER_S;
-	enum vs_err err = tier_number_or_zero(t->store, TIER_HOLD, 0, &held);
+	uint64_t grace_s = t->config.grace_s ? t->config.grace_s : tier_grace_s(t);
 	struct tier_state next = *o->st;
 	struct txn txn;
+	enum vs_err err;
 
+	txn_init(&txn);
+	/* If the other store still runs, it has this long to write another marker. */
+	err = tier_txn_hold(t, &txn, grace_s * TIER_NS_PER_S);
 	if (err)
 		return err;
 	next.epoch++;
@@ -349,15 +351,11 @@ static enum vs_err claim(struct tier *t, const struct owners *o, uint64_t marker
 	/* Until a listing has counted them, so that their local copies stay. */
 	if (!is_right_bucket(o))
 		next.missing = next.packs;
-	txn_init(&txn);
 	for (uint32_t i = 0; i < o->foreign.count && i < MARKERS_MAX; i++)
 		tier_number_put(&txn, TIER_MARKER, o->foreign.nonce[i], next.epoch);
 	tier_number_put(&txn, TIER_MARKER, marker, next.epoch);
 	tier_number_del(&txn, TIER_COPY, 0);
 	tier_number_put(&txn, TIER_GRACE, 0, grace_s);
-	/* If the other store still runs, it has this long to write another marker. */
-	if (until > held)
-		tier_number_put(&txn, TIER_HOLD, 0, until);
 	return tier_commit(t, &txn, o->st, &next);
 }
 

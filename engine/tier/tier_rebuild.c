@@ -236,7 +236,7 @@ static enum vs_err clear_range(struct rebuild *r)
 		if (err != VS_ERR_NOENT)
 			return err ? err : VS_ERR_EXIST;
 		txn_init(&txn);
-		pack_txn_retire(&txn, &r->other, store_now_ns(r->t->store), &next);
+		pack_txn_retire(&txn, &r->other, tier_now_ns(r->t), &next);
 		err = commit(r, &txn, &next);
 		if (err)
 			return err;

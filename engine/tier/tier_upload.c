@@ -118,7 +118,8 @@ static enum vs_err record(const struct upload *u)
 	next = st;
 	txn_init(&txn);
 	for (uint32_t i = 0; i < u->replaced; i++)
-		pack_txn_retire(&txn, &u->replaces[i], store_now_ns(u->t->store), &next);
+		pack_txn_retire(&txn, &u->replaces[i], tier_garbage_time(u->t, &u->replaces[i].id),
+				&next);
 	if (!u->replaces)
 		next.next = u->to;
 	pack_txn_add(&txn, &u->pack, &next);

@@ -40,7 +40,6 @@ static void try_catalog(struct bytes input)
 	vs_assert(!bytes_cmp(catalog_encode(&c, buf), input));
 	catalog_begin(&c, c.next, 1, 1);
 	catalog_complete(&c, 1);
-	catalog_expire(&c, 2, 2, c.next - 1);
 	vs_assert(c.count - catalog_count(&c, BACKUP_EXPIRED) <= CATALOG_COMPLETE_MAX);
 }
 

@@ -262,6 +262,15 @@ static void the_leader_replaces_missing_backups(void **state)
 	}
 }
 
+static void plan_after_the_retention(const struct tier_state *st, const struct catalog *c,
+				     struct catalog *next)
+{
+	schedule(&a);
+	ok(tier_backup_plan(a.tier, st, c, next));
+	env_mem_advance(a.disk, KEEP_S * TIER_NS_PER_S);
+	ok(tier_backup_plan(a.tier, st, c, next));
+}
+
 /* The verdict may come from a bad download, and a damaged backup is better than none. */
 static void the_last_backup_stays_although_it_is_damaged(void **state)
 {
@@ -271,11 +280,11 @@ static void the_last_backup_stays_although_it_is_damaged(void **state)
 	(void)state;
 	c.entry[0] = (struct catalog_entry){.number = 1, .state = BACKUP_DAMAGED};
 	c.entry[1] = (struct catalog_entry){.number = 2, .state = BACKUP_DAMAGED};
-	ok(tier_backup_plan(a.tier, &st, &c, &next));
+	plan_after_the_retention(&st, &c, &next);
 	assert_int_equal(next.entry[0].state, BACKUP_EXPIRED);
 	assert_int_equal(next.entry[1].state, BACKUP_DAMAGED);
 	c.entry[c.count++] = (struct catalog_entry){.number = 3, .state = BACKUP_COMPLETE};
-	ok(tier_backup_plan(a.tier, &st, &c, &next));
+	plan_after_the_retention(&st, &c, &next);
 	assert_int_equal(next.entry[1].state, BACKUP_EXPIRED);
 }
 
@@ -288,7 +297,7 @@ static void an_older_backup_does_not_replace_a_damaged_one(void **state)
 	c.entry[0] = (struct catalog_entry){.number = 1, .state = BACKUP_COMPLETE};
 	c.entry[1] = (struct catalog_entry){.number = 2, .state = BACKUP_COMPLETE};
 	c.entry[2] = (struct catalog_entry){.number = 3, .state = BACKUP_DAMAGED};
-	ok(tier_backup_plan(a.tier, &st, &c, &next));
+	plan_after_the_retention(&st, &c, &next);
 	assert_int_equal(next.entry[0].state, BACKUP_EXPIRED);
 	assert_int_equal(next.entry[1].state, BACKUP_COMPLETE);
 	assert_int_equal(next.entry[2].state, BACKUP_DAMAGED);
@@ -389,6 +398,39 @@ static void packs_are_kept_until_their_backups_expire(void **state)
 	ok(restore(2));
 	ok(get(&b, 3));
 	assert_int_equal(get(&b, 4), VS_ERR_NOENT);
+}
+
+static void jump(int64_t days)
+{
+	expiry_set_majority_time(a.store->expiry,
+				 tier_now_ns(a.tier) + (uint64_t)days * 86400 * TIER_NS_PER_S);
+}
+
+static void a_jump_of_the_clock_is_no_age(void **state)
+{
+	(void)state;
+	a.tier->config.backup_keep_s = KEEP_S;
+	for (int64_t days = -400; days <= 400; days += 800) {
+		set_all(&a, true);
+		rounds(&a, 6);
+		set_all(&a, false);
+		rounds(&a, 1);
+		jump(days);
+		rounds(&a, 1);
+		assert_int_equal(packs(), 4);
+		rounds(&a, 1);
+		assert_int_equal(packs(), 0);
+
+		ok(back_up(&a));
+		ok(back_up(&a));
+		ok(tier_take_over(a.tier));
+		jump(days);
+		assert_true(tier_is_held(a.tier));
+		live(&a, KEEP_S / 2);
+		assert_int_equal(manifests(), 2);
+		live(&a, KEEP_S);
+		assert_int_equal(manifests(), 1);
+	}
 }
 
 static void packs_that_no_backup_names_are_deleted(void **state)
@@ -808,6 +850,7 @@ int main(void)
 		TEST(a_stale_copy_sees_what_a_take_over_would_delete),
 		TEST(a_restored_store_sees_data_from_after_its_backup),
 		TEST(packs_are_kept_until_their_backups_expire),
+		TEST(a_jump_of_the_clock_is_no_age),
 		TEST(packs_that_no_backup_names_are_deleted),
 		TEST(a_retained_manifest_keeps_only_what_it_needs),
 		TEST(a_running_backup_keeps_its_packs),
