@@ -342,7 +342,8 @@ static enum vs_err put_once(struct tier *t, struct client c, const char *name, s
 			 "the server accepted an upload but does not return it");
 		return VS_ERR_TIER_DOWN;
 	}
-	if (err)
+	/* A marker keeps its name, so only sending it again replaces one that the server spoilt. */
+	if (err && data.len >= OBJSTORE_BULK_BYTES)
 		keep_receipt(t->bucket, r);
 	return err;
 }

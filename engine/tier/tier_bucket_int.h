@@ -35,7 +35,7 @@ bool bucket_refuses_to_read(struct tier *t, const char *name);
 void bucket_recheck(struct tier *t);
 /* This node no longer uploads or deletes, so forget those failures. */
 void bucket_resign(struct tier *t);
-/* Upload and verify.  If only the verification fails, the next call for name repeats only that. */
+/* Upload and verify.  If bulk data cannot be verified, the next call repeats only that check. */
 enum vs_err VS_MUST_USE bucket_put(struct tier *t, const char *name, struct bytes data);
 enum vs_err VS_MUST_USE bucket_get(struct tier *t, const struct pack_id *id, uint32_t off,
 				   void *buf, uint32_t len);
