@@ -22,7 +22,7 @@ struct handle {
 	bool stored;          /* to the mapping, since the open */
 	bool replacing;       /* has created or truncated the file, and not committed */
 	bool disturbed;    /* since the open, a call may have committed the file as a side effect */
-	bool in_place;     /* has changed the file after that */
+	bool in_place;     /* has changed the file after that, or without O_TRUNC or O_EXCL */
 	bool misplaced;    /* its offset comes from an append */
 	bool behind;       /* another mount may have committed since its open, lock or fstat */
 	bool kept;         /* may show a version that another mount has replaced */

@@ -219,7 +219,7 @@ static void record(struct play *p, const struct step *s, struct handle *h, const
 		h->to = h->to > u->to ? h->to : u->to;
 		h->stored |= a == A_STORE;
 		h->misplaced |= a == C_WRITE && (h->flags & O_APPEND);
-		h->in_place = h->disturbed;
+		h->in_place = h->disturbed || !(h->flags & (O_TRUNC | O_EXCL));
 		if ((h->flags & O_DSYNC) && (a == C_WRITE || a == C_PWRITE))
 			committed(h);
 	}
@@ -264,6 +264,16 @@ static bool call_with_mtime(struct play *p, const struct step *s)
 	return done;
 }
 
+/*
+ * Difference D1: calls that do not ask for the commits of other mounts.  A reader's SEEK_END sends
+ * the same GETATTR as its cached read.
+ */
+static bool close_to_open(const struct step *s, const struct handle *h)
+{
+	return s->action == C_READ || s->action == C_PREAD || s->action == A_MMAP ||
+	       (s->action == C_LSEEK && !(h->flags & O_ACCMODE));
+}
+
 void turns_call(struct play *p, struct step s)
 {
 	struct handle *h = &p->handle[s.process][s.slot];
@@ -286,9 +296,8 @@ void turns_call(struct play *p, struct step s)
 
 		other->disturbed |= s.target || (other->file == u.file && !own_access);
 	}
-	/* Difference D1: a read alone does not ask for the commits of other mounts. */
-	if (h->behind && h->open &&
-	    (s.action == C_READ || s.action == C_PREAD || s.action == A_MMAP))
+
+	if (h->behind && h->open && close_to_open(&s, h))
 		h->behind = !play_call(p, &(struct step){C_FSTAT, s.process, .slot = s.slot});
 	if (h->misplaced && s.action == C_READ) /* Difference D6. */
 		h->misplaced = !play_call(p, &(struct step){C_LSEEK, s.process, s.slot, SEEK_SET,

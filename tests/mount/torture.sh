@@ -1,0 +1,16 @@
+# shellcheck shell=bash
+# Fixed seeds of the torture test (docs/torture.md).  They cover only the combinations below.
+# Left to `make torture`: the settings outage and crash, signals during a member's failure,
+# and the operations advise and deadlock.  Each fault that a line names occurs within its steps.
+# test-schedule: slow
+. "$(dirname "$0")/lib.sh"
+need ip curl
+
+torture() # SEED STEPS SETTINGS OPS
+{
+	veristore-torture --bin "$VS_BIN" --shrink 10 --seed "$1" --steps "$2" --settings "$3" --ops "$4" || exit
+}
+
+torture 1 300 noptrace,signals create,replace,append,resize,lock,map,opath
+torture 9 200 pidns,clocks,tier,evict name,cwd,race,s3,snapshot
+torture 46 350 kill,restart,pause,partition append,resize,lock
