@@ -269,6 +269,7 @@ static bool seed_passes(uint64_t seed)
 {
 	struct testfs dir;
 	struct statfs fs;
+	sigset_t stops;
 	int status;
 	pid_t pid;
 
@@ -278,14 +279,22 @@ static bool seed_passes(uint64_t seed)
 		testfs_remove(dir.top);
 		errx(EXIT_SKIPPED, "%s is not on ext4; set TMPDIR", dir.top);
 	}
-	if (!(pid = fork()))
+	/* An interrupt ends the child at once, and this process once it has cleaned up. */
+	sigemptyset(&stops);
+	sigaddset(&stops, SIGINT);
+	sigaddset(&stops, SIGTERM);
+	sigprocmask(SIG_BLOCK, &stops, NULL);
+	if (!(pid = fork())) {
+		sigprocmask(SIG_UNBLOCK, &stops, NULL);
 		exit(play_seed(seed, dir.top));
+	}
 	if (pid < 0 || waitpid(pid, &status, 0) < 0)
 		err(2, "cannot run a seed");
 	if (status && config.keep)
 		printf("kept: %s\n", dir.top);
 	else
 		testfs_remove(dir.top);
+	sigprocmask(SIG_UNBLOCK, &stops, NULL);
 	return !status;
 }
 
