@@ -221,11 +221,11 @@ static _Noreturn void serve(const struct worker *w, int socket)
 
 void worker_start(struct worker *w)
 {
+	const int flags = MAP_SHARED | MAP_ANONYMOUS;
 	int pair[2];
 
 	/* cppcheck-suppress invalidFunctionArg ; -1 is no file */
-	w->reply = mmap(NULL, sizeof *w->reply, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS,
-			-1, 0);
+	w->reply = mmap(NULL, sizeof *w->reply, PROT_READ | PROT_WRITE, flags, -1, 0);
 	if (w->reply == MAP_FAILED || socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, pair) ||
 	    (w->pid = fork()) < 0)
 		err(2, "cannot start a worker");
