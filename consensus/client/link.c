@@ -39,6 +39,8 @@ static const char *refusal_text(enum vs_err status)
 	case VS_ERR_CONFIG:
 		return "it belongs to another cluster, or to a restored one: mount again to use "
 		       "that";
+	case VS_ERR_MLINK:
+		return "too many mounts use this certificate: give this client its own";
 	case VS_ERR_ACCES:
 		return "the session belongs to a certificate with another name";
 	case VS_ERR_NO_QUORUM:
@@ -256,7 +258,7 @@ static uint32_t list_addresses(const struct client *c, const char *list[ADDRESSE
 static bool is_refusal(enum vs_err err)
 {
 	return err == VS_ERR_ACCES || err == VS_ERR_CONFIG || err == VS_ERR_NOTSUP ||
-	       err == VS_ERR_NEWER_FORMAT;
+	       err == VS_ERR_NEWER_FORMAT || err == VS_ERR_MLINK;
 }
 
 /* The attempts since the session was last attached. */

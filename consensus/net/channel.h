@@ -44,6 +44,7 @@ struct channel_peer {
 	uint8_t certificate[CHANNEL_CERTIFICATE_LEN]; /* identifies that; zeros without TLS */
 	char address[CHANNEL_TEXT_MAX];
 	bool read_only;
+	int64_t expires_at; /* of its certificate, in Unix seconds; 0: unknown, or no TLS */
 };
 
 /* How a client reaches members. */

@@ -400,6 +400,8 @@ static enum vs_err VS_MUST_USE find_chunk(struct service *s, struct chunk_id id,
 
 	key_chunk(&k, id.index, id.data_off);
 	err = keyspace_get(s->keys, &k, pair->value, sizeof pair->value, &pair->len);
+	if (!err)
+		err = kv_guard_check(&s->kv_guard, s->cfg.store, id);
 	return err ? err : chunk_decode(pair_value(pair), out);
 }
 

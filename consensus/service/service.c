@@ -182,6 +182,7 @@ void service_disconnect(struct service *s, bool (*match)(void *arg, const struct
 
 void service_applied(struct service *s, uint64_t term, uint64_t index, struct bytes meta)
 {
+	kv_guard_applied(&s->kv_guard, index, meta);
 	if (!s->count)
 		return;
 	mutex_lock(&s->mutex);
@@ -208,6 +209,9 @@ void service_stats(struct service *s, struct service_stats *out)
 	out->buffer_bytes = s->budget.used_bytes;
 	for (const struct connection *c = s->connections; c; c = c->next) {
 		out->connected += c->attached && !c->closed;
+		if (c->attached && !c->closed &&
+		    (!out->expires_at || c->session.peer.expires_at < out->expires_at))
+			out->expires_at = c->session.peer.expires_at;
 		out->watch_bytes += c->watch_count * sizeof(struct watch);
 	}
 	mutex_unlock(&s->mutex);

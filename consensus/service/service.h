@@ -90,6 +90,7 @@ struct service_stats {
 	uint32_t connected;    /* clients attached to this member now */
 	uint64_t buffer_bytes; /* of messages in memory */
 	uint64_t watch_bytes;  /* that remember who caches what */
+	int64_t expires_at;    /* the earliest among their certificates; 0: there is none */
 	/* Since this member started. */
 	uint64_t requests, recalls;
 	uint64_t unanswered_recalls; /* that a writer had to wait out */

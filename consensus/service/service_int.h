@@ -19,6 +19,7 @@
 #define VS_CONSENSUS_SERVICE_INT_H
 
 #include "consensus/service/history.h"
+#include "consensus/service/kv_guard.h"
 #include "consensus/service/service.h"
 #include "consensus/service/session.h"
 #include "consensus/wire/wire.h"
@@ -122,6 +123,7 @@ struct connection {
 struct service {
 	struct service_config cfg;
 	struct keyspace *keys;
+	struct kv_guard kv_guard;
 	_Atomic uint32_t count; /* of connections, also closed ones */
 	struct budget budget;
 

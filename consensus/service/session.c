@@ -372,6 +372,29 @@ enum vs_err session_history(struct keyspace *ks, uint64_t fresh, uint64_t *out)
 	return err;
 }
 
+struct key_use {
+	const uint8_t *key;
+	uint32_t sessions;
+};
+
+static enum vs_err count_use(void *arg, const struct session *s)
+{
+	struct key_use *use = arg;
+
+	use->sessions += !memcmp(s->peer.certificate, use->key, CHANNEL_CERTIFICATE_LEN);
+	return use->sessions < SESSIONS_PER_KEY ? VS_OK : VS_ERR_MLINK;
+}
+
+/* Sessions that begin at the same moment do not count each other. */
+static enum vs_err VS_MUST_USE check_limit(struct keyspace *ks, const struct session *s)
+{
+	static const uint8_t no_tls[CHANNEL_CERTIFICATE_LEN];
+	struct key_use use = {.key = s->peer.certificate};
+
+	return memcmp(use.key, no_tls, sizeof no_tls) != 0 ? session_each(ks, count_use, &use)
+							   : VS_OK;
+}
+
 static enum vs_err VS_MUST_USE attach_once(struct keyspace *ks, struct session *s, uint64_t era)
 {
 	uint8_t value[RECORD_MAX];
@@ -389,6 +412,8 @@ static enum vs_err VS_MUST_USE attach_once(struct keyspace *ks, struct session *
 		err = VS_ERR_ACCES;
 	else if (!err && old.generation >= s->generation)
 		err = VS_ERR_STALE;
+	if (!err && begins)
+		err = check_limit(ks, s);
 	if (err)
 		return err;
 	s->began = begins ? s->generation : old.began;

@@ -26,6 +26,9 @@
 
 #define SESSION_KEYS "client"  /* the system keys above begin with this */
 #define SESSION_LABEL_MAX 256u /* bytes with the NUL */
+#define SESSIONS_PER_KEY                                                        \
+	256u /* so that one certificate cannot take all connections of a member \
+	      */
 
 /* The texts come from the client or its certificate: escape them for display. */
 struct session {
@@ -69,7 +72,7 @@ enum vs_err VS_MUST_USE session_history(struct keyspace *ks, uint64_t fresh, uin
 /*
  * Store *s as the record, and fill in when it began.  The slots are as they stay until a proposal
  * of this attachment.  VS_ERR_ACCES: it is another client's; VS_ERR_STALE: a later attachment
- * exists.
+ * exists; VS_ERR_MLINK: its key has SESSIONS_PER_KEY others.
  */
 enum vs_err VS_MUST_USE session_attach(struct keyspace *ks, struct session *s, uint64_t era,
 				       struct session_slot slots[WIRE_TOKENS]);

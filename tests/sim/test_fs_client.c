@@ -388,6 +388,32 @@ static void a_client_that_returns_has_lost_only_locks_and_unsaved_data(void **st
 	}
 }
 
+static void a_client_cannot_read_a_value_of_the_shell(void **state)
+{
+	static uint8_t value[4 * CHECKSUM_BLOCK];
+	struct group g;
+
+	(void)state;
+	begin(&g);
+	/* The first value is found by a search, and the second when it is applied. */
+	for (uint64_t n = 0; n < 4; n++) {
+		struct keyspace *member = replica_keyspace(mesh_replica(g.m, g.member));
+		struct txn_result result;
+		struct key k;
+		struct txn t;
+
+		key_u64_name(&k, n % 2 ? KEY_XATTR : KEY_KV, OBJECT_ROOT, bytes_text("user.a"));
+		txn_init(&t);
+		OK(object_txn_value(member, &t, &k, bytes_of(value, sizeof value)));
+		OK(keyspace_propose(member, &t, &result));
+		txn_fini(&t);
+		assert_int_equal(keyspace_chunk_read(replica_keyspace(fs_config(g.fs[A])->replica),
+						     result.index, 0, 0, value, sizeof value),
+				 n % 2 ? VS_OK : VS_ERR_ACCES);
+	}
+	mesh_free(g.m);
+}
+
 static void a_session_expires_although_its_member_has_a_full_disk(void **state)
 {
 	struct vfs_handle *h, *rival;
@@ -717,6 +743,7 @@ int main(void)
 		cmocka_unit_test(an_unmount_fails_over_to_save_its_files),
 		cmocka_unit_test(a_directory_opens_without_a_member),
 		cmocka_unit_test(a_client_that_returns_has_lost_only_locks_and_unsaved_data),
+		cmocka_unit_test(a_client_cannot_read_a_value_of_the_shell),
 		cmocka_unit_test(a_session_expires_although_its_member_has_a_full_disk),
 		cmocka_unit_test(the_address_of_a_member_with_a_full_disk_is_enough),
 		cmocka_unit_test(a_member_that_stays_stalled_loses_its_locks),

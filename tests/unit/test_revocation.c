@@ -1,5 +1,6 @@
 /* test_revocation: the replicated list of revoked keys, and a member's copy of it. */
 #include "consensus/revocation.h"
+#include "consensus/service/session.h"
 #include "engine/store/store.h"
 #include "tests/lib/env_mem.h"
 
@@ -151,10 +152,34 @@ static void a_power_loss_keeps_what_was_saved(void **state)
 	}
 }
 
+static void a_key_has_a_limited_number_of_sessions(void **state)
+{
+	struct env_mem *disk = env_mem_new(1);
+	struct store *store = new_store(disk);
+	struct keyspace *ks = store_keyspace(store);
+	struct session s = {.generation = 1, .peer.certificate = {1}}, first = s;
+	struct session other = {.id = UINT32_MAX, .generation = 1, .peer.certificate = {2}};
+	struct session_slot slots[WIRE_TOKENS];
+
+	(void)state;
+	for (s.id = 1; s.id <= SESSIONS_PER_KEY; s.id++)
+		OK(session_attach(ks, &s, 1, slots));
+	assert_int_equal(session_attach(ks, &s, 1, slots), VS_ERR_MLINK);
+	OK(session_attach(ks, &other, 1, slots));
+	first.id = 1;
+	first.generation++;
+	OK(session_attach(ks, &first, 1, slots));
+	OK(session_end(ks, &first, SESSION_EVICTED));
+	OK(session_attach(ks, &s, 1, slots));
+	OK(store_close(store));
+	env_mem_free(disk);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(of_two_concurrent_revocations_one_fails),
+		cmocka_unit_test(a_key_has_a_limited_number_of_sessions),
 		cmocka_unit_test(either_copy_stands_in_for_the_other),
 		cmocka_unit_test(a_power_loss_keeps_what_was_saved),
 	};
