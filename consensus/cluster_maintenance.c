@@ -487,10 +487,15 @@ void cluster_tend(struct cluster *c)
 {
 	struct node *n = cluster_node(c);
 	enum vs_err err = VS_OK;
+	struct service_stats clients = {0};
 	struct tls_status tls;
 
 	cluster_tls_status(c, &tls);
 	node_set_certificate(n, tls.expires_at, tls.ca_expires_first, *tls.problem != 0);
+	if (tls.expires_at && cluster_service(c)) {
+		service_stats(cluster_service(c), &clients);
+		node_set_client_expiry(n, clients.expires_at);
+	}
 	if (atomic_load(&c->expelled)) {
 		c->owner.failed(c->owner.arg, VS_ERR_CONFIG);
 		return;

@@ -420,6 +420,13 @@ uint32_t client_end_predecessors(struct client *c, bool (*is_dead)(void *arg, ui
 	return ended;
 }
 
+void client_reconnect(struct client *c, const char *why)
+{
+	mutex_lock(&c->mutex);
+	client_disconnect(c, why);
+	mutex_unlock(&c->mutex);
+}
+
 void client_hurry(struct client *c)
 {
 	mutex_lock(&c->mutex);

@@ -63,6 +63,8 @@ uint32_t client_end_predecessors(struct client *c, bool (*is_dead)(void *arg, ui
 				 void *arg);
 /* From now on calls wait only briefly for a member, so that an unmount ends soon. */
 void client_hurry(struct client *c);
+/* Attach the session through a new connection.  why is for the log.  Does not block. */
+void client_reconnect(struct client *c, const char *why);
 /* End the session if a member answers.  No call is under way. */
 void client_close(struct client *c);
 

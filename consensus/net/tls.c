@@ -9,7 +9,6 @@
 #include <openssl/x509v3.h>
 #include <stdio.h>
 #include <string.h>
-#include <sys/stat.h>
 #include <time.h>
 
 struct tls {
@@ -46,9 +45,7 @@ enum vs_err tls_new(const char *cert, const char *key, const char *ca, struct tl
 	mutex_init(&t->mutex);
 	t->reloadable = true;
 	for (enum tls_file i = 0; i < TLS_FILES; i++) {
-		struct stat st;
-
-		if (!stat(path[i], &st) && !S_ISREG(st.st_mode))
+		if (tls_is_pipe(path[i]))
 			t->reloadable = false;
 		t->path[i] = strdup(path[i]);
 		if (!t->path[i]) {
@@ -245,8 +242,18 @@ enum tls_event tls_poll(struct tls *t, int64_t now, uint32_t id, const char *hos
 	if (now == t->polled_at)
 		return TLS_QUIET;
 	t->polled_at = now;
-	if (t->reloadable)
+	if (t->reloadable) {
 		event = poll_files(t, now, id, host, message);
+	} else {
+		const struct tls_credentials c = current_credentials(t);
+		char why[TLS_WHY_MAX] = "";
+
+		(void)acceptable(&c, now, id, host, why);
+		if (set_problem(t, why)) {
+			snprintf(message, TLS_WHY_MAX, "TLS: %.225s", why);
+			event = TLS_WARNING;
+		}
+	}
 	return event == TLS_QUIET && warn_of_expiry(t, now, message) ? TLS_WARNING : event;
 }
 

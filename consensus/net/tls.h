@@ -42,6 +42,7 @@ struct tls_identity {
 	char name[TLS_NAME_MAX]; /* the subject's user id, or else its common name; UTF-8 */
 	/* SHA-256 of the public key (RFC 7469), so a renewal that keeps the key keeps this too. */
 	uint8_t fingerprint[TLS_FINGERPRINT_LEN];
+	int64_t expires_at; /* Unix seconds */
 };
 
 struct tls_status {
@@ -80,6 +81,13 @@ enum tls_event tls_poll(struct tls *t, int64_t now, uint32_t id, const char *hos
 
 /* Does no I/O.  t may be NULL. */
 void tls_status(struct tls *t, struct tls_status *out);
+
+struct tls_server_status {
+	int64_t valid_from, expires_at; /* Unix seconds in which the whole chain is valid */
+	const char *problem;            /* why the files are unusable, as static text; or NULL */
+};
+/* Read the files of a server that has no CA file.  All zero if one is a pipe.  Blocks. */
+struct tls_server_status tls_server_status(const char *cert, const char *key);
 
 /* Formats Unix seconds as "2030-01-31 12:00 UTC" and returns out. */
 const char *tls_date(int64_t time, char out[TLS_DATE_MAX]);

@@ -6,10 +6,12 @@
 #include <openssl/x509v3.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <time.h>
 #include <unistd.h>
 
 #define FILE_BYTES_MAX (4u << 20)
+#define HANDSHAKE_TURNS 64u /* each moves a full buffer, which is more than any chain needs */
 #define NOT_CERTIFICATES "not a complete certificate in PEM format"
 
 static bool reject(const struct tls_files *f, enum tls_file file, const char *cause,
@@ -47,6 +49,24 @@ static int read_file(const char *path, BIO *to)
 	return error;
 }
 
+bool tls_is_pipe(const char *path)
+{
+	struct stat st;
+
+	return !stat(path, &st) && !S_ISREG(st.st_mode);
+}
+
+BIO *tls_buffer_new(void)
+{
+	BIO *buffer = BIO_new(BIO_s_secmem());
+
+	if (buffer) {
+		BIO_set_mem_eof_return(buffer, 0);
+		BIO_set_flags(buffer, BIO_FLAGS_NONCLEAR_RST);
+	}
+	return buffer;
+}
+
 bool tls_files_read(struct tls_files *f, char *const path[TLS_FILES], char why[TLS_WHY_MAX])
 {
 	*f = (struct tls_files){.path = path};
@@ -55,11 +75,10 @@ bool tls_files_read(struct tls_files *f, char *const path[TLS_FILES], char why[T
 		long len;
 		int error;
 
-		f->content[i] = BIO_new(BIO_s_secmem());
+		f->content[i] = tls_buffer_new();
 		error = f->content[i] ? read_file(path[i], f->content[i]) : ENOMEM;
 		if (error)
 			return reject(f, i, strerror(error), why);
-		BIO_set_mem_eof_return(f->content[i], 0);
 		len = BIO_get_mem_data(f->content[i], &data);
 		if (len <= 0)
 			return reject(f, i, "the file is empty", why);
@@ -83,6 +102,17 @@ static int refuse_passphrase(char *buf, int size, int writing, void *asked)
 	if (asked)
 		*(bool *)asked = true;
 	return -1;
+}
+
+bool tls_has_revocation_list(BIO *pem)
+{
+	X509_CRL *list = PEM_read_bio_X509_CRL(pem, NULL, refuse_passphrase, NULL);
+	const bool found = list;
+
+	X509_CRL_free(list);
+	ERR_clear_error();
+	(void)BIO_reset(pem);
+	return found;
 }
 
 STACK_OF(X509) * tls_read_certificates(BIO *pem)
@@ -171,7 +201,8 @@ bool tls_identify(const X509 *cert, struct tls_identity *out)
 	int len = i2d_X509_PUBKEY(X509_get_X509_PUBKEY(cert), &key);
 	bool ok;
 
-	*out = (struct tls_identity){.role = tls_role_of(cert)};
+	*out = (struct tls_identity){.role = tls_role_of(cert),
+				     .expires_at = tls_unix_time(X509_get0_notAfter(cert))};
 	if (!subject_text(cert, NID_userId, out->name))
 		(void)subject_text(cert, NID_commonName, out->name);
 	ok = len > 0 && SHA256(key, (size_t)len, out->fingerprint);
@@ -186,19 +217,30 @@ int64_t tls_unix_time(const ASN1_TIME *time)
 	return ASN1_TIME_to_tm(time, &tm) == 1 ? (int64_t)timegm(&tm) : 0;
 }
 
+/* One file may serve as all three.  That does not make the holder's certificate an authority. */
+static bool trust(SSL_CTX *ctx, X509 *cert)
+{
+	if (!X509_cmp(cert, SSL_CTX_get0_certificate(ctx)) && X509_self_signed(cert, 0) != 1)
+		return true;
+	return X509_STORE_add_cert(SSL_CTX_get_cert_store(ctx), cert) == 1;
+}
+
 static bool use_certificates(SSL_CTX *ctx, const struct tls_files *f, enum tls_file file,
 			     char why[TLS_WHY_MAX])
 {
-	STACK_OF(X509) *list = tls_read_certificates(f->content[file]);
+	STACK_OF(X509) * list;
 	bool ok = true;
 
+	if (tls_has_revocation_list(f->content[file]))
+		return reject(f, file, TLS_NO_REVOCATION_LISTS, why);
+	list = tls_read_certificates(f->content[file]);
 	if (!list)
 		return reject(f, file, NOT_CERTIFICATES, why);
 	for (int i = 0; ok && i < sk_X509_num(list); i++) {
 		X509 *cert = sk_X509_value(list, i);
 
 		if (file == TLS_FILE_CA)
-			ok = X509_STORE_add_cert(SSL_CTX_get_cert_store(ctx), cert) == 1;
+			ok = trust(ctx, cert);
 		else if (i == 0)
 			ok = SSL_CTX_use_certificate(ctx, cert) == 1;
 		else
@@ -265,6 +307,54 @@ static int verify_chain(struct tls_credentials *c, int purpose)
 	return error;
 }
 
+/* Why the handshake of two connected ends fails, as static text; NULL if it succeeds. */
+static const char *run_handshake(SSL *const end[2])
+{
+	for (uint32_t turn = 0; turn < HANDSHAKE_TURNS; turn++) {
+		SSL *ssl = end[turn % 2];
+		const int kind = SSL_get_error(ssl, SSL_do_handshake(ssl));
+		const char *cause = ERR_reason_error_string(ERR_peek_error());
+
+		if (SSL_is_init_finished(end[0]) && SSL_is_init_finished(end[1]))
+			return NULL;
+		if (kind == SSL_ERROR_NONE || kind == SSL_ERROR_WANT_READ ||
+		    kind == SSL_ERROR_WANT_WRITE)
+			continue;
+		if (ERR_GET_REASON(ERR_peek_last_error()) == SSL_R_CERTIFICATE_VERIFY_FAILED)
+			return X509_verify_cert_error_string(SSL_get_verify_result(ssl));
+		return cause ? cause : "OpenSSL names no cause";
+	}
+	return "it does not finish";
+}
+
+/* Only a handshake applies all of OpenSSL's policy, such as key sizes, curves and digests. */
+static bool prove(const struct tls_credentials *c, const struct tls_files *f, char why[TLS_WHY_MAX])
+{
+	SSL *const end[2] = {SSL_new(c->ctx), SSL_new(c->ctx)};
+	const char *cause = "out of memory";
+	char text[TLS_WHY_MAX / 2];
+	BIO *pair[2];
+
+	if (end[0] && end[1] && BIO_new_bio_pair(&pair[0], 0, &pair[1], 0) == 1) {
+		for (size_t i = 0; i < 2; i++) {
+			SSL_set_bio(end[i], pair[i], pair[i]);
+			SSL_set_verify(end[i], SSL_get_verify_mode(end[i]), ignore_dates);
+		}
+		/* A client's certificate only stands in for the server's. */
+		if (c->identity.role != TLS_MEMBER)
+			SSL_set_verify(end[0], SSL_VERIFY_NONE, NULL);
+		SSL_set_connect_state(end[0]);
+		SSL_set_accept_state(end[1]);
+		cause = run_handshake(end);
+	}
+	SSL_free(end[0]);
+	SSL_free(end[1]);
+	if (!cause)
+		return true;
+	snprintf(text, sizeof text, "a TLS handshake with it and its CA fails: %s", cause);
+	return reject(f, TLS_FILE_CERT, text, why);
+}
+
 static SSL_CTX *new_context(void)
 {
 	SSL_CTX *ctx = SSL_CTX_new(TLS_method());
@@ -274,6 +364,9 @@ static SSL_CTX *new_context(void)
 		return NULL;
 	}
 	SSL_CTX_set_verify(ctx, SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT, NULL);
+	/* An intermediate CA is trusted by itself: its root would admit all that the root has
+	 * signed. */
+	X509_STORE_set_flags(SSL_CTX_get_cert_store(ctx), X509_V_FLAG_PARTIAL_CHAIN);
 	/* Connections carry data one way, so nobody would read a session ticket. */
 	SSL_CTX_set_num_tickets(ctx, 0);
 	SSL_CTX_set_session_cache_mode(ctx, SSL_SESS_CACHE_OFF);
@@ -299,6 +392,49 @@ bool tls_credentials_parse(const struct tls_files *f, struct tls_credentials *ou
 	c.chain_error = verify_chain(&c, X509_PURPOSE_SSL_CLIENT);
 	if (c.chain_error == X509_V_OK && c.identity.role == TLS_MEMBER)
 		c.chain_error = verify_chain(&c, X509_PURPOSE_SSL_SERVER);
+	if (c.chain_error == X509_V_OK && !prove(&c, f, why)) {
+		SSL_CTX_free(c.ctx);
+		return false;
+	}
 	*out = c;
 	return true;
+}
+
+static struct tls_server_status inspect_server(BIO *cert_pem, BIO *key_pem)
+{
+	const char *problem = "the key does not match the certificate";
+	STACK_OF(X509) *chain = tls_read_certificates(cert_pem);
+	EVP_PKEY *key = tls_read_key(key_pem, &problem);
+	struct tls_credentials c = {.expires_at = INT64_MAX};
+
+	if (!chain)
+		problem = NOT_CERTIFICATES;
+	else if (key && X509_check_private_key(sk_X509_value(chain, 0), key) == 1)
+		problem = NULL;
+	for (int i = 0; i < sk_X509_num(chain); i++)
+		narrow_validity(&c, sk_X509_value(chain, i), i > 0);
+	sk_X509_pop_free(chain, X509_free);
+	EVP_PKEY_free(key);
+	ERR_clear_error();
+	return (struct tls_server_status){c.valid_from, c.expires_at, problem};
+}
+
+struct tls_server_status tls_server_status(const char *cert, const char *key)
+{
+	struct tls_server_status status = {0};
+	BIO *cert_pem, *key_pem;
+
+	if (tls_is_pipe(cert) || tls_is_pipe(key))
+		return status;
+	cert_pem = tls_buffer_new();
+	key_pem = tls_buffer_new();
+	if (!cert_pem || read_file(cert, cert_pem))
+		status.problem = "the certificate cannot be read";
+	else if (!key_pem || read_file(key, key_pem))
+		status.problem = "the key cannot be read";
+	else
+		status = inspect_server(cert_pem, key_pem);
+	BIO_free(cert_pem);
+	BIO_free(key_pem);
+	return status;
 }

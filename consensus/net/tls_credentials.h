@@ -33,14 +33,26 @@ struct tls_credentials {
 	int chain_error; /* X509_V_OK, or why the CA file rejects the certificate, dates aside */
 };
 
+/* Whether the file can be read only once. */
+bool tls_is_pipe(const char *path);
+/* An empty buffer for tls_files.content.  The caller frees it.  NULL: out of memory. */
+BIO *tls_buffer_new(void);
 /* Blocks.  False: why names the file and the cause.  Call tls_files_fini in either case. */
 bool tls_files_read(struct tls_files *f, char *const path[TLS_FILES], char why[TLS_WHY_MAX]);
 void tls_files_fini(struct tls_files *f);
 
-/* Consumes the contents of f.  The caller frees out->ctx.  False: why. */
+/*
+ * Consumes the contents of f.  Unless there is a chain_error, the credentials have passed a
+ * handshake in memory, dates aside.  The caller frees out->ctx.  False: why.
+ */
 bool tls_credentials_parse(const struct tls_files *f, struct tls_credentials *out,
 			   char why[TLS_WHY_MAX]);
 
+#define TLS_NO_REVOCATION_LISTS                                                               \
+	"revocation lists (CRLs) are not supported; remove the list and use veristore-admin " \
+	"revoke"
+/* Reads a PEM stream and rewinds it. */
+bool tls_has_revocation_list(BIO *pem);
 /* All certificates of a PEM stream; NULL if there is none or one is damaged.  The caller frees. */
 STACK_OF(X509) * tls_read_certificates(BIO *pem);
 /* The private key of a PEM stream, or NULL with a static text in *why.  The caller frees. */

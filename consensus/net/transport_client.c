@@ -26,7 +26,8 @@ const char *client_introduce(struct transport *t, struct stream *s, const uint8_
 
 	if (s->tls)
 		tls_peer(s->tls, &identity);
-	*peer = (struct channel_peer){.read_only = identity.role == TLS_READ_ONLY_CLIENT};
+	*peer = (struct channel_peer){.read_only = identity.role == TLS_READ_ONLY_CLIENT,
+				      .expires_at = identity.expires_at};
 	memcpy(peer->name, identity.name, sizeof peer->name);
 	memcpy(peer->certificate, identity.fingerprint, sizeof peer->certificate);
 	(void)socket_peer(s->fd, peer->address);

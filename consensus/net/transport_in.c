@@ -435,15 +435,34 @@ static void welcome(struct transport *t, struct guest *g, int fd)
 	close(fd);
 }
 
+/* Peers know a connection by the key that made it, so revoking the new one would not cut these. */
+static void reconnect_peers(struct transport *t)
+{
+	uint32_t count;
+
+	mutex_lock(&t->mutex);
+	count = t->peer_count;
+	mutex_unlock(&t->mutex);
+	for (uint32_t i = 0; i < count; i++)
+		for (uint32_t k = 0; k < FRAME_LANES; k++)
+			line_cut_key(&t->peers[i].lines[k], NULL);
+	guests_cut(t, 0);
+}
+
 static void poll_certificates(struct transport *t)
 {
 	char host[SOCKET_HOST_MAX], message[TLS_WHY_MAX];
+	struct tls_status before, after;
 	enum tls_event event;
 	uint16_t port;
 
 	if (!t->tls || socket_split(t->config.listen, host, &port))
 		return;
+	tls_status(t->tls, &before);
 	event = tls_poll(t->tls, time(NULL), t->config.id, host, message);
+	tls_status(t->tls, &after);
+	if (memcmp(before.fingerprint, after.fingerprint, sizeof after.fingerprint) != 0)
+		reconnect_peers(t);
 	if (event == TLS_WARNING)
 		t->config.tls_warning(t->config.arg, message);
 	else if (event == TLS_RELOADED)

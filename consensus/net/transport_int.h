@@ -148,7 +148,7 @@ void line_fini(struct line *l); /* after both lines of the peer were joined */
 bool line_send(struct line *l, uint32_t id, const struct iovec *frame, int n);
 /* Break the connection, if any, and look again whom to reach. */
 void line_cut(struct line *l);
-void line_cut_key(struct line *l, const uint8_t *fingerprint);
+void line_cut_key(struct line *l, const uint8_t *fingerprint); /* NULL: any */
 
 /* transport_client.c */
 /* False: the client hung up. */

@@ -418,7 +418,7 @@ void line_cut(struct line *l)
 void line_cut_key(struct line *l, const uint8_t *fingerprint)
 {
 	mutex_lock(&l->mutex);
-	if (!memcmp(l->remote.fingerprint, fingerprint, TLS_FINGERPRINT_LEN))
+	if (!fingerprint || !memcmp(l->remote.fingerprint, fingerprint, TLS_FINGERPRINT_LEN))
 		stream_cut(&l->stream);
 	mutex_unlock(&l->mutex);
 }

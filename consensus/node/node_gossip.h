@@ -14,7 +14,7 @@
  *   u64 digest, u32 chunks, u8 other (struct store_damage)
  *   u32 milliseconds of a write, u64 term, u64 milliseconds since raft_status.earlier_support_ms
  *   u8 count, and a u32 for each member whose large messages were missed
- *   u64 wall clock in nanoseconds
+ *   u64 wall clock in nanoseconds, u64 earliest expiry of a client's certificate
  *
  * Thread rule: the node's mutex, unless a function says otherwise.
  */

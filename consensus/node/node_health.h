@@ -38,14 +38,16 @@ enum node_fault {
 
 /* All zero for a node of a version that does not report it. */
 struct node_health {
-	uint32_t faults;        /* enum node_fault */
-	uint64_t damaged;       /* unrepaired pages, records and chunks */
-	uint64_t cert_expiry_s; /* Unix time; 0: no TLS */
-	int64_t clock_ahead_s;  /* of the time of the majority; added by the observer */
+	uint32_t faults;          /* enum node_fault */
+	uint64_t damaged;         /* unrepaired pages, records and chunks */
+	uint64_t cert_expiry_s;   /* Unix time; 0: no TLS */
+	uint64_t client_expiry_s; /* the earliest among the certificates of its clients; 0: none */
+	int64_t clock_ahead_s;    /* of the time of the majority; added by the observer */
 };
 
 /* The state of this node's certificate, as in struct tls_status. */
 void node_set_certificate(struct node *n, int64_t expires_at, bool ca_first, bool files_unusable);
+void node_set_client_expiry(struct node *n, int64_t expires_at);
 
 /* Tell the others that this node leaves scheduled work to them. */
 void node_set_read_only(struct node *n, bool read_only);

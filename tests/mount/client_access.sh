@@ -21,7 +21,7 @@ refused() # TEXT OPTIONS: at once, whatever the timeout
 	vs_expect 1 "$1" timeout 60 veristore "veristore://$(cl_addr 1)" "$MNT" -o "timeout=1h,$2"
 }
 
-vs_expect 0 '' veristore-admin cert --dir "$T/pki" 1
+vs_expect 0 '' veristore-admin cert --dir "$T/pki" --cluster "1@$(cl_addr 1)"
 vs_expect 0 '' veristore-admin cert --dir "$T/pki" --client reader --read-only
 vs_expect 0 '' veristore-admin cert --dir "$T/pki" --client brief --days 1
 vs_expect 0 '' veristore-admin cert --dir "$T/foreign" --client stranger
@@ -43,8 +43,11 @@ client_stop reader
 
 client_start brief 1 "$(tls client-brief)"
 client_reports brief client-certificate
+vs_wait 60 eval '! cl_admin 1 health >/dev/null' || fail "the member does not report its client"
+vs_expect 3 client-certificate cl_admin 1 health --json
 vs_expect 0 '' veristore-admin cert --dir "$T/pki" --client brief
 vs_wait 60 client_is brief state healthy || fail "a renewed certificate is not loaded"
+vs_wait 60 cl_admin 1 health >/dev/null || fail "the member still sees the old certificate"
 
 # Write access is taken from a mounted client.  A shell would not notice an error at close.
 echo before >"$T/brief/note" || fail "cannot write"
@@ -65,8 +68,7 @@ ssh() # HOST COMMAND...
 }
 export -f ssh
 awk '$0 == "<!-- client -->" {on = 1; next} on && /^    / {print; seen = 1; next} on && seen {exit}' "$SRC/README.md" |
-	sed "s|/etc/veristore|$T/etc|g; s|/mnt/files|$MNT|
-		s|alpha:7000|\"$(cl_addr 1)\"|" >"$T/readme.sh"
+	sed "s|/etc/veristore|$T/etc|g; s|/mnt/files|$MNT|g" >"$T/readme.sh"
 vs_expect 0 '' env -C "$T/pki" bash -e "$T/readme.sh"
 vs_mounted || fail "the README mounts nothing"
 veristore-admin -s "$MNT" status --json | jq .pid >"$MNT.pid"

@@ -17,14 +17,14 @@ block()
 }
 
 mkdir "$T/tls" && cd "$T/tls" || exit 1
-block certificates >"$T/certificates.sh"
+block certificates |
+	sed "s/alpha:7000/$(cl_addr 1)/; s/beta:7000/$(cl_addr 2)/; s/gamma:7000/$(cl_addr 3)/" >"$T/certificates.sh"
 [ -s "$T/certificates.sh" ] || fail "no certificates in the README"
 sh -e "$T/certificates.sh" >"$T/out" 2>&1 || fail "certificates: $(cat "$T/out")"
 for n in 1 2 3; do
-	block machine | sed "s/^n=1/n=$n/; s|/etc/veristore|$T/tls|g
-		s|/srv/veristore|$T/d$n|; s|/mnt/files|$T/t$n|
-		s/alpha:7000/$(cl_addr 1)/; s/beta:7000/$(cl_addr 2)/; s/gamma:7000/$(cl_addr 3)/" >"$T/start.sh"
-	grep -q "cluster=1@127.*+2@127.*+3@127" "$T/start.sh" || fail "no command for machine $n"
+	block machine | sed "s|/etc/veristore/identity|$T/tls/node-$n.identity|
+		s|/srv/veristore|$T/d$n|; s|/mnt/files|$T/t$n|" >"$T/start.sh"
+	grep -q identity= "$T/start.sh" || fail "no command for machine $n"
 	sh -e "$T/start.sh" >"$T/out" 2>&1 || fail "machine $n: $(cat "$T/out")"
 done
 block check | sed "s|/mnt/files|$T/t1|" >"$T/check.sh"

@@ -4,9 +4,11 @@
 #include "consensus/net/tls_credentials.h"
 #include "tools/admin/admin_options.h"
 #include "tools/admin/certificate.h"
+#include "tools/common/config.h"
 #include "tools/common/json.h"
 #include "tools/gateway/credential.h"
 
+#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
@@ -23,9 +25,11 @@
 #define CA_DAYS 7300u
 #define DAYS_MAX 36500u
 #define IDS_MAX 256
-#define FILE_NAME_MAX (TLS_NAME_MAX + 16u)
+#define FILE_NAME_MAX (TLS_NAME_MAX + 24u)
 #define CA_CERT "ca.crt"
 #define CA_KEY "ca.key"
+#define CLUSTER_FILE "cluster.members" /* the last --cluster */
+#define CLUSTER_TEXT_MAX (MEMBERS_MAX * (MEMBER_ADDR_MAX + 12u))
 
 static const char usage[] =
 	"cert [OPTIONS] [ID...]\n"
@@ -35,6 +39,9 @@ static const char usage[] =
 	"\n"
 	"  --client NAME  the same for client-NAME.crt and client-NAME.key; may be repeated\n"
 	"  --read-only    these clients can only read\n"
+	"  --cluster ID@HOST:PORT+...\n"
+	"                 from now on also write NAME.identity, the only file that a machine\n"
+	"                 needs (option identity=); the IDs default to these members\n"
 	"  --dir DIR      directory of these files (default: the current directory)\n"
 	"  --days N       lifetime of the certificates (default: 3650)\n"
 	"  --new-key      replace the keys instead of keeping them\n"
@@ -51,6 +58,7 @@ struct issuer {
 	struct holder holders[IDS_MAX + ADMIN_VALUES_MAX];
 	uint32_t days, holder_count;
 	bool new_key, renew_ca, read_only;
+	char cluster[CLUSTER_TEXT_MAX]; /* "": there are no identity files */
 
 	int dir_fd;
 	EVP_PKEY *ca_key;
@@ -114,9 +122,27 @@ static bool copy_permissions(const struct issuer *is, const char *name, int fd)
 	return !fchown(fd, old.st_uid, old.st_gid) && !fchmod(fd, old.st_mode & 0777);
 }
 
-/* Replace a file atomically and durably with a key, a certificate or a bundle (two are NULL). */
-static bool write_pem(const struct issuer *is, const char *name, const EVP_PKEY *key,
-		      const X509 *cert, const STACK_OF(X509) * bundle)
+/* What a file holds; any part may be NULL. */
+struct contents {
+	const char *text;
+	const EVP_PKEY *key;
+	const X509 *cert;
+	const STACK_OF(X509) * bundle;
+};
+
+static bool print_pem(BIO *pem, struct contents c)
+{
+	bool ok = (!c.text || BIO_puts(pem, c.text) == (int)strlen(c.text)) &&
+		  (!c.key || PEM_write_bio_PrivateKey(pem, c.key, NULL, NULL, 0, NULL, NULL)) &&
+		  (!c.cert || PEM_write_bio_X509(pem, c.cert));
+
+	for (int i = 0; ok && i < sk_X509_num(c.bundle); i++)
+		ok = PEM_write_bio_X509(pem, sk_X509_value(c.bundle, i));
+	return ok;
+}
+
+/* Replace a file atomically and durably. */
+static bool write_pem(const struct issuer *is, const char *name, struct contents c)
 {
 	char temporary[FILE_NAME_MAX + 8];
 	BIO *pem;
@@ -126,17 +152,12 @@ static bool write_pem(const struct issuer *is, const char *name, const EVP_PKEY 
 	snprintf(temporary, sizeof temporary, ".%s.tmp", name);
 	unlinkat(is->dir_fd, temporary, 0);
 	fd = openat(is->dir_fd, temporary, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC,
-		    key ? 0600 : 0644);
+		    c.key ? 0600 : 0644);
 	if (fd < 0)
 		return fail(is, name, strerror(errno));
 	pem = BIO_new_fd(fd, BIO_NOCLOSE);
-	ok = pem && copy_permissions(is, name, fd) &&
-	     (!key || PEM_write_bio_PrivateKey(pem, key, NULL, NULL, 0, NULL, NULL)) &&
-	     (!cert || PEM_write_bio_X509(pem, cert));
-	for (int i = 0; ok && i < sk_X509_num(bundle); i++)
-		ok = PEM_write_bio_X509(pem, sk_X509_value(bundle, i));
-	ok = ok && !fsync(fd) && !renameat(is->dir_fd, temporary, is->dir_fd, name) &&
-	     !fsync(is->dir_fd);
+	ok = pem && copy_permissions(is, name, fd) && print_pem(pem, c) && !fsync(fd) &&
+	     !renameat(is->dir_fd, temporary, is->dir_fd, name) && !fsync(is->dir_fd);
 	if (!ok) {
 		fail(is, name, errno ? strerror(errno) : "short write; is the disk full?");
 		unlinkat(is->dir_fd, temporary, 0);
@@ -197,9 +218,10 @@ static bool create_ca(struct issuer *is)
 {
 	EVP_PKEY *key = EVP_EC_gen("P-256");
 	X509 *cert = key ? certificate_new_ca(key, ca_days(is)) : NULL;
-	bool ok = cert ? write_pem(is, CA_KEY, key, NULL, NULL) : fail_crypto(is, CA_CERT);
+	bool ok = cert ? write_pem(is, CA_KEY, (struct contents){.key = key})
+		       : fail_crypto(is, CA_CERT);
 
-	if (ok && !write_pem(is, CA_CERT, NULL, cert, NULL)) {
+	if (ok && !write_pem(is, CA_CERT, (struct contents){.cert = cert})) {
 		unlinkat(is->dir_fd, CA_KEY, 0); /* it has signed nothing yet */
 		ok = false;
 	}
@@ -212,6 +234,7 @@ static bool create_ca(struct issuer *is)
 
 static bool load_ca(struct issuer *is)
 {
+	bool has_list;
 	BIO *pem;
 
 	if (!exists(is, CA_KEY))
@@ -220,8 +243,11 @@ static bool load_ca(struct issuer *is)
 	pem = is->ca_key ? open_pem(is, CA_CERT) : NULL;
 	if (!pem)
 		return false;
+	has_list = tls_has_revocation_list(pem);
 	is->bundle = tls_read_certificates(pem);
 	BIO_free(pem);
+	if (has_list)
+		return fail(is, CA_CERT, TLS_NO_REVOCATION_LISTS);
 	if (!is->bundle)
 		return fail(is, CA_CERT, "not a complete certificate in PEM format");
 	for (int i = 0; i < sk_X509_num(is->bundle); i++)
@@ -236,6 +262,44 @@ static bool load_ca(struct issuer *is)
 	return true;
 }
 
+/* Load a new certificate as a daemon would, before it replaces anything. */
+static bool works(const struct issuer *is, char *name, const EVP_PKEY *key, const X509 *cert)
+{
+	const struct contents parts[TLS_FILES] = {{.cert = cert},
+						  {.key = key},
+						  {.bundle = is->bundle}};
+	char ca_name[] = CA_CERT, why[TLS_WHY_MAX] = "out of memory";
+	char *const path[TLS_FILES] = {name, name, ca_name};
+	struct tls_files files = {.path = path};
+	struct tls_credentials c = {0};
+	bool ok = true;
+
+	for (enum tls_file i = 0; ok && i < TLS_FILES; i++) {
+		files.content[i] = tls_buffer_new();
+		ok = files.content[i] && print_pem(files.content[i], parts[i]);
+	}
+	ok = ok && tls_credentials_parse(&files, &c, why);
+	tls_files_fini(&files);
+	SSL_CTX_free(c.ctx);
+	if (ok && c.chain_error == X509_V_OK)
+		return true;
+	admin_say("%s/" CA_CERT " cannot issue a working certificate: %s", is->dir,
+		  ok ? X509_verify_cert_error_string(c.chain_error) : why);
+	return false;
+}
+
+static bool ca_works(const struct issuer *is)
+{
+	char name[] = "a test certificate";
+	EVP_PKEY *key = EVP_EC_gen("P-256");
+	X509 *cert = key ? certificate_new_client("test", false, key, is->ca, is->ca_key, 1) : NULL;
+	bool ok = cert ? works(is, name, key, cert) : fail_crypto(is, CA_CERT);
+
+	X509_free(cert);
+	EVP_PKEY_free(key);
+	return ok;
+}
+
 static bool renew_ca(struct issuer *is)
 {
 	X509 *cert;
@@ -248,7 +312,7 @@ static bool renew_ca(struct issuer *is)
 	(void)sk_X509_set(is->bundle, sk_X509_find(is->bundle, is->ca), cert);
 	X509_free(is->ca);
 	is->ca = cert;
-	if (!write_pem(is, CA_CERT, NULL, NULL, is->bundle))
+	if (!ca_works(is) || !write_pem(is, CA_CERT, (struct contents){.bundle = is->bundle}))
 		return false;
 	report(is, "renewed", CA_CERT, NULL, cert);
 	return true;
@@ -282,6 +346,88 @@ static bool keeps_access(const struct issuer *is, const struct holder *h)
 			    : "it is read-only; add --read-only to renew it, or delete its files");
 }
 
+/* Store the addresses of --cluster, or load those of an earlier run. */
+static bool remember_cluster(struct issuer *is)
+{
+	char why[CONFIG_WHY_MAX];
+	struct membership members;
+	BIO *file;
+
+	if (*is->cluster)
+		return write_pem(is, CLUSTER_FILE, (struct contents){.text = is->cluster});
+	if (!exists(is, CLUSTER_FILE))
+		return true;
+	file = open_pem(is, CLUSTER_FILE);
+	if (!file)
+		return false;
+	(void)BIO_gets(file, is->cluster, sizeof is->cluster);
+	BIO_free(file);
+	is->cluster[strcspn(is->cluster, "\r\n")] = 0;
+	return !config_members(is->cluster, &members, why) || fail(is, CLUSTER_FILE, why);
+}
+
+/* config_cluster.h has the format. */
+static bool write_identity(const struct issuer *is, const struct holder *h, const EVP_PKEY *key,
+			   const X509 *cert)
+{
+	char name[FILE_NAME_MAX], node[24] = "", text[CLUSTER_TEXT_MAX + 64];
+
+	if (!*is->cluster)
+		return true;
+	holder_file(h, "identity", name);
+	if (!h->client)
+		snprintf(node, sizeof node, "node=%" PRIu32 "\n", h->id);
+	snprintf(text, sizeof text, CONFIG_IDENTITY_MAGIC "\n%scluster=%s\n", node, is->cluster);
+	return write_pem(is, name, (struct contents){text, key, cert, is->bundle});
+}
+
+/* If name is an identity file, give it the present authorities and addresses. */
+static bool refresh_identity(const struct issuer *is, const char *name)
+{
+	const char *suffix = strrchr(name, '.');
+	char stem[FILE_NAME_MAX];
+	struct holder h = {0};
+	STACK_OF(X509) * chain;
+	uint64_t id = 0;
+	EVP_PKEY *key;
+	BIO *pem;
+	bool ok;
+
+	if (!suffix || strcmp(suffix, ".identity") != 0 || strlen(name) >= sizeof stem)
+		return true;
+	snprintf(stem, sizeof stem, "%.*s", (int)(suffix - name), name);
+	if (!strncmp(stem, "client-", strlen("client-")))
+		h.client = stem + strlen("client-");
+	else if (strncmp(stem, "node-", strlen("node-")) != 0 ||
+		 !admin_digits(stem + strlen("node-"), UINT32_MAX, &id))
+		return true;
+	h.id = (uint32_t)id;
+	key = read_key(is, name);
+	pem = key ? open_pem(is, name) : NULL;
+	chain = pem ? tls_read_certificates(pem) : NULL;
+	if (pem && !chain)
+		fail(is, name, "not a complete certificate in PEM format");
+	ok = chain && write_identity(is, &h, key, sk_X509_value(chain, 0));
+	sk_X509_pop_free(chain, X509_free);
+	BIO_free(pem);
+	EVP_PKEY_free(key);
+	return ok;
+}
+
+static bool refresh_identities(const struct issuer *is)
+{
+	struct dirent **entries = NULL;
+	const int count = scandirat(is->dir_fd, ".", &entries, NULL, alphasort);
+	bool ok = count >= 0 || fail(is, ".", strerror(errno));
+
+	for (int i = 0; i < count; i++) {
+		ok &= refresh_identity(is, entries[i]->d_name);
+		free(entries[i]);
+	}
+	free(entries);
+	return ok;
+}
+
 /* A renewal keeps the key by default, so that it is a single atomic rename. */
 static bool issue(struct issuer *is, const struct holder *h)
 {
@@ -302,9 +448,10 @@ static bool issue(struct issuer *is, const struct holder *h)
 	cert = h->client ? certificate_new_client(h->client, is->read_only, key, is->ca, is->ca_key,
 						  is->days)
 			 : certificate_new_node(h->id, key, is->ca, is->ca_key, is->days);
-	ok = (cert || fail_crypto(is, name)) &&
-	     (!new_key || write_pem(is, key_name, key, NULL, NULL)) &&
-	     write_pem(is, name, NULL, cert, NULL);
+	ok = (cert || fail_crypto(is, name)) && works(is, name, key, cert) &&
+	     (!new_key || write_pem(is, key_name, (struct contents){.key = key})) &&
+	     write_pem(is, name, (struct contents){.cert = cert}) &&
+	     write_identity(is, h, key, cert);
 	if (ok)
 		report(is, renewal ? "renewed" : "created", name, new_key ? key_name : NULL, cert);
 	/* The old certificate is gone, so this is the last chance to learn what to revoke. */
@@ -332,6 +479,7 @@ static bool lock_directory(struct issuer *is)
 
 static bool run(struct issuer *is)
 {
+	const bool changes_all = is->renew_ca || *is->cluster;
 	char date[TLS_DATE_MAX];
 
 	if (!lock_directory(is))
@@ -339,11 +487,17 @@ static bool run(struct issuer *is)
 	for (uint32_t i = 0; i < is->holder_count; i++)
 		if (!keeps_access(is, &is->holders[i]))
 			return false;
-	if ((!expects_ca(is) && !create_ca(is)) || !load_ca(is) || (is->renew_ca && !renew_ca(is)))
+	if ((!expects_ca(is) && !create_ca(is)) || !load_ca(is) || !remember_cluster(is) ||
+	    (is->renew_ca && !renew_ca(is)))
 		return false;
 	for (uint32_t i = 0; i < is->holder_count; i++)
 		if (!issue(is, &is->holders[i]))
 			return false;
+	if (changes_all && !refresh_identities(is))
+		return false;
+	if (*is->cluster && !is->json)
+		puts("copy NAME.identity to each machine that this concerns; it needs no other "
+		     "file");
 	if (expiry(is->ca) < time(NULL) + is->days * TLS_DAY_S)
 		admin_say("warning: " CA_CERT " expires earlier, on %s; extend it with --renew-ca",
 			  tls_date(expiry(is->ca), date));
@@ -381,13 +535,29 @@ static bool parse_holders(struct issuer *is, int argc, char **argv, const char *
 	return true;
 }
 
+static bool parse_cluster(struct issuer *is, const char *text, bool for_members)
+{
+	char why[CONFIG_WHY_MAX] = "the list is too long";
+	struct membership members;
+
+	if (strlen(text) >= sizeof is->cluster || config_members(text, &members, why)) {
+		admin_say("--cluster: %s", why);
+		return false;
+	}
+	memcpy(is->cluster, text, strlen(text));
+	for (uint32_t i = 0; for_members && i < members.count; i++)
+		is->holders[is->holder_count++].id = members.m[i].id;
+	return true;
+}
+
 enum admin_exit admin_cert(struct admin_client *c, int argc, char **argv)
 {
 	struct issuer is = {.dir = ".", .days = NODE_DAYS, .dir_fd = -1};
-	const char *days = NULL, *clients[ADMIN_VALUES_MAX + 1] = {0};
+	const char *days = NULL, *cluster = NULL, *clients[ADMIN_VALUES_MAX + 1] = {0};
 	const struct admin_option options[] = {{.name = "dir", .text = &is.dir},
 					       {.name = "client" ADMIN_REPEATED, .text = clients},
 					       {.name = "read-only", .flag = &is.read_only},
+					       {.name = "cluster", .text = &cluster},
 					       {.name = "days", .text = &days},
 					       {.name = "new-key", .flag = &is.new_key},
 					       {.name = "renew-ca", .flag = &is.renew_ca},
@@ -400,13 +570,14 @@ enum admin_exit admin_cert(struct admin_client *c, int argc, char **argv)
 		admin_say("--read-only needs --client NAME");
 		return ADMIN_USAGE;
 	}
-	if (!argc && !*clients && (!is.renew_ca || is.new_key)) {
+	if (!argc && !*clients && !cluster && (!is.renew_ca || is.new_key)) {
 		admin_say("no node ID or --client given; for example: veristore-admin cert 1 2 3");
 		return ADMIN_USAGE;
 	}
 	if (days && !parse_number("number of days", days, DAYS_MAX, &is.days))
 		return ADMIN_USAGE;
-	if (!parse_holders(&is, argc, argv, clients))
+	if ((cluster && !parse_cluster(&is, cluster, !argc)) ||
+	    !parse_holders(&is, argc, argv, clients))
 		return ADMIN_USAGE;
 	is.json = c->json ? json_object() : NULL;
 	rc = run(&is) ? ADMIN_OK : ADMIN_FAILED;

@@ -17,10 +17,20 @@ static bool add_to_subject(X509 *cert, int nid, const char *text)
 					  (const unsigned char *)text, -1, -1, 0);
 }
 
+static bool set_serial(X509 *cert)
+{
+	BIGNUM *serial = BN_new();
+	bool ok = serial && BN_rand(serial, SERIAL_BITS, BN_RAND_TOP_ONE, BN_RAND_BOTTOM_ANY) &&
+		  BN_to_ASN1_INTEGER(serial, X509_get_serialNumber(cert));
+
+	BN_free(serial);
+	return ok;
+}
+
 static bool set_subject(X509 *cert, int nid, const char *name, EVP_PKEY *key)
 {
-	return X509_set_version(cert, X509_VERSION_3) && X509_set_pubkey(cert, key) &&
-	       add_to_subject(cert, nid, name);
+	return X509_set_version(cert, X509_VERSION_3) && set_serial(cert) &&
+	       X509_set_pubkey(cert, key) && add_to_subject(cert, nid, name);
 }
 
 static bool add_extension(X509 *cert, X509 *issuer, int nid, const char *value)
@@ -38,16 +48,10 @@ static bool add_extension(X509 *cert, X509 *issuer, int nid, const char *value)
 
 static bool sign(X509 *cert, const X509 *issuer, EVP_PKEY *issuer_key, uint32_t days)
 {
-	BIGNUM *serial = BN_new();
-	bool ok = serial && BN_rand(serial, SERIAL_BITS, BN_RAND_TOP_ONE, BN_RAND_BOTTOM_ANY) &&
-		  BN_to_ASN1_INTEGER(serial, X509_get_serialNumber(cert)) &&
-		  X509_set_issuer_name(cert, X509_get_subject_name(issuer)) &&
-		  X509_time_adj_ex(X509_getm_notBefore(cert), -BACKDATE_DAYS, 0, NULL) &&
-		  X509_time_adj_ex(X509_getm_notAfter(cert), (int)days, 0, NULL) &&
-		  X509_sign(cert, issuer_key, NULL) > 0; /* with the key type's default digest */
-
-	BN_free(serial);
-	return ok;
+	return X509_set_issuer_name(cert, X509_get_subject_name(issuer)) &&
+	       X509_time_adj_ex(X509_getm_notBefore(cert), -BACKDATE_DAYS, 0, NULL) &&
+	       X509_time_adj_ex(X509_getm_notAfter(cert), (int)days, 0, NULL) &&
+	       X509_sign(cert, issuer_key, NULL) > 0; /* with the key type's default digest */
 }
 
 X509 *certificate_new_ca(EVP_PKEY *key, uint32_t days)
@@ -75,12 +79,8 @@ X509 *certificate_renew_ca(const X509 *ca, EVP_PKEY *key, uint32_t days)
 {
 	X509 *cert = X509_dup(ca);
 
-	if (!cert)
-		return NULL;
-	/* This extension is optional in a root, and may hold the old serial number. */
-	X509_EXTENSION_free(
-		X509_delete_ext(cert, X509_get_ext_by_NID(cert, NID_authority_key_identifier, -1)));
-	if (sign(cert, ca, key, days))
+	/* The serial number stays, because the certificates that it has signed may name it. */
+	if (cert && sign(cert, ca, key, days))
 		return cert;
 	X509_free(cert);
 	return NULL;

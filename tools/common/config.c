@@ -32,6 +32,34 @@ static enum vs_err unknown_option(const char *name, const struct config *c, char
 	return config_error(why, "unknown option '%.96s'", name);
 }
 
+/* Whether an unknown option resembles one without which data would be exposed or lost. */
+static bool may_protect_data(const char *name)
+{
+	static const char *const words[] = {"tier",
+					    "tls",
+					    "ssl",
+					    "key",
+					    "cert",
+					    "crypt",
+					    "identity",
+					    "durability",
+					    "recovered",
+					    "feature-level",
+					    "read-only",
+					    "scrub",
+					    "s3-upload-expiry"};
+	struct suggestion s = {.typed = name}, nearest = s;
+
+	config_options_suggest(&nearest);
+	for (size_t i = 0; i < sizeof words / sizeof *words; i++) {
+		suggest_offer(&s, words[i]);
+		if (s.best || strcasestr(name, words[i]) ||
+		    (nearest.best && strstr(nearest.best, words[i])))
+			return true;
+	}
+	return false;
+}
+
 /* Remove surrounding white space, in place. */
 static char *trim(char *text)
 {
@@ -59,6 +87,8 @@ static enum vs_err take_option(char *option, struct config *c, char *why)
 	err = config_options_take(name, value, c, why);
 	if (err == VS_ERR_NOENT)
 		err = config_mount_take(name, value, c, why);
+	if (err == VS_ERR_NOENT && may_protect_data(name))
+		return unknown_option(name, c, why);
 	if (err == VS_ERR_NOENT && !*c->unknown)
 		(void)unknown_option(name, c, c->unknown);
 	return err == VS_ERR_NOENT ? VS_OK : err;
@@ -172,7 +202,7 @@ static enum vs_err check(struct config *c, char *why)
 
 	if (!*c->source)
 		return config_error(why, "DATA_DIR and MOUNTPOINT are missing");
-	if (config_client_parse(c->source, &c->client, why))
+	if (config_identity_load(c, why) || config_client_parse(c->source, &c->client, why))
 		return VS_ERR_CONFIG;
 	if (!*c->mountpoint && !c->no_mount)
 		return config_error(why, "MOUNTPOINT is missing");

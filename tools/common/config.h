@@ -9,7 +9,7 @@
  * value is written \, and a backslash \\.  To add an option, add a field below and a row
  * in config_table.c, and run `make manual`.
  *
- * Thread rule: pure: no files, no globals; hostile input is fine.
+ * Thread rule: no globals, and no file but that of identity=; hostile input is fine.
  */
 #ifndef VS_TOOLS_CONFIG_H
 #define VS_TOOLS_CONFIG_H

@@ -66,7 +66,10 @@ enum vs_err config_client_parse(const char *source, struct config_client *c, cha
 
 	if (!config_is_client_source(source))
 		return check_data_dir(source, why);
-	for (p = source + strlen(CONFIG_SCHEME);; p++) {
+	p = source + strlen(CONFIG_SCHEME);
+	if (c->seed_count && (!*p || *p == '/'))
+		return take_subdirectory(p, c, why);
+	for (c->seed_count = 0;; p++) {
 		size_t len = strcspn(p, "+/");
 		const char *problem;
 

@@ -3,7 +3,8 @@
  *
  *   veristore://HOST:PORT[+HOST:PORT...][/PATH]
  *
- * PATH is taken literally: there is no percent-encoding.
+ * With identity= the addresses may be left out.  PATH is taken literally: there is no
+ * percent-encoding.
  *
  * Thread rule: pure; hostile input is fine.
  */

@@ -4,7 +4,15 @@
  *   node=ID[@HOST:PORT]  cluster=ID@HOST:PORT+ID@HOST:PORT...  join=HOST:PORT
  *   timeout=DURATION  tls-cert= tls-key= tls-ca=FILE  insecure-plaintext
  *
- * Thread rule: pure; hostile input is fine.
+ * identity=FILE supplies what is not given of these.  The file begins with the lines
+ *
+ *   veristore-identity 1
+ *   node=ID                  only for a member
+ *   cluster=ID@HOST:PORT...
+ *
+ * and goes on with the key, the certificate and the authorities in PEM format.
+ *
+ * Thread rule: no shared state; hostile input is fine.
  */
 #ifndef VS_TOOLS_CONFIG_CLUSTER_H
 #define VS_TOOLS_CONFIG_CLUSTER_H
@@ -12,6 +20,7 @@
 #include "consensus/raft/membership.h"
 
 #define CONFIG_TLS_MAX 1024u /* bytes of a path, with the NUL */
+#define CONFIG_IDENTITY_MAGIC "veristore-identity 1"
 
 struct config_cluster {
 	uint32_t node;              /* 0: a file system of its own */
@@ -21,6 +30,7 @@ struct config_cluster {
 	uint32_t timeout_s;
 	uint32_t feature_level; /* the highest that this node agrees to; 0: no limit */
 	char cert[CONFIG_TLS_MAX], key[CONFIG_TLS_MAX], ca[CONFIG_TLS_MAX];
+	char identity[CONFIG_TLS_MAX];
 	bool insecure;
 };
 

@@ -63,4 +63,7 @@ enum vs_err VS_MUST_USE config_client_check(const struct config *c, char *why);
 /* Check the cluster options against each other, and fill in addr. */
 enum vs_err VS_MUST_USE config_cluster_check(struct config_cluster *c, char *why);
 
+/* Fill in what identity= supplies; call before config_client_parse.  Reads that file. */
+enum vs_err VS_MUST_USE config_identity_load(struct config *c, char *why);
+
 #endif

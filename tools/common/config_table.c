@@ -133,6 +133,11 @@ const struct config_option config_options[] = {
 	 "formats during an upgrade.",
 	 FIELD(CUSTOM, cluster.feature_level), .parse = config_parse_feature_level,
 	 .default_text = "the newest", .range_text = "1 to 255"},
+	{SECTION_CLUSTER, "identity", "FILE", "this machine's file from veristore-admin cert",
+	 "The file that `veristore-admin cert --cluster` wrote for this machine. It supplies "
+	 "`node=`, `cluster=` and the three TLS files, unless they are given. A client's source "
+	 "can then be `veristore://` or `veristore:///PATH`.",
+	 FIELD(FILE, cluster.identity), .for_clients = true},
 	{SECTION_CLUSTER, "tls-cert", "FILE", "certificate of this node or client",
 	 "This node's or client's certificate. That of a node must name its host or `node-ID`. All "
 	 "three TLS files "
@@ -246,7 +251,7 @@ static const struct config_term values[] = {
 
 /* tests/unit/test_tools_config.c compares this list with for_clients. */
 static const struct config_term client[] = {
-	{"tls-cert= tls-key= tls-ca= insecure-plaintext",
+	{"identity= tls-cert= tls-key= tls-ca= insecure-plaintext",
 	 "The certificate comes from `veristore-admin cert --client NAME`. A read-only certificate "
 	 "implies `ro`."},
 	{"timeout=",
@@ -291,7 +296,8 @@ const struct config_section config_sections[SECTION_COUNT] = {
 		 .after = "Names, keywords and units are case-insensitive, and `-` and `_` are "
 			  "interchangeable in names. If an option is repeated, the last one wins. "
 			  "Inside a value, write a comma as `\\,` and a backslash as `\\\\`. An "
-			  "unknown option is an error; with `--no-mount` it is only a warning."},
+			  "unknown option is an error; with `--no-mount` it is only a warning, "
+			  "unless it resembles an option that protects data."},
 	[SECTION_STORE] = {.title = "Store options"},
 	[SECTION_CLUSTER] =
 		{.title = "Cluster options",

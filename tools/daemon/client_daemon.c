@@ -62,6 +62,9 @@ static uint32_t reload_certificates(void *arg, bool timed_out)
 	enum tls_event event = channel_tcp_dialer_poll(&d->dialer, message);
 
 	(void)timed_out;
+	/* The members revoke, and report on, the certificate that made the connection. */
+	if (event == TLS_RELOADED)
+		client_reconnect(d->client, "connecting again with the new TLS files");
 	if (event != TLS_QUIET)
 		logfile(event == TLS_RELOADED ? LOG_ID_CLIENT_RELOADED : LOG_ID_CLIENT_CERTIFICATE,
 			"%s: %s", d->process.place.path, message);
@@ -71,12 +74,10 @@ static uint32_t reload_certificates(void *arg, bool timed_out)
 static enum vs_err open_dialer(struct client_daemon *d, char why[CHANNEL_WHY_MAX])
 {
 	const struct config_cluster *c = &d->process.config.cluster;
-	enum vs_err err;
 
 	if (!*c->cert)
 		return channel_tcp_dialer_new(NULL, NULL, NULL, c->insecure, &d->dialer, why);
-	err = channel_tcp_dialer_new(c->cert, c->key, c->ca, c->insecure, &d->dialer, why);
-	return err ? err : worker_start(&d->reloader, reload_certificates, d);
+	return channel_tcp_dialer_new(c->cert, c->key, c->ca, c->insecure, &d->dialer, why);
 }
 
 static bool open_session(struct client_daemon *d)
@@ -104,6 +105,8 @@ static bool open_session(struct client_daemon *d)
 	cc.session = d->presence.session;
 	if (!err)
 		err = client_open(&cc, &d->client, why);
+	if (!err && *c->cluster.cert)
+		err = worker_start(&d->reloader, reload_certificates, d);
 	if (err && process_is_to_end(p))
 		return process_cannot_start("interrupted while waiting for %s", c->source);
 	return !err || process_cannot_start("cannot mount %s: %s", c->source,
@@ -235,10 +238,10 @@ static enum vs_err take_down(struct client_daemon *d)
 		mount_free(d->process.mount);
 	if (d->fs)
 		err = fs_free(d->fs);
+	(void)worker_stop(&d->reloader);
 	if (d->client)
 		client_close(d->client);
 	presence_end(&d->presence);
-	(void)worker_stop(&d->reloader);
 	worker_fini(&d->reloader);
 	channel_tcp_dialer_free(&d->dialer);
 	env_posix_close(d->env);

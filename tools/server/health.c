@@ -45,6 +45,7 @@ enum cause {
 	TIER_BACKUP_OVERDUE,
 	SCHEDULE_FAILING,
 	CLOCK_SKEW,
+	S3_CERTIFICATE,
 	CERT_UNUSABLE,
 	CERT_EXPIRING,
 	CA_EXPIRING,
@@ -75,7 +76,7 @@ static const struct {
 	[CLIENT_CERTIFICATE] =
 		{"client-certificate", HEALTH_DEGRADED,
 		 "renew it with 'veristore-admin cert --client NAME' in the directory that holds "
-		 "ca.key, and copy it and ca.crt to this machine; no new mount is needed"},
+		 "ca.key, and copy it and ca.crt to the client; no new mount is needed"},
 	[LOCK_LOST] = {"lock-lost", HEALTH_DEGRADED,
 		       "restart the program that has this file open; 'fuser FILE' names it"},
 	[ROOT_REMOVED] = {"directory-removed", HEALTH_UNAVAILABLE,
@@ -200,6 +201,9 @@ static const struct {
 			      "snapshot is then taken within seconds"},
 	[CLOCK_SKEW] = {"clock-skew", HEALTH_DEGRADED,
 			"compare the clocks of the nodes, and synchronize them with NTP"},
+	[S3_CERTIFICATE] = {"s3-certificate", HEALTH_DEGRADED,
+			    "put a valid certificate and its key into the files of s3-tls-cert= "
+			    "and s3-tls-key="},
 	[CERT_UNUSABLE] =
 		{"certificate-unusable", HEALTH_DEGRADED,
 		 "correct the files before that node restarts; its log names the problem"},
@@ -414,6 +418,19 @@ static enum cause damage_cause(const struct health_facts *f, const struct node_p
 	return all_lack_metadata(f->cluster) ? METADATA_DAMAGE : REBUILD_WAITS;
 }
 
+/* It names no client, because health is also served without authentication. */
+static void check_clients_of(const struct health_facts *f, const struct node_peer *p,
+			     struct health *h)
+{
+	const uint64_t expiry = p->health.client_expiry_s;
+	char date[TLS_DATE_MAX];
+
+	if (expiry && expiry <= f->now_s + TLS_EXPIRY_WARNING_S && !has(p, NODE_FAULT_UNREACHABLE))
+		report(h, CLIENT_CERTIFICATE, p->id,
+		       "the certificate of a client of node %u %s on %s", p->id,
+		       expiry <= f->now_s ? "expired" : "expires", tls_date((int64_t)expiry, date));
+}
+
 static void check_clock(const struct node_peer *p, struct health *h)
 {
 	const int64_t ahead_s = p->health.clock_ahead_s;
@@ -481,6 +498,8 @@ static void check_cluster(const struct health_facts *f, struct health *h)
 			check_member(f, &s->peer[i],
 				     s->peer[i].id == full ? NODE_FAULT_DISK_FULL : 0, h);
 	check_certificates(f, false, h);
+	for (uint32_t i = 0; i < s->count; i++)
+		check_clients_of(f, &s->peer[i], h);
 }
 
 static void check_single_node(const struct health_facts *f, struct health *h)
@@ -536,6 +555,22 @@ static void check_locks(const char *lost_lock, struct health *h)
 		       lost_lock);
 }
 
+static void check_endpoint(const struct tls_server_status *s3, int64_t now_s, struct health *h)
+{
+	char date[TLS_DATE_MAX];
+
+	if (s3->problem)
+		report(h, S3_CERTIFICATE, 0, "the S3 endpoint's TLS files are unusable: %s",
+		       s3->problem);
+	else if (s3->valid_from > now_s)
+		report(h, S3_CERTIFICATE, 0, "the S3 endpoint's certificate is not valid before %s",
+		       tls_date(s3->valid_from, date));
+	else if (s3->expires_at && s3->expires_at - now_s <= TLS_EXPIRY_WARNING_S)
+		report(h, S3_CERTIFICATE, 0, "the S3 endpoint's certificate %s on %s",
+		       s3->expires_at <= now_s ? "expired" : "expires",
+		       tls_date(s3->expires_at, date));
+}
+
 void health_assess(const struct health_facts *f, struct health *out)
 {
 	*out = (struct health){.state = HEALTH_HEALTHY};
@@ -557,6 +592,7 @@ void health_assess(const struct health_facts *f, struct health *out)
 	    (vs_err_class(f->commit_error) == VS_CLASS_DAMAGE && !f->damaged))
 		report(out, IO_ERRORS, 0, "the last commit failed: %s",
 		       vs_err_text(f->commit_error));
+	check_endpoint(&f->s3, (int64_t)f->now_s, out);
 	if (f->schedule_failure)
 		report(out, SCHEDULE_FAILING, 0, "a scheduled snapshot was not taken: %s",
 		       f->schedule_failure);

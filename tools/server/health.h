@@ -41,6 +41,7 @@ struct health_facts {
 	uint64_t now_s;                    /* Unix time */
 	const struct node_status *cluster; /* NULL: a single node */
 	const struct tier_status *tier;    /* may be NULL */
+	struct tls_server_status s3;       /* of the endpoint's certificate */
 	const char *schedule_failure;      /* why a scheduled snapshot is missing; NULL: none is */
 	const char
 		*tls_failure[MEMBERS_MAX]; /* why TLS with each of cluster->peer fails, or NULL */

@@ -321,6 +321,7 @@ enum vs_err serve_revoke(void *arg, struct bytes request, const struct vs_progre
 	const struct admin_commands *c = arg;
 	struct cluster *cluster = cluster_of(c, why);
 	struct revocation r = {0};
+	struct matches namesakes = {.text = r.name};
 	enum vs_err err = cluster ? require_revocations(cluster, why) : VS_ERR_NOTSUP;
 
 	(void)progress;
@@ -336,5 +337,7 @@ enum vs_err serve_revoke(void *arg, struct bytes request, const struct vs_progre
 		snprintf(why, ADMIN_WHY_MAX,
 			 "the key is revoked, but its sessions have not ended yet: %s",
 			 vs_err_text(err));
+	else if (!session_each(store_keyspace(c->store), match_session, &namesakes))
+		admin_put_number(w, "other_sessions", namesakes.count);
 	return err;
 }

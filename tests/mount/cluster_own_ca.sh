@@ -1,0 +1,82 @@
+#!/bin/bash
+# Authorities made with openssl: what is accepted works, and the rest is refused with its cause.
+# shellcheck source=tests/mount/lib.sh
+. "$(dirname "$0")/lib.sh"
+# shellcheck source=tests/mount/lib_cluster.sh
+. "$SRC/tests/mount/lib_cluster.sh"
+need openssl
+
+new() # NAME [OPTION...]
+{
+	[ -e "$1.key" ] || openssl ecparam -name prime256v1 -genkey -out "$1.key"
+	vs_expect 0 '' openssl req -x509 -key "$1.key" -days 900 -out "$1.crt" -subj "/CN=$1" "${@:2}"
+}
+
+leaf() # NAME CA [OPTION...]
+{
+	new "$1" -CA "$2.crt" -CAkey "$2.key" -addext basicConstraints=CA:FALSE "${@:3}"
+}
+
+tls() # NAME
+{
+	echo "tls-ca=ca.crt,tls-cert=$1.crt,tls-key=$1.key"
+}
+
+enter() # DIRECTORY
+{
+	mkdir "$T/$1" && cd "$T/$1" || exit 1
+}
+
+enter serial
+new ca
+leaf node-1 ca -addext authorityKeyIdentifier=keyid,issuer:always
+vs_expect 0 renewed veristore-admin cert --renew-ca
+vs_expect 0 OK openssl verify -CAfile ca.crt node-1.crt
+
+# An intermediate authority admits its own certificates, and no others of its root.
+enter intermediate
+new company
+new ca -CA company.crt -CAkey company.key
+leaf printer company
+vs_expect 0 created veristore-admin cert 1 --client app
+cl_form 1 "$(tls node-1)"
+vs_expect 1 'unknown CA' veristore "veristore://$(cl_addr 1)" "$MNT" -o "$(tls printer)"
+vs_mount_client "veristore://$(cl_addr 1)" "$MNT" "$(tls client-app)"
+vs_wait 60 fusermount3 -u "$MNT" || fail "cannot unmount"
+
+printf '%s\n' '[ca]' default_ca=c '[c]' database=index default_md=sha256 default_crl_days=30 >ca.cnf
+: >index
+vs_expect 0 '' openssl ca -config ca.cnf -cert ca.crt -keyfile ca.key -gencrl -out list
+cat list >>ca.crt
+cl_logged 1 CRL
+vs_expect 3 CRL veristore-admin cert 2
+cl_refused 2 "node=1,cluster=1@$(cl_addr 2),$(tls node-1)" CRL
+
+# The chain verifies, but TLS refuses it: for a weak authority, or a curve that TLS 1.3 lacks.
+enter weak
+vs_expect 0 '' openssl genrsa -out ca.key 1024
+new ca
+vs_expect 3 'key too' veristore-admin cert 1
+vs_expect 3 'key too' veristore-admin cert --client app
+vs_expect 3 'key too' veristore-admin cert --renew-ca
+[ ! -e node-1.key ] || fail "files that do not work were written"
+leaf node-1 ca
+cl_refused 2 "node=1,cluster=1@$(cl_addr 2),$(tls node-1)" 'key too'
+cp ca.crt node-1.* ../intermediate
+cl_logged 1 'key too'
+
+enter curve
+new ca
+openssl ecparam -name secp256k1 -genkey -out node-1.key
+leaf node-1 ca
+cl_refused 2 "node=1,cluster=1@$(cl_addr 2),$(tls node-1)" handshake
+
+# Health covers the certificate of the S3 endpoint too.
+enter s3
+new s3 -days 10
+cl_launch 3 "s3=$(cl_addr 3),s3-tls-cert=s3.crt,s3-tls-key=s3.key"
+vs_expect 3 s3-certificate cl_admin 3 health --json
+new s3
+vs_expect 0 healthy cl_admin 3 health
+cp ../curve/ca.key s3.key
+vs_expect 3 'does not match' cl_admin 3 health

@@ -1,0 +1,141 @@
+#!/bin/bash
+# The manual's commands for upgrade, renewal and revocation, with a client mounted and a tier.
+# Afterwards the cluster is healthy, restarts, and can be restored from the bucket.
+# test-suite: long
+# shellcheck source=tests/mount/lib.sh
+. "$(dirname "$0")/lib.sh"
+# shellcheck source=tests/mount/lib_cluster.sh
+. "$SRC/tests/mount/lib_cluster.sh"
+# shellcheck source=tests/mount/lib_client.sh
+. "$SRC/tests/mount/lib_client.sh"
+
+declare -A MACHINE=([root@alpha]=1 [root@beta]=2 [root@gamma]=3 [root@delta]=4)
+ENDPOINT=tier-endpoint=http://$(cl_addr 9)
+export no_proxy='*'
+
+# Until its upgrade, a node is held at the feature level of the previous release.
+start() # ID
+{
+	local old=feature-level=3
+	[ ! -e "$T/upgraded$1" ] || old=
+	cl_launch "$1" "identity=$T/identity$1,tier=s3://bucket/fs,$ENDPOINT,segment=4M,$old"
+}
+
+scp() # FILE HOST:PATH
+{
+	cp "$1" "$T/identity${MACHINE[${2%%:*}]}"
+}
+
+ssh() # HOST COMMAND...
+{
+	local id=${MACHINE[$1]} command=${*:2}
+	eval "${command//\/srv\/veristore/$T/d$id}"
+}
+
+apt-get()
+{
+	touch "$T/upgraded$id"
+}
+
+systemctl()
+{
+	cl_stop "$id"
+	start "$id"
+}
+
+follow() # PAGE BLOCK
+{
+	local text
+	text=$(awk -v mark="<!-- $2 -->" '$0 == mark {on = 1; next} on && /^    / {print; seen = 1; next}
+		on && seen {exit}' "$SRC/docs/$1.md" |
+		sed "s/alpha:7000/$(cl_addr 1)/; s/beta:7000/$(cl_addr 2)/; s/gamma:7000/$(cl_addr 3)/
+			/; do\$/!s/\$/ || fail 'a command of $2 fails'/")
+	[ -n "$text" ] || fail "$1.md has no block $2"
+	eval "$text"
+}
+
+await_health()
+{
+	for id in 1 2 3; do
+		vs_wait 60 cl_admin $id health >"$T/out" || fail "node $id: $(tail -n1 "$T/out")"
+	done
+}
+
+recovers() # NAME
+{
+	await_health
+	cl_stop 1 2 3
+	for id in 1 2 3; do
+		start $id
+	done
+	await_health
+	vs_expect 0 '' cp "$SELF" "$T/delta/$1"
+	vs_expect 0 '' cl_admin 1 tier backup
+	vs_expect 0 '' veristore-admin restore -o "$ENDPOINT" s3://bucket/fs "$T/d$1"
+	cl_launch "$1" ro
+	cmp "$SELF" "$T/m$1/$1" || fail "the restored file differs"
+	cl_stop "$1"
+}
+
+key_of() # NAME
+{
+	openssl pkey -in "$1.key" -pubout -outform der | sha256sum | cut -c1-64
+}
+
+has_present_key()
+{
+	[ "$(cl_admin 1 client list --json | jq -r '.clients[].fingerprint')" = "$(key_of client-delta)" ]
+}
+
+has_risen()
+{
+	[ "$(cl_number 1 feature_level)" -gt 3 ]
+}
+
+says() # DIRECTORY TEXT
+{
+	[[ $(veristore-admin -s "$T/$1" health) == *"$2"* ]]
+}
+
+need openssl
+vs_mount "s3=$(cl_addr 9),segment=4M"
+mkdir "$MNT/bucket" "$T/pki" "$T/delta"
+eval "$(vs_admin key create tier --env)"
+cd "$T/pki" || exit 1
+follow tls create
+[ "$(stat -c %a ./*.identity | sort -u)" = 600 ] || fail "others can read an identity"
+cl_refused 1 identity=ca.crt 'does not begin with'
+cl_refused 1 identity=client-delta.identity "it is a client's"
+cl_refused 1 identity=node-1.identity,node=2 'another node'
+for id in 1 2 3; do
+	cp node-$id.identity "$T/identity$id"
+	start $id
+done
+cp client-delta.identity "$T/identity4"
+await_health
+vs_mount_client veristore:// "$T/delta" "identity=$T/identity4,timeout=120"
+
+follow upgrade upgrade
+vs_wait 60 has_risen || fail "the feature level does not rise"
+recovers upgraded
+
+# A revocation after a renewal concerns the new key.
+follow tls renew
+for id in 1 2 3; do
+	cl_logged $id 'TLS files reloaded'
+done
+vs_wait 60 has_present_key || fail "the client goes on with its old key"
+await_health
+follow tls revoke
+vs_wait 60 says delta 'certificate is revoked' || fail "the client is not kept out"
+follow tls readmit
+vs_wait 60 has_present_key || fail "the client does not return"
+vs_expect 0 '' cl_admin 1 revoke file node-3.crt
+vs_wait 60 says d3 'no majority' || fail "a revoked node goes on with the connections of its old key"
+vs_expect 0 '' veristore-admin cert --new-key 3
+scp node-3.identity root@gamma:
+recovers renewed
+client_stop delta
+
+vs_expect 0 '' veristore-admin cert --renew-ca
+grep -qF -- "$(tail -n3 ca.crt | head -n1)" client-delta.identity || fail "an identity keeps the old CA"

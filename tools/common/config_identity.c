@@ -1,0 +1,107 @@
+/* The option identity=; config_cluster.h describes its file. */
+#include "tools/common/config_int.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#define HEAD_MAX 4096u
+
+struct identity {
+	uint32_t node; /* 0: a client */
+	struct membership members;
+};
+
+/* Returns the cause of a failure, or NULL. */
+static const char *read_head(const char *path, char head[HEAD_MAX])
+{
+	const char *cause = NULL;
+	struct stat st;
+	int fd;
+
+	if (!stat(path, &st) && !S_ISREG(st.st_mode))
+		return "not a regular file";
+	fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
+	if (fd < 0 || read(fd, head, HEAD_MAX - 1) < 0)
+		cause = strerror(errno);
+	if (fd >= 0)
+		close(fd);
+	return cause;
+}
+
+/* NULL unless line begins with the name. */
+static const char *value_of(const char *line, const char *name)
+{
+	return line && !strncmp(line, name, strlen(name)) ? line + strlen(name) : NULL;
+}
+
+/* Returns the cause of a failure, or NULL.  It quotes nothing, since the file holds a key. */
+static const char *parse_head(char *head, struct identity *out)
+{
+	char *rest = NULL, unused[CONFIG_WHY_MAX];
+	const char *line = strtok_r(head, "\r\n", &rest), *value;
+	struct config parsed = {0};
+
+	if (!line || strcmp(line, CONFIG_IDENTITY_MAGIC) != 0)
+		return "it does not begin with '" CONFIG_IDENTITY_MAGIC
+		       "'; create it with veristore-admin cert --cluster";
+	line = strtok_r(NULL, "\r\n", &rest);
+	value = value_of(line, "node=");
+	if (value && config_parse_node(value, &parsed, unused))
+		return "its line node= is invalid";
+	out->node = parsed.cluster.node;
+	value = value_of(value ? strtok_r(NULL, "\r\n", &rest) : line, "cluster=");
+	return !value || config_members(value, &out->members, unused)
+		       ? "its line cluster= is missing or invalid"
+		       : NULL;
+}
+
+/* Returns the cause of a failure, or NULL. */
+static const char *apply_to_member(const struct identity *id, struct config_cluster *c)
+{
+	const struct member *self = membership_find(&id->members, id->node);
+
+	if (!id->node)
+		return "it is a client's; give " CONFIG_SCHEME " instead of a data directory";
+	if (c->node && c->node != id->node)
+		return "it belongs to another node than node= names";
+	c->node = id->node;
+	if (c->members.count)
+		return NULL;
+	if (self && !*c->addr)
+		memcpy(c->addr, self->addr, sizeof c->addr);
+	if (self && !*c->join)
+		c->members = id->members;
+	else if (!*c->join)
+		memcpy(c->join, id->members.m[0].addr, sizeof c->join);
+	return NULL;
+}
+
+enum vs_err config_identity_load(struct config *c, char *why)
+{
+	char *const files[] = {c->cluster.cert, c->cluster.key, c->cluster.ca};
+	const bool is_client = config_is_client_source(c->source);
+	const char *path = c->cluster.identity, *cause;
+	char head[HEAD_MAX] = "";
+	struct identity id = {0};
+
+	if (!*path)
+		return VS_OK;
+	cause = read_head(path, head);
+	if (!cause)
+		cause = parse_head(head, &id);
+	explicit_bzero(head, sizeof head);
+	if (!cause && !is_client)
+		cause = apply_to_member(&id, &c->cluster);
+	if (cause)
+		return config_error(why, "cannot use identity=%.200s: %s", path, cause);
+	for (uint32_t i = 0; is_client && i < id.members.count && i < CLIENT_SEEDS_MAX; i++)
+		memcpy(c->client.seed[c->client.seed_count++], id.members.m[i].addr,
+		       MEMBER_ADDR_MAX);
+	for (size_t i = 0; i < sizeof files / sizeof *files; i++)
+		if (!*files[i])
+			memcpy(files[i], path, CONFIG_TLS_MAX);
+	return VS_OK;
+}
