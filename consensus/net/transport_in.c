@@ -449,19 +449,19 @@ static void reconnect_peers(struct transport *t)
 	guests_cut(t, 0);
 }
 
-static void poll_certificates(struct transport *t)
+static void poll_certificates(struct transport *t, struct tls_status *loaded)
 {
 	char host[SOCKET_HOST_MAX], message[TLS_WHY_MAX];
-	struct tls_status before, after;
+	const struct tls_status before = *loaded;
 	enum tls_event event;
 	uint16_t port;
 
 	if (!t->tls || socket_split(t->config.listen, host, &port))
 		return;
-	tls_status(t->tls, &before);
 	event = tls_poll(t->tls, time(NULL), t->config.id, host, message);
-	tls_status(t->tls, &after);
-	if (memcmp(before.fingerprint, after.fingerprint, sizeof after.fingerprint) != 0)
+	if (event == TLS_RELOADED)
+		tls_status(t->tls, loaded);
+	if (memcmp(before.fingerprint, loaded->fingerprint, sizeof before.fingerprint) != 0)
 		reconnect_peers(t);
 	if (event == TLS_WARNING)
 		t->config.tls_warning(t->config.arg, message);
@@ -472,14 +472,16 @@ static void poll_certificates(struct transport *t)
 void *accept_main(void *arg)
 {
 	struct transport *t = arg;
+	struct tls_status loaded;
 
+	tls_status(t->tls, &loaded);
 	while (!atomic_load(&t->stop)) {
 		struct guest *slot = free_slot(t);
 		struct pollfd p[2] = {{.fd = slot ? t->listener : -1, .events = POLLIN},
 				      {.fd = t->wake, .events = POLLIN}};
 		eventfd_t count;
 
-		poll_certificates(t);
+		poll_certificates(t, &loaded);
 		if (poll(p, 2, slot ? SWEEP_MS : SWEEP_MS / 10) > 0 && slot && p[0].revents) {
 			int fd = accept4(t->listener, NULL, NULL, SOCK_CLOEXEC);
 
