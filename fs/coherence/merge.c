@@ -3,7 +3,6 @@
 #include "fs/coherence/coherence_int.h"
 #include "fs/coherence/notify.h"
 #include "fs/coherence/pending.h"
-#include "fs/coherence/view.h"
 #include "fs/record/aside.h"
 #include "fs/record/hold.h"
 
@@ -111,12 +110,6 @@ enum vs_err merge_copied(struct fs *fs, uint64_t id, uint64_t content, uint64_t 
 enum vs_err merge_written(struct fs *fs, struct inode *i, enum vs_err err)
 {
 	return coherence_is_shared(fs) ? guard_outcome(fs, i, err) : err;
-}
-
-enum vs_err merge_replace(struct fs *fs, struct inode *i, struct vfs_call *c)
-{
-	view_replacing(fs, i);
-	return draft_replace(fs, i, c);
 }
 
 void merge_abandon(struct fs *fs, struct inode *i)

@@ -45,8 +45,6 @@ enum vs_err VS_MUST_USE merge_copied(struct fs *fs, uint64_t id, uint64_t conten
 /* A write ended with err: give the draft up if its handle was lost.  Returns what to report. */
 enum vs_err VS_MUST_USE merge_written(struct fs *fs, struct inode *i, enum vs_err err);
 
-/* draft_replace, which this node's readers follow as on one machine. */
-enum vs_err VS_MUST_USE merge_replace(struct fs *fs, struct inode *i, struct vfs_call *c);
 /* The last handle is gone, and the file was not committed.  A pending one vanishes. */
 void merge_abandon(struct fs *fs, struct inode *i);
 

@@ -2,7 +2,7 @@
 #include "fs/coherence/cache.h"
 #include "fs/coherence/coherence_int.h"
 #include "fs/coherence/handover.h"
-#include "fs/coherence/merge.h"
+#include "fs/coherence/view.h"
 #include "fs/draft/draft.h"
 #include "fs/draft/guard.h"
 
@@ -50,6 +50,12 @@ static enum vs_err VS_MUST_USE inspect(struct fs *fs, const struct inode *i, uin
 	return owner_find_rival(fs, i->id, &o, rival);
 }
 
+enum vs_err replace_with_empty(struct fs *fs, struct inode *i, struct vfs_call *c)
+{
+	view_replacing(fs, i);
+	return draft_replace(fs, i, c);
+}
+
 enum vs_err replace_begin(struct fs *fs, struct inode *i, struct vfs_call *c)
 {
 	const struct question q = {.kind = QUESTION_WHOLE, .id = i->id};
@@ -58,12 +64,12 @@ enum vs_err replace_begin(struct fs *fs, struct inode *i, struct vfs_call *c)
 	enum vs_err err;
 
 	if (!replica_knows_owners(fs->replica) || name_is_unlinked(i))
-		return merge_replace(fs, i, c);
+		return replace_with_empty(fs, i, c);
 	err = owner_record(fs, i, c);
 	if (!err)
 		err = inspect(fs, i, &rival, &(bool){false});
 	if (!err)
-		err = merge_replace(fs, i, c);
+		err = replace_with_empty(fs, i, c);
 	if (err)
 		return err;
 	if (rival)

@@ -13,6 +13,8 @@ void replace_init_record(struct fs *fs, uint32_t open_flags, struct object *o);
 /* That file was just created, with that record. */
 enum vs_err VS_MUST_USE replace_created(struct fs *fs, struct inode *i, struct vfs_call *c,
 					uint32_t open_flags, const struct object *o);
+/* draft_replace, which this node's readers follow as on one machine. */
+enum vs_err VS_MUST_USE replace_with_empty(struct fs *fs, struct inode *i, struct vfs_call *c);
 /* O_TRUNC: become an owner, with an empty draft. */
 enum vs_err VS_MUST_USE replace_begin(struct fs *fs, struct inode *i, struct vfs_call *c);
 /* Call before a change of the data, which may end the draft.  from_start: it writes byte 0. */

@@ -216,7 +216,7 @@ static enum vs_err resize(void *arg)
 	else
 		err = reserve_change(fs, i, c, 0, UINT64_MAX, false);
 	if (!err && !size)
-		err = merge_replace(fs, i, c);
+		err = replace_with_empty(fs, i, c);
 	if (!err && !name_is_unlinked(i))
 		err = commit_all(fs, i, c);
 	if (alone && vs_err_class(err) == VS_CLASS_SPACE)

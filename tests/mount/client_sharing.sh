@@ -1,5 +1,6 @@
 #!/bin/bash
 # Two clients share files, both when their daemons see the callers in /proc and when they do not.
+# V16: nobody changes a file in place while another mount owns it.
 # test-schedule: slow
 . "$(dirname "$0")/lib.sh"
 . "$SRC/tests/mount/lib_cluster.sh"
