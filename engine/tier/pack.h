@@ -17,6 +17,7 @@
  *   'Y' 'm' nonce64         u64 epoch: this store may have written that owner marker
  *   'Y' 'a' node64          u64 time of the detach for which this node has all data
  *   'Y' 'h' 0               u64 time until which no pack is deleted, for a backup or a take-over
+ *   'Y' 'h' 1               u64 duration of that hold
  *   'Y' 'b' 0               u64 epoch of the newest recorded pack
  *   'Y' 'c' 0               u64 first epoch after the store was found to be a copy
  *   'Y' 'e'                 the catalog of metadata backups (catalog.h)
