@@ -19,6 +19,9 @@
 #define VFS_XATTR_STAMP "user.s3-stamp"
 /* This marks a directory as disposable, until its owner, mode or xattrs are set. */
 #define VFS_XATTR_MADE "trusted.veristore.made"
+/* These make a bucket public. */
+#define VFS_XATTR_POLICY "trusted.veristore.policy"
+#define VFS_XATTR_PUBLIC "trusted.veristore.acl"
 
 /* --- reading (committed.c); a pending file does not exist, and drafts do not show --- */
 

@@ -314,6 +314,18 @@ static enum vs_err VS_MUST_USE set_acl(struct fs *fs, struct txn *t, uint64_t id
 	return value.p || had ? object_txn_xattr(fs->keys, t, id, name, value) : VS_OK;
 }
 
+/*
+ * What the S3 endpoint has recorded about one object need not hold for another, or at a later time.
+ * The digest of a directory describes an attribute that is copied with it.
+ */
+static bool is_copyable(struct bytes name, const struct object *o)
+{
+	if (is(name, VFS_XATTR_DIGEST))
+		return S_ISDIR(o->mode);
+	return !is(name, VFS_XATTR_MADE) && !is(name, VFS_XATTR_POLICY) &&
+	       !is(name, VFS_XATTR_PUBLIC);
+}
+
 static enum vs_err VS_MUST_USE change_build(struct fs *fs, struct vfs_call *c, struct inode *i,
 					    struct bytes name, struct bytes value, uint32_t flags,
 					    struct txn *t)
@@ -332,6 +344,8 @@ static enum vs_err VS_MUST_USE change_build(struct fs *fs, struct vfs_call *c, s
 		err = cache_check_owner(fs, c, &o);
 	if (err)
 		return err;
+	if (value.p && c->of_program && !is_copyable(name, &o))
+		return VS_OK; /* an error would make cp fail */
 	if (may_have(name, &o)) {
 		err = read_value(fs, i->id, name, b, sizeof b, &len);
 		if (err && err != VS_ERR_NODATA)
@@ -386,9 +400,6 @@ enum vs_err vfs_setxattr(struct fs *fs, struct vfs_call *c, uint64_t id, struct 
 {
 	if (value.len > OBJECT_XATTR_MAX)
 		return VS_ERR_TOOBIG;
-	/* A copy of a disposable directory is not disposable.  An error would make cp fail. */
-	if (is(name, VFS_XATTR_MADE))
-		return VS_OK;
 	if (!value.p)
 		value.p = "";
 	return change(fs, c, id, name, value, flags);

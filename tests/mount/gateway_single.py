@@ -125,6 +125,12 @@ def metadata():
             for path in "/meta/k", "/meta/copy":
                 found = s3("HEAD", path).expect(200).headers
                 assert "x-amz-meta-mtime" not in found and found["content-type"] == "text/plain"
+    for target in "meta/k", "meta/other":
+        s3("PUT", "/meta/k", b"old").expect(200)
+        subprocess.check_call(["cp", "-a", "meta/k", "meta/saved"])
+        write(target, b"new")
+        shutil.copystat("meta/saved", target)
+        s3("PUT", "/" + target, headers={"if-match": etag_of(b"old")}).expect(412)
     os.utime("meta/large", (1, 1))
     s3("GET", "/meta/large", headers={"if-modified-since": "Sat, 01 Jan 2000 00:00:00 GMT"}).expect(200)
 

@@ -221,6 +221,35 @@ def policies():
     s3.send("GET", "/grants?prefix=pub/").expect(403)
 
 
+def copied_grants():
+    """No copy, restore or second creation makes a bucket public."""
+    def is_public(bucket):
+        reported = s3("GET", "/" + bucket, query={"policyStatus": ""}).expect(200).all("IsPublic") == ["true"]
+        s3.send("GET", f"/{bucket}/k").expect(200 if reported else 403)
+        return reported
+
+    s3("PUT", "/never").expect(200)
+    s3("PUT", "/never", headers=PUBLIC).expect(409, "BucketAlreadyOwnedByYou")
+    for _ in range(2):
+        s3("PUT", "/once", headers=PUBLIC).expect(200)
+    s3("PUT", "/once/k").expect(200)
+    s3("PUT", "/once", policy("once/*"), query={"policy": ""}).expect(204)
+    s3("PUT", "/once", CORS, query={"cors": ""}).expect(200)
+    admin(DATA, "snapshot", "create", "public")
+    subprocess.check_call(["cp", "-a", "once/.", "never"])
+    assert is_public("once") and not is_public("never")
+    s3("PUT", "/once", headers=PRIVATE, query={"acl": ""}).expect(200)
+    s3("DELETE", "/once", query={"policy": ""}).expect(204)
+    subprocess.check_call(["cp", "-a", ".snapshots/public/once", "."])
+    assert not is_public("once")
+    admin(DATA, "snapshot", "restore", "public", "once")
+    assert not is_public("once") and s3("GET", "/once", query={"cors": ""}).body == CORS
+    s3("PUT", "/once", policy("once/*"), query={"policy": ""}).expect(204)
+    assert is_public("once")
+    os.rename("once", "renamed")
+    assert not is_public("renamed")
+
+
 def tags():
     def of(key):
         reply = s3("GET", "/tags/" + key, query={"tagging": ""}).expect(200)

@@ -87,11 +87,22 @@ static enum vs_err VS_MUST_USE make_bucket(struct api_call *c, const char *locat
 	return err ? err : actor_place(&c->actor, &p);
 }
 
+/* rclone creates the bucket before an upload, with the ACL that is meant for the object. */
+static enum fault require_public(struct api_call *c)
+{
+	struct text acl = {0};
+	const enum fault fault = api_get(c, BUCKET_ACL, FAULT_BUCKET_OWNED, &acl);
+
+	text_fini(&acl);
+	return fault;
+}
+
 /* As in the region us-east-1, it is no error to create a bucket again that one can write to. */
 enum fault api_create_bucket(struct api_call *c)
 {
 	char location[DOCUMENT_LOCATION_MAX], path[KEY_NAME_MAX + 2];
 	enum fault fault = document_location(bytes_of(c->document.p, c->document.len), location);
+	bool is_new = false;
 
 	if (!fault && api_asks_public(c) && !c->serves_public)
 		fault = FAULT_PUBLIC_IS_OFF;
@@ -103,6 +114,7 @@ enum fault api_create_bucket(struct api_call *c)
 		if (!is_new_name(c->request.bucket))
 			return FAULT_BUCKET_NAME;
 		err = make_bucket(c, location);
+		is_new = !err;
 		if (err && err != VS_ERR_EXIST && err != VS_ERR_NOTDIR)
 			return api_fault(c, err);
 		fault = api_find_bucket(c, c->request.bucket, &c->bucket);
@@ -113,8 +125,9 @@ enum fault api_create_bucket(struct api_call *c)
 		return fault;
 	snprintf(path, sizeof path, "/%s", c->request.bucket);
 	api_header(c, "Location", path);
-	return api_asks_public(c) ? api_set(c, BUCKET_ACL, bytes_text(BUCKET_PUBLIC_READ))
-				  : FAULT_NONE;
+	if (!api_asks_public(c))
+		return FAULT_NONE;
+	return is_new ? api_set(c, BUCKET_ACL, bytes_text(BUCKET_PUBLIC_READ)) : require_public(c);
 }
 
 static enum vs_err check_removal(void *arg, const struct vfs_target *t)

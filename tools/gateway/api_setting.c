@@ -27,7 +27,7 @@ enum fault api_set(struct api_call *c, enum bucket_setting which, struct bytes d
 		return FAULT_NOT_OWNER;
 	if (document.len > BUCKET_SETTING_MAX)
 		return FAULT_SETTING_TOO_LARGE;
-	if (document.len && (which == BUCKET_POLICY || which == BUCKET_ACL) && !c->serves_public)
+	if (document.len && buckets_is_grant(which) && !c->serves_public)
 		return FAULT_PUBLIC_IS_OFF;
 	return api_fault(c, buckets_set(&c->actor, c->bucket.id, which, document));
 }
@@ -78,14 +78,15 @@ enum fault api_delete_policy(struct api_call *c)
 
 enum fault api_get_policy_status(struct api_call *c)
 {
-	struct text grants = {0};
-	enum fault fault = api_get(c, BUCKET_POLICY, FAULT_NONE, &grants);
+	bool is_public;
+	enum vs_err err = actor_may(&c->actor, &c->bucket, VFS_MAY_READ);
 
-	if (!fault)
-		fault = api_get(c, BUCKET_ACL, FAULT_NONE, &grants);
-	text_xml_bool(api_xml_begin(c, "PolicyStatus"), "IsPublic", grants.len);
-	text_fini(&grants);
-	return fault ? fault : api_xml_end(c, "PolicyStatus");
+	if (!err)
+		err = buckets_is_public(c->actor.fs, c->bucket.id, c->request.bucket, &is_public);
+	if (err)
+		return api_fault(c, err);
+	text_xml_bool(api_xml_begin(c, "PolicyStatus"), "IsPublic", is_public);
+	return api_xml_end(c, "PolicyStatus");
 }
 
 /* --- ACLs; that of an object only reflects the settings of its bucket --- */

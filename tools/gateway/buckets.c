@@ -6,13 +6,13 @@
 #include <stdlib.h>
 
 #define RECORD_VERSION 1u
-#define RECORD_FIXED 9u
+#define RECORD_FIXED 17u
 #define LIST_MAX 4096u /* bytes */
 
 static const char *const xattrs[] = {
 	[BUCKET_CORS] = "trusted.veristore.cors",
-	[BUCKET_POLICY] = "trusted.veristore.policy",
-	[BUCKET_ACL] = "trusted.veristore.acl",
+	[BUCKET_POLICY] = VFS_XATTR_POLICY,
+	[BUCKET_ACL] = VFS_XATTR_PUBLIC,
 	[BUCKET_TAGS] = "trusted.veristore.tags",
 };
 
@@ -54,7 +54,8 @@ enum vs_err buckets_get(struct fs *fs, uint64_t bucket, enum bucket_setting whic
 				 : VS_ERR_NOMEM;
 
 	/* That of a later release counts as absent, and so allows nothing. */
-	if (!err && len > RECORD_FIXED && *record == RECORD_VERSION) {
+	if (!err && len > RECORD_FIXED && *record == RECORD_VERSION &&
+	    (!buckets_is_grant(which) || get_le64(record + 9) == bucket)) {
 		text_add(document, bytes_of(record + RECORD_FIXED, len - RECORD_FIXED));
 		if (author)
 			*author = (struct vfs_call){.uid = get_le32(record + 1),
@@ -75,6 +76,7 @@ enum vs_err buckets_set(struct actor *a, uint64_t bucket, enum bucket_setting wh
 
 	put_le32(fixed + 1, a->call.uid);
 	put_le32(fixed + 5, a->call.gid);
+	put_le64(fixed + 9, bucket);
 	text_add(&record, bytes_of(fixed, document.len ? sizeof fixed : 0));
 	text_add(&record, document);
 	err = record.bad ? VS_ERR_NOMEM
@@ -99,6 +101,20 @@ enum vs_err buckets_find_grant(struct fs *fs, uint64_t bucket, const struct poli
 	return err;
 }
 
+enum vs_err buckets_is_public(struct fs *fs, uint64_t bucket, const char *name, bool *out)
+{
+	struct text policy = {0}, acl = {0}, why = {0};
+	enum vs_err err = buckets_get(fs, bucket, BUCKET_POLICY, &policy, NULL);
+
+	if (!err)
+		err = buckets_get(fs, bucket, BUCKET_ACL, &acl, NULL);
+	*out = acl.len || (policy.len && !policy_check(text_bytes(&policy), name, &why));
+	text_fini(&policy);
+	text_fini(&acl);
+	text_fini(&why);
+	return err;
+}
+
 static void add_name(struct text *names, const char *name)
 {
 	text_printf(names, "%s%s", names->len ? " " : "", name);
@@ -115,18 +131,14 @@ static bool list_goes_on(struct fs *fs, char name[KEY_NAME_MAX + 1], struct vfs_
 	return !err;
 }
 
-static bool has_setting(struct fs *fs, uint64_t bucket, enum bucket_setting which)
-{
-	return !vfs_getxattr(fs, bucket, bytes_text(xattrs[which]), NULL, 0, &(size_t){0});
-}
-
 void buckets_list_public(struct fs *fs, struct text *names)
 {
 	char name[KEY_NAME_MAX + 1] = "";
 	struct vfs_attr attr;
+	bool is_public;
 
 	while (list_goes_on(fs, name, &attr, names))
-		if (has_setting(fs, attr.id, BUCKET_POLICY) || has_setting(fs, attr.id, BUCKET_ACL))
+		if (!buckets_is_public(fs, attr.id, name, &is_public) && is_public)
 			add_name(names, name);
 }
 

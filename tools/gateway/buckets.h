@@ -3,10 +3,11 @@
  *
  * A setting is the attribute trusted.veristore.cors, .policy, .acl or .tags of the directory:
  *
- *   u8 version (1) | u32 uid | u32 gid | document
+ *   u8 version (1) | u32 uid | u32 gid | u64 directory | document
  *
  * The ids are those of the key that set it.  Anonymous readers act as that user, so a grant exposes
- * nothing that its author cannot read.  Only root can write these attributes on a mount.
+ * nothing that its author cannot read.  A grant counts only on the directory that it was made for,
+ * so restoring a snapshot does not bring back one that was revoked.
  *
  * Thread rule: that of the actor.
  */
@@ -20,6 +21,11 @@
 #define BUCKET_PUBLIC_READ "public-read" /* the only document of BUCKET_ACL */
 
 enum bucket_setting { BUCKET_CORS, BUCKET_POLICY, BUCKET_ACL, BUCKET_TAGS };
+
+static inline bool buckets_is_grant(enum bucket_setting which)
+{
+	return which == BUCKET_POLICY || which == BUCKET_ACL;
+}
 
 /* Change name, at first "", to that of the next bucket with the prefix.  VS_ERR_END. */
 enum vs_err VS_MUST_USE buckets_next(struct fs *fs, const char *prefix, char name[KEY_NAME_MAX + 1],
@@ -37,6 +43,9 @@ enum vs_err VS_MUST_USE buckets_set(struct actor *a, uint64_t bucket, enum bucke
 /* Find the user who has allowed q to everyone.  VS_ERR_ACCES: nobody has. */
 enum vs_err VS_MUST_USE buckets_find_grant(struct fs *fs, uint64_t bucket,
 					   const struct policy_query *q, struct vfs_call *author);
+/* Whether a grant is in effect.  A policy is not once its bucket has another name. */
+enum vs_err VS_MUST_USE buckets_is_public(struct fs *fs, uint64_t bucket, const char *name,
+					  bool *out);
 
 /*
  * Lists of names for people, with spaces between them; one that is incomplete ends in "...".  They

@@ -51,6 +51,7 @@
 	X(BUCKET_NAME, 400, "InvalidBucketName", "A new bucket's name has 3 to 63 lower-case letters, digits, dots and hyphens.") \
 	X(NO_BUCKET, 404, "NoSuchBucket", "The bucket does not exist.") \
 	X(BUCKET_EXISTS, 409, "BucketAlreadyExists", "The name is taken.") \
+	X(BUCKET_OWNED, 409, "BucketAlreadyOwnedByYou", "The bucket exists with another ACL; use PutBucketAcl to change that.") \
 	X(BUCKET_NOT_EMPTY, 409, "BucketNotEmpty", "The bucket has objects, special files, or directories that the user may not remove.") \
 	/* objects */ \
 	X(KEY, 400, "InvalidArgument", "A key is a UTF-8 path without empty, '.' or '..' parts.") \
