@@ -229,6 +229,10 @@ static const char *open_stream(struct guest *g, bool loopback, struct stream *s,
 	mutex_lock(&t->mutex);
 	g->spoke = true;
 	mutex_unlock(&t->mutex);
+	/* Handshakes with callers that gave up in the listen queue would make the next ones late.
+	 */
+	if (first == TLS_FIRST_BYTE && poll(&(struct pollfd){s->fd, POLLRDHUP, 0}, 1, 0) > 0)
+		return SAID_NOTHING;
 	if (first == TLS_FIRST_BYTE && t->tls && tls_handshake(t->tls, s->fd, true, &s->tls, text))
 		return text;
 	if (first < 0 || !stream_read_all(s, buf, FRAME_HEADER_LEN))
