@@ -46,6 +46,8 @@ static bool is_store_file(const char *path, const char *data_dir)
 					       "/admin.sock",
 					       "/veristore.pid",
 					       "/veristore.fsck",
+					       "/veristore.ages*",
+					       "/veristore.ballast*",
 					       "/veristore.node*",
 					       "/veristore.revoked*",
 					       "/veristore.stamp[01]",
