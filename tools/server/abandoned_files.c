@@ -12,7 +12,7 @@
 struct listing {
 	struct keyspace *ks;
 	struct writer *w;
-	uint32_t count;
+	uint32_t paths_max, count;
 };
 
 /* The value of a 'P' key begins with the file's directory. */
@@ -23,7 +23,7 @@ static enum vs_err put_if_abandoned(void *arg, struct bytes key, struct bytes va
 	struct key k;
 
 	key_set(&k, key);
-	if (value.len >= 8 && object_key_is_abandoned(l->ks, &k) && ++l->count <= PATHS_MAX) {
+	if (value.len >= 8 && object_key_is_abandoned(l->ks, &k) && ++l->count <= l->paths_max) {
 		object_describe_file(l->ks, get_be64(k.b + 9), get_le64(value.p), path,
 				     sizeof path);
 		snprintf(field, sizeof field, "abandoned_path%u", l->count);
@@ -32,9 +32,9 @@ static enum vs_err put_if_abandoned(void *arg, struct bytes key, struct bytes va
 	return VS_OK;
 }
 
-void abandoned_files_put(struct keyspace *ks, struct writer *w)
+void abandoned_files_put(struct keyspace *ks, bool with_names, struct writer *w)
 {
-	struct listing l = {ks, w, 0};
+	struct listing l = {ks, w, with_names ? PATHS_MAX : 0, 0};
 	struct key prefix;
 
 	key_kind(&prefix, KEY_PENDING);

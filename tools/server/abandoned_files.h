@@ -9,6 +9,6 @@
 #include "engine/store/keyspace.h"
 
 /* Add their number as abandoned_files, and the first paths as abandoned_path1 and so on. */
-void abandoned_files_put(struct keyspace *ks, struct writer *w);
+void abandoned_files_put(struct keyspace *ks, bool with_names, struct writer *w);
 
 #endif

@@ -333,8 +333,7 @@ static void put_status(const struct admin_commands *c, bool with_names, struct w
 	put_slowest(c->fs, w);
 	if (s.clustered)
 		put_cluster(c, &s, w);
-	if (with_names)
-		abandoned_files_put(store_keyspace(c->store), w);
+	abandoned_files_put(store_keyspace(c->store), with_names, w);
 	put_damaged_files(c, w);
 }
 
