@@ -80,7 +80,7 @@ enum vs_err owner_check(const struct inode *i, const struct object *o)
 		return VS_OK;
 	if (i->owner != OWNER_WHOLE && o->content != i->owned_content)
 		return VS_ERR_CHANGED;
-	return o->saver ? VS_OK : VS_ERR_LOST;
+	return o->saver || !o->size ? VS_OK : VS_ERR_LOST;
 }
 
 enum vs_err owner_txn_commit(struct fs *fs, struct txn *t, const struct inode *i, struct object *o)

@@ -40,7 +40,7 @@ enum vs_err VS_MUST_USE owner_find_rival(struct fs *fs, uint64_t id, const struc
 					 uint64_t *rival);
 /*
  * Whether the file's replacement may take the place of record o.  VS_ERR_CHANGED: a later
- * truncation has superseded it.  VS_ERR_LOST: it would undo the change of a mount that did not see
+ * truncation has superseded it.  VS_ERR_LOST: it would discard the data of a mount that did not see
  * this owner, because that mount is older or this session had ended.
  */
 enum vs_err VS_MUST_USE owner_check(const struct inode *i, const struct object *o);
