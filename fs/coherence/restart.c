@@ -7,6 +7,12 @@
 
 #define PAGE_BYTES 65536u /* the largest of Linux */
 #define WATCHED_MAX 8u    /* pinned views of one file */
+#define UNWATCHED_READS                                                          \
+	3u /* of the first page; one read(2) may have begun before the overwrite \
+	    */
+
+/* What the last read(2) of a pinned view, by an unknown caller, has left of the first page. */
+enum first_page { FIRST_PAGE_UNWATCHED, FIRST_PAGE_DROPPED, FIRST_PAGE_CACHED };
 
 static bool can_follow(const struct view *v, const struct vfs_attr *a)
 {
@@ -19,7 +25,7 @@ static void follow(struct fs *fs, struct inode *i, struct view *v, const struct 
 	for (struct vfs_handle *h = i->handles; h; h = h->next) {
 		if (h->view == v) {
 			h->starts = h->first_page_reads = 0;
-			h->awaits_read = false;
+			h->first_page = FIRST_PAGE_UNWATCHED;
 			h->max_off = 0;
 			h->pinned_read = (struct span){0};
 		}
@@ -93,27 +99,29 @@ bool restart_read(struct fs *fs, struct vfs_handle *h, uint32_t thread, uint64_t
 
 void restart_watch_read(struct fs *fs, struct vfs_handle *h)
 {
+	const bool dropped = notify_pages(fs, h->inode->id, h->view->number, 0, 1, true);
+
 	inode_claim(&fs->table, h->inode);
-	if (h->awaits_read)
+	if (h->first_page == FIRST_PAGE_DROPPED)
 		h->first_page_reads = PAGE_BYTES; /* the last read was past that page */
-	h->awaits_read = true;
+	h->first_page = dropped ? FIRST_PAGE_DROPPED : FIRST_PAGE_CACHED;
 	inode_unclaim(&fs->table, h->inode);
-	(void)notify_pages(fs, h->inode->id, h->view->number, 0, 1, true);
 }
 
 bool restart_first_page(struct fs *fs, struct vfs_handle *h)
 {
 	const uint64_t size = view_pinned_size(fs, h->inode, h->view);
-	bool starts;
+	bool starts = false;
 
 	inode_claim(&fs->table, h->inode);
-	/* Each read(2) takes a byte at least.  Without one, it is sendfile or a page fault,
-	 * and the descriptor of a mapping has usually been closed. */
-	if (h->awaits_read)
+	if (h->first_page == FIRST_PAGE_DROPPED) {
+		/* Each read(2) takes a byte at least, but may need several READs. */
 		starts = ++h->first_page_reads > (size < PAGE_BYTES ? size : PAGE_BYTES);
-	else
-		starts = !h->release_until_ms;
-	h->awaits_read = false;
+		h->first_page = FIRST_PAGE_CACHED;
+	} else if (h->first_page == FIRST_PAGE_UNWATCHED && !h->release_until_ms) {
+		/* It is sendfile or a page fault, and a mapping's descriptor is usually closed. */
+		starts = ++h->first_page_reads > UNWATCHED_READS;
+	}
 	inode_unclaim(&fs->table, h->inode);
 	return starts && restart_read(fs, h, 0, 0, 0);
 }

@@ -97,6 +97,24 @@ def a_reader_that_calls_fstat_finishes_its_version(a, b):
         assert file.read() == b"A" * ((16 << 20) - 4096)
 
 
+def a_reader_in_the_first_page_finishes_its_version(a, b):
+    for n in range(25):
+        put(f"{b}{n}", b"A" * 200000)
+        with open(f"{a}{n}", "rb", buffering=0) as file:
+            file.read(1000)
+            put(f"{b}{n}", b"B" * 200000)
+            assert file.read(200000) == b"A" * 199000
+
+
+def a_mapping_keeps_its_version_after_a_lookup(a, b):
+    put(b, b"old")
+    pages = mmap.mmap(os.open(a, os.O_RDONLY), 0, prot=mmap.PROT_READ)
+    assert pages[:] == b"old"
+    put(b, b"new")
+    assert get(a) == b"new"
+    assert pages[:] == b"old"
+
+
 def a_reader_that_starts_again_gets_the_new_version(a, b):
     put(b, b"old page")
     fd = os.open(a, os.O_RDONLY)
@@ -202,6 +220,7 @@ def mapped_stores_outlast_the_member(a, b):
 CASES = [mapped_stores_outlast_the_member] if sys.argv[3:] else [
     records_under_a_lock_all_stay, a_mapping_is_complete_after_munmap, writable_mappings_that_only_read_share_a_file,
     read_ahead_excludes_no_writer, a_reader_that_calls_fstat_finishes_its_version,
+    a_reader_in_the_first_page_finishes_its_version, a_mapping_keeps_its_version_after_a_lookup,
     a_reader_that_starts_again_gets_the_new_version, each_job_is_claimed_once, a_deadlock_is_refused,
     a_removed_file_is_still_shared, an_idle_reader_does_not_hold_back_a_writer,
     a_mapping_under_a_lock_has_the_present_size, a_renamed_directory_can_be_entered]
