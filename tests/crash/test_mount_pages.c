@@ -311,7 +311,7 @@ static void buffered_write_waits_for_mapping(void)
 	p[0]++;
 	assert_int_equal(pread(other, (char[2]){0}, 2, 0), 2);
 	assert_errno(fsync(other), EBUSY);
-	assert_file("C/f", "0");
+	assert_file("C/f", "1"); /* node 1 wrote its page back when it was asked to give way */
 	assert_ok(munmap(p, PAGE));
 	assert_ok(close(fd));
 	wait_until(!fsync(other));

@@ -26,7 +26,8 @@ cl_form 3
 client_start a 1 timeout=120
 client_start b 2 timeout=120
 mkdir "$T/a/first"
-before=$(objects)
+before=2 # with the root
+vs_wait 60 objects_are $before || fail "$(objects) objects exist, not $before"
 for name in here there missed cached; do
 	echo $name >"$T/a/$name"
 done

@@ -36,7 +36,7 @@ for i in 1 2 3; do
 	[ "$(sed -n "s/^$i //p" "$T/m1/log")" = "$(seq 200)" ] || fail "lines of node $i are lost"
 done
 
-# --- a file that is being made is nobody else's yet, and its name is taken
+# --- a file that is being made is visible, and its name is taken
 # make FILE: write it and close it when $T/close is there (a shell would close a copy at once)
 make()
 {
@@ -50,8 +50,8 @@ make()
 make "$T/m1/new" &
 maker=$!
 vs_wait 60 test -e "$T/made" || fail "a file cannot be made"
-[ ! -e "$T/m2/new" ] || fail "a file is seen before its first close"
-[ -z "$(ls "$T/m2" | grep new)" ] || fail "a file is listed before its first close"
+[ -e "$T/m2/new" ] || fail "a file is not seen before its first close"
+[ "$(ls "$T/m2" | grep new)" = new ] || fail "a file is not listed before its first close"
 (set -C; echo other >"$T/m2/new") 2>/dev/null && fail "two nodes make the same new file"
 touch "$T/close"
 wait "$maker" || fail "close fails"
