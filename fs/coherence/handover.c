@@ -75,6 +75,26 @@ enum vs_err handover_try(struct fs *fs, uint64_t id)
 	return coherence_is_shared(fs) ? recall(fs, id, false) : VS_OK;
 }
 
+enum vs_err handover_await_answer(struct fs *fs, struct inode *i)
+{
+	const struct question q = {.kind = QUESTION_BUSY, .id = i->id};
+	struct run_clock waited = {.mono_ms = fs_now_ms(fs)};
+	enum vs_err err = VS_OK;
+	uint64_t rival = 0;
+
+	if (!coherence_is_shared(fs) || find_rival(fs, i->id, &rival) || !rival)
+		return VS_OK;
+	inode_unclaim(&fs->table, i);
+	while (!err && rival && !question_ask(fs, rival, &q, &(uint8_t){0})) {
+		fs_sleep(RETRY_MS);
+		err = is_overdue(fs, &waited) || replica_barrier(fs->replica)
+			      ? VS_ERR_BUSY
+			      : find_rival(fs, i->id, &rival);
+	}
+	inode_claim(&fs->table, i);
+	return err;
+}
+
 static bool is_mapping(void *arg, const struct object_lock *l)
 {
 	(void)arg;

@@ -11,6 +11,7 @@
 #define VS_FS_HANDOVER_H
 
 #include "fs/coherence/question.h"
+#include "fs/record/inode.h"
 
 /*
  * Have all other owners of file id commit, and return when this node sees that.  It waits for a
@@ -19,6 +20,11 @@
 enum vs_err VS_MUST_USE handover_await(struct fs *fs, uint64_t id);
 /* The same, but VS_ERR_BUSY as soon as an owner is silent or has failed to commit. */
 enum vs_err VS_MUST_USE handover_try(struct fs *fs, uint64_t id);
+/*
+ * Wait until another owner of the claimed file answers, or there is none.  The claim is released
+ * meanwhile, so that lookups and reads go on.  VS_ERR_BUSY as above.
+ */
+enum vs_err VS_MUST_USE handover_await_answer(struct fs *fs, struct inode *i);
 /* Call without a claim before file id is opened.  It does not wait for a silent mount. */
 void handover_before_open(struct fs *fs, uint64_t id, uint32_t open_flags);
 /* Ask the mount that maps file id to QUESTION_YIELD or _SHARE.  The locks show whether it did. */

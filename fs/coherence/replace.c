@@ -79,6 +79,19 @@ enum vs_err replace_begin(struct fs *fs, struct inode *i, struct vfs_call *c)
 	return VS_OK;
 }
 
+enum vs_err replace_prepare_change(struct fs *fs, struct inode *i)
+{
+	return inode_draft(i) || name_is_pending(i) ? VS_OK : handover_await_answer(fs, i);
+}
+
+void replace_prepare_commit(struct fs *fs, struct inode *i)
+{
+	const enum vs_err err = i->owner == OWNER_TRUNCATING ? handover_await_answer(fs, i) : VS_OK;
+
+	if (err && i->owner == OWNER_TRUNCATING)
+		guard_give_up(fs, i, err);
+}
+
 enum vs_err replace_before_change(struct fs *fs, struct inode *i, bool from_start)
 {
 	bool superseded = false;

@@ -228,9 +228,10 @@ static enum vs_err VS_MUST_USE set_size(struct fs *fs, struct vfs_call *c, struc
 					uint64_t size)
 {
 	struct truncation to = {fs, c, i, size};
-	enum vs_err err = size > OBJECT_SIZE_MAX ? VS_ERR_FBIG
-						 : attr_before_write(fs, i, c, OBJECT_PROTECTED);
+	enum vs_err err = size > OBJECT_SIZE_MAX ? VS_ERR_FBIG : replace_prepare_change(fs, i);
 
+	if (!err)
+		err = attr_before_write(fs, i, c, OBJECT_PROTECTED);
 	if (!err)
 		err = replace_before_change(fs, i, false);
 	return err ? err : merge_at_once(fs, i, c, resize, &to);

@@ -253,13 +253,24 @@ enum vs_err vfs_write(struct fs *fs, struct vfs_call *c, struct vfs_handle *h, u
 			      h->flags & ~(uint32_t)(place ? VFS_OPEN_APPEND : 0));
 }
 
+/* None of these failures concerns the draft, which may hold later writes of others. */
+static enum vs_err VS_MUST_USE admit_write(struct fs *fs, struct vfs_handle *h)
+{
+	const enum vs_err err = replace_prepare_change(fs, h->inode);
+
+	if (!h->lost && !h->dropped)
+		return err;
+	h->dropped = false;
+	return h->lost ? VS_ERR_LOST : (enum vs_err)atomic_load(&h->inode->err);
+}
+
 enum vs_err vfs_write_with(struct fs *fs, struct vfs_call *c, struct vfs_handle *h, uint64_t off,
 			   struct bytes data, uint32_t flags)
 {
 	size_t len = data.len;
 	struct inode *i = h->inode;
 	uint64_t at = off;
-	enum vs_err err;
+	enum vs_err err, refusal;
 
 	if (!len)
 		return VS_OK;
@@ -270,12 +281,10 @@ enum vs_err vfs_write_with(struct fs *fs, struct vfs_call *c, struct vfs_handle 
 		return err;
 	guard_check_locks(fs, i);
 	inode_claim(&fs->table, i);
-	/* Neither failure concerns the draft, which may hold later writes of others. */
-	if ((h->lost || h->dropped) && !(flags & VFS_WRITE_BACK)) {
-		err = h->lost ? VS_ERR_LOST : (enum vs_err)atomic_load(&i->err);
-		h->dropped = false;
+	refusal = flags & VFS_WRITE_BACK ? VS_OK : admit_write(fs, h);
+	if (refusal) {
 		inode_unclaim(&fs->table, i);
-		return refuse_write(fs, i, flags, err);
+		return refuse_write(fs, i, flags, refusal);
 	}
 	view_unbind(h);
 	h->written = true;
@@ -309,7 +318,9 @@ enum vs_err vfs_catch_up(struct fs *fs, struct vfs_handle *h, bool waits)
 	if (!(h->flags & VFS_OPEN_WRITE) || !replica_has_leader(fs->replica))
 		return VS_OK;
 	inode_claim(&fs->table, h->inode);
-	err = replace_catch_up(fs, h->inode, waits);
+	err = waits ? replace_prepare_change(fs, h->inode) : VS_OK;
+	if (!err)
+		err = replace_catch_up(fs, h->inode, waits);
 	inode_unclaim(&fs->table, h->inode);
 	return err;
 }
@@ -333,6 +344,7 @@ static enum vs_err VS_MUST_USE commit_handle(struct fs *fs, struct vfs_call *c,
 	enum vs_err err = VS_OK, old;
 
 	inode_claim(&fs->table, i);
+	replace_prepare_commit(fs, i);
 	merge_await_append(fs, i);
 	if (h->lost)
 		err = VS_ERR_LOST;

@@ -27,4 +27,27 @@ share unseen1 unseen2
 for n in 1 2; do
 	vs_wait 60 fusermount3 -u "$T/unseen$n" || fail "cannot unmount"
 done
+
+# A writer that waits for a silent owner holds up no reader on its own mount.
+echo old >"$T/seen1/owned"
+python3 - "$T" "$(client_field seen1 pid)" <<'END' || fail "beside a silent owner"
+import os, signal, sys, threading, time
+owner = os.open(f"{sys.argv[1]}/seen1/owned", os.O_WRONLY | os.O_TRUNC)
+os.write(owner, b"first ")
+path = f"{sys.argv[1]}/seen2/owned"
+appender = os.open(path, os.O_WRONLY | os.O_APPEND)
+writer = threading.Thread(target=os.write, args=(appender, b"second"))
+os.kill(int(sys.argv[2]), signal.SIGSTOP)
+try:
+    writer.start()
+    time.sleep(0.5)
+    assert open(path).read() in ("old\n", "first ")
+finally:
+    os.kill(int(sys.argv[2]), signal.SIGCONT)
+writer.join()
+os.close(appender)
+os.close(owner)
+assert open(path).read() == "first second"
+END
+
 share seen1 seen2 "$(cat "$T/d$(client_field seen1 member)/veristore.pid")"
