@@ -14,8 +14,8 @@
 #include "engine/store/keys.h"
 
 #define WIRE_VERSION 2u
-#define WIRE_VERSION_OLDEST 1u /* without positions, WIRE_PULSE, WIRE_NAMESAKES and WIRE_SUCCEED \
-				*/
+/* It lacks positions, WIRE_PULSE, WIRE_NAMESAKES and WIRE_SUCCEED. */
+#define WIRE_VERSION_OLDEST 1u
 #define WIRE_TOKENS 32u
 #define WIRE_INFLIGHT_BYTES (32u << 20) /* of one client's requests */
 #define WIRE_READ_MAX (1u << 20)
