@@ -5,6 +5,7 @@
 #include "fs/coherence/view_int.h"
 #include "fs/record/hold.h"
 
+#define SMALLEST_PAGE_BYTES 4096u
 #define PAGE_BYTES 65536u /* the largest of Linux */
 #define WATCHED_MAX 8u    /* pinned views of one file */
 #define UNWATCHED_READS                                                          \
@@ -119,8 +120,12 @@ bool restart_first_page(struct fs *fs, struct vfs_handle *h)
 		starts = ++h->first_page_reads > (size < PAGE_BYTES ? size : PAGE_BYTES);
 		h->first_page = FIRST_PAGE_CACHED;
 	} else if (h->first_page == FIRST_PAGE_UNWATCHED && !h->release_until_ms) {
-		/* It is sendfile or a page fault, and a mapping's descriptor is usually closed. */
-		starts = ++h->first_page_reads > UNWATCHED_READS;
+		/*
+		 * It is sendfile or a page fault, and a mapping's descriptor is usually closed.
+		 * After a lookup, a version of one page is given up at once: no pages can mix.
+		 */
+		starts = ++h->first_page_reads > UNWATCHED_READS ||
+			 (h->view->nameless && size <= SMALLEST_PAGE_BYTES);
 	}
 	inode_unclaim(&fs->table, h->inode);
 	return starts && restart_read(fs, h, 0, 0, 0);

@@ -107,12 +107,12 @@ def a_reader_in_the_first_page_finishes_its_version(a, b):
 
 
 def a_mapping_keeps_its_version_after_a_lookup(a, b):
-    put(b, b"old")
+    put(b, b"old" * 2000)
     pages = mmap.mmap(os.open(a, os.O_RDONLY), 0, prot=mmap.PROT_READ)
-    assert pages[:] == b"old"
+    assert pages[:] == b"old" * 2000
     put(b, b"new")
     assert get(a) == b"new"
-    assert pages[:] == b"old"
+    assert pages[:] == b"old" * 2000
 
 
 def a_reader_that_starts_again_gets_the_new_version(a, b):
