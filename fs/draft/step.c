@@ -2,6 +2,7 @@
 
 #include "engine/object/object_reserve.h"
 #include "fs/draft/guard.h"
+#include "fs/draft/metadata.h"
 #include "fs/draft/stage.h"
 #include "fs/record/aside.h"
 #include "fs/record/hold.h"
@@ -282,7 +283,7 @@ static enum vs_err VS_MUST_USE step_build(struct step *s, struct txn *t)
 	}
 	record_txn_put(t, s->i->id, &o, &raw);
 	s->change = o.change;
-	return VS_OK;
+	return s->i->old_metadata ? metadata_txn_drop(s->fs, t, s->i->id) : VS_OK;
 }
 
 /* Have the file looked at for fragmentation, every DEFRAG_EVERY updates. */

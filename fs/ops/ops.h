@@ -99,8 +99,8 @@ enum vs_err VS_MUST_USE xattr_txn_drop_caps(struct fs *fs, struct txn *t, uint64
 /* Add the removal of an xattr such as VFS_XATTR_DIGEST, if the object has it. */
 enum vs_err VS_MUST_USE xattr_txn_drop(struct fs *fs, struct txn *t, uint64_t id,
 				       const struct object *o, const char *text);
-/* Add the removal of the xattrs that describe the content of i (whole.h), which is to change. */
-enum vs_err VS_MUST_USE xattr_txn_drop_description(struct fs *fs, struct txn *t,
-						   const struct inode *i, const struct object *o);
+/* The content of i is to change: remove its digest in t, and its metadata with the commit. */
+enum vs_err VS_MUST_USE xattr_txn_drop_description(struct fs *fs, struct txn *t, struct inode *i,
+						   const struct object *o);
 
 #endif

@@ -14,9 +14,6 @@
 
 /* This attribute describes a file's content, so the first change of the content removes it. */
 #define VFS_XATTR_DIGEST "trusted.veristore.digest"
-/* So do those that begin with these: clients keep times and checksums in user metadata. */
-#define VFS_XATTR_METADATA "user.s3.x-amz-meta-"
-#define VFS_XATTR_STAMP "user.s3-stamp"
 /* This marks a directory as disposable, until its owner, mode or xattrs are set. */
 #define VFS_XATTR_MADE "trusted.veristore.made"
 /* These make a bucket public. */

@@ -5,6 +5,7 @@
  * question (getxattr of something that is not there) costs one look at the
  * record.
  */
+#include "fs/draft/metadata.h"
 #include "fs/ops/ops.h"
 #include "fs/record/deferred.h"
 #include "fs/state/acl.h"
@@ -226,43 +227,19 @@ enum vs_err xattr_txn_drop(struct fs *fs, struct txn *t, uint64_t id, const stru
 	return object_txn_xattr(fs->keys, t, id, name, bytes_of(NULL, 0));
 }
 
-struct dropping {
-	struct keyspace *keys;
-	struct txn *txn;
-	uint64_t id;
-};
-
-/* What does not fit the transaction stays, and so does the stamp, which then outdates it. */
-static enum vs_err drop_one(void *arg, struct bytes key, struct bytes value)
-{
-	const struct dropping *d = arg;
-
-	(void)value;
-	if (d->txn->changes >= keyspace_changes_max(d->keys) / 2)
-		return VS_ERR_TOOBIG;
-	d->txn->use_reserve = true;
-	return object_txn_xattr(d->keys, d->txn, d->id, key_name(key), bytes_of(NULL, 0));
-}
-
-enum vs_err xattr_txn_drop_description(struct fs *fs, struct txn *t, const struct inode *i,
+enum vs_err xattr_txn_drop_description(struct fs *fs, struct txn *t, struct inode *i,
 				       const struct object *o)
 {
 	const struct draft *d = inode_draft(i);
 	const uint32_t changes = t->changes;
-	struct key prefix;
-	enum vs_err err = xattr_txn_drop(fs, t, i->id, o, VFS_XATTR_DIGEST);
+	const enum vs_err err = xattr_txn_drop(fs, t, i->id, o, VFS_XATTR_DIGEST);
 
-	if (err || !(o->flags & OBJECT_HAS_XATTR))
-		return err;
 	/* A program such as tar sets the attributes of a content before it writes that. */
-	if (t->changes == changes && (!o->size || o->session || (d && d->changed)))
-		return VS_OK;
-	key_u64_name(&prefix, KEY_XATTR, i->id, bytes_text(VFS_XATTR_METADATA));
-	err = keyspace_walk(fs->keys, &prefix, &prefix, drop_one,
-			    &(struct dropping){fs->keys, t, i->id});
-	if (err)
-		return err == VS_ERR_TOOBIG ? VS_OK : err;
-	return xattr_txn_drop(fs, t, i->id, o, VFS_XATTR_STAMP);
+	if (t->changes != changes)
+		i->old_metadata = true;
+	else if (!d || !d->changed)
+		i->old_metadata = (o->flags & OBJECT_HAS_XATTR) && o->size && !o->session;
+	return err;
 }
 
 /* --- changing */
@@ -386,11 +363,15 @@ static enum vs_err VS_MUST_USE change(struct fs *fs, struct vfs_call *c, uint64_
 		err = inode_take(&fs->table, id, &i);
 	if (err)
 		return err;
-	update_begin(&u, fs, c, i);
-	do {
-		u.txn.use_reserve = !value.p;
-		err = change_build(fs, c, i, name, value, flags, &u.txn);
-	} while (update_again(&u, &err));
+	if (value.p && c->of_program)
+		err = metadata_before_set(fs, c, i, name);
+	if (!err) {
+		update_begin(&u, fs, c, i);
+		do {
+			u.txn.use_reserve = !value.p;
+			err = change_build(fs, c, i, name, value, flags, &u.txn);
+		} while (update_again(&u, &err));
+	}
 	inode_give(&fs->table, i);
 	return err;
 }

@@ -52,6 +52,8 @@ struct inode {
 	bool aside;          /* [claim] an unfinished version (aside.h) */
 	uint64_t saved_ms;   /* [claim] when that version was begun or last saved */
 
+	bool old_metadata; /* [claim] storing the draft ends the metadata (draft/metadata.h) */
+
 	_Atomic uint64_t index;       /* the last log index that concerns the object; 0: none */
 	_Atomic uint64_t own_changes; /* of its record, by proposals that name this inode */
 	_Atomic int64_t atime_ns;     /* not yet in the record; 0: none */

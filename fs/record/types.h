@@ -121,4 +121,8 @@ void vfs_handle_noatime(struct vfs_handle *h, bool noatime);
 enum vfs_atime { VFS_ATIME_RELATIVE, VFS_ATIME_STRICT, VFS_ATIME_NEVER };
 void vfs_set_atime(struct fs *fs, enum vfs_atime mode, bool directories);
 
+/* S3 user metadata: the prefix of its xattrs, and that with the size and time of its content. */
+#define VFS_XATTR_METADATA "user.s3.x-amz-meta-"
+#define VFS_XATTR_STAMP "user.s3-stamp"
+
 #endif

@@ -125,6 +125,14 @@ def metadata():
             for path in "/meta/k", "/meta/copy":
                 found = s3("HEAD", path).expect(200).headers
                 assert "x-amz-meta-mtime" not in found and found["content-type"] == "text/plain"
+    for mode in "wb", "r+b":
+        s3("PUT", "/meta/k", b"old", headers=given).expect(200)
+        with open("meta/k", mode, buffering=0) as f:
+            f.write(b"new")
+            reply = s3("GET", "/meta/k")
+            assert mode != "wb" or (reply.body, reply.headers["x-amz-meta-mtime"]) == (b"old", "17")
+            os.setxattr("meta/k", "user.s3.x-amz-meta-new", b"1")
+        assert [h for h in s3("HEAD", "/meta/k").headers if h.startswith("x-amz-meta-")] == ["x-amz-meta-new"]
     for target in "meta/k", "meta/other":
         s3("PUT", "/meta/k", b"old").expect(200)
         subprocess.check_call(["cp", "-a", "meta/k", "meta/saved"])

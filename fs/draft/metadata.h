@@ -1,0 +1,20 @@
+/*
+ * metadata: the user metadata of an S3 object, which ends with the content that it describes.
+ *
+ * Clients keep times and checksums there, but also what they need to decrypt the content.  So it
+ * goes in the transaction that changes the content, and survives a write that is never committed.
+ *
+ * Thread rule: the inode is claimed.
+ */
+#ifndef VS_FS_METADATA_H
+#define VS_FS_METADATA_H
+
+#include "fs/draft/data.h"
+
+/* Add its removal.  What does not fit stays, and so does the stamp, which then outdates it. */
+enum vs_err VS_MUST_USE metadata_txn_drop(struct fs *fs, struct txn *t, uint64_t id);
+/* Before a program sets an xattr: metadata for the draft replaces that of the old content. */
+enum vs_err VS_MUST_USE metadata_before_set(struct fs *fs, struct vfs_call *c, struct inode *i,
+					    struct bytes name);
+
+#endif
