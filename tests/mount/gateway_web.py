@@ -158,6 +158,8 @@ def harmless():
         s3("GET", "/asked", query={query: ""}).expect(404, code)
     for query in "versioning", "object-lock", "lifecycle", "notification":
         s3("PUT", "/asked", query={query: ""}).expect(501)
+    for query in "uploadid", "VersionId":
+        s3("DELETE", "/urls/k", query={query: "x"}).expect(501)
     s3("HEAD", "/asked//k").expect(404)
     s3("DELETE", "/asked/../urls/k").expect(204)
     s3("GET", "/urls/k", query={"x-user": 7, "1700000000": ""}).expect(200)

@@ -1,5 +1,7 @@
 #include "tools/gateway/route.h"
 
+#include <strings.h>
+
 #define LISTING "prefix delimiter encoding-type "
 #define READING                                                                      \
 	"versionId partNumber response-cache-control response-content-disposition "  \
@@ -118,6 +120,15 @@ static const char s3_params[] =
 	"metadataConfiguration metadataTable partNumber policy policyStatus renameObject restore "
 	"retention select session tagging torrent uploadId uploads versionId versions ";
 
+/* In upper or lower case, or a misspelt abort of an upload would delete the object. */
+static bool is_s3_param(const char *name)
+{
+	for (const char *word = s3_params; *word; word += strcspn(word, " ") + 1)
+		if (strcspn(word, " ") == strlen(name) && !strncasecmp(word, name, strlen(name)))
+			return true;
+	return false;
+}
+
 /* A parameter without a value may name a newer operation, which must not run as a put or delete. */
 static bool takes(const struct route *route, const struct request *r, const struct s3_header *p)
 {
@@ -128,7 +139,7 @@ static bool takes(const struct route *route, const struct request *r, const stru
 	if (request_word_in(route->params, p->name) ||
 	    (route->selector && !strcmp(p->name, route->selector)))
 		return true;
-	return !request_word_in(s3_params, p->name) && strncmp(p->name, "response-", 9) != 0 &&
+	return !is_s3_param(p->name) && strncmp(p->name, "response-", 9) != 0 &&
 	       (*p->value || !strncmp(p->name, "x-", 2) ||
 		request_word_in("GET HEAD ", route->method));
 }
