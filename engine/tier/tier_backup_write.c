@@ -40,7 +40,22 @@ static enum vs_err load_base(struct backup *b, const struct catalog *c)
 	return tier_manifest_is_unusable(err) || err == VS_ERR_TIER_REFUSED ? VS_OK : err;
 }
 
-/* The part with the same content, if the bucket still has it. */
+/*
+ * A listing also shows objects that are archived, so read from each part.  Read all of it now and
+ * then, or a damaged part that never changes would spoil every later backup.
+ */
+static enum vs_err check_shared(const struct backup *b, const struct manifest_part *part)
+{
+	char name[MANIFEST_NAME_MAX];
+	uint8_t byte;
+
+	if (part->nonce % VERIFY_EVERY == b->id.number % VERIFY_EVERY)
+		return tier_part_verify(b->t, b->id.tier, part);
+	manifest_part_name(b->id.tier, part->nonce, name);
+	return bucket_get_object(b->t, name, 0, &byte, 1);
+}
+
+/* The part with the same content, if the bucket still returns it. */
 static const struct manifest_part *find_in_base(const struct backup *b,
 						const struct manifest_part *part)
 {
@@ -51,11 +66,7 @@ static const struct manifest_part *find_in_base(const struct backup *b,
 
 	if (!listed || listed->object_len != old->object_len)
 		return NULL;
-	/* Otherwise a damaged part that never changes would spoil every later backup. */
-	if (old->nonce % VERIFY_EVERY == b->id.number % VERIFY_EVERY &&
-	    tier_part_verify(b->t, b->id.tier, old))
-		return NULL;
-	return old;
+	return check_shared(b, old) ? NULL : old;
 }
 
 static enum vs_err add_part(struct backup *b, struct bytes content)

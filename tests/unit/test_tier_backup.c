@@ -218,6 +218,27 @@ static void a_damaged_part_is_not_shared_for_ever(void **state)
 	restore_whole(0);
 }
 
+static void an_unreadable_part_is_not_shared(void **state)
+{
+	char name[sizeof bucket.object->name];
+
+	(void)state;
+	for (uint32_t n = 0; n < 500; n++)
+		put_small(&a, n, 1);
+	upload_and_evict(&a);
+	ok(back_up(&a));
+	for (uint32_t i = 0, left = parts(); left; i++) {
+		if (!strstr(bucket.object[i].name, "/metadata/"))
+			continue;
+		left--;
+		bucket.unreadable = memcpy(name, bucket.object[i].name, sizeof name);
+		ok(back_up(&a));
+		restore_whole(0);
+		discard(&b);
+	}
+	bucket.unreadable = NULL;
+}
+
 static uint64_t scrub_errors(void)
 {
 	struct store_scrub_result result = {.errors = 0};
@@ -842,6 +863,7 @@ int main(void)
 		TEST(a_backup_has_what_is_in_no_pack),
 		TEST(backups_share_parts_but_stand_alone),
 		TEST(a_damaged_part_is_not_shared_for_ever),
+		TEST(an_unreadable_part_is_not_shared),
 		TEST(a_scrub_has_damaged_backups_replaced),
 		TEST(the_leader_replaces_missing_backups),
 		TEST(the_last_backup_stays_although_it_is_damaged),
