@@ -15,13 +15,14 @@
 
 #define PROGRESS_MS 200u      /* between PROGRESS frames */
 #define PATIENCE_MS 86400000u /* with the client of a stream */
+#define LISTEN_RETRY_MS 1000
 
 struct admin_server {
 	struct admin_server_config config;
 	char data_dir[4096]; /* "" for a client */
 	bool is_client;
-	int listen_fd;
-	int wake_fd; /* readable once the server stops */
+	atomic_int listen_fd; /* -1 while the disk has no space for the socket */
+	int wake_fd;          /* readable once the server stops */
 	atomic_int stop;
 	atomic_uint streams;
 	struct mutex lock;
@@ -310,10 +311,29 @@ void admin_server_serve(struct admin_server *s, int fd)
 
 /* --- threads ----------------------------------------------------------------------- */
 
+static enum vs_err ensure_listening(struct admin_server *s)
+{
+	enum vs_err err = VS_OK;
+	int fd = -1;
+
+	mutex_lock(&s->lock);
+	if (s->listen_fd < 0) {
+		err = s->is_client ? admin_listen_client(s->config.client_mount, ADMIN_BACKLOG, &fd)
+				   : admin_listen(s->data_dir, ADMIN_BACKLOG, &fd);
+		s->listen_fd = err ? -1 : fd;
+	}
+	mutex_unlock(&s->lock);
+	if (fd >= 0 && !s->is_client)
+		logfile(LOG_ID_ADMIN_LISTEN, "listening on %s/" ADMIN_SOCKET, s->data_dir);
+	return err;
+}
+
 static void *serve_thread(void *arg)
 {
 	struct admin_server *s = arg;
 
+	while (!atomic_load(&s->stop) && ensure_listening(s))
+		poll(&(struct pollfd){.fd = s->wake_fd, .events = POLLIN}, 1, LISTEN_RETRY_MS);
 	while (!atomic_load(&s->stop)) {
 		struct pollfd p[2] = {{.fd = s->listen_fd, .events = POLLIN},
 				      {.fd = s->wake_fd, .events = POLLIN}};
@@ -379,9 +399,11 @@ enum vs_err admin_server_start(const struct admin_server_config *config, struct 
 	s->wake_fd = eventfd(0, EFD_CLOEXEC);
 	if (s->wake_fd < 0)
 		goto fail;
-	err = s->is_client ? admin_listen_client(config->client_mount, ADMIN_BACKLOG, &s->listen_fd)
-			   : admin_listen(s->data_dir, ADMIN_BACKLOG, &s->listen_fd);
-	if (err)
+	err = ensure_listening(s);
+	if (err == VS_ERR_NOSPC && !s->is_client)
+		logfile(LOG_ID_ADMIN_UNAVAILABLE,
+			"cannot create the admin socket until the disk has space");
+	else if (err)
 		goto fail;
 	for (; s->thread_count < ADMIN_THREADS; s->thread_count++) {
 		if (pthread_create(&s->threads[s->thread_count], NULL, serve_thread, s)) {
@@ -390,8 +412,6 @@ enum vs_err admin_server_start(const struct admin_server_config *config, struct 
 			goto fail;
 		}
 	}
-	if (!s->is_client)
-		logfile(LOG_ID_ADMIN_LISTEN, "listening on %s/" ADMIN_SOCKET, s->data_dir);
 	*out = s;
 	return VS_OK;
 fail:
