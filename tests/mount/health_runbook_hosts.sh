@@ -33,6 +33,7 @@ tier-unavailable|s3/single.sh
 tier-damaged|s3/single.sh
 tier-shared|s3/single.sh
 tier-keys-differ|mount/tier_manual.sh
+restart-would-fail|mount/health_restart.sh
 tier-backup-overdue|s3/restore.sh
 device-failed|sim/test_tools_runbook.c
 io-errors|sim/test_tools_runbook.c

@@ -1,4 +1,6 @@
 /* The option identity=; config_cluster.h describes its file. */
+#include "tools/common/config_identity.h"
+
 #include "tools/common/config_int.h"
 
 #include <errno.h>
@@ -79,22 +81,36 @@ static const char *apply_to_member(const struct identity *id, struct config_clus
 	return NULL;
 }
 
+/* Returns the cause of a failure, or NULL. */
+static const char *load(struct config_cluster *c, bool is_client, struct identity *id)
+{
+	char head[HEAD_MAX] = "";
+	const char *cause = read_head(c->identity, head);
+
+	if (!cause)
+		cause = parse_head(head, id);
+	explicit_bzero(head, sizeof head);
+	return cause || is_client ? cause : apply_to_member(id, c);
+}
+
+bool config_identity_is_usable(const struct config *running)
+{
+	struct config_cluster copy = running->cluster;
+	struct identity id = {0};
+
+	return !*copy.identity || !load(&copy, config_is_client_source(running->source), &id);
+}
+
 enum vs_err config_identity_load(struct config *c, char *why)
 {
 	char *const files[] = {c->cluster.cert, c->cluster.key, c->cluster.ca};
 	const bool is_client = config_is_client_source(c->source);
 	const char *path = c->cluster.identity, *cause;
-	char head[HEAD_MAX] = "";
 	struct identity id = {0};
 
 	if (!*path)
 		return VS_OK;
-	cause = read_head(path, head);
-	if (!cause)
-		cause = parse_head(head, &id);
-	explicit_bzero(head, sizeof head);
-	if (!cause && !is_client)
-		cause = apply_to_member(&id, &c->cluster);
+	cause = load(&c->cluster, is_client, &id);
 	if (cause)
 		return config_error(why, "cannot use identity=%.200s: %s", path, cause);
 	for (uint32_t i = 0; is_client && i < id.members.count && i < CLIENT_SEEDS_MAX; i++)

@@ -45,6 +45,7 @@ void process_init(struct process *p, const struct config *config)
 	make_absolute(c->cluster.cert);
 	make_absolute(c->cluster.key);
 	make_absolute(c->cluster.ca);
+	make_absolute(c->cluster.identity);
 	make_absolute(c->tier_key);
 	make_absolute(c->s3.cert);
 	make_absolute(c->s3.key);

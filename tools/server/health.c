@@ -42,6 +42,7 @@ enum cause {
 	TIER_DAMAGED,
 	TIER_SHARED,
 	TIER_KEYS_DIFFER,
+	RESTART_WOULD_FAIL,
 	TIER_BACKUP_OVERDUE,
 	SCHEDULE_FAILING,
 	CLOCK_SKEW,
@@ -193,6 +194,9 @@ static const struct {
 			 "take-over' on that one"},
 	[TIER_KEYS_DIFFER] = {"tier-keys-differ", HEALTH_DEGRADED,
 			      "copy one key file to every node, and restart them one at a time"},
+	[RESTART_WOULD_FAIL] = {"restart-would-fail", HEALTH_DEGRADED,
+				"keep the daemon running and put the file back; if a tier key is "
+				"lost, run 'veristore-admin backup' now"},
 	[TIER_BACKUP_OVERDUE] = {"tier-backup-overdue", HEALTH_DEGRADED,
 				 "run 'veristore-admin tier backup', which makes one or names the "
 				 "cause"},
@@ -548,6 +552,12 @@ static void check_tier(const struct tier_status *tier, struct health *h)
 		       human_seconds(tier->backups.age_s, age));
 }
 
+static void check_restart(const char *obstacle, struct health *h)
+{
+	if (obstacle)
+		report(h, RESTART_WOULD_FAIL, 0, "the next start would fail: %s", obstacle);
+}
+
 static void check_locks(const char *lost_lock, struct health *h)
 {
 	if (lost_lock && *lost_lock)
@@ -584,6 +594,7 @@ void health_assess(const struct health_facts *f, struct health *out)
 	if (f->tier)
 		check_tier(f->tier, out);
 	check_locks(f->lost_lock, out);
+	check_restart(f->restart_obstacle, out);
 	if (f->space_error)
 		report(out, IO_ERRORS, 0, "cannot determine the free space: %s",
 		       vs_err_text(f->space_error));
@@ -634,6 +645,7 @@ void health_assess_client(const struct health_client_facts *f, struct health *ou
 		       "a snapshot restore moved the mounted directory to /.recovered, where it "
 		       "expires");
 	check_locks(f->lost_lock, out);
+	check_restart(f->restart_obstacle, out);
 	if (f->full && c->connected)
 		report(out, NO_SPACE, 0,
 		       "no space left on the members; reading and deleting still work");

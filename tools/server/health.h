@@ -42,6 +42,7 @@ struct health_facts {
 	const struct node_status *cluster; /* NULL: a single node */
 	const struct tier_status *tier;    /* may be NULL */
 	struct tls_server_status s3;       /* of the endpoint's certificate */
+	const char *restart_obstacle;      /* why the next start would fail; or NULL */
 	const char *schedule_failure;      /* why a scheduled snapshot is missing; NULL: none is */
 	const char
 		*tls_failure[MEMBERS_MAX]; /* why TLS with each of cluster->peer fails, or NULL */
@@ -71,6 +72,7 @@ struct health_client_facts {
 	const char *lost_lock; /* as in fs_stats; may be NULL */
 	enum vs_err commit_error;
 	bool full, read_only;
+	const char *restart_obstacle;
 	enum subdir_state root; /* of the directory that it mounts */
 };
 

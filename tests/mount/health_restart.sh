@@ -1,0 +1,64 @@
+#!/bin/bash
+# Health reports files that the next start would refuse, and answers once a full disk has space.
+# shellcheck source=tests/mount/lib.sh
+. "$(dirname "$0")/lib.sh"
+# shellcheck source=tests/mount/lib_cluster.sh
+. "$SRC/tests/mount/lib_cluster.sh"
+need openssl
+[ "$(id -u)" = 0 ] || skip "only root can mount a small disk"
+unset "${!AWS_@}"
+export HOME=$T no_proxy='*'
+cd "$T" || exit 1
+
+await_health()
+{
+	vs_wait 60 vs_admin health >/dev/null 2>&1 || fail "$(vs_admin health 2>&1)"
+}
+
+reports() # REASON
+{
+	vs_admin status --json >status
+	grep -q '"restart-would-fail"' status && grep -qF "$1" status || fail "no \"$1\": $(vs_admin health)"
+}
+
+# This store starts without an inode for its socket, and then serves as the bucket.
+mkdir disk m1
+mount -t tmpfs -o size=64M,nr_inodes=100 none disk || skip "cannot mount a tmpfs"
+DATA=$T/disk/data
+vs_mount segment=1M,chunk=64K
+mkdir "$MNT/bucket"
+vs_unmount
+touch "$DATA/veristore.pid" disk/filler{1..100} 2>/dev/null
+vs_mount "s3=$(cl_addr 9)"
+[ ! -e "$DATA/admin.sock" ] || fail "the disk is not full"
+rm disk/filler*
+await_health
+eval "$(vs_admin key create tier --env)"
+
+DATA=$T/d1 MNT=$T/m1
+openssl rand -hex 32 | tee key >key.good
+vs_expect 0 '' veristore-admin cert --cluster "1@$(cl_addr 1)"
+cp node-1.identity identity
+vs_mount "identity=identity,segment=4M,tier=s3://bucket/files,tier-endpoint=http://$(cl_addr 9),tier-key=key"
+vs_wait 60 vs_admin tier backup >out 2>&1 || fail "no backup: $(cat out)"
+await_health
+
+rm key
+reports 'is unreadable or invalid'
+openssl rand -hex 32 >key
+reports 'lacks a key'
+cat key.good >>key
+await_health
+
+cat node-1.key node-1.crt ca.crt >identity
+reports 'identity='
+cp node-1.identity identity
+await_health
+
+# A pipe cannot be read again.
+vs_unmount
+mkfifo pipe
+timeout 60 cp key.good pipe &
+vs_mount identity=identity,tier-key=pipe
+await_health
+vs_unmount

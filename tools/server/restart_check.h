@@ -1,0 +1,14 @@
+/*
+ * restart_check: whether the files that the daemon reads only at its start are still usable.
+ *
+ * Thread rule: thread-safe; reads files.
+ */
+#ifndef VS_TOOLS_RESTART_CHECK_H
+#define VS_TOOLS_RESTART_CHECK_H
+
+#include "tools/common/config.h"
+
+/* Why the next start would fail, as a static text; or NULL.  Either argument may be NULL. */
+const char *restart_obstacle(const struct config *running, const struct tier_state *tier);
+
+#endif
