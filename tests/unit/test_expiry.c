@@ -85,6 +85,23 @@ static void age_outlasts_a_restart_without_the_downtime(void **state)
 	assert_int_equal(expiry_load(e), VS_ERR_CORRUPT_VALUE);
 }
 
+static void version_1_is_read(void **state)
+{
+	/* A fixture: upload 1 with the stamp 1 is six days old.  Never regenerate it. */
+	uint8_t file[] = {0x01, 0x00, 0x00, 0x00, 0x03, 0x88, 0x62, 0x4d, 0x38, 0xba, 0x4b, 0x5c,
+			  0x00, 0x00, 0xda, 0x67, 0x7b, 0xd7, 0x01, 0x00, 0x00, 0x00, 0x9e, 0x22,
+			  0x29, 0x9d, 0x00, 0x00, 0x77, 0xa4, 0xc2, 0x6b, 0x7e, 0xd1, 0x2c, 0x4b};
+
+	(void)state;
+	assert_int_equal(env_replace_file(env, "veristore.ages", &(struct iovec){file, sizeof file},
+					  1),
+			 VS_OK);
+	assert_int_equal(expiry_load(e), VS_OK);
+	assert_false(is_due(1, 1));
+	env_mem_advance(mem, DAY_NS);
+	assert_true(is_due(1, 1));
+}
+
 static void an_item_beyond_the_limit_waits(void **state)
 {
 	(void)state;
@@ -107,6 +124,7 @@ int main(void)
 						teardown),
 		cmocka_unit_test_setup_teardown(age_outlasts_a_restart_without_the_downtime, setup,
 						teardown),
+		cmocka_unit_test_setup_teardown(version_1_is_read, setup, teardown),
 		cmocka_unit_test_setup_teardown(an_item_beyond_the_limit_waits, setup, teardown),
 	};
 

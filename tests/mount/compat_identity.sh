@@ -1,0 +1,18 @@
+#!/bin/bash
+# A member and a client start from identity files of version 1 alone.
+# shellcheck source=tests/mount/lib.sh
+. "$(dirname "$0")/lib.sh"
+# shellcheck source=tests/mount/lib_cluster.sh
+. "$SRC/tests/mount/lib_cluster.sh"
+
+for name in node-1 client-test; do
+	(umask 077 && sed "s/127.0.0.1:7001/$(cl_addr 1)/" "$SRC/tests/fixtures/identity/$name.identity" >"$T/$name")
+done
+mkdir "$T/client"
+vs_mount "identity=$T/node-1,segment=4M"
+vs_mount_client veristore:// "$T/client" "identity=$T/client-test"
+echo shared >"$T/client/file" || fail "the client cannot write"
+vs_expect 0 shared cat "$MNT/file"
+
+sed -i '1s/1$/2/' "$T/client-test"
+vs_expect 3 'the next start would fail' veristore-admin -s "$T/client" health
