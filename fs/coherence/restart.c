@@ -8,9 +8,8 @@
 #define SMALLEST_PAGE_BYTES 4096u
 #define PAGE_BYTES 65536u /* the largest of Linux */
 #define WATCHED_MAX 8u    /* pinned views of one file */
-#define UNWATCHED_READS                                                          \
-	3u /* of the first page; one read(2) may have begun before the overwrite \
-	    */
+/* Of the first page.  One read(2) may have begun before the overwrite. */
+#define UNWATCHED_READS 3u
 
 /* What the last read(2) of a pinned view, by an unknown caller, has left of the first page. */
 enum first_page { FIRST_PAGE_UNWATCHED, FIRST_PAGE_DROPPED, FIRST_PAGE_CACHED };
