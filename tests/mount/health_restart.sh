@@ -17,8 +17,8 @@ await_health()
 
 reports() # REASON
 {
-	vs_admin status --json >status
-	grep -q '"restart-would-fail"' status && grep -qF "$1" status || fail "no \"$1\": $(vs_admin health)"
+	vs_admin status --json >report
+	grep -q '"restart-would-fail"' report && grep -qF "$1" report || fail "no \"$1\": $(vs_admin health)"
 }
 
 # This store starts without an inode for its socket, and then serves as the bucket.
