@@ -75,20 +75,33 @@ void ballast_start(struct ballast *b)
 	mutex_lock(&b->mutex);
 	if (bytes && !b->piece_bytes) {
 		b->piece_bytes = bytes < PIECE_BYTES_MAX ? bytes : PIECE_BYTES_MAX;
-		b->shortage = ENV_SPACE_LOW;
+		b->postponed = true;
 		(void)open_half(b, &b->named);
 	}
 	mutex_unlock(&b->mutex);
 	ballast_refill(b);
 }
 
+/* Cleaning for a ballast, with none to draw on, would take the last bytes that a delete needs. */
+static bool can_begin(const struct ballast *b) REQUIRES(b->mutex)
+{
+	struct env_space disk;
+
+	return pieces_held(b) || (!b->env->ops->space(b->env, &disk) &&
+				  disk.free_bytes >= PIECES / 2 * b->piece_bytes);
+}
+
 void ballast_refill(struct ballast *b)
 {
-	if (b->shortage == ENV_NO_SHORTAGE)
+	if (b->shortage == ENV_NO_SHORTAGE && !b->postponed)
 		return;
 	mutex_lock(&b->mutex);
-	while (pieces_held(b) < PIECES && b->env->ops->now_mono_ns(b->env) >= b->refill_ns &&
-	       add_piece(b))
+	if (b->postponed && can_begin(b)) {
+		b->shortage = ENV_SPACE_LOW;
+		b->postponed = false;
+	}
+	while (!b->postponed && pieces_held(b) < PIECES &&
+	       b->env->ops->now_mono_ns(b->env) >= b->refill_ns && add_piece(b))
 		;
 	if (pieces_held(b) > LAST_PIECES)
 		b->shortage = pieces_held(b) < PIECES ? ENV_SPACE_LOW : ENV_NO_SHORTAGE;

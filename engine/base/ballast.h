@@ -23,16 +23,17 @@ struct ballast_half {
 struct ballast {
 	struct env *env;
 	_Atomic enum env_shortage shortage;
-	struct mutex mutex;   /* guards the rest, and is held across I/O */
-	uint64_t piece_bytes; /* 0: not started, or not needed */
-	uint64_t refill_ns;   /* no refill before this time */
+	_Atomic bool postponed; /* the disk has not had space for it since the start */
+	struct mutex mutex;     /* guards the rest, and is held across I/O */
+	uint64_t piece_bytes;   /* 0: not started, or not needed */
+	uint64_t refill_ns;     /* no refill before this time */
 	struct ballast_half named, unnamed;
 };
 
 void ballast_init(struct ballast *b, struct env *env);
 void ballast_fini(struct ballast *b);
 
-/* Set the space aside, as far as there is any.  The caller has locked the directory. */
+/* Set the space aside, once the disk has half of it.  The caller has locked the directory. */
 void ballast_start(struct ballast *b);
 /* Take back what was released, as far as the disk has space. */
 void ballast_refill(struct ballast *b);

@@ -136,6 +136,32 @@ static void the_ballast_turns_a_wait_into_a_refusal(void **state)
 	end(w);
 }
 
+/* As after a release that set none aside.  A shortage would start the cleaner. */
+static void a_full_disk_gets_its_ballast_later(void **state)
+{
+	struct env_mem *m = env_mem_new(1);
+	struct env *below = env_mem_env(m), *env;
+	struct env_space disk;
+	struct env_file *f;
+
+	(void)state;
+	env_mem_set_capacity(m, 16 * MIB);
+	below->copies_on_write = true;
+	OK(below->ops->open(below, "data", ENV_WRITE | ENV_CREATE, &f));
+	OK(below->ops->allocate(f, 0, 16 * MIB - MIB / 4));
+	env = retry_over(m);
+	OK(env->ops->lock(env, "lock"));
+	OK(env->ops->space(env, &disk));
+	assert_int_equal(disk.free_bytes, MIB / 4);
+	assert_int_equal(env_shortage(env), ENV_NO_SHORTAGE);
+	env_mem_set_capacity(m, 20 * MIB);
+	OK(env->ops->space(env, &disk));
+	assert_int_equal(disk.free_bytes, 3 * MIB + MIB / 4);
+	below->ops->close(f);
+	env_retry_close(env);
+	env_mem_free(m);
+}
+
 static void without_ballast_an_overwrite_waits(void **state)
 {
 	struct work *w = begin(false);
@@ -173,6 +199,7 @@ int main(void)
 		cmocka_unit_test(E7_any_call_finds_the_disk_full),
 		cmocka_unit_test(a_new_segment_lacks_a_descriptor),
 		cmocka_unit_test(the_ballast_turns_a_wait_into_a_refusal),
+		cmocka_unit_test(a_full_disk_gets_its_ballast_later),
 		cmocka_unit_test(without_ballast_an_overwrite_waits),
 		cmocka_unit_test(F54_a_device_error_in_a_forced_sync_is_not_forgotten),
 	};
