@@ -34,11 +34,12 @@ run=$top/veristore-test.$$
 isolate=(unshare -m --propagation private)
 "${isolate[@]}" true 2>/dev/null || isolate=()
 
-# The tests wait for about half of their time, unless a sanitizer or the emulator slows them down.
+# The tests wait for about half of their time, unless a sanitizer slows them down.
 default_jobs()
 {
 	local count=$(($(nproc) + 1))
-	[ "$VARIANT" != release ] || [ -n "${VS_GUEST:-}" ] || count=$((2 * $(nproc)))
+	[ "$VARIANT" != release ] || count=$((2 * $(nproc)))
+	[ -z "${VS_GUEST:-}" ] || count=1 # the timers of three idle clusters can occupy an emulator
 	echo $((count < 8 ? count : 8))
 }
 jobs=${JOBS:-$(default_jobs)}

@@ -7,13 +7,13 @@
 # discarded.  TMPDIR is an empty ext4 file system, and VS_GUEST is 1.  Of the environment, the
 # guest gets VS_*, VARIANT, JOBS and TEST_SECONDS.
 #
-# Environment: KERNEL (6.1), GUEST_SECONDS for the whole run (1800).
+# Environment: KERNEL (6.1), GUEST_SECONDS for the whole run (3000).
 # The exit status is the command's, or 125 if the guest did not finish it.
 # shellcheck source=lib.sh
 . "$(dirname "$0")/lib.sh"
 
 [ $# -gt 0 ] || die "usage: $0 COMMAND [ARG...]"
-limit=${GUEST_SECONDS:-1800}
+limit=${GUEST_SECONDS:-3000}
 guest_prepare
 
 job=$(mktemp -d)
