@@ -16,10 +16,12 @@ struct entry {
 	char text[];
 };
 
+LIST_HEAD(entry_list, entry);
+
 struct node {
 	LIST_ENTRY(node) in_bucket;
 	TAILQ_ENTRY(node) by_age;
-	LIST_HEAD(, entry) entries;
+	struct entry_list entries;
 	uint64_t id, lookups;
 	enum known_kind kind;
 };
@@ -28,8 +30,8 @@ struct known {
 	struct mutex mutex;
 	size_t bytes, limit_bytes;
 	TAILQ_HEAD(node_queue, node) by_age; /* the latest first */
-	LIST_HEAD(, node) nodes[BUCKETS];
-	LIST_HEAD(, entry) entries[BUCKETS];
+	LIST_HEAD(node_list, node) nodes[BUCKETS];
+	struct entry_list entries[BUCKETS];
 };
 
 static struct node *find_node(const struct known *k, uint64_t id)

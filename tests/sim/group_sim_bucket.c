@@ -56,7 +56,7 @@ static enum vs_err reply_to(const struct bucket_outage *outage, enum method meth
 void group_bucket_step(struct group_sim *s)
 {
 	struct group_tier *t = s->tier;
-	struct bucket_outage outage;
+	struct bucket_outage outage = {0};
 	uint32_t node;
 
 	if (!rnd_chance(&t->rnd, 1, OUTAGE_EVERY))
