@@ -3,7 +3,7 @@
  * and what sessions left behind.
  */
 #include "engine/object/object.h"
-#include "engine/object/object_lock.h"
+#include "engine/object/object_owner.h"
 #include "engine/object/object_recover.h"
 
 #include "engine/base/assert.h"
@@ -202,7 +202,11 @@ enum vs_err object_txn_sweep(struct keyspace *ks, struct txn *t, const struct ke
 	case KEY_UNLINKED:
 		return sweep_unlinked(ks, t, k);
 	case KEY_LOCK_HOLDER:
-		return object_txn_unlock_session(ks, t, id, session, false);
+		if (!(id & OBJECT_OWNER_BIT))
+			return object_txn_unlock_session(ks, t, id, session, false);
+		/* Owner records change without a version, so none may be left behind. */
+		object_txn_share(t, id, session, false);
+		return VS_OK;
 	case KEY_RECOVERED:
 		return object_txn_recover(ks, t, session, id, true);
 	default:
