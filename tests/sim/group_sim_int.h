@@ -25,6 +25,7 @@ enum {
 struct group_object {
 	uint64_t id;
 	uint8_t type;
+	bool deferred; /* perhaps not stored, so other kernels need a lookup to reach it */
 };
 
 /* The content that one operation writes to a file. */

@@ -172,9 +172,10 @@ static void op_create(struct call *u)
 		return;
 	at = created = group_begin(u, &op);
 	begin_version(u, &op);
+	u->s->object[op.tag].deferred = true;
 	err = vfs_create(u->fs, &u->c, group_id_of(u, op.dir), group_name(op.name), op.mode,
 			 VFS_OPEN_WRITE | VFS_OPEN_TRUNC | (exclusive ? VFS_OPEN_EXCL : 0), &h, &a);
-	deferred = !err && !u->c.index;
+	deferred = u->s->object[op.tag].deferred = !err && !u->c.index;
 	u->s->counts.deferred_creates += deferred;
 	u->s->counts.client_deferred_creates += deferred && mesh_is_client(u->node);
 	if (err)
@@ -191,6 +192,7 @@ static void op_create(struct call *u)
 		err = write_file(u, h, at);
 		known = group_end(u, at, err) && !err;
 	}
+	u->s->object[op.tag].deferred = false;
 	/* A reservation lasts unless nodes restart, or its node gives up storing the create. */
 	lasts = crashes == u->s->weather.crashes;
 	/* A client's also outlasts its member, but not its session. */
