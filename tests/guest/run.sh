@@ -32,6 +32,7 @@ guest_command()
 {
 	local name dir
 	echo 'set -e'
+	echo 'export VS_WAIT_SECONDS=600' # a case that takes 4 s on the host can take two minutes
 	for name in $(compgen -e | grep -xE 'VS_.*|VARIANT|JOBS|TEST_SECONDS'); do
 		printf 'export %s=%q\n' "$name" "${!name}"
 	done
