@@ -130,7 +130,7 @@ static enum vs_err lookup_snapshot(struct fs *fs, struct bytes name, struct vfs_
 
 enum vs_err snapdir_lookup(struct fs *fs, uint64_t dir, struct bytes name, struct vfs_attr *out)
 {
-	bool up = !bytes_cmp(name, bytes_of("..", 2));
+	bool up = name.len == 2 && !memcmp(name.p, "..", 2);
 	struct opened n;
 	enum vs_err err;
 

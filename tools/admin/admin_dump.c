@@ -105,7 +105,6 @@ static enum vs_err dump_supers(struct dump *d, struct superblock *newest)
 	struct env_file *f;
 	enum vs_err err = open_uncached(d, SUPERBLOCK_FILE, &f);
 
-	newest->generation = 0;
 	if (err) {
 		printf("super: %s\n", vs_err_text(err));
 		return err == VS_ERR_NOENT ? VS_OK : err;
@@ -351,7 +350,7 @@ static enum vs_err dump_tree(struct dump *d, const struct superblock *sb)
 
 static enum vs_err dump_all(struct dump *d)
 {
-	struct superblock sb;
+	struct superblock sb = {.generation = 0};
 	enum vs_err err = dump_supers(d, &sb);
 
 	if (!err)

@@ -106,7 +106,7 @@ static bool take_headers(struct form *f, char *headers)
 		return false;
 	for (char *p = line + off; p < line + off + len; p++)
 		*p = (char)tolower((unsigned char)*p);
-	if (!bytes_cmp(bytes_of(line + off, len), bytes_text("file"))) {
+	if (len == 4 && !memcmp(line + off, "file", 4)) {
 		f->state = FORM_IN_FILE;
 		return expand_key(f, line);
 	}
