@@ -161,7 +161,7 @@ static void test_nothing_is_left(void **state)
 {
 	struct statvfs before, after;
 	struct stat st;
-	bool has_recovered;
+	uint64_t kept;
 	char out[CROWD_OUT_MAX];
 
 	(void)state;
@@ -173,7 +173,10 @@ static void test_nothing_is_left(void **state)
 	/* The directory itself stays.  It has an inode, and times, from the first recovery on. */
 	snprintf(out, sizeof(out), "%s/.recovered", tfs.mnt);
 	testfs_remove(out);
-	has_recovered = stat(out, &st) == 0 && st.st_mtime != 0;
+	kept = stat(out, &st) == 0 && st.st_mtime != 0;
+	/* It belongs to root, so other users can only empty the directories in it. */
+	if (kept && geteuid() != 0)
+		kept += st.st_nlink - 2;
 	crowd_check_store(&crowd);
 	if (tfs.plain)
 		return;
@@ -187,8 +190,7 @@ static void test_nothing_is_left(void **state)
 	snprintf(tfs.data, sizeof(tfs.data), "%s/data2", tfs.top);
 	assert_true(testfs_start(&tfs, NULL));
 	assert_int_equal(statvfs(tfs.mnt, &before), 0);
-	assert_int_equal(after.f_files - after.f_ffree,
-			 before.f_files - before.f_ffree + has_recovered);
+	assert_int_equal(after.f_files - after.f_ffree, before.f_files - before.f_ffree + kept);
 }
 
 static int setup(void **state)
