@@ -187,6 +187,47 @@ static void F56_F84_no_node_is_overfilled(void **state)
 		fill_again_and_again(work_number("VS_SEED_FIRST", 0) + i);
 }
 
+/* One transaction that may use the reserve. */
+static enum vs_err put_keys(uint32_t id, uint32_t first, uint32_t count)
+{
+	static const uint8_t value[1000];
+	struct txn_result res;
+	enum vs_err err;
+	struct txn t;
+	struct key k;
+
+	txn_init(&t);
+	t.use_reserve = true;
+	for (uint32_t i = 0; i < count; i++) {
+		key_u64(&k, KEY_KV, first + i);
+		txn_put(&t, &k, bytes_of(value, sizeof value));
+	}
+	err = replica_propose(mesh_replica(g.m, id), &t, &res);
+	txn_fini(&t);
+	return err;
+}
+
+/* A committed entry that no tree has pages for would stop all reads. */
+static void F56_other_programs_fill_all_disks(void **state)
+{
+	enum vs_err err = VS_OK;
+
+	(void)state;
+	begin(1);
+	OK(put(1));
+	for (uint32_t id = 1; id <= 3; id++)
+		env_mem_set_capacity(mesh_disk(g.m, id), 1);
+	coop_sleep(3);
+	OK(put_keys(2, 0, 64)); /* as many as the removal of unlinked files has */
+	for (uint32_t first = 64; !err; first += 160)
+		err = put_keys(2, first, 160);
+	assert_int_equal(err, VS_ERR_NOSPC);
+	for (uint32_t id = 1; id <= 3; id++)
+		has_all(id);
+	refer(3, 0, 1, -1);
+	mesh_free(g.m);
+}
+
 /* --- whole copies --- */
 
 static void put_mib(uint32_t id, uint64_t mib)
@@ -353,6 +394,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(F56_F84_no_node_is_overfilled),
+		cmocka_unit_test(F56_other_programs_fill_all_disks),
 		cmocka_unit_test(F70_copy_goes_on_after_a_restart),
 		cmocka_unit_test(F70_copy_of_an_earlier_state_begins_anew),
 		cmocka_unit_test(F70_needless_remains_are_removed),

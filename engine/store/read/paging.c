@@ -50,7 +50,7 @@ enum vs_err paging_fault(struct store *s, struct tree_ref miss)
 	return err;
 }
 
-static enum vs_err grow_tree(struct store *s)
+enum vs_err paging_grow(struct store *s)
 {
 	uint64_t pages;
 	enum vs_err err;
@@ -89,7 +89,7 @@ enum vs_err paging_resolve(struct store *s, enum vs_err why, struct tree_ref mis
 	case VS_ERR_BUSY:
 		return checkpoint_flush(s);
 	case VS_ERR_NOSPC:
-		err = grow_tree(s);
+		err = paging_grow(s);
 		if (err != VS_ERR_NOSPC)
 			return err;
 		if (*flushed)

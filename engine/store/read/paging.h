@@ -13,6 +13,8 @@
 
 /* Bring a missing page into the cache.  VS_ERR_CORRUPT_PAGE, _IO_*, _NOMEM. */
 enum vs_err VS_MUST_USE paging_fault(struct store *s, struct tree_ref miss);
+/* Lengthen the tree file by one step.  VS_ERR_NOSPC, _NOMEM, _IO_*. */
+enum vs_err VS_MUST_USE paging_grow(struct store *s);
 /*
  * Resolve any of the three answers; other errors are passed on.  VS_OK: try again.  If the file
  * cannot grow, one checkpoint is taken to free pages, unless *flushed says that this was done.

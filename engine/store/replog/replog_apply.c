@@ -8,6 +8,7 @@
  */
 #include "engine/store/read/paging.h"
 #include "engine/store/replog_int.h"
+#include "engine/store/space/space.h"
 #include "engine/store/state/apply.h"
 #include "engine/store/state/state.h"
 
@@ -174,6 +175,16 @@ uint32_t replog_mark(struct store *s, uint8_t meta[REPLOG_MARK_LEN])
 	return REPLOG_MARK_LEN;
 }
 
+/* An entry cannot be refused, and another program may fill the disk at any time (P7). */
+static enum vs_err keep_spare_pages(struct store *s)
+{
+	enum vs_err err = VS_OK;
+
+	while (!err && space_tree_should_grow(s))
+		err = paging_grow(s);
+	return vs_err_is_shortage(err) ? VS_OK : err;
+}
+
 enum vs_err replog_apply(struct store *s, uint64_t index, replog_seen_fn seen, void *arg,
 			 struct replog_outcome *out)
 {
@@ -187,7 +198,9 @@ enum vs_err replog_apply(struct store *s, uint64_t index, replog_seen_fn seen, v
 		return VS_ERR_STOPPED;
 	if (!replog_find(s->replog, index, &slot))
 		return VS_ERR_NOENT;
-	err = read_head(s, index, &slot, &rec);
+	err = keep_spare_pages(s);
+	if (!err)
+		err = read_head(s, index, &slot, &rec);
 	if (!err && rec.type == LOG_TXN)
 		err = apply_txn(s, &rec, out, &happened);
 	else if (!err && rec.type == LOG_CONFIG)

@@ -88,6 +88,12 @@ bool space_has_pages(struct store *s, uint64_t pages)
 			    disk.free_bytes / TREE_PAGE >= missing + SHRINK_MIN_PAGES);
 }
 
+bool space_tree_should_grow(struct store *s)
+{
+	return space_tree(s).free_pages < TREE_SLACK_PAGES / 2 && !env_shortage(s->env) &&
+	       space_has_pages(s, TREE_SLACK_PAGES / 2);
+}
+
 bool space_tree_at_limit(const struct store *s, uint64_t used_pages)
 {
 	return used_pages >= (s->tree_pages_max ? s->tree_pages_max
@@ -103,8 +109,13 @@ static uint64_t live_pages(struct store *s)
 
 void store_set_group_full(struct store *s, bool full)
 {
-	if (full != (atomic_load(&s->space->full_at_pages) != 0))
+	if (full != space_group_is_full(s))
 		atomic_store(&s->space->full_at_pages, full ? live_pages(s) + 1 : 0);
+}
+
+bool space_group_is_full(struct store *s)
+{
+	return atomic_load(&s->space->full_at_pages) != 0;
 }
 
 /* A member cannot refuse what was ordered, so versions get only a part of its reserve. */

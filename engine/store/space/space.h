@@ -20,6 +20,10 @@ struct tree_stats space_tree_settled(struct store *s);
 uint64_t space_surplus_pages(const struct tree_stats *tree);
 /* Whether this many pages are free, or the file can grow to have them. */
 bool space_has_pages(struct store *s, uint64_t pages);
+/* Whether the pages that are kept for deletes are short, and the disk has space for them. */
+bool space_tree_should_grow(struct store *s);
+/* See store_set_group_full. */
+bool space_group_is_full(struct store *s);
 /* Whether the tree is so near its largest size that only deletes are accepted. */
 bool space_tree_at_limit(const struct store *s, uint64_t used_pages);
 /*

@@ -180,6 +180,31 @@ static enum vs_err commit_locally(struct store *s, struct commit *c, struct txn_
 	}
 }
 
+/*
+ * On full disks, an entry that the trees have no pages for would be committed and never applied.
+ * The other members' trees are about as large as this one.
+ */
+static bool fits_tree(struct store *s, const struct txn *t)
+{
+	enum vs_err err = VS_OK;
+	bool flushed = false;
+
+	while (!err) {
+		struct tree_ref miss = {0, 0};
+		uint64_t first;
+		uint32_t failed;
+
+		rwlock_wrlock(&s->lock);
+		err = apply_evaluate(s, bytes_of(t->buf, t->len), state_applied(s) + 1,
+				     (uint32_t)t->data.len, true, &failed, &miss, &first);
+		rwlock_unlock(&s->lock);
+		if (err != VS_ERR_MISS && err != VS_ERR_NOSPC)
+			return true;
+		err = store_stop_if_fatal(s, paging_resolve(s, err, miss, &flushed));
+	}
+	return err != VS_ERR_NOSPC;
+}
+
 enum vs_err commit_run(struct store *s, struct commit *c, struct txn_result *out)
 {
 	const struct committer *group = s->committer;
@@ -188,6 +213,8 @@ enum vs_err commit_run(struct store *s, struct commit *c, struct txn_result *out
 	if (!s->replog)
 		return commit_locally(s, c, out);
 	vs_assert(group->order);
+	if (c->txn->use_reserve && space_group_is_full(s) && !fits_tree(s, c->txn))
+		return VS_ERR_NOSPC;
 	return group->order(group->order_arg, c->txn, c->table, out);
 }
 
