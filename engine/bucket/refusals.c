@@ -1,6 +1,5 @@
 #include "engine/bucket/refusals.h"
 
-#include <stdio.h>
 #include <string.h>
 
 static uint32_t position(const struct refusals *r, const char *name)
@@ -17,23 +16,28 @@ bool refusals_has(const struct refusals *r, const char *name)
 	return position(r, name) < r->count;
 }
 
-void refusals_add(struct refusals *r, const char *name, const char *why)
+void refusals_add(struct refusals *r, const struct refusal *failed)
 {
-	const uint32_t i = position(r, name);
+	const uint32_t i = position(r, failed->name);
 
 	if (i >= REFUSALS_MAX)
 		return;
-	snprintf(r->of[i].name, sizeof r->of[i].name, "%s", name);
-	snprintf(r->of[i].why, sizeof r->of[i].why, "%s", why);
+	r->of[i] = *failed;
 	r->count += i == r->count;
+}
+
+void refusals_clear(struct refusals *r, const char *name, uint32_t off, uint32_t len)
+{
+	const uint32_t i = position(r, name);
+
+	if (i < r->count && off <= r->of[i].off &&
+	    (uint64_t)r->of[i].off + r->of[i].len <= (uint64_t)off + len)
+		r->of[i] = r->of[--r->count];
 }
 
 void refusals_remove(struct refusals *r, const char *name)
 {
-	const uint32_t i = position(r, name);
-
-	if (i < r->count)
-		r->of[i] = r->of[--r->count];
+	refusals_clear(r, name, 0, UINT32_MAX);
 }
 
 bool refusals_next(struct refusals *r, struct refusal *out)

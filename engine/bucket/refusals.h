@@ -15,6 +15,7 @@
 
 struct refusal {
 	char name[96], why[200];
+	uint32_t off, len; /* the bytes that could not be read; len 0: a deletion */
 };
 
 /* Zeroed, it is empty. */
@@ -24,7 +25,9 @@ struct refusals {
 };
 
 bool refusals_has(const struct refusals *r, const char *name);
-void refusals_add(struct refusals *r, const char *name, const char *why);
+void refusals_add(struct refusals *r, const struct refusal *failed);
+/* Remove the object if it is entered for no other bytes than these. */
+void refusals_clear(struct refusals *r, const char *name, uint32_t off, uint32_t len);
 void refusals_remove(struct refusals *r, const char *name);
 /* Each entry in turn.  False if there is none. */
 bool refusals_next(struct refusals *r, struct refusal *out);

@@ -63,6 +63,8 @@ static const char *decode_key(struct bytes line, uint8_t secret[KEYRING_KEY_LEN]
 {
 	const uint8_t *digits = line.p;
 
+	if (memchr(line.p, 0, line.len) && digits[0] >= 0xfe)
+		return "is in UTF-16, not in UTF-8";
 	for (size_t i = 0; i < line.len; i++)
 		if (OPENSSL_hexchar2int(digits[i]) < 0)
 			return "is not a key of 64 hexadecimal digits";

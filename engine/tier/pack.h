@@ -28,6 +28,8 @@
  *   'Y' 'p' 0               u64 that changes while a slow upload makes progress
  *   'Y' 'g' 0               u64 grace period in seconds
  *   'Y' 'n' node64          u64 stamp of that node's data directory
+ *   'Y' 'l' node64          u64 log index of a chunk whose pack that node found unreadable or
+ * altered
  *
  * A release ignores records that it does not know.  The state must keep the last key.
  *
@@ -58,6 +60,7 @@ enum tier_record {
 	TIER_HOLD = 'h',
 	TIER_INDEX = 'i',
 	TIER_KEY = 'k',
+	TIER_SUSPECT = 'l',
 	TIER_MARKER = 'm',
 	TIER_STAMP = 'n',
 	TIER_SOLE_KEY = 'o',

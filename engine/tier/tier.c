@@ -81,8 +81,7 @@ static void probe(struct tier *t, const struct tier_state *st)
 	if (t->probed_ms &&
 	    tier_now_ms() - t->probed_ms < (troubled ? PROBE_FAILING_MS : TIER_PROBE_MS))
 		return;
-	if (!tier_probe(t, st, &changed))
-		bucket_recheck(t);
+	(void)!tier_probe(t, st, &changed);
 	if (changed)
 		t->collector.unmarked_ns = 0;
 	t->collector.fenced &= !changed;
@@ -219,6 +218,12 @@ static void *backup_main(void *t)
 	return NULL;
 }
 
+static void *watch_main(void *t)
+{
+	run(t, tier_step_watch);
+	return NULL;
+}
+
 /* --- life cycle --- */
 
 static enum vs_err find(void *arg, const struct store_pin *pin, struct chunk_id id)
@@ -277,7 +282,7 @@ enum vs_err tier_open(struct store *s, const struct tier_config *config,
 
 enum vs_err tier_start(struct tier *t)
 {
-	static void *(*const mains[])(void *) = {bucket_main, cache_main, backup_main};
+	static void *(*const mains[])(void *) = {bucket_main, cache_main, backup_main, watch_main};
 
 	if (t->config.passive)
 		return VS_OK;

@@ -82,6 +82,8 @@ enum vs_err VS_MUST_USE tier_step_bucket(struct tier *t, bool *more);
 enum vs_err VS_MUST_USE tier_step_cache(struct tier *t, bool *more);
 /* Write a whole metadata backup, or delete the expired ones, if that is due. */
 enum vs_err VS_MUST_USE tier_step_backup(struct tier *t, bool *more);
+/* Read from a few packs, and from those that have failed, if that is due. */
+enum vs_err VS_MUST_USE tier_step_watch(struct tier *t, bool *more);
 
 struct tier_backup_status {
 	uint64_t count;   /* of complete metadata backups */
@@ -91,6 +93,7 @@ struct tier_backup_status {
 	uint64_t keep_s;
 	enum vs_err error;      /* of the last attempt */
 	bool overdue;           /* two scheduled backups are missing */
+	bool dropped;           /* all were dropped, and the schedule has not made another yet */
 	uint64_t old_key_count; /* of those that may need an older key, or are not encrypted */
 	bool needs_old_key;     /* the newest does, although no pack does any more */
 };

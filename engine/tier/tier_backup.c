@@ -9,13 +9,23 @@
 #define VERIFY_GRACES 8u /* grace periods between checks that the backups are still there */
 #define BACKLOG_BYTES (256u << 20) /* data that is not in a pack yet would be uploaded twice */
 
+/* A backup right after a drop would keep the packs that the drop was meant to free. */
+static bool may_replace_dropped(struct tier *t)
+{
+	const uint64_t settle_s = 2 * tier_grace_s(t) + RETRY_S, now_ns = store_mono_ns(t->store);
+	const uint64_t wait_s = settle_s < t->config.backup_s ? settle_s : t->config.backup_s;
+
+	if (!t->backups.replace_ns)
+		t->backups.replace_ns = now_ns + wait_s * TIER_NS_PER_S;
+	return now_ns >= t->backups.replace_ns;
+}
+
 static bool is_scheduled(struct tier *t, const struct tier_state *st, const struct catalog *c)
 {
-	const uint64_t every_s = t->config.backup_s, now_s = tier_now_s(t);
-	const uint64_t last_s = tier_backup_time_s(st, c);
-	/* A clock that was set back must not suspend the schedule. */
-	const uint64_t age_s = now_s > last_s ? now_s - last_s : last_s - now_s;
+	const uint64_t every_s = t->config.backup_s, age_s = tier_backup_distance_s(t, st, c);
 
+	if (every_s && tier_backups_are_dropped(t, c))
+		return may_replace_dropped(t);
 	if (catalog_count(c, BACKUP_DAMAGED) || t->backups.superseded ||
 	    tier_backup_lags_key(t, st, c))
 		return true;
@@ -65,6 +75,8 @@ static enum vs_err back_up(struct tier *t, const struct tier_state *st, struct c
 			 tier_backup_error_text(err));
 	t->backups.logged = err;
 	t->backups.swept = false;
+	if (!err)
+		t->backups.replace_ns = 0;
 	t->backups.superseded &= err != VS_OK;
 	return err;
 }
@@ -127,7 +139,7 @@ enum vs_err tier_step_backup(struct tier *t, bool *more)
 	if (err || st.mode == TIER_NONE || t->read_only || t->store->follows ||
 	    tier_is_shared(t, &st)) {
 		b->swept = b->superseded = false;
-		b->verify_ns = 0;
+		b->verify_ns = b->replace_ns = 0;
 		return err;
 	}
 	/* A fence comes after the check for a copied directory. */

@@ -28,8 +28,14 @@ enum vs_err VS_MUST_USE tier_catalog_change(struct tier *t, struct catalog *c,
 					    const struct catalog *next);
 uint64_t tier_now_s(struct tier *t);
 uint32_t tier_backup_keep_s(const struct tier *t, const struct catalog *c);
-/* The time of the newest backup, or else that at which the tier became active. */
-uint64_t tier_backup_time_s(const struct tier_state *st, const struct catalog *c);
+/*
+ * The time since the newest backup, or else since the tier became active.  A time in the future
+ * counts too, so that a clock that was set back suspends neither the schedule nor its alarm.
+ */
+uint64_t tier_backup_distance_s(struct tier *t, const struct tier_state *st,
+				const struct catalog *c);
+/* Whether the backups were dropped, and none has been made since. */
+bool tier_backups_are_dropped(struct tier *t, const struct catalog *c);
 /* Whether all packs have the current key, but the newest backup may need another. */
 bool tier_backup_lags_key(struct tier *t, const struct tier_state *st, const struct catalog *c);
 /* Call before the backup with that number is pinned. */

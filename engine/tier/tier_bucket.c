@@ -185,24 +185,47 @@ bool bucket_refuses_to_read(struct tier *t, const char *name)
 	return refuses;
 }
 
-/* Record how a read or a deletion has ended.  Other objects are not affected by it. */
-static void note_object(struct tier *t, const char *name, bool deletion, enum vs_err err,
-			const char *why)
+bool bucket_unreadable_pack(struct tier *t, uint64_t tier, struct pack_id *out)
 {
-	const bool gone = deletion ? !err : err == VS_ERR_NOENT;
+	const struct refusals *r = &t->bucket->unreadable;
+	bool found = false;
+
+	mutex_lock(&t->bucket->mutex);
+	for (uint32_t i = 0; i < r->count && !found; i++)
+		found = pack_name_parse(tier, r->of[i].name, out);
+	mutex_unlock(&t->bucket->mutex);
+	return found;
+}
+
+static struct refusal request_for(const char *name, uint32_t off, uint32_t len)
+{
+	struct refusal r = {.off = off, .len = len};
+
+	_Static_assert(sizeof r.why >= OBJSTORE_WHY_MAX && sizeof r.name >= PACK_NAME_MAX,
+		       "they fit");
+	snprintf(r.name, sizeof r.name, "%s", name);
+	return r;
+}
+
+/* Record how a read or a deletion has ended.  Other objects are not affected by it. */
+static void note_object(struct tier *t, const struct refusal *r, enum vs_err err)
+{
+	const bool deletion = !r->len, gone = deletion ? !err : err == VS_ERR_NOENT;
 	const bool failed = !t->stop && (deletion ? err != VS_OK : err == VS_ERR_TIER_REFUSED);
 	struct tier_bucket *b = t->bucket;
 
 	if (failed && !bucket_refuses_objects(t, NULL))
 		tier_log(t, TIER_EVENT_ERROR, "cannot %s %s: %s", deletion ? "delete" : "read",
-			 name, why);
+			 r->name, r->why);
 	mutex_lock(&b->mutex);
 	if (failed)
-		refusals_add(deletion ? &b->undeletable : &b->unreadable, name, why);
-	if (gone || !err)
-		refusals_remove(&b->unreadable, name);
-	if (gone)
-		refusals_remove(&b->undeletable, name);
+		refusals_add(deletion ? &b->undeletable : &b->unreadable, r);
+	if (!err)
+		refusals_clear(&b->unreadable, r->name, r->off, r->len);
+	if (gone) {
+		refusals_remove(&b->unreadable, r->name);
+		refusals_remove(&b->undeletable, r->name);
+	}
 	mutex_unlock(&b->mutex);
 }
 
@@ -371,22 +394,44 @@ enum vs_err bucket_put(struct tier *t, const char *name, struct bytes data)
 	return err;
 }
 
+static enum vs_err get_once(struct tier *t, struct objstore *o, struct refusal *r, void *buf)
+{
+	return counted(t, o->get(o, r->name, r->off, buf, r->len, r->why));
+}
+
+/* A read that still fails after the server has answered a listing is no outage, but a refusal. */
+static enum vs_err get_after_listing(struct tier *t, struct objstore *o, struct refusal *r,
+				     void *buf)
+{
+	char why[OBJSTORE_WHY_MAX] = "";
+	enum vs_err err =
+		counted(t, o->list(o, &(struct objstore_listing){.prefix = r->name}, why));
+
+	if (err)
+		return VS_ERR_TIER_DOWN;
+	err = get_once(t, o, r, buf);
+	(void)bucket_note(t, TIER_READING, VS_OK, "");
+	return err == VS_ERR_TIER_DOWN && !t->stop ? VS_ERR_TIER_REFUSED : err;
+}
+
 enum vs_err bucket_get_object(struct tier *t, const char *name, uint32_t off, void *buf,
 			      uint32_t len)
 {
-	char why[OBJSTORE_WHY_MAX] = "";
+	struct refusal r = request_for(name, off, len);
 	struct client c;
 	uint32_t attempts = 0;
 	enum vs_err err = client(t, &c);
 
-	if (err)
+	if (err || !len)
 		return err;
 	do
-		err = counted(t, c.objstore->get(c.objstore, name, off, buf, len, why));
+		err = get_once(t, c.objstore, &r, buf);
 	while (err != VS_ERR_TIER_REFUSED &&
-	       retry(t, bucket_note(t, TIER_READING, err, why), &attempts));
+	       retry(t, bucket_note(t, TIER_READING, err, r.why), &attempts));
+	if (err == VS_ERR_TIER_DOWN && !t->stop)
+		err = get_after_listing(t, c.objstore, &r, buf);
 	/* Whether the whole bucket refuses, the next probe will show. */
-	note_object(t, name, false, err, why);
+	note_object(t, &r, err);
 	t->bucket->downloaded_bytes += err ? 0 : len;
 	return err == VS_ERR_NOENT && bucket_is_wrong(t) ? VS_ERR_TIER_REFUSED : err;
 }
@@ -406,7 +451,7 @@ enum vs_err bucket_get(struct tier *t, const struct pack_id *id, uint32_t off, v
 
 enum vs_err bucket_remove(struct tier *t, const char *name)
 {
-	char why[OBJSTORE_WHY_MAX] = "";
+	struct refusal r = request_for(name, 0, 0);
 	struct client c;
 	uint32_t attempts = 0;
 	enum vs_err err = client(t, &c);
@@ -415,9 +460,9 @@ enum vs_err bucket_remove(struct tier *t, const char *name)
 	if (err)
 		return err;
 	do
-		err = counted(t, c.objstore->remove(c.objstore, name, why));
+		err = counted(t, c.objstore->remove(c.objstore, name, r.why));
 	while (retry(t, err, &attempts));
-	note_object(t, name, true, err, why);
+	note_object(t, &r, err);
 	return err;
 }
 
@@ -427,19 +472,23 @@ static bool recheck_next(struct tier *t, bool deletion)
 	struct tier_bucket *b = t->bucket;
 	struct refusal r;
 	struct client c;
-	uint8_t byte;
 	enum vs_err err;
+	void *buf;
 	bool any;
 
-	_Static_assert(sizeof r.why >= OBJSTORE_WHY_MAX && sizeof r.name >= PACK_NAME_MAX,
-		       "they fit");
 	mutex_lock(&b->mutex);
 	any = refusals_next(deletion ? &b->undeletable : &b->unreadable, &r);
 	mutex_unlock(&b->mutex);
 	if (!any || client(t, &c))
 		return false;
-	err = counted(t, c.objstore->get(c.objstore, r.name, 0, &byte, 1, r.why));
-	note_object(t, r.name, false, err, r.why);
+	r.len += deletion;
+	buf = malloc(r.len);
+	err = buf ? get_once(t, c.objstore, &r, buf) : VS_ERR_NOMEM;
+	free(buf);
+	/* A wrong bucket lacks every object. */
+	if (bucket_is_wrong(t))
+		return false;
+	note_object(t, &r, err);
 	return err == VS_ERR_NOENT || (!err && !deletion);
 }
 

@@ -31,12 +31,15 @@ uint64_t bucket_download_progress(struct tier *t);
 /* Whether some object cannot be read or deleted; why may be NULL. */
 bool bucket_refuses_objects(struct tier *t, char *why);
 bool bucket_refuses_to_read(struct tier *t, const char *name);
+/* One of the tier's packs that cannot be read.  False if there is none. */
+bool bucket_unreadable_pack(struct tier *t, uint64_t tier, struct pack_id *out);
 /* Ask again for some of those objects, and forget the ones that are readable or gone. */
 void bucket_recheck(struct tier *t);
 /* This node no longer uploads or deletes, so forget those failures. */
 void bucket_resign(struct tier *t);
 /* Upload and verify.  If bulk data cannot be verified, the next call repeats only that check. */
 enum vs_err VS_MUST_USE bucket_put(struct tier *t, const char *name, struct bytes data);
+/* VS_ERR_TIER_REFUSED also if that object keeps failing while the server answers listings. */
 enum vs_err VS_MUST_USE bucket_get(struct tier *t, const struct pack_id *id, uint32_t off,
 				   void *buf, uint32_t len);
 enum vs_err VS_MUST_USE bucket_get_object(struct tier *t, const char *name, uint32_t off, void *buf,

@@ -195,14 +195,13 @@ static bool may_evict(void *arg, struct chunk_id id)
 	return false;
 }
 
-/* This stops eviction on all nodes, and makes the leader upload the lost packs again. */
-static void report_lost_pack(struct tier *t, const struct tier_state *st)
+void tier_report_lost_pack(struct tier *t, const struct tier_state *st)
 {
 	struct tier_state next = *st;
 
 	next.missing = 1;
 	if (!t->read_only && !st->missing)
-		(void)!tier_change(t, st, &next); /* otherwise the next eviction tries again */
+		(void)!tier_change(t, st, &next); /* otherwise the next finding tries again */
 }
 
 struct candidate {
@@ -316,7 +315,7 @@ static enum vs_err evict(struct tier *t, const struct tier_state *st,
 	if (!err && !*evicted && proof.waived)
 		err = evict_oldest(&proof, st, wanted, evicted);
 	if (proof.lost)
-		report_lost_pack(t, st);
+		tier_report_lost_pack(t, st);
 	return err;
 }
 

@@ -70,11 +70,19 @@ uint32_t tier_backup_keep_s(const struct tier *t, const struct catalog *c)
 	return c->keep_s ? c->keep_s : KEEP_DEFAULT_S;
 }
 
-uint64_t tier_backup_time_s(const struct tier_state *st, const struct catalog *c)
+static uint64_t backup_time_s(const struct tier_state *st, const struct catalog *c)
 {
 	const struct catalog_entry *newest = catalog_newest(c, BACKUP_COMPLETE);
 
 	return newest ? newest->time_s : st->since_ns / TIER_NS_PER_S;
+}
+
+uint64_t tier_backup_distance_s(struct tier *t, const struct tier_state *st,
+				const struct catalog *c)
+{
+	const uint64_t now_s = tier_now_s(t), last_s = backup_time_s(st, c);
+
+	return now_s > last_s ? now_s - last_s : last_s - now_s;
 }
 
 enum vs_err tier_backups_need(struct tier *t, const struct pack_id *id, struct txn *txn,
@@ -112,6 +120,15 @@ bool tier_has_backups(struct tier *t)
 	struct catalog c;
 
 	return tier_catalog_get(t->store, NULL, &c) || c.count;
+}
+
+bool tier_backups_are_dropped(struct tier *t, const struct catalog *c)
+{
+	const struct catalog_entry *newest = catalog_newest(c, BACKUP_COMPLETE);
+	uint64_t below = 0;
+
+	return !tier_number_or_zero(t->store, TIER_REQUEST, REQUEST_DROP, &below) &&
+	       (newest ? newest->number : 0) < below;
 }
 
 /* The number of the first backup that is known to need only the current key. */
@@ -169,15 +186,17 @@ void tier_backup_status(struct tier *t, const struct tier_state *st, struct tier
 	if (err)
 		c = (struct catalog){.error = err};
 	key_status(t, st, &c, out);
-	time_s = tier_backup_time_s(st, &c);
+	time_s = backup_time_s(st, &c);
 	out->count = catalog_count(&c, BACKUP_COMPLETE);
 	out->damaged = catalog_count(&c, BACKUP_DAMAGED);
 	out->time_s = out->count ? time_s : 0;
 	out->age_s = now_s > time_s ? now_s - time_s : 0;
 	out->keep_s = tier_backup_keep_s(t, &c);
 	out->error = c.error == VS_ERR_COND ? VS_OK : c.error;
-	out->overdue = every_s && st->mode == TIER_ACTIVE && !t->read_only && tier_may_frame(t) &&
-		       out->age_s > 2 * every_s + OVERDUE_SLACK_S &&
+	if (!every_s || st->mode != TIER_ACTIVE || t->read_only || !tier_may_frame(t))
+		return;
+	out->dropped = tier_backups_are_dropped(t, &c);
+	out->overdue = tier_backup_distance_s(t, st, &c) > 2 * every_s + OVERDUE_SLACK_S &&
 		       (out->error || up_s > every_s || up_s > STARTING_S);
 }
 

@@ -62,6 +62,17 @@ uint32_t tier_damage_count(struct tier *t)
 	return count;
 }
 
+uint64_t tier_damage_index(struct tier *t)
+{
+	struct tier_damage *d = t->damage;
+	uint64_t index;
+
+	mutex_lock(&d->mutex);
+	index = d->count ? d->chunk[0].index : 0;
+	mutex_unlock(&d->mutex);
+	return index;
+}
+
 static void log_path(void *t, const char *path)
 {
 	tier_log(t, TIER_EVENT_DAMAGE, "a missing or altered pack holds data of /%s", path);

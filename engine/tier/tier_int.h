@@ -1,6 +1,6 @@
 /*
  * tier_int: what the files of the tier share.  Each file calls only those declared before it here;
- * the commands (tier_files.c, tier_scrub.c, tier_rebuild.c) and tier.c come last.
+ * tier_watch.c, the commands (tier_files.c, tier_rebuild.c) and tier.c come last.
  *
  * Locks: the cache's eviction mutex is taken before those of the store, and that of the downloads
  * before the bucket's.  All other mutexes are leaves, and are not held across I/O.
@@ -64,17 +64,26 @@ struct tier_backups {
 	_Atomic uint32_t pins; /* that the backup step holds */
 	/* Owned by the backup step. */
 	uint64_t write_ns, sweep_ns, verify_ns; /* no attempt before */
+	uint64_t replace_ns;                    /* of dropped backups; 0: not planned */
 	bool superseded; /* the bucket has a newer manifest than the catalog */
 	enum vs_err logged;
 	bool leftover; /* it has refused to delete some */
 	bool swept;    /* the bucket has no metadata beyond the catalog */
 };
 
+/* Owned by the watch step. */
+struct tier_watch {
+	uint64_t recheck_ns, sample_ns; /* monotonic: nothing before */
+	struct chunk_id next;           /* where the samples go on */
+	bool resumed;                   /* the suspect from before the start has been read */
+	uint64_t suspect;               /* as stored */
+};
+
 struct tier {
 	struct store *store;
 	struct tier_config config;
 	struct tier_group group;
-	pthread_t thread[3];
+	pthread_t thread[4];
 	uint32_t threads;
 	atomic_bool stop, read_only;
 	struct mutex mutex; /* for waiting on `stopping` */
@@ -99,6 +108,7 @@ struct tier {
 	_Atomic uint64_t pending_bytes, pending_until_ms;
 	struct tier_handover handover;
 	struct tier_backups backups;
+	struct tier_watch watch;
 
 	/* Owned by the bucket step. */
 	struct tier_collector collector;
@@ -155,6 +165,8 @@ void tier_damage_free(struct tier_damage *d);
 void tier_damage_add(struct tier *t, struct chunk_id id);
 void tier_damage_replace(struct tier *t, const struct object_chunk *chunks, uint32_t count);
 uint32_t tier_damage_count(struct tier *t);
+/* The log index of one of them; 0: there is none. */
+uint64_t tier_damage_index(struct tier *t);
 /* Log the files that newly damaged chunks belong to. */
 enum vs_err VS_MUST_USE tier_damage_log_files(struct tier *t);
 
@@ -210,6 +222,8 @@ void tier_cache_note_progress(struct tier *t);
 /* Do that if a slow upload has advanced, here or on the leader. */
 enum vs_err VS_MUST_USE tier_cache_watch_uploads(struct tier *t);
 uint64_t tier_cache_capacity(struct tier *t); /* how much data it may hold */
+/* This stops eviction on all nodes, and makes the leader upload the lost packs again. */
+void tier_report_lost_pack(struct tier *t, const struct tier_state *st);
 /* Download a chunk to the local disk.  VS_OK if it has been deleted. */
 enum vs_err VS_MUST_USE tier_fetch(struct tier *t, struct chunk_id id, uint32_t len);
 /* Read the tier's state into *st.  If it is active, evict what exceeds the limits. */
@@ -287,5 +301,10 @@ enum vs_err VS_MUST_USE tier_detach_finish(struct tier *t, const struct tier_sta
 
 enum vs_err VS_MUST_USE tier_handover_ask(struct tier *t, const struct tier_state *st);
 enum vs_err VS_MUST_USE tier_handover_answer(struct tier *t, const struct tier_state *st);
+
+/* --- tier_scrub.c --- */
+
+/* Download the packs with the chunks of a log entry, and list what is damaged in them. */
+enum vs_err VS_MUST_USE tier_verify_entry(struct tier *t, uint64_t index);
 
 #endif

@@ -42,6 +42,34 @@ static enum vs_err compare(struct scrub *c, bool present, uint32_t *bad)
 	return VS_OK;
 }
 
+enum vs_err tier_verify_entry(struct tier *t, uint64_t index)
+{
+	struct store_scrub_result unused = {.errors = 0};
+	struct scrub *c = calloc(1, sizeof *c);
+	struct chunk_id at = {index, 0};
+	enum vs_err err;
+
+	if (!c)
+		return VS_ERR_NOMEM;
+	c->t = t;
+	c->result = &unused;
+	while (!(err = pack_from(t->store, at, &c->pack)) && c->pack.id.first.index <= index) {
+		uint32_t bad = 0;
+
+		err = tier_read_pack(t, &c->pack.id, &c->pack.layout, 0, c->data, c->pack.bytes);
+		if (!err || err == VS_ERR_NOENT)
+			err = compare(c, !err, &bad);
+		if (err && err != VS_ERR_TIER_REFUSED)
+			break;
+		while (bad--)
+			tier_damage_add(t,
+					(struct chunk_id){c->bad[bad].index, c->bad[bad].data_off});
+		at = pack_end(&c->pack);
+	}
+	free(c);
+	return err == VS_ERR_NOENT ? VS_OK : err;
+}
+
 /* The leader may have begun the current epoch without getting its marker into the bucket. */
 static enum vs_err replace_pack(struct scrub *c)
 {

@@ -71,6 +71,8 @@ static enum vs_err mem_get(struct objstore *base, const char *name, uint32_t off
 		return fault == OBJSTORE_ABSENT ? VS_ERR_TIER_DOWN : VS_ERR_TIER_REFUSED;
 	if (refuses(m->unreadable, name))
 		return VS_ERR_TIER_REFUSED;
+	if (refuses(m->failing, name) && len > m->failing_above)
+		return VS_ERR_TIER_DOWN;
 	mutex_lock(&m->mutex);
 	o = find(m, name);
 	if (o && (size_t)off + len <= o->len) {

@@ -33,6 +33,9 @@ struct objstore_mem {
 	_Atomic enum objstore_fault fault;
 	/* Requests for names that contain these are refused; NULL: none are. */
 	_Atomic(const char *) unreadable, unwritable, undeletable;
+	/* Downloads of more than so many bytes from these fail as in an outage. */
+	_Atomic(const char *) failing;
+	_Atomic uint32_t failing_above;
 	_Atomic uint32_t uploads;
 	/* Called before each request, without a lock; may be NULL. */
 	void (*hook)(void *arg, const char *name);

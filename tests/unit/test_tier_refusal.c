@@ -21,8 +21,74 @@ static void set_range(uint32_t from, uint32_t to, bool present)
 
 static void probe(void)
 {
+	bool more;
+
 	a.tier->probed_ms = 0;
 	rounds(&a, 1);
+	ok(tier_step_watch(a.tier, &more));
+	rounds(&a, 1);
+}
+
+static void watch(void)
+{
+	env_mem_advance(a.disk, TIER_PROBE_MS / 1000 * TIER_NS_PER_S);
+	probe();
+}
+
+static void packs_that_nobody_reads_are_watched(void **state)
+{
+	(void)state;
+	upload_and_evict(&a);
+	open_tier(&a, HASTY_MS, NULL);
+	for (uint32_t explicit = 0; explicit < 2; explicit ++) {
+		*(explicit ? &bucket.unreadable : &bucket.failing) = first_pack();
+		watch();
+		assert_non_null(strstr(status(&a).error, first_pack()));
+		assert_true(status(&a).writable);
+		bucket.unreadable = bucket.failing = NULL;
+		watch();
+		assert_string_equal(status(&a).error, "");
+	}
+}
+
+/* Its first byte can be read, so the samples do not show it. */
+static void a_pack_that_breaks_off_stays_reported(void **state)
+{
+	struct store_scrub_result result = {.errors = 0};
+
+	(void)state;
+	upload_and_evict(&a);
+	open_tier(&a, HASTY_MS, NULL);
+	bucket.failing = first_pack();
+	bucket.failing_above = 1;
+	assert_int_equal(tier_scrub(a.tier, &(struct vs_progress){go_on, NULL}, &result, no_finding,
+				    NULL),
+			 VS_ERR_TIER_REFUSED);
+	assert_int_equal(result.bytes, (VALUES - 3) * VALUE);
+	for (uint32_t starts = 0; starts < 2; starts++) {
+		watch();
+		watch();
+		assert_non_null(strstr(status(&a).error, first_pack()));
+		open_tier(&a, HASTY_MS, NULL);
+	}
+	bucket.failing = NULL;
+	watch();
+	assert_string_equal(status(&a).error, "");
+}
+
+static void an_altered_pack_is_reported_after_a_restart(void **state)
+{
+	(void)state;
+	upload_and_evict(&a);
+	watch();
+	for (uint32_t i = 0; i < OBJSTORE_MEM_OBJECTS; i++)
+		if (!strcmp(bucket.object[i].name, first_pack()))
+			bucket.object[i].data[100] ^= 1;
+	assert_int_not_equal(get(&a, 0), VS_OK);
+	watch();
+	open_tier(&a, PATIENT_MS, NULL);
+	watch();
+	assert_int_equal(status(&a).damaged, 1);
 }
 
 static void an_unreadable_pack_keeps_its_local_copy(void **state)
@@ -164,6 +230,9 @@ static void writers_on_every_node_wait_while_data_leaves(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
+		TEST(packs_that_nobody_reads_are_watched),
+		TEST(a_pack_that_breaks_off_stays_reported),
+		TEST(an_altered_pack_is_reported_after_a_restart),
 		TEST(an_unreadable_pack_keeps_its_local_copy),
 		TEST(an_unreadable_pack_does_not_stop_the_scan),
 		TEST(a_refused_check_is_repeated_without_the_upload),

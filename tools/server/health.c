@@ -61,10 +61,10 @@ enum cause {
 
 static const char renew_certificate[] =
 	"renew it with 'veristore-admin cert ID' in the directory that holds ca.key, and copy "
-	"node-ID.crt to that node; no restart is needed";
+	"node-ID.identity or node-ID.crt to that node; no restart is needed";
 static const char renew_authority[] =
 	"renew it with 'veristore-admin cert --renew-ca' in the directory that holds ca.key, and "
-	"copy ca.crt to every node; no restart is needed";
+	"copy the identity files or ca.crt to every machine; no restart is needed";
 
 static const struct {
 	const char *name;
@@ -77,7 +77,8 @@ static const struct {
 	[CLIENT_CERTIFICATE] =
 		{"client-certificate", HEALTH_DEGRADED,
 		 "renew it with 'veristore-admin cert --client NAME' in the directory that holds "
-		 "ca.key, and copy it and ca.crt to the client; no new mount is needed"},
+		 "ca.key, and copy its identity file, or it and ca.crt, to the client; no new "
+		 "mount is needed"},
 	[LOCK_LOST] = {"lock-lost", HEALTH_DEGRADED,
 		       "restart the program that has this file open; 'fuser FILE' names it"},
 	[ROOT_REMOVED] = {"directory-removed", HEALTH_UNAVAILABLE,
@@ -542,6 +543,9 @@ static void check_tier(const struct tier_status *tier, struct health *h)
 	if (tier->backups.damaged)
 		report(h, TIER_BACKUP_OVERDUE, 0,
 		       "metadata backups in the bucket are missing or altered");
+	else if (tier->backups.dropped)
+		report(h, TIER_BACKUP_OVERDUE, 0,
+		       "the bucket has no metadata backup since they were dropped");
 	else if (tier->backups.needs_old_key)
 		report(h, TIER_BACKUP_OVERDUE, 0,
 		       "the current key alone cannot restore the newest metadata backup");
