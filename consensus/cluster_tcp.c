@@ -270,6 +270,21 @@ static void on_tls_warning(void *arg, const char *text)
 	cluster_say(arg, NODE_NEWS_CERTIFICATE, text);
 }
 
+static bool is_any_client(void *arg, const struct channel_peer *peer)
+{
+	(void)arg;
+	(void)peer;
+	return true;
+}
+
+static void on_authorities_changed(void *cluster)
+{
+	struct service *service = cluster_service(cluster);
+
+	if (service)
+		service_disconnect(service, is_any_client, NULL);
+}
+
 static bool net_message(void *arg, const struct raft_msg *m, const struct iovec *payload, int n)
 {
 	return transport_send(arg, m, payload, n);
@@ -295,6 +310,14 @@ static bool net_more(void *arg)
 	return transport_more();
 }
 
+/* Enough for the entries that Raft has in flight, or for all proposals of this node. */
+static uint32_t peer_queue_bytes(const struct cluster *c)
+{
+	const uint64_t bytes = (UINT64_C(16) << 20) + c->cfg.buffer_bytes * 3 / 2;
+
+	return c->cfg.buffer_bytes && bytes < (64u << 20) ? (uint32_t)bytes : 0;
+}
+
 static enum vs_err listen_there(struct cluster *c)
 {
 	struct transport_config tc = {.id = c->cfg.id,
@@ -318,6 +341,8 @@ static enum vs_err listen_there(struct cluster *c)
 				      .refused = on_refused,
 				      .notice = on_notice,
 				      .tls_warning = on_tls_warning,
+				      .authorities_changed = on_authorities_changed,
+				      .queue_bytes = peer_queue_bytes(c),
 				      .arg = c};
 	struct transport *t;
 	enum vs_err err;

@@ -2,7 +2,7 @@
  * tls: mutual TLS 1.3 for nodes and clients.  Keeps OpenSSL out of the transport.
  *
  * A node has one struct tls and one session per connection.  When the PEM files
- * change, new sessions use the new credentials and established ones continue.
+ * change, new sessions use the new credentials.  The caller decides about established ones.
  *
  * Thread rule: struct tls is thread-safe, but only one thread calls tls_poll.  A
  * session is used by one thread at a time.
@@ -50,6 +50,8 @@ struct tls_status {
 	bool ca_expires_first;     /* expires_at belongs to an authority */
 	char problem[TLS_WHY_MAX]; /* why the files on disk are unusable; "" if they are fine */
 	uint8_t fingerprint[TLS_FINGERPRINT_LEN]; /* of the key in use */
+	uint64_t authorities; /* a hash of the keys of the trusted CAs, and of which one is its own
+			       */
 };
 
 /*

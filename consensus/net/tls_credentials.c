@@ -27,19 +27,39 @@ static bool reject(const struct tls_files *f, enum tls_file file, const char *ca
 	return false;
 }
 
+/*
+ * OpenSSL skips a block whose first line is indented or follows a byte order mark, as in files
+ * that were pasted or concatenated.  Remove those, and return the new length.
+ */
+static size_t strip_line_starts(char *text, size_t len, bool *at_start)
+{
+	size_t kept = 0;
+
+	for (size_t i = 0; i < len; i++) {
+		if (*at_start && text[i] && strchr(" \t\xef\xbb\xbf", text[i]))
+			continue;
+		*at_start = text[i] == '\n';
+		text[kept++] = text[i];
+	}
+	return kept;
+}
+
 /* Returns 0 or an errno value. */
 static int read_file(const char *path, BIO *to)
 {
 	int fd = open(path, O_RDONLY | O_CLOEXEC), error = 0;
+	bool at_start = true;
 	char buf[4096];
 	ssize_t n;
 
 	if (fd < 0)
 		return errno;
 	while (!error && (n = read(fd, buf, sizeof buf)) != 0) {
+		const int len = n > 0 ? (int)strip_line_starts(buf, (size_t)n, &at_start) : 0;
+
 		if (n < 0)
 			error = errno == EINTR ? 0 : errno;
-		else if (BIO_write(to, buf, (int)n) != n)
+		else if (len && BIO_write(to, buf, len) != len)
 			error = ENOMEM;
 		else if (BIO_ctrl_pending(to) > FILE_BYTES_MAX)
 			error = EFBIG;
@@ -283,6 +303,27 @@ static void narrow_validity(struct tls_credentials *c, const X509 *cert, bool is
 	}
 }
 
+static uint64_t key_hash(const X509 *cert)
+{
+	uint8_t digest[EVP_MAX_MD_SIZE] = {0};
+	uint64_t hash;
+
+	(void)X509_pubkey_digest(cert, EVP_sha256(), digest, NULL);
+	memcpy(&hash, digest, sizeof hash);
+	return hash;
+}
+
+/* Neither their order nor a renewal changes it. */
+static uint64_t hash_of_trusted(SSL_CTX *ctx)
+{
+	STACK_OF(X509_OBJECT) *all = X509_STORE_get0_objects(SSL_CTX_get_cert_store(ctx));
+	uint64_t sum = 0;
+
+	for (int i = 0; i < sk_X509_OBJECT_num(all); i++)
+		sum += key_hash(X509_OBJECT_get0_X509(sk_X509_OBJECT_value(all, i)));
+	return sum;
+}
+
 /* Verify our own certificate as a peer with the same CA file would. */
 static int verify_chain(struct tls_credentials *c, int purpose)
 {
@@ -299,8 +340,11 @@ static int verify_chain(struct tls_credentials *c, int purpose)
 		error = X509_verify_cert(verify) == 1 ? X509_V_OK
 						      : X509_STORE_CTX_get_error(verify);
 		chain = X509_STORE_CTX_get0_chain(verify);
-		for (int i = 1; i < sk_X509_num(chain); i++)
+		c->authorities = hash_of_trusted(c->ctx);
+		for (int i = 1; i < sk_X509_num(chain); i++) {
 			narrow_validity(c, sk_X509_value(chain, i), true);
+			c->authorities += key_hash(sk_X509_value(chain, i));
+		}
 	}
 	X509_STORE_CTX_free(verify);
 	ERR_clear_error();

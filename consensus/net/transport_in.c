@@ -465,8 +465,12 @@ static void poll_certificates(struct transport *t, struct tls_status *loaded)
 	event = tls_poll(t->tls, time(NULL), t->config.id, host, message);
 	if (event == TLS_RELOADED)
 		tls_status(t->tls, loaded);
-	if (memcmp(before.fingerprint, loaded->fingerprint, sizeof before.fingerprint) != 0)
+	/* A connection that outlived its CA would hide that the next one fails. */
+	if (before.authorities != loaded->authorities ||
+	    memcmp(before.fingerprint, loaded->fingerprint, sizeof before.fingerprint) != 0)
 		reconnect_peers(t);
+	if (before.authorities != loaded->authorities && t->config.authorities_changed)
+		t->config.authorities_changed(t->config.arg);
 	if (event == TLS_WARNING)
 		t->config.tls_warning(t->config.arg, message);
 	else if (event == TLS_RELOADED)

@@ -1,6 +1,7 @@
 #!/bin/bash
-# The manual's commands for upgrade, renewal and revocation, with a client mounted and a tier.
-# Afterwards the cluster is healthy, restarts, and can be restored from the bucket.
+# The manual's commands for upgrade, renewal, revocation and a new CA, with a client mounted and a
+# tier.  After each step the cluster is healthy, restarts, and can be restored from the bucket.
+# tier_manual.sh does the same for rotation and take-over.
 # test-suite: long
 # shellcheck source=tests/mount/lib.sh
 . "$(dirname "$0")/lib.sh"
@@ -11,7 +12,8 @@
 
 declare -A MACHINE=([root@alpha]=1 [root@beta]=2 [root@gamma]=3 [root@delta]=4)
 ENDPOINT=tier-endpoint=http://$(cl_addr 9)
-export no_proxy='*'
+unset "${!AWS_@}"
+export HOME=$T no_proxy='*'
 
 # Until its upgrade, a node is held at the feature level of the previous release.
 start() # ID
@@ -29,6 +31,7 @@ scp() # FILE HOST:PATH
 ssh() # HOST COMMAND...
 {
 	local id=${MACHINE[$1]} command=${*:2}
+	command=${command//\/etc\/veristore\/identity/$T/identity$id}
 	eval "${command//\/srv\/veristore/$T/d$id}"
 }
 
@@ -41,6 +44,7 @@ systemctl()
 {
 	cl_stop "$id"
 	start "$id"
+	(restores "with$id") || exit 1
 }
 
 follow() # PAGE BLOCK
@@ -61,20 +65,47 @@ await_health()
 	done
 }
 
-recovers() # NAME
+restores() # NAME [MOUNT]
+{
+	await_health
+	vs_expect 0 '' cp "$SELF" "$T/${2:-delta}/$1"
+	vs_expect 0 '' cl_admin 1 tier backup
+	vs_expect 0 '' veristore-admin restore -o "$ENDPOINT" s3://bucket/fs "$T/d$1"
+	vs_expect 0 '' veristore-admin -s "$T/d$1" object get "$1" "$T/fetched-$1"
+	cmp "$SELF" "$T/fetched-$1" || fail "the restored file differs"
+}
+
+recovers() # NAME [MOUNT]
 {
 	await_health
 	cl_stop 1 2 3
 	for id in 1 2 3; do
 		start $id
 	done
-	await_health
-	vs_expect 0 '' cp "$SELF" "$T/delta/$1"
-	vs_expect 0 '' cl_admin 1 tier backup
-	vs_expect 0 '' veristore-admin restore -o "$ENDPOINT" s3://bucket/fs "$T/d$1"
-	cl_launch "$1" ro
-	cmp "$SELF" "$T/m$1/$1" || fail "the restored file differs"
-	cl_stop "$1"
+	restores "$@"
+}
+
+reloads() # LOG
+{
+	grep -c 'TLS files reloaded' "$1"
+}
+
+has_reloaded() # LOG COUNT
+{
+	[ "$(reloads "$1")" -gt "$2" ]
+}
+
+follow_and_await_reloads() # BLOCK
+{
+	local log
+	local -A before
+	for log in "$T"/d[123]/veristore.log "$T/delta.err"; do
+		before[$log]=$(reloads "$log")
+	done
+	follow tls "$1"
+	for log in "${!before[@]}"; do
+		vs_wait 60 has_reloaded "$log" "${before[$log]}" || fail "$1: no reload: $(tail -n3 "$log")"
+	done
 }
 
 key_of() # NAME
@@ -120,21 +151,36 @@ vs_wait 60 has_risen || fail "the feature level does not rise"
 recovers upgraded
 
 # A revocation after a renewal concerns the new key.
-follow tls renew
-for id in 1 2 3; do
-	cl_logged $id 'TLS files reloaded'
-done
+follow_and_await_reloads renew
 vs_wait 60 has_present_key || fail "the client goes on with its old key"
-await_health
+recovers renewed
 follow tls revoke
 vs_wait 60 says delta 'certificate is revoked' || fail "the client is not kept out"
+recovers revoked m2
+vs_wait 60 says delta 'certificate is revoked' || fail "a restart lets the client in"
 follow tls readmit
 vs_wait 60 has_present_key || fail "the client does not return"
 vs_expect 0 '' cl_admin 1 revoke file node-3.crt
 vs_wait 60 says d3 'no majority' || fail "a revoked node goes on with the connections of its old key"
 vs_expect 0 '' veristore-admin cert --new-key 3
 scp node-3.identity root@gamma:
-recovers renewed
+recovers readmitted
+
+for block in trust-both switch distrust; do
+	follow_and_await_reloads $block
+	recovers $block
+done
+
+# A client that is left out of a replacement learns it before the next restart.
+vs_expect 0 '' veristore-admin cert --dir third --cluster "1@$(cl_addr 1)+2@$(cl_addr 2)+3@$(cl_addr 3)" --client delta
+for id in 1 2 3; do
+	cp third/node-$id.identity "$T/identity$id"
+done
+vs_wait 60 says delta 'certificate refused' || fail "a client of the replaced CA: $(client_admin delta health)"
+# As an editor on Windows saves a pasted text.
+{ printf '\xef\xbb\xbf' && sed 's/.*/  & \r/' third/client-delta.identity; } >"$T/identity4"
+vs_wait 60 says delta healthy || fail "$(client_admin delta health)"
+restores replaced
 client_stop delta
 
 vs_expect 0 '' veristore-admin cert --renew-ca

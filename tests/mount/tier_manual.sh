@@ -47,17 +47,28 @@ restart() # NODE
 	cl_start "$1" "tier-key=$T/node$1/files.key"
 }
 
-keys_differ()
-{
-	cl_admin 1 status --json | grep -q '"tier-keys-differ"'
-}
-
-healthy_and_restorable()
+await_health()
 {
 	local node
 	for node in 1 2 3; do
 		vs_wait 120 cl_admin $node health >/dev/null || fail "$(cl_admin $node health)"
 	done
+}
+
+has_cause() # CAUSE
+{
+	cl_admin 1 status --json | grep -q "\"$1\""
+}
+
+healthy_and_restorable()
+{
+	local node
+	await_health
+	cl_stop 1 2 3
+	for node in 1 2 3; do
+		cl_start $node "tier-key=$T/node$node/files.key"
+	done
+	await_health
 	cmp "$T/file" "$T/client/file" || fail "the client reads something else"
 	rm -rf "$T/trial" "$T/fetched"
 	vs_expect 0 '' veristore-admin restore -o "tier-endpoint=$ENDPOINT,tier-key=files.key" \
@@ -68,8 +79,10 @@ healthy_and_restorable()
 
 follow "$(commands encryption.md 'Key files')"
 CL_OPTIONS+=,tier=s3://mybucket/files,tier-endpoint=$ENDPOINT,tier-grace=2
+cp files.key ../node2
+cp files.key ../node3
 cl_form 3 "tier-key=$T/node1/files.key"
-client_start client 1
+client_start client 1 timeout=120
 head -c 3M /dev/urandom | tee "$T/file" >"$T/client/file"
 vs_wait 120 cl_admin 1 tier backup >"$T/out" 2>&1 || fail "no backup: $(cat "$T/out")"
 vs_expect 0 'not needed' cl_admin 1 tier status
@@ -77,7 +90,7 @@ healthy_and_restorable
 
 follow "$(commands encryption.md Rotation | head -n 2)"
 restart 1
-vs_wait 120 keys_differ || fail "different keys are not reported: $(cl_admin 1 health)"
+vs_wait 120 has_cause tier-keys-differ || fail "different keys are not reported: $(cl_admin 1 health)"
 restart 2
 restart 3
 healthy_and_restorable
@@ -85,6 +98,19 @@ follow "$(commands encryption.md Rotation | tail -n +3)"
 vs_expect 0 'needed only for' cl_admin 1 tier status
 sed -i 2d files.key
 restart 1
+healthy_and_restorable
+
+vs_expect 0 '' cl_admin 1 tier drop-backups
+vs_expect 3 'no metadata backup' cl_admin 1 health
+vs_expect 0 '' cl_admin 1 tier backup
+healthy_and_restorable
+
+# Somebody mounts a restored store without ro.
+mv "$T/trial" "$T/dcopy"
+CL_OPTIONS=tier-key=files.key cl_launch copy tier-grace=2
+vs_wait 120 has_cause tier-shared || fail "the copy is not reported: $(cl_admin 1 health)"
+cl_stop copy
+follow "$(commands bucket-restore.md 'While the original still runs')"
 healthy_and_restorable
 
 # Every node is lost, after the upload of a file that no backup has.
@@ -99,3 +125,7 @@ vs_wait 120 vs_admin health >/dev/null || fail "$(vs_admin health)"
 vs_remount tier-key=files.key
 cmp "$T/file" "$MNT/file" || fail "the file differs after the take-over"
 vs_unmount
+rm -r "$T/trial" "$T/fetched"
+vs_expect 0 '' veristore-admin restore -o "tier-endpoint=$ENDPOINT,tier-key=files.key" s3://mybucket/files "$T/trial"
+vs_expect 0 '' veristore-admin -s "$T/trial" --key files.key object get file "$T/fetched"
+cmp "$T/file" "$T/fetched" || fail "the store that took over cannot be restored"
