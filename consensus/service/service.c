@@ -236,6 +236,17 @@ bool service_is_connected(struct service *s, const struct session *session, uint
 	return c;
 }
 
+bool service_is_old_client(struct service *s, const struct session *session)
+{
+	bool is_old = false;
+
+	mutex_lock(&s->mutex);
+	for (const struct connection *c = s->connections; c && !is_old; c = c->next)
+		is_old = c->attached && !c->closed && !c->takes_pulses && belongs_to(c, session);
+	mutex_unlock(&s->mutex);
+	return is_old;
+}
+
 void service_stop(struct service *s)
 {
 	if (!s)

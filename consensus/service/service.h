@@ -99,6 +99,8 @@ struct service_stats {
 };
 /* Does not block. */
 void service_stats(struct service *s, struct service_stats *out);
+/* Whether it is attached here, and speaks the protocol of release 0.3.0. */
+bool service_is_old_client(struct service *s, const struct session *session);
 /* Whether its client is attached or attaching here.  If so, *silent_ms: since its last message. */
 bool service_is_connected(struct service *s, const struct session *session, uint64_t *silent_ms);
 

@@ -120,6 +120,22 @@ static void print_s3(const struct admin_frame *f)
 		printf("  public       %s\n", names.text);
 }
 
+static void print_old_clients(const struct admin_frame *f)
+{
+	uint64_t left = admin_number(f, "old_clients");
+	struct reader r = reader_of(f->buf, f->len);
+	struct admin_field field;
+
+	while (left && !admin_next(&r, &field)) {
+		if (field.kind == ADMIN_TEXT && !strncmp(field.name, "old_client", 10)) {
+			words_line(stdout, "  old client   %s runs release 0.3.0", field.text);
+			left--;
+		}
+	}
+	if (left)
+		printf("  old client   (and %" PRIu64 " more)\n", left);
+}
+
 static void print_clients(const struct admin_frame *f)
 {
 	if (admin_number(f, "clients") || admin_number(f, "served_requests"))
@@ -275,6 +291,7 @@ static enum admin_exit once(struct admin_client *c)
 		admin_tier_print(&f);
 		print_s3(&f);
 		print_clients(&f);
+		print_old_clients(&f);
 		print_memory(&f);
 		print_scrub(&f);
 		admin_damaged_print(&f, "  damaged file ");

@@ -80,8 +80,10 @@ static enum vs_err send_session(void *arg, const struct session *s)
 	uint64_t silent_ms;
 
 	put_session(s, &row);
-	if (l->service && service_is_connected(l->service, s, &silent_ms))
+	if (l->service && service_is_connected(l->service, s, &silent_ms)) {
 		admin_put_number(&row, "contact_ms", silent_ms);
+		admin_put_number(&row, "old_release", service_is_old_client(l->service, s));
+	}
 	return admin_stream_send(l->stream, bytes_of(buf, row.len));
 }
 

@@ -21,6 +21,8 @@
 #include <stdio.h>
 #include <unistd.h>
 
+#define OLD_CLIENTS_NAMED 10u
+
 static void collect_snapshots(const struct admin_commands *c, struct statistics *s)
 {
 	struct snapshot_catalog catalog;
@@ -206,6 +208,35 @@ static void put_cluster(const struct admin_commands *c, const struct statistics 
 	}
 }
 
+struct old_clients {
+	struct service *service;
+	struct writer *w;
+	uint32_t names_max, count;
+};
+
+static enum vs_err put_if_old(void *arg, const struct session *s)
+{
+	char name[ADMIN_NAME_MAX], text[2 * CHANNEL_TEXT_MAX + SESSION_LABEL_MAX + 8];
+	struct old_clients *o = arg;
+
+	if (service_is_old_client(o->service, s) && ++o->count <= o->names_max) {
+		snprintf(text, sizeof text, "%s (%s)",
+			 *s->peer.name ? s->peer.name : s->peer.address, s->label);
+		admin_put_text(o->w, numbered(name, "old_client", o->count, "name"), text);
+	}
+	return VS_OK;
+}
+
+/* Only the member that a client is attached to knows its release. */
+static void put_old_clients(const struct admin_commands *c, bool with_names, struct writer *w)
+{
+	struct old_clients o = {cluster_service(replica_cluster(c->replica)), w,
+				with_names ? OLD_CLIENTS_NAMED : 0, 0};
+
+	if (o.service && !session_each(store_keyspace(c->store), put_if_old, &o))
+		admin_put_number(w, "old_clients", o.count);
+}
+
 void serve_put_scrub(const struct store_scrub_result *r, struct writer *w)
 {
 	admin_put_number(w, "scrub_pages", r->pages);
@@ -333,8 +364,10 @@ static void put_status(const struct admin_commands *c, bool with_names, struct w
 	if (c->s3)
 		put_s3(c, w);
 	put_slowest(c->fs, w);
-	if (s.clustered)
+	if (s.clustered) {
 		put_cluster(c, &s, w);
+		put_old_clients(c, with_names, w);
+	}
 	abandoned_files_put(store_keyspace(c->store), with_names, w);
 	put_damaged_files(c, w);
 }
