@@ -15,7 +15,7 @@ SELF=$SRC/tests/s3/${0##*/}
 vs_unshare --net
 
 unset "${!AWS_@}" "${!RCLONE_@}" http_proxy https_proxy all_proxy HTTP_PROXY HTTPS_PROXY ALL_PROXY
-export HOME=$T AWS_ACCESS_KEY_ID=test-key AWS_SECRET_ACCESS_KEY=test/secret+1
+export HOME=$T AWS_EC2_METADATA_DISABLED=true AWS_ACCESS_KEY_ID=test-key AWS_SECRET_ACCESS_KEY=test/secret+1
 S3_URL=http://127.0.0.1:8000
 S3_DIR=$T/server
 : "${S3_SERVER:=radosgw}"

@@ -70,10 +70,16 @@ AWS_ACCESS_KEY_ID='' AWS_SECRET_ACCESS_KEY='' AWS_PROFILE=p AWS_CA_BUNDLE=$S3_DI
 	vs_mount "$secure,tier-grace=1h"
 truncate -s 20M "$MNT/big"
 mkdir "$MNT/small"
-stream small 40 | split -a 4 -b 4096 - "$MNT/small/" || fail "small files"
 vs_expect 0 evicted veristore-admin tier evict "$MNT"
-step "10240 small files took $(tier_number requests) requests"
-[ "$(tier_number requests)" -lt 100 ] || fail "too many requests"
+# A slow writer causes a pack and a marker every five seconds, so count only what the files cost.
+s3_pause
+stream small 40 | split -a 4 -b 4096 - "$MNT/small/" || fail "small files"
+requests=$(tier_number requests)
+s3_resume
+vs_expect 0 evicted veristore-admin tier evict "$MNT"
+requests=$(($(tier_number requests) - requests))
+step "10240 small files took $requests requests"
+[ $requests -lt 70 ] || fail "too many requests"
 nothing_cached() # what the truncation freed is collected in the background
 {
 	[ "$(tier_number cached_bytes)" = 0 ]
