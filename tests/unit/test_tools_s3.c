@@ -448,7 +448,8 @@ static void the_config_file_gives_the_region_and_credentials(void **state)
 
 	(void)state;
 	assert_non_null(file);
-	fputs("[default]\nregion=one\n[profile p]\nregion = two\naws_access_key_id=k\n"
+	fputs("\xef\xbb\xbf[default]\r\nregion=one\n[profile p]\nregion = "
+	      "two\naws_access_key_id=k\n"
 	      "aws_secret_access_key=s\n[p]\nregion=three\n"
 	      "[profile colons]\naws_access_key_id: k\naws_secret_access_key : s=\n"
 	      "ca_bundle = ~/a:b\n[profile role]\nrole_arn = arn:aws:iam::1:role/r\n",
@@ -475,6 +476,15 @@ static void the_config_file_gives_the_region_and_credentials(void **state)
 	setenv("AWS_PROFILE", "role", 1);
 	assert_int_equal(s3_credentials(&c, why), VS_ERR_TIER_REFUSED);
 	assert_non_null(strstr(why, "role_arn"));
+	file = fopen(config_path, "w");
+	assert_int_equal(fwrite("\xff\xfe[\0", 4, 1, file), 1);
+	assert_int_equal(fclose(file), 0);
+	assert_int_equal(s3_credentials(&c, why), VS_ERR_TIER_REFUSED);
+	assert_non_null(strstr(why, "UTF-16"));
+	setenv("AWS_ACCESS_KEY_ID", "key\r", 1);
+	setenv("AWS_SECRET_ACCESS_KEY", "secret\r", 1);
+	assert_int_equal(s3_credentials(&c, why), VS_OK);
+	assert_true(!strcmp(c.key, "key") && !strcmp(c.secret, "secret"));
 	assert_int_equal(remove(config_path), 0);
 }
 

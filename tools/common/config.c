@@ -35,19 +35,11 @@ static enum vs_err unknown_option(const char *name, const struct config *c, char
 /* Whether an unknown option resembles one without which data would be exposed or lost. */
 static bool may_protect_data(const char *name)
 {
-	static const char *const words[] = {"tier",
-					    "tls",
-					    "ssl",
-					    "key",
-					    "cert",
-					    "crypt",
-					    "identity",
-					    "durability",
-					    "recovered",
-					    "feature-level",
-					    "read-only",
-					    "scrub",
-					    "s3-upload-expiry"};
+	static const char *const words[] = {
+		"tier",      "tls",      "ssl",        "key",          "cert",
+		"crypt",     "identity", "durability", "recovered",    "feature-level",
+		"read-only", "scrub",    "snapshot",   "old-versions", "lost-lock",
+		"commit",    "cluster",  "join",       "node",         "s3-upload-expiry"};
 	struct suggestion s = {.typed = name}, nearest = s;
 
 	config_options_suggest(&nearest);
@@ -57,7 +49,7 @@ static bool may_protect_data(const char *name)
 		    (nearest.best && strstr(nearest.best, words[i])))
 			return true;
 	}
-	return false;
+	return !strcasecmp(name, "r0") || !strcasecmp(name, "rdonly");
 }
 
 /* Remove surrounding white space, in place. */

@@ -33,6 +33,21 @@ static const char *read_head(const char *path, char head[HEAD_MAX])
 	return cause;
 }
 
+/* The next line that is not empty, without a byte order mark and white space.  As strtok_r. */
+static const char *next_line(char *text, char **rest)
+{
+	for (char *line; (line = strtok_r(text, "\r\n", rest)); text = NULL) {
+		size_t len;
+
+		line += strspn(line, " \t\xef\xbb\xbf");
+		for (len = strlen(line); len && strchr(" \t", line[len - 1]);)
+			line[--len] = 0;
+		if (len)
+			return line;
+	}
+	return NULL;
+}
+
 /* NULL unless line begins with the name. */
 static const char *value_of(const char *line, const char *name)
 {
@@ -43,18 +58,18 @@ static const char *value_of(const char *line, const char *name)
 static const char *parse_head(char *head, struct identity *out)
 {
 	char *rest = NULL, unused[CONFIG_WHY_MAX];
-	const char *line = strtok_r(head, "\r\n", &rest), *value;
+	const char *line = next_line(head, &rest), *value;
 	struct config parsed = {0};
 
 	if (!line || strcmp(line, CONFIG_IDENTITY_MAGIC) != 0)
 		return "it does not begin with '" CONFIG_IDENTITY_MAGIC
 		       "'; create it with veristore-admin cert --cluster";
-	line = strtok_r(NULL, "\r\n", &rest);
+	line = next_line(NULL, &rest);
 	value = value_of(line, "node=");
 	if (value && config_parse_node(value, &parsed, unused))
 		return "its line node= is invalid";
 	out->node = parsed.cluster.node;
-	value = value_of(value ? strtok_r(NULL, "\r\n", &rest) : line, "cluster=");
+	value = value_of(value ? next_line(NULL, &rest) : line, "cluster=");
 	return !value || config_members(value, &out->members, unused)
 		       ? "its line cluster= is missing or invalid"
 		       : NULL;

@@ -2,6 +2,7 @@
 #include "tools/s3/s3_int.h"
 
 #include <ctype.h>
+#include <errno.h>
 #include <limits.h>
 #include <pthread.h>
 #include <pwd.h>
@@ -9,6 +10,8 @@
 #include <stdlib.h>
 #include <strings.h>
 #include <unistd.h>
+
+#define BYTE_ORDER_MARK "\xef\xbb\xbf"
 
 static char credentials_file[2 * PATH_MAX], config_file[2 * PATH_MAX];
 static char home_dir[PATH_MAX], start_dir[PATH_MAX];
@@ -61,6 +64,8 @@ static char *trim(char *text)
 
 	while (len && isspace((unsigned char)text[len - 1]))
 		text[--len] = 0;
+	if (!strncmp(text, BYTE_ORDER_MARK, strlen(BYTE_ORDER_MARK)))
+		text += strlen(BYTE_ORDER_MARK);
 	return text + strspn(text, " \t");
 }
 
@@ -80,17 +85,21 @@ static bool is_profile(char *section, bool config)
 	return !strcmp(section, profile) && (!config || !strcmp(profile, "default"));
 }
 
-static void read_profile(bool config, const struct setting *settings, size_t count)
+/* NULL, or why a file that exists cannot be read. */
+static const char *read_profile(bool config, const struct setting *settings, size_t count)
 {
 	FILE *file = fopen(config ? config_file : credentials_file, "re");
 	char line[S3_TOKEN_MAX];
+	const char *fault = NULL;
 	bool inside = false;
 
 	if (!file)
-		return;
-	while (fgets(line, sizeof line, file)) {
+		return errno == ENOENT || errno == ENOTDIR ? NULL : strerror(errno);
+	while (!fault && fgets(line, sizeof line, file)) {
 		char *name = trim(line), *mark = strpbrk(name, *name == '[' ? "]" : "=:");
 
+		if (!strncmp(line, "\xff\xfe", 2) || !strncmp(line, "\xfe\xff", 2))
+			fault = "it is in UTF-16; save it as UTF-8";
 		if (!mark)
 			continue;
 		*mark = 0;
@@ -101,6 +110,7 @@ static void read_profile(bool config, const struct setting *settings, size_t cou
 				snprintf(s->value, s->cap, "%s", trim(mark + 1));
 	}
 	fclose(file);
+	return fault;
 }
 
 /* The credentials file goes before the config file. */
@@ -146,24 +156,43 @@ void s3_default_region(char *out, size_t cap)
 		snprintf(out, cap, "us-east-1");
 }
 
+/* A file of variables with Windows line ends leaves a carriage return in each. */
+static void copy_variable(const char *name, char *out, size_t cap)
+{
+	const char *value;
+
+	snprintf(out, cap, "%s", variable(name, ""));
+	value = trim(out);
+	memmove(out, value, strlen(value) + 1);
+}
+
 enum vs_err s3_credentials(struct s3_credentials *out, char *why)
 {
 	const struct setting settings[] = {{"aws_access_key_id", out->key, sizeof out->key},
 					   {"aws_secret_access_key", out->secret,
 					    sizeof out->secret},
 					   {"aws_session_token", out->token, sizeof out->token}};
-	const char *profile = variable("AWS_PROFILE", "default");
+	const char *profile = variable("AWS_PROFILE", "default"), *fault = NULL, *file = "";
 
 	s3_read_environment();
-	snprintf(out->key, sizeof out->key, "%s", variable("AWS_ACCESS_KEY_ID", ""));
-	snprintf(out->secret, sizeof out->secret, "%s", variable("AWS_SECRET_ACCESS_KEY", ""));
-	snprintf(out->token, sizeof out->token, "%s", variable("AWS_SESSION_TOKEN", ""));
+	copy_variable("AWS_ACCESS_KEY_ID", out->key, sizeof out->key);
+	copy_variable("AWS_SECRET_ACCESS_KEY", out->secret, sizeof out->secret);
+	copy_variable("AWS_SESSION_TOKEN", out->token, sizeof out->token);
 	out->ignored = *out->key || *out->secret ? NULL : unsupported_setting();
 	for (uint32_t config = 0; config < 2 && !*out->key && !*out->secret; config++) {
+		const char *cause;
+
 		*out->token = 0;
-		read_profile(config, settings, sizeof settings / sizeof *settings);
+		cause = read_profile(config, settings, sizeof settings / sizeof *settings);
+		if (cause && !fault) {
+			fault = cause;
+			file = config ? config_file : credentials_file;
+		}
 	}
-	if ((!*out->key || !*out->secret) && out->ignored)
+	if ((!*out->key || !*out->secret) && fault)
+		snprintf(why, OBJSTORE_WHY_MAX, "no credentials: cannot read %.110s: %s", file,
+			 fault);
+	else if ((!*out->key || !*out->secret) && out->ignored)
 		snprintf(why, OBJSTORE_WHY_MAX,
 			 "no credentials: %s in profile [%.30s] is not supported; give it "
 			 "aws_access_key_id and aws_secret_access_key",
