@@ -148,6 +148,8 @@ enum vs_err tier_step_backup(struct tier *t, bool *more)
 	err = tier_catalog_get(t->store, NULL, &c);
 	if (err)
 		return err;
+	if (atomic_exchange(&b->doubted, false))
+		b->verify_ns = 0;
 	if (st.mode == TIER_ACTIVE && now_ns >= b->verify_ns && tier_may_frame(t))
 		err = rest_after(t, verify(t, &st, &c), &b->verify_ns);
 	if (err)

@@ -174,7 +174,15 @@ static bool holds(const struct slot *s, const struct pack_id *pack, uint32_t off
 	       s->range.off <= off && off + len <= s->range.off + s->range.bytes;
 }
 
-/* The slot of a range, whose download is started if need be.  NULL: all are busy. */
+/* False: there is no worker at all, and no thread for one. */
+static bool add_worker(struct downloads *d) REQUIRES(d->mutex)
+{
+	if (d->workers < WORKERS && !pthread_create(&d->worker[d->workers], NULL, worker_main, d))
+		d->workers++;
+	return d->workers > 0;
+}
+
+/* The slot of a range, whose download is started if need be.  NULL: no slot or thread is free. */
 static struct slot *request(struct downloads *d, const struct pack_range *r, bool window)
 	REQUIRES(d->mutex)
 {
@@ -187,15 +195,13 @@ static struct slot *request(struct downloads *d, const struct pack_range *r, boo
 		    (!oldest || s->stamp < oldest->stamp))
 			oldest = s;
 	}
-	if (!oldest || d->t->stop)
+	if (!oldest || d->t->stop || !add_worker(d))
 		return NULL;
 	*oldest = (struct slot){.state = QUEUED,
 				.range = *r,
 				.data = oldest->data,
 				.window = window,
 				.stamp = ++d->clock};
-	if (d->workers < WORKERS && !pthread_create(&d->worker[d->workers], NULL, worker_main, d))
-		d->workers++;
 	cond_signal(&d->work);
 	return oldest;
 }
@@ -275,8 +281,10 @@ static enum vs_err await(struct downloads *d, struct deadline *deadline) REQUIRE
 	if (progress != deadline->progress && !deadline->fixed)
 		deadline->at_ms = tier_now_ms() + d->t->config.timeout_ms;
 	deadline->progress = progress;
-	if (d->t->stop || tier_now_ms() >= deadline->at_ms)
+	if (d->t->stop)
 		return VS_ERR_TIER_DOWN;
+	if (tier_now_ms() >= deadline->at_ms)
+		return d->workers ? VS_ERR_TIER_DOWN : VS_ERR_NOMEM;
 	if (cond_wait_ms(&d->done, &d->mutex, 5 * TIER_POLL_MS))
 		return VS_OK;
 	mutex_unlock(&d->mutex);

@@ -1,6 +1,6 @@
 /*
  * tier_int: what the files of the tier share.  Each file calls only those declared before it here;
- * tier_watch.c, the commands (tier_files.c, tier_rebuild.c) and tier.c come last.
+ * the commands (tier_files.c, tier_scrub.c, tier_rebuild.c) and tier.c come last.
  *
  * Locks: the cache's eviction mutex is taken before those of the store, and that of the downloads
  * before the bucket's.  All other mutexes are leaves, and are not held across I/O.
@@ -62,6 +62,7 @@ struct tier_handover {
 struct tier_backups {
 	uint64_t opened_ns;    /* monotonic, as the times below */
 	_Atomic uint32_t pins; /* that the backup step holds */
+	atomic_bool doubted;   /* the newest manifest was not found, so verify them now */
 	/* Owned by the backup step. */
 	uint64_t write_ns, sweep_ns, verify_ns; /* no attempt before */
 	uint64_t replace_ns;                    /* of dropped backups; 0: not planned */
@@ -69,14 +70,6 @@ struct tier_backups {
 	enum vs_err logged;
 	bool leftover; /* it has refused to delete some */
 	bool swept;    /* the bucket has no metadata beyond the catalog */
-};
-
-/* Owned by the watch step. */
-struct tier_watch {
-	uint64_t recheck_ns, sample_ns; /* monotonic: nothing before */
-	struct chunk_id next;           /* where the samples go on */
-	bool resumed;                   /* the suspect from before the start has been read */
-	uint64_t suspect;               /* as stored */
 };
 
 struct tier {
@@ -108,7 +101,12 @@ struct tier {
 	_Atomic uint64_t pending_bytes, pending_until_ms;
 	struct tier_handover handover;
 	struct tier_backups backups;
-	struct tier_watch watch;
+	struct tier_watch {                     /* owned by the watch step */
+		uint64_t recheck_ns, sample_ns; /* monotonic: nothing before */
+		struct chunk_id next;           /* where the samples go on */
+		uint64_t suspect;               /* as stored */
+		bool resumed;                   /* the suspect from before the start was read */
+	} watch;
 
 	/* Owned by the bucket step. */
 	struct tier_collector collector;
@@ -165,14 +163,11 @@ void tier_damage_free(struct tier_damage *d);
 void tier_damage_add(struct tier *t, struct chunk_id id);
 void tier_damage_replace(struct tier *t, const struct object_chunk *chunks, uint32_t count);
 uint32_t tier_damage_count(struct tier *t);
-/* The log index of one of them; 0: there is none. */
-uint64_t tier_damage_index(struct tier *t);
+uint64_t tier_damage_index(struct tier *t); /* the log index of one of them, or 0 */
 /* Log the files that newly damaged chunks belong to. */
 enum vs_err VS_MUST_USE tier_damage_log_files(struct tier *t);
 
-/* --- tier_bucket.c: see tier_bucket_int.h --- */
-
-/* --- tier_keys.c --- */
+/* --- tier_bucket.c: see tier_bucket_int.h; tier_keys.c --- */
 
 /* Whether new packs may be compressed or encrypted. */
 bool tier_may_frame(const struct tier *t);
@@ -301,10 +296,5 @@ enum vs_err VS_MUST_USE tier_detach_finish(struct tier *t, const struct tier_sta
 
 enum vs_err VS_MUST_USE tier_handover_ask(struct tier *t, const struct tier_state *st);
 enum vs_err VS_MUST_USE tier_handover_answer(struct tier *t, const struct tier_state *st);
-
-/* --- tier_scrub.c --- */
-
-/* Download the packs with the chunks of a log entry, and list what is damaged in them. */
-enum vs_err VS_MUST_USE tier_verify_entry(struct tier *t, uint64_t index);
 
 #endif

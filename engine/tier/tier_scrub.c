@@ -1,4 +1,4 @@
-/* Verifying packs and metadata backups, and replacing damaged ones. */
+/* Verifying packs and metadata backups, and replacing damaged ones; sampling them. */
 #include "engine/tier/tier_backup_int.h"
 
 #include <inttypes.h>
@@ -7,6 +7,9 @@
 
 #define NAMED_MAX 65536u
 #define CONFLICTS_MAX 16u
+#define SAMPLE_PACKS 16u /* in each TIER_PROBE_MS; they cost about as much as the probe */
+#define PROBE_NS (TIER_PROBE_MS * (TIER_NS_PER_S / 1000))
+#define RECHECK_BYTES_PER_S (128u << 10)
 
 struct scrub {
 	struct tier *t;
@@ -40,34 +43,6 @@ static enum vs_err compare(struct scrub *c, bool present, uint32_t *bad)
 				(struct object_chunk){e->id.index, e->id.data_off};
 	}
 	return VS_OK;
-}
-
-enum vs_err tier_verify_entry(struct tier *t, uint64_t index)
-{
-	struct store_scrub_result unused = {.errors = 0};
-	struct scrub *c = calloc(1, sizeof *c);
-	struct chunk_id at = {index, 0};
-	enum vs_err err;
-
-	if (!c)
-		return VS_ERR_NOMEM;
-	c->t = t;
-	c->result = &unused;
-	while (!(err = pack_from(t->store, at, &c->pack)) && c->pack.id.first.index <= index) {
-		uint32_t bad = 0;
-
-		err = tier_read_pack(t, &c->pack.id, &c->pack.layout, 0, c->data, c->pack.bytes);
-		if (!err || err == VS_ERR_NOENT)
-			err = compare(c, !err, &bad);
-		if (err && err != VS_ERR_TIER_REFUSED)
-			break;
-		while (bad--)
-			tier_damage_add(t,
-					(struct chunk_id){c->bad[bad].index, c->bad[bad].data_off});
-		at = pack_end(&c->pack);
-	}
-	free(c);
-	return err == VS_ERR_NOENT ? VS_OK : err;
 }
 
 /* The leader may have begun the current epoch without getting its marker into the bucket. */
@@ -236,4 +211,152 @@ enum vs_err tier_scrub(struct tier *t, const struct vs_progress *p,
 	if (!err)
 		err = scrub_backups(t, &st, p, result);
 	return !err && refused && !result->errors ? VS_ERR_TIER_REFUSED : err;
+}
+
+/*
+ * Keeping health true for packs that nobody reads.  A listing shows neither that a pack is archived
+ * nor that the server fails on it, so each node reads a byte of every pack in turn, and of the
+ * newest metadata backup.
+ *
+ * What a node has found is in its memory.  It stores one suspect, and reads that after a start.
+ * This has its own thread, so that an object whose requests hang holds up no other work.
+ */
+
+/* Download the packs with the chunks of a log entry, and list what is damaged in them. */
+static enum vs_err verify_entry(struct tier *t, uint64_t index)
+{
+	struct store_scrub_result unused = {.errors = 0};
+	struct scrub *c = calloc(1, sizeof *c);
+	struct chunk_id at = {index, 0};
+	enum vs_err err;
+
+	if (!c)
+		return VS_ERR_NOMEM;
+	c->t = t;
+	c->result = &unused;
+	while (!(err = pack_from(t->store, at, &c->pack)) && c->pack.id.first.index <= index) {
+		uint32_t bad = 0;
+
+		err = tier_read_pack(t, &c->pack.id, &c->pack.layout, 0, c->data, c->pack.bytes);
+		if (!err || err == VS_ERR_NOENT)
+			err = compare(c, !err, &bad);
+		if (err && err != VS_ERR_TIER_REFUSED)
+			break;
+		while (bad--)
+			tier_damage_add(t,
+					(struct chunk_id){c->bad[bad].index, c->bad[bad].data_off});
+		at = pack_end(&c->pack);
+	}
+	free(c);
+	return err == VS_ERR_NOENT ? VS_OK : err;
+}
+
+/* A download that breaks off each time is not repeated at the speed of the line. */
+static void recheck(struct tier *t)
+{
+	const uint64_t before = bucket_download_progress(t);
+	uint64_t pause_s;
+
+	bucket_recheck(t);
+	pause_s = 1 + (bucket_download_progress(t) - before) / RECHECK_BYTES_PER_S;
+	t->watch.recheck_ns = store_mono_ns(t->store) +
+			      (pause_s < TIER_PROBE_MS / 1000 ? pause_s * TIER_NS_PER_S : PROBE_NS);
+}
+
+static enum vs_err resume(struct tier *t, const struct tier_state *st)
+{
+	struct tier_watch *w = &t->watch;
+	enum vs_err err = tier_number_or_zero(t->store, TIER_SUSPECT, t->group.self, &w->suspect);
+
+	if (!err && w->suspect)
+		err = verify_entry(t, w->suspect);
+	/* Or a node that restarts often would never reach the later packs. */
+	w->next.index = tier_random(t) % (st->next.index + 1);
+	w->resumed = !err;
+	return err;
+}
+
+static enum vs_err store_suspect(struct tier *t, const struct tier_state *st)
+{
+	uint64_t index = tier_damage_index(t);
+	struct pack_id id;
+	struct txn txn;
+	enum vs_err err;
+
+	if (!index && bucket_unreadable_pack(t, st->id, &id))
+		index = id.first.index;
+	if (index == t->watch.suspect || t->read_only)
+		return VS_OK;
+	txn_init(&txn);
+	tier_number_put(&txn, TIER_SUSPECT, t->group.self, index);
+	err = tier_commit(t, &txn, NULL, NULL);
+	if (!err)
+		t->watch.suspect = index;
+	return err;
+}
+
+static enum vs_err sample_next(struct tier *t, const struct tier_state *st, struct pack *p)
+{
+	uint8_t byte;
+	enum vs_err err = pack_from(t->store, t->watch.next, p);
+
+	if (err == VS_ERR_NOENT)
+		err = pack_from(t->store, (struct chunk_id){0, 0}, p);
+	if (err)
+		return err;
+	t->watch.next = pack_end(p);
+	err = bucket_get(t, &p->id, 0, &byte, 1);
+	/* This has no effect if the pack was retired meanwhile, because the state has changed. */
+	if (err == VS_ERR_NOENT)
+		tier_report_lost_pack(t, st);
+	return err == VS_ERR_TIER_REFUSED ? VS_OK : err;
+}
+
+static enum vs_err sample_backup(struct tier *t, const struct tier_state *st)
+{
+	const struct catalog_entry *e;
+	char name[MANIFEST_NAME_MAX];
+	struct catalog c;
+	uint8_t byte;
+	enum vs_err err = tier_catalog_get(t->store, NULL, &c);
+
+	e = err ? NULL : catalog_newest(&c, BACKUP_COMPLETE);
+	if (!e)
+		return err;
+	manifest_name(&(struct backup_id){st->id, e->number, e->time_s, e->nonce}, name);
+	err = bucket_get_object(t, name, 0, &byte, 1);
+	if (err == VS_ERR_NOENT)
+		t->backups.doubted = true;
+	return err == VS_ERR_NOENT || err == VS_ERR_TIER_REFUSED ? VS_OK : err;
+}
+
+static enum vs_err sample(struct tier *t, const struct tier_state *st)
+{
+	struct pack *p = malloc(sizeof *p);
+	enum vs_err err = p ? sample_backup(t, st) : VS_ERR_NOMEM;
+
+	for (uint32_t i = 0; !err && i < SAMPLE_PACKS && i < st->packs && !t->stop; i++)
+		err = sample_next(t, st, p);
+	free(p);
+	t->watch.sample_ns = store_mono_ns(t->store) + PROBE_NS;
+	return err == VS_ERR_NOENT ? VS_OK : err;
+}
+
+enum vs_err tier_step_watch(struct tier *t, bool *more)
+{
+	const uint64_t now_ns = store_mono_ns(t->store);
+	struct tier_state st;
+	enum vs_err err = tier_state_get(t->store, NULL, &st);
+
+	*more = false;
+	if (err || st.mode == TIER_NONE || !t->probed || bucket_is_wrong(t))
+		return err;
+	if (st.mode == TIER_ACTIVE && !bucket_failing(t, NULL)) {
+		err = t->watch.resumed ? store_suspect(t, &st) : resume(t, &st);
+		if (!err && now_ns >= t->watch.sample_ns)
+			err = sample(t, &st);
+	}
+	if (now_ns >= t->watch.recheck_ns && bucket_refuses_objects(t, NULL))
+		recheck(t);
+	return err;
 }

@@ -276,10 +276,46 @@ static void a_client_ends_its_dead_predecessor_but_no_twin(void **state)
 	mesh_free(g.m);
 }
 
+static void a_member_knows_its_old_clients(void **state)
+{
+	struct wire_message *m = wire_message_new(WIRE_ATTACH, 36);
+	_Atomic uint64_t queued_bytes = 0;
+	struct client_config config;
+	char why[CHANNEL_WHY_MAX];
+	struct channel *channel;
+	struct service *service;
+	struct session session;
+	struct wire *wire;
+	struct group g;
+
+	(void)state;
+	begin(&g);
+	service = cluster_service(replica_cluster(mesh_replica(g.m, g.member)));
+	config = mesh_client_config(g.m, B, g.member);
+	OK(config.dialer.dial(config.dialer.arg, config.seed[0], &channel, why));
+	OK(wire_new(channel, &queued_bytes, &wire));
+	assert_non_null(m);
+	writer_le32(&m->body, WIRE_VERSION_OLDEST);
+	writer_le64(&m->body, 0);
+	writer_le64(&m->body, WIRE_SESSION_BIT | 7);
+	writer_le64(&m->body, 1);
+	writer_le64(&m->body, 0);
+	wire_queue(wire, m);
+	wire_flush(wire);
+	pass_ms(500);
+	OK(session_get(g.fs[g.member]->keys, WIRE_SESSION_BIT | 7, &session));
+	assert_true(service_is_old_client(service, &session));
+	OK(session_get(g.fs[g.member]->keys, status_of(&g, A).session, &session));
+	assert_false(service_is_old_client(service, &session));
+	wire_free(wire);
+	mesh_free(g.m);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(a_waiting_client_leaves_a_silent_member_within_a_second),
+		cmocka_unit_test(a_member_knows_its_old_clients),
 		cmocka_unit_test(distance_and_elections_cause_no_move),
 		cmocka_unit_test(a_link_that_becomes_very_slow_stays_usable),
 		cmocka_unit_test(a_client_tries_each_member_once_for_the_tier),

@@ -454,36 +454,6 @@ static void a_jump_of_the_clock_is_no_age(void **state)
 	}
 }
 
-static void dropped_backups_are_reported_and_replaced(void **state)
-{
-	(void)state;
-	a.tier->config.backup_s = 3600;
-	rounds(&a, 2);
-	ok(back_up(&a));
-	assert_false(status(&a).backups.dropped);
-	set_all(&a, false);
-	ok(tier_drop_backups(a.tier));
-	assert_true(status(&a).backups.dropped);
-	live(&a, 4 * GRACE_S);
-	assert_int_equal(manifests() + packs(), 0);
-	assert_true(status(&a).backups.dropped);
-	live(&a, 60);
-	assert_int_equal(manifests(), 1);
-	assert_false(status(&a).backups.dropped);
-}
-
-static void a_backup_from_the_future_can_be_overdue(void **state)
-{
-	(void)state;
-	rounds(&a, 2);
-	ok(back_up(&a));
-	schedule(&a);
-	jump(-400);
-	bucket.unwritable = MANIFEST_FOLDER;
-	live(&a, 3 * EVERY_S);
-	assert_true(status(&a).backups.overdue);
-}
-
 static void packs_that_no_backup_names_are_deleted(void **state)
 {
 	(void)state;
@@ -903,8 +873,6 @@ int main(void)
 		TEST(a_restored_store_sees_data_from_after_its_backup),
 		TEST(packs_are_kept_until_their_backups_expire),
 		TEST(a_jump_of_the_clock_is_no_age),
-		TEST(dropped_backups_are_reported_and_replaced),
-		TEST(a_backup_from_the_future_can_be_overdue),
 		TEST(packs_that_no_backup_names_are_deleted),
 		TEST(a_retained_manifest_keeps_only_what_it_needs),
 		TEST(a_running_backup_keeps_its_packs),

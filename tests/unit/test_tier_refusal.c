@@ -76,6 +76,91 @@ static void a_pack_that_breaks_off_stays_reported(void **state)
 	assert_string_equal(status(&a).error, "");
 }
 
+static bool step_backup(void *arg, uint64_t done, uint64_t total)
+{
+	bool more;
+
+	(void)arg;
+	(void)!tier_step_backup(a.tier, &more);
+	return done <= total;
+}
+
+static void the_newest_manifest_is_watched(void **state)
+{
+	(void)state;
+	rounds(&a, 2);
+	ok(tier_back_up(a.tier, &(struct vs_progress){step_backup, NULL}));
+	objstore_mem_lose(&bucket, "backups/");
+	probe();
+	step_backup(NULL, 0, 0);
+	assert_int_equal(objstore_mem_count(&bucket, "backups/"), 1);
+}
+
+static void live(uint32_t count)
+{
+	while (count--) {
+		rounds(&a, 1);
+		step_backup(NULL, 0, 0);
+	}
+}
+
+static void dropped_backups_are_reported_and_replaced(void **state)
+{
+	(void)state;
+	a.tier->config.backup_s = 3600;
+	rounds(&a, 2);
+	ok(tier_back_up(a.tier, &(struct vs_progress){step_backup, NULL}));
+	assert_false(status(&a).backups.dropped);
+	set_all(&a, false);
+	ok(tier_drop_backups(a.tier));
+	assert_true(status(&a).backups.dropped);
+	live(8);
+	assert_int_equal(objstore_mem_count(&bucket, "backups/") + packs(), 0);
+	assert_true(status(&a).backups.dropped);
+	live(12);
+	assert_int_equal(objstore_mem_count(&bucket, "backups/"), 1);
+	assert_false(status(&a).backups.dropped);
+}
+
+static void a_backup_from_the_future_can_be_overdue(void **state)
+{
+	(void)state;
+	rounds(&a, 2);
+	ok(tier_back_up(a.tier, &(struct vs_progress){step_backup, NULL}));
+	a.tier->config.backup_s = GRACE_S;
+	expiry_set_majority_time(a.store->expiry, tier_now_ns(a.tier) + (uint64_t)(int64_t)-400 *
+										86400 *
+										TIER_NS_PER_S);
+	rounds(&a, 6);
+	assert_true(status(&a).backups.overdue);
+}
+
+static void set_stack_bytes(size_t bytes)
+{
+	pthread_attr_t attr;
+
+	assert_int_equal(pthread_attr_init(&attr), 0);
+	assert_int_equal(pthread_attr_setstacksize(&attr, bytes), 0);
+	assert_int_equal(pthread_setattr_default_np(&attr), 0);
+	pthread_attr_destroy(&attr);
+}
+
+static void a_lack_of_threads_is_no_outage_and_passes(void **state)
+{
+	enum vs_err err;
+
+	(void)state;
+	upload_and_evict(&a);
+	open_tier(&a, HASTY_MS, NULL);
+	set_stack_bytes(SIZE_MAX / 4);
+	err = get(&a, 0);
+	set_stack_bytes(8u << 20);
+	assert_int_equal(err, VS_ERR_NOMEM);
+	assert_string_equal(status(&a).error, "");
+	a.tier->config.timeout_ms = PATIENT_MS;
+	ok(get(&a, 0));
+}
+
 static void an_altered_pack_is_reported_after_a_restart(void **state)
 {
 	(void)state;
@@ -232,6 +317,10 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		TEST(packs_that_nobody_reads_are_watched),
 		TEST(a_pack_that_breaks_off_stays_reported),
+		TEST(the_newest_manifest_is_watched),
+		TEST(a_backup_from_the_future_can_be_overdue),
+		TEST(dropped_backups_are_reported_and_replaced),
+		TEST(a_lack_of_threads_is_no_outage_and_passes),
 		TEST(an_altered_pack_is_reported_after_a_restart),
 		TEST(an_unreadable_pack_keeps_its_local_copy),
 		TEST(an_unreadable_pack_does_not_stop_the_scan),

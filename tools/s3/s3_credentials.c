@@ -2,7 +2,6 @@
 #include "tools/s3/s3_int.h"
 
 #include <ctype.h>
-#include <errno.h>
 #include <limits.h>
 #include <pthread.h>
 #include <pwd.h>
@@ -88,13 +87,14 @@ static bool is_profile(char *section, bool config)
 /* NULL, or why a file that exists cannot be read. */
 static const char *read_profile(bool config, const struct setting *settings, size_t count)
 {
-	FILE *file = fopen(config ? config_file : credentials_file, "re");
+	const char *path = config ? config_file : credentials_file;
+	FILE *file = fopen(path, "re");
 	char line[S3_TOKEN_MAX];
 	const char *fault = NULL;
 	bool inside = false;
 
 	if (!file)
-		return errno == ENOENT || errno == ENOTDIR ? NULL : strerror(errno);
+		return access(path, F_OK) ? NULL : "check its owner and mode";
 	while (!fault && fgets(line, sizeof line, file)) {
 		char *name = trim(line), *mark = strpbrk(name, *name == '[' ? "]" : "=:");
 
