@@ -1,5 +1,6 @@
 /* test_fs_client_attach: when a client moves, where it may attach, and what outlasts that. */
 #include "consensus/service/history.h"
+#include "consensus/wire/wire.h"
 #include "engine/tier/tier.h"
 #include "tests/lib/objstore_mem.h"
 #include "tests/sim/client_group.h"
