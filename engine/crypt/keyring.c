@@ -36,15 +36,19 @@ static enum vs_err hkdf(const struct master_key *key, struct bytes salt, struct 
 
 static bool is_blank(char c)
 {
-	return c == ' ' || c == '\t' || c == '\r';
+	return c == ' ' || c == '\t';
 }
 
 /* Take the next line off *text, without the white space around it. */
 static struct bytes take_line(struct bytes *text)
 {
-	const char *p = text->p, *newline = memchr(p, '\n', text->len);
-	size_t len = newline ? (size_t)(newline - p) : text->len, taken = len + (newline != NULL);
+	const char *p = text->p;
+	size_t len = 0, taken;
 
+	while (len < text->len && p[len] != '\n' && p[len] != '\r')
+		len++;
+	taken = len + (len < text->len);
+	taken += taken < text->len && p[len] == '\r' && p[taken] == '\n';
 	*text = bytes_of(p + taken, text->len - taken);
 	/* Some editors write a byte order mark, and a rotation moves it to the second line. */
 	if (len >= 3 && !memcmp(p, "\xef\xbb\xbf", 3)) {

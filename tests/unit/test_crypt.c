@@ -51,7 +51,7 @@ static void every_key_of_a_file_is_known(void **state)
 {
 	struct keyring *a = ring_of(KEY_A);
 	struct keyring *both =
-		ring_of("\xef\xbb\xbf# new\r\n " KEY_B "\t\r\n\n\xef\xbb\xbf" KEY_A "\n");
+		ring_of("\xef\xbb\xbf# new\r " KEY_B "\t\r\n\n\xef\xbb\xbf" KEY_A "\n");
 
 	(void)state;
 	/* From `openssl kdf`: ids are stored, so they must never change. */
