@@ -33,6 +33,11 @@ static inline bool object_is_abandoned(const struct object *o)
  * changed it, so no write to it may succeed any more.
  */
 #define OBJECT_SUPERSEDED (1u << 13)
+/* A file has lost one of several names on that condition so many times, modulo 256. */
+#define OBJECT_LINK_EPOCH (0xffu << 16)
+#define OBJECT_LINK_EPOCH_ONE (1u << 16)
+/* The mtime of a regular file does not tell since when its name has had this content. */
+#define OBJECT_MOVED (1u << 15)
 
 /* Whether k is the 'P' key of an abandoned file. */
 bool object_key_is_abandoned(struct keyspace *ks, const struct key *k);

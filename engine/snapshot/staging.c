@@ -1,6 +1,7 @@
 #include "engine/snapshot/staging.h"
 
 #include "engine/object/object_recover.h"
+#include "engine/object/object_session.h"
 
 #include <stdio.h>
 #include <sys/stat.h>
@@ -131,6 +132,7 @@ static enum vs_err copy_object(struct staging *g, const struct snapshot_file *fr
 		return err;
 	g->o = from->o;
 	g->o.flags &= ~(uint32_t)OBJECT_RESERVED;
+	g->o.flags |= S_ISREG(g->o.mode) ? OBJECT_MOVED : 0;
 	g->o.nlink = is_dir ? 2 : 1;
 	g->o.parent = is_dir ? *dir : 0;
 	g->o.content = from->o.content ? g->id + 1 : 0;

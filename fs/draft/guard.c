@@ -95,6 +95,8 @@ enum vs_err guard_txn_draft(struct fs *fs, struct txn *t, struct inode *i, const
 		err = object_is_abandoned(o) || (o->flags & OBJECT_SUPERSEDED)
 			      ? VS_ERR_LOST
 			      : require_session(fs, t, i);
+	if (!err && d->changed && (o->flags & OBJECT_LINK_EPOCH) != i->link_epoch)
+		return VS_ERR_LOST;
 	if (!err && draft_merges(d) && o->change != d->base) /* V10 */
 		return VS_ERR_CHANGED;
 	if (err || !d->content)

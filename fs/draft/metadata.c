@@ -27,11 +27,23 @@ static enum vs_err VS_MUST_USE drop_all(struct dropping *d, const char *prefix)
 enum vs_err metadata_txn_drop(struct fs *fs, struct txn *t, uint64_t id)
 {
 	struct dropping d = {fs->keys, t, id};
-	enum vs_err err = drop_all(&d, VFS_XATTR_METADATA);
+	enum vs_err err = drop_all(&d, VFS_XATTR_DIGEST);
 
+	if (!err)
+		err = drop_all(&d, VFS_XATTR_METADATA);
 	if (!err)
 		err = drop_all(&d, VFS_XATTR_STAMP);
 	return err == VS_ERR_TOOBIG ? VS_OK : err;
+}
+
+void metadata_keep(struct inode *i)
+{
+	const struct draft *d = inode_draft(i);
+
+	if (d && d->changed)
+		return;
+	i->old_metadata = false;
+	i->only_reserved = true;
 }
 
 enum vs_err metadata_before_set(struct fs *fs, struct vfs_call *c, struct inode *i,

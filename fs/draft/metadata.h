@@ -13,6 +13,8 @@
 
 /* Add its removal.  What does not fit stays, and so does the stamp, which then outdates it. */
 enum vs_err VS_MUST_USE metadata_txn_drop(struct fs *fs, struct txn *t, uint64_t id);
+/* Before a change of the draft that leaves the content as it is. */
+void metadata_keep(struct inode *i);
 /* Before a program sets an xattr: metadata for the draft replaces that of the old content. */
 enum vs_err VS_MUST_USE metadata_before_set(struct fs *fs, struct vfs_call *c, struct inode *i,
 					    struct bytes name);

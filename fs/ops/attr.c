@@ -3,6 +3,7 @@
 #include "fs/coherence/mapping.h"
 #include "fs/coherence/merge.h"
 #include "fs/coherence/replace.h"
+#include "fs/draft/metadata.h"
 #include "fs/draft/reserve.h"
 #include "fs/ops/ops.h"
 #include "fs/record/atime.h"
@@ -34,8 +35,9 @@ static bool kill_mode(const struct vfs_call *c, struct object *o)
 
 /* *killed: it removes set-id bits. */
 static enum vs_err VS_MUST_USE txn_drop_privileges(struct update *u, uint32_t forbidden,
-						   bool *killed)
+						   uint64_t end, bool *killed)
 {
+	const struct draft *d = inode_draft(u->inode);
 	uint64_t id = u->inode->id;
 	struct object_raw raw;
 	struct object o;
@@ -46,9 +48,14 @@ static enum vs_err VS_MUST_USE txn_drop_privileges(struct update *u, uint32_t fo
 		return err ? err : VS_ERR_PERM;
 	if (o.flags & OBJECT_SUPERSEDED)
 		return VS_ERR_LOST;
+	if (!d || !d->changed)
+		u->inode->link_epoch = o.flags & OBJECT_LINK_EPOCH;
 	caps = xattr_has_caps(u->fs, id, &o);
 	*killed = u->call->kill_priv && kill_mode(u->call, &o);
-	err = xattr_txn_drop_description(u->fs, &u->txn, u->inode, &o);
+	if (end > o.size)
+		err = xattr_txn_drop_description(u->fs, &u->txn, u->inode, &o);
+	else
+		metadata_keep(u->inode);
 	if (err || (!*killed && !caps && txn_is_empty(&u->txn)))
 		return err;
 	if (caps)
@@ -63,6 +70,12 @@ static enum vs_err VS_MUST_USE txn_drop_privileges(struct update *u, uint32_t fo
 enum vs_err attr_before_write(struct fs *fs, struct inode *i, struct vfs_call *c,
 			      uint32_t forbidden)
 {
+	return attr_before_extend(fs, i, c, forbidden, UINT64_MAX);
+}
+
+enum vs_err attr_before_extend(struct fs *fs, struct inode *i, struct vfs_call *c,
+			       uint32_t forbidden, uint64_t end)
+{
 	bool killed = false;
 	struct update u;
 	enum vs_err err = usage_check_write(fs, i->id, USAGE_ANY);
@@ -74,7 +87,7 @@ enum vs_err attr_before_write(struct fs *fs, struct inode *i, struct vfs_call *c
 	mapping_changing(i, c->view);
 	update_begin(&u, fs, c, i);
 	do
-		err = txn_drop_privileges(&u, forbidden, &killed);
+		err = txn_drop_privileges(&u, forbidden, end, &killed);
 	while (update_again(&u, &err));
 	c->killed |= !err && killed;
 	return err;

@@ -80,6 +80,9 @@ bool attr_in_group(const struct vfs_call *c, uint32_t gid);
  */
 enum vs_err VS_MUST_USE attr_before_write(struct fs *fs, struct inode *i, struct vfs_call *c,
 					  uint32_t forbidden);
+/* The same if the content changes only in case it is shorter than `end`. */
+enum vs_err VS_MUST_USE attr_before_extend(struct fs *fs, struct inode *i, struct vfs_call *c,
+					   uint32_t forbidden, uint64_t end);
 /* ACL of a new object in a directory: sets o's mode and flags, adds xattrs to t. */
 enum vs_err VS_MUST_USE xattr_inherit(struct fs *fs, struct txn *t, uint64_t dir,
 				      const struct object *dir_o, uint64_t id, uint32_t umask,
@@ -96,7 +99,7 @@ enum vs_err VS_MUST_USE xattr_list(struct keyspace *ks, uint64_t id, bool privil
 /* Whether the object has security.capability. */
 bool xattr_has_caps(struct fs *fs, uint64_t id, const struct object *o);
 enum vs_err VS_MUST_USE xattr_txn_drop_caps(struct fs *fs, struct txn *t, uint64_t id);
-/* Add the removal of an xattr such as VFS_XATTR_DIGEST, if the object has it. */
+/* Add the removal of an xattr such as VFS_XATTR_MADE, if the object has it. */
 enum vs_err VS_MUST_USE xattr_txn_drop(struct fs *fs, struct txn *t, uint64_t id,
 				       const struct object *o, const char *text);
 /* The content of i is to change: remove its digest in t, and its metadata with the commit. */

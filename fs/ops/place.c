@@ -196,6 +196,12 @@ static enum vs_err VS_MUST_USE txn_object(struct place *p, uint64_t id, uint64_t
 	if (err) /* a temporary file goes with its session */
 		return err == VS_ERR_NOENT ? VS_ERR_LOST : err;
 	o.mtime_ns = p->what->mtime_ns ? p->what->mtime_ns : p->now;
+	if (o.btime_ns > o.mtime_ns)
+		o.btime_ns = o.mtime_ns;
+	/* This clock is behind the one that dated an earlier file of the name. */
+	if (p->there && S_ISREG(p->o.mode) &&
+	    (p->o.ctime_ns > p->now || (p->o.flags & OBJECT_MOVED)))
+		o.flags |= OBJECT_MOVED;
 	if (p->what->file) {
 		o.nlink = 1;
 		o.ctime_ns = p->now;

@@ -9,9 +9,14 @@
 
 void dir_supersede(struct fs *fs, struct vfs_condition condition, struct object *o)
 {
-	if (condition.on_content && S_ISREG(o->mode) && o->nlink == 1 &&
-	    (!fs->grace_ms || replica_knows_owners(fs->replica)))
+	if (!condition.on_content || !S_ISREG(o->mode) ||
+	    (fs->grace_ms && !replica_knows_owners(fs->replica)))
+		return;
+	if (o->nlink == 1)
 		o->flags |= OBJECT_SUPERSEDED;
+	else /* its other names stay writable, so only the drafts of now must fail */
+		o->flags = (o->flags & ~OBJECT_LINK_EPOCH) |
+			   ((o->flags + OBJECT_LINK_EPOCH_ONE) & OBJECT_LINK_EPOCH);
 }
 
 enum vs_err dir_txn_drop_name(struct fs *fs, struct txn *t, struct inode *i,

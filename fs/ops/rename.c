@@ -174,8 +174,11 @@ static void put_moved(const struct renaming *r, struct txn *t, struct side *s, u
 	aside_note_dir(r->fs, s->e.object, dir);
 	s->o.ctime_ns = r->now;
 
-	if (is_dir(s))
+	if (is_dir(s)) {
 		s->o.parent = dir;
+		s->o.moved_ns = r->now;
+	}
+	s->o.flags |= S_ISREG(s->o.mode) ? OBJECT_MOVED : 0;
 	record_txn_put(t, s->e.object, &s->o, s->raw);
 }
 

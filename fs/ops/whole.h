@@ -12,8 +12,6 @@
 
 #include "fs/ops/vfs.h"
 
-/* This attribute describes a file's content, so the first change of the content removes it. */
-#define VFS_XATTR_DIGEST "trusted.veristore.digest"
 /* This marks a directory as disposable, until its owner, mode or xattrs are set. */
 #define VFS_XATTR_MADE "trusted.veristore.made"
 /* These make a bucket public. */

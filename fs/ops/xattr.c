@@ -212,34 +212,45 @@ enum vs_err xattr_txn_drop_caps(struct fs *fs, struct txn *t, uint64_t id)
 	return object_txn_xattr(fs->keys, t, id, bytes_text(XATTR_CAPS), bytes_of(NULL, 0));
 }
 
-enum vs_err xattr_txn_drop(struct fs *fs, struct txn *t, uint64_t id, const struct object *o,
-			   const char *text)
+/* VS_ERR_NODATA: there is none. */
+static enum vs_err VS_MUST_USE value_len(struct fs *fs, uint64_t id, const struct object *o,
+					 const char *name, size_t *len)
 {
-	const struct bytes name = bytes_text(text);
-	uint8_t none;
+	return may_have(bytes_text(name), o)
+		       ? read_value(fs, id, bytes_text(name), &(uint8_t){0}, 0, len)
+		       : VS_ERR_NODATA;
+}
+
+enum vs_err xattr_txn_drop(struct fs *fs, struct txn *t, uint64_t id, const struct object *o,
+			   const char *name)
+{
 	size_t len;
-	enum vs_err err =
-		may_have(name, o) ? read_value(fs, id, name, &none, 0, &len) : VS_ERR_NODATA;
+	const enum vs_err err = value_len(fs, id, o, name, &len);
 
 	if (err)
 		return err == VS_ERR_NODATA ? VS_OK : err;
-	t->use_reserve |= !S_ISDIR(o->mode); /* a full disk must not prevent a truncation */
-	return object_txn_xattr(fs->keys, t, id, name, bytes_of(NULL, 0));
+	return object_txn_xattr(fs->keys, t, id, bytes_text(name), bytes_of(NULL, 0));
 }
 
 enum vs_err xattr_txn_drop_description(struct fs *fs, struct txn *t, struct inode *i,
 				       const struct object *o)
 {
 	const struct draft *d = inode_draft(i);
-	const uint32_t changes = t->changes;
-	const enum vs_err err = xattr_txn_drop(fs, t, i->id, o, VFS_XATTR_DIGEST);
+	size_t len;
+	enum vs_err err = value_len(fs, i->id, o, VFS_XATTR_DIGEST, &len);
 
 	/* A program such as tar sets the attributes of a content before it writes that. */
-	if (t->changes != changes)
-		i->old_metadata = true;
-	else if (!d || !d->changed)
-		i->old_metadata = (o->flags & OBJECT_HAS_XATTR) && o->size && !o->session;
-	return err;
+	if (!err || !d || !d->changed || i->only_reserved)
+		i->old_metadata = !err || ((o->flags & OBJECT_HAS_XATTR) && o->size && !o->session);
+	i->only_reserved = false;
+	if (err || !len)
+		return err == VS_ERR_NODATA ? VS_OK : err;
+	err = value_len(fs, i->id, o, VFS_XATTR_STAMP, &len);
+	if (err && err != VS_ERR_NODATA)
+		return err;
+	t->use_reserve = true; /* a full disk must not prevent a truncation */
+	return object_txn_xattr(fs->keys, t, i->id, bytes_text(VFS_XATTR_DIGEST),
+				bytes_of(err ? NULL : "", 0));
 }
 
 /* --- changing */

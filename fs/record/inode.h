@@ -52,7 +52,9 @@ struct inode {
 	bool aside;          /* [claim] an unfinished version (aside.h) */
 	uint64_t saved_ms;   /* [claim] when that version was begun or last saved */
 
-	bool old_metadata; /* [claim] storing the draft ends the metadata (draft/metadata.h) */
+	bool old_metadata;   /* [claim] storing the draft ends the metadata (draft/metadata.h) */
+	bool only_reserved;  /* [claim] the draft has not changed the content */
+	uint32_t link_epoch; /* [claim] OBJECT_LINK_EPOCH of the record when the draft began */
 
 	_Atomic uint64_t index;       /* the last log index that concerns the object; 0: none */
 	_Atomic uint64_t own_changes; /* of its record, by proposals that name this inode */

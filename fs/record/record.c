@@ -85,6 +85,10 @@ void record_attr(const struct object *o, uint64_t id, struct vfs_attr *out)
 		.ctime_ns = o->ctime_ns,
 		.btime_ns = o->btime_ns,
 	};
+	if (S_ISDIR(o->mode))
+		out->moved_ns = o->moved_ns;
+	else if (o->flags & OBJECT_MOVED)
+		out->moved_ns = o->ctime_ns;
 }
 
 void record_txn_put(struct txn *t, uint64_t id, struct object *o, const struct object_raw *raw)

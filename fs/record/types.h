@@ -78,6 +78,7 @@ struct vfs_attr {
 	uint64_t rdev;
 	uint64_t ino; /* what programs see in place of id, unless it is 0 */
 	int64_t atime_ns, mtime_ns, ctime_ns, btime_ns;
+	int64_t moved_ns;         /* not before it got its name, if it has had another; or 0 */
 	bool volatile_;           /* may change without the kernel's knowledge: do not cache */
 	bool volatile_name;       /* likewise the name that it was found under */
 	struct grant grant;       /* cache.h */
@@ -124,5 +125,7 @@ void vfs_set_atime(struct fs *fs, enum vfs_atime mode, bool directories);
 /* S3 user metadata: the prefix of its xattrs, and that with the size and time of its content. */
 #define VFS_XATTR_METADATA "user.s3.x-amz-meta-"
 #define VFS_XATTR_STAMP "user.s3-stamp"
+/* The first change of the content removes this, or beside a stamp empties it until the commit. */
+#define VFS_XATTR_DIGEST "trusted.veristore.digest"
 
 #endif

@@ -81,10 +81,12 @@ def races():
 
 def buffered_writes():
     """A conditional change and a write that another node has buffered never both succeed."""
-    for method in "PUT", "DELETE":
-        path = "/bucket/buffered" + method
+    for method, linked in ("PUT", False), ("DELETE", False), ("PUT", True), ("DELETE", True):
+        path = f"/bucket/buffered{method}{linked}"
         with open(f"{TOP}/m1{path}", "wb") as f:
             f.write(b"first")
+        if linked:
+            os.link(f"{TOP}/m1{path}", f"{TOP}/m1{path}.link")
         etag = settled(lambda: s3[2]("HEAD", path)).expect(200).headers["ETag"]
         status = None
         try:
@@ -96,6 +98,10 @@ def buffered_writes():
             assert e.errno == errno.EIO and status in (200, 204, 503), (e, status)
         else:
             assert status in (409, 412, 503) and read(3, path) == b"mount", status
+        if linked:
+            with open(f"{TOP}/m1{path}.link", "r+b") as f:
+                f.write(b"later")
+            assert read(3, path + ".link") == b"later"
 
 
 def growing_file():

@@ -129,11 +129,17 @@ static const char *condition(const struct api_call *c, const char *prefix, const
 	return request_header(&c->request, header);
 }
 
-/* A rename can bring an older object to the key, so a later time must cover the ctime too. */
-static bool is_unmodified(const struct version *v, int64_t since_s)
+/*
+ * A cache sends the date that it was given.  A later one than the object's may be that of an
+ * earlier version, if a clock was wrong.  Sending the object again is the safe answer then.
+ */
+static bool is_cached(const struct version *v, int64_t since_s)
 {
-	return since_s == v->modified_ns / 1000000000 ||
-	       since_s >= (S_ISDIR(v->attr.mode) ? v->modified_ns : v->attr.ctime_ns) / 1000000000;
+	const int64_t modified_s = v->modified_ns / 1000000000;
+
+	/* An older release does not mark a file that it renames, but sets the ctime. */
+	return since_s == modified_s ||
+	       (v->is_dated && since_s > modified_s && since_s >= v->attr.ctime_ns / 1000000000);
 }
 
 /* A time that cannot be parsed is no condition. */
@@ -142,15 +148,17 @@ enum api_verdict api_preconditions(const struct api_call *c, const char *prefix,
 {
 	const char *etags = condition(c, prefix, "match");
 	const char *since = condition(c, prefix, "unmodified-since");
+	const int64_t modified_s = v->modified_ns / 1000000000;
 	int64_t since_s;
 
 	if (etags ? !meta_etag_listed(etags, v->etag)
-		  : since && text_parse_time(since, &since_s) && !is_unmodified(v, since_s))
+		  : since && text_parse_time(since, &since_s) && since_s < modified_s)
 		return API_FAILED;
 	etags = condition(c, prefix, "none-match");
 	since = condition(c, prefix, "modified-since");
 	if (etags ? meta_etag_listed(etags, v->etag)
-		  : since && text_parse_time(since, &since_s) && is_unmodified(v, since_s))
+		  : since && text_parse_time(since, &since_s) &&
+			    (*prefix ? since_s >= modified_s : is_cached(v, since_s)))
 		return API_NOT_MODIFIED;
 	return API_PROCEED;
 }

@@ -293,16 +293,16 @@ enum vs_err change_put(struct actor *a, const struct change *c, struct sink *con
 	struct bytes digest = {buf, 0};
 	enum vs_err err = sink_content(content, &p);
 
-	if (c->digest) {
+	if (c->digest)
 		digest = meta_digest_encode(c->digest, content->size, p.mtime_ns, buf);
+	if (c->digest || meta_has_user_metadata(c->headers))
 		xattrs[p.xattr_count++] = (struct vfs_xattr){bytes_text(VFS_XATTR_DIGEST), digest};
-	}
 	if (!err && path_names_dir(c->key))
 		err = as_directory(&p, xattrs);
 	else if (meta_has_user_metadata(c->headers))
-		xattrs[p.xattr_count++] =
-			(struct vfs_xattr){bytes_text(VFS_XATTR_STAMP),
-					   meta_stamp(content->size, p.mtime_ns, stamp)};
+		xattrs[p.xattr_count++] = (struct vfs_xattr){bytes_text(VFS_XATTR_STAMP),
+							     meta_stamp(c->headers, content->size,
+									p.mtime_ns, stamp)};
 	for (uint32_t n = 1; !err && !(err = find_place(&g, true)); n++) {
 		p.dir = g.path.dir.id;
 		p.path = g.path.rest;

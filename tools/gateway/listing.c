@@ -21,6 +21,7 @@ struct listing {
 	struct level {
 		uint64_t dir;
 		size_t len;
+		int64_t moved_ns; /* the latest from the bucket to it */
 	} level[DEPTH_MAX];
 };
 
@@ -177,17 +178,23 @@ static enum vs_err VS_MUST_USE visit_object(struct listing *l, const struct vfs_
 	if (bytes_cmp(text_of(&l->key), text_of(&l->bound)) < 0)
 		return VS_OK;
 	err = meta_version_load(l->actor, attr, &v);
-	return err ? err : common ? emit_prefix(l, common) : emit(l, l->key.len, &v);
+	if (err)
+		return err;
+	meta_version_moved(&v, l->level[l->depth - 1].moved_ns);
+	return common ? emit_prefix(l, common) : emit(l, l->key.len, &v);
 }
 
-static enum vs_err VS_MUST_USE enter(struct listing *l, const struct vfs_attr *dir)
+static enum vs_err VS_MUST_USE enter(struct listing *l, const struct vfs_attr *dir,
+				     int64_t moved_ns)
 {
 	enum vs_err err = l->key.len > PATH_KEY_MAX
 				  ? VS_ERR_NAMETOOLONG
 				  : actor_may(l->actor, dir, VFS_MAY_READ | VFS_MAY_SEARCH);
 
 	if (!err)
-		l->level[l->depth++] = (struct level){dir->id, l->key.len};
+		l->level[l->depth++] =
+			(struct level){dir->id, l->key.len,
+				       dir->moved_ns > moved_ns ? dir->moved_ns : moved_ns};
 	return err;
 }
 
@@ -198,7 +205,7 @@ static enum vs_err VS_MUST_USE visit_dir(struct listing *l, const struct vfs_att
 
 	if ((err && err != VS_ERR_NOENT) || (!err && common) || !dir->size)
 		return err;
-	err = enter(l, dir);
+	err = enter(l, dir, l->level[l->depth - 1].moved_ns);
 	/* The prefix covers whatever is inside, so the listing is complete. */
 	if (common && (err == VS_ERR_ACCES || err == VS_ERR_NAMETOOLONG))
 		return emit_prefix(l, common);
@@ -292,7 +299,7 @@ static enum vs_err VS_MUST_USE start(struct listing *l)
 		pass_key(l, q->after);
 	memcpy(l->key.b, dir.p, dir.len);
 	l->key.len = dir.len;
-	err = enter(l, &p.attr);
+	err = enter(l, &p.attr, p.moved_ns);
 	if (err)
 		return err == VS_ERR_NOENT ? VS_ERR_END : err;
 	if (dir.len && dir.len == q->prefix.len)

@@ -1,10 +1,13 @@
 #include "tools/gateway/meta.h"
 
+#include "tools/gateway/wire/request.h"
+
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 
 #define DIGEST_VERSION 1u
+#define ITEM_HASH_MAX 10u
 #define PART_SIZE_LEN 5u
 #define NAMES_MAX 65536u /* as for listxattr(2) */
 
@@ -94,6 +97,8 @@ void meta_version_of(const struct vfs_attr *attr, struct bytes digest, struct ve
 	out->has_digest = decode_digest(digest, out);
 	/* A program can give a new content an old mtime, but not an old ctime. */
 	out->modified_ns = out->has_digest ? out->attr.mtime_ns : attr->ctime_ns;
+	out->is_dated = out->has_digest;
+	meta_version_moved(out, attr->moved_ns);
 	parts = out->has_digest ? out->digest.parts : 1;
 	if (out->has_digest)
 		memcpy(hash, out->digest.md5, sizeof hash);
@@ -116,6 +121,13 @@ enum vs_err meta_version_load(struct actor *a, const struct vfs_attr *attr, stru
 		return err;
 	meta_version_of(attr, bytes_of(value, err ? 0 : len), out);
 	return S_ISDIR(attr->mode) && !out->has_digest ? VS_ERR_NOENT : VS_OK;
+}
+
+void meta_version_moved(struct version *v, int64_t moved_ns)
+{
+	v->is_dated &= !moved_ns;
+	if (moved_ns > v->modified_ns)
+		v->modified_ns = moved_ns;
 }
 
 bool meta_etag_listed(const char *list, const char *etag)
@@ -172,20 +184,85 @@ enum vs_err meta_headers_load(struct actor *a, uint64_t id, struct meta_headers 
 	return err == VS_ERR_RANGE ? VS_OK : err;
 }
 
+static bool is_user_metadata(const struct vfs_xattr *x)
+{
+	return bytes_starts(x->name, bytes_text(VFS_XATTR_METADATA));
+}
+
+/* Sync tools skip or reject a file by these, and do without them if they are missing. */
+static bool is_validator(const struct vfs_xattr *x)
+{
+	return request_word_in("mtime md5chksum s3cmd-attrs mc-attrs ",
+			       (const char *)x->name.p + strlen(VFS_XATTR_METADATA));
+}
+
+/* The value follows the name in meta_headers.text. */
+static const char *item_hash(const struct vfs_xattr *x, char buf[ITEM_HASH_MAX])
+{
+	snprintf(buf, ITEM_HASH_MAX, " %08" PRIx32,
+		 (uint32_t)checksum_xxh3(x->name.p, x->name.len + 1 + x->value.len));
+	return buf;
+}
+
+/* What the stamp says about a file. */
+struct stamp {
+	char text[META_STAMP_MAX];
+	const char *items;
+	bool same_size, same_time;
+	bool is_own; /* the file is the one that was put, and no later copy of its attributes */
+};
+
+static enum vs_err VS_MUST_USE load_stamp(struct actor *a, const struct vfs_attr *attr,
+					  struct stamp *s)
+{
+	size_t len;
+	int64_t mtime_ns;
+	char *end;
+	enum vs_err err;
+
+	*s = (struct stamp){.items = ""};
+	err = vfs_getxattr(a->fs, attr->id, bytes_text(VFS_XATTR_STAMP), s->text,
+			   sizeof s->text - 1, &len);
+	if (err)
+		return err == VS_ERR_NODATA || err == VS_ERR_RANGE ? VS_OK : err;
+	s->same_size = strtoull(s->text, &end, 10) == attr->size;
+	mtime_ns = strtoll(end, &end, 10);
+	s->same_time = mtime_ns == attr->mtime_ns;
+	s->is_own = attr->btime_ns <= mtime_ns;
+	s->items = end;
+	return VS_OK;
+}
+
+/* For a file that has lost its digest, or has never had one. */
+static bool is_current(const struct stamp *s, const struct vfs_xattr *x)
+{
+	const bool agrees = s->same_size && s->same_time;
+	char hash[ITEM_HASH_MAX];
+
+	if (strstr(s->items, item_hash(x, hash)))
+		return agrees && !(s->is_own && is_validator(x));
+	return agrees || !is_validator(x);
+}
+
 enum vs_err meta_headers_of(struct actor *a, const struct version *v, struct meta_headers *out)
 {
-	char stored[META_STAMP_MAX], now[META_STAMP_MAX];
-	size_t len;
+	struct stamp stamp;
+	uint32_t kept = 0;
 	enum vs_err err = meta_headers_load(a, v->attr.id, out);
 
 	if (err || v->has_digest || !meta_has_user_metadata(out))
 		return err;
-	err = vfs_getxattr(a->fs, v->attr.id, bytes_text(VFS_XATTR_STAMP), stored, sizeof stored,
-			   &len);
-	if (!err &&
-	    bytes_cmp(bytes_of(stored, len), meta_stamp(v->attr.size, v->attr.mtime_ns, now)))
-		meta_headers_drop(out, VFS_XATTR_METADATA);
-	return err == VS_ERR_NODATA || err == VS_ERR_RANGE ? VS_OK : err;
+	err = load_stamp(a, &v->attr, &stamp);
+	if (err)
+		return err;
+	err = vfs_getxattr(a->fs, v->attr.id, bytes_text(VFS_XATTR_DIGEST), NULL, 0, &(size_t){0});
+	if (err ? err != VS_ERR_NODATA : stamp.is_own && stamp.same_size)
+		return err;
+	for (uint32_t n = 0; n < out->count; n++)
+		if (!is_user_metadata(&out->xattr[n]) || is_current(&stamp, &out->xattr[n]))
+			out->xattr[kept++] = out->xattr[n];
+	out->count = kept;
+	return VS_OK;
 }
 
 void meta_headers_drop(struct meta_headers *m, const char *prefix)
@@ -201,14 +278,19 @@ void meta_headers_drop(struct meta_headers *m, const char *prefix)
 bool meta_has_user_metadata(const struct meta_headers *m)
 {
 	for (uint32_t n = 0; m && n < m->count; n++)
-		if (bytes_starts(m->xattr[n].name, bytes_text(VFS_XATTR_METADATA)))
+		if (is_user_metadata(&m->xattr[n]))
 			return true;
 	return false;
 }
 
-struct bytes meta_stamp(uint64_t size, int64_t mtime_ns, char buf[META_STAMP_MAX])
+struct bytes meta_stamp(const struct meta_headers *m, uint64_t size, int64_t mtime_ns,
+			char buf[META_STAMP_MAX])
 {
-	snprintf(buf, META_STAMP_MAX, "%" PRIu64 " %" PRId64, size, mtime_ns);
+	char *end = buf + snprintf(buf, META_STAMP_MAX, "%" PRIu64 " %" PRId64, size, mtime_ns);
+
+	for (uint32_t n = 0; n < m->count; n++)
+		if (is_user_metadata(&m->xattr[n]))
+			end += strlen(item_hash(&m->xattr[n], end));
 	return bytes_text(buf);
 }
 

@@ -2,15 +2,17 @@
  * meta: what an object has besides its bytes, and how that is kept in extended attributes.
  *
  *   user.s3.HEADER            a stored header, such as content-type or x-amz-meta-color
- *   user.s3-stamp             "SIZE MTIME" of the content that the user metadata was put with
+ *   user.s3-stamp             "SIZE MTIME" of the content that was put, and a hash of each item of
+ *                             its user metadata
  *   trusted.veristore.digest  u8 version (1) | u64 size | i64 mtime | 16 bytes MD5 | u16 parts |
  *                             16 bytes upload id | u8 checksum kind | u8 composite | checksum
  *   trusted.veristore.parts   u8 checksum length | for each part: u32, u8 size | checksum
  *   trusted.veristore.body    the bytes of an object that is a directory
  *   trusted.veristore.made    empty; the directory was made for a key, and goes with its last one
  *
- * A write through a mount removes the digest, the stamp and the user metadata.  Older releases do
- * not, and editors copy attributes to a new file, so these count only while size and mtime agree.
+ * The commit of a write removes the digest, the stamp and the user metadata.  An older release
+ * removes only the digest, and editors copy the other two to a new file; meta_headers_of allows for
+ * both.  So an empty digest stands for an unknown one of a content that has not changed.
  * A directory is an object if it has a digest.
  *
  * Thread rule: that of the actor; the rest is pure.
@@ -29,8 +31,8 @@
 #define META_SUM_MAX 32u
 #define META_DIGEST_MAX (53u + META_SUM_MAX)
 #define META_ETAG_MAX 48u /* with its quotes and the NUL */
-#define META_STAMP_MAX 48u
 #define META_HEADERS_MAX 128u
+#define META_STAMP_MAX (48u + 9u * META_HEADERS_MAX)
 #define META_HEADER_BYTES 16384u
 #define META_OWN_XATTRS 2u /* that a transaction sets besides the headers */
 
@@ -56,6 +58,7 @@ struct digest {
 struct version {
 	struct vfs_attr attr; /* the size of a directory is that of its body */
 	int64_t modified_ns;  /* Last-Modified */
+	bool is_dated;        /* a PUT has set that time, so no earlier version has a later one */
 	bool has_digest;
 	struct digest digest;
 	char etag[META_ETAG_MAX];
@@ -69,6 +72,8 @@ void meta_version_of(const struct vfs_attr *attr, struct bytes digest, struct ve
 /* Read the value, too.  VS_ERR_NOENT: it is gone, or is neither a file nor a directory object. */
 enum vs_err VS_MUST_USE meta_version_load(struct actor *a, const struct vfs_attr *attr,
 					  struct version *out);
+/* A directory on its way was renamed at that time, which may be 0. */
+void meta_version_moved(struct version *v, int64_t moved_ns);
 /* Whether the list of an If-Match or If-None-Match header names the ETag. */
 bool meta_etag_listed(const char *list, const char *etag);
 
@@ -103,7 +108,8 @@ void meta_headers_drop(struct meta_headers *m, const char *prefix);
 /* m may be NULL. */
 bool meta_has_user_metadata(const struct meta_headers *m);
 /* The value of the stamp, in buf. */
-struct bytes meta_stamp(uint64_t size, int64_t mtime_ns, char buf[META_STAMP_MAX]);
+struct bytes meta_stamp(const struct meta_headers *m, uint64_t size, int64_t mtime_ns,
+			char buf[META_STAMP_MAX]);
 /* Copy them to xattrs, which has room for META_HEADERS_MAX.  m may be NULL.  Returns the count. */
 uint32_t meta_headers_list(const struct meta_headers *m, struct vfs_xattr *xattrs);
 

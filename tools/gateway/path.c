@@ -58,6 +58,8 @@ enum vs_err path_resolve(struct actor *a, uint64_t top, struct bytes names, stru
 		if (is_dots(name))
 			return VS_ERR_INVAL;
 		out->dir = out->attr;
+		if (out->dir.moved_ns > out->moved_ns)
+			out->moved_ns = out->dir.moved_ns;
 		out->rest = bytes_of(name.p, name.len + names.len);
 		out->has_parent = !names.len;
 		err = actor_may(a, &out->dir, VFS_MAY_SEARCH);

@@ -19,6 +19,7 @@ struct path {
 	bool has_parent;     /* rest is one name */
 	bool found;          /* and it exists */
 	struct vfs_attr attr; /* if found */
+	int64_t moved_ns;     /* the latest of the directories from the top to dir */
 };
 
 /* VS_ERR_NAMETOOLONG: the key or one name in it.  VS_ERR_INVAL: an empty name, "." or "..". */

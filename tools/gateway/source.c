@@ -44,6 +44,8 @@ enum vs_err source_open(struct actor *a, uint64_t bucket, struct bytes key, stru
 		if (!err)
 			err = source_open_found(a, &p.attr, out);
 	}
+	if (!err)
+		meta_version_moved(&out->version, p.moved_ns);
 	return err;
 }
 
@@ -62,7 +64,7 @@ static enum vs_err VS_MUST_USE confirm(const struct source *s, enum vs_err read_
 {
 	const struct vfs_attr *then = &s->version.attr;
 	struct vfs_attr now;
-	size_t len;
+	size_t len = 1;
 	enum vs_err err = vfs_stat_committed(s->actor->fs, then->id, &now);
 
 	if (!err && (now.content != then->content || now.size != then->size ||
@@ -71,7 +73,7 @@ static enum vs_err VS_MUST_USE confirm(const struct source *s, enum vs_err read_
 	if (!err && now.change != then->change && s->version.has_digest)
 		err = vfs_getxattr(s->actor->fs, then->id, bytes_text(VFS_XATTR_DIGEST), NULL, 0,
 				   &len);
-	if (err == VS_ERR_NOENT || err == VS_ERR_NODATA)
+	if (err == VS_ERR_NOENT || err == VS_ERR_NODATA || (!err && !len))
 		return VS_ERR_STALE;
 	return err ? err : read_err;
 }
