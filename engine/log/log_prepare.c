@@ -318,7 +318,8 @@ enum vs_err log_free(struct log *l, uint64_t id)
 	s = segment_find(l, id);
 	if (!s || s->info.state == LOG_SEG_SPARE)
 		err = VS_ERR_NOENT;
-	else if (s->info.state != LOG_SEG_ADOPTED || s->info.live_count || s->dirty)
+	else if (s->info.state != LOG_SEG_ADOPTED || s->info.live_count || s->info.holds ||
+		 s->dirty)
 		err = VS_ERR_BUSY;
 	if (!err) {
 		segment_remove(l, s);

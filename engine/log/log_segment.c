@@ -1,3 +1,4 @@
+#include "engine/log/log_hold.h"
 #include "engine/log/log_int.h"
 
 #include <stdio.h>
@@ -265,6 +266,30 @@ void log_mark_live(struct log *l, uint64_t gen)
 	mutex_unlock(&l->mutex);
 }
 
+bool log_segment_hold(struct log *l, uint64_t segment)
+{
+	struct segment *s;
+
+	mutex_lock(&l->mutex);
+	s = segment_find(l, segment);
+	if (s)
+		s->info.holds++;
+	mutex_unlock(&l->mutex);
+	return s != NULL;
+}
+
+bool log_segment_release(struct log *l, uint64_t segment)
+{
+	struct segment *s;
+	bool unused;
+
+	mutex_lock(&l->mutex);
+	s = segment_find(l, segment);
+	unused = s && s->info.holds && !--s->info.holds && !s->info.live_count;
+	mutex_unlock(&l->mutex);
+	return unused;
+}
+
 bool log_unmark_live(struct log *l, uint64_t segment)
 {
 	struct segment *s;
@@ -274,7 +299,7 @@ bool log_unmark_live(struct log *l, uint64_t segment)
 	s = segment_find(l, segment);
 	empty = s && !s->info.live_count;
 	if (empty)
-		s->info.live_from = s->info.live_until = 0;
+		s->info.live_from = s->info.live_until = s->info.holds = 0;
 	mutex_unlock(&l->mutex);
 	return empty;
 }

@@ -60,6 +60,7 @@ struct log_segment {
 	uint32_t used_bytes;              /* end of the last record */
 	uint64_t live_bytes;              /* data bytes that somebody refers to */
 	uint32_t live_count;              /* pieces of data that somebody refers to */
+	uint32_t holds;                   /* see log_segment_hold; not stored */
 	/* The first and last checkpoint generation with live data here; 0: none.  Not stored. */
 	uint64_t live_from, live_until;
 };

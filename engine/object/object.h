@@ -73,9 +73,8 @@ struct object {
 	uint64_t parent;  /* buckets: the bucket that holds it; others: see object_txn_let_go */
 	uint64_t entries; /* buckets: number of entries */
 	union {
-		uint64_t rdev;
-		uint64_t saver;   /* regular files: see object_owner.h */
-		int64_t moved_ns; /* directories: the time of the last rename, or less */
+		uint64_t rdev;  /* directories: the time of the last rename, or a lower number */
+		uint64_t saver; /* regular files: see object_owner.h */
 	};
 	uint64_t change;   /* counts changes */
 	struct bytes tail; /* inline data or symlink target; borrowed */

@@ -1,5 +1,6 @@
 /* Life cycle, background threads and status of the tier. */
 #include "engine/tier/tier_int.h"
+#include "engine/tier/tier_readers.h"
 
 #include <stdlib.h>
 
@@ -60,8 +61,8 @@ static enum vs_err hold_for_pins(struct tier *t, const struct tier_state *st)
 	struct txn txn;
 	enum vs_err err;
 
-	if (store_pins_now(t->store).count <= t->backups.pins ||
-	    (held && now_ns < t->renew_hold_ns))
+	if ((held && now_ns < t->renew_hold_ns) ||
+	    (store_pins_now(t->store).count <= t->backups.pins && !tier_readers_need_hold(t)))
 		return VS_OK;
 	txn_init(&txn);
 	err = tier_txn_hold(t, &txn, TIER_HOLD_NS);

@@ -13,6 +13,7 @@
  * only deleting frees a full bucket.
  */
 #include "engine/tier/tier_int.h"
+#include "engine/tier/tier_readers.h"
 
 #include <stdlib.h>
 
@@ -150,7 +151,7 @@ static enum vs_err plan_deletion(void *arg, struct bytes key, struct bytes value
 	key_set(&p->t->collector.dead, key);
 	key_advance(&p->t->collector.dead);
 	err = tier_backups_need(p->t, &id, &p->txn, &needed);
-	if (err || needed || !is_due(p->t, &id, get_le64(value.p)))
+	if (err || needed || !is_due(p->t, &id, get_le64(value.p)) || tier_has_readers(p->t, &id))
 		return !err && is_full(all) ? VS_ERR_END : err;
 	d->t = p->t;
 	pack_name(p->st->id, &id, d->name);

@@ -176,7 +176,7 @@ static void put_moved(const struct renaming *r, struct txn *t, struct side *s, u
 
 	if (is_dir(s)) {
 		s->o.parent = dir;
-		s->o.moved_ns = r->now;
+		s->o.rdev = (uint64_t)r->now;
 	}
 	s->o.flags |= S_ISREG(s->o.mode) ? OBJECT_MOVED : 0;
 	record_txn_put(t, s->e.object, &s->o, s->raw);

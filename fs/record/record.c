@@ -86,7 +86,7 @@ void record_attr(const struct object *o, uint64_t id, struct vfs_attr *out)
 		.btime_ns = o->btime_ns,
 	};
 	if (S_ISDIR(o->mode))
-		out->moved_ns = o->moved_ns;
+		out->moved_ns = (int64_t)o->rdev;
 	else if (o->flags & OBJECT_MOVED)
 		out->moved_ns = o->ctime_ns;
 }

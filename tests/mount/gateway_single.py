@@ -1,8 +1,10 @@
 """The cases of gateway_single.sh: ADDRESS DATA_DIR MOUNTPOINT CASE..."""
 import concurrent.futures
+import email.utils
 import errno
 import http.client
 import json
+import mmap
 import os
 import shutil
 import signal
@@ -110,12 +112,27 @@ def metadata():
                 os.setxattr(path + "~", name, os.getxattr(path, name))
         os.rename(path + "~", path)
 
+    def mapped(path):
+        with open(path, "r+b") as f:
+            if not os.path.getsize(path):
+                f.truncate(1)
+            with mmap.mmap(f.fileno(), 1) as m:
+                m[0] = 1
+                m.flush()
+
+    def by_range(path):
+        with open("meta/large", "rb") as source, open(path, "r+b") as f:
+            os.copy_file_range(source.fileno(), f.fileno(), MIB)
+
+    def allocated(*options):
+        return lambda path: subprocess.check_call(["fallocate", *options, path])
+
     s3("PUT", "/meta").expect(200)
     write("meta/large", bytes(2 * MIB))
     given = {"x-amz-meta-mtime": "17", "content-type": "text/plain"}
     copy = {"x-amz-copy-source": "/meta/large", "x-amz-metadata-directive": "REPLACE"}
     for change in (lambda p: write(p, b"new"), lambda p: write(p, b"more", "ab"), lambda p: os.truncate(p, 1),
-                   keeping_time, like_an_editor):
+                   keeping_time, like_an_editor, mapped, by_range, allocated("-l", "3M"), allocated("-z", "-l", "1")):
         for body, headers in (b"old", given), (b"", given), (b"", {**given, **copy}):
             s3("PUT", "/meta/k", body, headers=headers).expect(200)
             os.chmod("meta/k", 0o640)
@@ -141,6 +158,95 @@ def metadata():
         s3("PUT", "/" + target, headers={"if-match": etag_of(b"old")}).expect(412)
     os.utime("meta/large", (1, 1))
     s3("GET", "/meta/large", headers={"if-modified-since": "Sat, 01 Jan 2000 00:00:00 GMT"}).expect(200)
+
+
+def kept_metadata():
+    """Metadata outlasts what leaves the content alone, and what a program sets is served."""
+    def served():
+        return {h[11:] for h in s3("HEAD", "/kept/k").expect(200).headers if h.startswith("x-amz-meta-")}
+
+    def put():
+        s3("PUT", "/kept/k", b"data", headers={"x-amz-meta-mtime": "17", "x-amz-meta-iv": "1"}).expect(200)
+
+    s3("PUT", "/kept").expect(200)
+    for command in "touch", "fallocate -n -l 1M", "fallocate -l 2":
+        put()
+        subprocess.check_call(command.split() + ["kept/k"])
+        os.setxattr("kept/k", "user.s3.x-amz-meta-color", b"red")
+        assert served() == {"mtime", "iv", "color"}, command
+    with open("kept/k", "r+b", buffering=0) as f:
+        os.posix_fallocate(f.fileno(), 0, 2)
+        f.write(b"x")
+    assert served() == set()
+
+    put()
+    subprocess.check_call("cp -a kept/k kept/copy && mv kept/copy kept/k", shell=True)
+    assert served() == {"mtime", "iv"}
+    os.utime("kept/k")  # now it cannot be told from an editor's copy
+    os.setxattr("kept/k", "user.s3.x-amz-meta-iv", b"2")
+    assert served() == {"iv"}
+
+    # A write through an older release removes only the digest, and its PUT leaves no stamp.
+    for missing in ([], ["user.s3-stamp"]) if os.getuid() == 0 else ():
+        put()
+        for name in ["trusted.veristore.digest"] + missing:
+            os.removexattr("kept/k", name)
+        assert served() == {"iv"}
+
+
+def dates():
+    """A date never validates a version other than the one that it was given for."""
+    def modified():
+        date = s3("HEAD", "/dates/live/d/k").expect(200).headers["Last-Modified"]
+        listed = s3("GET", "/dates", query={"prefix": "live"}).all("LastModified")[0]
+        assert email.utils.parsedate_to_datetime(date).isoformat()[:19] == listed[:19]
+        return date
+
+    def get(date):
+        return s3("GET", "/dates/live/d/k", headers={"if-modified-since": date})
+
+    def swap(name):
+        os.rename("dates/live" + name, "dates/retired")
+        os.rename("dates/next" + name, "dates/live" + name)
+
+    def restore():
+        subprocess.check_output(["veristore-admin", "-s", DATA, "snapshot", "restore", "dates", "/dates/live"])
+
+    s3("PUT", "/dates").expect(200)
+    s3("PUT", "/dates/live/d/k", b"other").expect(200)
+    subprocess.check_output(["veristore-admin", "-s", DATA, "snapshot", "create", "dates"])
+    for change in lambda: swap(""), lambda: swap("/d/k"), restore:
+        subprocess.check_call(["rm", "-rf", "dates/retired", "dates/live"])
+        s3("PUT", "/dates/next/d/k", b"other").expect(200)
+        s3("PUT", "/dates/live/d/k", b"first").expect(200)
+        date = modified()
+        s3("PUT", "/dates/live/d/sibling").expect(200)
+        get(date).expect(304)
+        time.sleep(1.1)
+        change()
+        assert get(date).expect(200).body == b"other"
+        s3("GET", "/dates/live/d/k", headers={"if-unmodified-since": date}).expect(412)
+        get(modified()).expect(304)
+    subprocess.check_output(["veristore-admin", "-s", DATA, "snapshot", "delete", "dates"])
+    write("dates/live/d/k", b"by a slow clock")
+    get(email.utils.formatdate(time.time() + 60, usegmt=True)).expect(200)
+
+
+def memory_limit():
+    """With s3-memory=32M and timeout=3.  Requests wait for memory, and are refused if none comes."""
+    uri, headers, _ = s3.prepare("PUT", "/signed/held", payload="UNSIGNED-PAYLOAD")
+    held = [s3.connect() for _ in range(32)]
+    for connection in held:
+        connection.request("PUT", uri, b"x", {**headers, "content-length": 2 * MIB})
+    until("they have it all", lambda: status("s3_received_bytes") == len(held))
+    s3("GET", "/signed/k").expect(503, "SlowDown")
+    s3("HEAD", "/signed/k").expect(200)
+    with concurrent.futures.ThreadPoolExecutor(48) as pool:
+        jobs = [pool.submit(s3, "GET", "/signed/k") for _ in range(48)]
+        for connection in held:
+            connection.close()
+        assert {job.result().body for job in jobs} == {b"data"}
+    assert s3.keys("/signed") == ["k", "pooled"]
 
 
 def prefixes():

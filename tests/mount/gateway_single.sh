@@ -54,7 +54,7 @@ for n in $(seq 20); do
 done
 [ "$(vs_admin key list --json | jq '.keys | length')" = 21 ] || fail "the list of keys is incomplete"
 cases files markers readers self_copies bodies signatures confinement permissions adopted
-cases metadata prefixes completions upload_begins
+cases metadata kept_metadata dates prefixes completions upload_begins
 request 200 "http://$S3/signed/k"
 vs_expect 0 "s3           http://$S3" vs_admin status
 vs_expect 0 'veristore_s3_requests_total' curl -sS --noproxy '*' "http://$IP:9001/metrics"
@@ -69,7 +69,9 @@ pid=$(vs_pid)
 cases connection_limit stop_in_flight
 vs_wait 60 vs_gone "$pid" || fail "the daemon does not stop"
 vs_expect 0 '' veristore-admin fsck "$DATA"
-vs_mount "s3=$S3,s3-idle=1,s3-upload-expiry=1"
+vs_mount "s3=$S3,s3-memory=32M,timeout=3"
+cases memory_limit
+vs_remount "s3=$S3,s3-idle=1,s3-upload-expiry=1"
 cases slow_head
 vs_wait 120 grep -q VS6006 "$DATA/veristore.log" || fail "the abandoned upload does not expire"
 [ ! -e "$MNT/uploads/stalled" ] || fail "a part of an object has appeared"

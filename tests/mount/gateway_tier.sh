@@ -1,5 +1,6 @@
 # shellcheck shell=bash
 # A GET of an evicted object gets 503 while the tier is unreachable, not a broken body.
+# It keeps its version although the file is overwritten and its packs become garbage.
 # The tier is the S3 endpoint of another store.
 # test-suite: long
 . "$(dirname "$0")/lib.sh"
@@ -37,13 +38,44 @@ server=$(vs_pid)
 
 DATA=$T/tiered MNT=$T/tiered-mnt
 mkdir "$MNT"
-mount_tiered timeout=120
+mount_tiered timeout=120,tier-grace=1
 eval "$(vs_admin key create user --env)"
 head -c 6M /dev/urandom >"$T/large"
 mkdir "$MNT/files" && cp "$T/large" "$MNT/files" || fail "cannot write"
 vs_expect 0 evicted vs_admin tier evict /
 get 200
 cmp "$T/large" "$T/copy" || fail "the object differs"
+
+packs()
+{
+	find "$T/mnt/bucket" -path '*/packs/*' -type f | sort
+}
+
+packs_are_gone() # LIST
+{
+	! packs | grep -qFf "$1"
+}
+
+# The client stalls until a pack that became garbage after its own has been deleted.
+for name in replaced witness; do
+	packs >"$T/before"
+	head -c 40M /dev/urandom | tee "$T/$name" >"$MNT/files/$name"
+	vs_expect 0 evicted vs_admin tier evict /
+	packs | comm -13 "$T/before" - >"$T/$name.packs"
+	[ -s "$T/$name.packs" ] || fail "$name has no packs"
+done
+mkfifo "$T/pipe"
+curl -sS --noproxy '*' --aws-sigv4 aws:amz:us-east-1:s3 --user "$AWS_ACCESS_KEY_ID:$AWS_SECRET_ACCESS_KEY" \
+	-H 'x-amz-content-sha256: UNSIGNED-PAYLOAD' "http://$IP:9001/files/replaced" >"$T/pipe" &
+{
+	dd bs=1 count=1 status=none
+	echo new >"$MNT/files/replaced"
+	rm "$MNT/files/witness"
+	vs_wait 50 packs_are_gone "$T/witness.packs" || fail "garbage stays" >&2
+	cat
+} <"$T/pipe" >"$T/copy"
+cmp "$T/replaced" "$T/copy" || fail "the download is not the old version"
+vs_wait 120 packs_are_gone "$T/replaced.packs" || fail "the packs stay after the download"
 
 vs_expect 0 evicted vs_admin tier evict /
 vs_unmount

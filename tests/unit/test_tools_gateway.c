@@ -4,7 +4,9 @@
  */
 #include "tests/unit/test_fs_util.h"
 
+#include "engine/store/store_int.h"
 #include "fs/record/record.h"
+#include "tools/gateway/capture.h"
 #include "tools/gateway/change.h"
 #include "tools/gateway/listing.h"
 #include "tools/gateway/sum.h"
@@ -183,7 +185,56 @@ static void no_write_follows_a_conditional_put(void **state)
 	world_free(&s.w);
 }
 
-static void a_pin_writes_only_after_a_change(void **state)
+static bool holds_segments(struct store *store)
+{
+	uint32_t count, holds = 0;
+	struct log_segment *all = store_segments(store, &count);
+
+	for (uint32_t n = 0; n < count; n++)
+		holds += all[n].holds;
+	free(all);
+	return holds;
+}
+
+static void a_pin_of_many_extents_falls_back_to_a_file(void **state)
+{
+	enum { EXTENTS = CAPTURE_BYTES / 64, STEP = 2 * OBJECT_BLOCK, OFF = STEP + 1 };
+	struct budget budget;
+	struct vfs_handle *h;
+	struct vfs_attr attr;
+	struct source source[2];
+	struct site s;
+	char got[2];
+
+	(void)state;
+	site_new(&s, 9);
+	OK(put_if(&s, "k", 0, NULL));
+	OK(vfs_find(s.w.fs, s.bucket, nm("k"), &attr));
+	OK(vfs_open(s.w.fs, &s.w.c, attr.id, VFS_OPEN_WRITE, &h));
+	for (uint64_t n = 0; n < EXTENTS; n++)
+		OK(vfs_write(s.w.fs, &s.w.c, h, n * STEP, "old", 3, false));
+	OK(vfs_flush(s.w.fs, &s.w.c, h));
+	budget_init(&budget, 1 << 20);
+	for (int n = 0; n < 2; n++) {
+		s.a.budget = n ? &budget : NULL;
+		OK(source_open(&s.a, s.bucket, nm("k"), &source[n]));
+		OK(source_pin(&source[n], s.bucket, OFF, source[n].version.attr.size - OFF));
+	}
+	assert_true(source[0].copy && source[1].pin && budget.used_bytes);
+	OK(vfs_write(s.w.fs, &s.w.c, h, STEP, "new", 3, false));
+	OK(vfs_flush(s.w.fs, &s.w.c, h));
+	vfs_release(s.w.fs, h);
+	for (int n = 0; n < 2; n++) {
+		OK(source_read(&source[n], OFF, got, 2));
+		assert_memory_equal(got, "ld", 2);
+		source_close(&source[n]);
+	}
+	assert_int_equal(budget.used_bytes, 0);
+	budget_fini(&budget);
+	world_free(&s.w);
+}
+
+static void a_pin_outlasts_collection_and_writes_nothing(void **state)
 {
 	static uint8_t buf[BIG];
 	struct source source;
@@ -201,15 +252,17 @@ static void a_pin_writes_only_after_a_change(void **state)
 	assert_int_equal(replica_last_index(s.w.replica), before);
 	OK(vfs_open(s.w.fs, &s.w.c, source.version.attr.id, VFS_OPEN_WRITE | VFS_OPEN_TRUNC, &h));
 	vfs_release(s.w.fs, h);
-	OK(source_read(&source, 0, buf, 1));
-	for (uint32_t n = 0; n < 20; n++) { /* the space of the deleted chunks is reused */
+	for (uint32_t n = 0; n < 20; n++) { /* this would reuse the space of the deleted chunks */
 		OK(put_if(&s, "other", BIG, NULL));
 		OK(store_checkpoint(s.w.store, NULL));
 	}
 	memset(buf, 0, BIG);
+	before = replica_last_index(s.w.replica);
 	OK(source_read(&source, 0, buf, BIG));
 	assert_memory_equal(buf, data, BIG);
+	assert_int_equal(replica_last_index(s.w.replica), before);
 	source_close(&source);
+	assert_false(holds_segments(s.w.store));
 	world_free(&s.w);
 }
 
@@ -519,7 +572,8 @@ int main(void)
 		cmocka_unit_test(a_put_survives_power_loss_or_leaves_nothing),
 		cmocka_unit_test(a_reader_gets_one_version),
 		cmocka_unit_test(no_write_follows_a_conditional_put),
-		cmocka_unit_test(a_pin_writes_only_after_a_change),
+		cmocka_unit_test(a_pin_of_many_extents_falls_back_to_a_file),
+		cmocka_unit_test(a_pin_outlasts_collection_and_writes_nothing),
 		cmocka_unit_test(unaligned_ranges_share_their_chunks),
 		cmocka_unit_test(many_keys_go_in_few_transactions),
 		cmocka_unit_test(lists_as_s3_does),

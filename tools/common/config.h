@@ -54,6 +54,7 @@ struct config_s3 {
 	bool insecure, serves_public;
 	uint32_t connections; /* 0: not given */
 	uint32_t idle_s, upload_expiry_s;
+	uint64_t memory_bytes;
 };
 
 struct config {

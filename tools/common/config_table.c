@@ -226,6 +226,10 @@ const struct config_option config_options[] = {
 	 "is closed if all are in use.",
 	 FIELD(CUSTOM, s3.connections), .parse = config_parse_s3_connections, .default_text = "256",
 	 .range_text = "1 to 4096"},
+	{SECTION_S3, "s3-memory", "SIZE", "memory for the buffers of S3 requests",
+	 "Memory for the buffers of requests. When it is in use, further requests wait.",
+	 FIELD(SIZE, s3.memory_bytes), .initial = 512 * UNITS_MIB, .min = 32 * UNITS_MIB,
+	 .max = UNITS_TIB},
 	{SECTION_S3, "s3-idle", "DURATION", "longest wait for an S3 client",
 	 "How long a connection may take to present an authenticated request, and how long a "
 	 "transfer may stall.",

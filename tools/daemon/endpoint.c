@@ -151,6 +151,7 @@ enum vs_err endpoint_start(struct endpoint *e, const struct config *c, struct fs
 					      .connections = c->s3.connections
 								     ? c->s3.connections
 								     : CONFIG_S3_CONNECTIONS,
+					      .memory_bytes = c->s3.memory_bytes,
 					      .idle_s = c->s3.idle_s,
 					      .timeout_ms = c->cluster.timeout_s * 1000,
 					      .upload_expiry_s = c->s3.upload_expiry_s};

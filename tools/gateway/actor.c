@@ -38,8 +38,7 @@ enum vs_err actor_may_rename(const struct actor *a, const struct vfs_attr *dir,
 	return a->privileged ? VS_OK : vfs_access_name(a->fs, &a->call, dir, entry);
 }
 
-/* False: the gate is closed, and fs_free does what is left to do. */
-static bool enter_patiently(struct actor *a)
+bool actor_enter_patiently(struct actor *a)
 {
 	while (actor_enter(a))
 		if (atomic_load(&a->gate->closed))
@@ -139,7 +138,7 @@ enum vs_err actor_sync(struct actor *a)
 
 void actor_release(struct actor *a, struct vfs_handle **h)
 {
-	if (*h && enter_patiently(a))
+	if (*h && actor_enter_patiently(a))
 		vfs_release(a->fs, *h);
 	*h = NULL;
 }

@@ -9,6 +9,7 @@
 #ifndef VS_TOOLS_ACTOR_H
 #define VS_TOOLS_ACTOR_H
 
+#include "engine/base/budget.h"
 #include "fs/fs.h"
 #include "fs/ops/whole.h"
 
@@ -22,6 +23,7 @@ struct actor_gate {
 };
 
 struct actor {
+	struct budget *budget; /* the memory of all requests; or NULL */
 	struct fs *fs;
 	const struct actor_gate *gate; /* NULL: the caller keeps the file system from pausing */
 	struct vfs_call call;
@@ -41,6 +43,8 @@ static inline int64_t actor_now_ns(const struct actor *a)
 
 /* Both may be repeated.  Leave before waiting for a client.  VS_ERR_TIMEOUT. */
 enum vs_err VS_MUST_USE actor_enter(struct actor *a);
+/* Without a time limit.  False: the gate is closed, and fs_free does what is left to do. */
+bool actor_enter_patiently(struct actor *a);
 void actor_leave(struct actor *a);
 
 /* vfs_access and vfs_access_name for this user. */

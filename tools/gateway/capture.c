@@ -3,27 +3,55 @@
 #include "consensus/replica_host.h"
 #include "engine/object/object_api.h"
 #include "engine/store/store_trace.h"
+#include "engine/tier/tier_readers.h"
 
 #include <stdlib.h>
 
 #define BATCH 256u
-#define RESCUE_BYTES (UINT64_C(256) << 20) /* at a time, so that the client keeps receiving */
-#define RESCUE_EVERY_NS UINT64_C(1000000000)
+#define NO_PACK UINT32_MAX
 
 struct piece {
 	struct object_extent e;
 	struct chunk_trace trace;
-	bool rescued;
+	uint32_t pack, pack_off; /* an index of capture.pack, or NO_PACK */
+	bool holds_segment;
 };
 
 struct capture {
 	struct actor *actor;
 	struct keyspace *keys;
-	uint64_t dir, rescue_at_ns;
-	struct vfs_handle *spool; /* has the rescued pieces at their offsets; or NULL */
+	uint64_t epoch;            /* of the store that has the holds */
+	size_t bytes, taken_bytes; /* of the two arrays; those from the budget */
 	struct piece *piece;
-	uint32_t count;
+	struct tier_pack *pack;
+	uint32_t count, pack_count;
+	uint8_t *chunk; /* the last deleted one that was read */
+	const struct piece *loaded;
 };
+
+static struct store *store_of(const struct capture *m)
+{
+	return replica_store(actor_replica(m->actor));
+}
+
+static struct tier *tier_of(const struct capture *m)
+{
+	return replica_tier(actor_replica(m->actor));
+}
+
+/* The request has memory already, so waiting could deadlock.  Half is left for others. */
+static bool may_grow(struct capture *m, size_t bytes)
+{
+	struct budget *b = m->actor->budget;
+
+	m->bytes += bytes;
+	if (m->bytes <= CAPTURE_BYTES)
+		return true;
+	if (!b)
+		return false;
+	m->taken_bytes += bytes;
+	return atomic_fetch_add(&b->used_bytes, bytes) + bytes <= b->limit_bytes / 2;
+}
 
 static enum vs_err VS_MUST_USE list_pieces(struct capture *m, uint64_t content, uint64_t off,
 					   uint64_t end)
@@ -38,23 +66,64 @@ static enum vs_err VS_MUST_USE list_pieces(struct capture *m, uint64_t content, 
 
 		if (err || !count)
 			return err;
-		if (m->count + count > CAPTURE_EXTENTS_MAX)
-			return VS_ERR_NOTSUP;
+		if (!may_grow(m, count * sizeof *all))
+			return VS_ERR_TOOBIG;
 		all = realloc(m->piece, (m->count + count) * sizeof *all);
 		if (!all)
 			return VS_ERR_NOMEM;
 		m->piece = all;
 		for (uint32_t n = 0; n < count; n++)
-			all[m->count++] = (struct piece){.e = e[n]};
+			all[m->count++] = (struct piece){.e = e[n], .pack = NO_PACK};
 	}
 	return VS_OK;
+}
+
+/* VS_ERR_NOENT: the chunk has no pack. */
+static enum vs_err VS_MUST_USE hold_pack(struct capture *m, struct piece *p)
+{
+	struct tier_pack pack, *all;
+	const enum vs_err err =
+		replica_has_tier(actor_replica(m->actor)) && tier_of(m)
+			? tier_find_pack(tier_of(m), (struct chunk_id){p->e.index, p->e.data_off},
+					 &pack, &p->pack_off)
+			: VS_ERR_NOENT;
+
+	if (err)
+		return err;
+	if (!m->pack_count || m->pack[m->pack_count - 1].id.nonce != pack.id.nonce) {
+		if (!may_grow(m, sizeof pack))
+			return VS_ERR_TOOBIG;
+		all = realloc(m->pack, (m->pack_count + 1) * sizeof pack);
+		if (!all)
+			return VS_ERR_NOMEM;
+		m->pack = all;
+		all[m->pack_count++] = pack;
+		tier_hold_pack(tier_of(m), &pack);
+	}
+	p->pack = m->pack_count - 1;
+	return VS_OK;
+}
+
+/* A pack comes first, because a held segment cannot be evicted. */
+static enum vs_err VS_MUST_USE hold_piece(struct capture *m, struct piece *p)
+{
+	enum vs_err err = store_trace_take(store_of(m), p->e.index, p->e.data_off, &p->trace);
+
+	if (err || p->e.skip + (p->e.end - p->e.start) > p->trace.len)
+		return err ? err : VS_ERR_CORRUPT_VALUE;
+	err = hold_pack(m, p);
+	if (err != VS_ERR_NOENT)
+		return err;
+	if (!p->trace.place.segment) /* reading it will report the loss */
+		return VS_OK;
+	p->holds_segment = store_trace_hold(store_of(m), &p->trace);
+	return p->holds_segment ? VS_OK : VS_ERR_STALE;
 }
 
 /* Every change of a file's extents also changes its record. */
 static enum vs_err VS_MUST_USE fill(struct capture *m, const struct vfs_attr *attr, uint64_t off,
 				    uint64_t end)
 {
-	struct store *store = replica_store(actor_replica(m->actor));
 	struct object_raw raw;
 	struct object o = {0};
 	enum vs_err err = list_pieces(m, attr->content, off, end);
@@ -66,25 +135,21 @@ static enum vs_err VS_MUST_USE fill(struct capture *m, const struct vfs_attr *at
 	if (o.flags & OBJECT_INLINE)
 		return VS_ERR_NOTSUP;
 	/* From the end, whose chunk the next append replaces. */
-	for (uint32_t n = m->count; n && !err; n--) {
-		struct piece *p = &m->piece[n - 1];
-
-		err = store_trace_take(store, p->e.index, p->e.data_off, &p->trace);
-		if (!err && p->e.skip + (p->e.end - p->e.start) > p->trace.len)
-			err = VS_ERR_CORRUPT_VALUE;
-	}
+	for (uint32_t n = m->count; n && !err; n--)
+		err = hold_piece(m, &m->piece[n - 1]);
 	return err;
 }
 
-enum vs_err capture_take(struct actor *a, const struct vfs_attr *attr, uint64_t dir, uint64_t off,
-			 uint64_t len, struct capture **out)
+enum vs_err capture_take(struct actor *a, const struct vfs_attr *attr, uint64_t off, uint64_t len,
+			 struct capture **out)
 {
 	struct capture *m = malloc(sizeof *m);
 	enum vs_err err;
 
 	if (!m)
 		return VS_ERR_NOMEM;
-	*m = (struct capture){.actor = a, .keys = replica_keyspace(actor_replica(a)), .dir = dir};
+	*m = (struct capture){.actor = a, .keys = replica_keyspace(actor_replica(a))};
+	m->epoch = store_trace_epoch(store_of(m));
 	err = fill(m, attr, off, off + len);
 	if (err)
 		capture_free(m);
@@ -97,7 +162,17 @@ void capture_free(struct capture *m)
 {
 	if (!m)
 		return;
-	actor_release(m->actor, &m->spool);
+	if (actor_enter_patiently(m->actor) && m->epoch == store_trace_epoch(store_of(m))) {
+		for (uint32_t n = 0; n < m->count; n++)
+			if (m->piece[n].holds_segment)
+				store_trace_release(store_of(m), &m->piece[n].trace);
+		for (uint32_t n = 0; n < m->pack_count; n++)
+			tier_release_pack(tier_of(m), &m->pack[n]);
+	}
+	if (m->taken_bytes)
+		budget_release(m->actor->budget, m->taken_bytes);
+	free(m->chunk);
+	free(m->pack);
 	free(m->piece);
 	free(m);
 }
@@ -118,32 +193,36 @@ static uint32_t find_piece(const struct capture *m, uint64_t off)
 	return low;
 }
 
-/* The caller frees *chunk in any case. */
-static enum vs_err VS_MUST_USE read_deleted(const struct capture *m, const struct piece *p,
-					    uint8_t **chunk)
+static enum vs_err VS_MUST_USE load_deleted(struct capture *m, const struct piece *p)
 {
-	*chunk = malloc(p->trace.len);
-	return *chunk ? store_trace_read(replica_store(actor_replica(m->actor)), &p->trace, *chunk)
-		      : VS_ERR_NOMEM;
+	enum vs_err err;
+
+	m->loaded = NULL;
+	free(m->chunk);
+	m->chunk = malloc(p->trace.len);
+	err = m->chunk ? store_trace_read(store_of(m), &p->trace, m->chunk) : VS_ERR_NOMEM;
+	if (err && m->chunk && p->pack != NO_PACK) {
+		err = tier_read_held(tier_of(m), &m->pack[p->pack], p->pack_off, m->chunk,
+				     p->trace.len);
+		if (!err && !store_trace_matches(&p->trace, m->chunk))
+			err = VS_ERR_CORRUPT_CHUNK;
+	}
+	if (!err)
+		m->loaded = p;
+	return err == VS_ERR_NOENT ? VS_ERR_STALE : err;
 }
 
-static enum vs_err VS_MUST_USE read_piece(const struct capture *m, const struct piece *p,
-					  uint64_t off, uint8_t *buf, size_t len)
+static enum vs_err VS_MUST_USE read_piece(struct capture *m, const struct piece *p, uint64_t off,
+					  uint8_t *buf, size_t len)
 {
-	uint8_t *chunk;
-	size_t got;
-	enum vs_err err = object_read_extent(m->keys, &p->e, off, buf, len);
+	if (m->loaded != p) {
+		enum vs_err err = object_read_extent(m->keys, &p->e, off, buf, len);
 
-	if (err != VS_ERR_NOENT)
-		return err;
-	/* The spool ends with this node's session. */
-	if (p->rescued && !vfs_read(m->actor->fs, m->spool, off, buf, len, &got) && got == len)
-		return VS_OK;
-	err = read_deleted(m, p, &chunk);
-	if (!err)
-		memcpy(buf, chunk + p->e.skip + (off - p->e.start), len);
-	free(chunk);
-	return err;
+		if (err != VS_ERR_NOENT || (err = load_deleted(m, p)))
+			return err;
+	}
+	memcpy(buf, m->chunk + p->e.skip + (off - p->e.start), len);
+	return VS_OK;
 }
 
 enum vs_err capture_read(struct capture *m, uint64_t off, uint8_t *buf, size_t len)
@@ -164,45 +243,4 @@ enum vs_err capture_read(struct capture *m, uint64_t off, uint8_t *buf, size_t l
 	}
 	memset(buf + (at - off), 0, (size_t)(end - at));
 	return VS_OK;
-}
-
-static bool rescue_piece(struct capture *m, struct piece *p)
-{
-	struct actor *a = m->actor;
-	struct vfs_attr attr;
-	uint8_t *chunk;
-	enum vs_err err = read_deleted(m, p, &chunk);
-
-	if (!err && !m->spool)
-		err = vfs_tmpfile(a->fs, &a->call, m->dir, 0, VFS_OPEN_WRITE | VFS_OPEN_NOATIME,
-				  &m->spool, &attr);
-	if (!err)
-		err = vfs_write(a->fs, &a->call, m->spool, p->e.start, chunk + p->e.skip,
-				(size_t)(p->e.end - p->e.start), false);
-	free(chunk);
-	p->rescued = !err;
-	return p->rescued;
-}
-
-void capture_rescue(struct capture *m, uint64_t off)
-{
-	struct replica *replica = actor_replica(m->actor);
-	uint64_t bytes = 0;
-	uint32_t len;
-
-	if (replica_mono_ns(replica) < m->rescue_at_ns || replica_is_read_only(replica))
-		return;
-	for (uint32_t n = find_piece(m, off); n < m->count; n++) {
-		struct piece *p = &m->piece[n];
-
-		if (p->rescued ||
-		    keyspace_chunk_len(m->keys, p->e.index, p->e.data_off, &len) != VS_ERR_NOENT)
-			continue;
-		if (!rescue_piece(m, p))
-			break;
-		bytes += p->trace.len;
-		if (bytes >= RESCUE_BYTES)
-			return;
-	}
-	m->rescue_at_ns = replica_mono_ns(replica) + RESCUE_EVERY_NS;
 }

@@ -1,11 +1,16 @@
 #include "tools/gateway/exchange.h"
 
 #include "tools/common/logfile.h"
+#include "tools/gateway/capture.h"
 #include "tools/gateway/document.h"
 #include "tools/gateway/wire/cors.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
+
+#define PAGE_BYTES (16u << 20)     /* a listing of the longest keys, all of their bytes escaped */
+#define OPERATION_BYTES (2u << 20) /* the tables of a copy, a completion or a deletion */
+#define DOCUMENT_FACTOR 16u        /* the text, what is parsed from it, and its echo in the reply */
 
 struct exchange *exchange_new(struct exchange_host *host, const char *uri)
 {
@@ -15,13 +20,22 @@ struct exchange *exchange_new(struct exchange_host *host, const char *uri)
 		return NULL;
 	memset(x, 0, offsetof(struct exchange, call.request));
 	x->host = host;
-	x->call.actor = (struct actor){.fs = host->fs, .gate = &host->gate};
+	x->call.actor =
+		(struct actor){.budget = &host->budget, .fs = host->fs, .gate = &host->gate};
 	x->call.reply.status = 200;
 	x->call.serves_public = host->serves_public;
 	x->call.is_tls = host->is_tls;
 	snprintf(x->id, sizeof x->id, "%016" PRIX64, atomic_fetch_add(&host->next_id, 1));
 	request_init(&x->call.request, uri);
 	return x;
+}
+
+static void keep_memory(struct exchange *x, uint64_t bytes)
+{
+	if (x->taken_bytes <= bytes)
+		return;
+	budget_release(&x->host->budget, x->taken_bytes - bytes);
+	x->taken_bytes = bytes;
 }
 
 void exchange_free(struct exchange *x)
@@ -40,6 +54,7 @@ void exchange_free(struct exchange *x)
 	if (c->form)
 		form_fini(c->form);
 	free(c->form);
+	keep_memory(x, 0);
 	free(x);
 }
 
@@ -233,11 +248,63 @@ static enum fault expect_body(struct exchange *x)
 	return payload_init(&x->payload, &x->call.request, &x->auth, &rules);
 }
 
+static uint64_t range_bytes(const struct exchange *x)
+{
+	return EXCHANGE_SEND_BYTES + CAPTURE_BYTES +
+	       (uint64_t)replica_chunk_bytes(actor_replica(&x->call.actor));
+}
+
+/* The most that the buffers of the operation can take.  Small ones count for the connection. */
+static uint64_t buffer_bytes(const struct exchange *x)
+{
+	const struct request *r = &x->call.request;
+	const uint64_t chunk = replica_chunk_bytes(actor_replica(&x->call.actor));
+	const char *length = request_header(r, "content-length");
+	uint64_t len = 0;
+
+	if (request_header(r, "transfer-encoding") ||
+	    (length && !text_number(length, DOCUMENT_MAX, &len)))
+		len = DOCUMENT_MAX;
+	if (x->route->flags & ROUTE_CONTENT) /* a sink doubles its buffer */
+		return 2 * len < chunk ? 2 * len : chunk;
+	len *= DOCUMENT_FACTOR;
+	if (!strcmp(r->method, "HEAD") || x->route->run == api_delete_object)
+		return len;
+	if (x->route->run == api_get_object)
+		return len + API_PIECE_BYTES + range_bytes(x);
+	return len +
+	       (strncmp(x->route->name, "List", 4) ? OPERATION_BYTES + 2 * chunk : PAGE_BYTES);
+}
+
+static bool stops_waiting(void *arg)
+{
+	const struct exchange *x = arg;
+
+	return atomic_load(&x->host->gate.closed) ||
+	       (opstats_now_ns() - x->started_ns) / 1000000 >= x->host->gate.timeout_ms;
+}
+
+/* The body is not read meanwhile, so TCP holds the client back (P8). */
+static enum fault take_memory(struct exchange *x)
+{
+	const uint64_t bytes = buffer_bytes(x);
+
+	if (!bytes)
+		return FAULT_NONE;
+	actor_leave(&x->call.actor);
+	if (!budget_take(&x->host->budget, bytes, &(struct vs_cancel){stops_waiting, x}))
+		return atomic_load(&x->host->gate.closed) ? FAULT_STOPPING : FAULT_SLOW_DOWN;
+	x->taken_bytes = bytes;
+	return enter(x);
+}
+
 static enum fault begin_operation(struct exchange *x)
 {
 	struct api_call *c = &x->call;
 	enum fault fault = route_find(&c->request, &x->route, &c->culprit);
 
+	if (!fault)
+		fault = take_memory(x);
 	if (!fault)
 		fault = authorize(x);
 	if (!fault && x->route->begin)
@@ -320,8 +387,11 @@ void exchange_feed(struct exchange *x, struct bytes body)
 		if (!x->fault && content.len)
 			x->fault = take_content(x, content);
 	}
-	if (x->fault)
+	if (x->fault) {
 		sink_fini(&x->call.sink);
+		text_fini(&x->call.document);
+		keep_memory(x, 0);
+	}
 	actor_leave(&x->call.actor);
 }
 
@@ -431,6 +501,8 @@ void exchange_finish(struct exchange *x)
 	sink_fini(&c->sink);
 	if (!c->reply.is_range)
 		source_close(&c->source);
+	text_fini(&c->document);
+	keep_memory(x, c->reply.is_range ? range_bytes(x) : c->reply.body.cap);
 	actor_leave(&c->actor);
 	account(x);
 }

@@ -16,12 +16,15 @@
 #include "tools/gateway/payload.h"
 #include "tools/gateway/route.h"
 
+#define EXCHANGE_SEND_BYTES (256u << 10) /* the server's buffer for a body that is a range */
+
 /* What all exchanges of an endpoint share. */
 struct exchange_host {
 	struct fs *fs;
 	const char *domain;
 	bool is_tls, serves_public;
 	struct actor_gate gate;
+	struct budget budget;
 	struct gateway_stats stats;
 	_Atomic uint64_t next_id;
 };
@@ -37,6 +40,7 @@ struct exchange {
 	bool is_fresh;              /* it has passed the barrier */
 	struct text common_headers; /* of any reply; constant after exchange_begin */
 	struct slow *slow;          /* for the server (slow.h) */
+	uint64_t taken_bytes;       /* of the host's budget */
 	struct auth auth;
 	struct payload payload;
 	struct api_call call;

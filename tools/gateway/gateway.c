@@ -12,7 +12,7 @@
 #include <unistd.h>
 
 #define CONNECTION_BYTES ((size_t)128 << 10) /* half of it receives the body */
-#define SEND_BYTES ((size_t)256 << 10)
+#define SLOW_BYTES 4096u
 #define STACK_BYTES ((size_t)2 << 20)
 #define DISCARD_MAX (UINT64_C(64) << 20) /* of a refused body, so that the client hears why */
 #define SYNC_BYTES (UINT64_C(4) << 20)
@@ -236,7 +236,7 @@ static bool add_headers(struct MHD_Response *response, const struct text *header
 static struct MHD_Response *response_of(struct exchange *x)
 {
 	const struct reply *reply = &x->call.reply;
-	const size_t piece = strcmp(x->call.request.method, "HEAD") ? SEND_BYTES : 1;
+	const size_t piece = strcmp(x->call.request.method, "HEAD") ? EXCHANGE_SEND_BYTES : 1;
 
 	if (reply->is_range)
 		return MHD_create_response_from_callback(reply->len, piece, on_read, x, NULL);
@@ -251,7 +251,7 @@ static enum MHD_Result respond(struct MHD_Connection *connection, struct exchang
 	const bool finished = slow_finish(x, PATIENCE_MS);
 	struct MHD_Response *response =
 		finished ? response_of(x)
-			 : MHD_create_response_from_callback(MHD_SIZE_UNKNOWN, SEND_BYTES,
+			 : MHD_create_response_from_callback(MHD_SIZE_UNKNOWN, SLOW_BYTES,
 							     on_slow_read, x, NULL);
 	enum MHD_Result result = MHD_NO;
 
@@ -502,6 +502,7 @@ enum vs_err gateway_start(const struct gateway_config *config, struct gateway **
 	g->host.gate.timeout_ms = config->timeout_ms;
 	g->host.next_id = keyspace_now_ns(replica_keyspace(fs_config(config->fs)->replica));
 	g->host.serves_public = config->serves_public;
+	budget_init(&g->host.budget, config->memory_bytes);
 	mutex_init(&g->lock);
 	worker_init(&g->watcher);
 	worker_init(&g->sweeper);
@@ -547,6 +548,7 @@ void gateway_free(struct gateway *g)
 	worker_fini(&g->sweeper);
 	worker_fini(&g->syncer);
 	mutex_fini(&g->lock);
+	budget_fini(&g->host.budget);
 	free(g);
 }
 

@@ -21,9 +21,10 @@ struct gateway_config {
 	const char *cert, *key; /* PEM text, read at the start; NULL: no TLS */
 	const char *domain;     /* a host BUCKET.domain names a bucket */
 	bool serves_public;     /* the grants of buckets count */
+	uint64_t memory_bytes;  /* for the buffers of requests */
 	uint32_t connections;
 	uint32_t idle_s;     /* for the head of a request, and between two bytes after that */
-	uint32_t timeout_ms; /* for the end of a pause of the file system */
+	uint32_t timeout_ms; /* for the end of a pause of the file system, and for memory */
 	uint32_t upload_expiry_s;
 };
 

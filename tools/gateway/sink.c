@@ -107,7 +107,7 @@ enum vs_err sink_copy(struct sink *s, struct source *from, uint64_t off, uint64_
 {
 	enum vs_err err;
 
-	if (len <= OBJECT_INLINE_MAX || !from->file || from->pin)
+	if (len <= OBJECT_INLINE_MAX || !from->file || from->pin || from->copy)
 		return copy_bytes(s, from, off, len);
 	err = flush(s);
 	if (!err)

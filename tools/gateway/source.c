@@ -53,6 +53,7 @@ void source_close(struct source *s)
 {
 	capture_free(s->pin);
 	s->pin = NULL;
+	actor_release(s->actor, &s->copy);
 	actor_release(s->actor, &s->file);
 }
 
@@ -113,9 +114,10 @@ enum vs_err source_read(struct source *s, uint64_t off, void *buf, size_t len)
 	vs_assert(off <= s->version.attr.size && len <= s->version.attr.size - off);
 	if (!len || !s->file)
 		return len ? read_body(s, off, buf, len) : VS_OK;
+	/* The copy ends with this node's session. */
+	if (s->copy && !vfs_read(s->actor->fs, s->copy, off, buf, len, &got) && got == len)
+		return VS_OK;
 	if (s->pin) {
-		if (confirm(s, VS_OK) == VS_ERR_STALE)
-			capture_rescue(s->pin, off + len);
 		err = capture_read(s->pin, off, buf, len);
 		/* Defragmentation replaces chunks too, but leaves the version. */
 		if (err != VS_ERR_STALE || (!s->version.has_digest && !has_same_ctime(s)))
@@ -144,10 +146,30 @@ enum vs_err source_share(struct source *s, uint64_t off, uint64_t len, struct vf
 	return err;
 }
 
+/* A node that cannot write reads the file itself, and confirm notices a change. */
+static enum vs_err VS_MUST_USE pin_by_copy(struct source *s, uint64_t dir, uint64_t off,
+					   uint64_t len)
+{
+	struct actor *a = s->actor;
+	struct vfs_attr attr;
+	enum vs_err err;
+
+	if (replica_is_read_only(actor_replica(a)) ||
+	    vfs_tmpfile(a->fs, &a->call, dir, 0, VFS_OPEN_WRITE | VFS_OPEN_NOATIME, &s->copy,
+			&attr))
+		return VS_OK;
+	err = source_share(s, off, len, s->copy, off);
+	if (err)
+		actor_release(a, &s->copy);
+	return err == VS_ERR_STALE ? err : VS_OK;
+}
+
 enum vs_err source_pin(struct source *s, uint64_t dir, uint64_t off, uint64_t len)
 {
-	enum vs_err err =
-		s->file ? capture_take(s->actor, &s->version.attr, dir, off, len, &s->pin) : VS_OK;
+	const enum vs_err err =
+		s->file ? capture_take(s->actor, &s->version.attr, off, len, &s->pin) : VS_OK;
 
+	if (err == VS_ERR_TOOBIG)
+		return pin_by_copy(s, dir, off, len);
 	return err == VS_ERR_NOTSUP ? VS_OK : err;
 }

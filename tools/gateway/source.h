@@ -16,6 +16,7 @@ struct source {
 	struct version version;
 	struct vfs_handle *file; /* NULL: closed, or a directory */
 	struct capture *pin;     /* or NULL */
+	struct vfs_handle *copy; /* in its place, with the pinned range at its offset; or NULL */
 };
 
 /* VS_ERR_NOENT: there is no such object.  VS_ERR_ACCES; VS_ERR_NXIO: the bucket is gone. */
@@ -32,7 +33,10 @@ enum vs_err VS_MUST_USE source_read(struct source *s, uint64_t off, void *buf, s
 /* Append the range to a temporary file of size to_off, sharing the chunks. */
 enum vs_err VS_MUST_USE source_share(struct source *s, uint64_t off, uint64_t len,
 				     struct vfs_handle *to, uint64_t to_off);
-/* Let reads of the range, and only those, go on after a write, within the limits of capture.h. */
+/*
+ * Let reads of the range, and only those, go on after a write.  If its extents do not fit into
+ * memory, a temporary file in dir shares them.
+ */
 enum vs_err VS_MUST_USE source_pin(struct source *s, uint64_t dir, uint64_t off, uint64_t len);
 
 #endif

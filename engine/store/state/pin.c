@@ -83,7 +83,7 @@ bool store_pins_hold(const struct store_pins *pins, const struct log_segment *g)
 	for (uint32_t i = 0; i < pins->count; i++)
 		if (g->live_from <= pins->gen[i] && pins->gen[i] <= g->live_until)
 			return true;
-	return false;
+	return g->holds > 0;
 }
 
 void pins_count_release(struct store *s)

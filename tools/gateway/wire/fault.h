@@ -101,6 +101,7 @@
 	X(FORM_TOO_LARGE, 400, "EntityTooLarge", "The file is larger than the policy allows, or than 5 GiB.") \
 	/* the server */ \
 	X(FULL, 507, "InsufficientStorage", "No space is left.") \
+	X(SLOW_DOWN, 503, "SlowDown", "Other requests are using all the memory that the option s3-memory allows.") \
 	X(UNAVAILABLE, 503, "ServiceUnavailable", "This node cannot serve the request now. A change may or may not have happened.") \
 	X(STOPPING, 503, "ServiceUnavailable", "This node is shutting down.") \
 	X(INTERNAL, 500, "InternalError", "The request failed. The log of the daemon has the cause.")
