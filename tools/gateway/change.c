@@ -290,7 +290,7 @@ enum vs_err change_put(struct actor *a, const struct change *c, struct sink *con
 				  .condition = {check_put, &g, c->if_match || c->source_etag}};
 	uint8_t buf[META_DIGEST_MAX];
 	char stamp[META_STAMP_MAX];
-	struct bytes digest = {buf, 0};
+	struct bytes digest = {"", 1}; /* unknown */
 	enum vs_err err = sink_content(content, &p);
 
 	if (c->digest)

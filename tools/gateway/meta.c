@@ -248,6 +248,7 @@ enum vs_err meta_headers_of(struct actor *a, const struct version *v, struct met
 {
 	struct stamp stamp;
 	uint32_t kept = 0;
+	size_t len;
 	enum vs_err err = meta_headers_load(a, v->attr.id, out);
 
 	if (err || v->has_digest || !meta_has_user_metadata(out))
@@ -255,8 +256,11 @@ enum vs_err meta_headers_of(struct actor *a, const struct version *v, struct met
 	err = load_stamp(a, &v->attr, &stamp);
 	if (err)
 		return err;
-	err = vfs_getxattr(a->fs, v->attr.id, bytes_text(VFS_XATTR_DIGEST), NULL, 0, &(size_t){0});
-	if (err ? err != VS_ERR_NODATA : stamp.is_own && stamp.same_size)
+	err = vfs_getxattr(a->fs, v->attr.id, bytes_text(VFS_XATTR_DIGEST), NULL, 0, &len);
+	/* After a write, recovery may have made a saved version the file without removing anything.
+	 */
+	if (err ? err != VS_ERR_NODATA
+		: stamp.is_own && stamp.same_size && (len || stamp.same_time))
 		return err;
 	for (uint32_t n = 0; n < out->count; n++)
 		if (!is_user_metadata(&out->xattr[n]) || is_current(&stamp, &out->xattr[n]))

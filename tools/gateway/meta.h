@@ -12,7 +12,7 @@
  *
  * The commit of a write removes the digest, the stamp and the user metadata.  An older release
  * removes only the digest, and editors copy the other two to a new file; meta_headers_of allows for
- * both.  So an empty digest stands for an unknown one of a content that has not changed.
+ * both.  A digest of one zero byte is unknown; an empty one means that a write has begun.
  * A directory is an object if it has a digest.
  *
  * Thread rule: that of the actor; the rest is pure.
