@@ -28,6 +28,7 @@ static bool start_all(struct testcluster *c)
 {
 	uint64_t end = testfs_now_ms() + WAIT_SECONDS * 1000;
 	char options[OPTIONS_MAX];
+	struct stat st;
 
 	for (uint32_t n = 0; c->clients && n < c->count; n++)
 		if (!testfs_start_member(&c->node[n], options_of(c, n, options)))
@@ -35,9 +36,12 @@ static bool start_all(struct testcluster *c)
 	for (uint32_t n = 0; n < c->count; n++)
 		if (!testcluster_start(c, n))
 			return false;
-	/* The first election may outlast a short timeout= option. */
+	/*
+	 * The first election may outlast a short timeout= option.  Until the first stat, the kernel
+	 * takes the root directory to be root's, and chmod does not ask.
+	 */
 	for (uint32_t n = 0; n < c->count; n++)
-		while (chmod(c->node[n].mnt, 0755)) {
+		while (stat(c->node[n].mnt, &st) || chmod(c->node[n].mnt, 0755)) {
 			if (testfs_now_ms() > end)
 				return false;
 			testfs_sleep_ms(50);
