@@ -1,6 +1,7 @@
 #include "tools/bench/bench_everyday.h"
 
 #include "tools/bench/bench_client.h"
+#include "tools/bench/bench_counts.h"
 #include "tools/bench/bench_machine.h"
 #include "tools/bench/bench_nodes.h"
 #include "tools/bench/bench_table.h"
@@ -17,7 +18,7 @@
 #define SPAN_FILES 1000u   /* with so many or more, latency is measured for 4 s */
 #define MEASURED 0u        /* the node whose mount is used */
 
-enum role { PLAIN, SINGLE, LEADER, FOLLOWER };
+enum role { PLAIN, SINGLE, LEADER, FOLLOWER, CLIENT };
 
 static const struct variant {
 	const char *name, *label;
@@ -28,8 +29,10 @@ static const struct variant {
 	{"veristore", "one node", SINGLE, false},
 	{"leader", "leader", LEADER, false},
 	{"follower", "follower", FOLLOWER, false},
+	{"client", "client", CLIENT, false},
 	{"leader-delay", "leader, delay", LEADER, true},
 	{"follower-delay", "follower, delay", FOLLOWER, true},
+	{"client-delay", "client, TLS, delay", CLIENT, true},
 };
 
 #define VARIANTS (sizeof variants / sizeof *variants)
@@ -54,7 +57,8 @@ struct step {
 	bool megabytes; /* the rate is of the large file, not of operations */
 };
 
-#define ROW(name, unit) .row = {name, unit, TABLE_MORE, NULL}
+#define ROW(name, unit) .row = {name, unit, TABLE_MORE, "op"}
+#define LARGE_ROW(name) .row = {name, "MB/s", TABLE_MORE, "MB"}, .megabytes = true
 #define READ_TREE "exec find tree -type f -exec cat {} + >/dev/null"
 #define GIT_STATUS "changes=$(git -C clone status --porcelain) && test -z \"$changes\""
 
@@ -104,11 +108,9 @@ static const struct step list_steps[] = {
 };
 
 static const struct step stream_steps[] = {
-	{ROW("sequential write + fsync", "MB/s"), .work = client_big_write, .megabytes = true},
-	{ROW("sequential read, cold", "MB/s"), .work = client_big_read, .megabytes = true,
-	 .cache = COLD},
-	{ROW("sequential read, warm", "MB/s"), .work = client_big_read, .megabytes = true,
-	 .cache = WARM},
+	{LARGE_ROW("sequential write + fsync"), .work = client_big_write},
+	{LARGE_ROW("sequential read, cold"), .work = client_big_read, .cache = COLD},
+	{LARGE_ROW("sequential read, warm"), .work = client_big_read, .cache = WARM},
 	{ROW("4 KiB random read, warm", "ops/s"), .work = client_big_random, .count = 5000,
 	 .cache = WARM},
 };
@@ -159,6 +161,16 @@ static const struct group {
 
 #define GROUPS (sizeof groups / sizeof *groups)
 
+/* The columns of the table of counts: those of the kernel, then two of the daemons' own. */
+enum { COUNT_REQUESTS = COUNT_KINDS, COUNT_ENTRIES, COUNT_COLUMNS };
+static const char *const count_names[COUNT_COLUMNS] = {[COUNT_SWITCHES] = "switches",
+						       [COUNT_SYSCALLS] = "system calls",
+						       [COUNT_SEGMENTS] = "TCP segments",
+						       [COUNT_COPIED] = "KiB copied",
+						       [COUNT_CPU] = "CPU us",
+						       [COUNT_REQUESTS] = "requests",
+						       [COUNT_ENTRIES] = "log entries"};
+
 static const struct table_row row_delay = {"measured round trip", "ms", TABLE_FIGURE, NULL};
 
 struct bench {
@@ -169,6 +181,7 @@ struct bench {
 	bool has_network, failed;
 
 	struct table *table;
+	struct table *counts; /* of the variant "client"; NULL without it */
 	const struct variant *variant[VARIANTS];
 	const char *label[VARIANTS];
 	unsigned column_count, base_column;
@@ -250,7 +263,8 @@ static bool measure_latency(struct bench *b, const struct step *step)
 	job.work = step->work;
 	job.processes = step->processes ? step->processes : 1;
 	job.span_ms = 4 * (job.count < SPAN_FILES ? (uint32_t)job.count : SPAN_FILES);
-	job.other_dir = role_of(b) < LEADER ? job.dir : b->nodes.node[NODES - 1].dir;
+	job.other_dir = role_of(b) < LEADER || role_of(b) == CLIENT ? job.dir
+								    : b->nodes.node[NODES - 1].dir;
 	if (!client_run(&job, 0, &result))
 		return fail(b, result.why);
 	if (!check_role(b))
@@ -261,12 +275,43 @@ static bool measure_latency(struct bench *b, const struct step *step)
 	return true;
 }
 
+/* NULL: this variant is not counted.  The daemons' own figures begin in `figure`. */
+static struct counts *begin_counting(struct bench *b, double figure[COUNT_COLUMNS])
+{
+	struct nodes *n = &b->nodes;
+	const pid_t daemons[] = {n->node[0].daemon, n->node[1].daemon, n->node[2].daemon,
+				 n->client.daemon};
+
+	if (role_of(b) != CLIENT || b->variant[b->column]->delayed)
+		return NULL;
+	if (!b->counts)
+		b->counts = table_new(count_names, COUNT_COLUMNS);
+	figure[COUNT_REQUESTS] = -(double)nodes_client_requests(n);
+	figure[COUNT_ENTRIES] = -(double)nodes_log_entries(n);
+	return b->counts ? counts_begin(daemons, sizeof daemons / sizeof *daemons) : NULL;
+}
+
+static void end_counting(struct bench *b, struct counts *counts, double figure[COUNT_COLUMNS],
+			 const struct table_row *row, double amount)
+{
+	if (!counts)
+		return;
+	counts_end(counts, figure);
+	figure[COUNT_REQUESTS] += (double)nodes_client_requests(&b->nodes);
+	figure[COUNT_ENTRIES] += (double)nodes_log_entries(&b->nodes);
+	for (unsigned i = 0; amount > 0 && i < COUNT_COLUMNS; i++)
+		if (figure[i] >= 0)
+			table_add(b->counts, row, i, figure[i] / amount, -1);
+}
+
 static bool measure(struct bench *b, const struct step *step)
 {
 	struct client_job job = new_job(b, b->target->dir, step->processes ? "parallel" : "work");
-	double amount = 0, seconds = 0;
+	double amount = 0, seconds = 0, figure[COUNT_COLUMNS] = {0};
 	struct client_result result;
+	struct counts *counts;
 	uint64_t start;
+	bool ok;
 
 	job.work = step->work ? step->work : client_script;
 	job.script = step->script;
@@ -280,14 +325,17 @@ static bool measure(struct bench *b, const struct step *step)
 		return fail(b, b->target->why);
 	if (step->cache == COLD && !warm_up(b))
 		return false;
+	counts = begin_counting(b, figure);
 	start = proc_now_ns();
 	do {
-		if (!client_run(&job, 0, &result))
-			return fail(b, result.why);
+		ok = client_run(&job, 0, &result);
 		amount += step->megabytes ? (double)job.bytes / 1e6
 					  : (double)(job.count * job.processes);
 		seconds += result.seconds;
-	} while (step->cache == WARM && proc_now_ns() - start < WARM_NS);
+	} while (ok && step->cache == WARM && proc_now_ns() - start < WARM_NS);
+	end_counting(b, counts, figure, &step->row, ok ? amount : 0);
+	if (!ok)
+		return fail(b, result.why);
 	if (!check_role(b))
 		return false;
 	table_add(b->table, &step->row, b->column, amount / seconds, -1);
@@ -298,6 +346,7 @@ static bool start_target(struct bench *b)
 {
 	const struct variant *v = b->variant[b->column];
 	const char *options = b->common->options;
+	const struct network *net = v->delayed ? &b->network : NULL;
 	double ms;
 
 	if (v->role < LEADER) {
@@ -307,8 +356,10 @@ static bool start_target(struct bench *b)
 			return fail(b, "the path is too long");
 		return target_up(b->target) || fail(b, b->target->why);
 	}
-	b->target = &b->nodes.node[MEASURED];
-	if (!nodes_up_on(&b->nodes, v->delayed ? &b->network : NULL, b->work, b->program, options))
+	b->target = v->role == CLIENT ? &b->nodes.client : &b->nodes.node[MEASURED];
+	if (!nodes_up_on(&b->nodes, net, v->role == CLIENT, b->work, b->program, options) ||
+	    (v->role == CLIENT && !(nodes_set_leader(&b->nodes, MEASURED + 1) &&
+				    nodes_add_client(&b->nodes, net, b->work))))
 		return fail(b, b->nodes.why);
 	if (!v->delayed)
 		return true;
@@ -410,7 +461,7 @@ static void run_groups(struct bench *b)
 	       b->s->rounds, b->s->rounds == 1 ? "" : "s", b->s->file_count,
 	       human_bytes(b->s->big_bytes, size));
 	if (b->has_network) {
-		printf("The delay columns add %.2f ms to each round trip between nodes.\n",
+		printf("The delay columns add %.2f ms to each round trip between machines.\n",
 		       b->s->round_trip_us / 1e3);
 		table_add_row(b->table, &row_delay);
 	}
@@ -419,6 +470,10 @@ static void run_groups(struct bench *b)
 		if (bench_chosen(b->common->only, groups[i].name))
 			run_group(b, &groups[i]);
 	table_print_relative(b->table, b->base_column, b->common->markdown, stdout);
+	if (!b->counts)
+		return;
+	puts("\nCounts through the client, summed over it and the three nodes:\n");
+	table_print_figures(b->counts, b->common->markdown, stdout);
 }
 
 bool bench_everyday(const struct bench_settings *common, const struct bench_everyday_settings *s)
@@ -449,6 +504,7 @@ bool bench_everyday(const struct bench_settings *common, const struct bench_ever
 		network_close(&b->network);
 	proc_remove_tree(b->work);
 	table_free(b->table);
+	table_free(b->counts);
 	free(b);
 	return ok;
 }

@@ -1,7 +1,7 @@
 /*
  * bench_everyday: everyday workloads on the plain file system, on one node, and on
- * three nodes through the leader's and a follower's mount, with and without network
- * delay.  Each group of rows starts on fresh stores, and the variants take turns.
+ * three nodes through the leader's, a follower's and a client's mount, with and without
+ * network delay.  Each group of rows starts on fresh stores, and the variants take turns.
  *
  * Thread rule: one thread.
  */
@@ -10,7 +10,8 @@
 
 #include "tools/bench/bench_mount.h"
 
-#define EVERYDAY_VARIANTS "plain,veristore,leader,follower,leader-delay,follower-delay"
+#define EVERYDAY_VARIANTS \
+	"plain,veristore,leader,follower,client,leader-delay,follower-delay,client-delay"
 
 struct bench_everyday_settings {
 	unsigned rounds;

@@ -1,5 +1,5 @@
 /*
- * bench_network: a private network of three hosts with a fixed delay.
+ * bench_network: a private network of four hosts with a fixed delay.
  *
  * Each host is an unnamed network namespace with one TUN device.  A child process
  * forwards IP packets between the devices and holds each for half the round trip,
@@ -15,7 +15,7 @@
 #include <stdint.h>
 #include <sys/types.h>
 
-#define NETWORK_HOSTS 3u
+#define NETWORK_HOSTS 4u /* three nodes and a client */
 
 struct network {
 	int netns[NETWORK_HOSTS], tun[NETWORK_HOSTS];

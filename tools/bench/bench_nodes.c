@@ -1,5 +1,6 @@
 #include "tools/bench/bench_nodes.h"
 #include "tools/common/admin_io.h"
+#include "tools/common/mountinfo.h"
 
 #include <signal.h>
 #include <stdlib.h>
@@ -13,7 +14,7 @@
 #define STEP_MS 10u
 #define LEASE_LISTINGS 15u /* for 1.5 s, which outlasts the pause after a revocation */
 
-_Static_assert(NODES == NETWORK_HOSTS, "one host for each node");
+_Static_assert(NODES + 1 == NETWORK_HOSTS, "one host for each node, and one for a client");
 
 void nodes_address(char ip[16])
 {
@@ -34,12 +35,23 @@ static struct writer request(uint8_t *buf, const char *command)
 	return w;
 }
 
-/* False: n->why, when the daemon said one. */
+static enum vs_err connect_to(const struct nodes *n, unsigned i, int *fd)
+{
+	static struct mountinfo mount;
+
+	if (i < NODES)
+		return admin_connect(n->node[i].store, SILENCE_MS, fd);
+	return mountinfo_veristore(n->client.dir, &mount)
+		       ? admin_connect_mount(&mount, SILENCE_MS, fd)
+		       : VS_ERR_NOENT;
+}
+
+/* Ask node[i], or with NODES the client.  False: n->why, when the daemon said one. */
 static bool ask(struct nodes *n, unsigned i, struct bytes payload, struct admin_frame *out)
 {
 	struct admin_field text = {0};
 	int fd;
-	enum vs_err err = admin_connect(n->node[i].store, SILENCE_MS, &fd);
+	enum vs_err err = connect_to(n, i, &fd);
 
 	if (!err) {
 		err = admin_send(fd, ADMIN_REQUEST, payload, SILENCE_MS);
@@ -100,15 +112,37 @@ bool nodes_find_leader(struct nodes *n)
 	return fail(n, "no leader was elected");
 }
 
-static bool prepare(struct nodes *n, const struct network *net, unsigned i, const char *work,
-		    const char *options)
+static bool make_certificates(const struct nodes *n, const char *work)
 {
-	char home[PROC_PATH_MAX];
+	char admin[PROC_PATH_MAX], dir[PROC_PATH_MAX];
+	const char *argv[] = {admin, "cert", "--dir", dir, "--client", "1", "1", "2", "3", NULL};
 
-	return proc_format(n->options[i], sizeof n->options[i],
-			   "node=%u,cluster=1@%s:%u+2@%s:%u+3@%s:%u%s%s%s", i + 1,
+	return proc_format(admin, sizeof admin, "%s-admin", n->program) &&
+	       proc_format(dir, sizeof dir, "%s/pki", work) && proc_run(argv, NULL, WAIT_MS);
+}
+
+/* The option that secures the connections of "node" or "client" number id, or does without. */
+static bool format_security(char out[OPTIONS_MAX], bool tls, const char *work, const char *kind,
+			    unsigned id)
+{
+	if (!tls)
+		return proc_format(out, OPTIONS_MAX, "insecure-plaintext");
+	return proc_format(
+		out, OPTIONS_MAX,
+		"tls-ca=%s/pki/ca.crt,tls-cert=%s/pki/%s-%u.crt,tls-key=%s/pki/%s-%u.key", work,
+		work, kind, id, work, kind, id);
+}
+
+static bool prepare(struct nodes *n, const struct network *net, bool tls, unsigned i,
+		    const char *work, const char *options)
+{
+	char home[PROC_PATH_MAX], security[OPTIONS_MAX];
+
+	return format_security(security, tls, work, "node", i + 1) &&
+	       proc_format(n->options[i], sizeof n->options[i],
+			   "node=%u,cluster=1@%s:%u+2@%s:%u+3@%s:%u%s%s%s%s", i + 1,
 			   net ? net->ip[0] : n->ip, PORT, net ? net->ip[1] : n->ip, PORT + 1,
-			   net ? net->ip[2] : n->ip, PORT + 2, net ? ",insecure-plaintext" : "",
+			   net ? net->ip[2] : n->ip, PORT + 2, net ? "," : "", net ? security : "",
 			   *options ? "," : "", options) &&
 	       proc_format(home, sizeof home, "%s/node%u", work, i + 1) &&
 	       (!mkdir(home, 0700) || !access(home, W_OK)) &&
@@ -118,20 +152,26 @@ static bool prepare(struct nodes *n, const struct network *net, unsigned i, cons
 
 bool nodes_up(struct nodes *n, const char *work, const char *program, const char *options)
 {
-	return nodes_up_on(n, NULL, work, program, options);
+	return nodes_up_on(n, NULL, false, work, program, options);
 }
 
-bool nodes_up_on(struct nodes *n, const struct network *net, const char *work, const char *program,
-		 const char *options)
+bool nodes_up_on(struct nodes *n, const struct network *net, bool for_client, const char *work,
+		 const char *program, const char *options)
 {
+	const bool tls = net && for_client;
+
 	memset(n, 0, sizeof *n);
 	n->program = program;
 	nodes_address(n->ip);
+	if (tls && !make_certificates(n, work))
+		return fail(n, "veristore-admin cannot make the certificates");
 	for (unsigned i = 0; i < NODES; i++)
-		if (!prepare(n, net, i, work, options))
+		if (!prepare(n, net, tls, i, work, options))
 			return fail(n, "cannot make the directories of a node");
-	for (unsigned i = 0; net && i < NODES; i++)
-		n->node[i].netns = net->netns[i];
+	for (unsigned i = 0; i < NODES; i++) {
+		n->node[i].netns = net ? net->netns[i] : -1;
+		n->node[i].no_mount = for_client;
+	}
 	for (unsigned i = 0; i < NODES; i++)
 		if (!target_launch(&n->node[i]))
 			return fail(n, n->node[i].why);
@@ -141,9 +181,34 @@ bool nodes_up_on(struct nodes *n, const struct network *net, const char *work, c
 	return nodes_find_leader(n);
 }
 
+bool nodes_add_client(struct nodes *n, const struct network *net, const char *work)
+{
+	if (!proc_format(n->client_source, sizeof n->client_source, "veristore://%s:%u",
+			 net ? net->ip[0] : n->ip, PORT) ||
+	    (net && !format_security(n->client_options, true, work, "client", 1)) ||
+	    !target_init(&n->client, TARGET_VERISTORE, work, n->program, n->client_options))
+		return fail(n, "the path is too long");
+	n->client.source = n->client_source;
+	n->client.netns = net ? net->netns[NODES] : -1;
+	return target_up(&n->client) || fail(n, n->client.why);
+}
+
+uint64_t nodes_client_requests(struct nodes *n)
+{
+	return status_number(n, NODES, "requests");
+}
+
+uint64_t nodes_log_entries(struct nodes *n)
+{
+	return status_number(n, n->leader, "applied_index");
+}
+
 /* All at once: the last ones could not end in order without the others. */
 void nodes_down(struct nodes *n)
 {
+	target_kill(&n->client);
+	if (n->client.home[0])
+		target_down(&n->client);
 	for (unsigned i = 0; i < NODES; i++)
 		target_kill(&n->node[i]);
 	for (unsigned i = 0; i < NODES; i++)

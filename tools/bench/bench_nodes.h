@@ -16,12 +16,15 @@
 #include "tools/bench/bench_target.h"
 
 #define NODES 3u
+#define OPTIONS_MAX 2048u
 #define NODES_CLIENTS_MAX 256u
 #define NODES_VALUE_MAX (1u << 20)
 
 struct nodes {
 	struct target node[NODES];
-	char options[NODES][512];
+	char options[NODES][OPTIONS_MAX];
+	struct target client; /* after nodes_add_client */
+	char client_source[64], client_options[OPTIONS_MAX];
 	char ip[16];
 	unsigned leader; /* its place in node, as of the last nodes_find_leader */
 	const char *program;
@@ -44,9 +47,17 @@ void nodes_address(char ip[16]);
 
 /* options: more of them for each daemon, "" for none.  False: n->why. */
 bool nodes_up(struct nodes *n, const char *work, const char *program, const char *options);
-/* The same with one node on each host of net; NULL: on loopback. */
-bool nodes_up_on(struct nodes *n, const struct network *net, const char *work, const char *program,
-		 const char *options);
+/*
+ * The same with one node on each host of net; NULL: on loopback.  for_client: they have no mounts,
+ * and use TLS on net.
+ */
+bool nodes_up_on(struct nodes *n, const struct network *net, bool for_client, const char *work,
+		 const char *program, const char *options);
+/* Mount a network client whose address names node[0].  net and work are those of the nodes. */
+bool nodes_add_client(struct nodes *n, const struct network *net, const char *work);
+/* The requests that it has sent, and the entries that the leader has applied. */
+uint64_t nodes_client_requests(struct nodes *n);
+uint64_t nodes_log_entries(struct nodes *n);
 bool nodes_find_leader(struct nodes *n);
 /* Wait until every node has caught up, then transfer leadership to node[i]. */
 bool nodes_set_leader(struct nodes *n, unsigned i);

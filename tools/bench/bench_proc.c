@@ -160,8 +160,7 @@ uint64_t proc_cpu_ns(pid_t pid)
 	return (uint64_t)t.tv_sec * 1000000000u + (uint64_t)t.tv_nsec;
 }
 
-/* The number behind "key:" in /proc/PID/file; 0 when absent. */
-static uint64_t proc_figure(pid_t pid, const char *file, const char *key)
+uint64_t proc_figure(pid_t pid, const char *file, const char *key)
 {
 	char path[64], line[256];
 	size_t len = strlen(key);

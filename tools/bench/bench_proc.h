@@ -51,6 +51,8 @@ void proc_stop(pid_t pid, unsigned grace_ms);
 
 /* CPU time the process used so far, all threads, also those that ended.  0 when gone. */
 uint64_t proc_cpu_ns(pid_t pid);
+/* The number behind "key:" in /proc/PID/file; 0 when absent. */
+uint64_t proc_figure(pid_t pid, const char *file, const char *key);
 /* Bytes it caused to be written to a device; 0 when unknown. */
 uint64_t proc_write_bytes(pid_t pid);
 struct proc_memory {

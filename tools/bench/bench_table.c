@@ -282,6 +282,28 @@ static void print_grid(const struct table *t, const unsigned *base, bool markdow
 	}
 }
 
+void table_print_figures(const struct table *t, bool markdown, FILE *out)
+{
+	fprintf(out, markdown ? "| %s | %s |" : "%-32s %-7s", "work", "for one");
+	for (unsigned v = 0; v < t->variant_count; v++)
+		fprintf(out, markdown ? " %s |" : " %12s", t->variants[v]);
+	for (unsigned v = 0; markdown && v < t->variant_count; v++)
+		fputs(v ? "---:|" : "\n|---|---|---:|", out);
+	for (unsigned r = 0; r < t->row_count; r++) {
+		const struct table_row *row = t->row[r];
+
+		fprintf(out, markdown ? "\n| %s | %s |" : "\n%-32s %-7s", row->name, row->cpu_per);
+		for (unsigned v = 0; v < t->variant_count; v++) {
+			char cell[CELL_MAX];
+
+			value_cell(&t->series[r][v], true, cell);
+			fprintf(out, markdown ? " %s |" : " %12s", cell);
+		}
+	}
+	fputc('\n', out);
+	fflush(out);
+}
+
 void table_print_relative(const struct table *t, unsigned base, bool markdown, FILE *out)
 {
 	print_grid(t, NULL, markdown, out);

@@ -15,7 +15,7 @@
 #include <stdbool.h>
 #include <stdio.h>
 
-#define TABLE_VARIANTS_MAX 6u
+#define TABLE_VARIANTS_MAX 8u
 #define TABLE_ROUNDS_MAX 50u
 #define TABLE_ROWS_MAX 64u
 
@@ -47,6 +47,8 @@ void table_add(struct table *t, const struct table_row *row, unsigned variant, d
 void table_failed(struct table *t, const struct table_row *row, unsigned variant, const char *why);
 
 void table_print(const struct table *t, bool markdown, FILE *out);
+/* Only the values, in narrow columns. */
+void table_print_figures(const struct table *t, bool markdown, FILE *out);
 /* For several subjects: the values, then a table of each variant's ratio to variant `base`. */
 void table_print_relative(const struct table *t, unsigned base, bool markdown, FILE *out);
 

@@ -62,9 +62,13 @@ static bool answers(const char *dir)
 bool target_launch(struct target *t)
 {
 	char source[PROC_PATH_MAX + 128];
-	const char *veristore[] = {
-		t->program, t->store, t->dir, "-f", t->options && *t->options ? "-o" : NULL,
-		t->options, NULL};
+	const char *veristore[] = {t->program,
+				   t->source ? t->source : t->store,
+				   t->no_mount ? "--no-mount" : t->dir,
+				   "-f",
+				   t->options && *t->options ? "-o" : NULL,
+				   t->options,
+				   NULL};
 	const char *pass[] = {t->program, "-f", "-o", source, t->dir, NULL};
 
 	if (t->kind == TARGET_PLAIN)
@@ -80,7 +84,7 @@ bool target_ready(struct target *t)
 	uint64_t end = proc_now_ns() + (uint64_t)START_MS * 1000000u;
 	int status;
 
-	while (t->kind != TARGET_PLAIN && !answers(t->dir)) {
+	while (t->kind != TARGET_PLAIN && !t->no_mount && !answers(t->dir)) {
 		if (waitpid(t->daemon, &status, WNOHANG) == t->daemon) {
 			t->daemon = 0;
 			return fail(t, "the daemon ended before it mounted");

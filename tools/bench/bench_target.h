@@ -32,6 +32,8 @@ struct target {
 	char log[PROC_PATH_MAX];     /* output of the daemon */
 	char program[PROC_PATH_MAX]; /* of the daemon */
 	const char *options;         /* -o for the daemon, "" for none; borrowed */
+	const char *source;          /* mounted instead of store, or NULL; borrowed */
+	bool no_mount;               /* the daemon only serves the network */
 	int netns;                   /* network namespace of the daemon, borrowed; -1: our own */
 	pid_t daemon;                /* 0: none */
 	char why[TARGET_WHY_MAX];    /* one sentence after a failure */
