@@ -545,10 +545,21 @@ enum vs_err mapping_write_back(struct fs *fs, struct vfs_handle *h, uint64_t off
 		*out = &m->pages;
 		return VS_OK;
 	}
-	/* The kernel writes back through any mapping's handle, so all of them must be told. */
-	if (!h->lost)
+	/*
+	 * A new version is whole or given up (P2); an update keeps the writes of other handles.
+	 * The kernel writes back through any mapping's handle, so all of them must be told.
+	 */
+	h->refused |= !h->lost;
+	if (coherence_is_shared(fs) && guard_is_new_version(i))
+		guard_give_up(fs, i, VS_ERR_LOST);
+	else
 		record_note_error(fs, i, VS_ERR_LOST);
 	h->lost = true;
 	pages_outdate(&m->pages, 0);
 	return VS_ERR_LOST;
+}
+
+bool mapping_fails_at_close(const struct vfs_handle *h)
+{
+	return h->refused && !h->incomplete && !h->release_until_ms;
 }

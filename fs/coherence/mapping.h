@@ -78,5 +78,7 @@ void mapping_attr(struct fs *fs, struct inode *i, struct vfs_attr *a, bool may_w
  */
 enum vs_err VS_MUST_USE mapping_write_back(struct fs *fs, struct vfs_handle *h, uint64_t off,
 					   struct bytes data, const struct pages **out);
+/* Whether that has happened to h, and a close that will report it is certain to follow. */
+bool mapping_fails_at_close(const struct vfs_handle *h);
 
 #endif

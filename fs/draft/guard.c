@@ -117,12 +117,18 @@ enum vs_err guard_outcome(struct fs *fs, struct inode *i, enum vs_err err)
 	return err;
 }
 
+bool guard_is_new_version(const struct inode *i)
+{
+	return i->name == NAME_PENDING || i->name == NAME_TEMPORARY ||
+	       draft_is_separate(inode_draft(i));
+}
+
 void guard_give_up(struct fs *fs, struct inode *i, enum vs_err err)
 {
 	const struct draft *d = inode_draft(i);
 
 	/* The sweep removes what is stored of it. */
-	if (i->name == NAME_PENDING || i->name == NAME_TEMPORARY || draft_is_separate(d)) {
+	if (guard_is_new_version(i)) {
 		for (struct vfs_handle *h = i->handles; h; h = h->next)
 			h->lost = h->incomplete = true;
 		name_settle(&fs->table, i);

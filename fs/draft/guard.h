@@ -37,5 +37,7 @@ void guard_give_up(struct fs *fs, struct inode *i, enum vs_err err);
 void guard_check_session(struct fs *fs, struct inode *i);
 /* The same before a handle writes or locks, if the locks have gone.  Call it without the claim. */
 void guard_check_locks(struct fs *fs, struct inode *i);
+/* Whether the file is being created or replaced, so that its writes count only as a whole. */
+bool guard_is_new_version(const struct inode *i);
 
 #endif

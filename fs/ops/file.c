@@ -97,7 +97,7 @@ static bool is_lost(struct fs *fs, const struct vfs_handle *h)
 {
 	if (h->locks)
 		guard_check_locks(fs, h->inode);
-	return h->lost && (h->locks || h->flags & VFS_OPEN_WRITE);
+	return h->lost && (h->locks || ((h->flags & VFS_OPEN_WRITE) && !mapping_fails_at_close(h)));
 }
 
 enum vs_err vfs_read(struct fs *fs, struct vfs_handle *h, uint64_t off, void *buf, size_t len,
@@ -220,11 +220,11 @@ static enum vs_err VS_MUST_USE write_claimed(struct fs *fs, struct vfs_call *c,
 
 /* Store the bytes of mapped pages that undo no other write. */
 static enum vs_err VS_MUST_USE write_back(struct fs *fs, struct vfs_call *c, struct vfs_handle *h,
-					  uint64_t off, struct bytes data, bool full)
+					  const struct pages *pages, uint64_t off,
+					  struct bytes data, bool full)
 {
-	const struct pages *pages = NULL;
 	uint64_t at = off, end = off + data.len;
-	enum vs_err err = mapping_write_back(fs, h, off, data, &pages);
+	enum vs_err err = VS_OK;
 
 	while (!err && at < end) {
 		struct span part = pages_next_part(pages, at, end);
@@ -269,6 +269,7 @@ enum vs_err vfs_write_with(struct fs *fs, struct vfs_call *c, struct vfs_handle 
 {
 	size_t len = data.len;
 	struct inode *i = h->inode;
+	const struct pages *pages = NULL;
 	uint64_t at = off;
 	enum vs_err err, refusal;
 
@@ -281,7 +282,8 @@ enum vs_err vfs_write_with(struct fs *fs, struct vfs_call *c, struct vfs_handle 
 		return err;
 	guard_check_locks(fs, i);
 	inode_claim(&fs->table, i);
-	refusal = flags & VFS_WRITE_BACK ? VS_OK : admit_write(fs, h);
+	refusal = flags & VFS_WRITE_BACK ? mapping_write_back(fs, h, off, data, &pages)
+					 : admit_write(fs, h);
 	if (refusal) {
 		inode_unclaim(&fs->table, i);
 		return refuse_write(fs, i, flags, refusal);
@@ -290,7 +292,7 @@ enum vs_err vfs_write_with(struct fs *fs, struct vfs_call *c, struct vfs_handle 
 	h->written = true;
 	h->closed = false;
 	if (flags & VFS_WRITE_BACK) {
-		err = write_back(fs, c, h, off, data, err == VS_ERR_NOSPC);
+		err = write_back(fs, c, h, pages, off, data, err == VS_ERR_NOSPC);
 	} else {
 		err = write_claimed(fs, c, h, &at, data, flags, err == VS_ERR_NOSPC);
 		merge_note_append(fs, i, c, !err && (flags & VFS_WRITE_PART));

@@ -79,7 +79,8 @@ struct vfs_handle {
 	uint64_t previous; /* [claim] the version before its truncation (aside.h), or 0 */
 	_Atomic bool written, closed; /* closed: it was flushed after its last write */
 	_Atomic bool lost;            /* it writes no more (guard.h) */
-	bool incomplete;              /* [claim] and the new version that it wrote was given up */
+	_Atomic bool refused;         /* because a write-back was refused (mapping.h) */
+	_Atomic bool incomplete;      /* and the new version that it wrote was given up */
 	bool dropped; /* [claim] its writes were given up, and it has not been told */
 	_Atomic uint32_t err_seen;
 	_Atomic uint8_t usage;    /* [claim] to change; enum object_usage */

@@ -259,25 +259,71 @@ static void strict_turns(void)
 }
 
 /* An older reader caches the first page.  Only the second one faults, after node 2's write. */
-static void outdated_page_is_refused(void)
+static char *map_outdated_page(int *fd)
 {
-	int reader, fd, other;
+	int reader, other;
 	char *p;
 
 	assert_quiet("printf old >A/f; truncate -s 8M A/f");
 	reader = file_open("A/f", O_RDONLY);
-	fd = file_open("A/f", O_RDWR);
+	*fd = file_open("A/f", O_RDWR);
 	other = file_open("B/f", O_WRONLY);
-	p = file_map(fd, 8 << 20, PROT_READ | PROT_WRITE);
+	p = file_map(*fd, 8 << 20, PROT_READ | PROT_WRITE);
 	assert_int_equal(pread(reader, &(char){0}, 1, 0), 1);
 	file_write(other, "new");
 	assert_ok(close(other));
 	assert_int_equal(p[6 << 20], 0);
+	return p;
+}
+
+static void outdated_page_is_refused(void)
+{
+	int fd;
+	char *p = map_outdated_page(&fd);
+
 	p[3] = '!';
 	assert_errno(msync(p, PAGE, MS_SYNC), EIO);
 	assert_ok(munmap(p, 8 << 20));
 	assert_errno(close(fd), EIO);
 	assert_output("head -c 4 C/f | tr '\\0' @; head -c 4 A/f | tr '\\0' @", "new@new@");
+}
+
+/* The kernel can write a page back between a store's fault and the store, which faults again. */
+static void refusal_is_left_to_close(void)
+{
+	int fd;
+	char *p = map_outdated_page(&fd);
+
+	p[3] = '!';
+	assert_errno(msync(p, PAGE, MS_SYNC), EIO);
+	file_open("A/f", O_RDWR); /* drops the pages */
+	assert_ok(madvise(p, PAGE, MADV_POPULATE_READ));
+	assert_string_equal(p, "new");
+	assert_errno(close(fd), EIO);
+	file_open("A/f", O_RDWR);
+	assert_errno(madvise(p, PAGE, MADV_POPULATE_READ), EFAULT); /* stands for SIGBUS */
+	assert_ok(munmap(p, 8 << 20));
+}
+
+static void refusal_spares_other_writers(void)
+{
+	int fd, writer;
+	char *p = map_outdated_page(&fd), seen = 0;
+
+	p[3] = '!';
+	assert_errno(msync(p, PAGE, MS_SYNC), EIO);
+	writer = file_open("A/f", O_RDWR);
+	put_by_write(writer, 1 << 20);
+	assert_ok(madvise(p, PAGE, MADV_POPULATE_WRITE));
+	assert_errno(msync(p, PAGE, MS_SYNC), EIO);
+	assert_ok(munmap(p, 8 << 20));
+	file_open("A/f", O_RDWR); /* drops the pages */
+	assert_int_equal(pread(writer, &seen, 1, 1 << 20), 1);
+	assert_int_equal(seen, 'x');
+	put_by_write(writer, 2 << 20);
+	(void)fsync(writer); /* the kernel reports a failed write-back once to each descriptor */
+	assert_ok(close(writer));
+	assert_output("tr -d '\\0' <C/f", "newxx");
 }
 
 static void other_changes_refuse_nothing(void)
@@ -450,6 +496,8 @@ int main(void)
 		MOUNTCASE(flock_publishes_stores, 3, "commit=3600"),
 		MOUNTCASE(strict_turns, 3, "commit=3600"),
 		MOUNTCASE(outdated_page_is_refused, 3, "commit=3600"),
+		MOUNTCASE(refusal_is_left_to_close, 3, "commit=3600"),
+		MOUNTCASE(refusal_spares_other_writers, 3, "commit=3600"),
 		MOUNTCASE(other_changes_refuse_nothing, 3, "commit=3600"),
 		MOUNTCASE(buffered_write_waits_for_mapping, 3, "commit=3600"),
 		MOUNTCASE(many_scattered_pages, 3, "commit=3600"),
