@@ -321,8 +321,10 @@ static void refusal_spares_other_writers(void)
 	assert_int_equal(pread(writer, &seen, 1, 1 << 20), 1);
 	assert_int_equal(seen, 'x');
 	put_by_write(writer, 2 << 20);
-	(void)fsync(writer); /* the kernel reports a failed write-back once to each descriptor */
-	assert_ok(close(writer));
+	/* It may have been mapped too, so the kernel and the daemon each report the refusal once.
+	 */
+	assert_errno(fsync(writer), EIO);
+	assert_errno(close(writer), EIO);
 	assert_output("tr -d '\\0' <C/f", "newxx");
 }
 
