@@ -6,6 +6,7 @@
 
 #include <fcntl.h>
 #include <limits.h>
+#include <stdatomic.h>
 #include <stdlib.h>
 #include <sys/stat.h>
 
@@ -30,16 +31,28 @@ struct follower {
 	struct move queue[QUEUE_MAX];
 };
 
+static _Atomic uint32_t lookup_thread; /* of the latest lookup, while it is under way */
+
 /*
  * After kill -9 the lookup waits until /dev/fuse is closed, so this thread must not keep the
  * process's descriptors open (P9).
  */
 static bool look_up(const void *path)
 {
+	uint32_t self = (uint32_t)gettid();
 	struct statx st;
+	bool found;
 
-	return !close_range(0, ~0u, CLOSE_RANGE_UNSHARE) &&
-	       !statx(AT_FDCWD, path, AT_SYMLINK_NOFOLLOW | AT_STATX_DONT_SYNC, 0, &st);
+	lookup_thread = self;
+	found = !close_range(0, ~0u, CLOSE_RANGE_UNSHARE) &&
+		!statx(AT_FDCWD, path, AT_SYMLINK_NOFOLLOW | AT_STATX_DONT_SYNC, 0, &st);
+	atomic_compare_exchange_strong(&lookup_thread, &self, 0);
+	return found;
+}
+
+bool follower_is_caller(uint32_t thread)
+{
+	return thread && thread == lookup_thread;
 }
 
 static enum vs_err path_of(const struct follower *f, const struct move *m, char path[PATH_MAX])

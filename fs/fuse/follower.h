@@ -19,5 +19,11 @@ enum vs_err VS_MUST_USE follower_start(struct fs *fs, uint64_t root, const char 
 void follower_stop(struct follower *f);
 /* The directory has this name now.  With too many waiting, the oldest is left to other lookups. */
 void follower_add(struct follower *f, uint64_t id, uint64_t dir, struct bytes name);
+/*
+ * Whether a request comes from such a lookup.  It must fail only with ENOMEM: after another error
+ * the kernel drops the directory's name, even one that it has got meanwhile, and detaches the
+ * mounts below it (fuse_dentry_revalidate, d_invalidate).
+ */
+bool follower_is_caller(uint32_t thread);
 
 #endif

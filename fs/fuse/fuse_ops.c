@@ -3,6 +3,7 @@
 
 #include "fs/coherence/mapping.h"
 #include "fs/coherence/moved.h"
+#include "fs/fuse/follower.h"
 #include "fs/fuse/proc.h"
 
 #include <errno.h>
@@ -68,6 +69,8 @@ static void lookup_live(fuse_req_t req, fuse_ino_t parent, const char *name)
 		*fuse_looked_up(req) = fuse_node_of(fuse_glue_of(req), a.id, a.view);
 	if (!err)
 		fuse_reply_entry_of(req, &a);
+	else if (follower_is_caller(l.thread))
+		fuse_reply_err(req, ENOMEM);
 	else if (err == VS_ERR_NOENT && !self)
 		fuse_reply_no_entry(req);
 	else
