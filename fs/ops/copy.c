@@ -243,6 +243,11 @@ enum vs_err vfs_copy(struct fs *fs, struct vfs_call *c, struct vfs_handle *from,
 	k.from_off = k.start = from_off;
 	k.to_off = to_off;
 	k.len = len;
+	inode_claim(&fs->table, b);
+	err = replace_prepare_change(fs, b);
+	inode_unclaim(&fs->table, b);
+	if (err)
+		return err;
 	inode_claim(&fs->table, a->id < b->id ? a : b);
 	if (a != b)
 		inode_claim(&fs->table, a->id < b->id ? b : a);

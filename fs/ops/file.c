@@ -463,9 +463,10 @@ enum vs_err vfs_fallocate(struct fs *fs, struct vfs_call *c, struct vfs_handle *
 	if (len > OBJECT_SIZE_MAX - off)
 		return VS_ERR_FBIG;
 	inode_claim(&fs->table, i);
-	if (mode & ~(uint32_t)VFS_FALLOC_KEEP_SIZE)
+	err = replace_prepare_change(fs, i);
+	if (!err && (mode & ~(uint32_t)VFS_FALLOC_KEEP_SIZE))
 		err = attr_before_write(fs, i, c, OBJECT_PROTECTED);
-	else
+	else if (!err)
 		err = attr_before_extend(fs, i, c, OBJECT_IMMUTABLE, keep ? 0 : off + len);
 	if (!err)
 		err = h->lost ? VS_ERR_LOST : replace_before_change(fs, i, false);

@@ -29,25 +29,34 @@ for n in 1 2; do
 done
 
 # A writer that waits for a silent owner holds up no reader on its own mount.
-echo old >"$T/seen1/owned"
-python3 - "$T" "$(client_field seen1 pid)" <<'END' || fail "beside a silent owner"
+echo -n second >"$T/seen1/source"
+for call in write copy fallocate; do
+	echo old >"$T/seen1/owned"
+	python3 - "$T" "$(client_field seen1 pid)" $call <<'END' || fail "$call beside a silent owner"
 import os, signal, sys, threading, time
 owner = os.open(f"{sys.argv[1]}/seen1/owned", os.O_WRONLY | os.O_TRUNC)
 os.write(owner, b"first ")
 path = f"{sys.argv[1]}/seen2/owned"
-appender = os.open(path, os.O_WRONLY | os.O_APPEND)
-writer = threading.Thread(target=os.write, args=(appender, b"second"))
+source = os.open(f"{sys.argv[1]}/seen2/source", os.O_RDONLY)
+fd = os.open(path, os.O_WRONLY | (os.O_APPEND if sys.argv[3] == "write" else 0))
+change, added = {"write": (lambda: os.write(fd, b"second"), "second"),
+                 "copy": (lambda: os.copy_file_range(source, fd, 6, 0, 6), "second"),
+                 "fallocate": (lambda: os.posix_fallocate(fd, 0, 8), "\0\0")}[sys.argv[3]]
+writer = threading.Thread(target=change)
 os.kill(int(sys.argv[2]), signal.SIGSTOP)
 try:
     writer.start()
     time.sleep(0.5)
-    assert open(path).read() in ("old\n", "first ")
+    reader = os.open(path, os.O_RDONLY)
+    assert os.read(reader, 100) in (b"old\n", b"first ")
+    assert writer.is_alive()
 finally:
     os.kill(int(sys.argv[2]), signal.SIGCONT)
 writer.join()
-os.close(appender)
-os.close(owner)
-assert open(path).read() == "first second"
+for descriptor in reader, fd, owner:
+    os.close(descriptor)
+assert open(path).read() == "first " + added
 END
+done
 
 share seen1 seen2 "$(cat "$T/d$(client_field seen1 member)/veristore.pid")"
