@@ -1,6 +1,7 @@
 #include "fs/coherence/mapping.h"
 
 #include "fs/coherence/coherence_int.h"
+#include "fs/coherence/handover.h"
 #include "fs/coherence/notify.h"
 #include "fs/coherence/replace.h"
 #include "fs/coherence/view.h"
@@ -9,6 +10,8 @@
 
 #define READ_ONLY_MS 50u
 #define WRITE_BACK_LATE_MS 2000u /* long, because a refusal discards what a program stored */
+
+_Static_assert(LOCK_LATE_MS % USAGE_POLL_MS == 0, "a write-back asks at one of its polls");
 
 /* The pages of one view, while a handle can map them for writing. */
 struct mappable {
@@ -21,6 +24,8 @@ struct mappable {
 	uint32_t reader;
 	uint64_t overtaken, repaired; /* counts cached writes that a READ may have overtaken */
 	bool written_back;
+	bool storing; /* written back since a mapping last ended; the kernel does not say by which
+		       */
 	struct pages pages;
 };
 
@@ -121,6 +126,8 @@ void mapping_end(struct fs *fs, struct inode *i, struct vfs_handle *h)
 {
 	struct mappable *m = mappable_of(fs, h);
 
+	if (h->maps && h->usage == USAGE_MAP)
+		m->storing = false;
 	if (h->maps && !--m->handles)
 		stop_tracking(i, m);
 	usage_end(fs, i, h);
@@ -274,10 +281,13 @@ void mapping_yield(struct fs *fs, struct inode *i, bool shares)
 	struct mappable *m = i->mappable;
 
 	/* Dropping the pages writes back those that a program has stored to. */
-	if (!m || m->next || m->written_back || !drop_pages(fs, i, m))
+	if (!m || m->next || m->storing || !drop_pages(fs, i, m))
 		return;
 	m = i->mappable;
-	if (!m || m->next || m->written_back || (!shares && pages_are_cached(&m->pages)))
+	if (!m || m->next || m->storing)
+		return;
+	shares &= !m->written_back;
+	if (!shares && pages_are_cached(&m->pages))
 		return;
 	for (struct vfs_handle *h = i->handles; h; h = h->next) {
 		if (h->usage != USAGE_MAP)
@@ -533,6 +543,8 @@ enum vs_err mapping_write_back(struct fs *fs, struct vfs_handle *h, uint64_t off
 
 	for (uint32_t ms = 0; err == VS_ERR_BUSY && ms < WRITE_BACK_LATE_MS; ms += USAGE_POLL_MS) {
 		inode_unclaim(&fs->table, i);
+		if (ms == LOCK_LATE_MS)
+			handover_mapping(fs, i->id, QUESTION_SHARE);
 		fs_sleep(USAGE_POLL_MS);
 		inode_claim(&fs->table, i);
 		err = h->lost ? VS_ERR_LOST : begin_claimed(fs, h, USAGE_MAP);
@@ -540,7 +552,7 @@ enum vs_err mapping_write_back(struct fs *fs, struct vfs_handle *h, uint64_t off
 	m = mappable_of(fs, h);
 	if (!m)
 		return VS_ERR_INVAL;
-	m->written_back = true;
+	m->written_back = m->storing = true;
 	if (!err && pages_may_write_back(&m->pages, off, data)) { /* V12 */
 		*out = &m->pages;
 		return VS_OK;

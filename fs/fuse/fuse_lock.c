@@ -273,9 +273,14 @@ static void set(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi, struc
 		fuse_reply_err(req, want->write ? EROFS : 0);
 		return;
 	}
-	/* Whoever locks next must see a mapping's stores.  A known one excludes fcntl locks. */
+	/*
+	 * The end of a lock on the whole file publishes a mapping's stores.  That of a range, which
+	 * SQLite uses for each statement, need not once the mapping is known and excludes others'
+	 * fcntl locks.
+	 */
 	if (unlock || !want->write)
-		mapping_drop_cached(g->fs, fuse_handle_of(fi), want->flock);
+		mapping_drop_cached(g->fs, fuse_handle_of(fi),
+				    !want->start && want->end == UINT64_MAX);
 	if (unlock) {
 		merge_write_ended(fuse_handle_of(fi), fuse_ops_request()->caller);
 		err = vfs_unlock(g->fs, &c, fuse_handle_of(fi), want);

@@ -244,6 +244,21 @@ static void flock_publishes_stores(void)
 	assert_ok(munmap(p, PAGE));
 }
 
+static void unlock_publishes_stores(void)
+{
+	int fd;
+	char *p;
+
+	file_put("A/f", "0");
+	fd = file_open("A/f", O_RDWR);
+	p = file_map(fd, PAGE, PROT_READ | PROT_WRITE);
+	set_lock(fd, F_WRLCK);
+	p[0]++;
+	set_lock(fd, F_UNLCK);
+	assert_file("B/f", "1");
+	assert_ok(munmap(p, PAGE));
+}
+
 static void strict_turns(void)
 {
 	file_put("A/f", "0");
@@ -496,6 +511,7 @@ int main(void)
 		MOUNTCASE(writers_share_a_mapped_page, 3, "commit=3600"),
 		MOUNTCASE(counter_under_locks, 3, "commit=3600"),
 		MOUNTCASE(flock_publishes_stores, 3, "commit=3600"),
+		MOUNTCASE(unlock_publishes_stores, 3, "commit=3600"),
 		MOUNTCASE(strict_turns, 3, "commit=3600"),
 		MOUNTCASE(outdated_page_is_refused, 3, "commit=3600"),
 		MOUNTCASE(refusal_is_left_to_close, 3, "commit=3600"),

@@ -76,6 +76,15 @@ def writable_mappings_that_only_read_share_a_file(a, b):
         assert pages[:] == b"x" * 65536
 
 
+def a_mapping_that_has_given_way_can_store(a, b):
+    put(a, b"x" * 65536)
+    first, second = [mmap.mmap(os.open(path, os.O_RDWR), 0) for path in (a, b)]
+    assert first[:] == second[:]
+    first[:1] = b"y"
+    first.flush()
+    assert get(b)[:2] == b"yx"
+
+
 def read_ahead_excludes_no_writer(a, b):
     put(a, b"x" * 65536)
     reader = os.open(a, os.O_RDWR)
@@ -84,6 +93,17 @@ def read_ahead_excludes_no_writer(a, b):
     with open(b, "ab") as file:
         file.write(b"more")
     assert os.stat(a).st_size == 65540
+
+
+def read_ahead_does_not_inherit_a_mapping(a, b):
+    put(a, b"x" * 65536)
+    with open(a, "r+b") as file, mmap.mmap(file.fileno(), 0) as pages:
+        pages[:1] = b"y"
+        os.posix_fadvise(os.open(a, os.O_RDWR), 0, 0, os.POSIX_FADV_WILLNEED)
+        assert pages[:2] == b"yx"
+    with open(b, "ab") as file:
+        file.write(b"more")
+    assert get(a) == b"y" + b"x" * 65535 + b"more"
 
 
 def a_reader_that_calls_fstat_finishes_its_version(a, b):
@@ -177,7 +197,7 @@ def a_mapping_under_a_lock_has_the_present_size(a, b):
 
 def a_renamed_directory_can_be_entered(a, b):
     os.mkdir(f"{a}0")
-    for n in range(1, 6):
+    for n in range(1, 30):
         os.stat(f"{a}{n - 1}")
         os.rename(f"{b}{n - 1}", f"{b}{n}")
         os.chdir(f"{a}{n}")
@@ -219,7 +239,8 @@ def mapped_stores_outlast_the_member(a, b):
 
 CASES = [mapped_stores_outlast_the_member] if sys.argv[3:] else [
     records_under_a_lock_all_stay, a_mapping_is_complete_after_munmap, writable_mappings_that_only_read_share_a_file,
-    read_ahead_excludes_no_writer, a_reader_that_calls_fstat_finishes_its_version,
+    read_ahead_excludes_no_writer, read_ahead_does_not_inherit_a_mapping, a_mapping_that_has_given_way_can_store,
+    a_reader_that_calls_fstat_finishes_its_version,
     a_reader_in_the_first_page_finishes_its_version, a_mapping_keeps_its_version_after_a_lookup,
     a_reader_that_starts_again_gets_the_new_version, each_job_is_claimed_once, a_deadlock_is_refused,
     a_removed_file_is_still_shared, an_idle_reader_does_not_hold_back_a_writer,
