@@ -19,7 +19,8 @@ struct admission {
 	struct mutex mutex;
 	struct cond idle;
 	bool paused;
-	uint32_t users; /* between fs_enter and fs_leave */
+	_Atomic bool running; /* the threads run, and nobody waits for their end */
+	uint32_t users;       /* between fs_enter and fs_leave */
 	struct opstats ops;
 };
 
@@ -30,13 +31,13 @@ struct whole {
 	struct background background;
 };
 
-/* A timeout would cost a writer its draft (V11), so the committer has none while nobody waits. */
+/* A timeout would cost a writer its draft (V11), so who stores one has none while no call waits. */
 static bool is_patient(void *arg)
 {
 	struct fs *fs = arg;
 
-	return pthread_equal(pthread_self(), fs->table.committer) && !fs->table.held_up &&
-	       !worker_is_stopping(&fs->committer) && deferred_is_empty(fs);
+	return inode_thread_kind(&fs->table, pthread_self()) < THREAD_SWEEPER &&
+	       !fs->table.held_up && fs->admission->running;
 }
 
 static void deallocate(struct fs *fs)
@@ -108,7 +109,7 @@ static uint32_t committer_step(void *arg, bool timed_out)
 	struct background *b = fs->background;
 	uint32_t tick_ms = (fs->config.commit_ms + COMMITTER_TICKS - 1) / COMMITTER_TICKS;
 
-	fs->table.committer = pthread_self();
+	fs->table.background[THREAD_COMMITTER] = pthread_self();
 	notify_run(fs);
 	if (!tick_ms)
 		return WORKER_IDLE;
@@ -126,12 +127,14 @@ static uint32_t committer_step(void *arg, bool timed_out)
 static uint32_t handover_step(void *arg, bool timed_out)
 {
 	enum { RETRY_MS = 1 };
+	struct fs *fs = arg;
 	bool left = false;
 
 	(void)timed_out;
-	if (fs_enter(arg)) {
-		left = committer_hand_over(arg);
-		fs_leave(arg);
+	fs->table.background[THREAD_HANDOVER] = pthread_self();
+	if (fs_enter(fs)) {
+		left = committer_hand_over(fs);
+		fs_leave(fs);
 	}
 	return left ? RETRY_MS : WORKER_IDLE;
 }
@@ -142,11 +145,17 @@ void fs_step(struct fs *fs)
 	committer_tick(fs, true);
 }
 
-static void stop_threads(struct fs *fs)
+static void stop_workers(struct fs *fs)
 {
+	fs->admission->running = false;
 	(void)worker_stop(&fs->committer);
 	(void)worker_stop(&fs->handover);
 	sweeper_stop(fs);
+}
+
+static void stop_threads(struct fs *fs)
+{
+	stop_workers(fs);
 	stage_stop(fs);
 	cache_stop(fs);
 }
@@ -189,6 +198,7 @@ enum vs_err fs_resume(struct fs *fs)
 		err = worker_start(&fs->handover, handover_step, fs);
 	if (err)
 		stop_threads(fs);
+	fs->admission->running = !err;
 	return err;
 }
 
@@ -247,9 +257,7 @@ enum vs_err fs_free(struct fs *fs)
 	struct inode_walk w = {0};
 	struct inode *i;
 
-	(void)worker_stop(&fs->committer);
-	(void)worker_stop(&fs->handover);
-	sweeper_stop(fs);
+	stop_workers(fs);
 	fs->ending = true;
 	err = commit_open_files(fs);
 	release_all(fs);

@@ -169,7 +169,7 @@ static uint32_t sweeper_step(void *arg, bool timed_out)
 	uint32_t wait_ms;
 
 	(void)timed_out;
-	fs->table.sweeper = pthread_self();
+	fs->table.background[THREAD_SWEEPER] = pthread_self();
 	orphan_hold_found(fs);
 	wait_ms = lock_cache_expire(fs) ? LOCK_CACHE_MS / 4 : SWEEP_MS;
 	if (llabs(fs_now(fs) - fs->background->swept_ns) >= SWEEP_MS * MS &&

@@ -14,6 +14,7 @@ struct create {
 
 	struct object_entry entry;
 	bool busy; /* being proposed: it does not change */
+	pthread_t proposer;
 	bool reserved;
 	uint32_t slot;         /* of the reservation */
 	struct object created; /* the first record */
@@ -27,6 +28,7 @@ struct deferred {
 	struct mutex mutex;
 	struct cond done;
 	struct worker worker;
+	struct inode_table *table;
 	deferred_stored_fn stored;
 	struct create *first;
 	_Atomic uint32_t count;
@@ -57,7 +59,7 @@ static struct create *find_idle(struct deferred *d, uint64_t id, bool or_dir) RE
 	struct create *c;
 
 	while ((c = find(d, id, or_dir)) && c->busy)
-		cond_wait(&d->done, &d->mutex);
+		inode_wait_for(d->table, c->proposer, &d->done, &d->mutex);
 	return c;
 }
 
@@ -219,6 +221,7 @@ static enum vs_err propose(struct fs *fs, struct deferred *d, struct create *c,
 	struct txn t;
 
 	c->busy = true;
+	c->proposer = pthread_self();
 	mutex_unlock(&d->mutex);
 	txn_init(&t);
 	t.visible = true;
@@ -515,6 +518,7 @@ static uint32_t store_due(void *arg, bool timed_out)
 	struct txn_result result;
 	bool ticking;
 
+	fs->table.background[THREAD_DEFERRED] = pthread_self();
 	mutex_lock(&d->mutex);
 	while (!worker_is_stopping(&d->worker)) {
 		struct create *c = d->first;
@@ -541,6 +545,7 @@ enum vs_err deferred_start(struct fs *fs, deferred_stored_fn stored)
 			return VS_ERR_NOMEM;
 		mutex_init(&d->mutex);
 		worker_init(&d->worker);
+		d->table = &fs->table;
 		d->stored = stored;
 		cond_init(&d->done);
 		fs->records->deferred = d;

@@ -150,20 +150,33 @@ void inode_put(struct inode_table *t, struct inode *i)
 	free(i);
 }
 
+enum background_thread inode_thread_kind(const struct inode_table *t, pthread_t thread)
+{
+	enum background_thread kind = 0;
+
+	while (kind < THREAD_KINDS && !pthread_equal(thread, t->background[kind]))
+		kind++;
+	return kind;
+}
+
+void inode_wait_for(struct inode_table *t, pthread_t owner, struct cond *done, struct mutex *m)
+{
+	const bool held_up = inode_thread_kind(t, owner) != THREAD_KINDS &&
+			     inode_thread_kind(t, pthread_self()) == THREAD_KINDS;
+
+	t->held_up += held_up;
+	cond_wait(done, m);
+	t->held_up -= held_up;
+}
+
 void inode_claim(struct inode_table *t, struct inode *i)
 {
 	uint32_t s = stripe_of(i->id);
 
 	mutex_lock(&t->stripe[s].lock);
 	vs_assert(i->refs > 0);
-	while (i->claimed) {
-		const bool held_up = pthread_equal(i->claimant, t->committer) &&
-				     !pthread_equal(pthread_self(), t->sweeper);
-
-		t->held_up += held_up;
-		cond_wait(&t->stripe[s].claim_free, &t->stripe[s].lock);
-		t->held_up -= held_up;
-	}
+	while (i->claimed)
+		inode_wait_for(t, i->claimant, &t->stripe[s].claim_free, &t->stripe[s].lock);
 	i->claimant = pthread_self();
 	i->claimed = true;
 	mutex_unlock(&t->stripe[s].lock);

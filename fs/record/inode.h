@@ -109,6 +109,15 @@ struct vfs_handle {
 
 #define INODE_STRIPES 64u
 
+/* The threads that no program waits for, unless they hold up one of its calls. */
+enum background_thread {
+	THREAD_COMMITTER,
+	THREAD_HANDOVER,
+	THREAD_DEFERRED,
+	THREAD_SWEEPER,
+	THREAD_KINDS
+};
+
 struct inode_table {
 	struct {
 		struct mutex lock;
@@ -120,8 +129,8 @@ struct inode_table {
 	struct dirty_link dirty; /* head of the ring; seq: the last given out */
 	_Atomic uint32_t dirty_count;
 	_Atomic uint64_t count, handles, kept; /* kept: inodes in NAME_KEPT */
-	_Atomic pthread_t committer, sweeper;
-	_Atomic uint32_t held_up; /* other threads that wait for a claim of the committer */
+	_Atomic pthread_t background[THREAD_KINDS];
+	_Atomic uint32_t held_up; /* other threads that wait for one of these */
 	void (*check)(const struct inode *i);
 };
 
@@ -138,6 +147,12 @@ struct inode *inode_find(struct inode_table *t, uint64_t id);
 /* One more reference; the caller has one. */
 void inode_hold(struct inode_table *t, struct inode *i);
 void inode_put(struct inode_table *t, struct inode *i);
+
+/* THREAD_KINDS: it is none of them. */
+enum background_thread inode_thread_kind(const struct inode_table *t, pthread_t thread);
+/* cond_wait for something that thread `owner` is doing, counted in held_up. */
+void inode_wait_for(struct inode_table *t, pthread_t owner, struct cond *done, struct mutex *m)
+	REQUIRES(*m);
 
 void inode_claim(struct inode_table *t, struct inode *i);
 /* The same without waiting.  False: another thread has the claim. */

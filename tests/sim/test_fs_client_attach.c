@@ -2,6 +2,7 @@
 #include "consensus/service/history.h"
 #include "consensus/wire/wire.h"
 #include "engine/tier/tier.h"
+#include "fs/record/deferred.h"
 #include "tests/lib/objstore_mem.h"
 #include "tests/sim/client_group.h"
 
@@ -244,6 +245,42 @@ static void a_background_commit_times_out_only_for_a_call_that_waits(void **stat
 	}
 }
 
+static void a_deferred_create_times_out_only_for_a_call_that_waits(void **state)
+{
+	struct vfs_handle *h;
+	struct vfs_attr a;
+	struct group g;
+
+	(void)state;
+	for (uint32_t waits = 0; waits < 2; waits++) {
+		begin(&g);
+		(void)write_file(&g, A, OBJECT_ROOT, "first", 1);
+		cover(&g, A, OBJECT_ROOT);
+		OK(vfs_create(g.fs[A], &g.c, OBJECT_ROOT, bytes_text("f"), 0644, VFS_OPEN_WRITE, &h,
+			      &a));
+		OK(vfs_write(g.fs[A], &g.c, h, 0, "x", 1, false));
+		assert_false(deferred_is_empty(g.fs[A]));
+		for (uint32_t id = 1; id <= 3; id++)
+			mesh_cut(g.m, id, true);
+		pass_ms(200); /* the create is proposed, and lost */
+		for (uint32_t id = 1; id <= 3; id++)
+			mesh_kill(g.m, id, ENV_MEM_LOSE);
+		pass_ms(waits ? 5000 : 50000);
+		for (uint32_t id = 1; id <= 3 && !waits; id++) {
+			mesh_cut(g.m, id, false);
+			mesh_start(g.m, id);
+		}
+		assert_int_equal(vfs_flush(g.fs[A], &g.c, h) != VS_OK, waits);
+		vfs_release(g.fs[A], h);
+		if (!waits) {
+			h = open_file(&g, B, a.id, 0);
+			expect_byte(&g, B, h, 0, 'x');
+			vfs_release(g.fs[B], h);
+		}
+		mesh_free(g.m);
+	}
+}
+
 static bool says(void *is_dead, uint64_t session)
 {
 	(void)session;
@@ -324,6 +361,7 @@ int main(void)
 		cmocka_unit_test(a_term_ends_where_the_next_one_begins),
 		cmocka_unit_test(an_open_file_outlasts_the_session_of_its_remover),
 		cmocka_unit_test(a_background_commit_times_out_only_for_a_call_that_waits),
+		cmocka_unit_test(a_deferred_create_times_out_only_for_a_call_that_waits),
 		cmocka_unit_test(a_client_ends_its_dead_predecessor_but_no_twin),
 	};
 
