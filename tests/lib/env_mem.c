@@ -565,7 +565,8 @@ static uint64_t mem_now_mono_ns(struct env *e)
 
 static uint64_t mem_now_real_ns(struct env *e)
 {
-	return START_REAL_NS - START_MONO_NS + mem_now_mono_ns(e);
+	return START_REAL_NS - START_MONO_NS + mem_now_mono_ns(e) +
+	       (uint64_t)(self(e)->skew_s * 1000000000);
 }
 
 static void mem_random(struct env *e, void *buf, size_t len)
@@ -807,6 +808,11 @@ void env_mem_advance(struct env_mem *m, uint64_t ns)
 	mutex_lock(&m->lock);
 	m->now_ns += ns;
 	mutex_unlock(&m->lock);
+}
+
+void env_mem_set_skew(struct env_mem *m, int64_t seconds)
+{
+	m->skew_s = seconds;
 }
 
 void env_mem_set_speed(struct env_mem *m, uint32_t percent)

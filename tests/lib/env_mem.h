@@ -177,6 +177,8 @@ bool env_mem_stats(struct env_mem *m, const char *name, struct env_mem_stats *ou
 void env_mem_advance(struct env_mem *m, uint64_t ns);
 /* Let them run at so many percent of the speed of clock_gettime. */
 void env_mem_set_speed(struct env_mem *m, uint32_t percent);
+/* Set the wall clock so far ahead, or behind. */
+void env_mem_set_skew(struct env_mem *m, int64_t seconds);
 
 /* Draw other random numbers from now on, as a clone on another machine would. */
 void env_mem_reseed(struct env_mem *m, uint64_t seed);

@@ -14,8 +14,9 @@ struct env_mem {
 	struct rnd user_rnd; /* what the store sees; faults do not shift it */
 	uint64_t life;       /* crashes so far; handles of an earlier life are dead */
 	uint64_t now_ns;
-	uint64_t looked_ns; /* the system's time when now_ns was right */
-	uint32_t speed;     /* in percent of the system's clock */
+	uint64_t looked_ns;     /* the system's time when now_ns was right */
+	_Atomic int64_t skew_s; /* of the wall clock */
+	uint32_t speed;         /* in percent of the system's clock */
 	uint64_t capacity;
 	uint64_t shared_blocks; /* see env_mem_share_blocks */
 	uint64_t copies;        /* see env_mem_mark_copied */

@@ -252,8 +252,11 @@ static void fault_clock(struct weather *w)
 	uint32_t id = any_mount(w);
 	bool far = rnd_chance(&w->rnd, 1, 4); /* maybe further than read leases allow */
 	uint32_t percent = (uint32_t)rnd_between(&w->rnd, far ? 40 : 85, far ? 150 : 115);
+	static const int32_t skew_hours[] = {0, 3, -3, 0, 24 * 21, -24 * 21};
+	const int32_t hours = skew_hours[percent % (sizeof skew_hours / sizeof *skew_hours)];
 
-	say(w, "the clock of node %u has speed %u", id, percent);
+	say(w, "the clock of node %u has speed %u, and is %d hours ahead", id, percent, hours);
+	env_mem_set_skew(mesh_disk(w->m, id), hours * INT64_C(3600));
 	env_mem_set_speed(mesh_disk(w->m, id), percent);
 	w->node[id].drift = (int32_t)percent - 100;
 }

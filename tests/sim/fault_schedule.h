@@ -29,7 +29,7 @@ enum weather_fault {
 	WEATHER_PARTS = 16,  /* some links are cut, maybe one way only */
 	WEATHER_LOSS = 32,   /* messages are lost, doubled, late and out of order */
 	WEATHER_PAUSE = 64,  /* a node stands still for a while */
-	WEATHER_CLOCK = 128, /* clocks are fast or slow */
+	WEATHER_CLOCK = 128, /* clocks are fast or slow, and wall clocks jump by hours or weeks */
 	WEATHER_SLOW = 256,  /* disks are slow, some hang for seconds */
 	WEATHER_FAIL = 512,  /* a write or a sync fails, once or from then on */
 	WEATHER_FULL = 1024, /* a disk is full for a while */

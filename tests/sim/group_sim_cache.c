@@ -30,6 +30,8 @@ void group_mount(struct group_sim *s, uint32_t id)
 	struct group_node *n = &s->node[id];
 
 	n->kernel = km_new(s->m, id, n->fs, &s->counts.kernel);
+	if ((s->o.seed + id) % 3 == 0)
+		km_hide_callers(n->kernel);
 	*m = (struct group_mount){.next = s->mounts, .kernel = n->kernel, .node = id};
 	s->mounts = m;
 	group_check_clocks(s);

@@ -6,7 +6,8 @@
  *   log      appended to: each acknowledged record once, whole, in the order of time
  *   table    slots that share blocks, each with one writer at a time: none loses its last
  *            acknowledged write to the writer of another
- *   counter  read, raised and written under a lock: no number is given out twice
+ *   counter  read, raised and written under a lock: no number is given out twice.  With
+ *            odd seeds the lock is on the table, because a lock can protect any file (V17)
  */
 #include "tests/sim/group_sim_int.h"
 
@@ -15,6 +16,7 @@
 #include "fs/coherence/lock.h"
 #include "fs/ops/whole.h"
 #include "tests/lib/alloc_sure.h"
+#include "tests/lib/coop.h"
 
 #include <stdlib.h>
 
@@ -141,6 +143,26 @@ static enum vs_err VS_MUST_USE raise_count(struct call *u, struct vfs_handle *h,
 	return err ? err : vfs_write(u->fs, &u->c, h, 0, count, sizeof *count, false);
 }
 
+static enum vs_err VS_MUST_USE raise_under_lock(struct call *u, struct vfs_handle *locked,
+						uint64_t *count)
+{
+	const uint64_t counter = u->s->data.counter;
+	struct vfs_handle *h;
+	enum vs_err err;
+
+	if (vfs_handle_id(locked) == counter)
+		return raise_count(u, locked, count);
+	(void)coop_group(u->node);
+	err = vfs_open(u->fs, &u->c, counter, VFS_OPEN_WRITE, &h);
+	if (err)
+		return err;
+	err = raise_count(u, h, count);
+	if (!err)
+		err = vfs_flush(u->fs, &u->c, h);
+	vfs_release(u->fs, h);
+	return err;
+}
+
 /* With an OFD lock, which only the kernel's late RELEASE ends. */
 static enum vs_err VS_MUST_USE count_and_exit(struct call *u, struct vfs_handle *h,
 					      struct object_lock *l, uint64_t *count)
@@ -148,7 +170,7 @@ static enum vs_err VS_MUST_USE count_and_exit(struct call *u, struct vfs_handle 
 	enum vs_err err = km_try_lock(&u->kc, &u->c, h, l), closed;
 
 	if (!err)
-		err = raise_count(u, h, count);
+		err = raise_under_lock(u, h, count);
 	closed = km_close(&u->kc, &u->c, h, (uint32_t)rnd_below(&u->rnd, 5000));
 	return err ? err : closed;
 }
@@ -156,7 +178,7 @@ static enum vs_err VS_MUST_USE count_and_exit(struct call *u, struct vfs_handle 
 static enum vs_err VS_MUST_USE count_and_unlock(struct call *u, struct vfs_handle *h,
 						struct object_lock *l, uint64_t *count)
 {
-	const uint64_t id = u->s->data.counter;
+	const uint64_t id = vfs_handle_id(h);
 	enum vs_err err = lock_take_with(u->fs, &u->c, h, l);
 
 	/* An owner that locks again and again gets a cached lock. */
@@ -167,7 +189,7 @@ static enum vs_err VS_MUST_USE count_and_unlock(struct call *u, struct vfs_handl
 	}
 	u->s->counts.cached_locks += !err && u->fs->coherence->cached_locks[id % LOCK_CACHES] == id;
 	if (!err)
-		err = raise_count(u, h, count);
+		err = raise_under_lock(u, h, count);
 	if (!err)
 		err = vfs_unlock(u->fs, &u->c, h, l);
 	lock_close(u->fs, id, l->owner, false);
@@ -179,11 +201,12 @@ void group_op_count(struct call *u)
 {
 	struct object_lock l = {.write = true, .owner = u->number, .end = UINT64_MAX};
 	struct group_data *d = &u->s->data;
+	const uint64_t locked = u->s->o.seed % 2 ? d->table : d->counter;
 	uint64_t count = 0, before = d->count;
 	struct vfs_handle *h;
 	enum vs_err err;
 
-	if (!group_access(u, d->counter) || vfs_open(u->fs, &u->c, d->counter, VFS_OPEN_WRITE, &h))
+	if (!group_access(u, locked) || vfs_open(u->fs, &u->c, locked, VFS_OPEN_WRITE, &h))
 		return;
 	err = (u->number % 4 ? count_and_unlock : count_and_exit)(u, h, &l, &count);
 	if (err == VS_ERR_BUSY || !acknowledged(u, "count", count, err))

@@ -34,6 +34,7 @@ struct km {
 	struct fs *fs; /* NULL: disconnected */
 	struct km_stats *stats;
 	uint32_t speed;
+	bool hides_callers;
 	uint64_t clock_ns, read_ns, delay_ns;
 	uint64_t version, evicted; /* the attribute version now, and at the last eviction */
 	uint64_t inodes, dentries; /* ever added; the oldest is replaced */
@@ -173,7 +174,7 @@ static bool has_returned(void *arg, uint32_t caller)
 {
 	const struct km *k = arg;
 
-	return k->remover != caller;
+	return caller && k->remover != caller;
 }
 
 struct km *km_new(struct mesh *m, uint32_t node, struct fs *fs, struct km_stats *stats)
@@ -197,6 +198,17 @@ void km_free(struct km *k)
 		vs_assert(!pthread_join(k->releaser[n], NULL));
 	rwlock_fini(&k->names);
 	free(k);
+}
+
+void km_hide_callers(struct km *k)
+{
+	k->hides_callers = true;
+}
+
+/* The thread id in a request. */
+static uint32_t caller_of(const struct km_call *c)
+{
+	return c->k->hides_callers ? 0 : c->pid;
 }
 
 void km_set_clock_speed(struct km *k, uint32_t percent)
@@ -239,11 +251,11 @@ static enum vs_err admit(const struct km_call *c, uint64_t id)
 	struct fs *fs = c->k->fs;
 
 	if (fs->coherence->grants &&
-	    grants_fenced(fs->coherence->grants, fs_now_ms(fs), id, c->pid))
+	    grants_fenced(fs->coherence->grants, fs_now_ms(fs), id, caller_of(c)))
 		c->k->stats->fences++;
 	if (fs->coherence->grants && replica_lease_covers(fs->replica, id).object)
 		c->k->stats->lease_hits++;
-	return cache_fresh(fs, id, c->pid, NULL);
+	return cache_fresh(fs, id, caller_of(c), NULL);
 }
 
 static void choose_timeouts(struct km *k, struct reply *r)
@@ -312,10 +324,10 @@ static enum vs_err send_lookup(const struct km_call *c, uint64_t dir, struct byt
 			       struct reply *r)
 {
 	struct km *k = c->k;
-	struct alias_lookup l = {c->pid, dir, name, is_walking};
+	struct alias_lookup l = {caller_of(c), dir, name, is_walking};
 	enum vs_err err;
 
-	if (k->remover == c->pid)
+	if (k->remover == c->pid || k->hides_callers)
 		l.may_be_renaming = is_renaming;
 	*r = (struct reply){.version = k->version};
 	if (!enter_daemon(k))
@@ -371,6 +383,9 @@ enum vs_err km_lookup(struct km_call *c, uint64_t dir, struct bytes name, struct
 		if (!err && k->fs && S_ISDIR(r.attr.mode))
 			moved_followed(k->fs, r.attr.id, dir, name);
 		rwlock_unlock(&k->names);
+		/* The permission check that follows sends GETATTR for an alias. */
+		if (!err && k->fs)
+			(void)alias_note_use(k->fs, r.attr.id, r.attr.view);
 	}
 	*out = r.attr;
 	c->reread = !err && r.reread;
@@ -489,7 +504,7 @@ enum vs_err km_remove(struct km_call *c, struct vfs_call *who, const struct km_r
 		else
 			err = (r->kind == KM_RMDIR ? vfs_rmdir : vfs_unlink)(k->fs, who, r->dir,
 									     r->name);
-		cache_answered(k->fs, err ? 0 : c->pid);
+		cache_answered(k->fs, err ? 0 : caller_of(c));
 		err = leave_daemon(c, err, true);
 	}
 	if (!err)

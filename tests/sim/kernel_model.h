@@ -40,6 +40,8 @@ struct km *km_new(struct mesh *m, uint32_t node, struct fs *fs, struct km_stats 
 void km_disconnect(struct km *k);
 void km_free(struct km *k);
 
+/* The daemon has a PID namespace of its own: every caller is 0, and /proc shows none. */
+void km_hide_callers(struct km *k);
 void km_set_clock_speed(struct km *k, uint32_t percent);
 /* The longest delay of a cacheable reply since the last call, on this kernel's clock. */
 uint32_t km_take_delay_ms(struct km *k);
