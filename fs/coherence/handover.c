@@ -119,19 +119,11 @@ void handover_before_open(struct fs *fs, uint64_t id, uint32_t open_flags)
 			       &(struct run_clock){.mono_ms = fs_now_ms(fs)});
 }
 
-static bool is_of_program(void *arg, const struct object_lock *l)
-{
-	(void)arg;
-	return !l->usage;
-}
-
-/* Programs that lock a mapped file, such as SQLite and LMDB, expect to share its memory. */
 void handover_mapping(struct fs *fs, uint64_t id, enum question_kind what)
 {
 	struct object_lock l;
 
-	if (object_lock_find(fs->keys, id, is_of_program, NULL, &l) == VS_ERR_NOENT &&
-	    !object_lock_find(fs->keys, id, is_mapping, NULL, &l) && l.session != fs->session)
+	if (!object_lock_find(fs->keys, id, is_mapping, NULL, &l) && l.session != fs->session)
 		(void)!request(fs, l.session, (struct question){.kind = what, .id = id},
 			       &(struct run_clock){.mono_ms = fs_now_ms(fs)});
 }

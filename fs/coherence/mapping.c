@@ -276,18 +276,39 @@ void mapping_drop_inherited(struct fs *fs, struct vfs_handle *h)
 	inode_unclaim(&fs->table, h->inode);
 }
 
+static bool is_of_program(void *arg, const struct object_lock *l)
+{
+	(void)arg;
+	return !l->usage;
+}
+
+static bool is_own_range(void *fs, const struct object_lock *l)
+{
+	return !l->usage && !l->flock && l->session == ((const struct fs *)fs)->session;
+}
+
+static bool has_lock(struct fs *fs, const struct inode *i,
+		     bool (*is)(void *fs, const struct object_lock *l))
+{
+	return object_lock_find(fs->keys, i->id, is, fs, &(struct object_lock){0}) != VS_ERR_NOENT;
+}
+
+/* Programs that use the file as shared memory, as SQLite and LMDB do, each hold a range of it. */
+static bool may_yield(struct fs *fs, const struct inode *i)
+{
+	const struct mappable *m = i->mappable;
+
+	vs_assert(!m || !m->storing || m->written_back);
+	return m && !m->next && !m->storing && !(m->written_back && has_lock(fs, i, is_own_range));
+}
+
 void mapping_yield(struct fs *fs, struct inode *i, bool shares)
 {
-	struct mappable *m = i->mappable;
-
 	/* Dropping the pages writes back those that a program has stored to. */
-	if (!m || m->next || m->storing || !drop_pages(fs, i, m))
+	if (!may_yield(fs, i) || !drop_pages(fs, i, i->mappable) || !may_yield(fs, i))
 		return;
-	m = i->mappable;
-	if (!m || m->next || m->storing)
-		return;
-	shares &= !m->written_back;
-	if (!shares && pages_are_cached(&m->pages))
+	shares = shares && !i->mappable->written_back && !has_lock(fs, i, is_of_program);
+	if (!shares && pages_are_cached(&i->mappable->pages))
 		return;
 	for (struct vfs_handle *h = i->handles; h; h = h->next) {
 		if (h->usage != USAGE_MAP)

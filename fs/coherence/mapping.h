@@ -20,7 +20,8 @@ enum vs_err VS_MUST_USE mapping_begin(struct fs *fs, struct vfs_handle *h, enum 
 void mapping_end(struct fs *fs, struct inode *i, struct vfs_handle *h);
 /*
  * End the exclusion, if no program has stored to a page.  The next fault begins it again, or with
- * `shares` only the next write-back.  The claim is released meanwhile.
+ * `shares` only the next write-back, if nobody has stored to the file or locks it.
+ * The claim is released meanwhile.
  */
 void mapping_yield(struct fs *fs, struct inode *i, bool shares);
 

@@ -88,6 +88,7 @@ def a_mapping_that_has_given_way_can_store(a, b):
 def read_ahead_excludes_no_writer(a, b):
     put(a, b"x" * 65536)
     reader = os.open(a, os.O_RDWR)
+    fcntl.lockf(reader, fcntl.LOCK_SH, 1)
     os.posix_fadvise(reader, 0, 0, os.POSIX_FADV_WILLNEED)
     time.sleep(0.5)
     with open(b, "ab") as file:
