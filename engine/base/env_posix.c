@@ -424,6 +424,18 @@ static enum vs_err posix_list(struct env *e, const char *dir,
 	return err;
 }
 
+/*
+ * Somebody may remove a lock file that looks stale, so its holder also locks the directory.  That
+ * takes only read locks.  False if another has one; where they do not work, the file alone counts.
+ */
+static bool claim_directory(int fd)
+{
+	struct flock own = {.l_type = F_RDLCK}, other = {.l_type = F_WRLCK};
+
+	return fcntl(fd, F_OFD_SETLK, &own) || fcntl(fd, F_OFD_GETLK, &other) ||
+	       other.l_type == F_UNLCK;
+}
+
 static enum vs_err posix_lock(struct env *e, const char *name)
 {
 	struct env_posix *p = self(e);
@@ -442,7 +454,10 @@ static enum vs_err posix_lock(struct env *e, const char *name)
 		return err;
 	}
 	p->lock_fd = fd;
-	return VS_OK;
+	if (claim_directory(p->dir_fd))
+		return VS_OK;
+	e->ops->unlock(e);
+	return VS_ERR_LOCKED;
 }
 
 /* The lock file stays: removing it would let two openers hold two files. */
@@ -452,6 +467,7 @@ static void posix_unlock(struct env *e)
 
 	if (p->lock_fd < 0)
 		return;
+	(void)fcntl(p->dir_fd, F_OFD_SETLK, &(struct flock){.l_type = F_UNLCK});
 	close(p->lock_fd);
 	p->lock_fd = -1;
 }

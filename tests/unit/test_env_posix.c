@@ -219,6 +219,8 @@ static void lock_excludes_a_second_env(void **state)
 	assert_int_equal(env_posix_open(path, true, &other), VS_OK);
 	assert_int_equal(e->ops->lock(e, "lock"), VS_OK);
 	assert_int_equal(other->ops->lock(other, "lock"), VS_ERR_LOCKED);
+	assert_int_equal(e->ops->unlink(e, "lock"), VS_OK);
+	assert_int_equal(other->ops->lock(other, "lock"), VS_ERR_LOCKED);
 	e->ops->unlock(e);
 	assert_int_equal(other->ops->lock(other, "lock"), VS_OK);
 	env_posix_close(other);
