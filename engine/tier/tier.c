@@ -2,6 +2,7 @@
 #include "engine/tier/tier_int.h"
 #include "engine/tier/tier_readers.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 
 #define IDLE_MS 1000u
@@ -251,6 +252,7 @@ enum vs_err tier_open(struct store *s, const struct tier_config *config,
 	static const struct store_tier_ops ops = {find, active, tier_download, tier_cache_touch,
 						  tier_wait_for_space};
 	struct tier *t = calloc(1, sizeof *t);
+	struct tier_state st;
 	enum vs_err err;
 
 	vs_assert(config->pack_bytes <= PACK_BYTES && config->timeout_ms);
@@ -259,6 +261,7 @@ enum vs_err tier_open(struct store *s, const struct tier_config *config,
 	t->store = s;
 	t->config = *config;
 	t->read_only = config->passive;
+	t->opened_detached = !tier_state_get(s, NULL, &st) && st.mode == TIER_DETACHED;
 	t->backups.opened_ns = store_mono_ns(s);
 	if (!config->pack_bytes)
 		t->config.pack_bytes = PACK_BYTES;
@@ -328,6 +331,7 @@ void tier_close(struct tier *t)
 	if (t->downloads)
 		downloads_free(t->downloads);
 	tier_upload_forget(t);
+	manifest_fini(&t->watch.manifest);
 	tier_cache_free(t->cache);
 	tier_pinned_free(t->pinned);
 	bucket_free(t->bucket);
@@ -349,8 +353,13 @@ void tier_status(struct tier *t, struct tier_status *out)
 		return;
 	if (out->state.mode != TIER_NONE)
 		tier_backup_status(t, &out->state, &out->backups);
-	if (out->state.mode == TIER_DETACHED || (out->state.mode == TIER_NONE && t->attached))
+	if (out->state.mode == TIER_DETACHED || (out->state.mode == TIER_NONE && t->attached)) {
+		if (t->opened_detached && *t->config.address.url)
+			snprintf(out->error, sizeof out->error,
+				 "tier= has no effect after a detach; start without it, or again "
+				 "once 'tier status' shows no tier");
 		return;
+	}
 	if (!tier_require_keys(&out->state, t->config.keys, out->error))
 		(void)bucket_failing(t, out->error);
 	if (out->state.mode == TIER_NONE)

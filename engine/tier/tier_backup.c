@@ -29,7 +29,7 @@ static bool is_scheduled(struct tier *t, const struct tier_state *st, const stru
 	if (catalog_count(c, BACKUP_DAMAGED) || t->backups.superseded ||
 	    tier_backup_lags_key(t, st, c))
 		return true;
-	return every_s && age_s >= every_s &&
+	return every_s && age_s >= tier_backup_interval_s(t, c) &&
 	       (age_s >= every_s + every_s / 2 || tier_pending_bytes(t, st) <= BACKLOG_BYTES);
 }
 

@@ -28,6 +28,8 @@ enum vs_err VS_MUST_USE tier_catalog_change(struct tier *t, struct catalog *c,
 					    const struct catalog *next);
 uint64_t tier_now_s(struct tier *t);
 uint32_t tier_backup_keep_s(const struct tier *t, const struct catalog *c);
+/* Shorter before the first backup, since nothing can be restored without one.  0: no schedule. */
+uint64_t tier_backup_interval_s(const struct tier *t, const struct catalog *c);
 /*
  * The time since the newest backup, or else since the tier became active.  A time in the future
  * counts too, so that a clock that was set back suspends neither the schedule nor its alarm.

@@ -10,6 +10,7 @@
 #include <stdlib.h>
 
 #define KEEP_DEFAULT_S 86400u
+#define FIRST_S 300u
 #define OVERDUE_SLACK_S 10u
 #define STARTING_S 600u /* a node that was stopped has this long to catch up, at most */
 
@@ -75,6 +76,13 @@ static uint64_t backup_time_s(const struct tier_state *st, const struct catalog 
 	const struct catalog_entry *newest = catalog_newest(c, BACKUP_COMPLETE);
 
 	return newest ? newest->time_s : st->since_ns / TIER_NS_PER_S;
+}
+
+uint64_t tier_backup_interval_s(const struct tier *t, const struct catalog *c)
+{
+	return t->config.backup_s < FIRST_S || catalog_newest(c, BACKUP_COMPLETE)
+		       ? t->config.backup_s
+		       : FIRST_S;
 }
 
 uint64_t tier_backup_distance_s(struct tier *t, const struct tier_state *st,
@@ -196,7 +204,8 @@ void tier_backup_status(struct tier *t, const struct tier_state *st, struct tier
 	if (!every_s || st->mode != TIER_ACTIVE || t->read_only || !tier_may_frame(t))
 		return;
 	out->dropped = tier_backups_are_dropped(t, &c);
-	out->overdue = tier_backup_distance_s(t, st, &c) > 2 * every_s + OVERDUE_SLACK_S &&
+	out->overdue = tier_backup_distance_s(t, st, &c) >
+			       2 * tier_backup_interval_s(t, &c) + OVERDUE_SLACK_S &&
 		       (out->error || up_s > every_s || up_s > STARTING_S);
 }
 

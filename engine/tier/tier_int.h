@@ -17,6 +17,7 @@
 #include "engine/store/walk.h"
 #include "engine/store/write/load.h"
 #include "engine/tier/tier_bucket_int.h"
+#include "engine/tier/tier_watch.h"
 
 #define TIER_NS_PER_S UINT64_C(1000000000)
 #define TIER_POLL_MS 20u
@@ -62,7 +63,7 @@ struct tier_handover {
 struct tier_backups {
 	uint64_t opened_ns;    /* monotonic, as the times below */
 	_Atomic uint32_t pins; /* that the backup step holds */
-	atomic_bool doubted;   /* the newest manifest was not found, so verify them now */
+	atomic_bool doubted;   /* an object of the newest is missing, so verify them now */
 	/* Owned by the backup step. */
 	uint64_t write_ns, sweep_ns, verify_ns; /* no attempt before */
 	uint64_t replace_ns;                    /* of dropped backups; 0: not planned */
@@ -78,6 +79,7 @@ struct tier {
 	struct tier_group group;
 	pthread_t thread[4];
 	uint32_t threads;
+	bool opened_detached;
 	atomic_bool stop, read_only;
 	struct mutex mutex; /* for waiting on `stopping` */
 	struct cond stopping;
@@ -101,12 +103,7 @@ struct tier {
 	_Atomic uint64_t pending_bytes, pending_until_ms;
 	struct tier_handover handover;
 	struct tier_backups backups;
-	struct tier_watch {                     /* owned by the watch step */
-		uint64_t recheck_ns, sample_ns; /* monotonic: nothing before */
-		struct chunk_id next;           /* where the samples go on */
-		uint64_t suspect;               /* as stored */
-		bool resumed;                   /* the suspect from before the start was read */
-	} watch;
+	struct tier_watch watch;
 
 	/* Owned by the bucket step. */
 	struct tier_collector collector;

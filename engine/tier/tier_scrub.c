@@ -8,6 +8,7 @@
 #define NAMED_MAX 65536u
 #define CONFLICTS_MAX 16u
 #define SAMPLE_PACKS 16u /* in each TIER_PROBE_MS; they cost about as much as the probe */
+#define SAMPLE_OTHERS 4u /* parts of the newest backup, and garbage packs that it names */
 #define PROBE_NS (TIER_PROBE_MS * (TIER_NS_PER_S / 1000))
 #define RECHECK_BYTES_PER_S (128u << 10)
 
@@ -215,8 +216,8 @@ enum vs_err tier_scrub(struct tier *t, const struct vs_progress *p,
 
 /*
  * Keeping health true for packs that nobody reads.  A listing shows neither that a pack is archived
- * nor that the server fails on it, so each node reads a byte of every pack in turn, and of the
- * newest metadata backup.
+ * nor that the server fails on it, so each node reads a byte of every pack in turn, and of all
+ * else that the newest metadata backup needs.
  *
  * What a node has found is in its memory.  It stores one suspect, and reads that after a start.
  * This has its own thread, so that an object whose requests hang holds up no other work.
@@ -312,22 +313,101 @@ static enum vs_err sample_next(struct tier *t, const struct tier_state *st, stru
 	return err == VS_ERR_TIER_REFUSED ? VS_OK : err;
 }
 
+static enum vs_err load_manifest(struct tier *t, uint64_t tier, const struct catalog_entry *e)
+{
+	struct tier_watch *w = &t->watch;
+	struct inventory v = {.tier = tier};
+	enum vs_err err = tier_inventory(t, &v);
+
+	manifest_fini(&w->manifest);
+	if (!err)
+		err = tier_manifest_get(t, &v, e, &w->manifest);
+	inventory_fini(&v);
+	if (err)
+		manifest_fini(&w->manifest);
+	if (err == VS_ERR_NO_KEY || err == VS_ERR_NEWER_FORMAT)
+		err = VS_OK;
+	w->backup = err ? 0 : e->nonce;
+	return err;
+}
+
+static enum vs_err sample_metadata(struct tier *t, uint64_t tier, const struct catalog_entry *e)
+{
+	struct tier_watch *w = &t->watch;
+	char name[MANIFEST_NAME_MAX];
+	uint8_t byte;
+	enum vs_err err;
+
+	manifest_name(&(struct backup_id){tier, e->number, e->time_s, e->nonce}, name);
+	err = bucket_get_object(t, name, 0, &byte, 1);
+	if (!err && w->backup != e->nonce)
+		err = load_manifest(t, tier, e);
+	for (size_t i = 0; !err && i < SAMPLE_OTHERS && i < w->manifest.count; i++) {
+		const struct manifest_part *part =
+			&w->manifest.part[w->next_part++ % w->manifest.count];
+
+		manifest_part_name(tier, part->nonce, name);
+		err = bucket_get_object(t, name, part->object_len - 1, &byte, 1);
+	}
+	if (!tier_manifest_is_unusable(err))
+		return err == VS_ERR_TIER_REFUSED ? VS_OK : err;
+	t->backups.doubted = true;
+	return VS_OK;
+}
+
+struct garbage_sample {
+	struct tier *t;
+	const struct catalog_entry *newest;
+	struct pack_id id[SAMPLE_OTHERS];
+	uint32_t count;
+};
+
+/* Until the collector has given a pack its TIER_KEPT record, a new backup would seem to need it
+ * too. */
+static enum vs_err choose_garbage(void *arg, struct bytes key, struct bytes value)
+{
+	struct garbage_sample *g = arg;
+	struct pack_id *id = &g->id[g->count];
+	uint64_t before;
+
+	(void)value;
+	key_set(&g->t->watch.next_garbage, key);
+	key_advance(&g->t->watch.next_garbage);
+	g->count += pack_dead_parse(key, id) && id->epoch <= g->newest->epoch &&
+		    !tier_number_get(g->t->store, TIER_KEPT, id->nonce, &before) &&
+		    g->newest->number < before;
+	return g->count == SAMPLE_OTHERS ? VS_ERR_END : VS_OK;
+}
+
+/* No file needs these packs any more, so a new backup makes up for a lost one. */
+static enum vs_err sample_garbage(struct tier *t, const struct catalog_entry *newest)
+{
+	struct garbage_sample g = {.t = t, .newest = newest};
+	struct key prefix, *next = &t->watch.next_garbage;
+	enum vs_err err;
+	uint8_t byte;
+
+	tier_key(&prefix, TIER_DEAD);
+	err = next->len ? store_walk(t->store, NULL, &prefix, next, choose_garbage, &g) : VS_OK;
+	if (!err && !g.count)
+		err = store_walk(t->store, NULL, &prefix, &prefix, choose_garbage, &g);
+	for (uint32_t i = 0; !err && i < g.count; i++)
+		err = bucket_get(t, &g.id[i], 0, &byte, 1);
+	if (err == VS_ERR_NOENT)
+		return tier_backups_renew(t);
+	return err == VS_ERR_TIER_REFUSED ? VS_OK : err;
+}
+
 static enum vs_err sample_backup(struct tier *t, const struct tier_state *st)
 {
-	const struct catalog_entry *e;
-	char name[MANIFEST_NAME_MAX];
 	struct catalog c;
-	uint8_t byte;
 	enum vs_err err = tier_catalog_get(t->store, NULL, &c);
+	const struct catalog_entry *newest = err ? NULL : catalog_newest(&c, BACKUP_COMPLETE);
 
-	e = err ? NULL : catalog_newest(&c, BACKUP_COMPLETE);
-	if (!e)
+	if (!newest)
 		return err;
-	manifest_name(&(struct backup_id){st->id, e->number, e->time_s, e->nonce}, name);
-	err = bucket_get_object(t, name, 0, &byte, 1);
-	if (err == VS_ERR_NOENT)
-		t->backups.doubted = true;
-	return err == VS_ERR_NOENT || err == VS_ERR_TIER_REFUSED ? VS_OK : err;
+	err = sample_metadata(t, st->id, newest);
+	return err || t->read_only || tier_is_shared(t, st) ? err : sample_garbage(t, newest);
 }
 
 static enum vs_err sample(struct tier *t, const struct tier_state *st)

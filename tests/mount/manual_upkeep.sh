@@ -68,6 +68,7 @@ await_health()
 restores() # NAME [MOUNT]
 {
 	await_health
+	vs_expect 0 '' veristore-admin restore -o "$ENDPOINT" s3://bucket/fs "$T/as-found-$1"
 	vs_expect 0 '' cp "$SELF" "$T/${2:-delta}/$1"
 	vs_expect 0 '' cl_admin 1 tier backup
 	vs_expect 0 '' veristore-admin restore -o "$ENDPOINT" s3://bucket/fs "$T/d$1"
@@ -145,6 +146,7 @@ done
 cp client-delta.identity "$T/identity4"
 await_health
 vs_mount_client veristore:// "$T/delta" "identity=$T/identity4,timeout=120"
+vs_wait 60 cl_admin 1 tier backup >"$T/out" 2>&1 || fail "no backup: $(cat "$T/out")"
 
 follow upgrade upgrade
 vs_wait 60 has_risen || fail "the feature level does not rise"

@@ -4,7 +4,7 @@
 . "$(dirname "$0")/lib.sh"
 . "$SRC/tests/mount/lib_cluster.sh"
 s3_start
-CL_OPTIONS=$(tier_options fs)
+CL_OPTIONS=$(tier_options fs),tier-backup=0 # a metadata backup would keep the packs
 FILES=8
 FILE_MIB=$((${DATA_MIB:-480} / FILES))
 
@@ -105,7 +105,7 @@ done
 
 step a forced cluster leaves the packs to the old members
 s3_resume
-CL_OPTIONS=$(tier_options forced)
+CL_OPTIONS=$(tier_options forced),tier-backup=0
 find "$T"/d[123] -mindepth 1 -delete
 cl_form 3
 stream last 20 >"$T/m1/last" || fail "write"

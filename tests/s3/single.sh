@@ -185,7 +185,8 @@ s3 delete "s3:bucket/${own}packs"
 
 step detach
 DATA=$T/disk/data
-vs_mount "$TIER"
+vs_mount "$TIER,tier-backup=0"
+vs_expect 0 '' vs_admin tier drop-backups # a slow run has one
 vs_expect 0 detached vs_admin tier detach
 vs_wait 120 s3_has_no_packs "$PREFIX" || fail "packs remain: $(cat "$T/listing")"
 s3_pause

@@ -104,6 +104,60 @@ static void live(uint32_t count)
 	}
 }
 
+/* With the default grace period, the leader's own listing comes only after 80 minutes. */
+static void the_parts_of_the_newest_backup_are_watched(void **state)
+{
+	(void)state;
+	rounds(&a, 2);
+	ok(tier_back_up(a.tier, &(struct vs_progress){step_backup, NULL}));
+	a.tier->backups.verify_ns = UINT64_MAX;
+	objstore_mem_lose(&bucket, "/metadata/");
+	watch();
+	step_backup(NULL, 0, 0);
+	assert_int_equal(objstore_mem_count(&bucket, "-00000002-"), 1);
+	bucket.unreadable = "/metadata/";
+	watch();
+	assert_non_null(strstr(status(&a).error, "/metadata/"));
+	bucket.unreadable = NULL;
+	watch();
+	assert_string_equal(status(&a).error, "");
+}
+
+static void packs_that_only_the_newest_backup_needs_are_watched(void **state)
+{
+	const char *name;
+
+	(void)state;
+	rounds(&a, 2);
+	name = first_pack();
+	ok(tier_back_up(a.tier, &(struct vs_progress){step_backup, NULL}));
+	set_all(&a, false);
+	live(4);
+	watch();
+	live(1);
+	assert_true(!status(&a).state.packs && status(&a).backups.count == 1);
+	objstore_mem_lose(&bucket, name);
+	for (uint32_t i = 0; i < 3; i++) {
+		watch();
+		live(1);
+		assert_int_equal(status(&a).backups.count, 2);
+	}
+}
+
+static void the_first_backup_does_not_wait_for_the_interval(void **state)
+{
+	(void)state;
+	a.tier->config.backup_s = 86400;
+	rounds(&a, 2);
+	env_mem_advance(a.disk, 620 * TIER_NS_PER_S);
+	assert_true(status(&a).backups.overdue);
+	for (uint32_t i = 0; i < 2; i++) {
+		live(2);
+		env_mem_advance(a.disk, 620 * TIER_NS_PER_S);
+		assert_true(status(&a).backups.count == 1 && !status(&a).backups.overdue);
+	}
+}
+
 static void dropped_backups_are_reported_and_replaced(void **state)
 {
 	(void)state;
@@ -319,6 +373,9 @@ int main(void)
 		TEST(a_pack_that_breaks_off_stays_reported),
 		TEST(the_newest_manifest_is_watched),
 		TEST(a_backup_from_the_future_can_be_overdue),
+		TEST(the_parts_of_the_newest_backup_are_watched),
+		TEST(packs_that_only_the_newest_backup_needs_are_watched),
+		TEST(the_first_backup_does_not_wait_for_the_interval),
 		TEST(dropped_backups_are_reported_and_replaced),
 		TEST(a_lack_of_threads_is_no_outage_and_passes),
 		TEST(an_altered_pack_is_reported_after_a_restart),

@@ -1,0 +1,23 @@
+/*
+ * tier_watch: how far a node has come in sampling the bucket (tier_scrub.c).
+ *
+ * Thread rule: owned by the watch step.
+ */
+#ifndef VS_ENGINE_TIER_WATCH_H
+#define VS_ENGINE_TIER_WATCH_H
+
+#include "engine/manifest/manifest.h"
+#include "engine/tier/pack.h"
+
+struct tier_watch {
+	uint64_t recheck_ns, sample_ns; /* monotonic: nothing before */
+	struct chunk_id next;           /* where the samples go on */
+	struct key next_garbage;        /* empty: at the first */
+	uint64_t next_part;
+	uint64_t backup;          /* the nonce of the newest one, once its manifest was read */
+	struct manifest manifest; /* empty if this node cannot open it */
+	uint64_t suspect;         /* as stored */
+	bool resumed;             /* the suspect from before the start was read */
+};
+
+#endif
