@@ -17,7 +17,7 @@ await_health()
 
 reports() # REASON
 {
-	vs_admin status --json >report
+	veristore-admin -s "$MNT" status --json >report
 	grep -q '"restart-would-fail"' report && grep -qF "$1" report || fail "no \"$1\": $(vs_admin health)"
 }
 
@@ -52,8 +52,25 @@ await_health
 
 cat node-1.key node-1.crt ca.crt >identity
 reports 'identity='
+sed "s/$(cl_addr 1)/$(cl_addr 2)/" node-1.identity >identity
+reports 'another address'
 cp node-1.identity identity
 await_health
+
+for file in key identity; do
+	{ cp $file m1/ && ln -sf m1/$file $file; } || fail "cannot move $file"
+	reports 'inside this mount'
+	cp --remove-destination m1/$file $file
+	await_health
+done
+
+# The daemon has these open, so neither a read nor a scrub misses them.
+for file in super tree veristore.node log; do
+	mv "$DATA/$file" away
+	reports 'missing from the data directory'
+	mv away "$DATA/$file"
+	await_health
+done
 
 # A pipe cannot be read again.
 vs_unmount
@@ -61,4 +78,11 @@ mkfifo pipe
 timeout 60 cp key.good pipe &
 vs_mount identity=identity,tier-key=pipe
 await_health
+
+# Its metadata backup keeps the detached tier, so the option has no effect.
+vs_expect 0 detached vs_admin tier detach
+await_health
+vs_unmount
+vs_mount "identity=identity,tier=s3://bucket/files,tier-endpoint=http://$(cl_addr 9),tier-key=key"
+vs_expect 3 'tier= has no effect' vs_admin health
 vs_unmount

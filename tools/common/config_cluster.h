@@ -31,6 +31,7 @@ struct config_cluster {
 	uint32_t feature_level; /* the highest that this node agrees to; 0: no limit */
 	char cert[CONFIG_TLS_MAX], key[CONFIG_TLS_MAX], ca[CONFIG_TLS_MAX];
 	char identity[CONFIG_TLS_MAX];
+	bool addr_from_identity;
 	bool insecure;
 };
 

@@ -87,7 +87,8 @@ static const char *apply_to_member(const struct identity *id, struct config_clus
 	c->node = id->node;
 	if (c->members.count)
 		return NULL;
-	if (self && !*c->addr)
+	c->addr_from_identity = self && !*c->addr;
+	if (c->addr_from_identity)
 		memcpy(c->addr, self->addr, sizeof c->addr);
 	if (self && !*c->join)
 		c->members = id->members;
@@ -108,12 +109,18 @@ static const char *load(struct config_cluster *c, bool is_client, struct identit
 	return cause || is_client ? cause : apply_to_member(id, c);
 }
 
-bool config_identity_is_usable(const struct config *running)
+const char *config_identity_obstacle(const struct config *running)
 {
 	struct config_cluster copy = running->cluster;
 	struct identity id = {0};
+	const struct member *self;
 
-	return !*copy.identity || !load(&copy, config_is_client_source(running->source), &id);
+	if (*copy.identity && load(&copy, config_is_client_source(running->source), &id))
+		return "the file of identity= is unreadable, or its first lines are wrong";
+	self = membership_find(&id.members, id.node);
+	if (running->cluster.addr_from_identity && (!self || strcmp(self->addr, copy.addr) != 0))
+		return "the file of identity= gives this node another address, or none";
+	return NULL;
 }
 
 enum vs_err config_identity_load(struct config *c, char *why)

@@ -4,7 +4,7 @@
 
 #include "tools/common/config.h"
 
-/* Whether a start would accept the lines before the PEM blocks.  True without identity=. */
-bool config_identity_is_usable(const struct config *running);
+/* Why a start would fail with the lines before the PEM blocks, as a static text; or NULL. */
+const char *config_identity_obstacle(const struct config *running);
 
 #endif

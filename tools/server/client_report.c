@@ -31,7 +31,7 @@ void client_report_collect(const struct admin_commands *c, struct client_report 
 					      .lost_lock = out->fs.lost_lock,
 					      .commit_error = out->fs.last_error,
 					      .full = is_full(client_replica(c->client), &out->fs),
-					      .restart_obstacle = restart_obstacle(c->config, NULL),
+					      .restart_obstacle = restart_obstacle(c, NULL),
 					      .root = client_watch_root(c->watch),
 					      .read_only = c->read_only},
 		&out->health);

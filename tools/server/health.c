@@ -196,7 +196,7 @@ static const struct {
 	[TIER_KEYS_DIFFER] = {"tier-keys-differ", HEALTH_DEGRADED,
 			      "copy one key file to every node, and restart them one at a time"},
 	[RESTART_WOULD_FAIL] = {"restart-would-fail", HEALTH_DEGRADED,
-				"keep the daemon running and put the file back; if a tier key is "
+				"keep the daemon running and put the file back; if it is "
 				"lost, run 'veristore-admin backup' now"},
 	[TIER_BACKUP_OVERDUE] = {"tier-backup-overdue", HEALTH_DEGRADED,
 				 "run 'veristore-admin tier backup', which makes one or names the "
@@ -521,10 +521,10 @@ static void check_tier(const struct tier_status *tier, struct health *h)
 {
 	char marker[PACK_NAME_MAX], age[HUMAN_MAX];
 
-	if (tier->state.mode == TIER_DETACHED)
-		return;
 	if (*tier->error)
 		report(h, TIER_UNAVAILABLE, 0, "cannot use the tier's bucket: %s", tier->error);
+	if (tier->state.mode == TIER_DETACHED)
+		return;
 	if (tier->damaged || tier->state.missing)
 		report(h, TIER_DAMAGED, 0, "packs in the tier's bucket are missing or altered");
 	pack_marker_name(tier->state.id, tier->state.rival, marker);

@@ -1,5 +1,5 @@
 /*
- * restart_check: whether the files that the daemon reads only at its start are still usable.
+ * restart_check: whether the files that the daemon opens only at its start are still usable.
  *
  * Thread rule: thread-safe; reads files.
  */
@@ -7,8 +7,9 @@
 #define VS_TOOLS_RESTART_CHECK_H
 
 #include "tools/common/config.h"
+#include "tools/server/admin_commands.h"
 
-/* Why the next start would fail, as a static text; or NULL.  Either argument may be NULL. */
-const char *restart_obstacle(const struct config *running, const struct tier_state *tier);
+/* Why the next start would fail, as a static text; or NULL.  tier may be NULL. */
+const char *restart_obstacle(const struct admin_commands *c, const struct tier_state *tier);
 
 #endif

@@ -84,7 +84,7 @@ static void collect(const struct admin_commands *c, struct statistics *s,
 				       .now_s = store_now_ns(c->store) / 1000000000,
 				       .cluster = s->clustered ? &s->cluster : NULL,
 				       .schedule_failure = s->schedule_failure};
-	facts->restart_obstacle = restart_obstacle(c->config, &s->tier.state);
+	facts->restart_obstacle = restart_obstacle(c, &s->tier.state);
 	if (c->config && *c->config->s3.address && *c->config->s3.cert)
 		facts->s3 = tls_server_status(c->config->s3.cert, c->config->s3.key);
 	for (uint32_t i = 0; i < s->cluster.count; i++) {
