@@ -26,6 +26,7 @@ struct handle {
 	bool misplaced;    /* its offset comes from an append */
 	bool behind;       /* another mount may have committed since its open, lock or fstat */
 	bool kept;         /* may show a version that another mount has replaced */
+	bool overtaken;    /* another mount has truncated the file, ignoring its lock */
 	bool range_locked; /* since the open */
 	int locked;        /* the call that took its latest lock; 0 after an unlock */
 	int64_t from, to;  /* covers its uncommitted changes; to is 0 without any */

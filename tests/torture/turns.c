@@ -101,7 +101,7 @@ static struct use use_of(const struct play *p, const struct step *s, const struc
 	u.replaces = (a == C_OPEN || a == A_WRITE_FILE) && (s->flags & O_TRUNC);
 	u.range_lock = a == C_OFD_LOCK || a == A_POSIX_LOCK;
 	u.maps_writable = (a == A_LOAD || a == A_STORE) && h->mapped_writable;
-	u.locked_writer = step_on_slot(s) && h->locked && (h->flags & O_ACCMODE);
+	u.locked_writer = step_on_slot(s) && h->locked && !h->overtaken && (h->flags & O_ACCMODE);
 	/* A store writes back a whole page, so it reads the rest of it. */
 	u.reads = a == C_PREAD || a == C_READ || a == C_LSEEK || a == C_FSTAT || a == C_STAT ||
 		  a == A_READ_FILE || a == A_READ_AGAIN || a == A_MMAP || a == A_LOAD ||
@@ -135,6 +135,7 @@ static void take_turn(struct play *p, const struct use *u)
 
 		if (h->file != u->file || mount_of(n) == u->mount)
 			continue;
+		h->overtaken |= u->replaces;
 		/* Difference D2. */
 		if ((h->mapped && changes) || (h->mapped_writable && (changes || u->range_lock)) ||
 		    (h->stored && u->maps_writable))
@@ -210,6 +211,7 @@ static void record(struct play *p, const struct step *s, struct handle *h, const
 		h->range_locked |= u->range_lock;
 		h->kept &= unlocks || h->mapped;
 		h->behind &= unlocks;
+		h->overtaken = false;
 	} else if (a == C_LSEEK) {
 		h->misplaced = false;
 	} else if (a == C_FSTAT) {
