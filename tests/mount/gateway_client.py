@@ -100,6 +100,7 @@ def aws_chunked(signer, data, form, checksum):
 class Client:
     def __init__(self, address, key):
         self.address, self.key = address, key
+        self.agent = {"user-agent": "test"}
 
     def connect(self):
         return http.client.HTTPConnection(self.address, timeout=PATIENCE_S)
@@ -118,7 +119,7 @@ class Client:
     def send(self, method, uri, body=b"", headers=None):
         connection = self.connect()
         try:
-            connection.request(method, uri, body, headers or {})
+            connection.request(method, uri, body, {**self.agent, **(headers or {})})
             return Reply(connection.getresponse())
         finally:
             connection.close()

@@ -2,6 +2,7 @@
 import concurrent.futures
 import email.utils
 import errno
+import gzip
 import http.client
 import json
 import mmap
@@ -192,6 +193,40 @@ def kept_metadata():
         for name in ["trusted.veristore.digest"] + missing:
             os.removexattr("kept/k", name)
         assert served() == {"iv"}
+
+
+def encodings():
+    """An encoding is served with what was put, and with a new content that can have it."""
+    def served():
+        s3("PUT", "/coded/copy", headers={"x-amz-copy-source": "/coded/k"}).expect(200)
+        return {s3(method, path).expect(200).headers["content-encoding"]
+                for method in ("GET", "HEAD") for path in ("/coded/k", "/coded/copy")}
+
+    s3("PUT", "/coded").expect(200)
+    for name, encoded in ("gzip", gzip.compress(b"new")), ("zstd", bytes.fromhex("28b52ffd2000010000")):
+        s3("PUT", "/coded/k", bytes(2 * MIB), headers={"content-encoding": name}).expect(200)
+        os.utime("coded/k")
+        assert served() == {name}
+        for content, wanted in (b"plain", None), (b"", None), (encoded, name):
+            write("coded/k", content)
+            assert served() == {wanted}, (name, content)
+
+
+def s3cmd_sync():
+    """s3cmd, which sends no User-Agent, can tell an edit that keeps the size."""
+    s3cmd, attrs = new_client(), "x-amz-meta-s3cmd-attrs"
+    s3cmd.agent = {}
+    s3("PUT", "/synced").expect(200)
+    s3cmd("PUT", "/synced/k", b"old", headers={attrs: "as put"}).expect(200)
+    os.utime("synced/k")
+    assert s3cmd("HEAD", "/synced/k").headers.get_all(attrs) == ["as put"]
+    for content in b"new", b"", os.urandom(2 * MIB + 1):
+        write("synced/k", content)
+        assert s3cmd("HEAD", "/synced/k").headers.get_all(attrs) == ["md5:" + etag_of(content)[1:-1]]
+        assert attrs not in s3("HEAD", "/synced/k").expect(200).headers
+    os.truncate("synced/k", 1 << 40)
+    assert attrs not in s3cmd("HEAD", "/synced/k").expect(200).headers
+    os.remove("synced/k")
 
 
 def dates():

@@ -160,6 +160,10 @@ def harmless():
         s3("PUT", "/asked", query={query: ""}).expect(501)
     for query in "uploadid", "VersionId":
         s3("DELETE", "/urls/k", query={query: "x"}).expect(501)
+    for name, off, on in (("x-amz-object-lock-legal-hold", "OFF", "ON"),
+                          ("x-amz-server-side-encryption-bucket-key-enabled", "false", "true")):
+        s3("PUT", "/urls/k", headers={name: off}).expect(200)
+        s3("PUT", "/urls/k", headers={name: on}).expect(501)
     s3("HEAD", "/asked//k").expect(404)
     s3("DELETE", "/asked/../urls/k").expect(204)
     s3("GET", "/urls/k", query={"x-user": 7, "1700000000": ""}).expect(200)

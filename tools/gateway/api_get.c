@@ -1,11 +1,15 @@
 /* The operations that read one object. */
 #include "tools/gateway/api.h"
 
+#include "tools/gateway/inspect.h"
+
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 
 #define READ_ATTEMPTS 100u /* while a mount writes to the file */
+#define S3CMD_ATTRS "x-amz-meta-s3cmd-attrs"
+#define S3CMD_HASHED_MAX (64u << 20)
 
 enum fault api_open_object(struct api_call *c)
 {
@@ -113,7 +117,7 @@ static enum fault put_stored_headers(struct api_call *c)
 {
 	const struct request *r = &c->request;
 	bool has_type = request_param(r, "response-content-type");
-	enum vs_err err = meta_headers_of(&c->actor, &c->source.version, &c->headers);
+	enum vs_err err = inspect_headers(&c->source, &c->headers);
 
 	for (const struct s3_header *p = r->param; p < r->param + r->param_count; p++) {
 		if (strncmp(p->name, "response-", 9) != 0)
@@ -142,6 +146,34 @@ static enum fault put_stored_headers(struct api_call *c)
 	return api_fault(c, err == VS_ERR_NOENT ? VS_ERR_STALE : err);
 }
 
+bool api_may_be_s3cmd(const struct api_call *c)
+{
+	return *c->credential.id && !request_header(&c->request, "user-agent");
+}
+
+/*
+ * If an ETag is no MD5, s3cmd asks for its own header with HEAD, and without that takes files of
+ * one size for equal.  Other clients are spared the cost of reading.
+ */
+static enum vs_err VS_MUST_USE put_s3cmd_md5(struct api_call *c, bool is_changing)
+{
+	const struct version *v = &c->source.version;
+	char value[sizeof "md5:" + 2 * META_MD5_LEN];
+	struct digest d;
+	enum vs_err err;
+
+	if (v->has_digest || v->attr.size > S3CMD_HASHED_MAX || !api_may_be_s3cmd(c) ||
+	    meta_header(&c->headers, S3CMD_ATTRS))
+		return VS_OK;
+	err = is_changing ? source_pin(&c->source, c->bucket.id, 0, v->attr.size) : VS_OK;
+	if (err || (err = inspect_digest(&c->source, SUM_NONE, 0, v->attr.size, &d)))
+		return err;
+	snprintf(value, sizeof value, "md5:%016" PRIx64 "%016" PRIx64, get_be64(d.md5),
+		 get_be64(d.md5 + 8));
+	api_header(c, S3CMD_ATTRS, value);
+	return VS_OK;
+}
+
 static void put_modified(struct api_call *c)
 {
 	char time[TEXT_TIME_MAX];
@@ -162,9 +194,11 @@ static enum vs_err VS_MUST_USE prepare_body(struct api_call *c, bool is_changing
 	char *buf, first;
 
 	reply->is_range = reply->len > API_PIECE_BYTES || is_head;
-	if (!is_head && (reply->is_range || is_changing))
+	if (is_head)
+		return put_s3cmd_md5(c, is_changing);
+	if (reply->is_range || is_changing)
 		err = source_pin(&c->source, c->bucket.id, reply->off, reply->len);
-	if (err || is_head)
+	if (err)
 		return err;
 	if (reply->is_range)
 		return source_read(&c->source, reply->off, &first, 1);

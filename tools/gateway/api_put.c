@@ -2,6 +2,7 @@
 #include "tools/gateway/api.h"
 
 #include "tools/gateway/document.h"
+#include "tools/gateway/inspect.h"
 
 #include <stdlib.h>
 
@@ -131,27 +132,6 @@ static enum fault find_source(struct api_call *c, struct copy *k)
 	return fault ? fault : api_fault(c, path_check_key(bytes_text(k->key)));
 }
 
-static enum vs_err VS_MUST_USE compute_digest(struct api_call *c, enum sum_kind kind, uint64_t off,
-					      uint64_t len)
-{
-	uint8_t *buf = malloc(API_PIECE_BYTES);
-	enum vs_err err = buf ? VS_OK : VS_ERR_NOMEM;
-	struct summer s;
-
-	summer_init(&s, kind, true);
-	for (size_t n; len && !err; off += n, len -= n) {
-		n = len < API_PIECE_BYTES ? (size_t)len : API_PIECE_BYTES;
-		err = source_read(&c->source, off, buf, n);
-		summer_add(&s, bytes_of(buf, err ? 0 : n));
-	}
-	c->digest = (struct digest){.parts = 0};
-	if (!err && !summer_take(&s, &c->digest))
-		err = VS_ERR_NOMEM;
-	summer_fini(&s);
-	free(buf);
-	return err;
-}
-
 /* Fill the sink.  The content is read only for a digest that is needed, and is not known. */
 static enum fault copy_once(struct api_call *c, const struct copy *k, bool needs_digest,
 			    bool *has_digest)
@@ -177,11 +157,11 @@ static enum fault copy_once(struct api_call *c, const struct copy *k, bool needs
 	if (k->is_changing)
 		err = source_pin(&c->source, c->bucket.id, off, len);
 	if (!err && k->keeps_headers)
-		err = meta_headers_of(&c->actor, v, &c->headers);
+		err = inspect_headers(&c->source, &c->headers);
 	if (!err)
 		err = sink_copy(&c->sink, &c->source, off, len);
 	if (!err && !*has_digest && (needs_digest || len <= API_PIECE_BYTES)) {
-		err = compute_digest(c, k->kind, off, len);
+		err = inspect_digest(&c->source, k->kind, off, len, &c->digest);
 		*has_digest = true;
 	}
 	return api_fault(c, err);

@@ -268,7 +268,8 @@ static uint64_t buffer_bytes(const struct exchange *x)
 	if (x->route->flags & ROUTE_CONTENT) /* a sink doubles its buffer */
 		return 2 * len < chunk ? 2 * len : chunk;
 	len *= DOCUMENT_FACTOR;
-	if (!strcmp(r->method, "HEAD") || x->route->run == api_delete_object)
+	if ((!strcmp(r->method, "HEAD") && !api_may_be_s3cmd(&x->call)) ||
+	    x->route->run == api_delete_object)
 		return len;
 	if (x->route->run == api_get_object)
 		return len + API_PIECE_BYTES + range_bytes(x);

@@ -269,6 +269,14 @@ enum vs_err meta_headers_of(struct actor *a, const struct version *v, struct met
 	return VS_OK;
 }
 
+const char *meta_header(const struct meta_headers *m, const char *name)
+{
+	for (uint32_t n = 0; n < m->count; n++)
+		if (!strcmp(meta_header_name(m, n), name))
+			return m->xattr[n].value.p;
+	return NULL;
+}
+
 void meta_headers_drop(struct meta_headers *m, const char *prefix)
 {
 	uint32_t kept = 0;

@@ -103,6 +103,8 @@ enum vs_err VS_MUST_USE meta_headers_load(struct actor *a, uint64_t id, struct m
 /* The same for a version, without user metadata that was put with another content. */
 enum vs_err VS_MUST_USE meta_headers_of(struct actor *a, const struct version *v,
 					struct meta_headers *out);
+/* The value of that header, or NULL. */
+const char *meta_header(const struct meta_headers *m, const char *name);
 /* Remove those whose attributes begin with the prefix. */
 void meta_headers_drop(struct meta_headers *m, const char *prefix);
 /* m may be NULL. */

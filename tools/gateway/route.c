@@ -75,6 +75,8 @@ static const struct s3_header restricted_headers[] = {
 	{"acl", "private public-read bucket-owner-read bucket-owner-full-control "},
 	{"storage-class", "STANDARD REDUCED_REDUNDANCY "},
 	{"bucket-object-lock-enabled", "false False "},
+	{"object-lock-legal-hold", "OFF "},
+	{"server-side-encryption-bucket-key-enabled", "false False "},
 	{"object-ownership", "BucketOwnerEnforced ObjectWriter BucketOwnerPreferred "},
 	{"security-token", " "},
 	{"tagging-directive", "COPY REPLACE "},
