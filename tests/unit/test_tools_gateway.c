@@ -426,6 +426,54 @@ static void lists_as_s3_does(void **state)
 	world_free(&s.w);
 }
 
+/* Exchange the trees "a" and "z", and delete from the one that is being listed. */
+static void exchange_trees(void *arg, struct bytes key, const struct version *v)
+{
+	struct site *s = arg;
+
+	(void)v;
+	if (bytes_cmp(key, nm("a/d/1")))
+		return;
+	OK(vfs_rename(s->w.fs, &s->w.c, s->bucket, nm("a"), s->bucket, nm("z"),
+		      VFS_RENAME_EXCHANGE));
+	OK(change_delete(&s->a, &(struct change){.bucket = s->bucket, .key = nm("z/d/2")}));
+}
+
+static void remake_directory(void *arg, struct bytes key, const struct version *v)
+{
+	struct site *s = arg;
+
+	(void)v;
+	OK(change_delete(&s->a, &(struct change){.bucket = s->bucket, .key = key}));
+	OK(put_if(s, key.p, 1, NULL));
+}
+
+static void a_listing_notices_a_replaced_directory(void **state)
+{
+	static const char *const keys[] = {"a/d/1", "a/d/2", "a/d/3", "a/d/4", "m/d/1",
+					   "z/d/1", "z/d/2", "z/d/3", "z/d/4"};
+	static const char *const prefixes[] = {"", "a/", "a/d/"};
+
+	(void)state;
+	for (uint32_t round = 0; round < 6; round++) {
+		struct site s;
+		struct listing_query q = {.prefix = nm(prefixes[round / 2]),
+					  .max = round % 2 ? 2 : KEYS_MAX,
+					  .each = remake_directory,
+					  .arg = &s};
+		bool more;
+
+		site_new(&s, round);
+		q.bucket = s.bucket;
+		for (size_t n = 0; n < sizeof keys / sizeof *keys; n++)
+			OK(put_if(&s, keys[n], 1, NULL));
+		OK(listing_run(&s.a, &q, &more));
+		q.each = exchange_trees;
+		assert_int_equal(listing_run(&s.a, &q, &more), VS_ERR_CHANGED);
+		world_free(&s.w);
+	}
+}
+
 /* A keyspace that counts its gets, its seeks and the pairs that it shows. */
 struct counter {
 	struct keyspace *below;
@@ -577,6 +625,7 @@ int main(void)
 		cmocka_unit_test(unaligned_ranges_share_their_chunks),
 		cmocka_unit_test(many_keys_go_in_few_transactions),
 		cmocka_unit_test(lists_as_s3_does),
+		cmocka_unit_test(a_listing_notices_a_replaced_directory),
 		cmocka_unit_test(a_page_costs_the_same_among_a_million),
 		cmocka_unit_test(crcs_are_right_and_combine),
 	};

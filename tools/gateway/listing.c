@@ -184,6 +184,44 @@ static enum vs_err VS_MUST_USE visit_object(struct listing *l, const struct vfs_
 	return common ? emit_prefix(l, common) : emit(l, l->key.len, &v);
 }
 
+/* For the directory whose key is l->key; moved_ns is that of the level above. */
+static struct level level_of(const struct listing *l, const struct vfs_attr *dir, int64_t moved_ns)
+{
+	return (struct level){dir->id, l->key.len,
+			      dir->moved_ns > moved_ns ? dir->moved_ns : moved_ns};
+}
+
+/*
+ * Call after reading a directory.  If a rename has put another in its place, it may have lost keys
+ * that the bucket had all the time.  One that was removed and made again was empty in between.
+ */
+static enum vs_err VS_MUST_USE confirm(const struct listing *l, const struct level *above,
+				       struct level was)
+{
+	struct path p;
+	enum vs_err err = path_resolve(l->actor, above->dir,
+				       bytes_of(l->key.b + above->len, was.len - above->len), &p);
+
+	if (err || !p.found)
+		return err == VS_ERR_NOTDIR || err == VS_ERR_NOENT ||
+				       (err == VS_ERR_NXIO && above->len)
+			       ? VS_OK
+			       : err;
+	if (above->moved_ns > p.moved_ns)
+		p.moved_ns = above->moved_ns;
+	if (level_of(l, &p.attr, p.moved_ns).moved_ns != was.moved_ns ||
+	    (p.attr.id != was.dir && p.attr.moved_ns))
+		return VS_ERR_CHANGED;
+	return VS_OK;
+}
+
+static enum vs_err VS_MUST_USE leave(struct listing *l)
+{
+	const struct level bucket = {.dir = l->query->bucket}, *at = &l->level[--l->depth];
+
+	return confirm(l, l->depth ? at - 1 : &bucket, *at);
+}
+
 static enum vs_err VS_MUST_USE enter(struct listing *l, const struct vfs_attr *dir,
 				     int64_t moved_ns)
 {
@@ -192,20 +230,21 @@ static enum vs_err VS_MUST_USE enter(struct listing *l, const struct vfs_attr *d
 				  : actor_may(l->actor, dir, VFS_MAY_READ | VFS_MAY_SEARCH);
 
 	if (!err)
-		l->level[l->depth++] =
-			(struct level){dir->id, l->key.len,
-				       dir->moved_ns > moved_ns ? dir->moved_ns : moved_ns};
+		l->level[l->depth++] = level_of(l, dir, moved_ns);
 	return err;
 }
 
 static enum vs_err VS_MUST_USE visit_dir(struct listing *l, const struct vfs_attr *dir)
 {
 	const size_t common = common_len(l);
+	const struct level *at = &l->level[l->depth - 1];
 	enum vs_err err = visit_object(l, dir);
 
-	if ((err && err != VS_ERR_NOENT) || (!err && common) || !dir->size)
+	if ((err && err != VS_ERR_NOENT) || (!err && common))
 		return err;
-	err = enter(l, dir, l->level[l->depth - 1].moved_ns);
+	if (!dir->size)
+		return confirm(l, at, level_of(l, dir, at->moved_ns));
+	err = enter(l, dir, at->moved_ns);
 	/* The prefix covers whatever is inside, so the listing is complete. */
 	if (common && (err == VS_ERR_ACCES || err == VS_ERR_NAMETOOLONG))
 		return emit_prefix(l, common);
@@ -259,8 +298,8 @@ static enum vs_err VS_MUST_USE step(struct listing *l)
 				  ? next_entry(l->actor->fs, at->dir, from, &entry)
 				  : VS_ERR_END;
 
-	if (err == VS_ERR_END && --l->depth)
-		return pass_prefix(l, at->len) ? VS_OK : VS_ERR_END;
+	if (err == VS_ERR_END && depth > 1)
+		return pass_prefix(l, at->len) ? leave(l) : VS_ERR_END;
 	if (err)
 		return err;
 	memcpy(l->key.b + at->len, entry.text, entry.len);
@@ -318,9 +357,13 @@ enum vs_err listing_run(struct actor *a, const struct listing_query *q, bool *mo
 	l->query = q;
 	for (err = start(l); !err;)
 		err = step(l);
+	*more = err == VS_ERR_RANGE;
+	if (err == VS_ERR_RANGE || err == VS_ERR_END)
+		err = VS_OK;
+	while (!err && l->depth)
+		err = leave(l);
 	if (q->obstacle && (err == VS_ERR_ACCES || err == VS_ERR_NAMETOOLONG))
 		text_add(q->obstacle, text_of(&l->key));
 	free(l);
-	*more = err == VS_ERR_RANGE;
-	return err == VS_ERR_RANGE || err == VS_ERR_END ? VS_OK : err;
+	return err;
 }

@@ -27,7 +27,9 @@ struct listing_query {
 	struct text *obstacle; /* gets the path that cannot be listed; may be NULL */
 };
 
-/* *more: there are further items.  VS_ERR_ACCES; VS_ERR_NAMETOOLONG: a path is too long for a key.
+/*
+ * *more: there are further items.  VS_ERR_ACCES; VS_ERR_NAMETOOLONG: a path is too long for a key.
+ * VS_ERR_CHANGED: a directory was replaced meanwhile.
  */
 enum vs_err VS_MUST_USE listing_run(struct actor *a, const struct listing_query *q, bool *more);
 
