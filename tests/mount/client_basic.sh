@@ -33,12 +33,23 @@ vs_wait 60 grep -q VS7002 "$T/waiting.err" || fail "the client does not say that
 kill $! && vs_wait 60 vs_gone $! || fail "a waiting client ignores SIGTERM"
 grep -q interrupted "$T/waiting.err" || fail "the client does not say why it ends"
 
+# A new mount's first sweep follows a second later, and fetches a few keys.
+has_swept()
+{
+	local before
+	before=$(client_field a requests)
+	sleep 1
+	[ "$before" -gt 0 ] && [ "$(client_field a requests)" = "$before" ]
+}
+
 # Mounting takes as many requests with many files as with none.
 client_start a 1
+vs_wait 60 has_swept || fail "an idle client does not come to rest"
 empty=$(client_field a fetches)
 client_stop a
 mkdir "$T"/m1/dir{1..20} && touch "$T"/m1/dir{1..20}/{1..25} || fail "cannot create files"
 client_start a 1 "http=$CL_IP:8000"
+vs_wait 60 has_swept || fail "an idle client does not come to rest"
 [ "$(client_field a fetches)" -le $((empty + 3)) ] && [ "$(client_field a requests)" -le 50 ] ||
 	fail "mounting took $empty fetches, and now: $(client_admin a status)"
 [ "$(findmnt -no SOURCE,FSTYPE --mountpoint "$T/a")" = "$source fuse.veristore" ] || fail "wrong source"
