@@ -18,7 +18,7 @@ struct background {
 	uint32_t ticks;
 	uint32_t defrag_slot; /* in fs->fragmented, and how far that file was looked at */
 	uint64_t defrag_off;
-	int64_t swept_ns;
+	uint64_t swept_ms;
 };
 
 /* The work of one tick.  commits: also that which is due once in commit_ms. */

@@ -14,8 +14,6 @@
 #include "fs/record/aside.h"
 #include "fs/record/owner.h"
 
-#include <stdlib.h>
-
 #define SWEEP_MS 1000u
 #define MS INT64_C(1000000)
 
@@ -172,11 +170,11 @@ static uint32_t sweeper_step(void *arg, bool timed_out)
 	fs->table.background[THREAD_SWEEPER] = pthread_self();
 	orphan_hold_found(fs);
 	wait_ms = lock_cache_expire(fs) ? LOCK_CACHE_MS / 4 : SWEEP_MS;
-	if (llabs(fs_now(fs) - fs->background->swept_ns) >= SWEEP_MS * MS &&
+	if (fs_now_ms(fs) - fs->background->swept_ms >= SWEEP_MS &&
 	    replica_has_leader(fs->replica)) {
 		(void)!lock_reclaim(fs);
 		sweep(fs);
-		fs->background->swept_ns = fs_now(fs);
+		fs->background->swept_ms = fs_now_ms(fs);
 	}
 	return reference_resync(fs, orphan_found) ? 0 : wait_ms;
 }
@@ -187,7 +185,7 @@ enum vs_err sweeper_start(struct fs *fs)
 
 	if (!fs->grace_ms)
 		return VS_OK;
-	fs->background->swept_ns = fs_now(fs);
+	fs->background->swept_ms = fs_now_ms(fs);
 	err = worker_start(&fs->sweeper, sweeper_step, fs);
 	if (!err)
 		coherence_watch(fs, true);

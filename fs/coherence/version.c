@@ -5,17 +5,17 @@
 #include "fs/record/hold.h"
 
 /* A handle that still reads so long after it met the end follows the file, as tail -f does. */
-#define FOLLOW_NS INT64_C(1000000000)
+#define FOLLOW_MS 1000u
 
 uint64_t version_bound(struct fs *fs, struct vfs_handle *h)
 {
-	int64_t ended = h->ended_ns;
+	uint64_t ended = h->ended_ms;
 	uint64_t content;
 
 	if (view_content(h, &content))
 		return content;
 
-	return ended && fs_now(fs) - ended > FOLLOW_NS ? 0 : h->content;
+	return ended && fs_now_ms(fs) - ended > FOLLOW_MS ? 0 : h->content;
 }
 
 enum vs_err version_get(struct fs *fs, struct vfs_handle *h, uint64_t off, struct object_raw *raw,
@@ -32,7 +32,7 @@ enum vs_err version_get(struct fs *fs, struct vfs_handle *h, uint64_t off, struc
 	if (!err && object_is_abandoned(o))
 		return VS_ERR_LOST;
 	if (!err && binds && !off) {
-		h->ended_ns = 0;
+		h->ended_ms = 0;
 		h->content = o->content;
 	}
 	return err;
@@ -45,6 +45,6 @@ void version_note_read(struct fs *fs, struct vfs_handle *h, uint64_t off, uint64
 	h->next_off = off + got;
 	if (off + got > h->max_off)
 		h->max_off = off + got;
-	if (!got && !h->ended_ns)
-		h->ended_ns = fs_now(fs);
+	if (!got && !h->ended_ms)
+		h->ended_ms = fs_now_ms(fs);
 }

@@ -89,7 +89,7 @@ struct vfs_handle {
 	/* Private to fs/coherence. */
 	_Atomic uint64_t next_off; /* where its last read ended */
 	_Atomic uint64_t max_off;  /* and the furthest one */
-	_Atomic int64_t ended_ns;  /* when it first met the end of the file; or 0 */
+	_Atomic uint64_t ended_ms; /* when it first met the end of the file; or 0 */
 	struct view *view;         /* NULL: not opened through a cluster node's kernel */
 	uint32_t view_number;
 	uint64_t version;                    /* of the view at the open */

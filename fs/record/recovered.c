@@ -46,26 +46,27 @@ static enum vs_err VS_MUST_USE first_entry(struct fs *fs, uint64_t dir, const st
 }
 
 static bool has_expired(struct fs *fs, enum expiry_kind kind, const struct victim *top,
-			int64_t since_ns)
+			int64_t since_ns, int64_t lifetime_s)
 {
 	return keyspace_has_expired(fs->keys, kind, top->e.object, (uint64_t)since_ns,
-				    (uint64_t)(fs->config.recovered_s * NS));
+				    (uint64_t)(lifetime_s * NS));
 }
 
 static bool was_written_lately(struct fs *fs, const struct pass *p)
 {
 	const struct object *o = &p->last.o;
 	const int64_t written_ns = o->mtime_ns < o->ctime_ns ? o->mtime_ns : o->ctime_ns;
-	const int64_t period_ns = fs->config.recovered_s * NS + 1;
+	const int64_t lifetime_s = p->for_space ? IN_USE_S : fs->config.recovered_s;
+	const int64_t period_ns = lifetime_s * NS + 1, now = (int64_t)keyspace_agreed_ns(fs->keys);
 
 	if (written_ns <= p->top.o.btime_ns || o->ctime_ns == o->btime_ns)
 		return false;
-	if (p->for_space)
-		return fs->grace_ms &&
-		       written_ns >= (int64_t)keyspace_agreed_ns(fs->keys) - IN_USE_S * NS;
+	/* A writer that needs the space cannot wait for a timer, unless the time tells nothing. */
+	if (p->for_space && (!fs->grace_ms || written_ns <= now))
+		return fs->grace_ms && written_ns >= now - IN_USE_S * NS;
 	/* A pass ends at the first such file, so those of one period share a timer. */
 	return !has_expired(fs, EXPIRY_RECOVERED_WRITE, &p->top,
-			    written_ns - written_ns % period_ns + period_ns);
+			    written_ns - written_ns % period_ns + period_ns, lifetime_s);
 }
 
 /* Opens on other nodes are not known here, but their writes are. */
@@ -126,7 +127,8 @@ static enum vs_err VS_MUST_USE find_top(struct fs *fs, struct pass *p)
 
 	while (!(err = first_entry(fs, OBJECT_RECOVERED_ROOT, &p->from, &p->last))) {
 		p->top = p->last;
-		if (p->for_space || has_expired(fs, EXPIRY_RECOVERED, &p->top, p->top.o.btime_ns))
+		if (p->for_space || has_expired(fs, EXPIRY_RECOVERED, &p->top, p->top.o.btime_ns,
+						fs->config.recovered_s))
 			break;
 		p->from = p->top.key;
 		key_advance(&p->from);
