@@ -381,6 +381,43 @@ static bool may_be_mapped(const struct inode *i, const struct mappable *m)
 	return m && (m->pages.now.fills || m->written_back || handles_use(i, USAGE_MAP));
 }
 
+static struct mappable *last_known(const struct vfs_handle *h)
+{
+	struct mappable *m = h->inode->mappable;
+
+	while (m && m->view != h->view_number)
+		m = m->next;
+	return m;
+}
+
+const struct pages *mapping_pages_of(const struct vfs_handle *h)
+{
+	const struct mappable *m = last_known(h);
+
+	return may_be_mapped(h->inode, m) ? &m->pages : NULL;
+}
+
+bool mapping_has_stored(const struct vfs_handle *h)
+{
+	const struct mappable *m = last_known(h);
+
+	return m && m->written_back;
+}
+
+void mapping_note_stored(const struct vfs_handle *h)
+{
+	struct mappable *m = last_known(h);
+
+	if (m)
+		m->written_back = m->storing = true;
+}
+
+void mapping_compare(struct fs *fs, struct inode *i)
+{
+	i->foreign_changes += coherence_is_shared(fs);
+	note_foreign_changes(fs, i);
+}
+
 bool mapping_is_possible(struct fs *fs, struct vfs_handle *h)
 {
 	bool mapped;

@@ -61,6 +61,14 @@ void mapping_drop_fragmented(struct fs *fs, uint64_t id);
 
 /* --- within the file system --- */
 
+/* The pages of h's view, of a claimed inode, if a mapping may have any; else NULL. */
+const struct pages *mapping_pages_of(const struct vfs_handle *h);
+/* Whether any was written back, which keeps the mapping from yielding. */
+bool mapping_has_stored(const struct vfs_handle *h);
+void mapping_note_stored(const struct vfs_handle *h);
+/* Find out from the record whether they have missed a change. */
+void mapping_compare(struct fs *fs, struct inode *i);
+
 /* The data changes through this view: the pages of the others miss that. */
 void mapping_changing(struct inode *i, uint32_t view);
 /*
