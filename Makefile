@@ -213,12 +213,16 @@ unit-tests: programs $(SHORT_UNITS:%=$(B)/tests/%) $(FUZZERS)
 test-unit: unit-tests ## the short unit tests and the fuzz corpora
 	@VARIANT=$(VARIANT) bash tests/run.sh $(SHORT_UNITS) fuzz
 
+.PHONY: test-containers
+test-containers: programs ## podman, Samba and Ganesha on a supervised mount; as root
+	@sh tests/deps.sh containers
+	@VS_BIN=$(CURDIR)/$(B) timeout 1800 bash tests/platform/containers.sh
 test-debian: ## make run, test and deb in a fresh Debian 13, or RELEASE=bookworm; as root
 	@bash tests/platform/debian.sh $(or $(RELEASE),trixie)
 test-arm64: ## cross-build, and open the format fixtures under qemu-user; as root
 	+@bash tests/platform/arm64.sh
 
-STEPS := test test-long test-guest test-s3 check test-systemd test-debian test-arm64 torture mutants
+STEPS := test test-long test-guest test-s3 test-containers check test-systemd test-debian test-arm64 torture mutants
 release-check: ## every suite, for hours; STEPS="target..." selects; as root
 	@failed=; for step in $(STEPS); do CI=true $(MAKE) $$step || failed="$$failed $$step"; done; \
 	[ -z "$$failed" ] || { echo "release-check: failed:$$failed"; exit 1; }

@@ -40,6 +40,7 @@ struct replica_users {
 struct replica_config {
 	/* The host closes this store, or the last one from open_store, after the replica. */
 	struct store *store;
+	uint64_t session;  /* of a group of one: continue this session; 0: begin one */
 	uint32_t uid, gid; /* owner of the root directory of a new store */
 	/*
 	 * Called once, from any thread, when the device failed: nothing is

@@ -183,11 +183,12 @@ static enum vs_err begin_cluster(struct local_replica *r)
 static enum vs_err begin_alone(struct local_replica *r)
 {
 	const struct replica_config *c = &r->config;
-	enum vs_err err = object_sweep_sessions(store_keyspace(r->store), 0);
+	enum vs_err err = object_sweep_sessions(store_keyspace(r->store), c->session);
 
 	if (!err)
 		err = object_format(store_keyspace(r->store), c->uid, c->gid, 0755);
-	return err ? err : store_new_ids(r->store, 1, &r->base.session);
+	r->base.session = c->session;
+	return err || c->session ? err : store_new_ids(r->store, 1, &r->base.session);
 }
 
 static enum vs_err prepare_tier(void *arg)

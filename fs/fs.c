@@ -11,6 +11,7 @@
 #include "fs/record/atime.h"
 #include "fs/record/deferred.h"
 #include "fs/record/space.h"
+#include "fs/resume/resume.h"
 
 #include <stdlib.h>
 
@@ -66,7 +67,7 @@ enum vs_err fs_new(const struct fs_config *config, struct fs **out)
 	if (config->dirty_bytes && config->dirty_bytes < FS_DIRTY_MIN)
 		return VS_ERR_CONFIG;
 	w = calloc(1, sizeof *w);
-	if (!w || inode_table_init(&w->fs.table, data_check)) {
+	if (!w || inode_table_init(&w->fs.table, ledger_is_open() ? resume_note : data_check)) {
 		free(w);
 		return VS_ERR_NOMEM;
 	}
@@ -94,7 +95,7 @@ enum vs_err fs_new(const struct fs_config *config, struct fs **out)
 		err = coherence_new(fs);
 	if (!err)
 		err = writeback_new(fs);
-	if (!err && !config->stepped)
+	if (!err && !config->stepped && !config->resumes)
 		err = fs_resume(fs);
 	if (err)
 		deallocate(fs);

@@ -5,6 +5,8 @@
 #                   says which libraries there are (FILE is the stamp)
 #   deps.sh mount   packages for the mount tests, promtool and PostgreSQL
 #   deps.sh s3      an S3 server and clients, for make test-s3
+#   deps.sh containers
+#                   podman, Samba and Ganesha, for make test-containers
 #   deps.sh guest   qemu and tools, for make test-guest
 #   deps.sh root    packages that install Debian into a directory
 #   deps.sh arm64   a cross compiler and an emulator, for make test-arm64
@@ -153,7 +155,7 @@ once()
 }
 
 # shellcheck disable=SC2086
-case ${1:?usage: deps.sh FILE|mount|s3|guest|root|arm64|kernel|libraries|deb|check} in
+case ${1:?usage: deps.sh FILE|mount|s3|containers|guest|root|arm64|kernel|libraries|deb|check} in
 mount)
 	once mount $MOUNT
 	fetch_promtool
@@ -163,6 +165,7 @@ s3)
 	once s3 $S3
 	fetch_s3_clients
 	;;
+containers) once containers podman runc busybox-static samba smbclient nfs-ganesha-vfs libnfs-utils jq iproute2 python3 ;;
 guest) once guest $GUEST ;;
 root) once root mmdebstrap dpkg-dev git rsync ;;
 arm64) once arm64 gcc-aarch64-linux-gnu libc6-dev-arm64-cross qemu-user mmdebstrap ;;

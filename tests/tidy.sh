@@ -19,9 +19,9 @@ FOLDERS='engine/base engine/crypt engine/log engine/tree engine/store
 	engine/object engine/snapshot engine/transfer engine/manifest engine/repair engine/bucket engine/tier
 	consensus/raft consensus/net consensus/node consensus/lease consensus/wire consensus/service
 	consensus consensus/client
-	fs/state fs/record fs/draft fs/coherence fs/ops fs/background fs fs/snapshot fs/fuse
+	fs/state fs/record fs/draft fs/coherence fs/ops fs/background fs/resume fs fs/snapshot fs/fuse
 	tools/common tools/s3 tools/gateway/wire tools/gateway
-	tools/server tools/daemon,tools/admin,tools/bench,tools/manual
+	tools/supervise tools/server tools/daemon,tools/admin,tools/bench,tools/manual
 	tests'
 # All that the file system may include from below.  These headers include only each other.
 FS_API='^(consensus/replica|engine/base/[a-z_]*|engine/tree/tree_limits|engine/store/(keyspace|txn|keys)|'

@@ -63,3 +63,37 @@ void client_send(struct client *c, struct wire_message *m)
 	if (!--c->attachment.senders && !c->attachment.wire)
 		cond_broadcast(&c->changed);
 }
+
+void attachment_remember(struct client *c, bool all)
+{
+	struct client_memory *m = c->cfg.memory;
+
+	if (!m)
+		return;
+	m->history = c->attachment.history;
+	m->generation = c->attachment.generation;
+	m->era = c->attachment.era;
+	m->seen[!m->seen_copy] = c->attachment.seen;
+	m->seen_copy ^= 1;
+	if (all) {
+		m->members[!m->members_copy] = c->status.members;
+		m->members_copy ^= 1;
+	}
+	m->began = c->attachment.began;
+}
+
+/* The new era ends the old reservations.  No sequence number of an earlier process comes again. */
+void attachment_recall(struct client *c)
+{
+	const struct client_memory *m = c->cfg.memory;
+
+	if (!m || !m->began)
+		return;
+	c->attachment = (struct attachment){.history = m->history,
+					    .generation = m->generation,
+					    .began = m->began,
+					    .era = m->era + 1,
+					    .seen = m->seen[m->seen_copy]};
+	c->status.members = m->members[m->members_copy];
+	c->sequence = m->generation << 40;
+}

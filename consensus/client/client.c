@@ -338,6 +338,7 @@ static struct client *allocate(const struct client_config *config)
 		config->env->ops->random(config->env, &c->base.session, sizeof c->base.session);
 	c->base.session |= WIRE_SESSION_BIT;
 	c->status.heartbeat_ms = TIMEOUT_HEARTBEAT_MS; /* until a member has said its own */
+	attachment_recall(c);
 	mutex_init(&c->callback_mutex);
 	mutex_init(&c->ids_mutex);
 	mutex_init(&c->mutex);
@@ -354,8 +355,8 @@ static enum vs_err VS_MUST_USE await_session(struct client *c, char why[CHANNEL_
 	uint64_t until_ms;
 
 	mutex_lock(&c->mutex);
-	until_ms = client_run_ms(c) + c->cfg.timeout_ms;
-	while (!err && !c->attachment.began) {
+	until_ms = c->attachment.began ? UINT64_MAX : client_run_ms(c) + c->cfg.timeout_ms;
+	while (!err && !c->stats.connections) {
 		if (c->refusal)
 			err = c->refusal;
 		else if (cancel && cancel->wanted(cancel->arg))

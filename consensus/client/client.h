@@ -18,6 +18,7 @@
 #include "consensus/net/channel.h"
 #include "consensus/raft/membership.h"
 #include "consensus/replica.h"
+#include "consensus/wire/protocol.h"
 #include "engine/base/env.h"
 
 #define CLIENT_SEEDS_MAX MEMBERS_MAX
@@ -33,11 +34,21 @@ enum client_event {
 	CLIENT_DAMAGE, /* not again for the same chunk, until another has failed */
 };
 
+/* What another process needs to continue the session.  All zeros at first. */
+struct client_memory {
+	uint64_t history, generation, began, era;
+	/* The process may die while it writes one copy. */
+	_Atomic uint32_t seen_copy, members_copy;
+	struct wire_position seen[2];
+	struct membership members[2];
+};
+
 struct client_config {
 	uint32_t seed_count; /* addresses of members, at least one; the others are learned */
 	char seed[CLIENT_SEEDS_MAX][MEMBER_ADDR_MAX];
 	char label[CLIENT_LABEL_MAX]; /* for operators, such as HOST:MOUNTPOINT */
 	uint64_t session;             /* unique, with WIRE_SESSION_BIT; 0: a random one */
+	struct client_memory *memory; /* kept up to date; may be NULL */
 	struct channel_dialer dialer;
 	struct env *env;      /* for clocks and random bits only; outlives the client */
 	uint64_t cache_bytes; /* 0: CLIENT_CACHE_DEFAULT */
@@ -51,7 +62,8 @@ struct client_config {
 
 /*
  * Begin a session.  Waits up to timeout_ms for a member with a majority, but fails at once if every
- * seed refuses this client.  why is the cause of an error.
+ * seed refuses this client.  To continue a session, it waits without a limit.  why is the cause of
+ * an error.
  */
 enum vs_err VS_MUST_USE client_open(const struct client_config *config, struct client **out,
 				    char why[CHANNEL_WHY_MAX]);

@@ -163,6 +163,10 @@ static inline void client_tell(const struct client *c, enum client_event what, c
 /* --- attachment.c --- */
 
 void attachment_move(struct client *c, enum attachment_state to) REQUIRES(c->mutex);
+/* Bring cfg.memory up to date; with `all`, also its members. */
+void attachment_remember(struct client *c, bool all) REQUIRES(c->mutex);
+/* Continue from cfg.memory. */
+void attachment_recall(struct client *c);
 /* Send m, which may be NULL, if there is a connection.  Releases the mutex meanwhile. */
 void client_send(struct client *c, struct wire_message *m) REQUIRES(c->mutex);
 /* End the connection, if there is one. */

@@ -22,6 +22,7 @@ static struct wire_message *attach_request(struct client *c) REQUIRES(c->mutex)
 	writer_le64(&m->body, c->base.session);
 	writer_le64(&m->body, ++c->attachment.generation);
 	writer_le64(&m->body, c->attachment.era);
+	attachment_remember(c, false);
 	if (c->attachment.version > WIRE_VERSION_OLDEST)
 		wire_position_encode(&m->body, &c->attachment.seen);
 	writer_bytes(&m->body, c->cfg.label, strlen(c->cfg.label));
@@ -72,6 +73,7 @@ static enum vs_err VS_MUST_USE resynchronize(struct client *c, const struct wire
 	*lost = c->attachment.began && c->attachment.began != began;
 	c->attachment.history = history;
 	c->attachment.began = began;
+	attachment_remember(c, false);
 	*c->refused = 0;
 	key_cache_clear(c->cache);
 	c->next_id = c->ids_end = 0;
@@ -298,7 +300,7 @@ static void note_outcome(struct client *c, struct search *s, enum vs_err err, co
 		return;
 	if (!s->refusals)
 		*c->refused = 0;
-	if (s->refusals == s->failures && !c->attachment.began) {
+	if (s->refusals == s->failures && !c->stats.connections) {
 		c->refusal = err;
 		cond_broadcast(&c->changed);
 	}

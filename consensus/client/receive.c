@@ -19,6 +19,7 @@ bool client_take_status(struct client *c, struct reader *r, bool attached)
 	if (!attached)
 		status.cluster = c->status.cluster;
 	c->status = status;
+	attachment_remember(c, true);
 	c->base.read_only = c->wants_read_only || !(status.flags & WIRE_MAY_WRITE);
 	c->bytes_since_status = 0;
 	return true;
@@ -171,8 +172,10 @@ static bool on_pulse(struct client *c, const struct wire_message *m)
 	if (r.bad)
 		return false;
 	mutex_lock(&c->mutex);
-	if (position.index > c->attachment.seen.index)
+	if (position.index > c->attachment.seen.index) {
 		c->attachment.seen = position;
+		attachment_remember(c, false);
+	}
 	for (uint32_t n = 0; n < WIRE_TOKENS; n++)
 		c->token[n].is_slow = slow >> n & 1;
 	if (slow)

@@ -3,6 +3,7 @@
 #include "fs/coherence/coherence_int.h"
 #include "fs/record/deferred.h"
 #include "fs/record/space.h"
+#include "fs/state/ledger.h"
 
 /* On a single node every change passes through the mount's kernel. */
 #define SINGLE_NODE_MS (86400u * 1000)
@@ -226,7 +227,8 @@ static uint32_t timeout_ms(uint64_t now, uint64_t until_ms, uint32_t accepted_ms
 
 struct cache_timeouts cache_timeouts(struct fs *fs, const struct vfs_attr *a)
 {
-	struct cache_timeouts t = {SINGLE_NODE_MS, SINGLE_NODE_MS};
+	const uint32_t alone_ms = ledger_is_open() ? CACHE_SUPERVISED_MS : SINGLE_NODE_MS;
+	struct cache_timeouts t = {alone_ms, alone_ms};
 
 	if (coherence_is_shared(fs) && !a) {
 		t.name_ms = fs->config.negative_timeout_ms;

@@ -60,6 +60,9 @@ bool cache_ctime_is_fresh(struct fs *fs, uint64_t id, const struct object *o);
 /* See grants_answered. */
 void cache_answered(struct fs *fs, uint32_t caller);
 
+/* On a single node under a supervisor, whose worker may die before the kernel hears of a change. */
+#define CACHE_SUPERVISED_MS 500u
+
 struct cache_timeouts {
 	uint32_t attr_ms, name_ms;
 };

@@ -5,6 +5,7 @@
 #include "engine/object/object_lock.h"
 #include "fs/coherence/coherence_int.h"
 #include "fs/record/name.h"
+#include "fs/state/ledger.h"
 #include "fs/state/spans.h"
 
 #define BUCKETS 256u
@@ -25,7 +26,8 @@ static const uint8_t holder_transitions[HOLDER_STATES] = {
 /* The locks of one owner on one file, as its program knows them. */
 struct holder {
 	struct holder *next;
-	struct vfs_handle *handle; /* of its last request */
+	struct vfs_handle *handle;  /* of its last request */
+	struct ledger_entry *entry; /* or NULL */
 	enum holder_state state;
 	uint64_t id, owner;
 	uint32_t pid;
@@ -50,9 +52,14 @@ static inline struct holder **holder_bucket(struct lock_table *t, uint64_t id)
 
 /* Where that holder stands, unless it is lost; or the end of its bucket. */
 struct holder **holder_find(struct lock_table *t, uint64_t id, uint64_t owner, bool flock);
+/* A new holder of l on the handle's file.  NULL: out of memory. */
+struct holder *holder_add(struct lock_table *t, struct vfs_handle *handle,
+			  const struct object_lock *l, struct ledger_entry *entry);
 /* The holder of l on the handle's file, which is added if need be.  NULL: out of memory. */
 struct holder *holder_get(struct lock_table *t, struct vfs_handle *handle,
 			  const struct object_lock *l);
+/* Copy its state and epoch to the ledger. */
+void holder_record(const struct holder *h);
 /* Make a transition that the table allows, and assert V17. */
 void holder_move(struct fs *fs, struct holder *h, enum holder_state to);
 /* l was granted in that epoch, or with 0 is given up.  VS_ERR_NOMEM: the locks count as lost. */

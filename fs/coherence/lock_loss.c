@@ -87,6 +87,7 @@ static enum vs_err VS_MUST_USE reclaim_file(struct fs *fs, const struct expired 
 			h->path = strdup(path);
 		} else if (is_among(e, h)) {
 			h->epoch = epoch ? epoch : c.index;
+			holder_record(h);
 		}
 	}
 	mutex_unlock(&t->mutex);

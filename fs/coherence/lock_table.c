@@ -34,22 +34,54 @@ struct holder **holder_find(struct lock_table *t, uint64_t id, uint64_t owner, b
 	return p;
 }
 
+struct holder *holder_add(struct lock_table *t, struct vfs_handle *handle,
+			  const struct object_lock *l, struct ledger_entry *entry)
+{
+	struct holder **at = holder_bucket(t, handle->inode->id);
+
+	while (*at)
+		at = &(*at)->next;
+	*at = malloc(sizeof **at);
+	if (!*at)
+		return NULL;
+	**at = (struct holder){.handle = handle,
+			       .entry = entry,
+			       .id = handle->inode->id,
+			       .owner = l->owner,
+			       .pid = l->pid,
+			       .flock = l->flock};
+	t->count[HOLDER_IDLE]++;
+	return *at;
+}
+
 struct holder *holder_get(struct lock_table *t, struct vfs_handle *handle,
 			  const struct object_lock *l)
 {
-	struct holder **at = holder_find(t, handle->inode->id, l->owner, l->flock);
+	struct holder *h = *holder_find(t, handle->inode->id, l->owner, l->flock);
 
-	if (!*at && (*at = malloc(sizeof **at))) {
-		**at = (struct holder){.id = handle->inode->id,
-				       .owner = l->owner,
-				       .pid = l->pid,
-				       .flock = l->flock};
-		t->count[HOLDER_IDLE]++;
-	}
+	if (!h && !(h = holder_add(t, handle, l, NULL)))
+		return NULL;
 	/* The kernel reuses an owner, possibly before the release of its last handle. */
-	if (*at)
-		(*at)->handle = handle;
-	return *at;
+	h->handle = handle;
+	if (!handle->entry)
+		return h;
+	if (!h->entry)
+		h->entry = ledger_add(
+			&(struct ledger_entry){.kind = LEDGER_HOLDER,
+					       .holder = {.owner = l->owner, .flock = l->flock}});
+	if (!h->entry)
+		return NULL;
+	h->entry->holder.file = handle->entry->number;
+	return h;
+}
+
+void holder_record(const struct holder *h)
+{
+	const uint64_t epochs[HOLDER_STATES] = {
+		[HOLDER_HELD] = h->epoch, [HOLDER_LOST] = LEDGER_LOST};
+
+	if (h->entry)
+		h->entry->holder.epoch = epochs[h->state];
 }
 
 static bool has_ranges(const struct holder *h)
@@ -65,6 +97,7 @@ void holder_move(struct fs *fs, struct holder *h, enum holder_state to)
 	t->count[to]++;
 	t->count[h->state]--;
 	h->state = to;
+	holder_record(h);
 	if (to == HOLDER_LOST)
 		h->handle->lost = true;
 	if (to != HOLDER_HELD) {
@@ -107,6 +140,7 @@ bool holder_remove(struct fs *fs, struct holder **at, struct object_lock *all)
 	vs_assert(!has_ranges(h));
 	fs->coherence->locks->count[HOLDER_IDLE]--;
 	*at = h->next;
+	ledger_remove(h->entry);
 	free(h->path);
 	free(h);
 	return true;

@@ -44,7 +44,8 @@ enum errand_result errand_run(bool (*run)(const void *arg), const void *arg, siz
 	ns = until.tv_nsec + (int64_t)wait_ms * 1000000;
 	until.tv_sec += ns / NS_PER_S;
 	until.tv_nsec = ns % NS_PER_S;
-	if (!pthread_timedjoin_np(thread, &result, &until))
+	if (!(wait_ms == ERRAND_FOREVER ? pthread_join(thread, &result)
+					: pthread_timedjoin_np(thread, &result, &until)))
 		return result ? ERRAND_TRUE : ERRAND_FALSE;
 	pthread_detach(thread);
 	return ERRAND_RUNNING;

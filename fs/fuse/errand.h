@@ -10,6 +10,8 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#define ERRAND_FOREVER UINT32_MAX
+
 enum errand_result { ERRAND_FALSE, ERRAND_TRUE, ERRAND_RUNNING, ERRAND_NOT_RUN };
 
 /* Call run with a copy of the len bytes at arg, and wait up to wait_ms for its result. */

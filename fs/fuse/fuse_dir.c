@@ -6,10 +6,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-struct dir_handle {
-	struct replica_ids end; /* of its listing; renewed when one starts over */
-};
-
 struct filling {
 	fuse_req_t req;
 	uint64_t dir;
@@ -18,37 +14,59 @@ struct filling {
 	bool plus, grants;
 };
 
-static struct dir_handle *handle_of(const struct fuse_file_info *fi)
+/* A handle is the end of its listing, which is renewed when one starts over. */
+static struct replica_ids *end_of(const struct fuse_file_info *fi)
 {
-	return (struct dir_handle *)(uintptr_t)fi->fh;
+	return fi->fh % 2 ? &ledger_find(fi->fh)->directory
+			  : (struct replica_ids *)(uintptr_t)fi->fh;
+}
+
+/* 0: out of memory. */
+static uint64_t new_handle(void)
+{
+	const struct ledger_entry *e;
+
+	if (!ledger_is_open())
+		return (uintptr_t)malloc(sizeof(struct replica_ids));
+	e = ledger_add(&(struct ledger_entry){.kind = LEDGER_DIRECTORY,
+					      .request = fuse_ops_request()->unique});
+	return e ? e->number : 0;
+}
+
+static void free_handle(const struct fuse_file_info *fi)
+{
+	if (ledger_is_open())
+		ledger_remove(ledger_find(fi->fh));
+	else
+		free((void *)(uintptr_t)fi->fh);
 }
 
 void fuse_op_opendir(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 {
 	struct fs *fs = fuse_fs_of(req);
-	struct dir_handle *h = malloc(sizeof *h);
 	struct vfs_attr a;
 	enum vs_err err = VS_ERR_NOMEM;
 
-	if (h)
-		err = snapdir_owns(ino) ? snapdir_getattr(fs, ino, &a) : vfs_dir_end(fs, &h->end);
+	fi->fh = new_handle();
+	if (fi->fh)
+		err = snapdir_owns(ino) ? snapdir_getattr(fs, ino, &a)
+					: vfs_dir_end(fs, end_of(fi));
 	if (err) {
-		free(h);
+		free_handle(fi);
 		fuse_reply_vs(req, err);
 		return;
 	}
-	fi->fh = (uintptr_t)h;
 	fi->cache_readdir =
 		!snapdir_owns(ino) && !vfs_shared(fs) && !vfs_getattr(fs, ino, &a) && !a.volatile_;
 	fi->keep_cache = fi->cache_readdir;
 	if (fuse_reply_open(req, fi))
-		free(h);
+		free_handle(fi);
 }
 
 void fuse_op_releasedir(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 {
 	(void)ino;
-	free(handle_of(fi));
+	free_handle(fi);
 	fuse_reply_err(req, 0);
 }
 
@@ -102,22 +120,22 @@ static bool add(void *arg, const struct vfs_dirent *d)
 	return true;
 }
 
-static enum vs_err VS_MUST_USE list_live(struct filling *f, struct dir_handle *h, uint64_t off)
+static enum vs_err VS_MUST_USE list_live(struct filling *f, struct replica_ids *end, uint64_t off)
 {
 	struct fs *fs = fuse_fs_of(f->req);
 	const struct fs_config *config = fs_config(fs);
 	uint64_t began_ns = opstats_now_ns();
-	enum vs_err err = off ? VS_OK : vfs_dir_end(fs, &h->end);
+	enum vs_err err = off ? VS_OK : vfs_dir_end(fs, end);
 
 	f->grants = f->plus && vfs_shared(fs) && (config->lease_ms || config->entry_timeout_ms);
 	if (!err)
-		err = vfs_readdir(fs, f->dir, off, &h->end, f->plus && !vfs_shared(fs), add, f);
+		err = vfs_readdir(fs, f->dir, off, end, f->plus && !vfs_shared(fs), add, f);
 	/* The first timeouts in the reply have run out while it was built. */
 	if (!err && f->grants && config->lease_ms &&
 	    (opstats_now_ns() - began_ns) / 1000000 > config->lease_ms / 4) {
 		f->grants = false;
 		f->used = 0;
-		err = vfs_readdir(fs, f->dir, off, &h->end, false, add, f);
+		err = vfs_readdir(fs, f->dir, off, end, false, add, f);
 	}
 	return err;
 }
@@ -132,7 +150,7 @@ static void list(fuse_req_t req, fuse_ino_t ino, size_t size, off_t off, struct 
 	if (f.buf && off >= 0)
 		err = snapdir_owns(ino)
 			      ? snapdir_readdir(fuse_fs_of(req), ino, (uint64_t)off, add, &f)
-			      : list_live(&f, handle_of(fi), (uint64_t)off);
+			      : list_live(&f, end_of(fi), (uint64_t)off);
 	fuse_reply_bytes(req, err, f.buf, f.used);
 	free(own);
 }

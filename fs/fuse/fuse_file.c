@@ -3,6 +3,7 @@
 #include "fs/coherence/merge.h"
 #include "fs/fuse/fuse_ops.h"
 #include "fs/fuse/proc.h"
+#include "fs/resume/resume.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -74,12 +75,14 @@ static enum vs_err VS_MUST_USE finish_open(fuse_req_t req, struct vfs_handle *h,
 		err = view_open(g->fs, h, view, by_name, &keep_pages);
 	if (!err)
 		err = mapping_open(g->fs, h, view, &keep_pages);
+	fi->fh = (uintptr_t)h;
+	if (!err && ledger_is_open())
+		err = resume_track(g->fs, h, fuse_ops_request()->unique, &fi->fh);
 	if (err) {
 		vfs_release(g->fs, h);
 		return err;
 	}
-	fi->fh = (uintptr_t)h;
-	fi->keep_cache = keep_pages;
+	fi->keep_cache = keep_pages && !g->stale_pages;
 	fi->direct_io = uses_direct_io(g, h);
 	/* Such a close has nothing to commit; but in a cluster it gives up locks. */
 	fi->noflush = !vfs_shared(g->fs) &&
@@ -277,6 +280,15 @@ static bool may_continue(size_t size, off_t off)
 	return size < page && ((size_t)off + size) % page == 0;
 }
 
+/* An open that spans a crash leaves the kernel with a size that includes the lost bytes. */
+static bool appends_behind_loss(struct fs *fs, const struct vfs_handle *h, off_t off)
+{
+	struct vfs_attr a;
+
+	return fs_config(fs)->resumes && !h->written && !vfs_getattr(fs, h->inode->id, &a) &&
+	       (uint64_t)off > a.size;
+}
+
 /* The request's flags include F_SETFL, RWF_DSYNC and a sync mount; those of the open do not. */
 void fuse_op_write(fuse_req_t req, fuse_ino_t ino, const char *buf, size_t size, off_t off,
 		   struct fuse_file_info *fi)
@@ -287,6 +299,11 @@ void fuse_op_write(fuse_req_t req, fuse_ino_t ino, const char *buf, size_t size,
 	uint32_t flags = fi->writepage ? VFS_WRITE_BACK : write_flags(req, fi->flags);
 	enum vs_err err;
 
+	if (!vfs_shared(fs) && (flags & VFS_OPEN_APPEND) &&
+	    appends_behind_loss(fs, fuse_handle_of(fi), off)) {
+		fuse_reply_vs(req, VS_ERR_LOST);
+		return;
+	}
 	/* On one node the kernel knows the size, and its offset also honours RWF_NOAPPEND. */
 	if (!vfs_shared(fs))
 		flags &= ~(uint32_t)VFS_OPEN_APPEND;

@@ -19,6 +19,7 @@
 #include "fs/fs.h"
 #include "fs/fuse/rawreq.h"
 #include "fs/snapshot/snapdir.h"
+#include "fs/state/ledger.h"
 
 #include <fuse_lowlevel.h>
 
@@ -39,6 +40,7 @@ struct fuse_glue {
 	bool sync;                 /* the mount option, which only WRITE requests carry */
 	bool direct_writes;        /* the kernel drops cached pages before a direct write (6.6) */
 	bool direct_mmap;          /* in a cluster: a handle with direct I/O can be mapped (6.6) */
+	_Atomic bool stale_pages;  /* the kernel may still have data that a crash has lost */
 	uint32_t page_drops_max;   /* they wait for other requests, so threads must stay free */
 	_Atomic uint32_t drop_threads; /* notifications that have a thread of their own */
 	_Atomic uint32_t page_drops;   /* notifications under way */
@@ -98,9 +100,14 @@ static inline struct fs *fuse_fs_of(fuse_req_t req)
 	return fuse_glue_of(req)->fs;
 }
 
+static inline struct vfs_handle *fuse_handle_numbered(uint64_t number)
+{
+	return number % 2 ? ledger_find(number)->handle : (struct vfs_handle *)(uintptr_t)number;
+}
+
 static inline struct vfs_handle *fuse_handle_of(const struct fuse_file_info *fi)
 {
-	return (struct vfs_handle *)(uintptr_t)fi->fh;
+	return fuse_handle_numbered(fi->fh);
 }
 
 /* fuse_reply.c: the answers. */

@@ -1,6 +1,7 @@
 /* fuse_request: the request that a thread is serving, and who sent it. */
 #include "fs/fuse/caller.h"
 #include "fs/fuse/fuse_ops.h"
+#include "fs/fuse/journal.h"
 #include "fs/fuse/proc.h"
 #include "fs/fuse/subdir.h"
 #include "fs/record/record.h"
@@ -77,7 +78,12 @@ void fuse_reply_raw(const struct fuse_glue *g, const struct rawreq *r, int error
 	uint8_t reply[RAWREQ_ERROR_LEN];
 
 	rawreq_error(r->unique, error, reply);
-	(void)!write(fuse_session_fd(g->se), reply, sizeof reply); /* the caller may be gone */
+	/* The caller may be gone. */
+	if (ledger_is_open())
+		(void)journal_write(fuse_session_fd(g->se), &(struct iovec){reply, sizeof reply}, 1,
+				    NULL);
+	else
+		(void)!write(fuse_session_fd(g->se), reply, sizeof reply);
 }
 
 void fuse_ops_serve(const struct fuse_glue *g, const struct fuse_buf *b)

@@ -54,7 +54,7 @@ static uint64_t now_ms(void)
 static bool reads_in_outage(const struct gate *g, const struct rawreq *raw)
 {
 	return raw->handle && !snapdir_owns(raw->inode) &&
-	       fuse_reads_are_watched(g->glue, (const struct vfs_handle *)(uintptr_t)raw->handle) &&
+	       fuse_reads_are_watched(g->glue, fuse_handle_numbered(raw->handle)) &&
 	       !fs_has_leader(g->glue->fs) && !proc_is_seeking(raw->caller);
 }
 
@@ -223,9 +223,9 @@ static enum vs_err VS_MUST_USE admit(struct gate *g, const struct rawreq *raw,
 	if (raw->needs == RAWREQ_NOTHING || reads_in_outage(g, raw))
 		return VS_OK;
 	/* Reads are close-to-open, so the check before a cached read needs no barrier. */
-	if (raw->handle && (snapdir_owns(raw->inode) ||
-			    !(vfs_handle_flags((const struct vfs_handle *)(uintptr_t)raw->handle) &
-			      VFS_OPEN_WRITE)))
+	if (raw->handle &&
+	    (snapdir_owns(raw->inode) ||
+	     !(vfs_handle_flags(fuse_handle_numbered(raw->handle)) & VFS_OPEN_WRITE)))
 		return VS_OK;
 	if (raw->needs == RAWREQ_ALL || (raw->needs == RAWREQ_LEADER && !fs_has_leader(fs)))
 		return cache_fresh(fs, 0, 0, &cancel);

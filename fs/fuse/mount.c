@@ -9,10 +9,13 @@
 
 #include "engine/base/thread.h"
 #include "fs/coherence/mapping.h"
+#include "fs/coherence/notify.h"
 #include "fs/fuse/follower.h"
 #include "fs/fuse/gate.h"
+#include "fs/fuse/journal.h"
 #include "fs/fuse/kernel.h"
 #include "fs/fuse/watchdog.h"
+#include "fs/record/record.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -41,13 +44,17 @@ enum {
 	WAKE_MS = 10,
 	LOOK_MS = 2, /* between two looks at the readers while all were busy lately */
 	WATCH_MS = 500,
+	PAUSE_MS = 50, /* the first wait for the changes under way; it doubles */
 };
 
 struct mount {
 	struct fuse_session *se;
 	struct fuse_glue glue;
-	struct gate *gate; /* in a cluster, while it serves */
-	char *mountpoint;  /* absolute */
+	struct gate *gate;       /* in a cluster, while it serves */
+	char *mountpoint;        /* absolute */
+	struct journal *journal; /* NULL without a supervisor */
+	struct resume_report resumed;
+	struct worker cleaner; /* of what an earlier worker has left in the kernel */
 
 	uint32_t threads, read_ahead_kib;
 	void (*ready)(void *arg);
@@ -153,13 +160,70 @@ static void mount_drop(struct mount *m)
 	cond_fini(&m->changed);
 	cond_fini(&m->unpark);
 	mutex_fini(&m->lock);
+	worker_fini(&m->cleaner);
+	free(m->resumed.stale);
 	free(m->mountpoint);
 	free(m);
+}
+
+static enum vs_err VS_MUST_USE use_journal(struct mount *m, int device)
+{
+	static const struct fuse_custom_io io = {.read = journal_read, .writev = journal_write};
+
+	return fuse_session_custom_io(m->se, &io, device) ? VS_ERR_NOMEM : VS_OK;
+}
+
+/*
+ * Answer INIT by hand; then give libfuse the same message for its own state.
+ * Its second answer finds no request, which libfuse takes in silence.
+ */
+static enum vs_err VS_MUST_USE take_init(struct mount *m, const struct fuse_buf *b, bool answer)
+{
+	uint8_t out[RAWREQ_INIT_ANSWER_MAX];
+	struct rawreq_kernel kernel;
+	const size_t len = rawreq_init(b->mem, b->size, vfs_shared(m->glue.fs), out, &kernel);
+
+	if (!len || (answer && write(fuse_session_fd(m->se), out, len) != (ssize_t)len))
+		return VS_ERR_IO_READ;
+	m->glue.direct_writes = kernel.minor >= DIRECT_WRITES_MINOR;
+	m->glue.direct_mmap = kernel.direct_mmap;
+	fuse_session_process_buf(m->se, b);
+	return VS_OK;
+}
+
+static enum vs_err VS_MUST_USE start_helpers(struct mount *m)
+{
+	enum vs_err err = fuse_locks_start(&m->glue);
+
+	if (!err && vfs_shared(m->glue.fs))
+		err = gate_start(&m->glue, &m->gate);
+	if (!err && vfs_shared(m->glue.fs))
+		err = follower_start(m->glue.fs, m->glue.root, m->mountpoint, &m->glue.follower);
+	if (!err)
+		kernel_attach(&m->glue);
+	return err;
+}
+
+static enum vs_err VS_MUST_USE take_over(struct mount *m, int device)
+{
+	const struct fuse_buf init = {.mem = m->journal->init, .size = m->journal->init_len};
+	enum vs_err err = use_journal(m, device);
+
+	if (!err)
+		err = take_init(m, &init, false);
+	m->glue.device = m->journal->device;
+	if (!err)
+		err = start_helpers(m);
+	if (!err)
+		err = resume_restore(m->glue.fs, &m->resumed);
+	m->glue.stale_pages = m->resumed.stale_count;
+	return err ? err : fs_resume(m->glue.fs);
 }
 
 enum vs_err mount_new(const struct mount_config *config, char *text, size_t cap, struct mount **out)
 {
 	const char *max_read = find_option(config, "max_read=");
+	const bool resumes = fs_config(config->fs)->resumes;
 	struct mount *m = calloc(1, sizeof *m);
 	enum vs_err err;
 
@@ -170,6 +234,8 @@ enum vs_err mount_new(const struct mount_config *config, char *text, size_t cap,
 	mutex_init(&m->lock);
 	cond_init(&m->changed);
 	cond_init(&m->unpark);
+	worker_init(&m->cleaner);
+	m->journal = config->journal;
 	m->glue.fs = config->fs;
 	m->glue.root = config->root ? config->root : OBJECT_ROOT;
 	m->threads = config->threads ? config->threads : THREADS_DEFAULT;
@@ -187,7 +253,7 @@ enum vs_err mount_new(const struct mount_config *config, char *text, size_t cap,
 	m->ready = config->ready;
 	m->ending = config->ending;
 	m->arg = config->arg;
-	m->mountpoint = realpath(config->mountpoint, NULL);
+	m->mountpoint = resumes ? strdup(config->mountpoint) : realpath(config->mountpoint, NULL);
 	if (!m->mountpoint) {
 		if (cap)
 			snprintf(text, cap, "%s: %s", config->mountpoint, strerror(errno));
@@ -202,9 +268,13 @@ enum vs_err mount_new(const struct mount_config *config, char *text, size_t cap,
 	err = make_session(m, config);
 	if (!err && cap) /* libfuse logs nothing in this case */
 		snprintf(text, cap, "fusermount3 failed; it gives the reason on standard error");
-	if (!err && fuse_session_mount(m->se, m->mountpoint))
+	if (!err && !resumes && fuse_session_mount(m->se, m->mountpoint))
 		err = VS_ERR_IO_OPEN;
 	log_to(NULL, 0);
+	if (!err && resumes && (err = take_over(m, config->device))) {
+		snprintf(text, cap, "cannot resume its open files: %s", vs_err_text(err));
+		return err; /* threads may use m until the process exits */
+	}
 	if (err) {
 		mount_drop(m);
 		return err;
@@ -215,31 +285,29 @@ enum vs_err mount_new(const struct mount_config *config, char *text, size_t cap,
 
 /* --- serving */
 
-/*
- * Answer INIT by hand; then give libfuse the same message for its own state.
- * Its second answer finds no request, which libfuse takes in silence.
- */
+static enum vs_err VS_MUST_USE begin_journal(struct mount *m, const struct fuse_buf *init)
+{
+	struct journal *j = m->journal;
+
+	j->root = m->glue.root;
+	j->init_len = (uint32_t)(init->size < sizeof j->init ? init->size : sizeof j->init);
+	memcpy(j->init, init->mem, j->init_len);
+	journal_open(j, fuse_session_fd(m->se));
+	return use_journal(m, fuse_session_fd(m->se));
+}
+
 static enum vs_err VS_MUST_USE answer_init(struct mount *m)
 {
-	uint8_t out[RAWREQ_INIT_ANSWER_MAX];
-	struct rawreq_kernel kernel;
 	struct fuse_buf b = {0};
-	enum vs_err err = VS_ERR_IO_READ;
-	size_t len;
+	enum vs_err err;
 	int n;
 
 	do
 		n = fuse_session_receive_buf(m->se, &b);
 	while (n == -EINTR && !atomic_load(&m->force));
-	if (n > 0) {
-		len = rawreq_init(b.mem, (size_t)n, vfs_shared(m->glue.fs), out, &kernel);
-		if (len && write(fuse_session_fd(m->se), out, len) == (ssize_t)len) {
-			m->glue.direct_writes = kernel.minor >= DIRECT_WRITES_MINOR;
-			m->glue.direct_mmap = kernel.direct_mmap;
-			fuse_session_process_buf(m->se, &b);
-			err = VS_OK;
-		}
-	}
+	err = n > 0 ? take_init(m, &b, true) : VS_ERR_IO_READ;
+	if (!err && m->journal)
+		err = begin_journal(m, &b);
 	free(b.mem);
 	return err;
 }
@@ -397,10 +465,26 @@ static uint32_t watch(struct mount *m) REQUIRES(m->lock)
 	return atomic_load(&m->force) ? WAKE_MS : LOOK_MS;
 }
 
+/* A change that fails now may have happened, so what the kernel has cached of it expires first. */
+static uint32_t clean_up(void *arg, bool timed_out)
+{
+	struct mount *m = arg;
+	const struct resume_report *r = &m->resumed;
+
+	(void)timed_out;
+	journal_fail_inherited(vfs_shared(m->glue.fs) ? 0 : CACHE_SUPERVISED_MS + WAKE_MS);
+	for (const struct resume_view *v = r->stale; v < r->stale + r->stale_count; v++)
+		while (!notify_pages(m->glue.fs, v->id, v->view, 0, 0, false))
+			fs_sleep(WAKE_MS);
+	m->glue.stale_pages = false;
+	return WORKER_IDLE;
+}
+
 enum vs_err mount_run(struct mount *m)
 {
 	struct sigaction sa = {.sa_handler = wake}; /* without SA_RESTART: reads end */
 	struct watchdog *watchdog = NULL;
+	const bool resumes = fs_config(m->glue.fs)->resumes;
 	struct statx st;
 	uint32_t started = 0;
 	enum vs_err err;
@@ -409,15 +493,9 @@ enum vs_err mount_run(struct mount *m)
 	mutex_lock(&m->lock);
 	m->ran = true;
 	mutex_unlock(&m->lock);
-	err = answer_init(m);
-	if (!err)
-		err = fuse_locks_start(&m->glue);
-	if (!err && vfs_shared(m->glue.fs))
-		err = gate_start(&m->glue, &m->gate);
-	if (!err && vfs_shared(m->glue.fs))
-		err = follower_start(m->glue.fs, m->glue.root, m->mountpoint, &m->glue.follower);
-	if (!err)
-		kernel_attach(&m->glue);
+	err = resumes ? VS_OK : answer_init(m);
+	if (!err && !resumes)
+		err = start_helpers(m);
 	while (!err && started < m->threads) {
 		mutex_lock(&m->lock);
 		m->serving++;
@@ -433,11 +511,17 @@ enum vs_err mount_run(struct mount *m)
 	if (!err && !started)
 		err = VS_ERR_NOMEM;
 	/* What the kernel knows will do: a request would wait for other nodes. */
-	if (!err && !statx(AT_FDCWD, m->mountpoint, AT_STATX_DONT_SYNC, STATX_TYPE, &st)) {
+	if (!err && !resumes &&
+	    !statx(AT_FDCWD, m->mountpoint, AT_STATX_DONT_SYNC, STATX_TYPE, &st)) {
 		m->glue.device = makedev(st.stx_dev_major, st.stx_dev_minor);
 		raise_read_ahead(m, &st);
-		watchdog = watchdog_start(st.stx_dev_minor);
+		if (m->journal)
+			m->journal->device = m->glue.device; /* the supervisor has the watchdog */
+		else
+			watchdog = watchdog_start(st.stx_dev_minor);
 	}
+	if (!err && resumes && worker_start(&m->cleaner, clean_up, m))
+		(void)clean_up(m, false);
 	if (!err && m->ready)
 		m->ready(m->arg);
 	mutex_lock(&m->lock);
@@ -453,6 +537,7 @@ enum vs_err mount_run(struct mount *m)
 	kernel_detach(&m->glue);
 	for (uint32_t i = 0; i < started; i++)
 		pthread_join(m->worker[i], NULL);
+	(void)worker_stop(&m->cleaner);
 	if (m->gate)
 		gate_stop(m->gate);
 	fuse_locks_stop(&m->glue);
@@ -527,6 +612,39 @@ void mount_stop(struct mount *m)
 	while (m->ran && !m->ended)
 		cond_wait(&m->changed, &m->lock);
 	mutex_unlock(&m->lock);
+}
+
+int mount_device(const struct mount *m)
+{
+	return fuse_session_fd(m->se);
+}
+
+const struct resume_report *mount_resumed(const struct mount *m)
+{
+	return &m->resumed;
+}
+
+/* A change under way may be waiting for a request that is not read during the pause. */
+enum vs_err mount_suspend(struct mount *m)
+{
+	enum vs_err err = VS_ERR_CHANGED;
+
+	if (!fs_enter(m->glue.fs))
+		return VS_ERR_BUSY;
+	for (uint64_t ms = PAUSE_MS; err == VS_ERR_CHANGED && ms < m->glue.timeout_ms; ms *= 2) {
+		if (!fs_has_leader(m->glue.fs))
+			fs_sleep((uint32_t)ms);
+		else if (journal_pause((uint32_t)ms))
+			err = resume_suspend(m->glue.fs);
+		if (err) {
+			journal_continue();
+			fs_sleep(PAUSE_MS);
+		}
+	}
+	if (err == VS_ERR_CHANGED)
+		err = fs_has_leader(m->glue.fs) ? VS_ERR_TIMEOUT : VS_ERR_NO_QUORUM;
+	fs_leave(m->glue.fs);
+	return err;
 }
 
 void mount_free(struct mount *m)

@@ -20,6 +20,7 @@
 #define VS_FS_MOUNT_H
 
 #include "fs/fs.h"
+#include "fs/resume/resume.h"
 
 #include <stddef.h>
 
@@ -40,6 +41,8 @@ struct mount_config {
 	uint32_t threads;        /* 0 = default (10) */
 	uint32_t read_ahead_kib; /* 0 = default (1024) */
 	uint32_t timeout_ms;     /* a request waits so long for a paused file system (fs_pause) */
+	struct journal *journal; /* under a supervisor; else NULL */
+	int device; /* with fs_config.resumes: /dev/fuse, for which the journal is open */
 	/* Called once from mount_run when the mount answers; may be NULL. */
 	void (*ready)(void *arg);
 	/* The session is over, but requests may still run.  May be NULL, or called repeatedly. */
@@ -68,6 +71,17 @@ enum vs_err VS_MUST_USE mount_run(struct mount *m);
  * Returns when mount_run is about to return.  Blocks.
  */
 void mount_stop(struct mount *m);
+
+/* --- under a supervisor --- */
+
+int mount_device(const struct mount *m);
+/* What mount_new has taken over. */
+const struct resume_report *mount_resumed(const struct mount *m);
+/*
+ * Prepare for the next worker, from any thread.  On VS_OK the process has to exit; else the mount
+ * goes on.  VS_ERR_TIMEOUT, and the errors of a commit.
+ */
+enum vs_err VS_MUST_USE mount_suspend(struct mount *m);
 
 /* Unmount if that did not happen yet and free.  mount_run has returned. */
 void mount_free(struct mount *m);

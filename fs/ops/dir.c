@@ -12,6 +12,7 @@
 #include "fs/record/atime.h"
 #include "fs/record/deferred.h"
 #include "fs/record/hold.h"
+#include "fs/state/ledger.h"
 
 static uint8_t type_of(uint32_t mode)
 {
@@ -291,7 +292,8 @@ static enum vs_err VS_MUST_USE make(struct fs *fs, struct vfs_call *c, struct ma
 	uint64_t epoch = 0;
 	enum vs_err err = m->nameless ? VS_OK : dir_check_name(m->name);
 
-	if (!err && m->pending)
+	/* The program behind a lock file outlives a worker, but a deferred create does not. */
+	if (!err && m->pending && !(ledger_is_open() && (m->open_flags & VFS_OPEN_EXCL)))
 		err = cache_prepare_create(fs, m->dir, &epoch);
 	if (err)
 		return err;

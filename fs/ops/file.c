@@ -372,10 +372,27 @@ enum vs_err vfs_flush(struct fs *fs, struct vfs_call *c, struct vfs_handle *h)
 	return err;
 }
 
+/* A descriptor that was opened after a worker's crash reports a loss that no other has, as on ext4.
+ */
+static bool reports_crash(struct fs *fs, const struct vfs_handle *h)
+{
+	bool reports = false;
+
+	if (!fs->config.resumes || (h->flags & VFS_OPEN_TRUNC))
+		return false;
+	inode_claim(&fs->table, h->inode);
+	for (struct vfs_handle *other = h->inode->handles; other; other = other->next)
+		reports |= other->lost && unseen_error(other);
+	inode_unclaim(&fs->table, h->inode);
+	return reports;
+}
+
 enum vs_err vfs_fsync(struct fs *fs, struct vfs_call *c, struct vfs_handle *h)
 {
 	enum vs_err err = commit_handle(fs, c, h);
 
+	if (!err && reports_crash(fs, h))
+		err = VS_ERR_LOST;
 	/* What was done to the object before it was opened counts as well. */
 	c->index = atomic_load_explicit(&h->inode->index, memory_order_relaxed);
 	if (!c->index)

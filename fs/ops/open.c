@@ -149,6 +149,9 @@ static void release_last(struct fs *fs, struct inode *i)
 		if ((fs->ending && (name_is_pending(i) || draft_replaces(d))) ||
 		    commit_all(fs, i, NULL))
 			merge_abandon(fs, i);
+	} else if (i->abandoned) {
+		(void)!aside_end(fs, i, true);
+		(void)!pending_remove(fs, i->id); /* or the end of the mount does it */
 	}
 }
 

@@ -1,5 +1,6 @@
 /* handle: the open files of an inode. */
 #include "fs/record/name.h"
+#include "fs/state/ledger.h"
 
 #include <stdlib.h>
 
@@ -38,6 +39,7 @@ void handle_free(struct inode_table *t, struct vfs_handle *h)
 		h->next->prev = h->prev;
 	i->opens--;
 	atomic_fetch_sub(&t->handles, 1);
+	ledger_remove(h->entry);
 	free(h);
 }
 

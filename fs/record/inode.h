@@ -52,6 +52,8 @@ struct inode {
 	bool aside;          /* [claim] an unfinished version (aside.h) */
 	uint64_t saved_ms;   /* [claim] when that version was begun or last saved */
 
+	bool abandoned; /* [claim] a new file has lost data in a crash; its last release removes it
+			 */
 	bool old_metadata;   /* [claim] storing the draft ends the metadata (draft/metadata.h) */
 	bool only_reserved;  /* [claim] the draft has not changed the content */
 	uint32_t link_epoch; /* [claim] OBJECT_LINK_EPOCH of the record when the draft began */
@@ -83,8 +85,9 @@ struct vfs_handle {
 	_Atomic bool incomplete;      /* and the new version that it wrote was given up */
 	bool dropped; /* [claim] its writes were given up, and it has not been told */
 	_Atomic uint32_t err_seen;
-	_Atomic uint8_t usage;    /* [claim] to change; enum object_usage */
-	_Atomic uint64_t content; /* it reads this version to its end; 0: the present one */
+	struct ledger_entry *entry; /* [claim] NULL unless it has to outlive the process */
+	_Atomic uint8_t usage;      /* [claim] to change; enum object_usage */
+	_Atomic uint64_t content;   /* it reads this version to its end; 0: the present one */
 
 	/* Private to fs/coherence. */
 	_Atomic uint64_t next_off; /* where its last read ended */

@@ -52,6 +52,7 @@ struct fs_config {
 	/* The deletion of an entry of /.recovered has begun.  May be NULL. */
 	void (*expiring)(struct bytes name, bool for_space);
 	bool leaves_expiry; /* the age of entries of /.recovered is for other mounts to judge */
+	bool resumes;       /* start no thread before fs_resume (fs/resume/resume.h) */
 	bool stepped;       /* start no thread: the owner calls fs_step */
 	bool shared;        /* others change the same store, also without a cluster */
 };

@@ -158,6 +158,12 @@ restart_keeps_open_files()
 
 crash_restarts_dependants()
 {
+	local pid
+	pid=$(systemctl show -P MainPID veristore@files)
+	must systemctl reload veristore@files
+	must kill -KILL "$(cat /srv/disk/files/veristore.pid)"
+	must stat -f $FILES
+	must has_property veristore@files MainPID "$pid"
 	must systemctl kill --kill-whom=main --signal=KILL veristore@files
 	await log_ends $FILES/job.log start start
 }

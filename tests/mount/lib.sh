@@ -224,6 +224,11 @@ vs_cleanup()
 	[ -z "${VS_MEMBER:-}" ] || vs_store_pid >"$T/member.pid"
 	find "$T" -xdev -name '*.pid' -type f 2>/dev/null | while read -r f; do
 		pid=$(head -n1 "$f" | tr -cd 0-9)
+		# A supervisor would start another worker.
+		if grep -qs veristore-supervision "/proc/${pid:-none}/maps"; then
+			m=$(awk '/^PPid:/ {print $2}' "/proc/$pid/status")
+			! grep -qs veristore-supervision "/proc/$m/maps" || pid=$m
+		fi
 		case $(readlink "/proc/${pid:-none}/exe" 2>/dev/null) in
 		*/veristore | */veristore' (deleted)') kill -CONT "$pid" && kill -KILL "$pid" ;;
 		esac

@@ -24,7 +24,7 @@ expect_daemon() # PROGRAM
 # Run the unit's command lines $1 with the variables and specifiers that systemd would expand.
 unit_command()
 {
-	DATA_DIR=$DATA MOUNTPOINT=$MNT OPTIONS=defaults sh -ec "$(
+	DATA_DIR=$DATA MOUNTPOINT=$MNT OPTIONS=defaults SUPERVISE=supervise sh -ec "$(
 		sed -n "s|%S|/var/lib|; s|%i|files|; s|\${[A-Z_]*}|\"&\"|g; s|^$1=||p" /lib/systemd/system/veristore@.service)"
 }
 
@@ -107,6 +107,9 @@ vs_wait 60 vs_mounted || fail "the unit does not mount"
 vs_expect 0 '' unit_command ExecStartPost
 EXIT_STATUS=0 vs_expect 0 '' unit_command ExecStopPost
 vs_mounted || fail "the unit takes away a mount after a clean exit"
+vs_wait 60 vs_admin status >/dev/null 2>&1 || fail "the unit's daemon does not answer"
+vs_expect 0 restarted unit_command ExecReload
+kill -KILL "$(vs_admin status --json | jq .supervisor_pid)"
 vs_kill
 EXIT_STATUS=KILL vs_expect 0 '' unit_command ExecStopPost
 vs_mounted || fail "the dead mount must stay until the restart"

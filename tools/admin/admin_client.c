@@ -137,6 +137,11 @@ static enum admin_exit connect_to(struct admin_client *c, const struct mountinfo
 	memcpy(c->data_dir, m->source, sizeof c->data_dir);
 	for (;;) {
 		err = admin_connect_mount(m, c->timeout_ms, &c->fd);
+		if (err == VS_ERR_NOENT && waited < c->restart_ms && !atomic_load(c->stop)) {
+			usleep(LOCK_STEP_MS * 1000);
+			waited += LOCK_STEP_MS;
+			continue;
+		}
 		if (err != VS_ERR_NOENT || !r->direct || config_is_client_source(m->source))
 			break;
 		err = admin_direct_open(c->data_dir, r->reads, c->keys, &c->direct, text,
@@ -327,6 +332,11 @@ enum admin_exit admin_take(struct admin_client *c, const struct admin_request *r
 	enum admin_exit rc = ADMIN_OK;
 	enum vs_err err = admin_receive(c->fd, c->timeout_ms, c->stop, out);
 
+	if (err == VS_ERR_END && c->restart_ms) {
+		out->type = ADMIN_RESULT;
+		out->len = 0;
+		err = VS_OK;
+	}
 	*last = err || out->type == ADMIN_RESULT || out->type == ADMIN_ERROR;
 	if (!err && out->type == ADMIN_REQUEST)
 		err = VS_ERR_BAD_FRAME;

@@ -33,6 +33,7 @@ struct admin_direct;
 struct admin_client {
 	const char *path;
 	uint32_t timeout_ms; /* for connecting and between two frames */
+	uint32_t restart_ms; /* if set: wait so long for a daemon; its end is an empty result */
 	bool json, help, version;
 	struct keyring *keys;        /* of --key; NULL: none */
 	const atomic_int *stop;      /* set by a signal handler */
@@ -97,6 +98,7 @@ const char *admin_text(const struct admin_frame *f, const char *name, struct adm
 enum admin_exit admin_status(struct admin_client *c, int argc, char **argv);
 enum admin_exit admin_snapshot(struct admin_client *c, int argc, char **argv);
 enum admin_exit admin_sync(struct admin_client *c, int argc, char **argv);
+enum admin_exit admin_restart(struct admin_client *c, int argc, char **argv);
 enum admin_exit admin_gc(struct admin_client *c, int argc, char **argv);
 enum admin_exit admin_scrub(struct admin_client *c, int argc, char **argv);
 enum admin_exit admin_health(struct admin_client *c, int argc, char **argv);

@@ -1,6 +1,8 @@
-/* veristore-admin scrub and gc: verify everything that is stored; collect garbage. */
+/* veristore-admin scrub, gc and restart: verify what is stored; collect garbage; replace the
+ * worker. */
 #include "tools/admin/admin_client.h"
 #include "tools/admin/admin_cluster.h"
+#include "tools/admin/admin_options.h"
 #include "tools/common/human.h"
 #include "tools/common/json.h"
 #include "tools/common/words.h"
@@ -95,5 +97,52 @@ enum admin_exit admin_gc(struct admin_client *c, int argc, char **argv)
 		       human_bytes(admin_number(&f, "freed_bytes"), a),
 		       admin_number(&f, "leaked_chunks"), admin_number(&f, "segments_cleaned"),
 		       human_bytes(admin_number(&f, "moved_bytes"), b));
+	return ADMIN_OK;
+}
+
+#define START_MS 300000u /* a member may have to replay its log and catch up */
+
+static enum admin_exit call(struct admin_client *c, const char *command, struct admin_frame *out)
+{
+	struct admin_request r;
+
+	admin_request_init(&r, command, false);
+	return admin_call(c, &r, out);
+}
+
+enum admin_exit admin_restart(struct admin_client *c, int argc, char **argv)
+{
+	struct admin_frame before, after;
+	struct admin_field version;
+	enum admin_exit rc;
+
+	if (admin_usage(c, &argc, &argv, NULL, 0, 0, "restart", &rc))
+		return rc;
+	rc = call(c, "status", &before);
+	if (rc)
+		return rc;
+	if (!admin_number(&before, "supervisor_pid")) {
+		admin_say("cannot restart %s: it was not mounted with the option supervise",
+			  c->path);
+		return ADMIN_FAILED;
+	}
+	c->restart_ms = START_MS;
+	rc = call(c, "restart", &after);
+	while (!rc && !after.len)
+		rc = call(c, "status", &after);
+	if (rc)
+		return rc;
+	admin_text(&after, "version", &version);
+	if (admin_number(&after, "worker_crashes") != admin_number(&before, "worker_crashes") ||
+	    admin_number(&after, "worker_restarts") == admin_number(&before, "worker_restarts")) {
+		admin_say("the installed program did not take over %s; version %s goes on, and its "
+			  "log has the cause",
+			  c->path, version.text);
+		return ADMIN_FAILED;
+	}
+	if (c->json)
+		json_line(stdout, json_pack("{s:b,s:s}", "ok", true, "version", version.text));
+	else
+		printf("restarted as version %s\n", version.text);
 	return ADMIN_OK;
 }

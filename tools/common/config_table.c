@@ -76,6 +76,11 @@ const struct config_option config_options[] = {
 	 "127.0.0.1. The server is read-only and has no authentication.",
 	 FIELD(CUSTOM, http), .for_clients = true, .parse = config_parse_http,
 	 .default_text = "off"},
+	{SECTION_STORE, "supervise", NULL,
+	 "keep the mount through a crash or restart of the daemon",
+	 "Keep the mount through a crash of the daemon, and allow `veristore-admin restart`. "
+	 "Without a mount it has no effect.",
+	 FIELD(FLAG, supervise), .for_clients = true, .default_text = "off"},
 	{SECTION_STORE, "no_allow_other", NULL, "keep other users out of a mount made by root",
 	 "Keep other users out of a mount made by root.", FIELD(FLAG, no_allow_other),
 	 .for_clients = true, .default_text = "off"},
@@ -262,7 +267,7 @@ static const struct config_term client[] = {
 	 "How long the mount command and each later call wait for a member with a majority."},
 	{"cache= dirty=", "The client's memory for metadata and for written data."},
 	{"durability= commit= recovered= old-versions= lost-lock= readers= max_read= "
-	 "no_allow_other",
+	 "no_allow_other supervise",
 	 "As on a member, for this mount."},
 	{"lease= attr_timeout= entry_timeout= negative_timeout=",
 	 "As on a member. A member with `lease=0` gives its clients no lease."},

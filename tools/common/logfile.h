@@ -42,6 +42,9 @@
 	X(CRASHED, "VS1008", ERROR, "daemon")                \
 	X(MOUNT_FLAGS, "VS1009", WARNING, "daemon")          \
 	X(TIMERS_LOST, "VS1010", WARNING, "daemon")          \
+	X(WORKER_ENDED, "VS1011", ERROR, "daemon")           \
+	X(WORKER_RESUMED, "VS1012", INFO, "daemon")          \
+	X(CRASH_LOOP, "VS1013", ERROR, "daemon")             \
 	X(OPENED, "VS2001", INFO, "store")                   \
 	X(CREATED, "VS2002", INFO, "store")                  \
 	X(RECOVERED, "VS2003", INFO, "store")                \

@@ -109,12 +109,13 @@ static void tell(char kind, const char *sentence)
 	close(to_parent);
 }
 
-void background_ready(int messages_fd)
+/* False: there is no parent, or it has been told. */
+static bool leave(int messages_fd)
 {
 	int null;
 
 	if (atomic_exchange(&told, true) || to_parent < 0)
-		return;
+		return false;
 	setsid();
 	if (chdir("/") < 0)
 		fputs("veristore: cannot change to the root directory\n", stderr);
@@ -126,7 +127,19 @@ void background_ready(int messages_fd)
 		if (null > STDERR_FILENO)
 			close(null);
 	}
-	tell('R', "");
+	return true;
+}
+
+void background_ready(int messages_fd)
+{
+	if (leave(messages_fd))
+		tell('R', "");
+}
+
+void background_leave(int messages_fd)
+{
+	if (leave(messages_fd))
+		close(to_parent);
 }
 
 void background_failed(const char *sentence)

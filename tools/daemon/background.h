@@ -29,6 +29,9 @@ void background_start(bool foreground, const char *mountpoint);
  */
 void background_ready(int messages_fd);
 
+/* The same, but another process lets the parent go. */
+void background_leave(int messages_fd);
+
 /*
  * It cannot work: one sentence, without a newline, for the user.  Nothing
  * happens when background_ready was first.

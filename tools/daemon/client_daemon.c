@@ -10,6 +10,7 @@
 #include "tools/daemon/presence.h"
 #include "tools/server/admin_commands.h"
 #include "tools/server/client_watch.h"
+#include "tools/supervise/supervised.h"
 
 #include <limits.h>
 #include <stdio.h>
@@ -84,10 +85,12 @@ static bool open_session(struct client_daemon *d)
 {
 	struct process *p = &d->process;
 	const struct config *c = &p->config;
+	struct supervision *s = supervised_memory();
 	struct client_config cc = {.seed_count = c->client.seed_count,
 				   .cache_bytes = c->cache_bytes,
 				   .timeout_ms = c->cluster.timeout_s * 1000,
 				   .read_only = c->read_only,
+				   .memory = s ? &s->client : NULL,
 				   .event = log_event,
 				   .arg = p,
 				   .cancel = &p->on_signal};
@@ -101,8 +104,8 @@ static bool open_session(struct client_daemon *d)
 		err = open_dialer(d, why);
 	cc.dialer = d->dialer;
 	if (!err)
-		presence_begin(&d->presence, d->env);
-	cc.session = d->presence.session;
+		presence_begin(&d->presence, d->env, s ? s->session : 0);
+	cc.session = s && s->session ? s->session : d->presence.session;
 	if (!err)
 		err = client_open(&cc, &d->client, why);
 	if (!err && *c->cluster.cert)
@@ -131,8 +134,12 @@ static bool find_root(const struct client_daemon *d, uint64_t *root)
 {
 	const struct config *c = &d->process.config;
 	const char *path = c->client.subdirectory;
-	enum vs_err err = subdir_resolve(d->fs, path, root);
+	enum vs_err err = VS_OK;
 
+	if (supervised_resumes())
+		*root = supervised_memory()->journal.root;
+	else
+		err = subdir_resolve(d->fs, path, root);
 	if (err == VS_ERR_NOENT)
 		return process_cannot_start("cannot mount %s: the directory %s does not exist",
 					    c->source, path);
@@ -156,6 +163,7 @@ static void start_admin(struct client_daemon *d)
 					      .dialer = &d->dialer,
 					      .watch = d->watch,
 					      .fs = d->fs,
+					      .mount = p->mount,
 					      .data_dir = p->place.source,
 					      .mountpoint = p->place.path,
 					      .config = &p->config,
@@ -193,9 +201,7 @@ static bool set_up(struct client_daemon *d)
 	uint64_t root;
 	enum vs_err err;
 
-	if (mountpoint_prepare(&p->config, &p->place, why))
-		return process_cannot_start("%s", why);
-	if (!process_open_log(p))
+	if (!process_find_place(p) || !process_open_log(p))
 		return false;
 	process_block_signals();
 	if (*p->config.http && http_start(p->config.http, &d->http, why))

@@ -17,6 +17,7 @@
 #include "tools/daemon/tiering.h"
 #include "tools/server/admin_commands.h"
 #include "tools/server/maintenance.h"
+#include "tools/supervise/supervised.h"
 
 #include <fcntl.h>
 #include <stdatomic.h>
@@ -146,7 +147,7 @@ static bool open_store(struct daemon *d, struct store_report *report)
 	struct store_config sc = {.cache_bytes = c->cache_bytes,
 				  .chunk_bytes = c->chunk_bytes,
 				  .segment_bytes = c->segment_bytes,
-				  .create = true,
+				  .create = !supervised_resumes() || c->cluster.node,
 				  .member = c->cluster.node != 0};
 	int waited = 0, pid = 0;
 	enum vs_err err = d->disk ? VS_OK : env_posix_open(d->data_dir, true, &d->disk);
@@ -258,6 +259,7 @@ static void start_admin(struct daemon *d)
 					.keeper = d->keeper,
 					.replica = d->replica,
 					.fs = d->fs,
+					.mount = d->process.mount,
 					.data_dir = d->data_dir,
 					.mountpoint = d->process.place.path,
 					.config = d->config,
@@ -392,6 +394,8 @@ static bool open_replica(struct daemon *d)
 	struct cluster_config cc;
 	struct tier_config tc;
 	struct replica_config rc = {.store = d->store,
+				    .session =
+					    supervised_resumes() ? supervised_memory()->session : 0,
 				    .uid = geteuid(),
 				    .gid = getegid(),
 				    .failed = device_failed,
@@ -408,6 +412,7 @@ static bool open_replica(struct daemon *d)
 	if (d->config->cluster.node) {
 		clustering_config(d->config, &cc);
 		cc.cancel = &d->process.on_signal;
+		cc.session = rc.session;
 		rc.cluster = &cc;
 		rc.rebuilds = true;
 	}
@@ -443,9 +448,8 @@ static bool set_up(struct daemon *d)
 
 	if (*d->config->tier_key && !key_file_load(d->config->tier_key, &d->keys, why, sizeof why))
 		return process_cannot_start("%s", why);
-	if (mountpoint_prepare(d->config, &d->process.place, why))
-		return process_cannot_start("%s", why);
-	if (!open_store(d, &report) || !process_open_log(&d->process))
+	if (!process_find_place(&d->process) || !open_store(d, &report) ||
+	    !process_open_log(&d->process))
 		return false;
 	log_report(d, &report);
 	if (!tiering_check(d->config, d->keys, d->store, why))
@@ -461,6 +465,9 @@ static bool set_up(struct daemon *d)
 	/* a node that joins has nothing to show before it has its copy */
 	if (report.created && *d->config->cluster.join && replica_catch_up(d->replica))
 		return false;
+	if (fc.resumes && d->config->cluster.node &&
+	    (replica_catch_up(d->replica) || process_is_to_end(&d->process)))
+		return process_cannot_start("stopped while waiting for a majority");
 	fc.replica = d->replica;
 	fc.expiring = log_expiry;
 	err = fs_new(&fc, &d->fs);

@@ -9,9 +9,13 @@
 #include "tools/daemon/crash.h"
 #include "tools/daemon/daemon.h"
 #include "tools/daemon/remount.h"
+#include "tools/daemon/systemd.h"
+#include "tools/supervise/supervised.h"
+#include "tools/supervise/supervisor.h"
 
 #include <malloc.h>
 #include <stdio.h>
+#include <stdlib.h>
 
 static void print_help(void)
 {
@@ -39,6 +43,31 @@ static void print_help(void)
 	     "Unmount with: fusermount3 -u MOUNTPOINT   (or umount as root)");
 }
 
+static void supervisor_ready(void)
+{
+	background_ready(-1);
+	systemd_notify("READY=1");
+}
+
+static void supervisor_ending(void)
+{
+	systemd_notify("STOPPING=1");
+}
+
+/* Returns in the process that is to serve.  False: it cannot. */
+static bool become_daemon(struct config *c, char **argv)
+{
+	if (c->supervise && getenv(SUPERVISION_VARIABLE))
+		return supervised_succeed(c);
+	/* a node may have to wait for the others before its mount answers */
+	background_start(c->foreground, c->cluster.node ? NULL : c->mountpoint);
+	if (c->supervise && !c->no_mount)
+		supervisor_run(&(struct supervisor_config){argv, supervisor_ready,
+							   supervisor_ending, background_failed,
+							   mountpoint_detach});
+	return true;
+}
+
 int main(int argc, char **argv)
 {
 	static struct config config;
@@ -64,8 +93,11 @@ int main(int argc, char **argv)
 	/* each of glibc's arenas, eight a processor, keeps the most that it ever held (P8) */
 	mallopt(M_ARENA_MAX, 2);
 #endif
-	/* a node may have to wait for the others before its mount answers */
-	background_start(config.foreground, config.cluster.node ? NULL : config.mountpoint);
+	if (!become_daemon(&config, argv)) {
+		words_line(stderr, "veristore: version " VS_VERSION
+				   " cannot take over this mount; unmount it and mount again");
+		return DAEMON_CANNOT_START;
+	}
 	crash_handler_install();
 	return (int)(config.client.seed_count ? client_daemon_run(&config) : daemon_run(&config));
 }

@@ -39,12 +39,13 @@ static int bind_name(uint64_t session)
 	return -1;
 }
 
-void presence_begin(struct presence *p, struct env *env)
+void presence_begin(struct presence *p, struct env *env, uint64_t session)
 {
-	uint64_t session;
-
-	env->ops->random(env, &session, sizeof session);
-	session = WIRE_SESSION_BIT | (hash_machine_id() & ~RANDOM_MASK) | (session & RANDOM_MASK);
+	if (!session) {
+		env->ops->random(env, &session, sizeof session);
+		session = WIRE_SESSION_BIT | (hash_machine_id() & ~RANDOM_MASK) |
+			  (session & RANDOM_MASK);
+	}
 	p->fd = bind_name(session);
 	p->session = p->fd < 0 ? 0 : session;
 }

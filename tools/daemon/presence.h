@@ -18,8 +18,8 @@ struct presence {
 	int fd;
 };
 
-/* Choose a session id, and mark it as running until presence_end. */
-void presence_begin(struct presence *p, struct env *env);
+/* Choose a session id if that is 0, and mark it as running until presence_end. */
+void presence_begin(struct presence *p, struct env *env, uint64_t session);
 void presence_end(struct presence *p);
 /* For client_end_predecessors.  False if in doubt. */
 bool presence_is_dead(void *presence, uint64_t session);

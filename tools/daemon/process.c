@@ -10,6 +10,7 @@
 #include "tools/daemon/background.h"
 #include "tools/daemon/systemd.h"
 #include "tools/server/serve_remount.h"
+#include "tools/supervise/supervised.h"
 
 #include <signal.h>
 #include <stdarg.h>
@@ -66,6 +67,9 @@ bool process_cannot_start(const char *format, ...)
 	va_end(ap);
 	logfile(LOG_ID_START_FAILED, "%s", text);
 	background_failed(text);
+	/* An orderly end would close the session, which the next worker may yet continue. */
+	if (supervised_resumes())
+		_exit(DAEMON_CANNOT_START);
 	return false;
 }
 
@@ -84,7 +88,23 @@ struct fs_config process_fs_config(const struct process *p)
 				  .attr_timeout_ms = c->attr_timeout_ms,
 				  .entry_timeout_ms = c->entry_timeout_ms,
 				  .negative_timeout_ms = c->negative_timeout_ms,
+				  .resumes = supervised_resumes(),
 				  .dirty_bytes = c->dirty_bytes};
+}
+
+bool process_find_place(struct process *p)
+{
+	const struct supervision *s = supervised_memory();
+	char why[CONFIG_WHY_MAX] = "";
+
+	if (!supervised_resumes())
+		return !mountpoint_prepare(&p->config, &p->place, why) ||
+		       process_cannot_start("%s", why);
+	memcpy(p->place.source, s->source, sizeof s->source);
+	memcpy(p->place.path, s->mountpoint, sizeof s->mountpoint);
+	if (p->config.log == CONFIG_LOG_FILE)
+		memcpy(p->place.log_file, s->log_file, sizeof p->place.log_file);
+	return process_open_log(p);
 }
 
 bool process_open_log(struct process *p)
@@ -105,6 +125,10 @@ bool process_open_log(struct process *p)
 		snprintf(path, sizeof path, "%s", p->place.log_file);
 	else
 		snprintf(path, sizeof path, "%s/" LOG_FILE, p->place.source);
+	if (supervised_memory()) {
+		supervised_memory()->log = kind;
+		memcpy(supervised_memory()->log_file, path, strlen(path) + 1);
+	}
 	err = logfile_open(kind, path, c->debug ? CONFIG_LEVEL_DEBUG : c->loglevel);
 	if (err && c->log == CONFIG_LOG_FILE && err != VS_ERR_NOSPC)
 		return process_cannot_start("log file %s: %s%s", path, vs_err_text(err),
@@ -158,6 +182,7 @@ static void *wait_for_signal(void *arg)
 	p->stopping(p->arg);
 	if (!atomic_load(&p->ending)) {
 		logfile(LOG_ID_STOPPING, "%s: committing and unmounting", strsignal(sig));
+		supervised_end();
 		if (p->mount)
 			mount_stop(p->mount);
 	}
@@ -205,6 +230,26 @@ static void add_option(char options[OPTIONS_MAX], const char *name, const char *
 	options[n] = 0;
 }
 
+static void report_to_supervisor(const struct process *p, struct supervision *s)
+{
+	const struct resume_report *r = mount_resumed(p->mount);
+
+	if (supervised_resumes()) {
+		logfile(LOG_ID_WORKER_RESUMED,
+			"%s: resumed with %u open files, of which %u have lost data or locks",
+			p->place.path, r->files, r->lost);
+		if (!p->config.foreground)
+			(void)!chdir("/");
+	} else {
+		memcpy(s->source, p->place.source, sizeof s->source);
+		memcpy(s->mountpoint, p->place.path, sizeof s->mountpoint);
+		s->session = replica_session(fs_config(p->fs)->replica);
+		s->mount_flags = p->config.mount_flags;
+	}
+	background_leave(logfile_fd());
+	supervised_serve(mount_device(p->mount));
+}
+
 static void ready(void *arg)
 {
 	const struct process *p = arg;
@@ -220,6 +265,8 @@ static void ready(void *arg)
 			p->place.source, p->place.path);
 	if (p->mount)
 		serve_remount_initial(&p->config, p->fs, p->place.path);
+	if (supervised_memory())
+		report_to_supervisor(p, supervised_memory());
 	background_ready(logfile_fd());
 	systemd_notify("READY=1");
 }
@@ -230,19 +277,20 @@ bool process_mount(struct process *p, struct fs *fs, uint64_t root, bool may_wai
 	const struct config *c = &p->config;
 	char options[OPTIONS_MAX], text[CONFIG_WHY_MAX] = "";
 	char *argv[] = {name, dash_o, options, c->debug ? dash_d : NULL, NULL};
-	struct mount_config mc = {.fs = fs,
-				  .root = root,
-				  .threads = may_wait ? WAITING_THREADS : 0,
-				  .read_ahead_kib = config_is_client_source(c->source)
-							    ? CLIENT_READ_AHEAD_KIB
-							    : 0,
-				  .timeout_ms = c->cluster.timeout_s * 1000,
-				  .mountpoint = p->place.path,
-				  .argc = c->debug ? 4 : 3,
-				  .argv = argv,
-				  .ready = ready,
-				  .ending = begin_ending,
-				  .arg = p};
+	struct mount_config mc = {
+		.fs = fs,
+		.root = root,
+		.threads = may_wait ? WAITING_THREADS : 0,
+		.read_ahead_kib = config_is_client_source(c->source) ? CLIENT_READ_AHEAD_KIB : 0,
+		.timeout_ms = c->cluster.timeout_s * 1000,
+		.mountpoint = p->place.path,
+		.argc = c->debug ? 4 : 3,
+		.argv = argv,
+		.journal = supervised_memory() ? &supervised_memory()->journal : NULL,
+		.device = SUPERVISION_FD_DEVICE,
+		.ready = ready,
+		.ending = begin_ending,
+		.arg = p};
 	enum vs_err err;
 
 	p->fs = fs;
@@ -265,6 +313,7 @@ enum daemon_exit process_serve(struct process *p)
 		join_signal_thread(p);
 		return DAEMON_OK;
 	}
+	supervised_stand_down();
 	err = mount_run(p->mount);
 	if (err) {
 		logfile(LOG_ID_STOP_FAILED, "%s: %s", p->place.path, vs_err_text(err));
@@ -279,6 +328,7 @@ enum daemon_exit process_serve(struct process *p)
 void process_stop(struct process *p)
 {
 	systemd_notify("STOPPING=1");
+	supervised_end();
 	begin_ending(p);
 	join_signal_thread(p);
 }

@@ -46,6 +46,9 @@ bool process_cannot_start(const char *format, ...) __attribute__((format(printf,
 /* The fields of an fs_config that come from the options. */
 struct fs_config process_fs_config(const struct process *p);
 
+/* Fill in p->place. */
+bool process_find_place(struct process *p);
+
 /* Needs p->place.  Further calls do nothing. */
 bool process_open_log(struct process *p);
 

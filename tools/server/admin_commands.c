@@ -1,5 +1,6 @@
 #include "tools/server/admin_commands.h"
 
+#include "fs/fuse/mount.h"
 #include "fs/snapshot/restore.h"
 #include "tools/common/logfile.h"
 #include "tools/server/damaged_files.h"
@@ -12,6 +13,7 @@
 #include "tools/server/serve_snapshot.h"
 #include "tools/server/serve_status.h"
 #include "tools/server/serve_tier.h"
+#include "tools/supervise/supervised.h"
 
 /* --- long work leaves the machine usable: it rests as long as it worked ------------------ */
 
@@ -68,6 +70,36 @@ static enum vs_err sync_all(void *arg, struct bytes request, const struct vs_pro
 	(void)w;
 	(void)why;
 	return fs_sync(c->fs);
+}
+
+/* On success the connection ends with the process. */
+static enum vs_err restart(void *arg, struct bytes request, const struct vs_progress *progress,
+			   struct writer *w, char *why)
+{
+	static atomic_flag busy = ATOMIC_FLAG_INIT;
+	const struct admin_commands *c = arg;
+	struct node *node = c->replica ? replica_node(c->replica) : NULL;
+	enum vs_err err;
+
+	(void)request;
+	(void)progress;
+	(void)w;
+	if (!supervised_memory() || !c->mount)
+		return VS_ERR_NOTSUP;
+	if (atomic_flag_test_and_set(&busy))
+		return VS_ERR_BUSY;
+	if (node && node_leads(node))
+		(void)!node_transfer_leadership(node, 0); /* else there is an election */
+	err = mount_suspend(c->mount);
+	if (!err) {
+		logfile(LOG_ID_STOPPING, "%s: restarting", c->mountpoint);
+		supervised_restart();
+	}
+	snprintf(why, ADMIN_WHY_MAX,
+		 "cannot save the open files for a restart: %s; the mount goes on",
+		 vs_err_text(err));
+	atomic_flag_clear(&busy);
+	return err;
 }
 
 static enum vs_err gc(void *arg, struct bytes request, const struct vs_progress *progress,
@@ -129,6 +161,7 @@ const struct admin_command vs_admin_commands[] = {
 	{"status", false, false, serve_status, NULL, false},
 	{"ops", false, false, serve_ops, NULL, false},
 	{"remount", true, false, serve_remount, NULL, false},
+	{"restart", true, false, restart, NULL, false},
 	{"snapshot", true, false, snapshot, NULL, false},
 	{"snapshot_create", true, false, serve_snapshot_create, NULL, true},
 	{"snapshot_delete", true, false, serve_snapshot_delete, NULL, true},
@@ -182,6 +215,7 @@ const struct admin_command vs_client_commands[] = {
 	{"status", false, false, serve_status, NULL, false},
 	{"ops", false, false, serve_ops, NULL, false},
 	{"remount", true, false, serve_remount, NULL, false},
+	{"restart", true, false, restart, NULL, false},
 	{"sync", true, false, sync_all, NULL, false},
 	{NULL, false, false, NULL, NULL, false},
 };

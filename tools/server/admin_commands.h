@@ -26,6 +26,7 @@ struct admin_commands {
 	struct store *store;
 	struct replica *replica;
 	struct fs *fs;
+	struct mount *mount;   /* NULL: none */
 	struct keeper *keeper; /* NULL: none */
 	const char *data_dir, *mountpoint;
 	const struct config *config;    /* NULL without a daemon */

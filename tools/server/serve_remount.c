@@ -4,6 +4,7 @@
 #include "fs/fs.h"
 #include "tools/common/logfile.h"
 #include "tools/common/mountinfo.h"
+#include "tools/supervise/supervised.h"
 
 #include <errno.h>
 #include <string.h>
@@ -31,8 +32,9 @@ static int set_kernel_flags(const char *mountpoint, unsigned long flags)
 
 void serve_remount_initial(const struct config *config, struct fs *fs, const char *mountpoint)
 {
-	int error = config_needs_remount(config) ? set_kernel_flags(mountpoint, config->mount_flags)
-						 : 0;
+	int error = config_needs_remount(config) && !supervised_resumes()
+			    ? set_kernel_flags(mountpoint, config->mount_flags)
+			    : 0;
 
 	set_atime(fs, config->mount_flags);
 	/* The daemon keeps access times itself, so those flags work without privileges. */
@@ -89,6 +91,8 @@ enum vs_err serve_remount(void *arg, struct bytes request, const struct vs_progr
 		return refuse(why, error == EPERM ? "only a mount made by root can be remounted"
 						  : strerror(error));
 	set_atime(c->fs, flags);
+	if (supervised_memory())
+		supervised_memory()->mount_flags = flags;
 	c->read_only = flags & MS_RDONLY;
 	if (c->client)
 		client_set_read_only(c->client, flags & MS_RDONLY);

@@ -17,6 +17,7 @@
 #include "tools/server/serve_cluster.h"
 #include "tools/server/serve_tier.h"
 #include "tools/server/statistics.h"
+#include "tools/supervise/supervised.h"
 
 #include <stdio.h>
 #include <unistd.h>
@@ -316,6 +317,11 @@ static void put_daemon(const struct admin_commands *c, uint64_t now_s, struct wr
 
 	admin_put_text(w, "version", VS_VERSION);
 	admin_put_number(w, "pid", (uint64_t)getpid());
+	if (supervised_memory()) {
+		admin_put_number(w, "supervisor_pid", (uint64_t)getppid());
+		admin_put_number(w, "worker_restarts", supervised_memory()->restarts);
+		admin_put_number(w, "worker_crashes", supervised_memory()->crashes);
+	}
 	admin_put_number(w, "time_s", now_s);
 	admin_put_text(w, c->client ? "source" : "data_dir", c->data_dir);
 	admin_put_text(w, "mountpoint", c->mountpoint);

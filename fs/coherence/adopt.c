@@ -1,0 +1,157 @@
+#include "fs/coherence/adopt.h"
+
+#include "fs/coherence/lock_int.h"
+#include "fs/coherence/mapping.h"
+#include "fs/coherence/notify.h"
+#include "fs/coherence/view_int.h"
+#include "fs/record/aside.h"
+
+uint64_t adopt_bound_content(const struct vfs_handle *h)
+{
+	return h->view ? h->view->content : 0;
+}
+
+static bool has_same_owner(void *other, const struct object_lock *l)
+{
+	const struct object_lock *o = other;
+
+	return l->session == o->session && l->owner == o->owner && l->flock == o->flock &&
+	       l->usage == o->usage;
+}
+
+/* A use that has ended begins again with the next fault or write-back. */
+static enum vs_err VS_MUST_USE adopt_usage(struct fs *fs, struct vfs_handle *h, uint8_t usage)
+{
+	struct object_lock l = {.usage = true, .session = fs->session, .owner = usage};
+	const enum vs_err err = object_lock_find(fs->keys, h->inode->id, has_same_owner, &l, &l);
+
+	if (!err)
+		h->inode->locked = true;
+	if (!err || usage == USAGE_EXECUTE)
+		h->usage = usage;
+	return err == VS_ERR_NOENT ? VS_OK : err;
+}
+
+enum vs_err adopt_open(struct fs *fs, struct vfs_handle *h, const struct ledger_file *was)
+{
+	bool keep_pages = false;
+	enum vs_err err = was->usage ? adopt_usage(fs, h, was->usage) : VS_OK;
+
+	if (!err)
+		err = view_open(fs, h, was->view, false, &keep_pages);
+	if (err && err != VS_ERR_NOENT && err != VS_ERR_STALE)
+		return err;
+	return mapping_open(fs, h, was->view, &keep_pages);
+}
+
+/* Whether no other node has changed the file since the state of its pages was noted. */
+static bool is_unchanged(struct fs *fs, const struct inode *i, const struct ledger_file *was)
+{
+	struct object_raw raw;
+	struct object o;
+
+	return !coherence_is_shared(fs) || handles_use(i, USAGE_MAP) ||
+	       (was->sealed && !record_get(fs, i->id, &raw, &o) && o.change == was->change);
+}
+
+void adopt_pages(struct fs *fs, struct vfs_handle *h, const struct ledger_file *was)
+{
+	if (was->stored)
+		mapping_note_stored(h);
+	if (was->mapped) {
+		(void)mapping_fill(fs, h, 0, OBJECT_SIZE_MAX, 1);
+		if (was->outdated || !is_unchanged(fs, h->inode, was))
+			mapping_changing(h->inode, UINT32_MAX); /* V12 */
+	}
+	if (!h->view)
+		return;
+	/* The kernel's size and pages are of unknown age, and the reader may be part-way. */
+	h->view->content = was->content;
+	h->view->size = h->view->version = h->version = 0;
+	h->view->foreign_changes = h->inode->foreign_changes - 1;
+	h->max_off = was->max_off ? was->max_off : 1;
+	h->may_have_read_ms = 1;
+}
+
+void adopt_current_pages(struct fs *fs, const struct ledger_pages *p)
+{
+	const struct ledger_entry *e = ledger_find(p->file);
+
+	if (e && e->file.sealed && is_unchanged(fs, e->handle->inode, &e->file))
+		(void)mapping_fill(fs, e->handle, 0, p->start, p->end - p->start);
+}
+
+struct adoption {
+	struct fs *fs;
+	struct holder *holder;
+	struct object_lock owner;
+	uint64_t epoch;
+};
+
+/* True: out of memory, so the locks are lost. */
+static bool adopt_range(void *arg, const struct object_lock *l)
+{
+	struct adoption *a = arg;
+
+	if (!has_same_owner(&a->owner, l))
+		return false;
+	a->holder->pid = l->pid;
+	return holder_note(a->fs, a->holder, l, a->epoch) != VS_OK;
+}
+
+static void lose(struct fs *fs, struct holder *h)
+{
+	char path[FS_PATH_TEXT_MAX] = "";
+
+	h->epoch = LEDGER_LOST;
+	holder_move(fs, h, HOLDER_HELD);
+	holder_move(fs, h, HOLDER_LOST);
+	object_describe_file(fs->keys, h->id, 0, path, sizeof path);
+	h->path = strdup(path);
+}
+
+enum vs_err adopt_holder(struct fs *fs, struct ledger_entry *e)
+{
+	const struct ledger_entry *file = ledger_find(e->holder.file);
+	struct adoption a = {fs, .owner = {.flock = e->holder.flock,
+					   .session = fs->session,
+					   .owner = e->holder.owner}};
+	struct inode *i;
+	enum vs_err err;
+
+	if (!file || !e->holder.epoch) {
+		ledger_remove(e);
+		return VS_OK;
+	}
+	i = file->handle->inode;
+	file->handle->locks = true;
+	a.holder = holder_add(fs->coherence->locks, file->handle, &a.owner, e);
+	err = a.holder ? object_lock_epoch(fs->keys, NULL, fs->session, &a.epoch) : VS_ERR_NOMEM;
+	if (!err && a.epoch == e->holder.epoch) /* V19 */
+		err = object_lock_find(fs->keys, i->id, adopt_range, &a, &(struct object_lock){0});
+	if (err && err != VS_ERR_NOENT)
+		return err;
+	if (a.holder->state == HOLDER_IDLE)
+		lose(fs, a.holder);
+	if (a.holder->state == HOLDER_HELD) {
+		i->locked = true;
+		i->lock_epoch = a.epoch;
+	}
+	return VS_OK;
+}
+
+bool adopt_reference(struct fs *fs, struct inode *i)
+{
+	if (i->name != NAME_LINKED || !notify_is_known(fs, i->id))
+		return false;
+	if (coherence_is_shared(fs))
+		known_add(reference_table(fs), i->id, KNOWN_FILE, OBJECT_ROOT, bytes_text("/"));
+	else
+		name_move(&fs->table, i, NAME_KEPT);
+	return true;
+}
+
+void adopt_finish(struct fs *fs)
+{
+	fs->coherence->unobserved += coherence_is_shared(fs);
+}

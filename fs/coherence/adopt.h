@@ -1,0 +1,27 @@
+/*
+ * adopt: takes over the views, uses and locks of an earlier worker (fs/resume/resume.h).
+ *
+ * Thread rule: before the file system starts, and without claims unless a function says otherwise.
+ */
+#ifndef VS_FS_ADOPT_H
+#define VS_FS_ADOPT_H
+
+#include "fs/record/inode.h"
+#include "fs/state/ledger.h"
+
+/* For the ledger, at any time.  The inode is claimed. */
+uint64_t adopt_bound_content(const struct vfs_handle *h);
+
+/* Call each of these three for all handles of a file before the next. */
+enum vs_err VS_MUST_USE adopt_open(struct fs *fs, struct vfs_handle *h,
+				   const struct ledger_file *was);
+void adopt_pages(struct fs *fs, struct vfs_handle *h, const struct ledger_file *was);
+void adopt_current_pages(struct fs *fs, const struct ledger_pages *p);
+/* The holder gets the locks that the store has for it, or has lost them. */
+enum vs_err VS_MUST_USE adopt_holder(struct fs *fs, struct ledger_entry *e);
+/* True: the kernel has this claimed file without a name, which now stays until it is forgotten. */
+bool adopt_reference(struct fs *fs, struct inode *i);
+/* Have the sweeper look for what other nodes have changed meanwhile. */
+void adopt_finish(struct fs *fs);
+
+#endif

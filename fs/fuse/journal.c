@@ -1,0 +1,375 @@
+#include "fs/fuse/journal.h"
+
+#include "engine/base/assert.h"
+#include "engine/base/thread.h"
+#include "fs/fuse/errand.h"
+#include "fs/fuse/rawreq.h"
+#include "fs/state/ledger.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <linux/fuse.h>
+#include <poll.h>
+#include <signal.h>
+#include <stdlib.h>
+#include <sys/queue.h>
+#include <unistd.h>
+
+#define BUCKETS 1021u
+#define REPEATS_MAX 3u /* the request may be what crashes the workers */
+#define POLL_US 1000u
+#define OPCODE_STATX 52u
+#define INTERRUPT_BIT 1u /* FUSE_INT_REQ_BIT in fs/fuse/dev.c */
+#define REQUEST_MAX (RAWREQ_MAX_WRITE + 4096)
+
+/* The first argument of a RELEASE is its handle, and that of an OPEN its flags. */
+struct request {
+	struct fuse_in_header head;
+	union {
+		uint64_t handle;
+		uint32_t flags;
+	};
+};
+
+struct receiver {
+	LIST_ENTRY(receiver) link;
+	pthread_t thread;
+};
+
+static struct journal *journal;
+static int device;
+static struct mutex mutex = {PTHREAD_MUTEX_INITIALIZER}; /* of what follows */
+static uint32_t free_slots, to_repeat, to_fail, unanswered[BUCKETS];
+static uint32_t changes; /* unanswered requests that cannot be repeated */
+static LIST_HEAD(receiver_list, receiver) readers;
+static bool paused;
+
+static struct request request_of(const struct journal_slot *s)
+{
+	struct request r;
+
+	memcpy(&r, s->request, sizeof r);
+	return r;
+}
+
+static bool is_release(const struct request *r)
+{
+	return r->head.opcode == FUSE_RELEASE || r->head.opcode == FUSE_RELEASEDIR;
+}
+
+/* A FLUSH or FSYNC fails by itself if the data that it was to commit is gone. */
+static bool can_repeat(const struct journal_slot *s)
+{
+	const struct request r = request_of(s);
+
+	switch (r.head.opcode) {
+	case FUSE_OPEN:
+		return !(r.flags & O_TRUNC);
+	case FUSE_LOOKUP:
+	case FUSE_GETATTR:
+	case OPCODE_STATX:
+	case FUSE_READLINK:
+	case FUSE_GETXATTR:
+	case FUSE_LISTXATTR:
+	case FUSE_STATFS:
+	case FUSE_OPENDIR:
+	case FUSE_READDIR:
+	case FUSE_READDIRPLUS:
+	case FUSE_READ:
+	case FUSE_LSEEK:
+	case FUSE_GETLK:
+	case FUSE_SETLK:
+	case FUSE_SETLKW:
+	case FUSE_FLUSH:
+	case FUSE_FSYNC:
+	case FUSE_FSYNCDIR:
+		return r.head.len <= sizeof s->request;
+	default:
+		return is_release(&r);
+	}
+}
+
+static bool needs_reply(const struct request *r)
+{
+	return r->head.len && r->head.opcode != FUSE_FORGET &&
+	       r->head.opcode != FUSE_BATCH_FORGET && r->head.opcode != FUSE_INTERRUPT;
+}
+
+/* --- lists of slots --- */
+
+static void push(uint32_t *list, struct journal_slot *s)
+{
+	s->next = *list;
+	*list = (uint32_t)(s - journal->slot) + 1;
+}
+
+static struct journal_slot *pop(uint32_t *list)
+{
+	struct journal_slot *s = *list ? &journal->slot[*list - 1] : NULL;
+
+	if (s)
+		*list = s->next;
+	return s;
+}
+
+static void free_slot(struct journal_slot *s)
+{
+	s->request[0] = s->request[1] = s->repeats = 0;
+	push(&free_slots, s);
+}
+
+/* Where that request stands in a list that ascends, or would. */
+static uint32_t *place_of(uint32_t *list, uint64_t unique)
+{
+	while (*list && request_of(&journal->slot[*list - 1]).head.unique < unique)
+		list = &journal->slot[*list - 1].next;
+	return list;
+}
+
+static bool is_at(const uint32_t *place, uint64_t unique)
+{
+	return *place && request_of(&journal->slot[*place - 1]).head.unique == unique;
+}
+
+static void insert(uint32_t *list, struct journal_slot *s)
+{
+	push(place_of(list, request_of(s).head.unique), s);
+}
+
+/* --- inherited requests --- */
+
+/* False: the kernel does not wait for that request. */
+static bool reply(uint64_t unique, int error)
+{
+	uint8_t out[RAWREQ_ERROR_LEN];
+
+	rawreq_error(unique, error, out);
+	return write(device, out, sizeof out) > 0 || errno != ENOENT;
+}
+
+/*
+ * The worker may have died between its reply and freeing the slot.  EAGAIN for a request's
+ * interrupt finds that out, and has the kernel send the interrupt again if there was one.
+ */
+static void inherit(struct journal_slot *s)
+{
+	const struct request r = request_of(s);
+
+	if (!needs_reply(&r) || !reply(r.head.unique | INTERRUPT_BIT, EAGAIN)) {
+		free_slot(s);
+	} else if (is_release(&r) && !ledger_find(r.handle)) {
+		(void)reply(r.head.unique, 0);
+		free_slot(s);
+	} else if (can_repeat(s) &&
+		   (s->repeats < REPEATS_MAX || is_release(&r) || r.head.opcode == FUSE_SETLKW)) {
+		insert(&to_repeat, s);
+	} else {
+		insert(&to_fail, s);
+	}
+}
+
+void journal_open(struct journal *memory, int fd)
+{
+	vs_assert(!journal && memory->used <= JOURNAL_SLOTS);
+	journal = memory;
+	device = fd;
+	for (uint32_t n = 0; n < journal->used; n++)
+		inherit(&journal->slot[n]);
+	for (struct ledger_entry *e = NULL; (e = ledger_next(e));)
+		if (is_at(place_of(&to_repeat, e->request), e->request) ||
+		    is_at(place_of(&to_fail, e->request), e->request))
+			ledger_remove(e);
+}
+
+static void fail_all(uint32_t *list)
+{
+	mutex_lock(&mutex);
+	while (*list) {
+		const struct request r = request_of(&journal->slot[*list - 1]);
+
+		if (is_release(&r)) {
+			list = &journal->slot[*list - 1].next;
+		} else {
+			(void)reply(r.head.unique, EIO);
+			free_slot(pop(list));
+		}
+	}
+	mutex_unlock(&mutex);
+}
+
+void journal_fail_inherited(uint32_t wait_ms)
+{
+	if (to_fail)
+		usleep(wait_ms * 1000);
+	fail_all(&to_fail);
+}
+
+/* --- reading --- */
+
+/* *out stays NULL unless a request came that needs a reply.  The mutex is released meanwhile. */
+static ssize_t receive(void *buf, size_t len, struct journal_slot **out) REQUIRES(mutex)
+{
+	struct receiver self = {.thread = pthread_self()};
+	struct journal_slot *s = paused ? NULL : pop(&free_slots);
+	const size_t head = sizeof s->request;
+	struct request r;
+	ssize_t got;
+
+	if (!s && !paused && journal->used < JOURNAL_SLOTS)
+		s = &journal->slot[journal->used++];
+	if (!s)
+		return -EAGAIN;
+	/* A killed thread may still take a request, but cannot fault these pages in for it. */
+	s->request[0] = s->repeats = 0;
+	LIST_INSERT_HEAD(&readers, &self, link);
+	mutex_unlock(&mutex);
+	got = readv(device, (struct iovec[]){{s->request, head}, {(char *)buf + head, len - head}},
+		    2);
+	if (got < 0)
+		got = -errno;
+	memcpy(buf, s->request, head);
+	r = request_of(s);
+	mutex_lock(&mutex);
+	LIST_REMOVE(&self, link);
+	if (got > 0 && needs_reply(&r))
+		*out = s;
+	else
+		free_slot(s);
+	return got;
+}
+
+void journal_refuse(uint32_t wait_ms)
+{
+	struct pollfd p = {.fd = device, .events = POLLIN};
+	struct journal_slot *s = NULL;
+	const int flags = fcntl(device, F_GETFL);
+	void *buf = malloc(REQUEST_MAX);
+
+	/* A caller that is killed withdraws its request. */
+	(void)poll(&p, 1, (int)wait_ms);
+	(void)fcntl(device, F_SETFL, flags | O_NONBLOCK);
+	mutex_lock(&mutex);
+	if (buf && receive(buf, REQUEST_MAX, &s) > 0 && s)
+		insert(&to_repeat, s);
+	mutex_unlock(&mutex);
+	(void)fcntl(device, F_SETFL, flags);
+	free(buf);
+	fail_all(&to_fail);
+	fail_all(&to_repeat);
+}
+
+ssize_t journal_read(int fd, void *buf, size_t len, void *unused)
+{
+	struct journal_slot *s;
+	ssize_t got;
+
+	(void)unused;
+	vs_assert(fd == device && len > sizeof s->request);
+	mutex_lock(&mutex);
+	s = pop(&to_repeat);
+	if (s) {
+		vs_assert(can_repeat(s)); /* V20 */
+		s->repeats++;
+		got = request_of(s).head.len;
+		memcpy(buf, s->request, (size_t)got);
+	} else {
+		got = receive(buf, len, &s);
+	}
+	if (s) {
+		insert(&unanswered[request_of(s).head.unique % BUCKETS], s);
+		changes += !can_repeat(s);
+	}
+	mutex_unlock(&mutex);
+	if (got == -EAGAIN)
+		usleep(10 * POLL_US);
+	if (got >= 0)
+		return got;
+	errno = (int)-got;
+	return -1;
+}
+
+/* --- writing --- */
+
+struct notification {
+	const struct iovec *iov;
+	int count;
+};
+
+/*
+ * A killed worker's notification may wait for a page whose READ only the next worker answers.  So
+ * its thread must not keep the worker's locks and sockets open.
+ */
+static bool notify_apart(const void *arg)
+{
+	const struct notification *n = arg;
+
+	if (!close_range((unsigned)device + 1, ~0u, CLOSE_RANGE_UNSHARE))
+		(void)close_range(0, (unsigned)device - 1, 0);
+	return writev(device, n->iov, n->count) > 0;
+}
+
+static ssize_t notify(const struct fuse_out_header *head, const struct iovec *iov, int count)
+{
+	const struct fuse_notify_inval_inode_out *inode = iov[1].iov_base;
+	const struct notification n = {iov, count};
+	enum errand_result result = ERRAND_NOT_RUN;
+
+	if (head->error != FUSE_NOTIFY_INVAL_INODE || inode->off >= 0)
+		result = errand_run(notify_apart, &n, sizeof n, ERRAND_FOREVER);
+	if (result == ERRAND_NOT_RUN)
+		return writev(device, iov, count);
+	errno = ENOENT;
+	return result == ERRAND_TRUE ? (ssize_t)head->len : -1;
+}
+
+ssize_t journal_write(int fd, struct iovec *iov, int count, void *unused)
+{
+	struct fuse_out_header head;
+	uint32_t *place;
+	ssize_t written;
+
+	(void)unused;
+	memcpy(&head, iov->iov_base, sizeof head);
+	if (!head.unique)
+		return notify(&head, iov, count);
+	written = writev(fd, iov, count);
+	mutex_lock(&mutex);
+	place = place_of(&unanswered[head.unique % BUCKETS], head.unique);
+	if (is_at(place, head.unique)) {
+		struct journal_slot *s = &journal->slot[*place - 1];
+
+		*place = s->next;
+		changes -= !can_repeat(s);
+		free_slot(s);
+	}
+	mutex_unlock(&mutex);
+	return written;
+}
+
+/* --- a planned restart --- */
+
+bool journal_pause(uint32_t wait_ms)
+{
+	bool quiet = false;
+
+	for (uint32_t ms = 0; ms < wait_ms && !quiet; ms++) {
+		mutex_lock(&mutex);
+		paused = true;
+		for (const struct receiver *r = LIST_FIRST(&readers); r; r = LIST_NEXT(r, link))
+			pthread_kill(r->thread, SIGUSR2);
+		quiet = LIST_EMPTY(&readers) && !changes;
+		/* This end is not their fault. */
+		for (uint32_t n = 0; quiet && n < journal->used; n++)
+			journal->slot[n].repeats = 0;
+		mutex_unlock(&mutex);
+		usleep(POLL_US);
+	}
+	return quiet;
+}
+
+void journal_continue(void)
+{
+	mutex_lock(&mutex);
+	paused = false;
+	mutex_unlock(&mutex);
+}

@@ -1,0 +1,55 @@
+/*
+ * journal: the unanswered requests of a supervised mount, in memory that outlives the worker.
+ *
+ * All workers share one open /dev/fuse, so the kernel does not notice their end.  It copies the
+ * start of each request straight into a slot, which the reply frees.
+ *
+ *   V20  The next worker serves a request again only if that cannot apply a change twice.  It fails
+ *        the others with EIO.
+ *
+ * Thread rule: one journal for each process; thread-safe after journal_open.
+ */
+#ifndef VS_FS_JOURNAL_H
+#define VS_FS_JOURNAL_H
+
+#include <stdbool.h>
+#include <stdint.h>
+#include <sys/uio.h>
+
+#define JOURNAL_VERSION 1u
+#define JOURNAL_SLOTS 65536u
+
+struct journal_slot {
+	uint64_t request[63]; /* it begins with zeros if the slot is free */
+	uint32_t next;        /* in a list of the present worker: its index + 1, or 0 */
+	uint32_t repeats;
+};
+
+/* All zeros: nothing is mounted yet. */
+struct journal {
+	uint64_t root, device;
+	uint64_t init[32]; /* the kernel's INIT request */
+	uint32_t init_len;
+	_Atomic uint32_t used; /* the slots from here on were never touched */
+	struct journal_slot slot[JOURNAL_SLOTS];
+};
+
+/* fd is /dev/fuse.  Removes the handles whose open was not answered from the ledger. */
+void journal_open(struct journal *memory, int fd);
+/* Fail the inherited requests that cannot be repeated, after wait_ms if there are any. */
+void journal_fail_inherited(uint32_t wait_ms);
+/* While nobody serves: wait so long for a request, and fail all but those that release a handle. */
+void journal_refuse(uint32_t wait_ms);
+
+/* For struct fuse_custom_io.  The requests to repeat are read first. */
+ssize_t journal_read(int fd, void *buf, size_t len, void *unused);
+ssize_t journal_write(int fd, struct iovec *iov, int count, void *unused);
+
+/*
+ * Read no more requests, and wait until all that are unanswered could be repeated.  False: that
+ * took longer than wait_ms.  journal_continue undoes it in both cases.  Readers get SIGUSR2.
+ */
+bool journal_pause(uint32_t wait_ms);
+void journal_continue(void);
+
+#endif

@@ -1,0 +1,351 @@
+/*
+ * restore: builds inodes and handles from the ledger.
+ *
+ * Nobody else runs yet, so states are set without claims.  The entries of files change only in the
+ * last step, and the changes to the store can be repeated.
+ */
+#include "fs/coherence/adopt.h"
+#include "fs/coherence/lock.h"
+#include "fs/coherence/mapping.h"
+#include "fs/coherence/notify.h"
+#include "fs/coherence/orphan.h"
+#include "fs/coherence/view.h"
+#include "fs/draft/draft.h"
+#include "fs/record/aside.h"
+#include "fs/record/hold.h"
+#include "fs/resume/resume.h"
+
+#include <stdlib.h>
+
+#define CHANGES (VFS_OPEN_WRITE | VFS_OPEN_TRUNC | VFS_OPEN_CREATED)
+
+static struct ledger_entry *next_file(const struct ledger_entry *after)
+{
+	struct ledger_entry *e = ledger_next(after);
+
+	while (e && e->kind != LEDGER_FILE)
+		e = ledger_next(e);
+	return e;
+}
+
+/* The handles of one file. */
+struct file {
+	struct ledger_entry **v;
+	size_t count;
+	struct inode *i;
+	bool exists, unsaved, sealed;
+	struct object_raw raw;
+	struct object o;
+};
+
+static enum vs_err VS_MUST_USE open_handle(struct fs *fs, struct file *file, struct ledger_entry *e)
+{
+	const struct ledger_file *f = &e->file;
+	struct vfs_handle *h;
+	enum vs_err err = inode_get(&fs->table, f->id, &file->i);
+
+	if (!err)
+		err = handle_new(&fs->table, file->i, f->flags, &h);
+	if (err)
+		return err;
+	e->handle = h;
+	h->previous = f->previous;
+	h->written = f->written;
+	h->closed = f->closed;
+	h->lost = f->lost;
+	h->incomplete = f->incomplete;
+	h->dropped = f->dropped;
+	h->locks = f->locks;
+	h->reads = f->reads;
+	h->err_seen -= f->failed;
+	file->i->err = VS_ERR_LOST;
+	if (f->truncates)
+		file->i->truncator = h;
+	file->unsaved |= f->unsaved;
+	file->sealed &= f->sealed;
+	return VS_OK;
+}
+
+/* VS_ERR_NOENT: the replacement has ended with the session. */
+static enum vs_err VS_MUST_USE restore_draft(struct fs *fs, struct inode *i,
+					     const struct ledger_draft *from)
+{
+	struct draft *d;
+	struct key k;
+	enum vs_err err = replica_incarnation(fs->replica) == 1 ? VS_OK : VS_ERR_NOENT;
+
+	if (!err && from->content)
+		err = hold_find(fs, &k, KEY_PENDING_CONTENT, from->content);
+	if (!err)
+		err = data_begin(fs, i, DATA_REPLACING, &d);
+	if (err)
+		return err;
+	d->changed = true;
+	d->incarnation = 1;
+	d->content = from->content;
+	d->size = from->size;
+	d->alloc_bytes = from->alloc_bytes;
+	d->lock_epoch = from->lock_epoch;
+	d->atime_ns = from->atime_ns;
+	d->mtime_ns = from->mtime_ns;
+	d->ctime_ns = from->ctime_ns;
+	i->owner = from->owner;
+	i->owned_content = from->owned_content;
+	i->link_epoch = from->link_epoch;
+	i->old_metadata = from->old_metadata;
+	data_count(fs, i);
+	return VS_OK;
+}
+
+/* A new file may be a lock, or be locked, so its name stays (object_session.h). */
+static enum vs_err VS_MUST_USE abandon(struct fs *fs, struct file *f)
+{
+	struct update u;
+	enum vs_err err;
+
+	update_begin(&u, fs, NULL, NULL);
+	do {
+		u.txn.use_reserve = true;
+		err = record_get(fs, f->i->id, &f->raw, &f->o);
+		if (!err && f->o.session == fs->session) {
+			f->o.flags = (f->o.flags & ~(uint32_t)OBJECT_SHOWN) | OBJECT_ABANDONED;
+			f->o.saver = 0;
+			record_txn_put(&u.txn, f->i->id, &f->o, &f->raw);
+		}
+	} while (update_again(&u, &err));
+	f->i->abandoned = true;
+	for (const struct vfs_handle *h = f->i->handles; h; h = h->next)
+		f->i->abandoned &= !(h->flags & VFS_OPEN_EXCL);
+	return err == VS_ERR_NOENT ? VS_OK : err;
+}
+
+static void lose(struct file *f)
+{
+	f->i->truncator = NULL;
+	for (struct vfs_handle *h = f->i->handles; h; h = h->next) {
+		if (h->flags & CHANGES)
+			h->lost = h->incomplete = true;
+		h->err_seen--;
+		h->previous = 0; /* it goes to /.recovered */
+	}
+}
+
+/* The record decides: the worker may have died between a change and its note. */
+static enum vs_err VS_MUST_USE restore_name(struct fs *fs, struct file *f)
+{
+	const enum name_state was = f->v[0]->file.name;
+	struct inode *i = f->i;
+
+	i->saved_ms = fs_now_ms(fs);
+	if (!f->o.nlink) {
+		name_move(&fs->table, i, was == NAME_TEMPORARY ? was : NAME_UNLINKED);
+	} else if (f->o.session == fs->session) {
+		if (f->unsaved || object_is_abandoned(&f->o) || handles_are_incomplete(i))
+			return abandon(fs, f);
+		name_move(&fs->table, i, was == NAME_APPENDING ? was : NAME_PENDING);
+		inode_dirty(&fs->table, i);
+	}
+	return VS_OK;
+}
+
+static enum vs_err VS_MUST_USE restore_file(struct fs *fs, struct file *f,
+					    struct resume_report *report)
+{
+	enum vs_err err = record_get(fs, f->v[0]->file.id, &f->raw, &f->o);
+
+	f->exists = !err;
+	if (err == VS_ERR_NOENT)
+		err = VS_OK;
+	for (size_t n = 0; n < f->count && !err; n++)
+		err = open_handle(fs, f, f->v[n]);
+	if (!err && f->exists && f->unsaved && f->sealed) {
+		err = restore_draft(fs, f->i, &f->v[0]->file.draft);
+		f->unsaved = err != VS_OK;
+	}
+	if (err && err != VS_ERR_NOENT)
+		return err;
+	if (f->unsaved || !f->exists)
+		lose(f);
+	err = f->exists ? restore_name(fs, f) : VS_OK;
+	for (size_t n = 0; n < f->count && !err; n++)
+		err = adopt_open(fs, f->v[n]->handle, &f->v[n]->file);
+	for (size_t n = 0; n < f->count && !err; n++) {
+		const struct ledger_file *was = &f->v[n]->file;
+		const struct vfs_handle *h = f->v[n]->handle;
+
+		adopt_pages(fs, f->v[n]->handle, was);
+		vs_assert(!f->unsaved || h->lost || !(h->flags & VFS_OPEN_WRITE)); /* V19 */
+		notify_view(fs, &(struct view_update){.id = was->id, .view = was->view});
+		if (f->unsaved || (!f->sealed && (h->flags & CHANGES)))
+			report->stale[report->stale_count++] =
+				(struct resume_view){was->id, was->view};
+	}
+	return err;
+}
+
+static int by_id(const void *a, const void *b)
+{
+	const struct ledger_entry *const *x = a, *const *y = b;
+
+	return ((*x)->file.id > (*y)->file.id) - ((*x)->file.id < (*y)->file.id);
+}
+
+static enum vs_err VS_MUST_USE restore_files(struct fs *fs, struct resume_report *report)
+{
+	struct ledger_entry **v = calloc(report->files + 1, sizeof(struct ledger_entry *));
+	enum vs_err err = VS_OK;
+	size_t count = 0;
+
+	if (!v)
+		return VS_ERR_NOMEM;
+	for (struct ledger_entry *e = NULL; (e = next_file(e));)
+		v[count++] = e;
+	qsort(v, count, sizeof(struct ledger_entry *), by_id);
+	for (size_t n = 0; n < count && !err;) {
+		struct file f = {.v = v + n, .count = 1, .sealed = true};
+
+		while (++n < count && !by_id(f.v, v + n))
+			f.count++;
+		err = restore_file(fs, &f, report);
+	}
+	free(v);
+	return err;
+}
+
+/* --- the keys of the session --- */
+
+static bool keeps_aside(struct fs *fs, struct inode *i, uint64_t id, const struct object_aside *a)
+{
+	struct key k;
+
+	if (a->kind == ASIDE_PREVIOUS) {
+		const struct vfs_handle *h = i->handles;
+
+		while (h && h->previous != id)
+			h = h->next;
+		return h;
+	}
+	/* The recovery of a pending version would remove the name. */
+	key_u64_u64(&k, KEY_PENDING, fs->session, id);
+	i->aside = a->kind == ASIDE_NEXT
+			   ? draft_replaces(inode_draft(i))
+			   : name_is_pending(i) || object_key_is_abandoned(fs->keys, &k);
+	return i->aside;
+}
+
+/* *file: what key k of the session concerns.  *a is set for a 'V' key. */
+static enum vs_err VS_MUST_USE find_file(struct fs *fs, const struct key *k, uint64_t *file,
+					 struct object_aside *a)
+{
+	uint8_t hold[KEY_HOLD_LEN] = {0};
+	enum vs_err err = VS_OK;
+
+	*file = get_be64(k->b + 9) & ~OBJECT_OWNER_BIT;
+	if (k->b[0] == KEY_RECOVERED) {
+		err = object_aside_get(fs->keys, fs->session, *file, a);
+		*file = a->file;
+	} else if (k->b[0] == KEY_UNLINKED || k->b[0] == KEY_PENDING_CONTENT) {
+		err = keyspace_get(fs->keys, k, hold, sizeof hold, &(size_t){0});
+		*file = get_le64(hold);
+	}
+	return err;
+}
+
+static bool is_needed(struct fs *fs, struct inode *i, const struct key *k, struct object_aside *a)
+{
+	const uint64_t id = get_be64(k->b + 9);
+
+	switch (k->b[0]) {
+	case KEY_RECOVERED:
+		return keeps_aside(fs, i, id, a);
+	case KEY_PENDING:
+		return i->opens || object_key_is_abandoned(fs->keys, k);
+	case KEY_UNLINKED:
+		return (id == i->id && adopt_reference(fs, i)) || fs->grace_ms ||
+		       orphan_is_needed(fs, i, id) ||
+		       !object_aside_get(fs->keys, fs->session, id, a);
+	default:
+		return orphan_is_needed(fs, i, id);
+	}
+}
+
+/* object_sweep_key also succeeds if another change came in between. */
+static enum vs_err VS_MUST_USE end_key(struct fs *fs, const struct key *k)
+{
+	uint32_t rounds = 0;
+	enum vs_err err;
+
+	do {
+		err = object_sweep_key(fs->keys, k, NULL);
+		if (!err)
+			err = hold_find(fs, &(struct key){0}, k->b[0], get_be64(k->b + 9));
+		if (!err)
+			err = VS_ERR_COND;
+	} while (record_retry(&err, &rounds));
+	return err;
+}
+
+static enum vs_err VS_MUST_USE recover_key(struct fs *fs, const struct key *k)
+{
+	struct object_aside a = {0};
+	struct inode *i;
+	uint64_t file;
+	enum vs_err err = find_file(fs, k, &file, &a);
+
+	if (!err && file && !(err = inode_take(&fs->table, file, &i))) {
+		if (k->b[0] == KEY_LOCK_HOLDER)
+			err = file == get_be64(k->b + 9) ? lock_sweep(fs, i) : owner_sweep(fs, i);
+		else if (!is_needed(fs, i, k, &a))
+			err = end_key(fs, k);
+		inode_give(&fs->table, i);
+	}
+	/* What stays now goes with the sweep, or with the session (P7). */
+	return err == VS_ERR_NOENT || err == VS_ERR_NOSPC || err == VS_ERR_ROFS ? VS_OK : err;
+}
+
+static enum vs_err VS_MUST_USE recover_keys(struct fs *fs, enum key_kind kind)
+{
+	struct key prefix, k;
+	enum vs_err err;
+
+	key_u64(&prefix, kind, fs->session);
+	k = prefix;
+	while (!(err = object_first_key(fs->keys, &prefix, &k)) && !(err = recover_key(fs, &k)))
+		key_advance(&k);
+	return err == VS_ERR_END ? VS_OK : err;
+}
+
+enum vs_err resume_restore(struct fs *fs, struct resume_report *out)
+{
+	enum vs_err err;
+
+	*out = (struct resume_report){0};
+	for (const struct ledger_entry *e = NULL; (e = next_file(e));)
+		out->files++;
+	out->stale = calloc(out->files + 1, sizeof *out->stale);
+	err = out->stale ? replica_barrier(fs->replica) : VS_ERR_NOMEM;
+	if (!err)
+		err = restore_files(fs, out);
+	for (struct ledger_entry *e = NULL; !err && (e = ledger_next(e));)
+		if (e->kind == LEDGER_HOLDER)
+			err = adopt_holder(fs, e);
+		else if (e->kind == LEDGER_PAGES)
+			adopt_current_pages(fs, &e->pages);
+	for (const char *kind = OBJECT_SESSION_KINDS; *kind && !err; kind++)
+		err = recover_keys(fs, (enum key_kind)kind[0]);
+	/* A repeated FLUSH does not know the index of its commit (P1). */
+	if (!err)
+		err = replica_sync(fs->replica, replica_last_index(fs->replica));
+	if (err)
+		return err;
+	for (struct ledger_entry *e = NULL; (e = next_file(e));) {
+		out->lost += e->handle->lost;
+		e->file.lost = e->handle->lost;
+		e->handle->entry = e;
+	}
+	for (const struct ledger_entry *e = NULL; (e = next_file(e));)
+		if (!e->handle->prev)
+			resume_note(e->handle->inode);
+	adopt_finish(fs);
+	return VS_OK;
+}

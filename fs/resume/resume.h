@@ -1,0 +1,59 @@
+/*
+ * resume: carries the open files of a supervised mount from one worker process to the next.
+ *
+ * All workers of a mount use one session, so its locks and holds stay in the store.  The ledger
+ * says which handles they belong to.
+ *
+ *   V18  When a claim is released, and so before the reply, the ledger shows each kernel handle of
+ *        the inode, and whether the file has unsaved changes.
+ *   V19  A resumed handle writes only if its file has lost nothing.  It keeps a lock only if the
+ *        store has had that lock without a break; else the lock is lost (V17).
+ *
+ * A planned restart is a crash at a moment at which nothing is unsaved.
+ *
+ * Thread rule: thread-safe, unless a function says otherwise.
+ */
+#ifndef VS_FS_RESUME_H
+#define VS_FS_RESUME_H
+
+#include "fs/record/types.h"
+#include "fs/state/ledger.h"
+
+/* --- track.c --- */
+
+/* Enter h, which that request opens.  VS_ERR_NOMEM: the ledger is full. */
+enum vs_err VS_MUST_USE resume_track(struct fs *fs, struct vfs_handle *h, uint64_t request,
+				     uint64_t *number);
+/* For inode_table.check. */
+struct inode;
+void resume_note(const struct inode *i);
+
+/*
+ * Store all unsaved changes, but commit no new or truncated file (P2).  No request that changes a
+ * file is under way.  On VS_OK the open files stay claimed, and the process has to exit.  After an
+ * error all goes on.  VS_ERR_CHANGED: try again after more requests.
+ */
+enum vs_err VS_MUST_USE resume_suspend(struct fs *fs);
+
+/* --- restore.c --- */
+
+/* A view whose pages the kernel has to drop. */
+struct resume_view {
+	uint64_t id;
+	uint32_t view;
+};
+
+struct resume_report {
+	uint32_t files, lost; /* handles */
+	uint32_t stale_count;
+	struct resume_view *stale; /* the caller frees it */
+};
+
+/*
+ * Open the ledger's files again, and recover what else the session holds.  The file system has not
+ * started yet (fs_config.resumes), but can notify the kernel.  After an error the process has to
+ * exit, and the next one can try again.
+ */
+enum vs_err VS_MUST_USE resume_restore(struct fs *fs, struct resume_report *out);
+
+#endif

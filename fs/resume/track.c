@@ -1,0 +1,203 @@
+/* track: keeps the ledger up to date, and suspends the file system for a planned restart. */
+#include "fs/coherence/adopt.h"
+#include "fs/coherence/lock_cache.h"
+#include "fs/coherence/mapping.h"
+#include "fs/coherence/merge.h"
+#include "fs/draft/draft.h"
+#include "fs/record/deferred.h"
+#include "fs/resume/resume.h"
+
+#include <stdlib.h>
+
+static bool is_unsaved(const struct inode *i)
+{
+	return inode_draft(i) && inode_draft(i)->changed;
+}
+
+/* A loss is noted before the draft's end, and the end of a seal before a change. */
+static void note_handle(const struct vfs_handle *h, volatile struct ledger_file *f)
+{
+	const struct inode *i = h->inode;
+	const struct pages *pages = mapping_pages_of(h);
+
+	if (f->sealed)
+		f->sealed = false;
+	f->lost = h->lost;
+	f->incomplete = h->incomplete;
+	f->dropped = h->dropped;
+	f->failed = h->err_seen != i->err_count;
+	f->previous = h->previous;
+	f->max_off = h->max_off;
+	f->content = adopt_bound_content(h);
+	f->flags = h->flags;
+	f->name = i->name;
+	f->mapped = pages;
+	f->outdated = pages && (pages->outdated || pages->bypassed.count);
+	f->stored = mapping_has_stored(h);
+	f->usage = h->usage;
+	f->written = h->written;
+	f->closed = h->closed;
+	f->locks = h->locks;
+	f->reads = h->reads;
+	f->truncates = i->truncator == h;
+	f->unsaved = is_unsaved(i);
+}
+
+enum vs_err resume_track(struct fs *fs, struct vfs_handle *h, uint64_t request, uint64_t *number)
+{
+	const struct ledger_entry e = {.kind = LEDGER_FILE,
+				       .request = request,
+				       .handle = h,
+				       .file = {.id = h->inode->id, .view = h->view_number}};
+
+	inode_claim(&fs->table, h->inode);
+	h->entry = ledger_add(&e);
+	inode_unclaim(&fs->table, h->inode);
+	if (!h->entry)
+		return VS_ERR_NOMEM;
+	*number = h->entry->number;
+	return VS_OK;
+}
+
+void resume_note(const struct inode *i)
+{
+	data_check(i);
+	for (const struct vfs_handle *h = i->handles; h; h = h->next) {
+		if (!h->entry)
+			continue;
+		vs_assert(h->entry->handle == h && h->entry->file.id == i->id); /* V18 */
+		note_handle(h, &h->entry->file);
+	}
+}
+
+/* --- suspending --- */
+
+static bool is_tracked(const struct inode *i)
+{
+	for (const struct vfs_handle *h = i->handles; h; h = h->next)
+		if (h->entry)
+			return true;
+	return false;
+}
+
+static enum vs_err VS_MUST_USE store(struct fs *fs, struct inode *i)
+{
+	enum vs_err err;
+
+	if (merge_append_is_split(fs, i))
+		return VS_ERR_CHANGED;
+	deferred_store(fs, i->id);
+	guard_check_session(fs, i);
+	err = (draft_replaces(inode_draft(i)) ? commit_early : commit_draft)(fs, i, NULL);
+	return err ? err : lock_cache_end(fs, i);
+}
+
+/* If the ledger is full, the write-back of the other pages will fail. */
+static void seal_pages(const struct vfs_handle *h, const struct pages *p)
+{
+	for (uint32_t n = 0; n < (p->outdated ? p->current.count : 1); n++) {
+		struct span rest = p->outdated ? p->current.v[n] : (struct span){0, UINT64_MAX};
+
+		while (rest.start < rest.end) {
+			const struct span part = pages_next_part(p, rest.start, rest.end);
+
+			(void)ledger_add(&(struct ledger_entry){.kind = LEDGER_PAGES,
+								.pages = {h->entry->number,
+									  part.start, part.end}});
+			rest.start = part.end;
+		}
+	}
+}
+
+static void seal(struct fs *fs, struct inode *i)
+{
+	const struct draft *d = inode_draft(i);
+	struct object_raw raw;
+	struct object o;
+	const uint64_t change = record_get(fs, i->id, &raw, &o) ? UINT64_MAX : o.change;
+
+	vs_assert(!is_unsaved(i) || (draft_replaces(d) && wbuf_empty(&d->buf)));
+	mapping_compare(fs, i);
+	resume_note(i);
+	for (const struct vfs_handle *h = i->handles; h; h = h->next) {
+		if (!h->entry)
+			continue;
+		if (d)
+			h->entry->file.draft =
+				(struct ledger_draft){.content = d->content,
+						      .size = d->size,
+						      .alloc_bytes = d->alloc_bytes,
+						      .owned_content = i->owned_content,
+						      .lock_epoch = d->lock_epoch,
+						      .atime_ns = d->atime_ns,
+						      .mtime_ns = d->mtime_ns,
+						      .ctime_ns = d->ctime_ns,
+						      .link_epoch = i->link_epoch,
+						      .owner = i->owner,
+						      .old_metadata = i->old_metadata};
+		if (h->maps && h->entry->file.outdated)
+			seal_pages(h, mapping_pages_of(h));
+		h->entry->file.change = change;
+		h->entry->file.sealed = true;
+	}
+}
+
+struct inodes {
+	struct inode **v;
+	size_t count;
+};
+
+/* Add references to the inodes of a stripe. */
+static enum vs_err VS_MUST_USE collect(struct fs *fs, uint32_t stripe, struct inodes *all)
+{
+	struct inode **more;
+	uint64_t *ids;
+	size_t count;
+	const enum vs_err err = inode_ids(&fs->table, stripe, &ids, &count);
+
+	if (err || !count)
+		return err;
+	more = reallocarray(all->v, all->count + count, sizeof(struct inode *));
+	if (more)
+		all->v = more;
+	for (size_t n = 0; more && n < count; n++) {
+		more[all->count] = inode_find(&fs->table, ids[n]);
+		all->count += more[all->count] != NULL;
+	}
+	free(ids);
+	return more ? VS_OK : VS_ERR_NOMEM;
+}
+
+static int by_id(const void *a, const void *b)
+{
+	const struct inode *const *x = a, *const *y = b;
+
+	return ((*x)->id > (*y)->id) - ((*x)->id < (*y)->id);
+}
+
+enum vs_err resume_suspend(struct fs *fs)
+{
+	struct inodes all = {0};
+	size_t claimed = 0;
+	/* A commit without an answer would cost the writer its draft (V11). */
+	enum vs_err err = replica_barrier(fs->replica);
+
+	ledger_remove_all(LEDGER_PAGES);
+	for (uint32_t stripe = 0; stripe < INODE_STRIPES && !err; stripe++)
+		err = collect(fs, stripe, &all);
+	if (all.count)
+		qsort(all.v, all.count, sizeof(struct inode *), by_id); /* V4 */
+	while (!err && claimed < all.count) {
+		struct inode *i = all.v[claimed++];
+
+		inode_claim(&fs->table, i);
+		if (is_tracked(i) && !(err = store(fs, i)))
+			seal(fs, i);
+	}
+	if (!err)
+		err = replica_sync(fs->replica, replica_last_index(fs->replica));
+	for (size_t n = 0; err && n < all.count; n++)
+		(n < claimed ? inode_give : inode_put)(&fs->table, all.v[n]);
+	free(all.v);
+	return err;
+}

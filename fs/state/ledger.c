@@ -1,0 +1,90 @@
+#include "fs/state/ledger.h"
+
+#include "engine/base/assert.h"
+#include "engine/base/thread.h"
+
+#define NONE UINT32_MAX
+
+_Static_assert(sizeof(struct ledger_entry) == 168, "a new layout needs a new LEDGER_VERSION");
+
+static struct ledger *ledger;
+static struct mutex mutex = {PTHREAD_MUTEX_INITIALIZER};
+static uint32_t first_free GUARDED_BY(mutex) = NONE;
+
+void ledger_open(struct ledger *memory)
+{
+	vs_assert(!ledger && memory->used <= LEDGER_ENTRIES);
+	ledger = memory;
+	for (struct ledger_entry *e = ledger->entry; e < ledger->entry + ledger->used; e++) {
+		e->handle = NULL;
+		if (!e->number)
+			ledger_remove(e);
+	}
+}
+
+bool ledger_is_open(void)
+{
+	return ledger;
+}
+
+struct ledger_entry *ledger_add(const struct ledger_entry *e)
+{
+	struct ledger_entry *to = NULL;
+
+	mutex_lock(&mutex);
+	if (first_free != NONE) {
+		to = &ledger->entry[first_free];
+		first_free = to->next_free;
+	} else if (ledger->used < LEDGER_ENTRIES) {
+		to = &ledger->entry[ledger->used++];
+	}
+	if (to) {
+		const uint64_t index = (uint64_t)(to - ledger->entry);
+
+		vs_assert(!to->number && !e->number);
+		*to = *e;
+		to->number = (++ledger->generation * LEDGER_ENTRIES + index) * 2 + 1;
+	}
+	mutex_unlock(&mutex);
+	return to;
+}
+
+static void release(struct ledger_entry *e) REQUIRES(mutex)
+{
+	e->number = 0;
+	e->next_free = first_free;
+	first_free = (uint32_t)(e - ledger->entry);
+}
+
+void ledger_remove(struct ledger_entry *e)
+{
+	if (!e)
+		return;
+	mutex_lock(&mutex);
+	release(e);
+	mutex_unlock(&mutex);
+}
+
+void ledger_remove_all(enum ledger_kind kind)
+{
+	mutex_lock(&mutex);
+	for (struct ledger_entry *e = NULL; (e = ledger_next(e));)
+		if (e->kind == kind)
+			release(e);
+	mutex_unlock(&mutex);
+}
+
+struct ledger_entry *ledger_find(uint64_t number)
+{
+	struct ledger_entry *e = number % 2 ? &ledger->entry[number / 2 % LEDGER_ENTRIES] : NULL;
+
+	return e && e->number == number ? e : NULL;
+}
+
+struct ledger_entry *ledger_next(const struct ledger_entry *e)
+{
+	for (size_t n = e ? (size_t)(e - ledger->entry) + 1 : 0; n < ledger->used; n++)
+		if (ledger->entry[n].number)
+			return &ledger->entry[n];
+	return NULL;
+}

@@ -1,0 +1,95 @@
+/*
+ * ledger: the open files, open directories and lock holders of a supervised mount, in memory that
+ * outlives the worker process.  fs/resume/resume.h says what the next worker does with them.
+ *
+ * The number of an entry is the kernel's file handle.  It is odd, unlike the pointers that serve as
+ * handles without a supervisor, and includes a generation.
+ *
+ * A worker can die between any two stores, so each field has a meaning of its own.  The exceptions
+ * are guarded by `number` and `sealed`, which are written last.  A change of this layout needs a
+ * new LEDGER_VERSION.
+ *
+ * Thread rule: one ledger for each process; thread-safe after ledger_open.
+ */
+#ifndef VS_FS_LEDGER_H
+#define VS_FS_LEDGER_H
+
+#include "consensus/replica.h"
+
+#define LEDGER_VERSION 1u
+#define LEDGER_ENTRIES (1u << 20)
+
+enum ledger_kind { LEDGER_FILE, LEDGER_DIRECTORY, LEDGER_HOLDER, LEDGER_PAGES };
+
+/* A replacement whose bytes are all stored; the fields are those of its draft and inode. */
+struct ledger_draft {
+	uint64_t content, size, alloc_bytes, owned_content, lock_epoch;
+	int64_t atime_ns, mtime_ns, ctime_ns;
+	uint32_t link_epoch;
+	uint8_t owner;
+	bool old_metadata;
+};
+
+/* Fields without a comment are those of the handle and its inode. */
+struct ledger_file {
+	uint64_t id, previous, max_off;
+	uint64_t content; /* that its view is bound to */
+	uint32_t flags, view;
+	uint8_t name, usage;
+	bool mapped, outdated; /* the kernel may have pages to write back; some may miss a change */
+	bool written, closed, lost, incomplete, dropped, locks, reads, truncates;
+	bool stored;  /* mapping_has_stored */
+	bool failed;  /* it has yet to report an error */
+	bool unsaved; /* the file has changes that only the worker knows */
+
+	_Atomic bool sealed; /* the worker was suspended, and the rest is valid */
+	uint64_t change;     /* of the record, when `outdated` was known to be right */
+	struct ledger_draft draft;
+};
+
+struct ledger_holder {
+	uint64_t file; /* the number of its handle */
+	uint64_t owner;
+	_Atomic uint64_t epoch; /* 0: it holds nothing; or LEDGER_LOST */
+	bool flock;
+};
+#define LEDGER_LOST UINT64_MAX
+
+/* Of a sealed, outdated file: these bytes of its pages miss nothing. */
+struct ledger_pages {
+	uint64_t file, start, end;
+};
+
+struct ledger_entry {
+	_Atomic uint64_t number; /* 0: free */
+	uint64_t request;        /* that opened it */
+	uint32_t kind, next_free;
+	struct vfs_handle *handle; /* in the present worker */
+	union {
+		struct ledger_file file;
+		struct replica_ids directory;
+		struct ledger_holder holder;
+		struct ledger_pages pages;
+	};
+};
+
+/* All zeros: empty. */
+struct ledger {
+	uint64_t generation;
+	_Atomic uint32_t used; /* the entries from here on were never touched */
+	struct ledger_entry entry[LEDGER_ENTRIES];
+};
+
+void ledger_open(struct ledger *memory);
+bool ledger_is_open(void);
+/* A numbered copy of *e.  NULL: the ledger is full. */
+struct ledger_entry *ledger_add(const struct ledger_entry *e);
+/* e may be NULL. */
+void ledger_remove(struct ledger_entry *e);
+void ledger_remove_all(enum ledger_kind kind);
+/* NULL: that is no number, or its entry was removed. */
+struct ledger_entry *ledger_find(uint64_t number);
+/* The entry after e, or with NULL the first. */
+struct ledger_entry *ledger_next(const struct ledger_entry *e);
+
+#endif

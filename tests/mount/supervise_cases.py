@@ -1,0 +1,268 @@
+"""What programs see when the worker of a supervised mount is killed or restarted (V18, V19, V20).
+
+usage: supervise_cases.py MOUNT OTHER [CASE...]     OTHER is another mount of the same files, or MOUNT again
+"""
+import errno
+import fcntl
+import json
+import mmap
+import multiprocessing
+import os
+import signal
+import subprocess
+import sys
+import time
+
+MOUNT, OTHER = sys.argv[1:3]
+ROUNDS = int(os.environ.get("VS_ROUNDS", 4))
+BIG = os.urandom(3_000_001)
+# A child of this process would close its descriptors, which commits their files.
+helpers = None
+
+
+def until(condition):
+    end = time.monotonic() + 120
+    while not condition():
+        assert time.monotonic() < end, "it did not happen"
+        time.sleep(0.02)
+
+
+def admin(*args):
+    return subprocess.run(["veristore-admin", "-s", MOUNT, "--timeout", "120", *args], capture_output=True, text=True)
+
+
+def status():
+    return json.loads(helpers.apply(admin, ("status", "--json")).stdout or "{}")
+
+
+def crash():
+    pid = status()["pid"]
+    os.kill(pid, signal.SIGKILL)
+    until(lambda: status().get("pid", pid) != pid)
+    os.statvfs(MOUNT)
+
+
+def restart():
+    result = helpers.apply(admin, ("restart",))
+    assert result.returncode == 0, result.stderr
+
+
+def put(name, data):
+    with open(name, "wb") as f:
+        f.write(data)
+
+
+def get(name):
+    with open(name, "rb") as f:
+        return f.read()
+
+
+def other(name):
+    return os.path.join(OTHER, os.path.relpath(name, MOUNT))
+
+
+def fails(call, *args, code=errno.EIO):
+    try:
+        call(*args)
+    except OSError as e:
+        assert e.errno == code, e
+    else:
+        raise AssertionError(f"{call} succeeded")
+
+
+def lock(path, byte, how=fcntl.LOCK_NB):
+    with open(path, "r+b") as f:
+        try:
+            if byte is None:
+                fcntl.flock(f, fcntl.LOCK_EX | how)
+            else:
+                fcntl.lockf(f, fcntl.LOCK_EX | how, 1, byte)
+        except BlockingIOError:
+            return False
+    return True
+
+
+def is_free(name, byte=None):
+    return helpers.apply(lock, (other(name), byte))
+
+
+def saved_state_stays():
+    for name in "read", "removed", "synced", "locked", "mapped":
+        put(name, BIG)
+    os.mkdir("dir")
+    put("dir/entry", b"")
+    directory, reader, removed = (os.open(name, os.O_RDONLY) for name in ("dir", "read", "removed"))
+    synced, locked, mapped = (os.open(name, os.O_RDWR) for name in ("synced", "locked", "mapped"))
+    new = os.open("new", os.O_RDWR | os.O_CREAT)
+    os.unlink("removed")
+    fcntl.flock(new, fcntl.LOCK_EX)
+    fcntl.lockf(locked, fcntl.LOCK_EX, 10, 10)
+    waiter = helpers.apply_async(lock, (os.path.abspath("locked"), 10, 0))
+    pages = mmap.mmap(mapped, len(BIG))
+    assert os.read(reader, 10) == BIG[:10]
+    if OTHER != MOUNT:
+        put(other("read"), b"another version")
+    for n, event in enumerate((crash, restart, crash)):
+        os.write(synced, b"s")
+        os.fsync(synced)
+        assert pages[n] == BIG[n]
+        event()
+        pages[n] = ord("m")
+        pages.flush()
+        assert not is_free("locked", 19) and is_free("locked", 20) and not waiter.ready()
+    assert not is_free("new")
+    assert os.listdir(directory) == ["entry"]
+    assert os.read(reader, len(BIG)) == BIG[10:] and os.read(removed, len(BIG)) == BIG
+    pages.close()
+    for fd in directory, reader, removed, synced, locked, mapped, new:
+        os.close(fd)
+    assert waiter.get(120) and is_free("new")
+    assert get(other("synced")) == b"sss" + BIG[3:] and get(other("mapped")) == b"mmm" + BIG[3:]
+
+
+def open_unsaved():
+    flags = {"replaced": os.O_TRUNC, "appended": os.O_APPEND, "updated": 0,
+             "created": os.O_CREAT, "exclusive": os.O_CREAT | os.O_EXCL}
+    for name in "replaced", "appended", "updated":
+        put(name, b"old")
+    fds = {name: os.open(name, os.O_RDWR | how) for name, how in flags.items()}
+    fds["temporary"] = os.open(".", os.O_RDWR | os.O_TMPFILE)
+    for fd in fds.values():
+        os.write(fd, b"unsaved")
+    return fds
+
+
+def crash_fails_unsaved():
+    fds = open_unsaved()
+    os.write(fds["replaced"], BIG)
+    assert get("updated") == b"unsaved"
+    crash()
+    restart()
+    for name in "replaced", "appended", "updated":
+        assert get(name) == get(other(name)) == b"old", name
+    for name in "created", "exclusive":
+        fails(os.open, other(name), os.O_CREAT | os.O_EXCL, code=errno.EEXIST)
+        fails(get, name)
+        fails(os.rename, name, "published")
+    with open("updated", "r+b") as f:
+        fails(os.fsync, f)
+        os.fsync(f)
+    put("replaced", b"edited")
+    for fd in fds.values():
+        fails(os.write, fd, b"more")
+        fails(os.fsync, fd)
+        fails(os.close, fd)
+    assert get(other("replaced")) == b"edited"
+    until(lambda: not os.path.exists("created"))
+    os.unlink("exclusive")
+
+
+def restart_keeps_unsaved():
+    fds = open_unsaved()
+    put("mapped", BIG)
+    with open("mapped", "r+b") as f, mmap.mmap(f.fileno(), 0) as pages:
+        for n, data in enumerate((BIG, b"end")):
+            pages[n] = ord("m")
+            with open("mapped", "r+b") as direct:
+                os.pwrite(direct.fileno(), b"w", len(BIG) - 1)
+            pages[n] = ord("M")
+            restart()
+            for fd in fds.values():
+                os.write(fd, data)
+        pages.flush()
+    assert get("mapped") == b"MM" + BIG[2:-1] + b"w"
+    restart()
+    whole = b"unsaved" + BIG + b"end"
+    assert os.pread(fds["temporary"], 2 * len(BIG), 0) == whole
+    for name, fd in fds.items():
+        os.close(fd)
+        assert name == "temporary" or get(other(name)) == b"old" * (name == "appended") + whole, name
+
+
+def restart_commits_no_replacement():
+    put("file", b"old")
+    fd = os.open("file", os.O_WRONLY | os.O_TRUNC)
+    os.write(fd, BIG)
+    restart()
+    crash()
+    fails(os.close, fd)
+    assert get(other("file")) == b"old"
+
+
+def lost_lock_stops_changes():
+    put("lock", b"")
+    fd = os.open("lock", os.O_RDWR)
+    fcntl.flock(fd, fcntl.LOCK_EX)
+    before = status()
+    os.kill(before["supervisor_pid"], signal.SIGSTOP)
+    os.kill(before["pid"], signal.SIGKILL)
+    helpers.apply(subprocess.check_output, (["veristore-admin", "-s", OTHER, "client", "evict", before["session"]],))
+    assert is_free("lock")
+    os.kill(before["supervisor_pid"], signal.SIGCONT)
+    for event in crash, restart:
+        fails(os.mkdir, "change")
+        event()
+    fails(os.mkdir, "change")
+    fails(os.close, fd)
+    until(lambda: not status()["open_files"])
+    os.mkdir("change")
+
+
+def append_records(path):
+    """Returns the records that were acknowledged, and the number of errors."""
+    done, errors = [], 0
+    while not os.path.exists(path + ".end"):
+        record = b"%08d-%08d" % (os.getpid(), len(done) + errors)
+        try:
+            with open(path, "ab", 0) as f:
+                fcntl.flock(f, fcntl.LOCK_EX)
+                f.write(record.ljust(31) + b"\n")
+            done.append(record)
+        except OSError as e:
+            assert e.errno == errno.EIO, e
+            errors += 1
+    return done, errors
+
+
+def read_records(path):
+    while not os.path.exists(path + ".end"):
+        get(path)
+        assert "log" in os.listdir(os.path.dirname(path))
+
+
+def under_load(event):
+    put("log", b"")
+    path = os.path.abspath("log")
+    writers = helpers.map_async(append_records, [path, path, other("log")], 1)
+    readers = helpers.map_async(read_records, [path, path], 1)
+    for _ in range(ROUNDS):
+        size = os.stat("log").st_size
+        until(lambda: os.stat("log").st_size > size + 320)
+        event()
+    put("log.end", b"")
+    readers.get(120)
+    results = writers.get(120)
+    records = get("log").split()
+    assert len(set(records)) == len(records) and {len(r) for r in records} == {17}
+    assert all(set(done) <= set(records) for done, _ in results)
+    return sum(errors for _, errors in results)
+
+
+def crashes_under_load():
+    under_load(crash)
+
+
+def restarts_under_load():
+    assert under_load(restart) == 0
+
+
+CASES = (saved_state_stays, crash_fails_unsaved, restart_keeps_unsaved, restart_commits_no_replacement,
+         crashes_under_load, restarts_under_load)
+
+with multiprocessing.get_context("fork").Pool(6) as helpers:
+    for case in [globals()[name] for name in sys.argv[3:]] or CASES:
+        print(case.__name__, flush=True)
+        os.mkdir(os.path.join(MOUNT, case.__name__))
+        os.chdir(os.path.join(MOUNT, case.__name__))
+        case()
+        until(lambda: not status()["open_files"])

@@ -1,0 +1,29 @@
+#!/bin/bash
+# Open files and locks on a supervised client, also when its session ends or no member answers.
+# test-suite: long
+. "$(dirname "$0")/lib.sh"
+. "$SRC/tests/mount/lib_cluster.sh"
+. "$SRC/tests/mount/lib_client.sh"
+
+cl_form 1
+client_start c 1 supervise,commit=1h
+python3 "$SRC/tests/mount/supervise_cases.py" "$T/c" "$T/m1" || fail "a case failed"
+python3 "$SRC/tests/mount/supervise_cases.py" "$T/c" "$T/m1" lost_lock_stops_changes || fail "a lost lock went unnoticed"
+client_field c supervisor_pid >"$T/c.pid"
+client_stop c
+
+mkdir "$T/m1/dir"
+echo text >"$T/m1/dir/file"
+client_start c 1/dir supervise,timeout=2
+mv "$T/m1/dir" "$T/m1/moved"
+cl_stop 1
+vs_expect 3 "the mount goes on" client_admin c restart
+client_signal c KILL
+vs_expect 1 "Input/output error" timeout 60 cat "$T/c/file"
+cl_start 1
+vs_wait 60 test -e "$T/c/file" || fail "the mount does not come back with its member"
+client_holds c file text
+client_field c supervisor_pid >"$T/c.pid"
+client_stop c
+cl_stop 1
+vs_expect 0 "" veristore-admin fsck "$T/d1"

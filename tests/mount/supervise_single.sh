@@ -1,0 +1,60 @@
+#!/bin/bash
+# A supervised single node: open files (V18, V19, V20), upgrades, a crash loop, and each way to end it.
+. "$(dirname "$0")/lib.sh"
+need python3 jq
+
+field()
+{
+	vs_admin status --json 2>/dev/null | jq -r ".$1"
+}
+
+start()
+{
+	vs_mount supervise,commit=1h
+	supervisor=$(field supervisor_pid)
+}
+
+ends()
+{
+	vs_wait 60 vs_gone "$supervisor" || fail "the supervisor stays after $1"
+}
+
+vs_mount
+vs_expect 3 "not mounted with the option supervise" vs_admin restart
+vs_unmount
+
+mkdir "$T/bin"
+cp "$VS_BIN/veristore" "$T/bin"
+PATH=$T/bin:$PATH
+start
+python3 "$SRC/tests/mount/supervise_cases.py" "$MNT" "$MNT" || fail "a case failed"
+
+echo text >"$MNT/file"
+exec 7<"$MNT/file"
+install /bin/false "$T/bin/veristore"
+vs_expect 3 "did not take over" vs_admin restart
+install "$VS_BIN/veristore" "$T/bin"
+vs_expect 0 "restarted as version" vs_admin restart
+[ "/proc/$(vs_pid)/exe" -ef "$T/bin/veristore" ] || fail "the old program still runs"
+[ "$(cat <&7)" = text ] || fail "a descriptor did not survive the upgrade"
+exec 7<&-
+vs_unmount
+ends "an unmount"
+vs_expect 0 "" veristore-admin fsck "$DATA"
+
+start
+vs_expect 0 "" vs_admin restart
+kill -TERM "$supervisor"
+ends SIGTERM
+! vs_mounted || fail "SIGTERM did not unmount"
+
+start
+kill -KILL "$supervisor"
+vs_wait 60 vs_gone "$(vs_pid)" || fail "the worker outlives its supervisor"
+
+start
+mv "$DATA/super" "$T/super"
+kill -KILL "$(vs_pid)"
+ends "a crash loop"
+vs_expect 0 "5 failures in a row" grep VS1013 "$DATA/veristore.log"
+vs_expect 1 "not connected" stat -f "$MNT"

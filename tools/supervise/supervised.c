@@ -1,0 +1,144 @@
+#include "tools/supervise/supervised.h"
+
+#include "fs/state/worker.h"
+
+#include <fcntl.h>
+#include <poll.h>
+#include <signal.h>
+#include <stdlib.h>
+#include <sys/mman.h>
+#include <sys/mount.h>
+#include <sys/prctl.h>
+#include <sys/socket.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#define POLL_MS 50u
+
+static struct supervision *shared;
+static int to_supervisor;
+static bool resumes;
+static struct worker stand_in;
+static uint64_t patience_ms;
+
+struct supervision *supervised_map(int fd)
+{
+	void *p = mmap(NULL, sizeof *shared, PROT_READ | PROT_WRITE, MAP_SHARED, fd, 0);
+
+	if (p == MAP_FAILED)
+		return NULL;
+	(void)madvise(p, sizeof *shared, MADV_DONTDUMP); /* a dump would allocate all of it */
+	return p;
+}
+
+void supervised_begin(struct supervision *memory, int socket)
+{
+	shared = memory;
+	to_supervisor = socket;
+	ledger_open(&shared->ledger);
+}
+
+/* Looks after the mount while this worker waits for its cluster. */
+static uint32_t stand_in_step(void *unused, bool timed_out)
+{
+	(void)unused;
+	(void)timed_out;
+	if (patience_ms >= POLL_MS) {
+		patience_ms -= POLL_MS;
+		return POLL_MS;
+	}
+	if (poll(&(struct pollfd){.fd = SUPERVISION_FD_DEVICE}, 1, 0) > 0)
+		_exit(EXIT_FAILURE); /* it was unmounted */
+	journal_refuse(POLL_MS);
+	return 0;
+}
+
+static bool start_stand_in(void)
+{
+	sigset_t all, old;
+	enum vs_err err;
+
+	sigfillset(&all);
+	pthread_sigmask(SIG_BLOCK, &all, &old);
+	worker_init(&stand_in);
+	err = worker_start(&stand_in, stand_in_step, NULL);
+	pthread_sigmask(SIG_SETMASK, &old, NULL);
+	return !err;
+}
+
+bool supervised_succeed(struct config *config)
+{
+	struct supervision *memory = NULL;
+	struct stat st;
+
+	unsetenv(SUPERVISION_VARIABLE);
+	if (!fstat(SUPERVISION_FD_MEMORY, &st) && st.st_size == sizeof *memory)
+		memory = supervised_map(SUPERVISION_FD_MEMORY);
+	if (!memory || memory->version != SUPERVISION_VERSION)
+		return false;
+	for (int fd = SUPERVISION_FD_DEVICE; fd < SUPERVISION_FDS; fd++)
+		(void)fcntl(fd, F_SETFD, FD_CLOEXEC);
+	(void)fcntl(SUPERVISION_FD_DEVICE, F_SETFL, 0); /* see journal_refuse */
+	(void)prctl(PR_SET_NAME, "veristore");          /* fexecve names it after a descriptor */
+	supervised_begin(memory, SUPERVISION_FD_SOCKET);
+	resumes = true;
+	journal_open(&shared->journal, SUPERVISION_FD_DEVICE);
+	config->mount_flags = shared->mount_flags;
+	config->read_only = config->mount_flags & MS_RDONLY;
+	/* This worker could not recall what the last one has let the kernel cache (grant.h). */
+	if (config->cluster.node || config->client.seed_count)
+		usleep(config->lease_ms / 3 * 1000);
+	patience_ms = config->cluster.timeout_s * UINT64_C(1000);
+	return start_stand_in();
+}
+
+void supervised_stand_down(void)
+{
+	if (resumes)
+		(void)worker_stop(&stand_in);
+}
+
+struct supervision *supervised_memory(void)
+{
+	return shared;
+}
+
+bool supervised_resumes(void)
+{
+	return resumes;
+}
+
+void supervised_serve(int device)
+{
+	_Alignas(struct cmsghdr) char control[CMSG_SPACE(2 * sizeof(int))] = {0};
+	struct msghdr m = {.msg_iov = &(struct iovec){&(char){SUPERVISION_SERVING}, 1},
+			   .msg_iovlen = 1,
+			   .msg_control = control,
+			   .msg_controllen = sizeof control};
+	struct cmsghdr *c = CMSG_FIRSTHDR(&m);
+	int fds[2] = {device};
+
+	if (!shared)
+		return;
+	fds[1] = open("/proc/self/exe", O_PATH | O_CLOEXEC);
+	c->cmsg_level = SOL_SOCKET;
+	c->cmsg_type = SCM_RIGHTS;
+	c->cmsg_len = CMSG_LEN(fds[1] < 0 ? sizeof device : sizeof fds);
+	memcpy(CMSG_DATA(c), fds, sizeof fds);
+	if (sendmsg(to_supervisor, &m, MSG_NOSIGNAL) < 0)
+		_exit(EXIT_FAILURE);
+	if (fds[1] >= 0)
+		close(fds[1]);
+}
+
+void supervised_end(void)
+{
+	if (shared)
+		(void)!send(to_supervisor, &(char){SUPERVISION_ENDING}, 1, MSG_NOSIGNAL);
+}
+
+void supervised_restart(void)
+{
+	shared->restarts++;
+	_exit(EXIT_SUCCESS);
+}

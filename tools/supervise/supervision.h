@@ -1,0 +1,43 @@
+/*
+ * supervision: what a supervisor and its workers share.
+ *
+ * The supervisor keeps /dev/fuse and this memory, and runs one worker at a time.  The first worker
+ * mounts.  The others are executed with the same arguments, SUPERVISION_VARIABLE and the
+ * descriptors below.  A worker sends one byte for each enum supervision_event over its socket.
+ *
+ * The supervisor is not replaced in an upgrade, so all that it uses has to stay as it is.
+ *
+ * Thread rule: the supervisor writes only while no worker runs.
+ */
+#ifndef VS_TOOLS_SUPERVISION_H
+#define VS_TOOLS_SUPERVISION_H
+
+#include "consensus/client/client.h"
+#include "fs/fuse/journal.h"
+#include "fs/state/ledger.h"
+#include "tools/common/config.h"
+
+#define SUPERVISION_VARIABLE "VERISTORE_WORKER"
+#define SUPERVISION_VERSION (1u << 16 | LEDGER_VERSION << 8 | JOURNAL_VERSION)
+
+enum { SUPERVISION_FD_DEVICE = 3, SUPERVISION_FD_MEMORY, SUPERVISION_FD_SOCKET, SUPERVISION_FDS };
+
+enum supervision_event {
+	SUPERVISION_SERVING = 'S', /* carries /dev/fuse and the worker's program */
+	SUPERVISION_ENDING = 'E',  /* the mount ends, so no worker is to follow */
+};
+
+struct supervision {
+	uint32_t version;
+	uint32_t restarts, crashes; /* ends of workers that were planned, and the others */
+	uint32_t log;               /* enum config_log */
+	/* Absolute, as the first worker found them. */
+	char source[CONFIG_PATH_MAX], mountpoint[CONFIG_PATH_MAX], log_file[CONFIG_PATH_MAX + 32];
+	uint64_t session;
+	_Atomic uint64_t mount_flags; /* a remount changes them */
+	struct client_memory client;
+	struct journal journal;
+	struct ledger ledger;
+};
+
+#endif

@@ -1,0 +1,286 @@
+#include "tools/supervise/supervisor.h"
+
+#include "fs/fuse/watchdog.h"
+#include "fs/state/opstats.h"
+#include "tools/common/logfile.h"
+#include "tools/common/mountinfo.h"
+#include "tools/supervise/supervised.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <poll.h>
+#include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/auxv.h>
+#include <sys/mman.h>
+#include <sys/prctl.h>
+#include <sys/signalfd.h>
+#include <sys/socket.h>
+#include <sys/sysmacros.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#define FAILURES_MAX 5u
+#define STABLE_NS UINT64_C(10000000000)
+#define BACKOFF_US 100000u
+#define REAP_MS 200u
+#define EXIT_CANNOT_START 1
+#define EXIT_GAVE_UP 2
+
+struct supervisor {
+	const struct supervisor_config *config;
+	struct supervision *shared;
+	char installed[MOUNTINFO_PATH_MAX], directory[MOUNTINFO_PATH_MAX];
+	int memory, signals;
+	int device;  /* -1 before the first worker serves, and once the mount ends */
+	int program; /* of the last worker that served */
+	struct watchdog *watchdog;
+	sigset_t old_mask;
+	bool stopping;
+	uint32_t failures; /* in a row */
+
+	/* The present worker. */
+	pid_t pid; /* -1: it could not be created */
+	int socket;
+	uint64_t serving_ns; /* since when; 0: not yet */
+};
+
+/* Workers rotate the log file, so it is opened for each line. */
+static void say(const struct supervisor *s, enum logfile_id id, const char *text)
+{
+	if (logfile_open(s->shared->log, s->shared->log_file, CONFIG_LEVEL_INFO) &&
+	    logfile_open(CONFIG_LOG_SYSLOG, "", CONFIG_LEVEL_INFO))
+		return;
+	logfile(id, "%s: %s", s->shared->mountpoint, text);
+	logfile_close();
+}
+
+/* --- starting a worker --- */
+
+/* True in the child. */
+static bool fork_worker(struct supervisor *s)
+{
+	const pid_t parent = getpid();
+	int pair[2];
+
+	s->serving_ns = 0;
+	s->pid = s->socket = -1;
+	if (socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, pair))
+		return false;
+	s->pid = fork();
+	s->socket = pair[s->pid == 0];
+	close(pair[s->pid != 0]);
+	if (s->pid)
+		return false;
+	if (prctl(PR_SET_PDEATHSIG, SIGKILL) || getppid() != parent)
+		_exit(EXIT_CANNOT_START);
+	sigprocmask(SIG_SETMASK, &s->old_mask, NULL);
+	unsetenv("NOTIFY_SOCKET");
+	return true;
+}
+
+static _Noreturn void execute(const struct supervisor *s, bool installed)
+{
+	int fds[] = {s->device, s->memory, s->socket};
+	const int program = fcntl(s->program, F_DUPFD_CLOEXEC, SUPERVISION_FDS);
+
+	for (int n = 0; n < 3; n++)
+		fds[n] = fcntl(fds[n], F_DUPFD_CLOEXEC, SUPERVISION_FDS);
+	for (int n = 0; n < 3; n++)
+		if (dup2(fds[n], SUPERVISION_FD_DEVICE + n) < 0)
+			_exit(EXIT_CANNOT_START);
+	/* For relative paths in the options.  Nobody answers on the mount now. */
+	if (!mountinfo_below(s->directory, s->shared->mountpoint))
+		(void)!chdir(s->directory);
+	setenv(SUPERVISION_VARIABLE, "1", 1);
+	if (installed || program < 0)
+		execv(s->installed, s->config->argv);
+	else
+		fexecve(program, s->config->argv, environ);
+	_exit(EXIT_CANNOT_START);
+}
+
+/* --- while it runs --- */
+
+static void note_serving(struct supervisor *s, int device, int program)
+{
+	s->serving_ns = opstats_now_ns();
+	if (s->program >= 0)
+		close(s->program);
+	s->program = program;
+	if (s->device >= 0) {
+		close(device);
+		return;
+	}
+	s->device = device;
+	s->watchdog = watchdog_start(minor(s->shared->journal.device));
+	s->config->ready();
+}
+
+/* False: the worker has closed its descriptors, so none of its threads can answer any more. */
+static bool receive(struct supervisor *s)
+{
+	_Alignas(struct cmsghdr) char control[CMSG_SPACE(2 * sizeof(int))];
+	char event;
+	struct msghdr m = {.msg_iov = &(struct iovec){&event, 1},
+			   .msg_iovlen = 1,
+			   .msg_control = control,
+			   .msg_controllen = sizeof control};
+	const ssize_t got = recvmsg(s->socket, &m, MSG_CMSG_CLOEXEC);
+	int fds[2] = {-1, -1};
+
+	if (got <= 0)
+		return got < 0 && errno == EINTR;
+	if (CMSG_FIRSTHDR(&m))
+		memcpy(fds, CMSG_DATA(CMSG_FIRSTHDR(&m)),
+		       CMSG_FIRSTHDR(&m)->cmsg_len - CMSG_LEN(0));
+	if (event == SUPERVISION_SERVING) {
+		note_serving(s, fds[0], fds[1]);
+	} else if (event == SUPERVISION_ENDING && s->device >= 0) {
+		close(s->device);
+		s->device = -1;
+		s->config->ending();
+	}
+	return true;
+}
+
+/* Returns its wait status.  A thread that waits in a notification delays that (journal.c). */
+static int reap(const struct supervisor *s)
+{
+	int status;
+
+	for (uint32_t ms = 0; ms < REAP_MS || s->device < 0; ms++) {
+		for (pid_t pid; (pid = waitpid(-1, &status, WNOHANG)) > 0;)
+			if (pid == s->pid)
+				return status;
+		usleep(1000);
+	}
+	kill(s->pid, SIGKILL);
+	return W_EXITCODE(0, SIGKILL);
+}
+
+/* Pass signals on until the worker ends. */
+static int await_worker(struct supervisor *s)
+{
+	for (bool runs = s->pid > 0; runs;) {
+		struct pollfd p[] = {{s->socket, POLLIN, 0}, {s->signals, POLLIN, 0}};
+		struct signalfd_siginfo info;
+
+		(void)poll(p, 2, -1);
+		if (p[1].revents && read(s->signals, &info, sizeof info) > 0) {
+			s->stopping = true;
+			kill(s->pid, (int)info.ssi_signo);
+		}
+		runs = !p[0].revents || receive(s);
+	}
+	close(s->socket);
+	return s->pid > 0 ? reap(s) : W_EXITCODE(EXIT_CANNOT_START, 0);
+}
+
+/* --- after its end --- */
+
+static bool is_unmounted(const struct supervisor *s)
+{
+	return poll(&(struct pollfd){.fd = s->device}, 1, 0) > 0;
+}
+
+/* Without watchdog_stop, the watchdog aborts the connection. */
+static _Noreturn void finish(const struct supervisor *s, int status)
+{
+	struct mountinfo m;
+
+	if (s->stopping && s->device >= 0 && !is_unmounted(s) &&
+	    mountinfo_veristore(s->shared->mountpoint, &m) &&
+	    m.minor == minor(s->shared->journal.device))
+		(void)s->config->unmount(m.point);
+	if (!status)
+		watchdog_stop(s->watchdog);
+	_exit(status);
+}
+
+/* Returns if another worker is to follow. */
+static void note_end(struct supervisor *s, int status)
+{
+	const bool exited = WIFEXITED(status);
+	const int code = exited ? WEXITSTATUS(status) : WTERMSIG(status);
+	char how[64], text[200];
+
+	snprintf(how, sizeof how, "the worker %s %d",
+		 exited ? "exited with status" : "was killed by signal", code);
+	if (!exited || s->pid < 0)
+		s->config->failed(how);
+	/* A worker that has served exits only for a cause that it has logged, such as its disk. */
+	if (s->device < 0 || (exited && s->serving_ns))
+		finish(s, exited ? code : EXIT_GAVE_UP);
+	if (s->stopping || (!s->serving_ns && is_unmounted(s)))
+		finish(s, EXIT_GAVE_UP);
+	s->shared->crashes++;
+	if (s->serving_ns && (code == SIGKILL || opstats_now_ns() - s->serving_ns > STABLE_NS))
+		s->failures = 0;
+	if (++s->failures == FAILURES_MAX) {
+		snprintf(text, sizeof text,
+			 "%s; after %u failures in a row the mount ends: remove the cause and "
+			 "mount again",
+			 how, FAILURES_MAX);
+		say(s, LOG_ID_CRASH_LOOP, text);
+		finish(s, EXIT_GAVE_UP);
+	}
+	snprintf(text, sizeof text, "%s; starting another", how);
+	say(s, LOG_ID_WORKER_ENDED, text);
+	usleep((s->failures - 1) * BACKOFF_US);
+}
+
+static bool prepare(struct supervisor *s)
+{
+	sigset_t set;
+
+	sigemptyset(&set);
+	sigaddset(&set, SIGTERM);
+	sigaddset(&set, SIGINT);
+	sigaddset(&set, SIGHUP);
+	sigprocmask(SIG_BLOCK, &set, &s->old_mask);
+	signal(SIGCHLD, SIG_DFL);
+	signal(SIGPIPE, SIG_IGN);
+	signal(SIGUSR1, SIG_IGN);
+	if (!getcwd(s->directory, sizeof s->directory))
+		*s->directory = 0;
+	s->signals = signalfd(-1, &set, SFD_CLOEXEC);
+	s->memory = memfd_create("veristore-supervision", MFD_CLOEXEC);
+	if (s->signals < 0 || s->memory < 0 || ftruncate(s->memory, sizeof *s->shared) ||
+	    mountinfo_absolute((const char *)getauxval(AT_EXECFN), s->installed))
+		return false;
+	s->shared = supervised_map(s->memory);
+	return s->shared;
+}
+
+void supervisor_run(const struct supervisor_config *config)
+{
+	struct supervisor s = {.config = config, .device = -1, .program = -1};
+	char text[128];
+
+	if (!prepare(&s)) {
+		snprintf(text, sizeof text, "cannot start the supervisor: %s", strerror(errno));
+		config->failed(text);
+		_exit(EXIT_CANNOT_START);
+	}
+	s.shared->version = SUPERVISION_VERSION;
+	if (fork_worker(&s)) {
+		close(s.signals);
+		close(s.memory);
+		supervised_begin(s.shared, s.socket);
+		return;
+	}
+	for (uint32_t restarts = 0;;) {
+		const int status = await_worker(&s);
+		const bool planned = s.shared->restarts != restarts && s.device >= 0 && !s.stopping;
+
+		restarts = s.shared->restarts;
+		if (planned)
+			s.failures = 0;
+		else
+			note_end(&s, status);
+		if (fork_worker(&s))
+			execute(&s, planned);
+	}
+}
