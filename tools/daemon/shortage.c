@@ -4,6 +4,7 @@
 #include "tools/common/words.h"
 #include "tools/daemon/background.h"
 
+#include <malloc.h>
 #include <stdio.h>
 #include <unistd.h>
 
@@ -28,6 +29,21 @@ static void pause_store(void *arg, enum vs_err cause, uint32_t count)
 	usleep(PAUSE_US);
 }
 
+/* Each sync frees the copies of its writes.  glibc would unmap them, and fault them in again. */
+static void keep_freed_memory(uint64_t bytes)
+{
+#ifdef M_TRIM_THRESHOLD
+	enum { KEPT_MIN = 16 << 20, KEPT_MAX = 64 << 20 };
+	const int kept = bytes < KEPT_MAX ? (int)bytes : KEPT_MAX;
+
+	if (kept >= KEPT_MIN) {
+		mallopt(M_TRIM_THRESHOLD, kept);
+		mallopt(M_MMAP_THRESHOLD, kept / 4);
+	}
+#endif
+	(void)bytes;
+}
+
 enum vs_err shortage_open_env(struct process *p, struct env *disk, struct env **out)
 {
 	const struct env_retry_config config = {.below = disk,
@@ -36,6 +52,7 @@ enum vs_err shortage_open_env(struct process *p, struct env *disk, struct env **
 						.pause = pause_store,
 						.arg = p};
 
+	keep_freed_memory(config.unsynced_bytes);
 	return env_retry_open(&config, out);
 }
 
