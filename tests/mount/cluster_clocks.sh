@@ -4,7 +4,7 @@
 . "$(dirname "$0")/lib.sh"
 # shellcheck source=tests/mount/lib_cluster.sh
 . "$SRC/tests/mount/lib_cluster.sh"
-need faketime
+need faketime curl
 
 # shellcheck disable=SC2016
 LIBRARY=$(faketime -m -f +0 sh -c 'echo "$LD_PRELOAD"')
@@ -51,7 +51,7 @@ cl_form 3
 set_aside 1 before
 cl_stop 2 3
 SHIFT=+30d cl_start 2
-SHIFT=-30d cl_start 3
+SHIFT=-30d cl_start 3 "s3=$(cl_addr 8)"
 for id in 1 2 3; do
 	for skew in 2 3; do
 		vs_wait 60 reports $id "the clock of node $skew" || fail "node $id: $(cl_admin $id health)"
@@ -64,3 +64,9 @@ vs_expect 0 '' cl_admin 2 snapshot schedule --daily 2
 vs_wait 60 eval 'test -d "$T/m1/.snapshots/daily-$(date -u +%F)"' || fail "the schedule follows one clock"
 sleep 2
 keeps 1 2 || fail "one wrong clock expires entries"
+
+# An object gets the majority's time, or a cache would take a new one for unmodified.
+eval "$(cl_admin 1 key create slow --env)"
+vs_expect 0 '' faketime -f -30d curl -fsS --noproxy '*' --aws-sigv4 aws:amz:us-east-1:s3 -X PUT -d new \
+	-u "$AWS_ACCESS_KEY_ID:$AWS_SECRET_ACCESS_KEY" -H x-amz-content-sha256:UNSIGNED-PAYLOAD "http://$(cl_addr 8)/before/object"
+[ -n "$(find "$T/m1/before/object" -mtime -1)" ] || fail "an object has the time of one wrong clock"
