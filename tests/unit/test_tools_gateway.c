@@ -432,7 +432,7 @@ static void exchange_trees(void *arg, struct bytes key, const struct version *v)
 	struct site *s = arg;
 
 	(void)v;
-	if (bytes_cmp(key, nm("a/d/1")))
+	if (key.len != 5 || memcmp(key.p, "a/d/1", 5) != 0)
 		return;
 	OK(vfs_rename(s->w.fs, &s->w.c, s->bucket, nm("a"), s->bucket, nm("z"),
 		      VFS_RENAME_EXCHANGE));
