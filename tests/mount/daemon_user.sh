@@ -37,6 +37,14 @@ start()
 	as_user timeout 60 veristore "$DATA" "$MNT" "$@" >"$T/start.err" 2>&1 </dev/null
 }
 
+start -o supervise || fail "supervised start: $(cat "$T/start.err")"
+vs_kill
+vs_expect 0 '' as_user mkdir "$MNT/supervised"
+vs_expect 0 restarted as_user veristore-admin -s "$MNT" restart
+vs_expect 0 '' as_user rmdir "$MNT/supervised"
+pid=$(vs_pid)
+kill "$pid" && vs_wait 60 vs_gone "$pid" && ! vs_mounted || fail "a later worker does not unmount"
+
 start || fail "start: $(cat "$T/start.err")"
 vs_mounted || fail "not mounted"
 as_user sh -c "echo hello >'$MNT/f' && mkdir '$MNT/d' && ln -s f '$MNT/l'" || fail "cannot write"
