@@ -31,6 +31,7 @@ struct group_object {
 /* The content that one operation writes to a file. */
 struct group_version {
 	uint32_t tag, dir, node; /* tag 0: none; dir: of a new file, else 0 */
+	uint32_t name;           /* of a new file */
 	uint32_t first_len;      /* of the first of its two writes */
 	uint64_t opened_ns;
 	uint64_t end; /* the moment of its close; UINT64_MAX: not yet, or failed */

@@ -58,6 +58,16 @@ static void op_make(struct call *u)
 		group_learn(u->s, &a);
 }
 
+/* Another kernel learns the id of a deferred create only from a lookup. */
+static bool reaches(struct call *u, const struct group_version *v)
+{
+	struct vfs_attr a;
+
+	return !v->dir || !u->s->object[v->tag].deferred ||
+	       (!km_lookup(&u->kc, group_id_of(u, v->dir), group_name(v->name), &a) &&
+		a.id == group_id_of(u, v->tag));
+}
+
 /* Keep a half-written file open, often until it is saved, and read it on the next node. */
 static void linger(struct call *u, uint32_t tag)
 {
@@ -72,7 +82,8 @@ static void linger(struct call *u, uint32_t tag)
 	s->peeking = true;
 	rwlock_rdlock(&s->node[reader.node].moving);
 	if (enter(&reader)) {
-		group_read(&reader, tag);
+		if (reaches(&reader, &s->version[u->number]))
+			group_read(&reader, tag);
 		mesh_leave(s->m, reader.node);
 	}
 	rwlock_unlock(&s->node[reader.node].moving);
@@ -116,6 +127,7 @@ static void begin_version(struct call *u, const struct gm_op *op)
 {
 	u->s->version[u->number] = (struct group_version){.tag = op->tag,
 							  .dir = op->dir,
+							  .name = op->name,
 							  .node = u->node,
 							  .opened_ns = coop_now_ns(),
 							  .end = UINT64_MAX};
