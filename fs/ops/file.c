@@ -339,8 +339,12 @@ static enum vs_err VS_MUST_USE unseen_error(struct vfs_handle *h)
 	return (enum vs_err)atomic_load(&h->inode->err);
 }
 
+/*
+ * informs: the writer gets the result.  That of a close may go to a child process or to nobody, so
+ * lost writes fail each close until a write or fsync has reported them (P1).
+ */
 static enum vs_err VS_MUST_USE commit_handle(struct fs *fs, struct vfs_call *c,
-					     struct vfs_handle *h)
+					     struct vfs_handle *h, bool informs)
 {
 	struct inode *i = h->inode;
 	enum vs_err err = VS_OK, old;
@@ -354,7 +358,9 @@ static enum vs_err VS_MUST_USE commit_handle(struct fs *fs, struct vfs_call *c,
 		err = commit_all(fs, i, c);
 	if (err && !h->lost)
 		record_note_error(fs, i, err);
-	h->dropped = false;
+	if (!err && h->dropped)
+		err = (enum vs_err)atomic_load(&i->err);
+	h->dropped &= !informs;
 	inode_unclaim(&fs->table, i);
 	old = unseen_error(h);
 	return err ? err : old;
@@ -366,7 +372,7 @@ enum vs_err vfs_flush(struct fs *fs, struct vfs_call *c, struct vfs_handle *h)
 
 	if (!(h->flags & (VFS_OPEN_WRITE | VFS_OPEN_TRUNC | VFS_OPEN_CREATED)))
 		return VS_OK;
-	err = commit_handle(fs, c, h);
+	err = commit_handle(fs, c, h, false);
 	h->closed = h->written && !err;
 	c->index = atomic_load_explicit(&h->inode->index, memory_order_relaxed);
 	return err;
@@ -389,7 +395,7 @@ static bool reports_crash(struct fs *fs, const struct vfs_handle *h)
 
 enum vs_err vfs_fsync(struct fs *fs, struct vfs_call *c, struct vfs_handle *h)
 {
-	enum vs_err err = commit_handle(fs, c, h);
+	enum vs_err err = commit_handle(fs, c, h, true);
 
 	if (!err && reports_crash(fs, h))
 		err = VS_ERR_LOST;

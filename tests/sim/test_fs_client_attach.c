@@ -245,6 +245,27 @@ static void a_background_commit_times_out_only_for_a_call_that_waits(void **stat
 	}
 }
 
+/* A child process that exits closes its copy of the descriptor, and nobody sees that result. */
+static void no_close_hides_lost_writes(void **state)
+{
+	struct vfs_handle *h;
+	struct group g;
+
+	(void)state;
+	begin_with(&g, 1, false);
+	h = open_file(&g, A, write_file(&g, A, OBJECT_ROOT, "f", 10000), VFS_OPEN_WRITE);
+	OK(vfs_write(g.fs[A], &g.c, h, 0, "x", 1, false));
+	coop_pause(1, 40000 * MS);
+	assert_int_equal(vfs_flush(g.fs[A], &g.c, h), VS_ERR_NO_QUORUM);
+	pass_ms(20000);
+	assert_int_equal(vfs_flush(g.fs[A], &g.c, h), VS_ERR_NO_QUORUM);
+	assert_int_equal(vfs_fsync(g.fs[A], &g.c, h), VS_ERR_NO_QUORUM);
+	OK(vfs_write(g.fs[A], &g.c, h, 0, "y", 1, false));
+	OK(vfs_flush(g.fs[A], &g.c, h));
+	vfs_release(g.fs[A], h);
+	mesh_free(g.m);
+}
+
 static void a_deferred_create_times_out_only_for_a_call_that_waits(void **state)
 {
 	struct vfs_handle *h;
@@ -361,6 +382,7 @@ int main(void)
 		cmocka_unit_test(a_term_ends_where_the_next_one_begins),
 		cmocka_unit_test(an_open_file_outlasts_the_session_of_its_remover),
 		cmocka_unit_test(a_background_commit_times_out_only_for_a_call_that_waits),
+		cmocka_unit_test(no_close_hides_lost_writes),
 		cmocka_unit_test(a_deferred_create_times_out_only_for_a_call_that_waits),
 		cmocka_unit_test(a_client_ends_its_dead_predecessor_but_no_twin),
 	};

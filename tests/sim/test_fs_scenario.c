@@ -236,7 +236,7 @@ static enum vs_err do_open(struct scene *s)
 
 static enum vs_err do_sync(struct scene *s)
 {
-	return vfs_flush(s->f->fs, &s->c, s->f->h);
+	return vfs_fsync(s->f->fs, &s->c, s->f->h);
 }
 
 static enum vs_err do_close(struct scene *s)
