@@ -39,6 +39,7 @@ struct fuse_glue {
 	_Atomic dev_t device;      /* once it serves; else 0 */
 	bool sync;                 /* the mount option, which only WRITE requests carry */
 	bool direct_writes;        /* the kernel drops cached pages before a direct write (6.6) */
+	bool idmap;                /* the ids in /proc may not be those of the files */
 	bool direct_mmap;          /* in a cluster: a handle with direct I/O can be mapped (6.6) */
 	_Atomic bool stale_pages;  /* the kernel may still have data that a crash has lost */
 	uint32_t page_drops_max;   /* they wait for other requests, so threads must stay free */

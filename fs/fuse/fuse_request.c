@@ -125,7 +125,7 @@ struct vfs_call fuse_call_of(fuse_req_t req)
 				 .umask = ctx->umask,
 				 .thread = raw.caller,
 				 .view = raw.view,
-				 .in_group = in_group,
+				 .in_group = fuse_glue_of(req)->idmap ? NULL : in_group,
 				 .unprivileged = is_unprivileged,
 				 .of_program = true,
 				 .caller = req,

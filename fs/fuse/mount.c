@@ -181,7 +181,8 @@ static enum vs_err VS_MUST_USE take_init(struct mount *m, const struct fuse_buf 
 {
 	uint8_t out[RAWREQ_INIT_ANSWER_MAX];
 	struct rawreq_kernel kernel;
-	const size_t len = rawreq_init(b->mem, b->size, vfs_shared(m->glue.fs), out, &kernel);
+	const size_t len =
+		rawreq_init(b->mem, b->size, vfs_shared(m->glue.fs), m->glue.idmap, out, &kernel);
 
 	if (!len || (answer && write(fuse_session_fd(m->se), out, len) != (ssize_t)len))
 		return VS_ERR_IO_READ;
@@ -237,6 +238,7 @@ enum vs_err mount_new(const struct mount_config *config, char *text, size_t cap,
 	worker_init(&m->cleaner);
 	m->journal = config->journal;
 	m->glue.fs = config->fs;
+	m->glue.idmap = config->idmap;
 	m->glue.root = config->root ? config->root : OBJECT_ROOT;
 	m->threads = config->threads ? config->threads : THREADS_DEFAULT;
 	if (m->threads > THREADS_MAX)

@@ -41,6 +41,7 @@ struct mount_config {
 	uint32_t threads;        /* 0 = default (10) */
 	uint32_t read_ahead_kib; /* 0 = default (1024) */
 	uint32_t timeout_ms;     /* a request waits so long for a paused file system (fs_pause) */
+	bool idmap;              /* allow id-mapped mounts of it */
 	struct journal *journal; /* under a supervisor; else NULL */
 	int device; /* with fs_config.resumes: /dev/fuse, for which the journal is open */
 	/* Called once from mount_run when the mount answers; may be NULL. */

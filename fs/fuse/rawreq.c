@@ -13,6 +13,9 @@
 #ifndef FUSE_DIRECT_IO_ALLOW_MMAP
 #define FUSE_DIRECT_IO_ALLOW_MMAP (1ULL << 36) /* Linux 6.6 */
 #endif
+#ifndef FUSE_ALLOW_IDMAP
+#define FUSE_ALLOW_IDMAP (1ULL << 40) /* Linux 6.12 */
+#endif
 
 _Static_assert(RAWREQ_ROOT_NODE == FUSE_ROOT_ID, "linux/fuse.h");
 
@@ -35,7 +38,7 @@ enum {
 	 FUSE_PARALLEL_DIROPS | FUSE_POSIX_ACL | FUSE_MAX_PAGES | FUSE_CACHE_SYMLINKS |  \
 	 FUSE_HANDLE_KILLPRIV_V2 | FUSE_SETXATTR_EXT | FUSE_INIT_EXT)
 
-size_t rawreq_init(const void *req, size_t len, bool shared, void *out,
+size_t rawreq_init(const void *req, size_t len, bool shared, bool idmap, void *out,
 		   struct rawreq_kernel *kernel)
 {
 	struct fuse_in_header head;
@@ -60,6 +63,8 @@ size_t rawreq_init(const void *req, size_t len, bool shared, void *out,
 	if (shared)
 		init.flags2 = in.flags2 & (uint32_t)(FUSE_DIRECT_IO_ALLOW_MMAP >> 32);
 	kernel->direct_mmap = init.flags2;
+	if (idmap)
+		init.flags2 |= in.flags2 & (uint32_t)(FUSE_ALLOW_IDMAP >> 32);
 	init.max_background = BACKGROUND;
 	init.congestion_threshold = BACKGROUND * 3 / 4;
 	init.max_write = RAWREQ_MAX_WRITE;

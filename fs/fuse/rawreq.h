@@ -24,9 +24,11 @@ struct rawreq_kernel {
 /*
  * Read INIT and write its answer to out; returns the answer's length, 0 when
  * the request is not INIT or the kernel is too old.  shared: locks are asked for,
- * because other nodes have to know of them.
+ * because other nodes have to know of them.  idmap: id-mapped mounts are allowed, if the kernel
+ * has them; it then names the caller's user and group only when it creates something
+ * (fuse_get_req).
  */
-size_t rawreq_init(const void *req, size_t len, bool shared, void *out,
+size_t rawreq_init(const void *req, size_t len, bool shared, bool idmap, void *out,
 		   struct rawreq_kernel *kernel);
 
 /*

@@ -265,7 +265,8 @@ static enum vs_err VS_MUST_USE check_place(struct vfs_call *c, struct bytes name
 	if (starts(name, "user.")) {
 		if (!file && !dir)
 			return VS_ERR_PERM;
-		if (dir && (o->mode & S_ISVTX) && c->uid && c->uid != o->uid)
+		if (dir && (o->mode & S_ISVTX) && c->uid && c->uid != o->uid &&
+		    c->uid != VFS_UNKNOWN_ID)
 			return VS_ERR_PERM;
 	}
 	if (is(name, ACL_DEFAULT) && !dir)

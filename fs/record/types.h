@@ -57,6 +57,8 @@ struct fs_config {
 	bool shared;        /* others change the same store, also without a cluster */
 };
 
+#define VFS_UNKNOWN_ID UINT32_MAX /* the kernel has checked the caller, but does not name it */
+
 /* Who asks, and what comes of it. */
 struct vfs_call {
 	uint32_t uid, gid, umask;

@@ -65,6 +65,7 @@ struct config {
 	bool read_only;              /* ro; is among fuse_options as well */
 	bool allow_other;            /* allow_other; likewise */
 	bool no_allow_other;         /* root asks for a private mount */
+	bool idmap;                  /* allow id-mapped mounts */
 	bool supervise;              /* a parent process keeps the mount */
 	bool remount;                /* change the flags of a running mount */
 	unsigned long mount_flags;   /* MS_* of mount(2) */

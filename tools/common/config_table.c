@@ -81,6 +81,10 @@ const struct config_option config_options[] = {
 	 "Keep the mount through a crash of the daemon, and allow `veristore-admin restart`. "
 	 "Without a mount it has no effect.",
 	 FIELD(FLAG, supervise), .for_clients = true, .default_text = "off"},
+	{SECTION_STORE, "allow-idmap", NULL, "allow id-mapped volumes",
+	 "Allow id-mapped volumes, from Linux 6.12 on. The kernel then hides most callers' users, "
+	 "so `trusted.*` attributes are not listed.",
+	 FIELD(FLAG, idmap), .for_clients = true, .default_text = "off"},
 	{SECTION_STORE, "no_allow_other", NULL, "keep other users out of a mount made by root",
 	 "Keep other users out of a mount made by root.", FIELD(FLAG, no_allow_other),
 	 .for_clients = true, .default_text = "off"},
@@ -267,7 +271,7 @@ static const struct config_term client[] = {
 	 "How long the mount command and each later call wait for a member with a majority."},
 	{"cache= dirty=", "The client's memory for metadata and for written data."},
 	{"durability= commit= recovered= old-versions= lost-lock= readers= max_read= "
-	 "no_allow_other supervise",
+	 "no_allow_other supervise allow-idmap",
 	 "As on a member, for this mount."},
 	{"lease= attr_timeout= entry_timeout= negative_timeout=",
 	 "As on a member. A member with `lease=0` gives its clients no lease."},

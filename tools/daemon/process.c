@@ -286,6 +286,7 @@ bool process_mount(struct process *p, struct fs *fs, uint64_t root, bool may_wai
 		.mountpoint = p->place.path,
 		.argc = c->debug ? 4 : 3,
 		.argv = argv,
+		.idmap = c->idmap,
 		.journal = supervised_memory() ? &supervised_memory()->journal : NULL,
 		.device = SUPERVISION_FD_DEVICE,
 		.ready = ready,
