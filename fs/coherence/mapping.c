@@ -296,19 +296,47 @@ static bool has_lock(struct fs *fs, const struct inode *i,
 /* Programs that use the file as shared memory, as SQLite and LMDB do, each hold a range of it. */
 static bool may_yield(struct fs *fs, const struct inode *i)
 {
-	const struct mappable *m = i->mappable;
+	for (const struct mappable *m = i->mappable; m; m = m->next) {
+		vs_assert(!m->storing || m->written_back);
+		if (m->storing || (m->written_back && has_lock(fs, i, is_own_range)))
+			return false;
+	}
+	return true;
+}
 
-	vs_assert(!m || !m->storing || m->written_back);
-	return m && !m->next && !m->storing && !(m->written_back && has_lock(fs, i, is_own_range));
+/* Try for so long to drop the pages of each view.  The claim is released meanwhile. */
+static bool drop_each_view(struct fs *fs, struct inode *i, uint32_t wait_ms)
+{
+	bool all = true;
+
+	for (struct mappable *m = i->mappable, *next; m; m = next) {
+		bool dropped;
+
+		m->handles++; /* keeps its place in the list */
+		for (uint32_t ms = 0; !(dropped = drop_pages(fs, i, m)) && ms < wait_ms;
+		     ms += USAGE_POLL_MS)
+			fs_sleep(USAGE_POLL_MS);
+		all &= dropped;
+		next = m->next;
+		if (!--m->handles)
+			stop_tracking(i, m);
+	}
+	return all;
 }
 
 void mapping_yield(struct fs *fs, struct inode *i, bool shares)
 {
+	bool cached = false;
+
 	/* Dropping the pages writes back those that a program has stored to. */
-	if (!may_yield(fs, i) || !drop_pages(fs, i, i->mappable) || !may_yield(fs, i))
+	if (!may_yield(fs, i) || !drop_each_view(fs, i, 0) || !may_yield(fs, i))
 		return;
-	shares = shares && !i->mappable->written_back && !has_lock(fs, i, is_of_program);
-	if (!shares && pages_are_cached(&i->mappable->pages))
+	shares = shares && !has_lock(fs, i, is_of_program);
+	for (const struct mappable *m = i->mappable; m; m = m->next) {
+		shares &= !m->written_back;
+		cached |= pages_are_cached(&m->pages);
+	}
+	if (cached && !shares)
 		return;
 	for (struct vfs_handle *h = i->handles; h; h = h->next) {
 		if (h->usage != USAGE_MAP)
@@ -347,15 +375,7 @@ static void drop_views(struct fs *fs, uint64_t id)
 	if (!i)
 		return;
 	inode_claim(&fs->table, i);
-	for (struct mappable *m = i->mappable, *next; m; m = next) {
-		m->handles++; /* keeps its place in the list */
-		for (uint32_t ms = 0; !drop_pages(fs, i, m) && ms < LOCK_LATE_MS;
-		     ms += USAGE_POLL_MS)
-			fs_sleep(USAGE_POLL_MS);
-		next = m->next;
-		if (!--m->handles)
-			stop_tracking(i, m);
-	}
+	(void)drop_each_view(fs, i, LOCK_LATE_MS);
 	inode_give(&fs->table, i);
 }
 
@@ -577,11 +597,12 @@ void mapping_attr(struct fs *fs, struct inode *i, struct vfs_attr *a, bool may_w
 {
 	struct mappable *m;
 
-	if (coherence_is_shared(fs) && i->mappable) {
+	if ((coherence_is_shared(fs) || fs->config.resumes) && i->mappable) {
 		inode_claim(&fs->table, i);
 		if (may_wait && is_overtaken(i, a->view, &m))
 			drop_pages(fs, i, m);
-		a->volatile_ |= is_overtaken(i, a->view, &m) || watches_reads(i);
+		a->volatile_ |= is_overtaken(i, a->view, &m) || handles_are_incomplete(i) ||
+				(coherence_is_shared(fs) && watches_reads(i));
 		inode_unclaim(&fs->table, i);
 	}
 	/*

@@ -3,6 +3,8 @@
 #include "fs/coherence/coherence_int.h"
 #include "fs/coherence/handover.h"
 
+#define ASK_MS (20 * USAGE_POLL_MS) /* read-ahead that is under way does not yield */
+
 static struct object_lock lock_of(enum object_usage usage)
 {
 	bool runs = usage == USAGE_EXECUTE;
@@ -54,7 +56,7 @@ enum vs_err usage_check_write(struct fs *fs, uint64_t id, uint32_t usages)
 			return err == VS_ERR_NOENT ? VS_OK : err;
 		if (ms >= LOCK_LATE_MS)
 			return l.owner == USAGE_EXECUTE ? VS_ERR_TXTBSY : VS_ERR_BUSY;
-		if (!ms)
+		if (ms % ASK_MS == 0)
 			handover_mapping(fs, id, QUESTION_YIELD);
 		fs_sleep(USAGE_POLL_MS);
 		err = replica_barrier(fs->replica);
@@ -76,7 +78,8 @@ enum vs_err usage_txn_unmapped(struct fs *fs, struct txn *t, const struct inode 
 	err = object_txn_if_usage_unchanged(fs->keys, t, i->id);
 	if (!err)
 		err = object_lock_find(fs->keys, i->id, excludes, &w, &l);
-	if (!err)
-		return VS_ERR_BUSY;
-	return err == VS_ERR_NOENT ? VS_OK : err;
+	if (err)
+		return err == VS_ERR_NOENT ? VS_OK : err;
+	err = usage_check_write(fs, i->id, w.usages);
+	return err ? err : VS_ERR_COND;
 }

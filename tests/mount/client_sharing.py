@@ -91,9 +91,22 @@ def read_ahead_excludes_no_writer(a, b):
     fcntl.lockf(reader, fcntl.LOCK_SH, 1)
     os.posix_fadvise(reader, 0, 0, os.POSIX_FADV_WILLNEED)
     time.sleep(0.5)
+    os.rename(b, b := b + ".moved")
+    os.open(a := a + ".moved", os.O_RDWR)  # an unknown caller gets another kernel inode
     with open(b, "ab") as file:
         file.write(b"more")
     assert os.stat(a).st_size == 65540
+
+
+def read_ahead_fails_no_buffered_write(a, b):
+    put(a, b"x" * 65536)
+    reader, writer = os.open(a, os.O_RDWR), os.open(b, os.O_WRONLY)
+    os.write(writer, b"y")
+    os.posix_fadvise(reader, 0, 0, os.POSIX_FADV_WILLNEED)
+    time.sleep(0.5)
+    assert os.lseek(writer, 0, os.SEEK_HOLE) == 65536  # stores the write
+    os.close(writer)
+    assert get(a)[:2] == b"yx"
 
 
 def read_ahead_does_not_inherit_a_mapping(a, b):
@@ -241,7 +254,7 @@ def mapped_stores_outlast_the_member(a, b):
 CASES = [mapped_stores_outlast_the_member] if sys.argv[3:] else [
     records_under_a_lock_all_stay, a_mapping_is_complete_after_munmap, writable_mappings_that_only_read_share_a_file,
     read_ahead_excludes_no_writer, read_ahead_does_not_inherit_a_mapping, a_mapping_that_has_given_way_can_store,
-    a_reader_that_calls_fstat_finishes_its_version,
+    read_ahead_fails_no_buffered_write, a_reader_that_calls_fstat_finishes_its_version,
     a_reader_in_the_first_page_finishes_its_version, a_mapping_keeps_its_version_after_a_lookup,
     a_reader_that_starts_again_gets_the_new_version, each_job_is_claimed_once, a_deadlock_is_refused,
     a_removed_file_is_still_shared, an_idle_reader_does_not_hold_back_a_writer,
