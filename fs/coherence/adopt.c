@@ -142,12 +142,9 @@ enum vs_err adopt_holder(struct fs *fs, struct ledger_entry *e)
 
 bool adopt_reference(struct fs *fs, struct inode *i)
 {
-	if (i->name != NAME_LINKED || !notify_is_known(fs, i->id))
+	if (coherence_is_shared(fs) || i->name != NAME_LINKED || !notify_is_known(fs, i->id))
 		return false;
-	if (coherence_is_shared(fs))
-		known_add(reference_table(fs), i->id, KNOWN_FILE, OBJECT_ROOT, bytes_text("/"));
-	else
-		name_move(&fs->table, i, NAME_KEPT);
+	name_move(&fs->table, i, NAME_KEPT);
 	return true;
 }
 

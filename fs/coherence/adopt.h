@@ -19,7 +19,7 @@ void adopt_pages(struct fs *fs, struct vfs_handle *h, const struct ledger_file *
 void adopt_current_pages(struct fs *fs, const struct ledger_pages *p);
 /* The holder gets the locks that the store has for it, or has lost them. */
 enum vs_err VS_MUST_USE adopt_holder(struct fs *fs, struct ledger_entry *e);
-/* True: the kernel has this claimed file without a name, which now stays until it is forgotten. */
+/* True: a single node keeps this claimed file without a name until the kernel forgets it. */
 bool adopt_reference(struct fs *fs, struct inode *i);
 /* Have the sweeper look for what other nodes have changed meanwhile. */
 void adopt_finish(struct fs *fs);

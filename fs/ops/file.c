@@ -317,6 +317,10 @@ enum vs_err vfs_catch_up(struct fs *fs, struct vfs_handle *h, bool waits)
 {
 	enum vs_err err;
 
+	/* The kernel answers a read at the size that it gets by itself, with the end of the file.
+	 */
+	if ((h->flags & VFS_OPEN_WRITE) && h->incomplete)
+		return VS_ERR_LOST;
 	if (!(h->flags & VFS_OPEN_WRITE) || !replica_has_leader(fs->replica))
 		return VS_OK;
 	inode_claim(&fs->table, h->inode);

@@ -9,6 +9,7 @@
 #include "fs/coherence/mapping.h"
 #include "fs/coherence/notify.h"
 #include "fs/coherence/orphan.h"
+#include "fs/coherence/reference.h"
 #include "fs/coherence/view.h"
 #include "fs/draft/draft.h"
 #include "fs/record/aside.h"
@@ -324,6 +325,8 @@ enum vs_err resume_restore(struct fs *fs, struct resume_report *out)
 		out->files++;
 	out->stale = calloc(out->files + 1, sizeof *out->stale);
 	err = out->stale ? replica_barrier(fs->replica) : VS_ERR_NOMEM;
+	if (!err)
+		err = known_restore(reference_table(fs));
 	if (!err)
 		err = restore_files(fs, out);
 	for (struct ledger_entry *e = NULL; !err && (e = ledger_next(e));)

@@ -2,6 +2,7 @@
 
 #include "engine/base/thread.h"
 #include "fs/state/grant.h"
+#include "fs/state/ledger.h"
 
 #include <stdlib.h>
 #include <sys/queue.h>
@@ -24,11 +25,13 @@ struct node {
 	struct entry_list entries;
 	uint64_t id, lookups;
 	enum known_kind kind;
+	struct ledger_entry *saved; /* or NULL */
 };
 
 struct known {
 	struct mutex mutex;
 	size_t bytes, limit_bytes;
+	uint64_t order;                      /* counts the lookups */
 	TAILQ_HEAD(node_queue, node) by_age; /* the latest first */
 	LIST_HEAD(node_list, node) nodes[BUCKETS];
 	struct entry_list entries[BUCKETS];
@@ -52,6 +55,24 @@ static struct entry *find_entry(const struct known *k, uint64_t dir, struct byte
 	return e;
 }
 
+/* Copy the node and its latest name to the ledger, for the next worker. */
+static void save(const struct node *n)
+{
+	const struct entry *e = LIST_FIRST(&n->entries);
+	struct ledger_known *to = n->saved ? &n->saved->known : NULL;
+
+	if (!to)
+		return;
+	to->lookups = n->lookups;
+	to->kind = (uint8_t)n->kind;
+	to->name_len = 0;
+	if (e && e->len <= sizeof to->name) {
+		to->dir = e->dir;
+		memcpy(to->name, e->text, e->len);
+		to->name_len = (uint8_t)e->len;
+	}
+}
+
 /* Returns its node.  e may be NULL. */
 static struct node *remove_entry(struct known *k, struct entry *e)
 {
@@ -64,6 +85,7 @@ static struct node *remove_entry(struct known *k, struct entry *e)
 	LIST_REMOVE(e, in_node);
 	k->bytes -= sizeof *e + e->len;
 	free(e);
+	save(n);
 	return n;
 }
 
@@ -76,6 +98,7 @@ static void remove_node(struct known *k, struct node *n)
 	LIST_REMOVE(n, in_bucket);
 	TAILQ_REMOVE(&k->by_age, n, by_age);
 	k->bytes -= sizeof *n;
+	ledger_remove(n->saved);
 	free(n);
 }
 
@@ -92,6 +115,7 @@ static void add_entry(struct known *k, struct node *n, uint64_t dir, struct byte
 	LIST_INSERT_HEAD(&k->entries[bucket], e, in_bucket);
 	LIST_INSERT_HEAD(&n->entries, e, in_node);
 	k->bytes += sizeof *e + name.len;
+	save(n);
 }
 
 static void shrink(struct known *k, size_t bytes)
@@ -119,9 +143,72 @@ void known_free(struct known *k)
 {
 	if (!k)
 		return;
+	for (struct node *n = TAILQ_FIRST(&k->by_age); n; n = TAILQ_NEXT(n, by_age))
+		n->saved = NULL;
 	shrink(k, 0);
 	mutex_fini(&k->mutex);
 	free(k);
+}
+
+/* Find or add the node, and make it the latest.  NULL: no memory. */
+static struct node *use_node(struct known *k, uint64_t id, struct ledger_entry *saved)
+{
+	struct node *n = find_node(k, id);
+
+	if (n) {
+		TAILQ_REMOVE(&k->by_age, n, by_age);
+	} else if ((n = calloc(1, sizeof *n))) {
+		n->id = id;
+		n->saved = saved || !ledger_is_open()
+				   ? saved
+				   : ledger_add(&(struct ledger_entry){.kind = LEDGER_KNOWN,
+								       .known.id = id});
+		LIST_INSERT_HEAD(&k->nodes[id % BUCKETS], n, in_bucket);
+		k->bytes += sizeof *n;
+	} else {
+		return NULL;
+	}
+	TAILQ_INSERT_HEAD(&k->by_age, n, by_age);
+	if (n->saved)
+		n->saved->known.order = ++k->order;
+	return n;
+}
+
+static int by_order(const void *a, const void *b)
+{
+	const struct ledger_entry *const *x = a, *const *y = b;
+
+	return ((*x)->known.order > (*y)->known.order) - ((*x)->known.order < (*y)->known.order);
+}
+
+enum vs_err known_restore(struct known *k)
+{
+	struct ledger_entry **v;
+	size_t count = 0, done = 0;
+
+	for (const struct ledger_entry *e = NULL; k && (e = ledger_next(e));)
+		count += e->kind == LEDGER_KNOWN;
+	v = calloc(count + 1, sizeof(struct ledger_entry *));
+	if (!v)
+		return VS_ERR_NOMEM;
+	for (struct ledger_entry *e = NULL; done < count && (e = ledger_next(e));)
+		if (e->kind == LEDGER_KNOWN)
+			v[done++] = e;
+	count = done;
+	qsort(v, count, sizeof(struct ledger_entry *), by_order);
+	for (done = 0; done < count; done++) {
+		const struct ledger_known *was = &v[done]->known;
+		struct node *n = use_node(k, was->id, v[done]);
+
+		if (!n)
+			break;
+		n->lookups = was->lookups;
+		n->kind = was->kind;
+		if (was->name_len)
+			add_entry(k, n, was->dir, bytes_of(was->name, was->name_len));
+	}
+	free(v);
+	return done < count ? VS_ERR_NOMEM : VS_OK;
 }
 
 void known_add(struct known *k, uint64_t id, enum known_kind kind, uint64_t dir, struct bytes name)
@@ -132,16 +219,8 @@ void known_add(struct known *k, uint64_t id, enum known_kind kind, uint64_t dir,
 		return;
 	mutex_lock(&k->mutex);
 	(void)remove_entry(k, find_entry(k, dir, name));
-	n = find_node(k, id);
+	n = use_node(k, id, NULL);
 	if (n) {
-		TAILQ_REMOVE(&k->by_age, n, by_age);
-	} else if ((n = calloc(1, sizeof *n))) {
-		n->id = id;
-		LIST_INSERT_HEAD(&k->nodes[id % BUCKETS], n, in_bucket);
-		k->bytes += sizeof *n;
-	}
-	if (n) {
-		TAILQ_INSERT_HEAD(&k->by_age, n, by_age);
 		n->lookups++;
 		if (n->kind != KNOWN_VIEWS)
 			n->kind = kind;
@@ -159,10 +238,12 @@ void known_forget(struct known *k, uint64_t id, uint64_t lookups)
 		return;
 	mutex_lock(&k->mutex);
 	n = find_node(k, id);
-	if (n && n->lookups > lookups)
+	if (n && n->lookups > lookups) {
 		n->lookups -= lookups;
-	else if (n)
+		save(n);
+	} else if (n) {
 		remove_node(k, n);
+	}
 	mutex_unlock(&k->mutex);
 }
 

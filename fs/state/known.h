@@ -10,6 +10,7 @@
 #ifndef VS_FS_KNOWN_H
 #define VS_FS_KNOWN_H
 
+#include "engine/base/err.h"
 #include "engine/store/keys.h"
 
 struct known;
@@ -30,6 +31,9 @@ enum known_kind {
 /* NULL: no memory. */
 struct known *known_new(size_t limit_bytes);
 void known_free(struct known *k);
+/* Fill a table that is not in use yet from the ledger, where the last worker kept a copy.
+ * VS_ERR_NOMEM. */
+enum vs_err VS_MUST_USE known_restore(struct known *k);
 
 /* Count a lookup.  The name no longer stands for another object. */
 void known_add(struct known *k, uint64_t id, enum known_kind kind, uint64_t dir, struct bytes name);

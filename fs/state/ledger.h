@@ -19,7 +19,7 @@
 #define LEDGER_VERSION 1u
 #define LEDGER_ENTRIES (1u << 20)
 
-enum ledger_kind { LEDGER_FILE, LEDGER_DIRECTORY, LEDGER_HOLDER, LEDGER_PAGES };
+enum ledger_kind { LEDGER_FILE, LEDGER_DIRECTORY, LEDGER_HOLDER, LEDGER_PAGES, LEDGER_KNOWN };
 
 /* A replacement whose bytes are all stored; the fields are those of its draft and inode. */
 struct ledger_draft {
@@ -60,6 +60,15 @@ struct ledger_pages {
 	uint64_t file, start, end;
 };
 
+/* An object that the kernel has looked up (known.h), and its latest name if that fits. */
+struct ledger_known {
+	uint64_t id, dir, lookups;
+	uint64_t order; /* of the latest lookup */
+	uint8_t kind;
+	_Atomic uint8_t name_len;
+	char name[102];
+};
+
 struct ledger_entry {
 	_Atomic uint64_t number; /* 0: free */
 	uint64_t request;        /* that opened it */
@@ -70,6 +79,7 @@ struct ledger_entry {
 		struct replica_ids directory;
 		struct ledger_holder holder;
 		struct ledger_pages pages;
+		struct ledger_known known;
 	};
 };
 

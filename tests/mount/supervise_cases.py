@@ -149,6 +149,7 @@ def crash_fails_unsaved():
         os.fsync(f)
     put("replaced", b"edited")
     for fd in fds.values():
+        fails(os.pread, fd, 1, os.fstat(fd).st_size)  # not the end of the file
         fails(os.write, fd, b"more")
         fails(os.fsync, fd)
         fails(os.close, fd)
@@ -248,6 +249,25 @@ def under_load(event):
     return sum(errors for _, errors in results)
 
 
+def references_stay():
+    """A working directory and a bind mount have no handle.  O_PATH stands for the latter."""
+    top = os.getcwd()
+    for replace_worker in crash, restart:
+        old, new, file = (f"{top}/{replace_worker.__name__}.{name}" for name in ("old", "new", "file"))
+        os.mkdir(old)
+        os.chdir(old)
+        put(file, b"kept")
+        path = os.open(file, os.O_PATH)
+        replace_worker()
+        put(other(file) + ".next", b"next")
+        os.rename(other(file) + ".next", other(file))
+        os.rename(other(old), other(new))
+        until(lambda: os.readlink("/proc/self/cwd") == new)
+        time.sleep(0 if OTHER == MOUNT else 13)  # beyond a cluster's grace period
+        assert get(f"/proc/self/fd/{path}") == b"kept"
+        os.close(path)
+
+
 def crashes_under_load():
     under_load(crash)
 
@@ -257,7 +277,7 @@ def restarts_under_load():
 
 
 CASES = (saved_state_stays, crash_fails_unsaved, restart_keeps_unsaved, restart_commits_no_replacement,
-         crashes_under_load, restarts_under_load)
+         references_stay, crashes_under_load, restarts_under_load)
 
 with multiprocessing.get_context("fork").Pool(6) as helpers:
     for case in [globals()[name] for name in sys.argv[3:]] or CASES:
