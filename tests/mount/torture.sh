@@ -13,4 +13,5 @@ torture() # SEED STEPS SETTINGS OPS
 
 torture 1 300 noptrace,signals create,replace,append,resize,lock,map,opath
 torture 9 200 pidns,clocks,tier,evict name,cwd,race,s3,snapshot
+torture 5006 300 supervise create,append,lock,map,opath,cwd
 torture 46 350 kill,restart,pause,partition append,resize,lock

@@ -196,6 +196,31 @@ static void crash(struct play *p, const struct step *s)
 	turns_compare_tree(p, client);
 }
 
+/* A client gets a new worker: on request at any time, or after a kill when nothing is unsaved. */
+static void replace_worker(struct play *p, const struct step *s)
+{
+	const int client = s->process;
+	pid_t worker;
+
+	/* In a PID namespace, status gives a pid that means another process here. */
+	if ((s->random & 1) || (p->rig->settings & SET_PIDNS)) {
+		play_note(p, "  -- restart the worker of %c\n", 'A' + client);
+		admin(p, client, "restart", NULL, NULL);
+		return;
+	}
+	turns_commit_mount(p, client);
+	admin(p, client, "status", NULL, NULL);
+	if (*p->finding)
+		return;
+	play_note(p, "  -- kill the worker of %c\n", 'A' + client);
+	worker = (pid_t)testfs_number(p->rig->output, "pid");
+	if (worker <= 1 || kill(worker, SIGKILL))
+		errx(2, "cannot kill worker %d", worker);
+	while (!kill(worker, 0))
+		testfs_sleep_ms(1);
+	rig_await_client(p->rig, client);
+}
+
 static void fault(struct play *p, const struct step *s)
 {
 	if (s->flags == SET_OUTAGE)
@@ -204,6 +229,8 @@ static void fault(struct play *p, const struct step *s)
 		evict(p, s);
 	else if (s->flags == SET_CRASH)
 		crash(p, s);
+	else if (s->flags == SET_SUPERVISE)
+		replace_worker(p, s);
 	else
 		fail_member(p, s);
 }
@@ -267,6 +294,8 @@ static void s3(struct play *p, const struct step *s)
 			    &(struct step){A_WRITE_FILE, .flags = O_CREAT | O_TRUNC,
 					   .path = "/../body", .len = s->len, .random = s->random});
 		want = exists && s->flags ? 412 : 200;
+	} else if (exists && being_replaced(p, st.st_ino)) {
+		turns_commit_file(p, s->path); /* D1: a new file is no object before that */
 	}
 	if (*p->finding)
 		return;

@@ -37,7 +37,8 @@ enum setting {
 	SET_OUTAGE = 1 << 9,
 	SET_EVICT = 1 << 10,
 	SET_CRASH = 1 << 11,
-	SET_FAULTS = (SET_CRASH << 1) - SET_KILL,
+	SET_SUPERVISE = 1 << 12,
+	SET_FAULTS = (SET_SUPERVISE << 1) - SET_KILL,
 };
 
 enum kind {

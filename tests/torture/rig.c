@@ -165,6 +165,8 @@ static _Noreturn void exec_daemon(const struct rig *r, int daemon, const char *l
 		} else {
 			member_options(r, (uint32_t)daemon - MEMBER_MOUNT + 1, f);
 		}
+		if ((r->settings & SET_SUPERVISE) && daemon < CLIENTS)
+			fputs(",supervise", f);
 		if (r->settings & SET_OUTAGE)
 			fprintf(f, ",timeout=%d", OUTAGE_TIMEOUT_SECONDS);
 		if (r->options)
@@ -241,6 +243,16 @@ static bool has_majority(struct rig *r, int daemon)
 void rig_await_member(struct rig *r, int daemon)
 {
 	await(r, daemon, has_majority);
+}
+
+static bool answers(struct rig *r, int daemon)
+{
+	return rig_admin(r, daemon, "status", NULL, NULL);
+}
+
+void rig_await_client(struct rig *r, int daemon)
+{
+	await(r, daemon, answers);
 }
 
 void rig_partition(struct rig *r, int daemon, bool clients)
