@@ -1,4 +1,5 @@
 """The cases of gateway_single.sh: ADDRESS DATA_DIR MOUNTPOINT CASE..."""
+import base64
 import concurrent.futures
 import email.utils
 import errno
@@ -210,6 +211,21 @@ def encodings():
         for content, wanted in (b"plain", None), (b"", None), (encoded, name):
             write("coded/k", content)
             assert served() == {wanted}, (name, content)
+
+
+def rclone_sync():
+    """rclone --checksum can tell an edit that keeps the size."""
+    rclone, name = new_client(), "x-amz-meta-md5chksum"
+    rclone.agent = {"user-agent": "rclone/v1.60.1"}
+    s3("PUT", "/summed").expect(200)
+    rclone("PUT", "/summed/k", b"old", headers={name: "as put"}).expect(200)
+    assert rclone("HEAD", "/summed/k").headers.get_all(name) == ["as put"]
+    for content in b"new", b"", os.urandom(2 * MIB + 1):
+        write("summed/k", content)
+        md5 = base64.b64encode(bytes.fromhex(etag_of(content)[1:-1])).decode()
+        assert rclone("HEAD", "/summed/k").headers.get_all(name) == [md5]
+        assert name not in s3("HEAD", "/summed/k").expect(200).headers
+    os.remove("summed/k")
 
 
 def s3cmd_sync():

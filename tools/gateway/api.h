@@ -112,8 +112,8 @@ enum fault api_take_headers(struct api_call *c);
 /* The request's key and conditions, with c->headers. */
 struct change api_change(const struct api_call *c);
 
-/* It signs, and sends no User-Agent.  Its HEAD may read the content. */
-bool api_may_be_s3cmd(const struct api_call *c);
+/* The header in which this client looks for an MD5, so its HEAD may read the content; or NULL. */
+const char *api_md5_header(const struct api_call *c);
 
 enum api_verdict { API_PROCEED, API_NOT_MODIFIED, API_FAILED };
 /* Evaluate if-match and its like, with this before their names, as RFC 9110 does. */

@@ -9,7 +9,8 @@
 
 #define READ_ATTEMPTS 100u /* while a mount writes to the file */
 #define S3CMD_ATTRS "x-amz-meta-s3cmd-attrs"
-#define S3CMD_HASHED_MAX (64u << 20)
+#define RCLONE_MD5 "x-amz-meta-md5chksum"
+#define HASHED_MAX (64u << 20)
 
 enum fault api_open_object(struct api_call *c)
 {
@@ -146,31 +147,38 @@ static enum fault put_stored_headers(struct api_call *c)
 	return api_fault(c, err == VS_ERR_NOENT ? VS_ERR_STALE : err);
 }
 
-bool api_may_be_s3cmd(const struct api_call *c)
+const char *api_md5_header(const struct api_call *c)
 {
-	return *c->credential.id && !request_header(&c->request, "user-agent");
+	const char *agent = request_header(&c->request, "user-agent");
+
+	if (!*c->credential.id)
+		return NULL;
+	if (!agent)
+		return S3CMD_ATTRS;
+	return strstr(agent, "rclone/") ? RCLONE_MD5 : NULL;
 }
 
 /*
- * If an ETag is no MD5, s3cmd asks for its own header with HEAD, and without that takes files of
- * one size for equal.  Other clients are spared the cost of reading.
+ * If an ETag is no MD5, a sync tool asks for its own header with HEAD, and without that takes files
+ * of one size for equal.  Other clients are spared the cost of reading.
  */
-static enum vs_err VS_MUST_USE put_s3cmd_md5(struct api_call *c, bool is_changing)
+static enum vs_err VS_MUST_USE put_md5(struct api_call *c, bool is_changing)
 {
 	const struct version *v = &c->source.version;
-	char value[sizeof "md5:" + 2 * META_MD5_LEN];
+	const char *name = api_md5_header(c);
+	char hex[sizeof "md5:" + 2 * META_MD5_LEN], base64[TEXT_BASE64_MAX];
 	struct digest d;
 	enum vs_err err;
 
-	if (v->has_digest || v->attr.size > S3CMD_HASHED_MAX || !api_may_be_s3cmd(c) ||
-	    meta_header(&c->headers, S3CMD_ATTRS))
+	if (v->has_digest || v->attr.size > HASHED_MAX || !name || meta_header(&c->headers, name))
 		return VS_OK;
 	err = is_changing ? source_pin(&c->source, c->bucket.id, 0, v->attr.size) : VS_OK;
 	if (err || (err = inspect_digest(&c->source, SUM_NONE, 0, v->attr.size, &d)))
 		return err;
-	snprintf(value, sizeof value, "md5:%016" PRIx64 "%016" PRIx64, get_be64(d.md5),
+	snprintf(hex, sizeof hex, "md5:%016" PRIx64 "%016" PRIx64, get_be64(d.md5),
 		 get_be64(d.md5 + 8));
-	api_header(c, S3CMD_ATTRS, value);
+	api_header(c, name,
+		   !strcmp(name, S3CMD_ATTRS) ? hex : text_base64(d.md5, sizeof d.md5, base64));
 	return VS_OK;
 }
 
@@ -195,7 +203,7 @@ static enum vs_err VS_MUST_USE prepare_body(struct api_call *c, bool is_changing
 
 	reply->is_range = reply->len > API_PIECE_BYTES || is_head;
 	if (is_head)
-		return put_s3cmd_md5(c, is_changing);
+		return put_md5(c, is_changing);
 	if (reply->is_range || is_changing)
 		err = source_pin(&c->source, c->bucket.id, reply->off, reply->len);
 	if (err)

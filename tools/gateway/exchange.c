@@ -268,7 +268,7 @@ static uint64_t buffer_bytes(const struct exchange *x)
 	if (x->route->flags & ROUTE_CONTENT) /* a sink doubles its buffer */
 		return 2 * len < chunk ? 2 * len : chunk;
 	len *= DOCUMENT_FACTOR;
-	if ((!strcmp(r->method, "HEAD") && !api_may_be_s3cmd(&x->call)) ||
+	if ((!strcmp(r->method, "HEAD") && !api_md5_header(&x->call)) ||
 	    x->route->run == api_delete_object)
 		return len;
 	if (x->route->run == api_get_object)
