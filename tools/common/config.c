@@ -76,6 +76,12 @@ static enum vs_err take_option(char *option, struct config *c, char *why)
 	name = trim(option);
 	if (!*name && !value)
 		return VS_OK;
+	/* A prefix or a path would accept it, and the data would go out unencrypted. */
+	if (value && strstr(value, "tier-key="))
+		return config_error(
+			why,
+			"tier-key= is inside the value of '%.96s'; separate options with a comma",
+			name);
 	err = config_options_take(name, value, c, why);
 	if (err == VS_ERR_NOENT)
 		err = config_mount_take(name, value, c, why);
