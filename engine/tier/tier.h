@@ -54,6 +54,9 @@ enum vs_err VS_MUST_USE tier_require_keys(const struct tier_state *st, const str
 /* The same for the tier that a data directory names, without opening its store. */
 enum vs_err VS_MUST_USE tier_require_keys_of(struct env *env, const struct keyring *keys,
 					     char *why);
+/* The address and keys last in use.  After a crash, a member's tree is behind until it has a
+ * leader. */
+enum vs_err VS_MUST_USE tier_state_at_start(struct store *s, struct tier_state *out);
 
 /* Have a store delete no packs until it takes over, if it has a tier.  As store_propose. */
 enum vs_err VS_MUST_USE tier_mark_copy(struct store *s);

@@ -4,7 +4,8 @@
  *   veristore.tier-stamp  empty.  No file copy keeps its change time, which the store records for
  *                         each node.  A leader with another stamp marks the store as a copy.
  *   veristore.tier        a state record with only the id, the address and the ids of the keys, and
- *                         its CRC32C, for a repair that has lost the record in the tree.
+ *                         its CRC32C, for a repair that has lost the record in the tree, and for
+ * the start of a member.
  */
 #include "engine/tier/tier_int.h"
 
@@ -137,6 +138,19 @@ enum vs_err tier_require_keys_of(struct env *env, const struct keyring *keys, ch
 	struct tier_state st;
 
 	return tier_address_load(env, &st) ? VS_OK : tier_require_keys(&st, keys, why);
+}
+
+enum vs_err tier_state_at_start(struct store *s, struct tier_state *out)
+{
+	struct store_stats stats;
+	enum vs_err err;
+
+	store_stats(s, &stats);
+	if (stats.applied_index == stats.last_index)
+		return tier_state_get(s, NULL, out);
+	*out = (struct tier_state){.mode = TIER_NONE};
+	err = tier_address_load(s->env, out);
+	return err == VS_ERR_NOENT ? VS_OK : err;
 }
 
 static struct bytes encode_address(const struct tier_state *st, uint8_t *buf)

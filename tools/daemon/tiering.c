@@ -50,7 +50,7 @@ static enum vs_err check_keys(const struct config *c, const struct keyring *keys
 	struct tier_state st;
 
 	/* A read-only mount without a key gives access to what is local. */
-	if (tier_state_get(s, NULL, &st) || (c->read_only && !keys))
+	if (tier_state_at_start(s, &st) || (c->read_only && !keys))
 		return VS_OK;
 	if (keys && st.mode == TIER_NONE && !*c->tier.url && !c->cluster.node)
 		return config_error(why, "option tier-key= needs tier=: it encrypts the bucket, "
@@ -75,7 +75,7 @@ bool tiering_check(const struct config *c, const struct keyring *keys, struct st
 		return false;
 	if (!*c->tier.url)
 		return true;
-	if (tier_state_get(s, NULL, &st))
+	if (tier_state_at_start(s, &st))
 		st.mode = TIER_NONE;
 	if (st.mode == TIER_DETACHED)
 		logfile(LOG_ID_TIER_FAILED, "no tier is attached until " RELEASE);
