@@ -13,6 +13,7 @@
 
 #include "fs/draft/guard.h"
 #include "fs/draft/step.h"
+#include "fs/state/ledger.h"
 
 /* The draft of a regular file, rebased, or a new one in place. */
 enum vs_err VS_MUST_USE draft_open(struct fs *fs, struct inode *i, struct draft **out);
@@ -51,10 +52,11 @@ enum vs_err VS_MUST_USE commit_early(struct fs *fs, struct inode *i, struct vfs_
  * there). */
 enum vs_err VS_MUST_USE commit_window(struct fs *fs, struct inode *i, struct draft *d,
 				      struct vfs_call *c, uint64_t off, const void *buf);
-/* Nobody else can read a file without a name, unless another mount has opened it before. */
+/* Only another mount that has opened it before, or the next worker, can read a removed file. */
 static inline bool commit_is_needed(const struct fs *fs, const struct inode *i)
 {
-	return !name_is_unlinked(i) || (fs->grace_ms && i->name != NAME_TEMPORARY);
+	return !name_is_unlinked(i) ||
+	       ((fs->grace_ms || ledger_is_open()) && i->name != NAME_TEMPORARY);
 }
 /* The commit: everything becomes current, the pending mark goes, the draft is gone. */
 enum vs_err VS_MUST_USE commit_all(struct fs *fs, struct inode *i, struct vfs_call *c);

@@ -249,6 +249,17 @@ def under_load(event):
     return sum(errors for _, errors in results)
 
 
+def removed_file_keeps_closed_writes():
+    """As a shell passes a here-document."""
+    writer, reader = os.open("text", os.O_WRONLY | os.O_CREAT | os.O_EXCL), os.open("text", os.O_RDONLY)
+    os.unlink("text")
+    os.write(writer, b"closed")
+    os.close(writer)
+    crash()
+    assert os.read(reader, 100) == b"closed"
+    os.close(reader)
+
+
 def references_stay():
     """A working directory and a bind mount have no handle.  O_PATH stands for the latter."""
     top = os.getcwd()
@@ -277,7 +288,7 @@ def restarts_under_load():
 
 
 CASES = (saved_state_stays, crash_fails_unsaved, restart_keeps_unsaved, restart_commits_no_replacement,
-         references_stay, crashes_under_load, restarts_under_load)
+         removed_file_keeps_closed_writes, references_stay, crashes_under_load, restarts_under_load)
 
 with multiprocessing.get_context("fork").Pool(6) as helpers:
     for case in [globals()[name] for name in sys.argv[3:]] or CASES:
