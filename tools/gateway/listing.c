@@ -180,7 +180,7 @@ static enum vs_err VS_MUST_USE visit_object(struct listing *l, const struct vfs_
 	err = meta_version_load(l->actor, attr, &v);
 	if (err)
 		return err;
-	meta_version_moved(&v, l->level[l->depth - 1].moved_ns);
+	meta_version_moved(l->actor, &v, l->level[l->depth - 1].moved_ns);
 	return common ? emit_prefix(l, common) : emit(l, l->key.len, &v);
 }
 

@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#define AHEAD_NS INT64_C(1000000000) /* clocks that are right differ by less */
 #define DIGEST_VERSION 1u
 #define ITEM_HASH_MAX 10u
 #define PART_SIZE_LEN 5u
@@ -88,6 +89,13 @@ static void hash_version(const struct vfs_attr *a, uint8_t out[META_MD5_LEN])
 	put_be64(out + 8, checksum_xxh3(b + 8, sizeof b - 8));
 }
 
+static void note_move(struct version *v, int64_t moved_ns)
+{
+	v->is_dated &= !moved_ns;
+	if (moved_ns > v->modified_ns)
+		v->modified_ns = moved_ns;
+}
+
 void meta_version_of(const struct vfs_attr *attr, struct bytes digest, struct version *out)
 {
 	uint8_t hash[META_MD5_LEN];
@@ -98,7 +106,7 @@ void meta_version_of(const struct vfs_attr *attr, struct bytes digest, struct ve
 	/* A program can give a new content an old mtime, but not an old ctime. */
 	out->modified_ns = out->has_digest ? out->attr.mtime_ns : attr->ctime_ns;
 	out->is_dated = out->has_digest;
-	meta_version_moved(out, attr->moved_ns);
+	note_move(out, attr->moved_ns);
 	parts = out->has_digest ? out->digest.parts : 1;
 	if (out->has_digest)
 		memcpy(hash, out->digest.md5, sizeof hash);
@@ -123,11 +131,13 @@ enum vs_err meta_version_load(struct actor *a, const struct vfs_attr *attr, stru
 	return S_ISDIR(attr->mode) && !out->has_digest ? VS_ERR_NOENT : VS_OK;
 }
 
-void meta_version_moved(struct version *v, int64_t moved_ns)
+/* A time in the future would hide every change below that directory until then. */
+void meta_version_moved(const struct actor *a, struct version *v, int64_t moved_ns)
 {
-	v->is_dated &= !moved_ns;
-	if (moved_ns > v->modified_ns)
-		v->modified_ns = moved_ns;
+	if (moved_ns && moved_ns > actor_now_ns(a) + AHEAD_NS)
+		v->is_dated = false;
+	else
+		note_move(v, moved_ns);
 }
 
 bool meta_etag_listed(const char *list, const char *etag)

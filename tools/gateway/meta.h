@@ -73,7 +73,7 @@ void meta_version_of(const struct vfs_attr *attr, struct bytes digest, struct ve
 enum vs_err VS_MUST_USE meta_version_load(struct actor *a, const struct vfs_attr *attr,
 					  struct version *out);
 /* A directory on its way was renamed at that time, which may be 0. */
-void meta_version_moved(struct version *v, int64_t moved_ns);
+void meta_version_moved(const struct actor *a, struct version *v, int64_t moved_ns);
 /* Whether the list of an If-Match or If-None-Match header names the ETag. */
 bool meta_etag_listed(const char *list, const char *etag);
 

@@ -45,7 +45,7 @@ enum vs_err source_open(struct actor *a, uint64_t bucket, struct bytes key, stru
 			err = source_open_found(a, &p.attr, out);
 	}
 	if (!err)
-		meta_version_moved(&out->version, p.moved_ns);
+		meta_version_moved(a, &out->version, p.moved_ns);
 	return err;
 }
 
