@@ -371,7 +371,7 @@ void tier_status(struct tier *t, struct tier_status *out)
 	if (out->state.mode == TIER_ACTIVE && !*out->error)
 		out->other_key_node = tier_other_key_node(t);
 	out->rotating = out->state.key[0].id != keyring_id(t->config.keys, 0) ||
-			tier_stale_packs(&out->state) || out->backups.needs_old_key;
+			tier_stale_packs(&out->state) || out->backups.may_need_old_key;
 	out->copy = tier_is_copy(t);
 	out->grace_s = tier_grace_s(t);
 	out->pending_bytes = tier_pending_bytes(t, &out->state);
