@@ -316,7 +316,7 @@ static void refusal_is_left_to_close(void)
 	assert_string_equal(p, "new");
 	assert_errno(close(fd), EIO);
 	file_open("A/f", O_RDWR);
-	assert_errno(madvise(p, PAGE, MADV_POPULATE_READ), EFAULT); /* stands for SIGBUS */
+	assert_errno(access(p, F_OK), EFAULT); /* stands for SIGBUS */
 	assert_ok(munmap(p, 8 << 20));
 }
 
