@@ -67,6 +67,7 @@ void adopt_pages(struct fs *fs, struct vfs_handle *h, const struct ledger_file *
 		return;
 	/* The kernel's size and pages are of unknown age, and the reader may be part-way. */
 	h->view->content = was->content;
+	h->view->crashed |= h->loss == LOSS_CRASHED && h->inode->crashed_readers;
 	h->view->size = h->view->version = h->version = 0;
 	h->view->foreign_changes = h->inode->foreign_changes - 1;
 	h->max_off = was->max_off ? was->max_off : 1;

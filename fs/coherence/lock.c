@@ -132,7 +132,7 @@ enum vs_err lock_take_with(struct fs *fs, struct vfs_call *c, struct vfs_handle 
 	h->locks = true;
 	/* First, or lock_fate would report the new lock as being released. */
 	if (!err)
-		err = h->lost ? VS_ERR_LOST : remember(fs, h, want, 0);
+		err = handle_is_lost(h) ? VS_ERR_LOST : remember(fs, h, want, 0);
 	while (!err && (err = take_once(fs, c, h, want)) == VS_ERR_BUSY) {
 		if (!want->flock)
 			handover_mapping(fs, h->inode->id, QUESTION_YIELD);
@@ -167,7 +167,7 @@ void lock_release(struct fs *fs, const struct vfs_handle *h)
 void lock_note_close(struct fs *fs, struct vfs_handle *h)
 {
 	h->release_until_ms = fs_now_ms(fs) + LOCK_LATE_MS;
-	if (h->locks && h->lost)
+	if (h->locks && handle_is_lost(h))
 		fs->coherence->locks->lost_closes++;
 }
 

@@ -99,7 +99,7 @@ void holder_move(struct fs *fs, struct holder *h, enum holder_state to)
 	h->state = to;
 	holder_record(h);
 	if (to == HOLDER_LOST)
-		h->handle->lost = true;
+		loss_move(h->handle, LOSS_FENCED);
 	if (to != HOLDER_HELD) {
 		spans_clear(&h->ranges[false]);
 		spans_clear(&h->ranges[true]);

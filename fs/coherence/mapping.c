@@ -597,12 +597,12 @@ void mapping_attr(struct fs *fs, struct inode *i, struct vfs_attr *a, bool may_w
 {
 	struct mappable *m;
 
-	if ((coherence_is_shared(fs) || fs->config.resumes) && i->mappable) {
+	if (coherence_is_shared(fs) && i->mappable) {
 		inode_claim(&fs->table, i);
 		if (may_wait && is_overtaken(i, a->view, &m))
 			drop_pages(fs, i, m);
 		a->volatile_ |= is_overtaken(i, a->view, &m) || handles_are_incomplete(i) ||
-				(coherence_is_shared(fs) && watches_reads(i));
+				watches_reads(i);
 		inode_unclaim(&fs->table, i);
 	}
 	/*
@@ -617,7 +617,7 @@ enum vs_err mapping_write_back(struct fs *fs, struct vfs_handle *h, uint64_t off
 			       const struct pages **out)
 {
 	struct inode *i = h->inode;
-	enum vs_err err = h->lost ? VS_ERR_LOST : begin_claimed(fs, h, USAGE_MAP);
+	enum vs_err err = handle_is_lost(h) ? VS_ERR_LOST : begin_claimed(fs, h, USAGE_MAP);
 	struct mappable *m;
 
 	for (uint32_t ms = 0; err == VS_ERR_BUSY && ms < WRITE_BACK_LATE_MS; ms += USAGE_POLL_MS) {
@@ -626,7 +626,7 @@ enum vs_err mapping_write_back(struct fs *fs, struct vfs_handle *h, uint64_t off
 			handover_mapping(fs, i->id, QUESTION_SHARE);
 		fs_sleep(USAGE_POLL_MS);
 		inode_claim(&fs->table, i);
-		err = h->lost ? VS_ERR_LOST : begin_claimed(fs, h, USAGE_MAP);
+		err = handle_is_lost(h) ? VS_ERR_LOST : begin_claimed(fs, h, USAGE_MAP);
 	}
 	m = mappable_of(fs, h);
 	if (!m)
@@ -640,17 +640,16 @@ enum vs_err mapping_write_back(struct fs *fs, struct vfs_handle *h, uint64_t off
 	 * A new version is whole or given up (P2); an update keeps the writes of other handles.
 	 * The kernel writes back through any mapping's handle, so all of them must be told.
 	 */
-	h->refused |= !h->lost;
+	loss_move(h, LOSS_REFUSED);
 	if (coherence_is_shared(fs) && guard_is_new_version(i))
 		guard_give_up(fs, i, VS_ERR_LOST);
 	else
 		record_note_error(fs, i, VS_ERR_LOST);
-	h->lost = true;
 	pages_outdate(&m->pages, 0);
 	return VS_ERR_LOST;
 }
 
 bool mapping_fails_at_close(const struct vfs_handle *h)
 {
-	return h->refused && !h->incomplete && !h->release_until_ms;
+	return h->loss == LOSS_REFUSED && !h->release_until_ms;
 }

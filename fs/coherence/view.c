@@ -244,7 +244,7 @@ static uint32_t choose(const struct inode *i, const struct vfs_attr *a)
 	uint32_t number = 0;
 
 	for (const struct view *v = i->views; v; v = v->next)
-		if (!view_shows_older(v, a))
+		if (!view_shows_older(v, a) && !v->crashed)
 			return v->number;
 	while (number < VIEW_MAX && view_find(i, number))
 		number++;

@@ -25,7 +25,8 @@ struct view {
 	uint32_t stats;
 	uint64_t busy_ms;     /* while it is pinned: when a reader was last part-way; or 0 */
 	uint32_t stat_thread; /* it has asked for the size by name, and not read since; or 0 */
-	bool nameless;        /* lookups return another view */
+	bool crashed;  /* it has handles in LOSS_CRASHED, so new ones must not fill its pages */
+	bool nameless; /* lookups return another view */
 };
 
 static inline struct view *view_find(const struct inode *i, uint32_t number)

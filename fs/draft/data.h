@@ -10,6 +10,7 @@
 #ifndef VS_FS_DATA_H
 #define VS_FS_DATA_H
 
+#include "fs/record/loss.h"
 #include "fs/record/owner.h"
 #include "fs/record/record.h"
 #include "fs/state/spans.h"
@@ -61,6 +62,7 @@ struct draft {
 	uint64_t base;        /* `change` of the record that size and buffer are based on */
 	struct spans written; /* the bytes of the buffer that users wrote; the rest fills blocks */
 	bool appends;         /* they belong at the end of the file, wherever that is */
+	bool exposed;         /* a reader got some before they were stored */
 	uint32_t conflicts;   /* of its steps, since the last one that was stored */
 	bool rebased;         /* another node writes too, so the buffer should stay small */
 };

@@ -109,6 +109,7 @@ enum vs_err draft_rebase(struct fs *fs, struct inode *i)
 	if (!err)
 		err = write_again(fs, i, d, &old);
 	d->appends = old.appends;
+	d->exposed = old.exposed;
 	d->rebased = old.changed;
 	d->incarnation = old.incarnation;
 	d->lock_epoch = old.lock_epoch;

@@ -55,8 +55,8 @@ enum vs_err VS_MUST_USE commit_window(struct fs *fs, struct inode *i, struct dra
 /* Only another mount that has opened it before, or the next worker, can read a removed file. */
 static inline bool commit_is_needed(const struct fs *fs, const struct inode *i)
 {
-	return !name_is_unlinked(i) ||
-	       ((fs->grace_ms || ledger_is_open()) && i->name != NAME_TEMPORARY);
+	return !name_is_unlinked(i) || ledger_is_open() ||
+	       (fs->grace_ms && i->name != NAME_TEMPORARY);
 }
 /* The commit: everything becomes current, the pending mark goes, the draft is gone. */
 enum vs_err VS_MUST_USE commit_all(struct fs *fs, struct inode *i, struct vfs_call *c);

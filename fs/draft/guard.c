@@ -38,7 +38,7 @@ enum vs_err guard_txn_locks(struct fs *fs, struct txn *t, struct inode *i)
 	if (err == VS_ERR_LOST) {
 		for (struct vfs_handle *h = i->handles; h; h = h->next)
 			if (depends_on_locks(i, h))
-				h->lost = true;
+				loss_move(h, LOSS_FENCED);
 		i->locked = false;
 	}
 	return err;
@@ -59,7 +59,7 @@ static enum vs_err VS_MUST_USE require_session(struct fs *fs, struct txn *t, str
 		return err;
 	for (struct vfs_handle *h = i->handles; h; h = h->next)
 		if (h->written && !h->closed)
-			h->lost = true;
+			loss_move(h, LOSS_FENCED);
 	return VS_ERR_LOST;
 }
 
@@ -130,13 +130,14 @@ void guard_give_up(struct fs *fs, struct inode *i, enum vs_err err)
 	/* The sweep removes what is stored of it. */
 	if (guard_is_new_version(i)) {
 		for (struct vfs_handle *h = i->handles; h; h = h->next)
-			h->lost = h->incomplete = true;
+			loss_move(h, LOSS_INCOMPLETE);
 		name_settle(&fs->table, i);
 		i->aside = false;
 	}
 	if (d) {
 		for (struct vfs_handle *h = i->handles; h; h = h->next)
-			h->dropped |= d->changed && h->written && !h->closed;
+			if (d->changed && h->written && !h->closed)
+				loss_move(h, LOSS_DROPPED);
 		data_discard(fs, i);
 	}
 	atime_unlist(fs, i);

@@ -56,6 +56,10 @@ static uint32_t open_flags(fuse_req_t req, int flags)
 
 static bool uses_direct_io(const struct fuse_glue *g, const struct vfs_handle *h)
 {
+	/* A single node has one set of pages for a file, and the kernel reads them without asking.
+	 */
+	if (!vfs_shared(g->fs) && h->inode->crashed_readers)
+		return true;
 	if (vfs_handle_flags(h) & VFS_OPEN_WRITE)
 		return vfs_handle_flags(h) & VFS_OPEN_DIRECT;
 	/* A mapping is detected by its first READ, so a reader should not fill the pages for it. */
@@ -72,6 +76,8 @@ static enum vs_err VS_MUST_USE finish_open(fuse_req_t req, struct vfs_handle *h,
 	bool keep_pages = false;
 
 	if (!err)
+		err = resume_check_mapped(g->fs, h);
+	if (!err)
 		err = view_open(g->fs, h, view, by_name, &keep_pages);
 	if (!err)
 		err = mapping_open(g->fs, h, view, &keep_pages);
@@ -84,8 +90,8 @@ static enum vs_err VS_MUST_USE finish_open(fuse_req_t req, struct vfs_handle *h,
 	}
 	fi->keep_cache = keep_pages && !g->stale_pages;
 	fi->direct_io = uses_direct_io(g, h);
-	/* Such a close has nothing to commit; but in a cluster it gives up locks. */
-	fi->noflush = !vfs_shared(g->fs) &&
+	/* Such a close has nothing to commit; but it may give up locks, or report a crash. */
+	fi->noflush = !vfs_shared(g->fs) && !(ledger_is_open() && inode_draft(h->inode)) &&
 		      !(vfs_handle_flags(h) & (VFS_OPEN_WRITE | VFS_OPEN_TRUNC | VFS_OPEN_CREATED));
 	return VS_OK;
 }
@@ -197,9 +203,13 @@ void fuse_answer_read(fuse_req_t req, struct vfs_handle *h, size_t size, off_t o
 	void *own, *buf = fuse_ops_buffer(size, &own);
 	enum vs_err err = VS_ERR_NOMEM;
 
-	if (fills)
+	if (fills) {
+		resume_keep_mapped(fs, h);
 		view_fill(fs, h);
+	}
 	if (buf)
+		err = resume_check_mapped(fs, h);
+	if (!err)
 		err = vfs_read(fs, h, (uint64_t)off, buf, size, &got);
 	fuse_reply_bytes(req, err, buf, got);
 	free(own);
@@ -312,6 +322,8 @@ void fuse_op_write(fuse_req_t req, fuse_ino_t ino, const char *buf, size_t size,
 	if ((flags & VFS_WRITE_CACHED) && (flags & VFS_OPEN_APPEND) && may_continue(size, off))
 		flags |= VFS_WRITE_PART;
 	err = vfs_write_with(fs, &c, fuse_handle_of(fi), (uint64_t)off, bytes_of(buf, size), flags);
+	if (!err && fi->writepage)
+		resume_keep_mapped(fs, fuse_handle_of(fi));
 	answer_write(&l, ino, &c, err, flags);
 }
 

@@ -4,7 +4,9 @@
 #include "engine/base/thread.h"
 #include "fs/fuse/errand.h"
 #include "fs/fuse/rawreq.h"
+#include "fs/record/loss.h"
 #include "fs/state/ledger.h"
+#include "fs/state/opstats.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -28,6 +30,8 @@ struct request {
 	union {
 		uint64_t handle;
 		uint32_t flags;
+		struct fuse_write_in write;
+		struct fuse_copy_file_range_in copy;
 	};
 };
 
@@ -114,7 +118,7 @@ static struct journal_slot *pop(uint32_t *list)
 
 static void free_slot(struct journal_slot *s)
 {
-	s->request[0] = s->request[1] = s->repeats = 0;
+	s->request[0] = s->request[1] = s->doomed_ns = s->repeats = 0;
 	push(&free_slots, s);
 }
 
@@ -147,6 +151,32 @@ static bool reply(uint64_t unique, int error)
 	return write(device, out, sizeof out) > 0 || errno != ENOENT;
 }
 
+/* Programs may have seen the bytes of a write that comes from the kernel's pages. */
+static void note_failed_write(const struct journal_slot *s)
+{
+	const struct request r = request_of(s);
+	struct ledger_entry *e = r.head.opcode == FUSE_WRITE ? ledger_find(r.write.fh) : NULL;
+
+	if (!e)
+		return;
+	e->file.empty = false;
+	e->file.stored |= r.write.write_flags & FUSE_WRITE_CACHE;
+	if (!(r.write.write_flags & FUSE_WRITE_LOCKOWNER) && e->file.loss < LOSS_REFUSED) {
+		e->file.sealed = false;
+		e->file.unsaved = e->file.visible = true;
+	}
+}
+
+static void note_interruption(const struct request *r)
+{
+	const uint64_t node =
+		r->head.opcode == FUSE_COPY_FILE_RANGE ? r->copy.nodeid_out : r->head.nodeid;
+
+	for (struct ledger_entry *e = NULL; (e = ledger_next(e));)
+		if (e->kind == LEDGER_FILE && e->file.id == rawreq_object_of(journal->root, node))
+			e->file.interrupted = true;
+}
+
 /*
  * The worker may have died between its reply and freeing the slot.  EAGAIN for a request's
  * interrupt finds that out, and has the kernel send the interrupt again if there was one.
@@ -164,6 +194,10 @@ static void inherit(struct journal_slot *s)
 		   (s->repeats < REPEATS_MAX || is_release(&r) || r.head.opcode == FUSE_SETLKW)) {
 		insert(&to_repeat, s);
 	} else {
+		if (!s->doomed_ns)
+			s->doomed_ns = opstats_now_ns();
+		note_failed_write(s);
+		note_interruption(&r);
 		insert(&to_fail, s);
 	}
 }
@@ -181,27 +215,40 @@ void journal_open(struct journal *memory, int fd)
 			ledger_remove(e);
 }
 
+static void fail_first(uint32_t *list)
+{
+	struct journal_slot *s = &journal->slot[*list - 1];
+
+	(void)reply(request_of(s).head.unique, EIO);
+	*list = s->next;
+	free_slot(s);
+}
+
 static void fail_all(uint32_t *list)
 {
 	mutex_lock(&mutex);
 	while (*list) {
 		const struct request r = request_of(&journal->slot[*list - 1]);
 
-		if (is_release(&r)) {
+		if (is_release(&r))
 			list = &journal->slot[*list - 1].next;
-		} else {
-			(void)reply(r.head.unique, EIO);
-			free_slot(pop(list));
-		}
+		else
+			fail_first(list);
 	}
 	mutex_unlock(&mutex);
 }
 
 void journal_fail_inherited(uint32_t wait_ms)
 {
-	if (to_fail)
-		usleep(wait_ms * 1000);
-	fail_all(&to_fail);
+	while (to_fail) {
+		const struct journal_slot *s = &journal->slot[to_fail - 1];
+
+		while (opstats_now_ns() - s->doomed_ns < wait_ms * UINT64_C(1000000))
+			usleep(10 * POLL_US);
+		mutex_lock(&mutex);
+		fail_first(&to_fail);
+		mutex_unlock(&mutex);
+	}
 }
 
 /* --- reading --- */
@@ -249,8 +296,10 @@ void journal_refuse(uint32_t wait_ms)
 	(void)poll(&p, 1, (int)wait_ms);
 	(void)fcntl(device, F_SETFL, flags | O_NONBLOCK);
 	mutex_lock(&mutex);
-	if (buf && receive(buf, REQUEST_MAX, &s) > 0 && s)
+	if (buf && receive(buf, REQUEST_MAX, &s) > 0 && s) {
+		note_failed_write(s);
 		insert(&to_repeat, s);
+	}
 	mutex_unlock(&mutex);
 	(void)fcntl(device, F_SETFL, flags);
 	free(buf);

@@ -16,11 +16,12 @@
 #include <stdint.h>
 #include <sys/uio.h>
 
-#define JOURNAL_VERSION 1u
+#define JOURNAL_VERSION 2u
 #define JOURNAL_SLOTS 65536u
 
 struct journal_slot {
-	uint64_t request[63]; /* it begins with zeros if the slot is free */
+	uint64_t request[62]; /* it begins with zeros if the slot is free */
+	uint64_t doomed_ns;   /* when a worker first found that it has to fail; or 0 */
 	uint32_t next;        /* in a list of the present worker: its index + 1, or 0 */
 	uint32_t repeats;
 };
@@ -36,7 +37,7 @@ struct journal {
 
 /* fd is /dev/fuse.  Removes the handles whose open was not answered from the ledger. */
 void journal_open(struct journal *memory, int fd);
-/* Fail the inherited requests that cannot be repeated, after wait_ms if there are any. */
+/* Fail the inherited requests that cannot be repeated, each wait_ms after its crash. */
 void journal_fail_inherited(uint32_t wait_ms);
 /* While nobody serves: wait so long for a request, and fail all but those that release a handle. */
 void journal_refuse(uint32_t wait_ms);

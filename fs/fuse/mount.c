@@ -475,9 +475,13 @@ static uint32_t clean_up(void *arg, bool timed_out)
 
 	(void)timed_out;
 	journal_fail_inherited(vfs_shared(m->glue.fs) ? 0 : CACHE_SUPERVISED_MS + WAKE_MS);
-	for (const struct resume_view *v = r->stale; v < r->stale + r->stale_count; v++)
+	for (uint32_t n = 0; n < r->stale_count; n++) {
+		const struct ledger_stale *v = &r->stale[n]->stale;
+
 		while (!notify_pages(m->glue.fs, v->id, v->view, 0, 0, false))
 			fs_sleep(WAKE_MS);
+		ledger_remove(r->stale[n]);
+	}
 	m->glue.stale_pages = false;
 	return WORKER_IDLE;
 }

@@ -264,6 +264,8 @@ enum vs_err vfs_setattr(struct fs *fs, struct vfs_call *c, uint64_t id, const st
 		set_owner(c, s, i->ghost);
 		set_times(fs, NULL, s, i->ghost);
 		rest = 0;
+	} else if (s->handle && handle_is_lost(s->handle)) {
+		err = VS_ERR_LOST;
 	} else if (s->set & VFS_SET_SIZE) {
 		if (!s->size && s->handle && !s->handle->previous && !i->truncator)
 			i->truncator = s->handle;

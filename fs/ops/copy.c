@@ -232,6 +232,8 @@ enum vs_err vfs_copy(struct fs *fs, struct vfs_call *c, struct vfs_handle *from,
 	*copied = 0;
 	if (!len)
 		return VS_OK;
+	if (from->loss == LOSS_CRASHED)
+		return VS_ERR_LOST;
 	if (from_off > OBJECT_SIZE_MAX || to_off > OBJECT_SIZE_MAX)
 		return VS_ERR_INVAL;
 	if (len > OBJECT_SIZE_MAX - from_off)
@@ -254,7 +256,7 @@ enum vs_err vfs_copy(struct fs *fs, struct vfs_call *c, struct vfs_handle *from,
 	c->view = to->view_number;
 	err = attr_before_write(fs, b, c, OBJECT_PROTECTED);
 	if (!err)
-		err = to->lost ? VS_ERR_LOST : replace_before_change(fs, b, !to_off);
+		err = handle_is_lost(to) ? VS_ERR_LOST : replace_before_change(fs, b, !to_off);
 	if (!err)
 		err = merge_at_once(fs, b, c, copy, &k);
 	if (!err && (to->flags & VFS_OPEN_SYNC) && commit_is_needed(fs, b))

@@ -66,7 +66,7 @@ static enum vs_err VS_MUST_USE read_clean(struct fs *fs, struct vfs_handle *h, u
 static enum vs_err VS_MUST_USE read_dirty(struct fs *fs, struct inode *i, uint64_t off, void *buf,
 					  size_t len, size_t *got)
 {
-	const struct draft *d = inode_draft(i);
+	struct draft *d = inode_draft(i);
 	struct object_raw raw;
 	struct object o;
 	enum vs_err err, read_err;
@@ -86,18 +86,22 @@ static enum vs_err VS_MUST_USE read_dirty(struct fs *fs, struct inode *i, uint64
 		if (err)
 			return err == VS_ERR_NOENT ? guard_outcome(fs, i, err) : err;
 		*got = clip(d->size, off, len);
+		d->exposed |= d->written.count && off + len > d->written.v->start;
 		read_err = *got ? draft_read(fs, i, &o, off, buf, *got) : VS_OK;
 		err = merge_check(fs, i);
 	} while (err == VS_ERR_CHANGED);
 	return err ? err : read_err;
 }
 
-/* Whether what the handle wrote is missing, or the lock that it reads under has gone. */
+/* Whether what the handle wrote or saw is missing, or the lock that it reads under has gone. */
 static bool is_lost(struct fs *fs, const struct vfs_handle *h)
 {
 	if (h->locks)
 		guard_check_locks(fs, h->inode);
-	return h->lost && (h->locks || ((h->flags & VFS_OPEN_WRITE) && !mapping_fails_at_close(h)));
+	if (h->loss == LOSS_CRASHED)
+		return true;
+	return handle_is_lost(h) &&
+	       (h->locks || ((h->flags & VFS_OPEN_WRITE) && !mapping_fails_at_close(h)));
 }
 
 enum vs_err vfs_read(struct fs *fs, struct vfs_handle *h, uint64_t off, void *buf, size_t len,
@@ -188,7 +192,8 @@ static enum vs_err VS_MUST_USE write_claimed(struct fs *fs, struct vfs_call *c,
 	size_t len = data.len;
 	struct draft *d = NULL;
 	bool appends = flags & VFS_OPEN_APPEND;
-	enum vs_err err = h->lost ? VS_ERR_LOST : replace_before_change(fs, i, !off && !appends);
+	enum vs_err err =
+		handle_is_lost(h) ? VS_ERR_LOST : replace_before_change(fs, i, !off && !appends);
 
 	if (!err)
 		err = draft_open(fs, i, &d);
@@ -258,10 +263,10 @@ static enum vs_err VS_MUST_USE admit_write(struct fs *fs, struct vfs_handle *h)
 {
 	const enum vs_err err = replace_prepare_change(fs, h->inode);
 
-	if (!h->lost && !h->dropped)
+	if (h->loss == LOSS_NONE)
 		return err;
-	h->dropped = false;
-	return h->lost ? VS_ERR_LOST : (enum vs_err)atomic_load(&h->inode->err);
+	loss_move(h, LOSS_NONE);
+	return handle_is_lost(h) ? VS_ERR_LOST : (enum vs_err)atomic_load(&h->inode->err);
 }
 
 enum vs_err vfs_write_with(struct fs *fs, struct vfs_call *c, struct vfs_handle *h, uint64_t off,
@@ -304,7 +309,7 @@ enum vs_err vfs_write_with(struct fs *fs, struct vfs_call *c, struct vfs_handle 
 		err = lock_check_lost(fs, i->id);
 	err = merge_written(fs, i, err);
 	if (err && !(flags & VFS_WRITE_BACK))
-		h->dropped = false;
+		loss_move(h, LOSS_NONE);
 	inode_unclaim(&fs->table, i);
 	if (err)
 		return refuse_write(fs, i, flags, err);
@@ -319,7 +324,7 @@ enum vs_err vfs_catch_up(struct fs *fs, struct vfs_handle *h, bool waits)
 
 	/* The kernel answers a read at the size that it gets by itself, with the end of the file.
 	 */
-	if ((h->flags & VFS_OPEN_WRITE) && h->incomplete)
+	if (h->loss == LOSS_CRASHED || ((h->flags & VFS_OPEN_WRITE) && handle_is_incomplete(h)))
 		return VS_ERR_LOST;
 	if (!(h->flags & VFS_OPEN_WRITE) || !replica_has_leader(fs->replica))
 		return VS_OK;
@@ -343,6 +348,17 @@ static enum vs_err VS_MUST_USE unseen_error(struct vfs_handle *h)
 	return (enum vs_err)atomic_load(&h->inode->err);
 }
 
+/* A descriptor that was opened after a crash reports a loss that no writer has, as on ext4. */
+static enum vs_err VS_MUST_USE unseen_crash(const struct inode *i)
+{
+	enum vs_err err = VS_OK;
+
+	for (struct vfs_handle *h = i->handles; h; h = h->next)
+		if (h->loss == LOSS_CRASHED && (h->flags & VFS_OPEN_WRITE) && unseen_error(h))
+			err = VS_ERR_LOST;
+	return err;
+}
+
 /*
  * informs: the writer gets the result.  That of a close may go to a child process or to nobody, so
  * lost writes fail each close until a write or fsync has reported them (P1).
@@ -356,15 +372,18 @@ static enum vs_err VS_MUST_USE commit_handle(struct fs *fs, struct vfs_call *c,
 	inode_claim(&fs->table, i);
 	replace_prepare_commit(fs, i);
 	merge_await_append(fs, i);
-	if (h->lost)
+	if (handle_is_lost(h))
 		err = VS_ERR_LOST;
 	else if (commit_is_needed(fs, i))
 		err = commit_all(fs, i, c);
-	if (err && !h->lost)
+	if (err && !handle_is_lost(h))
 		record_note_error(fs, i, err);
-	if (!err && h->dropped)
+	if (!err && h->loss == LOSS_DROPPED)
 		err = (enum vs_err)atomic_load(&i->err);
-	h->dropped &= !informs;
+	if (!err && informs && !(h->flags & VFS_OPEN_TRUNC))
+		err = unseen_crash(i);
+	if (informs)
+		loss_move(h, LOSS_NONE);
 	inode_unclaim(&fs->table, i);
 	old = unseen_error(h);
 	return err ? err : old;
@@ -375,34 +394,17 @@ enum vs_err vfs_flush(struct fs *fs, struct vfs_call *c, struct vfs_handle *h)
 	enum vs_err err;
 
 	if (!(h->flags & (VFS_OPEN_WRITE | VFS_OPEN_TRUNC | VFS_OPEN_CREATED)))
-		return VS_OK;
+		return h->loss == LOSS_CRASHED ? VS_ERR_LOST : VS_OK;
 	err = commit_handle(fs, c, h, false);
 	h->closed = h->written && !err;
 	c->index = atomic_load_explicit(&h->inode->index, memory_order_relaxed);
 	return err;
 }
 
-/* A descriptor that was opened after a worker's crash reports a loss that no other has, as on ext4.
- */
-static bool reports_crash(struct fs *fs, const struct vfs_handle *h)
-{
-	bool reports = false;
-
-	if (!fs->config.resumes || (h->flags & VFS_OPEN_TRUNC))
-		return false;
-	inode_claim(&fs->table, h->inode);
-	for (struct vfs_handle *other = h->inode->handles; other; other = other->next)
-		reports |= other->lost && unseen_error(other);
-	inode_unclaim(&fs->table, h->inode);
-	return reports;
-}
-
 enum vs_err vfs_fsync(struct fs *fs, struct vfs_call *c, struct vfs_handle *h)
 {
 	enum vs_err err = commit_handle(fs, c, h, true);
 
-	if (!err && reports_crash(fs, h))
-		err = VS_ERR_LOST;
 	/* What was done to the object before it was opened counts as well. */
 	c->index = atomic_load_explicit(&h->inode->index, memory_order_relaxed);
 	if (!c->index)
@@ -496,7 +498,7 @@ enum vs_err vfs_fallocate(struct fs *fs, struct vfs_call *c, struct vfs_handle *
 	else if (!err)
 		err = attr_before_extend(fs, i, c, OBJECT_IMMUTABLE, keep ? 0 : off + len);
 	if (!err)
-		err = h->lost ? VS_ERR_LOST : replace_before_change(fs, i, false);
+		err = handle_is_lost(h) ? VS_ERR_LOST : replace_before_change(fs, i, false);
 	if (!err)
 		err = merge_at_once(fs, i, c, allocate, &a);
 	if (!err && (h->flags & VFS_OPEN_SYNC) && commit_is_needed(fs, i))
@@ -516,6 +518,8 @@ enum vs_err vfs_seek(struct fs *fs, struct vfs_handle *h, uint64_t off, bool hol
 	uint64_t size, content = 0;
 	enum vs_err err;
 
+	if (h->loss == LOSS_CRASHED)
+		return VS_ERR_LOST;
 	inode_claim(&fs->table, i);
 	d = view_hides_draft(fs, h) ? NULL : inode_draft(i);
 	(void)view_content(h, &content);

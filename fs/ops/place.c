@@ -323,7 +323,7 @@ static enum vs_err VS_MUST_USE prepare(struct place *p)
 	vs_assert(w->data.len <= (w->file ? 0 : p->fs->chunk_bytes));
 	for (struct bytes name; !err && (name = object_path_next(&rest)).len; p->new_dirs++)
 		err = dir_check_name(name);
-	if (!err && w->file && w->file->lost)
+	if (!err && w->file && handle_is_lost(w->file))
 		err = VS_ERR_LOST;
 	if (!err && w->data.len)
 		err = space_check(p->fs, w->data.len);

@@ -61,7 +61,7 @@ enum vs_err vfs_splice(struct fs *fs, struct vfs_call *c, uint64_t from, uint64_
 	inode_claim(&fs->table, to->inode);
 	update_begin(&u, fs, c, to->inode);
 	do {
-		err = to->lost ? VS_ERR_LOST : commit_all(fs, to->inode, c);
+		err = handle_is_lost(to) ? VS_ERR_LOST : commit_all(fs, to->inode, c);
 		if (!err)
 			err = txn_splice(&u, from, off, &len);
 	} while (update_again(&u, &err));

@@ -1,5 +1,5 @@
 /* handle: the open files of an inode. */
-#include "fs/record/name.h"
+#include "fs/record/loss.h"
 #include "fs/state/ledger.h"
 
 #include <stdlib.h>
@@ -24,6 +24,34 @@ enum vs_err handle_new(struct inode_table *t, struct inode *i, uint32_t flags,
 	return VS_OK;
 }
 
+static bool is_crashed_reader(const struct vfs_handle *h)
+{
+	return h->loss == LOSS_CRASHED &&
+	       (h->flags & (VFS_OPEN_WRITE | VFS_OPEN_MAP)) != VFS_OPEN_WRITE;
+}
+
+void loss_move(struct vfs_handle *h, enum loss_state to)
+{
+	uint8_t from = h->loss;
+
+	do {
+		if (!(loss_transitions[from] & TO(to)))
+			return;
+	} while (!atomic_compare_exchange_weak(&h->loss, &from, (uint8_t)to));
+	h->inode->crashed_readers += is_crashed_reader(h);
+}
+
+void loss_check(const struct inode *i)
+{
+	uint32_t crashed_readers = 0;
+
+	for (const struct vfs_handle *h = i->handles; h; h = h->next) {
+		vs_assert(h->loss < LOSS_STATES && (h->loss != LOSS_DROPPED || h->written));
+		crashed_readers += is_crashed_reader(h);
+	}
+	vs_assert(crashed_readers == i->crashed_readers);
+}
+
 void handle_free(struct inode_table *t, struct vfs_handle *h)
 {
 	struct inode *i = h->inode;
@@ -38,6 +66,7 @@ void handle_free(struct inode_table *t, struct vfs_handle *h)
 	if (h->next)
 		h->next->prev = h->prev;
 	i->opens--;
+	i->crashed_readers -= is_crashed_reader(h);
 	atomic_fetch_sub(&t->handles, 1);
 	ledger_remove(h->entry);
 	free(h);
@@ -78,7 +107,8 @@ void handles_unbind(struct inode *i)
 bool handles_are_incomplete(const struct inode *i)
 {
 	for (const struct vfs_handle *h = i->handles; h; h = h->next)
-		if (h->incomplete && (i->name == NAME_TEMPORARY || (h->flags & VFS_OPEN_WRITE)))
+		if (handle_is_incomplete(h) &&
+		    (i->name == NAME_TEMPORARY || (h->flags & VFS_OPEN_WRITE)))
 			return true;
 	return false;
 }

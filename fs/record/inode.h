@@ -43,6 +43,9 @@ struct inode {
 	struct vfs_handle *truncator;  /* [claim] keeps the version that the next commit replaces */
 	struct object *ghost;          /* [claim] the attributes of a removed directory */
 
+	/* [claim] to change; readable handles in LOSS_CRASHED, which no kernel cache may serve */
+	_Atomic uint32_t crashed_readers;
+
 	_Atomic uint8_t owner;  /* [claim] to change; enum owner_state */
 	uint64_t owned_content; /* [claim] the record's content when this mount became an owner */
 
@@ -80,10 +83,7 @@ struct vfs_handle {
 	_Atomic uint32_t flags;         /* enum vfs_open_flags */
 	uint64_t previous; /* [claim] the version before its truncation (aside.h), or 0 */
 	_Atomic bool written, closed; /* closed: it was flushed after its last write */
-	_Atomic bool lost;            /* it writes no more (guard.h) */
-	_Atomic bool refused;         /* because a write-back was refused (mapping.h) */
-	_Atomic bool incomplete;      /* and the new version that it wrote was given up */
-	bool dropped; /* [claim] its writes were given up, and it has not been told */
+	_Atomic uint8_t loss;         /* enum loss_state */
 	_Atomic uint32_t err_seen;
 	struct ledger_entry *entry; /* [claim] NULL unless it has to outlive the process */
 	_Atomic uint8_t usage;      /* [claim] to change; enum object_usage */

@@ -34,7 +34,7 @@ struct file {
 	struct ledger_entry **v;
 	size_t count;
 	struct inode *i;
-	bool exists, unsaved, sealed;
+	bool exists, unsaved, visible, empty, sealed;
 	struct object_raw raw;
 	struct object o;
 };
@@ -53,9 +53,8 @@ static enum vs_err VS_MUST_USE open_handle(struct fs *fs, struct file *file, str
 	h->previous = f->previous;
 	h->written = f->written;
 	h->closed = f->closed;
-	h->lost = f->lost;
-	h->incomplete = f->incomplete;
-	h->dropped = f->dropped;
+	/* The close that would report a refusal may have happened. */
+	loss_move(h, f->loss == LOSS_REFUSED ? LOSS_FENCED : f->loss);
 	h->locks = f->locks;
 	h->reads = f->reads;
 	h->err_seen -= f->failed;
@@ -63,6 +62,8 @@ static enum vs_err VS_MUST_USE open_handle(struct fs *fs, struct file *file, str
 	if (f->truncates)
 		file->i->truncator = h;
 	file->unsaved |= f->unsaved;
+	file->visible |= f->visible;
+	file->empty &= f->empty;
 	file->sealed &= f->sealed;
 	return VS_OK;
 }
@@ -120,12 +121,33 @@ static enum vs_err VS_MUST_USE abandon(struct fs *fs, struct file *f)
 	return err == VS_ERR_NOENT ? VS_OK : err;
 }
 
+/* Whether a reader keeps a version that another node had replaced before the lost changes. */
+static bool is_pinned(const struct file *f, const struct ledger_file *reader)
+{
+	if (!reader->content || reader->content == f->o.content)
+		return false;
+	for (size_t n = 0; n < f->count; n++)
+		if ((f->v[n]->file.flags & CHANGES) && f->v[n]->file.view == reader->view)
+			return false;
+	return true;
+}
+
+/* Whether the record is that of a new or removed file without data. */
+static bool is_blank(const struct fs *fs, const struct object *o)
+{
+	return !o->size && (o->session == fs->session || !o->nlink) && !object_is_abandoned(o);
+}
+
 static void lose(struct file *f)
 {
 	f->i->truncator = NULL;
-	for (struct vfs_handle *h = f->i->handles; h; h = h->next) {
-		if (h->flags & CHANGES)
-			h->lost = h->incomplete = true;
+	for (size_t n = 0; n < f->count; n++) {
+		struct vfs_handle *h = f->v[n]->handle;
+
+		/* Reads from the kernel's pages leave no trace.  A new file is lost as a whole. */
+		if ((h->flags & CHANGES) ||
+		    ((f->visible || f->o.session) && !is_pinned(f, &f->v[n]->file)))
+			loss_move(h, LOSS_CRASHED);
 		h->err_seen--;
 		h->previous = 0; /* it goes to /.recovered */
 	}
@@ -149,8 +171,18 @@ static enum vs_err VS_MUST_USE restore_name(struct fs *fs, struct file *f)
 	return VS_OK;
 }
 
-static enum vs_err VS_MUST_USE restore_file(struct fs *fs, struct file *f,
-					    struct resume_report *report)
+/* Dropping a mapping's pages writes them back, which exposes its stores to the next crash. */
+static bool has_stale_pages(const struct file *f, const struct vfs_handle *h,
+			    const struct ledger_file *was)
+{
+	const struct pages *mapped = mapping_pages_of(h);
+
+	if (f->unsaved || was->interrupted)
+		return true;
+	return !f->sealed && (h->flags & CHANGES) && (!mapped || mapped->outdated || h->loss);
+}
+
+static enum vs_err VS_MUST_USE restore_file(struct fs *fs, struct file *f)
 {
 	enum vs_err err = record_get(fs, f->v[0]->file.id, &f->raw, &f->o);
 
@@ -159,7 +191,7 @@ static enum vs_err VS_MUST_USE restore_file(struct fs *fs, struct file *f,
 		err = VS_OK;
 	for (size_t n = 0; n < f->count && !err; n++)
 		err = open_handle(fs, f, f->v[n]);
-	if (!err && f->exists && f->unsaved && f->sealed) {
+	if (!err && f->exists && f->unsaved && (f->sealed || (f->empty && is_blank(fs, &f->o)))) {
 		err = restore_draft(fs, f->i, &f->v[0]->file.draft);
 		f->unsaved = err != VS_OK;
 	}
@@ -175,11 +207,13 @@ static enum vs_err VS_MUST_USE restore_file(struct fs *fs, struct file *f,
 		const struct vfs_handle *h = f->v[n]->handle;
 
 		adopt_pages(fs, f->v[n]->handle, was);
-		vs_assert(!f->unsaved || h->lost || !(h->flags & VFS_OPEN_WRITE)); /* V19 */
+		vs_assert(!f->unsaved || handle_is_lost(h) ||
+			  !(h->flags & VFS_OPEN_WRITE)); /* V19 */
 		notify_view(fs, &(struct view_update){.id = was->id, .view = was->view});
-		if (f->unsaved || (!f->sealed && (h->flags & CHANGES)))
-			report->stale[report->stale_count++] =
-				(struct resume_view){was->id, was->view};
+		if (has_stale_pages(f, h, was) &&
+		    !ledger_add(&(struct ledger_entry){.kind = LEDGER_STALE,
+						       .stale = {was->id, was->view}}))
+			err = VS_ERR_NOMEM;
 	}
 	return err;
 }
@@ -191,9 +225,9 @@ static int by_id(const void *a, const void *b)
 	return ((*x)->file.id > (*y)->file.id) - ((*x)->file.id < (*y)->file.id);
 }
 
-static enum vs_err VS_MUST_USE restore_files(struct fs *fs, struct resume_report *report)
+static enum vs_err VS_MUST_USE restore_files(struct fs *fs, uint32_t handles)
 {
-	struct ledger_entry **v = calloc(report->files + 1, sizeof(struct ledger_entry *));
+	struct ledger_entry **v = calloc(handles + 1, sizeof(struct ledger_entry *));
 	enum vs_err err = VS_OK;
 	size_t count = 0;
 
@@ -203,14 +237,29 @@ static enum vs_err VS_MUST_USE restore_files(struct fs *fs, struct resume_report
 		v[count++] = e;
 	qsort(v, count, sizeof(struct ledger_entry *), by_id);
 	for (size_t n = 0; n < count && !err;) {
-		struct file f = {.v = v + n, .count = 1, .sealed = true};
+		struct file f = {.v = v + n, .count = 1, .empty = true, .sealed = true};
 
 		while (++n < count && !by_id(f.v, v + n))
 			f.count++;
-		err = restore_file(fs, &f, report);
+		err = restore_file(fs, &f);
 	}
 	free(v);
 	return err;
+}
+
+static enum vs_err VS_MUST_USE list_stale(struct resume_report *r)
+{
+	size_t count = 0;
+
+	for (const struct ledger_entry *e = NULL; (e = ledger_next(e));)
+		count += e->kind == LEDGER_STALE;
+	r->stale = calloc(count + 1, sizeof(struct ledger_entry *));
+	if (!r->stale)
+		return VS_ERR_NOMEM;
+	for (struct ledger_entry *e = NULL; (e = ledger_next(e));)
+		if (e->kind == LEDGER_STALE)
+			r->stale[r->stale_count++] = e;
+	return VS_OK;
 }
 
 /* --- the keys of the session --- */
@@ -323,12 +372,13 @@ enum vs_err resume_restore(struct fs *fs, struct resume_report *out)
 	*out = (struct resume_report){0};
 	for (const struct ledger_entry *e = NULL; (e = next_file(e));)
 		out->files++;
-	out->stale = calloc(out->files + 1, sizeof *out->stale);
-	err = out->stale ? replica_barrier(fs->replica) : VS_ERR_NOMEM;
+	err = replica_barrier(fs->replica);
 	if (!err)
 		err = known_restore(reference_table(fs));
 	if (!err)
-		err = restore_files(fs, out);
+		err = restore_files(fs, out->files);
+	if (!err)
+		err = list_stale(out);
 	for (struct ledger_entry *e = NULL; !err && (e = ledger_next(e));)
 		if (e->kind == LEDGER_HOLDER)
 			err = adopt_holder(fs, e);
@@ -342,8 +392,9 @@ enum vs_err resume_restore(struct fs *fs, struct resume_report *out)
 	if (err)
 		return err;
 	for (struct ledger_entry *e = NULL; (e = next_file(e));) {
-		out->lost += e->handle->lost;
-		e->file.lost = e->handle->lost;
+		out->lost += handle_is_lost(e->handle);
+		e->file.loss = e->handle->loss;
+		e->file.interrupted = false;
 		e->handle->entry = e;
 	}
 	for (const struct ledger_entry *e = NULL; (e = next_file(e));)

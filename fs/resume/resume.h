@@ -6,8 +6,9 @@
  *
  *   V18  When a claim is released, and so before the reply, the ledger shows each kernel handle of
  *        the inode, and whether the file has unsaved changes.
- *   V19  A resumed handle writes only if its file has lost nothing.  It keeps a lock only if the
- *        store has had that lock without a break; else the lock is lost (V17).
+ *   V19  A resumed handle writes only if its file has lost nothing, and reads only if it cannot
+ *        have seen what was lost.  It keeps a lock only if the store has had that lock without a
+ *        break; else the lock is lost (V17).
  *
  * A planned restart is a crash at a moment at which nothing is unsaved.
  *
@@ -29,6 +30,17 @@ struct inode;
 void resume_note(const struct inode *i);
 
 /*
+ * Pages are filled or were written back through h: store the changes of a small file at once.
+ * Programs that use one as shared memory, as SQLite and LMDB do, never sync it.
+ */
+void resume_keep_mapped(struct fs *fs, const struct vfs_handle *h);
+/*
+ * VS_ERR_LOST: a mapping that may have lost stores is still open.  Its locks would tell the
+ * program behind h that the older content is valid.
+ */
+enum vs_err VS_MUST_USE resume_check_mapped(struct fs *fs, const struct vfs_handle *h);
+
+/*
  * Store all unsaved changes, but commit no new or truncated file (P2).  No request that changes a
  * file is under way.  On VS_OK the open files stay claimed, and the process has to exit.  After an
  * error all goes on.  VS_ERR_CHANGED: try again after more requests.
@@ -37,16 +49,10 @@ enum vs_err VS_MUST_USE resume_suspend(struct fs *fs);
 
 /* --- restore.c --- */
 
-/* A view whose pages the kernel has to drop. */
-struct resume_view {
-	uint64_t id;
-	uint32_t view;
-};
-
 struct resume_report {
 	uint32_t files, lost; /* handles */
 	uint32_t stale_count;
-	struct resume_view *stale; /* the caller frees it */
+	struct ledger_entry **stale; /* all LEDGER_STALE; the caller frees the array */
 };
 
 /*

@@ -9,9 +9,33 @@
 
 #include <stdlib.h>
 
+#define SHARED_MEMORY_MAX (1u << 20) /* limits the commits that one msync can cost */
+
 static bool is_unsaved(const struct inode *i)
 {
 	return inode_draft(i) && inode_draft(i)->changed;
+}
+
+/* A cluster node stores appended bytes before it shows them, unless they pass the kernel's pages.
+ */
+static bool is_visible(const struct inode *i, const struct draft *d)
+{
+	return is_unsaved(i) && (!draft_merges(d) || !d->appends || d->exposed || i->mappable);
+}
+
+static struct ledger_draft describe(const struct inode *i, const struct draft *d)
+{
+	return (struct ledger_draft){.content = d->content,
+				     .size = d->size,
+				     .alloc_bytes = d->alloc_bytes,
+				     .owned_content = i->owned_content,
+				     .lock_epoch = d->lock_epoch,
+				     .atime_ns = d->atime_ns,
+				     .mtime_ns = d->mtime_ns,
+				     .ctime_ns = d->ctime_ns,
+				     .link_epoch = i->link_epoch,
+				     .owner = i->owner,
+				     .old_metadata = i->old_metadata};
 }
 
 /* A loss is noted before the draft's end, and the end of a seal before a change. */
@@ -19,12 +43,12 @@ static void note_handle(const struct vfs_handle *h, volatile struct ledger_file 
 {
 	const struct inode *i = h->inode;
 	const struct pages *pages = mapping_pages_of(h);
+	const struct draft *d = inode_draft(i);
+	const bool empty = draft_replaces(d) && !d->size && !d->content;
 
 	if (f->sealed)
 		f->sealed = false;
-	f->lost = h->lost;
-	f->incomplete = h->incomplete;
-	f->dropped = h->dropped;
+	f->loss = h->loss;
 	f->failed = h->err_seen != i->err_count;
 	f->previous = h->previous;
 	f->max_off = h->max_off;
@@ -40,6 +64,10 @@ static void note_handle(const struct vfs_handle *h, volatile struct ledger_file 
 	f->locks = h->locks;
 	f->reads = h->reads;
 	f->truncates = i->truncator == h;
+	if (empty)
+		f->draft = describe(i, d);
+	f->empty = empty;
+	f->visible = is_visible(i, d);
 	f->unsaved = is_unsaved(i);
 }
 
@@ -62,12 +90,45 @@ enum vs_err resume_track(struct fs *fs, struct vfs_handle *h, uint64_t request, 
 void resume_note(const struct inode *i)
 {
 	data_check(i);
+	loss_check(i);
 	for (const struct vfs_handle *h = i->handles; h; h = h->next) {
 		if (!h->entry)
 			continue;
 		vs_assert(h->entry->handle == h && h->entry->file.id == i->id); /* V18 */
 		note_handle(h, &h->entry->file);
 	}
+}
+
+/* --- shared memory --- */
+
+void resume_keep_mapped(struct fs *fs, const struct vfs_handle *h)
+{
+	struct inode *i = h->inode;
+	const struct draft *d;
+
+	if (!ledger_is_open() || !h->maps || !inode_draft(i) || !replica_has_leader(fs->replica))
+		return;
+	inode_claim(&fs->table, i);
+	d = inode_draft(i);
+	/* After an error the draft stays, or its handles report that it was given up. */
+	if (is_unsaved(i) && d->size <= SHARED_MEMORY_MAX && !draft_replaces(d) &&
+	    (!draft_merges(d) || handles_use(i, USAGE_MAP)) && !merge_append_is_split(fs, i))
+		(void)!commit_draft(fs, i, NULL);
+	inode_unclaim(&fs->table, i);
+}
+
+enum vs_err resume_check_mapped(struct fs *fs, const struct vfs_handle *h)
+{
+	enum vs_err err = VS_OK;
+
+	if (!h->inode->crashed_readers || (h->flags & VFS_OPEN_TRUNC))
+		return VS_OK;
+	inode_claim(&fs->table, h->inode);
+	for (const struct vfs_handle *other = h->inode->handles; other; other = other->next)
+		if (other->loss == LOSS_CRASHED && other->maps && mapping_has_stored(other))
+			err = VS_ERR_LOST;
+	inode_unclaim(&fs->table, h->inode);
+	return err;
 }
 
 /* --- suspending --- */
@@ -123,18 +184,7 @@ static void seal(struct fs *fs, struct inode *i)
 		if (!h->entry)
 			continue;
 		if (d)
-			h->entry->file.draft =
-				(struct ledger_draft){.content = d->content,
-						      .size = d->size,
-						      .alloc_bytes = d->alloc_bytes,
-						      .owned_content = i->owned_content,
-						      .lock_epoch = d->lock_epoch,
-						      .atime_ns = d->atime_ns,
-						      .mtime_ns = d->mtime_ns,
-						      .ctime_ns = d->ctime_ns,
-						      .link_epoch = i->link_epoch,
-						      .owner = i->owner,
-						      .old_metadata = i->old_metadata};
+			h->entry->file.draft = describe(i, d);
 		if (h->maps && h->entry->file.outdated)
 			seal_pages(h, mapping_pages_of(h));
 		h->entry->file.change = change;

@@ -16,10 +16,17 @@
 
 #include "consensus/replica.h"
 
-#define LEDGER_VERSION 1u
+#define LEDGER_VERSION 2u
 #define LEDGER_ENTRIES (1u << 20)
 
-enum ledger_kind { LEDGER_FILE, LEDGER_DIRECTORY, LEDGER_HOLDER, LEDGER_PAGES, LEDGER_KNOWN };
+enum ledger_kind {
+	LEDGER_FILE,
+	LEDGER_DIRECTORY,
+	LEDGER_HOLDER,
+	LEDGER_PAGES,
+	LEDGER_KNOWN,
+	LEDGER_STALE,
+};
 
 /* A replacement whose bytes are all stored; the fields are those of its draft and inode. */
 struct ledger_draft {
@@ -35,12 +42,15 @@ struct ledger_file {
 	uint64_t id, previous, max_off;
 	uint64_t content; /* that its view is bound to */
 	uint32_t flags, view;
-	uint8_t name, usage;
+	uint8_t name, usage, loss;
 	bool mapped, outdated; /* the kernel may have pages to write back; some may miss a change */
-	bool written, closed, lost, incomplete, dropped, locks, reads, truncates;
-	bool stored;  /* mapping_has_stored */
-	bool failed;  /* it has yet to report an error */
-	bool unsaved; /* the file has changes that only the worker knows */
+	bool written, closed, locks, reads, truncates;
+	bool stored;      /* mapping_has_stored */
+	bool failed;      /* it has yet to report an error */
+	bool unsaved;     /* the file has changes that only the worker knows */
+	bool visible;     /* readers may have seen them */
+	bool empty;       /* they are only an empty version, which `draft` describes */
+	bool interrupted; /* a crash has failed a change of the file, which may have happened */
 
 	_Atomic bool sealed; /* the worker was suspended, and the rest is valid */
 	uint64_t change;     /* of the record, when `outdated` was known to be right */
@@ -69,6 +79,12 @@ struct ledger_known {
 	char name[102];
 };
 
+/* A view whose pages the kernel has yet to drop, even if the file was closed since. */
+struct ledger_stale {
+	uint64_t id;
+	uint32_t view;
+};
+
 struct ledger_entry {
 	_Atomic uint64_t number; /* 0: free */
 	uint64_t request;        /* that opened it */
@@ -80,6 +96,7 @@ struct ledger_entry {
 		struct ledger_holder holder;
 		struct ledger_pages pages;
 		struct ledger_known known;
+		struct ledger_stale stale;
 	};
 };
 

@@ -2,6 +2,7 @@
 
 usage: supervise_cases.py MOUNT OTHER [CASE...]     OTHER is another mount of the same files, or MOUNT again
 """
+import ctypes
 import errno
 import fcntl
 import json
@@ -9,6 +10,7 @@ import mmap
 import multiprocessing
 import os
 import signal
+import sqlite3
 import subprocess
 import sys
 import time
@@ -150,12 +152,94 @@ def crash_fails_unsaved():
     put("replaced", b"edited")
     for fd in fds.values():
         fails(os.pread, fd, 1, os.fstat(fd).st_size)  # not the end of the file
+        fails(os.pread, fd, 1, 0)  # nor what another reader has cached
+        fails(os.ftruncate, fd, 1)
         fails(os.write, fd, b"more")
         fails(os.fsync, fd)
         fails(os.close, fd)
     assert get(other("replaced")) == b"edited"
     until(lambda: not os.path.exists("created"))
     os.unlink("exclusive")
+
+
+def crash_fails_readers_of_unsaved():
+    old = bytes(len(BIG))
+    for name in "replaced", "updated", "removed":
+        put(name, old)
+    pinned = os.open("replaced", os.O_RDONLY)
+    assert os.read(pinned, 5) == old[:5]
+    put(other("replaced"), old)
+    flags = {"replaced": os.O_TRUNC, "updated": 0, "removed": 0, "created": os.O_CREAT}
+    copy, writers, readers = os.open("copy", os.O_WRONLY | os.O_CREAT), [], []
+    for name, how in flags.items():
+        writers.append(os.open(name, os.O_WRONLY | how))
+        os.write(writers[-1], BIG[:200_000])
+        readers.append(os.open(name, os.O_RDONLY))
+        assert os.read(readers[-1], 5) == BIG[:5]
+    os.unlink("removed")
+    crash()
+    for fd in writers:
+        fails(os.close, fd)
+    for event in restart, crash:
+        event()
+        assert get("replaced") == get("updated") == old
+        for fd in readers:
+            fails(os.pread, fd, 5, 300_000)
+            fails(os.pread, fd, 5, len(old))
+            fails(os.lseek, fd, 5, os.SEEK_DATA)
+        fails(os.copy_file_range, readers[1], copy, 5)
+        fails(os.sendfile, copy, readers[1], 300_000, 5)
+    for fd in readers:
+        fails(os.close, fd)
+    if OTHER == MOUNT:
+        fails(os.pread, pinned, 5, 300_000)
+    else:
+        assert os.read(pinned, len(old)) == old[5:]
+    os.close(pinned)
+    os.close(copy)
+
+
+def new_files_without_unsaved_data_stay():
+    temporary = os.open(".", os.O_RDWR | os.O_TMPFILE)
+    exclusive, removed = (os.open(name, os.O_RDWR | os.O_CREAT | os.O_EXCL) for name in ("exclusive", "removed"))
+    os.unlink("removed")
+    os.write(temporary, BIG)
+    os.fsync(temporary)
+    os.utime(exclusive, (5, 5))
+    crash()
+    crash()
+    assert os.fstat(exclusive).st_mtime == 5
+    os.link(f"/proc/self/fd/{temporary}", "linked", src_dir_fd=temporary)  # selects linkat
+    for fd in temporary, exclusive, removed:
+        os.write(fd, b"more")
+        os.close(fd)
+    assert get(other("linked")) == BIG + b"more" and get(other("exclusive")) == b"more"
+
+
+def idle_database_stays():
+    db = sqlite3.connect("db", isolation_level=None)
+    db.executescript("pragma journal_mode=wal; pragma synchronous=full; create table t(k)")
+    for n in range(2):
+        db.execute("insert into t values(?)", (n,))
+        crash()
+        crash()
+    assert db.execute("select k from t").fetchall() == [(0,), (1,)]
+    db.close()
+
+
+def lost_stores_admit_no_newcomer():
+    put("mapped", BIG)
+    fd = os.open("mapped", os.O_RDWR)
+    with mmap.mmap(fd, 0) as pages:
+        pages[0] ^= 1
+        write_and_wait = 7
+        assert not ctypes.CDLL(None).sync_file_range(fd, ctypes.c_int64(0), ctypes.c_int64(0), write_and_wait)
+        os.pwrite(fd, b"w", 1)  # waits for the page's write-back
+        crash()
+        fails(get, "mapped")
+    fails(os.close, fd)
+    until(lambda: not status()["open_files"])
+    assert get("mapped") == BIG
 
 
 def restart_keeps_unsaved():
@@ -225,9 +309,12 @@ def append_records(path):
     return done, errors
 
 
-def read_records(path):
+def read_records(path, sees_losses):
     while not os.path.exists(path + ".end"):
-        get(path)
+        try:
+            get(path)
+        except OSError as e:
+            assert e.errno == errno.EIO and sees_losses, e
         assert "log" in os.listdir(os.path.dirname(path))
 
 
@@ -235,7 +322,8 @@ def under_load(event):
     put("log", b"")
     path = os.path.abspath("log")
     writers = helpers.map_async(append_records, [path, path, other("log")], 1)
-    readers = helpers.map_async(read_records, [path, path], 1)
+    # Only a single node shows appended bytes before it stores them.
+    readers = helpers.starmap_async(read_records, [(path, event is crash and OTHER == MOUNT)] * 2, 1)
     for _ in range(ROUNDS):
         size = os.stat("log").st_size
         until(lambda: os.stat("log").st_size > size + 320)
@@ -288,6 +376,8 @@ def restarts_under_load():
 
 
 CASES = (saved_state_stays, crash_fails_unsaved, restart_keeps_unsaved, restart_commits_no_replacement,
+         crash_fails_readers_of_unsaved, new_files_without_unsaved_data_stay, idle_database_stays,
+         lost_stores_admit_no_newcomer,
          removed_file_keeps_closed_writes, references_stay, crashes_under_load, restarts_under_load)
 
 with multiprocessing.get_context("fork").Pool(6) as helpers:

@@ -160,6 +160,16 @@ static int reap(const struct supervisor *s)
 	return W_EXITCODE(0, SIGKILL);
 }
 
+/* Collect the workers that ended too late for reap. */
+static void reap_earlier(const struct supervisor *s)
+{
+	siginfo_t child;
+
+	while (!waitid(P_ALL, 0, &child, WEXITED | WNOHANG | WNOWAIT) && child.si_pid &&
+	       child.si_pid != s->pid)
+		(void)waitpid(child.si_pid, NULL, 0);
+}
+
 /* Pass signals on until the worker ends. */
 static int await_worker(struct supervisor *s)
 {
@@ -167,8 +177,10 @@ static int await_worker(struct supervisor *s)
 		struct pollfd p[] = {{s->socket, POLLIN, 0}, {s->signals, POLLIN, 0}};
 		struct signalfd_siginfo info;
 
+		reap_earlier(s);
 		(void)poll(p, 2, -1);
-		if (p[1].revents && read(s->signals, &info, sizeof info) > 0) {
+		if (p[1].revents && read(s->signals, &info, sizeof info) > 0 &&
+		    info.ssi_signo != SIGCHLD) {
 			s->stopping = true;
 			kill(s->pid, (int)info.ssi_signo);
 		}
@@ -239,6 +251,7 @@ static bool prepare(struct supervisor *s)
 	sigaddset(&set, SIGTERM);
 	sigaddset(&set, SIGINT);
 	sigaddset(&set, SIGHUP);
+	sigaddset(&set, SIGCHLD);
 	sigprocmask(SIG_BLOCK, &set, &s->old_mask);
 	signal(SIGCHLD, SIG_DFL);
 	signal(SIGPIPE, SIG_IGN);

@@ -1,0 +1,46 @@
+/*
+ * loss: what a handle has lost, and so which of its calls fail.
+ *
+ * Thread rule: the inode is claimed, except to read the state or to enter LOSS_FENCED.
+ */
+#ifndef VS_FS_LOSS_H
+#define VS_FS_LOSS_H
+
+#include "fs/record/name.h"
+
+/* The ledger stores these values.  From LOSS_REFUSED on, the handle writes and locks no more. */
+enum loss_state {
+	LOSS_NONE,
+	LOSS_DROPPED,    /* its writes were given up, and it has not been told */
+	LOSS_REFUSED,    /* a write-back was refused (mapping.h) */
+	LOSS_FENCED,     /* a lock or session that it depends on has ended (guard.h) */
+	LOSS_INCOMPLETE, /* the new version of its file was given up */
+	LOSS_CRASHED,    /* it may have written or seen what a worker's crash lost (resume.h) */
+	LOSS_STATES,
+};
+
+#define LOSS_OF_VERSION (TO(LOSS_INCOMPLETE) | TO(LOSS_CRASHED))
+static const uint8_t loss_transitions[LOSS_STATES] = {
+	[LOSS_NONE] = TO(LOSS_DROPPED) | TO(LOSS_REFUSED) | TO(LOSS_FENCED) | LOSS_OF_VERSION,
+	[LOSS_DROPPED] = TO(LOSS_NONE) | TO(LOSS_REFUSED) | TO(LOSS_FENCED) | LOSS_OF_VERSION,
+	[LOSS_REFUSED] = LOSS_OF_VERSION,
+	[LOSS_FENCED] = LOSS_OF_VERSION,
+	[LOSS_INCOMPLETE] = TO(LOSS_CRASHED),
+};
+
+/* Make the transition if the table has it; else the earlier loss stands. */
+void loss_move(struct vfs_handle *h, enum loss_state to);
+/* Assert that the inode counts its crashed readers. */
+void loss_check(const struct inode *i);
+
+static inline bool handle_is_lost(const struct vfs_handle *h)
+{
+	return h->loss >= LOSS_REFUSED;
+}
+
+static inline bool handle_is_incomplete(const struct vfs_handle *h)
+{
+	return h->loss >= LOSS_INCOMPLETE;
+}
+
+#endif
