@@ -76,14 +76,15 @@ static enum vs_err VS_MUST_USE finish_open(fuse_req_t req, struct vfs_handle *h,
 	bool keep_pages = false;
 
 	if (!err)
-		err = resume_check_mapped(g->fs, h);
+		err = resume_admit(g->fs, h);
 	if (!err)
 		err = view_open(g->fs, h, view, by_name, &keep_pages);
 	if (!err)
 		err = mapping_open(g->fs, h, view, &keep_pages);
 	fi->fh = (uintptr_t)h;
 	if (!err && ledger_is_open())
-		err = resume_track(g->fs, h, fuse_ops_request()->unique, &fi->fh);
+		err = resume_track(g->fs, h, fuse_ops_request()->unique,
+				   !fuse_ops_request()->caller, &fi->fh);
 	if (err) {
 		vfs_release(g->fs, h);
 		return err;
@@ -208,8 +209,6 @@ void fuse_answer_read(fuse_req_t req, struct vfs_handle *h, size_t size, off_t o
 		view_fill(fs, h);
 	}
 	if (buf)
-		err = resume_check_mapped(fs, h);
-	if (!err)
 		err = vfs_read(fs, h, (uint64_t)off, buf, size, &got);
 	fuse_reply_bytes(req, err, buf, got);
 	free(own);

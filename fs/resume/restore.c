@@ -262,6 +262,34 @@ static enum vs_err VS_MUST_USE list_stale(struct resume_report *r)
 	return VS_OK;
 }
 
+/* Programs that use a mapped file as shared memory each hold a read lock on it. */
+static bool has_shared_memory(const struct resume_kernel *kernel)
+{
+	for (const struct ledger_entry *e = NULL; (e = next_file(e));) {
+		const struct ledger_file *f = &e->file;
+
+		if (f->mapped &&
+		    (e->handle->view ? f->locks
+				     : f->hidden || kernel->has_read_lock(kernel->device, f->id)))
+			return true;
+	}
+	return false;
+}
+
+static void bar_newcomers(const struct resume_kernel *kernel)
+{
+	bool bars = false;
+
+	for (struct ledger_entry *e = NULL; (e = next_file(e));) {
+		if (!e->handle->maps || e->handle->loss != LOSS_CRASHED ||
+		    e->file.loss == LOSS_CRASHED)
+			continue;
+		if (!bars && !has_shared_memory(kernel))
+			return;
+		e->file.bars = bars = true;
+	}
+}
+
 /* --- the keys of the session --- */
 
 static bool keeps_aside(struct fs *fs, struct inode *i, uint64_t id, const struct object_aside *a)
@@ -365,7 +393,8 @@ static enum vs_err VS_MUST_USE recover_keys(struct fs *fs, enum key_kind kind)
 	return err == VS_ERR_END ? VS_OK : err;
 }
 
-enum vs_err resume_restore(struct fs *fs, struct resume_report *out)
+enum vs_err resume_restore(struct fs *fs, const struct resume_kernel *kernel,
+			   struct resume_report *out)
 {
 	enum vs_err err;
 
@@ -391,6 +420,7 @@ enum vs_err resume_restore(struct fs *fs, struct resume_report *out)
 		err = replica_sync(fs->replica, replica_last_index(fs->replica));
 	if (err)
 		return err;
+	bar_newcomers(kernel);
 	for (struct ledger_entry *e = NULL; (e = next_file(e));) {
 		out->lost += handle_is_lost(e->handle);
 		e->file.loss = e->handle->loss;

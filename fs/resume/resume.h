@@ -24,7 +24,7 @@
 
 /* Enter h, which that request opens.  VS_ERR_NOMEM: the ledger is full. */
 enum vs_err VS_MUST_USE resume_track(struct fs *fs, struct vfs_handle *h, uint64_t request,
-				     uint64_t *number);
+				     bool hidden, uint64_t *number);
 /* For inode_table.check. */
 struct inode;
 void resume_note(const struct inode *i);
@@ -35,10 +35,11 @@ void resume_note(const struct inode *i);
  */
 void resume_keep_mapped(struct fs *fs, const struct vfs_handle *h);
 /*
- * VS_ERR_LOST: a mapping that may have lost stores is still open.  Its locks would tell the
- * program behind h that the older content is valid.
+ * Whether h may be opened.  Shared memory can be, or refer to, what a crash lost: SQLite's index
+ * lists the frames of its log.  Its users' locks tell a newcomer that it is valid.  So if the mount
+ * had any at the crash, a file with a loss stays closed (VS_ERR_LOST) until its users have left.
  */
-enum vs_err VS_MUST_USE resume_check_mapped(struct fs *fs, const struct vfs_handle *h);
+enum vs_err VS_MUST_USE resume_admit(struct fs *fs, const struct vfs_handle *h);
 
 /*
  * Store all unsaved changes, but commit no new or truncated file (P2).  No request that changes a
@@ -48,6 +49,12 @@ enum vs_err VS_MUST_USE resume_check_mapped(struct fs *fs, const struct vfs_hand
 enum vs_err VS_MUST_USE resume_suspend(struct fs *fs);
 
 /* --- restore.c --- */
+
+/* A single node leaves locks to the kernel. */
+struct resume_kernel {
+	bool (*has_read_lock)(dev_t device, uint64_t id);
+	dev_t device;
+};
 
 struct resume_report {
 	uint32_t files, lost; /* handles */
@@ -60,6 +67,7 @@ struct resume_report {
  * started yet (fs_config.resumes), but can notify the kernel.  After an error the process has to
  * exit, and the next one can try again.
  */
-enum vs_err VS_MUST_USE resume_restore(struct fs *fs, struct resume_report *out);
+enum vs_err VS_MUST_USE resume_restore(struct fs *fs, const struct resume_kernel *kernel,
+				       struct resume_report *out);
 
 #endif

@@ -71,12 +71,15 @@ static void note_handle(const struct vfs_handle *h, volatile struct ledger_file 
 	f->unsaved = is_unsaved(i);
 }
 
-enum vs_err resume_track(struct fs *fs, struct vfs_handle *h, uint64_t request, uint64_t *number)
+enum vs_err resume_track(struct fs *fs, struct vfs_handle *h, uint64_t request, bool hidden,
+			 uint64_t *number)
 {
 	const struct ledger_entry e = {.kind = LEDGER_FILE,
 				       .request = request,
 				       .handle = h,
-				       .file = {.id = h->inode->id, .view = h->view_number}};
+				       .file = {.id = h->inode->id,
+						.view = h->view_number,
+						.hidden = hidden}};
 
 	inode_claim(&fs->table, h->inode);
 	h->entry = ledger_add(&e);
@@ -117,7 +120,7 @@ void resume_keep_mapped(struct fs *fs, const struct vfs_handle *h)
 	inode_unclaim(&fs->table, i);
 }
 
-enum vs_err resume_check_mapped(struct fs *fs, const struct vfs_handle *h)
+enum vs_err resume_admit(struct fs *fs, const struct vfs_handle *h)
 {
 	enum vs_err err = VS_OK;
 
@@ -125,7 +128,7 @@ enum vs_err resume_check_mapped(struct fs *fs, const struct vfs_handle *h)
 		return VS_OK;
 	inode_claim(&fs->table, h->inode);
 	for (const struct vfs_handle *other = h->inode->handles; other; other = other->next)
-		if (other->loss == LOSS_CRASHED && other->maps && mapping_has_stored(other))
+		if (other->entry && other->entry->file.bars)
 			err = VS_ERR_LOST;
 	inode_unclaim(&fs->table, h->inode);
 	return err;

@@ -51,6 +51,8 @@ struct ledger_file {
 	bool visible;     /* readers may have seen them */
 	bool empty;       /* they are only an empty version, which `draft` describes */
 	bool interrupted; /* a crash has failed a change of the file, which may have happened */
+	bool hidden;      /* it was opened in a PID namespace whose locks the worker cannot see */
+	bool bars;        /* see resume_admit */
 
 	_Atomic bool sealed; /* the worker was suspended, and the rest is valid */
 	uint64_t change;     /* of the record, when `outdated` was known to be right */

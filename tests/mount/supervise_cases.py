@@ -2,6 +2,7 @@
 
 usage: supervise_cases.py MOUNT OTHER [CASE...]     OTHER is another mount of the same files, or MOUNT again
 """
+import contextlib
 import ctypes
 import errno
 import fcntl
@@ -227,9 +228,27 @@ def idle_database_stays():
     db.close()
 
 
+def lost_log_admits_no_newcomer():
+    """The index in shared memory lists lost frames, in whose place the log has those of another table."""
+    db = sqlite3.connect("db", isolation_level=None)
+    db.executescript("""pragma journal_mode=wal; create table t(k); create table u(k); insert into t values(1);
+        pragma wal_checkpoint; insert into u values(2); pragma wal_checkpoint;
+        pragma synchronous=normal; insert into t values(3)""")
+    crash()
+    newcomer = sqlite3.connect("db")
+    with contextlib.suppress(sqlite3.OperationalError):
+        assert newcomer.execute("select min(k) from t").fetchall() == [(1,)]
+    newcomer.close()
+    db.close()
+    until(lambda: not status()["open_files"])
+    with contextlib.closing(sqlite3.connect("db")) as db:
+        assert db.execute("select min(k) from t").fetchall() == [(1,)]
+
+
 def lost_stores_admit_no_newcomer():
     put("mapped", BIG)
     fd = os.open("mapped", os.O_RDWR)
+    fcntl.lockf(fd, fcntl.LOCK_SH, 1)
     with mmap.mmap(fd, 0) as pages:
         pages[0] ^= 1
         write_and_wait = 7
@@ -377,7 +396,7 @@ def restarts_under_load():
 
 CASES = (saved_state_stays, crash_fails_unsaved, restart_keeps_unsaved, restart_commits_no_replacement,
          crash_fails_readers_of_unsaved, new_files_without_unsaved_data_stay, idle_database_stays,
-         lost_stores_admit_no_newcomer,
+         lost_log_admits_no_newcomer, lost_stores_admit_no_newcomer,
          removed_file_keeps_closed_writes, references_stay, crashes_under_load, restarts_under_load)
 
 with multiprocessing.get_context("fork").Pool(6) as helpers:
