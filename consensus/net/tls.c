@@ -131,7 +131,14 @@ bool tls_names_self(struct tls *t, uint32_t id, const char *host, char why[TLS_W
 {
 	const struct tls_credentials c = current_credentials(t);
 
-	return names_owner(&c, id, host, why);
+	if (!names_owner(&c, id, host, why))
+		return false;
+	/* Other errors of the chain depend on tls-ca, which may differ on the peers. */
+	if (c.chain_error != X509_V_ERR_INVALID_PURPOSE)
+		return true;
+	snprintf(why, TLS_WHY_MAX,
+		 "the certificate or its CA does not allow both client and server authentication");
+	return false;
 }
 
 /* Whether peers would accept c.  False: why. */

@@ -44,8 +44,7 @@ static size_t strip_line_starts(char *text, size_t len, bool *at_start)
 	return kept;
 }
 
-/* Returns 0 or an errno value. */
-static int read_file(const char *path, BIO *to)
+int tls_read_file(const char *path, BIO *to)
 {
 	int fd = open(path, O_RDONLY | O_CLOEXEC), error = 0;
 	bool at_start = true;
@@ -96,7 +95,7 @@ bool tls_files_read(struct tls_files *f, char *const path[TLS_FILES], char why[T
 		int error;
 
 		f->content[i] = tls_buffer_new();
-		error = f->content[i] ? read_file(path[i], f->content[i]) : ENOMEM;
+		error = f->content[i] ? tls_read_file(path[i], f->content[i]) : ENOMEM;
 		if (error)
 			return reject(f, i, strerror(error), why);
 		len = BIO_get_mem_data(f->content[i], &data);
@@ -124,15 +123,52 @@ static int refuse_passphrase(char *buf, int size, int writing, void *asked)
 	return -1;
 }
 
-bool tls_has_revocation_list(BIO *pem)
+static bool contains(const char *text, size_t len, const char *word)
 {
-	X509_CRL *list = PEM_read_bio_X509_CRL(pem, NULL, refuse_passphrase, NULL);
-	const bool found = list;
+	return memmem(text, len, word, strlen(word));
+}
 
-	X509_CRL_free(list);
-	ERR_clear_error();
-	(void)BIO_reset(pem);
-	return found;
+static const char *unsupported_line(const char *line, size_t len)
+{
+	static const char *const known[] = {" CERTIFICATE-", " KEY-", " PARAMETERS-", " REQUEST-"};
+
+	/* DER always has some of these bytes, and so has UTF-16. */
+	for (size_t i = 0; i < len; i++)
+		if ((unsigned char)line[i] < '\a')
+			return "it has binary data, such as a CRL in DER format; only PEM format "
+			       "is supported";
+	if (*line != '-' ||
+	    !(contains(line, len, "-----BEGIN ") || contains(line, len, "-----END ")))
+		return NULL;
+	if (contains(line, len, " CRL-"))
+		return "revocation lists (CRLs) are not supported; remove the list and use "
+		       "veristore-admin revoke";
+	for (size_t i = 0; i < sizeof known / sizeof *known; i++)
+		if (contains(line, len, known[i]))
+			return NULL;
+	/* The parser reports a block that is cut short. */
+	return contains(line + 5, len - 5, "-----")
+		       ? "it has a PEM block that is no certificate or key, such as a CRL in PKCS7 "
+			 "format; remove it"
+		       : NULL;
+}
+
+const char *tls_unsupported_content(BIO *buffer)
+{
+	const char *cause = NULL;
+	char *text = NULL;
+	size_t len = (size_t)BIO_get_mem_data(buffer, &text);
+
+	while (len && !text[len - 1])
+		len--;
+	for (size_t at = 0; !cause && at < len;) {
+		const char *end = memchr(text + at, '\n', len - at);
+		const size_t line_len = end ? (size_t)(end - text) - at : len - at;
+
+		cause = unsupported_line(text + at, line_len);
+		at += line_len + 1;
+	}
+	return cause;
 }
 
 STACK_OF(X509) * tls_read_certificates(BIO *pem)
@@ -248,11 +284,12 @@ static bool trust(SSL_CTX *ctx, X509 *cert)
 static bool use_certificates(SSL_CTX *ctx, const struct tls_files *f, enum tls_file file,
 			     char why[TLS_WHY_MAX])
 {
+	const char *unsupported = tls_unsupported_content(f->content[file]);
 	STACK_OF(X509) * list;
 	bool ok = true;
 
-	if (tls_has_revocation_list(f->content[file]))
-		return reject(f, file, TLS_NO_REVOCATION_LISTS, why);
+	if (unsupported)
+		return reject(f, file, unsupported, why);
 	list = tls_read_certificates(f->content[file]);
 	if (!list)
 		return reject(f, file, NOT_CERTIFICATES, why);
@@ -303,6 +340,42 @@ static void narrow_validity(struct tls_credentials *c, const X509 *cert, bool is
 	}
 }
 
+/* Of several, the one that has begun and lasts longest.  May be NULL. */
+static X509 *issuer_among(const STACK_OF(X509) * list, X509 *cert)
+{
+	int64_t best_until = INT64_MIN;
+	X509 *best = NULL;
+
+	for (int i = 0; i < sk_X509_num(list); i++) {
+		X509 *issuer = sk_X509_value(list, i);
+		const bool has_begun = X509_cmp_current_time(X509_get0_notBefore(issuer)) < 0;
+		const int64_t until = has_begun ? tls_unix_time(X509_get0_notAfter(issuer)) : 0;
+
+		if (until > best_until && X509_check_issued(issuer, cert) == X509_V_OK) {
+			best = issuer;
+			best_until = until;
+		}
+	}
+	return best;
+}
+
+/* A peer that has only the root relies on the intermediates that we send, not on our tls-ca. */
+static void narrow_to_sent_chain(struct tls_credentials *c, const STACK_OF(X509) * verified)
+{
+	X509 *cert = SSL_CTX_get0_certificate(c->ctx);
+	STACK_OF(X509) *sent = NULL;
+
+	SSL_CTX_get0_chain_certs(c->ctx, &sent);
+	for (int depth = 0; depth < sk_X509_num(sent); depth++) {
+		X509 *trusted = issuer_among(verified, cert);
+
+		cert = issuer_among(sent, cert);
+		if (!cert || X509_self_signed(trusted ? trusted : cert, 0) == 1)
+			break;
+		narrow_validity(c, cert, true);
+	}
+}
+
 static uint64_t key_hash(const X509 *cert)
 {
 	uint8_t digest[EVP_MAX_MD_SIZE] = {0};
@@ -340,6 +413,7 @@ static int verify_chain(struct tls_credentials *c, int purpose)
 		error = X509_verify_cert(verify) == 1 ? X509_V_OK
 						      : X509_STORE_CTX_get_error(verify);
 		chain = X509_STORE_CTX_get0_chain(verify);
+		narrow_to_sent_chain(c, chain);
 		c->authorities = hash_of_trusted(c->ctx);
 		for (int i = 1; i < sk_X509_num(chain); i++) {
 			narrow_validity(c, sk_X509_value(chain, i), true);
@@ -472,9 +546,9 @@ struct tls_server_status tls_server_status(const char *cert, const char *key)
 		return status;
 	cert_pem = tls_buffer_new();
 	key_pem = tls_buffer_new();
-	if (!cert_pem || read_file(cert, cert_pem))
+	if (!cert_pem || tls_read_file(cert, cert_pem))
 		status.problem = "the certificate cannot be read";
-	else if (!key_pem || read_file(key, key_pem))
+	else if (!key_pem || tls_read_file(key, key_pem))
 		status.problem = "the key cannot be read";
 	else
 		status = inspect_server(cert_pem, key_pem);

@@ -49,11 +49,10 @@ void tls_files_fini(struct tls_files *f);
 bool tls_credentials_parse(const struct tls_files *f, struct tls_credentials *out,
 			   char why[TLS_WHY_MAX]);
 
-#define TLS_NO_REVOCATION_LISTS                                                               \
-	"revocation lists (CRLs) are not supported; remove the list and use veristore-admin " \
-	"revoke"
-/* Reads a PEM stream and rewinds it. */
-bool tls_has_revocation_list(BIO *pem);
+/* Append a file to a buffer, without indentation and byte order marks.  Returns 0 or an errno. */
+int tls_read_file(const char *path, BIO *to);
+/* What in this buffer might be meant to have an effect, and has none: a static text, or NULL. */
+const char *tls_unsupported_content(BIO *buffer);
 /* All certificates of a PEM stream; NULL if there is none or one is damaged.  The caller frees. */
 STACK_OF(X509) * tls_read_certificates(BIO *pem);
 /* The private key of a PEM stream, or NULL with a static text in *why.  The caller frees. */

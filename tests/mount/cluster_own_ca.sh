@@ -33,6 +33,48 @@ leaf node-1 ca -addext authorityKeyIdentifier=keyid,issuer:always
 vs_expect 0 renewed veristore-admin cert --renew-ca
 vs_expect 0 OK openssl verify -CAfile ca.crt node-1.crt
 
+# A renewal keeps the keys, comments and trust settings of a file, and shortens nothing.
+enter combined
+new other
+new own -days 20000
+{ cat other.crt && echo '--- ours ---' && openssl x509 -in own.crt -addtrust serverAuth -addtrust clientAuth &&
+	cat own.key; } >ca.crt
+ln -s ca.crt ca.key
+leaf node-1 own
+cat node-1.key >>node-1.crt
+ln -sf node-1.crt node-1.key
+grep '^-' ca.crt >blocks
+for _ in 1 2; do
+	vs_expect 0 renewed veristore-admin cert --renew-ca 1
+done
+grep '^-' ca.crt | diff blocks - || fail "ca.crt has other parts"
+sed 1,/ours/d ca.crt | openssl x509 -checkend $((19999 * 86400)) || fail "the CA was shortened"
+
+enter dates
+new root
+new ca -CA root.crt -CAkey root.key
+leaf node-1 ca
+printf '%s\n' '[ca]' default_ca=c '[c]' database=index default_md=sha256 new_certs_dir=. rand_serial=yes \
+	unique_subject=no policy=p x509_extensions=x '[p]' commonName=supplied '[x]' basicConstraints=CA:TRUE >ca.cnf
+: >index
+for year in 2001 2201; do
+	vs_expect 0 '' openssl ca -batch -config ca.cnf -cert root.crt -keyfile root.key -ss_cert <(
+		openssl req -x509 -key ca.key -subj /CN=ca
+	) -startdate ${year}0101000000Z -enddate ${year}0202000000Z -out $year.crt
+done
+# A peer that has only the root sees the expired intermediate.
+cat 2001.crt >>node-1.crt
+cat root.crt >>ca.crt
+cl_launch 4 "node=1,cluster=1@$(cl_addr 4),$(tls node-1)"
+vs_wait 60 eval 'cl_admin 4 health --json >report; grep -q ca-expired report' || fail "$(cat report)"
+cat ca.crt >>node-1.crt
+vs_wait 60 cl_admin 4 health >report || fail "$(tail -n1 report)"
+cl_stop 4
+leaf node-1 ca -addext extendedKeyUsage=serverAuth
+cl_refused 4 "node=1,cluster=1@$(cl_addr 4),$(tls node-1)" 'both client and server'
+cp 2201.crt ca.crt
+vs_expect 3 'not yet valid' veristore-admin cert 2
+
 # An intermediate authority admits its own certificates, and no others of its root.
 enter intermediate
 new company
@@ -47,10 +89,14 @@ vs_wait 60 fusermount3 -u "$MNT" || fail "cannot unmount"
 printf '%s\n' '[ca]' default_ca=c '[c]' database=index default_md=sha256 default_crl_days=30 >ca.cnf
 : >index
 vs_expect 0 '' openssl ca -config ca.cnf -cert ca.crt -keyfile ca.key -gencrl -out list
-cat list >>ca.crt
+cp ca.crt plain.crt
+for form in 'crl -outform der' crl2pkcs7 crl; do
+	# shellcheck disable=SC2086
+	openssl $form -in list | cat plain.crt - >ca.crt
+	vs_expect 3 CRL veristore-admin cert 2
+	cl_refused 2 "node=1,cluster=1@$(cl_addr 2),$(tls node-1)" CRL
+done
 cl_logged 1 CRL
-vs_expect 3 CRL veristore-admin cert 2
-cl_refused 2 "node=1,cluster=1@$(cl_addr 2),$(tls node-1)" CRL
 
 # The chain verifies, but TLS refuses it: for a weak authority, or a curve that TLS 1.3 lacks.
 enter weak

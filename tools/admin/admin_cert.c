@@ -12,6 +12,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
+#include <limits.h>
 #include <openssl/err.h>
 #include <openssl/x509v3.h>
 #include <stdio.h>
@@ -88,16 +89,20 @@ static bool exists(const struct issuer *is, const char *name)
 	return !fstatat(is->dir_fd, name, &st, AT_SYMLINK_NOFOLLOW) || errno != ENOENT;
 }
 
+/* The contents as a daemon reads them. */
 static BIO *open_pem(const struct issuer *is, const char *name)
 {
-	int fd = openat(is->dir_fd, name, O_RDONLY | O_CLOEXEC);
-	BIO *pem = fd < 0 ? NULL : BIO_new_fd(fd, BIO_CLOSE);
+	char path[PATH_MAX + FILE_NAME_MAX];
+	BIO *pem = tls_buffer_new();
+	int error;
 
-	if (!pem)
-		fail(is, name, strerror(errno));
-	if (!pem && fd >= 0)
-		close(fd);
-	return pem;
+	snprintf(path, sizeof path, "%s/%s", is->dir, name);
+	error = pem ? tls_read_file(path, pem) : ENOMEM;
+	if (!error)
+		return pem;
+	fail(is, name, strerror(error));
+	BIO_free(pem);
+	return NULL;
 }
 
 static EVP_PKEY *read_key(const struct issuer *is, const char *name)
@@ -128,17 +133,31 @@ struct contents {
 	const EVP_PKEY *key;
 	const X509 *cert;
 	const STACK_OF(X509) * bundle;
+	const char *tail;
 };
+
+static bool print_text(BIO *pem, const char *text)
+{
+	return !text || !*text || BIO_puts(pem, text) == (int)strlen(text);
+}
+
+static bool print_certificate(BIO *pem, const X509 *cert)
+{
+	const bool has_trust_settings = i2d_X509_AUX(cert, NULL) != i2d_X509(cert, NULL);
+
+	return has_trust_settings ? PEM_write_bio_X509_AUX(pem, cert)
+				  : PEM_write_bio_X509(pem, cert);
+}
 
 static bool print_pem(BIO *pem, struct contents c)
 {
-	bool ok = (!c.text || BIO_puts(pem, c.text) == (int)strlen(c.text)) &&
+	bool ok = print_text(pem, c.text) &&
 		  (!c.key || PEM_write_bio_PrivateKey(pem, c.key, NULL, NULL, 0, NULL, NULL)) &&
-		  (!c.cert || PEM_write_bio_X509(pem, c.cert));
+		  (!c.cert || print_certificate(pem, c.cert));
 
 	for (int i = 0; ok && i < sk_X509_num(c.bundle); i++)
-		ok = PEM_write_bio_X509(pem, sk_X509_value(c.bundle, i));
-	return ok;
+		ok = print_certificate(pem, sk_X509_value(c.bundle, i));
+	return ok && print_text(pem, c.tail);
 }
 
 /* Replace a file atomically and durably. */
@@ -152,7 +171,7 @@ static bool write_pem(const struct issuer *is, const char *name, struct contents
 	snprintf(temporary, sizeof temporary, ".%s.tmp", name);
 	unlinkat(is->dir_fd, temporary, 0);
 	fd = openat(is->dir_fd, temporary, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC,
-		    c.key ? 0600 : 0644);
+		    c.key || c.tail ? 0600 : 0644);
 	if (fd < 0)
 		return fail(is, name, strerror(errno));
 	pem = BIO_new_fd(fd, BIO_NOCLOSE);
@@ -234,7 +253,7 @@ static bool create_ca(struct issuer *is)
 
 static bool load_ca(struct issuer *is)
 {
-	bool has_list;
+	const char *unsupported;
 	BIO *pem;
 
 	if (!exists(is, CA_KEY))
@@ -243,11 +262,11 @@ static bool load_ca(struct issuer *is)
 	pem = is->ca_key ? open_pem(is, CA_CERT) : NULL;
 	if (!pem)
 		return false;
-	has_list = tls_has_revocation_list(pem);
+	unsupported = tls_unsupported_content(pem);
 	is->bundle = tls_read_certificates(pem);
 	BIO_free(pem);
-	if (has_list)
-		return fail(is, CA_CERT, TLS_NO_REVOCATION_LISTS);
+	if (unsupported)
+		return fail(is, CA_CERT, unsupported);
 	if (!is->bundle)
 		return fail(is, CA_CERT, "not a complete certificate in PEM format");
 	for (int i = 0; i < sk_X509_num(is->bundle); i++)
@@ -281,6 +300,10 @@ static bool works(const struct issuer *is, char *name, const EVP_PKEY *key, cons
 	ok = ok && tls_credentials_parse(&files, &c, why);
 	tls_files_fini(&files);
 	SSL_CTX_free(c.ctx);
+	if (c.chain_error == X509_V_OK && c.valid_from > time(NULL))
+		c.chain_error = X509_V_ERR_CERT_NOT_YET_VALID;
+	if (c.chain_error == X509_V_OK && c.expires_at <= time(NULL))
+		c.chain_error = X509_V_ERR_CERT_HAS_EXPIRED;
 	if (ok && c.chain_error == X509_V_OK)
 		return true;
 	admin_say("%s/" CA_CERT " cannot issue a working certificate: %s", is->dir,
@@ -300,22 +323,55 @@ static bool ca_works(const struct issuer *is)
 	return ok;
 }
 
+/* Replace the CA's block only: the file may also hold its key, other CAs and comments. */
+static bool rewrite_ca(const struct issuer *is)
+{
+	BIO *pem = open_pem(is, CA_CERT);
+	char *text = NULL, *tail = NULL, *block = NULL;
+	bool ok = pem && BIO_write(pem, "", 1) == 1 && BIO_get_mem_data(pem, &text) > 0;
+
+	for (int i = 0; ok && i <= sk_X509_find(is->bundle, is->ca); i++) {
+		X509 *cert = PEM_read_bio_X509_AUX(pem, NULL, NULL, NULL);
+
+		ok = cert;
+		X509_free(cert);
+	}
+	if (ok)
+		(void)BIO_get_mem_data(pem, &tail);
+	for (char *p = text; ok && (p = strstr(p, "-----BEGIN ")) && p < tail; p++)
+		block = p;
+	if (block)
+		*block = 0;
+	ok = block ? write_pem(is, CA_CERT,
+			       (struct contents){.text = text, .cert = is->ca, .tail = tail})
+		   : fail(is, CA_CERT, "cannot read it again");
+	BIO_free(pem);
+	return ok;
+}
+
 static bool renew_ca(struct issuer *is)
 {
-	X509 *cert;
-
 	if (X509_self_signed(is->ca, 1) != 1)
 		return fail(is, CA_CERT, "not self-signed; only its issuer can renew it");
-	cert = certificate_renew_ca(is->ca, is->ca_key, ca_days(is));
-	if (!cert)
+	if (!certificate_renew_ca(is->ca, is->ca_key, ca_days(is)))
 		return fail_crypto(is, CA_CERT);
-	(void)sk_X509_set(is->bundle, sk_X509_find(is->bundle, is->ca), cert);
-	X509_free(is->ca);
-	is->ca = cert;
-	if (!ca_works(is) || !write_pem(is, CA_CERT, (struct contents){.bundle = is->bundle}))
+	if (!ca_works(is) || !rewrite_ca(is))
 		return false;
-	report(is, "renewed", CA_CERT, NULL, cert);
+	report(is, "renewed", CA_CERT, NULL, is->ca);
 	return true;
+}
+
+/* One file may serve as certificate and key. */
+static bool holds_key(const struct issuer *is, const char *name)
+{
+	BIO *pem = exists(is, name) ? open_pem(is, name) : NULL;
+	const char *why;
+	EVP_PKEY *key = pem ? tls_read_key(pem, &why) : NULL;
+	const bool found = key;
+
+	EVP_PKEY_free(key);
+	BIO_free(pem);
+	return found;
 }
 
 /* False: the certificate is missing or damaged. */
@@ -378,7 +434,7 @@ static bool write_identity(const struct issuer *is, const struct holder *h, cons
 	if (!h->client)
 		snprintf(node, sizeof node, "node=%" PRIu32 "\n", h->id);
 	snprintf(text, sizeof text, CONFIG_IDENTITY_MAGIC "\n%scluster=%s\n", node, is->cluster);
-	return write_pem(is, name, (struct contents){text, key, cert, is->bundle});
+	return write_pem(is, name, (struct contents){text, key, cert, is->bundle, NULL});
 }
 
 /* If name is an identity file, give it the present authorities and addresses. */
@@ -450,7 +506,8 @@ static bool issue(struct issuer *is, const struct holder *h)
 			 : certificate_new_node(h->id, key, is->ca, is->ca_key, is->days);
 	ok = (cert || fail_crypto(is, name)) && works(is, name, key, cert) &&
 	     (!new_key || write_pem(is, key_name, (struct contents){.key = key})) &&
-	     write_pem(is, name, (struct contents){.cert = cert}) &&
+	     write_pem(is, name,
+		       (struct contents){.key = holds_key(is, name) ? key : NULL, .cert = cert}) &&
 	     write_identity(is, h, key, cert);
 	if (ok)
 		report(is, renewal ? "renewed" : "created", name, new_key ? key_name : NULL, cert);

@@ -7,6 +7,7 @@
 #include <openssl/x509v3.h>
 #include <stdbool.h>
 #include <stdio.h>
+#include <time.h>
 
 #define SERIAL_BITS 127
 #define BACKDATE_DAYS 1 /* for nodes whose clock is behind */
@@ -75,15 +76,16 @@ X509 *certificate_new_ca(EVP_PKEY *key, uint32_t days)
 	return NULL;
 }
 
-X509 *certificate_renew_ca(const X509 *ca, EVP_PKEY *key, uint32_t days)
+/* The serial number stays, because the certificates that it has signed may name it. */
+bool certificate_renew_ca(X509 *ca, EVP_PKEY *key, uint32_t days)
 {
-	X509 *cert = X509_dup(ca);
+	const time_t from = time(NULL) - BACKDATE_DAYS * TLS_DAY_S;
+	const time_t until = time(NULL) + days * TLS_DAY_S;
+	ASN1_TIME *begin = X509_getm_notBefore(ca), *end = X509_getm_notAfter(ca);
 
-	/* The serial number stays, because the certificates that it has signed may name it. */
-	if (cert && sign(cert, ca, key, days))
-		return cert;
-	X509_free(cert);
-	return NULL;
+	return (ASN1_TIME_cmp_time_t(begin, from) == -1 || ASN1_TIME_set(begin, from)) &&
+	       (ASN1_TIME_cmp_time_t(end, until) == 1 || ASN1_TIME_set(end, until)) &&
+	       X509_sign(ca, key, NULL) > 0;
 }
 
 static bool sign_leaf(X509 *cert, const char *usage, X509 *ca, EVP_PKEY *ca_key, uint32_t days)

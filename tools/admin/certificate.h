@@ -14,8 +14,8 @@
 
 /* A self-signed authority. */
 X509 *certificate_new_ca(EVP_PKEY *key, uint32_t days);
-/* The same authority with a new expiry; the certificates it has signed stay valid. */
-X509 *certificate_renew_ca(const X509 *ca, EVP_PKEY *key, uint32_t days);
+/* Extend it in place, and never shorten it; the certificates it has signed stay valid. */
+bool certificate_renew_ca(X509 *ca, EVP_PKEY *key, uint32_t days);
 /* A client and server certificate for the name "node-ID". */
 X509 *certificate_new_node(uint32_t id, EVP_PKEY *key, X509 *ca, EVP_PKEY *ca_key, uint32_t days);
 /*
