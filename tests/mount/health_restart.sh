@@ -1,5 +1,5 @@
 #!/bin/bash
-# Health reports files that the next start would refuse, and answers once a full disk has space.
+# Health reports files that the next start would refuse, and answers on a full disk.
 # shellcheck source=tests/mount/lib.sh
 . "$(dirname "$0")/lib.sh"
 # shellcheck source=tests/mount/lib_cluster.sh
@@ -22,7 +22,7 @@ reports() # REASON
 }
 
 # This store starts without an inode for its socket, and then serves as the bucket.
-mkdir disk m1
+mkdir disk m1 logs
 mount -t tmpfs -o size=64M,nr_inodes=100 none disk || skip "cannot mount a tmpfs"
 DATA=$T/disk/data
 vs_mount segment=1M,chunk=64K
@@ -31,7 +31,10 @@ vs_unmount
 touch "$DATA/veristore.pid" disk/filler{1..100} 2>/dev/null
 vs_mount "s3=$(cl_addr 9)"
 [ ! -e "$DATA/admin.sock" ] || fail "the disk is not full"
+vs_admin status --json >report
+grep -q '"pid"' report || fail "no answer on a full disk"
 rm disk/filler*
+vs_wait 60 test -S "$DATA/admin.sock" || fail "no socket"
 await_health
 eval "$(vs_admin key create tier --env)"
 
@@ -39,9 +42,14 @@ DATA=$T/d1 MNT=$T/m1
 openssl rand -hex 32 | tee key >key.good
 vs_expect 0 '' veristore-admin cert --cluster "1@$(cl_addr 1)"
 cp node-1.identity identity
-vs_mount "identity=identity,segment=4M,tier=s3://bucket/files,tier-endpoint=http://$(cl_addr 9),tier-key=key"
+vs_mount "identity=identity,segment=4M,tier=s3://bucket/files,tier-endpoint=http://$(cl_addr 9),tier-key=key,log=logs/log"
+vs_wait 60 eval 'vs_admin health >report; grep -q "no metadata backup yet" report' || fail "$(cat report)"
 vs_wait 60 vs_admin tier backup >out 2>&1 || fail "no backup: $(cat out)"
 await_health
+
+rm -r logs
+reports 'log='
+mkdir logs
 
 rm key
 reports 'is unreadable or invalid'

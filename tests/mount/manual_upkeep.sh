@@ -144,7 +144,6 @@ for id in 1 2 3; do
 	start $id
 done
 cp client-delta.identity "$T/identity4"
-await_health
 vs_mount_client veristore:// "$T/delta" "identity=$T/identity4,timeout=120"
 vs_wait 60 cl_admin 1 tier backup >"$T/out" 2>&1 || fail "no backup: $(cat "$T/out")"
 

@@ -149,6 +149,7 @@ stream new 10 >"$MNT/new" || fail "cannot write during an outage"
 vs_expect 1 'No space left' dd if=/dev/urandom of="$MNT/fill" bs=1M count=150
 rm -f "$MNT/fill"
 s3_resume
+vs_wait 60 vs_admin tier backup >"$T/out" 2>&1 || fail "no backup: $(cat "$T/out")"
 vs_wait 60 vs_admin health >/dev/null || fail "no recovery: $(vs_admin health)"
 vs_remount # the store remembers its tier
 holds big big 20
@@ -179,6 +180,7 @@ vs_expect 3 'damaged file: big' veristore-admin fsck "$DATA"
 vs_mount "$TIER" # the advice for tier-damaged
 { stream big 20 >"$MNT/big" && stream warm 8 >"$MNT/warm"; } || fail "cannot restore the files"
 vs_wait 120 vs_admin scrub >"$T/out" || fail "still damaged: $(cat "$T/out")"
+vs_expect 0 '' vs_admin tier backup
 vs_wait 120 vs_admin health >/dev/null || fail "$(vs_admin health)"
 vs_unmount
 s3 delete "s3:bucket/${own}packs"
@@ -186,7 +188,7 @@ s3 delete "s3:bucket/${own}packs"
 step detach
 DATA=$T/disk/data
 vs_mount "$TIER,tier-backup=0"
-vs_expect 0 '' vs_admin tier drop-backups # a slow run has one
+vs_expect 0 '' vs_admin tier drop-backups
 vs_expect 0 detached vs_admin tier detach
 vs_wait 120 s3_has_no_packs "$PREFIX" || fail "packs remain: $(cat "$T/listing")"
 s3_pause

@@ -18,7 +18,7 @@
 #include <unistd.h>
 
 #define CLIENT_PREFIX "veristore/%u/"
-#define CLIENT_NAME_MAX 64u
+#define PREFIX_MAX 64u
 
 static uint64_t now_ms(void)
 {
@@ -125,19 +125,6 @@ static enum vs_err connect_to(const struct sockaddr_un *a, socklen_t len, uint32
 	return err;
 }
 
-enum vs_err admin_connect(const char *data_dir, uint32_t ms, int *fd)
-{
-	struct sockaddr_un a;
-	int dir_fd;
-	enum vs_err err = address(data_dir, &a, &dir_fd);
-
-	if (err)
-		return err;
-	err = connect_to(&a, sizeof a, ms, fd);
-	close(dir_fd);
-	return err;
-}
-
 /* Returns the length of the address. */
 static socklen_t abstract_address(const char *name, struct sockaddr_un *a)
 {
@@ -148,9 +135,37 @@ static socklen_t abstract_address(const char *name, struct sockaddr_un *a)
 	return (socklen_t)(offsetof(struct sockaddr_un, sun_path) + 1 + len);
 }
 
-enum vs_err admin_listen_client(const struct mountinfo *m, int backlog, int *fd)
+/* Where a daemon listens without a file, and as which user unless it is root. */
+struct abstract_place {
+	char prefix[PREFIX_MAX];
+	uint32_t owner;
+};
+
+static struct abstract_place place_of_client(const struct mountinfo *m)
 {
-	char name[CLIENT_NAME_MAX];
+	struct abstract_place place = {.owner = m->owner};
+
+	snprintf(place.prefix, sizeof place.prefix, CLIENT_PREFIX, m->minor);
+	return place;
+}
+
+static bool place_of_store(const char *data_dir, struct abstract_place *out)
+{
+	char path[MOUNTINFO_PATH_MAX + sizeof "/lock"];
+	struct stat st;
+
+	snprintf(path, sizeof path, "%s/lock", data_dir);
+	if (stat(path, &st))
+		return false;
+	snprintf(out->prefix, sizeof out->prefix, "veristore/%jx:%jx/", (uintmax_t)st.st_dev,
+		 (uintmax_t)st.st_ino);
+	out->owner = st.st_uid;
+	return true;
+}
+
+static enum vs_err listen_abstract(struct abstract_place place, int backlog, int *fd)
+{
+	char name[PREFIX_MAX + 16];
 	struct sockaddr_un a;
 	uint64_t random;
 	enum vs_err err;
@@ -158,7 +173,7 @@ enum vs_err admin_listen_client(const struct mountinfo *m, int backlog, int *fd)
 
 	if (getrandom(&random, sizeof random, 0) != sizeof random)
 		return err_of(errno);
-	snprintf(name, sizeof name, CLIENT_PREFIX "%016" PRIx64, m->minor, random);
+	snprintf(name, sizeof name, "%s%016" PRIx64, place.prefix, random);
 	s = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
 	if (s < 0)
 		return err_of(errno);
@@ -171,16 +186,29 @@ enum vs_err admin_listen_client(const struct mountinfo *m, int backlog, int *fd)
 	return err;
 }
 
+enum vs_err admin_listen_client(const struct mountinfo *m, int backlog, int *fd)
+{
+	return listen_abstract(place_of_client(m), backlog, fd);
+}
+
+enum vs_err admin_listen_spare(const char *data_dir, int backlog, int *fd)
+{
+	struct abstract_place place;
+
+	return place_of_store(data_dir, &place) ? listen_abstract(place, backlog, fd)
+						: err_of(errno);
+}
+
 static enum vs_err connect_to_owner(const char *name, uint32_t owner, uint32_t ms, int *fd)
 {
 	struct sockaddr_un a;
 	uint32_t uid;
-	int s, pid;
+	int s = -1, pid;
 	enum vs_err err = connect_to(&a, abstract_address(name, &a), ms, &s);
 
 	if (err)
 		return err;
-	if (admin_peer(s, &uid, &pid) && uid == owner) {
+	if (admin_peer(s, &uid, &pid) && (uid == owner || uid == 0)) {
 		*fd = s;
 		return VS_OK;
 	}
@@ -188,15 +216,15 @@ static enum vs_err connect_to_owner(const char *name, uint32_t owner, uint32_t m
 	return VS_ERR_NOENT;
 }
 
-static enum vs_err connect_to_client(const struct mountinfo *m, uint32_t ms, int *fd)
+static enum vs_err connect_abstract(struct abstract_place place, uint32_t ms, int *fd)
 {
 	FILE *sockets = fopen("/proc/self/net/unix", "re");
-	char line[256], prefix[CLIENT_NAME_MAX];
+	char line[256], prefix[PREFIX_MAX + 2];
 	enum vs_err err = VS_ERR_NOENT;
 
 	if (!sockets)
 		return err_of(errno);
-	snprintf(prefix, sizeof prefix, " @" CLIENT_PREFIX, m->minor);
+	snprintf(prefix, sizeof prefix, " @%s", place.prefix);
 	while (err && fgets(line, sizeof line, sockets)) {
 		char *found = strstr(line, prefix);
 		enum vs_err attempt;
@@ -205,7 +233,8 @@ static enum vs_err connect_to_client(const struct mountinfo *m, uint32_t ms, int
 			continue;
 		found[strcspn(found, "\n")] = 0;
 		/* Waiting connections are listed under the same name, so wait in full only once. */
-		attempt = connect_to_owner(found + 2, m->owner, err == VS_ERR_TIMEOUT ? 1 : ms, fd);
+		attempt = connect_to_owner(found + 2, place.owner, err == VS_ERR_TIMEOUT ? 1 : ms,
+					   fd);
 		if (attempt != VS_ERR_NOENT)
 			err = attempt;
 	}
@@ -213,9 +242,26 @@ static enum vs_err connect_to_client(const struct mountinfo *m, uint32_t ms, int
 	return err;
 }
 
+enum vs_err admin_connect(const char *data_dir, uint32_t ms, int *fd)
+{
+	struct abstract_place place;
+	struct sockaddr_un a;
+	int dir_fd;
+	enum vs_err err = address(data_dir, &a, &dir_fd);
+
+	if (err)
+		return err;
+	err = connect_to(&a, sizeof a, ms, fd);
+	close(dir_fd);
+	if (err == VS_ERR_NOENT && place_of_store(data_dir, &place) &&
+	    !connect_abstract(place, ms, fd))
+		return VS_OK;
+	return err;
+}
+
 enum vs_err admin_connect_mount(const struct mountinfo *m, uint32_t ms, int *fd)
 {
-	return config_is_client_source(m->source) ? connect_to_client(m, ms, fd)
+	return config_is_client_source(m->source) ? connect_abstract(place_of_client(m), ms, fd)
 						  : admin_connect(m->source, ms, fd);
 }
 

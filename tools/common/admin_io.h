@@ -8,6 +8,9 @@
  * DEVICE is its mount's minor number.  Anybody can bind such an address, so the random part keeps
  * others from taking it first, and the caller accepts only a socket of the mount's owner.
  *
+ * A daemon whose disk has no space for a socket does the same with veristore/DEVICE:INODE/RANDOM,
+ * after the store's lock file and its owner.
+ *
  * Thread rule: thread-safe; one thread per direction of a socket.  Blocking,
  * at most the time given for each frame.
  */
@@ -32,6 +35,8 @@ struct admin_frame {
  * The caller owns *fd.  VS_ERR_ACCES, _NOSPC, _NOENT, _IO_OPEN.
  */
 enum vs_err VS_MUST_USE admin_listen(const char *data_dir, int backlog, int *fd);
+/* The same on an abstract address, which needs no space. */
+enum vs_err VS_MUST_USE admin_listen_spare(const char *data_dir, int backlog, int *fd);
 /* Remove the socket. */
 void admin_unlisten(const char *data_dir);
 

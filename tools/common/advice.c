@@ -18,7 +18,9 @@ const char *advice(enum vs_err err)
 	case VS_ERR_DQUOT:
 		return "; free some space, then try again";
 	case VS_ERR_NOMEM:
-		return "; free some memory, or use smaller cache= and dirty=";
+		/* pthread_create has one error for both. */
+		return " or threads; free some memory, use smaller cache= and dirty=, "
+		       "or " ADVICE_THREADS;
 	case VS_ERR_MFILE:
 		return "; raise the limit of open files (ulimit -n)";
 	case VS_ERR_IO_OPEN:

@@ -12,4 +12,7 @@
 /* "; free some space..." or "" when there is nothing to be said in general.  A static string. */
 const char *advice(enum vs_err err);
 
+#define ADVICE_THREADS "raise the limit of threads (ulimit -u, TasksMax=)"
+#define ADVICE_NO_THREAD "cannot create a thread; " ADVICE_THREADS
+
 #endif

@@ -109,7 +109,7 @@ static const char *load(struct config_cluster *c, bool is_client, struct identit
 	return cause || is_client ? cause : apply_to_member(id, c);
 }
 
-const char *config_identity_obstacle(const struct config *running)
+const char *config_identity_obstacle(const struct config *running, const char *recorded)
 {
 	struct config_cluster copy = running->cluster;
 	struct identity id = {0};
@@ -118,9 +118,29 @@ const char *config_identity_obstacle(const struct config *running)
 	if (*copy.identity && load(&copy, config_is_client_source(running->source), &id))
 		return "the file of identity= is unreadable, or its first lines are wrong";
 	self = membership_find(&id.members, id.node);
-	if (running->cluster.addr_from_identity && (!self || strcmp(self->addr, copy.addr) != 0))
+	if (running->cluster.addr_from_identity &&
+	    (!self ||
+	     (recorded && strcmp(self->addr, copy.addr) != 0 && strcmp(self->addr, recorded) != 0)))
 		return "the file of identity= gives this node another address, or none";
 	return NULL;
+}
+
+static void take_seeds(const struct identity *id, struct config_client *c)
+{
+	c->seed_count = 0;
+	for (uint32_t i = 0; i < id->members.count && i < CLIENT_SEEDS_MAX; i++)
+		memcpy(c->seed[c->seed_count++], id->members.m[i].addr, MEMBER_ADDR_MAX);
+}
+
+void config_identity_seeds(const struct config *running, struct config_client *out)
+{
+	const bool source_has_seeds = strcspn(running->source + strlen(CONFIG_SCHEME), "/");
+	struct config_cluster copy = running->cluster;
+	struct identity id = {0};
+
+	*out = running->client;
+	if (!source_has_seeds && !load(&copy, true, &id))
+		take_seeds(&id, out);
 }
 
 enum vs_err config_identity_load(struct config *c, char *why)
@@ -135,9 +155,8 @@ enum vs_err config_identity_load(struct config *c, char *why)
 	cause = load(&c->cluster, is_client, &id);
 	if (cause)
 		return config_error(why, "cannot use identity=%.200s: %s", path, cause);
-	for (uint32_t i = 0; is_client && i < id.members.count && i < CLIENT_SEEDS_MAX; i++)
-		memcpy(c->client.seed[c->client.seed_count++], id.members.m[i].addr,
-		       MEMBER_ADDR_MAX);
+	if (is_client)
+		take_seeds(&id, &c->client);
 	for (size_t i = 0; i < sizeof files / sizeof *files; i++)
 		if (!*files[i])
 			memcpy(files[i], path, CONFIG_TLS_MAX);

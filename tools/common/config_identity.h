@@ -4,7 +4,13 @@
 
 #include "tools/common/config.h"
 
-/* Why a start would fail with the lines before the PEM blocks, as a static text; or NULL. */
-const char *config_identity_obstacle(const struct config *running);
+/*
+ * Why a start would fail with the lines before the PEM blocks, as a static text; or NULL.
+ * recorded is the address at which the other members expect this node; NULL: unknown.
+ */
+const char *config_identity_obstacle(const struct config *running, const char *recorded);
+
+/* The addresses that the next start of this client would dial. */
+void config_identity_seeds(const struct config *running, struct config_client *out);
 
 #endif

@@ -4,6 +4,7 @@
 #include "engine/base/env_posix.h"
 #include "fs/fuse/subdir.h"
 #include "fs/state/worker.h"
+#include "tools/common/advice.h"
 #include "tools/common/logfile.h"
 #include "tools/common/mountinfo.h"
 #include "tools/daemon/http.h"
@@ -81,6 +82,15 @@ static enum vs_err open_dialer(struct client_daemon *d, char why[CHANNEL_WHY_MAX
 	return channel_tcp_dialer_new(c->cert, c->key, c->ca, c->insecure, &d->dialer, why);
 }
 
+static bool cannot_mount(const struct config *c, enum vs_err err, const char *why)
+{
+	if (err == VS_ERR_NOMEM)
+		return process_cannot_start("cannot mount %s: %s%s", c->source, vs_err_text(err),
+					    advice(err));
+	return process_cannot_start("cannot mount %s: %s", c->source,
+				    *why ? why : vs_err_text(err));
+}
+
 static bool open_session(struct client_daemon *d)
 {
 	struct process *p = &d->process;
@@ -112,8 +122,7 @@ static bool open_session(struct client_daemon *d)
 		err = worker_start(&d->reloader, reload_certificates, d);
 	if (err && process_is_to_end(p))
 		return process_cannot_start("interrupted while waiting for %s", c->source);
-	return !err || process_cannot_start("cannot mount %s: %s", c->source,
-					    *why ? why : vs_err_text(err));
+	return !err || cannot_mount(c, err, why);
 }
 
 static void obey_certificate(struct client_daemon *d)
@@ -150,7 +159,7 @@ static bool find_root(const struct client_daemon *d, uint64_t *root)
 	return !err || process_cannot_start("cannot mount %s: %s", c->source, vs_err_text(err));
 }
 
-static void start_admin(struct client_daemon *d)
+static bool start_admin(struct client_daemon *d)
 {
 	const struct process *p = &d->process;
 	struct mountinfo m;
@@ -166,6 +175,9 @@ static void start_admin(struct client_daemon *d)
 					      .mount = p->mount,
 					      .data_dir = p->place.source,
 					      .mountpoint = p->place.path,
+					      .log_file = p->config.log == CONFIG_LOG_FILE
+								  ? p->place.log_file
+								  : NULL,
 					      .config = &p->config,
 					      .started_ns = opstats_now_ns(),
 					      .read_only = p->config.read_only};
@@ -175,6 +187,7 @@ static void start_admin(struct client_daemon *d)
 	if (err)
 		logfile(LOG_ID_ADMIN_UNAVAILABLE, "cannot create the admin socket: %s",
 			vs_err_text(err));
+	return err != VS_ERR_NOMEM || cannot_mount(&p->config, err, "");
 }
 
 static void stop_admin(struct client_daemon *d)
@@ -217,18 +230,15 @@ static bool set_up(struct client_daemon *d)
 	fc.leaves_expiry = true;
 	err = fs_new(&fc, &d->fs);
 	if (err)
-		return process_cannot_start("cannot mount %s: %s", p->config.source,
-					    vs_err_text(err));
+		return cannot_mount(&p->config, err, "");
 	if (!find_root(d, &root))
 		return false;
 	err = client_watch_start(d->client, d->fs, root, p->place.path, &d->watch);
 	if (err)
-		return process_cannot_start("cannot mount %s: %s", p->config.source,
-					    vs_err_text(err));
+		return cannot_mount(&p->config, err, "");
 	if (!process_mount(p, d->fs, root, true))
 		return false;
-	start_admin(d);
-	return process_watch_signals(p, stopping, d);
+	return start_admin(d) && process_watch_signals(p, stopping, d);
 }
 
 /* Returns the error of the last commit. */

@@ -241,7 +241,7 @@ static void remove_pid(const struct daemon *d)
 
 /* --- the admin server --- */
 
-static void start_admin(struct daemon *d)
+static enum vs_err start_admin(struct daemon *d)
 {
 	bool read_only = is_read_only(d);
 	struct admin_server_config ac = {.data_dir = d->data_dir,
@@ -252,7 +252,7 @@ static void start_admin(struct daemon *d)
 		keeper_start(d->store, replica_node(d->replica), d->config->scrub_s, &d->keeper);
 
 	if (err)
-		logfile(LOG_ID_SCRUBBED, "there will be no periodic scrub: %s", vs_err_text(err));
+		return err;
 	keeper_manage_snapshots(d->keeper, d->replica, d->fs);
 	d->commands =
 		(struct admin_commands){.store = d->store,
@@ -262,17 +262,16 @@ static void start_admin(struct daemon *d)
 					.mount = d->process.mount,
 					.data_dir = d->data_dir,
 					.mountpoint = d->process.place.path,
+					.log_file = d->config->log == CONFIG_LOG_FILE
+							    ? d->process.place.log_file
+							    : NULL,
 					.config = d->config,
 					.s3 = d->s3.gateway ? gateway_stats(d->s3.gateway) : NULL,
 					.s3_url = d->s3.url,
 					.read_only = read_only,
 					.never_writable = d->overlay != NULL};
 	http_attach(d->http, &d->commands);
-	err = admin_server_start(&ac, &d->admin);
-	/* the files are served all the same */
-	if (err)
-		logfile(LOG_ID_ADMIN_UNAVAILABLE, "cannot create the admin socket: %s",
-			vs_err_text(err));
+	return admin_server_start(&ac, &d->admin);
 }
 
 static void stop_admin(struct daemon *d)
@@ -375,8 +374,9 @@ static void reopened(void *arg, enum vs_err err)
 			(void)mountpoint_detach(d->process.place.path);
 		_exit(DAEMON_DEVICE_FAILED);
 	}
-	if (d->fs)
-		start_admin(d);
+	err = d->fs ? start_admin(d) : VS_OK;
+	if (err)
+		shortage_exit(&d->process, err);
 }
 
 static void resume_users(void *arg)
@@ -480,9 +480,11 @@ static bool set_up(struct daemon *d)
 		return false;
 	if (endpoint_start(&d->s3, d->config, d->fs, why))
 		return process_cannot_start("%s", why);
-	start_admin(d);
+	err = start_admin(d);
+	if (err)
+		return store_unusable(d, "", err);
 	if (replica_replacer_start(d->replica))
-		return process_cannot_start("cannot create a thread");
+		return process_cannot_start(ADVICE_NO_THREAD);
 	return process_watch_signals(&d->process, stopping, d);
 }
 

@@ -194,7 +194,7 @@ bool process_watch_signals(struct process *p, void (*stopping)(void *arg), void 
 	p->stopping = stopping;
 	p->arg = arg;
 	p->has_signal_thread = !pthread_create(&p->signal_thread, NULL, wait_for_signal, p);
-	return p->has_signal_thread || process_cannot_start("cannot create a thread");
+	return p->has_signal_thread || process_cannot_start(ADVICE_NO_THREAD);
 }
 
 /* The signal thread may be past its wait already: the signal then stays pending, blocked. */

@@ -2,6 +2,7 @@
 
 #include "engine/base/assert.h"
 #include "engine/base/thread.h"
+#include "tools/common/advice.h"
 #include "tools/common/logfile.h"
 #include "tools/common/version.h"
 
@@ -15,6 +16,7 @@
 
 #define PROGRESS_MS 200u      /* between PROGRESS frames */
 #define PATIENCE_MS 86400000u /* with the client of a stream */
+#define THREADS_MIN 2u        /* the others start when they are needed */
 #define LISTEN_RETRY_MS 1000
 
 struct admin_server {
@@ -22,13 +24,15 @@ struct admin_server {
 	char data_dir[4096]; /* "" for a client */
 	bool is_client;
 	atomic_int listen_fd; /* -1 while the disk has no space for the socket */
+	int spare_fd;         /* stands in for it; else -1 */
 	int wake_fd;          /* readable once the server stops */
 	atomic_int stop;
 	atomic_uint streams;
 	struct mutex lock;
 	const char *exclusive; /* under lock: name of the command that runs, or NULL */
 	pthread_t threads[ADMIN_THREADS];
-	unsigned thread_count;
+	unsigned thread_count; /* under lock, and constant once the server stops */
+	atomic_uint busy;      /* threads that have a connection */
 };
 
 /* One request on its way. */
@@ -156,6 +160,7 @@ static void run_watched(struct admin_server *s, int fd, struct job *j)
 	j->finished = false;
 	if (pthread_create(&t, NULL, run_thread, j)) {
 		j->err = VS_ERR_NOMEM;
+		snprintf(j->why, sizeof j->why, "the daemon " ADVICE_NO_THREAD);
 		goto out;
 	}
 	while (!finished_within(j, PROGRESS_MS)) {
@@ -328,28 +333,48 @@ static enum vs_err ensure_listening(struct admin_server *s)
 	return err;
 }
 
+static void *serve_thread(void *arg);
+
+/* False: there are fewer, so further connections wait for their turn. */
+static bool ensure_threads(struct admin_server *s, unsigned count)
+{
+	bool enough;
+
+	mutex_lock(&s->lock);
+	while (s->thread_count < count && s->thread_count < ADMIN_THREADS &&
+	       !atomic_load(&s->stop) &&
+	       !pthread_create(&s->threads[s->thread_count], NULL, serve_thread, s))
+		s->thread_count++;
+	enough = s->thread_count >= count;
+	mutex_unlock(&s->lock);
+	return enough;
+}
+
 static void *serve_thread(void *arg)
 {
 	struct admin_server *s = arg;
 
-	while (!atomic_load(&s->stop) && ensure_listening(s))
-		poll(&(struct pollfd){.fd = s->wake_fd, .events = POLLIN}, 1, LISTEN_RETRY_MS);
 	while (!atomic_load(&s->stop)) {
-		struct pollfd p[2] = {{.fd = s->listen_fd, .events = POLLIN},
-				      {.fd = s->wake_fd, .events = POLLIN}};
+		const int wait_ms = ensure_listening(s) ? LISTEN_RETRY_MS : -1;
+		struct pollfd p[3] = {{.fd = s->listen_fd, .events = POLLIN},
+				      {.fd = s->wake_fd, .events = POLLIN},
+				      {.fd = s->spare_fd, .events = POLLIN}};
 		int fd;
 
-		if (poll(p, 2, -1) < 0 || p[1].revents)
+		if (poll(p, 3, wait_ms) <= 0 || p[1].revents)
 			continue;
 		/* another thread may have been faster: the socket does not block */
-		fd = accept4(s->listen_fd, NULL, NULL, SOCK_CLOEXEC | SOCK_NONBLOCK);
+		fd = accept4(p[0].revents ? p[0].fd : p[2].fd, NULL, NULL,
+			     SOCK_CLOEXEC | SOCK_NONBLOCK);
 		if (fd < 0) {
 			/* out of descriptors or memory: let go of the CPU and try again */
 			if (errno != EAGAIN && errno != EINTR && errno != ECONNABORTED)
 				poll(&p[1], 1, 100);
 			continue;
 		}
+		(void)ensure_threads(s, ++s->busy + 1);
 		admin_server_serve(s, fd);
+		s->busy--;
 		close(fd);
 	}
 	return NULL;
@@ -359,7 +384,9 @@ static void stop_threads(struct admin_server *s)
 {
 	uint64_t one = 1;
 
+	mutex_lock(&s->lock);
 	atomic_store(&s->stop, 1);
+	mutex_unlock(&s->lock);
 	if (s->wake_fd >= 0)
 		vs_assert(write(s->wake_fd, &one, sizeof one) == (ssize_t)sizeof one);
 	for (unsigned i = 0; i < s->thread_count; i++)
@@ -370,6 +397,8 @@ static void free_server(struct admin_server *s)
 {
 	if (s->wake_fd >= 0)
 		close(s->wake_fd);
+	if (s->spare_fd >= 0)
+		close(s->spare_fd);
 	if (s->listen_fd >= 0) {
 		if (!s->is_client)
 			admin_unlisten(s->data_dir);
@@ -389,7 +418,7 @@ enum vs_err admin_server_start(const struct admin_server_config *config, struct 
 		return VS_ERR_NOMEM;
 	mutex_init(&s->lock);
 	s->config = *config;
-	s->listen_fd = s->wake_fd = -1;
+	s->listen_fd = s->spare_fd = s->wake_fd = -1;
 	s->is_client = config->client_mount;
 	if (!config->data_dir && !s->is_client) {
 		*out = s;
@@ -400,17 +429,19 @@ enum vs_err admin_server_start(const struct admin_server_config *config, struct 
 	if (s->wake_fd < 0)
 		goto fail;
 	err = ensure_listening(s);
-	if (err == VS_ERR_NOSPC && !s->is_client)
+	if (err && !s->is_client) {
 		logfile(LOG_ID_ADMIN_UNAVAILABLE,
-			"cannot create the admin socket until the disk has space");
-	else if (err)
+			"cannot create the admin socket: %s; meanwhile veristore-admin works only "
+			"in this network namespace",
+			vs_err_text(err));
+		err = admin_listen_spare(s->data_dir, ADMIN_BACKLOG, &s->spare_fd);
+	}
+	if (err)
 		goto fail;
-	for (; s->thread_count < ADMIN_THREADS; s->thread_count++) {
-		if (pthread_create(&s->threads[s->thread_count], NULL, serve_thread, s)) {
-			stop_threads(s);
-			err = VS_ERR_NOMEM;
-			goto fail;
-		}
+	if (!ensure_threads(s, THREADS_MIN)) {
+		stop_threads(s);
+		err = VS_ERR_NOMEM;
+		goto fail;
 	}
 	*out = s;
 	return VS_OK;

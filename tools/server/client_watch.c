@@ -13,6 +13,7 @@ struct client_watch {
 	struct fs *fs;
 	uint64_t root;
 	const char *mountpoint;
+	struct membership first_members;
 	struct worker worker;
 	bool began_recovered; /* a directory of /.recovered was mounted on purpose */
 	bool may_write;       /* at the last step */
@@ -92,6 +93,7 @@ enum vs_err client_watch_start(struct client *client, struct fs *fs, uint64_t ro
 			       const char *mountpoint, struct client_watch **out)
 {
 	struct client_watch *w = malloc(sizeof *w);
+	struct client_status status;
 	enum vs_err err;
 
 	if (!w)
@@ -102,6 +104,8 @@ enum vs_err client_watch_start(struct client *client, struct fs *fs, uint64_t ro
 				   .mountpoint = mountpoint,
 				   .began_recovered = subdir_is_recovered(fs, root),
 				   .state = SUBDIR_PRESENT};
+	client_status(client, &status);
+	w->first_members = status.members;
 	mutex_init(&w->mutex);
 	cond_init(&w->looked);
 	worker_init(&w->worker);
@@ -122,6 +126,11 @@ void client_watch_stop(struct client_watch *w)
 	cond_fini(&w->looked);
 	mutex_fini(&w->mutex);
 	free(w);
+}
+
+const struct membership *client_watch_first_members(const struct client_watch *w)
+{
+	return &w->first_members;
 }
 
 enum subdir_state client_watch_root(struct client_watch *w)

@@ -24,4 +24,7 @@ void client_watch_stop(struct client_watch *w);
 /* The state of the mounted directory; the last known one if no member answers within a second. */
 enum subdir_state client_watch_root(struct client_watch *w);
 
+/* The members at the time of the mount. */
+const struct membership *client_watch_first_members(const struct client_watch *w);
+
 #endif

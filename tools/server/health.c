@@ -196,8 +196,8 @@ static const struct {
 	[TIER_KEYS_DIFFER] = {"tier-keys-differ", HEALTH_DEGRADED,
 			      "copy one key file to every node, and restart them one at a time"},
 	[RESTART_WOULD_FAIL] = {"restart-would-fail", HEALTH_DEGRADED,
-				"keep the daemon running and put the file back; if it is "
-				"lost, run 'veristore-admin backup' now"},
+				"keep the daemon running and correct that; if a key or a file of "
+				"the store is lost, run 'veristore-admin backup' now"},
 	[TIER_BACKUP_OVERDUE] = {"tier-backup-overdue", HEALTH_DEGRADED,
 				 "run 'veristore-admin tier backup', which makes one or names the "
 				 "cause"},
@@ -517,7 +517,7 @@ static void check_single_node(const struct health_facts *f, struct health *h)
 		       f->damaged);
 }
 
-static void check_tier(const struct tier_status *tier, struct health *h)
+static void check_tier(const struct tier_status *tier, bool schedules_backups, struct health *h)
 {
 	char marker[PACK_NAME_MAX], age[HUMAN_MAX];
 
@@ -554,6 +554,10 @@ static void check_tier(const struct tier_status *tier, struct health *h)
 		       tier->backups.count ? "the newest metadata backup in the bucket is %s old"
 					   : "the bucket has no metadata backup after %s",
 		       human_seconds(tier->backups.age_s, age));
+	else if (schedules_backups && tier->state.mode == TIER_ACTIVE && !tier->backups.count)
+		report(h, TIER_BACKUP_OVERDUE, 0,
+		       "the bucket has no metadata backup yet; the first is due within five "
+		       "minutes");
 }
 
 static void check_restart(const char *obstacle, struct health *h)
@@ -596,7 +600,9 @@ void health_assess(const struct health_facts *f, struct health *out)
 	else
 		check_single_node(f, out);
 	if (f->tier)
-		check_tier(f->tier, out);
+		check_tier(f->tier, f->schedules_backups, out);
+	if (f->awaits_tier)
+		report(out, TIER_UNAVAILABLE, 0, "the tier is not attached yet");
 	check_locks(f->lost_lock, out);
 	check_restart(f->restart_obstacle, out);
 	if (f->space_error)

@@ -41,6 +41,8 @@ struct health_facts {
 	uint64_t now_s;                    /* Unix time */
 	const struct node_status *cluster; /* NULL: a single node */
 	const struct tier_status *tier;    /* may be NULL */
+	bool awaits_tier;                  /* tier= has not taken effect yet */
+	bool schedules_backups;            /* of metadata, and is able to make them */
 	struct tls_server_status s3;       /* of the endpoint's certificate */
 	const char *restart_obstacle;      /* why the next start would fail; or NULL */
 	const char *schedule_failure;      /* why a scheduled snapshot is missing; NULL: none is */

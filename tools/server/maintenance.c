@@ -2,6 +2,7 @@
 
 #include "engine/base/thread.h"
 #include "engine/snapshot/snapshots.h"
+#include "engine/tier/pack.h"
 #include "fs/snapshot/restore.h"
 #include "tools/common/logfile.h"
 #include "tools/server/damaged_files.h"
@@ -33,6 +34,7 @@ struct keeper {
 	uint64_t started_ns, timers_saved_ns;
 	uint64_t worked_ns; /* when the scrub last rested */
 	bool full;
+	atomic_bool has_seen_tier;
 	bool resume;             /* a scrub was under way when the daemon last stopped */
 	struct replica *replica; /* set before fs */
 	_Atomic(struct fs *) fs;
@@ -174,6 +176,21 @@ static void manage_snapshots(struct keeper *k)
 	watch_schedule(k);
 }
 
+/* --- the tier --- */
+
+static void look_at_tier(struct keeper *k)
+{
+	struct tier_state state;
+
+	if (!k->has_seen_tier && !tier_state_get(k->store, NULL, &state))
+		k->has_seen_tier = state.mode != TIER_NONE;
+}
+
+bool keeper_has_seen_tier(struct keeper *k)
+{
+	return k && k->has_seen_tier;
+}
+
 /* --- expiry --- */
 
 /* A failure only keeps things for longer, and a full or bad disk is reported elsewhere. */
@@ -267,6 +284,7 @@ static bool step(void *arg, uint64_t done, uint64_t total)
 	(void)total;
 	/* A scrub may take days. */
 	if (go && mono_ns() - k->snapshots_ns >= NS_PER_S) {
+		look_at_tier(k);
 		manage_snapshots(k);
 		name_damaged_files(k);
 		log_damaged_chunks(k);
@@ -390,6 +408,7 @@ static void *keep(void *arg)
 	load_timers(k);
 	do {
 		look_at_space(k);
+		look_at_tier(k);
 		manage_snapshots(k);
 		name_damaged_files(k);
 		log_damaged_chunks(k);

@@ -1,17 +1,23 @@
 #include "tools/server/restart_check.h"
 
 #include "consensus/identity.h"
+#include "consensus/net/socket.h"
 #include "engine/store/store_files.h"
 #include "tools/common/config_identity.h"
 #include "tools/common/key_file.h"
 #include "tools/common/mountinfo.h"
+#include "tools/server/client_watch.h"
 
 #include <errno.h>
+#include <libgen.h>
 #include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
+
+#define DIAL_MS 500u
 
 static const char *check_key_file(const char *path, const struct tier_state *tier)
 {
@@ -61,6 +67,86 @@ static bool lacks_store_file(const struct admin_commands *c)
 	       store_lacks_file(c->store, c->data_dir, is_missing);
 }
 
+static bool can_write_file(const char *path)
+{
+	char copy[PATH_MAX];
+	struct stat st;
+
+	if (!stat(path, &st))
+		return !S_ISDIR(st.st_mode) && !access(path, W_OK);
+	if (errno != ENOENT)
+		return false;
+	snprintf(copy, sizeof copy, "%s", path);
+	return !access(dirname(copy), W_OK);
+}
+
+static bool has_address(const struct membership *members, const char *address)
+{
+	for (uint32_t i = 0; i < members->count; i++)
+		if (!strcmp(members->m[i].addr, address))
+			return true;
+	return false;
+}
+
+static bool accepts_connections(const char *address)
+{
+	char host[SOCKET_HOST_MAX];
+	struct addrinfo *all;
+	bool accepts = false;
+	const char *why;
+	uint16_t port;
+	int fd = -1;
+
+	if (socket_split(address, host, &port) || socket_resolve(host, port, &all))
+		return false;
+	for (const struct addrinfo *ai = all; ai && !accepts; ai = ai->ai_next)
+		accepts = !socket_connect(ai, DIAL_MS, &fd, &why);
+	freeaddrinfo(all);
+	if (accepts)
+		close(fd);
+	return accepts;
+}
+
+/* A running client learns of other members, but a new one has only the addresses it is given. */
+static bool has_lost_seeds(const struct admin_commands *c)
+{
+	const struct membership *first = client_watch_first_members(c->watch);
+	struct client_status status;
+	struct config_client next;
+
+	client_status(c->client, &status);
+	if (!status.connected)
+		return false; /* reported as such */
+	config_identity_seeds(c->config, &next);
+	for (uint32_t i = 0; i < next.seed_count; i++)
+		if (!strcmp(next.seed[i], status.address))
+			return false;
+	/* An address that is no member's may be an alias or a proxy. */
+	for (uint32_t i = 0; i < next.seed_count; i++) {
+		const char *seed = next.seed[i];
+		const bool was_removed =
+			has_address(first, seed) && !has_address(&status.members, seed);
+
+		if (!was_removed && accepts_connections(seed))
+			return false;
+	}
+	return true;
+}
+
+static const char *check_identity(const struct admin_commands *c)
+{
+	const char *recorded = NULL;
+	struct node_status s;
+
+	/* A founder records the address that it starts with, and only a leader proves that right.
+	 */
+	if (c->replica && replica_cluster_status(c->replica, &s) && s.leader)
+		for (uint32_t i = 0; i < s.count; i++)
+			if (s.peer[i].id == s.id)
+				recorded = s.peer[i].addr;
+	return config_identity_obstacle(c->config, recorded);
+}
+
 const char *restart_obstacle(const struct admin_commands *c, const struct tier_state *tier)
 {
 	const char *obstacle;
@@ -71,7 +157,12 @@ const char *restart_obstacle(const struct admin_commands *c, const struct tier_s
 		return "files of the store are missing from the data directory";
 	if (*c->mountpoint && has_keys_in(c->config, c->mountpoint))
 		return "a key or certificate file is inside this mount";
-	obstacle = config_identity_obstacle(c->config);
+	if (c->log_file && !can_write_file(c->log_file))
+		return "the file of log= cannot be written, or its directory is missing";
+	obstacle = check_identity(c);
+	if (!obstacle && c->client && has_lost_seeds(c))
+		return "no member is at the addresses that this client mounts; start one, or list "
+		       "the present members";
 	return obstacle || !tier || !*c->config->tier_key
 		       ? obstacle
 		       : check_key_file(c->config->tier_key, tier);

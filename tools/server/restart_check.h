@@ -1,7 +1,7 @@
 /*
- * restart_check: whether the files that the daemon opens only at its start are still usable.
+ * restart_check: whether what the daemon needs only at its start is still usable.
  *
- * Thread rule: thread-safe; reads files.
+ * Thread rule: thread-safe; reads files, and on a client may dial the members.
  */
 #ifndef VS_TOOLS_RESTART_CHECK_H
 #define VS_TOOLS_RESTART_CHECK_H

@@ -85,6 +85,12 @@ static void collect(const struct admin_commands *c, struct statistics *s,
 				       .now_s = store_now_ns(c->store) / 1000000000,
 				       .cluster = s->clustered ? &s->cluster : NULL,
 				       .schedule_failure = s->schedule_failure};
+	facts->schedules_backups =
+		c->config && c->config->tier_backup_s && !c->read_only &&
+		(!s->clustered || cluster_feature_level(c->store) >= CLUSTER_FEATURE_FRAMED_PACKS);
+	facts->awaits_tier = c->config && *c->config->tier.url && !c->read_only &&
+			     s->tier.state.mode == TIER_NONE && !*s->tier.error &&
+			     !keeper_has_seen_tier(c->keeper);
 	facts->restart_obstacle = restart_obstacle(c, &s->tier.state);
 	if (c->config && *c->config->s3.address && *c->config->s3.cert)
 		facts->s3 = tls_server_status(c->config->s3.cert, c->config->s3.key);
