@@ -340,6 +340,31 @@ static void a_short_reply_counts_only_if_the_listing_agrees(void **state)
 	assert_int_equal(client->get(client, "a", 1, buf, 2, why), VS_ERR_TIER_DOWN);
 }
 
+#define PIECE 2000u
+
+static struct answer piecewise(struct MHD_Connection *c, const char *method, const char *url)
+{
+	const size_t off = strtoul(header(c, "Range") + strlen("bytes="), NULL, 10);
+	static char body[PIECE + 1];
+
+	(void)method, (void)url;
+	for (size_t i = 0; i < PIECE; i++)
+		body[i] = (char)('a' + (off + i) % 23);
+	return (struct answer){.status = 206, .body = body};
+}
+
+static void a_download_resumes_where_it_broke_off(void **state)
+{
+	char why[OBJSTORE_WHY_MAX], buf[3 * PIECE];
+
+	(void)state;
+	connect_to(piecewise, "127.0.0.1", "");
+	assert_int_equal(client->get(client, "a", 5, buf, sizeof buf, why), VS_OK);
+	assert_int_equal(requests, 3);
+	for (size_t i = 0; i < sizeof buf; i++)
+		assert_int_equal(buf[i], 'a' + (5 + i) % 23);
+}
+
 static atomic_bool silent;
 
 /* It would answer shortly before the timeout. */
@@ -499,6 +524,7 @@ int main(void)
 		cmocka_unit_test(a_denied_read_of_an_unlisted_object_means_that_it_is_missing),
 		cmocka_unit_test(an_opaque_etag_is_trusted_only_if_the_server_checks_md5),
 		cmocka_unit_test(a_short_reply_counts_only_if_the_listing_agrees),
+		cmocka_unit_test(a_download_resumes_where_it_broke_off),
 		cmocka_unit_test(a_silent_connection_is_abandoned_before_the_timeout),
 		cmocka_unit_test(a_versioned_bucket_is_noticed),
 		cmocka_unit_test(the_signature_is_that_of_the_reference),

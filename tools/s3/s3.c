@@ -18,6 +18,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <strings.h>
+#include <sys/ioctl.h>
 
 #define IDLE_HANDLES 16u
 #define REPLY_MAX (4u << 20)
@@ -28,6 +29,9 @@
 #define PATIENCE_DIVISOR 6u /* of the timeout */
 #define PATIENCE_MIN_MS 1000u
 #define UNSENT_BYTES (128 << 10)
+/* A server or proxy may have acknowledged so much of an upload, and still be reading it. */
+#define UNREAD_BYTES (256u << 10)
+#define UNREAD_BYTES_PER_MS 64u
 #define PAYLOAD_HASH "UNSIGNED-PAYLOAD"
 
 enum md5_check { MD5_UNKNOWN, MD5_CHECKED, MD5_IGNORED };
@@ -57,6 +61,7 @@ struct request {
 	char *text;         /* any other reply; the caller frees it */
 	size_t text_len;
 	CURL *curl;
+	curl_socket_t socket;
 	long status;
 	uint64_t patience_ms, heard_ms, longest_silence_ms;
 	curl_off_t up, down; /* bytes so far */
@@ -115,7 +120,10 @@ static size_t send_body(char *buf, size_t size, size_t count, void *arg)
 
 static int rewind_body(void *arg, curl_off_t off, int origin)
 {
-	((struct request *)arg)->sent = 0;
+	struct request *r = arg;
+
+	r->sent = 0;
+	r->up = 0;
 	return off || origin != SEEK_SET ? CURL_SEEKFUNC_CANTSEEK : CURL_SEEKFUNC_OK;
 }
 
@@ -149,6 +157,21 @@ static uint64_t now_ms(void)
 	return (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000;
 }
 
+/* On a slow line, the kernel takes seconds to send what libcurl counts as sent. */
+static curl_off_t acknowledged(const struct request *r, curl_off_t up)
+{
+	int queued = 0;
+
+	if (up && r->socket != CURL_SOCKET_BAD && !ioctl(r->socket, TIOCOUTQ, &queued))
+		up -= queued;
+	return up > r->up ? up : r->up;
+}
+
+static uint64_t reading_ms(const struct request *r)
+{
+	return (r->up < UNREAD_BYTES ? (uint64_t)r->up : UNREAD_BYTES) / UNREAD_BYTES_PER_MS;
+}
+
 /* Called at least once a second.  A result other than 0 ends the request. */
 static int watch_progress(void *arg, curl_off_t down_total, curl_off_t down, curl_off_t up_total,
 			  curl_off_t up)
@@ -158,9 +181,10 @@ static int watch_progress(void *arg, curl_off_t down_total, curl_off_t down, cur
 
 	(void)down_total;
 	(void)up_total;
+	up = acknowledged(r, up);
 	if (now - r->heard_ms > r->longest_silence_ms)
 		r->longest_silence_ms = now - r->heard_ms;
-	if (up != r->up || down != r->down)
+	if (up != r->up || (down != r->down && !r->body.len))
 		r->heard_ms = now;
 	if (up > r->up && r->body.len >= OBJSTORE_BULK_BYTES)
 		r->s3->base.sent += (uint64_t)(up - r->up);
@@ -168,7 +192,7 @@ static int watch_progress(void *arg, curl_off_t down_total, curl_off_t down, cur
 		r->s3->base.received += (uint64_t)(down - r->down);
 	r->up = up;
 	r->down = down;
-	return *r->s3->stop || now - r->heard_ms >= r->patience_ms;
+	return *r->s3->stop || now - r->heard_ms >= r->patience_ms + reading_ms(r);
 }
 
 /* Megabytes in the kernel's send buffer would make a slow upload look like a silent one. */
@@ -176,8 +200,8 @@ static int limit_unsent(void *arg, curl_socket_t fd, curlsocktype purpose)
 {
 	const int bytes = UNSENT_BYTES;
 
-	(void)arg;
 	(void)purpose;
+	((struct request *)arg)->socket = fd;
 	(void)setsockopt(fd, IPPROTO_TCP, TCP_NOTSENT_LOWAT, &bytes, sizeof bytes);
 	return CURL_SOCKOPT_OK;
 }
@@ -273,12 +297,13 @@ static bool configure(struct request *r, struct curl_slist *headers)
 	curl_easy_setopt(c, CURLOPT_HTTP_VERSION, (long)CURL_HTTP_VERSION_1_1);
 	curl_easy_setopt(c, CURLOPT_HTTPHEADER, headers);
 	curl_easy_setopt(c, CURLOPT_CONNECTTIMEOUT_MS, (long)r->s3->timeout_ms);
-	curl_easy_setopt(c, CURLOPT_LOW_SPEED_LIMIT, 256L);
+	curl_easy_setopt(c, CURLOPT_LOW_SPEED_LIMIT, r->body.len ? 0L : 256L);
 	curl_easy_setopt(c, CURLOPT_LOW_SPEED_TIME, ((long)r->s3->timeout_ms + 999) / 1000);
 	curl_easy_setopt(c, CURLOPT_NOPROGRESS, 0L);
 	curl_easy_setopt(c, CURLOPT_XFERINFOFUNCTION, watch_progress);
 	curl_easy_setopt(c, CURLOPT_XFERINFODATA, r);
 	curl_easy_setopt(c, CURLOPT_SOCKOPTFUNCTION, limit_unsent);
+	curl_easy_setopt(c, CURLOPT_SOCKOPTDATA, r);
 	curl_easy_setopt(c, CURLOPT_BUFFERSIZE, TRANSFER_BUFFER);
 	curl_easy_setopt(c, CURLOPT_WRITEFUNCTION, receive);
 	curl_easy_setopt(c, CURLOPT_WRITEDATA, r);
@@ -314,6 +339,8 @@ static CURLcode transfer(struct request *r)
 	r->patience_ms = *patience_ms;
 	if (!r->patience_ms || r->patience_ms > s->timeout_ms)
 		r->patience_ms = s->timeout_ms;
+	if (curl_easy_getinfo(r->curl, CURLINFO_ACTIVESOCKET, &r->socket))
+		r->socket = CURL_SOCKET_BAD;
 	r->up = r->down = 0;
 	r->longest_silence_ms = 0;
 	r->heard_ms = now_ms();
@@ -509,17 +536,31 @@ static bool is_other_range(const struct request *r, uint32_t off)
 	return first && strtoull(first, NULL, 10) != off;
 }
 
+/* Whether a reply has brought a useful beginning of its range, but not the end. */
+static bool can_resume(const struct request *r, uint32_t off)
+{
+	return r->status == 206 && !r->data.bad && r->data.len >= OBJSTORE_BULK_BYTES &&
+	       r->data.len < r->data.cap && !is_other_range(r, off) && !*r->s3->stop;
+}
+
 static enum vs_err s3_get(struct objstore *o, const char *name, uint32_t off, void *buf,
 			  uint32_t len, char *why)
 {
 	struct request r;
 	enum vs_err err;
 
-	request_init(&r, o, "GET", name);
-	snprintf(r.range, sizeof r.range, "bytes=%u-%u", off, off + len - 1);
-	r.data = writer_of(buf, len);
-	err = perform(&r, why);
-	free(r.text);
+	for (;;) {
+		request_init(&r, o, "GET", name);
+		snprintf(r.range, sizeof r.range, "bytes=%u-%u", off, off + len - 1);
+		r.data = writer_of(buf, len);
+		err = perform(&r, why);
+		free(r.text);
+		if (!can_resume(&r, off))
+			break;
+		buf = (uint8_t *)buf + r.data.len;
+		off += (uint32_t)r.data.len;
+		len -= (uint32_t)r.data.len;
+	}
 	/* A key that may list only its own prefix gets 403 for a missing object, not 404. */
 	if (err && !strcmp(r.reply.code, "AccessDenied") && listing_lacks(o, name, 0))
 		return fail(VS_ERR_NOENT, why, "the object does not exist");
