@@ -108,6 +108,22 @@ void ballast_refill(struct ballast *b)
 	mutex_unlock(&b->mutex);
 }
 
+/* At its quota, btrfs refuses even to truncate a file, but still deletes one. */
+static bool shrink(struct ballast *b, struct ballast_half *h) REQUIRES(b->mutex)
+{
+	const struct env_ops *ops = b->env->ops;
+
+	if (!ops->truncate(h->file, (h->pieces - 1) * b->piece_bytes)) {
+		h->pieces--;
+		return true;
+	}
+	if (h == &b->named && ops->unlink(b->env, BALLAST_FILE))
+		return false;
+	ops->close(h->file);
+	*h = (struct ballast_half){.file = NULL};
+	return true;
+}
+
 bool ballast_release(struct ballast *b)
 {
 	struct ballast_half *h;
@@ -115,9 +131,8 @@ bool ballast_release(struct ballast *b)
 
 	mutex_lock(&b->mutex);
 	h = b->named.pieces > b->unnamed.pieces ? &b->named : &b->unnamed;
-	released = h->pieces && !b->env->ops->truncate(h->file, (h->pieces - 1) * b->piece_bytes);
+	released = h->pieces && shrink(b, h);
 	if (released) {
-		h->pieces--;
 		b->shortage = pieces_held(b) > LAST_PIECES ? ENV_SPACE_LOW : ENV_SPACE_OUT;
 		/* Under a quota the disk looks free, and a refill would take the piece back. */
 		b->refill_ns = b->env->ops->now_mono_ns(b->env) + REFILL_PAUSE_NS;

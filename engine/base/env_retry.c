@@ -1,6 +1,7 @@
 #include "engine/base/env_retry.h"
 
 #include "engine/base/ballast.h"
+#include "engine/base/quota.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -12,6 +13,7 @@ struct env_retry {
 	struct env_retry_config config;
 	struct env *below;
 	struct ballast ballast;
+	struct quota quota;
 	_Atomic uint32_t waiting_for_space, waiting_for_other; /* calls */
 	_Atomic uint64_t unsynced_bytes;
 };
@@ -151,6 +153,8 @@ static enum vs_err submit(struct env_file *f, struct change *c)
 		err = attempt(f, c);
 	while (err && is_overwrite(f, c) ? retry_again(&f->env->env, &wait, err)
 					 : again_unless_full(&f->env->env, &wait, err));
+	if (err == VS_ERR_NOSPC)
+		quota_note_refusal(&f->env->quota, c->len);
 	if (err) {
 		free(c);
 	} else {
@@ -375,8 +379,13 @@ static enum vs_err retry_lock(struct env *e, const char *name)
 
 static enum vs_err retry_space(struct env *e, struct env_space *out)
 {
+	enum vs_err err;
+
 	refill(self(e));
-	return self(e)->below->ops->space(self(e)->below, out);
+	err = self(e)->below->ops->space(self(e)->below, out);
+	if (!err && quota_is_reached(&self(e)->quota))
+		out->free_bytes = 0;
+	return err;
 }
 
 /* --- passed on unchanged --- */
@@ -481,6 +490,7 @@ enum vs_err env_retry_open(const struct env_retry_config *config, struct env **o
 	r->env.ops = &retry_ops;
 	r->config = *config;
 	r->below = config->below;
+	r->quota.env = r->below;
 	ballast_init(&r->ballast, r->below);
 	*out = &r->env;
 	return VS_OK;

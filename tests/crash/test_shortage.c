@@ -162,6 +162,64 @@ static void a_full_disk_gets_its_ballast_later(void **state)
 	env_mem_free(m);
 }
 
+static enum vs_err ample_space(struct env *e, struct env_space *out)
+{
+	(void)e;
+	*out = (struct env_space){.total_bytes = 1000 * MIB, .free_bytes = 900 * MIB};
+	return VS_OK;
+}
+
+static void a_hidden_quota_counts_as_a_full_disk_until_it_is_raised(void **state)
+{
+	struct env_mem *m = env_mem_new(1);
+	struct env *below = env_mem_env(m), *env = retry_over(m);
+	const struct env_ops *real = below->ops;
+	struct env_ops hiding = *real;
+	struct env_space disk;
+	struct env_file *f;
+
+	(void)state;
+	hiding.space = ample_space;
+	below->ops = &hiding;
+	env_mem_set_capacity(m, MIB);
+	OK(env->ops->open(env, "data", ENV_WRITE | ENV_CREATE, &f));
+	assert_int_equal(env->ops->allocate(f, 0, 4 * MIB), VS_ERR_NOSPC);
+	for (uint64_t quota = MIB; quota <= 9 * MIB; quota *= 3) {
+		env_mem_set_capacity(m, quota);
+		env_mem_advance(m, 2000000000u);
+		OK(env->ops->space(env, &disk));
+		assert_int_equal(disk.free_bytes, quota < 4 * MIB ? 0 : 900 * MIB);
+	}
+	env->ops->close(f);
+	env_retry_close(env);
+	below->ops = real;
+	env_mem_free(m);
+}
+
+static enum vs_err refuse_truncation(struct env_file *f, uint64_t size)
+{
+	(void)f, (void)size;
+	return VS_ERR_NOSPC;
+}
+
+static void a_ballast_that_cannot_be_truncated_is_deleted(void **state)
+{
+	struct work *w = begin(true);
+	struct env *below = env_mem_env(w->m);
+	const struct env_ops *real = below->ops;
+	struct env_ops refusing = *real;
+
+	(void)state;
+	refusing.truncate = refuse_truncation;
+	snapshot_and_fill(w);
+	below->ops = &refusing;
+	OK(work_do(w, WORK_KV_PUT));
+	OK(work_do(w, WORK_SYNC));
+	below->ops = real;
+	assert_int_equal(pauses, 0);
+	end(w);
+}
+
 static void without_ballast_an_overwrite_waits(void **state)
 {
 	struct work *w = begin(false);
@@ -197,6 +255,8 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(E7_any_call_finds_the_disk_full),
+		cmocka_unit_test(a_hidden_quota_counts_as_a_full_disk_until_it_is_raised),
+		cmocka_unit_test(a_ballast_that_cannot_be_truncated_is_deleted),
 		cmocka_unit_test(a_new_segment_lacks_a_descriptor),
 		cmocka_unit_test(the_ballast_turns_a_wait_into_a_refusal),
 		cmocka_unit_test(a_full_disk_gets_its_ballast_later),

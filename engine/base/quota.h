@@ -1,0 +1,27 @@
+/*
+ * quota: a limit that statvfs does not show, such as a btrfs qgroup or a user's quota.
+ *
+ * It counts as reached from a refused allocation until a trial allocation of that size succeeds.
+ *
+ * Thread rule: thread-safe.
+ */
+#ifndef VS_BASE_QUOTA_H
+#define VS_BASE_QUOTA_H
+
+#include "engine/base/env.h"
+
+#include <stdatomic.h>
+
+/* Zeroed, except for env, it is not reached. */
+struct quota {
+	struct env *env;
+	_Atomic uint64_t refused_bytes; /* 0: not reached */
+	_Atomic uint64_t trial_ns;      /* no trial before this time */
+};
+
+/* A file could not grow by so much.  This has no effect if the disk is visibly full. */
+void quota_note_refusal(struct quota *q, uint64_t bytes);
+/* May block for a trial. */
+bool quota_is_reached(struct quota *q);
+
+#endif
