@@ -274,7 +274,9 @@ enum vs_err tier_open(struct store *s, const struct tier_config *config,
 	t->bucket = bucket_new();
 	t->cache = tier_cache_new();
 	t->pinned = tier_pinned_new();
-	err = t->pinned && t->damage && t->bucket && t->cache ? downloads_new(t) : VS_ERR_NOMEM;
+	t->lookups = lookups_new(bucket_look_up, t, tier_now_ms);
+	err = t->lookups && t->pinned && t->damage && t->bucket && t->cache ? downloads_new(t)
+									    : VS_ERR_NOMEM;
 	if (!err)
 		err = store_set_tier(s, &ops, t);
 	if (err)
@@ -320,6 +322,7 @@ void tier_join(struct tier *t)
 	tier_cancel(t);
 	while (t->threads)
 		pthread_join(t->thread[--t->threads], NULL);
+	lookups_join(t->lookups);
 	if (t->downloads)
 		downloads_join(t->downloads);
 }
@@ -333,6 +336,7 @@ void tier_close(struct tier *t)
 	tier_upload_forget(t);
 	manifest_fini(&t->watch.manifest);
 	tier_cache_free(t->cache);
+	lookups_free(t->lookups);
 	tier_pinned_free(t->pinned);
 	bucket_free(t->bucket);
 	tier_damage_free(t->damage);

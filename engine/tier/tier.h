@@ -48,6 +48,8 @@ struct tier_group {
 	bool (*reads_frames)(void *arg);
 };
 
+/* Whether this member agreed to one of keys, so the others may have changed to it without it. */
+bool tier_may_have_rotated(struct store *s, uint32_t node, const struct keyring *keys);
 /* Whether keys has every key that the tier uses.  VS_ERR_NO_KEY, with why unless that is NULL. */
 enum vs_err VS_MUST_USE tier_require_keys(const struct tier_state *st, const struct keyring *keys,
 					  char *why);

@@ -8,6 +8,9 @@
 
 #define ATTEMPTS 5u
 #define FAILING_AFTER 3u /* transient failures in a row */
+#define SLOW_MS                                                                           \
+	2000u /* with half the timeout: failed reads that took so long get fewer attempts \
+	       */
 #define BACKOFF_MS 25u
 #define BACKOFF_DOUBLINGS 6u
 #define VERIFY_BYTES (1u << 20)
@@ -229,6 +232,14 @@ static void note_object(struct tier *t, const struct refusal *r, enum vs_err err
 	mutex_unlock(&b->mutex);
 }
 
+void bucket_note_silent(struct tier *t, const char *name)
+{
+	struct refusal r = request_for(name, 0, 1);
+
+	snprintf(r.why, sizeof r.why, "no reply in time, although the server answers listings");
+	note_object(t, &r, VS_ERR_TIER_REFUSED);
+}
+
 void bucket_resign(struct tier *t)
 {
 	(void)bucket_note(t, TIER_WRITING, VS_OK, "");
@@ -401,7 +412,7 @@ static enum vs_err get_once(struct tier *t, struct objstore *o, struct refusal *
 
 /* A read that still fails after the server has answered a listing is no outage, but a refusal. */
 static enum vs_err get_after_listing(struct tier *t, struct objstore *o, struct refusal *r,
-				     void *buf)
+				     void *buf, bool slow)
 {
 	char why[OBJSTORE_WHY_MAX] = "";
 	enum vs_err err =
@@ -409,14 +420,17 @@ static enum vs_err get_after_listing(struct tier *t, struct objstore *o, struct 
 
 	if (err)
 		return VS_ERR_TIER_DOWN;
-	err = get_once(t, o, r, buf);
 	(void)bucket_note(t, TIER_READING, VS_OK, "");
+	if (slow) /* the last attempt may take a whole timeout */
+		note_object(t, r, VS_ERR_TIER_REFUSED);
+	err = get_once(t, o, r, buf);
 	return err == VS_ERR_TIER_DOWN && !t->stop ? VS_ERR_TIER_REFUSED : err;
 }
 
 enum vs_err bucket_get_object(struct tier *t, const char *name, uint32_t off, void *buf,
 			      uint32_t len)
 {
+	const uint64_t slow_ms = tier_now_ms() + SLOW_MS + t->config.timeout_ms / 2;
 	struct refusal r = request_for(name, off, len);
 	struct client c;
 	uint32_t attempts = 0;
@@ -427,9 +441,10 @@ enum vs_err bucket_get_object(struct tier *t, const char *name, uint32_t off, vo
 	do
 		err = get_once(t, c.objstore, &r, buf);
 	while (err != VS_ERR_TIER_REFUSED &&
-	       retry(t, bucket_note(t, TIER_READING, err, r.why), &attempts));
+	       retry(t, bucket_note(t, TIER_READING, err, r.why), &attempts) &&
+	       tier_now_ms() < slow_ms);
 	if (err == VS_ERR_TIER_DOWN && !t->stop)
-		err = get_after_listing(t, c.objstore, &r, buf);
+		err = get_after_listing(t, c.objstore, &r, buf, attempts < ATTEMPTS);
 	/* Whether the whole bucket refuses, the next probe will show. */
 	note_object(t, &r, err);
 	t->bucket->downloaded_bytes += err ? 0 : len;
@@ -528,4 +543,12 @@ enum vs_err bucket_list(struct tier *t, const char *folder, struct objstore_list
 	err = bucket_list_prefix(t, listing);
 	listing->prefix = NULL;
 	return err;
+}
+
+enum vs_err bucket_look_up(void *tier, const char *name)
+{
+	uint8_t byte;
+
+	return *name ? bucket_get_object(tier, name, 0, &byte, 1)
+		     : bucket_list(tier, "owners", &(struct objstore_listing){.each = NULL});
 }

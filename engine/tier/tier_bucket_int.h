@@ -6,6 +6,7 @@
 #ifndef VS_ENGINE_TIER_BUCKET_INT_H
 #define VS_ENGINE_TIER_BUCKET_INT_H
 
+#include "engine/bucket/lookups.h"
 #include "engine/tier/tier.h"
 
 /* Failures are tracked by kind, since a bucket may allow reading and refuse writing. */
@@ -31,6 +32,8 @@ uint64_t bucket_download_progress(struct tier *t);
 /* Whether some object cannot be read or deleted; why may be NULL. */
 bool bucket_refuses_objects(struct tier *t, char *why);
 bool bucket_refuses_to_read(struct tier *t, const char *name);
+/* Count an object as unreadable until its first byte arrives. */
+void bucket_note_silent(struct tier *t, const char *name);
 /* One of the tier's packs that cannot be read.  False if there is none. */
 bool bucket_unreadable_pack(struct tier *t, uint64_t tier, struct pack_id *out);
 /* Ask again for some of those objects, and forget the ones that are readable or gone. */
@@ -50,6 +53,8 @@ enum vs_err VS_MUST_USE bucket_list(struct tier *t, const char *folder,
 				    struct objstore_listing *listing);
 /* One page of listing->prefix. */
 enum vs_err VS_MUST_USE bucket_list_prefix(struct tier *t, struct objstore_listing *listing);
+/* Read a byte of an object, or list the markers. */
+lookup_fn bucket_look_up;
 uint32_t bucket_backoff_ms(struct tier *t, uint32_t failures);
 enum vs_err bucket_note(struct tier *t, enum tier_activity activity, enum vs_err err,
 			const char *why);

@@ -2,8 +2,8 @@
  * The local disk as a cache.  Whole segments are evicted, the least recently used first, so that
  * space comes back without copying.  Only chunks that are in a pack lose their copy, and only
  * while the tier is active (E41) and this node has its keys (E46).  A local copy may be the last
- * one, so it goes only after a successful read of its pack.  That is waived as a last resort for
- * waiting writers, because a full disk would stop the whole cluster.
+ * one, so it goes only after a successful read of its pack.  That is waived only for waiting
+ * writers while the whole bucket is out, and never for a pack that is known to be unreadable.
  */
 #include "engine/tier/tier_int.h"
 
@@ -25,7 +25,7 @@ struct tier_cache {
 	/* Owned by the cache step. */
 	struct chunk_id seen_next;
 	uint64_t futile_until_ms;
-	uint64_t silent_until_ms, refused_until_ms;
+	uint64_t outage_until_ms, refused_until_ms;
 	uint64_t sent, announced, announce_ms; /* the progress of uploads, as last seen */
 };
 
@@ -145,21 +145,42 @@ enum vs_err tier_fetch(struct tier *t, struct chunk_id id, uint32_t len)
 struct proof {
 	struct tier *t;
 	uint64_t found[FOUND_SLOTS]; /* nonces of packs that the bucket has returned */
-	uint64_t until_ms;           /* the next one is due by then */
+	uint64_t tier;
 	uint32_t failures;
-	bool lost; /* the bucket lacks a pack */
+	bool lost;       /* the bucket lacks a pack */
+	bool listed;     /* the bucket has answered a listing */
+	bool late;       /* an answer is overdue, which ends the pass */
+	bool unrecorded; /* the last failure would take a request to find again */
 	bool waived;
 	bool pinned; /* the pass is over the segments that running backups hold */
 };
 
-static void extend(struct proof *p)
+static bool is_out(const struct tier *t)
 {
-	p->until_ms = tier_now_ms() + p->t->config.timeout_ms / PATIENCE_DIVISOR;
+	return tier_now_ms() < t->cache->outage_until_ms;
 }
 
-static bool is_silent(const struct tier *t)
+/* A listing tells whether a failure is that of the pack or of the whole bucket. */
+static enum vs_err prove(struct proof *p, const char *name)
 {
-	return tier_now_ms() < t->cache->silent_until_ms;
+	struct tier *t = p->t;
+	const uint32_t patience_ms = t->config.timeout_ms / PATIENCE_DIVISOR;
+	enum vs_err err = lookups_ask(t->lookups, name, patience_ms);
+
+	if (!err || err == VS_ERR_NOENT || (err == VS_ERR_TIER_REFUSED && p->listed))
+		return err;
+	p->listed = !lookups_ask(t->lookups, "", patience_ms);
+	if (!p->listed)
+		t->cache->outage_until_ms = tier_now_ms() + REST_MS;
+	else if (err == VS_ERR_TIMEOUT)
+		err = lookups_ask(t->lookups, name, 0);
+	p->late = p->listed && (err == VS_ERR_TIMEOUT || err == VS_ERR_BUSY);
+	if (p->late && err == VS_ERR_TIMEOUT) {
+		bucket_note_silent(t, name);
+		if (bucket_refuses_to_read(t, name))
+			tier_cache_note_progress(t); /* the next pass gets further */
+	}
+	return err;
 }
 
 static bool may_evict(void *arg, struct chunk_id id)
@@ -167,32 +188,29 @@ static bool may_evict(void *arg, struct chunk_id id)
 	struct proof *p = arg;
 	struct tier *t = p->t;
 	struct pack_range range;
+	char name[PACK_NAME_MAX];
 	uint64_t *found;
 	uint32_t off;
 	enum vs_err err = pack_range_from(t->store, NULL, id, 0, &range);
 
 	/* The store keeps a chunk that it does not find in the index. */
-	if (err || !pack_range_find(&range, id, &off) || p->waived ||
+	if (err || !pack_range_find(&range, id, &off) ||
 	    (!p->pinned && store_chunk_is_evicted(t->store, id)))
 		return true;
 	found = &p->found[range.pack.nonce % FOUND_SLOTS];
 	if (*found == range.pack.nonce)
 		return true;
-	if (!p->failures)
-		extend(p);
-	do
-		err = tier_look_up_pack(t, &range.pack);
-	while (err == VS_ERR_TIMEOUT && !t->stop && tier_now_ms() < p->until_ms);
-	if (!err) {
+	pack_name(p->tier, &range.pack, name);
+	if (bucket_refuses_to_read(t, name))
+		err = VS_ERR_TIER_REFUSED;
+	else if (!p->waived)
+		err = prove(p, name);
+	if (!err)
 		*found = range.pack.nonce;
-		extend(p);
-		return true;
-	}
-	p->failures++;
+	p->failures += err != VS_OK;
 	p->lost |= err == VS_ERR_NOENT;
-	if (tier_now_ms() >= p->until_ms)
-		t->cache->silent_until_ms = tier_now_ms() + REST_MS;
-	return false;
+	p->unrecorded = err && !bucket_refuses_to_read(t, name);
+	return !err;
 }
 
 void tier_report_lost_pack(struct tier *t, const struct tier_state *st)
@@ -223,7 +241,7 @@ static enum vs_err evict_segment(struct proof *p, uint64_t id, uint64_t *evicted
 	enum vs_err err = store_evict_segment(p->t->store, id, may_evict, p, evicted);
 
 	/* The other segments come first next time. */
-	if (p->failures > failures && !is_silent(p->t))
+	if (p->failures > failures && p->unrecorded && !is_out(p->t))
 		tier_cache_touch(p->t, id);
 	/* Still being written, just freed, or damaged, which scrub reports. */
 	if (err == VS_ERR_BUSY || err == VS_ERR_STALE || err == VS_ERR_IO_READ ||
@@ -271,11 +289,44 @@ static enum vs_err evict_oldest(struct proof *p, const struct tier_state *st, ui
 	if (!err)
 		qsort(order, candidates, sizeof *order, by_use);
 	for (uint32_t i = 0; !err && i < candidates && *evicted < wanted && !t->stop; i++)
-		if (p->waived || !is_silent(t))
+		if (p->waived || !(p->late || is_out(t)))
 			err = p->pinned ? evict_pinned(p, order[i].id, evicted)
 					: evict_segment(p, order[i].id, evicted);
 	free(order);
 	free(segs);
+	return err;
+}
+
+struct newest {
+	struct proof *proof;
+	uint64_t bytes;
+};
+
+static enum vs_err evict_chunk(void *arg, struct chunk_id id, const struct chunk_record *c)
+{
+	struct newest *n = arg;
+
+	if (!c->place.segment || !store_tier_has(n->proof->t->store, NULL, id))
+		return VS_OK;
+	return may_evict(n->proof, id) ? store_evict_chunk(n->proof->t->store, id, &n->bytes)
+				       : VS_ERR_END;
+}
+
+/* On a very small disk, the data in the open segment keeps writers from ever completing it. */
+static enum vs_err evict_newest(struct proof *p, uint64_t *evicted)
+{
+	uint32_t count;
+	struct log_segment *segs = store_segments(p->t->store, &count);
+	struct newest n = {p, 0};
+	enum vs_err err = segs ? VS_OK : VS_ERR_NOMEM;
+
+	for (uint32_t i = 0; !err && i < count; i++)
+		if (segs[i].state == LOG_SEG_ACTIVE && segs[i].kind == LOG_KIND_LOG &&
+		    segs[i].live_count)
+			err = tier_walk_chunks(p->t, (struct chunk_id){segs[i].first_index, 0},
+					       evict_chunk, &n);
+	free(segs);
+	*evicted += n.bytes;
 	return err;
 }
 
@@ -293,7 +344,7 @@ static enum vs_err evict(struct tier *t, const struct tier_state *st,
 {
 	const uint64_t target = tier_free_target(space);
 	const bool urgent = writers_wait(t, space);
-	struct proof proof = {.t = t};
+	struct proof proof = {.t = t, .tier = st->id};
 	enum vs_err err;
 
 	if (!urgent && tier_now_ms() < t->cache->refused_until_ms)
@@ -306,12 +357,12 @@ static enum vs_err evict(struct tier *t, const struct tier_state *st,
 		err = evict_oldest(&proof, st, wanted, evicted);
 		proof.pinned = false;
 	}
-	if (proof.failures && *evicted < wanted)
+	if (!err && !*evicted && t->cache->waiting_ms && !space->ready_bytes && !proof.late &&
+	    !is_out(t))
+		err = evict_newest(&proof, evicted);
+	if (proof.failures && !proof.late && *evicted < wanted)
 		t->cache->refused_until_ms = tier_now_ms() + REST_MS;
-	/* Uploads that are under way will soon offer something better. */
-	proof.waived = urgent && (proof.failures || is_silent(t)) &&
-		       (is_silent(t) || bucket_hinders_uploads(t) ||
-			tier_pending_bytes(t, st) < t->store->segment_bytes);
+	proof.waived = urgent && is_out(t) && !st->missing && !proof.lost;
 	if (!err && !*evicted && proof.waived)
 		err = evict_oldest(&proof, st, wanted, evicted);
 	if (proof.lost)
@@ -327,7 +378,8 @@ static uint64_t excess(struct tier *t, const struct tier_state *st, const struct
 
 	if (space->avail_bytes < target)
 		wanted = target - space->avail_bytes + target / 4;
-	else if (atomic_exchange(&t->cache->pressure, false) && space->avail_bytes < 2 * target)
+	else if (atomic_exchange(&t->cache->pressure, false) &&
+		 (space->avail_bytes < 2 * target || !space->ready_bytes))
 		wanted = t->store->segment_bytes;
 	if (limit && space->live_bytes > limit + wanted) {
 		limit += tier_pending_bytes(t, st);

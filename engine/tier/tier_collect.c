@@ -69,10 +69,11 @@ uint64_t tier_collect_due_ns(struct tier *t)
 	return c->round_mono_ns + period_s * TIER_NS_PER_S / 2;
 }
 
-static bool round_is_due(struct tier *t)
+static bool round_is_due(struct tier *t, const struct tier_state *st)
 {
 	return t->collector.phase == COLLECT_IDLE &&
-	       store_mono_ns(t->store) >= tier_collect_due_ns(t);
+	       (t->collector.round_key != st->key[0].id ||
+		store_mono_ns(t->store) >= tier_collect_due_ns(t));
 }
 
 static enum vs_err begin_round(struct tier *t, const struct tier_state *st)
@@ -84,6 +85,7 @@ static enum vs_err begin_round(struct tier *t, const struct tier_state *st)
 	if (err && !c->unmarked_ns)
 		return err;
 	c->round_epoch = c->epoch;
+	c->round_key = st->key[0].id;
 	c->round_mode = st->mode;
 	c->fence_mono_ns = start_ns;
 	c->round_mono_ns = store_mono_ns(t->store);
@@ -578,7 +580,7 @@ enum vs_err tier_collect(struct tier *t, const struct tier_state *st, bool *more
 		*c = (struct tier_collector){.phase = COLLECT_IDLE};
 	if (is_released(t, st))
 		return forget_tier(t, st);
-	if (round_is_due(t))
+	if (round_is_due(t, st))
 		err = begin_round(t, st);
 	else if (fence_is_due(t))
 		err = tier_fence(t, st);

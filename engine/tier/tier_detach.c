@@ -116,7 +116,9 @@ enum vs_err tier_detach(struct tier *t, const struct vs_progress *p)
 		if (!p->step(p->arg, total > left ? total - left : 0, total) ||
 		    !tier_sleep(t, TIER_POLL_MS)) {
 			err = set_mode(t, &st, TIER_ACTIVE);
-			return err ? err : VS_ERR_INTR;
+			if (err != VS_ERR_COND)
+				return err ? err : VS_ERR_INTR;
+			err = VS_OK;
 		}
 	}
 	return err;

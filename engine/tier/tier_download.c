@@ -19,7 +19,6 @@
 #define WORKERS 6u
 #define AHEAD 4u
 #define OUTAGE_WAIT_MS 1000u
-#define LOOKUP_OFF UINT32_MAX /* of an empty range, which only asks whether its pack exists */
 
 enum slot_state { EMPTY, QUEUED, LOADING, DONE };
 
@@ -114,17 +113,13 @@ static struct slot *next_job(struct downloads *d) REQUIRES(d->mutex)
 
 static void load_slot(struct downloads *d, struct slot *s) REQUIRES(d->mutex)
 {
-	const bool lookup = s->range.off == LOOKUP_OFF;
 	enum vs_err err = VS_ERR_NOMEM;
-	uint8_t byte;
 
 	s->state = LOADING;
 	mutex_unlock(&d->mutex);
-	if (!s->data && !lookup)
+	if (!s->data)
 		s->data = malloc(d->slot_bytes);
-	if (lookup)
-		err = bucket_get(d->t, &s->range.pack, 0, &byte, 1);
-	else if (s->range.bytes > d->slot_bytes)
+	if (s->range.bytes > d->slot_bytes)
 		err = VS_ERR_CORRUPT_VALUE;
 	else if (s->data)
 		err = tier_read_pack(d->t, &s->range.pack, &s->range.layout, s->range.off, s->data,
@@ -438,31 +433,6 @@ enum vs_err tier_download(void *tier, const struct chunk_request *r)
 	}
 	if (err == VS_ERR_CORRUPT_CHUNK && !r->pin)
 		tier_damage_add(t, r->id);
-	return err;
-}
-
-enum vs_err tier_look_up_pack(struct tier *t, const struct pack_id *id)
-{
-	const struct pack_range empty = {.pack = *id, .off = LOOKUP_OFF};
-	struct downloads *d = t->downloads;
-	enum vs_err err = VS_ERR_TIMEOUT;
-	struct slot *s;
-
-	mutex_lock(&d->mutex);
-	s = request(d, &empty, false);
-	if (s)
-		s->users++;
-	if (!s || s->state != DONE)
-		(void)cond_wait_ms(&d->done, &d->mutex, TIER_POLL_MS);
-	if (s && s->state == DONE) {
-		err = s->err == VS_ERR_CORRUPT_CHUNK ? VS_ERR_NOENT : s->err;
-		/* The answer counts once, and the slot is the next to be reused. */
-		s->state = EMPTY;
-		s->stamp = 0;
-	}
-	if (s)
-		s->users--;
-	mutex_unlock(&d->mutex);
 	return err;
 }
 

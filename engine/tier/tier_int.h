@@ -35,7 +35,7 @@ struct tier_collector {
 	uint64_t unmarked_ns;   /* when only its marker failed, so collecting may go on; else 0 */
 	bool uploading;         /* the last step uploaded something */
 	uint64_t first_marked_ns, marked_ns; /* monotonic */
-	uint64_t round_epoch;
+	uint64_t round_epoch, round_key;
 	uint64_t fence_mono_ns, round_mono_ns; /* before and after the round's fence */
 	enum tier_mode round_mode;
 	uint32_t rounds_to_listing;
@@ -89,6 +89,7 @@ struct tier {
 	struct tier_bucket *bucket;
 	struct tier_cache *cache;
 	struct tier_pinned *pinned;
+	struct lookups *lookups;
 	struct downloads *downloads;
 
 	atomic_bool attached;   /* a tier was seen: do not attach again after a detach */
@@ -196,8 +197,6 @@ void downloads_free(struct downloads *d);
 /* Wait for downloads that are being stored, and forget the rest. */
 void downloads_drop(struct downloads *d);
 enum vs_err VS_MUST_USE tier_download(void *tier, const struct chunk_request *r);
-/* Whether the bucket has a pack.  As bucket_get; VS_ERR_TIMEOUT: no answer yet, so ask again. */
-enum vs_err VS_MUST_USE tier_look_up_pack(struct tier *t, const struct pack_id *id);
 /* A whole chunk from wherever it is, without caching it. */
 enum vs_err VS_MUST_USE tier_load(struct tier *t, struct chunk_id id, void *buf, uint32_t len);
 

@@ -94,7 +94,20 @@ static enum vs_err announce(struct tier *t, const struct tier_state *st)
 		return err;
 	txn_init(&txn);
 	tier_number_put(&txn, TIER_KEY, t->group.self, own);
-	return tier_commit(t, &txn, st, NULL);
+	err = tier_commit(t, &txn, st, NULL);
+	/* A start reads the record before it applies the log. */
+	return err || !st->key[0].id || own == st->key[0].id ? err
+							     : store_checkpoint(t->store, NULL);
+}
+
+bool tier_may_have_rotated(struct store *s, uint32_t node, const struct keyring *keys)
+{
+	struct tier_state st;
+	uint64_t announced;
+
+	return !tier_state_get(s, NULL, &st) && st.key[0].id &&
+	       !tier_number_get(s, TIER_KEY, node, &announced) && announced &&
+	       announced != st.key[0].id && keyring_has(keys, announced);
 }
 
 /* Make this node's first key the one for new packs, if every member has it first too. */

@@ -292,6 +292,26 @@ static void expect_waiting(const char *message)
 	assert_true(bucket_hash() == hash && !status(&a).state.framed);
 }
 
+static void a_rotation_begins_when_the_last_member_agrees(void **state)
+{
+	bool more;
+
+	(void)state;
+	upgraded = true;
+	use_keys(key_a, &pair);
+	rounds(&a, 1);
+	other_member_has(key_a);
+	rounds(&a, 2);
+	assert_false(tier_may_have_rotated(a.store, 1, key_b));
+	use_keys(b_then_a, &pair);
+	rounds(&a, 2);
+	assert_true(tier_may_have_rotated(a.store, 1, key_b));
+	other_member_has(key_b);
+	while (!tier_step_bucket(a.tier, &more) && more)
+		;
+	assert_false(status(&a).rotating);
+}
+
 static void no_pack_is_written_that_a_member_cannot_read(void **state)
 {
 	(void)state;
@@ -381,6 +401,7 @@ int main(void)
 		KEY_TEST(a_wrong_or_missing_key_changes_nothing),
 		KEY_TEST(a_new_key_replaces_plaintext_and_older_keys),
 		KEY_TEST(small_packs_are_merged_and_a_detach_decrypts),
+		KEY_TEST(a_rotation_begins_when_the_last_member_agrees),
 		KEY_TEST(no_pack_is_written_that_a_member_cannot_read),
 		cmocka_unit_test(every_part_of_a_mixed_pack_reads_back),
 	};

@@ -250,6 +250,57 @@ static void an_unreadable_pack_keeps_its_local_copy(void **state)
 	assert_string_equal(status(&a).error, "");
 }
 
+static _Atomic(const char *) silent_pack;
+
+static void hang(void *arg, const char *name)
+{
+	(void)arg;
+	for (const char *silent; (silent = silent_pack) && !strcmp(name, silent);)
+		usleep(1000);
+}
+
+static void evict_for_writers(void)
+{
+	for (uint32_t i = 0; i < 30; i++) {
+		bool more;
+
+		(void)tier_wait_for_space(a.tier);
+		(void)!tier_step_cache(a.tier, &more);
+	}
+}
+
+static void a_silent_pack_keeps_its_local_copy_while_others_go(void **state)
+{
+	struct tier_status during;
+
+	(void)state;
+	set_range(VALUES, 4 * VALUES, true);
+	rounds(&a, 2);
+	a.tier->config.timeout_ms = PATIENT_MS / 4;
+	silent_pack = first_pack();
+	bucket.hook = hang;
+	evict_for_writers();
+	during = status(&a);
+	bucket.unreadable = silent_pack;
+	silent_pack = NULL;
+	assert_int_not_equal(during.remote_bytes, 0);
+	assert_non_null(strstr(during.error, bucket.unreadable));
+	get_all(&a);
+}
+
+static void an_outage_does_not_take_the_copy_of_an_unreadable_pack(void **state)
+{
+	(void)state;
+	set_range(VALUES, 4 * VALUES, true);
+	rounds(&a, 2);
+	bucket.unreadable = first_pack();
+	watch();
+	bucket.fault = OBJSTORE_ABSENT;
+	evict_for_writers();
+	assert_int_not_equal(status(&a).remote_bytes, 0);
+	ok(get(&a, 0));
+}
+
 static void an_unreadable_pack_does_not_stop_the_scan(void **state)
 {
 	(void)state;
@@ -380,6 +431,8 @@ int main(void)
 		TEST(a_lack_of_threads_is_no_outage_and_passes),
 		TEST(an_altered_pack_is_reported_after_a_restart),
 		TEST(an_unreadable_pack_keeps_its_local_copy),
+		TEST(a_silent_pack_keeps_its_local_copy_while_others_go),
+		TEST(an_outage_does_not_take_the_copy_of_an_unreadable_pack),
 		TEST(an_unreadable_pack_does_not_stop_the_scan),
 		TEST(a_refused_check_is_repeated_without_the_upload),
 		TEST(a_retained_pack_stays_alone_and_is_reported),

@@ -58,7 +58,8 @@ static enum vs_err check_keys(const struct config *c, const struct keyring *keys
 	/* A member may not have learned yet that an older key is no longer used. */
 	if (c->cluster.node)
 		memset(st.key + 1, 0, sizeof st.key - sizeof *st.key);
-	if (!tier_require_keys(&st, keys, reason))
+	if (!tier_require_keys(&st, keys, reason) ||
+	    (c->cluster.node && tier_may_have_rotated(s, c->cluster.node, keys)))
 		return VS_OK;
 	return config_error(why, "%s; name the right file with tier-key=", reason);
 }

@@ -496,7 +496,7 @@ static void check_cluster(const struct health_facts *f, struct health *h)
 	if (full)
 		report(h, NO_SPACE, full,
 		       "no space left: the disk of node %u is full; reading and deleting still "
-		       "work",
+		       "work, except on a node that can write nothing at all",
 		       full);
 	for (uint32_t i = 0; i < s->count; i++)
 		if (!is_kept_out_by_tls(f, i))

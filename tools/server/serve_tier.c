@@ -140,26 +140,50 @@ enum vs_err serve_tier_evict(void *arg, struct bytes request, const struct vs_pr
 	return move_files(arg, false, request, progress, w, why);
 }
 
+struct detach_watch {
+	struct replica *replica;
+	const struct vs_progress *progress;
+	uint32_t unreachable; /* a member; or 0 */
+};
+
+static bool all_are_reachable(struct detach_watch *d)
+{
+	struct node_status cluster = {.count = 0};
+
+	(void)replica_cluster_status(d->replica, &cluster);
+	for (uint32_t i = 0; !d->unreachable && i < cluster.count; i++)
+		if (cluster.peer[i].health.faults & NODE_FAULT_UNREACHABLE)
+			d->unreachable = cluster.peer[i].id;
+	return !d->unreachable;
+}
+
+static bool watch_detach(void *arg, uint64_t done, uint64_t total)
+{
+	struct detach_watch *d = arg;
+
+	return d->progress->step(d->progress->arg, done, total) && all_are_reachable(d);
+}
+
 enum vs_err serve_tier_detach(void *arg, struct bytes request, const struct vs_progress *progress,
 			      struct writer *w, char *why)
 {
 	const struct admin_commands *c = arg;
-	struct node_status cluster = {.count = 0};
+	struct detach_watch watch = {c->replica, progress, 0};
 	enum vs_err err = c->read_only ? VS_ERR_ROFS : prepare(c);
 
 	(void)request;
-	(void)replica_cluster_status(c->replica, &cluster);
-	for (uint32_t i = 0; !err && i < cluster.count; i++) {
-		if (!(cluster.peer[i].health.faults & NODE_FAULT_UNREACHABLE))
-			continue;
+	if (!err)
+		err = all_are_reachable(&watch)
+			      ? tier_detach(replica_tier(c->replica),
+					    &(struct vs_progress){watch_detach, &watch})
+			      : VS_ERR_INTR;
+	if (err == VS_ERR_INTR && watch.unreachable) {
 		snprintf(why, ADMIN_WHY_MAX,
 			 "node %u is unreachable; start or remove it, since every node must "
 			 "download the data",
-			 cluster.peer[i].id);
+			 watch.unreachable);
 		err = VS_ERR_BUSY;
 	}
-	if (!err)
-		err = tier_detach(replica_tier(c->replica), progress);
 	if (err == VS_ERR_NOSPC || err == VS_ERR_CHANGED)
 		snprintf(why, ADMIN_WHY_MAX, "the tier stays attached: %s",
 			 err == VS_ERR_NOSPC
