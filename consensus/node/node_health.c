@@ -15,7 +15,7 @@
 struct node_health_state {
 	uint64_t cert_expiry_s, client_expiry_s;
 	uint32_t cert_faults;
-	bool read_only, needs_rebuild, client_away;
+	bool read_only, needs_rebuild, client_away, restart_obstacle;
 	uint64_t elections, counted_term;
 	uint64_t stalled_ms; /* since when; 0: it is not */
 };
@@ -73,6 +73,7 @@ void node_health_fill(const struct node *n, struct node_health *h)
 	h->client_expiry_s = s->client_expiry_s;
 	h->faults = s->cert_faults;
 	h->faults |= s->read_only ? NODE_FAULT_READ_ONLY : 0;
+	h->faults |= s->restart_obstacle ? NODE_FAULT_NO_RESTART : 0;
 	h->faults |= s->client_away ? NODE_FAULT_CLIENT_AWAY : 0;
 	h->faults |= s->read_only && s->needs_rebuild ? NODE_FAULT_REBUILD_HELD : 0;
 	h->faults |= blocked || node_space_is_full(n) ? NODE_FAULT_DISK_FULL : 0;
@@ -92,6 +93,13 @@ void node_set_certificate(struct node *n, int64_t expires_at, bool ca_first, boo
 	n->health->cert_expiry_s = expires_at > 0 ? (uint64_t)expires_at : 0;
 	n->health->cert_faults =
 		(ca_first ? NODE_FAULT_CA_FIRST : 0) | (files_unusable ? NODE_FAULT_TLS_FILES : 0);
+	mutex_unlock(&n->mutex);
+}
+
+void node_set_restart_obstacle(struct node *n, bool exists)
+{
+	mutex_lock(&n->mutex);
+	n->health->restart_obstacle = exists;
 	mutex_unlock(&n->mutex);
 }
 

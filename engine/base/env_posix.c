@@ -64,6 +64,7 @@ static enum vs_err err_of(int eno, enum vs_err site)
 		return VS_ERR_ROFS;
 	case ENOSPC:
 	case EDQUOT:
+	case EFBIG:
 		return VS_ERR_NOSPC;
 	case EMFILE:
 	case ENFILE:
@@ -81,7 +82,7 @@ static enum vs_err io_err_of(int eno, enum vs_err site)
 	vs_assert(eno);
 	if (eno == ENOMEM)
 		return VS_ERR_NOMEM;
-	return eno == ENOSPC || eno == EDQUOT ? VS_ERR_NOSPC : site;
+	return eno == ENOSPC || eno == EDQUOT || eno == EFBIG ? VS_ERR_NOSPC : site;
 }
 
 static enum vs_err posix_open(struct env *e, const char *name, int flags, struct env_file **out)

@@ -39,3 +39,6 @@ cl_launch 3 identity=identity
 await d3 healthy
 sed -i "s/$(cl_addr 3)/$(cl_addr 5)/" identity
 await d3 'another address'
+await d1 'next start of node 3'
+cp node-3.identity identity
+await d1 healthy

@@ -35,3 +35,12 @@ prlimit --pid "$(vs_pid)" --nofile="$limit":
 wait $! || fail "the write failed"
 vs_remount
 cmp "$T/data" "$MNT/second" || fail "the file is damaged"
+
+# A limit on the size of files is a lack of space.
+prlimit --pid "$(vs_pid)" --fsize=65536:
+cp "$T/data" "$MNT/third" 2>>"$T/refusal" &
+vs_wait 60 grep -qi 'no space' "$DATA/veristore.log" "$T/refusal" || fail "the limit is not reported"
+prlimit --pid "$(vs_pid)" --fsize=unlimited:
+wait $! || vs_wait 60 cp "$T/data" "$MNT/third" || fail "writing does not resume"
+vs_remount
+cmp "$T/data" "$MNT/third" || fail "the file is damaged"

@@ -65,8 +65,8 @@ static void on_fatal_signal(int sig, siginfo_t *info, void *context)
 
 void crash_handler_install(void)
 {
-	static const int fatal[] = {SIGABRT, SIGSEGV, SIGBUS,  SIGFPE,  SIGILL,
-				    SIGSYS,  SIGTRAP, SIGQUIT, SIGXCPU, SIGXFSZ};
+	static const int fatal[] = {SIGABRT, SIGSEGV, SIGBUS,  SIGFPE, SIGILL,
+				    SIGSYS,  SIGTRAP, SIGQUIT, SIGXCPU};
 	struct sigaction action = {.sa_sigaction = on_fatal_signal, .sa_flags = SA_SIGINFO}, old;
 	void *frame;
 

@@ -4,6 +4,7 @@
 #include "engine/base/assert.h"
 #include "engine/base/env_overlay.h"
 #include "engine/base/env_posix.h"
+#include "fs/state/worker.h"
 #include "tools/common/admin_io.h"
 #include "tools/common/advice.h"
 #include "tools/common/key_file.h"
@@ -17,6 +18,7 @@
 #include "tools/daemon/tiering.h"
 #include "tools/server/admin_commands.h"
 #include "tools/server/maintenance.h"
+#include "tools/server/restart_check.h"
 #include "tools/supervise/supervised.h"
 
 #include <fcntl.h>
@@ -51,6 +53,7 @@ struct daemon {
 	struct http_server *http; /* NULL: none */
 	struct endpoint s3;
 	struct keeper *keeper;
+	struct worker restart_check;
 	struct shutdown_guard guard;
 };
 
@@ -271,13 +274,16 @@ static enum vs_err start_admin(struct daemon *d)
 					.read_only = read_only,
 					.never_writable = d->overlay != NULL};
 	http_attach(d->http, &d->commands);
-	return admin_server_start(&ac, &d->admin);
+	if (replica_node(d->replica))
+		err = worker_start(&d->restart_check, restart_check_step, &d->commands);
+	return err ? err : admin_server_start(&ac, &d->admin);
 }
 
 static void stop_admin(struct daemon *d)
 {
 	http_attach(d->http, NULL);
 	admin_server_stop(d->admin);
+	(void)worker_stop(&d->restart_check);
 	keeper_stop(d->keeper);
 	d->admin = NULL;
 	d->keeper = NULL;
@@ -527,6 +533,7 @@ enum daemon_exit daemon_run(const struct config *config)
 
 	vs_assert(!d.config);
 	mutex_init(&d.fs_mutex);
+	worker_init(&d.restart_check);
 	process_init(&d.process, config);
 	d.config = &d.process.config;
 	d.data_dir = d.process.place.source;

@@ -54,6 +54,7 @@ void process_init(struct process *p, const struct config *config)
 	file_limit_raise();
 	signal(SIGPIPE, SIG_IGN);
 	signal(SIGUSR1, SIG_IGN);
+	signal(SIGXFSZ, SIG_IGN); /* the write then fails as on a full disk */
 	umask(077);
 }
 

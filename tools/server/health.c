@@ -472,6 +472,9 @@ static void check_member(const struct health_facts *f, const struct node_peer *p
 		       p->damage.other ? "metadata, and waits for an intact copy" : "data",
 		       damaged);
 	check_clock(p, h);
+	if (!self && has(p, NODE_FAULT_NO_RESTART))
+		report(h, RESTART_WOULD_FAIL, p->id,
+		       "the next start of node %u would fail; its own health says why", p->id);
 	if (has(p, NODE_FAULT_TLS_FILES))
 		report(h, CERT_UNUSABLE, p->id,
 		       "node %u cannot use the certificate files on its disk", p->id);

@@ -17,6 +17,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#define STEP_MS 2000u
 #define DIAL_MS 500u
 
 static const char *check_key_file(const char *path, const struct tier_state *tier)
@@ -166,4 +167,18 @@ const char *restart_obstacle(const struct admin_commands *c, const struct tier_s
 	return obstacle || !tier || !*c->config->tier_key
 		       ? obstacle
 		       : check_key_file(c->config->tier_key, tier);
+}
+
+uint32_t restart_check_step(void *commands, bool timed_out)
+{
+	const struct admin_commands *c = commands;
+	const struct config_s3 *s3 = &c->config->s3;
+	struct tier_state tier;
+	bool exists = restart_obstacle(c, tier_state_get(c->store, NULL, &tier) ? NULL : &tier);
+
+	(void)timed_out;
+	if (!exists && *s3->address && *s3->cert)
+		exists = tls_server_status(s3->cert, s3->key).problem;
+	node_set_restart_obstacle(replica_node(c->replica), exists);
+	return STEP_MS;
 }

@@ -12,4 +12,7 @@
 /* Why the next start would fail, as a static text; or NULL.  tier may be NULL. */
 const char *restart_obstacle(const struct admin_commands *c, const struct tier_state *tier);
 
+/* A worker_fn for a member's admin_commands: tell the others whether there is an obstacle. */
+uint32_t restart_check_step(void *commands, bool timed_out);
+
 #endif
