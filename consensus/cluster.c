@@ -195,6 +195,33 @@ static enum vs_err admit_session(void *arg, uint64_t session, const struct vs_ca
 	return cluster_require_feature(c, CLUSTER_FEATURE_CLIENTS, &blocker);
 }
 
+struct session_walk {
+	enum vs_err (*each)(void *arg, uint64_t session);
+	void *arg;
+};
+
+static enum vs_err visit_client(void *arg, const struct session *s)
+{
+	const struct session_walk *w = arg;
+
+	return w->each(w->arg, s->id);
+}
+
+enum vs_err cluster_each_session(struct cluster *c, struct keyspace *ks,
+				 enum vs_err (*each)(void *arg, uint64_t session), void *arg)
+{
+	enum vs_err err = VS_OK;
+	struct node_record r;
+	struct node_view view;
+
+	node_view(cluster_node(c), &view);
+	for (uint32_t i = 0; i < view.members.count && !err; i++)
+		if (!cluster_record(c, view.members.m[i].id, &r) && r.session &&
+		    r.session != c->session)
+			err = each(arg, r.session);
+	return err ? err : session_each(ks, visit_client, &(struct session_walk){each, arg});
+}
+
 static bool knows_owners(void *arg)
 {
 	const struct cluster *c = arg;

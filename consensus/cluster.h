@@ -118,6 +118,10 @@ bool cluster_was_removed(struct cluster *c, uint32_t id);
 struct node *cluster_node(struct cluster *c);
 struct lease *cluster_lease(struct cluster *c);
 struct questions *cluster_questions(struct cluster *c);
+/* As replica_each_session. */
+enum vs_err VS_MUST_USE cluster_each_session(struct cluster *c, struct keyspace *ks,
+					     enum vs_err (*each)(void *arg, uint64_t session),
+					     void *arg);
 /* NULL while the node is joining. */
 struct service *cluster_service(struct cluster *c);
 /* witness_reserve, if this node still has the lease that it had in that epoch. */

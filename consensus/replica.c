@@ -146,6 +146,11 @@ void replica_set_observer(struct replica *r, replica_observer_fn observe, void *
 	r->ops->set_observer(r, observe, arg);
 }
 
+enum vs_err replica_each_session(struct replica *r, replica_session_fn each, void *arg)
+{
+	return r->ops->each_session ? r->ops->each_session(r, each, arg) : VS_OK;
+}
+
 bool replica_ask(struct replica *r, uint64_t session, struct bytes question, uint8_t *answer)
 {
 	return r->ops->ask(r, session, question, answer);

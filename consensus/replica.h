@@ -112,6 +112,9 @@ void replica_set_observer(struct replica *r, replica_observer_fn observe, void *
 
 /* Ask the file system that has this session.  False: no answer came soon. */
 bool replica_ask(struct replica *r, uint64_t session, struct bytes question, uint8_t *answer);
+/* Call each for the sessions of all other mounts, until it fails.  Nothing on a client. */
+typedef enum vs_err (*replica_session_fn)(void *arg, uint64_t session);
+enum vs_err VS_MUST_USE replica_each_session(struct replica *r, replica_session_fn each, void *arg);
 /* Answer for this session, like the observer but in a thread of the network.  May be NULL. */
 typedef uint8_t (*replica_answer_fn)(void *arg, struct bytes question);
 void replica_set_answer(struct replica *r, replica_answer_fn answer, void *arg);

@@ -271,6 +271,14 @@ static bool local_ask(struct replica *replica, uint64_t session, struct bytes qu
 					   session, question, answer);
 }
 
+static enum vs_err local_each_session(struct replica *replica, replica_session_fn each, void *arg)
+{
+	struct local_replica *r = local_replica_of(replica);
+
+	return r->cluster ? cluster_each_session(r->cluster, replica_keyspace(replica), each, arg)
+			  : VS_OK;
+}
+
 static void local_set_answer(struct replica *replica, replica_answer_fn answer, void *arg)
 {
 	struct local_replica *r = local_replica_of(replica);
@@ -440,6 +448,7 @@ const struct replica_ops replica_local_ops = {
 	.chunk_is_evicted = local_chunk_is_evicted,
 	.set_observer = local_set_observer,
 	.ask = local_ask,
+	.each_session = local_each_session,
 	.set_answer = local_set_answer,
 	.lease_attach = local_lease_attach,
 	.lease_detach = local_lease_detach,

@@ -21,6 +21,8 @@ struct replica_ops {
 	bool (*chunk_is_evicted)(struct replica *r, uint64_t index, uint32_t data_off);
 	void (*set_observer)(struct replica *r, replica_observer_fn observe, void *arg);
 	bool (*ask)(struct replica *r, uint64_t session, struct bytes question, uint8_t *answer);
+	enum vs_err (*each_session)(struct replica *r, replica_session_fn each,
+				    void *arg); /* or NULL */
 	void (*set_answer)(struct replica *r, replica_answer_fn answer, void *arg);
 	void (*lease_attach)(struct replica *r, uint32_t lease_ms, replica_recall_fn recall,
 			     void *arg);

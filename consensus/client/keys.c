@@ -395,6 +395,15 @@ static uint64_t now_ns(void *self)
 	return c->cfg.env->ops->now_real_ns(c->cfg.env);
 }
 
+static uint64_t date_ns(void *self)
+{
+	const struct client *c = self;
+	const uint64_t offset = c->date_offset_ns, own = now_ns(self);
+
+	return offset ? expiry_choose_date(own, offset + c->cfg.env->ops->now_mono_ns(c->cfg.env))
+		      : own;
+}
+
 const struct keyspace_ops client_keyspace_ops = {
 	.get = get,
 	.scan = scan,
@@ -405,4 +414,5 @@ const struct keyspace_ops client_keyspace_ops = {
 	.new_ids = new_ids,
 	.changes_max = changes_max,
 	.now_ns = now_ns,
+	.date_ns = date_ns,
 };

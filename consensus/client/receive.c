@@ -168,9 +168,11 @@ static bool on_pulse(struct client *c, const struct wire_message *m)
 	struct reader r = wire_reader(m);
 	const struct wire_position position = wire_position_decode(&r);
 	const uint32_t slow = reader_le32(&r);
+	const uint64_t date_ns = reader_le64(&r);
 
 	if (r.bad)
 		return false;
+	c->date_offset_ns = date_ns - c->cfg.env->ops->now_mono_ns(c->cfg.env);
 	mutex_lock(&c->mutex);
 	if (position.index > c->attachment.seen.index) {
 		c->attachment.seen = position;

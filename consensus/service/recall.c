@@ -74,12 +74,13 @@ static struct wire_position position_for(const struct connection *c)
 void pulse_queue(struct connection *c)
 {
 	const struct wire_position position = position_for(c);
-	struct wire_message *m = wire_message_new(WIRE_PULSE, WIRE_POSITION_LEN + 4);
+	struct wire_message *m = wire_message_new(WIRE_PULSE, WIRE_POSITION_LEN + 4 + 8);
 
 	vs_assert(c->takes_pulses);
 	if (m) {
 		wire_position_encode(&m->body, &position);
 		writer_le32(&m->body, c->slow_tokens);
+		writer_le64(&m->body, keyspace_date_ns(c->service->keys));
 	}
 	c->told_index = position.index;
 	wire_queue(c->wire, m);

@@ -67,8 +67,9 @@ enum wire_kind {
 	WIRE_QUESTION,
 	WIRE_REFUSED, /* u64 id: another session has failed to write that record */
 	/*
-	 * Position, u32 a bit for each token whose request is slow.  It precedes a reply that shows
-	 * a later position, and comes every TIMEOUT_PULSE_MS while the client may be waiting.
+	 * Position, u32 a bit for each token whose request is slow, u64 keyspace_date_ns.  It
+	 * precedes a reply that shows a later position, and comes every TIMEOUT_PULSE_MS while the
+	 * client may be waiting.
 	 */
 	WIRE_PULSE,
 };

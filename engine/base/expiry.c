@@ -72,6 +72,20 @@ uint64_t expiry_now_ns(struct expiry *e)
 	return skew < EXPIRY_SKEW_S * NS_PER_S ? own : majority;
 }
 
+uint64_t expiry_choose_date(uint64_t own_ns, uint64_t majority_ns)
+{
+	return own_ns >= majority_ns && own_ns - majority_ns < EXPIRY_SKEW_S * NS_PER_S
+		       ? own_ns
+		       : majority_ns;
+}
+
+uint64_t expiry_date_ns(struct expiry *e)
+{
+	const uint64_t offset = e->majority_ns, own = e->env->ops->now_real_ns(e->env);
+
+	return offset ? expiry_choose_date(own, offset + mono_ns(e)) : own;
+}
+
 static void prune(struct expiry *e, uint64_t now) REQUIRES(e->mutex)
 {
 	size_t kept = 0;

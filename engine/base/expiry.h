@@ -45,6 +45,11 @@ void expiry_free(struct expiry *e); /* may be NULL */
 void expiry_set_majority_time(struct expiry *e, uint64_t now_ns);
 /* The agreed time, for stored times and schedules: the wall clock, unless the majority differs. */
 uint64_t expiry_now_ns(struct expiry *e);
+/* The same, but never behind the majority: for dates that are compared across nodes. */
+uint64_t expiry_date_ns(struct expiry *e);
+/* That choice.  A time from elsewhere is late by its delay, so the own one may be a little ahead.
+ */
+uint64_t expiry_choose_date(uint64_t own_ns, uint64_t majority_ns);
 
 /*
  * Whether an item has expired.  The first call starts its timer, so ask about every item, and at

@@ -71,7 +71,7 @@ struct object {
 	uint64_t content;
 	uint64_t session; /* pending: the session that made it; 0 = committed */
 	uint64_t parent;  /* buckets: the bucket that holds it; others: see object_txn_let_go */
-	uint64_t entries; /* buckets: number of entries */
+	uint64_t entries; /* buckets: number of entries; regular files: see object_date.h */
 	union {
 		uint64_t rdev;  /* directories: the time of the last rename, or a lower number */
 		uint64_t saver; /* regular files: see object_owner.h */

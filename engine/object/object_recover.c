@@ -1,6 +1,7 @@
 #include "engine/object/object_recover.h"
 
 #include "engine/base/assert.h"
+#include "engine/object/object_date.h"
 #include "engine/object/object_owner.h"
 
 #include <stdio.h>
@@ -459,7 +460,7 @@ enum vs_err object_txn_recover(struct keyspace *ks, struct txn *t, uint64_t sess
 			err = object_find_owner(ks, r->aside.file, 0, &owner);
 		if (r->file.saver == session)
 			r->file.saver = owner ? OBJECT_UNSAVED : 0;
-		r->file.change++;
+		object_count_change(&r->file, &r->file_raw);
 		object_txn_put(t, r->aside.file, &r->file, &r->file_raw);
 	}
 	free(r);

@@ -1,4 +1,5 @@
 /* Walking two trees side by side, and listing their differences.  Memory grows with depth only. */
+#include "engine/object/object_date.h"
 #include "engine/snapshot/snapshot_file.h"
 
 #include <stdlib.h>
@@ -147,7 +148,8 @@ static bool hash_pair(void *arg, struct bytes key, struct bytes value)
 	const uint64_t parts[3] = {*hash, checksum_xxh3(key_name(key).p, key_name(key).len),
 				   checksum_xxh3(value.p, value.len)};
 
-	*hash = checksum_xxh3(parts, sizeof parts);
+	if (bytes_cmp(key_name(key), bytes_text(OBJECT_XATTR_LINKS)))
+		*hash = checksum_xxh3(parts, sizeof parts);
 	return true;
 }
 

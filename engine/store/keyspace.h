@@ -33,6 +33,7 @@ struct keyspace_ops {
 	uint32_t (*changes_max)(void *self);
 	uint64_t (*now_ns)(void *self);
 	struct expiry *(*expiry)(void *self); /* only with a store */
+	uint64_t (*date_ns)(void *self);      /* only without one */
 };
 
 struct keyspace {
@@ -116,6 +117,16 @@ static inline uint64_t keyspace_now_ns(struct keyspace *ks)
 static inline struct expiry *keyspace_expiry(struct keyspace *ks)
 {
 	return ks->ops->expiry ? ks->ops->expiry(ks->self) : NULL;
+}
+
+/* As expiry_date_ns.  A client follows its member. */
+static inline uint64_t keyspace_date_ns(struct keyspace *ks)
+{
+	struct expiry *e = keyspace_expiry(ks);
+
+	if (e)
+		return expiry_date_ns(e);
+	return ks->ops->date_ns ? ks->ops->date_ns(ks->self) : keyspace_now_ns(ks);
 }
 
 /* As expiry_now_ns.  A client has only its own clock. */

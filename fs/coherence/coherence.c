@@ -1,5 +1,6 @@
 #include "engine/base/timeouts.h"
 #include "fs/coherence/coherence_int.h"
+#include "fs/coherence/contest.h"
 #include "fs/coherence/handover.h"
 #include "fs/coherence/lock.h"
 #include "fs/coherence/lock_loss.h"
@@ -110,6 +111,8 @@ static uint8_t answer(void *arg, struct bytes question)
 		return 0;
 	if (q.kind == QUESTION_FCNTL || q.kind == QUESTION_FLOCK)
 		return (uint8_t)lock_fate(arg, &q);
+	if (q.kind == QUESTION_CONTEST)
+		return contest_answer(arg, q.id);
 	return handover_answer(arg, &q);
 }
 

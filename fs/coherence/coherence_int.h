@@ -12,6 +12,7 @@
 #define UNSEEN_DIRS 31u
 #define LOCK_CACHES 31u
 #define HANDOVERS_MAX 32u
+#define CONTESTS 1021u
 #define TURNS 61u
 #define FOUND_SLOTS 65536u
 
@@ -38,6 +39,8 @@ struct coherence {
 	_Atomic uint64_t *page_version;             /* PAGE_VERSIONS of them (view.c) */
 	struct references references;
 	struct turn turn[TURNS];
+	struct turn contest[CONTESTS];
+	struct turn silent[CONTESTS]; /* by id of a session that has not answered (contest.c) */
 	_Atomic uint64_t unseen_dir[UNSEEN_DIRS]; /* cache_note_setattr; or 0 */
 	_Atomic uint32_t unobserved; /* periods in which other nodes' changes were not counted */
 	_Atomic bool missed;         /* since the open files were last looked at (orphan.c) */

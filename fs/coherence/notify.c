@@ -197,7 +197,7 @@ void vfs_changed(struct fs *fs, uint64_t dir, struct bytes name, uint64_t id)
 {
 	struct vfs_notify to = begin_call(fs);
 
-	if (to.entry)
+	if (to.entry && name.len)
 		to.entry(to.arg, dir, name);
 	/* the kernel may not know the name, but have a listing without it */
 	if (to.inode)

@@ -19,6 +19,7 @@ enum question_kind {
 	QUESTION_WHOLE, /* is the file in OWNER_WHOLE? */
 	QUESTION_YIELD, /* this and the next: begin mapping_yield, for a writer or for a mapping */
 	QUESTION_SHARE,
+	QUESTION_CONTEST, /* has it a draft of the file? (contest.h) */
 };
 
 struct question {

@@ -5,6 +5,7 @@
 #include "fs/draft/metadata.h"
 #include "fs/draft/stage.h"
 #include "fs/record/aside.h"
+#include "fs/record/date.h"
 #include "fs/record/hold.h"
 #include "fs/record/space.h"
 
@@ -229,6 +230,8 @@ static void step_record(const struct step *s, struct txn *t, struct object *o)
 		o->size = end;
 	o->flags &= ~(uint32_t)OBJECT_INLINE;
 	o->tail = bytes_of(NULL, 0);
+	if (!s->i->only_reserved)
+		date_content(s->fs, o);
 	if (d->mtime_ns != DRAFT_NO_TIME)
 		o->mtime_ns = d->mtime_ns;
 	if (time_supersedes(s->fs, d->ctime_ns, o->ctime_ns))
@@ -380,6 +383,7 @@ static enum vs_err VS_MUST_USE cut_once(struct fs *fs, struct inode *i, struct d
 						     stop);
 		if (!err && in_place) {
 			o.alloc_bytes += (uint64_t)delta;
+			date_content(fs, &o);
 			record_txn_put(&u.txn, i->id, &o, &raw);
 		}
 	} while (update_again(&u, &err));

@@ -4,12 +4,14 @@
  * Pending objects ('P' session object -> bucket, cookie, name) are those of
  * create; everything else acts at once.
  */
+#include "fs/coherence/contest.h"
 #include "fs/coherence/lock_loss.h"
 #include "fs/coherence/merge.h"
 #include "fs/coherence/replace.h"
 #include "fs/ops/ops.h"
 #include "fs/record/aside.h"
 #include "fs/record/atime.h"
+#include "fs/record/date.h"
 #include "fs/record/deferred.h"
 #include "fs/record/hold.h"
 #include "fs/state/ledger.h"
@@ -115,6 +117,8 @@ enum vs_err dir_check_condition(struct fs *fs, struct vfs_condition condition,
 	target.pending = o->session;
 	target.dirty = (d && d->changed) || rival;
 	err = condition.check(condition.arg, &target);
+	if (!err && condition.on_content && S_ISREG(o->mode))
+		err = contest_announce(fs, i->id);
 	/* A refusal may rest on the xattrs of a later record. */
 	if (err &&
 	    (record_get(fs, i->id, &raw, &now) || (!S_ISDIR(o->mode) && now.change != o->change)))
@@ -269,6 +273,7 @@ static enum vs_err VS_MUST_USE make_build(struct fs *fs, struct vfs_call *c, con
 	err = dir_txn_inherit(fs, c, t, m->dir, &dir, m->ids[0], o);
 	if (err)
 		return err;
+	date_content(fs, o);
 	object_txn_put(t, m->ids[0], o, NULL);
 	if (m->nameless) {
 		hold_txn_add(fs, t, KEY_UNLINKED, m->ids[0], m->ids[0], false);
@@ -436,11 +441,11 @@ static enum vs_err VS_MUST_USE link_build(struct fs *fs, struct txn *t, uint64_t
 	e->type = type_of(o.mode);
 	record_txn_settle(fs, t, e->object, &o); /* its create may have got no answer */
 	o.nlink++;
-	o.flags |= S_ISREG(o.mode) ? OBJECT_MOVED : 0;
+	err = date_txn_name(fs, t, dir, name, e->object, &raw, &o);
 	o.ctime_ns = now;
 	object_txn_link(t, dir, name, e, now);
 	record_txn_put(t, e->object, &o, &raw);
-	return VS_OK;
+	return err;
 }
 
 enum vs_err vfs_link(struct fs *fs, struct vfs_call *c, uint64_t id, uint64_t dir,

@@ -2,6 +2,7 @@
  * file: open files: read, write, commit on close and fsync,
  * allocation and holes.  What a draft is: data.h.
  */
+#include "fs/coherence/contest.h"
 #include "fs/coherence/lock_loss.h"
 #include "fs/coherence/mapping.h"
 #include "fs/coherence/merge.h"
@@ -218,6 +219,8 @@ static enum vs_err VS_MUST_USE write_claimed(struct fs *fs, struct vfs_call *c,
 	err = place_bytes(fs, i, d, c, off, data.p, len);
 	if (!err)
 		err = limit_dirty(fs, i, d, c);
+	if (!err && draft_merges(inode_draft(i)) && contest_is_open(fs, i->id))
+		err = commit_early(fs, i, c);
 	if (!err && (flags & VFS_OPEN_SYNC) && commit_is_needed(fs, i))
 		err = commit_all(fs, i, c);
 	return err;

@@ -5,6 +5,7 @@
  * without a name first.  Either way a reader finds the old file or the new one, whole.
  */
 #include "fs/ops/ops.h"
+#include "fs/record/date.h"
 #include "fs/record/hold.h"
 #include "fs/record/space.h"
 
@@ -198,9 +199,10 @@ static enum vs_err VS_MUST_USE txn_object(struct place *p, uint64_t id, uint64_t
 	o.mtime_ns = p->what->mtime_ns ? p->what->mtime_ns : p->now;
 	if (o.btime_ns > o.mtime_ns)
 		o.btime_ns = o.mtime_ns;
+	object_set_date(&o, o.mtime_ns, false);
 	/* This clock is behind the one that dated an earlier file of the name. */
 	if (p->there && S_ISREG(p->o.mode) &&
-	    (p->o.ctime_ns > p->now || (p->o.flags & OBJECT_MOVED)))
+	    (object_date(&p->o).time_ns > o.mtime_ns || (p->o.flags & OBJECT_MOVED)))
 		o.flags |= OBJECT_MOVED;
 	if (p->what->file) {
 		o.nlink = 1;

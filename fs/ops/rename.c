@@ -10,6 +10,7 @@
 #include "fs/coherence/moved.h"
 #include "fs/ops/ops.h"
 #include "fs/record/aside.h"
+#include "fs/record/date.h"
 
 enum { DEPTH_MAX = 1 << 20 };
 
@@ -168,18 +169,19 @@ static enum vs_err VS_MUST_USE check_types(const struct renaming *r)
  * What was renamed: its times, and for a directory its parent.  One whose create got no
  * answer may still be marked as pending, under the name that it loses now.
  */
-static void put_moved(const struct renaming *r, struct txn *t, struct side *s, uint64_t dir)
+static enum vs_err VS_MUST_USE put_moved(const struct renaming *r, struct txn *t, struct side *s,
+					 const struct side *to)
 {
-	record_txn_settle(r->fs, t, s->e.object, &s->o);
-	aside_note_dir(r->fs, s->e.object, dir);
-	s->o.ctime_ns = r->now;
+	enum vs_err err;
 
-	if (is_dir(s)) {
-		s->o.parent = dir;
-		s->o.rdev = (uint64_t)r->now;
-	}
-	s->o.flags |= S_ISREG(s->o.mode) ? OBJECT_MOVED : 0;
+	record_txn_settle(r->fs, t, s->e.object, &s->o);
+	aside_note_dir(r->fs, s->e.object, to->dir);
+	s->o.ctime_ns = r->now;
+	if (is_dir(s))
+		s->o.parent = to->dir;
+	err = date_txn_name(r->fs, t, to->dir, to->name, s->e.object, s->raw, &s->o);
 	record_txn_put(t, s->e.object, &s->o, s->raw);
+	return err;
 }
 
 /* What the new name stood for loses it. */
@@ -231,7 +233,7 @@ static enum vs_err VS_MUST_USE build(struct renaming *r, struct txn *t)
 				  r->now);
 		object_txn_relink(t, to->dir, to->name, &to->e, from->e.object, from->e.type,
 				  r->now);
-		put_moved(r, t, to, from->dir);
+		err = put_moved(r, t, to, from);
 	} else {
 		if (!(r->flags & VFS_RENAME_WHITEOUT))
 			object_txn_unlink(t, from->dir, from->name, &from->e, r->now);
@@ -245,7 +247,8 @@ static enum vs_err VS_MUST_USE build(struct renaming *r, struct txn *t)
 			object_txn_link(t, to->dir, to->name, &e, r->now);
 		}
 	}
-	put_moved(r, t, from, to->dir);
+	if (!err)
+		err = put_moved(r, t, from, to);
 	/* Subdirectories count as links: one may leave here, one may be replaced there. */
 	if (across) {
 		record_txn_nlink(t, from->dir, back - away);

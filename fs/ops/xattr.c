@@ -7,6 +7,7 @@
  */
 #include "fs/draft/metadata.h"
 #include "fs/ops/ops.h"
+#include "fs/record/date.h"
 #include "fs/record/deferred.h"
 #include "fs/state/acl.h"
 
@@ -86,7 +87,8 @@ static bool list_one(void *arg, struct bytes key, struct bytes value)
 	struct bytes name = key_name(key);
 
 	(void)value;
-	if ((!l->privileged && starts(name, "trusted.")) || (l->old && is(name, XATTR_CAPS)))
+	if ((!l->privileged && starts(name, "trusted.")) || (l->old && is(name, XATTR_CAPS)) ||
+	    is(name, OBJECT_XATTR_LINKS))
 		return true;
 	if (l->len + name.len + 1 <= l->cap) {
 		memcpy(l->buf + l->len, name.p, name.len);
@@ -312,7 +314,7 @@ static bool is_copyable(struct bytes name, const struct object *o)
 	if (is(name, VFS_XATTR_DIGEST))
 		return S_ISDIR(o->mode);
 	return !is(name, VFS_XATTR_MADE) && !is(name, VFS_XATTR_POLICY) &&
-	       !is(name, VFS_XATTR_PUBLIC);
+	       !is(name, VFS_XATTR_PUBLIC) && !is(name, OBJECT_XATTR_LINKS);
 }
 
 static enum vs_err VS_MUST_USE change_build(struct fs *fs, struct vfs_call *c, struct inode *i,
@@ -358,6 +360,8 @@ static enum vs_err VS_MUST_USE change_build(struct fs *fs, struct vfs_call *c, s
 		err = xattr_txn_drop(fs, t, i->id, &o, VFS_XATTR_MADE);
 	if (err)
 		return err;
+	if (value.p && (starts(name, VFS_XATTR_METADATA) || is(name, VFS_XATTR_STAMP)))
+		object_set_date(&o, object_date(&o).time_ns, false);
 	o.ctime_ns = fs_now(fs);
 	record_txn_put(t, i->id, &o, &raw);
 	return VS_OK;

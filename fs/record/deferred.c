@@ -1,5 +1,6 @@
 #include "fs/record/deferred.h"
 
+#include "fs/record/date.h"
 #include "fs/record/record_int.h"
 
 #include <stdlib.h>
@@ -136,12 +137,14 @@ static uint64_t sole_file(const struct txn *t, bool *attributes)
 	return id;
 }
 
-/* The record as it was created, apart from its count of changes. */
+/* The record as it was created, apart from its count of changes and its date. */
 static bool is_untouched(const struct create *c, struct object stored)
 {
 	struct object_raw a, b;
 
 	stored.change = c->created.change;
+	if (S_ISREG(stored.mode))
+		stored.entries = c->created.entries;
 	a.len = object_encode(&c->created, a.b);
 	b.len = object_encode(&stored, b.b);
 	return !bytes_cmp(bytes_of(a.b, a.len), bytes_of(b.b, b.len));
@@ -173,6 +176,7 @@ static enum vs_err txn_later_changes(struct fs *fs, const struct create *c, stru
 			txn_del(t, &k);
 	}
 	own.change += stored.change;
+	date_content(fs, &own);
 	record_txn_put(t, c->entry.object, &own, &raw);
 	return VS_OK;
 }

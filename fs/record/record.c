@@ -3,6 +3,7 @@
 #include "engine/object/object_lock.h"
 #include "engine/object/object_owner.h"
 #include "engine/object/object_recover.h"
+#include "fs/record/date.h"
 #include "fs/record/deferred.h"
 #include "fs/record/record_int.h"
 
@@ -84,16 +85,17 @@ void record_attr(const struct object *o, uint64_t id, struct vfs_attr *out)
 		.mtime_ns = o->mtime_ns,
 		.ctime_ns = o->ctime_ns,
 		.btime_ns = o->btime_ns,
+		.date = object_date(o),
 	};
 	if (S_ISDIR(o->mode))
 		out->moved_ns = (int64_t)o->rdev;
 	else if (o->flags & OBJECT_MOVED)
-		out->moved_ns = o->ctime_ns;
+		out->moved_ns = out->date.time_ns;
 }
 
 void record_txn_put(struct txn *t, uint64_t id, struct object *o, const struct object_raw *raw)
 {
-	o->change++;
+	object_count_change(o, raw);
 	object_txn_put(t, id, o, raw);
 }
 
@@ -107,6 +109,7 @@ void record_txn_settle(struct fs *fs, struct txn *t, uint64_t id, struct object 
 		object_txn_owner(t, id, o->session, true);
 	key_u64_u64(&k, KEY_PENDING, o->session, id);
 	o->session = 0;
+	date_content(fs, o);
 	o->flags &= ~(uint32_t)(OBJECT_SHOWN | OBJECT_EXCLUSIVE | OBJECT_ABANDONED);
 	txn_del(t, &k);
 }

@@ -4,6 +4,7 @@
 
 #include "consensus/replica.h"
 #include "engine/object/object.h"
+#include "engine/object/object_date.h"
 #include "fs/state/grant.h"
 
 struct fs;
@@ -81,7 +82,8 @@ struct vfs_attr {
 	uint64_t rdev;
 	uint64_t ino; /* what programs see in place of id, unless it is 0 */
 	int64_t atime_ns, mtime_ns, ctime_ns, btime_ns;
-	int64_t moved_ns;         /* not before it got its name, if it has had another; or 0 */
+	struct object_date date;  /* of the record's content */
+	int64_t moved_ns;         /* if it has had another name: see date.h; else 0 */
 	bool volatile_;           /* may change without the kernel's knowledge: do not cache */
 	bool volatile_name;       /* likewise the name that it was found under */
 	struct grant grant;       /* cache.h */

@@ -1,5 +1,7 @@
 """The cases of gateway_cluster.sh: IP TOP LEADER CASE..."""
 import concurrent.futures
+import contextlib
+import email.utils
 import errno
 import http.client
 import os
@@ -102,6 +104,42 @@ def buffered_writes():
             with open(f"{TOP}/m1{path}.link", "r+b") as f:
                 f.write(b"later")
             assert read(3, path + ".link") == b"later"
+
+
+def appends():
+    """A line whose write has succeeded stays, even if nobody looks at the result of close."""
+    def rewrite():
+        while not done.is_set():
+            reply = settled(lambda: s3[2]("GET", "/bucket/log")).expect(200)
+            s3[2]("PUT", "/bucket/log", reply.body, headers={"if-match": reply.headers["ETag"]})
+
+    settled(lambda: s3[2]("PUT", "/bucket/log")).expect(200)
+    done, written = threading.Event(), set()
+    with concurrent.futures.ThreadPoolExecutor(1) as pool:
+        job = pool.submit(rewrite)
+        for n in range(200):
+            with contextlib.suppress(OSError), open(f"{TOP}/m{1 + n % 4}/bucket/log", "ab", buffering=0) as f:
+                for line in b"a%d" % n, b"b%d" % n:
+                    f.write(line + b"\n")
+                    written.add(line)
+            done.wait(0.01)
+        done.set()
+    job.result()
+    assert written and not written - set(read(3, "/bucket/log").split())
+
+
+def slow_clock():
+    """The clock of mount 4 is an hour behind, which must not date what it writes."""
+    settled(lambda: s3[1]("PUT", "/bucket/dated", b"old")).expect(200)
+    for name in "dated", "dated.new":
+        date = settled(lambda: s3[1]("HEAD", "/bucket/dated")).headers["Last-Modified"]
+        with open(f"{TOP}/m4/bucket/{name}", "wb") as f:
+            f.write(b"new")
+        os.rename(f.name, f"{TOP}/m4/bucket/dated")
+        before = email.utils.parsedate_to_datetime(date).timestamp() - 600
+        assert os.stat(f"{TOP}/m1/bucket/dated").st_mtime < before
+        condition = {"if-unmodified-since": email.utils.formatdate(before, usegmt=True)}
+        settled(lambda: s3[1]("GET", "/bucket/dated", headers=condition)).expect(412)
 
 
 def growing_file():

@@ -4,7 +4,7 @@
 # test-suite: long
 . "$(dirname "$0")/lib.sh"
 . "$SRC/tests/mount/lib_cluster.sh"
-need python3
+need python3 faketime
 
 cases()
 {
@@ -18,7 +18,13 @@ for id in 1 2 3; do
 done
 leader=$(cl_leader)
 eval "$(cl_admin "$leader" key create test --env)"
-cases visible races buffered_writes growing_file leader_dies
+mkdir "$T/m4"
+# shellcheck disable=SC2016
+vs_mount_client "veristore://$(cl_addr 3)" "$T/m4" timeout=30 env FAKETIME=-1h DONT_FAKE_MONOTONIC=1 \
+	FAKETIME_FORCE_MONOTONIC_FIX=0 NO_FAKE_STAT=1 LD_PRELOAD="$(faketime -m -f +0 sh -c 'echo "$LD_PRELOAD"')"
+cases visible appends slow_clock
+vs_expect 0 '' fusermount3 -u "$T/m4"
+cases races buffered_writes growing_file leader_dies
 cl_kill "$leader"
 
 cl_start "$leader" "s3=$CL_IP:900$leader,timeout=120"

@@ -21,6 +21,7 @@ from gateway_client import ALGORITHM, PATIENCE_S, Client, Reply, admin, aws_chun
 ADDRESS, DATA, MNT = sys.argv[1:4]
 MIB = 1 << 20
 PARTS = [bytes([n]) * 5 * MIB for n in (1, 2)] + [b"tail"]
+TAGS = b"<Tagging><TagSet><Tag><Key>a</Key><Value>b</Value></Tag></TagSet></Tagging>"
 NOBODY = 54321
 os.chdir(MNT)
 
@@ -240,9 +241,81 @@ def s3cmd_sync():
         write("synced/k", content)
         assert s3cmd("HEAD", "/synced/k").headers.get_all(attrs) == ["md5:" + etag_of(content)[1:-1]]
         assert attrs not in s3("HEAD", "/synced/k").expect(200).headers
-    os.truncate("synced/k", 1 << 40)
-    assert attrs not in s3cmd("HEAD", "/synced/k").expect(200).headers
+    os.truncate("synced/k", 65 * MIB)
+    for first in b"a", b"b":
+        write("synced/k", first, "r+b")
+        os.utime("synced/k", (1, 1))
+        wanted = "md5:" + etag_of(read("synced/k"))[1:-1]
+        assert [s3cmd("HEAD", "/synced/k").headers[attrs] for _ in range(2)] == [wanted] * 2
     os.remove("synced/k")
+
+
+def huge_md5():
+    """A sync tool gets an MD5 or an error.  Other clients do not wait for one."""
+    s3cmd = new_client()
+    s3cmd.agent = {}
+    write("synced/k", b"")
+    os.truncate("synced/k", 1 << 40)
+    s3cmd("HEAD", "/synced/k").expect(503)
+    s3cmd("GET", "/synced/k", headers={"range": "bytes=0-1"}).expect(206)
+    s3("HEAD", "/synced/k").expect(200)
+    os.remove("synced/k")
+
+
+def version(bucket, key):
+    listed = s3("GET", bucket, query={"prefix": key}).expect(200)
+    assert listed.all("ETag")[0] == s3("HEAD", f"{bucket}/{key}").headers["ETag"]
+    return listed.all("ETag")[0], listed.all("LastModified")[0]
+
+
+def versions():
+    """The ETag and the date change with the content, and only then."""
+    def after(command, key):
+        subprocess.check_call(["sh", "-c", command, key], cwd="versions")
+        return version("/versions", key)
+
+    s3("PUT", "/versions").expect(200)
+    for key in "written", "new":
+        write("versions/" + key, b"x" * 2 * MIB)
+    os.rename("versions/new", "versions/renamed")
+    s3("PUT", "/versions/put", b"data").expect(200)
+    s3("PUT", "/versions/copied", headers={"x-amz-copy-source": "/versions/written"}).expect(200)
+    first = {key: version("/versions", key) for key in ("written", "renamed", "put", "copied")}
+    write("versions/older", b"")
+    older = version("/versions", "older")
+    time.sleep(1.1)
+    for key, last in first.items():
+        s3("PUT", "/versions/" + key, TAGS, query={"tagging": ""}).expect(200)
+        for command in ("chmod 640 $0", "setfacl -m u:5:r $0", "chattr +d $0", "touch $0", "fallocate -n -l 3M $0",
+                        ": >>$0", "ln $0 a", "mv a b", "ln b a", "rm a"):
+            assert after(command, key) == last, (key, command)
+        assert version("/versions", "b")[1] > last[1]
+        assert "trusted.veristore.links" not in os.listxattr("versions/b")
+        for command in ("echo | dd of=b conv=notrunc status=none", "fallocate -p -l 8K $0", "echo >>$0",
+                        "truncate -s 2 $0", "echo a >$0", "echo b >$0"):
+            now = after(command + " && touch -d @1 $0", key)
+            assert now[0] != last[0] and now[1] > first[key][1], (key, command)
+            last = now
+    assert after("ln older $0 && for n in $(seq 33); do ln older l$n; done", "newer")[1] > older[1]
+
+
+def upgraded():
+    """Release 4635dde has made "copy" and edited "edited"; "dated" has a stored date and a link."""
+    def served(client, key):
+        return {h[11:] for h in client("HEAD", "/old/" + key).expect(200).headers if h.startswith("x-amz-meta-")}
+
+    rclone = new_client("--user", "0")
+    rclone.agent = {"user-agent": "rclone/v1.60.1"}
+    rclone("PUT", "/old/again", headers={"x-amz-copy-source": "/old/copy"}).expect(200)
+    for _ in range(2):
+        assert served(rclone, "copy") == served(s3, "again") == {"mtime", "md5chksum", "color"}
+        assert served(s3, "edited") == set() and served(rclone, "edited") == {"md5chksum"}
+        for key in "copy", "edited":
+            date = version("/old", key)[1]
+            rclone("PUT", "/old/" + key, TAGS, query={"tagging": ""}).expect(200)
+            assert version("/old", key)[1][:19] == date[:19]
+    assert version("/old", "dated") == ('"664307f506941e7a8985b0382ed23d5e-1"', "2026-12-28T07:33:29.000Z")
+    assert version("/old", "link") == ('"664307f506941e7a8985b0382ed23d5e-1"', "2026-12-28T07:33:30.000Z")
 
 
 def dates():

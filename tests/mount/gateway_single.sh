@@ -54,6 +54,7 @@ for n in $(seq 20); do
 done
 [ "$(vs_admin key list --json | jq '.keys | length')" = 21 ] || fail "the list of keys is incomplete"
 cases files markers readers self_copies bodies signatures confinement permissions adopted
+cases versions
 cases metadata kept_metadata encodings s3cmd_sync rclone_sync dates prefixes completions upload_begins
 request 200 "http://$S3/signed/k"
 vs_expect 0 "s3           http://$S3" vs_admin status
@@ -70,7 +71,7 @@ cases connection_limit stop_in_flight
 vs_wait 60 vs_gone "$pid" || fail "the daemon does not stop"
 vs_expect 0 '' veristore-admin fsck "$DATA"
 vs_mount "s3=$S3,s3-memory=32M,timeout=3"
-cases memory_limit
+cases memory_limit huge_md5
 vs_remount "s3=$S3,s3-idle=1,s3-upload-expiry=1"
 cases slow_head
 vs_wait 120 grep -q VS6006 "$DATA/veristore.log" || fail "the abandoned upload does not expire"
@@ -112,3 +113,8 @@ request 200 "http://$S3/old?uploads="
 grep -q '<Key>open</Key>' "$T/out" || fail "the upload is gone: $(cat "$T/out")"
 request 403 "http://$S3/other"
 stop
+
+DATA=$T/upgraded
+vs_expect 0 '' veristore-admin restore "$SRC/tests/fixtures/gateway/3.backup" "$DATA"
+vs_mount "s3=$S3"
+cases upgraded

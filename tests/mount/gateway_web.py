@@ -64,7 +64,7 @@ def operations(bucket):
     yield row("DeleteBucketConfiguration", "DELETE", b, "lifecycle", status=204)
     for name, path, query, body, status in (("BucketCors", b, "cors", CORS, 200),
                                             ("BucketPolicy", b, "policy", policy(bucket + "/none"), 204),
-                                            ("BucketTagging", b, "tagging", TAGS, 204),
+                                            ("BucketTagging", b, "tagging", TAGS, 200),
                                             ("ObjectTagging", k, "tagging", TAGS, 200)):
         yield row("Put" + name, "PUT", path, query, body, status=status)
         yield row("Get" + name, "GET", path, query)
@@ -274,6 +274,43 @@ def tags():
             assert of("copy") == wanted
     s3("PUT", "/tags/k").expect(200)
     assert of("k") == {}
+
+
+def minio():
+    """What MinIO's clients and health checks ask for."""
+    def listed(client):
+        reply = client("GET", "/extended", query={"list-type": 2, "metadata": "true"}).expect(200)
+        return reply.all("X-Amz-Meta-My-Color"), reply.all("UserTags")
+
+    s3("PUT", "/extended").expect(200)
+    s3("PUT", "/extended/k", headers={"x-amz-tagging": "a=b&c=d", "x-amz-meta-my-color": "<red>",
+                                      "x-amz-meta-a&b": "no element"}).expect(200)
+    reply = s3("GET", "/extended/k", headers={"x-amz-tagging-directive": "ACCESS"}).expect(200)
+    assert reply.headers["x-amz-tagging"] == "a=b&c=d"
+    assert listed(s3) == (["<red>"], ["a=b&c=d"])
+    for name in "live", "ready", "cluster":
+        assert s3.send("GET", "/minio/health/" + name, b"ignored").expect(200).body == b""
+    s3.send("GET", "/minio/health/other").expect(403)
+    s3("GET", "/minio/health/live").expect(404)
+    private = new_client("4001:4001", "--umask", "077")
+    os.mkdir(MNT + "/mixed")
+    os.chmod(MNT + "/mixed", 0o777)
+    private("PUT", "/mixed/k", headers={"x-amz-tagging": "secret", "x-amz-meta-a": "secret"}).expect(200)
+    assert b"secret" not in new_client("4002:4002")("GET", "/mixed", query={"metadata": "true"}).expect(200).body
+
+
+def types():
+    """Only what a mount has written gets its type from its name."""
+    os.mkdir(MNT + "/typed")
+    os.chmod(MNT + "/typed", 0o777)
+    for name in "a.CSS", "large":
+        with open(f"{MNT}/typed/{name}", "wb") as f:
+            f.truncate(2 << 20)
+    s3("PUT", "/typed/put.html").expect(200)
+    for source, copy in ("a.CSS", "b"), ("large", "copy.html"):
+        s3("PUT", "/typed/" + copy, headers={"x-amz-copy-source": "/typed/" + source}).expect(200)
+    for wanted, names in ("text/css", ["a.CSS", "b"]), ("binary/octet-stream", ["large", "put.html", "copy.html"]):
+        assert {s3("HEAD", "/typed/" + name).headers["content-type"] for name in names} == {wanted}
 
 
 PAGE = """<!doctype html><body><script type="module">

@@ -128,7 +128,7 @@ enum vs_err actor_set_xattr(struct actor *a, uint64_t id, const char *name, stru
 
 	if (err)
 		return err == VS_ERR_NODATA ? VS_OK : err;
-	return tell_kernel(a, id, bytes_text("."), 0); /* no name has changed */
+	return tell_kernel(a, id, bytes_text(""), 0); /* no name has changed */
 }
 
 enum vs_err actor_sync(struct actor *a)

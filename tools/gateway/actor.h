@@ -38,7 +38,7 @@ static inline struct replica *actor_replica(const struct actor *a)
 
 static inline int64_t actor_now_ns(const struct actor *a)
 {
-	return (int64_t)keyspace_agreed_ns(replica_keyspace(actor_replica(a)));
+	return (int64_t)keyspace_date_ns(replica_keyspace(actor_replica(a)));
 }
 
 /* Both may be repeated.  Leave before waiting for a client.  VS_ERR_TIMEOUT. */

@@ -14,7 +14,7 @@
 #include "tools/gateway/buckets.h"
 #include "tools/gateway/change.h"
 #include "tools/gateway/credential.h"
-#include "tools/gateway/sum.h"
+#include "tools/gateway/inspect.h"
 #include "tools/gateway/upload.h"
 #include "tools/gateway/wire/form.h"
 #include "tools/gateway/wire/request.h"
@@ -40,6 +40,7 @@ struct api_call {
 	struct digest digest; /* of the body */
 	struct source source;
 	struct reply reply;
+	struct md5_cache *md5s;
 	enum vs_err cause;          /* of the fault, for the log */
 	const char *culprit;        /* the header or parameter that the fault is about, or NULL */
 	struct text detail;         /* for the message of the fault */
@@ -86,6 +87,11 @@ api_fn api_list_objects, api_list_objects_v2, api_list_versions, api_list_upload
 /* api_get.c */
 api_fn api_get_object, api_get_attributes, api_get_retention;
 api_fn api_open_object; /* as c->source */
+/*
+ * Set c->headers to those of c->source.  A sync tool also gets withheld ones whose MD5 proves them
+ * right, and with adds_md5 that of any content.
+ */
+enum fault api_load_headers(struct api_call *c, const char *key, bool adds_md5);
 /* api_put.c */
 api_fn api_begin_put, api_put_object, api_copy_object, api_delete_object, api_delete_objects;
 api_fn api_begin_part, api_put_part, api_copy_part;

@@ -10,7 +10,6 @@
 #define READ_ATTEMPTS 100u /* while a mount writes to the file */
 #define S3CMD_ATTRS "x-amz-meta-s3cmd-attrs"
 #define RCLONE_MD5 "x-amz-meta-md5chksum"
-#define HASHED_MAX (64u << 20)
 
 enum fault api_open_object(struct api_call *c)
 {
@@ -118,8 +117,11 @@ static enum fault put_stored_headers(struct api_call *c)
 {
 	const struct request *r = &c->request;
 	bool has_type = request_param(r, "response-content-type");
-	enum vs_err err = inspect_headers(&c->source, &c->headers);
+	const char *tagging = request_header(r, "x-amz-tagging-directive");
+	const enum fault fault = api_load_headers(c, r->key, c->reply.status != 304);
 
+	if (fault)
+		return fault;
 	for (const struct s3_header *p = r->param; p < r->param + r->param_count; p++) {
 		if (strncmp(p->name, "response-", 9) != 0)
 			continue;
@@ -127,13 +129,16 @@ static enum fault put_stored_headers(struct api_call *c)
 			return api_refuse(c, FAULT_ARGUMENT, p->name);
 		api_header(c, p->name + 9, p->value);
 	}
-	for (uint32_t n = 0; !err && n < c->headers.count; n++) {
+	for (uint32_t n = 0; n < c->headers.count; n++) {
 		const char *name = meta_header_name(&c->headers, n);
 		const char *value = c->headers.xattr[n].value.p;
 		char override[16 + KEY_NAME_MAX];
 
-		if (!strcmp(name, API_TAGS_HEADER) && *c->credential.id)
+		if (!strcmp(name, API_TAGS_HEADER) && *c->credential.id) {
 			api_tag_count_header(c, value);
+			if (tagging && !strcmp(tagging, "ACCESS") && text_is_header_value(value))
+				api_header(c, name, value);
+		}
 		snprintf(override, sizeof override, "response-%s", name);
 		if (!api_is_stored_header(name, value) || request_param(r, override))
 			continue;
@@ -144,7 +149,7 @@ static enum fault put_stored_headers(struct api_call *c)
 	}
 	if (!has_type && c->reply.status != 304)
 		api_header(c, "Content-Type", "binary/octet-stream");
-	return api_fault(c, err == VS_ERR_NOENT ? VS_ERR_STALE : err);
+	return FAULT_NONE;
 }
 
 const char *api_md5_header(const struct api_call *c)
@@ -158,28 +163,50 @@ const char *api_md5_header(const struct api_call *c)
 	return strstr(agent, "rclone/") ? RCLONE_MD5 : NULL;
 }
 
+static bool has_xattr(struct api_call *c, const char *header, char value[VFS_PLACE_XATTR_MAX + 1])
+{
+	char name[KEY_NAME_MAX];
+	size_t len;
+
+	snprintf(name, sizeof name, META_HEADER_PREFIX "%s", header);
+	if (vfs_getxattr(c->actor.fs, c->source.version.attr.id, bytes_text(name), value,
+			 VFS_PLACE_XATTR_MAX, &len))
+		return false;
+	value[len] = 0;
+	return true;
+}
+
 /*
  * If an ETag is no MD5, a sync tool asks for its own header with HEAD, and without that takes files
  * of one size for equal.  Other clients are spared the cost of reading.
  */
-static enum vs_err VS_MUST_USE put_md5(struct api_call *c, bool is_changing)
+enum fault api_load_headers(struct api_call *c, const char *key, bool adds_md5)
 {
 	const struct version *v = &c->source.version;
-	const char *name = api_md5_header(c);
-	char hex[sizeof "md5:" + 2 * META_MD5_LEN], base64[TEXT_BASE64_MAX];
-	struct digest d;
-	enum vs_err err;
+	const char *name = strcmp(c->request.method, "GET") ? api_md5_header(c) : NULL;
+	char text[TEXT_BASE64_MAX], withheld[VFS_PLACE_XATTR_MAX + 1];
+	uint8_t md5[META_MD5_LEN];
+	enum vs_err err = inspect_headers(&c->source, key, &c->headers);
+	bool is_withheld;
 
-	if (v->has_digest || v->attr.size > HASHED_MAX || !name || meta_header(&c->headers, name))
-		return VS_OK;
-	err = is_changing ? source_pin(&c->source, c->bucket.id, 0, v->attr.size) : VS_OK;
-	if (err || (err = inspect_digest(&c->source, SUM_NONE, 0, v->attr.size, &d)))
-		return err;
-	snprintf(hex, sizeof hex, "md5:%016" PRIx64 "%016" PRIx64, get_be64(d.md5),
-		 get_be64(d.md5 + 8));
-	api_header(c, name,
-		   !strcmp(name, S3CMD_ATTRS) ? hex : text_base64(d.md5, sizeof d.md5, base64));
-	return VS_OK;
+	if (err || v->has_digest || !name || meta_header(&c->headers, name))
+		return api_fault(c, err == VS_ERR_NOENT ? VS_ERR_STALE : err);
+	is_withheld = has_xattr(c, name, withheld);
+	if (!is_withheld && !adds_md5)
+		return FAULT_NONE;
+	err = md5_cache_get(c->md5s, &c->source, md5);
+	if (err)
+		return err == VS_ERR_BUSY ? FAULT_HASHING : api_fault(c, err);
+	if (!strcmp(name, S3CMD_ATTRS))
+		snprintf(text, sizeof text, "md5:%016" PRIx64 "%016" PRIx64, get_be64(md5),
+			 get_be64(md5 + 8));
+	else
+		(void)text_base64(md5, sizeof md5, text);
+	if (is_withheld && strstr(withheld, text))
+		return api_fault(c, meta_headers_load(&c->actor, v->attr.id, &c->headers));
+	if (adds_md5)
+		api_header(c, name, text);
+	return FAULT_NONE;
 }
 
 static void put_modified(struct api_call *c)
@@ -203,7 +230,7 @@ static enum vs_err VS_MUST_USE prepare_body(struct api_call *c, bool is_changing
 
 	reply->is_range = reply->len > API_PIECE_BYTES || is_head;
 	if (is_head)
-		return put_md5(c, is_changing);
+		return VS_OK;
 	if (reply->is_range || is_changing)
 		err = source_pin(&c->source, c->bucket.id, reply->off, reply->len);
 	if (err)
@@ -231,6 +258,9 @@ static enum fault get_once(struct api_call *c, bool is_changing)
 		return put_stored_headers(c);
 	api_header(c, "Accept-Ranges", "bytes");
 	fault = select_bytes(c);
+	if (!fault && is_changing && !strcmp(c->request.method, "HEAD") && api_md5_header(c))
+		fault = api_fault(c, source_pin(&c->source, c->bucket.id, 0,
+						c->source.version.attr.size));
 	if (!fault)
 		fault = put_stored_headers(c);
 	return fault ? fault : api_fault(c, prepare_body(c, is_changing));

@@ -3,17 +3,21 @@
 
 #include "tools/gateway/listing.h"
 
+#include <ctype.h>
 #include <stdio.h>
 #include <stdlib.h>
 
 /* No key begins with this.  A marker that does is a key, percent-encoded. */
 #define ENCODED_MARKER "//"
+#define METADATA_PAGE_MAX 100u /* so that a page takes no more memory than one without */
+#define ELEMENT_CHARS "abcdefghijklmnopqrstuvwxyz0123456789-._"
 
 struct page {
 	struct api_call *call;
 	const char *prefix, *delimiter, *after; /* "": none */
 	uint32_t max, count;
-	bool url_encoded, with_owner, as_versions, more;
+	bool url_encoded, with_owner, with_metadata, as_versions, more;
+	enum vs_err err;      /* of reading metadata */
 	struct text prefixes; /* they follow the objects */
 	char last[PATH_KEY_MAX + 1];
 	char decoded[3 * PATH_KEY_MAX + 1]; /* `after` may point here */
@@ -75,6 +79,9 @@ static enum fault page_begin(struct page *p, struct api_call *c, const char *roo
 	if (encoding && strcmp(encoding, "url") != 0)
 		return api_refuse(c, FAULT_ARGUMENT, "encoding-type");
 	fault = api_page_size(c, max_name, request_param(&c->request, max_name), &p->max);
+	p->with_metadata = *c->credential.id && !strcmp(param(c, "metadata"), "true");
+	if (p->with_metadata && p->max > METADATA_PAGE_MAX)
+		p->max = METADATA_PAGE_MAX;
 	if (fault || !marker_name)
 		return fault;
 	p->after = param(c, marker_name);
@@ -108,6 +115,42 @@ static enum fault page_end(struct page *p, const char *root)
 
 /* --- objects --- */
 
+/* MinIO's clients look user metadata up as X-Amz-Meta-Name. */
+static void put_header(struct text *t, const char *name, const char *value)
+{
+	const bool is_user = !strncmp(name, "x-amz-meta-", 11);
+	char element[KEY_NAME_MAX + 1];
+
+	if (!api_is_stored_header(name, value) || name[strspn(name, ELEMENT_CHARS)])
+		return;
+	snprintf(element, sizeof element, "%s", name);
+	for (char *at = element; is_user && *at; at++)
+		if (at == element || at[-1] == '-')
+			*at = (char)toupper((unsigned char)*at);
+	text_xml(t, element, value);
+}
+
+/* MinIO's extension metadata=true, for the objects that the user may read. */
+static enum vs_err VS_MUST_USE put_metadata(struct api_call *c, const struct version *v)
+{
+	struct text *t = &c->reply.body;
+	enum vs_err err = actor_may(&c->actor, &v->attr, VFS_MAY_READ);
+	const char *tags;
+
+	if (err || (err = meta_headers_of(&c->actor, v, &c->headers)))
+		return err == VS_ERR_ACCES ? VS_OK : err == VS_ERR_NOENT ? VS_ERR_CHANGED : err;
+	if (!v->has_digest) /* only the content could tell whether it still holds */
+		meta_headers_drop(&c->headers, META_HEADER_PREFIX "content-encoding");
+	text_put(t, "<UserMetadata>");
+	for (uint32_t n = 0; n < c->headers.count; n++)
+		put_header(t, meta_header_name(&c->headers, n), c->headers.xattr[n].value.p);
+	text_put(t, "</UserMetadata>");
+	tags = meta_header(&c->headers, API_TAGS_HEADER);
+	if (tags)
+		text_xml(t, "UserTags", tags);
+	return VS_OK;
+}
+
 static void put_item(void *arg, struct bytes key, const struct version *v)
 {
 	struct page *p = arg;
@@ -128,6 +171,8 @@ static void put_item(void *arg, struct bytes key, const struct version *v)
 	text_xml_number(t, "Size", v->attr.size);
 	if (p->with_owner)
 		api_xml_user(p->call, "Owner", v->attr.uid);
+	if (p->with_metadata && !p->err)
+		p->err = put_metadata(p->call, v);
 	text_put(t, "<StorageClass>STANDARD</StorageClass>");
 	text_put(t, p->as_versions ? "</Version>" : "</Contents>");
 }
@@ -148,6 +193,8 @@ static enum fault put_objects(struct page *p)
 	text_xml(&c->reply.body, "Name", c->request.bucket);
 	text_xml_number(&c->reply.body, "MaxKeys", p->max);
 	err = listing_run(&c->actor, &q, &p->more);
+	if (!err)
+		err = p->err;
 	p->more &= p->max > 0;
 	if (err)
 		text_fini(&p->prefixes);

@@ -140,6 +140,7 @@ static enum fault copy_once(struct api_call *c, const struct copy *k, bool needs
 	const struct version *v = &c->source.version;
 	uint64_t off = 0, len;
 	enum range_result result;
+	enum fault fault;
 	enum vs_err err = source_open(&c->actor, k->bucket.id, bytes_text(k->key), &c->source);
 
 	if (err)
@@ -156,8 +157,8 @@ static enum fault copy_once(struct api_call *c, const struct copy *k, bool needs
 		      (!k->kind || k->kind == v->digest.sum.kind);
 	if (k->is_changing)
 		err = source_pin(&c->source, c->bucket.id, off, len);
-	if (!err && k->keeps_headers)
-		err = inspect_headers(&c->source, &c->headers);
+	if (!err && k->keeps_headers && (fault = api_load_headers(c, k->key, false)))
+		return fault;
 	if (!err)
 		err = sink_copy(&c->sink, &c->source, off, len);
 	if (!err && !*has_digest && (needs_digest || len <= API_PIECE_BYTES)) {

@@ -147,7 +147,6 @@ enum fault api_put_bucket_tags(struct api_call *c)
 		fault = stored.bad ? FAULT_UNAVAILABLE
 				   : api_set(c, BUCKET_TAGS, text_bytes(&stored));
 	text_fini(&stored);
-	c->reply.status = 204;
 	return fault;
 }
 

@@ -295,8 +295,7 @@ enum vs_err change_put(struct actor *a, const struct change *c, struct sink *con
 
 	if (c->digest)
 		digest = meta_digest_encode(c->digest, content->size, p.mtime_ns, buf);
-	if (c->digest || p.xattr_count)
-		xattrs[p.xattr_count++] = (struct vfs_xattr){bytes_text(VFS_XATTR_DIGEST), digest};
+	xattrs[p.xattr_count++] = (struct vfs_xattr){bytes_text(VFS_XATTR_DIGEST), digest};
 	if (!err && path_names_dir(c->key))
 		err = as_directory(&p, xattrs);
 	else if (meta_has_user_metadata(c->headers))
@@ -312,7 +311,7 @@ enum vs_err change_put(struct actor *a, const struct change *c, struct sink *con
 		err = n < ATTEMPTS ? VS_OK : VS_ERR_CHANGED;
 	}
 	if (!err)
-		meta_version_of(&p.attr, digest, out);
+		meta_version_for(a, p.attr, digest, out);
 	return err;
 }
 

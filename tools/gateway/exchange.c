@@ -24,6 +24,7 @@ struct exchange *exchange_new(struct exchange_host *host, const char *uri)
 		(struct actor){.budget = &host->budget, .fs = host->fs, .gate = &host->gate};
 	x->call.reply.status = 200;
 	x->call.serves_public = host->serves_public;
+	x->call.md5s = &host->md5s;
 	x->call.is_tls = host->is_tls;
 	snprintf(x->id, sizeof x->id, "%016" PRIX64, atomic_fetch_add(&host->next_id, 1));
 	request_init(&x->call.request, uri);
@@ -313,6 +314,14 @@ static enum fault begin_operation(struct exchange *x)
 	return fault ? fault : expect_body(x);
 }
 
+/* The paths that load balancers and container health checks know from MinIO. */
+static bool is_probe(const struct request *r)
+{
+	return request_word_in("GET HEAD ", r->method) && !strcmp(r->bucket, "minio") &&
+	       request_word_in("health/live health/ready health/cluster health/cluster/read ",
+			       r->key);
+}
+
 /* A form has its signature in the body, so its operation begins when the fields have arrived. */
 static enum fault begin_request(struct exchange *x)
 {
@@ -326,6 +335,10 @@ static enum fault begin_request(struct exchange *x)
 		c->form = malloc(sizeof *c->form);
 		return c->form ? form_init(c->form, type) : api_fault(c, VS_ERR_NOMEM);
 	}
+	x->is_probe =
+		is_probe(r) && auth_parse(&c->request, time(NULL), &x->auth) == FAULT_ANONYMOUS;
+	if (x->is_probe)
+		return strcmp(r->key, "health/live") ? enter(x) : FAULT_NONE;
 	fault = admit(x);
 	return fault ? fault : begin_operation(x);
 }
@@ -381,7 +394,7 @@ void exchange_feed(struct exchange *x, struct bytes body)
 	atomic_fetch_add(&x->host->stats.received_bytes, body.len);
 	if (x->call.form && !x->fault)
 		x->fault = take_form(x, &body);
-	while (body.len && !x->fault) {
+	while (body.len && !x->fault && x->route) {
 		struct bytes content;
 
 		x->fault = payload_next(&x->payload, &body, &content);
@@ -495,7 +508,7 @@ void exchange_finish(struct exchange *x)
 {
 	struct api_call *c = &x->call;
 
-	if (!x->fault && !is_preflight(x))
+	if (!x->fault && !is_preflight(x) && !x->is_probe)
 		x->fault = run(x);
 	if (x->fault)
 		put_fault(x);

@@ -26,6 +26,7 @@ struct exchange_host {
 	struct actor_gate gate;
 	struct budget budget;
 	struct gateway_stats stats;
+	struct md5_cache md5s;
 	_Atomic uint64_t next_id;
 };
 
@@ -37,6 +38,7 @@ struct exchange {
 	enum fault fault;
 	bool begun, authenticated;
 	bool admitted;              /* it is authenticated, or a bucket allows it to everyone */
+	bool is_probe;              /* of the endpoint's health */
 	bool is_fresh;              /* it has passed the barrier */
 	struct text common_headers; /* of any reply; constant after exchange_begin */
 	struct slow *slow;          /* for the server (slow.h) */

@@ -502,6 +502,7 @@ enum vs_err gateway_start(const struct gateway_config *config, struct gateway **
 	g->host.gate.timeout_ms = config->timeout_ms;
 	g->host.next_id = keyspace_now_ns(replica_keyspace(fs_config(config->fs)->replica));
 	g->host.serves_public = config->serves_public;
+	md5_cache_init(&g->host.md5s);
 	budget_init(&g->host.budget, config->memory_bytes);
 	mutex_init(&g->lock);
 	worker_init(&g->watcher);
@@ -548,6 +549,7 @@ void gateway_free(struct gateway *g)
 	worker_fini(&g->sweeper);
 	worker_fini(&g->syncer);
 	mutex_fini(&g->lock);
+	md5_cache_fini(&g->host.md5s);
 	budget_fini(&g->host.budget);
 	free(g);
 }

@@ -172,15 +172,19 @@ static enum vs_err VS_MUST_USE emit_prefix(struct listing *l, size_t len)
 static enum vs_err VS_MUST_USE visit_object(struct listing *l, const struct vfs_attr *attr)
 {
 	const size_t common = common_len(l);
+	const struct level *at = &l->level[l->depth - 1];
 	struct version v;
 	enum vs_err err;
 
 	if (bytes_cmp(text_of(&l->key), text_of(&l->bound)) < 0)
 		return VS_OK;
 	err = meta_version_load(l->actor, attr, &v);
+	if (!err)
+		err = meta_version_named(l->actor, &v, at->dir,
+					 bytes_of(l->key.b + at->len, l->key.len - at->len),
+					 at->moved_ns);
 	if (err)
 		return err;
-	meta_version_moved(l->actor, &v, l->level[l->depth - 1].moved_ns);
 	return common ? emit_prefix(l, common) : emit(l, l->key.len, &v);
 }
 

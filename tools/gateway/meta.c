@@ -1,5 +1,6 @@
 #include "tools/gateway/meta.h"
 
+#include "fs/record/date.h"
 #include "tools/gateway/wire/request.h"
 
 #include <inttypes.h>
@@ -50,6 +51,13 @@ static void read_bytes(struct reader *r, uint8_t *out, size_t len)
 		memcpy(out, p, len);
 }
 
+/* Whether the file has the content that was put at that time.  The date outlasts a new mtime. */
+static bool was_put_at(const struct vfs_attr *a, int64_t time_ns)
+{
+	return time_ns == a->mtime_ns ||
+	       (a->date.is_stored && a->date.time_ns == time_ns - time_ns % OBJECT_DATE_TICK_NS);
+}
+
 static bool decode_digest(struct bytes value, struct version *v)
 {
 	struct reader r = reader_of(value.p, value.len);
@@ -69,10 +77,12 @@ static bool decode_digest(struct bytes value, struct version *v)
 	read_bytes(&r, d.sum.value, meta_sum_len(kind));
 	if (!reader_done(&r) ||
 	    (S_ISDIR(v->attr.mode) ? size > VFS_PLACE_XATTR_MAX
-				   : size != v->attr.size || mtime_ns != v->attr.mtime_ns))
+				   : size != v->attr.size || !was_put_at(&v->attr, mtime_ns)))
 		return false;
 	v->attr.size = size;
-	v->attr.mtime_ns = mtime_ns;
+	v->modified_ns = mtime_ns;
+	if (S_ISDIR(v->attr.mode))
+		v->attr.mtime_ns = mtime_ns;
 	v->digest = d;
 	return true;
 }
@@ -80,7 +90,9 @@ static bool decode_digest(struct bytes value, struct version *v)
 /* Clients take an ETag with "-1" for that of a multipart upload, not for an MD5 of the content. */
 static void hash_version(const struct vfs_attr *a, uint8_t out[META_MD5_LEN])
 {
-	const uint64_t fields[] = {a->id, a->content, a->size, (uint64_t)a->mtime_ns, a->change};
+	const uint64_t fields[] = {a->id, a->content, a->size,
+				   (uint64_t)(a->date.is_stored ? a->date.time_ns : a->mtime_ns),
+				   a->date.is_stored ? 0 : a->change};
 	uint8_t b[sizeof fields];
 
 	for (size_t n = 0; n < sizeof fields / sizeof *fields; n++)
@@ -101,10 +113,8 @@ void meta_version_of(const struct vfs_attr *attr, struct bytes digest, struct ve
 	uint8_t hash[META_MD5_LEN];
 	unsigned parts;
 
-	*out = (struct version){.attr = *attr};
+	*out = (struct version){.attr = *attr, .modified_ns = attr->date.time_ns};
 	out->has_digest = decode_digest(digest, out);
-	/* A program can give a new content an old mtime, but not an old ctime. */
-	out->modified_ns = out->has_digest ? out->attr.mtime_ns : attr->ctime_ns;
 	out->is_dated = out->has_digest;
 	note_move(out, attr->moved_ns);
 	parts = out->has_digest ? out->digest.parts : 1;
@@ -114,6 +124,14 @@ void meta_version_of(const struct vfs_attr *attr, struct bytes digest, struct ve
 		hash_version(attr, hash);
 	snprintf(out->etag, sizeof out->etag, "\"%016" PRIx64 "%016" PRIx64 "%s%.0u\"",
 		 get_be64(hash), get_be64(hash + 8), parts ? "-" : "", parts);
+}
+
+void meta_version_for(const struct actor *a, struct vfs_attr attr, struct bytes digest,
+		      struct version *out)
+{
+	attr.date.is_stored &=
+		!replica_clustered(actor_replica(a)) || replica_knows_owners(actor_replica(a));
+	meta_version_of(&attr, digest, out);
 }
 
 enum vs_err meta_version_load(struct actor *a, const struct vfs_attr *attr, struct version *out)
@@ -127,17 +145,30 @@ enum vs_err meta_version_load(struct actor *a, const struct vfs_attr *attr, stru
 
 	if (err && err != VS_ERR_NODATA && err != VS_ERR_RANGE)
 		return err;
-	meta_version_of(attr, bytes_of(value, err ? 0 : len), out);
+	meta_version_for(a, *attr, bytes_of(value, err ? 0 : len), out);
 	return S_ISDIR(attr->mode) && !out->has_digest ? VS_ERR_NOENT : VS_OK;
 }
 
 /* A time in the future would hide every change below that directory until then. */
-void meta_version_moved(const struct actor *a, struct version *v, int64_t moved_ns)
+static void note_past_move(const struct actor *a, struct version *v, int64_t moved_ns)
 {
 	if (moved_ns && moved_ns > actor_now_ns(a) + AHEAD_NS)
 		v->is_dated = false;
 	else
 		note_move(v, moved_ns);
+}
+
+enum vs_err meta_version_named(const struct actor *a, struct version *v, uint64_t dir,
+			       struct bytes name, int64_t moved_ns)
+{
+	int64_t linked_ns = 0;
+	const enum vs_err err = S_ISREG(v->attr.mode) && v->attr.moved_ns
+					? date_of_link(a->fs, dir, name, v->attr.id, &linked_ns)
+					: VS_OK;
+
+	note_past_move(a, v, linked_ns);
+	note_past_move(a, v, moved_ns);
+	return err;
 }
 
 bool meta_etag_listed(const char *list, const char *etag)
@@ -272,6 +303,8 @@ enum vs_err meta_headers_of(struct actor *a, const struct version *v, struct met
 	if (err ? err != VS_ERR_NODATA
 		: stamp.is_own && stamp.same_size && (len || stamp.same_time))
 		return err;
+	if (err && v->attr.date.old_write)
+		meta_headers_drop(out, VFS_XATTR_METADATA);
 	for (uint32_t n = 0; n < out->count; n++)
 		if (!is_user_metadata(&out->xattr[n]) || is_current(&stamp, &out->xattr[n]))
 			out->xattr[kept++] = out->xattr[n];

@@ -69,11 +69,15 @@ struct bytes meta_digest_encode(const struct digest *d, uint64_t size, int64_t m
 				uint8_t buf[META_DIGEST_MAX]);
 /* Describe attr with that value, which is untrusted and may be empty. */
 void meta_version_of(const struct vfs_attr *attr, struct bytes digest, struct version *out);
+/* The same, with the ETag of older releases as long as they may be members. */
+void meta_version_for(const struct actor *a, struct vfs_attr attr, struct bytes digest,
+		      struct version *out);
 /* Read the value, too.  VS_ERR_NOENT: it is gone, or is neither a file nor a directory object. */
 enum vs_err VS_MUST_USE meta_version_load(struct actor *a, const struct vfs_attr *attr,
 					  struct version *out);
-/* A directory on its way was renamed at that time, which may be 0. */
-void meta_version_moved(const struct actor *a, struct version *v, int64_t moved_ns);
+/* Date it as that entry.  A directory on its way was renamed at moved_ns, which may be 0. */
+enum vs_err VS_MUST_USE meta_version_named(const struct actor *a, struct version *v, uint64_t dir,
+					   struct bytes name, int64_t moved_ns);
 /* Whether the list of an If-Match or If-None-Match header names the ETag. */
 bool meta_etag_listed(const char *list, const char *etag);
 

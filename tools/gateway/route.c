@@ -95,6 +95,8 @@ static bool is_supported(const struct route *route, const struct s3_header *h)
 	if (strncmp(name, "x-amz-", 6) != 0)
 		return strcmp(name, "content-range") != 0;
 	name += 6;
+	if (route->run == api_get_object && !strcmp(name, "tagging-directive"))
+		return true; /* MinIO's value ACCESS asks for the tags */
 	for (size_t n = 0; n < sizeof restricted_headers / sizeof *restricted_headers; n++)
 		if (!strcmp(name, restricted_headers[n].name))
 			return request_word_in(restricted_headers[n].value, h->value);

@@ -45,7 +45,9 @@ enum vs_err source_open(struct actor *a, uint64_t bucket, struct bytes key, stru
 			err = source_open_found(a, &p.attr, out);
 	}
 	if (!err)
-		meta_version_moved(a, &out->version, p.moved_ns);
+		err = meta_version_named(a, &out->version, p.dir.id, p.rest, p.moved_ns);
+	if (err)
+		source_close(out);
 	return err;
 }
 
@@ -68,6 +70,9 @@ static enum vs_err VS_MUST_USE confirm(const struct source *s, enum vs_err read_
 	size_t len = 1;
 	enum vs_err err = vfs_stat_committed(s->actor->fs, then->id, &now);
 
+	if (!err && now.date.is_stored && then->date.is_stored &&
+	    now.date.time_ns == then->date.time_ns)
+		return read_err;
 	if (!err && (now.content != then->content || now.size != then->size ||
 		     now.mtime_ns != then->mtime_ns))
 		return VS_ERR_STALE;
@@ -79,12 +84,12 @@ static enum vs_err VS_MUST_USE confirm(const struct source *s, enum vs_err read_
 	return err ? err : read_err;
 }
 
-static bool has_same_ctime(const struct source *s)
+static bool has_same_date(const struct source *s)
 {
 	struct vfs_attr now;
 
 	return !vfs_stat_committed(s->actor->fs, s->version.attr.id, &now) &&
-	       now.ctime_ns == s->version.attr.ctime_ns;
+	       now.date.time_ns == s->version.attr.date.time_ns;
 }
 
 static enum vs_err VS_MUST_USE read_body(const struct source *s, uint64_t off, void *buf,
@@ -120,7 +125,7 @@ enum vs_err source_read(struct source *s, uint64_t off, void *buf, size_t len)
 	if (s->pin) {
 		err = capture_read(s->pin, off, buf, len);
 		/* Defragmentation replaces chunks too, but leaves the version. */
-		if (err != VS_ERR_STALE || (!s->version.has_digest && !has_same_ctime(s)))
+		if (err != VS_ERR_STALE || (!s->version.has_digest && !has_same_date(s)))
 			return err;
 	}
 	err = vfs_read(s->actor->fs, s->file, off, buf, len, &got);

@@ -102,6 +102,7 @@
 	/* the server */ \
 	X(FULL, 507, "InsufficientStorage", "No space is left.") \
 	X(SLOW_DOWN, 503, "SlowDown", "Other requests are using all the memory that the option s3-memory allows.") \
+	X(HASHING, 503, "SlowDown", "The MD5 of this file is still being computed. Repeat the request.") \
 	X(UNAVAILABLE, 503, "ServiceUnavailable", "This node cannot serve the request now. A change may or may not have happened.") \
 	X(STOPPING, 503, "ServiceUnavailable", "This node is shutting down.") \
 	X(INTERNAL, 500, "InternalError", "The request failed. The log of the daemon has the cause.")

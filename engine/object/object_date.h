@@ -1,0 +1,72 @@
+/*
+ * object_date: when a regular file got its content, in a way that no program can set.
+ *
+ * Only directories count entries, so a file's record has this in that field:
+ *
+ *   46 bits time, in ticks of 65536 ns | 1 bit OBJECT_DATE_OLD_WRITE | the low 17 bits of `change`
+ *
+ * Older releases keep the field but count their changes, which voids it.  The ctime stands in then.
+ *
+ * Thread rule: pure.
+ */
+#ifndef VS_ENGINE_OBJECT_DATE_H
+#define VS_ENGINE_OBJECT_DATE_H
+
+#include "engine/object/object.h"
+
+#include <sys/stat.h>
+
+#define OBJECT_DATE_TICK_NS INT64_C(65536)
+/* An older release wrote the content, and no user metadata has been set since. */
+#define OBJECT_DATE_OLD_WRITE (UINT64_C(1) << 17)
+#define OBJECT_DATE_CHANGE (OBJECT_DATE_OLD_WRITE - 1)
+#define OBJECT_DATE_SHIFT 18
+/* The dates of a file's further names (fs/record/date.h).  It is not listed or compared. */
+#define OBJECT_XATTR_LINKS "trusted.veristore.links"
+
+struct object_date {
+	int64_t time_ns;
+	bool is_stored; /* so no other content of the file has had this time */
+	bool old_write;
+};
+
+static inline struct object_date object_date(const struct object *o)
+{
+	if (!S_ISREG(o->mode) || !o->entries || ((o->entries ^ o->change) & OBJECT_DATE_CHANGE))
+		return (struct object_date){o->ctime_ns, false, o->mtime_ns == o->ctime_ns};
+	return (struct object_date){(int64_t)(o->entries >> OBJECT_DATE_SHIFT) *
+					    OBJECT_DATE_TICK_NS,
+				    true, o->entries & OBJECT_DATE_OLD_WRITE};
+}
+
+/* Only a regular file that is committed keeps it. */
+static inline void object_set_date(struct object *o, int64_t time_ns, bool old_write)
+{
+	if (S_ISREG(o->mode) && !o->session)
+		o->entries = (uint64_t)(time_ns / OBJECT_DATE_TICK_NS) << OBJECT_DATE_SHIFT |
+			     (old_write ? OBJECT_DATE_OLD_WRITE : 0) |
+			     (o->change & OBJECT_DATE_CHANGE);
+}
+
+/* The date of o, which was read as raw and may have new times since. */
+static inline struct object_date object_date_since(const struct object *o,
+						   const struct object_raw *raw)
+{
+	const struct object_date date = object_date(o);
+	struct object was;
+
+	if (date.is_stored || !raw || object_decode(bytes_of(raw->b, raw->len), &was))
+		return date;
+	return object_date(&was);
+}
+
+/* Count a change of the record, and keep its date. */
+static inline void object_count_change(struct object *o, const struct object_raw *raw)
+{
+	const struct object_date date = object_date_since(o, raw);
+
+	o->change++;
+	object_set_date(o, date.time_ns, date.old_write);
+}
+
+#endif
