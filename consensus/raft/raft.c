@@ -455,6 +455,7 @@ static void on_tick(struct raft *r, struct raft_update *up, bool busy)
 	up->want_snapshot = r->hole_from && r->hole_from <= r->applied;
 	elect_tick(r, up, busy);
 	if (r->role == RAFT_LEADER) {
+		repl_end_batch(r);
 		member_transfer_step(r, up);
 		member_promote(r, up);
 		if (r->now_ms >= r->heartbeat_due_ms)

@@ -86,6 +86,10 @@ struct raft {
 	uint64_t term_first; /* index of this term's NOOP */
 	uint64_t uncommitted_bytes;
 	uint64_t wanted; /* others wait for the commit of entries up to here */
+	struct raft_batch {
+		uint32_t origin; /* only this peer has got the entries from `first` on; 0: none */
+		uint64_t first, bytes;
+	} batch;
 	uint64_t heartbeat_due_ms, quorum_due_ms;
 	uint32_t transfer_to;
 	uint64_t transfer_due_ms;
@@ -161,6 +165,8 @@ bool repl_majority_with(const struct raft *r, uint32_t peer);
 void repl_advance(struct raft *r, uint64_t commit);
 void repl_heartbeat(struct raft *r, struct raft_update *up);
 void repl_flush(struct raft *r, struct raft_update *up);
+/* Let repl_flush send all entries to all peers. */
+void repl_end_batch(struct raft *r);
 void repl_ack(struct raft *r, struct raft_update *up);
 uint64_t repl_ackable(const struct raft *r);
 /* Takes the sender as this term's leader; false when the message is to be ignored. */

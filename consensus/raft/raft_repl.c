@@ -12,11 +12,14 @@
  *
  * Where the leader and one follower are a majority, the leader acknowledges that follower's
  * proposals in turn.  The follower then commits them itself, a round trip before the leader
- * could tell it (C16).
+ * could tell it (C16).  Nobody waits for the other peers then, so they get small entries in
+ * batches, at the latest with the next tick.
  */
 #include "consensus/raft/quorum.h"
 #include "consensus/raft/raft_int.h"
 #include "engine/base/assert.h"
+
+#define BATCH_BYTES (64u << 10)
 
 static uint64_t min_u64(uint64_t a, uint64_t b)
 {
@@ -51,6 +54,30 @@ static void write_entries(struct raft *r, struct raft_update *up, const struct r
 		trail_append(&r->trail, term, e[i].type, e[i].len);
 }
 
+void repl_end_batch(struct raft *r)
+{
+	r->batch = (struct raft_batch){0};
+}
+
+static void add_to_batch(struct raft *r, uint32_t origin, uint64_t first, uint64_t bytes)
+{
+	const struct progress *p = raft_peer(r, origin);
+
+	if (!r->batch.origin)
+		r->batch = (struct raft_batch){.origin = origin, .first = first};
+	r->batch.bytes += bytes;
+	if (!p || origin != r->batch.origin || p->state != PROGRESS_REPLICATE ||
+	    !repl_majority_with(r, origin) || r->batch.bytes >= BATCH_BYTES)
+		repl_end_batch(r);
+}
+
+static bool awaits_batch(const struct raft *r, const struct progress *p)
+{
+	return r->batch.origin && r->batch.origin != p->id && p->next >= r->batch.first &&
+	       p->next > r->wanted && p->state == PROGRESS_REPLICATE && !r->transfer_to &&
+	       !r->read_count;
+}
+
 void repl_append_own(struct raft *r, struct raft_update *up, enum raft_entry_type type,
 		     uint32_t len)
 {
@@ -63,6 +90,7 @@ void repl_append_own(struct raft *r, struct raft_update *up, enum raft_entry_typ
 	write_entries(r, up, &r->own_entry, 1, r->hard.term);
 	r->wanted = r->trail.last;
 	r->uncommitted_bytes += len;
+	repl_end_batch(r);
 }
 
 void repl_lead(struct raft *r, struct raft_update *up)
@@ -119,6 +147,7 @@ void repl_propose(struct raft *r, struct raft_update *up, const struct raft_even
 	else if (!ev->u.propose.alone)
 		r->wanted = r->trail.last;
 	r->uncommitted_bytes += bytes;
+	add_to_batch(r, ev->u.propose.origin, up->index, bytes);
 }
 
 void repl_advance(struct raft *r, uint64_t commit)
@@ -242,7 +271,7 @@ static void ack_proposals(struct raft *r, struct raft_update *up, struct progres
 static void flush_peer(struct raft *r, struct raft_update *up, struct progress *p)
 {
 	for (uint32_t n = 0; n < RAFT_SENDS_MAX; n++) {
-		if (p->state == PROGRESS_SNAPSHOT)
+		if (p->state == PROGRESS_SNAPSHOT || awaits_batch(r, p))
 			break;
 		if (p->match >= r->trail.last ||
 		    (p->state == PROGRESS_REPLICATE && p->next > r->trail.last) ||

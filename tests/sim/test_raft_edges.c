@@ -189,6 +189,63 @@ static void leader_acknowledges(void)
 	assert_int_equal(solo.r->commit, 1);
 }
 
+static void propose_from(uint32_t origin, uint32_t len)
+{
+	struct raft_entry e = {.type = RAFT_ENTRY_DATA, .len = len};
+
+	OK(EVENT(.type = RAFT_PROPOSE,
+		 .u.propose = {.entries = &e, .count = 1, .alone = !origin, .origin = origin}));
+}
+
+/* Entries 2 and 3 are committed, and node 3 has not got them. */
+static void begin_batch(void)
+{
+	leader();
+	solo_ack(3, 1);
+	for (uint64_t index = 2; index <= 3; index++) {
+		propose_from(2, 10);
+		assert_int_equal(sent_to(MESSAGE_APPEND, 2)->count, 1);
+		assert_null(sent_to(MESSAGE_APPEND, 3));
+		solo_durable();
+		solo_ack(2, index);
+	}
+	assert_int_equal(solo.r->commit, 3);
+}
+
+static void assert_batch_sent(void **state, uint32_t count)
+{
+	assert_non_null(sent_to(MESSAGE_APPEND, 3));
+	assert_int_equal(sent_to(MESSAGE_APPEND, 3)->count, count);
+	close_solo(state);
+}
+
+static void third_node_gets_a_batch_when_it_is_due(void **state)
+{
+	begin_batch();
+	solo_tick(1);
+	assert_batch_sent(state, 2);
+
+	begin_batch();
+	propose_from(2, 64 << 10);
+	assert_batch_sent(state, 2);
+
+	begin_batch();
+	propose_from(3, 10);
+	assert_batch_sent(state, 3);
+
+	begin_batch();
+	propose_from(0, 10);
+	assert_batch_sent(state, 3);
+
+	begin_batch();
+	OK(MSG(.type = MESSAGE_READ, .from = 3, .term = 5, .ctx = 7));
+	assert_batch_sent(state, 2);
+
+	begin_batch();
+	OK(EVENT(.type = RAFT_TRANSFER, .u.transfer.target = 3));
+	assert_batch_sent(state, 2);
+}
+
 static void C16_follower_commits_what_both_disks_have(void **state)
 {
 	(void)state;
@@ -520,6 +577,7 @@ int main(void)
 		cmocka_unit_test(split_vote_is_retried_soon_once),
 		cmocka_unit_test(C16_follower_commits_what_both_disks_have),
 		cmocka_unit_test(C16_acknowledgement_ends_with_its_term),
+		cmocka_unit_test(third_node_gets_a_batch_when_it_is_due),
 		cmocka_unit_test(C16_read_waits_for_a_follower_that_is_ahead),
 		cmocka_unit_test(C16_read_passes_a_proposal_that_cannot_commit),
 		cmocka_unit_test(C16_restarted_follower_does_not_vouch_for_its_commit_index),
