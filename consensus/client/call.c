@@ -153,8 +153,8 @@ static enum vs_err VS_MUST_USE exchange(struct client *c, struct attempt *a, str
 	client_send(c, m);
 	while (a->token->in_flight) {
 		if (!call->cancel)
-			cond_wait(&call->replied, &c->mutex);
-		else if (!cond_wait_ms(&call->replied, &c->mutex, CANCEL_POLL_MS) &&
+			cond_wait(&a->token->replied, &c->mutex);
+		else if (!cond_wait_ms(&a->token->replied, &c->mutex, CANCEL_POLL_MS) &&
 			 is_cancelled(c, call))
 			return VS_ERR_INTR;
 	}
@@ -251,7 +251,6 @@ enum vs_err client_call(struct client *c, struct call *call)
 	call->reply = NULL;
 	if (!m)
 		return VS_ERR_NOMEM;
-	cond_init(&call->replied);
 	mutex_lock(&c->mutex);
 	a.began_ms = client_run_ms(c);
 	while ((err = try_once(c, &a, m)) == VS_ERR_CHANGED && (m = encode(call)))
@@ -261,6 +260,5 @@ enum vs_err client_call(struct client *c, struct call *call)
 		cond_broadcast(&c->changed);
 	}
 	mutex_unlock(&c->mutex);
-	cond_fini(&call->replied);
 	return err == VS_ERR_CHANGED ? VS_ERR_NO_QUORUM : err;
 }

@@ -314,6 +314,8 @@ static void deallocate(struct client *c)
 	key_cache_free(c->cache);
 	cond_fini(&c->changed);
 	cond_fini(&c->wake);
+	for (uint32_t n = 0; n < WIRE_TOKENS; n++)
+		cond_fini(&c->token[n].replied);
 	mutex_fini(&c->mutex);
 	mutex_fini(&c->ids_mutex);
 	mutex_fini(&c->callback_mutex);
@@ -343,6 +345,8 @@ static struct client *allocate(const struct client_config *config)
 	mutex_init(&c->ids_mutex);
 	mutex_init(&c->mutex);
 	cond_init(&c->wake);
+	for (uint32_t n = 0; n < WIRE_TOKENS; n++)
+		cond_init(&c->token[n].replied);
 	cond_init(&c->changed);
 	c->cache = key_cache_new(c->cfg.cache_bytes);
 	return c;

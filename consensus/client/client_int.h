@@ -44,13 +44,13 @@ struct call {
 	struct wire_message
 		*reply; /* the caller frees it; NULL if an attachment told the outcome */
 	uint64_t index; /* of a proposal in that case */
-	struct cond replied;
 };
 
 struct token {
 	struct call *call; /* NULL: nobody waits for the reply */
 	bool in_flight;    /* on this connection */
 	bool is_slow;      /* it waits at the member, and not for the link */
+	struct cond replied;
 	enum wire_kind kind;
 	size_t bytes;
 	uint64_t sent_ms;

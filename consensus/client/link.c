@@ -174,8 +174,7 @@ static void end_connection(struct client *c, enum vs_err err, char why[CHANNEL_W
 	c->attachment.wire = NULL;
 	for (struct token *t = c->token; t < c->token + WIRE_TOKENS; t++) {
 		t->in_flight = false;
-		if (t->call)
-			cond_signal(&t->call->replied);
+		cond_signal(&t->replied);
 	}
 	attachment_move(c, ATTACHMENT_DETACHED);
 	while (c->attachment.senders)

@@ -72,11 +72,11 @@ static bool on_reply(struct client *c, struct wire_message *m)
 	if (is_valid && t->call) {
 		t->call->reply = m;
 		m = NULL;
-		cond_signal(&t->call->replied);
 	} else {
 		cond_broadcast(&c->changed);
 	}
 	mutex_unlock(&c->mutex);
+	cond_signal(&t->replied);
 	free(m);
 	return is_valid;
 }

@@ -120,9 +120,9 @@ static void on_proposal(struct node *n, uint32_t from, struct bytes body) EXCLUD
 		(void)node_send(n, from, NODE_REFUSE, 0, bytes_of(refusal, sizeof refusal));
 	} else if (node_queue_bytes(n) < QUEUE_BYTES_MAX) { /* else it is sent again (P8) */
 		node_queue_push(n, p);
-		node_settle(n);
+		node_settle_quietly(n);
 	}
-	mutex_unlock(&n->mutex);
+	node_unlock_and_wake_workers(n);
 	payload_drop(p);
 }
 

@@ -285,3 +285,14 @@ void node_wake_workers(struct node *n)
 	if (node_apply_is_due(n))
 		cond_signal(&n->cond.apply);
 }
+
+void node_unlock_and_wake_workers(struct node *n)
+{
+	const bool writes = node_writer_is_due(n), applies = node_apply_is_due(n);
+
+	mutex_unlock(&n->mutex);
+	if (writes)
+		cond_signal(&n->cond.write);
+	if (applies)
+		cond_signal(&n->cond.apply);
+}

@@ -42,5 +42,7 @@ void node_settle(struct node *n) REQUIRES(n->mutex);
 void node_settle_quietly(struct node *n) REQUIRES(n->mutex);
 /* Wake the writer thread and the apply thread if they have work. */
 void node_wake_workers(struct node *n) REQUIRES(n->mutex);
+/* The same, so that they do not wake only to wait for the mutex. */
+void node_unlock_and_wake_workers(struct node *n) TSA(release_capability(n->mutex));
 
 #endif
