@@ -39,6 +39,7 @@ enum {
 	READERS_MAX = 8,
 	BLOCKED_US = 500,  /* nobody was free for this long: more readers help, */
 	BLOCKED_MS = 1000, /* and go on helping for so long */
+	SPARE_MS = 200,    /* they park when some reader has been free for so long */
 	READ_AHEAD_KIB_DEFAULT = 1024,
 	DIRECT_WRITES_MINOR = 39, /* Linux 6.6: direct writes drop the pages they change */
 	GRACE_MS = 1000,          /* how long users may keep files after mount_stop */
@@ -326,13 +327,13 @@ static enum vs_err VS_MUST_USE answer_init(struct mount *m)
  */
 static void begin_idle(struct mount *m)
 {
-	if (atomic_fetch_add(&m->idle, 1) == 0) {
-		uint64_t busy = atomic_load(&m->busy_from_ns), now = opstats_now_ns();
+	const uint32_t others = atomic_fetch_add(&m->idle, 1);
+	const uint64_t busy = atomic_load(&m->busy_from_ns), now = opstats_now_ns();
 
-		if (now - busy > BLOCKED_US * UINT64_C(1000))
-			atomic_store(&m->blocked_ns, now);
-	}
-	if (atomic_load(&m->idle) <= m->readers || atomic_load(&m->force))
+	if (!others && now - busy > BLOCKED_US * UINT64_C(1000))
+		atomic_store(&m->blocked_ns, now);
+	if (others < m->readers || now - busy < SPARE_MS * UINT64_C(1000000) ||
+	    atomic_load(&m->force))
 		return;
 	mutex_lock(&m->lock);
 	if (atomic_load(&m->idle) > m->readers && m->parked + m->readers < m->serving &&
