@@ -94,6 +94,8 @@ static enum vs_err VS_MUST_USE hand_over(struct fs *fs, struct inode *i, enum qu
 {
 	if (what == QUESTION_COMMIT)
 		return replace_end(fs, i);
+	if (what == QUESTION_SETTLE)
+		return draft_replaces(inode_draft(i)) ? VS_OK : replace_end(fs, i);
 	if (what != QUESTION_SAVE) {
 		mapping_yield(fs, i, what == QUESTION_SHARE);
 		return VS_OK;
@@ -117,8 +119,8 @@ static bool serve(struct fs *fs, const struct question *q)
 	} else {
 		/* The claimant of a file that this mount does not own may be waiting for the asker.
 		 */
-		served = !i->owner && q->kind == QUESTION_COMMIT &&
-			 replica_knows_owners(fs->replica);
+		served = i->owner ? q->kind == QUESTION_SETTLE
+				  : q->kind == QUESTION_COMMIT && replica_knows_owners(fs->replica);
 	}
 	inode_put(&fs->table, i);
 	return served;

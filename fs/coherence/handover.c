@@ -101,12 +101,26 @@ static bool is_mapping(void *arg, const struct object_lock *l)
 	return l->usage && l->owner == USAGE_MAP;
 }
 
+/* What a creator has written in place must not land in the version that replaces it. */
+static void settle_creator(struct fs *fs, uint64_t id)
+{
+	uint64_t rival = 0;
+
+	if (!find_rival(fs, id, &rival) && rival)
+		(void)!request(fs, rival, (struct question){.kind = QUESTION_SETTLE, .id = id},
+			       &(struct run_clock){.mono_ms = fs_now_ms(fs)});
+}
+
 void handover_before_open(struct fs *fs, uint64_t id, uint32_t open_flags)
 {
 	struct object_lock other = {0};
 
-	if (!replica_clustered(fs->replica) || (open_flags & VFS_OPEN_TRUNC))
+	if (!replica_clustered(fs->replica))
 		return;
+	if (open_flags & VFS_OPEN_TRUNC) {
+		settle_creator(fs, id);
+		return;
+	}
 	/*
 	 * munmap writes its pages back, but only the RELEASE commits them, which nobody waits for.
 	 * And what a program copies before it truncates a log must include the latest lines.
@@ -130,10 +144,10 @@ void handover_mapping(struct fs *fs, uint64_t id, enum question_kind what)
 
 /* --- answering --- */
 
-static bool is_whole(struct fs *fs, uint64_t id)
+static bool overtake(struct fs *fs, uint64_t id)
 {
 	struct inode *i = inode_find(&fs->table, id);
-	const bool whole = i && i->owner == OWNER_WHOLE;
+	const bool whole = i && owner_overtake(i);
 
 	if (i)
 		inode_put(&fs->table, i);
@@ -146,7 +160,7 @@ bool handover_answer(struct fs *fs, const struct question *q)
 	bool busy = false;
 
 	if (q->kind == QUESTION_WHOLE)
-		return is_whole(fs, q->id);
+		return overtake(fs, q->id);
 	mutex_lock(&co->mutex);
 	if (q->kind == QUESTION_BUSY) {
 		for (uint32_t n = 0; n < co->handover_count; n++)

@@ -16,10 +16,11 @@ enum question_kind {
 	QUESTION_SAVE, /* this and the next: begin that for the file (handover.h) */
 	QUESTION_COMMIT,
 	QUESTION_BUSY,  /* is it still under way? */
-	QUESTION_WHOLE, /* is the file in OWNER_WHOLE? */
+	QUESTION_WHOLE, /* see owner_overtake */
 	QUESTION_YIELD, /* this and the next: begin mapping_yield, for a writer or for a mapping */
 	QUESTION_SHARE,
 	QUESTION_CONTEST, /* has it a draft of the file? (contest.h) */
+	QUESTION_SETTLE,  /* QUESTION_COMMIT, unless the file is being replaced */
 };
 
 struct question {

@@ -21,7 +21,9 @@ void replace_init_record(struct fs *fs, uint32_t open_flags, struct object *o)
 		return;
 	if (open_flags & VFS_OPEN_EXCL)
 		o->flags |= OBJECT_EXCLUSIVE;
-	if (creates_whole(fs, open_flags))
+	/* Appends merge in any order. */
+	if (coherence_is_shared(fs) && (open_flags & (VFS_OPEN_WRITE | VFS_OPEN_TRUNC)) &&
+	    !(open_flags & VFS_OPEN_APPEND))
 		o->saver = OBJECT_UNSAVED;
 }
 
@@ -31,7 +33,7 @@ enum vs_err replace_created(struct fs *fs, struct inode *i, struct vfs_call *c, 
 	const enum vs_err err = creates_whole(fs, open_flags) ? draft_replace(fs, i, c) : VS_OK;
 
 	i->owned_content = o->content;
-	if (!err && o->saver)
+	if (!err && o->saver && creates_whole(fs, open_flags))
 		owner_move(i, OWNER_PARTIAL);
 	return err;
 }
@@ -98,7 +100,9 @@ enum vs_err replace_before_change(struct fs *fs, struct inode *i, bool from_star
 	uint64_t rival = 0;
 	enum vs_err err;
 
-	if (i->owner == OWNER_NONE || i->owner == OWNER_WHOLE)
+	if (i->owner == OWNER_OVERTAKEN)
+		owner_move(i, OWNER_WHOLE);
+	if (i->owner == OWNER_NONE || i->owner >= OWNER_WHOLE)
 		return VS_OK;
 	owner_move(i, from_start ? OWNER_WHOLE : OWNER_PARTIAL);
 	if (from_start)
@@ -140,9 +144,9 @@ enum vs_err replace_end(struct fs *fs, struct inode *i)
 {
 	enum vs_err err = VS_OK;
 
-	if (i->owner == OWNER_TRUNCATING)
+	if (i->owner == OWNER_TRUNCATING || i->owner == OWNER_OVERTAKEN)
 		owner_move(i, OWNER_PARTIAL);
-	if (draft_replaces(inode_draft(i)))
+	if (draft_replaces(inode_draft(i)) || name_is_pending(i))
 		err = commit_all(fs, i, NULL);
 	return err ? err : owner_sweep(fs, i);
 }

@@ -25,7 +25,7 @@ void replace_prepare_commit(struct fs *fs, struct inode *i);
 enum vs_err VS_MUST_USE replace_before_change(struct fs *fs, struct inode *i, bool from_start);
 /* Call before a commit. */
 enum vs_err VS_MUST_USE replace_before_commit(struct fs *fs, struct inode *i);
-/* Commit a replacement, so that all mounts can change the file in place.  Waits for no owner. */
+/* Commit a replacement or a new file, so that all mounts can change it in place. */
 enum vs_err VS_MUST_USE replace_end(struct fs *fs, struct inode *i);
 /* A writer depends on the file's present size or content.  waits: for a silent owner too. */
 enum vs_err VS_MUST_USE replace_catch_up(struct fs *fs, struct inode *i, bool waits);

@@ -305,7 +305,8 @@ static enum vs_err VS_MUST_USE settle(struct fs *fs, struct inode *i, struct vfs
 			err = VS_ERR_LOST;
 		if (!err && i->aside)
 			object_txn_aside(&u.txn, fs->session, i->id, NULL);
-		if (!err && (o.session || i->aside)) {
+		if (!err && (o.session || o.saver || i->aside)) {
+			owner_txn_settle(fs, &u.txn, i, &o);
 			record_txn_settle(fs, &u.txn, i->id, &o);
 			record_txn_put(&u.txn, i->id, &o, &raw);
 		}

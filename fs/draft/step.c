@@ -256,8 +256,10 @@ static enum vs_err VS_MUST_USE step_build(struct step *s, struct txn *t)
 		err = require(s->fs, t, s->i, &o, s->final || !draft_is_separate(s->d));
 	if (!err && s->final && draft_replaces(s->d))
 		err = owner_txn_commit(s->fs, t, s->i, &o);
-	else
+	else if (!name_is_pending(s->i))
 		o.saver = 0;
+	else if (!err && s->final && s->settle)
+		owner_txn_settle(s->fs, t, s->i, &o);
 	if (err)
 		return err;
 	inl = fits_inline(s, &o);

@@ -8,6 +8,14 @@ void owner_move(struct inode *i, enum owner_state to)
 	i->owner = (uint8_t)to;
 }
 
+bool owner_overtake(struct inode *i)
+{
+	uint8_t was = OWNER_WHOLE;
+
+	(void)atomic_compare_exchange_strong(&i->owner, &was, OWNER_OVERTAKEN);
+	return was >= OWNER_WHOLE;
+}
+
 static enum vs_err VS_MUST_USE txn_record(struct fs *fs, struct txn *t, uint64_t id,
 					  uint64_t *content)
 {
@@ -48,8 +56,9 @@ enum vs_err owner_sweep(struct fs *fs, const struct inode *i)
 {
 	struct key k;
 	const enum vs_err err =
-		i->owner ? VS_ERR_NOENT
-			 : hold_find(fs, &k, KEY_LOCK_HOLDER, i->id | OBJECT_OWNER_BIT);
+		i->owner || name_is_pending(i)
+			? VS_ERR_NOENT
+			: hold_find(fs, &k, KEY_LOCK_HOLDER, i->id | OBJECT_OWNER_BIT);
 
 	if (err)
 		return err == VS_ERR_NOENT ? VS_OK : err;
@@ -78,7 +87,7 @@ enum vs_err owner_check(const struct inode *i, const struct object *o)
 {
 	if (!i->owner)
 		return VS_OK;
-	if (i->owner != OWNER_WHOLE && o->content != i->owned_content)
+	if (i->owner < OWNER_WHOLE && o->content != i->owned_content)
 		return VS_ERR_CHANGED;
 	return o->saver || !o->size ? VS_OK : VS_ERR_LOST;
 }
@@ -94,4 +103,12 @@ enum vs_err owner_txn_commit(struct fs *fs, struct txn *t, const struct inode *i
 		object_txn_owner(t, i->id, fs->session, false);
 	o->saver = rival ? OBJECT_UNSAVED : 0;
 	return err;
+}
+
+void owner_txn_settle(struct fs *fs, struct txn *t, const struct inode *i, struct object *o)
+{
+	if (o->session)
+		o->saver = 0;
+	else if (o->saver && replica_knows_owners(fs->replica))
+		object_txn_owner(t, i->id, fs->session, false);
 }

@@ -4,7 +4,8 @@
  * Nobody changes a file in place while another mount owns it (V16); fs/coherence/handover.h has the
  * owner commit first.  Several mounts can own a file at once.  Of those that write it from its
  * start, the last to commit wins as a whole.  The others change it in place as soon as they meet a
- * rival, so that the ranks of a parallel job merge.
+ * rival, so that the ranks of a parallel job merge.  A creator that writes in place has an owner
+ * record while its file is pending, but stays in OWNER_NONE.
  *
  * Thread rule: functions that take an inode need its claim.
  */
@@ -17,8 +18,9 @@
 enum owner_state {
 	OWNER_NONE,
 	OWNER_TRUNCATING, /* it has changed nothing, and was opened over a rival in OWNER_WHOLE */
-	OWNER_PARTIAL, /* it has not written byte 0, and wrote the rest before any rival's open */
-	OWNER_WHOLE,   /* it has written byte 0 */
+	OWNER_PARTIAL,   /* it has not written byte 0, and wrote the rest before any rival's open */
+	OWNER_WHOLE,     /* it has written byte 0 */
+	OWNER_OVERTAKEN, /* the same, and nothing since a rival's open: a recall need not keep it */
 	OWNER_STATES,
 };
 
@@ -27,13 +29,16 @@ static const uint8_t owner_transitions[OWNER_STATES] = {
 	[OWNER_NONE] = TO(OWNER_NONE) | TO(OWNER_TRUNCATING) | TO(OWNER_PARTIAL),
 	[OWNER_TRUNCATING] = TO(OWNER_NONE) | TO(OWNER_PARTIAL) | TO(OWNER_WHOLE),
 	[OWNER_PARTIAL] = TO(OWNER_NONE) | TO(OWNER_PARTIAL) | TO(OWNER_WHOLE),
-	[OWNER_WHOLE] = TO(OWNER_NONE),
+	[OWNER_WHOLE] = TO(OWNER_NONE) | TO(OWNER_OVERTAKEN),
+	[OWNER_OVERTAKEN] = TO(OWNER_NONE) | TO(OWNER_PARTIAL) | TO(OWNER_WHOLE),
 };
 
 void owner_move(struct inode *i, enum owner_state to);
+/* A rival opens the file.  Needs no claim.  True: this mount has written it from its start. */
+bool owner_overtake(struct inode *i);
 /* Store this session's owner record, and set i->owned_content. */
 enum vs_err VS_MUST_USE owner_record(struct fs *fs, struct inode *i, struct vfs_call *c);
-/* Remove the owner record of a file in OWNER_NONE, if there is one. */
+/* Remove the owner record of a committed file in OWNER_NONE, if there is one. */
 enum vs_err VS_MUST_USE owner_sweep(struct fs *fs, const struct inode *i);
 /* *rival = another session that is replacing file id, whose record is o; 0: there is none. */
 enum vs_err VS_MUST_USE owner_find_rival(struct fs *fs, uint64_t id, const struct object *o,
@@ -47,5 +52,7 @@ enum vs_err VS_MUST_USE owner_check(const struct inode *i, const struct object *
 /* t commits the replacement: add the end of its owner record, and set o->saver. */
 enum vs_err VS_MUST_USE owner_txn_commit(struct fs *fs, struct txn *t, const struct inode *i,
 					 struct object *o);
+/* The same if t commits a pending file that was written in place. */
+void owner_txn_settle(struct fs *fs, struct txn *t, const struct inode *i, struct object *o);
 
 #endif
