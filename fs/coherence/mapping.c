@@ -66,15 +66,20 @@ static void note_foreign_changes(struct fs *fs, struct inode *i)
 	}
 }
 
-/* The pages of h's view, of a claimed inode; NULL: they cannot be written back. */
-static struct mappable *mappable_of(struct fs *fs, const struct vfs_handle *h)
+static struct mappable *last_known(const struct vfs_handle *h)
 {
 	struct mappable *m = h->inode->mappable;
 
-	note_foreign_changes(fs, h->inode);
 	while (m && m->view != h->view_number)
 		m = m->next;
 	return m;
+}
+
+/* The pages of h's view, of a claimed inode; NULL: they cannot be written back. */
+static struct mappable *mappable_of(struct fs *fs, const struct vfs_handle *h)
+{
+	note_foreign_changes(fs, h->inode);
+	return last_known(h);
 }
 
 /* --- exclusion --- */
@@ -399,15 +404,6 @@ void mapping_changing(struct inode *i, uint32_t view)
 static bool may_be_mapped(const struct inode *i, const struct mappable *m)
 {
 	return m && (m->pages.now.fills || m->written_back || handles_use(i, USAGE_MAP));
-}
-
-static struct mappable *last_known(const struct vfs_handle *h)
-{
-	struct mappable *m = h->inode->mappable;
-
-	while (m && m->view != h->view_number)
-		m = m->next;
-	return m;
 }
 
 const struct pages *mapping_pages_of(const struct vfs_handle *h)

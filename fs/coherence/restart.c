@@ -95,6 +95,17 @@ bool restart_read(struct fs *fs, struct vfs_handle *h, uint32_t thread, uint64_t
 	return follows;
 }
 
+void restart_poll(struct fs *fs, struct vfs_handle *h, uint64_t off)
+{
+	struct vfs_attr a;
+
+	h->empty_reads = off < view_pinned_size(fs, h->inode, h->view) ? 0 : h->empty_reads + 1;
+	if (h->empty_reads && !draft_stat_id(fs, h->inode->id, &a)) {
+		a.view = h->view->number;
+		(void)!view_attr(fs, VIEW_READ, &a); /* the read reports a version that is gone */
+	}
+}
+
 /* --- callers whose offset is unknown --- */
 
 void restart_watch_read(struct fs *fs, struct vfs_handle *h)

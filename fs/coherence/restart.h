@@ -22,6 +22,9 @@ bool restart_may_lag(struct fs *fs, const struct vfs_handle *h);
 bool restart_is_possible(struct fs *fs, struct vfs_handle *h);
 /* A thread reads len bytes (0: unknown) through such a handle.  True: its view follows now. */
 bool restart_read(struct fs *fs, struct vfs_handle *h, uint32_t thread, uint64_t off, uint64_t len);
+/* Else, if no GETATTR has preceded that read: let the view follow if its readers wait at the end.
+ */
+void restart_poll(struct fs *fs, struct vfs_handle *h, uint64_t off);
 
 /* Such a handle is about to read(2) at an unknown offset.  A READ will show one in the first page.
  */

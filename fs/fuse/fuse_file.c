@@ -60,10 +60,7 @@ static bool uses_direct_io(const struct fuse_glue *g, const struct vfs_handle *h
 	 */
 	if (!vfs_shared(g->fs) && h->inode->crashed_readers)
 		return true;
-	if (vfs_handle_flags(h) & VFS_OPEN_WRITE)
-		return vfs_handle_flags(h) & VFS_OPEN_DIRECT;
-	/* A mapping is detected by its first READ, so a reader should not fill the pages for it. */
-	return g->direct_mmap && view_has_writer(h);
+	return vfs_handle_flags(h) & VFS_OPEN_DIRECT;
 }
 
 /* Fill in the reply for a new handle, which is released on failure. */
@@ -81,6 +78,9 @@ static enum vs_err VS_MUST_USE finish_open(fuse_req_t req, struct vfs_handle *h,
 		err = view_open(g->fs, h, view, by_name, &keep_pages);
 	if (!err)
 		err = mapping_open(g->fs, h, view, &keep_pages);
+	/* A mapping is detected by its first READ, so a reader should not fill the pages for it. */
+	if (g->direct_mmap && view_has_writer(h))
+		h->flags |= VFS_OPEN_DIRECT;
 	fi->fh = (uintptr_t)h;
 	if (!err && ledger_is_open())
 		err = resume_track(g->fs, h, fuse_ops_request()->unique,
@@ -257,6 +257,8 @@ void fuse_op_read(fuse_req_t req, fuse_ino_t ino, size_t size, off_t off, struct
 	err = fills ? begin_mapping(fs, h) : VS_OK;
 	if (fills)
 		fuse_restart_splice(req, h, (uint64_t)off, size);
+	else if ((h->flags & (VFS_OPEN_DIRECT | VFS_OPEN_WRITE)) == VFS_OPEN_DIRECT)
+		fuse_restart_uncached(req, h, (uint64_t)off, size);
 	merge_write_ended(h, fuse_ops_request()->caller);
 	vfs_handle_noatime(h, fi->flags & O_NOATIME);
 	if (err == VS_ERR_BUSY)
@@ -414,7 +416,7 @@ void fuse_op_copy_file_range(fuse_req_t req, fuse_ino_t ino_in, off_t off_in,
 	enum vs_err err = VS_ERR_INVAL;
 
 	if (!snapdir_owns(ino_in))
-		fuse_restart_copy(req, fuse_handle_of(fi_in), (uint64_t)off_in, len);
+		fuse_restart_uncached(req, fuse_handle_of(fi_in), (uint64_t)off_in, len);
 	/* The answer's count has 32 bits. */
 	if (len > INT32_MAX)
 		len = INT32_MAX;

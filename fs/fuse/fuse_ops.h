@@ -147,11 +147,13 @@ void fuse_answer_name(fuse_req_t req, const struct vfs_call *c, enum vs_err err,
 /* fuse_restart.c: readers of a replaced version. */
 /* view_attr for a name that is about to be sent in a lookup or a listing. */
 enum vs_err VS_MUST_USE fuse_choose_view(fuse_req_t req, const char *name, struct vfs_attr *a);
-/* Call before serving: GETATTR without a handle, and with a read-only one; a copy; READ of pages.
+/*
+ * Call before serving: GETATTR without a handle, and with a read-only one; a copy or a READ that
+ * bypasses the pages; a READ of pages.
  */
 void fuse_restart_stat(fuse_req_t req, uint64_t id);
 void fuse_restart_read(fuse_req_t req, struct vfs_handle *h);
-void fuse_restart_copy(fuse_req_t req, struct vfs_handle *h, uint64_t off, uint64_t len);
+void fuse_restart_uncached(fuse_req_t req, struct vfs_handle *h, uint64_t off, uint64_t len);
 void fuse_restart_splice(fuse_req_t req, struct vfs_handle *h, uint64_t off, uint64_t len);
 
 /* fuse_file.c: open files. */

@@ -51,12 +51,11 @@ static bool takes_long(void *since_ns)
 }
 
 /* Reads need no barrier, and go on without a majority.  But a new start is like an open. */
-static void catch_up(struct fs *fs, const struct vfs_handle *h)
+static void catch_up(struct fs *fs)
 {
-	uint64_t off, len, since_ns = opstats_now_ns();
+	uint64_t since_ns = opstats_now_ns();
 
-	if (restart_may_lag(fs, h) && fs_has_leader(fs) &&
-	    proc_is_reading(fuse_ops_request()->caller, false, &off, &len) && !off)
+	if (fs_has_leader(fs))
 		(void)!cache_fresh(fs, 0, 0, &(struct vs_cancel){takes_long, &since_ns});
 }
 
@@ -66,7 +65,8 @@ void fuse_restart_read(fuse_req_t req, struct vfs_handle *h)
 	struct fs *fs = fuse_fs_of(req);
 	uint64_t off, len;
 
-	catch_up(fs, h);
+	if (restart_may_lag(fs, h) && proc_is_reading(caller, false, &off, &len) && !off)
+		catch_up(fs);
 	if (!restart_is_possible(fs, h))
 		return;
 	if (!proc_shows_calls(caller))
@@ -76,12 +76,18 @@ void fuse_restart_read(fuse_req_t req, struct vfs_handle *h)
 		view_locked(fs, h);
 }
 
-void fuse_restart_copy(fuse_req_t req, struct vfs_handle *h, uint64_t off, uint64_t len)
+void fuse_restart_uncached(fuse_req_t req, struct vfs_handle *h, uint64_t off, uint64_t len)
 {
 	struct fs *fs = fuse_fs_of(req);
 
-	if (restart_is_possible(fs, h) && restart_read(fs, h, fuse_ops_request()->caller, off, len))
+	if (!off && restart_may_lag(fs, h))
+		catch_up(fs);
+	if (!restart_is_possible(fs, h))
+		return;
+	if (restart_read(fs, h, fuse_ops_request()->caller, off, len))
 		view_locked(fs, h);
+	else
+		restart_poll(fs, h, off);
 }
 
 /* For a READ of the pages from page_off on. */

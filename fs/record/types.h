@@ -107,7 +107,7 @@ enum vfs_open_flags {
 	VFS_WRITE_BACK = 128,      /* and are whole pages of a mapping */
 	VFS_WRITE_PART = 256,      /* and the kernel may send the rest of this append next */
 	VFS_OPEN_MAP = 512,        /* it can be mapped for writing */
-	VFS_OPEN_DIRECT = 1024,    /* its writes pass by the kernel's page cache */
+	VFS_OPEN_DIRECT = 1024,    /* it bypasses the page cache */
 	VFS_OPEN_EXCL = 2048,      /* vfs_create: with O_EXCL */
 	VFS_OPEN_COMMITTED = 4096, /* it reads and copies the record's version, never a draft */
 };
