@@ -82,6 +82,8 @@ bool restart_read(struct fs *fs, struct vfs_handle *h, uint32_t thread, uint64_t
 	inode_claim(&fs->table, h->inode);
 	starts = starts_again(h, thread, off, len);
 	h->starts += starts;
+	if (!starts && off < view_pinned_size(fs, h->inode, v))
+		h->empty_reads = 0;
 	if (!v->busy_ms || !h->starts)
 		v->busy_ms = now;
 	/* A first read keeps its version, because the program may have asked for the size. */

@@ -251,6 +251,14 @@ static uint32_t choose(const struct inode *i, const struct vfs_attr *a)
 	return number;
 }
 
+/* READs include read-ahead, so the offset of a read(2) says more where it is known. */
+static bool is_part_way(const struct vfs_handle *h, enum view_request request, uint64_t size)
+{
+	if (h->pinned_read.end)
+		return (request == VIEW_READ ? h->pinned_read.start : h->pinned_read.end) < size;
+	return h->max_off && h->max_off < size;
+}
+
 /* Count a request for a pinned view.  True: it should follow the file. */
 static bool only_polls(struct fs *fs, struct inode *i, struct view *v, enum view_request request,
 		       bool *drop)
@@ -273,7 +281,7 @@ static bool only_polls(struct fs *fs, struct inode *i, struct view *v, enum view
 		if (*drop)
 			h->empty_reads = v->readers == 1 && request == VIEW_READ;
 		all_at_end &= h->empty_reads >= FOLLOW_READS;
-		part_way |= h->max_off && h->max_off < size && size != UINT64_MAX;
+		part_way |= size != UINT64_MAX && is_part_way(h, request, size);
 	}
 	if (v->writers && !part_way)
 		return true; /* the old version would hold back a writer */

@@ -63,8 +63,7 @@ static void a_reader_that_starts_again_gets_the_new_version(void)
 	assert_string_equal(text, "another one");
 }
 
-/* A reader that is opened beside a writer bypasses the page cache, so no GETATTR precedes a read.
- */
+/* A reader that is opened beside a writer bypasses the page cache. */
 static void an_uncached_reader_follows_the_file(void)
 {
 	char text[TEXT_MAX] = "";
@@ -84,6 +83,21 @@ static void an_uncached_reader_follows_the_file(void)
 	assert_string_equal(text, "newer");
 	wait_until(read(fd, text, sizeof text - 1) > 0);
 	assert_string_equal(text, ", and longer");
+}
+
+static void a_cached_reader_finishes_beside_an_idle_writer(void)
+{
+	char text[TEXT_MAX] = "";
+	int fd;
+
+	file_put("A/f", "old version");
+	fd = file_open("B/f", O_RDONLY);
+	assert_int_equal(read(fd, text, 2), 2);
+	(void)file_open("B/f", O_WRONLY | O_APPEND);
+	file_put("A/f", "NEW VERSION");
+	catch_up();
+	assert_int_equal(read(fd, text + 2, sizeof text - 2), 9);
+	assert_string_equal(text, "old version");
 }
 
 static void size_and_content_are_of_one_version(void)
@@ -343,6 +357,7 @@ int main(void)
 	static const struct mountcase cases[] = {
 		MOUNTCASE(a_reader_that_starts_again_gets_the_new_version, 3, "commit=1"),
 		MOUNTCASE(an_uncached_reader_follows_the_file, 3, "commit=1"),
+		MOUNTCASE(a_cached_reader_finishes_beside_an_idle_writer, 3, "commit=1"),
 		MOUNTCASE(size_and_content_are_of_one_version, 3, "commit=1"),
 		MOUNTCASE(a_change_that_keeps_size_and_mtime_is_seen, 3, "commit=1"),
 		MOUNTCASE(a_follower_at_the_end_sees_a_truncation, 3, "commit=1"),
