@@ -380,7 +380,8 @@ static void drop_views(struct fs *fs, uint64_t id)
 	if (!i)
 		return;
 	inode_claim(&fs->table, i);
-	(void)drop_each_view(fs, i, LOCK_LATE_MS);
+	if (!drop_each_view(fs, i, LOCK_LATE_MS))
+		mapping_changing(i, UINT32_MAX);
 	inode_give(&fs->table, i);
 }
 

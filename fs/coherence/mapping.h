@@ -54,7 +54,7 @@ bool mapping_fill(struct fs *fs, struct vfs_handle *h, uint32_t thread, uint64_t
 void mapping_drop_cached(struct fs *fs, struct vfs_handle *h, bool if_mapped);
 /* Before h is released, if other mappings may rely on its lock. */
 void mapping_drop_inherited(struct fs *fs, struct vfs_handle *h);
-/* Those of all files, before the mount ends.  Needs no replica itself. */
+/* Those of all files; any that stay cannot be written back.  Needs no replica itself. */
 void mapping_drop_all(struct fs *fs);
 /* If their ranges use too much memory. */
 void mapping_drop_fragmented(struct fs *fs, uint64_t id);

@@ -1,4 +1,5 @@
 /* fuse_file: requests that open a file or use an open one. */
+#include "fs/coherence/lock_loss.h"
 #include "fs/coherence/mapping.h"
 #include "fs/coherence/merge.h"
 #include "fs/fuse/fuse_ops.h"
@@ -186,9 +187,19 @@ void fuse_op_open(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 		(snapdir_owns(ino) ? open_snapshot : open_live)(req, ino, fi);
 }
 
+/* Stores to mappings under a lost lock must be refused while it still forbids changes (V17). */
+static void refuse_unlocked_stores(struct fs *fs, const struct vfs_handle *h)
+{
+	if (h->locks && handle_is_lost(h))
+		mapping_drop_all(fs);
+}
+
 void fuse_op_release(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 {
 	(void)ino;
+	if (fuse_handle_of(fi)->locks)
+		(void)!lock_reclaim(fuse_fs_of(req)); /* it may not know of a loss yet */
+	refuse_unlocked_stores(fuse_fs_of(req), fuse_handle_of(fi));
 	mapping_drop_inherited(fuse_fs_of(req), fuse_handle_of(fi));
 	vfs_release(fuse_fs_of(req), fuse_handle_of(fi));
 	fuse_reply_err(req, 0);
@@ -341,6 +352,7 @@ void fuse_op_flush(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 	merge_write_ended(h, c.thread);
 	err = vfs_flush(fuse_fs_of(req), &c, h);
 	lock_close(fuse_fs_of(req), ino, fi->lock_owner, false);
+	refuse_unlocked_stores(fuse_fs_of(req), h);
 	lock_note_close(fuse_fs_of(req), h);
 	if (err)
 		fuse_reply_vs(req, err);

@@ -39,6 +39,30 @@ for form in 'exec 9>lock; flock 9; sh "$0/job" "$0"' 'flock lock sh "$0/job" "$0
 	exec 8<&-
 done
 
+# A store to a mapping is refused even if it is written back after the lock's close.
+python3 - "$T" 2>"$T/job.err" <<'END' &
+import fcntl, mmap, os, sys, time
+os.chdir(sys.argv[1])
+lock = os.open("a/lock", os.O_RDONLY)
+fcntl.flock(lock, fcntl.LOCK_EX)
+result = mmap.mmap(os.open("a/result", os.O_RDWR), 0)
+os.unlink("go")
+while os.path.exists("ready"):
+    time.sleep(0.05)
+result[:5] = b"stale"
+os.close(lock)
+result.flush()
+END
+vs_wait 60 test ! -e "$T/go" || fail "the mapping job does not start"
+vs_expect 0 evicted cl_admin 1 client evict "$(client_field a session)"
+losses=$((losses + 1))
+vs_wait 60 client_is a sessions_lost $losses || fail "the client does not return"
+vs_expect 1 'Input/output error' touch "$T/a/other"
+rm "$T/ready"
+wait $!
+vs_expect 0 'Input/output error' cat "$T/job.err"
+client_holds m1 result fresh
+
 # A lock file that is not committed keeps its name until its mount ends.
 python3 -c 'import os, sys, time; os.open(sys.argv[1], os.O_CREAT | os.O_EXCL); time.sleep(600)' "$T/a/job.lock" &
 vs_wait 60 test -e "$T/m1/job.lock" || fail "the lock file does not show"
