@@ -410,14 +410,13 @@ static enum vs_err txn_detach(struct keyspace *ks, struct txn *t, struct recover
 	return keyspace_scan(ks, &k, &k, add_extent, &r->version);
 }
 
-static enum vs_err txn_keep(struct keyspace *ks, struct txn *t, struct recovery *r)
+/* Give r->version a name in /.recovered. */
+static enum vs_err txn_name(struct keyspace *ks, struct txn *t, struct recovery *r)
 {
 	struct object *o = &r->version;
 	uint64_t dir;
-	enum vs_err err = txn_detach(ks, t, r);
+	enum vs_err err;
 
-	if (err)
-		return err == VS_ERR_NOENT ? VS_OK : err;
 	o->flags &= OBJECT_INLINE | OBJECT_HAS_ACL;
 	o->mode &= S_IFREG | 0777;
 	o->nlink = 1;
@@ -434,6 +433,33 @@ static enum vs_err txn_keep(struct keyspace *ks, struct txn *t, struct recovery 
 	}
 	err = make_dirs(ks, &r->path, &dir);
 	return err ? err : txn_create(ks, t, dir, r->path.at, o);
+}
+
+static enum vs_err txn_keep(struct keyspace *ks, struct txn *t, struct recovery *r)
+{
+	const enum vs_err err = txn_detach(ks, t, r);
+
+	if (err)
+		return err == VS_ERR_NOENT ? VS_OK : err;
+	return txn_name(ks, t, r);
+}
+
+enum vs_err object_txn_recover_committed(struct keyspace *ks, struct txn *t,
+					 const struct object_aside *saved, struct object *o)
+{
+	struct recovery *r = malloc(sizeof *r);
+	enum vs_err err;
+
+	if (!r)
+		return VS_ERR_NOMEM;
+	r->aside = *saved;
+	r->file = r->version = *o;
+	err = txn_name(ks, t, r);
+	free(r);
+	o->flags &= ~(uint32_t)OBJECT_INLINE;
+	o->tail = bytes_of(NULL, 0);
+	o->size = o->alloc_bytes = 0;
+	return err ? err : keyspace_new_ids(ks, 1, &o->content);
 }
 
 enum vs_err object_txn_recover(struct keyspace *ks, struct txn *t, uint64_t session, uint64_t id,

@@ -5,6 +5,7 @@
 #include "fs/coherence/view.h"
 #include "fs/draft/draft.h"
 #include "fs/draft/guard.h"
+#include "fs/record/aside.h"
 
 static bool creates_whole(const struct fs *fs, uint32_t open_flags)
 {
@@ -158,4 +159,19 @@ enum vs_err replace_catch_up(struct fs *fs, struct inode *i, bool waits)
 	if (err || draft_replaces(inode_draft(i)))
 		return err;
 	return (waits ? handover_await : handover_try)(fs, i->id);
+}
+
+enum vs_err replace_txn_discard(struct fs *fs, struct txn *t, uint64_t id, struct object *o)
+{
+	const struct question q = {.kind = QUESTION_BUSY, .id = id};
+	struct object_aside saved;
+	enum vs_err err;
+
+	if (!S_ISREG(o->mode) || o->saver <= OBJECT_UNSAVED || o->saver == fs->session ||
+	    !o->size || !o->nlink)
+		return VS_OK;
+	err = object_aside_get(fs->keys, o->saver, id, &saved);
+	if (err || saved.kind != ASIDE_NEXT || question_ask(fs, o->saver, &q, &(uint8_t){0}))
+		return err == VS_ERR_NOENT ? VS_OK : err;
+	return object_txn_recover_committed(fs->keys, t, &saved, o);
 }

@@ -83,6 +83,8 @@ struct commit_rules {
 	enum vs_err (*reclaim_locks)(struct fs *fs);
 	/* After several conflicts in a row: have the others wait. */
 	void (*request_turn)(struct fs *fs, uint64_t id);
+	/* t replaces the content of record o. */
+	enum vs_err (*txn_discard)(struct fs *fs, struct txn *t, uint64_t id, struct object *o);
 };
 
 /* Make a transition that the table allows, between two states that have a draft. */

@@ -1,4 +1,5 @@
 /* remove: unlink and rmdir, and what becomes of an object that loses a name. */
+#include "fs/coherence/replace.h"
 #include "fs/ops/ops.h"
 #include "fs/record/aside.h"
 #include "fs/record/atime.h"
@@ -23,8 +24,12 @@ enum vs_err dir_txn_drop_name(struct fs *fs, struct txn *t, struct inode *i,
 			      const struct object_raw *raw, struct object *o, int64_t now,
 			      bool keep)
 {
-	if (o->flags & OBJECT_PROTECTED)
-		return VS_ERR_PERM;
+	enum vs_err err = o->flags & OBJECT_PROTECTED ? VS_ERR_PERM : VS_OK;
+
+	if (!err && o->nlink == 1)
+		err = replace_txn_discard(fs, t, i->id, o);
+	if (err)
+		return err;
 	t->use_reserve = true;
 	record_txn_settle(fs, t, i->id, o);
 	o->nlink -= o->nlink ? 1 : 0;
