@@ -19,8 +19,7 @@
 #pragma weak coop_group
 #pragma weak coop_pause
 
-/* This thread works for node id from now on (0: none); returns for whom it did. */
-static uint32_t work_for(uint32_t id)
+uint32_t mesh_work_for(uint32_t id)
 {
 	return coop_group ? coop_group(id) : 0;
 }
@@ -234,14 +233,14 @@ static enum vs_err open_node(struct mesh_node *n)
 enum vs_err mesh_try_start(struct mesh *m, uint32_t id)
 {
 	struct mesh_node *n = &m->node[id];
-	uint32_t before = work_for(id);
+	uint32_t before = mesh_work_for(id);
 	enum vs_err err;
 
 	vs_assert(!n->up);
 	err = mesh_is_client(id) ? mesh_client_open(n) : open_node(n);
 	if (!err && !mesh_is_client(id))
 		admit_users(n, VS_OK);
-	work_for(before);
+	mesh_work_for(before);
 	return err;
 }
 
@@ -276,7 +275,7 @@ struct replica *mesh_enter(struct mesh *m, uint32_t id)
 	n->users += n->up;
 	mutex_unlock(&n->mutex);
 	if (r)
-		work_for(id);
+		mesh_work_for(id);
 	return r;
 }
 
@@ -284,7 +283,7 @@ void mesh_leave(struct mesh *m, uint32_t id)
 {
 	struct mesh_node *n = &m->node[id];
 
-	work_for(0);
+	mesh_work_for(0);
 	mutex_lock(&n->mutex);
 	n->users--;
 	cond_broadcast(&n->cond);
@@ -435,9 +434,9 @@ void mesh_renew(struct mesh *m, uint32_t id)
 	}
 	if (coop_pause)
 		coop_pause(id, 0);
-	before = work_for(id);
+	before = mesh_work_for(id);
 	vs_assert(replica_replace_store(m->node[id].replica) == VS_OK);
-	work_for(before);
+	mesh_work_for(before);
 }
 
 static void init_node(struct mesh *m, uint32_t id)

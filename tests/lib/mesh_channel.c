@@ -82,9 +82,11 @@ static size_t take(struct end *e, void *buf, size_t cap)
 	return n;
 }
 
+/* The network belongs to no node, so a paused reader must not keep its mutex from the other end. */
 static size_t channel_read(struct channel *c, void *buf, size_t cap)
 {
 	struct end *e = (struct end *)c;
+	const uint32_t group = mesh_work_for(0);
 	struct mesh_link l = {0};
 	size_t n = 0;
 
@@ -106,6 +108,7 @@ static size_t channel_read(struct channel *c, void *buf, size_t cap)
 			n = take(e, buf, l.bytes_per_ms && cap > PACKET_BYTES ? PACKET_BYTES : cap);
 	}
 	mutex_unlock(&e->pair->mutex);
+	(void)mesh_work_for(group);
 	if (l.bytes_per_ms)
 		usleep((useconds_t)(1000 * n / l.bytes_per_ms));
 	return n;

@@ -88,4 +88,7 @@ void mesh_accept(struct mesh_node *n) REQUIRES(n->mutex);
 enum vs_err VS_MUST_USE mesh_client_open(struct mesh_node *n);
 void mesh_client_close(struct mesh_node *n);
 
+/* This thread works for node id from now on (0: none); returns for whom it did. */
+uint32_t mesh_work_for(uint32_t id);
+
 #endif
