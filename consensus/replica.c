@@ -17,9 +17,9 @@ bool replica_clustered(const struct replica *r)
 	return r->clustered;
 }
 
-uint32_t replica_failover_ms(const struct replica *r)
+uint32_t replica_interrupt_ms(const struct replica *r)
 {
-	return r->remote ? TIMEOUT_FAILOVER_MS : TIMEOUT_ELECTION_MS;
+	return r->remote ? TIMEOUT_CALL_MS : TIMEOUT_ELECTION_MS;
 }
 
 void replica_set_patience(struct replica *r, bool (*is_patient)(void *arg), void *arg)

@@ -35,8 +35,8 @@ uint64_t replica_incarnation(struct replica *r);
 bool replica_clustered(const struct replica *r);
 /* Whether a proposal can be expected to finish soon.  Always true without a cluster. */
 bool replica_has_leader(struct replica *r);
-/* How long the failure of one member can make a call wait. */
-uint32_t replica_failover_ms(const struct replica *r);
+/* For so long a call that waits ignores handled signals.  A client outlasts a restart too. */
+uint32_t replica_interrupt_ms(const struct replica *r);
 /* Background work that adds or deletes anything asks this first. */
 bool replica_is_read_only(struct replica *r);
 /* Whether every member accepts owner records (object_owner.h). */

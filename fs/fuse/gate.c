@@ -91,7 +91,7 @@ static int verdict_of(struct gate *g, struct waiter *w, bool entered, uint64_t d
 		return EIO;
 	/* Programs do not expect EINTR from stat, and SA_RESTART does not repeat a FUSE request. */
 	if (w->raw.needs != RAWREQ_NOTHING && w->interrupted &&
-	    (waited >= replica_failover_ms(fs_config(g->glue->fs)->replica) ||
+	    (waited >= replica_interrupt_ms(fs_config(g->glue->fs)->replica) ||
 	     proc_is_killing(w->raw.caller)))
 		return EINTR;
 	return WAIT;
