@@ -99,7 +99,7 @@ static bool is_lost(struct fs *fs, const struct vfs_handle *h)
 {
 	if (h->locks)
 		guard_check_locks(fs, h->inode);
-	if (h->loss == LOSS_CRASHED)
+	if (h->loss == LOSS_CRASHED || (h->saw_draft && handle_is_incomplete(h)))
 		return true;
 	return handle_is_lost(h) &&
 	       (h->locks || ((h->flags & VFS_OPEN_WRITE) && !mapping_fails_at_close(h)));
@@ -119,6 +119,7 @@ enum vs_err vfs_read(struct fs *fs, struct vfs_handle *h, uint64_t off, void *bu
 		inode_claim(&fs->table, i);
 		merge_await_append(fs, i);
 		dirty = inode_draft(i) && inode_draft(i)->changed && !view_hides_draft(fs, h);
+		h->saw_draft |= dirty;
 		if (dirty)
 			err = read_dirty(fs, i, off, buf, len, got);
 		inode_unclaim(&fs->table, i);

@@ -81,7 +81,8 @@ struct vfs_handle {
 	struct inode *inode;
 	struct vfs_handle *prev, *next; /* [claim] of the same inode */
 	_Atomic uint32_t flags;         /* enum vfs_open_flags */
-	uint64_t previous; /* [claim] the version before its truncation (aside.h), or 0 */
+	uint64_t previous;      /* [claim] the version before its truncation (aside.h), or 0 */
+	_Atomic bool saw_draft; /* it has read an uncommitted version */
 	_Atomic bool written, closed; /* closed: it was flushed after its last write */
 	_Atomic uint8_t loss;         /* enum loss_state */
 	_Atomic uint32_t err_seen;
