@@ -57,7 +57,7 @@ void client_send(struct client *c, struct wire_message *m)
 	}
 	c->attachment.senders++;
 	mutex_unlock(&c->mutex);
-	wire_queue(wire, m);
+	wire_queue_unordered(wire, m); /* the member serves requests in any order */
 	wire_flush(wire);
 	mutex_lock(&c->mutex);
 	if (!--c->attachment.senders && !c->attachment.wire)

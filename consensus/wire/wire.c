@@ -107,7 +107,19 @@ void wire_cut(struct wire *w)
 	mutex_unlock(&w->mutex);
 }
 
-void wire_queue(struct wire *w, struct wire_message *m)
+static void insert(struct wire *w, struct wire_message *m, bool overtakes) REQUIRES(w->mutex)
+{
+	struct wire_message **at = overtakes || !w->first ? &w->first : &w->last->next;
+
+	while (*at && encoded_len(*at) <= BUFFER_BYTES)
+		at = &(*at)->next;
+	m->next = *at;
+	*at = m;
+	if (!m->next)
+		w->last = m;
+}
+
+static void enqueue(struct wire *w, struct wire_message *m, bool overtakes)
 {
 	if (m)
 		encode_header(m);
@@ -116,13 +128,21 @@ void wire_queue(struct wire *w, struct wire_message *m)
 		cut(w);
 		free(m);
 	} else {
-		m->next = NULL;
-		*(w->first ? &w->last->next : &w->first) = m;
-		w->last = m;
+		insert(w, m, overtakes);
 		w->queued_bytes += encoded_len(m);
 		*w->queued_total += encoded_len(m);
 	}
 	mutex_unlock(&w->mutex);
+}
+
+void wire_queue(struct wire *w, struct wire_message *m)
+{
+	enqueue(w, m, false);
+}
+
+void wire_queue_unordered(struct wire *w, struct wire_message *m)
+{
+	enqueue(w, m, m && encoded_len(m) <= BUFFER_BYTES);
 }
 
 /* Choose the next bytes to write: one large message, or a copy of some small ones. */

@@ -62,6 +62,8 @@ void wire_free(struct wire *w);
 
 /* Take m, and send it at the next flush.  NULL, from a failed allocation, cuts the wire. */
 void wire_queue(struct wire *w, struct wire_message *m);
+/* The same, but a small message goes before the large ones that wait. */
+void wire_queue_unordered(struct wire *w, struct wire_message *m);
 /* Send what the channel takes now, and leave the rest to the wire's thread.  Does not block. */
 void wire_flush(struct wire *w);
 /* Leave all of it to that thread. */

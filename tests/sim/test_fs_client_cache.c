@@ -367,6 +367,58 @@ static void large_reads_leave_a_slow_link_usable(void **state)
 	mesh_free(g.m);
 }
 
+struct bulk_writer {
+	struct fs *fs;
+	struct vfs_handle *h;
+	pthread_t thread;
+};
+
+static void *write_bulk(void *arg)
+{
+	static const uint8_t data[64 << 10];
+	const struct bulk_writer *w = arg;
+	struct vfs_call c = {0};
+
+	for (uint32_t n = 0; n < 4; n++)
+		OK(vfs_write(w->fs, &c, w->h, 0, data, sizeof data, false));
+	OK(vfs_flush(w->fs, &c, w->h));
+	vfs_release(w->fs, w->h);
+	return NULL;
+}
+
+/* Appends are not paced as streams are, so all of them are queued at once. */
+static void a_small_request_overtakes_queued_writes(void **state)
+{
+	enum { WRITERS = 16, UPLINK_BYTES_PER_MS = 1000 };
+	struct bulk_writer writers[WRITERS];
+	struct group g;
+
+	(void)state;
+	begin(&g);
+	for (uint32_t n = 0; n < WRITERS; n++) {
+		const char name[] = {(char)('a' + n), 0};
+
+		writers[n].fs = g.fs[A];
+		writers[n].h = open_file(&g, A, write_file(&g, A, OBJECT_ROOT, name, 1),
+					 VFS_OPEN_WRITE | VFS_OPEN_APPEND);
+	}
+	mesh_set_link(g.m, A, g.member, &(struct mesh_link){.bytes_per_ms = UPLINK_BYTES_PER_MS});
+	for (struct bulk_writer *w = writers; w < writers + WRITERS; w++)
+		assert_int_equal(pthread_create(&w->thread, NULL, write_bulk, w), 0);
+	for (uint32_t n = 0; n < 5; n++) {
+		uint64_t asked_ns;
+
+		pass_ms(200);
+		asked_ns = coop_now_ns();
+		OK(replica_barrier(g.fs[A]->replica));
+		/* What the channel has taken, and the chunk that is being sent. */
+		assert_in_range((coop_now_ns() - asked_ns) / MS, 1, 400);
+	}
+	for (uint32_t n = 0; n < WRITERS; n++)
+		assert_int_equal(pthread_join(writers[n].thread, NULL), 0);
+	mesh_free(g.m);
+}
+
 static void *close_root(void *group)
 {
 	const struct vfs_setattr to = {.set = VFS_SET_MODE, .mode = 0700};
@@ -419,6 +471,7 @@ int main(void)
 		cmocka_unit_test(a_distant_client_reads_what_it_writes_beside_a_busy_writer),
 		cmocka_unit_test(large_reads_leave_a_slow_link_usable),
 		cmocka_unit_test(a_client_sees_its_own_change_when_others_do),
+		cmocka_unit_test(a_small_request_overtakes_queued_writes),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
