@@ -49,6 +49,7 @@ static bool is_store_file(const char *path, const char *data_dir)
 					       "/veristore.ages*",
 					       "/veristore.ballast*",
 					       "/veristore.node*",
+					       "/veristore.quota*",
 					       "/veristore.revoked*",
 					       "/veristore.stamp[01]",
 					       "/veristore.tier*"};
