@@ -37,6 +37,8 @@ struct env_posix {
 
 struct env_file {
 	int fd;
+	int dir_fd;  /* the env's */
+	char name[]; /* with which it was opened */
 };
 
 static struct env_posix *self(struct env *e)
@@ -95,7 +97,7 @@ static enum vs_err posix_open(struct env *e, const char *name, int flags, struct
 	vs_assert(!(flags & ENV_EXCL) || flags & ENV_CREATE);
 	how |= flags & ENV_CREATE ? O_CREAT : 0;
 	how |= flags & ENV_EXCL ? O_EXCL : 0;
-	f = malloc(sizeof *f);
+	f = malloc(sizeof *f + strlen(name) + 1);
 	if (!f)
 		return VS_ERR_NOMEM;
 	do
@@ -108,6 +110,8 @@ static enum vs_err posix_open(struct env *e, const char *name, int flags, struct
 		return err;
 	}
 	f->fd = fd;
+	f->dir_fd = self(e)->dir_fd;
+	memcpy(f->name, name, strlen(name) + 1);
 	*out = f;
 	return VS_OK;
 }
@@ -205,6 +209,19 @@ static enum vs_err posix_pwritev(struct env_file *f, const struct iovec *iov, in
 }
 
 /*
+ * Whether the next start would open another file, which lacks what was written to this one.  A
+ * missing name does not count: it can come back, and a backup must stay possible.
+ */
+static bool is_replaced(const struct env_file *f)
+{
+	struct statx named, opened;
+
+	return !statx(f->dir_fd, f->name, AT_STATX_DONT_SYNC, STATX_INO, &named) &&
+	       !statx(f->fd, "", AT_EMPTY_PATH | AT_STATX_DONT_SYNC, STATX_INO, &opened) &&
+	       named.stx_ino != opened.stx_ino;
+}
+
+/*
  * fdatasync flushes the size too when reads need it.  It is never repeated
  * after a failure: the kernel has dropped the dirty pages and the second call
  * would report success for bytes that are gone.  EINTR is no such failure: the
@@ -217,7 +234,9 @@ static enum vs_err posix_sync(struct env_file *f)
 	do
 		rc = fdatasync(f->fd);
 	while (rc < 0 && errno == EINTR);
-	return rc < 0 ? io_err_of(errno, VS_ERR_IO_SYNC) : VS_OK;
+	if (rc < 0)
+		return io_err_of(errno, VS_ERR_IO_SYNC);
+	return is_replaced(f) ? VS_ERR_IO_SYNC : VS_OK;
 }
 
 /* O_DIRECT is a flag of the open file, so this opens it again. */

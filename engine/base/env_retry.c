@@ -287,6 +287,8 @@ static enum vs_err retry_open(struct env *e, const char *name, int flags, struct
 	do
 		err = open_once(self(e), name, flags, out);
 	while (again_unless_full(e, &wait, err));
+	if (err == VS_ERR_NOSPC)
+		quota_note_refusal(&self(e)->quota, 1);
 	return err;
 }
 

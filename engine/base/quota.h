@@ -1,5 +1,5 @@
 /*
- * quota: a limit that statvfs does not show, such as a btrfs qgroup or a user's quota.
+ * quota: a limit that the free bytes do not show: a btrfs qgroup, a user's quota, or the inodes.
  *
  * It counts as reached from a refused allocation until a trial allocation of that size succeeds.
  *

@@ -196,6 +196,35 @@ static void a_hidden_quota_counts_as_a_full_disk_until_it_is_raised(void **state
 	env_mem_free(m);
 }
 
+static enum vs_err lack_inodes(struct env *e, const char *name, int flags, struct env_file **out)
+{
+	(void)e, (void)name, (void)flags, (void)out;
+	return VS_ERR_NOSPC;
+}
+
+static void a_disk_without_inodes_counts_as_full(void **state)
+{
+	struct env_mem *m = env_mem_new(1);
+	struct env *below = env_mem_env(m), *env = retry_over(m);
+	const struct env_ops *real = below->ops;
+	struct env_ops lacking = *real;
+	struct env_space disk;
+	struct env_file *f;
+
+	(void)state;
+	lacking.open = lack_inodes;
+	below->ops = &lacking;
+	assert_int_equal(env->ops->open(env, "data", ENV_WRITE | ENV_CREATE, &f), VS_ERR_NOSPC);
+	OK(env->ops->space(env, &disk));
+	assert_int_equal(disk.free_bytes, 0);
+	below->ops = real;
+	env_mem_advance(m, 2000000000u);
+	OK(env->ops->space(env, &disk));
+	assert_true(disk.free_bytes > 0);
+	env_retry_close(env);
+	env_mem_free(m);
+}
+
 static enum vs_err refuse_truncation(struct env_file *f, uint64_t size)
 {
 	(void)f, (void)size;
@@ -256,6 +285,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(E7_any_call_finds_the_disk_full),
 		cmocka_unit_test(a_hidden_quota_counts_as_a_full_disk_until_it_is_raised),
+		cmocka_unit_test(a_disk_without_inodes_counts_as_full),
 		cmocka_unit_test(a_ballast_that_cannot_be_truncated_is_deleted),
 		cmocka_unit_test(a_new_segment_lacks_a_descriptor),
 		cmocka_unit_test(the_ballast_turns_a_wait_into_a_refusal),

@@ -69,6 +69,18 @@ static void open_modes(void **state)
 	assert_int_equal(e->ops->open(e, "a/b", ENV_READ, &f), VS_ERR_NOTDIR);
 }
 
+static void a_replaced_file_cannot_be_synced(void **state)
+{
+	struct env_file *f = open_new("a");
+
+	(void)state;
+	assert_int_equal(e->ops->rename(e, "a", "away"), VS_OK);
+	assert_int_equal(e->ops->sync(f), VS_OK);
+	e->ops->close(open_new("a"));
+	assert_int_equal(e->ops->sync(f), VS_ERR_IO_SYNC);
+	e->ops->close(f);
+}
+
 static void a_direct_read_takes_any_range_and_sees_unsynced_bytes(void **state)
 {
 	static uint8_t data[20000], back[sizeof data];
@@ -264,6 +276,7 @@ int main(void)
 #define T(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
 	const struct CMUnitTest tests[] = {
 		T(open_modes),
+		T(a_replaced_file_cannot_be_synced),
 		T(a_direct_read_takes_any_range_and_sees_unsynced_bytes),
 		T(pwritev_writes_more_than_iov_max),
 		T(allocate_keeps_data_and_extends),
