@@ -72,6 +72,15 @@ const struct catalog_entry *catalog_newest(const struct catalog *c, enum backup_
 	return NULL;
 }
 
+uint32_t catalog_count_unreplaced(const struct catalog *c)
+{
+	uint32_t count = 0;
+
+	for (uint32_t i = c->count; i-- && c->entry[i].state != BACKUP_COMPLETE;)
+		count += c->entry[i].state == BACKUP_DAMAGED;
+	return count;
+}
+
 bool catalog_may_name(const struct catalog *c, uint64_t epoch, uint64_t before)
 {
 	for (uint32_t i = 0; i < c->count; i++)
@@ -107,13 +116,17 @@ static struct catalog_entry *running(struct catalog *c)
 	return catalog_newest(c, BACKUP_RUNNING) ? &c->entry[c->count - 1] : NULL;
 }
 
-/* Expire the backup whose loss leaves the shortest gap. */
+/* Expire a damaged backup, or else the one whose loss leaves the shortest gap. */
 static void thin_out(struct catalog *c)
 {
 	struct catalog_entry *before = NULL, *middle = NULL, *densest = NULL;
 	uint64_t shortest = UINT64_MAX;
 
 	for (struct catalog_entry *e = c->entry; e < c->entry + c->count; e++) {
+		if (e->state == BACKUP_DAMAGED) {
+			densest = e;
+			break;
+		}
 		if (e->state != BACKUP_COMPLETE)
 			continue;
 		if (before && (!densest || e->time_s - before->time_s < shortest)) {
@@ -136,10 +149,8 @@ void catalog_complete(struct catalog *c, uint64_t epoch)
 	e->state = BACKUP_COMPLETE;
 	e->epoch = epoch;
 	c->error = VS_OK;
-	for (e = c->entry; e < c->entry + c->count; e++)
-		if (e->state == BACKUP_DAMAGED)
-			e->state = BACKUP_EXPIRED;
-	if (catalog_count(c, BACKUP_COMPLETE) > CATALOG_COMPLETE_MAX)
+	if (catalog_count(c, BACKUP_COMPLETE) + catalog_count(c, BACKUP_DAMAGED) >
+	    CATALOG_COMPLETE_MAX)
 		thin_out(c);
 }
 

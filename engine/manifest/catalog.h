@@ -52,14 +52,16 @@ static inline bool catalog_is_kept(const struct catalog_entry *e)
 uint32_t catalog_count(const struct catalog *c, enum backup_state state);
 /* The last entry in that state, or NULL. */
 const struct catalog_entry *catalog_newest(const struct catalog *c, enum backup_state state);
+/* The damaged backups that no complete one follows. */
+uint32_t catalog_count_unreplaced(const struct catalog *c);
 /* Whether a backup with a number below `before` may name a pack of that epoch. */
 bool catalog_may_name(const struct catalog *c, uint64_t epoch, uint64_t before);
 
 /* Enter a running backup, whose number is at least c->next.  One that ran before is abandoned. */
 void catalog_begin(struct catalog *c, uint64_t number, uint64_t time_s, uint64_t nonce);
 /*
- * End the running backup, if there is one.  With a complete one the damaged backups expire, and
- * beyond the limit the densest.
+ * End the running backup, if there is one.  Beyond the limit a damaged backup expires, or else the
+ * densest.
  */
 void catalog_complete(struct catalog *c, uint64_t epoch);
 void catalog_fail(struct catalog *c, enum vs_err err);

@@ -15,11 +15,14 @@ _Static_assert(ID_LEN + 8 + PACK_TABLE_MAX + CIPHER_HEADER_LEN + 16 * PACK_BLOCK
 		       TREE_VALUE_MAX,
 	       "a block is one value");
 
+static uint32_t body_bytes(const struct pack_layout *l, uint32_t pack_bytes)
+{
+	return l->form == PACK_PLAIN ? pack_bytes : pack_frames_span(l, 0, l->data_bytes).len;
+}
+
 uint32_t pack_body_bytes(const struct pack *p)
 {
-	const struct pack_layout *l = &p->layout;
-
-	return l->form == PACK_PLAIN ? p->bytes : pack_frames_span(l, 0, l->data_bytes).len;
+	return body_bytes(&p->layout, p->bytes);
 }
 
 void tier_key(struct key *k, enum tier_record record)
@@ -445,25 +448,33 @@ enum vs_err pack_from(struct store *s, struct chunk_id id, struct pack *out)
 	return VS_OK;
 }
 
-enum vs_err pack_is_recorded(struct store *s, const struct pack_id *id)
+enum vs_err pack_recorded_bytes(struct store *s, const struct pack_id *id, uint32_t *out)
 {
 	struct pack_range block;
 	enum vs_err err = pack_range_from(s, NULL, id->first, PACK_BYTES, &block);
 
+	*out = err ? 0 : body_bytes(&block.layout, block.pack_bytes);
 	return err || block.pack.nonce == id->nonce ? err : VS_ERR_NOENT;
+}
+
+enum vs_err pack_is_recorded(struct store *s, const struct pack_id *id)
+{
+	uint32_t bytes;
+
+	return pack_recorded_bytes(s, id, &bytes);
 }
 
 void pack_census_add(void *census, const char *name, uint64_t len)
 {
 	struct pack_census *c = census;
 	struct pack_id id;
+	uint32_t bytes;
 	enum vs_err err;
 
-	(void)len;
 	if (c->err || !pack_name_parse(c->tier, name, &id))
 		return;
-	err = pack_is_recorded(c->store, &id);
-	c->recorded += !err;
+	err = pack_recorded_bytes(c->store, &id, &bytes);
+	c->recorded += !err && len >= bytes;
 	c->unknown += err == VS_ERR_NOENT;
 	c->err = err == VS_ERR_NOENT ? VS_OK : err;
 }

@@ -190,8 +190,11 @@ const struct pack_entry *pack_range_find(const struct pack_range *r, struct chun
 enum vs_err VS_MUST_USE pack_from(struct store *s, struct chunk_id id, struct pack *out);
 /* VS_OK if the index refers to this pack, else VS_ERR_NOENT. */
 enum vs_err VS_MUST_USE pack_is_recorded(struct store *s, const struct pack_id *id);
+/* The same, with its pack_body_bytes. */
+enum vs_err VS_MUST_USE pack_recorded_bytes(struct store *s, const struct pack_id *id,
+					    uint32_t *out);
 
-/* Counts the packs of a listing; pack_census_add is its callback. */
+/* Counts the packs of a listing, except truncated ones; pack_census_add is its callback. */
 struct pack_census {
 	struct store *store;
 	uint64_t tier;

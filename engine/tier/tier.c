@@ -347,6 +347,15 @@ void tier_close(struct tier *t)
 
 /* --- status --- */
 
+/* Whether eviction, which frees whole segments, can make space for writers. */
+static bool can_take_data(struct tier *t)
+{
+	struct store_space space;
+
+	return !tier_stalled(t) && !env_shortage(t->store->env) && !store_space(t->store, &space) &&
+	       space.avail_bytes + space.live_bytes > space.segment_bytes;
+}
+
 void tier_status(struct tier *t, struct tier_status *out)
 {
 	uint64_t local;
@@ -368,7 +377,7 @@ void tier_status(struct tier *t, struct tier_status *out)
 		(void)bucket_failing(t, out->error);
 	if (out->state.mode == TIER_NONE)
 		return;
-	out->writable = out->state.mode == TIER_ACTIVE && !*out->error && !tier_stalled(t);
+	out->writable = out->state.mode == TIER_ACTIVE && !*out->error && can_take_data(t);
 	if (!*out->error)
 		(void)bucket_refuses_objects(t, out->error);
 	out->versioned = bucket_is_versioned(t);

@@ -3,7 +3,8 @@
  * catalog, and whether it holds a later state, which a take-over would delete.
  *
  * A backup that lacks an object, or has an altered one, is marked as damaged.  It then no longer
- * counts, no later backup shares its parts, and the leader makes a new one at once.
+ * counts, no later backup shares its parts, and the leader makes a new one at once.  It is
+ * retained like any other, because the bucket may return its objects again.
  */
 #include "engine/tier/pack_trailer.h"
 #include "engine/tier/tier_backup_int.h"
@@ -24,14 +25,13 @@ static enum vs_err verify_part(struct verification *v, const struct manifest_par
 	struct listed_part *listed = inventory_part(&v->inventory, part->nonce);
 	enum vs_err err;
 
-	if (!listed || listed->object_len != part->object_len)
-		return VS_ERR_NOENT;
-	if (!v->progress || listed->used)
+	if (listed && (listed->used || (!v->progress && listed->object_len == part->object_len)))
 		return VS_OK;
-	if (!v->progress->step(v->progress->arg, 0, 0))
+	if (v->progress && !v->progress->step(v->progress->arg, 0, 0))
 		return VS_ERR_INTR;
 	err = tier_part_verify(v->t, v->inventory.tier, part);
-	listed->used = !err;
+	if (listed)
+		listed->used = !err;
 	return err;
 }
 

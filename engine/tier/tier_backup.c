@@ -26,7 +26,9 @@ static bool is_scheduled(struct tier *t, const struct tier_state *st, const stru
 
 	if (every_s && tier_backups_are_dropped(t, c))
 		return may_replace_dropped(t);
-	if (catalog_count(c, BACKUP_DAMAGED) || t->backups.superseded ||
+	if (every_s && c->error && c->error != VS_ERR_COND)
+		return true;
+	if (catalog_count_unreplaced(c) || t->backups.superseded ||
 	    tier_backup_lags_key(t, st, c))
 		return true;
 	return every_s && age_s >= tier_backup_interval_s(t, c) &&
@@ -125,6 +127,19 @@ static enum vs_err rest_after(struct tier *t, enum vs_err err, uint64_t *until_n
 	return vs_err_stops(err) || vs_err_class(err) == VS_CLASS_RETRY ? err : VS_OK;
 }
 
+/* A start without the option must not go back to an earlier, shorter retention. */
+static enum vs_err store_retention(struct tier *t)
+{
+	struct catalog c, next;
+	enum vs_err err = tier_catalog_get(t->store, NULL, &c);
+
+	if (err || !c.next || t->config.backup_keep_s <= c.keep_s)
+		return err;
+	next = c;
+	next.keep_s = t->config.backup_keep_s;
+	return tier_catalog_change(t, &c, &next);
+}
+
 enum vs_err tier_step_backup(struct tier *t, bool *more)
 {
 	const uint64_t now_ns = store_mono_ns(t->store);
@@ -136,6 +151,8 @@ enum vs_err tier_step_backup(struct tier *t, bool *more)
 	*more = false;
 	if (!err && st.mode != TIER_NONE)
 		tier_backups_age(t);
+	if (!err && st.mode != TIER_NONE && !t->read_only && !t->store->follows)
+		err = store_retention(t);
 	if (err || st.mode == TIER_NONE || t->read_only || t->store->follows ||
 	    tier_is_shared(t, &st)) {
 		b->swept = b->superseded = false;

@@ -69,6 +69,20 @@ static enum vs_err remove_object(struct tier *t, const char *name, bool *refused
 	return err == VS_ERR_TIER_REFUSED ? VS_OK : err;
 }
 
+/* A listing may omit the manifest of an expired backup, which must not outlive its parts. */
+static enum vs_err remove_unlisted(struct tier *t, const struct inventory *v,
+				   const struct catalog_entry *e)
+{
+	char name[MANIFEST_NAME_MAX];
+	enum vs_err err;
+
+	if (catalog_is_kept(e) || inventory_backup(v, e->nonce))
+		return VS_OK;
+	tier_manifest_name(v->tier, e, name);
+	err = bucket_find(t, name);
+	return err == VS_ERR_NOENT ? VS_OK : bucket_remove(t, name);
+}
+
 /* Leaves in *v the manifests that remain. */
 static enum vs_err remove_manifests(struct tier *t, struct inventory *v, const struct catalog *c,
 				    bool *refused)
@@ -143,6 +157,8 @@ enum vs_err tier_backup_sweep(struct tier *t, const struct tier_state *st, struc
 	vs_assert(!catalog_count(planned, BACKUP_RUNNING));
 	if (!err)
 		err = tier_catalog_change(t, c, planned);
+	for (uint32_t i = 0; !err && i < c->count; i++)
+		err = remove_unlisted(t, &v, &c->entry[i]);
 	if (!err)
 		err = remove_manifests(t, &v, c, &refused);
 	if (!err)

@@ -43,6 +43,8 @@ bool tier_backup_lags_key(struct tier *t, const struct tier_state *st, const str
 /* Call before the backup with that number is pinned. */
 enum vs_err VS_MUST_USE tier_backup_note_key(struct tier *t, uint64_t key_id, uint64_t number);
 enum vs_err VS_MUST_USE tier_inventory(struct tier *t, struct inventory *v);
+void tier_manifest_name(uint64_t tier, const struct catalog_entry *e, char name[MANIFEST_NAME_MAX]);
+/* VS_ERR_TIER_REFUSED also if it exists but was not listed, so that its length is unknown. */
 enum vs_err VS_MUST_USE tier_manifest_get(struct tier *t, const struct inventory *v,
 					  const struct catalog_entry *e, struct manifest *out);
 /* Read a part back.  VS_ERR_NOENT, _BAD_SNAPSHOT, _NO_KEY, _TIER_*. */

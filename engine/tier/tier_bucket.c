@@ -232,10 +232,31 @@ static void note_object(struct tier *t, const struct refusal *r, enum vs_err err
 	mutex_unlock(&b->mutex);
 }
 
+/* The offset of the last byte that readers need; 0 for a pack that was retired meanwhile. */
+static enum vs_err last_byte(struct tier *t, const struct pack_id *id, uint32_t *off)
+{
+	uint32_t bytes;
+	enum vs_err err = pack_recorded_bytes(t->store, id, &bytes);
+
+	*off = err ? 0 : bytes - 1;
+	return err == VS_ERR_NOENT ? VS_OK : err;
+}
+
+static enum vs_err parse_pack(struct tier *t, const char *name, struct pack_id *out)
+{
+	struct tier_state st;
+	enum vs_err err = tier_state_get(t->store, NULL, &st);
+
+	return err || pack_name_parse(st.id, name, out) ? err : VS_ERR_COND;
+}
+
 void bucket_note_silent(struct tier *t, const char *name)
 {
 	struct refusal r = request_for(name, 0, 1);
+	struct pack_id id;
 
+	if (parse_pack(t, name, &id) || last_byte(t, &id, &r.off))
+		return;
 	snprintf(r.why, sizeof r.why, "no reply in time, although the server answers listings");
 	note_object(t, &r, VS_ERR_TIER_REFUSED);
 }
@@ -364,10 +385,14 @@ static enum vs_err put_once(struct tier *t, struct client c, const char *name, s
 			    char *why)
 {
 	struct receipt r = {checksum_xxh3(name, strlen(name)) | 1, false};
+	char unused[OBJSTORE_WHY_MAX];
 	enum vs_err err = VS_OK;
 
 	if (!take_receipt(t->bucket, &r))
 		err = counted(t, c.objstore->put(c.objstore, name, data, &r.confirmed, why));
+	/* A bucket that forbids overwriting refuses to repeat an upload whose reply was lost. */
+	if (err == VS_ERR_TIER_REFUSED && !verify(t, c.objstore, name, data, 0, unused))
+		return VS_OK;
 	if (err)
 		return err;
 	err = verify(t, c.objstore, name, data, r.confirmed ? (uint32_t)data.len - 1 : 0, why);
@@ -464,6 +489,31 @@ enum vs_err bucket_get(struct tier *t, const struct pack_id *id, uint32_t off, v
 	return bucket_get_object(t, name, off, buf, len);
 }
 
+enum vs_err bucket_check_pack(struct tier *t, const struct pack_id *id)
+{
+	uint32_t off;
+	uint8_t byte;
+	enum vs_err err = last_byte(t, id, &off);
+
+	return err ? err : bucket_get(t, id, off, &byte, 1);
+}
+
+enum vs_err bucket_find(struct tier *t, const char *name)
+{
+	struct refusal r = request_for(name, 0, 1);
+	struct client c;
+	uint32_t attempts = 0;
+	uint8_t byte;
+	enum vs_err err = client(t, &c);
+
+	if (err)
+		return err;
+	do
+		err = get_once(t, c.objstore, &r, &byte);
+	while (retry(t, err, &attempts));
+	return err;
+}
+
 enum vs_err bucket_remove(struct tier *t, const char *name)
 {
 	struct refusal r = request_for(name, 0, 0);
@@ -547,8 +597,11 @@ enum vs_err bucket_list(struct tier *t, const char *folder, struct objstore_list
 
 enum vs_err bucket_look_up(void *tier, const char *name)
 {
-	uint8_t byte;
+	struct pack_id id;
+	enum vs_err err;
 
-	return *name ? bucket_get_object(tier, name, 0, &byte, 1)
-		     : bucket_list(tier, "owners", &(struct objstore_listing){.each = NULL});
+	if (!*name)
+		return bucket_list(tier, "owners", &(struct objstore_listing){.each = NULL});
+	err = parse_pack(tier, name, &id);
+	return err ? err : bucket_check_pack(tier, &id);
 }

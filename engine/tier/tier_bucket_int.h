@@ -32,7 +32,7 @@ uint64_t bucket_download_progress(struct tier *t);
 /* Whether some object cannot be read or deleted; why may be NULL. */
 bool bucket_refuses_objects(struct tier *t, char *why);
 bool bucket_refuses_to_read(struct tier *t, const char *name);
-/* Count an object as unreadable until its first byte arrives. */
+/* Count a pack as unreadable until bucket_check_pack succeeds. */
 void bucket_note_silent(struct tier *t, const char *name);
 /* One of the tier's packs that cannot be read.  False if there is none. */
 bool bucket_unreadable_pack(struct tier *t, uint64_t tier, struct pack_id *out);
@@ -47,13 +47,17 @@ enum vs_err VS_MUST_USE bucket_get(struct tier *t, const struct pack_id *id, uin
 				   void *buf, uint32_t len);
 enum vs_err VS_MUST_USE bucket_get_object(struct tier *t, const char *name, uint32_t off, void *buf,
 					  uint32_t len);
+/* Read the last byte of a pack's data.  VS_ERR_NOENT: it is missing or truncated. */
+enum vs_err VS_MUST_USE bucket_check_pack(struct tier *t, const struct pack_id *id);
+/* Ask for an object that a listing has omitted.  A failure does not affect health. */
+enum vs_err VS_MUST_USE bucket_find(struct tier *t, const char *name);
 enum vs_err VS_MUST_USE bucket_remove(struct tier *t, const char *name);
 /* One page of "packs" or "owners". */
 enum vs_err VS_MUST_USE bucket_list(struct tier *t, const char *folder,
 				    struct objstore_listing *listing);
 /* One page of listing->prefix. */
 enum vs_err VS_MUST_USE bucket_list_prefix(struct tier *t, struct objstore_listing *listing);
-/* Read a byte of an object, or list the markers. */
+/* Check a pack, or list the markers. */
 lookup_fn bucket_look_up;
 uint32_t bucket_backoff_ms(struct tier *t, uint32_t failures);
 enum vs_err bucket_note(struct tier *t, enum tier_activity activity, enum vs_err err,

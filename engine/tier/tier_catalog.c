@@ -197,7 +197,7 @@ void tier_backup_status(struct tier *t, const struct tier_state *st, struct tier
 	key_status(t, st, &c, out);
 	time_s = backup_time_s(st, &c);
 	out->count = catalog_count(&c, BACKUP_COMPLETE);
-	out->damaged = catalog_count(&c, BACKUP_DAMAGED);
+	out->damaged = catalog_count_unreplaced(&c);
 	out->time_s = out->count ? time_s : 0;
 	out->age_s = now_s > time_s ? now_s - time_s : 0;
 	out->keep_s = tier_backup_keep_s(t, &c);
@@ -235,6 +235,11 @@ enum vs_err tier_inventory(struct tier *t, struct inventory *v)
 	return err ? err : inventory_finish(v);
 }
 
+void tier_manifest_name(uint64_t tier, const struct catalog_entry *e, char name[MANIFEST_NAME_MAX])
+{
+	manifest_name(&(struct backup_id){tier, e->number, e->time_s, e->nonce}, name);
+}
+
 enum vs_err tier_manifest_get(struct tier *t, const struct inventory *v,
 			      const struct catalog_entry *e, struct manifest *out)
 {
@@ -243,8 +248,11 @@ enum vs_err tier_manifest_get(struct tier *t, const struct inventory *v,
 	uint8_t *object;
 	enum vs_err err;
 
-	if (!b)
-		return VS_ERR_NOENT;
+	if (!b) {
+		tier_manifest_name(v->tier, e, name);
+		err = bucket_find(t, name);
+		return err ? err : VS_ERR_TIER_REFUSED;
+	}
 	manifest_name(&b->id, name);
 	object = malloc(b->object_len);
 	err = object ? bucket_get_object(t, name, 0, object, b->object_len) : VS_ERR_NOMEM;

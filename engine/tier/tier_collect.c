@@ -278,17 +278,17 @@ static void check_listed(void *arg, const char *name, uint64_t len)
 	struct key_pair pair;
 	struct pack_id id;
 	struct key k;
+	uint32_t body_bytes;
 	enum vs_err err;
 
-	(void)len;
 	if (p->err || !pack_name_parse(p->st->id, name, &id))
 		return;
 	if (id.epoch > t->collector.highest_epoch && id.epoch <= INT64_MAX)
 		t->collector.highest_epoch = id.epoch;
 	if (id.epoch >= t->collector.round_epoch)
 		return;
-	err = pack_is_recorded(t->store, &id);
-	if (!err && t->collector.unlisted)
+	err = pack_recorded_bytes(t->store, &id, &body_bytes);
+	if (!err && len >= body_bytes && t->collector.unlisted)
 		t->collector.unlisted--;
 	pack_dead_key(&k, &id);
 	if (err == VS_ERR_NOENT)
@@ -406,7 +406,6 @@ static enum vs_err scan_pack(struct tier *t, struct tier_state *st, struct pack 
 	struct liveness live = {pack_end(run), 0};
 	enum vs_err err = VS_OK;
 	uint32_t count = 1;
-	uint8_t byte;
 	bool rewrite;
 
 	if (st->mode == TIER_ACTIVE)
@@ -425,7 +424,7 @@ static enum vs_err scan_pack(struct tier *t, struct tier_state *st, struct pack 
 		return VS_OK;
 	}
 	if (!rewrite) {
-		err = bucket_get(t, &run->id, 0, &byte, 1);
+		err = bucket_check_pack(t, &run->id);
 		if (err != VS_ERR_NOENT)
 			return err;
 	}

@@ -166,14 +166,13 @@ static enum vs_err warm_chunk(struct visit *v, struct chunk_id id)
 static enum vs_err find_pack(struct visit *v, struct chunk_id id)
 {
 	struct pack_range range;
-	uint8_t byte;
 	enum vs_err err = pack_range_from(v->t->store, NULL, id, 0, &range);
 
 	if (err || range.pack.nonce == v->seen_pack)
 		return err;
 	if (range.pack.nonce == v->refused_pack)
 		return VS_ERR_TIER_REFUSED;
-	err = bucket_get(v->t, &range.pack, 0, &byte, 1);
+	err = bucket_check_pack(v->t, &range.pack);
 	if (err == VS_ERR_TIER_REFUSED)
 		v->refused_pack = range.pack.nonce;
 	else

@@ -23,6 +23,7 @@
 #define MARKER_EPOCHS 1024u /* a deposed leader's marker is recognised for so many */
 #define MARKERS_MAX 64u
 #define REFUSED_MARKERS_MAX 4u /* in one fence; the next begins with another */
+#define ASKED_EPOCHS 3u        /* whose markers are read if a listing lacks them */
 #define GRACE_DEFAULT_S 600u
 #define NOTICE_S (2 * TIER_PROBE_MS / 1000) /* a running leader answers a marker within this */
 #define WRONG_BUCKET                                                                              \
@@ -88,6 +89,66 @@ static bool is_right_bucket(const struct owners *o)
 	return !o->st->packs || o->current || o->foreign.count;
 }
 
+struct recent_markers {
+	uint64_t epoch;
+	struct markers found;
+};
+
+static enum vs_err add_if_recent(void *arg, struct bytes key, struct bytes value)
+{
+	struct recent_markers *r = arg;
+
+	if (key.len > 8 && value.len == 8 && get_le64(value.p) + ASKED_EPOCHS > r->epoch)
+		add_marker(&r->found, get_be64((const uint8_t *)key.p + key.len - 8));
+	return VS_OK;
+}
+
+static enum vs_err ask_for_marker(struct owners *o, uint64_t nonce, lookup_fn *find, void *arg)
+{
+	char name[PACK_NAME_MAX];
+	enum vs_err err;
+
+	pack_marker_name(o->st->id, nonce, name);
+	err = find(arg, name);
+	if (!err)
+		see_marker(o, name, 0);
+	return err == VS_ERR_NOENT ? o->err : err;
+}
+
+/* Absence from a listing proves nothing, so read the markers that were expected in it. */
+static enum vs_err ask_for_unlisted(struct owners *o, lookup_fn *find, void *arg)
+{
+	struct recent_markers r = {.epoch = o->st->epoch};
+	enum vs_err err = VS_OK;
+	struct key markers;
+
+	if (o->st->rival && !o->foreign.count)
+		err = ask_for_marker(o, o->st->rival, find, arg);
+	if (err || is_right_bucket(o))
+		return err;
+	tier_key(&markers, TIER_MARKER);
+	err = store_walk(o->store, NULL, &markers, &markers, add_if_recent, &r);
+	/* Without an answer the bucket counts as the wrong one, which keeps the local copies. */
+	for (uint32_t i = 0; i < r.found.count && i < MARKERS_MAX && !o->current; i++)
+		if (ask_for_marker(o, r.found.nonce[i], find, arg))
+			break;
+	return err;
+}
+
+static enum vs_err find_in_tier(void *tier, const char *name)
+{
+	return bucket_find(tier, name);
+}
+
+static enum vs_err find_in_objstore(void *objstore, const char *name)
+{
+	struct objstore *bucket = objstore;
+	char why[OBJSTORE_WHY_MAX];
+	uint8_t byte;
+
+	return bucket->get(bucket, name, 0, &byte, 1, why);
+}
+
 static enum vs_err list_owners(struct tier *t, const struct tier_state *st, struct owners *o)
 {
 	struct objstore_listing listing = {.each = see_marker, .arg = o};
@@ -95,6 +156,8 @@ static enum vs_err list_owners(struct tier *t, const struct tier_state *st, stru
 
 	for (bool first = true; !err && (first || *listing.token); first = false)
 		err = bucket_list(t, "owners", &listing);
+	if (!err)
+		err = ask_for_unlisted(o, find_in_tier, t);
 	return err ? err : o->err;
 }
 
@@ -129,6 +192,8 @@ enum vs_err tier_check_bucket(struct store *s, const struct tier_config *config,
 	do
 		err = bucket->list(bucket, &listing, why);
 	while (!err && *listing.token);
+	if (!err)
+		err = ask_for_unlisted(&o, find_in_objstore, bucket);
 	bucket->close(bucket);
 	if (err || o.err || is_right_bucket(&o))
 		return err ? err : o.err;
@@ -238,6 +303,9 @@ static enum vs_err begin_epoch(struct tier *t, const struct owners *o, struct ti
 	/* A marker that could not be removed must stay known. */
 	if (o->own.count == 1 && o->own.nonce[0] == c->marker)
 		err = store_walk(t->store, NULL, &markers, &markers, forget_marker, &f);
+	/* The other store may have replaced its marker by one that is not listed yet. */
+	if (!err && o->st->rival && !next->rival)
+		err = tier_txn_hold(t, &f.txn, tier_grace_s(t) * TIER_NS_PER_S);
 	if (err) {
 		txn_fini(&f.txn);
 		return err;

@@ -121,6 +121,7 @@ static enum vs_err scrub_packs(struct scrub *c, const struct tier_state *st,
 static bool mark_damaged(const struct catalog *found, struct catalog *now,
 			 struct store_scrub_result *result)
 {
+	const struct catalog_entry *newest = catalog_newest(now, BACKUP_COMPLETE);
 	bool any = false;
 
 	for (struct catalog_entry *e = now->entry; e < now->entry + now->count; e++) {
@@ -131,6 +132,8 @@ static bool mark_damaged(const struct catalog *found, struct catalog *now,
 		if (f == found->entry + found->count || f->state != BACKUP_DAMAGED ||
 		    !catalog_is_kept(e))
 			continue;
+		if (e->state == BACKUP_DAMAGED && newest && e < newest)
+			continue; /* reported before, and replaced */
 		if (!result->errors++)
 			snprintf(result->first_error, sizeof result->first_error,
 				 "metadata backup %" PRIu64 " in the bucket is missing or altered",
@@ -298,7 +301,6 @@ static enum vs_err store_suspect(struct tier *t, const struct tier_state *st)
 
 static enum vs_err sample_next(struct tier *t, const struct tier_state *st, struct pack *p)
 {
-	uint8_t byte;
 	enum vs_err err = pack_from(t->store, t->watch.next, p);
 
 	if (err == VS_ERR_NOENT)
@@ -306,7 +308,7 @@ static enum vs_err sample_next(struct tier *t, const struct tier_state *st, stru
 	if (err)
 		return err;
 	t->watch.next = pack_end(p);
-	err = bucket_get(t, &p->id, 0, &byte, 1);
+	err = bucket_check_pack(t, &p->id);
 	/* This has no effect if the pack was retired meanwhile, because the state has changed. */
 	if (err == VS_ERR_NOENT)
 		tier_report_lost_pack(t, st);
@@ -338,7 +340,7 @@ static enum vs_err sample_metadata(struct tier *t, uint64_t tier, const struct c
 	uint8_t byte;
 	enum vs_err err;
 
-	manifest_name(&(struct backup_id){tier, e->number, e->time_s, e->nonce}, name);
+	tier_manifest_name(tier, e, name);
 	err = bucket_get_object(t, name, 0, &byte, 1);
 	if (!err && w->backup != e->nonce)
 		err = load_manifest(t, tier, e);

@@ -39,7 +39,7 @@ static enum vs_err mem_put(struct objstore *base, const char *name, struct bytes
 
 	if (fault == OBJSTORE_ABSENT)
 		return VS_ERR_TIER_DOWN;
-	if (refuses(m->unwritable, name))
+	if (refuses(m->unwritable, name) || (m->write_once && objstore_mem_count(m, name)))
 		return VS_ERR_TIER_REFUSED;
 	m->uploads++;
 	*confirmed = fault != OBJSTORE_WRONG;
@@ -120,7 +120,7 @@ static enum vs_err mem_list(struct objstore *base, struct objstore_listing *l, c
 		mutex_unlock(&m->mutex);
 		if (!*l->token)
 			break;
-		if (l->each)
+		if (l->each && !refuses(m->unlisted, l->token))
 			l->each(l->arg, l->token, len);
 	}
 	return VS_OK;

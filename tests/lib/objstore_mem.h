@@ -36,6 +36,8 @@ struct objstore_mem {
 	/* Downloads of more than so many bytes from these fail as in an outage. */
 	_Atomic(const char *) failing;
 	_Atomic uint32_t failing_above;
+	_Atomic(const char *) unlisted; /* listings omit the names that contain this */
+	atomic_bool write_once;         /* uploads to an existing name are refused */
 	_Atomic uint32_t uploads;
 	/* Called before each request, without a lock; may be NULL. */
 	void (*hook)(void *arg, const char *name);

@@ -204,7 +204,8 @@ const struct config_option config_options[] = {
 	{SECTION_TIER, "tier-backup-keep", "DURATION",
 	 "retention of those backups (stored; at first 1d)",
 	 "How long a metadata backup and the packs that it names are kept. The newest backup is "
-	 "kept until the tier is detached. The store remembers the value with each backup.",
+	 "kept until the tier is detached. The store remembers the value with each backup, "
+	 "and a longer one at once.",
 	 FIELD(SECONDS, tier_backup_keep_s), .min = UNITS_SECOND, .max = 3650 * UNITS_DAY,
 	 .default_text = "as stored; at first 1 day"},
 	{SECTION_S3, "s3", "[HOST:]PORT", "serve the files to S3 clients",

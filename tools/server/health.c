@@ -557,6 +557,9 @@ static void check_tier(const struct tier_status *tier, bool schedules_backups, s
 		       tier->backups.count ? "the newest metadata backup in the bucket is %s old"
 					   : "the bucket has no metadata backup after %s",
 		       human_seconds(tier->backups.age_s, age));
+	else if (tier->backups.error && tier->state.mode == TIER_ACTIVE)
+		report(h, TIER_BACKUP_OVERDUE, 0, "the last metadata backup failed: %s",
+		       tier_backup_error_text(tier->backups.error));
 	else if (schedules_backups && tier->state.mode == TIER_ACTIVE && !tier->backups.count)
 		report(h, TIER_BACKUP_OVERDUE, 0,
 		       "the bucket has no metadata backup yet; the first is due within five "

@@ -1,0 +1,156 @@
+/* What listings, single reads and lost replies prove, and what must be kept without a proof. */
+#include "tests/unit/test_tier_backup_util.h"
+
+/* Only the older of two backups has the values. */
+static void back_up_before_and_after_deleting(void)
+{
+	upload_and_evict(&a);
+	ok(back_up(&a));
+	set_all(&a, false);
+	live(&a, 2 * GRACE_S);
+	ok(back_up(&a));
+}
+
+static void absence_from_a_listing_condemns_no_backup(void **state)
+{
+	static const char *const objects[] = {"/metadata/", MANIFEST_FOLDER, "/packs/", "/"};
+
+	(void)state;
+	back_up_before_and_after_deleting();
+	for (size_t i = 0; i < sizeof objects / sizeof *objects; i++) {
+		bucket.unlisted = objects[i];
+		live(&a, 20 * GRACE_S);
+		bucket.unlisted = NULL;
+		assert_true(status(&a).backups.count == 2 && manifests() == 2);
+		restore_whole(1);
+	}
+}
+
+static void a_backup_that_seemed_damaged_is_retained(void **state)
+{
+	struct objstore_mem_object *part;
+
+	(void)state;
+	back_up_before_and_after_deleting();
+	part = object_with("/metadata/");
+	part->len--;
+	assert_true(scrub_errors() > 0);
+	ok(back_up(&a));
+	live(&a, 20 * GRACE_S);
+	part->len++;
+	restore_whole(manifests() - 1);
+}
+
+/* E48 */
+static void an_unlisted_manifest_goes_before_its_packs(void **state)
+{
+	(void)state;
+	back_up_before_and_after_deleting();
+	bucket.unlisted = bucket.undeletable = MANIFEST_FOLDER;
+	ok(tier_drop_backups(a.tier));
+	live(&a, 4 * GRACE_S);
+	assert_int_equal(packs(), 4);
+	bucket.undeletable = NULL;
+	live(&a, 10 * GRACE_S);
+	assert_int_equal(packs() + manifests() + parts(), 0);
+}
+
+static void unlisted_markers_still_count(void **state)
+{
+	(void)state;
+	upload_and_evict(&a);
+	bucket.unlisted = "/owners/";
+	rounds(&a, 2);
+	assert_string_equal(status(&a).error, "");
+	ok(tier_check_bucket(a.store, &a.tier->config, &a.tier->stop, why));
+	bucket.unlisted = NULL;
+	start_copy(env_mem_clone(a.disk), true);
+	rounds(&b, 1);
+	set_all(&a, false);
+	rounds(&a, 4);
+	bucket.unlisted = "/owners/";
+	rounds(&a, 8);
+	get_all(&b);
+}
+
+static void a_truncated_pack_is_a_missing_one(void **state)
+{
+	bool more;
+
+	(void)state;
+	for (uint32_t n = VALUES; n < 3 * VALUES; n++)
+		ok(set(&a, n, true));
+	rounds(&a, 3);
+	ok(back_up(&a));
+	for (uint32_t i = 0; i < OBJSTORE_MEM_OBJECTS; i++)
+		if (strstr(bucket.object[i].name, "/packs/"))
+			bucket.object[i].len /= 2;
+	ok(tier_step_cache(a.tier, &more));
+	assert_true(!status(&a).remote_bytes && status(&a).state.missing);
+	ok(restore(0));
+	assert_int_equal(restored.missing_packs, packs());
+	live(&a, 4 * GRACE_S);
+	assert_int_equal(status(&a).state.missing, 0);
+	restore_whole(0);
+}
+
+static void a_lost_reply_does_not_stop_a_write_once_bucket(void **state)
+{
+	(void)state;
+	bucket.write_once = true;
+	bucket.fault = OBJSTORE_NO_REPLY;
+	upload_and_evict(&a);
+	get_all(&a);
+}
+
+static void a_full_disk_with_nothing_to_evict_is_not_writable(void **state)
+{
+	(void)state;
+	upload_and_evict(&a);
+	assert_true(status(&a).writable);
+	env_mem_set_capacity(a.disk, 1);
+	assert_false(status(&a).writable);
+	env_mem_set_capacity(a.disk, 0);
+}
+
+static void a_longer_retention_is_remembered_at_once(void **state)
+{
+	(void)state;
+	a.tier->config.backup_keep_s = KEEP_S;
+	back_up_before_and_after_deleting();
+	a.tier->config.backup_keep_s = 10 * KEEP_S;
+	ok(step_backup(&a));
+	open_tier(&a, PATIENT_MS, NULL);
+	live(&a, 2 * KEEP_S);
+	restore_whole(1);
+}
+
+static void a_failed_backup_is_repeated(void **state)
+{
+	(void)state;
+	a.tier->config.backup_s = 3600;
+	upload_and_evict(&a);
+	ok(back_up(&a));
+	bucket.unwritable = "/metadata/";
+	assert_int_equal(back_up(&a), VS_ERR_TIER_REFUSED);
+	bucket.unwritable = NULL;
+	live(&a, 7 * GRACE_S);
+	assert_true(!status(&a).backups.error && manifests() == 2);
+}
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		TEST(absence_from_a_listing_condemns_no_backup),
+		TEST(a_backup_that_seemed_damaged_is_retained),
+		TEST(an_unlisted_manifest_goes_before_its_packs),
+		TEST(unlisted_markers_still_count),
+		TEST(a_truncated_pack_is_a_missing_one),
+		TEST(a_lost_reply_does_not_stop_a_write_once_bucket),
+		TEST(a_full_disk_with_nothing_to_evict_is_not_writable),
+		TEST(a_longer_retention_is_remembered_at_once),
+		TEST(a_failed_backup_is_repeated),
+	};
+
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}
