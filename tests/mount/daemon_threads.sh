@@ -6,12 +6,14 @@
 . "$SRC/tests/mount/lib_cluster.sh"
 need prlimit setpriv
 [ "$(id -u)" = 0 ] || skip "only root can count threads under an unused user id"
-user=$((3000000 + $$))
-install -d -o $user "$T/few"
+mkdir "$T/few"
 cp "$(command -v veristore)" "$T/few"
 chmod a+x "$T"
 cd "$T/few" || exit 1
 for threads in $(seq 4 40); do
+	# A daemon that has failed counts against its user until init has reaped it.
+	user=$((3000000 + $$ * 64 + threads))
+	chown -R $user .
 	setpriv --reuid $user --regid $user --clear-groups prlimit --nproc="$threads" \
 		./veristore data --no-mount -o "segment=1M,chunk=64K,node=1,cluster=1@$(cl_addr 2)" 2>err && break
 	grep -q thread err || fail "with $threads threads: $(cat err)"
