@@ -122,6 +122,34 @@ enum vs_err cluster_feature_tend(struct cluster *c)
 	return err;
 }
 
+static bool awaits_declaration(struct cluster *c)
+{
+	struct node_status st;
+	bool awaits = false;
+	struct key k;
+
+	node_status(cluster_node(c), &st);
+	for (const struct node_peer *p = st.peer; p < st.peer + st.count; p++) {
+		supports_key(&k, p->id);
+		awaits |= p->known && store_get(c->store, &k, (uint8_t[4]){0}, 4, &(size_t){0});
+	}
+	return awaits;
+}
+
+enum vs_err cluster_feature_begin(struct cluster *c)
+{
+	const uint64_t now_ns = store_mono_ns(c->store) + 1;
+
+	if (cluster_feature_level(c->store) > CLUSTER_FEATURE_BASE)
+		return VS_OK;
+	if (!c->declared_ns)
+		c->declared_ns = now_ns;
+	if ((now_ns - c->declared_ns) / 1000000 < c->cfg.timeout_ms / 4 && awaits_declaration(c))
+		return VS_ERR_BUSY;
+	(void)!raise_level(c, &(uint32_t){0}); /* or cluster_feature_tend does it */
+	return VS_OK;
+}
+
 enum vs_err cluster_require_feature(struct cluster *c, enum cluster_feature level,
 				    uint32_t *blocker)
 {

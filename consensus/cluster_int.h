@@ -78,6 +78,7 @@ struct cluster {
 	struct witness *witness;
 	struct service *service;
 	uint64_t session;
+	uint64_t declared_ns; /* see cluster_feature_begin; 0: not yet */
 	atomic_bool entered;  /* this life is in the node's record */
 	atomic_bool expelled; /* a peer refused this node for good; the reason is logged */
 	bool must_join;
@@ -173,5 +174,10 @@ enum vs_err VS_MUST_USE cluster_feature_check(struct cluster *c);
 void cluster_feature_declare(const struct cluster *c, struct txn *t);
 /* Raise the level if every member allows it; stop this node if the level is too high. */
 enum vs_err VS_MUST_USE cluster_feature_tend(struct cluster *c);
+/*
+ * Call before the node serves, so that a new cluster has the guarantees of its level from the
+ * start.  VS_ERR_BUSY: a running founder is about to declare its level.
+ */
+enum vs_err VS_MUST_USE cluster_feature_begin(struct cluster *c);
 
 #endif

@@ -512,6 +512,8 @@ void cluster_tend(struct cluster *c)
 	if (!atomic_load(&c->entered)) {
 		err = enter(c);
 		if (!err)
+			err = cluster_feature_begin(c);
+		if (!err)
 			atomic_store(&c->entered, true);
 		if (err == VS_ERR_CONFIG || err == VS_ERR_CORRUPT_PAGE)
 			c->owner.failed(c->owner.arg, err);

@@ -47,6 +47,8 @@ void replica_step_follow(struct replica *replica)
 		node_update_free_space(cluster_node(r->cluster));
 		advance_grace_clock(r);
 		cluster_identity_save(r->cluster);
+		if (!cluster_has_entered(r->cluster) && node_keeps_up(cluster_node(r->cluster)))
+			replica_kick(replica); /* other founders wait for this one */
 	}
 }
 
