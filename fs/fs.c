@@ -281,6 +281,8 @@ enum vs_err fs_sync(struct fs *fs)
 	enum vs_err err = writeback_run(fs, true);
 	enum vs_err sync_err = replica_sync(fs->replica, replica_last_index(fs->replica));
 
+	if (!err)
+		err = writeback_find_loss(fs);
 	return err ? err : sync_err;
 }
 

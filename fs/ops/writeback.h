@@ -20,5 +20,7 @@ bool writeback_commits(struct inode *i);
 void writeback_relieve(struct fs *fs);
 /* Write the access times if there are many. */
 void writeback_limit_atimes(struct fs *fs);
+/* VS_ERR_LOST: an open descriptor has lost what it wrote. */
+enum vs_err VS_MUST_USE writeback_find_loss(struct fs *fs);
 
 #endif

@@ -141,6 +141,7 @@ def crash_fails_unsaved():
     assert get("updated") == b"unsaved"
     crash()
     restart()
+    assert helpers.apply(admin, ("sync",)).returncode != 0
     for name in "replaced", "appended", "updated":
         assert get(name) == get(other(name)) == b"old", name
     for name in "created", "exclusive":
