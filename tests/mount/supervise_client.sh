@@ -12,6 +12,27 @@ python3 "$SRC/tests/mount/supervise_cases.py" "$T/c" "$T/m1" lost_lock_stops_cha
 client_field c supervisor_pid >"$T/c.pid"
 client_stop c
 
+# A mount that lives on in a volume keeps its locks and its admin socket beside a new one.
+client_start c 1 supervise
+parent=$(client_field c supervisor_pid) worker=$(client_field c pid)
+mkdir "$T/volume"
+mount --bind "$T/c" "$T/volume" && umount "$T/c" || fail "cannot move the mount"
+flock --no-fork "$T/volume/lock" sleep 600 &
+holder=$!
+vs_wait 60 sh -c "! flock -n '$T/m1/lock' true" || fail "the lock is not taken"
+kill -STOP "$parent"
+kill -KILL "$worker"
+sleep 0.2
+client_start c 1 supervise
+kill -CONT "$parent"
+vs_expect 1 "" flock -n "$T/m1/lock" true
+vs_wait 60 veristore-admin -s "$T/volume" health || fail "the volume has no admin socket"
+kill $holder
+wait $holder
+vs_wait 60 umount "$T/volume" || fail "the volume stays busy"
+client_field c supervisor_pid >"$T/c.pid"
+client_stop c
+
 mkdir "$T/m1/dir"
 echo text >"$T/m1/dir/file"
 client_start c 1/dir supervise,timeout=2

@@ -7,8 +7,8 @@
 #include "tools/common/advice.h"
 #include "tools/common/logfile.h"
 #include "tools/common/mountinfo.h"
+#include "tools/common/presence.h"
 #include "tools/daemon/http.h"
-#include "tools/daemon/presence.h"
 #include "tools/server/admin_commands.h"
 #include "tools/server/client_watch.h"
 #include "tools/supervise/supervised.h"
@@ -16,6 +16,7 @@
 #include <limits.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/sysmacros.h>
 #include <unistd.h>
 
 #define RELOAD_MS 1000u
@@ -159,6 +160,16 @@ static bool find_root(const struct client_daemon *d, uint64_t *root)
 	return !err || process_cannot_start("cannot mount %s: %s", c->source, vs_err_text(err));
 }
 
+/* A later worker's mount may live on in a container only, and another may have its path. */
+static bool find_mount(const struct process *p, struct mountinfo *out)
+{
+	if (!supervised_resumes())
+		return mountinfo_veristore(p->place.path, out);
+	*out = (struct mountinfo){.minor = minor(supervised_memory()->journal.device),
+				  .owner = getuid()};
+	return true;
+}
+
 static bool start_admin(struct client_daemon *d)
 {
 	const struct process *p = &d->process;
@@ -182,7 +193,7 @@ static bool start_admin(struct client_daemon *d)
 					      .started_ns = opstats_now_ns(),
 					      .read_only = p->config.read_only};
 	http_attach(d->http, &d->commands);
-	if (mountinfo_veristore(p->place.path, &m))
+	if (find_mount(p, &m))
 		err = admin_server_start(&ac, &d->admin);
 	if (err)
 		logfile(LOG_ID_ADMIN_UNAVAILABLE, "cannot create the admin socket: %s",

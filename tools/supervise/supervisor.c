@@ -4,6 +4,7 @@
 #include "fs/state/opstats.h"
 #include "tools/common/logfile.h"
 #include "tools/common/mountinfo.h"
+#include "tools/common/presence.h"
 #include "tools/supervise/supervised.h"
 
 #include <errno.h>
@@ -115,6 +116,7 @@ static void note_serving(struct supervisor *s, int device, int program)
 	}
 	s->device = device;
 	s->watchdog = watchdog_start(minor(s->shared->journal.device));
+	presence_supervise(s->shared->session);
 	s->config->ready();
 }
 

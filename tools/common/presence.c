@@ -1,4 +1,4 @@
-#include "tools/daemon/presence.h"
+#include "tools/common/presence.h"
 
 #include "consensus/wire/protocol.h"
 #include "engine/base/checksum.h"
@@ -25,11 +25,11 @@ static uint64_t hash_machine_id(void)
 }
 
 /* -1: the name is taken, or there was an error. */
-static int bind_name(uint64_t session)
+static int bind_name(const char *kind, uint64_t session)
 {
 	struct sockaddr_un name = {.sun_family = AF_UNIX};
 	const int len = snprintf(name.sun_path + 1, sizeof name.sun_path - 1,
-				 "veristore-session/%016" PRIx64, session);
+				 "veristore-%s/%016" PRIx64, kind, session);
 	const int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
 
 	if (fd < 0 || !bind(fd, (const struct sockaddr *)&name,
@@ -46,7 +46,7 @@ void presence_begin(struct presence *p, struct env *env, uint64_t session)
 		session = WIRE_SESSION_BIT | (hash_machine_id() & ~RANDOM_MASK) |
 			  (session & RANDOM_MASK);
 	}
-	p->fd = bind_name(session);
+	p->fd = bind_name("session", session);
 	p->session = p->fd < 0 ? 0 : session;
 }
 
@@ -57,12 +57,24 @@ void presence_end(struct presence *p)
 	p->session = 0;
 }
 
-bool presence_is_dead(void *presence, uint64_t session)
+void presence_supervise(uint64_t session)
 {
-	const struct presence *p = presence;
-	const int fd = (p->session ^ session) & ~RANDOM_MASK ? -1 : bind_name(session);
+	(void)bind_name("supervisor", session);
+}
+
+static bool is_free(const char *kind, uint64_t session)
+{
+	const int fd = bind_name(kind, session);
 
 	if (fd >= 0)
 		close(fd);
 	return fd >= 0;
+}
+
+bool presence_is_dead(void *presence, uint64_t session)
+{
+	const struct presence *p = presence;
+
+	return !((p->session ^ session) & ~RANDOM_MASK) && is_free("supervisor", session) &&
+	       is_free("session", session);
 }
