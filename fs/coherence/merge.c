@@ -54,6 +54,7 @@ enum vs_err merge_at_once(struct fs *fs, struct inode *i, struct vfs_call *c,
 	enum vs_err err;
 
 	if (!coherence_is_shared(fs) || draft_is_separate(d)) {
+		redo_end(&i->redo); /* it describes only writes */
 		while ((err = change(arg)) == VS_ERR_CHANGED)
 			;
 		return err;

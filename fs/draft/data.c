@@ -45,6 +45,7 @@ void data_end(struct fs *fs, struct inode *i)
 			record_note_error(fs, i, VS_ERR_NOSPC);
 		data_move(d, DATA_CLEAN);
 		owner_move(i, OWNER_NONE);
+		redo_end(&i->redo);
 		atomic_fetch_sub(&fs->dirty_bytes, d->counted);
 		atomic_store_explicit(&i->draft, NULL, memory_order_release);
 		wbuf_fini(&d->buf);
@@ -81,6 +82,7 @@ void data_discard(struct fs *fs, struct inode *i)
 {
 	struct draft *d = inode_draft(i), old;
 
+	redo_end(&i->redo);
 	data_take(fs, d, &old);
 	data_move(d, DATA_LOST);
 	owner_move(i, OWNER_NONE);
@@ -114,6 +116,7 @@ void data_check(const struct inode *i)
 
 	name_check(i);
 	vs_assert(i->owner < OWNER_STATES && (!i->owner || draft_replaces(d))); /* V16 */
+	vs_assert(d || !i->redo);
 	if (!d)
 		return;
 	/* V14 */

@@ -13,6 +13,7 @@
 #include "fs/record/loss.h"
 #include "fs/record/owner.h"
 #include "fs/record/record.h"
+#include "fs/state/redo.h"
 #include "fs/state/spans.h"
 #include "fs/state/wbuf.h"
 

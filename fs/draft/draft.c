@@ -129,6 +129,7 @@ enum vs_err draft_replace(struct fs *fs, struct inode *i, struct vfs_call *c)
 	bool in_place = name_is_pending(i) && fs->rules->in_place == DATA_IN_PLACE;
 	enum vs_err err = VS_OK;
 
+	redo_end(&i->redo);
 	if (!name_is_pending(i) && !draft_replaces(d))
 		i->saved_ms = fs_now_ms(fs);
 	if (in_place || draft_is_separate(d)) {

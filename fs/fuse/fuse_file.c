@@ -84,8 +84,7 @@ static enum vs_err VS_MUST_USE finish_open(fuse_req_t req, struct vfs_handle *h,
 		h->flags |= VFS_OPEN_DIRECT;
 	fi->fh = (uintptr_t)h;
 	if (!err && ledger_is_open())
-		err = resume_track(g->fs, h, fuse_ops_request()->unique,
-				   !fuse_ops_request()->caller, &fi->fh);
+		err = resume_track(g->fs, h, fuse_ops_request()->unique, &fi->fh);
 	if (err) {
 		vfs_release(g->fs, h);
 		return err;
@@ -215,10 +214,8 @@ void fuse_answer_read(fuse_req_t req, struct vfs_handle *h, size_t size, off_t o
 	void *own, *buf = fuse_ops_buffer(size, &own);
 	enum vs_err err = VS_ERR_NOMEM;
 
-	if (fills) {
-		resume_keep_mapped(fs, h);
+	if (fills)
 		view_fill(fs, h);
-	}
 	if (buf)
 		err = vfs_read(fs, h, (uint64_t)off, buf, size, &got);
 	fuse_reply_bytes(req, err, buf, got);
@@ -334,8 +331,6 @@ void fuse_op_write(fuse_req_t req, fuse_ino_t ino, const char *buf, size_t size,
 	if ((flags & VFS_WRITE_CACHED) && (flags & VFS_OPEN_APPEND) && may_continue(size, off))
 		flags |= VFS_WRITE_PART;
 	err = vfs_write_with(fs, &c, fuse_handle_of(fi), (uint64_t)off, bytes_of(buf, size), flags);
-	if (!err && fi->writepage)
-		resume_keep_mapped(fs, fuse_handle_of(fi));
 	answer_write(&l, ino, &c, err, flags);
 }
 

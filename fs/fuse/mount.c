@@ -14,7 +14,6 @@
 #include "fs/fuse/gate.h"
 #include "fs/fuse/journal.h"
 #include "fs/fuse/kernel.h"
-#include "fs/fuse/proc.h"
 #include "fs/fuse/watchdog.h"
 #include "fs/record/record.h"
 
@@ -219,7 +218,7 @@ static enum vs_err VS_MUST_USE take_over(struct mount *m, int device)
 		err = start_helpers(m);
 	if (!err)
 		err = resume_restore(m->glue.fs,
-				     &(struct resume_kernel){proc_has_read_lock, m->glue.device},
+
 				     &m->resumed);
 	m->glue.stale_pages = m->resumed.stale_count;
 	return err ? err : fs_resume(m->glue.fs);

@@ -332,19 +332,3 @@ bool proc_is_mount_point(dev_t device, const char *name)
 	closedir(proc);
 	return found;
 }
-
-bool proc_has_read_lock(dev_t device, uint64_t inode)
-{
-	FILE *locks = fopen("/proc/locks", "re");
-	char file[64], line[256];
-	bool found = false;
-
-	if (!locks)
-		return true;
-	snprintf(file, sizeof file, " %02x:%02x:%llu ", major(device), minor(device),
-		 (unsigned long long)inode);
-	while (!found && fgets(line, sizeof line, locks))
-		found = strstr(line, file) && strstr(line, " READ ") && !strstr(line, " FLOCK ");
-	fclose(locks);
-	return found;
-}

@@ -36,7 +36,5 @@ bool proc_maps_read_only(uint32_t caller, uint64_t inode);
 
 /* Whether something is mounted over a file of this name on the device, in any mount namespace. */
 bool proc_is_mount_point(dev_t device, const char *name);
-/* Whether a visible process has a POSIX read lock on that file.  True if that is unknown. */
-bool proc_has_read_lock(dev_t device, uint64_t inode);
 
 #endif

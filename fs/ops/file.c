@@ -185,6 +185,34 @@ static enum vs_err VS_MUST_USE limit_dirty(struct fs *fs, struct inode *i, struc
 	return d->buf.alloc_bytes >= fs->chunk_bytes / 4 ? commit_early(fs, i, c) : VS_OK;
 }
 
+/* Whether the write goes to the redo log.  Of new files, only those that may be a database do. */
+static bool is_repeatable(const struct vfs_handle *h, const struct draft *d, uint32_t flags)
+{
+	return h->entry && !((h->flags | flags) & VFS_OPEN_APPEND) &&
+	       (name_is_pending(h->inode) ? h->maps : !draft_replaces(d));
+}
+
+/* place_bytes, and keep the file's redo log complete or end it. */
+static enum vs_err VS_MUST_USE place_and_log(struct fs *fs, struct inode *i, struct vfs_call *c,
+					     uint64_t off, struct bytes data, bool repeatable)
+{
+	struct draft *d = inode_draft(i);
+	enum vs_err err;
+
+	if (repeatable && !i->redo && (draft_replaces(d) ? !d->size : !d->changed))
+		i->redo = redo_begin(i->id, draft_replaces(d));
+	err = place_bytes(fs, i, d, c, off, data.p, data.len);
+	if (!err)
+		err = limit_dirty(fs, i, d, c);
+	if (!err && i->redo && redo_add(i->redo, off, data))
+		return VS_OK;
+	/* A commit without an answer would cost the writer its draft (V11). */
+	if (!err && repeatable && !draft_replaces(d) && replica_has_leader(fs->replica))
+		err = commit_draft(fs, i, c);
+	redo_end(&i->redo);
+	return err;
+}
+
 static enum vs_err VS_MUST_USE write_claimed(struct fs *fs, struct vfs_call *c,
 					     const struct vfs_handle *h, uint64_t *at,
 					     struct bytes data, uint32_t flags, bool full)
@@ -214,12 +242,12 @@ static enum vs_err VS_MUST_USE write_claimed(struct fs *fs, struct vfs_call *c,
 		return VS_ERR_FBIG;
 	if (full && !reserve_covers(fs, i, d, off, len))
 		return VS_ERR_NOSPC;
+	if (!is_repeatable(h, d, flags))
+		redo_end(&i->redo);
 	/* It is stored with its rest, or by the FSYNC that follows a synchronous write. */
 	if (flags & VFS_WRITE_PART)
 		return draft_write(fs, i, d, c, off, data.p, len);
-	err = place_bytes(fs, i, d, c, off, data.p, len);
-	if (!err)
-		err = limit_dirty(fs, i, d, c);
+	err = place_and_log(fs, i, c, off, data, is_repeatable(h, d, flags));
 	if (!err && draft_merges(inode_draft(i)) && contest_is_open(fs, i->id))
 		err = commit_early(fs, i, c);
 	if (!err && (flags & VFS_OPEN_SYNC) && commit_is_needed(fs, i))

@@ -46,7 +46,8 @@ struct inode {
 	/* [claim] to change; readable handles in LOSS_CRASHED, which no kernel cache may serve */
 	_Atomic uint32_t crashed_readers;
 
-	_Atomic uint8_t owner;  /* enum owner_state; see owner.h for who changes it */
+	struct ledger_entry *redo; /* [claim] of its draft (redo.h), or NULL */
+	_Atomic uint8_t owner;     /* enum owner_state; see owner.h for who changes it */
 	uint64_t owned_content; /* [claim] the record's content when this mount became an owner */
 
 	/* The keys that this session has for the file, as far as it knows. */

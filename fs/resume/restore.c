@@ -34,6 +34,8 @@ struct file {
 	struct ledger_entry **v;
 	size_t count;
 	struct inode *i;
+	struct ledger_entry *redo;        /* or NULL */
+	const struct ledger_draft *draft; /* of a handle that has noted the unsaved changes */
 	bool exists, unsaved, visible, empty, sealed;
 	struct object_raw raw;
 	struct object o;
@@ -61,11 +63,25 @@ static enum vs_err VS_MUST_USE open_handle(struct fs *fs, struct file *file, str
 	file->i->err = VS_ERR_LOST;
 	if (f->truncates)
 		file->i->truncator = h;
+	if (f->unsaved)
+		file->draft = &f->draft;
 	file->unsaved |= f->unsaved;
 	file->visible |= f->visible;
 	file->empty &= f->empty;
 	file->sealed &= f->sealed;
 	return VS_OK;
+}
+
+static void restore_fields(struct inode *i, const struct ledger_draft *from)
+{
+	struct draft *d = inode_draft(i);
+
+	d->lock_epoch = from->lock_epoch;
+	d->atime_ns = from->atime_ns;
+	d->mtime_ns = from->mtime_ns;
+	d->ctime_ns = from->ctime_ns;
+	i->link_epoch = from->link_epoch;
+	i->old_metadata = from->old_metadata;
 }
 
 /* VS_ERR_NOENT: the replacement has ended with the session. */
@@ -87,14 +103,9 @@ static enum vs_err VS_MUST_USE restore_draft(struct fs *fs, struct inode *i,
 	d->content = from->content;
 	d->size = from->size;
 	d->alloc_bytes = from->alloc_bytes;
-	d->lock_epoch = from->lock_epoch;
-	d->atime_ns = from->atime_ns;
-	d->mtime_ns = from->mtime_ns;
-	d->ctime_ns = from->ctime_ns;
 	i->owner = from->owner;
 	i->owned_content = from->owned_content;
-	i->link_epoch = from->link_epoch;
-	i->old_metadata = from->old_metadata;
+	restore_fields(i, from);
 	data_count(fs, i);
 	return VS_OK;
 }
@@ -136,6 +147,29 @@ static bool is_pinned(const struct file *f, const struct ledger_file *reader)
 static bool is_blank(const struct fs *fs, const struct object *o)
 {
 	return !o->size && (o->session == fs->session || !o->nlink) && !object_is_abandoned(o);
+}
+
+/* Build the draft again from its redo log.  False: its changes are lost. */
+static bool repeat_writes(struct fs *fs, struct file *f)
+{
+	struct ledger_draft was = *f->draft;
+	enum vs_err err = replica_incarnation(fs->replica) == 1 ? VS_OK : VS_ERR_LOST;
+	struct draft *d = NULL;
+
+	was.content = was.size = was.alloc_bytes = 0;
+	if (!err && f->redo->redo.replaces)
+		err = is_blank(fs, &f->o) ? restore_draft(fs, f->i, &was) : VS_ERR_LOST;
+	if (!err)
+		err = draft_open(fs, f->i, &d);
+	for (const struct ledger_block *b = NULL; !err && (b = redo_next(f->redo, b));)
+		err = draft_write(fs, f->i, d, NULL, b->off, b->bytes, b->len);
+	if (err) {
+		data_end(fs, f->i);
+		return false;
+	}
+	restore_fields(f->i, &was);
+	f->i->redo = f->redo;
+	return true;
 }
 
 static void lose(struct file *f)
@@ -197,6 +231,10 @@ static enum vs_err VS_MUST_USE restore_file(struct fs *fs, struct file *f)
 	}
 	if (err && err != VS_ERR_NOENT)
 		return err;
+	if (f->exists && f->unsaved && f->redo && repeat_writes(fs, f))
+		f->unsaved = false;
+	else
+		redo_end(&f->redo);
 	if (f->unsaved || !f->exists)
 		lose(f);
 	err = f->exists ? restore_name(fs, f) : VS_OK;
@@ -218,30 +256,45 @@ static enum vs_err VS_MUST_USE restore_file(struct fs *fs, struct file *f)
 	return err;
 }
 
+static uint64_t id_of(const struct ledger_entry *e)
+{
+	return e->kind == LEDGER_REDO ? e->redo.id : e->file.id;
+}
+
+/* A redo log comes after the handles of its file. */
 static int by_id(const void *a, const void *b)
 {
 	const struct ledger_entry *const *x = a, *const *y = b;
 
-	return ((*x)->file.id > (*y)->file.id) - ((*x)->file.id < (*y)->file.id);
+	if (id_of(*x) == id_of(*y))
+		return (int)(*x)->kind - (int)(*y)->kind;
+	return id_of(*x) > id_of(*y) ? 1 : -1;
 }
 
 static enum vs_err VS_MUST_USE restore_files(struct fs *fs, uint32_t handles)
 {
-	struct ledger_entry **v = calloc(handles + 1, sizeof(struct ledger_entry *));
+	struct ledger_entry **v =
+		calloc(2 * (size_t)handles + LEDGER_BLOCKS, sizeof(struct ledger_entry *));
 	enum vs_err err = VS_OK;
 	size_t count = 0;
 
 	if (!v)
 		return VS_ERR_NOMEM;
-	for (struct ledger_entry *e = NULL; (e = next_file(e));)
-		v[count++] = e;
+	for (struct ledger_entry *e = NULL; (e = ledger_next(e));)
+		if (e->kind == LEDGER_FILE || e->kind == LEDGER_REDO)
+			v[count++] = e;
 	qsort(v, count, sizeof(struct ledger_entry *), by_id);
 	for (size_t n = 0; n < count && !err;) {
 		struct file f = {.v = v + n, .count = 1, .empty = true, .sealed = true};
 
-		while (++n < count && !by_id(f.v, v + n))
+		while (++n < count && id_of(*f.v) == id_of(v[n]))
 			f.count++;
-		err = restore_file(fs, &f);
+		if (f.v[f.count - 1]->kind == LEDGER_REDO)
+			f.redo = f.v[--f.count];
+		if (f.count)
+			err = restore_file(fs, &f);
+		else
+			redo_end(&f.redo);
 	}
 	free(v);
 	return err;
@@ -260,34 +313,6 @@ static enum vs_err VS_MUST_USE list_stale(struct resume_report *r)
 		if (e->kind == LEDGER_STALE)
 			r->stale[r->stale_count++] = e;
 	return VS_OK;
-}
-
-/* Programs that use a mapped file as shared memory each hold a read lock on it. */
-static bool has_shared_memory(const struct resume_kernel *kernel)
-{
-	for (const struct ledger_entry *e = NULL; (e = next_file(e));) {
-		const struct ledger_file *f = &e->file;
-
-		if (f->mapped &&
-		    (e->handle->view ? f->locks
-				     : f->hidden || kernel->has_read_lock(kernel->device, f->id)))
-			return true;
-	}
-	return false;
-}
-
-static void bar_newcomers(const struct resume_kernel *kernel)
-{
-	bool bars = false;
-
-	for (struct ledger_entry *e = NULL; (e = next_file(e));) {
-		if (!e->handle->maps || e->handle->loss != LOSS_CRASHED ||
-		    e->file.loss == LOSS_CRASHED)
-			continue;
-		if (!bars && !has_shared_memory(kernel))
-			return;
-		e->file.bars = bars = true;
-	}
 }
 
 /* --- the keys of the session --- */
@@ -393,8 +418,7 @@ static enum vs_err VS_MUST_USE recover_keys(struct fs *fs, enum key_kind kind)
 	return err == VS_ERR_END ? VS_OK : err;
 }
 
-enum vs_err resume_restore(struct fs *fs, const struct resume_kernel *kernel,
-			   struct resume_report *out)
+enum vs_err resume_restore(struct fs *fs, struct resume_report *out)
 {
 	enum vs_err err;
 
@@ -420,7 +444,6 @@ enum vs_err resume_restore(struct fs *fs, const struct resume_kernel *kernel,
 		err = replica_sync(fs->replica, replica_last_index(fs->replica));
 	if (err)
 		return err;
-	bar_newcomers(kernel);
 	for (struct ledger_entry *e = NULL; (e = next_file(e));) {
 		out->lost += handle_is_lost(e->handle);
 		e->file.loss = e->handle->loss;

@@ -24,20 +24,14 @@
 
 /* Enter h, which that request opens.  VS_ERR_NOMEM: the ledger is full. */
 enum vs_err VS_MUST_USE resume_track(struct fs *fs, struct vfs_handle *h, uint64_t request,
-				     bool hidden, uint64_t *number);
+				     uint64_t *number);
 /* For inode_table.check. */
 struct inode;
 void resume_note(const struct inode *i);
 
 /*
- * Pages are filled or were written back through h: store the changes of a small file at once.
- * Programs that use one as shared memory, as SQLite and LMDB do, never sync it.
- */
-void resume_keep_mapped(struct fs *fs, const struct vfs_handle *h);
-/*
- * Whether h may be opened.  Shared memory can be, or refer to, what a crash lost: SQLite's index
- * lists the frames of its log.  Its users' locks tell a newcomer that it is valid.  So if the mount
- * had any at the crash, a file with a loss stays closed (VS_ERR_LOST) until its users have left.
+ * Whether h may be opened.  A database's processes share state that refers to its files.  So a file
+ * that has lost a change in place stays closed (VS_ERR_LOST) until its O_RDWR handles have gone.
  */
 enum vs_err VS_MUST_USE resume_admit(struct fs *fs, const struct vfs_handle *h);
 
@@ -50,12 +44,6 @@ enum vs_err VS_MUST_USE resume_suspend(struct fs *fs);
 
 /* --- restore.c --- */
 
-/* A single node leaves locks to the kernel. */
-struct resume_kernel {
-	bool (*has_read_lock)(dev_t device, uint64_t id);
-	dev_t device;
-};
-
 struct resume_report {
 	uint32_t files, lost; /* handles */
 	uint32_t stale_count;
@@ -67,7 +55,6 @@ struct resume_report {
  * started yet (fs_config.resumes), but can notify the kernel.  After an error the process has to
  * exit, and the next one can try again.
  */
-enum vs_err VS_MUST_USE resume_restore(struct fs *fs, const struct resume_kernel *kernel,
-				       struct resume_report *out);
+enum vs_err VS_MUST_USE resume_restore(struct fs *fs, struct resume_report *out);
 
 #endif

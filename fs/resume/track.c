@@ -9,8 +9,6 @@
 
 #include <stdlib.h>
 
-#define SHARED_MEMORY_MAX (1u << 20) /* limits the commits that one msync can cost */
-
 static bool is_unsaved(const struct inode *i)
 {
 	return inode_draft(i) && inode_draft(i)->changed;
@@ -64,22 +62,19 @@ static void note_handle(const struct vfs_handle *h, volatile struct ledger_file 
 	f->locks = h->locks;
 	f->reads = h->reads;
 	f->truncates = i->truncator == h;
-	if (empty)
+	if (empty || i->redo)
 		f->draft = describe(i, d);
 	f->empty = empty;
 	f->visible = is_visible(i, d);
 	f->unsaved = is_unsaved(i);
 }
 
-enum vs_err resume_track(struct fs *fs, struct vfs_handle *h, uint64_t request, bool hidden,
-			 uint64_t *number)
+enum vs_err resume_track(struct fs *fs, struct vfs_handle *h, uint64_t request, uint64_t *number)
 {
 	const struct ledger_entry e = {.kind = LEDGER_FILE,
 				       .request = request,
 				       .handle = h,
-				       .file = {.id = h->inode->id,
-						.view = h->view_number,
-						.hidden = hidden}};
+				       .file = {.id = h->inode->id, .view = h->view_number}};
 
 	inode_claim(&fs->table, h->inode);
 	h->entry = ledger_add(&e);
@@ -102,24 +97,6 @@ void resume_note(const struct inode *i)
 	}
 }
 
-/* --- shared memory --- */
-
-void resume_keep_mapped(struct fs *fs, const struct vfs_handle *h)
-{
-	struct inode *i = h->inode;
-	const struct draft *d;
-
-	if (!ledger_is_open() || !h->maps || !inode_draft(i) || !replica_has_leader(fs->replica))
-		return;
-	inode_claim(&fs->table, i);
-	d = inode_draft(i);
-	/* After an error the draft stays, or its handles report that it was given up. */
-	if (is_unsaved(i) && d->size <= SHARED_MEMORY_MAX && !draft_replaces(d) &&
-	    (!draft_merges(d) || handles_use(i, USAGE_MAP)) && !merge_append_is_split(fs, i))
-		(void)!commit_draft(fs, i, NULL);
-	inode_unclaim(&fs->table, i);
-}
-
 enum vs_err resume_admit(struct fs *fs, const struct vfs_handle *h)
 {
 	enum vs_err err = VS_OK;
@@ -128,7 +105,8 @@ enum vs_err resume_admit(struct fs *fs, const struct vfs_handle *h)
 		return VS_OK;
 	inode_claim(&fs->table, h->inode);
 	for (const struct vfs_handle *other = h->inode->handles; other; other = other->next)
-		if (other->entry && other->entry->file.bars)
+		if (other->maps && other->loss == LOSS_CRASHED &&
+		    !(other->flags & (VFS_OPEN_TRUNC | VFS_OPEN_APPEND)))
 			err = VS_ERR_LOST;
 	inode_unclaim(&fs->table, h->inode);
 	return err;

@@ -16,8 +16,10 @@
 
 #include "consensus/replica.h"
 
-#define LEDGER_VERSION 2u
+#define LEDGER_VERSION 3u
 #define LEDGER_ENTRIES (1u << 20)
+#define LEDGER_BLOCKS 4096u
+#define LEDGER_BLOCK_BYTES 4096u
 
 enum ledger_kind {
 	LEDGER_FILE,
@@ -26,6 +28,7 @@ enum ledger_kind {
 	LEDGER_PAGES,
 	LEDGER_KNOWN,
 	LEDGER_STALE,
+	LEDGER_REDO,
 };
 
 /* A replacement whose bytes are all stored; the fields are those of its draft and inode. */
@@ -51,8 +54,6 @@ struct ledger_file {
 	bool visible;     /* readers may have seen them */
 	bool empty;       /* they are only an empty version, which `draft` describes */
 	bool interrupted; /* a crash has failed a change of the file, which may have happened */
-	bool hidden;      /* it was opened in a PID namespace whose locks the worker cannot see */
-	bool bars;        /* see resume_admit */
 
 	_Atomic bool sealed; /* the worker was suspended, and the rest is valid */
 	uint64_t change;     /* of the record, when `outdated` was known to be right */
@@ -87,6 +88,21 @@ struct ledger_stale {
 	uint32_t view;
 };
 
+/* See redo.h. */
+struct ledger_redo {
+	uint64_t id;
+	_Atomic uint32_t first; /* block */
+	uint32_t last, count;
+	bool replaces; /* the writes began on an empty version */
+};
+
+struct ledger_block {
+	uint64_t off;
+	uint32_t len;
+	_Atomic uint32_t next;
+	uint8_t bytes[LEDGER_BLOCK_BYTES];
+};
+
 struct ledger_entry {
 	_Atomic uint64_t number; /* 0: free */
 	uint64_t request;        /* that opened it */
@@ -99,6 +115,7 @@ struct ledger_entry {
 		struct ledger_pages pages;
 		struct ledger_known known;
 		struct ledger_stale stale;
+		struct ledger_redo redo;
 	};
 };
 
@@ -107,6 +124,7 @@ struct ledger {
 	uint64_t generation;
 	_Atomic uint32_t used; /* the entries from here on were never touched */
 	struct ledger_entry entry[LEDGER_ENTRIES];
+	struct ledger_block block[LEDGER_BLOCKS];
 };
 
 void ledger_open(struct ledger *memory);

@@ -136,25 +136,31 @@ def open_unsaved():
 
 
 def crash_fails_unsaved():
-    fds = open_unsaved()
+    flags = {"replaced": os.O_RDWR | os.O_TRUNC, "appended": os.O_RDWR | os.O_APPEND,
+             "created": os.O_WRONLY | os.O_CREAT, "exclusive": os.O_WRONLY | os.O_CREAT | os.O_EXCL}
+    for name in "replaced", "appended":
+        put(name, b"old")
+    fds = {name: os.open(name, how) for name, how in flags.items()}
+    for fd in fds.values():
+        os.write(fd, b"unsaved")
     os.write(fds["replaced"], BIG)
-    assert get("updated") == b"unsaved"
     crash()
     restart()
     assert helpers.apply(admin, ("sync",)).returncode != 0
-    for name in "replaced", "appended", "updated":
+    for name in "replaced", "appended":
         assert get(name) == get(other(name)) == b"old", name
     for name in "created", "exclusive":
         fails(os.open, other(name), os.O_CREAT | os.O_EXCL, code=errno.EEXIST)
         fails(get, name)
         fails(os.rename, name, "published")
-    with open("updated", "r+b") as f:
+    with open("appended", "r+b") as f:
         fails(os.fsync, f)
         os.fsync(f)
     put("replaced", b"edited")
-    for fd in fds.values():
+    for fd in fds["replaced"], fds["appended"]:
         fails(os.pread, fd, 1, os.fstat(fd).st_size)  # not the end of the file
         fails(os.pread, fd, 1, 0)  # nor what another reader has cached
+    for fd in fds.values():
         fails(os.ftruncate, fd, 1)
         fails(os.write, fd, b"more")
         fails(os.fsync, fd)
@@ -164,14 +170,39 @@ def crash_fails_unsaved():
     os.unlink("exclusive")
 
 
+def crash_keeps_writes_in_place():
+    """The writes to the last file exceed the parent's memory."""
+    flags = {"updated": os.O_RDWR, "redirected": os.O_WRONLY | os.O_TRUNC, "created": os.O_RDWR | os.O_CREAT,
+             "exclusive": os.O_RDWR | os.O_CREAT | os.O_EXCL, "cut": os.O_RDWR, "large": os.O_WRONLY}
+    for name in "updated", "redirected", "cut", "large":
+        put(name, b"old")
+    fds = {name: os.open(name, how) for name, how in flags.items()}
+    os.close(os.dup(fds["redirected"]))
+    os.pwrite(fds["cut"], BIG, 0)
+    os.ftruncate(fds["cut"], 1)
+    contents = {name: BIG * 6 if name == "large" else BIG[:10_000] for name in fds}
+    for name, fd in fds.items():
+        os.write(fd, contents[name])
+    for byte in b"1", b"2":
+        for fd in fds.values():
+            os.pwrite(fd, byte, 0)
+            os.utime(fd, (5, 5))
+        crash()
+        for name, content in contents.items():
+            assert get(name) == byte + content[1:], name
+    for name, fd in fds.items():
+        os.close(fd)
+        assert get(other(name)) == b"2" + contents[name][1:] and os.stat(other(name)).st_mtime == 5, name
+
+
 def crash_fails_readers_of_unsaved():
     old = bytes(len(BIG))
-    for name in "replaced", "updated", "removed":
+    for name in "replaced", "removed":
         put(name, old)
     pinned = os.open("replaced", os.O_RDONLY)
     assert os.read(pinned, 5) == old[:5]
     put(other("replaced"), old)
-    flags = {"replaced": os.O_TRUNC, "updated": 0, "removed": 0, "created": os.O_CREAT}
+    flags = {"replaced": os.O_TRUNC, "removed": os.O_TRUNC, "created": os.O_CREAT}
     copy, writers, readers = os.open("copy", os.O_WRONLY | os.O_CREAT), [], []
     for name, how in flags.items():
         writers.append(os.open(name, os.O_WRONLY | how))
@@ -184,13 +215,13 @@ def crash_fails_readers_of_unsaved():
         fails(os.close, fd)
     for event in restart, crash:
         event()
-        assert get("replaced") == get("updated") == old
+        assert get("replaced") == old
         for fd in readers:
             fails(os.pread, fd, 5, 300_000)
             fails(os.pread, fd, 5, len(old))
             fails(os.lseek, fd, 5, os.SEEK_DATA)
-        fails(os.copy_file_range, readers[1], copy, 5)
-        fails(os.sendfile, copy, readers[1], 300_000, 5)
+        fails(os.copy_file_range, readers[0], copy, 5)
+        fails(os.sendfile, copy, readers[0], 150_000, 5)
     for fd in readers:
         fails(os.close, fd)
     if OTHER == MOUNT:
@@ -229,37 +260,40 @@ def idle_database_stays():
     db.close()
 
 
-def lost_log_admits_no_newcomer():
-    """The index in shared memory lists lost frames, in whose place the log has those of another table."""
+def unsynced_log_stays():
+    """The index in shared memory lists its frames, in whose place the log had those of another table."""
     db = sqlite3.connect("db", isolation_level=None)
     db.executescript("""pragma journal_mode=wal; create table t(k); create table u(k); insert into t values(1);
         pragma wal_checkpoint; insert into u values(2); pragma wal_checkpoint;
         pragma synchronous=normal; insert into t values(3)""")
     crash()
-    newcomer = sqlite3.connect("db")
-    with contextlib.suppress(sqlite3.OperationalError):
-        assert newcomer.execute("select min(k) from t").fetchall() == [(1,)]
-    newcomer.close()
+    with contextlib.closing(sqlite3.connect("db")) as newcomer:
+        assert newcomer.execute("select k from t").fetchall() == [(1,), (3,)]
     db.close()
-    until(lambda: not status()["open_files"])
-    with contextlib.closing(sqlite3.connect("db")) as db:
-        assert db.execute("select min(k) from t").fetchall() == [(1,)]
 
 
-def lost_stores_admit_no_newcomer():
+def written_back_stores_stay():
     put("mapped", BIG)
-    fd = os.open("mapped", os.O_RDWR)
-    fcntl.lockf(fd, fcntl.LOCK_SH, 1)
-    with mmap.mmap(fd, 0) as pages:
-        pages[0] ^= 1
+    with open("mapped", "r+b") as f, mmap.mmap(f.fileno(), 0) as pages:
+        pages[0] = ord("m")
         write_and_wait = 7
-        assert not ctypes.CDLL(None).sync_file_range(fd, ctypes.c_int64(0), ctypes.c_int64(0), write_and_wait)
-        os.pwrite(fd, b"w", 1)  # waits for the page's write-back
+        assert not ctypes.CDLL(None).sync_file_range(f.fileno(), ctypes.c_int64(0), ctypes.c_int64(0), write_and_wait)
+        os.pwrite(f.fileno(), b"w", 1)  # waits for the page's write-back
         crash()
-        fails(get, "mapped")
-    fails(os.close, fd)
+        assert pages[:2] == b"mw"
+    assert get(other("mapped")) == b"mw" + BIG[2:]
+
+
+def a_loss_admits_no_newcomer():
+    put("file", b"old")
+    fds = os.open("file", os.O_RDWR), os.open("file", os.O_WRONLY | os.O_APPEND)
+    os.write(fds[1], b"lost")
+    crash()
+    fails(get, "file")
+    for fd in fds:
+        fails(os.close, fd)
     until(lambda: not status()["open_files"])
-    assert get("mapped") == BIG
+    assert get("file") == b"old"
 
 
 def restart_keeps_unsaved():
@@ -397,7 +431,7 @@ def restarts_under_load():
 
 CASES = (saved_state_stays, crash_fails_unsaved, restart_keeps_unsaved, restart_commits_no_replacement,
          crash_fails_readers_of_unsaved, new_files_without_unsaved_data_stay, idle_database_stays,
-         lost_log_admits_no_newcomer, lost_stores_admit_no_newcomer,
+         crash_keeps_writes_in_place, unsynced_log_stays, written_back_stores_stay, a_loss_admits_no_newcomer,
          removed_file_keeps_closed_writes, references_stay, crashes_under_load, restarts_under_load)
 
 with multiprocessing.get_context("fork").Pool(6) as helpers:

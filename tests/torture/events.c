@@ -196,7 +196,7 @@ static void crash(struct play *p, const struct step *s)
 	turns_compare_tree(p, client);
 }
 
-/* A client gets a new worker: on request at any time, or after a kill when nothing is unsaved. */
+/* A client gets a new worker: on request at any time, or after a kill that can lose nothing. */
 static void replace_worker(struct play *p, const struct step *s)
 {
 	const int client = s->process;
@@ -208,7 +208,7 @@ static void replace_worker(struct play *p, const struct step *s)
 		admin(p, client, "restart", NULL, NULL);
 		return;
 	}
-	turns_commit_mount(p, client);
+	turns_commit_volatile(p, client);
 	admin(p, client, "status", NULL, NULL);
 	if (*p->finding)
 		return;

@@ -315,6 +315,14 @@ void turns_commit_mount(struct play *p, int mount)
 			commit(p, n);
 }
 
+void turns_commit_volatile(struct play *p, int mount)
+{
+	for (int n = 0; n < HANDLES; n++)
+		if (mount_of(n) == mount &&
+		    (handle_at(p, n)->replacing || (handle_at(p, n)->flags & O_APPEND)))
+			commit(p, n);
+}
+
 void turns_commit_file(struct play *p, const char *path)
 {
 	take_turn(p, &(struct use){.file = file_named(p, &(struct step){.path = path}),

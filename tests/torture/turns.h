@@ -11,6 +11,8 @@
 
 /* Make a call, unless its slot is not open or not mapped. */
 void turns_call(struct play *p, struct step s);
+/* Commit what the crash of a supervised worker would lose: new versions and appends. */
+void turns_commit_volatile(struct play *p, int mount);
 /* Commit all uncommitted changes of a mount, or those of the file with that name. */
 void turns_commit_mount(struct play *p, int mount);
 void turns_commit_file(struct play *p, const char *path);

@@ -1,5 +1,6 @@
 #include "tools/supervise/supervised.h"
 
+#include "fs/state/redo.h"
 #include "fs/state/worker.h"
 
 #include <fcntl.h>
@@ -36,6 +37,7 @@ void supervised_begin(struct supervision *memory, int socket)
 	shared = memory;
 	to_supervisor = socket;
 	ledger_open(&shared->ledger);
+	redo_open(shared->ledger.block);
 }
 
 /* Looks after the mount while this worker waits for its cluster. */

@@ -1,0 +1,27 @@
+/*
+ * redo: copies of a file's unsaved writes, which the next worker of a supervised mount repeats.
+ *
+ * Programs survive the crash.  Those that open the file later, such as a database's other processes
+ * or the command after a shell redirect, would take it for current without those writes.
+ *
+ * A log is a LEDGER_REDO entry.  While it exists, it has all unsaved changes of its file.
+ *
+ * Thread rule: thread-safe; one owner for each log.
+ */
+#ifndef VS_FS_REDO_H
+#define VS_FS_REDO_H
+
+#include "fs/state/ledger.h"
+
+/* NULL: the ledger is full. */
+struct ledger_entry *redo_begin(uint64_t id, bool replaces);
+/* Add a write as a whole.  False: there is no room, and the log has to end. */
+bool redo_add(struct ledger_entry *log, uint64_t off, struct bytes data);
+/* *log may be NULL, and becomes so. */
+void redo_end(struct ledger_entry **log);
+/* The block after b in the order of writing, or with NULL the first. */
+const struct ledger_block *redo_next(const struct ledger_entry *log, const struct ledger_block *b);
+/* Find the free blocks, before the first call of another function. */
+void redo_open(struct ledger_block *memory);
+
+#endif
