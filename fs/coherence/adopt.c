@@ -51,7 +51,7 @@ static bool is_unchanged(struct fs *fs, const struct inode *i, const struct ledg
 	struct object o;
 
 	return !coherence_is_shared(fs) || handles_use(i, USAGE_MAP) ||
-	       (was->sealed && !record_get(fs, i->id, &raw, &o) && o.change == was->change);
+	       (!record_get(fs, i->id, &raw, &o) && o.change == was->change);
 }
 
 void adopt_pages(struct fs *fs, struct vfs_handle *h, const struct ledger_file *was)
@@ -59,9 +59,15 @@ void adopt_pages(struct fs *fs, struct vfs_handle *h, const struct ledger_file *
 	if (was->stored)
 		mapping_note_stored(h);
 	if (was->mapped) {
+		const bool is_known =
+			!(was->bypassed && was->interrupted) && is_unchanged(fs, h->inode, was);
+
 		(void)mapping_fill(fs, h, 0, OBJECT_SIZE_MAX, 1);
-		if (was->outdated || !is_unchanged(fs, h->inode, was))
+		if (was->outdated || !is_known)
 			mapping_changing(h->inode, UINT32_MAX); /* V12 */
+		if (is_known && was->current_end)
+			(void)mapping_fill(fs, h, 0, was->current_start,
+					   was->current_end - was->current_start);
 	}
 	if (!h->view)
 		return;

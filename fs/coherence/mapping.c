@@ -414,6 +414,14 @@ const struct pages *mapping_pages_of(const struct vfs_handle *h)
 	return may_be_mapped(h->inode, m) ? &m->pages : NULL;
 }
 
+uint64_t mapping_known_change(const struct vfs_handle *h)
+{
+	const struct mappable *m = last_known(h);
+
+	return m && m->foreign_count != UINT64_MAX ? m->foreign_count + h->inode->own_changes
+						   : UINT64_MAX;
+}
+
 bool mapping_has_stored(const struct vfs_handle *h)
 {
 	const struct mappable *m = last_known(h);

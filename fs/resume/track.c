@@ -42,6 +42,9 @@ static void note_handle(const struct vfs_handle *h, volatile struct ledger_file 
 	const struct inode *i = h->inode;
 	const struct pages *pages = mapping_pages_of(h);
 	const struct draft *d = inode_draft(i);
+	const struct span current = pages && pages->current.count && !pages->doubtful.end
+					    ? pages->current.v[0]
+					    : (struct span){0};
 	const bool empty = draft_replaces(d) && !d->size && !d->content;
 
 	if (f->sealed)
@@ -54,7 +57,13 @@ static void note_handle(const struct vfs_handle *h, volatile struct ledger_file 
 	f->flags = h->flags;
 	f->name = i->name;
 	f->mapped = pages;
-	f->outdated = pages && (pages->outdated || pages->bypassed.count);
+	if (f->current_start != current.start)
+		f->current_end = 0;
+	f->current_start = current.start;
+	f->current_end = current.end;
+	f->outdated = pages && (pages->outdated || pages->doubtful.end);
+	f->bypassed = pages && pages->bypassed.count;
+	f->change = mapping_known_change(h);
 	f->stored = mapping_has_stored(h);
 	f->usage = h->usage;
 	f->written = h->written;
@@ -154,9 +163,6 @@ static void seal_pages(const struct vfs_handle *h, const struct pages *p)
 static void seal(struct fs *fs, struct inode *i)
 {
 	const struct draft *d = inode_draft(i);
-	struct object_raw raw;
-	struct object o;
-	const uint64_t change = record_get(fs, i->id, &raw, &o) ? UINT64_MAX : o.change;
 
 	vs_assert(!is_unsaved(i) || (draft_replaces(d) && wbuf_empty(&d->buf)));
 	mapping_compare(fs, i);
@@ -168,7 +174,6 @@ static void seal(struct fs *fs, struct inode *i)
 			h->entry->file.draft = describe(i, d);
 		if (h->maps && h->entry->file.outdated)
 			seal_pages(h, mapping_pages_of(h));
-		h->entry->file.change = change;
 		h->entry->file.sealed = true;
 	}
 }

@@ -44,9 +44,13 @@ struct ledger_draft {
 struct ledger_file {
 	uint64_t id, previous, max_off;
 	uint64_t content; /* that its view is bound to */
+	uint64_t change;  /* of the record, when `outdated` was known to be right */
+	uint64_t current_start,
+		current_end; /* with `outdated`: the first range that misses nothing */
 	uint32_t flags, view;
 	uint8_t name, usage, loss;
 	bool mapped, outdated; /* the kernel may have pages to write back; some may miss a change */
+	bool bypassed;         /* some may miss a direct write, until that is answered */
 	bool written, closed, locks, reads, truncates;
 	bool stored;      /* mapping_has_stored */
 	bool failed;      /* it has yet to report an error */
@@ -56,7 +60,6 @@ struct ledger_file {
 	bool interrupted; /* a crash has failed a change of the file, which may have happened */
 
 	_Atomic bool sealed; /* the worker was suspended, and the rest is valid */
-	uint64_t change;     /* of the record, when `outdated` was known to be right */
 	struct ledger_draft draft;
 };
 
