@@ -329,19 +329,23 @@ static bool drop_each_view(struct fs *fs, struct inode *i, uint32_t wait_ms)
 	return all;
 }
 
+static bool has_cached_pages(const struct inode *i)
+{
+	for (const struct mappable *m = i->mappable; m; m = m->next)
+		if (pages_are_cached(&m->pages))
+			return true;
+	return false;
+}
+
 void mapping_yield(struct fs *fs, struct inode *i, bool shares)
 {
-	bool cached = false;
-
 	/* Dropping the pages writes back those that a program has stored to. */
 	if (!may_yield(fs, i) || !drop_each_view(fs, i, 0) || !may_yield(fs, i))
 		return;
 	shares = shares && !has_lock(fs, i, is_of_program);
-	for (const struct mappable *m = i->mappable; m; m = m->next) {
+	for (const struct mappable *m = i->mappable; m; m = m->next)
 		shares &= !m->written_back;
-		cached |= pages_are_cached(&m->pages);
-	}
-	if (cached && !shares)
+	if (has_cached_pages(i) && !shares)
 		return;
 	for (struct vfs_handle *h = i->handles; h; h = h->next) {
 		if (h->usage != USAGE_MAP)
@@ -380,7 +384,8 @@ static void drop_views(struct fs *fs, uint64_t id)
 	if (!i)
 		return;
 	inode_claim(&fs->table, i);
-	if (!drop_each_view(fs, i, LOCK_LATE_MS))
+	if ((!coherence_is_shared(fs) || has_cached_pages(i)) &&
+	    !drop_each_view(fs, i, LOCK_LATE_MS))
 		mapping_changing(i, UINT32_MAX);
 	inode_give(&fs->table, i);
 }
