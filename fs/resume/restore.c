@@ -34,8 +34,7 @@ struct file {
 	struct ledger_entry **v;
 	size_t count;
 	struct inode *i;
-	struct ledger_entry *redo;        /* or NULL */
-	const struct ledger_draft *draft; /* of a handle that has noted the unsaved changes */
+	struct ledger_entry *redo; /* or NULL */
 	bool exists, unsaved, visible, empty, sealed;
 	struct object_raw raw;
 	struct object o;
@@ -63,8 +62,8 @@ static enum vs_err VS_MUST_USE open_handle(struct fs *fs, struct file *file, str
 	file->i->err = VS_ERR_LOST;
 	if (f->truncates)
 		file->i->truncator = h;
-	if (f->unsaved)
-		file->draft = &f->draft;
+	if (!f->logged)
+		redo_end(&file->redo);
 	file->unsaved |= f->unsaved;
 	file->visible |= f->visible;
 	file->empty &= f->empty;
@@ -152,7 +151,7 @@ static bool is_blank(const struct fs *fs, const struct object *o)
 /* Build the draft again from its redo log.  False: its changes are lost. */
 static bool repeat_writes(struct fs *fs, struct file *f)
 {
-	struct ledger_draft was = *f->draft;
+	struct ledger_draft was = f->v[0]->file.draft;
 	enum vs_err err = replica_incarnation(fs->replica) == 1 ? VS_OK : VS_ERR_LOST;
 	struct draft *d = NULL;
 

@@ -74,6 +74,7 @@ static void note_handle(const struct vfs_handle *h, volatile struct ledger_file 
 	if (empty || i->redo)
 		f->draft = describe(i, d);
 	f->empty = empty;
+	f->logged = i->redo;
 	f->visible = is_visible(i, d);
 	f->unsaved = is_unsaved(i);
 }

@@ -57,6 +57,7 @@ struct ledger_file {
 	bool unsaved;     /* the file has changes that only the worker knows */
 	bool visible;     /* readers may have seen them */
 	bool empty;       /* they are only an empty version, which `draft` describes */
+	bool logged;      /* they are in its redo log, and `draft` describes the rest */
 	bool interrupted; /* a crash has failed a change of the file, which may have happened */
 
 	_Atomic bool sealed; /* the worker was suspended, and the rest is valid */
