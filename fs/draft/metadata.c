@@ -1,5 +1,7 @@
 #include "fs/draft/metadata.h"
 
+#include <strings.h>
+
 struct dropping {
 	struct keyspace *keys;
 	struct txn *txn;
@@ -24,16 +26,55 @@ static enum vs_err VS_MUST_USE drop_all(struct dropping *d, const char *prefix)
 	return keyspace_walk(d->keys, &k, &k, drop_one, d);
 }
 
-enum vs_err metadata_txn_drop(struct fs *fs, struct txn *t, uint64_t id)
+static bool is_word(struct bytes text, const char *word)
+{
+	return text.len == strlen(word) && !strncasecmp(text.p, word, text.len);
+}
+
+bool metadata_encoding_has_magic(struct bytes encoding)
+{
+	return is_word(encoding, "gzip") || is_word(encoding, "zstd");
+}
+
+static enum vs_err VS_MUST_USE drop_encoding(const struct dropping *d)
+{
+	const struct bytes name = bytes_text(METADATA_XATTR_ENCODING);
+	char value[8];
+	size_t len;
+	const enum vs_err err = object_xattr_get(d->keys, d->id, name, value, sizeof value, &len);
+
+	if (err || (len <= sizeof value && metadata_encoding_has_magic(bytes_of(value, len))))
+		return err == VS_ERR_NODATA ? VS_OK : err;
+	return object_txn_xattr(d->keys, d->txn, d->id, name, bytes_of(NULL, 0));
+}
+
+static enum vs_err VS_MUST_USE txn_drop(struct fs *fs, struct txn *t, uint64_t id)
 {
 	struct dropping d = {fs->keys, t, id};
 	enum vs_err err = drop_all(&d, VFS_XATTR_DIGEST);
 
 	if (!err)
+		err = drop_encoding(&d);
+	if (!err)
 		err = drop_all(&d, VFS_XATTR_METADATA);
 	if (!err)
 		err = drop_all(&d, VFS_XATTR_STAMP);
 	return err == VS_ERR_TOOBIG ? VS_OK : err;
+}
+
+enum vs_err metadata_txn_store(struct fs *fs, struct txn *t, const struct inode *i,
+			       const struct object *o)
+{
+	enum vs_err err = i->old_metadata ? VS_OK : VS_ERR_NODATA;
+	size_t len;
+
+	/* Another node's endpoint may have described the old content since the draft began. */
+	if (err && !i->only_reserved && (o->flags & OBJECT_HAS_XATTR))
+		err = object_xattr_get(fs->keys, i->id, bytes_text(VFS_XATTR_DIGEST), &(uint8_t){0},
+				       0, &len);
+	if (err)
+		return err == VS_ERR_NODATA ? VS_OK : err;
+	return txn_drop(fs, t, i->id);
 }
 
 void metadata_keep(struct inode *i)
@@ -57,13 +98,14 @@ enum vs_err metadata_before_set(struct fs *fs, struct vfs_call *c, struct inode 
 
 	if (!i->old_metadata || !d || !d->changed ||
 	    (!bytes_starts(name, bytes_text(VFS_XATTR_METADATA)) &&
+	     !bytes_starts(name, bytes_text(METADATA_XATTR_ENCODING)) &&
 	     !bytes_starts(name, bytes_text(VFS_XATTR_STAMP))))
 		return VS_OK;
 	update_begin(&u, fs, c, i);
 	do {
 		err = record_get(fs, i->id, &raw, &o);
 		if (!err)
-			err = metadata_txn_drop(fs, &u.txn, i->id);
+			err = txn_drop(fs, &u.txn, i->id);
 		if (!err)
 			record_txn_put(&u.txn, i->id, &o, &raw);
 	} while (update_again(&u, &err));

@@ -11,8 +11,16 @@
 
 #include "fs/draft/data.h"
 
-/* Add its removal.  What does not fit stays, and so does the stamp, which then outdates it. */
-enum vs_err VS_MUST_USE metadata_txn_drop(struct fs *fs, struct txn *t, uint64_t id);
+#define METADATA_XATTR_ENCODING "user.s3.content-encoding"
+
+/* Such an encoding is checked against the content.  Any other goes with the user metadata. */
+bool metadata_encoding_has_magic(struct bytes encoding);
+/*
+ * Add its removal to the transaction that stores a draft, if that outdates it.  What does not fit
+ * stays, and so does the stamp, which then outdates it.
+ */
+enum vs_err VS_MUST_USE metadata_txn_store(struct fs *fs, struct txn *t, const struct inode *i,
+					   const struct object *o);
 /* Before a change of the draft that leaves the content as it is. */
 void metadata_keep(struct inode *i);
 /* Before a program sets an xattr: metadata for the draft replaces that of the old content. */

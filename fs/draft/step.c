@@ -224,6 +224,8 @@ static void step_record(const struct step *s, struct txn *t, struct object *o)
 	if (draft_is_separate(d))
 		o->alloc_bytes = d->alloc_bytes;
 	o->alloc_bytes += (uint64_t)s->delta;
+	if (s->final && o->size != d->size) /* another node may have resized it meanwhile */
+		s->i->only_reserved = false;
 	if (s->final)
 		o->size = d->size;
 	else if (end > o->size)
@@ -290,7 +292,7 @@ static enum vs_err VS_MUST_USE step_build(struct step *s, struct txn *t)
 	}
 	record_txn_put(t, s->i->id, &o, &raw);
 	s->change = o.change;
-	return s->i->old_metadata ? metadata_txn_drop(s->fs, t, s->i->id) : VS_OK;
+	return metadata_txn_store(s->fs, t, s->i, &o);
 }
 
 /* Have the file looked at for fragmentation, every DEFRAG_EVERY updates. */

@@ -48,8 +48,10 @@ static enum vs_err VS_MUST_USE txn_drop_privileges(struct update *u, uint32_t fo
 		return err ? err : VS_ERR_PERM;
 	if (o.flags & OBJECT_SUPERSEDED)
 		return VS_ERR_LOST;
-	if (!d || !d->changed)
+	if (!handles_write(u->inode) && (!d || !d->changed))
 		u->inode->link_epoch = o.flags & OBJECT_LINK_EPOCH;
+	if (u->inode->link_epoch != (o.flags & OBJECT_LINK_EPOCH))
+		return VS_ERR_LOST;
 	caps = xattr_has_caps(u->fs, id, &o);
 	*killed = u->call->kill_priv && kill_mode(u->call, &o);
 	if (end > o.size)
@@ -237,6 +239,14 @@ static enum vs_err resize(void *arg)
 	return err;
 }
 
+static bool keeps_content(struct fs *fs, const struct inode *i, uint64_t size)
+{
+	struct object_raw raw;
+	struct object o;
+
+	return size && !inode_draft(i) && !record_get(fs, i->id, &raw, &o) && o.size == size;
+}
+
 static enum vs_err VS_MUST_USE set_size(struct fs *fs, struct vfs_call *c, struct inode *i,
 					uint64_t size)
 {
@@ -244,7 +254,8 @@ static enum vs_err VS_MUST_USE set_size(struct fs *fs, struct vfs_call *c, struc
 	enum vs_err err = size > OBJECT_SIZE_MAX ? VS_ERR_FBIG : replace_prepare_change(fs, i);
 
 	if (!err)
-		err = attr_before_write(fs, i, c, OBJECT_PROTECTED);
+		err = attr_before_extend(fs, i, c, OBJECT_PROTECTED,
+					 keeps_content(fs, i, size) ? size : UINT64_MAX);
 	if (!err)
 		err = replace_before_change(fs, i, false);
 	return err ? err : merge_at_once(fs, i, c, resize, &to);

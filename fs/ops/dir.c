@@ -118,7 +118,7 @@ enum vs_err dir_check_condition(struct fs *fs, struct vfs_condition condition,
 	target.dirty = (d && d->changed) || rival;
 	err = condition.check(condition.arg, &target);
 	if (!err && condition.on_content && S_ISREG(o->mode))
-		err = contest_announce(fs, i->id);
+		err = contest_announce(fs, i, o);
 	/* A refusal may rest on the xattrs of a later record. */
 	if (err &&
 	    (record_get(fs, i->id, &raw, &now) || (!S_ISDIR(o->mode) && now.change != o->change)))

@@ -250,6 +250,8 @@ static enum vs_err VS_MUST_USE write_claimed(struct fs *fs, struct vfs_call *c,
 	err = place_and_log(fs, i, c, off, data, is_repeatable(h, d, flags));
 	if (!err && draft_merges(inode_draft(i)) && contest_is_open(fs, i->id))
 		err = commit_early(fs, i, c);
+	if (!err && contest_is_open(fs, i->id))
+		err = contest_check_write(fs, i->id);
 	if (!err && (flags & VFS_OPEN_SYNC) && commit_is_needed(fs, i))
 		err = commit_all(fs, i, c);
 	return err;

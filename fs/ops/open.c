@@ -1,4 +1,5 @@
 /* open: opening and releasing files. */
+#include "fs/coherence/contest.h"
 #include "fs/coherence/handover.h"
 #include "fs/coherence/lock_cache.h"
 #include "fs/coherence/lock_loss.h"
@@ -47,6 +48,9 @@ enum vs_err vfs_open(struct fs *fs, struct vfs_call *c, uint64_t id, uint32_t op
 	struct object_raw raw;
 	struct object o;
 	struct inode *i;
+	const bool contested = (open_flags & VFS_OPEN_WRITE) && contest_is_open(fs, id) &&
+			       !record_get(fs, id, &raw, &o);
+	const uint32_t flags_before = contested ? o.flags : 0;
 	enum vs_err err;
 
 	handover_before_open(fs, id, open_flags);
@@ -54,7 +58,9 @@ enum vs_err vfs_open(struct fs *fs, struct vfs_call *c, uint64_t id, uint32_t op
 	if (err)
 		return err;
 	err = record_get(fs, id, &raw, &o);
-	if (err == VS_ERR_NOENT)
+	/* The link that it has just lost may be the one that was looked up. */
+	if (err == VS_ERR_NOENT ||
+	    (!err && contested && ((o.flags ^ flags_before) & OBJECT_LINK_EPOCH)))
 		err = VS_ERR_STALE;
 	if (!err && !S_ISREG(o.mode))
 		err = S_ISDIR(o.mode) ? VS_ERR_ISDIR : VS_ERR_NXIO;
@@ -69,6 +75,8 @@ enum vs_err vfs_open(struct fs *fs, struct vfs_call *c, uint64_t id, uint32_t op
 		err = follow_record(fs, c, i, &o, open_flags & VFS_OPEN_WRITE);
 	if (!err) {
 		guard_check_session(fs, i);
+		if (!handles_write(i) && !(inode_draft(i) && inode_draft(i)->changed))
+			i->link_epoch = o.flags & OBJECT_LINK_EPOCH;
 		err = handle_new(&fs->table, i, open_flags, h);
 	}
 	if (!err && (open_flags & VFS_OPEN_TRUNC)) {

@@ -32,7 +32,7 @@ struct place {
 static enum vs_err VS_MUST_USE txn_xattr(struct place *p, uint64_t id, struct object *o,
 					 const struct vfs_xattr *x)
 {
-	vs_assert(x->value.len <= VFS_PLACE_XATTR_MAX);
+	vs_assert(x->value.len <= VFS_PLACE_XATTR_MAX || p->what->keeps_file);
 	o->flags |= OBJECT_HAS_XATTR;
 	return object_txn_xattr(p->fs->keys, &p->u.txn, id, x->name, x->value);
 }
@@ -46,7 +46,7 @@ static enum vs_err VS_MUST_USE txn_xattrs(struct place *p, uint64_t id, struct o
 	return err;
 }
 
-/* --- a directory on a directory --- */
+/* --- new xattrs for what has the name --- */
 
 static enum vs_err drop_obsolete(void *arg, struct bytes key, struct bytes value)
 {
@@ -60,7 +60,7 @@ static enum vs_err drop_obsolete(void *arg, struct bytes key, struct bytes value
 	return txn_xattr(p, p->e.object, &p->o, &x);
 }
 
-static enum vs_err VS_MUST_USE txn_update_dir(struct place *p)
+static enum vs_err VS_MUST_USE txn_update(struct place *p)
 {
 	enum vs_err err = p->o.flags & OBJECT_PROTECTED ? VS_ERR_PERM : VS_OK;
 	struct key prefix;
@@ -73,6 +73,7 @@ static enum vs_err VS_MUST_USE txn_update_dir(struct place *p)
 	p->u.txn.use_reserve = true;
 	for (uint32_t n = 0; n < p->what->xattr_count; n++)
 		p->u.txn.use_reserve &= !p->what->xattrs[n].value.p;
+	object_set_date(&p->o, p->what->mtime_ns, false);
 	p->o.ctime_ns = p->now;
 	record_txn_put(&p->u.txn, p->e.object, &p->o, &p->raw);
 	record_attr(&p->o, p->e.object, &p->what->attr);
@@ -303,7 +304,9 @@ static enum vs_err VS_MUST_USE attempt(struct place *p)
 	if (err)
 		return err;
 	p->now = fs_now(p->fs);
-	return p->there && S_ISDIR(p->o.mode) ? txn_update_dir(p) : txn_path(p);
+	if (p->what->keeps_file)
+		return p->there && S_ISREG(p->o.mode) ? txn_update(p) : VS_ERR_NOENT;
+	return p->there && S_ISDIR(p->o.mode) ? txn_update(p) : txn_path(p);
 }
 
 static void unclaim(struct place *p)
@@ -349,7 +352,7 @@ enum vs_err vfs_place(struct fs *fs, struct vfs_call *c, struct vfs_placement *w
 	} while (update_again(&p.u, &err));
 	if (!err && what->file && p.u.inode->name == NAME_TEMPORARY)
 		name_move(&fs->table, p.u.inode, NAME_LINKED);
-	if (!err && p.there && !S_ISDIR(p.o.mode)) {
+	if (!err && p.there && !S_ISDIR(p.o.mode) && !what->keeps_file) {
 		dir_name_dropped(fs, p.i, &p.o, dir_keeps_replaced(fs));
 		what->replaced = p.e.object;
 	}

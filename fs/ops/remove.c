@@ -1,4 +1,5 @@
 /* remove: unlink and rmdir, and what becomes of an object that loses a name. */
+#include "fs/coherence/contest.h"
 #include "fs/coherence/replace.h"
 #include "fs/ops/ops.h"
 #include "fs/record/aside.h"
@@ -10,12 +11,11 @@
 
 void dir_supersede(struct fs *fs, struct vfs_condition condition, struct object *o)
 {
-	if (!condition.on_content || !S_ISREG(o->mode) ||
-	    (fs->grace_ms && !replica_knows_owners(fs->replica)))
+	if (!condition.on_content || !S_ISREG(o->mode) || !contest_marks_record(fs))
 		return;
 	if (o->nlink == 1)
 		o->flags |= OBJECT_SUPERSEDED;
-	else /* its other names stay writable, so only the drafts of now must fail */
+	else /* its other names stay writable, so only the writers of now must fail */
 		o->flags = (o->flags & ~OBJECT_LINK_EPOCH) |
 			   ((o->flags + OBJECT_LINK_EPOCH_ONE) & OBJECT_LINK_EPOCH);
 }

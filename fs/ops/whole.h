@@ -17,6 +17,9 @@
 /* These make a bucket public. */
 #define VFS_XATTR_POLICY "trusted.veristore.policy"
 #define VFS_XATTR_PUBLIC "trusted.veristore.acl"
+/* Its other settings. */
+#define VFS_XATTR_CORS "trusted.veristore.cors"
+#define VFS_XATTR_TAGS "trusted.veristore.tags"
 
 /* --- reading (committed.c); a pending file does not exist, and drafts do not show --- */
 
@@ -87,6 +90,7 @@ struct vfs_placement {
 	const struct vfs_xattr *xattrs;
 	uint32_t xattr_count;
 	struct bytes obsolete;     /* if not empty: see vfs_place */
+	bool keeps_file;           /* there is no content: see vfs_place */
 	struct vfs_xattr new_dirs; /* if it has a name: each directory that is created gets it */
 	struct vfs_condition condition;
 	struct vfs_token token; /* the transaction removes it; VS_ERR_NODATA: it is gone */
@@ -100,7 +104,8 @@ struct vfs_placement {
  * and ACL, and whoever has it open keeps it.
  *
  * A directory that is placed on a directory only changes its xattrs: it gets those given, and
- * loses the others that begin with `obsolete`.
+ * loses the others that begin with `obsolete`.  With keeps_file, so does the file that has the
+ * name.  It keeps its mtime, and mtime_ns becomes its date.  One of its xattrs may be of any size.
  *
  * VS_ERR_ISDIR, _NOTDIR: the name has the other type.  VS_ERR_CHANGED: the first directory of the
  * path exists.  VS_ERR_TOOBIG: too many directories or xattrs for one transaction.

@@ -81,6 +81,13 @@ struct listing {
 	bool privileged, old;
 };
 
+/* rsync -X removes every listed attribute that its source lacks. */
+static bool is_unlisted(struct bytes name)
+{
+	return is(name, OBJECT_XATTR_LINKS) || is(name, VFS_XATTR_POLICY) ||
+	       is(name, VFS_XATTR_PUBLIC) || is(name, VFS_XATTR_CORS) || is(name, VFS_XATTR_TAGS);
+}
+
 static bool list_one(void *arg, struct bytes key, struct bytes value)
 {
 	struct listing *l = arg;
@@ -88,7 +95,7 @@ static bool list_one(void *arg, struct bytes key, struct bytes value)
 
 	(void)value;
 	if ((!l->privileged && starts(name, "trusted.")) || (l->old && is(name, XATTR_CAPS)) ||
-	    is(name, OBJECT_XATTR_LINKS))
+	    is_unlisted(name))
 		return true;
 	if (l->len + name.len + 1 <= l->cap) {
 		memcpy(l->buf + l->len, name.p, name.len);
@@ -360,7 +367,8 @@ static enum vs_err VS_MUST_USE change_build(struct fs *fs, struct vfs_call *c, s
 		err = xattr_txn_drop(fs, t, i->id, &o, VFS_XATTR_MADE);
 	if (err)
 		return err;
-	if (value.p && (starts(name, VFS_XATTR_METADATA) || is(name, VFS_XATTR_STAMP)))
+	if (value.p && (starts(name, VFS_XATTR_METADATA) || is(name, VFS_XATTR_STAMP) ||
+			is(name, METADATA_XATTR_ENCODING)))
 		object_set_date(&o, object_date(&o).time_ns, false);
 	o.ctime_ns = fs_now(fs);
 	record_txn_put(t, i->id, &o, &raw);

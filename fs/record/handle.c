@@ -98,6 +98,14 @@ bool handles_use(const struct inode *i, uint64_t usage)
 	return false;
 }
 
+bool handles_write(const struct inode *i)
+{
+	for (const struct vfs_handle *h = i->handles; h; h = h->next)
+		if (h->flags & VFS_OPEN_WRITE)
+			return true;
+	return false;
+}
+
 void handles_unbind(struct inode *i)
 {
 	for (struct vfs_handle *h = i->handles; h; h = h->next)

@@ -60,7 +60,7 @@ struct inode {
 			 */
 	bool old_metadata;   /* [claim] storing the draft ends the metadata (draft/metadata.h) */
 	bool only_reserved;  /* [claim] the draft has not changed the content */
-	uint32_t link_epoch; /* [claim] OBJECT_LINK_EPOCH of the record when the draft began */
+	uint32_t link_epoch; /* [claim] OBJECT_LINK_EPOCH of the record when its writers came */
 
 	_Atomic uint64_t index;       /* the last log index that concerns the object; 0: none */
 	_Atomic uint64_t own_changes; /* of its record, by proposals that name this inode */
@@ -213,6 +213,8 @@ enum vs_err VS_MUST_USE handle_new(struct inode_table *t, struct inode *i, uint3
 void handle_free(struct inode_table *t, struct vfs_handle *h);
 /* Whether a handle has this use (enum object_usage). */
 bool handles_use(const struct inode *i, uint64_t usage);
+/* Whether one is open for writing. */
+bool handles_write(const struct inode *i);
 /* From now on all handles read the present version. */
 void handles_unbind(struct inode *i);
 /* Whether a version that was given up is nameless or still open for writing. */

@@ -224,6 +224,8 @@ static enum vs_err VS_MUST_USE restore_file(struct fs *fs, struct file *f)
 		err = VS_OK;
 	for (size_t n = 0; n < f->count && !err; n++)
 		err = open_handle(fs, f, f->v[n]);
+	if (!err && f->exists)
+		f->i->link_epoch = f->o.flags & OBJECT_LINK_EPOCH;
 	if (!err && f->exists && f->unsaved && (f->sealed || (f->empty && is_blank(fs, &f->o)))) {
 		err = restore_draft(fs, f->i, &f->v[0]->file.draft);
 		f->unsaved = err != VS_OK;

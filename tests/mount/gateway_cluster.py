@@ -9,7 +9,7 @@ import signal
 import sys
 import threading
 
-from gateway_client import Client, Reply, until
+from gateway_client import Client, Reply, etag_of, until
 
 IP, TOP, LEADER = sys.argv[1], sys.argv[2], int(sys.argv[3])
 NODES = 1, 2, 3
@@ -104,6 +104,39 @@ def buffered_writes():
             with open(f"{TOP}/m1{path}.link", "r+b") as f:
                 f.write(b"later")
             assert read(3, path + ".link") == b"later"
+
+
+def linked_writers():
+    """A descriptor of a file with a second link would go on writing to that link alone."""
+    for node in 1, 2:
+        path = f"/bucket/linked{node}"
+        condition = {"if-match": settled(lambda: s3[2]("PUT", path, b"first")).expect(200).headers["ETag"]}
+        os.link(f"{TOP}/m1{path}", f"{TOP}/m1{path}.link")
+        status = None
+        try:
+            with open(f"{TOP}/m{node}{path}", "r+b", buffering=0) as f:
+                status = s3[2]("PUT", path, headers=condition).status
+                f.write(b"mount")
+        except OSError as e:
+            assert e.errno == errno.EIO and status in (200, 503), (e, status)
+        else:
+            assert status in (409, 503) and read(3, path) == b"mount", status
+        until("the writer is gone", lambda: s3[2]("PUT", path, headers={"if-match": "*"}).status == 200)
+        with open(f"{TOP}/m{node}{path}.link", "ab") as f:
+            f.write(b"later")
+
+
+def described_drafts():
+    """Metadata that is set while another node buffers a write goes with that write."""
+    path = "/bucket/described"
+    with open(f"{TOP}/m1{path}", "wb") as f:
+        f.write(b"first")
+    with open(f"{TOP}/m1{path}", "r+b", buffering=0) as f:
+        f.write(b"mount")
+        reply = settled(lambda: s3[2]("PUT", path, headers={
+            "x-amz-copy-source": path, "x-amz-metadata-directive": "REPLACE", "x-amz-meta-a": "1"})).expect(200)
+    now = settled(lambda: s3[3]("GET", path))
+    assert now.body == b"mount" and ("x-amz-meta-a" in now.headers) == (reply.all("ETag") == [etag_of(b"mount")])
 
 
 def appends():

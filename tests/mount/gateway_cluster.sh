@@ -14,7 +14,7 @@ cases()
 CL_COUNT=3
 CL_MEMBERS=1@$(cl_addr 1)+2@$(cl_addr 2)+3@$(cl_addr 3)
 for id in 1 2 3; do
-	cl_start $id "s3=$CL_IP:900$id"
+	cl_start $id "s3=$CL_IP:900$id,feature-level=3"
 done
 leader=$(cl_leader)
 eval "$(cl_admin "$leader" key create test --env)"
@@ -22,9 +22,16 @@ mkdir "$T/m4"
 # shellcheck disable=SC2016
 vs_mount_client "veristore://$(cl_addr 3)" "$T/m4" timeout=30 env FAKETIME=-1h DONT_FAKE_MONOTONIC=1 \
 	FAKETIME_FORCE_MONOTONIC_FIX=0 NO_FAKE_STAT=1 LD_PRELOAD="$(faketime -m -f +0 sh -c 'echo "$LD_PRELOAD"')"
-cases visible appends slow_clock
+cases visible appends
+cl_stop 1 2 3
+for id in 1 2 3; do
+	cl_start $id "s3=$CL_IP:900$id"
+done
+leader=$(cl_leader)
+vs_wait 120 cl_admin "$leader" key create level4 --umask 077 >"$T/out" 2>&1 || fail "the level does not rise"
+cases appends slow_clock
 vs_expect 0 '' fusermount3 -u "$T/m4"
-cases races buffered_writes growing_file leader_dies
+cases races buffered_writes linked_writers described_drafts growing_file leader_dies
 cl_kill "$leader"
 
 cl_start "$leader" "s3=$CL_IP:900$leader,timeout=120"

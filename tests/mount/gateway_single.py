@@ -172,7 +172,7 @@ def kept_metadata():
         s3("PUT", "/kept/k", b"data", headers={"x-amz-meta-mtime": "17", "x-amz-meta-iv": "1"}).expect(200)
 
     s3("PUT", "/kept").expect(200)
-    for command in "touch", "fallocate -n -l 1M", "fallocate -l 2":
+    for command in "touch", "fallocate -n -l 1M", "fallocate -l 2", "truncate -s 4":
         put()
         subprocess.check_call(command.split() + ["kept/k"])
         os.setxattr("kept/k", "user.s3.x-amz-meta-color", b"red")
@@ -212,6 +212,17 @@ def encodings():
         for content, wanted in (b"plain", None), (b"", None), (encoded, name):
             write("coded/k", content)
             assert served() == {wanted}, (name, content)
+    for name in "br", "deflate", "x-gzip", "gzip, br":
+        for edit in "echo plain >k", "echo plain >n && cp --attributes-only --preserve=xattr k n && mv n k":
+            s3("PUT", "/coded/k", b"coded", headers={"content-encoding": name}).expect(200)
+            subprocess.check_call("cp -a k n && mv n k", shell=True, cwd="coded")
+            assert served() == {name}
+            subprocess.check_call(edit, shell=True, cwd="coded")
+            assert served() == {None}, (name, edit)
+        with open("coded/k", "wb", buffering=0) as f:
+            f.write(b"coded again")
+            os.setxattr("coded/k", "user.s3.content-encoding", name.encode())
+        assert served() == {name}
 
 
 def rclone_sync():
@@ -226,6 +237,11 @@ def rclone_sync():
         md5 = base64.b64encode(bytes.fromhex(etag_of(content)[1:-1])).decode()
         assert rclone("HEAD", "/summed/k").headers.get_all(name) == [md5]
         assert name not in s3("HEAD", "/summed/k").expect(200).headers
+    times = set()
+    for n in range(5):
+        write("summed/k", b"%d" % n)
+        times |= {rclone(method, "/summed/k").headers["x-amz-meta-mtime"] for method in ("HEAD", "GET")}
+    assert len(times) == 5, times
     os.remove("summed/k")
 
 
@@ -309,7 +325,8 @@ def upgraded():
     rclone("PUT", "/old/again", headers={"x-amz-copy-source": "/old/copy"}).expect(200)
     for _ in range(2):
         assert served(rclone, "copy") == served(s3, "again") == {"mtime", "md5chksum", "color"}
-        assert served(s3, "edited") == set() and served(rclone, "edited") == {"md5chksum"}
+        assert served(s3, "edited") == set() and served(rclone, "edited") == {"md5chksum", "mtime"}
+        assert len({rclone("HEAD", "/old/" + key).headers["x-amz-meta-mtime"] for key in ("copy", "edited")}) == 2
         for key in "copy", "edited":
             date = version("/old", key)[1]
             rclone("PUT", "/old/" + key, TAGS, query={"tagging": ""}).expect(200)
@@ -475,6 +492,82 @@ def self_copies():
     done.set()
     toucher.join()
     assert statuses <= {200, 409, 503}, statuses
+
+
+def copy_parts(path, ranges, headers=None):
+    upload = s3("POST", path, query={"uploads": ""}, headers=headers).expect(200).all("UploadId")[0]
+    for n, (start, end) in enumerate(ranges, 1):
+        s3("PUT", path, query={"uploadId": upload, "partNumber": n},
+           headers={"x-amz-copy-source": path, "x-amz-copy-source-range": f"bytes={start}-{end - 1}"}).expect(200)
+    return upload
+
+
+def kept_files():
+    """A copy onto itself keeps the file, with its links, attributes, mtime and writers."""
+    def whole():
+        return s3("PUT", path, headers={"x-amz-copy-source": path, "x-amz-metadata-directive": "REPLACE", **given})
+
+    def in_parts():
+        upload = copy_parts(path, [(0, 5 * MIB), (5 * MIB, size)], given)
+        reply = s3.complete(path, upload, [data[:5 * MIB], data[5 * MIB:]])
+        assert s3("GET", path, query={"partNumber": 2}).body == data[5 * MIB:]
+        return reply
+
+    def served():
+        return {h: v for h, v in s3("HEAD", path).expect(200).headers.items() if h.startswith("x-amz-meta-")}
+
+    s3("PUT", "/same").expect(200)
+    write("same/k", b"")
+    os.link("same/k", "same/link")
+    os.setxattr("same/k", "user.mine", b"1")
+    path, given = "/same/k", {"x-amz-meta-mtime": "17"}
+    for copy, size in (whole, 3), (whole, 2 * MIB), (in_parts, 5 * MIB + 3):
+        data = os.urandom(size)
+        write("same/k", data)
+        os.setxattr("same/k", "user.s3.x-amz-meta-old", b"1")
+        os.utime("same/k", (1, 1))
+        with open("same/k", "ab", buffering=0) as f:
+            assert copy().expect(200).all("ETag") == [s3("HEAD", path).headers["ETag"]]
+            assert os.path.samefile("same/k", "same/link") and os.stat("same/k").st_mtime == 1
+            assert os.getxattr("same/k", "user.mine") == b"1" and served() == given
+            os.utime("same/k")
+            assert served() == given
+            f.write(b"later")
+        assert s3("GET", path).body == data + b"later" and not served()
+
+
+def copied_parts():
+    """An upload with parts of its own object undoes no write."""
+    s3("PUT", "/own").expect(200)
+    for start, end in (0, 4), (0, 2), (2, 4):
+        write("own/k", b"data")
+        upload, parts = copy_parts("/own/k", [(start, end)]), [b"data"[start:end]]
+        write("own/k", b"more", "ab")
+        s3.complete("/own/k", upload, parts).expect(409)
+        s3("DELETE", "/own/k", query={"uploadId": upload}).expect(204)
+        assert read("own/k") == b"datamore"
+        s3.complete("/own/k", copy_parts("/own/k", [(start, end)]), parts).expect(200)
+        assert [read("own/k")] == parts
+
+
+def stand_ins():
+    """What a listing shows for a name that XML cannot hold is never reported as deleted or empty."""
+    s3("PUT", "/odd").expect(200)
+    os.mkdir(b"odd/d\xfcr")
+    for name in b"caf\xe9", b"\1", b"\xe9t\xe9", b"d\xfcr/k", b"\xe9" * 100:
+        write(b"odd/" + name, b"")
+    shown = s3.keys("/odd")
+    assert len(shown) == 5
+    for key in "cafe", "caf\ufffds":
+        s3("PUT", "/odd/" + key).expect(200)
+    for key in shown:
+        for method in "GET", "DELETE":
+            s3(method, "/odd/" + key).expect(400)
+        body = f"<Delete><Object><Key>{key}</Key></Object></Delete>".encode()
+        s3("POST", "/odd", body, query={"delete": ""}).expect(400)
+    s3("GET", "/odd", query={"prefix": "d\ufffdr/"}).expect(400)
+    for key in "caf\ufffds", "caf\ufffds", "caf\udce9", "caf\ufffd":
+        s3("DELETE", "/odd/" + key).expect(204)
 
 
 def bodies():

@@ -243,7 +243,9 @@ def copied_grants():
     s3("PUT", "/once", CORS, query={"cors": ""}).expect(200)
     admin(DATA, "snapshot", "create", "public")
     subprocess.check_call(["cp", "-a", "once/.", "never"])
-    assert is_public("once") and not is_public("never")
+    for name in os.listxattr("once"):  # as rsync -X does
+        os.removexattr("once", name)
+    assert is_public("once") and not is_public("never") and s3("GET", "/once", query={"cors": ""}).body == CORS
     s3("PUT", "/once", headers=PRIVATE, query={"acl": ""}).expect(200)
     s3("DELETE", "/once", query={"policy": ""}).expect(204)
     subprocess.check_call(["cp", "-a", ".snapshots/public/once", "."])

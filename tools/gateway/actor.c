@@ -73,7 +73,7 @@ enum vs_err actor_place(struct actor *a, struct vfs_placement *p)
 
 	if (!err)
 		err = tell_kernel(a, p->dir, object_path_next(&rest),
-				  S_ISDIR(p->mode) ? p->attr.id : p->replaced);
+				  S_ISDIR(p->mode) || p->keeps_file ? p->attr.id : p->replaced);
 	if (!err)
 		vfs_let_go(a->fs, p->replaced);
 	return err;

@@ -137,9 +137,7 @@ static bool is_cached(const struct version *v, int64_t since_s)
 {
 	const int64_t modified_s = v->modified_ns / 1000000000;
 
-	/* An older release does not mark a file that it renames, but changes its date. */
-	return since_s == modified_s || (v->is_dated && since_s > modified_s &&
-					 since_s >= v->attr.date.time_ns / 1000000000);
+	return since_s == modified_s || (v->is_dated && since_s > modified_s);
 }
 
 /* A time that cannot be parsed is no condition. */

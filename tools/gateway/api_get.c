@@ -9,6 +9,7 @@
 
 #define READ_ATTEMPTS 100u /* while a mount writes to the file */
 #define S3CMD_ATTRS "x-amz-meta-s3cmd-attrs"
+#define RCLONE_TIME "x-amz-meta-mtime"
 #define RCLONE_MD5 "x-amz-meta-md5chksum"
 
 enum fault api_open_object(struct api_call *c)
@@ -112,6 +113,21 @@ static enum fault select_bytes(struct api_call *c)
 	return FAULT_NONE;
 }
 
+/* With the whole seconds of Last-Modified, rclone would never see a second edit in one of them. */
+static void put_exact_time(struct api_call *c)
+{
+	const struct version *v = &c->source.version;
+	const char *tool = api_md5_header(c);
+	char text[48];
+
+	if (v->has_digest || !tool || strcmp(tool, RCLONE_MD5) != 0 ||
+	    meta_header(&c->headers, RCLONE_TIME))
+		return;
+	snprintf(text, sizeof text, "%" PRId64 ".%09" PRId64, v->modified_ns / 1000000000,
+		 v->modified_ns % 1000000000);
+	api_header(c, RCLONE_TIME, text);
+}
+
 /* The parameter response-NAME overrides the stored header NAME. */
 static enum fault put_stored_headers(struct api_call *c)
 {
@@ -147,6 +163,7 @@ static enum fault put_stored_headers(struct api_call *c)
 		has_type |= !strcmp(name, "content-type");
 		api_header(c, name, value);
 	}
+	put_exact_time(c);
 	if (!has_type && c->reply.status != 304)
 		api_header(c, "Content-Type", "binary/octet-stream");
 	return FAULT_NONE;

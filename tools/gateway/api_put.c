@@ -84,7 +84,8 @@ enum fault api_begin_part(struct api_call *c)
 	return FAULT_NONE;
 }
 
-static enum fault store_part(struct api_call *c, struct version *out)
+static enum fault store_part(struct api_call *c, const struct upload_origin *origin,
+			     struct version *out)
 {
 	uint32_t number = 0;
 	enum fault fault = part_number(c, &number);
@@ -92,14 +93,14 @@ static enum fault store_part(struct api_call *c, struct version *out)
 
 	if (fault)
 		return fault;
-	err = upload_put_part(&c->actor, &c->upload, number, &c->sink, &c->digest, out);
+	err = upload_put_part(&c->actor, &c->upload, number, &c->sink, &c->digest, origin, out);
 	return err == VS_ERR_NOENT ? FAULT_NO_UPLOAD : api_fault(c, err);
 }
 
 enum fault api_put_part(struct api_call *c)
 {
 	struct version v;
-	enum fault fault = store_part(c, &v);
+	enum fault fault = store_part(c, &(struct upload_origin){0}, &v);
 
 	if (!fault)
 		put_headers(c, &v);
@@ -111,7 +112,8 @@ enum fault api_put_part(struct api_call *c)
 struct copy {
 	struct vfs_attr bucket;
 	const char *key;
-	bool keeps_headers;
+	bool onto_itself, keeps_file, keeps_headers;
+	struct upload_origin origin;
 	api_fn *take_tags;  /* or NULL */
 	bool is_changing;   /* the source is: sharing its chunks takes too long, so they are read */
 	enum sum_kind kind; /* that the copy is to have */
@@ -127,14 +129,14 @@ static enum fault find_source(struct api_call *c, struct copy *k)
 	if (fault)
 		return api_refuse(c, fault, "x-amz-copy-source");
 	fault = api_find_bucket(c, bucket, &k->bucket);
+	k->onto_itself = !fault && k->bucket.id == c->bucket.id && !strcmp(k->key, c->request.key);
 	if (!fault && owner && (!text_number(owner, UINT32_MAX, &uid) || uid != k->bucket.uid))
 		return FAULT_OTHER_OWNER;
 	return fault ? fault : api_fault(c, path_check_key(bytes_text(k->key)));
 }
 
 /* Fill the sink.  The content is read only for a digest that is needed, and is not known. */
-static enum fault copy_once(struct api_call *c, const struct copy *k, bool needs_digest,
-			    bool *has_digest)
+static enum fault copy_once(struct api_call *c, struct copy *k, bool needs_digest, bool *has_digest)
 {
 	const char *range = request_header(&c->request, "x-amz-copy-source-range");
 	const struct version *v = &c->source.version;
@@ -152,14 +154,17 @@ static enum fault copy_once(struct api_call *c, const struct copy *k, bool needs
 	if (result != RANGE_OK)
 		return api_refuse(c, result == RANGE_MALFORMED ? FAULT_ARGUMENT : FAULT_RANGE,
 				  "x-amz-copy-source-range");
+	k->origin.off = off;
+	if (k->onto_itself)
+		memcpy(k->origin.etag, v->etag, META_ETAG_MAX);
 	c->digest = v->digest;
-	*has_digest = v->has_digest && !v->digest.parts && len == v->attr.size &&
-		      (!k->kind || k->kind == v->digest.sum.kind);
+	*has_digest = v->has_digest && (!v->digest.parts || (k->keeps_file && !k->kind)) &&
+		      len == v->attr.size && (!k->kind || k->kind == v->digest.sum.kind);
 	if (k->is_changing)
 		err = source_pin(&c->source, c->bucket.id, off, len);
 	if (!err && k->keeps_headers && (fault = api_load_headers(c, k->key, false)))
 		return fault;
-	if (!err)
+	if (!err && !k->keeps_file)
 		err = sink_copy(&c->sink, &c->source, off, len);
 	if (!err && !*has_digest && (needs_digest || len <= API_PIECE_BYTES)) {
 		err = inspect_digest(&c->source, k->kind, off, len, &c->digest);
@@ -206,7 +211,7 @@ enum fault api_copy_object(struct api_call *c)
 									     : api_copy_tags,
 			 .kind = algorithm ? sum_kind_of(algorithm) : SUM_NONE};
 	struct change change = api_change(c);
-	bool has_digest = false, onto_itself;
+	bool has_digest = false;
 	struct version v;
 	enum fault fault = find_source(c, &k);
 
@@ -214,17 +219,19 @@ enum fault api_copy_object(struct api_call *c)
 		return fault;
 	if (request_header(&c->request, "x-amz-copy-source-range"))
 		return api_refuse(c, FAULT_ARGUMENT, "x-amz-copy-source-range");
-	onto_itself = k.bucket.id == c->bucket.id && !strcmp(k.key, c->request.key);
-	if (onto_itself && k.keeps_headers && !k.kind)
+	k.keeps_file = k.onto_itself && !path_names_dir(change.key);
+	if (k.onto_itself && k.keeps_headers && !k.kind)
 		return FAULT_COPY_TO_SELF;
 	fault = k.keeps_headers ? check_put(c) : api_begin_put(c);
 	if (!fault)
 		fault = copy_content(c, &k, k.kind || path_names_dir(change.key), &has_digest);
 	change.digest = has_digest ? &c->digest : NULL;
-	change.source_etag = onto_itself ? c->source.version.etag : NULL;
-	if (fault || (fault = api_fault(c, change_put(&c->actor, &change, &c->sink, &v))))
-		return fault;
-	return put_copy_result(c, "CopyObjectResult", &v);
+	change.source_etag = k.onto_itself ? k.origin.etag : NULL;
+	if (!fault)
+		fault = api_fault(c, k.keeps_file ? change_describe(&c->actor, &change,
+								    bytes_of(NULL, 0), &v)
+						  : change_put(&c->actor, &change, &c->sink, &v));
+	return fault ? fault : put_copy_result(c, "CopyObjectResult", &v);
 }
 
 enum fault api_copy_part(struct api_call *c)
@@ -241,7 +248,7 @@ enum fault api_copy_part(struct api_call *c)
 		fault = FAULT_TOO_LARGE;
 	if (!k.kind)
 		c->digest.sum.kind = SUM_NONE;
-	if (fault || (fault = store_part(c, &v)))
+	if (fault || (fault = store_part(c, &k.origin, &v)))
 		return fault;
 	return put_copy_result(c, "CopyPartResult", &v);
 }
@@ -294,6 +301,13 @@ static enum fault delete_listed(struct api_call *c, const struct document_keys *
 		key = next_string(etag);
 	}
 	err = change_delete_many(&c->actor, changes, count, outcomes);
+	/* Some tools ignore the errors of single keys, and would take such a file for deleted. */
+	for (uint32_t n = 0; n < count && !err; n++) {
+		if (outcomes[n] == VS_ERR_INVAL) {
+			text_put(&c->detail, changes[n].key.p);
+			err = outcomes[n];
+		}
+	}
 	for (uint32_t n = 0; n < count && !err; n++)
 		if (outcomes[n] || !keys->quiet)
 			put_outcome(t, changes[n].key.p, next_string(changes[n].key.p),

@@ -121,6 +121,8 @@ struct assembly {
 	struct summer md5s, sums;
 	struct sum crc;
 	struct writer table;
+	char source_etag[META_ETAG_MAX]; /* of the parts that are from the object itself, if any */
+	bool differs;                    /* a part is not from the same place in that object */
 };
 
 static enum fault check_part(const struct document_part *listed, const struct version *v,
@@ -136,6 +138,21 @@ static enum fault check_part(const struct document_part *listed, const struct ve
 	return v->attr.size < PART_MIN && !is_last ? FAULT_PART_TOO_SMALL : FAULT_NONE;
 }
 
+/* Call before the open part is added.  VS_ERR_BUSY: the object has changed between two parts. */
+static enum vs_err VS_MUST_USE note_origin(struct api_call *c, struct assembly *a)
+{
+	struct upload_origin origin;
+	const enum vs_err err = upload_part_origin(&c->actor, c->source.version.attr.id, &origin);
+
+	a->differs |= !*origin.etag || origin.off != c->sink.size;
+	if (err || !*origin.etag)
+		return err;
+	if (*a->source_etag && strcmp(a->source_etag, origin.etag) != 0)
+		return VS_ERR_BUSY;
+	memcpy(a->source_etag, origin.etag, META_ETAG_MAX);
+	return VS_OK;
+}
+
 static enum fault add_part(struct api_call *c, struct assembly *a,
 			   const struct document_part *listed, bool is_last)
 {
@@ -146,6 +163,8 @@ static enum fault add_part(struct api_call *c, struct assembly *a,
 
 	if (!fault)
 		fault = check_part(listed, v, is_last);
+	if (!fault)
+		fault = api_fault(c, note_origin(c, a));
 	if (!fault)
 		fault = api_fault(c, sink_copy(&c->sink, &c->source, 0, v->attr.size));
 	source_close(&c->source);
@@ -160,33 +179,26 @@ static enum fault add_part(struct api_call *c, struct assembly *a,
 }
 
 /* Fill the sink and c->digest. */
-static enum fault assemble(struct api_call *c, const struct document_parts *parts)
+static enum fault assemble(struct api_call *c, struct assembly *a,
+			   const struct document_parts *parts)
 {
-	uint8_t *table = malloc(OBJECT_XATTR_MAX);
-	struct assembly a = {.crc = c->upload.sum, .table = writer_of(table, OBJECT_XATTR_MAX)};
 	enum fault fault = FAULT_NONE;
 
-	if (!table)
-		return api_fault(c, VS_ERR_NOMEM);
-	summer_init(&a.md5s, SUM_NONE, true);
-	summer_init(&a.sums, a.crc.composite ? a.crc.kind : SUM_NONE, false);
-	meta_parts_begin(&a.table, parts->count, a.crc.kind);
+	summer_init(&a->md5s, SUM_NONE, true);
+	summer_init(&a->sums, a->crc.composite ? a->crc.kind : SUM_NONE, false);
+	meta_parts_begin(&a->table, parts->count, a->crc.kind);
 	for (uint32_t n = 0; n < parts->count && !fault; n++)
-		fault = add_part(c, &a, &parts->part[n], n + 1 == parts->count);
+		fault = add_part(c, a, &parts->part[n], n + 1 == parts->count);
 	c->digest = (struct digest){.parts = (uint16_t)parts->count};
-	if (!fault && (!summer_take(&a.md5s, &c->digest) || !summer_take(&a.sums, &c->digest)))
+	if (!fault && (!summer_take(&a->md5s, &c->digest) || !summer_take(&a->sums, &c->digest)))
 		fault = api_fault(c, VS_ERR_NOMEM);
-	if (a.crc.composite)
+	if (a->crc.composite)
 		c->digest.sum.composite = true;
 	else
-		c->digest.sum = a.crc;
+		c->digest.sum = a->crc;
 	(void)text_from_hex(c->upload.id, c->digest.upload, sizeof c->digest.upload);
-	if (!fault)
-		fault = api_fault(c, sink_set_xattr(&c->sink, META_XATTR_PARTS,
-						    bytes_of(table, a.table.len)));
-	summer_fini(&a.md5s);
-	summer_fini(&a.sums);
-	free(table);
+	summer_fini(&a->md5s);
+	summer_fini(&a->sums);
 	return fault;
 }
 
@@ -217,23 +229,49 @@ static enum fault check_whole(struct api_call *c)
 	return FAULT_NONE;
 }
 
+/* Parts from the object itself make this conditional.  If they add up to it, its file stays. */
+static enum vs_err VS_MUST_USE store(struct api_call *c, const struct assembly *a,
+				     struct version *out)
+{
+	const struct bytes table = bytes_of(a->table.p, a->table.len);
+	struct change change = api_change(c);
+	enum vs_err err;
+
+	change.digest = &c->digest;
+	change.upload = upload_token(&c->upload);
+	change.source_etag = *a->source_etag ? a->source_etag : NULL;
+	if (!a->differs) {
+		struct path p;
+
+		err = path_resolve(&c->actor, change.bucket, change.key, &p);
+		if (err || (p.found && p.attr.size == c->sink.size))
+			return err ? err : change_describe(&c->actor, &change, table, out);
+	}
+	err = sink_set_xattr(&c->sink, META_XATTR_PARTS, table);
+	return err ? err : change_put(&c->actor, &change, &c->sink, out);
+}
+
 static enum fault put_object(struct api_call *c, const struct document_parts *parts,
 			     struct version *out)
 {
-	struct change change = api_change(c);
+	const struct change change = api_change(c);
+	uint8_t *table = malloc(OBJECT_XATTR_MAX);
+	struct assembly a = {.crc = c->upload.sum, .table = writer_of(table, OBJECT_XATTR_MAX)};
 	uint64_t dir = 0;
-	enum fault fault = api_fault(c, change_check_put(&c->actor, &change, &dir));
+	enum fault fault =
+		api_fault(c, table ? change_check_put(&c->actor, &change, &dir) : VS_ERR_NOMEM);
 
 	sink_init(&c->sink, &c->actor, dir);
 	if (!fault)
 		fault = api_fault(c, meta_headers_load(&c->actor, c->upload.dir.id, &c->headers));
 	if (!fault)
-		fault = assemble(c, parts);
+		fault = assemble(c, &a, parts);
 	if (!fault)
 		fault = check_whole(c);
-	change.digest = &c->digest;
-	change.upload = upload_token(&c->upload);
-	return fault ? fault : api_fault(c, change_put(&c->actor, &change, &c->sink, out));
+	if (!fault)
+		fault = api_fault(c, store(c, &a, out));
+	free(table);
+	return fault;
 }
 
 /* Whether the object is what an earlier attempt at this request has made. */

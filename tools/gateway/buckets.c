@@ -10,10 +10,10 @@
 #define LIST_MAX 4096u /* bytes */
 
 static const char *const xattrs[] = {
-	[BUCKET_CORS] = "trusted.veristore.cors",
+	[BUCKET_CORS] = VFS_XATTR_CORS,
 	[BUCKET_POLICY] = VFS_XATTR_POLICY,
 	[BUCKET_ACL] = VFS_XATTR_PUBLIC,
-	[BUCKET_TAGS] = "trusted.veristore.tags",
+	[BUCKET_TAGS] = VFS_XATTR_TAGS,
 };
 
 enum vs_err buckets_next(struct fs *fs, const char *prefix, char name[KEY_NAME_MAX + 1],

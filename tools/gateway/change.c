@@ -298,10 +298,10 @@ enum vs_err change_put(struct actor *a, const struct change *c, struct sink *con
 	xattrs[p.xattr_count++] = (struct vfs_xattr){bytes_text(VFS_XATTR_DIGEST), digest};
 	if (!err && path_names_dir(c->key))
 		err = as_directory(&p, xattrs);
-	else if (meta_has_user_metadata(c->headers))
+	else if (meta_describes_content(c->headers))
 		xattrs[p.xattr_count++] = (struct vfs_xattr){bytes_text(VFS_XATTR_STAMP),
 							     meta_stamp(c->headers, content->size,
-									p.mtime_ns, stamp)};
+									p.mtime_ns, 0, stamp)};
 	for (uint32_t n = 1; !err && !(err = find_place(&g, true)); n++) {
 		p.dir = g.path.dir.id;
 		p.path = g.path.rest;
@@ -310,6 +310,54 @@ enum vs_err change_put(struct actor *a, const struct change *c, struct sink *con
 			break;
 		err = n < ATTEMPTS ? VS_OK : VS_ERR_CHANGED;
 	}
+	if (!err)
+		meta_version_for(a, p.attr, digest, out);
+	return err;
+}
+
+/* The stamp names the file that was found, and a later put may have the same ETag. */
+static enum vs_err check_describe(void *arg, const struct vfs_target *t)
+{
+	const struct guard *g = arg;
+
+	return t && t->attr.id == g->path.attr.id ? check_put(arg, t) : VS_ERR_BUSY;
+}
+
+enum vs_err change_describe(struct actor *a, const struct change *c, struct bytes parts,
+			    struct version *out)
+{
+	struct vfs_xattr xattrs[META_HEADERS_MAX + META_OWN_XATTRS];
+	struct guard g = {.actor = a, .change = c};
+	const struct vfs_attr *file = &g.path.attr;
+	struct vfs_placement p = {.mode = S_IFREG,
+				  .mtime_ns = actor_now_ns(a),
+				  .xattrs = xattrs,
+				  .xattr_count = meta_headers_list(c->headers, xattrs),
+				  .obsolete = bytes_text(META_HEADER_PREFIX),
+				  .keeps_file = true,
+				  .token = c->upload,
+				  .condition = {check_describe, &g, false}};
+	uint8_t buf[META_DIGEST_MAX];
+	char stamp[META_STAMP_MAX];
+	struct bytes digest = {"", 1}; /* unknown */
+	enum vs_err err = path_resolve(a, c->bucket, c->key, &g.path);
+
+	if (err || !g.path.found)
+		return err ? err : VS_ERR_BUSY;
+	/* Older members accept only a digest with the file's mtime. */
+	if (c->digest)
+		digest =
+			meta_digest_encode(c->digest, file->size,
+					   meta_trusts_dates(a) ? p.mtime_ns : file->mtime_ns, buf);
+	xattrs[p.xattr_count++] = (struct vfs_xattr){bytes_text(VFS_XATTR_DIGEST), digest};
+	xattrs[p.xattr_count++] = (struct vfs_xattr){bytes_text(VFS_XATTR_STAMP),
+						     meta_stamp(c->headers, file->size,
+								file->mtime_ns, file->id, stamp)};
+	if (parts.len)
+		xattrs[p.xattr_count++] = (struct vfs_xattr){bytes_text(META_XATTR_PARTS), parts};
+	p.dir = g.path.dir.id;
+	p.path = g.path.rest;
+	err = actor_place(a, &p);
 	if (!err)
 		meta_version_for(a, p.attr, digest, out);
 	return err;
@@ -339,6 +387,8 @@ enum vs_err change_delete(struct actor *a, const struct change *c)
 	bool is_dir = path_names_dir(c->key);
 	enum vs_err err;
 
+	if (path_is_overgrown(c->key))
+		return VS_ERR_INVAL;
 	if (path_check_key(c->key))
 		return c->if_match ? VS_ERR_NOENT : VS_OK;
 	err = path_resolve(a, c->bucket, c->key, &g.path);

@@ -34,6 +34,12 @@ enum vs_err VS_MUST_USE change_check_put(struct actor *a, const struct change *c
 /* VS_ERR_FBIG: more than VFS_PLACE_XATTR_MAX bytes for a directory. */
 enum vs_err VS_MUST_USE change_put(struct actor *a, const struct change *c, struct sink *content,
 				   struct version *out);
+/*
+ * Give new headers and a new digest to the file that has c->source_etag, and keep all else of it.
+ * parts is its new table of parts, or empty.
+ */
+enum vs_err VS_MUST_USE change_describe(struct actor *a, const struct change *c, struct bytes parts,
+					struct version *out);
 /* A missing object is no error.  The directories that were made for the key go if they are empty.
  */
 enum vs_err VS_MUST_USE change_delete(struct actor *a, const struct change *c);

@@ -1,5 +1,6 @@
 #include "tools/gateway/meta.h"
 
+#include "fs/draft/metadata.h"
 #include "fs/record/date.h"
 #include "tools/gateway/wire/request.h"
 
@@ -80,7 +81,9 @@ static bool decode_digest(struct bytes value, struct version *v)
 				   : size != v->attr.size || !was_put_at(&v->attr, mtime_ns)))
 		return false;
 	v->attr.size = size;
-	v->modified_ns = mtime_ns;
+	/* An older release renames a file, or copies a digest, without marking it as moved. */
+	if (S_ISDIR(v->attr.mode) || mtime_ns > v->modified_ns)
+		v->modified_ns = mtime_ns;
 	if (S_ISDIR(v->attr.mode))
 		v->attr.mtime_ns = mtime_ns;
 	v->digest = d;
@@ -126,11 +129,15 @@ void meta_version_of(const struct vfs_attr *attr, struct bytes digest, struct ve
 		 get_be64(hash), get_be64(hash + 8), parts ? "-" : "", parts);
 }
 
+bool meta_trusts_dates(const struct actor *a)
+{
+	return !replica_clustered(actor_replica(a)) || replica_knows_owners(actor_replica(a));
+}
+
 void meta_version_for(const struct actor *a, struct vfs_attr attr, struct bytes digest,
 		      struct version *out)
 {
-	attr.date.is_stored &=
-		!replica_clustered(actor_replica(a)) || replica_knows_owners(actor_replica(a));
+	attr.date.is_stored &= meta_trusts_dates(a);
 	meta_version_of(&attr, digest, out);
 }
 
@@ -225,8 +232,10 @@ enum vs_err meta_headers_load(struct actor *a, uint64_t id, struct meta_headers 
 	return err == VS_ERR_RANGE ? VS_OK : err;
 }
 
-static bool is_user_metadata(const struct vfs_xattr *x)
+static bool describes_content(const struct vfs_xattr *x)
 {
+	if (!strcmp(x->name.p, METADATA_XATTR_ENCODING))
+		return !metadata_encoding_has_magic(x->value);
 	return bytes_starts(x->name, bytes_text(VFS_XATTR_METADATA));
 }
 
@@ -269,8 +278,10 @@ static enum vs_err VS_MUST_USE load_stamp(struct actor *a, const struct vfs_attr
 	s->same_size = strtoull(s->text, &end, 10) == attr->size;
 	mtime_ns = strtoll(end, &end, 10);
 	s->same_time = mtime_ns == attr->mtime_ns;
-	s->is_own = attr->btime_ns <= mtime_ns;
 	s->items = end;
+	end = strchr(end, '@');
+	s->is_own = end ? strtoull(end + 1, NULL, 10) == attr->id && !attr->date.old_write
+			: attr->btime_ns <= mtime_ns;
 	return VS_OK;
 }
 
@@ -288,11 +299,12 @@ static bool is_current(const struct stamp *s, const struct vfs_xattr *x)
 enum vs_err meta_headers_of(struct actor *a, const struct version *v, struct meta_headers *out)
 {
 	struct stamp stamp;
+	bool is_outdated;
 	uint32_t kept = 0;
 	size_t len;
 	enum vs_err err = meta_headers_load(a, v->attr.id, out);
 
-	if (err || v->has_digest || !meta_has_user_metadata(out))
+	if (err || v->has_digest || !meta_describes_content(out))
 		return err;
 	err = load_stamp(a, &v->attr, &stamp);
 	if (err)
@@ -303,10 +315,10 @@ enum vs_err meta_headers_of(struct actor *a, const struct version *v, struct met
 	if (err ? err != VS_ERR_NODATA
 		: stamp.is_own && stamp.same_size && (len || stamp.same_time))
 		return err;
-	if (err && v->attr.date.old_write)
-		meta_headers_drop(out, VFS_XATTR_METADATA);
+	is_outdated = err && v->attr.date.old_write;
 	for (uint32_t n = 0; n < out->count; n++)
-		if (!is_user_metadata(&out->xattr[n]) || is_current(&stamp, &out->xattr[n]))
+		if (!describes_content(&out->xattr[n]) ||
+		    (!is_outdated && is_current(&stamp, &out->xattr[n])))
 			out->xattr[kept++] = out->xattr[n];
 	out->count = kept;
 	return VS_OK;
@@ -330,22 +342,24 @@ void meta_headers_drop(struct meta_headers *m, const char *prefix)
 	m->count = kept;
 }
 
-bool meta_has_user_metadata(const struct meta_headers *m)
+bool meta_describes_content(const struct meta_headers *m)
 {
 	for (uint32_t n = 0; m && n < m->count; n++)
-		if (is_user_metadata(&m->xattr[n]))
+		if (describes_content(&m->xattr[n]))
 			return true;
 	return false;
 }
 
-struct bytes meta_stamp(const struct meta_headers *m, uint64_t size, int64_t mtime_ns,
+struct bytes meta_stamp(const struct meta_headers *m, uint64_t size, int64_t mtime_ns, uint64_t id,
 			char buf[META_STAMP_MAX])
 {
 	char *end = buf + snprintf(buf, META_STAMP_MAX, "%" PRIu64 " %" PRId64, size, mtime_ns);
 
 	for (uint32_t n = 0; n < m->count; n++)
-		if (is_user_metadata(&m->xattr[n]))
+		if (describes_content(&m->xattr[n]))
 			end += strlen(item_hash(&m->xattr[n], end));
+	if (id)
+		snprintf(end, META_STAMP_MAX - (size_t)(end - buf), " @%" PRIu64, id);
 	return bytes_text(buf);
 }
 

@@ -3,7 +3,7 @@
  *
  *   user.s3.HEADER            a stored header, such as content-type or x-amz-meta-color
  *   user.s3-stamp             "SIZE MTIME" of the content that was put, and a hash of each item of
- *                             its user metadata
+ *                             its user metadata; then " @FILE_ID" if that file is older than these
  *   trusted.veristore.digest  u8 version (1) | u64 size | i64 mtime | 16 bytes MD5 | u16 parts |
  *                             16 bytes upload id | u8 checksum kind | u8 composite | checksum
  *   trusted.veristore.parts   u8 checksum length | for each part: u32, u8 size | checksum
@@ -32,9 +32,9 @@
 #define META_DIGEST_MAX (53u + META_SUM_MAX)
 #define META_ETAG_MAX 48u /* with its quotes and the NUL */
 #define META_HEADERS_MAX 128u
-#define META_STAMP_MAX (48u + 9u * META_HEADERS_MAX)
+#define META_STAMP_MAX (72u + 9u * META_HEADERS_MAX)
 #define META_HEADER_BYTES 16384u
-#define META_OWN_XATTRS 2u /* that a transaction sets besides the headers */
+#define META_OWN_XATTRS 3u /* that a transaction sets besides the headers */
 
 /* The numbers are stored. */
 enum sum_kind { SUM_NONE, SUM_CRC32, SUM_CRC32C, SUM_CRC64NVME, SUM_SHA1, SUM_SHA256, SUM_KINDS };
@@ -69,7 +69,9 @@ struct bytes meta_digest_encode(const struct digest *d, uint64_t size, int64_t m
 				uint8_t buf[META_DIGEST_MAX]);
 /* Describe attr with that value, which is untrusted and may be empty. */
 void meta_version_of(const struct vfs_attr *attr, struct bytes digest, struct version *out);
-/* The same, with the ETag of older releases as long as they may be members. */
+/* False as long as older releases may be members. */
+bool meta_trusts_dates(const struct actor *a);
+/* As meta_version_of, but with the ETag of those releases during that time. */
 void meta_version_for(const struct actor *a, struct vfs_attr attr, struct bytes digest,
 		      struct version *out);
 /* Read the value, too.  VS_ERR_NOENT: it is gone, or is neither a file nor a directory object. */
@@ -111,10 +113,10 @@ enum vs_err VS_MUST_USE meta_headers_of(struct actor *a, const struct version *v
 const char *meta_header(const struct meta_headers *m, const char *name);
 /* Remove those whose attributes begin with the prefix. */
 void meta_headers_drop(struct meta_headers *m, const char *prefix);
-/* m may be NULL. */
-bool meta_has_user_metadata(const struct meta_headers *m);
-/* The value of the stamp, in buf. */
-struct bytes meta_stamp(const struct meta_headers *m, uint64_t size, int64_t mtime_ns,
+/* Whether one holds only for the present content.  m may be NULL. */
+bool meta_describes_content(const struct meta_headers *m);
+/* The value of the stamp, in buf.  id is 0 for a new file. */
+struct bytes meta_stamp(const struct meta_headers *m, uint64_t size, int64_t mtime_ns, uint64_t id,
 			char buf[META_STAMP_MAX]);
 /* Copy them to xattrs, which has room for META_HEADERS_MAX.  m may be NULL.  Returns the count. */
 uint32_t meta_headers_list(const struct meta_headers *m, struct vfs_xattr *xattrs);

@@ -1,5 +1,9 @@
 #include "tools/gateway/path.h"
 
+#include "tools/gateway/wire/text.h"
+
+#define REPLACEMENT "\xef\xbf\xbd" /* U+FFFD */
+
 static bool is_dots(struct bytes name)
 {
 	return name.len && name.len <= 2 && !memcmp(name.p, "..", name.len);
@@ -26,6 +30,12 @@ enum vs_err path_check_key(struct bytes key)
 	return VS_OK;
 }
 
+bool path_is_overgrown(struct bytes key)
+{
+	return path_check_key(key) == VS_ERR_NAMETOOLONG &&
+	       memmem(key.p, key.len, REPLACEMENT, strlen(REPLACEMENT));
+}
+
 static struct bytes without_final_slashes(struct bytes names)
 {
 	while (path_names_dir(names))
@@ -39,6 +49,55 @@ struct bytes path_parent(struct bytes key)
 	while (key.len && !path_names_dir(key))
 		key.len--;
 	return key;
+}
+
+static bool is_plain(char c)
+{
+	return c >= ' ' && c <= '~';
+}
+
+/* Clients differ in how many bytes they replace by one U+FFFD, so only ASCII is compared. */
+static bool may_stand_for(struct bytes shown, const char *name)
+{
+	for (const char *p = shown.p, *end = p + shown.len;; p++, name++) {
+		while (p < end && !is_plain(*p))
+			p++;
+		while (*name && !is_plain(*name))
+			name++;
+		if (p == end || *p != *name)
+			return p == end && !*name;
+	}
+}
+
+/*
+ * For a name that dir lacks: VS_ERR_NOENT, or VS_ERR_INVAL if a listing shows it in place of one
+ * that XML cannot hold.  To call that absent would fake a deletion or an empty directory.
+ */
+static enum vs_err VS_MUST_USE check_absent(struct actor *a, const struct vfs_attr *dir,
+					    struct bytes name)
+{
+	const char *mark = memmem(name.p, name.len, REPLACEMENT, strlen(REPLACEMENT));
+	char text[KEY_NAME_MAX + 1];
+	struct bytes head, from;
+	struct vfs_name next;
+	enum vs_err err;
+
+	if (!mark || actor_may(a, dir, VFS_MAY_READ))
+		return VS_ERR_NOENT;
+	from = head = bytes_of(name.p, (size_t)(mark - (const char *)name.p));
+	while (!(err = vfs_next_name(a->fs, dir->id, from, &next)) &&
+	       bytes_starts(bytes_of(next.text, next.len), head)) {
+		memcpy(text, next.text, next.len);
+		text[next.len] = 0;
+		from = bytes_of(text, next.len + 1u);
+		if (is_plain(text[head.len])) { /* skip all of those */
+			text[head.len] = '~' + 1;
+			from.len = head.len + 1;
+		} else if (!text_fits_xml(text) && may_stand_for(name, text)) {
+			return VS_ERR_INVAL;
+		}
+	}
+	return err && err != VS_ERR_END ? err : VS_ERR_NOENT;
 }
 
 enum vs_err path_resolve(struct actor *a, uint64_t top, struct bytes names, struct path *out)
@@ -65,6 +124,8 @@ enum vs_err path_resolve(struct actor *a, uint64_t top, struct bytes names, stru
 		err = actor_may(a, &out->dir, VFS_MAY_SEARCH);
 		if (!err)
 			err = vfs_find(a->fs, out->dir.id, name, &out->attr);
+		if (err == VS_ERR_NOENT)
+			err = check_absent(a, &out->dir, name);
 		if (err && err != VS_ERR_NOENT)
 			return err;
 		out->found = !err;

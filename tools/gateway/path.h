@@ -40,5 +40,7 @@ struct bytes path_parent(struct bytes key);
  */
 enum vs_err VS_MUST_USE path_resolve(struct actor *a, uint64_t top, struct bytes names,
 				     struct path *out);
+/* Whether the key is too long, but may be what a listing has made of a shorter one with U+FFFD. */
+bool path_is_overgrown(struct bytes key);
 
 #endif

@@ -5,6 +5,8 @@
 #include <stdlib.h>
 
 #define XATTR_UPLOAD "trusted.veristore.upload"
+#define XATTR_ORIGIN "trusted.veristore.origin"
+#define ORIGIN_FIXED 8u
 #define RECORD_VERSION 1u
 #define RECORD_FIXED 3u
 #define BUCKET_DIGITS 16u
@@ -139,30 +141,47 @@ enum vs_err upload_end(struct actor *a, const struct upload *u)
 
 /* --- parts --- */
 
-enum vs_err upload_put_part(struct actor *a, const struct upload *u, uint32_t number,
-			    struct sink *content, const struct digest *digest, struct version *out)
+enum vs_err upload_part_origin(struct actor *a, uint64_t part, struct upload_origin *out)
 {
-	uint8_t buf[META_DIGEST_MAX];
+	uint8_t value[ORIGIN_FIXED + META_ETAG_MAX] = {0};
+	size_t len;
+	const enum vs_err err =
+		vfs_getxattr(a->fs, part, bytes_text(XATTR_ORIGIN), value, sizeof value - 1, &len);
+
+	out->off = get_le64(value);
+	memcpy(out->etag, value + ORIGIN_FIXED, META_ETAG_MAX);
+	return err == VS_ERR_NODATA ? VS_OK : err;
+}
+
+enum vs_err upload_put_part(struct actor *a, const struct upload *u, uint32_t number,
+			    struct sink *content, const struct digest *digest,
+			    const struct upload_origin *origin, struct version *out)
+{
+	uint8_t buf[META_DIGEST_MAX], from[ORIGIN_FIXED + META_ETAG_MAX] = {0};
 	char name[PART_NAME_MAX];
 	const int64_t now_ns = actor_now_ns(a);
-	const struct vfs_xattr xattr = {bytes_text(VFS_XATTR_DIGEST),
-					meta_digest_encode(digest, content->size, now_ns, buf)};
+	const struct vfs_xattr xattrs[] = {{bytes_text(VFS_XATTR_DIGEST),
+					    meta_digest_encode(digest, content->size, now_ns, buf)},
+					   {bytes_text(XATTR_ORIGIN),
+					    bytes_of(from, ORIGIN_FIXED + strlen(origin->etag))}};
 	struct vfs_placement p = {.dir = u->dir.id,
 				  .path = part_name(number, name),
 				  .mode = S_IFREG | 0644, /* the directory protects it */
 				  .mtime_ns = now_ns,
-				  .xattrs = &xattr,
-				  .xattr_count = 1};
+				  .xattrs = xattrs,
+				  .xattr_count = *origin->etag ? 2 : 1};
 	size_t len;
 	enum vs_err err = sink_content(content, &p);
 
+	put_le64(from, origin->off);
+	memcpy(from + ORIGIN_FIXED, origin->etag, META_ETAG_MAX);
 	if (!err)
 		err = actor_place(a, &p);
 	/* A part that came after the end is swept away with the others. */
 	if (!err)
 		err = vfs_getxattr(a->fs, u->dir.id, bytes_text(XATTR_UPLOAD), NULL, 0, &len);
 	if (!err)
-		meta_version_of(&p.attr, xattr.value, out);
+		meta_version_of(&p.attr, xattrs[0].value, out);
 	return err == VS_ERR_NODATA ? VS_ERR_NOENT : err;
 }
 

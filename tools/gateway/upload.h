@@ -9,6 +9,8 @@
  * u8 version (1) | u8 checksum kind | u8 composite | key.  The upload ends when that attribute is
  * removed; upload_sweep deletes the rest.
  *
+ * A part that was copied from the upload's own key has trusted.veristore.origin: u64 offset | ETag.
+ *
  * Thread rule: that of the actor.
  */
 #ifndef VS_TOOLS_UPLOAD_H
@@ -42,10 +44,18 @@ struct vfs_token upload_token(const struct upload *u);
 /* VS_ERR_NOENT: it has ended already. */
 enum vs_err VS_MUST_USE upload_end(struct actor *a, const struct upload *u);
 
+/* Where a part is in the object that the upload will replace. */
+struct upload_origin {
+	uint64_t off;
+	char etag[META_ETAG_MAX]; /* empty: it is not from there */
+};
+
+enum vs_err VS_MUST_USE upload_part_origin(struct actor *a, uint64_t part,
+					   struct upload_origin *out);
 /* Add or replace a part.  VS_ERR_NOENT: the upload has ended. */
 enum vs_err VS_MUST_USE upload_put_part(struct actor *a, const struct upload *u, uint32_t number,
 					struct sink *content, const struct digest *digest,
-					struct version *out);
+					const struct upload_origin *origin, struct version *out);
 /* VS_ERR_NOENT. */
 enum vs_err VS_MUST_USE upload_open_part(struct actor *a, const struct upload *u, uint32_t number,
 					 struct source *out);
