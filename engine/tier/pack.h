@@ -27,6 +27,7 @@
  *   'Y' 'f' node64          u64 the leader's request for a successor (node 0), or an answer
  *   'Y' 'p' 0               u64 that changes while a slow upload makes progress
  *   'Y' 'g' 0               u64 grace period in seconds
+ *   'Y' 'j' node64          u64 seconds for which that member wants backups kept
  *   'Y' 'n' node64          u64 stamp of that node's data directory
  *   'Y' 'l' node64          u64 log index of a chunk whose pack that node found unreadable or
  * altered
@@ -59,6 +60,7 @@ enum tier_record {
 	TIER_GRACE = 'g',
 	TIER_HOLD = 'h',
 	TIER_INDEX = 'i',
+	TIER_RETENTION = 'j',
 	TIER_KEY = 'k',
 	TIER_SUSPECT = 'l',
 	TIER_MARKER = 'm',

@@ -28,8 +28,7 @@ static bool is_scheduled(struct tier *t, const struct tier_state *st, const stru
 		return may_replace_dropped(t);
 	if (every_s && c->error && c->error != VS_ERR_COND)
 		return true;
-	if (catalog_count_unreplaced(c) || t->backups.superseded ||
-	    tier_backup_lags_key(t, st, c))
+	if (catalog_count_unreplaced(c) || t->backups.superseded || tier_backup_lags_key(t, st, c))
 		return true;
 	return every_s && age_s >= tier_backup_interval_s(t, c) &&
 	       (age_s >= every_s + every_s / 2 || tier_pending_bytes(t, st) <= BACKLOG_BYTES);
@@ -127,16 +126,30 @@ static enum vs_err rest_after(struct tier *t, enum vs_err err, uint64_t *until_n
 	return vs_err_stops(err) || vs_err_class(err) == VS_CLASS_RETRY ? err : VS_OK;
 }
 
+static enum vs_err announce_retention(struct tier *t)
+{
+	uint64_t announced_s = 0;
+	struct txn txn;
+	enum vs_err err =
+		tier_number_or_zero(t->store, TIER_RETENTION, t->group.self, &announced_s);
+
+	if (err || !t->group.members || announced_s == t->config.backup_keep_s)
+		return err;
+	txn_init(&txn);
+	tier_number_put(&txn, TIER_RETENTION, t->group.self, t->config.backup_keep_s);
+	return tier_commit(t, &txn, NULL, NULL);
+}
+
 /* A start without the option must not go back to an earlier, shorter retention. */
 static enum vs_err store_retention(struct tier *t)
 {
 	struct catalog c, next;
 	enum vs_err err = tier_catalog_get(t->store, NULL, &c);
 
-	if (err || !c.next || t->config.backup_keep_s <= c.keep_s)
+	if (err || !c.next || tier_backup_keep_s(t, &c) <= c.keep_s)
 		return err;
 	next = c;
-	next.keep_s = t->config.backup_keep_s;
+	next.keep_s = tier_backup_keep_s(t, &c);
 	return tier_catalog_change(t, &c, &next);
 }
 
@@ -151,6 +164,8 @@ enum vs_err tier_step_backup(struct tier *t, bool *more)
 	*more = false;
 	if (!err && st.mode != TIER_NONE)
 		tier_backups_age(t);
+	if (!err && st.mode == TIER_ACTIVE && !t->read_only)
+		err = announce_retention(t);
 	if (!err && st.mode != TIER_NONE && !t->read_only && !t->store->follows)
 		err = store_retention(t);
 	if (err || st.mode == TIER_NONE || t->read_only || t->store->follows ||

@@ -66,9 +66,21 @@ uint64_t tier_now_s(struct tier *t)
 
 uint32_t tier_backup_keep_s(const struct tier *t, const struct catalog *c)
 {
-	if (t->config.backup_keep_s)
-		return t->config.backup_keep_s;
-	return c->keep_s ? c->keep_s : KEEP_DEFAULT_S;
+	uint32_t ids[TIER_MEMBERS_MAX], keep_s = t->config.backup_keep_s;
+	const uint32_t count = t->group.members ? t->group.members(t->group.arg, ids) : 0;
+
+	if (!keep_s)
+		keep_s = c->keep_s ? c->keep_s : KEEP_DEFAULT_S;
+	/* The longest applies, so that a change of leader deletes nothing. */
+	for (uint32_t i = 0; i < count; i++) {
+		uint64_t wanted_s;
+
+		if (ids[i] != t->group.self &&
+		    !tier_number_get(t->store, TIER_RETENTION, ids[i], &wanted_s) &&
+		    wanted_s > keep_s)
+			keep_s = (uint32_t)wanted_s;
+	}
+	return keep_s;
 }
 
 static uint64_t backup_time_s(const struct tier_state *st, const struct catalog *c)

@@ -125,6 +125,32 @@ static void a_longer_retention_is_remembered_at_once(void **state)
 	restore_whole(1);
 }
 
+static uint32_t two_members(void *arg, uint32_t ids[TIER_MEMBERS_MAX])
+{
+	(void)arg;
+	ids[0] = 1;
+	ids[1] = 2;
+	return 2;
+}
+
+static void lead_as(uint32_t node, uint32_t keep_s)
+{
+	open_tier(&a, PATIENT_MS, &(struct tier_group){.self = node, .members = two_members});
+	a.tier->config.backup_keep_s = keep_s;
+	live(&a, 2 * KEEP_S);
+}
+
+static void the_longest_retention_of_the_members_applies(void **state)
+{
+	(void)state;
+	back_up_before_and_after_deleting();
+	lead_as(1, 10 * KEEP_S);
+	lead_as(2, KEEP_S);
+	restore_whole(1);
+	lead_as(1, KEEP_S);
+	assert_int_equal(manifests(), 1);
+}
+
 static void a_failed_backup_is_repeated(void **state)
 {
 	(void)state;
@@ -149,6 +175,7 @@ int main(void)
 		TEST(a_lost_reply_does_not_stop_a_write_once_bucket),
 		TEST(a_full_disk_with_nothing_to_evict_is_not_writable),
 		TEST(a_longer_retention_is_remembered_at_once),
+		TEST(the_longest_retention_of_the_members_applies),
 		TEST(a_failed_backup_is_repeated),
 	};
 
