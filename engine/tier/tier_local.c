@@ -47,19 +47,19 @@ enum vs_err tier_mark_copy(struct store *s)
 	return err ? err : store_sync(s, result.index);
 }
 
-static enum vs_err read_stamp(struct env *env, uint64_t *stamp)
+static enum vs_err read_stamp(struct env *env, uint64_t durable, uint64_t *stamp)
 {
 	struct env_file *f;
 	enum vs_err err = env->ops->open(env, STAMP_FILE, ENV_WRITE | ENV_CREATE, &f);
 
 	if (err)
 		return err;
+	err = env->ops->change_id(f, stamp);
 	/* A stamp that is recorded and then lost with the power would look like a copy. */
-	err = env->ops->sync(f);
-	if (!err)
-		err = env->ops->change_id(f, stamp);
+	if (!err && *stamp != durable)
+		err = env->ops->sync(f);
 	env->ops->close(f);
-	return err ? err : env->ops->dir_sync(env, "");
+	return err || *stamp == durable ? err : env->ops->dir_sync(env, "");
 }
 
 /*
@@ -84,23 +84,28 @@ enum vs_err tier_check_stamp(struct tier *t, const struct tier_state *st)
 {
 	const uint32_t self = t->group.self;
 	const bool leads = !t->group.prepare || !t->store->follows;
-	uint64_t stamp = t->stamp, recorded = 0, node = self;
-	enum vs_err err = stamp ? VS_OK : read_stamp(t->store->env, &stamp);
+	const uint64_t known = t->stamp;
+	uint64_t stamp = 0, recorded = 0, node = self;
+	enum vs_err err = read_stamp(t->store->env, known, &stamp);
 	bool changed, followed = true;
 	struct txn txn;
 
 	/* Uploading is what frees a full disk, and an existing stamp needs no space. */
-	if (err)
+	if (err && !known)
 		return err == VS_ERR_NOSPC ? VS_OK : err;
-	t->stamp = stamp;
+	if (err)
+		stamp = known;
 	err = tier_number_or_zero(t->store, TIER_STAMP, node, &recorded);
 	if (!err && !recorded) {
 		node = 0; /* a single node that has become a cluster */
 		err = tier_number_or_zero(t->store, TIER_STAMP, node, &recorded);
 	}
+	if (!known || recorded == stamp)
+		t->stamp = stamp;
 	if (err || (recorded == stamp && node == self))
 		return err;
-	changed = recorded && recorded != stamp;
+	/* A change under a running node, as by chmod -R, makes no copy. */
+	changed = recorded && recorded != stamp && recorded != known;
 	if (changed && !leads)
 		err = has_followed(t, &followed);
 	if (err || !followed)
@@ -114,7 +119,10 @@ enum vs_err tier_check_stamp(struct tier *t, const struct tier_state *st)
 	tier_number_put(&txn, TIER_STAMP, self, stamp);
 	if (changed && leads)
 		tier_txn_copy(&txn, st);
-	return tier_commit(t, &txn, st, NULL);
+	err = tier_commit(t, &txn, st, NULL);
+	if (!err)
+		t->stamp = stamp;
+	return err;
 }
 
 enum vs_err tier_address_load(struct env *env, struct tier_state *out)
