@@ -281,6 +281,28 @@ static bool trust(SSL_CTX *ctx, X509 *cert)
 	return X509_STORE_add_cert(SSL_CTX_get_cert_store(ctx), cert) == 1;
 }
 
+/* Send the first certificate and its issuers only: a whole bundle may not fit in a handshake. */
+static bool use_chain(SSL_CTX *ctx, STACK_OF(X509) * list)
+{
+	bool ok = SSL_CTX_use_certificate(ctx, sk_X509_value(list, 0)) == 1;
+	int used = 1; /* these are moved to the front */
+
+	for (int child = 0; child < used; child++) {
+		const X509_NAME *issuer = X509_get_issuer_name(sk_X509_value(list, child));
+
+		for (int i = used; ok && i < sk_X509_num(list); i++) {
+			X509 *cert = sk_X509_value(list, i);
+
+			if (X509_NAME_cmp(issuer, X509_get_subject_name(cert)) != 0)
+				continue;
+			(void)sk_X509_set(list, i, sk_X509_value(list, used));
+			(void)sk_X509_set(list, used++, cert);
+			ok = SSL_CTX_add1_chain_cert(ctx, cert) == 1;
+		}
+	}
+	return ok;
+}
+
 static bool use_certificates(SSL_CTX *ctx, const struct tls_files *f, enum tls_file file,
 			     char why[TLS_WHY_MAX])
 {
@@ -293,16 +315,11 @@ static bool use_certificates(SSL_CTX *ctx, const struct tls_files *f, enum tls_f
 	list = tls_read_certificates(f->content[file]);
 	if (!list)
 		return reject(f, file, NOT_CERTIFICATES, why);
-	for (int i = 0; ok && i < sk_X509_num(list); i++) {
-		X509 *cert = sk_X509_value(list, i);
-
-		if (file == TLS_FILE_CA)
-			ok = trust(ctx, cert);
-		else if (i == 0)
-			ok = SSL_CTX_use_certificate(ctx, cert) == 1;
-		else
-			ok = SSL_CTX_add1_chain_cert(ctx, cert) == 1;
-	}
+	if (file == TLS_FILE_CERT)
+		ok = use_chain(ctx, list);
+	else
+		for (int i = 0; ok && i < sk_X509_num(list); i++)
+			ok = trust(ctx, sk_X509_value(list, i));
 	sk_X509_pop_free(list, X509_free);
 	return ok || reject(f, file, ERR_reason_error_string(ERR_peek_last_error()), why);
 }
@@ -527,6 +544,8 @@ static struct tls_server_status inspect_server(BIO *cert_pem, BIO *key_pem)
 
 	if (!chain)
 		problem = NOT_CERTIFICATES;
+	else if (!(X509_get_extended_key_usage(sk_X509_value(chain, 0)) & XKU_SSL_SERVER))
+		problem = "the certificate's extended key usage lacks serverAuth";
 	else if (key && X509_check_private_key(sk_X509_value(chain, 0), key) == 1)
 		problem = NULL;
 	for (int i = 0; i < sk_X509_num(chain); i++)
