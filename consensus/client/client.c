@@ -469,10 +469,20 @@ void client_set_read_only(struct client *c, bool read_only)
 	mutex_unlock(&c->mutex);
 }
 
+static int64_t clock_ahead_s(const struct client *c)
+{
+	struct env *env = c->cfg.env;
+	const uint64_t offset = c->date_offset_ns;
+	const uint64_t own = env->ops->now_real_ns(env) - env->ops->now_mono_ns(env);
+
+	return offset ? (int64_t)(own - offset) / 1000000000 : 0;
+}
+
 void client_status(struct client *c, struct client_status *out)
 {
 	mutex_lock(&c->mutex);
 	*out = c->stats;
+	out->clock_ahead_s = client_is_attached(c) ? clock_ahead_s(c) : 0;
 	out->session = c->base.session;
 	out->sessions_lost = c->base.sessions_lost;
 	out->cluster = c->status.cluster;

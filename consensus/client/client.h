@@ -95,6 +95,7 @@ struct client_status {
 	uint32_t session_ms; /* a session expires after so long without a member */
 	char address[MEMBER_ADDR_MAX];
 	char problem[CHANNEL_WHY_MAX]; /* why it is not connected */
+	int64_t clock_ahead_s;         /* of this machine, against the cluster; 0 if unknown */
 	struct membership members;
 	uint64_t cache_bytes, cache_limit_bytes;
 	/* Since client_open. */

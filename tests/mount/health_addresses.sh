@@ -6,39 +6,29 @@
 . "$SRC/tests/mount/lib_cluster.sh"
 cd "$T" || exit 1
 
-says() # DIRECTORY TEXT
-{
-	[[ $(veristore-admin -s "$1" health) == *"$2"* ]]
-}
-
-await() # DIRECTORY TEXT
-{
-	vs_wait 60 says "$@" || fail "no \"$2\": $(veristore-admin -s "$1" health)"
-}
-
 vs_expect 0 '' veristore-admin cert --cluster "1@$(cl_addr 1)+2@$(cl_addr 2)+3@$(cl_addr 3)" --client a
 for id in 1 2 3; do
 	cl_launch $id identity=node-$id.identity
 done
-await d1 healthy
+cl_await_health d1 healthy
 
 sed "s/^cluster=.*/cluster=3@$(cl_addr 3)/" client-a.identity >client
 vs_mount_client veristore:// "$MNT" identity=client
-await "$MNT" healthy
+cl_await_health "$MNT" healthy
 cl_stop 3
-await "$MNT" 'no member is at the addresses'
+cl_await_health "$MNT" 'no member is at the addresses'
 cp client-a.identity client
-await "$MNT" healthy
+cl_await_health "$MNT" healthy
 
 sed "s/$(cl_addr 3)/$(cl_addr 4)/" node-3.identity >identity
 CL_NO_MOUNT=1 cl_launch 3 identity=identity,timeout=2
 cp node-3.identity identity
-! says d3 'next start' || fail "the corrected file is reported"
+! cl_health_says d3 'next start' || fail "the corrected file is reported"
 cl_stop 3
 cl_launch 3 identity=identity
-await d3 healthy
+cl_await_health d3 healthy
 sed -i "s/$(cl_addr 3)/$(cl_addr 5)/" identity
-await d3 'another address'
-await d1 'next start of node 3'
+cl_await_health d3 'another address'
+cl_await_health d1 'next start of node 3'
 cp node-3.identity identity
-await d1 healthy
+cl_await_health d1 healthy

@@ -194,3 +194,13 @@ cl_damage()
 			sysseek($f, $at, 0); syswrite($f, ~$byte);
 		}' "$T/d$1/$2" || fail "cannot damage $2"
 }
+
+cl_health_says() # DIRECTORY TEXT
+{
+	[[ $(veristore-admin -s "$1" health) == *"$2"* ]]
+}
+
+cl_await_health() # DIRECTORY TEXT
+{
+	vs_wait 120 cl_health_says "$@" || fail "no \"$2\": $(veristore-admin -s "$1" health)"
+}

@@ -24,6 +24,7 @@
 #define REPLY_MAX (4u << 20)
 #define URL_MAX (3 * (OBJSTORE_TOKEN_MAX + 3 * OBJSTORE_URL_MAX))
 #define TRANSFER_BUFFER (256L << 10)
+#define TRUST_S 25L
 #define MD5_LEN 16u
 #define CORRECTIONS_MAX 3u  /* of one request: the host, the region and the time */
 #define PATIENCE_DIVISOR 6u /* of the timeout */
@@ -254,6 +255,14 @@ static bool add_header(struct curl_slist **list, const char *name, const char *v
 	return longer || !*value;
 }
 
+/* An old connection or session would hide that the server's certificate no longer verifies. */
+static void limit_trust(CURL *c)
+{
+	curl_easy_setopt(c, CURLOPT_MAXLIFETIME_CONN, TRUST_S);
+	curl_easy_setopt(c, CURLOPT_CA_CACHE_TIMEOUT, TRUST_S);
+	curl_easy_setopt(c, CURLOPT_SSL_SESSIONID_CACHE, 0L);
+}
+
 /* Set the URL and build the signed headers, which the caller frees.  False: out of memory. */
 static bool prepare(struct request *r, const struct s3_route *route,
 		    const struct s3_credentials *credentials, struct curl_slist **list)
@@ -283,6 +292,8 @@ static bool prepare(struct request *r, const struct s3_route *route,
 	for (const struct s3_header *h = headers; h->name; h++)
 		if (!add_header(list, h->name, h->value))
 			return false;
+	if (route->tls)
+		limit_trust(r->curl);
 	return s3_sign(&m, credentials, authorization) &&
 	       add_header(list, "Authorization", authorization) &&
 	       !curl_easy_setopt(r->curl, CURLOPT_URL, url);

@@ -18,6 +18,12 @@ void s3_read_environment(void);
 /* From the environment, or else the profile, or else us-east-1. */
 void s3_default_region(char *out, size_t cap);
 
+/* Whether test holds for the credentials file, the config file or the CA bundle. */
+bool s3_any_file(bool (*test)(const char *path, const char *arg), const char *arg);
+
+/* What this machine lacks for a request to the endpoint, as a static text; or NULL. */
+const char *s3_obstacle(const char *endpoint);
+
 /* arg is unused.  VS_ERR_NOMEM. */
 objstore_open_fn s3_open;
 

@@ -208,3 +208,29 @@ enum vs_err s3_credentials(struct s3_credentials *out, char *why)
 		return VS_OK;
 	return VS_ERR_TIER_REFUSED;
 }
+
+bool s3_any_file(bool (*test)(const char *path, const char *arg), const char *arg)
+{
+	char ca_file[2 * PATH_MAX];
+
+	s3_read_environment();
+	if (!variable("AWS_ACCESS_KEY_ID", NULL) && test(credentials_file, arg))
+		return true;
+	return test(config_file, arg) ||
+	       (s3_ca_file(ca_file, sizeof ca_file) && test(ca_file, arg));
+}
+
+const char *s3_obstacle(const char *endpoint)
+{
+	char why[OBJSTORE_WHY_MAX], ca_file[2 * PATH_MAX];
+	struct s3_credentials credentials;
+	const enum vs_err err = s3_credentials(&credentials, why);
+
+	explicit_bzero(&credentials, sizeof credentials);
+	if (err)
+		return "the credentials for the bucket are missing or unreadable";
+	if (!strncasecmp(endpoint, "https:", strlen("https:")) &&
+	    s3_ca_file(ca_file, sizeof ca_file) && access(ca_file, R_OK))
+		return "the file of AWS_CA_BUNDLE or ca_bundle is unreadable";
+	return NULL;
+}

@@ -646,6 +646,7 @@ static void check_client_certificate(const struct tls_status *tls, uint64_t now_
 void health_assess_client(const struct health_client_facts *f, struct health *out)
 {
 	const struct client_status *c = f->client;
+	char skew[HUMAN_MAX];
 
 	*out = (struct health){.state = HEALTH_HEALTHY};
 	if (!c->connected)
@@ -668,6 +669,10 @@ void health_assess_client(const struct health_client_facts *f, struct health *ou
 	if (f->commit_error == VS_ERR_NOMEM || vs_err_class(f->commit_error) == VS_CLASS_DAMAGE)
 		report(out, IO_ERRORS, 0, "the last commit failed: %s",
 		       vs_err_text(f->commit_error));
+	if (imaxabs(c->clock_ahead_s) >= EXPIRY_SKEW_S)
+		report(out, CLOCK_SKEW, 0, "the clock of this client is %s %s the cluster's",
+		       human_seconds((uint64_t)imaxabs(c->clock_ahead_s), skew),
+		       c->clock_ahead_s > 0 ? "ahead of" : "behind");
 	check_client_certificate(f->tls, f->now_s, out);
 	if (!c->may_write)
 		report(out, CERT_READ_ONLY, 0, "its certificate is read-only");

@@ -6,6 +6,7 @@
 #include "tools/common/config_identity.h"
 #include "tools/common/key_file.h"
 #include "tools/common/mountinfo.h"
+#include "tools/s3/s3.h"
 #include "tools/server/client_watch.h"
 
 #include <errno.h>
@@ -37,17 +38,23 @@ static const char *check_key_file(const char *path, const struct tier_state *tie
 	return err ? "the file of tier-key= lacks a key that the tier is encrypted with" : NULL;
 }
 
+static bool is_inside(const char *path, const char *mountpoint)
+{
+	char real[PATH_MAX];
+
+	return realpath(path, real) && mountinfo_below(real, mountpoint);
+}
+
 static bool has_keys_in(const struct config *c, const char *mountpoint)
 {
 	const char *const files[] = {c->tier_key,    c->cluster.identity, c->cluster.cert,
 				     c->cluster.key, c->cluster.ca,       c->s3.cert,
 				     c->s3.key};
-	char real[PATH_MAX];
 
 	for (size_t i = 0; i < sizeof files / sizeof *files; i++)
-		if (realpath(files[i], real) && mountinfo_below(real, mountpoint))
+		if (is_inside(files[i], mountpoint))
 			return true;
-	return false;
+	return *c->tier.url && s3_any_file(is_inside, mountpoint);
 }
 
 /* By path, as the next start will look for it. */
@@ -157,10 +164,12 @@ const char *restart_obstacle(const struct admin_commands *c, const struct tier_s
 	if (lacks_store_file(c))
 		return "files of the store are missing from the data directory";
 	if (*c->mountpoint && has_keys_in(c->config, c->mountpoint))
-		return "a key or certificate file is inside this mount";
+		return "a credentials, key or certificate file is inside this mount";
 	if (c->log_file && !can_write_file(c->log_file))
 		return "the file of log= cannot be written, or its directory is missing";
 	obstacle = check_identity(c);
+	if (!obstacle && *c->config->tier.url)
+		obstacle = s3_obstacle(c->config->tier.endpoint);
 	if (!obstacle && c->client && has_lost_seeds(c))
 		return "no member is at the addresses that this client mounts; start one, or list "
 		       "the present members";
