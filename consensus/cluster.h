@@ -51,6 +51,8 @@ struct cluster_config {
 	char addr[MEMBER_ADDR_MAX];  /* where others reach this node */
 	struct membership members;   /* the founders; used on the first start only */
 	const char *join;            /* likewise: address of any member, or NULL */
+	struct membership contacts;  /* with join: all members that may be asked, or empty */
+	bool must_exist;             /* refuse a first start */
 	const char *cert, *key, *ca; /* TLS; NULL: plain, on loopback only */
 	bool insecure;               /* plain anywhere */
 	uint32_t timeout_ms;         /* of a call without a majority; 0: 30 s */

@@ -53,6 +53,17 @@ static bool is_first_start(const struct cluster *c)
 	       ((c->identity.flags & IDENTITY_TENTATIVE) && c->cfg.members.count != 1);
 }
 
+static enum vs_err refuse_to_found(struct cluster *c)
+{
+	char text[MEMBER_ADDR_MAX + 224];
+
+	snprintf(text, sizeof text,
+		 "the data directory holds no cluster; to create one, add cluster=%u@%s for this "
+		 "start only; if the cluster exists, mount this node's disk or join under a new id",
+		 c->cfg.id, c->cfg.addr);
+	return cluster_refuse(c, text);
+}
+
 static enum vs_err first_start(struct cluster *c, const struct replog_boot *b)
 {
 	struct identity *id = &c->identity;
@@ -64,6 +75,8 @@ static enum vs_err first_start(struct cluster *c, const struct replog_boot *b)
 		return cluster_refuse(c,
 				      "the store belongs to a cluster, but its file " IDENTITY_FILE
 				      " is missing; " CLUSTER_JOIN_ANEW);
+	if (c->cfg.must_exist)
+		return refuse_to_found(c);
 	id->flags &= id->cluster ? IDENTITY_RESTORED : 0;
 	id->founders = c->cfg.members;
 	id->origin = 0;

@@ -9,6 +9,7 @@
 #include <stdio.h>
 
 #define JOIN_STEP_MS 200u
+#define JOIN_TURN_MS 2000u
 
 static void on_message(void *arg, const struct raft_msg *m, struct bytes payload)
 {
@@ -265,6 +266,11 @@ static void on_notice(void *arg, const char *text)
 	cluster_say(c, c->transport ? NODE_NEWS_PEER : NODE_NEWS_REFUSED, text);
 }
 
+static void on_tls_reloaded(void *arg, const char *text)
+{
+	cluster_say(arg, NODE_NEWS_RELOADED, text);
+}
+
 static void on_tls_warning(void *arg, const char *text)
 {
 	cluster_say(arg, NODE_NEWS_CERTIFICATE, text);
@@ -341,6 +347,7 @@ static enum vs_err listen_there(struct cluster *c)
 				      .refused = on_refused,
 				      .notice = on_notice,
 				      .tls_warning = on_tls_warning,
+				      .tls_reloaded = on_tls_reloaded,
 				      .authorities_changed = on_authorities_changed,
 				      .queue_bytes = peer_queue_bytes(c),
 				      .arg = c};
@@ -380,12 +387,25 @@ static enum vs_err save_welcome(struct cluster *c)
 	return err;
 }
 
+/* Ask each contact in turn.  The turns grow, so that a slow connection gets its time too. */
+static enum vs_err turn_to_contact(struct cluster *c, uint32_t turn, uint32_t *steps)
+{
+	const struct membership *all = &c->cfg.contacts;
+
+	if (all->count < 2) {
+		*steps = UINT32_MAX;
+		return transport_peer(c->transport, 0, c->cfg.join);
+	}
+	*steps = (turn / all->count + 1) * JOIN_TURN_MS / JOIN_STEP_MS;
+	return transport_peer(c->transport, 0, all->m[turn % all->count].addr);
+}
+
 /* Ask a member to be taken in until one says that this node belongs. */
 static enum vs_err join(struct cluster *c)
 {
 	struct iovec body = {c->cfg.addr, strlen(c->cfg.addr)};
-	uint32_t left = c->cfg.timeout_ms / JOIN_STEP_MS;
-	enum vs_err err = transport_peer(c->transport, 0, c->cfg.join);
+	uint32_t left = c->cfg.timeout_ms / JOIN_STEP_MS, turn = 0, steps;
+	enum vs_err err = turn_to_contact(c, turn, &steps);
 	bool in = false;
 
 	while (!err && !in && !atomic_load(&c->expelled) && left--) {
@@ -399,6 +419,8 @@ static enum vs_err join(struct cluster *c)
 			(void)cond_wait_ms(&c->cond, &c->mutex, JOIN_STEP_MS);
 		in = c->welcome;
 		mutex_unlock(&c->mutex);
+		if (!in && !--steps)
+			err = turn_to_contact(c, ++turn, &steps);
 	}
 	if (err)
 		return err;

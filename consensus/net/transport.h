@@ -108,6 +108,7 @@ struct transport_config {
 	void (*notice)(void *arg, const char *text);
 	/* The certificate expires soon, or the TLS files are unusable.  NULL: use notice. */
 	void (*tls_warning)(void *arg, const char *text);
+	void (*tls_reloaded)(void *arg, const char *text); /* may be NULL */
 	/* The CAs have changed, so clients must shake hands again.  May be NULL. */
 	void (*authorities_changed)(void *arg);
 	void *arg;

@@ -473,8 +473,8 @@ static void poll_certificates(struct transport *t, struct tls_status *loaded)
 		t->config.authorities_changed(t->config.arg);
 	if (event == TLS_WARNING)
 		t->config.tls_warning(t->config.arg, message);
-	else if (event == TLS_RELOADED)
-		t->config.notice(t->config.arg, message);
+	else if (event == TLS_RELOADED && t->config.tls_reloaded)
+		t->config.tls_reloaded(t->config.arg, message);
 }
 
 void *accept_main(void *arg)

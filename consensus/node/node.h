@@ -43,6 +43,7 @@ enum node_news {
 	NODE_NEWS_TRANSFER,     /* a state transfer is sent or received */
 	NODE_NEWS_DIVERGED,     /* the state differs from that of the others */
 	NODE_NEWS_PEER,         /* a connection to another node came, went or was refused */
+	NODE_NEWS_RELOADED,     /* new TLS files are in use */
 	NODE_NEWS_CERTIFICATE,  /* it expires soon, or new TLS files cannot be used */
 	NODE_NEWS_SESSION_LOST, /* the others ended its session while it was away */
 };

@@ -52,7 +52,7 @@ vs_wait 60 cl_admin 1 health >/dev/null || fail "the member still sees the old c
 # Write access is taken from a mounted client.  A shell would not notice an error at close.
 echo before >"$T/brief/note" || fail "cannot write"
 vs_expect 0 '' cl_admin 1 revoke client brief
-rm "$T"/pki/client-brief.{crt,key}
+rm "$T"/pki/client-brief.{crt,key,identity}
 vs_expect 0 '' veristore-admin cert --dir "$T/pki" --client brief --read-only
 client_reports brief mounted-read-only
 for name in note new; do

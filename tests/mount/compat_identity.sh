@@ -9,7 +9,9 @@ for name in node-1 client-test; do
 	(umask 077 && sed "s/127.0.0.1:7001/$(cl_addr 1)/" "$SRC/tests/fixtures/identity/$name.identity" >"$T/$name")
 done
 mkdir "$T/client"
-vs_mount "identity=$T/node-1,segment=4M"
+vs_mount "identity=$T/node-1,segment=4M,cluster=1@$(cl_addr 1)"
+vs_unmount
+vs_mount "identity=$T/node-1"
 vs_mount_client veristore:// "$T/client" "identity=$T/client-test"
 echo shared >"$T/client/file" || fail "the client cannot write"
 vs_expect 0 shared cat "$MNT/file"

@@ -42,7 +42,9 @@ DATA=$T/d1 MNT=$T/m1
 openssl rand -hex 32 | tee key >key.good
 vs_expect 0 '' veristore-admin cert --cluster "1@$(cl_addr 1)"
 cp node-1.identity identity
-vs_mount "identity=identity,segment=4M,tier=s3://bucket/files,tier-endpoint=http://$(cl_addr 9),tier-key=key,log=logs/log"
+vs_mount "identity=identity,segment=4M,cluster=1@$(cl_addr 1)"
+vs_unmount
+vs_mount "identity=identity,tier=s3://bucket/files,tier-endpoint=http://$(cl_addr 9),tier-key=key,log=logs/log"
 vs_wait 60 eval 'vs_admin health >report; grep -q "no metadata backup yet" report' || fail "$(cat report)"
 vs_wait 60 vs_admin tier backup >out 2>&1 || fail "no backup: $(cat out)"
 await_health

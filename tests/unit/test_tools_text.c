@@ -58,6 +58,10 @@ static void log_rate_and_level(void **state)
 	for (int i = 0; i < 1000; i++)
 		logfile(LOG_ID_DAMAGE, "number %d", i);
 	assert_in_range(count_lines(path, line, sizeof line), LOGFILE_BURST, LOGFILE_BURST + 3);
+	logfile_reset_rate(LOG_ID_DAMAGE);
+	logfile(LOG_ID_DAMAGE, "awaited");
+	count_lines(path, line, sizeof line);
+	assert_non_null(strstr(line, "awaited ("));
 	/* the limit is per id */
 	logfile(LOG_ID_START_FAILED, "another");
 	count_lines(path, line, sizeof line);

@@ -29,14 +29,15 @@
 #define FILE_NAME_MAX (TLS_NAME_MAX + 24u)
 #define CA_CERT "ca.crt"
 #define CA_KEY "ca.key"
-#define CLUSTER_FILE "cluster.members" /* the last --cluster */
-#define CLUSTER_TEXT_MAX (MEMBERS_MAX * (MEMBER_ADDR_MAX + 12u))
+#define CLUSTER_FILE "cluster.members" /* holds issuer.cluster */
+#define CLUSTER_TEXT_MAX (MEMBERS_MAX * (MEMBER_ADDR_MAX + 12u) + 16u)
 
 static const char usage[] =
-	"cert [OPTIONS] [ID...]\n"
+	"cert [OPTIONS] [ID[@HOST:PORT]...]\n"
 	"\n"
 	"Create or renew node-ID.crt and node-ID.key for each node ID. The first run\n"
-	"also creates the certificate authority, ca.crt and ca.key.\n"
+	"also creates the certificate authority, ca.crt and ca.key. An address adds\n"
+	"a node that will join to all identity files.\n"
 	"\n"
 	"  --client NAME  the same for client-NAME.crt and client-NAME.key; may be repeated\n"
 	"  --read-only    these clients can only read\n"
@@ -59,7 +60,9 @@ struct issuer {
 	struct holder holders[IDS_MAX + ADMIN_VALUES_MAX];
 	uint32_t days, holder_count;
 	bool new_key, renew_ca, read_only;
-	char cluster[CLUSTER_TEXT_MAX]; /* "": there are no identity files */
+	struct membership listed, added; /* by --cluster, and by ID@HOST:PORT */
+	bool founded;                    /* the members have changed, so the cluster exists */
+	char cluster[CLUSTER_TEXT_MAX];  /* what follows cluster= in identity files; "": none */
 
 	int dir_fd;
 	EVP_PKEY *ca_key;
@@ -220,16 +223,24 @@ static void holder_file(const struct holder *h, const char *suffix, char out[FIL
 		snprintf(out, FILE_NAME_MAX, "node-%" PRIu32 ".%s", h->id, suffix);
 }
 
+/* The file that has this part now: the operator may have kept only the identity file. */
+static bool find_part(const struct issuer *is, const struct holder *h, const char *suffix,
+		      char out[FILE_NAME_MAX])
+{
+	holder_file(h, suffix, out);
+	if (!exists(is, out))
+		holder_file(h, "identity", out);
+	return exists(is, out);
+}
+
 /* Whether an authority exists, here or elsewhere.  Its nodes would not trust a new one. */
 static bool expects_ca(const struct issuer *is)
 {
 	char name[FILE_NAME_MAX];
 
-	for (uint32_t i = 0; i < is->holder_count; i++) {
-		holder_file(&is->holders[i], "crt", name);
-		if (exists(is, name))
+	for (uint32_t i = 0; i < is->holder_count; i++)
+		if (find_part(is, &is->holders[i], "crt", name))
 			return true;
-	}
 	return is->renew_ca || exists(is, CA_CERT) || exists(is, CA_KEY);
 }
 
@@ -284,7 +295,8 @@ static bool load_ca(struct issuer *is)
 /* Load a new certificate as a daemon would, before it replaces anything. */
 static bool works(const struct issuer *is, char *name, const EVP_PKEY *key, const X509 *cert)
 {
-	const struct contents parts[TLS_FILES] = {{.cert = cert},
+	const struct contents parts[TLS_FILES] = {{.cert = cert,
+						   .bundle = *is->cluster ? is->bundle : NULL},
 						  {.key = key},
 						  {.bundle = is->bundle}};
 	char ca_name[] = CA_CERT, why[TLS_WHY_MAX] = "out of memory";
@@ -392,8 +404,7 @@ static bool keeps_access(const struct issuer *is, const struct holder *h)
 	char name[FILE_NAME_MAX];
 	struct tls_identity old;
 
-	holder_file(h, "crt", name);
-	if (!h->client || !identify(is, name, &old) ||
+	if (!h->client || !find_part(is, h, "crt", name) || !identify(is, name, &old) ||
 	    (old.role == TLS_READ_ONLY_CLIENT) == is->read_only)
 		return true;
 	return fail(is, name,
@@ -402,24 +413,74 @@ static bool keeps_access(const struct issuer *is, const struct holder *h)
 			    : "it is read-only; add --read-only to renew it, or delete its files");
 }
 
-/* Store the addresses of --cluster, or load those of an earlier run. */
-static bool remember_cluster(struct issuer *is)
+static bool load_cluster(struct issuer *is, struct membership *out)
 {
-	char why[CONFIG_WHY_MAX];
-	struct membership members;
-	BIO *file;
+	char why[CONFIG_WHY_MAX], line[2][CLUSTER_TEXT_MAX] = {"", ""};
+	BIO *file = open_pem(is, CLUSTER_FILE);
 
-	if (*is->cluster)
-		return write_pem(is, CLUSTER_FILE, (struct contents){.text = is->cluster});
-	if (!exists(is, CLUSTER_FILE))
-		return true;
-	file = open_pem(is, CLUSTER_FILE);
 	if (!file)
 		return false;
-	(void)BIO_gets(file, is->cluster, sizeof is->cluster);
+	for (size_t i = 0; i < 2; i++) {
+		(void)BIO_gets(file, line[i], sizeof line[i]);
+		line[i][strcspn(line[i], "\r\n")] = 0;
+	}
 	BIO_free(file);
-	is->cluster[strcspn(is->cluster, "\r\n")] = 0;
-	return !config_members(is->cluster, &members, why) || fail(is, CLUSTER_FILE, why);
+	is->founded = !strcmp(line[1], CONFIG_IDENTITY_FOUNDED);
+	return !config_members(line[0], out, why) || fail(is, CLUSTER_FILE, why);
+}
+
+static bool has_same_ids(const struct membership *a, const struct membership *b)
+{
+	for (uint32_t i = 0; i < a->count; i++)
+		if (!membership_find(b, a->m[i].id))
+			return false;
+	return a->count == b->count;
+}
+
+/* Combine the addresses of the arguments with those of earlier runs. */
+static bool plan_cluster(struct issuer *is)
+{
+	struct membership before = {0}, all;
+	char why[CONFIG_WHY_MAX];
+	size_t len = 0;
+
+	if (exists(is, CLUSTER_FILE) && !load_cluster(is, &before))
+		return false;
+	all = is->listed.count ? is->listed : before;
+	if (!all.count)
+		return !is->added.count ||
+		       fail(is, CLUSTER_FILE, "not found; name the present members with --cluster");
+	is->founded |= before.count && !has_same_ids(&before, &all);
+	for (uint32_t i = 0; i < is->added.count; i++) {
+		is->founded |= !membership_find(&all, is->added.m[i].id);
+		if (membership_set(&all, &is->added.m[i]))
+			return fail(is, CLUSTER_FILE,
+				    "too many nodes; name the present members with --cluster");
+	}
+	for (uint32_t i = 0; i < all.count; i++)
+		len += (size_t)snprintf(is->cluster + len, sizeof is->cluster - len,
+					"%s%" PRIu32 "@%s", i ? "+" : "", all.m[i].id,
+					all.m[i].addr);
+	if (config_members(is->cluster, &all, why))
+		return fail(is, CLUSTER_FILE, why);
+	if (is->founded)
+		snprintf(is->cluster + len, sizeof is->cluster - len, "\n" CONFIG_IDENTITY_FOUNDED);
+	for (const struct holder *h = is->holders; h < is->holders + is->holder_count; h++)
+		if (!h->client && !membership_find(&all, h->id))
+			admin_say("warning: no identity file has the address of node %" PRIu32
+				  "; add it with: cert %" PRIu32 "@HOST:PORT",
+				  h->id, h->id);
+	return true;
+}
+
+static bool save_cluster(const struct issuer *is)
+{
+	if (is->founded && !is->json)
+		puts("empty nodes will join the running cluster; if it was never started, "
+		     "delete " CLUSTER_FILE " and use --cluster");
+	else if (is->listed.count == 1 && !is->json)
+		printf("add cluster=%s to the node's first start only\n", is->cluster);
+	return write_pem(is, CLUSTER_FILE, (struct contents){.text = is->cluster});
 }
 
 /* config_cluster.h has the format. */
@@ -488,6 +549,7 @@ static bool refresh_identities(const struct issuer *is)
 static bool issue(struct issuer *is, const struct holder *h)
 {
 	char name[FILE_NAME_MAX], key_name[FILE_NAME_MAX], text[TLS_FINGERPRINT_TEXT_MAX];
+	char old_cert[FILE_NAME_MAX], old_key[FILE_NAME_MAX];
 	bool new_key, renewal, retires_key, ok;
 	struct tls_identity old;
 	EVP_PKEY *key;
@@ -495,17 +557,18 @@ static bool issue(struct issuer *is, const struct holder *h)
 
 	holder_file(h, "crt", name);
 	holder_file(h, "key", key_name);
-	renewal = exists(is, name);
-	new_key = is->new_key || !exists(is, key_name);
-	retires_key = new_key && identify(is, name, &old);
-	key = new_key ? EVP_EC_gen("P-256") : read_key(is, key_name);
+	renewal = find_part(is, h, "crt", old_cert);
+	new_key = is->new_key || !find_part(is, h, "key", old_key);
+	retires_key = new_key && identify(is, old_cert, &old);
+	key = new_key ? EVP_EC_gen("P-256") : read_key(is, old_key);
 	if (!key)
 		return new_key ? fail_crypto(is, key_name) : false;
 	cert = h->client ? certificate_new_client(h->client, is->read_only, key, is->ca, is->ca_key,
 						  is->days)
 			 : certificate_new_node(h->id, key, is->ca, is->ca_key, is->days);
 	ok = (cert || fail_crypto(is, name)) && works(is, name, key, cert) &&
-	     (!new_key || write_pem(is, key_name, (struct contents){.key = key})) &&
+	     ((!new_key && exists(is, key_name)) ||
+	      write_pem(is, key_name, (struct contents){.key = key})) &&
 	     write_pem(is, name,
 		       (struct contents){.key = holds_key(is, name) ? key : NULL, .cert = cert}) &&
 	     write_identity(is, h, key, cert);
@@ -536,21 +599,21 @@ static bool lock_directory(struct issuer *is)
 
 static bool run(struct issuer *is)
 {
-	const bool changes_all = is->renew_ca || *is->cluster;
+	const bool has_addresses = is->listed.count || is->added.count;
 	char date[TLS_DATE_MAX];
 
-	if (!lock_directory(is))
+	if (!lock_directory(is) || !plan_cluster(is))
 		return false;
 	for (uint32_t i = 0; i < is->holder_count; i++)
 		if (!keeps_access(is, &is->holders[i]))
 			return false;
-	if ((!expects_ca(is) && !create_ca(is)) || !load_ca(is) || !remember_cluster(is) ||
-	    (is->renew_ca && !renew_ca(is)))
+	if ((!expects_ca(is) && !create_ca(is)) || !load_ca(is) ||
+	    (has_addresses && !save_cluster(is)) || (is->renew_ca && !renew_ca(is)))
 		return false;
 	for (uint32_t i = 0; i < is->holder_count; i++)
 		if (!issue(is, &is->holders[i]))
 			return false;
-	if (changes_all && !refresh_identities(is))
+	if ((is->renew_ca || has_addresses) && !refresh_identities(is))
 		return false;
 	if (*is->cluster && !is->json)
 		puts("copy NAME.identity to each machine that this concerns; it needs no other "
@@ -573,11 +636,27 @@ static bool parse_number(const char *what, const char *text, uint32_t max, uint3
 	return true;
 }
 
+static bool parse_node(struct issuer *is, const char *text, uint32_t *id)
+{
+	char why[CONFIG_WHY_MAX];
+	struct membership one;
+
+	if (!strchr(text, '@'))
+		return parse_number("node ID", text, UINT32_MAX, id);
+	if (config_members(text, &one, why) || one.count != 1 ||
+	    membership_set(&is->added, &one.m[0])) {
+		admin_say("invalid node '%s': expected ID@HOST:PORT, for at most %u nodes", text,
+			  MEMBERS_MAX);
+		return false;
+	}
+	*id = one.m[0].id;
+	return true;
+}
+
 static bool parse_holders(struct issuer *is, int argc, char **argv, const char *const *clients)
 {
 	for (int i = 0; i < argc; i++)
-		if (!parse_number("node ID", argv[i], UINT32_MAX,
-				  &is->holders[is->holder_count++].id))
+		if (!parse_node(is, argv[i], &is->holders[is->holder_count++].id))
 			return false;
 	for (; *clients; clients++) {
 		if (!credential_is_name(*clients, TLS_NAME_MAX - 1)) {
@@ -594,16 +673,14 @@ static bool parse_holders(struct issuer *is, int argc, char **argv, const char *
 
 static bool parse_cluster(struct issuer *is, const char *text, bool for_members)
 {
-	char why[CONFIG_WHY_MAX] = "the list is too long";
-	struct membership members;
+	char why[CONFIG_WHY_MAX];
 
-	if (strlen(text) >= sizeof is->cluster || config_members(text, &members, why)) {
+	if (config_members(text, &is->listed, why)) {
 		admin_say("--cluster: %s", why);
 		return false;
 	}
-	memcpy(is->cluster, text, strlen(text));
-	for (uint32_t i = 0; for_members && i < members.count; i++)
-		is->holders[is->holder_count++].id = members.m[i].id;
+	for (uint32_t i = 0; for_members && i < is->listed.count; i++)
+		is->holders[is->holder_count++].id = is->listed.m[i].id;
 	return true;
 }
 

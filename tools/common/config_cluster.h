@@ -9,6 +9,7 @@
  *   veristore-identity 1
  *   node=ID                  only for a member
  *   cluster=ID@HOST:PORT...
+ *   founded=yes              only once the members have changed; an empty node then joins
  *
  * and goes on with the key, the certificate and the authorities in PEM format.
  *
@@ -21,12 +22,15 @@
 
 #define CONFIG_TLS_MAX 1024u /* bytes of a path, with the NUL */
 #define CONFIG_IDENTITY_MAGIC "veristore-identity 1"
+#define CONFIG_IDENTITY_FOUNDED "founded=yes"
 
 struct config_cluster {
 	uint32_t node;              /* 0: a file system of its own */
 	char addr[MEMBER_ADDR_MAX]; /* where others reach this node */
 	struct membership members;  /* of cluster=; empty: join */
 	char join[MEMBER_ADDR_MAX];
+	struct membership contacts; /* of identity=: the members to join through */
+	bool must_exist;            /* the options do not allow creating the cluster */
 	uint32_t timeout_s;
 	uint32_t feature_level; /* the highest that this node agrees to; 0: no limit */
 	char cert[CONFIG_TLS_MAX], key[CONFIG_TLS_MAX], ca[CONFIG_TLS_MAX];

@@ -14,6 +14,7 @@
 struct identity {
 	uint32_t node; /* 0: a client */
 	struct membership members;
+	bool founded;
 };
 
 /* Returns the cause of a failure, or NULL. */
@@ -70,6 +71,8 @@ static const char *parse_head(char *head, struct identity *out)
 		return "its line node= is invalid";
 	out->node = parsed.cluster.node;
 	value = value_of(value ? next_line(NULL, &rest) : line, "cluster=");
+	line = next_line(NULL, &rest);
+	out->founded = line && !strcmp(line, CONFIG_IDENTITY_FOUNDED);
 	return !value || config_members(value, &out->members, unused)
 		       ? "its line cluster= is missing or invalid"
 		       : NULL;
@@ -90,10 +93,19 @@ static const char *apply_to_member(const struct identity *id, struct config_clus
 	c->addr_from_identity = self && !*c->addr;
 	if (c->addr_from_identity)
 		memcpy(c->addr, self->addr, sizeof c->addr);
-	if (self && !*c->join)
+	if (*c->join)
+		return NULL;
+	/* A sole member has nobody to ask whether its cluster exists, and has grown. */
+	c->must_exist = self && id->members.count == 1;
+	if (c->must_exist || (self && !id->founded)) {
 		c->members = id->members;
-	else if (!*c->join)
-		memcpy(c->join, id->members.m[0].addr, sizeof c->join);
+		return NULL;
+	}
+	c->contacts.count = 0;
+	for (uint32_t i = 0; i < id->members.count; i++)
+		if (id->members.m[i].id != id->node)
+			c->contacts.m[c->contacts.count++] = id->members.m[i];
+	memcpy(c->join, c->contacts.m[0].addr, sizeof c->join);
 	return NULL;
 }
 

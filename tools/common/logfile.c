@@ -230,6 +230,14 @@ void logfile_close(void)
 	mutex_unlock(&self.lock);
 }
 
+void logfile_reset_rate(enum logfile_id id)
+{
+	vs_assert(id < LOG_ID_COUNT);
+	mutex_lock(&self.lock);
+	self.rate[id].used = 0;
+	mutex_unlock(&self.lock);
+}
+
 int logfile_fd(void)
 {
 	int fd;

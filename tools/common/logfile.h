@@ -112,6 +112,8 @@ void logfile_close(void);
 /* The descriptor of the log, -1 when it is syslog or not open.  Not the caller's to close. */
 int logfile_fd(void);
 
+/* Allow a new burst of this id, before a line that an operator waits for. */
+void logfile_reset_rate(enum logfile_id id);
 /* One line, if the level asks for it and the rate allows. */
 void logfile(enum logfile_id id, const char *format, ...) __attribute__((format(printf, 2, 3)));
 

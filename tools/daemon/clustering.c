@@ -23,12 +23,16 @@ static void news(void *arg, enum node_news what, const char *text)
 		[NODE_NEWS_TRANSFER] = LOG_ID_CLUSTER_COPY,
 		[NODE_NEWS_DIVERGED] = LOG_ID_CLUSTER_DIVERGED,
 		[NODE_NEWS_PEER] = LOG_ID_CLUSTER_PEER,
+		[NODE_NEWS_RELOADED] = LOG_ID_CLUSTER_PEER,
 		[NODE_NEWS_CERTIFICATE] = LOG_ID_CLUSTER_CERTIFICATE,
 		[NODE_NEWS_SESSION_LOST] = LOG_ID_CLUSTER_SESSION_LOST,
 	};
 
 	(void)arg;
 	vs_assert(what < sizeof ids / sizeof *ids);
+	/* The connections that a reload closes can use up the rate of its id. */
+	if (what == NODE_NEWS_RELOADED)
+		logfile_reset_rate(ids[what]);
 	logfile(ids[what], "%s", text);
 	mutex_lock(&lock);
 	/* what another node said of this one explains the most */
@@ -48,6 +52,8 @@ void clustering_config(const struct config *c, struct cluster_config *out)
 	*out = (struct cluster_config){.id = cc->node,
 				       .members = cc->members,
 				       .join = *cc->join ? cc->join : NULL,
+				       .contacts = cc->contacts,
+				       .must_exist = cc->must_exist,
 				       .cert = *cc->cert ? cc->cert : NULL,
 				       .key = *cc->key ? cc->key : NULL,
 				       .ca = *cc->ca ? cc->ca : NULL,
