@@ -49,6 +49,13 @@ vs_wait 60 eval 'vs_admin health >report; grep -q "no metadata backup yet" repor
 vs_wait 60 vs_admin tier backup >out 2>&1 || fail "no backup: $(cat out)"
 await_health
 
+vs_expect 0 '' veristore-admin cert --client gone
+vs_expect 0 '' vs_admin revoke file client-gone.crt
+vs_expect 0 '' veristore-admin restore -o "tier-endpoint=http://$(cl_addr 9),tier-key=key" s3://bucket/files d2
+cl_launch 2 "identity=identity,tier-key=key,cluster=1@$(cl_addr 2)"
+vs_expect 0 gone cl_admin 2 revoke list
+cl_stop 2
+
 rm -r logs
 reports 'log='
 mkdir logs

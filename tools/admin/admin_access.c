@@ -239,6 +239,9 @@ static void print_outcome(void)
 	if (admin_number(&answer, "node"))
 		printf("node %" PRIu64 " is kept out until it has a new key\n",
 		       admin_number(&answer, "node"));
+	if (admin_number(&answer, "backup_failed"))
+		admin_say("warning: a restore from the bucket would admit this key; run "
+			  "veristore-admin tier backup");
 	if (admin_number(&answer, "other_sessions"))
 		admin_say("warning: a client of that name is still mounted with another key; see "
 			  "veristore-admin client list");
