@@ -492,6 +492,7 @@ void cluster_tend(struct cluster *c)
 
 	cluster_tls_status(c, &tls);
 	node_set_certificate(n, tls.expires_at, tls.ca_expires_first, *tls.problem != 0);
+	node_set_trusted_cas(n, tls.trusted);
 	if (tls.expires_at && cluster_service(c)) {
 		service_stats(cluster_service(c), &clients);
 		node_set_client_expiry(n, clients.expires_at);

@@ -272,6 +272,7 @@ void tls_status(struct tls *t, struct tls_status *out)
 	mutex_lock(&t->mutex);
 	out->expires_at = t->current.expires_at;
 	out->authorities = t->current.authorities;
+	out->trusted = t->current.trusted;
 	out->ca_expires_first = t->current.ca_expires_first;
 	memcpy(out->fingerprint, t->current.identity.fingerprint, sizeof out->fingerprint);
 	memcpy(out->problem, t->problem, sizeof out->problem);

@@ -1,5 +1,7 @@
 #include "consensus/net/tls_credentials.h"
 
+#include "engine/base/bytes.h"
+
 #include <errno.h>
 #include <fcntl.h>
 #include <openssl/err.h>
@@ -396,11 +398,14 @@ static void narrow_to_sent_chain(struct tls_credentials *c, const STACK_OF(X509)
 static uint64_t key_hash(const X509 *cert)
 {
 	uint8_t digest[EVP_MAX_MD_SIZE] = {0};
-	uint64_t hash;
 
 	(void)X509_pubkey_digest(cert, EVP_sha256(), digest, NULL);
-	memcpy(&hash, digest, sizeof hash);
-	return hash;
+	return get_le64(digest);
+}
+
+static bool has_same_key(const X509 *a, const X509 *b)
+{
+	return !ASN1_STRING_cmp(X509_get0_pubkey_bitstr(a), X509_get0_pubkey_bitstr(b));
 }
 
 /* Neither their order nor a renewal changes it. */
@@ -409,8 +414,16 @@ static uint64_t hash_of_trusted(SSL_CTX *ctx)
 	STACK_OF(X509_OBJECT) *all = X509_STORE_get0_objects(SSL_CTX_get_cert_store(ctx));
 	uint64_t sum = 0;
 
-	for (int i = 0; i < sk_X509_OBJECT_num(all); i++)
-		sum += key_hash(X509_OBJECT_get0_X509(sk_X509_OBJECT_value(all, i)));
+	for (int i = 0; i < sk_X509_OBJECT_num(all); i++) {
+		const X509 *cert = X509_OBJECT_get0_X509(sk_X509_OBJECT_value(all, i));
+		bool is_repeated = false;
+
+		for (int k = 0; k < i && !is_repeated; k++)
+			is_repeated =
+				has_same_key(cert,
+					     X509_OBJECT_get0_X509(sk_X509_OBJECT_value(all, k)));
+		sum += is_repeated ? 0 : key_hash(cert);
+	}
 	return sum;
 }
 
@@ -431,7 +444,7 @@ static int verify_chain(struct tls_credentials *c, int purpose)
 						      : X509_STORE_CTX_get_error(verify);
 		chain = X509_STORE_CTX_get0_chain(verify);
 		narrow_to_sent_chain(c, chain);
-		c->authorities = hash_of_trusted(c->ctx);
+		c->authorities = c->trusted = hash_of_trusted(c->ctx);
 		for (int i = 1; i < sk_X509_num(chain); i++) {
 			narrow_validity(c, sk_X509_value(chain, i), true);
 			c->authorities += key_hash(sk_X509_value(chain, i));

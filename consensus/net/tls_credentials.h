@@ -30,7 +30,7 @@ struct tls_credentials {
 	struct tls_identity identity;
 	int64_t valid_from, expires_at; /* Unix seconds in which the whole chain is valid */
 	bool ca_expires_first;
-	uint64_t authorities; /* as in struct tls_status */
+	uint64_t trusted, authorities; /* as in struct tls_status */
 	int chain_error; /* X509_V_OK, or why the CA file rejects the certificate, dates aside */
 };
 

@@ -13,7 +13,7 @@
 
 #include <stdio.h>
 
-#define REPORT_LEN_MAX (192 + NODE_VERSION_MAX + 4 * MEMBERS_MAX)
+#define REPORT_LEN_MAX (200 + NODE_VERSION_MAX + 4 * MEMBERS_MAX)
 #define DEAF_MS 500u /* the thread that waits so long for the disk may be that of a connection */
 
 void node_gossip_collect(struct node *n, struct node_report *out)
@@ -98,6 +98,7 @@ void node_gossip_send(struct node *n, struct node_report *own)
 		writer_le32(&w, own->missed.id[i]);
 	writer_le64(&w, store_now_ns(n->store));
 	writer_le64(&w, own->health.client_expiry_s);
+	writer_le64(&w, own->health.trusted_cas);
 	vs_assert(!w.bad);
 	node_links_probe(n);
 	node_members_broadcast(n, NODE_INFO, 0, bytes_of(buf, w.len));
@@ -169,6 +170,7 @@ void node_gossip_on_report(struct node *n, uint32_t from, struct bytes body)
 	read_timing_and_links(n, &r, &report);
 	time_ns = reader_le64(&r);
 	report.health.client_expiry_s = reader_le64(&r);
+	report.health.trusted_cas = reader_le64(&r);
 	report.clock_ns = time_ns ? time_ns - store_mono_ns(n->store) : 0;
 	store_report(n, &report);
 }

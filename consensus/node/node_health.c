@@ -13,7 +13,7 @@
 #define STALLED_FOR_MS 5000u /* by then its clients have left it */
 
 struct node_health_state {
-	uint64_t cert_expiry_s, client_expiry_s;
+	uint64_t cert_expiry_s, client_expiry_s, trusted_cas;
 	uint32_t cert_faults;
 	bool read_only, needs_rebuild, client_away, restart_obstacle;
 	uint64_t elections, counted_term;
@@ -71,6 +71,7 @@ void node_health_fill(const struct node *n, struct node_health *h)
 
 	h->cert_expiry_s = s->cert_expiry_s;
 	h->client_expiry_s = s->client_expiry_s;
+	h->trusted_cas = s->trusted_cas;
 	h->faults = s->cert_faults;
 	h->faults |= s->read_only ? NODE_FAULT_READ_ONLY : 0;
 	h->faults |= s->restart_obstacle ? NODE_FAULT_NO_RESTART : 0;
@@ -93,6 +94,13 @@ void node_set_certificate(struct node *n, int64_t expires_at, bool ca_first, boo
 	n->health->cert_expiry_s = expires_at > 0 ? (uint64_t)expires_at : 0;
 	n->health->cert_faults =
 		(ca_first ? NODE_FAULT_CA_FIRST : 0) | (files_unusable ? NODE_FAULT_TLS_FILES : 0);
+	mutex_unlock(&n->mutex);
+}
+
+void node_set_trusted_cas(struct node *n, uint64_t hash)
+{
+	mutex_lock(&n->mutex);
+	n->health->trusted_cas = hash;
 	mutex_unlock(&n->mutex);
 }
 

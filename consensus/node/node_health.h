@@ -44,10 +44,12 @@ struct node_health {
 	uint64_t cert_expiry_s;   /* Unix time; 0: no TLS */
 	uint64_t client_expiry_s; /* the earliest among the certificates of its clients; 0: none */
 	int64_t clock_ahead_s;    /* of the time of the majority; added by the observer */
+	uint64_t trusted_cas;     /* tls_status.trusted; 0: no TLS */
 };
 
 /* The state of this node's certificate, as in struct tls_status. */
 void node_set_certificate(struct node *n, int64_t expires_at, bool ca_first, bool files_unusable);
+void node_set_trusted_cas(struct node *n, uint64_t hash);
 void node_set_restart_obstacle(struct node *n, bool exists);
 void node_set_client_expiry(struct node *n, int64_t expires_at);
 

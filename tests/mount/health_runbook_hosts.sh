@@ -20,6 +20,7 @@ cat >"$T/elsewhere" <<'END'
 starting|mount/health_runbook_hosts.sh
 mounted-read-only|mount/health_runbook.sh
 clock-skew|mount/cluster_clocks.sh
+authorities-differ|mount/identity_growth.sh
 s3-certificate|mount/cluster_own_ca.sh
 certificate-revoked|mount/cluster_revoke.sh
 no-member|mount/client_basic.sh

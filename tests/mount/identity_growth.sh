@@ -22,6 +22,13 @@ cl_stop 1
 cl_launch 1 identity=node-1.identity
 cl_holds 1 file old
 
+vs_expect 0 '' veristore-admin cert --dir other 1
+cat other/ca.crt >>node-3.identity
+cl_await_health d1 'nodes 1 and 3 trust different CAs'
+vs_expect 3 authorities-differ cl_admin 1 health --json
+vs_expect 0 '' veristore-admin cert 3
+cl_await_health d1 healthy
+
 cl_stop 1 2 3
 rm -r d1
 cl_refused 1 identity=first 'holds no cluster'

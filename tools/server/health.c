@@ -46,6 +46,7 @@ enum cause {
 	TIER_BACKUP_OVERDUE,
 	SCHEDULE_FAILING,
 	CLOCK_SKEW,
+	CAS_DIFFER,
 	S3_CERTIFICATE,
 	CERT_UNUSABLE,
 	CERT_EXPIRING,
@@ -204,6 +205,8 @@ static const struct {
 	[SCHEDULE_FAILING] = {"snapshot-schedule-failing", HEALTH_DEGRADED,
 			      "delete snapshots that are no longer needed, or free space; the "
 			      "snapshot is then taken within seconds"},
+	[CAS_DIFFER] = {"authorities-differ", HEALTH_DEGRADED,
+			"give all members the same CAs, in their identity files or tls-ca"},
 	[CLOCK_SKEW] = {"clock-skew", HEALTH_DEGRADED,
 			"compare the clocks of the nodes, and synchronize them with NTP"},
 	[S3_CERTIFICATE] = {"s3-certificate", HEALTH_DEGRADED,
@@ -447,6 +450,15 @@ static void check_clock(const struct node_peer *p, struct health *h)
 		       ahead_s > 0 ? "ahead of" : "behind");
 }
 
+static void check_trust(const struct node_peer *self, const struct node_peer *p, struct health *h)
+{
+	const uint64_t ours = self->health.trusted_cas, theirs = p->health.trusted_cas;
+
+	if (ours && theirs && ours != theirs)
+		report(h, CAS_DIFFER, p->id, "nodes %u and %u trust different CAs", self->id,
+		       p->id);
+}
+
 /* skip: faults of this member that have already been reported in other words. */
 static void check_member(const struct health_facts *f, const struct node_peer *p, uint32_t skip,
 			 struct health *h)
@@ -472,6 +484,7 @@ static void check_member(const struct health_facts *f, const struct node_peer *p
 		       p->damage.other ? "metadata, and waits for an intact copy" : "data",
 		       damaged);
 	check_clock(p, h);
+	check_trust(member(f->cluster, f->cluster->id), p, h);
 	if (!self && has(p, NODE_FAULT_NO_RESTART))
 		report(h, RESTART_WOULD_FAIL, p->id,
 		       "the next start of node %u would fail; its own health says why", p->id);
