@@ -308,7 +308,7 @@ static enum fault complete(struct api_call *c, const struct document_parts *part
 enum fault api_complete_upload(struct api_call *c)
 {
 	struct document_parts parts;
-	struct version v;
+	struct version v = {0};
 	struct text *t;
 	enum fault fault = document_parts(bytes_of(c->document.p, c->document.len), &parts);
 
