@@ -447,7 +447,7 @@ static enum vs_err txn_keep(struct keyspace *ks, struct txn *t, struct recovery 
 enum vs_err object_txn_recover_committed(struct keyspace *ks, struct txn *t,
 					 const struct object_aside *saved, struct object *o)
 {
-	struct recovery *r = malloc(sizeof *r);
+	struct recovery *r = calloc(1, sizeof *r);
 	enum vs_err err;
 
 	if (!r)
