@@ -99,7 +99,8 @@ static bool is_lost(struct fs *fs, const struct vfs_handle *h)
 {
 	if (h->locks)
 		guard_check_locks(fs, h->inode);
-	if (h->loss == LOSS_CRASHED || (h->saw_draft && handle_is_incomplete(h)))
+	if (h->loss == LOSS_CRASHED || h->loss == LOSS_DROPPED ||
+	    (h->saw_draft && handle_is_incomplete(h)))
 		return true;
 	return handle_is_lost(h) &&
 	       (h->locks || ((h->flags & VFS_OPEN_WRITE) && !mapping_fails_at_close(h)));
