@@ -66,7 +66,7 @@ enum vs_err metadata_txn_store(struct fs *fs, struct txn *t, const struct inode 
 			       const struct object *o)
 {
 	enum vs_err err = i->old_metadata ? VS_OK : VS_ERR_NODATA;
-	size_t len;
+	size_t len = 0;
 
 	/* Another node's endpoint may have described the old content since the draft began. */
 	if (err && !i->only_reserved && (o->flags & OBJECT_HAS_XATTR))
