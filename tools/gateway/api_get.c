@@ -194,6 +194,16 @@ static bool has_xattr(struct api_call *c, const char *header, char value[VFS_PLA
 }
 
 /*
+ * rclone lists with the same request, so an outage must not fail it.  This is no substitute for
+ * reading a file that can be read: rclone would reject its own copies as corrupt.
+ */
+static void unmatched_md5(const struct version *v, uint8_t md5[META_MD5_LEN])
+{
+	put_be64(md5, 0);
+	put_be64(md5 + 8, checksum_xxh3(v->etag, strlen(v->etag)));
+}
+
+/*
  * If an ETag is no MD5, a sync tool asks for its own header with HEAD, and without that takes files
  * of one size for equal.  Other clients are spared the cost of reading.
  */
@@ -212,7 +222,9 @@ enum fault api_load_headers(struct api_call *c, const char *key, bool adds_md5)
 	if (!is_withheld && !adds_md5)
 		return FAULT_NONE;
 	err = md5_cache_get(c->md5s, &c->source, md5);
-	if (err)
+	if (adds_md5 && (err == VS_ERR_TIER_DOWN || err == VS_ERR_TIER_REFUSED))
+		unmatched_md5(v, md5);
+	else if (err)
 		return err == VS_ERR_BUSY ? FAULT_HASHING : api_fault(c, err);
 	if (!strcmp(name, S3CMD_ATTRS))
 		snprintf(text, sizeof text, "md5:%016" PRIx64 "%016" PRIx64, get_be64(md5),

@@ -2,6 +2,7 @@
 
 #include "consensus/replica_host.h"
 #include "engine/object/object_api.h"
+#include "engine/store/store_tier.h"
 #include "engine/store/store_trace.h"
 #include "engine/tier/tier_readers.h"
 
@@ -175,6 +176,27 @@ void capture_free(struct capture *m)
 	free(m->pack);
 	free(m->piece);
 	free(m);
+}
+
+bool capture_needs_tier(const struct actor *a, const struct vfs_attr *attr)
+{
+	struct replica *r = actor_replica(a);
+	struct object_extent e[BATCH];
+	bool more = replica_has_tier(r);
+	uint32_t count;
+
+	for (uint64_t off = 0; more && off < attr->size; off = e[count - 1].end) {
+		const enum vs_err err = object_extents(replica_keyspace(r), attr->content, off,
+						       attr->size, e, BATCH, &count, &more);
+
+		if (err || !count)
+			return false;
+		for (uint32_t n = 0; n < count; n++)
+			if (store_chunk_is_evicted(replica_store(r),
+						   (struct chunk_id){e[n].index, e[n].data_off}))
+				return true;
+	}
+	return false;
 }
 
 /* The first piece that ends after off. */

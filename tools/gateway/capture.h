@@ -25,6 +25,9 @@ enum vs_err VS_MUST_USE capture_take(struct actor *a, const struct vfs_attr *att
 /* m may be NULL. */
 void capture_free(struct capture *m);
 
+/* Whether a part of the file is only in the tier. */
+bool capture_needs_tier(const struct actor *a, const struct vfs_attr *attr);
+
 /* It may allocate a chunk.  VS_ERR_STALE: the bytes are gone. */
 enum vs_err VS_MUST_USE capture_read(struct capture *m, uint64_t off, uint8_t *buf, size_t len);
 
