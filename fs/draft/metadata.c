@@ -1,6 +1,12 @@
 #include "fs/draft/metadata.h"
 
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
 #include <strings.h>
+
+#define STAMP_MAX (TREE_VALUE_MAX / 2) /* the new value must need no chunk */
+#define NUMBER_MAX 24u                 /* with what precedes it in a stamp */
 
 struct dropping {
 	struct keyspace *keys;
@@ -85,6 +91,36 @@ void metadata_keep(struct inode *i)
 		return;
 	i->old_metadata = false;
 	i->only_reserved = true;
+}
+
+/* tools/gateway/meta.h has the format. */
+enum vs_err metadata_txn_touch(struct fs *fs, struct txn *t, const struct inode *i,
+			       const struct object *o, int64_t old_mtime_ns)
+{
+	const struct bytes name = bytes_text(VFS_XATTR_STAMP);
+	const struct draft *d = inode_draft(i);
+	char old[STAMP_MAX] = "", next[STAMP_MAX + 3 * NUMBER_MAX], owner[NUMBER_MAX] = "", *items;
+	size_t len = 0;
+	enum vs_err err;
+
+	if (!S_ISREG(o->mode) || !(o->flags & OBJECT_HAS_XATTR) || o->mtime_ns == old_mtime_ns ||
+	    (d && d->changed))
+		return VS_OK;
+	err = object_xattr_get(fs->keys, i->id, bytes_text(VFS_XATTR_DIGEST), old, 0, &len);
+	if (!err && len)
+		err = object_xattr_get(fs->keys, i->id, name, old, sizeof old - 1, &len);
+	if (err || !len || len >= sizeof old)
+		return err == VS_ERR_NODATA ? VS_OK : err;
+	if (strtoull(old, &items, 10) != o->size || strtoll(items, &items, 10) != old_mtime_ns)
+		return VS_OK;
+	if (!strchr(items, '@')) {
+		if (o->btime_ns > old_mtime_ns) /* an older release has copied the digest */
+			return VS_OK;
+		snprintf(owner, sizeof owner, " @%" PRIu64, i->id);
+	}
+	snprintf(next, sizeof next, "%" PRIu64 " %" PRId64 "%s%s", o->size, o->mtime_ns, items,
+		 owner);
+	return object_txn_xattr(fs->keys, t, i->id, name, bytes_text(next));
 }
 
 enum vs_err metadata_before_set(struct fs *fs, struct vfs_call *c, struct inode *i,

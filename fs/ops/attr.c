@@ -169,6 +169,7 @@ static enum vs_err VS_MUST_USE set_build(struct fs *fs, struct vfs_call *c, stru
 	bool changes = !chowns(s) || !cache_is_current(fs, i->id);
 	struct object_raw raw;
 	struct object o;
+	int64_t mtime_ns;
 	enum vs_err err = record_get(fs, i->id, &raw, &o);
 
 	if (err)
@@ -193,9 +194,11 @@ static enum vs_err VS_MUST_USE set_build(struct fs *fs, struct vfs_call *c, stru
 		return VS_OK;
 	if (S_ISDIR(o.mode))
 		cache_note_setattr(fs, i->id);
+	mtime_ns = o.mtime_ns;
 	set_times(fs, inode_draft(i), s, &o);
+	err = metadata_txn_touch(fs, t, i, &o, mtime_ns);
 	record_txn_put(t, i->id, &o, &raw);
-	return VS_OK;
+	return err;
 }
 
 struct truncation {

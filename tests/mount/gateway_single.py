@@ -182,6 +182,13 @@ def kept_metadata():
         f.write(b"x")
     assert served() == set()
 
+    for edit, wanted in (":", {"mtime", "iv"}), ("printf x 1<>n", set()):
+        put()
+        subprocess.check_call("touch k && touch -d @1 k", shell=True, cwd="kept")
+        assert served() == {"mtime", "iv"}
+        subprocess.check_call(f"cp -a k n && {edit} && mv n k", shell=True, cwd="kept")
+        assert served() == wanted, edit
+
     put()
     subprocess.check_call("cp -a kept/k kept/copy && mv kept/copy kept/k", shell=True)
     assert served() == {"mtime", "iv"}
@@ -414,6 +421,19 @@ def prefixes():
         s3("DELETE", "/ghosts/" + key).expect(204)
     assert listed() == []
     s3("DELETE", "/ghosts").expect(204)
+
+
+def empty_trees():
+    """Directories without objects go many at a time."""
+    for method, path, code in ("PUT", "/hollow/k", 200), ("DELETE", "/hollow", 204):
+        for n in range(400):
+            os.makedirs(f"hollow/k/{n % 100}/{n}")
+        before = status("applied_index")
+        s3(method, path).expect(code)
+        assert status("applied_index") - before < 250, method
+        if method == "PUT":
+            os.unlink("hollow/k")
+    assert not os.path.exists("hollow")
 
 
 def markers():

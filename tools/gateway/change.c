@@ -181,9 +181,59 @@ static enum vs_err VS_MUST_USE descend(struct actor *a, struct level *at, struct
 	return err ? err : check_no_object(a, &below->dir);
 }
 
-/* Check that there are only directories below top, and remove them if asked to. */
+/* Empty directories that wait for one transaction. */
+struct leaves {
+	uint32_t count;
+	bool progress; /* one has been removed */
+	struct leaf {
+		struct guard guard;
+		struct vfs_removal removal;
+		char name[KEY_NAME_MAX + 1];
+	} leaf[VFS_REMOVALS_MAX];
+};
+
+static enum vs_err VS_MUST_USE remove_leaves(struct actor *a, struct leaves *l)
+{
+	struct vfs_removal *round[VFS_REMOVALS_MAX] = {NULL};
+	enum vs_err err;
+
+	for (uint32_t n = 0; n < l->count; n++)
+		round[n] = &l->leaf[n].removal;
+	err = actor_remove_many(a, round, l->count);
+	for (; l->count; l->count--)
+		l->progress |= l->leaf[l->count - 1].removal.done;
+	return err;
+}
+
+/* Called for the entry at hand of `at`, after those below it.  at[1] describes it. */
+typedef enum vs_err visit_fn(struct actor *a, const struct level *at, void *arg);
+
+static enum vs_err add_leaf(struct actor *a, const struct level *at, void *arg)
+{
+	struct leaves *l = arg;
+	struct leaf *f = &l->leaf[l->count];
+
+	if (*at[1].name) /* it has entries */
+		return VS_OK;
+	memcpy(f->name, at->name, sizeof f->name);
+	f->guard = (struct guard){.actor = a, .path.dir = at->dir};
+	f->removal = (struct vfs_removal){.dir = at->dir.id,
+					  .name = bytes_text(f->name),
+					  .is_dir = true,
+					  .id = at[1].dir.id,
+					  .condition = {check_rmdir, &f->guard, false}};
+	return ++l->count < VFS_REMOVALS_MAX ? VS_OK : remove_leaves(a, l);
+}
+
+static enum vs_err remove_entry(struct actor *a, const struct level *at, void *arg)
+{
+	(void)arg;
+	return remove_dir(a, &at->dir, bytes_text(at->name), check_rmdir);
+}
+
+/* Check that there are only directories below top.  visit may be NULL. */
 static enum vs_err VS_MUST_USE walk_empty_tree(struct actor *a, const struct vfs_attr *top,
-					       bool removes)
+					       visit_fn *visit, void *arg)
 {
 	struct level *levels = calloc(DEPTH_MAX + 1, sizeof *levels), *at = levels;
 	enum vs_err err = VS_OK;
@@ -197,8 +247,7 @@ static enum vs_err VS_MUST_USE walk_empty_tree(struct actor *a, const struct vfs
 			at++;
 		} else if (err == VS_ERR_END && at > levels) {
 			at--;
-			err = removes ? remove_dir(a, &at->dir, bytes_text(at->name), check_rmdir)
-				      : VS_OK;
+			err = visit ? visit(a, at, arg) : VS_OK;
 		}
 	}
 	free(levels);
@@ -207,9 +256,18 @@ static enum vs_err VS_MUST_USE walk_empty_tree(struct actor *a, const struct vfs
 
 enum vs_err change_prune_below(struct actor *a, const struct vfs_attr *dir)
 {
-	enum vs_err err = walk_empty_tree(a, dir, false);
+	struct leaves *l = calloc(1, sizeof *l);
+	enum vs_err err = l ? walk_empty_tree(a, dir, NULL, NULL) : VS_ERR_NOMEM;
 
-	return err ? err : walk_empty_tree(a, dir, true);
+	/* In batches from the leaves up, then the rest one by one. */
+	for (uint32_t n = 0; l && !err && n < DEPTH_MAX && (!n || l->progress); n++) {
+		l->progress = false;
+		err = walk_empty_tree(a, dir, add_leaf, l);
+		if (!err)
+			err = remove_leaves(a, l);
+	}
+	free(l);
+	return err ? err : walk_empty_tree(a, dir, remove_entry, NULL);
 }
 
 /* --- put --- */
@@ -229,7 +287,7 @@ static enum vs_err VS_MUST_USE find_place(struct guard *g, bool clears)
 		err = actor_may_rename(g->actor, &p->dir, &p->attr);
 	if (!err)
 		err = clears ? change_prune_below(g->actor, &p->attr)
-			     : walk_empty_tree(g->actor, &p->attr, false);
+			     : walk_empty_tree(g->actor, &p->attr, NULL, NULL);
 	if (!err && clears)
 		err = remove_dir(g->actor, &p->dir, p->rest, check_rmdir);
 	p->found = err != VS_OK;
