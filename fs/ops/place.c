@@ -107,6 +107,9 @@ static void txn_link(struct place *p, struct bytes name, const struct object_ent
 /* A default ACL is passed down unchanged, so every level inherits that of what->dir. */
 static enum vs_err VS_MUST_USE txn_inherit(struct place *p, uint64_t id, struct object *o)
 {
+	/* The writer cannot ask for a mode, so a private umask is that, and limits the ACL. */
+	if (p->u.call->umask & S_IROTH)
+		o->mode &= ~(p->u.call->umask & 0777);
 	return dir_txn_inherit(p->fs, p->u.call, &p->u.txn, p->what->dir, &p->parent, id, o);
 }
 

@@ -252,6 +252,37 @@ def rclone_sync():
     os.remove("summed/k")
 
 
+def rclone_times():
+    """rclone --update takes no old file for new, and yet each version has a time of its own."""
+    def after(command):
+        subprocess.check_call(command, shell=True, cwd="timed")
+        return rclone("HEAD", "/timed/d/k").expect(200).headers.get("x-amz-meta-mtime", "")
+
+    rclone = new_client()
+    rclone.agent = {"user-agent": "rclone/v1.60.1"}
+    os.makedirs("timed/d")
+    first = after("echo a >d/k && touch -d @17.25 d/k")
+    assert first.startswith("17.250") and after("mv d e && mv e d") == first, first
+    second = after("echo b >d/k && touch -d @17.25 d/k")
+    assert second.startswith("17.250") and second != first
+    assert after("touch -d @-0.5 d/k").startswith("-0.500")
+    s3("PUT", "/timed/put", b"c").expect(200)
+    assert after("touch -d @18 put && mv put d/k").startswith("18.000")
+
+
+def private_keys():
+    """A default ACL does not open what a private key creates."""
+    os.mkdir("inheriting")
+    subprocess.check_call(["setfacl", "-dm", f"u:{NOBODY}:rwx,o::rwx", "inheriting"])
+    for umask, mode in ("077", 0o700), ("007", 0o770), ("022", 0o777):
+        client = new_client("--umask", umask)
+        for size in 1, 2 * MIB:
+            path = f"inheriting/{umask}/{size}"
+            client("PUT", "/" + path, bytes(size)).expect(200)
+            assert os.stat(path).st_mode & 0o777 == mode & 0o666, path
+        assert os.stat("inheriting/" + umask).st_mode & 0o777 == mode
+
+
 def s3cmd_sync():
     """s3cmd, which sends no User-Agent, can tell an edit that keeps the size."""
     s3cmd, attrs = new_client(), "x-amz-meta-s3cmd-attrs"

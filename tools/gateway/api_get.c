@@ -113,18 +113,22 @@ static enum fault select_bytes(struct api_call *c)
 	return FAULT_NONE;
 }
 
-/* With the whole seconds of Last-Modified, rclone would never see a second edit in one of them. */
+/*
+ * Last-Modified advances with a rename, so rclone --update would take an old file for the newer
+ * one. An edit may keep the mtime, so the digits below a millisecond come from the ETag.
+ */
 static void put_exact_time(struct api_call *c)
 {
 	const struct version *v = &c->source.version;
 	const char *tool = api_md5_header(c);
+	const long long ms = llabs(v->attr.mtime_ns / 1000000);
 	char text[48];
 
-	if (v->has_digest || !tool || strcmp(tool, RCLONE_MD5) != 0 ||
+	if (v->is_dated || !tool || strcmp(tool, RCLONE_MD5) != 0 ||
 	    meta_header(&c->headers, RCLONE_TIME))
 		return;
-	snprintf(text, sizeof text, "%" PRId64 ".%09" PRId64, v->modified_ns / 1000000000,
-		 v->modified_ns % 1000000000);
+	snprintf(text, sizeof text, "%s%lld.%03lld%06" PRIu64, v->attr.mtime_ns < 0 ? "-" : "",
+		 ms / 1000, ms % 1000, checksum_xxh3(v->etag, strlen(v->etag)) % 1000000);
 	api_header(c, RCLONE_TIME, text);
 }
 
