@@ -295,6 +295,7 @@ def s3cmd_sync():
         write("synced/k", content)
         assert s3cmd("HEAD", "/synced/k").headers.get_all(attrs) == ["md5:" + etag_of(content)[1:-1]]
         assert attrs not in s3("HEAD", "/synced/k").expect(200).headers
+        assert attrs not in s3cmd.send("HEAD", s3cmd.presign("HEAD", "/synced/k", 600)).expect(200).headers
     os.truncate("synced/k", 65 * MIB)
     for first in b"a", b"b":
         write("synced/k", first, "r+b")

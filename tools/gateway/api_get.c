@@ -179,8 +179,8 @@ const char *api_md5_header(const struct api_call *c)
 
 	if (!*c->credential.id)
 		return NULL;
-	if (!agent)
-		return S3CMD_ATTRS;
+	if (!agent) /* s3cmd presigns only for others */
+		return request_header(&c->request, "authorization") ? S3CMD_ATTRS : NULL;
 	return strstr(agent, "rclone/") ? RCLONE_MD5 : NULL;
 }
 
