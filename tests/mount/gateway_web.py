@@ -217,6 +217,7 @@ def policies():
     for path, status in (("/pub/k", 200), ("/pub/missing", 404), ("/pub/../public", 404), ("/public", 403), ("", 403),
                          ("/pub/roots", 403), ("/pub/k?response-content-type=text/html", 403), ("-missing/k", 403)):
         s3.send("GET", "/grants" + path).expect(status)
+        s3.send("GET", "/grants" + path, headers={"x-amz-cf-id": "from a CDN"}).expect(status)
     s3("PUT", "/grants/pub/k", headers=PUBLIC).expect(200)
     s3("PUT", "/grants/public", headers=PUBLIC).expect(501)
     s3("PUT", "/grants/pub/k", headers=PRIVATE, query={"acl": ""}).expect(501)

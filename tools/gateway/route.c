@@ -68,7 +68,7 @@ static const char known_headers[] =
 	"copy-source-if-modified-since copy-source-if-unmodified-since expected-bucket-owner "
 	"source-expected-bucket-owner mp-object-size object-attributes max-parts "
 	"part-number-marker user-agent api-version te request-payer bypass-governance-retention "
-	"optional-object-attributes tagging confirm-remove-self-bucket-access ";
+	"optional-object-attributes tagging confirm-remove-self-bucket-access cf-id ";
 
 /* These are accepted with the values that describe what happens anyway, or that are implemented. */
 static const struct s3_header restricted_headers[] = {
