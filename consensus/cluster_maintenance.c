@@ -229,15 +229,68 @@ static enum vs_err sweep_lanes(struct cluster *c, uint64_t lanes)
 	return err;
 }
 
+/* The id with which k continues the prefix. */
+static uint32_t id_after(const struct key *prefix, const struct key *k)
+{
+	char id[16];
+
+	snprintf(id, sizeof id, "%.*s", k->len - prefix->len, (const char *)k->b + prefix->len);
+	return (uint32_t)strtoul(id, NULL, 10);
+}
+
+/* --- how long each member keeps /.recovered --- */
+
+static void declare_lifetime(struct cluster *c, struct txn *t)
+{
+	uint8_t value[4];
+	char name[32];
+	struct key k;
+
+	snprintf(name, sizeof name, KEY_RECOVERED_LIFETIMES "%u", c->cfg.id);
+	cluster_key(&k, name);
+	put_le32(value, c->cfg.recovered_s);
+	if (c->cfg.recovered_s)
+		txn_put(t, &k, bytes_of(value, sizeof value));
+	else if (!is_there(c, &k))
+		txn_del(t, &k);
+}
+
+/* The leader's duty. */
+static void drop_lifetimes_of_former_members(struct cluster *c)
+{
+	struct key prefix, k;
+
+	cluster_key(&prefix, KEY_RECOVERED_LIFETIMES);
+	for (k = prefix; !object_first_key(store_keyspace(c->store), &prefix, &k);
+	     key_advance(&k)) {
+		struct node_status st;
+		struct txn_result result;
+		struct txn t;
+		bool member = false;
+
+		node_status(cluster_node(c), &st);
+		for (uint32_t i = 0; i < st.count; i++)
+			member |= st.peer[i].id == id_after(&prefix, &k);
+		if (member || st.role != RAFT_LEADER)
+			continue;
+		txn_init(&t);
+		t.use_reserve = true;
+		txn_del(&t, &k);
+		/* A later term may undo the removal.  The next round repeats a failed attempt. */
+		(void)!node_propose_in_term(cluster_node(c), st.term, &t, &result);
+		txn_fini(&t);
+	}
+}
+
 /* --- out of a group --- */
 
 enum vs_err cluster_forget(struct store *s)
 {
-	static const char *const names[] = {"members",   "cluster",
-					    "rebuild",   "node/",
-					    "ended/",    "supports/",
-					    "removed/",  REVOCATION_MEMBER_KEYS,
-					    SESSION_KEYS};
+	static const char *const names[] = {"members",    "cluster",
+					    "rebuild",    "node/",
+					    "ended/",     "supports/",
+					    "removed/",   REVOCATION_MEMBER_KEYS,
+					    SESSION_KEYS, KEY_RECOVERED_LIFETIMES};
 	const size_t count = sizeof names / sizeof *names;
 	enum vs_err err = VS_ERR_END;
 	struct txn_result res;
@@ -314,6 +367,7 @@ static enum vs_err enter(struct cluster *c)
 	record_encode(&new, v);
 	txn_put(&t, &k, bytes_of(v, sizeof v));
 	cluster_feature_declare(c, &t);
+	declare_lifetime(c, &t);
 	ended_key(&k, new.old_session);
 	txn_del(&t, &k);
 	return cluster_propose(c, &t);
@@ -473,14 +527,9 @@ static void tend_sessions(struct cluster *c)
 	struct key prefix, k;
 
 	cluster_key(&prefix, "node/");
-	for (k = prefix; !object_first_key(store_keyspace(c->store), &prefix, &k);
-	     key_advance(&k)) {
-		char id[16];
-
-		snprintf(id, sizeof id, "%.*s", k.len - prefix.len, (const char *)k.b + prefix.len);
-		if (tend_sessions_of(c, (uint32_t)strtoul(id, NULL, 10)))
+	for (k = prefix; !object_first_key(store_keyspace(c->store), &prefix, &k); key_advance(&k))
+		if (tend_sessions_of(c, id_after(&prefix, &k)))
 			return;
-	}
 }
 
 void cluster_tend(struct cluster *c)
@@ -529,8 +578,10 @@ void cluster_tend(struct cluster *c)
 		err = cluster_feature_tend(c);
 	if (!err)
 		service_extend_history(c->service);
-	if (!err && node_leads(n))
+	if (!err && node_leads(n)) {
 		tend_sessions(c);
+		drop_lifetimes_of_former_members(c);
+	}
 	if (!err)
 		service_expire_sessions(c->service);
 	if (!err)

@@ -19,9 +19,10 @@ struct victim {
 /* One pass over /.recovered, from its oldest entry on. */
 struct pass {
 	bool for_space;
-	struct key from;    /* the entries before it stay */
-	struct victim top;  /* the entry of /.recovered that is being deleted */
-	struct victim last; /* what was deleted last; at first its dir is OBJECT_RECOVERED_ROOT */
+	uint32_t lifetime_s; /* unless for_space */
+	struct key from;     /* the entries before it stay */
+	struct victim top;   /* the entry of /.recovered that is being deleted */
+	struct victim last;  /* what was deleted last; at first its dir is OBJECT_RECOVERED_ROOT */
 };
 
 static struct bytes name_of(const struct victim *v)
@@ -56,7 +57,7 @@ static bool was_written_lately(struct fs *fs, const struct pass *p)
 {
 	const struct object *o = &p->last.o;
 	const int64_t written_ns = o->mtime_ns < o->ctime_ns ? o->mtime_ns : o->ctime_ns;
-	const int64_t lifetime_s = p->for_space ? IN_USE_S : fs->config.recovered_s;
+	const int64_t lifetime_s = p->for_space ? IN_USE_S : p->lifetime_s;
 	const int64_t period_ns = lifetime_s * NS + 1, now = (int64_t)keyspace_agreed_ns(fs->keys);
 
 	if (written_ns <= p->top.o.btime_ns || o->ctime_ns == o->btime_ns)
@@ -127,8 +128,8 @@ static enum vs_err VS_MUST_USE find_top(struct fs *fs, struct pass *p)
 
 	while (!(err = first_entry(fs, OBJECT_RECOVERED_ROOT, &p->from, &p->last))) {
 		p->top = p->last;
-		if (p->for_space || has_expired(fs, EXPIRY_RECOVERED, &p->top, p->top.o.btime_ns,
-						fs->config.recovered_s))
+		if (p->for_space ||
+		    has_expired(fs, EXPIRY_RECOVERED, &p->top, p->top.o.btime_ns, p->lifetime_s))
 			break;
 		p->from = p->top.key;
 		key_advance(&p->from);
@@ -167,11 +168,32 @@ static enum vs_err VS_MUST_USE delete_oldest(struct fs *fs, struct pass *p)
 	return err;
 }
 
+/* The longest among the members, so that none deletes what another has promised to keep. */
+static enum vs_err VS_MUST_USE find_lifetime(struct fs *fs, uint32_t *lifetime_s)
+{
+	struct key prefix, k;
+	enum vs_err err;
+
+	*lifetime_s = fs->config.recovered_s;
+	key_text(&prefix, KEY_SYSTEM, bytes_text(KEY_RECOVERED_LIFETIMES));
+	for (k = prefix; !(err = object_first_key(fs->keys, &prefix, &k)); key_advance(&k)) {
+		uint8_t value[4];
+		size_t len;
+
+		err = keyspace_get(fs->keys, &k, value, sizeof value, &len);
+		if (err || len != sizeof value)
+			return err ? err : VS_ERR_CORRUPT_VALUE;
+		if (get_le32(value) > *lifetime_s)
+			*lifetime_s = get_le32(value);
+	}
+	return err == VS_ERR_END ? VS_OK : err;
+}
+
 void recovered_expire(struct fs *fs)
 {
 	struct pass p = {.last.dir = OBJECT_RECOVERED_ROOT};
 
-	if (fs->config.leaves_expiry)
+	if (fs->config.leaves_expiry || find_lifetime(fs, &p.lifetime_s))
 		return;
 	for (uint32_t n = 0;
 	     n < EXPIRE_MAX && fs->config.recovered_s && replica_may_discard(fs->replica); n++)

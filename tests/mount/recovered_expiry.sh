@@ -57,8 +57,8 @@ rm "$T/d3/veristore.foreign"
 # Only node 1 expires entries, and it does not know what is open on node 2.
 cl_stop 1 2 3
 cl_start 1 recovered=2 &
-cl_start 3 &
-cl_start 2
+cl_start 3 recovered=0 &
+cl_start 2 recovered=0
 wait
 vs_wait 60 cp "$SELF" "$T/m2/q/log" || fail "cannot write"
 exec 7>>"$T/m2/q/log"

@@ -59,6 +59,7 @@ void clustering_config(const struct config *c, struct cluster_config *out)
 				       .ca = *cc->ca ? cc->ca : NULL,
 				       .insecure = cc->insecure,
 				       .feature_level = cc->feature_level,
+				       .recovered_s = c->recovered_s,
 				       .timeout_ms = cc->timeout_s * 1000,
 				       .buffer_bytes = 2 * c->dirty_bytes,
 				       .version = VS_VERSION,
