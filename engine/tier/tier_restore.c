@@ -15,6 +15,7 @@ struct tier_restore {
 	atomic_bool stop; /* never set: a restore is interrupted between requests */
 	struct objstore *bucket;
 	struct inventory inventory;
+	struct inventory intact; /* parts that passed the last check; the next backup shares most */
 	struct backup_id id;
 	struct manifest manifest;
 	struct tier_restore_result result;
@@ -89,6 +90,7 @@ void tier_restore_close(struct tier_restore *r)
 	if (r->bucket)
 		r->bucket->close(r->bucket);
 	inventory_fini(&r->inventory);
+	inventory_fini(&r->intact);
 	manifest_fini(&r->manifest);
 	free(r);
 }
@@ -112,6 +114,46 @@ enum vs_err tier_restore_choose(struct tier_restore *r, const struct listed_back
 		err = manifest_open(&r->manifest, r->config->keys, name, object);
 	free(object.p);
 	return !err && r->config->keys && !r->manifest.key_id ? VS_ERR_ACCES : err;
+}
+
+static enum vs_err read_part(struct tier_restore *r, const struct manifest_part *part,
+			     struct blob *content)
+{
+	char name[MANIFEST_NAME_MAX];
+	struct blob object;
+	enum vs_err err;
+
+	manifest_part_name(r->id.tier, part->nonce, name);
+	err = download(r, name, part->object_len, &object);
+	if (!err)
+		err = manifest_open_part(part, r->config->keys, name, object, content);
+	free(object.p);
+	return err;
+}
+
+enum vs_err tier_restore_check(struct tier_restore *r, const struct listed_backup *b,
+			       const struct vs_progress *p)
+{
+	struct inventory intact = {.tier = b->id.tier};
+	enum vs_err err = tier_restore_choose(r, b);
+
+	for (size_t i = 0; !err && i < r->manifest.count; i++) {
+		const struct manifest_part *part = &r->manifest.part[i];
+		struct blob content = {NULL, 0};
+		char name[MANIFEST_NAME_MAX];
+
+		if (!p->step(p->arg, i, r->manifest.count))
+			err = VS_ERR_INTR;
+		else if (r->intact.tier != intact.tier || !inventory_part(&r->intact, part->nonce))
+			err = read_part(r, part, &content);
+		free(content.p);
+		manifest_part_name(intact.tier, part->nonce, name);
+		if (!err)
+			inventory_add(&intact, name, part->object_len);
+	}
+	inventory_fini(&r->intact);
+	r->intact = intact;
+	return inventory_finish(&r->intact) ? VS_ERR_NOMEM : err;
 }
 
 /* --- the imported state --- */
@@ -219,18 +261,12 @@ static enum vs_err adjust(void *arg, struct store *s)
 static enum vs_err import_part(struct tier_restore *r, struct transfer_import *im,
 			       const struct manifest_part *part)
 {
-	struct blob object, content = {NULL, 0};
-	char name[MANIFEST_NAME_MAX];
-	enum vs_err err;
+	struct blob content = {NULL, 0};
+	enum vs_err err = read_part(r, part, &content);
 
-	manifest_part_name(r->id.tier, part->nonce, name);
-	err = download(r, name, part->object_len, &object);
-	if (!err)
-		err = manifest_open_part(part, r->config->keys, name, object, &content);
 	if (!err)
 		err = transfer_import_part(im, bytes_of(content.p, content.len));
 	free(content.p);
-	free(object.p);
 	return err;
 }
 

@@ -32,6 +32,10 @@ const struct inventory *tier_restore_inventory(const struct tier_restore *r);
  */
 enum vs_err VS_MUST_USE tier_restore_choose(struct tier_restore *r, const struct listed_backup *b);
 
+/* Choose a backup and read its parts, but not its packs.  The same errors, and VS_ERR_INTR. */
+enum vs_err VS_MUST_USE tier_restore_check(struct tier_restore *r, const struct listed_backup *b,
+					   const struct vs_progress *p);
+
 struct tier_restore_result {
 	struct frame_head head;
 	uint64_t lost;          /* chunks that were damaged when the backup was made */

@@ -26,7 +26,8 @@ mkdir disk m1 logs
 mount -t tmpfs -o size=64M,nr_inodes=100 none disk || skip "cannot mount a tmpfs"
 DATA=$T/disk/data
 vs_mount segment=1M,chunk=64K
-mkdir "$MNT/bucket"
+BUCKET=$MNT/bucket
+mkdir "$BUCKET"
 vs_unmount
 touch "$DATA/veristore.pid" disk/filler{1..100} 2>/dev/null
 vs_mount "s3=$(cl_addr 9)"
@@ -55,6 +56,17 @@ vs_expect 0 '' veristore-admin restore -o "tier-endpoint=http://$(cl_addr 9),tie
 cl_launch 2 "identity=identity,tier-key=key,cluster=1@$(cl_addr 2)"
 vs_expect 0 gone cl_admin 2 revoke list
 cl_stop 2
+
+list=(veristore-admin restore --list s3://bucket/files -o "tier-endpoint=http://$(cl_addr 9)")
+vs_expect 0 'not checked' "${list[@]}"
+list[-1]+=,tier-key=key
+vs_expect 0 TIME "${list[@]}"
+! grep 'damaged\|not checked' "$T/out" || fail "an intact backup is marked"
+cp -r "$BUCKET/files" "$BUCKET/altered"
+for part in "$BUCKET"/altered/*/metadata/*; do
+	printf altered | dd of="$part" bs=1 seek=$(($(stat -c %s "$part") - 7)) conv=notrunc status=none
+done
+vs_expect 0 damaged "${list[@]/%files/altered}"
 
 rm -r logs
 reports 'log='

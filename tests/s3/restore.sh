@@ -145,6 +145,7 @@ vs_expect 0 encrypted veristore-admin restore -o "tier=s3://bucket/second,$ACCES
 	"$T/third" "$T/full" "$T/second" "$DATA"
 vs_mount "tier-key=$T/key"
 same_as_before
+vs_expect 0 'backed up' vs_admin tier backup
 vs_wait 120 vs_admin health >/dev/null || fail "$(vs_admin health)"
 vs_unmount
 vs_expect 0 clean veristore-admin --key "$T/key" fsck "$DATA"

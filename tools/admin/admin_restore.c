@@ -288,13 +288,34 @@ static const char *id_text(const struct backup_id *id, char buf[ID_MAX])
 	return buf;
 }
 
-static void list(const struct inventory *v)
+static bool goes_on(void *arg, uint64_t done, uint64_t total)
 {
+	const struct restore *r = arg;
+
+	(void)done;
+	(void)total;
+	return !atomic_load(r->client->stop);
+}
+
+static enum admin_exit list(struct restore *r)
+{
+	const struct inventory *v = tier_restore_inventory(r->bucket);
 	char id[ID_MAX], time[HUMAN_MAX];
+	enum vs_err err = VS_OK;
 
 	printf("%-26s %s\n", "ID", "TIME");
-	for (const struct listed_backup *b = v->backup; b < v->backup + v->backup_count; b++)
-		printf("%-26s %s\n", id_text(&b->id, id), human_time(b->id.time_s, time));
+	for (const struct listed_backup *b = v->backup; b < v->backup + v->backup_count; b++) {
+		if (err != VS_ERR_TIER_DOWN && err != VS_ERR_INTR)
+			err = tier_restore_check(r->bucket, b, &(struct vs_progress){goes_on, r});
+		printf("%-26s %s", id_text(&b->id, id), human_time(b->id.time_s, time));
+		if (err == VS_ERR_BAD_SNAPSHOT)
+			printf("  damaged");
+		else if (err)
+			printf("  not checked: %s",
+			       err == VS_ERR_ACCES ? "it is not encrypted" : vs_err_text(err));
+		putchar('\n');
+	}
+	return err == VS_ERR_INTR ? ADMIN_INTERRUPTED : ADMIN_OK;
 }
 
 /* from is the id of a backup, or of a file system for its newest one, or NULL. */
@@ -364,10 +385,8 @@ static enum admin_exit from_bucket(struct restore *r, const char *url, const cha
 			  r->tier.address.url);
 		return ADMIN_NOT_FOUND;
 	}
-	if (!r->dir) {
-		list(tier_restore_inventory(r->bucket));
-		return ADMIN_OK;
-	}
+	if (!r->dir)
+		return list(r);
 	rc = find(r, from, &b);
 	if (!rc)
 		rc = choose(r, b);
