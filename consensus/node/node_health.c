@@ -63,6 +63,11 @@ bool node_health_disk_is_slow(const struct node *n)
 	return 2 * faster > others;
 }
 
+static bool is_starved(struct env *env)
+{
+	return env_shortage(env) != ENV_SPACE_OUT && env_is_waiting(env);
+}
+
 void node_health_fill(const struct node *n, struct node_health *h)
 {
 	const struct node_health_state *s = n->health;
@@ -78,6 +83,7 @@ void node_health_fill(const struct node *n, struct node_health *h)
 	h->faults |= s->client_away ? NODE_FAULT_CLIENT_AWAY : 0;
 	h->faults |= s->read_only && s->needs_rebuild ? NODE_FAULT_REBUILD_HELD : 0;
 	h->faults |= blocked || node_space_is_full(n) ? NODE_FAULT_DISK_FULL : 0;
+	h->faults |= blocked && is_starved(n->cfg.env) ? NODE_FAULT_STARVED : 0;
 	h->faults |= node_space_is_squeezed(n) ? NODE_FAULT_SQUEEZED : 0;
 	h->faults |= n->st.hung && !blocked ? NODE_FAULT_DISK_HUNG : 0;
 	h->faults |= node_health_disk_is_slow(n) ? NODE_FAULT_DISK_SLOW : 0;

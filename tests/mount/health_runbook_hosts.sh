@@ -34,6 +34,7 @@ tier-unavailable|s3/single.sh
 tier-damaged|s3/single.sh
 tier-shared|s3/single.sh
 tier-keys-differ|mount/tier_manual.sh
+out-of-resources|mount/store_shortage.sh
 restart-would-fail|mount/health_restart.sh
 tier-backup-overdue|s3/restore.sh
 device-failed|sim/test_tools_runbook.c

@@ -24,6 +24,18 @@ cl_logged 1 'limit of open files'
 ! grep VS2011 "$T/d1/veristore.log" || fail "the store had to wait"
 cl_stop 1
 
+# Health tells a member that waits for descriptors from one with a full disk.
+rm -r "$T/d1"
+cl_form 3 segment=256K,chunk=64K
+member=$(DATA=$T/d3 vs_pid)
+prlimit --pid "$member" --nofile=3:
+cp "$T/data" "$T/m1/first" &
+vs_wait 60 eval 'cl_admin 1 health --json | grep -q out-of-resources' || fail "$(cl_admin 1 health)"
+prlimit --pid "$member" --nofile=256:
+wait $! || fail "the write failed"
+vs_wait 60 cl_admin 1 health >/dev/null || fail "$(cl_admin 1 health)"
+cl_stop 1 2 3
+
 # With no descriptor at all, the store waits.
 DATA=$T/alone
 vs_mount segment=256K,chunk=64K

@@ -45,6 +45,8 @@ static const struct row {
 	{"read-only", "no-space", "node 3", "delete", .leader = 1, .facts.full = true},
 	{"degraded", "disk-full", "node 2", "free space", .leader = 1,
 	 .node2.faults = NODE_FAULT_DISK_FULL | NODE_FAULT_BEHIND},
+	{"degraded", "out-of-resources", "memory", "limits", .leader = 1,
+	 .node2.faults = NODE_FAULT_DISK_FULL | NODE_FAULT_STARVED},
 	{"degraded", "disk-hung", "node 2", "kernel log", .leader = 1,
 	 .node2.faults = NODE_FAULT_DISK_HUNG},
 	{"degraded", "disk-slow", "node 2", "check the disk", .leader = 1,

@@ -27,6 +27,7 @@ enum cause {
 	DISK_HUNG,
 	DISK_SLOW,
 	DISK_FULL,
+	STARVED,
 	UNREACHABLE,
 	MISSING,
 	RECOVERING,
@@ -149,6 +150,8 @@ static const struct {
 	[DISK_FULL] =
 		{"disk-full", HEALTH_DEGRADED,
 		 "free space on the disk that holds that node's data directory, or enlarge it"},
+	[STARVED] = {"out-of-resources", HEALTH_DEGRADED,
+		     "raise that daemon's limits on memory and open files"},
 	[UNREACHABLE] = {"node-unreachable", HEALTH_DEGRADED,
 			 "start that node, or check its log and the network; if it is lost for "
 			 "good, join a new node and run 'veristore-admin member remove ID'"},
@@ -230,6 +233,7 @@ static const struct {
 	{NODE_FAULT_UNREACHABLE, UNREACHABLE, "is unreachable"},
 	{NODE_FAULT_REBUILD_HELD, REBUILD_HELD, "needs a rebuild, but is mounted read-only"},
 	{NODE_FAULT_DIVERGED, DIVERGED, "has a different state than the leader"},
+	{NODE_FAULT_STARVED, STARVED, "cannot write: it lacks memory or file descriptors"},
 	{NODE_FAULT_DISK_FULL, DISK_FULL, "cannot write: its disk is full"},
 	{NODE_FAULT_DISK_HUNG, DISK_HUNG, "cannot write: its disk does not respond"},
 	{NODE_FAULT_RESTORED, RECOVERING,
