@@ -246,6 +246,19 @@ static bool active(void *arg, const struct store_pin *pin)
 	return !tier_state_get(t->store, pin, &st) && st.mode == TIER_ACTIVE;
 }
 
+/* The check before an eviction. */
+static enum vs_err look_up(void *arg, const char *name)
+{
+	struct tier *t = arg;
+	struct tier_state st;
+	struct pack_id id;
+	enum vs_err err = bucket_look_up(t, name);
+
+	if (!err)
+		err = tier_state_get(t->store, NULL, &st);
+	return err || !pack_name_parse(st.id, name, &id) ? err : tier_verify_if_suspect(t, &id);
+}
+
 enum vs_err tier_open(struct store *s, const struct tier_config *config,
 		      const struct tier_group *group, struct tier **out)
 {
@@ -274,7 +287,7 @@ enum vs_err tier_open(struct store *s, const struct tier_config *config,
 	t->bucket = bucket_new();
 	t->cache = tier_cache_new();
 	t->pinned = tier_pinned_new();
-	t->lookups = lookups_new(bucket_look_up, t, tier_now_ms);
+	t->lookups = lookups_new(look_up, t, tier_now_ms);
 	err = t->lookups && t->pinned && t->damage && t->bucket && t->cache ? downloads_new(t)
 									    : VS_ERR_NOMEM;
 	if (!err)

@@ -201,7 +201,7 @@ static bool may_evict(void *arg, struct chunk_id id)
 	if (*found == range.pack.nonce)
 		return true;
 	pack_name(p->tier, &range.pack, name);
-	if (bucket_refuses_to_read(t, name))
+	if (bucket_refuses_to_read(t, name) || (p->waived && tier_pack_is_suspect(t, &range.pack)))
 		err = VS_ERR_TIER_REFUSED;
 	else if (!p->waived)
 		err = prove(p, name);

@@ -73,6 +73,45 @@ uint64_t tier_damage_index(struct tier *t)
 	return index;
 }
 
+struct suspicion {
+	struct store *store;
+	const struct pack_id *pack;
+};
+
+static bool holds_entry(const struct suspicion *s, uint64_t index)
+{
+	struct pack_range range;
+
+	if (index <= s->pack->first.index)
+		return index == s->pack->first.index;
+	return !pack_range_from(s->store, NULL, (struct chunk_id){index, 0}, 0, &range) &&
+	       range.pack.nonce == s->pack->nonce;
+}
+
+static enum vs_err match_suspect(void *arg, struct bytes key, struct bytes value)
+{
+	(void)key;
+	return value.len == 8 && holds_entry(arg, get_le64(value.p)) ? VS_ERR_EXIST : VS_OK;
+}
+
+bool tier_pack_is_suspect(struct tier *t, const struct pack_id *id)
+{
+	struct suspicion s = {t->store, id};
+	struct object_chunk chunks[DAMAGED_MAX];
+	struct key prefix;
+	uint32_t count;
+
+	mutex_lock(&t->damage->mutex);
+	count = t->damage->count;
+	memcpy(chunks, t->damage->chunk, count * sizeof *chunks);
+	mutex_unlock(&t->damage->mutex);
+	for (uint32_t i = 0; i < count; i++)
+		if (holds_entry(&s, chunks[i].index))
+			return true;
+	tier_key(&prefix, TIER_SUSPECT);
+	return store_walk(t->store, NULL, &prefix, &prefix, match_suspect, &s) != VS_OK;
+}
+
 static void log_path(void *t, const char *path)
 {
 	tier_log(t, TIER_EVENT_DAMAGE, "a missing or altered pack holds data of /%s", path);

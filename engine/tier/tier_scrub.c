@@ -46,6 +46,13 @@ static enum vs_err compare(struct scrub *c, bool present, uint32_t *bad)
 	return VS_OK;
 }
 
+/* Remember what compare has found. */
+static void note_damage(const struct scrub *c, uint32_t bad)
+{
+	for (uint32_t i = c->bad_count; i < c->bad_count + bad; i++)
+		tier_damage_add(c->t, (struct chunk_id){c->bad[i].index, c->bad[i].data_off});
+}
+
 /* The leader may have begun the current epoch without getting its marker into the bucket. */
 static enum vs_err replace_pack(struct scrub *c)
 {
@@ -76,6 +83,8 @@ static enum vs_err scrub_pack(struct scrub *c, const struct tier_state *st)
 		c->result->mended += err ? 0 : bad;
 		if (!err)
 			return tier_backups_renew(c->t);
+		if (err != VS_ERR_COND)
+			note_damage(c, bad);
 		if (err != VS_ERR_CORRUPT_CHUNK)
 			return err;
 	}
@@ -246,13 +255,35 @@ static enum vs_err verify_entry(struct tier *t, uint64_t index)
 			err = compare(c, !err, &bad);
 		if (err && err != VS_ERR_TIER_REFUSED)
 			break;
-		while (bad--)
-			tier_damage_add(t,
-					(struct chunk_id){c->bad[bad].index, c->bad[bad].data_off});
+		note_damage(c, bad);
 		at = pack_end(&c->pack);
 	}
 	free(c);
 	return err == VS_ERR_NOENT ? VS_OK : err;
+}
+
+enum vs_err tier_verify_if_suspect(struct tier *t, const struct pack_id *id)
+{
+	struct store_scrub_result unused = {.errors = 0};
+	struct scrub *c;
+	uint32_t bad = 0;
+	enum vs_err err;
+
+	if (!tier_pack_is_suspect(t, id))
+		return VS_OK;
+	c = calloc(1, sizeof *c);
+	if (!c)
+		return VS_ERR_NOMEM;
+	c->t = t;
+	c->result = &unused;
+	err = pack_from(t->store, id->first, &c->pack);
+	if (!err)
+		err = tier_read_pack(t, &c->pack.id, &c->pack.layout, 0, c->data, c->pack.bytes);
+	if (!err)
+		err = compare(c, true, &bad);
+	note_damage(c, bad);
+	free(c);
+	return bad ? VS_ERR_TIER_REFUSED : err;
 }
 
 /* A download that breaks off each time is not repeated at the speed of the line. */
@@ -433,6 +464,9 @@ enum vs_err tier_step_watch(struct tier *t, bool *more)
 	*more = false;
 	if (err || st.mode == TIER_NONE || !t->probed || bucket_is_wrong(t))
 		return err;
+	/* A failed repair leaves the bucket failing, and must outlast a restart all the same. */
+	if (st.mode == TIER_ACTIVE && bucket_failing(t, NULL) && tier_damage_count(t))
+		err = store_suspect(t, &st);
 	if (st.mode == TIER_ACTIVE && !bucket_failing(t, NULL)) {
 		err = t->watch.resumed ? store_suspect(t, &st) : resume(t, &st);
 		if (!err && now_ns >= t->watch.sample_ns)

@@ -151,6 +151,40 @@ static void the_longest_retention_of_the_members_applies(void **state)
 	assert_int_equal(manifests(), 1);
 }
 
+static void flip_packs(void)
+{
+	for (uint32_t i = 0; i < OBJSTORE_MEM_OBJECTS; i++)
+		if (strstr(bucket.object[i].name, "/packs/"))
+			bucket.object[i].data[100] ^= 1;
+}
+
+static void a_pack_that_any_member_found_altered_keeps_its_copy(void **state)
+{
+	struct store_scrub_result result = {.errors = 0};
+	bool more;
+
+	(void)state;
+	for (uint32_t n = VALUES; n < 3 * VALUES; n++)
+		ok(set(&a, n, true));
+	rounds(&a, 3);
+	flip_packs();
+	bucket.unwritable = "/packs/";
+	assert_int_equal(tier_scrub(a.tier, &(struct vs_progress){go_on, NULL}, &result, NULL,
+				    NULL),
+			 VS_ERR_TIER_REFUSED);
+	assert_true(status(&a).damaged);
+	bucket.unwritable = NULL;
+	flip_packs();
+	object_with("/packs/")->data[100] ^= 1;
+	for (uint32_t i = 0; i < 2; i++)
+		ok(tier_step_watch(a.tier, &more));
+	open_tier(&a, PATIENT_MS, &(struct tier_group){.self = 2, .members = two_members});
+	rounds(&a, 1);
+	ok(tier_step_cache(a.tier, &more));
+	assert_true(status(&a).remote_bytes && status(&a).damaged);
+	get_all(&a);
+}
+
 static void a_failed_backup_is_repeated(void **state)
 {
 	(void)state;
@@ -176,6 +210,7 @@ int main(void)
 		TEST(a_full_disk_with_nothing_to_evict_is_not_writable),
 		TEST(a_longer_retention_is_remembered_at_once),
 		TEST(the_longest_retention_of_the_members_applies),
+		TEST(a_pack_that_any_member_found_altered_keeps_its_copy),
 		TEST(a_failed_backup_is_repeated),
 	};
 
