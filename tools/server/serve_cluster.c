@@ -2,6 +2,7 @@
 
 #include "engine/base/assert.h"
 #include "tools/server/admin_commands.h"
+#include "tools/server/serve_tier.h"
 
 #include <stdio.h>
 
@@ -204,6 +205,25 @@ static bool has_sufficient_copy(struct node *n, const struct node_status *copies
 	return false;
 }
 
+static void ignore_path(void *arg, const char *path)
+{
+	(void)arg;
+	(void)path;
+}
+
+/* A local scrub takes evicted data to be safe, so lost packs are uploaded again first. */
+static enum vs_err mend_bucket(struct replica *r, const struct vs_progress *progress, char *why)
+{
+	struct store_scrub_result result = {.errors = 0};
+	struct tier *t = replica_tier(r);
+	struct tier_status status;
+
+	replica_tier_status(r, &status);
+	if (!status.state.missing && !status.damaged)
+		return VS_OK;
+	return serve_tier_explain(t, tier_scrub(t, progress, &result, ignore_path, NULL), why);
+}
+
 /* That node may hold the last good copy of something; see cluster_copy_suffices. */
 static enum vs_err verify_other_copy(struct replica *r, uint32_t leaving,
 				     const struct vs_progress *progress, char *why)
@@ -216,6 +236,8 @@ static enum vs_err verify_other_copy(struct replica *r, uint32_t leaving,
 
 	if (!err)
 		err = await_voters(n, leaving, progress);
+	if (!err)
+		err = mend_bucket(r, progress, why);
 	if (err)
 		return err;
 	node_status(n, &st);

@@ -48,6 +48,9 @@ enum vs_err serve_tier_explain(struct tier *t, enum vs_err err, char *why)
 	if (err != VS_ERR_TIER_DOWN && err != VS_ERR_TIER_REFUSED && err != VS_ERR_NO_KEY)
 		return err;
 	tier_status(t, &status);
+	if (!*status.error && status.damaged && err == VS_ERR_TIER_REFUSED)
+		snprintf(status.error, sizeof status.error,
+			 "a pack is altered; run veristore-admin scrub");
 	if (!*status.error && status.backups.error == err)
 		snprintf(status.error, sizeof status.error,
 			 "the last metadata backup failed; the leader's log has the cause");
