@@ -306,12 +306,12 @@ def s3cmd_sync():
 
 
 def huge_md5():
-    """A sync tool gets an MD5 or an error.  Other clients do not wait for one."""
+    """No client waits for the MD5 of a huge file."""
     s3cmd = new_client()
     s3cmd.agent = {}
     write("synced/k", b"")
     os.truncate("synced/k", 1 << 40)
-    s3cmd("HEAD", "/synced/k").expect(503)
+    assert "x-amz-meta-s3cmd-attrs" not in s3cmd("HEAD", "/synced/k").expect(200).headers
     s3cmd("GET", "/synced/k", headers={"range": "bytes=0-1"}).expect(206)
     s3("HEAD", "/synced/k").expect(200)
     os.remove("synced/k")

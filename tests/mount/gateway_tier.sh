@@ -19,7 +19,7 @@ rclone_md5() # KEY
 {
 	curl -sSfI --noproxy '*' -A rclone/v1.60.1 \
 		--aws-sigv4 aws:amz:us-east-1:s3 --user "$AWS_ACCESS_KEY_ID:$AWS_SECRET_ACCESS_KEY" \
-		-H 'x-amz-content-sha256: UNSIGNED-PAYLOAD' "http://$IP:9001/files/$1" |
+		-H 'x-amz-content-sha256: UNSIGNED-PAYLOAD' "http://$IP:9001/files/$1" | tee "$T/head" |
 		sed -n 's/^x-amz-meta-md5chksum: \(.*\)\r/\1/p' | base64 -d | od -An -tx1 | tr -d ' '
 }
 
@@ -85,7 +85,6 @@ curl -sS --noproxy '*' --aws-sigv4 aws:amz:us-east-1:s3 --user "$AWS_ACCESS_KEY_
 cmp "$T/replaced" "$T/copy" || fail "the download is not the old version"
 vs_wait 120 packs_are_gone "$T/replaced.packs" || fail "the packs stay after the download"
 
-head -c 6M /dev/urandom >"$MNT/files/other"
 vs_expect 0 evicted vs_admin tier evict /
 vs_unmount
 kill "$server"
@@ -93,10 +92,8 @@ vs_wait 60 vs_gone "$server" || fail "the tier's server does not stop"
 mount_tiered timeout=2
 get 503
 
-# rclone can still list, and takes no unreadable file for equal to another.
+# rclone can still list.
 cp "$T/large" "$MNT/files/local"
-md5s="$(rclone_md5 large) $(rclone_md5 other)"
-[[ $md5s =~ ^0{16}(.{16})\ 0{16}(.{16})$ && ${BASH_REMATCH[1]} != "${BASH_REMATCH[2]}" ]] ||
-	fail "unreadable files have the MD5s '$md5s'"
+[ -z "$(rclone_md5 large)" ] && grep -q '^HTTP/1.1 200' "$T/head" || fail "$(cat "$T/head")"
 [ "$(rclone_md5 local)  -" = "$(md5sum <"$T/large")" ] || fail "a local file lacks its MD5"
 vs_unmount

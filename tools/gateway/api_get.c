@@ -1,6 +1,7 @@
 /* The operations that read one object. */
 #include "tools/gateway/api.h"
 
+#include "tools/gateway/capture.h"
 #include "tools/gateway/inspect.h"
 
 #include <inttypes.h>
@@ -8,6 +9,7 @@
 #include <stdlib.h>
 
 #define READ_ATTEMPTS 100u /* while a mount writes to the file */
+#define HASHED_MAX (128u << 20)
 #define S3CMD_ATTRS "x-amz-meta-s3cmd-attrs"
 #define RCLONE_TIME "x-amz-meta-mtime"
 #define RCLONE_MD5 "x-amz-meta-md5chksum"
@@ -197,14 +199,11 @@ static bool has_xattr(struct api_call *c, const char *header, char value[VFS_PLA
 	return true;
 }
 
-/*
- * rclone lists with the same request, so an outage must not fail it.  This is no substitute for
- * reading a file that can be read: rclone would reject its own copies as corrupt.
- */
-static void unmatched_md5(const struct version *v, uint8_t md5[META_MD5_LEN])
+/* rclone lists and deletes with the same request, which must neither recall files nor stall. */
+static bool is_cheap_to_read(const struct source *s)
 {
-	put_be64(md5, 0);
-	put_be64(md5 + 8, checksum_xxh3(v->etag, strlen(v->etag)));
+	return s->version.attr.size <= HASHED_MAX &&
+	       !capture_needs_tier(s->actor, &s->version.attr);
 }
 
 /*
@@ -223,12 +222,10 @@ enum fault api_load_headers(struct api_call *c, const char *key, bool adds_md5)
 	if (err || v->has_digest || !name || meta_header(&c->headers, name))
 		return api_fault(c, err == VS_ERR_NOENT ? VS_ERR_STALE : err);
 	is_withheld = has_xattr(c, name, withheld);
-	if (!is_withheld && !adds_md5)
+	if ((!is_withheld && !adds_md5) || !is_cheap_to_read(&c->source))
 		return FAULT_NONE;
 	err = md5_cache_get(c->md5s, &c->source, md5);
-	if (adds_md5 && (err == VS_ERR_TIER_DOWN || err == VS_ERR_TIER_REFUSED))
-		unmatched_md5(v, md5);
-	else if (err)
+	if (err)
 		return err == VS_ERR_BUSY ? FAULT_HASHING : api_fault(c, err);
 	if (!strcmp(name, S3CMD_ATTRS))
 		snprintf(text, sizeof text, "md5:%016" PRIx64 "%016" PRIx64, get_be64(md5),

@@ -1,6 +1,5 @@
 #include "tools/gateway/inspect.h"
 
-#include "tools/gateway/capture.h"
 #include "tools/gateway/wire/media_type.h"
 
 #include <stdlib.h>
@@ -12,7 +11,6 @@
 #define STEP_BYTES (8u << 20)
 #define KEPT_MIN (1u << 20) /* smaller files would displace those that take long */
 #define POLL_US 10000u
-#define OUTAGE_NS UINT64_C(1000000000)
 
 /* Add the bytes from *off to end, and advance *off as far as they could be read. */
 static enum vs_err VS_MUST_USE add_range(struct source *s, struct summer *summer, uint64_t *off,
@@ -118,22 +116,6 @@ static enum vs_err VS_MUST_USE advance(struct md5_entry *e, struct source *s)
 	return VS_OK;
 }
 
-/* In an outage, a listing must not wait for the tier once for each file. */
-static enum vs_err VS_MUST_USE try_advance(struct md5_cache *m, struct md5_entry *e,
-					   struct source *s)
-{
-	struct replica *r = actor_replica(s->actor);
-	enum vs_err err;
-
-	if (replica_mono_ns(r) < m->outage_until_ns &&
-	    capture_needs_tier(s->actor, &s->version.attr))
-		return VS_ERR_TIER_DOWN;
-	err = advance(e, s);
-	if (err == VS_ERR_TIER_DOWN)
-		m->outage_until_ns = replica_mono_ns(r) + OUTAGE_NS;
-	return err;
-}
-
 /* Between two steps, the replica may be replaced and the daemon may stop. */
 static enum vs_err VS_MUST_USE go_on(struct actor *a, uint64_t began_ns)
 {
@@ -152,7 +134,7 @@ enum vs_err md5_cache_get(struct md5_cache *m, struct source *s, uint8_t md5[MET
 	enum vs_err err = VS_OK;
 
 	if (size < KEPT_MIN) {
-		err = try_advance(m, &small, s);
+		err = advance(&small, s);
 		summer_fini(&small.summer);
 		memcpy(md5, small.md5, META_MD5_LEN);
 		return err;
@@ -162,7 +144,7 @@ enum vs_err md5_cache_get(struct md5_cache *m, struct source *s, uint8_t md5[MET
 	if (!e)
 		return err;
 	while (!err && e->done < size && !(err = go_on(s->actor, began_ns)))
-		err = try_advance(m, e, s);
+		err = advance(e, s);
 	memcpy(md5, e->md5, META_MD5_LEN);
 	give(m, e);
 	return err;

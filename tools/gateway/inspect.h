@@ -25,7 +25,6 @@ enum vs_err VS_MUST_USE inspect_headers(struct source *s, const char *key,
 struct md5_cache {
 	struct mutex mutex;
 	uint64_t uses;
-	_Atomic uint64_t outage_until_ns; /* the tier is not asked before then */
 	struct md5_entry {
 		char etag[META_ETAG_MAX];
 		uint64_t last_use;
