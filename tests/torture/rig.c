@@ -53,6 +53,13 @@ bool rig_command(struct rig *r, const char *const *argv)
 	return !status;
 }
 
+/* Status rightly fails for a clock that the test has set wrong. */
+static bool reports_only_skew(const struct rig *r)
+{
+	return (r->settings & SET_CLOCKS) && strstr(r->output, "\"cause\": \"clock-skew\"") &&
+	       strstr(r->output, "\"problems\": 1,");
+}
+
 bool rig_admin(struct rig *r, int daemon, const char *command, const char *verb, const char *name)
 {
 	char program[PATH_CAP], data[PATH_CAP];
@@ -61,7 +68,8 @@ bool rig_admin(struct rig *r, int daemon, const char *command, const char *verb,
 	snprintf(data, sizeof data, "%s/data%d", r->top, daemon);
 	return rig_command(r, (const char *[]){program, "--json", "-s",
 					       daemon < CLIENTS ? r->mount[daemon] : data, command,
-					       verb, name, NULL});
+					       verb, name, NULL}) ||
+	       reports_only_skew(r);
 }
 
 void rig_text(const struct rig *r, const char *key, char out[128])
