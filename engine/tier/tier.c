@@ -256,7 +256,7 @@ static enum vs_err look_up(void *arg, const char *name)
 
 	if (!err)
 		err = tier_state_get(t->store, NULL, &st);
-	return err || !pack_name_parse(st.id, name, &id) ? err : tier_verify_if_suspect(t, &id);
+	return err || !pack_name_parse(st.id, name, &id) ? err : tier_verify_pack(t, &id);
 }
 
 enum vs_err tier_open(struct store *s, const struct tier_config *config,

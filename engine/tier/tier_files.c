@@ -174,7 +174,7 @@ static enum vs_err find_pack(struct visit *v, struct chunk_id id)
 		return VS_ERR_TIER_REFUSED;
 	err = bucket_check_pack(v->t, &range.pack);
 	if (!err)
-		err = tier_verify_if_suspect(v->t, &range.pack);
+		err = tier_verify_pack(v->t, &range.pack);
 	if (err == VS_ERR_TIER_REFUSED)
 		v->refused_pack = range.pack.nonce;
 	else

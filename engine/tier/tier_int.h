@@ -162,8 +162,8 @@ void tier_damage_add(struct tier *t, struct chunk_id id);
 void tier_damage_replace(struct tier *t, const struct object_chunk *chunks, uint32_t count);
 /* Whether this node has found damage in that pack, or any node has stored it as its suspect. */
 bool tier_pack_is_suspect(struct tier *t, const struct pack_id *id);
-/* Download and verify such a pack.  VS_ERR_TIER_REFUSED also if it is altered. */
-enum vs_err VS_MUST_USE tier_verify_if_suspect(struct tier *t, const struct pack_id *id);
+/* Download and verify a pack.  VS_ERR_TIER_REFUSED also if it is altered. */
+enum vs_err VS_MUST_USE tier_verify_pack(struct tier *t, const struct pack_id *id);
 uint32_t tier_damage_count(struct tier *t);
 uint64_t tier_damage_index(struct tier *t); /* the log index of one of them, or 0 */
 /* Log the files that newly damaged chunks belong to. */

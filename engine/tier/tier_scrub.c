@@ -262,15 +262,13 @@ static enum vs_err verify_entry(struct tier *t, uint64_t index)
 	return err == VS_ERR_NOENT ? VS_OK : err;
 }
 
-enum vs_err tier_verify_if_suspect(struct tier *t, const struct pack_id *id)
+enum vs_err tier_verify_pack(struct tier *t, const struct pack_id *id)
 {
 	struct store_scrub_result unused = {.errors = 0};
 	struct scrub *c;
 	uint32_t bad = 0;
 	enum vs_err err;
 
-	if (!tier_pack_is_suspect(t, id))
-		return VS_OK;
 	c = calloc(1, sizeof *c);
 	if (!c)
 		return VS_ERR_NOMEM;
