@@ -96,46 +96,34 @@ void orphan_missed(struct fs *fs)
 }
 
 /* Hold whatever the handles of a file need and has lost its name. */
-static enum vs_err VS_MUST_USE hold_needed(struct fs *fs, uint64_t id)
+static enum vs_err hold_needed(void *arg, struct inode *i)
 {
-	struct inode *i = inode_find(&fs->table, id);
+	struct fs *fs = arg;
 	const struct draft *d;
 	enum vs_err err = VS_OK;
 
-	if (!i)
-		return VS_OK;
+	if (worker_is_stopping(&fs->sweeper))
+		return VS_ERR_INTR;
 	inode_claim(&fs->table, i);
 	i->foreign_changes++;
 	guard_check_session(fs, i);
 	d = inode_draft(i);
-	if (orphan_is_needed(fs, i, id))
-		err = orphan_hold(fs, i, id);
+	if (orphan_is_needed(fs, i, i->id))
+		err = orphan_hold(fs, i, i->id);
 	if (!err && d && d->content)
 		err = orphan_hold(fs, i, d->content);
 	for (struct vfs_handle *h = i->handles; h && (!err || err == VS_ERR_NOENT); h = h->next)
 		if (version_bound(fs, h))
 			err = orphan_hold(fs, i, version_bound(fs, h));
 	restart_replaced(fs, i);
-	inode_give(&fs->table, i);
+	inode_unclaim(&fs->table, i);
 	return err == VS_ERR_NOENT ? VS_OK : err;
 }
 
 static enum vs_err VS_MUST_USE hold_missed(struct fs *fs)
 {
-	enum vs_err err = VS_OK;
-
 	reference_resync_begin(fs);
-	for (uint32_t stripe = 0; stripe < INODE_STRIPES && !err; stripe++) {
-		uint64_t *ids;
-		size_t count;
-
-		err = inode_ids(&fs->table, stripe, &ids, &count);
-		for (size_t n = 0; !err && n < count; n++)
-			err = worker_is_stopping(&fs->sweeper) ? VS_ERR_INTR
-							       : hold_needed(fs, ids[n]);
-		free(ids);
-	}
-	return err;
+	return inode_for_each(&fs->table, hold_needed, fs);
 }
 
 /* A temporary file is held too, and may have got its name since. */

@@ -81,35 +81,22 @@ enum vs_err writeback_run(struct fs *fs, bool all)
 	return first;
 }
 
-static bool has_loss(struct fs *fs, uint64_t id)
+static enum vs_err check_loss(void *arg, struct inode *i)
 {
-	struct inode *i = inode_find(&fs->table, id);
+	struct fs *fs = arg;
 	bool found = false;
 
-	if (!i)
-		return false;
 	inode_claim(&fs->table, i);
 	for (const struct vfs_handle *h = i->handles; h; h = h->next)
 		found |= h->loss && (h->flags & VFS_OPEN_WRITE) &&
 			 (h->loss != LOSS_FENCED || h->written);
-	inode_give(&fs->table, i);
-	return found;
+	inode_unclaim(&fs->table, i);
+	return found ? VS_ERR_LOST : VS_OK;
 }
 
 enum vs_err writeback_find_loss(struct fs *fs)
 {
-	enum vs_err err = VS_OK;
-
-	for (uint32_t stripe = 0; stripe < INODE_STRIPES && !err; stripe++) {
-		uint64_t *ids;
-		size_t count;
-
-		err = inode_ids(&fs->table, stripe, &ids, &count);
-		for (size_t n = 0; !err && n < count; n++)
-			err = has_loss(fs, ids[n]) ? VS_ERR_LOST : VS_OK;
-		free(ids);
-	}
-	return err;
+	return inode_for_each(&fs->table, check_loss, fs);
 }
 
 /* One thread does it, for all who find too many. */

@@ -364,7 +364,8 @@ static size_t list_ids(const struct inode_table *t, uint32_t stripe, uint64_t *i
 	return count;
 }
 
-enum vs_err inode_ids(struct inode_table *t, uint32_t stripe, uint64_t **ids, size_t *count)
+static enum vs_err VS_MUST_USE copy_ids(struct inode_table *t, uint32_t stripe, uint64_t **ids,
+					size_t *count)
 {
 	mutex_lock(&t->stripe[stripe].lock);
 	*count = list_ids(t, stripe, NULL);
@@ -373,4 +374,27 @@ enum vs_err inode_ids(struct inode_table *t, uint32_t stripe, uint64_t **ids, si
 		(void)list_ids(t, stripe, *ids);
 	mutex_unlock(&t->stripe[stripe].lock);
 	return *count && !*ids ? VS_ERR_NOMEM : VS_OK;
+}
+
+enum vs_err inode_for_each(struct inode_table *t, enum vs_err (*visit)(void *arg, struct inode *i),
+			   void *arg)
+{
+	enum vs_err err = VS_OK;
+
+	for (uint32_t stripe = 0; stripe < INODE_STRIPES && !err; stripe++) {
+		uint64_t *ids;
+		size_t count;
+
+		err = copy_ids(t, stripe, &ids, &count);
+		for (size_t n = 0; !err && n < count; n++) {
+			struct inode *i = inode_find(t, ids[n]);
+
+			if (i) {
+				err = visit(arg, i);
+				inode_put(t, i);
+			}
+		}
+		free(ids);
+	}
+	return err;
 }

@@ -48,7 +48,8 @@ struct inode {
 
 	struct ledger_entry *redo; /* [claim] of its draft (redo.h), or NULL */
 	_Atomic uint8_t owner;     /* enum owner_state; see owner.h for who changes it */
-	uint64_t owned_content; /* [claim] the record's content when this mount became an owner */
+	uint64_t owned_content; /* [claim] the record's content that its draft or ownership began on
+				 */
 
 	/* The keys that this session has for the file, as far as it knows. */
 	_Atomic bool locked; /* [claim] to change; locks */
@@ -197,9 +198,9 @@ static inline struct draft *inode_draft(const struct inode *i)
  * else is at work. */
 struct inode *inode_any_open(struct inode_table *t);
 
-/* The ids of all inodes in one stripe.  The caller frees *ids.  VS_ERR_NOMEM. */
-enum vs_err VS_MUST_USE inode_ids(struct inode_table *t, uint32_t stripe, uint64_t **ids,
-				  size_t *count);
+/* Visit each inode with a reference but no claim, up to the first error.  VS_ERR_NOMEM. */
+enum vs_err VS_MUST_USE inode_for_each(struct inode_table *t,
+				       enum vs_err (*visit)(void *arg, struct inode *i), void *arg);
 
 /* The lowest id above `id` of an inode in that stripe whose pages can be mapped; 0: none. */
 uint64_t inode_next_mappable(struct inode_table *t, uint32_t stripe, uint64_t id);

@@ -180,29 +180,22 @@ static void seal(struct fs *fs, struct inode *i)
 }
 
 struct inodes {
-	struct inode **v;
+	struct inode_table *table;
+	struct inode **v; /* references */
 	size_t count;
 };
 
-/* Add references to the inodes of a stripe. */
-static enum vs_err VS_MUST_USE collect(struct fs *fs, uint32_t stripe, struct inodes *all)
+static enum vs_err collect(void *arg, struct inode *i)
 {
-	struct inode **more;
-	uint64_t *ids;
-	size_t count;
-	const enum vs_err err = inode_ids(&fs->table, stripe, &ids, &count);
+	struct inodes *all = arg;
+	struct inode **more = reallocarray(all->v, all->count + 1, sizeof(struct inode *));
 
-	if (err || !count)
-		return err;
-	more = reallocarray(all->v, all->count + count, sizeof(struct inode *));
-	if (more)
-		all->v = more;
-	for (size_t n = 0; more && n < count; n++) {
-		more[all->count] = inode_find(&fs->table, ids[n]);
-		all->count += more[all->count] != NULL;
-	}
-	free(ids);
-	return more ? VS_OK : VS_ERR_NOMEM;
+	if (!more)
+		return VS_ERR_NOMEM;
+	inode_hold(all->table, i);
+	all->v = more;
+	all->v[all->count++] = i;
+	return VS_OK;
 }
 
 static int by_id(const void *a, const void *b)
@@ -214,14 +207,14 @@ static int by_id(const void *a, const void *b)
 
 enum vs_err resume_suspend(struct fs *fs)
 {
-	struct inodes all = {0};
+	struct inodes all = {.table = &fs->table};
 	size_t claimed = 0;
 	/* A commit without an answer would cost the writer its draft (V11). */
 	enum vs_err err = replica_barrier(fs->replica);
 
 	ledger_remove_all(LEDGER_PAGES);
-	for (uint32_t stripe = 0; stripe < INODE_STRIPES && !err; stripe++)
-		err = collect(fs, stripe, &all);
+	if (!err)
+		err = inode_for_each(&fs->table, collect, &all);
 	if (all.count)
 		qsort(all.v, all.count, sizeof(struct inode *), by_id); /* V4 */
 	while (!err && claimed < all.count) {
