@@ -163,7 +163,6 @@ enum vs_err replace_catch_up(struct fs *fs, struct inode *i, bool waits)
 
 enum vs_err replace_txn_discard(struct fs *fs, struct txn *t, uint64_t id, struct object *o)
 {
-	const struct question q = {.kind = QUESTION_BUSY, .id = id};
 	struct object_aside saved;
 	enum vs_err err;
 
@@ -171,7 +170,7 @@ enum vs_err replace_txn_discard(struct fs *fs, struct txn *t, uint64_t id, struc
 	    !o->size || !o->nlink)
 		return VS_OK;
 	err = object_aside_get(fs->keys, o->saver, id, &saved);
-	if (err || saved.kind != ASIDE_NEXT || question_ask(fs, o->saver, &q, &(uint8_t){0}))
+	if (err || saved.kind != ASIDE_NEXT)
 		return err == VS_ERR_NOENT ? VS_OK : err;
 	return object_txn_recover_committed(fs->keys, t, &saved, o);
 }

@@ -30,8 +30,8 @@ enum vs_err VS_MUST_USE replace_end(struct fs *fs, struct inode *i);
 /* A writer depends on the file's present size or content.  waits: for a silent owner too. */
 enum vs_err VS_MUST_USE replace_catch_up(struct fs *fs, struct inode *i, bool waits);
 /*
- * t replaces or removes file id, whose record is o.  If that shows the unfinished version of a
- * silent mount, move the committed one to /.recovered (P2), and change o to match.
+ * t replaces or removes file id, whose record is o.  If that shows the unfinished version of
+ * another mount, move the committed one to /.recovered (P2), and change o to match.
  */
 enum vs_err VS_MUST_USE replace_txn_discard(struct fs *fs, struct txn *t, uint64_t id,
 					    struct object *o);

@@ -59,6 +59,7 @@ enum vs_err draft_open(struct fs *fs, struct inode *i, struct draft **out)
 		data_end(fs, i);
 		return err;
 	}
+	i->owned_content = o.content;
 	handles_unbind(i);
 	data_count(fs, i);
 	*out = d;
@@ -102,6 +103,11 @@ enum vs_err draft_rebase(struct fs *fs, struct inode *i)
 		return err;
 	if (d->state == DATA_ONE_SHOT)
 		return VS_ERR_CHANGED;
+	if (d->written.count && !d->appends && owner_creation_is_replaced(i, &o)) {
+		guard_give_up(fs, i, VS_ERR_LOST);
+		return VS_ERR_LOST;
+	}
+	i->owned_content = o.content;
 	data_take(fs, d, &old);
 	if (d->state == DATA_LOST)
 		data_move(d, fs->rules->in_place);

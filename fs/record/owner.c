@@ -92,6 +92,11 @@ enum vs_err owner_check(const struct inode *i, const struct object *o)
 	return o->saver || !o->size ? VS_OK : VS_ERR_LOST;
 }
 
+bool owner_creation_is_replaced(const struct inode *i, const struct object *o)
+{
+	return i->name == NAME_PENDING && o->saver && o->content != i->owned_content;
+}
+
 enum vs_err owner_txn_commit(struct fs *fs, struct txn *t, const struct inode *i, struct object *o)
 {
 	uint64_t rival = 0;

@@ -49,6 +49,11 @@ enum vs_err VS_MUST_USE owner_find_rival(struct fs *fs, uint64_t id, const struc
  * this owner, because that mount is older or this session had ended.
  */
 enum vs_err VS_MUST_USE owner_check(const struct inode *i, const struct object *o);
+/*
+ * Whether record o shows that another mount has replaced the pending file under its draft.  That
+ * mount got no answer, so the draft's bytes may be older than the replacement.
+ */
+bool owner_creation_is_replaced(const struct inode *i, const struct object *o);
 /* t commits the replacement: add the end of its owner record, and set o->saver. */
 enum vs_err VS_MUST_USE owner_txn_commit(struct fs *fs, struct txn *t, const struct inode *i,
 					 struct object *o);
