@@ -3,6 +3,7 @@
 #include "engine/object/object_lock.h"
 #include "fs/record/atime.h"
 #include "fs/record/hold.h"
+#include "fs/record/unreported.h"
 
 static enum vs_err VS_MUST_USE require(struct fs *fs, struct txn *t, enum key_kind kind,
 				       uint64_t id)
@@ -138,6 +139,8 @@ void guard_give_up(struct fs *fs, struct inode *i, enum vs_err err)
 		for (struct vfs_handle *h = i->handles; h; h = h->next)
 			if (d->changed && h->written && !h->closed)
 				loss_move(h, LOSS_DROPPED);
+		if (d->changed)
+			unreported_add(fs, i);
 		data_discard(fs, i);
 	}
 	atime_unlist(fs, i);

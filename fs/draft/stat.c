@@ -3,6 +3,7 @@
 #include "fs/draft/reserve.h"
 #include "fs/record/deferred.h"
 #include "fs/record/hold.h"
+#include "fs/record/unreported.h"
 
 /* Laid over the record: what the draft has changed, and the access time not yet written. */
 static void overlay(struct fs *fs, const struct draft *d, const struct object *o,
@@ -31,13 +32,13 @@ static void overlay(struct fs *fs, const struct draft *d, const struct object *o
 	out->volatile_ = d->changed;
 }
 
-static void add_inode_state(struct inode *i, struct vfs_attr *out)
+static void add_inode_state(struct fs *fs, struct inode *i, struct vfs_attr *out)
 {
 	int64_t at = atomic_load_explicit(&i->atime_ns, memory_order_relaxed);
 
 	if (at && at > out->atime_ns)
 		out->atime_ns = at;
-	out->volatile_ |= i->crashed_readers != 0;
+	out->volatile_ |= i->crashed_readers || unreported_has(fs, i->id);
 }
 
 /* d: the draft of the claimed inode, or NULL. */
@@ -69,7 +70,7 @@ enum vs_err draft_stat(struct fs *fs, struct inode *i, struct vfs_attr *out)
 	if (!err)
 		err = read_attr(fs, i->id, inode_draft(i), out);
 	if (!err)
-		add_inode_state(i, out);
+		add_inode_state(fs, i, out);
 	if (err != VS_ERR_NOENT || !i->ghost)
 		return err;
 	record_attr(i->ghost, i->id, out);
@@ -87,7 +88,7 @@ enum vs_err draft_stat_id(struct fs *fs, uint64_t id, struct vfs_attr *out)
 		err = draft_stat(fs, i, out);
 		inode_unclaim(&fs->table, i);
 	} else if (!err && i) {
-		add_inode_state(i, out);
+		add_inode_state(fs, i, out);
 	}
 	if (i)
 		inode_put(&fs->table, i);

@@ -16,6 +16,7 @@
 #include "fs/record/atime.h"
 #include "fs/record/hold.h"
 #include "fs/record/space.h"
+#include "fs/record/unreported.h"
 
 enum { READ_ROUNDS_MAX = 1000, DIRTY_ROUNDS_MAX = 3 };
 
@@ -94,13 +95,25 @@ static enum vs_err VS_MUST_USE read_dirty(struct fs *fs, struct inode *i, uint64
 	return err ? err : read_err;
 }
 
+static bool is_blocked(struct fs *fs, const struct vfs_handle *h)
+{
+	bool blocked;
+
+	if (!unreported_has(fs, h->inode->id))
+		return false;
+	inode_claim(&fs->table, h->inode);
+	blocked = unreported_blocks(fs, h);
+	inode_unclaim(&fs->table, h->inode);
+	return blocked;
+}
+
 /* Whether what the handle wrote or saw is missing, or the lock that it reads under has gone. */
 static bool is_lost(struct fs *fs, const struct vfs_handle *h)
 {
 	if (h->locks)
 		guard_check_locks(fs, h->inode);
 	if (h->loss == LOSS_CRASHED || h->loss == LOSS_DROPPED ||
-	    (h->saw_draft && handle_is_incomplete(h)))
+	    (h->saw_draft && handle_is_incomplete(h)) || is_blocked(fs, h))
 		return true;
 	return handle_is_lost(h) &&
 	       (h->locks || ((h->flags & VFS_OPEN_WRITE) && !mapping_fails_at_close(h)));
@@ -299,7 +312,7 @@ static enum vs_err VS_MUST_USE admit_write(struct fs *fs, struct vfs_handle *h)
 	const enum vs_err err = replace_prepare_change(fs, h->inode);
 
 	if (h->loss == LOSS_NONE)
-		return err;
+		return unreported_blocks(fs, h) ? VS_ERR_LOST : err;
 	loss_move(h, LOSS_NONE);
 	return handle_is_lost(h) ? VS_ERR_LOST : (enum vs_err)atomic_load(&h->inode->err);
 }
@@ -359,7 +372,8 @@ enum vs_err vfs_catch_up(struct fs *fs, struct vfs_handle *h, bool waits)
 
 	/* The kernel answers a read at the size that it gets by itself, with the end of the file.
 	 */
-	if (h->loss == LOSS_CRASHED || ((h->flags & VFS_OPEN_WRITE) && handle_is_incomplete(h)))
+	if (h->loss == LOSS_CRASHED || ((h->flags & VFS_OPEN_WRITE) && handle_is_incomplete(h)) ||
+	    is_blocked(fs, h))
 		return VS_ERR_LOST;
 	if (!(h->flags & VFS_OPEN_WRITE) || !replica_has_leader(fs->replica))
 		return VS_OK;
@@ -415,8 +429,10 @@ static enum vs_err VS_MUST_USE commit_handle(struct fs *fs, struct vfs_call *c,
 		record_note_error(fs, i, err);
 	if (!err && h->loss == LOSS_DROPPED)
 		err = (enum vs_err)atomic_load(&i->err);
-	if (!err && informs && !(h->flags & VFS_OPEN_TRUNC))
+	if (!err && informs && fs->config.resumes && !(h->flags & VFS_OPEN_TRUNC))
 		err = unseen_crash(i);
+	if (informs && unreported_take(fs, i->id) && !err && !(h->flags & VFS_OPEN_TRUNC))
+		err = VS_ERR_LOST;
 	if (informs)
 		loss_move(h, LOSS_NONE);
 	inode_unclaim(&fs->table, i);

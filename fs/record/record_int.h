@@ -5,6 +5,7 @@
 #include "fs/record/record.h"
 
 #define DIR_HINTS 16384u
+#define UNREPORTED_MAX 1024u
 
 struct records {
 	struct deferred *deferred;            /* NULL: no create is deferred */
@@ -12,6 +13,8 @@ struct records {
 	_Atomic int64_t space_budget;         /* space.c: may be written without a look */
 	_Atomic bool space_is_ample;
 	_Atomic uint64_t expiring; /* the entry of /.recovered that was reported last */
+	/* unreported.c: a ring of the latest files, with 0 for one that was reported */
+	_Atomic uint64_t unreported[UNREPORTED_MAX], unreported_count;
 	/* atime.c */
 	_Atomic(enum vfs_atime) file_atime, dir_atime;
 	_Atomic uint32_t atimes; /* inodes with an access time to be written */

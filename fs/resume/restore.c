@@ -14,6 +14,7 @@
 #include "fs/draft/draft.h"
 #include "fs/record/aside.h"
 #include "fs/record/hold.h"
+#include "fs/record/unreported.h"
 #include "fs/resume/resume.h"
 
 #include <stdlib.h>
@@ -171,7 +172,7 @@ static bool repeat_writes(struct fs *fs, struct file *f)
 	return true;
 }
 
-static void lose(struct file *f)
+static void lose(struct fs *fs, struct file *f)
 {
 	f->i->truncator = NULL;
 	for (size_t n = 0; n < f->count; n++) {
@@ -184,6 +185,7 @@ static void lose(struct file *f)
 		h->err_seen--;
 		h->previous = 0; /* it goes to /.recovered */
 	}
+	unreported_add(fs, f->i);
 }
 
 /* The record decides: the worker may have died between a change and its note. */
@@ -237,7 +239,7 @@ static enum vs_err VS_MUST_USE restore_file(struct fs *fs, struct file *f)
 	else
 		redo_end(&f->redo);
 	if (f->unsaved || !f->exists)
-		lose(f);
+		lose(fs, f);
 	err = f->exists ? restore_name(fs, f) : VS_OK;
 	for (size_t n = 0; n < f->count && !err; n++)
 		err = adopt_open(fs, f->v[n]->handle, &f->v[n]->file);

@@ -208,7 +208,8 @@ static enum vs_err do_truncate(struct scene *s)
 static enum vs_err open_as(struct scene *s, char mode, char letter)
 {
 	uint32_t flags = (mode != 'r' ? VFS_OPEN_WRITE : 0) | (mode == 'w' ? VFS_OPEN_TRUNC : 0) |
-			 (mode == 'a' ? VFS_OPEN_APPEND : 0) | (mode == 'x' ? VFS_OPEN_EXCL : 0);
+			 (mode == 'a' ? VFS_OPEN_APPEND : 0) | (mode == 'x' ? VFS_OPEN_EXCL : 0) |
+			 (mode == 'd' ? VFS_OPEN_MAP : 0);
 	struct vfs_attr a;
 	bool keep_pages;
 	enum vs_err err = mode == 'x' ? VS_ERR_NOENT : look_up(s, &a);
@@ -239,12 +240,23 @@ static enum vs_err do_sync(struct scene *s)
 	return vfs_fsync(s->f->fs, &s->c, s->f->h);
 }
 
+static enum vs_err do_flush(struct scene *s)
+{
+	return vfs_flush(s->f->fs, &s->c, s->f->h);
+}
+
+static enum vs_err do_release(struct scene *s)
+{
+	lock_close(s->f->fs, vfs_handle_id(s->f->h), (uint64_t)(s->f - s->file), false);
+	vfs_release(s->f->fs, s->f->h);
+	return VS_OK;
+}
+
 static enum vs_err do_close(struct scene *s)
 {
 	enum vs_err err = do_sync(s);
 
-	lock_close(s->f->fs, vfs_handle_id(s->f->h), (uint64_t)(s->f - s->file), false);
-	vfs_release(s->f->fs, s->f->h);
+	(void)do_release(s);
 	return err;
 }
 
@@ -413,25 +425,26 @@ static const struct {
 	const char *name;
 	enum vs_err (*run)(struct scene *s);
 } commands[] = {
-	{"sleep", do_sleep},       {"cut", do_links},           {"deaf", do_links},
-	{"heal", do_links},        {"kill", do_kill},           {"start", do_start},
-	{"disk", do_disk},         {"expel", do_expel},         {"snapshot", do_snapshot},
-	{"live", do_live},         {"segments", do_segments},   {"rm", do_rm},
-	{"truncate", do_truncate}, {"open", do_open},           {"sync", do_sync},
-	{"close", do_close},       {"seek", do_seek},           {"write", do_write},
-	{"read", do_read},         {"lock", do_lock},           {"share", do_lock},
-	{"unlock", do_lock},       {"put", do_whole},           {"cat", do_whole},
-	{"rot", do_rot},           {"copy", do_copy},           {"block", do_block},
-	{"wait", do_wait},         {"recovered", do_recovered}, {"lookup", scene_stat},
-	{"oldstat", scene_stat},   {"mount", scene_mount},      {"settle", scene_settle},
-	{"epoch", scene_epoch},    {"delay", scene_delay},      {"stat", scene_stat},
-	{"mkdir", scene_mkdir},    {"chmod", scene_chmod},      {"chown", scene_chown},
-	{"rename", scene_remove},  {"rmdir", scene_remove},     {"list", scene_list},
-	{"noacl", scene_noacl},    {"preserve", do_preserve},   {"count", do_count},
-	{"rounds", do_rounds},     {"barriers", do_barriers},   {"mv", scene_remove},
-	{"xattr", scene_xattr},    {"cached", scene_cached},    {"pause", scene_pause},
-	{"flock", scene_flock},    {"exit", scene_exit},        {"lag", do_lag},
-	{"within", do_within},     {"appends", do_appends},
+	{"sleep", do_sleep},         {"cut", do_links},         {"deaf", do_links},
+	{"heal", do_links},          {"kill", do_kill},         {"start", do_start},
+	{"disk", do_disk},           {"expel", do_expel},       {"snapshot", do_snapshot},
+	{"live", do_live},           {"segments", do_segments}, {"rm", do_rm},
+	{"truncate", do_truncate},   {"open", do_open},         {"sync", do_sync},
+	{"flush", do_flush},         {"release", do_release},   {"close", do_close},
+	{"seek", do_seek},           {"write", do_write},       {"read", do_read},
+	{"lock", do_lock},           {"share", do_lock},        {"unlock", do_lock},
+	{"put", do_whole},           {"cat", do_whole},         {"rot", do_rot},
+	{"copy", do_copy},           {"block", do_block},       {"wait", do_wait},
+	{"recovered", do_recovered}, {"lookup", scene_stat},    {"oldstat", scene_stat},
+	{"mount", scene_mount},      {"settle", scene_settle},  {"epoch", scene_epoch},
+	{"delay", scene_delay},      {"stat", scene_stat},      {"mkdir", scene_mkdir},
+	{"chmod", scene_chmod},      {"chown", scene_chown},    {"rename", scene_remove},
+	{"rmdir", scene_remove},     {"list", scene_list},      {"noacl", scene_noacl},
+	{"preserve", do_preserve},   {"count", do_count},       {"rounds", do_rounds},
+	{"barriers", do_barriers},   {"mv", scene_remove},      {"xattr", scene_xattr},
+	{"cached", scene_cached},    {"pause", scene_pause},    {"flock", scene_flock},
+	{"exit", scene_exit},        {"lag", do_lag},           {"within", do_within},
+	{"appends", do_appends},
 };
 
 /* Carry out the command in line; its result is in s->result. */
