@@ -32,13 +32,13 @@ static void overlay(struct fs *fs, const struct draft *d, const struct object *o
 	out->volatile_ = d->changed;
 }
 
-static void add_inode_state(struct fs *fs, struct inode *i, struct vfs_attr *out)
+static void add_inode_state(struct inode *i, struct vfs_attr *out)
 {
 	int64_t at = atomic_load_explicit(&i->atime_ns, memory_order_relaxed);
 
 	if (at && at > out->atime_ns)
 		out->atime_ns = at;
-	out->volatile_ |= i->crashed_readers || unreported_has(fs, i->id);
+	out->volatile_ |= i->crashed_readers != 0;
 }
 
 /* d: the draft of the claimed inode, or NULL. */
@@ -59,6 +59,7 @@ static enum vs_err VS_MUST_USE read_attr(struct fs *fs, uint64_t id, const struc
 	out->volatile_ |= S_ISREG(o.mode) && o.saver;
 	if (d)
 		overlay(fs, d, &o, out);
+	out->volatile_ |= unreported_has_updates(fs, id);
 	reserve_attr(fs, id, &o, draft_is_separate(d) ? d->alloc_bytes : o.alloc_bytes, out);
 	return VS_OK;
 }
@@ -70,7 +71,7 @@ enum vs_err draft_stat(struct fs *fs, struct inode *i, struct vfs_attr *out)
 	if (!err)
 		err = read_attr(fs, i->id, inode_draft(i), out);
 	if (!err)
-		add_inode_state(fs, i, out);
+		add_inode_state(i, out);
 	if (err != VS_ERR_NOENT || !i->ghost)
 		return err;
 	record_attr(i->ghost, i->id, out);
@@ -88,7 +89,7 @@ enum vs_err draft_stat_id(struct fs *fs, uint64_t id, struct vfs_attr *out)
 		err = draft_stat(fs, i, out);
 		inode_unclaim(&fs->table, i);
 	} else if (!err && i) {
-		add_inode_state(fs, i, out);
+		add_inode_state(i, out);
 	}
 	if (i)
 		inode_put(&fs->table, i);

@@ -314,7 +314,14 @@ static void note_update(const struct step *s)
 	}
 }
 
-enum vs_err step_run(struct step *s, struct vfs_call *c)
+/* Tell the redo log which change of the record may store some of its writes. */
+static void note_proposal(const struct step *s, uint64_t change)
+{
+	if (s->i->redo && draft_merges(s->d))
+		s->i->redo->redo.proposed = change;
+}
+
+static enum vs_err VS_MUST_USE propose(struct step *s, struct vfs_call *c)
 {
 	struct draft *d = s->d;
 	struct update u;
@@ -326,6 +333,7 @@ enum vs_err step_run(struct step *s, struct vfs_call *c)
 		err = u.rounds ? check_clones(s) : VS_OK;
 		if (!err)
 			err = step_build(s, &u.txn);
+		note_proposal(s, err ? 0 : s->change);
 	} while (update_again(&u, &err));
 	free(s->data);
 	s->data = NULL;
@@ -345,6 +353,21 @@ enum vs_err step_run(struct step *s, struct vfs_call *c)
 		return VS_OK;
 	return spans_set(&d->written, s->run->off,
 			 s->run[s->count - 1].off + s->run[s->count - 1].len, false);
+}
+
+enum vs_err step_run(struct step *s, struct vfs_call *c)
+{
+	const enum vs_err err = propose(s, c);
+
+	if (!err && s->i->redo && draft_merges(s->d)) {
+		/* The offsets of appends may have changed since they were logged. */
+		if (s->d->appends && s->d->written.count)
+			redo_end(&s->i->redo);
+		else
+			redo_keep(s->i->redo, s->final ? &(struct spans){0} : &s->d->written);
+	}
+	note_proposal(s, 0);
+	return err;
 }
 
 uint32_t step_clones_max(struct fs *fs)

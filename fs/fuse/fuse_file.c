@@ -4,6 +4,7 @@
 #include "fs/coherence/merge.h"
 #include "fs/fuse/fuse_ops.h"
 #include "fs/fuse/proc.h"
+#include "fs/record/unreported.h"
 #include "fs/resume/resume.h"
 
 #include <errno.h>
@@ -346,6 +347,8 @@ void fuse_op_flush(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 		mapping_drop_cached(fuse_fs_of(req), h, false);
 	merge_write_ended(h, c.thread);
 	err = vfs_flush(fuse_fs_of(req), &c, h);
+	if (err && h->lost_writes)
+		unreported_note_close(fuse_fs_of(req), h, proc_is_closing(c.thread));
 	lock_close(fuse_fs_of(req), ino, fi->lock_owner, false);
 	refuse_unlocked_stores(fuse_fs_of(req), h);
 	lock_note_close(fuse_fs_of(req), h);

@@ -160,7 +160,7 @@ static void note_failed_write(const struct journal_slot *s)
 	if (!e)
 		return;
 	e->file.empty = false;
-	e->file.logged &= !(r.write.write_flags & FUSE_WRITE_CACHE);
+	e->file.logged &= !(r.write.write_flags & FUSE_WRITE_CACHE) && !(r.write.flags & O_APPEND);
 	e->file.stored |= r.write.write_flags & FUSE_WRITE_CACHE;
 	if (!(r.write.write_flags & FUSE_WRITE_LOCKOWNER) && e->file.loss < LOSS_REFUSED) {
 		e->file.sealed = false;

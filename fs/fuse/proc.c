@@ -105,6 +105,11 @@ bool proc_shows_calls(uint32_t caller)
 	return proc_field(caller, "syscall", "", line);
 }
 
+bool proc_is_closing(uint32_t caller)
+{
+	return system_call(caller, 200 * SLEEP_TRIES, NULL) == SYS_close;
+}
+
 bool proc_is_seeking(uint32_t caller)
 {
 	return system_call(caller, SLEEP_TRIES, NULL) == SYS_lseek;

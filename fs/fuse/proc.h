@@ -24,7 +24,8 @@ bool proc_is_killing(uint32_t caller);
 bool proc_is_unprivileged(uint32_t caller, uint32_t uid);
 /* Whether the thread is certain to have finished the unlink or rename that was last answered. */
 bool proc_has_returned(uint32_t caller);
-/* Whether the thread waits in lseek. */
+/* Whether the thread waits in close; in lseek. */
+bool proc_is_closing(uint32_t caller);
 bool proc_is_seeking(uint32_t caller);
 /* Whether it waits in a call that reads, and where; with spliced, only in sendfile or splice. */
 bool proc_is_reading(uint32_t caller, bool spliced, uint64_t *off, uint64_t *len);

@@ -95,25 +95,13 @@ static enum vs_err VS_MUST_USE read_dirty(struct fs *fs, struct inode *i, uint64
 	return err ? err : read_err;
 }
 
-static bool is_blocked(struct fs *fs, const struct vfs_handle *h)
-{
-	bool blocked;
-
-	if (!unreported_has(fs, h->inode->id))
-		return false;
-	inode_claim(&fs->table, h->inode);
-	blocked = unreported_blocks(fs, h);
-	inode_unclaim(&fs->table, h->inode);
-	return blocked;
-}
-
 /* Whether what the handle wrote or saw is missing, or the lock that it reads under has gone. */
 static bool is_lost(struct fs *fs, const struct vfs_handle *h)
 {
 	if (h->locks)
 		guard_check_locks(fs, h->inode);
 	if (h->loss == LOSS_CRASHED || h->loss == LOSS_DROPPED ||
-	    (h->saw_draft && handle_is_incomplete(h)) || is_blocked(fs, h))
+	    (h->saw_draft && handle_is_incomplete(h)) || unreported_blocks(fs, h))
 		return true;
 	return handle_is_lost(h) &&
 	       (h->locks || ((h->flags & VFS_OPEN_WRITE) && !mapping_fails_at_close(h)));
@@ -199,11 +187,28 @@ static enum vs_err VS_MUST_USE limit_dirty(struct fs *fs, struct inode *i, struc
 	return d->buf.alloc_bytes >= fs->chunk_bytes / 4 ? commit_early(fs, i, c) : VS_OK;
 }
 
-/* Whether the write goes to the redo log.  Of new files, only those that may be a database do. */
+/*
+ * Whether the write goes to the redo log.  Of new files, only those that may be a database or a log
+ * do.  A repeated append may land elsewhere, so it must not have passed the kernel's pages.
+ */
 static bool is_repeatable(const struct vfs_handle *h, const struct draft *d, uint32_t flags)
 {
-	return h->entry && !((h->flags | flags) & VFS_OPEN_APPEND) &&
-	       (name_is_pending(h->inode) ? h->maps : !draft_replaces(d));
+	return h->entry && !(((h->flags | flags) & VFS_OPEN_APPEND) && h->maps) &&
+	       (h->inode->name == NAME_PENDING ? h->maps : !draft_replaces(d));
+}
+
+/* stepped: a part of it may be stored already.  False: the log has to end. */
+static bool log_write(struct inode *i, uint64_t off, struct bytes data, bool stepped)
+{
+	const struct draft *d = inode_draft(i);
+
+	if (draft_merges(d) && !d->written.count)
+		return true;
+	if (!redo_add(i->redo, off, data, d->appends))
+		return false;
+	if (draft_merges(d) && stepped)
+		redo_keep(i->redo, &d->written);
+	return true;
 }
 
 /* place_bytes, and keep the file's redo log complete or end it. */
@@ -211,6 +216,7 @@ static enum vs_err VS_MUST_USE place_and_log(struct fs *fs, struct inode *i, str
 					     uint64_t off, struct bytes data, bool repeatable)
 {
 	struct draft *d = inode_draft(i);
+	const uint64_t base = d->base;
 	enum vs_err err;
 
 	if (repeatable && !i->redo && (draft_replaces(d) ? !d->size : !d->changed))
@@ -218,7 +224,7 @@ static enum vs_err VS_MUST_USE place_and_log(struct fs *fs, struct inode *i, str
 	err = place_bytes(fs, i, d, c, off, data.p, data.len);
 	if (!err)
 		err = limit_dirty(fs, i, d, c);
-	if (!err && i->redo && redo_add(i->redo, off, data))
+	if (!err && i->redo && log_write(i, off, data, d->base != base))
 		return VS_OK;
 	/* A commit without an answer would cost the writer its draft (V11). */
 	if (!err && repeatable && !draft_replaces(d) && replica_has_leader(fs->replica))
@@ -313,6 +319,7 @@ static enum vs_err VS_MUST_USE admit_write(struct fs *fs, struct vfs_handle *h)
 
 	if (h->loss == LOSS_NONE)
 		return unreported_blocks(fs, h) ? VS_ERR_LOST : err;
+	unreported_note_write(fs, h);
 	loss_move(h, LOSS_NONE);
 	return handle_is_lost(h) ? VS_ERR_LOST : (enum vs_err)atomic_load(&h->inode->err);
 }
@@ -356,8 +363,10 @@ enum vs_err vfs_write_with(struct fs *fs, struct vfs_call *c, struct vfs_handle 
 	if (!err && c->of_program)
 		err = lock_check_lost(fs, i->id);
 	err = merge_written(fs, i, err);
-	if (err && !(flags & VFS_WRITE_BACK))
+	if (err && !(flags & VFS_WRITE_BACK)) {
+		unreported_note_write(fs, h);
 		loss_move(h, LOSS_NONE);
+	}
 	inode_unclaim(&fs->table, i);
 	if (err)
 		return refuse_write(fs, i, flags, err);
@@ -373,7 +382,7 @@ enum vs_err vfs_catch_up(struct fs *fs, struct vfs_handle *h, bool waits)
 	/* The kernel answers a read at the size that it gets by itself, with the end of the file.
 	 */
 	if (h->loss == LOSS_CRASHED || ((h->flags & VFS_OPEN_WRITE) && handle_is_incomplete(h)) ||
-	    is_blocked(fs, h))
+	    unreported_blocks(fs, h))
 		return VS_ERR_LOST;
 	if (!(h->flags & VFS_OPEN_WRITE) || !replica_has_leader(fs->replica))
 		return VS_OK;
@@ -431,7 +440,7 @@ static enum vs_err VS_MUST_USE commit_handle(struct fs *fs, struct vfs_call *c,
 		err = (enum vs_err)atomic_load(&i->err);
 	if (!err && informs && fs->config.resumes && !(h->flags & VFS_OPEN_TRUNC))
 		err = unseen_crash(i);
-	if (informs && unreported_take(fs, i->id) && !err && !(h->flags & VFS_OPEN_TRUNC))
+	if (informs && unreported_take(fs, i) && !err)
 		err = VS_ERR_LOST;
 	if (informs)
 		loss_move(h, LOSS_NONE);

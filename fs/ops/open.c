@@ -12,6 +12,7 @@
 #include "fs/ops/ops.h"
 #include "fs/ops/writeback.h"
 #include "fs/record/aside.h"
+#include "fs/record/unreported.h"
 
 /* The record may show what another node did, or what a proposal without an answer did. */
 static enum vs_err VS_MUST_USE follow_record(struct fs *fs, struct vfs_call *c, struct inode *i,
@@ -89,6 +90,8 @@ enum vs_err vfs_open(struct fs *fs, struct vfs_call *c, uint64_t id, uint32_t op
 			handle_free(&fs->table, *h);
 		else if (!i->truncator)
 			i->truncator = *h;
+		if (!err)
+			(void)unreported_take(fs, i); /* the lost bytes would be gone anyway */
 	}
 	if (err && !i->opens)
 		name_settle(&fs->table, i); /* only follow_record can have made it pending */

@@ -11,6 +11,7 @@
 #include "fs/ops/ops.h"
 #include "fs/record/aside.h"
 #include "fs/record/date.h"
+#include "fs/record/unreported.h"
 
 enum { DEPTH_MAX = 1 << 20 };
 
@@ -264,7 +265,7 @@ static enum vs_err VS_MUST_USE commit_side(struct renaming *r, struct side *s)
 {
 	struct draft *d = s->i ? inode_draft(s->i) : NULL;
 
-	if (s->i && handles_are_incomplete(s->i))
+	if (s->i && (handles_are_incomplete(s->i) || unreported_take(r->fs, s->i)))
 		return VS_ERR_LOST;
 	if (!s->i || (!name_is_pending(s->i) && !(d && d->changed)))
 		return VS_OK;

@@ -2,53 +2,93 @@
 
 #include "fs/record/record_int.h"
 
+#define UPDATES (UINT64_C(1) << 63) /* added to an id in the ring */
+
 /* A handle that locks learns of a loss from its lock, and one that maps from its write-back. */
+static bool is_unguarded(const struct vfs_handle *h)
+{
+	return !h->locks && !h->usage;
+}
+
 static bool updates_in_place(const struct vfs_handle *h)
 {
-	return (h->flags & (VFS_OPEN_MAP | VFS_OPEN_TRUNC | VFS_OPEN_APPEND)) == VFS_OPEN_MAP &&
-	       !h->locks && !h->usage;
+	return (h->flags & (VFS_OPEN_MAP | VFS_OPEN_TRUNC | VFS_OPEN_APPEND)) == VFS_OPEN_MAP;
 }
 
-static bool has_lost_update(const struct inode *i)
-{
-	for (const struct vfs_handle *h = i->handles; h; h = h->next)
-		if (h->loss && h->written && !h->closed && updates_in_place(h))
-			return true;
-	return false;
-}
-
-static _Atomic uint64_t *find(struct fs *fs, uint64_t id)
+static _Atomic uint64_t *find(struct fs *fs, uint64_t entry)
 {
 	struct records *r = fs->records;
 
 	for (uint32_t n = 0; n < r->unreported_count && n < UNREPORTED_MAX; n++)
-		if (r->unreported[n] == id)
+		if (r->unreported[n] == entry)
 			return &r->unreported[n];
 	return NULL;
 }
 
-void unreported_add(struct fs *fs, const struct inode *i)
+static bool take(struct fs *fs, uint64_t entry)
 {
+	_Atomic uint64_t *place = find(fs, entry);
+
+	return place && atomic_compare_exchange_strong(place, &entry, 0);
+}
+
+static void add(struct fs *fs, struct vfs_handle *h)
+{
+	const uint64_t entry = h->inode->id | (updates_in_place(h) ? UPDATES : 0);
 	struct records *r = fs->records;
 
-	if (has_lost_update(i) && !find(fs, i->id))
-		r->unreported[r->unreported_count++ % UNREPORTED_MAX] = i->id;
+	vs_assert(!(h->inode->id & UPDATES));
+	h->lost_writes = true;
+	if (!find(fs, entry))
+		r->unreported[r->unreported_count++ % UNREPORTED_MAX] = entry;
 }
 
-bool unreported_has(struct fs *fs, uint64_t id)
+void unreported_add(struct fs *fs, struct inode *i)
 {
-	return find(fs, id);
+	for (struct vfs_handle *h = i->handles; h; h = h->next)
+		if (h->loss && h->written && !h->closed && is_unguarded(h))
+			add(fs, h);
 }
 
-bool unreported_take(struct fs *fs, uint64_t id)
+static bool take_file(struct fs *fs, uint64_t id)
 {
-	_Atomic uint64_t *place = find(fs, id);
+	const bool updates = take(fs, id | UPDATES);
 
-	return place && atomic_compare_exchange_strong(place, &id, 0);
+	return take(fs, id) || updates;
+}
+
+/* A database would repeat only that write, so the loss of updates stays. */
+void unreported_note_write(struct fs *fs, struct vfs_handle *h)
+{
+	if (!updates_in_place(h) && atomic_exchange(&h->lost_writes, false))
+		(void)take(fs, h->inode->id);
+}
+
+/* The last close counts, because an earlier one may be that of a child process. */
+void unreported_note_close(struct fs *fs, struct vfs_handle *h, bool told)
+{
+	if (told)
+		(void)take_file(fs, h->inode->id);
+	else
+		add(fs, h);
+}
+
+bool unreported_take(struct fs *fs, struct inode *i)
+{
+	if (!fs->records->unreported_count)
+		return false;
+	for (struct vfs_handle *h = i->handles; h; h = h->next)
+		h->lost_writes = false;
+	return take_file(fs, i->id);
+}
+
+bool unreported_has_updates(struct fs *fs, uint64_t id)
+{
+	return find(fs, id | UPDATES);
 }
 
 bool unreported_blocks(struct fs *fs, const struct vfs_handle *h)
 {
-	return !h->loss && updates_in_place(h) && find(fs, h->inode->id) &&
-	       has_lost_update(h->inode);
+	return !h->lost_writes && updates_in_place(h) && is_unguarded(h) &&
+	       unreported_has_updates(fs, h->inode->id);
 }

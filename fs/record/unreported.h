@@ -1,10 +1,11 @@
 /*
- * unreported: files that have lost writes in place, until an fsync has reported that (P1).
+ * unreported: files that have lost writes, until a program has been told (P1).
  *
- * A database writes through one descriptor, and syncs through another, which it may open later.
- * Linux reports a failed write-back to that one too (errseq_sample).
+ * Nobody gets the result of the close at a writer's exit.  Another process may then sync or rename
+ * the file, so that call reports the loss, as Linux does for a failed write-back (errseq_sample).
+ * The processes of a database also build on each other's writes, and would damage it meanwhile.
  *
- * Thread rule: thread-safe.  Functions that take an inode or a handle need its claim.
+ * Thread rule: thread-safe.  Functions that take an inode need its claim.
  */
 #ifndef VS_FS_UNREPORTED_H
 #define VS_FS_UNREPORTED_H
@@ -12,11 +13,16 @@
 #include "fs/record/record.h"
 
 /* The unsaved writes of i are gone, and its handles have entered their loss states. */
-void unreported_add(struct fs *fs, const struct inode *i);
-bool unreported_has(struct fs *fs, uint64_t id);
+void unreported_add(struct fs *fs, struct inode *i);
 /* True: the caller has to report the loss. */
-bool unreported_take(struct fs *fs, uint64_t id);
-/* Whether h must not read or write, because it may depend on what another open handle has lost. */
+bool unreported_take(struct fs *fs, struct inode *i);
+/* A write through h has failed. */
+void unreported_note_write(struct fs *fs, struct vfs_handle *h);
+/* A close of h, which has lost writes, has failed.  told: a program is known to get that error. */
+void unreported_note_close(struct fs *fs, struct vfs_handle *h, bool told);
+/* Whether the file has lost updates through O_RDWR. */
+bool unreported_has_updates(struct fs *fs, uint64_t id);
+/* Whether h must not read or write for that reason. */
 bool unreported_blocks(struct fs *fs, const struct vfs_handle *h);
 
 #endif

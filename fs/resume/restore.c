@@ -15,6 +15,7 @@
 #include "fs/record/aside.h"
 #include "fs/record/hold.h"
 #include "fs/record/unreported.h"
+#include "fs/resume/replay.h"
 #include "fs/resume/resume.h"
 
 #include <stdlib.h>
@@ -154,15 +155,12 @@ static bool repeat_writes(struct fs *fs, struct file *f)
 {
 	struct ledger_draft was = f->v[0]->file.draft;
 	enum vs_err err = replica_incarnation(fs->replica) == 1 ? VS_OK : VS_ERR_LOST;
-	struct draft *d = NULL;
 
 	was.content = was.size = was.alloc_bytes = 0;
 	if (!err && f->redo->redo.replaces)
 		err = is_blank(fs, &f->o) ? restore_draft(fs, f->i, &was) : VS_ERR_LOST;
 	if (!err)
-		err = draft_open(fs, f->i, &d);
-	for (const struct ledger_block *b = NULL; !err && (b = redo_next(f->redo, b));)
-		err = draft_write(fs, f->i, d, NULL, b->off, b->bytes, b->len);
+		err = replay_log(fs, f->i, f->redo);
 	if (err) {
 		data_end(fs, f->i);
 		return false;

@@ -16,7 +16,7 @@
 
 #include "consensus/replica.h"
 
-#define LEDGER_VERSION 3u
+#define LEDGER_VERSION 4u
 #define LEDGER_ENTRIES (1u << 20)
 #define LEDGER_BLOCKS 4096u
 #define LEDGER_BLOCK_BYTES 4096u
@@ -95,6 +95,8 @@ struct ledger_stale {
 /* See redo.h. */
 struct ledger_redo {
 	uint64_t id;
+	_Atomic uint64_t
+		proposed;       /* the record's change count if the step under way succeeds; or 0 */
 	_Atomic uint32_t first; /* block */
 	uint32_t last, count;
 	bool replaces; /* the writes began on an empty version */
@@ -102,7 +104,8 @@ struct ledger_redo {
 
 struct ledger_block {
 	uint64_t off;
-	uint32_t len;
+	_Atomic uint16_t len; /* 0: it has been stored */
+	bool appends;
 	_Atomic uint32_t next;
 	uint8_t bytes[LEDGER_BLOCK_BYTES];
 };

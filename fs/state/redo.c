@@ -11,7 +11,7 @@ static struct ledger_block *blocks; /* number 0 stands for none */
 static struct mutex mutex = {PTHREAD_MUTEX_INITIALIZER};
 static uint32_t free_blocks[LEDGER_BLOCKS] GUARDED_BY(mutex), free_count GUARDED_BY(mutex);
 
-const struct ledger_block *redo_next(const struct ledger_entry *log, const struct ledger_block *b)
+struct ledger_block *redo_next(const struct ledger_entry *log, const struct ledger_block *b)
 {
 	const uint32_t n = b ? b->next : log->redo.first;
 
@@ -58,9 +58,10 @@ static uint32_t allocate(size_t count)
 	return first;
 }
 
-bool redo_add(struct ledger_entry *log, uint64_t off, struct bytes data)
+bool redo_add(struct ledger_entry *log, uint64_t off, struct bytes data, bool appends)
 {
-	const size_t count = (data.len + LEDGER_BLOCK_BYTES - 1) / LEDGER_BLOCK_BYTES;
+	const size_t count =
+		(off % LEDGER_BLOCK_BYTES + data.len + LEDGER_BLOCK_BYTES - 1) / LEDGER_BLOCK_BYTES;
 	struct ledger_redo *r = &log->redo;
 	const uint32_t first =
 		r->replaces && r->count + count > REPLACEMENT_BLOCKS ? 0 : allocate(count);
@@ -73,7 +74,9 @@ bool redo_add(struct ledger_entry *log, uint64_t off, struct bytes data)
 		struct ledger_block *b = &blocks[n];
 
 		b->off = off + done;
-		b->len = b->next ? LEDGER_BLOCK_BYTES : (uint32_t)(data.len - done);
+		b->appends = appends;
+		b->len = (uint16_t)(b->next ? LEDGER_BLOCK_BYTES - b->off % LEDGER_BLOCK_BYTES
+					    : data.len - done);
 		memcpy(b->bytes, (const uint8_t *)data.p + done, b->len);
 		done += b->len;
 	}
@@ -82,6 +85,16 @@ bool redo_add(struct ledger_entry *log, uint64_t off, struct bytes data)
 	r->last = last;
 	r->count += (uint32_t)count;
 	return true;
+}
+
+void redo_keep(struct ledger_entry *log, const struct spans *unstored)
+{
+	for (uint32_t n = log->redo.first; n; n = blocks[n].next) {
+		const struct span *s = spans_from(unstored, blocks[n].off);
+
+		if (!s || s->start >= blocks[n].off + blocks[n].len)
+			blocks[n].len = 0;
+	}
 }
 
 void redo_end(struct ledger_entry **log)

@@ -4,7 +4,8 @@
  * Programs survive the crash.  Those that open the file later, such as a database's other processes
  * or the command after a shell redirect, would take it for current without those writes.
  *
- * A log is a LEDGER_REDO entry.  While it exists, it has all unsaved changes of its file.
+ * A log is a LEDGER_REDO entry.  While it exists, it has all unsaved changes of its file.  In a
+ * cluster it has no others, because they could undo what another mount has written since.
  *
  * Thread rule: thread-safe; one owner for each log.
  */
@@ -12,15 +13,18 @@
 #define VS_FS_REDO_H
 
 #include "fs/state/ledger.h"
+#include "fs/state/spans.h"
 
 /* NULL: the ledger is full. */
 struct ledger_entry *redo_begin(uint64_t id, bool replaces);
 /* Add a write as a whole.  False: there is no room, and the log has to end. */
-bool redo_add(struct ledger_entry *log, uint64_t off, struct bytes data);
+bool redo_add(struct ledger_entry *log, uint64_t off, struct bytes data, bool appends);
+/* A step has stored all blocks of the file that have none of these bytes. */
+void redo_keep(struct ledger_entry *log, const struct spans *unstored);
 /* *log may be NULL, and becomes so. */
 void redo_end(struct ledger_entry **log);
 /* The block after b in the order of writing, or with NULL the first. */
-const struct ledger_block *redo_next(const struct ledger_entry *log, const struct ledger_block *b);
+struct ledger_block *redo_next(const struct ledger_entry *log, const struct ledger_block *b);
 /* Find the free blocks, before the first call of another function. */
 void redo_open(struct ledger_block *memory);
 

@@ -195,6 +195,31 @@ def crash_keeps_writes_in_place():
         assert get(other(name)) == b"2" + contents[name][1:] and os.stat(other(name)).st_mtime == 5, name
 
 
+def crash_repeats_no_stored_write():
+    put("file", BIG)
+    fd = os.open("file", os.O_RDWR)
+    os.pwrite(fd, b"first", 4094)
+    os.lseek(fd, 0, os.SEEK_HOLE)  # stores it
+    os.pwrite(fd, b"!", 0)
+    with open(other("file"), "r+b") as f:
+        os.pwrite(f.fileno(), b"later", 4094)
+    crash()
+    os.close(fd)
+    assert get(other("file")) == b"!" + BIG[1:4094] + b"later" + BIG[4099:]
+
+
+def crash_keeps_appends():
+    put("log", b"old")
+    fd = os.open("log", os.O_WRONLY | os.O_APPEND)
+    os.write(fd, BIG)
+    assert get("log") == b"old" + BIG
+    for byte in b"1", b"2":
+        os.write(fd, byte)
+        crash()
+    os.close(fd)
+    assert get(other("log")) == b"old" + BIG + b"12"
+
+
 def crash_fails_readers_of_unsaved():
     old = bytes(len(BIG))
     for name in "replaced", "removed":
@@ -286,7 +311,7 @@ def written_back_stores_stay():
 
 def a_loss_admits_no_newcomer():
     put("file", b"old")
-    fds = os.open("file", os.O_RDWR), os.open("file", os.O_WRONLY | os.O_APPEND)
+    fds = os.open("file", os.O_RDWR), os.open("file", os.O_RDWR | os.O_APPEND)
     os.write(fds[1], b"lost")
     crash()
     fails(get, "file")
@@ -431,6 +456,7 @@ def restarts_under_load():
 
 CASES = (saved_state_stays, crash_fails_unsaved, restart_keeps_unsaved, restart_commits_no_replacement,
          crash_fails_readers_of_unsaved, new_files_without_unsaved_data_stay, idle_database_stays,
+         crash_repeats_no_stored_write, crash_keeps_appends,
          crash_keeps_writes_in_place, unsynced_log_stays, written_back_stores_stay, a_loss_admits_no_newcomer,
          removed_file_keeps_closed_writes, references_stay, crashes_under_load, restarts_under_load)
 
