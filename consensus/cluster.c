@@ -217,7 +217,7 @@ enum vs_err cluster_each_session(struct cluster *c, struct keyspace *ks,
 	node_view(cluster_node(c), &view);
 	for (uint32_t i = 0; i < view.members.count && !err; i++)
 		if (!cluster_record(c, view.members.m[i].id, &r) && r.session &&
-		    r.session != c->session)
+		    r.session != c->session && !cluster_has_ended(c, r.session))
 			err = each(arg, r.session);
 	return err ? err : session_each(ks, visit_client, &(struct session_walk){each, arg});
 }

@@ -104,6 +104,8 @@ struct node_record {
 	uint64_t store_id, session, lanes, old_session, old_lanes;
 };
 
+/* Whether the others have ended this session of a member. */
+bool cluster_has_ended(struct cluster *c, uint64_t session);
 void cluster_say(const struct cluster *c, enum node_news what, const char *text);
 /* Log why this node may not take part.  Returns VS_ERR_CONFIG. */
 enum vs_err cluster_refuse(const struct cluster *c, const char *text);

@@ -373,7 +373,7 @@ static enum vs_err enter(struct cluster *c)
 	return cluster_propose(c, &t);
 }
 
-static bool has_ended(struct cluster *c, uint64_t session)
+bool cluster_has_ended(struct cluster *c, uint64_t session)
 {
 	struct key k;
 
@@ -383,7 +383,7 @@ static bool has_ended(struct cluster *c, uint64_t session)
 
 bool cluster_in_session(struct cluster *c)
 {
-	return atomic_load(&c->entered) && !has_ended(c, c->session);
+	return atomic_load(&c->entered) && !cluster_has_ended(c, c->session);
 }
 
 bool cluster_sessions_keep_up(struct cluster *c)
@@ -395,7 +395,7 @@ bool cluster_sessions_keep_up(struct cluster *c)
 		struct node_record r;
 
 		if ((p->report_age_ms > REPORT_LATE_MS || (p->health.faults & LAGGING)) &&
-		    !cluster_record(c, p->id, &r) && !has_ended(c, r.session))
+		    !cluster_record(c, p->id, &r) && !cluster_has_ended(c, r.session))
 			return false;
 	}
 	return true;
@@ -507,9 +507,9 @@ static enum vs_err tend_sessions_of(struct cluster *c, uint32_t id)
 	struct key ended;
 	enum vs_err err = cluster_record(c, id, &r);
 
-	if (!err && !has_ended(c, r.session))
+	if (!err && !cluster_has_ended(c, r.session))
 		err = end_session_if_absent(c, id, &r);
-	if (!err && has_ended(c, r.session)) {
+	if (!err && cluster_has_ended(c, r.session)) {
 		struct node_view view;
 
 		node_view(cluster_node(c), &view);
@@ -568,7 +568,7 @@ void cluster_tend(struct cluster *c)
 		if (err == VS_ERR_CONFIG || err == VS_ERR_CORRUPT_PAGE)
 			c->owner.failed(c->owner.arg, err);
 	}
-	if (!err && has_ended(c, c->session))
+	if (!err && cluster_has_ended(c, c->session))
 		err = enter_again(c);
 	if (!err)
 		err = cluster_rebuild_tend(c);

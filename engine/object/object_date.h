@@ -3,9 +3,11 @@
  *
  * Only directories count entries, so a file's record has this in that field:
  *
- *   46 bits time, in ticks of 65536 ns | 1 bit OBJECT_DATE_OLD_WRITE | the low 17 bits of `change`
+ *   46 bits time, in ticks of 65536 ns | 1 bit OBJECT_DATE_OLD_WRITE | 2 bits version (0) |
+ *   the low 15 bits of `change`
  *
- * Older releases keep the field but count their changes, which voids it.  The ctime stands in then.
+ * Older releases keep the field but count their changes, which voids it.  The ctime stands in then,
+ * as it does for an unknown version.
  *
  * Thread rule: pure.
  */
@@ -19,7 +21,8 @@
 #define OBJECT_DATE_TICK_NS INT64_C(65536)
 /* An older release wrote the content, and no user metadata has been set since. */
 #define OBJECT_DATE_OLD_WRITE (UINT64_C(1) << 17)
-#define OBJECT_DATE_CHANGE (OBJECT_DATE_OLD_WRITE - 1)
+#define OBJECT_DATE_VERSION (UINT64_C(3) << 15)
+#define OBJECT_DATE_CHANGE ((UINT64_C(1) << 15) - 1)
 #define OBJECT_DATE_SHIFT 18
 /* The dates of a file's further names (fs/record/date.h).  It is not listed or compared. */
 #define OBJECT_XATTR_LINKS "trusted.veristore.links"
@@ -32,7 +35,8 @@ struct object_date {
 
 static inline struct object_date object_date(const struct object *o)
 {
-	if (!S_ISREG(o->mode) || !o->entries || ((o->entries ^ o->change) & OBJECT_DATE_CHANGE))
+	if (!S_ISREG(o->mode) || !o->entries || (o->entries & OBJECT_DATE_VERSION) ||
+	    ((o->entries ^ o->change) & OBJECT_DATE_CHANGE))
 		return (struct object_date){o->ctime_ns, false, o->mtime_ns == o->ctime_ns};
 	return (struct object_date){(int64_t)(o->entries >> OBJECT_DATE_SHIFT) *
 					    OBJECT_DATE_TICK_NS,

@@ -1,5 +1,6 @@
 /* committer: periodic commits, and saved versions of the files that cannot be committed yet. */
 #include "fs/background/background.h"
+#include "fs/coherence/contest.h"
 #include "fs/coherence/handover.h"
 #include "fs/coherence/mapping.h"
 #include "fs/coherence/pending.h"
@@ -94,6 +95,8 @@ static enum vs_err VS_MUST_USE hand_over(struct fs *fs, struct inode *i, enum qu
 {
 	if (what == QUESTION_COMMIT)
 		return replace_end(fs, i);
+	if (what == QUESTION_FLUSH)
+		return contest_flush(fs, i);
 	if (what == QUESTION_SETTLE)
 		return draft_replaces(inode_draft(i)) ? VS_OK : replace_end(fs, i);
 	if (what != QUESTION_SAVE) {

@@ -113,6 +113,8 @@ static uint8_t answer(void *arg, struct bytes question)
 		return (uint8_t)lock_fate(arg, &q);
 	if (q.kind == QUESTION_CONTEST)
 		return contest_answer(arg, q.id);
+	if (q.kind == QUESTION_WRITERS)
+		return contest_own_writers(arg, q.id, q.owner);
 	return handover_answer(arg, &q);
 }
 

@@ -1,36 +1,140 @@
 #include "fs/coherence/contest.h"
 
 #include "fs/coherence/coherence_int.h"
+#include "fs/coherence/handover.h"
+#include "fs/coherence/merge.h"
+#include "fs/record/owner.h"
 
 #define OPEN_MS 30000u /* the change may wait for a new leader */
 #define ATTEMPTS 10u   /* for a mount that is busy; after that it gets one, until it answers */
 #define PASSED_MS 500u /* between those, so that a stopped node does not delay every change */
 
-enum { HAS_DRAFT = 1, HAS_WRITER = 2 };
-
-struct announcement {
+struct inquiry {
 	struct fs *fs;
-	uint8_t refusals; /* these bits of an answer */
 	struct question question;
+	bool flushes;
+	uint8_t found;
 };
 
-static enum vs_err ask(void *arg, uint64_t session)
+static uint8_t ask(struct fs *fs, uint64_t session, const struct question *q)
 {
-	const struct announcement *a = arg;
-	struct turn *silent = &a->fs->coherence->silent[session % CONTESTS];
+	struct turn *silent = &fs->coherence->silent[session % CONTESTS];
 	uint8_t answer = 0;
 
-	if (silent->id == session && fs_now_ms(a->fs) < silent->until_ms)
-		return VS_OK;
+	if (silent->id == session && fs_now_ms(fs) < silent->until_ms)
+		return CONTEST_SILENT;
 	for (uint32_t left = silent->id == session ? 1 : ATTEMPTS; left; left--) {
-		if (question_ask(a->fs, session, &a->question, &answer)) {
+		if (question_ask(fs, session, q, &answer)) {
 			atomic_compare_exchange_strong(&silent->id, &session, 0);
-			return answer & a->refusals ? VS_ERR_BUSY : VS_OK;
+			return answer;
 		}
 	}
-	silent->until_ms = fs_now_ms(a->fs) + PASSED_MS;
+	silent->until_ms = fs_now_ms(fs) + PASSED_MS;
 	silent->id = session;
+	return CONTEST_SILENT;
+}
+
+static enum vs_err visit_session(void *arg, uint64_t session)
+{
+	struct inquiry *q = arg;
+	const uint8_t answer = ask(q->fs, session, &q->question);
+
+	if (q->flushes && (answer & (CONTEST_DRAFT | CONTEST_REPLACEMENT)) == CONTEST_DRAFT)
+		handover_flush(q->fs, session, q->question.id);
+	q->found |= answer;
 	return VS_OK;
+}
+
+static uint8_t ask_all(struct fs *fs, struct question question, bool flushes)
+{
+	struct inquiry q = {fs, question, flushes, 0};
+
+	if (replica_each_session(fs->replica, visit_session, &q))
+		q.found |= CONTEST_SILENT;
+	return q.found;
+}
+
+/* Without the claim, any draft and any descriptor count. */
+static uint8_t examine(struct fs *fs, uint64_t id)
+{
+	struct inode *i = inode_find(&fs->table, id);
+	bool is_dirty, has_writer, replaces;
+
+	if (!i)
+		return 0;
+	is_dirty = inode_draft(i);
+	has_writer = i->opens;
+	replaces = is_dirty && i->owner;
+	if (inode_try_claim(&fs->table, i)) {
+		has_writer = handles_write(i);
+		is_dirty = inode_draft(i) && inode_draft(i)->changed;
+		replaces = draft_replaces(inode_draft(i));
+		inode_unclaim(&fs->table, i);
+	}
+	inode_put(&fs->table, i);
+	return (uint8_t)((is_dirty ? CONTEST_DRAFT : 0) | (has_writer ? CONTEST_WRITER : 0) |
+			 (replaces ? CONTEST_REPLACEMENT : 0));
+}
+
+static enum vs_err visit_inode(void *arg, struct inode *i)
+{
+	struct inquiry *q = arg;
+
+	if (i->id >= q->question.id && i->id <= q->question.owner)
+		q->found |= examine(q->fs, i->id);
+	return VS_OK;
+}
+
+uint8_t contest_own_writers(struct fs *fs, uint64_t first, uint64_t last)
+{
+	struct inquiry q = {.fs = fs, .question = {QUESTION_WRITERS, first, last}};
+
+	if (first == last)
+		return examine(fs, first);
+	return inode_for_each(&fs->table, visit_inode, &q) ? CONTEST_DRAFT | CONTEST_WRITER
+							   : q.found;
+}
+
+uint8_t contest_find_writers(struct fs *fs, uint64_t first, uint64_t last)
+{
+	return contest_own_writers(fs, first, last) |
+	       ask_all(fs, (struct question){QUESTION_WRITERS, first, last}, false);
+}
+
+enum vs_err contest_flush(struct fs *fs, struct inode *i)
+{
+	const struct draft *d = inode_draft(i);
+	struct object_raw raw;
+	struct object o;
+	uint64_t rival = 0;
+	enum vs_err err;
+
+	if (!d || !d->changed || draft_replaces(d) || i->name != NAME_LINKED ||
+	    merge_append_is_split(fs, i) || !replica_has_leader(fs->replica))
+		return VS_OK;
+	err = record_get(fs, i->id, &raw, &o);
+	if (!err)
+		err = owner_find_rival(fs, i->id, &o, &rival);
+	if (err || rival)
+		return err;
+	err = commit_all(fs, i, NULL);
+	if (err)
+		record_note_error(fs, i, err);
+	return err;
+}
+
+uint8_t contest_collect_writes(struct fs *fs, uint64_t id)
+{
+	uint8_t found = examine(fs, id);
+	struct inode *i;
+
+	if ((found & CONTEST_DRAFT) && !inode_take(&fs->table, id, &i)) {
+		(void)!contest_flush(fs, i); /* reads go on (P7) */
+		if (draft_replaces(inode_draft(i)))
+			found |= CONTEST_REPLACEMENT;
+		inode_give(&fs->table, i);
+	}
+	return found | ask_all(fs, (struct question){QUESTION_WRITERS, id, id}, true);
 }
 
 static void open_contest(struct fs *fs, uint64_t id)
@@ -46,38 +150,37 @@ bool contest_marks_record(struct fs *fs)
 	return !fs->grace_ms || replica_knows_owners(fs->replica);
 }
 
+/* In every release, the first write removes or empties the digest. */
+static bool is_unwritten(struct fs *fs, uint64_t id)
+{
+	size_t len = 0;
+
+	return !object_xattr_get(fs->keys, id, bytes_text(VFS_XATTR_DIGEST), &(uint8_t){0}, 0,
+				 &len) &&
+	       len;
+}
+
 enum vs_err contest_announce(struct fs *fs, const struct inode *i, const struct object *o)
 {
-	struct announcement a = {fs, HAS_DRAFT, {.kind = QUESTION_CONTEST, .id = i->id}};
+	const struct question q = {.kind = QUESTION_CONTEST, .id = i->id};
+	uint8_t refusals = CONTEST_DRAFT;
 
 	if (o->nlink > 1 || !contest_marks_record(fs)) {
 		if (handles_write(i))
 			return VS_ERR_BUSY;
-		a.refusals |= HAS_WRITER;
+		refusals |= CONTEST_WRITER;
 		open_contest(fs, i->id); /* an open may be waiting for the claim */
 	}
-	return replica_each_session(fs->replica, ask, &a);
+	if (!contest_marks_record(fs) && !is_unwritten(fs, i->id))
+		refusals |= CONTEST_SILENT;
+	return ask_all(fs, q, false) & refusals ? VS_ERR_BUSY : VS_OK;
 }
 
 /* The contest opens first, so the answer sees the draft or the writer sees the contest. */
 uint8_t contest_answer(struct fs *fs, uint64_t id)
 {
-	struct inode *i;
-	bool is_dirty, has_writer;
-
 	open_contest(fs, id);
-	i = inode_find(&fs->table, id);
-	if (!i)
-		return 0;
-	is_dirty = inode_draft(i);
-	has_writer = i->opens;
-	if (inode_try_claim(&fs->table, i)) {
-		has_writer = handles_write(i);
-		is_dirty = inode_draft(i) && inode_draft(i)->changed;
-		inode_unclaim(&fs->table, i);
-	}
-	inode_put(&fs->table, i);
-	return (is_dirty ? HAS_DRAFT : 0) | (has_writer ? HAS_WRITER : 0);
+	return examine(fs, id);
 }
 
 bool contest_is_open(struct fs *fs, uint64_t id)

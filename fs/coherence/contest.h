@@ -1,15 +1,15 @@
 /*
- * contest: letting buffered writes go before a conditional change of the whole file.
+ * contest: letting buffered writes go before a change of the whole file.
  *
- * A write that such a change overtakes fails its commit (dir_supersede), but shells ignore the
- * error of close.  So all other mounts are asked first.  One with a draft refuses the change.  The
- * others commit each write to that file at once for a while, so that the write itself wins or
+ * A write that a conditional change overtakes fails its commit (dir_supersede), but shells ignore
+ * the error of close.  So all other mounts are asked first.  One with a draft refuses the change.
+ * The others commit each write to that file at once for a while, so that the write itself wins or
  * fails.
  *
  * A file that keeps another name, or any below feature level 4, cannot be closed to later writes.
  * For such a file, a descriptor that is open for writing refuses the change too.
  *
- * A mount that is silent or older is passed over: the failing commit remains the guarantee.
+ * A mount that is older is passed over.  So is a silent one if its commit will fail.
  *
  * Thread rule: thread-safe.
  */
@@ -18,10 +18,27 @@
 
 #include "fs/record/record.h"
 
+/* What mounts do with a file.  All but the last are bits of an answer. */
+enum contest_finding {
+	CONTEST_DRAFT = 1,
+	CONTEST_WRITER = 2,      /* a descriptor is open for writing */
+	CONTEST_REPLACEMENT = 4, /* the draft is a new version */
+	CONTEST_SILENT = 128,
+};
+
+/* The findings of this mount for the files with these ids.  Does not block. */
+uint8_t contest_own_writers(struct fs *fs, uint64_t first, uint64_t last);
+/* Those of all mounts.  Call this and the next without a claim. */
+uint8_t contest_find_writers(struct fs *fs, uint64_t first, uint64_t last);
+/* The same for one file; each mount that has a draft then calls contest_flush. */
+uint8_t contest_collect_writes(struct fs *fs, uint64_t id);
+/* Commit the writes in place to the claimed file, unless they have to wait for its owner. */
+enum vs_err VS_MUST_USE contest_flush(struct fs *fs, struct inode *i);
+
 /* i is claimed, and o is its record.  VS_ERR_BUSY: a mount refuses the change. */
 enum vs_err VS_MUST_USE contest_announce(struct fs *fs, const struct inode *i,
 					 const struct object *o);
-/* Whether this mount has a draft (1) or a writable descriptor (2).  Does not block. */
+/* Open the contest, and return contest_own_writers. */
 uint8_t contest_answer(struct fs *fs, uint64_t id);
 /* Call when a write is in the draft.  True: commit it before it returns. */
 bool contest_is_open(struct fs *fs, uint64_t id);

@@ -142,6 +142,12 @@ void handover_mapping(struct fs *fs, uint64_t id, enum question_kind what)
 			       &(struct run_clock){.mono_ms = fs_now_ms(fs)});
 }
 
+void handover_flush(struct fs *fs, uint64_t session, uint64_t id)
+{
+	(void)!request(fs, session, (struct question){.kind = QUESTION_FLUSH, .id = id},
+		       &(struct run_clock){.mono_ms = fs_now_ms(fs)});
+}
+
 /* --- answering --- */
 
 static bool overtake(struct fs *fs, uint64_t id)

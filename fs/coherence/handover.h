@@ -29,6 +29,8 @@ enum vs_err VS_MUST_USE handover_await_answer(struct fs *fs, struct inode *i);
 void handover_before_open(struct fs *fs, uint64_t id, uint32_t open_flags);
 /* Ask the mount that maps file id to QUESTION_YIELD or _SHARE.  The locks show whether it did. */
 void handover_mapping(struct fs *fs, uint64_t id, enum question_kind what);
+/* Have that mount call contest_flush.  It does not wait for a silent one. */
+void handover_flush(struct fs *fs, uint64_t session, uint64_t id);
 
 /* Answer another mount's question; does not block. */
 bool handover_answer(struct fs *fs, const struct question *q);

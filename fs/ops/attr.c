@@ -44,10 +44,10 @@ static enum vs_err VS_MUST_USE txn_drop_privileges(struct update *u, uint32_t fo
 	bool caps;
 	enum vs_err err = record_get(u->fs, id, &raw, &o);
 
-	if (err || (o.flags & forbidden))
-		return err ? err : VS_ERR_PERM;
-	if (o.flags & OBJECT_SUPERSEDED)
-		return VS_ERR_LOST;
+	if (err || (o.flags & OBJECT_SUPERSEDED))
+		return err ? err : VS_ERR_LOST;
+	if (o.flags & forbidden)
+		return VS_ERR_PERM;
 	if (!handles_write(u->inode) && (!d || !d->changed))
 		u->inode->link_epoch = o.flags & OBJECT_LINK_EPOCH;
 	if (u->inode->link_epoch != (o.flags & OBJECT_LINK_EPOCH))

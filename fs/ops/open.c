@@ -61,6 +61,7 @@ enum vs_err vfs_open(struct fs *fs, struct vfs_call *c, uint64_t id, uint32_t op
 	err = record_get(fs, id, &raw, &o);
 	/* The link that it has just lost may be the one that was looked up. */
 	if (err == VS_ERR_NOENT ||
+	    (!err && (open_flags & VFS_OPEN_WRITE) && (o.flags & OBJECT_SUPERSEDED)) ||
 	    (!err && contested && ((o.flags ^ flags_before) & OBJECT_LINK_EPOCH)))
 		err = VS_ERR_STALE;
 	if (!err && !S_ISREG(o.mode))

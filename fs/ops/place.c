@@ -159,6 +159,13 @@ static enum vs_err VS_MUST_USE txn_data(struct place *p, uint64_t content, struc
 	return err;
 }
 
+/* What a writer with a private umask puts over its own file must not be readable by all. */
+static bool keeps_permissions(const struct place *p)
+{
+	return p->there && S_ISREG(p->o.mode) &&
+	       !(p->o.uid == p->u.call->uid && (p->o.mode & p->u.call->umask & S_IROTH));
+}
+
 /* Owner and permissions belong to the name.  Those of a temporary file count for nothing. */
 static enum vs_err VS_MUST_USE txn_permissions(struct place *p, uint64_t id, struct object *o)
 {
@@ -167,7 +174,7 @@ static enum vs_err VS_MUST_USE txn_permissions(struct place *p, uint64_t id, str
 
 	o->flags &= ~(uint32_t)(OBJECT_HAS_ACL | OBJECT_USER_FLAGS);
 	o->mode = p->what->mode;
-	if (p->there && S_ISREG(p->o.mode)) {
+	if (keeps_permissions(p)) {
 		o->uid = p->o.uid;
 		o->gid = p->o.gid;
 		o->mode = S_IFREG | (p->o.mode & 0777);

@@ -30,6 +30,8 @@ enum vs_err dir_txn_drop_name(struct fs *fs, struct txn *t, struct inode *i,
 		err = replace_txn_discard(fs, t, i->id, o);
 	if (err)
 		return err;
+	if (o->flags & OBJECT_SUPERSEDED) /* older clients know only this way to refuse a write */
+		o->flags |= OBJECT_IMMUTABLE;
 	t->use_reserve = true;
 	record_txn_settle(fs, t, i->id, o);
 	o->nlink -= o->nlink ? 1 : 0;

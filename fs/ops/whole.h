@@ -101,7 +101,8 @@ struct vfs_placement {
 /*
  * Give a name to a complete file or an empty directory, in one transaction with the directories
  * above it and with the loss of the file that has the name.  That file passes on its owner, mode
- * and ACL, and whoever has it open keeps it.
+ * and ACL, unless it is the caller's and readable by all against the umask.  Whoever has it open
+ * keeps it.
  *
  * A directory that is placed on a directory only changes its xattrs: it gets those given, and
  * loses the others that begin with `obsolete`.  With keeps_file, so does the file that has the

@@ -3,6 +3,7 @@
 #include "engine/object/object_session.h"
 
 #define AHEAD_NS INT64_C(1000000000) /* clocks that are right differ by less */
+#define NEW_NS INT64_C(1000000000)
 #define HEAD_LEN 8u
 #define LINK_LEN 12u
 #define LINKS_LEN (HEAD_LEN + DATE_LINKS * LINK_LEN)
@@ -66,11 +67,22 @@ static enum vs_err VS_MUST_USE txn_link(struct fs *fs, struct txn *t, uint64_t i
 	return object_txn_xattr(fs->keys, t, id, bytes_text(OBJECT_XATTR_LINKS), bytes_of(b, len));
 }
 
+static void txn_count_move(struct fs *fs, struct txn *t, uint64_t dir, const struct object *o)
+{
+	const bool has_moved = S_ISDIR(o->mode) ? o->rdev : o->flags & OBJECT_MOVED;
+	struct key k;
+
+	key_u64(&k, KEY_OBJECT, dir);
+	if (has_moved || o->btime_ns < fs_now(fs) - NEW_NS)
+		txn_add(t, &k, OBJECT_OFF_CHANGE, DATE_MOVE_CHANGES);
+}
+
 enum vs_err date_txn_name(struct fs *fs, struct txn *t, uint64_t dir, struct bytes name,
 			  uint64_t id, const struct object_raw *raw, struct object *o)
 {
 	const struct object_date last = object_date_since(o, raw);
 
+	txn_count_move(fs, t, dir, o);
 	if (S_ISDIR(o->mode))
 		o->rdev = keyspace_date_ns(fs->keys);
 	if (!S_ISREG(o->mode))

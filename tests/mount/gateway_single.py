@@ -280,6 +280,9 @@ def private_keys():
             path = f"inheriting/{umask}/{size}"
             client("PUT", "/" + path, bytes(size)).expect(200)
             assert os.stat(path).st_mode & 0o777 == mode & 0o666, path
+            os.chmod(path, 0o666)
+            client("PUT", "/" + path, bytes(size)).expect(200)
+            assert os.stat(path).st_mode & 0o777 == mode & 0o666, path
         assert os.stat("inheriting/" + umask).st_mode & 0o777 == mode
 
 
@@ -555,7 +558,7 @@ def copy_parts(path, ranges, headers=None):
 
 
 def kept_files():
-    """A copy onto itself keeps the file, with its links, attributes, mtime and writers."""
+    """A copy onto itself keeps the file, with its attributes, mtime and writers."""
     def whole():
         return s3("PUT", path, headers={"x-amz-copy-source": path, "x-amz-metadata-directive": "REPLACE", **given})
 
@@ -570,22 +573,57 @@ def kept_files():
 
     s3("PUT", "/same").expect(200)
     write("same/k", b"")
-    os.link("same/k", "same/link")
     os.setxattr("same/k", "user.mine", b"1")
     path, given = "/same/k", {"x-amz-meta-mtime": "17"}
     for copy, size in (whole, 3), (whole, 2 * MIB), (in_parts, 5 * MIB + 3):
         data = os.urandom(size)
         write("same/k", data)
+        inode = os.stat("same/k").st_ino
         os.setxattr("same/k", "user.s3.x-amz-meta-old", b"1")
         os.utime("same/k", (1, 1))
         with open("same/k", "ab", buffering=0) as f:
             assert copy().expect(200).all("ETag") == [s3("HEAD", path).headers["ETag"]]
-            assert os.path.samefile("same/k", "same/link") and os.stat("same/k").st_mtime == 1
+            assert os.stat("same/k").st_ino == inode and os.stat("same/k").st_mtime == 1
             assert os.getxattr("same/k", "user.mine") == b"1" and served() == given
             os.utime("same/k")
             assert served() == given
             f.write(b"later")
         assert s3("GET", path).body == data + b"later" and not served()
+
+
+def linked_keys():
+    """A request for one link leaves the metadata of the others."""
+    def replace(headers):
+        return s3("PUT", path, headers={"x-amz-copy-source": path, "x-amz-metadata-directive": "REPLACE", **headers})
+
+    os.mkdir("links")
+    write("links/other", b"data")
+    path, given = "/links/k", {"x-amz-meta-color": "red"}
+    for copy in lambda: replace(given), lambda: s3.complete(path, copy_parts(path, [(0, 4)], given), [b"data"]):
+        os.link("links/other", "links/k")
+        s3("PUT", path, TAGS, query={"tagging": ""}).expect(409)
+        s3("DELETE", path, query={"tagging": ""}).expect(204)
+        replace({"x-amz-meta-mtime": "17", "content-type": "binary/octet-stream"}).expect(200)
+        assert os.path.samefile("links/k", "links/other")
+        copy().expect(200)
+        assert [s3("HEAD", p).headers["x-amz-meta-color"] for p in (path, "/links/other")] == ["red", None]
+        assert read("links/k") == b"data"
+        os.unlink("links/k")
+
+
+def open_files():
+    """A read has the writes so far, and a move is refused until the writer has finished."""
+    os.mkdir("open")
+    write("open/k", b"head")
+    with open("open/k", "ab", buffering=0) as f:
+        f.write(b"rows")
+        reply = s3("GET", "/open/k")
+        assert reply.body == b"headrows"
+        s3("GET", "/open/k", headers={"range": "bytes=1-", "if-range": reply.headers["Last-Modified"]}).expect(200)
+        s3("DELETE", "/open/k").expect(409)
+    with open("open/new", "wb"):
+        s3("PUT", "/open/new").expect(409)
+    until("the writer is gone", lambda: s3("DELETE", "/open/k").status == 204)
 
 
 def copied_parts():

@@ -474,6 +474,51 @@ static void a_listing_notices_a_replaced_directory(void **state)
 	}
 }
 
+static void move_behind(void *arg, struct bytes key, const struct version *v)
+{
+	struct site *s = arg;
+	struct vfs_attr to;
+
+	(void)v;
+	OK(vfs_find(s->w.fs, s->bucket, nm("a"), &to));
+	if (!strcmp(key.p, "m"))
+		OK(vfs_rename(s->w.fs, &s->w.c, s->bucket, nm("z"), to.id, nm("z"), 0));
+}
+
+static void a_listing_notices_a_move_behind_it(void **state)
+{
+	(void)state;
+	for (uint32_t round = 0; round < 4; round++) {
+		struct site s;
+		struct listing_query q = {.prefix = nm(""),
+					  .max = KEYS_MAX,
+					  .each = move_behind,
+					  .arg = &s,
+					  .is_strict = round / 2};
+
+		site_new(&s, round);
+		q.bucket = s.bucket;
+		OK(put_if(&s, "a/", 0, NULL));
+		OK(put_if(&s, "m", 1, NULL));
+		OK(put_if(&s, round % 2 ? "y/k" : "y", 1, NULL));
+		OK(vfs_rename(s.w.fs, &s.w.c, s.bucket, nm("y"), s.bucket, nm("z"), 0));
+		assert_int_equal(listing_run(&s.a, &q, &(bool){false}), VS_ERR_CHANGED);
+		world_free(&s.w);
+	}
+}
+
+static void a_date_of_an_unknown_version_is_void(void **state)
+{
+	struct object o = {.mode = S_IFREG, .ctime_ns = 7, .change = UINT64_MAX};
+
+	(void)state;
+	object_set_date(&o, OBJECT_DATE_TICK_NS, false);
+	assert_int_equal(o.entries, 0x47fff);
+	assert_int_equal(object_date(&o).time_ns, OBJECT_DATE_TICK_NS);
+	o.entries |= 0x8000;
+	assert_int_equal(object_date(&o).time_ns, 7);
+}
+
 /* A keyspace that counts its gets, its seeks and the pairs that it shows. */
 struct counter {
 	struct keyspace *below;
@@ -513,8 +558,8 @@ static uint64_t cost_of_page(struct site *s, const char *prefix, const char *aft
 	static struct names got;
 	struct counter c = {.below = s->w.fs->keys};
 	struct keyspace counting = {&ops, &c};
-	const struct listing_query q = {s->bucket, nm(prefix), nm("/"), nm(after),
-					99,        take_name,  &got,    NULL};
+	const struct listing_query q = {s->bucket, nm(prefix), nm("/"), nm(after), 99,
+					take_name, &got,       NULL,    true};
 	bool more;
 
 	got.count = 0;
@@ -626,6 +671,8 @@ int main(void)
 		cmocka_unit_test(many_keys_go_in_few_transactions),
 		cmocka_unit_test(lists_as_s3_does),
 		cmocka_unit_test(a_listing_notices_a_replaced_directory),
+		cmocka_unit_test(a_listing_notices_a_move_behind_it),
+		cmocka_unit_test(a_date_of_an_unknown_version_is_void),
 		cmocka_unit_test(a_page_costs_the_same_among_a_million),
 		cmocka_unit_test(crcs_are_right_and_combine),
 	};

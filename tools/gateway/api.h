@@ -21,6 +21,7 @@
 
 #define API_CONTENT_MAX (UINT64_C(5) << 30) /* of one request */
 #define API_TAGS_HEADER "x-amz-tagging"     /* it is stored like the others, but not sent */
+#define API_DEFAULT_TYPE "binary/octet-stream"
 #define API_PAGE_MAX 1000u
 #define API_PIECE_BYTES (1u << 20) /* a longer body is read while it is sent */
 
@@ -80,8 +81,6 @@ api_fn api_get_tags, api_put_tags, api_delete_tags, api_get_bucket_tags, api_put
 /* Replace the tags in c->headers with those of the request, or with those of c->source. */
 api_fn api_take_tags, api_copy_tags;
 void api_tag_count_header(struct api_call *c, const char *stored);
-/* api_form.c; the first checks the policy, and gives the request the form's key and headers. */
-api_fn api_take_form, api_post_object;
 /* api_list.c */
 api_fn api_list_objects, api_list_objects_v2, api_list_versions, api_list_uploads;
 /* api_get.c */
@@ -95,7 +94,8 @@ enum fault api_load_headers(struct api_call *c, const char *key, bool adds_md5);
 /* api_put.c */
 api_fn api_begin_put, api_put_object, api_copy_object, api_delete_object, api_delete_objects;
 api_fn api_begin_part, api_put_part, api_copy_part;
-enum fault api_store_object(struct api_call *c, struct version *out); /* as api_put_object */
+/* The first checks the policy, and gives the request the form's key and headers. */
+api_fn api_take_form, api_post_object;
 /* api_upload.c */
 api_fn api_create_upload, api_complete_upload, api_abort_upload, api_list_parts;
 

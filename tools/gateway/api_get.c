@@ -3,6 +3,7 @@
 
 #include "tools/gateway/capture.h"
 #include "tools/gateway/inspect.h"
+#include "tools/gateway/writers.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -62,6 +63,7 @@ static enum fault select_part(struct api_call *c, const char *value, struct meta
 	return fault;
 }
 
+/* A mount may change a file twice in a second, so its date is weak (RFC 9110, 13.1.5). */
 static bool range_applies(const struct api_call *c)
 {
 	const char *validator = request_header(&c->request, "if-range");
@@ -69,7 +71,8 @@ static bool range_applies(const struct api_call *c)
 	char modified[TEXT_TIME_MAX];
 
 	return !validator || !strcmp(validator, v->etag) ||
-	       !strcmp(validator, text_http_time(v->modified_ns / 1000000000, modified));
+	       (v->is_dated &&
+		!strcmp(validator, text_http_time(v->modified_ns / 1000000000, modified)));
 }
 
 /* A malformed range, or a list of them, is ignored. */
@@ -171,7 +174,7 @@ static enum fault put_stored_headers(struct api_call *c)
 	}
 	put_exact_time(c);
 	if (!has_type && c->reply.status != 304)
-		api_header(c, "Content-Type", "binary/octet-stream");
+		api_header(c, "Content-Type", API_DEFAULT_TYPE);
 	return FAULT_NONE;
 }
 
@@ -271,9 +274,21 @@ static enum vs_err VS_MUST_USE prepare_body(struct api_call *c, bool is_changing
 	return buf ? source_read(&c->source, reply->off, buf, (size_t)reply->len) : VS_ERR_NOMEM;
 }
 
+/* A commit would only fail the If-Match of a download in ranges.  The public causes none. */
+static enum fault open_content(struct api_call *c, bool is_changing)
+{
+	const bool peeks =
+		is_changing || !*c->credential.id ||
+		(request_header(&c->request, "if-match") && request_header(&c->request, "range"));
+
+	source_close(&c->source);
+	return api_fault(c, writers_open(&c->actor, c->bucket.id, bytes_text(c->request.key),
+					 peeks ? WRITERS_PEEK : WRITERS_GET, &c->source));
+}
+
 static enum fault get_once(struct api_call *c, bool is_changing)
 {
-	enum fault fault = api_open_object(c);
+	enum fault fault = open_content(c, is_changing);
 	enum api_verdict verdict;
 
 	if (fault)

@@ -10,6 +10,8 @@
 /* No key begins with this.  A marker that does is a key, percent-encoded. */
 #define ENCODED_MARKER "//"
 #define METADATA_PAGE_MAX 100u /* so that a page takes no more memory than one without */
+#define STRICT_ATTEMPTS 2u     /* the rest tolerate puts and deletes, which may never pause */
+#define ATTEMPTS 20u
 #define ELEMENT_CHARS "abcdefghijklmnopqrstuvwxyz0123456789-._"
 
 struct page {
@@ -177,7 +179,8 @@ static void put_item(void *arg, struct bytes key, const struct version *v)
 	text_put(t, p->as_versions ? "</Version>" : "</Contents>");
 }
 
-static enum fault put_objects(struct page *p)
+/* After a failure the page is as it was. */
+static enum vs_err VS_MUST_USE try_objects(struct page *p, bool is_strict)
 {
 	struct api_call *c = p->call;
 	const struct listing_query q = {c->bucket.id,
@@ -187,17 +190,30 @@ static enum fault put_objects(struct page *p)
 					p->max,
 					put_item,
 					p,
-					&c->detail};
-	enum vs_err err;
+					&c->detail,
+					is_strict};
+	const size_t len = c->reply.body.len;
+	enum vs_err err = listing_run(&c->actor, &q, &p->more);
+
+	if (err || (err = p->err)) {
+		text_fini(&p->prefixes);
+		c->reply.body.len = len;
+		p->count = 0;
+		p->err = VS_OK;
+	}
+	return err;
+}
+
+static enum fault put_objects(struct page *p)
+{
+	struct api_call *c = p->call;
+	enum vs_err err = VS_ERR_CHANGED;
 
 	text_xml(&c->reply.body, "Name", c->request.bucket);
 	text_xml_number(&c->reply.body, "MaxKeys", p->max);
-	err = listing_run(&c->actor, &q, &p->more);
-	if (!err)
-		err = p->err;
+	for (uint32_t n = 0; n < ATTEMPTS && err == VS_ERR_CHANGED; n++)
+		err = try_objects(p, n < STRICT_ATTEMPTS);
 	p->more &= p->max > 0;
-	if (err)
-		text_fini(&p->prefixes);
 	return api_fault(c, err);
 }
 

@@ -99,6 +99,12 @@ static enum fault store(struct api_call *c, struct bytes stored)
 
 	if (!fault)
 		fault = api_fault(c, actor_may(&c->actor, attr, VFS_MAY_WRITE));
+	if (!fault && S_ISREG(attr->mode) && attr->nlink > 1) {
+		char now[VFS_PLACE_XATTR_MAX + 1];
+
+		fault = load(c, now);
+		return fault || !bytes_cmp(bytes_text(now), stored) ? fault : FAULT_LINKED;
+	}
 	return fault ? fault
 		     : api_fault(c, actor_set_xattr(&c->actor, attr->id, XATTR_TAGS, stored));
 }

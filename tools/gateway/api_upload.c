@@ -244,7 +244,7 @@ static enum vs_err VS_MUST_USE store(struct api_call *c, const struct assembly *
 		struct path p;
 
 		err = path_resolve(&c->actor, change.bucket, change.key, &p);
-		if (err || (p.found && p.attr.size == c->sink.size))
+		if (err || (p.found && p.attr.nlink == 1 && p.attr.size == c->sink.size))
 			return err ? err : change_describe(&c->actor, &change, table, out);
 	}
 	err = sink_set_xattr(&c->sink, META_XATTR_PARTS, table);

@@ -1,16 +1,24 @@
 #include "tools/gateway/listing.h"
 
+#include "fs/record/date.h"
+
 #include <stdlib.h>
 
 #define TEXT_MAX (PATH_KEY_MAX + KEY_NAME_MAX + 2)
 #define DEPTH_MAX (PATH_KEY_MAX / 2 + 1)
+#define WATCHED_BYTES (4u << 20) /* beyond that, a page is mostly empty directories */
 
 struct text_buffer {
 	size_t len;
 	uint8_t b[TEXT_MAX];
 };
 
+struct watched {
+	uint64_t dir, change;
+};
+
 struct listing {
+	struct text watched; /* the directories that it has read, as struct watched */
 	struct actor *actor;
 	const struct listing_query *query;
 	uint32_t count;
@@ -219,6 +227,34 @@ static enum vs_err VS_MUST_USE confirm(const struct listing *l, const struct lev
 	return VS_OK;
 }
 
+static void watch(struct listing *l, const struct vfs_attr *dir)
+{
+	const struct watched w = {dir->id, dir->change};
+
+	if (l->watched.len < WATCHED_BYTES)
+		text_add(&l->watched, bytes_of(&w, sizeof w));
+}
+
+/* A file that has moved from ahead of the walk to behind it is listed under neither name. */
+static enum vs_err VS_MUST_USE confirm_watched(const struct listing *l)
+{
+	const uint64_t tolerated = l->query->is_strict ? 0 : DATE_MOVE_CHANGES - 1;
+	enum vs_err err = l->watched.bad ? VS_ERR_NOMEM : VS_OK;
+
+	for (size_t at = 0; at < l->watched.len && !err; at += sizeof(struct watched)) {
+		struct vfs_attr now;
+		struct watched w;
+
+		memcpy(&w, l->watched.p + at, sizeof w);
+		err = vfs_stat_committed(l->actor->fs, w.dir, &now);
+		if (err == VS_ERR_NOENT) /* it was empty */
+			err = VS_OK;
+		else if (!err && now.change - w.change > tolerated)
+			err = VS_ERR_CHANGED;
+	}
+	return err;
+}
+
 static enum vs_err VS_MUST_USE leave(struct listing *l)
 {
 	const struct level bucket = {.dir = l->query->bucket}, *at = &l->level[--l->depth];
@@ -246,6 +282,7 @@ static enum vs_err VS_MUST_USE visit_dir(struct listing *l, const struct vfs_att
 
 	if ((err && err != VS_ERR_NOENT) || (!err && common))
 		return err;
+	watch(l, dir);
 	if (!dir->size)
 		return confirm(l, at, level_of(l, dir, at->moved_ns));
 	err = enter(l, dir, at->moved_ns);
@@ -344,6 +381,7 @@ static enum vs_err VS_MUST_USE start(struct listing *l)
 		pass_key(l, q->after);
 	memcpy(l->key.b, dir.p, dir.len);
 	l->key.len = dir.len;
+	watch(l, &p.attr);
 	err = enter(l, &p.attr, p.moved_ns);
 	if (err)
 		return err == VS_ERR_NOENT ? VS_ERR_END : err;
@@ -368,6 +406,9 @@ enum vs_err listing_run(struct actor *a, const struct listing_query *q, bool *mo
 		err = VS_OK;
 	while (!err && l->depth)
 		err = leave(l);
+	if (!err)
+		err = confirm_watched(l);
+	text_fini(&l->watched);
 	if (q->obstacle && (err == VS_ERR_ACCES || err == VS_ERR_NAMETOOLONG))
 		text_add(q->obstacle, text_of(&l->key));
 	free(l);

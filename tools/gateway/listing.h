@@ -25,11 +25,12 @@ struct listing_query {
 	void (*each)(void *arg, struct bytes key, const struct version *version);
 	void *arg;
 	struct text *obstacle; /* gets the path that cannot be listed; may be NULL */
+	bool is_strict;        /* no entry may come or go meanwhile */
 };
 
 /*
  * *more: there are further items.  VS_ERR_ACCES; VS_ERR_NAMETOOLONG: a path is too long for a key.
- * VS_ERR_CHANGED: a directory was replaced meanwhile.
+ * VS_ERR_CHANGED: a directory was replaced meanwhile, or a move may have hidden a file.
  */
 enum vs_err VS_MUST_USE listing_run(struct actor *a, const struct listing_query *q, bool *more);
 
