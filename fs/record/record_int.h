@@ -3,18 +3,17 @@
 #define VS_FS_RECORD_INT_H
 
 #include "fs/record/record.h"
+#include "fs/state/ledger.h"
 
 #define DIR_HINTS 16384u
-#define UNREPORTED_MAX 1024u
 
 struct records {
 	struct deferred *deferred;            /* NULL: no create is deferred */
 	_Atomic uint64_t dir_hint[DIR_HINTS]; /* aside.c */
 	_Atomic int64_t space_budget;         /* space.c: may be written without a look */
 	_Atomic bool space_is_ample;
-	_Atomic uint64_t expiring; /* the entry of /.recovered that was reported last */
-	/* unreported.c: a ring of the latest files, with 0 for one that was reported */
-	_Atomic uint64_t unreported[UNREPORTED_MAX], unreported_count;
+	_Atomic uint64_t expiring;   /* the entry of /.recovered that was reported last */
+	struct ledger_losses losses; /* unreported.c, without a supervisor */
 	/* atime.c */
 	_Atomic(enum vfs_atime) file_atime, dir_atime;
 	_Atomic uint32_t atimes; /* inodes with an access time to be written */

@@ -15,13 +15,18 @@ static bool updates_in_place(const struct vfs_handle *h)
 	return (h->flags & (VFS_OPEN_MAP | VFS_OPEN_TRUNC | VFS_OPEN_APPEND)) == VFS_OPEN_MAP;
 }
 
+static struct ledger_losses *losses(struct fs *fs)
+{
+	return ledger_is_open() ? ledger_losses() : &fs->records->losses;
+}
+
 static _Atomic uint64_t *find(struct fs *fs, uint64_t entry)
 {
-	struct records *r = fs->records;
+	struct ledger_losses *r = losses(fs);
 
-	for (uint32_t n = 0; n < r->unreported_count && n < UNREPORTED_MAX; n++)
-		if (r->unreported[n] == entry)
-			return &r->unreported[n];
+	for (uint32_t n = 0; n < r->count && n < LEDGER_LOSSES; n++)
+		if (r->file[n] == entry)
+			return &r->file[n];
 	return NULL;
 }
 
@@ -35,12 +40,12 @@ static bool take(struct fs *fs, uint64_t entry)
 static void add(struct fs *fs, struct vfs_handle *h)
 {
 	const uint64_t entry = h->inode->id | (updates_in_place(h) ? UPDATES : 0);
-	struct records *r = fs->records;
+	struct ledger_losses *r = losses(fs);
 
 	vs_assert(!(h->inode->id & UPDATES));
 	h->lost_writes = true;
 	if (!find(fs, entry))
-		r->unreported[r->unreported_count++ % UNREPORTED_MAX] = entry;
+		r->file[r->count++ % LEDGER_LOSSES] = entry;
 }
 
 void unreported_add(struct fs *fs, struct inode *i)
@@ -75,7 +80,7 @@ void unreported_note_close(struct fs *fs, struct vfs_handle *h, bool told)
 
 bool unreported_take(struct fs *fs, struct inode *i)
 {
-	if (!fs->records->unreported_count)
+	if (!losses(fs)->count)
 		return false;
 	for (struct vfs_handle *h = i->handles; h; h = h->next)
 		h->lost_writes = false;
@@ -89,6 +94,9 @@ bool unreported_has_updates(struct fs *fs, uint64_t id)
 
 bool unreported_blocks(struct fs *fs, const struct vfs_handle *h)
 {
-	return !h->lost_writes && updates_in_place(h) && is_unguarded(h) &&
-	       unreported_has_updates(fs, h->inode->id);
+	if (h->lost_writes || !(h->flags & VFS_OPEN_MAP) || !is_unguarded(h))
+		return false;
+	if (unreported_has_updates(fs, h->inode->id))
+		return h->saw_draft || updates_in_place(h);
+	return h->saw_draft && find(fs, h->inode->id);
 }

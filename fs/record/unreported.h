@@ -22,7 +22,7 @@ void unreported_note_write(struct fs *fs, struct vfs_handle *h);
 void unreported_note_close(struct fs *fs, struct vfs_handle *h, bool told);
 /* Whether the file has lost updates through O_RDWR. */
 bool unreported_has_updates(struct fs *fs, uint64_t id);
-/* Whether h must not read or write for that reason. */
+/* Whether h must not read or write for that reason, or because it may have read the lost bytes. */
 bool unreported_blocks(struct fs *fs, const struct vfs_handle *h);
 
 #endif

@@ -56,6 +56,7 @@ static enum vs_err VS_MUST_USE open_handle(struct fs *fs, struct file *file, str
 	h->previous = f->previous;
 	h->written = f->written;
 	h->closed = f->closed;
+	h->lost_writes = f->lost_writes;
 	/* The close that would report a refusal may have happened. */
 	loss_move(h, f->loss == LOSS_REFUSED ? LOSS_FENCED : f->loss);
 	h->locks = f->locks;

@@ -68,6 +68,7 @@ static void note_handle(const struct vfs_handle *h, volatile struct ledger_file 
 	f->usage = h->usage;
 	f->written = h->written;
 	f->closed = h->closed;
+	f->lost_writes = h->lost_writes;
 	f->locks = h->locks;
 	f->reads = h->reads;
 	f->truncates = i->truncator == h;

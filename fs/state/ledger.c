@@ -22,6 +22,11 @@ void ledger_open(struct ledger *memory)
 	}
 }
 
+struct ledger_losses *ledger_losses(void)
+{
+	return &ledger->losses;
+}
+
 bool ledger_is_open(void)
 {
 	return ledger;

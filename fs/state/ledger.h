@@ -18,6 +18,7 @@
 
 #define LEDGER_VERSION 4u
 #define LEDGER_ENTRIES (1u << 20)
+#define LEDGER_LOSSES 1024u
 #define LEDGER_BLOCKS 4096u
 #define LEDGER_BLOCK_BYTES 4096u
 
@@ -51,7 +52,7 @@ struct ledger_file {
 	uint8_t name, usage, loss;
 	bool mapped, outdated; /* the kernel may have pages to write back; some may miss a change */
 	bool bypassed;         /* some may miss a direct write, until that is answered */
-	bool written, closed, locks, reads, truncates;
+	bool written, closed, lost_writes, locks, reads, truncates;
 	bool stored;      /* mapping_has_stored */
 	bool failed;      /* it has yet to report an error */
 	bool unsaved;     /* the file has changes that only the worker knows */
@@ -126,16 +127,23 @@ struct ledger_entry {
 	};
 };
 
+/* The latest files of unreported.h, in a ring.  0: that loss has been reported. */
+struct ledger_losses {
+	_Atomic uint64_t count, file[LEDGER_LOSSES];
+};
+
 /* All zeros: empty. */
 struct ledger {
 	uint64_t generation;
 	_Atomic uint32_t used; /* the entries from here on were never touched */
 	struct ledger_entry entry[LEDGER_ENTRIES];
 	struct ledger_block block[LEDGER_BLOCKS];
+	struct ledger_losses losses;
 };
 
 void ledger_open(struct ledger *memory);
 bool ledger_is_open(void);
+struct ledger_losses *ledger_losses(void);
 /* A numbered copy of *e.  NULL: the ledger is full. */
 struct ledger_entry *ledger_add(const struct ledger_entry *e);
 /* e may be NULL. */

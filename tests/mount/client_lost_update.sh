@@ -10,7 +10,8 @@ size()
 }
 
 cl_form 1
-client_start a 1 commit=3600
+client_start a 1 commit=3600,supervise
+client_field a supervisor_pid >"$T/a.pid"
 printf old | tee "$T"/a/{table,log,report,told} >/dev/null
 python3 -c '
 import os, signal, sys
@@ -30,6 +31,7 @@ vs_expect 1 'Input/output error' size
 kill $writer
 ! wait $writer || fail "the close has succeeded"
 vs_expect 0 '' sync "$T/a/told"
+vs_expect 0 restarted client_admin a restart
 vs_expect 1 'Input/output error' size
 vs_expect 1 'Input/output error' sync "$T/a/table"
 vs_expect 0 '' sync "$T/a/table"
