@@ -46,16 +46,26 @@ enum cluster_feature {
 typedef void cluster_receive_fn(void *receiver, uint32_t from, uint16_t kind, uint64_t token,
 				struct bytes body);
 
+/* A record outside the data directory that this machine has been a member. */
+struct cluster_marker {
+	/* Why an empty store may not found a cluster here; or NULL. */
+	const char *(*obstacle)(void);
+	/* Make the record durable.  From any thread. */
+	bool (*set)(void);
+};
+
 struct cluster_config {
 	uint32_t id;
-	char addr[MEMBER_ADDR_MAX];  /* where others reach this node */
-	struct membership members;   /* the founders; used on the first start only */
-	const char *join;            /* likewise: address of any member, or NULL */
-	struct membership contacts;  /* with join: all members that may be asked, or empty */
-	bool must_exist;             /* refuse a first start */
-	const char *cert, *key, *ca; /* TLS; NULL: plain, on loopback only */
-	bool insecure;               /* plain anywhere */
-	uint32_t timeout_ms;         /* of a call without a majority; 0: 30 s */
+	char addr[MEMBER_ADDR_MAX]; /* where others reach this node */
+	struct membership members;  /* the founders; used on the first start only */
+	const char *join;           /* likewise: address of any member, or NULL */
+	struct membership contacts; /* with join: all members that may be asked, or empty */
+	bool must_exist;            /* refuse a first start */
+	bool needs_all_founders;    /* for the first election on empty stores */
+	const struct cluster_marker *marker; /* may be NULL */
+	const char *cert, *key, *ca;         /* TLS; NULL: plain, on loopback only */
+	bool insecure;                       /* plain anywhere */
+	uint32_t timeout_ms;                 /* of a call without a majority; 0: 30 s */
 	uint32_t lease_ms;           /* the session of a silent node ends after this; 0: 30 s */
 	uint64_t buffer_bytes;       /* see service_config */
 	uint32_t absent_ms, mark_ms; /* see node_config */

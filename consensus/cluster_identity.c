@@ -64,8 +64,15 @@ static enum vs_err refuse_to_found(struct cluster *c)
 	return cluster_refuse(c, text);
 }
 
+static bool mark_machine(const struct cluster *c)
+{
+	return !c->cfg.marker || c->cfg.marker->set();
+}
+
 static enum vs_err first_start(struct cluster *c, const struct replog_boot *b)
 {
+	const bool founds_empty = c->cfg.members.count && !b->last_index;
+	const char *obstacle = founds_empty && c->cfg.marker ? c->cfg.marker->obstacle() : NULL;
 	struct identity *id = &c->identity;
 	enum vs_err err = VS_OK;
 
@@ -75,6 +82,8 @@ static enum vs_err first_start(struct cluster *c, const struct replog_boot *b)
 		return cluster_refuse(c,
 				      "the store belongs to a cluster, but its file " IDENTITY_FILE
 				      " is missing; " CLUSTER_JOIN_ANEW);
+	if (obstacle)
+		return cluster_refuse(c, obstacle);
 	if (c->cfg.must_exist)
 		return refuse_to_found(c);
 	id->flags &= id->cluster ? IDENTITY_RESTORED : 0;
@@ -194,6 +203,9 @@ enum vs_err cluster_identity_begin(struct cluster *c)
 	if (!id->cluster && b.last_index)
 		return cluster_refuse(c, "join= needs an empty data directory, "
 					 "and this one holds a file system of its own");
+	/* An existing member starts even if it cannot leave the record. */
+	if (id->cluster && !(id->flags & IDENTITY_TENTATIVE))
+		(void)mark_machine(c);
 	c->must_join |= !id->cluster;
 	return VS_OK;
 }
@@ -275,7 +287,7 @@ static bool fix_founders(struct cluster *c)
 	if (!(id->flags & IDENTITY_TENTATIVE))
 		return true;
 	id->flags &= ~(uint32_t)IDENTITY_TENTATIVE;
-	if (!identity_write(c->owner.env, id))
+	if (!identity_write(c->owner.env, id) && mark_machine(c))
 		return true;
 	id->flags |= IDENTITY_TENTATIVE;
 	return false;

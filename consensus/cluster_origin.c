@@ -69,8 +69,21 @@ enum frame_verdict cluster_origin_meet(struct cluster *c, const struct frame_hel
 	return unused ? FRAME_NOT_YET : FRAME_OTHER_ORIGIN;
 }
 
-bool cluster_origin_allows(const struct cluster *c, const struct raft_msg *m)
+static bool has_met_all_founders(struct cluster *c)
 {
-	return (m->type != MESSAGE_PREVOTE && m->type != MESSAGE_VOTE) || m->index ||
-	       !c->identity.origin;
+	const struct membership *founders = &c->identity.founders;
+	bool all = true;
+
+	mutex_lock(&c->identity_mutex);
+	for (const struct member *m = founders->m; m < founders->m + founders->count; m++)
+		all &= m->id == c->cfg.id || identity_peer(&c->identity, m->id);
+	mutex_unlock(&c->identity_mutex);
+	return all;
+}
+
+bool cluster_origin_allows(struct cluster *c, const struct raft_msg *m)
+{
+	if ((m->type != MESSAGE_PREVOTE && m->type != MESSAGE_VOTE) || m->index)
+		return true;
+	return !c->identity.origin && (!c->cfg.needs_all_founders || has_met_all_founders(c));
 }

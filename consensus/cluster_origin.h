@@ -28,7 +28,10 @@ enum vs_err VS_MUST_USE cluster_origin_find(struct store *s, const struct replog
 void cluster_origin_adopt(struct identity *id, const struct replog_boot *b);
 /* The answer to a founder with another origin.  May restart this node. */
 enum frame_verdict cluster_origin_meet(struct cluster *c, const struct frame_hello *h);
-/* False if m asks for a vote and its sender lacks the files of the origin. */
-bool cluster_origin_allows(const struct cluster *c, const struct raft_msg *m);
+/*
+ * False if m asks for a vote, and its sender lacks the files of the origin, or would begin a
+ * cluster that an absent founder may already have.
+ */
+bool cluster_origin_allows(struct cluster *c, const struct raft_msg *m);
 
 #endif

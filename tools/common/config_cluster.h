@@ -31,6 +31,7 @@ struct config_cluster {
 	char join[MEMBER_ADDR_MAX];
 	struct membership contacts; /* of identity=: the members to join through */
 	bool must_exist;            /* the options do not allow creating the cluster */
+	bool members_from_identity;
 	uint32_t timeout_s;
 	uint32_t feature_level; /* the highest that this node agrees to; 0: no limit */
 	char cert[CONFIG_TLS_MAX], key[CONFIG_TLS_MAX], ca[CONFIG_TLS_MAX];

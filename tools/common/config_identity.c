@@ -99,6 +99,7 @@ static const char *apply_to_member(const struct identity *id, struct config_clus
 	c->must_exist = self && id->members.count == 1;
 	if (c->must_exist || (self && !id->founded)) {
 		c->members = id->members;
+		c->members_from_identity = true;
 		return NULL;
 	}
 	c->contacts.count = 0;

@@ -4,6 +4,7 @@
 #include "engine/base/thread.h"
 #include "tools/common/logfile.h"
 #include "tools/common/version.h"
+#include "tools/daemon/member_file.h"
 
 #include <stdio.h>
 
@@ -54,6 +55,8 @@ void clustering_config(const struct config *c, struct cluster_config *out)
 				       .join = *cc->join ? cc->join : NULL,
 				       .contacts = cc->contacts,
 				       .must_exist = cc->must_exist,
+				       .needs_all_founders = cc->members_from_identity,
+				       .marker = member_file_marker(cc),
 				       .cert = *cc->cert ? cc->cert : NULL,
 				       .key = *cc->key ? cc->key : NULL,
 				       .ca = *cc->ca ? cc->ca : NULL,

@@ -128,7 +128,7 @@ static const struct {
 			 "one with 'veristore-admin repair', and start a new cluster from it"},
 	[NO_LEADER] = {"no-leader", HEALTH_UNAVAILABLE,
 		       "an election takes a few seconds; if this lasts, start any missing nodes "
-		       "and check the network and the disks"},
+		       "and check the network and the disks; a new cluster may need all its nodes"},
 	[NO_SPACE] = {"no-space", HEALTH_READ_ONLY,
 		      "delete files or snapshots, or free space on the disk that holds the data "
 		      "directory"},
