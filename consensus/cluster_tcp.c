@@ -143,7 +143,8 @@ void cluster_revocations_save(struct cluster *c)
 
 static bool has_revoked_key(void *cluster, const struct channel_peer *peer)
 {
-	return cluster_is_revoked(cluster, peer->certificate);
+	return cluster_is_revoked(cluster, peer->certificate) ||
+	       cluster_is_revoked(cluster, peer->digest);
 }
 
 static void disconnect_revoked(struct cluster *c)
@@ -192,7 +193,8 @@ static bool on_revoked(void *arg, const uint8_t fingerprint[TLS_FINGERPRINT_LEN]
 
 static enum frame_client_verdict on_admit_client(void *arg, const struct channel_peer *peer)
 {
-	(void)peer;
+	if (has_revoked_key(arg, peer))
+		return FRAME_CLIENT_REVOKED;
 	return cluster_service(arg) ? FRAME_CLIENT_WELCOME : FRAME_CLIENT_NOT_READY;
 }
 
@@ -202,7 +204,7 @@ static void on_client(void *arg, struct channel *channel, const struct channel_p
 
 	service_accept(cluster_service(c), channel, peer);
 	/* A revocation since the transport's check has not seen this connection. */
-	if (cluster_is_revoked(c, peer->certificate))
+	if (has_revoked_key(c, peer))
 		disconnect_revoked(c);
 }
 
@@ -458,6 +460,11 @@ enum vs_err cluster_accept(struct cluster *c)
 void cluster_tls_status(struct cluster *c, struct tls_status *out)
 {
 	transport_tls_status(c->transport, out);
+}
+
+bool cluster_trusts(struct cluster *c, struct bytes pem)
+{
+	return c->transport && transport_trusts(c->transport, pem);
 }
 
 bool cluster_tls_failure(struct cluster *c, uint32_t peer, char why[TLS_WHY_MAX])

@@ -45,6 +45,7 @@ struct channel_peer {
 	char address[CHANNEL_TEXT_MAX];
 	bool read_only;
 	int64_t expires_at; /* of its certificate, in Unix seconds; 0: unknown, or no TLS */
+	uint8_t digest[CHANNEL_CERTIFICATE_LEN]; /* of the whole certificate; zeros: likewise */
 };
 
 /* How a client reaches members. */

@@ -264,6 +264,20 @@ enum tls_event tls_poll(struct tls *t, int64_t now, uint32_t id, const char *hos
 	return event == TLS_QUIET && warn_of_expiry(t, now, message) ? TLS_WARNING : event;
 }
 
+bool tls_trusts(struct tls *t, const void *pem, uint32_t len)
+{
+	BIO *text = BIO_new_mem_buf(pem, (int)len);
+	STACK_OF(X509) *chain = text ? tls_read_certificates(text) : NULL;
+	bool trusts;
+
+	mutex_lock(&t->mutex);
+	trusts = chain && tls_is_issued_by_trusted(t->current.ctx, chain);
+	mutex_unlock(&t->mutex);
+	sk_X509_pop_free(chain, X509_free);
+	BIO_free(text);
+	return trusts;
+}
+
 void tls_status(struct tls *t, struct tls_status *out)
 {
 	memset(out, 0, sizeof *out);

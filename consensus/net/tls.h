@@ -42,7 +42,9 @@ struct tls_identity {
 	char name[TLS_NAME_MAX]; /* the subject's user id, or else its common name; UTF-8 */
 	/* SHA-256 of the public key (RFC 7469), so a renewal that keeps the key keeps this too. */
 	uint8_t fingerprint[TLS_FINGERPRINT_LEN];
-	int64_t expires_at; /* Unix seconds */
+	uint8_t digest[TLS_FINGERPRINT_LEN]; /* of the certificate; openssl calls this its
+						fingerprint */
+	int64_t expires_at;                  /* Unix seconds */
 };
 
 struct tls_status {
@@ -81,6 +83,9 @@ enum tls_event {
  */
 enum tls_event tls_poll(struct tls *t, int64_t now, uint32_t id, const char *host,
 			char message[TLS_WHY_MAX]);
+
+/* Whether a trusted CA has issued the first certificate of this PEM text, dates aside. */
+bool tls_trusts(struct tls *t, const void *pem, uint32_t len);
 
 /* Does no I/O.  t may be NULL. */
 void tls_status(struct tls *t, struct tls_status *out);

@@ -2,6 +2,7 @@
 
 #include "engine/base/bytes.h"
 
+#include <ctype.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <openssl/err.h>
@@ -204,18 +205,35 @@ EVP_PKEY *tls_read_key(BIO *pem, const char **why)
 	return key;
 }
 
+/* X.509 ignores case and leading spaces, and CA templates change separators.  Returns the length.
+ */
+static size_t normalize_unit(unsigned char *text, size_t len)
+{
+	size_t kept = 0;
+
+	for (size_t i = 0; i < len; i++)
+		if (kept || text[i] != ' ')
+			text[kept++] = text[i] == ' ' || text[i] == '_'
+					       ? '-'
+					       : (unsigned char)tolower(text[i]);
+	return kept;
+}
+
 /* A unit that cannot be read, or names an unknown kind of client, gives the fewest rights. */
 static enum tls_role role_of_unit(const X509_NAME_ENTRY *unit)
 {
 	const size_t prefix_len = strlen(TLS_CLIENT_UNIT);
 	enum tls_role role = TLS_READ_ONLY_CLIENT;
 	unsigned char *text = NULL;
-	int len = ASN1_STRING_to_UTF8(&text, X509_NAME_ENTRY_get_data(unit));
+	const int raw_len = ASN1_STRING_to_UTF8(&text, X509_NAME_ENTRY_get_data(unit));
+	size_t len;
 
-	if (len >= 0 &&
-	    ((size_t)len < prefix_len || memcmp(text, TLS_CLIENT_UNIT, prefix_len) != 0))
+	if (raw_len < 0)
+		return role;
+	len = normalize_unit(text, (size_t)raw_len);
+	if (len < prefix_len || memcmp(text, TLS_CLIENT_UNIT, prefix_len) != 0)
 		role = TLS_MEMBER;
-	else if (len == (int)prefix_len)
+	else if (len == prefix_len)
 		role = TLS_CLIENT;
 	OPENSSL_free(text);
 	return role;
@@ -263,7 +281,8 @@ bool tls_identify(const X509 *cert, struct tls_identity *out)
 				     .expires_at = tls_unix_time(X509_get0_notAfter(cert))};
 	if (!subject_text(cert, NID_userId, out->name))
 		(void)subject_text(cert, NID_commonName, out->name);
-	ok = len > 0 && SHA256(key, (size_t)len, out->fingerprint);
+	ok = len > 0 && SHA256(key, (size_t)len, out->fingerprint) &&
+	     X509_digest(cert, EVP_sha256(), out->digest, NULL);
 	OPENSSL_free(key);
 	return ok;
 }
@@ -453,6 +472,21 @@ static int verify_chain(struct tls_credentials *c, int purpose)
 	X509_STORE_CTX_free(verify);
 	ERR_clear_error();
 	return error;
+}
+
+bool tls_is_issued_by_trusted(SSL_CTX *ctx, STACK_OF(X509) * chain)
+{
+	X509_STORE_CTX *verify = X509_STORE_CTX_new();
+	bool ok = verify && X509_STORE_CTX_init(verify, SSL_CTX_get_cert_store(ctx),
+						sk_X509_value(chain, 0), chain) == 1;
+
+	if (ok) {
+		X509_STORE_CTX_set_verify_cb(verify, ignore_dates);
+		ok = X509_verify_cert(verify) == 1;
+	}
+	X509_STORE_CTX_free(verify);
+	ERR_clear_error();
+	return ok;
 }
 
 /* Why the handshake of two connected ends fails, as static text; NULL if it succeeds. */

@@ -58,6 +58,9 @@ STACK_OF(X509) * tls_read_certificates(BIO *pem);
 /* The private key of a PEM stream, or NULL with a static text in *why.  The caller frees. */
 EVP_PKEY *tls_read_key(BIO *pem, const char **why);
 
+/* Whether a CA of ctx has issued the first certificate, dates aside. */
+bool tls_is_issued_by_trusted(SSL_CTX *ctx, STACK_OF(X509) * chain);
+
 enum tls_role tls_role_of(const X509 *cert);
 /* False: out of memory. */
 bool tls_identify(const X509 *cert, struct tls_identity *out);

@@ -281,6 +281,11 @@ void transport_tls_status(struct transport *t, struct tls_status *out)
 	tls_status(t ? t->tls : NULL, out);
 }
 
+bool transport_trusts(struct transport *t, struct bytes pem)
+{
+	return t->tls && tls_trusts(t->tls, pem.p, (uint32_t)pem.len);
+}
+
 bool transport_is_named(struct transport *t)
 {
 	char host[SOCKET_HOST_MAX], why[TLS_WHY_MAX], text[NOTICE_MAX];

@@ -130,6 +130,8 @@ uint16_t transport_port(const struct transport *t);
 
 /* All zero without TLS, or if t is NULL. */
 void transport_tls_status(struct transport *t, struct tls_status *out);
+/* As tls_trusts; false without TLS. */
+bool transport_trusts(struct transport *t, struct bytes pem);
 
 /* Whether this node's certificate names it; true without TLS.  False: notice() has the reason. */
 bool transport_is_named(struct transport *t);

@@ -30,6 +30,7 @@ const char *client_introduce(struct transport *t, struct stream *s, const uint8_
 				      .expires_at = identity.expires_at};
 	memcpy(peer->name, identity.name, sizeof peer->name);
 	memcpy(peer->certificate, identity.fingerprint, sizeof peer->certificate);
+	memcpy(peer->digest, identity.digest, sizeof peer->digest);
 	(void)socket_peer(s->fd, peer->address);
 	if (!descriptors_admit(DESCRIPTOR_FOR_CLIENT, s->fd))
 		return "was refused: this node is near its limit of open files";

@@ -26,6 +26,8 @@
 	"  revoke fingerprint HEX      the key with this SHA-256 fingerprint\n"             \
 	"  revoke list                 show the revoked keys"
 
+#define CHAIN_BYTES_MAX 32768
+
 static struct admin_request request;
 static struct admin_frame answer;
 
@@ -167,29 +169,57 @@ static void print_revoked(const struct admin_frame *row)
 		   text_or_dash(row, "name", &name));
 }
 
-/* NULL, or why the file does not identify a node or a client. */
-static const char *read_identity(const char *path, struct tls_identity *out)
+/* NULL, or why the certificates do not identify one node or client. */
+static const char *identify_holder(const STACK_OF(X509) * chain, struct tls_identity *out)
 {
-	BIO *pem = BIO_new_file(path, "re");
-	const char *why = pem ? "not a complete certificate in PEM format" : strerror(errno);
-	STACK_OF(X509) *chain = pem ? tls_read_certificates(pem) : NULL;
 	X509 *cert = sk_X509_value(chain, 0);
 
-	if (cert && X509_check_ca(cert))
-		why = "the certificate of an authority cannot be revoked; replace the CA";
-	else if (cert)
-		why = tls_identify(cert, out) ? NULL : strerror(ENOMEM);
-	sk_X509_pop_free(chain, X509_free);
+	if (!cert)
+		return "not a complete certificate in PEM format";
+	if (X509_check_ca(cert))
+		return "the certificate of an authority cannot be revoked; replace the CA";
+	for (int i = 1; i < sk_X509_num(chain); i++) {
+		X509 *other = sk_X509_value(chain, i);
+
+		if (!X509_check_ca(other) &&
+		    EVP_PKEY_eq(X509_get0_pubkey(cert), X509_get0_pubkey(other)) != 1)
+			return "it has certificates for several keys; revoke each by a file of its "
+			       "own";
+	}
+	return tls_identify(cert, out) ? NULL : strerror(ENOMEM);
+}
+
+/* The first certificates, as many as fit.  False: out of memory. */
+static bool put_chain(const STACK_OF(X509) * chain)
+{
+	BIO *pem = BIO_new(BIO_s_mem());
+	char *text = NULL;
+	size_t len = 0;
+	bool ok = pem;
+
+	for (int i = 0; ok && i < sk_X509_num(chain); i++) {
+		ok = PEM_write_bio_X509(pem, sk_X509_value(chain, i));
+		if (BIO_get_mem_data(pem, &text) <= CHAIN_BYTES_MAX)
+			len = BIO_ctrl_pending(pem);
+	}
+	admin_put_bytes(&request.w, "chain", bytes_of(text, len));
 	BIO_free(pem);
-	return why;
+	return ok;
 }
 
 static enum admin_exit put_file(const char *path)
 {
 	char key[TLS_FINGERPRINT_TEXT_MAX];
-	struct tls_identity holder;
-	const char *why = read_identity(path, &holder);
+	struct tls_identity holder = {0};
+	BIO *pem = tls_buffer_new();
+	const int error = pem ? tls_read_file(path, pem) : ENOMEM;
+	STACK_OF(X509) *chain = error ? NULL : tls_read_certificates(pem);
+	const char *why = error ? strerror(error) : identify_holder(chain, &holder);
 
+	if (!why && !put_chain(chain))
+		why = strerror(ENOMEM);
+	sk_X509_pop_free(chain, X509_free);
+	BIO_free(pem);
 	if (why) {
 		admin_say("%s: %s", path, why);
 		return ADMIN_FAILED;
@@ -239,6 +269,10 @@ static void print_outcome(void)
 	if (admin_number(&answer, "node"))
 		printf("node %" PRIu64 " is kept out until it has a new key\n",
 		       admin_number(&answer, "node"));
+	if (admin_number(&answer, "unconfirmed"))
+		admin_say("warning: no member or mounted client has a key with this fingerprint; "
+			  "check "
+			  "that it is the SHA-256 of the public key, or use revoke file");
 	if (admin_number(&answer, "backup_failed"))
 		admin_say("warning: a restore from the bucket would admit this key; run "
 			  "veristore-admin tier backup");

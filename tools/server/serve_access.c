@@ -274,6 +274,36 @@ static enum vs_err find_key(const struct admin_commands *c, struct bytes request
 	return VS_OK;
 }
 
+static enum vs_err stop_at_key(void *revocation, const struct session *s)
+{
+	const struct revocation *r = revocation;
+
+	return memcmp(s->peer.certificate, r->fingerprint, sizeof r->fingerprint) != 0
+		       ? VS_OK
+		       : VS_ERR_EXIST;
+}
+
+/* Revoking a key that never had access would leave the intended one valid. */
+static enum vs_err confirm_key(const struct admin_commands *c, struct bytes request,
+			       struct revocation *r, bool *confirmed, char *why)
+{
+	char key[TLS_FINGERPRINT_TEXT_MAX];
+	struct admin_field chain;
+
+	*confirmed = session_each(store_keyspace(c->store), stop_at_key, r) == VS_ERR_EXIST;
+	if (*confirmed || admin_find(request, "chain", ADMIN_BYTES, &chain))
+		return VS_OK;
+	*confirmed = cluster_trusts(replica_cluster(c->replica), chain.bytes);
+	if (*confirmed)
+		return VS_OK;
+	snprintf(why, ADMIN_WHY_MAX,
+		 "no CA of this cluster has issued that certificate, or the file lacks an "
+		 "intermediate; "
+		 "if it is the right one, use: revoke fingerprint %s",
+		 tls_fingerprint_text(r->fingerprint, key));
+	return VS_ERR_PERM;
+}
+
 static enum vs_err require_revocations(struct cluster *cluster, char *why)
 {
 	struct tls_status tls;
@@ -339,15 +369,20 @@ enum vs_err serve_revoke(void *arg, struct bytes request, const struct vs_progre
 	struct cluster *cluster = cluster_of(c, why);
 	struct revocation r = {0};
 	struct matches namesakes = {.text = r.name};
+	bool confirmed = false;
 	enum vs_err err = cluster ? require_revocations(cluster, why) : VS_ERR_NOTSUP;
 
 	if (!err)
 		err = find_key(c, request, &r, why);
 	if (!err)
+		err = confirm_key(c, request, &r, &confirmed, why);
+	if (!err)
 		err = revoke_key(cluster, &r, why);
 	if (err)
 		return err;
 	put_revocation(&r, w);
+	if (!confirmed && !r.node && !*r.name)
+		admin_put_number(w, "unconfirmed", 1);
 	err = cluster_evict_revoked(cluster);
 	if (err)
 		snprintf(why, ADMIN_WHY_MAX,
