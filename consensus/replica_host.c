@@ -237,6 +237,13 @@ struct tier *replica_tier(struct replica *replica)
 	return r->tier;
 }
 
+enum vs_err replica_back_up_access(struct replica *replica, const struct vs_progress *progress)
+{
+	struct tier *tier = replica_tier(replica);
+
+	return tier ? tier_back_up_access(tier, progress) : VS_OK;
+}
+
 void replica_tier_status(struct replica *replica, struct tier_status *out)
 {
 	struct local_replica *r = local_replica_of(replica);

@@ -118,5 +118,8 @@ struct cluster *replica_cluster(struct replica *r);
 /* NULL, and a status of zeros, without replica_config.tier. */
 struct tier *replica_tier(struct replica *r);
 void replica_tier_status(struct replica *r, struct tier_status *out);
+/* tier_back_up_access, if there is a tier. */
+enum vs_err VS_MUST_USE replica_back_up_access(struct replica *replica,
+					       const struct vs_progress *progress);
 
 #endif

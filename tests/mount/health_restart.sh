@@ -4,7 +4,7 @@
 . "$(dirname "$0")/lib.sh"
 # shellcheck source=tests/mount/lib_cluster.sh
 . "$SRC/tests/mount/lib_cluster.sh"
-need openssl
+need openssl curl
 [ "$(id -u)" = 0 ] || skip "only root can mount a small disk"
 unset "${!AWS_@}"
 export HOME=$T no_proxy='*'
@@ -45,17 +45,45 @@ vs_expect 0 '' veristore-admin cert --cluster "1@$(cl_addr 1)"
 cp node-1.identity identity
 vs_mount "identity=identity,segment=4M,cluster=1@$(cl_addr 1)"
 vs_unmount
-vs_mount "identity=identity,tier=s3://bucket/files,tier-endpoint=http://$(cl_addr 9),tier-key=key,log=logs/log"
+vs_mount "identity=identity,tier=s3://bucket/files,tier-endpoint=http://$(cl_addr 9),tier-key=key,log=logs/log,s3=$(cl_addr 8),s3-public"
 vs_wait 60 eval 'vs_admin health >report; grep -q "no metadata backup yet" report' || fail "$(cat report)"
 vs_wait 60 vs_admin tier backup >out 2>&1 || fail "no backup: $(cat out)"
 await_health
 
+# Every withdrawal of access reaches the bucket.
+restored() # COMMAND...
+{
+	rm -rf d2
+	vs_expect 0 '' veristore-admin restore -o "tier-endpoint=http://$(cl_addr 9),tier-key=key" s3://bucket/files d2
+	cl_launch 2 "identity=identity,tier-key=key,cluster=1@$(cl_addr 2),s3=$(cl_addr 7),s3-public"
+	"$@" >report || fail "$* fails"
+	cl_stop 2
+}
+
+set_acl() # ACL
+{
+	vs_expect 0 '' curl -sSf --aws-sigv4 aws:amz:us-east-1:s3 --user "$leaked" -X PUT \
+		-H 'x-amz-content-sha256: UNSIGNED-PAYLOAD' -H "x-amz-acl: $1" "http://$(cl_addr 8)/web?acl="
+}
+
+mkdir m1/web
+leaked=$(eval "$(vs_admin key create leaked --env)" && echo "${AWS_ACCESS_KEY_ID:?}:${AWS_SECRET_ACCESS_KEY:?}")
+set_acl public-read
 vs_expect 0 '' veristore-admin cert --client gone
 vs_expect 0 '' vs_admin revoke file client-gone.crt
-vs_expect 0 '' veristore-admin restore -o "tier-endpoint=http://$(cl_addr 9),tier-key=key" s3://bucket/files d2
-cl_launch 2 "identity=identity,tier-key=key,cluster=1@$(cl_addr 2)"
-vs_expect 0 gone cl_admin 2 revoke list
-cl_stop 2
+restored cl_admin 2 revoke list
+grep -q gone report || fail "a restore admits the revoked key"
+is_private()
+{
+	restored curl -sS "http://$(cl_addr 7)/web"
+	grep -q AccessDenied report
+}
+! is_private || fail "the backup lacks the grant"
+set_acl private
+vs_wait 60 is_private || fail "a restore makes the bucket public"
+vs_expect 0 '' vs_admin key delete leaked
+restored cl_admin 2 key list
+! grep leaked report || fail "a restore admits the deleted key"
 
 list=(veristore-admin restore --list s3://bucket/files -o "tier-endpoint=http://$(cl_addr 9)")
 vs_expect 0 'not checked' "${list[@]}"

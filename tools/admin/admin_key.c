@@ -303,6 +303,9 @@ static enum admin_exit revoke_key(struct admin_client *c, const char *name)
 		json_line(stdout, json_pack("{s:s}", "deleted", name));
 	else if (!rc)
 		printf("deleted key %s\n", name);
+	if (!rc && admin_number(&answer, "backup_failed"))
+		admin_say("warning: a restore from the bucket would admit this key; run "
+			  "veristore-admin tier backup");
 	return rc;
 }
 

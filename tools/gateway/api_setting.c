@@ -1,9 +1,11 @@
 /* The operations on CORS rules, policies and ACLs. */
 #include "tools/gateway/api.h"
 
+#include "consensus/replica_host.h"
 #include "tools/gateway/document.h"
 #include "tools/gateway/wire/cors.h"
 
+#define BACKUP_WAIT_NS UINT64_C(5000000000)
 #define GRANT "<Grant><Grantee xmlns:xsi=\"http://www.w3.org/2001/XMLSchema-instance\" xsi:type="
 
 enum fault api_check_owner(const struct api_call *c, const struct vfs_attr *attr)
@@ -21,6 +23,29 @@ enum fault api_get(struct api_call *c, enum bucket_setting which, enum fault abs
 	return err || document->len ? api_fault(c, err) : absent;
 }
 
+static bool is_before(void *deadline_ns, uint64_t done, uint64_t total)
+{
+	(void)done;
+	(void)total;
+	return opstats_now_ns() < *(const uint64_t *)deadline_ns;
+}
+
+/* A long backup goes on after the reply, and health reports one that fails. */
+static enum vs_err set_grant(struct api_call *c, enum bucket_setting which, struct bytes document)
+{
+	uint64_t deadline_ns = opstats_now_ns() + BACKUP_WAIT_NS;
+	struct text old = {0};
+	const bool may_withdraw = buckets_get(c->actor.fs, c->bucket.id, which, &old, NULL) ||
+				  (old.len && bytes_cmp(text_bytes(&old), document) != 0);
+	const enum vs_err err = buckets_set(&c->actor, c->bucket.id, which, document);
+
+	text_fini(&old);
+	if (!err && may_withdraw)
+		(void)!replica_back_up_access(actor_replica(&c->actor),
+					      &(struct vs_progress){is_before, &deadline_ns});
+	return err;
+}
+
 enum fault api_set(struct api_call *c, enum bucket_setting which, struct bytes document)
 {
 	if (api_check_owner(c, &c->bucket))
@@ -29,7 +54,9 @@ enum fault api_set(struct api_call *c, enum bucket_setting which, struct bytes d
 		return FAULT_SETTING_TOO_LARGE;
 	if (document.len && buckets_is_grant(which) && !c->serves_public)
 		return FAULT_PUBLIC_IS_OFF;
-	return api_fault(c, buckets_set(&c->actor, c->bucket.id, which, document));
+	return api_fault(c, buckets_is_grant(which)
+				    ? set_grant(c, which, document)
+				    : buckets_set(&c->actor, c->bucket.id, which, document));
 }
 
 /* --- CORS rules and policies, which are stored as they were sent --- */

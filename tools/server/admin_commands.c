@@ -198,7 +198,7 @@ const struct admin_command vs_admin_commands[] = {
 	{"key_add", false, false, serve_key_create, NULL, true},
 	{"key_create", false, false, serve_key_create, NULL, true},
 	{"key_list", false, false, serve_key_list, NULL, false},
-	{"key_delete", false, false, serve_key_delete, NULL, true},
+	{"key_delete", true, false, serve_key_delete, NULL, true},
 	{"backup", false, false, NULL, serve_backup, false},
 	{"member", true, false, serve_member, NULL, true},
 	{"client_list", false, false, NULL, serve_client_list, false},

@@ -3,7 +3,6 @@
 #include "consensus/cluster_revocation.h"
 #include "consensus/service/service.h"
 #include "consensus/service/session.h"
-#include "tools/common/config.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -348,20 +347,6 @@ static enum vs_err revoke_key(struct cluster *cluster, struct revocation *r, cha
 	return err;
 }
 
-/* A restore from an earlier metadata backup would admit the key again. */
-static enum vs_err back_up_revocations(const struct admin_commands *c,
-				       const struct vs_progress *progress)
-{
-	struct tier *tier = replica_tier(c->replica);
-	struct tier_state st;
-	enum vs_err err;
-
-	if (!tier || !c->config || !c->config->tier_backup_s)
-		return VS_OK;
-	err = tier_state_get(c->store, NULL, &st);
-	return err || st.mode != TIER_ACTIVE ? err : tier_back_up(tier, progress);
-}
-
 enum vs_err serve_revoke(void *arg, struct bytes request, const struct vs_progress *progress,
 			 struct writer *w, char *why)
 {
@@ -390,7 +375,7 @@ enum vs_err serve_revoke(void *arg, struct bytes request, const struct vs_progre
 			 vs_err_text(err));
 	else if (!session_each(store_keyspace(c->store), match_session, &namesakes))
 		admin_put_number(w, "other_sessions", namesakes.count);
-	if (!err && back_up_revocations(c, progress))
+	if (!err && replica_back_up_access(c->replica, progress))
 		admin_put_number(w, "backup_failed", 1);
 	return err;
 }

@@ -130,8 +130,6 @@ enum vs_err serve_key_delete(void *arg, struct bytes request, const struct vs_pr
 	char name[CREDENTIAL_NAME_MAX + 1];
 	enum vs_err err;
 
-	(void)progress;
-	(void)w;
 	if (!text_field(request, "name", name, sizeof name))
 		return VS_ERR_INVAL;
 	err = replica_barrier(c->replica);
@@ -140,5 +138,9 @@ enum vs_err serve_key_delete(void *arg, struct bytes request, const struct vs_pr
 	if (err == VS_ERR_NOENT)
 		snprintf(why, ADMIN_WHY_MAX, "no key has the name %s; see veristore-admin key list",
 			 name);
-	return err ? err : replica_sync(c->replica, replica_last_index(c->replica));
+	if (!err)
+		err = replica_sync(c->replica, replica_last_index(c->replica));
+	if (!err && replica_back_up_access(c->replica, progress))
+		admin_put_number(w, "backup_failed", 1);
+	return err;
 }
