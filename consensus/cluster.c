@@ -417,6 +417,7 @@ void cluster_close(struct cluster *c)
 	witness_free(c->witness);
 	questions_fini(&c->questions);
 	calls_fini(&c->calls);
+	cluster_lockout_free(c);
 	mutex_fini(&c->mutex);
 	mutex_fini(&c->identity_mutex);
 	cond_fini(&c->cond);

@@ -97,6 +97,8 @@ struct cluster {
 	struct membership members GUARDED_BY(mutex);
 	uint64_t members_index GUARDED_BY(mutex);
 	struct rebuild rebuild;
+	struct lockout *lockouts GUARDED_BY(mutex);
+	_Atomic uint32_t locked_out;
 };
 
 /* What the group remembers of a node; see cluster.h. */
@@ -106,6 +108,11 @@ struct node_record {
 
 /* Whether the others have ended this session of a member. */
 bool cluster_has_ended(struct cluster *c, uint64_t session);
+/* cluster_lockout.c; call begin before all clients are disconnected. */
+void cluster_lockout_begin(struct cluster *c);
+void cluster_lockout_tend(struct cluster *c);
+void cluster_lockout_free(struct cluster *c);
+
 void cluster_say(const struct cluster *c, enum node_news what, const char *text);
 /* Log why this node may not take part.  Returns VS_ERR_CONFIG. */
 enum vs_err cluster_refuse(const struct cluster *c, const char *text);

@@ -552,6 +552,7 @@ void cluster_tend(struct cluster *c)
 	}
 	cluster_identity_save(c);
 	cluster_revocations_save(c);
+	cluster_lockout_tend(c);
 	store_set_leader(c->store, node_leads(n));
 	node_maintain(n);
 	if (cluster_rebuild_ask(c))

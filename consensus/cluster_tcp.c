@@ -289,8 +289,10 @@ static void on_authorities_changed(void *cluster)
 {
 	struct service *service = cluster_service(cluster);
 
-	if (service)
-		service_disconnect(service, is_any_client, NULL);
+	if (!service)
+		return;
+	cluster_lockout_begin(cluster);
+	service_disconnect(service, is_any_client, NULL);
 }
 
 static bool net_message(void *arg, const struct raft_msg *m, const struct iovec *payload, int n)

@@ -366,19 +366,6 @@ static enum vs_err explain_handshake(SSL *ssl, int rc, char why[TLS_WHY_MAX])
 	return verify != X509_V_OK ? VS_ERR_ACCES : err;
 }
 
-/* The peer is refused once any part of its chain has expired, our copy of its CA included. */
-static void narrow_peer_expiry(struct tls_session *s)
-{
-	const STACK_OF(X509) *chain = SSL_get0_verified_chain(s->ssl);
-
-	for (int i = 1; i < sk_X509_num(chain); i++) {
-		const int64_t until = tls_unix_time(X509_get0_notAfter(sk_X509_value(chain, i)));
-
-		if (until < s->peer.expires_at)
-			s->peer.expires_at = until;
-	}
-}
-
 enum vs_err tls_handshake(struct tls *t, int fd, bool server, struct tls_session **out,
 			  char why[TLS_WHY_MAX])
 {
@@ -405,7 +392,7 @@ enum vs_err tls_handshake(struct tls *t, int fd, bool server, struct tls_session
 		snprintf(why, TLS_WHY_MAX, "no TLS connection: out of memory");
 		err = VS_ERR_NOMEM;
 	} else {
-		narrow_peer_expiry(s);
+		s->peer.expires_at = tls_peer_expiry(s->ssl);
 		*out = s;
 		return VS_OK;
 	}

@@ -53,8 +53,7 @@ struct tls_status {
 	char problem[TLS_WHY_MAX]; /* why the files on disk are unusable; "" if they are fine */
 	uint8_t fingerprint[TLS_FINGERPRINT_LEN]; /* of the key in use */
 	uint64_t trusted;     /* a hash of the keys of the trusted CAs; members compare it */
-	uint64_t authorities; /* a hash of the keys of the trusted CAs, and of which one is its own
-			       */
+	uint64_t authorities; /* the same with its own CA and names: what peers check */
 };
 
 /*

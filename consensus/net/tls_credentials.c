@@ -1,6 +1,7 @@
 #include "consensus/net/tls_credentials.h"
 
 #include "engine/base/bytes.h"
+#include "engine/base/checksum.h"
 
 #include <ctype.h>
 #include <errno.h>
@@ -397,6 +398,22 @@ static X509 *issuer_among(const STACK_OF(X509) * list, X509 *cert)
 	return best;
 }
 
+int64_t tls_peer_expiry(const SSL *ssl)
+{
+	const STACK_OF(X509) *verified = SSL_get0_verified_chain(ssl);
+	struct tls_credentials c = {.expires_at = INT64_MAX};
+
+	for (int i = 0; i < sk_X509_num(verified); i++) {
+		X509 *cert = sk_X509_value(verified, i);
+		const X509 *own_copy = issuer_among(SSL_get_peer_cert_chain(ssl), cert);
+
+		narrow_validity(&c, cert, i > 0);
+		if (own_copy && i + 1 < sk_X509_num(verified))
+			narrow_validity(&c, own_copy, true);
+	}
+	return c.expires_at;
+}
+
 /* A peer that has only the root relies on the intermediates that we send, not on our tls-ca. */
 static void narrow_to_sent_chain(struct tls_credentials *c, const STACK_OF(X509) * verified)
 {
@@ -446,6 +463,17 @@ static uint64_t hash_of_trusted(SSL_CTX *ctx)
 	return sum;
 }
 
+static uint64_t hash_of_names(X509 *cert)
+{
+	X509_EXTENSION *names =
+		X509_get_ext(cert, X509_get_ext_by_NID(cert, NID_subject_alt_name, -1));
+	const ASN1_OCTET_STRING *der = names ? X509_EXTENSION_get_data(names) : NULL;
+
+	return X509_subject_name_hash(cert) +
+	       (der ? checksum_xxh3(ASN1_STRING_get0_data(der), (size_t)ASN1_STRING_length(der))
+		    : 0);
+}
+
 /* Verify our own certificate as a peer with the same CA file would. */
 static int verify_chain(struct tls_credentials *c, int purpose)
 {
@@ -463,7 +491,8 @@ static int verify_chain(struct tls_credentials *c, int purpose)
 						      : X509_STORE_CTX_get_error(verify);
 		chain = X509_STORE_CTX_get0_chain(verify);
 		narrow_to_sent_chain(c, chain);
-		c->authorities = c->trusted = hash_of_trusted(c->ctx);
+		c->trusted = hash_of_trusted(c->ctx);
+		c->authorities = c->trusted + hash_of_names(SSL_CTX_get0_certificate(c->ctx));
 		for (int i = 1; i < sk_X509_num(chain); i++) {
 			narrow_validity(c, sk_X509_value(chain, i), true);
 			c->authorities += key_hash(sk_X509_value(chain, i));

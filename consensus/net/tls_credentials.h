@@ -58,6 +58,8 @@ STACK_OF(X509) * tls_read_certificates(BIO *pem);
 /* The private key of a PEM stream, or NULL with a static text in *why.  The caller frees. */
 EVP_PKEY *tls_read_key(BIO *pem, const char **why);
 
+/* When the first part of the peer's chain expires, in our copy or in the one that it sent. */
+int64_t tls_peer_expiry(const SSL *ssl);
 /* Whether a CA of ctx has issued the first certificate, dates aside. */
 bool tls_is_issued_by_trusted(SSL_CTX *ctx, STACK_OF(X509) * chain);
 

@@ -15,7 +15,7 @@
 struct node_health_state {
 	uint64_t cert_expiry_s, client_expiry_s, trusted_cas;
 	uint32_t cert_faults;
-	bool read_only, needs_rebuild, client_away, restart_obstacle;
+	bool read_only, needs_rebuild, client_away, setup_problem;
 	uint64_t elections, counted_term;
 	uint64_t stalled_ms; /* since when; 0: it is not */
 };
@@ -79,7 +79,7 @@ void node_health_fill(const struct node *n, struct node_health *h)
 	h->trusted_cas = s->trusted_cas;
 	h->faults = s->cert_faults;
 	h->faults |= s->read_only ? NODE_FAULT_READ_ONLY : 0;
-	h->faults |= s->restart_obstacle ? NODE_FAULT_NO_RESTART : 0;
+	h->faults |= s->setup_problem ? NODE_FAULT_SETUP : 0;
 	h->faults |= s->client_away ? NODE_FAULT_CLIENT_AWAY : 0;
 	h->faults |= s->read_only && s->needs_rebuild ? NODE_FAULT_REBUILD_HELD : 0;
 	h->faults |= blocked || node_space_is_full(n) ? NODE_FAULT_DISK_FULL : 0;
@@ -110,10 +110,10 @@ void node_set_trusted_cas(struct node *n, uint64_t hash)
 	mutex_unlock(&n->mutex);
 }
 
-void node_set_restart_obstacle(struct node *n, bool exists)
+void node_set_setup_problem(struct node *n, bool exists)
 {
 	mutex_lock(&n->mutex);
-	n->health->restart_obstacle = exists;
+	n->health->setup_problem = exists;
 	mutex_unlock(&n->mutex);
 }
 

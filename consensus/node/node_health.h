@@ -29,7 +29,7 @@ enum node_fault {
 	NODE_FAULT_CLIENT_AWAY = 1 << 11,  /* not a fault: see node_set_client_away */
 	NODE_FAULT_STALLED = 1 << 12,      /* for seconds it could not store or apply entries */
 	NODE_FAULT_SQUEEZED = 1 << 13,     /* not a fault: see node_space_is_squeezed */
-	NODE_FAULT_NO_RESTART = 1 << 14,   /* its next start would fail */
+	NODE_FAULT_SETUP = 1 << 14,        /* its own files or options need attention */
 	NODE_FAULT_STARVED = 1 << 15,      /* with DISK_FULL: it lacks memory or descriptors */
 	/* Added by the observer, in node_status. */
 	NODE_FAULT_UNREACHABLE = 1 << 16,
@@ -51,7 +51,7 @@ struct node_health {
 /* The state of this node's certificate, as in struct tls_status. */
 void node_set_certificate(struct node *n, int64_t expires_at, bool ca_first, bool files_unusable);
 void node_set_trusted_cas(struct node *n, uint64_t hash);
-void node_set_restart_obstacle(struct node *n, bool exists);
+void node_set_setup_problem(struct node *n, bool exists);
 void node_set_client_expiry(struct node *n, int64_t expires_at);
 
 /* Tell the others that this node leaves scheduled work to them. */

@@ -29,6 +29,7 @@ cl_launch 3 identity=identity
 cl_await_health d3 healthy
 sed -i "s/$(cl_addr 3)/$(cl_addr 5)/" identity
 cl_await_health d3 'another address'
-cl_await_health d1 'next start of node 3'
+cl_await_health d1 'node 3 need attention'
+vs_expect 3 node-misconfigured cl_admin 1 health --json
 cp node-3.identity identity
 cl_await_health d1 healthy

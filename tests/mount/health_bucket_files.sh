@@ -17,11 +17,14 @@ for usage in serverAuth clientAuth; do
 done
 cl_launch 9 "s3=$(cl_addr 9),s3-tls-cert=serverAuth.crt,s3-tls-key=serverAuth.key"
 mkdir m9/bucket
+write_credentials() # NAME [OPTION]
 (
-	eval "$(cl_admin 9 key create tier --env)"
+	eval "$(cl_admin 9 key create "$@" --env)"
 	printf '[default]\naws_access_key_id=%s\naws_secret_access_key=%s\n' \
-		"${AWS_ACCESS_KEY_ID:?}" "${AWS_SECRET_ACCESS_KEY:?}"
-) >credentials
+		"${AWS_ACCESS_KEY_ID:?}" "${AWS_SECRET_ACCESS_KEY:?}" >next
+	mv next credentials
+)
+write_credentials tier
 cp serverAuth.crt bundle
 export AWS_SHARED_CREDENTIALS_FILE=$T/credentials AWS_CA_BUNDLE=$T/bundle
 tier=tier=s3://bucket/files,tier-endpoint=https://$(cl_addr 9)
@@ -48,6 +51,11 @@ for file in credentials bundle; do
 	cp --remove-destination m1/$file $file
 	back_up
 done
+
+write_credentials reader --read-only
+cl_await_health d1 bucket
+write_credentials writer
+cl_await_health d1 healthy
 
 cp clientAuth.crt bundle
 cl_await_health d1 'cannot be verified'

@@ -105,6 +105,9 @@ reports 'is unreadable or invalid'
 openssl rand -hex 32 >key
 reports 'lacks a key'
 cat key.good >>key
+vs_expect 3 'has a new first key' vs_admin health
+vs_expect 0 '"tier_rotating": 1' vs_admin tier status --json
+cp key.good key
 await_health
 
 cat node-1.key node-1.crt ca.crt >identity

@@ -21,6 +21,8 @@ starting|mount/health_runbook_hosts.sh
 mounted-read-only|mount/health_runbook.sh
 clock-skew|mount/cluster_clocks.sh
 authorities-differ|mount/identity_growth.sh
+clients-locked-out|mount/health_clients.sh
+node-misconfigured|mount/health_addresses.sh
 s3-certificate|mount/cluster_own_ca.sh
 certificate-revoked|mount/cluster_revoke.sh
 no-member|mount/client_basic.sh

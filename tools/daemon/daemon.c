@@ -271,10 +271,11 @@ static enum vs_err start_admin(struct daemon *d)
 					.config = d->config,
 					.s3 = d->s3.gateway ? gateway_stats(d->s3.gateway) : NULL,
 					.s3_url = d->s3.url,
+					.first_key_id = keyring_id(d->keys, 0),
 					.read_only = read_only,
 					.never_writable = d->overlay != NULL};
 	http_attach(d->http, &d->commands);
-	if (replica_node(d->replica))
+	if (replica_node(d->replica) || tiering_is_used(d->config, d->store))
 		err = worker_start(&d->restart_check, restart_check_step, &d->commands);
 	return err ? err : admin_server_start(&ac, &d->admin);
 }

@@ -475,7 +475,20 @@ static enum vs_err perform(struct request *r, char *why)
 
 /* --- the interface --- */
 
-/* Find out once, with a small upload whose Content-MD5 is wrong. */
+/* A small upload whose Content-MD5 is wrong.  Most servers authorize it, and store nothing. */
+static enum vs_err put_garbled(struct request *r, struct objstore *o, const char *name, char *why)
+{
+	enum vs_err err;
+
+	request_init(r, o, "PUT", name);
+	snprintf(r->md5, sizeof r->md5, "AAAAAAAAAAAAAAAAAAAAAA==");
+	r->body = bytes_of("\n", 1);
+	err = perform(r, why);
+	free(r->text);
+	return err;
+}
+
+/* Find out once. */
 static bool checks_md5(struct objstore *o, const char *beside)
 {
 	char name[OBJSTORE_URL_MAX], why[OBJSTORE_WHY_MAX];
@@ -485,17 +498,23 @@ static bool checks_md5(struct objstore *o, const char *beside)
 	if (s->md5_check != MD5_UNKNOWN)
 		return s->md5_check == MD5_CHECKED;
 	snprintf(name, sizeof name, "%s.check", beside);
-	request_init(&r, o, "PUT", name);
-	snprintf(r.md5, sizeof r.md5, "AAAAAAAAAAAAAAAAAAAAAA==");
-	r.body = bytes_of("\n", 1);
-	if (!perform(&r, why)) {
+	if (!put_garbled(&r, o, name, why)) {
 		s->md5_check = MD5_IGNORED;
 		(void)!o->remove(o, name, why);
 	} else if (!strcmp(r.reply.code, "BadDigest") || !strcmp(r.reply.code, "InvalidDigest")) {
 		s->md5_check = MD5_CHECKED;
 	}
-	free(r.text);
 	return s->md5_check == MD5_CHECKED;
+}
+
+bool s3_denies_uploads(struct objstore *o, const char *name, bool *left_object)
+{
+	char why[OBJSTORE_WHY_MAX];
+	struct request r;
+
+	*left_object = !put_garbled(&r, o, name, why) &&
+		       (o->remove(o, name, why) || (*r.version && strcmp(r.version, "null") != 0));
+	return r.status == 403;
 }
 
 static enum vs_err s3_put(struct objstore *o, const char *name, struct bytes data, bool *confirmed,

@@ -24,6 +24,12 @@ bool s3_any_file(bool (*test)(const char *path, const char *arg), const char *ar
 /* What this machine lacks for a request to the endpoint, as a static text; or NULL. */
 const char *s3_obstacle(const char *endpoint);
 
+/* Changes when the credentials do. */
+uint64_t s3_credentials_hash(void);
+
+/* Try an upload under an unused name.  *left_object: the server keeps it, or a version of it. */
+bool s3_denies_uploads(struct objstore *o, const char *name, bool *left_object);
+
 /* arg is unused.  VS_ERR_NOMEM. */
 objstore_open_fn s3_open;
 

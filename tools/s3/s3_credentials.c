@@ -1,6 +1,8 @@
 /* Credentials are read for each request, so a new file takes effect without a restart. */
 #include "tools/s3/s3_int.h"
 
+#include "engine/base/checksum.h"
+
 #include <ctype.h>
 #include <limits.h>
 #include <pthread.h>
@@ -233,4 +235,17 @@ const char *s3_obstacle(const char *endpoint)
 	    s3_ca_file(ca_file, sizeof ca_file) && access(ca_file, R_OK))
 		return "the file of AWS_CA_BUNDLE or ca_bundle is unreadable";
 	return NULL;
+}
+
+uint64_t s3_credentials_hash(void)
+{
+	char why[OBJSTORE_WHY_MAX];
+	struct s3_credentials credentials;
+	uint64_t hash;
+
+	memset(&credentials, 0, sizeof credentials);
+	hash = s3_credentials(&credentials, why) ? 0
+						 : checksum_xxh3(&credentials, sizeof credentials);
+	explicit_bzero(&credentials, sizeof credentials);
+	return hash;
 }

@@ -18,6 +18,7 @@
 #include "consensus/replica_host.h"
 #include "fs/fs.h"
 #include "tools/server/admin_server.h"
+#include "tools/server/upload_check.h"
 
 #include <stdatomic.h>
 
@@ -33,8 +34,11 @@ struct admin_commands {
 	const struct config *config;    /* NULL without a daemon */
 	const struct gateway_stats *s3; /* NULL: there is no S3 endpoint */
 	const char *s3_url;
-	atomic_bool read_only; /* a remount changes it */
-	bool never_writable;   /* opened for inspection: remount,rw is refused */
+	uint64_t first_key_id; /* of tier-key=, as it was loaded */
+	struct upload_check uploads;
+	uint32_t failing_steps; /* of restart_check_step in a row, with an error of the tier */
+	atomic_bool read_only;  /* a remount changes it */
+	bool never_writable;    /* opened for inspection: remount,rw is refused */
 	/* A client has these instead of store and replica, and its source in data_dir. */
 	struct client *client;
 	const struct channel_dialer *dialer;

@@ -48,6 +48,8 @@ enum cause {
 	SCHEDULE_FAILING,
 	CLOCK_SKEW,
 	CAS_DIFFER,
+	LOCKED_OUT,
+	PEER_SETUP,
 	S3_CERTIFICATE,
 	CERT_UNUSABLE,
 	CERT_EXPIRING,
@@ -210,6 +212,11 @@ static const struct {
 			      "snapshot is then taken within seconds"},
 	[CAS_DIFFER] = {"authorities-differ", HEALTH_DEGRADED,
 			"give all members the same CAs, in their identity files or tls-ca"},
+	[LOCKED_OUT] = {"clients-locked-out", HEALTH_DEGRADED,
+			"put this node's earlier TLS files back, or give the clients matching "
+			"ones; if they are to stay out, restart this node"},
+	[PEER_SETUP] = {"node-misconfigured", HEALTH_DEGRADED,
+			"keep that node running, and run 'veristore-admin health' there"},
 	[CLOCK_SKEW] = {"clock-skew", HEALTH_DEGRADED,
 			"compare the clocks of the nodes, and synchronize them with NTP"},
 	[S3_CERTIFICATE] = {"s3-certificate", HEALTH_DEGRADED,
@@ -489,9 +496,6 @@ static void check_member(const struct health_facts *f, const struct node_peer *p
 		       damaged);
 	check_clock(p, h);
 	check_trust(member(f->cluster, f->cluster->id), p, h);
-	if (!self && has(p, NODE_FAULT_NO_RESTART))
-		report(h, RESTART_WOULD_FAIL, p->id,
-		       "the next start of node %u would fail; its own health says why", p->id);
 	if (has(p, NODE_FAULT_TLS_FILES))
 		report(h, CERT_UNUSABLE, p->id,
 		       "node %u cannot use the certificate files on its disk", p->id);
@@ -612,6 +616,18 @@ static void check_endpoint(const struct tls_server_status *s3, int64_t now_s, st
 		       tls_date(s3->expires_at, date));
 }
 
+/* Only if nothing else is wrong: the others often have the same problem, and this names no cause.
+ */
+static void check_peer_setup(const struct node_status *s, struct health *h)
+{
+	if (!s || h->count)
+		return;
+	for (const struct node_peer *p = s->peer; p < s->peer + s->count; p++)
+		if (p->id != s->id && has(p, NODE_FAULT_SETUP))
+			report(h, PEER_SETUP, p->id,
+			       "the files or bucket access of node %u need attention", p->id);
+}
+
 void health_assess(const struct health_facts *f, struct health *out)
 {
 	*out = (struct health){.state = HEALTH_HEALTHY};
@@ -628,6 +644,16 @@ void health_assess(const struct health_facts *f, struct health *out)
 		report(out, TIER_UNAVAILABLE, 0, "the tier is not attached yet");
 	check_locks(f->lost_lock, out);
 	check_restart(f->restart_obstacle, out);
+	if (f->has_unloaded_key && !f->restart_obstacle)
+		report(out, TIER_KEYS_DIFFER, 0,
+		       "the file of tier-key= has a new first key, which is not used before a "
+		       "restart");
+	if (f->uploads_denied)
+		report(out, TIER_UNAVAILABLE, 0, "the tier's bucket denies this node's uploads");
+	if (f->locked_out)
+		report(out, LOCKED_OUT, 0,
+		       "%u of this node's clients have not returned since its TLS files changed",
+		       f->locked_out);
 	if (f->space_error)
 		report(out, IO_ERRORS, 0, "cannot determine the free space: %s",
 		       vs_err_text(f->space_error));
@@ -640,6 +666,7 @@ void health_assess(const struct health_facts *f, struct health *out)
 	if (f->schedule_failure)
 		report(out, SCHEDULE_FAILING, 0, "a scheduled snapshot was not taken: %s",
 		       f->schedule_failure);
+	check_peer_setup(f->cluster, out);
 	if (f->read_only)
 		report(out, MOUNTED_READ_ONLY, 0, "it was mounted with -o ro");
 }

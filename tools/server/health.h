@@ -42,6 +42,9 @@ struct health_facts {
 	const struct node_status *cluster; /* NULL: a single node */
 	const struct tier_status *tier;    /* may be NULL */
 	bool awaits_tier;                  /* tier= has not taken effect yet */
+	bool has_unloaded_key;             /* at the top of the file of tier-key= */
+	bool uploads_denied;               /* see upload_check.h */
+	uint32_t locked_out;               /* see cluster_locked_out_clients */
 	bool schedules_backups;            /* of metadata, and is able to make them */
 	struct tls_server_status s3;       /* of the endpoint's certificate */
 	const char *restart_obstacle;      /* why the next start would fail; or NULL */

@@ -16,20 +16,28 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <time.h>
 #include <unistd.h>
 
 #define STEP_MS 2000u
+#define LASTING_STEPS 5u /* a shorter failure of the bucket is not worth telling the others */
 #define DIAL_MS 500u
+
+/* A pipe or terminal cannot be read again. */
+static bool is_read_once(const char *path)
+{
+	struct stat st;
+
+	return !stat(path, &st) && !S_ISREG(st.st_mode) && !S_ISDIR(st.st_mode);
+}
 
 static const char *check_key_file(const char *path, const struct tier_state *tier)
 {
 	char why[CONFIG_WHY_MAX];
 	struct keyring *keys;
-	struct stat st;
 	enum vs_err err;
 
-	/* A pipe or terminal cannot be read again. */
-	if (!stat(path, &st) && !S_ISREG(st.st_mode) && !S_ISDIR(st.st_mode))
+	if (is_read_once(path))
 		return NULL;
 	if (!key_file_load(path, &keys, why, sizeof why))
 		return "the file of tier-key= is unreadable or invalid";
@@ -178,16 +186,68 @@ const char *restart_obstacle(const struct admin_commands *c, const struct tier_s
 		       : check_key_file(c->config->tier_key, tier);
 }
 
+bool restart_changes_key(const struct admin_commands *c)
+{
+	char why[CONFIG_WHY_MAX];
+	struct keyring *keys;
+	bool changes;
+
+	if (!c->first_key_id || is_read_once(c->config->tier_key) ||
+	    !key_file_load(c->config->tier_key, &keys, why, sizeof why))
+		return false;
+	changes = keyring_id(keys, 0) != c->first_key_id;
+	keyring_free(keys);
+	return changes;
+}
+
+void restart_tier_status(const struct admin_commands *c, struct tier_status *out)
+{
+	struct objstore_address *address = &out->state.address;
+
+	replica_tier_status(c->replica, out);
+	if (!c->config || out->state.mode != TIER_ACTIVE)
+		return;
+	out->rotating |= out->other_key_node || restart_changes_key(c);
+	if (strcmp(c->config->tier.url, address->url) != 0)
+		return;
+	*address = c->config->tier;
+	if (!*address->region)
+		s3_default_region(address->region, sizeof address->region);
+}
+
+static bool endpoint_needs_certificate(const struct config_s3 *s3)
+{
+	const int64_t now = time(NULL);
+	struct tls_server_status s;
+
+	if (!*s3->address || !*s3->cert)
+		return false;
+	s = tls_server_status(s3->cert, s3->key);
+	return s.problem || s.valid_from > now ||
+	       (s.expires_at && s.expires_at - now <= TLS_EXPIRY_WARNING_S);
+}
+
+static bool has_setup_problem(const struct admin_commands *c, const struct tier_state *tier)
+{
+	return restart_obstacle(c, tier) || restart_changes_key(c) || c->uploads.denied ||
+	       c->failing_steps > LASTING_STEPS || endpoint_needs_certificate(&c->config->s3) ||
+	       cluster_locked_out_clients(replica_cluster(c->replica));
+}
+
 uint32_t restart_check_step(void *commands, bool timed_out)
 {
-	const struct admin_commands *c = commands;
-	const struct config_s3 *s3 = &c->config->s3;
-	struct tier_state tier;
-	bool exists = restart_obstacle(c, tier_state_get(c->store, NULL, &tier) ? NULL : &tier);
+	struct admin_commands *c = commands;
+	struct node *node = replica_node(c->replica);
+	struct tier_status tier;
 
 	(void)timed_out;
-	if (!exists && *s3->address && *s3->cert)
-		exists = tls_server_status(s3->cert, s3->key).problem;
-	node_set_restart_obstacle(replica_node(c->replica), exists);
+	restart_tier_status(c, &tier);
+	c->failing_steps = *tier.error ? c->failing_steps + 1 : 0;
+	if (c->read_only)
+		c->uploads.denied = false;
+	else
+		upload_check_step(&c->uploads, c->store, &tier);
+	if (node)
+		node_set_setup_problem(node, has_setup_problem(c, &tier.state));
 	return STEP_MS;
 }

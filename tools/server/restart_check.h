@@ -12,7 +12,13 @@
 /* Why the next start would fail, as a static text; or NULL.  tier may be NULL. */
 const char *restart_obstacle(const struct admin_commands *c, const struct tier_state *tier);
 
-/* A worker_fn for a member's admin_commands: tell the others whether there is an obstacle. */
+/* Whether the file of tier-key= begins with another key than when it was loaded. */
+bool restart_changes_key(const struct admin_commands *c);
+
+/* replica_tier_status, with this node's own endpoint and the key file as it is now. */
+void restart_tier_status(const struct admin_commands *c, struct tier_status *out);
+
+/* A worker_fn for admin_commands: check uploads, and tell other members of any problem here. */
 uint32_t restart_check_step(void *commands, bool timed_out);
 
 #endif

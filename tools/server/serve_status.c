@@ -65,7 +65,7 @@ static void collect(const struct admin_commands *c, struct statistics *s,
 	store_stats(c->store, &s->store);
 	fs_stats(c->fs, &s->fs);
 	collect_snapshots(c, s);
-	replica_tier_status(c->replica, &s->tier);
+	restart_tier_status(c, &s->tier);
 	s->clustered = replica_cluster_status(c->replica, &s->cluster);
 	if (s->clustered) {
 		node_counts(replica_node(c->replica), &s->counts);
@@ -92,6 +92,10 @@ static void collect(const struct admin_commands *c, struct statistics *s,
 			     s->tier.state.mode == TIER_NONE && !*s->tier.error &&
 			     !keeper_has_seen_tier(c->keeper);
 	facts->restart_obstacle = restart_obstacle(c, &s->tier.state);
+	facts->has_unloaded_key = restart_changes_key(c);
+	facts->uploads_denied = c->uploads.denied && !*s->tier.error;
+	if (s->clustered)
+		facts->locked_out = cluster_locked_out_clients(replica_cluster(c->replica));
 	if (c->config && *c->config->s3.address && *c->config->s3.cert)
 		facts->s3 = tls_server_status(c->config->s3.cert, c->config->s3.key);
 	for (uint32_t i = 0; i < s->cluster.count; i++) {

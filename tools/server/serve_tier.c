@@ -2,6 +2,7 @@
 
 #include "engine/object/object_api.h"
 #include "tools/s3/s3.h"
+#include "tools/server/restart_check.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -64,7 +65,7 @@ static enum vs_err answer(const struct admin_commands *c, enum vs_err err, struc
 {
 	struct tier_status status;
 
-	replica_tier_status(c->replica, &status);
+	restart_tier_status(c, &status);
 	serve_put_tier(&status, w);
 	if (err == VS_ERR_NOTSUP && status.state.mode == TIER_NONE)
 		snprintf(why, ADMIN_WHY_MAX, "this store has no tier; mount it with -o tier=");

@@ -1,0 +1,21 @@
+/*
+ * upload_check: whether this node may write to the tier's bucket.  An idle node and a follower only
+ * read it, so they would learn that after a restart or an election.
+ *
+ * Thread rule: one thread calls the step; any may read `denied`.
+ */
+#ifndef VS_TOOLS_UPLOAD_CHECK_H
+#define VS_TOOLS_UPLOAD_CHECK_H
+
+#include "engine/tier/tier.h"
+
+/* Begins as zeros. */
+struct upload_check {
+	uint64_t credentials, due_ns;
+	atomic_bool denied;
+};
+
+/* Ask the bucket if that is due, which may block for seconds. */
+void upload_check_step(struct upload_check *u, struct store *s, const struct tier_status *tier);
+
+#endif
