@@ -3,6 +3,7 @@
  * Nothing else shows that they are locked out: their sessions simply expire.
  */
 #include "consensus/cluster_int.h"
+#include "consensus/revocation.h"
 #include "consensus/service/session.h"
 
 #include <stdlib.h>
@@ -79,7 +80,7 @@ void cluster_lockout_tend(struct cluster *c)
 			!is_overdue && session_get(ks, l->session.id, &now) == VS_ERR_NOENT;
 
 		next = l->next;
-		if (has_unmounted || cluster_is_revoked(c, l->session.peer.certificate) ||
+		if (has_unmounted || revocation_set_has(c->revoked, l->session.peer.certificate) ||
 		    session_each(ks, stop_at_successor, l) == VS_ERR_EXIST) {
 			free(l);
 		} else {

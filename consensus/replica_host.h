@@ -118,7 +118,10 @@ struct cluster *replica_cluster(struct replica *r);
 /* NULL, and a status of zeros, without replica_config.tier. */
 struct tier *replica_tier(struct replica *r);
 void replica_tier_status(struct replica *r, struct tier_status *out);
-/* tier_back_up_access, if there is a tier. */
+/*
+ * Call after access was withdrawn, which a restore of an earlier metadata backup would undo.
+ * As tier_back_up, if there are backups.  The request outlasts an interruption and a restart.
+ */
 enum vs_err VS_MUST_USE replica_back_up_access(struct replica *replica,
 					       const struct vs_progress *progress);
 

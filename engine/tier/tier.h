@@ -48,12 +48,6 @@ struct tier_group {
 	bool (*reads_frames)(void *arg);
 };
 
-/*
- * Call after access was withdrawn, which a restore of an earlier metadata backup would undo.
- * As tier_back_up, if there are backups.  The request outlasts an interruption and a restart.
- */
-enum vs_err VS_MUST_USE tier_back_up_access(struct tier *t, const struct vs_progress *p);
-
 /* Whether this member agreed to one of keys, so the others may have changed to it without it. */
 bool tier_may_have_rotated(struct store *s, uint32_t node, const struct keyring *keys);
 /* Whether keys has every key that the tier uses.  VS_ERR_NO_KEY, with why unless that is NULL. */
@@ -172,6 +166,11 @@ enum vs_err VS_MUST_USE tier_take_over(struct tier *t);
  */
 enum vs_err VS_MUST_USE tier_back_up(struct tier *t, const struct vs_progress *p);
 enum vs_err VS_MUST_USE tier_drop_backups(struct tier *t);
+/* Ask for a backup, if the store has any.  The request is recorded even while they are suspended.
+ */
+enum vs_err VS_MUST_USE tier_backups_renew(struct tier *t);
+/* True if the catalog cannot be read. */
+bool tier_has_backups(struct tier *t);
 
 /*
  * Download and verify every pack and metadata backup, adding to *result.  A damaged pack is

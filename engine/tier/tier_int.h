@@ -274,10 +274,6 @@ enum vs_err VS_MUST_USE tier_repack(struct tier *t, const struct tier_state *st,
 /* Whether a backup may name a pack that was just read as garbage.  The caller commits txn. */
 enum vs_err VS_MUST_USE tier_backups_need(struct tier *t, const struct pack_id *id, struct txn *txn,
 					  bool *needed);
-/* A missing pack was replaced under a new name: ask for a backup, if the store has any. */
-enum vs_err VS_MUST_USE tier_backups_renew(struct tier *t);
-/* True if the catalog cannot be read. */
-bool tier_has_backups(struct tier *t);
 void tier_backup_status(struct tier *t, const struct tier_state *st,
 			struct tier_backup_status *out);
 

@@ -164,15 +164,3 @@ enum vs_err tier_keys_step(struct tier *t, struct tier_state *st)
 		err = agree(t, st, why);
 	return err && err != VS_ERR_NO_KEY ? err : bucket_note(t, TIER_KEYING, err, why);
 }
-
-enum vs_err tier_back_up_access(struct tier *t, const struct vs_progress *p)
-{
-	struct tier_state st;
-	enum vs_err err = tier_state_get(t->store, NULL, &st);
-
-	if (err || st.mode != TIER_ACTIVE || !tier_has_backups(t))
-		return err;
-	/* This request is recorded even while backups are suspended. */
-	err = tier_backups_renew(t);
-	return err ? err : tier_back_up(t, p);
-}

@@ -1,5 +1,6 @@
 #!/bin/bash
 # Health reports files that the next start would refuse, and answers on a full disk.
+# test-suite: long
 # shellcheck source=tests/mount/lib.sh
 . "$(dirname "$0")/lib.sh"
 # shellcheck source=tests/mount/lib_cluster.sh
@@ -53,8 +54,10 @@ await_health
 # Every withdrawal of access reaches the bucket.
 restored() # COMMAND...
 {
-	rm -rf d2
-	vs_expect 0 '' veristore-admin restore -o "tier-endpoint=http://$(cl_addr 9),tier-key=key" s3://bucket/files d2
+	rm -rf d2 "$BUCKET/drill"
+	# A running copy on the same objects would suspend the backups.  Markers come and go.
+	vs_wait 60 cp -rT "$BUCKET/files" "$BUCKET/drill" || fail "cannot copy the bucket"
+	vs_expect 0 '' veristore-admin restore -o "tier-endpoint=http://$(cl_addr 9),tier-key=key" s3://bucket/drill d2
 	cl_launch 2 "identity=identity,tier-key=key,cluster=1@$(cl_addr 2),s3=$(cl_addr 7),s3-public"
 	"$@" >report || fail "$* fails"
 	cl_stop 2
@@ -80,7 +83,7 @@ is_private()
 }
 ! is_private || fail "the backup lacks the grant"
 set_acl private
-vs_wait 60 is_private || fail "a restore makes the bucket public"
+vs_wait 60 is_private || fail "a restore makes the bucket public: $(cat report)"
 vs_expect 0 '' vs_admin key delete leaked
 restored cl_admin 2 key list
 ! grep leaked report || fail "a restore admits the deleted key"
