@@ -192,5 +192,7 @@ void cluster_tend(struct cluster *c);
  * this too, but may first wait for a majority; this never does.
  */
 void cluster_identity_save(struct cluster *c);
+/* Whether the next start would refuse that file's contents.  Reads it. */
+bool cluster_identity_is_damaged(struct cluster *c);
 
 #endif

@@ -251,6 +251,14 @@ void cluster_identity_save(struct cluster *c)
 	mutex_unlock(&c->identity_mutex);
 }
 
+bool cluster_identity_is_damaged(struct cluster *c)
+{
+	struct identity stored;
+	const enum vs_err err = identity_read(c->owner.env, &stored);
+
+	return err == VS_ERR_CORRUPT_VALUE || (!err && stored.node != c->cfg.id);
+}
+
 enum vs_err cluster_publish_addresses(struct cluster *c)
 {
 	struct membership *moved = &c->identity.moved; /* only this thread changes it */

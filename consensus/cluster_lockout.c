@@ -8,7 +8,8 @@
 
 #include <stdlib.h>
 
-#define RETURN_NS UINT64_C(5000000000) /* far less than it takes a session to expire */
+#define RETURN_NS UINT64_C(2000000000)
+#define UNMOUNT_NS UINT64_C(10000000000) /* far less than it takes a session to expire */
 
 struct lockout {
 	struct lockout *next;
@@ -74,17 +75,17 @@ void cluster_lockout_tend(struct cluster *c)
 	uint32_t overdue = 0;
 
 	for (struct lockout *l = take_all(c), *next; l; l = next) {
-		const bool is_overdue = store_mono_ns(c->store) - l->mono_ns > RETURN_NS;
+		const uint64_t away_ns = store_mono_ns(c->store) - l->mono_ns;
 		struct session now;
-		const bool has_unmounted =
-			!is_overdue && session_get(ks, l->session.id, &now) == VS_ERR_NOENT;
+		const bool has_unmounted = away_ns < UNMOUNT_NS &&
+					   session_get(ks, l->session.id, &now) == VS_ERR_NOENT;
 
 		next = l->next;
 		if (has_unmounted || revocation_set_has(c->revoked, l->session.peer.certificate) ||
 		    session_each(ks, stop_at_successor, l) == VS_ERR_EXIST) {
 			free(l);
 		} else {
-			overdue += is_overdue;
+			overdue += away_ns > RETURN_NS;
 			push(c, l);
 		}
 	}

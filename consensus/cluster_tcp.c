@@ -437,6 +437,8 @@ static enum vs_err join(struct cluster *c)
 	err = save_welcome(c);
 	if (err)
 		return err;
+	if (c->cfg.marker)
+		(void)c->cfg.marker->set();
 	transport_set_cluster(c->transport, c->identity.cluster);
 	return transport_peer(c->transport, 0, NULL);
 }

@@ -29,3 +29,8 @@ cl_await_health d1 'have not returned'
 vs_expect 3 clients-locked-out cl_admin 1 health --json
 cp other/client-a.identity client
 cl_await_health d1 healthy
+
+# Something listens at the client's address, but would not admit it.
+cl_launch 2 "identity=node-1.identity,cluster=1@$(cl_addr 2)"
+sed -i "s/$(cl_addr 1)/$(cl_addr 2)/" client
+cl_await_health "$MNT" 'no member is at the addresses'

@@ -135,6 +135,12 @@ for file in super tree veristore.node log; do
 	await_health
 done
 
+cp "$DATA/veristore.node" intact
+echo damaged >"$DATA/veristore.node"
+reports 'is damaged'
+cp intact "$DATA/veristore.node"
+await_health
+
 # A pipe cannot be read again.
 vs_unmount
 mkfifo pipe

@@ -123,6 +123,18 @@ static bool accepts_connections(const char *address)
 	return accepts;
 }
 
+/* The member's certificate may not name this address. */
+static bool is_refused_at(const struct channel_dialer *dialer, const char *address)
+{
+	char why[CHANNEL_WHY_MAX];
+	struct channel *channel;
+	const enum vs_err err = dialer->dial(dialer->arg, address, &channel, why);
+
+	if (!err)
+		channel->ops->close(channel);
+	return err == VS_ERR_ACCES || err == VS_ERR_CONFIG;
+}
+
 /* A running client learns of other members, but a new one has only the addresses it is given. */
 static bool has_lost_seeds(const struct admin_commands *c)
 {
@@ -143,7 +155,8 @@ static bool has_lost_seeds(const struct admin_commands *c)
 		const bool was_removed =
 			has_address(first, seed) && !has_address(&status.members, seed);
 
-		if (!was_removed && accepts_connections(seed))
+		if (!was_removed && accepts_connections(seed) &&
+		    (has_address(&status.members, seed) || !is_refused_at(c->dialer, seed)))
 			return false;
 	}
 	return true;
@@ -171,6 +184,9 @@ const char *restart_obstacle(const struct admin_commands *c, const struct tier_s
 		return NULL;
 	if (lacks_store_file(c))
 		return "files of the store are missing from the data directory";
+	if (c->replica && replica_cluster(c->replica) &&
+	    cluster_identity_is_damaged(replica_cluster(c->replica)))
+		return "the file " IDENTITY_FILE " in the data directory is damaged";
 	if (*c->mountpoint && has_keys_in(c->config, c->mountpoint))
 		return "a credentials, key or certificate file is inside this mount";
 	if (c->log_file && !can_write_file(c->log_file))
@@ -180,7 +196,7 @@ const char *restart_obstacle(const struct admin_commands *c, const struct tier_s
 		obstacle = s3_obstacle(c->config->tier.endpoint);
 	if (!obstacle && c->client && has_lost_seeds(c))
 		return "no member is at the addresses that this client mounts; start one, or list "
-		       "the present members";
+		       "the present members as their certificates name them";
 	return obstacle || !tier || !*c->config->tier_key
 		       ? obstacle
 		       : check_key_file(c->config->tier_key, tier);
