@@ -242,13 +242,13 @@ static uint32_t id_after(const struct key *prefix, const struct key *k)
 
 static void declare_lifetime(struct cluster *c, struct txn *t)
 {
-	uint8_t value[4];
+	uint8_t value[5] = {KEY_RECOVERED_LIFETIME_VERSION};
 	char name[32];
 	struct key k;
 
 	snprintf(name, sizeof name, KEY_RECOVERED_LIFETIMES "%u", c->cfg.id);
 	cluster_key(&k, name);
-	put_le32(value, c->cfg.recovered_s);
+	put_le32(value + 1, c->cfg.recovered_s);
 	if (c->cfg.recovered_s)
 		txn_put(t, &k, bytes_of(value, sizeof value));
 	else if (!is_there(c, &k))

@@ -154,7 +154,8 @@ static inline void key_text(struct key *k, enum key_kind kind, struct bytes text
 #define KEY_RESERVED_SUM "Sreserved"
 #define KEY_DIR_RENAME "Sdir-rename"
 
-/* System values with this name and a member's id in decimal: its recovered= in seconds, u32le. */
+/* System values with this name and a member's id in decimal: u8 version, u32le its recovered=. */
+#define KEY_RECOVERED_LIFETIME_VERSION 1u
 #define KEY_RECOVERED_LIFETIMES "recovered/"
 
 /*

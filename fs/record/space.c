@@ -31,7 +31,7 @@ bool space_is_full(struct fs *fs)
 }
 
 /*
- * Recovered files go somewhat early: the store allocates whole segments, and other nodes report
+ * Previous versions go somewhat early: the store allocates whole segments, and other nodes report
  * freed space with a delay.
  */
 static bool is_short(const struct replica_space *space, int64_t left, uint64_t len)
@@ -56,7 +56,7 @@ bool space_evicts(struct fs *fs, uint64_t len)
 	       is_short(&space, left, len);
 }
 
-/* space_left, after deleting recovered files to make room for len bytes. */
+/* space_left, after dropping the previous versions of open files to make room for len bytes. */
 static enum vs_err VS_MUST_USE make_room(struct fs *fs, uint64_t len, int64_t *left)
 {
 	for (;;) {

@@ -16,9 +16,9 @@ bool space_is_ample(const struct fs *fs);
 void space_forget(struct fs *fs);
 /* Whether one more chunk would be refused.  Does not block. */
 bool space_is_full(struct fs *fs);
-/* Whether a write of len bytes would delete recovered files. */
+/* Whether a write of len bytes would drop the previous versions of open files. */
 bool space_evicts(struct fs *fs, uint64_t len);
-/* Delete recovered files while space is short. */
+/* Drop the previous versions of open files while space is short. */
 void space_relieve(struct fs *fs);
 
 /* A content of this many bytes was dropped: have it collected soon, so that df is right. */

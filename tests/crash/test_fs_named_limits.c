@@ -4,6 +4,7 @@
 #include "engine/snapshot/snapshots.h"
 #include "fs/record/aside.h"
 #include "fs/snapshot/restore.h"
+#include "tests/fixtures/records.h"
 #include "tests/unit/test_fs_util.h"
 
 #define MIB ((size_t)1 << 20)
@@ -240,9 +241,34 @@ static void a_deep_tree_is_kept_sealed_and_evicted(void **state)
 	assert_int_equal(try_mkdir(id_of(&w, bottom, "late")), VS_ERR_PERM);
 	assert_int_equal(id_of(&w, bottom, "work"), file);
 	OK(try_mkdir(id_of(&w, OBJECT_ROOT, "top")));
-	while (recovered_evict(w.fs))
+	while (recovered_expire_after(w.fs, 0))
 		;
 	assert_int_equal(after_gc().objects, objects + 2); /* "late" and /.recovered */
+}
+
+static void the_stored_lifetime_of_a_member_applies(void **state)
+{
+	struct restore_result result;
+	struct txn_result done;
+	uint64_t objects;
+	struct key k;
+	struct txn t;
+
+	(void)state;
+	make_dir(&w, OBJECT_ROOT, "top");
+	OK(vfs_restore(w.fs, take("s"), nm("top"), NULL, &result));
+	objects = after_gc().objects;
+	key_set(&k, FIXTURE_BYTES(LIFETIME_1_KEY));
+	txn_init(&t);
+	txn_put(&t, &k, FIXTURE_BYTES(LIFETIME_1_VALUE));
+	OK(store_propose(w.store, &t, &done));
+	txn_fini(&t);
+	w.fs->config.recovered_s = 1;
+	for (uint32_t hours = 0; hours <= 25; hours += 5) {
+		recovered_expire(w.fs);
+		assert_int_equal(after_gc().objects == objects, hours < 24);
+		env_mem_advance(w.env, 5 * HOUR_NS);
+	}
 }
 
 static void a_root_of_any_size_is_restored(void **state)
@@ -446,6 +472,7 @@ int main(void)
 		TEST(deleting_works_on_a_full_disk),
 		TEST(a_refused_restore_changes_nothing),
 		TEST(a_deep_tree_is_kept_sealed_and_evicted),
+		TEST(the_stored_lifetime_of_a_member_applies),
 		TEST(a_root_of_any_size_is_restored),
 		TEST(a_chunk_is_named_in_every_snapshot),
 		TEST(the_number_is_limited),
