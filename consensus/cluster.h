@@ -94,6 +94,8 @@ struct cluster_owner {
 	bool rebuilds;
 	void (*renew)(void *arg);
 	void (*drain)(void *arg);
+	/* tier_secure_poll for a node that is to be rebuilt; may be NULL. */
+	enum vs_err (*secure)(void *arg, uint32_t node, bool runs, uint64_t request);
 	void *arg;
 };
 

@@ -45,6 +45,7 @@ struct rebuild {
 	/* Under the cluster's mutex: the request being served, and the answers to this node's. */
 	uint32_t asker;
 	uint64_t asker_token, asked_ms;
+	bool asker_runs;
 	bool hopeful;        /* the request being served may still be granted */
 	bool lacks_majority; /* too few other voters are reachable for it */
 	uint64_t token;

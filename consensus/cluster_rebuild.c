@@ -3,8 +3,9 @@
  *
  * A store that is damaged, has diverged or leaves no space for a state transfer may still hold the
  * last good copy of something, so it is given up only with the leader's consent:
- *   1. The node sends NODE_REBUILD_ASK every second.
+ *   1. The node sends NODE_REBUILD_ASK every second, with a body of one byte if it serves chunks.
  *   2. The leader has the other voters scrub their stores, and answers NODE_REBUILD_WAIT.
+ *      It also saves what only that node has of the packs of a tier.
  *   3. Once one of them has all that the node has, and those that are reachable are a majority
  *      of all voters, it commits the system key "rebuild", which admits one node at a time, and
  *      answers NODE_REBUILD_GRANT: u64 term, u32 chunk bytes, u32 segment bytes.
@@ -96,7 +97,7 @@ enum vs_err cluster_rebuild(struct cluster *c)
  * Serve one node at a time.  The one that holds the key goes first, since all wait for it.  One
  * that lacks a majority gives way, since the missing voter may be the other that asks.
  */
-static void take_ask(struct cluster *c, uint32_t from, uint64_t token)
+static void take_ask(struct cluster *c, uint32_t from, uint64_t token, bool runs)
 {
 	struct rebuild *r = &c->rebuild;
 	bool holds_key = c->store && rebuilding(c) == from, queued;
@@ -106,6 +107,7 @@ static void take_ask(struct cluster *c, uint32_t from, uint64_t token)
 		r->lacks_majority &= r->asker == from;
 		r->asker = from;
 		r->asker_token = token;
+		r->asker_runs = runs;
 		r->asked_ms = now_ms(c);
 	}
 	queued = r->asker != from && r->hopeful;
@@ -122,7 +124,7 @@ void cluster_rebuild_request(void *arg, uint32_t from, uint16_t kind, uint64_t t
 	const uint8_t *p = body.p;
 
 	if (kind == NODE_REBUILD_ASK) {
-		take_ask(c, from, token);
+		take_ask(c, from, token, body.len > 0);
 		return;
 	}
 	mutex_lock(&c->mutex);
@@ -266,7 +268,7 @@ static void serve_asker(struct cluster *c, const struct node_status *st)
 {
 	struct rebuild *r = &c->rebuild;
 	struct rebuild_check fresh = {.commit = st->commit};
-	bool lacks_majority;
+	bool lacks_majority, runs;
 	enum vs_err err;
 
 	mutex_lock(&c->mutex);
@@ -275,6 +277,7 @@ static void serve_asker(struct cluster *c, const struct node_status *st)
 	r->hopeful &= r->asker != 0;
 	fresh.node = r->asker;
 	fresh.token = r->asker_token;
+	runs = r->asker_runs;
 	lacks_majority = r->lacks_majority = !others_are_majority(st, r->asker);
 	mutex_unlock(&c->mutex);
 	if (!fresh.node) {
@@ -284,6 +287,8 @@ static void serve_asker(struct cluster *c, const struct node_status *st)
 	if (fresh.node != r->check.node || fresh.token != r->check.token)
 		begin_check(c, fresh);
 	err = lacks_majority ? VS_ERR_NO_QUORUM : check_copies(c, st);
+	if (!err && c->owner.secure)
+		err = c->owner.secure(c->owner.arg, fresh.node, runs, r->check.scrub);
 	if (!err)
 		err = claim_rebuild(c, fresh.node);
 	mutex_lock(&c->mutex);
@@ -349,7 +354,7 @@ enum vs_err cluster_rebuild_ask(struct cluster *c)
 	if (r->wanted && granted)
 		return node_rebuild(cluster_node(c));
 	if (r->wanted && st.leader)
-		send_to(c, st.leader, NODE_REBUILD_ASK, r->token, (struct iovec){0});
+		send_to(c, st.leader, NODE_REBUILD_ASK, r->token, (struct iovec){&(uint8_t){1}, 1});
 	return VS_OK;
 }
 

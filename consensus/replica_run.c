@@ -161,6 +161,16 @@ static enum vs_err measure_capacity(void *arg, uint64_t reserved_bytes, struct w
 	return err;
 }
 
+static enum vs_err secure_tier(void *arg, uint32_t node, bool runs, uint64_t request)
+{
+	const struct local_replica *r = arg;
+	enum tier_leaver who = runs ? TIER_LEAVER_RUNNING : TIER_LEAVER_SILENT;
+
+	if (node == r->config.cluster->id)
+		who = TIER_LEAVER_SELF;
+	return r->tier ? tier_secure_poll(r->tier, who, request) : VS_OK;
+}
+
 static enum vs_err begin_cluster(struct local_replica *r)
 {
 	struct cluster_owner owner = {.store = r->store,
@@ -172,6 +182,7 @@ static enum vs_err begin_cluster(struct local_replica *r)
 				      .kick = kick,
 				      .space = {measure_space, measure_capacity, kick, r},
 				      .renew = renew,
+				      .secure = secure_tier,
 				      .drain = r->config.users.drain ? drain : NULL,
 				      .arg = r};
 	enum vs_err err = cluster_open(r->config.cluster, &owner, &r->cluster);

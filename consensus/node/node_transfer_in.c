@@ -31,6 +31,7 @@ struct import {
 	struct transfer_import *stream;
 	bool begun;              /* the stream continues what the new store has */
 	uint64_t base_index;     /* the new store has the file data of the entries up to here */
+	uint64_t spare_bytes;    /* for copies of data that is in the tier too */
 	struct frame_head head;  /* of the stream */
 	struct replog_hard hard; /* set before the import is finished */
 };
@@ -66,14 +67,34 @@ static enum vs_err import_discard(struct import *im)
 	return install_discard(im->top);
 }
 
-/* The old store may have the last good copy of a chunk that the sender could not read. */
-static bool read_old_chunk(void *old, const struct store_chunk *c, void *buf)
+/*
+ * The old store may have the last good copy of a chunk that the sender could not read, or has left
+ * to the tier.  Keeping a copy is cheaper than proving that the bucket has it.
+ */
+static bool read_old_chunk(void *arg, const struct store_chunk *c, void *buf)
 {
+	const struct chunk_id id = {c->index, c->data_off};
+	struct import *im = arg;
 	uint32_t len;
 
-	return !store_tier_has(old, NULL, (struct chunk_id){c->index, c->data_off}) &&
-	       !store_chunk_len(old, c->index, c->data_off, &len) && len == c->len &&
-	       !store_chunk_read_own(old, c->index, c->data_off, 0, buf, len);
+	if (store_chunk_is_evicted(im->old, id) ||
+	    store_chunk_len(im->old, c->index, c->data_off, &len) || len != c->len)
+		return false;
+	if (im->spare_bytes >= len)
+		im->spare_bytes -= len;
+	else if (store_tier_proves(im->old, id))
+		return false;
+	return !store_chunk_read_own(im->old, c->index, c->data_off, 0, buf, len);
+}
+
+/* Half of the disk is left for what the transfer brings. */
+static uint64_t spare_bytes(struct env *top)
+{
+	struct env_space disk;
+
+	if (top->ops->space(top, &disk) || disk.free_bytes < disk.total_bytes / 2)
+		return 0;
+	return disk.free_bytes - disk.total_bytes / 2;
 }
 
 /* Begin an import of the state at index, keeping what an earlier one left if that is of use. */
@@ -84,7 +105,7 @@ static enum vs_err import_open(struct import *im, uint64_t index)
 						.hard = &im->hard,
 						.cache_bytes = CACHE_BYTES,
 						.rescue = read_old_chunk,
-						.arg = im->old,
+						.arg = im,
 						.resume = true};
 
 	import_close(im, true);
@@ -114,6 +135,7 @@ static enum vs_err import_write(struct import *im, const struct piece *p)
 	}
 	if (!im->begun)
 		return VS_ERR_STALE;
+	im->spare_bytes = spare_bytes(im->top);
 	err = transfer_import_write(im->stream, p->data, p->len);
 	if (err)
 		(void)!import_discard(im);

@@ -30,6 +30,10 @@ struct store_tier_ops {
 	enum vs_err (*read)(void *arg, const struct chunk_request *r);
 	void (*used)(void *arg, uint64_t segment);
 	bool (*wait)(void *arg);
+	/* Whether the bucket returns this local chunk intact.  Downloads; one thread at a time. */
+	bool (*proves)(void *arg, struct chunk_id id);
+	/* Whether a failed read is the fault of the whole bucket, and not of one pack. */
+	bool (*is_down)(void *arg);
 };
 
 /* Call while no other thread uses the store.  ops NULL removes the tier.  VS_ERR_NOMEM. */
@@ -51,6 +55,8 @@ enum vs_err VS_MUST_USE store_tier_find(struct store *s, const struct store_pin 
 bool store_tier_has(struct store *s, const struct store_pin *pin, struct chunk_id id);
 bool store_tier_active(struct store *s, const struct store_pin *pin);
 enum vs_err VS_MUST_USE store_tier_read(struct store *s, const struct chunk_request *r);
+bool store_tier_proves(struct store *s, struct chunk_id id);
+bool store_tier_is_down(struct store *s);
 void store_tier_used(struct store *s, uint64_t segment);
 /* Space is short.  True after a brief wait if uploading and evicting may still free some. */
 bool store_tier_wait(struct store *s);
@@ -69,6 +75,9 @@ enum vs_err VS_MUST_USE store_evict_chunk(struct store *s, struct chunk_id id, u
 enum vs_err VS_MUST_USE store_evict_segment(struct store *s, uint64_t segment,
 					    bool (*may_evict)(void *arg, struct chunk_id id),
 					    void *arg, uint64_t *bytes);
+/* Read a whole chunk from this replica or another, without asking the tier. */
+enum vs_err VS_MUST_USE store_chunk_read_replicas(struct store *s, struct chunk_id id, void *buf,
+						  uint32_t len);
 /* Give a chunk a local copy if it has none.  VS_ERR_NOENT, _CORRUPT_CHUNK, _NOSPC, _IO_*. */
 enum vs_err VS_MUST_USE store_cache_chunk(struct store *s, struct chunk_id id, struct bytes data);
 

@@ -8,6 +8,7 @@
 
 #define STATE_PLAIN 1u /* versions */
 #define STATE_FRAMED 2u
+#define RETENTION_VERSION 1u
 #define ID_LEN 28u
 #define FORM_SHIFT 30u
 
@@ -99,6 +100,30 @@ void tier_number_expect(struct txn *t, enum tier_record record, uint64_t id, uin
 		txn_if_value(t, &k, bytes_of(value, sizeof value));
 	else
 		txn_if_absent(t, &k);
+}
+
+uint32_t tier_retention_get(struct store *s, uint32_t node)
+{
+	uint8_t value[5];
+	struct key k;
+	size_t len;
+	enum vs_err err;
+
+	number_key(&k, TIER_RETENTION, node);
+	err = store_get(s, &k, value, sizeof value, &len);
+	if (err || len != sizeof value || value[0] != RETENTION_VERSION)
+		return err == VS_ERR_NOENT ? 0 : UINT32_MAX;
+	return get_le32(value + 1);
+}
+
+void tier_retention_put(struct txn *t, uint32_t node, uint32_t keep_s)
+{
+	uint8_t value[5] = {RETENTION_VERSION};
+	struct key k;
+
+	number_key(&k, TIER_RETENTION, node);
+	put_le32(value + 1, keep_s);
+	txn_put(t, &k, bytes_of(value, sizeof value));
 }
 
 /* --- fields --- */

@@ -18,7 +18,7 @@
  *   'Y' 'a' node64          u64 time of the detach for which this node has all data
  *   'Y' 'h' 0               u64 time until which no pack is deleted, for a backup or a take-over
  *   'Y' 'h' 1               u64 duration of that hold
- *   'Y' 'b' 0               u64 epoch of the newest recorded pack
+ *   'Y' 'b' 0               u64 epoch of the newest recorded pack, or of a new leader's marker
  *   'Y' 'c' 0               u64 first epoch after the store was found to be a copy
  *   'Y' 'e'                 the catalog of metadata backups (catalog.h)
  *   'Y' 'q' kind64          u64 number of a backup: a request to the leader
@@ -27,10 +27,10 @@
  *   'Y' 'f' node64          u64 the leader's request for a successor (node 0), or an answer
  *   'Y' 'p' 0               u64 that changes while a slow upload makes progress
  *   'Y' 'g' 0               u64 grace period in seconds
- *   'Y' 'j' node64          u64 seconds for which that member wants backups kept
+ *   'Y' 'j' node64          u8 version 1, u32 seconds for which that member wants backups kept
  *   'Y' 'n' node64          u64 stamp of that node's data directory
- *   'Y' 'l' node64          u64 log index of a chunk whose pack that node found unreadable or
- * altered
+ *   'Y' 'l' pack id         a pack that the bucket does not return intact: u8 version 1, u8 kind,
+ *                           u32 node, offset, length and chunks (struct tier_fault)
  *
  * A release ignores records that it does not know.  The state must keep the last key.
  *
@@ -62,7 +62,7 @@ enum tier_record {
 	TIER_INDEX = 'i',
 	TIER_RETENTION = 'j',
 	TIER_KEY = 'k',
-	TIER_SUSPECT = 'l',
+	TIER_FAULT = 'l',
 	TIER_MARKER = 'm',
 	TIER_STAMP = 'n',
 	TIER_SOLE_KEY = 'o',
@@ -154,6 +154,10 @@ void tier_number_del(struct txn *t, enum tier_record record, uint64_t id);
 enum vs_err VS_MUST_USE tier_number_or_zero(struct store *s, enum tier_record record, uint64_t id,
 					    uint64_t *out);
 void tier_number_expect(struct txn *t, enum tier_record record, uint64_t id, uint64_t number);
+
+/* A member's TIER_RETENTION: 0 without a record, and UINT32_MAX if it cannot be understood. */
+uint32_t tier_retention_get(struct store *s, uint32_t node);
+void tier_retention_put(struct txn *t, uint32_t node, uint32_t keep_s);
 
 /* All zero without a tier, and after an error.  VS_ERR_NEWER_FORMAT, _CORRUPT_VALUE. */
 enum vs_err VS_MUST_USE tier_state_get(struct store *s, const struct store_pin *pin,

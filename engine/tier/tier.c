@@ -78,8 +78,14 @@ static enum vs_err hold_for_pins(struct tier *t, const struct tier_state *st)
 static void probe(struct tier *t, const struct tier_state *st)
 {
 	const bool troubled = bucket_failing(t, NULL) || bucket_refuses_objects(t, NULL);
+	struct tier_state own = *st;
 	bool changed = false;
 
+	/* Another endpoint than the leader's may lead to an old copy of the bucket. */
+	bucket_address(t, &own);
+	if (st->epoch != t->probed_epoch && strcmp(own.address.endpoint, st->address.endpoint) != 0)
+		t->probed_ms = 0;
+	t->probed_epoch = st->epoch;
 	if (t->probed_ms &&
 	    tier_now_ms() - t->probed_ms < (troubled ? PROBE_FAILING_MS : TIER_PROBE_MS))
 		return;
@@ -140,6 +146,8 @@ enum vs_err tier_step_bucket(struct tier *t, bool *more)
 			  "this node's tier= option is ignored: the cluster has another tier");
 	/* The stamp comes first, because a request may hang. */
 	err = read_only ? VS_OK : tier_check_stamp(t, &st);
+	if (!err)
+		err = tier_faults_store(t);
 	if (!err)
 		err = tier_keys_step(t, &st);
 	probe(t, &st);
@@ -252,18 +260,29 @@ static enum vs_err look_up(void *arg, const char *name)
 	struct tier *t = arg;
 	struct tier_state st;
 	struct pack_id id;
-	enum vs_err err = bucket_look_up(t, name);
+	enum vs_err err = tier_state_get(t->store, NULL, &st);
 
-	if (!err)
-		err = tier_state_get(t->store, NULL, &st);
-	return err || !pack_name_parse(st.id, name, &id) ? err : tier_verify_pack(t, &id);
+	if (err || !*name)
+		return err ? err
+			   : bucket_list(t, "owners", &(struct objstore_listing){.each = NULL});
+	return pack_name_parse(st.id, name, &id) ? tier_prove_pack(t, &id) : VS_ERR_COND;
+}
+
+static bool is_down(void *tier)
+{
+	return bucket_is_down(tier);
 }
 
 enum vs_err tier_open(struct store *s, const struct tier_config *config,
 		      const struct tier_group *group, struct tier **out)
 {
-	static const struct store_tier_ops ops = {find, active, tier_download, tier_cache_touch,
-						  tier_wait_for_space};
+	static const struct store_tier_ops ops = {find,
+						  active,
+						  tier_download,
+						  tier_cache_touch,
+						  tier_wait_for_space,
+						  tier_proves_chunk,
+						  is_down};
 	struct tier *t = calloc(1, sizeof *t);
 	struct tier_state st;
 	enum vs_err err;
@@ -283,13 +302,15 @@ enum vs_err tier_open(struct store *s, const struct tier_config *config,
 	mutex_init(&t->mutex);
 	cond_init(&t->stopping);
 	store_keep_rebuild_space(s, active(t, NULL));
+	t->faults = tier_faults_new();
 	t->damage = tier_damage_new();
 	t->bucket = bucket_new();
 	t->cache = tier_cache_new();
 	t->pinned = tier_pinned_new();
 	t->lookups = lookups_new(look_up, t, tier_now_ms);
-	err = t->lookups && t->pinned && t->damage && t->bucket && t->cache ? downloads_new(t)
-									    : VS_ERR_NOMEM;
+	err = t->lookups && t->pinned && t->faults && t->damage && t->bucket && t->cache
+		      ? downloads_new(t)
+		      : VS_ERR_NOMEM;
 	if (!err)
 		err = store_set_tier(s, &ops, t);
 	if (err)
@@ -352,6 +373,7 @@ void tier_close(struct tier *t)
 	lookups_free(t->lookups);
 	tier_pinned_free(t->pinned);
 	bucket_free(t->bucket);
+	tier_faults_free(t->faults);
 	tier_damage_free(t->damage);
 	cond_fini(&t->stopping);
 	mutex_fini(&t->mutex);
@@ -391,8 +413,10 @@ void tier_status(struct tier *t, struct tier_status *out)
 	if (out->state.mode == TIER_NONE)
 		return;
 	out->writable = out->state.mode == TIER_ACTIVE && !*out->error && can_take_data(t);
-	if (!*out->error)
+	if (!*out->error && !bucket_wastes_uploads(t, out->error))
 		(void)bucket_refuses_objects(t, out->error);
+	tier_faults_status(t, out);
+	bucket_address(t, &out->state);
 	out->versioned = bucket_is_versioned(t);
 	if (out->state.mode == TIER_ACTIVE && !*out->error)
 		out->other_key_node = tier_other_key_node(t);
@@ -404,7 +428,6 @@ void tier_status(struct tier *t, struct tier_status *out)
 	out->remote_bytes = tier_remote_bytes(t);
 	local = store_data_bytes(t->store).local;
 	out->cached_bytes = local > out->pending_bytes ? local - out->pending_bytes : 0;
-	out->damaged = tier_damage_count(t);
 }
 
 const char *tier_mode_name(enum tier_mode mode)

@@ -106,10 +106,10 @@ struct tier_backup_status {
 const char *tier_backup_error_text(enum vs_err err);
 
 struct tier_status {
-	struct tier_state state;
-	uint64_t pending_bytes; /* not uploaded yet */
-	uint64_t cached_bytes;  /* uploaded, with a local copy */
-	uint64_t remote_bytes;  /* without a local copy */
+	struct tier_state state; /* with the address that this node uses */
+	uint64_t pending_bytes;  /* not uploaded yet */
+	uint64_t cached_bytes;   /* uploaded, with a local copy */
+	uint64_t remote_bytes;   /* without a local copy */
 	uint64_t requests, failures, uploaded_bytes, downloaded_bytes; /* since the start */
 	uint64_t damaged; /* chunks that could not be read from their packs */
 	uint64_t grace_s;
@@ -180,6 +180,22 @@ bool tier_has_backups(struct tier *t);
 enum vs_err VS_MUST_USE tier_scrub(struct tier *t, const struct vs_progress *p,
 				   struct store_scrub_result *result,
 				   void (*damaged)(void *arg, const char *path), void *arg);
+
+enum tier_leaver {
+	TIER_LEAVER_SELF,
+	TIER_LEAVER_RUNNING, /* another member, which answers requests for chunks */
+	TIER_LEAVER_SILENT,  /* one that cannot open its store */
+};
+
+/*
+ * Before a member's store is given up: verify the packs of which it may have the last local copy,
+ * and save what the bucket does not return.  The member itself uploads that again; another takes a
+ * copy.  p may be NULL.  VS_OK without a tier; after any error the store must be kept.
+ */
+enum vs_err VS_MUST_USE tier_secure(struct tier *t, enum tier_leaver who,
+				    const struct vs_progress *p);
+/* The same in the background, repeated while it fails and is asked for.  VS_ERR_BUSY at first. */
+enum vs_err VS_MUST_USE tier_secure_poll(struct tier *t, enum tier_leaver who, uint64_t request);
 
 struct tier_rebuild_result {
 	bool tier, address;               /* there is one; its address was lost and is restored */

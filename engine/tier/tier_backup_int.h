@@ -1,8 +1,8 @@
 /*
  * tier_backup_int: what the files for metadata backups share.  Each calls only those before it.
  *
- * Only the leader's backup step and a scrub change the catalog, each on condition of the value that
- * it has read.  So a deposed leader can make a backup fail, but cannot damage a complete one.
+ * Only the leader's backup step and checks of the bucket change the catalog, each on condition of
+ * the value that it has read.  So a deposed leader can make a backup fail, but cannot damage one.
  */
 #ifndef VS_ENGINE_TIER_BACKUP_INT_H
 #define VS_ENGINE_TIER_BACKUP_INT_H
@@ -26,6 +26,12 @@ void tier_catalog_txn(struct txn *txn, const struct catalog *c);
 /* Replace the catalog, and *c, if it is still *c.  VS_ERR_COND. */
 enum vs_err VS_MUST_USE tier_catalog_change(struct tier *t, struct catalog *c,
 					    const struct catalog *next);
+/* The number of the newest complete backup that may name a pack, or 0. */
+enum vs_err VS_MUST_USE tier_backup_naming(struct tier *t, const struct pack_id *id,
+					   uint64_t *newest);
+/* The same for a damaged garbage pack: mark those backups as damaged, and ask for another. */
+enum vs_err VS_MUST_USE tier_backups_lose_pack(struct tier *t, const struct pack_id *id,
+					       uint64_t *newest);
 uint64_t tier_now_s(struct tier *t);
 uint32_t tier_backup_keep_s(const struct tier *t, const struct catalog *c);
 /* Shorter before the first backup, since nothing can be restored without one.  0: no schedule. */
@@ -69,7 +75,7 @@ enum vs_err VS_MUST_USE tier_backup_verify(struct tier *t, const struct tier_sta
 enum vs_err VS_MUST_USE tier_backup_write(struct tier *t, const struct tier_state *st,
 					  struct catalog *c);
 
-/* --- tier_backup_expire.c --- */
+/* --- tier_backup.c --- */
 
 /* Keep the timers of all backups running, so that a change of leader does not reset them. */
 void tier_backups_age(struct tier *t);

@@ -15,6 +15,8 @@
 #define BACKOFF_DOUBLINGS 6u
 #define VERIFY_BYTES (1u << 20)
 #define UNVERIFIED_MAX 8u
+#define WASTED_MAX 4u /* packs in a row that were accepted and not returned; then a pause */
+#define WASTED_PAUSE_NS (30 * TIER_NS_PER_S)
 
 struct failure {
 	uint32_t count; /* in a row */
@@ -40,6 +42,9 @@ struct tier_bucket {
 	_Atomic uint64_t requests, failures, uploaded_bytes, downloaded_bytes;
 	struct mutex mutex;
 	struct client *client GUARDED_BY(mutex);
+	struct objstore_address address GUARDED_BY(mutex); /* of that client */
+	struct failure wasted GUARDED_BY(mutex);
+	uint64_t wasted_ns GUARDED_BY(mutex);
 	struct failure failure[TIER_ACTIVITIES] GUARDED_BY(mutex);
 	struct refusals unreadable GUARDED_BY(mutex), undeletable GUARDED_BY(mutex);
 	struct receipt unverified[UNVERIFIED_MAX] GUARDED_BY(mutex);
@@ -188,16 +193,23 @@ bool bucket_refuses_to_read(struct tier *t, const char *name)
 	return refuses;
 }
 
-bool bucket_unreadable_pack(struct tier *t, uint64_t tier, struct pack_id *out)
+bool bucket_is_down(struct tier *t)
 {
-	const struct refusals *r = &t->bucket->unreadable;
-	bool found = false;
+	bool down;
 
 	mutex_lock(&t->bucket->mutex);
-	for (uint32_t i = 0; i < r->count && !found; i++)
-		found = pack_name_parse(tier, r->of[i].name, out);
+	down = t->bucket->failure[TIER_READING].count >= FAILING_AFTER ||
+	       t->bucket->failure[TIER_IDENTIFYING].count;
 	mutex_unlock(&t->bucket->mutex);
-	return found;
+	return down;
+}
+
+static enum vs_err parse_pack(struct tier *t, const char *name, struct pack_id *out)
+{
+	struct tier_state st;
+	enum vs_err err = tier_state_get(t->store, NULL, &st);
+
+	return err || pack_name_parse(st.id, name, out) ? err : VS_ERR_COND;
 }
 
 static struct refusal request_for(const char *name, uint32_t off, uint32_t len)
@@ -216,7 +228,10 @@ static void note_object(struct tier *t, const struct refusal *r, enum vs_err err
 	const bool deletion = !r->len, gone = deletion ? !err : err == VS_ERR_NOENT;
 	const bool failed = !t->stop && (deletion ? err != VS_OK : err == VS_ERR_TIER_REFUSED);
 	struct tier_bucket *b = t->bucket;
+	struct tier_fault f = {.kind = FAULT_UNREADABLE, .off = r->off, .len = r->len};
 
+	if (failed && !deletion && !parse_pack(t, r->name, &f.pack))
+		tier_fault_add(t, f);
 	if (failed && !bucket_refuses_objects(t, NULL))
 		tier_log(t, TIER_EVENT_ERROR, "cannot %s %s: %s", deletion ? "delete" : "read",
 			 r->name, r->why);
@@ -242,14 +257,6 @@ static enum vs_err last_byte(struct tier *t, const struct pack_id *id, uint32_t 
 	return err == VS_ERR_NOENT ? VS_OK : err;
 }
 
-static enum vs_err parse_pack(struct tier *t, const char *name, struct pack_id *out)
-{
-	struct tier_state st;
-	enum vs_err err = tier_state_get(t->store, NULL, &st);
-
-	return err || pack_name_parse(st.id, name, out) ? err : VS_ERR_COND;
-}
-
 void bucket_note_silent(struct tier *t, const char *name)
 {
 	struct refusal r = request_for(name, 0, 1);
@@ -272,8 +279,10 @@ void bucket_resign(struct tier *t)
 /* A slow upload is no failure, but a follower cannot see the leader's errors. */
 bool tier_has_waited_too_long(struct tier *t, uint64_t since_ms)
 {
-	return tier_now_ms() - since_ms >
-	       (uint64_t)t->config.timeout_ms * (bucket_failing(t, NULL) ? 1 : 20);
+	char why[OBJSTORE_WHY_MAX];
+	const bool failing = bucket_failing(t, NULL) || bucket_wastes_uploads(t, why);
+
+	return tier_now_ms() - since_ms > (uint64_t)t->config.timeout_ms * (failing ? 1 : 20);
 }
 
 uint32_t bucket_backoff_ms(struct tier *t, uint32_t failures)
@@ -292,6 +301,17 @@ static bool retry(struct tier *t, enum vs_err err, uint32_t *attempts)
 	       tier_sleep(t, bucket_backoff_ms(t, *attempts));
 }
 
+/* A node may reach the same bucket through an endpoint of its own. */
+void bucket_address(struct tier *t, struct tier_state *st)
+{
+	mutex_lock(&t->bucket->mutex);
+	if (t->bucket->client && t->bucket->client->id == st->id)
+		st->address = t->bucket->address;
+	else if (!strcmp(t->config.address.url, st->address.url))
+		st->address = t->config.address;
+	mutex_unlock(&t->bucket->mutex);
+}
+
 /* Clients of earlier tiers may still be in use, so they live until tier_close. */
 static enum vs_err client(struct tier *t, struct client *out)
 {
@@ -301,9 +321,7 @@ static enum vs_err client(struct tier *t, struct client *out)
 
 	if (err || st.mode == TIER_NONE)
 		return err ? err : VS_ERR_NOENT;
-	/* A node may reach the same bucket through an endpoint of its own. */
-	if (!strcmp(t->config.address.url, st.address.url))
-		st.address = t->config.address;
+	bucket_address(t, &st);
 	mutex_lock(&t->bucket->mutex);
 	if (!t->bucket->client || t->bucket->client->id != st.id) {
 		c = malloc(sizeof *c);
@@ -315,6 +333,7 @@ static enum vs_err client(struct tier *t, struct client *out)
 		c->older = t->bucket->client;
 		c->id = st.id;
 		t->bucket->client = c;
+		t->bucket->address = st.address;
 	}
 	if (err)
 		free(c);
@@ -381,14 +400,48 @@ static void keep_receipt(struct tier_bucket *b, struct receipt r)
 	mutex_unlock(&b->mutex);
 }
 
+static bool has_wasted_within(struct tier *t, uint64_t period_ns, char *why)
+{
+	struct tier_bucket *b = t->bucket;
+	bool wasted;
+
+	mutex_lock(&b->mutex);
+	wasted =
+		b->wasted.count >= WASTED_MAX && store_mono_ns(t->store) - b->wasted_ns < period_ns;
+	if (wasted)
+		memcpy(why, b->wasted.why, OBJSTORE_WHY_MAX);
+	mutex_unlock(&b->mutex);
+	return wasted;
+}
+
+bool bucket_wastes_uploads(struct tier *t, char *why)
+{
+	return has_wasted_within(t, 2 * WASTED_PAUSE_NS, why);
+}
+
+static void note_read_back(struct tier *t, bool returned, const char *why)
+{
+	struct tier_bucket *b = t->bucket;
+
+	mutex_lock(&b->mutex);
+	b->wasted.count = returned ? 0 : b->wasted.count + 1;
+	b->wasted_ns = store_mono_ns(t->store);
+	memcpy(b->wasted.why, why, OBJSTORE_WHY_MAX);
+	mutex_unlock(&b->mutex);
+}
+
 static enum vs_err put_once(struct tier *t, struct client c, const char *name, struct bytes data,
 			    char *why)
 {
 	struct receipt r = {checksum_xxh3(name, strlen(name)) | 1, false};
+	const bool sends = !take_receipt(t->bucket, &r);
+	const bool is_pack = pack_name_parse(c.id, name, &(struct pack_id){.epoch = 0});
 	char unused[OBJSTORE_WHY_MAX];
 	enum vs_err err = VS_OK;
 
-	if (!take_receipt(t->bucket, &r))
+	if (sends && is_pack && has_wasted_within(t, WASTED_PAUSE_NS, why))
+		return VS_ERR_TIER_DOWN;
+	if (sends)
 		err = counted(t, c.objstore->put(c.objstore, name, data, &r.confirmed, why));
 	/* A bucket that forbids overwriting refuses to repeat an upload whose reply was lost. */
 	if (err == VS_ERR_TIER_REFUSED && !verify(t, c.objstore, name, data, 0, unused))
@@ -396,11 +449,13 @@ static enum vs_err put_once(struct tier *t, struct client c, const char *name, s
 	if (err)
 		return err;
 	err = verify(t, c.objstore, name, data, r.confirmed ? (uint32_t)data.len - 1 : 0, why);
-	if (err == VS_ERR_NOENT) {
+	if (err == VS_ERR_NOENT)
 		snprintf(why, OBJSTORE_WHY_MAX,
 			 "the server accepted an upload but does not return it");
+	if (is_pack && (!err || (sends && err != VS_ERR_TIER_DOWN)))
+		note_read_back(t, !err, why);
+	if (err == VS_ERR_NOENT)
 		return VS_ERR_TIER_DOWN;
-	}
 	/* A marker keeps its name, so only sending it again replaces one that the server spoilt. */
 	if (err && data.len >= OBJSTORE_BULK_BYTES)
 		keep_receipt(t->bucket, r);
@@ -593,15 +648,4 @@ enum vs_err bucket_list(struct tier *t, const char *folder, struct objstore_list
 	err = bucket_list_prefix(t, listing);
 	listing->prefix = NULL;
 	return err;
-}
-
-enum vs_err bucket_look_up(void *tier, const char *name)
-{
-	struct pack_id id;
-	enum vs_err err;
-
-	if (!*name)
-		return bucket_list(tier, "owners", &(struct objstore_listing){.each = NULL});
-	err = parse_pack(tier, name, &id);
-	return err ? err : bucket_check_pack(tier, &id);
 }

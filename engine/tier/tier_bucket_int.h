@@ -34,8 +34,12 @@ bool bucket_refuses_objects(struct tier *t, char *why);
 bool bucket_refuses_to_read(struct tier *t, const char *name);
 /* Count a pack as unreadable until bucket_check_pack succeeds. */
 void bucket_note_silent(struct tier *t, const char *name);
-/* One of the tier's packs that cannot be read.  False if there is none. */
-bool bucket_unreadable_pack(struct tier *t, uint64_t tier, struct pack_id *out);
+/* Whether the bucket as a whole cannot be read, or is the wrong one. */
+bool bucket_is_down(struct tier *t);
+/* Whether it has lately accepted several packs and returned none of them. */
+bool bucket_wastes_uploads(struct tier *t, char *why);
+/* Replace st->address by the one that this node uses. */
+void bucket_address(struct tier *t, struct tier_state *st);
 /* Ask again for some of those objects, and forget the ones that are readable or gone. */
 void bucket_recheck(struct tier *t);
 /* This node no longer uploads or deletes, so forget those failures. */
@@ -57,8 +61,6 @@ enum vs_err VS_MUST_USE bucket_list(struct tier *t, const char *folder,
 				    struct objstore_listing *listing);
 /* One page of listing->prefix. */
 enum vs_err VS_MUST_USE bucket_list_prefix(struct tier *t, struct objstore_listing *listing);
-/* Check a pack, or list the markers. */
-lookup_fn bucket_look_up;
 uint32_t bucket_backoff_ms(struct tier *t, uint32_t failures);
 enum vs_err bucket_note(struct tier *t, enum tier_activity activity, enum vs_err err,
 			const char *why);

@@ -2,8 +2,8 @@
  * The local disk as a cache.  Whole segments are evicted, the least recently used first, so that
  * space comes back without copying.  Only chunks that are in a pack lose their copy, and only
  * while the tier is active (E41) and this node has its keys (E46).  A local copy may be the last
- * one, so it goes only after a successful read of its pack.  That is waived only for waiting
- * writers while the whole bucket is out, and never for a pack that is known to be unreadable.
+ * one, so it goes only after tier_prove_pack.  That is waived only for waiting writers while the
+ * whole bucket is out, and never for a pack on the list of faults.
  */
 #include "engine/tier/tier_int.h"
 
@@ -146,6 +146,7 @@ struct proof {
 	struct tier *t;
 	uint64_t found[FOUND_SLOTS]; /* nonces of packs that the bucket has returned */
 	uint64_t tier;
+	struct chunk_id next; /* as in the state */
 	uint32_t failures;
 	bool lost;       /* the bucket lacks a pack */
 	bool listed;     /* the bucket has answered a listing */
@@ -160,12 +161,25 @@ static bool is_out(const struct tier *t)
 	return tier_now_ms() < t->cache->outage_until_ms;
 }
 
+/* Only time without progress counts. */
+static enum vs_err await_proof(struct tier *t, const char *name, uint32_t patience_ms)
+{
+	for (;;) {
+		const uint64_t before = bucket_download_progress(t);
+		enum vs_err err = lookups_ask(t->lookups, name, patience_ms);
+
+		if (err != VS_ERR_TIMEOUT || t->stop || bucket_download_progress(t) == before)
+			return err;
+		tier_cache_note_progress(t);
+	}
+}
+
 /* A listing tells whether a failure is that of the pack or of the whole bucket. */
 static enum vs_err prove(struct proof *p, const char *name)
 {
 	struct tier *t = p->t;
 	const uint32_t patience_ms = t->config.timeout_ms / PATIENCE_DIVISOR;
-	enum vs_err err = lookups_ask(t->lookups, name, patience_ms);
+	enum vs_err err = await_proof(t, name, patience_ms);
 
 	if (!err || err == VS_ERR_NOENT || (err == VS_ERR_TIER_REFUSED && p->listed))
 		return err;
@@ -189,19 +203,26 @@ static bool may_evict(void *arg, struct chunk_id id)
 	struct tier *t = p->t;
 	struct pack_range range;
 	char name[PACK_NAME_MAX];
+	enum fault_kind fault;
 	uint64_t *found;
 	uint32_t off;
 	enum vs_err err = pack_range_from(t->store, NULL, id, 0, &range);
 
-	/* The store keeps a chunk that it does not find in the index. */
-	if (err || !pack_range_find(&range, id, &off) ||
-	    (!p->pinned && store_chunk_is_evicted(t->store, id)))
+	if (!p->pinned && store_chunk_is_evicted(t->store, id))
 		return true;
+	/* The store keeps a chunk that is in no pack, but the next may be recorded at any moment.
+	 */
+	if (err || !pack_range_find(&range, id, &off))
+		return p->pinned ||
+		       ((!err || err == VS_ERR_NOENT) && chunk_id_cmp(id, p->next) < 0) ||
+		       store_chunk_len(t->store, id.index, id.data_off, &off) == VS_ERR_NOENT;
 	found = &p->found[range.pack.nonce % FOUND_SLOTS];
-	if (*found == range.pack.nonce)
+	fault = tier_fault_of(t, &range.pack);
+	if (*found == range.pack.nonce && fault < FAULT_DAMAGED)
 		return true;
 	pack_name(p->tier, &range.pack, name);
-	if (bucket_refuses_to_read(t, name) || (p->waived && tier_pack_is_suspect(t, &range.pack)))
+	if (bucket_refuses_to_read(t, name) ||
+	    fault >= (p->waived ? FAULT_UNREADABLE : FAULT_DAMAGED))
 		err = VS_ERR_TIER_REFUSED;
 	else if (!p->waived)
 		err = prove(p, name);
@@ -209,7 +230,7 @@ static bool may_evict(void *arg, struct chunk_id id)
 		*found = range.pack.nonce;
 	p->failures += err != VS_OK;
 	p->lost |= err == VS_ERR_NOENT;
-	p->unrecorded = err && !bucket_refuses_to_read(t, name);
+	p->unrecorded = err && fault < FAULT_DAMAGED && !bucket_refuses_to_read(t, name);
 	return !err;
 }
 
@@ -344,7 +365,7 @@ static enum vs_err evict(struct tier *t, const struct tier_state *st,
 {
 	const uint64_t target = tier_free_target(space);
 	const bool urgent = writers_wait(t, space);
-	struct proof proof = {.t = t, .tier = st->id};
+	struct proof proof = {.t = t, .tier = st->id, .next = st->next};
 	enum vs_err err;
 
 	if (!urgent && tier_now_ms() < t->cache->refused_until_ms)

@@ -73,12 +73,10 @@ uint32_t tier_backup_keep_s(const struct tier *t, const struct catalog *c)
 		keep_s = c->keep_s ? c->keep_s : KEEP_DEFAULT_S;
 	/* The longest applies, so that a change of leader deletes nothing. */
 	for (uint32_t i = 0; i < count; i++) {
-		uint64_t wanted_s;
+		const uint32_t wanted_s = tier_retention_get(t->store, ids[i]);
 
-		if (ids[i] != t->group.self &&
-		    !tier_number_get(t->store, TIER_RETENTION, ids[i], &wanted_s) &&
-		    wanted_s > keep_s)
-			keep_s = (uint32_t)wanted_s;
+		if (ids[i] != t->group.self && wanted_s > keep_s)
+			keep_s = wanted_s;
 	}
 	return keep_s;
 }
@@ -117,8 +115,8 @@ enum vs_err tier_backups_need(struct tier *t, const struct pack_id *id, struct t
 	if (err)
 		return err;
 	*needed = catalog_may_name(&c, id->epoch, before ? before : c.next);
-	if (c.next && !before)
-		tier_number_put(txn, TIER_KEPT, id->nonce, c.next);
+	if (!before && (c.next || tier_may_frame(t)))
+		tier_number_put(txn, TIER_KEPT, id->nonce, c.next ? c.next : 1);
 	return VS_OK;
 }
 
@@ -133,6 +131,74 @@ enum vs_err tier_backups_renew(struct tier *t)
 	txn_init(&txn);
 	tier_number_put(&txn, TIER_REQUEST, REQUEST_BACKUP, c.next);
 	return tier_commit(t, &txn, NULL, NULL);
+}
+
+/* Mark the complete backups that may name a garbage pack; *newest is the last of them, or 0. */
+static enum vs_err mark_naming(struct tier *t, const struct pack_id *id, struct catalog *c,
+			       uint64_t *newest)
+{
+	uint64_t before = 0;
+	enum vs_err err = tier_number_or_zero(t->store, TIER_KEPT, id->nonce, &before);
+
+	*newest = 0;
+	for (struct catalog_entry *e = c->entry; !err && e < c->entry + c->count; e++) {
+		if (e->state != BACKUP_COMPLETE || e->epoch < id->epoch ||
+		    (before && e->number >= before))
+			continue;
+		e->state = BACKUP_DAMAGED;
+		*newest = e->number;
+	}
+	return err;
+}
+
+enum vs_err tier_backup_naming(struct tier *t, const struct pack_id *id, uint64_t *newest)
+{
+	struct catalog c;
+	enum vs_err err = tier_catalog_get(t->store, NULL, &c);
+
+	return err ? err : mark_naming(t, id, &c, newest);
+}
+
+/* Keep later backups from seeming to name it.  VS_ERR_NOENT: the collector has deleted it. */
+static enum vs_err close_garbage(struct tier *t, const struct pack_id *id)
+{
+	struct key_pair pair;
+	struct key dead;
+	struct txn txn;
+	bool needed;
+	enum vs_err err;
+
+	pack_dead_key(&dead, id);
+	txn_init(&txn);
+	txn_if_present(&txn, &dead);
+	err = store_find(t->store, NULL, &dead, &pair);
+	if (!err)
+		err = tier_backups_need(t, id, &txn, &needed);
+	if (!err && txn.changes && !t->read_only)
+		return tier_commit(t, &txn, NULL, NULL);
+	txn_fini(&txn);
+	return err;
+}
+
+enum vs_err tier_backups_lose_pack(struct tier *t, const struct pack_id *id, uint64_t *newest)
+{
+	struct catalog c = {.next = 0}, next;
+	enum vs_err err;
+
+	do {
+		*newest = 0;
+		err = close_garbage(t, id);
+		if (!err)
+			err = tier_catalog_get(t->store, NULL, &c);
+		next = c;
+		if (!err)
+			err = mark_naming(t, id, &next, newest);
+		if (!err && *newest && !t->read_only)
+			err = tier_catalog_change(t, &c, &next);
+	} while (err == VS_ERR_COND && !t->stop);
+	if (err || t->read_only)
+		return err == VS_ERR_NOENT ? VS_OK : err;
+	return tier_backups_renew(t);
 }
 
 bool tier_has_backups(struct tier *t)

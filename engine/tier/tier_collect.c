@@ -12,7 +12,7 @@
  * deletes only what nobody needs (E42).  A round goes on if its marker cannot be written, because
  * only deleting frees a full bucket.
  */
-#include "engine/tier/tier_int.h"
+#include "engine/tier/tier_backup_int.h"
 #include "engine/tier/tier_readers.h"
 
 #include <stdlib.h>
@@ -72,7 +72,7 @@ uint64_t tier_collect_due_ns(struct tier *t)
 static bool round_is_due(struct tier *t, const struct tier_state *st)
 {
 	return t->collector.phase == COLLECT_IDLE &&
-	       (t->collector.round_key != st->key[0].id ||
+	       (t->recount || t->collector.round_key != st->key[0].id ||
 		store_mono_ns(t->store) >= tier_collect_due_ns(t));
 }
 
@@ -84,6 +84,7 @@ static enum vs_err begin_round(struct tier *t, const struct tier_state *st)
 
 	if (err && !c->unmarked_ns)
 		return err;
+	t->recount = false;
 	c->round_epoch = c->epoch;
 	c->round_key = st->key[0].id;
 	c->round_mode = st->mode;
@@ -389,7 +390,8 @@ static bool is_blocked(struct tier *t, const struct tier_state *st, const struct
 
 	for (uint32_t i = 0; i < count && !blocked; i++) {
 		pack_name(st->id, &run[i].id, name);
-		blocked = bucket_refuses_to_read(t, name);
+		blocked = bucket_refuses_to_read(t, name) ||
+			  tier_fault_of(t, &run[i].id) == FAULT_UNREPAIRED;
 	}
 	return blocked;
 }
@@ -427,12 +429,13 @@ static enum vs_err scan_pack(struct tier *t, struct tier_state *st, struct pack 
 		err = bucket_check_pack(t, &run->id);
 		if (err != VS_ERR_NOENT)
 			return err;
+		tier_fault_add_damage(t, &run->id, 1);
 	}
 	err = tier_repack(t, st, run, count);
 	if (!err)
 		t->collector.scan = pack_end(&run[count - 1]);
 	if (!err && !rewrite)
-		err = tier_backups_renew(t);
+		err = tier_backups_lose_pack(t, &run->id, &(uint64_t){0});
 	return err == VS_ERR_CORRUPT_CHUNK ? VS_OK : err; /* reported by the read */
 }
 
@@ -547,7 +550,8 @@ static enum vs_err drop_rest(struct tier *t, const struct tier_state *st)
 
 static enum vs_err forget_tier(struct tier *t, const struct tier_state *st)
 {
-	static const enum tier_record bulky[] = {TIER_DEAD, TIER_INDEX, TIER_KEPT, TIER_MARKER};
+	static const enum tier_record bulky[] = {TIER_DEAD, TIER_FAULT, TIER_INDEX, TIER_KEPT,
+						 TIER_MARKER};
 	bool failing = cannot_delete(t), shared = tier_is_shared(t, st);
 	char name[PACK_NAME_MAX];
 	struct key prefix;

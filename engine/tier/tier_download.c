@@ -403,12 +403,33 @@ static enum vs_err back_off(struct tier *t, uint32_t *refusals, uint64_t deadlin
 	return VS_ERR_STALE;
 }
 
+static void note_damage(struct tier *t, struct chunk_id id)
+{
+	struct pack_range range;
+	uint32_t off;
+
+	if (pack_range_from(t->store, NULL, id, 0, &range) || !pack_range_find(&range, id, &off))
+		return;
+	tier_fault_add_damage(t, &range.pack, 1);
+	tier_damage_add(t, id);
+}
+
+/* A backup or a warming would wait again for each chunk of an archived pack. */
+static bool is_known_refusal(struct tier *t, const struct chunk_request *r)
+{
+	struct pack_range range;
+
+	return !r->cache && !pack_range_from(t->store, r->pin, r->id, 0, &range) &&
+	       tier_fault_of(t, &range.pack) == FAULT_UNREADABLE;
+}
+
 enum vs_err tier_download(void *tier, const struct chunk_request *r)
 {
 	struct tier *t = tier;
 	struct downloads *d = t->downloads;
 	const uint64_t now = tier_now_ms(), timeout_ms = t->config.timeout_ms;
 	const bool repeated = now < d->outage_until_ms && timeout_ms > OUTAGE_WAIT_MS;
+	const bool known = repeated && is_known_refusal(t, r);
 	const uint64_t give_up_ms = now + (repeated ? OUTAGE_WAIT_MS : timeout_ms);
 	struct deadline deadline = {.at_ms = repeated && bucket_failing(t, NULL) ? give_up_ms
 										 : now + timeout_ms,
@@ -422,8 +443,12 @@ enum vs_err tier_download(void *tier, const struct chunk_request *r)
 
 		err = read_once(t, r, &deadline);
 		deadline.fixed |= err == VS_ERR_TIER_DOWN && deadline.at_ms != before_ms;
-		if (err == VS_ERR_TIER_REFUSED)
-			err = back_off(t, &refusals, give_up_ms);
+		if (err != VS_ERR_TIER_REFUSED || known)
+			continue;
+		err = back_off(t, &refusals, give_up_ms);
+		/* The last attempt needs time too, or a refusal would end as an outage. */
+		if (!bucket_is_down(t))
+			deadline.at_ms = tier_now_ms() + timeout_ms;
 	} while (err == VS_ERR_STALE || (err == VS_ERR_CORRUPT_CHUNK && !mismatches++) ||
 		 (err == VS_ERR_TIER_DOWN && !t->stop && tier_now_ms() < deadline.at_ms));
 	if (err == VS_ERR_TIER_DOWN || err == VS_ERR_TIER_REFUSED) {
@@ -431,8 +456,8 @@ enum vs_err tier_download(void *tier, const struct chunk_request *r)
 		if (err == VS_ERR_TIER_DOWN && !bucket_failing(t, NULL))
 			(void)bucket_note(t, TIER_READING, VS_ERR_TIMEOUT, "a download timed out");
 	}
-	if (err == VS_ERR_CORRUPT_CHUNK && !r->pin)
-		tier_damage_add(t, r->id);
+	if (err == VS_ERR_CORRUPT_CHUNK)
+		note_damage(t, r->id);
 	return err;
 }
 
@@ -449,8 +474,10 @@ enum vs_err tier_load(struct tier *t, struct chunk_id id, void *buf, uint32_t le
 	else
 		err = tier_download(t,
 				    &(struct chunk_request){NULL, id, 0, len, c.table, buf, false});
-	if (!err || err == VS_ERR_TIER_DOWN || err == VS_ERR_TIER_REFUSED)
+	if (!err || err == VS_ERR_TIER_DOWN)
 		return err;
+	if (err == VS_ERR_TIER_REFUSED)
+		return store_chunk_read_replicas(t->store, id, buf, len) ? err : VS_OK;
 	return store_chunk_read(t->store, id.index, id.data_off, 0, buf, len);
 }
 

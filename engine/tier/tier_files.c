@@ -4,6 +4,9 @@
 #include <stdlib.h>
 #include <sys/stat.h>
 
+#define PROOF_SLOTS 1024u
+#define PROOF_MS 600000u
+
 static enum vs_err first_chunk(void *index, struct chunk_id id, const struct chunk_record *c)
 {
 	(void)c;
@@ -70,8 +73,8 @@ struct visit {
 	uint64_t done, total, bytes;
 	uint64_t *directories; /* still to be visited */
 	size_t count, cap;
-	uint64_t seen_pack;    /* the nonce of the last pack that was found in the bucket */
-	uint64_t refused_pack; /* and of the last that could not be read */
+	struct tier_proof proof[PROOF_SLOTS]; /* by the nonce of the pack */
+	enum vs_err skipped; /* why a chunk was left as it is; reported at the end */
 };
 
 static enum vs_err report(const struct visit *v)
@@ -158,32 +161,31 @@ static enum vs_err warm_chunk(struct visit *v, struct chunk_id id)
 		tier_cache_touch(v->t, c.place.segment);
 		return VS_OK;
 	}
-	v->bytes += c.len;
-	return tier_fetch(v->t, id, c.len);
+	err = tier_fetch(v->t, id, c.len);
+	v->bytes += err ? 0 : c.len;
+	if ((err != VS_ERR_TIER_REFUSED && err != VS_ERR_CORRUPT_CHUNK) || bucket_is_down(v->t))
+		return err;
+	v->skipped = err;
+	return VS_OK;
 }
 
-/* VS_ERR_BUSY: the bucket has lost the chunk's pack. */
-static enum vs_err find_pack(struct visit *v, struct chunk_id id)
+/* VS_ERR_BUSY: the bucket has lost the chunk's pack; _NOENT: it is in none; _COND: in another. */
+static enum vs_err prove_chunk(struct visit *v, struct chunk_id id)
 {
 	struct pack_range range;
+	struct tier_proof *proof;
+	uint32_t off;
 	enum vs_err err = pack_range_from(v->t->store, NULL, id, 0, &range);
 
-	if (err || range.pack.nonce == v->seen_pack)
-		return err;
-	if (range.pack.nonce == v->refused_pack)
-		return VS_ERR_TIER_REFUSED;
-	err = bucket_check_pack(v->t, &range.pack);
-	if (!err)
-		err = tier_verify_pack(v->t, &range.pack);
-	if (err == VS_ERR_TIER_REFUSED)
-		v->refused_pack = range.pack.nonce;
-	else
-		v->seen_pack = range.pack.nonce;
-	if (err != VS_ERR_NOENT)
-		return err;
-	/* It may have been rewritten and deleted meanwhile. */
-	err = pack_is_recorded(v->t->store, &range.pack);
-	return err == VS_ERR_NOENT ? VS_OK : err ? err : VS_ERR_BUSY;
+	if (err || !pack_range_find(&range, id, &off))
+		return err ? err : VS_ERR_NOENT;
+	proof = &v->proof[range.pack.nonce % PROOF_SLOTS];
+	if (proof->nonce == range.pack.nonce && tier_now_ms() < proof->until_ms)
+		return proof->holds ? VS_OK : VS_ERR_TIER_REFUSED;
+	err = tier_prove_pack(v->t, &range.pack);
+	if (!err || err == VS_ERR_TIER_REFUSED)
+		*proof = (struct tier_proof){range.pack.nonce, tier_now_ms() + PROOF_MS, !err};
+	return err == VS_ERR_NOENT ? VS_ERR_BUSY : err;
 }
 
 static enum vs_err evict_chunk(struct visit *v, struct chunk_id id)
@@ -192,10 +194,13 @@ static enum vs_err evict_chunk(struct visit *v, struct chunk_id id)
 
 	if (store_chunk_is_evicted(v->t->store, id))
 		return VS_OK;
-	err = find_pack(v, id);
-	if (err == VS_ERR_TIER_REFUSED)
-		return VS_OK; /* reported when the rest is evicted */
-	return err ? err : tier_cache_evict_chunk(v->t, id, &v->bytes);
+	do
+		err = prove_chunk(v, id);
+	while (err == VS_ERR_COND);
+	if (err != VS_ERR_TIER_REFUSED)
+		return err ? err : tier_cache_evict_chunk(v->t, id, &v->bytes);
+	v->skipped = err;
+	return VS_OK;
 }
 
 enum vs_err tier_warm(struct tier *t, uint64_t object, const struct vs_progress *p, uint64_t *bytes)
@@ -207,7 +212,9 @@ enum vs_err tier_warm(struct tier *t, uint64_t object, const struct vs_progress 
 	if (!err)
 		err = v.total > tier_cache_capacity(t) ? VS_ERR_NOSPC : visit_tree(&v, object);
 	*bytes += v.bytes;
-	return err ? err : store_checkpoint(t->store, NULL);
+	if (!err)
+		err = store_checkpoint(t->store, NULL);
+	return err ? err : v.skipped;
 }
 
 enum vs_err tier_evict(struct tier *t, uint64_t object, const struct vs_progress *p,
@@ -229,5 +236,5 @@ enum vs_err tier_evict(struct tier *t, uint64_t object, const struct vs_progress
 	*bytes += v.bytes;
 	if (!err)
 		err = store_checkpoint(t->store, NULL);
-	return !err && v.refused_pack ? VS_ERR_TIER_REFUSED : err;
+	return err ? err : v.skipped;
 }

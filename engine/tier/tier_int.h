@@ -17,6 +17,7 @@
 #include "engine/store/walk.h"
 #include "engine/store/write/load.h"
 #include "engine/tier/tier_bucket_int.h"
+#include "engine/tier/tier_fault_int.h"
 #include "engine/tier/tier_watch.h"
 
 #define TIER_NS_PER_S UINT64_C(1000000000)
@@ -85,6 +86,7 @@ struct tier {
 	struct cond stopping;
 
 	/* Each is private to its file. */
+	struct tier_faults *faults;
 	struct tier_damage *damage;
 	struct tier_bucket *bucket;
 	struct tier_cache *cache;
@@ -94,6 +96,7 @@ struct tier {
 
 	atomic_bool attached;   /* a tier was seen: do not attach again after a detach */
 	atomic_bool probed;     /* the bucket was asked whether it is the right one */
+	atomic_bool recount;    /* a missing pack was replaced */
 	atomic_bool hurry;      /* upload even a partly filled pack */
 	_Atomic uint64_t stamp; /* of the data directory; 0: not read yet */
 	_Atomic uint64_t
@@ -105,11 +108,13 @@ struct tier {
 	struct tier_handover handover;
 	struct tier_backups backups;
 	struct tier_watch watch;
+	struct tier_securing securing; /* under the mutex */
+	struct tier_proof last_proof;  /* owned by the caller of store_tier_proves */
 
 	/* Owned by the bucket step. */
 	struct tier_collector collector;
 	struct upload *uploads; /* those of a failed step, to be resumed; or NULL */
-	uint64_t partial_since_ns, probed_ms, renew_hold_ns;
+	uint64_t partial_since_ns, probed_ms, probed_epoch, renew_hold_ns;
 	bool is_own_bucket;     /* the configured tier is never attached */
 	uint64_t saved_address; /* a hash of what its file holds */
 };
@@ -142,8 +147,6 @@ enum vs_err VS_MUST_USE tier_txn_hold(struct tier *t, struct txn *txn, uint64_t 
 /* Remove a hold that has passed, so that the next leader does not wait for it again. */
 enum vs_err VS_MUST_USE tier_end_hold(struct tier *t);
 
-/* --- tier_chunks.c --- */
-
 /* Call each for the chunks from `from` on, as store_walk does. */
 typedef enum vs_err tier_chunk_fn(void *arg, struct chunk_id id, const struct chunk_record *c);
 enum vs_err VS_MUST_USE tier_walk_chunks(struct tier *t, struct chunk_id from, tier_chunk_fn *each,
@@ -154,20 +157,7 @@ uint64_t tier_pending_bytes(struct tier *t, const struct tier_state *st);
 uint64_t tier_remote_bytes(struct tier *t);
 uint64_t tier_free_target(const struct store_space *space); /* the bytes to keep for writers */
 
-/* --- tier_damage.c: a bounded list of the chunks that could not be read from their packs --- */
-
-struct tier_damage *tier_damage_new(void);
-void tier_damage_free(struct tier_damage *d);
-void tier_damage_add(struct tier *t, struct chunk_id id);
-void tier_damage_replace(struct tier *t, const struct object_chunk *chunks, uint32_t count);
-/* Whether this node has found damage in that pack, or any node has stored it as its suspect. */
-bool tier_pack_is_suspect(struct tier *t, const struct pack_id *id);
-/* Download and verify a pack.  VS_ERR_TIER_REFUSED also if it is altered. */
-enum vs_err VS_MUST_USE tier_verify_pack(struct tier *t, const struct pack_id *id);
-uint32_t tier_damage_count(struct tier *t);
-uint64_t tier_damage_index(struct tier *t); /* the log index of one of them, or 0 */
-/* Log the files that newly damaged chunks belong to. */
-enum vs_err VS_MUST_USE tier_damage_log_files(struct tier *t);
+/* --- tier_fault.c, tier_verify.c, tier_mend.c: see tier_fault_int.h --- */
 
 /* --- tier_bucket.c: see tier_bucket_int.h; tier_keys.c --- */
 

@@ -365,6 +365,16 @@ static void remove_markers(struct tier *t, const struct owners *o)
 	}
 }
 
+/* Members whose endpoint leads to an earlier copy of the bucket must not find it the right one. */
+static enum vs_err require_marker(struct tier *t, const struct tier_state *st)
+{
+	struct txn txn;
+
+	txn_init(&txn);
+	tier_number_put(&txn, TIER_NEWEST, 0, st->epoch);
+	return tier_commit(t, &txn, st, NULL);
+}
+
 enum vs_err tier_fence(struct tier *t, const struct tier_state *st)
 {
 	struct tier_collector *c = &t->collector;
@@ -392,6 +402,10 @@ enum vs_err tier_fence(struct tier *t, const struct tier_state *st)
 		return err;
 	}
 	t->marked_epoch = c->epoch;
+	err = t->group.members && next.packs && !c->first_marked_ns ? require_marker(t, &next)
+								    : VS_OK;
+	if (err)
+		return err;
 	c->fenced = true;
 	c->marked_ns = store_mono_ns(t->store);
 	c->first_marked_ns = c->first_marked_ns ? c->first_marked_ns : c->marked_ns;

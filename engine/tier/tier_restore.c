@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #define ATTEMPTS 6u
+#define CHECKERS 16u
 #define BACKOFF_US 50000u
 
 struct tier_restore {
@@ -18,6 +19,7 @@ struct tier_restore {
 	struct inventory intact; /* parts that passed the last check; the next backup shares most */
 	struct backup_id id;
 	struct manifest manifest;
+	const struct vs_progress *progress;
 	struct tier_restore_result result;
 };
 
@@ -100,7 +102,7 @@ const struct inventory *tier_restore_inventory(const struct tier_restore *r)
 	return &r->inventory;
 }
 
-enum vs_err tier_restore_choose(struct tier_restore *r, const struct listed_backup *b)
+static enum vs_err choose_once(struct tier_restore *r, const struct listed_backup *b)
 {
 	char name[MANIFEST_NAME_MAX];
 	struct blob object;
@@ -116,8 +118,16 @@ enum vs_err tier_restore_choose(struct tier_restore *r, const struct listed_back
 	return !err && r->config->keys && !r->manifest.key_id ? VS_ERR_ACCES : err;
 }
 
-static enum vs_err read_part(struct tier_restore *r, const struct manifest_part *part,
-			     struct blob *content)
+/* One mismatch may be a fault of the network. */
+enum vs_err tier_restore_choose(struct tier_restore *r, const struct listed_backup *b)
+{
+	enum vs_err err = choose_once(r, b);
+
+	return tier_manifest_is_unusable(err) ? choose_once(r, b) : err;
+}
+
+static enum vs_err read_part_once(struct tier_restore *r, const struct manifest_part *part,
+				  struct blob *content)
 {
 	char name[MANIFEST_NAME_MAX];
 	struct blob object;
@@ -129,6 +139,18 @@ static enum vs_err read_part(struct tier_restore *r, const struct manifest_part 
 		err = manifest_open_part(part, r->config->keys, name, object, content);
 	free(object.p);
 	return err;
+}
+
+static enum vs_err read_part(struct tier_restore *r, const struct manifest_part *part,
+			     struct blob *content)
+{
+	enum vs_err err = read_part_once(r, part, content);
+
+	if (!tier_manifest_is_unusable(err))
+		return err;
+	free(content->p);
+	*content = (struct blob){NULL, 0};
+	return read_part_once(r, part, content);
 }
 
 enum vs_err tier_restore_check(struct tier_restore *r, const struct listed_backup *b,
@@ -171,29 +193,117 @@ static enum vs_err count_lost(void *arg, struct chunk_id id, const struct chunk_
 	return VS_OK;
 }
 
-static enum vs_err find_losses(struct tier_restore *r, struct store *s, const struct tier_state *st)
-{
-	char packs[PACK_NAME_MAX];
-	struct pack_census census = {.store = s, .tier = st->id};
-	struct losses losses = {.store = s};
-	struct objstore_listing listing = {.prefix = packs,
-					   .each = pack_census_add,
-					   .arg = &census};
-	struct tier_config passive = *r->config;
+struct checker {
 	struct tier *t;
+	struct pack_check check;
+	bool threaded;
+	pthread_t thread;
+	enum vs_err err;
+};
+
+/* Download a pack that the original had found at fault, and the last byte of any other. */
+static void *check_pack(void *arg)
+{
+	struct checker *k = arg;
+	struct pack_check *c = &k->check;
+
+	c->missing = false;
+	c->bad_count = 0;
+	k->err = bucket_check_pack(k->t, &c->pack.id);
+	if (k->err == VS_ERR_NOENT || (!k->err && tier_fault_of(k->t, &c->pack.id)))
+		k->err = tier_check_pack(k->t, c);
+	return NULL;
+}
+
+/* Count the outcome, and make it the pack's entry in the new store's list. */
+static enum vs_err take_outcome(struct tier_restore *r, const struct checker *k)
+{
+	const struct pack_check *c = &k->check;
+	struct tier_fault f = {.pack = c->pack.id, .len = 1};
+	struct txn txn;
 	enum vs_err err;
 
-	pack_name(st->id, &(struct pack_id){.epoch = 0}, packs);
-	strrchr(packs, '/')[1] = 0;
+	if (k->err == VS_ERR_TIER_REFUSED) {
+		f.kind = FAULT_UNREADABLE;
+		r->result.unreadable_packs++;
+	} else if (k->err) {
+		return k->err;
+	} else if (c->bad_count) {
+		f.kind = FAULT_DAMAGED;
+		f.chunks = c->bad_count;
+		++*(c->missing ? &r->result.missing_packs : &r->result.altered_packs);
+	} else if (tier_fault_remove(k->t, &f.pack) || !tier_fault_of(k->t, &f.pack)) {
+		return VS_OK;
+	}
+	txn_init(&txn);
+	tier_fault_txn(&txn, &f);
+	err = tier_load_txn(k->t->store, &txn);
+	txn_fini(&txn);
+	return err;
+}
+
+/* Check the next packs in parallel.  VS_ERR_END. */
+static enum vs_err check_batch(struct tier_restore *r, struct tier *t, struct checker *all,
+			       struct chunk_id *at)
+{
+	struct checker *end = all;
+	enum vs_err err = VS_OK;
+
+	for (; end < all + CHECKERS && !(err = pack_from(t->store, *at, &end->check.pack)); end++) {
+		*at = pack_end(&end->check.pack);
+		end->t = t;
+		end->threaded = !pthread_create(&end->thread, NULL, check_pack, end);
+		if (!end->threaded)
+			check_pack(end);
+	}
+	for (const struct checker *k = all; k < end; k++)
+		if (k->threaded)
+			pthread_join(k->thread, NULL);
+	if (err == VS_ERR_NOENT)
+		err = end == all ? VS_ERR_END : VS_OK;
+	for (const struct checker *k = all; !err && k < end; k++)
+		err = take_outcome(r, k);
+	return err;
+}
+
+static enum vs_err check_packs(struct tier_restore *r, struct tier *t, uint64_t packs)
+{
+	struct checker *all = malloc(CHECKERS * sizeof *all);
+	struct chunk_id at = {0, 0};
+	enum vs_err err = all ? VS_OK : VS_ERR_NOMEM;
+
+	for (uint64_t done = 0; !err; done += CHECKERS)
+		err = r->progress->step(r->progress->arg, done < packs ? done : packs, packs)
+			      ? check_batch(r, t, all, &at)
+			      : VS_ERR_INTR;
+	free(all);
+	if (!bucket_failing(t, r->why))
+		(void)bucket_refuses_objects(t, r->why);
+	return err == VS_ERR_END ? VS_OK : err;
+}
+
+static enum vs_err find_losses(struct tier_restore *r, struct store *s, const struct tier_state *st)
+{
+	struct losses losses = {.store = s};
+	struct tier_config passive = *r->config;
+	struct tier *t;
+	struct txn txn;
+	enum vs_err err;
+
+	/* Requests go to the stored address, which must no longer be the original's. */
+	txn_init(&txn);
+	tier_state_txn(&txn, st, st);
+	err = tier_load_txn(s, &txn);
+	txn_fini(&txn);
 	passive.passive = true;
-	err = list_all(r, &listing);
 	if (!err)
-		err = census.err ? census.err : tier_open(s, &passive, NULL, &t);
+		err = tier_open(s, &passive, NULL, &t);
 	if (err)
 		return err;
 	err = tier_walk_chunks(t, (struct chunk_id){0, 0}, count_lost, &losses);
+	if (!err)
+		err = check_packs(r, t, st->packs);
 	tier_close(t);
-	r->result.missing_packs = st->packs > census.recorded ? st->packs - census.recorded : 0;
 	r->result.lost = losses.chunks;
 	return err;
 }
@@ -239,13 +349,13 @@ static enum vs_err adjust(void *arg, struct store *s)
 		err = tier_require_keys(&st, r->config->keys, r->why);
 	if (!err)
 		err = tier_catalog_get(s, NULL, &c);
+	st.address = r->config->address;
 	if (!err)
 		err = find_losses(r, s, &st);
 	if (err)
 		return err;
 	/* In the state that it holds, the backup itself is still running. */
 	catalog_complete(&c, st.epoch);
-	st.address = r->config->address;
 	st.missing = r->result.missing_packs;
 	txn_init(&txn);
 	tier_state_txn(&txn, &st, &st);
@@ -282,6 +392,7 @@ enum vs_err tier_restore_run(struct tier_restore *r, const struct transfer_impor
 	struct transfer_import *im = NULL;
 	enum vs_err err = transfer_import_open(&config, &im);
 
+	r->progress = p;
 	for (size_t i = 0; !err && i < r->manifest.count; i++)
 		err = p->step(p->arg, i, r->manifest.count)
 			      ? import_part(r, im, &r->manifest.part[i])

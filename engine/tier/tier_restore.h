@@ -40,6 +40,7 @@ struct tier_restore_result {
 	struct frame_head head;
 	uint64_t lost;          /* chunks that were damaged when the backup was made */
 	uint64_t missing_packs; /* that it names, and the bucket lacks */
+	uint64_t unreadable_packs, altered_packs;
 };
 
 /*

@@ -1,4 +1,4 @@
-/* Verifying packs and metadata backups, and replacing damaged ones; sampling them. */
+/* Verifying all packs and metadata backups; sampling them. */
 #include "engine/tier/tier_backup_int.h"
 
 #include <inttypes.h>
@@ -15,87 +15,87 @@
 struct scrub {
 	struct tier *t;
 	struct store_scrub_result *result;
-	struct pack pack;
-	uint8_t data[PACK_BYTES];
+	struct pack_check check;
+	const struct vs_progress *progress;
 	struct object_chunk bad[NAMED_MAX + PACK_CHUNKS];
 	uint32_t bad_count;
 	bool missing, refused;
 };
 
-/* Put the live chunks that do not verify behind c->bad_count, and count them in *bad. */
-static enum vs_err compare(struct scrub *c, bool present, uint32_t *bad)
+static void report_spoilt(struct scrub *c, uint64_t backup)
 {
-	const uint8_t *data = c->data;
-
-	for (uint32_t i = 0; i < c->pack.count; data += c->pack.entry[i++].len) {
-		const struct pack_entry *e = &c->pack.entry[i];
-		uint8_t value[CHUNK_VALUE_MAX];
-		struct chunk_record rec;
-		enum vs_err err =
-			store_chunk_get(c->t->store, e->id.index, e->id.data_off, value, &rec);
-
-		if (err == VS_ERR_NOENT)
-			continue;
-		if (err)
-			return err;
-		c->result->chunks += !rec.place.segment;
-		if (!present || rec.len != e->len || !chunk_matches(data, rec.len, rec.table))
-			c->bad[c->bad_count + (*bad)++] =
-				(struct object_chunk){e->id.index, e->id.data_off};
-	}
-	return VS_OK;
+	if (backup && !c->result->errors++)
+		snprintf(c->result->first_error, sizeof c->result->first_error,
+			 "a pack of metadata backup %" PRIu64 " is missing or altered", backup);
 }
 
-/* Remember what compare has found. */
-static void note_damage(const struct scrub *c, uint32_t bad)
+static void report_damage(struct scrub *c, const struct tier_state *st)
 {
-	for (uint32_t i = c->bad_count; i < c->bad_count + bad; i++)
-		tier_damage_add(c->t, (struct chunk_id){c->bad[i].index, c->bad[i].data_off});
-}
+	const struct pack_check *k = &c->check;
+	char name[PACK_NAME_MAX];
 
-/* The leader may have begun the current epoch without getting its marker into the bucket. */
-static enum vs_err replace_pack(struct scrub *c)
-{
-	struct tier_state st;
-	enum vs_err err = tier_state_get(c->t->store, NULL, &st);
-
-	if (!err)
-		err = st.mode == TIER_ACTIVE ? tier_mark_epoch(c->t, &st) : VS_ERR_COND;
-	return err ? err : tier_repack(c->t, &st, &c->pack, 1);
+	pack_name(st->id, &k->pack.id, name);
+	if (!c->result->errors)
+		snprintf(c->result->first_error, sizeof c->result->first_error, "pack %s is %s",
+			 name, k->missing ? "missing or truncated" : "altered");
+	c->result->errors += k->bad_count;
+	c->missing |= k->missing;
+	memcpy(c->bad + c->bad_count, k->bad, k->bad_count * sizeof *k->bad);
+	c->bad_count =
+		c->bad_count + k->bad_count < NAMED_MAX ? c->bad_count + k->bad_count : NAMED_MAX;
 }
 
 /* VS_ERR_COND: the pack or the epoch changed meanwhile. */
 static enum vs_err scrub_pack(struct scrub *c, const struct tier_state *st)
 {
-	char name[PACK_NAME_MAX];
-	uint32_t bad = 0;
-	enum vs_err err =
-		tier_read_pack(c->t, &c->pack.id, &c->pack.layout, 0, c->data, c->pack.bytes);
-	bool present = !err;
+	struct pack_check *k = &c->check;
+	uint64_t spoilt;
+	enum vs_err err = tier_check_pack(c->t, k);
 
-	if (!err || err == VS_ERR_NOENT)
-		err = compare(c, present, &bad);
-	c->result->bytes += present ? c->pack.bytes : 0;
-	if (err || !bad)
+	if (err)
 		return err;
-	if (!c->t->read_only && st->mode == TIER_ACTIVE) {
-		err = replace_pack(c);
-		c->result->mended += err ? 0 : bad;
-		if (!err)
-			return tier_backups_renew(c->t);
-		if (err != VS_ERR_COND)
-			note_damage(c, bad);
-		if (err != VS_ERR_CORRUPT_CHUNK)
-			return err;
+	c->result->chunks += k->evicted;
+	c->result->bytes += k->missing ? 0 : k->pack.bytes;
+	err = tier_mend_pack(c->t, k, &spoilt);
+	c->result->mended += err ? 0 : k->bad_count;
+	if (err == VS_ERR_CORRUPT_CHUNK && k->bad_count) {
+		report_damage(c, st);
+		return VS_OK;
 	}
-	pack_name(st->id, &c->pack.id, name);
-	if (!c->result->errors)
-		snprintf(c->result->first_error, sizeof c->result->first_error, "pack %s is %s",
-			 name, present ? "altered" : "missing or truncated");
-	c->result->errors += bad;
-	c->missing |= !present;
-	c->bad_count = c->bad_count + bad < NAMED_MAX ? c->bad_count + bad : NAMED_MAX;
-	return VS_OK;
+	if (err == VS_ERR_CORRUPT_CHUNK)
+		err = tier_backup_naming(c->t, &k->pack.id, &spoilt);
+	if (!err && !k->bad_count && !tier_is_shared(c->t, st))
+		report_spoilt(c, spoilt);
+	return err;
+}
+
+/* One object's failure does not end the scrub. */
+static enum vs_err go_past_refusal(struct scrub *c, enum vs_err err)
+{
+	c->refused |= err == VS_ERR_TIER_REFUSED;
+	return err == VS_ERR_TIER_REFUSED && !bucket_is_down(c->t) ? tier_faults_store(c->t) : err;
+}
+
+static enum vs_err scrub_garbage_pack(void *arg, struct bytes key, struct bytes value)
+{
+	struct scrub *c = arg;
+	struct pack_id id;
+	uint64_t backup = 0;
+	bool damaged = false;
+	enum vs_err err =
+		pack_dead_parse(key, &id) ? tier_backup_naming(c->t, &id, &backup) : VS_OK;
+
+	(void)value;
+	if (err || !backup)
+		return err;
+	if (!c->progress->step(c->progress->arg, 0, 0))
+		return VS_ERR_INTR;
+	err = tier_check_garbage(c->t, &id, &damaged);
+	if (!err && damaged)
+		err = tier_backups_lose_pack(c->t, &id, &backup);
+	if (!err && damaged)
+		report_spoilt(c, backup);
+	return go_past_refusal(c, err);
 }
 
 static enum vs_err scrub_packs(struct scrub *c, const struct tier_state *st,
@@ -106,7 +106,7 @@ static enum vs_err scrub_packs(struct scrub *c, const struct tier_state *st,
 	uint64_t done = 0;
 
 	while (chunk_id_cmp(at, st->next) < 0) {
-		enum vs_err err = pack_from(c->t->store, at, &c->pack);
+		enum vs_err err = pack_from(c->t->store, at, &c->check.pack);
 
 		if (err == VS_ERR_NOENT)
 			break;
@@ -114,12 +114,12 @@ static enum vs_err scrub_packs(struct scrub *c, const struct tier_state *st,
 			err = scrub_pack(c, st);
 		if (err == VS_ERR_COND && conflicts++ < CONFLICTS_MAX)
 			continue;
-		c->refused |= err == VS_ERR_TIER_REFUSED;
-		if (err && (err != VS_ERR_TIER_REFUSED || bucket_failing(c->t, NULL)))
+		err = go_past_refusal(c, err);
+		if (err)
 			return err;
 		conflicts = 0;
-		at = pack_end(&c->pack);
-		done += c->pack.bytes;
+		at = pack_end(&c->check.pack);
+		done += c->check.pack.bytes;
 		if (!p->step(p->arg, done, done > st->bytes ? done : st->bytes))
 			return VS_ERR_INTR;
 	}
@@ -177,13 +177,12 @@ static enum vs_err scrub_backups(struct tier *t, const struct tier_state *st,
 	return err;
 }
 
-/* What the scrub found replaces what reads and listings found before. */
+/* What the scrub found replaces what listings found before. */
 static void publish(const struct scrub *c)
 {
 	struct tier *t = c->t;
 	struct tier_state st, next;
 
-	tier_damage_replace(t, c->bad, c->bad_count);
 	if (c->missing || t->read_only || tier_state_get(t->store, NULL, &st) || !st.missing)
 		return;
 	next = st;
@@ -197,6 +196,7 @@ enum vs_err tier_scrub(struct tier *t, const struct vs_progress *p,
 {
 	struct tier_state st;
 	struct scrub *c;
+	struct key dead;
 	bool changed, refused;
 	enum vs_err err = tier_state_get(t->store, NULL, &st);
 
@@ -214,15 +214,20 @@ enum vs_err tier_scrub(struct tier *t, const struct vs_progress *p,
 		return VS_ERR_NOMEM;
 	c->t = t;
 	c->result = result;
-	err = scrub_packs(c, &st, p);
+	c->progress = p;
+	tier_key(&dead, TIER_DEAD);
+	/* Backups come first: those that a repair outdates are replaced, and are no finding. */
+	err = go_past_refusal(c, scrub_backups(t, &st, p, result));
+	if (!err)
+		err = scrub_packs(c, &st, p);
+	if (!err && !tier_is_shared(t, &st))
+		err = store_walk(t->store, NULL, &dead, &dead, scrub_garbage_pack, c);
 	refused = c->refused;
 	if (!err && !refused)
 		publish(c);
 	if (!err && c->bad_count)
 		err = object_names(t->store, NULL, c->bad, c->bad_count, damaged, arg);
 	free(c);
-	if (!err)
-		err = scrub_backups(t, &st, p, result);
 	return !err && refused && !result->errors ? VS_ERR_TIER_REFUSED : err;
 }
 
@@ -231,61 +236,11 @@ enum vs_err tier_scrub(struct tier *t, const struct vs_progress *p,
  * nor that the server fails on it, so each node reads a byte of every pack in turn, and of all
  * else that the newest metadata backup needs.
  *
- * What a node has found is in its memory.  It stores one suspect, and reads that after a start.
  * This has its own thread, so that an object whose requests hang holds up no other work.
  */
 
-/* Download the packs with the chunks of a log entry, and list what is damaged in them. */
-static enum vs_err verify_entry(struct tier *t, uint64_t index)
-{
-	struct store_scrub_result unused = {.errors = 0};
-	struct scrub *c = calloc(1, sizeof *c);
-	struct chunk_id at = {index, 0};
-	enum vs_err err;
-
-	if (!c)
-		return VS_ERR_NOMEM;
-	c->t = t;
-	c->result = &unused;
-	while (!(err = pack_from(t->store, at, &c->pack)) && c->pack.id.first.index <= index) {
-		uint32_t bad = 0;
-
-		err = tier_read_pack(t, &c->pack.id, &c->pack.layout, 0, c->data, c->pack.bytes);
-		if (!err || err == VS_ERR_NOENT)
-			err = compare(c, !err, &bad);
-		if (err && err != VS_ERR_TIER_REFUSED)
-			break;
-		note_damage(c, bad);
-		at = pack_end(&c->pack);
-	}
-	free(c);
-	return err == VS_ERR_NOENT ? VS_OK : err;
-}
-
-enum vs_err tier_verify_pack(struct tier *t, const struct pack_id *id)
-{
-	struct store_scrub_result unused = {.errors = 0};
-	struct scrub *c;
-	uint32_t bad = 0;
-	enum vs_err err;
-
-	c = calloc(1, sizeof *c);
-	if (!c)
-		return VS_ERR_NOMEM;
-	c->t = t;
-	c->result = &unused;
-	err = pack_from(t->store, id->first, &c->pack);
-	if (!err)
-		err = tier_read_pack(t, &c->pack.id, &c->pack.layout, 0, c->data, c->pack.bytes);
-	if (!err)
-		err = compare(c, true, &bad);
-	note_damage(c, bad);
-	free(c);
-	return bad ? VS_ERR_TIER_REFUSED : err;
-}
-
 /* A download that breaks off each time is not repeated at the speed of the line. */
-static void recheck(struct tier *t)
+static enum vs_err recheck(struct tier *t)
 {
 	const uint64_t before = bucket_download_progress(t);
 	uint64_t pause_s;
@@ -294,38 +249,7 @@ static void recheck(struct tier *t)
 	pause_s = 1 + (bucket_download_progress(t) - before) / RECHECK_BYTES_PER_S;
 	t->watch.recheck_ns = store_mono_ns(t->store) +
 			      (pause_s < TIER_PROBE_MS / 1000 ? pause_s * TIER_NS_PER_S : PROBE_NS);
-}
-
-static enum vs_err resume(struct tier *t, const struct tier_state *st)
-{
-	struct tier_watch *w = &t->watch;
-	enum vs_err err = tier_number_or_zero(t->store, TIER_SUSPECT, t->group.self, &w->suspect);
-
-	if (!err && w->suspect)
-		err = verify_entry(t, w->suspect);
-	/* Or a node that restarts often would never reach the later packs. */
-	w->next.index = tier_random(t) % (st->next.index + 1);
-	w->resumed = !err;
-	return err;
-}
-
-static enum vs_err store_suspect(struct tier *t, const struct tier_state *st)
-{
-	uint64_t index = tier_damage_index(t);
-	struct pack_id id;
-	struct txn txn;
-	enum vs_err err;
-
-	if (!index && bucket_unreadable_pack(t, st->id, &id))
-		index = id.first.index;
-	if (index == t->watch.suspect || t->read_only)
-		return VS_OK;
-	txn_init(&txn);
-	tier_number_put(&txn, TIER_SUSPECT, t->group.self, index);
-	err = tier_commit(t, &txn, NULL, NULL);
-	if (!err)
-		t->watch.suspect = index;
-	return err;
+	return bucket_is_down(t) ? VS_OK : tier_mend_step(t);
 }
 
 static enum vs_err sample_next(struct tier *t, const struct tier_state *st, struct pack *p)
@@ -338,10 +262,12 @@ static enum vs_err sample_next(struct tier *t, const struct tier_state *st, stru
 		return err;
 	t->watch.next = pack_end(p);
 	err = bucket_check_pack(t, &p->id);
-	/* This has no effect if the pack was retired meanwhile, because the state has changed. */
-	if (err == VS_ERR_NOENT)
-		tier_report_lost_pack(t, st);
-	return err == VS_ERR_TIER_REFUSED ? VS_OK : err;
+	if (err != VS_ERR_NOENT)
+		return err == VS_ERR_TIER_REFUSED ? VS_OK : err;
+	/* These have no effect if the pack was retired meanwhile. */
+	tier_fault_add_damage(t, &p->id, 1);
+	tier_report_lost_pack(t, st);
+	return VS_OK;
 }
 
 static enum vs_err load_manifest(struct tier *t, uint64_t tier, const struct catalog_entry *e)
@@ -446,6 +372,9 @@ static enum vs_err sample(struct tier *t, const struct tier_state *st)
 	struct pack *p = malloc(sizeof *p);
 	enum vs_err err = p ? sample_backup(t, st) : VS_ERR_NOMEM;
 
+	/* Or a node that restarts often would never reach the later packs. */
+	if (!t->watch.sample_ns)
+		t->watch.next.index = tier_random(t) % (st->next.index + 1);
 	for (uint32_t i = 0; !err && i < SAMPLE_PACKS && i < st->packs && !t->stop; i++)
 		err = sample_next(t, st, p);
 	free(p);
@@ -460,17 +389,12 @@ enum vs_err tier_step_watch(struct tier *t, bool *more)
 	enum vs_err err = tier_state_get(t->store, NULL, &st);
 
 	*more = false;
+	tier_secure_step(t);
 	if (err || st.mode == TIER_NONE || !t->probed || bucket_is_wrong(t))
 		return err;
-	/* A failed repair leaves the bucket failing, and must outlast a restart all the same. */
-	if (st.mode == TIER_ACTIVE && bucket_failing(t, NULL) && tier_damage_count(t))
-		err = store_suspect(t, &st);
-	if (st.mode == TIER_ACTIVE && !bucket_failing(t, NULL)) {
-		err = t->watch.resumed ? store_suspect(t, &st) : resume(t, &st);
-		if (!err && now_ns >= t->watch.sample_ns)
-			err = sample(t, &st);
-	}
-	if (now_ns >= t->watch.recheck_ns && bucket_refuses_objects(t, NULL))
-		recheck(t);
-	return err;
+	if (st.mode == TIER_ACTIVE && !bucket_is_down(t) && now_ns >= t->watch.sample_ns)
+		err = sample(t, &st);
+	if (!err && now_ns >= t->watch.recheck_ns)
+		err = recheck(t);
+	return err ? err : tier_faults_store(t);
 }

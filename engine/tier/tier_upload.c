@@ -80,6 +80,20 @@ static void drop_object(struct upload *u)
 	u->object = NULL;
 }
 
+/* The packs that it replaces may be the only copy, so the server's word is not enough. */
+static enum vs_err read_back(const struct upload *u, const char *name)
+{
+	uint8_t *buf = malloc(u->len);
+	enum vs_err err =
+		buf ? bucket_get_object(u->t, name, 0, buf, (uint32_t)u->len) : VS_ERR_NOMEM;
+
+	if (err == VS_ERR_NOENT || (!err && memcmp(buf, u->object, u->len) != 0))
+		err = bucket_note(u->t, TIER_WRITING, VS_ERR_TIER_REFUSED,
+				  "the server accepted an upload but returns other data");
+	free(buf);
+	return err;
+}
+
 static void *send_pack(void *arg)
 {
 	struct upload *u = arg;
@@ -93,6 +107,8 @@ static void *send_pack(void *arg)
 	if (u->built && u->object && u->pack.count) {
 		pack_name(u->how.tier, &u->pack.id, name);
 		u->err = bucket_put(u->t, name, bytes_of(u->object, u->len));
+		if (!u->err && u->replaces)
+			u->err = read_back(u, name);
 	}
 	if (!u->err || !u->built)
 		drop_object(u);

@@ -16,8 +16,10 @@ struct tier_watch {
 	uint64_t next_part;
 	uint64_t backup;          /* the nonce of the newest one, once its manifest was read */
 	struct manifest manifest; /* empty if this node cannot open it */
-	uint64_t suspect;         /* as stored */
-	bool resumed;             /* the suspect from before the start was read */
+	struct key next_fault;    /* empty: a pass over the list begins */
+	uint64_t mend_ns;         /* no failed repair is repeated before */
+	uint32_t mend_passes;
+	bool mending, tried; /* this pass repeats them; it has tried a repair */
 };
 
 #endif

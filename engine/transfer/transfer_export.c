@@ -204,7 +204,12 @@ static enum vs_err load_data(struct transfer_export *x)
 		/* An unreachable bucket fails the export: its data is not lost. */
 		err = other == VS_ERR_NOENT ? err : other;
 	}
-	if (err) {
+	/* One pack that is refused costs only its own chunks. */
+	if (err == VS_ERR_TIER_REFUSED && x->config.lost && !store_tier_is_down(x->s)) {
+		other = store_chunk_read_replicas(x->s, (struct chunk_id){c.index, c.data_off},
+						  x->data, c.len);
+		err = other ? VS_ERR_IO_READ : VS_OK;
+	} else if (err) {
 		other = store_chunk_read(x->s, c.index, c.data_off, 0, x->data, c.len);
 		err = other ? err : VS_OK;
 	}

@@ -55,8 +55,12 @@ static void a_backup_has_what_is_in_no_pack(void **state)
 	assert_true(packs() == 4 && status(&a).backups.count == 1);
 	discard(&a);
 	objects = objstore_mem_count(&bucket, "/");
-	bucket.hook = forbid_packs;
+	bucket.failing = "/packs/"; /* a restore reads one byte of each */
+	bucket.failing_above = 1;
 	ok(restore(0));
+	assert_int_equal(restored.unreadable_packs, 0);
+	bucket.failing = NULL;
+	bucket.hook = forbid_packs;
 	ok(get(&b, VALUES));
 	bucket.hook = NULL;
 	assert_int_equal(objstore_mem_count(&bucket, "/"), objects);
@@ -235,6 +239,12 @@ static void one_bad_download_condemns_no_backup(void **state)
 		bucket.hook = NULL;
 		assert_null(part);
 		assert_int_equal(errors, 0);
+		part = objects[i];
+		bucket.hook = garble_once;
+		restore_whole(0);
+		discard(&b);
+		bucket.hook = NULL;
+		assert_null(part);
 		assert_true(!status(&a).backups.damaged && status(&a).backups.count == 1);
 	}
 }

@@ -64,6 +64,19 @@ static inline struct objstore_mem_object *object_with(const char *part)
 	return NULL;
 }
 
+/* By its place in the index: parallel uploads reach the bucket in any order. */
+static inline struct objstore_mem_object *pack_object(uint32_t n)
+{
+	static struct pack pack;
+	char name[PACK_NAME_MAX];
+
+	ok(pack_from(a.store, (struct chunk_id){0, 0}, &pack));
+	while (n--)
+		ok(pack_from(a.store, pack_end(&pack), &pack));
+	pack_name(status(&a).state.id, &pack.id, name);
+	return object_with(name);
+}
+
 static inline struct tier_config restore_config(void)
 {
 	return (struct tier_config){.address = {.url = "s3://b/p"},

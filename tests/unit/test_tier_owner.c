@@ -173,6 +173,7 @@ static void nothing_is_written_to_another_bucket(void **state)
 {
 	struct store_scrub_result result = {.errors = 0};
 	static struct objstore_mem other;
+	struct tier_state stored;
 	char why[OBJSTORE_WHY_MAX];
 
 	(void)state;
@@ -190,7 +191,9 @@ static void nothing_is_written_to_another_bucket(void **state)
 			 VS_ERR_TIER_REFUSED);
 	assert_int_equal(vs_err_class(get(&a, 0)), VS_CLASS_RETRY);
 	assert_non_null(strstr(status(&a).error, "not the bucket"));
-	assert_false(objstore_mem_count(&other, "/") || *status(&a).state.address.endpoint);
+	assert_string_equal(status(&a).state.address.endpoint, "other");
+	ok(tier_state_get(a.store, NULL, &stored));
+	assert_false(objstore_mem_count(&other, "/") || *stored.address.endpoint);
 	ok(tier_take_over(a.tier));
 	rounds(&a, 2);
 	assert_int_equal(objstore_mem_count(&other, "/packs/"), 1);

@@ -151,19 +151,6 @@ static void the_longest_retention_of_the_members_applies(void **state)
 	assert_int_equal(manifests(), 1);
 }
 
-/* By its place in the index: parallel uploads reach the bucket in any order. */
-static struct objstore_mem_object *pack_object(uint32_t n)
-{
-	static struct pack pack;
-	char name[PACK_NAME_MAX];
-
-	ok(pack_from(a.store, (struct chunk_id){0, 0}, &pack));
-	while (n--)
-		ok(pack_from(a.store, pack_end(&pack), &pack));
-	pack_name(status(&a).state.id, &pack.id, name);
-	return object_with(name);
-}
-
 static void flip_packs(void)
 {
 	for (uint32_t i = 0; i < OBJSTORE_MEM_OBJECTS; i++)
@@ -186,11 +173,13 @@ static void a_pack_that_any_member_found_altered_keeps_its_copy(void **state)
 				    NULL),
 			 VS_ERR_TIER_REFUSED);
 	assert_true(status(&a).damaged);
-	bucket.unwritable = NULL;
 	flip_packs();
 	pack_object(1)->data[100] ^= 1;
-	for (uint32_t i = 0; i < 2; i++)
+	/* The failing repair ends a step, wherever its pack is in the list. */
+	for (uint32_t i = 0; i < 2; i++) {
+		env_mem_advance(a.disk, 2 * TIER_NS_PER_S);
 		ok(tier_step_watch(a.tier, &more));
+	}
 	open_tier(&a, PATIENT_MS, &(struct tier_group){.self = 2, .members = two_members});
 	rounds(&a, 1);
 	ok(tier_step_cache(a.tier, &more));

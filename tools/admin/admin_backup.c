@@ -199,7 +199,7 @@ static enum admin_exit report(const struct admin_client *c, const struct admin_f
 			   admin_number(f, "index"));
 	if (!lost)
 		return ADMIN_OK;
-	admin_say("%" PRIu64 " damaged chunks were left out of these files:", lost);
+	admin_say("%" PRIu64 " unreadable or damaged chunks were left out of these files:", lost);
 	while (!admin_next(&r, &field))
 		if (!strcmp(field.name, "damaged"))
 			words_line(stderr, "  %s", field.text);

@@ -242,17 +242,29 @@ static enum admin_exit report(const struct restore *r)
 		words_line(stdout, "its data is in %s%s", r->tier.address.url,
 			   r->tier.keys ? ", encrypted; mount it with tier-key=" : "");
 	if (!r->chain)
-		puts("once the original is gone for good, mount it and run 'veristore-admin tier "
+		puts("file data was not downloaded; 'veristore-admin fsck' verifies it\n"
+		     "once the original is gone for good, mount it and run 'veristore-admin tier "
 		     "take-over';\nuntil then it deletes no packs and makes no metadata backups");
 	if (result->missing_packs)
 		admin_say("%" PRIu64 " packs are missing from the bucket; reading their data "
 			  "fails; veristore-admin scrub names the files",
 			  result->missing_packs);
+	if (result->altered_packs)
+		admin_say("%" PRIu64
+			  " packs in the bucket are altered; veristore-admin scrub names the files",
+			  result->altered_packs);
+	if (result->unreadable_packs)
+		admin_say("%" PRIu64 " packs are unreadable; reading their data fails until the "
+			  "bucket returns them: %s",
+			  result->unreadable_packs, r->why);
 	if (result->lost)
 		admin_say("%" PRIu64 " chunks were damaged when the backup was made; reading them "
 			  "fails; veristore-admin %s names the files",
 			  result->lost, r->chain ? "backup --list" : "fsck");
-	return result->lost || result->missing_packs ? ADMIN_FAILED : ADMIN_OK;
+	return result->lost || result->missing_packs || result->altered_packs ||
+			       result->unreadable_packs
+		       ? ADMIN_FAILED
+		       : ADMIN_OK;
 }
 
 /* --- from files --- */

@@ -2,7 +2,6 @@
 
 #include "engine/base/assert.h"
 #include "tools/server/admin_commands.h"
-#include "tools/server/serve_tier.h"
 
 #include <stdio.h>
 
@@ -205,23 +204,25 @@ static bool has_sufficient_copy(struct node *n, const struct node_status *copies
 	return false;
 }
 
-static void ignore_path(void *arg, const char *path)
+/* A local scrub takes evicted data to be safe. */
+static enum vs_err secure_tier(struct replica *r, uint32_t leaving,
+			       const struct vs_progress *progress, char *why)
 {
-	(void)arg;
-	(void)path;
-}
-
-/* A local scrub takes evicted data to be safe, so lost packs are uploaded again first. */
-static enum vs_err mend_bucket(struct replica *r, const struct vs_progress *progress, char *why)
-{
-	struct store_scrub_result result = {.errors = 0};
 	struct tier *t = replica_tier(r);
-	struct tier_status status;
+	struct node_status st;
+	enum vs_err err;
 
-	replica_tier_status(r, &status);
-	if (!status.state.missing && !status.damaged)
-		return VS_OK;
-	return serve_tier_explain(t, tier_scrub(t, progress, &result, ignore_path, NULL), why);
+	node_status(replica_node(r), &st);
+	err = t ? tier_secure(t, leaving == st.id ? TIER_LEAVER_SELF : TIER_LEAVER_RUNNING,
+			      progress)
+		: VS_OK;
+	if (!err || err == VS_ERR_INTR)
+		return err;
+	snprintf(why, ADMIN_WHY_MAX,
+		 "node %u is kept, because it may hold the last copy of data that the bucket "
+		 "does not return (%s); see veristore-admin health",
+		 leaving, vs_err_text(err));
+	return VS_ERR_BUSY;
 }
 
 /* That node may hold the last good copy of something; see cluster_copy_suffices. */
@@ -237,7 +238,7 @@ static enum vs_err verify_other_copy(struct replica *r, uint32_t leaving,
 	if (!err)
 		err = await_voters(n, leaving, progress);
 	if (!err)
-		err = mend_bucket(r, progress, why);
+		err = secure_tier(r, leaving, progress, why);
 	if (err)
 		return err;
 	node_status(n, &st);

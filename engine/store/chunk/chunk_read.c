@@ -218,6 +218,13 @@ enum vs_err store_chunk_read_own(struct store *s, uint64_t index, uint32_t data_
 	return chunk_read(s, index, data_off, off, buf, len, true);
 }
 
+enum vs_err store_chunk_read_replicas(struct store *s, struct chunk_id id, void *buf, uint32_t len)
+{
+	enum vs_err err = store_chunk_repair(s, id.index, id.data_off, (struct log_place){0, 0});
+
+	return err ? err : store_chunk_read_own(s, id.index, id.data_off, 0, buf, len);
+}
+
 uint32_t store_damaged_chunks(struct store *s, struct chunk_id out[STORE_DAMAGED_MAX])
 {
 	uint32_t count = integrity_damaged(s, out), kept = 0, len;

@@ -1,0 +1,254 @@
+/* The list of packs that the bucket does not return intact, and all that depends on it. */
+#include "tests/fixtures/records.h"
+#include "tests/unit/test_tier_backup_util.h"
+
+#include <stdlib.h>
+
+static void watch(void)
+{
+	bool more;
+
+	for (uint32_t i = 0; i < 2; i++) {
+		rounds(&a, 1);
+		ok(tier_step_watch(a.tier, &more));
+	}
+	live(&a, GRACE_S);
+}
+
+static void unnoticed_damage_keeps_its_copy_and_is_repaired(void **state)
+{
+	bool more;
+
+	(void)state;
+	for (uint32_t n = VALUES; n < 4 * VALUES; n++)
+		ok(set(&a, n, true));
+	rounds(&a, 3);
+	ok(back_up(&a));
+	pack_object(2)->data[100] ^= 1;
+	ok(tier_step_cache(a.tier, &more));
+	assert_true(status(&a).remote_bytes && status(&a).damaged);
+	watch();
+	assert_int_equal(status(&a).damaged + scrub_errors(), 0);
+	restore_whole(0);
+}
+
+static void every_finding_outlasts_a_restart_and_an_outage(void **state)
+{
+	bool more;
+
+	(void)state;
+	for (uint32_t n = VALUES; n < 4 * VALUES; n++)
+		ok(set(&a, n, true));
+	rounds(&a, 3);
+	bucket.unreadable = "/packs/";
+	watch();
+	open_tier(&a, PATIENT_MS, NULL);
+	assert_non_null(strstr(status(&a).error, "/packs/"));
+	bucket.fault = OBJSTORE_ABSENT;
+	assert_true(tier_wait_for_space(a.tier));
+	ok(tier_step_cache(a.tier, &more));
+	assert_int_equal(status(&a).remote_bytes, 0);
+	bucket.fault = OBJSTORE_WORKS;
+	bucket.unreadable = NULL;
+	watch();
+	assert_string_equal(status(&a).error, "");
+}
+
+static void a_restore_reports_unreadable_and_altered_packs(void **state)
+{
+	(void)state;
+	upload_and_evict(&a);
+	ok(back_up(&a));
+	pack_object(0)->data[100] ^= 1;
+	assert_int_equal(get(&a, 0), VS_ERR_CORRUPT_CHUNK);
+	watch();
+	bucket.unreadable = pack_object(3)->name;
+	ok(restore(0));
+	assert_true(restored.altered_packs == 1 && restored.unreadable_packs == 1);
+	assert_true(status(&b).damaged && *status(&b).error);
+	bucket.unreadable = NULL;
+	pack_object(0)->data[100] ^= 1;
+	restore_whole(0);
+	assert_int_equal(restored.altered_packs + restored.unreadable_packs + status(&b).damaged,
+			 0);
+}
+
+static void a_scrub_verifies_what_only_a_backup_needs(void **state)
+{
+	(void)state;
+	for (uint32_t retired = 0; retired < 2; retired++) {
+		struct objstore_mem_object *pack;
+
+		set_all(&a, true);
+		rounds(&a, 4);
+		ok(back_up(&a));
+		pack = pack_object(1);
+		set_all(&a, false);
+		rounds(&a, 4 * retired);
+		assert_int_equal(scrub_errors(), 0);
+		pack->data[100] ^= 1;
+		assert_int_equal(scrub_errors(), 1);
+		assert_true(status(&a).backups.damaged);
+		live(&a, 2 * GRACE_S);
+		assert_int_equal(scrub_errors() + status(&a).backups.damaged, 0);
+	}
+}
+
+static void a_node_that_leaves_uploads_its_last_copies(void **state)
+{
+	(void)state;
+	rounds(&a, 2);
+	pack_object(1)->data[100] ^= 1;
+	bucket.unreadable = pack_object(2)->name;
+	bucket.unwritable = "/packs/";
+	assert_int_equal(tier_secure(a.tier, TIER_LEAVER_SELF, NULL), VS_ERR_TIER_REFUSED);
+	bucket.unwritable = NULL;
+	ok(tier_secure(a.tier, TIER_LEAVER_SELF, NULL));
+	evict_all(&a);
+	get_all(&a);
+}
+
+static enum vs_err fetch(void *peer, uint64_t index, uint32_t data_off, void *buf, uint32_t len)
+{
+	return store_chunk_read_own(peer, index, data_off, 0, buf, len);
+}
+
+static void a_node_that_stays_takes_the_last_copies(void **state)
+{
+	(void)state;
+	start_copy(env_mem_clone(a.disk), false);
+	upload_and_evict(&a);
+	ok(tier_secure(a.tier, TIER_LEAVER_SILENT, NULL));
+	pack_object(1)->data[100] ^= 1;
+	bucket.unreadable = pack_object(2)->name;
+	assert_int_equal(tier_secure(a.tier, TIER_LEAVER_SILENT, NULL), VS_ERR_CORRUPT_CHUNK);
+	store_set_fetch(a.store, fetch, b.store);
+	ok(tier_secure(a.tier, TIER_LEAVER_RUNNING, NULL));
+	store_set_fetch(a.store, NULL, NULL);
+	get_all(&a);
+}
+
+static void count_lost(void *count, const struct store_chunk *c, enum vs_err err)
+{
+	(void)c;
+	(void)err;
+	++*(uint32_t *)count;
+}
+
+static void an_archived_pack_costs_a_backup_only_its_chunks(void **state)
+{
+	static uint8_t buf[2 * VALUES * VALUE];
+	uint32_t lost = 0;
+	const struct transfer_export_config config = {.lost = count_lost, .arg = &lost};
+	struct transfer_export *x;
+	struct store_pin *pin;
+	size_t got;
+
+	(void)state;
+	upload_and_evict(&a);
+	open_tier(&a, 3000, NULL);
+	bucket.unreadable = pack_object(0)->name;
+	ok(store_pin(a.store, true, &pin));
+	ok(transfer_export_open(a.store, pin, &config, &x));
+	ok(transfer_export_read(x, buf, sizeof buf, &got));
+	transfer_export_close(x);
+	store_unpin(a.store, pin);
+	assert_true(lost == 3 && got > (VALUES - 3) * VALUE);
+}
+
+static void rewrites_that_cannot_be_read_back_pause(void **state)
+{
+	(void)state;
+	rounds(&a, 2);
+	for (uint32_t n = 0; n < VALUES; n++)
+		if (n % 3)
+			ok(set(&a, n, false));
+	open_tier(&a, HASTY_MS, NULL);
+	bucket.unreadable = "/packs/";
+	bucket.undeletable = "/packs/";
+	rounds(&a, 8);
+	assert_int_equal(packs(), 4 + 4);
+	bucket.unreadable = bucket.undeletable = NULL;
+	rounds(&a, 8);
+	assert_int_equal(status(&a).state.bytes, 4 * VALUE);
+}
+
+static void alter_new_packs(void *epoch, const char *name)
+{
+	struct pack_id id;
+
+	if (pack_name_parse(strtoull(name, NULL, 16), name, &id) && id.epoch > *(uint64_t *)epoch &&
+	    objstore_mem_count(&bucket, name))
+		memset(object_with(name)->data, 0, 100);
+}
+
+static void a_rewrite_that_the_bucket_alters_replaces_nothing(void **state)
+{
+	uint64_t epoch;
+
+	(void)state;
+	upload_and_evict(&a);
+	ok(set(&a, 1, false));
+	ok(set(&a, 2, false));
+	epoch = status(&a).state.epoch;
+	bucket.hook_arg = &epoch;
+	bucket.hook = alter_new_packs;
+	rounds(&a, 2);
+	assert_true(packs() > 4 && status(&a).state.bytes == VALUES * VALUE);
+	open_tier(&a, PATIENT_MS, NULL);
+	bucket.hook = NULL;
+	ok(get(&a, 0));
+}
+
+static void put_record(struct bytes key, struct bytes value)
+{
+	struct txn txn;
+	struct key k;
+
+	key_set(&k, key);
+	txn_init(&txn);
+	txn_put(&txn, &k, value);
+	ok(tier_commit(a.tier, &txn, NULL, NULL));
+}
+
+static void stored_records_are_read_and_later_versions_keep_data(void **state)
+{
+	struct key at = {.len = 0};
+	struct tier_fault f;
+
+	(void)state;
+	rounds(&a, 2);
+	put_record(FIXTURE_BYTES(RETENTION_1_KEY), FIXTURE_BYTES(RETENTION_1_VALUE));
+	put_record(FIXTURE_BYTES(FAULT_1_KEY), FIXTURE_BYTES(FAULT_1_VALUE));
+	assert_int_equal(tier_retention_get(a.store, 2), 86400);
+	ok(tier_fault_next(a.tier, &at, &f));
+	assert_true(f.pack.epoch == 3 && f.pack.nonce == 4 && f.pack.first.index == 5 &&
+		    f.pack.first.data_off == 6);
+	assert_true(f.kind == FAULT_UNREADABLE && f.node == 2 && f.off == 7 && f.len == 8);
+	put_record(FIXTURE_BYTES(RETENTION_1_KEY), FIXTURE_BYTES("\2\1\0\0\0"));
+	put_record(FIXTURE_BYTES(FAULT_1_KEY), FIXTURE_BYTES("\2"));
+	assert_int_equal(tier_retention_get(a.store, 2), UINT32_MAX);
+	assert_int_equal(tier_fault_of(a.tier, &f.pack), FAULT_DAMAGED);
+	/* That pack is not recorded, as after a leader of an earlier release has retired it. */
+	assert_int_equal(status(&a).damaged, 0);
+	watch();
+	assert_int_equal(tier_fault_of(a.tier, &f.pack), FAULT_NONE);
+}
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		TEST(unnoticed_damage_keeps_its_copy_and_is_repaired),
+		TEST(every_finding_outlasts_a_restart_and_an_outage),
+		TEST(a_restore_reports_unreadable_and_altered_packs),
+		TEST(a_scrub_verifies_what_only_a_backup_needs),
+		TEST(a_node_that_leaves_uploads_its_last_copies),
+		TEST(a_node_that_stays_takes_the_last_copies),
+		TEST(an_archived_pack_costs_a_backup_only_its_chunks),
+		TEST(rewrites_that_cannot_be_read_back_pause),
+		TEST(a_rewrite_that_the_bucket_alters_replaces_nothing),
+		TEST(stored_records_are_read_and_later_versions_keep_data),
+	};
+
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}
