@@ -114,7 +114,7 @@ static uint8_t answer(void *arg, struct bytes question)
 	if (q.kind == QUESTION_CONTEST)
 		return contest_answer(arg, q.id);
 	if (q.kind == QUESTION_WRITERS)
-		return contest_own_writers(arg, q.id, q.owner);
+		return contest_own_writers(arg, q.id);
 	return handover_answer(arg, &q);
 }
 

@@ -55,7 +55,7 @@ static uint8_t ask_all(struct fs *fs, struct question question, bool flushes)
 }
 
 /* Without the claim, any draft and any descriptor count. */
-static uint8_t examine(struct fs *fs, uint64_t id)
+uint8_t contest_own_writers(struct fs *fs, uint64_t id)
 {
 	struct inode *i = inode_find(&fs->table, id);
 	bool is_dirty, has_writer, replaces;
@@ -76,29 +76,10 @@ static uint8_t examine(struct fs *fs, uint64_t id)
 			 (replaces ? CONTEST_REPLACEMENT : 0));
 }
 
-static enum vs_err visit_inode(void *arg, struct inode *i)
+uint8_t contest_find_writers(struct fs *fs, uint64_t id)
 {
-	struct inquiry *q = arg;
-
-	if (i->id >= q->question.id && i->id <= q->question.owner)
-		q->found |= examine(q->fs, i->id);
-	return VS_OK;
-}
-
-uint8_t contest_own_writers(struct fs *fs, uint64_t first, uint64_t last)
-{
-	struct inquiry q = {.fs = fs, .question = {QUESTION_WRITERS, first, last}};
-
-	if (first == last)
-		return examine(fs, first);
-	return inode_for_each(&fs->table, visit_inode, &q) ? CONTEST_DRAFT | CONTEST_WRITER
-							   : q.found;
-}
-
-uint8_t contest_find_writers(struct fs *fs, uint64_t first, uint64_t last)
-{
-	return contest_own_writers(fs, first, last) |
-	       ask_all(fs, (struct question){QUESTION_WRITERS, first, last}, false);
+	return contest_own_writers(fs, id) |
+	       ask_all(fs, (struct question){.kind = QUESTION_WRITERS, .id = id}, false);
 }
 
 enum vs_err contest_flush(struct fs *fs, struct inode *i)
@@ -125,7 +106,7 @@ enum vs_err contest_flush(struct fs *fs, struct inode *i)
 
 uint8_t contest_collect_writes(struct fs *fs, uint64_t id)
 {
-	uint8_t found = examine(fs, id);
+	uint8_t found = contest_own_writers(fs, id);
 	struct inode *i;
 
 	if ((found & CONTEST_DRAFT) && !inode_take(&fs->table, id, &i)) {
@@ -134,7 +115,7 @@ uint8_t contest_collect_writes(struct fs *fs, uint64_t id)
 			found |= CONTEST_REPLACEMENT;
 		inode_give(&fs->table, i);
 	}
-	return found | ask_all(fs, (struct question){QUESTION_WRITERS, id, id}, true);
+	return found | ask_all(fs, (struct question){.kind = QUESTION_WRITERS, .id = id}, true);
 }
 
 static void open_contest(struct fs *fs, uint64_t id)
@@ -180,7 +161,7 @@ enum vs_err contest_announce(struct fs *fs, const struct inode *i, const struct 
 uint8_t contest_answer(struct fs *fs, uint64_t id)
 {
 	open_contest(fs, id);
-	return examine(fs, id);
+	return contest_own_writers(fs, id);
 }
 
 bool contest_is_open(struct fs *fs, uint64_t id)

@@ -26,11 +26,11 @@ enum contest_finding {
 	CONTEST_SILENT = 128,
 };
 
-/* The findings of this mount for the files with these ids.  Does not block. */
-uint8_t contest_own_writers(struct fs *fs, uint64_t first, uint64_t last);
+/* The findings of this mount.  Does not block. */
+uint8_t contest_own_writers(struct fs *fs, uint64_t id);
 /* Those of all mounts.  Call this and the next without a claim. */
-uint8_t contest_find_writers(struct fs *fs, uint64_t first, uint64_t last);
-/* The same for one file; each mount that has a draft then calls contest_flush. */
+uint8_t contest_find_writers(struct fs *fs, uint64_t id);
+/* The same; each mount that has a draft then calls contest_flush. */
 uint8_t contest_collect_writes(struct fs *fs, uint64_t id);
 /* Commit the writes in place to the claimed file, unless they have to wait for its owner. */
 enum vs_err VS_MUST_USE contest_flush(struct fs *fs, struct inode *i);

@@ -21,7 +21,7 @@ enum question_kind {
 	QUESTION_SHARE,
 	QUESTION_CONTEST, /* has it a draft of the file? (contest.h) */
 	QUESTION_SETTLE,  /* QUESTION_COMMIT, unless the file is being replaced */
-	QUESTION_WRITERS, /* does it write a file from id to owner? (contest.h) */
+	QUESTION_WRITERS, /* does it write the file? (contest.h) */
 	QUESTION_FLUSH,   /* begin contest_flush */
 };
 

@@ -107,30 +107,21 @@ def buffered_writes():
 
 
 def moves():
-    """No request removes writes that it could not see, on its own node, a member or a client."""
+    """A copy has all earlier writes, or is refused, on its own node, a member or a client."""
     def request(*args, **options):
         return settled(lambda: s3[2](*args, **options))
 
     path, copy = "/bucket/moving", {"x-amz-copy-source": "/bucket/moving"}
-    batch = b"<Delete><Object><Key>moving</Key></Object><Object><Key>closed</Key></Object></Delete>"
     for node in 1, 2, 4:
         request("PUT", path, b"head").expect(200)
-        open(f"{TOP}/m{node}/bucket/closed", "wb").close()
         with open(f"{TOP}/m{node}{path}", "ab", buffering=0) as f:
             f.write(b"rows")
             request("PUT", "/bucket/moved", headers=copy).expect(200)
             assert read(3, "/bucket/moved") == b"headrows"
-            f.write(b"more")
-            request("DELETE", path).expect(409)
-            request("POST", "/bucket", batch, query={"delete": ""}).expect(409)
-        assert read(3, path) == b"headrowsmore" and not os.path.exists(f"{TOP}/m3/bucket/closed")
         with open(f"{TOP}/m{node}{path}", "wb", buffering=0) as f:
             f.write(b"new")
             request("PUT", "/bucket/moved", headers=copy).expect(409)
-            for method in "PUT", "DELETE":
-                request(method, path).expect(409)
         assert read(3, path) == b"new"
-        until("the writer is gone", lambda: request("DELETE", path).status == 204)
 
 
 def linked_writers():
@@ -275,10 +266,11 @@ def leader_dies():
 
 
 def member_is_down():
-    """A member that stays away does not hold off the deletion of a mount's file for good."""
+    """A member that stays away stops no move of a mount's file (P6)."""
     node = 1 + LEADER % 3
     open(f"{TOP}/m{node}/bucket/written", "wb").close()
-    settled(lambda: s3[node]("DELETE", "/bucket/written")).expect(204)
+    s3[node]("PUT", "/bucket/moved", headers={"x-amz-copy-source": "/bucket/written"}).expect(200)
+    s3[node]("DELETE", "/bucket/written").expect(204)
 
 
 def no_majority():

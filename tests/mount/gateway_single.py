@@ -612,18 +612,16 @@ def linked_keys():
 
 
 def open_files():
-    """A read has the writes so far, and a move is refused until the writer has finished."""
+    """A move takes the writes so far along."""
     os.mkdir("open")
     write("open/k", b"head")
     with open("open/k", "ab", buffering=0) as f:
         f.write(b"rows")
+        s3("PUT", "/open/moved", headers={"x-amz-copy-source": "/open/k"}).expect(200)
+        assert read("open/moved") == b"headrows"
         reply = s3("GET", "/open/k")
-        assert reply.body == b"headrows"
         s3("GET", "/open/k", headers={"range": "bytes=1-", "if-range": reply.headers["Last-Modified"]}).expect(200)
-        s3("DELETE", "/open/k").expect(409)
-    with open("open/new", "wb"):
-        s3("PUT", "/open/new").expect(409)
-    until("the writer is gone", lambda: s3("DELETE", "/open/k").status == 204)
+        s3("DELETE", "/open/k").expect(204)
 
 
 def copied_parts():

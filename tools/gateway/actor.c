@@ -99,16 +99,11 @@ static int by_id(const void *a, const void *b)
 	return ((*x)->id > (*y)->id) - ((*x)->id < (*y)->id);
 }
 
-void actor_sort_removals(struct vfs_removal **names, uint32_t count)
-{
-	qsort(names, count, sizeof(struct vfs_removal *), by_id);
-}
-
 enum vs_err actor_remove_many(struct actor *a, struct vfs_removal **names, uint32_t count)
 {
 	enum vs_err err = VS_OK;
 
-	actor_sort_removals(names, count);
+	qsort(names, count, sizeof(struct vfs_removal *), by_id);
 	for (uint32_t passed; count && !err; names += passed, count -= passed) {
 		const uint32_t batch = count < VFS_REMOVALS_MAX ? count : VFS_REMOVALS_MAX;
 

@@ -60,7 +60,6 @@ enum vs_err VS_MUST_USE actor_may_rename(const struct actor *a, const struct vfs
 enum vs_err VS_MUST_USE actor_place(struct actor *a, struct vfs_placement *p);
 enum vs_err VS_MUST_USE actor_remove(struct actor *a, uint64_t dir, struct bytes name, bool is_dir,
 				     struct vfs_condition condition);
-void actor_sort_removals(struct vfs_removal **names, uint32_t count); /* by id */
 /* vfs_remove_many for any number of names in any order.  It overwrites the array. */
 enum vs_err VS_MUST_USE actor_remove_many(struct actor *a, struct vfs_removal **names,
 					  uint32_t count);

@@ -3,7 +3,6 @@
 
 #include "tools/gateway/capture.h"
 #include "tools/gateway/inspect.h"
-#include "tools/gateway/writers.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -274,21 +273,16 @@ static enum vs_err VS_MUST_USE prepare_body(struct api_call *c, bool is_changing
 	return buf ? source_read(&c->source, reply->off, buf, (size_t)reply->len) : VS_ERR_NOMEM;
 }
 
-/* A commit would only fail the If-Match of a download in ranges.  The public causes none. */
-static enum fault open_content(struct api_call *c, bool is_changing)
+static enum fault open_content(struct api_call *c)
 {
-	const bool peeks =
-		is_changing || !*c->credential.id ||
-		(request_header(&c->request, "if-match") && request_header(&c->request, "range"));
-
 	source_close(&c->source);
-	return api_fault(c, writers_open(&c->actor, c->bucket.id, bytes_text(c->request.key),
-					 peeks ? WRITERS_PEEK : WRITERS_GET, &c->source));
+	return api_fault(c, source_open_content(&c->actor, c->bucket.id, bytes_text(c->request.key),
+						false, &c->source));
 }
 
 static enum fault get_once(struct api_call *c, bool is_changing)
 {
-	enum fault fault = open_content(c, is_changing);
+	enum fault fault = open_content(c);
 	enum api_verdict verdict;
 
 	if (fault)

@@ -1,7 +1,5 @@
 #include "tools/gateway/change.h"
 
-#include "tools/gateway/writers.h"
-
 #include <stdlib.h>
 
 #define DEPTH_MAX (PATH_KEY_MAX / 2)
@@ -37,7 +35,7 @@ static enum vs_err VS_MUST_USE check_conditions(const struct guard *g, const str
 		return VS_OK;
 	if (!meta_etag_listed(c->if_match, v.etag))
 		return VS_ERR_EXIST;
-	return VS_OK;
+	return t->dirty ? VS_ERR_BUSY : VS_OK;
 }
 
 /* A copy onto itself would undo what has been written since it read the object. */
@@ -48,7 +46,8 @@ static enum vs_err VS_MUST_USE check_source(const struct guard *g, const struct 
 
 	if (!g->change->source_etag)
 		return VS_OK;
-	err = t && !t->pending ? meta_version_load(g->actor, &t->attr, &v) : VS_ERR_NOENT;
+	err = t && !t->pending && !t->dirty ? meta_version_load(g->actor, &t->attr, &v)
+					    : VS_ERR_NOENT;
 	if (err == VS_ERR_NOENT || (!err && strcmp(v.etag, g->change->source_etag) != 0))
 		return VS_ERR_BUSY;
 	return err;
@@ -74,8 +73,6 @@ static enum vs_err check_put(void *arg, const struct vfs_target *t)
 		err = actor_may_rename(g->actor, &g->path.dir, t ? &t->attr : NULL);
 	if (!err)
 		err = check_conditions(g, t);
-	if (!err && t && t->dirty)
-		err = VS_ERR_BUSY;
 	return err ? err : check_source(g, t);
 }
 
@@ -95,14 +92,7 @@ static enum vs_err check_unlink(void *arg, const struct vfs_target *t)
 				  ? actor_may_rename(g->actor, &g->path.dir, &t->attr)
 				  : VS_ERR_NOENT;
 
-	if (err || (err = check_conditions(g, t)))
-		return err;
-	/* A commit since the lookup may have brought writes from before the request. */
-	return t->dirty || (t->attr.id == g->path.attr.id &&
-			    t->attr.date.time_ns / OBJECT_DATE_TICK_NS !=
-				    g->path.attr.date.time_ns / OBJECT_DATE_TICK_NS)
-		       ? VS_ERR_BUSY
-		       : VS_OK;
+	return err ? err : check_conditions(g, t);
 }
 
 /* --- directories without objects --- */
@@ -373,11 +363,7 @@ enum vs_err change_put(struct actor *a, const struct change *c, struct sink *con
 	for (uint32_t n = 1; !err && !(err = find_place(&g, true)); n++) {
 		p.dir = g.path.dir.id;
 		p.path = g.path.rest;
-		/* The writes of a mount that does not answer will fail. */
-		if (g.path.found && !p.condition.on_content)
-			err = writers_admit_put(a, &g.path.attr, &p.condition.on_content);
-		if (!err)
-			err = actor_place(a, &p);
+		err = actor_place(a, &p);
 		if (err != VS_ERR_CHANGED && (err != VS_ERR_NOENT || !is_gone(a, p.dir)))
 			break;
 		err = n < ATTEMPTS ? VS_OK : VS_ERR_CHANGED;
@@ -453,24 +439,7 @@ static enum vs_err VS_MUST_USE unmark(struct guard *g)
 	return actor_place(g->actor, &p);
 }
 
-static enum vs_err VS_MUST_USE unlink_file(struct guard *g)
-{
-	const struct vfs_condition condition = {check_unlink, g, g->change->if_match != NULL};
-	enum vs_err err =
-		condition.on_content ? VS_OK : writers_admit_delete(g->actor, &g->path.attr);
-
-	return err ? err : actor_remove(g->actor, g->path.dir.id, g->path.rest, false, condition);
-}
-
-/* Have check_unlink compare a file with what the request found first. */
-static void keep_first(struct guard *g, const struct vfs_attr *found)
-{
-	if (g->path.attr.id == found->id)
-		g->path.attr.date = found->date;
-}
-
-static enum vs_err VS_MUST_USE delete_found(struct actor *a, const struct change *c,
-					    const struct vfs_attr *found)
+enum vs_err change_delete(struct actor *a, const struct change *c)
 {
 	struct guard g = {.actor = a, .change = c};
 	bool is_dir = path_names_dir(c->key);
@@ -481,21 +450,16 @@ static enum vs_err VS_MUST_USE delete_found(struct actor *a, const struct change
 	if (path_check_key(c->key))
 		return c->if_match ? VS_ERR_NOENT : VS_OK;
 	err = path_resolve(a, c->bucket, c->key, &g.path);
-	keep_first(&g, found);
 	if (!err && !g.path.found)
 		err = VS_ERR_NOENT;
 	else if (!err && is_dir)
 		err = unmark(&g);
 	else if (!err)
-		err = unlink_file(&g);
+		err = actor_remove(a, g.path.dir.id, g.path.rest, false,
+				   (struct vfs_condition){check_unlink, &g, c->if_match != NULL});
 	if (err == VS_ERR_NOENT || err == VS_ERR_NOTDIR || err == VS_ERR_ISDIR)
 		err = c->if_match ? VS_ERR_NOENT : VS_OK;
 	return err ? err : prune_upwards(a, c->bucket, is_dir ? c->key : path_parent(c->key));
-}
-
-enum vs_err change_delete(struct actor *a, const struct change *c)
-{
-	return delete_found(a, c, &(struct vfs_attr){0});
 }
 
 /* --- deleting many: rounds of batched removals from the leaves up, then the rest one by one --- */
@@ -503,8 +467,7 @@ enum vs_err change_delete(struct actor *a, const struct change *c)
 struct deletion {
 	struct guard guard;
 	struct vfs_removal removal;
-	struct bytes next;     /* the key, and once that is deleted the directory above it */
-	struct vfs_attr found; /* what had the key at first; id 0: nothing */
+	struct bytes next; /* the key, and once that is deleted the directory above it */
 };
 
 /* An empty directory that is an object goes as a whole, if it would be pruned once unmarked. */
@@ -537,9 +500,6 @@ static bool plan_removal(struct deletion *d)
 	    path_resolve(g->actor, g->change->bucket, d->next, &g->path) || !g->path.found ||
 	    (is_dir && g->path.attr.size))
 		return false;
-	if (!d->found.id)
-		d->found = g->path.attr;
-	keep_first(g, &d->found);
 	d->removal = (struct vfs_removal){.dir = g->path.dir.id,
 					  .name = g->path.rest,
 					  .is_dir = is_dir,
@@ -565,7 +525,7 @@ static enum vs_err VS_MUST_USE delete_in_rounds(struct actor *a, struct deletion
 		for (struct deletion *d = all; d < all + count; d++)
 			if (plan_removal(d))
 				round[planned++] = &d->removal;
-		err = actor_remove_many(a, round, writers_filter(a, round, planned));
+		err = actor_remove_many(a, round, planned);
 		progress = false;
 		for (struct deletion *d = all; d < all + count; d++) {
 			progress |= d->removal.done;
@@ -591,7 +551,7 @@ enum vs_err change_delete_many(struct actor *a, const struct change *changes, ui
 	err = delete_in_rounds(a, all, count);
 	for (uint32_t n = 0; n < count && !err; n++) {
 		outcomes[n] = is_deleted(&all[n]) ? prune_upwards(a, changes[n].bucket, all[n].next)
-						  : delete_found(a, &changes[n], &all[n].found);
+						  : change_delete(a, &changes[n]);
 		if (outcomes[n] && vs_err_class(outcomes[n]) == VS_CLASS_RETRY &&
 		    outcomes[n] != VS_ERR_BUSY)
 			err = outcomes[n];

@@ -1,6 +1,7 @@
 #include "tools/gateway/source.h"
 
 #include "engine/base/assert.h"
+#include "fs/coherence/contest.h"
 #include "tools/gateway/capture.h"
 #include "tools/gateway/path.h"
 
@@ -177,4 +178,58 @@ enum vs_err source_pin(struct source *s, uint64_t dir, uint64_t off, uint64_t le
 	if (err == VS_ERR_TOOBIG)
 		return pin_by_copy(s, dir, off, len);
 	return err == VS_ERR_NOTSUP ? VS_OK : err;
+}
+
+/* --- files that a mount is writing --- */
+
+#define POLL_MS 5u
+#define FILL_NS INT64_C(2000000000)
+
+static enum vs_err VS_MUST_USE reopen(struct source *s, uint64_t bucket, struct bytes key)
+{
+	const enum vs_err err = vfs_fresh(s->actor->fs);
+
+	source_close(s);
+	return err ? err : source_open(s->actor, bucket, key, s);
+}
+
+/* A shell closes a duplicate of the descriptor before it writes, which commits an empty file. */
+static enum vs_err VS_MUST_USE await_content(struct source *s, uint64_t bucket, struct bytes key)
+{
+	const struct actor *a = s->actor;
+	const struct vfs_attr *now = &s->version.attr;
+	const uint64_t began_ns = replica_mono_ns(actor_replica(a));
+	enum vs_err err = VS_OK;
+
+	while (!err && !now->size && !s->version.has_digest &&
+	       now->date.time_ns > actor_now_ns(a) - FILL_NS &&
+	       replica_mono_ns(actor_replica(a)) - began_ns < FILL_NS) {
+		const struct vfs_attr was = *now;
+		const bool is_open = contest_find_writers(a->fs, was.id) & CONTEST_WRITER;
+
+		if (is_open)
+			fs_sleep(POLL_MS);
+		err = reopen(s, bucket, key);
+		if (!is_open && now->id == was.id && now->change == was.change)
+			break;
+	}
+	return err;
+}
+
+enum vs_err source_open_content(struct actor *a, uint64_t bucket, struct bytes key, bool to_copy,
+				struct source *out)
+{
+	enum vs_err err = source_open(a, bucket, key, out);
+
+	if (err || out->version.has_digest) /* the first write ends the digest */
+		return err;
+	if (to_copy)
+		err = contest_collect_writes(a->fs, out->version.attr.id) & CONTEST_REPLACEMENT
+			      ? VS_ERR_BUSY
+			      : reopen(out, bucket, key);
+	if (!err)
+		err = await_content(out, bucket, key);
+	if (err)
+		source_close(out);
+	return err;
 }
