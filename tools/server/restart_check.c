@@ -208,7 +208,7 @@ bool restart_changes_key(const struct admin_commands *c)
 	struct keyring *keys;
 	bool changes;
 
-	if (!c->first_key_id || is_read_once(c->config->tier_key) ||
+	if (!c->config || !c->first_key_id || is_read_once(c->config->tier_key) ||
 	    !key_file_load(c->config->tier_key, &keys, why, sizeof why))
 		return false;
 	changes = keyring_id(keys, 0) != c->first_key_id;
@@ -245,8 +245,8 @@ static bool endpoint_needs_certificate(const struct config_s3 *s3)
 
 static bool has_setup_problem(const struct admin_commands *c, const struct tier_state *tier)
 {
-	return restart_obstacle(c, tier) || restart_changes_key(c) || c->uploads.denied ||
-	       c->failing_steps > LASTING_STEPS || endpoint_needs_certificate(&c->config->s3) ||
+	return endpoint_needs_certificate(&c->config->s3) || restart_obstacle(c, tier) ||
+	       restart_changes_key(c) || c->uploads.denied || c->failing_steps > LASTING_STEPS ||
 	       cluster_locked_out_clients(replica_cluster(c->replica));
 }
 
