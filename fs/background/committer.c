@@ -8,7 +8,6 @@
 #include "fs/draft/draft.h"
 #include "fs/ops/writeback.h"
 #include "fs/record/aside.h"
-#include "fs/record/space.h"
 
 static enum vs_err VS_MUST_USE txn_publish(struct fs *fs, struct txn *t, struct inode *i)
 {
@@ -141,7 +140,6 @@ void committer_tick(struct fs *fs, bool commits)
 		(void)writeback_run(fs, false);
 		defrag_run(fs);
 		recovered_expire(fs);
-		space_relieve(fs);
 	}
 	save_run(fs);
 }

@@ -30,9 +30,7 @@ enum vs_err aside_drop_previous(struct fs *fs, uint64_t version);
 
 /* Delete what has expired. */
 void recovered_expire(struct fs *fs);
-/* Space is short: drop the previous version of an open file.  False: there is none. */
+/* Space is short: delete the oldest recovered file or kept version.  False: there is none. */
 bool recovered_evict(struct fs *fs);
-/* Delete some of the entries that are older than that.  False: none was deleted. */
-bool recovered_expire_after(struct fs *fs, uint32_t lifetime_s);
 
 #endif

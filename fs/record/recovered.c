@@ -1,4 +1,4 @@
-/* recovered: deleting the entries of /.recovered that have expired. */
+/* recovered: deleting the entries of /.recovered by age or for space. */
 #include "fs/record/aside.h"
 #include "fs/record/hold.h"
 #include "fs/record/record_int.h"
@@ -6,6 +6,7 @@
 
 #define EXPIRE_MAX 256u /* objects deleted by one call */
 #define NS INT64_C(1000000000)
+#define IN_USE_S 60 /* when space is short, a file that was written so recently stays */
 
 struct victim {
 	uint64_t dir;
@@ -17,10 +18,11 @@ struct victim {
 
 /* One pass over /.recovered, from its oldest entry on. */
 struct pass {
-	uint32_t lifetime_s;
-	struct key from;    /* the entries before it stay */
-	struct victim top;  /* the entry of /.recovered that is being deleted */
-	struct victim last; /* what was deleted last; at first its dir is OBJECT_RECOVERED_ROOT */
+	bool for_space;
+	uint32_t lifetime_s; /* unless for_space */
+	struct key from;     /* the entries before it stay */
+	struct victim top;   /* the entry of /.recovered that is being deleted */
+	struct victim last;  /* what was deleted last; at first its dir is OBJECT_RECOVERED_ROOT */
 };
 
 static struct bytes name_of(const struct victim *v)
@@ -55,11 +57,14 @@ static bool was_written_lately(struct fs *fs, const struct pass *p)
 {
 	const struct object *o = &p->last.o;
 	const int64_t written_ns = o->mtime_ns < o->ctime_ns ? o->mtime_ns : o->ctime_ns;
-	const int64_t lifetime_s = p->lifetime_s;
-	const int64_t period_ns = lifetime_s * NS + 1;
+	const int64_t lifetime_s = p->for_space ? IN_USE_S : p->lifetime_s;
+	const int64_t period_ns = lifetime_s * NS + 1, now = (int64_t)keyspace_agreed_ns(fs->keys);
 
 	if (written_ns <= p->top.o.btime_ns || o->ctime_ns == o->btime_ns)
 		return false;
+	/* A writer that needs the space cannot wait for a timer, unless the time tells nothing. */
+	if (p->for_space && (!fs->grace_ms || written_ns <= now))
+		return fs->grace_ms && written_ns >= now - IN_USE_S * NS;
 	/* A pass ends at the first such file, so those of one period share a timer. */
 	return !has_expired(fs, EXPIRY_RECOVERED_WRITE, &p->top,
 			    written_ns - written_ns % period_ns + period_ns, lifetime_s);
@@ -78,10 +83,10 @@ static bool is_in_use(struct fs *fs, const struct pass *p)
 	return ((open || written) && o->nlink == 1) || o->session;
 }
 
-static enum vs_err VS_MUST_USE delete_entry(struct fs *fs, struct victim *v)
+static enum vs_err VS_MUST_USE delete_entry(struct fs *fs, struct victim *v, bool for_space)
 {
 	/* Another node that has the file open then takes it over, as after unlink(2). */
-	const bool hold = fs->grace_ms && S_ISREG(v->o.mode) && v->o.nlink == 1;
+	const bool hold = fs->grace_ms && !for_space && S_ISREG(v->o.mode) && v->o.nlink == 1;
 	enum vs_err err = VS_OK;
 	struct txn t;
 
@@ -123,7 +128,8 @@ static enum vs_err VS_MUST_USE find_top(struct fs *fs, struct pass *p)
 
 	while (!(err = first_entry(fs, OBJECT_RECOVERED_ROOT, &p->from, &p->last))) {
 		p->top = p->last;
-		if (has_expired(fs, EXPIRY_RECOVERED, &p->top, p->top.o.btime_ns, p->lifetime_s))
+		if (p->for_space ||
+		    has_expired(fs, EXPIRY_RECOVERED, &p->top, p->top.o.btime_ns, p->lifetime_s))
 			break;
 		p->from = p->top.key;
 		key_advance(&p->from);
@@ -155,10 +161,10 @@ static enum vs_err VS_MUST_USE delete_oldest(struct fs *fs, struct pass *p)
 		p->last.dir = OBJECT_RECOVERED_ROOT;
 	}
 	if (!err)
-		err = delete_entry(fs, &p->last);
+		err = delete_entry(fs, &p->last, p->for_space);
 	if (!err && fs->config.expiring &&
 	    atomic_exchange(&fs->records->expiring, p->top.e.object) != p->top.e.object)
-		fs->config.expiring(name_of(&p->top));
+		fs->config.expiring(name_of(&p->top), p->for_space);
 	return err;
 }
 
@@ -185,22 +191,16 @@ static enum vs_err VS_MUST_USE find_lifetime(struct fs *fs, uint32_t *lifetime_s
 	return err == VS_ERR_END ? VS_OK : err;
 }
 
-bool recovered_expire_after(struct fs *fs, uint32_t lifetime_s)
-{
-	struct pass p = {.lifetime_s = lifetime_s, .last.dir = OBJECT_RECOVERED_ROOT};
-	uint32_t n = 0;
-
-	while (n < EXPIRE_MAX && replica_may_discard(fs->replica) && !delete_oldest(fs, &p))
-		n++;
-	return n > 0;
-}
-
 void recovered_expire(struct fs *fs)
 {
-	uint32_t lifetime_s;
+	struct pass p = {.last.dir = OBJECT_RECOVERED_ROOT};
 
-	if (fs->config.recovered_s && !fs->config.leaves_expiry && !find_lifetime(fs, &lifetime_s))
-		(void)recovered_expire_after(fs, lifetime_s);
+	if (fs->config.leaves_expiry || find_lifetime(fs, &p.lifetime_s))
+		return;
+	for (uint32_t n = 0;
+	     n < EXPIRE_MAX && fs->config.recovered_s && replica_may_discard(fs->replica); n++)
+		if (delete_oldest(fs, &p))
+			break;
 }
 
 static enum vs_err VS_MUST_USE drop_kept_version(struct fs *fs)
@@ -218,12 +218,23 @@ static enum vs_err VS_MUST_USE drop_kept_version(struct fs *fs)
 	return VS_ERR_END;
 }
 
+/* The oldest file, and the empty directories before it.  False: nothing was deleted. */
+static bool delete_for_space(struct fs *fs)
+{
+	struct pass p = {.for_space = true, .last.dir = OBJECT_RECOVERED_ROOT};
+	uint32_t n = 0;
+
+	while (n < EXPIRE_MAX && (!n || S_ISDIR(p.last.o.mode)) && !delete_oldest(fs, &p))
+		n++;
+	return n > 0;
+}
+
 bool recovered_evict(struct fs *fs)
 {
 	uint64_t contents = 0;
 	bool more = true;
 
-	if (replica_is_read_only(fs->replica) || drop_kept_version(fs))
+	if (replica_is_read_only(fs->replica) || (!delete_for_space(fs) && drop_kept_version(fs)))
 		return false;
 	while (more && !object_gc_step(fs->keys, &more, &contents))
 		;

@@ -31,7 +31,7 @@ bool space_is_full(struct fs *fs)
 }
 
 /*
- * Previous versions go somewhat early: the store allocates whole segments, and other nodes report
+ * Recovered files go somewhat early: the store allocates whole segments, and other nodes report
  * freed space with a delay.
  */
 static bool is_short(const struct replica_space *space, int64_t left, uint64_t len)
@@ -43,8 +43,9 @@ static bool is_short(const struct replica_space *space, int64_t left, uint64_t l
 }
 
 /*
- * A shortage that has another cure must cost no data.  One node's disk may have been filled by
- * another program.  With a tier, the disk is full only of data that waits for the bucket.
+ * A shortage that has another cure must cost no data.  Writes delete ahead of need, so it is
+ * another program that has filled a disk completely, or only one node's.  With a tier, the disk is
+ * full only of data that waits for the bucket.
  */
 bool space_evicts(struct fs *fs, uint64_t len)
 {
@@ -52,11 +53,11 @@ bool space_evicts(struct fs *fs, uint64_t len)
 	int64_t left;
 
 	return fs->config.recovered_s && !replica_has_tier(fs->replica) &&
-	       !replica_majority_space(fs->replica, &space) && !space_left(fs, &space, &left) &&
-	       is_short(&space, left, len);
+	       !replica_majority_space(fs->replica, &space) && space.avail_bytes &&
+	       !space_left(fs, &space, &left) && is_short(&space, left, len);
 }
 
-/* space_left, after dropping the previous versions of open files to make room for len bytes. */
+/* space_left, after deleting recovered files to make room for len bytes. */
 static enum vs_err VS_MUST_USE make_room(struct fs *fs, uint64_t len, int64_t *left)
 {
 	for (;;) {
@@ -72,12 +73,6 @@ static enum vs_err VS_MUST_USE make_room(struct fs *fs, uint64_t len, int64_t *l
 		if (!space_evicts(fs, len) || !recovered_evict(fs))
 			return VS_OK;
 	}
-}
-
-void space_relieve(struct fs *fs)
-{
-	if (replica_has_leader(fs->replica) && space_is_full(fs))
-		(void)!make_room(fs, 0, &(int64_t){0});
 }
 
 enum vs_err space_check(struct fs *fs, uint64_t len)

@@ -16,10 +16,8 @@ bool space_is_ample(const struct fs *fs);
 void space_forget(struct fs *fs);
 /* Whether one more chunk would be refused.  Does not block. */
 bool space_is_full(struct fs *fs);
-/* Whether a write of len bytes would drop the previous versions of open files. */
+/* Whether a write of len bytes would delete recovered files. */
 bool space_evicts(struct fs *fs, uint64_t len);
-/* Drop the previous versions of open files while space is short. */
-void space_relieve(struct fs *fs);
 
 /* A content of this many bytes was dropped: have it collected soon, so that df is right. */
 static inline void space_freed(struct fs *fs, uint64_t bytes)

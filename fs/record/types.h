@@ -51,7 +51,7 @@ struct fs_config {
 	/* Staleness that the user accepts in a cluster. */
 	uint32_t attr_timeout_ms, entry_timeout_ms, negative_timeout_ms;
 	/* The deletion of an entry of /.recovered has begun.  May be NULL. */
-	void (*expiring)(struct bytes name);
+	void (*expiring)(struct bytes name, bool for_space);
 	bool leaves_expiry; /* the age of entries of /.recovered is for other mounts to judge */
 	bool resumes;       /* start no thread before fs_resume (fs/resume/resume.h) */
 	bool stepped;       /* start no thread: the owner calls fs_step */

@@ -22,7 +22,7 @@ struct restore_result {
 	bool replaced;           /* something had the name */
 	bool partial;       /* set on errors, too: only some entries of the root are restored */
 	char recovered[64]; /* the directory that stands for the root, if replaced */
-	bool space_short;   /* little space is left beside it */
+	bool space_short;   /* the next write would delete what is there */
 	char busy[KEY_NAME_MAX + 1]; /* for VS_ERR_BUSY: the name of the file, if it is known */
 };
 

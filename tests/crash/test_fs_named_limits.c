@@ -241,7 +241,7 @@ static void a_deep_tree_is_kept_sealed_and_evicted(void **state)
 	assert_int_equal(try_mkdir(id_of(&w, bottom, "late")), VS_ERR_PERM);
 	assert_int_equal(id_of(&w, bottom, "work"), file);
 	OK(try_mkdir(id_of(&w, OBJECT_ROOT, "top")));
-	while (recovered_expire_after(w.fs, 0))
+	while (recovered_evict(w.fs))
 		;
 	assert_int_equal(after_gc().objects, objects + 2); /* "late" and /.recovered */
 }

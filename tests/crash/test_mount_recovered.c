@@ -224,8 +224,8 @@ static void switched_off(void)
 	assert_output("cat A/f; test ! -e " SAVED, "half");
 }
 
-/* P7: recovered files stay on a full disk, and can be removed. */
-static void kept_without_space(void)
+/* P7: a file that fits only without the recovered one is written without an error. */
+static void evicted_for_space(void)
 {
 	struct testfs *t = &mounts.node[0];
 
@@ -239,9 +239,8 @@ static void kept_without_space(void)
 	hold("A/g", REPLACE, repeated(32 << 20));
 	save_and_crash();
 	assert_output("cat " SAVED "/[fg] | wc -c", "67108864");
-	assert_quiet("! head -c 110M /dev/urandom 2>/dev/null >A/new");
-	assert_output("cat " SAVED "/[fg] | wc -c", "67108864");
-	assert_quiet("rm -f A/new " SAVED "/[fg]");
+	assert_quiet("head -c 90M /dev/urandom >A/new");
+	assert_quiet("test ! -e " SAVED "/f");
 	assert_store_is_sound();
 }
 
@@ -259,7 +258,7 @@ int main(void)
 	static const struct mountcase cases[] = {
 		CASES(1),
 		MOUNTCASE(real_entry_of_that_name, 1, "commit=1"),
-		MOUNTCASE(kept_without_space, 1, "commit=1"),
+		MOUNTCASE(evicted_for_space, 1, "commit=1"),
 		MOUNTCASE(switched_off, 1, "recovered=0"),
 		CASES(3),
 	};

@@ -1,5 +1,5 @@
 #!/bin/bash
-# A disk that fills while the bucket is down costs no entry of .recovered.
+# A disk that fills while the bucket is down, or that another program fills, costs no entry of .recovered.
 # The tier is the S3 endpoint of another store.
 # shellcheck source=tests/mount/lib.sh
 . "$(dirname "$0")/lib.sh"
@@ -23,3 +23,16 @@ kill "$server"
 vs_wait 60 vs_gone "$server" || fail "the tier's server does not stop"
 vs_expect 1 'No space left' dd if=/dev/urandom of="$MNT/large" bs=1M count=48
 [ "$(cat "$MNT"/.recovered/*/project/notes)" = work ] || fail "the outage has emptied .recovered"
+
+DATA=$T/plain/data MNT=$T/plain-mnt
+mkdir "$T/plain" "$MNT"
+mount -t tmpfs -o size=48M small "$T/plain" || fail "cannot mount a second small disk"
+vs_mount segment=1M,chunk=64K
+mkdir "$MNT/project"
+vs_expect 0 '' vs_admin snapshot create empty
+echo work >"$MNT/project/notes"
+vs_expect 0 restored vs_admin snapshot restore empty project
+vs_expect 1 'No space left' dd if=/dev/zero of="$T/plain/other" bs=1M count=48
+vs_expect 1 'No space left' fallocate -l 20M "$MNT/large"
+vs_expect 1 'No space left' dd if=/dev/urandom of="$MNT/large" bs=64K count=320
+[ "$(cat "$MNT"/.recovered/*/project/notes)" = work ] || fail "another program has emptied .recovered"

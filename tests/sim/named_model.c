@@ -291,7 +291,7 @@ enum vs_err nm_delete_all(struct fs *fs)
 	}
 	if (!err)
 		err = vfs_restore_sweep(fs, NULL);
-	while (!err && recovered_expire_after(fs, 0))
+	while (!err && recovered_evict(fs))
 		;
 	if (!err)
 		err = store_gc(replica_store(fs->replica), NULL, &gc);

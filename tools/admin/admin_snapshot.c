@@ -82,8 +82,8 @@ static void print_restored(const struct admin_frame *f)
 	else if (*admin_text(f, "recovered", &text))
 		words_line(stdout, "what it replaced is in %s", text.text);
 	if (admin_number(f, "space_short"))
-		admin_say("warning: space is short, and what is in .recovered keeps its space "
-			  "until it expires or you remove it");
+		admin_say("warning: space is short, so the next writes delete what is in "
+			  ".recovered; to keep it, take a snapshot or copy it elsewhere");
 }
 
 /* Whether the shell would take path for something else than a path from the root of a mount. */

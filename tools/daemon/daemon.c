@@ -439,10 +439,10 @@ static void stopping(void *arg)
 	endpoint_stop(&d->s3);
 }
 
-static void log_expiry(struct bytes name)
+static void log_expiry(struct bytes name, bool for_space)
 {
-	logfile(LOG_ID_EXPIRED, "deleting files in .recovered/%.*s, because they have expired",
-		(int)name.len, (const char *)name.p);
+	logfile(LOG_ID_EXPIRED, "deleting files in .recovered/%.*s, because %s", (int)name.len,
+		(const char *)name.p, for_space ? "space is short" : "they have expired");
 }
 
 /* Everything up to serving.  False: it was said why; take_down undoes the rest. */
