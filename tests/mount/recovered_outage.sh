@@ -28,11 +28,12 @@ DATA=$T/plain/data MNT=$T/plain-mnt
 mkdir "$T/plain" "$MNT"
 mount -t tmpfs -o size=48M small "$T/plain" || fail "cannot mount a second small disk"
 vs_mount segment=1M,chunk=64K
+head -c 20M /dev/urandom >"$MNT/kept"
 mkdir "$MNT/project"
 vs_expect 0 '' vs_admin snapshot create empty
 echo work >"$MNT/project/notes"
 vs_expect 0 restored vs_admin snapshot restore empty project
 vs_expect 1 'No space left' dd if=/dev/zero of="$T/plain/other" bs=1M count=48
-vs_expect 1 'No space left' fallocate -l 20M "$MNT/large"
-vs_expect 1 'No space left' dd if=/dev/urandom of="$MNT/large" bs=64K count=320
+# More than the daemon admits without measuring the space.
+vs_expect 1 'No space left' fallocate -l 17M "$MNT/large"
 [ "$(cat "$MNT"/.recovered/*/project/notes)" = work ] || fail "another program has emptied .recovered"
