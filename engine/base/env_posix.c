@@ -1,6 +1,7 @@
 #include "engine/base/env_posix.h"
 
 #include "engine/base/assert.h"
+#include "engine/base/btrfs.h"
 #include "engine/base/descriptors.h"
 
 #include <dirent.h>
@@ -109,6 +110,8 @@ static enum vs_err posix_open(struct env *e, const char *name, int flags, struct
 		free(f);
 		return err;
 	}
+	if (flags & ENV_CREATE && e->copies_on_write)
+		btrfs_overwrite_in_place(fd);
 	f->fd = fd;
 	f->dir_fd = self(e)->dir_fd;
 	memcpy(f->name, name, strlen(name) + 1);

@@ -10,11 +10,11 @@ need mkfs.xfs mkfs.btrfs btrfs
 
 head -c 2M /dev/urandom >"$T/kept"
 
-new_disk() # TYPE
+new_disk() # TYPE [OPTION...]
 {
 	DISK=$(mktemp -d "$T/disk.XXXXXX")
 	truncate -s 400M "$DISK.image"
-	"mkfs.$1" -q "$DISK.image" >/dev/null || fail "mkfs.$1"
+	"mkfs.$1" -q "${@:2}" "$DISK.image" >/dev/null || fail "mkfs.$1"
 	mount -o loop "$DISK.image" "$DISK" || skip "cannot mount $1"
 	rm "$DISK.image"
 }
@@ -69,6 +69,50 @@ one_node() # TYPE plain|stopped|snapshot|reflink
 	vs_unmount
 	umount -l "$DISK"
 }
+
+fill_mount() # prints the number of files that fit
+{
+	local n=0
+	while cp "$T/kept" "$MNT/fill$n" 2>/dev/null; do n=$((n + 1)); done
+	rm "$MNT"/fill*
+	echo $n
+}
+
+takes_files() # COUNT
+{
+	btrfs -q filesystem sync "$DISK"
+	[ "$(fill_mount)" -ge "$1" ]
+}
+
+takes_its_size()
+{
+	local used
+	used=$(btrfs qgroup show --sync --raw "$DISK" | awk '$1 == "0/5" {print $2}')
+	# The ballast's other half has no name.
+	[ "$used" -le $(($(du -sb "$DATA" | cut -f1) + $(stat -c %s "$DATA/veristore.ballast") + 2 ** 21)) ]
+}
+
+echo "filling and deleting costs no capacity"
+new_disk btrfs
+{ btrfs quota enable "$DISK" && btrfs qgroup limit 150m "$DISK"; } || fail "no quota"
+DATA=$DISK/data
+vs_mount segment=8M
+fitted=$(fill_mount)
+for _ in 1 2 3; do
+	vs_wait 60 takes_files $((fitted * 3 / 4)) || fail "capacity is lost"
+done
+vs_wait 30 takes_its_size || fail "old extents are kept"
+vs_unmount
+umount -l "$DISK"
+
+echo "a disk with two copies keeps its checksums"
+new_disk btrfs --data dup
+DATA=$DISK/data
+vs_mount segment=4M
+vs_expect 0 '' lsattr -l "$DATA/tree"
+! lsattr -l "$DATA/tree" | grep No_COW || fail "btrfs cannot repair the store"
+vs_unmount
+umount -l "$DISK"
 
 fillers=0
 one_node btrfs plain
