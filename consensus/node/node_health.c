@@ -5,6 +5,7 @@
 #include "consensus/node/node_reports.h"
 #include "consensus/node/node_space.h"
 #include "consensus/node/node_writer.h"
+#include "engine/base/lack.h"
 
 #include <stdlib.h>
 
@@ -84,6 +85,7 @@ void node_health_fill(const struct node *n, struct node_health *h)
 	h->faults |= s->read_only && s->needs_rebuild ? NODE_FAULT_REBUILD_HELD : 0;
 	h->faults |= blocked || node_space_is_full(n) ? NODE_FAULT_DISK_FULL : 0;
 	h->faults |= blocked && is_starved(n->cfg.env) ? NODE_FAULT_STARVED : 0;
+	h->faults |= lack_current() & LACK_RESOURCES ? NODE_FAULT_STARVED : 0;
 	h->faults |= node_space_is_squeezed(n) ? NODE_FAULT_SQUEEZED : 0;
 	h->faults |= n->st.hung && !blocked ? NODE_FAULT_DISK_HUNG : 0;
 	h->faults |= node_health_disk_is_slow(n) ? NODE_FAULT_DISK_SLOW : 0;

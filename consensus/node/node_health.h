@@ -30,7 +30,7 @@ enum node_fault {
 	NODE_FAULT_STALLED = 1 << 12,      /* for seconds it could not store or apply entries */
 	NODE_FAULT_SQUEEZED = 1 << 13,     /* not a fault: see node_space_is_squeezed */
 	NODE_FAULT_SETUP = 1 << 14,        /* its own files or options need attention */
-	NODE_FAULT_STARVED = 1 << 15,      /* with DISK_FULL: it lacks memory or descriptors */
+	NODE_FAULT_STARVED = 1 << 15,      /* it lacks memory, threads or descriptors */
 	/* Added by the observer, in node_status. */
 	NODE_FAULT_UNREACHABLE = 1 << 16,
 	NODE_FAULT_BEHIND = 1 << 17,   /* it has not applied what was committed seconds ago */

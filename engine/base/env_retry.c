@@ -16,6 +16,7 @@ struct env_retry {
 	struct quota quota;
 	_Atomic uint32_t waiting_for_space, waiting_for_other; /* calls */
 	_Atomic uint64_t unsynced_bytes;
+	_Atomic bool starting;
 };
 
 enum change_kind { CHANGE_WRITE, CHANGE_ALLOCATE, CHANGE_TRUNCATE };
@@ -83,7 +84,10 @@ static bool again_unless_full(struct env *e, struct env_wait *w, enum vs_err err
 
 static enum env_shortage retry_shortage(struct env *e)
 {
-	return self(e)->waiting_for_space ? ENV_SPACE_OUT : self(e)->ballast.shortage;
+	const enum env_shortage shortage =
+		self(e)->waiting_for_space ? ENV_SPACE_OUT : self(e)->ballast.shortage;
+
+	return shortage == ENV_SPACE_OUT && self(e)->starting ? ENV_SPACE_LOW : shortage;
 }
 
 static bool retry_is_waiting(struct env *e)
@@ -496,6 +500,12 @@ enum vs_err env_retry_open(const struct env_retry_config *config, struct env **o
 	ballast_init(&r->ballast, r->below);
 	*out = &r->env;
 	return VS_OK;
+}
+
+void env_retry_set_starting(struct env *e, bool starting)
+{
+	vs_assert(e->ops == &retry_ops);
+	self(e)->starting = starting;
 }
 
 void env_retry_close(struct env *e)

@@ -29,6 +29,8 @@ struct env_retry_config {
 
 /* VS_ERR_NOMEM. */
 enum vs_err VS_MUST_USE env_retry_open(const struct env_retry_config *config, struct env **out);
+/* The changes that a start needs are never refused: they use the last of the ballast, or wait. */
+void env_retry_set_starting(struct env *e, bool starting);
 /* All its files are closed.  Accepts NULL. */
 void env_retry_close(struct env *e);
 

@@ -1,5 +1,5 @@
 #!/bin/bash
-# With too few threads the start names the cause, and with just enough the daemon answers.
+# With too few threads the start names the cause, and with just enough health does.
 # shellcheck source=tests/mount/lib.sh
 . "$(dirname "$0")/lib.sh"
 # shellcheck source=tests/mount/lib_cluster.sh
@@ -18,4 +18,5 @@ for threads in $(seq 4 40); do
 		./veristore data --no-mount -o "segment=1M,chunk=64K,node=1,cluster=1@$(cl_addr 2)" 2>err && break
 	grep -q thread err || fail "with $threads threads: $(cat err)"
 done
-vs_wait 60 veristore-admin -s data health >out 2>&1 || fail "with $threads threads: $(tail -n1 out)"
+vs_wait 60 eval 'veristore-admin -s data health 2>&1 | tee out | grep -qx "degraded: this daemon lacks threads"' ||
+	fail "with $threads threads: $(cat out)"

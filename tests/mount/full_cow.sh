@@ -74,7 +74,7 @@ fill_mount() # prints the number of files that fit
 {
 	local n=0
 	while cp "$T/kept" "$MNT/fill$n" 2>/dev/null; do n=$((n + 1)); done
-	rm "$MNT"/fill*
+	rm -f "$MNT"/fill*
 	echo $n
 }
 
@@ -119,6 +119,41 @@ one_node btrfs plain
 one_node btrfs stopped
 one_node btrfs snapshot
 one_node xfs reflink
+
+health_says() # TEXT
+{
+	vs_admin health >"$T/health" 2>&1
+	grep -q "$1" "$T/health"
+}
+
+cannot_delete()
+{
+	cat /dev/zero 2>/dev/null >>"$DISK/other.rest"
+	for _ in $(seq 20); do
+		rm "$MNT/empty$((++deleted))" 2>"$T/rm.err" && sync "$MNT" || return 0
+	done
+	return 1
+}
+
+echo "a start with too little space for a delete"
+new_disk btrfs --data dup
+DATA=$DISK/data
+vs_mount segment=4M
+{ cp "$T/kept" "$MNT/" && touch "$MNT"/empty{1..5000}; } || fail "no files"
+fill_disk
+deleted=0
+vs_wait 180 cannot_delete
+grep -q 'No space left' "$T/rm.err" || fail "deletes are not refused: $(cat "$T/rm.err")"
+vs_wait 60 health_says 'even for deleting' || fail "$(cat "$T/health")"
+vs_kill
+fusermount3 -uz "$MNT"
+fill_disk
+vs_mount
+cmp "$T/kept" "$MNT/kept" || fail "no read after a restart"
+rm "$DISK"/other.*
+vs_wait 90 health_says '^healthy' || fail "$(cat "$T/health")"
+vs_unmount
+umount -l "$DISK"
 
 echo "the leader of a cluster"
 new_disk btrfs

@@ -21,7 +21,7 @@ cl_form 1 "segment=256K,chunk=64K,s3=$CL_IP:7100,s3-connections=2048"
 	timeout 60 cp "$T/data" "$T/m1/first" && cl_admin 1 gc
 ) || fail "idle connections took the descriptors of the store"
 cl_logged 1 'limit of open files'
-! grep VS2011 "$T/d1/veristore.log" || fail "the store had to wait"
+! grep 'VS2011.*waits' "$T/d1/veristore.log" || fail "the store had to wait"
 cl_stop 1
 
 # Health tells a member that waits for descriptors from one with a full disk.
@@ -56,3 +56,12 @@ prlimit --pid "$(vs_pid)" --fsize=unlimited:
 wait $! || vs_wait 60 cp "$T/data" "$MNT/third" || fail "writing does not resume"
 vs_remount
 cmp "$T/data" "$MNT/third" || fail "the file is damaged"
+
+# A start that waits for space says so.
+vs_unmount
+prlimit --fsize=1: veristore "$DATA" "$MNT" -f >/dev/null 2>&1 &
+vs_wait 60 eval 'vs_admin health 2>&1 | grep -q "^unavailable: no space left.*starting"' || fail "$(vs_admin health 2>&1)"
+vs_expect 3 'still starting' vs_admin gc
+prlimit --pid $! --fsize=unlimited:
+vs_wait 60 vs_admin health >/dev/null 2>&1 || fail "$(vs_admin health 2>&1)"
+cmp "$T/data" "$MNT/third" || fail "the start does not resume"

@@ -1,6 +1,8 @@
 /* test_tools_health: for each fault, the state, cause, reason and advice. */
 #include "tools/server/health.h"
 
+#include "engine/base/lack.h"
+
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -19,6 +21,7 @@ static const struct row {
 	uint32_t leader;
 	struct health_facts facts;
 	struct node_health node1, node2, node3;
+	uint32_t lacks;
 } rows[] = {
 	{"healthy", .single = true},
 	{"healthy", .single = true, .facts.commit_error = VS_ERR_NOSPC},
@@ -47,6 +50,16 @@ static const struct row {
 	 .node2.faults = NODE_FAULT_DISK_FULL | NODE_FAULT_BEHIND},
 	{"degraded", "out-of-resources", "memory", "limits", .leader = 1,
 	 .node2.faults = NODE_FAULT_DISK_FULL | NODE_FAULT_STARVED},
+	{"degraded", "out-of-resources", "lacks threads", "limits", true, .lacks = LACK_THREADS},
+	{"unavailable", "out-of-resources", "lacks memory", "limits", true,
+	 .lacks = LACK_MEMORY | LACK_HOLDS_STORE},
+	{"unavailable", "out-of-resources", "lacks memory", "limits", .leader = 2,
+	 .lacks = LACK_MEMORY, .node1.faults = NODE_FAULT_STARVED | NODE_FAULT_BEHIND},
+	{"read-only", "no-space", "even for deleting", "enlarge", true, .facts.full = true,
+	 .lacks = LACK_SPACE},
+	{"unavailable", "disk-full", "node 1", "free space", .leader = 2,
+	 .node1.faults = NODE_FAULT_DISK_FULL | NODE_FAULT_BEHIND},
+	{"unavailable", "no-space", "even for", "enlarge", .leader = 2, .lacks = LACK_SPACE},
 	{"degraded", "disk-hung", "node 2", "kernel log", .leader = 1,
 	 .node2.faults = NODE_FAULT_DISK_HUNG},
 	{"degraded", "disk-slow", "node 2", "check the disk", .leader = 1,
@@ -119,7 +132,10 @@ static void each_fault(void **state)
 		cluster.peer[2].health = r->node3;
 		facts.cluster = r->single ? NULL : &cluster;
 		facts.now_s = NOW;
+		lack_note(r->lacks);
+		lack_end_period();
 		health_assess(&facts, &h);
+		lack_end_period();
 		assert_string_equal(h.count ? h.problem[0].cause : "", r->cause ? r->cause : "");
 		assert_string_equal(health_state_name(h.state), r->state);
 		assert_int_equal(h.attention,

@@ -11,6 +11,7 @@
 #include "tools/common/logfile.h"
 #include "tools/daemon/background.h"
 #include "tools/daemon/clustering.h"
+#include "tools/daemon/early_admin.h"
 #include "tools/daemon/endpoint.h"
 #include "tools/daemon/http.h"
 #include "tools/daemon/shortage.h"
@@ -277,6 +278,7 @@ static enum vs_err start_admin(struct daemon *d)
 	http_attach(d->http, &d->commands);
 	if (replica_node(d->replica) || tiering_is_used(d->config, d->store))
 		err = worker_start(&d->restart_check, restart_check_step, &d->commands);
+	early_admin_end();
 	return err ? err : admin_server_start(&ac, &d->admin);
 }
 
@@ -423,7 +425,9 @@ static bool open_replica(struct daemon *d)
 		rc.cluster = &cc;
 		rc.rebuilds = true;
 	}
+	env_retry_set_starting(d->env, !rc.cluster);
 	err = replica_open(&rc, &d->replica);
+	env_retry_set_starting(d->env, false);
 	return !err || replica_unusable(d, err);
 }
 
@@ -492,6 +496,7 @@ static bool set_up(struct daemon *d)
 		return store_unusable(d, "", err);
 	if (replica_replacer_start(d->replica))
 		return process_cannot_start(ADVICE_NO_THREAD);
+	d->process.env = d->env;
 	return process_watch_signals(&d->process, stopping, d);
 }
 
@@ -505,6 +510,7 @@ static enum vs_err take_down(struct daemon *d)
 		replica_replacer_stop(d->replica);
 	http_stop(d->http);
 	d->http = NULL;
+	early_admin_end();
 	stop_admin(d);
 	endpoint_close(&d->s3);
 	if (d->process.mount)

@@ -1,6 +1,7 @@
 #include "tools/daemon/process.h"
 
 #include "engine/base/assert.h"
+#include "engine/base/lack.h"
 #include "tools/common/advice.h"
 #include "tools/common/config_client.h"
 #include "tools/common/file_limit.h"
@@ -171,14 +172,28 @@ bool process_is_to_end(struct process *p)
 	       atomic_load(&p->signalled) || atomic_load(&p->ending);
 }
 
+static void record_lacks(const struct process *p)
+{
+	const uint32_t lacks = lack_probe();
+
+	/* Without a descriptor the daemon cannot answer veristore-admin. */
+	if (lacks & ~lack_current())
+		logfile(LOG_ID_SHORTAGE, "%s: the daemon lacks %s", p->place.source,
+			lack_text(lacks));
+	lack_note(lacks | (p->env && env_shortage(p->env) == ENV_SPACE_OUT ? LACK_SPACE : 0));
+	lack_end_period();
+}
+
 static void *wait_for_signal(void *arg)
 {
+	const struct timespec period = {.tv_sec = 1};
 	struct process *p = arg;
 	sigset_t set = ending_signals();
-	int sig = 0;
+	int sig;
 
-	while (sigwait(&set, &sig))
-		;
+	lack_end_period();
+	while ((sig = sigtimedwait(&set, NULL, &period)) < 0)
+		record_lacks(p);
 	atomic_store(&p->signalled, true);
 	p->stopping(p->arg);
 	if (!atomic_load(&p->ending)) {

@@ -29,6 +29,7 @@ struct process {
 	struct mount *mount;        /* NULL: none */
 	struct vs_cancel on_signal; /* cancels once process_is_to_end */
 	atomic_bool ending;         /* the mount has ended, or the start has failed */
+	struct env *env;            /* of the store; NULL: a client */
 	/* Private. */
 	atomic_bool signalled; /* the signal thread has taken a signal */
 	pthread_t signal_thread;
@@ -60,7 +61,10 @@ bool process_is_to_end(struct process *p);
 /* Mount the directory root on p->place.  may_wait: requests can wait for the network. */
 bool process_mount(struct process *p, struct fs *fs, uint64_t root, bool may_wait);
 
-/* Start the thread that calls stopping once, at a signal or an unmount, and then ends the mount. */
+/*
+ * Start the thread that calls stopping once, at a signal or an unmount, and then ends the mount.
+ * Until then it records what the process lacks (lack.h).
+ */
 bool process_watch_signals(struct process *p, void (*stopping)(void *arg), void *arg);
 
 /* Report readiness and serve until the unmount, or without a mount until a signal comes. */

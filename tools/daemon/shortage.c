@@ -1,8 +1,10 @@
 #include "tools/daemon/shortage.h"
 
+#include "engine/base/lack.h"
 #include "tools/common/logfile.h"
 #include "tools/common/words.h"
 #include "tools/daemon/background.h"
+#include "tools/daemon/early_admin.h"
 
 #include <malloc.h>
 #include <stdio.h>
@@ -10,8 +12,21 @@
 
 #define PAUSE_US 100000u
 #define PAUSES_PER_MESSAGE 600u
+#define PAUSES_BEFORE_HEALTH 10u
 #define PAUSES_BEFORE_EXIT 30u
 #define UNSYNCED_SHARE 4u /* of dirty= */
+
+static void tell_health(const struct process *p, enum vs_err cause)
+{
+	if (vs_err_class(cause) != VS_CLASS_SPACE) {
+		lack_note(LACK_HOLDS_STORE |
+			  (cause == VS_ERR_MFILE ? LACK_DESCRIPTORS : LACK_MEMORY));
+		return;
+	}
+	lack_note(LACK_SPACE);
+	/* Only a write waits for space, so the store is locked. */
+	early_admin_start(p->place.source);
+}
 
 static void pause_store(void *arg, enum vs_err cause, uint32_t count)
 {
@@ -20,6 +35,8 @@ static void pause_store(void *arg, enum vs_err cause, uint32_t count)
 	if (count % PAUSES_PER_MESSAGE == 0)
 		logfile(LOG_ID_SHORTAGE, "%s: %s; the store waits, and continues by itself",
 			p->place.source, vs_err_text(cause));
+	if (count >= PAUSES_BEFORE_HEALTH)
+		tell_health(p, cause);
 	/* Whoever starts the daemon is waiting too, and the log may be on the full disk. */
 	if (count == PAUSES_BEFORE_EXIT)
 		words_line(stderr, "veristore: %s: %s; waiting", p->place.source,

@@ -3,6 +3,7 @@
 #include "tools/common/human.h"
 
 #include "consensus/net/tls.h"
+#include "engine/base/lack.h"
 
 #include <inttypes.h>
 #include <stdarg.h>
@@ -22,12 +23,14 @@ enum cause {
 	LOG_DAMAGED,
 	NO_LEADER,
 	NO_SPACE,
+	NO_SPACE_TO_DELETE,
 	REBUILD_HELD,
 	DIVERGED,
 	DISK_HUNG,
 	DISK_SLOW,
 	DISK_FULL,
 	STARVED,
+	STORE_WAITS,
 	UNREACHABLE,
 	MISSING,
 	RECOVERING,
@@ -63,6 +66,8 @@ enum cause {
 	CLIENT_CERTIFICATE,
 };
 
+static const char raise_limits[] =
+	"raise that daemon's limits on memory, threads and open files; it continues by itself";
 static const char renew_certificate[] =
 	"renew it with 'veristore-admin cert ID' in the directory that holds ca.key, and copy "
 	"node-ID.identity or node-ID.crt to that node; no restart is needed";
@@ -134,6 +139,9 @@ static const struct {
 	[NO_SPACE] = {"no-space", HEALTH_READ_ONLY,
 		      "delete files or snapshots, or free space on the disk that holds the data "
 		      "directory"},
+	[NO_SPACE_TO_DELETE] = {"no-space", HEALTH_READ_ONLY,
+				"free space on the disk that holds the data directory, or enlarge "
+				"it; the daemon continues by itself"},
 	[REBUILD_HELD] = {"rebuild-held", HEALTH_DEGRADED,
 			  "mount that node without ro: it then discards its store and rebuilds it, "
 			  "once another node has verified its copy"},
@@ -152,8 +160,8 @@ static const struct {
 	[DISK_FULL] =
 		{"disk-full", HEALTH_DEGRADED,
 		 "free space on the disk that holds that node's data directory, or enlarge it"},
-	[STARVED] = {"out-of-resources", HEALTH_DEGRADED,
-		     "raise that daemon's limits on memory and open files"},
+	[STARVED] = {"out-of-resources", HEALTH_DEGRADED, raise_limits},
+	[STORE_WAITS] = {"out-of-resources", HEALTH_UNAVAILABLE, raise_limits},
 	[UNREACHABLE] = {"node-unreachable", HEALTH_DEGRADED,
 			 "start that node, or check its log and the network; if it is lost for "
 			 "good, join a new node and run 'veristore-admin member remove ID'"},
@@ -240,7 +248,7 @@ static const struct {
 	{NODE_FAULT_UNREACHABLE, UNREACHABLE, "is unreachable"},
 	{NODE_FAULT_REBUILD_HELD, REBUILD_HELD, "needs a rebuild, but is mounted read-only"},
 	{NODE_FAULT_DIVERGED, DIVERGED, "has a different state than the leader"},
-	{NODE_FAULT_STARVED, STARVED, "cannot write: it lacks memory or file descriptors"},
+	{NODE_FAULT_STARVED, STARVED, "lacks memory, threads or file descriptors"},
 	{NODE_FAULT_DISK_FULL, DISK_FULL, "cannot write: its disk is full"},
 	{NODE_FAULT_DISK_HUNG, DISK_HUNG, "cannot write: its disk does not respond"},
 	{NODE_FAULT_RESTORED, RECOVERING,
@@ -282,6 +290,20 @@ report(struct health *h, enum cause cause, uint32_t node, const char *format, ..
 	va_start(ap, format);
 	vsnprintf(p->reason, sizeof p->reason, format, ap);
 	va_end(ap);
+}
+
+static void check_process(uint32_t node, struct health *h)
+{
+	const uint32_t lacks = lack_current();
+
+	if (lacks & LACK_HOLDS_STORE)
+		report(h, STORE_WAITS, node, "the store waits: this daemon lacks %s",
+		       lack_text(lacks));
+	else if (lacks & LACK_RESOURCES)
+		report(h, STARVED, node, "this daemon lacks %s", lack_text(lacks));
+	if (lacks & LACK_SPACE)
+		report(h, NO_SPACE_TO_DELETE, node,
+		       "no space left: this node's disk is full, even for deleting files");
 }
 
 static bool has(const struct node_peer *p, uint32_t fault)
@@ -470,6 +492,14 @@ static void check_trust(const struct node_peer *self, const struct node_peer *p,
 		       p->id);
 }
 
+/* Reads then wait for the entries that this node cannot store. */
+static bool cannot_follow(const struct node_status *s, const struct node_peer *self)
+{
+	if (s->count > 1 && lack_current() & LACK_SPACE)
+		return true;
+	return has(self, NODE_FAULT_BEHIND) && has(self, NODE_FAULT_DISK_FULL | NODE_FAULT_STARVED);
+}
+
 /* skip: faults of this member that have already been reported in other words. */
 static void check_member(const struct health_facts *f, const struct node_peer *p, uint32_t skip,
 			 struct health *h)
@@ -477,6 +507,9 @@ static void check_member(const struct health_facts *f, const struct node_peer *p
 	bool self = p->id == f->cluster->id;
 	uint64_t damaged = damage_of(f, p);
 
+	/* check_process has said which; a store that waits for it also counts as full. */
+	if (self && lack_current() & LACK_RESOURCES)
+		skip |= NODE_FAULT_STARVED | NODE_FAULT_DISK_FULL;
 	for (size_t i = 0; i < sizeof member_faults / sizeof *member_faults; i++) {
 		if (has(p, member_faults[i].fault & ~skip)) {
 			report(h, member_faults[i].cause, p->id, "node %u (%s) %s", p->id, p->addr,
@@ -485,6 +518,8 @@ static void check_member(const struct health_facts *f, const struct node_peer *p
 		}
 	}
 	if (self && has(p, NODE_FAULT_DIVERGED | NODE_FAULT_DISK_HUNG))
+		h->state = HEALTH_UNAVAILABLE;
+	if (self && cannot_follow(f->cluster, p))
 		h->state = HEALTH_UNAVAILABLE;
 	if (has(p, NODE_FAULT_UNREACHABLE))
 		return;
@@ -517,11 +552,8 @@ static void check_cluster(const struct health_facts *f, struct health *h)
 	/* First, because an expired certificate may be why nodes cannot connect. */
 	check_certificates(f, true, h);
 	check_majority(s, check_tls(f, h), h);
-	if (full)
-		report(h, NO_SPACE, full,
-		       "no space left: the disk of node %u is full; reading and deleting still "
-		       "work, except on a node that can write nothing at all",
-		       full);
+	if (full && !(full == s->id && lack_current() & LACK_SPACE))
+		report(h, NO_SPACE, full, "no space left: the disk of node %u is full", full);
 	for (uint32_t i = 0; i < s->count; i++)
 		if (!is_kept_out_by_tls(f, i))
 			check_member(f, &s->peer[i],
@@ -533,9 +565,8 @@ static void check_cluster(const struct health_facts *f, struct health *h)
 
 static void check_single_node(const struct health_facts *f, struct health *h)
 {
-	if (f->full)
-		report(h, NO_SPACE, 0,
-		       "no space left: the disk is full; reading and deleting still work");
+	if (f->full && !(lack_current() & LACK_SPACE))
+		report(h, NO_SPACE, 0, "no space left: the disk is full");
 	if (f->damaged)
 		report(h, DAMAGE, 0, "stored data is damaged (checksum errors: %" PRIu64 ")",
 		       f->damaged);
@@ -634,6 +665,7 @@ void health_assess(const struct health_facts *f, struct health *out)
 	if (f->device_error)
 		report(out, DEVICE_FAILED, 0, "the device failed: %s",
 		       vs_err_text(f->device_error));
+	check_process(f->cluster ? f->cluster->id : 0, out);
 	if (f->cluster)
 		check_cluster(f, out);
 	else
@@ -693,6 +725,7 @@ void health_assess_client(const struct health_client_facts *f, struct health *ou
 	char skew[HUMAN_MAX];
 
 	*out = (struct health){.state = HEALTH_HEALTHY};
+	check_process(0, out);
 	if (!c->connected)
 		report(out, NO_MEMBER, 0, "no member serves this client%s%.200s",
 		       *c->problem ? ": " : "", c->problem);
@@ -708,8 +741,7 @@ void health_assess_client(const struct health_client_facts *f, struct health *ou
 	check_locks(f->lost_lock, out);
 	check_restart(f->restart_obstacle, out);
 	if (f->full && c->connected)
-		report(out, NO_SPACE, 0,
-		       "no space left on the members; reading and deleting still work");
+		report(out, NO_SPACE, 0, "no space left on the members");
 	if (f->commit_error == VS_ERR_NOMEM || vs_err_class(f->commit_error) == VS_CLASS_DAMAGE)
 		report(out, IO_ERRORS, 0, "the last commit failed: %s",
 		       vs_err_text(f->commit_error));
@@ -727,5 +759,6 @@ void health_assess_client(const struct health_client_facts *f, struct health *ou
 void health_starting(struct health *out)
 {
 	*out = (struct health){.state = HEALTH_HEALTHY};
+	check_process(0, out);
 	report(out, STARTING, 0, "the node is starting, joining or installing a snapshot");
 }

@@ -8,7 +8,7 @@
  *
  * Every cause has a row in docs/runbook.md.  The texts never contain file names.
  *
- * Thread rule: pure.
+ * Thread rule: thread-safe.  Besides the facts, it reads only what the process lacks (lack.h).
  */
 #ifndef VS_TOOLS_HEALTH_H
 #define VS_TOOLS_HEALTH_H

@@ -1,0 +1,66 @@
+#include "tools/daemon/early_admin.h"
+
+#include "engine/base/thread.h"
+#include "tools/server/serve_status.h"
+
+#include <signal.h>
+#include <stdio.h>
+#include <unistd.h>
+
+#define COMMANDS_MAX 128u
+
+static struct mutex mutex = {PTHREAD_MUTEX_INITIALIZER}; /* guards the rest */
+static struct admin_command commands[COMMANDS_MAX];
+static struct admin_server *server;
+static bool ended;
+
+static enum vs_err status(void *arg, struct bytes request, const struct vs_progress *progress,
+			  struct writer *out, char *why)
+{
+	(void)arg, (void)request, (void)progress, (void)why;
+	serve_put_public_status(NULL, out);
+	admin_put_number(out, "pid", (uint64_t)getpid());
+	return VS_OK;
+}
+
+static enum vs_err refuse(void *arg, struct bytes request, const struct vs_progress *progress,
+			  struct writer *out, char *why)
+{
+	(void)arg, (void)request, (void)progress, (void)out;
+	snprintf(why, ADMIN_WHY_MAX, "the daemon is still starting; 'health' says why");
+	return VS_ERR_BUSY;
+}
+
+static void start(const char *data_dir)
+{
+	const struct admin_server_config config = {.data_dir = data_dir, .commands = commands};
+	sigset_t all, before;
+
+	for (uint32_t i = 0; vs_admin_commands[i].name; i++) {
+		vs_assert(i + 1 < COMMANDS_MAX);
+		commands[i].name = vs_admin_commands[i].name;
+		commands[i].run = vs_admin_commands[i].run == serve_status ? status : refuse;
+	}
+	/* This may precede process_block_signals. */
+	sigfillset(&all);
+	pthread_sigmask(SIG_BLOCK, &all, &before);
+	ended = admin_server_start(&config, &server) != VS_OK;
+	pthread_sigmask(SIG_SETMASK, &before, NULL);
+}
+
+void early_admin_start(const char *data_dir)
+{
+	mutex_lock(&mutex);
+	if (!server && !ended)
+		start(data_dir);
+	mutex_unlock(&mutex);
+}
+
+void early_admin_end(void)
+{
+	mutex_lock(&mutex);
+	admin_server_stop(server);
+	server = NULL;
+	ended = true;
+	mutex_unlock(&mutex);
+}
