@@ -3,15 +3,13 @@
 #include "engine/base/descriptors.h"
 #include "engine/base/thread.h"
 
-#include <errno.h>
 #include <stdatomic.h>
 #include <sys/eventfd.h>
 #include <sys/mman.h>
 #include <unistd.h>
 
-#define PROBE_BYTES (8u << 20)         /* for its stacks and buffers */
-#define PROBE_THREADS 2u               /* a connection's reader and writer */
-#define PROBE_STACK_BYTES (256u << 10) /* small, because the C library keeps it */
+#define PROBE_BYTES (4u << 20) /* for its stacks and buffers */
+#define PROBE_THREADS 2u       /* a connection's reader and writer */
 #define PERIOD_BITS 16u
 
 /* The low half is for this period, the high half for the one before. */
@@ -20,8 +18,9 @@ static _Atomic uint32_t noted;
 /* Not malloc, which would adapt its thresholds to this size. */
 static bool has_memory(void)
 {
-	void *p =
-		mmap(NULL, PROBE_BYTES, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
+	const int flags = MAP_PRIVATE | MAP_ANONYMOUS;
+	/* cppcheck-suppress invalidFunctionArg */
+	void *p = mmap(NULL, PROBE_BYTES, PROT_READ | PROT_WRITE, flags, -1, 0);
 
 	return p != MAP_FAILED && !munmap(p, PROBE_BYTES);
 }
@@ -48,24 +47,18 @@ static void *pass_gate(void *arg)
 static bool has_threads(void)
 {
 	pthread_t threads[PROBE_THREADS];
-	pthread_attr_t attr;
 	struct mutex gate;
 	uint32_t count = 0;
-	int rc = 0;
 
-	vs_assert(!pthread_attr_init(&attr));
-	vs_assert(!pthread_attr_setstacksize(&attr, PROBE_STACK_BYTES));
 	mutex_init(&gate);
 	mutex_lock(&gate);
-	while (count < PROBE_THREADS &&
-	       !(rc = pthread_create(&threads[count], &attr, pass_gate, &gate)))
+	while (count < PROBE_THREADS && !pthread_create(&threads[count], NULL, pass_gate, &gate))
 		count++;
 	mutex_unlock(&gate);
 	for (uint32_t i = 0; i < count; i++)
 		vs_assert(!pthread_join(threads[i], NULL));
 	mutex_fini(&gate);
-	vs_assert(!pthread_attr_destroy(&attr));
-	return rc != EAGAIN;
+	return count == PROBE_THREADS;
 }
 
 uint32_t lack_probe(void)

@@ -32,7 +32,7 @@ is_reported()
 {
 	local pid
 	for pid in "${pids[@]}"; do
-		prlimit --pid "$pid" --data=$((($(awk '/^VmData/ {print $2}' "/proc/$pid/status") + 6000) * 1024)):
+		prlimit --pid "$pid" --data=$((($(awk '/^VmData/ {print $2}' "/proc/$pid/status") + 3800) * 1024)):
 	done
 	says '^degraded: this daemon lacks memory'
 }

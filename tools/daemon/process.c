@@ -24,6 +24,11 @@
 #define OPTIONS_MAX (CONFIG_FUSE_MAX + 2 * CONFIG_PATH_MAX + 64)
 #define WAITING_THREADS 64u
 #define CLIENT_READ_AHEAD_KIB 4096u /* several requests in flight hide the round trip */
+#if defined(__SANITIZE_ADDRESS__) || defined(__SANITIZE_THREAD__)
+#define STACK_BYTES (8u << 20)
+#else
+#define STACK_BYTES (1u << 20) /* as in the simulator */
+#endif
 
 /* The daemon leaves its working directory, and reads these files again later. */
 static void make_absolute(char file[CONFIG_TLS_MAX])
@@ -37,6 +42,17 @@ static void make_absolute(char file[CONFIG_TLS_MAX])
 static bool is_cancelled(void *arg)
 {
 	return process_is_to_end(arg);
+}
+
+/* A whole stack counts against ulimit -d and -v, and by default it has 8 MiB (P8). */
+static void use_small_stacks(void)
+{
+	pthread_attr_t attr;
+
+	vs_assert(!pthread_attr_init(&attr));
+	vs_assert(!pthread_attr_setstacksize(&attr, STACK_BYTES));
+	(void)pthread_setattr_default_np(&attr);
+	vs_assert(!pthread_attr_destroy(&attr));
 }
 
 void process_init(struct process *p, const struct config *config)
@@ -53,6 +69,7 @@ void process_init(struct process *p, const struct config *config)
 	make_absolute(c->s3.key);
 	p->on_signal = (struct vs_cancel){is_cancelled, p};
 	file_limit_raise();
+	use_small_stacks();
 	signal(SIGPIPE, SIG_IGN);
 	signal(SIGUSR1, SIG_IGN);
 	signal(SIGXFSZ, SIG_IGN); /* the write then fails as on a full disk */
