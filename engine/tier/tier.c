@@ -1,5 +1,5 @@
 /* Life cycle, background threads and status of the tier. */
-#include "engine/tier/tier_int.h"
+#include "engine/tier/tier_deferred_int.h"
 #include "engine/tier/tier_readers.h"
 
 #include <stdio.h>
@@ -116,6 +116,8 @@ static enum vs_err lead(struct tier *t, struct tier_state *st, bool *more)
 	err = tier_state_get(t->store, NULL, st);
 	if (!err && st->mode == TIER_ACTIVE && c->fenced && st->epoch == c->epoch)
 		err = tier_upload(t, st, tier_collect_due_ns(t), more);
+	if (!err && c->fenced)
+		err = tier_upload_deferred(t);
 	c->credit_ns = (store_mono_ns(t->store) - start_ns) / 2;
 	return err || *more ? err : collected;
 }
@@ -243,6 +245,8 @@ static enum vs_err find(void *arg, const struct store_pin *pin, struct chunk_id 
 	uint32_t off;
 	enum vs_err err = pack_range_from(t->store, pin, id, 0, &range);
 
+	if (pin && pin == t->backups.partial && tier_is_deferred(t, id))
+		return VS_OK;
 	return err || pack_range_find(&range, id, &off) ? err : VS_ERR_NOENT;
 }
 
@@ -406,6 +410,8 @@ void tier_status(struct tier *t, struct tier_status *out)
 			snprintf(out->error, sizeof out->error,
 				 "tier= has no effect after a detach; start without it, or again "
 				 "once 'tier status' shows no tier");
+		else if (out->state.mode == TIER_DETACHED)
+			(void)bucket_refuses_objects(t, out->error);
 		return;
 	}
 	if (!tier_require_keys(&out->state, t->config.keys, out->error))
@@ -416,6 +422,11 @@ void tier_status(struct tier *t, struct tier_status *out)
 	if (!*out->error && !bucket_wastes_uploads(t, out->error))
 		(void)bucket_refuses_objects(t, out->error);
 	tier_faults_status(t, out);
+	if (!*out->error &&
+	    tier_check_deferred(t, (struct chunk_id){0, 0}, out->state.next) == VS_ERR_TIER_REFUSED)
+		snprintf(out->error, sizeof out->error,
+			 "it refuses the data of some files, which only the nodes have; the "
+			 "leader's log names them");
 	bucket_address(t, &out->state);
 	out->versioned = bucket_is_versioned(t);
 	if (out->state.mode == TIER_ACTIVE && !*out->error)

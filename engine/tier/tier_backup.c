@@ -4,6 +4,7 @@
  * A store that may be a copy does neither: its backups would hide those of the original (E44).
  */
 #include "engine/tier/tier_backup_int.h"
+#include "engine/tier/tier_deferred_int.h"
 
 #define RETRY_S 60u
 #define VERIFY_GRACES 8u /* grace periods between checks that the backups are still there */

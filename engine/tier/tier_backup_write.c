@@ -4,6 +4,7 @@
  * name, so an interruption harms no earlier backup.
  */
 #include "engine/tier/tier_backup_int.h"
+#include "engine/tier/tier_deferred_int.h"
 #include "engine/transfer/transfer.h"
 
 #include <inttypes.h>
@@ -146,6 +147,23 @@ static enum vs_err check_pin(const struct backup *b, const struct store_pin *pin
 		       : VS_ERR_COND;
 }
 
+/* Data that the bucket refuses must not cost all other files their backup. */
+static enum vs_err add_parts_without_deferred(struct backup *b, const struct store_pin *pin)
+{
+	enum vs_err err;
+
+	b->manifest.count = 0;
+	b->lost = 0;
+	b->t->backups.partial = pin;
+	err = add_parts(b, pin);
+	b->t->backups.partial = NULL;
+	if (!err)
+		tier_log(b->t, TIER_EVENT_ERROR,
+			 "metadata backup %" PRIu64 " lacks the file data that the bucket refuses",
+			 b->id.number);
+	return err;
+}
+
 static enum vs_err upload_state(struct backup *b, struct tier_state *pinned)
 {
 	struct tier *t = b->t;
@@ -158,6 +176,9 @@ static enum vs_err upload_state(struct backup *b, struct tier_state *pinned)
 		err = check_pin(b, pin, pinned);
 		if (!err)
 			err = add_parts(b, pin);
+		if (err == VS_ERR_TIER_REFUSED &&
+		    tier_check_deferred(t, (struct chunk_id){0, 0}, pinned->next) == err)
+			err = add_parts_without_deferred(b, pin);
 		store_unpin(t->store, pin);
 	}
 	t->backups.pins = 0;

@@ -188,9 +188,6 @@ enum vs_err tier_end_hold(struct tier *t)
 
 #define FREE_MAX (UINT64_C(4) << 30)
 
-#define RECOUNT_FACTOR 20u /* counting takes at most this fraction of the time */
-#define RECOUNT_FREE_MS 20u
-
 struct chunk_walk {
 	tier_chunk_fn *each;
 	void *arg;
@@ -219,26 +216,6 @@ enum vs_err tier_walk_chunks(struct tier *t, struct chunk_id from, tier_chunk_fn
 bool tier_is_unindexed(struct tier *t, struct chunk_id id, const struct chunk_record *c)
 {
 	return !c->place.segment && !store_tier_has(t->store, NULL, id);
-}
-
-static enum vs_err add_length(void *sum, struct chunk_id id, const struct chunk_record *c)
-{
-	(void)id;
-	*(uint64_t *)sum += c->len;
-	return VS_OK;
-}
-
-uint64_t tier_pending_bytes(struct tier *t, const struct tier_state *st)
-{
-	uint64_t start = tier_now_ms(), sum = 0, took;
-
-	if (start < t->pending_until_ms || tier_walk_chunks(t, st->next, add_length, &sum))
-		return t->pending_bytes;
-	took = tier_now_ms() - start;
-	t->pending_bytes = sum;
-	if (took > RECOUNT_FREE_MS)
-		t->pending_until_ms = start + took * RECOUNT_FACTOR;
-	return sum;
 }
 
 uint64_t tier_remote_bytes(struct tier *t)

@@ -431,7 +431,7 @@ static void note_read_back(struct tier *t, bool returned, const char *why)
 }
 
 static enum vs_err put_once(struct tier *t, struct client c, const char *name, struct bytes data,
-			    char *why)
+			    struct bucket_offer *offer, char *why)
 {
 	struct receipt r = {checksum_xxh3(name, strlen(name)) | 1, false};
 	const bool sends = !take_receipt(t->bucket, &r);
@@ -444,8 +444,12 @@ static enum vs_err put_once(struct tier *t, struct client c, const char *name, s
 	if (sends)
 		err = counted(t, c.objstore->put(c.objstore, name, data, &r.confirmed, why));
 	/* A bucket that forbids overwriting refuses to repeat an upload whose reply was lost. */
-	if (err == VS_ERR_TIER_REFUSED && !verify(t, c.objstore, name, data, 0, unused))
+	if (err == VS_ERR_TIER_REFUSED && !verify(t, c.objstore, name, data, 0, unused)) {
+		offer->unsent = false;
 		return VS_OK;
+	}
+	offer->unsent = err != VS_OK;
+	offer->rejected = err == VS_ERR_TIER_REFUSED;
 	if (err)
 		return err;
 	err = verify(t, c.objstore, name, data, r.confirmed ? (uint32_t)data.len - 1 : 0, why);
@@ -464,17 +468,26 @@ static enum vs_err put_once(struct tier *t, struct client c, const char *name, s
 
 enum vs_err bucket_put(struct tier *t, const char *name, struct bytes data)
 {
+	return bucket_offer(t, name, data, &(struct bucket_offer){.suspect = false});
+}
+
+enum vs_err bucket_offer(struct tier *t, const char *name, struct bytes data,
+			 struct bucket_offer *offer)
+{
 	char why[OBJSTORE_WHY_MAX] = "";
 	struct client c;
 	uint32_t attempts = 0;
 	enum vs_err err = client(t, &c);
 
 	vs_assert(data.len && !t->config.passive);
+	offer->unsent = offer->rejected = false;
 	if (err)
 		return err;
-	do
-		err = put_once(t, c, name, data, why);
-	while (retry(t, bucket_note(t, TIER_WRITING, err, why), &attempts));
+	do {
+		err = put_once(t, c, name, data, offer, why);
+		if (offer->rejected && offer->suspect)
+			return err;
+	} while (retry(t, bucket_note(t, TIER_WRITING, err, why), &attempts));
 	if (data.len >= OBJSTORE_BULK_BYTES)
 		t->bucket->upload_failed = err != VS_OK;
 	t->bucket->uploaded_bytes += err ? 0 : data.len;

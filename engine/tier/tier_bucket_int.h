@@ -46,6 +46,15 @@ void bucket_recheck(struct tier *t);
 void bucket_resign(struct tier *t);
 /* Upload and verify.  If bulk data cannot be verified, the next call repeats only that check. */
 enum vs_err VS_MUST_USE bucket_put(struct tier *t, const char *name, struct bytes data);
+
+struct bucket_offer {
+	bool suspect;  /* in: a rejection says nothing about the bucket as a whole */
+	bool unsent;   /* out: the upload itself has failed, and not its check */
+	bool rejected; /* out: the same, by an explicit refusal */
+};
+/* As bucket_put. */
+enum vs_err VS_MUST_USE bucket_offer(struct tier *t, const char *name, struct bytes data,
+				     struct bucket_offer *offer);
 /* VS_ERR_TIER_REFUSED also if that object keeps failing while the server answers listings. */
 enum vs_err VS_MUST_USE bucket_get(struct tier *t, const struct pack_id *id, uint32_t off,
 				   void *buf, uint32_t len);

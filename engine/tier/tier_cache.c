@@ -5,7 +5,7 @@
  * one, so it goes only after tier_prove_pack.  That is waived only for waiting writers while the
  * whole bucket is out, and never for a pack on the list of faults.
  */
-#include "engine/tier/tier_int.h"
+#include "engine/tier/tier_deferred_int.h"
 
 #include <stdlib.h>
 
@@ -14,6 +14,8 @@
 #define USE_SLOTS 65536u
 #define FOUND_SLOTS 256u
 #define PATIENCE_DIVISOR 8u /* of the timeout, for one answer of the bucket */
+#define SLOW_AFTER 2u       /* such periods; then the proof goes on in the background */
+#define SLOW_MAX 4u
 
 struct tier_cache {
 	atomic_bool pressure;        /* a writer waits for space */
@@ -27,6 +29,9 @@ struct tier_cache {
 	uint64_t futile_until_ms;
 	uint64_t outage_until_ms, refused_until_ms;
 	uint64_t sent, announced, announce_ms; /* the progress of uploads, as last seen */
+	struct pack_id slow[SLOW_MAX];
+	uint32_t slow_count;
+	uint64_t received;
 };
 
 struct tier_cache *tier_cache_new(void)
@@ -161,10 +166,15 @@ static bool is_out(const struct tier *t)
 	return tier_now_ms() < t->cache->outage_until_ms;
 }
 
-/* Only time without progress counts. */
-static enum vs_err await_proof(struct tier *t, const char *name, uint32_t patience_ms)
+/*
+ * Only time without progress counts.  VS_ERR_STALE: it is slow.  A pinned segment goes only as a
+ * whole, so its proofs are awaited.
+ */
+static enum vs_err await_proof(const struct proof *p, const char *name, uint32_t patience_ms)
 {
-	for (;;) {
+	struct tier *t = p->t;
+
+	for (uint32_t waits = 0; p->pinned || waits < SLOW_AFTER; waits++) {
 		const uint64_t before = bucket_download_progress(t);
 		enum vs_err err = lookups_ask(t->lookups, name, patience_ms);
 
@@ -172,16 +182,57 @@ static enum vs_err await_proof(struct tier *t, const char *name, uint32_t patien
 			return err;
 		tier_cache_note_progress(t);
 	}
+	return VS_ERR_STALE;
+}
+
+/* Whether a pack must wait for the proofs in the background. */
+static bool awaits_slow(const struct tier_cache *c, const struct pack_id *id)
+{
+	for (uint32_t i = 0; i < c->slow_count; i++)
+		if (c->slow[i].nonce == id->nonce)
+			return true;
+	return c->slow_count == SLOW_MAX;
+}
+
+static void collect_slow(struct proof *p)
+{
+	struct tier *t = p->t;
+	struct tier_cache *c = t->cache;
+	const uint64_t received = bucket_download_progress(t);
+
+	if (c->slow_count && received != c->received)
+		tier_cache_note_progress(t);
+	c->received = received;
+	for (uint32_t i = c->slow_count; i--;) {
+		const struct pack_id *id = &c->slow[i];
+		char name[PACK_NAME_MAX];
+		enum vs_err err = VS_ERR_TIER_REFUSED;
+
+		pack_name(p->tier, id, name);
+		if (!bucket_is_down(t) && !bucket_refuses_to_read(t, name) &&
+		    tier_fault_of(t, id) < FAULT_DAMAGED)
+			err = lookups_ask(t->lookups, name, 0);
+		if (!err)
+			p->found[id->nonce % FOUND_SLOTS] = id->nonce;
+		if (err != VS_ERR_TIMEOUT)
+			c->slow[i] = c->slow[--c->slow_count];
+	}
 }
 
 /* A listing tells whether a failure is that of the pack or of the whole bucket. */
-static enum vs_err prove(struct proof *p, const char *name)
+static enum vs_err prove(struct proof *p, const struct pack_id *id, const char *name)
 {
 	struct tier *t = p->t;
 	const uint32_t patience_ms = t->config.timeout_ms / PATIENCE_DIVISOR;
-	enum vs_err err = await_proof(t, name, patience_ms);
+	enum vs_err err;
 
-	if (!err || err == VS_ERR_NOENT || (err == VS_ERR_TIER_REFUSED && p->listed))
+	if (!p->pinned && awaits_slow(t->cache, id))
+		return VS_ERR_STALE;
+	err = await_proof(p, name, patience_ms);
+	if (err == VS_ERR_STALE && !p->pinned)
+		t->cache->slow[t->cache->slow_count++] = *id;
+	if (!err || err == VS_ERR_STALE || err == VS_ERR_NOENT ||
+	    (err == VS_ERR_TIER_REFUSED && p->listed))
 		return err;
 	p->listed = !lookups_ask(t->lookups, "", patience_ms);
 	if (!p->listed)
@@ -225,12 +276,13 @@ static bool may_evict(void *arg, struct chunk_id id)
 	    fault >= (p->waived ? FAULT_UNREADABLE : FAULT_DAMAGED))
 		err = VS_ERR_TIER_REFUSED;
 	else if (!p->waived)
-		err = prove(p, name);
+		err = prove(p, &range.pack, name);
 	if (!err)
 		*found = range.pack.nonce;
 	p->failures += err != VS_OK;
 	p->lost |= err == VS_ERR_NOENT;
-	p->unrecorded = err && fault < FAULT_DAMAGED && !bucket_refuses_to_read(t, name);
+	p->unrecorded = err && err != VS_ERR_STALE && fault < FAULT_DAMAGED &&
+			!bucket_refuses_to_read(t, name);
 	return !err;
 }
 
@@ -370,6 +422,7 @@ static enum vs_err evict(struct tier *t, const struct tier_state *st,
 
 	if (!urgent && tier_now_ms() < t->cache->refused_until_ms)
 		return VS_OK;
+	collect_slow(&proof);
 	err = evict_oldest(&proof, st, wanted, evicted);
 	/* What follows has a price, so it serves the writers and not the limit of the cache. */
 	wanted = urgent && wanted > target ? target : wanted;

@@ -13,6 +13,7 @@
  * only deleting frees a full bucket.
  */
 #include "engine/tier/tier_backup_int.h"
+#include "engine/tier/tier_deferred_int.h"
 #include "engine/tier/tier_readers.h"
 
 #include <stdlib.h>
@@ -364,7 +365,7 @@ static enum vs_err find_run(struct tier *t, struct pack *run, uint32_t *count)
 		bytes += p->bytes;
 		chunks += p->count;
 		if (!tier_pack_is_small(t, p) || bytes > t->config.pack_bytes ||
-		    chunks > PACK_CHUNKS)
+		    chunks > PACK_CHUNKS || tier_check_deferred(t, pack_end(p - 1), p->id.first))
 			break;
 	}
 	return VS_OK;
@@ -550,8 +551,8 @@ static enum vs_err drop_rest(struct tier *t, const struct tier_state *st)
 
 static enum vs_err forget_tier(struct tier *t, const struct tier_state *st)
 {
-	static const enum tier_record bulky[] = {TIER_DEAD, TIER_FAULT, TIER_INDEX, TIER_KEPT,
-						 TIER_MARKER};
+	static const enum tier_record bulky[] = {TIER_DEAD, TIER_FAULT,  TIER_INDEX,
+						 TIER_KEPT, TIER_MARKER, TIER_DEFERRED};
 	bool failing = cannot_delete(t), shared = tier_is_shared(t, st);
 	char name[PACK_NAME_MAX];
 	struct key prefix;

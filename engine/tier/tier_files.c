@@ -1,5 +1,5 @@
 /* The commands flush, warm and evict. */
-#include "engine/tier/tier_int.h"
+#include "engine/tier/tier_deferred_int.h"
 
 #include <stdlib.h>
 #include <sys/stat.h>
@@ -45,8 +45,10 @@ enum vs_err tier_flush(struct tier *t, const struct vs_progress *p)
 			err = tier_require_keys(&st, t->config.keys, NULL);
 		if (!err)
 			err = tier_walk_chunks(t, st.next, first_chunk, &first);
+		if (!err && first > last && reached)
+			err = await_marker(t, p, total);
 		if (err || first > last)
-			return err || !reached ? err : await_marker(t, p, total);
+			return err ? err : tier_check_deferred(t, (struct chunk_id){0, 0}, st.next);
 		if (t->read_only)
 			return VS_ERR_ROFS;
 		if (first != reached) {
@@ -195,7 +197,7 @@ static enum vs_err evict_chunk(struct visit *v, struct chunk_id id)
 	if (store_chunk_is_evicted(v->t->store, id))
 		return VS_OK;
 	do
-		err = prove_chunk(v, id);
+		err = tier_is_deferred(v->t, id) ? VS_ERR_TIER_REFUSED : prove_chunk(v, id);
 	while (err == VS_ERR_COND);
 	if (err != VS_ERR_TIER_REFUSED)
 		return err ? err : tier_cache_evict_chunk(v->t, id, &v->bytes);

@@ -52,6 +52,9 @@ struct tier_collector {
 	struct key dead;        /* cursors */
 	struct objstore_listing listing;
 	struct chunk_id scan;
+	struct chunk_id deferred;
+	uint64_t deferred_ns, control_ns; /* no such upload before */
+	bool deferred_named;              /* the log has their files */
 };
 
 struct tier_handover {
@@ -65,6 +68,7 @@ struct tier_backups {
 	uint64_t opened_ns;    /* monotonic, as the times below */
 	_Atomic uint32_t pins; /* that the backup step holds */
 	atomic_bool doubted;   /* an object of the newest is missing, so verify them now */
+	_Atomic(const struct store_pin *) partial; /* its export omits the deferred chunks */
 	/* Owned by the backup step. */
 	uint64_t write_ns, sweep_ns, verify_ns; /* no attempt before */
 	uint64_t replace_ns;                    /* of dropped backups; 0: not planned */
@@ -153,9 +157,10 @@ enum vs_err VS_MUST_USE tier_walk_chunks(struct tier *t, struct chunk_id from, t
 					 void *arg);
 /* Whether a chunk has neither a local copy nor an entry in the index. */
 bool tier_is_unindexed(struct tier *t, struct chunk_id id, const struct chunk_record *c);
-uint64_t tier_pending_bytes(struct tier *t, const struct tier_state *st);
 uint64_t tier_remote_bytes(struct tier *t);
 uint64_t tier_free_target(const struct store_space *space); /* the bytes to keep for writers */
+
+/* --- tier_deferred.c: see tier_deferred_int.h --- */
 
 /* --- tier_fault.c, tier_verify.c, tier_mend.c: see tier_fault_int.h --- */
 
@@ -248,6 +253,8 @@ uint64_t tier_grace_s(struct tier *t);
 /* Upload a bounded number of packs, and fewer once the monotonic time yield_ns has come. */
 enum vs_err VS_MUST_USE tier_upload(struct tier *t, const struct tier_state *st, uint64_t yield_ns,
 				    bool *more);
+/* Try some of the deferred chunks again, once in each timeout. */
+enum vs_err VS_MUST_USE tier_upload_deferred(struct tier *t);
 /* Free what failed uploads have kept. */
 void tier_upload_forget(struct tier *t);
 /* Whether a pack is worth merging with its neighbours. */

@@ -1,4 +1,5 @@
 /* Verifying all packs and metadata backups; sampling them. */
+#include "engine/store/chunk/chunk_read.h"
 #include "engine/tier/tier_backup_int.h"
 
 #include <inttypes.h>
@@ -17,7 +18,7 @@ struct scrub {
 	struct store_scrub_result *result;
 	struct pack_check check;
 	const struct vs_progress *progress;
-	struct object_chunk bad[NAMED_MAX + PACK_CHUNKS];
+	struct object_chunk bad[NAMED_MAX];
 	uint32_t bad_count;
 	bool missing, refused;
 };
@@ -29,6 +30,17 @@ static void report_spoilt(struct scrub *c, uint64_t backup)
 			 "a pack of metadata backup %" PRIu64 " is missing or altered", backup);
 }
 
+static bool has_intact_copy(struct store *s, struct object_chunk c)
+{
+	uint32_t len;
+	void *buf = store_chunk_len(s, c.index, c.data_off, &len) ? NULL : malloc(len);
+	const bool intact = buf && !store_chunk_read_own(s, c.index, c.data_off, 0, buf, len);
+
+	free(buf);
+	return intact;
+}
+
+/* Operators remove the files that are named, so one that this node still has is not among them. */
 static void report_damage(struct scrub *c, const struct tier_state *st)
 {
 	const struct pack_check *k = &c->check;
@@ -40,9 +52,9 @@ static void report_damage(struct scrub *c, const struct tier_state *st)
 			 name, k->missing ? "missing or truncated" : "altered");
 	c->result->errors += k->bad_count;
 	c->missing |= k->missing;
-	memcpy(c->bad + c->bad_count, k->bad, k->bad_count * sizeof *k->bad);
-	c->bad_count =
-		c->bad_count + k->bad_count < NAMED_MAX ? c->bad_count + k->bad_count : NAMED_MAX;
+	for (uint32_t i = 0; i < k->bad_count && c->bad_count < NAMED_MAX; i++)
+		if (!has_intact_copy(c->t->store, k->bad[i]))
+			c->bad[c->bad_count++] = k->bad[i];
 }
 
 /* VS_ERR_COND: the pack or the epoch changed meanwhile. */

@@ -5,13 +5,18 @@
  * was verified, and only if its epoch still lasts (E40).  A crash or a change of leader in between
  * leaves an object that nothing refers to, which the collector finds by listing.  After a failed
  * request the packs are kept for the next step, so that nothing that has arrived is sent again.
+ *
+ * If the bucket rejects a pack but takes another of its size, the pack is halved until single
+ * chunks remain.  Those that are still rejected are deferred (tier_deferred.c).
  */
 #include "engine/tier/pack_trailer.h"
-#include "engine/tier/tier_int.h"
+#include "engine/tier/tier_deferred_int.h"
 
 #include <stdlib.h>
 
 #define PARALLEL 4u
+#define CONTROL_PAUSE_NS (30 * TIER_NS_PER_S)
+#define RETRIES_MAX 64u                /* deferred chunks in one step */
 #define PARTIAL_NS (5 * TIER_NS_PER_S) /* how long data waits for its pack to fill */
 
 struct upload {
@@ -24,6 +29,8 @@ struct upload {
 	uint8_t *object; /* until it is verified */
 	size_t len;
 	bool full, threaded, built;
+	bool late; /* of a deferred chunk */
+	struct bucket_offer offer;
 	pthread_t thread;
 	enum vs_err err;
 };
@@ -106,8 +113,8 @@ static void *send_pack(void *arg)
 	}
 	if (u->built && u->object && u->pack.count) {
 		pack_name(u->how.tier, &u->pack.id, name);
-		u->err = bucket_put(u->t, name, bytes_of(u->object, u->len));
-		if (!u->err && u->replaces)
+		u->err = bucket_offer(u->t, name, bytes_of(u->object, u->len), &u->offer);
+		if (!u->err && (u->replaces || u->late))
 			u->err = read_back(u, name);
 	}
 	if (!u->err || !u->built)
@@ -123,24 +130,105 @@ static bool is_current(const struct upload *u, const struct tier_state *st)
 
 static enum vs_err record(const struct upload *u)
 {
+	const bool advances = !u->replaces && !u->late;
+	uint64_t since;
 	struct tier_state st, next;
 	struct txn txn;
 	enum vs_err err = u->err ? u->err : tier_state_get(u->t->store, NULL, &st);
 
 	if (err)
 		return err;
-	if (!is_current(u, &st) || (!u->replaces && chunk_id_cmp(st.next, u->from)))
+	if (!is_current(u, &st) || (advances && chunk_id_cmp(st.next, u->from)))
 		return VS_ERR_COND;
 	next = st;
 	txn_init(&txn);
 	for (uint32_t i = 0; i < u->replaced; i++)
 		pack_txn_retire(&txn, &u->replaces[i], tier_garbage_time(u->t, &u->replaces[i].id),
 				&next);
-	if (!u->replaces)
+	if (advances)
 		next.next = u->to;
-	pack_txn_add(&txn, &u->pack, &next);
+	if (u->offer.rejected)
+		tier_number_put(&txn, TIER_DEFERRED, u->pack.id.first.index,
+				u->pack.id.first.data_off);
+	else
+		pack_txn_add(&txn, &u->pack, &next);
+	if (u->how.framed && tier_number_get(u->t->store, TIER_TRAILERS, 0, &since) == VS_ERR_NOENT)
+		tier_number_put(&txn, TIER_TRAILERS, 0, st.epoch);
 	tier_number_put(&txn, TIER_NEWEST, 0, st.epoch);
 	return tier_commit(u->t, &txn, &st, &next);
+}
+
+/* Whether the bucket takes as many zeros under the name of a pack, unlike one that is full. */
+static bool takes_control(const struct upload *u, const struct tier_state *st)
+{
+	struct tier *t = u->t;
+	struct pack_id id = u->pack.id;
+	char name[PACK_NAME_MAX];
+	uint8_t *zeros;
+	bool taken;
+
+	if (t->stop || store_mono_ns(t->store) < t->collector.control_ns)
+		return false;
+	id.nonce = tier_random(t);
+	pack_name(st->id, &id, name);
+	zeros = calloc(1, u->len);
+	taken = zeros && !bucket_put(t, name, bytes_of(zeros, u->len));
+	free(zeros);
+	t->collector.failed_epoch = st->epoch;
+	if (!taken)
+		t->collector.control_ns = store_mono_ns(t->store) + CONTROL_PAUSE_NS;
+	else if (!tier_is_shared(t, st))
+		(void)!bucket_remove(t, name); /* otherwise the next listing finds it */
+	return taken;
+}
+
+/* Send these chunks as a new pack that the bucket may well reject. */
+static void send_suspects(struct upload *u, const struct pack_entry *entry, uint32_t count)
+{
+	u->built = false;
+	u->offer = (struct bucket_offer){.suspect = true};
+	u->pack.count = count;
+	u->pack.bytes = 0;
+	for (uint32_t i = 0; i < count; i++) {
+		u->pack.entry[i] = entry[i];
+		u->pack.bytes += entry[i].len;
+	}
+	send_pack(u);
+	drop_object(u);
+}
+
+/* Upload and record a rejected pack in parts.  The first try is whole: the cause may have passed.
+ */
+static enum vs_err isolate(const struct upload *whole, const struct tier_state *st)
+{
+	const struct pack *p = &whole->pack;
+	struct upload *u = malloc(sizeof *u);
+	enum vs_err err = u ? VS_OK : VS_ERR_NOMEM;
+
+	if (u)
+		*u = (struct upload){.t = whole->t,
+				     .how = whole->how,
+				     .pack.id = p->id,
+				     .from = whole->from};
+	for (uint32_t at = 0, count = p->count; !err && at < p->count;) {
+		count = count < p->count - at ? count : p->count - at;
+		send_suspects(u, p->entry + at, count);
+		if (u->offer.rejected && count > 1) {
+			count /= 2;
+			continue;
+		}
+		if (u->offer.rejected && takes_control(u, st)) {
+			u->err = VS_OK;
+			u->t->collector.deferred_named = false;
+		}
+		at += count;
+		count *= 2;
+		u->to = at < p->count ? p->entry[at].id : whole->to;
+		err = record(u);
+		u->from = u->to;
+	}
+	free(u);
+	return err;
 }
 
 static enum vs_err plan_chunk(void *arg, struct chunk_id id, const struct chunk_record *c)
@@ -183,11 +271,24 @@ static enum vs_err plan(struct tier *t, const struct tier_state *st, struct chun
 	return choose_encoding(t, st, &u->how);
 }
 
+/* Whether it would send deleted data again, which may be the very cause of its failure. */
+static bool is_outdated(const struct upload *u)
+{
+	uint32_t len;
+
+	for (uint32_t i = 0; u->offer.unsent && i < u->pack.count; i++)
+		if (store_chunk_len(u->t->store, u->pack.entry[i].id.index,
+				    u->pack.entry[i].id.data_off, &len) == VS_ERR_NOENT)
+			return true;
+	return false;
+}
+
 /* Start sending the pack that begins at `from`, which *u may have from an earlier step. */
 static enum vs_err begin(struct tier *t, const struct tier_state *st, struct chunk_id from,
 			 bool partial, struct upload *u)
 {
-	const bool resumed = u->built && is_current(u, st) && !chunk_id_cmp(u->from, from);
+	const bool resumed =
+		u->built && is_current(u, st) && !chunk_id_cmp(u->from, from) && !is_outdated(u);
 	enum vs_err err = resumed ? choose_encoding(t, st, &u->how) : plan(t, st, from, partial, u);
 
 	if (err)
@@ -257,7 +358,8 @@ enum vs_err tier_upload(struct tier *t, const struct tier_state *st, uint64_t yi
 		if (u->threaded)
 			pthread_join(u->thread, NULL);
 		if (!err)
-			err = record(u);
+			err = u->offer.rejected && takes_control(u, st) ? isolate(u, st)
+									: record(u);
 		t->collector.small_packs += !err && tier_pack_is_small(t, &u->pack);
 	}
 	t->uploads = ring;
@@ -272,6 +374,88 @@ enum vs_err tier_upload(struct tier *t, const struct tier_state *st, uint64_t yi
 		*more = true;
 	}
 	return err;
+}
+
+struct retries {
+	struct pack_entry entry[RETRIES_MAX];
+	uint32_t count;
+};
+
+static enum vs_err add_retry(void *arg, struct chunk_id id, const struct chunk_record *c)
+{
+	struct retries *r = arg;
+
+	r->entry[r->count++] = (struct pack_entry){id, c->len};
+	return r->count == RETRIES_MAX ? VS_ERR_END : VS_OK;
+}
+
+static void log_path(void *t, const char *path)
+{
+	tier_log(t, TIER_EVENT_ERROR, "the bucket refuses data of /%s", path);
+}
+
+static enum vs_err name_deferred(struct tier *t, const struct tier_state *st)
+{
+	struct object_chunk chunks[RETRIES_MAX];
+	struct retries r = {.count = 0};
+	enum vs_err err = tier_walk_deferred(t, (struct chunk_id){0, 0}, st->next, add_retry, &r);
+
+	t->collector.deferred_named = true;
+	for (uint32_t i = 0; i < r.count; i++)
+		chunks[i] = (struct object_chunk){r.entry[i].id.index, r.entry[i].id.data_off};
+	return err || !r.count ? err : object_names(t->store, NULL, chunks, r.count, log_path, t);
+}
+
+static enum vs_err retry_chunk(struct tier *t, const struct tier_state *st,
+			       const struct pack_entry *e)
+{
+	struct pack_range next;
+	struct upload *u;
+	enum vs_err err = pack_range_from(t->store, NULL, e->id, 0, &next);
+
+	/* Packs cannot overlap, and a leader of an earlier release may have merged its neighbours.
+	 */
+	if (err ? err != VS_ERR_NOENT : chunk_id_cmp(next.pack.first, e->id) <= 0)
+		return err;
+	u = malloc(sizeof *u);
+	if (!u)
+		return VS_ERR_NOMEM;
+	*u = (struct upload){.t = t, .pack.id.epoch = st->epoch, .late = true};
+	err = choose_encoding(t, st, &u->how);
+	if (!err) {
+		send_suspects(u, e, 1);
+		err = record(u);
+	}
+	free(u);
+	t->collector.small_packs += !err;
+	return err;
+}
+
+enum vs_err tier_upload_deferred(struct tier *t)
+{
+	struct tier_collector *c = &t->collector;
+	struct retries r = {.count = 0};
+	struct tier_state st;
+	enum vs_err err;
+
+	if (store_mono_ns(t->store) < c->deferred_ns)
+		return VS_OK;
+	c->deferred_ns = store_mono_ns(t->store) + t->config.timeout_ms * UINT64_C(1000000);
+	err = tier_state_get(t->store, NULL, &st);
+	if (err || st.mode != TIER_ACTIVE || st.epoch != c->epoch)
+		return err;
+	err = tier_prune_deferred(t, &st);
+	if (!err && !c->deferred_named)
+		err = name_deferred(t, &st);
+	if (!tier_check_deferred(t, c->deferred, st.next))
+		c->deferred = (struct chunk_id){0, 0};
+	if (!err)
+		err = tier_walk_deferred(t, c->deferred, st.next, add_retry, &r);
+	for (uint32_t i = 0; !err && i < r.count; i++) {
+		c->deferred = chunk_id_after(r.entry[i].id);
+		err = retry_chunk(t, &st, &r.entry[i]);
+	}
+	return err == VS_ERR_TIER_REFUSED ? VS_OK : err;
 }
 
 bool tier_pack_is_small(const struct tier *t, const struct pack *p)

@@ -66,6 +66,16 @@ struct whole {
 	uint8_t tail[PACK_TRAILER_MAX], data[PACK_BYTES];
 };
 
+/* The length of a garbage pack is not recorded, so only its epoch tells that it had a trailer. */
+static bool may_lack_trailer(struct tier *t, const struct pack_id *id)
+{
+	uint64_t since;
+	enum vs_err err = tier_number_get(t->store, TIER_TRAILERS, 0, &since);
+
+	return (err ? err == VS_ERR_NOENT : id->epoch < since) &&
+	       pack_is_recorded(t->store, id) == VS_ERR_NOENT;
+}
+
 /* VS_ERR_NOENT, _CORRUPT_*: it is damaged. */
 static enum vs_err compare_with_trailer(struct tier *t, uint64_t tier, const struct pack_id *id,
 					uint32_t object_len, struct whole *w)
@@ -73,10 +83,12 @@ static enum vs_err compare_with_trailer(struct tier *t, uint64_t tier, const str
 	const uint32_t len = object_len < PACK_TRAILER_MAX ? object_len : PACK_TRAILER_MAX;
 	enum vs_err err = bucket_get(t, id, object_len - len, w->tail, len);
 
-	if (!err)
-		err = pack_trailer_parse(tier, id, t->config.keys,
-					 (struct pack_tail){w->tail, len, object_len}, &w->pack,
-					 w->tables);
+	if (err)
+		return err;
+	err = pack_trailer_parse(tier, id, t->config.keys,
+				 (struct pack_tail){w->tail, len, object_len}, &w->pack, w->tables);
+	if (err == VS_ERR_NOENT && object_len <= PACK_BYTES && may_lack_trailer(t, id))
+		return VS_OK;
 	if (!err)
 		err = tier_read_pack(t, id, &w->pack.layout, 0, w->data, w->pack.bytes);
 	for (uint32_t i = 0, off = 0; !err && i < w->pack.count; off += w->pack.entry[i++].len)

@@ -1,4 +1,5 @@
 /* The list of packs that the bucket does not return intact, and all that depends on it. */
+#include "engine/tier/tier_deferred_int.h"
 #include "tests/fixtures/records.h"
 #include "tests/unit/test_tier_backup_util.h"
 
@@ -215,11 +216,16 @@ static void stored_records_are_read_and_later_versions_keep_data(void **state)
 {
 	struct key at = {.len = 0};
 	struct tier_fault f;
+	uint64_t since;
 
 	(void)state;
 	rounds(&a, 2);
 	put_record(FIXTURE_BYTES(RETENTION_1_KEY), FIXTURE_BYTES(RETENTION_1_VALUE));
 	put_record(FIXTURE_BYTES(FAULT_1_KEY), FIXTURE_BYTES(FAULT_1_VALUE));
+	put_record(FIXTURE_BYTES(DEFERRED_1_KEY), FIXTURE_BYTES(DEFERRED_1_VALUE));
+	put_record(FIXTURE_BYTES(TRAILERS_1_KEY), FIXTURE_BYTES(TRAILERS_1_VALUE));
+	ok(tier_number_get(a.store, TIER_TRAILERS, 0, &since));
+	assert_true(since == 3 && tier_is_deferred(a.tier, (struct chunk_id){5, 6}));
 	assert_int_equal(tier_retention_get(a.store, 2), 86400);
 	ok(tier_fault_next(a.tier, &at, &f));
 	assert_true(f.pack.epoch == 3 && f.pack.nonce == 4 && f.pack.first.index == 5 &&
@@ -235,6 +241,123 @@ static void stored_records_are_read_and_later_versions_keep_data(void **state)
 	assert_int_equal(tier_fault_of(a.tier, &f.pack), FAULT_NONE);
 }
 
+static void a_pack_that_outlasts_a_detach_is_reported(void **state)
+{
+	(void)state;
+	rounds(&a, 2);
+	bucket.undeletable = pack_object(1)->name;
+	ok(tier_detach(a.tier, &(struct vs_progress){drive, &a}));
+	rounds(&a, 8);
+	assert_non_null(strstr(status(&a).error, "cannot delete"));
+	bucket.undeletable = NULL;
+	rounds(&a, 4);
+	assert_true(!packs() && !*status(&a).error);
+}
+
+static void only_an_early_garbage_pack_may_lack_its_trailer(void **state)
+{
+	struct objstore_mem_object *pack;
+	uint64_t since;
+	struct txn txn;
+
+	(void)state;
+	rounds(&a, 4);
+	ok(back_up(&a));
+	pack = pack_object(0);
+	set_all(&a, false);
+	rounds(&a, 4);
+	pack->len = 3 * VALUE;
+	ok(tier_number_get(a.store, TIER_TRAILERS, 0, &since));
+	for (uint32_t is_new = 0; is_new < 2; is_new++) {
+		txn_init(&txn);
+		tier_number_put(&txn, TIER_TRAILERS, 0, since + !is_new);
+		ok(tier_commit(a.tier, &txn, NULL, NULL));
+		assert_int_equal(scrub_errors(), is_new);
+	}
+}
+
+#define FILTERED 4u /* the value in the middle of the second pack */
+
+static struct objstore unfiltered;
+static enum vs_err filter_reply;
+
+static enum vs_err put_filtered(struct objstore *o, const char *name, struct bytes data,
+				bool *confirmed, char *cause)
+{
+	uint8_t value[VALUE];
+	struct key k;
+
+	(void)value_of(FILTERED, &k, value);
+	return memmem(data.p, data.len, value + 100, 30)
+		       ? filter_reply
+		       : unfiltered.put(o, name, data, confirmed, cause);
+}
+
+static void filter(enum vs_err reply)
+{
+	unfiltered.put = bucket.base.put;
+	bucket.base.put = put_filtered;
+	filter_reply = reply;
+	rounds(&a, 4);
+}
+
+static void refused_content_stops_neither_uploads_nor_backups(void **state)
+{
+	(void)state;
+	filter(VS_ERR_TIER_REFUSED);
+	open_tier(&a, PATIENT_MS, NULL);
+	rounds(&a, 2);
+	evict_all(&a);
+	assert_int_equal(status(&a).remote_bytes, (VALUES - 1) * VALUE);
+	assert_true(status(&a).pending_bytes == VALUE && *status(&a).error && status(&a).writable);
+	assert_int_equal(tier_flush(a.tier, &(struct vs_progress){go_on, NULL}),
+			 VS_ERR_TIER_REFUSED);
+	ok(back_up(&a));
+	ok(restore(0));
+	assert_int_equal(restored.lost, 1);
+	for (uint32_t n = 0; n < VALUES; n++)
+		assert_int_equal(get(&b, n) == VS_OK, n != FILTERED);
+	bucket.base.put = unfiltered.put;
+	rounds(&a, 14);
+	assert_true(status(&a).state.bytes == VALUES * VALUE && !*status(&a).error);
+	evict_all(&a);
+	get_all(&a);
+}
+
+static void a_refusal_ends_with_its_file(void **state)
+{
+	(void)state;
+	open_tier(&a, HASTY_MS, NULL);
+	filter(VS_ERR_TIER_REFUSED);
+	assert_int_not_equal(status(&a).pending_bytes, 0);
+	ok(set(&a, FILTERED, false));
+	rounds(&a, 3);
+	assert_true(!status(&a).pending_bytes && !*status(&a).error);
+}
+
+static void a_failed_upload_is_not_repeated_with_deleted_data(void **state)
+{
+	bool more;
+
+	(void)state;
+	open_tier(&a, HASTY_MS, NULL);
+	filter(VS_ERR_TIER_DOWN);
+	for (uint32_t i = 0; i < 8; i++)
+		(void)!tier_step_bucket(a.tier, &more);
+	assert_int_equal(status(&a).state.packs, 1);
+	ok(set(&a, FILTERED, false));
+	ok(tier_step_bucket(a.tier, &more));
+	assert_true(status(&a).state.packs > 1);
+}
+
+static void a_full_bucket_defers_nothing(void **state)
+{
+	(void)state;
+	bucket.unwritable = "/packs/";
+	rounds(&a, 8);
+	assert_int_equal(status(&a).state.next.index, 0);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -247,6 +370,12 @@ int main(void)
 		TEST(an_archived_pack_costs_a_backup_only_its_chunks),
 		TEST(rewrites_that_cannot_be_read_back_pause),
 		TEST(a_rewrite_that_the_bucket_alters_replaces_nothing),
+		TEST(a_pack_that_outlasts_a_detach_is_reported),
+		TEST(only_an_early_garbage_pack_may_lack_its_trailer),
+		TEST(refused_content_stops_neither_uploads_nor_backups),
+		TEST(a_refusal_ends_with_its_file),
+		TEST(a_failed_upload_is_not_repeated_with_deleted_data),
+		TEST(a_full_bucket_defers_nothing),
 		TEST(stored_records_are_read_and_later_versions_keep_data),
 	};
 

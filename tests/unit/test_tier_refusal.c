@@ -288,6 +288,36 @@ static void a_silent_pack_keeps_its_local_copy_while_others_go(void **state)
 	get_all(&a);
 }
 
+static void trickle(void *arg, const char *name)
+{
+	(void)arg;
+	for (const char *slow; (slow = silent_pack) && !strcmp(name, slow); usleep(1000))
+		bucket.base.received++;
+}
+
+static void a_trickling_pack_holds_up_no_other_eviction(void **state)
+{
+	static struct pack pack;
+	bool more;
+
+	(void)state;
+	set_range(VALUES, 4 * VALUES, true);
+	rounds(&a, 2);
+	ok(pack_from(a.store, (struct chunk_id){0, 0}, &pack));
+	a.tier->config.timeout_ms = PATIENT_MS / 10;
+	silent_pack = first_pack();
+	bucket.hook = trickle;
+	while (!status(&a).remote_bytes)
+		ok(tier_step_cache(a.tier, &more));
+	silent_pack = NULL;
+	assert_false(store_chunk_is_evicted(a.store, pack.id.first));
+	while (!store_chunk_is_evicted(a.store, pack.id.first)) {
+		bucket_recheck(a.tier);
+		(void)tier_wait_for_space(a.tier);
+		ok(tier_step_cache(a.tier, &more));
+	}
+}
+
 static void an_outage_does_not_take_the_copy_of_an_unreadable_pack(void **state)
 {
 	(void)state;
@@ -432,6 +462,7 @@ int main(void)
 		TEST(an_altered_pack_is_reported_after_a_restart),
 		TEST(an_unreadable_pack_keeps_its_local_copy),
 		TEST(a_silent_pack_keeps_its_local_copy_while_others_go),
+		TEST(a_trickling_pack_holds_up_no_other_eviction),
 		TEST(an_outage_does_not_take_the_copy_of_an_unreadable_pack),
 		TEST(an_unreadable_pack_does_not_stop_the_scan),
 		TEST(a_refused_check_is_repeated_without_the_upload),
