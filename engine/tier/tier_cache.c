@@ -2,8 +2,8 @@
  * The local disk as a cache.  Whole segments are evicted, the least recently used first, so that
  * space comes back without copying.  Only chunks that are in a pack lose their copy, and only
  * while the tier is active (E41) and this node has its keys (E46).  A local copy may be the last
- * one, so it goes only after tier_prove_pack.  That is waived only for waiting writers while the
- * whole bucket is out, and never for a pack on the list of faults.
+ * one, so it goes only after tier_prove_pack.  That is waived only for waiting writers once the
+ * whole bucket has been out for half the timeout, and never for a pack on the list of faults.
  */
 #include "engine/tier/tier_deferred_int.h"
 
@@ -32,6 +32,8 @@ struct tier_cache {
 	struct pack_id slow[SLOW_MAX];
 	uint32_t slow_count;
 	uint64_t received;
+	uint64_t failing_ms,
+		downloaded; /* since when no read has succeeded, and their bytes until then */
 };
 
 struct tier_cache *tier_cache_new(void)
@@ -219,11 +221,42 @@ static void collect_slow(struct proof *p)
 	}
 }
 
+static bool has_failed_for_long(struct tier *t, uint64_t asked_ms)
+{
+	struct tier_cache *c = t->cache;
+	struct tier_status counters;
+
+	bucket_counters(t, &counters);
+	if (!c->failing_ms || counters.downloaded_bytes != c->downloaded)
+		c->failing_ms = asked_ms;
+	c->downloaded = counters.downloaded_bytes;
+	return tier_now_ms() - c->failing_ms >= t->config.timeout_ms / 2;
+}
+
+static bool returns_other_pack(const struct proof *p, const struct pack_id *id,
+			       uint32_t patience_ms)
+{
+	struct pack *other = malloc(sizeof *other);
+	char name[PACK_NAME_MAX];
+	enum vs_err err =
+		other ? pack_from(p->t->store, (struct chunk_id){0, 0}, other) : VS_ERR_NOMEM;
+
+	if (!err && other->id.nonce == id->nonce)
+		err = pack_from(p->t->store, pack_end(other), other);
+	if (!err) {
+		pack_name(p->tier, &other->id, name);
+		err = await_proof(p, name, patience_ms);
+	}
+	free(other);
+	return !err || err == VS_ERR_STALE;
+}
+
 /* A listing tells whether a failure is that of the pack or of the whole bucket. */
 static enum vs_err prove(struct proof *p, const struct pack_id *id, const char *name)
 {
 	struct tier *t = p->t;
 	const uint32_t patience_ms = t->config.timeout_ms / PATIENCE_DIVISOR;
+	const uint64_t asked_ms = tier_now_ms();
 	enum vs_err err;
 
 	if (!p->pinned && awaits_slow(t->cache, id))
@@ -235,12 +268,18 @@ static enum vs_err prove(struct proof *p, const struct pack_id *id, const char *
 	    (err == VS_ERR_TIER_REFUSED && p->listed))
 		return err;
 	p->listed = !lookups_ask(t->lookups, "", patience_ms);
-	if (!p->listed)
-		t->cache->outage_until_ms = tier_now_ms() + REST_MS;
-	else if (err == VS_ERR_TIMEOUT)
+	if (!p->listed) {
+		p->late =
+			!has_failed_for_long(t, asked_ms) || returns_other_pack(p, id, patience_ms);
+		if (!p->late)
+			t->cache->outage_until_ms = tier_now_ms() + REST_MS;
+		return err;
+	}
+	t->cache->failing_ms = 0;
+	if (err == VS_ERR_TIMEOUT)
 		err = lookups_ask(t->lookups, name, 0);
-	p->late = p->listed && (err == VS_ERR_TIMEOUT || err == VS_ERR_BUSY);
-	if (p->late && err == VS_ERR_TIMEOUT) {
+	p->late = err == VS_ERR_TIMEOUT || err == VS_ERR_BUSY;
+	if (err == VS_ERR_TIMEOUT) {
 		bucket_note_silent(t, name);
 		if (bucket_refuses_to_read(t, name))
 			tier_cache_note_progress(t); /* the next pass gets further */

@@ -431,8 +431,9 @@ enum vs_err tier_download(void *tier, const struct chunk_request *r)
 	const bool repeated = now < d->outage_until_ms && timeout_ms > OUTAGE_WAIT_MS;
 	const bool known = repeated && is_known_refusal(t, r);
 	const uint64_t give_up_ms = now + (repeated ? OUTAGE_WAIT_MS : timeout_ms);
-	struct deadline deadline = {.at_ms = repeated && bucket_failing(t, NULL) ? give_up_ms
-										 : now + timeout_ms,
+	struct deadline deadline = {.at_ms = known || (repeated && bucket_failing(t, NULL))
+						     ? give_up_ms
+						     : now + timeout_ms,
 				    .progress = bucket_download_progress(t)};
 	uint32_t mismatches = 0, refusals = 0;
 	enum vs_err err;
@@ -451,6 +452,9 @@ enum vs_err tier_download(void *tier, const struct chunk_request *r)
 			deadline.at_ms = tier_now_ms() + timeout_ms;
 	} while (err == VS_ERR_STALE || (err == VS_ERR_CORRUPT_CHUNK && !mismatches++) ||
 		 (err == VS_ERR_TIER_DOWN && !t->stop && tier_now_ms() < deadline.at_ms));
+	/* The silence of one pack is no outage. */
+	if (err == VS_ERR_TIER_DOWN && !t->stop && is_known_refusal(t, r) && !bucket_is_down(t))
+		err = VS_ERR_TIER_REFUSED;
 	if (err == VS_ERR_TIER_DOWN || err == VS_ERR_TIER_REFUSED) {
 		d->outage_until_ms = tier_now_ms() + timeout_ms;
 		if (err == VS_ERR_TIER_DOWN && !bucket_failing(t, NULL))

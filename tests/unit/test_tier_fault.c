@@ -47,8 +47,10 @@ static void every_finding_outlasts_a_restart_and_an_outage(void **state)
 	assert_non_null(strstr(status(&a).error, "/packs/"));
 	bucket.fault = OBJSTORE_ABSENT;
 	assert_true(tier_wait_for_space(a.tier));
+	a.tier->config.timeout_ms = 1; /* any outage is a long one */
 	ok(tier_step_cache(a.tier, &more));
 	assert_int_equal(status(&a).remote_bytes, 0);
+	open_tier(&a, PATIENT_MS, NULL);
 	bucket.fault = OBJSTORE_WORKS;
 	bucket.unreadable = NULL;
 	watch();

@@ -326,9 +326,65 @@ static void an_outage_does_not_take_the_copy_of_an_unreadable_pack(void **state)
 	bucket.unreadable = first_pack();
 	watch();
 	bucket.fault = OBJSTORE_ABSENT;
+	a.tier->config.timeout_ms = 1; /* any outage is a long one */
 	evict_for_writers();
 	assert_int_not_equal(status(&a).remote_bytes, 0);
 	ok(get(&a, 0));
+}
+
+static void a_brief_outage_takes_no_copy(void **state)
+{
+	bool more;
+
+	(void)state;
+	set_range(VALUES, 4 * VALUES, true);
+	rounds(&a, 2);
+	bucket.fault = OBJSTORE_ABSENT;
+	assert_true(tier_wait_for_space(a.tier));
+	ok(tier_step_cache(a.tier, &more));
+	assert_int_equal(status(&a).remote_bytes, 0);
+}
+
+/* The failure lasts longer than half the timeout. */
+static enum vs_err fail_listing(struct objstore *o, struct objstore_listing *listing, char *why)
+{
+	(void)o;
+	(void)listing;
+	snprintf(why, OBJSTORE_WHY_MAX, "injected fault");
+	a.tier->config.timeout_ms = 1;
+	return VS_ERR_TIER_DOWN;
+}
+
+static void failing_listings_are_no_outage_while_packs_are_returned(void **state)
+{
+	bool more;
+
+	(void)state;
+	set_range(VALUES, 4 * VALUES, true);
+	rounds(&a, 2);
+	bucket.failing = first_pack();
+	bucket.base.list = fail_listing;
+	assert_true(tier_wait_for_space(a.tier));
+	ok(tier_step_cache(a.tier, &more));
+	ok(get(&a, 0));
+}
+
+static void a_silent_pack_is_no_outage_for_a_backup(void **state)
+{
+	static struct pack pack;
+	uint8_t data[VALUE];
+	enum vs_err err;
+
+	(void)state;
+	upload_and_evict(&a);
+	open_tier(&a, HASTY_MS, NULL);
+	ok(pack_from(a.store, (struct chunk_id){0, 0}, &pack));
+	silent_pack = first_pack();
+	bucket.hook = hang;
+	bucket_note_silent(a.tier, silent_pack);
+	err = tier_load(a.tier, pack.id.first, data, VALUE);
+	silent_pack = NULL;
+	assert_true(err == VS_ERR_TIER_REFUSED && !bucket_is_down(a.tier));
 }
 
 static void an_unreadable_pack_does_not_stop_the_scan(void **state)
@@ -463,6 +519,9 @@ int main(void)
 		TEST(an_unreadable_pack_keeps_its_local_copy),
 		TEST(a_silent_pack_keeps_its_local_copy_while_others_go),
 		TEST(a_trickling_pack_holds_up_no_other_eviction),
+		TEST(a_brief_outage_takes_no_copy),
+		TEST(failing_listings_are_no_outage_while_packs_are_returned),
+		TEST(a_silent_pack_is_no_outage_for_a_backup),
 		TEST(an_outage_does_not_take_the_copy_of_an_unreadable_pack),
 		TEST(an_unreadable_pack_does_not_stop_the_scan),
 		TEST(a_refused_check_is_repeated_without_the_upload),
