@@ -160,7 +160,7 @@ bool tier_is_unindexed(struct tier *t, struct chunk_id id, const struct chunk_re
 uint64_t tier_remote_bytes(struct tier *t);
 uint64_t tier_free_target(const struct store_space *space); /* the bytes to keep for writers */
 
-/* --- tier_deferred.c: see tier_deferred_int.h --- */
+/* --- the rest of tier_base.c: see tier_deferred_int.h --- */
 
 /* --- tier_fault.c, tier_verify.c, tier_mend.c: see tier_fault_int.h --- */
 

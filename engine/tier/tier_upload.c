@@ -7,7 +7,7 @@
  * request the packs are kept for the next step, so that nothing that has arrived is sent again.
  *
  * If the bucket rejects a pack but takes another of its size, the pack is halved until single
- * chunks remain.  Those that are still rejected are deferred (tier_deferred.c).
+ * chunks remain.  Those that are still rejected are deferred (tier_deferred_int.h).
  */
 #include "engine/tier/pack_trailer.h"
 #include "engine/tier/tier_deferred_int.h"
