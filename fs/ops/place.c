@@ -159,11 +159,11 @@ static enum vs_err VS_MUST_USE txn_data(struct place *p, uint64_t content, struc
 	return err;
 }
 
-/* What a writer with a private umask puts over its own file must not be readable by all. */
+/* The new content must not be readable by those whom the writer's umask excludes. */
 static bool keeps_permissions(const struct place *p)
 {
 	return p->there && S_ISREG(p->o.mode) &&
-	       !(p->o.uid == p->u.call->uid && (p->o.mode & p->u.call->umask & S_IROTH));
+	       !(p->o.mode & p->u.call->umask & (S_IRGRP | S_IROTH));
 }
 
 /* Owner and permissions belong to the name.  Those of a temporary file count for nothing. */

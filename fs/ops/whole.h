@@ -53,8 +53,9 @@ enum vs_err VS_MUST_USE vfs_access_name(struct fs *fs, const struct vfs_call *c,
 /* What has a name that is about to change. */
 struct vfs_target {
 	struct vfs_attr attr;
-	bool pending; /* it is created, but not committed */
-	bool dirty;   /* a writer is known to have changes that are not committed */
+	bool pending;   /* it is created, but not committed */
+	bool abandoned; /* and its creator's session has ended */
+	bool dirty;     /* a writer is known to have changes that are not committed */
 };
 
 /*
@@ -101,7 +102,7 @@ struct vfs_placement {
 /*
  * Give a name to a complete file or an empty directory, in one transaction with the directories
  * above it and with the loss of the file that has the name.  That file passes on its owner, mode
- * and ACL, unless it is the caller's and readable by all against the umask.  Whoever has it open
+ * and ACL, unless it is readable against the caller's umask.  Whoever has it open
  * keeps it.
  *
  * A directory that is placed on a directory only changes its xattrs: it gets those given, and

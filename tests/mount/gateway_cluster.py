@@ -4,8 +4,10 @@ import contextlib
 import email.utils
 import errno
 import http.client
+import json
 import os
 import signal
+import subprocess
 import sys
 import threading
 
@@ -122,6 +124,23 @@ def moves():
             f.write(b"new")
             request("PUT", "/bucket/moved", headers=copy).expect(409)
         assert read(3, path) == b"new"
+
+
+def abandoned_file():
+    """The O_EXCL file of an evicted client keeps its name until somebody removes it."""
+    status = subprocess.run(["veristore-admin", "-s", f"{TOP}/m4", "status", "--json"], capture_output=True)
+    session = json.loads(status.stdout)["session"]
+    # It starts first, because a child would close the file, which commits it.
+    evict = subprocess.Popen(["xargs", "veristore-admin", "-s", f"{TOP}/d1", "client", "evict"], stdin=subprocess.PIPE)
+    fd = os.open(f"{TOP}/m4/bucket/left", os.O_WRONLY | os.O_CREAT | os.O_EXCL)
+    s3[1]("PUT", "/bucket/left", headers={"if-none-match": "*"}).expect(409)
+    evict.communicate(str(session).encode())
+    assert evict.returncode == 0
+    until("it is removed",
+          lambda: s3[1]("DELETE", "/bucket/left").expect(204) and not os.path.lexists(f"{TOP}/m1/bucket/left"))
+    s3[1]("PUT", "/bucket/left", headers={"if-none-match": "*"}).expect(200)
+    with contextlib.suppress(OSError):
+        os.close(fd)
 
 
 def linked_writers():

@@ -280,9 +280,10 @@ def private_keys():
             path = f"inheriting/{umask}/{size}"
             client("PUT", "/" + path, bytes(size)).expect(200)
             assert os.stat(path).st_mode & 0o777 == mode & 0o666, path
-            os.chmod(path, 0o666)
-            client("PUT", "/" + path, bytes(size)).expect(200)
-            assert os.stat(path).st_mode & 0o777 == mode & 0o666, path
+            for wider in 0o666, 0o660:
+                os.chmod(path, wider)
+                client("PUT", "/" + path, bytes(size)).expect(200)
+                assert os.stat(path).st_mode & 0o777 == mode & wider, path
         assert os.stat("inheriting/" + umask).st_mode & 0o777 == mode
 
 
@@ -609,6 +610,16 @@ def linked_keys():
         assert [s3("HEAD", p).headers["x-amz-meta-color"] for p in (path, "/links/other")] == ["red", None]
         assert read("links/k") == b"data"
         os.unlink("links/k")
+
+
+def leftover_metadata():
+    """cp -a over a local file leaves the attributes of the first copy beside the stamp of the second."""
+    os.mkdir("leftover")
+    s3("PUT", "/leftover/second", b"new", headers={"x-amz-meta-author": "b"}).expect(200)
+    subprocess.run(["cp", "-a", "leftover/second", "leftover/k"], check=True)
+    os.setxattr("leftover/k", "user.s3.x-amz-meta-mtime", b"17")
+    headers = s3("HEAD", "/leftover/k").headers
+    assert (headers["x-amz-meta-author"], headers["x-amz-meta-mtime"]) == ("b", None)
 
 
 def open_files():

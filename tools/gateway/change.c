@@ -88,7 +88,7 @@ static enum vs_err check_unmark(void *arg, const struct vfs_target *t)
 static enum vs_err check_unlink(void *arg, const struct vfs_target *t)
 {
 	const struct guard *g = arg;
-	enum vs_err err = S_ISREG(t->attr.mode) && !t->pending
+	enum vs_err err = S_ISREG(t->attr.mode) && (!t->pending || t->abandoned)
 				  ? actor_may_rename(g->actor, &g->path.dir, &t->attr)
 				  : VS_ERR_NOENT;
 
@@ -439,6 +439,13 @@ static enum vs_err VS_MUST_USE unmark(struct guard *g)
 	return actor_place(g->actor, &p);
 }
 
+/* For a key that is no object. */
+static bool has_pending_file(const struct guard *g)
+{
+	return g->path.has_parent &&
+	       !vfs_lookup(g->actor->fs, g->path.dir.id, g->path.rest, &(struct vfs_attr){0});
+}
+
 enum vs_err change_delete(struct actor *a, const struct change *c)
 {
 	struct guard g = {.actor = a, .change = c};
@@ -450,7 +457,7 @@ enum vs_err change_delete(struct actor *a, const struct change *c)
 	if (path_check_key(c->key))
 		return c->if_match ? VS_ERR_NOENT : VS_OK;
 	err = path_resolve(a, c->bucket, c->key, &g.path);
-	if (!err && !g.path.found)
+	if (!err && !g.path.found && (is_dir || !has_pending_file(&g)))
 		err = VS_ERR_NOENT;
 	else if (!err && is_dir)
 		err = unmark(&g);

@@ -293,7 +293,8 @@ static bool is_current(const struct stamp *s, const struct vfs_xattr *x)
 
 	if (strstr(s->items, item_hash(x, hash)))
 		return agrees && !(s->is_own && is_validator(x));
-	return agrees || !is_validator(x);
+	/* A stamp that lists its attributes does not vouch for those of an earlier copy. */
+	return (agrees && !s->items[strspn(s->items, " \n")]) || !is_validator(x);
 }
 
 enum vs_err meta_headers_of(struct actor *a, const struct version *v, struct meta_headers *out)
