@@ -390,7 +390,10 @@ static void serve(struct mount *m)
 		begin_idle(m);
 		n = fuse_session_receive_buf(m->se, &b);
 		end_idle(m);
-		if (n == -EINTR || n == -EAGAIN)
+		/* libfuse allocates a thread's buffer at its first read. */
+		if (n == -ENOMEM)
+			fs_sleep(WATCH_MS);
+		if (n == -EINTR || n == -EAGAIN || n == -ENOMEM)
 			continue;
 		if (n <= 0) {
 			if (n < 0)

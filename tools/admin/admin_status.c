@@ -280,6 +280,8 @@ static enum admin_exit once(struct admin_client *c)
 		return rc;
 	if (c->json) {
 		json_fields(stdout, bytes_of(f.buf, f.len));
+	} else if (!admin_number(&f, "time_s") && admin_number(&f, "problems")) {
+		print_state(&f); /* a daemon that is starting has no statistics */
 	} else if (is_client(&f)) {
 		print_state(&f);
 		print_client(&f);
