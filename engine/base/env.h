@@ -138,8 +138,9 @@ struct env_ops {
 /* Implementations embed this as their first member. */
 struct env {
 	const struct env_ops *ops;
-	bool copies_on_write; /* a local file system on which an overwrite may need new space */
-	uint32_t files_max;   /* idle files that a store may keep open; 0: no limit */
+	bool copies_on_write;   /* a local file system on which an overwrite may need new space */
+	bool keeps_old_extents; /* until all of one is overwritten, as btrfs does */
+	uint32_t files_max;     /* idle files that a store may keep open; 0: no limit */
 };
 
 static inline enum env_shortage env_shortage(struct env *e)

@@ -1,7 +1,6 @@
 #include "engine/base/env_posix.h"
 
 #include "engine/base/assert.h"
-#include "engine/base/btrfs.h"
 #include "engine/base/descriptors.h"
 
 #include <dirent.h>
@@ -110,8 +109,6 @@ static enum vs_err posix_open(struct env *e, const char *name, int flags, struct
 		free(f);
 		return err;
 	}
-	if (flags & ENV_CREATE && e->copies_on_write)
-		btrfs_overwrite_in_place(fd);
 	f->fd = fd;
 	f->dir_fd = self(e)->dir_fd;
 	memcpy(f->name, name, strlen(name) + 1);
@@ -592,12 +589,16 @@ static enum vs_err sync_parent(struct env *e)
 	return err;
 }
 
-/* XFS does so after a reflink copy. */
-static bool copies_on_write(int fd)
+static uint32_t type_of(int fd)
 {
 	struct statfs s;
-	const uint32_t type = fstatfs(fd, &s) ? 0 : (uint32_t)s.f_type;
 
+	return fstatfs(fd, &s) ? 0 : (uint32_t)s.f_type;
+}
+
+/* XFS does so after a reflink copy. */
+static bool copies_on_write(uint32_t type)
+{
 	return type == BTRFS_SUPER_MAGIC || type == XFS_SUPER_MAGIC || type == ZFS_MAGIC ||
 	       type == BCACHEFS_MAGIC;
 }
@@ -621,7 +622,10 @@ enum vs_err env_posix_open(const char *path, bool create, struct env **out)
 		close(fd);
 		return VS_ERR_NOMEM;
 	}
-	*p = (struct env_posix){{&posix_ops, copies_on_write(fd), descriptors_per_store()}, fd, -1};
+	*p = (struct env_posix){{&posix_ops, copies_on_write(type_of(fd)),
+				 type_of(fd) == BTRFS_SUPER_MAGIC, descriptors_per_store()},
+				fd,
+				-1};
 	err = create ? sync_parent(&p->env) : VS_OK;
 	if (err)
 		env_posix_close(&p->env);

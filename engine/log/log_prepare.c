@@ -52,6 +52,20 @@ static enum vs_err create(struct log *l, struct segment *s)
 	return err;
 }
 
+/* Overwriting would make the file take up to twice its size. */
+static enum vs_err replace_extents(struct log *l, struct segment *s)
+{
+	const struct env_ops *ops = l->env->ops;
+	enum vs_err err = ops->truncate(s->file, 0);
+
+	s->unwritten = 0;
+	if (!err)
+		err = ops->allocate(s->file, 0, s->bytes);
+	if (!err)
+		err = ops->sync(s->file); /* F48 */
+	return err ? err : segment_write_header(l, s);
+}
+
 /* Make a free segment's file fit and give it its new header. */
 static enum vs_err recycle(struct log *l, struct segment *s)
 {
@@ -59,6 +73,9 @@ static enum vs_err recycle(struct log *l, struct segment *s)
 	enum vs_err err;
 	uint64_t size;
 
+	/* In a shortage, the disk may not give the space back. */
+	if (l->env->keeps_old_extents && !env_shortage(l->env))
+		return replace_extents(l, s);
 	err = ops->size(s->file, &size);
 	if (!err && size < s->bytes)
 		err = ops->allocate(s->file, 0, s->bytes);

@@ -105,19 +105,11 @@ vs_wait 30 takes_its_size || fail "old extents are kept"
 vs_unmount
 umount -l "$DISK"
 
-echo "a disk with two copies keeps its checksums"
-new_disk btrfs --data dup
-DATA=$DISK/data
-vs_mount segment=4M
-vs_expect 0 '' lsattr -l "$DATA/tree"
-! lsattr -l "$DATA/tree" | grep No_COW || fail "btrfs cannot repair the store"
-vs_unmount
-umount -l "$DISK"
-
 fillers=0
 one_node btrfs plain
 one_node btrfs stopped
 one_node btrfs snapshot
+one_node btrfs reflink
 one_node xfs reflink
 
 health_says() # TEXT
