@@ -124,6 +124,8 @@ enum vs_err VS_MUST_USE cluster_history_id(struct store *s, uint64_t *out);
 void cluster_tls_status(struct cluster *c, struct tls_status *out);
 /* How many clients have not returned since new TLS files of this node disconnected them. */
 uint32_t cluster_locked_out_clients(const struct cluster *c);
+/* What shows it after a restart: the cluster has had clients, and TLS fails with every caller. */
+bool cluster_refuses_all_clients(struct cluster *c);
 /* As tls_trusts; false without TLS. */
 bool cluster_trusts(struct cluster *c, struct bytes pem);
 /* Whether TLS or a certificate keeps this node from connecting to a peer, and why. */

@@ -3,6 +3,7 @@
  * Nothing else shows that they are locked out: their sessions simply expire.
  */
 #include "consensus/cluster_int.h"
+#include "consensus/net/transport.h"
 #include "consensus/revocation.h"
 #include "consensus/service/session.h"
 
@@ -95,6 +96,14 @@ void cluster_lockout_tend(struct cluster *c)
 uint32_t cluster_locked_out_clients(const struct cluster *c)
 {
 	return c->locked_out;
+}
+
+bool cluster_refuses_all_clients(struct cluster *c)
+{
+	uint64_t history;
+
+	return c->transport && transport_refuses_all(c->transport) &&
+	       !session_history(store_keyspace(c->store), 0, &history);
 }
 
 void cluster_lockout_free(struct cluster *c)

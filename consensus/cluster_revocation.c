@@ -1,6 +1,7 @@
 #include "consensus/cluster_revocation.h"
 
 #include "consensus/cluster_int.h"
+#include "consensus/net/transport.h"
 
 /* A member records its key a moment after it has started. */
 enum { RECORD_WAIT_MS = 5000, RECORD_POLL_MS = 50 };
@@ -118,6 +119,8 @@ enum vs_err cluster_revoke(struct cluster *c, struct revocation *r)
 	enum vs_err err;
 
 	vs_assert(c->revoked);
+	if (c->transport)
+		transport_digest_to_key(c->transport, r->fingerprint);
 	cluster_tls_status(c, &own);
 	if (!memcmp(own.fingerprint, r->fingerprint, sizeof own.fingerprint))
 		return VS_ERR_PERM;

@@ -130,6 +130,10 @@ uint16_t transport_port(const struct transport *t);
 
 /* All zero without TLS, or if t is NULL. */
 void transport_tls_status(struct transport *t, struct tls_status *out);
+/* Whether TLS has failed with every caller since the start, and with one of them recently. */
+bool transport_refuses_all(struct transport *t);
+/* If hash is the digest of a connected node's certificate, replace it by that of its key. */
+void transport_digest_to_key(struct transport *t, uint8_t hash[TLS_FINGERPRINT_LEN]);
 /* As tls_trusts; false without TLS. */
 bool transport_trusts(struct transport *t, struct bytes pem);
 

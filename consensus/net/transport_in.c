@@ -211,6 +211,34 @@ static void call_back(struct transport *t, uint32_t id)
 	mutex_unlock(&t->mutex);
 }
 
+static bool shake_hands(struct transport *t, struct stream *s, char why[TLS_WHY_MAX])
+{
+	const enum vs_err err = tls_handshake(t->tls, s->fd, true, &s->tls, why);
+
+	if (!err)
+		t->has_admitted = true;
+	else if (err == VS_ERR_ACCES)
+		t->refused_ms = transport_now_ms();
+	return !err;
+}
+
+bool transport_refuses_all(struct transport *t)
+{
+	enum { RECENT_MS = 15000 }; /* a mounted client dials more often */
+	const uint64_t refused_ms = t->refused_ms;
+
+	return !t->has_admitted && refused_ms && transport_now_ms() - refused_ms < RECENT_MS;
+}
+
+void transport_digest_to_key(struct transport *t, uint8_t hash[TLS_FINGERPRINT_LEN])
+{
+	mutex_lock(&t->mutex);
+	for (const struct guest *g = t->guests; g < t->guests + GUESTS_MAX; g++)
+		if (g->used && !memcmp(g->remote.digest, hash, TLS_FINGERPRINT_LEN))
+			memcpy(hash, g->remote.fingerprint, TLS_FINGERPRINT_LEN);
+	mutex_unlock(&t->mutex);
+}
+
 /*
  * Set up TLS, and read the first header into buf.  NULL, or why the connection ends.  A caller that
  * disagrees about TLS gets an answer in plaintext, from which it can tell the cause.
@@ -233,7 +261,7 @@ static const char *open_stream(struct guest *g, bool loopback, struct stream *s,
 	 */
 	if (first == TLS_FIRST_BYTE && poll(&(struct pollfd){s->fd, POLLRDHUP, 0}, 1, 0) > 0)
 		return SAID_NOTHING;
-	if (first == TLS_FIRST_BYTE && t->tls && tls_handshake(t->tls, s->fd, true, &s->tls, text))
+	if (first == TLS_FIRST_BYTE && t->tls && !shake_hands(t, s, text))
 		return text;
 	if (first < 0 || !stream_read_all(s, buf, FRAME_HEADER_LEN))
 		return SAID_NOTHING;

@@ -102,6 +102,8 @@ struct transport {
 	bool started;
 	_Atomic bool stop;
 	_Atomic uint64_t cluster;
+	_Atomic bool has_admitted;   /* the handshake of some caller has succeeded */
+	_Atomic uint64_t refused_ms; /* when one was last rejected; 0: never */
 
 	struct mutex changing, mutex;
 	uint32_t peer_count; /* slots that have threads */

@@ -8,6 +8,8 @@
  * makes it the key for new packs, so no member meets a pack that it cannot read.  Until then the
  * old key is used; if there is none, nothing is uploaded.
  */
+#include "engine/tier/tier_keys.h"
+
 #include "engine/tier/tier_int.h"
 
 #include <inttypes.h>
@@ -39,6 +41,7 @@ bool tier_may_frame(const struct tier *t)
 struct poll {
 	bool keyed;         /* some member has a key */
 	uint32_t dissenter; /* a member with another key, or none; 0: all agree */
+	uint32_t announcer; /* one that has recorded another key */
 };
 
 static enum vs_err poll_members(struct tier *t, struct poll *out)
@@ -59,15 +62,58 @@ static enum vs_err poll_members(struct tier *t, struct poll *out)
 		out->keyed |= first != 0;
 		if (first != own)
 			out->dissenter = ids[i];
+		if (first && first != own)
+			out->announcer = ids[i];
 	}
 	return VS_OK;
 }
 
 uint32_t tier_other_key_node(struct tier *t)
 {
+	struct tier_state st;
 	struct poll poll;
 
-	return poll_members(t, &poll) ? 0 : poll.dissenter;
+	if (poll_members(t, &poll) || tier_state_get(t->store, NULL, &st))
+		return 0;
+	/* A member that has not run yet has no record, which only matters to a rotation. */
+	return st.key[0].id == keyring_id(t->config.keys, 0) ? poll.announcer : poll.dissenter;
+}
+
+static bool are_older_keys_noted(struct store *s, const struct keyring *keys)
+{
+	uint64_t first;
+
+	return !tier_number_get(s, TIER_SOLE_KEY, 0, &first) && first == keyring_id(keys, 0);
+}
+
+static void note_older_keys(struct tier *t, const struct tier_state *st)
+{
+	const uint64_t own = keyring_id(t->config.keys, 0);
+	struct txn txn;
+	uint64_t id;
+
+	if (!own || own != st->key[0].id || t->store->follows ||
+	    are_older_keys_noted(t->store, t->config.keys))
+		return;
+	txn_init(&txn);
+	tier_number_put(&txn, TIER_SOLE_KEY, 0, own);
+	for (uint32_t n = 1; (id = keyring_id(t->config.keys, n)); n++)
+		if (id != own)
+			tier_number_put(&txn, TIER_SOLE_KEY, id, UINT64_MAX);
+	(void)!tier_commit(t, &txn, st, NULL); /* the next step tries again */
+}
+
+bool tier_has_appended_key(struct store *s, const struct keyring *keys)
+{
+	uint64_t id, number;
+
+	if (!are_older_keys_noted(s, keys))
+		return false;
+	for (uint32_t n = 1; (id = keyring_id(keys, n)); n++)
+		if (id != keyring_id(keys, 0) &&
+		    tier_number_get(s, TIER_SOLE_KEY, id, &number) == VS_ERR_NOENT)
+			return true;
+	return false;
 }
 
 enum vs_err tier_write_key(struct tier *t, const struct tier_state *st, uint64_t *key_id)
@@ -162,5 +208,7 @@ enum vs_err tier_keys_step(struct tier *t, struct tier_state *st)
 		err = announce(t, st);
 	if (!err && writes)
 		err = agree(t, st, why);
+	if (!err && writes)
+		note_older_keys(t, st);
 	return err && err != VS_ERR_NO_KEY ? err : bucket_note(t, TIER_KEYING, err, why);
 }

@@ -33,3 +33,10 @@ cl_await_health d1 'node 3 need attention'
 vs_expect 3 node-misconfigured cl_admin 1 health --json
 cp node-3.identity identity
 cl_await_health d1 healthy
+
+# The digest of a member's certificate stands for its key.
+digest=$(sed /^-/d node-3.crt | base64 -d | sha256sum | cut -c-64)
+vs_expect 3 'this node uses that key' cl_admin 3 revoke fingerprint "$digest"
+vs_expect 0 'node 3 is kept out' cl_admin 1 revoke fingerprint "$digest"
+vs_expect 0 'revoke any earlier one' cl_admin 1 revoke node 3
+cl_kill 3

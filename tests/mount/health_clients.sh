@@ -27,7 +27,16 @@ cl_await_health d1 healthy
 cp other/node-1.identity member
 cl_await_health d1 'have not returned'
 vs_expect 3 clients-locked-out cl_admin 1 health --json
+cl_stop 1
+cl_launch 1 identity=member
+cl_await_health d1 'failed with every client'
 cp other/client-a.identity client
+cl_await_health d1 healthy
+
+cp member "$MNT"
+ln -sf "$MNT/member" member
+cl_await_health d1 'on a client mount'
+cp --remove-destination other/node-1.identity member
 cl_await_health d1 healthy
 
 # Something listens at the client's address, but would not admit it.

@@ -110,6 +110,9 @@ reports 'lacks a key'
 cat key.good >>key
 vs_expect 3 'has a new first key' vs_admin health
 vs_expect 0 '"tier_rotating": 1' vs_admin tier status --json
+{ cat key.good && openssl rand -hex 32; } >key
+vs_expect 0 'encrypts nothing' vs_admin tier status
+vs_expect 0 '"tier_rotating": 1' vs_admin tier status --json
 cp key.good key
 await_health
 

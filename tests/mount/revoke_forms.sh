@@ -8,7 +8,7 @@ cd "$T" || exit 1
 need openssl
 
 vs_expect 0 '' veristore-admin cert --cluster "1@$(cl_addr 1)" --client a --client b
-vs_expect 0 '' veristore-admin cert --dir other --client a
+vs_expect 0 'trusts this new CA' veristore-admin cert --dir other --client a
 cl_launch 1 "identity=node-1.identity,cluster=1@$(cl_addr 1)"
 
 cat client-a.identity client-b.crt >two

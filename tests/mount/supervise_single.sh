@@ -54,7 +54,9 @@ vs_wait 60 vs_gone "$(vs_pid)" || fail "the worker outlives its supervisor"
 
 start
 mv "$DATA/super" "$T/super"
-kill -KILL "$(vs_pid)"
+vs_expect 3 "the next start would fail" veristore-admin -s "$MNT" restart
+vs_expect 0 text cat "$MNT/file"
+vs_expect 2 "no daemon" timeout 60 veristore-admin -s "$MNT" restart --force
 ends "a crash loop"
 vs_expect 0 "5 failures in a row" grep VS1013 "$DATA/veristore.log"
 vs_expect 1 "not connected" stat -f "$MNT"

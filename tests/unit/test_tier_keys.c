@@ -1,5 +1,6 @@
 /* Compressed and encrypted packs, and what a tier does with wrong, missing and new keys. */
 #include "engine/tier/pack_trailer.h"
+#include "engine/tier/tier_keys.h"
 #include "tests/unit/test_tier_util.h"
 
 #define KEY_A "000102030405060708090a0b0c0d0e0f101112131415161718191a1b1c1d1e1f\n"
@@ -312,6 +313,29 @@ static void a_rotation_begins_when_the_last_member_agrees(void **state)
 	assert_false(status(&a).rotating);
 }
 
+static void only_a_key_added_after_the_rotation_counts_as_appended(void **state)
+{
+	(void)state;
+	use_keys(key_b, NULL);
+	rounds(&a, 2);
+	assert_false(tier_has_appended_key(a.store, key_b));
+	assert_true(tier_has_appended_key(a.store, b_then_a));
+}
+
+static void spare_keys_and_absent_members_are_not_reported(void **state)
+{
+	(void)state;
+	upgraded = true;
+	use_keys(b_then_a, NULL);
+	rounds(&a, 2);
+	assert_false(tier_has_appended_key(a.store, b_then_a));
+	use_keys(b_then_a, &pair);
+	rounds(&a, 2);
+	assert_int_equal(status(&a).other_key_node, 0);
+	other_member_has(key_a);
+	assert_int_equal(status(&a).other_key_node, 2);
+}
+
 static void no_pack_is_written_that_a_member_cannot_read(void **state)
 {
 	(void)state;
@@ -400,6 +424,8 @@ int main(void)
 		KEY_TEST(an_altered_frame_costs_only_its_own_chunks),
 		KEY_TEST(a_wrong_or_missing_key_changes_nothing),
 		KEY_TEST(a_new_key_replaces_plaintext_and_older_keys),
+		KEY_TEST(only_a_key_added_after_the_rotation_counts_as_appended),
+		KEY_TEST(spare_keys_and_absent_members_are_not_reported),
 		KEY_TEST(small_packs_are_merged_and_a_detach_decrypts),
 		KEY_TEST(a_rotation_begins_when_the_last_member_agrees),
 		KEY_TEST(no_pack_is_written_that_a_member_cannot_read),

@@ -259,7 +259,7 @@ static bool is_key_kind(const char *word)
 	       !strcmp(word, "fingerprint");
 }
 
-static void print_outcome(void)
+static void print_outcome(bool by_name)
 {
 	struct admin_field key, name;
 
@@ -269,6 +269,8 @@ static void print_outcome(void)
 	if (admin_number(&answer, "node"))
 		printf("node %" PRIu64 " is kept out until it has a new key\n",
 		       admin_number(&answer, "node"));
+	if (by_name)
+		puts("that is its present key; revoke any earlier one by file or fingerprint");
 	if (admin_number(&answer, "unconfirmed"))
 		admin_say("warning: no member or mounted client has a key with this fingerprint; "
 			  "check "
@@ -303,6 +305,6 @@ enum admin_exit admin_revoke(struct admin_client *c, int argc, char **argv)
 	if (!rc && c->json)
 		json_line(stdout, json_of_row(&answer));
 	else if (!rc)
-		print_outcome();
+		print_outcome(!strcmp(argv[0], "client") || !strcmp(argv[0], "node"));
 	return rc;
 }

@@ -257,6 +257,11 @@ static bool create_ca(struct issuer *is)
 	}
 	if (ok)
 		report(is, "created", CA_CERT, CA_KEY, cert);
+	/* Nodes come first among the holders. */
+	if (ok && is->holders[0].client && !is->listed.count)
+		admin_say(
+			"warning: no existing cluster trusts this new CA; to add a client to one, "
+			"run the command where its " CA_KEY " is");
 	X509_free(cert);
 	EVP_PKEY_free(key);
 	return ok;

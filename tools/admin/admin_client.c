@@ -9,6 +9,7 @@
 #include "tools/common/progress_bar.h"
 #include "tools/common/words.h"
 
+#include <poll.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -137,7 +138,8 @@ static enum admin_exit connect_to(struct admin_client *c, const struct mountinfo
 	memcpy(c->data_dir, m->source, sizeof c->data_dir);
 	for (;;) {
 		err = admin_connect_mount(m, c->timeout_ms, &c->fd);
-		if (err == VS_ERR_NOENT && waited < c->restart_ms && !atomic_load(c->stop)) {
+		if (err == VS_ERR_NOENT && waited < c->restart_ms && !atomic_load(c->stop) &&
+		    poll(&(struct pollfd){c->supervisor_fd, POLLIN, 0}, 1, 0) <= 0) {
 			usleep(LOCK_STEP_MS * 1000);
 			waited += LOCK_STEP_MS;
 			continue;

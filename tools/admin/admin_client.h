@@ -34,6 +34,7 @@ struct admin_client {
 	const char *path;
 	uint32_t timeout_ms; /* for connecting and between two frames */
 	uint32_t restart_ms; /* if set: wait so long for a daemon; its end is an empty result */
+	int supervisor_fd;   /* with restart_ms: a pidfd that ends the wait, or -1 */
 	bool json, help, version;
 	struct keyring *keys;        /* of --key; NULL: none */
 	const atomic_int *stop;      /* set by a signal handler */

@@ -9,6 +9,8 @@
 
 #include <inttypes.h>
 #include <string.h>
+#include <sys/syscall.h>
+#include <unistd.h>
 
 /* The other nodes, when there are; returns how many errors they found. */
 static uint64_t others(const struct admin_frame *f, bool print)
@@ -112,11 +114,14 @@ static enum admin_exit call(struct admin_client *c, const char *command, struct 
 
 enum admin_exit admin_restart(struct admin_client *c, int argc, char **argv)
 {
+	bool force = false;
+	const struct admin_option options[] = {{.name = "force", .flag = &force}, {0}};
+	struct admin_request request;
 	struct admin_frame before, after;
 	struct admin_field version;
 	enum admin_exit rc;
 
-	if (admin_usage(c, &argc, &argv, NULL, 0, 0, "restart", &rc))
+	if (admin_usage(c, &argc, &argv, options, 0, 0, "restart [--force]", &rc))
 		return rc;
 	rc = call(c, "status", &before);
 	if (rc)
@@ -127,9 +132,16 @@ enum admin_exit admin_restart(struct admin_client *c, int argc, char **argv)
 		return ADMIN_FAILED;
 	}
 	c->restart_ms = START_MS;
-	rc = call(c, "restart", &after);
+	c->supervisor_fd =
+		(int)syscall(SYS_pidfd_open, (pid_t)admin_number(&before, "supervisor_pid"), 0);
+	admin_request_init(&request, "restart", false);
+	if (force)
+		admin_put_number(&request.w, "force", 1);
+	rc = admin_call(c, &request, &after);
 	while (!rc && !after.len)
 		rc = call(c, "status", &after);
+	if (c->supervisor_fd >= 0)
+		close(c->supervisor_fd);
 	if (rc)
 		return rc;
 	admin_text(&after, "version", &version);

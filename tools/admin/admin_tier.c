@@ -47,6 +47,9 @@ static void print_old_keys(const struct admin_frame *f)
 	if (admin_number(f, "tier_other_key_node"))
 		printf("  older keys   needed: node %" PRIu64 " has another first key\n",
 		       admin_number(f, "tier_other_key_node"));
+	else if (admin_number(f, "tier_appended_key"))
+		puts("  older keys   needed: a new key is not the first in its file, so it "
+		     "encrypts nothing");
 	else if (admin_number(f, "tier_rotating"))
 		puts("  older keys   needed until the packs and the newest metadata backup have "
 		     "the new one");
@@ -54,7 +57,7 @@ static void print_old_keys(const struct admin_frame *f)
 		printf("  older keys   needed only for %" PRIu64 " of the metadata backups\n",
 		       backups.number);
 	else
-		puts("  older keys   not needed");
+		puts("  older keys   not needed: the first key in this node's file suffices");
 }
 
 void admin_tier_print(const struct admin_frame *f)

@@ -11,6 +11,7 @@
 #include "tools/daemon/http.h"
 #include "tools/server/admin_commands.h"
 #include "tools/server/client_watch.h"
+#include "tools/server/restart_check.h"
 #include "tools/supervise/supervised.h"
 
 #include <limits.h>
@@ -26,6 +27,7 @@ struct client_daemon {
 	struct env *env;
 	struct channel_dialer dialer;
 	struct worker reloader; /* of renewed certificates */
+	struct worker resolver;
 	struct presence presence;
 	struct client *client;
 	struct fs *fs;
@@ -193,6 +195,8 @@ static bool start_admin(struct client_daemon *d)
 					      .started_ns = opstats_now_ns(),
 					      .read_only = p->config.read_only};
 	http_attach(d->http, &d->commands);
+	if (worker_start(&d->resolver, restart_lookup_step, &d->commands))
+		return cannot_mount(&p->config, VS_ERR_NOMEM, "");
 	if (find_mount(p, &m))
 		err = admin_server_start(&ac, &d->admin);
 	if (err)
@@ -269,6 +273,8 @@ static enum vs_err take_down(struct client_daemon *d)
 	if (d->client)
 		client_close(d->client);
 	presence_end(&d->presence);
+	(void)worker_stop(&d->resolver);
+	worker_fini(&d->resolver);
 	worker_fini(&d->reloader);
 	channel_tcp_dialer_free(&d->dialer);
 	env_posix_close(d->env);
@@ -282,6 +288,7 @@ enum daemon_exit client_daemon_run(const struct config *config)
 
 	process_init(&d.process, config);
 	worker_init(&d.reloader);
+	worker_init(&d.resolver);
 	status = set_up(&d) ? process_serve(&d.process) : DAEMON_CANNOT_START;
 	return process_finish(&d.process, status, take_down(&d));
 }

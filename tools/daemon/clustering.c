@@ -88,8 +88,8 @@ bool clustering_heal(const struct config *c, struct env *env, enum vs_err damage
 		return true;
 	}
 	if (err == VS_ERR_NO_QUORUM)
-		reason = "no healthy majority answered; start the other nodes and follow the "
-			 "advice of "
+		reason = "no healthy majority has verified its data, the bucket's included; "
+			 "start the other nodes, run veristore-admin scrub there and follow "
 			 "their health, then start this one; if a "
 			 "majority cannot start, stop an intact node and run veristore-admin "
 			 "force-new-cluster on it";

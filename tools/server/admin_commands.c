@@ -4,6 +4,7 @@
 #include "fs/snapshot/restore.h"
 #include "tools/common/logfile.h"
 #include "tools/server/damaged_files.h"
+#include "tools/server/restart_check.h"
 #include "tools/server/serve_access.h"
 #include "tools/server/serve_backup.h"
 #include "tools/server/serve_cluster.h"
@@ -79,13 +80,23 @@ static enum vs_err restart(void *arg, struct bytes request, const struct vs_prog
 	static atomic_flag busy = ATOMIC_FLAG_INIT;
 	const struct admin_commands *c = arg;
 	struct node *node = c->replica ? replica_node(c->replica) : NULL;
+	struct admin_field force;
+	const char *obstacle;
 	enum vs_err err;
 
-	(void)request;
 	(void)progress;
 	(void)w;
 	if (!supervised_memory() || !c->mount)
 		return VS_ERR_NOTSUP;
+	obstacle = admin_find(request, "force", ADMIN_NUMBER, &force) ? restart_worker_obstacle(c)
+								      : NULL;
+	if (obstacle) {
+		snprintf(why, ADMIN_WHY_MAX,
+			 "the next start would fail: %s; the mount goes on (--force restarts "
+			 "anyway)",
+			 obstacle);
+		return VS_ERR_PERM;
+	}
 	if (atomic_flag_test_and_set(&busy))
 		return VS_ERR_BUSY;
 	if (node && node_leads(node))

@@ -222,7 +222,7 @@ static const struct {
 			"give all members the same CAs, in their identity files or tls-ca"},
 	[LOCKED_OUT] = {"clients-locked-out", HEALTH_DEGRADED,
 			"put this node's earlier TLS files back, or give the clients matching "
-			"ones; if they are to stay out, restart this node"},
+			"ones; if they are to stay out, unmount them and restart this node"},
 	[PEER_SETUP] = {"node-misconfigured", HEALTH_DEGRADED,
 			"keep that node running, and run 'veristore-admin health' there"},
 	[CLOCK_SKEW] = {"clock-skew", HEALTH_DEGRADED,
@@ -686,6 +686,9 @@ void health_assess(const struct health_facts *f, struct health *out)
 		report(out, LOCKED_OUT, 0,
 		       "%u of this node's clients have not returned since its TLS files changed",
 		       f->locked_out);
+	if (f->refuses_all_clients)
+		report(out, LOCKED_OUT, 0,
+		       "TLS has failed with every client since this node started");
 	if (f->space_error)
 		report(out, IO_ERRORS, 0, "cannot determine the free space: %s",
 		       vs_err_text(f->space_error));

@@ -45,10 +45,11 @@ struct health_facts {
 	bool has_unloaded_key;             /* at the top of the file of tier-key= */
 	bool uploads_denied;               /* see upload_check.h */
 	uint32_t locked_out;               /* see cluster_locked_out_clients */
-	bool schedules_backups;            /* of metadata, and is able to make them */
-	struct tls_server_status s3;       /* of the endpoint's certificate */
-	const char *restart_obstacle;      /* why the next start would fail; or NULL */
-	const char *schedule_failure;      /* why a scheduled snapshot is missing; NULL: none is */
+	bool refuses_all_clients;
+	bool schedules_backups;       /* of metadata, and is able to make them */
+	struct tls_server_status s3;  /* of the endpoint's certificate */
+	const char *restart_obstacle; /* why the next start would fail; or NULL */
+	const char *schedule_failure; /* why a scheduled snapshot is missing; NULL: none is */
 	const char
 		*tls_failure[MEMBERS_MAX]; /* why TLS with each of cluster->peer fails, or NULL */
 	bool revoked[MEMBERS_MAX];         /* whether the key of each of them is */

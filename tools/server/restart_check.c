@@ -2,7 +2,9 @@
 
 #include "consensus/identity.h"
 #include "consensus/net/socket.h"
+#include "consensus/service/session.h"
 #include "engine/store/store_files.h"
+#include "engine/tier/tier_keys.h"
 #include "tools/common/config_identity.h"
 #include "tools/common/key_file.h"
 #include "tools/common/mountinfo.h"
@@ -22,6 +24,9 @@
 #define STEP_MS 2000u
 #define LASTING_STEPS 5u /* a shorter failure of the bucket is not worth telling the others */
 #define DIAL_MS 500u
+#define LOOKUP_MS 10000u
+#define UNKNOWN_HOST "the host name of a member no longer resolves"
+#define KEYS_ON_CLIENT "a credentials, key or certificate file is on a client mount of this cluster"
 
 /* A pipe or terminal cannot be read again. */
 static bool is_read_once(const char *path)
@@ -63,6 +68,43 @@ static bool has_keys_in(const struct config *c, const char *mountpoint)
 		if (is_inside(files[i], mountpoint))
 			return true;
 	return *c->tier.url && s3_any_file(is_inside, mountpoint);
+}
+
+struct local_client {
+	char prefix[HOST_NAME_MAX + 2]; /* of the labels of this machine's clients */
+	struct session session;
+	bool found;
+};
+
+static enum vs_err stop_at_next_local(void *arg, const struct session *s)
+{
+	struct local_client *l = arg;
+
+	if ((l->found && s->id <= l->session.id) ||
+	    strncmp(s->label, l->prefix, strlen(l->prefix)) != 0)
+		return VS_OK;
+	l->session = *s;
+	l->found = true;
+	return VS_ERR_EXIST;
+}
+
+/* Files are looked up between the walks, because such a mount calls back into this store. */
+static bool has_keys_on_own_client(const struct admin_commands *c)
+{
+	char host[HOST_NAME_MAX + 1] = "";
+	struct local_client l = {.found = false};
+	struct mountinfo m;
+
+	if (!c->replica || !replica_cluster(c->replica) || gethostname(host, sizeof host - 1))
+		return false;
+	snprintf(l.prefix, sizeof l.prefix, "%s:", host);
+	while (session_each(store_keyspace(c->store), stop_at_next_local, &l) == VS_ERR_EXIST) {
+		const char *point = l.session.label + strlen(l.prefix);
+
+		if (has_keys_in(c->config, point) && mountinfo_veristore(point, &m))
+			return true;
+	}
+	return false;
 }
 
 /* By path, as the next start will look for it. */
@@ -162,6 +204,54 @@ static bool has_lost_seeds(const struct admin_commands *c)
 	return true;
 }
 
+static bool is_unknown_host(const char *address)
+{
+	char host[SOCKET_HOST_MAX];
+	struct addrinfo *all;
+	uint16_t port;
+
+	if (socket_split(address, host, &port))
+		return false;
+	if (socket_resolve(host, port, &all))
+		return errno == ENOENT || errno == EAGAIN;
+	freeaddrinfo(all);
+	return false;
+}
+
+/* The name of a member that is down may have gone with it. */
+static bool has_unknown_peer(const struct admin_commands *c)
+{
+	struct node_status s;
+
+	if (!replica_cluster_status(c->replica, &s))
+		return false;
+	for (const struct node_peer *p = s.peer; p < s.peer + s.count; p++)
+		if (p->id != s.id && !(p->health.faults & NODE_FAULT_UNREACHABLE) &&
+		    is_unknown_host(p->addr))
+			return true;
+	return false;
+}
+
+static bool has_only_unknown_seeds(const struct admin_commands *c)
+{
+	struct config_client next;
+
+	config_identity_seeds(c->config, &next);
+	for (uint32_t i = 0; i < next.seed_count; i++)
+		if (!is_unknown_host(next.seed[i]))
+			return false;
+	return next.seed_count;
+}
+
+uint32_t restart_lookup_step(void *commands, bool timed_out)
+{
+	struct admin_commands *c = commands;
+
+	(void)timed_out;
+	c->has_unknown_host = c->client ? has_only_unknown_seeds(c) : has_unknown_peer(c);
+	return c->has_unknown_host ? STEP_MS : LOOKUP_MS;
+}
+
 static const char *check_identity(const struct admin_commands *c)
 {
 	const char *recorded = NULL;
@@ -176,12 +266,10 @@ static const char *check_identity(const struct admin_commands *c)
 	return config_identity_obstacle(c->config, recorded);
 }
 
-const char *restart_obstacle(const struct admin_commands *c, const struct tier_state *tier)
+static const char *check_files(const struct admin_commands *c, const struct tier_state *tier)
 {
 	const char *obstacle;
 
-	if (!c->config)
-		return NULL;
 	if (lacks_store_file(c))
 		return "files of the store are missing from the data directory";
 	if (c->replica && replica_cluster(c->replica) &&
@@ -194,26 +282,100 @@ const char *restart_obstacle(const struct admin_commands *c, const struct tier_s
 	obstacle = check_identity(c);
 	if (!obstacle && *c->config->tier.url)
 		obstacle = s3_obstacle(c->config->tier.endpoint);
-	if (!obstacle && c->client && has_lost_seeds(c))
-		return "no member is at the addresses that this client mounts; start one, or list "
-		       "the present members as their certificates name them";
 	return obstacle || !tier || !*c->config->tier_key
 		       ? obstacle
 		       : check_key_file(c->config->tier_key, tier);
 }
 
-bool restart_changes_key(const struct admin_commands *c)
+static const char *check_addresses(const struct admin_commands *c)
+{
+	if (c->has_unknown_host)
+		return UNKNOWN_HOST;
+	if (c->client && has_lost_seeds(c))
+		return "no member is at the addresses that this client mounts; start one, or list "
+		       "the present members as their certificates name them";
+	return NULL;
+}
+
+const char *restart_obstacle(const struct admin_commands *c, const struct tier_state *tier)
+{
+	const char *obstacle;
+
+	if (!c->config)
+		return NULL;
+	obstacle = has_keys_on_own_client(c) ? KEYS_ON_CLIENT : check_files(c, tier);
+	return obstacle ? obstacle : check_addresses(c);
+}
+
+/* Health has causes of its own for these. */
+static const char *check_tls_files(const struct config *c)
+{
+	const struct config_cluster *cc = &c->cluster;
+	char why[TLS_WHY_MAX];
+	struct tls *tls;
+
+	if (*c->s3.address && *c->s3.cert && tls_server_status(c->s3.cert, c->s3.key).problem)
+		return "the S3 endpoint's TLS files are unusable";
+	if (!*cc->cert || is_read_once(cc->cert) || is_read_once(cc->key) || is_read_once(cc->ca))
+		return NULL;
+	if (tls_new(cc->cert, cc->key, cc->ca, &tls, why))
+		return "the certificate files are unusable";
+	tls_free(tls);
+	return NULL;
+}
+
+const char *restart_worker_obstacle(const struct admin_commands *c)
+{
+	struct client_status client;
+	struct tier_status tier;
+	struct node_status s;
+	const char *obstacle;
+
+	/* In a larger cluster the other members serve that client meanwhile. */
+	if (has_keys_on_own_client(c) && replica_cluster_status(c->replica, &s) && s.count < 3)
+		return KEYS_ON_CLIENT;
+	if (c->replica)
+		replica_tier_status(c->replica, &tier);
+	obstacle = check_files(c, c->replica ? &tier.state : NULL);
+	if (!obstacle)
+		obstacle = check_tls_files(c->config);
+	if (obstacle || !c->has_unknown_host)
+		return obstacle;
+	if (!c->client)
+		return UNKNOWN_HOST;
+	/* A client's next worker also dials the members that this one knows. */
+	client_status(c->client, &client);
+	return is_unknown_host(client.address) ? UNKNOWN_HOST : NULL;
+}
+
+/* The file of tier-key= as it is now, or NULL. */
+static struct keyring *reread_keys(const struct admin_commands *c)
 {
 	char why[CONFIG_WHY_MAX];
 	struct keyring *keys;
-	bool changes;
 
 	if (!c->config || !c->first_key_id || is_read_once(c->config->tier_key) ||
 	    !key_file_load(c->config->tier_key, &keys, why, sizeof why))
-		return false;
-	changes = keyring_id(keys, 0) != c->first_key_id;
+		return NULL;
+	return keys;
+}
+
+bool restart_changes_key(const struct admin_commands *c)
+{
+	struct keyring *keys = reread_keys(c);
+	const bool changes = keys && keyring_id(keys, 0) != c->first_key_id;
+
 	keyring_free(keys);
 	return changes;
+}
+
+bool restart_has_appended_key(const struct admin_commands *c)
+{
+	struct keyring *keys = reread_keys(c);
+	const bool has = keys && tier_has_appended_key(c->store, keys);
+
+	keyring_free(keys);
+	return has;
 }
 
 void restart_tier_status(const struct admin_commands *c, struct tier_status *out)
@@ -223,7 +385,8 @@ void restart_tier_status(const struct admin_commands *c, struct tier_status *out
 	replica_tier_status(c->replica, out);
 	if (!c->config || out->state.mode != TIER_ACTIVE)
 		return;
-	out->rotating |= out->other_key_node || restart_changes_key(c);
+	out->rotating |=
+		out->other_key_node || restart_has_appended_key(c) || restart_changes_key(c);
 	if (strcmp(c->config->tier.url, address->url) != 0)
 		return;
 	*address = c->config->tier;
@@ -256,7 +419,8 @@ uint32_t restart_check_step(void *commands, bool timed_out)
 	struct node *node = replica_node(c->replica);
 	struct tier_status tier;
 
-	(void)timed_out;
+	if (c->has_unknown_host || c->steps++ % (LOOKUP_MS / STEP_MS) == 0)
+		(void)restart_lookup_step(c, timed_out);
 	restart_tier_status(c, &tier);
 	c->failing_steps = *tier.error ? c->failing_steps + 1 : 0;
 	if (c->read_only)

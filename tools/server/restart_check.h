@@ -12,13 +12,21 @@
 /* Why the next start would fail, as a static text; or NULL.  tier may be NULL. */
 const char *restart_obstacle(const struct admin_commands *c, const struct tier_state *tier);
 
+/* The same for a new worker of a supervised mount, while everything else keeps running. */
+const char *restart_worker_obstacle(const struct admin_commands *c);
+
 /* Whether the file of tier-key= begins with another key than when it was loaded. */
 bool restart_changes_key(const struct admin_commands *c);
+/* tier_has_appended_key for that file. */
+bool restart_has_appended_key(const struct admin_commands *c);
 
 /* replica_tier_status, with this node's own endpoint and the key file as it is now. */
 void restart_tier_status(const struct admin_commands *c, struct tier_status *out);
 
 /* A worker_fn for admin_commands: check uploads, and tell other members of any problem here. */
 uint32_t restart_check_step(void *commands, bool timed_out);
+
+/* The part of it that a client needs: look up host names, which may take too long for a request. */
+uint32_t restart_lookup_step(void *commands, bool timed_out);
 
 #endif

@@ -1,12 +1,15 @@
 #include "tools/server/serve_access.h"
 
 #include "consensus/cluster_revocation.h"
+#include "consensus/net/tls_credentials.h"
 #include "consensus/service/service.h"
 #include "consensus/service/session.h"
+#include "tools/common/config.h"
 
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/stat.h>
 
 #define SESSION_DIGITS 16u
 #define ROW_MAX 1024u
@@ -256,6 +259,22 @@ static enum vs_err key_of_node(struct cluster *cluster, uint32_t id, struct revo
 	return err;
 }
 
+/* As transport_digest_to_key, for this node's certificate file.  A pipe cannot be read again. */
+static void own_digest_to_key(const char *path, uint8_t hash[TLS_FINGERPRINT_LEN])
+{
+	struct tls_identity own;
+	struct stat st;
+	BIO *pem = !stat(path, &st) && S_ISREG(st.st_mode) ? tls_buffer_new() : NULL;
+	STACK_OF(X509) *chain =
+		pem && !tls_read_file(path, pem) ? tls_read_certificates(pem) : NULL;
+
+	if (chain && tls_identify(sk_X509_value(chain, 0), &own) &&
+	    !memcmp(own.digest, hash, sizeof own.digest))
+		memcpy(hash, own.fingerprint, sizeof own.fingerprint);
+	sk_X509_pop_free(chain, X509_free);
+	BIO_free(pem);
+}
+
 static enum vs_err find_key(const struct admin_commands *c, struct bytes request,
 			    struct revocation *r, char *why)
 {
@@ -268,6 +287,8 @@ static enum vs_err find_key(const struct admin_commands *c, struct bytes request
 	if (admin_find(request, "fingerprint", ADMIN_TEXT, &f) ||
 	    !tls_fingerprint_parse(f.text, r->fingerprint))
 		return VS_ERR_INVAL;
+	if (c->config)
+		own_digest_to_key(c->config->cluster.cert, r->fingerprint);
 	if (!admin_find(request, "name", ADMIN_TEXT, &f))
 		snprintf(r->name, sizeof r->name, "%.*s", (int)sizeof r->name - 1, f.text);
 	return VS_OK;

@@ -96,6 +96,9 @@ static void collect(const struct admin_commands *c, struct statistics *s,
 	facts->uploads_denied = c->uploads.denied && !*s->tier.error;
 	if (s->clustered)
 		facts->locked_out = cluster_locked_out_clients(replica_cluster(c->replica));
+	/* With several members the callers may be nodes, which have their own cause. */
+	facts->refuses_all_clients =
+		s->cluster.count == 1 && cluster_refuses_all_clients(replica_cluster(c->replica));
 	if (c->config && *c->config->s3.address && *c->config->s3.cert)
 		facts->s3 = tls_server_status(c->config->s3.cert, c->config->s3.key);
 	for (uint32_t i = 0; i < s->cluster.count; i++) {

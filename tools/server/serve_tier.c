@@ -67,6 +67,8 @@ static enum vs_err answer(const struct admin_commands *c, enum vs_err err, struc
 
 	restart_tier_status(c, &status);
 	serve_put_tier(&status, w);
+	if (restart_has_appended_key(c))
+		admin_put_number(w, "tier_appended_key", 1);
 	if (err == VS_ERR_NOTSUP && status.state.mode == TIER_NONE)
 		snprintf(why, ADMIN_WHY_MAX, "this store has no tier; mount it with -o tier=");
 	else if (err == VS_ERR_NOTSUP)

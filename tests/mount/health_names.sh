@@ -1,0 +1,28 @@
+#!/bin/bash
+# Connections outlast the host names of the members, but the next start needs them.
+# test-suite: long
+# shellcheck source=tests/mount/lib.sh
+. "$(dirname "$0")/lib.sh"
+vs_unshare --net
+# shellcheck source=tests/mount/lib_cluster.sh
+. "$SRC/tests/mount/lib_cluster.sh"
+cd "$T" || exit 1
+
+echo '127.0.0.1 localhost alpha beta' | tee hosts >hosts.good
+echo 'hosts: files' >nsswitch.conf
+for file in hosts nsswitch.conf; do
+	mount --bind $file /etc/$file || skip "cannot replace /etc/$file"
+done
+vs_expect 0 '' veristore-admin cert --cluster 1@alpha:7001+2@beta:7002 --client a
+for id in 1 2; do
+	cl_launch $id identity=node-$id.identity
+done
+cl_await_health d1 healthy
+vs_mount_client veristore:// "$MNT" identity=client-a.identity
+
+echo '127.0.0.1 localhost' >hosts
+cl_await_health d1 'no longer resolves'
+cl_await_health "$MNT" 'no longer resolves'
+cat hosts.good >hosts
+cl_await_health d1 healthy
+cl_await_health "$MNT" healthy
