@@ -38,5 +38,5 @@ cl_await_health d1 healthy
 digest=$(sed /^-/d node-3.crt | base64 -d | sha256sum | cut -c-64)
 vs_expect 3 'this node uses that key' cl_admin 3 revoke fingerprint "$digest"
 vs_expect 0 'node 3 is kept out' cl_admin 1 revoke fingerprint "$digest"
-vs_expect 0 'revoke any earlier one' cl_admin 1 revoke node 3
+vs_expect 0 'revoke any earlier or newer one' cl_admin 1 revoke node 3
 cl_kill 3

@@ -130,6 +130,11 @@ for file in key identity; do
 	await_health
 done
 
+{ mkdir bound && mount --bind m1 bound && ln -sf bound/key key; } || fail "cannot bind the mount"
+reports 'inside this mount'
+cp --remove-destination key.good key
+umount -l bound
+
 # The daemon has these open, so neither a read nor a scrub misses them.
 for file in super tree veristore.node log; do
 	mv "$DATA/$file" away
@@ -145,6 +150,9 @@ cp intact "$DATA/veristore.node"
 await_health
 
 # A pipe cannot be read again.
+vs_unmount
+vs_expect 0 '' veristore "$DATA" "$MNT" -o supervise,identity=identity,tier-key=/dev/stdin < <(cat key.good)
+vs_expect 3 'cannot be read again' vs_admin restart
 vs_unmount
 mkfifo pipe
 timeout 60 cp key.good pipe &

@@ -270,7 +270,8 @@ static void print_outcome(bool by_name)
 		printf("node %" PRIu64 " is kept out until it has a new key\n",
 		       admin_number(&answer, "node"));
 	if (by_name)
-		puts("that is its present key; revoke any earlier one by file or fingerprint");
+		puts("that is the key in use; revoke any earlier or newer one by file or "
+		     "fingerprint");
 	if (admin_number(&answer, "unconfirmed"))
 		admin_say("warning: no member or mounted client has a key with this fingerprint; "
 			  "check "

@@ -53,9 +53,15 @@ static const char *check_key_file(const char *path, const struct tier_state *tie
 
 static bool is_inside(const char *path, const char *mountpoint)
 {
+	struct mountinfo holder, own;
 	char real[PATH_MAX];
 
-	return realpath(path, real) && mountinfo_below(real, mountpoint);
+	if (!realpath(path, real))
+		return false;
+	/* A bind mount has the same device. */
+	return mountinfo_below(real, mountpoint) ||
+	       (!mountinfo_find(real, &holder) && !strcmp(holder.type, "fuse.veristore") &&
+		mountinfo_veristore(mountpoint, &own) && holder.minor == own.minor);
 }
 
 static bool has_keys_in(const struct config *c, const char *mountpoint)
@@ -324,6 +330,14 @@ static const char *check_tls_files(const struct config *c)
 	return NULL;
 }
 
+/* Nobody can feed an unnamed pipe again, and a daemon's standard input is /dev/null. */
+static bool is_used_up(const char *path)
+{
+	char real[PATH_MAX];
+
+	return is_read_once(path) && (!realpath(path, real) || !strcmp(real, "/dev/null"));
+}
+
 const char *restart_worker_obstacle(const struct admin_commands *c)
 {
 	struct client_status client;
@@ -331,6 +345,9 @@ const char *restart_worker_obstacle(const struct admin_commands *c)
 	struct node_status s;
 	const char *obstacle;
 
+	if (is_used_up(c->config->tier_key) || is_used_up(c->config->cluster.key) ||
+	    is_used_up(c->config->s3.key))
+		return "a key came from a pipe or standard input, which cannot be read again";
 	/* In a larger cluster the other members serve that client meanwhile. */
 	if (has_keys_on_own_client(c) && replica_cluster_status(c->replica, &s) && s.count < 3)
 		return KEYS_ON_CLIENT;
