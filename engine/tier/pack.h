@@ -31,6 +31,7 @@
  *   'Y' 'n' node64          u64 stamp of that node's data directory
  *   'Y' 'l' pack id         a pack that the bucket does not return intact: u8 version 1, u8 kind,
  *                           u32 node, offset, length and chunks (struct tier_fault)
+ *   'Y' 'R' pack id         u8 version 1: the bucket has refused to delete that garbage pack
  *   'Y' 'T' 0               u64 epoch from which on every pack has a trailer
  *   'Y' 'U' index64         u64 offset of the last chunk of that log entry whose upload is deferred
  *
@@ -53,6 +54,7 @@
 #define TIER_KEYS_MAX 8u
 
 enum tier_record {
+	TIER_RETAINED = 'R',
 	TIER_TRAILERS = 'T',
 	TIER_DEFERRED = 'U',
 	TIER_ACK = 'a',

@@ -412,6 +412,7 @@ void tier_status(struct tier *t, struct tier_status *out)
 				 "once 'tier status' shows no tier");
 		else if (out->state.mode == TIER_DETACHED)
 			(void)bucket_refuses_objects(t, out->error);
+		tier_collect_status(t, out);
 		return;
 	}
 	if (!tier_require_keys(&out->state, t->config.keys, out->error))
@@ -427,6 +428,7 @@ void tier_status(struct tier *t, struct tier_status *out)
 		snprintf(out->error, sizeof out->error,
 			 "it refuses the data of some files, which only the nodes have; the "
 			 "leader's log names them");
+	tier_collect_status(t, out);
 	bucket_address(t, &out->state);
 	out->versioned = bucket_is_versioned(t);
 	if (out->state.mode == TIER_ACTIVE && !*out->error)

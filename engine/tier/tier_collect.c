@@ -16,6 +16,7 @@
 #include "engine/tier/tier_deferred_int.h"
 #include "engine/tier/tier_readers.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 
 #define LISTING_ROUNDS 16u
@@ -172,6 +173,57 @@ static void *delete_pack(void *arg)
 	return NULL;
 }
 
+/* The next leader tries again only after a grace period, and health must not forget meanwhile. */
+static void note_retained(struct txn *txn, const struct deletion *d)
+{
+	struct key_pair pair;
+	struct key k;
+	bool noted;
+
+	pack_dead_key(&k, &d->id);
+	k.b[1] = TIER_RETAINED;
+	noted = !store_find(d->t->store, NULL, &k, &pair);
+	if (noted && !d->err)
+		txn_del(txn, &k);
+	if (!noted && d->err == VS_ERR_TIER_REFUSED)
+		txn_put(txn, &k, bytes_of("\1", 1));
+}
+
+struct retained {
+	struct tier *t;
+	struct tier_status *out;
+};
+
+static enum vs_err name_retained(void *arg, struct bytes key, struct bytes value)
+{
+	const struct retained *r = arg;
+	char name[PACK_NAME_MAX];
+	struct key_pair pair;
+	struct pack_id id;
+	struct key dead;
+
+	(void)value;
+	if (!pack_dead_parse(key, &id))
+		return VS_OK;
+	pack_dead_key(&dead, &id);
+	/* A leader of an earlier release deletes the pack and leaves this record. */
+	if (store_find(r->t->store, NULL, &dead, &pair))
+		return VS_OK;
+	pack_name(r->out->state.id, &id, name);
+	snprintf(r->out->error, sizeof r->out->error, "cannot delete %s", name);
+	return VS_ERR_END;
+}
+
+void tier_collect_status(struct tier *t, struct tier_status *out)
+{
+	struct key prefix;
+
+	tier_key(&prefix, TIER_RETAINED);
+	if (!*out->error && !tier_is_shared(t, &out->state))
+		(void)!store_walk(t->store, NULL, &prefix, &prefix, name_retained,
+				  &(struct retained){t, out});
+}
+
 /*
  * The requests run in parallel, so that a step holds up uploads for only one round trip.  A pack
  * that fails stays garbage for the next round.  VS_ERR_TIER_DOWN: the bucket answered none of
@@ -191,6 +243,7 @@ static enum vs_err delete_packs(struct deletions *all)
 		if (d->threaded)
 			pthread_join(d->thread, NULL);
 		unanswered += d->err && d->err != VS_ERR_TIER_REFUSED;
+		note_retained(&all->pass.txn, d);
 		if (d->err)
 			continue;
 		tier_number_del(&all->pass.txn, TIER_KEPT, d->id.nonce);
@@ -551,8 +604,9 @@ static enum vs_err drop_rest(struct tier *t, const struct tier_state *st)
 
 static enum vs_err forget_tier(struct tier *t, const struct tier_state *st)
 {
-	static const enum tier_record bulky[] = {TIER_DEAD, TIER_FAULT,  TIER_INDEX,
-						 TIER_KEPT, TIER_MARKER, TIER_DEFERRED};
+	static const enum tier_record bulky[] = {TIER_DEAD,    TIER_FAULT,  TIER_INDEX,
+						 TIER_KEPT,    TIER_MARKER, TIER_DEFERRED,
+						 TIER_RETAINED};
 	bool failing = cannot_delete(t), shared = tier_is_shared(t, st);
 	char name[PACK_NAME_MAX];
 	struct key prefix;

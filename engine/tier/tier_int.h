@@ -276,6 +276,8 @@ void tier_backup_status(struct tier *t, const struct tier_state *st,
 
 /* --- tier_collect.c --- */
 
+/* Name a pack that any leader could not delete in out->error, if that is empty. */
+void tier_collect_status(struct tier *t, struct tier_status *out);
 /* The monotonic time from which the collector has work. */
 uint64_t tier_collect_due_ns(struct tier *t);
 enum vs_err VS_MUST_USE tier_collect(struct tier *t, const struct tier_state *st, bool *more);

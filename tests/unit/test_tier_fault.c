@@ -251,6 +251,8 @@ static void a_pack_that_outlasts_a_detach_is_reported(void **state)
 	ok(tier_detach(a.tier, &(struct vs_progress){drive, &a}));
 	rounds(&a, 8);
 	assert_non_null(strstr(status(&a).error, "cannot delete"));
+	bucket_resign(a.tier); /* another member leads now */
+	assert_non_null(strstr(status(&a).error, bucket.undeletable));
 	bucket.undeletable = NULL;
 	rounds(&a, 4);
 	assert_true(!packs() && !*status(&a).error);
