@@ -195,6 +195,11 @@ def forms():
     assert s3.post_form("/forms", fields, data).expect(201).all("Key") == ["up/a;b.txt"]
     reply = s3("GET", "/forms/up/a;b.txt")
     assert reply.body == data and reply.headers["content-type"] == "image/png"
+    signed = s3.sign_form([{"bucket": "forms"}, {"key": "named"}, {"x-amz-meta-name": "a;b.txt"}])
+    s3.post_form("/forms", {"key": "named", "x-amz-meta-name": "${filename}", **signed}, b"").expect(204)
+    assert s3("HEAD", "/forms/named").headers["x-amz-meta-name"] == "a;b.txt"
+    s3("PUT", "/forms/named", headers={"x-amz-tagging-count": "1"}).expect(200)  # s3cmd modify sends it back
+    s3("DELETE", "/forms/named").expect(204)
     fields = {"key": "a b", "success_action_redirect": ORIGIN + "/?n=1", "tagging": TAGS.decode()}
     reply = s3.post_form("/forms", {**fields, **s3.sign_form([{"bucket": "forms"}, fields])}, b"").expect(303)
     assert reply.headers["Location"] == f"{ORIGIN}/?n=1&bucket=forms&key=a%20b&etag=%22{etag_of(b'')[1:-1]}%22"

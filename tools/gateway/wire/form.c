@@ -49,6 +49,7 @@ void form_fini(struct form *f)
 {
 	text_fini(&f->input);
 	text_fini(&f->key);
+	text_fini(&f->values);
 }
 
 const char *form_field(const struct form *f, const char *name)
@@ -74,23 +75,45 @@ static bool take_value(struct form *f, const char *value)
 	return true;
 }
 
-/* Only the last part of the file's path counts. */
-static bool expand_key(struct form *f, const char *disposition)
+static bool expand(struct text *to, const char *value, struct bytes filename)
 {
-	const char *key = form_field(f, "key"), *at;
+	for (const char *at; to->len < FORM_HEAD_MAX && (at = strstr(value, FILENAME));
+	     value = at + strlen(FILENAME)) {
+		text_add(to, bytes_of(value, (size_t)(at - value)));
+		text_add(to, filename);
+	}
+	text_put(to, value);
+	return !to->bad && to->len < FORM_HEAD_MAX;
+}
+
+/* Only the last part of the file's path counts. */
+static struct bytes filename_of(const char *disposition)
+{
 	size_t off, len, base;
 
 	if (!find_parameter(disposition, "filename", &off, &len))
 		off = len = 0;
 	for (base = off + len; base > off && !strchr("/\\", disposition[base - 1]);)
 		base--;
-	for (; f->key.len < FORM_HEAD_MAX && (at = strstr(key, FILENAME));
-	     key = at + strlen(FILENAME)) {
-		text_add(&f->key, bytes_of(key, (size_t)(at - key)));
-		text_add(&f->key, bytes_of(disposition + base, off + len - base));
+	return bytes_of(disposition + base, off + len - base);
+}
+
+static bool expand_fields(struct form *f, struct bytes filename)
+{
+	bool fits = expand(&f->key, form_field(f, "key"), filename);
+	size_t off = 0;
+
+	for (uint32_t n = 0; fits && n < f->count; n++) {
+		fits = expand(&f->values, f->field[n].value, filename);
+		text_add(&f->values, bytes_of("", 1));
 	}
-	text_put(&f->key, key);
-	return !f->key.bad && f->key.len < FORM_HEAD_MAX;
+	if (!fits || f->values.bad)
+		return false;
+	for (uint32_t n = 0; n < f->count; n++) {
+		f->field[n].value = f->values.p + off;
+		off += strlen(f->field[n].value) + 1;
+	}
+	return true;
 }
 
 static bool take_headers(struct form *f, char *headers)
@@ -108,7 +131,7 @@ static bool take_headers(struct form *f, char *headers)
 		*p = (char)tolower((unsigned char)*p);
 	if (len == 4 && !memcmp(line + off, "file", 4)) {
 		f->state = FORM_IN_FILE;
-		return expand_key(f, line);
+		return expand_fields(f, filename_of(line));
 	}
 	line[off + len] = 0;
 	f->name = line + off;
