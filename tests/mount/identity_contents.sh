@@ -25,6 +25,13 @@ vs_expect 3 'it is read-only' veristore-admin cert --client r
 vs_expect 0 renewed veristore-admin cert --client r --read-only
 cmp old.key client-r.key || fail "the renewal changed the key"
 
+# An identity of a CA that was replaced would not work with the new one.
+mkdir replaced
+new_ca replaced/ca 9000
+cp cluster.members client-r.identity replaced/
+vs_expect 3 'renew or delete it' veristore-admin cert --dir replaced --renew-ca 1
+cmp client-r.identity replaced/client-r.identity || fail "the identity was changed"
+
 # The member's copy of a second CA is older than its client's.
 mkdir second shifted
 new_ca second/ca 1

@@ -267,6 +267,12 @@ static bool create_ca(struct issuer *is)
 	return ok;
 }
 
+static const char *renewal_advice(const struct issuer *is)
+{
+	return X509_self_signed(is->ca, 1) == 1 ? "extend it with --renew-ca"
+						: "ask its issuer to renew it";
+}
+
 static bool load_ca(struct issuer *is)
 {
 	const char *unsupported;
@@ -503,6 +509,21 @@ static bool write_identity(const struct issuer *is, const struct holder *h, cons
 	return write_pem(is, name, (struct contents){text, key, cert, is->bundle, NULL});
 }
 
+static bool is_trusted(const struct issuer *is, const char *name, X509 *cert)
+{
+	for (int i = 0; i < sk_X509_num(is->bundle); i++) {
+		X509 *ca = sk_X509_value(is->bundle, i);
+
+		if (X509_check_issued(ca, cert) == X509_V_OK &&
+		    X509_verify(cert, X509_get0_pubkey(ca)) == 1) {
+			if (expiry(cert) <= time(NULL))
+				admin_say("warning: %s has expired; renew it too", name);
+			return true;
+		}
+	}
+	return fail(is, name, "no authority in " CA_CERT " has signed it; renew or delete it");
+}
+
 /* If name is an identity file, give it the present authorities and addresses. */
 static bool refresh_identity(const struct issuer *is, const char *name)
 {
@@ -529,7 +550,8 @@ static bool refresh_identity(const struct issuer *is, const char *name)
 	chain = pem ? tls_read_certificates(pem) : NULL;
 	if (pem && !chain)
 		fail(is, name, "not a complete certificate in PEM format");
-	ok = chain && write_identity(is, &h, key, sk_X509_value(chain, 0));
+	ok = chain && is_trusted(is, name, sk_X509_value(chain, 0)) &&
+	     write_identity(is, &h, key, sk_X509_value(chain, 0));
 	sk_X509_pop_free(chain, X509_free);
 	BIO_free(pem);
 	EVP_PKEY_free(key);
@@ -624,8 +646,8 @@ static bool run(struct issuer *is)
 		puts("copy NAME.identity to each machine that this concerns; it needs no other "
 		     "file");
 	if (expiry(is->ca) < time(NULL) + is->days * TLS_DAY_S)
-		admin_say("warning: " CA_CERT " expires earlier, on %s; extend it with --renew-ca",
-			  tls_date(expiry(is->ca), date));
+		admin_say("warning: " CA_CERT " expires earlier, on %s; %s",
+			  tls_date(expiry(is->ca), date), renewal_advice(is));
 	return true;
 }
 
