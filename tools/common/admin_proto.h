@@ -12,7 +12,7 @@
  * an empty one ends it:
  *
  *   client: REQUEST           DATA*  server: PROGRESS  RESULT or ERROR  (object put)
- *   client: REQUEST                  server: PROGRESS DATA* RESULT      (object get)
+ *   client: REQUEST                  server: PROGRESS (DATA | PROGRESS)* RESULT  (object get)
  *
  * PROGRESS comes at least every second while the request is worked on, so
  * silence means that the daemon hangs.  A client that closes the connection

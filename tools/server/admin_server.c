@@ -2,6 +2,7 @@
 
 #include "engine/base/assert.h"
 #include "engine/base/thread.h"
+#include "fs/state/worker.h"
 #include "tools/common/advice.h"
 #include "tools/common/logfile.h"
 #include "tools/common/version.h"
@@ -56,28 +57,55 @@ struct job {
 struct admin_stream {
 	int fd;
 	const atomic_int *stop;
+	struct mutex sending;
+	atomic_bool awaited; /* the client has got the first frame, and is sending none */
 };
+
+static enum vs_err send_frame(struct admin_stream *s, uint16_t type, struct bytes payload)
+{
+	enum vs_err err;
+
+	mutex_lock(&s->sending);
+	err = admin_send_until(s->fd, type, payload, PATIENCE_MS, s->stop);
+	mutex_unlock(&s->sending);
+	return err;
+}
+
+/* The next bytes may have to come from a slow bucket. */
+static uint32_t keep_alive(void *arg, bool timed_out)
+{
+	struct admin_stream *s = arg;
+
+	return timed_out && s->awaited && send_frame(s, ADMIN_PROGRESS, bytes_text(""))
+		       ? WORKER_IDLE
+		       : PROGRESS_MS;
+}
 
 enum vs_err admin_stream_begin(struct admin_stream *s, uint64_t total)
 {
+	enum vs_err err;
 	uint8_t buf[64];
 	struct writer w = writer_of(buf, sizeof buf);
 
 	admin_put_number(&w, "done", 0);
 	admin_put_number(&w, "total", total);
-	return admin_send_until(s->fd, ADMIN_PROGRESS, bytes_of(buf, w.len), ADMIN_IO_MS, s->stop);
+	err = send_frame(s, ADMIN_PROGRESS, bytes_of(buf, w.len));
+	s->awaited = !err;
+	return err;
 }
 
 enum vs_err admin_stream_receive(struct admin_stream *s, struct admin_frame *out)
 {
-	enum vs_err err = admin_receive(s->fd, PATIENCE_MS, s->stop, out);
+	enum vs_err err;
 
+	s->awaited = false;
+	err = admin_receive(s->fd, PATIENCE_MS, s->stop, out);
 	return !err && out->type != ADMIN_DATA ? VS_ERR_BAD_FRAME : err;
 }
 
 enum vs_err admin_stream_send(struct admin_stream *s, struct bytes data)
 {
-	return admin_send_until(s->fd, ADMIN_DATA, data, PATIENCE_MS, s->stop);
+	return send_frame(s, ADMIN_DATA, data);
 }
 
 /* --- one connection -------------------------------------------------------------- */
@@ -207,8 +235,12 @@ static const struct admin_command *command_of(struct admin_server *s, const char
 
 static void run_stream(struct admin_server *s, int fd, struct job *j)
 {
-	struct admin_stream stream = {fd, &s->stop};
+	struct admin_stream stream = {.fd = fd, .stop = &s->stop};
+	struct worker pulse;
 
+	mutex_init(&stream.sending);
+	worker_init(&pulse);
+	(void)!worker_start(&pulse, keep_alive, &stream); /* else a slow stream times out */
 	if (atomic_fetch_add(&s->streams, 1) < ADMIN_STREAMS_MAX) {
 		j->err = j->command->stream(j->arg, bytes_of(j->request->buf, j->request->len),
 					    &stream, &j->out, j->why);
@@ -217,6 +249,9 @@ static void run_stream(struct admin_server *s, int fd, struct job *j)
 		snprintf(j->why, sizeof j->why, "%u transfers are already running; try again",
 			 ADMIN_STREAMS_MAX);
 	}
+	(void)worker_stop(&pulse);
+	worker_fini(&pulse);
+	mutex_fini(&stream.sending);
 	atomic_fetch_sub(&s->streams, 1);
 }
 

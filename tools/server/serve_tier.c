@@ -126,6 +126,8 @@ static enum vs_err move_files(const struct admin_commands *c, bool warm, struct 
 	/* A read-only mount uploads nothing, but can drop what is uploaded. */
 	if (!warm && (!err || err == VS_ERR_ROFS))
 		err = tier_evict(t, found.id, progress, &bytes);
+	else if (!warm && err == VS_ERR_TIER_REFUSED)
+		(void)!tier_evict(t, found.id, progress, &bytes); /* the refusal is reported */
 	if (err == VS_ERR_NOSPC && warm)
 		snprintf(why, ADMIN_WHY_MAX,
 			 "the files do not fit the cache, which the disk and tier-cache= limit");
@@ -262,6 +264,13 @@ enum vs_err serve_tier_backup(void *arg, struct bytes request, const struct vs_p
 	/* Data that is in no pack would go into the backup, and into a pack later. */
 	if (!err)
 		err = tier_flush(replica_tier(c->replica), progress);
+	/* The other files get their backup, but the command must not call it complete. */
+	if (err == VS_ERR_TIER_REFUSED) {
+		const enum vs_err failed = tier_back_up(replica_tier(c->replica), progress);
+
+		if (failed)
+			return answer_backup(c, failed, w, why);
+	}
 	if (err)
 		return answer(c, err, w, why);
 	return answer_backup(c, tier_back_up(replica_tier(c->replica), progress), w, why);
