@@ -64,7 +64,7 @@ enum vs_err VS_MUST_USE tier_state_at_start(struct store *s, struct tier_state *
 enum vs_err VS_MUST_USE tier_mark_copy(struct store *s);
 
 /*
- * Whether the bucket at config->address answers one request, and has the packs of s if there are
+ * Whether the bucket at config->address answers one request, and has the packs of s if it needs
  * any.  VS_ERR_TIER_DOWN and _TIER_REFUSED come with why (OBJSTORE_WHY_MAX).
  */
 enum vs_err VS_MUST_USE tier_check_bucket(struct store *s, const struct tier_config *config,

@@ -171,6 +171,12 @@ static enum vs_err identify(struct tier *t, const struct tier_state *st, struct 
 			   WRONG_BUCKET);
 }
 
+/* The leader may have ended such a detach, and removed the marker, since the last checkpoint. */
+static bool has_left_bucket(struct store *s, const struct tier_state *st)
+{
+	return st->mode > TIER_ACTIVE && !store_data_bytes(s).absent;
+}
+
 enum vs_err tier_check_bucket(struct store *s, const struct tier_config *config,
 			      const atomic_bool *stop, char *why)
 {
@@ -195,7 +201,7 @@ enum vs_err tier_check_bucket(struct store *s, const struct tier_config *config,
 	if (!err)
 		err = ask_for_unlisted(&o, find_in_objstore, bucket);
 	bucket->close(bucket);
-	if (err || o.err || is_right_bucket(&o))
+	if (err || o.err || is_right_bucket(&o) || has_left_bucket(s, &st))
 		return err ? err : o.err;
 	snprintf(why, OBJSTORE_WHY_MAX, WRONG_BUCKET);
 	return VS_ERR_TIER_REFUSED;

@@ -355,6 +355,42 @@ static void an_address_that_never_worked_does_not_stick(void **state)
 	get_all(&a);
 }
 
+static bool copy_while_detaching(void *image, uint64_t done, uint64_t total)
+{
+	struct env_mem **copy = image;
+	char marker[PACK_NAME_MAX];
+	bool more;
+
+	if (*copy)
+		return drive(&a, done, total);
+	/* Until the data is here, the marker is needed. */
+	pack_marker_name(status(&a).state.id, a.tier->collector.marker, marker);
+	objstore_mem_lose(&bucket, marker);
+	assert_int_equal(check_bucket(), VS_ERR_TIER_REFUSED);
+	ok(tier_put_marker(a.tier, &(struct tier_state){.id = status(&a).state.id},
+			   a.tier->collector.marker));
+	ok(tier_step_cache(a.tier, &more));
+	*copy = env_mem_clone(a.disk);
+	return true;
+}
+
+/* A member checks the bucket with the state of its checkpoint, before it applies the log. */
+static void a_member_that_missed_the_end_of_a_detach_starts(void **state)
+{
+	struct env_mem *image = NULL;
+	char why[OBJSTORE_WHY_MAX];
+
+	(void)state;
+	upload_and_evict(&a);
+	ok(tier_detach(a.tier, &(struct vs_progress){copy_while_detaching, &image}));
+	rounds(&a, 8);
+	assert_int_equal(objstore_mem_count(&bucket, "/"), 0);
+	start_copy(image, false);
+	assert_true(status(&b).state.mode == TIER_DETACHING && status(&b).state.packs);
+	ok(tier_check_bucket(b.store, &b.tier->config, &b.tier->stop, why));
+	get_all(&b);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -374,6 +410,7 @@ int main(void)
 		TEST(a_hanging_bucket_stops_eviction_until_writers_wait),
 		TEST(a_store_can_be_marked_as_a_copy),
 		TEST(an_address_that_never_worked_does_not_stick),
+		TEST(a_member_that_missed_the_end_of_a_detach_starts),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
