@@ -203,17 +203,6 @@ static void a_rewrite_that_the_bucket_alters_replaces_nothing(void **state)
 	ok(get(&a, 0));
 }
 
-static void put_record(struct bytes key, struct bytes value)
-{
-	struct txn txn;
-	struct key k;
-
-	key_set(&k, key);
-	txn_init(&txn);
-	txn_put(&txn, &k, value);
-	ok(tier_commit(a.tier, &txn, NULL, NULL));
-}
-
 static void stored_records_are_read_and_later_versions_keep_data(void **state)
 {
 	struct key at = {.len = 0};
@@ -241,6 +230,20 @@ static void stored_records_are_read_and_later_versions_keep_data(void **state)
 	assert_int_equal(status(&a).damaged, 0);
 	watch();
 	assert_int_equal(tier_fault_of(a.tier, &f.pack), FAULT_NONE);
+}
+
+static void a_stored_refusal_counts_while_the_pack_is_garbage(void **state)
+{
+	const uint8_t since[8] = {1};
+	struct key dead;
+
+	(void)state;
+	rounds(&a, 2);
+	put_record(FIXTURE_BYTES(RETAINED_1_KEY), FIXTURE_BYTES(RETAINED_1_VALUE));
+	assert_string_equal(status(&a).error, "");
+	pack_dead_key(&dead, &(struct pack_id){3, 4, {5, 6}});
+	put_record(key_bytes(&dead), bytes_of(since, sizeof since));
+	assert_non_null(strstr(status(&a).error, "/packs/00000003-0000000000000004-5-6"));
 }
 
 static void a_pack_that_outlasts_a_detach_is_reported(void **state)
@@ -374,6 +377,7 @@ int main(void)
 		TEST(an_archived_pack_costs_a_backup_only_its_chunks),
 		TEST(rewrites_that_cannot_be_read_back_pause),
 		TEST(a_rewrite_that_the_bucket_alters_replaces_nothing),
+		TEST(a_stored_refusal_counts_while_the_pack_is_garbage),
 		TEST(a_pack_that_outlasts_a_detach_is_reported),
 		TEST(only_an_early_garbage_pack_may_lack_its_trailer),
 		TEST(refused_content_stops_neither_uploads_nor_backups),

@@ -1,6 +1,7 @@
 /* Compressed and encrypted packs, and what a tier does with wrong, missing and new keys. */
 #include "engine/tier/pack_trailer.h"
 #include "engine/tier/tier_keys.h"
+#include "tests/fixtures/records.h"
 #include "tests/unit/test_tier_util.h"
 
 #define KEY_A "000102030405060708090a0b0c0d0e0f101112131415161718191a1b1c1d1e1f\n"
@@ -322,6 +323,18 @@ static void only_a_key_added_after_the_rotation_counts_as_appended(void **state)
 	assert_true(tier_has_appended_key(a.store, b_then_a));
 }
 
+static void the_stored_list_of_older_keys_is_read(void **state)
+{
+	(void)state;
+	use_keys(NULL, NULL);
+	rounds(&a, 2);
+	assert_false(tier_has_appended_key(a.store, b_then_a));
+	put_record(FIXTURE_BYTES(NOTED_KEYS_1_KEY), FIXTURE_BYTES(NOTED_KEYS_1_VALUE));
+	assert_true(tier_has_appended_key(a.store, b_then_a));
+	put_record(FIXTURE_BYTES(OLDER_KEY_1_KEY), FIXTURE_BYTES(OLDER_KEY_1_VALUE));
+	assert_false(tier_has_appended_key(a.store, b_then_a));
+}
+
 static void spare_keys_and_absent_members_are_not_reported(void **state)
 {
 	(void)state;
@@ -425,6 +438,7 @@ int main(void)
 		KEY_TEST(a_wrong_or_missing_key_changes_nothing),
 		KEY_TEST(a_new_key_replaces_plaintext_and_older_keys),
 		KEY_TEST(only_a_key_added_after_the_rotation_counts_as_appended),
+		KEY_TEST(the_stored_list_of_older_keys_is_read),
 		KEY_TEST(spare_keys_and_absent_members_are_not_reported),
 		KEY_TEST(small_packs_are_merged_and_a_detach_decrypts),
 		KEY_TEST(a_rotation_begins_when_the_last_member_agrees),

@@ -239,6 +239,17 @@ static inline void start_copy(struct env_mem *image, bool files)
 	start(&b, image);
 }
 
+static inline void put_record(struct bytes key, struct bytes value)
+{
+	struct txn txn;
+	struct key k;
+
+	key_set(&k, key);
+	txn_init(&txn);
+	txn_put(&txn, &k, value);
+	ok(tier_commit(a.tier, &txn, NULL, NULL));
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
 
 #endif
