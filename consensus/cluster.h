@@ -70,7 +70,8 @@ struct cluster_config {
 	uint64_t buffer_bytes;       /* see service_config */
 	uint32_t absent_ms, mark_ms; /* see node_config */
 	uint32_t feature_level;      /* the highest this node agrees to; 0: the latest */
-	uint32_t recovered_s;        /* declared in KEY_RECOVERED_LIFETIMES; 0: nothing is */
+	uint32_t recovered_s;        /* declared in LIFETIMES_RECOVERED; 0: nothing is */
+	uint32_t upload_expiry_s;    /* the same for LIFETIMES_UPLOAD */
 	uint64_t session;            /* to go on with after a renewal; 0: a new one */
 	const char *version;         /* of the program; static */
 	/* One sentence for the log; from any thread, must be quick. */

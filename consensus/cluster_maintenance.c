@@ -8,6 +8,7 @@
 #include "consensus/service/session.h"
 #include "engine/base/assert.h"
 #include "engine/object/object.h"
+#include "engine/object/object_lifetime.h"
 #include "engine/object/object_session.h"
 
 #include <stdio.h>
@@ -238,29 +239,22 @@ static uint32_t id_after(const struct key *prefix, const struct key *k)
 	return (uint32_t)strtoul(id, NULL, 10);
 }
 
-/* --- how long each member keeps /.recovered --- */
+/* --- how long each member keeps what expires --- */
 
-static void declare_lifetime(struct cluster *c, struct txn *t)
+static void declare_lifetimes(struct cluster *c, struct txn *t)
 {
-	uint8_t value[5] = {KEY_RECOVERED_LIFETIME_VERSION};
-	char name[32];
-	struct key k;
+	struct keyspace *keys = store_keyspace(c->store);
 
-	snprintf(name, sizeof name, KEY_RECOVERED_LIFETIMES "%u", c->cfg.id);
-	cluster_key(&k, name);
-	put_le32(value + 1, c->cfg.recovered_s);
-	if (c->cfg.recovered_s)
-		txn_put(t, &k, bytes_of(value, sizeof value));
-	else if (!is_there(c, &k))
-		txn_del(t, &k);
+	lifetime_txn_declare(keys, t, LIFETIMES_RECOVERED, c->cfg.id, c->cfg.recovered_s);
+	lifetime_txn_declare(keys, t, LIFETIMES_UPLOAD, c->cfg.id, c->cfg.upload_expiry_s);
 }
 
 /* The leader's duty. */
-static void drop_lifetimes_of_former_members(struct cluster *c)
+static void drop_lifetimes_of_former_members(struct cluster *c, const char *name)
 {
 	struct key prefix, k;
 
-	cluster_key(&prefix, KEY_RECOVERED_LIFETIMES);
+	cluster_key(&prefix, name);
 	for (k = prefix; !object_first_key(store_keyspace(c->store), &prefix, &k);
 	     key_advance(&k)) {
 		struct node_status st;
@@ -286,11 +280,12 @@ static void drop_lifetimes_of_former_members(struct cluster *c)
 
 enum vs_err cluster_forget(struct store *s)
 {
-	static const char *const names[] = {"members",    "cluster",
-					    "rebuild",    "node/",
-					    "ended/",     "supports/",
-					    "removed/",   REVOCATION_MEMBER_KEYS,
-					    SESSION_KEYS, KEY_RECOVERED_LIFETIMES};
+	static const char *const names[] = {"members",       "cluster",
+					    "rebuild",       "node/",
+					    "ended/",        "supports/",
+					    "removed/",      REVOCATION_MEMBER_KEYS,
+					    SESSION_KEYS,    LIFETIMES_RECOVERED,
+					    LIFETIMES_UPLOAD};
 	const size_t count = sizeof names / sizeof *names;
 	enum vs_err err = VS_ERR_END;
 	struct txn_result res;
@@ -367,7 +362,7 @@ static enum vs_err enter(struct cluster *c)
 	record_encode(&new, v);
 	txn_put(&t, &k, bytes_of(v, sizeof v));
 	cluster_feature_declare(c, &t);
-	declare_lifetime(c, &t);
+	declare_lifetimes(c, &t);
 	ended_key(&k, new.old_session);
 	txn_del(&t, &k);
 	return cluster_propose(c, &t);
@@ -581,7 +576,8 @@ void cluster_tend(struct cluster *c)
 		service_extend_history(c->service);
 	if (!err && node_leads(n)) {
 		tend_sessions(c);
-		drop_lifetimes_of_former_members(c);
+		drop_lifetimes_of_former_members(c, LIFETIMES_RECOVERED);
+		drop_lifetimes_of_former_members(c, LIFETIMES_UPLOAD);
 	}
 	if (!err)
 		service_expire_sessions(c->service);

@@ -154,10 +154,6 @@ static inline void key_text(struct key *k, enum key_kind kind, struct bytes text
 #define KEY_RESERVED_SUM "Sreserved"
 #define KEY_DIR_RENAME "Sdir-rename"
 
-/* System values with this name and a member's id in decimal: u8 version, u32le its recovered=. */
-#define KEY_RECOVERED_LIFETIME_VERSION 1u
-#define KEY_RECOVERED_LIFETIMES "recovered/"
-
 /*
  * The key, with an empty value, that allows split blocks: extents that begin or end inside a block.
  * It sets a feature bit in the superblock and in backups.

@@ -1,4 +1,5 @@
 /* recovered: deleting the entries of /.recovered by age or for space. */
+#include "engine/object/object_lifetime.h"
 #include "fs/record/aside.h"
 #include "fs/record/hold.h"
 #include "fs/record/record_int.h"
@@ -168,34 +169,12 @@ static enum vs_err VS_MUST_USE delete_oldest(struct fs *fs, struct pass *p)
 	return err;
 }
 
-/* The longest among the members, so that none deletes what another has promised to keep. */
-static enum vs_err VS_MUST_USE find_lifetime(struct fs *fs, uint32_t *lifetime_s)
-{
-	struct key prefix, k;
-	enum vs_err err;
-
-	*lifetime_s = fs->config.recovered_s;
-	key_text(&prefix, KEY_SYSTEM, bytes_text(KEY_RECOVERED_LIFETIMES));
-	for (k = prefix; !(err = object_first_key(fs->keys, &prefix, &k)); key_advance(&k)) {
-		uint8_t value[5];
-		size_t len;
-
-		err = keyspace_get(fs->keys, &k, value, sizeof value, &len);
-		if (err || len != sizeof value)
-			return err ? err : VS_ERR_CORRUPT_VALUE;
-		if (value[0] != KEY_RECOVERED_LIFETIME_VERSION)
-			return VS_ERR_NEWER_FORMAT;
-		if (get_le32(value + 1) > *lifetime_s)
-			*lifetime_s = get_le32(value + 1);
-	}
-	return err == VS_ERR_END ? VS_OK : err;
-}
-
 void recovered_expire(struct fs *fs)
 {
-	struct pass p = {.last.dir = OBJECT_RECOVERED_ROOT};
+	struct pass p = {.lifetime_s = fs->config.recovered_s, .last.dir = OBJECT_RECOVERED_ROOT};
 
-	if (fs->config.leaves_expiry || find_lifetime(fs, &p.lifetime_s))
+	if (fs->config.leaves_expiry ||
+	    lifetime_extend(fs->keys, LIFETIMES_RECOVERED, &p.lifetime_s))
 		return;
 	for (uint32_t n = 0;
 	     n < EXPIRE_MAX && fs->config.recovered_s && replica_may_discard(fs->replica); n++)

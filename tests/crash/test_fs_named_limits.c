@@ -1,4 +1,5 @@
 /* Named snapshots at their limits: the space they hold, a full disk, their number, the schedule. */
+#include "engine/object/object_lifetime.h"
 #include "engine/object/object_names.h"
 #include "engine/repair/salvage.h"
 #include "engine/snapshot/snapshots.h"
@@ -250,6 +251,7 @@ static void the_stored_lifetime_of_a_member_applies(void **state)
 {
 	struct restore_result result;
 	struct txn_result done;
+	uint32_t upload_s = 1;
 	uint64_t objects;
 	struct key k;
 	struct txn t;
@@ -261,8 +263,12 @@ static void the_stored_lifetime_of_a_member_applies(void **state)
 	key_set(&k, FIXTURE_BYTES(LIFETIME_1_KEY));
 	txn_init(&t);
 	txn_put(&t, &k, FIXTURE_BYTES(LIFETIME_1_VALUE));
+	key_set(&k, FIXTURE_BYTES(UPLOAD_EXPIRY_1_KEY));
+	txn_put(&t, &k, FIXTURE_BYTES(UPLOAD_EXPIRY_1_VALUE));
 	OK(store_propose(w.store, &t, &done));
 	txn_fini(&t);
+	OK(lifetime_extend(store_keyspace(w.store), LIFETIMES_UPLOAD, &upload_s));
+	assert_int_equal(upload_s, 604800);
 	w.fs->config.recovered_s = 1;
 	for (uint32_t hours = 0; hours <= 25; hours += 5) {
 		recovered_expire(w.fs);

@@ -246,7 +246,7 @@ const struct config_option config_options[] = {
 	 FIELD(SECONDS, s3.idle_s), .initial = 60 * UNITS_SECOND, .min = UNITS_SECOND,
 	 .max = UNITS_HOUR},
 	{SECTION_S3, "s3-upload-expiry", "DURATION", "lifetime of abandoned uploads",
-	 "How long a multipart upload is kept after its last part. In a cluster, the shortest "
+	 "How long a multipart upload is kept after its last part. In a cluster, the longest "
 	 "value of any endpoint counts.",
 	 FIELD(SECONDS, s3.upload_expiry_s), .initial = 7 * UNITS_DAY, .min = UNITS_SECOND,
 	 .max = 3650 * UNITS_DAY},

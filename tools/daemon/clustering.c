@@ -63,6 +63,8 @@ void clustering_config(const struct config *c, struct cluster_config *out)
 				       .insecure = cc->insecure,
 				       .feature_level = cc->feature_level,
 				       .recovered_s = c->recovered_s,
+				       .upload_expiry_s =
+					       *c->s3.address ? c->s3.upload_expiry_s : 0,
 				       .timeout_ms = cc->timeout_s * 1000,
 				       .buffer_bytes = 2 * c->dirty_bytes,
 				       .version = VS_VERSION,

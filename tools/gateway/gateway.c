@@ -2,6 +2,7 @@
 #include "tools/gateway/gateway.h"
 
 #include "engine/base/descriptors.h"
+#include "engine/object/object_lifetime.h"
 #include "fs/state/worker.h"
 #include "tools/common/logfile.h"
 #include "tools/gateway/slow.h"
@@ -371,14 +372,18 @@ static uint32_t sweep(void *arg, bool timed_out)
 	struct actor a = {.fs = g->config.fs, .gate = &g->host.gate, .privileged = true};
 	const uint64_t expiry_ms = g->config.upload_expiry_s * UINT64_C(1000);
 	const uint32_t wait_ms = expiry_ms / 2 < SWEEP_MS ? (uint32_t)(expiry_ms / 2) : SWEEP_MS;
+	uint32_t longest_s = g->config.upload_expiry_s;
 	uint64_t expired = 0;
 	enum vs_err err = actor_enter(&a);
 
 	(void)timed_out;
 	if (!err)
 		err = fs_has_leader(a.fs) ? vfs_fresh(a.fs) : VS_ERR_NO_QUORUM;
+	if (!err)
+		err = lifetime_extend(replica_keyspace(actor_replica(&a)), LIFETIMES_UPLOAD,
+				      &longest_s);
 	if (!err && replica_may_discard(actor_replica(&a)))
-		err = upload_sweep(&a, (int64_t)expiry_ms * 1000000, &expired);
+		err = upload_sweep(&a, (int64_t)(longest_s * SECOND_NS), &expired);
 	actor_leave(&a);
 	atomic_fetch_add(&g->host.stats.expired_uploads, expired);
 	if (expired)
