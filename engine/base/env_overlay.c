@@ -551,6 +551,7 @@ enum vs_err env_overlay_open(struct env *below, struct env **out)
 		return VS_ERR_NOMEM;
 	o->env.ops = &overlay_ops;
 	o->env.files_max = below->files_max;
+	o->env.subvolume = below->subvolume;
 	o->below = below;
 	mutex_init(&o->mutex);
 	*out = &o->env;

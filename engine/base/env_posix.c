@@ -7,11 +7,14 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
+#include <linux/btrfs.h>
+#include <linux/btrfs_tree.h>
 #include <linux/magic.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/file.h>
+#include <sys/ioctl.h>
 #include <sys/random.h>
 #include <sys/stat.h>
 #include <sys/statfs.h>
@@ -596,6 +599,16 @@ static uint32_t type_of(int fd)
 	return fstatfs(fd, &s) ? 0 : (uint32_t)s.f_type;
 }
 
+/* This lookup needs no privilege. */
+static uint64_t subvolume_of(int fd)
+{
+	struct btrfs_ioctl_ino_lookup_args root = {.objectid = BTRFS_FIRST_FREE_OBJECTID};
+
+	return type_of(fd) != BTRFS_SUPER_MAGIC || ioctl(fd, BTRFS_IOC_INO_LOOKUP, &root)
+		       ? 0
+		       : root.treeid;
+}
+
 /* XFS does so after a reflink copy. */
 static bool copies_on_write(uint32_t type)
 {
@@ -623,7 +636,8 @@ enum vs_err env_posix_open(const char *path, bool create, struct env **out)
 		return VS_ERR_NOMEM;
 	}
 	*p = (struct env_posix){{&posix_ops, copies_on_write(type_of(fd)),
-				 type_of(fd) == BTRFS_SUPER_MAGIC, descriptors_per_store()},
+				 type_of(fd) == BTRFS_SUPER_MAGIC, descriptors_per_store(),
+				 subvolume_of(fd)},
 				fd,
 				-1};
 	err = create ? sync_parent(&p->env) : VS_OK;

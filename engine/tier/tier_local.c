@@ -55,6 +55,7 @@ static enum vs_err read_stamp(struct env *env, uint64_t durable, uint64_t *stamp
 	if (err)
 		return err;
 	err = env->ops->change_id(f, stamp);
+	*stamp += env->subvolume; /* a snapshot keeps the change time */
 	/* A stamp that is recorded and then lost with the power would look like a copy. */
 	if (!err && *stamp != durable)
 		err = env->ops->sync(f);
@@ -105,7 +106,8 @@ enum vs_err tier_check_stamp(struct tier *t, const struct tier_state *st)
 	if (err || (recorded == stamp && node == self))
 		return err;
 	/* A change under a running node, as by chmod -R, makes no copy. */
-	changed = recorded && recorded != stamp && recorded != known;
+	changed = recorded && recorded != stamp && recorded != known &&
+		  recorded != stamp - t->store->env->subvolume; /* as earlier releases record it */
 	if (changed && !leads)
 		err = has_followed(t, &followed);
 	if (err || !followed)
