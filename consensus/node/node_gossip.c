@@ -40,10 +40,12 @@ void node_gossip_collect(struct node *n, struct node_report *out)
 static void store_report(struct node *n, const struct node_report *report) REQUIRES(n->mutex)
 {
 	uint64_t clock_ns;
+	bool disputed;
 
 	if (!node_reports_store(n, report))
 		return;
-	clock_ns = node_reports_majority_clock(n);
+	clock_ns = node_reports_majority_clock(n, &disputed);
+	expiry_set_disputed(keyspace_expiry(store_keyspace(n->store)), disputed);
 	if (clock_ns)
 		expiry_set_majority_time(keyspace_expiry(store_keyspace(n->store)),
 					 clock_ns + store_mono_ns(n->store));

@@ -137,12 +137,12 @@ uint64_t node_reports_earlier_terms_end(const struct node *n)
 	return n->now_ms - quorum_index(age_ms, count);
 }
 
-uint64_t node_reports_majority_clock(const struct node *n)
+uint64_t node_reports_majority_clock(const struct node *n, bool *disputed)
 {
 	const struct membership *m = raft_members(n->raft);
 	const uint64_t mono_ns = store_mono_ns(n->store);
 	uint64_t time_ns[MEMBERS_MAX], agreed_ns;
-	uint32_t count = 0;
+	uint32_t count = 0, agreeing = 0;
 
 	for (uint32_t i = 0; i < m->count; i++) {
 		const struct node_report *r = node_reports_find(n, m->m[i].id);
@@ -151,6 +151,11 @@ uint64_t node_reports_majority_clock(const struct node *n)
 			time_ns[count++] = r && r->clock_ns ? r->clock_ns + mono_ns : 0;
 	}
 	agreed_ns = count ? quorum_index(time_ns, count) : 0;
+	for (uint32_t i = 0; i < count; i++)
+		agreeing +=
+			(time_ns[i] > agreed_ns ? time_ns[i] - agreed_ns : agreed_ns - time_ns[i]) <
+			EXPIRY_SKEW_S * UINT64_C(1000000000);
+	*disputed = 2 * agreeing <= count;
 	return agreed_ns ? agreed_ns - mono_ns : 0;
 }
 

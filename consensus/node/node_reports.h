@@ -85,8 +85,9 @@ bool node_reports_is_live_voter(const struct node *n, const struct node_report *
 uint32_t node_reports_successor(const struct node *n) REQUIRES(n->mutex);
 /* A time after which no barrier began that a leader of an earlier term confirmed. */
 uint64_t node_reports_earlier_terms_end(const struct node *n) REQUIRES(n->mutex);
-/* The latest time that the clocks of a majority have reached, in the form of clock_ns. */
-uint64_t node_reports_majority_clock(const struct node *n) REQUIRES(n->mutex);
+/* The latest time that the clocks of a majority have reached, in the form of clock_ns.  *disputed:
+ * no majority is near it. */
+uint64_t node_reports_majority_clock(const struct node *n, bool *disputed) REQUIRES(n->mutex);
 /* The highest index known to be committed.  A stuck follower still receives reports. */
 uint64_t node_reports_highest_commit(const struct node *n) REQUIRES(n->mutex);
 

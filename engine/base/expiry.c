@@ -24,6 +24,7 @@ struct timer {
 struct expiry {
 	struct env *env;
 	_Atomic uint64_t majority_ns; /* its time minus the monotonic clock; 0: unknown */
+	_Atomic bool is_disputed;
 	struct mutex mutex;
 	struct timer *timer GUARDED_BY(mutex); /* sorted by key */
 	size_t count GUARDED_BY(mutex);
@@ -63,6 +64,11 @@ void expiry_set_majority_time(struct expiry *e, uint64_t now_ns)
 	e->majority_ns = now_ns - mono_ns(e);
 }
 
+void expiry_set_disputed(struct expiry *e, bool disputed)
+{
+	e->is_disputed = disputed;
+}
+
 uint64_t expiry_now_ns(struct expiry *e)
 {
 	const uint64_t offset = e->majority_ns, own = e->env->ops->now_real_ns(e->env);
@@ -83,7 +89,9 @@ uint64_t expiry_date_ns(struct expiry *e)
 {
 	const uint64_t offset = e->majority_ns, own = e->env->ops->now_real_ns(e->env);
 
-	return offset ? expiry_choose_date(own, offset + mono_ns(e)) : own;
+	if (!offset || (e->is_disputed && own > offset + mono_ns(e)))
+		return own;
+	return expiry_choose_date(own, offset + mono_ns(e));
 }
 
 static void prune(struct expiry *e, uint64_t now) REQUIRES(e->mutex)

@@ -43,6 +43,8 @@ void expiry_free(struct expiry *e); /* may be NULL */
 
 /* Tell it the present time of a majority of the cluster, in ns since 1970. */
 void expiry_set_majority_time(struct expiry *e, uint64_t now_ns);
+/* Whether that time is only a lower bound, because the clocks of no majority agree on it. */
+void expiry_set_disputed(struct expiry *e, bool disputed);
 /* The agreed time, for stored times and schedules: the wall clock, unless the majority differs. */
 uint64_t expiry_now_ns(struct expiry *e);
 /* The same, but never behind the majority: for dates that are compared across nodes. */

@@ -1,8 +1,6 @@
 /* PostObject: a put whose key, headers and signature are the fields of a form. */
 #include "tools/gateway/api.h"
 
-#include <time.h>
-
 /* The request's own headers and parameters are not signed, and describe the form. */
 static void replace_head(struct request *r, const struct form *f)
 {
@@ -32,8 +30,8 @@ enum fault api_take_form(struct api_call *c)
 	if (!c->form->key.len)
 		return api_refuse(c, FAULT_FORM_FIELD, "key");
 	c->form_limits = (struct form_limits){0, API_CONTENT_MAX};
-	fault = form_check_policy(c->form, c->request.bucket, time(NULL), &c->form_limits,
-				  &c->detail);
+	fault = form_check_policy(c->form, c->request.bucket, actor_now_ns(&c->actor) / 1000000000,
+				  &c->form_limits, &c->detail);
 	replace_head(&c->request, c->form);
 	return fault ? fault : c->request.fault;
 }

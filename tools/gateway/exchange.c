@@ -151,8 +151,14 @@ static enum fault admit_anonymous(struct exchange *x)
 static enum fault admit(struct exchange *x)
 {
 	struct request *r = &x->call.request;
-	enum fault fault = auth_parse(r, time(NULL), &x->auth);
+	enum fault fault = atomic_load(&x->host->gate.closed)
+				   ? FAULT_STOPPING
+				   : api_fault(&x->call, actor_enter(&x->call.actor));
 
+	if (!fault)
+		fault = auth_parse(r, actor_now_ns(&x->call.actor) / 1000000000, &x->auth);
+	if (fault == FAULT_SKEWED) /* the client may share this machine's clock */
+		fault = auth_parse(r, time(NULL), &x->auth);
 	if (fault == FAULT_ANONYMOUS)
 		return admit_anonymous(x);
 	if (fault || (fault = authenticate(x)))

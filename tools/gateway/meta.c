@@ -8,6 +8,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#define FUTURE_MOVES 251u
 #define AHEAD_NS INT64_C(1000000000) /* clocks that are right differ by less */
 #define DIGEST_VERSION 1u
 #define ITEM_HASH_MAX 10u
@@ -156,13 +157,28 @@ enum vs_err meta_version_load(struct actor *a, const struct vfs_attr *attr, stru
 	return S_ISDIR(attr->mode) && !out->has_digest ? VS_ERR_NOENT : VS_OK;
 }
 
+/* When this process first met that time in the future.  Forgetting it only makes the date later. */
+static int64_t noticed_ns(int64_t future_ns, int64_t now_ns)
+{
+	static struct mutex mutex = {PTHREAD_MUTEX_INITIALIZER};
+	static int64_t future[FUTURE_MOVES], noticed[FUTURE_MOVES];
+	const size_t n = (size_t)future_ns % FUTURE_MOVES;
+
+	mutex_lock(&mutex);
+	if (future[n] == future_ns)
+		now_ns = noticed[n];
+	future[n] = future_ns;
+	noticed[n] = now_ns;
+	mutex_unlock(&mutex);
+	return now_ns;
+}
+
 /* A time in the future would hide every change below that directory until then. */
 static void note_past_move(const struct actor *a, struct version *v, int64_t moved_ns)
 {
-	if (moved_ns && moved_ns > actor_now_ns(a) + AHEAD_NS)
-		v->is_dated = false;
-	else
-		note_move(v, moved_ns);
+	const int64_t now_ns = moved_ns ? actor_now_ns(a) : 0;
+
+	note_move(v, moved_ns > now_ns + AHEAD_NS ? noticed_ns(moved_ns, now_ns) : moved_ns);
 }
 
 enum vs_err meta_version_named(const struct actor *a, struct version *v, uint64_t dir,

@@ -104,7 +104,10 @@ static bool expand_fields(struct form *f, struct bytes filename)
 	size_t off = 0;
 
 	for (uint32_t n = 0; fits && n < f->count; n++) {
-		fits = expand(&f->values, f->field[n].value, filename);
+		const bool is_url = strstr(f->field[n].name, "redirect"); /* it gets the key */
+
+		fits = expand(&f->values, f->field[n].value,
+			      is_url ? bytes_text(FILENAME) : filename);
 		text_add(&f->values, bytes_of("", 1));
 	}
 	if (!fits || f->values.bad)

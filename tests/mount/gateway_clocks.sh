@@ -1,0 +1,59 @@
+# shellcheck shell=bash
+# One wrong clock decides neither a signature's age nor an object's date.
+# test-suite: long
+. "$(dirname "$0")/lib.sh"
+. "$SRC/tests/mount/lib_cluster.sh"
+need curl faketime
+
+# shellcheck disable=SC2016
+LIBRARY=$(faketime -m -f +0 sh -c 'echo "$LD_PRELOAD"')
+
+cl_on_host() # ID COMMAND...: with the clock shifted by $SHIFT
+{
+	FAKETIME=${SHIFT:-+0} DONT_FAKE_MONOTONIC=1 FAKETIME_FORCE_MONOTONIC_FIX=0 NO_FAKE_STAT=1 \
+		LD_PRELOAD=${SHIFT:+$LIBRARY} "${@:2}"
+}
+
+request() # NODE PATH
+{
+	curl -sf --noproxy '*' -I -o "$T/reply" --aws-sigv4 aws:amz:us-east-1:s3 \
+		--user "$AWS_ACCESS_KEY_ID:$AWS_SECRET_ACCESS_KEY" \
+		-H 'x-amz-content-sha256: UNSIGNED-PAYLOAD' "http://$CL_IP:900$1/bucket/$2"
+}
+
+expect_recent() # NODE PATH
+{
+	local date
+	vs_wait 60 request "$@" || fail "no reply for $2: $(cat "$T/reply")"
+	date=$(date +%s -d "$(sed -n 's/^Last-Modified: //p' "$T/reply")")
+	((date >= began && date <= $(date +%s) + 1)) || fail "$2 is dated $((date - began)) s after the start"
+}
+
+began=$(date +%s)
+SHIFT=-1h cl_launch 9 defaults
+mkdir -p "$T/m9/bucket/next" && echo new >"$T/m9/bucket/next/moved" || fail "cannot write"
+cl_stop 9
+SHIFT=+1h cl_launch 9 defaults
+mv "$T/m9/bucket/next" "$T/m9/bucket/live" || fail "cannot rename"
+cl_stop 9
+cl_launch 9 "s3=$CL_IP:9009"
+eval "$(cl_admin 9 key create test --env)"
+expect_recent 9 live/moved
+cl_stop 9
+
+CL_COUNT=3
+CL_MEMBERS=1@$(cl_addr 1)+2@$(cl_addr 2)+3@$(cl_addr 3)
+cl_start 1
+cl_start 2
+SHIFT=-1h cl_start 3 "s3=$CL_IP:9003"
+mkdir "$T/m1/bucket" && echo new >"$T/m1/bucket/first" || fail "cannot write"
+vs_wait 120 cl_admin 1 key create test --umask 022 --env >"$T/key" || fail "no key"
+eval "$(cat "$T/key")"
+expect_recent 3 first
+
+# Node 1 has never heard of node 2's clock now.
+cl_stop 2 1
+cl_start 1 "s3=$CL_IP:9001"
+cl_await_health "$T/d1" clock
+echo new >"$T/m1/bucket/second" || fail "cannot write"
+expect_recent 1 second
