@@ -475,7 +475,9 @@ static enum vs_err evict(struct tier *t, const struct tier_state *st,
 		err = evict_newest(&proof, evicted);
 	if (proof.failures && !proof.late && *evicted < wanted)
 		t->cache->refused_until_ms = tier_now_ms() + REST_MS;
-	proof.waived = urgent && is_out(t) && !st->missing && !proof.lost;
+	proof.waived =
+		urgent && is_out(t) && !st->missing && !proof.lost &&
+		!(t->group.others_have_space && t->group.others_have_space(t->group.arg, target));
 	if (!err && !*evicted && proof.waived)
 		err = evict_oldest(&proof, st, wanted, evicted);
 	if (proof.lost)

@@ -155,7 +155,11 @@ static enum vs_err record(const struct upload *u)
 	if (u->how.framed && tier_number_get(u->t->store, TIER_TRAILERS, 0, &since) == VS_ERR_NOENT)
 		tier_number_put(&txn, TIER_TRAILERS, 0, st.epoch);
 	tier_number_put(&txn, TIER_NEWEST, 0, st.epoch);
-	return tier_commit(u->t, &txn, &st, &next);
+	err = tier_commit(u->t, &txn, &st, &next);
+	/* The newest backup may lack what the bucket had refused.  Else the schedule renews it. */
+	if (!err && u->late && !u->offer.rejected)
+		(void)!tier_backups_renew(u->t);
+	return err;
 }
 
 /* Whether the bucket takes as many zeros under the name of a pack, unlike one that is full. */

@@ -327,6 +327,9 @@ static void refused_content_stops_neither_uploads_nor_backups(void **state)
 	bucket.base.put = unfiltered.put;
 	rounds(&a, 14);
 	assert_true(status(&a).state.bytes == VALUES * VALUE && !*status(&a).error);
+	ok(step_backup(&a));
+	ok(restore(0));
+	assert_int_equal(restored.lost, 0);
 	evict_all(&a);
 	get_all(&a);
 }
