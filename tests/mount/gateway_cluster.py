@@ -126,6 +126,22 @@ def moves():
         assert read(3, path) == b"new"
 
 
+def moved_directory():
+    """A PUT goes to what its key names when its body is complete, on any node."""
+    for n, (node, mover) in enumerate([(1, 2), (1, 3), (2, 1), (2, 3), (3, 1), (3, 2)] * 2):
+        path = f"/bucket/live{n}"
+        settled(lambda: s3[node]("PUT", path + "/k", b"old")).expect(200)
+        uri, headers, _ = s3[node].prepare("PUT", path + "/k", b"new")
+        connection = s3[node].connect()
+        connection.request("PUT", uri, headers={**headers, "content-length": "3", "expect": "100-continue"})
+        assert b" 100 " in connection.sock.recv(100)
+        os.rename(f"{TOP}/m{mover}{path}", f"{TOP}/m{mover}{path}.old")
+        connection.send(b"new")
+        assert connection.getresponse().status == 200
+        connection.close()
+        assert (read(mover, path + ".old/k"), read(mover, path + "/k")) == (b"old", b"new")
+
+
 def abandoned_file():
     """The O_EXCL file of an evicted client keeps its name until somebody removes it."""
     status = subprocess.run(["veristore-admin", "-s", f"{TOP}/m4", "status", "--json"], capture_output=True)

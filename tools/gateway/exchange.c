@@ -419,14 +419,14 @@ void exchange_feed(struct exchange *x, struct bytes body)
 
 /* --- the reply --- */
 
-/* While the body arrived, the key may have been deleted or replaced, or the node remounted. */
+/* While the body arrived, a directory may have moved, the key changed, or the node remounted. */
 static enum fault authorize_again(struct exchange *x)
 {
 	const struct credential *then = &x->call.credential;
 	struct credential now;
-	const enum fault fault = find_key(x, &now);
+	enum fault fault = api_fault(&x->call, vfs_fresh(x->call.actor.fs)); /* P4 */
 
-	if (fault)
+	if (fault || (fault = find_key(x, &now)))
 		return fault;
 	return now.created_s != then->created_s || strcmp(now.secret, then->secret) != 0
 		       ? FAULT_UNKNOWN_KEY
