@@ -239,16 +239,6 @@ static bool members_read_frames(void *arg)
 	return cluster_feature_level(r->store) >= CLUSTER_FEATURE_FRAMED_PACKS;
 }
 
-static bool others_have_space(void *arg, uint64_t bytes)
-{
-	const struct local_replica *r = arg;
-	struct node_view view;
-
-	node_view(cluster_node(r->cluster), &view);
-	return membership_voters(&view.members) > 2 &&
-	       node_majority_space(cluster_node(r->cluster)) >= bytes;
-}
-
 static enum vs_err open_tier(struct local_replica *r)
 {
 	const struct replica_config *c = &r->config;
@@ -257,8 +247,7 @@ static enum vs_err open_tier(struct local_replica *r)
 					 member_ids,
 					 r,
 					 transfer_leadership,
-					 members_read_frames,
-					 others_have_space};
+					 members_read_frames};
 
 	return c->tier ? tier_open(r->store, c->tier, c->cluster ? &group : NULL, &r->tier) : VS_OK;
 }

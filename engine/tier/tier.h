@@ -46,8 +46,6 @@ struct tier_group {
 	enum vs_err (*transfer)(void *arg, uint32_t to);
 	/* Whether all members can read packs with frames; does not block.  NULL: they can. */
 	bool (*reads_frames)(void *arg);
-	/* Whether the other members can commit so many bytes without this one.  NULL: no. */
-	bool (*others_have_space)(void *arg, uint64_t bytes);
 };
 
 /* Whether this member agreed to one of keys, so the others may have changed to it without it. */

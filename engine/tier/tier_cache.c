@@ -442,26 +442,13 @@ static enum vs_err evict_newest(struct proof *p, uint64_t *evicted)
 	return err;
 }
 
-static bool own_writers_wait(struct tier *t)
-{
-	const uint64_t waited_ms = t->cache->waited_ms;
-
-	return waited_ms && tier_now_ms() - waited_ms < REST_MS;
-}
-
 /* A member does not see the writers of other nodes, which its full disk would hold up. */
 static bool writers_wait(struct tier *t, const struct store_space *space)
 {
-	return own_writers_wait(t) ||
-	       (t->group.members && space->avail_bytes < tier_free_target(space) / 2);
-}
+	const uint64_t waited_ms = t->cache->waited_ms;
 
-/* In an outage, data that waits for its upload shows that there are writers. */
-static bool holds_up_writers(struct tier *t, const struct tier_state *st, uint64_t target)
-{
-	if (t->group.others_have_space && t->group.others_have_space(t->group.arg, target))
-		return false;
-	return own_writers_wait(t) || tier_pending_bytes(t, st);
+	return (waited_ms && tier_now_ms() - waited_ms < REST_MS) ||
+	       (t->group.members && space->sure_bytes < tier_free_target(space) / 2);
 }
 
 static enum vs_err evict(struct tier *t, const struct tier_state *st,
@@ -488,8 +475,7 @@ static enum vs_err evict(struct tier *t, const struct tier_state *st,
 		err = evict_newest(&proof, evicted);
 	if (proof.failures && !proof.late && *evicted < wanted)
 		t->cache->refused_until_ms = tier_now_ms() + REST_MS;
-	proof.waived = urgent && is_out(t) && !st->missing && !proof.lost &&
-		       holds_up_writers(t, st, target);
+	proof.waived = urgent && is_out(t) && !st->missing && !proof.lost;
 	if (!err && !*evicted && proof.waived)
 		err = evict_oldest(&proof, st, wanted, evicted);
 	if (proof.lost)

@@ -38,7 +38,8 @@ static bool is_short(const struct replica_space *space, int64_t left, uint64_t l
 {
 	const uint64_t ahead = space->total_bytes / 6;
 
-	return len < space->total_bytes &&
+	/* The total is small too if this node has evicted all, and another one is full. */
+	return (len <= BUDGET_MAX || len < space->total_bytes) &&
 	       left < (int64_t)(len + (ahead < EVICT_AHEAD_MAX ? ahead : EVICT_AHEAD_MAX));
 }
 

@@ -332,50 +332,6 @@ static void an_outage_does_not_take_the_copy_of_an_unreadable_pack(void **state)
 	ok(get(&a, 0));
 }
 
-static bool has_space(void *arg, uint64_t bytes)
-{
-	return arg && bytes;
-}
-
-static void one_full_member_keeps_its_copies_in_an_outage(void **state)
-{
-	(void)state;
-	set_range(VALUES, 4 * VALUES, true);
-	rounds(&a, 2);
-	bucket.fault = OBJSTORE_ABSENT;
-	a.tier->config.timeout_ms = 1; /* any outage is a long one */
-	a.tier->group.others_have_space = has_space;
-	a.tier->group.arg = &a;
-	evict_for_writers();
-	assert_int_equal(status(&a).remote_bytes, 0);
-}
-
-static uint32_t only_member(void *arg, uint32_t ids[TIER_MEMBERS_MAX])
-{
-	(void)arg;
-	ids[0] = 0;
-	return 1;
-}
-
-static void a_full_cluster_without_writers_keeps_its_copies_in_an_outage(void **state)
-{
-	bool more;
-
-	(void)state;
-	set_range(VALUES, 4 * VALUES, true);
-	rounds(&a, 2);
-	bucket.fault = OBJSTORE_ABSENT;
-	a.tier->config.timeout_ms = 1;
-	a.tier->group.members = only_member;
-	env_mem_set_capacity(a.disk, 1);
-	for (uint32_t i = 0; i < 30; i++) {
-		(void)!tier_step_cache(a.tier, &more);
-		usleep(20000);
-	}
-	env_mem_set_capacity(a.disk, 0);
-	assert_int_equal(status(&a).remote_bytes, 0);
-}
-
 static void a_brief_outage_takes_no_copy(void **state)
 {
 	bool more;
@@ -564,8 +520,6 @@ int main(void)
 		TEST(a_silent_pack_keeps_its_local_copy_while_others_go),
 		TEST(a_trickling_pack_holds_up_no_other_eviction),
 		TEST(a_brief_outage_takes_no_copy),
-		TEST(a_full_cluster_without_writers_keeps_its_copies_in_an_outage),
-		TEST(one_full_member_keeps_its_copies_in_an_outage),
 		TEST(failing_listings_are_no_outage_while_packs_are_returned),
 		TEST(a_silent_pack_is_no_outage_for_a_backup),
 		TEST(an_outage_does_not_take_the_copy_of_an_unreadable_pack),
