@@ -357,6 +357,7 @@ static enum vs_err VS_MUST_USE propose(struct step *s, struct vfs_call *c)
 
 enum vs_err step_run(struct step *s, struct vfs_call *c)
 {
+	static const struct spans none;
 	const enum vs_err err = propose(s, c);
 
 	if (!err && s->i->redo && draft_merges(s->d)) {
@@ -364,7 +365,7 @@ enum vs_err step_run(struct step *s, struct vfs_call *c)
 		if (s->d->appends && s->d->written.count)
 			redo_end(&s->i->redo);
 		else
-			redo_keep(s->i->redo, s->final ? &(struct spans){0} : &s->d->written);
+			redo_keep(s->i->redo, s->final ? &none : &s->d->written);
 	}
 	note_proposal(s, 0);
 	return err;
