@@ -50,7 +50,7 @@ struct objstore {
 	void (*close)(struct objstore *o);
 	/* An upload has shown that the bucket keeps deleted objects as old versions. */
 	atomic_bool versioned;
-	/* The bytes of bulk transfers, counted while they are under way. */
+	/* These grow while bulk transfers make progress. */
 	_Atomic uint64_t sent, received;
 };
 

@@ -11,14 +11,13 @@
 
 #include <curl/curl.h>
 #include <limits.h>
+#include <linux/tcp.h>
 #include <netinet/in.h>
-#include <netinet/tcp.h>
 #include <openssl/evp.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <strings.h>
-#include <sys/ioctl.h>
 
 #define IDLE_HANDLES 16u
 #define REPLY_MAX (4u << 20)
@@ -66,6 +65,7 @@ struct request {
 	long status;
 	uint64_t patience_ms, heard_ms, longest_silence_ms;
 	curl_off_t up, down; /* bytes so far */
+	uint32_t segments;   /* of TCP */
 	char content_range[64];
 	char etag[2 * MD5_LEN + 4], version[8], region[64], date[64], location[S3_HOST_MAX];
 	struct s3_reply reply;
@@ -158,14 +158,19 @@ static uint64_t now_ms(void)
 	return (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000;
 }
 
-/* On a slow line, the kernel takes seconds to send what libcurl counts as sent. */
-static curl_off_t acknowledged(const struct request *r, curl_off_t up)
+/*
+ * Whether the connection has carried data in the request's direction since the last call.  On a
+ * slow line, libcurl's counts stand still for seconds: they move by whole buffers and TLS records.
+ */
+static bool has_carried_data(struct request *r)
 {
-	int queued = 0;
+	const uint32_t before = r->segments;
+	struct tcp_info info = {0};
+	socklen_t len = sizeof info;
 
-	if (up && r->socket != CURL_SOCKET_BAD && !ioctl(r->socket, TIOCOUTQ, &queued))
-		up -= queued;
-	return up > r->up ? up : r->up;
+	if (!getsockopt(r->socket, IPPROTO_TCP, TCP_INFO, &info, &len))
+		r->segments = r->body.len ? info.tcpi_delivered : info.tcpi_data_segs_in;
+	return r->segments != before;
 }
 
 static uint64_t reading_ms(const struct request *r)
@@ -179,18 +184,18 @@ static int watch_progress(void *arg, curl_off_t down_total, curl_off_t down, cur
 {
 	struct request *r = arg;
 	const uint64_t now = now_ms();
+	const bool moved = has_carried_data(r) || (r->body.len ? up != r->up : down != r->down);
 
 	(void)down_total;
 	(void)up_total;
-	up = acknowledged(r, up);
 	if (now - r->heard_ms > r->longest_silence_ms)
 		r->longest_silence_ms = now - r->heard_ms;
-	if (up != r->up || (down != r->down && !r->body.len))
+	if (moved)
 		r->heard_ms = now;
-	if (up > r->up && r->body.len >= OBJSTORE_BULK_BYTES)
-		r->s3->base.sent += (uint64_t)(up - r->up);
-	if (down > r->down && r->data.cap >= OBJSTORE_BULK_BYTES && r->status / 100 == 2)
-		r->s3->base.received += (uint64_t)(down - r->down);
+	if (moved && r->sent >= OBJSTORE_BULK_BYTES)
+		r->s3->base.sent++;
+	if (moved && r->data.cap >= OBJSTORE_BULK_BYTES && r->status / 100 == 2)
+		r->s3->base.received++;
 	r->up = up;
 	r->down = down;
 	return *r->s3->stop || now - r->heard_ms >= r->patience_ms + reading_ms(r);
