@@ -21,6 +21,17 @@ enum vs_err segment_write_header(struct log *l, struct segment *s)
 	return err ? err : l->env->ops->sync(s->file);
 }
 
+/* Give an empty file its size and its header. */
+static enum vs_err format(struct log *l, struct segment *s)
+{
+	enum vs_err err = l->env->ops->allocate(s->file, 0, s->bytes);
+
+	/* the size first: a durable header says that the file is ready (F48) */
+	if (!err)
+		err = l->env->ops->sync(s->file);
+	return err ? err : segment_write_header(l, s);
+}
+
 /* Create the file of s, which nobody else knows yet; durable, name included. */
 static enum vs_err create(struct log *l, struct segment *s)
 {
@@ -35,12 +46,7 @@ static enum vs_err create(struct log *l, struct segment *s)
 	err = ops->open(l->env, name, ENV_WRITE | ENV_CREATE | ENV_EXCL, &s->file);
 	if (err)
 		return err;
-	err = ops->allocate(s->file, 0, s->bytes);
-	/* the size first: a durable header says that the file is ready (F48) */
-	if (!err)
-		err = ops->sync(s->file);
-	if (!err)
-		err = segment_write_header(l, s);
+	err = format(l, s);
 	if (!err)
 		err = ops->dir_sync(l->env, LOG_DIR); /* F47 */
 	if (err) {
@@ -55,15 +61,10 @@ static enum vs_err create(struct log *l, struct segment *s)
 /* Overwriting would make the file take up to twice its size. */
 static enum vs_err replace_extents(struct log *l, struct segment *s)
 {
-	const struct env_ops *ops = l->env->ops;
-	enum vs_err err = ops->truncate(s->file, 0);
+	enum vs_err err = l->env->ops->truncate(s->file, 0);
 
 	s->unwritten = 0;
-	if (!err)
-		err = ops->allocate(s->file, 0, s->bytes);
-	if (!err)
-		err = ops->sync(s->file); /* F48 */
-	return err ? err : segment_write_header(l, s);
+	return err ? err : format(l, s);
 }
 
 /* Make a free segment's file fit and give it its new header. */

@@ -48,6 +48,7 @@ struct work *work_new(uint64_t seed)
 
 	vs_assert(w);
 	w->m = env_mem_new(seed);
+	env_mem_env(w->m)->keeps_old_extents = seed % 2 == 0;
 	w->rnd = rnd_of(seed);
 	w->clock = 1000;
 	model_init(&w->now);

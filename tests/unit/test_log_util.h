@@ -50,6 +50,7 @@ static inline struct rig *rig_new(uint64_t seed)
 
 	vs_assert(r);
 	r->m = env_mem_new(seed);
+	env_mem_env(r->m)->keeps_old_extents = seed % 2 == 0;
 	r->config = (struct log_config){
 		.env = env_mem_env(r->m),
 		.cluster_id = 0xc1,
