@@ -87,7 +87,7 @@ static enum vs_err VS_MUST_USE join(struct fs *fs, uint64_t id, const struct obj
 	uint8_t *buf = malloc(len);
 	int64_t delta = 0;
 	struct txn t;
-	enum vs_err err = buf ? space_check(fs, len) : VS_ERR_NOMEM;
+	enum vs_err err = buf ? space_check_spare(fs, len) : VS_ERR_NOMEM;
 
 	txn_init(&t);
 	if (!err)

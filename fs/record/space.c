@@ -38,9 +38,7 @@ static bool is_short(const struct replica_space *space, int64_t left, uint64_t l
 {
 	const uint64_t ahead = space->total_bytes / 6;
 
-	/* The total is small too if this node has evicted all, and another one is full. */
-	return (len <= BUDGET_MAX || len < space->total_bytes) &&
-	       left < (int64_t)(len + (ahead < EVICT_AHEAD_MAX ? ahead : EVICT_AHEAD_MAX));
+	return left < (int64_t)(len + (ahead < EVICT_AHEAD_MAX ? ahead : EVICT_AHEAD_MAX));
 }
 
 /*
@@ -55,7 +53,8 @@ bool space_evicts(struct fs *fs, uint64_t len)
 
 	return fs->config.recovered_s && !replica_has_tier(fs->replica) &&
 	       !replica_majority_space(fs->replica, &space) && space.avail_bytes &&
-	       !space_left(fs, &space, &left) && is_short(&space, left, len);
+	       len < space.total_bytes && !space_left(fs, &space, &left) &&
+	       is_short(&space, left, len);
 }
 
 /* space_left, after deleting recovered files to make room for len bytes. */
@@ -69,7 +68,9 @@ static enum vs_err VS_MUST_USE make_room(struct fs *fs, uint64_t len, int64_t *l
 			err = space_left(fs, &space, left);
 		if (err || !is_short(&space, *left, len))
 			return err;
-		if (len && replica_wait_for_space(fs->replica))
+		/* The total is small too if this node has evicted all, and another one is full. */
+		if (len && (len <= BUDGET_MAX || len < space.total_bytes) &&
+		    replica_wait_for_space(fs->replica))
 			continue;
 		if (!space_evicts(fs, len) || !recovered_evict(fs))
 			return VS_OK;
@@ -97,6 +98,17 @@ enum vs_err space_check(struct fs *fs, uint64_t len)
 	atomic_store_explicit(&fs->records->space_budget, left < BUDGET_MAX ? left : BUDGET_MAX,
 			      memory_order_relaxed);
 	return VS_OK;
+}
+
+enum vs_err space_check_spare(struct fs *fs, uint64_t len)
+{
+	struct replica_space space;
+	int64_t left = 0;
+	enum vs_err err = replica_space(fs->replica, &space);
+
+	if (!err)
+		err = space_left(fs, &space, &left);
+	return !err && is_short(&space, left, len) ? VS_ERR_NOSPC : err;
 }
 
 bool space_is_ample(const struct fs *fs)

@@ -16,6 +16,8 @@ bool space_is_ample(const struct fs *fs);
 void space_forget(struct fs *fs);
 /* Whether one more chunk would be refused.  Does not block. */
 bool space_is_full(struct fs *fs);
+/* For optional work: VS_ERR_NOSPC where space_check would wait or delete recovered files. */
+enum vs_err VS_MUST_USE space_check_spare(struct fs *fs, uint64_t len);
 /* Whether a write of len bytes would delete recovered files. */
 bool space_evicts(struct fs *fs, uint64_t len);
 

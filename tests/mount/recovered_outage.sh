@@ -37,3 +37,14 @@ vs_expect 1 'No space left' dd if=/dev/zero of="$T/plain/other" bs=1M count=48
 # More than the daemon admits without measuring the space.
 vs_expect 1 'No space left' fallocate -l 17M "$MNT/large"
 [ "$(cat "$MNT"/.recovered/*/project/notes)" = work ] || fail "another program has emptied .recovered"
+
+DATA=$T/tiny MNT=$T/tiny-mnt
+mkdir "$DATA" "$MNT"
+mount -t tmpfs -o size=16M small "$DATA" || fail "cannot mount a third small disk"
+vs_mount segment=1M,chunk=64K
+mkdir "$MNT/project"
+vs_expect 0 '' vs_admin snapshot create empty
+echo work >"$MNT/project/notes"
+vs_expect 0 restored vs_admin snapshot restore empty project
+vs_expect 1 'No space left' fallocate -l 16M "$MNT/large"
+[ "$(cat "$MNT"/.recovered/*/project/notes)" = work ] || fail "a request that cannot fit has emptied .recovered"
