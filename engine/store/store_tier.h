@@ -29,7 +29,7 @@ struct store_tier_ops {
 	/* Download and verify.  VS_ERR_NOENT, _CORRUPT_CHUNK, _TIER_*, _INTR. */
 	enum vs_err (*read)(void *arg, const struct chunk_request *r);
 	void (*used)(void *arg, uint64_t segment);
-	bool (*wait)(void *arg);
+	bool (*wait)(void *arg, bool for_data);
 	/* Whether the bucket returns this local chunk intact.  Downloads; one thread at a time. */
 	bool (*proves)(void *arg, struct chunk_id id);
 	/* Whether a failed read is the fault of the whole bucket, and not of one pack. */
@@ -59,7 +59,7 @@ bool store_tier_proves(struct store *s, struct chunk_id id);
 bool store_tier_is_down(struct store *s);
 void store_tier_used(struct store *s, uint64_t segment);
 /* Space is short.  True after a brief wait if uploading and evicting may still free some. */
-bool store_tier_wait(struct store *s);
+bool store_tier_wait(struct store *s, bool for_data);
 
 /*
  * A member that lags can fill its disk before it learns that the data was uploaded.  Its way out is

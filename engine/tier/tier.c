@@ -182,6 +182,8 @@ enum vs_err tier_step_cache(struct tier *t, bool *more)
 		err = tier_handover_ask(t, &st);
 	if (!err && st.mode == TIER_ACTIVE)
 		err = tier_cache_watch_uploads(t);
+	if (!err && st.mode == TIER_ACTIVE)
+		err = tier_cache_announce_writers(t);
 	return err ? err : tier_damage_log_files(t);
 }
 

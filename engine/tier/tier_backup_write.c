@@ -176,8 +176,9 @@ static enum vs_err upload_state(struct backup *b, struct tier_state *pinned)
 		err = check_pin(b, pin, pinned);
 		if (!err)
 			err = add_parts(b, pin);
-		if (err == VS_ERR_TIER_REFUSED &&
-		    tier_check_deferred(t, (struct chunk_id){0, 0}, pinned->next) == err)
+		if ((err == VS_ERR_TIER_REFUSED || err == VS_ERR_TIER_DOWN) &&
+		    tier_check_deferred(t, (struct chunk_id){0, 0}, pinned->next) ==
+			    VS_ERR_TIER_REFUSED)
 			err = add_parts_without_deferred(b, pin);
 		store_unpin(t->store, pin);
 	}

@@ -8,8 +8,8 @@
 
 #define ATTEMPTS 5u
 #define FAILING_AFTER 3u /* transient failures in a row */
-#define SLOW_MS                                                                           \
-	2000u /* with half the timeout: failed reads that took so long get fewer attempts \
+#define SLOW_MS                                                                              \
+	2000u /* with half the timeout: failed requests that took so long get fewer attempts \
 	       */
 #define BACKOFF_MS 25u
 #define BACKOFF_DOUBLINGS 6u
@@ -445,11 +445,10 @@ static enum vs_err put_once(struct tier *t, struct client c, const char *name, s
 		err = counted(t, c.objstore->put(c.objstore, name, data, &r.confirmed, why));
 	/* A bucket that forbids overwriting refuses to repeat an upload whose reply was lost. */
 	if (err == VS_ERR_TIER_REFUSED && !verify(t, c.objstore, name, data, 0, unused)) {
-		offer->unsent = false;
+		offer->rejected = false;
 		return VS_OK;
 	}
-	offer->unsent = err != VS_OK;
-	offer->rejected = err == VS_ERR_TIER_REFUSED;
+	offer->rejected = err != VS_OK;
 	if (err)
 		return err;
 	err = verify(t, c.objstore, name, data, r.confirmed ? (uint32_t)data.len - 1 : 0, why);
@@ -474,20 +473,25 @@ enum vs_err bucket_put(struct tier *t, const char *name, struct bytes data)
 enum vs_err bucket_offer(struct tier *t, const char *name, struct bytes data,
 			 struct bucket_offer *offer)
 {
+	const uint64_t slow_ms = tier_now_ms() + SLOW_MS + t->config.timeout_ms / 2;
 	char why[OBJSTORE_WHY_MAX] = "";
 	struct client c;
 	uint32_t attempts = 0;
 	enum vs_err err = client(t, &c);
 
 	vs_assert(data.len && !t->config.passive);
-	offer->unsent = offer->rejected = false;
+	offer->rejected = false;
 	if (err)
 		return err;
 	do {
 		err = put_once(t, c, name, data, offer, why);
-		if (offer->rejected && offer->suspect)
-			return err;
-	} while (retry(t, bucket_note(t, TIER_WRITING, err, why), &attempts));
+		if (!offer->rejected || !offer->suspect)
+			(void)bucket_note(t, TIER_WRITING, err, why);
+		else if (tier_now_ms() >= slow_ms)
+			break;
+	} while (retry(t, err, &attempts));
+	if (offer->rejected && offer->suspect)
+		return err;
 	if (data.len >= OBJSTORE_BULK_BYTES)
 		t->bucket->upload_failed = err != VS_OK;
 	t->bucket->uploaded_bytes += err ? 0 : data.len;

@@ -49,8 +49,7 @@ enum vs_err VS_MUST_USE bucket_put(struct tier *t, const char *name, struct byte
 
 struct bucket_offer {
 	bool suspect;  /* in: a rejection says nothing about the bucket as a whole */
-	bool unsent;   /* out: the upload itself has failed, and not its check */
-	bool rejected; /* out: the same, by an explicit refusal */
+	bool rejected; /* out: the upload itself has failed, and not its check */
 };
 /* As bucket_put. */
 enum vs_err VS_MUST_USE bucket_offer(struct tier *t, const char *name, struct bytes data,

@@ -10,7 +10,8 @@
 #include <stdlib.h>
 
 #define FUTILE_MS 200u
-#define REST_MS 5000u /* without lookups, after they have led nowhere */
+#define REST_MS 5000u   /* without lookups, after they have led nowhere */
+#define DEMAND_MS 1000u /* between two announcements that writers wait */
 #define USE_SLOTS 65536u
 #define FOUND_SLOTS 256u
 #define PATIENCE_DIVISOR 8u /* of the timeout, for one answer of the bucket */
@@ -21,6 +22,8 @@ struct tier_cache {
 	atomic_bool pressure;        /* a writer waits for space */
 	_Atomic uint64_t waiting_ms; /* since when writers have seen no progress; 0: none waits */
 	_Atomic uint64_t waited_ms;  /* when a writer last waited */
+	/* The same for new file data.  Other changes, such as access times, are worth no risk. */
+	_Atomic uint64_t data_waited_ms;
 	/* When each segment was last read, measured in segment ids. */
 	_Atomic uint64_t newest_segment, used[USE_SLOTS];
 	struct mutex evict_mutex; /* from checking the mode to the end of an eviction */
@@ -29,6 +32,9 @@ struct tier_cache {
 	uint64_t futile_until_ms;
 	uint64_t outage_until_ms, refused_until_ms;
 	uint64_t sent, announced, announce_ms; /* the progress of uploads, as last seen */
+	bool knows_demand;
+	uint64_t demand, demand_ms; /* TIER_DEMAND, and when it was last seen to change */
+	uint64_t demand_due_ms;
 	struct pack_id slow[SLOW_MAX];
 	uint32_t slow_count;
 	uint64_t received;
@@ -108,7 +114,23 @@ enum vs_err tier_cache_watch_uploads(struct tier *t)
 	return tier_commit(t, &txn, NULL, NULL);
 }
 
-bool tier_wait_for_space(void *tier)
+/* A brief wait is usual, and ends by itself if another program has filled one member's disk. */
+enum vs_err tier_cache_announce_writers(struct tier *t)
+{
+	struct tier_cache *c = t->cache;
+	const uint64_t since_ms = c->waiting_ms, waited_ms = c->data_waited_ms;
+	struct txn txn;
+
+	if (!t->group.members || !since_ms || waited_ms < since_ms + t->config.timeout_ms / 4 ||
+	    waited_ms < c->demand_due_ms)
+		return VS_OK;
+	c->demand_due_ms = tier_now_ms() + DEMAND_MS;
+	txn_init(&txn);
+	tier_number_put(&txn, TIER_DEMAND, 0, tier_random(t));
+	return tier_commit(t, &txn, NULL, NULL);
+}
+
+bool tier_wait_for_space(void *tier, bool for_data)
 {
 	struct tier *t = tier;
 	uint64_t none = 0;
@@ -119,6 +141,8 @@ bool tier_wait_for_space(void *tier)
 	t->hurry = true;
 	t->cache->pressure = true;
 	t->cache->waited_ms = tier_now_ms();
+	if (for_data)
+		t->cache->data_waited_ms = tier_now_ms();
 	return !tier_stalled(t) && !tier_interrupted(t) && tier_sleep(t, TIER_POLL_MS);
 }
 
@@ -130,7 +154,7 @@ static enum vs_err make_space(struct tier *t, uint32_t len)
 
 	while (!(err = store_space(t->store, &space)) && space.ready_bytes < len) {
 		err = reclaim_space(t->store, true);
-		if (err && (err != VS_ERR_NOSPC || !tier_wait_for_space(t)))
+		if (err && (err != VS_ERR_NOSPC || !tier_wait_for_space(t, false)))
 			break;
 	}
 	return err;
@@ -442,20 +466,34 @@ static enum vs_err evict_newest(struct proof *p, uint64_t *evicted)
 	return err;
 }
 
-/* A member does not see the writers of other nodes, which its full disk would hold up. */
-static bool writers_wait(struct tier *t, const struct store_space *space)
+static bool is_recent(uint64_t ms)
 {
-	const uint64_t waited_ms = t->cache->waited_ms;
+	return ms && tier_now_ms() - ms < REST_MS;
+}
 
-	return (waited_ms && tier_now_ms() - waited_ms < REST_MS) ||
-	       (t->group.members && space->sure_bytes < tier_free_target(space) / 2);
+static enum vs_err watch_demand(struct tier *t)
+{
+	struct tier_cache *c = t->cache;
+	uint64_t demand = 0;
+	enum vs_err err = tier_number_or_zero(t->store, TIER_DEMAND, 0, &demand);
+
+	if (err)
+		return err;
+	if (c->knows_demand && demand != c->demand)
+		c->demand_ms = tier_now_ms();
+	c->knows_demand = true;
+	c->demand = demand;
+	return VS_OK;
 }
 
 static enum vs_err evict(struct tier *t, const struct tier_state *st,
 			 const struct store_space *space, uint64_t wanted, uint64_t *evicted)
 {
 	const uint64_t target = tier_free_target(space);
-	const bool urgent = writers_wait(t, space);
+	const bool would_block_others = t->group.members && space->sure_bytes < target / 2;
+	const bool writers_wait = is_recent(t->cache->data_waited_ms) ||
+				  (would_block_others && is_recent(t->cache->demand_ms));
+	const bool urgent = is_recent(t->cache->waited_ms) || would_block_others;
 	struct proof proof = {.t = t, .tier = st->id, .next = st->next};
 	enum vs_err err;
 
@@ -475,7 +513,7 @@ static enum vs_err evict(struct tier *t, const struct tier_state *st,
 		err = evict_newest(&proof, evicted);
 	if (proof.failures && !proof.late && *evicted < wanted)
 		t->cache->refused_until_ms = tier_now_ms() + REST_MS;
-	proof.waived = urgent && is_out(t) && !st->missing && !proof.lost;
+	proof.waived = writers_wait && is_out(t) && !st->missing && !proof.lost;
 	if (!err && !*evicted && proof.waived)
 		err = evict_oldest(&proof, st, wanted, evicted);
 	if (proof.lost)
@@ -549,7 +587,8 @@ static bool may_trim(struct tier *t, const struct tier_state *st)
 
 	if (!err)
 		err = check_bucket(t, st);
-	return (!err && t->probed) || ((!err || err == VS_ERR_BUSY) && t->cache->waiting_ms);
+	return (!err && t->probed) || ((!err || err == VS_ERR_BUSY) &&
+				       (t->cache->waiting_ms || is_recent(t->cache->demand_ms)));
 }
 
 enum vs_err tier_cache_trim(struct tier *t, struct tier_state *st, bool *more)
@@ -561,6 +600,8 @@ enum vs_err tier_cache_trim(struct tier *t, struct tier_state *st, bool *more)
 	store_keep_rebuild_space(t->store, st->mode == TIER_ACTIVE);
 	if (!store_pins_now(t->store).count)
 		tier_pinned_clear(t->pinned);
+	if (!err && st->mode == TIER_ACTIVE)
+		err = watch_demand(t);
 	if (!err && st->mode == TIER_ACTIVE && may_trim(t, st))
 		err = trim(t, st, more);
 	mutex_unlock(&t->cache->evict_mutex);

@@ -205,12 +205,14 @@ struct tier_cache *tier_cache_new(void);
 void tier_cache_free(struct tier_cache *c);
 /* These two are for struct store_tier_ops. */
 void tier_cache_touch(void *tier, uint64_t segment);
-bool tier_wait_for_space(void *tier);
+bool tier_wait_for_space(void *tier, bool for_data);
 bool tier_stalled(struct tier *t);
 /* Work that will free space goes on, so writers keep waiting for it. */
 void tier_cache_note_progress(struct tier *t);
 /* Do that if a slow upload has advanced, here or on the leader. */
 enum vs_err VS_MUST_USE tier_cache_watch_uploads(struct tier *t);
+/* Tell the other members if writers on this one have long been waiting for space. */
+enum vs_err VS_MUST_USE tier_cache_announce_writers(struct tier *t);
 uint64_t tier_cache_capacity(struct tier *t); /* how much data it may hold */
 /* This stops eviction on all nodes, and makes the leader upload the lost packs again. */
 void tier_report_lost_pack(struct tier *t, const struct tier_state *st);

@@ -6,7 +6,7 @@
  * leaves an object that nothing refers to, which the collector finds by listing.  After a failed
  * request the packs are kept for the next step, so that nothing that has arrived is sent again.
  *
- * If the bucket rejects a pack but takes another of its size, the pack is halved until single
+ * If a pack keeps failing but the bucket takes another of its size, the pack is halved until single
  * chunks remain.  Those that are still rejected are deferred (tier_deferred_int.h).
  */
 #include "engine/tier/pack_trailer.h"
@@ -171,7 +171,7 @@ static bool takes_control(const struct upload *u, const struct tier_state *st)
 	uint8_t *zeros;
 	bool taken;
 
-	if (t->stop || store_mono_ns(t->store) < t->collector.control_ns)
+	if (t->stop || bucket_is_down(t) || store_mono_ns(t->store) < t->collector.control_ns)
 		return false;
 	id.nonce = tier_random(t);
 	pack_name(st->id, &id, name);
@@ -280,7 +280,7 @@ static bool is_outdated(const struct upload *u)
 {
 	uint32_t len;
 
-	for (uint32_t i = 0; u->offer.unsent && i < u->pack.count; i++)
+	for (uint32_t i = 0; u->offer.rejected && i < u->pack.count; i++)
 		if (store_chunk_len(u->t->store, u->pack.entry[i].id.index,
 				    u->pack.entry[i].id.data_off, &len) == VS_ERR_NOENT)
 			return true;
@@ -437,6 +437,7 @@ static enum vs_err retry_chunk(struct tier *t, const struct tier_state *st,
 
 enum vs_err tier_upload_deferred(struct tier *t)
 {
+	const uint64_t pause_ns = t->config.timeout_ms * UINT64_C(1000000);
 	struct tier_collector *c = &t->collector;
 	struct retries r = {.count = 0};
 	struct tier_state st;
@@ -444,7 +445,7 @@ enum vs_err tier_upload_deferred(struct tier *t)
 
 	if (store_mono_ns(t->store) < c->deferred_ns)
 		return VS_OK;
-	c->deferred_ns = store_mono_ns(t->store) + t->config.timeout_ms * UINT64_C(1000000);
+	c->deferred_ns = store_mono_ns(t->store) + pause_ns;
 	err = tier_state_get(t->store, NULL, &st);
 	if (err || st.mode != TIER_ACTIVE || st.epoch != c->epoch)
 		return err;
@@ -459,7 +460,8 @@ enum vs_err tier_upload_deferred(struct tier *t)
 		c->deferred = chunk_id_after(r.entry[i].id);
 		err = retry_chunk(t, &st, &r.entry[i]);
 	}
-	return err == VS_ERR_TIER_REFUSED ? VS_OK : err;
+	c->deferred_ns = store_mono_ns(t->store) + pause_ns; /* a silent attempt takes as long */
+	return err == VS_ERR_TIER_REFUSED || err == VS_ERR_TIER_DOWN ? VS_OK : err;
 }
 
 bool tier_pack_is_small(const struct tier *t, const struct pack *p)

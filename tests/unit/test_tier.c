@@ -20,7 +20,7 @@ static void only_verified_uploads_allow_eviction(void **state)
 		assert_true(status(&a).error[0]);
 		get_all(&a);
 		if (faults[i] == OBJSTORE_NO_REPLY)
-			assert_int_equal(packs(), 3); /* they are left to the collector */
+			assert_int_equal(packs(), 4); /* with the control, left to the collector */
 	}
 	bucket.fault = OBJSTORE_WORKS;
 	upload_and_evict(&a);
@@ -489,7 +489,7 @@ static void waiting_writers_get_the_segments_of_a_backup(void **state)
 	ok(store_pin(a.store, true, &pin));
 	ok(set(&a, 0, false)); /* it reaches no pack, so its segment must stay */
 	rounds(&a, 2);
-	assert_true(tier_wait_for_space(a.tier));
+	assert_true(tier_wait_for_space(a.tier, true));
 	ok(tier_step_cache(a.tier, &more));
 	assert_int_not_equal(status(&a).remote_bytes, 0);
 	for (uint32_t n = 0; n < 4 * VALUES; n++)

@@ -46,7 +46,7 @@ static void every_finding_outlasts_a_restart_and_an_outage(void **state)
 	open_tier(&a, PATIENT_MS, NULL);
 	assert_non_null(strstr(status(&a).error, "/packs/"));
 	bucket.fault = OBJSTORE_ABSENT;
-	assert_true(tier_wait_for_space(a.tier));
+	assert_true(tier_wait_for_space(a.tier, true));
 	a.tier->config.timeout_ms = 1; /* any outage is a long one */
 	ok(tier_step_cache(a.tier, &more));
 	assert_int_equal(status(&a).remote_bytes, 0);
@@ -345,12 +345,26 @@ static void a_refusal_ends_with_its_file(void **state)
 	assert_true(!status(&a).pending_bytes && !*status(&a).error);
 }
 
+static void content_that_breaks_the_connection_stops_no_other_upload(void **state)
+{
+	(void)state;
+	open_tier(&a, HASTY_MS, NULL);
+	filter(VS_ERR_TIER_DOWN);
+	open_tier(&a, PATIENT_MS, NULL);
+	assert_int_equal(status(&a).pending_bytes, VALUE);
+	assert_string_not_equal(status(&a).error, "");
+	rounds(&a, 4);
+	assert_true(status(&a).writable);
+	ok(back_up(&a));
+}
+
 static void a_failed_upload_is_not_repeated_with_deleted_data(void **state)
 {
 	bool more;
 
 	(void)state;
 	open_tier(&a, HASTY_MS, NULL);
+	a.tier->collector.control_ns = UINT64_MAX; /* as after an outage: nothing is deferred yet */
 	filter(VS_ERR_TIER_DOWN);
 	for (uint32_t i = 0; i < 8; i++)
 		(void)!tier_step_bucket(a.tier, &more);
@@ -385,6 +399,7 @@ int main(void)
 		TEST(only_an_early_garbage_pack_may_lack_its_trailer),
 		TEST(refused_content_stops_neither_uploads_nor_backups),
 		TEST(a_refusal_ends_with_its_file),
+		TEST(content_that_breaks_the_connection_stops_no_other_upload),
 		TEST(a_failed_upload_is_not_repeated_with_deleted_data),
 		TEST(a_full_bucket_defers_nothing),
 		TEST(stored_records_are_read_and_later_versions_keep_data),

@@ -319,7 +319,7 @@ static void a_hanging_bucket_stops_eviction_until_writers_wait(void **state)
 	bucket.fault = OBJSTORE_SLOW;
 	unasked = trim(&a);
 	a.tier->config.timeout_ms = PATIENT_MS;
-	while (!evicted && tier_wait_for_space(a.tier))
+	while (!evicted && tier_wait_for_space(a.tier, true))
 		evicted = trim(&a);
 	bucket.fault = OBJSTORE_WORKS;
 	assert_int_equal(unasked, 0);

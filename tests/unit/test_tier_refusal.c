@@ -238,7 +238,7 @@ static void an_unreadable_pack_keeps_its_local_copy(void **state)
 	set_range(VALUES, 4 * VALUES, true);
 	rounds(&a, 2);
 	bucket.unreadable = first_pack();
-	assert_true(tier_wait_for_space(a.tier));
+	assert_true(tier_wait_for_space(a.tier, true));
 	ok(tier_step_cache(a.tier, &more));
 	assert_int_not_equal(status(&a).remote_bytes, 0);
 	get_all(&a);
@@ -264,7 +264,7 @@ static void evict_for_writers(void)
 	for (uint32_t i = 0; i < 30; i++) {
 		bool more;
 
-		(void)tier_wait_for_space(a.tier);
+		(void)tier_wait_for_space(a.tier, true);
 		(void)!tier_step_cache(a.tier, &more);
 	}
 }
@@ -313,7 +313,7 @@ static void a_trickling_pack_holds_up_no_other_eviction(void **state)
 	assert_false(store_chunk_is_evicted(a.store, pack.id.first));
 	while (!store_chunk_is_evicted(a.store, pack.id.first)) {
 		bucket_recheck(a.tier);
-		(void)tier_wait_for_space(a.tier);
+		(void)tier_wait_for_space(a.tier, true);
 		ok(tier_step_cache(a.tier, &more));
 	}
 }
@@ -340,7 +340,7 @@ static void a_brief_outage_takes_no_copy(void **state)
 	set_range(VALUES, 4 * VALUES, true);
 	rounds(&a, 2);
 	bucket.fault = OBJSTORE_ABSENT;
-	assert_true(tier_wait_for_space(a.tier));
+	assert_true(tier_wait_for_space(a.tier, true));
 	ok(tier_step_cache(a.tier, &more));
 	assert_int_equal(status(&a).remote_bytes, 0);
 }
@@ -364,7 +364,7 @@ static void failing_listings_are_no_outage_while_packs_are_returned(void **state
 	rounds(&a, 2);
 	bucket.failing = first_pack();
 	bucket.base.list = fail_listing;
-	assert_true(tier_wait_for_space(a.tier));
+	assert_true(tier_wait_for_space(a.tier, true));
 	ok(tier_step_cache(a.tier, &more));
 	ok(get(&a, 0));
 }
@@ -482,6 +482,42 @@ static uint32_t one_member(void *arg, uint32_t ids[TIER_MEMBERS_MAX])
 	return 1;
 }
 
+static uint64_t evict_on_a_full_disk(void)
+{
+	bool more;
+
+	env_mem_set_capacity(a.disk, 1);
+	for (uint32_t i = 0; i < 30; i++) {
+		(void)!tier_step_cache(a.tier, &more);
+		usleep(20000);
+	}
+	env_mem_set_capacity(a.disk, 0);
+	return status(&a).remote_bytes;
+}
+
+static void a_full_member_drops_unverified_copies_only_for_writers(void **state)
+{
+	struct rig other = {a.disk, a.store, NULL};
+
+	(void)state;
+	open_tier(&other, HASTY_MS, &(struct tier_group){.self = 2, .members = one_member});
+	open_tier(&a, PATIENT_MS, NULL);
+	set_range(VALUES, 4 * VALUES, true);
+	rounds(&a, 2);
+	bucket.fault = OBJSTORE_ABSENT;
+	a.tier->config.timeout_ms = 1; /* any outage is a long one */
+	a.tier->group.members = one_member;
+	(void)tier_wait_for_space(a.tier, false);
+	assert_int_equal(evict_on_a_full_disk(), 0);
+	while (tier_wait_for_space(other.tier, true))
+		;
+	ok(tier_cache_announce_writers(other.tier));
+	assert_int_not_equal(evict_on_a_full_disk(), 0);
+	tier_close(other.tier);
+	bucket.fault = OBJSTORE_WORKS;
+	open_tier(&a, PATIENT_MS, NULL);
+}
+
 static void writers_on_every_node_wait_while_data_leaves(void **state)
 {
 	struct rig follower = {a.disk, a.store, NULL};
@@ -490,7 +526,7 @@ static void writers_on_every_node_wait_while_data_leaves(void **state)
 	open_tier(&follower, HASTY_MS, NULL);
 	open_tier(&a, HASTY_MS, &(struct tier_group){.self = 1, .members = one_member});
 	rounds(&a, 2);
-	while (tier_wait_for_space(a.tier) || tier_wait_for_space(follower.tier))
+	while (tier_wait_for_space(a.tier, true) || tier_wait_for_space(follower.tier, true))
 		;
 	for (uint64_t sent = 0; sent < 2; sent++) {
 		bucket.base.sent = sent;
@@ -520,6 +556,7 @@ int main(void)
 		TEST(a_silent_pack_keeps_its_local_copy_while_others_go),
 		TEST(a_trickling_pack_holds_up_no_other_eviction),
 		TEST(a_brief_outage_takes_no_copy),
+		TEST(a_full_member_drops_unverified_copies_only_for_writers),
 		TEST(failing_listings_are_no_outage_while_packs_are_returned),
 		TEST(a_silent_pack_is_no_outage_for_a_backup),
 		TEST(an_outage_does_not_take_the_copy_of_an_unreadable_pack),

@@ -90,7 +90,7 @@ void store_tier_used(struct store *s, uint64_t segment)
 		s->tier->ops->used(s->tier->arg, segment);
 }
 
-bool store_tier_wait(struct store *s)
+bool store_tier_wait(struct store *s, bool for_data)
 {
-	return s->tier->ops && s->tier->ops->wait(s->tier->arg);
+	return s->tier->ops && s->tier->ops->wait(s->tier->arg, for_data);
 }

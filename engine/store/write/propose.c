@@ -37,7 +37,7 @@ enum vs_err store_propose(struct store *s, const struct txn *t, struct txn_resul
 		return err;
 	do
 		err = commit_collecting(s, &c, out);
-	while (err == VS_ERR_NOSPC && !t->use_reserve && store_tier_wait(s));
+	while (err == VS_ERR_NOSPC && !t->use_reserve && store_tier_wait(s, t->data.len > 0));
 	commit_fini(&c);
 	return err;
 }
