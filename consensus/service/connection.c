@@ -3,6 +3,9 @@
  *
  * One of them reads.  It serves a short request itself.  Before one that may wait for other nodes
  * or clients it lets another thread read, so that answers to recalls always get through.
+ *
+ * Stacks take memory too (P8).  Once the threads have used up their share, local reads queue behind
+ * those of their connection that are being served.  Other requests may depend on each other.
  */
 #include "consensus/service/service_int.h"
 
@@ -10,6 +13,8 @@
 
 #define LARGE_BYTES (64u << 10)
 #define IDLE_THREAD_MS 10000u
+#define OWN_THREADS 2u               /* of each connection: one reads, and one serves */
+#define BUDGET_PER_THREAD (2u << 20) /* for the others */
 
 static void *connection_main(void *arg);
 
@@ -38,6 +43,7 @@ static bool add_thread(struct connection *c) REQUIRES(c->service->mutex)
 		return false;
 	}
 	c->running_count++;
+	c->service->thread_count++;
 	return true;
 }
 
@@ -132,6 +138,27 @@ static struct wire_message *read_requests(struct connection *c)
 	return NULL;
 }
 
+static bool must_queue_read(const struct connection *c) REQUIRES(c->service->mutex)
+{
+	const struct service *s = c->service;
+
+	return c->reading_count && !c->idle_count &&
+	       s->thread_count >=
+		       (uint64_t)OWN_THREADS * s->count + s->budget.limit_bytes / BUDGET_PER_THREAD;
+}
+
+static void serve_queued_reads(struct connection *c) REQUIRES(c->service->mutex)
+{
+	while (c->reads_taken != c->reads_queued) {
+		struct wire_message *m = c->queued_read[c->reads_taken++ % WIRE_TOKENS];
+
+		mutex_unlock(&c->service->mutex);
+		serve_request(c, m);
+		release(c, m);
+		mutex_lock(&c->service->mutex);
+	}
+}
+
 static void *connection_main(void *arg) NO_TSA
 {
 	struct connection_thread *self = arg;
@@ -141,6 +168,7 @@ static void *connection_main(void *arg) NO_TSA
 	mutex_lock(&s->mutex);
 	while (!c->has_ended) {
 		struct wire_message *m;
+		bool is_local;
 
 		if (c->is_read) {
 			bool is_needed;
@@ -155,6 +183,7 @@ static void *connection_main(void *arg) NO_TSA
 		c->is_read = true;
 		mutex_unlock(&s->mutex);
 		m = read_requests(c);
+		is_local = m && is_local_read(c, m);
 		if (!m)
 			reservations_store(c);
 		mutex_lock(&s->mutex);
@@ -164,6 +193,11 @@ static void *connection_main(void *arg) NO_TSA
 			break;
 		}
 		c->is_read = false;
+		if (is_local && must_queue_read(c)) {
+			c->queued_read[c->reads_queued++ % WIRE_TOKENS] = m;
+			continue;
+		}
+		c->reading_count += is_local;
 		/* Without another thread, the first one to finish its request reads on. */
 		if (!c->idle_count)
 			(void)add_thread(c);
@@ -172,8 +206,12 @@ static void *connection_main(void *arg) NO_TSA
 		serve_request(c, m);
 		release(c, m);
 		mutex_lock(&s->mutex);
+		if (is_local)
+			serve_queued_reads(c);
+		c->reading_count -= is_local;
 	}
 	c->running_count--;
+	s->thread_count--;
 	self->has_ended = true;
 	mutex_unlock(&s->mutex);
 	return NULL;

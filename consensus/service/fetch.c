@@ -444,6 +444,14 @@ static struct chunk_id read_chunk_id(struct reader *r)
 	return id;
 }
 
+bool is_local_read(const struct connection *c, const struct wire_message *request)
+{
+	struct reader r = wire_reader(request);
+
+	return request->kind == WIRE_READ &&
+	       !store_chunk_is_evicted(c->service->cfg.store, read_chunk_id(&r));
+}
+
 void serve_read(struct connection *c, const struct wire_message *request)
 {
 	struct reader r = wire_reader(request);

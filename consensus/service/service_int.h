@@ -95,6 +95,9 @@ struct connection {
 	bool is_read, has_ended;
 	uint32_t idle_count, running_count;
 	struct connection_thread thread[WIRE_TOKENS + 1];
+	uint32_t reading_count;                        /* threads that serve local reads */
+	struct wire_message *queued_read[WIRE_TOKENS]; /* a ring; those threads take them */
+	uint32_t reads_queued, reads_taken;
 	uint32_t tokens;                   /* in flight, a bit for each */
 	uint32_t slow_tokens, tick_tokens; /* of those: for a whole tick; since the last one */
 	uint32_t request_bytes[WIRE_TOKENS];
@@ -135,6 +138,7 @@ struct service {
 	struct service_stats stats;
 	struct connection *connections;
 	uint64_t parties;
+	uint32_t thread_count;     /* the sum of running_count */
 	struct watch_table *table; /* NULL until the first client comes */
 	struct reservation *reservations;
 	struct history_term history;          /* the latest record that this member has read */
@@ -215,6 +219,8 @@ void request_deny(struct connection *c, const struct wire_message *request);
 void serve_fetch(struct connection *c, const struct wire_message *request);
 void serve_barrier(struct connection *c, const struct wire_message *request);
 void serve_renew(struct connection *c, const struct wire_message *request);
+/* Whether it is a read that needs no bucket. */
+bool is_local_read(const struct connection *c, const struct wire_message *request);
 void serve_read(struct connection *c, const struct wire_message *request);
 void serve_chunk(struct connection *c, const struct wire_message *request);
 
