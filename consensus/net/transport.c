@@ -215,6 +215,7 @@ enum vs_err transport_new(const struct transport_config *config, struct transpor
 		t->config.queue_bytes = QUEUE_BYTES;
 	atomic_init(&t->cluster, config->cluster);
 	mutex_init(&t->mutex);
+	cond_init(&t->stopped);
 	mutex_init(&t->changing);
 	t->listener = -1;
 	t->wake = eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC);
@@ -234,7 +235,8 @@ enum vs_err transport_new(const struct transport_config *config, struct transpor
 enum vs_err transport_start(struct transport *t)
 {
 	vs_assert(!t->started);
-	if (!transport_thread(&t->accept, accept_main, t))
+	t->reloads = t->tls && transport_thread(&t->reload, reload_main, t);
+	if ((t->tls && !t->reloads) || !transport_thread(&t->accept, accept_main, t))
 		return VS_ERR_NOMEM;
 	mutex_lock(&t->mutex);
 	t->started = true;
@@ -250,22 +252,29 @@ void transport_free(struct transport *t)
 	for (uint32_t i = 0; i < t->peer_count; i++)
 		for (uint32_t k = 0; k < FRAME_LANES; k++)
 			line_stop(&t->peers[i].lines[k]);
+	mutex_lock(&t->mutex);
 	atomic_store(&t->stop, true);
+	cond_signal(&t->stopped);
+	mutex_unlock(&t->mutex);
 	if (t->started) {
 		transport_wake(t->wake);
 		pthread_join(t->accept, NULL);
 	}
+	/* A caller that waits in the queue would not turn to another member. */
+	if (t->listener >= 0)
+		close(t->listener);
+	if (t->reloads)
+		pthread_join(t->reload, NULL);
 	for (uint32_t i = 0; i < t->peer_count; i++)
 		for (uint32_t k = 0; k < FRAME_LANES; k++)
 			line_join(&t->peers[i].lines[k]);
 	for (uint32_t i = 0; i < t->peer_count; i++)
 		for (uint32_t k = 0; k < FRAME_LANES; k++)
 			line_fini(&t->peers[i].lines[k]);
-	if (t->listener >= 0)
-		close(t->listener);
 	if (t->wake >= 0)
 		close(t->wake);
 	tls_free(t->tls);
+	cond_fini(&t->stopped);
 	mutex_fini(&t->mutex);
 	mutex_fini(&t->changing);
 	free(t);

@@ -488,7 +488,7 @@ static void poll_certificates(struct transport *t, struct tls_status *loaded)
 	enum tls_event event;
 	uint16_t port;
 
-	if (!t->tls || socket_split(t->config.listen, host, &port))
+	if (socket_split(t->config.listen, host, &port))
 		return;
 	event = tls_poll(t->tls, time(NULL), t->config.id, host, message);
 	if (event == TLS_RELOADED)
@@ -505,19 +505,33 @@ static void poll_certificates(struct transport *t, struct tls_status *loaded)
 		t->config.tls_reloaded(t->config.arg, message);
 }
 
-void *accept_main(void *arg)
+/* The files may be on a mount that hangs, or that waits for this node to accept a connection. */
+void *reload_main(void *arg)
 {
 	struct transport *t = arg;
 	struct tls_status loaded;
 
 	tls_status(t->tls, &loaded);
 	while (!atomic_load(&t->stop)) {
+		poll_certificates(t, &loaded);
+		mutex_lock(&t->mutex);
+		if (!atomic_load(&t->stop))
+			(void)cond_wait_ms(&t->stopped, &t->mutex, SWEEP_MS);
+		mutex_unlock(&t->mutex);
+	}
+	return NULL;
+}
+
+void *accept_main(void *arg)
+{
+	struct transport *t = arg;
+
+	while (!atomic_load(&t->stop)) {
 		struct guest *slot = free_slot(t);
 		struct pollfd p[2] = {{.fd = slot ? t->listener : -1, .events = POLLIN},
 				      {.fd = t->wake, .events = POLLIN}};
 		eventfd_t count;
 
-		poll_certificates(t, &loaded);
 		if (poll(p, 2, slot ? SWEEP_MS : SWEEP_MS / 10) > 0 && slot && p[0].revents) {
 			int fd = accept4(t->listener, NULL, NULL, SOCK_CLOEXEC);
 

@@ -3,7 +3,7 @@
  *
  *   transport.c      life cycle, peers, sending
  *   transport_out.c  a thread per outgoing connection: dial, flush, dial again
- *   transport_in.c   a thread that accepts, a thread per accepted connection
+ *   transport_in.c   threads that accept and reload, and one per accepted connection
  *   transport_client.c  the introduction of a client
  *
  * Peers and their threads stay until transport_free: a peer that is forgotten
@@ -98,8 +98,9 @@ struct transport {
 	struct tls *tls;
 	int listener, wake;
 	uint16_t port;
-	pthread_t accept;
-	bool started;
+	pthread_t accept, reload;
+	bool started, reloads;
+	struct cond stopped;
 	_Atomic bool stop;
 	_Atomic uint64_t cluster;
 	_Atomic bool has_admitted;   /* the handshake of some caller has succeeded */
@@ -160,6 +161,7 @@ const char *client_introduce(struct transport *t, struct stream *s, const uint8_
 			     struct channel_peer *peer);
 
 /* transport_in.c */
+void *reload_main(void *arg);
 void *accept_main(void *transport);
 void guests_cut(struct transport *t, uint32_t id); /* 0: all */
 void guests_cut_key(struct transport *t, const uint8_t *fingerprint);
