@@ -184,9 +184,8 @@ static void restart_if_overfull(struct node *n) REQUIRES(n->mutex)
 	if (n->failed || !node_space_wait_is_futile(n) ||
 	    node_retention_floor(n) <= node_log_written(n))
 		return;
-	node_notify(
-		n, NODE_NEWS_DISK,
-		"the entries that this node lacks do not fit its disk: it waits for a snapshot");
+	node_notify(n, NODE_NEWS_DISK,
+		    "this node cannot store the entries that it lacks: it waits for a snapshot");
 	node_work_retire(n);
 	n->cfg.renew(n->cfg.arg);
 }

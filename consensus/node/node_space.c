@@ -243,6 +243,13 @@ static bool differ(uint64_t a, uint64_t b)
 	return a > b + b / 8 || b > a + a / 8;
 }
 
+static bool is_starved(const struct node *n, uint32_t id) REQUIRES(n->mutex)
+{
+	const struct node_report *r = node_reports_find(n, id);
+
+	return r && r->disk != NODE_DISK_COUNTS && r->health.faults & NODE_FAULT_STARVED;
+}
+
 /* Returns whether a disk is full. */
 static bool set_own(struct node *n, struct node_space_report report) REQUIRES(n->mutex)
 {
@@ -255,11 +262,14 @@ static bool set_own(struct node *n, struct node_space_report report) REQUIRES(n-
 		node_reports_send_soon(n);
 	if (least_capacity(n, &full).bytes >= FULL_BYTES)
 		full = 0;
-	if (full && !space->full)
+	if (full && !space->full && is_starved(n, full))
+		node_notify(n, NODE_NEWS_DISK,
+			    "node %u lacks memory or file descriptors, and cannot write", full);
+	else if (full && !space->full)
 		node_notify(n, NODE_NEWS_DISK, "the disk of node %u is full: only deleting works",
 			    full);
 	if (!full && space->full)
-		node_notify(n, NODE_NEWS_DISK, "all disks have free space again");
+		node_notify(n, NODE_NEWS_DISK, "the nodes can store new data again");
 	space->full = full;
 	return full != 0;
 }

@@ -43,6 +43,7 @@ limit=$(prlimit --pid "$(vs_pid)" --nofile --noheadings --raw -o SOFT)
 prlimit --pid "$(vs_pid)" --nofile=3:
 cp "$T/data" "$MNT/second" &
 vs_wait 60 grep -q 'VS2011.*too many open files' "$DATA/veristore.log" || fail "no wait is logged"
+vs_expect 2 'unavailable: this daemon lacks file descriptors' vs_admin --timeout 1 health
 prlimit --pid "$(vs_pid)" --nofile="$limit":
 wait $! || fail "the write failed"
 vs_remount

@@ -9,11 +9,13 @@
 #include "tools/common/progress_bar.h"
 #include "tools/common/words.h"
 
+#include <limits.h>
 #include <poll.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #define LOCK_STEP_MS 20u
@@ -182,8 +184,33 @@ const char *admin_text(const struct admin_frame *f, const char *name, struct adm
 	return field->text;
 }
 
+/* Such a daemon cannot accept the connection on which it would say so. */
+static bool lacks_descriptors(int pid)
+{
+	static const char label[] = "Max open files";
+	unsigned long limit = ULONG_MAX;
+	char path[64], line[128];
+	struct stat st;
+	FILE *limits;
+
+	snprintf(path, sizeof path, "/proc/%d/limits", pid);
+	limits = fopen(path, "re");
+	if (!limits)
+		return false;
+	while (fgets(line, sizeof line, limits))
+		if (!strncmp(line, label, strlen(label)))
+			limit = strtoul(line + strlen(label), NULL, 10);
+	fclose(limits);
+	for (unsigned long fd = 0; fd < limit; fd++) {
+		snprintf(path, sizeof path, "/proc/%d/fd/%lu", pid, fd);
+		if (lstat(path, &st))
+			return false;
+	}
+	return true;
+}
+
 /* No answer; version: of the frame that came instead. */
-static enum admin_exit lost(const struct admin_client *c, enum vs_err err, unsigned version)
+static enum admin_exit lost(struct admin_client *c, enum vs_err err, unsigned version)
 {
 	const char *dir = c->data_dir;
 	uint32_t uid;
@@ -196,9 +223,16 @@ static enum admin_exit lost(const struct admin_client *c, enum vs_err err, unsig
 	case VS_ERR_TIMEOUT:
 		if (!admin_peer(c->fd, &uid, &pid))
 			pid = 0;
-		admin_say("the daemon of %s (process %d) does not answer within %u s; it hangs or "
-			  "is stopped, or its disk does",
-			  dir, pid, c->timeout_ms / 1000);
+		c->lacks_descriptors = lacks_descriptors(pid);
+		if (c->lacks_descriptors)
+			admin_say("the daemon of %s (process %d) cannot answer: it lacks file "
+				  "descriptors; raise its limit of open files",
+				  dir, pid);
+		else
+			admin_say("the daemon of %s (process %d) does not answer within %u s; it "
+				  "hangs or "
+				  "is stopped, or its disk does",
+				  dir, pid, c->timeout_ms / 1000);
 		break;
 	case VS_ERR_NOTSUP:
 		admin_say("the daemon of %s speaks protocol version %u, this program version %u; "

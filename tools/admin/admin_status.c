@@ -260,7 +260,12 @@ static void print_client(const struct admin_frame *f)
 /* The state is also known when there is nobody to ask; the reason is on stderr. */
 static void print_unavailable(const struct admin_client *c)
 {
-	if (c->json)
+	if (c->lacks_descriptors && c->json)
+		puts("{\n  \"state\": \"unavailable\",\n  \"attention\": 1,\n"
+		     "  \"cause\": \"out-of-resources\"\n}");
+	else if (c->lacks_descriptors)
+		puts("unavailable: this daemon lacks file descriptors");
+	else if (c->json)
 		puts("{\n  \"state\": \"unavailable\",\n  \"attention\": 1\n}");
 	else
 		words_line(stdout, "unavailable  %s", c->path);
