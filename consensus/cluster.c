@@ -144,6 +144,7 @@ static void node_applied(void *arg, const struct log_record *rec, bool happened)
 {
 	struct cluster *c = arg;
 
+	cluster_old_clock_observe(c, rec->meta);
 	if (!happened) {
 		service_refused(c->service, rec->meta);
 		return;
@@ -292,6 +293,7 @@ static enum vs_err make_node(struct cluster *c)
 				 .lease_request = on_lease_request,
 				 .call_request = on_call_request,
 				 .applied = node_applied,
+				 .veto = cluster_old_clock_veto,
 				 .arg = c};
 	struct lease_config lc = {.id = c->cfg.id,
 				  .store = c->store,
@@ -457,4 +459,13 @@ struct service *cluster_service(struct cluster *c)
 enum vs_err cluster_barrier(struct cluster *c)
 {
 	return barrier(c, NULL);
+}
+
+int64_t cluster_old_clock_ahead_s(struct cluster *c, const struct node_peer *member)
+{
+	struct node_record r;
+
+	if (member->health.has_clock || cluster_record(c, member->id, &r))
+		return 0;
+	return cluster_old_clock_of_lanes(c, r.lanes);
 }

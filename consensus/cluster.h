@@ -127,6 +127,8 @@ void cluster_tls_status(struct cluster *c, struct tls_status *out);
 uint32_t cluster_locked_out_clients(const struct cluster *c);
 /* What shows it after a restart: the cluster has had clients, and TLS fails with every caller. */
 bool cluster_refuses_all_clients(struct cluster *c);
+/* How far ahead a member that reports no clock has dated its latest change; else 0. */
+int64_t cluster_old_clock_ahead_s(struct cluster *c, const struct node_peer *member);
 /* As tls_trusts; false without TLS. */
 bool cluster_trusts(struct cluster *c, struct bytes pem);
 /* Whether TLS or a certificate keeps this node from connecting to a peer, and why. */

@@ -2,9 +2,12 @@
 
 #include "consensus/cluster_int.h"
 #include "consensus/net/transport.h"
+#include "consensus/service/session.h"
 
 /* A member records its key a moment after it has started. */
 enum { RECORD_WAIT_MS = 5000, RECORD_POLL_MS = 50 };
+/* A daemon needs up to 3 s to load new files, and pauses for 2 s after a refusal. */
+enum { RETURN_WAIT_MS = 7000, RETURN_POLL_MS = 200 };
 
 /* A voter with one of these cannot stand in for a revoked one. */
 #define UNFIT                                                                   \
@@ -133,4 +136,102 @@ enum vs_err cluster_revoke(struct cluster *c, struct revocation *r)
 enum vs_err cluster_evict_revoked(struct cluster *c)
 {
 	return revocation_set_evict(c->revoked, store_keyspace(c->store));
+}
+
+/* --- by name --- */
+
+struct holder_sweep {
+	struct cluster *cluster;
+	struct key_holder holder;
+	const struct revocation *first;
+	struct other_keys *keys;
+};
+
+static enum vs_err add_key_of_session(void *arg, const struct session *s)
+{
+	const struct holder_sweep *w = arg;
+
+	if (strcmp(s->peer.name, w->holder.client) != 0)
+		return VS_OK;
+	return key_holder_add(store_keyspace(w->cluster->store), w->holder, s->peer.certificate);
+}
+
+/* A member of release 0.3.0 has not recorded them. */
+static enum vs_err add_present_keys(struct holder_sweep *w)
+{
+	struct keyspace *ks = store_keyspace(w->cluster->store);
+	uint8_t fingerprint[TLS_FINGERPRINT_LEN];
+	enum vs_err err;
+
+	if (!w->holder.node)
+		return session_each(ks, add_key_of_session, w);
+	err = cluster_member_key(w->cluster, w->holder.node, fingerprint);
+	return err ? err : key_holder_add(ks, w->holder, fingerprint);
+}
+
+static enum vs_err revoke_other_key(void *arg, const uint8_t *fingerprint)
+{
+	const struct holder_sweep *w = arg;
+	struct revocation r = *w->first;
+	uint32_t user;
+
+	if (cluster_is_revoked(w->cluster, fingerprint))
+		return VS_OK;
+	user = assess(w->cluster, fingerprint).node;
+	if (user && user != w->holder.node) {
+		w->keys->kept++;
+		return VS_OK;
+	}
+	memcpy(r.fingerprint, fingerprint, sizeof r.fingerprint);
+	w->keys->revoked++;
+	return cluster_revoke(w->cluster, &r);
+}
+
+static enum vs_err sweep_holder(struct holder_sweep *w)
+{
+	enum vs_err err = cluster_barrier(w->cluster);
+
+	w->keys->kept = 0;
+	if (!err)
+		err = add_present_keys(w);
+	if (!err)
+		err = key_holder_each(store_keyspace(w->cluster->store), w->holder,
+				      revoke_other_key, w);
+	return err ? err : cluster_evict_revoked(w->cluster);
+}
+
+enum vs_err cluster_revoke_holder(struct cluster *c, struct key_holder h,
+				  const struct revocation *first,
+				  const struct vs_progress *progress, struct other_keys *out)
+{
+	struct holder_sweep w = {c, h, first, out};
+	enum vs_err err = h.node ? VS_OK : key_holder_mark_revoked(store_keyspace(c->store), h);
+
+	*out = (struct other_keys){0};
+	for (uint32_t ms = 0; !err && !(err = sweep_holder(&w)) && ms < RETURN_WAIT_MS;
+	     ms += RETURN_POLL_MS) {
+		if (!progress->step(progress->arg, 0, 0))
+			return VS_ERR_INTR;
+		node_sleep(cluster_node(c), RETURN_POLL_MS);
+	}
+	return err;
+}
+
+static enum vs_err stop_at_revoked_name(void *cluster, const struct session *s)
+{
+	struct cluster *c = cluster;
+	struct keyspace *ks = store_keyspace(c->store);
+	const int64_t revoked_at =
+		key_holder_revoked_at(ks, (struct key_holder){.client = s->peer.name});
+
+	/* No renewal could follow a date in the future. */
+	if (!revoked_at || (uint64_t)revoked_at > keyspace_agreed_ns(ks) / 1000000000)
+		return VS_OK;
+	return service_was_issued_by(c->service, s, revoked_at) ? VS_ERR_EXIST : VS_OK;
+}
+
+bool cluster_serves_revoked_name(struct cluster *c)
+{
+	return c->revoked && cluster_service(c) &&
+	       session_each(store_keyspace(c->store), stop_at_revoked_name, c) == VS_ERR_EXIST;
 }

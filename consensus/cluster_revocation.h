@@ -11,6 +11,7 @@
 
 #include "consensus/cluster.h"
 #include "consensus/revocation.h"
+#include "consensus/service/key_holder.h"
 
 /* The key that a present or former member has recorded.  VS_ERR_NOENT. */
 enum vs_err VS_MUST_USE cluster_member_key(struct cluster *c, uint32_t id,
@@ -28,5 +29,26 @@ bool cluster_member_is_revoked(struct cluster *c, uint32_t id);
 enum vs_err VS_MUST_USE cluster_revoke(struct cluster *c, struct revocation *r);
 /* End the sessions of revoked keys; the cluster has TLS.  The errors of a proposal. */
 enum vs_err VS_MUST_USE cluster_evict_revoked(struct cluster *c);
+
+struct other_keys {
+	uint32_t revoked;
+	uint32_t kept; /* because other members use them */
+};
+
+/*
+ * After cluster_revoke of `first`, revoke the holder's other keys: those that it has used, and
+ * those that it presents before this returns.  That takes seconds, in which a running daemon loads
+ * the files that it has.  Errors as of cluster_revoke, and VS_ERR_INTR.
+ */
+enum vs_err VS_MUST_USE cluster_revoke_holder(struct cluster *c, struct key_holder h,
+					      const struct revocation *first,
+					      const struct vs_progress *progress,
+					      struct other_keys *out);
+/*
+ * Whether a client of this member has a certificate that is dated before the revocation of its
+ * name. Only wall clocks tell it from a client that was let in again, so it is reported but not
+ * refused.
+ */
+bool cluster_serves_revoked_name(struct cluster *c);
 
 #endif

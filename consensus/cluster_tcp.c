@@ -4,6 +4,7 @@
 #include "consensus/cluster_origin.h"
 #include "consensus/net/transport.h"
 #include "consensus/revocation.h"
+#include "consensus/service/key_holder.h"
 #include "engine/base/assert.h"
 
 #include <stdio.h>
@@ -181,6 +182,7 @@ void cluster_revocation_tend(struct cluster *c)
 		return;
 	cluster_tls_status(c, &own);
 	(void)!revocation_record_member_key(ks, c->cfg.id, own.fingerprint);
+	(void)!key_holder_add(ks, (struct key_holder){.node = c->cfg.id}, own.fingerprint);
 	/* The revoking node may have failed, or a lagging one may have admitted the client. */
 	if (node_leads(cluster_node(c)))
 		(void)!revocation_set_evict(c->revoked, ks);

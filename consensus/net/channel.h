@@ -46,6 +46,7 @@ struct channel_peer {
 	bool read_only;
 	int64_t expires_at; /* of its certificate, in Unix seconds; 0: unknown, or no TLS */
 	uint8_t digest[CHANNEL_CERTIFICATE_LEN]; /* of the whole certificate; zeros: likewise */
+	int64_t issued_by;                       /* as in tls_identity; 0: likewise */
 };
 
 /* How a client reaches members. */

@@ -164,6 +164,16 @@ static bool acceptable(const struct tls_credentials *c, int64_t now, uint32_t id
 	return false;
 }
 
+/* Writes why only if there is one. */
+static void find_problem_in_use(struct tls *t, int64_t now, uint32_t id, const char *host,
+				char why[TLS_WHY_MAX])
+{
+	const struct tls_credentials c = current_credentials(t);
+
+	if (acceptable(&c, now, id, host, why) && *c.ineffective)
+		memcpy(why, c.ineffective, TLS_WHY_MAX);
+}
+
 static bool reload(struct tls *t, const struct tls_files *files, int64_t now, uint32_t id,
 		   const char *host, char why[TLS_WHY_MAX])
 {
@@ -201,7 +211,6 @@ static bool set_problem(struct tls *t, const char *problem)
 static enum tls_event poll_files(struct tls *t, int64_t now, uint32_t id, const char *host,
 				 char message[TLS_WHY_MAX])
 {
-	const struct tls_credentials current = current_credentials(t);
 	char why[TLS_WHY_MAX] = "", date[TLS_DATE_MAX];
 	struct tls_files files;
 	bool readable = tls_files_read(&files, t->path, why);
@@ -215,7 +224,7 @@ static enum tls_event poll_files(struct tls *t, int64_t now, uint32_t id, const 
 	if (!stable)
 		return TLS_QUIET;
 	if (!changed)
-		acceptable(&current, now, id, host, why);
+		find_problem_in_use(t, now, id, host, why);
 	if (set_problem(t, why)) {
 		snprintf(message, TLS_WHY_MAX, "TLS%s: %.225s",
 			 changed ? " files not reloaded" : "", why);
@@ -252,10 +261,9 @@ enum tls_event tls_poll(struct tls *t, int64_t now, uint32_t id, const char *hos
 	if (t->reloadable) {
 		event = poll_files(t, now, id, host, message);
 	} else {
-		const struct tls_credentials c = current_credentials(t);
 		char why[TLS_WHY_MAX] = "";
 
-		(void)acceptable(&c, now, id, host, why);
+		find_problem_in_use(t, now, id, host, why);
 		if (set_problem(t, why)) {
 			snprintf(message, TLS_WHY_MAX, "TLS: %.225s", why);
 			event = TLS_WARNING;

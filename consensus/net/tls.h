@@ -22,6 +22,7 @@ struct tls_session; /* one connection */
 #define TLS_WHY_MAX 256u
 #define TLS_DATE_MAX 32u
 #define TLS_DAY_S INT64_C(86400)
+#define TLS_BACKDATE_DAYS 1 /* of new certificates, for nodes whose clock is behind */
 #define TLS_EXPIRY_WARNING_S (30 * TLS_DAY_S)
 
 #define TLS_NAME_MAX 64u /* bytes with the NUL */
@@ -45,6 +46,7 @@ struct tls_identity {
 	uint8_t digest[TLS_FINGERPRINT_LEN]; /* of the certificate; openssl calls this its
 						fingerprint */
 	int64_t expires_at;                  /* Unix seconds */
+	int64_t issued_by; /* likewise: it was issued no later, by its issuer's clock */
 };
 
 struct tls_status {

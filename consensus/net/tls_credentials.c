@@ -280,6 +280,7 @@ bool tls_identify(const X509 *cert, struct tls_identity *out)
 
 	*out = (struct tls_identity){.role = tls_role_of(cert),
 				     .expires_at = tls_unix_time(X509_get0_notAfter(cert))};
+	out->issued_by = tls_unix_time(X509_get0_notBefore(cert)) + TLS_BACKDATE_DAYS * TLS_DAY_S;
 	if (!subject_text(cert, NID_userId, out->name))
 		(void)subject_text(cert, NID_commonName, out->name);
 	ok = len > 0 && SHA256(key, (size_t)len, out->fingerprint) &&
@@ -566,6 +567,49 @@ static bool prove(const struct tls_credentials *c, const struct tls_files *f, ch
 	return reject(f, TLS_FILE_CERT, text, why);
 }
 
+/* Why no peer can connect with a certificate from this CA, dates aside; or NULL. */
+static const char *authority_defect(const SSL_CTX *ctx, X509 *ca)
+{
+	static const int bits_of_level[] = {0, 80, 112, 128, 192, 256};
+	const int level = SSL_CTX_get_security_level(ctx);
+	const EVP_PKEY *key = X509_get0_pubkey(ca);
+
+	if (!(X509_get_extension_flags(ca) & EXFLAG_CA))
+		return NULL; /* it may stand for itself */
+	if (!key || EVP_PKEY_get_security_bits(key) < bits_of_level[level < 5 ? level : 5])
+		return "its key is too weak";
+	if (!X509_check_ca(ca))
+		return "it may not sign certificates";
+	switch (X509_check_trust(ca, X509_TRUST_SSL_CLIENT, X509_TRUST_NO_SS_COMPAT)) {
+	case X509_TRUST_TRUSTED:
+		return NULL;
+	case X509_TRUST_REJECTED:
+		return "its trust settings reject client authentication";
+	default:
+		return X509_check_purpose(ca, X509_PURPOSE_SSL_CLIENT, 1) > 0
+			       ? NULL
+			       : "it does not allow client authentication";
+	}
+}
+
+static void note_defective_authority(struct tls_credentials *c)
+{
+	STACK_OF(X509_OBJECT) *all = X509_STORE_get0_objects(SSL_CTX_get_cert_store(c->ctx));
+
+	for (int i = 0; i < sk_X509_OBJECT_num(all); i++) {
+		X509 *ca = X509_OBJECT_get0_X509(sk_X509_OBJECT_value(all, i));
+		const char *defect = authority_defect(c->ctx, ca);
+		char name[TLS_NAME_MAX] = "";
+
+		if (!defect)
+			continue;
+		(void)subject_text(ca, NID_commonName, name);
+		snprintf(c->ineffective, sizeof c->ineffective,
+			 "the CA '%s' in tls-ca admits nobody: %s", name, defect);
+	}
+	ERR_clear_error();
+}
+
 static SSL_CTX *new_context(void)
 {
 	SSL_CTX *ctx = SSL_CTX_new(TLS_method());
@@ -589,6 +633,7 @@ bool tls_credentials_parse(const struct tls_files *f, struct tls_credentials *ou
 			   char why[TLS_WHY_MAX])
 {
 	struct tls_credentials c = {.ctx = new_context(), .expires_at = INT64_MAX};
+	const char *beside_key = tls_unsupported_content(f->content[TLS_FILE_KEY]);
 
 	if (!c.ctx)
 		return reject(f, TLS_FILE_CERT, "OpenSSL cannot set up TLS 1.3", why);
@@ -607,6 +652,11 @@ bool tls_credentials_parse(const struct tls_files *f, struct tls_credentials *ou
 		SSL_CTX_free(c.ctx);
 		return false;
 	}
+	/* Release 0.3.0 runs with such files, so they are only reported. */
+	note_defective_authority(&c);
+	if (beside_key)
+		snprintf(c.ineffective, sizeof c.ineffective, "part of tls-key is ignored: %s",
+			 beside_key);
 	*out = c;
 	return true;
 }

@@ -32,6 +32,7 @@ struct tls_credentials {
 	bool ca_expires_first;
 	uint64_t trusted, authorities; /* as in struct tls_status */
 	int chain_error; /* X509_V_OK, or why the CA file rejects the certificate, dates aside */
+	char ineffective[TLS_WHY_MAX]; /* a part of the files that has no effect; "": none */
 };
 
 /* Whether the file can be read only once. */

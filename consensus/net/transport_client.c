@@ -27,7 +27,8 @@ const char *client_introduce(struct transport *t, struct stream *s, const uint8_
 	if (s->tls)
 		tls_peer(s->tls, &identity);
 	*peer = (struct channel_peer){.read_only = identity.role == TLS_READ_ONLY_CLIENT,
-				      .expires_at = identity.expires_at};
+				      .expires_at = identity.expires_at,
+				      .issued_by = identity.issued_by};
 	memcpy(peer->name, identity.name, sizeof peer->name);
 	memcpy(peer->certificate, identity.fingerprint, sizeof peer->certificate);
 	memcpy(peer->digest, identity.digest, sizeof peer->digest);

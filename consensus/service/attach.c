@@ -1,6 +1,7 @@
 /* attach: the requests that attach a session to this member, and those that end one. */
 #include "consensus/service/service_int.h"
 
+#include "consensus/service/key_holder.h"
 #include "engine/object/object.h"
 
 #include <unistd.h>
@@ -65,6 +66,9 @@ static enum vs_err VS_MUST_USE attach(struct connection *c, struct session *sess
 				   : VS_ERR_NO_QUORUM;
 	if (!err)
 		err = check_history(s, session->id, &known);
+	if (!err)
+		err = key_holder_add(s->keys, (struct key_holder){.client = session->peer.name},
+				     session->peer.certificate);
 	if (!err)
 		err = session_attach(s->keys, session, era, slots);
 	if (err)

@@ -236,6 +236,17 @@ bool service_is_connected(struct service *s, const struct session *session, uint
 	return c;
 }
 
+bool service_was_issued_by(struct service *s, const struct session *session, int64_t time_s)
+{
+	bool was = false;
+
+	mutex_lock(&s->mutex);
+	for (const struct connection *c = s->connections; c && !was; c = c->next)
+		was = !c->closed && belongs_to(c, session) && c->session.peer.issued_by <= time_s;
+	mutex_unlock(&s->mutex);
+	return was;
+}
+
 bool service_is_old_client(struct service *s, const struct session *session)
 {
 	bool is_old = false;

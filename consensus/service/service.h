@@ -99,6 +99,8 @@ struct service_stats {
 };
 /* Does not block. */
 void service_stats(struct service *s, struct service_stats *out);
+/* Whether it is attached here with a certificate that was issued by then (Unix seconds). */
+bool service_was_issued_by(struct service *s, const struct session *session, int64_t time_s);
 /* Whether it is attached here, and speaks the protocol of release 0.3.0. */
 bool service_is_old_client(struct service *s, const struct session *session);
 /* Whether its client is attached or attaching here.  If so, *silent_ms: since its last message. */

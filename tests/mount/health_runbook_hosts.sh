@@ -25,6 +25,7 @@ clients-locked-out|mount/health_clients.sh
 node-misconfigured|mount/health_addresses.sh
 s3-certificate|mount/cluster_own_ca.sh
 certificate-revoked|mount/cluster_revoke.sh
+revocation-incomplete|mount/revoke_names.sh
 no-member|mount/client_basic.sh
 directory-removed|mount/client_subdirectory.sh
 lock-lost|mount/client_lost_flock.sh

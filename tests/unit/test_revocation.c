@@ -1,5 +1,6 @@
 /* test_revocation: the replicated list of revoked keys, and a member's copy of it. */
 #include "consensus/revocation.h"
+#include "consensus/service/key_holder.h"
 #include "consensus/service/session.h"
 #include "engine/store/store.h"
 #include "tests/lib/env_mem.h"
@@ -175,11 +176,51 @@ static void a_key_has_a_limited_number_of_sessions(void **state)
 	env_mem_free(disk);
 }
 
+static enum vs_err count_key(void *count, const uint8_t *fingerprint)
+{
+	assert_int_equal(fingerprint[0], 0xab);
+	++*(uint32_t *)count;
+	return VS_OK;
+}
+
+static void holders_keep_their_format_and_stay_apart(void **state)
+{
+	static const char stored[] =
+		"Sholder/client-a/ab"
+		"00000000000000000000000000000000000000000000000000000000000000";
+	const struct key_holder a = {.client = "a"}, longer = {.client = "a/b"};
+	const uint8_t other[TLS_FINGERPRINT_LEN] = {1};
+	struct env_mem *disk = env_mem_new(1);
+	struct store *store = new_store(disk);
+	struct keyspace *ks = store_keyspace(store);
+	struct txn_result result;
+	uint32_t count = 0;
+	struct key k;
+	struct txn t;
+
+	(void)state;
+	txn_init(&t);
+	key_set(&k, bytes_text(stored));
+	txn_put(&t, &k, bytes_text(""));
+	key_set(&k, bytes_text("Sholder-revoked/client-a"));
+	txn_put(&t, &k, bytes_of((uint8_t[9]){1, 2, 1}, 9));
+	OK(keyspace_propose(ks, &t, &result));
+	txn_fini(&t);
+	OK(key_holder_add(ks, longer, other));
+	OK(key_holder_each(ks, a, count_key, &count));
+	assert_int_equal(count, 1);
+	assert_int_equal(key_holder_revoked_at(ks, a), 258);
+	assert_int_equal(key_holder_revoked_at(ks, longer), 0);
+	OK(store_close(store));
+	env_mem_free(disk);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(of_two_concurrent_revocations_one_fails),
 		cmocka_unit_test(a_key_has_a_limited_number_of_sessions),
+		cmocka_unit_test(holders_keep_their_format_and_stay_apart),
 		cmocka_unit_test(either_copy_stands_in_for_the_other),
 		cmocka_unit_test(a_power_loss_keeps_what_was_saved),
 	};

@@ -21,8 +21,8 @@
 	"Keep a key, and every certificate for it, out of the cluster for good.\n"          \
 	"\n"                                                                                \
 	"  revoke file FILE            the key of this certificate\n"                       \
-	"  revoke client NAME|SESSION  the key of a client that 'client list' shows\n"      \
-	"  revoke node ID              the key that a present or former member last used\n" \
+	"  revoke client NAME|SESSION  all keys that the name has used, or the session's\n" \
+	"  revoke node ID              all keys that a present or former member has used\n" \
 	"  revoke fingerprint HEX      the key with this SHA-256 fingerprint\n"             \
 	"  revoke list                 show the revoked keys"
 
@@ -261,7 +261,7 @@ static bool is_key_kind(const char *word)
 
 static void print_outcome(bool by_name)
 {
-	struct admin_field key, name;
+	struct admin_field key, name, rest;
 
 	admin_text(&answer, "name", &name);
 	words_line(stdout, "revoked key %s%s%s", admin_text(&answer, "fingerprint", &key),
@@ -269,7 +269,17 @@ static void print_outcome(bool by_name)
 	if (admin_number(&answer, "node"))
 		printf("node %" PRIu64 " is kept out until it has a new key\n",
 		       admin_number(&answer, "node"));
-	if (by_name)
+	if (admin_number(&answer, "other_keys_revoked"))
+		printf("other keys of that name revoked: %" PRIu64 "\n",
+		       admin_number(&answer, "other_keys_revoked"));
+	if (admin_number(&answer, "other_keys_kept"))
+		admin_say("warning: a key that it has used stays valid, because a member uses it");
+	if (*admin_text(&answer, "not_covered", &rest))
+		words_line(
+			stdout,
+			"not covered: %s; revoke any earlier or newer one by file or fingerprint",
+			rest.text);
+	else if (by_name)
 		puts("that is the key in use; revoke any earlier or newer one by file or "
 		     "fingerprint");
 	if (admin_number(&answer, "unconfirmed"))

@@ -10,7 +10,6 @@
 #include <time.h>
 
 #define SERIAL_BITS 127
-#define BACKDATE_DAYS 1 /* for nodes whose clock is behind */
 
 static bool add_to_subject(X509 *cert, int nid, const char *text)
 {
@@ -50,7 +49,7 @@ static bool add_extension(X509 *cert, X509 *issuer, int nid, const char *value)
 static bool sign(X509 *cert, const X509 *issuer, EVP_PKEY *issuer_key, uint32_t days)
 {
 	return X509_set_issuer_name(cert, X509_get_subject_name(issuer)) &&
-	       X509_time_adj_ex(X509_getm_notBefore(cert), -BACKDATE_DAYS, 0, NULL) &&
+	       X509_time_adj_ex(X509_getm_notBefore(cert), -TLS_BACKDATE_DAYS, 0, NULL) &&
 	       X509_time_adj_ex(X509_getm_notAfter(cert), (int)days, 0, NULL) &&
 	       X509_sign(cert, issuer_key, NULL) > 0; /* with the key type's default digest */
 }
@@ -79,7 +78,7 @@ X509 *certificate_new_ca(EVP_PKEY *key, uint32_t days)
 /* The serial number stays, because the certificates that it has signed may name it. */
 bool certificate_renew_ca(X509 *ca, EVP_PKEY *key, uint32_t days)
 {
-	const time_t from = time(NULL) - BACKDATE_DAYS * TLS_DAY_S;
+	const time_t from = time(NULL) - TLS_BACKDATE_DAYS * TLS_DAY_S;
 	const time_t until = time(NULL) + days * TLS_DAY_S;
 	ASN1_TIME *begin = X509_getm_notBefore(ca), *end = X509_getm_notAfter(ca);
 

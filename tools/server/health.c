@@ -50,6 +50,8 @@ enum cause {
 	TIER_BACKUP_OVERDUE,
 	SCHEDULE_FAILING,
 	CLOCK_SKEW,
+	OLD_CLOCK_AHEAD,
+	REVOKED_NAME,
 	CAS_DIFFER,
 	LOCKED_OUT,
 	PEER_SETUP,
@@ -227,6 +229,12 @@ static const struct {
 			"keep that node running, and run 'veristore-admin health' there"},
 	[CLOCK_SKEW] = {"clock-skew", HEALTH_DEGRADED,
 			"compare the clocks of the nodes, and synchronize them with NTP"},
+	[OLD_CLOCK_AHEAD] = {"clock-skew", HEALTH_DEGRADED,
+			     "correct that node's clock, then upgrade or restart it"},
+	[REVOKED_NAME] =
+		{"revocation-incomplete", HEALTH_DEGRADED,
+		 "compare 'veristore-admin client list' with 'revoke list', and revoke that "
+		 "client again; if it may stay, renew its certificate"},
 	[S3_CERTIFICATE] = {"s3-certificate", HEALTH_DEGRADED,
 			    "put a valid certificate and its key into the files of s3-tls-cert= "
 			    "and s3-tls-key="},
@@ -429,6 +437,23 @@ static uint32_t fullest_node(const struct node_status *s)
 	return fullest ? fullest->id : s->id;
 }
 
+/* A store that waits for memory or descriptors counts as full, but check_member names the cause. */
+static bool is_held_up_by_starved(const struct node_status *s)
+{
+	uint32_t voters = 0, able = 0, starved = 0;
+
+	for (const struct node_peer *p = s->peer; p < s->peer + s->count; p++) {
+		voters += p->member == MEMBER_VOTER;
+		if (p->member != MEMBER_VOTER || has(p, NODE_FAULT_UNREACHABLE))
+			continue;
+		if (p->id != s->id && has(p, NODE_FAULT_STARVED) && has(p, NODE_FAULT_DISK_FULL))
+			starved++;
+		else
+			able++;
+	}
+	return starved && able <= voters / 2;
+}
+
 static uint64_t damage_of(const struct health_facts *f, const struct node_peer *p)
 {
 	return p->id == f->cluster->id ? f->damaged : p->health.damaged;
@@ -472,11 +497,16 @@ static void check_clients_of(const struct health_facts *f, const struct node_pee
 		       expiry <= f->now_s ? "expired" : "expires", tls_date((int64_t)expiry, date));
 }
 
-static void check_clock(const struct node_peer *p, struct health *h)
+static void check_clock(const struct node_peer *p, int64_t old_ahead_s, struct health *h)
 {
 	const int64_t ahead_s = p->health.clock_ahead_s;
 	char skew[HUMAN_MAX];
 
+	if (old_ahead_s)
+		report(h, OLD_CLOCK_AHEAD, p->id,
+		       "the clock of node %u is %s ahead, and its older release expires "
+		       ".recovered and uploads by it",
+		       p->id, human_seconds((uint64_t)old_ahead_s, skew));
 	if (imaxabs(ahead_s) >= EXPIRY_SKEW_S)
 		report(h, CLOCK_SKEW, p->id, "the clock of node %u is %s %s the cluster's", p->id,
 		       human_seconds((uint64_t)imaxabs(ahead_s), skew),
@@ -529,7 +559,7 @@ static void check_member(const struct health_facts *f, const struct node_peer *p
 		       "node %u has damaged %s (checksum errors: %" PRIu64 ")", p->id,
 		       p->damage.other ? "metadata, and waits for an intact copy" : "data",
 		       damaged);
-	check_clock(p, h);
+	check_clock(p, f->old_clock_ahead_s[p - f->cluster->peer], h);
 	check_trust(member(f->cluster, f->cluster->id), p, h);
 	if (has(p, NODE_FAULT_TLS_FILES))
 		report(h, CERT_UNUSABLE, p->id,
@@ -552,7 +582,9 @@ static void check_cluster(const struct health_facts *f, struct health *h)
 	/* First, because an expired certificate may be why nodes cannot connect. */
 	check_certificates(f, true, h);
 	check_majority(s, check_tls(f, h), h);
-	if (full && !(full == s->id && lack_current() & LACK_SPACE))
+	if (full && is_held_up_by_starved(s))
+		h->state = h->state > HEALTH_READ_ONLY ? h->state : HEALTH_READ_ONLY;
+	else if (full && !(full == s->id && lack_current() & LACK_SPACE))
 		report(h, NO_SPACE, full, "no space left: the disk of node %u is full", full);
 	for (uint32_t i = 0; i < s->count; i++)
 		if (!is_kept_out_by_tls(f, i))
@@ -686,6 +718,10 @@ void health_assess(const struct health_facts *f, struct health *out)
 		report(out, LOCKED_OUT, 0,
 		       "%u of this node's clients have not returned since its TLS files changed",
 		       f->locked_out);
+	if (f->serves_revoked_name)
+		report(out, REVOKED_NAME, 0,
+		       "a client that was revoked by name is mounted with another key, whose "
+		       "certificate is dated before the revocation");
 	if (f->refuses_all_clients)
 		report(out, LOCKED_OUT, 0,
 		       "TLS has failed with every client since this node started");

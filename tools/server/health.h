@@ -46,6 +46,7 @@ struct health_facts {
 	bool uploads_denied;               /* see upload_check.h */
 	uint32_t locked_out;               /* see cluster_locked_out_clients */
 	bool refuses_all_clients;
+	bool serves_revoked_name;     /* see cluster_serves_revoked_name */
 	bool schedules_backups;       /* of metadata, and is able to make them */
 	struct tls_server_status s3;  /* of the endpoint's certificate */
 	const char *restart_obstacle; /* why the next start would fail; or NULL */
@@ -53,6 +54,7 @@ struct health_facts {
 	const char
 		*tls_failure[MEMBERS_MAX]; /* why TLS with each of cluster->peer fails, or NULL */
 	bool revoked[MEMBERS_MAX];         /* whether the key of each of them is */
+	int64_t old_clock_ahead_s[MEMBERS_MAX]; /* see cluster_old_clock_ahead_s */
 };
 
 struct health_problem {

@@ -1,5 +1,6 @@
 #include "tools/server/restart_check.h"
 
+#include "consensus/cluster_revocation.h"
 #include "consensus/identity.h"
 #include "consensus/net/socket.h"
 #include "consensus/service/session.h"
@@ -427,6 +428,7 @@ static bool has_setup_problem(const struct admin_commands *c, const struct tier_
 {
 	return endpoint_needs_certificate(&c->config->s3) || restart_obstacle(c, tier) ||
 	       restart_changes_key(c) || c->uploads.denied || c->failing_steps > LASTING_STEPS ||
+	       cluster_serves_revoked_name(replica_cluster(c->replica)) ||
 	       cluster_locked_out_clients(replica_cluster(c->replica));
 }
 

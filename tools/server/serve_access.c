@@ -217,12 +217,25 @@ static enum vs_err match_client(void *arg, const struct session *s)
 	return VS_OK;
 }
 
+static enum vs_err match_absent_client(void *arg, const uint8_t *fingerprint)
+{
+	struct search *q = arg;
+
+	q->found = true;
+	memcpy(q->peer.certificate, fingerprint, sizeof q->peer.certificate);
+	snprintf(q->peer.name, sizeof q->peer.name, "%s", q->text);
+	return VS_ERR_END;
+}
+
 static enum vs_err key_of_client(struct store *store, const char *text, struct revocation *r,
 				 char *why)
 {
 	struct search q = {.text = text};
 	enum vs_err err = session_each(store_keyspace(store), match_client, &q);
 
+	if (!err && !q.found)
+		err = key_holder_each(store_keyspace(store), (struct key_holder){.client = text},
+				      match_absent_client, &q);
 	if (err)
 		return err;
 	if (!q.found) {
@@ -368,12 +381,38 @@ static enum vs_err revoke_key(struct cluster *cluster, struct revocation *r, cha
 	return err;
 }
 
+/* A session, a file or a fingerprint stands for one key, and a name for all of its holder's. */
+static enum vs_err revoke_other_keys(struct cluster *cluster, struct bytes request,
+				     const struct revocation *r, const struct vs_progress *progress,
+				     struct writer *w, char *why)
+{
+	struct key_holder holder = {.client = r->name};
+	struct other_keys others = {0};
+	struct admin_field f;
+	enum vs_err err;
+
+	if (!admin_find(request, "node", ADMIN_NUMBER, &f))
+		holder.node = (uint32_t)f.number;
+	else if (admin_find(request, "client", ADMIN_TEXT, &f) || strcmp(f.text, r->name) != 0)
+		return VS_OK;
+	err = cluster_revoke_holder(cluster, holder, r, progress, &others);
+	if (err)
+		snprintf(why, ADMIN_WHY_MAX,
+			 "one key is revoked, but others of that name may not be: %s; repeat the "
+			 "command",
+			 vs_err_text(err));
+	admin_put_number(w, "other_keys_revoked", others.revoked);
+	admin_put_number(w, "other_keys_kept", others.kept);
+	admin_put_text(w, "not_covered", "keys that the cluster has never seen");
+	return err;
+}
+
 enum vs_err serve_revoke(void *arg, struct bytes request, const struct vs_progress *progress,
 			 struct writer *w, char *why)
 {
 	const struct admin_commands *c = arg;
 	struct cluster *cluster = cluster_of(c, why);
-	struct revocation r = {0};
+	struct revocation r = {0}, wanted;
 	struct matches namesakes = {.text = r.name};
 	bool confirmed = false;
 	enum vs_err err = cluster ? require_revocations(cluster, why) : VS_ERR_NOTSUP;
@@ -382,6 +421,7 @@ enum vs_err serve_revoke(void *arg, struct bytes request, const struct vs_progre
 		err = find_key(c, request, &r, why);
 	if (!err)
 		err = confirm_key(c, request, &r, &confirmed, why);
+	wanted = r; /* an earlier entry for the key may have no name */
 	if (!err)
 		err = revoke_key(cluster, &r, why);
 	if (err)
@@ -394,9 +434,11 @@ enum vs_err serve_revoke(void *arg, struct bytes request, const struct vs_progre
 		snprintf(why, ADMIN_WHY_MAX,
 			 "the key is revoked, but its sessions have not ended yet: %s",
 			 vs_err_text(err));
-	else if (!session_each(store_keyspace(c->store), match_session, &namesakes))
+	else
+		err = revoke_other_keys(cluster, request, &wanted, progress, w, why);
+	if (!session_each(store_keyspace(c->store), match_session, &namesakes))
 		admin_put_number(w, "other_sessions", namesakes.count);
-	if (!err && replica_back_up_access(c->replica, progress))
+	if (replica_back_up_access(c->replica, progress))
 		admin_put_number(w, "backup_failed", 1);
 	return err;
 }

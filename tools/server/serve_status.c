@@ -96,6 +96,8 @@ static void collect(const struct admin_commands *c, struct statistics *s,
 	facts->uploads_denied = c->uploads.denied && !*s->tier.error;
 	if (s->clustered)
 		facts->locked_out = cluster_locked_out_clients(replica_cluster(c->replica));
+	facts->serves_revoked_name =
+		s->clustered && cluster_serves_revoked_name(replica_cluster(c->replica));
 	/* With several members the callers may be nodes, which have their own cause. */
 	facts->refuses_all_clients =
 		s->cluster.count == 1 && cluster_refuses_all_clients(replica_cluster(c->replica));
@@ -104,6 +106,8 @@ static void collect(const struct admin_commands *c, struct statistics *s,
 	for (uint32_t i = 0; i < s->cluster.count; i++) {
 		struct cluster *cluster = replica_cluster(c->replica);
 
+		facts->old_clock_ahead_s[i] =
+			cluster_old_clock_ahead_s(cluster, &s->cluster.peer[i]);
 		facts->revoked[i] = cluster_member_is_revoked(cluster, s->cluster.peer[i].id);
 		if (cluster_tls_failure(cluster, s->cluster.peer[i].id, s->tls_failure[i]))
 			facts->tls_failure[i] = s->tls_failure[i];

@@ -1,0 +1,100 @@
+#include "consensus/service/key_holder.h"
+
+#include <stdio.h>
+
+#define KEYS "holder/"
+#define MARKS "holder-revoked/"
+#define MARK_VERSION 1u
+#define MARK_LEN 9u
+
+static void make_key(struct key *k, const char *prefix, struct key_holder h, const char *suffix)
+{
+	char name[sizeof MARKS "client-/" + TLS_NAME_MAX + TLS_FINGERPRINT_TEXT_MAX];
+
+	if (h.node)
+		snprintf(name, sizeof name, "%snode-%u%s", prefix, h.node, suffix);
+	else
+		snprintf(name, sizeof name, "%sclient-%.*s%s", prefix, (int)TLS_NAME_MAX, h.client,
+			 suffix);
+	key_text(k, KEY_SYSTEM, bytes_text(name));
+}
+
+static enum vs_err put(struct keyspace *ks, const struct key *k, struct bytes value)
+{
+	struct txn_result result;
+	struct txn t;
+	enum vs_err err;
+
+	txn_init(&t);
+	t.use_reserve = true;
+	txn_put(&t, k, value);
+	err = keyspace_propose(ks, &t, &result);
+	txn_fini(&t);
+	return err;
+}
+
+enum vs_err key_holder_add(struct keyspace *ks, struct key_holder h, const uint8_t *fingerprint)
+{
+	static const uint8_t no_tls[TLS_FINGERPRINT_LEN];
+	char suffix[1 + TLS_FINGERPRINT_TEXT_MAX] = "/";
+	struct key_pair pair;
+	struct key k;
+	enum vs_err err;
+
+	if ((!h.node && !*h.client) || !memcmp(fingerprint, no_tls, sizeof no_tls))
+		return VS_OK;
+	tls_fingerprint_text(fingerprint, suffix + 1);
+	make_key(&k, KEYS, h, suffix);
+	err = keyspace_find(ks, &k, &pair);
+	return err == VS_ERR_NOENT ? put(ks, &k, bytes_of(NULL, 0)) : err;
+}
+
+struct walk {
+	struct key prefix;
+	key_holder_fn each;
+	void *arg;
+};
+
+static enum vs_err visit(void *arg, struct bytes key, struct bytes value)
+{
+	const struct walk *w = arg;
+	char text[TLS_FINGERPRINT_TEXT_MAX] = "";
+	uint8_t fingerprint[TLS_FINGERPRINT_LEN];
+
+	(void)value;
+	/* Another name may begin with this one and a slash. */
+	if (key.len != w->prefix.len + sizeof text - 1)
+		return VS_OK;
+	memcpy(text, (const uint8_t *)key.p + w->prefix.len, sizeof text - 1);
+	return tls_fingerprint_parse(text, fingerprint) ? w->each(w->arg, fingerprint)
+							: VS_ERR_CORRUPT_VALUE;
+}
+
+enum vs_err key_holder_each(struct keyspace *ks, struct key_holder h, key_holder_fn each, void *arg)
+{
+	struct walk w = {.each = each, .arg = arg};
+
+	make_key(&w.prefix, KEYS, h, "/");
+	return keyspace_walk(ks, &w.prefix, &w.prefix, visit, &w);
+}
+
+enum vs_err key_holder_mark_revoked(struct keyspace *ks, struct key_holder h)
+{
+	uint8_t value[MARK_LEN] = {MARK_VERSION};
+	struct key k;
+
+	make_key(&k, MARKS, h, "");
+	put_le64(value + 1, keyspace_agreed_ns(ks) / 1000000000);
+	return put(ks, &k, bytes_of(value, sizeof value));
+}
+
+int64_t key_holder_revoked_at(struct keyspace *ks, struct key_holder h)
+{
+	struct key_pair pair;
+	struct key k;
+
+	make_key(&k, MARKS, h, "");
+	if (keyspace_find(ks, &k, &pair) || pair.len != MARK_LEN || pair.value[0] != MARK_VERSION)
+		return 0;
+	return (int64_t)get_le64(pair.value + 1);
+}

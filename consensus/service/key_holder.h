@@ -1,0 +1,34 @@
+/*
+ * key_holder: the keys that each client name and each member has used, so that a revocation by
+ * name covers them all.  Members of release 0.3.0 ignore these records, and add none.
+ *
+ *   'S' "holder/" HOLDER "/" HEX   empty; HOLDER is "client-NAME" or "node-ID"
+ *   'S' "holder-revoked/" HOLDER   u8 version (1), little-endian u64: when it was last revoked
+ *                                  by name, in Unix seconds.  Only health reads this.
+ *
+ * Thread rule: thread-safe.
+ */
+#ifndef VS_CONSENSUS_KEY_HOLDER_H
+#define VS_CONSENSUS_KEY_HOLDER_H
+
+#include "consensus/net/tls.h"
+#include "engine/store/keyspace.h"
+
+struct key_holder {
+	uint32_t node;      /* 0: a client */
+	const char *client; /* its name */
+};
+
+/* Proposes only if the key is new, and the holder has a name.  The errors of a proposal. */
+enum vs_err VS_MUST_USE key_holder_add(struct keyspace *ks, struct key_holder h,
+				       const uint8_t *fingerprint);
+/* Call each for every key of the holder, as keyspace_walk does. */
+typedef enum vs_err (*key_holder_fn)(void *arg, const uint8_t *fingerprint);
+enum vs_err VS_MUST_USE key_holder_each(struct keyspace *ks, struct key_holder h,
+					key_holder_fn each, void *arg);
+
+enum vs_err VS_MUST_USE key_holder_mark_revoked(struct keyspace *ks, struct key_holder h);
+/* Unix seconds; 0: never. */
+int64_t key_holder_revoked_at(struct keyspace *ks, struct key_holder h);
+
+#endif
