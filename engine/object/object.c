@@ -208,8 +208,8 @@ void object_txn_entry(struct txn *t, uint64_t bucket, struct bytes name,
 	txn_put(t, &k, bytes_of(d, len));
 }
 
-static void if_entry(struct txn *t, uint64_t bucket, struct bytes name,
-		     const struct object_entry *e)
+void object_txn_if_entry(struct txn *t, uint64_t bucket, struct bytes name,
+			 const struct object_entry *e)
 {
 	uint8_t v[ENTRY_FIXED];
 	struct key k;
@@ -236,7 +236,7 @@ void object_txn_unlink(struct txn *t, uint64_t bucket, struct bytes name,
 {
 	struct key k;
 
-	if_entry(t, bucket, name, e);
+	object_txn_if_entry(t, bucket, name, e);
 	key_u64_name(&k, KEY_ENTRY, bucket, name);
 	txn_del(t, &k);
 	key_u64_u64(&k, KEY_DIRENT, bucket, e->cookie);
@@ -250,7 +250,7 @@ void object_txn_relink(struct txn *t, uint64_t bucket, struct bytes name,
 {
 	struct object_entry e = {object, old->cookie, type};
 
-	if_entry(t, bucket, name, old);
+	object_txn_if_entry(t, bucket, name, old);
 	object_txn_entry(t, bucket, name, &e);
 	touch_bucket(t, bucket, 0, now_ns);
 }

@@ -163,8 +163,7 @@ enum vs_err VS_MUST_USE object_seek(struct keyspace *ks, uint64_t content, uint6
 
 /* --- changes; each adds to a transaction ---------------------------------------- */
 
-/* Put the record of id; when old is given, only if it is unchanged.  The caller bumped o->change.
- */
+/* Put the record of id; with old, only if it is unchanged.  The caller bumped o->change. */
 void object_txn_put(struct txn *t, uint64_t id, const struct object *o,
 		    const struct object_raw *old);
 
@@ -178,11 +177,12 @@ void object_txn_link(struct txn *t, uint64_t bucket, struct bytes name,
 /* Only the entry, for a bucket whose record the same transaction creates. */
 void object_txn_entry(struct txn *t, uint64_t bucket, struct bytes name,
 		      const struct object_entry *e);
+void object_txn_if_entry(struct txn *t, uint64_t bucket, struct bytes name,
+			 const struct object_entry *e);
 /* Remove the entry if it still is e; entries -1, mtime and ctime to now. */
 void object_txn_unlink(struct txn *t, uint64_t bucket, struct bytes name,
 		       const struct object_entry *e, int64_t now_ns);
-/* Point the entry at another object if it still is old; the cookie stays.  mtime and ctime to now.
- */
+/* Point the entry elsewhere if it still is old; the cookie stays.  mtime and ctime to now. */
 void object_txn_relink(struct txn *t, uint64_t bucket, struct bytes name,
 		       const struct object_entry *old, uint64_t object, uint8_t type,
 		       int64_t now_ns);

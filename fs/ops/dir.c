@@ -95,6 +95,24 @@ enum vs_err dir_txn_inherit(struct fs *fs, const struct vfs_call *c, struct txn 
 	return S_ISLNK(o->mode) ? VS_OK : xattr_inherit(fs, t, acl_dir, parent, id, c->umask, o);
 }
 
+enum vs_err dir_txn_require_path(struct fs *fs, struct txn *t, struct vfs_condition condition,
+				 uint64_t dir, enum vs_err outcome)
+{
+	uint64_t at = OBJECT_ROOT;
+
+	for (struct bytes name = condition.top; name.len;
+	     name = object_path_next(&condition.below)) {
+		struct object_entry e;
+		const enum vs_err err = object_lookup(fs->keys, at, name, &e);
+
+		if (err)
+			return err == VS_ERR_NOENT ? VS_ERR_CHANGED : err;
+		object_txn_if_entry(t, at, name, &e);
+		at = e.object;
+	}
+	return !condition.top.len || at == dir ? outcome : VS_ERR_CHANGED;
+}
+
 enum vs_err dir_check_condition(struct fs *fs, struct vfs_condition condition,
 				const struct inode *i, const struct object *o)
 {

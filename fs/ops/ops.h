@@ -39,6 +39,10 @@ enum vs_err VS_MUST_USE dir_txn_inherit(struct fs *fs, const struct vfs_call *c,
 /* Ask the condition about the claimed object i with this record; i NULL: about a free name. */
 enum vs_err VS_MUST_USE dir_check_condition(struct fs *fs, struct vfs_condition condition,
 					    const struct inode *i, const struct object *o);
+/* End an attempt in dir with the condition's path.  If that holds, `outcome` is returned. */
+enum vs_err VS_MUST_USE dir_txn_require_path(struct fs *fs, struct txn *t,
+					     struct vfs_condition condition, uint64_t dir,
+					     enum vs_err outcome);
 /* Before o loses a name on that condition: have later writes fail, if they would vanish. */
 void dir_supersede(struct fs *fs, struct vfs_condition condition, struct object *o);
 /*

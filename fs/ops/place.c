@@ -358,7 +358,7 @@ enum vs_err vfs_place(struct fs *fs, struct vfs_call *c, struct vfs_placement *w
 	update_begin(&p.u, fs, c, NULL);
 	do {
 		unclaim(&p);
-		err = attempt(&p);
+		err = dir_txn_require_path(fs, &p.u.txn, what->condition, what->dir, attempt(&p));
 	} while (update_again(&p.u, &err));
 	if (!err && what->file && p.u.inode->name == NAME_TEMPORARY)
 		name_move(&fs->table, p.u.inode, NAME_LINKED);

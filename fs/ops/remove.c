@@ -167,6 +167,7 @@ enum vs_err vfs_remove_if(struct fs *fs, struct vfs_call *c, uint64_t dir, struc
 		dir_supersede(fs, condition, &r.o);
 		if (!err)
 			err = (is_dir ? txn_rmdir : txn_unlink)(fs, &r.u.txn, &r);
+		err = dir_txn_require_path(fs, &r.u.txn, condition, dir, err);
 	} while (update_again(&r.u, &err));
 	if (!err && is_dir)
 		dir_removed(fs, r.u.inode, &r.o);
@@ -192,7 +193,8 @@ static bool txn_one_of_many(struct fs *fs, struct txn *t, const struct vfs_remov
 		return false;
 	dir_supersede(fs, what->condition, &r.o);
 	txn_init(&r.u.txn);
-	fits = !(what->is_dir ? txn_rmdir : txn_unlink)(fs, &r.u.txn, &r) && !r.u.txn.bad &&
+	fits = !(what->is_dir ? txn_rmdir : txn_unlink)(fs, &r.u.txn, &r) &&
+	       !dir_txn_require_path(fs, &r.u.txn, what->condition, r.dir, VS_OK) && !r.u.txn.bad &&
 	       t->changes + r.u.txn.changes <= keyspace_changes_max(fs->keys) / 2;
 	if (fits)
 		txn_append(t, &r.u.txn, NULL);

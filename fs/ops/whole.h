@@ -67,6 +67,8 @@ struct vfs_condition {
 	enum vs_err (*check)(void *arg, const struct vfs_target *target); /* may be NULL */
 	void *arg;
 	bool on_content; /* it is about the content: writes that are committed later must fail */
+	/* Unless top is empty: /top/below must lead to the directory, or else VS_ERR_CHANGED. */
+	struct bytes top, below;
 };
 
 #define VFS_PLACE_XATTR_MAX 4096u /* bytes of a value */

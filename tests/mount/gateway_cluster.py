@@ -1,6 +1,7 @@
 """The cases of gateway_cluster.sh: IP TOP LEADER CASE..."""
 import concurrent.futures
 import contextlib
+import ctypes
 import email.utils
 import errno
 import http.client
@@ -16,6 +17,7 @@ from gateway_client import Client, Reply, etag_of, until
 IP, TOP, LEADER = sys.argv[1], sys.argv[2], int(sys.argv[3])
 NODES = 1, 2, 3
 WRITERS = 16
+AT_FDCWD, RENAME_EXCHANGE = -100, 2
 key = {"access_key": os.environ["AWS_ACCESS_KEY_ID"], "secret_key": os.environ["AWS_SECRET_ACCESS_KEY"]}
 s3 = {n: Client(f"{IP}:{9000 + n}", key) for n in NODES}
 
@@ -140,6 +142,37 @@ def moved_directory():
         assert connection.getresponse().status == 200
         connection.close()
         assert (read(mover, path + ".old/k"), read(mover, path + "/k")) == (b"old", b"new")
+
+
+def rotated_directory():
+    """No request changes a directory or a bucket after its rename has returned."""
+    def change(node):
+        while not done.is_set():
+            settled(lambda: s3[node]("PUT", "/live/d/k", b"new")).expect(200)
+            settled(lambda: s3[node]("DELETE", "/live/d/one")).expect(204)
+            s3[node]("POST", "/live", b"<Delete><Object><Key>d/many</Key></Object></Delete>", query={"delete": ""})
+
+    def files(path):
+        return {entry.name: entry.inode() for entry in os.scandir(path)}
+
+    done, top, archived = threading.Event(), f"{TOP}/m{LEADER}", {}
+    for name in ["live"] + [f"next{n}" for n in range(100)]:
+        os.makedirs(f"{top}/{name}/d")
+        for file in "one", "many":
+            os.mknod(f"{top}/{name}/d/{file}")
+    with concurrent.futures.ThreadPoolExecutor(6) as pool:
+        jobs = [pool.submit(change, node) for node in NODES * 2]
+        try:
+            for n in range(100):
+                paths = [f"{top}/{name}{n % 2 * '/d'}".encode() for name in ("live", f"next{n}")]
+                assert ctypes.CDLL(None).renameat2(AT_FDCWD, paths[0], AT_FDCWD, paths[1], RENAME_EXCHANGE) == 0
+                archived[n] = files(f"{top}/next{n}/d")
+        finally:
+            done.set()
+    for job in jobs:
+        job.result()
+    assert any("k" in found for found in archived.values())
+    assert [n for n, found in archived.items() if files(f"{top}/next{n}/d") != found] == []
 
 
 def abandoned_file():

@@ -445,6 +445,13 @@ def prefixes():
     s3("PUT", "/ghosts/a").expect(409)
     s3("PUT", "/ghosts/b", b"x", payload="0" * 64).expect(400)
     s3("DELETE", "/ghosts").expect(409)
+    for key, code in ("b", 409), ("b/", 412):  # mkdir has won
+        s3("PUT", "/ghosts/" + key, headers={"if-none-match": "*"}).expect(code)
+    for key in "made", "made/":
+        s3("PUT", "/ghosts/made/k").expect(200)
+        os.unlink("ghosts/made/k")
+        s3("PUT", "/ghosts/" + key, headers={"if-none-match": "*"}).expect(200)
+        s3("DELETE", "/ghosts/" + key).expect(204)
     assert os.path.isdir("ghosts/a/empty") and os.path.isdir("ghosts/b/c/d")
     s3("PUT", "/ghosts/b").expect(200)
     deep = "ghosts/a/" + ("x" * 250 + "/") * 5

@@ -47,6 +47,7 @@ enum vs_err group_objects_begin(struct call *u)
 	p.path = bytes_text(name);
 	err = vfs_place(u->fs, &u->c, &p);
 	u->s->objects = (struct group_objects){.bucket = p.attr.id};
+	memcpy(u->s->objects.bucket_name, name, sizeof name);
 	return err;
 }
 
@@ -133,7 +134,7 @@ static enum vs_err VS_MUST_USE put(struct actor *a, struct change c, uint32_t ma
 	put_le32(digest.md5, mark);
 	put_le32(digest.md5 + 4, from->mark ? from->content : mark);
 	c.digest = &digest;
-	sink_init(&sink, a, c.bucket);
+	sink_init(&sink, a, OBJECT_ROOT);
 	err = from->mark ? sink_copy(&sink, &from->source, 0, from->source.version.attr.size)
 			 : fill(&sink, mark);
 	if (!err)
@@ -159,7 +160,7 @@ static void change(struct call *u, struct actor *a, uint32_t key, const struct s
 	struct group_sim *s = u->s;
 	const uint32_t mark = 1 + u->number % GROUP_ROUND;
 	const bool deletes = old->mark && !from->mark && rnd_chance(&u->rnd, 1, 3);
-	const struct change c = {.bucket = s->objects.bucket,
+	const struct change c = {.bucket = bytes_text(s->objects.bucket_name),
 				 .key = bytes_text(keys[key]),
 				 .if_match = old->mark ? old->source.version.etag : NULL,
 				 .if_none_match = old->mark ? NULL : "*"};

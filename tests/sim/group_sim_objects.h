@@ -11,6 +11,7 @@ enum { GROUP_KEYS = 3, GROUP_MARKS = 128 };
 /* What is known of the bucket of this round. */
 struct group_objects {
 	uint64_t bucket;
+	char bucket_name[32];
 	struct {
 		uint32_t creates; /* acknowledged */
 		uint32_t deletes; /* begun, and not refused */

@@ -40,7 +40,7 @@ static void site_new(struct site *s, uint64_t seed)
 static enum vs_err put_if(struct site *s, const char *key, size_t len, const char *if_match)
 {
 	const struct digest digest = {.md5 = {(uint8_t)len}};
-	const struct change c = {.bucket = s->bucket,
+	const struct change c = {.bucket = nm("bucket"),
 				 .key = nm(key),
 				 .if_match = if_match,
 				 .digest = &digest};
@@ -99,7 +99,7 @@ static void a_put_is_one_transaction(void **state)
 	assert_int_equal(put_if(&s, "a/b", 10, NULL), VS_ERR_ISDIR);
 	assert_int_equal(put_if(&s, "a/b/c/d", 10, NULL), VS_ERR_NOTDIR);
 	assert_int_equal(size_of(&s, "a/b/c"), CHUNK);
-	OK(change_delete(&s.a, &(struct change){.bucket = s.bucket, .key = nm("a/b/c")}));
+	OK(change_delete(&s.a, &(struct change){.bucket = nm("bucket"), .key = nm("a/b/c")}));
 	assert_int_equal(entries_of(&s), 0);
 	world_free(&s.w);
 }
@@ -288,7 +288,7 @@ static void unaligned_ranges_share_their_chunks(void **state)
 	}
 	memcpy(wanted + sink.size, data, 3);
 	OK(sink_copy(&sink, &source, 0, 3));
-	OK(change_put(&s.a, &(struct change){.bucket = s.bucket, .key = nm("k")}, &sink, &v));
+	OK(change_put(&s.a, &(struct change){.bucket = nm("bucket"), .key = nm("k")}, &sink, &v));
 	sink_fini(&sink);
 	source_close(&source);
 	OK(object_extents(s.w.fs->keys, source.version.attr.content, 0, 1, &first, 1,
@@ -296,7 +296,7 @@ static void unaligned_ranges_share_their_chunks(void **state)
 	OK(object_extents(s.w.fs->keys, v.attr.content, BIG, BIG + 1, &shared, 1, &(uint32_t){0},
 			  &(bool){false}));
 	assert_int_equal(shared.index, first.index);
-	OK(change_delete(&s.a, &(struct change){.bucket = s.bucket, .key = nm("part")}));
+	OK(change_delete(&s.a, &(struct change){.bucket = nm("bucket"), .key = nm("part")}));
 	/* It is an ordinary file. */
 	OK(vfs_open(s.w.fs, &s.w.c, v.attr.id, VFS_OPEN_WRITE, &h));
 	for (size_t off = BIG - 10; off < sizeof wanted - 5000; off += CHUNK / 2) {
@@ -323,7 +323,7 @@ static void many_keys_go_in_few_transactions(void **state)
 	site_new(&s, 7);
 	for (uint32_t n = 0; n < KEYS_MAX; n++) {
 		snprintf(keys[n], sizeof *keys, n % 2 ? "job%u/out/k" : "job%u/", n / 2);
-		changes[n] = (struct change){.bucket = s.bucket, .key = nm(keys[n])};
+		changes[n] = (struct change){.bucket = nm("bucket"), .key = nm(keys[n])};
 		OK(put_if(&s, keys[n], 1, NULL));
 	}
 	changes[1].if_match = "other";
@@ -436,7 +436,7 @@ static void exchange_trees(void *arg, struct bytes key, const struct version *v)
 		return;
 	OK(vfs_rename(s->w.fs, &s->w.c, s->bucket, nm("a"), s->bucket, nm("z"),
 		      VFS_RENAME_EXCHANGE));
-	OK(change_delete(&s->a, &(struct change){.bucket = s->bucket, .key = nm("z/d/2")}));
+	OK(change_delete(&s->a, &(struct change){.bucket = nm("bucket"), .key = nm("z/d/2")}));
 }
 
 static void remake_directory(void *arg, struct bytes key, const struct version *v)
@@ -444,7 +444,7 @@ static void remake_directory(void *arg, struct bytes key, const struct version *
 	struct site *s = arg;
 
 	(void)v;
-	OK(change_delete(&s->a, &(struct change){.bucket = s->bucket, .key = key}));
+	OK(change_delete(&s->a, &(struct change){.bucket = nm("bucket"), .key = key}));
 	OK(put_if(s, key.p, 1, NULL));
 }
 

@@ -114,7 +114,7 @@ enum fault api_take_headers(struct api_call *c)
 
 struct change api_change(const struct api_call *c)
 {
-	return (struct change){.bucket = c->bucket.id,
+	return (struct change){.bucket = bytes_text(c->request.bucket),
 			       .key = bytes_text(c->request.key),
 			       .if_match = request_header(&c->request, "if-match"),
 			       .if_none_match = request_header(&c->request, "if-none-match"),

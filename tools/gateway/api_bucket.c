@@ -147,7 +147,8 @@ enum fault api_delete_bucket(struct api_call *c)
 		err = change_prune_below(&c->actor, &c->bucket);
 	if (!err)
 		err = actor_remove(&c->actor, OBJECT_ROOT, bytes_text(c->request.bucket), true,
-				   (struct vfs_condition){check_removal, &c->actor, false});
+				   (struct vfs_condition){.check = check_removal,
+							  .arg = &c->actor});
 	c->reply.status = 204;
 	c->ended_upload = !err; /* its uploads go with it */
 	return err == VS_ERR_NOENT || err == VS_ERR_NOTDIR ? FAULT_NO_BUCKET : api_fault(c, err);

@@ -326,7 +326,7 @@ static enum fault delete_listed(struct api_call *c, const struct document_keys *
 		if (*version && strcmp(version, "null") != 0)
 			put_outcome(t, key, version, FAULT_NO_VERSION);
 		else
-			changes[count++] = (struct change){.bucket = c->bucket.id,
+			changes[count++] = (struct change){.bucket = bytes_text(c->request.bucket),
 							   .key = bytes_text(key),
 							   .if_match = *etag ? etag : NULL};
 		key = next_string(etag);

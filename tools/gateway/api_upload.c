@@ -243,7 +243,7 @@ static enum vs_err VS_MUST_USE store(struct api_call *c, const struct assembly *
 	if (!a->differs) {
 		struct path p;
 
-		err = path_resolve(&c->actor, change.bucket, change.key, &p);
+		err = path_resolve(&c->actor, c->bucket.id, change.key, &p);
 		if (err || (p.found && p.attr.nlink == 1 && p.attr.size == c->sink.size))
 			return err ? err : change_describe(&c->actor, &change, table, out);
 	}

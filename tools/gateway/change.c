@@ -3,7 +3,7 @@
 #include <stdlib.h>
 
 #define DEPTH_MAX (PATH_KEY_MAX / 2)
-#define ATTEMPTS 1000u /* while others make and remove the directories on the way */
+#define ATTEMPTS 1000u /* while others make, move and remove the directories on the way */
 
 struct guard {
 	struct actor *actor;
@@ -14,6 +14,41 @@ struct guard {
 static const struct vfs_xattr made = {{VFS_XATTR_MADE, sizeof VFS_XATTR_MADE - 1}, {"", 0}};
 
 /* --- conditions --- */
+
+typedef enum vs_err check_fn(void *arg, const struct vfs_target *t);
+
+static enum vs_err VS_MUST_USE resolve(struct guard *g, struct bytes key)
+{
+	struct vfs_attr bucket;
+	const enum vs_err err = vfs_find(g->actor->fs, OBJECT_ROOT, g->change->bucket, &bucket);
+
+	if (err)
+		return err == VS_ERR_NOENT ? VS_ERR_NXIO : err;
+	return path_resolve(g->actor, bucket.id, key, &g->path);
+}
+
+/* For a change in g->path.dir, which was resolved from the key or a prefix of it. */
+static struct vfs_condition condition_of(struct guard *g, check_fn *check, bool on_content)
+{
+	const char *key = g->change->key.p, *rest = g->path.rest.p;
+
+	return (struct vfs_condition){check, g, on_content, g->change->bucket,
+				      bytes_of(key, (size_t)(rest - key))};
+}
+
+/* `refusal`, unless the directory was made for a key. */
+static enum vs_err VS_MUST_USE check_made(const struct guard *g, uint64_t dir, enum vs_err refusal)
+{
+	const enum vs_err err = vfs_getxattr(g->actor->fs, dir, made.name, NULL, 0, &(size_t){0});
+
+	return err == VS_ERR_NODATA ? refusal : err;
+}
+
+/* Such a request competes with mkdir, although a directory is no object. */
+static bool is_exclusive(const struct change *c)
+{
+	return c->if_none_match && meta_etag_listed(c->if_none_match, "\"*\"");
+}
 
 /* A pending file is no object yet, and may never become one, but its creator has the name. */
 static enum vs_err VS_MUST_USE check_conditions(const struct guard *g, const struct vfs_target *t)
@@ -27,8 +62,12 @@ static enum vs_err VS_MUST_USE check_conditions(const struct guard *g, const str
 	if (t && t->pending)
 		return c->if_match ? VS_ERR_NOENT : VS_ERR_BUSY;
 	err = t ? meta_version_load(g->actor, &t->attr, &v) : VS_ERR_NOENT;
+	if (err == VS_ERR_NOENT && !c->if_match)
+		return t && S_ISDIR(t->attr.mode) && is_exclusive(c)
+			       ? check_made(g, t->attr.id, VS_ERR_EXIST)
+			       : VS_OK;
 	if (err)
-		return err == VS_ERR_NOENT && !c->if_match ? VS_OK : err;
+		return err;
 	if (c->if_none_match && meta_etag_listed(c->if_none_match, v.etag))
 		return VS_ERR_EXIST;
 	if (!c->if_match)
@@ -116,22 +155,18 @@ static enum vs_err check_rmdir(void *arg, const struct vfs_target *t)
 
 static enum vs_err check_prune(void *arg, const struct vfs_target *t)
 {
-	const struct guard *g = arg;
-	size_t len;
-	enum vs_err err = vfs_getxattr(g->actor->fs, t->attr.id, made.name, NULL, 0, &len);
+	const enum vs_err err = check_made(arg, t->attr.id, VS_ERR_NOTEMPTY);
 
-	if (err)
-		return err == VS_ERR_NODATA ? VS_ERR_NOTEMPTY : err;
-	return check_rmdir(arg, t);
+	return err ? err : check_rmdir(arg, t);
 }
 
 static enum vs_err VS_MUST_USE remove_dir(struct actor *a, const struct vfs_attr *parent,
-					  struct bytes name,
-					  enum vs_err (*check)(void *, const struct vfs_target *))
+					  struct bytes name, check_fn *check)
 {
 	struct guard g = {.actor = a, .path.dir = *parent};
 
-	return actor_remove(a, parent->id, name, true, (struct vfs_condition){check, &g, false});
+	return actor_remove(a, parent->id, name, true,
+			    (struct vfs_condition){.check = check, .arg = &g});
 }
 
 /* A directory that stays is no failure of the operation. */
@@ -142,13 +177,14 @@ static enum vs_err VS_MUST_USE unless_refused(enum vs_err err)
 }
 
 /* Remove directory `key` and those above it, as far as they are empty and disposable. */
-static enum vs_err VS_MUST_USE prune_upwards(struct actor *a, uint64_t bucket, struct bytes key)
+static enum vs_err VS_MUST_USE prune_upwards(struct actor *a, const struct change *c,
+					     struct bytes key)
 {
 	enum vs_err err = VS_OK;
-	struct guard g = {.actor = a};
+	struct guard g = {.actor = a, .change = c};
 
 	for (; key.len && !err; key = path_parent(key)) {
-		err = path_resolve(a, bucket, key, &g.path);
+		err = resolve(&g, key);
 		/* Asking first saves a round trip for a directory that stays. */
 		if (!err && g.path.found &&
 		    !(err = check_prune(&g, &(struct vfs_target){.attr = g.path.attr})))
@@ -221,7 +257,7 @@ static enum vs_err add_leaf(struct actor *a, const struct level *at, void *arg)
 					  .name = bytes_text(f->name),
 					  .is_dir = true,
 					  .id = at[1].dir.id,
-					  .condition = {check_rmdir, &f->guard, false}};
+					  .condition = {.check = check_rmdir, .arg = &f->guard}};
 	return ++l->count < VFS_REMOVALS_MAX ? VS_OK : remove_leaves(a, l);
 }
 
@@ -277,19 +313,22 @@ static enum vs_err VS_MUST_USE find_place(struct guard *g, bool clears)
 {
 	const struct change *c = g->change;
 	struct path *p = &g->path;
-	enum vs_err err = path_resolve(g->actor, c->bucket, c->key, p);
+	enum vs_err err = resolve(g, c->key);
 
 	if (err || !p->found || !S_ISDIR(p->attr.mode) || path_names_dir(c->key))
 		return err;
 	clears &= !c->if_match && !c->source_etag;
 	err = check_no_object(g->actor, &p->attr);
+	if (!err && is_exclusive(c))
+		err = check_made(g, p->attr.id, VS_ERR_NOTEMPTY);
 	if (!err)
 		err = actor_may_rename(g->actor, &p->dir, &p->attr);
 	if (!err)
 		err = clears ? change_prune_below(g->actor, &p->attr)
 			     : walk_empty_tree(g->actor, &p->attr, NULL, NULL);
 	if (!err && clears)
-		err = remove_dir(g->actor, &p->dir, p->rest, check_rmdir);
+		err = remove_dir(g->actor, &p->dir, p->rest,
+				 is_exclusive(c) ? check_prune : check_rmdir);
 	p->found = err != VS_OK;
 	return unless_refused(err);
 }
@@ -327,13 +366,6 @@ static enum vs_err VS_MUST_USE as_directory(struct vfs_placement *p, struct vfs_
 	return VS_OK;
 }
 
-static bool is_gone(struct actor *a, uint64_t dir)
-{
-	struct vfs_attr attr;
-
-	return vfs_stat_committed(a->fs, dir, &attr) == VS_ERR_NOENT;
-}
-
 enum vs_err change_put(struct actor *a, const struct change *c, struct sink *content,
 		       struct version *out)
 {
@@ -344,8 +376,7 @@ enum vs_err change_put(struct actor *a, const struct change *c, struct sink *con
 				  .xattrs = xattrs,
 				  .xattr_count = meta_headers_list(c->headers, xattrs),
 				  .new_dirs = made,
-				  .token = c->upload,
-				  .condition = {check_put, &g, c->if_match || c->source_etag}};
+				  .token = c->upload};
 	uint8_t buf[META_DIGEST_MAX];
 	char stamp[META_STAMP_MAX];
 	struct bytes digest = {"", 1}; /* unknown */
@@ -363,8 +394,9 @@ enum vs_err change_put(struct actor *a, const struct change *c, struct sink *con
 	for (uint32_t n = 1; !err && !(err = find_place(&g, true)); n++) {
 		p.dir = g.path.dir.id;
 		p.path = g.path.rest;
+		p.condition = condition_of(&g, check_put, c->if_match || c->source_etag);
 		err = actor_place(a, &p);
-		if (err != VS_ERR_CHANGED && (err != VS_ERR_NOENT || !is_gone(a, p.dir)))
+		if (err != VS_ERR_CHANGED)
 			break;
 		err = n < ATTEMPTS ? VS_OK : VS_ERR_CHANGED;
 	}
@@ -393,12 +425,11 @@ enum vs_err change_describe(struct actor *a, const struct change *c, struct byte
 				  .xattr_count = meta_headers_list(c->headers, xattrs),
 				  .obsolete = bytes_text(META_HEADER_PREFIX),
 				  .keeps_file = true,
-				  .token = c->upload,
-				  .condition = {check_describe, &g, false}};
+				  .token = c->upload};
 	uint8_t buf[META_DIGEST_MAX];
 	char stamp[META_STAMP_MAX];
 	struct bytes digest = {"", 1}; /* unknown */
-	enum vs_err err = path_resolve(a, c->bucket, c->key, &g.path);
+	enum vs_err err = resolve(&g, c->key);
 
 	if (err || !g.path.found)
 		return err ? err : VS_ERR_BUSY;
@@ -415,10 +446,11 @@ enum vs_err change_describe(struct actor *a, const struct change *c, struct byte
 		xattrs[p.xattr_count++] = (struct vfs_xattr){bytes_text(META_XATTR_PARTS), parts};
 	p.dir = g.path.dir.id;
 	p.path = g.path.rest;
+	p.condition = condition_of(&g, check_describe, false);
 	err = actor_place(a, &p);
 	if (!err)
 		meta_version_for(a, p.attr, digest, out);
-	return err;
+	return err == VS_ERR_CHANGED ? VS_ERR_BUSY : err;
 }
 
 /* --- delete --- */
@@ -434,7 +466,7 @@ static enum vs_err VS_MUST_USE unmark(struct guard *g)
 				  .xattrs = xattrs,
 				  .xattr_count = sizeof xattrs / sizeof *xattrs,
 				  .obsolete = bytes_text(META_HEADER_PREFIX),
-				  .condition = {check_unmark, g, false}};
+				  .condition = condition_of(g, check_unmark, false)};
 
 	return actor_place(g->actor, &p);
 }
@@ -446,27 +478,36 @@ static bool has_pending_file(const struct guard *g)
 	       !vfs_lookup(g->actor->fs, g->path.dir.id, g->path.rest, &(struct vfs_attr){0});
 }
 
+static enum vs_err VS_MUST_USE delete_once(struct guard *g)
+{
+	const struct change *c = g->change;
+	const enum vs_err err = resolve(g, c->key);
+
+	if (err)
+		return err;
+	if (path_names_dir(c->key))
+		return g->path.found ? unmark(g) : VS_ERR_NOENT;
+	if (!g->path.found && !has_pending_file(g))
+		return VS_ERR_NOENT;
+	return actor_remove(g->actor, g->path.dir.id, g->path.rest, false,
+			    condition_of(g, check_unlink, c->if_match));
+}
+
 enum vs_err change_delete(struct actor *a, const struct change *c)
 {
 	struct guard g = {.actor = a, .change = c};
 	bool is_dir = path_names_dir(c->key);
-	enum vs_err err;
+	enum vs_err err = VS_ERR_CHANGED;
 
 	if (path_is_overgrown(c->key))
 		return VS_ERR_INVAL;
 	if (path_check_key(c->key))
 		return c->if_match ? VS_ERR_NOENT : VS_OK;
-	err = path_resolve(a, c->bucket, c->key, &g.path);
-	if (!err && !g.path.found && (is_dir || !has_pending_file(&g)))
-		err = VS_ERR_NOENT;
-	else if (!err && is_dir)
-		err = unmark(&g);
-	else if (!err)
-		err = actor_remove(a, g.path.dir.id, g.path.rest, false,
-				   (struct vfs_condition){check_unlink, &g, c->if_match != NULL});
+	for (uint32_t n = 0; n < ATTEMPTS && err == VS_ERR_CHANGED; n++)
+		err = delete_once(&g);
 	if (err == VS_ERR_NOENT || err == VS_ERR_NOTDIR || err == VS_ERR_ISDIR)
 		err = c->if_match ? VS_ERR_NOENT : VS_OK;
-	return err ? err : prune_upwards(a, c->bucket, is_dir ? c->key : path_parent(c->key));
+	return err ? err : prune_upwards(a, c, is_dir ? c->key : path_parent(c->key));
 }
 
 /* --- deleting many: rounds of batched removals from the leaves up, then the rest one by one --- */
@@ -481,10 +522,8 @@ struct deletion {
 static enum vs_err check_dir_object(void *arg, const struct vfs_target *t)
 {
 	const struct guard *g = arg;
-	size_t len;
 	enum vs_err err =
-		t->attr.size ? VS_ERR_NOTEMPTY
-			     : vfs_getxattr(g->actor->fs, t->attr.id, made.name, NULL, 0, &len);
+		t->attr.size ? VS_ERR_NOTEMPTY : check_made(g, t->attr.id, VS_ERR_NOTEMPTY);
 
 	if (!err)
 		err = check_unmark(arg, t);
@@ -503,18 +542,17 @@ static bool plan_removal(struct deletion *d)
 	const bool is_dir = path_names_dir(d->next);
 
 	d->removal.done = false;
-	if (path_check_key(d->next) ||
-	    path_resolve(g->actor, g->change->bucket, d->next, &g->path) || !g->path.found ||
+	if (path_check_key(d->next) || resolve(g, d->next) || !g->path.found ||
 	    (is_dir && g->path.attr.size))
 		return false;
 	d->removal = (struct vfs_removal){.dir = g->path.dir.id,
 					  .name = g->path.rest,
 					  .is_dir = is_dir,
 					  .id = g->path.attr.id,
-					  .condition = {.check = is_dir ? check_dir_object
-									: check_unlink,
-							.arg = g,
-							.on_content = g->change->if_match}};
+					  .condition = condition_of(g,
+								    is_dir ? check_dir_object
+									   : check_unlink,
+								    g->change->if_match)};
 	if (is_deleted(d))
 		d->removal.condition.check = check_prune;
 	return !d->removal.condition.check(g, &(struct vfs_target){.attr = g->path.attr});
@@ -557,7 +595,7 @@ enum vs_err change_delete_many(struct actor *a, const struct change *changes, ui
 					   .next = changes[n].key};
 	err = delete_in_rounds(a, all, count);
 	for (uint32_t n = 0; n < count && !err; n++) {
-		outcomes[n] = is_deleted(&all[n]) ? prune_upwards(a, changes[n].bucket, all[n].next)
+		outcomes[n] = is_deleted(&all[n]) ? prune_upwards(a, &changes[n], all[n].next)
 						  : change_delete(a, &changes[n]);
 		if (outcomes[n] && vs_err_class(outcomes[n]) == VS_CLASS_RETRY &&
 		    outcomes[n] != VS_ERR_BUSY)

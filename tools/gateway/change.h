@@ -3,6 +3,7 @@
  *
  * A put is one transaction, with the directories that its key needs.  Its conditions and the
  * permissions of what it replaces are checked against the state that the transaction depends on.
+ * That includes the whole path, so no change follows a directory that is renamed meanwhile.
  * Nothing here waits for the disk; see actor_sync.
  *
  * Errors besides those of the vfs and of path.h:
@@ -20,7 +21,7 @@
 #include "tools/gateway/sink.h"
 
 struct change {
-	uint64_t bucket;
+	struct bytes bucket;                  /* its name */
 	struct bytes key;                     /* of a put: it has passed path_check_key */
 	const char *if_match, *if_none_match; /* lists of ETags, or NULL */
 	const struct meta_headers *headers;   /* of a put; may be NULL */
