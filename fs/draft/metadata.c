@@ -99,27 +99,22 @@ enum vs_err metadata_txn_touch(struct fs *fs, struct txn *t, const struct inode 
 {
 	const struct bytes name = bytes_text(VFS_XATTR_STAMP);
 	const struct draft *d = inode_draft(i);
-	char old[STAMP_MAX] = "", next[STAMP_MAX + 3 * NUMBER_MAX], owner[NUMBER_MAX] = "", *items;
+	char old[STAMP_MAX] = "", next[STAMP_MAX + 3 * NUMBER_MAX], first[NUMBER_MAX] = "", *items;
 	size_t len = 0;
 	enum vs_err err;
 
 	if (!S_ISREG(o->mode) || !(o->flags & OBJECT_HAS_XATTR) || o->mtime_ns == old_mtime_ns ||
 	    (d && d->changed))
 		return VS_OK;
-	err = object_xattr_get(fs->keys, i->id, bytes_text(VFS_XATTR_DIGEST), old, 0, &len);
-	if (!err && len)
-		err = object_xattr_get(fs->keys, i->id, name, old, sizeof old - 1, &len);
+	err = object_xattr_get(fs->keys, i->id, name, old, sizeof old - 1, &len);
 	if (err || !len || len >= sizeof old)
 		return err == VS_ERR_NODATA ? VS_OK : err;
 	if (strtoull(old, &items, 10) != o->size || strtoll(items, &items, 10) != old_mtime_ns)
 		return VS_OK;
-	if (!strchr(items, '@')) {
-		if (o->btime_ns > old_mtime_ns) /* an older release has copied the digest */
-			return VS_OK;
-		snprintf(owner, sizeof owner, " @%" PRIu64, i->id);
-	}
+	if (!strchr(items, '~'))
+		snprintf(first, sizeof first, " ~%" PRId64, old_mtime_ns);
 	snprintf(next, sizeof next, "%" PRIu64 " %" PRId64 "%s%s", o->size, o->mtime_ns, items,
-		 owner);
+		 first);
 	return object_txn_xattr(fs->keys, t, i->id, name, bytes_text(next));
 }
 

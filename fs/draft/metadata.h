@@ -23,7 +23,7 @@ enum vs_err VS_MUST_USE metadata_txn_store(struct fs *fs, struct txn *t, const s
 					   const struct object *o);
 /* Before a change of the draft that leaves the content as it is. */
 void metadata_keep(struct inode *i);
-/* o has got a new mtime.  If its content is as it was put, the stamp follows, for later copies. */
+/* o has got a new mtime.  A stamp that matched the file follows. */
 enum vs_err VS_MUST_USE metadata_txn_touch(struct fs *fs, struct txn *t, const struct inode *i,
 					   const struct object *o, int64_t old_mtime_ns);
 /* Before a program sets an xattr: metadata for the draft replaces that of the old content. */

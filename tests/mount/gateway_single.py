@@ -192,7 +192,9 @@ def kept_metadata():
     put()
     subprocess.check_call("cp -a kept/k kept/copy && mv kept/copy kept/k", shell=True)
     assert served() == {"mtime", "iv"}
-    os.utime("kept/k")  # now it cannot be told from an editor's copy
+    os.utime("kept/k")
+    assert served() == {"mtime", "iv"}
+    os.setxattr("kept/k", "user.s3-stamp", b"4 1")  # as on an editor's copy
     os.setxattr("kept/k", "user.s3.x-amz-meta-iv", b"2")
     assert served() == {"iv"}
 
@@ -268,6 +270,21 @@ def rclone_times():
     assert after("touch -d @-0.5 d/k").startswith("-0.500")
     s3("PUT", "/timed/put", b"c").expect(200)
     assert after("touch -d @18 put && mv put d/k").startswith("18.000")
+
+    for client, size in (rclone, 1), (s3, 1), (rclone, 2 * MIB):
+        shown = after(f"head -c {size} /dev/zero >d/k && touch -d @19 d/k")
+        for source, target in ("d/k", "copy"), ("copy", "d/k"):
+            client("PUT", "/timed/" + target, headers={"x-amz-copy-source": "/timed/" + source}).expect(200)
+        assert after(":") == shown and "mtime" not in str(s3("HEAD", "/timed/d/k").headers)
+        assert float(after("printf x 1<>d/k")) > 20
+
+    lists = {f"x-amz-meta-{tool}-attrs": "mode:420/mtime:17/uid:0" for tool in ("s3cmd", "mc")}
+    for given in {}, {"x-amz-meta-mtime": "17", **lists}:
+        for command in "touch -d @21 d/k && cp -a d/k n && mv n d/k", "cp -a d/k n && touch -d @21 n && mv n d/k", \
+                "touch d/k && touch -d @21 d/k":
+            s3("PUT", "/timed/d/k", b"c", headers=given).expect(200)
+            assert after(command).startswith("21.000"), command
+    assert {s3("HEAD", "/timed/d/k").headers[name] for name in lists} == {"mode:420/mtime:21/uid:0"}
 
 
 def private_keys():
@@ -593,8 +610,8 @@ def kept_files():
             assert copy().expect(200).all("ETag") == [s3("HEAD", path).headers["ETag"]]
             assert os.stat("same/k").st_ino == inode and os.stat("same/k").st_mtime == 1
             assert os.getxattr("same/k", "user.mine") == b"1" and served() == given
-            os.utime("same/k")
-            assert served() == given
+            os.utime("same/k", (2, 2))
+            assert served()["x-amz-meta-mtime"].startswith("2.000")
             f.write(b"later")
         assert s3("GET", path).body == data + b"later" and not served()
 

@@ -11,7 +11,6 @@
 #define READ_ATTEMPTS 100u /* while a mount writes to the file */
 #define HASHED_MAX (128u << 20)
 #define S3CMD_ATTRS "x-amz-meta-s3cmd-attrs"
-#define RCLONE_TIME "x-amz-meta-mtime"
 #define RCLONE_MD5 "x-amz-meta-md5chksum"
 
 enum fault api_open_object(struct api_call *c)
@@ -117,23 +116,14 @@ static enum fault select_bytes(struct api_call *c)
 	return FAULT_NONE;
 }
 
-/*
- * Last-Modified advances with a rename, so rclone --update would take an old file for the newer
- * one. An edit may keep the mtime, so the digits below a millisecond come from the ETag.
- */
+/* Last-Modified advances with a rename, so rclone --update would take an old file for new. */
 static void put_exact_time(struct api_call *c)
 {
-	const struct version *v = &c->source.version;
-	const char *tool = api_md5_header(c);
-	const long long ms = llabs(v->attr.mtime_ns / 1000000);
-	char text[48];
+	const char *tool = api_md5_header(c), *time = meta_header(&c->headers, META_FILE_TIME);
 
-	if (v->is_dated || !tool || strcmp(tool, RCLONE_MD5) != 0 ||
-	    meta_header(&c->headers, RCLONE_TIME))
-		return;
-	snprintf(text, sizeof text, "%s%lld.%03lld%06" PRIu64, v->attr.mtime_ns < 0 ? "-" : "",
-		 ms / 1000, ms % 1000, checksum_xxh3(v->etag, strlen(v->etag)) % 1000000);
-	api_header(c, RCLONE_TIME, text);
+	if (time && text_is_header_value(time) && tool && !strcmp(tool, RCLONE_MD5) &&
+	    !meta_header(&c->headers, META_USER_TIME))
+		api_header(c, META_USER_TIME, time);
 }
 
 /* The parameter response-NAME overrides the stored header NAME. */
@@ -234,8 +224,11 @@ enum fault api_load_headers(struct api_call *c, const char *key, bool adds_md5)
 			 get_be64(md5 + 8));
 	else
 		(void)text_base64(md5, sizeof md5, text);
-	if (is_withheld && strstr(withheld, text))
-		return api_fault(c, meta_headers_load(&c->actor, v->attr.id, &c->headers));
+	if (is_withheld && strstr(withheld, text)) {
+		err = meta_headers_load(&c->actor, v->attr.id, &c->headers);
+		return api_fault(c,
+				 err ? err : meta_headers_follow_mtime(&c->actor, v, &c->headers));
+	}
 	if (adds_md5)
 		api_header(c, name, text);
 	return FAULT_NONE;

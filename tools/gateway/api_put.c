@@ -135,7 +135,7 @@ static enum fault find_source(struct api_call *c, struct copy *k)
 	return fault ? fault : api_fault(c, path_check_key(bytes_text(k->key)));
 }
 
-/* Tags are compared apart.  rclone sets the other two on every file whose time differs. */
+/* Tags are compared apart.  rclone sets the others on every file whose time differs. */
 static bool has_all_of(const struct meta_headers *m, const struct meta_headers *wanted)
 {
 	for (uint32_t n = 0; n < wanted->count; n++) {
@@ -143,7 +143,8 @@ static bool has_all_of(const struct meta_headers *m, const struct meta_headers *
 
 		if (!value && !strcmp(name, "content-type"))
 			value = API_DEFAULT_TYPE;
-		if (!request_word_in(API_TAGS_HEADER " x-amz-meta-mtime x-amz-meta-md5chksum ",
+		if (!request_word_in(API_TAGS_HEADER " " META_FILE_TIME " " META_USER_TIME
+						     " x-amz-meta-md5chksum ",
 				     name) &&
 		    (!value || strcmp(value, wanted->xattr[n].value.p) != 0))
 			return false;

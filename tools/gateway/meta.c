@@ -12,6 +12,7 @@
 #define AHEAD_NS INT64_C(1000000000) /* clocks that are right differ by less */
 #define DIGEST_VERSION 1u
 #define ITEM_HASH_MAX 10u
+#define TIME_TEXT_MAX 48u
 #define PART_SIZE_LEN 5u
 #define NAMES_MAX 65536u /* as for listxattr(2) */
 
@@ -74,6 +75,7 @@ static bool decode_digest(struct bytes value, struct version *v)
 	kind = reader_u8(&r);
 	if (format != DIGEST_VERSION || kind >= SUM_KINDS)
 		return false;
+	v->put_ns = mtime_ns;
 	d.sum.kind = kind;
 	d.sum.composite = reader_u8(&r);
 	read_bytes(&r, d.sum.value, meta_sum_len(kind));
@@ -248,18 +250,34 @@ enum vs_err meta_headers_load(struct actor *a, uint64_t id, struct meta_headers 
 	return err == VS_ERR_RANGE ? VS_OK : err;
 }
 
+static bool is_one_of(const char *headers, const struct vfs_xattr *x)
+{
+	return request_word_in(headers, (const char *)x->name.p + strlen(META_HEADER_PREFIX));
+}
+
+static bool holds_time(const struct vfs_xattr *x)
+{
+	return is_one_of(META_FILE_TIME " " META_USER_TIME
+					" x-amz-meta-s3cmd-attrs x-amz-meta-mc-attrs ",
+			 x);
+}
+
+static bool holds_md5(const struct vfs_xattr *x)
+{
+	return is_one_of("x-amz-meta-md5chksum x-amz-meta-s3cmd-attrs ", x);
+}
+
 static bool describes_content(const struct vfs_xattr *x)
 {
 	if (!strcmp(x->name.p, METADATA_XATTR_ENCODING))
 		return !metadata_encoding_has_magic(x->value);
-	return bytes_starts(x->name, bytes_text(VFS_XATTR_METADATA));
+	return bytes_starts(x->name, bytes_text(VFS_XATTR_METADATA)) || holds_time(x);
 }
 
 /* Sync tools skip or reject a file by these, and do without them if they are missing. */
 static bool is_validator(const struct vfs_xattr *x)
 {
-	return request_word_in("mtime md5chksum s3cmd-attrs mc-attrs ",
-			       (const char *)x->name.p + strlen(VFS_XATTR_METADATA));
+	return holds_time(x) || holds_md5(x);
 }
 
 /* The value follows the name in meta_headers.text. */
@@ -275,18 +293,19 @@ struct stamp {
 	char text[META_STAMP_MAX];
 	const char *items;
 	bool same_size, same_time;
-	bool is_own; /* the file is the one that was put, and no later copy of its attributes */
+	bool is_touched; /* the file had another mtime when it got its headers */
+	bool is_own;     /* the file is the one that was put, and no later copy of its attributes */
 };
 
-static enum vs_err VS_MUST_USE load_stamp(struct actor *a, const struct vfs_attr *attr,
-					  struct stamp *s)
+static enum vs_err VS_MUST_USE load_stamp(struct actor *a, const struct version *v, struct stamp *s)
 {
+	const struct vfs_attr *attr = &v->attr;
 	size_t len;
 	int64_t mtime_ns;
 	char *end;
 	enum vs_err err;
 
-	*s = (struct stamp){.items = ""};
+	*s = (struct stamp){.items = "", .is_touched = v->put_ns && v->put_ns != attr->mtime_ns};
 	err = vfs_getxattr(a->fs, attr->id, bytes_text(VFS_XATTR_STAMP), s->text,
 			   sizeof s->text - 1, &len);
 	if (err)
@@ -295,7 +314,11 @@ static enum vs_err VS_MUST_USE load_stamp(struct actor *a, const struct vfs_attr
 	mtime_ns = strtoll(end, &end, 10);
 	s->same_time = mtime_ns == attr->mtime_ns;
 	s->items = end;
-	end = strchr(end, '@');
+	end = strchr(s->items, '~');
+	if (end)
+		mtime_ns = strtoll(end + 1, NULL, 10);
+	s->is_touched = mtime_ns != attr->mtime_ns;
+	end = strchr(s->items, '@');
 	s->is_own = end ? strtoull(end + 1, NULL, 10) == attr->id && !attr->date.old_write
 			: attr->btime_ns <= mtime_ns;
 	return VS_OK;
@@ -308,12 +331,14 @@ static bool is_current(const struct stamp *s, const struct vfs_xattr *x)
 	char hash[ITEM_HASH_MAX];
 
 	if (strstr(s->items, item_hash(x, hash)))
-		return agrees && !(s->is_own && is_validator(x));
+		return agrees && !(s->is_own && is_validator(x)) &&
+		       !(s->is_touched && holds_md5(x));
 	/* A stamp that lists its attributes does not vouch for those of an earlier copy. */
 	return (agrees && !s->items[strspn(s->items, " \n")]) || !is_validator(x);
 }
 
-enum vs_err meta_headers_of(struct actor *a, const struct version *v, struct meta_headers *out)
+static enum vs_err VS_MUST_USE load_current(struct actor *a, const struct version *v,
+					    struct meta_headers *out)
 {
 	struct stamp stamp;
 	bool is_outdated;
@@ -323,7 +348,7 @@ enum vs_err meta_headers_of(struct actor *a, const struct version *v, struct met
 
 	if (err || v->has_digest || !meta_describes_content(out))
 		return err;
-	err = load_stamp(a, &v->attr, &stamp);
+	err = load_stamp(a, v, &stamp);
 	if (err)
 		return err;
 	err = vfs_getxattr(a->fs, v->attr.id, bytes_text(VFS_XATTR_DIGEST), NULL, 0, &len);
@@ -339,6 +364,56 @@ enum vs_err meta_headers_of(struct actor *a, const struct version *v, struct met
 			out->xattr[kept++] = out->xattr[n];
 	out->count = kept;
 	return VS_OK;
+}
+
+enum vs_err meta_headers_of(struct actor *a, const struct version *v, struct meta_headers *out)
+{
+	const enum vs_err err = load_current(a, v, out);
+
+	return err ? err : meta_headers_follow_mtime(a, v, out);
+}
+
+/* An edit may keep the mtime, so the digits below a millisecond come from the ETag. */
+static struct bytes file_time(const struct version *v, char text[TIME_TEXT_MAX])
+{
+	const long long ms = llabs(v->attr.mtime_ns / 1000000);
+
+	snprintf(text, TIME_TEXT_MAX, "%s%lld.%03lld%06" PRIu64, v->attr.mtime_ns < 0 ? "-" : "",
+		 ms / 1000, ms % 1000, checksum_xxh3(v->etag, strlen(v->etag)) % 1000000);
+	return bytes_text(text);
+}
+
+/* Header n moves to the end.  s3cmd and mc have the time in a list: "mode:420/mtime:17/uid:0". */
+static void replace_time(struct meta_headers *m, uint32_t n, const struct version *v)
+{
+	const char *name = meta_header_name(m, n), *old = m->xattr[n].value.p;
+	const char *field = strstr(old, "mtime:");
+	char value[VFS_PLACE_XATTR_MAX + TIME_TEXT_MAX];
+
+	if (field)
+		snprintf(value, sizeof value, "%.*smtime:%" PRId64 "%s", (int)(field - old), old,
+			 v->attr.mtime_ns / 1000000000, strchrnul(field, '/'));
+	else if (strstr(name, "-attrs"))
+		return;
+	m->xattr[n] = m->xattr[--m->count];
+	(void)meta_headers_add(m, name, field ? bytes_text(value) : file_time(v, value));
+}
+
+enum vs_err meta_headers_follow_mtime(struct actor *a, const struct version *v,
+				      struct meta_headers *m)
+{
+	struct stamp stamp = {.is_touched = false};
+	char text[TIME_TEXT_MAX];
+	const enum vs_err err =
+		v->has_digest && v->put_ns == v->attr.mtime_ns ? VS_OK : load_stamp(a, v, &stamp);
+
+	for (uint32_t n = m->count; stamp.is_touched && n--;)
+		if (holds_time(&m->xattr[n]))
+			replace_time(m, n, v);
+	if ((stamp.is_touched || !v->is_dated) && !meta_header(m, META_USER_TIME) &&
+	    !meta_header(m, META_FILE_TIME))
+		(void)meta_headers_add(m, META_FILE_TIME, file_time(v, text));
+	return err;
 }
 
 const char *meta_header(const struct meta_headers *m, const char *name)

@@ -3,7 +3,9 @@
  *
  *   user.s3.HEADER            a stored header, such as content-type or x-amz-meta-color
  *   user.s3-stamp             "SIZE MTIME" of the content that was put, and a hash of each item of
- *                             its user metadata; then " @FILE_ID" if that file is older than these
+ *                             its user metadata; then " @FILE_ID" if that file is older than these;
+ *                             then " ~FIRST_MTIME" if MTIME has followed a touch
+ *   user.s3.mtime             of a copy: the META_FILE_TIME of its source
  *   trusted.veristore.digest  u8 version (1) | u64 size | i64 mtime | 16 bytes MD5 | u16 parts |
  *                             16 bytes upload id | u8 checksum kind | u8 composite | checksum
  *   trusted.veristore.parts   u8 checksum length | for each part: u32, u8 size | checksum
@@ -23,6 +25,9 @@
 #include "tools/gateway/actor.h"
 
 #define META_HEADER_PREFIX "user.s3."
+/* Among the headers, but not served as one: the file's time, if Last-Modified does not tell it. */
+#define META_FILE_TIME "mtime"
+#define META_USER_TIME "x-amz-meta-mtime"
 #define META_XATTR_PARTS "trusted.veristore.parts"
 #define META_XATTR_BODY "trusted.veristore.body"
 
@@ -58,6 +63,7 @@ struct digest {
 struct version {
 	struct vfs_attr attr; /* the size of a directory is that of its body */
 	int64_t modified_ns;  /* Last-Modified */
+	int64_t put_ns;       /* the time in its digest, even in one that is outdated; or 0 */
 	bool is_dated;        /* a PUT has set that time, so no earlier version has a later one */
 	bool has_digest;
 	struct digest digest;
@@ -109,6 +115,9 @@ enum vs_err VS_MUST_USE meta_headers_load(struct actor *a, uint64_t id, struct m
 /* The same for a version, without user metadata that was put with another content. */
 enum vs_err VS_MUST_USE meta_headers_of(struct actor *a, const struct version *v,
 					struct meta_headers *out);
+/* Give the headers of a version the time of its file.  meta_headers_of includes this. */
+enum vs_err VS_MUST_USE meta_headers_follow_mtime(struct actor *a, const struct version *v,
+						  struct meta_headers *m);
 /* The value of that header, or NULL. */
 const char *meta_header(const struct meta_headers *m, const char *name);
 /* Remove those whose attributes begin with the prefix. */
