@@ -514,6 +514,7 @@ def markers():
         write(b"markers/" + name, b"")
     shown = ["\ufffd", "%41", "a\ufffd%", "apple", "b\ufffd", "b\ufffd", "c"]
     assert walk({}, "marker", "NextMarker") == shown
+    assert walk({"marker": "//c"}, "marker", "NextMarker") == shown[2:]
     assert walk({"versions": ""}, "key-marker", "NextKeyMarker") == shown
     assert walk({"list-type": 2}, "continuation-token", "NextContinuationToken") == shown
     uploads = {key: s3.begin_upload("/markers/" + key) for key in ("a\1", "apple")}

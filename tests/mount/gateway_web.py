@@ -181,7 +181,7 @@ def forms():
     data = b"\r\n--limi" * 200000
     fields = {"key": "up/${filename}", "Content-Type": "image/png", "success_action_status": 201, **s3.sign_form(
         [{"bucket": "forms"}, ["starts-with", "$key", "up/"], ["starts-with", "$content-type", "image/"],
-         ["content-length-range", 2, len(data)], {"success_action_status": "201"}])}
+         ["content-length-range", 2, float(len(data))], {"success_action_status": "201"}])}
     for change in ({"key": "other"}, {"x-amz-meta-a": 1}, {"Content-Type": "image/png, text/html"},
                    {"x-amz-signature": "0" * 64}):
         s3.post_form("/forms", {**fields, **change}, b"data").expect(403)
@@ -200,7 +200,8 @@ def forms():
     assert s3("HEAD", "/forms/named").headers["x-amz-meta-name"] == "a;b.txt"
     s3("PUT", "/forms/named", headers={"x-amz-tagging-count": "1"}).expect(200)  # s3cmd modify sends it back
     s3("DELETE", "/forms/named").expect(204)
-    fields = {"key": "a b", "success_action_redirect": ORIGIN + "/?n=1", "tagging": TAGS.decode()}
+    fields = {"key": "a b", "acl": "", "x-amz-storage-class": "",
+              "success_action_redirect": ORIGIN + "/?n=1", "tagging": TAGS.decode()}
     reply = s3.post_form("/forms", {**fields, **s3.sign_form([{"bucket": "forms"}, fields])}, b"").expect(303)
     assert reply.headers["Location"] == f"{ORIGIN}/?n=1&bucket=forms&key=a%20b&etag=%22{etag_of(b'')[1:-1]}%22"
     assert s3("GET", "/forms/a b").headers["x-amz-tagging-count"] == "1"

@@ -11,7 +11,7 @@ static void replace_head(struct request *r, const struct form *f)
 			r->header[kept++] = r->header[n];
 	r->header_count = kept;
 	r->param_count = 0;
-	r->key = text_string(&f->key);
+	r->key = form_field(f, "key");
 	r->is_form = true;
 	for (const struct s3_header *h = f->field; h < f->field + f->count; h++) {
 		if (!strcmp(h->name, "acl"))
@@ -27,7 +27,7 @@ enum fault api_take_form(struct api_call *c)
 {
 	enum fault fault;
 
-	if (!c->form->key.len)
+	if (!*form_field(c->form, "key"))
 		return api_refuse(c, FAULT_FORM_FIELD, "key");
 	c->form_limits = (struct form_limits){0, API_CONTENT_MAX};
 	fault = form_check_policy(c->form, c->request.bucket, actor_now_ns(&c->actor) / 1000000000,

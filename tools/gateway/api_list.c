@@ -7,7 +7,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-/* No key begins with this.  A marker that does is a key, percent-encoded. */
+/* No key begins with this.  It marks one that XML cannot hold, percent-encoded. */
 #define ENCODED_MARKER "//"
 #define METADATA_PAGE_MAX 100u /* so that a page takes no more memory than one without */
 #define STRICT_ATTEMPTS 2u     /* the rest tolerate puts and deletes, which may never pause */
@@ -88,8 +88,8 @@ static enum fault page_begin(struct page *p, struct api_call *c, const char *roo
 		return fault;
 	p->after = param(c, marker_name);
 	if (!strncmp(p->after, ENCODED_MARKER, strlen(ENCODED_MARKER)) &&
-	    !decode_after(p, p->after + strlen(ENCODED_MARKER)))
-		return api_refuse(c, FAULT_ARGUMENT, marker_name);
+	    (!decode_after(p, p->after + strlen(ENCODED_MARKER)) || text_fits_xml(p->after)))
+		p->after = param(c, marker_name);
 	return FAULT_NONE;
 }
 

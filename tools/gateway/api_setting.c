@@ -127,8 +127,10 @@ bool api_asks_public(const struct api_call *c)
 
 static enum fault read_acl(const struct api_call *c, uint32_t owner, bool *is_public)
 {
+	const char *acl = request_header(&c->request, "x-amz-acl");
+
 	*is_public = api_asks_public(c);
-	if (request_header(&c->request, "x-amz-acl"))
+	if (acl && *acl)
 		return c->document.len ? FAULT_XML : FAULT_NONE;
 	return document_acl(text_bytes(&c->document), owner, is_public);
 }

@@ -61,18 +61,21 @@ void exchange_free(struct exchange *x)
 
 /* --- the head --- */
 
+static enum fault pass_gate(struct exchange *x)
+{
+	return atomic_load(&x->host->gate.closed)
+		       ? FAULT_STOPPING
+		       : api_fault(&x->call, actor_enter(&x->call.actor));
+}
+
 static enum fault enter(struct exchange *x)
 {
-	struct api_call *c = &x->call;
-	enum vs_err err;
+	enum fault fault = pass_gate(x);
 
-	if (atomic_load(&x->host->gate.closed))
-		return FAULT_STOPPING;
-	err = actor_enter(&c->actor);
-	if (!err && !x->is_fresh)
-		err = vfs_fresh(c->actor.fs);
-	x->is_fresh = !err;
-	return api_fault(c, err);
+	if (!fault && !x->is_fresh)
+		fault = api_fault(&x->call, vfs_fresh(x->call.actor.fs));
+	x->is_fresh = !fault;
+	return fault;
 }
 
 static enum fault find_key(struct exchange *x, struct credential *out)
@@ -151,9 +154,7 @@ static enum fault admit_anonymous(struct exchange *x)
 static enum fault admit(struct exchange *x)
 {
 	struct request *r = &x->call.request;
-	enum fault fault = atomic_load(&x->host->gate.closed)
-				   ? FAULT_STOPPING
-				   : api_fault(&x->call, actor_enter(&x->call.actor));
+	enum fault fault = pass_gate(x);
 
 	if (!fault)
 		fault = auth_parse(r, actor_now_ns(&x->call.actor) / 1000000000, &x->auth);
@@ -419,7 +420,7 @@ void exchange_feed(struct exchange *x, struct bytes body)
 
 /* --- the reply --- */
 
-/* While the body arrived, a directory may have moved, the key changed, or the node remounted. */
+/* While the body arrived, permissions or the key may have changed, or the node remounted. */
 static enum fault authorize_again(struct exchange *x)
 {
 	const struct credential *then = &x->call.credential;

@@ -73,13 +73,13 @@ static const char known_headers[] =
 
 /* These are accepted with the values that describe what happens anyway, or that are implemented. */
 static const struct s3_header restricted_headers[] = {
-	{"acl", "private public-read bucket-owner-read bucket-owner-full-control "},
-	{"storage-class", "STANDARD REDUCED_REDUNDANCY "},
+	{"acl", " private public-read bucket-owner-read bucket-owner-full-control "},
+	{"storage-class", " STANDARD REDUCED_REDUNDANCY "},
 	{"bucket-object-lock-enabled", "false False "},
 	{"object-lock-legal-hold", "OFF "},
 	{"server-side-encryption-bucket-key-enabled", "false False "},
 	{"object-ownership", "BucketOwnerEnforced ObjectWriter BucketOwnerPreferred "},
-	{"security-token", " "},
+	{"security-token", " "}, /* a leading space allows the empty value */
 	{"tagging-directive", "COPY REPLACE "},
 	{"metadata-directive", "COPY REPLACE "},
 	{"object-annotation-directive", "COPY EXCLUDE "},

@@ -48,7 +48,6 @@ enum fault form_init(struct form *f, const char *content_type)
 void form_fini(struct form *f)
 {
 	text_fini(&f->input);
-	text_fini(&f->key);
 	text_fini(&f->values);
 }
 
@@ -100,7 +99,7 @@ static struct bytes filename_of(const char *disposition)
 
 static bool expand_fields(struct form *f, struct bytes filename)
 {
-	bool fits = expand(&f->key, form_field(f, "key"), filename);
+	bool fits = true;
 	size_t off = 0;
 
 	for (uint32_t n = 0; fits && n < f->count; n++) {

@@ -24,8 +24,7 @@ struct form {
 	struct text input;
 	size_t used;        /* of the input */
 	const char *name;   /* of the field at hand; NULL before the first */
-	struct text key;    /* that field, with the file's name in place of ${filename} */
-	struct text values; /* likewise all fields, once the file has begun */
+	struct text values; /* once the file has begun, with its name in place of ${filename} */
 	uint32_t count;
 	struct s3_header field[FORM_FIELDS_MAX];
 	char head[FORM_HEAD_MAX]; /* their strings, at their offsets in the input */

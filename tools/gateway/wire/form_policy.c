@@ -64,8 +64,6 @@ static bool check_field(struct checking *k, const char *name, const json_t *oper
 
 	if (!wanted)
 		return false;
-	if (!strcasecmp(name, "key"))
-		value = text_string(&k->form->key);
 	if (!strcasecmp(name, "bucket")) {
 		value = k->bucket;
 		k->has_bucket = true;
@@ -79,10 +77,14 @@ static bool check_field(struct checking *k, const char *name, const json_t *oper
 
 static bool parse_length(const json_t *value, uint64_t *out)
 {
+	const double len = json_number_value(value);
+
 	if (json_is_string(value))
 		return text_number(json_string_value(value), INT64_MAX, out);
-	*out = (uint64_t)json_integer_value(value);
-	return json_is_integer(value) && json_integer_value(value) >= 0;
+	if (!json_is_number(value) || len < 0)
+		return false;
+	*out = len < (double)INT64_MAX ? (uint64_t)len : INT64_MAX;
+	return true;
 }
 
 static bool check_array(struct checking *k, const json_t *condition)
