@@ -13,7 +13,7 @@
 
 #include <stdio.h>
 
-#define REPORT_LEN_MAX (200 + NODE_VERSION_MAX + 4 * MEMBERS_MAX)
+#define REPORT_LEN_MAX (208 + NODE_VERSION_MAX + 4 * MEMBERS_MAX)
 #define DEAF_MS 500u /* the thread that waits so long for the disk may be that of a connection */
 
 void node_gossip_collect(struct node *n, struct node_report *out)
@@ -39,18 +39,26 @@ void node_gossip_collect(struct node *n, struct node_report *out)
 
 static void store_report(struct node *n, const struct node_report *report) REQUIRES(n->mutex)
 {
-	uint64_t clock_ns;
-	bool disputed;
+	uint64_t clock_ns, disputed_ns;
 
 	if (!node_reports_store(n, report))
 		return;
-	clock_ns = node_reports_majority_clock(n, &disputed);
-	expiry_set_disputed(keyspace_expiry(store_keyspace(n->store)), disputed);
+	clock_ns = node_reports_majority_clock(n, &disputed_ns);
+	expiry_set_disputed(keyspace_expiry(store_keyspace(n->store)),
+			    disputed_ns ? disputed_ns + store_mono_ns(n->store) : 0);
 	if (clock_ns)
 		expiry_set_majority_time(keyspace_expiry(store_keyspace(n->store)),
 					 clock_ns + store_mono_ns(n->store));
 	node_compare_reports(n);
 	node_links_review(n);
+}
+
+static uint64_t undisputed_clock(const struct node *n) REQUIRES(n->mutex)
+{
+	uint64_t disputed_ns;
+	const uint64_t clock_ns = node_reports_majority_clock(n, &disputed_ns);
+
+	return disputed_ns ? 0 : clock_ns;
 }
 
 void node_gossip_send(struct node *n, struct node_report *own)
@@ -69,6 +77,7 @@ void node_gossip_send(struct node *n, struct node_report *own)
 	node_health_fill(n, &own->health);
 	node_links_missed(n, node_writer_busy_ms(n) >= DEAF_MS, &own->missed);
 	own->clock_ns = store_now_ns(n->store) - store_mono_ns(n->store);
+	own->agreed_ns = undisputed_clock(n);
 	store_report(n, own);
 	writer_le64(&w, own->mark_index);
 	writer_le64(&w, own->mark_hash);
@@ -101,6 +110,7 @@ void node_gossip_send(struct node *n, struct node_report *own)
 	writer_le64(&w, store_now_ns(n->store));
 	writer_le64(&w, own->health.client_expiry_s);
 	writer_le64(&w, own->health.trusted_cas);
+	writer_le64(&w, own->agreed_ns ? own->agreed_ns + store_mono_ns(n->store) : 0);
 	vs_assert(!w.bad);
 	node_links_probe(n);
 	node_members_broadcast(n, NODE_INFO, 0, bytes_of(buf, w.len));
@@ -174,5 +184,7 @@ void node_gossip_on_report(struct node *n, uint32_t from, struct bytes body)
 	report.health.client_expiry_s = reader_le64(&r);
 	report.health.trusted_cas = reader_le64(&r);
 	report.clock_ns = time_ns ? time_ns - store_mono_ns(n->store) : 0;
+	time_ns = reader_le64(&r);
+	report.agreed_ns = time_ns ? time_ns - store_mono_ns(n->store) : 0;
 	store_report(n, &report);
 }

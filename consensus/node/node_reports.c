@@ -137,25 +137,48 @@ uint64_t node_reports_earlier_terms_end(const struct node *n)
 	return n->now_ms - quorum_index(age_ms, count);
 }
 
-uint64_t node_reports_majority_clock(const struct node *n, bool *disputed)
+static bool clocks_agree(uint64_t a_ns, uint64_t b_ns)
+{
+	const uint64_t skew_ns = EXPIRY_SKEW_S * UINT64_C(1000000000);
+
+	return a_ns && b_ns && (a_ns - b_ns < skew_ns || b_ns - a_ns < skew_ns);
+}
+
+/* A clock that some member knows to be the majority's, or 0. */
+static uint64_t confirmed_clock(const struct node *n) REQUIRES(n->mutex)
+{
+	const struct node_report *all = n->reports->report;
+
+	for (const struct node_report *r = all; r < all + MEMBERS_MAX; r++)
+		for (const struct node_report *witness = all; witness < all + MEMBERS_MAX;
+		     witness++)
+			if (clocks_agree(r->clock_ns, witness->agreed_ns))
+				return r->clock_ns;
+	return 0;
+}
+
+/* A restart forgets the clocks of the voters that are down, so the others vouch for them. */
+uint64_t node_reports_majority_clock(const struct node *n, uint64_t *disputed_ns)
 {
 	const struct membership *m = raft_members(n->raft);
 	const uint64_t mono_ns = store_mono_ns(n->store);
-	uint64_t time_ns[MEMBERS_MAX], agreed_ns;
+	uint64_t time_ns[MEMBERS_MAX], agreed_ns, latest_ns = 0;
 	uint32_t count = 0, agreeing = 0;
 
 	for (uint32_t i = 0; i < m->count; i++) {
 		const struct node_report *r = node_reports_find(n, m->m[i].id);
+		const uint64_t clock_ns = r ? r->clock_ns : confirmed_clock(n);
 
 		if (m->m[i].role == MEMBER_VOTER)
-			time_ns[count++] = r && r->clock_ns ? r->clock_ns + mono_ns : 0;
+			time_ns[count++] = clock_ns ? clock_ns + mono_ns : 0;
 	}
 	agreed_ns = count ? quorum_index(time_ns, count) : 0;
-	for (uint32_t i = 0; i < count; i++)
-		agreeing +=
-			(time_ns[i] > agreed_ns ? time_ns[i] - agreed_ns : agreed_ns - time_ns[i]) <
-			EXPIRY_SKEW_S * UINT64_C(1000000000);
-	*disputed = 2 * agreeing <= count;
+	for (uint32_t i = 0; i < count; i++) {
+		agreeing += clocks_agree(time_ns[i], agreed_ns);
+		if (time_ns[i] > latest_ns)
+			latest_ns = time_ns[i];
+	}
+	*disputed_ns = agreed_ns && 2 * agreeing <= count ? latest_ns - mono_ns : 0;
 	return agreed_ns ? agreed_ns - mono_ns : 0;
 }
 

@@ -61,7 +61,8 @@ struct node_report {
 	uint64_t earlier_support_ms; /* see raft_status; on the receiver's clock, and never too
 					early */
 	struct node_missed missed;
-	uint64_t clock_ns; /* its wall clock minus the monotonic one here; 0: not reported */
+	uint64_t clock_ns;  /* its wall clock minus the monotonic one here; 0: not reported */
+	uint64_t agreed_ns; /* likewise the time on which it knows a majority to agree */
 	/* Set by node_reports_store. */
 	uint64_t heard_ms; /* 0: this place is unused */
 	struct node_watch watch;
@@ -85,9 +86,10 @@ bool node_reports_is_live_voter(const struct node *n, const struct node_report *
 uint32_t node_reports_successor(const struct node *n) REQUIRES(n->mutex);
 /* A time after which no barrier began that a leader of an earlier term confirmed. */
 uint64_t node_reports_earlier_terms_end(const struct node *n) REQUIRES(n->mutex);
-/* The latest time that the clocks of a majority have reached, in the form of clock_ns.  *disputed:
- * no majority is near it. */
-uint64_t node_reports_majority_clock(const struct node *n, bool *disputed) REQUIRES(n->mutex);
+/* The latest time that the clocks of a majority have reached, in the form of clock_ns.
+ * *disputed_ns: 0, or the latest of the clocks if no majority is near that time. */
+uint64_t node_reports_majority_clock(const struct node *n, uint64_t *disputed_ns)
+	REQUIRES(n->mutex);
 /* The highest index known to be committed.  A stuck follower still receives reports. */
 uint64_t node_reports_highest_commit(const struct node *n) REQUIRES(n->mutex);
 

@@ -180,7 +180,7 @@ void node_status(struct node *n, struct node_status *out)
 	(void)node_now(n);
 	m = raft_members(n->raft);
 	commit = node_reports_highest_commit(n);
-	clock_ns = node_reports_majority_clock(n, &(bool){false});
+	clock_ns = node_reports_majority_clock(n, &(uint64_t){0});
 	out->id = n->cfg.id;
 	out->leader = n->st.leader;
 	out->cluster = n->cfg.cluster;

@@ -24,7 +24,7 @@ struct timer {
 struct expiry {
 	struct env *env;
 	_Atomic uint64_t majority_ns; /* its time minus the monotonic clock; 0: unknown */
-	_Atomic bool is_disputed;
+	_Atomic uint64_t disputed_ns; /* likewise */
 	struct mutex mutex;
 	struct timer *timer GUARDED_BY(mutex); /* sorted by key */
 	size_t count GUARDED_BY(mutex);
@@ -64,9 +64,9 @@ void expiry_set_majority_time(struct expiry *e, uint64_t now_ns)
 	e->majority_ns = now_ns - mono_ns(e);
 }
 
-void expiry_set_disputed(struct expiry *e, bool disputed)
+void expiry_set_disputed(struct expiry *e, uint64_t latest_ns)
 {
-	e->is_disputed = disputed;
+	e->disputed_ns = latest_ns ? latest_ns - mono_ns(e) : 0;
 }
 
 uint64_t expiry_now_ns(struct expiry *e)
@@ -87,11 +87,10 @@ uint64_t expiry_choose_date(uint64_t own_ns, uint64_t majority_ns)
 
 uint64_t expiry_date_ns(struct expiry *e)
 {
-	const uint64_t offset = e->majority_ns, own = e->env->ops->now_real_ns(e->env);
+	const uint64_t disputed = e->disputed_ns, offset = disputed ? disputed : e->majority_ns;
+	const uint64_t own = e->env->ops->now_real_ns(e->env);
 
-	if (!offset || (e->is_disputed && own > offset + mono_ns(e)))
-		return own;
-	return expiry_choose_date(own, offset + mono_ns(e));
+	return offset ? expiry_choose_date(own, offset + mono_ns(e)) : own;
 }
 
 static void prune(struct expiry *e, uint64_t now) REQUIRES(e->mutex)

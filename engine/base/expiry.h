@@ -43,8 +43,11 @@ void expiry_free(struct expiry *e); /* may be NULL */
 
 /* Tell it the present time of a majority of the cluster, in ns since 1970. */
 void expiry_set_majority_time(struct expiry *e, uint64_t now_ns);
-/* Whether that time is only a lower bound, because the clocks of no majority agree on it. */
-void expiry_set_disputed(struct expiry *e, bool disputed);
+/*
+ * If no majority agrees on that time: the latest of the clocks; else 0.  Dates follow it, because
+ * programs delete what is dated too early.
+ */
+void expiry_set_disputed(struct expiry *e, uint64_t latest_ns);
 /* The agreed time, for stored times and schedules: the wall clock, unless the majority differs. */
 uint64_t expiry_now_ns(struct expiry *e);
 /* The same, but never behind the majority: for dates that are compared across nodes. */

@@ -57,3 +57,20 @@ cl_start 1 "s3=$CL_IP:9001"
 cl_await_health "$T/d1" clock
 echo new >"$T/m1/bucket/second" || fail "cannot write"
 expect_recent 1 second
+
+# Node 1 vouches for the time when node 3 restarts with a wrong clock.
+for shift in +1h -1h; do
+	cl_stop 3
+	SHIFT=$shift cl_start 3
+	cl_await_health "$T/d3" 'clock of node 3'
+	echo new >"$T/m3/bucket/third" || fail "cannot write"
+	expect_recent 1 third
+done
+
+# Nobody knows which clock is right.
+cl_stop 1 3
+cl_start 1 "s3=$CL_IP:9001"
+SHIFT=-1h cl_start 3
+cl_await_health "$T/d3" clock
+echo new >"$T/m3/bucket/fourth" || fail "cannot write"
+expect_recent 1 fourth
