@@ -163,6 +163,7 @@ def rotated_directory():
     with concurrent.futures.ThreadPoolExecutor(6) as pool:
         jobs = [pool.submit(change, node) for node in NODES * 2]
         try:
+            until("a PUT has arrived", lambda: os.path.exists(f"{top}/live/d/k"))
             for n in range(100):
                 paths = [f"{top}/{name}{n % 2 * '/d'}".encode() for name in ("live", f"next{n}")]
                 assert ctypes.CDLL(None).renameat2(AT_FDCWD, paths[0], AT_FDCWD, paths[1], RENAME_EXCHANGE) == 0
@@ -171,7 +172,6 @@ def rotated_directory():
             done.set()
     for job in jobs:
         job.result()
-    assert any("k" in found for found in archived.values())
     assert [n for n, found in archived.items() if files(f"{top}/next{n}/d") != found] == []
 
 
