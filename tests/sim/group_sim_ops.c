@@ -210,8 +210,9 @@ static void op_create(struct call *u)
 	/* A client's also outlasts its member, but not its session. */
 	if (mesh_is_client(u->node))
 		lasts = u->s->weather.crashes - crashes <= 1 && evictions % 2 == 0 &&
-			evictions == u->s->weather.evictions &&
-			!env_mem_is_off(mesh_disk(u->s->m, u->node));
+			evictions == u->s->weather.evictions;
+	/* A crash is counted only once the calls on its node have returned. */
+	lasts &= !env_mem_is_off(mesh_disk(u->s->m, u->node));
 	if (lasts && coop_now_ns() - began_ns < GROUP_TIMEOUT_MS * UINT64_C(1000000))
 		deferred = false;
 	if (deferred && (u->s->o.faults || u->s->with & GROUP_DAMAGE) &&
