@@ -430,6 +430,9 @@ void tier_status(struct tier *t, struct tier_status *out)
 		snprintf(out->error, sizeof out->error,
 			 "it refuses the data of some files, which only the nodes have; the "
 			 "leader's log names them");
+	if (!*out->error && t->isolating)
+		snprintf(out->error, sizeof out->error,
+			 "it keeps failing on some data; later uploads wait until that is found");
 	tier_collect_status(t, out);
 	bucket_address(t, &out->state);
 	out->versioned = bucket_is_versioned(t);

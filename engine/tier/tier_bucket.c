@@ -473,7 +473,7 @@ enum vs_err bucket_put(struct tier *t, const char *name, struct bytes data)
 enum vs_err bucket_offer(struct tier *t, const char *name, struct bytes data,
 			 struct bucket_offer *offer)
 {
-	const uint64_t slow_ms = tier_now_ms() + SLOW_MS + t->config.timeout_ms / 2;
+	uint64_t since_ms = tier_now_ms();
 	char why[OBJSTORE_WHY_MAX] = "";
 	struct client c;
 	uint32_t attempts = 0;
@@ -487,7 +487,10 @@ enum vs_err bucket_offer(struct tier *t, const char *name, struct bytes data,
 		err = put_once(t, c, name, data, offer, why);
 		if (!offer->rejected || !offer->suspect)
 			(void)bucket_note(t, TIER_WRITING, err, why);
-		else if (tier_now_ms() >= slow_ms)
+		if (!attempts && !offer->suspect)
+			since_ms = tier_now_ms();
+		if (offer->rejected &&
+		    tier_now_ms() - since_ms >= SLOW_MS + t->config.timeout_ms / 2)
 			break;
 	} while (retry(t, err, &attempts));
 	if (offer->rejected && offer->suspect)

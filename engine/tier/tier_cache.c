@@ -133,17 +133,23 @@ enum vs_err tier_cache_announce_writers(struct tier *t)
 bool tier_wait_for_space(void *tier, bool for_data)
 {
 	struct tier *t = tier;
-	uint64_t none = 0;
+	struct tier_cache *c = t->cache;
+	const uint64_t now_ms = tier_now_ms();
+	uint64_t since_ms = c->waiting_ms;
 
 	if (t->config.passive || !store_tier_active(t->store, NULL))
 		return false;
-	atomic_compare_exchange_strong(&t->cache->waiting_ms, &none, tier_now_ms());
+	/* More is evicted for data, so the first such writer gets the whole timeout. */
+	if (!since_ms || (for_data && c->data_waited_ms < since_ms))
+		c->waiting_ms = since_ms = now_ms;
 	t->hurry = true;
-	t->cache->pressure = true;
-	t->cache->waited_ms = tier_now_ms();
+	c->pressure = true;
+	c->waited_ms = now_ms;
+	if (now_ms >= since_ms + t->config.timeout_ms || tier_interrupted(t))
+		return false;
 	if (for_data)
-		t->cache->data_waited_ms = tier_now_ms();
-	return !tier_stalled(t) && !tier_interrupted(t) && tier_sleep(t, TIER_POLL_MS);
+		c->data_waited_ms = now_ms;
+	return tier_sleep(t, TIER_POLL_MS);
 }
 
 /* Leave the store's reserve alone, since deleting and the replicated log depend on it. */

@@ -101,6 +101,7 @@ struct tier {
 	atomic_bool attached;   /* a tier was seen: do not attach again after a detach */
 	atomic_bool probed;     /* the bucket was asked whether it is the right one */
 	atomic_bool recount;    /* a missing pack was replaced */
+	atomic_bool isolating;  /* the leader searches a pack for the data that fails */
 	atomic_bool hurry;      /* upload even a partly filled pack */
 	_Atomic uint64_t stamp; /* of the data directory; 0: not read yet */
 	_Atomic uint64_t

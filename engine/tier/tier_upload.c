@@ -214,6 +214,7 @@ static enum vs_err isolate(const struct upload *whole, const struct tier_state *
 				     .how = whole->how,
 				     .pack.id = p->id,
 				     .from = whole->from};
+	whole->t->isolating = true;
 	for (uint32_t at = 0, count = p->count; !err && at < p->count;) {
 		count = count < p->count - at ? count : p->count - at;
 		send_suspects(u, p->entry + at, count);
@@ -231,6 +232,7 @@ static enum vs_err isolate(const struct upload *whole, const struct tier_state *
 		err = record(u);
 		u->from = u->to;
 	}
+	whole->t->isolating = false;
 	free(u);
 	return err;
 }

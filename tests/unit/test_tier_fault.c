@@ -287,6 +287,7 @@ static void only_an_early_garbage_pack_may_lack_its_trailer(void **state)
 
 static struct objstore unfiltered;
 static enum vs_err filter_reply;
+static atomic_bool reported_during_search;
 
 static enum vs_err put_filtered(struct objstore *o, const char *name, struct bytes data,
 				bool *confirmed, char *cause)
@@ -295,6 +296,9 @@ static enum vs_err put_filtered(struct objstore *o, const char *name, struct byt
 	struct key k;
 
 	(void)value_of(FILTERED, &k, value);
+	if (data.len > VALUE && data.len < 2 * VALUE && *status(&a).error &&
+	    !tier_check_deferred(a.tier, (struct chunk_id){0, 0}, status(&a).state.next))
+		reported_during_search = true;
 	return memmem(data.p, data.len, value + 100, 30)
 		       ? filter_reply
 		       : unfiltered.put(o, name, data, confirmed, cause);
@@ -305,6 +309,7 @@ static void filter(enum vs_err reply)
 	unfiltered.put = bucket.base.put;
 	bucket.base.put = put_filtered;
 	filter_reply = reply;
+	reported_during_search = false;
 	rounds(&a, 4);
 }
 
@@ -350,6 +355,7 @@ static void content_that_breaks_the_connection_stops_no_other_upload(void **stat
 	(void)state;
 	open_tier(&a, HASTY_MS, NULL);
 	filter(VS_ERR_TIER_DOWN);
+	assert_true(reported_during_search);
 	open_tier(&a, PATIENT_MS, NULL);
 	assert_int_equal(status(&a).pending_bytes, VALUE);
 	assert_string_not_equal(status(&a).error, "");

@@ -500,7 +500,7 @@ static void a_full_member_drops_unverified_copies_only_for_writers(void **state)
 	struct rig other = {a.disk, a.store, NULL};
 
 	(void)state;
-	open_tier(&other, HASTY_MS, &(struct tier_group){.self = 2, .members = one_member});
+	open_tier(&other, 2000, &(struct tier_group){.self = 2, .members = one_member});
 	open_tier(&a, PATIENT_MS, NULL);
 	set_range(VALUES, 4 * VALUES, true);
 	rounds(&a, 2);
@@ -515,6 +515,20 @@ static void a_full_member_drops_unverified_copies_only_for_writers(void **state)
 	assert_int_not_equal(evict_on_a_full_disk(), 0);
 	tier_close(other.tier);
 	bucket.fault = OBJSTORE_WORKS;
+	open_tier(&a, PATIENT_MS, NULL);
+}
+
+static void a_writer_waits_although_another_change_has_given_up(void **state)
+{
+	(void)state;
+	rounds(&a, 2);
+	open_tier(&a, HASTY_MS, NULL);
+	while (tier_wait_for_space(a.tier, false))
+		;
+	assert_true(tier_wait_for_space(a.tier, true));
+	while (tier_wait_for_space(a.tier, true))
+		;
+	assert_false(tier_wait_for_space(a.tier, true));
 	open_tier(&a, PATIENT_MS, NULL);
 }
 
@@ -556,6 +570,7 @@ int main(void)
 		TEST(a_silent_pack_keeps_its_local_copy_while_others_go),
 		TEST(a_trickling_pack_holds_up_no_other_eviction),
 		TEST(a_brief_outage_takes_no_copy),
+		TEST(a_writer_waits_although_another_change_has_given_up),
 		TEST(a_full_member_drops_unverified_copies_only_for_writers),
 		TEST(failing_listings_are_no_outage_while_packs_are_returned),
 		TEST(a_silent_pack_is_no_outage_for_a_backup),

@@ -1,5 +1,7 @@
 #include "tools/gateway/sink.h"
 
+#include "fs/record/space.h"
+
 #include <stdlib.h>
 
 #define BUFFER_MIN 8192u
@@ -22,9 +24,11 @@ static enum vs_err VS_MUST_USE make_file(struct sink *s)
 {
 	struct actor *a = s->actor;
 	struct vfs_attr attr;
-	enum vs_err err =
-		vfs_tmpfile(a->fs, &a->call, s->dir, 0600, VFS_OPEN_WRITE, &s->file, &attr);
+	/* Only a wait for the data makes the tier evict during an outage. */
+	enum vs_err err = space_check(a->fs, s->len);
 
+	if (!err)
+		err = vfs_tmpfile(a->fs, &a->call, s->dir, 0600, VFS_OPEN_WRITE, &s->file, &attr);
 	if (err != VS_ERR_NOENT)
 		return err;
 	return vfs_tmpfile(a->fs, &a->call, OBJECT_ROOT, 0600, VFS_OPEN_WRITE, &s->file, &attr);
