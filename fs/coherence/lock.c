@@ -5,6 +5,7 @@
 #include "fs/coherence/lock_cache.h"
 #include "fs/coherence/lock_int.h"
 #include "fs/coherence/lock_loss.h"
+#include "fs/coherence/pending.h"
 #include "fs/record/deferred.h"
 
 #define TEST_POLL_MS 5u
@@ -26,22 +27,32 @@ static enum vs_err VS_MUST_USE hand_on(struct fs *fs, struct vfs_call *c, struct
 }
 
 /*
- * A deferred create can lose its name to another node's file of that name.  A lock on it would then
- * exclude nobody, so the create is stored first.
+ * A lock on a file that loses its name excludes nobody.  A deferred create can lose it to another
+ * node's file, and a pending file goes with its creator's session.  Only a creator that is still
+ * writing keeps the file pending (P2).
  */
-static enum vs_err VS_MUST_USE require_file(struct fs *fs, struct inode *i)
+static enum vs_err VS_MUST_USE require_file(struct fs *fs, struct vfs_call *c, struct inode *i,
+					    const struct object_lock *want)
 {
 	struct object_raw raw;
 	struct object o;
+	enum vs_err err;
 
 	deferred_store(fs, i->id);
-	return guard_outcome(fs, i, record_get(fs, i->id, &raw, &o));
+	err = guard_outcome(fs, i, record_get(fs, i->id, &raw, &o));
+	if (err || !o.session || want->usage)
+		return err;
+	if (object_is_abandoned(&o))
+		return VS_ERR_LOST;
+	if (o.session != fs->session)
+		return guard_outcome(fs, i, pending_settle(fs, c, i->id));
+	return handles_write(i) ? VS_OK : commit_all(fs, i, c);
 }
 
 enum vs_err lock_change(struct fs *fs, struct vfs_call *c, struct inode *i,
 			struct object_lock *want, bool unlock)
 {
-	enum vs_err commit_err = unlock ? VS_OK : require_file(fs, i);
+	enum vs_err commit_err = unlock ? VS_OK : require_file(fs, c, i, want);
 	enum vs_err err;
 
 	if (!commit_err && (unlock || !want->write))

@@ -170,6 +170,22 @@ bool restart_stat_matters(struct fs *fs, uint64_t id, uint32_t number)
 	return matters;
 }
 
+/* A reader that waits at the end with fstat makes no read, so count one for its handle. */
+static void note_waiting(struct inode *i, const struct view *v, uint32_t thread)
+{
+	struct vfs_handle *own = NULL;
+	uint32_t count = 0;
+
+	for (struct vfs_handle *h = i->handles; h; h = h->next) {
+		if (h->view == v && handle_reads_pages(h) && h->opener == thread) {
+			own = h;
+			count++;
+		}
+	}
+	if (count == 1)
+		view_count_read(own);
+}
+
 static void note_fstat(struct fs *fs, struct inode *i, struct view *v, const struct vfs_attr *a,
 		       uint64_t off)
 {
@@ -189,12 +205,14 @@ static void note_fstat(struct fs *fs, struct inode *i, struct view *v, const str
 		follow(fs, i, v, a);
 }
 
-void restart_stat(struct fs *fs, uint64_t id, uint32_t number, uint64_t off)
+void restart_stat(struct fs *fs, uint64_t id, uint32_t number, uint32_t thread, uint64_t off)
 {
 	struct vfs_attr a;
 	struct inode *i;
 	struct view *v = take_pinned(fs, id, number, &i, &a);
 
+	if (v && v->readers > 1 && off >= view_pinned_size(fs, i, v))
+		note_waiting(i, v, thread);
 	if (v)
 		note_fstat(fs, i, v, &a, off);
 	if (i)

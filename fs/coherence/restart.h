@@ -36,9 +36,10 @@ bool restart_first_page(struct fs *fs, struct vfs_handle *h);
 bool restart_stat_matters(struct fs *fs, uint64_t id, uint32_t number);
 /*
  * A reader calls fstat at offset off.  The view follows if its only one is about to read again from
- * the start, or if it waits at the end and has to notice a truncation, as tail -f does.
+ * the start, or if it waits at the end and has to notice a truncation, as tail -f does.  Several
+ * readers follow once all wait at the end.
  */
-void restart_stat(struct fs *fs, uint64_t id, uint32_t number, uint64_t off);
+void restart_stat(struct fs *fs, uint64_t id, uint32_t number, uint32_t thread, uint64_t off);
 
 /* What a lookup of a file with a pinned view has to know.  Neither function is quick. */
 struct restart_lookup {

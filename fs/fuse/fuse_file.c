@@ -74,6 +74,7 @@ static enum vs_err VS_MUST_USE finish_open(fuse_req_t req, struct vfs_handle *h,
 		fi->flags & OPEN_FOR_EXEC ? mapping_begin(g->fs, h, USAGE_EXECUTE) : VS_OK;
 	bool keep_pages = false;
 
+	h->opener = fuse_ops_request()->caller;
 	if (!err)
 		err = resume_admit(g->fs, h);
 	if (!err)

@@ -42,7 +42,7 @@ void fuse_restart_stat(fuse_req_t req, uint64_t id)
 
 	if (restart_stat_matters(fuse_fs_of(req), id, raw->view) &&
 	    proc_is_in_fstat(raw->caller, &off))
-		restart_stat(fuse_fs_of(req), id, raw->view, off);
+		restart_stat(fuse_fs_of(req), id, raw->view, raw->caller, off);
 }
 
 static bool takes_long(void *since_ns)

@@ -99,6 +99,7 @@ struct vfs_handle {
 	_Atomic uint64_t ended_ms; /* when it first met the end of the file; or 0 */
 	struct view *view;         /* NULL: not opened through a cluster node's kernel */
 	uint32_t view_number;
+	_Atomic uint32_t opener;             /* the thread; 0: unknown */
 	uint64_t version;                    /* of the view at the open */
 	_Atomic uint32_t empty_reads;        /* during the probe of its view */
 	_Atomic uint64_t release_until_ms;   /* lock_note_close */

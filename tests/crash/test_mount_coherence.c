@@ -304,6 +304,15 @@ static void tail_follows_truncation(void)
 		"first\nsecond\nnew\nlast");
 }
 
+static void two_tails_follow_truncation(void)
+{
+	assert_quiet("shown() { timeout 60 sh -c \"until grep -qa $1 out1 && grep -qa $1 out2; "
+		     "do sleep 0.05; done\"; }; echo first >A/log; : >out1; : >out2;"
+		     "tail -s 0.05 -f B/log >out1 2>/dev/null & first=$!;"
+		     "tail -s 0.05 -f B/log >out2 2>/dev/null & trap \"kill $first $!\" EXIT;"
+		     "shown first; echo new >A/log; shown new");
+}
+
 /* A reader that keeps its descriptor sees the current data whenever it takes a lock. */
 static void lock_refreshes_pages(void)
 {
@@ -392,6 +401,7 @@ int main(void)
 		MOUNTCASE(followers_see_appends, 3, ""),
 		MOUNTCASE(writable_followers_see_appends, 3, ""),
 		MOUNTCASE(tail_follows_truncation, 3, ""),
+		MOUNTCASE(two_tails_follow_truncation, 3, ""),
 		MOUNTCASE(lock_refreshes_pages, 3, ""),
 		MOUNTCASE(local_writes_are_visible, 3, ""),
 		MOUNTCASE(exclusive_create_has_one_winner, 3, ""),
