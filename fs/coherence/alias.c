@@ -67,6 +67,16 @@ bool alias_note_use(struct fs *fs, uint64_t id, uint32_t view)
 	return ends;
 }
 
+bool alias_must_end(struct fs *fs, const struct vfs_attr *a)
+{
+	struct inode *i = inode_find(&fs->table, a->id);
+	const bool is_mappable = i && i->mappable;
+
+	if (i)
+		inode_put(&fs->table, i);
+	return S_ISDIR(a->mode) || is_mappable;
+}
+
 void moved_followed(struct fs *fs, uint64_t id, uint64_t dir, struct bytes name)
 {
 	struct coherence *co = fs->coherence;

@@ -27,6 +27,9 @@ struct alias_lookup {
 void alias_choose(struct fs *fs, const struct alias_lookup *l, struct vfs_attr *a);
 /* The kernel has sent a request for that view of object id.  True: it is the first for an alias. */
 bool alias_note_use(struct fs *fs, uint64_t id, uint32_t view);
+/* Whether it could become a working directory, or a second page cache of a file that may be mapped.
+ */
+bool alias_must_end(struct fs *fs, const struct vfs_attr *a);
 /* The kernel has object id under this name now, and no rename under way uses an older one. */
 void moved_followed(struct fs *fs, uint64_t id, uint64_t dir, struct bytes name);
 

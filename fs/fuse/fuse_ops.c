@@ -270,9 +270,9 @@ static enum vs_err VS_MUST_USE getattr_live(fuse_req_t req, fuse_ino_t ino,
 	    mapping_is_fault(fuse_fs_of(req), fuse_handle_of(fi)) && !proc_is_seeking(raw->caller))
 		mapping_note_read(fuse_handle_of(fi));
 	a->view = raw->view;
-	/* An alias must not become a working directory.  The kernel repeats the call's lookups. */
-	if (alias_note_use(fuse_fs_of(req), ino, raw->view) && S_ISDIR(a->mode) &&
-	    !proc_shows_calls(raw->caller))
+	/* The kernel then repeats the call's lookups. */
+	if (alias_note_use(fuse_fs_of(req), ino, raw->view) && !err && !fi &&
+	    alias_must_end(fuse_fs_of(req), a) && !proc_shows_calls(raw->caller))
 		return VS_ERR_STALE;
 	return err ? err : view_attr(fuse_fs_of(req), request, a);
 }

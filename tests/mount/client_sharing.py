@@ -238,6 +238,19 @@ def a_deadlock_is_refused(a, _):
     assert sorted(map(join, [spawn(lock_both, 0), spawn(lock_both, 1)])) == [0, errno.EDEADLK]
 
 
+def mappings_share_their_pages_across_names(a, b):
+    for change in os.rename, os.link:
+        put(b, bytes(8192))
+        first = os.open(a, os.O_RDWR)
+        change(b, b + change.__name__)
+        second = os.open(a + change.__name__, os.O_RDWR)
+        mappings = [mmap.mmap(fd, 0) for fd in (first, second)]
+        for pages in mappings * 3:
+            pages[0] += 1
+            pages.flush()
+        assert get(b + change.__name__)[0] == 6
+
+
 def mapped_stores_outlast_the_member(a, b):
     put(a, b"-" * 8192)
     reader = os.open(a, os.O_RDONLY)
@@ -258,6 +271,7 @@ CASES = [mapped_stores_outlast_the_member] if sys.argv[3:] else [
     a_reader_in_the_first_page_finishes_its_version, a_mapping_keeps_its_version_after_a_lookup,
     a_reader_that_starts_again_gets_the_new_version, each_job_is_claimed_once, a_deadlock_is_refused,
     a_removed_file_is_still_shared, an_idle_reader_does_not_hold_back_a_writer,
-    a_mapping_under_a_lock_has_the_present_size, a_renamed_directory_can_be_entered]
+    a_mapping_under_a_lock_has_the_present_size, a_renamed_directory_can_be_entered,
+    mappings_share_their_pages_across_names]
 failed = [case.__name__ for case in CASES if join(spawn(case, f"{A}/{case.__name__}", f"{B}/{case.__name__}"))]
 sys.exit(", ".join(failed) or 0)
