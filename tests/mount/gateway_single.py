@@ -276,6 +276,10 @@ def rclone_times():
         for source, target in ("d/k", "copy"), ("copy", "d/k"):
             client("PUT", "/timed/" + target, headers={"x-amz-copy-source": "/timed/" + source}).expect(200)
         assert after(":") == shown and "mtime" not in str(s3("HEAD", "/timed/d/k").headers)
+        for source, target in ("d/k", "d/k"), ("d/k", "copy"), ("copy", "d/k"):
+            s3("PUT", "/timed/" + target, headers={"x-amz-copy-source": "/timed/" + source,
+                                                   "x-amz-metadata-directive": "REPLACE"}).expect(200)
+        assert after(":") == shown
         assert float(after("printf x 1<>d/k")) > 20
 
     lists = {f"x-amz-meta-{tool}-attrs": "mode:420/mtime:17/uid:0" for tool in ("s3cmd", "mc")}

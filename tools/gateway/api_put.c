@@ -164,6 +164,18 @@ static enum vs_err VS_MUST_USE suits_other_links(struct api_call *c, const struc
 	return err;
 }
 
+/* A client that replaces the headers was not shown this one, so it cannot pass it on. */
+static enum vs_err VS_MUST_USE keep_file_time(struct api_call *c, const struct copy *k)
+{
+	struct meta_headers now;
+	const enum vs_err err = inspect_headers(&c->source, k->key, &now);
+	const char *time = err ? NULL : meta_header(&now, META_FILE_TIME);
+
+	if (time && !meta_header(&c->headers, META_USER_TIME))
+		(void)meta_headers_add(&c->headers, META_FILE_TIME, bytes_text(time));
+	return err;
+}
+
 /* Fill the sink.  The content is read only for a digest that is needed, and is not known. */
 static enum fault copy_once(struct api_call *c, struct copy *k, bool needs_digest, bool *has_digest)
 {
@@ -202,6 +214,8 @@ static enum fault copy_once(struct api_call *c, struct copy *k, bool needs_diges
 		err = inspect_digest(&c->source, k->kind, off, len, &c->digest);
 		*has_digest = true;
 	}
+	if (!err && !k->keeps_headers && k->take_tags)
+		err = keep_file_time(c, k);
 	return api_fault(c, err);
 }
 
