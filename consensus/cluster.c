@@ -465,7 +465,7 @@ int64_t cluster_old_clock_ahead_s(struct cluster *c, const struct node_peer *mem
 {
 	struct node_record r;
 
-	if (member->health.has_clock || cluster_record(c, member->id, &r))
+	if (!member->health.lacks_clock || cluster_record(c, member->id, &r))
 		return 0;
 	return cluster_old_clock_of_lanes(c, r.lanes);
 }
