@@ -439,6 +439,8 @@ enum vs_err resume_restore(struct fs *fs, struct resume_report *out)
 			err = adopt_holder(fs, e);
 		else if (e->kind == LEDGER_PAGES)
 			adopt_current_pages(fs, &e->pages);
+		else if (e->kind == LEDGER_KNOWN && e->known.dir)
+			aside_note_dir(fs, e->known.id, e->known.dir);
 	for (const char *kind = OBJECT_SESSION_KINDS; *kind && !err; kind++)
 		err = recover_keys(fs, (enum key_kind)kind[0]);
 	/* A repeated FLUSH does not know the index of its commit (P1). */
