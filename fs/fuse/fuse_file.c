@@ -285,7 +285,7 @@ static void answer_write(struct later *l, fuse_ino_t ino, const struct vfs_call 
 {
 	tell_mode(l->req, ino, c);
 	if (err)
-		fuse_reply_vs(l->req, err);
+		fuse_reply_failure(l, err);
 	else if (flags & VFS_OPEN_SYNC)
 		fuse_reply_later(fuse_fs_of(l->req), l, c->index, PROMISE_SYNC);
 	else
@@ -299,6 +299,12 @@ static bool may_continue(size_t size, off_t off)
 	size_t page = (size_t)getpagesize();
 
 	return size < page && ((size_t)off + size) % page == 0;
+}
+
+/* A direct request is full at a number of pages, of which writev may use one byte each. */
+static bool ends_call(size_t size)
+{
+	return size < RAWREQ_MAX_WRITE / (size_t)getpagesize() && !fuse_ops_request()->fills_pages;
 }
 
 /* An open that spans a crash leaves the kernel with a size that includes the lost bytes. */
@@ -317,11 +323,11 @@ void fuse_op_write(fuse_req_t req, fuse_ino_t ino, const char *buf, size_t size,
 	struct fs *fs = fuse_fs_of(req);
 	struct vfs_call c = fuse_call_of(req);
 	struct later l = {.req = req, .kind = LATER_WRITE, .count = size};
+	struct vfs_handle *h = fuse_handle_of(fi);
 	uint32_t flags = fi->writepage ? VFS_WRITE_BACK : write_flags(req, fi->flags);
 	enum vs_err err;
 
-	if (!vfs_shared(fs) && (flags & VFS_OPEN_APPEND) &&
-	    appends_behind_loss(fs, fuse_handle_of(fi), off)) {
+	if (!vfs_shared(fs) && (flags & VFS_OPEN_APPEND) && appends_behind_loss(fs, h, off)) {
 		fuse_reply_vs(req, VS_ERR_LOST);
 		return;
 	}
@@ -332,7 +338,11 @@ void fuse_op_write(fuse_req_t req, fuse_ino_t ino, const char *buf, size_t size,
 		flags |= VFS_WRITE_CACHED;
 	if ((flags & VFS_WRITE_CACHED) && (flags & VFS_OPEN_APPEND) && may_continue(size, off))
 		flags |= VFS_WRITE_PART;
-	err = vfs_write_with(fs, &c, fuse_handle_of(fi), (uint64_t)off, bytes_of(buf, size), flags);
+	if ((flags & VFS_OPEN_APPEND) && h->written && !h->ended_call)
+		l.handle = h;
+	err = vfs_write_with(fs, &c, h, (uint64_t)off, bytes_of(buf, size), flags);
+	if (!fi->writepage)
+		h->ended_call = err || ends_call(size);
 	answer_write(&l, ino, &c, err, flags);
 }
 

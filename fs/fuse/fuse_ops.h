@@ -118,7 +118,7 @@ struct later {
 	struct sync_waiter w;
 	fuse_req_t req;
 	enum later_kind kind;
-	struct vfs_handle *handle; /* LATER_CREATE */
+	struct vfs_handle *handle; /* LATER_CREATE; LATER_WRITE if it may continue an append */
 	struct fs *fs;
 	struct fuse_file_info fi;
 	struct vfs_attr attr;
@@ -132,6 +132,7 @@ enum promise { PROMISE_NAME, PROMISE_CLOSE, PROMISE_SYNC };
  */
 void fuse_reply_later(struct fs *fs, struct later *l, uint64_t index, enum promise promise);
 void fuse_reply_vs(fuse_req_t req, enum vs_err err);
+void fuse_reply_failure(const struct later *l, enum vs_err err);
 void fuse_reply_bytes(fuse_req_t req, enum vs_err err, const void *buf, size_t len);
 void fuse_reply_attr_of(fuse_req_t req, const struct vfs_attr *a);
 void fuse_reply_statx_of(fuse_req_t req, const struct vfs_attr *a);

@@ -2,6 +2,9 @@
 #include "fs/fuse/fuse_ops.h"
 
 #include "engine/base/assert.h"
+#include "fs/fuse/proc.h"
+#include "fs/record/loss.h"
+#include "fs/state/ledger.h"
 
 #include <errno.h>
 #include <stdlib.h>
@@ -153,14 +156,35 @@ void fuse_reply_no_entry(fuse_req_t req)
 	fuse_reply_entry(req, &e);
 }
 
+/* The thread of a sync must not wait for the claim, whose release would update the ledger. */
+static void fence(struct vfs_handle *h)
+{
+	loss_move(h, LOSS_FENCED);
+	if (h->entry)
+		h->entry->file.loss = h->loss;
+}
+
+/*
+ * If a later request of one write(2) fails, the kernel returns a short count and no error
+ * (fuse_direct_io, fuse_perform_write).  The program would then append those bytes again, although
+ * they may have been stored.
+ */
+void fuse_reply_failure(const struct later *l, enum vs_err err)
+{
+	if (l->kind == LATER_WRITE && l->handle && vs_err_errno(err) == EIO &&
+	    !proc_is_writing((uint32_t)fuse_req_ctx(l->req)->pid, l->count))
+		fence(l->handle);
+	if (l->kind == LATER_CREATE)
+		vfs_release(l->fs, l->handle);
+	fuse_reply_vs(l->req, err);
+}
+
 static void give(const struct later *l, enum vs_err err)
 {
 	struct fuse_entry_param e;
 
 	if (err) {
-		if (l->kind == LATER_CREATE)
-			vfs_release(l->fs, l->handle);
-		fuse_reply_vs(l->req, err);
+		fuse_reply_failure(l, err);
 		return;
 	}
 	switch (l->kind) {

@@ -3,6 +3,7 @@
 #include "engine/base/assert.h"
 #include "engine/base/thread.h"
 #include "fs/fuse/errand.h"
+#include "fs/fuse/proc.h"
 #include "fs/fuse/rawreq.h"
 #include "fs/record/loss.h"
 #include "fs/state/ledger.h"
@@ -168,6 +169,16 @@ static void note_failed_write(const struct journal_slot *s)
 	}
 }
 
+/* The append may have happened, and its caller may get a short count (fuse_reply_failure). */
+static void fence_appender(const struct request *r)
+{
+	struct ledger_entry *e = r->head.opcode == FUSE_WRITE ? ledger_find(r->write.fh) : NULL;
+
+	if (e && (r->write.flags & O_APPEND) && e->file.loss < LOSS_REFUSED &&
+	    !proc_is_writing(r->head.pid, r->write.size))
+		e->file.loss = LOSS_FENCED;
+}
+
 static void note_interruption(const struct request *r)
 {
 	const uint64_t node =
@@ -198,6 +209,7 @@ static void inherit(struct journal_slot *s)
 		if (!s->doomed_ns)
 			s->doomed_ns = opstats_now_ns();
 		note_failed_write(s);
+		fence_appender(&r);
 		note_interruption(&r);
 		insert(&to_fail, s);
 	}

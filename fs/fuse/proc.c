@@ -115,6 +115,14 @@ bool proc_is_seeking(uint32_t caller)
 	return system_call(caller, SLEEP_TRIES, NULL) == SYS_lseek;
 }
 
+bool proc_is_writing(uint32_t caller, uint64_t len)
+{
+	uint64_t arg[ARGS] = {0};
+	const long call = system_call(caller, 10 * SLEEP_TRIES, arg);
+
+	return (call == SYS_write || call == SYS_pwrite64) && arg[2] == len;
+}
+
 /* A caller that was preempted before it could sleep is waited for much longer here. */
 bool proc_may_be_renaming(uint32_t caller)
 {

@@ -29,6 +29,8 @@ bool proc_is_closing(uint32_t caller);
 bool proc_is_seeking(uint32_t caller);
 /* Whether it waits in a call that reads, and where; with spliced, only in sendfile or splice. */
 bool proc_is_reading(uint32_t caller, bool spliced, uint64_t *off, uint64_t *len);
+/* Whether it waits in a write or pwrite of exactly len bytes. */
+bool proc_is_writing(uint32_t caller, uint64_t len);
 /* Whether it waits in stat or fstat; in fstat, with the offset of that descriptor. */
 bool proc_is_statting(uint32_t caller);
 bool proc_is_in_fstat(uint32_t caller, uint64_t *off);

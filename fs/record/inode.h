@@ -88,6 +88,7 @@ struct vfs_handle {
 	_Atomic bool written, closed; /* closed: it was flushed after its last write */
 	_Atomic uint8_t loss;         /* enum loss_state */
 	_Atomic bool lost_writes;     /* which only a close has reported (unreported.h) */
+	_Atomic bool ended_call;      /* its latest WRITE was certainly the last of a system call */
 	_Atomic uint32_t err_seen;
 	struct ledger_entry *entry; /* [claim] NULL unless it has to outlive the process */
 	_Atomic uint8_t usage;      /* [claim] to change; enum object_usage */

@@ -13,7 +13,7 @@ enum loss_state {
 	LOSS_NONE,
 	LOSS_DROPPED,    /* its writes were given up, and it has not been told */
 	LOSS_REFUSED,    /* a write-back was refused (mapping.h) */
-	LOSS_FENCED,     /* a lock or session that it depends on has ended (guard.h) */
+	LOSS_FENCED,     /* its lock or session has ended (guard.h), or an append is in doubt */
 	LOSS_INCOMPLETE, /* the new version of its file was given up */
 	LOSS_CRASHED,    /* it may have written or seen what a worker's crash lost (resume.h) */
 	LOSS_STATES,

@@ -49,7 +49,8 @@ static void note_handle(const struct vfs_handle *h, volatile struct ledger_file 
 
 	if (f->sealed)
 		f->sealed = false;
-	f->loss = h->loss;
+	while (f->loss != h->loss) /* a handle is fenced without the claim */
+		f->loss = h->loss;
 	f->failed = h->err_seen != i->err_count;
 	f->previous = h->previous;
 	f->max_off = h->max_off;

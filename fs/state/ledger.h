@@ -49,7 +49,8 @@ struct ledger_file {
 	uint64_t current_start,
 		current_end; /* with `outdated`: the first range that misses nothing */
 	uint32_t flags, view;
-	uint8_t name, usage, loss;
+	uint8_t name, usage;
+	_Atomic uint8_t loss;
 	bool mapped, outdated; /* the kernel may have pages to write back; some may miss a change */
 	bool bypassed;         /* some may miss a direct write, until that is answered */
 	bool written, closed, lost_writes, locks, reads, truncates;
