@@ -476,8 +476,7 @@ static bool set_up(struct daemon *d)
 	/* a node that joins has nothing to show before it has its copy */
 	if (report.created && *d->config->cluster.join && replica_catch_up(d->replica))
 		return false;
-	if (fc.resumes && d->config->cluster.node &&
-	    (replica_catch_up(d->replica) || process_is_to_end(&d->process)))
+	if (fc.resumes && d->config->cluster.node && replica_catch_up(d->replica))
 		return process_cannot_start("stopped while waiting for a majority");
 	fc.replica = d->replica;
 	fc.expiring = log_expiry;

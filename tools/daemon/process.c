@@ -23,6 +23,7 @@
 #define LOG_FILE "veristore.log"
 #define OPTIONS_MAX (CONFIG_FUSE_MAX + 2 * CONFIG_PATH_MAX + 64)
 #define WAITING_THREADS 64u
+#define TAKE_OVER_POLL_US 10000u
 #define CLIENT_READ_AHEAD_KIB 4096u /* several requests in flight hide the round trip */
 #if defined(__SANITIZE_ADDRESS__) || defined(__SANITIZE_THREAD__)
 #define STACK_BYTES (8u << 20)
@@ -184,6 +185,8 @@ bool process_is_to_end(struct process *p)
 {
 	sigset_t pending;
 
+	if (supervised_is_taking_over())
+		return atomic_load(&p->ending);
 	return sigpending(&pending) || sigismember(&pending, SIGTERM) ||
 	       sigismember(&pending, SIGINT) || sigismember(&pending, SIGHUP) ||
 	       atomic_load(&p->signalled) || atomic_load(&p->ending);
@@ -211,6 +214,10 @@ static void *wait_for_signal(void *arg)
 	lack_end_period();
 	while ((sig = sigtimedwait(&set, NULL, &period)) < 0)
 		record_lacks(p);
+	if (!atomic_load(&p->ending))
+		supervised_note_signal();
+	while (supervised_is_taking_over() && !atomic_load(&p->ending))
+		usleep(TAKE_OVER_POLL_US);
 	atomic_store(&p->signalled, true);
 	p->stopping(p->arg);
 	if (!atomic_load(&p->ending)) {

@@ -77,7 +77,6 @@ static enum vs_err sync_all(void *arg, struct bytes request, const struct vs_pro
 static enum vs_err restart(void *arg, struct bytes request, const struct vs_progress *progress,
 			   struct writer *w, char *why)
 {
-	static atomic_flag busy = ATOMIC_FLAG_INIT;
 	const struct admin_commands *c = arg;
 	struct node *node = c->replica ? replica_node(c->replica) : NULL;
 	struct admin_field force;
@@ -97,7 +96,7 @@ static enum vs_err restart(void *arg, struct bytes request, const struct vs_prog
 			 obstacle);
 		return VS_ERR_PERM;
 	}
-	if (atomic_flag_test_and_set(&busy))
+	if (!supervised_begin_restart())
 		return VS_ERR_BUSY;
 	if (node && node_leads(node))
 		(void)!node_transfer_leadership(node, 0); /* else there is an election */
@@ -109,7 +108,7 @@ static enum vs_err restart(void *arg, struct bytes request, const struct vs_prog
 	snprintf(why, ADMIN_WHY_MAX,
 		 "cannot save the open files for a restart: %s; the mount goes on",
 		 vs_err_text(err));
-	atomic_flag_clear(&busy);
+	supervised_cancel_restart();
 	return err;
 }
 

@@ -6,6 +6,7 @@
 #include <fcntl.h>
 #include <poll.h>
 #include <signal.h>
+#include <stdatomic.h>
 #include <stdlib.h>
 #include <sys/mman.h>
 #include <sys/mount.h>
@@ -16,9 +17,13 @@
 
 #define POLL_MS 50u
 
+enum course { RUNNING, RESTARTING, ENDING };
+
 static struct supervision *shared;
 static int to_supervisor;
 static bool resumes;
+static atomic_bool serves;
+static _Atomic enum course course;
 static struct worker stand_in;
 static uint64_t patience_ms;
 
@@ -43,8 +48,14 @@ void supervised_begin(struct supervision *memory, int socket)
 /* Looks after the mount while this worker waits for its cluster. */
 static uint32_t stand_in_step(void *unused, bool timed_out)
 {
+	sigset_t pending;
+
 	(void)unused;
 	(void)timed_out;
+	if (!sigpending(&pending) &&
+	    (sigismember(&pending, SIGTERM) || sigismember(&pending, SIGINT) ||
+	     sigismember(&pending, SIGHUP)))
+		supervised_note_signal();
 	if (patience_ms >= POLL_MS) {
 		patience_ms -= POLL_MS;
 		return POLL_MS;
@@ -110,6 +121,11 @@ bool supervised_resumes(void)
 	return resumes;
 }
 
+bool supervised_is_taking_over(void)
+{
+	return resumes && !serves;
+}
+
 void supervised_serve(int device)
 {
 	_Alignas(struct cmsghdr) char control[CMSG_SPACE(2 * sizeof(int))] = {0};
@@ -131,12 +147,44 @@ void supervised_serve(int device)
 		_exit(EXIT_FAILURE);
 	if (fds[1] >= 0)
 		close(fds[1]);
+	serves = true;
+}
+
+static void tell(enum supervision_event event)
+{
+	if (shared)
+		(void)!send(to_supervisor, &(char){(char)event}, 1, MSG_NOSIGNAL);
+}
+
+void supervised_note_signal(void)
+{
+	tell(SUPERVISION_SIGNALLED);
+}
+
+/* Returns the course so far, which stays unless it is RUNNING. */
+static enum course take_course(enum course next)
+{
+	enum course was = RUNNING;
+
+	atomic_compare_exchange_strong(&course, &was, next);
+	return was;
 }
 
 void supervised_end(void)
 {
-	if (shared)
-		(void)!send(to_supervisor, &(char){SUPERVISION_ENDING}, 1, MSG_NOSIGNAL);
+	while (take_course(ENDING) == RESTARTING)
+		usleep(POLL_MS * 1000);
+	tell(SUPERVISION_ENDING);
+}
+
+bool supervised_begin_restart(void)
+{
+	return take_course(RESTARTING) == RUNNING;
+}
+
+void supervised_cancel_restart(void)
+{
+	course = RUNNING;
 }
 
 void supervised_restart(void)

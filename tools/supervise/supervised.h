@@ -1,7 +1,7 @@
 /*
  * supervised: the worker's side of supervision.h.  Without a supervisor these calls do nothing.
  *
- * Thread rule: the first thread, except for supervised_memory, _end and _restart.
+ * Thread rule: the first thread, until supervised_stand_down; then any.
  */
 #ifndef VS_TOOLS_SUPERVISED_H
 #define VS_TOOLS_SUPERVISED_H
@@ -24,9 +24,18 @@ void supervised_stand_down(void);
 struct supervision *supervised_memory(void);
 /* Whether this is a later worker. */
 bool supervised_resumes(void);
+/* Whether it is one that does not serve yet.  An ending signal then has to wait. */
+bool supervised_is_taking_over(void);
 
 void supervised_serve(int device);
+/* An ending signal has come.  Should this worker exit too early, the next one gets it. */
+void supervised_note_signal(void);
+/* No worker is to follow.  Waits for a restart that has begun, and returns only if that fails. */
 void supervised_end(void);
+
+/* False: the worker is restarting or ending already.  Else one of the next two has to follow. */
+bool supervised_begin_restart(void);
+void supervised_cancel_restart(void);
 /* Exit, and have the installed program follow. */
 _Noreturn void supervised_restart(void);
 

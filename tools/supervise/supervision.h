@@ -5,6 +5,9 @@
  * mounts.  The others are executed with the same arguments, SUPERVISION_VARIABLE and the
  * descriptors below.  A worker sends one byte for each enum supervision_event over its socket.
  *
+ * Only a worker that serves can commit the open files, so a stop waits for one.  Later workers
+ * start with the ending signals blocked.
+ *
  * The supervisor is not replaced in an upgrade, so all that it uses has to stay as it is.
  *
  * Thread rule: the supervisor writes only while no worker runs.
@@ -23,8 +26,9 @@
 enum { SUPERVISION_FD_DEVICE = 3, SUPERVISION_FD_MEMORY, SUPERVISION_FD_SOCKET, SUPERVISION_FDS };
 
 enum supervision_event {
-	SUPERVISION_SERVING = 'S', /* carries /dev/fuse and the worker's program */
-	SUPERVISION_ENDING = 'E',  /* the mount ends, so no worker is to follow */
+	SUPERVISION_SERVING = 'S',   /* carries /dev/fuse and the worker's program */
+	SUPERVISION_ENDING = 'E',    /* the mount ends, so no worker is to follow */
+	SUPERVISION_SIGNALLED = 'T', /* as SIGTERM to the supervisor */
 };
 
 struct supervision {

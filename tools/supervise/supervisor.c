@@ -26,6 +26,8 @@
 #define STABLE_NS UINT64_C(10000000000)
 #define BACKOFF_US 100000u
 #define REAP_MS 200u
+#define TAKE_OVER_NS UINT64_C(30000000000) /* a stop waits so long for a worker to serve */
+#define STOPPING_POLL_MS 100
 #define EXIT_CANNOT_START 1
 #define EXIT_GAVE_UP 2
 
@@ -38,8 +40,9 @@ struct supervisor {
 	int program; /* of the last worker that served */
 	struct watchdog *watchdog;
 	sigset_t old_mask;
-	bool stopping;
-	uint32_t failures; /* in a row */
+	int stop_signal;     /* 0: none has come */
+	uint64_t waiting_ns; /* since when the stop waits for a worker; or 0 */
+	uint32_t failures;   /* in a row */
 
 	/* The present worker. */
 	pid_t pid; /* -1: it could not be created */
@@ -76,7 +79,6 @@ static bool fork_worker(struct supervisor *s)
 		return false;
 	if (prctl(PR_SET_PDEATHSIG, SIGKILL) || getppid() != parent)
 		_exit(EXIT_CANNOT_START);
-	sigprocmask(SIG_SETMASK, &s->old_mask, NULL);
 	unsetenv("NOTIFY_SOCKET");
 	return true;
 }
@@ -139,6 +141,8 @@ static bool receive(struct supervisor *s)
 		       CMSG_FIRSTHDR(&m)->cmsg_len - CMSG_LEN(0));
 	if (event == SUPERVISION_SERVING) {
 		note_serving(s, fds[0], fds[1]);
+	} else if (event == SUPERVISION_SIGNALLED) {
+		s->stop_signal = SIGTERM;
 	} else if (event == SUPERVISION_ENDING && s->device >= 0) {
 		close(s->device);
 		s->device = -1;
@@ -172,19 +176,35 @@ static void reap_earlier(const struct supervisor *s)
 		(void)waitpid(child.si_pid, NULL, 0);
 }
 
-/* Pass signals on until the worker ends. */
+static bool is_overdue(const struct supervisor *s)
+{
+	return s->waiting_ns && !s->serving_ns && opstats_now_ns() - s->waiting_ns > TAKE_OVER_NS;
+}
+
+/* False: the worker has yet to take over. */
+static bool pass_stop(struct supervisor *s)
+{
+	if (s->serving_ns || s->device < 0)
+		return !kill(s->pid, s->stop_signal);
+	if (!s->waiting_ns)
+		s->waiting_ns = opstats_now_ns();
+	return is_overdue(s) && !kill(s->pid, SIGKILL);
+}
+
 static int await_worker(struct supervisor *s)
 {
-	for (bool runs = s->pid > 0; runs;) {
+	for (bool runs = s->pid > 0, told = false; runs;) {
 		struct pollfd p[] = {{s->socket, POLLIN, 0}, {s->signals, POLLIN, 0}};
 		struct signalfd_siginfo info;
 
 		reap_earlier(s);
-		(void)poll(p, 2, -1);
+		if (s->stop_signal && !told)
+			told = pass_stop(s);
+		(void)poll(p, 2, s->stop_signal && !told ? STOPPING_POLL_MS : -1);
 		if (p[1].revents && read(s->signals, &info, sizeof info) > 0 &&
 		    info.ssi_signo != SIGCHLD) {
-			s->stopping = true;
-			kill(s->pid, (int)info.ssi_signo);
+			s->stop_signal = (int)info.ssi_signo;
+			told = false;
 		}
 		runs = !p[0].revents || receive(s);
 	}
@@ -204,7 +224,7 @@ static _Noreturn void finish(const struct supervisor *s, int status)
 {
 	struct mountinfo m;
 
-	if (s->stopping && s->device >= 0 && !is_unmounted(s) &&
+	if (s->stop_signal && s->device >= 0 && !is_unmounted(s) &&
 	    mountinfo_veristore(s->shared->mountpoint, &m) &&
 	    m.minor == minor(s->shared->journal.device))
 		(void)s->config->unmount(m.point);
@@ -227,8 +247,13 @@ static void note_end(struct supervisor *s, int status)
 	/* A worker that has served exits only for a cause that it has logged, such as its disk. */
 	if (s->device < 0 || (exited && s->serving_ns))
 		finish(s, exited ? code : EXIT_GAVE_UP);
-	if (s->stopping || (!s->serving_ns && is_unmounted(s)))
+	if (!s->serving_ns && is_unmounted(s))
 		finish(s, EXIT_GAVE_UP);
+	if (is_overdue(s)) {
+		say(s, LOG_ID_STOP_FAILED,
+		    "no worker took over in time for the stop; unsaved data is lost");
+		finish(s, EXIT_GAVE_UP);
+	}
 	s->shared->crashes++;
 	if (s->serving_ns && (code == SIGKILL || opstats_now_ns() - s->serving_ns > STABLE_NS))
 		s->failures = 0;
@@ -281,6 +306,7 @@ void supervisor_run(const struct supervisor_config *config)
 	}
 	s.shared->version = SUPERVISION_VERSION;
 	if (fork_worker(&s)) {
+		sigprocmask(SIG_SETMASK, &s.old_mask, NULL);
 		close(s.signals);
 		close(s.memory);
 		supervised_begin(s.shared, s.socket);
@@ -288,7 +314,7 @@ void supervisor_run(const struct supervisor_config *config)
 	}
 	for (uint32_t restarts = 0;;) {
 		const int status = await_worker(&s);
-		const bool planned = s.shared->restarts != restarts && s.device >= 0 && !s.stopping;
+		const bool planned = s.shared->restarts != restarts && s.device >= 0;
 
 		restarts = s.shared->restarts;
 		if (planned)
