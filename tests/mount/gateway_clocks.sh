@@ -3,7 +3,7 @@
 # test-suite: long
 . "$(dirname "$0")/lib.sh"
 . "$SRC/tests/mount/lib_cluster.sh"
-need curl faketime
+need curl faketime openssl
 
 # shellcheck disable=SC2016
 LIBRARY=$(faketime -m -f +0 sh -c 'echo "$LD_PRELOAD"')
@@ -74,3 +74,26 @@ SHIFT=-1h cl_start 3
 cl_await_health "$T/d3" clock
 echo new >"$T/m3/bucket/fourth" || fail "cannot write"
 expect_recent 1 fourth
+
+# A date that a fast clock has given meanwhile counts from when the majority is back.
+cl_stop 3
+SHIFT=+1h cl_start 3
+cl_await_health "$T/d3" clock
+echo new >"$T/m3/bucket/fifth" || fail "cannot write"
+cl_start 2
+cl_await_health "$T/d1" 'clock of node 3'
+expect_recent 1 fifth
+
+# A request that has waited for the majority is judged by its time.
+cl_stop 1 2 3
+SHIFT=-1h CL_NO_MOUNT=1 cl_start 3 "s3=$CL_IP:9003"
+end=$((began - 60))
+signature=$(printf 'GET\n\n\n%s\n/bucket/first' "$end" |
+	openssl dgst -sha1 -hmac "$AWS_SECRET_ACCESS_KEY" -binary | base64)
+curl -s --noproxy '*' -G -o "$T/reply" -d "AWSAccessKeyId=$AWS_ACCESS_KEY_ID" -d "Expires=$end" \
+	--data-urlencode "Signature=$signature" "http://$CL_IP:9003/bucket/first" &
+waiting=$!
+cl_start 1
+cl_start 2
+wait "$waiting"
+vs_expect 0 expired cat "$T/reply"

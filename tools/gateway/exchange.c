@@ -151,17 +151,28 @@ static enum fault admit_anonymous(struct exchange *x)
 	return FAULT_NONE;
 }
 
+static enum fault parse_auth(const struct exchange *x, struct auth *out)
+{
+	const struct request *r = &x->call.request;
+	const enum fault fault = auth_parse(r, actor_now_ns(&x->call.actor) / 1000000000, out);
+
+	/* The client may share this machine's clock. */
+	return fault == FAULT_SKEWED ? auth_parse(r, time(NULL), out) : fault;
+}
+
 static enum fault admit(struct exchange *x)
 {
 	struct request *r = &x->call.request;
 	enum fault fault = pass_gate(x);
 
 	if (!fault)
-		fault = auth_parse(r, actor_now_ns(&x->call.actor) / 1000000000, &x->auth);
-	if (fault == FAULT_SKEWED) /* the client may share this machine's clock */
-		fault = auth_parse(r, time(NULL), &x->auth);
+		fault = parse_auth(x, &x->auth);
 	if (fault == FAULT_ANONYMOUS)
 		return admit_anonymous(x);
+	if (!fault)
+		fault = enter(x);
+	if (!fault) /* a node that is starting knows the majority's time only now */
+		fault = parse_auth(x, &x->auth);
 	if (fault || (fault = authenticate(x)))
 		return fault;
 	request_hoist(r);

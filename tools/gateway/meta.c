@@ -186,11 +186,16 @@ static void note_past_move(const struct actor *a, struct version *v, int64_t mov
 enum vs_err meta_version_named(const struct actor *a, struct version *v, uint64_t dir,
 			       struct bytes name, int64_t moved_ns)
 {
+	const int64_t now_ns = actor_now_ns(a);
 	int64_t linked_ns = 0;
 	const enum vs_err err = S_ISREG(v->attr.mode) && v->attr.moved_ns
 					? date_of_link(a->fs, dir, name, v->attr.id, &linked_ns)
 					: VS_OK;
 
+	if (v->modified_ns > now_ns + AHEAD_NS) {
+		v->modified_ns = noticed_ns(v->modified_ns, now_ns);
+		v->is_dated = false;
+	}
 	note_past_move(a, v, linked_ns);
 	note_past_move(a, v, moved_ns);
 	return err;
