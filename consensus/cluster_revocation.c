@@ -3,6 +3,7 @@
 #include "consensus/cluster_int.h"
 #include "consensus/net/transport.h"
 #include "consensus/service/session.h"
+#include "engine/tier/tier.h"
 
 /* A member records its key a moment after it has started. */
 enum { RECORD_WAIT_MS = 5000, RECORD_POLL_MS = 50 };
@@ -113,6 +114,8 @@ static enum vs_err try_revoke(struct cluster *c, struct revocation *r)
 	r->when_ns = keyspace_now_ns(ks);
 	txn_init(&t);
 	revocation_add(&t, count, r);
+	(void)!tier_txn_renew_backups(c->store,
+				      &t); /* a damaged catalog must not keep a key valid */
 	return cluster_propose(c, &t);
 }
 
@@ -205,7 +208,7 @@ enum vs_err cluster_revoke_holder(struct cluster *c, struct key_holder h,
 				  const struct vs_progress *progress, struct other_keys *out)
 {
 	struct holder_sweep w = {c, h, first, out};
-	enum vs_err err = h.node ? VS_OK : key_holder_mark_revoked(store_keyspace(c->store), h);
+	enum vs_err err = key_holder_mark_revoked(store_keyspace(c->store), h);
 
 	*out = (struct other_keys){0};
 	for (uint32_t ms = 0; !err && !(err = sweep_holder(&w)) && ms < RETURN_WAIT_MS;
@@ -217,21 +220,35 @@ enum vs_err cluster_revoke_holder(struct cluster *c, struct key_holder h,
 	return err;
 }
 
+/* 0: never, or at a date in the future, which no renewal could follow. */
+static int64_t past_revocation_s(struct cluster *c, struct key_holder h)
+{
+	struct keyspace *ks = store_keyspace(c->store);
+	const int64_t time_s = key_holder_revoked_at(ks, h);
+
+	return (uint64_t)time_s > keyspace_agreed_ns(ks) / 1000000000 ? 0 : time_s;
+}
+
 static enum vs_err stop_at_revoked_name(void *cluster, const struct session *s)
 {
 	struct cluster *c = cluster;
-	struct keyspace *ks = store_keyspace(c->store);
-	const int64_t revoked_at =
-		key_holder_revoked_at(ks, (struct key_holder){.client = s->peer.name});
+	const int64_t time_s = past_revocation_s(c, (struct key_holder){.client = s->peer.name});
 
-	/* No renewal could follow a date in the future. */
-	if (!revoked_at || (uint64_t)revoked_at > keyspace_agreed_ns(ks) / 1000000000)
-		return VS_OK;
-	return service_was_issued_by(c->service, s, revoked_at) ? VS_ERR_EXIST : VS_OK;
+	return time_s && service_was_issued_by(c->service, s, time_s) ? VS_ERR_EXIST : VS_OK;
+}
+
+static bool has_escaped_revocation(struct cluster *c)
+{
+	const int64_t time_s = past_revocation_s(c, (struct key_holder){.node = c->cfg.id});
+	struct tls_status own;
+
+	cluster_tls_status(c, &own);
+	return time_s && own.issued_by <= time_s && !cluster_is_revoked(c, own.fingerprint);
 }
 
 bool cluster_serves_revoked_name(struct cluster *c)
 {
 	return c->revoked && cluster_service(c) &&
-	       session_each(store_keyspace(c->store), stop_at_revoked_name, c) == VS_ERR_EXIST;
+	       (has_escaped_revocation(c) ||
+		session_each(store_keyspace(c->store), stop_at_revoked_name, c) == VS_ERR_EXIST);
 }

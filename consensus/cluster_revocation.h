@@ -45,8 +45,8 @@ enum vs_err VS_MUST_USE cluster_revoke_holder(struct cluster *c, struct key_hold
 					      const struct vs_progress *progress,
 					      struct other_keys *out);
 /*
- * Whether a client of this member has a certificate that is dated before the revocation of its
- * name. Only wall clocks tell it from a client that was let in again, so it is reported but not
+ * Whether this member or one of its clients has a certificate that is dated before the revocation
+ * of its name. Only wall clocks tell it from one that was let in again, so it is reported but not
  * refused.
  */
 bool cluster_serves_revoked_name(struct cluster *c);

@@ -293,6 +293,7 @@ void tls_status(struct tls *t, struct tls_status *out)
 		return;
 	mutex_lock(&t->mutex);
 	out->expires_at = t->current.expires_at;
+	out->issued_by = t->current.identity.issued_by;
 	out->authorities = t->current.authorities;
 	out->trusted = t->current.trusted;
 	out->ca_expires_first = t->current.ca_expires_first;

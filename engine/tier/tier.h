@@ -169,6 +169,8 @@ enum vs_err VS_MUST_USE tier_drop_backups(struct tier *t);
 /* Ask for a backup, if the store has any.  The request is recorded even while they are suspended.
  */
 enum vs_err VS_MUST_USE tier_backups_renew(struct tier *t);
+/* The same as a part of txn. */
+enum vs_err VS_MUST_USE tier_txn_renew_backups(struct store *s, struct txn *txn);
 /* True if the catalog cannot be read. */
 bool tier_has_backups(struct tier *t);
 

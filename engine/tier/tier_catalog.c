@@ -120,17 +120,24 @@ enum vs_err tier_backups_need(struct tier *t, const struct pack_id *id, struct t
 	return VS_OK;
 }
 
-enum vs_err tier_backups_renew(struct tier *t)
+enum vs_err tier_txn_renew_backups(struct store *s, struct txn *txn)
 {
 	struct catalog c;
-	struct txn txn;
-	enum vs_err err = tier_catalog_get(t->store, NULL, &c);
+	const enum vs_err err = tier_catalog_get(s, NULL, &c);
 
-	if (err || !c.count)
-		return err;
+	if (!err && c.count)
+		tier_number_put(txn, TIER_REQUEST, REQUEST_BACKUP, c.next);
+	return err;
+}
+
+enum vs_err tier_backups_renew(struct tier *t)
+{
+	struct txn txn;
+	enum vs_err err;
+
 	txn_init(&txn);
-	tier_number_put(&txn, TIER_REQUEST, REQUEST_BACKUP, c.next);
-	return tier_commit(t, &txn, NULL, NULL);
+	err = tier_txn_renew_backups(t->store, &txn);
+	return txn_is_empty(&txn) ? err : tier_commit(t, &txn, NULL, NULL);
 }
 
 /* Mark the complete backups that may name a garbage pack; *newest is the last of them, or 0. */

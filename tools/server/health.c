@@ -234,7 +234,7 @@ static const struct {
 	[REVOKED_NAME] =
 		{"revocation-incomplete", HEALTH_DEGRADED,
 		 "compare 'veristore-admin client list' with 'revoke list', and revoke that "
-		 "client again; if it may stay, renew its certificate"},
+		 "name again; if it may stay, renew its certificate"},
 	[S3_CERTIFICATE] = {"s3-certificate", HEALTH_DEGRADED,
 			    "put a valid certificate and its key into the files of s3-tls-cert= "
 			    "and s3-tls-key="},
@@ -720,7 +720,7 @@ void health_assess(const struct health_facts *f, struct health *out)
 		       f->locked_out);
 	if (f->serves_revoked_name)
 		report(out, REVOKED_NAME, 0,
-		       "a client that was revoked by name is mounted with another key, whose "
+		       "this node or a client was revoked by name, but uses another key, whose "
 		       "certificate is dated before the revocation");
 	if (f->refuses_all_clients)
 		report(out, LOCKED_OUT, 0,

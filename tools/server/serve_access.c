@@ -367,7 +367,8 @@ static enum vs_err revoke_key(struct cluster *cluster, struct revocation *r, cha
 
 	if (err == VS_ERR_PERM)
 		snprintf(why, ADMIN_WHY_MAX,
-			 "this node uses that key; give it a new one first, or run the command on "
+			 "this node uses that key; give it a new one first and revoke the old one "
+			 "by its file, or run the command on "
 			 "another member");
 	else if (err == VS_ERR_BUSY)
 		snprintf(why, ADMIN_WHY_MAX,
