@@ -44,6 +44,8 @@ static const char *refusal_text(enum vs_err status)
 		return "too many mounts use this certificate: give this client its own";
 	case VS_ERR_ACCES:
 		return "the session belongs to a certificate with another name";
+	case VS_ERR_PERM:
+		return "this client's certificate has expired by the clocks of the majority";
 	case VS_ERR_NO_QUORUM:
 		return UNFIT_TEXT;
 	default:
@@ -259,7 +261,7 @@ static uint32_t list_addresses(const struct client *c, const char *list[ADDRESSE
 static bool is_refusal(enum vs_err err)
 {
 	return err == VS_ERR_ACCES || err == VS_ERR_CONFIG || err == VS_ERR_NOTSUP ||
-	       err == VS_ERR_NEWER_FORMAT || err == VS_ERR_MLINK;
+	       err == VS_ERR_NEWER_FORMAT || err == VS_ERR_MLINK || err == VS_ERR_PERM;
 }
 
 /* The attempts since the session was last attached. */

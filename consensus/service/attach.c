@@ -64,6 +64,10 @@ static enum vs_err VS_MUST_USE attach(struct connection *c, struct session *sess
 	mutex_unlock(&s->mutex);
 	err = service_can_serve(s) ? s->cfg.admit(s->cfg.arg, session->id, &cancel)
 				   : VS_ERR_NO_QUORUM;
+	/* The handshake has used this member's clock. */
+	if (!err && session->peer.expires_at &&
+	    session->peer.expires_at < (int64_t)(keyspace_agreed_ns(s->keys) / 1000000000))
+		err = VS_ERR_PERM;
 	if (!err)
 		err = check_history(s, session->id, &known);
 	if (!err)
