@@ -6,8 +6,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#define COUNT_KEY "revocations"
-#define ENTRY_PREFIX "revoked/"
 #define ENTRY_VERSION 1u
 #define ENTRY_HEAD_LEN 13u
 #define FILE_HEAD_LEN 12u
@@ -31,9 +29,10 @@ static void system_key(struct key *k, const char *name)
 
 static void entry_key(struct key *k, const uint8_t *fingerprint)
 {
-	char text[TLS_FINGERPRINT_TEXT_MAX], name[sizeof ENTRY_PREFIX + sizeof text];
+	char text[TLS_FINGERPRINT_TEXT_MAX], name[sizeof KEY_REVOCATION_PREFIX + sizeof text];
 
-	snprintf(name, sizeof name, ENTRY_PREFIX "%s", tls_fingerprint_text(fingerprint, text));
+	snprintf(name, sizeof name, KEY_REVOCATION_PREFIX "%s",
+		 tls_fingerprint_text(fingerprint, text));
 	system_key(k, name);
 }
 
@@ -43,7 +42,7 @@ static bool decode(struct bytes key, struct bytes value, struct revocation *out)
 	char text[TLS_FINGERPRINT_TEXT_MAX] = "";
 	struct key prefix;
 
-	system_key(&prefix, ENTRY_PREFIX);
+	system_key(&prefix, KEY_REVOCATION_PREFIX);
 	if (key.len != prefix.len + sizeof text - 1 || memcmp(key.p, prefix.b, prefix.len) != 0 ||
 	    value.len < ENTRY_HEAD_LEN || value.len >= ENTRY_HEAD_LEN + sizeof out->name ||
 	    reader_u8(&r) != ENTRY_VERSION)
@@ -63,7 +62,7 @@ enum vs_err revocation_count(struct keyspace *ks, uint32_t *count)
 	struct key k;
 	enum vs_err err;
 
-	system_key(&k, COUNT_KEY);
+	system_key(&k, KEY_REVOCATION_COUNT);
 	err = keyspace_get(ks, &k, value, sizeof value, &len);
 	if (err && err != VS_ERR_NOENT)
 		return err;
@@ -105,7 +104,7 @@ enum vs_err revocation_each(struct keyspace *ks,
 	struct walk w = {each, arg};
 	struct key prefix;
 
-	system_key(&prefix, ENTRY_PREFIX);
+	system_key(&prefix, KEY_REVOCATION_PREFIX);
 	return keyspace_walk(ks, &prefix, &prefix, visit, &w);
 }
 
@@ -117,7 +116,7 @@ void revocation_add(struct txn *t, uint32_t count, const struct revocation *r)
 	struct key k;
 
 	vs_assert(!t->items && count < REVOCATIONS_MAX);
-	system_key(&k, COUNT_KEY);
+	system_key(&k, KEY_REVOCATION_COUNT);
 	put_le32(number, count);
 	if (count)
 		txn_if_value(t, &k, bytes_of(number, sizeof number));
@@ -139,7 +138,7 @@ bool revocation_in_txn(struct bytes meta, struct revocation *out)
 	struct txn_item item;
 	struct key k;
 
-	system_key(&k, COUNT_KEY);
+	system_key(&k, KEY_REVOCATION_COUNT);
 	if (txn_reader_init(&r, meta) || txn_reader_next(&r, &item) || item.key.len != k.len ||
 	    memcmp(item.key.p, k.b, k.len) != 0)
 		return false;

@@ -250,4 +250,8 @@ static inline bool key_references(struct bytes key, struct bytes value, struct c
 	return true;
 }
 
+/* The names of the system's keys that hold the cluster's revoked TLS keys. */
+#define KEY_REVOCATION_COUNT "revocations"
+#define KEY_REVOCATION_PREFIX "revoked/"
+
 #endif

@@ -72,14 +72,23 @@ static enum vs_err emit(void *arg, struct bytes key, struct bytes value)
 	return x->stopped ? VS_ERR_END : step(x);
 }
 
-/* Of the system's keys, those that the files depend on. */
+static bool is_revocation(struct bytes key)
+{
+	const struct bytes name = bytes_of((const uint8_t *)key.p + 1, key.len - 1);
+
+	return bytes_starts(name, bytes_text(KEY_REVOCATION_COUNT)) ||
+	       bytes_starts(name, bytes_text(KEY_REVOCATION_PREFIX));
+}
+
+/* Of the system's keys, those that the files and their protection depend on. */
 static enum vs_err emit_system(void *arg, struct bytes key, struct bytes value)
 {
 	struct key ids;
 
 	store_ids_key(&ids);
-	return !bytes_cmp(key, key_bytes(&ids)) || key_is_split_blocks(key) ? emit(arg, key, value)
-									    : VS_OK;
+	return !bytes_cmp(key, key_bytes(&ids)) || key_is_split_blocks(key) || is_revocation(key)
+		       ? emit(arg, key, value)
+		       : VS_OK;
 }
 
 static enum vs_err scan_chunks(struct snapshot_source *x, const struct key *first)
