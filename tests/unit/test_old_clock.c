@@ -1,6 +1,6 @@
 /* test_old_clock: which proposals of a member without a reported clock a leader refuses. */
 #include "consensus/cluster_int.h"
-#include "engine/object/object.h"
+#include "engine/object/object_lifetime.h"
 #include "tests/lib/env_mem.h"
 
 #include <setjmp.h>
@@ -59,6 +59,12 @@ static void only_future_deletions_in_recovered_fail(void **state)
 	assert_false(is_vetoed(&c, OBJECT_RECOVERED_ROOT, -DAY_NS, false));
 	assert_false(is_vetoed(&c, OBJECT_RECOVERED_ROOT, DAY_NS, true));
 	assert_false(is_vetoed(&c, OBJECT_ROOT, DAY_NS, false));
+	for (uint32_t is_old = 0, seconds = 1; is_old < 2; is_old++) {
+		expiry_set_old_member(keyspace_expiry(store_keyspace(c.store)), is_old);
+		assert_int_equal(lifetime_extend(store_keyspace(c.store), LIFETIMES_RECOVERED,
+						 &seconds),
+				 is_old ? VS_ERR_BUSY : VS_OK);
+	}
 	assert_int_equal(store_close(c.store), VS_OK);
 	env_mem_free(disk);
 }
