@@ -197,6 +197,17 @@ static bool may_replace_dropped(struct tier *t)
 	return now_ns >= t->backups.replace_ns;
 }
 
+/* A request lasts until a backup completes, because the newest may still grant withdrawn access. */
+static bool is_owed(struct tier *t, const struct catalog *c)
+{
+	const struct catalog_entry *newest = catalog_newest(c, BACKUP_COMPLETE);
+	uint64_t number, dropped = 0;
+
+	return newest && !tier_number_get(t->store, TIER_REQUEST, REQUEST_BACKUP, &number) &&
+	       !tier_number_or_zero(t->store, TIER_REQUEST, REQUEST_DROP, &dropped) &&
+	       newest->number >= dropped && newest->number < number;
+}
+
 static bool is_scheduled(struct tier *t, const struct tier_state *st, const struct catalog *c)
 {
 	const uint64_t every_s = t->config.backup_s, age_s = tier_backup_distance_s(t, st, c);
@@ -205,7 +216,8 @@ static bool is_scheduled(struct tier *t, const struct tier_state *st, const stru
 		return may_replace_dropped(t);
 	if (every_s && c->error && c->error != VS_ERR_COND)
 		return true;
-	if (catalog_count_unreplaced(c) || t->backups.superseded || tier_backup_lags_key(t, st, c))
+	if (catalog_count_unreplaced(c) || t->backups.superseded ||
+	    tier_backup_lags_key(t, st, c) || is_owed(t, c))
 		return true;
 	return every_s && age_s >= tier_backup_interval_s(t, c) &&
 	       (age_s >= every_s + every_s / 2 || tier_pending_bytes(t, st) <= BACKLOG_BYTES);

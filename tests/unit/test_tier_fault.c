@@ -380,6 +380,21 @@ static void a_failed_upload_is_not_repeated_with_deleted_data(void **state)
 	assert_true(status(&a).state.packs > 1);
 }
 
+static void a_requested_backup_is_repeated_until_it_completes(void **state)
+{
+	(void)state;
+	rounds(&a, 4);
+	ok(back_up(&a));
+	ok(set(&a, 0, false));
+	ok(tier_backups_renew(a.tier));
+	bucket.unwritable = "backups/";
+	(void)step_backup(&a);
+	bucket.unwritable = NULL;
+	open_tier(&a, PATIENT_MS, NULL);
+	live(&a, 2 * GRACE_S);
+	assert_int_equal(status(&a).backups.count, 2);
+}
+
 static void a_full_bucket_defers_nothing(void **state)
 {
 	(void)state;
@@ -407,6 +422,7 @@ int main(void)
 		TEST(a_refusal_ends_with_its_file),
 		TEST(content_that_breaks_the_connection_stops_no_other_upload),
 		TEST(a_failed_upload_is_not_repeated_with_deleted_data),
+		TEST(a_requested_backup_is_repeated_until_it_completes),
 		TEST(a_full_bucket_defers_nothing),
 		TEST(stored_records_are_read_and_later_versions_keep_data),
 	};
