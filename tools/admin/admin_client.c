@@ -218,7 +218,8 @@ static enum admin_exit lost(struct admin_client *c, enum vs_err err, unsigned ve
 
 	switch (err) {
 	case VS_ERR_INTR:
-		admin_say("interrupted; the operation is cancelled");
+		admin_say("interrupted; the operation is cancelled, but what it has done is not "
+			  "undone");
 		return ADMIN_INTERRUPTED;
 	case VS_ERR_TIMEOUT:
 		if (!admin_peer(c->fd, &uid, &pid))
