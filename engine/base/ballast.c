@@ -8,6 +8,13 @@
 #define REFILL_PAUSE_NS 1000000000u
 #define UNNAMED_FILE BALLAST_FILE ".new"
 
+uint64_t ballast_bytes(uint64_t disk_bytes)
+{
+	const uint64_t piece = disk_bytes / DISK_SHARE / PIECES / PIECE_ALIGN * PIECE_ALIGN;
+
+	return PIECES * (piece < PIECE_BYTES_MAX ? piece : PIECE_BYTES_MAX);
+}
+
 void ballast_init(struct ballast *b, struct env *env)
 {
 	*b = (struct ballast){.env = env};
@@ -71,10 +78,10 @@ void ballast_start(struct ballast *b)
 
 	if (!b->env->copies_on_write || b->env->ops->space(b->env, &disk))
 		return;
-	bytes = disk.total_bytes / DISK_SHARE / PIECES / PIECE_ALIGN * PIECE_ALIGN;
+	bytes = ballast_bytes(disk.total_bytes) / PIECES;
 	mutex_lock(&b->mutex);
 	if (bytes && !b->piece_bytes) {
-		b->piece_bytes = bytes < PIECE_BYTES_MAX ? bytes : PIECE_BYTES_MAX;
+		b->piece_bytes = bytes;
 		b->postponed = true;
 		(void)open_half(b, &b->named);
 	}

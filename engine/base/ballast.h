@@ -30,6 +30,9 @@ struct ballast {
 	struct ballast_half named, unnamed;
 };
 
+/* Its whole size on a disk of that size. */
+uint64_t ballast_bytes(uint64_t disk_bytes);
+
 void ballast_init(struct ballast *b, struct env *env);
 void ballast_fini(struct ballast *b);
 

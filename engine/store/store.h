@@ -260,11 +260,12 @@ enum vs_err VS_MUST_USE store_scrub_resume(struct store *s, const struct vs_prog
 /* --- figures ------------------------------------------------------------------ */
 
 struct store_space {
-	uint64_t total_bytes; /* used + available */
-	uint64_t used_bytes;  /* live data, tree pages, and what pins hold */
-	uint64_t avail_bytes; /* what can still be written */
-	uint64_t sure_bytes;  /* log space that is free or can be cleaned */
-	uint64_t ready_bytes; /* of that, without garbage that has to be cleaned first */
+	uint64_t total_bytes;   /* used + available */
+	uint64_t used_bytes;    /* live data, tree pages, and what pins hold */
+	uint64_t avail_bytes;   /* what can still be written */
+	uint64_t sure_bytes;    /* log space that is free or can be cleaned */
+	uint64_t ready_bytes;   /* of that, without garbage that has to be cleaned first */
+	uint64_t lacking_bytes; /* of data that has to go before any can be written */
 	uint64_t live_bytes, garbage_bytes;   /* data in segments */
 	uint64_t file_bytes;                  /* of the store's segments and tree */
 	uint64_t disk_bytes, disk_free_bytes; /* of the file system below */

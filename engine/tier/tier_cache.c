@@ -519,7 +519,8 @@ static enum vs_err evict(struct tier *t, const struct tier_state *st,
 		err = evict_newest(&proof, evicted);
 	if (proof.failures && !proof.late && *evicted < wanted)
 		t->cache->refused_until_ms = tier_now_ms() + REST_MS;
-	proof.waived = writers_wait && is_out(t) && !st->missing && !proof.lost;
+	proof.waived = writers_wait && is_out(t) && !st->missing && !proof.lost &&
+		       space->live_bytes > tier_pending_bytes(t, st) + space->lacking_bytes;
 	if (!err && !*evicted && proof.waived)
 		err = evict_oldest(&proof, st, wanted, evicted);
 	if (proof.lost)

@@ -502,7 +502,7 @@ static void a_full_member_drops_unverified_copies_only_for_writers(void **state)
 	(void)state;
 	open_tier(&other, 2000, &(struct tier_group){.self = 2, .members = one_member});
 	open_tier(&a, PATIENT_MS, NULL);
-	set_range(VALUES, 4 * VALUES, true);
+	set_range(VALUES, 30 * VALUES, true); /* more than the store's reserve */
 	rounds(&a, 2);
 	bucket.fault = OBJSTORE_ABSENT;
 	a.tier->config.timeout_ms = 1; /* any outage is a long one */
@@ -516,6 +516,17 @@ static void a_full_member_drops_unverified_copies_only_for_writers(void **state)
 	tier_close(other.tier);
 	bucket.fault = OBJSTORE_WORKS;
 	open_tier(&a, PATIENT_MS, NULL);
+}
+
+static void no_unverified_copy_goes_if_that_cannot_make_space(void **state)
+{
+	(void)state;
+	set_range(VALUES, 4 * VALUES, true);
+	rounds(&a, 2);
+	bucket.fault = OBJSTORE_ABSENT;
+	a.tier->config.timeout_ms = 1;
+	assert_true(tier_wait_for_space(a.tier, true));
+	assert_int_equal(evict_on_a_full_disk(), 0);
 }
 
 static void a_writer_waits_although_another_change_has_given_up(void **state)
@@ -570,6 +581,7 @@ int main(void)
 		TEST(a_silent_pack_keeps_its_local_copy_while_others_go),
 		TEST(a_trickling_pack_holds_up_no_other_eviction),
 		TEST(a_brief_outage_takes_no_copy),
+		TEST(no_unverified_copy_goes_if_that_cannot_make_space),
 		TEST(a_writer_waits_although_another_change_has_given_up),
 		TEST(a_full_member_drops_unverified_copies_only_for_writers),
 		TEST(failing_listings_are_no_outage_while_packs_are_returned),

@@ -1,5 +1,6 @@
 #include "engine/store/space/space.h"
 
+#include "engine/base/ballast.h"
 #include "engine/store/replog.h"
 #include "engine/store/snapshot_catalog.h"
 #include "engine/store/state/checkpoint.h"
@@ -235,7 +236,7 @@ enum vs_err store_space(struct store *s, struct store_space *out)
 	struct tree_stats tree;
 	struct log_stats log;
 	struct env_space disk;
-	uint64_t ready, surplus;
+	uint64_t ready, surplus, kept;
 	enum vs_err err = s->env->ops->space(s->env, &disk);
 
 	if (err)
@@ -259,6 +260,9 @@ enum vs_err store_space(struct store *s, struct store_space *out)
 	ready = least(disk.free_bytes + (log.free_segments + log.spare_segments) * s->segment_bytes,
 		      minus(s->segments_max, log.segments) * s->segment_bytes);
 	surplus = space_surplus_pages(&tree) * TREE_PAGE;
+	kept = s->space->keep_free + (env_shortage(s->env) ? ballast_bytes(disk.total_bytes) : 0);
+	out->lacking_bytes = minus(reserve + minus(kept, out->disk_free_bytes),
+				   ready + surplus + out->garbage_bytes);
 	if (!space_tree_at_limit(s, tree.used_pages) && !env_shortage(s->env)) {
 		out->ready_bytes = minus(ready, reserve);
 		out->sure_bytes = minus(ready + surplus + reclaim.cleanable_bytes, reserve);
